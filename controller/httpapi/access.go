@@ -25,7 +25,7 @@ var readableByAll = setOf(
 var exposesRows = setOf("/segments/{table}/{segment}")
 
 // actions lists the routes that require a privilege other than the default OPERATE, because they
-// can bypass row-level security or change privileges.
+// can bypass row-level security, change privileges or erase data.
 var actions = map[string]access.Action{
 	"POST /cluster/configs": access.Administer, "DELETE /cluster/configs/{name}": access.Administer, "POST /v1/apply": access.Administer,
 	"POST /v1/state/export": access.Administer, "POST /v1/controllers/{id}": access.Administer, "POST /v1/suggest/stream": access.Administer,
@@ -49,7 +49,7 @@ func setOf(items ...string) map[string]bool {
 	return set
 }
 
-// permitted rejects callers who lack a route's privilege.
+// permitted is middleware that rejects callers who lack the privilege that rt requires.
 func (a *router) permitted(rt *Route, next http.Handler) http.Handler {
 	need := cmp.Or(rt.Needs, actions[rt.Method+" "+rt.Path])
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -42,8 +42,8 @@ func (rt *Route) auditKind() (kind audit.Kind, recorded bool) {
 	return audit.Admin, changes
 }
 
-// mayChangeAudit reports whether a route can change the audit settings. Such calls are recorded whatever
-// the policy selects.
+// mayChangeAudit reports whether a route can change the audit settings. Calls to such a route are
+// audited even if the audit policy excludes their category or user.
 func (rt *Route) mayChangeAudit() bool {
 	return rt.Method != http.MethodGet && (strings.HasPrefix(rt.Path, "/cluster/configs") || rt.Path == "/v1/apply")
 }
@@ -94,7 +94,8 @@ func (srv *Server) recordOutcome(at *auditedCall, r *http.Request, status int) {
 	// Record the outcome if auditing was on before the call or is on now. The call itself may have
 	// changed the setting.
 	case at.begun && (e.ID != "" || auditlog.Policy(srv.Cluster.State()) != nil):
-		// It is too late to fail the call. On error, the entry stays queued.
+		// The handler has already run, so it is too late to fail the request. If the write fails,
+		// the audit entry stays queued.
 		_ = srv.Recorder.AddSync(e)
 	case !at.begun && status == http.StatusForbidden && e.User != "":
 		e.Statement = audit.Clip(redactedURL(r.URL), maxRejectedURL)

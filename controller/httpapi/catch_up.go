@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// LatestHeader with LatestValue requests a linearizable read. Without it, a controller responds
-// from its local state, even when partitioned.
+// A client sets LatestHeader to LatestValue to request a linearizable read. Otherwise a controller
+// responds from its local state, which may be stale, for example during a network partition.
 const (
 	LatestHeader = "Alluvium-Read"
 	LatestValue  = "latest"
@@ -26,7 +26,8 @@ func (a *router) catchUpForRead(next http.Handler) http.Handler {
 	})
 }
 
-// catchUpTimeout limits the best-effort catch-up before a change.
+// catchUpTimeout limits how long a follower waits to catch up with the leader before it handles a
+// mutating request.
 const catchUpTimeout = time.Second
 
 // catchUpForWrite catches up with the leader before a mutating request, so that a stale follower
@@ -37,7 +38,7 @@ func (a *router) catchUpForWrite(next http.Handler) http.Handler {
 		if srv := a.srv; srv.Cluster.Node != nil && !srv.Cluster.IsLeader() {
 			ctx, cancel := context.WithTimeout(r.Context(), catchUpTimeout)
 			if index, err := srv.Cluster.LatestIndex(ctx); err == nil {
-				srv.Cluster.Node.WaitIndex(ctx, index) // best effort
+				srv.Cluster.Node.WaitIndex(ctx, index) // best effort: the request proceeds after a timeout
 			}
 			cancel()
 		}

@@ -11,7 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// hybridRule defines how a route treats a hybrid table that is named without a type.
+// hybridRule defines how a route treats a hybrid table (a REALTIME and an OFFLINE table with the
+// same name) when the request does not specify the table type.
 type hybridRule uint8
 
 const (
@@ -122,8 +123,8 @@ func withTableType(r *http.Request, half *pb.Table) *http.Request {
 	return &out
 }
 
-// mergeResponses merges the responses for a hybrid pair: it adds numbers, concatenates slices and merges
-// maps.
+// mergeResponses merges the responses for the REALTIME and OFFLINE tables of a hybrid table: it
+// adds integers, concatenates slices and merges maps.
 func mergeResponses(a, b reflect.Value) reflect.Value {
 	out := reflect.New(a.Type()).Elem()
 	out.Set(a)

@@ -112,8 +112,8 @@ func operationID(rt *Route) string {
 	return strings.ToLower(rt.Method) + "_" + strings.Join(words, "_")
 }
 
-// typeSchemas generates JSON schemas of Go types, as encoding/json writes them. Named
-// structs are components that others refer to.
+// typeSchemas generates JSON schemas of Go types, as encoding/json writes them. Each named struct
+// becomes an OpenAPI component, which other schemas reference with $ref.
 type typeSchemas struct {
 	named map[string]any
 	names map[reflect.Type]string
@@ -129,7 +129,7 @@ var (
 func (s *typeSchemas) of(t reflect.Type) map[string]any {
 	switch {
 	case t == rawJSON || t.Kind() == reflect.Interface:
-		return map[string]any{} // any value
+		return map[string]any{} // the empty schema accepts any value
 	case t == timeType:
 		return map[string]any{"type": "string", "format": "date-time"}
 	}
@@ -170,7 +170,7 @@ func (s *typeSchemas) object(t reflect.Type) map[string]any {
 			name = strings.ToUpper(pkg[:1]) + pkg[1:] + name
 		}
 		s.names[t] = name
-		s.named[name] = map[string]any{} // types may refer to themselves
+		s.named[name] = map[string]any{} // placeholder, because a type may refer to itself
 		s.named[name] = s.fields(t)
 	}
 	return map[string]any{"$ref": "#/components/schemas/" + name}

@@ -86,8 +86,8 @@ func ofType(list []*pb.Table, typ string) (out []*pb.Table) {
 	return out
 }
 
-// Table returns the table in the request path. For a hybrid pair it is the REALTIME table, unless
-// HybridRules selects the other.
+// Table returns the table in the request path. If the request names a hybrid table without a type,
+// Table returns the REALTIME table, unless HybridRules selects the OFFLINE table for the route.
 func (rs *Resolver) Table(r *http.Request) (*pb.Table, error) {
 	list, err := rs.Tables(r)
 	if err != nil {
@@ -175,7 +175,8 @@ func (rs *Resolver) BrokersOf(r *http.Request, tenant string) []Broker {
 	return out
 }
 
-// KnownTenant returns the tenant of a request, which must have an instance or a table.
+// KnownTenant returns the tenant named in the request path. It returns a 404 error if the tenant
+// has no instances and no tables.
 func (rs *Resolver) KnownTenant(r *http.Request) (string, error) {
 	name := r.PathValue("tenant")
 	known := append(lookup.Tenants(rs.Cluster.State(), pb.Role_ROLE_SERVER), lookup.Tenants(rs.Cluster.State(), pb.Role_ROLE_BROKER)...)

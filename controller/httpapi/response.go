@@ -57,7 +57,7 @@ type TableList struct {
 	Tables []string `json:"tables"`
 }
 
-// JobInfoOf converts a job without redacting it.
+// JobInfoOf converts a job to its API representation. It does not redact the job's parameters.
 func JobInfoOf(j *pb.Job) rest.JobInfo {
 	return rest.JobInfo{
 		ID: j.Id, Kind: j.Kind, Subject: j.Subject, Status: jobstate.JobStatusName(j.Status), Owner: j.Owner, Done: j.Done, Total: j.Total,

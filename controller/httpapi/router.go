@@ -43,7 +43,8 @@ type Server struct {
 const (
 	// MaxBodyBytes limits the body of a request that is not a file upload.
 	MaxBodyBytes = 8 << 20
-	// uploadIdleTimeout is the idle timeout of an upload, which occupies one of a few slots.
+	// uploadIdleTimeout aborts an upload that stops sending data. Only a few uploads may run at
+	// once, so a stalled upload would block others.
 	uploadIdleTimeout = time.Minute
 )
 
@@ -56,8 +57,8 @@ type Route struct {
 	// on a separate mux.
 	Literal bool
 	Summary string
-	// Unsupported is the message of a Pinot operation that returns 501. Such routes are omitted from
-	// OpenAPI.
+	// Unsupported, if set, marks a Pinot operation that Alluvium does not implement. The route
+	// returns 501 with this message and is omitted from the OpenAPI document.
 	Unsupported string
 	// Params lists the query parameters as pairs of name and description.
 	Params [][2]string
@@ -139,7 +140,8 @@ func (a *router) find(r *http.Request) *http.ServeMux {
 	return nil
 }
 
-// handler returns the route's handler with its body bounded.
+// handler returns the route's HTTP handler, which limits the size of the request body and encodes
+// the result.
 func (rt *Route) handler(log *slog.Logger) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		limit := int64(MaxBodyBytes)

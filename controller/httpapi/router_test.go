@@ -13,7 +13,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 )
 
-// A stalled body fails the read without cancelling the request.
+// A read from a stalled upload times out. After a complete upload, the idle timeout must not cancel
+// the request.
 func TestStalledUpload(t *testing.T) {
 	got := make(chan error, 2)
 	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -31,12 +31,13 @@ type Runner struct {
 // StepFunc advances a running job and returns the progress or outcome to record, or nil if nothing
 // changed. The leader calls it every Period.
 //
-// A step must not block for long, and must derive the job's position from the state alone, because
-// the previous leader may have died during a step. An error is logged and the step retried; a job
-// that cannot succeed returns the status FAILED.
+// A step must not block for long. It must derive the job's progress from the cluster state alone,
+// because the previous leader may have died during a step. If a step returns an error, the error is
+// logged and the step is retried; a job that cannot succeed returns the status FAILED instead.
 type StepFunc func(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error)
 
-// registry holds the steps by job kind. Jobs without a step are advanced by their workers.
+// registry maps job kinds to their step functions. Jobs of other kinds are advanced by the workers
+// that run them.
 type registry struct {
 	mu    sync.Mutex // guards steps
 	steps map[string]StepFunc
@@ -81,7 +82,7 @@ func (r *Runner) Step(ctx context.Context, st *state.State, job *pb.Job, step St
 	}
 	_, err = r.advance(ctx, job, next)
 	if errors.Is(err, api.ErrConflict) {
-		return nil // it was paused or cancelled meanwhile
+		return nil // the job was paused or cancelled during the step
 	}
 	if err == nil && next.Status != pb.JobStatus_JOB_STATUS_UNSPECIFIED && next.Status != pb.JobStatus_JOB_RUNNING {
 		r.Log.Info("job ended", "job", job.Id, "subject", job.Subject, "status", jobstate.JobStatusName(next.Status), "err", next.Error)
@@ -125,13 +126,13 @@ const Period = time.Second
 // Register sets the step that advances jobs of a kind.
 func (r *Runner) Register(kind string, step StepFunc) { r.steps.put(kind, step) }
 
-// SetStatusAll pauses, resumes or cancels the open jobs in a list.
+// SetStatusAll pauses, resumes or cancels each of the given jobs that has not ended.
 func (r *Runner) SetStatusAll(ctx context.Context, jobs []*pb.Job, to pb.JobStatus, reason string) error {
 	for _, job := range jobs {
 		if !jobstate.JobOpen(job) || job.Status == to {
 			continue
 		}
-		if _, err := r.SetStatus(ctx, job.Id, to, reason); err != nil && !errors.Is(err, api.ErrConflict) { // it ended meanwhile
+		if _, err := r.SetStatus(ctx, job.Id, to, reason); err != nil && !errors.Is(err, api.ErrConflict) { // a conflict means that the job has just ended
 			return err
 		}
 	}

@@ -56,7 +56,8 @@ func diffValues(out []rest.Difference, path string, a, b any) []rest.Difference 
 	return out
 }
 
-// childrenByPath returns the members of an object, or of an array of named objects, by path suffix.
+// childrenByPath returns the children of a JSON value, keyed by ".key" for an object or by "[name]"
+// for an array of objects with distinct names. It returns false for any other value.
 func childrenByPath(v any) (map[string]any, bool) {
 	out := map[string]any{}
 	switch v := v.(type) {
@@ -80,7 +81,7 @@ func childrenByPath(v any) (map[string]any, bool) {
 	return nil, false
 }
 
-// names returns the names of a list of named objects, nil for an object.
+// names returns the "name" member of each object in a JSON array, or nil if v is not an array.
 func names(v any) []string {
 	var out []string
 	list, _ := v.([]any)

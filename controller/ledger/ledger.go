@@ -22,8 +22,9 @@ const StoppedFault = "consuming stopped: "
 type Partition struct {
 	Partition uint32 `json:"partition"`
 	Segments  int    `json:"segments"`
-	// Rows, Records and Rejected count what sealed segments hold; NextSeq is the
-	// sequence number of the first row of the consuming segment.
+	// Rows, Records and Rejected count the stored rows, consumed stream records and rejected
+	// records of the sealed segments. NextSeq is the sequence number of the consuming segment's
+	// first row.
 	Rows     uint64 `json:"rows"`
 	Records  uint64 `json:"records"`
 	Rejected uint64 `json:"rejected"`
@@ -37,7 +38,8 @@ type Partition struct {
 	// Start is the first offset, End the end of the last sealed segment.
 	Start string `json:"start"`
 	End   string `json:"end"`
-	// Gaps counts recorded gaps, Missing the records lost in them (-1 unknown).
+	// Gaps is the number of recorded offset gaps. Missing is the number of records lost in them, or
+	// -1 if unknown.
 	Gaps    int   `json:"gaps"`
 	Missing int64 `json:"missing"`
 	// Generations are the streams that the partition was read from, in order.

@@ -69,7 +69,7 @@ func TestGenerations(t *testing.T) {
 	}
 }
 
-// Gaps must cover every abandoned segment.
+// Segments may be missing from the sequence only if a gap is recorded for each of them.
 func TestGivenUpSegments(t *testing.T) {
 	a, d := seg(0, "00", "10", 0, 5, durable), seg(3, "30", "40", 20, 5, durable)
 	lost := []*pb.Gap{{FromOffset: []byte("10"), ToOffset: []byte("20")}, {FromOffset: []byte("20"), ToOffset: []byte("30")}}

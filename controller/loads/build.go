@@ -25,7 +25,7 @@ type FileLoad struct {
 	Table *pb.Table
 	// Servers returns the servers that may build the segments, in order of preference.
 	Servers func(context.Context) []*pb.Instance
-	Load    string // included in segment names
+	Load    string // load ID, included in segment names
 	Dir     string // temporary directory for the output
 	// SegmentFormat is the format version that all instances can read.
 	SegmentFormat uint32
@@ -40,7 +40,7 @@ type FileLoad struct {
 	Files []BatchFile
 	// Name, if set, puts all rows into one segment with this name.
 	Name string
-	// Emit receives each segment file and removes it.
+	// Emit is called with each finished segment file, and is responsible for removing the file.
 	Emit func(ctx context.Context, name, path string, crc uint32) error
 }
 
@@ -51,8 +51,8 @@ func (l *FileLoad) SetOptions(values map[string]string) error {
 		"recordReader.prop.delimiter":       func(v string) { l.Delimiter = v },
 		"recordReader.prop.nullStringValue": func(v string) { l.Null = v },
 		"recordReader.prop.header":          func(v string) { l.Header = []string{v} },
-		"recordReader.prop.fileFormat":      func(string) {}, // quoting is detected
-		"input.fs.className":                func(string) {}, // implied by the URI
+		"recordReader.prop.fileFormat":      func(string) {}, // ignored: the quoting style is detected automatically
+		"input.fs.className":                func(string) {}, // ignored: the URI implies the file system
 	}
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		take, ok := known[key]
@@ -131,8 +131,8 @@ func (mgr *Manager) stageBuilt(ctx context.Context, tab *pb.Table, l *pb.Load, l
 	names, unused, err = mgr.BuildFile(ctx, load)
 	var ours *api.Error
 	switch {
-	// An api.Error is not caused by invalid input, so keep its status code instead of returning
-	// 400.
+	// An api.Error already has a status code, so keep it. Any other error is attributed to invalid
+	// input.
 	case errors.As(err, &ours):
 		return nil, nil, api.Errorf(ours.Code, "%v", err)
 	case err != nil:

@@ -76,8 +76,9 @@ const Period = 10 * time.Second
 // commitPoll is the initial interval at which a commit polls the servers' reports.
 const commitPoll = 5 * time.Millisecond
 
-// checkAcceptsFiles rejects a file load into a table that cannot take one, such as a table with key
-// constraints. It sets BesideStream for a REALTIME table.
+// checkAcceptsFiles returns an error if the table does not support file loads, for example because
+// it has key constraints. If the files are to be appended to a table that also consumes a stream,
+// it sets b.BesideStream.
 func (mgr *Manager) checkAcceptsFiles(b *pb.BeginLoad) error {
 	tab := mgr.Cluster.State().Table(b.TableId)
 	if tab == nil || b.Mode == pb.LoadMode_LOAD_SWAP || b.Mode == pb.LoadMode_LOAD_REREAD {
@@ -101,7 +102,7 @@ func (mgr *Manager) checkAcceptsFiles(b *pb.BeginLoad) error {
 	return nil
 }
 
-// Begin opens a load, or returns the existing load with the same key.
+// Begin opens a load, or returns the existing load with the same idempotency key.
 func (mgr *Manager) Begin(ctx context.Context, b *pb.BeginLoad) (*pb.Load, error) {
 	if mgr.DeepStore == nil {
 		return nil, apierr.NoDeepStore()
@@ -269,7 +270,8 @@ func (mgr *Manager) deleteLoadLeftovers(ctx context.Context, st *state.State, l 
 	if l.TableId == 0 {
 		return nil // the load produced no files
 	}
-	// Another cluster may be running a load with the same table name and ID.
+	// Delete nothing if other clusters share the deep store. One of them may be running a load with
+	// the same table name and ID, and therefore the same key prefix.
 	if others, err := archive.OtherClusters(ctx, mgr.DeepStore, st.ClusterID); err != nil || len(others) > 0 {
 		return err
 	}
@@ -320,7 +322,7 @@ func Failure(st *state.State, l *pb.Load, observed map[string]members.Observatio
 	return ""
 }
 
-// Bounds of the time that a commit waits for the servers.
+// The default and maximum time that a load commit waits for servers to load the staged segments.
 const (
 	DefaultCommitWait = 30 * time.Second
 	MaxCommitWait     = 10 * time.Minute

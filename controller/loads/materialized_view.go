@@ -30,7 +30,8 @@ import (
 // query on a broker and loads the result like a file, replacing all rows. SQL materialized views
 // are separate, and brokers refresh them; controller/DESIGN.md gives the reasons.
 
-// loadView refreshes a view unless its sources are unchanged. It returns nil if it began no load.
+// loadView refreshes a Pinot materialized view, unless its source tables are unchanged. It returns
+// the load that it started, or nil.
 func (mgr *Manager) loadView(ctx context.Context, tab *pb.Table, def *schema.Table) (*pb.Load, error) {
 	text := lookup.ViewQuery(def.Config)
 	if err := mgr.Encryption.InheritKey(ctx, tab, lookup.SourcesOfQuery(mgr.TableNames, mgr.Cluster.State(), tab, text)); err != nil {
@@ -146,8 +147,8 @@ type responseLine struct {
 	PartialResult bool
 }
 
-// copyRows converts a streamed response to JSON objects. It fails on an incomplete result or a
-// column that s lacks.
+// copyRows converts the rows of a streamed broker response to JSON objects. It fails if the result
+// is incomplete or has a column that is not in schema s.
 func copyRows(w io.Writer, answer io.Reader, s *schema.Schema) error {
 	in, out := json.NewDecoder(answer), bufio.NewWriter(w)
 	var names []string

@@ -26,10 +26,12 @@ import (
 	"github.com/alluviumdb/alluvium/internal/security/access"
 )
 
-// Pinot's tools push a segment as an archive or a URI. Its rows are rebuilt into one segment with
-// the same name. Pushing an existing name replaces that segment; because the old one is retained
-// for snapshots, the new one is called name~2, and so on. Each push records the name as its file
-// location, which lets the next push find the segment to replace.
+// Pinot's tools push a segment as an archive or a URI. Its rows are rebuilt into one Alluvium
+// segment with the same name. Pushing an existing name replaces that segment. Because the old
+// segment is retained for snapshot reads, the new one is called name~2, and so on.
+//
+// Each push records a hash of the original name in pb.Load.Files, as if it were the path of an
+// input file. The next push uses that hash to find the segment to replace.
 
 // Push holds the options and warnings of a segment upload.
 type Push struct {
@@ -168,8 +170,8 @@ func (mgr *Manager) loadPushed(ctx context.Context, p *Push, tab *pb.Table, load
 	return unused, err
 }
 
-// abortPushes aborts open pushes of a name, for example from a crashed controller. The latest push
-// wins.
+// abortPushes aborts unfinished pushes of the same segment name, such as those left by a crashed
+// controller, so that the latest push wins. place is the name's PushLocation.
 func (mgr *Manager) abortPushes(ctx context.Context, tab *pb.Table, place uint64) error {
 	for l := range mgr.Cluster.State().TableLoads(tab.Id) {
 		if l.Status != pb.LoadStatus_LOAD_OPEN || !IsPush(l) || l.Files[0] != place {
@@ -182,12 +184,14 @@ func (mgr *Manager) abortPushes(ctx context.Context, tab *pb.Table, place uint64
 	return nil
 }
 
-// IsPush distinguishes a single-segment push from a startReplaceSegments load.
+// IsPush reports whether l was started by pushing a single segment, rather than by
+// startReplaceSegments.
 func IsPush(l *pb.Load) bool {
 	return l.Mode == pb.LoadMode_LOAD_REPLACE_SEGMENTS && len(l.Files) == 2
 }
 
-// PushLocation returns the file location hash under which pushes of a segment name are recorded.
+// PushLocation hashes a segment name. A push stores the hash in pb.Load.Files, where other loads
+// store the hash of an input file's location.
 func PushLocation(name string) uint64 { return xxhash.Sum64String("pinot:" + name) }
 
 // pushedAs returns the visible segments that hold the rows pushed under name. mixed is true if they
@@ -224,7 +228,8 @@ func freeName(st *state.State, name string) string {
 	return free
 }
 
-// ExtractFile returns the first file with a base name in a tar.gz archive.
+// ExtractFile returns the contents of the first file in a tar.gz archive that has the given base
+// name.
 func ExtractFile(r io.Reader, name string) ([]byte, error) {
 	const maxUnpackedBytes, maxFileBytes = 64 << 30, 64 << 20
 	z, err := gzip.NewReader(r)
@@ -299,7 +304,8 @@ func (mgr *Manager) pushNative(ctx context.Context, p *Push, f *Upload) (tab *pb
 	return tab, name, err
 }
 
-// clearName deletes a retired segment so that its name can be reused.
+// clearName frees a segment name for reuse by deleting the retired segment (one retained only for
+// snapshot reads) that still has it.
 func (mgr *Manager) clearName(ctx context.Context, tab *pb.Table, name string) error {
 	old := mgr.Cluster.State().Segment(name)
 	if old == nil || old.TableId != tab.Id || old.RetiredMicros == 0 {

@@ -6,8 +6,8 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// A re-ingested segment is served before its file is committed. Committing the load then would be
-// rejected and would discard the work.
+// A server reports a re-ingested segment as online before the segment's file is committed. The load
+// must wait for the file, because an early commit would be rejected and the load aborted.
 func TestRereadWaitsForCommittedFiles(t *testing.T) {
 	reports := map[string]map[string]*pb.SegmentReport{"a": {"s": {Name: "s", State: "ONLINE"}}}
 	seg := &pb.Segment{Name: "s", Replicas: []string{"a"}, Status: pb.SegmentStatus_SEGMENT_ENDED}

@@ -44,7 +44,7 @@ const (
 // batchTable is the scheduler's state for one table.
 type batchTable struct {
 	msg       *pb.Table
-	def       *schema.Table // nil for a table that loads nothing
+	def       *schema.Table // nil if the table has no scheduled load
 	next      time.Time
 	running   atomic.Bool
 	lastError string // error of the last run; owned by the running goroutine
@@ -129,7 +129,7 @@ func (mgr *Manager) loadBatch(ctx context.Context, tab *pb.Table, def *schema.Ta
 		return mgr.loadView(ctx, tab, def)
 	}
 	var files []BatchFile
-	listed := map[uint64]bool{} // sources may overlap
+	listed := map[uint64]bool{} // deduplicates files that are in several sources
 	for _, s := range def.Config.Batch.Sources {
 		found, err := mgr.FindFiles(ctx, s)
 		if err == nil && len(found) == 0 && def.Config.Batch.Refresh {
@@ -206,8 +206,8 @@ func newFiles(files []BatchFile, loaded []state.LoadedFile) (out []BatchFile) {
 	return out
 }
 
-// RunNow synchronously runs a LoadTask for one table, or for all if table is "". It returns
-// Pinot-style task names.
+// RunNow runs the scheduled load of the given task kind immediately and waits for it. If table is
+// "", it does so for all tables. It returns Pinot-style task names.
 func (mgr *Manager) RunNow(ctx context.Context, kind, table string) (names []string, err error) {
 	tables := slices.Collect(mgr.Cluster.State().Tables())
 	if table != "" {

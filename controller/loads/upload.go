@@ -90,7 +90,7 @@ func (mgr *Manager) stageFile(ctx context.Context, tab *pb.Table, l *pb.Load, na
 	key := fmt.Sprintf("%s%s-%08x.seg", KeyPrefix(tab.Name, l.Id), name, f.CRC)
 	seg.Uri = mgr.DeepStore.URI(key)
 	if old := mgr.Cluster.State().Segment(name); old != nil && old.Load == l.Id && old.Uri == seg.Uri {
-		return old, nil // staged before
+		return old, nil // a retry: the same file is already staged
 	}
 	e := def.Config.Encryption
 	kept, err := objstore.PutEncrypted(ctx, mgr.DeepStore, key, io.NewSectionReader(f.file, 0, f.Size), f.Size, e.SSE, e.KMSKey, objstore.EncryptedBy(e.Key))
@@ -149,7 +149,7 @@ func CheckSegmentName(name string) error {
 	return nil
 }
 
-// Upload is a spooled file.
+// Upload is an uploaded file that has been written to a local temporary file.
 type Upload struct {
 	file vfs.File
 	Path string

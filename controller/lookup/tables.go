@@ -30,7 +30,8 @@ func ColumnNames(s *schema.Schema) []string {
 	return out
 }
 
-// TableNames returns the sorted raw names of the tables of a type, or of all tables if typ is "".
+// TableNames returns the sorted names, without the type suffix, of the tables of type typ, or of
+// all tables if typ is "".
 func TableNames(st *state.State, typ string) []string {
 	out := []string{}
 	for t := range st.Tables() {
@@ -39,7 +40,7 @@ func TableNames(st *state.State, typ string) []string {
 		}
 	}
 	slices.Sort(out)
-	return slices.Compact(out) // list a hybrid pair once
+	return slices.Compact(out) // the two tables of a hybrid table share one name
 }
 
 // TypedName returns a table's name with its type suffix, such as events_REALTIME.

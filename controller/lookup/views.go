@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// SourcesOfQuery returns the source tables of a Pinot materialized view. Names are unqualified, so
-// they match in every schema.
+// SourcesOfQuery returns the tables that the query of a Pinot materialized view reads. parseNames
+// returns names without their SQL schema, so tables with those names in any schema are included.
 func SourcesOfQuery(parseNames func(sql string) ([]string, error), st *state.State, view *pb.Table, text string) []*pb.Table {
 	if parseNames == nil {
 		return nil
@@ -53,7 +53,8 @@ func BaseTables(st *state.State, ids []uint32, but uint32) (out []*pb.Table) {
 	return out
 }
 
-// ScheduledLoadTable returns the definition of a table that has a LoadTask, or nil.
+// ScheduledLoadTable returns a table's definition if the leader loads the table on a schedule (see
+// LoadTask), and nil otherwise.
 func ScheduledLoadTable(tab *pb.Table) *schema.Table {
 	def, err := clusterstate.DecodeTable(tab)
 	if err != nil || LoadTask(def) == "" {
@@ -62,7 +63,8 @@ func ScheduledLoadTable(tab *pb.Table) *schema.Table {
 	return def
 }
 
-// LoadTask returns the type of the task with which the leader loads a table, or "".
+// LoadTask returns the type of the scheduled task that fills a table, either a materialized view
+// refresh or a batch file load. It returns "" if there is none.
 func LoadTask(def *schema.Table) string {
 	switch {
 	case ViewQuery(def.Config) != "":
@@ -73,7 +75,7 @@ func LoadTask(def *schema.Table) string {
 	return ""
 }
 
-// ViewQuery returns the query of a materialized view, "" for another table.
+// ViewQuery returns the defining query of a Pinot materialized view, or "" for an ordinary table.
 func ViewQuery(cfg *schema.TableConfig) string {
 	return cfg.Tasks[schema.TaskMaterializedView][schema.ViewQuery]
 }

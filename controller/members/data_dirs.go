@@ -37,7 +37,8 @@ func (f *dataDirs) evict(now time.Time) {
 	}
 }
 
-// claim records the sender as the user of its directory, or rejects it as a copy.
+// claim records that the sender of a heartbeat is using its data directory. It returns an error if
+// another running process reports the same directory ID, which means that the directory was copied.
 func (f *dataDirs) claim(r *pb.HeartbeatRequest, now time.Time) error {
 	if r.Folder == "" {
 		return nil

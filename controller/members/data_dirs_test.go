@@ -20,7 +20,7 @@ func TestCopiedDataDirectory(t *testing.T) {
 		}
 	}
 	beat("first", false)
-	for range 6 { // killed and started again
+	for range 6 { // the process was killed and restarted
 		beat("again", false)
 	}
 	beat("copy", false) // indistinguishable from a restart so far

@@ -8,8 +8,9 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// mergeHeartbeat expands the delta heartbeat r in place with the segment reports of last, sorted by
-// name. It returns false if r does not directly follow last.
+// mergeHeartbeat turns a delta heartbeat r into a full one, by merging it in place with the segment
+// reports of the previous heartbeat, last. The reports end up sorted by name. It returns false if r
+// does not directly follow last.
 func mergeHeartbeat(last, r *pb.HeartbeatRequest) bool {
 	byName := func(a, b *pb.SegmentReport) int { return strings.Compare(a.Name, b.Name) }
 	if !r.Continued {

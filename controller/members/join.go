@@ -20,9 +20,10 @@ const joinPeriod = time.Second
 // electionGrace is how long a controller may be without a leader before the log warns about it.
 const electionGrace = 10 * time.Second
 
-// RunJoinLoop sends join requests whenever this controller has no leader, until shutdown. The causes
-// include an empty disk, removal, a changed address and a copied data directory. If all peers are
-// empty too, it bootstraps a new cluster.
+// RunJoinLoop sends join requests to the other controllers whenever this controller has no leader,
+// until shutdown. A controller can be without a leader because its disk is empty, it was removed,
+// its address changed or its data directory is a copy. If no controller has a Raft log yet, the
+// loop bootstraps a new cluster.
 func (mgr *Voters) RunJoinLoop() {
 	lastLeader, warned := time.Now(), ""
 	for {

@@ -8,8 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// Leases records the last heartbeat of every instance. It is soft state of the leader, and safe for
-// concurrent use.
+// Leases records the last heartbeat of every instance. It exists only in the leader's memory and is
+// safe for concurrent use.
 type Leases struct {
 	lease time.Duration
 	now   func() time.Time
@@ -19,8 +19,8 @@ type Leases struct {
 	seen  map[string]report
 }
 
-// report is the latest heartbeat of an instance; beat is nil when it only
-// registered.
+// report is the latest heartbeat of an instance. beat is nil if the instance has registered but not
+// sent a heartbeat yet.
 type report struct {
 	beat *pb.HeartbeatRequest
 	at   time.Time
@@ -88,7 +88,7 @@ func (l *Leases) Alive(id string) bool {
 	return !l.seen[id].beat.GetDraining()
 }
 
-// All returns the reports with their age.
+// All returns the latest heartbeat and its age for each instance that has contacted this leader.
 func (l *Leases) All() map[string]Observation {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -115,8 +115,8 @@ type Observation struct {
 	State     string // liveness as classified by clusterstate.InstanceState
 }
 
-// NewObservation describes an instance after age without a heartbeat. heard is false if it has not
-// contacted this leader.
+// NewObservation describes an instance whose last heartbeat is age old. heard is false if the
+// instance has never contacted the current leader.
 func NewObservation(beat *pb.HeartbeatRequest, heard bool, age, lease time.Duration) Observation {
 	return Observation{Heartbeat: beat, Age: age, Alive: heard && age <= lease, State: clusterstate.InstanceState(heard, beat.GetDraining(), age, lease)}
 }

@@ -86,7 +86,7 @@ func (g *candidates) seen(r *pb.JoinRequest, now time.Time) {
 	g.m[r.Id] = candidate{r, now}
 }
 
-// all returns the unexpired requests, sorted by ID.
+// all returns the unexpired join requests, sorted by controller ID.
 func (g *candidates) all(now time.Time) []*pb.JoinRequest {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -123,7 +123,8 @@ func (mgr *Voters) Run(ctx context.Context) {
 	}
 }
 
-// reconcileMember promotes a member once it has applied index, or updates the leader's address.
+// reconcileMember promotes a non-voter to voter once it has applied the log up to index. If m is
+// the leader itself, it updates the leader's Raft address if that has changed.
 func (mgr *Voters) reconcileMember(ctx context.Context, m member, index uint64) error {
 	addr := m.Address
 	switch {
@@ -185,9 +186,9 @@ func (mgr *Voters) controllersOnce(ctx context.Context, r *pb.ControllersRequest
 // whole state.
 const changeTimeout = 50 * time.Second
 
-// Change adds a controller, removes one, or both, on the leader. The new one becomes a
-// voter before the old one is removed, which preserves the quorum. Validation comes first, and each
-// step is idempotent.
+// Change adds a controller, removes a controller, or replaces one with another. It runs on the
+// leader. In a replacement, the new controller becomes a voter before the old one is removed, which
+// preserves the quorum. The request is validated first, and each step is idempotent.
 func (mgr *Voters) Change(ctx context.Context, r *pb.ControllersRequest) (*pb.ControllersResponse, error) {
 	var done []string
 	if err := mgr.checkChange(r); err != nil {
@@ -241,7 +242,7 @@ func (mgr *Voters) checkChange(r *pb.ControllersRequest) error {
 	case r.Add != "" && !added && r.Remove == "" && len(voters) >= maxVoters:
 		return apierr.Conflict("cannot add a controller: the cluster already has the maximum of %d voters; replace one instead", len(voters))
 	case r.Remove == "" || !there && (r.Add == "" || added):
-		return nil // idempotent
+		return nil // nothing to remove, or already removed
 	case !there:
 		return apierr.NotFound("controller %s is not a member of the cluster", r.Remove)
 	}
@@ -270,8 +271,8 @@ func (mgr *Voters) checkMajority(gone string, rest map[string]string) error {
 	return nil
 }
 
-// addController adds a candidate and waits for its promotion. It returns false if that takes too
-// long for ctx.
+// addController adds a controller that has asked to join as a non-voter, and waits until it is
+// promoted to voter. It returns false if that has not happened shortly before the deadline of ctx.
 func (mgr *Voters) addController(ctx context.Context, id string) (voter bool, err error) {
 	if _, known := mgr.memberOf(id); !known {
 		for _, g := range mgr.candidates.all(mgr.Now()) {
@@ -334,7 +335,7 @@ func (mgr *Voters) removeController(ctx context.Context, id string) error {
 	return err
 }
 
-// listControllers lists the members and candidates.
+// listControllers lists the Raft members and the controllers that are waiting to be added.
 func (mgr *Voters) listControllers(status string) *pb.ControllersResponse {
 	res := &pb.ControllersResponse{Status: status}
 	st, seen := mgr.Cluster.State(), mgr.Liveness.Leases.All()

@@ -39,8 +39,9 @@ func NewTracker(cfg Config) *Tracker {
 	return &Tracker{Config: cfg, Leases: newLeases(cfg.Lease, cfg.Now)}
 }
 
-// CountPeerBrokers returns the number of live brokers that share a tenant, and thus table quotas, with
-// the broker id, including itself. It returns 0 for other roles.
+// CountPeerBrokers returns the number of live brokers that share a tenant with the given broker,
+// including that broker. Table query quotas are divided among them. It returns 0 if id is not a
+// broker.
 func (t *Tracker) CountPeerBrokers(id string) (n uint32) {
 	st := t.Cluster.State()
 	self := st.Instance(id)
@@ -80,8 +81,8 @@ func (t *Tracker) Status(ctx context.Context) (*pb.StatusResponse, error) {
 	return res, nil
 }
 
-// Observe returns the leader's view of every instance, by ID. On a follower it costs an RPC; if
-// that fails, no instance is alive.
+// Observe returns the leader's view of every instance, by ID. On a follower it makes an RPC to the
+// leader; if the RPC fails, all instances are reported as not alive.
 func (t *Tracker) Observe(ctx context.Context) map[string]Observation {
 	var out map[string]Observation
 	var leading time.Duration
@@ -141,7 +142,8 @@ func (t *Tracker) recordHeartbeat(r *pb.HeartbeatRequest) *pb.HeartbeatResponse 
 	return res
 }
 
-// StreamTimeout limits a request about a stream, across all servers tried.
+// StreamTimeout limits the total time spent asking servers about a stream, including retries on
+// other servers.
 const StreamTimeout = 10 * time.Second
 
 // TryServers calls ask on each live server until one call succeeds.

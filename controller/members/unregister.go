@@ -11,8 +11,9 @@ import (
 )
 
 // RemoveUnresponsive unregisters instances that hold no segments and have sent no heartbeat for
-// ForgetAfter. Ephemeral hosts would otherwise accumulate and keep alerts firing. Instances with
-// operator-assigned tags or pools stay, because they would come back without them.
+// ForgetAfter. Ephemeral hosts would otherwise accumulate and keep alerts firing. An instance with
+// operator-assigned tags or a pool stays registered, so that it still has those settings if it
+// returns.
 func (t *Tracker) RemoveUnresponsive(ctx context.Context) error {
 	if t.ForgetAfter <= 0 {
 		return nil

@@ -67,7 +67,7 @@ func rebalanceLimits(st *state.State) balance.Limits {
 	}
 }
 
-// diskReserve makes placement leave 1/diskReserve of each disk free.
+// diskReserve sets the disk headroom: segment placement leaves 1/diskReserve of each disk free.
 const diskReserve = 10
 
 // HealthOf converts the leader's heartbeat observations to the assign.Health that placement uses.
@@ -105,8 +105,8 @@ func (mgr *Manager) Reconcile(ctx context.Context) error {
 	return mgr.execute(ctx, mgr.balancer.Reconcile(st, mgr.HealthOf(st, mgr.Liveness.Observe(ctx)), rebalanceLimits(st), mgr.Now()))
 }
 
-// execute proposes the balancer's commands. After an error with an unknown outcome it resets the
-// balancer.
+// execute proposes the balancer's commands. If it is unknown whether a command was applied, execute
+// resets the balancer, whose in-memory state may no longer match the cluster.
 func (mgr *Manager) execute(ctx context.Context, cmds []*pb.Command) error {
 	for _, cmd := range cmds {
 		moves := cmd.GetAssignSegments().GetAssignments()
@@ -136,7 +136,8 @@ func (mgr *Manager) MoveSegments(ctx context.Context, st *state.State, job *pb.J
 	return next, mgr.execute(ctx, cmds)
 }
 
-// Reset discards the state of the previous term. Only the leader loop may call it.
+// Reset discards the balancer's in-memory state from an earlier leadership term. Only the leader
+// loop may call it.
 func (mgr *Manager) Reset() { mgr.balancer = balance.NewBalancer() }
 
 // Grace returns how long a server keeps its segments after its lease expires.

@@ -7,8 +7,9 @@ import (
 	"github.com/alluviumdb/alluvium/controller/members"
 )
 
-// setReadWatermarks records how many rows the previous replicas exposed to queries. The new replicas
-// re-ingest the segment, and use the watermark to keep reads monotonic.
+// setReadWatermarks records in each move how many rows of a consuming segment the old replicas have
+// exposed to queries. A new replica re-ingests the segment from the stream, and uses this watermark
+// to avoid serving fewer rows than clients have already seen.
 func (mgr *Manager) setReadWatermarks(moves []*pb.Assignment) {
 	reports := mgr.Liveness.Leases.All()
 	for _, a := range moves {

@@ -7,7 +7,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/members"
 )
 
-// Only departing replicas contribute to the read watermark.
+// When a consuming segment moves, the number of rows already exposed to queries is taken only from
+// the replicas that are being removed.
 func TestReadWatermark(t *testing.T) {
 	beat := func(segment string, rows uint64) members.Observation {
 		return members.Observation{Heartbeat: &pb.HeartbeatRequest{Consumers: []*pb.ConsumerReport{{Segment: "x", ShownRows: 9}, {Segment: segment, ShownRows: rows}}}}

@@ -38,8 +38,8 @@ type ScaleAdvisor struct {
 // scalingPeriod is the interval between scaling recommendations.
 const scalingPeriod = 15 * time.Second
 
-// scaling holds the latest recommendation and its history. It is soft state, so a new leader
-// recommends no scale-down until it has observed the load for a while.
+// scaling holds the latest autoscaling recommendation and its history. It is not replicated, so a
+// new leader recommends no scale-down until it has observed the load for a while.
 type scaling struct {
 	mu      sync.Mutex // guards the fields below
 	history *scale.History
@@ -74,7 +74,7 @@ type ScaleAdvice struct {
 	Groups []scale.Advice `json:"groups"`
 }
 
-// Scale returns the leader's advice.
+// Scale returns the latest autoscaling recommendation. A follower forwards the call to the leader.
 func (adv *ScaleAdvisor) Scale(ctx context.Context) (*pb.ScaleResponse, error) {
 	if !adv.Cluster.IsLeader() {
 		leader, err := adv.Cluster.LeaderClient()
@@ -128,7 +128,7 @@ func (adv *ScaleAdvisor) Recommend(st *state.State, observed map[string]members.
 	s.advice = advice
 }
 
-// groupIndex finds the group of a role and tenant.
+// groupIndex collects autoscaling groups, indexed by instance role and tenant.
 type groupIndex struct {
 	at     map[[2]string]int
 	groups []scale.Group
@@ -175,8 +175,8 @@ func scaleGroups(st *state.State, tables map[uint32]tableDemand, observed map[st
 		for _, consumer := range o.Heartbeat.GetConsumers() {
 			g := x.of(scale.Server, tables[consumer.TableId].serverTenant)
 			// If a table ingests its stream through transactional commits, only the servers that
-			// hold its buckets read the stream. Its parallelism is therefore the number of buckets,
-			// not of stream partitions.
+			// hold its buckets (write partitions) read the stream. Its parallelism is therefore the
+			// number of buckets, not of stream partitions.
 			if schema.IsWritePartition(consumer.Partition) || len(st.Partition(consumer.TableId, schema.WritePartition).GetFed()) == 0 {
 				g.Consuming++
 			}
@@ -201,7 +201,8 @@ func usageOf(beat *pb.HeartbeatRequest) scale.Instance {
 	return in
 }
 
-// replicasCollector exports the recommendation on the leader.
+// replicasCollector exports the recommended instance counts as Prometheus metrics, on the leader
+// only.
 type replicasCollector struct{ adv *ScaleAdvisor }
 
 var desiredDesc = prometheus.NewDesc("alluvium_controller_desired_replicas",

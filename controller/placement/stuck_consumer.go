@@ -18,7 +18,7 @@ const StateStuck = "STUCK"
 // the consumer stalls again soon after a move, the server was not the cause.
 const stuckCooldown = 15 * time.Minute
 
-// stuckMoves remembers which partitions were moved, and when.
+// stuckMoves records when each partition was last moved because its consumer was stuck.
 type stuckMoves struct {
 	mu sync.Mutex // guards at
 	at map[[2]uint32]time.Time

@@ -12,7 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// tenantDoc is Pinot's document of a tenant.
+// tenantDoc is a tenant definition in Pinot's JSON format.
 type tenantDoc struct {
 	Role     string `json:"tenantRole"`
 	Name     string `json:"tenantName"`
@@ -21,7 +21,8 @@ type tenantDoc struct {
 	Realtime int    `json:"realtimeInstances"`
 }
 
-// PlanTenant parses a tenant document and chooses the instances to tag, excluding taken.
+// PlanTenant parses a tenant definition and chooses untagged instances to add to the tenant. It
+// does not choose the instance IDs listed in taken.
 func (mgr *Manager) PlanTenant(b []byte, taken []string) (*tenantDoc, []*pb.TuneInstance, error) {
 	doc := &tenantDoc{}
 	if err := json.Unmarshal(b, doc); err != nil {

@@ -36,7 +36,8 @@ type closedTime struct {
 	micros int64
 }
 
-// applyAfterClosedTime applies a command on the leader, with a timestamp after the closed time.
+// applyAfterClosedTime applies a command on the leader, first raising its timestamp above the
+// closed timestamp if necessary. See closedTime.
 func (p *Proposer) applyAfterClosedTime(ctx context.Context, cmd *pb.Command) (*state.Result, error) {
 	p.closedTime.mu.RLock()
 	if closed := p.closedTime.micros; closed > 0 {
@@ -52,7 +53,8 @@ func (p *Proposer) applyAfterClosedTime(ctx context.Context, cmd *pb.Command) (*
 	return wait()
 }
 
-// closeTime executes a clusterstate.TimeBarrier on the leader.
+// closeTime executes a time barrier on the leader: it raises the closed timestamp to micros, and
+// waits until all commands enqueued earlier have been applied.
 func (p *Proposer) closeTime(ctx context.Context, micros int64) (*pb.ApplyResponse, error) {
 	if lead := time.UnixMicro(micros).Sub(p.Now()); lead > maxClockLead {
 		return &pb.ApplyResponse{Code: http.StatusConflict, Error: fmt.Sprintf("the broker's clock is %v ahead of the controller's", lead.Round(time.Second))}, nil

@@ -33,13 +33,13 @@ type commitCombiner struct {
 // feederSet tracks the servers that commit stream records to one table, and their current round of
 // proposals.
 type feederSet struct {
-	activeUntil map[string]time.Time // by feeder
+	activeUntil map[string]time.Time // when each server stops counting as active
 	round       *combineRound        // nil if no proposal is waiting
 }
 
 type combineRound struct {
 	proposals []*feederProposal
-	awaited   map[string]time.Time // the active feeders that have not proposed yet
+	awaited   map[string]time.Time // active servers that have not proposed in this round
 	complete  chan struct{}        // closed when awaited is empty
 	applied   chan struct{}        // closed when the proposals have their results
 }
@@ -83,7 +83,8 @@ func (c *commitCombiner) propose(cmd *pb.Command, hint *pb.CombineHint) (*pb.App
 	return p.res, p.err
 }
 
-// join adds a proposal to its table's round, which it starts if necessary.
+// join adds a proposal to the batch (round) being collected for its table, starting a new round if
+// necessary. first is true if it did.
 func (c *commitCombiner) join(p *feederProposal, feeder string, interval time.Duration) (set *feederSet, round *combineRound, first bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -99,8 +100,8 @@ func (c *commitCombiner) join(p *feederProposal, feeder string, interval time.Du
 	if first = set.round == nil; first {
 		set.round = &combineRound{awaited: maps.Clone(set.activeUntil), complete: make(chan struct{}), applied: make(chan struct{})}
 	}
-	// The entry expires after 1.5 intervals, so once a feeder misses a round, later rounds do not
-	// wait for it.
+	// A server counts as active for 1.5 commit intervals, so once it misses a round, later rounds
+	// do not wait for it.
 	set.activeUntil[feeder] = now.Add(interval * 3 / 2)
 	round = set.round
 	round.proposals = append(round.proposals, p)
@@ -145,7 +146,8 @@ func combine(proposals []*feederProposal) *pb.Command {
 	}
 }
 
-// applyCombined applies a command on behalf of several callers, so none of them may cancel it.
+// applyCombined applies a merged commit. It uses the proposer's own context, because several
+// callers share the commit and none of them should be able to cancel it.
 func (p *Proposer) applyCombined(cmd *pb.Command) (*pb.ApplyResponse, error) {
 	ctx, cancel := context.WithTimeout(p.Ctx, ForwardTimeout)
 	defer cancel()

@@ -29,7 +29,8 @@ func TestCommitCombiner(t *testing.T) {
 			log <- fmt.Sprint(token, "@", time.Now().UnixMilli()%interval.Milliseconds())
 			return &pb.ApplyResponse{}, nil
 		}}
-		// The feeders of a round propose 10 ms apart. "!" marks a stale proposal.
+		// round makes the listed servers propose commits 10 ms apart, and checks which commits are
+		// applied. "!" marks a stale proposal, which must be rejected.
 		round := func(feeders string, want ...string) {
 			t.Helper()
 			var proposing sync.WaitGroup

@@ -100,7 +100,8 @@ func (p *Proposer) Propose(ctx context.Context, cmd *pb.Command) (*pb.ApplyRespo
 	hasTime := cmd.TimeMicros != 0
 	backoff := retry.Backoff{Min: MinBackoff, Max: MaxBackoff}
 	for {
-		// Each attempt gets a fresh timestamp; closedTime explains why.
+		// Give each attempt a fresh timestamp. A new leader does not know the old leader's closed
+		// timestamp, so a stale one could commit at a time that readers have already queried.
 		if !hasTime {
 			cmd.TimeMicros = p.Now().UnixMicro()
 		}
@@ -257,7 +258,8 @@ func (p *Proposer) leaderIndex(ctx context.Context) (uint64, error) {
 	return res.GetIndex(), err
 }
 
-// ForwardError converts the error of a forwarded call. After a timeout, the outcome is uncertain.
+// ForwardError converts the error of a call that was forwarded to the leader. A timeout becomes
+// raft.ErrUncertain, because the leader may have executed the call.
 func ForwardError(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return fmt.Errorf("%w: %w", raft.ErrUncertain, ctx.Err())
@@ -284,7 +286,7 @@ func BatchOf(cmds []*pb.Command, user, key string) *pb.Command {
 	return &pb.Command{Key: cmp.Or(key, NewKey()), User: user, Body: &pb.Command_Batch{Batch: &pb.Batch{Commands: cmds}}}
 }
 
-// ProposeLoad proposes a command whose result is a load.
+// ProposeLoad proposes a command that acts on a batch load, and returns the resulting load.
 func (p *Proposer) ProposeLoad(ctx context.Context, cmd *pb.Command) (*pb.Load, error) {
 	res, err := p.Propose(ctx, cmd)
 	if err != nil {

@@ -84,8 +84,9 @@ func (p *Proposer) hasUnregisteredVoter() bool {
 	return false
 }
 
-// commandLevel returns the highest command version that all voters support, and the voters at that
-// version. An unregistered voter counts as the previous release.
+// commandLevel returns the highest command version that all voters support, and the voters that
+// support nothing newer. A voter that has not registered yet is assumed to run the previous
+// release.
 func commandLevel(voters map[string]string, self string, st *state.State) (level uint32, behind []string) {
 	level = cmdversion.Newest
 	for id := range voters {
@@ -108,7 +109,8 @@ func commandLevel(voters map[string]string, self string, st *state.State) (level
 	return level, behind
 }
 
-// VotersVersion returns the highest command version that all voters support, and the voters at it.
+// VotersVersion returns the highest command version that all voters support, and the voters that
+// support nothing newer.
 func (p *Proposer) VotersVersion(st *state.State) (uint32, []string) {
 	return commandLevel(p.Node.Voters(), p.ID, st)
 }

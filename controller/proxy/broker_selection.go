@@ -21,15 +21,16 @@ func (c *Client) BrokersOfQuery(ctx context.Context, text string) []*pb.Instance
 	return live
 }
 
-// ServesAll reports whether a broker serves every table. Each element is one table or a hybrid
-// pair.
+// ServesAll reports whether a broker serves every table. Each element of tables holds one table, or
+// the REALTIME and OFFLINE tables of a hybrid table, of which one is enough.
 func ServesAll(broker *pb.Instance, tables [][]*pb.Table) bool {
 	return !slices.ContainsFunc(tables, func(halves []*pb.Table) bool {
 		return !slices.ContainsFunc(halves, func(t *pb.Table) bool { return clusterstate.BrokerServes(broker, t) })
 	})
 }
 
-// TablesOfQuery returns the tables that a query reads, grouping hybrid pairs.
+// TablesOfQuery returns the tables that a query reads. The REALTIME and OFFLINE tables of a hybrid
+// table share one element of the result.
 func (c *Client) TablesOfQuery(text string) (out [][]*pb.Table) {
 	if c.TableNames == nil {
 		return nil

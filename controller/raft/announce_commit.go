@@ -9,7 +9,8 @@ import (
 // CommitTimeout. In an idle cluster, a request that waits for an entry on a follower would
 // therefore be delayed by that timeout. AnnounceCommit avoids the delay.
 
-// announceDelay is how long to wait for another entry to carry the commit index.
+// announceDelay is how long AnnounceCommit waits before it appends a barrier. If another entry is
+// appended in that time, it delivers the commit index to followers instead.
 const announceDelay = time.Millisecond
 
 // AnnounceCommit makes followers learn promptly that index is committed, by appending a barrier if
@@ -27,8 +28,8 @@ func (n *Node) AnnounceCommit(index uint64) {
 	})
 }
 
-// Expect records that a broker is waiting for index. Broker watches then report the index as soon
-// as it is applied, even if it has no changes for them.
+// Expect records that a broker is waiting for a log index. The watch streams to brokers then report
+// that index as soon as it is applied, even if the entry changed nothing that brokers watch.
 func (n *Node) Expect(index uint64) {
 	if raise(&n.expected, index) {
 		n.fsm.mu.Lock()

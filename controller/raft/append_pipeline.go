@@ -6,10 +6,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// appendPipeline works around a deadlock in the library's pipelined replication. The library stops
-// reading responses after the first rejection, but may still send requests. The second unread
-// request blocks the sender forever, so the follower gets no more entries in this term and Shutdown
-// never returns. Closing the pipeline after a rejection releases the sender.
+// appendPipeline works around a deadlock in the pipelined replication of hashicorp/raft.
+//
+// The library stops reading responses after the first rejection, but may still send requests. Once
+// two responses are unread, the sender blocks forever, so the follower gets no more entries in this
+// term and Shutdown never returns. Closing the pipeline after a rejection releases the sender.
 type appendPipeline struct {
 	raft.AppendPipeline
 	responses chan raft.AppendFuture
@@ -28,7 +29,8 @@ func (g *guardedTransport) AppendEntriesPipeline(id raft.ServerID, to raft.Serve
 	return p, nil
 }
 
-// forwardResponses passes responses to the library, up to and including the first rejection.
+// forwardResponses passes AppendEntries responses to hashicorp/raft, up to and including the first
+// rejection, and then closes the pipeline.
 func (p *appendPipeline) forwardResponses(ctx context.Context) {
 	defer p.Close()
 	for {

@@ -9,7 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// Like the library, the test stops reading responses at the first rejection but keeps sending.
+// Like hashicorp/raft, the test stops reading pipelined responses at the first rejection but keeps
+// sending requests. The sender must not block forever.
 func TestRejectionDoesNotBlockPipeline(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		n := open(t, Config{ID: "a"})

@@ -53,7 +53,8 @@ func (r *catchUp) load() error {
 	return nil
 }
 
-// begin disables voting like guard, and persists that in catchUpFile so that it survives a restart.
+// begin disables voting until the node has caught up. Unlike guard, it also writes catchUpFile, so
+// that voting stays disabled after a restart.
 func (r *catchUp) begin() error {
 	r.guard()
 	return r.save(notAdmitted)
@@ -118,7 +119,7 @@ func moveAside(dir, aside string) error {
 	return syncDir(dir)
 }
 
-// vote is the term and vote from the library's stable store.
+// vote holds the current term and the last vote, as read from Raft's stable store.
 type vote struct {
 	numbers map[string]uint64
 	voted   []byte
@@ -144,7 +145,7 @@ func readVote(s raft.StableStore) vote {
 	return v
 }
 
-// save writes the vote into a new log.
+// save writes the term and vote to a new stable store in dir.
 func (v vote) save(dir string) error {
 	st, err := openLog(dir, nil, newLogger(nil))
 	if err != nil {
@@ -185,11 +186,12 @@ func (g *guardedTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	g.NetworkTransport.SetHeartbeatHandler(g.untilClosed(handle))
 }
 
-// untilClosed returns a handler that close waits for, and that rejects heartbeats afterwards.
+// untilClosed wraps a heartbeat handler, so that close waits for running calls and later heartbeats
+// are rejected.
 //
-// The library handles heartbeats on the goroutines of the transport, which its Shutdown does not
-// wait for. A heartbeat with a new term writes to the stable store, and the library panics if that
-// store has been closed in the meantime.
+// hashicorp/raft handles heartbeats on the transport's goroutines, which its Shutdown does not wait
+// for. A heartbeat with a new term writes to the stable store, and the library panics if that store
+// has been closed in the meantime.
 func (g *guardedTransport) untilClosed(handle func(raft.RPC)) func(raft.RPC) {
 	return func(rpc raft.RPC) {
 		g.heartbeats.RLock()

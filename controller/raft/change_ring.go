@@ -54,7 +54,8 @@ func (r *changeRing) add(index uint64, changes []*pb.Change, before []*pb.Segmen
 	r.entries = r.entries[drop:]
 }
 
-// weight returns the number of changes, plus a surcharge for inline rows (see ringUnit).
+// weight returns how much a list of changes counts towards the buffer's size limit: one per change,
+// plus one per ringUnit bytes of inline row data.
 func weight(changes []*pb.Change) int {
 	n := len(changes)
 	for _, c := range changes {
@@ -63,7 +64,7 @@ func weight(changes []*pb.Change) int {
 	return n
 }
 
-// reset empties the ring and sets its floor.
+// reset discards all buffered changes. The ring then covers only changes after index.
 func (r *changeRing) reset(index uint64) { *r = changeRing{floor: index} }
 
 // since returns the entries after index, which are immutable. ok is false if some have been

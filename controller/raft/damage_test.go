@@ -211,8 +211,8 @@ func lastIndex(t *testing.T, dir string) uint64 {
 	return last
 }
 
-// TestLogAfterDowngrade accepts entries without checksums in a new term, but not in the middle of
-// one.
+// TestLogAfterDowngrade checks that log entries without checksums are accepted from the start of a
+// new term, as after a downgrade, but are treated as corrupt in the middle of a term.
 func TestLogAfterDowngrade(t *testing.T) { testutil.VirtualTime(t, testLogAfterDowngrade) }
 
 func testLogAfterDowngrade(t *testing.T) {
@@ -257,7 +257,7 @@ func testLogWithoutChecksums(t *testing.T) {
 		if got := schemas(n); strings.Join(got, " ") != strings.Join(want, " ") {
 			t.Errorf("state %v", got)
 		}
-		set(t, n, "schema00") // entries with a checksum follow
+		set(t, n, "schema00") // append a checksummed entry after the old entries
 		want[0] = "schema00=schema00"
 		n.Close()
 	}
@@ -310,7 +310,7 @@ func testCatchUpAfterCorruption(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	flip(t, names[0], bytes.Index(log, []byte("x10")), 3) // inside an entry, because padding is not verified
+	flip(t, names[0], bytes.Index(log, []byte("x10")), 3) // corrupt an entry, because a flipped bit in padding goes undetected
 	n := start(hurt)
 	nodes[hurt] = n
 	if aside, _ := filepath.Glob(filepath.Join(dirs[hurt], "damaged-*")); len(aside) == 0 {

@@ -132,7 +132,7 @@ func (n *Node) guardDisk(st *stores, check func() error) *diskGuard {
 		n.fsm.log.Error("this controller rejects changes until its disk is writable again", "err", err)
 		n.fsm.mu.Lock()
 		defer n.fsm.mu.Unlock()
-		n.fsm.wake() // watchers and waiting requests move to another controller
+		n.fsm.wake() // so that watchers and waiting requests fail over to another controller
 	}}
 }
 
@@ -148,5 +148,5 @@ func (n *Node) RetryDisk() {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	_ = d.write(func() error { return d.StableStore.SetUint64([]byte("DiskCheck"), 1) }) // DiskError reports it
+	_ = d.write(func() error { return d.StableStore.SetUint64([]byte("DiskCheck"), 1) }) // a failure is reported by DiskError
 }

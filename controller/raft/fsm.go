@@ -71,7 +71,8 @@ func (f *fsm) Apply(l *raft.Log) any {
 	return res
 }
 
-// step publishes a new state.
+// step publishes a new state and wakes waiters. keep updates the buffer of recent changes under the
+// same lock.
 func (f *fsm) step(next *state.State, keep func(*changeRing)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -132,7 +133,7 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	return snapshot{f.state(), f}, nil
 }
 
-// snapshot writes one state.
+// snapshot implements raft.FSMSnapshot for one immutable version of the state.
 type snapshot struct {
 	st  *state.State
 	fsm *fsm

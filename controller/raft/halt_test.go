@@ -17,7 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 )
 
-// newer is a command of a release that does not exist yet.
+// newer returns an encoded command whose version is too new for this release.
 func newer(t *testing.T) []byte {
 	t.Helper()
 	raw, err := proto.Marshal(&pb.Command{Version: cmdversion.Newest + 1, Release: "9.9",

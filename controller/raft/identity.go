@@ -13,7 +13,7 @@ import (
 // idFile stores the node's Raft server ID, which stays the same when its address changes.
 const idFile = "id"
 
-// Identity returns the id that a data directory belongs to, "" for a new one.
+// Identity returns the controller ID stored in a data directory, or "" if the directory is new.
 func Identity(dir string) (string, error) {
 	b, err := os.ReadFile(filepath.Join(dir, idFile))
 	if errors.Is(err, fs.ErrNotExist) {

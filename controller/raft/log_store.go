@@ -38,9 +38,11 @@ type logStore struct {
 	box    *crypt.LogCipher
 	mark   *os.File
 	summed termIndex
-	// writing serializes log changes with seal.
+	// writing serializes appends, deletions and the forced file rotation in seal.
 	writing sync.Mutex
-	filled  bool // seal's filler entry may still be in the log; guarded by writing
+	// filled is true while the padding entry that seal appends may still be in the log. It is
+	// guarded by writing.
+	filled bool
 }
 
 // termIndex holds the lowest index of each term that is known to have a checksum.
@@ -62,7 +64,8 @@ func (t *termIndex) add(term, index uint64) {
 	}
 }
 
-// covers reports whether an entry must have a checksum.
+// covers reports whether a log entry must have a checksum, because an entry of the same term at or
+// before that index is known to have one.
 func (t *termIndex) covers(term, index uint64) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -70,7 +73,7 @@ func (t *termIndex) covers(term, index uint64) bool {
 	return ok && index >= first
 }
 
-// truncate removes the records at or after index from.
+// truncate forgets the terms whose first checksummed entry is at or after index from.
 func (t *termIndex) truncate(from uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -89,7 +92,7 @@ func newLogStore(inner raft.LogStore, dir string, box *crypt.LogCipher) (*logSto
 	return &logStore{LogStore: inner, box: box, mark: f}, nil
 }
 
-// Close closes the mark file, but not the log.
+// Close closes the file that records the last log index. It does not close the underlying log.
 func (s *logStore) Close() error { return s.mark.Close() }
 
 // IsMonotonic implements raft.MonotonicLogStore.
@@ -172,7 +175,7 @@ func (s *logStore) checkEntry(index uint64, l *raft.Log) error {
 	case l.Index != index:
 		return fmt.Errorf("entry %d of the log is %w: it has index %d", index, ErrDamaged, l.Index)
 	case len(l.Extensions) == 0 && !s.summed.covers(l.Term, index):
-		return nil // legacy entry
+		return nil // written by an older release, without a checksum
 	case !bytes.Equal(l.Extensions, entrySum(l)):
 		return fmt.Errorf("entry %d of the log is %w: checksum mismatch", index, ErrDamaged)
 	}

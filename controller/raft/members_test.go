@@ -14,7 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 )
 
-// cluster bootstraps the state of a lone node, so that it has an id.
+// cluster initializes the state of a single node with the given cluster ID.
 func cluster(t *testing.T, n *Node, id string) {
 	t.Helper()
 	lead(t, n)
@@ -123,7 +123,7 @@ func testForeignNode(t *testing.T) {
 	set(t, n, "own")
 	lead(t, other)
 	set(t, other, "more")
-	time.Sleep(300 * time.Millisecond) // long enough for several attempts
+	time.Sleep(300 * time.Millisecond) // long enough for several replication attempts
 	if other.State().Schema("own") != nil || other.State().ClusterID != "c2" || !other.IsLeader() {
 		t.Error("the log of another cluster was taken over")
 	}

@@ -101,7 +101,7 @@ type Node struct {
 	snaps     raft.SnapshotStore
 	watchers  atomic.Int64
 	announced atomic.Uint64 // highest index passed to AnnounceCommit
-	expected  atomic.Uint64 // the last entry that brokers wait for, see Expect
+	expected  atomic.Uint64 // highest index passed to Expect
 	lead      chan bool
 	pending   pending
 
@@ -174,8 +174,8 @@ func (n *Node) open(cfg Config) error {
 	return n.run(conf, st)
 }
 
-// run starts the library with elections disabled, and enables them unless the node must catch up
-// first.
+// run starts hashicorp/raft with elections disabled, and then enables them unless the node must
+// catch up first.
 func (n *Node) run(conf *raft.Config, st *stores) (err error) {
 	conf.HeartbeatTimeout, conf.ElectionTimeout = never, never
 	transport := &snapshotLoopDetector{guardedTransport: n.votes, past: make(chan uint64, 1)}
@@ -185,7 +185,9 @@ func (n *Node) run(conf *raft.Config, st *stores) (err error) {
 	n.workers.Go(func() { n.breakSnapshotLoops(transport.past) })
 	members := n.Members()
 	if i := slices.IndexFunc(members, func(m Member) bool { return m.ID == n.id }); i >= 0 && len(members) > 1 && members[i].Address != n.advertise {
-		n.catchUp.guard() // the directory was copied or moved: wait for the leader to admit it
+		// The node's address has changed, so its data directory was copied or moved. Do not vote
+		// until the leader has admitted the node again.
+		n.catchUp.guard()
 	}
 	if n.CatchingUp() {
 		n.workers.Go(n.awaitCatchUp)
@@ -262,7 +264,8 @@ func (n *Node) result(ctx context.Context, f raft.ApplyFuture) (*state.Result, e
 	return res, nil
 }
 
-// wait waits for a pending proposal and maps the library's errors to this package's.
+// wait waits for a pending proposal, and converts hashicorp/raft errors to ErrNotLeader, ErrClosed
+// or ErrUncertain.
 func (n *Node) wait(ctx context.Context, f raft.Future) error {
 	done := make(chan error, 1)
 	go func() {

@@ -17,17 +17,17 @@ const (
 )
 
 var (
-	// peerFailure matches the library's messages about an unreachable peer.
+	// peerFailure matches the log messages of hashicorp/raft about an unreachable peer.
 	peerFailure = regexp.MustCompile(`^failed to (heartbeat to|appendEntries to|pipeline appendEntries|start pipeline replication to|make requestVote RPC|contact:)`)
 	peerAddress = regexp.MustCompile(`(?:peer|target|server-id)="?(\{[^}]*\}|\S+)`)
-	// routineEvent matches the library's messages about events that every restart or election causes.
+	// routineEvent matches the log messages of hashicorp/raft that any restart or election causes.
 	routineEvent = regexp.MustCompile(`^(heartbeat timeout reached|Election timeout reached|rejecting (pre-)?vote request since (we have a leader|our last)|` +
 		`appendEntries rejected, sending older logs|failed to get previous log|peer has newer term|` +
 		`failed to (decode incoming command|flush response|accept connection).*(use of closed network connection|connection reset by peer|broken pipe|transport shutdown))`)
 )
 
-// peerOutages limits the library's messages about unreachable peers, which it logs as errors several
-// times per second even during a rolling restart. It is safe for concurrent use.
+// peerOutages rate-limits log messages about unreachable peers. hashicorp/raft logs them as errors
+// several times per second, even during a rolling restart. It is safe for concurrent use.
 type peerOutages struct {
 	mu     sync.Mutex
 	byPeer map[string]outage

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// pending counts in-flight proposals. The library never completes the futures that are queued at
-// shutdown, so Close drains them first.
+// pending counts in-flight proposals. hashicorp/raft never completes the futures that are still
+// queued at shutdown, so Close waits for the proposals first.
 type pending struct {
 	mu     sync.Mutex
 	n      int

@@ -9,7 +9,9 @@ import (
 
 // TestCloseCompletesProposals checks that concurrent proposals all return when a node closes.
 func TestCloseCompletesProposals(t *testing.T) {
-	t.Parallel() // on the real clock, because the proposers never block
+	// This test uses the real clock. The proposing goroutines never go idle, so virtual time would
+	// not advance.
+	t.Parallel()
 	for range 5 {
 		n := open(t, Config{ID: "a"})
 		lead(t, n)

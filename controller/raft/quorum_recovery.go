@@ -17,7 +17,7 @@ import (
 // Survivor is the state read from the data directory of a stopped controller, for recovery from a
 // loss of quorum.
 type Survivor struct {
-	// State is nil if the directory holds none.
+	// State is nil if the directory contains no cluster state.
 	State *state.State
 	// Term is the term of the last log entry.
 	Term uint64
@@ -25,10 +25,9 @@ type Survivor struct {
 	Time time.Time
 }
 
-// ReadSurvivor reads the directory of a stopped node.
-//
-// Like the library's RecoverCluster, it applies every intact log entry. A follower does not know
-// which of its last entries were committed, and any of them may have been acknowledged.
+// ReadSurvivor reads the cluster state from the directory of a stopped node. Like RecoverCluster in
+// hashicorp/raft, it applies every intact log entry, committed or not. A follower does not know
+// which of its last entries were committed, and any of them may have been acknowledged to a client.
 func ReadSurvivor(dir string, box *crypt.LogCipher, log *slog.Logger) (survivor Survivor, err error) {
 	if !HasState(dir) {
 		return Survivor{}, nil

@@ -99,7 +99,7 @@ func (s *stores) loadSnapshot(aside string, log *slog.Logger) (g *goodState, dam
 	return g, damaged, g.fsm.Restore(r)
 }
 
-// lastGood replays snapshot and log up to the first damage.
+// lastGood restores the newest intact snapshot and replays the log up to the first corrupt entry.
 func (s *stores) lastGood(rec *Recovery, log *slog.Logger) (*goodState, error) {
 	g, damaged, err := s.loadSnapshot(rec.Aside, log)
 	if err != nil {
@@ -109,7 +109,7 @@ func (s *stores) lastGood(rec *Recovery, log *slog.Logger) (*goodState, error) {
 	if s.logs != nil {
 		cause := g.replay(s.logs.(*logStore), rec)
 		if errors.Is(cause, vfs.ErrLocked) {
-			return nil, cause // nothing is damaged
+			return nil, cause // the encryption key is unavailable; the log is not corrupt
 		}
 		whole = whole && cause == nil
 	}

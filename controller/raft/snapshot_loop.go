@@ -17,7 +17,7 @@ import (
 // snapshotLoopDetector is a transport that detects followers in a snapshot loop.
 type snapshotLoopDetector struct {
 	*guardedTransport
-	ends sync.Map    // by follower: its last index when it rejected entries
+	ends sync.Map    // last log index that each follower reported when it rejected entries
 	past chan uint64 // an index that the next snapshot must exceed
 }
 
@@ -43,7 +43,8 @@ func (o *snapshotLoopDetector) InstallSnapshot(id raft.ServerID, to raft.ServerA
 	return o.guardedTransport.InstallSnapshot(id, to, req, res, data)
 }
 
-// breakSnapshotLoops takes a snapshot past each received index, until the node closes.
+// breakSnapshotLoops unblocks followers that keep receiving the same snapshot. For each log index
+// received on past, it takes a snapshot at a higher index. It runs until the node closes.
 func (n *Node) breakSnapshotLoops(past <-chan uint64) {
 	for {
 		select {

@@ -20,12 +20,12 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
-// snapshotDir is where the library keeps snapshots below the raft directory.
+// snapshotDir is the subdirectory of the Raft directory in which hashicorp/raft stores snapshots.
 const snapshotDir = "snapshots"
 
-// snapshotStore adds encryption to the library's store, and a sidecar checksum for meta.json
-// (index, term, voters), which the library's checksum omits. Snapshots from older releases have no
-// sidecar.
+// snapshotStore wraps the file snapshot store of hashicorp/raft. It adds encryption, and a sidecar
+// file with a checksum of meta.json (index, term, voters), which the library's own checksum does
+// not cover. Snapshots from older releases have no sidecar.
 type snapshotStore struct {
 	raft.SnapshotStore
 	dir string
@@ -39,8 +39,9 @@ const (
 
 // Create implements raft.SnapshotStore.
 func (s *snapshotStore) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration, at uint64, t raft.Transport) (raft.SnapshotSink, error) {
-	// The library names a snapshot after its term, its index and the current millisecond. Wipe takes
-	// two snapshots at one index; under the same name the second would fail and leave its files behind.
+	// Sleep to get a unique snapshot name. hashicorp/raft names a snapshot after its term, its
+	// index and the current millisecond, and Wipe takes two snapshots at the same index. With a
+	// duplicate name, the second would fail and leave its files behind.
 	time.Sleep(time.Millisecond)
 	sink, err := s.SnapshotStore.Create(v, index, term, c, at, t)
 	if err != nil {
@@ -136,8 +137,8 @@ func (s *snapshotStore) readSnapshot(id string) error {
 	return err
 }
 
-// newest returns the newest good snapshot, nil if there is none. Damaged ones are
-// moved out of the way, into the directory aside, and reported.
+// newest returns the newest intact snapshot, or nil if there is none. It moves corrupt snapshots to
+// the directory aside and returns their errors in damaged.
 func (s *snapshotStore) newest(aside string) (best *raft.SnapshotMeta, damaged []error, err error) {
 	entries, err := os.ReadDir(s.dir)
 	if err != nil {

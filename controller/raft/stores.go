@@ -16,7 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/security/crypt"
 )
 
-// logDir holds the log below the raft directory.
+// logDir is the subdirectory of the Raft directory that holds the log.
 const logDir = "log"
 
 // stores holds a node's log store, stable store (term and vote) and snapshot store.
@@ -42,7 +42,7 @@ func openLog(dir string, box *crypt.LogCipher, logger hclog.Logger) (*stores, er
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return nil, fmt.Errorf("could not access the Raft directory: %w", err)
 	}
-	meta := &metadb.BoltMetaDB{} // the WAL does not close it
+	meta := &metadb.BoltMetaDB{} // closed separately, because the WAL does not close it
 	opened, err := openWAL(path, logger, meta)
 	if isDiskFull(err) {
 		return nil, errors.Join(fmt.Errorf("could not open the Raft log in %s: %w", path, err), meta.Close())
@@ -68,7 +68,8 @@ func openLog(dir string, box *crypt.LogCipher, logger hclog.Logger) (*stores, er
 	return st, nil
 }
 
-// openWAL opens the library's log, recovering from the panic that a corrupt length can cause.
+// openWAL opens the write-ahead log. The WAL library can panic on a corrupt length field, so
+// openWAL converts a panic to an error.
 func openWAL(path string, logger hclog.Logger, meta *metadb.BoltMetaDB) (log *wal.WAL, err error) {
 	defer func() {
 		if p := recover(); p != nil {

@@ -31,7 +31,7 @@ type streamLayer struct {
 	net.Listener
 	advertise string
 	secret    []byte
-	cluster   func() string // "" while it is not known
+	cluster   func() string // returns the cluster ID, or "" if it is not known yet
 	dial      func(addr string, timeout time.Duration) (net.Conn, error)
 	preAuth   *auth.PreAuthLimiter
 
@@ -94,8 +94,8 @@ func (s *streamLayer) Accept() (net.Conn, error) {
 	return &acceptedConn{Conn: c, layer: s, preAuthSlot: s.preAuth.Acquire(c)}, nil
 }
 
-// closeAccepted closes the accepted connections, which the library leaves open at shutdown. Close
-// the listener first.
+// closeAccepted closes the accepted connections, which hashicorp/raft leaves open at shutdown. The
+// caller must close the listener first.
 func (s *streamLayer) closeAccepted() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -124,7 +124,7 @@ type acceptedConn struct {
 func (c *acceptedConn) Read(p []byte) (int, error) {
 	c.once.Do(func() {
 		if withDeadline(c.Conn, c.layer.acceptHandshake) != nil {
-			c.err = io.EOF // the library would log any other error
+			c.err = io.EOF // hashicorp/raft would log any other error
 		}
 		c.preAuthSlot.Release()
 	})

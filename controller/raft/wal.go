@@ -15,10 +15,10 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// rotatingWAL is the library's log, extended to finish an interrupted rotation.
+// rotatingWAL wraps the write-ahead log so that it can finish an interrupted file rotation.
 //
-// The library seals a full file and creates the next one in the background. If that fails, for
-// example because the disk is full, it rejects every later append with ErrSealed.
+// The WAL library seals a full file and creates the next one in the background. If that fails, for
+// example because the disk is full, the library rejects every later append with ErrSealed.
 type rotatingWAL struct {
 	dir    string
 	logger hclog.Logger
@@ -28,7 +28,8 @@ type rotatingWAL struct {
 	log *wal.WAL
 }
 
-// sharedMeta keeps a log from closing the metadata that its successor uses.
+// sharedMeta is a metadata store whose Close does nothing. When the WAL is reopened, the old and
+// new instances share the store, so closing the old WAL must leave it open.
 type sharedMeta struct{ types.MetaStore }
 
 // Close implements io.Closer.
@@ -89,7 +90,8 @@ func (w *rotatingWAL) finishRotation() error {
 	return old.Close()
 }
 
-// recordSeal updates the metadata if it still lists the sealed file as the last one.
+// recordSeal completes the metadata update of an interrupted rotation. If the last file in the
+// metadata is sealed on disk, it marks the file as sealed and adds an entry for the next file.
 func (w *rotatingWAL) recordSeal() error {
 	st, err := w.meta.Load(w.dir)
 	if err != nil {
@@ -117,7 +119,8 @@ func (w *rotatingWAL) recordSeal() error {
 		Codec: tail.Codec, SizeLimit: tail.SizeLimit, CreateTime: time.Now(),
 	}
 	tail.SealTime, tail.MaxIndex, tail.IndexStart = next.CreateTime, last, indexStart
-	// Reads of a sealed file go through its index, which a crash may have left incomplete.
+	// Verify that the last entry is readable. Reads of a sealed file use the file's index, which a
+	// crash may have left incomplete.
 	reader, err := files.Open(*tail)
 	if err != nil {
 		return err

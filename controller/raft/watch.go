@@ -16,8 +16,8 @@ const (
 	// maxChangesPerEvent is the maximum number of changes in one watch event. It is exceeded only if a
 	// single command made more changes.
 	maxChangesPerEvent = 512
-	// batchDelay is how long a watcher batches changes when there are more than fewWatchers, so
-	// that not every command wakes every watcher.
+	// batchDelay is how long a watcher waits to batch changes when the number of watchers exceeds
+	// fewWatchers, so that not every command wakes every watcher.
 	batchDelay  = 5 * time.Millisecond
 	fewWatchers = 16
 	// progressPeriod is how often a watcher is sent the current index if no change concerns it.
@@ -118,7 +118,8 @@ func (w *watcher) catchUp(first bool) (<-chan struct{}, error) {
 }
 
 // sendToBroker sends changes together with the tables newly assigned to the broker. Otherwise the
-// broker could see a table's creation index and conclude that the table does not exist.
+// broker could reach the log index at which a table was created without having received the table,
+// and would conclude that the table does not exist.
 func (w *watcher) sendToBroker(st *state.State, changes []*pb.Change) (err error) {
 	ok := w.of.Broker.SyncTables(st, time.Now(), lingerTime(st), func(c *pb.Change) bool {
 		// Never end an event at a table definition, because the two tables of a hybrid table must
@@ -165,9 +166,9 @@ func (w *watcher) sendEvent(changes []*pb.Change) error {
 // limit must let it switch to another controller before its queries time out.
 const watchCatchUpTimeout = time.Second
 
-// watchFrom returns the index at which to start. If the watcher is ahead, a follower waits to catch
-// up. A leader that has applied all commits concludes that the index is from another cluster, and
-// returns 0.
+// watchFrom returns the log index at which a watch starts. If the requested index is ahead of this
+// node, a follower waits to catch up. An up-to-date leader concludes that the index is from another
+// cluster, and returns 0 so that the watcher gets a full snapshot.
 func (n *Node) watchFrom(ctx context.Context, from uint64) (uint64, error) {
 	if from <= n.State().Index {
 		return from, nil

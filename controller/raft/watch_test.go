@@ -11,7 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// Without WithinMillis, a client cannot detect a controller that falls silent after its first event.
+// The first watch event must include WithinMillis, the maximum time until the next event. Otherwise
+// a client could not detect a controller that hangs after sending that event.
 func TestFirstWatchEventHasDeadline(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		n := open(t, Config{ID: "a"})
@@ -31,7 +32,7 @@ func TestFirstWatchEventHasDeadline(t *testing.T) {
 // over to another controller within that time.
 func TestLaggingFollowerRejectsWatchPromptly(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
-		n := open(t, Config{ID: "a", Peers: map[string]string{"a": "127.0.0.1:1", "b": "127.0.0.1:2"}}) // cannot be elected
+		n := open(t, Config{ID: "a", Peers: map[string]string{"a": "127.0.0.1:1", "b": "127.0.0.1:2"}}) // peer b is not running, so the node stays a follower
 		began := time.Now()
 		_, err := n.watchFrom(t.Context(), 1000)
 		if waited := time.Since(began); !errors.Is(err, api.ErrUnavailable) || waited > time.Second {

@@ -56,11 +56,13 @@ func (n *Node) Wipe(index uint64) error {
 	return logs.DeleteRange(1, index)
 }
 
-// filler marks a temporary local entry that is not part of the replicated log.
+// filler marks the temporary log entry that seal appends to force a file rotation. The entry is
+// local and is not part of the replicated log.
 var filler = []byte("filler")
 
-// seal rotates the log file and returns the last index. The library has no call for this, but
-// rotates when the tail is truncated, so seal appends a filler entry and truncates it.
+// seal rotates the log file and returns the last index. The WAL library has no API for rotation,
+// but it starts a new file when the tail is truncated, so seal appends a dummy (filler) entry and
+// then truncates it.
 func (s *logStore) seal() (last uint64, err error) {
 	s.writing.Lock()
 	defer s.writing.Unlock()
@@ -77,7 +79,8 @@ func (s *logStore) seal() (last uint64, err error) {
 	return last, s.unfill()
 }
 
-// unfill truncates seal's filler entry if it is still there. The caller holds writing.
+// unfill removes the dummy entry that seal appended, if it is still in the log. The caller must
+// hold s.writing.
 func (s *logStore) unfill() error {
 	if !s.filled {
 		return nil
@@ -89,8 +92,8 @@ func (s *logStore) unfill() error {
 	return nil
 }
 
-// dropFiller truncates a trailing filler entry, such as one left by a crash in seal. It leaves
-// unreadable entries to verify.
+// dropFiller removes the last log entry if it is a dummy entry appended by seal, which a crash may
+// have left behind. Corrupt entries are left in place for verify to report.
 func (s *logStore) dropFiller() error {
 	last, err := s.LastIndex()
 	if err != nil || last == 0 {
@@ -103,7 +106,7 @@ func (s *logStore) dropFiller() error {
 	return s.LogStore.DeleteRange(last, last)
 }
 
-// removeUnfinished deletes partial snapshots left by a crash, which the library never does.
+// removeUnfinished deletes partial snapshots left by a crash. hashicorp/raft never removes them.
 func removeUnfinished(dir string) error {
 	entries, _ := os.ReadDir(dir) // dir may not exist yet
 	for _, e := range entries {

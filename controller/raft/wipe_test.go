@@ -69,7 +69,8 @@ func testWipe(t *testing.T) {
 	}
 }
 
-// A node recovers from a leftover filler entry and a partial snapshot.
+// A node must restart after a crash during Seal or Wipe, which can leave a dummy log entry and a
+// partial snapshot behind.
 func TestCrashWithinWipe(t *testing.T) { testutil.VirtualTime(t, testCrashWithinWipe) }
 
 func testCrashWithinWipe(t *testing.T) {
@@ -135,12 +136,14 @@ func testWipeWhileAVoterIsAway(t *testing.T) {
 	waitFor(t, "it takes entries", func() bool { return back.State().Schema("later") != nil })
 }
 
-// fullDisk is a log whose truncation fails, because that needs a new file.
+// fullDisk simulates a log on a full disk: DeleteRange fails, because truncation creates a new
+// file.
 type fullDisk struct{ raft.LogStore }
 
 func (fullDisk) DeleteRange(_, _ uint64) error { return syscall.ENOSPC }
 
-// A filler entry that could not be truncated does not block the next append.
+// If seal cannot remove the dummy entry that it appended, the next append must still succeed once
+// the disk has space.
 func TestSealThatFails(t *testing.T) { testutil.VirtualTime(t, testSealThatFails) }
 
 func testSealThatFails(t *testing.T) {

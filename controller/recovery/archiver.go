@@ -50,7 +50,7 @@ type Archive struct {
 }
 
 const (
-	// Period is the pause between two rounds of archiving.
+	// Period is the interval between archiving rounds.
 	Period = 2 * time.Second
 	// relistPeriod is how often the leader lists the packs (archive files of write blocks) in the
 	// deep store again, to find packs that other processes wrote at shutdown. The leader skips the
@@ -61,7 +61,7 @@ const (
 	packDeletesPerRound = 256
 	// finalArchiveTimeout bounds the last round, which a controller runs when it shuts down.
 	finalArchiveTimeout = 10 * time.Second
-	// finalArchiveBackoff is the pause before the last round is retried.
+	// finalArchiveBackoff is the delay before the archiving round at shutdown is retried.
 	finalArchiveBackoff = 250 * time.Millisecond
 )
 
@@ -75,7 +75,7 @@ const (
 type archiver struct {
 	arc    *Archive
 	states *archive.Writer
-	blocks *blockarchive.Writer // nil if the packs have to be listed first
+	blocks *blockarchive.Writer // nil until the archived block files have been listed
 	listed time.Time
 	// uploaded is the log index of the latest state whose blocks are all in the deep store. It is
 	// reset to 0 whenever the packs are listed again.
@@ -115,8 +115,8 @@ func (arc *Archive) Run(ctx context.Context) {
 	}
 }
 
-// runRound advances the recovery point and collects garbage. During a wipe it also deletes
-// everything that is older than the current state.
+// runRound archives the current state and deletes unused archive files. While a wipe job is erasing
+// purged data, it also deletes everything in the archive that is older than the current state.
 func (a *archiver) runRound(ctx context.Context) error {
 	arc := a.arc
 	wipe := clusterstate.RunningWipeJob(arc.Cluster.State().Jobs()).GetNumber()
@@ -153,7 +153,8 @@ func (a *archiver) runRound(ctx context.Context) error {
 	return nil
 }
 
-// uploadBlocks returns the current state once all of its blocks are in the deep store.
+// uploadBlocks uploads the blocks of SQL writes that the current state refers to, and returns that
+// state.
 func (a *archiver) uploadBlocks(ctx context.Context) (*state.State, error) {
 	arc := a.arc
 	if arc.Encryption.LacksKey() {
@@ -169,7 +170,7 @@ func (a *archiver) uploadBlocks(ctx context.Context) (*state.State, error) {
 			return nil, err
 		}
 		a.listed, a.uploaded = time.Now(), 0
-		st = arc.Cluster.State() // must be newer than the listing
+		st = arc.Cluster.State() // reload: the state must not be older than the file listing
 	}
 	if st.Index == a.uploaded {
 		return st, nil
@@ -182,7 +183,9 @@ func (a *archiver) uploadBlocks(ctx context.Context) (*state.State, error) {
 		}
 	}
 	if err := a.blocks.Upload(ctx, tables, a.fetcher.source(st, a.states.Reached())); err != nil {
-		a.blocks = nil // a server that has shut down may have uploaded the missing block itself
+		// List the deep store again next time, because a server that has shut down may have
+		// uploaded the missing block itself.
+		a.blocks = nil
 		return nil, err
 	}
 	a.uploaded = st.Index
@@ -195,7 +198,8 @@ func (a *archiver) deleteUnused(ctx context.Context, limit int) error {
 	if a.blocks.Unused() == 0 {
 		return nil
 	}
-	// A deposed leader must not delete packs that its successor relies on.
+	// Confirm leadership first. A deposed leader must not delete archive files that its successor
+	// relies on.
 	if _, err := a.arc.Cluster.Node.LatestIndex(ctx); err != nil {
 		return err
 	}
@@ -214,13 +218,14 @@ func (arc *Archive) ArchiveOnClose() {
 	// to respond.
 	stepAside := time.AfterFunc(finalArchiveBackoff, func() {
 		if arc.Cluster.Node.IsLeader() {
-			_ = arc.Cluster.Node.TransferLeadership() // the others elect a leader once this controller has closed
+			_ = arc.Cluster.Node.TransferLeadership() // on failure, the peers elect a leader after this controller closes
 		}
 	})
 	defer stepAside.Stop()
 	a := arc.newArchiver()
 	st, err := a.uploadBlocks(ctx)
-	// A server that is shutting down at the same time serves no blocks, but is about to upload them.
+	// Retry while a block is unavailable. A server that is shutting down at the same time no longer
+	// serves its blocks, but is about to upload them itself.
 	for errors.Is(err, errBlockUnavailable) && ctx.Err() == nil {
 		if retry.Sleep(ctx, finalArchiveBackoff) {
 			st, err = a.uploadBlocks(ctx)
@@ -232,7 +237,7 @@ func (arc *Archive) ArchiveOnClose() {
 	if err == nil {
 		(&headSigner{arc: arc}).signIfChanged(ctx, st)
 	}
-	if err != nil && !errors.Is(err, archive.ErrArchiveAhead) { // the leader is ahead of this follower
+	if err != nil && !errors.Is(err, archive.ErrArchiveAhead) { // expected if the leader has archived a newer state
 		arc.Log.Warn("could not archive the latest commits before shutting down", "archived_index", a.states.Reached(), "index", arc.Cluster.State().Index, "err", err)
 	}
 }

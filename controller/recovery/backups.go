@@ -31,8 +31,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/security/redact"
 )
 
-// Backups creates and restores manifests.
-// Set its exported fields before use; options are documented in controller.Config.
+// Backups creates and restores table backups. A backup is a manifest that lists a table's segment
+// files in the deep store. Set the exported fields before use; options are documented in
+// controller.Config.
 type Backups struct {
 	Cluster *proposer.Proposer
 	Tables  *tables.Manager
@@ -50,8 +51,9 @@ const (
 	pollInterval = 50 * time.Millisecond
 )
 
-// CreateManifest seals a table, waits up to limit for its segments to reach the deep store, and returns
-// their manifest.
+// CreateManifest seals a table's consuming segments, waits up to limit for them to reach the deep
+// store, and returns a manifest of the table's segments. sealedOnly leaves out the segments that
+// are still consuming from a stream.
 func (mgr *Backups) CreateManifest(ctx context.Context, tab *pb.Table, sealedOnly bool, limit time.Duration) (*pb.Manifest, error) {
 	res, err := mgr.Cluster.Propose(ctx, &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_SealTable{SealTable: &pb.SealTable{TableId: tab.Id, LeaveStream: sealedOnly}}})
 	if err != nil {
@@ -131,7 +133,7 @@ func (mgr *Backups) Create(ctx context.Context, name string, m *pb.Manifest) (*p
 	if m.Offline != nil {
 		b.Table, b.OfflineLineage = m.Table.Name, m.Offline.Table.Lineage
 	}
-	// If the command is rejected, orphan deletion removes the manifest.
+	// If the command is rejected, the orphan deletion task later removes the uploaded manifest.
 	if err := mgr.Cluster.ProposeLarge(ctx, &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_PutBackup{PutBackup: &pb.PutBackup{Backup: b, Files: files}}}); err != nil {
 		return nil, err
 	}
@@ -166,8 +168,9 @@ func (mgr *Backups) ReadManifest(ctx context.Context, b *pb.Backup) (*pb.Manifes
 	return m, proto.Unmarshal(raw, m)
 }
 
-// DefinitionsOf returns the definitions of a manifest's one or two tables under a new name. configs
-// is nil, one replacement config, or an object with configs by table type.
+// DefinitionsOf returns the definition of a manifest's table, or of both tables if it is hybrid,
+// under a new name. configs optionally replaces the stored configs: it is either one table config
+// or a JSON object keyed by table type.
 func (mgr *Backups) DefinitionsOf(ctx context.Context, m *pb.Manifest, name string, configs []byte) ([]*tables.Definition, error) {
 	byType, err := configsByType(m, configs)
 	if err != nil {
@@ -204,7 +207,8 @@ func configsByType(m *pb.Manifest, configs []byte) (map[string][]byte, error) {
 }
 
 // definitionOf returns the definition of a manifest's table under a new name. A non-nil config
-// replaces the original. Stream secrets come from a table of the same lineage.
+// replaces the original. Manifests contain no stream credentials, so they are copied from the
+// source table or one of its clones.
 func (mgr *Backups) definitionOf(ctx context.Context, m *pb.Manifest, name string, config []byte) (*tables.Definition, error) {
 	was, err := clusterstate.DecodeTable(m.Table)
 	if err != nil {
@@ -272,7 +276,8 @@ func IsServed(st *state.State, name string) bool {
 	return true
 }
 
-// Relatives names the backups and other tables that may hold rows of a table.
+// Relatives lists the backups and other tables that may hold copies of a table's rows, because they
+// are related to it by backup, restore or clone.
 func Relatives(st *state.State, tab *pb.Table) (out []string) {
 	lineage := clusterstate.Lineage(tab)
 	for b := range st.Backups() {
@@ -288,8 +293,9 @@ func Relatives(st *state.State, tab *pb.Table) (out []string) {
 	return out
 }
 
-// Unreferenced returns a predicate for deep store keys that matches manifests without a backup, and
-// file ledgers without a table or backup.
+// Unreferenced returns a predicate that reports whether a deep store key is an orphan: a manifest
+// that no backup refers to, or a file ledger (a record of ingested files) that belongs to no table
+// or backup.
 func Unreferenced(st *state.State) func(key string) bool {
 	lineages, manifests := map[string]bool{}, []string{}
 	for tab := range st.Tables() {

@@ -37,10 +37,12 @@ type blockFetcher struct {
 	failing sync.Map
 }
 
-// source returns the source of the blocks in st. archived is the index of the last archived state.
+// source returns a function that reads the data of the write blocks in st. archived is the log
+// index of the last archived state.
 //
-// The state drops the data of an inline block about a second after its commit, but the Raft log
-// still has it. Reading it from there saves one request to a server per small INSERT.
+// Small blocks are stored inline in their commit. The state drops that data about a second after
+// the commit, but the Raft log still has it. Reading it from the log saves one request to a server
+// per small INSERT.
 func (f *blockFetcher) source(st *state.State, archived uint64) blockarchive.Source {
 	logged := sync.OnceValue(func() map[string][]byte { return f.readInlineBlocks(archived, st.Index) })
 	return func(ctx context.Context, b *pb.WriteBlock) ([]byte, error) {

@@ -26,7 +26,8 @@ const (
 	maxPrefixes = 1 << 20
 )
 
-// headSigner writes signed heads of the hash chain to the deep store. It belongs to one goroutine.
+// headSigner signs the latest hash (the head) of the commit hash chain and writes the result to the
+// deep store. It is not safe for concurrent use.
 //
 // INVARIANT: only archived commits are signed. A signed head beyond the archived chain is therefore
 // evidence that the chain was truncated.
@@ -35,8 +36,8 @@ type headSigner struct {
 	last *attestation.Head // nil until the deep store has been listed
 }
 
-// run signs the states that the archiver sends. It has its own goroutine, so that a slow KMS does
-// not delay the recovery point.
+// run signs the commit hash chain of each state that the archiver sends. It has its own goroutine,
+// so that a slow KMS does not delay archiving.
 func (s *headSigner) run(ctx context.Context, archived <-chan *state.State) {
 	for {
 		select {
@@ -50,7 +51,8 @@ func (s *headSigner) run(ctx context.Context, archived <-chan *state.State) {
 	}
 }
 
-// signIfChanged reports whether it attempted to sign the head of st. It logs a failure.
+// signIfChanged signs the head of the commit hash chain in st, unless it is already signed, and
+// reports whether it tried. Failures are only logged.
 func (s *headSigner) signIfChanged(ctx context.Context, st *state.State) bool {
 	head := st.CommitLog().Head()
 	if s.arc.Signer == nil || head == 0 || s.last != nil && s.last.Commit == head {
@@ -62,7 +64,8 @@ func (s *headSigner) signIfChanged(ctx context.Context, st *state.State) bool {
 	return true
 }
 
-// sign signs the head of st, provided that the chain extends the last signed head.
+// sign signs the latest commit hash in st, after verifying that the hash chain continues from the
+// last signed commit.
 func (s *headSigner) sign(ctx context.Context, st *state.State) (err error) {
 	if s.last == nil {
 		if s.last, err = s.readLatest(ctx, st.ClusterID); err != nil {
@@ -70,7 +73,7 @@ func (s *headSigner) sign(ctx context.Context, st *state.State) (err error) {
 		}
 	}
 	log := st.CommitLog()
-	if log.Head() <= s.last.Commit { // another controller has signed it
+	if log.Head() <= s.last.Commit { // another controller has already signed this commit
 		return nil
 	}
 	hash, err := hex.DecodeString(s.last.Hash)
@@ -110,8 +113,9 @@ func (s *headSigner) sign(ctx context.Context, st *state.State) (err error) {
 	return nil
 }
 
-// readLatest returns the latest head in the deep store, or the head of the empty chain. It does not
-// check the signature, because the key may have been rotated.
+// readLatest returns the most recently signed head of the commit hash chain from the deep store, or
+// an empty head if there is none. It does not check the signature, because the key may have been
+// rotated.
 func (s *headSigner) readLatest(ctx context.Context, cluster string) (*attestation.Head, error) {
 	keys, err := attestation.ListHeads(ctx, s.arc.DeepStore, cluster)
 	if err != nil {

@@ -26,7 +26,8 @@ type QuorumRecoveryConfig struct {
 	DataDir string
 	// DeepStore may be nil if DataDir holds a state.
 	DeepStore objstore.Store
-	// Cluster selects an archive if DataDir is empty and the deep store has several.
+	// Cluster is the ID of the cluster to recover. It is needed if DataDir is empty and the deep
+	// store has archives of several clusters.
 	Cluster string
 	// Secret is the cluster secret, which decrypts the credentials in the archive.
 	Secret string
@@ -64,7 +65,8 @@ type QuorumRecovery struct {
 	Servers []string
 	// Dropped are the segments that were removed because their file is not in the deep store.
 	Dropped []string
-	// Aside is the directory with the survivor's old log, or "" if there is none.
+	// Aside is the directory to which the controller's old Raft log was moved, or "" if it had no
+	// log.
 	Aside string
 }
 
@@ -98,8 +100,8 @@ func RecoverQuorum(ctx context.Context, cfg QuorumRecoveryConfig) (*QuorumRecove
 	return rec, err
 }
 
-// NewestState returns the newer of the survivor's and the archived state, and records both recovery
-// points in rec.
+// NewestState returns the state in the surviving controller's data directory or the state archived
+// in the deep store, whichever is newer. It records the log positions of both in rec.
 func (rec *QuorumRecovery) NewestState(ctx context.Context, cfg QuorumRecoveryConfig) (*state.State, error) {
 	local, err := raft.ReadSurvivor(RaftDir(cfg.DataDir), cfg.Box, cfg.Logger)
 	if err != nil {
@@ -134,8 +136,9 @@ func (rec *QuorumRecovery) NewestState(ctx context.Context, cfg QuorumRecoveryCo
 	return archived, nil
 }
 
-// archivedPoint returns the recovery point of an archived state. If an older release wrote the
-// archive, the time is that of the last upload, which is later than the last commit that it holds.
+// archivedPoint returns the log position and timestamp of an archived state. Archives from older
+// releases have no timestamp, so the time of the last upload is used, which is somewhat later than
+// the last archived commit.
 func archivedPoint(ctx context.Context, deep objstore.Store, st *state.State) (p Point, err error) {
 	p.Index = st.Index
 	if p.Term, err = archive.TermOf(ctx, deep, st); err != nil {

@@ -15,8 +15,8 @@ import (
 // reported. Shorter failures are normal, for example while a server restarts.
 const recoveryPointObjective = 10 * time.Second
 
-// recoveryPoint is the leader's knowledge of what a restore from the deep store would recover. It
-// is safe for concurrent use.
+// recoveryPoint tracks, on the leader, the latest state that a restore from the deep store would
+// recover. It is safe for concurrent use.
 type recoveryPoint struct {
 	mu      sync.Mutex
 	index   uint64    // log index of the latest archived state
@@ -25,7 +25,7 @@ type recoveryPoint struct {
 	problem string    // why the recovery point is not advancing, "" if it is
 }
 
-// reset forgets what was known during an earlier term.
+// reset discards the values from an earlier leadership term.
 func (r *recoveryPoint) reset(now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -28,7 +28,7 @@ type Restored struct {
 	Time   time.Time
 	Tables []RestoredTable
 	// Users lists the users who need a new password. If no administrator can log in, the first
-	// controller creates admin with its configured password.
+	// controller creates the user "admin" with the password from its configuration.
 	Users []string
 }
 

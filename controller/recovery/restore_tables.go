@@ -22,13 +22,15 @@ type RestoredTable struct {
 	// Segments and Rows count the sealed segments that are in the deep store.
 	Segments int
 	Rows     uint64
-	// UnsealedRows were written with SQL and are recovered from archived blocks.
+	// UnsealedRows counts the rows written with SQL that were not yet in a sealed segment. They are
+	// recovered from archived write blocks.
 	UnsealedRows uint64
 	// MissingSegments are sealed segments whose files are not in the deep store. They are removed from
 	// the new cluster. MissingSegmentRows is the number of their rows.
 	MissingSegments    []string
 	MissingSegmentRows uint64
-	// MissingUnsealedRows were committed, but the deep store has no intact copy of their blocks.
+	// MissingUnsealedRows counts the committed rows that are lost because the deep store has
+	// neither a segment nor an intact write block with them.
 	MissingUnsealedRows uint64
 	// Sealed is true if the credentials of the table's stream could not be decrypted.
 	Sealed bool
@@ -116,8 +118,9 @@ func (t *RestoredTable) verifyBlocks(ctx context.Context, st *state.State, deep 
 	return nil
 }
 
-// dropMissing removes the segments whose files are gone from the state: the old cluster deleted them
-// after it archived the state, or they were deleted from outside.
+// dropMissing returns st without the named segments, whose files are missing from the deep store.
+// Either the old cluster deleted the files after it archived the state, or something outside the
+// cluster did.
 func dropMissing(st *state.State, tab *pb.Table, names []string) (*state.State, error) {
 	const reason = "not in the deep store when the cluster was restored"
 	var err error

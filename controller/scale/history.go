@@ -77,9 +77,10 @@ func (h *History) Hold(g Group, a *Advice, p Policy, now time.Time) {
 	past.had = append(since(past.had, now.Add(-p.Hold)), point{now, float64(a.Current)})
 	highest := largest(past.asked)
 	if now.Sub(past.began) < p.Hold {
-		highest = max(highest, a.Current) // the window is not full yet
+		highest = max(highest, a.Current) // too little history to justify a scale-down
 	}
-	// Cap by the recent peak size, not the current one, so that lost instances are replaced.
+	// Cap the recommendation at the recent peak instance count rather than the current count, so
+	// that failed instances are replaced.
 	if highest = min(highest, largest(past.had)); a.Desired < highest {
 		a.Desired = highest
 		a.first(Reason{signalHold, highest, "scale-down is delayed until load has stayed low for " + p.Hold.String()})

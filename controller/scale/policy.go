@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// Prefixes of cluster settings. A policy's name continues with ROLE or ROLE.TENANT, and a
-// schedule's with any name.
+// Name prefixes of the autoscaling cluster settings. PolicyPrefix is followed by ROLE or
+// ROLE.TENANT, and SchedulePrefix by a user-chosen name.
 const (
 	PolicyPrefix   = "alluvium.scale.policy."
 	SchedulePrefix = "alluvium.scale.schedule."
@@ -140,7 +140,7 @@ func ParsePolicy(name, value string) (Policy, error) {
 	return p, err
 }
 
-// roleOf returns the role of a name, "" if there is none.
+// roleOf parses a role name, ignoring case. It returns "" unless the role can be autoscaled.
 func roleOf(name string) string {
 	switch r := strings.ToUpper(name); r {
 	case Broker, Server, Minion:

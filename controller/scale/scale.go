@@ -36,7 +36,8 @@ const (
 	// step is the fraction by which an instance group is scaled up when queries queue or ingestion
 	// lags.
 	step = 0.25
-	// diskLimit is the maximum disk utilization. Builds and downloads need the rest.
+	// diskLimit is the target maximum disk utilization. The remaining space is needed for building
+	// and downloading segments.
 	diskLimit = 0.85
 	// maxOtherShare caps the fraction of a disk that is treated as unavailable because files other
 	// than segments occupy it. Without a cap, a disk filled by another process would appear to have
@@ -52,8 +53,8 @@ type Instance struct {
 	CPU, Queue float64
 	// DiskUsed and DiskTotal are bytes; a total of 0 means unknown.
 	DiskUsed, DiskTotal uint64
-	// DiskOther is the share of DiskUsed that is not segment files: the operating system, caches and
-	// the files of other processes. Adding servers does not move it.
+	// DiskOther is the number of bytes in DiskUsed that are not segment files: the operating
+	// system, caches and the files of other processes. Adding servers does not reduce it.
 	DiskOther uint64
 }
 
@@ -61,7 +62,7 @@ type Instance struct {
 type Group struct {
 	Role, Tenant string
 	Instances    []Instance // alive, and not being drained
-	// Lag is the age of the oldest row that was not read yet.
+	// Lag is the ingestion lag: the age of the oldest stream record that has not been consumed.
 	Lag time.Duration
 	// Consuming counts the replicas of consuming partitions, which bounds ingestion parallelism.
 	Consuming int

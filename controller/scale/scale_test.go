@@ -29,7 +29,7 @@ func TestAdvise(t *testing.T) {
 		name   string
 		group  Group
 		policy func(*Policy)
-		at     time.Duration // after noon
+		at     time.Duration // current time, as an offset from noon
 		want   int
 		signal string
 	}{

@@ -70,7 +70,7 @@ func Schedules(settings map[string]string) (out []Schedule) {
 	return out
 }
 
-// Active reports whether now is within a peak or its lead time.
+// Active reports whether now is within a scheduled load peak, or at most s.Lead before one.
 func (s *Schedule) Active(now time.Time) bool { return !s.peak(now).After(now.Add(s.Lead)) }
 
 // peak returns the start of the current peak or, if none is in progress, of the next one.

@@ -146,9 +146,9 @@ func checkCount(v string) error {
 
 // The values of alluvium.retention.doubtful, the policy for segments with implausible timestamps.
 const (
-	DoubtfulKeep    = "keep"    // retain them
-	DoubtfulArrival = "arrival" // expire them by arrival time
-	DoubtfulDelete  = "delete"  // trust their timestamps
+	DoubtfulKeep    = "keep"    // never expire such segments
+	DoubtfulArrival = "arrival" // expire such segments by arrival time
+	DoubtfulDelete  = "delete"  // expire such segments by their timestamps anyway
 )
 
 func checkDoubtful(v string) error {

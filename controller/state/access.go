@@ -20,7 +20,8 @@ var grantedKinds = map[string]access.Kind{
 	"view": access.Table, "materialized view": access.Table, "sequence": access.Sequence, "function": access.Function, "schema": access.Schema,
 }
 
-// GrantedKind returns the privilege kind of an object, or "" if it has no privileges.
+// GrantedKind returns the kind under which privileges on a SQL object are granted; for example, a
+// view is treated as a table. It returns "" if the object does not support grants.
 func GrantedKind(o *pb.SQLObject) access.Kind { return grantedKinds[o.Kind] }
 
 // transferAccess moves grants and policies to the remaining table when one table of a hybrid table

@@ -289,7 +289,8 @@ func (t *tx) joinParts(c *pb.JoinParts) (proto.Message, error) {
 	return t.run(whole)
 }
 
-// entry returns the context that components need to apply the current command.
+// entry describes the current log entry to the state's subcomponents, such as jobs and locks, so
+// that they can apply the command and emit changes.
 func (t *tx) entry() logentry.Entry {
 	return logentry.Entry{Index: t.Index, Command: t.cmd, Emit: t.changed}
 }

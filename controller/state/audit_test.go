@@ -45,7 +45,7 @@ func TestAuditLog(t *testing.T) {
 	}
 	run := &pb.AuditBlock{First: 1, Last: 3, Hash: hash, Object: "o", Bytes: 7}
 	f(http.StatusBadRequest, recordAudit("c", 1, "no entry\n"), "1-2 3-3 4-4 ")
-	f(0, tendAudit(&pb.TendAudit{Forget: 4}), "1-2 3-3 4-4 ") // only archived blocks expire
+	f(0, tendAudit(&pb.TendAudit{Forget: 4}), "1-2 3-3 4-4 ") // no effect: only archived audit blocks can expire
 	f(http.StatusConflict, tendAudit(&pb.TendAudit{Archived: &pb.AuditBlock{First: 1, Last: 3, Hash: "other", Object: "o"}}), "1-2 3-3 4-4 ")
 	f(0, tendAudit(&pb.TendAudit{Archived: run}), "1-3o 4-4 ")
 	f(0, tendAudit(&pb.TendAudit{Archived: run}), "1-3o 4-4 ")
@@ -54,7 +54,9 @@ func TestAuditLog(t *testing.T) {
 		t.Errorf("%v", head)
 	}
 
-	m.st.AuditLog().Head().HeldBytes = 64 << 20 // the limit is part of the semantics of record_audit
+	// Fill the audit buffer to its limit. The value is hard-coded here, because changing the limit
+	// would change how existing log entries are applied.
+	m.st.AuditLog().Head().HeldBytes = 64 << 20
 	f(http.StatusInsufficientStorage, recordAudit("a", 3, entry), "4-4 ")
 	reserved := recordAudit("controller", 1, entry)
 	reserved.GetRecordAudit().Reserved = true

@@ -16,10 +16,11 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state/watchfilter"
 )
 
-// brokerView models the tables and stubs that a broker has received.
+// brokerView models what a broker has received from its watch: full metadata for the tables of its
+// own tenants, and only a stub for every other table.
 type brokerView struct {
 	own    map[uint32]map[string]string
-	others map[uint32]string // tenant by table
+	others map[uint32]string // broker tenant of each other table, by table ID
 }
 
 func (v *brokerView) take(c *pb.Change) bool {
@@ -109,7 +110,7 @@ func TestBrokersKnowTheirTables(t *testing.T) {
 			switch rng.IntN(20) {
 			case 0: // resume the watch
 				of.Broker = watchfilter.NewBrokerFilter(self, slices.Collect(maps.Keys(v.own)))
-			case 1: // restart from a snapshot, with existing tables
+			case 1: // restart the watch from a snapshot, listing the known tables
 				of.Broker = watchfilter.NewBrokerFilter(self, slices.Collect(maps.Keys(v.own)))
 				v.own, v.others = map[uint32]map[string]string{}, map[uint32]string{}
 				of.Entities(m.st, v.take)

@@ -27,7 +27,8 @@ func (h *history) archive(n int, object string) *pb.Command {
 	return &pb.Command{Body: &pb.Command_ArchiveCommits{ArchiveCommits: &pb.ArchiveCommits{Run: r, Records: records}}}
 }
 
-// TestOldCommits checks that archiving does not affect tokens, IF HEAD or rollbacks.
+// TestOldCommits checks that idempotency tokens, IF HEAD conditions and rollbacks still work for
+// commits that have been archived.
 func TestOldCommits(t *testing.T) {
 	h := newHistory(t)
 	for i := range 10 {
@@ -39,7 +40,7 @@ func TestOldCommits(t *testing.T) {
 	}
 	first := h.archive(4, "")
 	h.must(first)
-	h.must(first) // retry
+	h.must(first) // a retry is idempotent
 	h.must(h.archive(3, "commits/c/1"))
 	gap := h.archive(2, "x")
 	gap.GetArchiveCommits().Run.First++

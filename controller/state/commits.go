@@ -34,13 +34,15 @@ func (t *tx) record(c *pb.TableCommit) {
 	t.newCommit.Tables = append(t.newCommit.Tables, c)
 }
 
-// emptyChange returns a change to a bucket of a temporal table that adds no rows.
+// emptyChange returns a commit record with an empty row range for one bucket (write partition) of a
+// temporal table.
 func (s *State) emptyChange(tab *pb.Table, b schema.Bucket) *pb.TableCommit {
 	next := s.NextSeq(tab.Id, b)
 	return &pb.TableCommit{TableId: tab.Id, FirstSeq: next, EndSeq: next, SchemaVersion: tab.SchemaVersion}
 }
 
-// recordTableChange records a change without rows in every bucket. removal may be nil.
+// recordTableChange adds a table-wide change that inserts no rows to the commit being built, with
+// one record per bucket (write partition). removal may be nil.
 func (t *tx) recordTableChange(tab *pb.Table, removal *pb.Removal) {
 	for b := range clusterstate.Buckets(tab) {
 		c := t.emptyChange(tab, b)
@@ -49,7 +51,8 @@ func (t *tx) recordTableChange(tab *pb.Table, removal *pb.Removal) {
 	}
 }
 
-// bucketChanges returns what w, which has not been applied yet, changes in each affected bucket.
+// bucketChanges returns a commit record for each bucket (write partition) that w affects. It must
+// be called before w is applied.
 func (s *State) bucketChanges(tab *pb.Table, w *pb.TableWrites) (out []*pb.TableCommit) {
 	for b := range clusterstate.Buckets(tab) {
 		c := s.emptyChange(tab, b)
@@ -81,8 +84,9 @@ func (t *tx) recordWrites(tab *pb.Table, w *pb.TableWrites) error {
 	return nil
 }
 
-// beginCommit checks the idempotency token, IF HEAD and the read set. done is true if the token
-// shows that the commit is already applied.
+// beginCommit checks a commit's preconditions: its idempotency token, its IF HEAD clause (no
+// written table has changed since a given commit) and its read set. done is true if the token shows
+// that the commit has already been applied.
 func (t *tx) beginCommit(c *pb.CommitWrites) (done bool, err error) {
 	info := c.GetInfo()
 	if info == nil {
@@ -127,8 +131,8 @@ func (s *State) proposedTableCommits(c *pb.CommitWrites) (out []*pb.TableCommit)
 	return out
 }
 
-// finishCommit appends the commit being built, unless it is empty. It returns answer, or the
-// commit if answer is nil.
+// finishCommit appends the commit being built to the commit log, unless it is empty. It returns the
+// command's response: answer if that is not nil, otherwise the new commit.
 func (t *tx) finishCommit(answer proto.Message) proto.Message {
 	c := t.newCommit
 	if len(c.Tables)+len(c.Definitions) == 0 {

@@ -58,7 +58,8 @@ func (h *history) commit(micros int64, info *pb.CommitInfo, tables ...*pb.TableW
 	return c
 }
 
-// TestCommits checks consecutive numbers, monotonic times and the hash chain.
+// TestCommits checks that commits to temporal tables get consecutive numbers and increasing
+// timestamps, and form a valid hash chain.
 func TestCommits(t *testing.T) {
 	h := newHistory(t)
 	first := h.commit(1000, &pb.CommitInfo{Author: "ann", Message: "feed"}, h.writes(h.a, 3, "x"), h.writes(h.b, 2, "y"))
@@ -94,7 +95,8 @@ func TestCommits(t *testing.T) {
 	}
 }
 
-// TestCommitConditions covers tokens, IF HEAD and read conflicts.
+// TestCommitConditions covers the preconditions of a commit: idempotency tokens, IF HEAD (the table
+// is unchanged since a given commit) and read conflicts.
 func TestCommitConditions(t *testing.T) {
 	h := newHistory(t)
 	code := func(want int, cmd *pb.Command) {
@@ -111,7 +113,8 @@ func TestCommitConditions(t *testing.T) {
 		t.Errorf("the same token made commit %d of %d rows", h.st.commits.Head(), h.st.written(h.a))
 	}
 	code(clusterstate.CodeTokenReused, h.command(3, token, h.writes(h.a, 3, "o")))
-	// A broker on another release computes different digests for the same rows.
+	// A broker on another release computes different digests for the same rows. Its retry with the
+	// same token must still be accepted.
 	h.must(h.command(3, token, h.writes(h.a, 3, "x of the next release")))
 	code(clusterstate.CodeTokenReused, h.command(3, token, h.writes(h.a, 4, "x of the next release")))
 	code(clusterstate.CodeTokenReused, h.command(3, token, h.writes(h.b, 3, "x")))
@@ -234,7 +237,7 @@ func TestCommitKeys(t *testing.T) {
 	read(1, 0, 2, 5)
 	read(1, unsure)
 	read(3, 0)
-	write(h.a, 0) // too many keys
+	write(h.a, 0) // a commit without key hashes, as if it had too many keys
 	read(3, unsure, 2)
 	write(h.a, 1, 7)
 	read(4, unsure, 2)

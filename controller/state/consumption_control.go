@@ -15,7 +15,7 @@ import (
 // segment, an offset skip on the partition. Consumers watch the state and act on it, so a request
 // also reaches a server that is down at the time.
 
-// streamed returns a table that consumes a stream.
+// streamed returns the table with the given ID, or an error if it is not a REALTIME table.
 func (t *tx) streamed(id uint32) (*pb.Table, error) {
 	tab := t.Table(id)
 	switch {

@@ -73,7 +73,7 @@ func TestCommitJobs(t *testing.T) {
 	count(one, 1)
 	count(all, 2)
 	m.must(end(m.last(id, 1).Name, "010", 10))
-	count(one, 1) // the next segment does not inherit the request
+	count(one, 1) // the next segment does not inherit the seal request
 	count(all, 2)
 	for range 2 * maxCommitJobs {
 		m.must(commitSegments(id, 0))
@@ -83,7 +83,8 @@ func TestCommitJobs(t *testing.T) {
 	}
 }
 
-// A pending skip carries over to the next segment, unless that starts past the target.
+// A pending request to skip to a stream offset carries over to the next segment, unless that
+// segment already starts at or after the offset.
 func TestSkip(t *testing.T) {
 	m := newMachine(t)
 	id := m.table()
@@ -203,7 +204,8 @@ func TestRereadOfRemovedSegment(t *testing.T) {
 	m.rejected(api.ErrConflict, "was deleted or replaced", commitLoad(load, 2))
 }
 
-// With unnesting, a record yields several rows. Their sequence numbers must still be unique.
+// With array unnesting, one stream record yields several rows. Re-ingestion must reserve enough
+// sequence numbers to keep them unique.
 func TestRereadOfUnnestedRecords(t *testing.T) {
 	for _, rows := range []uint64{30, 31} {
 		m := newMachine(t)

@@ -20,8 +20,9 @@ func TestHashFormat1(t *testing.T) {
 	}
 }
 
-// TestDefinitionsAfterUpgrade checks that the first change after an upgrade also records the old
-// definition, and that the recorded definitions survive archiving and a snapshot.
+// TestDefinitionsAfterUpgrade checks that the first change to a view after an upgrade records both
+// its old and its new definition in the commit hash chain, and that the recorded definitions
+// survive archiving and a snapshot.
 func TestDefinitionsAfterUpgrade(t *testing.T) {
 	h := newHistory(t)
 	put := func(body string, chained bool) *pb.Commit {

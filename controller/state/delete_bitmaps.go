@@ -19,8 +19,8 @@ import (
 // rows. A merge removes them physically.
 
 const (
-	// maxDeadBytes limits a commit's bitmaps per table, because they are stored in the log and the
-	// state.
+	// maxDeadBytes limits the size of the delete bitmaps that one commit adds to a table, because
+	// they are stored in the Raft log and the cluster state.
 	maxDeadBytes = 16 << 20
 	// A segment's delete bitmaps are merged when they are older than deadSetRetention or their
 	// number reaches maxDeadSets, because every delete resends all of them to the servers. Merging
@@ -76,7 +76,8 @@ type blockDeletes struct {
 	firstSeq uint64 // sequence number of the block's first row, once assigned
 }
 
-// splitDeletes separates deletes in existing segments from deletes in the blocks of w.
+// splitDeletes separates the deletes in w into those that target existing segments and those that
+// target rows that w itself inserts.
 func splitDeletes(w *pb.TableWrites) (old []*pb.DeadRows, fresh []*blockDeletes) {
 	for _, d := range w.Dead {
 		if slices.ContainsFunc(w.Blocks, func(b *pb.WriteBlock) bool { return b.Id == d.Segment }) {
@@ -88,8 +89,9 @@ func splitDeletes(w *pb.TableWrites) (old []*pb.DeadRows, fresh []*blockDeletes)
 	return old, fresh
 }
 
-// resolveBlockDeletes converts deletes that address a block, committed by an earlier part of the
-// same transaction, to segment positions.
+// resolveBlockDeletes handles deletes of rows that an earlier command of the same transaction
+// inserted. Such deletes identify rows by write block, and resolveBlockDeletes converts them to
+// positions in a segment.
 func (t *tx) resolveBlockDeletes(tab *pb.Table, dead []*pb.DeadRows) []*pb.DeadRows {
 	out := slices.Clone(dead)
 	for i, d := range out {
@@ -155,7 +157,7 @@ func checkLive(seg *pb.Segment, d *pb.DeadRows) (*roaring.Bitmap, error) {
 	}
 	for _, old := range seg.Dead {
 		if old.Index <= d.Version {
-			continue // already in the transaction's snapshot
+			continue // the transaction's snapshot already includes these deletes
 		}
 		gone, err := clusterstate.ParseDeleteBitmap(old.Rows)
 		if err != nil {
@@ -206,7 +208,7 @@ func (t *tx) addDead(seg *pb.Segment, rows *roaring.Bitmap) {
 	} else if n == 1 {
 		sets = slices.Insert(sets, 0, seg.Dead[0])
 	}
-	if n := len(sets); n > 0 && sets[n-1].Index == t.Index { // the same transaction
+	if n := len(sets); n > 0 && sets[n-1].Index == t.Index { // merge with earlier deletes of the same transaction
 		rows = roaring.Or(rows, unionOf(sets[n-1:]))
 		sets = sets[:n-1]
 	}
@@ -214,14 +216,16 @@ func (t *tx) addDead(seg *pb.Segment, rows *roaring.Bitmap) {
 	t.setSegment(seg)
 }
 
-// deadSet encodes rows with the index and time of at.
+// deadSet encodes rows as a delete bitmap, copying the log index, timestamp and other metadata from
+// at.
 func deadSet(rows *roaring.Bitmap, at *pb.DeadSet) *pb.DeadSet {
 	rows.RunOptimize()
 	raw, _ := rows.ToBytes() // cannot fail: serializes to memory
 	return &pb.DeadSet{Index: at.Index, TimeMicros: at.TimeMicros, Written: at.Written, United: at.United, Count: rows.GetCardinality(), Rows: raw}
 }
 
-// unionOf returns the union of stored bitmaps, which are known to be valid.
+// unionOf returns the union of delete bitmaps. They were validated when they were stored, so
+// decoding is not expected to fail.
 func unionOf(sets []*pb.DeadSet) *roaring.Bitmap {
 	out, err := clusterstate.UnionDeleteBitmaps(sets)
 	if err != nil {

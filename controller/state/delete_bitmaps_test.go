@@ -48,7 +48,7 @@ func TestDeadRows(t *testing.T) {
 	m.must(commitOf(l.Id, 1))
 	m.must(deleteRows(tab, "one", 0, 1, 2))
 	seen := clusterstate.DeadIndex(m.st.Segment("one"))
-	m.rejected(api.ErrConflict, "concurrent", deleteRows(tab, "one", 0, 2, 3)) // read before row 2 was deleted
+	m.rejected(api.ErrConflict, "concurrent", deleteRows(tab, "one", 0, 2, 3)) // this transaction's snapshot predates the deletion of row 2
 	m.must(deleteRows(tab, "one", 0, 3))                                       // disjoint rows do not conflict
 	m.rejected(api.ErrConflict, "concurrent", deleteRows(tab, "one", seen, 3))
 	m.rejected(api.ErrInvalid, "has no row", deleteRows(tab, "one", seen, 1<<30))
@@ -66,7 +66,8 @@ func TestDeadRows(t *testing.T) {
 	}
 }
 
-// Deletes past the end of a segment move to the next one, but only in the write partition.
+// When a segment is sealed, deletes of rows past its end move to the next segment. That applies
+// only to a partition that holds SQL writes; a stream partition discards them.
 func TestDeletesPastSegmentEnd(t *testing.T) {
 	for partition, want := range map[uint32]string{clusterstate.WritePartition: "[2 9][0] [0][2]", 0: "[2 9][0] "} {
 		m := newMachine(t)

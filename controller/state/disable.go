@@ -10,7 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/apierr"
 )
 
-// disableTable disables or enables a table. It is idempotent and does not affect a pause.
+// disableTable disables or enables a table. It is idempotent and does not change whether ingestion
+// is paused.
 func (t *tx) disableTable(c *pb.DisableTable) (proto.Message, error) {
 	tab := t.Table(c.TableId)
 	if tab == nil {

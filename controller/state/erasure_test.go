@@ -9,8 +9,9 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 )
 
-// After a wipe, blocks that were staged before the purge cannot be committed. The cutoff time does
-// not advance past committed blocks that are still needed.
+// Once a wipe job has started to erase the remaining copies of purged rows, write blocks that were
+// staged before the purge cannot be committed. The cutoff time does not advance past committed
+// blocks that are still needed.
 func TestFenceOfBlocks(t *testing.T) {
 	m, tab := writable(t)
 	begin := func(kind string, table uint32) *pb.Command {
@@ -24,11 +25,11 @@ func TestFenceOfBlocks(t *testing.T) {
 	}
 	purge := m.job(begin(clusterstate.JobPurge, tab))
 	m.must(begin(clusterstate.JobWipe, 0))
-	m.must(write(purge.CreatedMicros - 10)) // the purge is not done
+	m.must(write(purge.CreatedMicros - 10)) // accepted, because the purge has not finished
 	m.must(&pb.Command{Body: &pb.Command_AdvanceJob{AdvanceJob: &pb.AdvanceJob{Id: purge.Id, ExpectedVersion: purge.Version, Status: pb.JobStatus_JOB_DONE}}})
 	m.must(begin(clusterstate.JobWipe, 0))
 	m.rejected(api.ErrConflict, "were erased after", write(purge.CreatedMicros-11))
-	held := write(purge.CreatedMicros - 11) // inline blocks are fenced too
+	held := write(purge.CreatedMicros - 11) // the cutoff also applies to inline blocks
 	held.GetCommitWrites().Tables[0].Blocks[0].Data = []byte("rows")
 	m.rejected(api.ErrConflict, "were erased after", held)
 	m.must(write(purge.CreatedMicros - 10))

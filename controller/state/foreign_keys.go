@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/apierr"
 )
 
-// A foreign key requires the unique key that it references. Brokers check that against catalogs
-// that may be stale, so the authoritative check is here. It runs at the end of a command, so a
+// Every foreign key must reference an existing unique key. Brokers check that against catalogs that
+// may be stale, so the authoritative check is here. It runs at the end of a command, so a
 // transaction may create and drop tables in any order.
 
 // setKeys sets a table's keys and marks the affected tables for checkForeignKeys.
@@ -26,7 +26,8 @@ func (t *tx) setKeys(tab *pb.Table, k *pb.TableKeys) {
 	}
 }
 
-// markKeysChanged records that foreign keys to tab may now dangle.
+// markKeysChanged records that the name or unique keys of tab have changed, so that
+// checkForeignKeys revalidates the foreign keys that reference it.
 func (t *tx) markKeysChanged(tab *pb.Table) {
 	if len(tab.Keys.GetUnique()) > 0 {
 		t.lost = append(t.lost, tab.Name)
@@ -76,8 +77,10 @@ func (t *tx) refersToKey(tab *pb.Table, f *pb.KeyReference) error {
 	return api.Errorf(clusterstate.CodeNoUniqueKey, "there is no unique constraint matching given keys for referenced table %q (foreign key %s of table %s)", f.Table, f.Name, tab.Name)
 }
 
-// markReferenced sets ReferredIndex on newly referenced tables. It runs last, because the command's
-// own deletes were already checked against the foreign keys that it defines.
+// markReferenced records the current log index in each table that a new foreign key references.
+// Deletes planned with an older catalog are rejected from then on. It runs at the end of the
+// command, so that it does not reject the command's own deletes, which were already checked against
+// the new foreign keys.
 func (t *tx) markReferenced() {
 	for _, name := range t.refers {
 		for _, tab := range t.TablesNamed(name) {

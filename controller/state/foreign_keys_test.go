@@ -51,7 +51,8 @@ func TestForeignKeyDefinitions(t *testing.T) {
 	m.must(change("q", &pb.TableKeys{}, ""))
 	m.rejected(code(clusterstate.CodeNoUniqueKey), "no unique constraint matching", change("c", keyed("", "q").GetCreateTable().Table.Keys, ""))
 
-	// Order within a transaction does not matter, and uncommitted tables impose no constraints.
+	// The order of DDL within a transaction does not matter, and the foreign keys of uncommitted
+	// tables are not checked.
 	m.must(together(keyed("b", "a"), keyed("a", "b")))
 	pending := keyed("x", "a")
 	pending.GetCreateTable().Table.Pending = &pb.PendingTable{Broker: "b"}
@@ -59,7 +60,7 @@ func TestForeignKeyDefinitions(t *testing.T) {
 	m.must(together(deleteTable("a"), deleteTable("b")))
 	m.rejected(missing, `"a" does not exist`, change("x", keyed("", "a").GetCreateTable().Table.Keys, "y"))
 
-	// A table without key metadata is assumed to have the key.
+	// A table without key metadata is assumed to have the unique key that a foreign key references.
 	m.must(putSchema("old", "id"))
 	m.must(createTable("old", "id"))
 	m.must(keyed("new", "old"))

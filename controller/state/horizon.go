@@ -11,9 +11,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// A temporal table expires history in two commits. The first advances the horizon, before which
-// queries are rejected. A task can then remove the unreachable rows at any time; its segment swap
-// is the second commit and records their digest. Each bucket has its own swap.
+// A temporal table expires history in two commits. The first advances the retention horizon;
+// queries on history before the horizon are rejected from then on. A background task later rewrites
+// the segments without the expired rows. Swapping in the new segments is the second commit, which
+// records a digest of the removed rows. Each bucket (write partition) is swapped separately.
 
 // moveHorizon advances a temporal table's retention horizon, which has two parts: a commit number
 // and a valid time.

@@ -12,7 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// TestNextHorizon checks that horizons are monotonic and preserve what tags and legal holds pin.
+// TestNextHorizon checks that a temporal table's retention horizon never moves backwards, and that
+// commits referenced by tags or legal holds stay readable.
 func TestNextHorizon(t *testing.T) {
 	object := func(id uint32, kind string, d map[string]any) *pb.SQLObject {
 		raw, err := json.Marshal(d)
@@ -52,7 +53,7 @@ func TestNextHorizon(t *testing.T) {
 	if h := next(a, &pb.Horizon{Commit: 2}); h != nil {
 		t.Errorf("the horizon goes back to %v", h)
 	}
-	// A later tag or hold cannot restore expired history.
+	// A tag or legal hold that is created later cannot bring back expired history.
 	objects = append(objects, object(3, clusterstate.KindTag, map[string]any{"tag": clusterstate.Tag{Commit: 2}}), object(4, clusterstate.KindHold, map[string]any{"hold": clusterstate.Hold{Table: 7, From: 4, To: 6}}),
 		object(5, clusterstate.KindHold, map[string]any{"hold": clusterstate.Hold{Table: 7, From: 6, Where: "k = 1"}}))
 	b := next(a, &pb.Horizon{Commit: 9, HasValid: true, Valid: 200})
@@ -61,7 +62,7 @@ func TestNextHorizon(t *testing.T) {
 	known(b, 4, -1)
 	known(b, 5, 100)
 	known(b, 6, 100)
-	known(b, 7, -1) // retained only for some keys
+	known(b, 7, -1) // unreadable: the legal hold covers only some keys
 	known(b, 9, 200)
 	objects = nil
 	c := next(b, &pb.Horizon{Commit: 9})

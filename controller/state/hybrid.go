@@ -21,7 +21,8 @@ var tableTypes = []string{"REALTIME", "OFFLINE"}
 // nameKey returns a table's key in tableNames.
 func nameKey(name, typ string) string { return strings.ToLower(name) + "_" + typ }
 
-// TableOfType returns the table with that raw name and type, or nil. Names are case-insensitive.
+// TableOfType returns the table with the given name and type, or nil. The name has no type suffix
+// and is case-insensitive.
 func (s *State) TableOfType(name, typ string) *pb.Table {
 	id, ok := s.tableNames.Get(nameKey(name, typ))
 	if !ok {
@@ -30,8 +31,8 @@ func (s *State) TableOfType(name, typ string) *pb.Table {
 	return s.Table(id)
 }
 
-// TablesNamed returns the tables with a raw name: none, one, or both halves of a
-// hybrid one, the REALTIME half first.
+// TablesNamed returns the tables with the given name, which has no type suffix. For a hybrid table,
+// it returns the REALTIME table followed by the OFFLINE table.
 func (s *State) TablesNamed(name string) []*pb.Table {
 	var out []*pb.Table
 	for _, typ := range tableTypes {
@@ -42,8 +43,8 @@ func (s *State) TablesNamed(name string) []*pb.Table {
 	return out
 }
 
-// TableByName returns the table with that raw name, or nil. For a hybrid table it returns the
-// REALTIME table.
+// TableByName returns the table with the given name, which has no type suffix, or nil. For a hybrid
+// table it returns the REALTIME table.
 func (s *State) TableByName(name string) *pb.Table {
 	for _, tab := range s.TablesNamed(name) {
 		return tab
@@ -79,8 +80,8 @@ func (t *tx) setBoundary(offline *pb.Table, b *pb.TimeBoundary) {
 	t.setTable(offline)
 }
 
-// lastBoundary returns a boundary at the newest row of an OFFLINE table, or nil if no row has a
-// time.
+// lastBoundary returns a hybrid table time boundary at the newest row of an OFFLINE table, or nil
+// if no row has a time value.
 func (s *State) lastBoundary(tableID uint32) *pb.TimeBoundary {
 	var b *pb.TimeBoundary
 	for seg := range s.TableSegments(tableID) {

@@ -27,8 +27,8 @@ func moveBoundary(m *machine, offline uint32, to int64) *pb.Command {
 		TableId: offline, Boundary: &pb.TimeBoundary{Time: to}, Expected: m.st.Table(offline).Boundary}}}
 }
 
-// hybrid returns a machine with hybrid table t. Its OFFLINE table is created first and has the
-// segments old (times 0 to 9) and new (10 to 19).
+// hybrid returns a test state machine with the hybrid table "t". Its OFFLINE table is created first
+// and has the segments "old" (times 0 to 9) and "new" (10 to 19).
 func hybrid(t *testing.T) (m *machine, offlineID, realtimeID uint32) {
 	m, offlineID = offline(t)
 	l := m.load(begin(offlineID, "k", pb.LoadMode_LOAD_APPEND))
@@ -72,7 +72,8 @@ func TestHalvesShareNameAndColumns(t *testing.T) {
 	if len(a.SchemaHistory) != len(b.SchemaHistory) || columnIDs(a) != "a=1 d=3" {
 		t.Errorf("columns %s", columnIDs(a))
 	}
-	for _, typ := range tableTypes { // a re-created table inherits the other's columns
+	for _, typ := range tableTypes {
+		// Re-creating one table of the hybrid pair copies the column IDs from the remaining table.
 		m.must(deleteHalf("t", typ))
 		m.rejected(api.ErrConflict, "is used", &pb.Command{Body: &pb.Command_DeleteSchema{DeleteSchema: &pb.DeleteSchema{Name: "t"}}})
 		m.must(createHalf("t", typ, "a", "d"))
@@ -109,7 +110,7 @@ func TestBoundaryNeverLeavesAHole(t *testing.T) {
 	m.must(stage(l.Id, "anew", 1, 0, 24))
 	m.must(stage(l.Id, "anew2", 1, 3, 12))
 	m.must(commitOf(l.Id, 2))
-	m.boundary(off, 24) // moved back by the command that removed the later rows
+	m.boundary(off, 24) // the boundary moved back when the newer rows were replaced
 	m.must(deleteOf(off, "anew"))
 	m.boundary(off, 12)
 	m.must(deleteOf(off, "anew2"))

@@ -14,7 +14,8 @@ import (
 // of two. Servers later write them to files and report that, and the state then drops the data.
 // Brokers stop inlining while too much is pending (clusterstate.MaxInlineTableBytes).
 
-// recordPersistedWrites records which inline rows a server has persisted. It is idempotent.
+// recordPersistedWrites records that a server has written to disk the rows that were stored inline
+// in their commits, so that the state can drop its copy. It is idempotent.
 func (t *tx) recordPersistedWrites(k *pb.KeepWrites) error {
 	for _, in := range k.Kept {
 		p := t.Partition(in.TableId, schema.BucketOfSeq(in.Below).Partition())
@@ -34,8 +35,9 @@ func (t *tx) recordPersistedWrites(k *pb.KeepWrites) error {
 	return nil
 }
 
-// dropInlineData drops the data of blocks that enough servers have persisted. Only current replicas
-// count, because other servers delete their blocks.
+// dropInlineData removes inline row data from the state for the write blocks that enough servers
+// have persisted. Only current replicas count, because a server deletes its blocks when it stops
+// being a replica.
 func (t *tx) dropInlineData(p *pb.Partition) {
 	bucket := schema.BucketOfPartition(p.Id)
 	replicas := t.writeSegment(p.TableId, bucket).GetReplicas()
@@ -76,8 +78,8 @@ func retainReportsOf(p *pb.Partition, replicas []string) {
 	p.Kept = slices.DeleteFunc(p.Kept, func(k *pb.KeptWrites) bool { return !slices.Contains(replicas, k.Server) })
 }
 
-// prunePersisted drops the persistence reports of former replicas, which will have deleted their
-// blocks if they are ever reassigned.
+// prunePersisted forgets which inline writes a segment's former replicas had persisted. A former
+// replica deletes its blocks, so its old report would be wrong if it became a replica again.
 func (t *tx) prunePersisted(seg *pb.Segment) {
 	if !schema.IsWritePartition(seg.Partition) || seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
 		return

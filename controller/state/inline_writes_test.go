@@ -9,7 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state/watchfilter"
 )
 
-// writable returns a machine with a table to which SQL writes, on two servers.
+// writable returns a test state machine with a table that accepts SQL writes and has replicas on
+// servers "a" and "b".
 func writable(t *testing.T) (*machine, uint32) {
 	m, tab := offline(t)
 	m.must(&pb.Command{Body: &pb.Command_ProposePartitions{ProposePartitions: &pb.ProposePartitions{
@@ -27,7 +28,8 @@ func (m *machine) writes(table uint32, w *pb.TableWrites) *pb.Command {
 	return &pb.Command{Body: &pb.Command_CommitWrites{CommitWrites: &pb.CommitWrites{Tables: []*pb.TableWrites{w}}}}
 }
 
-// Inline rows stay in the state until enough replicas have persisted them.
+// Rows that are stored inline in their commit stay in the cluster state until enough replicas have
+// persisted them.
 func TestInlineWrites(t *testing.T) {
 	m, tab := writable(t)
 	write := func(id string, rows uint64, data string) {
@@ -57,7 +59,7 @@ func TestInlineWrites(t *testing.T) {
 	m.must(m.writes(tab, &pb.TableWrites{Blocks: []*pb.WriteBlock{{Id: "3", Rows: 1, Servers: []string{"b"}, StagedMicros: int64(m.index) * 1_000_000}}}))
 	check(5, "1=xx 2=yyy 3=b ")
 	keep("a", 6)
-	keep("c", 6) // not a replica
+	keep("c", 6) // ignored, because server c is not a replica
 	check(5, "1=xx 2=yyy 3=b ")
 	keep("b", 2)
 	check(3, "1=ab 2=yyy 3=b ")
@@ -92,8 +94,8 @@ func TestReadSetConflicts(t *testing.T) {
 	m.rejected(api.ErrConflict, "concurrent", held(1))
 }
 
-// A server that regains the write partition receives the blocks it missed, and its old persistence
-// reports do not count.
+// A server that loses a write partition and later gets it back receives the blocks that it missed.
+// Its earlier reports of persisted blocks no longer count, because it has deleted those blocks.
 func TestWritePartitionComesBack(t *testing.T) {
 	m, tab := writable(t)
 	a, known := watchfilter.Interest{Server: "a"}, map[string]bool{}
@@ -124,7 +126,8 @@ func TestWritePartitionComesBack(t *testing.T) {
 	write("1")
 	first := m.st.writeSegment(tab, 0).Name
 	follow(end(first, string(clusterstate.WriteOffset(2)), 2, func(r *pb.EndSegmentRequest) { r.InstanceId = "a" }))
-	m.rejected(api.ErrConflict, "moved to the next segment", deleteRows(tab, first, 0, 3)) // read on a replica that is still consuming
+	// The transaction read row 3 from a replica that did not yet know that the segment was sealed.
+	m.rejected(api.ErrConflict, "moved to the next segment", deleteRows(tab, first, 0, 3))
 	follow(&pb.Command{Body: &pb.Command_PublishSegment{PublishSegment: &pb.PublishSegmentRequest{Segment: first, InstanceId: "a", Crc: 1}}})
 	follow(durable(first, "there"))
 	write("2")

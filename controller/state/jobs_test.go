@@ -52,7 +52,7 @@ func TestJobs(t *testing.T) {
 	if s.st.Job(part).Status != pb.JobStatus_JOB_PAUSED {
 		t.Error("a child job runs while its parent is paused")
 	}
-	s.advance(a, before, pb.JobStatus_JOB_DONE, 409) // the leader did not see the pause yet
+	s.advance(a, before, pb.JobStatus_JOB_DONE, 409) // rejected: based on the job version before the pause
 	s.begin("drain", 0, 409, "place/1")              // a paused job keeps its locks
 	s.steer(a, pb.JobStatus_JOB_RUNNING, 0)
 	s.advance(a, s.st.Job(a).Version, pb.JobStatus_JOB_CANCELLED, 400)

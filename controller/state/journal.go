@@ -14,8 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
 )
 
-// Replay applies a journal that starts at or before s.Index. open decrypts the secrets in each
-// command.
+// Replay applies a journal (an archived range of Raft log entries) that starts at or before
+// s.Index, and returns the resulting state. open decrypts the secrets in each command.
 func (s *State) Replay(r io.Reader, open func(*pb.Command)) (*State, error) {
 	in := recordio.NewReader(r)
 	head, err := in.Next()
@@ -116,7 +116,7 @@ func (s *State) ForNewCluster(clusterID string) *State {
 	t := newTx(s, s.Index, &pb.Command{})
 	t.prepareSuccessor(clusterID)
 	t.instances = sortedmap.Map[*pb.Instance]{}
-	// Without this setting, servers of an earlier cluster cannot join with their existing data.
+	// Clear the setting that lets servers of an earlier cluster join with their existing data.
 	t.settings.Delete(clusterstate.SettingRecoveredFrom)
 	for seg := range s.Segments() {
 		if len(seg.Replicas) == 0 && len(seg.Serving) == 0 && seg.ShownRows == 0 {

@@ -20,7 +20,8 @@ func keysOf(written uint64, hashes ...uint64) *pb.KeyWrites {
 	return out
 }
 
-// Keys that may have been written since the transaction's snapshot conflict.
+// A commit conflicts if another transaction may have written one of its unique keys since its
+// snapshot.
 func TestKeys(t *testing.T) {
 	m := newMachine(t)
 	tx := newTx(m.st, 9, &pb.Command{})
@@ -36,7 +37,7 @@ func TestKeys(t *testing.T) {
 		}
 	}
 	write(2, keysOf(0, 3, 8), nil)
-	write(1, keysOf(2, 8), nil) // the snapshot includes the first rows
+	write(1, keysOf(2, 8), nil) // no conflict: the snapshot includes the earlier write of key 8
 	write(1, keysOf(0, 1, 8), api.ErrConflict)
 	write(1, keysOf(0, 1, 9), nil)
 	write(5, keysOf(3), api.ErrConflict)
@@ -70,14 +71,15 @@ func TestKeys(t *testing.T) {
 		many[i] = uint64(100 + i)
 	}
 	write(concurrency.MaxRecentKeys, keysOf(9, many...), nil)
-	write(1, keysOf(4, 1), api.ErrConflict) // the hashes since that snapshot were evicted
+	write(1, keysOf(4, 1), api.ErrConflict) // a conflict is assumed: the key hashes since that snapshot were evicted
 	tx.keys.DropTable(7)
 	if countRecords(tx.keys.Snapshot) != 0 {
 		t.Errorf("%d entries remain for a dropped table", countRecords(tx.keys.Snapshot))
 	}
 }
 
-// A writer may delete rows only if it knows all foreign keys to the table.
+// A transaction may delete rows only if its catalog is recent enough to include every foreign key
+// that references the table.
 func TestReferred(t *testing.T) {
 	m, tab := writable(t)
 	m.must(m.writes(tab, &pb.TableWrites{Blocks: []*pb.WriteBlock{{Id: "1", Rows: 9, Data: []byte("x")}}}))

@@ -54,8 +54,9 @@ func (s *State) LoadedFiles(tableID uint32, files []uint64) []LoadedFile {
 	return out
 }
 
-// SegmentsOfFile returns the visible segments from single-file loads of the file with that location
-// hash. mixed is true if a segment has rows from several loads.
+// SegmentsOfFile returns the visible segments that hold the rows of one input file, identified by
+// the hash of its location. It considers only loads that consisted of that file alone. mixed is
+// true if a segment has rows from several loads.
 func (s *State) SegmentsOfFile(tableID uint32, place uint64) (out []*pb.Segment, mixed bool) {
 	loads := map[uint64]bool{}
 	for l := range s.TableLoads(tableID) {

@@ -89,12 +89,14 @@ func (t *tx) touchLoad(l *pb.Load) *pb.Load {
 	return l
 }
 
-// openOrIntact reports whether a load is open, or committed and not superseded.
+// openOrIntact reports whether a load is still open, or is committed and none of its rows have
+// since been replaced or deleted.
 func openOrIntact(l *pb.Load) bool {
 	return l.Status == pb.LoadStatus_LOAD_OPEN || l.Status == pb.LoadStatus_LOAD_COMMITTED && !l.Superseded
 }
 
-// trimLoads deletes a table's oldest finished loads, except those that LoadedFiles needs.
+// trimLoads deletes the records of a table's oldest finished loads. It keeps those that LoadedFiles
+// needs in order to recognize files that are already loaded.
 func (t *tx) trimLoads(tableID uint32) {
 	var finished []*pb.Load
 	visible := visibleLoads(t.TableSegments(tableID))
@@ -123,8 +125,8 @@ func (t *tx) openLoad(id uint64) (*pb.Load, error) {
 	return l, nil
 }
 
-// stageSegment adds a segment to a load. Servers fetch it from now on, queries
-// do not see it. Staging the same file again changes nothing.
+// stageSegment adds a segment to an open load. Servers start to download the segment, but queries
+// do not see it until the load commits. Staging the same file again is a no-op.
 func (t *tx) stageSegment(c *pb.StageSegment) (proto.Message, error) {
 	in := c.Segment
 	if in.GetName() == "" || in.GetUri() == "" {
@@ -212,7 +214,8 @@ func (t *tx) commitLoad(c *pb.CommitLoad) (proto.Message, error) {
 	}
 	t.closeGaps(l)
 	for _, seg := range replaced {
-		// A task's swap only rewrites rows, so the loads that added those rows are not superseded.
+		// A background task such as a merge only rewrites existing rows, so the loads that
+		// originally added those rows are not marked as superseded.
 		if l.Mode != pb.LoadMode_LOAD_SWAP {
 			t.supersede(seg)
 		}
@@ -296,8 +299,9 @@ func (t *tx) abortLoad(c *pb.AbortLoad) (proto.Message, error) {
 	return l, nil
 }
 
-// abortFileLoads aborts the open loads that bring new rows to a table. Their segments are built for
-// the columns that the table had when they began.
+// abortFileLoads aborts a table's open loads of input files. It is used after ALTER TABLE has
+// rewritten or validated the table's rows, because such a load builds its segments with the columns
+// that the table had when the load began.
 func (t *tx) abortFileLoads(tableID uint32, reason string) error {
 	for _, l := range slices.Collect(t.TableLoads(tableID)) {
 		if l.Status != pb.LoadStatus_LOAD_OPEN || l.Mode == pb.LoadMode_LOAD_SWAP || l.Mode == pb.LoadMode_LOAD_REREAD {

@@ -187,7 +187,7 @@ func TestAbortLoad(t *testing.T) {
 	l := m.load(begin(tab, "k", pb.LoadMode_LOAD_APPEND))
 	m.must(stage(l.Id, "a", 1))
 	touched := m.st.Load(l.Id).TouchedMicros
-	m.must(abortOf(l.Id, touched-1)) // a no-op, because the load has been active since
+	m.must(abortOf(l.Id, touched-1)) // a no-op, because the load was active after that timestamp
 	if m.st.Segment("a") == nil {
 		t.Fatal("a load in use was aborted")
 	}

@@ -24,8 +24,9 @@ import (
 // built in two steps. First, a SealTable command fixes the point in time and seals all rows up to
 // it. Once those segments are in the deep store, State.Manifest builds the manifest.
 
-// sealTable ends the write segments and requests that stream segments be sealed, in both tables of a
-// hybrid table.
+// sealTable prepares a table for a backup or clone. It immediately ends the segments that hold SQL
+// writes, and asks servers to seal the segments that consume a stream. For a hybrid table, it does
+// so in both tables.
 func (t *tx) sealTable(c *pb.SealTable) (proto.Message, error) {
 	tab := t.Table(c.TableId)
 	switch {
@@ -47,7 +48,8 @@ func (t *tx) sealTable(c *pb.SealTable) (proto.Message, error) {
 	return out, nil
 }
 
-// sealHalf seals one table and returns its segments that are not durable yet.
+// sealHalf seals the consuming segments of one REALTIME or OFFLINE table, and returns the names of
+// the segments that have yet to reach the deep store.
 func (t *tx) sealHalf(tab *pb.Table, leaveStream bool) (awaited []string) {
 	t.sealWrites(tab, "manifest")
 	for _, seg := range slices.Collect(t.TableSegments(tab.Id)) {
@@ -65,7 +67,8 @@ func (t *tx) sealHalf(tab *pb.Table, leaveStream bool) (awaited []string) {
 	return awaited
 }
 
-// sealPoint returns the current position of a table whose written rows are all sealed.
+// sealPoint captures the point that a backup or clone of tab represents: the log index and the
+// position of each write partition. All rows written with SQL must already be sealed.
 func (s *State) sealPoint(tab *pb.Table) *pb.Seal {
 	out := &pb.Seal{TableId: tab.Id, Index: s.Index, Written: s.Partition(tab.Id, clusterstate.WritePartition), Next: s.writeSegment(tab.Id, 0)}
 	for b := schema.Bucket(1); b < clusterstate.Buckets(tab); b++ {
@@ -90,7 +93,8 @@ func (s *State) Awaited(seal *pb.Seal) *pb.Segment {
 	return nil
 }
 
-// Manifest describes a table as of seal. Call it once Awaited returns nil.
+// Manifest returns a table's definition and segment files as of the SealTable command that produced
+// seal. Call it only after Awaited has returned nil.
 func (s *State) Manifest(seal *pb.Seal) (*pb.Manifest, error) {
 	tab := s.Table(seal.TableId)
 	if tab == nil {
@@ -229,7 +233,8 @@ func manifestSegment(seg *pb.Segment, index uint64) *pb.Segment {
 	return seg
 }
 
-// emptySegmentAt returns an empty segment that begins where another one does.
+// emptySegmentAt returns an empty consuming segment with the same start offset and first row number
+// as seg.
 func emptySegmentAt(seg *pb.Segment) *pb.Segment {
 	return &pb.Segment{
 		Status: pb.SegmentStatus_SEGMENT_CONSUMING, Partition: seg.Partition, Sequence: seg.Sequence, FirstSeq: seg.FirstSeq,
@@ -279,8 +284,8 @@ func (t *tx) adoptManifest(c *pb.AdoptManifest) error {
 	return nil
 }
 
-// adoptDefinition copies everything but gaps and segments from a manifest. For a temporal table it
-// records a commit that continues the history of its ancestors.
+// adoptDefinition copies a manifest's partitions and table metadata to a new table. For a temporal
+// table, it also records a commit that links the new table to the source table's history.
 func (t *tx) adoptDefinition(tab *pb.Table, m *pb.Manifest, c *pb.AdoptManifest) {
 	for _, p := range m.Partitions {
 		p = clone(p)
@@ -302,8 +307,9 @@ func (t *tx) adoptDefinition(tab *pb.Table, m *pb.Manifest, c *pb.AdoptManifest)
 	}
 }
 
-// adoptSegments copies gaps and segments. Names are numbered from first, to keep them unique within
-// a hybrid table.
+// adoptSegments copies a manifest's segments and offset gaps to a new table. The new segment names
+// end in a counter that starts at first, which keeps them unique across the two tables of a hybrid
+// table.
 func (t *tx) adoptSegments(tab *pb.Table, m *pb.Manifest, first int, load uint64) error {
 	for _, g := range m.Gaps {
 		g = clone(g)

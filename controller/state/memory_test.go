@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state/entity"
 )
 
-// TestMemoryOfSegments bounds the memory of a packed segment with 20 columns and two replicas.
-// ALLUVIUM_SEGMENTS overrides the number of segments.
+// TestMemoryOfSegments limits the memory that the state uses per serialized segment, for a table
+// with 20 columns and two replicas. ALLUVIUM_SEGMENTS overrides the number of segments.
 func TestMemoryOfSegments(t *testing.T) {
 	n, _ := strconv.Atoi(os.Getenv("ALLUVIUM_SEGMENTS"))
 	n = max(n, 20_000)

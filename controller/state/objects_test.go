@@ -106,6 +106,6 @@ func TestDrawNumbers(t *testing.T) {
 	m.rejected(api.ErrConflict, "allocated concurrently", putObject(&pb.SQLObject{Id: id, Kind: "sequence", Name: "s", Definition: []byte("2"), Drawn: 95}, 2))
 	f(putObject(&pb.SQLObject{Id: id, Kind: "sequence", Name: "s", Uses: []uint32{table}, Definition: []byte("2"), Drawn: 96}, 2), 0)
 	m.rejected(api.ErrConflict, "already exists", createTable("s", "a"))
-	m.must(deleteTable("t")) // t owns the sequence
+	m.must(deleteTable("t")) // also drops the sequence, which table t owns
 	m.rejected(api.ErrNotFound, "dropped", draw(1))
 }

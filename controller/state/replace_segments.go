@@ -13,7 +13,8 @@ import (
 // A LOAD_REPLACE_SEGMENTS load names its old and new segments in advance. Unlike other loads, it
 // can be reverted while the old segments are retained.
 
-// checkAnnounced rejects new names that exist, and names that another open load adds or replaces.
+// checkAnnounced validates the segment names of a new replacement load. The new names must not
+// exist yet, and no other open load may be adding or replacing any of the named segments.
 func (s *State) checkAnnounced(c *pb.BeginLoad) error {
 	if c.Mode != pb.LoadMode_LOAD_REPLACE_SEGMENTS {
 		return nil
@@ -44,8 +45,8 @@ func (s *State) checkAnnounced(c *pb.BeginLoad) error {
 	return nil
 }
 
-// revertLoad restores the segments that a load replaced and retires its own, or aborts the load if
-// it is open. It is idempotent.
+// revertLoad undoes a committed replacement: it makes the old segments visible again and retires
+// the new ones. If the load is still open, it aborts it. It is idempotent.
 func (t *tx) revertLoad(c *pb.RevertLoad) (proto.Message, error) {
 	l := t.Load(c.Load)
 	switch {
@@ -95,7 +96,7 @@ func (t *tx) revertLoad(c *pb.RevertLoad) (proto.Message, error) {
 // unsupersede clears the superseded mark of the loads whose segments have been restored, so that
 // repeating such a load is a no-op again. Segments merged from several loads are not counted.
 func (t *tx) unsupersede(tableID uint32, back []*pb.Segment) {
-	rows := map[uint64]uint64{} // by load
+	rows := map[uint64]uint64{} // number of visible rows per load ID
 	for seg := range t.TableSegments(tableID) {
 		if from := originsOf(seg); len(from) == 1 && clusterstate.Visible(seg) {
 			rows[from[0]] += clusterstate.SeqCount(seg)

@@ -62,7 +62,8 @@ func TestRevertedSegmentsCountAsLoaded(t *testing.T) {
 	}
 }
 
-// TestAnnouncedSegmentsComeWithTheirLoad checks that another load cannot stage a reserved segment.
+// TestAnnouncedSegmentsComeWithTheirLoad checks that a load cannot stage a segment whose name
+// another load has reserved.
 func TestAnnouncedSegmentsComeWithTheirLoad(t *testing.T) {
 	m, id := offline(t)
 	l := m.load(&pb.Command{Body: &pb.Command_BeginLoad{BeginLoad: &pb.BeginLoad{TableId: id, Key: "r", Mode: pb.LoadMode_LOAD_REPLACE_SEGMENTS, Announced: []string{"b"}}}})

@@ -109,7 +109,8 @@ func (t *tx) reservedSeqs(seg *pb.Segment) uint64 {
 	return rows + (seg.Rejected+skipped)*(rows/max(seg.Records, 1)+1)
 }
 
-// checkReservedSeqs rejects a reread whose sequence numbers would overlap those of later segments.
+// checkReservedSeqs rejects a re-ingestion that produced more rows than it reserved sequence
+// numbers for, because its numbers would overlap those of later segments.
 func (t *tx) checkReservedSeqs(l *pb.Load) error {
 	if l.Mode != pb.LoadMode_LOAD_REREAD || t.cmd.Version < cmdversion.WithUnnestedRereads {
 		return nil
@@ -123,11 +124,11 @@ func (t *tx) checkReservedSeqs(l *pb.Load) error {
 	return nil
 }
 
-// maxRereadGap limits the records of a gap that are re-ingested with the preceding segment, because
-// all must fit in memory.
+// maxRereadGap is the largest offset gap, in records, that is re-ingested as part of the preceding
+// segment. The limit exists because the whole segment must fit in memory.
 const maxRereadGap = 5_000_000
 
-// gapAfter returns the gap that follows a sealed segment, nil if none does.
+// gapAfter returns the recorded offset gap that starts at the end of a sealed segment, or nil.
 func (s *State) gapAfter(seg *pb.Segment) *pb.Gap {
 	for g := range sortedmap.Values(s.gaps, partitionKey(seg.TableId, seg.Partition)+sortedmap.Key32(seg.Generation)) {
 		if bytes.Equal(g.FromOffset, seg.EndOffset) {
@@ -146,7 +147,7 @@ func (s *State) RereadEnd(seg *pb.Segment) (end []byte, text string, more uint64
 	return seg.EndOffset, seg.EndOffsetText, 0
 }
 
-// closeGaps deletes the gaps that a reread has filled.
+// closeGaps deletes the recorded offset gaps whose records the load has re-ingested.
 func (t *tx) closeGaps(l *pb.Load) {
 	for replacement := range t.LoadSegments(l) {
 		old := t.Segment(replacement.Rereads)
@@ -183,13 +184,14 @@ func (t *tx) recordRereadCounts(seg *pb.Segment, r *pb.PublishSegmentRequest) {
 	}
 }
 
-// WaitsForEnd reports whether a reread is waiting for a consuming segment to end.
+// WaitsForEnd reports whether a load that re-ingests part of a stream is still waiting for a
+// consuming segment to be sealed.
 func (s *State) WaitsForEnd(l *pb.Load) bool {
 	return slices.ContainsFunc(s.consumingSegments(l.TableId, nil), func(seg *pb.Segment) bool { return seg.Reread == l.Id })
 }
 
-// originals returns the segments that a reread replaces. It fails if one was merged or deleted,
-// because its rows would be duplicated or resurrected.
+// originals returns the segments that a re-ingestion replaces. It fails if one of them has been
+// merged or deleted, because committing would then duplicate or resurrect its rows.
 func (s *State) originals(l *pb.Load) ([]*pb.Segment, error) {
 	if s.WaitsForEnd(l) {
 		return nil, apierr.Conflict("load %d is waiting for a segment to be sealed", l.Id)

@@ -9,7 +9,7 @@ import (
 )
 
 // Predecessors returns the IDs of the clusters that this cluster was restored from. Their archives
-// in the deep store hold the blocks that this cluster started with.
+// in the deep store hold the unsealed SQL writes that this cluster started with.
 func (s *State) Predecessors() []string {
 	return clusterstate.Predecessors(s.Setting(clusterstate.SettingRestoredFrom))
 }
@@ -25,7 +25,8 @@ func (t *tx) renameCluster(clusterID string) {
 // prepareSuccessor prepares the state for a new cluster whose servers start with empty disks.
 func (t *tx) prepareSuccessor(clusterID string) {
 	t.renameCluster(clusterID)
-	// A new server can have the ID of an old one, and must not be credited with its block files.
+	// Forget which writes each server has persisted. A new server may reuse an old server's ID, but
+	// does not have that server's block files.
 	for tab := range t.Tables() {
 		for b := range clusterstate.Buckets(tab) {
 			if p := t.Partition(tab.Id, b.Partition()); len(p.GetKept()) > 0 {

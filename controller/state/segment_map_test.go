@@ -14,7 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state/watchfilter"
 )
 
-// All tests of this package run with states that keep some segments packed.
+// Lower the threshold above which segments are stored in serialized form, so that all tests in this
+// package exercise that form.
 func init() { segindex.MaxUnpacked = 3 }
 
 // randomSegment returns a segment with one of a few names and positions, and random replicas.

@@ -19,8 +19,9 @@ import (
 // dropped and re-created.
 const createdLayout = "20060102T150405.000Z"
 
-// proposePartitions registers new partitions and opens a consuming segment for each whose parents
-// are fully consumed.
+// proposePartitions registers new stream partitions. It opens a consuming segment for each one,
+// unless the partition came from a shard split or merge and its parent shards are not fully
+// consumed yet.
 func (t *tx) proposePartitions(c *pb.ProposePartitions) (proto.Message, error) {
 	r := c.Request
 	tab := t.Table(r.GetTableId())
@@ -61,8 +62,8 @@ func (t *tx) openReady(tab *pb.Table, placements []*pb.Placement, fallback []str
 	}
 }
 
-// parentsDone reports whether all known parents of p are fully consumed. A parent that has expired
-// from the stream was never proposed, and has no records to wait for.
+// parentsDone reports whether all known parent shards of p are fully consumed. An unknown parent
+// has expired from the stream, so there are no records to wait for.
 func (s *State) parentsDone(p *pb.Partition) bool {
 	for _, id := range p.Parents {
 		if parent := s.Partition(p.TableId, id); parent != nil && !parent.Done {
@@ -93,7 +94,7 @@ func placementOf(placements []*pb.Placement, partition uint32, fallback []string
 	return fallback
 }
 
-// openSegment fills in a new consuming segment.
+// openSegment names and initializes a new consuming segment, and adds it to the state.
 func (t *tx) openSegment(tab *pb.Table, seg *pb.Segment) *pb.Segment {
 	created := time.UnixMicro(t.cmd.TimeMicros).UTC().Format(createdLayout)
 	seg.Name = segment.Name(tab.Name, seg.Partition, seg.Sequence, created)
@@ -238,8 +239,8 @@ func (t *tx) finishPartition(tab *pb.Table, ended *pb.Segment, taken uint64, pla
 	t.openReady(tab, placements, ended.Replicas)
 }
 
-// publishSegment commits the checksum and size of an ended segment. A later build that differs is
-// recorded as a conflict.
+// publishSegment records the checksum and size of the file that a replica built for a sealed
+// segment. The first report wins; a later report of a different file is recorded as a conflict.
 func (t *tx) publishSegment(r *pb.PublishSegmentRequest) (proto.Message, error) {
 	seg, err := t.ownSegment(r.GetSegment(), r.GetInstanceId())
 	if err != nil {
@@ -325,7 +326,8 @@ func (t *tx) assignSegments(c *pb.AssignSegments) (proto.Message, error) {
 	return nil, nil
 }
 
-// ReasonRetention is the reason of a DeleteSegments command that expires segments.
+// ReasonRetention is the DeleteSegments.Reason for segments that have exceeded the table's
+// retention period.
 const ReasonRetention = "retention"
 
 // deleteSegments retires or drops sealed segments, for retention or at an operator's request.
@@ -337,7 +339,9 @@ func (t *tx) deleteSegments(c *pb.DeleteSegments) (proto.Message, error) {
 			continue
 		}
 		if c.Reason == ReasonRetention && seg.RetiredMicros != 0 && t.cmd.Version >= cmdversion.WithIdempotentExpiry {
-			continue // Another retention pass or a merge has already retired the segment. Do not drop it, because snapshots may still read it.
+			// Another retention pass or a merge has already retired the segment. Do not drop it,
+			// because snapshots may still read it.
+			continue
 		}
 		if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING || seg.Status == pb.SegmentStatus_SEGMENT_ENDED && !c.Lost && seg.RetiredMicros == 0 {
 			return nil, apierr.Conflict("segment %s is not committed yet and cannot be deleted", name)
@@ -355,7 +359,8 @@ func (t *tx) deleteSegments(c *pb.DeleteSegments) (proto.Message, error) {
 				FromText: seg.StartOffsetText, ToText: seg.EndOffsetText, Missing: int64(seg.Records), Reason: c.Reason,
 			})
 		}
-		// The loads of a retired segment were already updated when it was retired.
+		// Mark the loads that produced the segment as superseded. For a retired segment, that was
+		// already handled when it was retired.
 		if seg.RetiredMicros == 0 {
 			t.supersede(seg)
 		}

@@ -36,15 +36,17 @@ func (t *tx) validateReads(c *pb.ValidateReads) error {
 	return nil
 }
 
-// changedSince reports whether the rows of a table may differ from the version that was read. A
-// merge counts as a change, because it retires segments just as TRUNCATE does. A seal does not.
+// changedSince reports whether the rows of a table may differ from the version that a transaction
+// read. A segment merge counts as a change, because it retires segments just as TRUNCATE does.
+// Sealing a segment does not count.
 func (s *State) changedSince(read *pb.TableRead) bool {
 	lastCommit := s.commits.LastChange(read.TableId)
 	if s.written(read.TableId) != read.Written || lastCommit > read.Commit || s.History(read.TableId).GetFromIndex() > read.Index {
 		return true
 	}
 	for seg := range s.TableSegments(read.TableId) {
-		// Rows that SQL inserted were counted above, so a new segment for them is no change.
+		// SQL inserts are detected by the row count above, so a new segment in a write partition is
+		// not by itself a change.
 		loaded := seg.Load != 0 || !schema.IsWritePartition(seg.Partition)
 		added := loaded && !seg.Staged && seg.VisibleIndex > read.Index
 		deleted := len(seg.Dead) > 0 && seg.Dead[len(seg.Dead)-1].Index > read.Index

@@ -24,8 +24,8 @@ func fileID(uri string) uint64 {
 	return xxhash.Sum64String(strings.Join(parts[max(len(parts)-3, 0):], "/"))
 }
 
-// FileShared reports whether a backup or a segment other than its owner references the file with
-// that URI or key.
+// FileShared reports whether a backup or a cloned segment references the deep store file with that
+// URI or key. The segment for which the file was originally written does not count.
 func (s *State) FileShared(uri string) bool {
 	_, ok := s.fileRefs.Get(sortedmap.Key64(fileID(uri)))
 	return ok
@@ -41,7 +41,8 @@ func (s *State) addFileRefs(file uint64, more int) {
 	}
 }
 
-// hasFile reports whether the file of a manifest segment is still referenced.
+// hasFile reports whether the file of a segment listed in a manifest is still referenced by any
+// segment or backup.
 func (s *State) hasFile(seg *pb.Segment) bool {
 	if s.FileShared(seg.Uri) {
 		return true

@@ -14,8 +14,9 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state/sqlcatalog"
 )
 
-// ServerEntities yields what every server watches: all entities except blocks and segments, tables
-// before their contents. It returns false if yield does.
+// ServerEntities yields the parts of the state that every server watches: everything except write
+// blocks and segments. Tables come before their contents. It stops and returns false if yield
+// returns false.
 func (s *State) ServerEntities(yield func(*pb.Change) bool) bool {
 	return s.clusterEntities(yield) && s.tableEntities(yield)
 }
@@ -226,8 +227,8 @@ func (s *State) restoreEntity(c *pb.Change) error {
 	return nil
 }
 
-// Assemble builds a state from entities, tables before their contents. Tests use it to create large
-// clusters.
+// Assemble builds a state from a list of entities, in which each table must come before its
+// contents. Tests use it to create large clusters.
 func Assemble(entities iter.Seq[*pb.Change]) (*State, error) {
 	return FromRecords(func(yield func(*pb.SnapshotRecord) bool) {
 		for c := range entities {
@@ -239,7 +240,7 @@ func Assemble(entities iter.Seq[*pb.Change]) (*State, error) {
 }
 
 // buildIndexes builds the derived state after a snapshot is read. It makes a single pass over the
-// segments, because every pass decodes the packed ones.
+// segments, because a large state stores them in serialized form and every pass must decode them.
 func (s *State) buildIndexes() {
 	s.segments.FinishLoad()
 	s.totals.Rebuild(func(yield func(*pb.Segment) bool) {

@@ -7,17 +7,19 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
 )
 
-// A snapshot reads a table as of an earlier log index. To allow that, replaced, truncated and
-// deleted segments are retired before they are dropped, and delete bitmaps carry their index.
-// Dropping either advances the oldest readable index.
+// A snapshot read sees a table as of an earlier log index. To allow that, replaced, truncated and
+// deleted segments are retired (hidden from new queries but retained) before they are dropped, and
+// each delete bitmap records its log index. Dropping a retired segment or merging bitmaps advances
+// the oldest readable index.
 
-// History returns the oldest readable point of a table, or nil if nothing has expired.
+// History returns the oldest log index and time at which a table can still be read, or nil if none
+// of its history has expired.
 func (s *State) History(tableID uint32) *pb.TableHistory {
 	h, _ := s.histories.Get(sortedmap.Key32(tableID))
 	return h
 }
 
-// expireBefore advances a table's oldest readable point to h.
+// expireBefore invalidates snapshot reads of a table at log indexes before h.FromIndex.
 func (t *tx) expireBefore(h *pb.TableHistory) {
 	if t.Table(h.TableId) == nil || t.History(h.TableId).GetFromIndex() >= h.FromIndex {
 		return
@@ -42,8 +44,8 @@ func (t *tx) expireSnapshotsOf(seg *pb.Segment) {
 	}
 }
 
-// written returns how many rows have been committed to all buckets of a table. It serves as a
-// version of the table in conflict checks.
+// written returns the total number of rows ever committed to a table's write partitions. The number
+// only grows, so conflict checks use it as the table's version.
 func (s *State) written(tableID uint32) (rows uint64) {
 	for b := range clusterstate.Buckets(s.Table(tableID)) {
 		rows += s.NextSeq(tableID, b) - b.FirstSeq()

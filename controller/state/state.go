@@ -43,13 +43,14 @@ type State struct {
 	blocks     sortedmap.Map[*pb.WriteBlock]   // committed blocks, by blockKey
 	deleted    sortedmap.Map[*pb.Segment]      // deep store files still to be deleted, by name
 	backups    sortedmap.Map[*pb.Backup]       // by name
-	fileRefs   sortedmap.Map[int]              // reference counts, excluding the owner, by fileID
+	fileRefs   sortedmap.Map[int]              // references from clones and backups, by fileID
 
 	instances sortedmap.Map[*pb.Instance] // by ID
 	settings  sortedmap.Map[string]
 
-	// Components. Each is a persistent value whose zero value is empty, so copying the State isolates
-	// a command's changes, and discarding the copy rolls them back.
+	// Subcomponents of the state. Each is a persistent (copy-on-write) data structure whose zero
+	// value is empty. Copying the State therefore isolates a command's changes, and discarding the
+	// copy rolls them back.
 	segments segindex.Map
 	totals   segindex.Totals
 	commits  commitlog.Log
@@ -111,7 +112,8 @@ func (s *State) Segments() iter.Seq[*pb.Segment] { return s.segments.All() }
 // SegmentIndex returns the index of all segments. Callers must not modify it.
 func (s *State) SegmentIndex() *segindex.Map { return &s.segments }
 
-// Blocks iterates over the committed blocks by table and sequence number.
+// Blocks iterates over the committed blocks of SQL writes, ordered by table and row sequence
+// number.
 func (s *State) Blocks() iter.Seq[*pb.WriteBlock] { return sortedmap.Values(s.blocks, "") }
 
 // NumSegments returns the number of segments.

@@ -34,8 +34,7 @@ func large(b *testing.B, n int) (*State, *pb.Segment) {
 	return st, last
 }
 
-// BenchmarkEndSegment measures one step of completion in a state with 100,000
-// segments.
+// BenchmarkEndSegment measures one EndSegment command in a state with 100,000 segments.
 func BenchmarkEndSegment(b *testing.B) {
 	st, last := large(b, 100_000)
 	cmd := end(last.Name, "999999999", 1)

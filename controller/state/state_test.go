@@ -113,7 +113,7 @@ func putServer(id string) *pb.Command {
 	return &pb.Command{Body: &pb.Command_PutInstance{PutInstance: &pb.PutInstance{Instance: &pb.Instance{Id: id, Role: pb.Role_ROLE_SERVER}}}}
 }
 
-// propose places each partition on server s.
+// propose returns a command that registers the partitions and places each on server "s".
 func propose(table uint32, parts ...*pb.Partition) *pb.Command {
 	p := &pb.ProposePartitions{Request: &pb.ProposePartitionsRequest{TableId: table, Partitions: parts}}
 	for _, part := range parts {
@@ -287,7 +287,7 @@ func TestEndSegment(t *testing.T) {
 	if next.Sequence != 1 || next.FirstSeq != 12 || string(next.StartOffset) != "010" || next.SchemaVersion != 2 || next.Replicas[0] != "s" {
 		t.Errorf("next segment %v", next)
 	}
-	// An empty segment can end without breaking the chain.
+	// Sealing an empty segment keeps the partition's offsets and row numbers contiguous.
 	m.must(end(next.Name, "010", 0))
 	m.must(end(m.last(id, 0).Name, "015", 3, func(r *pb.EndSegmentRequest) {
 		r.Gap = &pb.Gap{FromOffset: []byte("014"), ToOffset: []byte("020"), ToText: "20", Missing: 5}
@@ -500,8 +500,9 @@ func randomCommand(rng *rand.Rand, st *State) *pb.Command {
 		{Segment: seg.Name, Expected: seg.Replicas, Replicas: []string{"s"}}}}}}
 }
 
-// TestDeterminism runs random programs with and without a snapshot restore, and expects identical
-// results and states. Replaying the watch changes must also reproduce the state.
+// TestDeterminism applies random command sequences with and without a snapshot restore in the
+// middle, and expects identical results and states. Replaying the changes sent to watchers must
+// also reproduce the state.
 func TestDeterminism(t *testing.T) {
 	for seed := range uint64(20) {
 		cmds := program(seed, 300)

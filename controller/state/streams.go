@@ -13,9 +13,9 @@ import (
 )
 
 // Offsets are ordered only within one stream. When a stream is re-created under the same name, each
-// partition starts a new generation: the consuming segment ends, a gap leads to the start of the
-// new stream, and the next segment begins there. Segment and row sequence numbers continue, so the
-// ledger covers all generations.
+// partition starts a new generation: the consuming segment ends, a gap is recorded from its end
+// offset to the start of the new stream, and the next segment begins there. Segment and row
+// sequence numbers keep increasing, so package ledger can verify continuity across generations.
 
 // startGeneration makes next the first segment that a partition reads from a re-created stream.
 func (t *tx) startGeneration(next *pb.Segment, stream string) {
@@ -63,7 +63,8 @@ func wasRead(partition iter.Seq[*pb.Segment], stream string) bool {
 	return false
 }
 
-// adoptStream sets the stream identity of the consuming segment.
+// adoptStream copies the partition's stream ID to its consuming segment, if that segment has none
+// yet.
 func (t *tx) adoptStream(p *pb.Partition) {
 	for seg := range t.PartitionSegments(p.TableId, p.Id) {
 		if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING || seg.Stream != "" {
@@ -76,7 +77,8 @@ func (t *tx) adoptStream(p *pb.Partition) {
 	}
 }
 
-// revive restarts a fully consumed partition in a new stream.
+// revive reopens a fully consumed partition after its stream has been re-created, and records the
+// switch as an offset gap.
 func (t *tx) revive(p, in *pb.Partition) {
 	end := p.End
 	p.Stream, p.Parents = in.Stream, in.Parents
@@ -108,8 +110,8 @@ func endOf(ended *pb.Segment) *pb.PartitionEnd {
 	}
 }
 
-// stopPartition records that a consumer has stopped and needs an operator, or that it has resumed
-// if the reason is empty.
+// stopPartition records that a partition's consumer has stopped and needs operator intervention. An
+// empty reason means that the consumer has resumed.
 func (t *tx) stopPartition(r *pb.StopPartitionRequest) (proto.Message, error) {
 	seg, err := t.ownSegment(r.GetSegment(), r.GetInstanceId())
 	if err != nil {
@@ -156,7 +158,8 @@ func (t *tx) resumePartitions(c *pb.ResumePartitions) (proto.Message, error) {
 	return nil, nil
 }
 
-// clearStop clears a partition's stop and resume request when its segment ends.
+// clearStop clears a partition's stopped status and any pending resume request when its consuming
+// segment ends.
 func (t *tx) clearStop(ended *pb.Segment) {
 	p := t.Partition(ended.TableId, ended.Partition)
 	if p == nil || p.Stop == nil && p.Resume == nil {

@@ -12,7 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/ledger"
 )
 
-// checkLedgers expects a consistent ledger for every stream partition.
+// checkLedgers checks that the segments and recorded gaps of every stream partition cover its
+// offsets exactly once.
 func checkLedgers(t *testing.T, s *State) {
 	t.Helper()
 	gaps := slices.Collect(s.Gaps())
@@ -23,7 +24,7 @@ func checkLedgers(t *testing.T, s *State) {
 		mine := slices.DeleteFunc(slices.Clone(gaps), func(g *pb.Gap) bool { return g.TableId != tab.Id })
 		for _, p := range ledger.Check(slices.Collect(s.TableSegments(tab.Id)), mine) {
 			for _, fault := range p.Faults {
-				if !strings.Contains(fault, " built crc ") { // build conflicts are unrelated to offsets
+				if !strings.Contains(fault, " built crc ") { // ignore replicas that built different files
 					t.Errorf("table %s partition %d: %s", tab.Name, p.Partition, fault)
 				}
 			}
@@ -106,7 +107,8 @@ func TestStreamRecreated(t *testing.T) {
 	checkLedgers(t, m.st)
 }
 
-// A partition created before stream identities existed adopts the first identity that is reported.
+// A partition created by a release that did not record stream IDs adopts the first stream ID that
+// is reported.
 func TestStreamIsAdopted(t *testing.T) {
 	m := newMachine(t)
 	id := m.table()
@@ -174,7 +176,8 @@ func TestStopAndResume(t *testing.T) {
 	}
 }
 
-// A healthy replica clears neither another replica's stop nor its resume request.
+// When one replica has stopped consuming, a report from a healthy replica must not clear the
+// partition's stopped status or its pending resume request.
 func TestReplicasStopByThemselves(t *testing.T) {
 	m := newMachine(t)
 	id := m.table()

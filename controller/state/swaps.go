@@ -26,7 +26,8 @@ import (
 // JobLoads iterates over a job's subtask attempts, oldest first.
 func (s *State) JobLoads(job uint64) iter.Seq[*pb.Load] { return s.work.JobLoads(job) }
 
-// beginSwap opens an attempt at a subtask. It is idempotent per worker.
+// beginSwap starts a worker's attempt at a subtask, by opening a load that will swap in the
+// subtask's output segments. A retry by the same worker returns the existing load.
 func (t *tx) beginSwap(c *pb.BeginSwap) (proto.Message, error) {
 	job := t.JobByNumber(c.Job)
 	switch {
@@ -59,7 +60,8 @@ func (t *tx) beginSwap(c *pb.BeginSwap) (proto.Message, error) {
 	return l, nil
 }
 
-// swapInputs returns the segments that an attempt replaces, or a conflict if an input has changed.
+// swapInputs returns the segments that a load replaces. It returns a conflict if one of the load's
+// input segments has changed since the load began.
 func (s *State) swapInputs(l *pb.Load) ([]*pb.Segment, error) {
 	for _, name := range l.Reads {
 		if !clusterstate.Visible(s.Segment(name)) || s.Segment(name) == nil {
@@ -126,7 +128,8 @@ func (t *tx) stageSwap(c *pb.StageSwap) (proto.Message, error) {
 	return l, nil
 }
 
-// swapOutput fills in the metadata of an output segment.
+// swapOutput fills in the metadata of a segment that a background task produced from the segments
+// in old.
 func (t *tx) swapOutput(l *pb.Load, in *pb.Segment, old []*pb.Segment) *pb.Segment {
 	seg := clone(in)
 	seg.TableId, seg.Load, seg.Staged, seg.Status = l.TableId, l.Id, true, pb.SegmentStatus_SEGMENT_DURABLE
@@ -223,7 +226,8 @@ func Contiguous(a, b *pb.Segment) bool {
 		bytes.Equal(a.EndOffset, b.StartOffset) && a.FirstSeq+clusterstate.SeqCount(a) == b.FirstSeq
 }
 
-// setMarks updates task watermarks.
+// setMarks updates the per-table progress markers (watermarks) of background tasks. An empty value
+// deletes a marker.
 func (t *tx) setMarks(marks []*pb.TaskMark) error {
 	for _, m := range marks {
 		tab := t.Table(m.TableId)
@@ -247,7 +251,8 @@ func (t *tx) setMarks(marks []*pb.TaskMark) error {
 	return nil
 }
 
-// checkSwapReady fails unless the attempt's job is running and its output is staged.
+// checkSwapReady checks that a background task's load can be committed: its job must be running and
+// its output must be staged. Other loads always pass.
 func checkSwapReady(l *pb.Load, job *pb.Job) error {
 	if l.Mode != pb.LoadMode_LOAD_SWAP {
 		return nil

@@ -60,7 +60,7 @@ func streamed(t *testing.T, n int) (m *machine, tab uint32, names []string) {
 
 func offset(n int) []byte { return fmt.Appendf(nil, "%08d", n) }
 
-// merged returns a worker's output for merging consecutive segments.
+// merged returns the segment that a merge task would produce from the named consecutive segments.
 func merged(m *machine, name string, of ...string) *pb.Segment {
 	first, last := m.st.Segment(of[0]), m.st.Segment(of[len(of)-1])
 	out := &pb.Segment{Name: name, Uri: "file:///" + name, Partition: first.Partition, Sequence: first.Sequence, LastSequence: clusterstate.LastSequence(last),
@@ -120,7 +120,7 @@ func TestSwapMergesSegmentsOfAStream(t *testing.T) {
 	m.rejected(api.ErrConflict, "is complete", beginSwap(job.Number, 0, "x", tab, names[3]))
 }
 
-// consuming returns the last segment of partition 0.
+// consuming returns the name of the consuming segment of partition 0.
 func (m *machine) consuming(table uint32) (name string) {
 	for s := range m.st.PartitionSegments(table, 0) {
 		if s.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
@@ -130,7 +130,8 @@ func (m *machine) consuming(table uint32) (name string) {
 	return name
 }
 
-// A swap is atomic under concurrent changes to its inputs or its job.
+// If a task's input segments or its job change before it commits, the commit is rejected and the
+// visible segments stay unchanged.
 func TestSwapConflicts(t *testing.T) {
 	steer := func(id string, to pb.JobStatus) *pb.Command {
 		return &pb.Command{Body: &pb.Command_SteerJob{SteerJob: &pb.SteerJob{Id: id, Status: to}}}

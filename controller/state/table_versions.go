@@ -126,8 +126,8 @@ func (t *tx) changeTable(c *pb.ChangeTable) (proto.Message, error) {
 	return tab, nil
 }
 
-// applySchema sets the table's schema. A change without columns is a rename and keeps the schema
-// version.
+// applySchema sets the table's schema. A change that lists no columns only renames the table, so it
+// does not increment the schema version.
 func (t *tx) applySchema(tab *pb.Table, c *pb.ChangeTable, known map[string]uint32) {
 	if len(c.Columns) == 0 {
 		tab.SchemaJson = c.SchemaJson

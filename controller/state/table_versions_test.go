@@ -24,7 +24,7 @@ func withColumns(columns ...string) func(*pb.ChangeTable) {
 // restored.
 func TestChangeTable(t *testing.T) {
 	m := newMachine(t)
-	id := m.table() // a=1 b=2
+	id := m.table() // column IDs: a=1 b=2
 	f := func(want string, change func(*pb.ChangeTable), more ...func(*pb.ChangeTable)) {
 		t.Helper()
 		m.must(changeTable(m.st.Table(id), func(c *pb.ChangeTable) {
@@ -60,7 +60,7 @@ func TestChangeTable(t *testing.T) {
 		withColumns("y")(c)
 		c.Renamed = map[string]string{"y": "z"}
 	}))
-	for range 20 { // the error must be deterministic
+	for range 20 { // the error must not depend on map iteration order
 		m.rejected(api.ErrNotFound, `no column "p"`, changeTable(tab, func(c *pb.ChangeTable) {
 			withColumns("x", "y")(c)
 			c.Renamed = map[string]string{"x": "p", "y": "q"}

@@ -147,8 +147,9 @@ func (t *tx) createTable(c *pb.CreateTable) (proto.Message, error) {
 	return tab, nil
 }
 
-// checkTableName rejects a name in use, ignoring case. It returns the table with which in would
-// form a hybrid table, or nil.
+// checkTableName rejects a new table whose name is already in use, ignoring case. If a table of the
+// other type has exactly that name, the two form a hybrid table, and the existing table is
+// returned.
 func (t *tx) checkTableName(in *pb.Table) (other *pb.Table, err error) {
 	for _, old := range t.TablesNamed(in.Name) {
 		switch {
@@ -197,7 +198,8 @@ func (t *tx) updateTable(c *pb.UpdateTable) (proto.Message, error) {
 	return tab, nil
 }
 
-// deleteTable drops a table, one half of a hybrid one, or both.
+// deleteTable drops a table. For a hybrid table, it drops the table of type c.Type, or both if
+// c.Type is empty.
 func (t *tx) deleteTable(c *pb.DeleteTable) (proto.Message, error) {
 	list := slices.DeleteFunc(t.TablesNamed(c.Name), func(tab *pb.Table) bool { return c.Type != "" && tab.Type != c.Type })
 	if len(list) == 0 {

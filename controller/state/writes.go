@@ -14,11 +14,13 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// SQL writes rows in blocks, which are staged on the replicas of a bucket's write partition or
-// inlined in the commit (inline_writes.go). The commit assigns each block its row sequence numbers,
-// which are also the partition's offsets. The state therefore knows the partition's exact content
-// and can end the consuming segment itself, as it does on a schema change. A block is dropped once
-// its segment is in the deep store.
+// Rows written with SQL go to a table's buckets, each of which is a special write partition. They
+// are written in blocks, which are either staged on the bucket's replicas or inlined in the commit
+// (inline_writes.go). The commit assigns each block its row sequence numbers, which are also the
+// partition's offsets.
+//
+// The state therefore knows the partition's exact content and can end the consuming segment itself,
+// as it does on a schema change. A block is dropped once its segment is in the deep store.
 
 // blockKey orders blocks by table and first row.
 func blockKey(tableID uint32, firstSeq uint64) string {
@@ -43,7 +45,8 @@ func (s *State) BucketBlocks(tableID uint32, from uint64) iter.Seq[*pb.WriteBloc
 	}
 }
 
-// NextSeq returns the sequence number of the next row of a bucket.
+// NextSeq returns the sequence number that the next row written to a bucket (write partition) will
+// get.
 func (s *State) NextSeq(tableID uint32, b schema.Bucket) uint64 {
 	return clusterstate.NextSeq(b, s.Partition(tableID, b.Partition()))
 }
@@ -74,7 +77,7 @@ func (t *tx) commitWrites(c *pb.CommitWrites) error {
 	return nil
 }
 
-// write publishes what was written to one table.
+// write validates and applies a commit's changes to one table.
 func (t *tx) write(w *pb.TableWrites) error {
 	tab := t.Table(w.TableId)
 	switch {
@@ -186,13 +189,14 @@ func (t *tx) checkBlock(tab *pb.Table, b *pb.WriteBlock, fence int64) error {
 		return apierr.Conflict("the columns of table %q were modified concurrently", tab.Name)
 	case len(b.Data) == 0 && t.cmd.TimeMicros-b.StagedMicros > clusterstate.StagedFor.Microseconds():
 		return fenced("cannot commit because the transaction's writes to table %q have expired: they are more than %v old", tab.Name, clusterstate.StagedFor)
-	case b.StagedMicros < fence: // also for inline blocks, which servers write to files later
+	case b.StagedMicros < fence: // applies to inline blocks too, because servers later write them to files
 		return apierr.Conflict("rows of table %q were erased after the transaction wrote to it", tab.Name)
 	}
 	return nil
 }
 
-// releaseBlocks drops the blocks of a segment that is now durable or deleted.
+// releaseBlocks removes the write blocks that hold a segment's rows. They are no longer needed once
+// the segment is in the deep store or has been deleted.
 func (t *tx) releaseBlocks(seg *pb.Segment) {
 	if !schema.IsWritePartition(seg.Partition) || seg.Load != 0 {
 		return
@@ -226,7 +230,8 @@ func (t *tx) dropBlocks(tableID uint32, from, to uint64) {
 	}
 }
 
-// streamOnly reports whether a table gets its rows from a stream, without commits in the log.
+// streamOnly reports whether a table cannot accept SQL writes, because it ingests its stream
+// without transactional commits or is part of a hybrid table.
 func (t *tx) streamOnly(tab *pb.Table) bool {
 	return tab.Type != "OFFLINE" && !tab.Temporal && !t.hasWritePartition(tab) || t.OtherHalf(tab) != nil
 }
@@ -236,8 +241,8 @@ func (t *tx) hasWritePartition(tab *pb.Table) bool {
 	return t.cmd.Version >= cmdversion.WithHorizons && t.Partition(tab.Id, clusterstate.WritePartition) != nil
 }
 
-// skipLost advances next.FirstSeq past a gap in the write partition, where offsets are row sequence
-// numbers.
+// skipLost makes the segment next start after a range of lost SQL writes, and drops the blocks in
+// that range. In a write partition, offsets are row sequence numbers.
 func (t *tx) skipLost(next *pb.Segment) {
 	from := next.FirstSeq
 	next.FirstSeq = clusterstate.ParseWriteOffset(string(next.StartOffset))
@@ -253,7 +258,7 @@ func checkWriteGap(seg *pb.Segment, r *pb.EndSegmentRequest, resume *pb.Partitio
 	return apierr.Conflict("segment %s: cannot skip committed rows %s to %s because they have not been marked as lost", seg.Name, r.Gap.FromText, r.Gap.ToText)
 }
 
-// writeSegment returns the consuming segment of a bucket, or nil.
+// writeSegment returns the consuming segment that receives a bucket's SQL writes, or nil.
 func (s *State) writeSegment(tableID uint32, b schema.Bucket) *pb.Segment {
 	for seg := range s.PartitionSegments(tableID, b.Partition()) {
 		if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
@@ -263,7 +268,7 @@ func (s *State) writeSegment(tableID uint32, b schema.Bucket) *pb.Segment {
 	return nil
 }
 
-// writeSegments returns the consuming segments of a table's buckets.
+// writeSegments returns the consuming segments that receive a table's SQL writes, one per bucket.
 func (s *State) writeSegments(tab *pb.Table) (out []*pb.Segment) {
 	for b := range clusterstate.Buckets(tab) {
 		if seg := s.writeSegment(tab.Id, b); seg != nil {
@@ -282,7 +287,8 @@ func (t *tx) sealWrites(tab *pb.Table, reason string) {
 	}
 }
 
-// endWritten ends a write segment after the last committed row and opens the next.
+// endWritten seals a segment that receives SQL writes at the last committed row, and opens its
+// successor.
 func (t *tx) endWritten(tab *pb.Table, seg *pb.Segment, reason string) {
 	written := t.NextSeq(tab.Id, schema.BucketOfPartition(seg.Partition))
 	ended := clone(seg)

@@ -8,7 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/security/auth"
 )
 
-// sessionRoutes let a web page log in once instead of keeping a password.
+// sessionRoutes returns the login and logout routes. A session cookie lets the web console
+// authenticate without storing the password.
 func (h *Handlers) sessionRoutes() []httpapi.Route {
 	const path = "/v1/session"
 	return []httpapi.Route{
@@ -27,7 +28,8 @@ func (h *Handlers) sessionRoutes() []httpapi.Route {
 type sessionInfo struct {
 	User  string `json:"user"` // "" if not logged in
 	Admin bool   `json:"admin"`
-	// Password is false for passwordless loopback access.
+	// Password is false if the request has no credentials, as with passwordless access from
+	// localhost.
 	Password bool `json:"password"`
 }
 

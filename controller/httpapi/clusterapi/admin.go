@@ -79,7 +79,8 @@ func (h *Handlers) appConfigs(*http.Request) (any, error) {
 	return out, nil
 }
 
-// queryTables lists the tables of a statement, using the stored spelling of those that exist.
+// queryTables lists the tables that a SQL statement references. Names of existing tables are
+// returned in the letter case used by the catalog.
 func (h *Handlers) queryTables(r *http.Request) (any, error) {
 	var req sqlRequest
 	if err := httpapi.ReadJSON(r, &req); err != nil {

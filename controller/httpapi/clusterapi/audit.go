@@ -45,7 +45,7 @@ type auditStatus struct {
 type auditReceiver struct {
 	Name    string `json:"name"`
 	Address string `json:"address"`
-	Sent    uint64 `json:"sent"` // last delivered entry
+	Sent    uint64 `json:"sent"` // number of the last entry delivered to this receiver
 	Fault   string `json:"fault,omitempty"`
 }
 

@@ -19,7 +19,7 @@ func (h *Handlers) controllerRoutes() []httpapi.Route {
 	}
 }
 
-// exportState writes the state as text.
+// exportState streams the cluster state to the client as JSON Lines.
 func (h *Handlers) exportState(w http.ResponseWriter, r *http.Request) {
 	secrets, err := httpapi.BoolParam(r, "secrets", false)
 	if err == nil {

@@ -58,8 +58,9 @@ func (h *Handlers) cancelQuery(r *http.Request) (any, error) {
 	return out, err
 }
 
-// cancelAnywhere tries all brokers. An unreachable broker is an error, because it may be running
-// the query.
+// cancelAnywhere asks each live broker in turn to cancel the query. If no broker has the query but
+// one was unreachable, it returns that error instead of 404, because the query may still be running
+// there.
 func (h *Handlers) cancelAnywhere(r *http.Request) (any, error) {
 	missing := apierr.NotFound("no running query has client query id %q", r.PathValue("query"))
 	for _, in := range h.Proxy.LiveBrokers(r.Context()) {

@@ -27,7 +27,7 @@ type ClusterStatus struct {
 	Roles     []roleStatus `json:"roles"`
 	Tenants   int          `json:"tenants"`
 	Tables    int          `json:"tables"`
-	// Sums totals all tables. Lag and freshness are the maximums.
+	// Sums holds totals over all tables, except for lag and freshness, which hold the maximum.
 	Sums      rest.TableInfo `json:"sums"`
 	DiskUsed  uint64         `json:"diskUsedBytes"` // total over servers; 0 if unknown
 	DiskTotal uint64         `json:"diskTotalBytes"`
@@ -105,7 +105,8 @@ func (h *Handlers) problems(st *state.State, sum *status.Summary, observed map[s
 	return append(out, h.failedJobs(st)...)
 }
 
-// isReportedElsewhere reports whether a health component describes a table or another instance.
+// isReportedElsewhere reports whether an entry in an instance's health report is about a table or
+// another instance. Such problems are listed under that table or instance instead.
 func isReportedElsewhere(part string) bool {
 	kind, _, several := strings.Cut(part, " ")
 	return several && (kind == "instance" || kind == "table" || kind == "stream" || kind == "copies")
@@ -174,7 +175,7 @@ func (h *Handlers) instanceInfos(r *http.Request) (any, error) {
 // TablePage is one page of GET /v1/tables.
 type TablePage struct {
 	AsOf   int64            `json:"asOfMillis"`
-	Total  int              `json:"total"` // matches across all pages
+	Total  int              `json:"total"` // number of matching tables across all pages
 	Tables []rest.TableInfo `json:"tables"`
 }
 

@@ -19,8 +19,9 @@ import (
 // docAuthor identifies the author of a dashboard or saved query. It is stored as part of the
 // document's definition.
 type docAuthor struct {
-	// Author is the owner's login when the owner last saved the document. It is stored only if the
-	// owner has no role in the cluster state, for example for a user of an identity provider.
+	// Author is the identity with which the owner last saved the dashboard or query. It is stored
+	// only if the owner has no role in the cluster state, such as a user from an external identity
+	// provider.
 	Author *auth.Principal `json:"author,omitempty"`
 	// RoleID is the access.ID of the owner. A later role of the same name does not own the document.
 	RoleID string `json:"roleId,omitempty"`
@@ -46,7 +47,9 @@ func readDashboard(o *pb.SQLObject) (*dashboard.Dashboard, error) {
 
 func storedAuthor(o *pb.SQLObject) docAuthor {
 	var stored docAuthor
-	_ = json.Unmarshal(o.Definition, &stored) // an unreadable document has no queries to run
+	// The error can be ignored: if the definition cannot be decoded, none of its queries can run
+	// either.
+	_ = json.Unmarshal(o.Definition, &stored)
 	return stored
 }
 
@@ -140,7 +143,8 @@ func readsNamed(st *state.State, rights *access.Rights, name string) bool {
 	return len(found) > 0 && !slices.ContainsFunc(found, func(o access.Object) bool { return !rights.OnAnyColumn(o).Has(access.Select) })
 }
 
-// visibleOwner names the owner of a document in an error message.
+// visibleOwner returns the owner of o for use in an error message, or "another user" if the caller
+// may not see that role.
 func (h *handlers) visibleOwner(r *http.Request, o *pb.SQLObject) string {
 	if h.Authz.Privileges(r.Context()).CanViewRole(o.Owner) {
 		return o.Owner

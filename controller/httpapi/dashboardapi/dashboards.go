@@ -100,7 +100,7 @@ type queryList struct {
 	Queries []savedQuery `json:"queries"`
 }
 
-// docs returns the documents of a kind by name.
+// docs returns all dashboards or all saved queries, depending on kind, sorted by name.
 func (h *handlers) docs(kind string) (out []*pb.SQLObject) {
 	for o := range h.Cluster.State().Objects() {
 		if o.Kind == kind {
@@ -125,7 +125,8 @@ func (h *handlers) doc(kind, name string) *pb.SQLObject {
 // part before a dot would be taken for a SQL schema name.
 var docName = regexp.MustCompile(`^[\pL\pN](?:[\pL\pN _-]{0,78}[\pL\pN_-])?$`)
 
-// putDoc creates or replaces a document.
+// putDoc creates or replaces a dashboard or saved query. The optional version parameter makes the
+// write conditional on the current version.
 func (h *handlers) putDoc(r *http.Request, kind, name string, doc func(docAuthor) any) (*pb.SQLObject, error) {
 	if !docName.MatchString(name) {
 		return nil, apierr.Invalid("a %s name can contain up to 80 letters, digits, spaces, hyphens and underscores, not %q", kind, name)

@@ -19,7 +19,8 @@ import (
 type grant struct {
 	user, what string
 	until      time.Time
-	// login is set for an API token; nil means the user's full privileges.
+	// login is the identity of the API token that the link contains. It is nil for an ordinary
+	// share link, which uses the full privileges of user.
 	login *auth.Login
 }
 

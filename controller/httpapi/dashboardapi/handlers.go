@@ -1,5 +1,8 @@
 // Package dashboardapi serves the endpoints for dashboards, saved queries, share links and API
 // tokens.
+//
+// A document is a dashboard or a saved query. A share link is a signed, expiring URL that lets
+// anyone view one dashboard without logging in.
 package dashboardapi
 
 import (

@@ -89,7 +89,8 @@ type DashboardLink struct {
 	Until time.Time `json:"until"`
 }
 
-// grantOf returns the scope of a link: the dashboard and a digest of its current queries.
+// grantOf returns the scope string that is signed into a share link: the dashboard ID and a digest
+// of its current queries.
 func grantOf(o *pb.SQLObject, d *dashboard.Dashboard) string {
 	return "dashboard " + strconv.FormatUint(uint64(o.Id), 10) + " " + d.Digest()
 }
@@ -190,7 +191,7 @@ func (h *handlers) getShared(r *http.Request) (any, error) {
 	return out, nil
 }
 
-// runShared runs a panel's query as the link's creator.
+// runShared runs a panel's query with the privileges of the user who created the share link.
 func (h *handlers) runShared(w http.ResponseWriter, r *http.Request) {
 	o, d, g, err := h.shared(r)
 	if err == nil {

@@ -23,7 +23,7 @@ type tokenRequest struct {
 	Subject    string            `json:"subject,omitempty"`
 	Roles      []string          `json:"roles,omitempty"`
 	Attributes map[string]string `json:"attributes,omitempty"`
-	// Filters holds SQL predicates by table name.
+	// Filters maps table names to SQL predicates that restrict the rows the token can read.
 	Filters map[string]string `json:"filters,omitempty"`
 	// Dashboard restricts the token to viewing one dashboard.
 	Dashboard string `json:"dashboard,omitempty"`

@@ -100,7 +100,7 @@ func (h *Handlers) pauseStatusOf(ctx context.Context, tableID uint32) pauseStatu
 	rests := clusterstate.PauseOf(tab)
 	out := pauseStatus{PauseFlag: rests != nil, ConsumingSegments: []string{}, Description: "table " + tab.GetName() + " is consuming"}
 	observed := h.Liveness.Observe(ctx)
-	replicaStopped := map[string]bool{} // by segment and server
+	replicaStopped := map[string]bool{} // keyed by segment name and server ID
 	committingStream := false           // whether any server is still committing stream records as transactions
 	for _, con := range members.ConsumersOf(observed, tableID) {
 		r := con.Report
@@ -163,7 +163,8 @@ func (h *Handlers) resumeConsumption(r *http.Request) (any, error) {
 func (h *Handlers) resumeStopped(ctx context.Context, tab *pb.Table, from string, wanted []uint32) (names []string, err error) {
 	cmd := &pb.ResumePartitions{TableId: tab.Id, From: from}
 	for p := range h.Cluster.State().TablePartitions(tab.Id) {
-		// Lost SQL writes must be abandoned explicitly, by deleting their segment with lost=true.
+		// Skip partitions that hold SQL writes. Resuming one would discard lost writes, which the
+		// operator must confirm by deleting the segment with lost=true.
 		if p.Stop != nil && !schema.IsWritePartition(p.Id) && (len(wanted) == 0 || slices.Contains(wanted, p.Id)) {
 			names, cmd.Partitions = append(names, p.Name), append(cmd.Partitions, p.Id)
 		}
@@ -237,7 +238,7 @@ type moveRequest struct {
 	// To is smallest, largest, a timestamp or offset:<position>.
 	To         string   `json:"to,omitempty"`
 	Partitions []uint32 `json:"partitions,omitempty"` // default: all
-	// Offsets overrides To by partition.
+	// Offsets maps partition numbers to stream positions, overriding To for those partitions.
 	Offsets map[string]string `json:"offsets,omitempty"`
 }
 

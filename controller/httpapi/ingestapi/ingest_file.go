@@ -76,7 +76,8 @@ func (h *Handlers) ingestFromFile(r *http.Request) (any, error) {
 	}
 	defer done()
 	load.Path = f.Path
-	if load.Format == "" { // infer it from the original file name
+	if load.Format == "" {
+		// Append the original file name, so that the format can be inferred from its extension.
 		load.Path += "-" + filepath.Base(part.FileName())
 		if err := os.Link(f.Path, load.Path); err != nil {
 			return nil, err
@@ -107,7 +108,9 @@ func (h *Handlers) ingest(r *http.Request, tab *pb.Table, load *loads.FileLoad, 
 	if l.Status == pb.LoadStatus_LOAD_COMMITTED {
 		return httpapi.Changed("The file was already loaded into table: "+lookup.TypedName(tab)+" by load "+strconv.FormatUint(l.Id, 10), nil), nil
 	}
-	if l.TableVersion > tab.Version { // The table definition is out of date. Segments built from it could lack a column that ALTER TABLE has just added and backfilled.
+	if l.TableVersion > tab.Version {
+		// The table definition is out of date. Segments built from it could lack a column that
+		// ALTER TABLE has just added and backfilled.
 		const reason = "the table was changed while the file was being received"
 		h.Loads.Abort(ctx, &pb.AbortLoad{Load: l.Id, Reason: reason}) // if the abort fails, the load expires later
 		return nil, apierr.Conflict("%s: send the file again", reason)
@@ -116,7 +119,7 @@ func (h *Handlers) ingest(r *http.Request, tab *pb.Table, load *loads.FileLoad, 
 	if err != nil {
 		return nil, err
 	}
-	for i, text := range unused { // hide the temporary path
+	for i, text := range unused { // keep the temporary file's path out of the warnings
 		if !strings.HasPrefix(load.Path, "s3://") {
 			unused[i] = strings.ReplaceAll(text, load.Path, "the file")
 		}

@@ -14,8 +14,9 @@ import (
 type auditDoc struct {
 	Table      string             `json:"table"`
 	Partitions []ledger.Partition `json:"partitions"`
-	// HidesRows is true if queries can return fewer rows than the segments store, because rows
-	// supersede others or lie before the time boundary of a hybrid table.
+	// HidesRows is true if queries can return fewer rows than the segments store. That happens if
+	// newer versions supersede rows, or if the table is hybrid and its older rows are read from the
+	// OFFLINE table.
 	HidesRows bool `json:"hidesRows,omitempty"`
 }
 

@@ -104,7 +104,7 @@ func fileHashes(names []string) ([]uint64, error) {
 }
 
 type fileList struct {
-	Files []string `json:"files"` // see fileHashes
+	Files []string `json:"files"` // hexadecimal file IDs, as parsed by fileHashes
 }
 
 func (h *Handlers) loadedFiles(r *http.Request) (any, error) {
@@ -188,7 +188,7 @@ func beginCommand(q *rest.BeginRequest, tab *pb.Table) (*pb.BeginLoad, error) {
 	return b, err
 }
 
-// load returns the load that a request names.
+// load returns the table and the batch load named in the request path.
 func (h *Handlers) load(r *http.Request) (*pb.Table, *pb.Load, error) {
 	list, err := h.Resolve.Tables(r)
 	if err != nil {
@@ -199,7 +199,8 @@ func (h *Handlers) load(r *http.Request) (*pb.Table, *pb.Load, error) {
 		return nil, nil, apierr.Invalid("load id must be a number, not %q", r.PathValue("load"))
 	}
 	l := h.Cluster.State().Load(id)
-	if l == nil { // this follower may be stale
+	if l == nil {
+		// This controller may be a follower that has not seen the new load yet.
 		if err := h.Cluster.CatchUp(r.Context()); err != nil {
 			return nil, nil, err
 		}

@@ -14,7 +14,7 @@ import (
 type consumingList struct {
 	Table      string           `json:"table"`
 	Partitions []ConsumerInfoV1 `json:"partitions"`
-	Problem    string           `json:"problem"` // why new rows are missing, or queries fail
+	Problem    string           `json:"problem"` // why ingestion or queries are failing, or ""
 }
 
 // ConsumerInfoV1 is the status of one replica of a consuming partition.

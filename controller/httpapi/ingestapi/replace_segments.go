@@ -15,8 +15,9 @@ import (
 	"github.com/alluviumdb/alluvium/controller/proposer"
 )
 
-// Pinot's segment replacement protocol announces names, uploads the segments and then swaps them.
-// It maps to a load, whose ID is the lineage entry ID.
+// replaceRoutes returns the routes of Pinot's segment replacement protocol, in which a client
+// announces the new segments, uploads them, and then swaps them in atomically. Each replacement is
+// implemented as a batch load, and the load ID serves as Pinot's lineage entry ID.
 
 func (h *Handlers) replaceRoutes() []httpapi.Route {
 	const segments = "/segments/{table}"

@@ -30,9 +30,9 @@ type DrainPreview struct {
 	// on the tables in AloneIn fail.
 	Alone   int      `json:"alone"`
 	AloneIn []string `json:"aloneIn"`
-	// FromStream and Written count the Alone segments that are not in the deep store. The former
-	// can be re-ingested while the stream retains them. The latter hold SQL writes, which can be
-	// lost with the disk.
+	// FromStream and Written count the segments that have no other live replica and are not in the
+	// deep store. FromStream segments can be re-ingested as long as the stream retains their
+	// records. Written segments hold SQL writes, which can be lost together with the server's disk.
 	FromStream int `json:"fromStream"`
 	Written    int `json:"written"`
 	// Obstacles lists the reasons why a drain would be rejected.
@@ -84,19 +84,20 @@ func (h *Handlers) drainInstance(r *http.Request) (any, error) {
 		return nil, err
 	}
 	if j := h.drainOf(in.Id); j != nil {
-		return httpapi.JobInfoOf(j), nil // idempotent
+		return httpapi.JobInfoOf(j), nil // already draining: return the existing job
 	}
 	if left := h.drainObstacles(r.Context(), in.Id); len(left) > 0 {
 		return nil, apierr.Conflict("instance %s cannot be drained: %s", in.Id, strings.Join(left, "; "))
 	}
-	// Use one command: a server marked as draining without a job would never drain.
+	// Set the draining flag and start the job in one atomic batch. A server that had the flag but
+	// no job would never be drained.
 	yes := true
 	_, err = h.Cluster.Propose(r.Context(), &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_Batch{Batch: &pb.Batch{Commands: []*pb.Command{
 		tuneCommand(&pb.TuneInstance{Id: in.Id, Draining: &yes}),
 		{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: balance.Drain(in.Id, httpapi.Requester(r))}}},
 	}}}})
 	j := h.lastDrain(in.Id)
-	if err == nil || errors.Is(err, api.ErrConflict) && jobstate.JobOpen(j) { // a concurrent request won
+	if err == nil || errors.Is(err, api.ErrConflict) && jobstate.JobOpen(j) { // a concurrent request may have started the job
 		return httpapi.JobInfoOf(j), nil
 	}
 	return nil, err

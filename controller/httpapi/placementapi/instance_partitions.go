@@ -282,8 +282,9 @@ func (h *Handlers) segmentTiers(r *http.Request, tab *pb.Table) (any, error) {
 	return out, nil
 }
 
-// In Pinot, tables may share the instance partitions of their tenant. Here each table has its own,
-// so these routes apply to every table of the tenant.
+// tenantPartsRoutes returns the routes for a tenant's instance partitions, the assignment of
+// servers to replica groups. In Pinot, tables may share their tenant's assignment. In Alluvium each
+// table has its own, so these routes apply to every table of the tenant.
 
 func (h *Handlers) tenantPartsRoutes() []httpapi.Route {
 	const path = "/tenants/{tenant}/instancePartitions"
@@ -300,8 +301,8 @@ type tenantClass struct {
 	class assign.Class
 }
 
-// tenantClasses returns the classes that a request selects, and Pinot's name for their instance
-// partitions.
+// tenantClasses returns the requested placement class, such as CONSUMING, for each table of the
+// tenant. name is Pinot's name for the tenant's instance partitions, "<tenant>_<class>".
 func (h *Handlers) tenantClasses(r *http.Request) (name string, out []tenantClass, err error) {
 	tenant, err := h.Resolve.KnownTenant(r)
 	if err != nil {

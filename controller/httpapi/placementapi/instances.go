@@ -67,7 +67,7 @@ type instanceDoc struct {
 	Enabled          bool               `json:"enabled"`
 	Port             string             `json:"port"`
 	Tags             []string           `json:"tags"`
-	Pools            *map[string]string `json:"pools"` // by tag
+	Pools            *map[string]string `json:"pools"` // maps each tag to the instance's pool
 	GRPCPort         uint32             `json:"grpcPort"`
 	AdminPort        uint32             `json:"adminPort"`
 	QueryServicePort int                `json:"queryServicePort"`
@@ -77,7 +77,7 @@ type instanceDoc struct {
 	State            string             `json:"state"`
 	Build            string             `json:"build"`
 	Joined           int64              `json:"joinedMillis"`
-	Draining         bool               `json:"draining"` // its segments are being moved away
+	Draining         bool               `json:"draining"` // segments are being moved off the instance
 }
 
 func (h *Handlers) getInstance(r *http.Request) (any, error) {

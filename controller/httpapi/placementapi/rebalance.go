@@ -106,7 +106,7 @@ type rebalanceRequest struct {
 }
 
 // ignoredOptions lists the Pinot rebalance parameters that have no effect. Each maps to the value
-// that is accepted without a warning, and the explanation to give for any other value.
+// that is accepted without a warning ("*" for any), and the explanation to give for other values.
 var ignoredOptions = map[string][2]string{
 	"downtime":                              {"false", "the table always stays available"},
 	"bestEfforts":                           {"false", "a replica is removed only after its replacements are serving"},

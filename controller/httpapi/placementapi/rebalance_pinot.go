@@ -126,7 +126,7 @@ func (h *Handlers) rebalanceStatus(r *http.Request) (any, error) {
 		return nil, apierr.NotFound("job %q does not exist", id)
 	}
 	var p balance.Progress
-	json.Unmarshal(j.Progress, &p) // empty before the first step
+	json.Unmarshal(j.Progress, &p) // Progress is empty until the job has run a step
 	left, percent := int64(j.Total)-int64(j.Done), 0.0
 	if j.Total > 0 {
 		percent = 100 * float64(left) / float64(j.Total)

@@ -25,7 +25,7 @@ type announced struct {
 	Port  uint32                     `json:"port"`
 	Type  string                     `json:"type" enum:"SERVER,BROKER,MINION"`
 	Tags  []string                   `json:"tags,omitempty"`
-	Pools map[string]json.RawMessage `json:"pools,omitempty"` // by tag
+	Pools map[string]json.RawMessage `json:"pools,omitempty"` // maps each tag to a pool
 	// The other ports are ignored; the instance reports them at startup.
 	GRPCPort         int  `json:"grpcPort,omitempty"`
 	AdminPort        int  `json:"adminPort,omitempty"`
@@ -34,7 +34,7 @@ type announced struct {
 	QueriesDisabled  bool `json:"queriesDisabled,omitempty"`
 }
 
-// instance validates and converts the request.
+// instance validates the registration request and converts it to a pb.Instance.
 func (a *announced) instance() (*pb.Instance, error) {
 	kinds := map[string]pb.Role{"SERVER": pb.Role_ROLE_SERVER, "BROKER": pb.Role_ROLE_BROKER, "MINION": pb.Role_ROLE_MINION}
 	kind := strings.ToUpper(a.Type)

@@ -75,12 +75,12 @@ func (h *Handlers) updateTags(r *http.Request) (any, error) {
 	return httpapi.Changed(fmt.Sprintf("Updated tags: %v for instance: %s", tags, in.Id), h.unplaceable(r.Context())), nil
 }
 
-// unplaceable names the tables that have too few servers.
+// unplaceable returns a warning for each table that currently has too few servers.
 func (h *Handlers) unplaceable(ctx context.Context) []string {
 	return h.tablesLackingServers(h.Cluster.State(), h.Liveness.Observe(ctx))
 }
 
-// tablesLackingServers names the tables that have too few servers in a state.
+// tablesLackingServers returns a warning for each table that has too few servers in st.
 func (h *Handlers) tablesLackingServers(st *state.State, observed map[string]members.Observation) []string {
 	cluster := assign.Survey(st, h.Placement.HealthOf(st, observed))
 	var out []string
@@ -131,7 +131,8 @@ func (h *Handlers) putInstanceConfig(r *http.Request) (any, error) {
 	return httpapi.Changed("Updated instance "+in.Id, h.unplaceable(r.Context())), nil
 }
 
-// onePool reduces Pinot's per-tag pools to a single pool, or nil.
+// onePool returns the instance's pool, or nil if none is given. Pinot allows a different pool for
+// each tag, but Alluvium requires all of them to be the same.
 func onePool(pool *string, pools map[string]json.RawMessage) (*string, error) {
 	for _, raw := range pools {
 		name := strings.Trim(string(raw), `"`)
@@ -220,7 +221,7 @@ func (h *Handlers) removalObstacle(ctx context.Context, in *pb.Instance) string 
 	return ""
 }
 
-// onlyOnServers reports whether a segment has ended but is not in the deep store yet.
+// onlyOnServers reports whether a segment has stopped consuming but is not in the deep store yet.
 func onlyOnServers(seg *pb.Segment) bool {
 	return seg.Status == pb.SegmentStatus_SEGMENT_ENDED || seg.Status == pb.SegmentStatus_SEGMENT_COMMITTED
 }

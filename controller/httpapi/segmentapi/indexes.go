@@ -98,7 +98,7 @@ type indexCounts struct {
 // current index config, because the controller does not know which indexes older segments have.
 func (h *Handlers) indexCounts(r *http.Request, tab *pb.Table) (any, error) {
 	reported, layouts := members.ReportsBySegment(h.Liveness.Observe(r.Context())), lookup.LayoutsOf(tab)
-	byVersion := map[uint32]int{} // by schema version
+	byVersion := map[uint32]int{} // number of segments per schema version
 	out := indexCounts{Columns: map[string]map[string]int{}}
 	for seg := range h.Cluster.State().TableSegments(tab.Id) {
 		online, current := false, false

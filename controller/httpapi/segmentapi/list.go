@@ -16,17 +16,19 @@ import (
 type replicaInfo struct {
 	Instance string `json:"instance"`
 	State    string `json:"state"`
-	Serving  bool   `json:"serving"` // brokers route queries to it
+	Serving  bool   `json:"serving"` // brokers route queries to this replica
 	Rows     uint64 `json:"rows"`
 	Error    string `json:"error,omitempty"`
 }
 
 type segmentInfo struct {
-	Name       string        `json:"name"`
-	Partition  uint32        `json:"partition"`
-	Sequence   uint64        `json:"sequence"`
-	Status     string        `json:"status"`
-	Counted    bool          `json:"counted"` // false for a consuming segment without a report
+	Name      string `json:"name"`
+	Partition uint32 `json:"partition"`
+	Sequence  uint64 `json:"sequence"`
+	Status    string `json:"status"`
+	// Counted is false if Rows is unknown, because the segment is consuming and no server has
+	// reported it.
+	Counted    bool          `json:"counted"`
 	Rows       uint64        `json:"rows"`
 	Rejected   uint64        `json:"rejected"`
 	Bytes      uint64        `json:"bytes"`
@@ -49,7 +51,7 @@ type segmentInfo struct {
 type SegmentList struct {
 	Table    string        `json:"table"`
 	Type     string        `json:"type"`
-	Total    int           `json:"total"` // matches across all pages
+	Total    int           `json:"total"` // number of matching segments across all pages
 	Segments []segmentInfo `json:"segments"`
 }
 

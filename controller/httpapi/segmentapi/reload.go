@@ -17,8 +17,9 @@ import (
 	"github.com/alluviumdb/alluvium/controller/members"
 )
 
-// Servers rebuild outdated segments by themselves, so a reload starts nothing and only reports
-// progress. The job ID encodes the whole job, so any controller can report on it.
+// reloadRoutes returns Pinot's segment reload routes. Servers rebuild outdated indexes
+// automatically, so a reload request starts no work and only tracks progress. Nothing is stored:
+// the job ID encodes the whole job, so any controller can report its status.
 
 func (h *Handlers) reloadRoutes() []httpapi.Route {
 	const segments = "/segments/{table}"
@@ -39,7 +40,7 @@ func (h *Handlers) reloadRoutes() []httpapi.Route {
 type reloadJob struct {
 	table   uint32
 	millis  int64 // submission time
-	pending int   // outdated replicas at submission
+	pending int   // number of outdated replicas at submission
 	segment string
 }
 
@@ -70,7 +71,7 @@ func parseReloadJob(id string) (*reloadJob, bool) {
 	return j, true
 }
 
-// reloadProgress counts replicas of sealed segments.
+// reloadProgress counts how many replicas of sealed segments already have the configured indexes.
 type reloadProgress struct {
 	total, done, failed int
 	servers             map[string]bool // whether each server has finished
@@ -78,7 +79,7 @@ type reloadProgress struct {
 	errors              []string
 }
 
-// maxReloadErrors bounds the errors that a status shows.
+// maxReloadErrors limits the number of error messages in a reload status response.
 const maxReloadErrors = 10
 
 // reloadProgressOf compares the index layouts that servers report with the table's configured
@@ -123,7 +124,8 @@ func (p *reloadProgress) add(server, segment string, rep *pb.SegmentReport, layo
 	}
 }
 
-// hasLayout reports whether a replica needs no rebuild for a layout.
+// hasLayout reports whether a replica is up to date with an index layout: either it has that
+// layout, or its server keeps the file unchanged (LayoutKept).
 func hasLayout(rep *pb.SegmentReport, layout string) bool {
 	return rep.Layout == layout || rep.Layout == clusterstate.LayoutKept
 }

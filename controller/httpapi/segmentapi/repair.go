@@ -149,8 +149,8 @@ func updateTimeIntervals(_ *http.Request, tab *pb.Table) (any, error) {
 	return httpapi.Changed("Segment time ranges of table: "+lookup.TypedName(tab)+" already match their rows; nothing to update", nil), nil
 }
 
-// mixedPartitions lists the segments that partition pruning cannot skip, with their metadata in
-// Pinot's format.
+// mixedPartitions lists the segments whose rows are not confined to exactly one partition, which
+// makes partition pruning less effective. It returns their partition metadata in Pinot's format.
 func (h *Handlers) mixedPartitions(r *http.Request, tab *pb.Table) (any, error) {
 	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {
@@ -218,7 +218,7 @@ func (h *Handlers) rewindTo(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	first := map[uint32]*pb.Segment{} // by partition
+	first := map[uint32]*pb.Segment{} // earliest requested segment of each partition
 	for _, name := range r.URL.Query()["segments"] {
 		seg := h.Cluster.State().Segment(name)
 		if seg == nil || seg.TableId != tab.Id {

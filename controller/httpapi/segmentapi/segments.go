@@ -37,7 +37,8 @@ func (h *Handlers) segmentRoutes() []httpapi.Route {
 	}
 }
 
-// helixState returns the Helix name of a segment's desired state.
+// helixState returns a segment's desired state under the name used by Apache Helix, Pinot's cluster
+// manager.
 func helixState(s *pb.Segment) string {
 	if s.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
 		return "CONSUMING"
@@ -50,7 +51,7 @@ type segmentSize struct {
 	Estimated uint64 `json:"estimatedSizeInBytes"`
 }
 
-// segmentSizes sums up the segments of one type.
+// segmentSizes holds the total and per-segment sizes of an OFFLINE or REALTIME table.
 type segmentSizes struct {
 	Reported  uint64                 `json:"reportedSizeInBytes"`
 	Estimated uint64                 `json:"estimatedSizeInBytes"`
@@ -129,7 +130,7 @@ func observedState(s string) string {
 	case "CONSUMING", "ONLINE", "ERROR":
 		return s
 	case "BUILDING":
-		return "ONLINE" // its rows are served while the file is built
+		return "ONLINE" // the segment stays queryable while its file is built
 	}
 	return "OFFLINE"
 }
@@ -261,8 +262,8 @@ func metadataOf(tab *pb.Table, s *pb.Segment) map[string]string {
 	return m
 }
 
-// abandonWrites gives up on the SQL writes that a bucket's servers have reported as lost, so that
-// the bucket can resume. The segment's other rows are retained.
+// abandonWrites resumes a bucket (a partition that holds SQL writes) that stopped because its
+// servers lost some writes. The loss is accepted, and the segment's other rows are retained.
 func (h *Handlers) abandonWrites(ctx context.Context, tab *pb.Table, s *pb.Segment) (any, error) {
 	p := h.Cluster.State().Partition(tab.Id, s.Partition)
 	if p.GetStop().GetSegment() != s.Name {

@@ -249,8 +249,8 @@ func (h *Handlers) selectSegments(r *http.Request) (any, error) {
 	return []map[string][]string{{tab.Type: names}}, nil
 }
 
-// deleteByTime deletes segments by time. It requires a bound, to avoid emptying the table by
-// accident.
+// deleteByTime deletes the sealed segments that are entirely within a time range. It requires a
+// start or end time, to avoid emptying the table by accident.
 func (h *Handlers) deleteByTime(r *http.Request) (any, error) {
 	q := r.URL.Query()
 	if q.Get("startTimestamp") == "" && q.Get("endTimestamp") == "" {

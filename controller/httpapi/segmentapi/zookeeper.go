@@ -18,8 +18,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/members"
 )
 
-// Pinot's tools read ZooKeeper through the controller. These routes emulate its paths and records
-// from the cluster state.
+// zkRoutes returns read-only routes that emulate Pinot's ZooKeeper paths and records from the
+// cluster state. Pinot's tools expect to read ZooKeeper through the controller.
 
 func (h *Handlers) zkRoutes() []httpapi.Route {
 	path := [][2]string{{"path", "such as /" + httpapi.ClusterName + "/IDEALSTATES/events_REALTIME"}}
@@ -44,7 +44,8 @@ func (h *Handlers) zkRoutes() []httpapi.Route {
 	}
 }
 
-// zkRecord is a ZNRecord, as Helix writes it.
+// zkRecord is a ZNRecord, the JSON format in which Apache Helix (Pinot's cluster manager) stores
+// data in ZooKeeper.
 type zkRecord struct {
 	ID     string                       `json:"id"`
 	Simple map[string]string            `json:"simpleFields"`
@@ -108,7 +109,7 @@ func (n *zkNode) stat() zkStat {
 	return s
 }
 
-// atPath finds the node that a request names.
+// atPath returns a handler that looks up the znode named by the path parameter and passes it to f.
 func (h *Handlers) atPath(f func(*zkNode) (any, error)) func(*http.Request) (any, error) {
 	return func(r *http.Request) (any, error) {
 		path := cmp.Or(strings.TrimSpace(r.URL.Query().Get("path")), "/")
@@ -167,10 +168,10 @@ func (h *Handlers) zkTables(of func(*pb.Table) *zkNode) *zkNode {
 func zkConfig(tab *pb.Table) *zkNode {
 	return &zkNode{record: func(out *zkRecord) {
 		var parts map[string]json.RawMessage
-		json.Unmarshal(clusterstate.WithoutSecrets(tab).ConfigJson, &parts) // validated when it was stored
+		json.Unmarshal(clusterstate.WithoutSecrets(tab).ConfigJson, &parts) // cannot fail: the config was validated when it was stored
 		for key, raw := range parts {
 			text := string(raw)
-			json.Unmarshal(raw, &text) // non-strings stay JSON, as in Pinot
+			json.Unmarshal(raw, &text) // unquote strings; other values stay JSON, as in Pinot
 			out.Simple[key] = text
 		}
 	}}
@@ -213,7 +214,8 @@ func (h *Handlers) zkSchemas() *zkNode {
 	}}
 }
 
-// zkInstances has a child for each instance or, if observed is not nil, each live instance.
+// zkInstances returns a znode with one child per instance. If observed is not nil, only live
+// instances are included.
 func (h *Handlers) zkInstances(observed map[string]members.Observation) *zkNode {
 	there := func(in *pb.Instance) bool { return in != nil && (observed == nil || observed[in.Id].Alive) }
 	return &zkNode{

@@ -113,7 +113,8 @@ func (d *documentSet) add(doc rest.ApplyDocument) error {
 	return errors.Join(errs...)
 }
 
-// tableNames returns the raw names of the described tables.
+// tableNames returns the sorted names of the tables in the documents, without the _OFFLINE or
+// _REALTIME suffix.
 func (d *documentSet) tableNames() []string {
 	var out []string
 	for name := range d.tables {
@@ -262,7 +263,7 @@ func (p *applyPlan) schema(r *http.Request, name string, doc rest.ApplyDocument)
 	}
 	st := p.h.Cluster.State()
 	thing := rest.AppliedThing{Kind: "schema", Name: name, Source: doc.Source, Warnings: d.Warnings}
-	if tab := st.TableByName(name); tab != nil && tab.Name == name { // either table of a hybrid pair
+	if tab := st.TableByName(name); tab != nil && tab.Name == name { // for a hybrid table, either type will do: they share the schema
 		if d, err = p.h.Tables.Parse(tab.ConfigJson, doc.Document); err != nil {
 			p.fail(doc, err)
 			return
@@ -340,9 +341,11 @@ func (p *applyPlan) setting(name string, doc rest.ApplyDocument) {
 	p.add(thing, &pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: name, Value: value}}})
 }
 
-// prune plans the deletion of objects that no document defines. Only the kinds that appear in the
-// documents are pruned, so a directory of settings deletes no tables. Documents cannot define
-// logical tables, so their schemas stay, and pruning one of their physical tables is an error.
+// prune plans the deletion of objects that none of the submitted documents defines. Only the kinds
+// of object that appear in the documents are pruned, so applying only settings deletes no tables.
+//
+// Documents cannot define logical tables, so the schema of a logical table is never pruned, and
+// pruning one of its physical tables is an error.
 func (p *applyPlan) prune(d *documentSet) error {
 	st := p.h.Cluster.State()
 	if d.any.tables {

@@ -41,7 +41,7 @@ func (h *Handlers) backupRoutes() []httpapi.Route {
 
 type backupRequest struct {
 	Name string `json:"name,omitempty"` // default: table name and timestamp
-	// SealedOnly excludes consuming stream segments.
+	// SealedOnly leaves out the segments that are still consuming from the stream.
 	SealedOnly bool `json:"sealedOnly,omitempty"`
 	// WaitSeconds limits the wait for segment uploads.
 	WaitSeconds uint32 `json:"waitSeconds,omitempty"`
@@ -177,7 +177,8 @@ func (h *Handlers) restoreBackup(r *http.Request) (any, error) {
 	return h.copyTable(r, m, req, "restored from backup "+b.Name)
 }
 
-// cloneHandler returns the handler that creates a clone or a branch.
+// cloneHandler returns a handler that copies a table. If consume is true, the copy is a branch,
+// which continues to consume the source's stream. Otherwise it is a clone, which does not.
 func (h *Handlers) cloneHandler(kind string, consume bool) func(*http.Request, *pb.Table) (any, error) {
 	return func(r *http.Request, tab *pb.Table) (any, error) {
 		var req cloneRequest
@@ -207,7 +208,8 @@ func (h *Handlers) checkFreeName(name string) error {
 	return nil
 }
 
-// copyTable creates a table from a manifest and waits until it is served.
+// copyTable creates a table from the segments listed in a backup manifest, and waits until servers
+// can serve it. words describes where the new table came from.
 func (h *Handlers) copyTable(r *http.Request, m *pb.Manifest, req restoreRequest, words string) (any, error) {
 	list, err := h.Backups.DefinitionsOf(r.Context(), m, req.Name, req.TableConfig)
 	if err != nil {

@@ -37,7 +37,8 @@ func (h *Handlers) tableState(_ *http.Request, tab *pb.Table) (any, error) {
 	return tableState{"enabled"}, nil
 }
 
-// disableCommands returns the requested verb (enable or disable) and its commands.
+// disableCommands returns the requested action ("enable" or "disable") and the commands that apply
+// it to tables.
 func disableCommands(r *http.Request, tables ...*pb.Table) (verb string, cmds []*pb.Command, err error) {
 	q := r.URL.Query()
 	verb = strings.ToLower(q.Get("state"))

@@ -57,7 +57,7 @@ type keyTableInfo struct {
 	Segments uint64 `json:"segments"`
 	Bytes    uint64 `json:"bytes"`
 	Retired  uint64 `json:"retiredSegments"`
-	// Task is the ID of the open re-encryption task.
+	// Task is the ID of the table's unfinished re-encryption task, if any.
 	Task string `json:"task,omitempty"`
 }
 

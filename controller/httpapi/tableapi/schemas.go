@@ -136,7 +136,7 @@ func (h *Handlers) removeSchema(r *http.Request) (any, error) {
 	return httpapi.Changed("Schema "+name+" deleted", nil), nil
 }
 
-// clientSchema prints a table's schema for Pinot's clients.
+// clientSchema converts a stored schema to the JSON that Pinot's clients expect.
 func clientSchema(b []byte) (json.RawMessage, error) {
 	s, _, err := pinotconf.ParsePinotSchema(b)
 	if err != nil {

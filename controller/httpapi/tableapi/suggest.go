@@ -27,7 +27,7 @@ type Suggestion struct {
 	// OFFLINE table otherwise.
 	Schema json.RawMessage `json:"schema"`
 	Config json.RawMessage `json:"config"`
-	// Notes explains the inferred choices.
+	// Notes explains why the column types and other settings were chosen.
 	Notes []string `json:"notes"`
 	// Sample holds the first records of a stream, truncated.
 	Sample []string `json:"sample,omitempty"`

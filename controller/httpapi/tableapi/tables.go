@@ -100,7 +100,7 @@ func (h *Handlers) validateTable(r *http.Request) (any, error) {
 	return out, nil
 }
 
-// tableConfigs is a table's config under its type, as Pinot shows it.
+// tableConfigs holds a table's configs keyed by table type, as in Pinot's API.
 type tableConfigs struct {
 	Offline  json.RawMessage `json:"OFFLINE,omitempty"`
 	Realtime json.RawMessage `json:"REALTIME,omitempty"`
@@ -295,7 +295,8 @@ func (h *Handlers) removeTableConfigs(r *http.Request, tab *pb.Table) (any, erro
 // skipStreamCheck is the value of validationTypesToSkip that disables the stream check.
 const skipStreamCheck = "STREAM"
 
-// checkStream checks the stream of d, unless the request sets validationTypesToSkip.
+// checkStream verifies that the stream configured in d is reachable, unless the request disables
+// the check with validationTypesToSkip.
 func (h *Handlers) checkStream(r *http.Request, d *tables.Definition) error {
 	skip := strings.Split(strings.ToUpper(r.URL.Query().Get("validationTypesToSkip")), ",")
 	if slices.Contains(skip, skipStreamCheck) || slices.Contains(skip, "ALL") {

@@ -27,7 +27,7 @@ func (h *Handlers) boundaryRoutes() []httpapi.Route {
 type boundaryInfo struct {
 	Column string `json:"timeColumn"`
 	Value  string `json:"timeValue"` // inclusive end of the OFFLINE range; "" if unset
-	Fixed  bool   `json:"fixed"`     // pinned by an operator
+	Fixed  bool   `json:"fixed"`     // an operator has pinned the boundary
 	Moved  int64  `json:"movedMillis"`
 }
 
@@ -66,8 +66,8 @@ func (h *Handlers) postBoundary(r *http.Request) (any, error) {
 	return httpapi.Changed(fmt.Sprintf("Time boundary successfully updated to: %s", clusterstate.BoundaryText(def, b)), nil), nil
 }
 
-// boundaryTime parses a boundary. Columns with a date format such as 20260131 accept only that
-// format.
+// boundaryTime parses the time boundary of a hybrid table. If the time column stores formatted
+// dates such as 20260131, the boundary must use the same format.
 func boundaryTime(f *schema.Field, text string) (int64, error) {
 	if !f.Type.IsTime() && f.Format.Kind == schema.FormatSimpleDate {
 		return strconv.ParseInt(text, 10, 64)

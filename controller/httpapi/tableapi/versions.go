@@ -39,7 +39,7 @@ type versionInfo struct {
 	Version       uint32 `json:"version"`
 	SchemaVersion uint32 `json:"schemaVersion"`
 	Time          int64  `json:"timeMillis"`
-	User          string `json:"user"` // "" for the cluster itself, or unknown
+	User          string `json:"user"` // "" if the change was automatic or the user is unknown
 	Change        string `json:"change"`
 }
 
@@ -152,8 +152,8 @@ func diffDefinition(from *pb.TableVersion, schemaJSON, configJSON []byte) ([]res
 	return append(append([]rest.Difference{}, a...), b...), err
 }
 
-// changeTable returns the differences that a new definition makes, and applies it unless the request is
-// a dry run.
+// changeTable applies a new table definition, unless the request is a dry run, and returns how it
+// differs from the current one.
 func (h *Handlers) changeTable(r *http.Request, tab *pb.Table, d *tables.Definition, l tables.ChangeOptions) (any, error) {
 	dryRun, err := httpapi.BoolParam(r, "dryRun", false)
 	if err != nil {

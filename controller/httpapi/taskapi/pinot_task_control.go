@@ -99,8 +99,8 @@ func (h *Handlers) deleteTask(r *http.Request) (any, error) {
 	return httpapi.Changed("Successfully deleted task: "+r.PathValue("taskName"), nil), nil
 }
 
-// releaseTaskLock cancels the tasks that lock a table, because a lock cannot be released without
-// its job.
+// releaseTaskLock releases a table's task lock by cancelling the tasks that hold it. A job keeps
+// its locks until it ends.
 func (h *Handlers) releaseTaskLock(r *http.Request) (any, error) {
 	kind := r.URL.Query().Get("taskType")
 	if tasks.ByName(kind) == nil {

@@ -26,8 +26,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
-// Pinot's clients see a job as the task Task_<type>_<number>, and its subtasks as
-// Task_<type>_<number>_<unit>.
+// pinotTaskRoutes returns the routes of Pinot's task API. In that API, a job is named
+// Task_<type>_<number> and its subtasks are named Task_<type>_<number>_<index>.
 
 func (h *Handlers) pinotTaskRoutes() []httpapi.Route {
 	const kind, byTable, task, sub = "/tasks/{taskType}", "/tasks/{taskType}/{table}", "/tasks/task/{taskName}", "/tasks/subtask/{taskName}"
@@ -79,13 +79,13 @@ func PinotTaskName(job *pb.Job) string { return fmt.Sprintf("Task_%s_%d", job.Ki
 
 func subtaskName(job *pb.Job, unit int) string { return fmt.Sprintf("%s_%d", PinotTaskName(job), unit) }
 
-// pinotStates are Helix's names of the statuses of jobs.
+// pinotStates maps job statuses to the task state names that Pinot's API uses.
 var pinotStates = map[pb.JobStatus]string{
 	pb.JobStatus_JOB_RUNNING: "IN_PROGRESS", pb.JobStatus_JOB_PAUSED: "STOPPED", pb.JobStatus_JOB_DONE: "COMPLETED",
 	pb.JobStatus_JOB_FAILED: "FAILED", pb.JobStatus_JOB_CANCELLED: "ABORTED",
 }
 
-// subtaskState returns the Helix name of a subtask's status.
+// subtaskState returns the name that Pinot's API uses for a subtask's status.
 func subtaskState(job *pb.Job, u *tasks.UnitState) string {
 	switch {
 	case u.Status == tasks.Done || u.Status == tasks.Overtaken:
@@ -102,7 +102,7 @@ func subtaskState(job *pb.Job, u *tasks.UnitState) string {
 	return "RUNNING"
 }
 
-// taskType checks the type that a request names.
+// taskType returns the task type in the request path, or a 404 error if the type is unknown.
 func taskType(r *http.Request) (string, error) {
 	kind := r.PathValue("taskType")
 	if tasks.ByName(kind) == nil {
@@ -230,7 +230,7 @@ func (h *Handlers) taskCounts(r *http.Request) (any, error) {
 	return out, err
 }
 
-// taskDebug is a task with its subtasks. Times are as Pinot prints them.
+// taskDebug describes a task and its subtasks. Timestamps use Pinot's format.
 type taskDebug struct {
 	State     string         `json:"taskState"`
 	Counts    taskCount      `json:"subtaskCount"`
@@ -415,7 +415,7 @@ func (h *Handlers) subtaskProgress(r *http.Request) (any, error) {
 	return out, h.eachSubtask(r, func(name string, _ *pb.Job, u *tasks.UnitState, _ *tasks.Subtask) { out[name] = h.progressText(u) })
 }
 
-// eachOpenSubtask calls f for every subtask of every open task.
+// eachOpenSubtask calls f for every subtask of every unfinished task.
 func (h *Handlers) eachOpenSubtask(f func(job *pb.Job, unit int, u *tasks.UnitState)) error {
 	st := h.Cluster.State()
 	for job := range st.Jobs() {
@@ -531,7 +531,7 @@ func (h *Handlers) taskMetadata(r *http.Request) (any, error) {
 	return out, nil
 }
 
-// taskNode is a task watermark in Pinot's format.
+// taskNode holds a table's watermark (progress marker) for a task type, in Pinot's format.
 type taskNode struct {
 	Table  string            `json:"id,omitempty"`
 	Fields map[string]string `json:"simpleFields,omitempty"`
@@ -557,7 +557,7 @@ type taskGenerator struct {
 	Table  string            `json:"tableNameWithType"`
 	Type   string            `json:"taskType"`
 	Runs   []string          `json:"mostRecentSuccessRunTS"`
-	Errors map[string]string `json:"mostRecentErrorRunMessages"` // by time
+	Errors map[string]string `json:"mostRecentErrorRunMessages"` // keyed by the time of the run
 }
 
 func (h *Handlers) taskGeneration(r *http.Request) (any, error) {
@@ -581,7 +581,7 @@ func (h *Handlers) taskGeneration(r *http.Request) (any, error) {
 	return []taskGenerator{g}, nil
 }
 
-// jobKey names a schedule: the table and the type of task.
+// jobKey identifies a task schedule. Name is the table and Group is the task type.
 type jobKey struct {
 	Name  string `json:"name"`
 	Group string `json:"group"`
@@ -706,7 +706,8 @@ func (h *Handlers) scheduleType(r *http.Request, kind, table string, named bool)
 	return names, nil
 }
 
-// adhocTask is Pinot's request for a task.
+// adhocTask is the body of POST /tasks/execute, Pinot's request to run a task once with custom
+// settings.
 type adhocTask struct {
 	Type    string            `json:"taskType"`
 	Table   string            `json:"tableName"`

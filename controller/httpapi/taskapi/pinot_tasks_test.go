@@ -7,7 +7,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/tasks"
 )
 
-// Unfinished subtasks take their Pinot state from the job.
+// The Pinot state of an unfinished subtask depends on whether its job is running, paused or
+// cancelled.
 func TestCountSubtasks(t *testing.T) {
 	units := []tasks.UnitState{{Status: tasks.Done}, {Status: tasks.Failed}, {Status: tasks.Running}, {Status: tasks.Waiting}}
 	for status, counts := range map[pb.JobStatus]taskCount{

@@ -2,8 +2,8 @@ package ingest
 
 import "github.com/alluviumdb/alluvium/ingest/kpl"
 
-// EnvelopeReason returns a rejection reason if value is still wrapped in a producer's envelope (a
-// KPL aggregate), and "" otherwise. Decoders call it after a parse failure, because their own
+// EnvelopeReason returns a rejection reason if value is a Kinesis Producer Library aggregate that
+// was not unpacked, and "" otherwise. Decoders call it after a parse failure, because their own
 // message ("malformed at byte 0") would hide the cause.
 func EnvelopeReason(value []byte) string {
 	if !kpl.Is(value) {

@@ -2,9 +2,10 @@ package ingest
 
 import "github.com/alluviumdb/alluvium/internal/hive"
 
-// FileInfo accompanies records that are the rows of a file, written as JSON. It carries what JSON
-// cannot express, so that a decoder converts the values exactly as a file load does. It is immutable
-// and shared by many records.
+// FileInfo describes the file that a record came from. Such a record is one row of the file,
+// converted to JSON. FileInfo carries the type information that JSON loses, so that a decoder
+// converts the values exactly as a batch load of the file would. It is immutable and shared by many
+// records.
 type FileInfo struct {
 	// Row is the type of a row, or nil if the file is JSON itself.
 	Row *ValueType

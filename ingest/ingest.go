@@ -118,8 +118,8 @@ type RawBatch struct {
 	Records []Record
 	// Offset returns the offset of record i. It may allocate, so avoid it in hot loops.
 	Offset func(i int) Offset
-	// Next is the offset that follows the batch. It may be ahead even when
-	// Records is empty (transaction markers, compaction).
+	// Next is the offset from which to continue after the batch. It may advance even if Records is
+	// empty, e.g. past Kafka transaction markers or compacted records.
 	Next Offset
 	// HighWatermark is the end of the partition at fetch time, or empty if unknown. Lag and
 	// LagMillis are the consumer lag in records and in milliseconds, or -1 if unknown.
@@ -166,9 +166,10 @@ const (
 // Start is a start position.
 type Start struct {
 	Kind StartKind
-	// Timestamp is in Unix milliseconds. For StartEarliest, a nonzero value is a time before the
-	// partition was created: all records are required, and the source uses the time to detect that
-	// some may have expired. Zero accepts whatever is still retained.
+	// Timestamp is in Unix milliseconds. For StartTimestamp, it is the time to start at. For
+	// StartEarliest, zero accepts whatever the stream still retains. A nonzero value means that the
+	// caller needs all of the partition's records: it is a time before the partition was created,
+	// from which the source detects that records may have expired.
 	Timestamp int64
 	Offset    string // for StartExplicit, in the format of Source.ParseOffset
 }

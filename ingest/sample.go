@@ -25,8 +25,8 @@ func Sample(ctx context.Context, src Source, maxRecords, bytes int) ([][]byte, e
 	if err != nil {
 		return nil, err
 	}
-	// With few partitions, each may fill the whole sample. With many, the limits are divided to
-	// bound memory.
+	// If there are at most sampleReaders partitions, each may read enough to fill the whole sample.
+	// With more partitions, the per-partition limits shrink to bound total memory.
 	shares := (len(parts) + sampleReaders - 1) / sampleReaders
 	samplers, errs := make([]sampler, len(parts)), make([]error, len(parts))
 	slots := make(chan struct{}, sampleReaders)

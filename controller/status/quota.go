@@ -24,8 +24,9 @@ func storedBytes(st *state.State, tableID uint32) (n int64) {
 	return n
 }
 
-// overQuota returns, by table ID, the reason for each table that exceeds a cluster-level quota. The
-// parameter more is a number of bytes to add to the size of the table given by growing.
+// overQuota returns a description of the violation for each table that exceeds a cluster-level
+// storage quota, by table ID. To check a planned load, it first adds more bytes to the size of the
+// table whose ID is growing.
 func (a *Accountant) overQuota(st *state.State, growing uint32, more int64) map[uint32]string {
 	rules := resource.ParseRules(maps.Collect(st.Settings()))
 	if !rules.LimitsStorage() {
@@ -36,7 +37,7 @@ func (a *Accountant) overQuota(st *state.State, growing uint32, more int64) map[
 	for tab := range st.Tables() {
 		def, err := clusterstate.DecodeTable(tab)
 		if err != nil {
-			continue // reported by the health check
+			continue // the health check reports tables that cannot be decoded
 		}
 		t := metering.StoredOf(def, a.Authz.Model(st), storedBytes(st, tab.Id))
 		if tab.Id == growing {

@@ -43,7 +43,7 @@ type Summary struct {
 	Sum    rest.TableInfo
 }
 
-// summaryCache caches the summary, which takes a scan of all tables and reports.
+// summaryCache caches the latest Summary, because computing one scans all tables and heartbeats.
 type summaryCache struct {
 	mu   sync.Mutex // also held while computing a summary
 	last *Summary

@@ -24,7 +24,7 @@ type tableSums struct {
 type segmentSums struct {
 	segments  int
 	sealed    rowsAndBytes
-	consuming map[string]rowsAndBytes // by name; servers may have more rows
+	consuming map[string]rowsAndBytes // by segment name; the counts may lag those on the servers
 }
 
 // rowsAndBytes is the size of segments. rows includes the deleted rows.

@@ -49,7 +49,8 @@ func (a *Accountant) ChargeStorage(ctx context.Context, now time.Time) (tables i
 	st := a.Cluster.State()
 	from := time.Unix(int64(st.Usage().Reported(storageSource)), 0)
 	now = now.Truncate(time.Second)
-	if now.Sub(from) > time.Hour { // the cluster was empty or down
+	if now.Sub(from) > time.Hour {
+		// The cluster was empty or down since the last charge, so charge for one period only.
 		from = now.Add(-metering.Period)
 	}
 	report := &pb.RecordUsage{Source: storageSource, Number: uint64(now.Unix())}
@@ -60,7 +61,7 @@ func (a *Accountant) ChargeStorage(ctx context.Context, now time.Time) (tables i
 		}
 		def, err := clusterstate.DecodeTable(tab)
 		if err != nil {
-			continue // reported by the health check
+			continue // the health check reports tables that cannot be decoded
 		}
 		tables++
 		for at := from; at.Before(now); at = at.Truncate(time.Hour).Add(time.Hour) {
@@ -75,7 +76,7 @@ func (a *Accountant) ChargeStorage(ctx context.Context, now time.Time) (tables i
 	return tables, err
 }
 
-// ChargeUpload counts a segment that this controller has put into the deep store.
+// ChargeUpload meters this controller's upload of a segment to the deep store, for cost reports.
 func (a *Accountant) ChargeUpload(tab *pb.Table, bytes int64) {
 	if def, err := clusterstate.DecodeTable(tab); err == nil {
 		a.Meter.Add(def, &pb.UsageCounts{StoreWrites: 1, StoreWrittenBytes: uint64(bytes)})

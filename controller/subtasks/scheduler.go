@@ -1,5 +1,6 @@
 // Package subtasks executes the background tasks that package tasks plans. It leases their subtasks
-// to minions, retries failed attempts, and swaps in the resulting segments.
+// to minions (worker nodes), retries failed attempts, and swaps in the resulting segments. The
+// protocol calls a subtask a unit, and the cluster state records each attempt as a pb.Load.
 package subtasks
 
 import (
@@ -46,7 +47,7 @@ type Config struct {
 // It is safe for concurrent use.
 type Scheduler struct {
 	Config
-	// Leases and Planner are soft state of the leader.
+	// Leases and Planner exist only in the leader's memory and are not replicated.
 	Leases  tasks.Leases
 	Planner *tasks.Planner
 }
@@ -98,7 +99,8 @@ func (s *Scheduler) LeaseUnits(ctx context.Context, r *pb.LeaseUnitsRequest) (*p
 func (s *Scheduler) grantSubtask(ctx context.Context, begin *pb.BeginSwap) (*pb.TaskUnit, error) {
 	l, err := s.Cluster.ProposeLoad(ctx, &pb.Command{Body: &pb.Command_BeginSwap{BeginSwap: begin}})
 	if isRejection(err) {
-		return nil, nil // another worker has it, or its segments or table were deleted
+		// Another worker has the subtask, or its segments or table were deleted.
+		return nil, nil
 	}
 	if err != nil {
 		return nil, err
@@ -263,7 +265,8 @@ func (s *Scheduler) swap(ctx context.Context, st *state.State, job *pb.Job, l *p
 	done, err := s.Cluster.ProposeLoad(ctx, &pb.Command{Body: &pb.Command_CommitLoad{CommitLoad: &pb.CommitLoad{Load: l.Id, Segments: l.Segments}}})
 	if errors.Is(err, api.ErrConflict) {
 		if s.Cluster.State().JobByNumber(job.Number).GetStatus() != pb.JobStatus_JOB_RUNNING {
-			return nil // paused, or AbortAbandoned will abort it
+			// The task is paused, or it has ended and AbortAbandoned will abort the attempt.
+			return nil
 		}
 		_, err = s.Loads.Abort(ctx, &pb.AbortLoad{Load: l.Id, Reason: err.Error()})
 		return err

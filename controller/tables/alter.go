@@ -39,7 +39,8 @@ type ChangeOptions struct {
 	// state is the cluster state after the earlier commands of the same transaction. It is nil if
 	// there are no such commands.
 	state *state.State
-	// name is the new table name, which the documents already use, or "".
+	// name is the new name if the table is being renamed, or "". The new schema and config already
+	// use it.
 	name string
 	// Description describes the change in the version history.
 	Description string
@@ -68,8 +69,9 @@ func (mgr *Manager) CheckConfig(ctx context.Context, def *schema.Table, next *sc
 	return nil
 }
 
-// checkKeyPrivacy rejects changing the privacy treatment of a key column in an upsert or temporal
-// table. New rows and tombstones would no longer match the stored keys.
+// checkKeyPrivacy rejects a change to the privacy treatment (e.g. hashing at ingestion) of a key
+// column in an upsert or temporal table. New rows and tombstones would no longer match the stored
+// keys.
 func checkKeyPrivacy(def *schema.Table, next *schema.TableConfig) error {
 	var key []string
 	switch def.Model() {
@@ -99,7 +101,7 @@ func (l *ChangeOptions) checkSchema(tab *pb.Table, next *schema.Schema, cfg *sch
 	if err != nil {
 		return err
 	}
-	names := map[string]string{} // old -> new
+	names := map[string]string{} // old column name -> new column name
 	for now, was := range l.Renamed {
 		names[was] = now
 	}
@@ -152,8 +154,8 @@ func (l *ChangeOptions) checkSchema(tab *pb.Table, next *schema.Schema, cfg *sch
 	return nil
 }
 
-// PutSchema stores a schema and applies it to the tables that use it. create requires a new name,
-// and drop allows dropping columns.
+// PutSchema stores a schema and applies it to the tables that use it. If create is true, the schema
+// must not exist yet. If drop is true, it may omit existing columns.
 func (mgr *Manager) PutSchema(ctx context.Context, d *Definition, create, drop bool) error {
 	st := mgr.Cluster.State()
 	old := st.Schema(d.Name)
@@ -291,7 +293,8 @@ func (mgr *Manager) PlanChange(ctx context.Context, tab *pb.Table, d *Definition
 	return &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_ChangeTable{ChangeTable: cmd}}, nil
 }
 
-// withNewName returns tab under its new name.
+// withNewName returns tab or, if the change renames the table, a stub with only the new name and
+// the type.
 func (l *ChangeOptions) withNewName(tab *pb.Table) *pb.Table {
 	if l.name == "" {
 		return tab

@@ -6,7 +6,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// The test's context has no principal, like a change made through SQL.
+// TestOnlyAdministratorsDefineViews checks that a non-administrator cannot change a view's query.
+// The test's context has no authenticated user, as is the case for a change made through SQL.
 func TestOnlyAdministratorsDefineViews(t *testing.T) {
 	view := func(query string) *schema.TableConfig {
 		return &schema.TableConfig{Tasks: map[string]schema.TaskConfig{schema.TaskMaterializedView: {schema.ViewQuery: query}}}

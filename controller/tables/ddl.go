@@ -112,7 +112,7 @@ func (mgr *Manager) createdTables(cmds []*pb.Command) []*pb.Change {
 	return out
 }
 
-// apply applies a command to the private state.
+// apply applies a command to d.st, the checker's own copy of the cluster state.
 func (d *ddlChecker) apply(cmd *pb.Command, user string) error {
 	cmd = proto.Clone(cmd).(*pb.Command)
 	cmd.User, cmd.TimeMicros = user, d.mgr.Now().UnixMicro()
@@ -190,9 +190,9 @@ func (d *ddlChecker) change(ctx context.Context, c *pb.ChangeTable) (*pb.Command
 	return d.redefine(ctx, tab, def, l)
 }
 
-// redefine validates a change against the table version that the broker expects. Brokers report a
-// conflict as a serialization failure, which clients retry. A change that fails this validation
-// would fail again, so it is reported as unsupported instead.
+// redefine validates a table change and returns the command to propose. It converts conflict errors
+// to "unsupported" errors, because brokers report a conflict as a serialization failure, which
+// clients retry, and an invalid change would fail on every retry.
 func (d *ddlChecker) redefine(ctx context.Context, tab *pb.Table, def *Definition, l ChangeOptions) (*pb.Command, error) {
 	l.state = d.st
 	cmd, err := d.mgr.PlanChange(ctx, tab, def, l)
@@ -219,8 +219,8 @@ func (d *ddlChecker) rename(ctx context.Context, tab *pb.Table, c *pb.ChangeTabl
 	return d.redefine(ctx, tab, def, ChangeOptions{name: c.Name, Description: "renamed from " + tab.Name})
 }
 
-// pendingGrace is the minimum age of an uncommitted table, and of the leader's term, before
-// DropPending drops the table.
+// pendingGrace is how long DropPending waits before it drops an uncommitted table. Both the table
+// and the Raft leader's term must be at least this old.
 const pendingGrace = time.Minute
 
 // DropPending drops the uncommitted tables of open transactions whose broker has died. A broker
@@ -241,8 +241,8 @@ func (mgr *Manager) DropPending(ctx context.Context) error {
 	return mgr.Cluster.ProposeAll(ctx, cmds)
 }
 
-// RedactChange returns change without secrets, copying it only if necessary. It omits the documents
-// of old table versions.
+// RedactChange returns change without secrets, copying it only if necessary. For an old table
+// version, it omits the schema and config entirely.
 func RedactChange(change *pb.Change) *pb.Change {
 	if v := change.GetTableVersion(); v != nil {
 		return &pb.Change{Deleted: change.Deleted, Entity: &pb.Change_TableVersion{TableVersion: &pb.TableVersion{

@@ -91,8 +91,8 @@ func (mgr *Manager) Parse(configJSON, schemaJSON []byte) (*Definition, error) {
 	return mgr.ParseWithSecrets(mgr.storedSecrets(configJSON), configJSON, schemaJSON)
 }
 
-// ParseWithSecrets is like Parse, but replaces masked secrets in the config with their values from
-// the parameter kept.
+// ParseWithSecrets is like Parse, but takes the values of masked secrets in the config from its
+// first argument.
 func (mgr *Manager) ParseWithSecrets(kept redact.Secrets, configJSON, schemaJSON []byte) (*Definition, error) {
 	full, err := redact.RestoreSecrets(configJSON, kept)
 	if err != nil {
@@ -130,7 +130,8 @@ func (mgr *Manager) storedSecrets(configJSON []byte) redact.Secrets {
 		TableName string `json:"tableName"`
 		TableType string `json:"tableType"`
 	}
-	if json.Unmarshal(configJSON, &doc) != nil { // reported when the config is parsed
+	if json.Unmarshal(configJSON, &doc) != nil {
+		// The syntax error is reported later, when the whole config is parsed.
 		return nil
 	}
 	name, typ := schema.SplitTableName(doc.TableName)
@@ -199,7 +200,7 @@ func schemaFor(st *state.State, name string, schemaJSON []byte) (*Definition, er
 	return d, err
 }
 
-// KeysOf returns the keys of a definition.
+// KeysOf returns the unique keys and foreign keys of a table. cfg may be nil.
 func KeysOf(s *schema.Schema, cfg *schema.TableConfig) *pb.TableKeys {
 	out := &pb.TableKeys{}
 	for _, u := range s.KeysOf(s.Name, cfg != nil && cfg.UniqueKey) {

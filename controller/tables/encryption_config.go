@@ -29,8 +29,9 @@ func (mgr *Manager) checkKeyName(key string) error {
 	return nil
 }
 
-// checkKeyChange rejects a new key that is unusable, or a change by a caller without access.Keys.
-// For SQL, the broker has checked the privilege. was is the zero value for a new table.
+// checkKeyChange validates a change of the encryption settings. It rejects an unusable new key, and
+// a caller without the access.Keys privilege. For SQL statements, the broker has already checked
+// the privilege. was is the zero value for a new table.
 func (mgr *Manager) checkKeyChange(ctx context.Context, was, next schema.Encryption) error {
 	if was == next {
 		return nil
@@ -74,7 +75,7 @@ func (mgr *Manager) ChangeKey(ctx context.Context, tab *pb.Table, e KeyChange, b
 	return nil
 }
 
-// withEncryption returns a table config with a change of its encryptionConfig.
+// withEncryption returns the table config JSON with the patch e applied to its encryptionConfig.
 func withEncryption(config []byte, e KeyChange) ([]byte, error) {
 	const name = "encryptionConfig"
 	var doc map[string]json.RawMessage

@@ -54,7 +54,8 @@ func newIngestionFeature(t *schema.Table) string {
 		return "more than one bucket"
 	case t.Schema.UnknownFieldsColumn() >= 0:
 		return "a column for unknown fields"
-	case len(t.Config.Indexing.JSONPaths) > 0: // replicas would disagree on the layout of segments
+	case len(t.Config.Indexing.JSONPaths) > 0:
+		// Replicas on different releases would build segments with different layouts.
 		return "indexes on JSON paths"
 	case t.Config.Ingestion.Avro != schema.AvroResolution{}:
 		return "Avro aliases and defaults"

@@ -53,10 +53,11 @@ const (
 	keyProbeTime        = 10 * time.Second
 )
 
-// keyCache caches the keys of tables and their status. mu is held during calls to key providers.
+// keyCache caches which encryption keys each table uses, and the status of each key. mu is held
+// during calls to key providers.
 type keyCache struct {
 	mu     sync.Mutex
-	of     *state.State // the state that tables reflects
+	of     *state.State // the cluster state from which the tables map was computed
 	tables map[uint32]*tableKeys
 
 	statuses sync.Map // keyring.Status by key
@@ -65,7 +66,8 @@ type keyCache struct {
 // tableKeys lists the keys that one table uses.
 type tableKeys struct {
 	Uses []clusterstate.KeyUse
-	// changed is when the table's key last changed, as computed for the definition version below.
+	// changed is the Unix time in microseconds at which the table's encryption key last changed. It
+	// is recomputed when the table's version no longer equals the version field.
 	changed int64
 	version uint32
 }
@@ -127,7 +129,7 @@ func (mon *KeyMonitor) Survey(ctx context.Context, fresh time.Duration) (*state.
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.update(mon.Cluster.State(), mon.Keys.ClusterKey())
-	wanted := map[string]*pb.Segment{} // by key, a segment that uses it, or nil
+	wanted := map[string]*pb.Segment{} // maps each key to check to a segment that it encrypts, or to nil
 	if key := mon.Keys.ClusterKey(); key != "" {
 		wanted[key] = nil
 	}
@@ -259,8 +261,9 @@ func (mon *KeyMonitor) lockCommand(tab *pb.Table, needed []string) *pb.DisableTa
 	return &pb.DisableTable{TableId: tab.Id, Key: was.Key}
 }
 
-// sealForKeyChange returns the command that seals consuming segments older than the table's key, whose
-// local files still need the old key. It returns nil if there are none.
+// sealForKeyChange returns the command that seals the consuming segments created before the table's
+// encryption key changed, because their local files still need the old key. It returns nil if there
+// are no such segments.
 func sealForKeyChange(st *state.State, tab *pb.Table, changed int64) *pb.CommitSegments {
 	if changed == 0 || tab.Disabled != nil {
 		return nil

@@ -254,8 +254,8 @@ func (u *tableUnion) boundaryPredicates() (older, later string) {
 	return fmt.Sprintf(" WHERE %s <= (SELECT min(t)%s", sqlquote.Ident(column), from), fmt.Sprintf(" WHERE %s > (SELECT coalesce(min(t), %s)%s", sqlquote.Ident(column), never, from)
 }
 
-// inOldOrder puts the existing columns first, because column grants on a view are positional. It
-// rejects dropped or retyped columns.
+// inOldOrder returns s with the logical table's existing columns first, in their current order,
+// because column grants on a view are positional. It rejects dropped or retyped columns.
 func inOldOrder(s *schema.Schema, old *LogicalTable) (*schema.Schema, error) {
 	var was LogicalView
 	if err := json.Unmarshal(old.Object.Definition, &was); err != nil {

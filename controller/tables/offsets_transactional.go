@@ -14,9 +14,10 @@ import (
 	"github.com/alluviumdb/alluvium/controller/apierr"
 )
 
-// With transactional stream ingestion, the stream has no segments of its own, and its offsets are
-// stored in the write partition. Moving an offset is then a commit without rows. Rewinding commits
-// the records again instead of replacing them.
+// A table with transactional stream ingestion commits stream records like SQL writes. Its stream
+// partitions have no segments of their own, and their offsets are stored in the partition that
+// receives SQL writes. Moving an offset is then a commit without rows. Rewinding commits the
+// records again instead of replacing them.
 
 // maxMoveAttempts limits the retries of a move that races with ingestion.
 const maxMoveAttempts = 10

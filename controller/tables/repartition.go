@@ -27,7 +27,8 @@ func (mgr *OffsetMover) PauseIfRepartitioned(ctx context.Context, r *pb.ProposeP
 	if def.Model() != schema.ModelUpsert || def.Source() != schema.SourceStream {
 		return nil
 	}
-	// A stale follower could miss the first partitions, or pause a table that was already resumed.
+	// Catch up with the leader first. With stale state, this controller could overlook the table's
+	// existing partitions, or pause a table that an operator has already resumed.
 	if err := mgr.Cluster.CatchUp(ctx); err != nil {
 		return err
 	}

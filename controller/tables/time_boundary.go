@@ -41,7 +41,8 @@ type Boundaries struct {
 // segments have changed is rechecked on the next call of Reconcile.
 const boundaryPeriod = time.Minute
 
-// passState is retained between passes of Reconcile.
+// passState records the cluster state that the previous call of Reconcile saw, and when all tables
+// were last checked.
 type passState struct {
 	seen *state.State
 	all  time.Time
@@ -143,14 +144,18 @@ type rowTime struct {
 type boundaryFacts struct {
 	newest rowTime // in the OFFLINE table
 	oldest rowTime // in the REALTIME table
-	set    bool    // there is a boundary
-	exact  bool    // RealtimeToOfflineSegmentsTask wrote the files, so buckets are complete
-	moved  int64   // the task's watermark; later files may be incomplete
+	set    bool    // the table already has a time boundary
+	// exact is true if RealtimeToOfflineSegmentsTask fills the OFFLINE table. The task moves whole
+	// time buckets, so no safety margin is needed.
+	exact bool
+	// moved is the latest time up to which that task has moved all rows.
+	moved int64
 }
 
-// boundaryOf computes the boundary; ok is false to leave it unchanged. As in Pinot, it is one day
-// (one hour for hourly pushes) before the newest OFFLINE row, because the last period may be
-// incomplete. It moves further if the REALTIME table lacks that period.
+// boundaryOf computes a hybrid table's time boundary. ok is false if the boundary should stay
+// unchanged. As in Pinot, the boundary is one day (one hour for hourly pushes) before the newest
+// OFFLINE row, because the last period may be incomplete. The boundary is later if the REALTIME
+// table does not reach back that far.
 func boundaryOf(def *schema.Table, f boundaryFacts) (at int64, ok bool) {
 	if f.newest.none || !f.newest.known {
 		return 0, false
@@ -232,7 +237,7 @@ func oldestRow(st *state.State, tab *pb.Table, observed map[string]members.Obser
 		case !clusterstate.Visible(seg):
 		case seg.HasTime:
 			see(seg.MinTime)
-		case lookup.HasFile(seg): // empty, or no row has a time
+		case lookup.HasFile(seg): // a sealed segment without a time range has no timestamped rows
 		case r.GetHasTime():
 			see(r.MinTime)
 		case r == nil || r.Rows > 0:
@@ -270,7 +275,9 @@ func (mgr *Boundaries) SealedBefore(tab *pb.Table, before, late int64) bool {
 		return false
 	}
 	told := consumerReports(tab, mgr.Liveness.Observe(mgr.Ctx))
-	passed := map[uint32]bool{} // by partition; segments are iterated in order
+	// passed marks the partitions that have sealed a row at or after late. The loop visits a
+	// partition's sealed segments before its consuming segment.
+	passed := map[uint32]bool{}
 	for seg := range mgr.Cluster.State().TableSegments(tab.Id) {
 		if !clusterstate.Visible(seg) {
 			continue
@@ -403,5 +410,6 @@ func (mgr *Boundaries) ReconcileTable(ctx context.Context, id uint32) error {
 	return nil
 }
 
-// Reset discards the state of the previous term. Only the leader loop may call it.
+// Reset discards what Reconcile remembers from an earlier leadership term, so that its next call
+// checks all tables. Only the leader loop may call it.
 func (mgr *Boundaries) Reset() { mgr.lastPass = passState{} }

@@ -10,9 +10,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// The expiry task removes the expired rows of a temporal table each time its retention horizon
-// advances. It rewrites all segments of a bucket in one subtask, because a row can supersede rows
-// in any of them.
+// The expiry task removes the expired rows of a temporal table each time the table's horizon, the
+// start of its retained history, advances. It rewrites all segments of a bucket (a hash partition
+// of the keys) in one subtask, because a row can supersede rows in any of those segments.
 
 func init() {
 	Add(&Type{Name: schema.TaskForget, Plan: planExpiry, Always: func(s *Scope) bool { return s.Table.GetHorizon() != nil }})
@@ -21,7 +21,7 @@ func init() {
 }
 
 func planExpiry(s *Scope) ([]Subtask, error) {
-	ready, _ := PendingExpiry(s.State, s.Table) // the other buckets are retried in a later pass
+	ready, _ := PendingExpiry(s.State, s.Table) // buckets that are not ready are retried in a later pass
 	return ready, nil
 }
 
@@ -50,7 +50,8 @@ func PendingExpiry(st *state.State, tab *pb.Table) (ready []Subtask, awaited []*
 	return ready, awaited
 }
 
-// expiryMark returns the name of the watermark that holds the last horizon applied to a bucket.
+// expiryMark returns the key in Table.TaskMarks that records how far a bucket's expired history has
+// been removed.
 func expiryMark(b schema.Bucket) string {
 	if b == 0 {
 		return schema.TaskForget
@@ -58,9 +59,9 @@ func expiryMark(b schema.Bucket) string {
 	return schema.TaskForget + "." + strconv.Itoa(int(b))
 }
 
-// durablePrefix returns a bucket's segments up to the first one that is not in the deep store. They
-// must cover all sequence numbers below written; otherwise durablePrefix returns only waits, the
-// first segment still to be uploaded.
+// durablePrefix returns a bucket's segments up to the first one that is not in the deep store. If
+// they do not cover all row sequence numbers below written, it instead returns only the segment
+// whose upload the caller must wait for.
 //
 // Durable segments beyond written are included too. Each removal of rows records a digest of all
 // rows below some sequence number, and that number must never decrease from one removal to the

@@ -33,10 +33,10 @@ type Report struct {
 type Leases struct {
 	mu       sync.Mutex // guards the fields below
 	since    time.Time
-	attempts map[uint64]*attemptState // by load
+	attempts map[uint64]*attemptState // keyed by the ID of the pb.Load that records the attempt
 }
 
-// attemptState is the leader's soft state of one attempt.
+// attemptState is what the leader tracks in memory about one attempt at a subtask.
 type attemptState struct {
 	report       Report
 	grants       int
@@ -140,11 +140,13 @@ func Next(st *state.State, r *pb.LeaseUnitsRequest, now time.Time) (begin []*pb.
 		}
 		plan, err := PlanOf(job)
 		if err != nil {
-			continue // reported when the job is advanced
+			continue // the error is reported when the leader next updates the job's progress
 		}
 		for i, u := range SubtaskStates(st, job, plan) {
 			forgotten := u.Status == Running && u.Worker == r.InstanceId && !slices.Contains(r.Working, u.Load)
-			if !forgotten && !u.ready(now) || !inputsValid(st, &plan.Units[i]) { // an attempt with stale inputs is left to expire
+			if !forgotten && !u.ready(now) || !inputsValid(st, &plan.Units[i]) {
+				// Skip subtasks that are not due or whose inputs have changed. An open attempt with
+				// changed inputs ends when its lease expires.
 				continue
 			}
 			cmd := plan.Units[i].begin(job, i, r.InstanceId)

@@ -55,7 +55,7 @@ type mergeSettings struct {
 	Level  string            `json:"level,omitempty"`
 	RollUp bool              `json:"rollUp,omitempty"`
 	Sums   map[string]string `json:"aggregations,omitempty"`
-	Round  map[string]int64  `json:"round,omitempty"` // in the columns' own units
+	Round  map[string]int64  `json:"round,omitempty"` // rounding granularity by column, in that column's unit
 }
 
 func planMerge(s *Scope) ([]Subtask, error) {
@@ -135,8 +135,8 @@ func (p *merger) aggregate(run []*pb.Segment) {
 	}
 }
 
-// wasAggregated reports whether seg was ingested under rollup rules. Earlier rows are never rolled
-// up.
+// wasAggregated reports whether the table had ingestion-time rollup configured when seg was
+// ingested. Rows from before rollup was configured are never rolled up.
 func (p *merger) wasAggregated(seg *pb.Segment) bool {
 	then, err := clusterstate.DecodeTableAt(p.s.Table, seg.SchemaVersion)
 	return err == nil && then.Config.Ingestion.RollsUp()
@@ -207,7 +207,8 @@ func (p *merger) grow(run []*pb.Segment) {
 		for to < len(run) && w.take(run[to]) {
 			to++
 		}
-		if to == from { // too large by itself
+		if to == from {
+			// This segment alone exceeds the merge limits.
 			from++
 			continue
 		}
@@ -301,8 +302,8 @@ func mergeLevels(c schema.TaskConfig) []mergeLevel {
 	return out
 }
 
-// level plans one level, merging each bucket's segments up to the row limit. It skips groups that
-// this level has already processed.
+// level plans the merges for levels[at]. It groups the segments of each time bucket, up to the
+// level's row limit, and skips groups that were already merged at this level.
 func (p *merger) level(levels []mergeLevel, at int) {
 	l := &levels[at]
 	how := mergeSettings{Level: l.name, RollUp: l.rollUp}
@@ -328,8 +329,8 @@ func (p *merger) level(levels []mergeLevel, at int) {
 		for _, seg := range run {
 			b, ok := p.bucketOf(seg, l)
 			fits := ok && rank(seg) <= at && seg.Rows <= l.rows
-			// An in-place merge needs consecutive segments, so a segment that is left out ends the
-			// current group.
+			// Stream and SQL segments can be merged only if they are consecutive, so a segment that
+			// is left out ends the current group.
 			between := !fits && p.inPlace(seg)
 			if len(list) > 0 && (!ok || between || b != bucket || rows+seg.Rows > l.rows || len(list) == maxMergeInputs) {
 				flush(list)

@@ -24,7 +24,7 @@ type Planner struct {
 	Sealed func(tab *pb.Table, before, late int64) bool
 
 	mu      sync.Mutex
-	last    *state.State          // state in the previous pass
+	last    *state.State          // cluster state at the previous call of Due
 	checked map[uint32]time.Time  // last check, by table
 	turn    map[uint32]string     // by table: the task type that was started last, for round-robin
 	runs    map[subject]time.Time // when each schedule was last evaluated
@@ -92,12 +92,15 @@ func (p *Planner) Due(st *state.State, now time.Time) (out []*pb.Job) {
 	p.last = st
 	encrypts, _ := clusterstate.Encrypts(st.Instances())
 	for tab := range st.Tables() {
-		if d := p.defs[tab.Id]; encrypts && d != nil && d.msg != tab { // its key may have changed or become available
+		if d := p.defs[tab.Id]; encrypts && d != nil && d.msg != tab {
+			// The table was modified, so its encryption key may have changed or become available.
 			changed[tab.Id] = true
 		}
 		idle := !changed[tab.Id] && now.Sub(p.checked[tab.Id]) < idleCheckInterval
 		if locked[Lock(tab.Id)] {
-			p.checked[tab.Id] = time.Time{} // recheck when that job ends
+			// A job has locked the table. Clear the check time, so that the table is checked as
+			// soon as that job ends.
+			p.checked[tab.Id] = time.Time{}
 			continue
 		}
 		if job := p.nextJob(st, tab, now, idle); job != nil {
@@ -121,7 +124,7 @@ func (p *Planner) Due(st *state.State, now time.Time) (out []*pb.Job) {
 func (p *Planner) nextJob(st *state.State, tab *pb.Table, now time.Time, idle bool) *pb.Job {
 	def := p.define(tab)
 	if def == nil {
-		return nil // config from a newer release
+		return nil // the config cannot be parsed, e.g. because a newer release wrote it
 	}
 	if !idle {
 		p.checked[tab.Id] = now

@@ -80,7 +80,7 @@ func TestMergeLevels(t *testing.T) {
 	}
 	at := func(d int, h int64) [2]int64 { return [2]int64{day(d) + h*hour, day(d) + (h+1)*hour - 1} }
 	two := [][2]int64{at(3, 1), at(4, 1), at(3, 5), at(4, 9)}
-	f(`{}`, "", two...) // batch tables are merged on demand
+	f(`{}`, "", two...) // batch tables are not merged unless a merge task is configured
 	f(`{"MergeRollupTask":{"1day.bucketTimePeriod":"1d"}}`, "s0+s2 s1+s3", two...)
 	f(`{"MergeRollupTask":{"1day.bucketTimePeriod":"1d","enabled":"false"}}`, "", two...)
 	f(`{"MergeRollupTask":{"1day.bucketTimePeriod":"1d","tableMaxNumTasks":"1"}}`, "s0+s2", two...)
@@ -88,7 +88,7 @@ func TestMergeLevels(t *testing.T) {
 	f(`{"MergeRollupTask":{"1day.bucketTimePeriod":"1d","1day.bufferTimePeriod":"6d"}}`, "s0+s2", two...)
 	f(`{"MergeRollupTask":{"1day.bucketTimePeriod":"1d"}}`, "", at(3, 1), [2]int64{day(3), day(4)}) // the second segment spans two days
 	f(`{"MergeRollupTask":{"1day.bucketTimePeriod":"1d","1day.mergeType":"rollup"}}`, "s0", at(3, 1))
-	f(`{"MergeRollupTask":{"1week.bucketTimePeriod":"7d","1day.bucketTimePeriod":"1d"}}`, "s0+s2 s1+s3", two...) // the weekly level is not due yet
+	f(`{"MergeRollupTask":{"1week.bucketTimePeriod":"7d","1day.bucketTimePeriod":"1d"}}`, "s0+s2 s1+s3", two...) // the daily level is planned first and takes all segments
 }
 
 func TestSchedule(t *testing.T) {

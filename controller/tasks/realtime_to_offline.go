@@ -35,7 +35,7 @@ type MoveSettings struct {
 	From   string            `json:"from"`
 	To     string            `json:"to"`
 	Newest int64             `json:"newest"` // last time before To, in the unit of Segment.MaxTime
-	Rows   int               `json:"rows"`   // maximum per new segment
+	Rows   int               `json:"rows"`   // maximum number of rows per new segment
 	RollUp bool              `json:"rollUp,omitempty"`
 	Sums   map[string]string `json:"aggregations,omitempty"`
 	Round  map[string]int64  `json:"round,omitempty"`
@@ -105,12 +105,12 @@ func hasOpenBackfill(s *Scope) bool {
 type mover struct {
 	s      *Scope
 	field  *schema.Field
-	bucket int64 // µs
+	bucket int64 // width of a time bucket, in microseconds
 	sealed []sealedRows
-	open   []*pb.Segment // consuming or being built
+	open   []*pb.Segment // segments that are still consuming or being built
 }
 
-// sealedRows is a sealed segment with the times of its rows.
+// sealedRows is a sealed segment with the time range of its rows, in Unix microseconds.
 type sealedRows struct {
 	seg            *pb.Segment
 	oldest, newest int64

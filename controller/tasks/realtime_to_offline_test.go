@@ -20,7 +20,7 @@ type hybridFixture struct {
 	t                 *testing.T
 	realtime, offline *pb.Table
 	segments          []*pb.Segment
-	bucket            string // "" means ten hours
+	bucket            string // the task's bucketTimePeriod; "" means 10h
 }
 
 func newHalves(t *testing.T) *hybridFixture {
@@ -63,7 +63,7 @@ func (h *hybridFixture) state() *state.State {
 	return st
 }
 
-// units plans the subtasks at hour now.
+// units plans the subtasks at the given time, in hours since 1970.
 func (h *hybridFixture) units(now int64, sealed func(*pb.Table, int64, int64) bool) ([]Subtask, error) {
 	h.t.Helper()
 	def, err := clusterstate.DecodeTable(h.realtime)
@@ -167,7 +167,8 @@ func TestMovesOnce(t *testing.T) {
 	f(Overtaken)
 	h.realtime.TaskMarks = nil
 	f(Waiting)
-	h.offline = nil // the subtask must not stay queued
+	// Drop the OFFLINE table. The subtask must not wait forever.
+	h.offline = nil
 	f(Overtaken)
 }
 

@@ -30,7 +30,8 @@ func planReencrypt(s *Scope) ([]Subtask, error) {
 	if e.Key == "" {
 		var err error
 		if e.Key, err = clusterstate.ClusterKey(s.State.Instances()); err != nil {
-			return nil, err // instances disagree, so minions might use the wrong key
+			// The nodes disagree on the cluster key, so a worker might encrypt with the wrong key.
+			return nil, err
 		}
 	}
 	var since int64
@@ -67,7 +68,8 @@ func KeyChangedAt(st *state.State, tab *pb.Table) int64 {
 	return changedAt(st, tab, func(e schema.Encryption) string { return e.Key })
 }
 
-// changedAt returns when part of a table's encryption config last changed.
+// changedAt returns when a setting in a table's encryption config last changed, in Unix
+// microseconds, or 0 if no change is known. The function part selects the setting.
 func changedAt(st *state.State, tab *pb.Table, part func(schema.Encryption) string) (micros int64) {
 	now := part(clusterstate.Encryption(tab.ConfigJson))
 	for _, v := range slices.Backward(slices.Collect(st.TableVersions(tab.Id))) {

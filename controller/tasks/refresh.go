@@ -115,7 +115,8 @@ func layoutsOf(s *Scope) (l layouts) {
 	return l
 }
 
-// at returns the layout that the table's config had when seg was committed.
+// at returns the fingerprint (see layoutOf) of the table config that was in effect when seg was
+// committed.
 func (l *layouts) at(seg *pb.Segment) string {
 	for i := len(l.since) - 1; i >= 0; i-- {
 		if l.since[i] <= seg.CommittedMicros || i == 0 {

@@ -22,7 +22,7 @@ func TestBorrowedKey(t *testing.T) {
 	f("s", "AES256", "", true)
 	f("s", "aws:kms", "one", false)
 	f("s", "", "", false)
-	f("", "aws:kms", "alias/one", false) // the table's own file
+	f("", "aws:kms", "alias/one", false) // the segment does not share another table's file
 }
 
 // The state machine rejects a swap that mixes batch segments with stream or SQL segments.

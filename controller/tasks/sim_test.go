@@ -275,7 +275,7 @@ func (s *sim) build() {
 		if len(w.load.Replaces) > 0 {
 			made := s.merged(w.load)
 			if made == nil {
-				return true // an input is gone
+				return true // an input segment was deleted, so drop the work
 			}
 			cmd.Segments = []*pb.Segment{made}
 		}

@@ -19,8 +19,8 @@ const (
 	Waiting   Status = "WAITING"   // waiting for a worker
 	Running   Status = "RUNNING"   // a worker is building the new segments
 	Built     Status = "BUILT"     // servers are loading the new segments
-	Done      Status = "DONE"      // the swap is committed
-	Overtaken Status = "OVERTAKEN" // the inputs changed; left to a later task
+	Done      Status = "DONE"      // the new segments have replaced the inputs
+	Overtaken Status = "OVERTAKEN" // skipped because the inputs changed; a later task may redo the work
 	Failed    Status = "FAILED"    // all attempts failed
 )
 
@@ -37,13 +37,13 @@ const (
 type UnitState struct {
 	Status   Status `json:"status"`
 	Attempts int    `json:"attempts"`
-	Worker   string `json:"worker,omitempty"` // of the last attempt
+	Worker   string `json:"worker,omitempty"` // worker that ran the last attempt
 	Load     uint64 `json:"load,omitempty"`   // ID of the last attempt
-	// Size of the output.
+	// Segments, Rows and Bytes are the size of the subtask's output.
 	Segments uint64 `json:"segments,omitempty"`
 	Rows     uint64 `json:"rows,omitempty"`
 	Bytes    uint64 `json:"bytes,omitempty"`
-	Error    string `json:"error,omitempty"` // of the last attempt that failed
+	Error    string `json:"error,omitempty"` // error of the most recent failed attempt
 	// Result is specific to the task type.
 	Result   json.RawMessage `json:"result,omitempty"`
 	Started  int64           `json:"startedMillis,omitempty"`

@@ -2,8 +2,9 @@
 // does no I/O: the controller proposes the resulting commands, and server/minion does the work.
 //
 // A task is a job whose kind is the task type and whose parameters are a Plan of independent
-// subtasks. Each attempt at a subtask is a load that swaps segments (state/swaps.go), so a task's
-// status follows from the replicated state alone.
+// subtasks, also called units. Each attempt at a subtask is recorded as a pb.Load and ends in a
+// swap, which atomically replaces the input segments with the output. A task's status therefore
+// follows from the replicated state alone.
 package tasks
 
 import (
@@ -24,11 +25,11 @@ type Subtask struct {
 	// Table is the ID of the output table, or 0 if there is none.
 	Table    uint32   `json:"table,omitempty"`
 	Replaces []string `json:"replaces,omitempty"`
-	// Reads lists inputs that are not replaced, possibly from table Source. The swap fails if one
-	// has been removed.
+	// Reads lists input segments that are read but not replaced. They may belong to the table
+	// Source. The subtask cannot commit if any of them has been removed.
 	Reads  []string `json:"reads,omitempty"`
 	Source uint32   `json:"source,omitempty"`
-	// Marks are the watermarks that the swap sets.
+	// Marks are the progress watermarks that are set when the subtask commits.
 	Marks []Mark `json:"marks,omitempty"`
 	// Settings holds type-specific parameters for the worker.
 	Settings json.RawMessage `json:"settings,omitempty"`

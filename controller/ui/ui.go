@@ -60,7 +60,7 @@ func handler(files fs.FS) http.Handler {
 // gzipCache caches gzipped assets. They are few and immutable, so it never evicts.
 type gzipCache struct {
 	root  fs.FS
-	files sync.Map // of []byte, by name
+	files sync.Map // file name -> gzipped content ([]byte)
 }
 
 // serve responds with a gzipped file. It returns false if the client does not accept gzip or the

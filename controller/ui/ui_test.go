@@ -35,7 +35,7 @@ func TestHandler(t *testing.T) {
 	f("built", "/ui/tables/a.b", 200, "built") // a client-side route
 	f("bare", "/", 200, "without its web pages")
 	f("bare", "/ui/assets/app-1.js", 404, "")
-	Handler() // the embedded files are there
+	Handler() // smoke test with the real embedded files
 }
 
 func TestCompressed(t *testing.T) {

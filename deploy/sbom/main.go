@@ -2,6 +2,8 @@
 // modules in the binary's build info and the npm packages of the console. The output has no
 // timestamp or serial number, so it is reproducible.
 //
+// Usage:
+//
 //	sbom VERSION BINARY PACKAGE-LOCK
 package main
 

@@ -74,7 +74,8 @@ func (e *defaultEncoder) encode(t *Type, v any, depth int) bool {
 	case string:
 		return e.encodeString(t, v)
 	case []any:
-		for _, item := range v { // one block per item
+		for _, item := range v {
+			// Encode each item as an Avro array block of length 1.
 			if e.putLong(1); t.Kind != Array || !e.encode(t.Items, item, depth+1) {
 				return false
 			}
@@ -115,7 +116,8 @@ func (e *defaultEncoder) encodeString(t *Type, s string) bool {
 	case Float, Double:
 		return (s == "NaN" || s == "Infinity" || s == "-Infinity") && e.encodeNumber(t, s)
 	}
-	codePoints := []rune(s) // Each code point stands for one byte.
+	// In the JSON default of a bytes or fixed field, each code point represents one byte.
+	codePoints := []rune(s)
 	if e.budget -= len(s); t.Kind == Bytes {
 		e.putLong(len(codePoints))
 	}

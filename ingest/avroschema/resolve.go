@@ -96,8 +96,10 @@ func matchingBranch(w, r *Type) *Type {
 type Defaulter struct {
 	root    *Type
 	in, out []byte
-	steps   int // remaining values; some values occupy no bytes
-	err     error
+	// steps is how many more values may be copied. The input size alone does not bound the work,
+	// because some Avro values occupy no bytes.
+	steps int
+	err   error
 }
 
 // maxResolvedBytes limits a value with its defaults.
@@ -159,7 +161,9 @@ func (d *Defaulter) copyValue(t *Type, depth int) {
 func (d *Defaulter) copyBlocks(t *Type, depth int) {
 	for d.err == nil {
 		n := d.readLong()
-		if n < 0 { // Drop the block's size in bytes, which defaults can change.
+		if n < 0 {
+			// A negative count is followed by the block's size in bytes. Drop the size, because
+			// inserting defaults can change it.
 			n = -n
 			d.readLong()
 		}

@@ -41,14 +41,14 @@ var primitives = map[string]Kind{
 // themselves.
 type Type struct {
 	Kind             Kind
-	Fields           []Field // records
-	Items            *Type   // arrays, maps
-	Options          []*Type // unions
+	Fields           []Field // fields of a record
+	Items            *Type   // element type of an array, or value type of a map
+	Options          []*Type // branches of a union
 	Logical          string
-	Scale, Precision int      // decimals
+	Scale, Precision int      // set for a decimal
 	ConnectName      string   // the name of the Kafka Connect logical type
-	Symbols          []string // enums
-	Size             int      // fixed
+	Symbols          []string // symbols of an enum
+	Size             int      // byte length of a fixed type
 
 	names []string // the unqualified name and aliases of a named type
 	added int      // the number of trailing Fields that Resolve took from a reader schema

@@ -20,7 +20,8 @@ var valueKinds = map[string]ingest.ValueKind{
 // Textual option is set.
 func (t *Type) ValueType() *ingest.ValueType {
 	types := map[*Type]*ingest.ValueType{}
-	var todo []*Type // Named types can form chains of any length, so this does not recurse.
+	// Use a work list instead of recursion, because named types can form chains of any length.
+	var todo []*Type
 	of := func(t *Type) *ingest.ValueType {
 		if t = t.withoutNull(); types[t] == nil {
 			types[t], todo = &ingest.ValueType{}, append(todo, t)

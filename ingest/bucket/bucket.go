@@ -29,8 +29,8 @@ import (
 // concurrent use.
 type Source struct {
 	options
-	store  objstore.Store // the whole bucket
-	queue  *queue         // nil without notifications
+	store  objstore.Store // rooted at the S3 bucket, not at the prefix
+	queue  *queue         // SQS queue of S3 event notifications; nil if none is configured
 	ledger *ledger
 	events ingest.Events // may be nil
 
@@ -52,7 +52,8 @@ func Open(ctx context.Context, cfg *schema.StreamConfig, ev ingest.Events) (*Sou
 	}
 	s := &Source{options: o, ledger: newLedger(nil, ""), events: ev}
 	if home, ok := ctx.Value(ledgerKey{}).(ledgerLocation); ok {
-		address := hashOf(cfg.Topic) // each prefix that a table reads has its own ledger
+		// Each S3 prefix that a table reads gets its own ledger (log of discovered files).
+		address := hashOf(cfg.Topic)
 		s.ledger = newLedger(home.store, fmt.Sprintf("%s%x/", home.prefix, address[:8]))
 	}
 	if s.store, err = objstore.Open(ctx, "s3://"+o.bucket, o.s3); err != nil {
@@ -81,8 +82,8 @@ func WithLedger(ctx context.Context, store objstore.Store, prefix string) contex
 	return context.WithValue(ctx, ledgerKey{}, ledgerLocation{store, prefix})
 }
 
-// errorTTL is how long Partitions reports a reader's error. It exceeds the retry backoff, but is
-// short enough that the error clears soon after the reader is closed.
+// errorTTL is how long Source.Partitions keeps returning a reader's last error. It exceeds the
+// retry backoff, but is short enough that the error clears soon after the reader is closed.
 const errorTTL = 15 * time.Second
 
 // Partitions implements ingest.Source. It probes the bucket until one probe succeeds. After that it

@@ -117,7 +117,8 @@ func (f *follower) read(n int) error {
 	return nil
 }
 
-// expect checks the prefixes of the next records.
+// expect reads the next records and checks that each one's name starts with the corresponding
+// string in want.
 func (f *follower) expect(want ...string) {
 	f.t.Helper()
 	had := len(f.names)
@@ -164,7 +165,8 @@ func notify(c chan<- struct{}) {
 	}
 }
 
-// Concurrent sources agree on one order without duplicates.
+// TestSourcesAgree checks that sources which discover files concurrently return them in the same
+// order and without duplicates.
 func TestSourcesAgree(t *testing.T) {
 	w := newFixture(t)
 	const files, filesPerListing = 60, 4
@@ -323,7 +325,9 @@ func TestStoreErrors(t *testing.T) {
 	w.Intercept(func(rw http.ResponseWriter, _ *http.Request) bool {
 		return s3test.Reject(rw, http.StatusForbidden, "AccessDenied", "")
 	})
-	go f.r.Fetch(t.Context()) // the empty batch at the end
+	// Consume the empty batch that signals "caught up", so that the reader goes on to list the
+	// bucket.
+	go f.r.Fetch(t.Context())
 	const want = "s3:ListObjectsV2 on s3://in/p/: missing permission s3:ListBucket"
 	for !strings.Contains((<-w.faults).Error(), want) {
 	}
@@ -352,7 +356,8 @@ func (q *fakeQueue) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		Entries         []struct{ ReceiptHandle string }
 	}
 	json.NewDecoder(r.Body).Decode(&in)
-	if q.length() == 0 { // long polling
+	if q.length() == 0 {
+		// Emulate SQS long polling: wait for a message or the timeout.
 		select {
 		case <-q.sent:
 		case <-r.Context().Done():

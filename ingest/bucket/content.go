@@ -19,7 +19,8 @@ const (
 	prefetchFiles = 8
 )
 
-// lostFileError reports that a file in the ledger is permanently unreadable.
+// lostFileError reports that a discovered file can no longer be read, e.g. because it was deleted
+// or overwritten.
 type lostFileError struct{ why string }
 
 func (e *lostFileError) Error() string { return e.why }
@@ -36,10 +37,10 @@ type content struct {
 
 	mu         sync.Mutex // guards the fields below
 	storeErr   error
-	unverified bool // read since the last version check
+	unverified bool // true if bytes were read since the file's version was last checked
 }
 
-// fetch reads a small file.
+// fetch prefetches the file into c.data, unless it is larger than smallBytes.
 func (c *content) fetch(ctx context.Context) {
 	defer close(c.ready)
 	if c.Bytes > smallBytes {
@@ -47,7 +48,7 @@ func (c *content) fetch(ctx context.Context) {
 	}
 	r, err := c.Stream(ctx)
 	if err != nil {
-		return // reported by check
+		return // the error is saved, and c.check returns it later
 	}
 	defer r.Close()
 	data := make([]byte, c.Bytes)
@@ -56,7 +57,8 @@ func (c *content) fetch(ctx context.Context) {
 	}
 }
 
-// recordRead marks the content as unverified, saves the first error, and returns err.
+// recordRead notes that the object store was read, so that check must verify the file's version
+// again. It saves the first error and returns err.
 func (c *content) recordRead(err error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

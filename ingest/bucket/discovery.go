@@ -12,7 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/safego"
 )
 
-// isNew reports whether key is a complete file that is not in the local copy of the ledger.
+// isNew reports whether key names a complete file of the stream that is not yet in this server's
+// copy of the ledger, the log of discovered files.
 func (s *Source) isNew(key string) bool { return s.matches(key) && !s.ledger.has(key) }
 
 // addToLedger appends files, oldest first. Empty files are skipped so that they can be added once
@@ -33,7 +34,8 @@ func (s *Source) addToLedger(ctx context.Context, objects []objstore.Info) error
 // versionOf returns the ETag without quotes, which some stores include inconsistently.
 func versionOf(o objstore.Info) string { return strings.Trim(o.Version, `"`) }
 
-// list adds all new files under the prefix to the ledger. A preview stops at maxEntryFiles.
+// list lists the S3 prefix and appends all new files to the ledger. A source that was opened only
+// for a preview has no persistent ledger, and stops after maxEntryFiles files.
 func (s *Source) list(ctx context.Context) error {
 	if err := s.ledger.catchUp(ctx); err != nil {
 		return err

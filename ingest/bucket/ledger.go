@@ -74,14 +74,15 @@ func (l *ledger) persistent() bool { return l.store != nil }
 
 func (l *ledger) key(number uint64) string { return fmt.Sprintf("%s%012d.json", l.prefix, number) }
 
-// length returns the number of entries applied locally.
+// length returns the number of ledger entries that this process knows of. Other servers may have
+// appended more.
 func (l *ledger) length() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.entries
 }
 
-// has reports whether a locally applied entry contains key.
+// has reports whether the file key is in one of the ledger entries that this process knows of.
 func (l *ledger) has(key string) bool {
 	h := hashOf(key)
 	l.mu.Lock()

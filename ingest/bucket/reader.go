@@ -20,7 +20,8 @@ import (
 const (
 	batchRecords = 8192
 	batchBytes   = 1 << 20
-	// ledgerPollInterval is how often a caught-up reader checks for entries from other servers.
+	// ledgerPollInterval is how often a caught-up reader checks the ledger for files that other
+	// servers have discovered.
 	ledgerPollInterval = time.Second
 	maxBackoff         = 4 * time.Second
 )
@@ -109,8 +110,8 @@ func (r *reader) step(ctx context.Context) error {
 	case r.at.entry < length:
 		return r.readEntry(ctx)
 	case r.at != position{entry: length}:
-		// The ledger is shorter than the position. Discovering files now would reuse consumed
-		// offsets for different files.
+		// The reader's position is past the end of the ledger, the log of discovered files.
+		// Appending files now would assign them offsets that were already consumed.
 		return &ingest.OutOfRangeError{Wanted: r.at.offset(), Earliest: position{}.offset(), Latest: position{entry: length}.offset(), Missing: -1}
 	}
 	return r.discover(ctx)
@@ -162,7 +163,8 @@ func (r *reader) readEntry(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if int(r.at.file) >= len(e.Files) { // the offset was set manually
+	if int(r.at.file) >= len(e.Files) {
+		// A manually set offset can point past the entry's last file. Continue with the next entry.
 		return r.send(ctx, &ingest.RawBatch{}, position{entry: r.at.entry + 1}, e)
 	}
 	var fetches sync.WaitGroup

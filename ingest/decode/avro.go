@@ -58,7 +58,8 @@ func (d *jsonDecoder) avroRows(w *ingest.WriterSchema) (valueReader, error) {
 	return r, nil
 }
 
-// planAvro builds the plan for t. It terminates on recursive types because the node tree is finite.
+// planAvro builds the plan for decoding Avro type t into the columns at and below n. It terminates
+// even if t is recursive, because the tree of column paths is finite.
 func (d *jsonDecoder) planAvro(t *avroschema.Type, n *node) avroStep {
 	s := avroStep{typ: t, node: n}
 	if n == nil {

@@ -16,19 +16,20 @@ import (
 
 // AvroReader reads Avro's binary encoding.
 type AvroReader struct {
-	// Textual makes AppendJSON use the format of file records: ISO 8601 times and bytes with a
-	// leading \x.
+	// Textual makes AppendJSON write times in ISO 8601 and bytes with a leading \x, as needed when
+	// the rows of a file are converted to stream records.
 	Textual bool
 	b       []byte
 	// steps is the number of values that may still be decoded. Some Avro values occupy zero bytes,
 	// so without this budget a tiny record could declare billions of them.
 	steps int
-	text  []byte // a value as JSON
+	text  []byte // scratch buffer for a value converted to JSON
 	// invalid describes a value that AppendJSON consumed but could not convert.
 	invalid string
 }
 
-// baseAvroSteps is the part of the value budget that is independent of input size.
+// baseAvroSteps is how many values any Avro record may contain. Reset allows more in proportion to
+// the record's size.
 const baseAvroSteps = 1 << 12
 
 // Reset starts reading b.

@@ -203,7 +203,8 @@ func (t *target) fromJSON(raw []byte) string {
 	}
 	text := v.Data[start:]
 	v.Data = v.Data[:start]
-	return t.putText(text) // text already occupies its destination in v.Data
+	// text still sits just past the end of v.Data, so putText copies it onto itself.
+	return t.putText(text)
 }
 
 func (t *target) boolFromText(s, raw []byte) string {
@@ -464,7 +465,8 @@ func withinDigits(c column.Int128, n uint8) bool {
 		return true
 	}
 	limit, err := column.ParseDecimal(fmt.Sprintf("1e%d", n))
-	if err != nil { // 39 digits: every coefficient fits
+	if err != nil {
+		// 10^n is too large for a decimal, so every valid coefficient is below it.
 		return true
 	}
 	return c.Cmp(limit.Coef) < 0 && c.Cmp(limit.Coef.Neg()) > 0

@@ -17,7 +17,7 @@ import (
 type csvRows struct {
 	d *jsonDecoder
 	schema.RecordFormat
-	columns   [][]*target // targets of each CSV field, in header order
+	columns   [][]*target // destination columns of each CSV field, in header order
 	names     []string    // column names from the header
 	tokenizer *csvtext.Tokenizer
 }
@@ -115,7 +115,7 @@ func (r *csvRows) put(f *Filler, cell []byte, quoted bool) string {
 	return f.Cell(cell)
 }
 
-// Cell is like Untyped but first validates UTF-8.
+// Cell appends a CSV cell. It rejects invalid UTF-8 and otherwise behaves like Untyped.
 func (f *Filler) Cell(b []byte) string {
 	if !utf8.Valid(b) {
 		return "text is not valid UTF-8"

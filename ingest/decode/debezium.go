@@ -23,7 +23,7 @@ import (
 type debezium struct {
 	d       *jsonDecoder
 	strict  []*target       // columns in which an invalid value rejects the event, except in a delete
-	changes []ingest.Change // of the current batch
+	changes []ingest.Change // one entry per record of the current batch
 	// schemas caches embedded schemas by their text, which repeats in every event.
 	schemas map[string]*connectType
 	text    *Filler // formats values that are stored inside a JSON array
@@ -137,7 +137,8 @@ func (c *debezium) fillMetadata(op []byte, millis int64, known bool) (reason str
 	return reason
 }
 
-// noteFlattened marks a flattened event as a delete if the row that was just read has __deleted.
+// noteFlattened handles an event that Debezium has flattened to a plain row. It marks the event as
+// a delete if the row's __deleted column is true.
 func (c *debezium) noteFlattened() {
 	for _, t := range c.d.root.targetsOf(changeDeleted) {
 		if row := t.at.row; t.vec.N > row && t.op == opBool && t.elem == nil && !t.vec.IsNull(row) && t.vec.Bools[row] {
@@ -146,8 +147,8 @@ func (c *debezium) noteFlattened() {
 	}
 }
 
-// noteUnchanged records that the event has Debezium's placeholder for an unchanged value, instead
-// of the value itself, at n.
+// noteUnchanged marks the columns at and below n as unchanged by the current event. It is called
+// when Debezium has sent a placeholder instead of the value.
 func (c *debezium) noteUnchanged(n *node) (reason string) {
 	if n.unnests {
 		return n.key + ": the event omits this unchanged array, so it cannot be unnested into rows"
@@ -165,7 +166,7 @@ func (c *debezium) noteUnchanged(n *node) (reason string) {
 // placeholder instead, converted to the type of the column.
 const (
 	placeholder     = "__debezium_unavailable_value"
-	placeholderMap  = `{"` + placeholder + `":"` + placeholder + `"}` // hstore
+	placeholderMap  = `{"` + placeholder + `":"` + placeholder + `"}` // the form used for hstore columns
 	placeholderUUID = "b68a35a7-17ad-35b3-af2a-ae46edb4545a"
 
 	maxPlaceholderBytes = 192
@@ -200,7 +201,7 @@ func isPlaceholder(value []byte) bool {
 type jsonEvent struct {
 	schema, payload           []byte
 	op, before, after, source []byte
-	unwrapped                 bool // it has members other than schema and payload
+	unwrapped                 bool // true if the object has members other than schema and payload
 }
 
 // parse splits a JSON object into its members. It returns false unless b is exactly one well-formed
@@ -249,7 +250,7 @@ func (c *debezium) read(b []byte) (reason string) {
 		return reason
 	}
 	if !e.unwrapped && string(e.payload) == "null" {
-		return "" // a tombstone
+		return "" // a null payload is a Kafka tombstone, which produces no row
 	}
 	if !e.unwrapped && isObject(e.payload) {
 		if typ, reason = c.schemaOf(e.schema); reason != "" {

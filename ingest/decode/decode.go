@@ -2,6 +2,10 @@
 // vectors. It implements JSON paths, array unnesting, type coercion and time formats, and is
 // independent of stream sources, segments and queries.
 //
+// A target builds one output column. The JSON paths of all columns form a tree of nodes. A level
+// holds the columns of the top-level object or of one unnested array. Functions that convert a
+// value return the reason for rejecting it, or "" on success.
+//
 // Replicas must produce identical rows, so a decoder's rows depend only on the record and the
 // schema, never on the wall clock or on earlier records. Its caches (predicted key order, last
 // parsed time) affect only speed.
@@ -69,7 +73,7 @@ type Options struct {
 	Delimiter string
 	// Format holds the settings of formats that are not self-describing.
 	Format schema.RecordFormat
-	// Avro enables aliases and defaults.
+	// Avro configures how Avro field aliases and a reader schema's defaults are applied.
 	Avro schema.AvroResolution
 	// ParseSQL, if set, parses the text of types that have no form in JSON, such as interval and inet.
 	ParseSQL func(text []byte, t schema.Type) (column.Value, error)
@@ -94,7 +98,7 @@ func New(kind string, s *schema.Schema, opt Options) (ingest.Decoder, error) {
 		return f(s, opt)
 	}
 	limit := opt.MaxRecordBytes
-	opt.MaxRecordBytes = 0 // enforced while unwrapping
+	opt.MaxRecordBytes = 0 // the payload decoder below enforces the size limit instead
 	d, err := f(s, opt)
 	if err != nil {
 		return nil, err

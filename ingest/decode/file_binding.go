@@ -54,7 +54,7 @@ func (t *target) scalar() *target {
 	return t
 }
 
-// bind sets the source types of the columns at and below n.
+// bind records, for each column at and below n, the type that its values have in the file.
 func (b *fileBinding) bind(n *node, typ *ingest.ValueType) {
 	if typ.Unreadable != nil && (len(n.children) > 0 || n.items != nil) {
 		b.unreadable = fmt.Errorf("%s: %w", n.key, typ.Unreadable)
@@ -133,7 +133,7 @@ func (f *Filler) Partition(value []byte) string {
 		return f.Null()
 	case f.List():
 		return "an array cannot be a partition key"
-	case f.e.op == opBool && (string(value) == "t" || string(value) == "f"): // as COPY TO writes it
+	case f.e.op == opBool && (string(value) == "t" || string(value) == "f"): // COPY TO writes booleans as t and f
 		return f.Bool(value[0] == 't')
 	}
 	return f.Cell(value)

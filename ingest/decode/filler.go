@@ -20,7 +20,7 @@ import (
 // For a multi-value field, call BeginList, append the elements, and call EndList. A value outside a
 // list becomes a one-element list. A Filler is not safe for concurrent use.
 type Filler struct {
-	t      *target // the field
+	t      *target // builds the field's column
 	e      *target // receives scalars: t, or t.elem for a list
 	ticks  *timeParser
 	inList bool
@@ -304,7 +304,7 @@ func (f *Filler) Instant(micros int64) string {
 	case t.op == opText:
 		f.buf = time.UnixMicro(micros).UTC().AppendFormat(f.buf[:0], "2006-01-02 15:04:05.999999")
 		return f.done(t.putText(f.buf))
-	case t.op == opFloat64: // transforms read timestamps as DOUBLE milliseconds
+	case t.op == opFloat64: // ingestion transforms expect timestamps as DOUBLE milliseconds
 		t.putFloat64(float64(micros) / 1000)
 		return f.done("")
 	case t.op == opInt && f.ticks != nil:

@@ -201,8 +201,8 @@ func TestProtobufRecords(t *testing.T) {
 	}
 }
 
-// TestProtobufPlainValues compares direct decoding with decoding via JSON, which a whole-record
-// column forces.
+// TestProtobufPlainValues checks that decoding Protobuf scalars directly gives the same result as
+// converting the message to JSON first. Adding a column with the path "$" forces that conversion.
 func TestProtobufPlainValues(t *testing.T) {
 	kinds := map[string]byte{"int32": 0, "int64": 0, "uint32": 0, "uint64": 0, "sint32": 0, "sint64": 0, "bool": 0,
 		"fixed32": 5, "sfixed32": 5, "float": 5, "fixed64": 1, "sfixed64": 1, "double": 1, "string": 2, "bytes": 2}

@@ -20,7 +20,8 @@ import (
 // jsonb. Unknown keys are skipped, but the whole record must be well-formed JSON (RFC 8259) in
 // valid UTF-8, without unpaired surrogates.
 //
-// A path with [*] unnests an array into one row per element (see level).
+// A path with [*] unnests an array into one row per element. The columns of each array depth form a
+// level.
 //
 // INVARIANT: while an element is being read, each column of its level has level.row values, or one
 // more if its value has been seen. The end method pads the shorter columns.
@@ -42,7 +43,7 @@ type jsonDecoder struct {
 
 	levels []*level // the top level, then one per unnested array
 	record *ingest.Record
-	nth    int // the position of record in its batch
+	nth    int // index of the current record in its batch
 	// failed is the column whose value was rejected, or nil for malformed JSON.
 	failed *target
 	// value holds the unescaped form of the string being read.
@@ -237,7 +238,7 @@ func (d *jsonDecoder) decodeRecord(r *ingest.Record) string {
 		return r.RejectReason
 	}
 	if b == nil {
-		return "" // a tombstone
+		return "" // a tombstone (nil value) produces no row
 	}
 	if d.maxBytes > 0 && len(b) > d.maxBytes {
 		return fmt.Sprintf("record of %d bytes exceeds the limit of %d bytes", len(b), d.maxBytes)
@@ -638,7 +639,9 @@ func (d *jsonDecoder) boolean(b []byte, i int, t *target) int {
 
 // composite reads an object or array into a text or JSON field.
 func (d *jsonDecoder) composite(b []byte, i int, t *target, depth int) int {
-	if t.parser != nil { // Fast path: validate and convert jsonb in one pass. On failure, fall through to the general path, which produces the error message.
+	if t.parser != nil {
+		// Fast path: validate and convert jsonb in one pass. On failure, fall through to the
+		// general path, which produces the error message.
 		var n int
 		if t.vec.Data, n = t.parser.AppendPrefix(t.vec.Data, b[i:], d.MaxDepth-depth); n >= 0 {
 			t.vec.AppendBytes(nil)

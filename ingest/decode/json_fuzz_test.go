@@ -28,8 +28,8 @@ func fuzzFields() []schema.Field {
 	}
 }
 
-// reference decodes a record with encoding/json: the last value per key of
-// each top-level object, or ok = false when it is malformed.
+// reference decodes a record with encoding/json, as a test oracle. It returns the members of each
+// top-level object, where the last duplicate key wins. ok is false if the record is malformed.
 func reference(record []byte) (objects []map[string]json.RawMessage, ok bool) {
 	dec := json.NewDecoder(bytes.NewReader(record))
 	for {
@@ -60,8 +60,9 @@ func reference(record []byte) (objects []map[string]json.RawMessage, ok bool) {
 
 var upperCaseKey = regexp.MustCompile(`"([JOS]|\\u00(4[aAfF]|53))"`)
 
-// strict reports whether both decoders must agree on the record. Known differences are invalid
-// UTF-8, unpaired surrogates, deep nesting, and keys that match only by case.
+// strict reports whether this package's decoder and encoding/json must agree on the record. They
+// are known to differ on invalid UTF-8, unpaired surrogates, deep nesting, and keys that match only
+// case-insensitively.
 func strict(record []byte) bool {
 	if !utf8.Valid(record) || bytes.Count(record, []byte("["))+bytes.Count(record, []byte("{")) > 100 {
 		return false

@@ -281,7 +281,7 @@ func TestJSONBatch(t *testing.T) {
 		schema.Field{Name: "s", Type: schema.Text},
 		schema.Field{Name: "l", Type: schema.Int64.AsList()},
 		schema.Field{Name: "n", Type: schema.Int32})
-	for range 2 { // a decoder is reused
+	for range 2 { // the second iteration checks that the decoder can be reused
 		out := decodeAll(d, `{"s":"a","n":1}`, `{"l":[1,2],"s":"b"}{"s":"c","l":[3],"n":"x"}`,
 			`{"s":"d"}{"n":4,"l":[5]}`, `{"s":null,"l":[6`, `{"s":"e","n":6}`)
 		expect(t, out, "a,NULL,1", "d,NULL,NULL", "NULL,[5],4", "e,NULL,6",
@@ -317,7 +317,8 @@ func TestJSONPaths(t *testing.T) {
 		`NULL,NULL,NULL,NULL,NULL`)
 }
 
-// TestJSONWholeRecord covers the path "$", with which bare values are rows too.
+// TestJSONWholeRecord covers a column with the path "$", which stores the whole record. With such a
+// column, a top-level scalar or array is also accepted as a row.
 func TestJSONWholeRecord(t *testing.T) {
 	d := newJSON(t, Options{},
 		schema.Field{Name: "doc", Type: schema.JSON, Path: "$"},

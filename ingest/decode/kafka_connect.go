@@ -51,7 +51,7 @@ var connectTimes = map[string]struct {
 	"io.debezium.time.NanoDuration":           {kindDuration, 1},
 }
 
-// How Debezium's PostgreSQL connector writes infinite timestamps and dates.
+// Sentinel values that Debezium's PostgreSQL connector writes for infinite timestamps and dates.
 const (
 	connectInfinity          = 9223372036825200000
 	connectMinusInfinity     = -9223372036832400000
@@ -63,7 +63,7 @@ const (
 type connectType struct {
 	Type       string
 	Name       string
-	Field      string // its name in the enclosing struct
+	Field      string // field name, if this type describes a field of a struct
 	Fields     []*connectType
 	Items      *connectType
 	Parameters struct{ Scale json.Number }
@@ -73,7 +73,7 @@ type connectType struct {
 	logical bool
 }
 
-// index computes the unexported fields.
+// index computes byName and logical for t and its nested types.
 func (t *connectType) index() {
 	_, isTime := connectTimes[t.Name]
 	t.logical = isTime || t.Type == "bytes" || t.Name == connectVariableDecimal || t.Name == connectJSON || t.Name == connectZonedTimestamp
@@ -150,8 +150,9 @@ func parseInt(b []byte) (int64, bool) {
 	return v, err == nil
 }
 
-// fillConnectInt appends an integer of a temporal logical type. ok is false if the type is not
-// temporal or the column takes the plain number, which a transform may then interpret.
+// fillConnectInt appends an integer that encodes a Kafka Connect date, time, timestamp or duration.
+// It appends nothing and returns ok == false if name is not such a type, or if the column should
+// receive the raw number, e.g. for an ingestion transform to interpret.
 func fillConnectInt(f *Filler, name string, v int64) (reason string, ok bool) {
 	unit, ok := connectTimes[name]
 	switch op := f.e.op; {
@@ -174,7 +175,8 @@ func fillConnectInt(f *Filler, name string, v int64) (reason string, ok bool) {
 	case unit.kind == kindTimestamp:
 		return f.Instant(micros), true
 	case unit.kind == kindTimeOfDay && f.e.typ.ID != schema.TypeInterval:
-		if micros < 0 || micros > microsPerDay { // MySQL's TIME is a duration
+		if micros < 0 || micros > microsPerDay {
+			// MySQL's TIME can be negative or exceed 24 hours, which a time of day cannot.
 			return f.e.outOfRange(strconv.AppendInt(nil, v, 10)), true
 		}
 		return f.TimeOfDay(micros), true
@@ -196,7 +198,8 @@ func fillInfinity(f *Filler, positive bool) string {
 	return f.Text([]byte(text))
 }
 
-// fillConnectString appends a string of a logical type.
+// fillConnectString appends a string, interpreted according to the Kafka Connect logical type with
+// the given name.
 func fillConnectString(f *Filler, name string, s []byte) string {
 	switch {
 	case name == connectJSON && f.e.op == opJSON:

@@ -27,7 +27,7 @@ func TestJSONNamesInAnyCase(t *testing.T) {
 				`#5 userid: cannot convert string "no number" to INT`)
 		}
 		check()
-		check() // with the spellings cached
+		check() // again, now that the decoder has cached the key spellings
 
 		// A decoder with a full key cache produces the same rows.
 		d = decoderOf(t, kind, Options{}, schema.Field{Name: "userid", Type: schema.Int32}, schema.Field{Name: "Quoted", Type: schema.Int32},
@@ -71,7 +71,8 @@ func TestUnmatchedNestedFields(t *testing.T) {
 	}
 }
 
-// Colliding keys would make each lookup scan all cached keys.
+// TestKeyHashCoversWholeKey checks that every byte of a key affects its hash. Otherwise similar
+// keys would collide, and each lookup would scan all cached keys.
 func TestKeyHashCoversWholeKey(t *testing.T) {
 	for size := 4; size <= 40; size++ {
 		for i := range size {

@@ -9,15 +9,15 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// decimal is a number as written: ±mant × 10^exp. Numbers of more than 19
-// digits do not fit; their readers fall back to wider arithmetic.
+// decimal is a parsed number: ±mant × 10^exp. A number of more than 19 digits may not fit, in which
+// case callers parse its text with a slower method.
 type decimal struct {
 	mant uint64
 	exp  int
 	neg  bool
 }
 
-// maxExponent bounds what is read of an exponent, so that it cannot overflow.
+// maxExponent caps a parsed exponent, so that it cannot overflow an int.
 const maxExponent = 100_000
 
 // parseNumber parses b into mantissa and exponent. ok is false if b is not a number, and fits is

@@ -47,9 +47,9 @@ func parsePath(path string) ([]string, error) {
 	return steps[0], nil
 }
 
-// parseSteps splits a JSON path into keys: "a.b", "$.a.b", "$['a b'].c"; "$" alone is the record
-// itself and has no keys. [*] goes through all elements of an array; positions in arrays are not
-// supported.
+// parseSteps splits a JSON path such as "a.b", "$.a.b" or "$['a b'].c" into lists of keys. Each
+// [*], which selects all elements of an array, starts a new list. "$" alone is the record itself
+// and has no keys. Array indexes are not supported.
 func parseSteps(path string) ([][]string, error) {
 	rest, steps := path, [][]string{nil}
 	switch {

@@ -22,11 +22,13 @@ type node struct {
 	// items is the element node if the value is an unnested array.
 	items *node
 	at    *level
-	// leaves are the columns at and below the node on the same level. unnests is true if the
-	// subtree contains an unnested array.
+	// leaves are the columns filled from this node and its descendants, except for those inside an
+	// unnested array. unnests is true if the subtree contains such an array.
 	leaves  []*target
 	unnests bool
-	row     uint64 // level.stamp when last seen; detects duplicate keys
+	// row is the serial number (level.stamp) of the row in which this key was last seen. It detects
+	// duplicate keys.
+	row uint64
 
 	next, first *node
 
@@ -34,7 +36,8 @@ type node struct {
 	// is another spelling of aliasOf, or matches no column if aliasOf is nil.
 	foreign bool
 	aliasOf *node
-	// exactIn and absentIn are the latest JSON objects known to contain and to lack this exact key.
+	// exactIn is the serial number of the last JSON object known to contain this key in its exact
+	// spelling. absentIn is that of the last object known to lack it.
 	exactIn, absentIn uint64
 
 	// table is an open-addressing hash table of the children and of cached non-schema keys. It is
@@ -46,7 +49,7 @@ type node struct {
 	folded map[string]*node
 
 	path   string // prefix for reporting unmatched child keys: empty, or ending in a dot
-	stored bool   // a column stores this value or one that contains it
+	stored bool   // true if a column stores this JSON value or an enclosing one
 }
 
 // child returns the child for key, creating it if necessary.

@@ -31,7 +31,8 @@ import (
 type protobufRows struct {
 	d    *jsonDecoder
 	file protoreflect.FileDescriptor
-	// fixed is the message type of all records, or nil if each record has a message index.
+	// fixed is the message type of all records. It is nil if each record selects its type with a
+	// message index prefix.
 	fixed    protoreflect.MessageDescriptor
 	messages map[protoreflect.MessageDescriptor]*protoMessage
 	values   []protoValue // stack of the fields of the messages being read
@@ -46,7 +47,7 @@ type protobufRows struct {
 
 // protoMessage caches a message descriptor, because protoreflect is slow.
 type protoMessage struct {
-	fields []protoField // by number
+	fields []protoField // sorted by field number
 	known  wellKnown
 	// wanted lists the fields that columns use. It is computed on first use as a top-level message.
 	wanted []wantedField
@@ -55,7 +56,9 @@ type protoMessage struct {
 type wantedField struct {
 	*protoField
 	node *node
-	to   *target // the only target, if it can be filled without JSON; otherwise nil
+	// to is the field's only destination column, if the value can be appended without converting it
+	// to JSON. Otherwise it is nil.
+	to *target
 }
 
 type protoField struct {
@@ -65,7 +68,7 @@ type protoField struct {
 	wire                   protowire.Type
 	list, isMap, mayBeNull bool
 	message                *protoMessage
-	enum                   map[int32][]byte // names as JSON
+	enum                   map[int32][]byte // enum value -> name as a quoted JSON string
 }
 
 // protoValue is one field occurrence in wire format.
@@ -193,7 +196,8 @@ func (r *protobufRows) fieldOf(fd protoreflect.FieldDescriptor) protoField {
 		f.wire = protowire.Fixed64Type
 	case protoreflect.EnumKind:
 		f.enum = map[int32][]byte{}
-		for values, i := fd.Enum().Values(), fd.Enum().Values().Len()-1; i >= 0; i-- { // the first alias wins
+		for values, i := fd.Enum().Values(), fd.Enum().Values().Len()-1; i >= 0; i-- {
+			// Iterate backward, so that the first name wins if several enum names share a number.
 			f.enum[int32(values.Get(i).Number())] = AppendQuoted(nil, []byte(values.Get(i).Name()))
 		}
 	}
@@ -215,7 +219,8 @@ func (r *protobufRows) record(b []byte) (reason string, err error) {
 	}
 	r.text, r.values = r.text[:0], r.values[:0]
 	root := &r.d.root
-	if len(root.targets) > 0 || root.items != nil || m.known == knownStruct || r.d.keepsUnknown(root) { // a column needs the whole record
+	if len(root.targets) > 0 || root.items != nil || m.known == knownStruct || r.d.keepsUnknown(root) {
+		// A column needs the whole record, so convert the message to JSON and decode that.
 		if err := r.message(m, b, root, 0); err != nil {
 			return "", err
 		}
@@ -431,7 +436,8 @@ func valuesOf(f *protoField, all []protoValue) (own, rest []protoValue) {
 	return all[:n], all[n:]
 }
 
-// message writes the fields that n needs as JSON, or all fields if n is nil.
+// message appends a Protobuf message to r.text as JSON. It includes only the fields that columns at
+// or below n use, or all fields if n is nil.
 func (r *protobufRows) message(m *protoMessage, b []byte, n *node, depth int) error {
 	values, err := r.split(b, depth)
 	if err != nil {
@@ -544,7 +550,7 @@ func (r *protobufRows) list(f *protoField, values []protoValue, n *node, depth i
 	return nil
 }
 
-// entries writes a map as an object.
+// entries appends the entries of a Protobuf map to r.text as a JSON object.
 func (r *protobufRows) entries(f *protoField, entries []protoValue, depth int) error {
 	key, value := &f.message.fields[0], &f.message.fields[1]
 	r.text = append(r.text, '{')

@@ -18,10 +18,10 @@ const (
 	notKnown wellKnown = iota
 	knownTimestamp
 	knownDuration
-	knownWrapper // its value is that of its only field
+	knownWrapper // a wrapper around a single field, such as Int64Value
 	knownDate
 	knownTimeOfDay
-	knownDecimal // Confluent's
+	knownDecimal // confluent.type.Decimal
 	knownStruct
 	knownListValue
 	knownValue
@@ -84,7 +84,8 @@ func (r *protobufRows) wellKnown(m *protoMessage, values []protoValue, n *node, 
 	case knownDuration:
 		return r.duration(int64(m.last(0, values).x), part(1), n), nil
 	case knownDate:
-		if part(0) == 0 || part(1) == 0 || part(2) == 0 { // a partial date, such as an anniversary
+		if part(0) == 0 || part(1) == 0 || part(2) == 0 {
+			// A partial date, such as an anniversary without a year, is written as a JSON object.
 			return false, nil
 		}
 		r.text = fmt.Appendf(r.text, `"%04d-%02d-%02d"`, part(0), part(1), part(2))
@@ -100,7 +101,8 @@ func (r *protobufRows) wellKnown(m *protoMessage, values []protoValue, n *node, 
 		return true, err
 	case knownValue:
 		return true, r.jsonValue(m, values, depth)
-	default: // the value of the only field
+	default:
+		// Wrappers, Struct and ListValue are written as the value of their only field.
 		own, _ := valuesOf(&m.fields[0], values)
 		return true, r.field(&m.fields[0], own, nil, depth)
 	}

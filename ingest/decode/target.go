@@ -20,14 +20,14 @@ const (
 	opFloat64
 	opScaled  // NUMERIC as a scaled int64
 	opNumeric // NUMERIC as a column.Decimal
-	opDate    // days
+	opDate    // days since 1970
 	opTime    // µs since midnight
 	opInstant // TIMESTAMP, TIMESTAMPTZ: µs since 1970
 	opText
 	opJSON
 	opBytes
 	opUUID  // 16 bytes
-	opEvent // row operation of a temporal table, given by name
+	opEvent // PUT, DELETE or CLOSE: the operation column of a temporal table
 	opSQL   // a type without a JSON form; see Options.ParseSQL
 )
 
@@ -38,8 +38,9 @@ type target struct {
 	typ  schema.Type
 	op   op
 	vec  *column.Vector
-	// at is the column's unnesting level and column its index in the schema. For an outer level,
-	// wide holds the values repeated once per output row.
+	// at is the array nesting level that the column belongs to, and column is its index in the
+	// schema. If the column is outside the innermost unnested array, wide holds its values repeated
+	// once per output row.
 	at     *level
 	column int
 	wide   *column.Vector
@@ -49,11 +50,11 @@ type target struct {
 	required     string
 	defaultValue *column.Vector // one row that replaces missing values; nil means NULL
 	fromArrival  bool
-	probe        bool                                            // see NullProbe
-	lenient      bool                                            // as Options.Lenient
-	filler       *Filler                                         // for formats whose values have types
-	absent       int                                             // rows of the batch without a value, including rejected ones
-	parseSQL     func([]byte, schema.Type) (column.Value, error) // opSQL: as Options.ParseSQL
+	probe        bool                                            // the column only records whether the value is an explicit null (see NullProbe)
+	lenient      bool                                            // treat an inconvertible value as missing (Options.Lenient)
+	filler       *Filler                                         // appends values from non-JSON formats to this column
+	absent       int                                             // number of missing values in the batch, including those of rejected rows
+	parseSQL     func([]byte, schema.Type) (column.Value, error) // parser for opSQL columns (Options.ParseSQL)
 
 	source ingest.ValueKind // original type of the column's values in the current file
 	owner  *target          // the enclosing list's target for a list element; otherwise this target
@@ -61,19 +62,21 @@ type target struct {
 	lo, hi    int64 // range of valid values for opInt and opScaled
 	maxLength int   // opText: longer strings are truncated; 0 means no limit
 	length    int   // opText: n of VARCHAR(n) or CHAR(n); longer strings are rejected
-	padded    bool  // opText: CHAR(n)
+	padded    bool  // opText: pad with spaces, for CHAR(n)
 	digits    uint8 // opNumeric: the precision, 0 if unconstrained
-	scale     uint8 // opScaled, opNumeric
+	scale     uint8 // digits after the decimal point, for opScaled and opNumeric
 	time      *timeParser
 	lastDate  [10]byte // opDate: last parsed string; lastDays is its value
 	lastDays  int32
 	bytes     BytesFormat
 	nulls     column.Bitmap // reusable buffer for vec.Nulls
-	maxDepth  int           // opJSON: bounds JSON inside strings
+	maxDepth  int           // opJSON: maximum nesting depth of JSON embedded in a string
 
-	verbatim  bool          // json: as Options.VerbatimJSON
-	unchecked bool          // jsonb: as Options.UncheckedJSONB
-	parser    *jsonb.Parser // jsonb: shared by the values of a record; nil if unchecked or outside a decoder
+	verbatim  bool // json column that keeps its whitespace (Options.VerbatimJSON)
+	unchecked bool // jsonb column that is exempt from jsonb.Check (Options.UncheckedJSONB)
+	// parser is shared by all jsonb values of a record. It is nil if the column is unchecked or
+	// belongs to a standalone Filler.
+	parser *jsonb.Parser
 }
 
 // newTarget builds the target that converts and stores the values of a field.
@@ -89,7 +92,7 @@ func newTarget(f *schema.Field, opt Options) (*target, error) {
 		t.vec.Elems = elem.vec
 	}
 	switch {
-	case t.op == opEvent: // optional; defaults to PUT
+	case t.op == opEvent: // a temporal table's operation column is optional and defaults to PUT
 	case f.Name == opt.TimeColumn:
 		t.required = "missing time value"
 	case f.NotNull:

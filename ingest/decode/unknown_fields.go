@@ -3,9 +3,10 @@ package decode
 // keepsUnknown reports whether the unmatched keys at n go to a column (schema.UnknownFieldsPath).
 func (d *jsonDecoder) keepsUnknown(n *node) bool { return n == &d.root && n.at.unknownColumn != nil }
 
-// beginUnknown adds a field's name to the row's unknown fields, and the caller then appends the
-// value. It returns false if the field is not stored. Another spelling of a column's name is never
-// stored, because it would bypass the column's privacy rule.
+// beginUnknown appends a field's name to the JSON object that collects the row's unmatched fields.
+// The caller then appends the value. It returns false if the field must not be stored. A field that
+// differs from a column's name only in case is never stored, because that would bypass the column's
+// privacy rule, such as hashing.
 func (d *jsonDecoder) beginUnknown(n *node, name string) bool {
 	if !d.keepsUnknown(n) || n.find([]byte(name)) != nil {
 		return false

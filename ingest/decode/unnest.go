@@ -21,10 +21,10 @@ type level struct {
 
 	row    int    // index of the current element; each column has row or row+1 values
 	stamp  uint64 // serial number of the current element, never reused
-	filled int    // columns that have a value for the element
+	filled int    // number of columns that already have a value for the current element
 	mark   int    // value of row at the start of the current record
 	from   int    // value of row at the start of the current parent element
-	// counts[i] is the number of next-level elements in element i.
+	// counts[i] is the length of the nested array in element i.
 	counts     []uint32
 	elementIDs []uint32 // element index of each output row, used as dictionary IDs
 
@@ -66,7 +66,8 @@ func (l *level) truncate(n int) {
 	}
 }
 
-// drop removes all descendants of the current parent element.
+// drop discards the array elements that were read for the current parent element, at this nesting
+// level and all deeper ones.
 func (l *level) drop() {
 	for n := l.from; l != nil; l = l.next {
 		gone := 0
@@ -188,8 +189,9 @@ func (d *jsonDecoder) checkExpansion(record int) string {
 	return fmt.Sprintf("the record expands to %d rows, which would use %d MB and exceed the limit of %d MB", rows.row-rows.mark, size>>20, limit>>20)
 }
 
-// repeatedBytes returns the size of the outer-level values after repetition, for the batch or only
-// for its latest record.
+// repeatedBytes returns how many bytes the values outside the innermost unnested array take once
+// they are repeated for every output row. It covers the whole batch, or only the last record if
+// latest is true.
 func (d *jsonDecoder) repeatedBytes(latest bool) (size int) {
 	var below []uint32
 	for i := len(d.levels) - 2; i >= 0; i-- {
@@ -237,7 +239,8 @@ func ValueBytes(v *column.Vector, i int) int {
 	return 8
 }
 
-// widen repeats the values of the outer levels so that every column has one value per output row.
+// widen repeats the values outside the innermost unnested array, so that every column has one value
+// per output row.
 func (d *jsonDecoder) widen() {
 	last := len(d.levels) - 1
 	var below []uint32 // output rows per element of the level
@@ -259,7 +262,8 @@ func (d *jsonDecoder) widen() {
 	}
 }
 
-// rowElements returns the element index of each output row.
+// rowElements returns, for each output row, the index of the element of this level that it came
+// from. below[i] is the number of output rows of element i.
 func (l *level) rowElements(below []uint32) []uint32 {
 	if len(l.elementIDs) > 0 {
 		return l.elementIDs

@@ -95,7 +95,8 @@ func testFiles(rows []row) map[string][]byte {
 	}
 }
 
-// Every column of every format converts to every type in the same way in loads and S3 sources.
+// TestConversionsAgree checks that batch loads and S3 stream sources convert values identically,
+// for every combination of file format, source column and target type.
 func TestConversionsAgree(t *testing.T) {
 	types := []schema.Type{schema.Int64, schema.Float64, schema.Text, schema.Date, schema.Timestamp, schema.JSON, schema.Text.AsList()}
 	for name, data := range testFiles(testRows(6)) {

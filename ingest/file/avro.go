@@ -148,8 +148,9 @@ func (r *avroReader) metadata() (map[string][]byte, error) {
 			return meta, err
 		}
 		if n < 0 {
+			// A negative count is followed by the block's size in bytes, which is not needed.
 			n = -n
-			if _, err := r.long(); err != nil { // size of the block
+			if _, err := r.long(); err != nil {
 				return nil, err
 			}
 		}
@@ -411,7 +412,8 @@ func unpackSnappy(b []byte, limit int) ([]byte, error) {
 func (r *avroReader) readRecord(t *avroschema.Type, n *avroNode, depth int) error {
 	for i := range t.Fields {
 		kid := n.children[t.Fields[i].Name]
-		if kid == nil { // a field of another union branch
+		if kid == nil {
+			// The plan covers a different record type of this union, so skip the field.
 			kid = &avroNode{}
 		}
 		if err := r.value(t.Fields[i].Type, kid, depth+1); err != nil {

@@ -14,7 +14,8 @@ import (
 func fieldPath(f *schema.Field) string {
 	keys, err := decode.PathKeys(f)
 	if err != nil || len(keys) == 0 {
-		return f.Path // not expected to match any column
+		// The path has no dotted form. Return it unchanged, which normally matches no column.
+		return f.Path
 	}
 	return strings.Join(keys, ".")
 }
@@ -59,7 +60,8 @@ func (x *columnIndex) find(name string) int {
 	return -1
 }
 
-// nameMatches reports whether each part of a field's dotted name matches that of a column.
+// nameMatches reports whether a table field's dotted name matches a file column's dotted name,
+// component by component.
 func nameMatches(field, column string) bool {
 	return slices.EqualFunc(strings.Split(field, "."), strings.Split(column, "."), keyMatches)
 }

@@ -54,7 +54,8 @@ func (r *csvReader) delimiterLine() {
 	}
 }
 
-// names returns the names of the columns, none for an empty file.
+// names returns the column names from Options.Header or the file's first row. It returns nil for an
+// empty file.
 func (r *csvReader) names() (names []string, err error) {
 	if r.opt.Header != nil {
 		return r.opt.Header, nil
@@ -89,7 +90,7 @@ func openCSV(ctx context.Context, in Input, s *schema.Schema, opt Options) (*csv
 	return r, nil
 }
 
-// header maps columns to fields.
+// header reads the CSV header and maps the file's columns to the table's fields.
 func (r *csvReader) header() error {
 	names, err := r.names()
 	if err != nil || names == nil {
@@ -182,7 +183,8 @@ func (r *csvReader) record() (bool, error) {
 		if r.err != nil {
 			return false, r.err
 		}
-		if status == csvtext.Incomplete { // the last line is unterminated
+		if status == csvtext.Incomplete {
+			// The last line has no line terminator, so append one.
 			end, status = r.Split(append(r.buf[r.at:len(r.buf):len(r.buf)], r.Terminator))
 			if end > 0 {
 				end--

@@ -68,7 +68,7 @@ func TestDialects(t *testing.T) {
 	if got, err := texts(writeTemp(t, "a.csv", []byte("id,txt\n1,\"a\"\n")), Options{NoQuotes: true}); got != `1|"a"` {
 		t.Fatalf("without quoting: %q (%v)", got, err)
 	}
-	// The first escaped quote is beyond the detection sample.
+	// The first escaped quote comes after the part of the file that dialect detection examines.
 	const many = 60_000
 	long := "id,txt\n" + strings.Repeat("1,\"the text of a row\"\n", many)
 	f("a.csv", long+`2,"say \"b\", c"`+"\n", strings.Repeat("1|the text of a row\n", many)+`2|say "b", c`)

@@ -121,8 +121,8 @@ type Options struct {
 	// FS, if set, is used to read local files, e.g. to decrypt them.
 	FS vfs.FS
 
-	content blob                 // set by Records to the content of its file
-	pool    *resource.DecodePool // nil means the pool of the process
+	content blob                 // the file's bytes, if the caller supplied them through Records
+	pool    *resource.DecodePool // memory budget for decoding; nil means the process-wide pool
 }
 
 // null reports whether an unquoted CSV cell is NULL.

@@ -52,9 +52,9 @@ type row struct {
 	name  *string
 	score *float64
 	ok    *bool
-	day   *int32 // days
-	at    *int64 // µs
-	price *int64 // hundredths
+	day   *int32 // days since 1970
+	at    *int64 // Unix microseconds
+	price *int64 // in hundredths: 1234 is 12.34
 	tags  []string
 	doc   *string
 }

@@ -188,7 +188,7 @@ func (f *finder) walkDir(ctx context.Context, dir string) error {
 		case d.IsDir() || hive.Hidden(d.Name()):
 			return nil
 		}
-		st, err := os.Stat(p) // follows links
+		st, err := os.Stat(p) // unlike d.Info, os.Stat follows symbolic links
 		if err != nil {
 			return &Error{Path: p, Err: stripPath(err)}
 		}
@@ -211,8 +211,8 @@ func (f *finder) segment(dir string) error {
 	return nil
 }
 
-// hiddenMatch reports whether name has a hidden component that the pattern does not explicitly
-// request.
+// hiddenMatch reports whether the path name has a hidden component, such as .git or _temporary,
+// that the glob pattern does not explicitly request.
 func hiddenMatch(pattern, name string) bool {
 	asked := func(part string) bool {
 		return slices.ContainsFunc(strings.Split(pattern, "/"), func(p string) bool { return strings.HasPrefix(p, part[:1]) })
@@ -265,7 +265,8 @@ func (f *finder) addS3(ctx context.Context, uri string) error {
 		return &Error{Path: uri, Err: doublestar.ErrBadPattern}
 	}
 	if key != "" && !strings.HasSuffix(key, "/") {
-		info, err := store.Head(ctx, key) // a literal key may contain glob characters
+		// Try the key literally first, because an object's name may contain glob characters.
+		info, err := store.Head(ctx, key)
 		if err == nil {
 			return f.object(base, info, true)
 		}

@@ -11,8 +11,9 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// hashedBytes is the largest size for which a local file is fingerprinted by content, so that
-// touching it does not make it new. Larger files use the modification time.
+// hashedBytes is the largest size for which a local file is fingerprinted by content, so that a
+// changed modification time alone does not cause it to be loaded again. Larger files use the
+// modification time.
 const hashedBytes = 16 << 20
 
 // Fingerprints returns a hash of the file's location and a hash of its location and version. Tables

@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// partitionValue returns, as a vector of one row, the value that the directories of the input
-// supply for a field that the file lacks. It returns nil if they supply none.
+// partitionValue returns the value of field f from the key=value directories in the input's path,
+// as a one-row vector. It returns nil if no directory names the field.
 func (in Input) partitionValue(f *schema.Field, opt decode.Options) (*column.Vector, error) {
 	keys, err := decode.PathKeys(f)
 	if err != nil || len(keys) != 1 {
@@ -32,7 +32,7 @@ func (in Input) partitionValue(f *schema.Field, opt decode.Options) (*column.Vec
 	return fill.Finish(), nil
 }
 
-// keyCounts counts the top-level names in the sample of one file.
+// keyCounts counts how often each top-level column name occurs in the sampled rows of one file.
 type keyCounts struct {
 	records int            // number of sampled JSON objects; 1 if the names come from a schema or CSV header
 	byName  map[string]int // keyed by lowercase name

@@ -119,7 +119,8 @@ func TestHostileFiles(t *testing.T) {
 	})
 }
 
-// poolIsFree reports whether no lease overdraws a pool of one byte.
+// poolIsFree reports whether no reader holds memory from pool, whose capacity must be one byte. It
+// tests that with a request that cannot wait, because its context is already canceled.
 func poolIsFree(pool *resource.DecodePool) bool {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
@@ -128,7 +129,8 @@ func poolIsFree(pool *resource.DecodePool) bool {
 	return lease.Grow(ctx, 2) == nil
 }
 
-// A reader of a small file that expands waits for the decode pool, and releases what it took.
+// TestReadersWaitForTheDecodePool checks that reading a small file that decompresses to a large
+// value takes memory from the shared decode pool, and releases it afterwards.
 func TestReadersWaitForTheDecodePool(t *testing.T) {
 	testutil.Slow(t)
 	rows := testRows(1)
@@ -156,7 +158,7 @@ func TestLaterZstdFramesAreCharged(t *testing.T) {
 	const (
 		skippable   = "\x50\x2a\x4d\x18\x02\x00\x00\x00ab"
 		rleAndRaw   = "\x28\xb5\x2f\xfd\x00\x00" + "\x2a\x00\x00x" + "\x11\x00\x00yz"
-		largeWindow = "\x28\xb5\x2f\xfd\x00\x70" + "\x01\x00\x00" // 16 MiB
+		largeWindow = "\x28\xb5\x2f\xfd\x00\x70" + "\x01\x00\x00" // an empty frame that declares a 16 MiB window
 	)
 	csv := writeCSV(testRows(100))
 	data := append(zstdBytes(csv), skippable+rleAndRaw+largeWindow...)
@@ -184,7 +186,8 @@ func TestPinotChunksAreCharged(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Use up the memory that needs no lease, because the small test file would otherwise fit in it.
+	// Use up the allowance that a reader gets without drawing on the decode pool, because the small
+	// test file would otherwise fit in it.
 	if err := r.memory.Reserve(filemem.Input, filemem.UnleasedBytes-r.memory.Bytes()); err != nil {
 		t.Fatal(err)
 	}

@@ -56,10 +56,10 @@ const (
 
 // sourceColumn is a column discovered in the inputs.
 type sourceColumn struct {
-	name  string   // as spelled in the files
+	name  string   // column name as spelled in the files
 	keys  []string // path within a record
 	guess typeGuess
-	rows  int // sampled CSV and JSON rows with a value
+	rows  int // number of sampled CSV and JSON rows in which the column has a value
 }
 
 // inferrer collects the columns of the sampled files in order of appearance.
@@ -67,7 +67,7 @@ type inferrer struct {
 	opt     InferOptions
 	cols    []*sourceColumn
 	index   map[string]*sourceColumn
-	fields  []*sourceColumn // source of each schema field
+	fields  []*sourceColumn // the file column for each field of the inferred schema
 	rows    int             // sampled CSV and JSON rows
 	keys    keyCounts       // column names seen in the file being sampled
 	notes   []string
@@ -229,7 +229,7 @@ func (f *inferrer) sampleCSV(ctx context.Context, in Input, rows int) error {
 		r.rows.row++
 		ok, err := r.record()
 		if err != nil || !ok {
-			break // the load will report the error
+			break // stop sampling; a syntax error is reported when the file is loaded
 		}
 		f.rows++
 		for i, name := range names {
@@ -268,7 +268,7 @@ func (f *inferrer) sampleJSON(ctx context.Context, in Input, rows int) error {
 	return nil
 }
 
-// members collects the members of a JSON object in order.
+// members adds each member of a sampled JSON object to the inferred columns, in order.
 func (f *inferrer) members(b []byte) error {
 	d := json.NewDecoder(bytes.NewReader(b))
 	d.UseNumber()

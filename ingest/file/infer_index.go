@@ -10,20 +10,25 @@ import (
 )
 
 // Thresholds for proposing inverted indexes. An index is nearly free if equal values are adjacent.
-// On a scattered column it takes up to 5 bytes per row, often more than the column itself, so the
-// number of such indexes is limited.
+// A column is called scattered if they are not. Its index takes up to 5 bytes per row, often more
+// than the column itself, so the number of such indexes is limited.
 const (
 	maxLowCardinality = 1000
-	minRowsPerValue   = 20 // on average, for a low-cardinality dimension
-	maxLookupIndexes  = 4
-	minLookupRows     = 10_000 // sampled rows; smaller tables are scanned fast enough
-	// minCorrelatedValues is the cardinality from which a column is not indexed if it correlates
-	// with an indexed one, e.g. a customer's name with the customer key.
+	// minRowsPerValue is how many rows a low-cardinality column must have per distinct value, on
+	// average.
+	minRowsPerValue  = 20
+	maxLookupIndexes = 4
+	// minLookupRows is the smallest sample for which point-lookup indexes are proposed. Smaller
+	// tables are scanned fast enough.
+	minLookupRows = 10_000
+	// A column with at least minCorrelatedValues distinct values gets no index if it correlates
+	// with an indexed column, as a customer's name does with the customer key.
 	minCorrelatedValues = 100
-	// minScatteredRuns is the number of runs in the sample from which a column counts as scattered.
+	// A column counts as scattered if its sample has at least minScatteredRuns runs of equal
+	// values.
 	minScatteredRuns = 1000
-	// maxScannedValues is the cardinality up to which a scattered column is not indexed, because a SIMD
-	// scan of one-byte ids is nearly as fast.
+	// A scattered column with at most maxScannedValues distinct values gets no index, because a
+	// SIMD scan of one-byte dictionary IDs is nearly as fast.
 	maxScannedValues = 256
 	// columnsPerIndex limits inverted indexes on scattered columns to one per this many table
 	// columns, which keeps their size in proportion to the table's.
@@ -106,7 +111,9 @@ func candidateOf(field *schema.Field, st *columnStats) (c candidate, ok bool) {
 	if field.Role != schema.Dimension || t.List || t.ID == schema.TypeJSON || t.ID == schema.TypeJSONB || t.ID == schema.TypeBytea || t.ID == schema.TypeInterval || n < 2 {
 		return c, false
 	}
-	if t.IsInteger() && !isKeyName(field.Name) { // probably a measure with a small range, such as a percentage
+	if t.IsInteger() && !isKeyName(field.Name) {
+		// An integer column that is not named like a key is probably a measure with a small range,
+		// such as a percentage.
 		return c, false
 	}
 	if n <= maxLowCardinality && n <= st.rows/minRowsPerValue {

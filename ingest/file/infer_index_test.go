@@ -56,7 +56,8 @@ func TestProposedIndexes(t *testing.T) {
 		"product (9000 distinct strings in 20000 rows)", "customer (correlated with custkey)")
 	// A small table needs no lookup index.
 	f(2000, []col{{"custkey", long, 1200, 1}, {"region", text, 5, 2}}, "region")
-	// Keys rank above strings, and the number of lookup indexes is limited.
+	// Columns named like keys are preferred to string columns, and the number of point-lookup
+	// indexes is limited.
 	f(20000, []col{{"name", text, 5000, 1}, {"a_id", long, 5000, 2}, {"b_id", long, 5000, 3}, {"c_id", long, 5000, 4}, {"d_id", long, 5000, 5}},
 		"a_id b_id c_id d_id", "if your queries use them for point lookups: name.")
 }

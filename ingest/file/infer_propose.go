@@ -20,15 +20,17 @@ import (
 type columnStats struct {
 	rows, nulls int
 	distinct    map[uint64]struct{}
-	firsts      uint64 // hash of the row numbers of first occurrences; equal for correlated columns
-	runs        int    // runs of equal values, ignoring NULLs
-	lastHash    uint64
-	descents    int // rows whose value is below the one before
-	last        int64
-	lo, hi      int64 // value range of an integer column
+	// firsts hashes the row numbers at which each distinct value first appears. Columns whose
+	// values correspond one-to-one have the same hash.
+	firsts   uint64
+	runs     int // runs of equal values, ignoring NULLs
+	lastHash uint64
+	descents int // number of rows whose value is less than the previous row's; 0 if sorted
+	last     int64
+	lo, hi   int64 // value range of an integer column
 }
 
-// measure reads a sample of the rows.
+// measure computes per-column statistics from the first rows of each input.
 func measure(ctx context.Context, inputs []Input, s *schema.Schema, opt Options, rows int) ([]columnStats, error) {
 	stats := make([]columnStats, len(s.Fields))
 	for i := range stats {
@@ -43,7 +45,7 @@ func measure(ctx context.Context, inputs []Input, s *schema.Schema, opt Options,
 }
 
 func measureFile(ctx context.Context, in Input, s *schema.Schema, opt Options, rows int, stats []columnStats) error {
-	opt.Rejected = func(*Error) {} // the load will report rejected rows
+	opt.Rejected = func(*Error) {} // ignore bad rows here; they are reported when the file is loaded
 	r, err := Open(ctx, in, s, opt)
 	if err != nil {
 		return err

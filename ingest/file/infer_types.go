@@ -86,8 +86,8 @@ func cellShape(b []byte) shape {
 	return timeShape(t)
 }
 
-// numeric reports whether t is a number. A leading zero or plus sign suggests a code, such as a
-// phone number.
+// numeric reports whether the CSV cell t should be inferred as a number. It returns false for a
+// leading zero or plus sign, which suggests an identifier such as a phone number.
 func numeric(t []byte) bool {
 	digits := bytes.TrimPrefix(t, []byte("-"))
 	if len(digits) == 0 || digits[0] < '0' || digits[0] > '9' {

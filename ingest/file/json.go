@@ -24,13 +24,13 @@ type jsonReader struct {
 	refill  func() error     // sets todo to the next records, or returns io.EOF
 	decoder ingest.Decoder
 	records []ingest.Record
-	todo    []ingest.Record // suffix of records not yet decoded
+	todo    []ingest.Record // the part of the records slice that has not been decoded yet
 	fitted  int             // recent batch size for which the decoder did not report TooLarge
 	out     ingest.Decoded
 	state   jsonState
 	rows    int64 // records before the current batch
 
-	rejected func(*Error) // Options.Rejected
+	rejected func(*Error) // called for each skipped row (Options.Rejected); may be nil
 }
 
 func openJSON(ctx context.Context, in Input, s *schema.Schema, opt Options) (*jsonReader, error) {
@@ -154,16 +154,16 @@ var errWindow = errors.New("the read buffer is full")
 type jsonState uint8
 
 const (
-	jsonStart   jsonState = iota // objects, or an array of them
-	jsonObjects                  // objects one after the other
+	jsonStart   jsonState = iota // start of the file: an object or an array of objects
+	jsonObjects                  // the next object in a sequence of top-level objects
 	jsonFirst                    // the array's first object or its end
 	jsonComma                    // a comma or the array's end
 	jsonObject                   // an object, after a comma
-	jsonEnd                      // nothing, after the array
+	jsonEnd                      // end of the file, after the top-level array has closed
 )
 
-// object returns the next object, or io.EOF. If pinned is set, it returns errWindow instead of
-// refilling the buffer.
+// object returns the text of the next JSON object, or io.EOF. pinned means that the caller still
+// holds slices of the read buffer, so object returns errWindow instead of refilling the buffer.
 func (r *jsonReader) object(pinned bool) ([]byte, error) {
 	for {
 		r.at = skipBlank(r.buf, r.at)

@@ -9,8 +9,8 @@ const (
 	minDecodedLimit = 128 << 20
 	maxDecodedLimit = 1<<31 - 1
 	maxExpansion    = 32
-	// minPageBudget fits a page of 100 MiB, the largest that DuckDB writes. A page is held twice:
-	// decompressed, and as values.
+	// minPageBudget is the minimum memory budget for Parquet pages. It fits a page of 100 MiB, the
+	// largest that DuckDB writes, which is held twice: as decompressed bytes and as decoded values.
 	minPageBudget = 224 << 20
 
 	// targetBatchBytes is the size at which a batch of rows ends early.

@@ -23,7 +23,7 @@ type ParquetFile struct {
 	file   *parquetfmt.File
 	schema *schema.Schema
 	cols   []parquetColumn // indexed like schema.Fields
-	states sync.Pool       // *chunkReader
+	states sync.Pool       // pool of reusable *chunkReader values
 	opt    Options
 }
 
@@ -64,7 +64,7 @@ func (p *ParquetFile) open(ctx context.Context) error {
 	return p.resolve()
 }
 
-// resolve finds the column of each field.
+// resolve maps each table field to a Parquet column, a partition directory value or a default.
 func (p *ParquetFile) resolve() error {
 	if p.opt.Unused != nil {
 		f := newInferrer(InferOptions{})

@@ -24,7 +24,7 @@ type chunkReader struct {
 	emit     func(*column.Encoded) error
 	reject   rejectFunc
 
-	dict          *column.Vector // converted; nil until a page uses it
+	dict          *column.Vector // the column chunk's dictionary in the field's type; nil until a page uses it
 	badDictValues []badValue
 }
 
@@ -70,7 +70,8 @@ func (r *chunkReader) nextPage(ctx context.Context, skip int64) (bool, error) {
 	return r.pages.Next(skip)
 }
 
-// values returns the converted values of the current page, or the dictionary if the page has ids.
+// values returns the current page's values converted to the field's type. For a dictionary-encoded
+// page, it returns the converted dictionary instead.
 func (r *chunkReader) values() (_ *column.Vector, _ []badValue, err error) {
 	if !r.pages.ByID {
 		return r.conv.convert(&r.pages.Native)
@@ -129,7 +130,7 @@ func (r *chunkReader) checkNulls(nulls column.Bitmap, lo, hi int, first int64) e
 	return nil
 }
 
-// sliceRun returns rows [lo, hi) of a run.
+// sliceRun returns rows [lo, hi) of e, keeping its dictionary if it has one.
 func sliceRun(e *column.Encoded, lo, hi int) *column.Encoded {
 	if lo == 0 && hi == e.N {
 		return e

@@ -67,7 +67,9 @@ func (c *converter) convert(v *column.Vector) (*column.Vector, []badValue, error
 		if reason := c.fill(v, i); reason != "" {
 			faults = append(faults, badValue{i, reason})
 			c.filler.Truncate(i)
-			if len(faults) > 1 && len(faults) > v.N/2 && v.N > 1<<16 { // mostly inconvertible: fail early
+			if len(faults) > 1 && len(faults) > v.N/2 && v.N > 1<<16 {
+				// Most values cannot be converted, so fail the read instead of collecting a reason
+				// for each.
 				return nil, nil, fmt.Errorf("%w: %s", fileerr.ErrMismatch, reason)
 			}
 			appendZero(c.filler)
@@ -194,7 +196,8 @@ func (c *converter) instants(v *column.Vector) (*column.Vector, bool) {
 	return c.relabel(v)
 }
 
-// text relabels strings. It returns false if any contains NUL or invalid UTF-8.
+// text is the zero-copy fast path for string columns. It returns false if any string contains NUL
+// or invalid UTF-8.
 func (c *converter) text(v *column.Vector) (*column.Vector, bool) {
 	if bytes.IndexByte(v.Data, 0) >= 0 {
 		return nil, false

@@ -231,7 +231,8 @@ func TestLargeParquetPage(t *testing.T) {
 	}
 }
 
-// Rows whose dictionary values would exceed the limit are read in parts.
+// TestReadRowsIsBounded checks that the expanded size of dictionary-encoded strings counts toward a
+// batch's memory limit.
 func TestReadRowsIsBounded(t *testing.T) {
 	rows := testRows(1000)
 	data := writeParquet(rows, true, compress.Codecs.Uncompressed, false)

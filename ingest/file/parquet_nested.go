@@ -11,7 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// nestedKey is the key under which readNested hands a value to the record decoder.
+// nestedKey is the key of the JSON object {"v": ...} in which readNested wraps a value for the JSON
+// decoder.
 const nestedKey = "v"
 
 // readNested calls f with rows [from, to) of a field whose values do not map to a single column

@@ -18,10 +18,12 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// nestedParquet writes rows with values of every depth, two to a row group.
+// nestedParquet returns a Parquet file with nested lists, maps and structs, and two rows per row
+// group.
 func nestedParquet(t testing.TB) []byte { return nestedRows(t, 1, 2) }
 
-// nestedRows writes three rows, repeated the given number of times.
+// nestedRows returns a Parquet file that repeats three rows of nested values the given number of
+// times.
 func nestedRows(t testing.TB, times int, groupRows int64) []byte {
 	t.Helper()
 	item := arrow.StructOf(arrow.Field{Name: "k", Type: arrow.PrimitiveTypes.Int64, Nullable: true},

@@ -171,7 +171,7 @@ const maxHeldBytes = 4 << 30
 
 var errHeld = fmt.Errorf("%w: columns that need more than %d GiB of memory in total", pinotseg.ErrUnsupported, maxHeldBytes>>30)
 
-// reserve charges the memory of the open cursors and n more bytes.
+// reserve grows the memory reservation to cover the open column cursors plus n more bytes.
 func (r *pinotReader) reserve(n int) error {
 	for i := range r.columns {
 		n += r.columns[i].cursor.Bytes()
@@ -281,7 +281,7 @@ func (r *pinotReader) read(c *pinotColumn) (size int, err error) {
 	if f.Tolerate(reason) != "" {
 		err = r.rows.reject(c.field, reason)
 	}
-	return size + 4*len(values), err // include the offsets
+	return size + 4*len(values), err // each value also needs a 4-byte offset
 }
 
 func (r *pinotReader) putList(f *decode.Filler, t pinotseg.Type, values [][]byte) string {

@@ -95,7 +95,7 @@ func hasLines(name string, head []byte) bool {
 	return ok && len(line) > 0 && line[0] == '{' && objectEnd(line, 0) == len(line)
 }
 
-// lines calls each for every non-blank line.
+// lines passes every non-blank line to the callback.
 func (s *stream) lines(each func([]byte) error) error {
 	for {
 		line, _, whole := bytes.Cut(s.buf[s.at:], []byte("\n"))

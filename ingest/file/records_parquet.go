@@ -31,9 +31,10 @@ func parquetRecords(ctx context.Context, in Input, opt Options, each EachRecord)
 	return nil
 }
 
-// groupRecords emits the rows of a row group. Records do not depend on a table, so every column is
-// read. A column that turns out to be unsupported or too large is omitted from the rest of the row
-// group and marked as unreadable, which rejects the rows only in a table that uses the column.
+// groupRecords emits the rows of a row group as JSON records. It does not know the table's schema,
+// so it reads every column. A column that turns out to be unsupported or too large is omitted from
+// the rest of the row group and marked as unreadable. Only a table that uses the column then
+// rejects those rows.
 func (p *ParquetFile) groupRecords(ctx context.Context, group int, info *ingest.FileInfo, each EachRecord) (err error) {
 	memory := filemem.NewReservation(ctx, p.opt.pool)
 	defer memory.Release()

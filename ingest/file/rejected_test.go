@@ -72,8 +72,8 @@ func TestLenientValues(t *testing.T) {
 	f(schema.Field{Name: "id", Type: schema.Int32, NotNull: true, HasDefault: true, Default: "1"}, one, one, one)
 }
 
-// An invalid string rejects only its row. A malformed object fails the file because later
-// boundaries are unreliable.
+// TestInvalidJSONStrings checks that an invalid string rejects only its row. A malformed object
+// fails the whole file, because the reader can no longer tell where the next object starts.
 func TestInvalidJSONStrings(t *testing.T) {
 	f := func(name string, rows int) {
 		t.Helper()

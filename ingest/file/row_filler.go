@@ -18,11 +18,11 @@ type rowFiller struct {
 	schema  *schema.Schema
 	opt     decode.Options
 	fillers []*decode.Filler
-	found   []bool // fields that the file has
+	found   []bool // found[i] is true if the file has a column for table field i
 	batch   column.Batch
 	row     int64 // current row of the file, 1-based
 
-	rejected func(*Error) // Options.Rejected
+	rejected func(*Error) // called for each skipped row (Options.Rejected); may be nil
 	skipRow  bool         // the current row has been rejected
 }
 

@@ -108,7 +108,7 @@ func (s *stream) fill() bool {
 	}
 	window := windowBytes
 	if !s.compressed {
-		window = int(min(windowBytes, max(2*s.in.Bytes, 4096))) // a small file needs no more
+		window = int(min(windowBytes, max(2*s.in.Bytes, 4096))) // do not allocate a full-size buffer for a small file
 	}
 	// Double the buffered data each time, because an incomplete record is rescanned from its start
 	// after every fill.

@@ -19,16 +19,16 @@ const (
 	zstdRLEBlock         = 1
 )
 
-// zstdFrameReader passes a zstd stream through unchanged, and reserves the window of each frame
-// before the decoder sees the frame's header. A frame does not declare its compressed size, so the
-// reader follows the block headers to find the next frame.
+// zstdFrameReader passes a zstd stream through unchanged, and reserves memory for each frame's
+// decompression window before the decoder sees the frame's header. A frame does not declare its
+// compressed size, so the reader follows the block headers to find the next frame.
 type zstdFrameReader struct {
 	r         *bufio.Reader
 	memory    *filemem.Reservation
-	maxWindow int // the decoder rejects larger windows
+	maxWindow int // largest decompression window that the decoder accepts, in bytes
 
 	frame   zstd.Header
-	inFrame bool  // whether the next header is that of a block
+	inFrame bool  // true if the next header is a block header rather than a frame header
 	left    int64 // bytes before the next header
 }
 

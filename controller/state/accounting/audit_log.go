@@ -1,5 +1,7 @@
 // Package accounting holds the audit log and the usage totals of the cluster state. Both are built
-// from numbered reports, which are deduplicated per source. Watchers see neither.
+// from reports. Each reporting process, called a source, numbers its reports so that retries can be
+// deduplicated. Changes to the log and the totals are not sent to the nodes that watch the cluster
+// state.
 package accounting
 
 import (
@@ -49,13 +51,15 @@ func (l *AuditLog) Blocks(from uint64) iter.Seq[*pb.AuditBlock] {
 	}
 }
 
-// mutableHead returns a head that the command may change.
+// mutableHead replaces l.head with a copy and returns the copy, so that a command can modify it
+// without affecting earlier versions of the state.
 func (l *AuditLog) mutableHead() *pb.AuditHead {
 	l.head = proto.CloneOf(cmp.Or(l.head, &pb.AuditHead{Hash: audit.Origin}))
 	return l.head
 }
 
-// Record appends entries to the hash chain. It is idempotent and not visible to watchers.
+// Record appends entries to the hash chain. It ignores a report that was already applied, and emits
+// no change to watchers.
 func (l *AuditLog) Record(e logentry.Entry, c *pb.RecordAudit) error {
 	mark, known := l.marks.Get(c.Source)
 	if c.Number <= mark.GetNumber() {

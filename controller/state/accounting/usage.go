@@ -67,7 +67,8 @@ func (u *Usage) Reported(source string) uint64 {
 	return mark.GetNumber()
 }
 
-// Record adds a report. It is idempotent and not visible to watchers.
+// Record adds a usage report to the totals. It ignores a report that was already applied, and emits
+// no change to watchers.
 func (u *Usage) Record(e logentry.Entry, c *pb.RecordUsage) error {
 	if c.Source == "" {
 		return apierr.Invalid("the usage report does not name its source")
@@ -77,7 +78,8 @@ func (u *Usage) Record(e logentry.Entry, c *pb.RecordUsage) error {
 	}
 	now := time.UnixMicro(e.Command.TimeMicros)
 	for source, mark := range sortedmap.All(u.marks, "") { // the map is copy-on-write, so the loop may modify it
-		if now.Sub(time.UnixMicro(mark.TimeMicros)).Abs() > usageMarkAge { // Abs also expires marks in the future
+		// Abs also expires records that a wrong clock dated in the future.
+		if now.Sub(time.UnixMicro(mark.TimeMicros)).Abs() > usageMarkAge {
 			u.marks.Delete(source)
 		}
 	}
@@ -108,7 +110,7 @@ func (u *Usage) add(span pb.UsageSpan, at int64, r *pb.UsageRow) {
 	u.rows[span].Set(key, sum)
 }
 
-// isFull reports whether a period has maxUsageRows.
+// isFull reports whether the period that begins at start already has maxUsageRows rows.
 func (u *Usage) isFull(span pb.UsageSpan, start int64) bool {
 	n := 0
 	for range sortedmap.All(u.rows[span], sortedmap.Key64(uint64(start))) {

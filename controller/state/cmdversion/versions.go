@@ -19,7 +19,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/security/audit"
 )
 
-// WithStreams is the command version that adds stream identities.
+// WithStreams is the command version that records the identity of a consumed stream, so that a
+// re-created topic can be detected.
 const WithStreams = 2
 
 // WithReplicas is the version that distinguishes assigned from serving replicas.
@@ -48,7 +49,8 @@ const WithAncestors = 6
 // WithAudit is the version that adds the audit log and per-user usage.
 const WithAudit = 6
 
-// WithContinueOnError is the version that adds Table.LenientFrom.
+// WithContinueOnError is the version that adds Table.LenientFrom, which supports the
+// continueOnError ingestion setting.
 const WithContinueOnError = 6
 
 // WithBackfill is the version that allows batch loads into tables that consume a stream.
@@ -84,7 +86,8 @@ const WithRequestKeys = 8
 // WithCommitKeys is the version that detects conflicts on temporal tables per key.
 const WithCommitKeys = 8
 
-// WithLoadAborts is the version in which a schema change that depends on all rows aborts open loads.
+// WithLoadAborts is the version in which a schema change that was validated against all existing
+// rows aborts the table's open batch loads.
 const WithLoadAborts = 8
 
 // WithIdempotentExpiry is the version in which retention skips a segment that is already retired,
@@ -386,7 +389,7 @@ func newestVersion() uint32 {
 	return newest
 }
 
-// Kind names a command for metrics, logs and messages: put_setting.
+// Kind returns the name of a command's type, e.g. "put_setting", for metrics, logs and messages.
 func Kind(cmd *pb.Command) string {
 	m := cmd.ProtoReflect()
 	if f := m.WhichOneof(m.Descriptor().Oneofs().ByName("body")); f != nil {
@@ -427,7 +430,8 @@ func versionForValues(cmd *pb.Command) uint32 {
 	if access.IsACLOrPolicy(cmd.GetPutObject().GetObject()) {
 		return WithPrivileges
 	}
-	if slices.ContainsFunc(cmd.GetResumePartitions().GetPartitions(), schema.IsWritePartition) { // abandons rows written by SQL
+	if slices.ContainsFunc(cmd.GetResumePartitions().GetPartitions(), schema.IsWritePartition) {
+		// Resuming a partition that receives SQL writes abandons rows that were written to it.
 		return WithHorizons
 	}
 	for _, w := range cmd.GetCommitWrites().GetTables() {

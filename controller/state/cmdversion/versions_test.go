@@ -15,8 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/security/audit"
 )
 
-// TestEveryCommandHasAVersion fails for a command that was added without a line
-// in the table.
+// TestEveryCommandHasAVersion fails if a command type has no entry in the commands map.
 func TestEveryCommandHasAVersion(t *testing.T) {
 	body := (&pb.Command{}).ProtoReflect().Descriptor().Oneofs().ByName("body").Fields()
 	for i := range body.Len() {
@@ -113,7 +112,7 @@ func TestSetVersion(t *testing.T) {
 	f(&pb.Command{Body: &pb.Command_ProposePartitions{ProposePartitions: partitions}}, 2, 3, false)
 }
 
-// TestUnknownCommand reads a command whose body a newer program added.
+// TestUnknownCommand checks that Check rejects a command type that only a newer release knows.
 func TestUnknownCommand(t *testing.T) {
 	raw, err := proto.Marshal(&pb.Command{Version: 1})
 	if err != nil {

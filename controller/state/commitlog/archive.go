@@ -14,15 +14,16 @@ import (
 )
 
 // A busy stream produces hundreds of thousands of commits a day, so the state keeps only recent
-// commits in full. Older commits are archived into runs, which take a few bytes per commit and
-// suffice for time travel. Authors, messages and digests move to records in the deep store, or stay
-// in the state if there is no deep store.
+// commits in full. Older commits are archived into runs. A run summarizes consecutive commits in a
+// few bytes each, which suffices for time travel. Authors, messages and digests move to records in
+// the deep store, or stay in the state if there is no deep store.
 
 func runEntity(r *pb.CommitRun) *pb.Change {
 	return &pb.Change{Entity: &pb.Change_CommitRun{CommitRun: r}}
 }
 
-// Entities yields the archived runs, then the unarchived commits.
+// Entities yields the log as changes for watchers and snapshots: first the runs of archived
+// commits, then the unarchived commits. It returns false if yield does.
 func (l *Log) Entities(yield func(*pb.Change) bool) bool {
 	for r := range sortedmap.Values(l.runs, "") {
 		if !yield(runEntity(r)) {
@@ -87,8 +88,9 @@ func (l *Log) PastCommit(number uint64) clusterstate.PastCommit {
 	return clusterstate.PastCommit{Number: c.GetNumber(), Micros: c.GetTimeMicros(), Index: c.GetIndex()}
 }
 
-// CommitRecords returns the run that starts at commit first, or nil, and its records if they are
-// stored inline.
+// CommitRecords returns the run of archived commits that starts at commit number first, or nil. It
+// also returns the run's compressed commit records if they are stored in the state instead of the
+// deep store.
 func (l *Log) CommitRecords(first uint64) (*pb.CommitRun, []byte) {
 	r := l.runOf(first)
 	if r.GetFirst() != first {

@@ -25,9 +25,9 @@ func (l *Log) addDefinitions(changes []*pb.Definition) {
 	l.definitions = next
 }
 
-// WithDefinitions adds the definitions that a command changed to the command's commit c, and
-// creates the commit if c is nil and one is needed. It compares the catalogs before and after the
-// command, so that no kind of DDL can bypass the chain.
+// WithDefinitions adds the catalog definitions that a command changed to the command's commit c. If
+// c is nil, it creates a commit when needed. It compares the catalogs before and after the command,
+// so that no kind of DDL can bypass the commit hash chain.
 //
 // Creating a table needs no commit, because an empty table affects no result. New tables, and
 // definitions from before an upgrade, are recorded at the start of a later commit.

@@ -23,10 +23,11 @@ func keysID(commit uint64, table uint32) string {
 // AddKeys stores the key hashes of a commit.
 func (l *Log) AddKeys(k *pb.CommitKeys) { l.keys.Set(keysID(k.GetCommit(), k.GetTableId()), k) }
 
-// recordKeys stores the key hashes of a new commit, and drops those that leave the window.
+// recordKeys stores the key hashes of a new commit, and drops hashes that are keyWindow commits
+// old.
 //
 // INVARIANT: hashes are stored only if the commit did nothing to the table but add rows with these
-// keys. A batch may contain DDL, so it stores none.
+// keys. A batch command may contain DDL, so no hashes are stored for its commit.
 func (l *Log) recordKeys(e logentry.Entry, c *pb.Commit) {
 	if c.Number > keyWindow {
 		for _, k := range slices.Collect(sortedmap.Values(l.keys, sortedmap.Key64(c.Number-keyWindow))) {

@@ -141,7 +141,8 @@ func (l *Log) contentOf(number uint64) []byte {
 	return nil
 }
 
-// CommitAt returns the latest commit up to a time in µs, 0 for none.
+// CommitAt returns the number of the latest commit at or before a Unix time in microseconds, or 0
+// if there is none.
 func (l *Log) CommitAt(micros int64) uint64 {
 	for r := range sortedmap.Values(l.runs, "") {
 		if r.LastMicros <= micros {
@@ -153,15 +154,16 @@ func (l *Log) CommitAt(micros int64) uint64 {
 			}
 		}
 	}
-	// All archived commits are earlier. They read as time 0, which keeps the search monotonic.
+	// All archived commits are at or before micros. Commit returns nil for them, so their time
+	// reads as 0 and the binary search's predicate stays monotonic.
 	return uint64(sort.Search(int(l.head), func(i int) bool { return l.Commit(uint64(i)+1).GetTimeMicros() > micros }))
 }
 
 // CommitMicros returns the time of a commit, 0 for none.
 func (l *Log) CommitMicros(commit uint64) int64 { return l.PastCommit(commit).Micros }
 
-// Changed reports whether a commit in (after, last] changed a temporal table other than by a
-// removal. Archived commits can cause false positives.
+// Changed reports whether a commit in (after, last] changed a temporal table, not counting history
+// expiry and erasure. Archived commits can cause false positives.
 func (l *Log) Changed(tab *pb.Table, after, last uint64) bool {
 	for n := last; n > after; {
 		if r := l.runOf(n); r != nil {

@@ -24,8 +24,9 @@ func commitKey(tableID uint32, firstSeq uint64) string {
 const MaxRecentKeys = 1 << 17
 
 // Check returns a conflict if a concurrent commit may have inserted one of the new keys or
-// referenced one of the deleted keys. p is the partition of bucket 0. written is the table's row
-// count over all buckets, and own is how many of those rows the current log entry has added.
+// referenced one of the deleted keys. p is the table's first write partition (bucket 0). written
+// counts the rows ever written to all buckets, and own is how many of those rows the current log
+// entry has added.
 func (r *RecentKeys) Check(tab *pb.Table, p *pb.Partition, w *pb.KeyWrites, written, own uint64) error {
 	if w == nil {
 		return nil

@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
 )
 
-// maxWriters limits the processes whose commits are deduplicated.
+// maxWriters limits how many writing processes are tracked for commit deduplication.
 const maxWriters = 1000
 
 // Writers deduplicates the numbered commits of each writing process.

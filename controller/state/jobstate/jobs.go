@@ -1,6 +1,7 @@
-// Package jobstate holds the records of long-running work in the cluster state: jobs and loads.
-// Each attempt at a job's subtask is also recorded as a load. The segments of a load are stored by
-// package state.
+// Package jobstate holds the records of long-running work in the cluster state: jobs and loads. A
+// job is a background operation that can be paused or canceled. A load stages segments and adds
+// them to a table atomically. Each attempt at a job's subtask is also recorded as a load, called a
+// swap. The segments of a load are stored by package state.
 package jobstate
 
 import (
@@ -73,7 +74,8 @@ func (w *Tracker) setJob(e logentry.Entry, j *pb.Job) {
 	e.Emit(JobChange(j))
 }
 
-// BeginJob opens a job, unless an open one holds one of its locks.
+// BeginJob starts a job. It fails if a running or paused job holds any of the locks that the new
+// job needs.
 func (w *Tracker) BeginJob(e logentry.Entry, in *pb.Job) (*pb.Job, error) {
 	for other := range w.Jobs() {
 		if !JobOpen(other) {
@@ -95,7 +97,7 @@ func (w *Tracker) BeginJob(e logentry.Entry, in *pb.Job) (*pb.Job, error) {
 	return j, nil
 }
 
-// openJob returns a job that can still change.
+// openJob returns a mutable copy of a job. It fails if the job does not exist or has finished.
 func (w *Tracker) openJob(id string) (*pb.Job, error) {
 	j := w.Job(id)
 	if j == nil {

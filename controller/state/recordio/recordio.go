@@ -72,7 +72,7 @@ type Reader struct {
 	buf     bytes.Buffer
 	records uint64
 	crc     uint32
-	prevCRC uint32 // excludes the last record
+	prevCRC uint32 // value of crc before the most recent record
 }
 
 // NewReader returns a buffered reader.

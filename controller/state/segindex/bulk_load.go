@@ -16,7 +16,9 @@ type segmentLoad struct {
 	held    []holderKey
 	pending []segmentKey
 	retired []segmentKey
-	twice   bool // duplicate or unsorted input: insert one by one, last wins
+	// twice is set if the input has duplicates or is unsorted. The segments are then inserted one
+	// by one, and the last duplicate wins.
+	twice bool
 }
 
 // Load adds a segment of a snapshot to an empty map. It becomes visible with FinishLoad.

@@ -29,7 +29,8 @@ type Map struct {
 	// server IDs to small integers, which are valid only within this process.
 	held    treemap.Map[holderKey, struct{}]
 	numbers treemap.Map[sortedmap.Key, uint32]
-	// pending indexes the non-durable segments, and retired the retired ones.
+	// pending indexes the segments that are not in the deep store yet. retired indexes the segments
+	// that were replaced or deleted, but are retained for snapshot reads.
 	pending, retired treemap.Map[segmentKey, struct{}]
 	// loading is set between Load and FinishLoad.
 	loading *segmentLoad
@@ -78,13 +79,15 @@ type entry struct {
 	packed string
 }
 
-// Placeholders for redundant values in packed segments.
+// Placeholders that shorten serialized segments. sameAsReplicas replaces a Serving list that equals
+// Replicas, and ownName replaces the segment's name within its URI.
 const (
 	sameAsReplicas = "="
 	ownName        = "\x00"
 )
 
-// pack encodes a segment: the length of the message, the message, the statistics.
+// pack serializes a segment as a varint length, the protobuf message, and then the column
+// statistics. It omits the name, which is part of the map key.
 func pack(seg *pb.Segment) string {
 	c := proto.CloneOf(seg)
 	c.Name, c.ColumnStats = "", nil
@@ -107,7 +110,7 @@ func (e entry) open(name string) *pb.Segment {
 	if e.msg != nil {
 		return e.msg
 	}
-	raw := unsafe.Slice(unsafe.StringData(e.packed), len(e.packed)) // read only
+	raw := unsafe.Slice(unsafe.StringData(e.packed), len(e.packed)) // aliases a string, so it must not be modified
 	size, n := binary.Uvarint(raw)
 	seg := &pb.Segment{}
 	if err := proto.Unmarshal(raw[n:n+int(size)], seg); err != nil {

@@ -8,7 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
 )
 
-// Totals summarizes the placement of segments. It is derived, and not part of snapshots.
+// Totals counts the segments and bytes assigned to each server. It is derived from the segments, so
+// snapshots do not store it.
 type Totals struct {
 	held      sortedmap.Map[Held]     // by table ID and instance; table 0 stands for all tables
 	unsettled sortedmap.Map[struct{}] // by segment name

@@ -18,15 +18,17 @@ func (t Key) Compare(o Key) int { return strings.Compare(string(t), string(o)) }
 
 // Map is a persistent sorted map with string keys. The zero value is empty.
 //
-// Every importer of state.State compiles the methods of each Map that State contains. The methods
-// are therefore thin wrappers around one untyped tree, and the iterators are functions.
+// Go instantiates the methods of each Map in state.State again in every package that imports it. To
+// keep build times low, the methods are thin wrappers around one untyped tree, and the iterators
+// are functions instead of methods.
 type Map[V any] struct {
 	m tree
 }
 
 type tree = treemap.Map[Key, any]
 
-// The tree's operations must not be inlined, or importers would instantiate them again.
+// get, set and remove must not be inlined, or every importing package would compile its own copy of
+// the generic tree code.
 
 //go:noinline
 func get(m tree, key string) (any, bool) { return treemap.Get(m, Key(key)) }

@@ -58,7 +58,9 @@ func (r *Roles) Put(e logentry.Entry, c *pb.PutUser, objects *Objects) (proto.Me
 		return nil, apierr.Conflict("role %q was modified concurrently", name)
 	case c.Deleted && !access.RequiresAuth(old):
 		return nil, r.drop(e, old, objects)
-	case !c.Deleted && !access.RequiresAuth(c.User) && !old.GetAdmin(): // allowed in a demo cluster without an administrator
+	// A role that does not turn on authentication may be stored even if there is no administrator,
+	// as in a demo cluster.
+	case !c.Deleted && !access.RequiresAuth(c.User) && !old.GetAdmin():
 	case e.Command.Version >= 2 && (c.Deleted || !permanentAdmin(e, c.User)) && !r.otherAdmin(e, name):
 		if c.Deleted {
 			return nil, apierr.Conflict("user %q cannot be deleted: there is no other administrator", name)
@@ -123,7 +125,9 @@ func (r *Roles) CheckReferences(e logentry.Entry, o *pb.SQLObject) error {
 	if err != nil {
 		return apierr.Invalid("could not read %s %s: %v", o.Kind, o.Name, err)
 	}
-	if e.Command.Owner != "" { // a view without an owner would run with administrator privileges
+	if e.Command.Owner != "" {
+		// The new object's owner must exist too, because a view without an owner would run with
+		// administrator privileges.
 		roles = append(roles, e.Command.Owner)
 	}
 	if i := slices.IndexFunc(roles, func(name string) bool { return !r.Exists(name) }); i >= 0 {

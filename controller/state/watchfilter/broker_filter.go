@@ -14,15 +14,16 @@ import (
 // BrokerFilter selects the changes for one broker's watch: everything about the tables of its
 // tenants, and a stub for each other table. It is not safe for concurrent use.
 //
-// A config or tag change can reassign a table at any time. A newly assigned table is sent contents
-// first and table entity last, so that it appears atomically. An unassigned table lingers, which
-// gives clients time to find the new brokers.
-//
-// A broker that serves either table of a hybrid table gets both.
+// A config or tag change can reassign a table at any time. A newly assigned table's segments and
+// metadata are sent before the table entity, so that the table appears atomically. An unassigned
+// table lingers: the broker keeps it for a grace period, which gives clients time to find the new
+// brokers. A broker that serves either table of a hybrid table gets both.
 type BrokerFilter struct {
-	self      *pb.Instance         // used until the broker is registered
-	has       map[uint32]bool      // tables that the broker has
-	lingering map[uint32]time.Time // lingering tables, and when they were unassigned
+	self *pb.Instance    // the watching broker; used until it is registered in the state
+	has  map[uint32]bool // tables that the broker has
+	// lingering maps each table that the broker keeps only for a grace period to the time at which
+	// it was unassigned.
+	lingering map[uint32]time.Time
 	// dirty names the tables whose assignment must be rechecked. all marks every table.
 	dirty map[string]bool
 	all   bool
@@ -139,7 +140,8 @@ func servesAny(in *pb.Instance, halves []*pb.Table) bool {
 	return slices.ContainsFunc(halves, func(t *pb.Table) bool { return clusterstate.BrokerServes(in, t) })
 }
 
-// entities yields the broker's snapshot, including tables that it already has and that may linger.
+// entities yields the initial state for the broker's watch. It includes tables that the broker
+// already has but is no longer assigned, so that they get their grace period.
 func (f *BrokerFilter) entities(s State, yield func(*pb.Change) bool) {
 	in, had := f.in(s), f.has
 	f.has, f.lingering, f.dirty, f.all = map[uint32]bool{}, map[uint32]time.Time{}, map[string]bool{}, false
@@ -174,7 +176,8 @@ func tableStub(t *pb.Table) *pb.Change {
 	return c
 }
 
-// withoutDeadRows strips the bitmaps from a segment change. Brokers need only the counts.
+// withoutDeadRows strips the delete bitmaps from a segment change. Brokers need only the number of
+// deleted rows.
 func withoutDeadRows(c *pb.Change) *pb.Change {
 	seg := c.GetSegment()
 	if len(seg.GetDead()) == 0 {

@@ -111,7 +111,7 @@ func All(s State) iter.Seq[*pb.Change] {
 // others iterates over the segments that a server watches but does not hold.
 func (i Interest) others(s State) func(yield func(*pb.Segment) bool) {
 	return func(yield func(*pb.Segment) bool) {
-		var last [2]uint32 // the last partition whose backlog was sent
+		var last [2]uint32 // table ID and partition+1 of the partition whose durable segments were sent last
 		for seg := range s.SegmentIndex().Pending() {
 			if !segindex.Holds(seg, i.Server) {
 				if !yield(seg) {
@@ -136,7 +136,8 @@ func blockPartition(b *pb.WriteBlock) *pb.Segment {
 	return &pb.Segment{TableId: b.TableId, Partition: schema.Bucket(b.Bucket).Partition()}
 }
 
-// blocks iterates over the blocks that a server may have to read.
+// blocks iterates over the blocks of SQL-written rows in the partitions that the watching server
+// consumes.
 func (i Interest) blocks(s State) iter.Seq[*pb.WriteBlock] {
 	return func(yield func(*pb.WriteBlock) bool) {
 		var last *pb.WriteBlock
@@ -156,7 +157,7 @@ func (i Interest) blocks(s State) iter.Seq[*pb.WriteBlock] {
 func deletedEntities(s State, yield func(*pb.Change) bool) bool {
 	gone := map[uint32]bool{}
 	for seg := range s.Deleted() {
-		if seg.TableId != 0 && s.Table(seg.TableId) == nil { // backup files have no table
+		if seg.TableId != 0 && s.Table(seg.TableId) == nil { // a deleted entry with table ID 0 is a backup file
 			gone[seg.TableId] = true
 		}
 		if !yield(&pb.Change{Deleted: true, Entity: &pb.Change_Segment{Segment: seg}}) {

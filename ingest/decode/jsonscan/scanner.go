@@ -180,7 +180,8 @@ func HexValue(c byte) int {
 	return -1
 }
 
-// Unescape appends the value of a string's raw text, which Text has checked.
+// Unescape appends the contents of a JSON string to dst, with its escape sequences decoded.
+// Scanner.Text must have validated raw.
 func Unescape(dst, raw []byte) []byte {
 	for i := 0; i < len(raw); {
 		if raw[i] != '\\' {

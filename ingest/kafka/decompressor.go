@@ -45,8 +45,8 @@ func decompressedLimit(fetchBytes int32) int {
 // response ends early; only a first batch that exceeds the fetch size on its own waits for memory.
 type fetchDecompressor struct {
 	// The decompressed size of a batch is not known in advance, so there are two decompressors:
-	// small rejects a batch larger than allowance, and large one larger than limit. Both do so
-	// before they allocate.
+	// small rejects batches larger than allowance, and large rejects batches larger than limit. The
+	// large decompressor runs only after its memory has been leased.
 	small, large     kgo.Decompressor
 	allowance, limit int64
 	pool             *resource.DecodePool

@@ -30,14 +30,14 @@ type Source struct {
 	topic      string
 	committed  bool  // isolation level read_committed
 	metadata   bool  // include record headers
-	fetchBytes int32 // size limit of one fetch
+	fetchBytes int32 // size limit of one fetch response
 	only       partitionSet
 	admin      *kadm.Client
 	events     ingest.Events
 	broker     string // first seed broker, for error messages
 
 	mu         sync.Mutex
-	partitions int // last observed count; guarded by mu
+	partitions int // last observed partition count; guarded by mu
 }
 
 var _ ingest.Source = (*Source)(nil)

@@ -30,10 +30,10 @@ type reader struct {
 	decompressor *fetchDecompressor
 	partition    int32
 	next         int64
-	// stream is the ID of the topic that the offset next belongs to, or "" if unknown. If the
-	// brokers do not support topic IDs, noTopicID is set, and mark, the fingerprint of a consumed
-	// record, identifies the topic. verified is set once identify has confirmed that the topic was
-	// not recreated.
+	// stream is the ID of the topic that r.next is an offset in, or "" if unknown. If the brokers
+	// do not support topic IDs, noTopicID is set and the topic is identified by mark, the
+	// fingerprint of a consumed record. verified is set once identify has confirmed that the topic
+	// was not recreated.
 	stream, mark        string
 	noTopicID, verified bool
 	records             []ingest.Record
@@ -185,9 +185,9 @@ func (r *reader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		// Ignore errFetchFull. It gets here only if every batch that fit in the decompression limit
-		// was aborted. The current client has moved past these batches, whereas the new client that
-		// recover might create would fetch them again.
+		// Ignore errFetchFull. It occurs here only if every batch within the decompression limit
+		// belonged to an aborted transaction. The current client has moved past these batches,
+		// whereas a new client created by recover would fetch them again.
 		if err := fetchError(fetches); err != nil && !errors.Is(err, errFetchFull) {
 			if err := r.recover(ctx, r.src.explain(fetchRequest, r.decompressor.explainTooLarge(err))); err != nil {
 				return nil, err

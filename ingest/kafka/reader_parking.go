@@ -16,8 +16,9 @@ const (
 	maxParkAfter     = 2 * time.Minute
 )
 
-// poll returns the next fetches, which may be empty. It parks and unparks the reader. Idleness is
-// checked on entry only, which suffices because consumers fetch with a timeout.
+// poll returns the next fetches, which may be empty. It parks an idle reader (closes its client and
+// waits on the idleWatcher) and reconnects when records arrive. Idleness is checked on entry only,
+// which suffices because consumers fetch with a timeout.
 //
 // INVARIANT: r.client is nil only while r.watch is set, and r.watch.offset equals r.next.
 func (r *reader) poll(ctx context.Context) (kgo.Fetches, error) {

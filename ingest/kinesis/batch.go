@@ -33,8 +33,9 @@ func responseOf(out *kinesis.GetRecordsOutput) response {
 // requestTimeKey is the key of the request's time in the metadata of a GetRecords response.
 type requestTimeKey struct{}
 
-// batchRecords is a soft limit on the user records in a batch, checked between Kinesis records. One
-// response of KPL aggregates can contain a million.
+// batchRecords is a soft limit on the user records in a batch, checked between Kinesis records. The
+// Kinesis Producer Library (KPL) packs many user records into one Kinesis record, so a single
+// response can contain a million.
 const batchRecords = 16384
 
 // batcher splits a response into batches and deaggregates KPL records. It passes a corrupt
@@ -42,7 +43,7 @@ const batchRecords = 16384
 type batcher struct {
 	response          // the unconsumed records
 	from     position // where reading starts; may point inside the first KPL aggregate
-	to       position // after the last record
+	to       position // position after the response's last record
 	hashKeys *hashRange
 
 	unpacked []kpl.Record
@@ -145,9 +146,9 @@ func positionAfter(r *types.Record) (position, error) {
 // hashRange is a shard's inclusive range of hash keys.
 type hashRange struct{ lowest, highest big.Int }
 
-// contains reports whether a user record belongs to the shard. The KPL resends records that land in
-// the wrong shard during resharding, so they would be duplicates. A nil range or an unparsable hash
-// key always matches.
+// contains reports whether a user record's hash key belongs to the shard. During resharding, the
+// Kinesis Producer Library can write records to the wrong shard and then resends them, so the
+// misplaced copies must be dropped. A nil range or an unparsable hash key always matches.
 func (h *hashRange) contains(r *kpl.Record) bool {
 	if h == nil {
 		return true

@@ -24,9 +24,11 @@ import (
 type client struct {
 	access
 	api *kinesis.Client
-	// calls is for unary requests, pushes for long-lived subscriptions.
+	// calls is the HTTP client for ordinary requests, and pushes is the client for long-lived
+	// enhanced fan-out subscriptions.
 	calls, pushes *http.Client
-	// Exactly one is set. Cross-account access requires the ARN.
+	// Requests identify the stream by name or by ARN, so exactly one of these is set. Cross-account
+	// access requires the ARN.
 	byName, byARN *string
 	meter         meter
 }
@@ -171,8 +173,8 @@ func (c *client) subscribeToShard(ctx context.Context, consumerARN, shard string
 // initialResponse is the type of the empty event that starts an AWS subscription.
 const initialResponse = "initial-response"
 
-// noInitialResponse makes the initial event optional, because kinesis-local omits it. If it does
-// arrive, it appears as an event of unknown type.
+// noInitialResponse makes a subscription's initial event optional, because the kinesis-local
+// emulator omits it. If the event does arrive, it appears as an event of unknown type.
 type noInitialResponse struct{ smithyhttp.ClientProtocol }
 
 func (noInitialResponse) HasInitialEventMessage() bool { return false }

@@ -49,7 +49,8 @@ func (c *consumer) fanOut(sh *shard) *fanOut {
 	return c.fanOuts[sh.id]
 }
 
-// describe adds the subscribed shards and any fallback reason to u.
+// describe adds to u the number of shards that have a subscription and, if a shard has fallen back
+// to polling, the reason.
 func (c *consumer) describe(u *ingest.Usage) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -67,7 +67,7 @@ func extractData(text []byte) (rest []byte, data [][]byte) {
 		}
 		value := make([]byte, base64.StdEncoding.DecodedLen(end))
 		n, err := base64.StdEncoding.Decode(value, text[:end])
-		if err != nil || base64.StdEncoding.EncodedLen(n) != end { // the base64 decoder ignores newlines
+		if err != nil || base64.StdEncoding.EncodedLen(n) != end { // the length check detects newlines, which the base64 decoder ignores
 			return nil, nil
 		}
 		rest = append(rest, base64.StdEncoding.EncodeToString(placeholder(len(data)))...)

@@ -4,15 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
-	"sync"
-	"time"
+	"github.com/alluviumdb/alluvium/internal/awsconf"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/kinesis"
 	"github.com/aws/aws-sdk-go-v2/service/kinesis/types"
 	"github.com/aws/smithy-go"
-	"github.com/alluviumdb/alluvium/internal/awsconf"
-	"github.com/alluviumdb/alluvium/internal/safego"
+	"math/rand/v2"
+	"sync"
+	"time"
 )
 
 // fanOut manages this process's enhanced fan-out subscription for one consumer and shard: when to
@@ -51,11 +51,12 @@ const (
 
 var (
 	errTakenOver = errors.New("another server holds this consumer's subscription to the shard")
-	errEnded = errors.New("the subscription ended prematurely")
+	errEnded     = errors.New("the subscription ended prematurely")
 )
 
-// join returns a cursor that covers all records after at, or nil if the reader must poll for now.
-// It starts a subscription if there is none, and cancels an unused one that does not cover at.
+// join returns a cursor that delivers all records after the given position, or nil if the reader
+// must poll for now. It starts a subscription if there is none, and cancels an unused subscription
+// that cannot deliver these records.
 func (t *fanOut) join(ctx context.Context, identity string, at position) *cursor {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -137,7 +138,8 @@ func (t *fanOut) mayRenew(lasted time.Duration) error {
 func (t *fanOut) subscribe(ctx context.Context, s *subscription, start *types.StartingPosition) (*types.StartingPosition, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	// Kinesis sends an event every five seconds, also without records.
+	// Kinesis sends an event every five seconds even if there are no records, so a long silence
+	// means that the connection is dead.
 	silence := time.AfterFunc(callTimeout, func() { cancel(fmt.Errorf("no event received for %v", callTimeout)) })
 	defer silence.Stop()
 	arn, err := t.consumer.find(ctx, s.identity)

@@ -215,8 +215,8 @@ func TestSubscriptionErrors(t *testing.T) {
 				b.quiet(15*time.Second, r)
 				expect(t, "delay", b.delay("pushed", r), "0s")
 				if b.fake.FailAlways(operation, code); operation != "SubscribeToShard" {
-					// The other operations are not called again once they have succeeded, so they
-					// cannot fail a second time.
+					// Only SubscribeToShard is called again after a success, so the other
+					// operations cannot fail a second time.
 					return
 				}
 			}

@@ -32,8 +32,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/awsconf"
 )
 
-// Source reads one stream for one table. A partition is a shard; its number is
-// that of the shard id.
+// Source reads one Kinesis stream for one table. Each shard is a partition, numbered after its
+// shard ID: shardId-000000000012 is partition 12.
 type Source struct {
 	hub    *Hub
 	stream *stream

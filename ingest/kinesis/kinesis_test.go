@@ -321,7 +321,7 @@ func TestExpiredIteratorIsReplaced(t *testing.T) {
 	b.fake.ExpireIterators()
 	values, _ := b.read(r, 4)
 	expect(t, "values", values, numbers(2, 4))
-	b.fake.ExpireIterators() // while the reader is at the end of the shard
+	b.fake.ExpireIterators() // expire the iterator again now that the reader has caught up
 	b.put(6, 1)
 	values, _ = b.read(r, 1)
 	expect(t, "values", values, numbers(6, 1))

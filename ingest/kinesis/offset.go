@@ -38,7 +38,7 @@ const (
 	// maxSeqBytes is the binary size of a 129-digit sequence number, the longest that the Kinesis
 	// protocol allows.
 	maxSeqBytes = 54
-	endMark     = 255 // replaces the length byte
+	endMark     = 255 // stored instead of the length byte to encode the end of an expired shard
 )
 
 // Values of position.sub that mean "after the record". An aggregate needs its own value, which

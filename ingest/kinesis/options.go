@@ -90,7 +90,7 @@ func KnowsProperty(key string) bool {
 func readOptions(cfg *schema.StreamConfig) (options, []string, error) {
 	o := options{limit: maxLimit, access: access{name: cfg.Topic}}
 	var warnings []string
-	keys := map[string]string{} // by property
+	keys := map[string]string{} // maps each property name to the key that it was spelled with
 	for _, key := range slices.Sorted(maps.Keys(cfg.Properties)) {
 		name, value := propertyOf(key), cfg.Properties[key]
 		if other, twice := keys[name]; twice && cfg.Properties[other] != value {

@@ -18,7 +18,8 @@ import (
 const (
 	// callTimeout bounds one call, for connections that died silently.
 	callTimeout = 30 * time.Second
-	// idleSeconds is the interval between the empty batches of a caught-up reader.
+	// idleSeconds is how often a caught-up reader emits an empty batch to record that the shard is
+	// still fully read.
 	idleSeconds = 60
 	// minRetention is the shortest retention of any stream. clockSlack allows for clock skew.
 	minRetention = 24 * time.Hour
@@ -135,7 +136,8 @@ func (p *poller) subscribe(ctx context.Context) error {
 		p.iterator = nil
 		p.shard.pollers.Add(-1)
 	}
-	// A single failure is normal for a long-lived connection.
+	// Report only repeated subscription failures. A single failure is normal for a long-lived
+	// connection.
 	if _, n, why := p.fanOut.state(); n != p.failures {
 		if p.failures = n; n > 1 && p.src.events != nil {
 			p.src.events.FetchRetry(p.partition, n-1, why)
@@ -178,7 +180,8 @@ func (p *poller) checkEmulatorStream(ctx context.Context, out *kinesis.GetRecord
 	return p.sameStream(ctx)
 }
 
-// read calls GetRecords under the shard's read lock, and joins the tailer if it reaches the tip.
+// read calls GetRecords under the shard's read lock. If the poller has then caught up, it
+// subscribes to the tailer, which polls once for all caught-up readers.
 func (p *poller) read(ctx context.Context) (*ingest.RawBatch, error) {
 	if err := p.shard.await(ctx); err != nil {
 		return nil, err
@@ -212,7 +215,7 @@ func (p *poller) read(ctx context.Context) (*ingest.RawBatch, error) {
 	return b, nil
 }
 
-// leave unsubscribes from the tailer.
+// leave unsubscribes from the tailer, the shard's shared polling loop.
 func (p *poller) leave() {
 	if p.tail != nil {
 		p.shard.leave(p.tail)

@@ -38,7 +38,7 @@ type consumption struct {
 	src   *Source
 	parts map[uint32]*reading
 	got   map[string]int
-	since int64 // when the shards were listed last, ms
+	since int64 // time of the last shard listing, in Unix milliseconds
 }
 
 type reading struct {

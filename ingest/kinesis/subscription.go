@@ -28,12 +28,12 @@ type subscription struct {
 	live, ended, failed bool
 
 	events []event
-	first  int   // number of events[0]
-	taken  int   // number of the first event that no reader has read
+	first  int   // index of events[0] among all events of the subscription
+	taken  int   // index of the first event that no reader has read
 	bytes  int64 // total size of events
 	base   position
 	oldest *big.Int // sequence number of the first record received
-	head   position // after the last record received
+	head   position // position after the last record received
 	near   bool     // the lag is at most nearMillis
 
 	readers   int
@@ -166,7 +166,7 @@ func (s *subscription) trim() {
 // cursor is a reader's position in a subscription.
 type cursor struct {
 	sub  *subscription
-	next int // number of the next event to read
+	next int // index of the next event to read, counted from the start of the subscription
 }
 
 // read waits for events and merges all available ones into one response. ok is false if the

@@ -188,7 +188,8 @@ func (f *tailer) run(ctx context.Context) {
 	}
 }
 
-// park saves an unused tailer's position for rejoin.
+// park saves the position of a tailer that has no subscribers left, so that rejoin can resume it
+// without requesting a new iterator.
 func (f *tailer) park() {
 	f.shard.mu.Lock()
 	defer f.shard.mu.Unlock()

@@ -65,7 +65,7 @@ func TestTablesShareTheReadsOfAShard(t *testing.T) {
 		for range 4 {
 			readers = append(readers, b.from(b.table(nil), 0, ingest.Position{Offset: trimHorizon}))
 		}
-		time.Sleep(5 * time.Second) // all have caught up
+		time.Sleep(5 * time.Second) // let all readers catch up
 		before, worst := b.fake.Calls("GetRecords"), time.Duration(0)
 		for i := range 20 {
 			time.Sleep(time.Duration(i) * 37 * time.Millisecond)
@@ -272,7 +272,8 @@ func TestMalformedSequenceNumber(t *testing.T) {
 	}
 }
 
-// The iterators of some emulators continue into a recreated stream.
+// A recreated stream is detected even on an emulator whose old shard iterators keep working in the
+// new stream.
 func TestEmulatorStreamRecreated(t *testing.T) {
 	inBubble(t, 1, func(b *fixture) {
 		src := b.table(map[string]string{"endpoint": "http://stand-in"})

@@ -66,7 +66,8 @@ func Unpack(dst []Record, data []byte) ([]Record, error) {
 	return out, nil
 }
 
-// tables are the keys that the records of an aggregate refer to.
+// tables holds an aggregate's partition keys and explicit hash keys, which its user records refer
+// to by index.
 type tables struct{ keys, hashKeys [][]byte }
 
 func (t *tables) take(f field) error {
@@ -159,7 +160,7 @@ func Pack(records []Record) []byte {
 	}
 	const around = 16 // estimated overhead per record
 	heads, size := make([][2]int, len(records)), md5.Size
-	for i, r := range records { // the tables of keys come first
+	for i, r := range records { // first pass: write the key tables, which precede the records
 		heads[i][0] = len(one)
 		refer(fieldKey, fieldKeyIndex, r.Key)
 		if r.HashKey != nil {

@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	// maxLogExpansion limits the flattened events of a record, as a multiple of the record size limit.
+	// maxLogExpansion limits the total size of the JSON objects generated for a record's log
+	// events, as a multiple of the record size limit.
 	maxLogExpansion = 4
 	maxLogDepth     = 32
 	// maxLogEvents limits the events of a record and of a batch. PutLogEvents accepts 10,000.
@@ -34,7 +35,8 @@ type logEvents struct {
 	bytes   int
 }
 
-// eventOrigin locates an event. number counts from 1, and is 0 if the whole record is rejected.
+// eventOrigin locates a log event in a batch. number is the event's position within the record,
+// starting at 1, or 0 if the record was rejected or has no events.
 type eventOrigin struct{ record, number int }
 
 // NewLogDecoder is like NewDecoder for the records of a CloudWatch Logs subscription. inner receives
@@ -142,8 +144,9 @@ func skipLogMessage(b []byte, i int) (int, error) {
 	if end := s.Skip(b, i, 0); end >= 0 {
 		return end, nil
 	}
-	// encoding/json is slower, but accepts invalid UTF-8, unpaired surrogates and deep nesting, which
-	// must reject only the event that has them.
+	// Fall back to encoding/json. It is slower, but tolerates invalid UTF-8, unpaired surrogates
+	// and deep nesting. These problems must cause only the affected event to be rejected, not the
+	// whole message.
 	var message json.RawMessage
 	if json.NewDecoder(bytes.NewReader(b[i:])).Decode(&message) != nil {
 		return 0, fmt.Errorf("malformed CloudWatch Logs message at byte %d: %s", s.ErrPos, s.ErrMsg)

@@ -75,7 +75,7 @@ func (d *decoder) Decode(records []ingest.Record, out *ingest.Decoded) {
 	d.inner.Decode(unwrapped, out)
 }
 
-// unwrap returns the value to decode.
+// unwrap returns the record's value without its Glue header and compression.
 func (d *decoder) unwrap(r *ingest.Record) (value []byte, err error) {
 	value = r.Value
 	if len(value) > d.maxBytes {

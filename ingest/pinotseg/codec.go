@@ -21,7 +21,7 @@ const (
 	snappyCodec
 	zstdCodec
 	lz4Codec
-	lz4WithLength // an LZ4 block prefixed with its little-endian length
+	lz4WithLength // an LZ4 block prefixed with its uncompressed length (little-endian)
 	gzipCodec     // despite the name, a zlib stream followed by the length
 	deltaCodec
 	deltaDeltaCodec
@@ -41,7 +41,7 @@ var errSize = errors.New("invalid length")
 type codec struct {
 	id         int64
 	buf        []byte
-	reserve    func(n int) error // see Segment.Reserve
+	reserve    func(n int) error // reserves memory before an allocation; see Segment.Reserve
 	reserveErr error             // kept apart from other errors, because it does not mean corruption
 }
 

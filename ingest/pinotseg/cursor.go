@@ -17,13 +17,14 @@ type Cursor struct {
 	values [][]byte
 	held   int // bytes allocated when the column was opened
 
-	// A column has either ids and a dictionary, or chunks.
+	// A dictionary-encoded column uses ids and dict. A raw column uses chunks.
 	ids    idReader
 	dict   dictionary
 	chunks *chunkReader
 }
 
-// Cursor opens a column. ErrUnsupported applies only to that column.
+// Cursor opens a column for reading. If it returns ErrUnsupported, the segment's other columns may
+// still be readable.
 func (s *Segment) Cursor(col Column) (*Cursor, error) {
 	if _, known := widths[col.Type]; !known {
 		return nil, unsupported("columns of type %s", col.Type)

@@ -44,7 +44,7 @@ const (
 	Float      Type = "FLOAT"       // 4 bytes
 	Double     Type = "DOUBLE"      // 8 bytes
 	Boolean    Type = "BOOLEAN"     // an INT, 0 or 1
-	Timestamp  Type = "TIMESTAMP"   // a LONG of ms
+	Timestamp  Type = "TIMESTAMP"   // a LONG of Unix milliseconds
 	BigDecimal Type = "BIG_DECIMAL" // see AppendDecimal
 	String     Type = "STRING"      // UTF-8
 	JSON       Type = "JSON"        // a STRING
@@ -125,7 +125,8 @@ func (s *Segment) readMetadata() (err error) {
 	for _, key := range keys {
 		rest, isColumn := strings.CutPrefix(key, "column.")
 		name, isType := strings.CutSuffix(rest, ".dataType")
-		// Virtual columns begin with $, and the keys and values of a map have $$ in their names.
+		// Skip Pinot's virtual columns, whose names begin with $, and the internal key and value
+		// columns of a map, whose names contain $$.
 		if isColumn && isType && !strings.HasPrefix(name, "$") && !strings.Contains(name, "$$") {
 			list := strings.EqualFold(s.meta["column."+name+".isSingleValues"], "false")
 			s.Columns = append(s.Columns, Column{Name: name, Type: Type(strings.ToUpper(s.meta[key])), List: list})

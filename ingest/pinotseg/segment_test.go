@@ -153,7 +153,8 @@ func checkClass(t *testing.T, err error) {
 	}
 }
 
-// TestCorruptEachByte covers offsets and counts that a fuzzer reaches only slowly.
+// TestCorruptEachByte flips bits in every byte of each index. This reaches offset and count fields
+// that a fuzzer would take a long time to find.
 func TestCorruptEachByte(t *testing.T) {
 	s := sample(t, "few")
 	b := parts(t, "few")[2]

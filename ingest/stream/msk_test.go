@@ -201,7 +201,7 @@ func (m *msk) open(heading string, more ...string) (ingest.Source, error) {
 		m.t.Fatal(err)
 	}
 	refs := &References{EnvPrefixes: []string{"KAFKA_"}, Dirs: []string{m.dir}}
-	src, warnings, err := refs.Open(m.t.Context(), cfg.Stream, nil) // the unmodified example; makes no request
+	src, warnings, err := refs.Open(m.t.Context(), cfg.Stream, nil) // check that the unmodified example opens; this makes no request
 	if err != nil || len(warnings) > 0 {
 		m.t.Fatal(err, warnings)
 	}
@@ -292,7 +292,7 @@ func TestMSKPermissionErrors(t *testing.T) {
 	allow := func() { m.key, m.denied = "MACHINE", nothing }
 	f("Serverless", func() { m.denied = kmsg.Fetch }, allow, "Fetch on topic orders: missing permission kafka-cluster:ReadData")
 	f("Serverless", func() { m.denied = kmsg.Metadata }, allow, "Metadata on topic orders: missing permission kafka-cluster:DescribeTopic")
-	// The first session of the role is revoked.
+	// Simulate a revoked role session: only the role's second session may connect.
 	f("IAM", func() { m.key = "SESSION1" }, func() {}, "missing permission kafka-cluster:Connect, or the credentials have expired")
 	f("Serverless", func() { m.refusal = "Signature expired: 1 is now earlier than 2" }, allow, "the system clock is out of sync")
 }

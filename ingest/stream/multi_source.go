@@ -54,7 +54,7 @@ func (t *multiSource) Partitions(ctx context.Context) (out []ingest.Partition, e
 			for _, id := range parents {
 				p.Parents = append(p.Parents, first+id)
 			}
-			if i > 0 { // the first stream keeps its single-stream partition names
+			if i > 0 { // the first stream's partitions are named as in a table with only one stream
 				p.Name = t.names[i] + "-" + p.Name
 			}
 			out = append(out, p)

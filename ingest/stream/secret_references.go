@@ -73,8 +73,8 @@ func (r *References) Open(ctx context.Context, cfg *schema.StreamConfig, ev inge
 	return src, warnings, redactError(err, secrets)
 }
 
-// Deregister deletes the cluster's Kinesis fan-out consumers for the stream config left, which is
-// no longer read. It retains consumers that a config in others still uses.
+// Deregister deletes the cluster's Kinesis fan-out consumers for a stream config that is no longer
+// read (left). It retains consumers that the remaining configs (others) still use.
 func (r *References) Deregister(ctx context.Context, left *schema.StreamConfig, others []*schema.StreamConfig) error {
 	if !isKinesis(left) {
 		return nil
@@ -91,7 +91,7 @@ func (r *References) Deregister(ctx context.Context, left *schema.StreamConfig, 
 	}
 	own, secrets, err := r.resolve(left)
 	if err != nil {
-		return nil // the stream was never opened here
+		return nil // without its secrets, this server cannot have opened the stream
 	}
 	for _, one := range own.All() {
 		err = errors.Join(err, hub.Deregister(ctx, one, stay))
@@ -172,8 +172,8 @@ func (r *References) inDirs(path string) bool {
 	return filepath.IsAbs(path) && filepath.Clean(path) == path && slices.ContainsFunc(r.Dirs, func(d string) bool { return filepath.Clean(d) == in })
 }
 
-// checkPath returns an error if a stream must not read a file. Privacy keys are excluded, because a
-// stream config can send what it reads to any host.
+// checkPath returns an error if a stream must not read a file. Files that hold the keys of column
+// privacy rules are forbidden, because a stream config can send what it reads to any host.
 func (r *References) checkPath(path string) error {
 	if !r.inDirs(path) {
 		return fmt.Errorf("stream properties can reference only files located directly in %s (server flag --secret-dirs)", strings.Join(r.Dirs, ", "))

@@ -37,8 +37,8 @@ var drivers = map[string]driver{
 	"s3":      {source(bucket.Open), bucket.KnowsProperty},
 }
 
-// source adapts a package's Open function. On error it returns a nil interface rather than a typed
-// nil.
+// source converts a driver's Open function to an opener. On error the opener returns a nil
+// interface rather than a typed nil.
 func source[S ingest.Source](open func(context.Context, *schema.StreamConfig, ingest.Events) (S, []string, error)) opener {
 	return func(ctx context.Context, cfg *schema.StreamConfig, ev ingest.Events) (ingest.Source, []string, error) {
 		src, warnings, err := open(ctx, cfg, ev)

@@ -78,8 +78,8 @@ func (a Access) Validate() error {
 }
 
 // Load returns an SDK config and its HTTP client, without making any request. The caller must close
-// the client's idle connections when done. The region is "" if neither a nor the environment sets
-// one.
+// the client's idle connections when done. The region is "" if neither a.Region nor the environment
+// sets one.
 func Load(ctx context.Context, a Access) (aws.Config, *http.Client, error) {
 	if err := a.Validate(); err != nil {
 		return aws.Config{}, nil, err

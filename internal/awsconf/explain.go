@@ -21,7 +21,7 @@ const (
 	Other       Kind = iota // network error, service error or bad request
 	Denied                  // a permission is missing
 	BadIdentity             // there are no credentials, or AWS does not know them
-	Expired                 // the role's temporary credentials have expired
+	Expired                 // temporary credentials have expired
 	KeyUnusable             // the KMS key is disabled, about to be deleted, or gone
 	OtherRegion             // the resource is in a different region
 	Missing                 // the object, bucket, stream or queue does not exist

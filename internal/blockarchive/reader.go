@@ -25,7 +25,7 @@ type Reader struct {
 }
 
 // OpenReader returns a reader for a table's archived blocks. It lists the pack objects written by
-// cluster and by its predecessors.
+// cluster and by its predecessors, the clusters that it was restored from.
 func OpenReader(ctx context.Context, store objstore.Store, cluster string, predecessors []string, table uint32) (*Reader, error) {
 	packs, err := listPacks(ctx, store, append([]string{cluster}, predecessors...), fmt.Sprintf("%d/", table))
 	if err != nil {

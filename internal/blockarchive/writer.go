@@ -22,10 +22,11 @@ const (
 	maxRequests    = 16
 	maxUploadBytes = 64 << 20
 
-	// A bucket with a steady trickle of writes gets a small pack from every Upload, thousands of them
-	// before its segment is sealed. To keep a restore fast, mergeFanIn consecutive packs smaller than
-	// smallPackBytes are merged into one. maxMerges bounds the time that this adds to an Upload.
-	// The bound grows with the number of new packs, so that merging keeps up with many buckets.
+	// A write partition with a steady trickle of writes gets a small pack from every Upload,
+	// thousands of them before its segment is sealed. To keep a restore fast, mergeFanIn
+	// consecutive packs smaller than smallPackBytes are merged into one. maxMerges bounds the time
+	// that this adds to an Upload. The bound grows with the number of new packs, so that merging
+	// keeps up with many partitions.
 	smallPackBytes = 256 << 10
 	mergeFanIn     = 32
 	maxMerges      = 4
@@ -44,16 +45,16 @@ type Writer struct {
 	cluster string
 
 	mu       sync.Mutex        // guards the fields below against the Writer's own goroutines
-	packs    map[uint32][]pack // by table ID, including those of predecessors
+	packs    map[uint32][]pack // by table ID; includes the packs of predecessor clusters
 	unused   map[pack]bool     // the cluster's own packs that the last Upload did not need
 	modified bool
 }
 
-// OpenWriter lists the packs of a cluster and of its predecessors. The packs of predecessors are
-// only read, as a source of blocks.
+// OpenWriter lists the packs of a cluster and of its predecessors, the clusters that it was
+// restored from. The packs of predecessors are only read, as a source of blocks.
 //
-// The caller must take the cluster state that it passes to Upload after this call. A pack that
-// another process wrote from a later state would otherwise count as unused.
+// The caller must read the cluster state that it passes to Upload after this call. Otherwise a pack
+// that another process wrote from a later state would count as unused.
 func OpenWriter(ctx context.Context, store objstore.Store, cluster string, predecessors []string) (*Writer, error) {
 	packs, err := listPacks(ctx, store, append([]string{cluster}, predecessors...), "")
 	if err != nil {
@@ -213,7 +214,7 @@ func findSmallRun(extents []extent) int {
 	return -1
 }
 
-// put writes the pack of an extent.
+// put collects the data of an extent's blocks and uploads it as one pack object.
 func (w *Writer) put(ctx context.Context, e *extent, source Source) error {
 	w.mu.Lock()
 	existing := &Reader{store: w.store, packs: w.packs[e.pack.table]}

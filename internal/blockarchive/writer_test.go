@@ -23,7 +23,7 @@ type fixture struct {
 	w        *Writer
 	blocks   []*pb.WriteBlock
 	written  uint64
-	offline  bool // the source fails
+	offline  bool // makes reads from the block Source fail
 }
 
 func newFixture(t *testing.T) *fixture {

@@ -7,8 +7,9 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 )
 
-// A cloned or restored temporal table inherits the commits of its ancestors, each up to the point
-// of the copy. Commits outlive their table, so they are referenced instead of copied.
+// A cloned or restored temporal table inherits the commits of its ancestors (the tables that it was
+// copied from), each up to the point of the copy. Commit records survive when their table is
+// dropped, so they are referenced instead of copied.
 
 // ancestor holds the commits of a table from which another table was cloned or restored. The copy
 // inherits the commits numbered up to last.
@@ -57,8 +58,8 @@ func appendUpTo[T any](to, list []T, beyond func(T) bool) []T {
 	return append(slices.Clip(to), list...)
 }
 
-// relink rebuilds inherited histories after ancestor commits have arrived late, as in a snapshot,
-// or have been archived.
+// relink rebuilds the commit histories of all cloned or restored tables. This is necessary if
+// inherited commits have been archived, or have arrived after the table, as they do in a snapshot.
 func (b *builder) relink() {
 	for id, t := range b.Tables {
 		if len(t.msg.GetAncestors()) > 0 {

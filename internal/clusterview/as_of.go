@@ -52,9 +52,9 @@ func (t *Table) AsOf(index uint64, ends map[uint32]uint64) *Past {
 	return p
 }
 
-// wasVisible reports whether seg was visible at the given log index. Ingested segments are instead
-// compared with the row sequence numbers in ends, because the server that read the rows may have
-// been ahead of the broker.
+// wasVisible reports whether seg was visible at the given log index. A segment of an ordered
+// partition (one in ends) is judged by its first row's sequence number instead, because a server
+// may have served its rows before the broker learned of the segment.
 func wasVisible(seg *pb.Segment, index uint64, ends map[uint32]uint64) bool {
 	if seg.Staged || seg.RetiredMicros != 0 && seg.RetiredIndex <= index {
 		return false

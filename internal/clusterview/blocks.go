@@ -30,7 +30,8 @@ func (b *blocks) put(block *pb.WriteBlock, deleted bool) {
 	b.m = treemap.Set(b.m, seq(block.FirstSeq), block)
 }
 
-// Blocks iterates over the blocks of all buckets.
+// Blocks iterates over the table's committed write blocks (rows written with SQL) in all write
+// partitions.
 func (t *Table) Blocks() iter.Seq[*pb.WriteBlock] {
 	return func(yield func(*pb.WriteBlock) bool) {
 		for _, b := range treemap.From(t.blocks.m, 0) {

@@ -16,15 +16,15 @@ type Bucket struct {
 	table *Table // nil for an unknown table, whose buckets are empty
 }
 
-// Bucket returns a bucket of t, which may be nil.
+// Bucket returns one write partition of t. t may be nil.
 func (t *Table) Bucket(id schema.Bucket) Bucket { return Bucket{id, t} }
 
-// BucketOf returns the bucket of a write partition of t, which may be nil.
+// BucketOf returns the Bucket for a write partition's ID. t may be nil.
 func (t *Table) BucketOf(partition uint32) Bucket {
 	return t.Bucket(schema.BucketOfPartition(partition))
 }
 
-// Buckets iterates over the buckets of t, which may be nil.
+// Buckets iterates over the write partitions of t. t may be nil.
 func (t *Table) Buckets() iter.Seq[Bucket] {
 	return func(yield func(Bucket) bool) {
 		if t == nil {
@@ -105,7 +105,8 @@ func (b Bucket) RowsAt(commit uint64) uint64 {
 	return b.NextSeq()
 }
 
-// nextCommit returns the first own or inherited commit after the given one.
+// nextCommit returns the bucket's first commit after the given commit number, including commits
+// inherited through a clone or restore.
 func (b Bucket) nextCommit(commit uint64) (clusterstate.PastRows, bool) {
 	for i := range b.past().parts {
 		if c, ok := b.past().parts[i].after(commit); ok && c.Number <= b.past().parts[i].last {

@@ -53,13 +53,14 @@ type commits struct {
 	all   treemap.Map[commitKey, *pb.Commit]
 	head  uint64                    // number of the latest commit, or 0
 	of    map[uint32][]tableCommits // by table and bucket
-	// inherited is the highest commit that any table has inherited.
+	// inherited is the highest commit number that any cloned or restored table has inherited.
 	inherited uint64
-	// definitions lists every change to a definition, oldest first.
+	// definitions lists every creation, change and drop of a temporal table or SQL object, oldest
+	// first.
 	definitions []*pb.Definition
 }
 
-// tableCommits are the commits of one bucket of a table.
+// tableCommits holds the commits to one bucket (write partition) of a table.
 type tableCommits struct {
 	runs     []tableRun // ascending
 	archived int        // number of commits in runs
@@ -107,13 +108,14 @@ func (b *builder) addCommit(c *pb.Commit) {
 	b.setCommits(&n)
 }
 
-// commitsEdit is a copy-on-write version of the index.
+// commitsEdit is a copy-on-write version of the commit index.
 type commitsEdit struct {
 	commits
 	tables []uint32 // the tables whose buckets have been copied
 }
 
-// editCommits returns a mutable copy of the index with a head of at least number.
+// editCommits returns a mutable copy of the commit index, with its latest commit number raised to
+// at least number.
 func (b *builder) editCommits(number uint64) commitsEdit {
 	n := b.commits
 	n.head, n.of = max(n.head, number), maps.Clone(n.of)
@@ -214,7 +216,8 @@ func (s *State) CommitAsOf(index uint64) uint64 {
 	return s.before(commitKey{index: index + 1, from: byIndex})
 }
 
-// NextCommit returns the table's first own or inherited commit after the given one, or 0.
+// NextCommit returns the table's first commit after the given commit number, or 0. It includes
+// commits inherited through a clone or restore.
 func (t *Table) NextCommit(commit uint64) (next uint64) {
 	for b := range t.Buckets() {
 		if c, ok := b.nextCommit(commit); ok && (next == 0 || c.Number < next) {

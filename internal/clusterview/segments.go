@@ -116,8 +116,8 @@ func (t *Table) names() (m treemap.Map[name, *pb.Segment]) {
 	return m
 }
 
-// Changed is Table.Changed for all tables: it yields the segments that differ from an earlier
-// state.
+// Changed yields the old and new version of each segment, in any table, that differs from an
+// earlier state. See Table.Changed.
 func (s *State) Changed(before *State) iter.Seq2[*pb.Segment, *pb.Segment] {
 	return func(yield func(was, is *pb.Segment) bool) {
 		for _, id := range s.changedTables(before) {

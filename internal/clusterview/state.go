@@ -33,7 +33,7 @@ type Table struct {
 	history  *pb.TableHistory
 	blocks   blocks
 	writes   []*pb.Segment   // consuming segment of each bucket, or nil
-	past     []commitHistory // by bucket; set only for temporal tables
+	past     []commitHistory // commit history of each bucket; set only for temporal tables
 }
 
 // Lineage returns an ID that survives renames and restores, and that the table shares with its
@@ -113,8 +113,8 @@ func newState() *State {
 	return &State{Tables: map[uint32]*Table{}, Instances: map[string]*pb.Instance{}, Users: map[string]*pb.User{}}
 }
 
-// Boundary returns the time boundary of a hybrid table, which is stored with its OFFLINE half, or
-// nil if there is none.
+// Boundary returns the time at which queries on a hybrid table switch from its OFFLINE to its
+// REALTIME table, or nil if there is none. The boundary is stored with the OFFLINE table.
 func (t *Table) Boundary() *pb.TimeBoundary {
 	if t == nil {
 		return nil
@@ -327,7 +327,8 @@ func (b *builder) ownPartitions(t *Table) {
 	}
 }
 
-// updateStub adds or removes a table's entry in Elsewhere.
+// updateStub adds or removes a table's entry in Elsewhere, the tables that only other brokers
+// serve.
 func (b *builder) updateStub(p *pb.Table, hidden bool) {
 	if _, was := b.Elsewhere[p.Id]; !was && !hidden {
 		return

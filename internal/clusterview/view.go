@@ -61,7 +61,7 @@ func New(instance string, log *slog.Logger) *View {
 // to the first cluster that it sees. Call it before Run.
 func (v *View) Expect(id string) { v.cluster = id }
 
-// WantSecrets requests stream credentials with tables. Call it before Run.
+// WantSecrets makes the watch include stream credentials in table configs. Call it before Run.
 func (v *View) WantSecrets() { v.secrets = true }
 
 // WantOwn makes the watch omit the durable segments that this server does not need. Call it before
@@ -71,8 +71,8 @@ func (v *View) WantOwn() { v.own = true }
 // WantServedTables omits the tables that broker does not serve. Call it before Run.
 func (v *View) WantServedTables(broker *pb.Instance) { v.broker = broker }
 
-// request returns a request that resumes at the current index, or for a snapshot if the view is not
-// synced.
+// request returns a watch request that resumes at the view's log index. If the view is not synced
+// yet, the request asks for a snapshot.
 func (v *View) request() *pb.WatchRequest {
 	r := &pb.WatchRequest{ProtocolVersion: api.ProtocolVersion, InstanceId: v.instance, Secrets: v.secrets, Own: v.own, Broker: v.broker}
 	st := v.State()
@@ -166,7 +166,7 @@ const (
 func (v *View) Run(ctx context.Context, c api.Controller) {
 	backoff := retry.Backoff{Min: minBackoff, Max: maxBackoff}
 	for ctx.Err() == nil {
-		var in receiver // a snapshot that was not finished is dropped
+		var in receiver // new for each watch, so an incomplete snapshot is discarded
 		err := c.Watch(ctx, v.request(), func(ev *pb.WatchEvent) error {
 			if err := v.receive(&in, ev); err != nil {
 				return err
@@ -238,8 +238,8 @@ func (v *View) receive(in *receiver, ev *pb.WatchEvent) error {
 	return nil
 }
 
-// checkCluster rejects the state of another cluster, and that of a controller
-// which does not know its cluster yet.
+// checkCluster returns an error if id is not the expected cluster's ID. An empty id means that the
+// controller has no state yet.
 func (v *View) checkCluster(id string) error {
 	want := v.cluster
 	if known := v.State().ClusterID; known != "" {
@@ -261,7 +261,8 @@ func (v *View) mayJoinRecovered(st *State) bool {
 	return !v.State().Synced && slices.Contains(clusterstate.Predecessors(st.Settings[clusterstate.SettingRecoveredFrom]), v.cluster)
 }
 
-// publish calls onDeleted and then publishes st.
+// publish reports the deleted segments to the OnDeleted callback, then makes st the current state
+// and notifies subscribers.
 func (v *View) publish(st *State, deleted []*pb.Segment) {
 	v.staleAt.Store(nil)
 	v.mismatch.Store(nil)

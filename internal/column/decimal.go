@@ -156,7 +156,7 @@ func (d Decimal) Cmp(o Decimal) int {
 	for n := int(o.Scale - d.Scale); n > 0 && ok; n -= step {
 		up, ok = up.scaledUp(min(n, step))
 	}
-	if !ok { // d has the larger absolute value, so its sign decides.
+	if !ok { // scaling d overflowed, so it has the larger magnitude and its sign decides
 		return d.Coef.Cmp(Int128{})
 	}
 	return up.Cmp(o.Coef)

@@ -6,8 +6,9 @@ import (
 )
 
 // This file implements exact Decimal arithmetic in fixed-width integers, without allocating. An
-// operation returns false for special and wide operands and for results that are too long. The
-// caller then falls back to Numeric, which gives the same digits.
+// operation returns false if an operand is NaN or infinite, or if an operand or the result has more
+// than 38 digits. The caller then falls back to the arbitrary-precision Numeric, which gives the
+// same digits.
 
 // Rounding is the direction in which an inexact result is rounded.
 type Rounding uint8
@@ -55,7 +56,8 @@ func (a Int128) AppendDigits(dst []byte) []byte {
 	return strconv.AppendUint(dst, r.lo, 10)
 }
 
-// Mul returns d·o at the sum of the scales, or false if that needs a Numeric.
+// Mul returns d·o, whose scale is the sum of the operands' scales. It returns false if the
+// operation needs arbitrary precision (Numeric).
 func (d Decimal) Mul(o Decimal) (Decimal, bool) {
 	high, low := d.Coef.abs().mul(o.Coef.abs())
 	scale := int(d.Scale) + int(o.Scale)
@@ -116,8 +118,9 @@ func divRounded(high, low, d uint128, negative bool, mode Rounding) (Int128, boo
 	return q.signed(negative), q.fitsDecimal()
 }
 
-// Sqrt returns the square root of d rounded to nearest at a scale, or false if that needs a Numeric
-// or d is not positive. It handles roots of up to 25 digits.
+// Sqrt returns the square root of d, rounded to nearest at the given scale. It returns false if d
+// is not positive or the operation needs arbitrary precision (Numeric). It handles roots of up to
+// 25 digits.
 func (d Decimal) Sqrt(scale int) (Decimal, bool) {
 	up := 2*scale - int(d.Scale)
 	if !d.isPlain() || d.Coef.Cmp(Int128{}) <= 0 || up < 0 || up > maxDigits {
@@ -148,7 +151,7 @@ func (d Decimal) Sqrt(scale int) (Decimal, bool) {
 }
 
 // NearestFloat64 returns the correctly rounded float64, whereas Float64 may round twice. d must not
-// be wide.
+// be stored out of line (see IsWide).
 func (d Decimal) NearestFloat64() float64 {
 	const exactPower = 22 // 10^22 is the largest power of ten that a float64 represents exactly
 	u := d.Coef.abs()

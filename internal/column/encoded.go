@@ -63,7 +63,7 @@ func (e *Encoded) appendTo(v *Vector, from, to int) {
 
 // gather appends values[ids] and reports whether a typed fast path applied.
 func (v *Vector) gather(values *Vector, ids []uint32) bool {
-	if values.Const || values.N == 0 || values.HasNulls() { // without values all rows are NULL
+	if values.Const || values.N == 0 || values.HasNulls() { // an empty dictionary means that all rows are NULL
 		return false
 	}
 	switch v.Kind() {

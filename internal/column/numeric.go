@@ -73,7 +73,7 @@ func Pow10(n int) *big.Int {
 	return new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(max(n, 0))), nil)
 }
 
-// Scaled returns n × 10^scale, rounded half away from zero; n is not NaN.
+// Scaled returns n × 10^scale, rounded half away from zero. n must be finite.
 func (n Numeric) Scaled(scale int) *big.Int {
 	switch {
 	case scale == n.Scale:

@@ -18,7 +18,7 @@ func AppendRecord(dst []byte, name string, v Value) []byte {
 	return AppendValue(dst, v)
 }
 
-// Record returns the fields of a row.
+// Record decodes the fields of a composite value that was encoded with AppendRecord.
 func Record(src []byte) ([]RecordField, error) {
 	var out []RecordField
 	for len(src) > 0 {

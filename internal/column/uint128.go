@@ -2,7 +2,7 @@ package column
 
 import "math/bits"
 
-// uint128 is the absolute value of a coefficient.
+// uint128 is an unsigned 128-bit integer, used for the absolute value of a Decimal's coefficient.
 type uint128 struct{ hi, lo uint64 }
 
 // maxDigits is the precision of a Decimal.

@@ -11,7 +11,7 @@ type Value struct {
 	Null bool
 	I    int64 // bool (0/1), int32, int64
 	F    float64
-	B    []byte // bytes, or the digits of a wide numeric; read-only
+	B    []byte // bytes, or the digits of a numeric that does not fit D; read-only
 	D    Decimal
 	Iv   Interval
 	List *Vector

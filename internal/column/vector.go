@@ -328,8 +328,8 @@ func (v *Vector) Flatten() *Vector {
 	return out
 }
 
-// Slice returns rows from..to as a vector that shares v's memory (its null
-// bitmap is copied when from is not a multiple of 64).
+// Slice returns rows [from, to) as a vector that shares v's values. The null bitmap is copied,
+// unless v is constant.
 func (v *Vector) Slice(from, to int) *Vector {
 	out := *v
 	out.narrow(from, to)

@@ -31,8 +31,9 @@ func (d Decimal) IsWide() bool { return d.Scale == DecimalWide }
 // Wide reports whether v may have numerics of more than 38 digits.
 func (v *Vector) Wide() bool { return len(v.Data) > 0 && v.Kind() == schema.KindDecimal }
 
-// The digits of a wide number are its scale (2 bytes, little-endian), its sign
-// (1 for negative) and its coefficient, the high byte first.
+// wideHeader is the header size of a number that is stored out of line. The encoding is the scale
+// (2 bytes, little-endian), a sign byte (1 for negative), and then the coefficient's magnitude in
+// big-endian order.
 const wideHeader = 3
 
 func appendWide(dst []byte, n Numeric) []byte {
@@ -64,7 +65,7 @@ func NumericValue(t schema.Type, n Numeric) Value {
 	return Value{Type: t, D: Decimal{Scale: DecimalWide}, B: appendWide(nil, n)}
 }
 
-// Numeric converts an integer or decimal value.
+// Numeric converts an integer or decimal value to an arbitrary-precision number.
 func (x Value) Numeric() Numeric {
 	switch {
 	case x.Type.Kind() != schema.KindDecimal && x.Type.ID == schema.TypeNumeric:
@@ -140,7 +141,8 @@ func (v *Vector) Numeric(i int) Numeric {
 	return readWide(v.digits(i))
 }
 
-// digits returns the digits of the wide value in row i.
+// digits returns the encoded digits of the number in row i, which must be stored out of line in
+// v.Data.
 func (v *Vector) digits(i int) []byte {
 	at := v.Decimals[i].Coef
 	from, to := at.Hi, at.Hi+int64(at.Lo)
@@ -163,7 +165,7 @@ func (v *Vector) WideDigits(i int) int {
 // AppendNumeric appends n to a vector of KindDecimal.
 func (v *Vector) AppendNumeric(n Numeric) { v.Append(NumericValue(v.Type, n)) }
 
-// appendDecimal appends a number with its digits, if it is wide.
+// appendDecimal appends d. If d is stored out of line, its encoded digits are appended to v.Data.
 func (v *Vector) appendDecimal(d Decimal, digits []byte) {
 	if d.IsWide() {
 		d.Coef = Int128{Hi: int64(len(v.Data)), Lo: uint64(len(digits))}
@@ -206,7 +208,8 @@ func (v *Vector) AdoptWide(src *Vector, row int) {
 	}
 }
 
-// CheckWide reports whether all wide values are valid. Decoders call it on untrusted input.
+// CheckWide reports whether all numbers that are stored out of line are validly encoded. Decoders
+// call it on untrusted input.
 func (v *Vector) CheckWide() bool {
 	for i, d := range v.Decimals {
 		if !d.IsWide() || v.Nulls.Get(i) {

@@ -106,7 +106,7 @@ func TestWideValueCodec(t *testing.T) {
 			t.Errorf("%d bytes were read as a value", i)
 		}
 	}
-	// A wide encoding of a number that fits a Decimal is invalid.
+	// The out-of-line (wide) encoding is invalid for a number that fits a Decimal.
 	if _, _, err := DecodeValue([]byte{byte(schema.TypeNumeric), 1, DecimalWide, 4, 0, 0, 0, 7}); err == nil {
 		t.Error("a short number was read as a wide one")
 	}

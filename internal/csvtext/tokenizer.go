@@ -31,7 +31,7 @@ type Dialect struct {
 	Escape     byte
 	Terminator byte // File only: LF or CR
 	NoQuotes   bool // File only: Quote is an ordinary character
-	MaxFields  int  // File only: per record; 0 means no limit
+	MaxFields  int  // File syntax only: limit on the fields of a record; 0 means no limit
 }
 
 // Field is a field without its quotes and escapes.
@@ -171,7 +171,7 @@ func (t *Tokenizer) quotedField(b []byte, start int) (text []byte, next int) {
 	if text, next = t.unquote(b, start); next < 0 {
 		return nil, -1
 	}
-	if next == len(b) { // The closing quote may turn out to be doubled.
+	if next == len(b) { // More input is needed: this quote may be the first half of a doubled quote.
 		return nil, -1
 	}
 	t.BackslashQuote = b[next-2] == '\\'
@@ -193,7 +193,7 @@ func (t *Tokenizer) unquote(b []byte, start int) (tail []byte, next int) {
 		escape = t.Quote
 	}
 	for i, quote := start, -1; ; {
-		if quote < i { // Searching again after each escape would take quadratic time.
+		if quote < i { // Reuse the quote's position; searching after each escape would take quadratic time.
 			k := bytes.IndexByte(b[i:], t.Quote)
 			if k < 0 {
 				return nil, -1

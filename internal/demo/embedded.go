@@ -26,8 +26,8 @@ type Options struct {
 	DataDir string
 	// Rate is the number of events per second; 0 means 3,000, negative none.
 	Rate int
-	// Retention is how long records are kept; 0 means 15 minutes. A table that
-	// seals every minute or two needs no more.
+	// Retention is how long records are kept; 0 means 15 minutes. That is enough for a table that
+	// seals its consuming segments every minute or two.
 	Retention time.Duration
 	Logger    *slog.Logger
 }

@@ -31,7 +31,8 @@ type Example struct {
 	// About summarizes the example in a sentence. Lacks describes what does not work yet.
 	About string `yaml:"about"`
 	Lacks string `yaml:"lacks"`
-	// Live is true if the example consumes the endless stream of Start.
+	// Live is true if the example consumes the continuously generated events of the embedded stream
+	// (see Start).
 	Live bool `yaml:"live"`
 	// Kinesis is true if the example consumes Kinesis instead of Kafka.
 	Kinesis bool `yaml:"kinesis"`
@@ -225,7 +226,7 @@ type Records struct {
 	Later string `yaml:"later"`
 }
 
-// selected reports whether r is sent when Send is called with the filter only.
+// selected reports whether Send should send these records, given its filter argument.
 func (r *Records) selected(only string) bool {
 	if r.Later != "" {
 		return only == r.Later

@@ -15,9 +15,10 @@ type Generator struct {
 	rng      uint64
 	users    zipf
 	products zipf
-	second   int64  // Unix time of clock
+	second   int64  // the Unix second that clock was formatted for
 	clock    []byte // cached formatted timestamp
-	// demand is the probability, during the current second, that an order of each department is kept.
+	// demand is the probability, for each department, that a randomly picked product is accepted
+	// during the current second.
 	demand [len(departments)]float64
 }
 
@@ -70,7 +71,7 @@ func NewGenerator(seed uint64) *Generator {
 	return &Generator{rng: seed, users: newZipf(users, 0.9), products: newZipf(len(products), 0.8)}
 }
 
-// next is splitmix64.
+// next returns the next pseudorandom number, using SplitMix64.
 func (g *Generator) next() uint64 {
 	g.rng += 0x9e3779b97f4a7c15
 	z := g.rng

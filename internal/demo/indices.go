@@ -4,12 +4,12 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
+	benchmarkindices "github.com/alluviumdb/alluvium/examples/benchmark-indices"
+	"github.com/aws/aws-sdk-go-v2/service/kinesis/types"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"io"
 	"strconv"
 	"time"
-	"github.com/aws/aws-sdk-go-v2/service/kinesis/types"
-	"github.com/twmb/franz-go/pkg/kgo"
-	benchmarkindices "github.com/alluviumdb/alluvium/examples/benchmark-indices"
 )
 
 // IndexFeed generates the records of the benchmark-indices example: an initial burst of bond
@@ -30,8 +30,8 @@ func NewIndexFeed(n int) *IndexFeed {
 	return &IndexFeed{rng: Generator{rng: 1}, n: n, story: benchmarkindices.Story()}
 }
 
-// Batches restricts f to the batches first to last, inclusive, and returns f. The burst belongs to
-// batch 1.
+// Batches restricts the feed to the records with batch numbers from first to last, inclusive, and
+// returns f. The initial generated bond indices belong to batch 1.
 func (f *IndexFeed) Batches(first, last int) *IndexFeed {
 	batch, story := 0, f.story[:0:0]
 	for _, line := range f.story {
@@ -52,8 +52,8 @@ func (f *IndexFeed) Batches(first, last int) *IndexFeed {
 	return f
 }
 
-// Append appends the next record to dst. The key identifies the index. Once the feed is exhausted,
-// Append returns dst unchanged and last is true.
+// Append appends the next record to dst and returns its partition key, which identifies the bond
+// index. Once the feed is exhausted, Append returns dst unchanged and last is true.
 func (f *IndexFeed) Append(dst []byte) (record []byte, key string, last bool) {
 	if f.n > 0 {
 		f.n--
@@ -68,7 +68,8 @@ func (f *IndexFeed) Append(dst []byte) (record []byte, key string, last bool) {
 	return append(dst, line...), "EUR-GOV", false
 }
 
-// appendIndex appends an index whose bonds have a rate for each half of the year.
+// appendIndex appends a generated bond index as JSON. Each bond's rate is valid either for the
+// first half of 2024 or from July 2024 on.
 func (f *IndexFeed) appendIndex(dst []byte) []byte {
 	dst = append(dst, `{"batch":1,"index":"IDX-`...)
 	dst = strconv.AppendInt(dst, int64(f.index), 10)
@@ -100,8 +101,8 @@ func WriteIndices(w io.Writer, f *IndexFeed) error {
 	}
 }
 
-// SendIndices produces a feed to a Kafka topic at full speed, partitioned by index. A missing topic
-// is created with one partition, because a commit marker applies only to its own partition.
+// SendIndices produces a feed to a Kafka topic at full speed, partitioned by bond index. A missing
+// topic is created with one partition, because a commit marker applies only to its own partition.
 func SendIndices(ctx context.Context, brokers []string, topic string, f *IndexFeed) error {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(brokers...), kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(5*time.Millisecond))
 	if err != nil {
@@ -125,7 +126,7 @@ func SendIndices(ctx context.Context, brokers []string, topic string, f *IndexFe
 	return sent.get()
 }
 
-// SendIndicesKinesis produces a feed to a Kinesis stream, sharded by index.
+// SendIndicesKinesis produces a feed to a Kinesis stream, sharded by bond index.
 func SendIndicesKinesis(ctx context.Context, endpoint, region, stream string, f *IndexFeed) error {
 	cl, err := openKinesis(ctx, endpoint, region, stream)
 	if err != nil {

@@ -26,7 +26,7 @@ func TestPaceKeepsTheRate(t *testing.T) {
 		err := pace(ctx, 3000, func(n int) error {
 			sent += n
 			if sent == 15_000 {
-				time.Sleep(500 * time.Millisecond) // the producer catches up
+				time.Sleep(500 * time.Millisecond) // stall once; pace must make up for it afterwards
 			}
 			return nil
 		})

@@ -10,7 +10,8 @@ import (
 // Cells are S2 cells: a quadtree on each face of a cube around the earth. The descendants of a cell
 // have a contiguous ID range.
 
-// MaxCellLevel is the finest level of MakeCell: cells of about half a metre.
+// MaxCellLevel is the finest S2 level that MakeCell supports. Its cells are about half a metre
+// wide.
 const MaxCellLevel = 24
 
 // H3Level returns the S2 level closest in area to an H3 resolution (0 to 15).

@@ -123,8 +123,8 @@ func areaContainsLines(a, b *Geometry) bool {
 	return all && inner
 }
 
-// areaContainsArea is true when no edge of b leaves a, no edge of a enters b,
-// and b does not lie in a hole of a.
+// areaContainsArea reports whether the polygons a contain the polygons b: no edge of b leaves a, no
+// edge of a enters b, and b is not inside a hole of a.
 func areaContainsArea(a, b *Geometry) bool {
 	all := true
 	eachPiece(b, a, func(mid Point, along bool) { all = all && (along || a.Locate(mid) != Outside) })
@@ -206,8 +206,8 @@ type cut struct {
 	run int
 }
 
-// eachPiece splits the edges of g where they intersect by. It calls f with each piece's midpoint
-// and whether the piece overlaps an edge of by.
+// eachPiece splits the edges of g at their intersections with a second geometry (by). It calls f
+// with each piece's midpoint and whether the piece overlaps an edge of the second geometry.
 func eachPiece(g, by *Geometry, f func(mid Point, along bool)) {
 	var cuts []cut
 	g.eachSimple(func(s *Geometry) {
@@ -224,7 +224,8 @@ func eachPiece(g, by *Geometry, f func(mid Point, along bool)) {
 	})
 }
 
-// rounding is the length below which a piece is a rounding artifact.
+// rounding is the fraction of an edge's length below which a piece of the edge is ignored as a
+// rounding artifact.
 const rounding = 1e-12
 
 func eachCut(cuts []cut, a, b Point, f func(mid Point, along bool)) {
@@ -275,7 +276,8 @@ func fractionAlong(a, b, p Point) float64 {
 	return (p.Y - a.Y) / dy
 }
 
-// crossing is the position on a–b where the line through c and d crosses it.
+// crossing returns where the line through c and d crosses the edge a–b, as a fraction of the edge's
+// length.
 func crossing(a, b, c, d Point) float64 {
 	dx, dy := d.X-c.X, d.Y-c.Y
 	return ((c.X-a.X)*dy - (c.Y-a.Y)*dx) / ((b.X-a.X)*dy - (b.Y-a.Y)*dx)

@@ -137,7 +137,7 @@ func TestContains(t *testing.T) {
 		}
 	}
 	f(square, "POINT(1 1)", true)
-	f(square, "POINT(0 1)", false) // the boundary
+	f(square, "POINT(0 1)", false) // a point on the boundary is not contained
 	f(square, "POINT(4 4)", false)
 	f(square, "POINT(5 1)", false)
 	f(square, "POINT EMPTY", false)

@@ -39,8 +39,8 @@ func orientExact(a, b, c Point) int {
 	return l.Cmp(new(big.Rat).Mul(diff(a.Y, c.Y), diff(b.X, c.X)))
 }
 
-// between reports whether c, which is on the line through a and b, is between
-// them or one of them.
+// between reports whether c is on the closed segment from a to b. The three points must be
+// collinear.
 func between(a, b, c Point) bool {
 	return min(a.X, b.X) <= c.X && c.X <= max(a.X, b.X) && min(a.Y, b.Y) <= c.Y && c.Y <= max(a.Y, b.Y)
 }

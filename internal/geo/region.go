@@ -11,7 +11,7 @@ type Region struct {
 	// Geography selects geography rather than geometry points.
 	Geography bool
 
-	polygon *Geometry // nil for distances
+	polygon *Geometry // nil for a distance predicate
 	edges   int
 
 	from   Point
@@ -134,7 +134,7 @@ func (r *Region) inPolygon(b box) overlap {
 	return disjoint
 }
 
-// reaches reports whether a line may touch the box.
+// reaches reports whether the line segment from p to q may touch the box.
 func (b box) reaches(p, q Point) bool {
 	if max(p.X, q.X) < b.lo.X || min(p.X, q.X) > b.hi.X || max(p.Y, q.Y) < b.lo.Y || min(p.Y, q.Y) > b.hi.Y {
 		return false

@@ -67,8 +67,8 @@ func (g *Geometry) sphericalArea() (float64, error) {
 	return max(total, 0) * EarthRadius * EarthRadius, nil
 }
 
-// ringExcess sums the areas between the edges of a ring and the equator, on the
-// unit sphere.
+// ringExcess returns the area (spherical excess) of a ring on the unit sphere. It sums the signed
+// areas between each edge and the equator.
 func ringExcess(ring []Point) (float64, error) {
 	sum, turn := 0.0, 0.0
 	for i := range len(ring) - 1 {
@@ -82,7 +82,7 @@ func ringExcess(ring []Point) (float64, error) {
 		turn += d
 	}
 	area := math.Abs(sum)
-	if math.Abs(turn) > math.Pi { // around a pole
+	if math.Abs(turn) > math.Pi { // the ring encircles a pole, so the sum is the area between it and the equator
 		area = 2*math.Pi - area
 	}
 	return area, nil

@@ -125,7 +125,7 @@ func appendPositions(dst []byte, o binary.AppendByteOrder, points []Point) []byt
 	return dst
 }
 
-// ParseBytes reads WKB or EWKB; with an SRID it is a geography.
+// ParseBytes parses WKB or EWKB. Input that has an SRID yields a geography.
 func ParseBytes(b []byte) (*Geometry, error) {
 	r := wkbReader{b: b}
 	g := r.geometry(0, 0)
@@ -211,7 +211,7 @@ func (r *wkbReader) head(depth int) Kind {
 // partSize is the minimum encoded size of a part, in bytes.
 const partSize = 9
 
-// geometry decodes a geometry. If only is nonzero, the geometry must be of that kind.
+// geometry decodes a geometry. If the Kind argument is nonzero, any other kind is an error.
 func (r *wkbReader) geometry(only Kind, depth int) Geometry {
 	g := Geometry{Kind: r.head(depth)}
 	if only != 0 && r.err == nil && g.Kind != only {

@@ -11,7 +11,8 @@ import (
 // makesFile matches calls that create a file without the role's vfs.FS, and so bypass encryption.
 var makesFile = regexp.MustCompile(`\bos\.(Create|CreateTemp|OpenFile|WriteFile)\(|\bvfs\.OS\.Create\(`)
 
-// mayMakeFiles lists the exempt files, each with the reason why it writes no rows in plaintext.
+// mayMakeFiles lists the source files that may create files without vfs.FS, each with the reason
+// why it writes no rows in plaintext.
 var mayMakeFiles = map[string]string{
 	"controller/raft/seed.go":       "it writes through a crypt.Box",
 	"controller/raft/identity.go":   "names of the controller and its cluster",

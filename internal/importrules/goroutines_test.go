@@ -10,8 +10,9 @@ import (
 	"testing"
 )
 
-// TestGoroutinesStartInSafego rejects go statements, WaitGroup.Go and errgroup in the code that
-// works for queries and tables, because a panic in such a goroutine terminates the process.
+// TestGoroutinesStartInSafego requires query, ingestion and storage code to start goroutines
+// through package safego. It rejects go statements, WaitGroup.Go and errgroup, because an
+// unrecovered panic in such a goroutine terminates the process.
 func TestGoroutinesStartInSafego(t *testing.T) {
 	root := os.DirFS("../..")
 	for _, tree := range []string{"broker", "ingest", "query", "segment", "server"} {

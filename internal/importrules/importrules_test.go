@@ -82,7 +82,8 @@ var rules = []rule{
 	{"internal/simd", nil},
 	{"internal/simd/simdtest", []string{"internal/simd", "internal/testutil"}},
 
-	// The interfaces that queries and storage share.
+	// Package segment holds only the interfaces that queries and storage share, so it has few
+	// dependencies.
 	{"segment", []string{"internal/schema", "internal/column", "internal/sqlerr", "internal/json/jsonmatch", "internal/fulltext", "internal/geo"}},
 	{"segment/", []string{"segment", "segment/...", "internal/fulltext", "internal/geo", "internal/json/jsonb", "internal/json/jsontext", "internal/json/jsonmatch", "internal/json/jsonnum", "internal/schema", "internal/column", "internal/simd", "internal/vfs", "internal/invariants"}},
 
@@ -97,7 +98,7 @@ var rules = []rule{
 	{"ingest/payload", []string{"ingest", "ingest/decode/jsonscan", "internal/schema", "internal/json/jsontext"}},
 	{"ingest/pinotseg", nil},
 	{"ingest", []string{"ingest/kpl", "internal/hive", "internal/schema", "internal/column", "internal/timetext"}},
-	// The files of a batch load are in local directories or in S3.
+	// These packages may import the object store, because the files of a batch load can be in S3.
 	{"ingest/bucket", []string{"ingest", "ingest/file", "internal/hive", "internal/schema", "internal/objstore", "internal/awsconf"}},
 	{"ingest/file", []string{"ingest", "ingest/...", "internal/resource", "internal/hive", "internal/schema", "internal/schema/pinotconf", "internal/column", "internal/json/jsonb", "internal/csvtext", "internal/timetext", "internal/objstore", "internal/awsconf", "internal/vfs"}},
 	{"ingest/", []string{"ingest", "ingest/...", "internal/resource", "internal/hive", "internal/schema", "internal/security/redact", "internal/column", "internal/json/jsonb", "internal/csvtext", "internal/timetext", "internal/awsconf"}},
@@ -110,12 +111,13 @@ var rules = []rule{
 	{"api/clusterstate", []string{"api/pb", "internal/schema/...", "internal/security/redact"}},
 	{"api/rest", []string{"api", "api/clusterstate", "api/pb", "internal/schema", "internal/security/certs", "internal/settings"}},
 
-	// Roles never import each other; only server composes segment, ingest and
-	// query.
+	// The controller, server and broker never import each other. Only the server combines segment,
+	// ingest and query.
 	{"controller", []string{"controller/...", "api/...", "segment", "segment/format", "internal/..."}},
 	{"server", []string{"server/...", "api/...", "segment", "segment/...", "ingest", "ingest/...", "query/...", "internal/..."}},
 	{"broker", []string{"broker/...", "api/...", "segment", "query/...", "internal/..."}},
-	// Tables in memory for the tests of the broker's packages.
+	// This test-only package provides in-memory tables for the broker's tests, so it may import the
+	// storage packages.
 	{testTables, []string{"broker/...", "api/...", "segment", "segment/build", "segment/immutable", "segment/mutable", "query/...", "internal/..."}},
 }
 
@@ -192,8 +194,8 @@ func TestNodeWithoutDemo(t *testing.T) {
 	}
 }
 
-// TestProductionBinaryWithoutBenchmarks keeps the benchmarks in cmd/alluvium-bench, and test support
-// in the tests.
+// TestProductionBinaryWithoutBenchmarks checks that cmd/alluvium depends on neither the benchmarks
+// nor any test support package.
 func TestProductionBinaryWithoutBenchmarks(t *testing.T) {
 	seen := dependencies(t, "cmd/alluvium")
 	if !seen[module+"internal/node"] {
@@ -248,7 +250,7 @@ func check(t *testing.T, from, to string, r rule) {
 		}
 	}
 	if !strings.HasSuffix(r.prefix, "/") && strings.HasPrefix(to, r.prefix+"/") {
-		return // own subpackages
+		return // a package may always import its own subpackages
 	}
 	t.Errorf("%s must not import %s", from, to)
 }

@@ -37,8 +37,9 @@ var statementPackages = []string{
 	"broker/session", "broker/settings", "broker/stmt", "broker/stmt/*", "broker/txn",
 }
 
-// TestOneWayToRunAQuery keeps the queries of a session on the path that flushes the write buffer,
-// and keeps internal queries from being assembled as SQL text.
+// TestOneWayToRunAQuery restricts which functions may parse, compile and run queries. This ensures
+// that every query first flushes the transaction's write buffer, and that internal queries are not
+// assembled as SQL text.
 func TestOneWayToRunAQuery(t *testing.T) {
 	want := map[string][]string{
 		"compiler.Prepare": {"Compile"},
@@ -85,7 +86,8 @@ func TestOneWayToRunAQuery(t *testing.T) {
 // wrapper that lacks an optional method changes behavior without a compile error, so the method
 // belongs in the main interface.
 func TestNoOptionalInterfaces(t *testing.T) {
-	// This assertion is mandatory: it panics if the method is missing.
+	// An assertion to this interface is allowed, because it panics instead of silently falling back
+	// if the method is missing.
 	allowed := []string{"catalog.Viewer"}
 
 	positions, interfaces := token.NewFileSet(), map[string]bool{}

@@ -1,5 +1,7 @@
-// Package filemem charges the memory of file readers to the process's decode pool. Exceeding a
-// Budget is an error that depends only on the file, whereas a Reservation waits for other readers.
+// Package filemem charges the memory of file readers to the decode pool, the process-wide memory
+// limit for decoding ingested data. A Reservation waits for other readers when the pool is
+// exhausted. A Budget is a fixed limit for one reader, so exceeding it is an error that depends
+// only on the file.
 package filemem
 
 import (

@@ -210,7 +210,8 @@ func (a *Assembler) appendEntries(dst []byte, v *valueCursor, rep int) (_ []byte
 	}
 }
 
-// appendNext consumes an entry that has a value.
+// appendNext appends the cursor's next value, which must not be NULL, as JSON and advances the
+// cursor.
 func (a *Assembler) appendNext(dst []byte, c *leafCursor) ([]byte, error) {
 	v, i := &c.Native, c.value
 	if c.ByID {

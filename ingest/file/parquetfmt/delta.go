@@ -149,9 +149,9 @@ func appendDeltaLengths(v *column.Vector, b []byte, n int) error {
 	return nil
 }
 
-// appendDeltaStrings appends n DELTA_BYTE_ARRAY values, each a prefix of the
-// one before and a suffix. Shared prefixes can be far longer than the page, so reserve is called
-// with their lengths.
+// appendDeltaStrings appends n DELTA_BYTE_ARRAY values. Each is stored as the length of the prefix
+// that it shares with the previous value, plus a suffix. The expanded prefixes can be far larger
+// than the page, so reserve is called with each prefix length.
 func appendDeltaStrings(v *column.Vector, b []byte, n int, reserve func(int) error) error {
 	prefixes, b, err := readDeltas(b, n)
 	if err != nil {
@@ -181,8 +181,8 @@ func appendDeltaStrings(v *column.Vector, b []byte, n int, reserve func(int) err
 	return nil
 }
 
-// appendSplit appends n BYTE_STREAM_SPLIT values: the first bytes of all, the
-// second bytes of all, and so on.
+// appendSplit appends n BYTE_STREAM_SPLIT values. That encoding stores the first byte of every
+// value, then the second byte of every value, and so on.
 func appendSplit(v *column.Vector, b []byte, n int, t parquet.Type, length int) error {
 	width := fixedWidth(t, length)
 	if width <= 0 || bits.Len(uint(n)) > 31 || len(b) != n*width {

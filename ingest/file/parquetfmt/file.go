@@ -20,11 +20,11 @@ type ReaderAt interface {
 // File is the metadata of a Parquet file. It is immutable.
 type File struct {
 	Root   *Node
-	Groups []int64 // rows of each row group
+	Groups []int64 // row count of each row group
 	Rows   int64
 
 	r      ReaderAt
-	chunks [][]columnChunk // by row group and leaf
+	chunks [][]columnChunk // indexed by row group, then by leaf column
 }
 
 // Open reads the footer of a file of size bytes. The caller keeps r open while it reads pages.

@@ -29,7 +29,7 @@ const (
 	dataPageV2     = 3
 )
 
-// byteStreamSplit is the one encoding that the library has no name for.
+// byteStreamSplit is the BYTE_STREAM_SPLIT encoding, for which the Arrow library has no constant.
 const byteStreamSplit parquet.Encoding = 9
 
 // pageHeader is a PageHeader of parquet.thrift, merged with the header of its page type.
@@ -104,7 +104,7 @@ type PageDecoder struct {
 	left  int64  // number of entries in Rest
 
 	Budget               *filemem.Budget
-	dictBytes, pageBytes int // charged for the dictionary and for the current page
+	dictBytes, pageBytes int // memory charged to Budget for the dictionary and for the current page
 	buf                  []byte
 
 	Dict *column.Vector // nil without a dictionary page
@@ -365,12 +365,14 @@ func (d *PageDecoder) decompress(src []byte, size int) ([]byte, error) {
 
 var errPageSize = errors.New("page does not decompress to its declared size")
 
-// zstdPages never decodes beyond the capacity of its destination.
+// zstdPages returns the shared zstd decoder, which never decodes beyond the capacity of its
+// destination.
 var zstdPages = sync.OnceValues(func() (*zstd.Decoder, error) {
 	return zstd.NewReader(nil, zstd.WithDecodeAllCapLimit(true), zstd.WithDecoderConcurrency(0))
 })
 
-// decompressPage fills dst exactly. No codec allocates the size that src itself declares.
+// decompressPage decompresses src, which must fill dst exactly. Sizes declared inside src are
+// untrusted and never used to allocate memory.
 func decompressPage(codec compress.Compression, dst, src []byte) error {
 	switch codec {
 	case compress.Codecs.Snappy:

@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// nativeType is the type of the vector that holds a physical type's values as
-// they are in the file. INT96 is kept as 12 bytes, as are all fixed lengths.
+// nativeType returns the vector type that holds values of a physical type without conversion. INT96
+// and fixed-length byte arrays stay raw bytes.
 func nativeType(t parquet.Type) schema.Type {
 	switch t {
 	case parquet.Types.Boolean:

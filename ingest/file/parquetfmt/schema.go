@@ -113,7 +113,7 @@ func readPair(r *thriftReader, first, second func()) {
 	})
 }
 
-// tickNanos is the length of each member of the TimeUnit union.
+// tickNanos maps the field IDs of Parquet's TimeUnit union to the unit's duration in nanoseconds.
 var tickNanos = map[int64]int64{1: 1_000_000, 2: 1000, 3: 1}
 
 func readTimeType(r *thriftReader, kind LogicalKind) annotation {
@@ -205,7 +205,7 @@ type Node struct {
 	Unsupported error
 }
 
-// Leaf describes a column chunk.
+// Leaf describes a primitive column of the schema. Each row group has one column chunk per Leaf.
 type Leaf struct {
 	index          int // position among the chunks of a row group
 	Physical       parquet.Type

@@ -14,7 +14,7 @@ const maxConsumers = 20
 type consumer struct {
 	name, arn string
 	active    time.Time                // when the status changes from CREATING to ACTIVE
-	latest    map[string]*subscription // by shard
+	latest    map[string]*subscription // most recent subscription, by shard ID
 }
 
 // SetConsumerDelay sets how long new consumers stay in the CREATING state.

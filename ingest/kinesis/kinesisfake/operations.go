@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// operations are called with the server's lock held.
+// operations maps Kinesis API operations to their handlers, which are called with Server.mu held.
 var operations = map[string]func(*Server, json.RawMessage) (any, error){
 	"CreateStream":             operation((*Server).createStream),
 	"DeleteStream":             operation((*Server).deleteStream),

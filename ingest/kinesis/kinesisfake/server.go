@@ -31,12 +31,12 @@ type Server struct {
 	calls      map[string]int
 	generation int  // iterators of earlier generations have expired
 	pageSize   int  // shards on one page of ListShards, 0 for all
-	limited    bool // see LimitReads
+	limited    bool // enforce AWS's read limits; see LimitReads
 	delay      time.Duration
-	short      bool // see ShortNumbers
-	endless    bool // see HideEnds
+	short      bool // generate short sequence numbers; see ShortNumbers
+	endless    bool // never signal the end of a closed shard; see HideEnds
 
-	failing       map[string]string  // error codes of all calls, by operation
+	failing       map[string]string  // error code with which every call fails, by operation
 	roles         map[string]string  // external ids, by ARN
 	sessions      map[string]session // by access key
 	skew          time.Duration

@@ -27,7 +27,7 @@ type shard struct {
 	number       uint64
 	parent       string
 	adjacent     string
-	lowest       *big.Int // hash keys, inclusive
+	lowest       *big.Int // lowest and highest are the inclusive hash key range
 	highest      *big.Int
 	base         *big.Int
 	first        uint64 // stream.counter when the shard was opened
@@ -82,7 +82,7 @@ func (s *stream) scale(sh *shard) {
 		return
 	}
 	middle := new(big.Int).Add(sh.lowest, sh.highest)
-	_ = s.split(sh, middle.Rsh(middle, 1).Add(middle, big.NewInt(1))) // a shard with one hash key cannot be split
+	_ = s.split(sh, middle.Rsh(middle, 1).Add(middle, big.NewInt(1))) // fails only for a shard with a single hash key, which stays unsplit
 }
 
 func (s *stream) addShard(lowest, highest *big.Int, parent, adjacent string) *shard {

@@ -132,7 +132,8 @@ func (c *canonicalizer) literal(i int, word string) int {
 	return i + len(word)
 }
 
-// digits skips one or more digits.
+// digits skips a run of digits and returns the position after it, or -1 if there is no digit at
+// start.
 func (c *canonicalizer) digits(start int) int {
 	i := start
 	for c.peek(i)-'0' <= 9 {
@@ -328,7 +329,8 @@ func (c *canonicalizer) keyOf(m memberSpan) []byte {
 	return c.src[m.keyAt:][:m.keyLen]
 }
 
-// sortSpans is a stable sort by key. Most objects are small, and their keys differ in length.
+// sortSpans sorts object members stably by key. It uses insertion sort with an inline length
+// comparison where it can, because most objects are small and their keys differ in length.
 func (c *canonicalizer) sortSpans(members []memberSpan) {
 	const maxInsertionSort = 24
 	if len(members) > maxInsertionSort {

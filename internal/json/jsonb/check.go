@@ -33,7 +33,8 @@ func Check(doc []byte) error {
 	return err
 }
 
-// check adds the growth of doc's numbers to growth.
+// check is like Check. It also returns growth plus the number of bytes that expanding the exponents
+// of doc's numbers would add.
 func check(doc []byte, growth int) (_ int, err error) {
 	for i := 0; i < len(doc) && err == nil; i++ {
 		switch start := i; {

@@ -165,7 +165,8 @@ const maxDigits = 1000
 // number formats n like a PostgreSQL numeric. A number that would exceed maxDigits is unchanged;
 // Check rejects it in new input.
 func number(n json.Number) string {
-	// Parsing expands the number, which takes milliseconds for an exponent that is clearly too large.
+	// Return early if the exponent is clearly too large, because parsing would spend milliseconds
+	// on expanding the number.
 	if mantissa, exponent, ok := strings.Cut(strings.ToLower(n.String()), "e"); ok && strings.ContainsAny(mantissa, "123456789") {
 		if e, err := strconv.Atoi(exponent); err == nil && e > maxDigits+2*len(n) {
 			return n.String()

@@ -25,8 +25,8 @@ func AppendOrderKey(dst, doc []byte) []byte {
 	if string(doc) == "[]" {
 		return append(dst, orderEmptyArray)
 	}
-	// A container sorts by its length first, so its key starts with a counter. counters holds the
-	// position of that counter for each open container.
+	// Arrays and objects sort by their element count first, so their keys start with that count.
+	// counters holds the position of the count in dst for each open array or object.
 	counters := make([]int, 0, 16)
 	for len(doc) > 0 {
 		var token []byte

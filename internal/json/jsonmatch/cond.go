@@ -35,7 +35,7 @@ type Test interface {
 }
 
 type (
-	// Exists passes every scalar.
+	// Exists matches every scalar, and so tests only that the path has a value.
 	Exists struct{}
 	// Equals matches the strings in Values. Not negates it.
 	Equals struct {
@@ -86,8 +86,8 @@ func (r *Range) Match(text []byte) bool {
 	return in != r.Not
 }
 
-// compareBound compares text with b, and returns absent if b is nil. ok is false if only the bound
-// is numeric.
+// compareBound compares text with b. If b is nil, it returns the argument absent as the result. ok
+// is false if the bound is a number but text is not.
 func compareBound(text []byte, b *Bound, absent int) (c int, ok bool) {
 	switch {
 	case b == nil:

@@ -86,7 +86,9 @@ func anyForm(c *Cond, forms []uint64) bool {
 	return slices.ContainsFunc(forms, func(f uint64) bool { return c.holds(f, forms) })
 }
 
-// holds evaluates the condition for one flattened form. NOT considers all forms.
+// holds evaluates the condition for one flattened form of a document (one choice of an element from
+// each array), given as the bit set of the tests that it passes. NOT is true only if none of the
+// forms satisfies its operand.
 func (c *Cond) holds(form uint64, forms []uint64) bool {
 	switch c.Op {
 	case OpTest:
@@ -111,8 +113,9 @@ func (c *Cond) holds(form uint64, forms []uint64) bool {
 
 var nothing = []uint64{0}
 
-// forms evaluates the tests below n on each flattened form of value. It returns the distinct bit
-// sets of passed tests, of which there is at least one.
+// forms evaluates the tests below n on each flattened form of value, that is, for each choice of
+// one element per array. It returns the distinct bit sets of passed tests, of which there is at
+// least one.
 func (n *pathNode) forms(value []byte) ([]uint64, error) {
 	i := jsontext.SkipSpace(value, 0)
 	if i >= len(value) {
@@ -137,8 +140,8 @@ func (n *pathNode) forms(value []byte) ([]uint64, error) {
 	return []uint64{passed}, nil
 }
 
-// objectForms returns the cross product of the flattened forms of the object members that the
-// condition references.
+// objectForms returns the test results (see forms) for an object: the cross product of the results
+// of the members that the condition references.
 func (n *pathNode) objectForms(value []byte) (out []uint64, err error) {
 	out = nothing
 	for _, m := range n.members {

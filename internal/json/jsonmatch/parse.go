@@ -304,7 +304,8 @@ func (p *parser) like(neg bool) (Test, error) {
 	return &Matches{Pattern: re, Not: neg}, nil
 }
 
-// likePattern translates % and _ with \ as the escape.
+// likePattern converts a SQL LIKE pattern, with a backslash as its escape character, to a regular
+// expression.
 func likePattern(s string) string {
 	var b strings.Builder
 	b.WriteString(`(?s)^`)

@@ -157,7 +157,8 @@ func (m *Meter) Run(ctx context.Context, propose Propose, log *slog.Logger) {
 		ctx, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
 		if err := m.Report(ctx, propose); err != nil {
-			log.Debug("could not report table usage to the controllers", "err", err) // /health reports the outage
+			// Debug level is enough, because /health already reports unreachable controllers.
+			log.Debug("could not report table usage to the controllers", "err", err)
 		}
 	}
 	backoff := retry.Backoff{Min: firstPeriod, Max: Period}

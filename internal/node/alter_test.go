@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// A change that converts or validates all rows must not commit if it has missed a row.
+// An ALTER TABLE that converts or validates all rows must not commit if it has missed a
+// concurrently written row.
 func TestAlterConflictsWithConcurrentWrites(t *testing.T) {
 	n := sharedNode(t)
 	ddl, writer := connect(t, n), connect(t, n)

@@ -158,7 +158,8 @@ func TestDashboardsAreLimitedToTheirAuthor(t *testing.T) {
 	listed(true)
 	f.expectHTTP("admin", panel, "{}", "4711", true)
 
-	// A new user of the same name neither owns the dashboard nor lends it any privileges.
+	// A new user who reuses the dropped author's name does not own the dashboard, and its queries
+	// do not run with that user's privileges.
 	run(t, f.admin, "DROP OWNED BY eve", "DROP USER eve")
 	f.newUser("eve", "IN ROLE pg_read_all_data")
 	f.expectHTTP("eve", "GET /v1/dashboards", "", "bait", false)

@@ -58,7 +58,8 @@ func (c *s3Cluster) until(what string, done func() (bool, any)) {
 	})
 }
 
-// A clone is a consistent snapshot with unique keys, despite concurrent transactions.
+// cloneUnderWrites checks that a clone taken during concurrent transactions is a consistent
+// snapshot and still enforces its primary key.
 func cloneUnderWrites(t *testing.T) {
 	c := newS3Cluster(t)
 	c.exec(`CREATE TABLE accounts (id int PRIMARY KEY, balance bigint)`)
@@ -104,12 +105,12 @@ func cloneOfTemporal(t *testing.T) {
 	c.exec(`ROLLBACK TABLE rates TO VERSION 2`)
 	c.exec(`ALTER TABLE rates ADD COLUMN note text`)
 	c.post("/v1/tables/rates/backup", `{"name":"b"}`)
-	c.post("/v1/tables/rates/clone", `{"name":"twin"}`) // commit 6
+	c.post("/v1/tables/rates/clone", `{"name":"twin"}`) // creates commit 6, which is checked below
 	c.eventually("SELECT sum(rate)::bigint FROM twin", 21)
 	put("rates", 3, 4000)
 	put("twin", 3, 50000)
 	c.exec(`ROLLBACK TABLE rates TO VERSION 1`)
-	c.post("/v1/tables/twin/clone", `{"name":"third"}`) // commit 10
+	c.post("/v1/tables/twin/clone", `{"name":"third"}`) // creates commit 10, which is checked below
 	c.exec(`DROP TABLE rates; DROP TABLE twin`)
 	c.post("/v1/backups/b/restore", ``)
 	c.restart()
@@ -136,7 +137,8 @@ SELECT string_agg(message, ', ' ORDER BY commit) FROM system.commits WHERE commi
 	c.is("SELECT sum(rate)::bigint FROM third", 320)
 }
 
-// Copies of a table with buckets have the rows, deletions and keys of every bucket.
+// cloneOfBuckets checks that clones and restored backups of a hash-bucketed table keep the rows,
+// deletions and keys of every bucket.
 func cloneOfBuckets(t *testing.T) {
 	c := newS3Cluster(t)
 	c.s3.Put("in", "a.json", `{"id":1,"n":1}`)
@@ -161,7 +163,8 @@ func cloneOfBuckets(t *testing.T) {
 	}
 }
 
-// A branch of a temporal table resumes at the source table's stream position.
+// branchOfTemporal checks that a branch (a clone that keeps ingesting) of a temporal table resumes
+// at the source table's stream position.
 func branchOfTemporal(t *testing.T) {
 	c := newS3Cluster(t)
 	c.s3.Put("in", "a.json", `{"id":1,"n":1,"vf":"2024-01-01"}`)

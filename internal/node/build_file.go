@@ -24,8 +24,9 @@ import (
 	"github.com/alluviumdb/alluvium/server/load"
 )
 
-// buildFile lists the input files of a controller's load and has a server build their segments. It
-// returns the segment names, and messages about unknown columns and rejected rows.
+// buildFile runs a batch load for the controller: it lists the input files and has a server build
+// segments from them. It returns the segment names, and warnings about unknown columns and rejected
+// rows.
 func (n *Node) buildFile(ctx context.Context, l *loads.FileLoad) (names, unused []string, err error) {
 	opt := file.Options{S3: n.s3Options(), FS: n.temp, Null: l.Null, Header: l.Header}
 	if opt.Format, err = file.ParseFormat(l.Format); err != nil {
@@ -83,7 +84,7 @@ func (n *Node) inputsOf(ctx context.Context, l *loads.FileLoad, opt *file.Option
 	}
 	for _, f := range l.Files {
 		in := file.Input{Path: f.Path, Format: file.Format(f.Format), Bytes: f.Bytes, Version: f.Version}
-		if f.Source.URI != "" { // a pushed segment has no source
+		if f.Source.URI != "" { // a segment uploaded by a client has no batch source
 			place, err := n.sourceLocation(f.Source)
 			if err != nil {
 				return nil, err
@@ -111,7 +112,8 @@ func (n *Node) sourceLocation(s schema.BatchSource) (string, error) {
 	return resolveInDir(n.cfg.CopyDir, strings.TrimPrefix(s.URI, "file://"))
 }
 
-// findFiles lists the files of a source that a table's config names.
+// findFiles lists the files of a table's batch ingestion source, applying its include and exclude
+// patterns.
 func (n *Node) findFiles(ctx context.Context, s schema.BatchSource) (out []loads.BatchFile, err error) {
 	place, err := n.sourceLocation(s)
 	if err != nil {

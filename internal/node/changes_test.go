@@ -23,11 +23,13 @@ func TestChangedRows(t *testing.T) {
 	t.Parallel()
 	c := newBatchCluster(t)
 	load := c.begin(`{"key":"files","mode":"append"}`)
-	c.stage(load, "day1", 98, 1, day(1)) // 14 of each city
+	c.stage(load, "day1", 98, 1, day(1)) // 14 rows for each of the 7 cities
 	c.commit(load, 1)
 	c.eventually("SELECT count(*) FROM sales", 98)
 	conn := c.connect()
-	stop := c.watch(98, 84, 154, 224, 294, 364) // the values after 98 are the valid sums over the rows with the largest n
+	// Readers must always see a total of 98. The other allowed values are the sums over the rows
+	// with the largest n, after each of the five transactions.
+	stop := c.watch(98, 84, 154, 224, 294, 364)
 	for range 5 {
 		script(t, conn, "BEGIN", "UPDATE sales SET n = n + 5 WHERE city = 'city 2'", "UPDATE sales SET n = n - 5 WHERE city = 'city 5'", "COMMIT")
 	}
@@ -81,7 +83,8 @@ func script(t *testing.T, conn *pgx.Conn, statements ...string) {
 	}
 }
 
-// randomChange returns a statement, and the rows after it.
+// randomChange returns a random DML statement and the rows that the table should hold after it has
+// run.
 func randomChange(rng *rand.Rand, rows []salesRow) (string, []salesRow) {
 	city, n := fmt.Sprintf("city %d", rng.IntN(7)), int64(rng.IntN(20)-10)
 	rows = slices.Clone(rows)

@@ -23,7 +23,8 @@ const clusterIDHeader = "alluvium-cluster-id"
 // cluster can reject them.
 type clusterFence struct{ id atomic.Pointer[string] }
 
-// clusterID returns "" until a watch has reported the ID.
+// clusterID returns the cluster ID, or "" until the first Watch stream from a controller has
+// delivered it.
 func (f *clusterFence) clusterID() string {
 	if id := f.id.Load(); id != nil {
 		return *id
@@ -46,7 +47,7 @@ func (f *clusterFence) learnID(ctx context.Context, desc *grpc.StreamDesc, conn 
 	return &firstWatch{stream, f}, nil
 }
 
-// firstWatch records the cluster ID of a watch.
+// firstWatch wraps a Watch stream and stores the first cluster ID that it receives in fence.
 type firstWatch struct {
 	grpc.ClientStream
 	fence *clusterFence

@@ -100,7 +100,7 @@ func prefixOf(path string) string {
 	return path + "/"
 }
 
-// parquetInput describes an object to the file reader.
+// parquetInput returns the arguments with which package file reads a Parquet object.
 func parquetInput(store objstore.Store, object objstore.Info) (file.Input, file.Options) {
 	bucket, _ := store.(copyBucket)
 	return file.Input{

@@ -144,7 +144,8 @@ func TestDebeziumChanges(t *testing.T) {
 	awaitTextRows(t, c.connect(), query, "1|1|new")
 }
 
-// TestIngestionMismatches reports names that do not match, until the table is fixed.
+// TestIngestionMismatches checks that system.ingestion_mismatches lists record fields and columns
+// whose names do not match, until the table is fixed.
 func TestIngestionMismatches(t *testing.T) {
 	conn := connect(t, sharedNode(t))
 	producer, brokers := fakeKafka(t, kfake.SeedTopics(1, "visits"))
@@ -159,8 +160,8 @@ func TestIngestionMismatches(t *testing.T) {
 	script(t, conn, "DROP TABLE mismatched")
 }
 
-// sourceColumns are the columns of the source tables after the key, each with an expression that
-// gives a random value. Long values are stored out of line, so that events omit them.
+// sourceColumns lists the non-key columns of the PostgreSQL source tables, each with an expression
+// for a random value. Long values are TOASTed, so change events omit them if they are unchanged.
 var sourceColumns = []struct{ name, typ, random string }{
 	{"changed", "timestamptz NOT NULL", "'2020-01-01'::timestamptz + random() * interval '2000 days'"},
 	{"token", "uuid NOT NULL", "md5(random()::text)::uuid"},
@@ -308,12 +309,12 @@ func TestDebeziumConnector(t *testing.T) {
 		}
 		awaitTextRows(t, conn, "SELECT table_name, reason FROM system.ingestion_errors")
 	}
-	change(50) // for the initial snapshot
+	change(50) // rows for the connector's initial snapshot
 	relayDebezium(t, producer)
 	const rounds = 10
 	for round := range rounds {
 		change(*debeziumChanges / rounds)
-		if round%3 == 0 { // while events arrive
+		if round%3 == 0 { // seal the segments while events are arriving
 			c.do("POST", "/tables/items/forceCommit", nil, nil)
 		}
 		compare()

@@ -53,7 +53,8 @@ func plaintextFiles(t *testing.T, dir string) (found []string) {
 type secrets struct {
 	*s3Cluster
 	produce func(...*kgo.Record)
-	// written and streamed are the rows so far, numbered from 1 on.
+	// written and streamed count the rows added so far through SQL and through Kafka. Rows are
+	// numbered from 1.
 	written, streamed int64
 }
 
@@ -67,7 +68,8 @@ func newSecrets(c *s3Cluster, key string) *secrets {
 	return &secrets{s3Cluster: c, produce: produce}
 }
 
-// add writes rows inline through the Raft log, as staged blocks, and to the stream.
+// add writes rows by all three paths: a small INSERT (stored in the Raft log), a large INSERT
+// (staged on the servers) and Kafka.
 func (s *secrets) add() {
 	s.t.Helper()
 	for _, rows := range []int64{1, 3000} {
@@ -105,7 +107,8 @@ func (s *secrets) nothingInClear(when string) {
 	}
 }
 
-// locked waits until the tables are locked, and checks that errors state the reason.
+// locked waits until both tables are locked because their encryption key is unavailable, and checks
+// that the error messages say so.
 func (s *secrets) locked(key, state string) {
 	s.t.Helper()
 	s.eventually(fmt.Sprintf("SELECT count(*) FROM system.keys WHERE key = '%s' AND state = '%s' AND locked_since IS NOT NULL", key, state), 2)

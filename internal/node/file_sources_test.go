@@ -80,7 +80,8 @@ func TestFileSourcesAgree(t *testing.T) {
 		}
 	}
 
-	// A directory supplies only a column that the file lacks. The value of id= is never used.
+	// A partition directory such as city=Oslo supplies a value only if the file lacks that column.
+	// All files have an id, so id=x is never used.
 	cities := arrow.NewSchema([]arrow.Field{
 		{Name: "id", Type: arrow.PrimitiveTypes.Int32}, {Name: "city", Type: arrow.BinaryTypes.String, Nullable: true},
 	}, nil)

@@ -7,8 +7,9 @@ import (
 )
 
 // ballastBytes is the size of the GC ballast. The collector runs when the heap has doubled, so a
-// live heap of 10 MB would be collected every 10 MB, at a quarter of the CPU time of small queries.
-// The ballast counts as live, but is never touched and so uses no physical memory.
+// live heap of 10 MB would be collected after every 10 MB of allocation, which costs small queries
+// a quarter of their CPU time. The ballast counts as live, but is never touched and so uses no
+// physical memory.
 const ballastBytes = 64 << 20
 
 // controllerGCPercent is the GOGC of a dedicated controller. Its heap is large and cheap to scan,

@@ -36,11 +36,12 @@ const (
 )
 
 func TestMain(m *testing.M) {
-	// Most tests wait for background loops of the roles, so more of them than there are cores can
-	// run at once. -parallel on the command line still wins.
+	// Most tests spend their time waiting for background loops, so run more tests in parallel than
+	// there are cores. A -parallel flag on the command line overrides this.
 	flag.Set("test.parallel", strconv.Itoa(3*runtime.GOMAXPROCS(0)))
 	for name, value := range map[string]string{
-		// For the S3 and KMS fakes. Parallel tests cannot call t.Setenv.
+		// Credentials for the S3 and KMS fakes are set here because parallel tests cannot call
+		// t.Setenv.
 		"AWS_ACCESS_KEY_ID": "test", "AWS_SECRET_ACCESS_KEY": "test",
 		// Without GOGC, StartController makes the whole process collect garbage every 15 % of growth.
 		"GOGC": "100",
@@ -68,7 +69,8 @@ func testConfig(t testing.TB) Config {
 	return cfg
 }
 
-// ephemeralConfig is testConfig for a node that does not restart.
+// ephemeralConfig is like testConfig but listens on arbitrary ports, so the node cannot be
+// restarted.
 func ephemeralConfig(dir string) Config {
 	const anyPort = "127.0.0.1:0"
 	return Config{
@@ -238,7 +240,7 @@ func dial(t testing.TB, url string) (conn *pgx.Conn) {
 	return conn
 }
 
-// sqlState returns the SQLSTATE of an error, "" without one.
+// sqlState returns the SQLSTATE of err, its message if it has no SQLSTATE, or "" if err is nil.
 func sqlState(err error) string {
 	var e *pgconn.PgError
 	if errors.As(err, &e) {
@@ -259,7 +261,8 @@ func one[T any](t *testing.T, conn *pgx.Conn, sql string, args ...any) (v T) {
 	return v
 }
 
-// checkAnswer returns an error unless a statement has the given result, in the format of answer.
+// checkAnswer runs sql and returns an error unless the result, formatted by the answer helper,
+// equals want.
 func checkAnswer(conn *pgx.Conn, sql, want string) error {
 	if got := answer(conn, sql); got != want {
 		return fmt.Errorf("%s: got %q, want %q", sql, got, want)
@@ -267,7 +270,7 @@ func checkAnswer(conn *pgx.Conn, sql, want string) error {
 	return nil
 }
 
-// awaitAnswer repeats a statement until it has the given result, in the format of answer.
+// awaitAnswer retries sql until its result, formatted by the answer helper, equals want.
 func awaitAnswer(t testing.TB, conn *pgx.Conn, sql, want string) {
 	t.Helper()
 	testutil.Eventually(t, func() error { return checkAnswer(conn, sql, want) })
@@ -344,7 +347,7 @@ func newLogRecorder() logRecorder {
 	return logRecorder{slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelWarn}), log}
 }
 
-// syncBuffer is a buffer that a log is written to while it is read.
+// syncBuffer is a log destination that is safe for concurrent reads and writes.
 type syncBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer

@@ -91,7 +91,9 @@ func TestHybridTable(t *testing.T) {
 		t.Errorf("the OFFLINE half has %d rows", got)
 	}
 	c.eventually("SELECT count(*) FROM system.tables WHERE time_boundary = '2024-01-05 00:00:00.000099'", 2)
-	produceDays(t, broker, 1) // These rows are late: no query on the hybrid table sees them.
+	// These rows arrive late, with times before the time boundary, so queries on the hybrid table
+	// do not see them.
+	produceDays(t, broker, 1)
 	c.eventually(`SELECT count(*) FROM "sales_REALTIME"`, 500)
 	c.do("POST", "/tables/sales/forceCommit", nil, nil)
 	c.eventually(`SELECT count(*) FROM system.segments WHERE min_time < '2024-01-02' AND errors::text LIKE '%late rows%'`, 2)

@@ -160,7 +160,8 @@ func indexQueries(i int, table string) []string {
 	return queries
 }
 
-// mustAnswer ends the test unless a statement has the given result, in the format of answer.
+// mustAnswer runs sql and fails the test unless the result, formatted by the answer helper, equals
+// want.
 func mustAnswer(t *testing.T, conn *pgx.Conn, sql, want string) {
 	t.Helper()
 	if err := checkAnswer(conn, sql, want); err != nil {

@@ -229,7 +229,7 @@ func TestDimensionTable(t *testing.T) {
 	c.eventually(groups, 2)
 
 	write("teams/b.csv", "id,wins\n2,100\n")
-	// No pause between the queries: each is a chance to see a half-refreshed table.
+	// Query in a tight loop to maximize the chance of catching a half-refreshed table.
 	for got, deadline := int64(36), time.Now().Add(testutil.Timeout); got == 36; {
 		if got = one[int64](t, conn, points); got != 36 && got != 306 {
 			t.Fatalf("%d points while the table is refreshed", got)

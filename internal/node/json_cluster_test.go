@@ -134,7 +134,8 @@ func TestJSONSubColumnsOnReplicas(t *testing.T) {
 	c.compare()
 }
 
-// TestEncryptedJSONSubColumns checks that sub-columns count toward the limit on decrypted memory.
+// TestEncryptedJSONSubColumns checks that JSON sub-columns (paths stored as separate columns) count
+// toward the limit on decrypted memory.
 func TestEncryptedJSONSubColumns(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()

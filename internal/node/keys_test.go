@@ -116,7 +116,7 @@ func TestPrimaryKeyRaces(t *testing.T) {
 				default:
 					t.Errorf("client %d: %v", c, err)
 				}
-				for { // no increment may be lost
+				for { // retry after serialization failures, so that every increment counts
 					_, err := own.Exec(ctx, "INSERT INTO raced VALUES (1000, 1) ON CONFLICT (id) DO UPDATE SET n = raced.n + 1")
 					if err == nil {
 						break

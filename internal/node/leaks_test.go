@@ -77,7 +77,8 @@ func TestPoliciesBehindViewsOfPinot(t *testing.T) {
 	}
 }
 
-// askFiltered runs sql with a filtered token that ann creates.
+// askFiltered runs sql with a token that the user ann creates, and that restricts table to the rows
+// matching filter.
 func askFiltered(t *testing.T, n *Node, table, filter, sql string) string {
 	t.Helper()
 	var made struct{ Token string }
@@ -124,8 +125,8 @@ func TestOwnFiltersSeeNothingMore(t *testing.T) {
 	}
 }
 
-// A logical table's time boundary does not depend on the rows that one user may see. An ordinary
-// table's name may end in _realtime.
+// The time boundary between a logical table's offline and realtime data must not depend on which
+// rows a user may see. The test also checks that an ordinary table's name may end in _realtime.
 func TestBoundaryUnderPolicies(t *testing.T) {
 	t.Parallel()
 	n := startSecuredNode(t, nil)

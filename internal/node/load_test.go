@@ -116,7 +116,8 @@ func uploadCSV(t testing.TB, controller, table, csv string) {
 // day returns the start of a day of January 2024 in µs.
 func day(d int) int64 { return time.Date(2024, 1, d, 0, 0, 0, 0, time.UTC).UnixMicro() }
 
-// segment builds a segment whose rows all have the given number and the timestamp at.
+// segment builds a segment file of the sales table. Every row has n = number, and the timestamps
+// count up from at in microseconds.
 func (c *batchCluster) segment(name string, rows int, number, at int64) []byte {
 	c.t.Helper()
 	b := &column.Batch{N: rows}

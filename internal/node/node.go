@@ -64,8 +64,8 @@ type Config struct {
 	S3Endpoint  string
 	// Encryption is on when it has a ClusterKey.
 	Encryption Encryption
-	// SigningKey is the key that signs the heads of hash chains, and receipts: file:<path>,
-	// aws-kms:<key>, or "" for none.
+	// SigningKey is the key that signs query receipts and the head of the commit hash chain:
+	// file:<path>, aws-kms:<key>, or "" for none.
 	SigningKey string
 	// CopyDir is the directory that file:// locations may access; "" disables them.
 	CopyDir string
@@ -137,7 +137,7 @@ type Node struct {
 	cfg            Config
 	log            *slog.Logger
 	registry       *prometheus.Registry
-	brokerRegistry *prometheus.Registry // disjoint from registry
+	brokerRegistry *prometheus.Registry // the broker's metrics, which are not in registry
 	started        time.Time
 	// standalone is true if all roles share this process and its data directory.
 	standalone bool
@@ -166,7 +166,7 @@ type Node struct {
 
 	mu      sync.Mutex
 	closers []func(context.Context) // run in reverse order
-	leavers []func()                // mark the roles as not ready
+	leavers []func()                // called first at shutdown, to mark the roles as not ready
 	healths map[string]obs.Health
 	addrs   map[string]string
 	failed  chan error

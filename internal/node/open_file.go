@@ -13,7 +13,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/objstore"
 )
 
-// openFile opens the URI of a segment push. A local file must be inside CopyDir.
+// openFile opens the segment file that a client uploads by URI. A local file must be inside
+// CopyDir.
 func (n *Node) openFile(ctx context.Context, uri string) (io.ReadCloser, error) {
 	u, err := url.Parse(uri)
 	if err != nil {

@@ -59,8 +59,8 @@ func TestPoliciesHold(t *testing.T) {
 	}
 }
 
-// Under membership policies, predicates that can fail are still pushed down, but never see hidden
-// rows.
+// When a row-level security policy looks up the user in a membership table, predicates that can
+// fail are still pushed down, but are never evaluated on hidden rows.
 func TestPoliciesOfMembers(t *testing.T) {
 	t.Parallel()
 	n := startSecuredNode(t, nil)
@@ -92,8 +92,8 @@ func TestPoliciesOfMembers(t *testing.T) {
 	}
 }
 
-// Functions that allow a timing attack are not evaluated on hidden values. Other functions still
-// use dictionaries.
+// Expensive functions must not be evaluated on values that a policy hides, because the run time
+// would leak those values. Cheap functions are still evaluated once per dictionary entry.
 func TestPoliciesByTheClock(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
@@ -191,7 +191,7 @@ func attempt(rng *rand.Rand) string {
 	)
 }
 
-// queryPaths are the query paths under test.
+// queryPaths lists the ways in which each query is run, for example cached or prepared.
 var queryPaths = []struct {
 	name string
 	ask  func(t *testing.T, n *Node, conn *pgx.Conn, sql string) string

@@ -60,7 +60,7 @@ func (n *Node) configureAuth(g *auth.Gate, find func(name string) *pb.User, prop
 // lockOut sets NOLOGIN on a user. The controllers reject this for the last administrator.
 func (n *Node) lockOut(ctx context.Context, u *pb.User, propose metering.Propose) error {
 	if u == nil {
-		return nil // dropped meanwhile
+		return nil // the user was dropped in the meantime
 	}
 	locked := proto.CloneOf(u)
 	locked.NoLogin = true

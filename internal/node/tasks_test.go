@@ -17,7 +17,7 @@ import (
 // taskTimeout bounds the wait for a background task, or for the deletion of files.
 const taskTimeout = 2 * testutil.Timeout
 
-// task begins a task and waits until it is done.
+// task starts a background task, waits until it has succeeded, and returns its number of subtasks.
 func (c *batchCluster) task(path, body string) (pieces int) {
 	c.t.Helper()
 	var res struct {
@@ -37,7 +37,7 @@ func (c *batchCluster) task(path, body string) (pieces int) {
 			c.t.Fatal(err)
 		}
 		if res.Job.Status == "RUNNING" {
-			return fmt.Errorf("the task %s is still running: %s", body, raw) // dumpOnFailure logs the subtasks
+			return fmt.Errorf("the task %s is still running: %s", body, raw) // on timeout, dumpOnFailure logs the state of each subtask
 		}
 		return nil
 	})
@@ -121,7 +121,8 @@ func TestTasksUnderQueries(t *testing.T) {
 	}
 }
 
-// A merge copies the rows that an open transaction has deleted to a new segment.
+// A segment rewrite can copy rows that an open transaction has deleted into a new segment. The
+// transaction must then fail with a serialization error instead of seeing those rows again.
 func TestMergeDoesNotUndoUncommittedDelete(t *testing.T) {
 	testutil.Slow(t)
 	c := sharedCluster(t)

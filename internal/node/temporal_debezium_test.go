@@ -13,10 +13,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// cdcSource is a source table (id, op, body) that emits Debezium events. op numbers the versions.
+// cdcSource simulates a source table (id, op, body) that emits Debezium events. The op column holds
+// a sequence number that is unique to each row version.
 type cdcSource struct {
 	bodies  map[int]string
-	rows    map[int]string // in the format of textRows
+	rows    map[int]string // current rows by id, as "id|op|body"
 	history []string
 	events  []string
 	millis  int
@@ -104,7 +105,8 @@ func TestDebeziumHistory(t *testing.T) {
 		c.try("POST", "/tables/notes/forceCommit", nil)
 	}
 
-	// A restart separates the two events of a key change.
+	// Debezium sends a primary key change as a delete and an insert. Restart the node between the
+	// two events.
 	s.put("r", 8, "moved", false)
 	then, millis := current(), s.millis
 	s.remove(8)

@@ -114,7 +114,8 @@ func TestValidTimeEvery(t *testing.T) {
 			"2024-03-31", "2024-04-30", "2024-05-31"))
 }
 
-// A transaction's snapshot can be older than a timestamp that the transaction reads.
+// FOR SYSTEM_TIME AS OF a timestamp must return the same rows in every transaction, even if the
+// transaction's snapshot is older than that timestamp.
 func TestSystemTimeIsRepeatableAcrossSnapshots(t *testing.T) {
 	n := sharedNode(t)
 	reader, writer := connect(t, n), connect(t, n)

@@ -43,7 +43,8 @@ func (w *world) catchUp() {
 	}
 }
 
-// checkKnown compares all retained commits with the model, and also queries the expired commits.
+// checkKnown queries the table as of every commit. Retained and tagged commits must match the
+// model. Expired commits must fail, except for key 1, which is under a legal hold.
 func (w *world) checkKnown(tagged int) {
 	w.t.Helper()
 	for at := range w.commits {
@@ -79,7 +80,8 @@ func TestTemporalForgets(t *testing.T) {
 	w.exec("ALTER TABLE world RETAIN SYSTEM_TIME '1 second'", "")
 	awaitAnswer(t, w.conn, "SELECT max(committed_at) < now() - interval '1 second' FROM system.commits", "t")
 	w.exec("EXPIRE world", "")
-	w.exec("ALTER TABLE world RETAIN SYSTEM_TIME '10 years'", "") // Otherwise the periodic expiry advances the horizon.
+	// Extend the retention again, or the periodic expiry would remove more history during the test.
+	w.exec("ALTER TABLE world RETAIN SYSTEM_TIME '10 years'", "")
 	w.horizon = int(one[int64](t, w.conn, "SELECT max(from_commit) FROM system.lineage WHERE kind = 'horizon' AND table_name = 'world'"))
 	w.catchUp()
 	for range 12 {
@@ -160,7 +162,8 @@ func (w *world) checkTimesOfRows(tagged int) {
 	}
 }
 
-// checkForgottenFacts checks that nothing before the valid-time horizon is visible.
+// checkForgottenFacts checks that EXPIRE hides the periods that are older than the table's
+// valid-time retention.
 func checkForgottenFacts(t *testing.T, conn *pgx.Conn) {
 	for _, q := range [][2]string{
 		{`CREATE TABLE facts (k int, v text, vf date, vt date, KEY (k), PERIOD FOR VALID_TIME (vf, vt)) WITH SYSTEM VERSIONING RETAIN VALID_TIME '10 years';

@@ -64,7 +64,7 @@ type world struct {
 	t       *testing.T
 	conn    *pgx.Conn
 	rng     *rand.Rand
-	first   int // the commit before the first one of the test
+	first   int // number of the last commit before the test's first write
 	commits [][worldKeys][worldDays]int
 	log     []string
 	horizon int // the oldest retained commit
@@ -334,7 +334,7 @@ func TestTemporal(t *testing.T) {
 
 	n = restart(t, n) // a restart must not change the history
 	w.conn = connect(t, n)
-	testutil.Eventually(t, func() error { // until the server has loaded its segments
+	testutil.Eventually(t, func() error { // retry until the server has loaded its segments
 		_, err := answers(w.conn, "SELECT count(*) FROM rates; SELECT count(*) FROM world; SELECT count(*) FROM constituents")
 		return err
 	})

@@ -129,7 +129,8 @@ func TestTemporalRemoteMaintenance(t *testing.T) {
 	compareRemote(t, c.connect())
 }
 
-// compareRemote checks that the table cold is remote, passes VERIFY and has the results of warm.
+// compareRemote checks that the table "cold" is read from the deep store, passes VERIFY and returns
+// the same results as the local table "warm".
 func compareRemote(t *testing.T, conn *pgx.Conn) {
 	t.Helper()
 	awaitRemote(t, conn, "cold")

@@ -81,7 +81,8 @@ PUT INTO tagged VALUES (2, '2024-01-01', NULL); CREATE TAG 'earlier' AT TAG 'pen
 DROP TAG 'earlier'; DROP TAG 'pending'; DROP TABLE tagged`)
 }
 
-// A table has a provisional name until the transaction that creates it commits.
+// A table has a provisional name until the transaction that creates it commits. Afterwards,
+// system.consumers must show the final name.
 func TestConsumerOfTableCreatedInTransaction(t *testing.T) {
 	conn := connect(t, sharedNode(t))
 	scripted(t, conn, "CREATE TABLE provisional (id int); INSERT INTO provisional VALUES (1); SELECT * FROM provisional")

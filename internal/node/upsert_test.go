@@ -89,7 +89,8 @@ func TestUpsertTable(t *testing.T) {
 	written.compare(t, c.connect())
 }
 
-// A row that is older than the stored one is ignored even if its statement has a newer row too.
+// A partial upsert ignores a row that is older than the stored row, even if the same INSERT also
+// has a newer row for that key.
 func TestPartialUpsertIgnoresLateRowOfStatement(t *testing.T) {
 	conn := connect(t, sharedNode(t))
 	mustAnswer(t, conn, "CREATE TABLE late_partial (id int PRIMARY KEY, n int, s text) WITH (mode = partial_upsert, compare_by = n)", "CREATE TABLE")

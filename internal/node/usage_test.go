@@ -18,7 +18,7 @@ func TestUsage(t *testing.T) {
 
 	const sums = `SELECT string_agg(concat_ws(' ', table_name, tenant, queries, ingested), ', ' ORDER BY table_name) FROM (
 		SELECT table_name, tenant, sum(queries) AS queries, sum(ingested_rows) AS ingested FROM system.usage GROUP BY 1, 2) AS sums`
-	for range 2 { // replayed rows are not counted twice
+	for range 2 { // restart twice, to check that replayed rows are not counted again
 		n = restart(t, n)
 		conn = connect(t, n)
 		if got, want := one[string](t, conn, sums), "a DefaultTenant 2 5000, b DefaultTenant 1 1"; got != want {

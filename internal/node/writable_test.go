@@ -168,7 +168,8 @@ func testWritableUpsertTable(t *testing.T, buckets int) {
 	awaitAnswer(t, conn, shown, f.text())
 }
 
-// awaitValue is awaitAnswer for a query that must not fail in the meantime.
+// awaitValue retries a query until it returns want. Unlike awaitAnswer, it fails the test on the
+// first query error.
 func awaitValue(t *testing.T, conn *pgx.Conn, sql, want string) {
 	t.Helper()
 	testutil.Eventually(t, func() error {

@@ -81,7 +81,7 @@ func TestWrites(t *testing.T) {
 	f("INSERT INTO notes (id) VALUES (3, 4)", "42601")
 	f("INSERT INTO nobody VALUES (3)", "42P01")
 	f("CREATE TABLE numbers (x numeric)", "")
-	f("INSERT INTO numbers VALUES (1), (1e50)", "0A000") // 51 digits
+	f("INSERT INTO numbers VALUES (1), (1e50)", "0A000") // 1e50 has 51 digits, too many to store
 	f("INSERT INTO numbers VALUES (2)", "")
 	if got := one[int64](t, conn, "SELECT sum(x)::bigint FROM numbers"); got != 2 {
 		t.Errorf("the numbers are %d", got)
@@ -239,7 +239,8 @@ func checkCopyFiles(t *testing.T, conn *pgx.Conn, in string) {
 	}
 }
 
-// manyInserts lets clients insert at the same time; each sees its own rows at once.
+// manyInserts inserts from several clients concurrently, and checks that each client reads its own
+// writes.
 func manyInserts(t *testing.T, n *Node) {
 	t.Helper()
 	var wg sync.WaitGroup

@@ -1,5 +1,6 @@
-// Package objstore provides the deep store: immutable objects in S3 or a local directory, addressed
-// by key.
+// Package objstore provides access to immutable objects in S3 or a local directory, addressed by
+// key. Its main use is the deep store, the durable storage for a cluster's segments and backups.
+// Package crypt adds client-side encryption on top of a Store.
 package objstore
 
 import (
@@ -17,7 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/awsconf"
 )
 
-// Errors of stores, checked with errors.Is.
+// Errors that a Store returns. Match them with errors.Is.
 var (
 	// ErrNotFound is returned when there is no object of that key.
 	ErrNotFound = errors.New("object not found")
@@ -80,8 +81,8 @@ type Store interface {
 	// URI returns the full URI of a key. Key is its inverse.
 	URI(key string) string
 	Key(uri string) (string, error)
-	// ClusterKey names the client-side key of objects that are put without one. It is "" if the store
-	// has no client-side encryption; see package crypt.
+	// ClusterKey returns the name of the default key for client-side encryption, or "" if the store
+	// does not encrypt. See package crypt.
 	ClusterKey() string
 	Close() error
 }

@@ -47,7 +47,7 @@ func openS3(ctx context.Context, bucket, prefix string, o Options) (*s3Store, er
 	withStallTimeout(transport.Transport.(*http.Transport), stallTimeout)
 	s := &s3Store{transport: transport, bucket: bucket, prefix: prefix, storage: o.Storage, parts: defaultParts}
 	s.client.Store(s3.NewFromConfig(cfg, func(opt *s3.Options) {
-		// Missing checksums are harmless: stored data has its own.
+		// Do not log responses that lack a checksum. The stored files contain their own checksums.
 		opt.DisableLogOutputChecksumValidationSkipped = true
 		if o.S3Endpoint != "" {
 			opt.BaseEndpoint = aws.String(o.S3Endpoint)

@@ -173,8 +173,8 @@ func (s *s3Store) abort(ctx context.Context, t *target, upload *string, cause er
 	return cause
 }
 
-// Rewrite copies the object onto itself. It repeats the current class and key, because a copy
-// defaults to the bucket's.
+// Rewrite copies the object onto itself. The request always specifies the storage class and KMS
+// key, even if unchanged, because S3 would otherwise reset them to the bucket's defaults.
 func (s *s3Store) Rewrite(ctx context.Context, key string, opts ...PutOption) error {
 	info, err := s.Head(ctx, key)
 	if err != nil {

@@ -26,7 +26,7 @@ func TestStallTimeout(t *testing.T) {
 				return
 			}
 			if r.URL.Path == "/hangs" {
-				io.Copy(io.Discard, conn) // until the client gives up
+				io.Copy(io.Discard, conn) // hang until the client gives up
 				return
 			}
 			io.WriteString(conn, "HTTP/1.1 200 OK\r\nContent-Length: 8\r\n\r\n")

@@ -82,10 +82,10 @@ func (s Storage) with(opts []PutOption) (Storage, error) {
 	return s, nil
 }
 
-// PutEncrypted is Put with server-side encryption, unless sse is "". It returns the resulting
-// Storage, with aliases resolved to ARNs. It fails if an S3-compatible store ignored the
-// encryption, but leaves the object: a replica with an older config may have written it, and it may
-// be the only copy.
+// PutEncrypted is like Put but requests server-side encryption, unless sse is "". It returns the
+// resulting Storage, with key aliases resolved to ARNs. It fails if an S3-compatible store ignored
+// the request, but does not delete the object: a replica with an older config may have written it,
+// and it may be the only copy.
 func PutEncrypted(ctx context.Context, s Store, key string, r io.ReadSeeker, size int64, sse, kmsKey string, opts ...PutOption) (Storage, error) {
 	if err := s.Put(ctx, key, r, size, append(slices.Clip(opts), Encrypted(sse, kmsKey))...); err != nil {
 		return Storage{}, err

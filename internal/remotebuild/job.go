@@ -35,13 +35,13 @@ type Job struct {
 // Result is the result of a successful build.
 type Result struct {
 	Segments []string
-	Warnings []string // about unused columns and rejected rows
+	Warnings []string // messages about unused columns and rejected rows
 }
 
 // Env holds the resources of one build in the calling process.
 type Env struct {
 	Stores *file.Stores
-	FS     vfs.FS // for local inputs and Dir; nil means the operating system's
+	FS     vfs.FS // file system for local inputs and Dir; nil means vfs.OS
 	Dir    string // a temporary directory, which the caller creates and removes
 	// Emit receives each segment file and removes it. Calls are serialized.
 	Emit func(ctx context.Context, name, path string, crc uint32) error
@@ -73,7 +73,7 @@ type chunkWriter struct {
 
 func (w chunkWriter) Write(p []byte) (n int, err error) {
 	for part := range slices.Chunk(p, chunkBytes) {
-		// gRPC may use a message after Send returns.
+		// Clone the data, because gRPC may still use a message after Send returns.
 		if err := w.stream.Send(&pb.BuildChunk{Data: bytes.Clone(part)}); err != nil {
 			return n, err
 		}

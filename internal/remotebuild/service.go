@@ -68,7 +68,7 @@ func (s *Service) Build(r *pb.BuildRequest, out grpc.ServerStreamingServer[pb.Bu
 		if cause := source.failure.Load(); cause != nil {
 			return fmt.Errorf("could not read input from the controller at %s: %w", r.ControllerAddr, api.Plain(*cause))
 		}
-		if errors.Is(err, api.ErrUnavailable) { // not caused by the input
+		if errors.Is(err, api.ErrUnavailable) { // a server problem, such as lack of memory, rather than bad input
 			return err
 		}
 		o.Error = err.Error()
@@ -84,7 +84,8 @@ func (s *Service) Build(r *pb.BuildRequest, out grpc.ServerStreamingServer[pb.Bu
 type inputSource struct {
 	client pb.BuildInputsClient
 	id     string
-	// failure is the last transport error. File readers would report it as an invalid file.
+	// failure is the last transport error. It is recorded here because the file readers would
+	// misreport it as an invalid file.
 	failure atomic.Pointer[error]
 }
 

@@ -99,7 +99,7 @@ func (g *AdmissionQueue) enter(ctx context.Context, q *queue, slots, maxQueued i
 		}
 	}
 	g.mu.Unlock()
-	g.leave(q) // the slot was granted concurrently
+	g.leave(q) // the slot was granted just as ctx ended, so pass it on
 	return context.Cause(ctx)
 }
 

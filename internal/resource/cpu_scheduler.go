@@ -116,7 +116,7 @@ func (t *CPUScheduler) wait(done <-chan struct{}, who priority) bool {
 	}
 	t.mu.Unlock()
 	if i < 0 {
-		t.release() // the slot was granted concurrently
+		t.release() // the slot was granted just as the wait was canceled, so pass it on
 	}
 	return false
 }
@@ -141,8 +141,8 @@ func (t *CPUScheduler) release() {
 	t.grant(next)
 }
 
-// next picks a waiter. must is true if it was picked for its age and preempts regardless of
-// priority.
+// next returns the index of the waiter that should run next. must is true if the oldest waiter was
+// picked to prevent starvation; it then gets the slot regardless of priority.
 func (t *CPUScheduler) next() (i int, must bool) {
 	t.decisions++
 	if t.decisions%oldestEvery == 0 {
@@ -165,7 +165,8 @@ func (t *CPUScheduler) grant(i int) {
 	t.waiting = slices.Delete(t.waiting, i, i+1)
 }
 
-// CPUUsage accumulates the work time of all goroutines of one query, or of one table's backlog.
+// CPUUsage accumulates the work time of all goroutines of one query, or of one table's stream
+// consumers while they catch up.
 type CPUUsage struct {
 	Scheduler *CPUScheduler // nil disables scheduling
 	// Done cancels waits for a slot.
@@ -178,7 +179,8 @@ type CPUUsage struct {
 	used  atomic.Int64 // ns
 }
 
-// Worker is one goroutine of a query. Only that goroutine uses it.
+// Worker holds the CPU slot and measures the work time of one goroutine of a query. It is not safe
+// for concurrent use.
 type Worker struct {
 	Usage   *CPUUsage
 	hasSlot bool
@@ -186,7 +188,8 @@ type Worker struct {
 	spent   time.Duration // work time of the current morsel
 }
 
-// Begin starts a morsel, which should take at most a few milliseconds. It may wait for a slot.
+// Begin starts a morsel, a unit of work that should take at most a few milliseconds. It may wait
+// for a CPU slot.
 func (w *Worker) Begin() {
 	w.spent = 0
 	w.resume()
@@ -210,7 +213,8 @@ func (w *Worker) resume() {
 	w.start = time.Now()
 }
 
-// Reset clears the usage when a new backlog starts.
+// Reset clears the accumulated work time. It is called when stream consumers start on a new
+// backlog.
 func (e *CPUUsage) Reset() { e.used.Store(0) }
 
 // End finishes a morsel and returns its work time.

@@ -63,7 +63,7 @@ func TestSchedulerPrefersShortQueries(t *testing.T) {
 			}
 		})
 	}
-	f(time.Millisecond, time.Millisecond) // within the grace period
+	f(time.Millisecond, time.Millisecond) // short enough to run without a CPU slot
 	f(4*time.Millisecond, 4*time.Millisecond)
 	f(60*time.Millisecond, 90*time.Millisecond) // an equal share of the core would take 300 ms
 }

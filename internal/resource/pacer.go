@@ -56,7 +56,7 @@ func uptime() time.Duration { return time.Since(processStart) }
 // It is safe for concurrent use after Start.
 type Pacer struct {
 	statement    int64
-	last, worked atomic.Int64 // ns
+	last, worked atomic.Int64 // time of the last call and total work so far, in ns
 }
 
 // Start marks the beginning of the work. statement is an ID that must be the same for all parts of
@@ -69,7 +69,8 @@ func (p *Pacer) Start(statement int64) {
 	pacing.latestStart.Store(now)
 }
 
-// Yield is like the function Yield, but does nothing while the work is still short.
+// Yield is like the package-level Yield, but does nothing until this Pacer has seen paceGrace of
+// work.
 func (p *Pacer) Yield() {
 	now := uptime()
 	if p.worked.Load() < int64(paceGrace) {
@@ -95,7 +96,8 @@ func noteContention() {
 // holding a lock that short queries need.
 func Yield() { yieldAt(uptime()) }
 
-// YieldToQueries is Yield for background work, which competes with every statement.
+// YieldToQueries is the variant of Yield for background work. It treats any recently started
+// statement as competition for the cores.
 func YieldToQueries() {
 	noteContention()
 	Yield()

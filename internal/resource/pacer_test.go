@@ -51,7 +51,8 @@ func TestPausesAreBounded(t *testing.T) {
 	}
 }
 
-// The test also fails if a Go release drops the scheduler metrics.
+// TestOverloadPausesLongWork checks that background work pauses when more goroutines are busy than
+// there are cores. It also fails if a Go release removes the scheduler metrics that pacing reads.
 func TestOverloadPausesLongWork(t *testing.T) {
 	defer pacing.contendedUntil.Store(0)
 	AllowPacing()

@@ -21,7 +21,8 @@ type Pool struct {
 	accounts map[*Account]struct{}
 	freed    chan struct{} // closed and replaced on a release if there are waiters
 	waiting  atomic.Int32
-	// reclaimTimeout is how long a statement waits for the victim's memory.
+	// reclaimTimeout is how long a statement waits for a canceled, larger statement to release its
+	// memory.
 	reclaimTimeout time.Duration
 }
 
@@ -30,9 +31,9 @@ func NewPool(size int64) *Pool {
 	return &Pool{size: size, accounts: map[*Account]struct{}{}, freed: make(chan struct{}), reclaimTimeout: 5 * time.Second}
 }
 
-// Open returns a statement's account. A limit of 0 leaves only the pool's. end must cancel the
-// statement, and is called from any goroutine if the statement becomes the victim. Closing done
-// aborts a wait for memory.
+// Open returns the memory account for a new statement. If limit is 0, only the pool's size limits
+// it. end must cancel the statement; the pool calls it, from any goroutine, to reclaim the
+// statement's memory. Closing done aborts a wait for memory.
 func (p *Pool) Open(done <-chan struct{}, limit int64, end func(error)) *Account {
 	a := &Account{pool: p, limit: limit, end: end, done: done}
 	if p != nil {

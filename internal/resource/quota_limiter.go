@@ -22,7 +22,7 @@ type QuotaLimiter struct {
 
 	mu       sync.Mutex // guards the fields below and QuotaCharge.in
 	balances map[balanceKey]*balance
-	sweepAt  int // number of balances that triggers a sweep
+	sweepAt  int // full token buckets are evicted when balances reaches this size
 }
 
 // balanceKey identifies a bucket. It includes the quota's text, so editing a quota resets it.
@@ -30,7 +30,7 @@ type balanceKey struct{ name, written, holder string }
 
 type balance struct {
 	quota   *Quota
-	spent   Cost // not yet refilled
+	spent   Cost // tokens consumed and not yet refilled
 	at      time.Time
 	refused int64
 }
@@ -104,7 +104,7 @@ type QuotaCharge struct {
 	b      *QuotaLimiter
 	payer  Principal
 	quotas []*Quota
-	in     []balanceKey // buckets that have admitted the statement
+	in     []balanceKey // token buckets that have already admitted the statement
 }
 
 // Open returns a statement's QuotaCharge, or nil if no quota applies to p.
@@ -198,7 +198,8 @@ func (t *QuotaCharge) Charge(at TableRef, c Cost) {
 	}
 }
 
-// QuotaStatus is this broker's balance for one quota, holder and measure.
+// QuotaStatus is the state of one token bucket on this broker for one measure. Holder is the user,
+// table or tenant that the bucket belongs to, or "" if it is shared.
 type QuotaStatus struct {
 	Quota   *Quota
 	Holder  string
@@ -206,7 +207,7 @@ type QuotaStatus struct {
 	// Allowed is this broker's share of the quota, and Left the unused part. Left is negative if
 	// the share is overdrawn.
 	Allowed, Left float64
-	Rejected      int64 // statements rejected on any measure
+	Rejected      int64 // statements that the quota rejected, for any of its measures
 }
 
 // Statuses returns the balances of the quotas in r that have been used.

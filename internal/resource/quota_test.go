@@ -73,7 +73,7 @@ func TestQuotaLimiter(t *testing.T) {
 	f(bob, Cost{}, "", shop, TableRef{"items", "shop"})
 	f(root, Cost{}, "", shop)
 	f(root, Cost{}, "queries=4/s", shop)
-	now = now.Add(time.Hour) // the bucket is capped at the amount
+	now = now.Add(time.Hour) // a long idle time refills the token bucket only up to its capacity
 	f(root, Cost{}, "", shop)
 	f(root, Cost{}, "", shop)
 	f(root, Cost{}, "queries=4/s", shop)

@@ -41,9 +41,10 @@ type Rule struct {
 	application string
 	text        string
 	shape       string
-	// rows is the minimum row estimate.
+	// rows restricts the rule to statements that are estimated to scan at least this many rows.
 	rows int64
-	// Slots and Queue limit a lane's running and waiting statements per broker.
+	// Slots and Queue limit the running and the waiting statements of a workload class on each
+	// broker.
 	Slots, Queue int
 }
 
@@ -172,7 +173,7 @@ type Rules struct {
 	Quotas        []*Quota
 }
 
-// None reports whether there are no blocking rules or lanes.
+// None reports whether there are no blocking rules and no workload classes.
 func (r *Rules) None() bool { return r == nil || len(r.Blocks)+len(r.Lanes) == 0 }
 
 // ParseRules extracts the rules from cluster settings. It skips invalid ones, which may come from a

@@ -119,9 +119,9 @@ func (f *SpillFile) Close() {
 	if f == nil || f.f == nil {
 		return
 	}
-	f.f.Close() // the content is discarded
+	f.f.Close() // errors do not matter, because the content is discarded
 	if f.name != "" {
-		f.s.fs.Remove(f.name) // OpenSpill retries on failure
+		f.s.fs.Remove(f.name) // if this fails, the next OpenSpill removes the file
 	}
 	f.s.used.Add(-f.size)
 	f.f, f.size = nil, 0

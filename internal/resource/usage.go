@@ -17,7 +17,7 @@ type Usage struct {
 
 	mu          sync.Mutex // guards the fields below
 	at          time.Time
-	cpu, waited time.Duration // totals at that time
+	cpu, waited time.Duration // cumulative CPU and wait time at the last sample
 	known       bool
 	busy, queue float64
 }

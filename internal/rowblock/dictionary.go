@@ -21,7 +21,7 @@ const (
 
 // dictionary dictionary-encodes string columns, reusing its buffers.
 type dictionary struct {
-	slots []uint64 // upper half: hash; lower half: id + 1, 0 if free
+	slots []uint64 // hash table; upper 32 bits: hash; lower 32 bits: ID + 1, or 0 if free
 	ids   []uint32
 	vals  column.Vector
 	known []uint32 // input dictionary ID to output ID + 1; 0 if unseen
@@ -112,7 +112,7 @@ func (d *dictionary) id(text []byte) uint32 {
 	}
 }
 
-// grow doubles the slots.
+// grow doubles the size of the hash table and reinserts the entries.
 func (d *dictionary) grow() {
 	d.slots = make([]uint64, 2*len(d.slots))
 	mask := uint64(len(d.slots) - 1)

@@ -43,7 +43,7 @@ const digestRows = 4 << 10
 var digesters = sync.Pool{New: func() any { return &digester{sum: sha256.New()} }}
 
 type digester struct {
-	sum interface { // never fails
+	sum interface { // a hash.Hash, whose Write never fails
 		Write([]byte) (int, error)
 		Sum([]byte) []byte
 		Reset()
@@ -98,7 +98,7 @@ func present(v *column.Vector, n int) *column.Vector {
 	return out
 }
 
-// values adds the first n values, of which none is NULL.
+// values hashes the first n values of v, which must not be NULL.
 func (d *digester) values(v *column.Vector, n int) {
 	le := binary.LittleEndian
 	switch v.Kind() {
@@ -161,10 +161,11 @@ func (d *digester) ends(v *column.Vector, n int) (from, to int) {
 	return int(v.Offsets[0]), int(v.Offsets[n])
 }
 
-// longDecimal stands for the scale of a decimal that is written as text.
+// longDecimal is written in place of the scale byte to mark a decimal that is hashed as text.
 const longDecimal = math.MaxUint8
 
-// decimal adds a number without trailing zeros, which depend on the column's scale.
+// decimal hashes a number. It strips trailing zeros first, so that the digest does not depend on
+// the column's scale.
 func (d *digester) decimal(x column.Decimal) {
 	if x.IsSpecial() || !x.Coef.IsInt64() {
 		short := column.NumericOf(x).Trimmed()
@@ -182,7 +183,7 @@ func (d *digester) decimal(x column.Decimal) {
 	d.buf = binary.AppendVarint(append(d.buf, scale), c)
 }
 
-// packed adds integers in groups of digestRows.
+// packed hashes integers in frame-of-reference encoding, digestRows at a time.
 func packed[T number](d *digester, v []T) {
 	for len(v) > 0 {
 		n := min(len(v), digestRows)

@@ -24,7 +24,7 @@ func plainDigest(b *column.Batch) []byte {
 const plainBytes = 8 << 10
 
 type plainDigester struct {
-	sum interface { // never fails
+	sum interface { // a hash.Hash, whose Write never fails
 		Write([]byte) (int, error)
 		Sum([]byte) []byte
 	}
@@ -53,7 +53,7 @@ func (d *plainDigester) bytes(b []byte) {
 	d.buf = append(d.buf, b...)
 }
 
-// column adds the positions of NULLs, then the first n values.
+// column hashes the first n rows: the positions of NULLs, then the non-NULL values.
 func (d *plainDigester) column(v *column.Vector, n int) {
 	if nulls := v.Nulls; nulls.Any() {
 		for i := range n {

@@ -7,10 +7,12 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// Once rows of a commit are removed, its block digests cannot be verified. The remover records a
-// RemainderDigest of the surviving rows, which verification recomputes.
+// Each commit records digests of its rows. Once some of those rows have been removed, the digests
+// no longer match. The task that removes rows therefore records a RemainderDigest of the surviving
+// rows, and verification recomputes that instead.
 
-// remainderPartRows is the range of sequence numbers hashed together.
+// remainderPartRows is the size of the ranges of sequence numbers (parts) whose rows are hashed as
+// one batch.
 const remainderPartRows = 1 << 16
 
 // RemainderDigest hashes a commit's surviving rows, added in sequence order.

@@ -34,8 +34,8 @@ import (
 
 const version = 1
 
-// MaxRows limits the rows per block. Constant columns take no bytes per row, so input size is no
-// bound.
+// MaxRows limits the rows per block. The size of the input does not bound the row count, because
+// constant columns take no bytes per row.
 const MaxRows = 1 << 24
 
 // ErrWide is returned by Append for a numeric of more than 38 digits, which segments do not hold.

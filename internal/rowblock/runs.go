@@ -2,7 +2,7 @@ package rowblock
 
 import "github.com/alluviumdb/alluvium/internal/column"
 
-// DigestRuns is Digest for n rows whose columns may have dictionaries.
+// DigestRuns is like Digest but takes n rows whose columns may be dictionary-encoded.
 func DigestRuns(n int, cols []column.Encoded) []byte {
 	b := &column.Batch{N: n}
 	for i := range cols {

@@ -92,7 +92,8 @@ func TestSplitterMatchesBucketsOf(t *testing.T) {
 	}
 }
 
-// The fast path for decimals must not copy a wide numeric without its digits.
+// The fast path for decimals must not be used for wide numerics (more than 38 digits), because it
+// would drop their separately stored digits.
 func TestSplitAndConcatPreserveWideNumerics(t *testing.T) {
 	numerics := func(texts ...string) Runs {
 		v := column.New(schema.Numeric, 0)

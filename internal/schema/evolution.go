@@ -6,8 +6,9 @@ import (
 	"strings"
 )
 
-// UseCurrentNames gives the fields of an older schema version the names that they have today.
-// names maps old names to current ones. Expressions keep their text: see ExpressionNames.
+// UseCurrentNames renames the fields of an older schema version to their current names. names maps
+// old names to current ones. SQL expressions are not rewritten; they are resolved through
+// ExpressionNames.
 func (s *Schema) UseCurrentNames(names map[string]string) {
 	if len(names) > 0 {
 		s.RenameFields(names)

@@ -53,7 +53,7 @@ var granularityMicros = map[Granularity]int64{
 	GranularityHour: 3_600_000_000, GranularityDay: 86_400_000_000, GranularityWeek: 7 * 86_400_000_000,
 }
 
-// monday is a Monday before 1970 in µs.
+// monday is Monday, 1969-12-29, in Unix microseconds. Weeks are counted from it.
 const monday = -3 * 86_400_000_000
 
 // Truncate rounds a time in Unix µs down to g, in UTC. Infinities are unchanged.

@@ -10,7 +10,7 @@ type IndexingConfig struct {
 	SortedColumn string
 	Inverted     []string
 	NoDictionary []string
-	Dictionary   []string               // forced dictionary
+	Dictionary   []string               // columns that must be dictionary-encoded
 	Range        []string               // range indexes
 	Bloom        map[string]BloomConfig // by column
 	JSON         map[string]JSONIndexConfig

@@ -88,8 +88,8 @@ func (n *Ingestion) Aggregation(column string) *Aggregation {
 // Equal reports whether the rules are identical.
 func (n *Ingestion) Equal(o *Ingestion) bool { return reflect.DeepEqual(n, o) }
 
-// Renamed returns the rules under new column names. names maps new names to old ones. Expressions
-// keep their text: see ExpressionNames.
+// Renamed returns a copy of the rules that uses new column names. names maps new names to old ones.
+// Expressions are not rewritten; they are resolved through ExpressionNames.
 func (n Ingestion) Renamed(names map[string]string) Ingestion {
 	current := map[string]string{}
 	for now, was := range names {

@@ -19,7 +19,7 @@ type UniqueIndex struct {
 	Name string `json:"name"`
 	// Parts are SQL expressions over a row, such as the names of columns.
 	Parts []string `json:"parts"`
-	Where string   `json:"where,omitempty"` // "" for all rows
+	Where string   `json:"where,omitempty"` // predicate of a partial index; "" indexes all rows
 }
 
 // Expressions returns the parts of the index, followed by its predicate if it has one.
@@ -35,7 +35,7 @@ func (x *UniqueIndex) Expressions() []string {
 type ForeignKey struct {
 	Name    string   `json:"name"`
 	Columns []string `json:"columns"`
-	Table   string   `json:"table,omitempty"` // "" for the table itself
+	Table   string   `json:"table,omitempty"` // referenced table; "" for a self-reference
 	Keys    []string `json:"keys"`
 	// OnDelete and OnUpdate are referential actions: cascade, set null, set default, or "" to
 	// reject the change.

@@ -21,7 +21,7 @@ func (t *Table) Layout() string {
 		PartitionBy []PartitionTerm `json:",omitempty"`
 	}{&ix, t.PartitionBy()})
 	if err != nil {
-		return "" // the config has no cycles, functions or channels
+		return "" // unreachable: the config has no cycles, functions or channels
 	}
 	sum := sha256.Sum256(b)
 	return hex.EncodeToString(sum[:8])

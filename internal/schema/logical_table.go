@@ -16,7 +16,8 @@ type LogicalTable struct {
 	Boundary     *LogicalBoundary    `json:"timeBoundaryConfig,omitempty"`
 }
 
-// LogicalBoundary lists the OFFLINE tables that determine the time boundary.
+// LogicalBoundary lists the OFFLINE tables that determine a logical table's time boundary, the time
+// at which queries switch from OFFLINE to REALTIME data.
 type LogicalBoundary struct {
 	Strategy   string `json:"boundaryStrategy"`
 	Parameters struct {

@@ -36,12 +36,13 @@ const (
 	SourceSQL Source = iota
 	// SourceStream has one consumer for each stream partition, and rejects SQL writes.
 	SourceStream
-	// SourceStreamAndSQL is SourceSQL with a feeder (server/feed) that commits stream records like
-	// SQL writes, which gives both a single order. Temporal and writable upsert tables use it.
+	// SourceStreamAndSQL accepts both stream records and SQL writes. Package server/feed commits
+	// the records in the same way as SQL writes, which puts both in a single order. Temporal and
+	// writable upsert tables use it.
 	SourceStreamAndSQL
 )
 
-// HasStream reports whether the table reads a stream, directly or through a feeder.
+// HasStream reports whether the table ingests from a stream, with or without SQL writes.
 func (s Source) HasStream() bool { return s != SourceSQL }
 
 // Model returns the table model, or ModelAppend if c is nil. It is not a cached field because

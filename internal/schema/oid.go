@@ -24,7 +24,7 @@ func TypeByOID(oid uint32) (Type, bool) {
 	return t, ok
 }
 
-// AsListIf returns t, or the array over it when list is true.
+// AsListIf returns the array type with elements of type t if list is true, and t otherwise.
 func (t Type) AsListIf(list bool) Type {
 	if list {
 		return t.AsList()

@@ -20,7 +20,7 @@ type PlacementConfig struct {
 // TierConfig is a storage tier for segments selected by age or name.
 type TierConfig struct {
 	Name     string
-	Tag      string        // "" keeps the default servers
+	Tag      string        // tag of the tier's servers; "" keeps the default servers
 	Age      time.Duration `json:",omitempty"` // minimum age of a segment's newest row
 	Segments []string      `json:",omitempty"` // selects segments by name instead of by Age
 	// Remote serves segments from the deep store, without local segment files.
@@ -33,7 +33,7 @@ type TierConfig struct {
 type GroupConfig struct {
 	Tag   string   `json:",omitempty"` // "" means the default tag for these segments
 	Pools []string `json:",omitempty"` // allowed pools; empty means all
-	// NumPools bounds how many pools are used, 0 for all.
+	// NumPools limits the number of server pools (fault domains) that are used; 0 means all.
 	NumPools int `json:",omitempty"`
 	// ReplicaGroups is the number of groups, each with a full copy of the table. 0 disables replica
 	// groups.
@@ -65,6 +65,7 @@ const (
 	SelectBalanced InstanceSelector = iota
 	// SelectReplicaGroup queries as few servers as possible.
 	SelectReplicaGroup
-	// SelectStrictReplicaGroup also reads a partition on one server, if one has all of it.
+	// SelectStrictReplicaGroup is like SelectReplicaGroup, but also reads all segments of a
+	// partition from one server, if a server has them all.
 	SelectStrictReplicaGroup
 )

@@ -15,7 +15,7 @@ const (
 // PseudonymLength is the length of TreatHash output, in bytes.
 const PseudonymLength = 33
 
-// Protection is an entry of privacyConfigs.
+// Protection is the privacy rule for one column: an entry of privacyConfigs in the table config.
 type Protection struct {
 	Column string
 	// Treatment is "" if values are stored unchanged.
@@ -46,5 +46,6 @@ func ParseKeyReference(text string) (variable, file string, ok bool) {
 	return m[1], m[2], true
 }
 
-// Erasable reports whether values of a type can be erased by digest.
+// Erasable reports whether values of type t can be listed in Protection.Erased, which identifies
+// erased values by their digests.
 func Erasable(t Type) bool { return t.IsInteger() || t == UUID || t.IsText() && t.ID != TypeChar }

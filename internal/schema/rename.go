@@ -23,8 +23,8 @@ const (
 // the implementation (storedexpr.RenameColumns).
 type ExpressionRenamer func(text string, kind ExpressionKind, names map[string]string) (string, error)
 
-// Renamed returns the config with its arrival, temporal and ingestion columns renamed. names maps
-// new names to old ones.
+// Renamed returns a copy of the config with new column names in TimeColumn, ArrivalColumns,
+// Temporal and Ingestion. names maps new names to old ones.
 func (c *TableConfig) Renamed(names map[string]string) *TableConfig {
 	if len(names) == 0 {
 		return c

@@ -28,7 +28,7 @@ var retainUnits = map[string]Period{
 	"hour": {Time: time.Hour}, "minute": {Time: time.Minute}, "second": {Time: time.Second},
 }
 
-// maxPeriod bounds the numbers of a Period.
+// maxPeriod is the largest count that ReadPeriod accepts for a unit, as in "100000 days".
 const maxPeriod = 100_000
 
 // ReadPeriod parses a period such as "1 year 6 months". FOREVER or "" yields the zero value.

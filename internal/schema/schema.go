@@ -54,8 +54,8 @@ type TimeFormat struct {
 
 // Field is one column of a schema.
 type Field struct {
-	// ID is the stable column id: assigned by the controller, rising, never
-	// reused. 0 means not yet assigned.
+	// ID identifies the column across renames. The controller assigns IDs in increasing order and
+	// never reuses them. 0 means not yet assigned.
 	ID   uint32
 	Name string
 	Type Type
@@ -94,7 +94,7 @@ type Field struct {
 // Schema is a versioned list of fields. A Schema is immutable once published.
 type Schema struct {
 	Name       string
-	Version    uint32 // rises with each change
+	Version    uint32 // incremented by each schema change
 	Fields     []Field
 	PrimaryKey []string
 	// ColumnNulls enables column-based null handling: each field's NotNull, rather than the table

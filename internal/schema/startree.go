@@ -6,12 +6,14 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
 )
 
-// StarTreeConfig is one star-tree of a table.
+// StarTreeConfig configures one star-tree index, which stores metrics pre-aggregated by a list of
+// dimensions.
 type StarTreeConfig struct {
 	// Dimensions are the columns that the tree splits by, in that order. $ts$DAY is the
 	// column ts truncated to days.
 	Dimensions []string
-	// SkipStar lists the dimensions that get no star node.
+	// SkipStar lists the dimensions that get no star node (the child that aggregates over all
+	// values of a dimension).
 	SkipStar []string
 	// Metrics are the aggregations that the tree holds; count(*) is always
 	// among them.
@@ -41,7 +43,7 @@ const (
 	MaxStarTreeDimensions = 32
 )
 
-// String returns the call as SQL writes it.
+// String returns the aggregate call in SQL syntax, such as COUNT(*).
 func (m *StarTreeMetric) String() string {
 	arg := m.Expression
 	switch {

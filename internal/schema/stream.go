@@ -39,7 +39,8 @@ type StreamConfig struct {
 	// Commits configures how the stream records of a temporal or Writable table are batched into
 	// commits.
 	Commits StreamCommits `json:",omitzero"`
-	// Properties are the remaining stream keys, for the source.
+	// Properties holds the remaining keys of the stream config, which are passed to the Kafka,
+	// Kinesis or S3 client.
 	Properties map[string]string
 }
 

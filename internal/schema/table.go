@@ -119,8 +119,8 @@ type TableConfig struct {
 	// AutoColumns enables adding a column for each unknown record field, until the table has this
 	// many columns.
 	AutoColumns int `json:",omitempty"`
-	// Hourly selects an hourly rather than daily push frequency. The last such period of a hybrid
-	// table's OFFLINE data counts as incomplete.
+	// Hourly is true if OFFLINE data is loaded hourly rather than daily (Pinot's segment push
+	// frequency). A hybrid table treats the last hour or day of its OFFLINE data as incomplete.
 	Hourly bool `json:",omitzero"`
 	// Buckets is the number of write partitions; 0 means 1. See Bucket.
 	Buckets int `json:",omitempty"`

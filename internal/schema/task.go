@@ -15,7 +15,7 @@ const (
 	TaskPurge             = "PurgeTask"
 	TaskRealtimeToOffline = "RealtimeToOfflineSegmentsTask"
 	TaskLoadFiles         = "SegmentGenerationAndPushTask" // loads the files in TableConfig.Batch
-	TaskMaterializedView  = "MaterializedViewTask"         // the leader loads the result of a query
+	TaskMaterializedView  = "MaterializedViewTask"         // loads the result of the view's query; run by the lead controller
 	TaskRetention         = "RetentionTask"
 	TaskOrphans           = "OrphanDeletionTask"
 	TaskForget            = "ForgetTask"    // purges the expired history of temporal tables
@@ -27,7 +27,7 @@ const (
 const (
 	TaskSchedule = "schedule"         // Quartz cron expression; unrestricted if absent
 	TaskEnabled  = "enabled"          // false disables automatic runs
-	TaskMaxUnits = "tableMaxNumTasks" // subtasks per run
+	TaskMaxUnits = "tableMaxNumTasks" // maximum number of subtasks per run
 )
 
 // TaskConfig holds a table's settings for one task type.

@@ -28,7 +28,8 @@ type Temporal struct {
 // OpColumn is the hidden last column of a temporal table. It holds each row's Op.
 const OpColumn = "_op"
 
-// OpColumnID is the ID of OpColumn. It exceeds all assigned IDs and has no derived columns.
+// OpColumnID is the column ID of OpColumn. It is larger than any ID that the controller assigns,
+// and no other column is derived from it.
 const OpColumnID = 1 << 30
 
 // Op is the operation that a stored row of a temporal table represents: put, delete or close.
@@ -37,7 +38,7 @@ type Op = int32
 // The values of OpColumn.
 const (
 	OpPut    Op = 0 // asserts the row for its valid time
-	OpDelete Op = 1 // retracts the period or, in a Forward table, the row at this time
+	OpDelete Op = 1 // retracts the period, or in a Forward table the row that starts at this time
 	OpClose  Op = 2 // Forward only: the key has no value from this time until the next row
 )
 
@@ -69,7 +70,7 @@ func (t *Temporal) IsSystemTime(column string) bool {
 	return column == t.RowStart || column == t.RowEnd
 }
 
-// withOp returns a temporal table with its hidden column.
+// withOp returns a copy of the temporal table with the hidden OpColumn appended to its schema.
 func (t *Table) withOp() *Table {
 	full, s := *t, *t.Schema
 	s.Fields = append(slices.Clip(s.Fields), Field{ID: OpColumnID, Name: OpColumn, Type: Int32, NotNull: true})

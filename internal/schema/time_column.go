@@ -92,8 +92,8 @@ func (f *Field) Tick() time.Duration {
 	return time.Millisecond
 }
 
-// FromMicros converts Unix µs to the units that TimeText takes, rounding down. The column must be
-// epoch-based.
+// FromMicros converts Unix microseconds to the column's own epoch unit, rounding down. Dates and
+// timestamps stay in microseconds. The column must be epoch-based.
 func (f *Field) FromMicros(at int64) int64 {
 	if f.Type.IsTime() {
 		return at

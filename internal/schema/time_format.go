@@ -165,7 +165,7 @@ func cutZone(s string) (pattern, zone string) {
 	return strings.TrimRight(s[:at], " "), s[at+3 : len(s)-1]
 }
 
-// String writes the format as a field spec does.
+// String returns the format in the syntax of a Pinot field spec, such as EPOCH|DAYS|1.
 func (f TimeFormat) String() string {
 	switch f.Kind {
 	case FormatEpoch:

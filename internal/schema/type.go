@@ -74,7 +74,7 @@ const (
 	TypeInt2Vector
 	TypeOIDVector
 	TypeVoid
-	TypeRecord // a row: column.AppendRecord; see RowOf
+	TypeRecord // a composite value, encoded by column.AppendRecord; see RowOf
 	TypeRegrole
 	TypeRegprocedure
 	TypeRegoper
@@ -92,11 +92,11 @@ const (
 	TypeCString
 	TypeRefcursor
 	TypeJSONPath
-	TypeMoney    // hundredths
+	TypeMoney    // stored as an int64 count of cents
 	TypeBit      // a '0' or '1' per bit; Length 0 means unlimited
-	TypeVarbit   // as TypeBit
+	TypeVarbit   // stored like TypeBit
 	TypeInet     // network and address
-	TypeCIDR     // as TypeInet
+	TypeCIDR     // stored like TypeInet
 	TypeMacaddr  // 6 raw bytes
 	TypeMacaddr8 // 8 raw bytes
 	TypeTimeTZ   // a time of day with its zone: 12 bytes
@@ -104,7 +104,7 @@ const (
 	typeEnd      // the number of types; add new types above
 )
 
-// TypeCount is the number of logical types: their ids are below it.
+// TypeCount is the number of logical types. Every TypeID is less than TypeCount.
 const TypeCount = int(typeEnd)
 
 // Type is a logical type with its modifiers. Types are comparable with ==.
@@ -114,11 +114,12 @@ type Type struct {
 	Scale     uint8 // NUMERIC(p,s): s
 	List      bool  // an array of this type (SQL) or a multi-value column (Pinot)
 	More      uint8 // array dimensions beyond the first; see NestedOf
-	Length    int32 // VARCHAR(n), CHAR(n): n; 0 means unlimited. Of a record: see RowOf
+	Length    int32 // n of VARCHAR(n) or CHAR(n), 0 if unlimited; the OID of a row type (see RowOf)
 }
 
-// wideModifiers in Precision marks a NUMERIC(p,s) whose p or s does not fit a byte, including
-// negative scales. Length then holds both. Stored columns never use it.
+// wideModifiers is a sentinel value of Type.Precision. It marks a NUMERIC(p,s) whose p or s does
+// not fit in a byte or whose scale is negative. Type.Length then holds both p and s. Stored columns
+// never use it.
 const wideModifiers = 255
 
 // The maximum precision and absolute scale of NUMERIC(p,s).
@@ -335,7 +336,8 @@ func (t Type) OID() uint32 {
 	return t.info().oid
 }
 
-// ArrayOID returns PostgreSQL's object id of the array over the type, 0 if none.
+// ArrayOID returns the PostgreSQL OID of the array type with elements of type t, or 0 if there is
+// none.
 func (t Type) ArrayOID() uint32 { return t.info().arrayOID }
 
 // Size returns PostgreSQL's typlen: bytes, or -1 for a variable length.

@@ -1,4 +1,5 @@
-// Package jsonnum represents JSON numbers losslessly as a float64 and a scale.
+// Package jsonnum represents JSON numbers losslessly as a float64 and a scale (the number of digits
+// after the decimal point). Segment files store this pair instead of the number's text.
 package jsonnum
 
 import (

@@ -73,8 +73,8 @@ func skipString(b []byte, i int) int {
 	return len(b)
 }
 
-// EachMember calls f for the members of an object, key still in quotes; it
-// reports whether b is an object.
+// EachMember calls f for each member of a JSON object until f returns false. The key still has its
+// quotes. EachMember reports whether b is an object.
 func EachMember(b []byte, f func(key, value []byte) (more bool)) bool {
 	i := SkipSpace(b, 0)
 	if i >= len(b) || b[i] != '{' {
@@ -84,7 +84,7 @@ func EachMember(b []byte, f func(key, value []byte) (more bool)) bool {
 	for i < len(b) && b[i] == '"' {
 		end := skipString(b, i)
 		key := b[i:end]
-		i = SkipSpace(b, SkipSpace(b, end)+1) // the colon
+		i = SkipSpace(b, SkipSpace(b, end)+1) // skip the colon
 		end = skipValue(b, i)
 		if end <= i || !f(key, b[i:end]) {
 			return true
@@ -98,7 +98,8 @@ func EachMember(b []byte, f func(key, value []byte) (more bool)) bool {
 	return true
 }
 
-// EachItem calls f for the elements of an array; it reports whether b is one.
+// EachItem calls f for each element of a JSON array until f returns false. It reports whether b is
+// an array.
 func EachItem(b []byte, f func(value []byte) (more bool)) bool {
 	i := SkipSpace(b, 0)
 	if i >= len(b) || b[i] != '[' {
@@ -147,8 +148,8 @@ func Field(b []byte, key string) []byte {
 	return found
 }
 
-// Element returns element n of an array, from the end when negative; nil when
-// there is none.
+// Element returns element n of a JSON array, or nil if there is none. A negative n counts from the
+// end.
 func Element(b []byte, n int) []byte {
 	if n < 0 {
 		total := 0

@@ -125,8 +125,8 @@ func readCSVFormat(o *object, prefix string, f *schema.RecordFormat) {
 	}
 }
 
-// readOthers reads a table's additional streams. They inherit everything but their source from the
-// first.
+// readOthers parses the second and later streams of a table. They may differ from the first stream
+// only in their topic and connection properties.
 func (r *tableReader) readOthers(root *object) {
 	first := r.cfg.Stream
 	if len(r.others) >= schema.MaxTopics {

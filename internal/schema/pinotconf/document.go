@@ -87,7 +87,7 @@ func (o *object) at(key string) string {
 func (o *object) fail(key, format string, args ...any) { o.doc.fail(o.at(key), format, args...) }
 func (o *object) warn(key, format string, args ...any) { o.doc.warn(o.at(key), format, args...) }
 
-// take returns the value of a key; null counts as absent.
+// take returns the value of a key and marks the key as read. JSON null counts as absent.
 func (o *object) take(key string) (any, bool) {
 	o.taken[key] = true
 	v := o.keys[key]
@@ -119,7 +119,7 @@ func scalarText(v any) (string, bool) {
 	return "", false
 }
 
-// boolean reads true or false, also written as text; absent gives def.
+// boolean reads a JSON boolean or a string such as "true". It returns def if the key is absent.
 func (o *object) boolean(key string, def bool) bool {
 	s, ok := o.str(key)
 	if !ok {
@@ -132,7 +132,7 @@ func (o *object) boolean(key string, def bool) bool {
 	return b
 }
 
-// integer reads an integer of at least lo, also written as text.
+// integer reads a JSON number or numeric string, which must be an integer of at least lo.
 func (o *object) integer(key string, lo int) (int, bool) {
 	s, ok := o.str(key)
 	if !ok {

@@ -59,7 +59,7 @@ func (r *tableReader) readIndexing(o *object) {
 	o.done()
 }
 
-// readSorted reads sortedColumn, one name or an array of one.
+// readSorted reads sortedColumn, which is either a column name or an array with one name.
 func (r *tableReader) readSorted(o *object) {
 	if _, isArray := o.keys["sortedColumn"].([]any); !isArray {
 		r.cfg.Indexing.SortedColumn, _ = o.str("sortedColumn")

@@ -37,7 +37,8 @@ func (r *tableReader) readPathIndexes(o *object) {
 	}
 }
 
-// maxPathIndexes limits the indexed paths of a column, each of which always gets sub-columns.
+// maxPathIndexes limits the indexed JSON paths per column, because each indexed path is always
+// stored as separate sub-columns.
 const maxPathIndexes = 64
 
 func (v *validator) pathIndexes(ix *schema.IndexingConfig) {

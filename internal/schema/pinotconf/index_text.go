@@ -19,8 +19,8 @@ func (r *tableReader) readTextIndex(o *object, column string) {
 	o.done()
 }
 
-// addFST implements Pinot's FST index with a dictionary. Dictionaries are sorted, so a LIKE or
-// regexp prefix is a range and needs no automaton.
+// addFST implements Pinot's FST index with a dictionary. Dictionaries are sorted, so the prefix of
+// a LIKE pattern or regexp maps to a range of dictionary entries and needs no automaton.
 func (r *tableReader) addFST(o *object, key, column string) {
 	addOnce(&r.cfg.Indexing.FST, column)
 	o.warn(key, "no separate FST index is built for column %q, because its sorted dictionary supports the same queries", column)

@@ -10,8 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// recordTimestamp is the transform that makes a column the stream's record
-// timestamp, as Pinot spells it.
+// recordTimestamp is Pinot's transform function for filling a column with the timestamp of the
+// stream record.
 const recordTimestamp = schema.MetaPrefix + "recordTimestamp"
 
 func (r *tableReader) readIngestion(o *object) {
@@ -103,7 +103,7 @@ func (r *tableReader) readEnrichment(o *object) {
 		o.fail("enricherType", "%q is not supported; use generateColumn", kind)
 		return
 	}
-	o.silent("preComplexTypeTransform") // values are computed in dependency order
+	o.silent("preComplexTypeTransform") // irrelevant, because values are computed in dependency order
 	properties := o.child("properties")
 	o.done()
 	var functions *object
@@ -141,7 +141,7 @@ func (r *tableReader) readSourceField(o *object) {
 		r.cfg.Ingestion.SourceTypes = map[string]schema.Type{}
 	}
 	r.cfg.Ingestion.SourceTypes[name] = t
-	o.silent("preComplexTypeTransform") // values are converted on read
+	o.silent("preComplexTypeTransform") // irrelevant, because values are converted when they are read
 	o.done()
 }
 
@@ -174,7 +174,8 @@ func (r *tableReader) readComplexTypes(o *object) {
 
 var aggregationCall = regexp.MustCompile(`(?s)^(\w+)\s*\((.*)\)$`)
 
-// precisionArgument is the second argument of SUM_PRECISION, which bounds Pinot's buffers.
+// precisionArgument matches the second argument of SUM_PRECISION. Pinot uses it to size buffers;
+// Alluvium drops it.
 var precisionArgument = regexp.MustCompile(`,\s*\d+\s*$`)
 
 func (r *tableReader) readAggregation(o *object) {

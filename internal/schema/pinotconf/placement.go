@@ -105,7 +105,8 @@ func (r *tableReader) readTiers(list []*object) {
 		o.done()
 		r.cfg.Placement.Tiers = append(r.cfg.Placement.Tiers, t)
 	}
-	// As in Pinot, fixed-list tiers come first, then tiers by descending age.
+	// As in Pinot, tiers that list their segments by name come first, followed by age-based tiers
+	// from oldest to youngest.
 	slices.SortStableFunc(r.cfg.Placement.Tiers, func(a, b schema.TierConfig) int {
 		switch {
 		case (a.Age == 0) != (b.Age == 0):
@@ -200,7 +201,7 @@ func (o *object) readGroup() schema.GroupConfig {
 		o.fail("partitionSelector", "%q is not supported", s)
 	}
 	o.reject("constraintConfig")
-	o.silent("minimizeDataMovement") // always on
+	o.silent("minimizeDataMovement") // assignment always minimizes data movement
 	o.done()
 	return g
 }
@@ -224,6 +225,6 @@ func (o *object) readReplicaGroups(p *object, g *schema.GroupConfig) {
 		p.fail("numInstancesPerPartition", "%d exceeds numInstancesPerReplicaGroup (%d)", g.PerPartition, g.PerReplicaGroup)
 	}
 	p.silent("minimizeDataMovement")
-	p.ignore("partitionColumn") // the segments' own partitions are used
+	p.ignore("partitionColumn") // assignment uses the partition ID of each segment instead
 	p.done()
 }

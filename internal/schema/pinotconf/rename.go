@@ -23,7 +23,8 @@ func editObject(doc []byte, edit func(root map[string]any)) ([]byte, error) {
 	return json.Marshal(root)
 }
 
-// RenameField renames a column in a schema document. It is still read from its old record key.
+// RenameField renames a column in a schema document. The column's values are still read from the
+// old key in input records.
 func RenameField(doc []byte, old, now string, rename schema.ExpressionRenamer) ([]byte, error) {
 	s, _, err := ParsePinotSchema(doc)
 	if err != nil {
@@ -168,7 +169,7 @@ func (r *renamer) value(key string, v any, kind schema.ExpressionKind) any {
 		if holdsExpression[key] || key == "aggregationFunction" && strings.Contains(v, "(") {
 			return r.expression(v, kind)
 		}
-		// Pairs of a star-tree are written FUNCTION__column.
+		// The entries of a star-tree's functionColumnPairs have the form FUNCTION__column.
 		if f, column, ok := strings.Cut(v, "__"); ok && column == r.old && key == "functionColumnPairs" {
 			return f + "__" + r.now
 		}

@@ -21,7 +21,9 @@ func (r *tableReader) readStarTrees(o *object) {
 	for _, o := range trees {
 		t := readStarTree(o)
 		ix.StarTrees = append(ix.StarTrees, t)
-		for _, n := range t.Dimensions { // the timestamp index creates the derived column
+		for _, n := range t.Dimensions {
+			// A dimension such as $ts$DAY implies a timestamp index, which creates that hidden
+			// column.
 			if column, g, ok := schema.ParseTruncated(n); ok {
 				r.addGranularity(column, g)
 			}

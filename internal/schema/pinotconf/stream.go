@@ -17,7 +17,7 @@ const (
 	keyMaxRecord = "alluvium.max.record.bytes"
 	// keyRate limits records per second across the topic.
 	keyRate = "topic.consumption.rate.limit"
-	// These are for temporal tables, see StreamCommits.
+	// These keys configure how stream records are batched into commits. See schema.StreamCommits.
 	keyCommitRows   = "alluvium.commit.rows"
 	keyCommitTime   = "alluvium.commit.time"
 	keyCommitMarker = "alluvium.commit.marker"
@@ -124,8 +124,9 @@ func isTimestamp(v string) bool {
 	return err == nil
 }
 
-// kinesisStart maps simple shardIteratorType values. It leaves the key for the source, which
-// handles the rest.
+// kinesisStart converts the shardIteratorType values LATEST and TRIM_HORIZON to a start position.
+// It does not mark the key as read, so that the Kinesis source receives it and can handle the other
+// values.
 func (r *tableReader) kinesisStart(o *object) string {
 	v, _ := scalarText(o.keys["shardIteratorType"])
 	switch strings.ToUpper(v) {
@@ -217,7 +218,8 @@ func (r *tableReader) readPolicies(o *object) {
 	}
 }
 
-// readCommits reads the settings that batch a temporal table's stream records into commits.
+// readCommits reads the settings that batch the stream records of a temporal or writable upsert
+// table into commits.
 func (r *tableReader) readCommits(o *object) {
 	c := &r.cfg.Stream.Commits
 	c.Rows, _ = o.integer(keyCommitRows, 1)
@@ -236,7 +238,8 @@ func (r *tableReader) readCommits(o *object) {
 	r.cfg.Stream.Writable = o.boolean(keyWritable, false)
 }
 
-// keepProperties passes the remaining keys to the source, which reports unknown ones.
+// keepProperties copies the unread keys to StreamConfig.Properties. The stream source interprets
+// them and reports unknown keys.
 func (r *tableReader) keepProperties(o *object) {
 	for k := range o.keys {
 		if o.taken[k] {

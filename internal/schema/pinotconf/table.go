@@ -43,7 +43,8 @@ type tableReader struct {
 	// stream is the JSON object that holds the stream settings, or nil if the config has none.
 	stream *object
 	others []*object // additional streams
-	// refresh is segmentPushType REFRESH, which batchIngestionConfig may overrule.
+	// refresh is true if segmentPushType is REFRESH (each load replaces all rows).
+	// batchIngestionConfig can override it.
 	refresh bool
 }
 

@@ -190,8 +190,9 @@ func (v *validator) partitionBy(t *schema.Temporal) {
 	}
 }
 
-// temporalChanges validates a temporal table that ingests change events. An event replaces the one
-// current row of its key, so the source row cannot choose its own period or become several rows.
+// temporalChanges validates a temporal table that ingests Debezium change events. Each event
+// replaces the single current row of its key. Its valid time must therefore start at the event's
+// source timestamp, and it must not be unnested into several rows.
 func (v *validator) temporalChanges(cfg *schema.TableConfig) {
 	const prefix, sourceTime = "temporalConfig: with the debezium decoder, ", "__source_ts_ms"
 	if i := v.schema.Index(cfg.Temporal.ValidFrom); i >= 0 {

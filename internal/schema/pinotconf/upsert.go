@@ -107,7 +107,7 @@ func (r *tableReader) readUpsert(o *object) {
 	}
 	u.Deleted, _ = o.str("deleteRecordColumn")
 	o.readStrategies(u)
-	o.silent("dropOutOfOrderRecord") // out-of-order records are never visible
+	o.silent("dropOutOfOrderRecord") // irrelevant, because out-of-order records are never visible
 	if c, ok := o.str("outOfOrderRecordColumn"); ok && c != "" {
 		o.warn("outOfOrderRecordColumn", "has no effect: out-of-order records never appear in query results")
 	}
@@ -147,7 +147,8 @@ func (o *object) strategy(key string, def schema.Strategy) schema.Strategy {
 	return s
 }
 
-// period reads a duration in a column's units, or 0 if absent.
+// period reads a TTL, which is measured in the units of the comparison column. It returns 0 if the
+// key is absent.
 func (o *object) period(key string) float64 {
 	s, ok := o.str(key)
 	if !ok {

@@ -67,7 +67,8 @@ func (v *validator) deleted(column string) {
 	}
 }
 
-// isKeyOrComparison reports whether column is exempt from merging.
+// isKeyOrComparison reports whether column is a primary key or comparison column. Partial upsert
+// strategies do not apply to such columns.
 func (v *validator) isKeyOrComparison(column string, u *schema.UpsertConfig) bool {
 	for _, k := range v.schema.PrimaryKey {
 		if k == column {

@@ -112,7 +112,8 @@ func (v *validator) records(cfg *schema.TableConfig) {
 	}
 }
 
-// decodesType reports whether a decoder supports t, a type for which OnlySQL is true.
+// decodesType reports whether the named stream decoder can produce values of t, one of the types
+// that normally only SQL can write (see Type.OnlySQL).
 func decodesType(decoder string, t schema.Type) bool {
 	if t.ID == schema.TypeJSONB {
 		return true

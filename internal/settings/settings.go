@@ -60,7 +60,7 @@ func readFile(path string) (map[string]string, error) {
 	if path == "" {
 		return map[string]string{}, nil
 	}
-	k := koanf.New("\x00") // no nesting: keys are flag names
+	k := koanf.New("\x00") // a delimiter that never occurs, so that keys are not split into paths
 	if err := k.Load(file.Provider(path), yaml.Parser()); err != nil {
 		return nil, fmt.Errorf("config file %s: %w", path, err)
 	}

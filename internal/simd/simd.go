@@ -54,7 +54,7 @@ func Switch(name string, slot *Level, run func(), variants ...Level) Kernel {
 	return Kernel{Name: name, Levels: append([]Level{Plain}, variants...), Run: run, Set: func(l Level) { *slot = l }}
 }
 
-// Choice is the version of a kernel that was chosen.
+// Choice records which variant of a kernel is active.
 type Choice struct {
 	Name  string
 	Level Level

@@ -1,7 +1,7 @@
-// Package testutil holds what the tests of every package share: the split between fast and slow
-// tests, and waiting for a condition. CONTRIBUTING.md describes the test tiers.
+// Package testutil provides helpers for the tests of every package: skipping or scaling slow tests,
+// waiting for a condition, and running in virtual time. CONTRIBUTING.md describes the test tiers.
 //
-// The package imports only the standard library, because it is linked into most test binaries.
+// The package must have few dependencies, because it is linked into most test binaries.
 package testutil
 
 import (

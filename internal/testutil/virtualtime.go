@@ -17,9 +17,11 @@ func VirtualTime(t *testing.T, test func(*testing.T)) {
 	t.Parallel()
 	realNow := time.Now()
 	Bubble(t, func(t *testing.T) {
-		// A bubble starts in the year 2000, which would put file modification times in the future.
+		// Advance the virtual clock to the real time. It starts in the year 2000, which would put
+		// the modification times of real files in the future.
 		time.Sleep(time.Until(realNow))
-		// The clock stops when the test ends. Let goroutines that are in a backoff exit first.
+		// The virtual clock stops when the test ends. Advance it first, so that goroutines that are
+		// sleeping between retries can exit.
 		t.Cleanup(func() { time.Sleep(Timeout) })
 		test(t)
 	})

@@ -11,7 +11,7 @@ import (
 type clock struct {
 	civil
 	yearDay int
-	week    int // ISO week of year, with the day of the week
+	week    int // ISO week of the year
 	weekDay int
 	pm      bool
 	loc     *time.Location // named time zone, if the input has no offset
@@ -44,7 +44,7 @@ func (p *Pattern) Parse(b []byte) (micros int64, ok bool) {
 // resolveWeek converts an ISO week date. Week 1 contains the year's first Thursday.
 func (c *clock) resolveWeek() {
 	first := daysFromCivil(c.year, 1, 4)
-	monday := first - ((first+3)%7+7)%7 // first is negative before 1970
+	monday := first - ((first+3)%7+7)%7 // the double modulo handles dates before 1970, for which first is negative
 	days := monday + int64(7*(max(c.week, 1)-1)+max(c.weekDay, 1)-1)
 	t := time.Unix(days*86400, 0).UTC()
 	c.year, c.month, c.day = t.Year(), int(t.Month()), t.Day()

@@ -70,7 +70,7 @@ func TestPatternParse(t *testing.T) {
 }
 
 func TestPatternAppend(t *testing.T) {
-	const at = 1704164645123456 // Tuesday
+	const at = 1704164645123456 // Tuesday, 2024-01-02 03:04:05.123456 UTC
 	f := func(pattern, zone, want string) {
 		t.Helper()
 		p, err := CompileFormat(pattern, zone)
@@ -166,7 +166,7 @@ func TestParseTimeOfDay(t *testing.T) {
 	f("", -1)
 }
 
-// TestCivilAgainstTime compares the calendar with package time.
+// TestCivilAgainstTime compares this package's date arithmetic with that of package time.
 func TestCivilAgainstTime(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
 	for range 20_000 {

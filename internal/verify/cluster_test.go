@@ -144,14 +144,15 @@ func (c *cluster) post(path, body string) {
 	}
 }
 
-// seal waits until all rows of a table are in sealed segments in the deep store. Unlike a forced
-// commit, a backup never seals rows that are written later.
+// seal waits until all rows of a table are in sealed segments in the deep store. It takes a backup
+// to achieve that, because forceCommit could also seal rows that are written after seal returns.
 func (c *cluster) seal(table string) {
 	c.t.Helper()
 	c.post("/v1/tables/"+table+"/backup", `{"name": "`+table+`"}`)
 }
 
-// stop shuts the node down, and returns the options for a copy of its deep store in another place.
+// stop shuts the node down, moves its deep store to another directory, and returns the Options for
+// verifying it there.
 func (c *cluster) stop() Options {
 	c.conn.Close(c.t.Context())
 	c.node.Close()

@@ -102,8 +102,8 @@ func (f *forger) write(archived int) {
 	check(os.WriteFile(path, f.zstd.EncodeAll(snapshot.Bytes(), nil), 0o600))
 }
 
-// commitField changes any field of a commit, at any depth. Like the other forgeries, it returns the
-// commit that verification must name.
+// commitField forges a random field of a random commit record, which may be a nested field. Like
+// the other forgeries, it returns the commit that verification must report.
 func (f *forger) commitField() uint64 {
 	c := pick(f, entities(f, (*pb.Change).GetCommit))
 	var edits []func()
@@ -164,7 +164,8 @@ func (f *forger) lastDefinition(id uint32) (last *pb.Definition) {
 	return last
 }
 
-// object deletes, renames or changes a tag, hold, view or function, and sometimes its commit too.
+// object deletes, renames or changes a random tag, legal hold, view or function. Sometimes it also
+// forges the commit that defined the object to match.
 func (f *forger) object() uint64 {
 	o := pick(f, slices.DeleteFunc(entities(f, (*pb.Change).GetObject), func(o *pb.SQLObject) bool { return o.Kind == "grants" }))
 	d := f.lastDefinition(o.Id)
@@ -249,9 +250,9 @@ func (f *forger) open(seg *pb.Segment) *immutable.Segment {
 func (f *forger) sealedRow() uint64 {
 	return f.rewriteSegment(pick(f, f.sealedSegments()), func(rows *column.Batch, row int) []*column.Batch {
 		switch f.rng.IntN(5) {
-		case 0: // delete
+		case 0: // delete the row
 			return []*column.Batch{rows.Slice(0, row), rows.Slice(row+1, rows.N)}
-		case 1: // duplicate
+		case 1: // duplicate the row
 			return []*column.Batch{rows.Slice(0, row+1), rows.Slice(row, rows.N)}
 		}
 		f.changeValue(rows, row, len(rows.Cols)-1)
@@ -346,7 +347,8 @@ func testForgeries(t *testing.T, buckets int) {
 	c := startCluster(t)
 	writeHistory(c, buckets)
 	authentic := newForger(t, c.stop(), c.deep)
-	for archived := range 8 { // rewriting alone must not look like a forgery
+	for archived := range 8 {
+		// Control case: a store that is rewritten without changes must pass verification.
 		f := authentic.attempt()
 		f.rewriteSegment(pick(f, f.sealedSegments()), func(rows *column.Batch, _ int) []*column.Batch { return []*column.Batch{rows} })
 		f.write(5 * archived)

@@ -19,8 +19,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// TestReceipts recomputes receipts after everything that they refer to has changed, and checks that
-// each kind of bad input has its own error.
+// TestReceipts verifies query receipts after the tables and views that they refer to have changed,
+// and checks that each kind of bad input has its own error.
 func TestReceipts(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()

@@ -64,7 +64,8 @@ func (v *verifier) checkResult(ctx context.Context, claimed *attestation.Result)
 		return cmp.Or(v.checkSigned(expired), fmt.Errorf("%w: %s", ErrExpired, failed.Message))
 	case erased > 0:
 		return cmp.Or(v.checkSigned(erased), fmt.Errorf("%w: the result cannot be recomputed because commit %d erased rows", ErrErased, erased))
-	case expired > 0: // HISTORY and open time ranges omit expired versions without an error
+	// HISTORY and open time ranges omit expired versions without an error.
+	case expired > 0:
 		return cmp.Or(v.checkSigned(expired), fmt.Errorf("%w: the result cannot be recomputed because commit %d removed expired history", ErrExpired, expired))
 	case err != nil:
 		return fmt.Errorf("%w: %w", ErrResultMismatch, err)
@@ -157,8 +158,9 @@ func queryReceipt(ctx context.Context, url string, r *attestation.Receipt) (*att
 	return &again, err
 }
 
-// exportState writes the state of the temporary node. The archived state is untrusted, so the node
-// gets none of its users, settings, jobs or streams.
+// exportState writes the initial cluster state for the temporary node that reruns the receipt's
+// query. The state in the deep store is untrusted, so none of its users, settings, jobs or streams
+// are copied.
 func (v *verifier) exportState(out *bytes.Buffer) error {
 	var entities []*pb.Change
 	for _, id := range v.report.Receipt.Tables {

@@ -150,7 +150,8 @@ func (t *tableCheck) ownCommits(yield func(uint64, *pb.TableCommit) bool) {
 	}
 }
 
-// checkBounds checks the row count and the retention horizon, either of which could hide rows.
+// checkBounds compares the bucket's row count and the table's retention horizon with the values in
+// the hash chain. Forging either could hide rows from queries.
 func (t *bucketCheck) checkBounds() error {
 	b := t.rows.Bucket
 	last, written := t.report.Commits, b.FirstSeq()
@@ -239,7 +240,8 @@ func (t *bucketCheck) addSegment(ctx context.Context, seg *pb.Segment) error {
 	return nil
 }
 
-// keyOf returns the key of a segment. In a copy of the deep store, the key is a suffix of the URI.
+// keyOf returns the deep store key for a segment's URI. If the deep store was copied, the URI still
+// names the original location, so keyOf looks for a suffix of the URI that exists as a key.
 func (v *verifier) keyOf(ctx context.Context, uri string) (string, error) {
 	if key, err := v.Store.Key(uri); err == nil {
 		return key, nil

@@ -1,9 +1,11 @@
 // Package verify checks temporal tables and receipts offline. It trusts only the public keys that
 // the caller supplies, and never writes to the deep store.
 //
-// A signed head or a receipt authenticates the hash chain. The chain authenticates the definitions
-// and the digests of the rows. The result of a receipt is recomputed from the verified files by a
-// temporary standalone node.
+// The commits of temporal tables form a hash chain. A head is a signed statement of the hash of one
+// commit, and a receipt is a signed statement that a query returned a result (see package
+// attestation). Either one authenticates the chain up to its commit. The chain in turn
+// authenticates the object definitions and the digests of the rows. The result of a receipt is
+// recomputed from the verified files by a temporary standalone node.
 package verify
 
 import (
@@ -61,7 +63,8 @@ type Options struct {
 type Report struct {
 	Cluster string
 	Commits uint64
-	// Head is the latest signed head, or nil. Signed is the latest commit that it or the receipt covers.
+	// Head is the latest signed head of the hash chain, or nil. Signed is the latest commit that is
+	// covered by the signature of Head or of the receipt.
 	Head    *attestation.Head
 	Signed  uint64
 	Tables  []TableReport
@@ -82,12 +85,13 @@ type verifier struct {
 	report  Report
 	dir     string // temporary directory
 	st      *state.State
-	heads   []string     // keys of the signed heads, oldest first
+	heads   []string     // deep store keys of the signed chain heads, oldest first
 	commits []*pb.Commit // commit records as read from the deep store
 	hashes  [][]byte     // recomputed hash of each commit
 	// definedBy holds the commit that last changed each definition, by ID.
 	definedBy map[uint32]uint64
-	// verified holds the tables, segments and blocks from which a receipt is recomputed.
+	// verified holds the segments and unsealed blocks from which the result of a receipt is
+	// recomputed.
 	verified []*pb.Change
 }
 
@@ -134,8 +138,9 @@ func openReceipt(opt Options, signed *attestation.SignedReceipt) (*attestation.R
 	return r, nil
 }
 
-// readState lists the signed heads before it reads the state. A running cluster writes them in the
-// opposite order, so no listed head is newer than the state.
+// readState reads the cluster state and the list of signed chain heads from the deep store. It
+// lists the heads first: a running cluster writes the state before the head, so no listed head is
+// newer than the state.
 func (v *verifier) readState(ctx context.Context) error {
 	ids, err := archive.Clusters(ctx, v.Store)
 	if err != nil {

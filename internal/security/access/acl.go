@@ -11,7 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// The kinds of objects in the cluster's state.
+// The values of pb.SQLObject.Kind under which the cluster state stores ACLs and policies.
 const (
 	KindACL    = "grants"
 	KindPolicy = "policy"
@@ -20,12 +20,14 @@ const (
 // Object is something that privileges are granted on.
 type Object struct {
 	Kind Kind
-	// ID is the object's ID in the cluster state; a hybrid table uses the lower of its two. It is 0
-	// for the database, tenants and schemas not created by SQL.
+	// ID is the object's ID in the cluster state. A hybrid table uses the lower of the IDs of its
+	// OFFLINE and REALTIME tables. ID is 0 for the database, tenants and schemas not created by
+	// SQL.
 	ID uint32
 	// Name appears in messages and identifies objects that have no ID.
 	Name string
-	// Schema contains the table, sequence or function. Tenant is a stored table's server tenant.
+	// Schema is the schema that the table, sequence or function belongs to. Tenant is the group of
+	// servers that hosts the table.
 	Schema, Tenant string
 }
 
@@ -36,7 +38,7 @@ var Cluster = Object{Kind: Database}
 // TenantNamed returns the object for a tenant. The name is case-insensitive because SQL folds it.
 func TenantNamed(name string) Object { return Object{Kind: Tenant, Name: strings.ToLower(name)} }
 
-// key names the ACL of an object.
+// key returns the name under which the object's ACL is stored.
 func (o Object) key() string {
 	switch {
 	case o.ID != 0:
@@ -55,7 +57,8 @@ func Defaults(role, schemaName string, kind Kind) Object {
 
 const defaultsMark = "of "
 
-// aclBit derives an ACL's ID from its object's ID, so the ID does not change at commit.
+// aclBit is ORed into an object's ID to form the ID of its ACL. Because the ACL's ID is derived
+// rather than allocated, it is the same before and after the ACL is committed.
 const aclBit = 1 << 31
 
 // ACLID returns the id of the ACL of a table or object.
@@ -75,7 +78,7 @@ type Grant struct {
 
 // ACL is the access control list of one object.
 type ACL struct {
-	// Owner may change and drop the object; "" leaves that to administrators.
+	// Owner is the role that may alter and drop the object. If it is "", only administrators may.
 	Owner  string  `json:"owner,omitempty"`
 	Grants []Grant `json:"grants,omitempty"`
 	// Waived are privileges that the owner has revoked from itself.
@@ -87,7 +90,7 @@ type ACL struct {
 	// Defaults.
 	For string `json:"for,omitempty"`
 
-	dropped bool // the For role is being dropped
+	dropped bool // the role named in For is being dropped
 }
 
 // initial returns the ACL of an object on which nothing was granted or revoked.
@@ -200,7 +203,8 @@ func (a *ACL) Replace(role string, grants []Grant) {
 	a.dropOrphanedGrants()
 }
 
-// SetOwner makes role the owner and merges the grants to and by role into its ownership.
+// SetOwner makes role the owner. Grants to role that ownership implies are removed, and grants made
+// by role become grants made by the owner.
 func (a *ACL) SetOwner(role string) {
 	grants := a.Grants
 	a.Owner, a.Grants = role, nil

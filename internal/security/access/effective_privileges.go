@@ -22,7 +22,8 @@ type Rights struct {
 	has    map[string]bool // set of roles, plus Public
 	super  bool
 	bypass bool
-	// actions apply to the cluster; tables apply to every table.
+	// actions holds the cluster-wide privileges, and tables the privileges that apply to every
+	// table.
 	actions, tables Privileges
 	// login holds the rights before SET ROLE. It is nil for administrators and without SET ROLE.
 	login *Rights
@@ -338,7 +339,7 @@ func (r *Rights) Grantor(o Object, column uint32, want Privileges) (by string, c
 	return by, can
 }
 
-// applies reports whether a policy is for the login.
+// applies reports whether the login has one of the policy's roles and none of its excepted roles.
 func (r *Rights) applies(p *Policy) bool {
 	has := func(role string) bool { return r.has[role] }
 	return slices.ContainsFunc(p.Roles, has) && !slices.ContainsFunc(p.Except, has)

@@ -8,9 +8,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/security/auth"
 )
 
-// idAttribute stores a random ID that distinguishes a role from a dropped role of the same name.
-// The names of users' attributes are folded to lower case, so no user can read or set this one.
-// Roles that were created by earlier releases have no ID.
+// idAttribute is the role attribute that stores a random ID, which distinguishes a role from a
+// dropped role of the same name. User-supplied attribute names are folded to lower case, so no user
+// can read or set this attribute. Roles that were created by earlier releases have no ID.
 const idAttribute = "ID"
 
 // ID returns the ID of a role, or "" if it has none or is nil.
@@ -33,7 +33,8 @@ func UserAttributes(u *pb.User) map[string]string {
 	return out
 }
 
-// setAttribute copies the map before it writes, because roles can share it.
+// setAttribute sets an attribute of u. It copies the map first, because several pb.User values can
+// share it.
 func setAttribute(u *pb.User, name, value string) {
 	attributes := map[string]string{}
 	maps.Copy(attributes, u.Attributes)

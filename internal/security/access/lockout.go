@@ -7,7 +7,8 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// failureLimit is the attribute that stores how many consecutive failed logins set NOLOGIN.
+// failureLimit is the role attribute that stores the number of consecutive failed logins after
+// which the role is set to NOLOGIN.
 const failureLimit = "failed_login_limit"
 
 // CheckAttributes validates the values of built-in attributes.

@@ -12,8 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// Policy is a row-level security policy or, if Mask is set, a column mask. Uses[0] of its stored
-// object is the table.
+// Policy is a row-level security policy or, if Mask is set, a column mask. It is stored as a
+// pb.SQLObject whose Uses[0] is the ID of the table.
 type Policy struct {
 	Name string `json:"name"`
 	// The policy applies to members of Roles that are not members of Except.
@@ -30,7 +30,7 @@ type Policy struct {
 	// Reads maps the IDs of referenced columns to their names when the SQL was written.
 	Reads map[uint32]string `json:"reads,omitempty"`
 
-	// ID identifies the stored object and Table its table.
+	// ID is the ID of the stored policy object, and Table is the ID of the table that it protects.
 	ID    uint32 `json:"-"`
 	Table uint32 `json:"-"`
 }

@@ -161,7 +161,8 @@ func (k Kind) Grantable() Privileges {
 // Public is the pseudo-role that includes every user.
 const Public = "public"
 
-// The roles that every cluster has. They cannot log in, and are granted like others.
+// The predefined roles. They cannot log in, and membership in them is granted as for any other
+// role.
 const (
 	// Administrator makes its members superusers. It exists for identity provider groups, which
 	// have no role attributes.

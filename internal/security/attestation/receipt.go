@@ -38,8 +38,9 @@ func (*Receipt) documentType() string { return "alluvium receipt 1" }
 type SignedReceipt struct {
 	Envelope
 	Result *Result `json:"result,omitempty"`
-	// ClampedTables holds the IDs of the tables whose retention horizon may have limited the result.
-	// It is not signed, so a verifier uses it only from its own recomputation.
+	// ClampedTables holds the IDs of the tables whose expired history may have limited the result.
+	// The field is not signed, so a verifier trusts it only in a receipt that it obtained by
+	// rerunning the query itself.
 	ClampedTables []uint32 `json:"clampedTables,omitempty"`
 }
 

@@ -39,7 +39,8 @@ var ErrBroken = errors.New("the audit log hash chain is broken")
 // maxBlockText bounds a block's decompressed size in bytes.
 const maxBlockText = 64 << 20
 
-// The constructors cannot fail with these options.
+// The shared zstd encoder and decoder. Errors are ignored, because the constructors cannot fail
+// with these options.
 var (
 	packer = sync.OnceValue(func() *zstd.Encoder {
 		z, _ := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(2), zstd.WithWindowSize(1<<20))
@@ -131,7 +132,8 @@ type Verifier struct {
 	recent []string
 }
 
-// duplicateWindow is how many lines back a duplicate is recognized. It exceeds one delivery batch.
+// duplicateWindow is the number of recent lines among which the Verifier recognizes a duplicate. It
+// is larger than a batch of exported lines, which may be delivered twice.
 const duplicateWindow = 1 << 18
 
 // Add verifies the next line, ignoring any syslog header.

@@ -45,7 +45,7 @@ type Entry struct {
 	Kind    Kind      `json:"kind"`
 	Action  string    `json:"action"`
 	Outcome Outcome   `json:"outcome"`
-	// ID is shared by the entries of one statement or call at an Instance.
+	// ID is the same in all entries that one instance writes for one statement or API call.
 	ID          string `json:"id,omitempty"`
 	Instance    string `json:"instance"`
 	User        string `json:"user,omitempty"`
@@ -119,7 +119,9 @@ func (e *Entry) truncate() {
 
 // IsSecret reports whether a property's name or value looks like a secret.
 func IsSecret(name, value string) bool {
-	if !strings.ContainsAny(value, ":=. ") { // fast path: the value cannot be a URL, pair, key or token
+	if !strings.ContainsAny(value, ":=. ") {
+		// Fast path: the value cannot be a URL, key=value pair, private key or token, so only the
+		// name needs checking.
 		value = ""
 	}
 	return len(redact.SecretValues(map[string]string{name: value})) > 0

@@ -44,7 +44,7 @@ func clientKeyOf(e *Entry) clientKey {
 type loginTracker struct {
 	mu      sync.Mutex // guards the fields below
 	seen    map[clientKey]time.Time
-	timer   *time.Timer // ends the window; nil outside of one
+	timer   *time.Timer // ends the rate-limit window; nil if no window is open
 	written map[clientKey]int
 	total   int
 	sums    map[clientKey]int64
@@ -86,7 +86,8 @@ func (r *Recorder) logIndividually(v clientKey) bool {
 	return false
 }
 
-// flushWindow logs the summaries and ends the window.
+// flushWindow ends the rate-limit window and logs the counts of the rejections that were suppressed
+// in it.
 func (r *Recorder) flushWindow() {
 	d := &r.logins
 	d.mu.Lock()

@@ -47,7 +47,7 @@ type Policy struct {
 	// Buffered is true if logins, writes and queries proceed without waiting for their audit
 	// entries to become durable.
 	Buffered bool
-	// Shapes strips constants from logged queries.
+	// Shapes is true if queries are logged with their constants removed.
 	Shapes bool
 	// Except holds glob patterns for users whose queries are not recorded.
 	Except    []string

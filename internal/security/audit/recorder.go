@@ -63,19 +63,19 @@ type Recorder struct {
 	stop   func() // ends run and waits for it; nil before Start
 
 	mu      sync.Mutex // guards the fields below
-	queue   []*batch   // the first may be in flight; the last accepts entries until closed
-	queued  int        // bytes
+	queue   []*batch   // oldest first; queue[0] may be in flight
+	queued  int        // total size of the queued entries in bytes
 	dropped int64      // dropped entries not yet reported in the log
 	number  uint64     // sequence number of the latest batch
 	lastErr error      // last error of the in-flight batch
-	since   time.Time  // first attempt of the in-flight batch, or zero
+	since   time.Time  // when the in-flight batch was first sent, or zero
 }
 
 // batch is a group of entries that commit together.
 type batch struct {
 	number         uint64
 	text           []byte
-	oldest, newest int64 // µs
+	oldest, newest int64 // range of the entries' timestamps, in Unix microseconds
 	closed         bool
 	durable        chan struct{}
 }
@@ -240,7 +240,8 @@ func (r *Recorder) pending() int {
 	return len(r.queue)
 }
 
-// flush sends the currently queued batches. Later batches wake run again.
+// flush sends the batches that are queued when it is called. A batch that is added later signals
+// r.wake, so the next flush sends it.
 func (r *Recorder) flush(ctx context.Context) {
 	for range r.pending() {
 		r.mu.Lock()

@@ -123,7 +123,8 @@ func (g *Gate) CancelOnRevoke(next http.Handler, cause func(why error) error) ht
 		ctx, cancel := context.WithCancelCause(r.Context())
 		defer cancel(nil)
 		l, c := LoginOf(ctx), clientOf(r)
-		// Start lazily: most requests finish before the first check.
+		// Delay watching the login, because most requests finish before it would first be
+		// rechecked.
 		defer time.AfterFunc(revalidateInterval/2, func() { g.Watch(ctx, c, l, func(why error) { cancel(cause(why)) }) }).Stop()
 		next.ServeHTTP(w, r.WithContext(ctx))
 	})

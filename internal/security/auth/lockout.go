@@ -50,7 +50,8 @@ func (g *Gate) EnableLockout(l Lockout) {
 	})
 }
 
-// failures tracks only users with a limit, so attackers cannot grow it with arbitrary names.
+// failures counts consecutive wrong passwords per user. It tracks only users with a failure limit,
+// so attackers cannot grow it with arbitrary names.
 type failures struct {
 	mu    sync.Mutex
 	inRow map[string]int

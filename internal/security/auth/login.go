@@ -37,7 +37,8 @@ type Login struct {
 	// roles or attributes.
 	creator     *Principal
 	customRoles bool
-	// verifier, if set, invalidates the login when the password changes.
+	// verifier, if set, is the SCRAM verifier at the time of the login. The login becomes invalid
+	// when the stored verifier differs, that is, after a password change.
 	verifier string
 	// forwarded is true if another cluster process verified the credentials.
 	forwarded bool
@@ -67,7 +68,8 @@ type Attempt struct {
 	// Repeated marks credentials that HTTP resends with each request: a cached password, a cookie
 	// or the cluster secret.
 	Repeated bool
-	// Ended is true if Err has ended an open session.
+	// Ended is true if the event is not a login attempt but the termination of an open session. Err
+	// gives the reason.
 	Ended bool
 	// Err is the reason for rejection, or nil. It contains no secrets.
 	Err error

@@ -24,7 +24,7 @@ import (
 type fakeUsers struct {
 	mu       sync.Mutex
 	accounts store
-	listed   map[string][]string // roles in the directory
+	listed   map[string][]string // the roles of each LDAP user
 	away     bool
 	binds    int
 }
@@ -280,7 +280,8 @@ func TestLDAPOutage(t *testing.T) {
 	})
 }
 
-// script is a client that knows one password.
+// script is a fake Dialogue for a client that knows one password. It records which kinds of
+// authentication were requested.
 type script struct {
 	password, asked string
 	gone            bool

@@ -81,7 +81,7 @@ func (g *Gate) HandleOIDCCallback(w http.ResponseWriter, r *http.Request) error 
 	if err := g.startSession(w, r, *l); err != nil {
 		return err
 	}
-	next, _ := b64.DecodeString(next64) // validated below
+	next, _ := b64.DecodeString(next64) // on error, the check below falls back to /ui/
 	if !ownPage.Match(next) {
 		next = []byte("/ui/")
 	}

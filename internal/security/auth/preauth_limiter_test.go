@@ -57,7 +57,8 @@ type caller struct {
 
 func (c caller) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.ParseIP(c.from), Port: 1} }
 
-// Connections from a flooding address evict each other, silent ones first.
+// When one address floods the listener, its connections evict each other, starting with those that
+// have sent nothing.
 func TestPreAuthLimiterIsFair(t *testing.T) {
 	l := NewPreAuthLimiter(3)
 	enter := func(from string) (*Slot, net.Conn) {
@@ -122,7 +123,7 @@ func TestPreAuthLimiterOverHTTP(t *testing.T) {
 	f("/", "", 401, true)
 	f("/", "bob", 401, true)
 	f("/", "ann", 200, false)
-	f("/open", "", 200, false) // over the same connection
+	f("/open", "", 200, false) // reuses the authenticated connection, which stays open
 	if n := lobby.Len(); n > 8 {
 		t.Errorf("%d unauthenticated connections with a limit of 8", n)
 	}

@@ -20,8 +20,8 @@ type Principal struct {
 	// Trusted marks a superuser without an account: cluster secret, emergency access or open
 	// loopback.
 	Trusted bool `json:"trusted,omitempty"`
-	// Token marks a login by minted token. It cannot change passwords or create links, which would
-	// outlive the token.
+	// Token is true for a login with a token from Gate.Mint. Such a login cannot change passwords
+	// or create shared links, because the effects would outlive the token.
 	Token bool `json:"token,omitempty"`
 	// Roles are granted for this login only, by groups or a token.
 	Roles []string `json:"roles,omitempty"`

@@ -69,7 +69,9 @@ func (g *Gate) certificate(c Client) (user string, l *Login, err error) {
 		o.Intermediates.AddCert(cert)
 	}
 	if o.CurrentTime.After(leaf.NotAfter) {
-		o.CurrentTime = leaf.NotAfter // check the issuer of an expired certificate
+		// Verify as of the expiry time, so that only a certificate from a trusted CA is reported as
+		// expired.
+		o.CurrentTime = leaf.NotAfter
 		err = Rejectf("the client certificate of %q expired on %s: get a new one (alluvium certs user)", leaf.Subject.CommonName, leaf.NotAfter.UTC().Format(time.DateOnly))
 	}
 	if _, bad := leaf.Verify(o); bad != nil {

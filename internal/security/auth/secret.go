@@ -75,7 +75,8 @@ func checkCall(ctx context.Context, secret string) error {
 	return status.Error(codes.Unauthenticated, "the cluster secret is missing or wrong")
 }
 
-// limiterCredentials exposes a connection's slot to its RPCs.
+// limiterCredentials makes a connection's PreAuthLimiter slot available to its RPCs, so that the
+// first authenticated RPC can release the slot.
 type limiterCredentials struct {
 	credentials.TransportCredentials
 }

@@ -13,8 +13,9 @@ import (
 // ErrTooManyFailures is returned when a login would be throttled for longer than maxThrottleWait.
 const ErrTooManyFailures = loginError("too many failed logins from this address: try again in a moment")
 
-// Each wrong password adds userPenalty for the user and address, and addressPenalty for the
-// address. Attempts wait once the debt exceeds throttleBurst.
+// Each wrong password adds a penalty time: userPenalty to the pair of user and client address, and
+// addressPenalty to the address alone. Login attempts are delayed once the outstanding penalty
+// exceeds throttleBurst.
 const (
 	userPenalty     = 50 * time.Millisecond
 	addressPenalty  = 10 * time.Millisecond
@@ -22,8 +23,8 @@ const (
 	maxThrottleWait = 5 * time.Second
 	// maxThrottleKeys is the map size at which expired entries are pruned.
 	maxThrottleKeys = 4096
-	// exemptionTTL is how long a successful login exempts a user from the address's debt, because
-	// many users may share a proxy.
+	// exemptionTTL is how long a successful login exempts a user from the penalty of the client
+	// address. Many users may share the address of a proxy.
 	exemptionTTL = 12 * time.Hour
 )
 
@@ -37,7 +38,7 @@ type Throttle struct {
 
 	mu     sync.Mutex
 	debt   map[throttleKey]time.Time // when each key's accumulated penalty will have elapsed
-	exempt map[throttleKey]time.Time // expiry of each user's exemption from the address debt
+	exempt map[throttleKey]time.Time // when each user's exemption from the per-address penalty expires
 }
 
 // throttleKey is a hash of user and address, so that long names cannot exhaust memory.
@@ -79,7 +80,9 @@ func (p *Throttle) Wait(ctx context.Context, user, addr string) (done func(right
 		return nil, ErrTooManyFailures
 	}
 	for i, k := range keys {
-		if charged[i] { // charge in advance so that concurrent attempts queue
+		if charged[i] {
+			// Charge the penalty in advance, so that concurrent attempts wait progressively longer.
+			// done refunds it if the password is correct.
 			p.debt[k] = p.debt[k].Add(costs[i])
 		}
 	}

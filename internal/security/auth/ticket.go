@@ -42,7 +42,7 @@ const errForeignToken = loginError("the token was not issued by this cluster")
 
 var b64 = base64.RawURLEncoding
 
-// issue returns the ticket of a login.
+// issue encodes a login as a signed ticket for the given use.
 func (g *Gate) issue(l *Login, use string) (string, error) {
 	t := ticket{Use: use, Method: l.Method, Principal: l.Principal, Maker: l.creator, Chosen: l.customRoles, AccountID: l.owner().AccountID}
 	if !l.Until.IsZero() {
@@ -87,7 +87,8 @@ func (g *Gate) redeem(token string) (l *Login, use string, err error) {
 	}
 	l = t.login()
 	l.owner().AccountID = t.AccountID
-	// Use one error for both cases, so forged tickets cannot enumerate users.
+	// Return the same error for an unknown user and a bad signature, so that forged tickets cannot
+	// be used to enumerate users.
 	if l.verifier, err = g.currentVerifier(l); err != nil || !hmac.Equal(proof, g.seal(l.verifier, ticketPrefix+body)) {
 		return nil, "", ErrExpired
 	}

@@ -1,6 +1,10 @@
 // Package auth authenticates users and cluster processes with SCRAM-SHA-256, tokens and the cluster
-// secret. All user logins go through a Gate. The caller stores accounts, and package access handles
-// authorization.
+// secret. The caller stores accounts, and package access handles authorization.
+//
+// All user logins go through a Gate, the authenticator of a process. It returns a Login, which
+// holds the Principal (the authenticated identity) and the expiry of the credentials. A ticket is a
+// Login that is serialized and signed with a key derived from the cluster secret, so that any
+// process can verify it. A verifier is a stored SCRAM password hash.
 package auth
 
 import (

@@ -27,7 +27,8 @@ const (
 	backdate = time.Hour
 )
 
-// Authority signs the certificates of a cluster's roles and users.
+// Authority is a certificate authority (CA) that issues certificates for a cluster's processes and
+// users.
 type Authority struct {
 	cert *x509.Certificate
 	key  crypto.PrivateKey

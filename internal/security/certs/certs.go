@@ -33,9 +33,9 @@ type Mode string
 
 // The modes, in migration order.
 const (
-	Allow   Mode = "allow"   // accept both, dial plaintext
-	Prefer  Mode = "prefer"  // accept both, dial TLS
-	Require Mode = "require" // nothing but TLS
+	Allow   Mode = "allow"   // accept plaintext and TLS; dial in plaintext
+	Prefer  Mode = "prefer"  // accept plaintext and TLS; dial with TLS
+	Require Mode = "require" // accept and dial only TLS
 )
 
 // Config locates a process's certificates.
@@ -57,9 +57,9 @@ type Config struct {
 // connections. It is safe for concurrent use.
 type TLS struct {
 	cfg    Config
-	role   *watched[*tls.Certificate] // nil without a Dir, as is ca
+	role   *watched[*tls.Certificate] // the cluster certificate; role and ca are nil without Config.Dir
 	ca     *watched[*authorities]
-	public *watched[*tls.Certificate] // nil without Cert
+	public *watched[*tls.Certificate] // the certificate for clients; nil without Config.Cert
 	warned atomic.Int64               // time of the last warning, in Unix seconds
 }
 
@@ -208,12 +208,14 @@ func (t *TLS) PeerDialConfig() *tls.Config {
 	}
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13, ServerName: RoleName,
-		// VerifyConnection verifies instead, because RootCAs cannot be reloaded.
+		// The built-in verification is replaced by VerifyConnection, because RootCAs could not be
+		// updated when the CA file changes.
 		InsecureSkipVerify: true,
 		VerifyConnection:   func(s tls.ConnectionState) error { return t.verify(s.PeerCertificates, x509.ExtKeyUsageServerAuth) },
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			cert := t.role.get()
-			if t.cfg.Now().After(cert.Leaf.NotAfter) { // the peer would disconnect without an explanation
+			if t.cfg.Now().After(cert.Leaf.NotAfter) {
+				// Report the expiry here, because the peer would disconnect without an explanation.
 				return nil, fmt.Errorf("this process's certificate in %s expired on %s: %s", t.cfg.Dir, day(cert.Leaf.NotAfter), renewal)
 			}
 			return cert, nil

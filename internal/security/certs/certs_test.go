@@ -116,7 +116,8 @@ func TestOnlyClusterPeersAreAccepted(t *testing.T) {
 	ours, theirs := w.open(w.issue("roles", time.Hour), ""), other.open(other.issue("roles", time.Hour), "")
 	expect(t, ours, theirs, "against the CAs in ca.crt")
 
-	// Reject a foreign client that skips verification, and a user named RoleName.
+	// Two certificates must be rejected: one from another cluster's CA, and a user certificate
+	// whose user name is RoleName.
 	user := filepath.Join(w.dir, "user")
 	must(w.authority().IssueUser(user, RoleName, time.Hour))
 	for _, dir := range []string{theirs.cfg.Dir, user} {

@@ -57,7 +57,7 @@ type Conn struct {
 	net.Conn
 	from *listener
 
-	once   sync.Once // sets the fields below
+	once   sync.Once // runs the TLS detection, which sets the fields below
 	stream io.ReadWriter
 	err    error
 	tls    *tls.Conn

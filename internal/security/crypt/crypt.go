@@ -68,7 +68,7 @@ const (
 	nonceBytes  = 12
 )
 
-// The longest header must fit.
+// Compile-time assertion that the longest possible header fits in headerBytes.
 var _ [headerBytes - fixedBytes - keyring.MaxName - keyring.MaxWrapped - crc32.Size]struct{}
 
 func corruptf(format string, args ...any) error { return segment.Corruptf(format, args...) }
@@ -90,7 +90,8 @@ type header struct {
 	wrapped []byte
 }
 
-// begin returns a new header and its cipher.
+// begin creates a header with a random salt for a new file or message, and returns it with the
+// cipher for the body.
 func begin(ctx context.Context, from keys, name string, form Form) (header, cipher.AEAD, error) {
 	d, err := from.Current(ctx, name)
 	if err != nil {
@@ -99,7 +100,7 @@ func begin(ctx context.Context, from keys, name string, form Form) (header, ciph
 	le := binary.LittleEndian
 	raw := append(append(make([]byte, 0, headerBytes), magic...), byte(form))
 	raw = raw[:len(raw)+saltBytes]
-	rand.Read(raw[len(magic)+1:]) // it never fails
+	rand.Read(raw[len(magic)+1:]) // crypto/rand.Read never fails
 	raw = le.AppendUint16(le.AppendUint16(raw, uint16(len(d.Key))), uint16(len(d.Wrapped)))
 	raw = append(append(raw, d.Key...), d.Wrapped...)
 	h := header{raw: le.AppendUint32(raw, crc32c.Sum(raw)), form: form, key: d.Key, wrapped: d.Wrapped}

@@ -332,7 +332,7 @@ func TestLogCipher(t *testing.T) {
 	}
 }
 
-// What this release has written must stay readable.
+// The encrypted files in testdata must stay readable by later releases.
 func TestFormatCompatibility(t *testing.T) {
 	ring, _ := keysIn(t)
 	for name, form := range map[string]Form{"whole": WriteOnce, "growing": Appendable} {

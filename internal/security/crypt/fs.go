@@ -33,7 +33,7 @@ func Temporary(ring *keyring.Ring, inner vfs.FS, form Form) vfs.FS {
 		return inner
 	}
 	secret := make(ephemeralKey, keyring.SecretBytes)
-	rand.Read(secret) // it never fails
+	rand.Read(secret) // crypto/rand.Read never fails
 	return &fileSystem{inner, secret, func(string) (Form, string) { return form, "" }}
 }
 
@@ -48,7 +48,8 @@ func (p ephemeralKey) Current(context.Context, string) (*keyring.DataKey, error)
 // Open implements keys.
 func (p ephemeralKey) Open(context.Context, string, []byte) ([]byte, error) { return p, nil }
 
-// fileSystem fetches keys with a background context and relies on the ring's timeout.
+// fileSystem is a vfs.FS that encrypts files. The methods of vfs.FS take no context, so it fetches
+// keys with a background context and relies on the key ring's timeout.
 type fileSystem struct {
 	vfs.FS
 	keys keys
@@ -122,7 +123,7 @@ func (s *fileSystem) OpenReadWrite(name string) (vfs.File, error) {
 		return nil, err
 	}
 	if _, stored, err := readHeader(f); err == nil && stored == 0 {
-		f.Close() // nothing was written
+		f.Close() // nothing was written, so the error can be ignored
 		return s.Create(name)
 	}
 	return s.wrap(name, f)

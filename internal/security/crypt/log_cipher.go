@@ -12,16 +12,16 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
-// LogCipher encrypts the controllers' log with the cluster key. It never evicts data keys, because
-// a key outage is itself recorded in the log. It is safe for concurrent use. A nil LogCipher passes
-// plaintext through and rejects ciphertext.
+// LogCipher encrypts the controllers' Raft log with the cluster key. It caches data keys forever,
+// because the log must stay writable to record an outage of the key provider. It is safe for
+// concurrent use. A nil LogCipher passes plaintext through and rejects ciphertext.
 type LogCipher struct {
 	keys *pinnedKeys
 
 	mu      sync.Mutex // guards the fields below
 	head    header
 	aead    cipher.AEAD
-	left    int                    // messages until the next salt
+	left    int                    // messages left until a new key is derived
 	ciphers map[string]cipher.AEAD // decryption cache, by header
 }
 

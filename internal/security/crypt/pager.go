@@ -20,7 +20,9 @@ type pager struct {
 	mu        sync.Mutex
 }
 
-// sparse returns a plaintext mapping that owns stored, or nil if the form does not support one.
+// sparse wraps the mapping of an encrypted file in a mapping that decrypts on demand and takes
+// ownership of stored. It returns stored itself for a plaintext file, and nil for an empty or
+// Appendable file.
 func (s *fileSystem) sparse(stored *vfs.Mapping) (*vfs.Mapping, error) {
 	var head []byte
 	err := segment.Guard(func() error {

@@ -157,7 +157,8 @@ func (s *store) Head(ctx context.Context, key string) (objstore.Info, error) {
 	return info, err
 }
 
-// GetRange implements objstore.Store. The first range of an object costs two further requests.
+// GetRange implements objstore.Store. The first read of an object needs two extra requests, for its
+// size and its encryption header.
 func (s *store) GetRange(ctx context.Context, key string, off int64, p []byte) error {
 	if len(p) == 0 {
 		return nil
@@ -170,7 +171,9 @@ func (s *store) GetRange(ctx context.Context, key string, off int64, p []byte) e
 		if !errors.Is(err, segment.ErrCorrupt) && !errors.Is(err, objstore.ErrRange) && !errors.Is(err, objstore.ErrRefused) {
 			return err
 		}
-		s.evict(key) // another process may have rewritten it with a new salt or key
+		// The cached header may be stale: another process may have rewritten the object with a new
+		// salt or key.
+		s.evict(key)
 	}
 	_, o, err := s.describe(ctx, key)
 	if err != nil {

@@ -108,10 +108,10 @@ func readFull(r io.ReaderAt, p []byte, off int64) error {
 type writer struct {
 	to     io.Writer
 	aead   cipher.AEAD
-	open   []byte // incomplete chunk
+	open   []byte // plaintext that does not fill a chunk yet
 	chunks int64
 	size   int64
-	err    error // sticky, so that a nonce is never reused
+	err    error // sticky, because retrying a failed write could reuse a nonce
 }
 
 var errFinished = errors.New("cannot append to a finished encrypted file")
@@ -185,7 +185,7 @@ func (r *reader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// next returns a chunk, the last one with io.EOF.
+// next reads and decrypts the next chunk. It returns the last chunk together with io.EOF.
 func (r *reader) next() ([]byte, error) {
 	if r.buf == nil {
 		r.buf = make([]byte, storedChunk)

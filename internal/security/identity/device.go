@@ -56,7 +56,8 @@ func (d *Device) Token(ctx context.Context) (string, error) {
 	return d.take(c.DeviceAccessToken(ctx, code, oauth2.VerifierOption(verifier)))
 }
 
-// take saves the refresh token and returns the ID token. The access token may be opaque.
+// take saves the refresh token of a token response and returns its ID token. The access token is
+// not used, because it may be opaque rather than a JWT that the cluster can verify.
 func (d *Device) take(t *oauth2.Token, err error) (string, error) {
 	if err != nil {
 		return "", err

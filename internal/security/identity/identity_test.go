@@ -126,7 +126,7 @@ func TestKeysOfTheProvider(t *testing.T) {
 	i.Unavailable.Store(false)
 	now = now.Add(minFetchInterval)
 	verify(t, o, second, "oidc:ann")
-	i.Rotate() // revokes the key; no token uses the new one
+	i.Rotate() // revokes the key that signed second
 	now = now.Add(keyRefreshInterval)
 	verify(t, o, second, "not signed by")
 }

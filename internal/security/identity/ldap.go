@@ -116,14 +116,16 @@ const dummyRDN = "cn=no such user of Alluvium,"
 
 // Bind implements auth.Directory.
 func (d *LDAP) Bind(ctx context.Context, user, password string) (p *auth.Principal, err error) {
-	// LDAP treats an empty password as an anonymous bind, and C servers may truncate at NUL.
+	// Reject passwords that could succeed without being right: LDAP treats an empty password as an
+	// anonymous bind, and servers written in C may truncate a password at a NUL byte.
 	if password == "" || strings.ContainsRune(password, 0) || !goodName(user) {
 		return nil, auth.ErrBadLogin
 	}
 	err = d.withConn(ctx, func(c *ldap.Conn) error {
 		e, err := d.findUser(c, user)
 		if errors.Is(err, auth.ErrBadLogin) {
-			c.Bind(dummyRDN+d.cfg.UserBase, password) // for timing only
+			// Bind anyway, so that an unknown user takes as long as a wrong password.
+			c.Bind(dummyRDN+d.cfg.UserBase, password)
 		}
 		if err != nil {
 			return err

@@ -229,7 +229,8 @@ func scopes(given []string) []string {
 	return append([]string{"openid"}, slices.DeleteFunc(slices.Clone(given), func(s string) bool { return s == "openid" })...)
 }
 
-// withSecret sets the client authentication style. Autodetection could send a code twice.
+// withSecret sets how the client credentials are sent to the token endpoint. Otherwise the oauth2
+// package would try both styles and could send a single-use authorization code twice.
 func withSecret(c *oauth2.Config) *oauth2.Config {
 	if c.Endpoint.AuthStyle = oauth2.AuthStyleInParams; c.ClientSecret != "" {
 		c.Endpoint.AuthStyle = oauth2.AuthStyleInHeader
@@ -271,7 +272,7 @@ func (o *OIDC) Finish(ctx context.Context, f auth.Flow, code string) (*auth.Prin
 	return o.principal(all)
 }
 
-// claims are the content of a token.
+// claims holds the decoded payload of a JWT.
 type claims map[string]any
 
 // find looks up a claim by exact name, then as a dotted path.

@@ -285,7 +285,9 @@ func (r *Ring) unwrap(ctx context.Context, k *key, wrapped []byte) {
 	}
 }
 
-// check unwraps the current data key, rotating it first if due.
+// check tests whether a master key is usable by having the provider unwrap the current data key,
+// and records the status. It first generates a new data key if there is none or it has reached
+// dataKeyLife.
 func (r *Ring) check(ctx context.Context, k *key) {
 	r.mu.Lock()
 	wrapped, made := k.current, k.made

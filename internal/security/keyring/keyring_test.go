@@ -171,7 +171,7 @@ func TestCalls(t *testing.T) {
 	clock.add(errorTTL)
 	calls("a while after it", 1, write)
 
-	// An unused key is not monitored, so it is evicted.
+	// An idle master key is no longer checked for revocation, so its cached data keys are evicted.
 	fake.Set("old", keyfake.Enabled)
 	old, err := r.Current(t.Context(), "aws-kms:old")
 	if err != nil {

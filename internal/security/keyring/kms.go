@@ -94,7 +94,9 @@ func (a *awsKMS) unwrap(ctx context.Context, id string, wrapped []byte) ([]byte,
 		return nil, err
 	}
 	in := &kms.DecryptInput{CiphertextBlob: wrapped, EncryptionContext: kmsContext}
-	if !strings.Contains(id, "alias/") { // an alias may have been retargeted; the ciphertext identifies its key
+	if !strings.Contains(id, "alias/") {
+		// Omit the key ID for an alias, which may point to a different key by now. KMS finds the
+		// right key from the ciphertext.
 		in.KeyId = aws.String(id)
 	}
 	out, err := c.Decrypt(ctx, in, inRegion(id))

@@ -13,7 +13,7 @@ import (
 type KMSSigner struct {
 	kms        awsKMS
 	id         string
-	publicKeys sync.Map // by key ARN, because an alias can be retargeted
+	publicKeys sync.Map // cached by key ARN, because an alias can be moved to another key
 }
 
 // NewKMSSigner returns a signer for a key ID, ARN or alias. endpoint is "" for AWS.

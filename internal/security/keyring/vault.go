@@ -50,7 +50,7 @@ func newVault(cfg Vault) (*vault, error) {
 		}
 		transport.TLSClientConfig = &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}
 	}
-	// Following a redirect would leak the token.
+	// Do not follow redirects, which would send the Vault token to another host.
 	stay := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	return &vault{cfg, &http.Client{Transport: transport, CheckRedirect: stay}}, nil
 }
@@ -73,7 +73,8 @@ type vaultData struct {
 	Ciphertext string `json:"ciphertext"`
 }
 
-// newKey avoids the encrypt endpoint, which would create a missing key.
+// newKey generates a data key with Vault's datakey endpoint. It avoids the encrypt endpoint, which
+// would silently create a missing master key.
 func (v *vault) newKey(ctx context.Context, id string) (secret, wrapped []byte, err error) {
 	d, err := v.call(ctx, id, "datakey/plaintext", map[string]any{"bits": 8 * SecretBytes})
 	return d.Plaintext, []byte(d.Ciphertext), err

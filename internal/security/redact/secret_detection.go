@@ -33,7 +33,7 @@ func isSecretKey(key string) bool {
 		return true
 	}
 	if len(words) > 0 && words[len(words)-1] == "auth" {
-		// Such a key holds user:password or an authorization header.
+		// A key that ends in "auth" holds user:password or an authorization header.
 		return true
 	}
 	return slices.ContainsFunc(words, func(w string) bool { return secretWords[w] })
@@ -74,7 +74,7 @@ var (
 // secretPairs returns the values of name/value pairs with secret names.
 func secretPairs(text string) []string {
 	var out []string
-	text = strings.ReplaceAll(text, "://", " ") // a URL scheme is not a pair
+	text = strings.ReplaceAll(text, "://", " ") // do not mistake "scheme:" for the name of a pair
 	for _, m := range pair.FindAllStringSubmatch(text, -1) {
 		v := cmp.Or(m[2], m[3], m[4])
 		if v != "" && !isReference(v) && !port.MatchString(v) && (isSecretKey(m[1]) || strings.EqualFold(m[1], "sig")) {

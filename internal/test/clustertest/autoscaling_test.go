@@ -50,7 +50,8 @@ func TestAutoscaling(t *testing.T) {
 		fmt.Fprint(w, `{"spec":{"replicas":2}}`)
 	}))
 	defer kubernetes.Close()
-	// With two replicas, pod server-1 is only restarting, and pod server-2 is being removed.
+	// The fake Kubernetes API reports two desired replicas, so the hook must treat pod server-1 as
+	// restarting and pod server-2 as being removed.
 	for _, pod := range []string{"server-1", "server-2"} {
 		run(c.Root, binary, "prestop", "--controller", controller, "--instance", left[0], "--pod", pod, "--kubernetes-api", kubernetes.URL)
 	}

@@ -172,7 +172,7 @@ func processFaults(t *testing.T, c *Cluster) []workload.Fault {
 	return faults
 }
 
-// clockFaults step the wall clock of one process.
+// clockFaults returns faults that shift the wall clock of one process forward or backward.
 func clockFaults(t *testing.T, c *Cluster) []workload.Fault {
 	stepTo := func(offset time.Duration) func(*testing.T, string) {
 		return func(t *testing.T, victim string) { c.StepClock(t, victim, offset) }

@@ -113,7 +113,8 @@ func Up(t *testing.T, env ...string) *Cluster {
 		c.failures.log(t)
 	})
 	if deadline, ok := t.Deadline(); ok {
-		// When -timeout expires, the test binary panics without running cleanups.
+		// When -timeout expires, the test binary panics without running cleanups. Print the
+		// cluster's state and kill its processes shortly before that happens.
 		name := t.Name()
 		watchdog := time.AfterFunc(time.Until(deadline)-testutil.Timeout/2, func() {
 			fmt.Fprintf(os.Stderr, "%s is about to time out\n%s", name, c.describe())
@@ -141,7 +142,7 @@ func repositoryRoot(t *testing.T) string {
 // shutdown would only cost time.
 func (c *Cluster) killAll() {
 	for _, p := range c.Processes() {
-		syscall.Kill(p.PID, syscall.SIGKILL) // fails if the test has killed the process
+		syscall.Kill(p.PID, syscall.SIGKILL) // the error is ignored: the test may have killed the process already
 	}
 }
 

@@ -25,7 +25,8 @@ func readsWhatOthersWrote(t *testing.T, c *Cluster) {
 			t.Fatal(err)
 		}
 		defer conn.Close(context.Background())
-		// Fail instead of returning stale data if the controllers are slow; see retryUnavailable.
+		// Make a broker fail the statement instead of returning stale data if the controllers are
+		// slow to respond. retryUnavailable retries such failures.
 		if _, err := conn.Exec(ctx, "SET read_consistency = linearizable"); err != nil {
 			t.Fatal(err)
 		}

@@ -158,7 +158,8 @@ func (e *erasure) fill() {
 	e.produce("events", second...)
 	e.produce("changes", second...)
 	e.exec(fmt.Sprintf(`INSERT INTO notes VALUES (1, '%s', '%s'), (2, 'bob', 'own')`, ann, secret))
-	e.exec(fmt.Sprintf(`INSERT INTO notes SELECT 1, '%s', '%s' || i FROM generate_series(1, 20000) i`, ann, secret)) // too large to inline in the Raft log
+	// This INSERT is too large for its rows to be stored inline in the Raft log.
+	e.exec(fmt.Sprintf(`INSERT INTO notes SELECT 1, '%s', '%s' || i FROM generate_series(1, 20000) i`, ann, secret))
 	e.exec(fmt.Sprintf(`INSERT INTO mixed VALUES (7, '%s', '%s', 1, false)`, ann, secret))
 	e.exec(fmt.Sprintf(`PUT INTO quotas VALUES (1, '%s', '%s', '2024-01-01', NULL), (2, 'bob', 'own', '2024-01-01', NULL)`, ann, secret))
 	e.expect("SELECT count(*) FROM clicks", "9")

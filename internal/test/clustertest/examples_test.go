@@ -162,7 +162,8 @@ func (s *standalone) killWhileConsuming(table string) {
 	s.t.Helper()
 	var rows string
 	var err error
-	// Polling without a backoff makes the kill land before the table has consumed everything.
+	// Poll every millisecond, so that the process is killed before the table has consumed the whole
+	// stream.
 	for end := time.Now().Add(recoveryTimeout); time.Now().Before(end); time.Sleep(time.Millisecond) {
 		if rows, err = s.ask(s.t.Context(), "SELECT count(*) FROM "+table); err == nil && rows != "0\n" {
 			s.kill()

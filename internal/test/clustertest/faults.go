@@ -43,7 +43,7 @@ func (c *Cluster) CutOff(t *testing.T, name string) {
 		"add rule inet "+table+" "+chain(name)+" meta skuid "+uid+" drop")
 }
 
-// chain names the nft chain that cuts one process off.
+// chain returns the name of the nftables chain that drops the packets of one process.
 func chain(process string) string { return strings.ReplaceAll(process, "-", "_") }
 
 // Reconnect undoes CutOff for one process.
@@ -78,7 +78,7 @@ func (c *Cluster) output(t *testing.T, args ...string) string {
 	return string(out)
 }
 
-// ballast is the file that fills a disk.
+// ballast returns the path of the file with which FillDisk fills the disk of a process.
 func (c *Cluster) ballast(name string) string { return filepath.Join(c.Dir, name, "data", "ballast") }
 
 // FillDisk fills the disk of a server. It requires the setting Apart.

@@ -23,7 +23,7 @@ type Topic struct{ Broker, Name string }
 // No test injects faults into the broker.
 var (
 	startKafka = sync.OnceValue(func() error {
-		if err := StopKafka(); err != nil { // a run that crashed leaves its broker behind
+		if err := StopKafka(); err != nil { // an earlier test run that crashed may have left its broker running
 			return err
 		}
 		return kafkaScript("start")

@@ -168,7 +168,7 @@ func (l *loads) load(args []string) (kills, runs int) {
 		cmd, out := l.startIngest(args...)
 		ended := make(chan error, 1)
 		go func() { ended <- cmd.Wait() }()
-		if runs < 4 { // later attempts run undisturbed
+		if runs < 4 { // kill a process only during the first three attempts
 			time.Sleep(time.Duration(l.rng.IntN(400)) * time.Millisecond)
 			kills++
 			l.killOne(cmd)
@@ -319,7 +319,7 @@ func (l *loads) loads() (out map[string]int, staged int) {
 	}
 	out = map[string]int{}
 	if err := l.Call(l.t.Context(), "GET", "/v1/tables/orders/loads", nil, &doc); err != nil {
-		out["OPEN"] = -1 // the count is unknown
+		out["OPEN"] = -1 // the request failed, so the count is unknown
 	}
 	for _, x := range doc.Loads {
 		out[x.Status]++

@@ -18,8 +18,9 @@ import (
 )
 
 // TestMajorityOfControllersDown kills two of three controllers while the workloads and checkers of
-// package workload run. Queries continue and see new records of streams, writes fail, and everything
-// resumes once one of the two is back. The test runs only with -long.
+// package workload run. During the outage, queries must succeed and see newly ingested records, and
+// writes must fail. Everything must resume once one of the killed controllers restarts. The test
+// runs only with -long.
 func TestMajorityOfControllersDown(t *testing.T) {
 	if !*long {
 		t.Skip("needs -long")

@@ -40,8 +40,8 @@ func TestChangingRows(t *testing.T) {
 	for round := range scale(1, 20) {
 		tables, histories := []string{"orders"}, []*temporaltest.Table(nil)
 		for seed := uint64(6 * round); seed < uint64(6*round+6); seed++ {
-			// Each bucket count is tested with one FORWARD table and one table with explicit
-			// periods.
+			// Each bucket count is tested with both kinds of temporal table: one in which a row is
+			// valid until the next row of its key (FORWARD), and one with explicit periods.
 			buckets := [...]int{1, 2, 5}[seed%3]
 			h := temporaltest.NewTable(t, conn, fmt.Sprint("h", seed), seed, again, "replication = 2", temporaltest.Buckets(buckets))
 			h.Keys = max(h.Keys, buckets)

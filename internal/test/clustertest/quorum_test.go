@@ -14,8 +14,9 @@ import (
 	"testing"
 )
 
-// TestRecoverQuorum recovers a cluster twice: from a survivor that lacks the latest commits, and
-// then from the deep store. The rows are unsealed, so only the servers have them.
+// TestRecoverQuorum recovers a cluster from the loss of its Raft quorum twice: from a surviving
+// controller that lacks the latest commits, and then from the deep store. The rows are not in
+// sealed segments yet, so only the servers have them.
 func TestRecoverQuorum(t *testing.T) {
 	t.Parallel()
 	c := Up(t)

@@ -17,7 +17,8 @@ import (
 // and temporarily downgrades a server and a broker. No query may fail, and each record must be
 // present exactly once.
 func TestRollingUpgrade(t *testing.T) {
-	// The build comes before t.Parallel, so that the compiler does not starve running clusters.
+	// Build the old release before calling t.Parallel, so that the compiler does not take CPU time
+	// from the clusters of other tests.
 	root := repositoryRoot(t)
 	old, today := PreviousRelease(t, root), filepath.Join(root, "bin/alluvium")
 	t.Parallel()

@@ -98,7 +98,7 @@ type rollout struct {
 	logf     func(format string, args ...any)
 
 	mu        sync.Mutex
-	endpoints []Process // the brokers that clients connect to; replaced as a whole
+	endpoints []Process // the brokers that clients connect to; copy-on-write
 }
 
 // Connect implements workload.Cluster. A load balancer picks one broker and does not try another.

@@ -20,15 +20,16 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// Linker flags that make this tree act as an older release. oldCommands caps the version of Raft
-// commands, and oldFragments the version of plan fragments.
+// Linker flags that make a build of the current source act as an older release. oldCommands caps
+// the version of Raft commands, and oldFragments the version of plan fragments.
 const (
 	oldCommands  = "-X github.com/alluviumdb/alluvium/controller/state/cmdversion.knownCap=7"
 	oldFragments = "-X github.com/alluviumdb/alluvium/query/plan/fragcodec.knownCap=1"
 )
 
-// buildRelease links this tree under another version. The path is the same in every run, so that
-// the go command skips the link when the program is up to date.
+// buildRelease builds the current source with the given version name and returns the path of the
+// binary. The path is the same in every run, so that the go command skips linking when the binary
+// is up to date.
 func buildRelease(t *testing.T, name, ldflags string) string {
 	t.Helper()
 	root := repositoryRoot(t)
@@ -65,7 +66,8 @@ func (c *Cluster) install(t *testing.T, name, program string, ready bool) {
 // downgraded controller reports the version it needs, and brokers skip servers that cannot decode a
 // query.
 func TestUpgrade(t *testing.T) {
-	// The builds come before t.Parallel, so that the linker does not starve running clusters.
+	// Build the releases before calling t.Parallel, so that the linker does not take CPU time from
+	// the clusters of other tests.
 	oldest, old, today := buildRelease(t, "release-0", oldFragments), buildRelease(t, "release-1", oldCommands), buildRelease(t, "release-2", "")
 	t.Parallel()
 	c := Up(t, "ALLUVIUM_BIN="+old)

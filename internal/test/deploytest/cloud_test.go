@@ -42,7 +42,7 @@ type cloud struct {
 	programs string // directory on the PATH of user data scripts
 	volumes  string
 
-	mu       sync.Mutex // guards the fields below, and those of machines
+	mu       sync.Mutex // guards the fields below and the fields of each machine
 	machines map[string]*machine
 	attached map[string]*machine // keyed by network interface or volume ID
 	actions  []string            // results of lifecycle actions
@@ -139,7 +139,7 @@ func (m *machine) signalled() *machine {
 	return m
 }
 
-// terminate ends a machine, and frees what was attached to it.
+// terminate stops a machine with a signal, and detaches its volumes and network interfaces.
 func (m *machine) terminate(by os.Signal) error {
 	err := m.stop(by)
 	m.cloud.mu.Lock()
@@ -276,7 +276,8 @@ func (m *machine) attach(action, kind, id string) error {
 	return nil
 }
 
-// startUnit does what systemd does for a service with a DynamicUser.
+// startUnit starts the service in a systemd unit file, with the state directory that systemd would
+// create for DynamicUser.
 func (m *machine) startUnit(name string) error {
 	unit, err := os.ReadFile(m.path("/etc/systemd/system/" + name + ".service"))
 	if err != nil {

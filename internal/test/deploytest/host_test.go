@@ -36,7 +36,7 @@ var addresses atomic.Uint32
 // newAddress returns an unused loopback address.
 func newAddress() string { return fmt.Sprintf("127.24.0.%d", addresses.Add(1)) }
 
-// host is a machine or a container.
+// host emulates a machine or container with a loopback address and a directory of its own.
 type host struct {
 	t               *testing.T
 	name, role      string

@@ -41,7 +41,8 @@ func startControlPlane(t *testing.T) *controlPlane {
 	must(t, err)
 	must(t, os.WriteFile(api.path("key.pem"), pem.EncodeToMemory(&pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(key)}), 0o600))
 	must(t, os.WriteFile(api.path("tokens.csv"), []byte(password+",admin,admin,system:masters\n"), 0o600))
-	// The self-signed certificate is valid for the bind address.
+	// The API server generates a self-signed certificate for its bind address, which the client
+	// below trusts.
 	api.startProgram(requireEnv(t, "ALLUVIUM_TEST_KUBE_APISERVER"), "--etcd-servers="+etcdURL, "--bind-address="+api.address, "--secure-port=6443",
 		"--advertise-address=192.0.2.1", "--cert-dir=certs", "--token-auth-file=tokens.csv", "--authorization-mode=RBAC",
 		"--service-cluster-ip-range=10.0.0.0/24", "--service-account-issuer=test", "--service-account-key-file=key.pem",
@@ -50,7 +51,7 @@ func startControlPlane(t *testing.T) *controlPlane {
 	k := &controlPlane{t: t, url: "https://" + api.address + ":6443", kubeconfig: api.path("kubeconfig"), caFile: api.path("certs/apiserver.crt")}
 	eventually(t, func() error {
 		roots := x509.NewCertPool()
-		ca, _ := os.ReadFile(k.caFile) // the request fails until the API server has written the file
+		ca, _ := os.ReadFile(k.caFile) // until the API server has written the file, the call below fails and is retried
 		roots.AppendCertsFromPEM(ca)
 		k.client = &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}}
 		_, err := k.call("GET", "/api/v1/namespaces/default", "")
@@ -133,7 +134,8 @@ func (k *controlPlane) helm(pods int, args ...string) (started []string) {
 		_, err := k.call("PATCH", podsPath+"/"+pod.at("metadata/name").text()+"/status", `{"status":`+status+`}`)
 		return err
 	}
-	// The pod has been ready for longer than the chart's minReadySeconds.
+	// Backdate the Ready condition by an hour, so that the rollout does not wait for the chart's
+	// minReadySeconds.
 	ready := fmt.Sprintf(`{"phase":"Running","conditions":[{"type":"Ready","status":"True","lastTransitionTime":%q}]}`, time.Now().Add(-time.Hour).Format(time.RFC3339))
 	eventually(t, func() error {
 		for _, pod := range k.list(podsPath) {

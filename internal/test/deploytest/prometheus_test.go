@@ -34,7 +34,7 @@ func TestPrometheus(t *testing.T) {
 	program := requireEnv(t, "ALLUVIUM_TEST_PROMETHEUS")
 	node := startNodeWithIngestionProblems(t)
 
-	// The role only selects the HTTP port on which Prometheus is queried.
+	// The role "controller" only makes host.call use port 9000, on which Prometheus listens here.
 	prometheus := newHost(t, "prometheus", "controller")
 	rules, err := filepath.Abs(root + "/deploy/prometheus/alerts.yml")
 	must(t, err)

@@ -92,7 +92,8 @@ func (r *runner) merge(st step) error {
 
 func (r *runner) refresh(st step) error { return r.runInvisibleTask(st, "RefreshSegmentTask", nil) }
 
-// move moves the current day of a hybrid table to its OFFLINE table.
+// move moves the rows of the oldest unmoved day from the REALTIME table of a hybrid table to its
+// OFFLINE table.
 func (r *runner) move(st step) error {
 	today := timeText(retainedYear, r.movedDays, 0)
 	if !slices.ContainsFunc(r.committed.rows, func(row row) bool { return row.get(timeColumn) >= today }) {
@@ -103,7 +104,9 @@ func (r *runner) move(st step) error {
 	}
 	r.movedDays++
 	r.coverage[st.op.name]++
-	return poll(func() error { // The task waits for a heartbeat that reports the new consuming segments.
+	// Retry, because the task finds nothing to move until a server heartbeat has reported the new
+	// consuming segments.
+	return poll(func() error {
 		ran, err := r.runTask("RealtimeToOfflineSegmentsTask", map[string]string{"bucketTimePeriod": "1d", "bufferTimePeriod": "1d"})
 		if err == nil && !ran {
 			return fmt.Errorf("%w: the task finds no rows to move", errPending)
@@ -126,12 +129,14 @@ func (r *runner) reindex(st step) error {
 	})
 }
 
-// hasPendingChanges reports whether an open transaction refers to rows or columns of the model.
+// hasPendingChanges reports whether the main session has an open transaction with uncommitted
+// changes.
 func (r *runner) hasPendingChanges() bool { return r.tx != nil && len(r.tx.changes) > 0 }
 
 // readRows returns the committed rows of the node, after background work that may have changed them.
 func (r *runner) readRows() (rows []row, err error) {
-	// A commit makes the broker catch up with the controller, which has finished the work.
+	// Taking an advisory lock goes through the controller. That makes the broker catch up with the
+	// cluster state, so the read below sees the result of the background work.
 	if _, err := execute(r.sessions[otherSession], "SELECT pg_advisory_xact_lock(1)"); err != nil {
 		return nil, err
 	}

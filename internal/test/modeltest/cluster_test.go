@@ -82,7 +82,7 @@ func (c *cluster) start(programs []program) (err error) {
 	if err := c.startNode(); err != nil {
 		return err
 	}
-	// Tasks run only when a step starts them.
+	// Disable scheduled tasks, so that a task runs only when a test step starts it.
 	return c.request("POST /cluster/configs", `{"alluvium.tasks":"off","alluvium.merge.age":"0s"}`, nil)
 }
 
@@ -190,8 +190,8 @@ func (c *cluster) send(line, contentType, body string, out any) error {
 	})
 }
 
-// pollTimeout is longer than testutil.Timeout because the programs of a batch queue for the server's
-// segment builder, which yields to their queries.
+// pollTimeout is longer than testutil.Timeout because the concurrent test programs all wait for one
+// server to build their segments, and that server gives their queries priority.
 const pollTimeout = 5 * testutil.Timeout
 
 // errPending marks an error that poll retries.

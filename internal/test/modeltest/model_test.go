@@ -25,10 +25,11 @@ var (
 )
 
 const (
-	// batchSize is the number of programs that run at the same time. Programs mostly wait for
-	// background work, and a batch shares the cost of starting and restarting the node.
+	// batchSize is the number of random test programs that run concurrently on one node. Programs
+	// mostly wait for background work, and a batch shares the cost of starting and restarting the
+	// node.
 	batchSize = 13
-	// shortPrograms is the number of programs in the short form, whose seeds start at 1.
+	// shortPrograms is the number of test programs that run by default. Their seeds start at 1.
 	shortPrograms = 3 * batchSize
 	// maxFindings is the number of failures after which a run stops. Further failures are usually
 	// the same bug.
@@ -38,7 +39,8 @@ const (
 func TestModel(t *testing.T) {
 	testutil.Slow(t)
 	if os.Getenv("GOGC") == "" {
-		t.Setenv("GOGC", "100") // Otherwise the controller makes the process collect garbage far more often.
+		// Without GOGC, the controller tunes the process to collect garbage far more often.
+		t.Setenv("GOGC", "100")
 	}
 	cfg := nodeConfig(t)
 	run := func(programs []program) []outcome { return runBatch(t, cfg, programs) }
@@ -101,7 +103,8 @@ func TestModel(t *testing.T) {
 // runBatch runs programs at the same time on a new cluster.
 func runBatch(t *testing.T, cfg node.Config, programs []program) []outcome {
 	cfg.DataDir = t.TempDir()
-	defer os.RemoveAll(cfg.DataDir) // A long run would otherwise fill the disk.
+	// Remove the data after each batch. A long run would fill the disk before t.TempDir cleans up.
+	defer os.RemoveAll(cfg.DataDir)
 	c := &cluster{config: cfg}
 	defer c.close()
 	if err := c.start(programs); err != nil {

@@ -17,7 +17,7 @@ const (
 	hybridModel   tableModel = "hybrid"
 )
 
-// A definition holds the properties of a table that no step changes.
+// A definition holds the properties of the test table that stay fixed while a test program runs.
 type definition struct {
 	model tableModel
 	// partitions is the number of partitions of the table's topic, or 0 if SQL writes the table.
@@ -74,13 +74,15 @@ type step struct {
 	// number identifies the step within the program. If the step adds a column, it is also the
 	// column's ID.
 	number int
-	// concurrent selects the second session, which never runs a transaction.
+	// concurrent is true if the step runs in the second session, which never opens a transaction
+	// block.
 	concurrent bool
 	rows       []seed
 }
 
-// An operation is one kind of step. Its run function does nothing if the step is not possible in
-// the current state, which happens mostly after shrinking.
+// An operation is a kind of test step, such as an insert or a restart. Its run function does
+// nothing if the step is not possible in the current state, which happens mostly after the shrinker
+// has removed earlier steps.
 type operation struct {
 	name    string
 	weight  int
@@ -156,7 +158,8 @@ func newDefinition(number uint64) definition {
 // A generator appends steps to a program.
 type generator struct {
 	program
-	// choices contains each enabled operation as often as its weight.
+	// choices lists each enabled operation weight times, so that a uniform pick from it is a
+	// weighted pick.
 	choices []*operation
 	draws   int
 }
@@ -174,7 +177,8 @@ func generate(number uint64) program {
 		}
 		g.columns = append(g.columns, c)
 	}
-	// Swarm testing: a program that lacks some operations combines the others more often.
+	// Swarm testing: disable a random subset of the operations in each program, so that
+	// combinations of the remaining operations occur more often.
 	for _, op := range operations {
 		if op.applies(g.definition) && (op == opInsert || op == opSeal || s.chance(op.name, 75)) {
 			g.choices = append(g.choices, slices.Repeat([]*operation{op}, op.weight)...)
@@ -214,7 +218,8 @@ func (g *generator) add(op *operation, concurrent bool) {
 func (g *generator) addAction(inTransaction bool) {
 	s := g.draw()
 	op := pick(s, "operation", g.choices...)
-	if inTransaction && !g.hasStream() && s.chance("write", 50) { // Transactions conflict only if they write.
+	// Favor writes inside a transaction, because read-only transactions never conflict.
+	if inTransaction && !g.hasStream() && s.chance("write", 50) {
 		op = pick(s, "write", opInsert, opInsert, opModify, opModify, opAdd, opRetype)
 	}
 	switch {
@@ -241,7 +246,7 @@ func (g *generator) addAction(inTransaction bool) {
 	default:
 		g.add(op, s.chance("concurrent", 40))
 	}
-	// Queries come first because a scan of the whole table warms caches.
+	// Run the random queries before the full scan, so that they run on cold caches.
 	for range 3 {
 		g.add(opQuery, g.draw().chance("concurrent", 20))
 	}

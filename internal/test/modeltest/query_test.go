@@ -99,8 +99,8 @@ func constant(s seed, c column) string {
 	return pick(s, "value", c.typ.values...)
 }
 
-// A query is a SELECT statement and its naive implementation. A result row is a string of values
-// that are separated by bars.
+// A query is a SELECT statement and its naive implementation. A result row is represented as a
+// string of values separated by "|".
 type query struct {
 	sql  string
 	eval func([]row) []string
@@ -133,7 +133,8 @@ func selectRows(from string, columns []column, p predicate) query {
 	}
 }
 
-// selectPeriods reads all valid time of a temporal table, and expands each period to its days.
+// selectPeriods returns a query over all valid time of a temporal table. Each returned period is
+// expanded to one row per day, which is how the model stores it.
 func selectPeriods(from string, columns []column, p predicate) query {
 	return query{
 		sql: fmt.Sprintf("SELECT vf, vt, %s FROM %s WHERE %s", join(columns, ", ", columnName), from, p.sql),
@@ -145,7 +146,7 @@ func selectPeriods(from string, columns []column, p predicate) query {
 		},
 		normalize: func(values []string) (days []string) {
 			for day := range validDays {
-				if text := dayText(day); values[0] <= text && text < values[1] { // "infinity" sorts last
+				if text := dayText(day); values[0] <= text && text < values[1] { // string comparison works, because "infinity" sorts after every date
 					days = append(days, text+"|"+strings.Join(values[2:], "|"))
 				}
 			}
@@ -277,7 +278,8 @@ func groupBy(rows []row, key func(row) string) map[string][]row {
 	return groups
 }
 
-// A wrongResult is a difference between the node and the model.
+// A wrongResult is the error for a query whose result on the node differs from its result in the
+// model.
 type wrongResult string
 
 func (w wrongResult) Error() string { return string(w) }

@@ -12,7 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// The two sessions of a program.
+// Each test program has two SQL sessions. Only mainSession opens transaction blocks.
 const (
 	mainSession = iota
 	otherSession

@@ -19,7 +19,8 @@ type reduction func(program) program
 // shrink removes steps, columns and rows until no removal preserves the failure or the time is up.
 func (s *shrinker) shrink() {
 	s.adopt(s.program, s.outcome)
-	// Most steps are reads, and most failures need only the last one.
+	// First try to remove all steps of one operation at once, except the last step. Most steps are
+	// reads, and most failures need only the read that detected them.
 	if len(s.program.steps) == 0 {
 		return
 	}
@@ -80,8 +81,8 @@ func withoutRows(rows []seed) reduction {
 // successful reductions cumulatively.
 func (s *shrinker) try(reductions []reduction) {
 	reductions = filter(reductions, func(reduce reduction) bool { return reduce(s.program).size() < s.program.size() })
-	// Try the largest reductions first. Reductions are applied cumulatively, and that stops at the
-	// first pair that does not preserve the failure in combination.
+	// Try the largest reductions first. When reductions are combined, one that makes the failure
+	// disappear also invalidates all later ones.
 	slices.SortStableFunc(reductions, func(a, b reduction) int { return a(s.program).size() - b(s.program).size() })
 	for batch := range slices.Chunk(reductions, batchSize) {
 		if time.Now().After(s.deadline) {

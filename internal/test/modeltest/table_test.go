@@ -31,7 +31,8 @@ func isRandom(c column) bool     { return c.id >= firstRandomColumn }
 func isComparable(c column) bool { return c.typ.compare != nil }
 func columnName(c column) string { return c.name }
 
-// A row is immutable. A temporal table has one row for each key and each day on which it is valid.
+// A row is an immutable row of the model. For a temporal table, the model has one row per key and
+// day of valid time.
 type row struct {
 	serial    int            // identifies the row; an update replaces the row with a new one
 	values    map[int]string // by column ID
@@ -39,7 +40,8 @@ type row struct {
 	tombstone bool
 }
 
-// validDays is the number of days of valid time. The last one extends to infinity.
+// validDays is the number of days of valid time that the model distinguishes. The last day extends
+// to infinity.
 const validDays = 6
 
 func dayText(day int) string {
@@ -114,8 +116,8 @@ func (a *alteration) convert(rows []row) []row {
 	return converted
 }
 
-// apply returns the table after the changes. ok is false if a change conflicts with the table: it
-// removes a row that is gone, or it adds a key that exists.
+// apply returns the table after the changes. ok is false if a change conflicts with the table,
+// because it removes a row that no longer exists or adds a duplicate key.
 func (t table) apply(hasKey bool, changes ...change) (_ table, ok bool) {
 	for _, c := range changes {
 		if c.alteration != nil {
@@ -166,7 +168,8 @@ func (t table) upsert(incoming []row, resolve func(old, incoming row) row) chang
 	}
 }
 
-// insert returns the change that inserts rows by the rules of the table's model.
+// insert returns the effect of inserting rows. A dedup table keeps the old row of a key, and an
+// upsert table replaces or merges it.
 func (t table) insert(def definition, incoming []row) change {
 	switch def.model {
 	case dedupModel:

@@ -17,7 +17,8 @@ type transaction struct {
 	changes  []change
 	// savepoint is the number of changes at the savepoint, or nil if there is none.
 	savepoint *int
-	// mayFail is true after a concurrent commit or background work.
+	// mayFail is true if a serialization failure is acceptable, because another commit or
+	// background work has happened during the transaction.
 	mayFail bool
 	// mustFail is true if both sessions have altered the table.
 	mustFail bool
@@ -35,7 +36,8 @@ func (r *runner) session(st step) int {
 
 func (r *runner) inTransaction(session int) bool { return session == mainSession && r.tx != nil }
 
-// mayFail reports whether err is a serialization failure that the session must expect.
+// mayFail reports whether err is a serialization failure that the model permits in the session's
+// current state.
 func (r *runner) mayFail(session int, err error) bool {
 	return r.inTransaction(session) && r.tx.mayFail && hasState(err, sqlerr.SerializationFailure)
 }
@@ -85,7 +87,7 @@ func (r *runner) begin(st step) error {
 		return nil
 	}
 	r.tx.snapshot = new(r.committed)
-	return r.scan(st) // The first read takes the snapshot.
+	return r.scan(st) // Under REPEATABLE READ, the first read fixes the snapshot.
 }
 
 // savepoint sets a savepoint, or rolls back to the one that is set.
@@ -207,7 +209,8 @@ func (r *runner) alterSnapshots(a *alteration) {
 	}
 }
 
-// disturb informs the open transaction, if there is one, of a concurrent change.
+// disturb records a concurrent change in the model of the open transaction, if there is one. From
+// then on, the transaction may fail with a serialization error.
 func (r *runner) disturb(c change) {
 	tx := r.tx
 	if tx == nil {

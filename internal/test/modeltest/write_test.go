@@ -17,7 +17,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// The time column has values in two years. The retention period ends between them.
+// The generated timestamps are in expiredYear or retainedYear. Retention is configured to delete
+// rows before cutoffYear.
 const (
 	expiredYear  = 2001
 	cutoffYear   = 2010
@@ -34,11 +35,12 @@ func timeText(year, day, hour int) string {
 func (r *runner) newRows(st step, columns []column) (rows []row) {
 	year, day := pick(st.seed, "year", expiredYear, retainedYear), 0
 	if r.model == hybridModel {
-		// Write to the current day. Rows for a day that has already moved to the OFFLINE table
-		// would be late.
+		// Write to the first day that has not been moved to the OFFLINE table yet. Rows for earlier
+		// days would count as late arrivals.
 		year, day = retainedYear, r.movedDays
 	}
-	similar := st.seed.chance("similar", 35) // Each row deviates from a shared row in one column.
+	// If similar is set, the rows are copies of one shared row, each with one column changed.
+	similar := st.seed.chance("similar", 35)
 	for _, s := range st.rows {
 		values := map[int]string{}
 		varying, _ := pickColumn(s, columns, nil)
@@ -145,7 +147,9 @@ func (r *runner) planInsert(st step, view table) statement {
 	case form < 3:
 		s.change, onConflict = view.upsert(rows, keepOld), " ON CONFLICT DO NOTHING"
 	default:
-		rows = table{}.upsert(rows, keepNew).added // DO UPDATE must not affect a row twice.
+		// Keep only the last row of each key, because ON CONFLICT DO UPDATE must not affect a row
+		// twice.
+		rows = table{}.upsert(rows, keepNew).added
 		s.change = view.upsert(rows, keepNew)
 		onConflict = " ON CONFLICT (id) DO UPDATE SET " + join(view.columns[1:], ", ", func(c column) string { return c.name + " = excluded." + c.name })
 	}
@@ -154,7 +158,8 @@ func (r *runner) planInsert(st step, view table) statement {
 	return s
 }
 
-// planModify returns a statement that depends on the rows of the table.
+// planModify returns a random statement that acts on the rows matching a predicate, such as an
+// UPDATE or DELETE.
 func (r *runner) planModify(st step, view table) statement {
 	s, target := st.seed, r.name
 	p := newPredicate(s, view.columns)
@@ -254,7 +259,8 @@ func (r *runner) load(st step) error {
 	if len(rows) == 0 {
 		return nil
 	}
-	// The node skips a file that it has loaded before, so the step's number makes the file unique.
+	// The node skips a file that it has loaded before. Make the contents unique by appending a
+	// different number of spaces in each step.
 	content := join(rows, "\n", func(next row) string { return toJSON(next, r.committed.columns) }) + strings.Repeat(" ", st.number)
 	var body bytes.Buffer
 	form := multipart.NewWriter(&body)
@@ -277,7 +283,7 @@ func (r *runner) load(st step) error {
 	if err := r.commit(otherSession, change{added: rows}); err != nil {
 		return err
 	}
-	// The commit of a load does not wait for brokers.
+	// A load commits without waiting for the brokers, so poll until its rows are visible.
 	return r.await(fmt.Sprintf("SELECT count(*) >= %d FROM %s", len(r.committed.rows), r.name))
 }
 

@@ -205,7 +205,7 @@ func (c *cluster) stop(m *machine) {
 func (c *cluster) kill(m *machine) {
 	m.process.kill()
 	if m.role == "controller" {
-		m.node.Close() // the next process needs the same Raft log
+		m.node.Close() // wait for the shutdown, because the restarted node opens the same Raft log
 	} else {
 		c.exiting.Go(m.node.Close)
 	}
@@ -226,7 +226,8 @@ func (c *cluster) killAll() {
 	}
 }
 
-// restore replaces every machine and follows docs/operations/backup-restore.md.
+// restore wipes every machine and restores the cluster from the deep store, following
+// docs/operations/backup-restore.md.
 func (c *cluster) restore(ctx context.Context) error {
 	for _, m := range c.machines {
 		c.wipe(m)

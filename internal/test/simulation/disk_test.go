@@ -16,8 +16,9 @@ type disk struct {
 	full atomic.Bool
 }
 
-// mountedDisk is the view that one process has of a disk. A killed process keeps running until its
-// goroutines have noticed, so its view rejects every change.
+// mountedDisk is the file system through which one simulated process accesses a disk. The
+// goroutines of a killed process keep running for a while, so the file system rejects all their
+// writes.
 type mountedDisk struct {
 	mem   *vfs.MemFS
 	full  *atomic.Bool
@@ -66,8 +67,8 @@ func (d *mountedDisk) Open(name string) (vfs.File, error)    { return d.mem.Open
 func (d *mountedDisk) Map(name string) (*vfs.Mapping, error) { return d.mem.Map(d.path(name)) }
 func (d *mountedDisk) List(dir string) ([]string, error)     { return d.mem.List(d.path(dir)) }
 
-// Stat reports every file as recent. MemFS has no modification times, and servers delete unknown
-// files that are older than an hour.
+// Stat reports the mount time as the modification time of every file. MemFS has no modification
+// times, and with a zero time a server would delete unknown files as being older than an hour.
 func (d *mountedDisk) Stat(name string) (vfs.Info, error) {
 	info, err := d.mem.Stat(d.path(name))
 	info.ModTime = d.mounted

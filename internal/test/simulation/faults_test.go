@@ -196,13 +196,15 @@ func (c *cluster) trimStreams(ctx context.Context) {
 	}
 }
 
-// replaceServers is a rolling update on a platform without persistent disks, which proceeds as soon
-// as the new server reports that it is ready.
+// replaceServers simulates a rolling update on a platform without persistent disks. It moves on to
+// the next server as soon as the replacement reports that it is ready.
 func (c *cluster) replaceServers(ctx context.Context) {
 	for _, m := range c.role("server") {
 		c.stop(m)
 		c.wipe(m)
-		// Without a delay, the few rows of the simulation arrive before the first readiness probe.
+		// Slow down replication to the new server. Otherwise it would receive the simulation's few
+		// rows before the first readiness probe, which would hide a server that reports readiness
+		// too early.
 		endDelay := c.net.inject(&linkFault{delay: 500 * time.Millisecond, matches: func(from, to string) bool {
 			return to == m.name && strings.HasPrefix(from, "server")
 		}})

@@ -160,7 +160,7 @@ func (p *process) dial(ctx context.Context, addr string) (net.Conn, error) {
 	if err := p.net.roundTrip(ctx, p.host, target.host); err != nil {
 		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: err}
 	}
-	if target = p.net.owner(addr); p.ctx.Err() != nil { // the target may have restarted
+	if target = p.net.owner(addr); p.ctx.Err() != nil { // look the target up again: it may have restarted
 		return nil, refused
 	}
 	far, err := memnet.Dial(ctx, addr)

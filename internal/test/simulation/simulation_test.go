@@ -87,7 +87,7 @@ func TestSimulation(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	for _, failure := range failures { // CI shows only the end of the output
+	for _, failure := range failures { // repeat the failures last, because CI shows only the end of the output
 		t.Log(failure)
 	}
 	t.Logf("simulated %d seeds (%d to %d), of which %d failed", started.Load(), first, first+started.Load()-1, len(failures))
@@ -117,8 +117,9 @@ func runSeed(t *testing.T, seed uint64) error {
 
 var summaryPattern = regexp.MustCompile(`simulated .*`)
 
-// scratchRoot prefers a file system in memory, on which the syncs of the Raft logs cost no time.
-// Containers often limit it to 64 MiB, which the Raft logs would fill.
+// scratchRoot returns the directory for temporary files. It prefers /dev/shm, where syncing the
+// Raft logs costs no time, but only with 1 GiB free: containers often limit it to 64 MiB, which the
+// logs would fill.
 func scratchRoot() string {
 	if used, total := resource.DiskBytes("/dev/shm"); total-used >= 1<<30 {
 		return "/dev/shm"
@@ -206,7 +207,8 @@ func simulate(t *testing.T, seed uint64, log *slog.Logger) {
 // loseAndRestore destroys all machines under load and restores the cluster from the deep store.
 func loseAndRestore(ctx context.Context, c *cluster, runner *workload.Runner, record func(string, ...any)) {
 	runner.Start(ctx)
-	// The streams may have been trimmed. Wait until the segments with those records are sealed.
+	// An earlier fault may have deleted old records from the streams, so a restore could not
+	// re-ingest them. Wait until the segments that hold those records are sealed.
 	time.Sleep(30*time.Second + time.Duration(c.rng.Int64N(int64(5*time.Second))))
 	record("lose every machine, and restore")
 	lostAt := time.Now()

@@ -25,7 +25,8 @@ func (p *process) request(ctx context.Context, service string) error {
 	return nil
 }
 
-// remoteSource puts the network between a server and a stream.
+// remoteSource is an ingest.Source whose calls pass through the simulated network, so that link
+// faults affect them.
 type remoteSource struct {
 	ingest.Source
 	client *process

@@ -24,14 +24,15 @@ import (
 // time.
 const commitsPerHistory = 12
 
-// temporalModel writes random histories to tables with several buckets, one after another, and
-// compares them with the reference model while faults occur and buckets move.
+// temporalModel is a background test of temporal tables with several hash buckets. It writes a
+// history (a random sequence of commits) to one table after another, and compares each table with
+// the reference model while faults occur and buckets move between servers.
 type temporalModel struct {
 	c         *cluster
 	cancel    context.CancelFunc
 	finishing atomic.Bool
 	done      chan struct{}
-	verified  int // complete histories; read after done is closed
+	verified  int // number of tables that were fully checked; read only after done is closed
 }
 
 func startTemporalModel(ctx context.Context, c *cluster, seed uint64) *temporalModel {
@@ -150,7 +151,8 @@ func (m *modelConn) retryable(err error) bool {
 	if !errors.As(err, &failed) {
 		return true
 	}
-	// A retried DELETE finds other rows if its first attempt has committed in the meantime.
+	// TokenReused is expected too. If the first attempt of a DELETE has committed, the retry
+	// matches different rows under the same idempotency token.
 	return failed.Code == sqlerr.TokenReused || slices.Contains([]string{"08", "40", "53", "55", "57", "58"}, failed.Code[:2])
 }
 

@@ -14,10 +14,11 @@ type Fault struct {
 	Name string
 	// Victims are the nodes or services that the fault can affect. Broker i is named "broker-i".
 	Victims []string
-	// Destructive marks a fault that destroys a replica. Two replicas survive only one such fault, so
-	// a round has at most one.
+	// Destructive marks a fault that destroys a replica. Tables have two replicas, so at most one
+	// such fault is injected before the cluster has recovered.
 	Destructive bool
-	// Exclusive marks a fault that needs a healthy cluster and therefore has a round to itself.
+	// Exclusive marks a fault that needs an otherwise healthy cluster and is therefore never
+	// combined with other faults.
 	Exclusive bool
 	// StallsIngestion marks a fault that keeps a server from reading its streams while it still
 	// answers queries.
@@ -34,7 +35,7 @@ type phase struct {
 	victim    string
 	// ingestionStalled is true if a replica may serve stale stream rows.
 	ingestionStalled bool
-	// strict is true if no statement may fail except by a conflict with another one.
+	// strict is true if statements may fail only because of transaction conflicts.
 	strict bool
 	// since is when the latest fault began or ended.
 	since time.Time
@@ -56,7 +57,8 @@ func (p *phase) promisesReads(broker int) bool {
 // MaxOverlap is the largest number of faults that are active at the same time.
 const MaxOverlap = 3
 
-// injection is a fault in the schedule of a round. The times are relative to the round's start.
+// injection is one scheduled fault and its target. start and end are relative to the start of the
+// round, a group of overlapping faults.
 type injection struct {
 	fault      Fault
 	victim     string
@@ -144,8 +146,8 @@ func (r *Runner) RunRound(ctx context.Context, schedule *Schedule) error {
 		elapsed = e.at
 		beginPhase()
 		e.run()
-		// Restart the phase's clock, because a slow step may have disrupted the cluster only at its
-		// end.
+		// Begin the phase again, so that the allowed recovery time counts from now. Injecting or
+		// healing a fault can be slow, and may disrupt the cluster only at the end.
 		beginPhase()
 	}
 	if err := r.AwaitConvergence(ctx); err != nil {

@@ -5,7 +5,11 @@
 //
 // A statement may fail during a fault, and a failed write may or may not have been committed. A
 // result must never be wrong. With a single faulty node, reads must not fail either, and writes
-// must resume within ten seconds.
+// must resume within ten seconds. A violation is an error that proves that one of these guarantees
+// was broken.
+//
+// A round is a group of overlapping faults. After each round, the Runner waits until the cluster
+// has converged, that is, fully recovered.
 package workload
 
 import (
@@ -46,8 +50,8 @@ type Config struct {
 	Interval time.Duration
 	// SegmentRows is the number of rows at which a stream segment is sealed.
 	SegmentRows int
-	// MaxBuckets, if above 1, gives each table that accepts SQL writes a random number of buckets up
-	// to this one, and adds a temporal stream table. The previous release supports neither.
+	// MaxBuckets, if above 1, gives each table that accepts SQL writes between 1 and MaxBuckets
+	// hash buckets, and adds a temporal stream table. The previous release supports neither.
 	MaxBuckets int
 	// MaxFaultDuration bounds how long a fault lasts.
 	MaxFaultDuration time.Duration
@@ -92,7 +96,7 @@ type Runner struct {
 	reads, writes, failures, violations atomic.Int64
 }
 
-// loop is the progress of one client.
+// loop records the latest success and error of one client goroutine.
 type loop struct {
 	name     string
 	workload string
@@ -119,7 +123,8 @@ func New(ctx context.Context, cluster Cluster, cfg Config) (*Runner, error) {
 	if err := poll(ctx, func() error { return cluster.Ready(ctx) }); err != nil {
 		return nil, err
 	}
-	// By default, minions would leave segments alone for longer than a short run lasts.
+	// Lower the minimum age for merging segments. With the default, no merge would happen during a
+	// short run.
 	if err := cluster.Call(ctx, "POST", "/cluster/configs", []byte(`{"alluvium.merge.age":"10s"}`), nil); err != nil {
 		return nil, err
 	}

@@ -45,8 +45,10 @@ type topic struct {
 	committed bool
 
 	mu       sync.Mutex
-	produced []int64         // by partition, including records in flight
-	observed [][]observation // by partition, in ascending order of both fields
+	produced []int64 // number of records sent to each partition, including unacknowledged ones
+	// observed holds, for each partition, the positions that reads have returned. Both the times
+	// and the positions ascend.
+	observed [][]observation
 }
 
 type observation struct {
@@ -79,7 +81,9 @@ func (t *topic) write(_ context.Context, c *client) error {
 	return nil
 }
 
-// checkPositions checks the positions, by partition, of a read that began at started.
+// checkPositions validates the result of a read that began at started. positions holds the number
+// of the last visible record of each partition. It must not exceed what was produced, decrease for
+// one client, or lag other reads for longer than maxBrokerSkew.
 func (t *topic) checkPositions(c *client, started time.Time, positions map[int]int64) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -72,7 +72,8 @@ func (l *ledger) check(ctx context.Context, c *client) error {
 		first = end - ledgerWindow
 	}
 	const query = "SELECT batch, count(*), sum(line)::bigint FROM ledger WHERE batch >= %d AND batch < %d GROUP BY batch"
-	// A read with the default consistency may be stale, but must survive the fault of one node.
+	// A read with the default consistency may be stale, but must succeed even if one node is
+	// faulty.
 	rows, err := c.read(ctx, query, first, end)
 	if err != nil {
 		return err
@@ -160,7 +161,8 @@ func expectOneRow(res Result) error {
 }
 
 func (b bank) check(ctx context.Context, c *client) error {
-	// The view's rows get negative keys and share the statement's snapshot with the accounts.
+	// Read the accounts and the materialized view in one statement, so that they come from the same
+	// snapshot. Negative keys mark the rows of the view.
 	rows, err := c.read(ctx, "SELECT id, balance, branch FROM checking UNION ALL SELECT id, balance, branch FROM savings "+
 		"UNION ALL SELECT -1 - branch, total::bigint, accounts FROM branches")
 	if err != nil {
@@ -329,7 +331,8 @@ func (p *prices) write(ctx context.Context, c *client) error {
 	if _, err := c.exec(ctx, "SET LOCAL commit_message = '%d'; %s", price, p.put(price)); err != nil {
 		return err
 	}
-	// SHOW last_commit may return a later commit of another session.
+	// Look up the commit number by its message, because SHOW last_commit may return a later commit
+	// of another session.
 	rows, err := c.readLinearizable(ctx, "SELECT commit FROM system.commits WHERE message = '%d'", price)
 	if err != nil {
 		return err

@@ -48,7 +48,7 @@ type Round struct {
 	t      *testing.T
 	seed   uint64
 	maxGap time.Duration
-	failed map[string]bool // entries that have been reported
+	failed map[string]bool // functions or decoders whose failure has already been reported
 }
 
 // Rounds calls run once, or repeatedly with -hostile-time. The test must not be parallel, because
@@ -73,8 +73,8 @@ func Rounds(t *testing.T, run func(*Round)) {
 	t.Logf("ran %d rounds", rounds)
 }
 
-// Rand returns the generator for one entry of a registry. Adding an entry does not change the
-// cases of the others.
+// Rand returns the random number generator for the function or decoder named entry. Each name has
+// its own random sequence, so adding a function does not change the test cases of the others.
 func (r *Round) Rand(entry string) *rand.Rand { return NewRand(r.seed, entry) }
 
 // NewRand returns a generator that depends only on its arguments.
@@ -82,9 +82,10 @@ func NewRand(seed uint64, entry string) *rand.Rand {
 	return rand.New(rand.NewPCG(seed, uint64(crc32.ChecksumIEEE([]byte(entry)))))
 }
 
-// Check runs one case of an entry. It fails the test if run panics, returns an error with SQLSTATE
-// XX000, allocates more than maxBytes in total, or computes for long without checking its context.
-// input is printed with a failure. An entry that has failed is not run again.
+// Check runs one test case for the function or decoder named entry. It fails the test if run
+// panics, returns an error with SQLSTATE XX000, allocates more than maxBytes in total, or computes
+// for too long without checking its context. input is printed with a failure. After a failure,
+// further cases for the same entry are skipped.
 func (r *Round) Check(entry string, input fmt.Stringer, maxBytes uint64, run func(context.Context) error) {
 	r.t.Helper()
 	if r.failed[entry] {

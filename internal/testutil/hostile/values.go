@@ -34,17 +34,17 @@ var texts = []string{
 	"", " ", "\xff\xfe", "a\xc3", "\xf0\x9f", "İßǰ😀", `\`, "%", "'", `"`, "{", "[]", "{}", "null", `""`, "[null]", `{"":{"":null}}`, "[[],[1],{}]",
 	strings.Repeat("a", 2*long), strings.Repeat("a", long) + "b", strings.Repeat("é", long), strings.Repeat("\xff", long), strings.Repeat("9", long),
 	strings.Repeat("1", long), strings.Repeat("a ", long), strings.Repeat("a,", long), strings.Repeat("a.", long), strings.Repeat("a/", long),
-	// Patterns and templates.
+	// LIKE patterns, regular expressions, format strings and text search queries.
 	strings.Repeat("%a", long) + "b", "%" + strings.Repeat("_", long) + "b%", strings.Repeat("a*", long/8) + "b", strings.Repeat("(a|b)", long/8),
 	"((a{255}){255}){255}", "(a*)*b", nested("(", "a", ")", long), nested("(", "a", ")*", 500), strings.Repeat(`\&`, long), strings.Repeat("$0", long),
 	"%2147483647s", "%*s", "%9223372036854775807$s", strings.Repeat("%1$1000000s", 1000), strings.Repeat("y", long), strings.Repeat("Month", long/4),
 	"9V" + strings.Repeat("9", 1000), "9." + strings.Repeat("9", 1000) + "EEEE", "RN", strings.Repeat("NOT ", long) + "a", "a~2147483647", `"a b"~2147483647`,
-	// Documents and paths.
+	// JSON documents and JSON paths.
 	nested("[", "1", "]", 200), nested("[", "1", "]", 3000), nested("[", "1", "]", 4*long), nested(`{"a":`, "1", "}", 200), nested(`{"a":`, "1", "}", 3000),
 	"[" + strings.Repeat("1,", long) + "2]", sequence("[", "%d", "]"), sequence("{", `"%d":1`, "}"), "[1e131000,1e-16000,1e999999999]",
 	"$" + strings.Repeat(".a", 3000), "$" + strings.Repeat("[0,0,0,0]", 16), "$.**.**.**", "$..*..*..*", "$[0 to 2147483647]", "$[-2147483648]",
 	"$[*] ? (@ == $[*].abs() + 1)", "strict $[*] < $[*]", "$.decimal(1000, 1000)", "$.keyvalue().keyvalue()", "$.datetime()",
-	// Shapes, addresses, zones and units.
+	// Geometries, IP addresses, time zones and time units.
 	"POLYGON((0 0,0 0,0 0,0 0))", "POINT(1e308 -1e308)", "POINT EMPTY", nested("GEOMETRYCOLLECTION(", "POINT(1 1)", ")", 3000),
 	"::/0", "0.0.0.0/0", "255.255.255.255", "ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff", "UTC+167", "0:SECONDS", "0:SECONDS:EPOCH", "2147483647:DAYS:EPOCH",
 }
@@ -158,7 +158,8 @@ func (g *Generator) extremeList(rng *rand.Rand, valid column.Value) column.Value
 func (g *Generator) Arguments(rng *rand.Rand, valid []column.Value) Arguments {
 	args := slices.Clone(valid)
 	if len(args) > 1 && rng.IntN(8) == 0 {
-		// Work that is quadratic shows only if several arguments are large.
+		// Make all arguments large, to expose functions whose cost is the product of their
+		// arguments' sizes.
 		for i := range args {
 			args[i] = g.largestOf(8, rng, args[i])
 		}

@@ -16,8 +16,8 @@ import (
 
 // Sink delivers lines to a receiver. It is not safe for concurrent use.
 type Sink interface {
-	// Send delivers lines numbered from first and waits for the receiver. After an error, some may
-	// have been delivered and the caller closes the Sink.
+	// Send delivers lines, whose sequence numbers start at first, and waits until the receiver has
+	// them. After an error, some lines may have been delivered, and the caller must close the Sink.
 	Send(ctx context.Context, first uint64, lines [][]byte) error
 	Close() error
 }

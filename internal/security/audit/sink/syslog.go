@@ -18,7 +18,8 @@ var networks = map[string]string{"syslog+tcp": "tcp", "syslog+tls": "tcp", "sysl
 // priority is the facility "log audit" with the severity "informational".
 const priority = 13*8 + 6
 
-// maxDatagram truncates UDP messages, because an oversized one would block all later entries.
+// maxDatagram is the size in bytes to which UDP messages are truncated. An oversized message would
+// fail on every retry and block all later entries.
 const maxDatagram = 65_000
 
 // syslog sends RFC 5424 messages, length-prefixed over TCP and TLS (RFC 6587, RFC 5425).

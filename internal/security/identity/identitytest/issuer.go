@@ -23,7 +23,7 @@ import (
 // ClientID is the one client that an Issuer knows.
 const ClientID = "alluvium"
 
-// Claims are the content of a token.
+// Claims holds the payload of a JWT.
 type Claims = map[string]any
 
 // Issuer is a fake OIDC provider with one logged-in user. It requires PKCE.

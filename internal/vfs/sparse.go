@@ -10,8 +10,8 @@ import (
 // file as corrupt.
 var ErrLocked = errors.New("the encryption key is unavailable")
 
-// SparseFS is a file system whose files must be decoded, for example decrypted, so mappings are
-// private copies.
+// SparseFS is a file system that must decode (for example, decrypt) its files. Its mappings are
+// therefore decoded copies in memory, which it can fill one range at a time.
 type SparseFS interface {
 	FS
 	// MapSparse is like Map, but only ranges passed to Mapping.Fill are readable.
@@ -61,8 +61,8 @@ func Reserve(size int) (*Reserved, error) {
 	return &Reserved{Bytes: b}, err
 }
 
-// minHugePageRange limits how often Expect splits the mapping, because the kernel caps mappings per
-// process.
+// minHugePageRange is the smallest range for which Expect requests huge pages. Each request splits
+// the mapping, and the kernel limits the number of mappings per process.
 const minHugePageRange = 8 << 20
 
 // Expect hints that n bytes at off will be populated, which is several times faster with huge
@@ -73,8 +73,8 @@ func (r *Reserved) Expect(off, n int64) {
 	}
 }
 
-// Populate prefaults and accounts for n bytes at the page-aligned offset off, before their first
-// write.
+// Populate prefaults n bytes at the page-aligned offset off and adds them to OffHeapBytes. Call it
+// before the first write to the range.
 func (r *Reserved) Populate(off, n int64) {
 	populate(r.Bytes[off : off+n])
 	r.populated.Add(n)

@@ -22,8 +22,8 @@ type Spec struct {
 	Name     string
 	Distinct bool
 	Args     []schema.Type
-	// Params are constant arguments that are not per-row (percentile's
-	// fraction, string_agg's separator when constant, …).
+	// Params are the constant arguments, such as the fraction of a percentile or a constant
+	// separator of string_agg.
 	Params  []column.Value
 	Dialect fn.Dialect
 }

@@ -309,8 +309,7 @@ func allSpecs(t testing.TB) []*Spec {
 	return out
 }
 
-// results returns the results of groups 0..n-1. It sorts the elements of arrays and concatenated
-// strings, because their order is unspecified after a merge.
+// results returns the final results of groups 0..n-1, formatted by show.
 func results(t *testing.T, s *Spec, acc accum.Accumulator, n int) []string {
 	t.Helper()
 	out := column.New(s.ResultType(), n)
@@ -327,7 +326,8 @@ func results(t *testing.T, s *Spec, acc accum.Accumulator, n int) []string {
 	return texts
 }
 
-// TestSplitEqualsWhole checks that results do not depend on how rows are split, merged or absorbed.
+// TestSplitEqualsWhole checks that aggregating all rows at once gives the same result as
+// aggregating them in parts and combining the parts with Merge or Absorb.
 func TestSplitEqualsWhole(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	const groups = 5
@@ -426,7 +426,8 @@ func absorbInto(t *testing.T, s *Spec, dst, src accum.Accumulator, groups int) {
 	}
 }
 
-// checkSingle checks that nil groups is equivalent to all zeros.
+// checkSingle checks that passing nil groups to Update is equivalent to assigning every row to
+// group 0.
 func checkSingle(t *testing.T, s *Spec, gids []uint32, args []*column.Vector) {
 	t.Helper()
 	a, b := s.New(), s.New()

@@ -6,8 +6,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/agg/accum"
 )
 
-// anyValueDef is any_value(x): some value of the group that is not NULL. State:
-// the value, NULL for none.
+// anyValueDef defines any_value(x), which returns an arbitrary non-NULL value of the group. The
+// state is that value, or NULL if the group has no such value.
 var anyValueDef = definition{
 	id:              idAnyValue,
 	names:           []string{"any_value"},

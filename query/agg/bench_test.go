@@ -89,11 +89,12 @@ var growing = []accum.ID{
 	idRawKLL, idRawTDigest, idRawEst, idStoredKLL, idStoredTDigest, idStoredEst, idFrequentStrings, idRawCPC, idStoredCPC,
 	idArrayAgg, idStringAgg, idPercentileCont, idPercentileDisc, idPercentile, idMode,
 	idPercentileKLL, idPercentileEst, idApproxPercentile, idPercentileTDigest,
-	idRawTheta, idStoredTheta, // buffer hashes, and sort whenever the buffer has doubled
+	idRawTheta, idStoredTheta, // these buffer hashes and sort them whenever the buffer has doubled
 	idExprMin, idExprMax, // retain all tied rows
 }
 
-// TestSteadyUpdateDoesNotAllocate checks that repeating a block does not allocate after warm-up.
+// TestSteadyUpdateDoesNotAllocate checks that, after warm-up, aggregating the same batch again does
+// not allocate.
 func TestSteadyUpdateDoesNotAllocate(t *testing.T) {
 	groups := benchGroups(64)
 	for _, s := range benchSpecs(t) {

@@ -6,7 +6,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/agg/accum"
 )
 
-// Bitwise aggregates over integers. State: the running value, NULL for no rows.
+// These are the bitwise aggregates over integers. The state is the result so far, or NULL for an
+// empty group.
 var (
 	bitAndDef = bitsDef(idBitAnd, "bit_and", func(a, b int64) int64 { return a & b })
 	bitOrDef  = bitsDef(idBitOr, "bit_or", func(a, b int64) int64 { return a | b })

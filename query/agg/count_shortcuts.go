@@ -3,7 +3,8 @@ package agg
 // CountsRows reports whether the result is the number of rows.
 func (s *Spec) CountsRows() bool { return s.ID == idCount && !s.Distinct && len(s.Args) == 0 }
 
-// RowSource is an Accumulator that also counts its non-NULL inputs, so count(*) can reuse them.
+// RowSource is an Accumulator that also counts its non-NULL inputs. A count(*) in the same query
+// can reuse these counts instead of counting the rows again.
 type RowSource interface {
 	// Rows sets rows[g] to the number of non-NULL inputs of group g. Each count must be below 2^32.
 	Rows(rows []uint32)

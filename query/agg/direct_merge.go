@@ -100,7 +100,9 @@ func (a *distinct) Absorb(groups []uint32, other accum.Accumulator) error {
 		return nil
 	}
 	a.ensureIntern()
-	ids := make([]uint32, o.vals[0].N) // maps o's value IDs to a's
+	// The two accumulators intern values independently. ids translates a value ID of o to the ID of
+	// the same value in a.
+	ids := make([]uint32, o.vals[0].N)
 	for i := range ids {
 		ids[i] = a.internRow(o.vals, i)
 	}

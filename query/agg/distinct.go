@@ -24,7 +24,7 @@ type distinct struct {
 	spec  *Spec
 	inner Spec
 	pairs groupWords
-	n     []uint32 // values per group
+	n     []uint32 // number of distinct values in each group
 	// fresh is true while incoming values are known not to be duplicates.
 	fresh bool
 	// intern assigns IDs to tuples and to values that do not fit in 64 bits. vals holds the values
@@ -38,7 +38,7 @@ type distinct struct {
 	starts []int
 }
 
-// listedWords is the maximum size of distinct.listed.
+// listedWords is the maximum number of set members that are cached in distinct.listed.
 const listedWords = 1 << 20
 
 func newDistinct(s *Spec) *distinct {
@@ -188,8 +188,8 @@ func (a *distinct) updateDecimals(groups []uint32, n int, args []*column.Vector)
 	}
 }
 
-// ensureIntern creates the intern table on demand. array_agg needs it even for narrow kinds, to
-// represent NULL.
+// ensureIntern creates the intern table on demand. array_agg needs the table even for values that
+// fit in 64 bits, because it must also represent NULL.
 func (a *distinct) ensureIntern() {
 	if a.intern == nil {
 		a.intern = kernel.NewKeyTable()
@@ -213,7 +213,8 @@ func (a *distinct) internRow(args []*column.Vector, i int) uint32 {
 	return id
 }
 
-// members returns the words of groups [from, to). Group from+i has words[starts[i]:starts[i+1]].
+// members returns the distinct values of groups [from, to), encoded as 64-bit words. The values of
+// group from+i are words[starts[i]:starts[i+1]].
 func (a *distinct) members(from, to int) (words []uint64, starts []int) {
 	if a.pairs.Len() > listedWords {
 		return a.list(from, to)

@@ -10,12 +10,14 @@ import (
 // a possible duplicate arrives.
 type groupWords struct {
 	hashed kernel.PairSet
-	groups []uint32 // group of each listed word, or tombstone once hashed
+	// groups[i] is the group of words[i], or tombstone if that pair has moved to hashed.
+	groups []uint32
 	words  []uint64
 	left   int // entries of words that have not moved to hashed
 	// first is 1 + the start of each group's contiguous run in words, or 0 if it has none.
 	first []uint32
-	// mixed is true if groups are interleaved in the list.
+	// mixed is true if the words of different groups are interleaved instead of forming one
+	// contiguous run per group.
 	mixed bool
 }
 
@@ -29,7 +31,7 @@ func (s *groupWords) Bytes() int64 {
 	return s.hashed.Bytes() + int64(cap(s.groups)+cap(s.first))*4 + int64(cap(s.words))*8
 }
 
-// Growth bounds the bytes allocated by adding that many pairs.
+// Growth returns an upper bound on the bytes allocated by adding the given number of pairs.
 func (s *groupWords) Growth(pairs int) int64 {
 	return s.hashed.Growth(pairs+s.left) + kernel.AppendGrowth(len(s.words), cap(s.words), pairs, 12)
 }
@@ -84,7 +86,8 @@ func (s *groupWords) mix() bool {
 	return s.mixed && s.hashed.Len() == 0
 }
 
-// begin starts a contiguous run for g, which must be empty.
+// begin records that the words of group g will be appended to the list next, as one contiguous run.
+// The group must be empty.
 func (s *groupWords) begin(g uint32) {
 	if s.mixed {
 		s.hash(g)
@@ -93,7 +96,7 @@ func (s *groupWords) begin(g uint32) {
 	s.first[g] = uint32(len(s.groups)) + 1
 }
 
-// list adds a word that is known not to be in g.
+// list adds w to group g without hashing. The caller guarantees that w is not a duplicate.
 func (s *groupWords) list(g uint32, w uint64) {
 	s.groups, s.words = append(s.groups, g), append(s.words, w)
 	s.left++

@@ -36,7 +36,8 @@ func (a *distinct) wordWidth() int {
 	return 8
 }
 
-// appendWordSet encodes the words of a group.
+// appendWordSet appends the encoded state of one group's distinct values to dst. It uses a bitmap
+// for dense integers and fixed-width values otherwise.
 func (a *distinct) appendWordSet(dst []byte, words []uint64) []byte {
 	dst = append(binary.LittleEndian.AppendUint16(dst, uint16(a.spec.ID)), distinctVersion)
 	dst = binary.AppendUvarint(dst, uint64(len(words)))

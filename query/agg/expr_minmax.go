@@ -11,9 +11,10 @@ import (
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
-// tiesDef implements EXPRMIN(x, by, …) and EXPRMAX. It returns the list of x for all rows tied
-// for the minimum or maximum by, or a list of one NULL for no rows. Rows with a NULL in by are
-// skipped. States: the list and the by values, NULL for no rows.
+// tiesDef defines Pinot's EXPRMIN(x, by, …) or EXPRMAX. The result lists x for all rows that tie
+// for the smallest or largest sort key (the "by" arguments). For an empty group, it is a list with
+// a single NULL. Rows with a NULL in the sort key are skipped. The state columns are the list and
+// the sort key, which are NULL for an empty group.
 func tiesDef(id accum.ID, name string, sign int) *definition {
 	return &definition{
 		id: id, names: []string{name}, pinotOnly: true,
@@ -46,7 +47,8 @@ const tiedBytes = 512
 func (a *ties) Grow(n int)   { a.st = accum.Extend(a.st, n) }
 func (a *ties) Bytes() int64 { return int64(cap(a.st))*32 + a.bytes }
 
-// admits reports whether row i ties or beats the group's best. A better row resets the group.
+// admits reports whether the sort key of row i ties with or beats the group's best key so far. If
+// it beats that key, the rows collected in t are discarded.
 func (a *ties) admits(t *tiedRows, by []*column.Vector, i int) bool {
 	order := 0
 	for k, v := range by {

@@ -31,7 +31,7 @@ var seedParams = []column.Value{
 	hostile.List(schema.Float64.AsList(), column.FloatValue(schema.Float64, 0.25), column.FloatValue(schema.Float64, 0.5)),
 }
 
-// hostileCall is an aggregation with the arguments of one row.
+// hostileCall is a test case for adversarial input: an aggregate and one row of arguments.
 type hostileCall struct {
 	spec Spec
 	row  []column.Value
@@ -132,7 +132,7 @@ func seedCalls(t *testing.T, values *hostile.Generator) (all []hostileCall) {
 	return all
 }
 
-// decodedForms returns a result and its decodings from hex and base64, as far as they are valid.
+// decodedForms returns result itself, plus its hex and base64 decodings where these succeed.
 func decodedForms(result []byte) []column.Value {
 	forms := []column.Value{column.BytesValue(schema.Bytea, result)}
 	for _, decode := range []func(string) ([]byte, error){hex.DecodeString, base64.StdEncoding.DecodeString} {

@@ -10,8 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// minDef and maxDef are min(x) and max(x) over ordered types. State: the value
-// in the argument's type, NULL for no rows.
+// minDef and maxDef define min(x) and max(x) for ordered types. The state has the type of the
+// argument and is NULL for an empty group.
 var (
 	minDef = extremeDef(idMin, "min", -1)
 	maxDef = extremeDef(idMax, "max", 1)
@@ -142,7 +142,8 @@ func (a *numericExtreme[T]) maxGroups(groups []uint32, vals []T) {
 	}
 }
 
-// hasSmallGroups guesses from two rows that a batch mostly consists of new groups.
+// hasSmallGroups estimates whether most rows of a batch belong to groups that have no value yet. It
+// samples the middle row and the last row.
 func hasSmallGroups(groups []uint32, seen []bool) bool {
 	return !seen[groups[len(groups)/2]] && !seen[groups[len(groups)-1]]
 }

@@ -7,7 +7,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/agg/accum"
 )
 
-// bytesExtreme is min or max of text and other bytes, in byte order.
+// bytesExtreme is the min or max accumulator for strings and other byte sequences, which it
+// compares bytewise.
 type bytesExtreme struct {
 	spec  *Spec
 	sign  int

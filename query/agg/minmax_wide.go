@@ -7,7 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// wideExtreme is min or max of numerics and intervals.
+// wideExtreme is the min or max accumulator for numerics and intervals.
 type wideExtreme struct {
 	spec *Spec
 	sign int

@@ -108,7 +108,8 @@ func descParam(params []column.Value, want int) (rest []column.Value, desc, ok b
 	return nil, false, false
 }
 
-// sketchConfig takes the sketch size from parameter i, if there is one.
+// sketchConfig returns the configuration of the aggregate's sketch. The size is constant parameter
+// i, or defaultSize if the call omits it.
 func (s *Spec) sketchConfig(i, defaultSize int) approx.Config {
 	return approx.Config{ID: s.ID, Name: s.Name, Size: intParam(s.Params, i, defaultSize)}
 }

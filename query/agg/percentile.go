@@ -79,7 +79,8 @@ func bindPercentileCont(args []schema.Type, _ fn.Dialect) ([]schema.Type, bool) 
 	return numberTypes(args), len(args) == 1 && args[0].IsNumeric()
 }
 
-// numberTypes casts non-integers to float64. Integers sort the same without the cast.
+// numberTypes returns the type to cast a percentile's argument to: float64, except that integers
+// keep their type because the cast would not change their order.
 func numberTypes(args []schema.Type) []schema.Type {
 	if len(args) == 1 && args[0].IsInteger() {
 		return args

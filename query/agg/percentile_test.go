@@ -141,7 +141,7 @@ func TestCountedCorruptStates(t *testing.T) {
 	f(schema.Int32, h)
 	f(schema.Int32, "\x11\x00\x01\x00")
 	f(schema.Int32, h+"\x00\x00")
-	f(schema.Int32, h+"\x01\x01\x01") // beyond int32
+	f(schema.Int32, h+"\x01\x01\x01") // value outside the int32 range
 	f(schema.Int64, h+"\x01\x01\x00") // zero count
 	f(schema.Int64, h+"\x02\x01\x01\x00\x01")
 	f(schema.Text, h+"\x02\x01a\x01\x01a\x01")
@@ -183,7 +183,8 @@ func fuzzMerge(t *testing.T, s *Spec, b []byte) {
 	}
 }
 
-// TestPercentileOfManyValues checks the uncounted, counted and merged paths against a sort.
+// TestPercentileOfManyValues compares percentiles with those of a sorted slice. The inputs have few
+// or many duplicates, to cover both the plain value list and the frequency table.
 func TestPercentileOfManyValues(t *testing.T) {
 	r := rand.New(rand.NewPCG(5, 6))
 	fill := map[string]func() int64{

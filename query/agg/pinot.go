@@ -11,7 +11,8 @@ import (
 )
 
 // init registers the Pinot-only aggregates. Most wrap another aggregate and share its state format.
-// They use the registry, so listing them in definitions would be an initialization cycle.
+// The wrappers look up the wrapped aggregate in definitions, so listing them in that variable's
+// initializer would be an initialization cycle.
 func init() {
 	definitions = append(definitions,
 		overElements(idCountMV, "countmv", &countDef, false),
@@ -115,7 +116,7 @@ func overElements(id accum.ID, name string, of *definition, distinct bool) *defi
 // elements unnests list arguments and passes their elements to an accumulator.
 type elements struct {
 	accum.Accumulator
-	numGroups int      // number of groups
+	numGroups int
 	groups    []uint32 // group of each element in the current batch
 }
 

@@ -35,8 +35,8 @@ var (
 	frequentLongsDef   = longsKind.def(idFrequentLongs, "frequentlongssketch", inBase64)
 	frequentStringsDef = stringsKind.def(idFrequentStrings, "frequentstringssketch", inBase64)
 
-	// storedSketchDefs aggregate columns of serialized sketches. The planner uses faster aggregates
-	// for other columns.
+	// storedSketchDefs define the aggregates over columns that contain serialized sketches. For
+	// columns of plain values, the planner chooses faster aggregates.
 	storedSketchDefs = []*definition{
 		hllKind.def(idStoredHLL, "distinctcountstoredhll", estimated),
 		thetaKind.def(idStoredTheta, "distinctcountstoredthetasketch", estimated),
@@ -53,7 +53,8 @@ var (
 	}
 )
 
-// rawKind describes a sketch family.
+// rawKind describes a sketch algorithm, such as HyperLogLog or KLL, that uses Pinot's serialized
+// format.
 type rawKind struct {
 	// inputType returns the type to cast input to, and whether the input is accepted.
 	inputType func(schema.Type) (schema.Type, bool)
@@ -187,14 +188,18 @@ func printed(encode func(dst, src []byte) []byte, skip int) rawResult {
 }
 
 var (
-	inHex, inBase64   = printed(hex.AppendEncode, 0), printed(base64.StdEncoding.AppendEncode, 0)
-	registersInBase64 = printed(base64.StdEncoding.AppendEncode, 1) // hash4j format, without the precision byte
+	inHex, inBase64 = printed(hex.AppendEncode, 0), printed(base64.StdEncoding.AppendEncode, 0)
+	// The hash4j library expects only the UltraLogLog registers, so skip the leading precision
+	// byte.
+	registersInBase64 = printed(base64.StdEncoding.AppendEncode, 1)
 	estimated         = rawResult{schema.Int64, func(s raw.Sketch, _ []column.Value) column.Value {
 		return column.IntValue(schema.Int64, s.(raw.Counter).Estimate())
 	}}
 )
 
-// ofSample computes an integer result, or NULL for NaN, from a tuple sketch's retained entries.
+// ofSample returns a finalizer for tuple sketches. f receives the number of sampled keys, the sum
+// of their values and the sampling fraction. Its result is converted to an integer, or to NULL if
+// it is NaN.
 func ofSample(f func(keys, sum, part float64) float64) rawResult {
 	return rawResult{schema.Int64, func(s raw.Sketch, _ []column.Value) column.Value {
 		keys, sum, part := s.(*raw.Tuple).Sample()
@@ -265,8 +270,9 @@ func (a *rawSketches) Merge(groups []uint32, n int, states []*column.Vector) err
 	return nil
 }
 
-// A sketch can adopt the size of one merged into it, which Growth cannot predict: a few input bytes
-// can cost a megabyte per group. A batch may therefore exceed its prediction by at most
+// These constants limit the memory used by merging serialized sketches. A sketch can grow to the
+// size declared by an input sketch, so a few input bytes can cost a megabyte per group, which
+// Growth cannot predict. A batch is rejected if it exceeds the prediction by more than
 // growthSlackBytes plus maxExpansion times its input size.
 const growthSlackBytes, maxExpansion = 256 << 20, 128
 

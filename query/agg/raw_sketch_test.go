@@ -59,8 +59,8 @@ func inThreeParts(t testing.TB, s *Spec, n int, value func(i int) any) string {
 	return show(out.Value(0))
 }
 
-// These encodings depend on insertion order, so this test checks their estimates.
-// scripts/compat/sketches/run.sh checks that the Java libraries can read them.
+// The serialized sketches depend on insertion order, so this test checks their estimates rather
+// than their bytes. scripts/compat/sketches/run.sh checks that the Java libraries can read them.
 func TestRawSketchesSurviveTheirStates(t *testing.T) {
 	var file strings.Builder
 	write := func(s *Spec, n int, value func(int) any) string {
@@ -104,7 +104,7 @@ func TestRawDigestKeepsInfinities(t *testing.T) {
 	}
 }
 
-// Growth must include the sketches of new groups.
+// The memory predicted by Growth must include the sketches that new groups will allocate.
 func TestRawSketchesPredictGrowth(t *testing.T) {
 	if got := accum.Growth(pinotSpec(t, "distinctcountrawull", schema.Int64, 20).New(), 0, 1000, 1000); got < 1000<<20 {
 		t.Errorf("%d bytes", got)

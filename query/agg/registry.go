@@ -13,7 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn/builtins"
 )
 
-// The ids of the aggregations. Numbers are never reused.
+// Aggregate IDs appear in plan fragments and encoded states, so a number must never be reused.
 const (
 	idCount      accum.ID = 1
 	idSum        accum.ID = 2
@@ -171,8 +171,9 @@ var definitions = []*definition{
 // distinctCounts are Pinot's aliases for count(DISTINCT x). All of them return an exact count.
 var distinctCounts = []string{"distinctcount", "distinctcountbitmap", "segmentpartitioneddistinctcount"}
 
-// Median is the name of percentile_cont with the fraction 0.5. The caller of Resolve supplies that
-// parameter. Fragments contain percentile_cont, so servers of earlier releases can run them.
+// Median is an alias for percentile_cont with the fraction 0.5. The caller of Resolve supplies that
+// parameter. The plans sent to servers contain percentile_cont, so servers of earlier releases can
+// run them.
 const Median = "median"
 
 // unsupported lists Pinot aggregates that the PostgreSQL dialect rejects as unsupported.
@@ -221,9 +222,9 @@ func Names() []string {
 	return out
 }
 
-// Resolve finds the aggregation for a call. count(*) has no arguments. castTo
-// gives the type to which each argument must be cast; Spec.Args are those
-// types. It fails with 42883 when there is none.
+// Resolve finds the aggregate for a call. count(*) has no arguments. castTo holds the type to which
+// each argument must be cast, and equals Spec.Args. If no aggregate matches, the error has SQLSTATE
+// 42883 (undefined function).
 func Resolve(name string, args []schema.Type, distinct bool, d fn.Dialect) (spec *Spec, castTo []schema.Type, err error) {
 	low := strings.ToLower(name)
 	if slices.Contains(unsupported, low) && (d != fn.Pinot || byName(low) == nil) {

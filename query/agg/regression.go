@@ -53,7 +53,8 @@ func pairDef(id accum.ID, name string, least int64, measure func(pairSums) (floa
 	}
 }
 
-// regrCount is regr_count, which is 0 for no pairs.
+// regrCount defines regr_count. Unlike the other regression aggregates, it returns 0 rather than
+// NULL for an empty group.
 func regrCount() definition {
 	d := pairDef(idRegrCount, "regr_count", 0, nil)
 	d.result = fixed(schema.Int64)
@@ -124,7 +125,7 @@ func (p pairSums) r2() (float64, bool) {
 	return p.sxy * p.sxy / (p.x.Sxx * p.y.Sxx), true
 }
 
-// regression holds the sums of pairs per group.
+// regression is the accumulator of the covariance, correlation and regr_* aggregates.
 type regression struct {
 	spec   *Spec
 	append func(dst *column.Vector, p pairSums)

@@ -17,7 +17,8 @@ type numerics struct {
 	all    accum.Accumulator // Decimal accumulator, created lazily
 }
 
-// scaledPart aggregates the integers of one scale.
+// scaledPart aggregates the NUMERIC inputs that arrive as int64 values with one particular decimal
+// scale.
 type scaledPart struct {
 	spec Spec
 	acc  accum.Accumulator
@@ -155,7 +156,8 @@ func (a *numerics) Final(from, to int, dst *column.Vector) error {
 	return all.Final(from, to, dst)
 }
 
-// only returns the sole part if all input was scaled integers of one scale, and otherwise nil.
+// only returns the single per-scale accumulator if all input consisted of scaled integers with the
+// same scale. Otherwise it returns nil.
 func (a *numerics) only() *scaledPart {
 	if a.all != nil || len(a.parts) != 1 {
 		return nil
@@ -163,7 +165,8 @@ func (a *numerics) only() *scaledPart {
 	return &a.parts[0]
 }
 
-// consolidate merges all parts into the Decimal accumulator.
+// consolidate merges the per-scale integer accumulators into the Decimal accumulator and returns
+// it.
 func (a *numerics) consolidate() (accum.Accumulator, error) {
 	all := a.decimals()
 	for i := range a.parts {

@@ -181,7 +181,7 @@ type exactVariance struct {
 	varianceKind
 	spec *Spec
 	st   []exactSums
-	wide int64 // bytes of the wide sums
+	wide int64 // bytes used by arbitrary-precision sums
 }
 
 func (a *exactVariance) Grow(n int)   { a.st = accum.Extend(a.st, n) }
@@ -294,7 +294,8 @@ func (s exactSums) appendState(dst []*column.Vector) error {
 	return nil
 }
 
-// appendDecimal appends d, which must not be wide, converted to dst's kind.
+// appendDecimal appends d to a float64 or decimal vector. The coefficient of d must be stored
+// inline (at most 38 digits).
 func appendDecimal(dst *column.Vector, d column.Decimal) {
 	if dst.Kind() == schema.KindFloat64 {
 		dst.Float64s = append(dst.Float64s, d.NearestFloat64())

@@ -168,5 +168,6 @@ func (a *intVariance) Final(from, to int, dst *column.Vector) error {
 	return nil
 }
 
-// FinalWork implements SlowFinal: Final only reads the states, and divides numerics for each group.
+// FinalWork implements SlowFinal. It estimates the time of Final in nanoseconds, which is dominated
+// by a numeric division for each group.
 func (a *intVariance) FinalWork() int64 { return 2 * numericDivisionNanos * int64(len(a.st)) }

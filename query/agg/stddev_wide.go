@@ -6,8 +6,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// wideSums is an immutable, arbitrary-precision sum × 10^scale and sum of squares ×
-// 10^(2·scale).
+// wideSums holds a sum and a sum of squares with arbitrary precision. The sum is scaled by 10^scale
+// and the sum of squares by 10^(2·scale). A wideSums is immutable.
 type wideSums struct {
 	sum, sq *big.Int
 	scale   int
@@ -36,7 +36,7 @@ func (w *wideSums) states() (sum, sq column.Numeric, err error) {
 	return sum, sq, err
 }
 
-// bytes is the memory of the sums.
+// bytes estimates the memory used by w, which may be nil.
 func (w *wideSums) bytes() int64 {
 	if w == nil {
 		return 0

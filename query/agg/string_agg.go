@@ -39,7 +39,7 @@ type stringAgg struct {
 	text  [][]byte // per group; nil for an empty group
 	sep   []int64  // length of the leading separator
 	bytes int64
-	// longest is the largest capacity in text.
+	// longest is the capacity of the largest per-group buffer in text.
 	longest int
 }
 

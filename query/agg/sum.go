@@ -6,8 +6,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// sumDef is sum(x) over numbers and intervals. State: the sum, NULL for no
-// rows; its type is the accumulator's (sumStateType).
+// sumDef defines sum(x) for numbers and intervals. The state is the sum so far, with the type given
+// by sumStateType, or NULL for an empty group.
 var sumDef = definition{
 	id:     idSum,
 	names:  []string{"sum"},
@@ -17,8 +17,8 @@ var sumDef = definition{
 	open:   func(s *Spec) accum.Accumulator { return openSum(s, false) },
 }
 
-// avgDef is avg(x). States: the sum as for sum, and the int64 count of its
-// values.
+// avgDef defines avg(x). The state columns are the sum, as in sumDef, and the int64 count of
+// non-NULL values.
 var avgDef = definition{
 	id:     idAvg,
 	names:  []string{"avg"},

@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// sumArrayDef is SUMARRAYLONG(x) or SUMARRAYDOUBLE(x): the sums of the elements at each
-// position. State: the result so far, NULL for no rows.
+// sumArrayDef defines SUMARRAYLONG(x) or SUMARRAYDOUBLE(x), which add arrays element by element.
+// The state is the result so far, or NULL for an empty group.
 func sumArrayDef[T int64 | float64](id accum.ID, name string, elem schema.Type, of func(*column.Vector) *[]T) *definition {
 	t := elem.AsList()
 	return &definition{

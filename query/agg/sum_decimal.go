@@ -14,7 +14,9 @@ import (
 type decimalSum struct {
 	spec *Spec
 	avg  bool
-	sum  []column.Decimal // IsWide marks sums that are stored in wide
+	// sum holds each group's sum. If a sum has more than 38 digits, its entry is only a marker
+	// (IsWide) and the value is stored in wide.
+	sum  []column.Decimal
 	n    []int64
 	wide wideNumbers
 }
@@ -76,7 +78,8 @@ func (a *decimalSum) Update(groups []uint32, n int, args []*column.Vector) error
 	return nil
 }
 
-// add adds row i of v, the sum of n values.
+// add adds row i of v to group g. The row is the sum of n input values; n can exceed 1 when partial
+// states are merged.
 func (a *decimalSum) add(g uint32, v *column.Vector, i int, n int64) error {
 	a.n[g] += n
 	if kernel.AddInPlace(&a.sum[g], &v.Decimals[i]) {

@@ -22,7 +22,8 @@ type intSum struct {
 	st    []kernel.SumCount
 	// bound is an upper bound on the absolute value of every sum in st.
 	bound uint64
-	// overflow holds the overflow of the 64-bit sums.
+	// overflow holds, per group, the part of the sum that no longer fit in 64 bits. The exact sum
+	// of group g is overflow[g] + st[g].Sum.
 	overflow map[uint32]column.Int128
 }
 
@@ -109,8 +110,8 @@ func (a *intSum) Rows(rows []uint32) {
 	}
 }
 
-// fit reports whether vals can be added without overflow checks, even if all go to one group. If
-// so, it raises bound.
+// fit reports whether vals can be added without overflow checks, even if they all belong to one
+// group. If so, it increases a.bound by the largest amount that they can add.
 func (a *intSum) fit(vals []int64) bool {
 	over, most := bits.Mul64(kernel.Magnitude(vals), uint64(len(vals)))
 	if over != 0 || most > math.MaxInt64 || a.bound > math.MaxInt64-most {
@@ -234,7 +235,8 @@ func (a *intSum) Final(from, to int, dst *column.Vector) error {
 // numericDivisionNanos is the approximate cost of one numeric division.
 const numericDivisionNanos = 50
 
-// FinalWork implements SlowFinal: Final only reads the states, and avg divides for each group.
+// FinalWork implements SlowFinal. It estimates the time of Final in nanoseconds: one numeric
+// division per group for avg, and negligible for sum.
 func (a *intSum) FinalWork() int64 {
 	if !a.avg {
 		return 0

@@ -1,8 +1,8 @@
 // Package batchcodec encodes a batch as an Arrow IPC stream with one record batch. It is the format
 // of rows and partial aggregates on the wire and in spill files.
 //
-// Kinds map to Arrow as follows; the logical type travels in the field's
-// metadata under "alluvium.type" (id, precision, scale, list, length).
+// The logical type is stored in the field's metadata under "alluvium.type" (id, precision, scale,
+// list, length). Vector kinds map to Arrow types as follows:
 //
 //	bool              Bool
 //	int32, int64      Int32, Int64
@@ -10,10 +10,10 @@
 //	bytes             Binary
 //	decimal           FixedSizeBinary(17): coefficient (16 bytes, little-endian), scale
 //	interval          FixedSizeBinary(16): months, days (int32), microseconds (int64)
-//	list              List of the element's
+//	list              List of the element's Arrow type
 //
-// A column with numerics of more than 38 digits is followed by one without a type of
-// its own, whose first value is their digits (column.Vector's Data).
+// A column that contains numerics of more than 38 digits is followed by an auxiliary Binary column,
+// whose first value is the buffer with their digits (column.Vector.Data).
 package batchcodec
 
 import (
@@ -40,7 +40,8 @@ var ErrTooLarge = errors.New("batch is too large to encode")
 
 const typeKey = "alluvium.type"
 
-// digitsType marks an auxiliary column with the wide-numeric digits of the preceding column.
+// digitsType is the type tag of an auxiliary column that holds the digits of the preceding column's
+// numerics with more than 38 digits.
 const digitsType = "digits"
 
 // Widths of the kinds that Arrow has no type for.

@@ -147,7 +147,8 @@ func decodeRecord(rec arrow.Record, size int) (*column.Batch, error) {
 	return b, nil
 }
 
-// decodeDigits attaches a wide-numeric digit buffer to the last column of b.
+// decodeDigits decodes an auxiliary column with the digits of numerics that exceed 38 digits, and
+// attaches it to the last column of b.
 func decodeDigits(d arrow.ArrayData, f arrow.Field, b *column.Batch) error {
 	if !arrow.TypeEqual(f.Type, arrow.BinaryTypes.Binary) || len(b.Cols) == 0 {
 		return fmt.Errorf("%w: a numeric digit buffer does not belong to any column", ErrMalformed)
@@ -282,8 +283,8 @@ func intervalsFromBytes(b []byte, n int) []column.Interval {
 	return out
 }
 
-// decodeOffsets reads an offsets buffer and checks that the offsets start at 0, never decrease and
-// do not exceed limit.
+// decodeOffsets reads an offsets buffer and checks that the offsets never decrease and do not
+// exceed limit.
 func decodeOffsets(d arrow.ArrayData, v *column.Vector, limit int) error {
 	if v.N == 0 {
 		v.Offsets = []uint32{0}

@@ -9,8 +9,10 @@ import (
 // allocating, reads it. It bounds-checks every table, vector and string, and rejects features that
 // Encode never uses (dictionaries, unions, compression).
 type verifier struct {
-	b    []byte
-	left int // remaining table visits; bounds the work on shared references
+	b []byte
+	// left is the number of FlatBuffers tables that may still be visited. It bounds the work on
+	// malicious input that references the same table many times.
+	left int
 	bad  bool
 }
 
@@ -131,7 +133,7 @@ func (v *verifier) u32(p int) int {
 	return int(binary.LittleEndian.Uint32(v.b[p:]))
 }
 
-// ref follows the reference at p.
+// ref returns the position that the relative FlatBuffers offset at p points to.
 func (v *verifier) ref(p int) int { return p + v.u32(p) }
 
 // table checks the table at p and its vtable and returns p.

@@ -41,7 +41,8 @@ type Query struct {
 	// functions, whose effects a restart would repeat.
 	Restartable bool
 
-	// Exchanges is true if distributing the plan is expected to add exchanges.
+	// Exchanges is true if the plan is expected to need exchange operators, which move rows between
+	// servers, once it is distributed.
 	Exchanges bool
 
 	// Repeated lists the IDs of the tables that may be scanned more than once. All scans of such a
@@ -51,16 +52,18 @@ type Query struct {
 	// TagWarnings holds a warning for each input of a FOR TAG query that the tag does not cover.
 	// The broker sets it.
 	TagWarnings []string
-	// Uncacheable is true if the plan depends on a schema as of a relative time, or on the history
-	// horizon of a temporal table.
+	// Uncacheable is true if the plan can become invalid just because time passes. That is the case
+	// if it depends on a schema as of a relative time, or on how much history a temporal table
+	// still retains.
 	Uncacheable bool
 	// Written is true if the query reads a table that is not ingested from a stream, such as a
 	// table written with SQL.
 	Written bool
 	// NestedLocking is true if a subquery, CTE or view has a locking clause such as FOR UPDATE.
 	NestedLocking bool
-	// Reads lists the OIDs of the relations that Options.Guard checked. Hides is true if policies
-	// or masks hide rows or values, and PolicyReads is true if they read tables to do so.
+	// Reads lists the OIDs of the relations whose privileges Options.Guard checked. Hides is true
+	// if row-level security policies or column masks apply, and PolicyReads is true if their
+	// expressions read tables.
 	Reads              []uint32
 	Hides, PolicyReads bool
 	// Unchecked lists the side-effecting function calls whose privileges were not checked, because
@@ -69,8 +72,8 @@ type Query struct {
 	Unchecked []plan.SideEffect
 
 	ahead    []plan.Expr // constants that Bind evaluates before any row is read; see package rls
-	dynamic  bool        // Bind has something to substitute or fold
-	joins    []uint32    // IDs of the tables that have leaf joins
+	dynamic  bool        // true if Bind must substitute parameters or fold expressions
+	joins    []uint32    // IDs of the tables whose scans have pushed-down joins
 	sizes    costmodel.TableSizes
 	missing  costmodel.MissingSamples
 	rules    optrule.Config

@@ -12,8 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/norm"
 )
 
-// rescannedTables returns the IDs of the tables that several leaves read, or that one leaf may read
-// repeatedly.
+// rescannedTables returns the IDs of the tables that the plan may scan more than once, either in
+// several scan nodes (leaves) or by re-executing one.
 func rescannedTables(root plan.Node) (out []uint32) {
 	var once []uint32
 	plan.EachLeafIn(root, map[*plan.CTE]bool{}, false, func(l *plan.Leaf, again bool) {
@@ -48,9 +48,9 @@ func readsStreamlessTable(root plan.Node) (yes bool) {
 // staleFactor is the factor by which a table can grow or shrink before its plans are stale.
 const staleFactor = 2
 
-// Stale reports whether the query should be re-planned, because a table has grown or shrunk, a late
-// sample shows skew, or an execution had to restart. A plan that does not depend on statistics is
-// never stale.
+// Stale reports whether the query should be re-planned. That is the case if a table has grown or
+// shrunk, if a sample that was unavailable during planning shows skew, or if an execution had to
+// restart. A plan that does not depend on statistics is never stale.
 func (q *Query) Stale(of plan.StatisticsOf) bool {
 	for id, was := range q.sizes {
 		now := costmodel.TableRows(of, id)
@@ -110,7 +110,8 @@ func isDynamic(n plan.Node, seen map[*plan.CTE]bool) bool {
 	return false
 }
 
-// joinTables returns the sorted IDs of the tables whose leaves have joins.
+// joinTables returns the sorted IDs of the tables whose scans (plan leaves) have joins pushed down
+// into them.
 func joinTables(root plan.Node) []uint32 {
 	ids := map[uint32]bool{}
 	plan.EachLeaf(root, map[*plan.CTE]bool{}, func(l *plan.Leaf) {

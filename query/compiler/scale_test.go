@@ -133,8 +133,8 @@ func BenchmarkLongStatement(b *testing.B) {
 	f("mixed", count+strings.TrimSuffix(rep(120_000, "id+1<>%d AND "), " AND "))
 }
 
-// TestLongListsOfNumbers checks that the parser's collapsed IN lists yield the same plans as
-// ordinary ones.
+// TestLongListsOfNumbers covers a parser optimization that collapses a long IN list of numbers into
+// a compact form. The plan must be the same as without the optimization.
 func TestLongListsOfNumbers(t *testing.T) {
 	f := func(column, extra string) {
 		t.Helper()

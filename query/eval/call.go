@@ -103,7 +103,9 @@ func (x *call) apply(fr *frame, n int) error {
 	}
 	x.releaseResult()
 	among := sel
-	if x.fn.Volatility == fn.Volatile { // a retry would repeat side effects
+	if x.fn.Volatility == fn.Volatile {
+		// evalSelected retries a failed call if it has a selection. Disable the retry, because it
+		// would repeat the side effects.
 		among = nil
 	}
 	if err := evalSelected(x.vecs, n, among, x.typ, &x.out, func(args []*column.Vector) error { return x.fn.Eval(fr.ctx, args, n, sel, &x.out) }); err != nil {

@@ -12,8 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// caseWhen is the searched CASE. A branch is computed only for the rows that
-// reach it, so that a guarded division never fails.
+// caseWhen evaluates a searched CASE. A branch is evaluated only for the rows that reach it, so
+// CASE WHEN y <> 0 THEN x / y END never divides by zero.
 type caseWhen struct {
 	conds, thens []node
 	orElse       node // nil means ELSE NULL
@@ -22,10 +22,12 @@ type caseWhen struct {
 	rest, hit, null column.Bitmap
 	branch          []uint16 // per row: 1 + the index into results, 0 for NULL
 	results         []*column.Vector
-	taken           column.Bitmap // the concatenated row bitmaps of results
-	out             column.Vector
-	wide            []column.Vector // buffers for converting scaled results to Decimals
-	plain           column.Vector
+	// taken holds one bitmap per entry of results, back to back. Each marks the rows that take
+	// their value from that result.
+	taken column.Bitmap
+	out   column.Vector
+	wide  []column.Vector // buffers for converting scaled results to Decimals
+	plain column.Vector
 }
 
 func compileCase(e *plan.Case, h scope) (node, error) {
@@ -90,8 +92,9 @@ func (x *caseWhen) scaled(fr *frame) (*column.Vector, error) {
 	return &x.out, nil
 }
 
-// oneScale returns the scaled type common to all branch results. If there is none, it converts them
-// to Decimals and returns the type of the CASE.
+// oneScale picks the output representation of a numeric CASE. If all branch results are scaled
+// integers with the same scale, it returns that scaled type. Otherwise it converts them to Decimals
+// and returns the declared type of the CASE.
 func (x *caseWhen) oneScale(fr *frame) (schema.Type, error) {
 	t := x.typ
 	for _, v := range x.results {
@@ -167,7 +170,8 @@ func (x *caseWhen) assemble(t schema.Type, n int) {
 	}
 }
 
-// pick assembles a fixed-width result.
+// pick builds the output of a CASE with a fixed-width type, copying each row from the result of the
+// branch that the row took.
 func pick[T any](x *caseWhen, n int, dst *[]T, of func(*column.Vector) []T) {
 	x.out.Resize(n)
 	out, null := *dst, x.null
@@ -217,7 +221,8 @@ func (x *caseWhen) appendRows(n int) {
 	}
 }
 
-// pickBytes assembles a string result from x.branch.
+// pickBytes builds the output of a CASE with a string type, copying each row from the result that
+// x.branch selects.
 func (x *caseWhen) pickBytes(n int) {
 	offsets, data := slices.Grow(x.out.Offsets, n)[:n+1], x.out.Data
 	x.null.SetAll(n)

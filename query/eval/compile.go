@@ -144,8 +144,9 @@ func (x *folded) scaled(fr *frame) (*column.Vector, error) {
 	return x.constant.scaled(fr)
 }
 
-// compute fills the cache and returns nil. If the cache is empty and no row is selected, it returns
-// a placeholder result instead.
+// compute evaluates and caches the constant on first use. It returns a nil vector if the cached
+// value is ready. If nothing is cached and no row is selected, it caches nothing and returns a
+// placeholder vector for the caller to use as the result.
 func (x *folded) compute(fr *frame) (*column.Vector, error) {
 	if x.constant != nil && x.ctx == fr.ctx {
 		return nil, nil

@@ -1,5 +1,9 @@
 // Package eval compiles typed plan expressions into vectorized programs with SQL NULL semantics. It
 // is independent of storage, and reaches subqueries and outer rows only through Hooks.
+//
+// A program evaluates the rows of a batch that are marked in a selection bitmap. The results of
+// other rows are undefined, and these rows never cause an error. Intermediate numerics may be
+// scaled integers: int64 values that share one decimal scale.
 package eval
 
 import (
@@ -39,7 +43,7 @@ type frame struct {
 	ctx *fn.Context
 	in  *column.Batch
 	n   int
-	sel column.Bitmap // nil: all rows
+	sel column.Bitmap // rows to evaluate; nil means all rows
 }
 
 // none reports whether the selection is empty.
@@ -157,7 +161,8 @@ func Value(ctx *fn.Context, e plan.Expr) (column.Value, error) {
 	return v.Value(0), nil
 }
 
-// truth computes a boolean node as bitmaps.
+// truth evaluates the boolean expression x. It marks the rows that are TRUE in t and the rows that
+// are NULL in null.
 func truth(x node, fr *frame, t, null column.Bitmap) error {
 	if tr, ok := x.(predicateNode); ok {
 		return tr.truth(fr, t, null)

@@ -35,7 +35,7 @@ var div = &fn.Func{Name: "/", Args: []schema.Type{schema.Int32, schema.Int32}, R
 		return nil
 	}}
 
-// orZero is a non-strict function.
+// orZero is a non-strict function: it is also called for NULL, and returns 0 for it.
 var orZero = &fn.Func{Name: "orzero", Args: []schema.Type{schema.Int32}, Ret: schema.Int32, NullCall: true,
 	Eval: func(_ *fn.Context, args []*column.Vector, n int, _ column.Bitmap, out *column.Vector) error {
 		out.Reset(schema.Int32)
@@ -158,7 +158,8 @@ func TestEval(t *testing.T) {
 	f(&plan.OuterRef{Depth: 1, Typ: schema.Int32}, "a reference to an outer query in this context is not supported")
 }
 
-// TestErrorsOnlyForSelectedRows guards a division with CASE, AND, OR and a selection.
+// TestErrorsOnlyForSelectedRows checks that a division by zero raises no error if CASE, AND, OR or
+// the selection bitmap excludes the row.
 func TestErrorsOnlyForSelectedRows(t *testing.T) {
 	a := ref(0, schema.Int32)
 	nonZero := &plan.In{Arg: a, List: column.NewConst(column.IntValue(schema.Int32, 0), 1).Flatten(), Negated: true}

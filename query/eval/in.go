@@ -10,14 +10,17 @@ import (
 // in tests membership in a list of constants.
 type in struct {
 	logic
-	ints    map[int64]struct{} // bool, integer and float kinds (floats by canonical bits)
+	// ints is the set of list items for boolean, integer and float types. Floats are keyed by their
+	// normalized bit pattern. Items of other types are in keys.
+	ints    map[int64]struct{}
 	keys    map[string]struct{}
 	hasNull bool
 	negated bool
 	buf     []byte
 	list    *column.Vector
 	plain   column.Vector // buffer for converting a constant argument to a Decimal
-	// short holds a list of at most maxShortList items as integers of the argument type shortType.
+	// short caches the items of a short list (at most maxShortList items) as integers. They were
+	// converted for a left operand of type shortType.
 	short     []int64
 	shortType schema.Type
 }
@@ -74,7 +77,8 @@ func (x *in) truth(fr *frame, t, null column.Bitmap) error {
 	return nil
 }
 
-// argument evaluates the left operand. Numerics stay scaled integers if matchShort will read them.
+// argument evaluates the left operand of IN. If the list is short, a numeric operand is left as
+// scaled integers, which matchShort compares directly.
 func (x *in) argument(fr *frame) (*column.Vector, error) {
 	if x.list.N > maxShortList || x.list.Kind() != schema.KindDecimal || x.list.Wide() {
 		return x.args[0].eval(fr)

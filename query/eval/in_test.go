@@ -11,7 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// TestShortListsAgreeWithHashing repeats the items of a list until it is too long for matchShort.
+// TestShortListsAgreeWithHashing compares the two implementations of IN. It evaluates a short list,
+// and then the same items repeated until the list is long enough to use a hash table.
 func TestShortListsAgreeWithHashing(t *testing.T) {
 	r := rand.New(rand.NewPCG(5, 6))
 	for range 600 {

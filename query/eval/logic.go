@@ -81,7 +81,7 @@ func (x *or) truth(fr *frame, t, null column.Bitmap) error {
 	return nil
 }
 
-// not is negation.
+// not evaluates NOT with three-valued logic.
 type not struct{ logic }
 
 func (x *not) eval(fr *frame) (*column.Vector, error) { return x.vector(x, fr) }

@@ -9,9 +9,10 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// wide evaluates a program in slices when its values are too large for a full batch (fn.ErrWide).
+// wide holds the state for evaluating a batch a few rows at a time. This is needed when a function
+// returns fn.ErrWide because its results for a full batch would be too large.
 type wide struct {
-	rows int // slice size; 0 disables slicing
+	rows int // rows to evaluate at a time; 0 means the whole batch
 	out  column.Vector
 	held resource.Reservation
 }
@@ -111,7 +112,8 @@ func bitsOf(sel column.Bitmap, from, to int) column.Bitmap {
 // largeResult is the size in bytes at which a function result is charged to the statement.
 const largeResult = 1 << 20
 
-// chargeResult accounts for a large result buffer while it is retained.
+// chargeResult charges the function's output vector to the statement's memory account if the vector
+// is large.
 func (x *call) chargeResult(ctx *fn.Context) error {
 	n := x.out.MemoryBytes()
 	if n < largeResult && x.held.Held() == 0 {
@@ -121,7 +123,8 @@ func (x *call) chargeResult(ctx *fn.Context) error {
 	return x.held.Set(n)
 }
 
-// releaseResult frees the previous result if it was charged.
+// releaseResult drops the previous output vector, and releases its memory reservation, if the
+// vector was large enough to have one.
 func (x *call) releaseResult() {
 	if x.held.Held() > 0 {
 		x.out = column.Vector{}

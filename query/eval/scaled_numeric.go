@@ -49,7 +49,9 @@ func scaledConst(v *column.Vector) *column.Vector {
 // scaledCast casts integers and NUMERIC(p,s) to numeric without converting them to Decimals.
 type scaledCast struct {
 	cast
-	whole column.Vector // scaled result; aliases the argument unless it is int32
+	// whole is the result for an int64 argument, and shares that argument's memory. wide is the
+	// result for an int32 argument, which must be copied.
+	whole column.Vector
 	wide  column.Vector
 }
 

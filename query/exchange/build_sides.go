@@ -9,8 +9,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/reduce"
 )
 
-// ReceiveBuildSides receives the build sides of f's leaf from other servers and stores their hash
-// tables in joins. It first emits an empty batch, which signals the broker to start the senders.
+// ReceiveBuildSides receives from other servers the build sides of the hash joins that are pushed
+// into f's table scan, and stores their hash tables in joins. It first emits an empty batch, which
+// signals the broker to start the senders.
 func (h *Hub) ReceiveBuildSides(ctx *fn.Context, f *plan.Fragment, joins []plan.LeafJoin, spill *resource.Spill, emit func(*column.Batch) error) error {
 	cfg := Config{Memory: ctx.Memory, Spill: spill}
 	for _, s := range f.Inputs.Sides {

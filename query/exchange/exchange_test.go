@@ -47,7 +47,8 @@ func read(t *testing.T, p *Port) (out []int64) {
 	}
 }
 
-// Senders never block before the first read; the port spills instead.
+// Until a port is first read, senders must not block. Rows that exceed the memory limit are spilled
+// instead.
 func TestPortSpillsBeforeFirstRead(t *testing.T) {
 	spill, err := resource.OpenSpill(vfs.NewMem(), "spill", 1<<30)
 	if err != nil {
@@ -301,7 +302,8 @@ func (s *sizes) Put(b *column.Batch) error {
 
 func (s *sizes) End(error) error { return nil }
 
-// The byte threshold triggers a flush before the row threshold does.
+// With wide rows, a receiver's buffer must be flushed when it reaches maxBatchBytes, long before it
+// reaches maxBatchRows.
 func TestPartitionerFlushesWideRows(t *testing.T) {
 	to := []*sizes{{}, {}}
 	d, err := NewPartitioner(&fn.Context{Context: t.Context()}, &plan.Send{Keys: []plan.Expr{&plan.ColRef{Typ: schema.Int64}}}, []Outlet{to[0], to[1]})

@@ -2,6 +2,10 @@
 // buffers incoming rows with backpressure and spilling, and runs the operators of a stage. Callers
 // provide the network transport. See DESIGN.md.
 //
+// A stage is the part of a plan that consumes exchanged rows on one server. It has one input queue,
+// called a port, for each of its inputs. A sender writes to an Outlet, and the transport delivers
+// the rows to the port through an Inlet.
+//
 // Hub.mu and Port.mu are never held together.
 package exchange
 
@@ -26,7 +30,7 @@ type Hub struct {
 
 // Config describes the inputs of a stage.
 type Config struct {
-	// Senders is the number of senders for each port.
+	// Senders is the number of senders for each input queue (Port) of the stage.
 	Senders []int
 	// Memory is the statement's account. A nil Spill disables spilling.
 	Memory *resource.Account
@@ -113,7 +117,8 @@ func (h *Hub) Inlet(ctx context.Context, stage string, port int, from string) (*
 // Put transfers ownership of r to the port. It blocks under backpressure.
 func (i *Inlet) Put(r Rows) error { return i.port.put(i.ctx, r) }
 
-// End marks the sender as finished. A non-nil err fails the reader.
+// End marks the sender as finished. If err is not nil, the reader of the port receives it as a
+// connection failure.
 func (i *Inlet) End(err error) {
 	i.wake()
 	if err != nil {

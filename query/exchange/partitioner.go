@@ -44,7 +44,7 @@ type Partitioner struct {
 type receiver struct {
 	out     Outlet
 	done    bool
-	pos     []uint32      // rows of the current batch
+	pos     []uint32      // positions of the rows of the current batch that go to this receiver
 	waiting *column.Batch // buffered rows, or nil
 }
 
@@ -112,7 +112,8 @@ func (d *Partitioner) byHash(b *column.Batch) error {
 	}
 	n := uint64(len(d.to))
 	for i, h := range d.hashes {
-		// Rehash so that partitioning is independent of the receiver's hash tables.
+		// Rehash before choosing the receiver. Otherwise all rows sent to one receiver would share
+		// some hash bits, and could cluster in its hash tables.
 		r := &d.to[kernel.HashWord(^h)>>32*n>>32]
 		r.pos = append(r.pos, uint32(i))
 	}

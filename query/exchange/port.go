@@ -89,7 +89,8 @@ func (p *Port) put(ctx context.Context, r Rows) error {
 	} else if err = p.memory.Reserve(n); err == nil {
 		p.waiting, p.bytes = append(p.waiting, r), p.bytes+n
 	}
-	if err != nil { // reported to the reader, not the sender
+	if err != nil {
+		// Report the error to the port's reader. The sender is only told to stop.
 		p.err, err = err, ErrReceiverDone
 	}
 	p.changed.Broadcast()

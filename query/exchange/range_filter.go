@@ -26,7 +26,7 @@ func FilterRanges(v *column.Vector, rows []uint32, in []plan.Interval) []uint32 
 // value, because the next value often falls into it too.
 func within[T int32 | int64](vals []T, rows []uint32, in []plan.Interval) []uint32 {
 	out := rows[:0]
-	lo, hi, inside := int64(1), int64(0), false // initially empty
+	lo, hi, inside := int64(1), int64(0), false // an empty range forces a lookup for the first value
 	for _, row := range rows {
 		x := int64(vals[row])
 		if x < lo || x > hi {

@@ -102,8 +102,9 @@ func (h *Hub) Run(ctx *fn.Context, f *plan.Fragment, spill *resource.Spill, ways
 	return st, err
 }
 
-// send forwards the stage's output. It connects to receivers only after the first Next returns,
-// when all stages are open.
+// send forwards the output of a stage. It connects to the receivers only after the first call to
+// Next has returned. The broker opens all stages before any input flows, so by then the receiving
+// stages exist.
 func send(ctx *fn.Context, f *plan.Fragment, rows rel.Rows, ways Dialer, emit func(*column.Batch) error) error {
 	first, err := rows.Next()
 	if err != nil {

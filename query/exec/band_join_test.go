@@ -13,8 +13,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// TestBandJoin compares joins that use a band index with a nested loop. The key has few values, so
-// that workers switch to the index in the middle of a chunk.
+// TestBandJoin compares a nested-loop join with hash joins that evaluate inequality predicates
+// through a sorted (band) index. The equality key has few distinct values, so each row has many
+// candidates and workers switch to the index in the middle of a chunk.
 func TestBandJoin(t *testing.T) {
 	for seed := range testutil.Scale[uint64](8, 48) {
 		g := newGen(seed + 7000)

@@ -16,7 +16,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// TestJoinDocsAreCached alternates repeated joins with different key sets.
+// TestJoinDocsAreCached tests the cache of the rows that match a join's key set. It alternates
+// between joins with different key sets, which must not get each other's cached rows.
 func TestJoinDocsAreCached(t *testing.T) {
 	t.Run("small dictionary", func(t *testing.T) { testCachedJoinDocs(t, 2000) })
 	t.Run("large dictionary", func(t *testing.T) {
@@ -78,8 +79,8 @@ func testCachedJoinDocs(t *testing.T, values int) {
 	}
 }
 
-// TestDocsOfAnonymousMasksAreNotCached checks that masked segments without an identity do not share
-// cached documents.
+// TestDocsOfAnonymousMasksAreNotCached covers segments whose deleted-row mask has no identity to
+// serve as a cache key. Two such segments must not share the cached rows that match a join.
 func TestDocsOfAnonymousMasksAreNotCached(t *testing.T) {
 	const rows, values = 20_000, 2000
 	keys := column.New(schema.Int32, 0)

@@ -1,8 +1,10 @@
-// Package exec executes the leaves of a query plan on segments. It filters, joins, aggregates and
-// sorts rows and emits batches of rows or partial aggregates. It uses only the interfaces of
-// package segment and is independent of SQL syntax, file formats and segment placement.
+// Package exec executes the leaves of a query plan on segments. A leaf is a table scan together
+// with the operators pushed down into it. It filters, joins, aggregates and sorts rows and emits
+// batches of rows or partial aggregates. The package uses only the interfaces of package segment
+// and is independent of SQL syntax, file formats and segment placement.
 //
-// Parallelism is morsel-driven (Leis et al., "Morsel-Driven Parallelism", SIGMOD 2014).
+// Parallelism is morsel-driven (Leis et al., "Morsel-Driven Parallelism", SIGMOD 2014): workers
+// repeatedly take a morsel, which is a range of rows of one segment.
 //
 // Lock order: resultCache.mu before the mutex of cache.Cache.
 package exec
@@ -66,8 +68,9 @@ type Engine struct {
 	turns   *resource.CPUScheduler
 	// forceTrees uses star-trees even if a scan is cheaper. For tests.
 	forceTrees bool
-	// forceMerges always encodes strings by merging dictionaries and uses an array for single-key
-	// groups. For tests.
+	// forceMerges is for tests. It overrides the cost heuristics of GROUP BY, so that string keys
+	// are always encoded by merging the segment dictionaries, and single-key groups are always
+	// stored in an array.
 	forceMerges bool
 	// partitionThreshold is the group count at which workers switch to radix partitioning.
 	partitionThreshold int

@@ -21,8 +21,8 @@ import (
 // rangeTypes are the column types of the test tables in this file.
 var rangeTypes = []schema.Type{schema.Int64, schema.Float64, schema.Int32, schema.Text}
 
-// rangeSegment builds n rows, c0 and c1 raw, c2 and c3 with a dictionary, with or
-// without range indexes.
+// rangeSegment builds a segment of n rows. Columns c0 and c1 are stored raw, and c2 and c3 are
+// dictionary-encoded. If indexed is set, every column has a range index.
 func rangeSegment(tb testing.TB, n int, indexed bool) segment.Segment {
 	tb.Helper()
 	s := &schema.Schema{Name: "t", Version: 1}
@@ -126,7 +126,7 @@ func TestRangeIndexResults(t *testing.T) {
 	f(&plan.Or{Args: []plan.Expr{between(2, short(7), short(9)), &plan.IsNull{Arg: rangeRef(2)}}}, "range index")
 }
 
-// BenchmarkRange is a range over 3M raw rows with and without a range index.
+// BenchmarkRange measures range filters on three million rows, with and without a range index.
 func BenchmarkRange(b *testing.B) {
 	for _, indexed := range []bool{true, false} {
 		seg := rangeSegment(b, 3_000_000, indexed)

@@ -12,8 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/reduce"
 )
 
-// groupCounts returns a leaf that counts rows per value of a column of a random
-// table, with the sum of its first integer column.
+// groupCounts returns a leaf that groups a random table by col, and computes count(*) and the
+// maximum of column 0.
 func groupCounts(t *testing.T, col int) *plan.Leaf {
 	return &plan.Leaf{Cols: leafCols(), Aggregate: true, Limit: -1, GroupBy: []plan.Expr{ref(col)},
 		Aggs: []plan.AggCall{aggOf(t, "count"), aggOf(t, "max", ref(0))}}

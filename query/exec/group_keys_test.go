@@ -62,7 +62,8 @@ func TestCaseKeys(t *testing.T) {
 	}
 }
 
-// TestTimeBucketKeys groups by monotonic functions, whose range follows from the column's.
+// TestTimeBucketKeys groups by date_trunc. Because the function is monotonic, the engine derives
+// the range of the group key from the column's minimum and maximum.
 func TestTimeBucketKeys(t *testing.T) {
 	trunc := testFunc("date_trunc", schema.Timestamp, []schema.Type{schema.Text, schema.Timestamp}, func(a []column.Value) (column.Value, error) {
 		return column.IntValue(schema.Timestamp, (a[1].I>>3)*pgtime.MicrosPerHour), nil

@@ -12,8 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// TestGroupByDependentBuildColumns groups by build-side columns with duplicates. owner determines
-// name but not kind.
+// TestGroupByDependentBuildColumns groups by build-side columns that have duplicate values. The
+// name column is functionally dependent on the owner column, and the kind column is not.
 func TestGroupByDependentBuildColumns(t *testing.T) {
 	for _, kind := range []plan.JoinKind{plan.JoinInner, plan.JoinLeft} {
 		const partners = 60
@@ -57,7 +57,8 @@ func TestGroupByDependentBuildColumns(t *testing.T) {
 	}
 }
 
-// TestGroupByBuildStrings compares one combined key with separate string keys.
+// TestGroupByBuildStrings groups by two string columns of a join's build side. Combining them into
+// a single group key must give the same result as treating them as separate keys.
 func TestGroupByBuildStrings(t *testing.T) {
 	const rows = 200
 	side := &column.Batch{N: rows, Cols: []*column.Vector{column.New(schema.Int64, 0), column.New(schema.Text, 0), column.New(schema.Text, 0)}}

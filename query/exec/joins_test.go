@@ -61,8 +61,8 @@ func (x *joinFixture) seen() int {
 	}
 }
 
-// shift rewrites an expression on the table's columns to read the same columns of the given join
-// input.
+// shift rewrites an expression on the table's columns to read the same columns of a randomly chosen
+// join input.
 func (x *joinFixture) shift(e plan.Expr) plan.Expr {
 	side := x.seen()
 	return plan.Rewrite(e, func(e plan.Expr) plan.Expr {
@@ -186,7 +186,8 @@ func naivePair(t *testing.T, j *plan.LeafJoin, pair, build []column.Value) (is, 
 	return !v.Null && v.I != 0, false
 }
 
-// bare returns the equivalent leaf over already joined rows.
+// bare returns a copy of the leaf without its joins, for the reference evaluator to run on the
+// already joined rows in x.rows.
 func (x *joinFixture) bare() *plan.Leaf {
 	l := *x.leaf
 	l.Filter, l.Joins, l.After = l.After, nil, nil

@@ -24,7 +24,8 @@ const (
 	maxCodedValueBytes = 1 << 10
 )
 
-// segmentCodes holds, for each segment, the global code of each dictionary ID. Code 0 is NULL.
+// segmentCodes holds, for each segment, a table that maps the segment's dictionary IDs to codes in
+// a dictionary shared by all segments. Code 0 is NULL.
 type segmentCodes map[*scan.Segment][]uint32
 
 // estimatedRows returns the estimated number of rows that pass the filters.
@@ -35,8 +36,10 @@ func estimatedRows(segs []*filter.Filter) (rows float64) {
 	return rows
 }
 
-// globalCodes returns the cached global dictionary of expression i. It returns nil unless i is a
-// dictionary-encoded string column in all segments, with not many more values than matching rows.
+// globalCodes returns a dictionary that covers the values of expression i in all segments, and the
+// mapping from each segment's dictionary to it. It returns nil unless the expression is a
+// dictionary-encoded string column in all segments, with not many more distinct values than
+// matching rows.
 func (q *query) globalCodes(segs []*filter.Filter, i int) (*domain.Dict, segmentCodes) {
 	rows := estimatedRows(segs)
 	// Remote segments are planned in several batches, so segs may not be all of the query's
@@ -111,7 +114,8 @@ func (q *query) method() string {
 	return q.op.Method()
 }
 
-// reserveOptional reserves n bytes for an optimization, if they are a small part of the limit.
+// reserveOptional tries to reserve n bytes for an optimization that the query can do without. It
+// fails under memory pressure, or if n exceeds an eighth of the memory limit.
 func (q *query) reserveOptional(n int64) bool {
 	return (q.Mem.Limit <= 0 || n <= q.Mem.Limit/8) && !q.Mem.UnderPressure() && q.Mem.Reserve(n) == nil
 }

@@ -37,7 +37,8 @@ type query struct {
 	stats   stats.Leaf
 	cost    leafCost
 	effort  resource.CPUUsage
-	// coded holds the codes of the output columns that are returned as codes, by position.
+	// coded has an entry for each output column that is returned as dictionary codes instead of
+	// strings. The key is the column's position.
 	coded map[int]segmentCodes
 }
 
@@ -70,7 +71,9 @@ func (e *Engine) runLeaf(ctx *fn.Context, leaf *plan.Leaf, segs []segment.Segmen
 	defer q.Release()
 	err := pool.Guard(func() error { return q.run(segs, parts, emit) })
 	q.stats.PeakBytes += q.Mem.Peak()
-	if q.remote != nil { // more waves may follow
+	if q.remote != nil {
+		// Remote segments may be aggregated in several batches, each with its own call to runLeaf.
+		// Release the memory for the next batch.
 		q.Mem.ReleaseAll()
 	}
 	return q.stats, q.cost, err
@@ -173,7 +176,9 @@ func (q *query) newOperator(emit func(*column.Batch) error) operator {
 // planSegments prunes and plans segments, in parallel for large inputs.
 func (q *query) planSegments(segs []segment.Segment) error {
 	start := time.Now()
-	var planning atomic.Int64 // evaluating predicates on dictionaries can dominate the cost
+	// Planning time counts as work, because evaluating predicates on dictionaries can dominate the
+	// cost of a query.
+	var planning atomic.Int64
 	defer func() {
 		q.cost.reading += time.Since(start)
 		q.stats.Work += time.Duration(planning.Load())
@@ -276,8 +281,8 @@ func (q *query) countUnread(seg segment.Segment, why string) {
 	}
 }
 
-// scan runs the morsels of planned segments. There is at least one worker
-// afterwards.
+// scan splits the planned segments into morsels and runs them in parallel. It always creates at
+// least one worker, so that the operator has a sink to finish.
 func (q *query) scan(segs []*segPlan) error {
 	morsels, work := q.morsels(segs)
 	n := q.Helpers.Workers(work)

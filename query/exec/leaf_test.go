@@ -186,7 +186,7 @@ func TestMemoryLimit(t *testing.T) {
 	f(0, all, "")
 	f(1<<30, all, "")
 	f(1<<20, all, "limit of 1 MB")
-	f(1<<20, nil, "") // partial aggregation can flush
+	f(1<<20, nil, "") // succeeds, because a partial aggregation can emit its groups early
 	f(1000, nil, "limit of 1000 bytes")
 }
 

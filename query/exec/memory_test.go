@@ -87,8 +87,9 @@ func allocated() int64 {
 	return int64(m.TotalAlloc)
 }
 
-// TestMemoryIsCounted compares accounted memory with the live heap. With a quarter of that as its
-// limit, a leaf must flush partial groups or fail without allocating much more.
+// TestMemoryIsCounted compares the memory that a leaf accounts for with the live heap. It then
+// reruns the leaf with a quarter of its peak as the limit. The leaf must either emit partial groups
+// early or fail, without allocating much more than the limit.
 func TestMemoryIsCounted(t *testing.T) {
 	testutil.Slow(t)
 	const rows = 40_000

@@ -24,7 +24,8 @@ import (
 
 var seeds = flag.Int("seeds", 2, "random tables per metamorphic test")
 
-// seedCount returns the number of random tables of a metamorphic test in the current tier.
+// seedCount returns the number of random tables that a metamorphic test generates. The fast test
+// tier uses only one.
 func seedCount() int { return testutil.ScaleFlag("seeds", 1, *seeds) }
 
 // eager returns an engine that parallelizes even the smallest leaf.
@@ -34,7 +35,8 @@ func eager() *Engine {
 	return e
 }
 
-// merging returns an eager engine with forceMerges set.
+// merging returns an engine that always runs in parallel and always encodes string group keys by
+// merging the segment dictionaries.
 func merging() *Engine {
 	e := eager()
 	e.forceMerges = true
@@ -160,8 +162,8 @@ func compareTexts(t *testing.T, what string, got, want []string) {
 	}
 }
 
-// sameText compares the texts of two rows. Sums of doubles depend on the order
-// of the rows, so that fractions may differ in their last digits.
+// sameText compares two formatted rows. It tolerates differences in the last digits of floats,
+// because floating-point sums depend on row order.
 func sameText(got, want string) bool {
 	gs, ws := strings.Split(got, " | "), strings.Split(want, " | ")
 	return slices.EqualFunc(gs, ws, func(g, w string) bool {

@@ -109,7 +109,8 @@ func naiveEval(e plan.Expr, row []column.Value) (column.Value, error) {
 	return column.Value{}, fmt.Errorf("naive: %T", e)
 }
 
-// naiveLogic evaluates AND, which short-circuits on 0, or OR, which short-circuits on 1.
+// naiveLogic evaluates AND or OR with three-valued logic. decides is the argument value that
+// determines the result: 0 (false) for AND and 1 (true) for OR.
 func naiveLogic(args []plan.Expr, row []column.Value, decides int64) (column.Value, error) {
 	out := column.BoolValue(decides == 0)
 	for _, a := range args {
@@ -217,7 +218,8 @@ func show(v column.Value) string {
 	return fmt.Sprint(v.I)
 }
 
-// floatMark prefixes fractional floats, which are compared approximately, unlike decimals.
+// floatMark is the prefix of formatted floats with a fractional part. It marks them for approximate
+// comparison, whereas decimals must match exactly.
 const floatMark = "~"
 
 func showFloat(f float64) string {

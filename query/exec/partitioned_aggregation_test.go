@@ -74,8 +74,8 @@ func filteredAggs(t *testing.T) []plan.AggCall {
 	return []plan.AggCall{count, sum, least}
 }
 
-// firstCounts returns the n largest counts in column col, negated. Only counts are compared because
-// ties are broken arbitrarily.
+// firstCounts returns the n largest counts in column col, negated so that the largest sorts first.
+// Tests compare only the counts, because a top-N may pick any of several tied groups.
 func firstCounts(t *testing.T, groups []string, col, n int) []int {
 	t.Helper()
 	var out []int

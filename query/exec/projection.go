@@ -85,7 +85,8 @@ type rowSink struct {
 	r     *scan.Reader
 	batch *column.Batch
 	limit int
-	// helper is set if the sink runs on a helper goroutine, which holds a pool token.
+	// helper is set if the sink runs on a helper goroutine rather than the caller's. Each helper
+	// holds a token from the engine-wide limit on parallelism.
 	helper bool
 	turn   *resource.Worker // CPU scheduler handle; nil after the scan
 }
@@ -156,7 +157,8 @@ func (s *rowSink) flush() error {
 	if s.turn == nil {
 		return s.op.send(b)
 	}
-	// Yield the CPU slot and pool token, so that a slow client stalls only its own query.
+	// Sending can block on a slow client. Release the CPU slot and the helper goroutine's token
+	// meanwhile, so that other queries can use them.
 	return s.turn.RunBlocking(func() error {
 		if s.helper {
 			return s.q.Helpers.WithoutToken(func() error { return s.op.send(b) })

@@ -272,7 +272,7 @@ func (g *gen) condition(depth int) plan.Expr {
 		return call(likeFunc, ref(colText), konst(column.TextValue(fmt.Sprint(g.r.IntN(3)))))
 	case 3:
 		return call(compareFunc("<", schema.Int32), call(lengthFunc, ref(colName)), konst(column.IntValue(schema.Int32, 8)))
-	case 4: // two columns
+	case 4: // a comparison with column references on both sides
 		return call(compareFunc(opNames[g.r.IntN(6)], schema.Int64), call(addFunc, ref(colLong), ref(colLong)), ref(colLong))
 	case 5:
 		return ref(colBool)
@@ -339,7 +339,7 @@ func (g *gen) aggregation() plan.AggCall {
 	}
 }
 
-// filter returns a random WHERE, often none.
+// filter returns a random WHERE condition, or nil one time in five.
 func (g *gen) filter() plan.Expr {
 	if g.chance(0.2) {
 		return nil

@@ -12,7 +12,8 @@ const (
 	// maxAhead limits the bytes prefetched per leaf. It sustains several GB/s at 30 ms store
 	// latency.
 	maxAhead = 128 << 20
-	// maxFetchGroupBytes is the size at which a fetch group stops accepting morsels.
+	// maxFetchGroupBytes is the size at which no more morsels are added to a fetchGroup, the unit
+	// in which remote data is fetched.
 	maxFetchGroupBytes = 16 << 20
 	// denseRows is the number of matching rows per block at which output columns are prefetched
 	// together with the filter columns. Fetching them only after filtering would then skip almost
@@ -62,16 +63,18 @@ func rangesOf(docs []uint32) (out []segment.DocRange) {
 	return out
 }
 
-// readAhead prefetches fetch groups in order and pins each until its morsels are done. It is safe
-// for concurrent use.
+// readAhead prefetches the data of remote segments in scan order, one fetchGroup at a time. It
+// keeps each group's data pinned in the cache until all morsels that read the data are done. It is
+// safe for concurrent use.
 type readAhead struct {
 	groups []*fetchGroup
 	window int64
-	// slowStart limits prefetching to the bytes already read, for leaves that may stop early.
+	// slowStart limits the amount of prefetched data to the amount already consumed. It is set for
+	// scans with a LIMIT, which may stop early.
 	slowStart bool
 
 	mu         sync.Mutex
-	next       int // first group neither started nor skipped
+	next       int // index of the first group that has been neither fetched nor skipped
 	held, read int64
 }
 
@@ -83,7 +86,8 @@ func (a *readAhead) begin(i int, useless func(*fetchGroup) bool) segment.Prefetc
 	s := a.groups[i]
 	a.fetch(s)
 	for a.next = max(a.next, i+1); a.next < len(a.groups); a.next++ {
-		// Always start the next group, so that data shared by both is not evicted in between.
+		// Prefetch the immediately following group even without budget. It may share cached data
+		// with the current group, which could otherwise be evicted in between.
 		if a.next > i+1 && !a.hasBudget(s.remote) {
 			break
 		}
@@ -258,7 +262,8 @@ func (w *worker) await(f segment.Prefetch) error {
 	return w.turn.RunBlocking(f.Wait)
 }
 
-// fetchLate fetches all lazy columns for the current chunk. They stay pinned until the next call.
+// fetchLate fetches, for the rows that just passed the filter, the columns of a remote segment that
+// were not prefetched. The data stays pinned until the next call.
 func (w *worker) fetchLate() error {
 	docs := []segment.DocRange{{From: w.chunk.From, To: w.chunk.From + uint32(w.chunk.N)}}
 	if w.chunk.Docs != nil {

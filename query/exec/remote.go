@@ -26,7 +26,8 @@ const planners = 32
 
 // remoteLeaf is a leaf's state for reading remote segments.
 type remoteLeaf struct {
-	// budget limits the bytes of a wave's segments and, separately, of prefetched rows.
+	// budget limits the memory, in bytes, of the remote segments that are loaded at the same time.
+	// The same limit applies separately to prefetched rows.
 	budget int64
 	// read is the number of bytes of row data read from earlier batches (waves) of segments.
 	read int64
@@ -42,8 +43,8 @@ type remoteLeaf struct {
 	opened, keys, joined, ordered []int
 }
 
-// expect declares the required columns to the remote segments. It returns nil if no remote segment
-// is read.
+// expect tells each remote segment which columns the query needs, and records the segment's memory
+// estimate. It returns nil if the query reads no remote segment.
 func (q *query) expect(segs []segment.Segment) *remoteLeaf {
 	var far *remoteLeaf
 	for _, seg := range segs {
@@ -225,7 +226,8 @@ func (far *remoteLeaf) unload(segs []segment.Segment) {
 	}
 }
 
-// uncharge releases the reservations of segments that no retained row references.
+// uncharge releases the memory reserved for remote segments, except for segments that a top-N
+// candidate row still refers to.
 func (q *query) uncharge() {
 	held := map[*scan.Segment]bool{}
 	note := func(rows []topRow) {
@@ -271,8 +273,9 @@ func (q *query) readWave(segs []segment.Segment) error {
 	return nil
 }
 
-// readRows scans the segments of an unordered leaf. With a limit, it reads local segments first and
-// then remote ones in waves of doubling size.
+// readRows scans segments, some of them remote, for a leaf with unordered output. With a LIMIT, it
+// reads the local segments first and then the remote segments in batches of doubling size, until it
+// has enough rows.
 func (q *query) readRows(segs []segment.Segment) error {
 	op, _ := q.op.(*rows)
 	limited, most := op != nil && q.Leaf.Limit >= 0, len(segs)
@@ -293,9 +296,9 @@ func (q *query) readRows(segs []segment.Segment) error {
 	return nil
 }
 
-// aggregateInWaves aggregates segments that do not fit in memory together by running the leaf once
-// per wave. The partial states are merged here if Options.Pushdown is set, and by the caller
-// otherwise.
+// aggregateInWaves aggregates remote segments that do not fit in memory together, by running the
+// leaf once for each batch (wave) of segments that fits. The partial states are merged here if
+// Options.Pushdown is set, and by the caller otherwise.
 func (q *query) aggregateInWaves(segs []segment.Segment, parts []*cacheEntry, emit func(*column.Batch) error) error {
 	opt, take := q.opt, emit
 	opt.Pushdown = nil

@@ -55,7 +55,7 @@ func newRemoteStore(t *testing.T, memory int64, segs ...segment.Segment) *remote
 	return s
 }
 
-// views returns the segments for a new session.
+// views starts a new block cache session and returns the remote segments bound to it.
 func (s *remoteStore) views(ctx context.Context) (segs []segment.Segment) {
 	s.session = s.cache.Session(ctx)
 	for _, r := range s.remotes {
@@ -64,8 +64,9 @@ func (s *remoteStore) views(ctx context.Context) (segs []segment.Segment) {
 	return segs
 }
 
-// TestRemoteMetamorphic reads remote segments and a consuming one, with a large cache and with a
-// tiny one that forces one wave per segment.
+// TestRemoteMetamorphic queries three remote segments and a consuming segment. It alternates
+// between a large block cache and one so small that the remote segments must be processed one at a
+// time.
 func TestRemoteMetamorphic(t *testing.T) {
 	trees := 0
 	for seed := range seedCount() {
@@ -107,7 +108,9 @@ func checkRemoteRows(t *testing.T, g *gen, rows [][]column.Value, segs []segment
 	t.Helper()
 	leaf := &plan.Leaf{Cols: leafCols(), Filter: g.filter(), Limit: -1, Output: []plan.Expr{g.key()}}
 	for c := range tableTypes {
-		if c != colDecimal { // dictionaries merge equal decimals of different scales
+		if c != colDecimal {
+			// The decimal column is left out, because a dictionary stores equal values such as 1.0
+			// and 1.00 only once, which changes how they print.
 			leaf.Output = append(leaf.Output, ref(c))
 		}
 	}

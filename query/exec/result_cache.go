@@ -33,7 +33,8 @@ const (
 	// window. Such a result is rebuilt synchronously whenever a segment enters or leaves the
 	// window.
 	windowChurn = 8
-	// backoffRuns is the number of runs before unprofitable partial results are retried.
+	// backoffRuns is the number of executions for which a leaf does not cache partial results,
+	// after one proved too large or too slow to merge.
 	backoffRuns = 64
 )
 
@@ -54,7 +55,8 @@ type cachedLeaf struct {
 	entries []*cacheEntry // oldest first
 }
 
-// cacheEntry is a partial result if part is set, and a full result otherwise.
+// cacheEntry is a cached result for a set of segments. It holds either mergeable aggregation states
+// (part, a partial result) or the emitted batches (a full result).
 type cacheEntry struct {
 	item *cache.Item // nil until the entry is in the cache
 	leaf *cachedLeaf
@@ -63,7 +65,7 @@ type cacheEntry struct {
 	wanted  string
 	batches []*column.Batch
 	part    *partialResult
-	scan    time.Duration // time spent scanning for a partial result
+	scan    time.Duration // scan time that the partial result saves
 	base    stats.Leaf    // segment counts to report on a hit
 }
 
@@ -89,7 +91,7 @@ type leafCost struct {
 // those that must be scanned.
 type coverage struct {
 	parts []*cacheEntry     // partial results with disjoint sets of segments
-	rest  []segment.Segment // uncovered segments
+	rest  []segment.Segment // segments that no partial result covers
 	// churned is set if a multi-segment partial result includes a segment that is no longer
 	// queried. known is set if the leaf has any entry.
 	churned, known bool
@@ -303,7 +305,8 @@ func (c *resultCache) remove(e *cacheEntry) {
 	}
 }
 
-// knows reports whether the leaf qualifies for admission or already has entries.
+// knows reports whether the leaf already has cache entries, or whether its previous run makes it
+// eligible for caching.
 func (c *resultCache) knows(r *cachedRun) bool {
 	if _, again := c.lastRun(r.hash); again {
 		return true

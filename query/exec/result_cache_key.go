@@ -29,7 +29,8 @@ type cachedRun struct {
 	// leaf.
 	partLeaf *plan.Leaf
 	windowed bool
-	// uncached bypasses the cache; shared enables deduplication.
+	// uncached bypasses the result cache. shared lets identical concurrent leaves share one
+	// execution.
 	uncached, shared bool
 	full             uint64
 	// key encodes partLeaf and the settings that affect it; wanted encodes Options.Pushdown. Both are
@@ -56,7 +57,8 @@ func (e *Engine) cachedRun(ctx *fn.Context, leaf *plan.Leaf, segs []segment.Segm
 	r := &cachedRun{e: e, ctx: ctx, leaf: leaf, partLeaf: leaf, opt: opt, uncached: uncached}
 	r.split(segs)
 	r.shared = shared && len(r.tail) == 0
-	// Only aggregates can be merged with results from mutable segments.
+	// Mutable segments must be scanned on every run, and only an aggregation can merge such a scan
+	// with a cached result.
 	if len(r.sealed) == 0 || !leaf.Aggregate && len(r.tail) > 0 || uncached && !r.shared || !r.encode(buf) {
 		return nil
 	}

@@ -88,7 +88,8 @@ func newKeyColumn(v *column.Vector, id uint32) *memColumn {
 	c.vals, c.ids = dict.Values, ids
 	c.dict = &memDict{vals: dict.Values}
 	if id != 0 {
-		// An identity lets the column's global dictionary encode these values too.
+		// Give the dictionary an identity, so that it can be mapped to the column's cross-segment
+		// dictionary like the dictionary of a real segment.
 		c.dict.identity = new(segment.Identity)
 	}
 	c.meta.Cardinality = uint32(dict.Values.N)
@@ -106,7 +107,9 @@ func (e *cacheEntry) segPlan(q *query, op *group.Operator) *segPlan {
 	}
 	at := map[int]int{} // expression index to column index
 	for i := range op.Outs {
-		if op.Outs[i].Key < 0 { // functionally dependent on other keys
+		if op.Outs[i].Key < 0 {
+			// This GROUP BY expression is computed from the other keys, so its column is never
+			// read.
 			sp.Cols = append(sp.Cols, null)
 			continue
 		}
@@ -140,7 +143,8 @@ func nullColumn() *scan.Column {
 	return &scan.Column{Const: &column.Vector{N: 1, Const: true}}
 }
 
-// attach adds partial results as segments and pads the real segments to the same column count.
+// attach adds cached partial results to the scan as pseudo-segments. Their group keys occupy extra
+// columns, so the real segments are padded to the same number of columns.
 func (q *query) attach(parts []*cacheEntry) error {
 	op, ok := q.op.(*group.Operator)
 	if !ok || len(parts) == 0 {

@@ -163,7 +163,8 @@ func (r *cachedRun) finish(c *coverage, emit func(*column.Batch) error) (stats.L
 	return st, cost, err
 }
 
-// setBase copies the segment counts from o to b and traces segs as cached.
+// setBase records in b the statistics to report on a cache hit: the segment counts of o, and a
+// "cached" trace entry for each of segs.
 func setBase(b *stats.Leaf, o *stats.Leaf, segs []segment.Segment) {
 	b.SegmentsProcessed, b.SegmentsMatched, b.SegmentsPruned = o.SegmentsProcessed, o.SegmentsMatched, o.SegmentsPruned
 	b.SegmentsQueried, b.TotalDocs = o.SegmentsQueried, o.TotalDocs
@@ -172,8 +173,8 @@ func setBase(b *stats.Leaf, o *stats.Leaf, segs []segment.Segment) {
 	}
 }
 
-// addBuilt adds the cost of building partial results to s and reclassifies their segments from
-// cached to scanned.
+// addBuilt adds to s the statistics o of building partial results. The segments scanned for that
+// purpose are reported as scanned rather than as cache hits.
 func addBuilt(s *stats.Leaf, o *stats.Leaf) {
 	s.Work += o.Work
 	s.DocsScanned += o.DocsScanned

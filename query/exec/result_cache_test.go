@@ -124,7 +124,9 @@ func runCached(t *testing.T, e *Engine, leaf *plan.Leaf, segs []segment.Segment,
 	}
 	out := texts(batchRowsOf(batches))
 	slices.Sort(out)
-	for _, b := range batches { // the receiver may overwrite batches
+	for _, b := range batches {
+		// The receiver owns emitted batches. Overwrite them to check that the cache holds its own
+		// copies.
 		for _, v := range b.Cols {
 			clear(v.Int64s)
 			clear(v.Data)
@@ -275,7 +277,8 @@ func TestCacheability(t *testing.T) {
 	}
 }
 
-// TestResultCacheBackoff checks that unprofitable partial results are dropped and later retried.
+// TestResultCacheBackoff checks that a cached partial result that does not pay off is dropped, and
+// that caching resumes after a number of runs.
 func TestResultCacheBackoff(t *testing.T) {
 	c := newResultCache(cache.New(0), 0, maphash.MakeSeed())
 	f := func(what string, refused int) {

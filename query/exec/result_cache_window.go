@@ -17,8 +17,9 @@ import (
 // maxConditions is the number of conjuncts that fit in a bit mask.
 const maxConditions = 64
 
-// window returns a run that caches the interior segments of a sliding window, or nil if there are
-// none.
+// window handles filters such as a sliding time window. It finds the predicates that hold for all
+// rows of some sealed segments, and returns a run that caches these segments under a key without
+// those predicates. It returns nil if there are no such segments.
 func (r *cachedRun) window() *cachedRun {
 	conds := conditions(r.leaf.Filter)
 	if !r.leaf.Aggregate || len(conds) == 0 || len(conds) > maxConditions {
@@ -86,8 +87,9 @@ func withoutConditions(l *plan.Leaf, conds []plan.Expr, drop uint64) *plan.Leaf 
 	return &out
 }
 
-// runWindow executes a windowed run. It also records the original leaf, so that a leaf with fixed
-// bounds can get a full result next time.
+// runWindow executes a run created by window. It also records the cost under the key of the
+// original leaf. If the same bounds recur, the window is not sliding, and the full result can be
+// cached instead.
 func (r *cachedRun) runWindow(emit func(*column.Batch) error) (stats.Leaf, error) {
 	start := time.Now()
 	var inEmit time.Duration

@@ -129,7 +129,8 @@ func keySegment(name string, v *column.Vector) segment.Segment {
 	return testseg.New(name, v.N, testseg.Col{ID: 1, Name: "k", Vec: v})
 }
 
-// TestJoinSearchesUnevenKeys checks the sorted search on skewed distributions.
+// TestJoinSearchesUnevenKeys covers joins that look up their few build keys in a sorted column
+// instead of scanning it. The column's values have skewed distributions.
 func TestJoinSearchesUnevenKeys(t *testing.T) {
 	const rows = 60_000
 	for name, value := range map[string]func(i int) int64{

@@ -60,7 +60,8 @@ func newSegPlan(q *query, seg segment.Segment) (*segPlan, error) {
 	return sp, sp.Build()
 }
 
-// blocks returns the candidate blocks. If joined is set, sparse blocks may be coalesced.
+// blocks returns the blocks of the segment that may contain matching rows. If joined is set,
+// adjacent blocks with few matches may be coalesced.
 func (sp *segPlan) blocks(joined bool) []scan.Block {
 	if sp.None || sp.FromMetadata {
 		return nil

@@ -93,8 +93,8 @@ func noteEncodings(seen map[segment.Encoding]bool, segs ...segment.Segment) {
 	}
 }
 
-// TestSelectiveQueriesSkipGlobalDictionary checks that selective queries do not encode a
-// high-cardinality dictionary.
+// TestSelectiveQueriesSkipGlobalDictionary checks that a query that matches few rows does not build
+// a cross-segment dictionary for a high-cardinality column.
 func TestSelectiveQueriesSkipGlobalDictionary(t *testing.T) {
 	testutil.Slow(t)
 	const n = 30_000

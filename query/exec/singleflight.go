@@ -52,7 +52,8 @@ type flight struct {
 type flightOutcome uint8
 
 const (
-	// flightFailed means an error or an oversized result. Each waiter computes its own.
+	// flightFailed means that the leader failed or its result was too large to share. Each waiter
+	// then executes the leaf itself.
 	flightFailed flightOutcome = iota
 	// flightCanceled means the leader was canceled. A waiter takes over.
 	flightCanceled
@@ -118,7 +119,9 @@ func (s *flightGroup) shares(leaf *plan.Leaf, segs []segment.Segment, o *Options
 // runShared computes the leaf or waits for an identical one in flight.
 func (r *cachedRun) runShared(emit func(*column.Batch) error) (stats.Leaf, error) {
 	key := string(r.key) + string(r.wanted) + r.opt.Settings["star_tree"]
-	if r.uncached { // do not join a leader that may use the cache
+	if r.uncached {
+		// This query has the result cache disabled, so it must not share the execution of a query
+		// that may use the cache.
 		key += "\x00" + resultCacheOff
 	}
 	for {
@@ -155,8 +158,9 @@ func (r *cachedRun) wait(f *flight) error {
 	}
 }
 
-// lead computes the leaf as the leader. Waiters can join until the first batch is ready. If any
-// did, the whole result is buffered, so that the leader's slow client cannot stall them.
+// lead executes the leaf on behalf of all identical concurrent queries (the waiters). Waiters can
+// join until the first batch is ready. If any did, the whole result is buffered, so that the
+// leader's slow client cannot stall them.
 func (r *cachedRun) lead(key string, f *flight, emit func(*column.Batch) error) (stats.Leaf, error) {
 	defer func() {
 		r.e.flights.close(key, f)
@@ -178,7 +182,7 @@ func (r *cachedRun) lead(key string, f *flight, emit func(*column.Batch) error) 
 		f.complete(flightFailed)
 		return emitAll(f.batches, emit)
 	})
-	if !closed { // empty result
+	if !closed { // no batch was emitted, so waiters could still join
 		shared = r.e.flights.close(key, f)
 	}
 	switch {

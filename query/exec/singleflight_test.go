@@ -88,8 +88,8 @@ func TestEqualLeavesAreComputedOnce(t *testing.T) {
 	})
 }
 
-// TestSharedLeafOutlivesItsStatement cancels the leader and one waiter. The other waiters must
-// succeed.
+// TestSharedLeafOutlivesItsStatement runs identical concurrent queries that share one execution. It
+// cancels the executing query and one waiting query. The others must still succeed.
 func TestSharedLeafOutlivesItsStatement(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		e, seg, leaf := sharedTable(t)
@@ -112,7 +112,7 @@ func TestSharedLeafOutlivesItsStatement(t *testing.T) {
 		}
 		first, cancelFirst := context.WithCancel(t.Context())
 		leads := ask(first)
-		synctest.Wait() // the first statement blocks at the gate
+		synctest.Wait() // wait until the first statement blocks on reading the segment
 		second, cancelSecond := context.WithCancel(t.Context())
 		waits, third, fourth := ask(second), ask(t.Context()), ask(t.Context())
 		waiting(t, e, 3)

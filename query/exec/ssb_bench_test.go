@@ -200,7 +200,7 @@ func benchmarkQueries(b *testing.B, e *Engine, segs []segment.Segment, queries [
 		b.Run(q.Name, func(b *testing.B) {
 			leaf, want, err := leafOf(q.SQL)
 			if err != nil {
-				b.Logf("not planned: %v", err) // the query uses an unsupported aggregate
+				b.Logf("not planned: %v", err) // for example, the query uses an unsupported aggregate
 				return
 			}
 			for range warm {

@@ -29,7 +29,7 @@ type treeScan struct {
 
 // The estimated costs of walking a tree, in nanoseconds.
 const (
-	costTreeRecord = 12.0 // read one record per expression
+	costTreeRecord = 12.0 // cost of reading one record, per expression
 	costTreeStart  = 5_000.0
 )
 
@@ -79,19 +79,23 @@ type treeMatch struct {
 	raw  *segPlan
 	meta *segment.StarTreeMeta
 
-	needed []bool // per leaf column: must not be aggregated away by a star node
+	// needed marks the leaf columns whose individual values the query uses. The traversal must not
+	// take a star node for them, because a star node aggregates over all values of its dimension.
+	needed []bool
 	calls  []treeSource
 	rest   filter.And // residual predicates
 	sets   []*filter.IDs
 }
 
-// treeSource lists the metrics from which an aggregate is computed.
+// treeSource lists the star-tree metrics (pre-aggregated states) from which an aggregate of the
+// query is computed.
 type treeSource struct {
-	byValue bool // computed from dimension values instead
+	byValue bool // true if the aggregate reads dimension values instead of metrics
 	terms   []treeMetricTerm
 }
 
-// treeMetricTerm locates the state columns of one term: state i is column ks[i] of metric ms[i].
+// treeMetricTerm is one pre-aggregated input of an aggregate, such as sum(b) in sum(a) - sum(b).
+// Its state column i is column ks[i] of star-tree metric ms[i].
 type treeMetricTerm struct {
 	ms, ks []int
 	negate bool
@@ -125,7 +129,8 @@ func (m *treeMatch) sourceDimension(c int) int {
 	return m.dimension(c)
 }
 
-// need marks cols as needed. It returns false if one is neither constant nor a dimension.
+// need records that the query uses the values of cols. It returns false if a column is neither
+// constant nor a dimension of the star-tree.
 func (m *treeMatch) need(cols []int) bool { return m.needBy(cols, m.dimension) }
 
 func (m *treeMatch) needBy(cols []int, dimension func(c int) int) bool {
@@ -252,7 +257,7 @@ func (m *treeMatch) segPlan(recs segment.StarTreeRecords, t *treeScan) (*segPlan
 	return sp, sp.BuildRest(m.rest)
 }
 
-// treeBlock forwards the selected records of a block.
+// treeBlock passes to the sink the star-tree records in block b that the traversal selected.
 func (w *worker) treeBlock(b scan.Block) error {
 	end := b.From + uint32(b.N)
 	if !w.sp.All() {
@@ -281,7 +286,8 @@ func (w *worker) treeBlock(b scan.Block) error {
 	return nil
 }
 
-// treeFilter applies the residual filter.
+// treeFilter filters the selected star-tree records of block b with the predicates that the
+// traversal could not evaluate, and passes the matches to the sink.
 func (w *worker) treeFilter(b scan.Block) error {
 	sel := w.sel[:column.Words(b.N)]
 	clear(sel)
@@ -318,7 +324,8 @@ func (sp *segPlan) morselBlocks() int {
 	return morselBlocks
 }
 
-// trace describes the traversal predicates, then the residual ones.
+// trace describes the predicates for the query trace: first those evaluated during the star-tree
+// traversal, then those evaluated on the selected records.
 func (t *treeScan) trace(sp *segPlan) []stats.Filter {
 	var out []stats.Filter
 	for _, p := range t.sets {

@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/startree"
 )
 
-// source finds the metrics from which c can be computed.
+// source finds the star-tree metrics from which aggregate c can be computed.
 func (m *treeMatch) source(c *group.Call) (treeSource, bool) {
 	spec, cols := c.Call.Spec, m.q.Leaf.Cols
 	key, ok := startree.Key(c.Call, cols)

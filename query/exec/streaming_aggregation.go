@@ -9,15 +9,18 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// span is a range of values of the key by which all segments are sorted, as one document range per
-// segment. It contains all rows of its groups, which allows streaming aggregation.
+// span is the unit of work of streaming aggregation, which applies if every segment is sorted by a
+// group key. A span covers a range of key values, and has one morsel for each segment with rows in
+// that range. No group crosses a span boundary, so the groups of a span can be emitted as soon as
+// it has been read.
 type span []morsel
 
 const (
-	// spanPieces limits the average number of segments per span. With more overlap, fragmented
-	// reads cost more than streaming saves.
+	// spanPieces limits the average number of segments that one key range (span) reads. If the
+	// segments overlap more, the fragmented reads cost more than streaming aggregation saves.
 	spanPieces = 8
-	// minSpansPerWorker is the target minimum number of spans per worker.
+	// minSpansPerWorker is the minimum number of key ranges (spans) to create per worker, for load
+	// balancing.
 	minSpansPerWorker = 4
 )
 
@@ -25,7 +28,8 @@ const (
 // impossible or unprofitable.
 func (q *query) spans(op *group.Operator, segs []*segPlan, workers int) ([]span, error) {
 	expr, rows := op.SpanRows()
-	if rows == 0 || q.remote != nil { // a span needs all segments at once
+	if rows == 0 || q.remote != nil {
+		// Streaming needs all segments in memory at once, which remote segments may not be.
 		return nil, nil
 	}
 	passing := 0.0
@@ -86,8 +90,8 @@ func (s *spanner) value(x *sortedSegment, doc uint32, buf *column.Vector) column
 	return buf.Value(0)
 }
 
-// findBounds picks bounds from evenly spaced samples. It returns false if the segments would be too
-// fragmented.
+// findBounds picks the boundaries between key ranges from evenly spaced samples of each segment. It
+// returns false if the ranges would split the segments into too many small pieces.
 func (s *spanner) findBounds() bool {
 	var all []column.Value
 	for i := range s.segs {
@@ -153,7 +157,7 @@ func within(blocks []scan.Block, from, to uint32) []scan.Block {
 	return blocks[lo:max(lo, hi)]
 }
 
-// span aggregates a span and outputs its groups.
+// span aggregates the rows of one key range and emits its groups, which are then complete.
 func (w *worker) span(s span) error {
 	sink := w.sink.(*group.Sink)
 	// Rows arrive in key order if they come from one segment and skip the hash join probes, which

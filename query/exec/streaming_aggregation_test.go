@@ -17,8 +17,9 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// sortedSegments splits rows into segments sorted by a non-NULL column. If apart is set, their
-// ranges are consecutive.
+// sortedSegments splits rows into n segments, each sorted by the column with index by, whose NULLs
+// it first replaces. If apart is set, the segments have consecutive rather than overlapping value
+// ranges.
 func (g *gen) sortedSegments(rows [][]column.Value, by, n int, apart bool) []segment.Segment {
 	for _, row := range rows {
 		for row[by].Null {
@@ -95,7 +96,8 @@ func TestStreamingAggregation(t *testing.T) {
 	}
 }
 
-// TestStreamingAggregationAfterJoin covers both resolved and probed joins.
+// TestStreamingAggregationAfterJoin covers both joins that reduce to a filter on the scan and joins
+// that probe a hash table.
 func TestStreamingAggregationAfterJoin(t *testing.T) {
 	never, spans := eager(), eager()
 	never.partitionThreshold, spans.partitionThreshold = 0, 100

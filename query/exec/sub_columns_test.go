@@ -16,7 +16,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment/immutable"
 )
 
-// documentSegment returns 3,000 documents, numbered from first, in the given file format.
+// documentSegment returns a segment in the given file format with 3,000 JSON documents, numbered
+// from first.
 func documentSegment(t *testing.T, first int, format uint32) segment.Segment {
 	docs := column.New(schema.JSONB, 0)
 	for i := first; i < first+3000; i++ {
@@ -62,7 +63,8 @@ func TestSubColumns(t *testing.T) {
 	slices.Reverse(quotient.Args)
 	guarded := &plan.And{Args: []plan.Expr{op("=", member("z"), column.TextValue("1")), op("=", quotient, column.IntValue(schema.Int32, 1))}}
 
-	// The conditions are evaluated per dictionary value, after the rewrite for each segment.
+	// For each segment, the JSON paths in these conditions are first rewritten to read sub-columns.
+	// The conditions are then evaluated once per dictionary value.
 	conditional := &plan.Case{Typ: schema.Int32, Whens: []plan.When{
 		{Cond: op("=", member("k"), column.TextValue("v1")), Then: n},
 		{Cond: op("=", member("from0"), column.TextValue("w1")), Then: op("+", n, column.IntValue(schema.Int32, 1))},

@@ -200,7 +200,7 @@ func TestTimestampIndexResults(t *testing.T) {
 		&plan.IsNull{Arg: trunc(t, fn.Postgres, "date_trunc", "day", 0)}}}), "", "$c0$")
 }
 
-// BenchmarkTimestampIndex groups a million raw times by day.
+// BenchmarkTimestampIndex groups a million timestamps by day, with and without a timestamp index.
 func BenchmarkTimestampIndex(b *testing.B) {
 	for _, g := range [][]schema.Granularity{nil, {schema.GranularityDay}} {
 		b.Run(fmt.Sprint(g), func(b *testing.B) {

@@ -178,7 +178,9 @@ func isInteger(k schema.Kind) bool { return k == schema.KindInt32 || k == schema
 
 // topRow is a top-N candidate: its byte-comparable sort key and its location.
 type topRow struct {
-	abbrev uint64 // 64-bit prefix of the sort order; see abbreviateKeys
+	// abbrev is an order-preserving 64-bit abbreviation of the first sort key (see abbreviateKeys).
+	// key is compared only if the abbreviations are equal.
+	abbrev uint64
 	key    []byte
 	sp     *scan.Segment
 	doc    uint32
@@ -232,7 +234,7 @@ func (op *topN) appendKey(dst []byte, keys []*column.Vector, i int) []byte {
 	return dst
 }
 
-// topSink is one worker's heap; the worst row is on top.
+// topSink holds one worker's top-N candidates in a heap whose root is the row that sorts last.
 type topSink struct {
 	op      *topN
 	r       *scan.Reader
@@ -292,8 +294,9 @@ func (s *topSink) SkipBlock(sp *scan.Segment, b scan.Block) bool {
 	return s.beats(lo)
 }
 
-// beats reports whether the heap's threshold excludes every row whose first sort key is no better
-// than best.
+// beats reports whether a block or segment can be skipped because the sink already has N rows that
+// are at least as good. best is the value of the first sort key that sorts earliest in the block or
+// segment.
 func (s *topSink) beats(best int64) bool {
 	switch {
 	case !s.worstKnown:

@@ -30,9 +30,11 @@ type topBuffer struct {
 	places  []rowPlace
 	keys    []*column.Vector
 	segs    []*scan.Segment
-	cutoff  uint64 // abbreviated key of the Nth row at the last selection
-	pos     []uint32
-	spare   []*column.Vector // scratch space, parallel to keys
+	// cutoff is the abbreviated sort key of the Nth best row as of the last trim. Rows with a
+	// larger key cannot be in the top N.
+	cutoff uint64
+	pos    []uint32
+	spare  []*column.Vector // scratch space, parallel to keys
 }
 
 // rowPlace locates a row. segment indexes topBuffer.segs.
@@ -69,7 +71,8 @@ func (b *topBuffer) add(sp *scan.Segment, c *scan.Chunk, keys []*column.Vector, 
 	return b.trim()
 }
 
-// selectWithinCutoff sets b.pos to the positions of the abbreviations that pass the cutoff.
+// selectWithinCutoff sets b.pos to the positions of the rows that may still be in the top N,
+// because their abbreviated sort key is at most b.cutoff.
 func (b *topBuffer) selectWithinCutoff(abbrevs []uint64) {
 	pos, cutoff, n := slices.Grow(b.pos[:0], len(abbrevs))[:len(abbrevs)], b.cutoff, 0
 	for i, abbrev := range abbrevs {

@@ -15,8 +15,9 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// TestTopBuffer compares a large top-N with a sort. The first key has ties, NULLs, and the extreme
-// values whose abbreviations equal those of NULL. The second key is unique.
+// TestTopBuffer compares a large top-N with a sort. The first sort key has ties, NULLs, and the
+// smallest and largest int64, which have the same 64-bit abbreviated key as NULL. The second key is
+// unique.
 func TestTopBuffer(t *testing.T) {
 	const n = 3 * bufferedTopN
 	cols := leafCols()

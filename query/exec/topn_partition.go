@@ -44,7 +44,8 @@ func newPartitionTopN(q *query, emit func(*column.Batch) error) *partitionTopN {
 // Prepare implements operator.
 func (op *partitionTopN) Prepare(segs []*filter.Filter) error {
 	if len(op.partition) == 1 {
-		// Each worker needs four bytes per code, which must leave most of its budget to the candidates.
+		// With a global dictionary, each worker needs a lookup table of four bytes per value. Use
+		// it only if the tables leave most of the memory budget for candidate rows.
 		dict, codes := op.q.globalCodes(segs, op.partition[0])
 		if dict != nil && 4*int64(dict.Size()*resource.Cores()) <= op.budget()/4 {
 			op.codes, op.codeCount = codes, dict.Size()
@@ -91,13 +92,15 @@ const (
 	// passThroughRows is the number of retained rows above which a worker may give up pruning and
 	// emit all remaining rows.
 	passThroughRows = 1 << 17
-	// A worker switches to pass-through if it drops fewer than one in minDropRatio rows.
+	// A worker stops pruning and emits all remaining rows if it discards fewer than one in
+	// minDropRatio rows.
 	minDropRatio = 4
 	// maxCandidateBytes is the memory budget of all workers together.
 	maxCandidateBytes = 512 << 20
 	// partitionBytes is the size of a partition without its key and rows.
 	partitionBytes = 32
-	// noCutoff is the cutoff of a partition with fewer than N rows.
+	// noCutoff is the cutoff while there are fewer than N candidates. No sort key exceeds it, so no
+	// row is rejected.
 	noCutoff = math.MaxUint64
 )
 
@@ -119,7 +122,7 @@ type partitionTopSink struct {
 	key         []byte
 	abbrevs     []uint64
 	vecs        []*column.Vector // sort keys
-	filter      *cutoffFilter    // while it is set, parts does not change
+	filter      *cutoffFilter    // if set, replaces the heaps in parts, which then stop changing
 	triedFilter bool
 	passThrough bool
 	rest        *rowSink

@@ -25,7 +25,8 @@ const (
 // cache. It stores only the N best abbreviated keys of each partition, in flat arrays, and emits a
 // row at once if it is among the best so far.
 type cutoffFilter struct {
-	// better holds, for each partition, the N-1 keys before its cutoff in ascending order.
+	// better holds the N-1 best abbreviated sort keys of each partition, in ascending order. The
+	// Nth best key is the partition's entry in partitionTopSink.cutoffs.
 	better   []uint64
 	pos      []uint32
 	selected scan.Rows
@@ -70,7 +71,8 @@ func (s *partitionTopSink) growFilter() {
 	s.cutoffs, s.filter.better = extend(s.cutoffs, n), extend(s.filter.better, n*(s.op.limit-1))
 }
 
-// lowerCutoff inserts a key that sorts before the cutoff of partition id.
+// lowerCutoff inserts abbrev into the N best keys of partition id, and makes the new Nth best key
+// the partition's cutoff. abbrev must be smaller than the current cutoff.
 func (s *partitionTopSink) lowerCutoff(id uint32, abbrev uint64) {
 	n := s.op.limit - 1
 	better := s.filter.better[int(id)*n:][:n]
@@ -99,7 +101,8 @@ func (s *partitionTopSink) filterChunk(c *scan.Chunk, ids []uint32, exact bool) 
 			pos = append(pos, i)
 		}
 	}
-	// Later rows of the chunk may have displaced earlier ones.
+	// Filter again, because later rows of the chunk may have lowered the cutoffs and pushed earlier
+	// rows out of the top N.
 	f.pos = s.withinCutoff(pos, ids)
 	f.emitted += len(f.pos)
 	s.passThrough = s.overBudget() || s.seen > filterTrialRows && f.emitted > s.seen-s.seen/minDropRatio

@@ -19,8 +19,10 @@ type partitionIDs struct {
 	r     *scan.Reader
 	exprs []int
 	table *kernel.RowTable
-	// byCode caches the partition ID of each code of the open segment, or kernel.NoRow. A code
-	// combines the keys' dictionary IDs with strides. byCode is empty if there are no codes.
+	// byCode caches partition IDs to avoid hash table lookups, with kernel.NoRow for a miss. It is
+	// indexed by a row's code, which is the sum of each key's dictionary ID in the current segment
+	// times that key's entry in strides. byCode is empty if the keys have too many values to be
+	// cached.
 	byCode  []uint32
 	strides []uint32
 	// If global is set, codes come from a global dictionary. byCode is then valid for all segments
@@ -68,8 +70,9 @@ func (p *partitionIDs) open(sp *scan.Segment) {
 	}
 }
 
-// dictionaryCodes sets the strides and returns the number of codes, or 0 if the keys have no small
-// dictionaries.
+// dictionaryCodes prepares to index the byCode cache by the dictionary IDs of the partition keys.
+// It returns the required cache size, or 0 if a key has no dictionary or there are too many
+// combinations.
 func (p *partitionIDs) dictionaryCodes(sp *scan.Segment) int {
 	size := 1
 	for _, e := range p.exprs {
@@ -85,8 +88,9 @@ func (p *partitionIDs) dictionaryCodes(sp *scan.Segment) int {
 	return size
 }
 
-// valueCodes sets the base and returns the number of codes, or 0 unless the key is one integer
-// column with a small range.
+// valueCodes prepares to index the byCode cache by the key's value minus the column's minimum. It
+// returns the required cache size, or 0 unless the key is a single integer column with a small
+// range.
 func (p *partitionIDs) valueCodes(sp *scan.Segment) int {
 	if len(p.exprs) != 1 || sp.Exprs[p.exprs[0]].Mode != scan.ModeColumn {
 		return 0
@@ -102,7 +106,8 @@ func (p *partitionIDs) valueCodes(sp *scan.Segment) int {
 	return 0
 }
 
-// codeValues sets the codes of v. It returns false if a value is NULL or outside the cached range.
+// codeValues stores in codes the byCode index of each value of v. It returns false if v is
+// constant, or if a value is NULL or outside the cached range.
 func (p *partitionIDs) codeValues(codes []uint32, v *column.Vector) bool {
 	if v.Const || v.HasNulls() {
 		return false
@@ -170,7 +175,8 @@ func (p *partitionIDs) assignGlobal(c *scan.Chunk) []uint32 {
 	return ids
 }
 
-// assignUncached looks up the rows of p.vecs whose ID is kernel.NoRow, and caches their codes.
+// assignUncached handles the rows that missed the byCode cache, whose entry in ids is kernel.NoRow.
+// It gets their partition IDs from the hash table and caches them.
 func (p *partitionIDs) assignUncached(ids, codes []uint32) {
 	p.missed = p.missed[:0]
 	for i, id := range ids {

@@ -97,14 +97,15 @@ func checkPartitionTopN(t *testing.T, name string, f *plan.PartitionTopN, sorted
 	}
 }
 
-// TestPartitionTopNSkipsBlocks uses roughly time-ordered rows with ties, in which some keys, NULL
-// among them, occur only once.
+// TestPartitionTopNSkipsBlocks checks that a per-partition top-N skips blocks without losing rare
+// partitions. The rows are roughly ordered by time and have ties. Two partition keys, one of them
+// NULL, occur only once.
 func TestPartitionTopNSkipsBlocks(t *testing.T) {
 	const n = 2*segment.BlockRows + 5000
 	r := rand.New(rand.NewPCG(1, 1))
 	cols := leafCols()
 	var segs []segment.Segment
-	byKey := map[int64][]int64{} // -1 is NULL
+	byKey := map[int64][]int64{} // timestamps by partition key; key -1 stands for NULL
 	for k := range 4 {
 		keys, times := column.New(schema.Int32, n), column.New(schema.Timestamp, n)
 		for i := range n {
@@ -231,8 +232,9 @@ func firstValues[T cmp.Ordered](vals []T, f *plan.PartitionTopN) []T {
 	return vals[:end]
 }
 
-// TestLatestRowsAreScannedFirst uses a raw integer key whose rows recur in several chunks of a block.
-// A scan in document order would emit each key once per chunk.
+// TestLatestRowsAreScannedFirst checks that a query for the latest row per key scans each block
+// backward. Every key recurs in several chunks of the block, so a forward scan would emit a new
+// latest row for it again and again.
 func TestLatestRowsAreScannedFirst(t *testing.T) {
 	const n, partitions = segment.BlockRows - 100, 10_000
 	keys, times := column.New(schema.Int32, n), column.New(schema.Timestamp, n)

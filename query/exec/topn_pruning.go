@@ -37,7 +37,8 @@ func (op *topN) runWaves(segs []segment.Segment) error {
 	return nil
 }
 
-// inOrder sorts segments by their best value, unknown values first.
+// inOrder sorts the segments by the minimum of the first sort key, or by its maximum for DESC, so
+// that the most promising come first. Segments with unknown bounds precede all others.
 func (op *topN) inOrder(segs []segment.Segment) []waveSegment {
 	out := make([]waveSegment, len(segs))
 	for i, s := range segs {
@@ -82,7 +83,8 @@ func (op *topN) bestOf(seg segment.Segment) (int64, bool) {
 	return cm.Min.I, true
 }
 
-// dropBeaten prunes the segments that cannot improve on some worker's full heap.
+// dropBeaten removes the segments that cannot contribute to the result, because some worker already
+// has N rows at least as good as any of their rows.
 func (op *topN) dropBeaten(left []waveSegment) []waveSegment {
 	return slices.DeleteFunc(left, func(w waveSegment) bool {
 		if !w.known || !op.beaten(w.best) {

@@ -59,7 +59,8 @@ func TestTopNReadsTheBestSegmentsFirst(t *testing.T) {
 			t.Errorf("limit %d: %d segments pruned by order", limit, beaten)
 		}
 	}
-	// Segment 3 may hold NULL, so it is always read, and first.
+	// Segment 3 contains a NULL key, so its min/max values do not bound its rows. It is never
+	// pruned and is read first.
 	f(5, true, false, 1, 3)
 	f(5, true, true, 1, 3)
 	f(5, false, false, 1, 3)
@@ -99,7 +100,8 @@ func TestUnselectiveTopNReturnsAllRows(t *testing.T) {
 	}
 }
 
-// TestTopNSkipsBlocksOfSortedRuns covers the encoding that has no zone map.
+// TestTopNSkipsBlocksOfSortedRuns checks block skipping for a sorted, run-length encoded column,
+// which has no zone map.
 func TestTopNSkipsBlocksOfSortedRuns(t *testing.T) {
 	g := newGen(4)
 	first := g.table(1)[0]

@@ -31,7 +31,8 @@ type morsel struct {
 	blocks []scan.Block
 	// Only documents from..to-1 are read; all if to is 0.
 	from, to uint32
-	// ahead is nil for a local segment; fetchGroup indexes ahead.groups.
+	// ahead is the prefetcher of a remote segment's data, or nil for a local segment. fetchGroup is
+	// the index in ahead.groups of the data that this morsel reads.
 	ahead      *readAhead
 	fetchGroup int
 }
@@ -50,7 +51,7 @@ type worker struct {
 	mem     pool.Share
 	passed  int64
 	joins   *probe.Run // nil without joins
-	joining scan.Chunk // current probe input
+	joining scan.Chunk // chunk being probed against the join hash tables
 	// late holds rows of a remote segment that were fetched for the last chunk.
 	late segment.Prefetch
 	// joined counts join output rows since the last yield point.
@@ -209,8 +210,9 @@ func (w *worker) selected(b scan.Block, sel column.Bitmap) error {
 // rows matches. Reversed chunks cannot be coalesced, so sparse matches would produce tiny chunks.
 const minReversedDensity = 8
 
-// reverses reports whether to forward the chunks of a block last to first. Joins buffer documents,
-// which must ascend, and remote rows are fetched per chunk.
+// reverses reports whether to pass the chunks of a block to the sink in reverse order. This is
+// ruled out with joins, which need ascending document IDs, and with remote columns that are fetched
+// per chunk.
 func (w *worker) reverses() bool {
 	s, ok := w.sink.(reverser)
 	return ok && w.joins == nil && w.sp.late == nil && s.PrefersReverse()
@@ -349,7 +351,9 @@ const (
 	stepBytes = 4 << 20
 )
 
-// adapt adjusts step to the size of the last n rows.
+// adapt adjusts the number of rows per Consume call, given the size of the strings computed for the
+// last n rows. If they were large, it also checks for cancellation and updates the memory
+// accounting.
 func (w *worker) adapt(n int) error {
 	width := w.reader.Width()
 	if width < stepBytes/2 {

@@ -76,7 +76,8 @@ func MergeGrowth(a, other Accumulator) int64 {
 	return min(g.Growth(0, other.(Grower).Entries()), 3*other.Bytes())
 }
 
-// ExtendGrowth returns an upper bound on what Extend allocates.
+// ExtendGrowth returns an upper bound on the bytes that Extend allocates to grow a slice with the
+// given capacity to n elements of size bytes each.
 func ExtendGrowth(capacity, n int, size int64) int64 {
 	if n <= capacity {
 		return 0

@@ -14,8 +14,8 @@ import (
 // have the aggregation's types or whose bytes do not decode.
 var ErrCorruptState = errors.New("corrupt aggregation state")
 
-// stateVersion is the version that AppendHeader writes. DISTINCT states may use distinctVersion
-// instead.
+// stateVersion is the encoding version that AppendHeader writes. The compact DISTINCT states of
+// package agg use version 2 instead.
 const stateVersion = 1
 
 // CheckStates verifies the arguments of Merge against the state types of the named aggregate.
@@ -113,7 +113,8 @@ func appendList(dst []byte, v *column.Vector, i int) []byte {
 	return dst
 }
 
-// Decoder reads encoded states. Failure is sticky.
+// Decoder reads encoded aggregate states. Once a read fails, all later reads fail too, so callers
+// can check for an error once at the end.
 type Decoder struct {
 	Rest   []byte // unread input
 	Failed bool   // callers also set it when a decoded value is invalid
@@ -225,7 +226,8 @@ func (d *Decoder) list(elem schema.Type) *column.Vector {
 // ID names an aggregation in encoded states. Numbers are never reused.
 type ID uint16
 
-// RowCount reads a count that may be added to others without overflow.
+// RowCount reads a row count. It fails if the count exceeds MaxCount, so that adding counts cannot
+// overflow.
 func (d *Decoder) RowCount() int64 {
 	n := d.Uvarint()
 	d.Failed = d.Failed || n > MaxCount

@@ -34,8 +34,8 @@ type cpc struct {
 	hasher hasher
 }
 
-// cpcSketch is one group's bit matrix: sorted coupons (row × 64 + column) while sparse, and rows
-// once dense.
+// cpcSketch is the bit matrix of one group. A sparse matrix is stored in coupons, as the sorted
+// positions (row × 64 + column) of its set bits. A dense matrix is stored in rows.
 type cpcSketch struct {
 	coupons []uint32
 	rows    []uint64
@@ -132,15 +132,16 @@ func (s *cpcSketch) encode(dst []byte, _ int) []byte {
 	return appendCoupons(dst, odd)
 }
 
-// exceptions returns the surprising bits of row r for a window starting at column at: zeros below
-// the window and ones above it.
+// exceptions returns the bits of row r that must be encoded explicitly. The eight columns starting
+// at column at are stored verbatim. Lower columns are assumed to be 1 and higher columns 0, and the
+// result marks the bits that differ from this assumption.
 func exceptions(r uint64, at int) uint64 {
 	below := uint64(1)<<at - 1
 	return (r &^ (0xff << at)) ^ below
 }
 
-// window returns the window's first column, centering it near the column where half of the rows
-// have a bit set.
+// window returns the first of the eight matrix columns that are encoded verbatim. They are centered
+// near the least predictable column, in which half of the rows have a bit set.
 func (s *cpcSketch) window() int {
 	return max(0, min(s.count()/len(s.rows)-cpcWindow/2, 64-cpcWindow))
 }
@@ -207,7 +208,8 @@ func eachCoupon(d *accum.Decoder, lgK int, f func(uint32)) {
 }
 
 func (a *cpc) Final(from, to int, dst *column.Vector) error {
-	known := map[int]column.Value{} // memoized, because many groups have the same count
+	// Cache the estimate for each number of set bits, because many groups have the same number.
+	known := map[int]column.Value{}
 	for g := from; g < to; g++ {
 		bits := a.st[g].count()
 		v, ok := known[bits]
@@ -220,8 +222,9 @@ func (a *cpc) Final(from, to int, dst *column.Vector) error {
 	return nil
 }
 
-// cpcEstimate returns the cardinality whose expected coupon count is coupons. It uses Newton's
-// method on log n, in which the expectation is nearly linear for n > K.
+// cpcEstimate returns the number of distinct values n that is expected to set the given number of
+// matrix bits (coupons). It uses Newton's method on log n, because the expected number of bits is
+// nearly linear in log n for n > K.
 func cpcEstimate(coupons, lgK int) float64 {
 	c, k := float64(coupons), math.Ldexp(1, lgK)
 	if coupons == 0 {

@@ -15,8 +15,9 @@ import (
 )
 
 // kllSketch is one group's KLL sketch. When it is full, the lowest level at capacity is compacted:
-// every other item, in sorted order, moves up one level and doubles in weight. The coin flip is a
-// hash of the data, so the sketch is deterministic. Level 0 is unsorted and the others are sorted.
+// every other item, in sorted order, moves up one level and doubles in weight. A hash of the data,
+// rather than a random bit, chooses between the even and the odd items, so the sketch is
+// deterministic. Level 0 is unsorted and the others are sorted.
 type kllSketch struct {
 	levels          [][]uint64
 	n               int64
@@ -40,7 +41,8 @@ func (s *kllSketch) heldBytes() int64 {
 	return n
 }
 
-// add is the fast path. It returns false if the caller must use addSlow.
+// add adds w to the sketch if that needs no allocation or compaction. Otherwise it returns false,
+// and the caller must use addSlow.
 func (s *kllSketch) add(w uint64) bool {
 	if len(s.levels) == 0 {
 		return false
@@ -95,7 +97,8 @@ func (s *kllSketch) compact(k int) {
 	}
 }
 
-// lift promotes every other item of level h and discards the rest. An odd last item stays.
+// lift compacts level h: it moves one item of each adjacent pair to level h+1 and discards the
+// other. If the number of items is odd, the last item stays at level h.
 func (s *kllSketch) lift(h int) {
 	l := s.levels[h]
 	if h == 0 {

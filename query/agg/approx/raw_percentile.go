@@ -45,7 +45,9 @@ func (s *rawKLL) Merge(encoded []byte) error {
 	if s.n+in.N > accum.MaxCount {
 		return errTooMany
 	}
-	if len(in.Levels) > 1 { // a single-level sketch is exact
+	if len(in.Levels) > 1 {
+		// minK determines the error bound. A single-level input has never been compacted and is
+		// exact, so its K does not count.
 		s.minK = min(s.minK, in.MinK)
 	}
 	s.absorb(&kllSketch{n: in.N, least: accum.OrderFloat(in.Least), greatest: accum.OrderFloat(in.Greatest), levels: mapLevels(in.Levels, accum.OrderFloat)}, s.k)

@@ -46,7 +46,8 @@ type summary[S any] interface {
 type sketches[S any, P summary[S]] struct {
 	cfg Config
 	st  []S
-	// width is the size of S. held is the sum of heldBytes.
+	// width is the size in bytes of one sketch struct. held is the heap memory that all the
+	// sketches reference.
 	width int64
 	held  int64
 }

@@ -28,7 +28,8 @@ type centroid struct {
 	n    int64
 }
 
-// pendingPerCentroid limits the buffer of unmerged values, relative to the size of the digest.
+// pendingPerCentroid times the compression is the maximum number of values that a digest buffers
+// before it merges them into its centroids.
 const pendingPerCentroid = 5
 
 // centroidLists pools scratch slices for merging.
@@ -40,7 +41,8 @@ func (s *digest) heldBytes() int64 {
 
 func (s *digest) count() int64 { return s.n + int64(len(s.pending)) + s.low + s.high + s.nan }
 
-// add is the fast path. It returns false if the caller must use addSlow.
+// add adds x to the digest if that needs no allocation. If the pending buffer is full, it returns
+// false, and the caller must use addSlow.
 func (s *digest) add(x float64) bool {
 	if x-x != 0 {
 		s.addSpecial(x)

@@ -49,7 +49,8 @@ func (a *theta) Update(groups []uint32, n int, args []*column.Vector) error {
 	return nil
 }
 
-// limit returns the effective theta.
+// limit returns the exclusive upper bound on retained hashes: theta, or the largest uint64 if no
+// hash has been discarded yet.
 func (s *thetaSketch) limit() uint64 {
 	if s.theta == 0 {
 		return math.MaxUint64

@@ -13,7 +13,9 @@ import (
 )
 
 func TestRanks(t *testing.T) {
-	const n = 6 * minPending // enough distinct values to switch from counting to selection
+	// With this many distinct values, the accumulator gives up its frequency table and stores the
+	// raw values.
+	const n = 6 * minPending
 	for _, typ := range []schema.Type{schema.Int32, schema.Int64, schema.Float32, schema.Float64, schema.Text} {
 		v := aggtest.Shuffled(typ, n)
 		for want, descending := range map[int]bool{7: false, n - 8: true} {

@@ -8,8 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// Ranking gives access to a group's values by rank. If unsorted is not nil, it holds the values and
-// ranks are found by selection.
+// Ranking gives access to a group's values by rank. The values are either sorted in words, or held
+// in unsorted, in which case a rank is found with a selection algorithm such as quickselect.
 type Ranking struct {
 	value    func(word uint64) column.Value
 	words    []uint64

@@ -69,7 +69,8 @@ func (a *valueCounts) absorb(t, from *tally, o *valueCounts) {
 	*from = tally{}
 }
 
-// takePending adds uncounted words, taking ownership of the slice.
+// takePending adds encoded values to the buffers of t without counting them in the frequency table.
+// It takes ownership of the slice.
 func (t *tally) takePending(words []uint64) {
 	if len(t.full) > 0 || len(words) >= fullWords/2 {
 		t.full = append(t.full, words)

@@ -1,5 +1,9 @@
 // Package rank implements the accumulator of exact percentiles and mode. It keeps a frequency table
 // per group and presents it as a Ranking, from which package agg computes the SQL result.
+//
+// Values are represented as 64-bit words. The word of a boolean, integer or float is an
+// order-preserving encoding of the value. Other values are interned, and their word is the intern
+// ID.
 package rank
 
 import (
@@ -23,17 +27,20 @@ type valueCounts struct {
 	// finish appends a group's result; the values are in ascending order, or
 	// descending if cfg.Descending is set.
 	finish func(dst *column.Vector, vals Ranking) error
-	// selects is true if finish only reads values by rank, so selection can replace sorting.
+	// selects is true if finish only reads values by rank, so a selection algorithm such as
+	// quickselect can replace sorting.
 	selects bool
 	st      []tally
 	bytes   int64
 	buf     []uint64 // scratch for one batch
 	counter wordCounter
-	// wide interns values wider than 64 bits. Their IDs serve as words.
+	// wide interns values wider than 64 bits, so that the frequency tables can store their IDs. It
+	// is nil for narrower types.
 	wide *internTable
 }
 
-// tally is one group's frequency table: sorted words with counts, plus unsorted pending words.
+// tally is one group's frequency table. words holds the distinct encoded values in sorted order,
+// and counts their frequencies. pending buffers new values that have not been counted yet.
 type tally struct {
 	words   []uint64
 	counts  []int64
@@ -57,7 +64,8 @@ const (
 	// store raw values instead (see tally.uncounted).
 	minPending  = 4096
 	maxDistinct = 0.5
-	// fullWords is the capacity up to which successive buffers in tally.full grow.
+	// fullWords is the maximum capacity, in values, of a newly allocated buffer of uncounted values
+	// (see tally.full).
 	fullWords = 1 << 14
 	// maxSorted is the number of words up to which sorting is faster than selecting one rank.
 	maxSorted = 16
@@ -323,7 +331,7 @@ func (a *valueCounts) rank(g int) Ranking {
 	return a.counts(g)
 }
 
-// counts returns the values of a group, counted, in ascending order.
+// counts returns the distinct values of group g in ascending order, with their frequencies.
 func (a *valueCounts) counts(g int) Ranking {
 	t := &a.st[g]
 	t.fold()
@@ -370,7 +378,8 @@ func (a *valueCounts) Final(from, to int, dst *column.Vector) error {
 	return nil
 }
 
-// FinalWork implements SlowFinal: Final touches one group only.
+// FinalWork implements SlowFinal. It estimates one nanosecond per byte of stored values. Concurrent
+// calls to Final are safe, because each modifies only its own groups.
 func (a *valueCounts) FinalWork() int64 { return a.bytes }
 
 // Growth implements Grower.

@@ -18,11 +18,13 @@ type Dict struct {
 	// borrowed is true if Values has no hash index yet. The first call to Code copies and indexes
 	// it.
 	borrowed bool
-	// held is true if the borrowed values count as this Dict's memory.
+	// held is true if Bytes must count Values although borrowed is set, because no other structure
+	// accounts for them.
 	held bool
 	// Ascends is true if code order equals bytewise value order.
 	Ascends bool
-	// merged, if set, resolves codes through the segment dictionaries. The Dict is then read-only.
+	// merged is set if the values are not stored in Values but looked up in the segments' own
+	// dictionaries. The Dict is then read-only.
 	merged *dictUnion
 	slots  []uint32 // codes, 0 for a free slot
 	mask   uint32
@@ -52,7 +54,8 @@ func NewDict(t schema.Type) *Dict {
 	return d
 }
 
-// Numbered returns a dictionary with n non-NULL codes and no values.
+// Numbered returns a placeholder dictionary that has n non-NULL codes but stores no values. Its
+// codes cannot be decoded.
 func Numbered(n int) *Dict {
 	return &Dict{Values: &column.Vector{Type: schema.Int32, N: n}, borrowed: true}
 }
@@ -77,8 +80,8 @@ func (d *Dict) Bytes() int64 {
 	return n
 }
 
-// Borrow initializes an empty d from the distinct values v without copying them. It returns one
-// code per ID, followed by the code of NULL.
+// Borrow initializes the empty dictionary d from the distinct values in v without copying them. It
+// returns the code of each row of v, followed by the code of NULL.
 func (d *Dict) Borrow(v *column.Vector) []uint32 {
 	d.Values, d.borrowed = v, true
 	out := make([]uint32, v.N+1)

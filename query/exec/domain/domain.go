@@ -42,8 +42,9 @@ type domain struct {
 	tables map[*segment.Identity]*Codes
 	shares uint64 // number of Share calls, used as a logical clock
 	sorted int    // length of the sorted prefix of values
-	// merged is the fallback when copying the values to dict takes too much memory. tooLarge is the
-	// value count at which that last happened, or 0.
+	// merged is an alternative to dict that references the segments' values instead of copying
+	// them. It is used when dict would take too much memory. tooLarge is the number of values at
+	// which dict last exceeded its memory limit, or 0.
 	merged   *dictUnion
 	tooLarge int
 	item     *cache.Item
@@ -55,7 +56,7 @@ type Codes struct {
 	ByID []uint32
 	// Ascends is true if every code equals its ID plus one.
 	Ascends bool
-	used    uint64 // domain.shares at the last use
+	used    uint64 // logical time (domain.shares) of the last use
 	// open is true if the trailing NULL code is omitted, so that codes can be appended while
 	// readers use the prefix.
 	open bool
@@ -89,9 +90,10 @@ type Source struct {
 	NoNulls  bool // no row is NULL, and the code of NULL may be left out
 }
 
-// Share returns a read-only global dictionary that covers dicts, and the codes of each. Missing
-// codes are added only if build is set. It returns nil if codes remain missing, a dictionary has no
-// identity, the domain would be too large, or the periodically polled stop returns true.
+// Share returns a read-only global dictionary that contains all values of the segment dictionaries
+// dicts, and an ID-to-code table for each of them. Values that have no code yet are added only if
+// build is set. Share returns nil if codes remain missing, a dictionary has no identity, the global
+// dictionary would be too large, or stop, which is polled periodically, returns true.
 func (ds *Cache) Share(key Key, dicts []Source, build bool, stop func() bool) (*Dict, []*Codes) {
 	total := 0
 	for i := range dicts {
@@ -195,8 +197,8 @@ func (d *domain) covers(dicts []Source) bool {
 // staleFactor is the ratio of cached to live values above which a global dictionary is rebuilt.
 const staleFactor = 4
 
-// resetIfStale clears the domain if most values appear to belong to dropped segments. total is the
-// number of values in the queried dictionaries.
+// resetIfStale clears the global dictionary if most of its values appear to belong to dropped
+// segments. total is the number of values in the queried segments' dictionaries.
 func (d *domain) resetIfStale(total int) {
 	if d.dict.Values.N > 4096 && d.dict.Values.N > staleFactor*total {
 		d.clear()

@@ -7,8 +7,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// build encodes dicts. It returns false if stopped, or if the domain exceeds limit bytes, in which
-// case it also clears the domain.
+// build adds the values of dicts to the global dictionary. It returns false if stop returns true or
+// if the dictionary exceeds limit bytes. In the latter case it also clears the dictionary.
 func (d *domain) build(dicts []Source, limit int64, stop func() bool) bool {
 	ok := d.seed(dicts, limit, stop)
 	for i := range dicts {
@@ -24,8 +24,9 @@ func (d *domain) build(dicts []Source, limit int64, stop func() bool) bool {
 	return ok
 }
 
-// seed initializes an empty domain by merging the sorted dictionaries, which is faster than hashing
-// and preserves order.
+// seed initializes an empty global dictionary by merging the sorted segment dictionaries, which is
+// faster than hashing and preserves order. It returns false if it was stopped or would exceed limit
+// bytes.
 func (d *domain) seed(dicts []Source, limit int64, stop func() bool) bool {
 	if d.dict.Size() > 1 {
 		return true
@@ -63,8 +64,9 @@ func (d *domain) seed(dicts []Source, limit int64, stop func() bool) bool {
 	return true
 }
 
-// seedIntegers initializes an empty domain with a copy of a sorted integer dictionary, whose values
-// are distinct. They are hashed only if another dictionary is added.
+// seedIntegers initializes an empty global dictionary with a copy of a segment's sorted integer
+// dictionary. Its values are already distinct, so they are hashed only if another dictionary is
+// added later.
 func (d *domain) seedIntegers(first *Source) {
 	if k := first.Values.Kind(); !first.Ordered || k != schema.KindInt32 && k != schema.KindInt64 {
 		return

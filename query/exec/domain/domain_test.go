@@ -152,8 +152,8 @@ func TestDomainConcurrently(t *testing.T) {
 	wg.Wait()
 }
 
-// TestGrowingDictionary checks that codes for views of one dictionary, with and without NULLs, stay
-// valid after later calls.
+// TestGrowingDictionary requests codes for snapshots of a consuming segment's dictionary at various
+// sizes, with and without NULLs. The codes returned earlier must stay valid after later calls.
 func TestGrowingDictionary(t *testing.T) {
 	ds, identity := New(cache.New(2<<20)), new(segment.Identity)
 	var checks []func()

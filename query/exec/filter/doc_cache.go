@@ -16,7 +16,8 @@ import (
 // segments. A bitmap is built once the cumulative cost of evaluating the predicate has reached the
 // cost of building it.
 
-// docsKey is the cache key of an ID set. Hashes can collide, so lookups also compare the sets.
+// docsKey is the cache key for the rows of a segment whose dictionary ID is in a given set. It
+// contains only a hash of the set, so lookups also compare the sets.
 type docsKey struct {
 	segment *segment.Identity
 	column  uint32
@@ -25,7 +26,7 @@ type docsKey struct {
 	hash    uint64
 }
 
-// cachedDocs is the document bitmap of an ID set. It is read-only.
+// cachedDocs is a cached bitmap of the rows whose dictionary ID is in a given set. It is read-only.
 type cachedDocs struct {
 	ids      column.Bitmap
 	joinKeys *scan.IntSet // replaces ids for a set of join key values
@@ -35,7 +36,8 @@ type cachedDocs struct {
 }
 
 const (
-	// minCachedIDs is the smallest ID set whose documents are cached.
+	// minCachedIDs is the minimum number of dictionary IDs that a predicate must match for its
+	// matching rows to be cached.
 	minCachedIDs = 64
 	// maxSpent limits the number of uncached ID sets whose cumulative evaluation cost is tracked.
 	maxSpent = 4096
@@ -161,8 +163,9 @@ type predCached struct {
 	share float64
 }
 
-// maybeCacheDocs builds and caches the document bitmap of p if it qualifies for admission, and
-// returns nil otherwise. cost is the cost of evaluating p for this query.
+// maybeCacheDocs builds and caches the bitmap of the rows that match p, if p has been evaluated
+// often enough to justify that. Otherwise it returns nil. cost is the cost of evaluating p for this
+// query.
 func (b *filterBuilder) maybeCacheDocs(p *IDs, cost float64) (*cachedDocs, error) {
 	sp, docs := b.sp, int(b.sp.Docs)
 	if p.key == nil || !sp.matches.spend(*p.key, cost, min(b.indexCost(p), float64(docs)*costScanID)) {

@@ -47,7 +47,8 @@ func (sp *Filter) ListedBlocks(joined bool) ([]scan.Block, bool) {
 	return x.blocks(sp.Docs), true
 }
 
-// blocks returns the blocks that have listed documents.
+// blocks returns the blocks that contain at least one row of x.list. docs is the segment's row
+// count.
 func (x *bitmapNode) blocks(docs uint32) []scan.Block {
 	var out []scan.Block
 	for i := 0; i < len(x.list); {

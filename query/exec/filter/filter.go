@@ -25,7 +25,7 @@ type filterNode interface {
 // Run holds one worker's scratch bitmaps and column reader. It is not safe for concurrent use.
 type Run struct {
 	r       *scan.Reader
-	exprs   []exprFilterRun // by exprNode.index
+	exprs   []exprFilterRun // compiled expressions, indexed by exprNode.index
 	scratch []column.Bitmap
 	pos     []uint32
 	chunk   scan.Chunk

@@ -23,8 +23,9 @@ type filterBuilder struct {
 	exprs int // expression nodes so far
 }
 
-// scanCost estimates the nanoseconds to test the IDs of uniformly spread rows, by scanning their
-// miniblocks or gathering them, whichever is cheaper.
+// scanCost estimates the nanoseconds needed to test the dictionary IDs of the given number of rows,
+// assuming that the rows are evenly spread. It takes the cheaper of scanning every 512-row
+// miniblock that they touch and reading the rows individually.
 func (b *filterBuilder) scanCost(p *IDs, rows float64) float64 {
 	perID := costScanID
 	if p.set.bits == nil && kernel.Wide() {
@@ -131,7 +132,8 @@ func (b *filterBuilder) unite(c *scan.Column, set *idSet, dst column.Bitmap) (er
 // maxList is the largest number of matching documents that is stored as a list instead of a bitmap.
 const maxList = 1024
 
-// list returns the posting list of id if the index can list it within limit.
+// list returns the posting list of dictionary ID id as a slice. ok is false if it has more than
+// limit rows or the index does not support listing.
 func (b *filterBuilder) list(inv segment.InvertedIndex, id uint32, limit int) (docs []uint32, ok bool, err error) {
 	lister, ok := inv.(segment.DocLister)
 	if !ok {
@@ -170,7 +172,7 @@ func newBitmapNode(p *IDs, share float64, docs *roaring.Bitmap, sp *Filter) *bit
 	return x
 }
 
-// part returns the listed documents of a block.
+// part returns the entries of x.list that fall into block b.
 func (x *bitmapNode) part(b scan.Block) []uint32 {
 	lo, _ := slices.BinarySearch(x.list, b.From)
 	hi, _ := slices.BinarySearch(x.list, b.From+uint32(b.N))
@@ -236,8 +238,8 @@ func (x *docRangesNode) trace(sp *Filter, dst []stats.Filter) []stats.Filter {
 	return append(dst, stats.Filter{Predicate: describe(x.pred.src, x.pred.neg), Method: "sorted", Selectivity: x.share})
 }
 
-// idNode tests dictionary IDs. It scans whole miniblocks for a dense selection and gathers rows for
-// a sparse one.
+// idNode filters rows by reading their dictionary IDs. If many rows are selected, it scans whole
+// 512-row miniblocks. If few are, it reads them individually.
 type idNode struct {
 	pred  *IDs
 	set   segment.IDSet

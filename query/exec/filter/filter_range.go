@@ -53,7 +53,8 @@ func (x *rangeIndexNode) apply(run *Run, b scan.Block, sel column.Bitmap) error 
 	return nil
 }
 
-// recheck sets hit for the selected documents of a boundary bucket that are in range.
+// recheck handles a range index bucket that only partly overlaps the queried range. It reads the
+// bucket's selected rows and sets the bits of hit for those in range.
 func (x *rangeIndexNode) recheck(run *Run, b scan.Block, offsets []uint16, sel, hit column.Bitmap) error {
 	if run.pos == nil {
 		run.pos = run.r.Buf.Uint32s(2 * scan.ChunkRows)

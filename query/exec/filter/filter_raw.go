@@ -107,7 +107,7 @@ func (x *rangeNode) trace(sp *Filter, dst []stats.Filter) []stats.Filter {
 	return append(dst, stats.Filter{Predicate: describe(x.pred.src, x.pred.neg), Method: "range scan", Selectivity: x.share})
 }
 
-// nullNode is IS [NOT] NULL of a raw column.
+// nullNode evaluates IS [NOT] NULL on a column without a dictionary, using its NULL bitmap.
 type nullNode struct{ pred *predNull }
 
 func (x *nullNode) skips(b scan.Block) bool { return false }

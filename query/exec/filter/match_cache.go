@@ -17,7 +17,8 @@ import (
 type matchKey struct {
 	dict *segment.Identity
 	typ  schema.Type // type as which the values are read
-	// cond is the dialect, the session's zone and the canonical condition.
+	// cond encodes the predicate in canonical form, together with the session settings that affect
+	// its result, such as the dialect and time zone.
 	cond string
 }
 
@@ -36,7 +37,8 @@ type MatchCache struct {
 	shared *cache.Cache
 	mu     sync.Mutex
 	byKey  map[matchKey]*matchEntry
-	// byDocs holds document bitmaps; spent holds the cumulative cost of sets not yet admitted.
+	// byDocs holds the cached bitmaps of matching rows. spent tracks the cumulative evaluation cost
+	// of each predicate that is not cached yet, to decide when caching pays off.
 	byDocs map[docsKey]*cachedDocs
 	spent  map[docsKey]float64
 }
@@ -126,7 +128,7 @@ func (sp *Filter) matchKey(ctx *fn.Context, c *scan.Column, e plan.Expr) (key ma
 	return key, err == nil
 }
 
-// first restricts m to the first n values.
+// first returns the part of m that covers the first n dictionary values.
 func (m *matches) first(n int) matches {
 	if int(m.set.size) == n {
 		return *m

@@ -28,7 +28,7 @@ func anyInMiniblock(sel column.Bitmap, at int) bool {
 // isSparse reports whether the average number of selected rows per non-empty miniblock is less than
 // the given threshold.
 func isSparse(sel column.Bitmap, below int) bool {
-	spare := 0 // running surplus of rows over the threshold
+	spare := 0 // sum of (selected rows - below) over the non-empty miniblocks so far
 	for at := 0; at < len(sel); at += miniblockWords {
 		if n := sel[at:min(at+miniblockWords, len(sel))].Count(); n > 0 {
 			if spare += n - below; spare >= (len(sel)-at)/miniblockWords*below {
@@ -39,7 +39,8 @@ func isSparse(sel column.Bitmap, below int) bool {
 	return spare < 0
 }
 
-// miniblockRows converts the word range [lo, hi) to block-relative rows.
+// miniblockRows converts the range [lo, hi) of 64-bit bitmap words to a row offset within block b
+// and a row count.
 func miniblockRows(b scan.Block, lo, hi int) (from, n int) {
 	return lo * 64, min(hi*64, b.N) - lo*64
 }

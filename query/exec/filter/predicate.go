@@ -12,10 +12,10 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// A predicate is a filter condition in one segment, before it is decided how
-// to apply it. Negations are pushed down to the leaves, so that each predicate
-// stands for the rows for which it is TRUE, and conjunction and disjunction are
-// plain intersection and union in spite of NULLs.
+// A predicate is a filter condition specialized for one segment, before an access path is chosen.
+// Negations are pushed down to the leaves of the predicate tree. Each predicate therefore denotes
+// the set of rows for which it is TRUE, and AND and OR are plain intersection and union even with
+// NULLs.
 type predicate interface{}
 
 type (
@@ -29,13 +29,15 @@ type (
 		Nulls bool
 		src   plan.Expr
 		neg   bool
-		// share caches the selectivity in the segment of sharePlan.
+		// share caches the predicate's estimated selectivity. It is valid only for the Filter
+		// sharePlan.
 		share     float64
 		sharePlan *Filter
 		// cached is the cached document bitmap, if any; key is set if the predicate is cacheable.
 		cached *cachedDocs
 		key    *docsKey
-		// joinKeys holds the key values if the predicate is a runtime filter.
+		// joinKeys holds the build side's key values if the predicate is a runtime filter derived
+		// from a join.
 		joinKeys *scan.IntSet
 	}
 	// predRange is TRUE for the rows of a raw column with a value in r; never
@@ -53,12 +55,14 @@ type (
 		src     plan.Expr
 		neg     bool
 	}
-	// predExpr is any other condition.
+	// predExpr is a condition without a specialized representation. It is evaluated as a general
+	// expression.
 	predExpr struct {
 		x   *scan.Expr
 		src plan.Expr
 		neg bool
-		// guards must be TRUE as well, and are applied before x; see onlyIf.
+		// guards are further conjuncts that are applied first, so that x is evaluated only for the
+		// rows that pass them. See onlyIf.
 		guards []predicate
 	}
 	// And is a conjunction of predicates.
@@ -166,7 +170,8 @@ func cheapFirst(args []plan.Expr) []plan.Expr {
 		switch isComparison, isLookup := classify(e); {
 		case isLookup:
 			out = append(out, e)
-		// A pattern match often guards a later cast, as in s ~ '^[0-9]+$' AND s::int > 5.
+		// Do not move a comparison with a cast from text ahead of earlier conditions, which may
+		// guard the cast, as in s ~ '^[0-9]+$' AND s::int > 5.
 		case isComparison && (others == nil || !plan.Contains(e, isCastFromText)):
 			comparisons = append(comparisons, e)
 		default:

@@ -12,11 +12,12 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// lazyDictRows is the dictionary size up to which a predicate is always evaluated per value.
+// lazyDictRows is the dictionary size up to which a predicate is always evaluated once per
+// dictionary value instead of once per row.
 const lazyDictRows = 4096
 
-// cachedDictRows is the maximum ratio of dictionary values to input rows for per-value evaluation
-// if the result is cached.
+// cachedDictRows applies to predicates whose matches will be cached. Such a predicate is evaluated
+// once per dictionary value unless the dictionary has more than this many values per input row.
 const cachedDictRows = 4
 
 // matchDict returns the dictionary IDs that satisfy a predicate and whether NULL does. Comparisons
@@ -48,8 +49,9 @@ func (sp *Filter) matchDict(ctx *fn.Context, c *scan.Column, i int, e plan.Expr,
 	return m.set, m.nulls, ok
 }
 
-// evalNewValues evaluates a predicate on the values that known does not cover, unless there are
-// more than limit. seen is the number evaluated.
+// evalNewValues evaluates a predicate on the dictionary values that the cached result in known does
+// not cover yet, and returns the combined result. seen is the number of values evaluated. ok is
+// false if that number would exceed limit or the evaluation fails.
 func (sp *Filter) evalNewValues(ctx *fn.Context, c *scan.Column, i int, e plan.Expr, neg bool, x *scan.Expr, known *matches, limit float64) (m matches, seen int, ok bool) {
 	from := int(known.set.size)
 	set, inverse, seen, ok := sp.matchPattern(ctx, c, i, e, from, limit)
@@ -76,8 +78,8 @@ func (sp *Filter) evalNewValues(ctx *fn.Context, c *scan.Column, i int, e plan.E
 	return matches{set: set}, seen, true
 }
 
-// with extends m with the results v for IDs starting at from. The last row of v is the result for
-// NULL.
+// with returns m extended by the predicate results in v, which belong to consecutive dictionary IDs
+// starting at the given ID. The last row of v is the result for NULL.
 func (m *matches) with(v *column.Vector, from int) matches {
 	t := column.NewBitmap(v.N)
 	kernel.PackBools(v.Bools[:v.N], t)

@@ -25,7 +25,8 @@ type predDocs struct {
 // indexResult is the result of an index lookup.
 type indexResult struct {
 	docs *roaring.Bitmap
-	// exact is false if docs must be rechecked.
+	// exact is false if docs may contain false positives, so that the predicate must be
+	// re-evaluated on these rows.
 	exact bool
 	// maybe holds additional candidates that always need a recheck. It may be nil.
 	maybe  *roaring.Bitmap
@@ -83,7 +84,8 @@ func (sp *Filter) foundPredicate(f *indexResult, c *scan.Column, e plan.Expr, ne
 	return out
 }
 
-// part returns the predicate for docs, with a recheck unless exact is set.
+// part returns a predicate that selects docs. Unless exact is set, it also re-evaluates the
+// original condition on these rows.
 func (f *indexResult) part(docs *roaring.Bitmap, exact bool, e plan.Expr, neg bool, x *scan.Expr) predicate {
 	p := &predDocs{docs: docs, method: f.method, src: e, neg: neg}
 	if exact {

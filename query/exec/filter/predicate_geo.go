@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	costGeoCell = 100.0 // read the documents of a cell
-	costGeoRow  = 150.0 // evaluate a condition for one point
+	costGeoCell = 100.0 // nanoseconds to read the rows of one geo index cell
+	costGeoRow  = 150.0 // nanoseconds to evaluate a condition for one point
 )
 
 // findGeo uses the geo index for distance comparisons and point-in-polygon tests against constants.

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	costJSONTerm = 30.0  // scan one indexed value of a path
-	costJSONRow  = 500.0 // evaluate a condition for one document
+	costJSONTerm = 30.0  // nanoseconds to scan one indexed value of a JSON path
+	costJSONRow  = 500.0 // nanoseconds to evaluate a condition for one JSON document
 )
 
 // jsonIndex returns the JSON index of a column, nil if it has none.
@@ -141,7 +141,8 @@ func extractedPath(e plan.Expr, col int) (jsonmatch.Path, bool) {
 	return nil, false
 }
 
-// objectPath returns the path of column or column->'a'->1.
+// objectPath returns the JSON path of a chain of -> operators on column col, such as col->'a'->1.
+// The bare column has the empty path.
 func objectPath(e plan.Expr, col int) (jsonmatch.Path, bool) {
 	switch e := e.(type) {
 	case *plan.ColRef:

@@ -22,7 +22,8 @@ type keyBitmapNode struct{ pred *predKeyBitmap }
 
 func (x *keyBitmapNode) skips(b scan.Block) bool { return false }
 
-// none reports whether no key is within the zone map bounds of b.
+// none reports whether block b cannot match, because no join key lies between the block's minimum
+// and maximum in the zone map.
 func (x *keyBitmapNode) none(c *scan.Column, b scan.Block) bool {
 	z := c.Source.Zones()
 	if z == nil || b.Index >= len(z.MinInt) || b.Index >= len(z.MaxInt) {

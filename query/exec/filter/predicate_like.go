@@ -115,8 +115,8 @@ func (sp *Filter) matchPattern(ctx *fn.Context, c *scan.Column, i int, e plan.Ex
 	return bitSet(size, b), t.neg, int(hi - lo), true
 }
 
-// scanStep is the number of values per task. Tasks start at multiples of it, so they write to
-// different words of the result.
+// scanStep is the number of dictionary values that one parallel task matches. Tasks start at
+// multiples of scanStep, so no two tasks write to the same word of the result bitmap.
 const scanStep = 1 << 14
 
 // scan sets the bits of the matching IDs in [lo, hi). It returns false if the query was canceled.

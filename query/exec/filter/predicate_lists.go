@@ -19,9 +19,9 @@ import (
 // to documents by the inverted index or an ID scan.
 
 const (
-	costListRow     = 250.0 // evaluate a condition on one list
-	costListElement = 1.5   // test one element ID
-	costListPosting = 2.0   // merge one document of a posting list
+	costListRow     = 250.0 // nanoseconds to evaluate a condition on one list
+	costListElement = 1.5   // nanoseconds to test the dictionary ID of one element
+	costListPosting = 2.0   // nanoseconds to merge one entry of a posting list
 )
 
 // findElements resolves predicates on a dictionary-encoded list column: constant op ANY (column),
@@ -132,7 +132,9 @@ func (s *listSearch) matching(ctx *fn.Context, call *plan.Call, col int) (idSet,
 	}
 	v, err := s.evalSingles(ctx, call, col)
 	if err != nil {
-		return idSet{}, false // evaluate per row: the failing value may be filtered out
+		// Fall back to per-row evaluation, because other conditions may exclude every row with the
+		// value that caused the error.
+		return idSet{}, false
 	}
 	t := column.NewBitmap(n)
 	kernel.PackBools(v.Bools[:n], t)
@@ -195,7 +197,7 @@ func (s *listSearch) lookup(call *plan.Call) (idSet, bool) {
 	return s.compare(mirrored[op], constOf(call))
 }
 
-// compare returns the IDs for which value op k holds.
+// compare returns the dictionary IDs of the element values v that satisfy "v op k".
 func (s *listSearch) compare(op string, k column.Value) (idSet, bool) {
 	if k.Type.List || !scan.SameValues(k.Type, s.c.Type.Elem()) {
 		return idSet{}, false
@@ -217,7 +219,8 @@ func (s *listSearch) compare(op string, k column.Value) (idSet, bool) {
 	return set, true
 }
 
-// between returns the ids of values from one constant to another.
+// between returns the dictionary IDs of the element values that lie within the call's two constant
+// bounds, inclusive.
 func (s *listSearch) between(call *plan.Call) (idSet, bool) {
 	lo, isLo := call.Args[1].(*plan.Const)
 	hi, isHi := call.Args[2].(*plan.Const)
@@ -310,7 +313,7 @@ func (s *listSearch) documents(ids idSet) (docs *roaring.Bitmap, method string, 
 	return s.scan(ids), "elements", nil
 }
 
-// count returns the number of elements.
+// count returns the total number of list elements in the segment's column.
 func (s *listSearch) count() int64 {
 	var end [1]int64
 	s.els.Starts(s.sp.Docs, end[:])
@@ -350,7 +353,8 @@ func unionPostings(x segment.InvertedIndex, ids *idSet) (*roaring.Bitmap, error)
 // listChunk is the number of lists that are scanned at a time.
 const listChunk = 4096
 
-// scan compares the ids of all elements.
+// scan reads the dictionary IDs of all list elements, and returns the rows that have an element in
+// ids.
 func (s *listSearch) scan(ids idSet) *roaring.Bitmap {
 	set := ids.segmentSet()
 	var starts [listChunk + 1]int64
@@ -393,8 +397,8 @@ func (s *listSearch) clearNulls(hits column.Bitmap, first int64, count int) {
 	}
 }
 
-// appendLists appends the documents whose list has a hit. starts holds the element offsets of
-// documents from, from+1, …; bit 0 of hits is element starts[0].
+// appendLists appends to docs the rows whose list has an element marked in hits. starts[i] is the
+// offset of the first element of row from+i, and bit 0 of hits corresponds to element starts[0].
 func appendLists(docs []uint32, starts []int64, hits column.Bitmap, from uint32) []uint32 {
 	list, first := 0, starts[0]
 	for at := kernel.FirstSet(hits, 0); at >= 0; at = kernel.FirstSet(hits, int(starts[list]-first)) {

@@ -49,7 +49,8 @@ func monotonicRanges(ctx *fn.Context, c *scan.Column, e plan.Expr, neg bool) ([]
 	return ranges, ok
 }
 
-// rangesAround returns the ranges that satisfy op if the values in [from, to) compare equal.
+// rangesAround returns the ranges of column values x that satisfy "f(x) op constant" for a
+// non-decreasing f, given that f(x) equals the constant exactly for x in [from, to).
 func rangesAround(op string, from, to int64) []segment.ValueRange {
 	less, greater := intRange(math.MinInt64, from-1), intRange(to, math.MaxInt64)
 	switch op {

@@ -28,7 +28,9 @@ func TestMonotonicRangesAgreeWithEvaluation(t *testing.T) {
 	}
 	for range 1000 {
 		ctx, typ := &fn.Context{Zone: []string{"", "America/St_Johns"}[r.IntN(2)]}, []schema.Type{schema.Timestamp, schema.TimestampTZ}[r.IntN(2)]
-		values, hours := column.New(typ, 0), int64(4)<<r.IntN(25) // the widest spans include years BC
+		// The timestamps span a random number of hours around 1970. The widest spans reach back to
+		// years BC.
+		values, hours := column.New(typ, 0), int64(4)<<r.IntN(25)
 		for range 100 {
 			values.Append(column.IntValue(typ, (r.Int64N(hours)-hours/2)*pgtime.MicrosPerHour+r.Int64N(3)-1))
 		}

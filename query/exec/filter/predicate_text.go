@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	costTextTerm = 150.0  // scan one index term
-	costTextRow  = 1000.0 // tokenize one value
+	costTextTerm = 150.0  // nanoseconds to scan one term of the text index
+	costTextRow  = 1000.0 // nanoseconds to tokenize one value
 )
 
 // findTextMatch uses the text index for TEXT_MATCH(column, query), unless tokenizing the remaining

@@ -52,10 +52,11 @@ func (sp *Filter) runtimePredicate(x *scan.RuntimeFilter) predicate {
 	return &IDs{Col: x.Col, set: bitSet(uint32(sp.Cols[x.Col].Values.N), x.IDs), Nulls: x.Nulls, joinKeys: x.Keys}
 }
 
-// consecutiveKeys returns the inclusive bounds of a set that starts at set.Least and has no gaps,
-// such as the keys of a period in a date dimension.
+// consecutiveKeys returns the inclusive bounds of set if its keys are consecutive integers starting
+// at set.Least. This is typical for a join with a date range of a date dimension table.
 func consecutiveKeys(set *scan.IntSet) (lo, hi int64, ok bool) {
-	// The last bit of an IntSet is always clear, so there is such a word.
+	// Find the first word that is not all ones. It exists, because the last bit of an IntSet is
+	// always clear.
 	w := slices.IndexFunc(set.Bits, func(word uint64) bool { return word != math.MaxUint64 })
 	n := 64*w + bits.TrailingZeros64(^set.Bits[w])
 	return set.Least, set.Least + int64(n) - 1, n > 0 && kernel.FirstSet(set.Bits, n) < 0

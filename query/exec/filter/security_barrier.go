@@ -58,7 +58,8 @@ func (sp *Filter) onlyIfPredicate(ctx *fn.Context, first, then plan.Expr) (predi
 	return connect(out, true), nil
 }
 
-// notGiven reports whether the enclosing conjunction lacks e.
+// notGiven reports whether e is missing from the conjuncts of the enclosing AND, and so must still
+// be checked.
 func (sp *Filter) notGiven(e plan.Expr) bool {
 	return !slices.ContainsFunc(sp.given, func(g plan.Expr) bool { return plan.SameExpr(g, e) })
 }

@@ -16,13 +16,13 @@ const (
 	costScanValue     = 1.0  // compare one raw value
 	costScanValueWide = 0.3  // compare one raw value, using SIMD
 	costBucketDoc     = 1.5  // set the bit of one document from a range index
-	costRecheckDoc    = 25   // recheck one document of a boundary bucket
+	costRecheckDoc    = 25   // read and compare one row of a partly matching range index bucket
 	costBucketBlock   = 150  // visit one block of a range index
 	costCached        = 0.01 // test one bit of a cached bitmap
 	costKeyBitmap     = 1.5  // read one raw value and test it in a key bitmap
 	costExpr          = 30.0 // evaluate an expression for one row
 	costPosting       = 2.0  // add one document of a sparse posting list
-	costContainer     = 1000 // combine one dense container of 65,536 documents
+	costContainer     = 1000 // merge one dense Roaring container of 65,536 rows
 	sparseFraction    = 64   // a posting list with at most 1/64 of the documents is sparse
 	// unknownShare is the default selectivity.
 	unknownShare = 0.25
@@ -184,7 +184,7 @@ func (sp *Filter) rangeShare(p *predRange) float64 {
 		return 0
 	case !(hi > lo):
 		return 1
-	case math.IsInf(hi-lo, 0): // Interpolation would divide infinity by infinity.
+	case math.IsInf(hi-lo, 0): // interpolation would divide infinity by infinity
 		return unknownShare
 	}
 	whole := 1.0 // integer ranges include both bounds

@@ -42,8 +42,8 @@ func splitSimilarity(e plan.Expr) (rest plan.Expr, similar []plan.Expr) {
 	return others, similar
 }
 
-// applySimilarity replaces the filter with the intersection of the searches, each run on the rows
-// that pass the filter.
+// applySimilarity runs each VECTOR_SIMILARITY search on the rows that pass the current filter. It
+// then replaces the filter with the intersection of their results.
 func (sp *Filter) applySimilarity(similar []plan.Expr) error {
 	among, err := sp.passing()
 	if err != nil {
@@ -140,7 +140,8 @@ func (sp *Filter) similarPredicate(e plan.Expr, neg bool) (predicate, error) {
 	return p, err
 }
 
-// similar evaluates VECTOR_SIMILARITY on the rows of among (nil means all).
+// similar evaluates VECTOR_SIMILARITY on the candidate rows marked in among, or on all rows if
+// among is nil.
 func (sp *Filter) similar(e plan.Expr, among column.Bitmap) (*predDocs, error) {
 	n, err := plan.Similarity(e)
 	if err != nil {
@@ -187,7 +188,8 @@ func (sp *Filter) search(n *plan.Nearest, among column.Bitmap) *segment.VectorSe
 	return &segment.VectorSearch{Vector: n.Vector, Distance: n.Distance, K: n.K, Breadth: sp.vectors.Breadth, Docs: sp.Docs, Among: among}
 }
 
-// candidates returns the index results plus the unindexed rows of among, in ascending order.
+// candidates returns, in ascending order, the neighbors that the vector index found, plus the rows
+// marked in among that the index does not cover.
 func (sp *Filter) candidates(found *segment.VectorMatches, among column.Bitmap) []uint32 {
 	docs := append(found.Near, found.Unindexed...)
 	slices.Sort(docs)

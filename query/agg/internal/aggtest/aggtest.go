@@ -19,8 +19,8 @@ var Types = []schema.Type{
 	schema.Numeric, {ID: schema.TypeNumeric, Precision: 12, Scale: 3}, schema.Timestamp, schema.Int32.AsList(), schema.UUID,
 }
 
-// RandomVector returns n values of a type with some NULLs; floats are such
-// that sums are exact in any order.
+// RandomVector returns n random values of type t, possibly with NULLs. Floats are small multiples
+// of 1/4, so their sum is exact in any order.
 func RandomVector(r *rand.Rand, t schema.Type, n int) *column.Vector {
 	v := column.New(t, n)
 	nulls := r.IntN(3) == 0

@@ -182,7 +182,8 @@ func (c *Call) Bytes(k, i int) []byte { return c.Args[k].Bytes(i) }
 // Str returns a copy of a string argument.
 func (c *Call) Str(k, i int) string { return string(c.Args[k].Bytes(i)) }
 
-// Decimal reads a numeric argument. If the result IsWide, use Numeric instead.
+// Decimal reads a numeric argument. If the value has more than 38 digits (Decimal.IsWide), use
+// Numeric instead.
 func (c *Call) Decimal(k, i int) column.Decimal {
 	v := c.Args[k]
 	return v.Decimals[RowIndex(v, i)]

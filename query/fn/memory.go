@@ -21,7 +21,8 @@ const (
 	WideBytes = 4 << 20
 	// MaxValueBytes bounds one value, as in PostgreSQL.
 	MaxValueBytes = 1<<30 - 1
-	// WorkFactor is the memory that is reserved automatically per byte of large arguments.
+	// WorkFactor is the number of bytes of working memory that Rowwise reserves for each byte of a
+	// row's arguments, if they are large.
 	WorkFactor = 4
 )
 
@@ -64,7 +65,7 @@ func (c *Call) GrowOutput(n int) error {
 	if c.Out.N > 0 && have+n > WideBytes {
 		return ErrWide
 	}
-	// Doubling amortizes the reservations.
+	// Double the capacity, so that memory is not reserved again for every row.
 	size := max(have+n, min(2*cap(c.Out.Data), MaxValueBytes))
 	if err := c.Reserve(size - cap(c.Out.Data)); err != nil {
 		return err
@@ -119,7 +120,8 @@ func SizeCheckInterval(args []*column.Vector) int {
 	return every
 }
 
-// hasLargeElements reports whether any dimension of an array has many elements or wide numerics.
+// hasLargeElements reports whether any dimension of an array has many elements or holds numerics of
+// more than 38 digits.
 func hasLargeElements(v *column.Vector) bool {
 	e := v.Elems
 	return e != nil && (8*e.N > SmallBytes || e.Wide() || hasLargeElements(e))

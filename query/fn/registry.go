@@ -123,7 +123,7 @@ func (r *Registry) put(f *Func) *Func {
 	return f
 }
 
-// AddSignature registers another signature for f. Its arguments are cast to those of f.
+// AddSignature makes f callable with other argument types, which are cast to f.Args.
 func (r *Registry) AddSignature(f *Func, args ...schema.Type) {
 	r.Base[f.Name] = append(r.Base[f.Name], Overload{Args: args, Func: f})
 }

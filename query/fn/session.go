@@ -46,8 +46,8 @@ type Session interface {
 	RegnamespaceName(oid uint32) (name string, ok bool)
 	TableVisible(oid uint32) bool
 	RoleName(oid uint32) (string, bool)
-	// EndBackend cancels the statement of another session, or terminates the session. It returns
-	// false if there is no such session or the user lacks the privilege.
+	// EndBackend implements pg_cancel_backend or, if session is true, pg_terminate_backend. It
+	// returns false if there is no session with that pid or the user lacks the privilege.
 	EndBackend(pid int32, session bool) bool
 	// AuthorizeAuditRead is called before the session reads the audit log. An error denies the access.
 	AuthorizeAuditRead() error
@@ -80,16 +80,19 @@ type HistoryInfo interface {
 	// DescribeCommit returns the author and message of a commit. Both are empty if the commit does
 	// not exist or the session may not see them.
 	DescribeCommit(ctx *Context, commit uint64) (author, message string, err error)
-	// ErasuresSinceTag returns the commits after a tag that erased rows of the tag's tables.
+	// ErasuresSinceTag returns the commits that erased rows from the tables of a tag (a named
+	// snapshot) after the tagged commit.
 	ErasuresSinceTag(tag string) ([]uint64, error)
 }
 
-// PrivilegeChecker is the part of Session that reports privileges. The user "" is the session's own.
+// PrivilegeChecker is the part of Session that checks privileges. An empty user name means the
+// current user.
 type PrivilegeChecker interface {
 	// Allowed implements the has_…_privilege functions. known is false if the column does not
 	// exist.
 	Allowed(q PrivilegeCheck) (allowed, known bool)
-	// HasRole implements pg_has_role. how is member, usage, set or admin.
+	// HasRole implements pg_has_role. The argument how is the privilege to check: "member",
+	// "usage", "set" or "admin".
 	HasRole(user, role, how string) bool
 	// RowSecurity reports whether row-level security applies to a table for this session.
 	RowSecurity(table uint32) bool
@@ -102,7 +105,8 @@ type PrivilegeChecker interface {
 // PrivilegeCheck describes a test for a privilege, or for its grant option if Option is set.
 type PrivilegeCheck struct {
 	User string
-	// Kind is the object kind in the function's name: table, any_column, schema, …
+	// Kind is the object kind as it appears in has_<kind>_privilege, e.g. "table", "any_column" or
+	// "schema".
 	Kind   string
 	Object uint32 // 0 for kinds without OIDs
 	// Column identifies a column by name. If it is empty, Number is the 1-based position.

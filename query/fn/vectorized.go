@@ -14,7 +14,8 @@ func Stride(v *column.Vector) int {
 	return 1
 }
 
-// ErrorIfLive returns err if bad is true for any of the n rows for which IsLive is true.
+// ErrorIfLive returns err if bad is true for any of the n rows that is selected and has no NULL
+// argument.
 func ErrorIfLive(args []*column.Vector, sel column.Bitmap, n int, err error, bad func(i int) bool) error {
 	for i := range n {
 		if IsLive(args, sel, i) && bad(i) {

@@ -29,13 +29,13 @@ type aggState struct {
 	// buffers.
 	tree   *scan.Stored
 	states []*column.Vector
-	// codes, if not nil, collects global codes instead of values. folded is true if acc also holds
-	// data.
+	// codes, if not nil, collects the arguments as integer codes (see codeSpace) instead of passing
+	// values to acc. folded is true if acc nevertheless holds data, from pre-aggregated segments.
 	codes  *codeCollector
 	folded bool
 	// fromTable is true if the group table counts rows for this aggregate.
 	fromTable bool
-	scaled    bool // accepts numerics as scaled integers
+	scaled    bool // the accumulator accepts NUMERIC values as scaled integers
 
 	// filtered is a separate reader for an aggregate with a FILTER clause. It reads the arguments
 	// only for rows that pass the filter.
@@ -352,7 +352,7 @@ type idFolder struct {
 	vals        *segment.Values
 	dict        *domain.Dict // global dictionary; replaces vals if set
 	a           *aggState
-	fresh       bool // the pairs are distinct
+	fresh       bool // no (group, ID) pair occurs twice
 	pos, groups []uint32
 	buf         column.Vector
 	err         error

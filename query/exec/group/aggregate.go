@@ -48,7 +48,8 @@ type Operator struct {
 	threshold *topNThreshold
 	// counts is the count(DISTINCT x) call that countGroups rewrote to GROUP BY x, or nil.
 	counts *Call
-	// known holds the states derived from segment metadata, or nil.
+	// known holds the aggregate states that were computed from segment metadata without a scan, or
+	// nil.
 	known []accum.Accumulator
 }
 
@@ -58,8 +59,8 @@ type input struct {
 	segs    []*filter.Filter
 	want    *plan.GroupPushdown // nil for partial aggregation
 	domains *domain.Cache
-	// force always encodes strings by merging dictionaries and uses an array for single-key groups.
-	// For tests.
+	// force makes tests with little data take the paths meant for large inputs: global dictionaries
+	// for strings, and an array for single-key groups.
 	force bool
 }
 

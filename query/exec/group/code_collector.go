@@ -43,12 +43,13 @@ func (s *codeSpace) value(code uint32) column.Value {
 // is aggregated only once, and count(DISTINCT) decodes no values.
 type codeCollector struct {
 	*codeSpace
-	// With a single group, ids collects the current segment's IDs, which is more cache-friendly.
-	// closeSegment translates them to codes.
+	// With a single group, ids collects the current segment's dictionary IDs, which is more
+	// cache-friendly than collecting global codes. closeSegment translates the IDs to codes through
+	// table.
 	ids   column.Bitmap
 	table []uint32
-	// bits stores each pair as bit group·width + code. pairs is used instead if the bitmap would
-	// be too large.
+	// bits stores each (group, code) pair as bit group*size + code. pairs is used instead if the
+	// bitmap would be too large.
 	bits  column.Bitmap
 	pairs kernel.PairSet
 	// best holds each group's minimum (sign -1) or maximum (sign 1) code, or 0.
@@ -116,7 +117,8 @@ func (c *codeCollector) closeSegment() {
 	clear(c.ids)
 }
 
-// add adds the IDs of a chunk. NULL rows use the last ID of the table.
+// add records the dictionary ID of each row for the row's group. The last ID in c.table represents
+// NULL.
 func (c *codeCollector) add(groups, ids []uint32) {
 	switch c.mode {
 	case collectSingle:

@@ -41,8 +41,9 @@ func (s *Sink) openRuns(sp *scan.Segment) *runCounter {
 	return &runCounter{col: c.Source, sorted: c.Source.Ranges(), step: &t.steps[0], rows: t.rows}
 }
 
-// CountBlock counts the rows of sel (nil means all) by runs. It returns false and counts nothing if
-// that is inapplicable or b has too many values.
+// CountBlock adds the selected rows of b (all rows if sel is nil) to the per-group counts, using
+// the sorted index instead of reading the rows. It returns false and counts nothing if the segment
+// has no runCounter or b has too many distinct values.
 func (s *Sink) CountBlock(b scan.Block, sel column.Bitmap) (n int, ok bool) {
 	if s.runs == nil {
 		return 0, false

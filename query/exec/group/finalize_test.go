@@ -11,7 +11,8 @@ import (
 )
 
 func TestTopNThresholdAcrossPartitions(t *testing.T) {
-	// f finalizes two-group partitions with LIMIT 1 and checks which groups the last one keeps.
+	// f finalizes each partition, of two groups, with LIMIT 1 and checks which groups of the last
+	// partition survive the shared threshold.
 	f := func(name string, desc bool, want []uint32, partitions ...*column.Vector) {
 		t.Helper()
 		top := &plan.GroupPushdown{Limit: 1, OrderBy: []plan.SortKey{{Expr: &plan.ColRef{Typ: schema.Numeric}, Desc: desc}}}
@@ -45,7 +46,8 @@ func TestTopNThresholdAcrossPartitions(t *testing.T) {
 	f("mixed scales first", false, []uint32{0}, numerics("5.0", "6.00"), numerics("1.0", "2.0"))
 	f("mixed scales last", true, []uint32{1}, numerics("1.0", "2.0"), numerics("5.0", "6.00"))
 	f("constant", false, []uint32{0}, five, numerics("1", "2"))
-	// Comparable keys are still pruned.
+	// If both partitions encode their sort keys in the same way, the first partition's threshold
+	// prunes the second.
 	f("same scale", false, nil, numerics("1.00", "2.00"), numerics("5.00", "6.00"))
 	f("both mixed", false, nil, numerics("1.0", "2.00"), numerics("5.000", "6"))
 }

@@ -45,8 +45,9 @@ type tablePlan struct {
 	// rowsFrom is the index of the aggregate that supplies per-group row counts for tableSlots, or
 	// -1 if the table counts rows itself.
 	rowsFrom int
-	// A packed key has width words. fields locates each key's code and marks its NULL bit; order is
-	// the order in which they are written.
+	// A packed key consists of width 64-bit words. For each GROUP BY key, fields holds the position
+	// of its code and marks holds the position of its NULL bit. order is the order in which the
+	// keys are packed.
 	width         int
 	fields, marks []field
 	order         []int
@@ -201,7 +202,8 @@ func (s *denseStep) open(k *keyReader, stride uint32) {
 	}
 }
 
-// apply stores the terms of ids in index if first is set, and adds them otherwise.
+// apply computes this key's contribution to each row's slot index from the dictionary IDs in ids.
+// It overwrites index if first is set, and adds to it otherwise.
 func (s *denseStep) apply(index, ids []uint32, first bool) {
 	// If the rows will touch most cache lines, a sequential prefetch is several times faster than
 	// random misses.

@@ -48,8 +48,9 @@ type Key struct {
 // of cached.
 const mergedValues = 1 << 12
 
-// identityCodesRatio is the maximum ratio of values to rows at which one sorted dictionary's IDs
-// serve as codes. That costs eight bytes per value and reads no values.
+// identityCodesRatio is the maximum ratio of dictionary size to input rows at which the IDs of a
+// single sorted dictionary are used directly as group key codes. The ratio can be high because this
+// encoding reads no values and costs only eight bytes per dictionary entry.
 const identityCodesRatio = 32
 
 // plan chooses the kind of the key.

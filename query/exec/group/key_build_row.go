@@ -19,7 +19,8 @@ type buildRowKeys struct {
 	op    *Operator
 	keyOf map[int]int  // join index to key index
 	known map[int]bool // joins whose build row is determined by the keys
-	// dependent holds the leaf columns found by findDependencies and combineStrings.
+	// dependent holds the grouped build-side columns that findDependencies or combineStrings
+	// replaced with a build row index.
 	dependent map[int]bool
 }
 
@@ -169,6 +170,6 @@ func (s *buildRowKeys) buildRows(t *groupTable, j int, groups []uint32) []uint32
 
 // planSide encodes the key as the build row index plus one.
 func (k *Key) planSide() {
-	// The extra code is for unmatched rows.
+	// The extra code is for rows without a match in an outer join.
 	k.kind, k.dict = keyShared, domain.Numbered(k.sideRows+1)
 }

@@ -95,5 +95,5 @@ func (q *input) computeValues() error {
 // canceled reports whether the query was cancelled.
 func (q *input) canceled() bool { return pool.Canceled(q.Ctx) != nil }
 
-// maxWorkers is the number of goroutines that the leaf may have.
+// maxWorkers returns the maximum number of goroutines that may execute this scan.
 func (q *input) maxWorkers() int { return q.Helpers.Workers(math.Inf(1)) }

@@ -21,7 +21,8 @@ import (
 type numberRange struct {
 	least, most int64
 	scale       uint8
-	// step, if not 0, divides the difference of any two values. Codes then count steps.
+	// step, if not 0, is a common divisor of the differences between values, e.g. one hour for
+	// date_trunc('hour', ts). Offsets are divided by step to get smaller codes.
 	step uint64
 }
 
@@ -49,8 +50,9 @@ func bucketStep(e plan.Expr) uint64 {
 	return 0
 }
 
-// stepCodes encodes values for a range with a step. The division is exact, so it is a shift and a
-// multiplication by the modular inverse (Hacker's Delight, section 10-16).
+// stepCodes encodes each value x as (x - least) / step + 1. The division has no remainder, so it
+// can be done with a shift and a multiplication by the modular inverse (Hacker's Delight, section
+// 10-16).
 func (r numberRange) stepCodes(values []int64, codes []uint64) {
 	shift := bits.TrailingZeros64(r.step) & 63
 	odd := r.step >> shift
@@ -63,7 +65,8 @@ func (r numberRange) stepCodes(values []int64, codes []uint64) {
 	}
 }
 
-// planNumber selects keyNumber if the range is known and leaves a code for NULL.
+// planNumber chooses the keyNumber encoding, an offset from the minimum, and reports whether it
+// did. The key's value range must be known and must leave one 64-bit code free for NULL.
 func (k *Key) planNumber(q *input) bool {
 	r, ok := numberRange{}, true
 	switch k.Type.Kind() {
@@ -274,7 +277,9 @@ func (kr *keyReader) numberCodes(v *column.Vector, codes []uint64) {
 		}
 	default:
 		for i, x := range v.Decimals[:len(codes)] {
-			x, _ = x.Rescale(r.scale) // exact, except in NULL rows
+			// Rescaling can fail only for the arbitrary values in NULL rows, whose codes are
+			// overwritten below.
+			x, _ = x.Rescale(r.scale)
 			codes[i] = x.Coef.Lo - before
 		}
 	}
@@ -283,7 +288,7 @@ func (kr *keyReader) numberCodes(v *column.Vector, codes []uint64) {
 	}
 }
 
-// appendNumber appends the number of a code to dst.
+// appendNumber decodes code and appends the value to dst. Code 0 is NULL.
 func (r numberRange) appendNumber(dst *column.Vector, code uint64) {
 	if code == 0 {
 		dst.AppendNull()

@@ -80,7 +80,7 @@ func (p *tablePlan) planFields() {
 	p.width = len(free)
 }
 
-// fill packs the codes last read for n rows.
+// fill combines the codes that the key readers produced for the current n rows into packed keys.
 func (t *groupTable) fill(n int) []uint64 {
 	p := t.p
 	if p.width == 1 && len(t.keys) == 1 {
@@ -98,7 +98,7 @@ func (t *groupTable) fill(n int) []uint64 {
 	return rows
 }
 
-// mark sets the bits of rows in which a key is NULL.
+// mark sets the NULL bit f in the packed keys of the rows for which kr read a NULL.
 func (f field) mark(rows []uint64, width int, kr *keyReader) {
 	if f.shift == 0 {
 		for at := f.word; at < len(rows); at += width {

@@ -19,10 +19,11 @@ type keyReader struct {
 	// table maps the current segment's dictionary IDs to codes. For keyLazy it is filled on demand,
 	// and IDs not yet seen map to domain.UnsetCode.
 	table  []uint32
-	ascend bool // see domain.Codes.Ascends
+	ascend bool // true if each code is its dictionary ID plus one
 	codes  []uint64
 	nulls  column.Bitmap // keyWord: NULL rows of the chunk, nil for none
-	// caseKey encodes a keyLazy key while useCase is set.
+	// caseKey is a fast path for a key that is a CASE expression. useCase is true if it applies to
+	// the current segment.
 	caseKey *caseKey
 	useCase bool
 }
@@ -148,7 +149,8 @@ func (kr *keyReader) values(c *scan.Chunk) (*column.Vector, error) {
 	return kr.r.Vector(kr.k.Expr, c)
 }
 
-// ids returns the ids of the chunk's rows.
+// ids returns the key's dictionary ID for each row of the chunk, or the matching build row if rows
+// are grouped by build row.
 func (kr *keyReader) ids(c *scan.Chunk) []uint32 {
 	if kr.k.side > 0 {
 		return c.BuildRows(kr.k.side - 1)
@@ -244,7 +246,7 @@ func (kr *keyReader) appendValue(dst *column.Vector, code uint64, null bool) {
 	}
 }
 
-// tableBytes is the memory of the tables from dictionary ids to codes.
+// tableBytes returns the size of the tables that map dictionary IDs to codes.
 func (kr *keyReader) tableBytes() int64 {
 	n := int64(cap(kr.table)) * 4
 	if kr.caseKey != nil {

@@ -130,7 +130,7 @@ func (q *input) ordered(i int) bool {
 	return only != nil && only.Dict != nil && only.Ordered && !only.Cast && only.Type.Kind() == schema.KindBytes
 }
 
-// dictSize is the number of values in the dictionaries of expression i.
+// dictSize returns the total size of the dictionaries of expression i in all segments.
 func (q *input) dictSize(i int) float64 {
 	n := 0.0
 	for _, sp := range q.segs {

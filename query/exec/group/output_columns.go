@@ -35,7 +35,7 @@ func (op *Operator) splitKeys(groupBy []plan.Expr) {
 		out := Column{typ: e.Type(), Key: -1, expr: e, cols: scan.ColumnsOf(e)}
 		c, isCol := e.(*plan.ColRef)
 		switch {
-		case isCol && op.sides.has(c.Index): // determined by a build row
+		case isCol && op.sides.has(c.Index): // looked up later in the group's matching build row
 		case isCol && kernel.EqualImpliesIdentical(c.Typ):
 			out.Key = op.keyOf[c.Index]
 		case slices.ContainsFunc(out.cols, func(c int) bool { return !op.hasColumn(c) }) || len(out.cols) == 0:

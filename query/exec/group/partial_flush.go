@@ -15,8 +15,9 @@ func (op *Operator) flushes() bool {
 	return op.q.want == nil && (op.plan.kind == tablePacked || op.plan.kind == tableWide || op.plan.kind == tableDirect)
 }
 
-// SetWorker records the CPU scheduler handle of the sink's worker and whether it is a helper, so
-// that the sink can yield while emitting. turn is nil after the scan.
+// SetWorker tells the sink which goroutine runs it, so that the sink can give up its CPU slot while
+// it blocks on output. helper is true for a goroutine from pool.Helpers. turn is the goroutine's
+// CPU scheduler handle, or nil after the scan.
 func (s *Sink) SetWorker(helper bool, turn *resource.Worker) { s.helper, s.turn = helper, turn }
 
 // maybeFlush flushes before a chunk is added if the worker would exceed its quota, or if the leaf

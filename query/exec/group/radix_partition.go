@@ -38,7 +38,9 @@ type partitioner struct {
 	// expected estimates the buffered rows per partition.
 	expected int
 	cols     []bufferedColumn
-	lazy     []int // keys buffered by value, in cols[values:]
+	// lazy lists the keyLazy keys. Their codes are local to one table, so their values are buffered
+	// instead, in cols[values:].
+	lazy     []int
 	values   int
 	use      []aggColumns // indexed by aggregate
 	filtered []*aggState  // aggregates with computed arguments and a FILTER

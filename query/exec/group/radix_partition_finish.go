@@ -101,7 +101,8 @@ func (w *partitionWorker) gather(sinks []*Sink, i int) (*Sink, error) {
 	return base, nil
 }
 
-// empty clears the worker's sink and presizes it from the previous partition.
+// empty clears and returns the worker's sink, with capacity for slightly more groups than the
+// previous partition had.
 func (w *partitionWorker) empty() *Sink {
 	s := w.sink
 	last := s.table.n

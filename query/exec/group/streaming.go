@@ -11,8 +11,8 @@ import (
 // span) is then one document range per segment and contains all rows of its groups. A worker emits
 // the groups after each span, so its table stays in cache and no final merge is needed.
 
-// SpanRows returns the sorted key expression and the target rows per span. rows is 0 if streaming
-// aggregation does not apply.
+// SpanRows returns the group key by which the input is sorted and the target number of rows per
+// span (key range). rows is 0 if streaming aggregation does not apply.
 func (op *Operator) SpanRows() (expr, rows int) {
 	// Streaming aggregation does not buffer rows, so it pays off on smaller inputs than radix
 	// partitioning does.
@@ -60,7 +60,7 @@ func (s *Sink) BeginSpan(sorted bool) {
 	s.table.runs = sorted && len(s.table.keys) == 1
 }
 
-// EndSpan emits the span's groups and resets the sink.
+// EndSpan emits the groups of the current key range and resets the sink.
 func (s *Sink) EndSpan() error {
 	op, n := s.op, s.table.n
 	if n == 0 {

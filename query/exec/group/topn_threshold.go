@@ -10,9 +10,10 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// topNThreshold tracks the Nth best sort key across independently finalized partitions or spans, so
-// that worse groups need not be emitted. Keys come from kernel.OrderWords; use forEncoding for
-// keys from kernel.OrderPrefixes. It is safe for concurrent use.
+// topNThreshold tracks the Nth best sort key across radix partitions or streamed key ranges, which
+// are finalized independently, so that worse groups need not be emitted. Keys come from
+// kernel.OrderWords; use forEncoding for keys from kernel.OrderPrefixes. It is safe for concurrent
+// use.
 type topNThreshold struct {
 	limit int
 	last  atomic.Uint64 // groups with a greater key are dropped

@@ -7,8 +7,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// BufferPool recycles buffers across leaves in power-of-two size classes. It is safe for concurrent
-// use.
+// BufferPool recycles buffers across queries in power-of-two size classes. It is safe for
+// concurrent use.
 type BufferPool struct {
 	words [32]sync.Pool // of *[]uint64
 	ids   [32]sync.Pool // of *[]uint32

@@ -90,7 +90,7 @@ func (s *Share) Set(n int64) error {
 	return nil
 }
 
-// byteSize prints a number of bytes in the largest unit that divides it.
+// byteSize formats a number of bytes in the largest unit that divides it evenly.
 func byteSize(n int64) string {
 	for _, u := range []struct {
 		size int64

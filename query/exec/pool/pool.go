@@ -19,8 +19,8 @@ const defaultInlineWork = 200_000
 // yieldAfter is how long a worker runs before it may yield between tasks to let short queries run.
 const yieldAfter = 10 * time.Millisecond
 
-// Helpers limits the extra goroutines of all leaves. Goroutines are started on demand. It is safe
-// for concurrent use.
+// Helpers limits the number of extra goroutines that all queries together use for parallel
+// execution. Goroutines are started on demand. It is safe for concurrent use.
 type Helpers struct {
 	// tokens is a semaphore with one element per running helper.
 	tokens chan struct{}

@@ -26,13 +26,14 @@ const (
 	// bandPairsPerRow delays building the band index until a worker has evaluated this many
 	// candidate pairs per build row. Building the index costs about as much as those evaluations.
 	bandPairsPerRow = 4
-	// bandRowBytes is the memory per build row of the index, and bandScratchBytes that of building it.
+	// bandRowBytes is the size of a bandIndex per build row. bandScratchBytes is the temporary
+	// memory per build row that is needed to build the index.
 	bandRowBytes, bandScratchBytes = 28, 24 + order.BytesPerRow
 )
 
-// band describes inequalities in a residual predicate that bound the matching build rows of a key,
-// as in "a.k = b.k AND a.t BETWEEN b.t AND b.t + 60". Its index yields a superset of the matches,
-// and the residual predicate still decides.
+// band describes the inequalities of a band join, as in "a.k = b.k AND a.t BETWEEN b.t AND b.t +
+// 60". They restrict which build rows with the same key can match. A bandIndex finds a superset of
+// those rows by binary search, and the residual predicate is still evaluated on each of them.
 type band struct {
 	// The predicate implies lower.build >= lower.probe and upper.build <= upper.probe. One of the two
 	// may be nil.
@@ -57,7 +58,8 @@ type bandIndex struct {
 	upper, reach []int64
 }
 
-// newBand returns the band of join i of the leaf, or nil if it has none.
+// newBand extracts the usable inequalities from the residual predicate of join i. It returns nil if
+// there are none, or if there are too few build rows per key for an index to pay off.
 func newBand(t *scan.Task, i int) *band {
 	j, b := &t.Leaf.Joins[i], &band{}
 	if j.Table.Rows().N < minBandRowsPerKey*j.Table.Distinct() {
@@ -107,7 +109,8 @@ func readsOnly(l *plan.Leaf, e plan.Expr, i int, build bool) bool {
 	return reads(build) && !reads(!build)
 }
 
-// overBuildRows renumbers the columns of e from those of the leaf to those of the build side.
+// overBuildRows rewrites e so that it can be evaluated on the build side: column references index
+// the build rows instead of the leaf's columns.
 func overBuildRows(l *plan.Leaf, e plan.Expr) plan.Expr {
 	return plan.Rewrite(e, func(x plan.Expr) plan.Expr {
 		if c, ok := x.(*plan.ColRef); ok {
@@ -218,8 +221,9 @@ func newBandIndex(ctx *fn.Context, groups []uint32, lower, upper []int64) *bandI
 	return x
 }
 
-// candidates returns the build rows with the key of row first that may match probe row i. lower and
-// upper hold the probe values of the bounds.
+// candidates returns the build rows that may match probe row i. first is the first build row with
+// the same join key. lower and upper hold the probe-side operands of the inequalities, indexed by
+// probe row.
 func (x *bandIndex) candidates(first uint32, lower, upper []int64, i int) []uint32 {
 	from, to := int(x.spans[first][0]), int(x.spans[first][1])
 	if len(x.reach) > 0 {
@@ -250,8 +254,9 @@ func countBelow(sorted []int64, x int64) int {
 	return at
 }
 
-// prepareBand evaluates the probe values of the band for c, and returns the index. It returns nil if
-// all pairs of c must be evaluated.
+// prepareBand evaluates the probe-side operands of the join's inequalities for c and returns the
+// band index, which it builds on first use. It returns nil if the index cannot be used, in which
+// case the caller must evaluate all key matches.
 func (p *Run) prepareBand(st *stage, c *scan.Chunk) *bandIndex {
 	b, x := st.band, &st.pairs
 	b.once.Do(func() { b.index = b.buildIndex(p.joins.task, st.Table) })

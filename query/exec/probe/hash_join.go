@@ -40,7 +40,7 @@ func (j *Joins) NewRun(r *scan.Reader, emit func(*scan.Chunk) error, checkpoint 
 	for i := range p.stages {
 		st := &p.stages[i]
 		st.index, st.pos = i, r.Buf.Uint32s(scan.ChunkRows)
-		if i == len(j.steps) { // for the condition after the joins
+		if i == len(j.steps) { // the extra last stage applies the post-join filter
 			st.out.Init(j.task, i)
 			break
 		}
@@ -75,7 +75,8 @@ func (p *Run) push(i int, c *scan.Chunk) error {
 		return p.postFilter(c)
 	}
 	st := &p.stages[i]
-	// Buffered documents must ascend.
+	// Column readers require ascending document IDs, so flush the buffer if this chunk starts
+	// before the last buffered document.
 	if st.out.N > 0 && st.out.Last() > c.Doc(0) {
 		if err := p.forward(st); err != nil {
 			return err

@@ -13,7 +13,7 @@ import (
 type Joins struct {
 	task  *scan.Task
 	steps []step
-	after int // the expression of Leaf.After, -1 for none
+	after int // post-join filter (Leaf.After) in Task.Exprs, or -1
 }
 
 // step is one join in a leaf's sequence of hash joins.
@@ -23,7 +23,7 @@ type step struct {
 	residual int   // residual predicate in Task.Exprs, or -1
 	band     *band // nil if the residual predicate has no usable inequality
 	none     uint32
-	// repeats is true if a document can occur more than once after this step.
+	// repeats is true if this join or an earlier one can output a table row more than once.
 	repeats bool
 	// leads is true if a later join uses a column of this build side as its key.
 	leads bool

@@ -139,7 +139,8 @@ func sampleSelectivity(s *scan.IntSet, sp *scan.Segment, col int) (float64, erro
 	return (float64(hits) + 0.5) / (float64(rows) + 1), nil
 }
 
-// manyValues is the dictionary size from which values are no longer probed in advance.
+// manyValues is the dictionary size from which a join uses a key bitmap instead of probing the hash
+// table with every dictionary value before the scan.
 const manyValues = 1 << 12
 
 // resolveLarge replaces the probe stage of a join on a large integer dictionary, using the key
@@ -176,7 +177,8 @@ func (st *step) resolveLarge(sp *scan.Segment, i int, known DocsLookup) (*scan.R
 	return x, true
 }
 
-// valuesPerSearch is the cost of one search, in sequentially scanned values.
+// valuesPerSearch is the number of dictionary values that can be scanned sequentially in the time
+// of one search.
 const valuesPerSearch = 32
 
 // findNumbers sets the bits of the sorted vals that are in set, using galloping search.

@@ -20,7 +20,7 @@ type pairs struct {
 	hit  bool
 
 	evaluated    int     // number of pairs so far
-	lower, upper []int64 // values of the band's bounds by probe row
+	lower, upper []int64 // probe-side operands of the inequalities, by probe row
 }
 
 // joinResidual joins a chunk under a residual predicate.

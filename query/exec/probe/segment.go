@@ -13,10 +13,10 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// A single dictionary-encoded key is probed once per value, which yields an array from ID to build
-// row. IDs without a match become a runtime filter. If no row can have several matches, the join is
-// then resolved: rows bypass its probe stage, and build columns are read through the array
-// (scan.JoinIndex).
+// If the join key is a single dictionary-encoded column, the hash table is probed once per
+// dictionary value, which yields an array from dictionary ID to build row. A runtime filter drops
+// the IDs without a match. If no row can have several matches, the join is then resolved: rows
+// bypass its probe stage, and build columns are read through the array (scan.JoinIndex).
 
 // Segment is the join plan for one segment. It is read-only.
 type Segment struct {
@@ -112,8 +112,8 @@ func (st *step) ownColumn(sp *scan.Segment, k int) int {
 	return c.Index
 }
 
-// byValue reports whether the join can be probed by ID. NOT IN cannot, because it must distinguish
-// NULL from unmatched values.
+// byValue reports whether the hash table can be probed once per dictionary value instead of once
+// per row. That is not possible for NOT IN, which must distinguish NULL from unmatched values.
 func (st *step) byValue() bool { return len(st.Keys) == 1 && !st.NullAware }
 
 // resolvable reports whether the key alone decides a match and no row is duplicated.
@@ -205,8 +205,8 @@ func (st *step) resolve(sp *scan.Segment, i, at int, first []uint32) *scan.Runti
 	return st.idFilter(sp, at, first, 1)
 }
 
-// idFilter returns a filter for the IDs that pass the join, or nil if it is redundant or passes
-// more than share of them.
+// idFilter returns a runtime filter for the dictionary IDs that pass the join. It returns nil if
+// every row passes, or if the fraction of passing IDs exceeds share.
 func (st *step) idFilter(sp *scan.Segment, at int, first []uint32, share float64) *scan.RuntimeFilter {
 	vals := first[:len(first)-1]
 	ids := sp.Task.Buf.Bitmap(len(vals))
@@ -227,7 +227,9 @@ func markMatched(first []uint32, dst column.Bitmap) {
 	for w := range dst {
 		part := first[w*64 : min(w*64+64, len(first))]
 		var none uint64
-		for _, r := range part { // only None + 1 overflows 32 bits
+		for _, r := range part {
+			// Test for join.None without a branch: None is MaxUint32, the only value for which r+1
+			// sets bit 32.
 			none = none>>1 | (uint64(r)+1)>>32<<63
 		}
 		dst[w] = ^none >> (64 - uint(len(part)))

@@ -12,7 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 )
 
-// docsPerSearch is the cost of one search in a sorted column, in probed rows.
+// docsPerSearch is the number of rows that can be probed in the time of one search in a sorted
+// column.
 const docsPerSearch = 1000
 
 // sortedFilter searches a sorted raw column for each build key and returns the matching documents.
@@ -77,7 +78,8 @@ type searcher struct {
 	err   error
 }
 
-// searchWindow is the number of values per read. It matches the packing unit of sealed columns.
+// searchWindow is the number of values per read. Sealed columns bit-pack their values in groups of
+// this size.
 const searchWindow = 512
 
 // find returns the first document >= from whose value is >= x.

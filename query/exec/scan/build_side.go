@@ -83,8 +83,8 @@ func (r *ColumnReader) missing(c *Chunk) column.Bitmap {
 	return out
 }
 
-// sidePlan returns a plan shared by all segments if x is evaluated per value of a build-side
-// column, so that the values are computed once. Otherwise it returns s.
+// sidePlan returns one ExprPlan for all segments if x is precomputed on a build-side column,
+// because the build rows are the same for all segments. Otherwise it returns s.
 func (x *Expr) sidePlan(sp *Segment, s *ExprPlan) *ExprPlan {
 	if s.Mode != ModeDict || !sp.Cols[s.Col].IsBuildSide() {
 		return s

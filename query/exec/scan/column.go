@@ -35,11 +35,11 @@ type Column struct {
 	// true if rows may be unmatched.
 	Side  int
 	outer bool
-	// Ordered is true if Values ascend with the ID.
+	// Ordered is true if the dictionary is sorted, so that IDs compare like their values.
 	Ordered bool
 
-	// Path is set for a path of a jsonb column. If the path is not stored as one sub-column,
-	// assembled replaces Source.
+	// Path is set if the column is a JSON path into a jsonb column. If the segment does not store
+	// that path as a single sub-column, values are read from assembled instead of Source.
 	Path      *subcolumn.Input
 	assembled segment.JSONReader
 
@@ -116,7 +116,8 @@ func (c *Column) openSeq(seg segment.Segment, lc *plan.LeafCol) (err error) {
 	return nil
 }
 
-// SameValues reports whether values of two types are stored and compared alike.
+// SameValues reports whether two types have the same representation and ordering, so that no cast
+// is needed between them.
 func SameValues(a, b schema.Type) bool {
 	if a == b {
 		return true

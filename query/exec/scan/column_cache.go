@@ -30,7 +30,8 @@ func (sp *Segment) OpenCached(t *Task, seg segment.Segment) error {
 	return sp.Open(t, seg)
 }
 
-// seenOnce marks a plan that has executed once.
+// seenOnce is the cache entry for a plan that has executed only once on a segment. Its columns are
+// cached on the second execution.
 type seenOnce struct{}
 
 // reusable reports whether opened columns can be cached for later executions. They cannot if they

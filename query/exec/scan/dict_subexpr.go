@@ -100,8 +100,9 @@ func maxPartValues(leaf *plan.Leaf, rows float64) float64 {
 	return max(small, rows/minRowsPerValue)
 }
 
-// planParts splits x and plans its parts. It returns nil unless each part reads a dictionary of at
-// most maxPartValues values.
+// planParts extracts the single-column subexpressions of x and plans to evaluate them per
+// dictionary value. It returns nil unless each of them reads a dictionary of at most maxPartValues
+// values.
 func (x *Expr) planParts(sp *Segment, rows float64) (_ *splitExpr, plans []*ExprPlan) {
 	x.splitOnce.Do(func() {
 		x.split = newSplitExpr(x, func(i int) bool {

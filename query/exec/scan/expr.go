@@ -17,13 +17,13 @@ import (
 type Expr struct {
 	Expr plan.Expr
 	Cols []int // referenced columns, in ascending order
-	// col is the column of a bare reference, else -1.
+	// col is the column index if Expr is a plain column reference, and -1 otherwise.
 	col      int
 	Volatile bool
 	side     atomic.Pointer[ExprPlan]
 
 	splitOnce sync.Once
-	split     *splitExpr // see planParts
+	split     *splitExpr // Expr with its single-column subexpressions extracted, or nil
 }
 
 // NewExpr prepares an expression.
@@ -48,14 +48,15 @@ const (
 	ModeConst              // the same for all rows of the segment
 )
 
-// ExprPlan is an expression in one segment, shared by all workers.
+// ExprPlan describes how an expression is evaluated in one segment. All workers share it.
 type ExprPlan struct {
 	Mode Mode
 	Col  int // input column for ModeColumn and ModeDict
 	// x is the expression rewritten for this segment, or nil.
 	x *Expr
-	// split is the expression that ModeEval evaluates in parts, or nil. It can differ between
-	// segments, like x. parts holds the plans of split.parts.
+	// split, if not nil, is the expression with its single-column subexpressions extracted, so that
+	// they can be evaluated per dictionary value (ModeEval only). It can differ between segments,
+	// like x. parts holds the plans of those subexpressions.
 	split *splitExpr
 	parts []*ExprPlan
 	// rewritten is true if x reads JSON sub-columns. The original columns may then not be open.
@@ -66,7 +67,7 @@ type ExprPlan struct {
 	// for ModeConst. failed is set if evaluation raised an error; readers then evaluate per row,
 	// because the failing value may be filtered out.
 	vals   *column.Vector
-	shown  *segment.Values // vals as dictionary values
+	shown  *segment.Values // vals wrapped as a segment.Values
 	failed bool
 	whole  *column.Vector // vals as scaled integers if possible, else vals
 }

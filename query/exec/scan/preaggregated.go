@@ -10,9 +10,9 @@ type Stored struct {
 	Filtered bool
 }
 
-// Term holds the state columns of an aggregate, with one row per record.
+// Term holds the columns that store an aggregate's state, with one row per pre-aggregated record.
 type Term struct {
 	Cols []segment.Column
-	// Negate subtracts the term.
+	// Negate subtracts the stored sums instead of adding them, as for b in sum(a - b).
 	Negate bool
 }

@@ -24,7 +24,7 @@ type Reader struct {
 	exprs   []exprReader
 	in      column.Batch
 	gen     uint64
-	// buildRows is indexed by join.
+	// buildRows caches, for each join, the matching build rows of the current chunk.
 	buildRows []buildRowReader
 }
 
@@ -96,7 +96,7 @@ func (r *Reader) makeCols() {
 // OpenBare switches to sp without opening any columns.
 func (r *Reader) OpenBare(sp *Segment) { r.Segment = sp }
 
-// Next starts a chunk.
+// Next makes c the current chunk, which invalidates the vectors cached for the previous chunk.
 func (r *Reader) Next(c *Chunk) {
 	r.gen++
 	c.gen, c.r = r.gen, r
@@ -307,8 +307,8 @@ func (r *Reader) IDs(i int, c *Chunk) []uint32 {
 	return r.Cols[r.exprs[i].s.Col].readNullIDs(c)
 }
 
-// ColumnIDs returns the chunk's dictionary IDs for a dictionary-encoded column, with NULLs encoded
-// as in IDs.
+// ColumnIDs returns the chunk's dictionary IDs for a dictionary-encoded column. NULL rows get the
+// size of the dictionary as their ID.
 func (r *Reader) ColumnIDs(col int, c *Chunk) []uint32 { return r.Cols[col].readNullIDs(c) }
 
 // Evaluates reports whether expression i is computed from its original columns for each row.

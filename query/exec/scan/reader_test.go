@@ -190,7 +190,8 @@ type memoSegment struct {
 
 func (s *memoSegment) Memo() *segment.Memo { return &s.memo }
 
-// NULL bitmaps live in the buffers of one execution and must not be cached.
+// Columns with NULLs must not be cached, because their NULL bitmaps are allocated from buffers that
+// are recycled when the query ends.
 func TestOnlyColumnsWithoutNullsAreCached(t *testing.T) {
 	for _, value := range []int64{7, null} {
 		leaf := leafOf(schema.Int64)

@@ -15,14 +15,14 @@ import (
 // cannot appear in the join's output.
 type RuntimeFilter struct {
 	Col int
-	// IDs holds the matching dictionary IDs. If no set is given, the filter is the inclusive range
-	// [Lo, Hi] on a raw column.
+	// IDs holds the matching dictionary IDs. If none of IDs, Docs and Keys is set, the filter is
+	// the inclusive range [Lo, Hi] on a column without a dictionary.
 	IDs    column.Bitmap
-	Nulls  bool // with IDs: NULL passes too
+	Nulls  bool // NULL rows also pass; only used together with IDs
 	Lo, Hi int64
 	// Docs, if set, holds the matching documents.
 	Docs *roaring.Bitmap
-	// Keys, if set, holds the matching values. IDs, if also set, is equivalent.
+	// Keys, if set, holds the matching values. If IDs is also set, both describe the same rows.
 	Keys *IntSet
 	// CachedDocs, if set, is the cached bitmap of the documents that match Keys.
 	CachedDocs column.Bitmap

@@ -15,10 +15,13 @@ type Segment struct {
 	Source segment.Segment
 	Meta   *segment.Metadata
 	Docs   uint32
-	Cols   []*Column // the leaf's columns, then the hidden columns of Task.Truncs and SubColumns
+	// Cols holds the leaf's columns, followed by timestamp index columns (Task.Truncs) and JSON
+	// sub-columns.
+	Cols []*Column
 	// SubColumns is the rewrite of the leaf for the segment's JSON sub-columns, or nil.
 	SubColumns *subcolumn.Plan
-	// hasTruncs is true if the segment has a hidden column for any of Task.Truncs.
+	// hasTruncs is true if the segment has a timestamp index that can serve any of the leaf's
+	// date_trunc calls.
 	hasTruncs bool
 	// records is true if the documents are star-tree records, whose only columns are dimensions.
 	records     bool

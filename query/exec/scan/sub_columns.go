@@ -22,7 +22,8 @@ func (t *Task) PlanSubColumns(segs []segment.Segment) error {
 	for _, x := range t.Exprs {
 		planner.Exprs = append(planner.Exprs, x.Expr)
 	}
-	// Planning a consuming segment extracts the paths from its new rows, which may take long.
+	// For a segment that is still ingesting, planning extracts the JSON paths from the new rows,
+	// which can be slow. Plan such segments in parallel.
 	consuming := 0
 	for _, seg := range segs {
 		if m := seg.Metadata(); m.Consuming && m.NumDocs >= ChunkRows {
@@ -77,7 +78,7 @@ func (sp *Segment) openHidden() error {
 		return err
 	}
 	for i := range sp.Task.subColumnSlots {
-		c := &Column{} // an unused slot is never read
+		c := &Column{} // padding, never read, if the segment needs fewer sub-columns
 		if sp.SubColumns != nil && i < len(sp.SubColumns.Inputs) {
 			if err := sp.openInput(c, &sp.SubColumns.Inputs[i]); err != nil {
 				return err
@@ -104,8 +105,8 @@ func (sp *Segment) openInput(c *Column, in *subcolumn.Input) error {
 	return nil
 }
 
-// chooseRewritten plans expression i of the task on sub-columns. It returns false if the expression
-// uses none.
+// chooseRewritten plans expression i of the task in its form that reads JSON sub-columns. It
+// returns false if the expression reads no sub-column in this segment.
 func (s *ExprPlan) chooseRewritten(sp *Segment, i int, rows float64) bool {
 	if sp.SubColumns == nil || sp.SubColumns.Exprs[i] == sp.Task.Exprs[i].Expr {
 		return false

@@ -22,8 +22,8 @@ type Task struct {
 	// Truncs lists the leaf's uses of date_trunc on columns.
 	Truncs []truncSlot
 	sides  []*Column // build-side columns by leaf column index; nil for the table's own
-	// subColumns holds the rewrites for segments with JSON sub-columns, and subColumnSlots the
-	// largest number of inputs that one of them has.
+	// subColumns holds the rewritten leaf for each segment with JSON sub-columns. subColumnSlots is
+	// the maximum number of sub-columns read in any segment.
 	subColumns     map[segment.Segment]*subcolumn.Plan
 	subColumnSlots int
 	// Extra is the number of additional columns for cached partial results.
@@ -60,5 +60,5 @@ func sameColumn(a, b plan.Expr) bool {
 	return ok && ok2 && x.Index == y.Index
 }
 
-// Width is the number of columns that every segment has.
+// Width returns the number of columns that the task opens in each segment, including hidden ones.
 func (t *Task) Width() int { return len(t.Leaf.Cols) + len(t.Truncs) + t.subColumnSlots + t.Extra }

@@ -55,7 +55,8 @@ func (q *Task) slotIndex(s truncSlot) int {
 	return -1
 }
 
-// openTruncs appends the hidden column of each slot, or a placeholder, to Cols.
+// openTruncs appends one column to Cols for each entry of Task.Truncs: the pre-truncated column of
+// the timestamp index, or a NULL placeholder if the segment has none.
 func (sp *Segment) openTruncs() error {
 	q := sp.Task
 	for _, s := range q.Truncs {
@@ -108,8 +109,8 @@ func coarsest(column uint32, unit schema.Granularity, has func(id uint32) bool) 
 	return 0, false
 }
 
-// TruncatedIn returns the index in ids of a hidden column from which truncated column c can be
-// derived, or -1.
+// TruncatedIn searches ids for a timestamp index column from which the date_trunc at index c of
+// Segment.Cols can be computed. It returns the position in ids, or -1.
 func (q *Task) TruncatedIn(c int, ids []uint32) int {
 	s := q.Truncs[c-len(q.Leaf.Cols)]
 	lc := &q.Leaf.Cols[s.col]
@@ -129,7 +130,8 @@ func (sp *Segment) Reads(x *Expr) []int {
 	return x.Cols
 }
 
-// truncated rewrites date_trunc arguments to hidden columns. It returns e itself if none applies.
+// truncated makes the date_trunc calls in e read the pre-truncated columns of the segment's
+// timestamp index. It returns e itself if no call can.
 func (sp *Segment) truncated(e plan.Expr) plan.Expr {
 	if !sp.hasTruncs || e == nil {
 		return e

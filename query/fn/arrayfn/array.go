@@ -169,8 +169,8 @@ func containsElement(list, v *column.Vector, i int) bool {
 	return false
 }
 
-// putContainsAll appends whether every element of part occurs in whole. A NULL element never
-// matches.
+// putContainsAll appends true if the array whole contains every element of the array part, and
+// false otherwise. A NULL element never matches.
 func putContainsAll(c *fn.Call, whole, part *column.Vector) error {
 	for k := range part.N {
 		if err := c.CountSteps(whole.N); err != nil {

@@ -116,7 +116,8 @@ func seriesNumeric(ctx *fn.Context, args []column.Value) (*column.Batch, error) 
 	return fn.OneColumn(out), nil
 }
 
-// seriesWide appends a series in arbitrary precision.
+// seriesWide implements generate_series for numerics of more than 38 digits. It appends the values
+// to out.
 func seriesWide(ctx *fn.Context, out *column.Vector, args []column.Value) (*column.Batch, error) {
 	x, to, by := args[0].Numeric(), args[1].Numeric(), column.Numeric{Coef: big.NewInt(1)}
 	if len(args) > 2 {

@@ -60,7 +60,8 @@ func registerBitStrings(r *fn.Registry) {
 	registerSingleBits(r)
 }
 
-// shiftBits shifts left, or right if by is negative.
+// shiftBits shifts the bit string b left by the given number of bits, or right if that number is
+// negative. The length stays the same.
 func shiftBits(b []byte, by int) []byte {
 	out := bytes.Repeat([]byte{'0'}, len(b))
 	switch {

@@ -10,7 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// A hint must suggest neither the same name nor a function of another dialect.
+// The "Did you mean" hint for an unknown function must not suggest the name that was typed, or a
+// function that exists only in the other dialect.
 func TestHintsOfUnknownFunctions(t *testing.T) {
 	f := func(name string, d fn.Dialect, want string) {
 		t.Helper()

@@ -28,15 +28,16 @@ const (
 	hostileCases = 4
 )
 
-// seedWords are tried as text arguments, after the generator's ordinary values.
+// seedWords are additional strings that seedFinder tries as text arguments when it searches for a
+// valid call of a function.
 var seedWords = []string{
 	"day", "hour", "UTC", "SECONDS", "yyyy", "hex", "UTF8", "NFC", "g", "POINT(1 2)", "POLYGON((0 0,1 0,1 1,0 0))", "00ff", "YQ==", "int4",
 	"http://www.a.org/b/c?d=e#f", `{"type":"Point","coordinates":[1,2]}`, `"$.a" = 1`, "%s", "",
 }
 
-// seedArguments supplies valid arguments for the functions for which seedFinder finds none. Each
-// key is a function name prefix, and bytea values are in hex. seedFinder fills in empty or missing
-// arguments.
+// seedArguments supplies valid arguments for the functions for which the automatic search
+// (seedFinder) finds no valid call. Each key is a function name prefix, and bytea values are in
+// hex. seedFinder fills in empty or missing arguments.
 var seedArguments = map[string][]string{
 	"convert_":               {"", "UTF8"},
 	"datetimeconvert":        {"", "1:MILLISECONDS:EPOCH", "1:HOURS:EPOCH", "1:HOURS"},
@@ -66,7 +67,8 @@ func seedArgumentsOf(name string) []string {
 	return nil
 }
 
-// noValidCall lists the functions that cannot succeed in this test. They get ordinary arguments.
+// noValidCall lists the functions for which no call can succeed in this test. Their adversarial
+// arguments are derived from typical values instead of a valid call.
 var noValidCall = []string{
 	"pg_export_snapshot", "pg_notify", // need a session
 	"vector_similarity", // the planner replaces it
@@ -138,8 +140,8 @@ func concreteTypes(f *fn.Func) (lists [][]schema.Type) {
 	return lists
 }
 
-// call evaluates the target for one row and returns the result, or the first column of a set. The
-// arguments in the bit set constant are passed as constant vectors.
+// call evaluates the function for one row and returns the result, or the first column of a set.
+// Argument i is passed as a constant vector if bit i of the mask is set.
 func (h *hostileTarget) call(ctx context.Context, args []column.Value, constant uint) (*column.Vector, error) {
 	c := &fn.Context{Context: ctx, Dialect: h.dialect, Zone: "America/New_York", Memory: resource.NewAccount(hostileMemoryLimit)}
 	if h.fn.Set {
@@ -189,7 +191,8 @@ func (s *seedFinder) candidates(t schema.Type) []column.Value {
 	return append(values, s.results[t]...)
 }
 
-// find sets h.seed. It prefers a call whose result is not NULL.
+// find searches for arguments with which h succeeds and stores them in h.seed. It prefers a call
+// whose result is not NULL.
 func (s *seedFinder) find(ctx context.Context, h *hostileTarget, attempts int) {
 	candidates, texts := make([][]column.Value, len(h.types)), seedArgumentsOf(h.fn.Name)
 	for i, t := range h.types {

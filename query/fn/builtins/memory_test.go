@@ -24,7 +24,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
-// hostileRows are strings that amplify the size of results.
+// hostileRows are strings for which functions such as format or regexp_replace return results far
+// larger than their input.
 var hostileRows = []string{
 	string(bytes.Repeat([]byte("x"), 1<<16)),
 	"x",
@@ -125,8 +126,8 @@ func TestNoFunctionAllocatesBeyondItsLimit(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(800)) // GC would take half of the run time
 	run := func(f *fn.Func, args []column.Value) {
 		account := resource.NewAccount(limit)
-		// The timeout only catches hangs. It is per call, because a canceled call allocates
-		// nothing.
+		// The timeout only catches hangs. Each call gets its own, because after a shared timeout
+		// the remaining calls would allocate nothing and pass trivially.
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 		defer cancel()
 		c := &fn.Context{Context: ctx, Memory: account}
@@ -159,7 +160,7 @@ func TestNoFunctionAllocatesBeyondItsLimit(t *testing.T) {
 					continue
 				}
 				seen[o.Func] = true
-				// The fast tier checks a fixed sample of the functions.
+				// Short test runs check only a fixed sample of 1 in 32 functions.
 				if crc32.ChecksumIEEE([]byte(o.Func.Name))%testutil.Scale[uint32](32, 1) != 0 {
 					continue
 				}

@@ -18,7 +18,7 @@ import (
 // cast is needed. The results are shared and must not be modified.
 //
 // The error has SQLSTATE 42883 if nothing matches, 42725 if the call is ambiguous, and 0A000 if
-// only PostgreSQL has a match.
+// PostgreSQL has a matching overload that Alluvium does not implement.
 func Resolve(name string, args []schema.Type, d fn.Dialect) (f *fn.Func, castTo []schema.Type, err error) {
 	if len(args) == 0 || len(args) > 2 {
 		return resolve(name, args, d)
@@ -403,7 +403,7 @@ func noun(name string) string {
 	return "function"
 }
 
-// signature prints a call as PostgreSQL's messages do.
+// signature formats a call for an error message, as PostgreSQL does.
 func signature(name string, args []schema.Type) string {
 	names := make([]string, len(args))
 	for i, a := range args {

@@ -64,7 +64,8 @@ func TestResolve(t *testing.T) {
 	f("=", "regclass oid", "regclass oid", "bool")
 	f("=", "oid unknown", "oid oid", "bool")
 	f("=", "timestamp date", "timestamp timestamp", "bool")
-	f("=", "numeric(10,2) numeric(12,2)", "numeric numeric", "bool") // stored as scaled int64
+	// These need a cast, because numeric(p,s) with small p is stored as a scaled int64.
+	f("=", "numeric(10,2) numeric(12,2)", "numeric numeric", "bool")
 	f("=", "unknown unknown", "text text", "bool")
 	f("=", "int4[] int8[]", "_int8 _int8", "bool")
 	f("||", "text unknown", "text text", "text")

@@ -98,7 +98,8 @@ type castArgs struct {
 	to  schema.Type
 	sel column.Bitmap
 	out *column.Vector
-	// elements is true if the rows are array elements, so that the cast must not return ErrWide.
+	// elements is true if the rows are the elements of arrays. The cast must then not return
+	// fn.ErrWide, which asks for a retry with fewer rows, because an array cannot be split.
 	elements bool
 }
 
@@ -308,7 +309,8 @@ func castLists(c *castArgs) error {
 		return pgtype.ErrMixedDimensions()
 	}
 	if v.Elems.Wide() || v.Type.ID == schema.TypeRecord {
-		// Check the whole array, because each element can be below the accounting threshold.
+		// Check memory for all elements together, because each of them may be too small to be
+		// checked on its own (see fn.SmallBytes).
 		if err := c.ctx.CheckMemory(int64(fn.ListBytes(v, from, to))); err != nil {
 			return err
 		}

@@ -41,7 +41,8 @@ func (op cmpOp) holds(c int) bool {
 	return c >= 0
 }
 
-// swapped returns the commutator of op.
+// swapped returns the operator that gives the same result with its operands exchanged, e.g. > for
+// <.
 func (op cmpOp) swapped() cmpOp {
 	switch op {
 	case opLT:
@@ -238,7 +239,8 @@ func compareBytes(op cmpOp, a, b *column.Vector, out []bool) {
 	}
 }
 
-// compareIntervals compares lengths in microseconds, unless one of them may not fit in 64 bits.
+// compareIntervals compares intervals by their total length in microseconds. It falls back to
+// compareRows if a length might overflow int64.
 func compareIntervals(op cmpOp, a, b *column.Vector, out []bool) {
 	var x, y [256]int64
 	for from := 0; from < len(out); from += len(x) {

@@ -32,7 +32,7 @@ func vectorizeChoice(f *fn.Func, sign int) {
 	}
 }
 
-// sortsAfter is x > y in SQL's order, in which NaN is the largest number.
+// sortsAfter reports whether x > y in SQL's order, in which NaN is the largest number.
 func sortsAfter[T int32 | int64 | float64](x, y T) bool {
 	return !(x <= y) && !math.IsNaN(float64(y))
 }

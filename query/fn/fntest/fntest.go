@@ -1,5 +1,6 @@
-// Package fntest calls the functions of one family in tests, without importing the other families.
-// It applies no implicit casts, so arguments must have the types of an overload.
+// Package fntest helps to test one package of SQL functions, such as mathfn, without importing all
+// the others. It applies no implicit casts, so arguments must have exactly the types of an
+// overload.
 package fntest
 
 import (

@@ -12,8 +12,8 @@ import (
 type tplToken struct {
 	field   string // canonical, upper case; "" for literal text
 	written string // the field in its original case, or the literal text
-	fill    bool   // FM: no padding
-	th      string // "TH" or "th" after the field
+	fill    bool   // the FM (fill mode) prefix, which suppresses padding
+	th      string // "TH" or "th" if the field requests an ordinal suffix
 }
 
 // tplFields lists the template patterns. The longest match wins.
@@ -82,7 +82,7 @@ func scanTemplate(s string) []tplToken {
 		case strings.HasPrefix(upper, "FX"):
 			s = s[2:]
 			continue
-		case strings.HasPrefix(upper, "TM"): // localized names, which are not padded
+		case strings.HasPrefix(upper, "TM"): // the TM prefix selects localized names, which are not padded
 			local = true
 			s = s[2:]
 			continue

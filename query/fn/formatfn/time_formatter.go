@@ -44,8 +44,8 @@ func newTimeFormatter(c *fn.Call, template string, zoned bool) (*timeFormatter, 
 	return f, err
 }
 
-// fieldResolution returns the microseconds for which a template field is constant at a given UTC
-// offset.
+// fieldResolution returns how often the text of a template field can change, in microseconds,
+// assuming a fixed UTC offset. For example, it is one hour for HH24.
 func fieldResolution(field string) int64 {
 	switch field {
 	case "MS", "US", "FF1", "FF2", "FF3", "FF4", "FF5", "FF6":

@@ -40,18 +40,18 @@ func registerNumberChar(r *fn.Registry) {
 
 // numFormat is a parsed number template.
 type numFormat struct {
-	tokens    []string // 9 0 . , S MI PL SG PR TH th RN or literal text
+	tokens    []string // patterns such as "9", "0", "." or "MI", and literal text
 	ints      int      // digit positions before the point
 	fracs     int
 	zeroFrom  int // position of the first 0 before the point, or ints if none
-	lastZero  int // number of fraction digits that FM keeps
-	shift     int // digits after V
+	lastZero  int // minimum number of fraction digits in fill mode (FM)
+	shift     int // the V pattern multiplies the value by 10^shift
 	fill      bool
 	sci       bool
 	roman     bool
 	lower     bool   // lower-case Roman numerals (rn)
-	sign      string // "", S, MI, SG, PL, PR
-	signFirst bool   // S precedes the digits
+	sign      string // sign pattern: "S", "MI", "SG", "PL", "PR" or ""
+	signFirst bool   // the S (sign) pattern precedes the digits
 	point     bool
 }
 

@@ -15,7 +15,7 @@ type timeParts struct {
 	day      int64
 	y        int64
 	m, d     int
-	us       int64 // since midnight; hours beyond a day for intervals
+	us       int64 // microseconds since midnight; an interval can exceed one day
 	offset   int64
 	zone     string
 	interval bool
@@ -184,7 +184,7 @@ func (p *timeParts) dateField(t tplToken) string {
 	isoYear, week := int64(0), 0
 	if !p.interval && t.field[0] == 'I' { // only the ISO fields need the week
 		if isoYear, week = pgtime.ISOWeek(p.day); isoYear <= 0 {
-			isoYear = 1 - isoYear // BC
+			isoYear = 1 - isoYear // year 0 is 1 BC
 		}
 	}
 	switch t.field {
@@ -207,7 +207,7 @@ func (p *timeParts) dateField(t tplToken) string {
 	case "I":
 		return padNumber(isoYear%10, 1, t)
 	case "CC":
-		if y != p.y { // BC
+		if y != p.y { // centuries BC are printed as negative numbers
 			return padNumber(-(y+99)/100, 2, t)
 		}
 		return padNumber((y+99)/100, 2, t)

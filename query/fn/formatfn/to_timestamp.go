@@ -39,11 +39,14 @@ type templateReader struct {
 	julian int64
 	zone   zoneOffset
 	negTZ  bool
-	// exact is FX: every character of the template consumes one character of the input.
+	// exact is set by the FX (fixed format) prefix. Every literal character of the template then
+	// consumes exactly one character of the input.
 	exact bool
-	// skipped counts the blanks and separators that were consumed beyond those of the template.
+	// skipped is the number of blanks skipped in the input since the last field, minus the literal
+	// template characters that consumed no input.
 	skipped int
-	// shortYear is true if the year had at most two digits, so that CC can complete it.
+	// shortYear is true if the year field has at most two digits, so that a CC field can supply the
+	// century.
 	shortYear   bool
 	weekOfMonth int
 	// step is the rounding unit in microseconds that an FF1 to FF6 field selects, or 0 if the
@@ -353,7 +356,7 @@ func (r *templateReader) store(field string, n int64, used int) {
 			r.step = int64(pgtype.PowersOfTen['6'-field[2]])
 		}
 		if used > 6 {
-			n = pgtime.MicrosPerSecond // out of range
+			n = pgtime.MicrosPerSecond // too many digits: make the range check in value fail
 		}
 		if field == "MS" {
 			r.ms = n

@@ -20,7 +20,8 @@ func Register(r *fn.Registry) {
 	registerGeoOutput(r)
 	registerGeoMeasures(r)
 	for name := range r.Base {
-		// Aliases such as st_astext and st_as_text share one short name.
+		// Names such as st_astext and st_as_text are the same without underscores, so register that
+		// alias only once.
 		if short := strings.ReplaceAll(name, "_", ""); strings.HasPrefix(name, "st_") && r.Base[short] == nil {
 			r.Alias(name, short)
 		}
@@ -260,7 +261,8 @@ func evalDistance(ctx *fn.Context, args []*column.Vector, n int, sel column.Bitm
 	return nil
 }
 
-// distanceFunc describes st_distance to EvalConst as a strict function.
+// distanceFunc is a placeholder for fn.EvalConst, which only needs to know that st_distance is
+// strict (NullCall is false).
 var distanceFunc = &fn.Func{}
 
 func anyLive(args []*column.Vector, sel column.Bitmap, n int) bool {
@@ -307,8 +309,8 @@ func newDistances(c *fn.Call, from geo.Point, geography bool) (*distances, error
 	return m, nil
 }
 
-// eval appends the distances of points. A value that is not a point of the
-// same kind is left to distanceAt.
+// eval appends the distance of each row from the fixed point. It falls back to distanceAt for a
+// value that is not a point, or that mixes geometry and geography.
 func (m *distances) eval(points *column.Vector, n int, sel column.Bitmap) error {
 	c := m.c
 	for i := range n {

@@ -73,7 +73,7 @@ func elementAt(c *fn.Call, i int) []byte {
 	return jsontext.Element(b, n)
 }
 
-// valueAtPath implements #>. A path that contains NULL leads to no value.
+// valueAtPath implements #>. It returns nil if the path contains a NULL element.
 func valueAtPath(c *fn.Call, i int) []byte {
 	if c.Args[1].Elems.HasNulls() && c.List(1, i).HasNulls() {
 		return nil

@@ -57,7 +57,7 @@ func newPathCall(c *fn.Call, i int, silent, zone bool) (*pathCall, error) {
 	fanOut := jsonPathFanOut(p.Root(), 1)
 	if fanOut > 1 {
 		// The jsonpath library does not account for the memory of its result sequences, so estimate
-		// it in advance. Each item occupies at least one byte of the document, and costs an
+		// it in advance. A document has at most one item per byte, and each item costs a 16-byte
 		// interface value in a slice that grows by doubling.
 		const itemBytes = 32
 		fanOut = jsonPathFanOut(p.Root(), plainJSONDepth(inputs))

@@ -15,7 +15,8 @@ import (
 const (
 	maxPredicateCost = 4_000_000_000
 	comparisonCost   = 50
-	// like_regex compiles its pattern for each item.
+	// patternByteCost is the cost per byte of compiling a like_regex pattern, which the library
+	// repeats for each item.
 	patternByteCost = 50
 	// minCostlyInputBytes is the input size below which the check is skipped, because no predicate
 	// can approach maxPredicateCost.
@@ -247,7 +248,8 @@ func jsonPathFanOut(node ast.Node, depth int) int {
 				operands = max(operands, jsonPathFanOut(subscript, depth))
 			}
 		case *ast.AnyNode:
-			// A second .** reaches an item once from each of the item's ancestors.
+			// Each recursive wildcard (.**) after the first can reach an item once from each of the
+			// item's ancestors.
 			if descents++; descents > 1 {
 				sequence = fn.MulSize(sequence, depth+1)
 			}

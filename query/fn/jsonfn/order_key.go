@@ -5,9 +5,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// registerJSONOrder registers jsonb_order_key, whose results compare as bytes the way the documents
-// compare. The planner wraps operands and sort keys in it, so that each key is computed once and an
-// equality can be a hash join key.
+// registerJSONOrder registers jsonb_order_key, which encodes a jsonb value so that bytewise
+// comparison follows the jsonb sort order. The planner applies it to comparison operands and sort
+// keys, so that each value is encoded only once and an equality can be a hash join key.
 func registerJSONOrder(r *fn.Registry) {
 	r.Row("jsonb_order_key(jsonb) bytea", func(c *fn.Call, i int) error {
 		doc := c.Bytes(0, i)

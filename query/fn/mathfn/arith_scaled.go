@@ -33,8 +33,8 @@ func scaledArith(op ArithOp) func(args []*column.Vector, n int, out *column.Vect
 	}
 }
 
-// resizeScaled resets out to n numerics of one scale, with one spare element of capacity for
-// scaledOperand.
+// resizeScaled resets out to n numerics of the given scale, and always returns true. It leaves one
+// extra element of capacity, in which scaledOperand stores a rescaled constant.
 func resizeScaled(out *column.Vector, scale uint8, n int) bool {
 	out.Reset(schema.ScaledNumeric(scale))
 	out.Resize(n + 1)
@@ -42,8 +42,9 @@ func resizeScaled(out *column.Vector, scale uint8, n int) bool {
 	return true
 }
 
-// scaledOperand returns the values of v at a scale that is at least its own, or false on overflow.
-// Rescaled values are stored in out; a rescaled constant uses the spare element after the rows.
+// scaledOperand rescales the values of v to scale, which must not be less than the scale of v. It
+// returns false on overflow. It uses out as scratch space; a constant is stored in the extra
+// element that resizeScaled left after the rows.
 func scaledOperand(v *column.Vector, scale uint8, out *column.Vector) ([]int64, bool) {
 	vals, up := int64Operand(v), int(scale-v.Type.Scale)
 	switch {

@@ -27,8 +27,8 @@ func divFloat64s(_ *fn.Context, args []*column.Vector, n int, sel column.Bitmap,
 	return nil
 }
 
-// vectorizeIntDiv gives f, an overload of / or %, a fast path for a constant divisor above 1, with
-// which no row can fail.
+// vectorizeIntDiv adds a fast path to f, an integer / or %, for a constant divisor greater than 1.
+// Such a division can neither overflow nor divide by zero, so it needs no per-row checks.
 func vectorizeIntDiv[T int32 | int64](f *fn.Func) {
 	rowwise, modulo := f.Eval, f.Name == "%"
 	f.Eval = func(ctx *fn.Context, args []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {

@@ -227,7 +227,8 @@ func gcd(x, y uint64) uint64 {
 	return x
 }
 
-// Log10 is exact for powers of ten. math.Log10 is not, so floor(log(1e15)) would be 14.
+// Log10 returns the base-10 logarithm of x. Unlike math.Log10, it is exact for powers of ten;
+// otherwise floor(log(1e15)) would be 14.
 func Log10(x float64) float64 {
 	y := math.Log10(x)
 	if n := math.Round(y); math.Abs(y-n) < 1e-12 && math.Pow10(int(n)) == x {

@@ -186,7 +186,8 @@ func sqrtNumeric(n column.Numeric) (column.Numeric, error) {
 	}
 	scale := 15
 	if n.Coef.Sign() > 0 {
-		// PostgreSQL derives the scale from the weight of n in base 10,000.
+		// PostgreSQL derives the result scale from the weight of n, which is the exponent of its
+		// leading digit in base 10,000.
 		weight := int(pgtime.FloorDiv(int64(n.WholeDigits()-1), 4))
 		scale = minDigits - ((weight+1)*2 - 1)
 	}

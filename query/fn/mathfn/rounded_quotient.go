@@ -57,7 +57,8 @@ func scaledRoundedQuotient(x, y *column.Vector, mode column.Rounding, dst []int6
 		return false
 	}
 	d, limit := y.Int64s[0]*yFactor, maxExactOperand/xFactor
-	// Adding bias[sign bit] to the dividend turns truncation into the rounding mode.
+	// The division below truncates toward zero. To round in another mode, first add a bias to the
+	// dividend: bias[0] if the dividend is non-negative, and bias[1] if it is negative.
 	bias := [...][2]int64{
 		column.RoundHalfAway: {d / 2, -d / 2}, column.RoundTowardZero: {},
 		column.RoundFloor: {0, 1 - d}, column.RoundCeiling: {d - 1, 0},

@@ -63,7 +63,7 @@ func bigExp(x *big.Float, prec uint) *big.Float {
 	return sum.SetPrec(prec)
 }
 
-// bigLn is the natural logarithm of a positive number.
+// bigLn returns the natural logarithm of a positive number.
 func bigLn(x *big.Float, prec uint) *big.Float {
 	mant := new(big.Float).SetPrec(prec)
 	exp := x.MantExp(mant)
@@ -75,8 +75,9 @@ func bigLn(x *big.Float, prec uint) *big.Float {
 	return l.Sub(l, ln2.Mul(ln2, newFloat(float64(exp), prec)))
 }
 
-// mantissaLn is the logarithm of a number from 1/2 to 1 by Halley's method, which
-// triples the correct bits of a float64 in each step.
+// mantissaLn returns the natural logarithm of m, which must be between 1/2 and 1. It starts from a
+// float64 estimate and applies Halley's method, which triples the number of correct bits in each
+// step.
 func mantissaLn(m *big.Float, prec uint) *big.Float {
 	start, _ := m.Float64()
 	y := newFloat(math.Log(start), prec)
@@ -95,7 +96,7 @@ func mantissaLn(m *big.Float, prec uint) *big.Float {
 // float64.
 func lnFloat(n column.Numeric) float64 {
 	digits := n.Coef.String()
-	lead, _ := strconv.ParseFloat(digits[:min(len(digits), 17)], 64) // always valid
+	lead, _ := strconv.ParseFloat(digits[:min(len(digits), 17)], 64) // a string of digits always parses
 	return math.Log(lead) + float64(len(digits)-min(len(digits), 17)-n.Scale)*math.Ln10
 }
 

@@ -131,7 +131,8 @@ func sortElements(c *fn.Call, i int) error {
 	return c.EndList()
 }
 
-// elementIndex returns the first index at or after start of argument 1 in argument 0, or -1.
+// elementIndex searches the array in argument 0 for the value in argument 1, beginning at index
+// start. It returns the 0-based index of the first match, or -1.
 func elementIndex(c *fn.Call, i, start int) int {
 	v, from, to := c.ElementRange(0, i)
 	for j := from + start; j < to; j++ {

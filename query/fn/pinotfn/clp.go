@@ -7,7 +7,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// The variable placeholders in a CLP (Compressed Log Processor) logtype.
+// These bytes mark variables and escapes in a logtype, the message template of CLP (Compressed Log
+// Processor).
 const clpInteger, clpWord, clpFloat, clpEscape = 0x11, 0x12, 0x13, '\\'
 
 // registerPinotLogs registers CLPDECODE(logtype, dictionaryVars, encodedVars [, default]), which

@@ -145,7 +145,8 @@ type convertFormat struct {
 	calendar calendarStep
 }
 
-// calendarCounts holds the units that output formats accept in addition to those of schemas.
+// calendarCounts holds the units that are valid in an output format of DATETIMECONVERT, but not in
+// the date-time formats of a table schema.
 var calendarCounts = map[string]calendarStep{"WEEKS": {millis: 7 * msDay}, "MONTHS": {months: 1}, "YEARS": {months: 12}}
 
 // parseConvertFormat parses a format in the syntax of a schema's date-time fields.
@@ -260,7 +261,8 @@ func GranularityMillis(text string) (int64, error) {
 	return unit.toMillis(size), nil
 }
 
-// clockCycles maps the length of a unit to the length of the next larger unit, both in ms.
+// clockCycles maps the length of a time unit to that of the next larger unit, e.g. a minute to an
+// hour. Both are in milliseconds.
 var clockCycles = map[int64]int64{1: 1000, 1000: 60_000, 60_000: 3_600_000, 3_600_000: msDay}
 
 // bucketStart returns the start of the bucket of ms. In local time, buckets restart with each larger unit:

@@ -49,10 +49,11 @@ const MaxFunnelSteps = 100
 type funnelEvent struct {
 	time   int64
 	step   int32
-	fields []byte // see funnelFields
+	fields []byte // extra column values, as length-prefixed strings
 }
 
-// funnelEventOf encodes an event in nine bytes.
+// funnelEventOf encodes a row as a funnel event: 8 bytes of time, and 1 byte for the first step
+// whose condition is true.
 func funnelEventOf(c *fn.Call, i int) error {
 	if c.IsNull(0, i) {
 		return c.PutNull()
@@ -122,7 +123,7 @@ func (f *funnel) setOption(option string) error {
 			f.ordered = true
 		case "STRICT_INCREASE":
 			f.increasing = true
-		case "KEEP_ALL": // only affects which rows become events
+		case "KEEP_ALL": // only affects which rows are collected, which has already happened
 		default:
 			return sqlerr.New(sqlerr.InvalidParameter, "%.100q is not a valid funnel mode", option)
 		}
@@ -130,8 +131,9 @@ func (f *funnel) setOption(option string) error {
 	return nil
 }
 
-// slide moves the window to the next event of the first step. As in Pinot, the window that
-// reaches the last event is the last one.
+// slide moves the window so that it starts at the next event that matches the funnel's first step.
+// It returns false if there is none or, as in Pinot, if the previous window already included the
+// last event.
 func (f *funnel) slide() bool {
 	if f.err = f.ctx.Canceled(); f.err != nil || f.to == len(f.events) {
 		return false
@@ -150,7 +152,8 @@ func (f *funnel) slide() bool {
 	return true
 }
 
-// breaks reports whether e violates a strict mode, given the number of steps reached.
+// breaks reports whether event e aborts the funnel under STRICT_DEDUPLICATION (it repeats the last
+// step) or STRICT_ORDER (it is not the next step). reached is the number of steps completed so far.
 func (f *funnel) breaks(e funnelEvent, reached int32) bool {
 	return f.once && e.step == reached-1 || f.ordered && e.step != reached
 }

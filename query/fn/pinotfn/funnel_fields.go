@@ -57,9 +57,9 @@ func appendFields(dst [][]byte, b []byte) [][]byte {
 	return dst
 }
 
-// roundFields returns a header followed by the extra fields of every completed round. The header
-// lists the number of rounds and the field count of each. As in Pinot, a round uses the first event
-// of each step in its window.
+// roundFields implements FUNNELEVENTSFUNCTIONEVAL. It returns a header followed by the extra fields
+// of every round, i.e. every completion of the funnel. The header lists the number of rounds and
+// the field count of each. As in Pinot, a round uses the first event of each step in its window.
 func roundFields(c *fn.Call, f *funnel) error {
 	if len(f.events) == 0 {
 		return c.EndList()

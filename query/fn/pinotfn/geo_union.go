@@ -15,10 +15,12 @@ import (
 )
 
 const (
-	// unionFanIn is the fan-in of the cascaded union. Each union removes interior edges, which
-	// reduces the intersections at the next level.
+	// unionFanIn is the number of geometries that are merged at a time when a union is computed as
+	// a tree. Each merge removes interior edges, which leaves fewer intersections for the next
+	// level.
 	unionFanIn = 8
-	// crossingBytes is the estimated memory of an overlay per vertex and per intersection.
+	// crossingBytes is the estimated memory that a union of geometries needs per vertex and per
+	// edge intersection.
 	crossingBytes = 2 << 10
 )
 

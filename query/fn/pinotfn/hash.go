@@ -152,10 +152,11 @@ func registerCity(r *fn.Registry) {
 	})
 }
 
-// md2Table is the permutation of RFC 1319: the bytes, shuffled by the digits of π.
+// md2Table is the substitution table of MD2 (RFC 1319): a shuffle of the values 0 to 255 that uses
+// the digits of π as its random source.
 var md2Table = sync.OnceValue(func() (table [256]byte) {
 	digits := digitsOfPi(730)
-	var draw func(n int) int // a number below n
+	var draw func(n int) int // returns a uniform number in [0, n), consuming digits
 	draw = func(n int) int {
 		x, span := 0, 1
 		for ; span < n; span *= 10 {

@@ -35,7 +35,7 @@ func idSetOf(c *fn.Call, i int) error {
 	if !c.IsNull(0, i) {
 		values = c.List(0, i)
 	}
-	if err := c.Reserve(128 * values.N); err != nil { // each value may need its own bitmap
+	if err := c.Reserve(128 * values.N); err != nil { // worst case: one roaring bitmap per value
 		return err
 	}
 	set, err := sketch.AppendIDSet(nil, values, options, c.Reserve)

@@ -52,7 +52,7 @@ func masked(p netip.Prefix, f func(b, mask byte) byte) string {
 	for k := range b {
 		b[k] = f(b[k], ^byte(0xff>>min(max(p.Bits()-8*k, 0), 8)))
 	}
-	a, _ := netip.AddrFromSlice(b) // the length is unchanged
+	a, _ := netip.AddrFromSlice(b) // cannot fail: b still has 4 or 16 bytes
 	return addrText(a)
 }
 

@@ -19,7 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
-// jsonArgs are the types in which Pinot's functions take a document.
+// jsonArgs are the argument types that Pinot's JSON functions accept for a document.
 var jsonArgs = []string{"json", "jsonb", "text"}
 
 // pinotResults maps Pinot's type names to those used in signatures.
@@ -48,8 +48,8 @@ func HasTypeArg(name string) bool {
 		name == "jsonextractindex" || name == "datetimeconvert" || name == "datetimeconvertwindowhop"
 }
 
-// pinotVariants are the name suffixes with which Pinot selects another JSON parser. Here they are
-// aliases.
+// pinotVariants are function name suffixes, as in jsonPathStringFast, with which Pinot selects
+// another JSON parser. Alluvium treats such names as aliases of the plain function.
 var pinotVariants = []string{"fast", "firstmatch", "fory"}
 
 func pinotVariant(suffix string) bool { return suffix == "" || slices.Contains(pinotVariants, suffix) }
@@ -226,7 +226,8 @@ func atPath(c *fn.Call, i int) ([]byte, error) {
 	return v, err
 }
 
-// appendDefault appends the fourth argument of JSONEXTRACTSCALAR, NULL if there is none.
+// appendDefault appends the default value of JSONEXTRACTSCALAR (its fourth argument), or NULL if
+// the call has none.
 func appendDefault(c *fn.Call, dst *column.Vector, i int) {
 	if len(c.Args) > 3 {
 		dst.AppendFrom(c.Args[3], i)

@@ -216,7 +216,7 @@ type pathWalk struct {
 // maxPathDepth limits recursive descent.
 const maxPathDepth = 1000
 
-// find returns the JSON text at the path, nil if there is nothing.
+// find returns the JSON text at the path, or nil if it does not exist.
 func (p *dollarPath) find(c *fn.Call, doc []byte) (v []byte, err error) {
 	if p.several {
 		w := pathWalk{c: c}
@@ -316,7 +316,8 @@ func (w *pathWalk) childPath(place string, key []byte, at int) string {
 	return place + "[" + strconv.Itoa(at) + "]"
 }
 
-// selects reports whether the step selects one of n children. The caller handles index lists.
+// selects reports whether the step matches child, which is the object member with the given key or,
+// if at >= 0, element at of an array of length n. The caller handles steps that list indexes.
 func (s *pathStep) selects(c *fn.Call, key []byte, at, n int, child []byte) bool {
 	bound := func(x int) int {
 		if x < 0 {
@@ -340,7 +341,7 @@ func (s *pathStep) passes(c *fn.Call, v []byte) bool {
 }
 
 func (t *pathTest) holds(c *fn.Call, v []byte) bool {
-	v, _ = t.path.find(c, v) // only paths that find several values can fail
+	v, _ = t.path.find(c, v) // cannot fail: a path in a filter matches at most one value
 	if t.op == "" || v == nil {
 		return v != nil || t.op == "!="
 	}

@@ -190,7 +190,7 @@ func toScale(x float64, scale int, round bool) float64 {
 	var buf [32]byte
 	text := strconv.AppendFloat(buf[:0], math.Abs(x), 'e', -1, 64)
 	e := bytes.IndexByte(text, 'e')
-	exponent, _ := strconv.Atoi(string(text[e+1:])) // as AppendFloat wrote it
+	exponent, _ := strconv.Atoi(string(text[e+1:])) // cannot fail on the output of AppendFloat
 	digits := slices.DeleteFunc(text[:e], func(c byte) bool { return c == '.' })
 	keep := exponent + 1 + scale
 	switch {

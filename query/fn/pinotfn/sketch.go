@@ -18,7 +18,8 @@ func registerPinotSketches(r *fn.Registry) {
 	registerSketchBuilder(r, "tohll", "log2m", sketch.MinLog2m, sketch.DefaultLog2m, sketch.MaxLog2m, func(n int) sketch.Sketch { return sketch.NewHLL(n) })
 	registerSketchBuilder(r, "toull", "p", sketch.MinULLPrecision, sketch.DefaultULLPrecision, sketch.MaxULLPrecision, func(n int) sketch.Sketch { return sketch.NewULL(n) })
 	registerSketchBuilder(r, "tocpcsketch", "lgK", sketch.MinLgK, sketch.DefaultLgK, sketch.MaxLgK, func(n int) sketch.Sketch { return unmergedCPC{sketch.NewCPC(n)} })
-	// The size does not affect the sketch of a single value.
+	// nominalEntries is validated but ignored, because it does not affect the sketch of a single
+	// value.
 	registerSketchBuilder(r, "tothetasketch", "nominalEntries", 1, 1, math.MaxInt32, func(int) sketch.Sketch { return sketch.NewTheta(sketch.DefaultEntries) })
 	r.PinotRow("fromull(bytea) bytea", func(c *fn.Call, i int) error {
 		s, registers := sketch.NewULL(sketch.DefaultULLPrecision), c.Bytes(0, i)
@@ -27,7 +28,9 @@ func registerPinotSketches(r *fn.Registry) {
 		}
 		return putSerialized(c, s)
 	})
-	r.PinotRow("fasthllbytes(text) bytea", func(c *fn.Call, i int) error { // FASTHLL stores one character per byte
+	r.PinotRow("fasthllbytes(text) bytea", func(c *fn.Call, i int) error {
+		// Pinot's FASTHLL stores a sketch as a string, with one character of code b + 129 for each
+		// signed byte b.
 		for _, char := range string(c.Bytes(0, i)) {
 			c.Out.Data = append(c.Out.Data, byte(char-129))
 		}
@@ -40,7 +43,8 @@ func registerPinotSketches(r *fn.Registry) {
 	r.PinotRow("cpcsketchtostring(any) text null", ofEncoded(sketch.DescribeCPC, (*fn.Call).PutBytes))
 }
 
-// unmergedCPC is a CPC sketch that is serialized in its unmerged form.
+// unmergedCPC is a CPC (Compressed Probabilistic Counting) sketch that has never been part of a
+// union. It is serialized with the more accurate estimator that only such sketches support.
 type unmergedCPC struct{ *sketch.CPC }
 
 func (s unmergedCPC) Append(dst []byte) []byte { return s.AppendAdded(dst) }
@@ -57,7 +61,9 @@ func registerThetaFunctions(r *fn.Registry) {
 }
 
 func registerTupleFunctions(r *fn.Registry) {
-	for _, sig := range optionalSignatures("tointegersumtuplesketch", "anynonarray,int4", "bytea null", "int4") { // the size does not affect the result
+	// The optional size argument is ignored, because it does not affect the sketch of a single
+	// value.
+	for _, sig := range optionalSignatures("tointegersumtuplesketch", "anynonarray,int4", "bytea null", "int4") {
 		r.PinotRow(sig, func(c *fn.Call, i int) error {
 			s := sketch.NewTuple(1, sketch.Sum)
 			if t := c.Args[0].Type; !SketchSupportsType(t) {
@@ -129,7 +135,8 @@ func putSerialized(c *fn.Call, s sketch.Sketch) error {
 func putSketch[S sketch.Sketch](c *fn.Call, s S) error    { return putSerialized(c, s) }
 func putEstimate[S sketch.Counter](c *fn.Call, s S) error { return c.PutInt64(s.Estimate()) }
 
-// SketchSupportsType reports whether raw sketches hash the values of a type as Pinot does.
+// SketchSupportsType reports whether values of type t can be added to a sketch in a way that is
+// compatible with Pinot's serialized sketches.
 func SketchSupportsType(t schema.Type) bool {
 	return !t.List && (t.IsText() || t == schema.Bytea || t.IsNumeric() && t.ID != schema.TypeNumeric)
 }
@@ -173,7 +180,8 @@ func keep[S interface{ Keep([]byte, bool) error }](shared bool) func(S, []byte) 
 	return func(s S, b []byte) error { return s.Keep(b, shared) }
 }
 
-// combineSketches returns a row function that folds its sketch arguments with next.
+// combineSketches returns a row function that loads the sketch in its first argument and combines
+// each further argument into it by calling next, e.g. to compute a union. put appends the result.
 func combineSketches[S sketch.Sketch](open func() S, next func(S, []byte) error, put func(*fn.Call, S) error) fn.RowFunc {
 	return func(c *fn.Call, i int) error {
 		s := open()

@@ -144,7 +144,8 @@ func registerPinotSubstrings(r *fn.Registry) {
 	}, "trim")
 	registerSubstring(r, "ltrim(text) text", func(_ *fn.Call, _ int, b []byte) []byte { return bytes.TrimLeft(b, " \t\n\v\f\r") })
 	registerSubstring(r, "rtrim(text) text", func(_ *fn.Call, _ int, b []byte) []byte { return bytes.TrimRight(b, " \t\n\v\f\r") })
-	for _, name := range []string{"lpad", "rpad"} { // unlike in PostgreSQL, they never truncate
+	// Unlike PostgreSQL's, Pinot's LPAD and RPAD never truncate a string that is too long.
+	for _, name := range []string{"lpad", "rpad"} {
 		r.PinotRow(name+"(text,int4,text) text", func(c *fn.Call, i int) error {
 			b, fill := c.Bytes(0, i), c.Bytes(2, i)
 			if len(fill) == 0 {
@@ -317,8 +318,9 @@ func nthField(b []byte, sep byte, n int) []byte {
 	return nil
 }
 
-// affixes returns a row function that lists the prefixes or suffixes up to a length. An optional
-// third argument is prepended to each prefix or appended to each suffix.
+// affixes returns a row function that lists the prefixes of a string, or its suffixes if atEnd is
+// set, up to a maximum length. An optional third argument is prepended to each prefix or appended
+// to each suffix.
 func affixes(atEnd bool) fn.RowFunc {
 	return func(c *fn.Call, i int) error {
 		b, size := c.Bytes(0, i), 0
@@ -411,7 +413,8 @@ func hammingDistance[T comparable](a, b []T) (n int32) {
 	return n
 }
 
-// maxEditCells bounds the work of one edit distance.
+// maxEditCells limits the size of the dynamic programming matrix of one Levenshtein distance, i.e.
+// the product of the two string lengths.
 const maxEditCells = 1 << 26
 
 func levenshtein(c *fn.Call, i int) error {
@@ -419,7 +422,8 @@ func levenshtein(c *fn.Call, i int) error {
 	if fn.MulSize(len(a), len(b)) > maxEditCells {
 		return sqlerr.New("54000", "the strings are too long for levenshteinDistance")
 	}
-	if len(b) > len(a) && len(b) > fn.SmallBytes { // memory use is proportional to len(b)
+	if len(b) > len(a) && len(b) > fn.SmallBytes {
+		// Swap the strings, because memory use is proportional to len(b).
 		a, b = c.Bytes(1, i), bytes.Runes(a)
 	}
 	row := c.ScratchInts(len(b) + 1)
@@ -438,7 +442,9 @@ func levenshtein(c *fn.Call, i int) error {
 
 // soundex returns the American Soundex code: the first letter and three digits.
 func soundex(b []byte) []byte {
-	const digits = "0123012-02245501262301-202" // for A to Z; H and W do not separate equal codes
+	// The Soundex digit of each letter from A to Z. Vowels are 0. H and W are '-', because unlike
+	// vowels they do not separate two equal digits.
+	const digits = "0123012-02245501262301-202"
 	code, last := make([]byte, 0, 4), byte(0)
 	for _, c := range b {
 		if c &^= 0x20; c < 'A' || c > 'Z' || len(code) == 4 {

@@ -18,8 +18,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
-// timeArgs are the types of a time argument: LONG milliseconds since 1970, or a TIMESTAMP, which is
-// converted to them.
+// timeArgs are the types that Pinot's time functions accept: a LONG of milliseconds since 1970, or
+// a TIMESTAMP, which is converted to milliseconds.
 var timeArgs = []string{"int8", "timestamp"}
 
 const msDay = pgtime.MicrosPerDay / 1000
@@ -57,8 +57,8 @@ func registerPinotTime(r *fn.Registry) {
 	registerPinotTimeLists(r)
 }
 
-// timeStep binds the other arguments of row i, and returns the function to apply to the time
-// argument.
+// timeStep parses the arguments of row i other than the time, such as a unit or a time zone. It
+// returns a function that maps a time in milliseconds to the result.
 type timeStep func(c *fn.Call, i int) (func(ms int64) int64, error)
 
 // registerTimeFunc registers an integer function of the time in argument k. If the other arguments are
@@ -307,7 +307,7 @@ func truncAll(times []int64, size, origin int64) {
 			times[i] = pgtime.TruncFixed(t, size, origin)
 			continue
 		}
-		q, _ := bits.Mul64(x, inverse) // the quotient, or one less
+		q, _ := bits.Mul64(x, inverse) // x / size, possibly too small by one
 		rest := x - q*uint64(size)
 		times[i] = t - int64(min(rest, rest-uint64(size)))
 	}
@@ -417,8 +417,8 @@ func (s calendarStep) add(ms, n int64) int64 {
 	return pgtime.AddMonths(pgtime.FloorDiv(ms, msDay), int64(int32(n*s.months)))*msDay + pgtime.FloorMod(ms, msDay)
 }
 
-// adding returns a function that adds n units. It caches the last month, so sequential times need
-// no calendar arithmetic.
+// adding returns a function that adds n units to a time in milliseconds. The function caches the
+// last month that it saw, so times in the same month need no calendar arithmetic.
 func (s calendarStep) adding(n int64) func(ms int64) int64 {
 	if s.months == 0 {
 		return func(ms int64) int64 { return ms + n*s.millis }

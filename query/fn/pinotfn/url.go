@@ -79,7 +79,8 @@ func labels(host []byte, n int) []byte {
 	return host
 }
 
-// significant returns the suffix of a host name that starts at its first significant subdomain.
+// significant returns the last two labels of a host name in com, net, org or co, and otherwise the
+// last three. This is how Pinot finds the "first significant subdomain".
 func significant(host []byte) []byte {
 	switch string(labels(host, 1)) {
 	case "com", "net", "org", "co":
@@ -145,7 +146,7 @@ func registerPinotURLs(r *fn.Registry) {
 // formEscapes converts Go's form encoding to Java's.
 var formEscapes = strings.NewReplacer("%2A", "*", "~", "%7E")
 
-// fullPath is the path of a URL that has a scheme and a host.
+// fullPath returns the path, or nil unless the URL has both a scheme and a host.
 func (u urlParts) fullPath() []byte {
 	if u.scheme == nil || u.host == nil {
 		return nil

@@ -24,9 +24,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// The testdata files hold expressions and PostgreSQL's results. -rewrite regenerates them with
-// psql, which connects according to its environment variables. Intentional differences are in the
-// files whose names begin with "own".
+// The testdata files hold expressions and PostgreSQL's results. The -rewrite flag regenerates the
+// results with psql, using the PG* environment variables to connect. Files whose names begin with
+// "own" hold the cases in which Alluvium intentionally differs.
 var rewrite = flag.Bool("rewrite", false, "ask PostgreSQL for the expected results of testdata")
 
 const statementTime = 1_718_454_645_123_456 // 2024-06-15 12:30:45.123456 UTC

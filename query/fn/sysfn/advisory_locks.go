@@ -3,7 +3,8 @@ package sysfn
 import "github.com/alluviumdb/alluvium/query/fn"
 
 func registerAdvisoryLocks(r *fn.Registry) {
-	// register adds both overloads of a function. mode is the lock without its key.
+	// register adds the int8 and (int4, int4) overloads of an advisory lock function. mode sets the
+	// lock's scope and sharing; the key comes from the arguments.
 	register := func(name, result string, mode fn.AdvisoryLock, f func(*fn.Call, fn.Session, fn.AdvisoryLock) error) {
 		for _, args := range []string{"(int8) ", "(int4,int4) "} {
 			r.Row(name+args+result+" volatile session", func(c *fn.Call, i int) error {

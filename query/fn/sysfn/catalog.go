@@ -96,8 +96,9 @@ func registerVisible(r *fn.Registry) {
 func registerDefinitions(r *fn.Registry) {
 	// The catalog stores expressions as SQL text, so they need no deparsing.
 	expr := func(c *fn.Call, i int) error {
-		// Tools recognize a serial column by comparing its default with the regclass of its
-		// sequence, which is unqualified if the search path finds it.
+		// Client tools recognize a serial column by comparing its default expression with the
+		// sequence name as printed by regclass. That name omits the schema if it is on the search
+		// path, so omit it here too.
 		rest, serial := strings.CutPrefix(c.Str(0, i), "nextval('public.")
 		if serial && c.Ctx != nil && c.Ctx.Session != nil && slices.Contains(c.Ctx.Session.SearchPath(), "public") {
 			return c.PutStr("nextval('" + rest)

@@ -15,7 +15,8 @@ import (
 type privileges struct {
 	kind string
 	all  []string
-	// id is the reg type that resolves object names, or TypeInvalid if they are not resolved.
+	// id is the OID alias type, such as regclass, that resolves object names. It is TypeInvalid if
+	// names are not resolved.
 	id schema.TypeID
 }
 
@@ -78,8 +79,9 @@ func registerPrivileges(r *fn.Registry) {
 	})
 }
 
-// has appends whether a user has any of the privileges listed in the last argument. object is the
-// index of the object argument, which an optional user precedes. An unknown OID yields NULL.
+// has implements has_<kind>_privilege. The result is true if the user has any of the privileges
+// listed in the last argument, and NULL for an unknown OID. object is the index of the object
+// argument; it is 1 if the call names a user, and 0 otherwise.
 func (p *privileges) has(c *fn.Call, i, object int) error {
 	return withSession(c, func(s fn.Session) (err error) {
 		q := fn.PrivilegeCheck{Kind: p.kind}
@@ -148,7 +150,7 @@ func hasRole(c *fn.Call, i int) error {
 	})
 }
 
-// roleArg returns the name of the role that an argument names.
+// roleArg resolves an argument, a role name or OID, to a role name.
 func roleArg(c *fn.Call, i, arg int) (string, error) {
 	if c.Args[arg].Kind() == schema.KindInt64 {
 		name, _ := c.Ctx.Session.RoleName(uint32(c.Int64(arg, i)))

@@ -29,7 +29,7 @@ type formatter struct {
 	c    *fn.Call
 	row  int
 	s    string
-	next int // the last argument used
+	next int // index of the most recently used argument
 }
 
 var errFormatEnd = sqlerr.New(sqlerr.InvalidParameter, "unterminated format() type specifier").
@@ -85,7 +85,8 @@ func (f *formatter) spec(s string) (int, error) {
 	return pos + 1, f.pad(text, width, leftAlign)
 }
 
-// width reads a number, * or *n$.
+// width parses the width of a format specifier: a number, * for the next argument, or *n$ for
+// argument n. used is the number of bytes consumed.
 func (f *formatter) width(s string) (n, used int, err error) {
 	if s == "" || s[0] != '*' {
 		n, used = leadingInt(s)

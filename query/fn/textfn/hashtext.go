@@ -7,8 +7,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
-// registerHashText registers hashtext and hashtextextended. Applications derive the keys of
-// advisory locks from them, so the values equal those of PostgreSQL on a little-endian machine.
+// registerHashText registers hashtext and hashtextextended. Applications use these hashes as
+// advisory lock keys, so the results must match those of PostgreSQL on a little-endian machine.
 func registerHashText(r *fn.Registry) {
 	r.Row("hashtext(text) int4", func(c *fn.Call, i int) error { return c.PutInt32(int32(lookup3(c.Bytes(0, i), 0))) })
 	r.Row("hashtextextended(text,int8) int8", func(c *fn.Call, i int) error {

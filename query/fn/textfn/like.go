@@ -15,7 +15,8 @@ import (
 // LikePattern is a compiled LIKE pattern. It is safe for concurrent use.
 type LikePattern struct {
 	parts []likePart
-	// head and tail are true if the first and last parts are anchored to the ends of the string.
+	// head and tail record that the first and last parts are anchored to the ends of the string.
+	// Both are always true, because a leading or trailing % produces an empty part.
 	head, tail bool
 	fold       bool
 }
@@ -102,7 +103,7 @@ func (p *LikePattern) Slow() bool {
 
 // Match reports whether the whole text matches.
 func (p *LikePattern) Match(b []byte) bool {
-	ok, _ := p.match(nil, b) // the only error is cancellation, which needs a Call
+	ok, _ := p.match(nil, b) // with a nil Call, match cannot be canceled and never fails
 	return ok
 }
 
@@ -132,7 +133,8 @@ func (p *LikePattern) match(c *fn.Call, b []byte) (_ bool, err error) {
 	return p.parts[last].matchSuffix(b), nil
 }
 
-// matchPrefix matches the part at the beginning of b and returns its length there.
+// matchPrefix reports whether b starts with a match of this part of the pattern, and returns the
+// length of the match in bytes.
 func (l *likePart) matchPrefix(b []byte) (int, bool) {
 	if l.wild == nil {
 		return len(l.text), bytes.HasPrefix(b, l.text)
@@ -155,7 +157,8 @@ func (l *likePart) matchPrefix(b []byte) (int, bool) {
 	return at, true
 }
 
-// find searches for the first occurrence of the part and returns the input after it.
+// find searches b for the first match of this part of the pattern and returns the rest of b after
+// it.
 func (l *likePart) find(c *fn.Call, b []byte) ([]byte, bool, error) {
 	if l.wild == nil {
 		k := bytes.Index(b, l.text)

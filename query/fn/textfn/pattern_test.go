@@ -47,7 +47,7 @@ func TestRegexpLiterals(t *testing.T) {
 	f("^green", "i", "", "", false)
 	f("green", "i", "", "", false)
 	f("^(green)", "", "", "", false)
-	f("^green", "n", "", "", false) // ^ matches at the start of any line
+	f("^green", "n", "", "", false) // no prefix: with flag n, ^ matches at the start of any line
 	f("gr.en", "", "", "", false)
 }
 

@@ -123,7 +123,8 @@ func regexpLike(c *fn.Call, i int) error {
 	return err
 }
 
-// appendReplacement expands \1 … \9, \& and \\.
+// appendReplacement appends the replacement string of regexp_replace for match m. It expands \1 to
+// \9 (capture groups), \& (the whole match) and \\ (a backslash).
 func appendReplacement(dst, repl, src []byte, m []int) []byte {
 	for k := 0; k < len(repl); k++ {
 		if repl[k] != '\\' || k+1 == len(repl) {

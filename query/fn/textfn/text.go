@@ -273,8 +273,8 @@ func AppendArgText(c *fn.Call, k, i int) {
 	c.Out.Data = textio.FormatText(c.Out.Data, c.Ctx, c.Args[k], i)
 }
 
-// castArg appends an argument as CAST to text prints it: a boolean is true or
-// false.
+// castArg appends an argument to c.Out.Data as CAST(x AS text) would format it. Unlike
+// AppendArgText, it formats booleans as "true" and "false".
 func castArg(c *fn.Call, k, i int) {
 	if v := c.Args[k]; v.Kind() == schema.KindBool {
 		c.Out.Data = strconv.AppendBool(c.Out.Data, c.Bool(k, i))

@@ -50,7 +50,7 @@ func New(name string, n int, cols ...Col) *Segment {
 	return s
 }
 
-// SetConsuming marks the segment as a view of a consuming one.
+// SetConsuming marks the segment as a snapshot of a segment that is still ingesting rows.
 func (s *Segment) SetConsuming() { s.meta.Consuming = true }
 
 // Identity implements segment.Identified.
@@ -83,7 +83,7 @@ type testColumn struct {
 	ids   []uint32
 	dict  *dictionary
 	zones *segment.Zones
-	posts []*roaring.Bitmap // by dictionary id
+	posts []*roaring.Bitmap // posting list of each dictionary ID
 }
 
 func newColumn(spec Col) *testColumn {

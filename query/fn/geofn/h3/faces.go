@@ -24,8 +24,8 @@ var (
 		{0, 4, 2}, {0, 2, 1}, {0, 1, 3}, {0, 3, 5}, {0, 5, 4}, {8, 2, 4}, {6, 1, 2}, {7, 3, 1}, {9, 5, 3}, {10, 4, 5},
 		{2, 8, 6}, {1, 6, 7}, {3, 7, 9}, {5, 9, 10}, {4, 10, 8}, {11, 6, 8}, {11, 7, 6}, {11, 9, 7}, {11, 10, 9}, {11, 8, 10},
 	}
-	// homes gives each base cell's home face, whose axes define its digits. Base cells are numbered
-	// from north to south.
+	// homes maps each base cell (resolution 0) to its home face, the icosahedron face in whose
+	// orientation its child digits are defined. Base cells are numbered from north to south.
 	homes = [baseCells]uint8{
 		1, 2, 1, 2, 0, 1, 1, 2, 0, 2, 1, 1, 3, 3, 11, 4, 0, 6, 0, 2, 7, 2, 0, 6, 10, 6, 3, 11, 4, 3, 0, 4, 5, 0, 7, 11, 7, 10, 12, 6, 7,
 		4, 3, 3, 4, 6, 11, 8, 5, 14, 5, 12, 10, 4, 12, 7, 11, 10, 13, 10, 11, 9, 8, 6, 8, 9, 14, 5, 16, 8, 5, 12, 7, 12, 10, 9, 13, 16, 15, 15, 16, 14,
@@ -78,20 +78,25 @@ type face struct {
 	bases [5][5]faceBaseCell
 }
 
-// edge transforms a face's coordinates to its neighbor's.
+// edge is the rotation and translation that convert the coordinates of one icosahedron face to
+// those of an adjacent face.
 type edge struct {
 	to          *face
 	turn, shift complex128
 }
 
-// faceBaseCell is a base cell in one face's coordinates.
+// faceBaseCell identifies a base cell (resolution 0) that overlaps a face, and its orientation
+// relative to that face.
 type faceBaseCell struct {
 	number uint8
-	// turns gives, by leading digit, the number of 60° rotations to the home face's orientation.
+	// turns is the number of 60° rotations that convert a cell's digits from this face's
+	// orientation to that of the base cell's home face. It is indexed by the cell's first nonzero
+	// digit.
 	turns [7]uint8
 }
 
-// place is a point z on a face's plane. unit is one cell step along the original face's real axis.
+// place is a point z in the complex plane of an icosahedron face. unit is the offset from one cell
+// center to the next. It is rotated along with z when the point moves to another face.
 type place struct {
 	face    *face
 	z, unit complex128
@@ -190,7 +195,8 @@ func (g *grid) layFaces() {
 
 func same(v, w r3.Vector) bool { return v.Sub(w).Norm2() < 1e-12 }
 
-// baseCentres returns the middle of each face, the six points around it, and the corners.
+// baseCentres returns the centers of the 122 base cells from north to south. They are the center of
+// each face, the six lattice points around it, and the vertices of the icosahedron.
 func (g *grid) baseCentres() (centres []r3.Vector) {
 	points := []complex128{0, corner(0), corner(1), corner(2)}
 	for _, u := range units {
@@ -205,7 +211,8 @@ func (g *grid) baseCentres() (centres []r3.Vector) {
 	return slices.CompactFunc(centres, same)
 }
 
-// mapBaseCell records the base cell at a point of a face and its children's rotations.
+// mapBaseCell fills the entry of f.bases for one lattice point: the base cell that is centered
+// there, and the rotations from the orientation of f to that of its home face.
 func (g *grid) mapBaseCell(f *face, at lattice, centres []r3.Vector) {
 	if cmplx.Abs(at.point()) > 2.5 { // the base cell does not overlap the face
 		return

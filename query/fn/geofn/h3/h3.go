@@ -27,14 +27,14 @@ type Cell uint64
 var (
 	// digits maps each direction in units to its child digit. The center child is 0.
 	digits = [6]uint8{4, 6, 2, 3, 1, 5}
-	// sixths is the inverse of digits.
+	// sixths maps a child digit to its direction in multiples of 60°. It is the inverse of digits.
 	sixths = [7]uint8{0, 4, 2, 3, 0, 5, 1}
 	// apertures holds the offset between adjacent parent cells in child lattice units, for even and
 	// odd child resolutions.
 	apertures = [2]lattice{{3, 1}, {2, -1}}
 )
 
-// missing is the digit that the children of a pentagon do not have.
+// missing is the child digit that H3 omits in a pentagon, which has six children instead of seven.
 const missing = 1
 
 func newCell(res int, base uint8) Cell { return 1<<59 | Cell(res)<<52 | Cell(base)<<45 | (1<<45 - 1) }
@@ -99,7 +99,9 @@ func (g *grid) cellAt(p place, resolution int) Cell {
 	p = p.normalized()
 	c, at := newCell(resolution, 0), nearest(p.z/g.unit[resolution])
 	for res := resolution; res > 0; res-- {
-		// Divide by the aperture, whose norm is 7. The center child has remainder 0.
+		// Find the parent cell by dividing the coordinates by the aperture, the scale and rotation
+		// between two resolutions. The remainder selects one of the seven children; 0 is the center
+		// child.
 		inverse, step, d := apertures[1-res%2], lattice{}, uint8(0)
 		rest := ((at.a+at.b*[2]int64{4, 2}[res%2])%7 + 7) % 7
 		if rest != 0 {

@@ -48,7 +48,8 @@ func TestMatchesReferenceH3(t *testing.T) {
 	}
 }
 
-// H3 defines no distances around pentagons, so compare with ring numbers instead.
+// The reference H3 library cannot compute distances across pentagons. Check instead that every cell
+// in ring k of a disk has distance k from its center.
 func TestDistancesAreRings(t *testing.T) {
 	g := theGrid()
 	for _, vertex := range northern {

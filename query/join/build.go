@@ -15,14 +15,15 @@ type builder struct {
 // queries.
 const longBuildRows = 1 << 18
 
-// yield is called once per chunk.
+// yield lets other queries run during a long build. It is called once per chunk of rows.
 func (b *builder) yield() {
 	if b.t.rows.N >= longBuildRows {
 		resource.Yield()
 	}
 }
 
-// chain links row i to the previous head of its chain. next is 1 + that row, or 0 for a new key.
+// chain prepends row i to the linked list of build rows with the same key. next is 1 + the previous
+// head of the list, or 0 if the key is new.
 func (b *builder) chain(i int, next uint32) {
 	t := b.t
 	if next == 0 {

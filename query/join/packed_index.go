@@ -29,7 +29,8 @@ func (d directIndex) find(keys []uint64, dst []uint32) {
 
 func (d directIndex) bytes() int64 { return int64(len(d)) * 4 }
 
-// bitmapIndex has one bit per possible key. The rank of a set bit indexes rows.
+// bitmapIndex maps packed keys to build rows with a bitmap that has one bit per possible key. The
+// rank of a key's bit (the number of set bits before it) is the key's index in rows.
 type bitmapIndex struct {
 	bits []rank // ends with an empty sentinel for out-of-range keys
 	// rows holds 1 + the first build row of each key, indexed by the rank of the key's bit. It is

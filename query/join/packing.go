@@ -8,8 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// packing encodes a multi-column key as one uint64. An out-of-range probe key maps to some value
-// that no build row has.
+// packing encodes the key columns of a row as one uint64, the packed key. A probe key outside the
+// value range of the build side maps to a packed key that no build row has.
 type packing []packedColumn
 
 // packedColumn encodes one key column as (value - least) << shift.
@@ -126,7 +126,7 @@ func (p packedColumn) set(dst []uint64, v *column.Vector, from int) {
 }
 
 func (p packedColumn) word(v *column.Vector, i int) uint64 {
-	w, _ := kernel.WordKey(v, i) // always ok for packed kinds
+	w, _ := kernel.WordKey(v, i) // cannot fail: packingOf has checked the kind
 	return uint64(w) - uint64(p.least)
 }
 
@@ -163,8 +163,8 @@ func addWords[T int32 | int64](dst []uint64, vals []T, p packedColumn) {
 	}
 }
 
-// part shifts w into position. If w is out of range it returns all ones, which survives further
-// ORs.
+// part shifts the column value w to its position in the packed key. If w is out of range, part
+// returns all ones, so that the key matches nothing whatever the other columns OR into it.
 func (p packedColumn) part(w uint64) uint64 {
 	_, beyond := bits.Sub64(p.span, w, 0)
 	return w<<(p.shift&63) | -beyond

@@ -1,5 +1,8 @@
-// Package join implements the hash table of a hash join. Both leaves on servers and the operators
-// of package rel probe it. It does not depend on plans or segments.
+// Package join implements the hash table of a hash join. It is probed both by the segment scans on
+// servers and by the join operators of package rel, and does not depend on plans or segments.
+//
+// A packed key, or word, is a join key whose columns are encoded together in one uint64. A wide key
+// is one that does not fit. The build rows with the same key form a linked list, the chain.
 package join
 
 import (
@@ -66,8 +69,8 @@ func (t *Table) IsBare() bool { return t.words == nil && t.wide == nil }
 // MaxBuildBytes bounds the memory that Build allocates, excluding the rows.
 func MaxBuildBytes(rows int) int64 { return int64(rows)*44 + rankedBytes(rows) + 4<<10 }
 
-// rankedBytes is the extra memory allowed for a bitmapIndex, which is cache-friendly for sorted
-// probes.
+// rankedBytes returns how much extra memory a bitmapIndex may use and still be preferred to a hash
+// table. The bitmap causes fewer cache misses when the probe keys are sorted.
 func rankedBytes(rows int) int64 { return min(int64(rows)*32, 1<<20) }
 
 // Rows returns the rows of the build side. Read-only.
@@ -127,7 +130,8 @@ func (t *Table) First(keys []*column.Vector, dst []uint32) {
 	}
 }
 
-// findWords uses a type switch because an interface call would make keys escape to the heap.
+// findWords looks up packed keys in the index. It uses a type switch because an interface call
+// would make keys escape to the heap.
 func (t *Table) findWords(keys []uint64, dst []uint32) {
 	switch x := t.words.(type) {
 	case directIndex:
@@ -167,7 +171,7 @@ func (t *Table) Next(r uint32) uint32 {
 // Cursor is the iteration state of Pairs. The zero value is the start.
 type Cursor struct {
 	probe int
-	row   uint32 // 1 + the next build row for probe, or 0 to start its chain
+	row   uint32 // 1 + the next matching build row, or 0 before the first match
 }
 
 // Done reports whether all n probe rows have been consumed.

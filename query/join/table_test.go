@@ -46,7 +46,8 @@ func spread(r *rand.Rand, t schema.Type, n int, distinct int, step int64, nulls 
 			val.I &= 1
 		case schema.KindBytes:
 			val.B = fmt.Append(nil, "key ", x)
-		case schema.KindDecimal: // equal numbers of several scales
+		case schema.KindDecimal:
+			// Vary the scale, so that equal keys have different representations.
 			val.D = column.DecimalFromInt64(x*100, uint8(2))
 			if r.IntN(2) == 0 {
 				val.D = column.DecimalFromInt64(x, 0)

@@ -40,7 +40,8 @@ func hashKeys(h []uint64, keys []*column.Vector, from int) {
 	}
 }
 
-// tag uses the low half of the hash, because the high half selects the slot.
+// tag returns the hash bits that a slot stores to skip most key comparisons. It uses the low half
+// of the hash, because the high half selects the slot.
 func tag(hash uint64) uint64 { return hash << 32 }
 
 // search returns the slot of row i of keys, or the empty slot where it belongs.

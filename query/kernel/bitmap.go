@@ -83,7 +83,7 @@ func UnpackBools(src column.Bitmap, dst []bool) {
 	}
 }
 
-// b2u is 1 for true; the compiler makes it one instruction.
+// b2u returns 1 for true and 0 for false. It compiles to a single instruction.
 func b2u(b bool) uint64 {
 	if b {
 		return 1

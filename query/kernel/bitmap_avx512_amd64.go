@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// wideWords is the number of words in a register.
+// wideWords is the number of 64-bit words in an AVX-512 register.
 const wideWords = 8
 
 func load8(b []uint64) archsimd.Uint64x8 { return archsimd.LoadUint64x8((*[wideWords]uint64)(b)) }
@@ -47,8 +47,8 @@ var iota16 = [16]uint32{0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15}
 // compressBits is the minimum population count at which SIMD compression beats a scalar loop.
 const compressBits = 12
 
-// positionsAVX512 compresses sixteen positions at a time. Each store writes a full register, and
-// the next store overwrites the unused lanes.
+// positionsAVX512 implements Positions with the compress instruction, sixteen bits at a time. Each
+// store writes a full register, and the next store overwrites the unused lanes.
 func positionsAVX512(b column.Bitmap, base uint32, dst []uint32) []uint32 {
 	dst = slices.Grow(dst, b.Count()+16)
 	out, n := dst[:cap(dst)], len(dst)

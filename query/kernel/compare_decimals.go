@@ -46,7 +46,7 @@ type rescaling struct {
 
 func (r *rescaling) fits(x int64) bool { return -r.limit <= x && x <= r.limit }
 
-// rescalings is indexed by the exponent.
+// rescalings[n] holds the factor and the overflow limit for multiplying a coefficient by 10^n.
 var rescalings = func() (all [39]rescaling) {
 	for n := range all {
 		all[n].factor, _ = dividePowerOfTen(n, 1)

@@ -109,7 +109,7 @@ func decimalWeight(d column.Decimal) (w, first int) {
 		return 0, 0
 	}
 	exp := n - 1 - int(d.Scale) // power of ten of the leading digit
-	keep := exp&3 + 1           // digits in the leading group
+	keep := exp&3 + 1           // decimal digits in the leading base-10,000 digit
 	if n > keep {
 		return exp >> 2, int(d.Coef.DropDigits(n - keep).Lo)
 	}

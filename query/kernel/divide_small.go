@@ -7,8 +7,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// divSmall is DivDecimal for coefficients below 10^18, with one 128-by-64-bit division. ok is false
-// for other operands. Both must be finite, and b must not be zero.
+// divSmall is the fast path of DivDecimal for nonzero coefficients below 10^18, which need only a
+// 128-by-64-bit division. ok is false for other operands. Both must be finite, and b must not be
+// zero.
 func divSmall(a, b column.Decimal) (q column.Decimal, ok bool) {
 	x, smallA := smallMagnitude(a)
 	y, smallB := smallMagnitude(b)
@@ -96,13 +97,15 @@ const maxDividendRanges = 8
 type dividendRange struct {
 	lo, hi  uint64
 	in, out uint8 // scales of the dividend and the quotient
-	// The coefficient of the quotient is x·(whole + rest/y). For divisors such as 8 or 1000, rest is
-	// zero and no division is needed.
+	// whole and rest are the quotient and remainder of 10^k / y, where 10^k adjusts the scale. A
+	// dividend x thus gives the coefficient x·(whole + rest/y). For divisors such as 8 or 1000,
+	// rest is zero and no division is needed.
 	whole column.Int128
 	rest  uint64
 }
 
-// quotient returns the coefficient for magnitude x, rounded half away from zero.
+// quotient returns the coefficient of x / y at scale r.out, rounded half away from zero. x and y
+// are absolute values, and negative gives the sign of the result.
 func (r *dividendRange) quotient(x, y uint64, negative bool) column.Int128 {
 	hi, lo := bits.Mul64(x, r.whole.Lo)
 	q := column.Int128{Hi: int64(hi + x*uint64(r.whole.Hi)), Lo: lo}

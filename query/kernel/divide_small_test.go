@@ -11,7 +11,9 @@ func TestDivSmallMatchesNumeric(t *testing.T) {
 	r := rand.New(rand.NewPCG(9, 10))
 	operand := func() column.Decimal {
 		x := int64(r.Uint64()) >> r.IntN(64)
-		if r.IntN(3) == 0 { // powers of ten change the weight, and powers of two cause ties
+		if r.IntN(3) == 0 {
+			// Test values near powers of ten, where the result scale changes, and near powers of
+			// two, which cause rounding ties.
 			x = []int64{column.PowersOfTen[r.IntN(19)], -1 << r.IntN(64)}[r.IntN(2)] + r.Int64N(3) - 1
 		}
 		return column.DecimalFromInt64(x, uint8(r.IntN(12)))
@@ -36,7 +38,9 @@ func TestDivByConstant(t *testing.T) {
 	src, dst := make([]column.Decimal, 200), make([]column.Decimal, 200)
 	for range 300 {
 		b := column.DecimalFromInt64(int64(r.Uint64())>>(32+r.IntN(32)), uint8(r.IntN(4)))
-		if r.IntN(2) == 0 { // exact quotients, ties and large divisors
+		if r.IntN(2) == 0 {
+			// Use a divisor of the form 2^a·10^b, which gives exact quotients and rounding ties,
+			// and can be large.
 			b = column.DecimalFromInt64(column.PowersOfTen[r.IntN(8)]<<r.IntN(32), uint8(r.IntN(8)))
 		}
 		for i := range src {

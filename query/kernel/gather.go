@@ -157,8 +157,9 @@ func appendLists(dst, src *column.Vector, pos []uint32) {
 // shortCopy is the length up to which a fixed-size copy replaces a call to memmove.
 const shortCopy = 16
 
-// gatherBytes sizes dst first, because growing it by appending would copy the data several times.
-// dst must be empty. NoRow produces an empty string.
+// gatherBytes copies the strings at pos to dst, which must be empty. NoRow produces an empty
+// string. It computes the total size first, because growing dst by appending would copy the data
+// several times.
 func gatherBytes(src *column.Vector, pos []uint32, dst *column.Vector) {
 	dst.Offsets, dst.N = slices.Grow(dst.Offsets, len(pos))[:len(pos)+1], len(pos)
 	starts, ends, size := src.Offsets, dst.Offsets[1:], 0
@@ -294,7 +295,8 @@ func SetTable(dst, ids, table []uint32) {
 // NoRow is the position for which GatherOuter produces NULL.
 const NoRow = ^uint32(0)
 
-// GatherOuter is Gather where positions may be NoRow.
+// GatherOuter is like Gather, but produces NULL where the position is NoRow, as an outer join needs
+// for unmatched rows.
 func GatherOuter(src *column.Vector, pos []uint32, dst *column.Vector) {
 	dst.Reset(src.Type)
 	switch {

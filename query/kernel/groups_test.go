@@ -8,7 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// TestAppendRows appends rows of every kind, NULLs and long numbers among them.
+// TestAppendRows checks AppendRows for each vector kind, including NULLs and arbitrary-precision
+// numerics.
 func TestAppendRows(t *testing.T) {
 	long, _ := column.ParseNumeric("123456789012345678901234567890123456789012345.5")
 	sources := []*column.Vector{
@@ -48,7 +49,7 @@ func vectorOf(t schema.Type, a, b column.Value) *column.Vector {
 	return v
 }
 
-// BenchmarkSumGroups adds rows to few and to many groups.
+// BenchmarkSumGroups measures grouped summation for several group counts.
 func BenchmarkSumGroups(b *testing.B) {
 	for _, groups := range []uint32{4, 60, 1000} {
 		b.Run(fmt.Sprint(groups), func(b *testing.B) {

@@ -73,7 +73,8 @@ func TestBitmaps(t *testing.T) {
 }
 
 func TestTruth(t *testing.T) {
-	// The nine pairs of TRUE, FALSE, NULL, one per bit.
+	// Each bit position is one of the nine combinations of TRUE, FALSE and NULL. a and b mark TRUE,
+	// and an and bn mark NULL.
 	a, an := column.Bitmap{0b000000111}, column.Bitmap{0b111000000}
 	b, bn := column.Bitmap{0b001001001}, column.Bitmap{0b100100100}
 	f := func(what string, t1, n1 column.Bitmap, wantT, wantN uint64) {
@@ -379,7 +380,7 @@ func TestSets(t *testing.T) {
 	}
 }
 
-// TestScanLoopsDoNotAllocate guards the steady state of the inner loops.
+// TestScanLoopsDoNotAllocate checks that the scan kernels do not allocate once their buffers exist.
 func TestScanLoopsDoNotAllocate(t *testing.T) {
 	vals, wide, ids := make([]int32, 4096), make([]int64, 4096), make([]uint32, 4096)
 	dst, table := column.NewBitmap(4096), make([]uint32, 4096)

@@ -105,8 +105,8 @@ func SelectIDs(ids []uint32, lo, hi uint32, dst []uint32) []uint32 {
 	return dst
 }
 
-// KeepIDRange sets bit docs[i]-first of dst where lo <= ids[i] <= hi and leaves
-// the others.
+// KeepIDRange sets bit docs[i]-first of dst if lo <= ids[i] <= hi, where ids[i] is the dictionary
+// ID of row docs[i]. Other bits are unchanged.
 func KeepIDRange(docs []uint32, first uint32, ids []uint32, lo, hi uint32, dst column.Bitmap) {
 	if lo > hi {
 		return
@@ -119,8 +119,8 @@ func KeepIDRange(docs []uint32, first uint32, ids []uint32, lo, hi uint32, dst c
 	}
 }
 
-// KeepIDBits sets bit docs[i]-first of dst where ids[i] is in set and leaves
-// the others.
+// KeepIDBits sets bit docs[i]-first of dst if set contains ids[i], the dictionary ID of row
+// docs[i]. Other bits are unchanged.
 func KeepIDBits(docs []uint32, first uint32, ids []uint32, set, dst column.Bitmap) {
 	docs = docs[:len(ids)]
 	for i, id := range ids {

@@ -122,7 +122,8 @@ func appendOrderedNumeric(dst []byte, n column.Numeric) []byte {
 	return appendOrderedDigits(dst, n.Coef.Append(nil, 10), n.Scale)
 }
 
-// appendOrderedDigits is appendOrderedNumeric for a nonzero coefficient in base 10.
+// appendOrderedDigits appends the sort key of a nonzero numeric whose coefficient is given as
+// decimal text. See appendOrderedNumeric for the format.
 func appendOrderedDigits(dst, coef []byte, scale int) []byte {
 	digits, neg := bytes.CutPrefix(coef, []byte("-"))
 	class := byte(2)

@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// orderVectors are vectors of every kind of number and of text, with NULLs.
+// orderVectors returns a random n-row vector with NULLs for each numeric kind and for text.
 func orderVectors(r *rand.Rand, n int) []*column.Vector {
 	numeric := func(scales uint8) *column.Vector {
 		v := column.New(schema.Numeric, n)

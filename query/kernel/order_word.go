@@ -30,7 +30,8 @@ func OrderWords(dst []uint64, v *column.Vector, rows []uint32) (words []uint64, 
 	return dst, orderWords(out, v, rows)
 }
 
-// orderWords fills out, with rows 0, 1, … if rows is nil.
+// orderWords writes the key of each given row to out. If rows is nil, it uses the first len(out)
+// rows.
 func orderWords(out []uint64, v *column.Vector, rows []uint32) (exact bool) {
 	switch v.Kind() {
 	case schema.KindInt32:

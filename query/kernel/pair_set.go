@@ -2,11 +2,13 @@ package kernel
 
 import "math/bits"
 
-// PairSet is a set of (group, word) pairs. The zero value is an empty set.
+// PairSet is a set of (group number, 64-bit word) pairs, such as the distinct values of each group
+// in a GROUP BY. The zero value is an empty set.
 //
 // It starts as a linear-probing hash table of pairs. If the words turn out to be clustered, as
-// dimension keys and IDs are, it switches to a hash table of 256-bit bitmaps, which is smaller and
-// more cache-friendly. If the bitmaps later become sparse, it switches back permanently.
+// dimension keys and IDs are, it switches to a hash table of 256-bit bitmaps (blocks), which is
+// smaller and more cache-friendly. If the bitmaps later become sparse, it switches back
+// permanently.
 type PairSet struct {
 	n    int
 	mask uint32
@@ -19,12 +21,12 @@ type PairSet struct {
 	blocks []pairBlock
 	used   int    // blocks in use
 	last   uint32 // most recently used block
-	retry  int    // size at which to reconsider blocks
-	fixed  bool   // the representation is final
+	retry  int    // set size at which to retry the switch to bitmaps
+	fixed  bool   // never switch between pairs and bitmaps again
 }
 
-// pairBlock contains the word prefix·256 + i if bit i is set. group is the group + 1, or 0 in an
-// empty slot.
+// pairBlock is a bitmap of 256 consecutive values of one group. Bit i stands for the value
+// prefix·256 + i. group is the group number + 1, or 0 in an empty slot.
 type pairBlock struct {
 	prefix uint64
 	bits   [4]uint64
@@ -68,7 +70,7 @@ func (s *PairSet) Insert(g uint32, w uint64) bool {
 	return true
 }
 
-// grow enlarges the table and reports whether it switched to blocks.
+// grow enlarges the table and reports whether it switched to the bitmap representation.
 func (s *PairSet) grow() bool {
 	if s.n >= max(minBlocked, s.retry) && !s.fixed {
 		if s.trySwitchToBlocks() {
@@ -101,7 +103,8 @@ func (s *PairSet) put(group uint32, w uint64) {
 	s.groups[i], s.words[i] = group, w
 }
 
-// trySwitchToBlocks converts the set if first a sample and then the whole set is dense enough.
+// trySwitchToBlocks converts the set to the bitmap representation if the bitmaps would be dense
+// enough, and reports whether it did. It tests a sample first to avoid a wasted conversion.
 func (s *PairSet) trySwitchToBlocks() bool {
 	if !s.blocksOf(uint32(s.n / minBlocked)).dense() {
 		return false
@@ -118,7 +121,8 @@ func (s *PairSet) trySwitchToBlocks() bool {
 // dense reports whether the bitmaps average at least minPerBlock pairs.
 func (s *PairSet) dense() bool { return s.n >= s.used*minPerBlock }
 
-// blocksOf converts a 1/fraction sample of the set to blocks.
+// blocksOf returns a copy of the set in the bitmap representation. The copy is a sample that holds
+// one in every fraction bitmaps.
 func (s *PairSet) blocksOf(fraction uint32) *PairSet {
 	b := &PairSet{blocks: make([]pairBlock, 64), mask: 63, fixed: true}
 	for i, g := range s.groups {

@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// TestPairSetShapes inserts clustered words, sparse words and both in sequence.
+// TestPairSetShapes checks that a PairSet chooses the right representation for clustered values,
+// for sparse values, and when the input changes from one to the other.
 func TestPairSetShapes(t *testing.T) {
 	r := rand.New(rand.NewPCG(31, 32))
 	f := func(name string, blocked bool, words ...func() uint64) {
@@ -64,7 +65,8 @@ func BenchmarkPairSet(b *testing.B) {
 	}
 }
 
-// TestPairSetMergeDoesNotCluster checks the longest probe sequence just before the target grows.
+// TestPairSetMergeDoesNotCluster checks that merging one set into another does not create long
+// probe sequences. It measures them when the target is fullest, just before it would grow.
 func TestPairSetMergeDoesNotCluster(t *testing.T) {
 	const slots = 1 << 17
 	var from, into PairSet

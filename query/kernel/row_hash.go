@@ -109,7 +109,8 @@ func hashValue(v *column.Vector, i int) uint64 {
 	return maphash.Bytes(rowSeed, AppendKey(buf[:0], v, i))
 }
 
-// hashNumeric reduces a numeric that is not NULL to a word that ignores trailing zeros.
+// hashNumeric hashes a non-NULL numeric. It ignores trailing fractional zeros, so that 1.0 and 1.00
+// have the same hash.
 func hashNumeric(v *column.Vector, i int) uint64 {
 	if d := &v.Decimals[i]; d.Scale == 0 && d.Coef.Hi == 0 {
 		return d.Coef.Lo
@@ -131,7 +132,7 @@ func SameKey(a *column.Vector, i int, b *column.Vector, j int) bool {
 	return sameKey(a.Kind(), a, i, b, j)
 }
 
-// sameKey is SameKey for a caller that has computed the kind once for many rows.
+// sameKey is like SameKey, but takes the vectors' kind so that a loop can compute it once.
 func sameKey(kind schema.Kind, a *column.Vector, i int, b *column.Vector, j int) bool {
 	if a.Const {
 		i = 0

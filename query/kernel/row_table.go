@@ -170,11 +170,12 @@ func growExactly[T any](array []T, n int) []T {
 	return grown[:len(array)]
 }
 
-// minPrefetchSlots is the size from which the slots no longer fit in the L2 cache.
+// minPrefetchSlots is the table size at which prefetching starts, because the slots no longer fit
+// in the L2 cache.
 const minPrefetchSlots = 1 << 17
 
-// prefetch loads the home slots of hashes. Unlike a probe loop, it has no unpredictable branches, so
-// its cache misses overlap.
+// prefetch loads the first slot of each hash's probe sequence into the CPU cache. Unlike a probe
+// loop, it has no unpredictable branches, so its cache misses overlap.
 func (t *RowTable) prefetch(hashes []uint64) {
 	if len(t.slots) < minPrefetchSlots {
 		return

@@ -14,7 +14,7 @@ var level struct {
 	matchInts, matchFloats, matchIDs, matchSet, selectID simd.Level
 }
 
-// Wide reports whether ranges of ids are compared by vector instructions.
+// Wide reports whether MatchIDRange uses SIMD instructions.
 func Wide() bool { return level.matchIDs != simd.Plain }
 
 func init() {

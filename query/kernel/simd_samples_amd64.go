@@ -15,8 +15,8 @@ type sampleData struct {
 	i32         []int32
 	i64, out64  []int64
 	f64         []float64
-	half, words column.Bitmap // half of the bits are set
-	codes       []uint32      // below 30
+	half, words column.Bitmap // half is a random input bitmap; words is for output
+	codes       []uint32      // dictionary IDs in [0, 30)
 	out, ids    []uint32
 	table       []uint32
 	values      column.Vector // dictionary for codes

@@ -8,7 +8,7 @@ import (
 // line.
 type SumCount struct{ Sum, Count int64 }
 
-// FloatSumCount is SumCount for floats.
+// FloatSumCount holds a group's floating-point sum and row count.
 type FloatSumCount struct {
 	Sum   float64
 	Count int64
@@ -89,7 +89,7 @@ func sumInt64Except(v []int64, nulls column.Bitmap) (sum column.Int128, n int) {
 	return sum, n
 }
 
-// CountGroups counts each row in its group.
+// CountGroups increments n[g] for each group number g in groups.
 func CountGroups(n []int64, groups []uint32) {
 	for _, g := range groups {
 		n[g]++
@@ -161,7 +161,8 @@ func minMax[T int32 | int64](v []T) (lo, hi T) {
 // Magnitude returns an upper bound on the absolute values, within about a factor of two.
 var Magnitude = magnitude
 
-// magnitude ORs the values together, using -x-1 for negative x.
+// magnitude is the scalar implementation of Magnitude. It ORs the values together, using -x-1 for
+// negative x, which is cheaper than finding the maximum.
 func magnitude(v []int64) uint64 {
 	var a, b uint64
 	for ; len(v) >= 2; v = v[2:] {

@@ -15,7 +15,7 @@ func total4(v archsimd.Int64x4) int64 {
 	return lanes[0] + lanes[1] + lanes[2] + lanes[3]
 }
 
-// widen4 returns four of the values as 64-bit numbers.
+// widen4 loads the first four values of v and sign-extends them to 64 bits.
 func widen4(v []int32) archsimd.Int64x4 {
 	return archsimd.LoadInt32x4((*[4]int32)(v)).ExtendToInt64()
 }

@@ -56,7 +56,8 @@ func addTableAVX512(dst, ids, table []uint32) int {
 	return n
 }
 
-// gather64AVX512 is setTableAVX512 for 64-bit elements.
+// gather64AVX512 sets dst[i] to table[ids[i]], holding the table in registers. It returns the
+// number of rows processed, which is 0 if the table is too large or there are too few rows.
 func gather64AVX512(dst []uint64, ids []uint32, table []uint64) int {
 	if len(table) > smallTable64 || len(ids) < smallTableRows {
 		return 0

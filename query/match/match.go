@@ -74,7 +74,8 @@ func (c *Condition) Docs(ctx context.Context, seg segment.Segment) (*roaring.Bit
 	return out, err
 }
 
-// docIDSegment wraps a segment so that _seq equals the document ID.
+// docIDSegment wraps a segment so that the system column _seq (the row's sequence number) returns
+// the row's document ID.
 type docIDSegment struct {
 	segment.Segment
 	meta segment.Metadata

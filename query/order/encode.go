@@ -149,10 +149,12 @@ func yieldAtRow(i int) {
 	}
 }
 
-// maxCacheBits keeps the cache of internStrings within the L2 cache.
+// maxCacheBits is log2 of the maximum number of entries in the lookup cache of internStrings. It is
+// chosen so that the entries fit in the CPU's L2 cache.
 const maxCacheBits = 13
 
-// internStrings looks up strings of up to 16 bytes in a direct-mapped cache before the table.
+// internStrings sets dst[i] to the ID of string i in table, inserting new strings. Strings of up to
+// 16 bytes are first looked up in a faster direct-mapped cache.
 func internStrings(dst []uint64, v *column.Vector, table *kernel.KeyTable) {
 	cacheBits := min(bits.Len(uint(len(dst)/16)), maxCacheBits)
 	cache := make([]struct {

@@ -23,7 +23,7 @@ type Order struct {
 	Rows  []uint32
 	n     int
 	words []word
-	ends  []bitPosition // where each key ends
+	ends  []bitPosition // end of each sort key's bits in words
 }
 
 // word holds 64 bits of packed keys per row, with the first key in the highest bits.
@@ -32,7 +32,8 @@ type word struct {
 	bits int
 }
 
-// bitPosition identifies a word and a count of its leading used bits.
+// bitPosition is a position within a row's packed sort keys: an index into Order.words, and the
+// number of bits of that word that precede the position.
 type bitPosition struct{ word, bits int }
 
 // BytesPerRow estimates the memory that Sort allocates per row.
@@ -96,7 +97,7 @@ func Numbers(n int, keys []Key, most int) (ids []uint32, count int, ok bool) {
 	return ids, count, true
 }
 
-// Row returns the row at a position of the order.
+// Row returns the index of the input row that is at position i in sorted order.
 func (o *Order) Row(i uint32) uint32 {
 	if o.Rows == nil {
 		return i

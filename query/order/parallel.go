@@ -20,8 +20,8 @@ func workersFor(n int) int {
 	return resource.Cores()
 }
 
-// sortInParallel is sortRows on up to the given number of goroutines. It distributes the items by
-// leading digits until no bucket dominates, and then sorts the buckets independently.
+// sortInParallel is like sortRows, but uses the given number of goroutines. It radix-partitions the
+// items until no bucket exceeds one worker's share, and then sorts the buckets independently.
 func (s *radixSorter) sortInParallel(items []item, words []word, workers int) {
 	loadWord(items, words[0])
 	tasks := s.split(nil, sortTask{items, words}, len(items)/workers)

@@ -39,7 +39,7 @@ func TestSortStopsAtFailedCheck(t *testing.T) {
 	for r := rand.New(rand.NewPCG(1, 2)); len(v.Int64s) < n; {
 		v.Int64s = append(v.Int64s, r.Int64())
 	}
-	// The first check precedes the distribution of the rows, and the 50th follows it.
+	// Cancel the sort before the first radix partitioning pass (check 1) and after it (check 50).
 	for _, failAt := range []int64{1, 50} {
 		var calls atomic.Int64
 		_, err := SortChecked(n, []Key{{Vec: v}}, func() error {

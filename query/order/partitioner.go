@@ -195,7 +195,7 @@ type pairTable struct{ slots []pairSlot }
 type pairSlot struct {
 	code   uint64
 	id     uint32
-	number uint32 // from 1; 0 marks an empty slot
+	number uint32 // the pair's dense ID + 1, or 0 for an empty slot
 }
 
 // initialSlots keeps the load factor low for typical inputs, which avoids branch mispredictions.

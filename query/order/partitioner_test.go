@@ -47,7 +47,8 @@ func placements(p Partitioned, n int) [][3]uint32 {
 	return out
 }
 
-// Strings of all cached lengths that differ in a single byte must get different IDs.
+// Strings that differ in a single byte must get different IDs, at every length that the lookup
+// cache of internStrings handles.
 func TestInternSimilarStrings(t *testing.T) {
 	v := column.New(schema.Text, 0)
 	for length := range 20 {

@@ -16,7 +16,8 @@ const (
 	yieldAfterItems, yieldEveryItems = 1 << 19, 1 << 14
 )
 
-// item is a row with the word by which it is being sorted.
+// item is an element of the radix sort: a row index and the 64-bit part of the row's key that is
+// currently being sorted.
 type item struct {
 	val uint64
 	row uint32
@@ -134,7 +135,8 @@ func (s *radixSorter) distribute(items []item, shift uint, ends []uint32) {
 		}
 		s.yield(len(step))
 	}
-	for from := 0; from < len(items); from += yieldEveryItems { // one large copy cannot be preempted
+	for from := 0; from < len(items); from += yieldEveryItems {
+		// Copy in chunks, because the Go runtime cannot preempt one large copy.
 		s.yield(copy(items[from:min(from+yieldEveryItems, len(items))], spare[from:]))
 	}
 }

@@ -45,7 +45,8 @@ type ranker struct {
 	ranks  []uint32 // indexed by entry number
 }
 
-// keyRange is a range of entries that share their first depth bytes, sorted by their next word.
+// keyRange is a range of strings that share their first depth bytes and are sorted by the next
+// shortText bytes.
 type keyRange struct {
 	items []item
 	depth int

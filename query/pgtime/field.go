@@ -64,7 +64,7 @@ func ClockField(f Field, us int64) (int64, uint8) {
 	case FieldHour:
 		return us / MicrosPerHour, 0
 	}
-	return us, 6 // epoch
+	return us, 6 // FieldEpoch: seconds since midnight
 }
 
 // TimestampField returns a field of a local timestamp as a value and its decimal scale. offset is

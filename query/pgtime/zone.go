@@ -42,7 +42,7 @@ var rareAbbreviations = strings.Fields(`
 	WETDST WFT WGST WGT XJT YAKST YAKT YAPT YEKST YEKT`)
 
 // UnsupportedAbbreviation returns an error with SQLSTATE 0A000 if name is a time zone abbreviation
-// that only PostgreSQL knows, and nil otherwise.
+// that PostgreSQL accepts but Alluvium does not implement. Otherwise it returns nil.
 func UnsupportedAbbreviation(name string) error {
 	if name = strings.ToUpper(name); slices.Contains(rareAbbreviations, name) {
 		return sqlerr.Unsupported("the time zone abbreviation " + name).WithHint("Use a UTC offset or a zone name such as America/Caracas.")

@@ -89,9 +89,9 @@ type castContext uint8
 
 const (
 	castNone     castContext = iota
-	castExplicit             // only by CAST
-	castAssign               // also by storing into a column
-	castImplicit             // also implicitly in expressions
+	castExplicit             // only with an explicit CAST
+	castAssign               // with CAST, or on assignment to a column
+	castImplicit             // in any expression, without CAST
 )
 
 // NumericRank orders the numeric types by PostgreSQL's implicit casts. It returns 0 for other types.

@@ -70,7 +70,8 @@ func FitDecimal(d column.Decimal, t schema.Type) (column.Value, error) {
 	return column.Value{}, errFieldOverflow(t)
 }
 
-// FitNumeric is FitDecimal for arbitrary precision.
+// FitNumeric rounds an arbitrary-precision number to the scale of t, and returns an error if the
+// result exceeds the precision of t.
 func FitNumeric(n column.Numeric, t schema.Type) (column.Value, error) {
 	switch {
 	case n.Infinity != 0 && t.Precision > 0:

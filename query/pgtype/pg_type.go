@@ -30,8 +30,8 @@ type PGType struct {
 	Align     string
 	Storage   string
 	Collation uint32
-	// Funcs are its input, output, receive, send, modifier-in, modifier-out and
-	// subscript functions.
+	// Funcs are the type's input, output, receive, send, typmod input, typmod output and subscript
+	// functions.
 	Funcs [7]SupportFunc
 }
 

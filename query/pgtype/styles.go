@@ -11,8 +11,9 @@ type Styles struct {
 	Date     DateStyle
 	Order    DateOrder
 	Interval IntervalStyle
-	// Rounded is max(1 - extra_float_digits, 0). Zero selects the shortest text that round-trips;
-	// otherwise floats have Rounded-1 digits fewer than their guaranteed precision.
+	// Rounded encodes the extra_float_digits setting as max(1 - extra_float_digits, 0). Zero
+	// selects the shortest text that round-trips. Otherwise floats are printed with Rounded-1 fewer
+	// significant digits than 15 (float8) or 6 (float4).
 	Rounded uint8
 	// EscapedBytea is true for bytea_output = escape.
 	EscapedBytea bool

@@ -2,8 +2,9 @@ package plan
 
 import "github.com/alluviumdb/alluvium/internal/column"
 
-// SetParams sets the direct arguments of the aggregate. While an argument is not constant yet, Spec
-// holds a NULL of its type, because the result type depends on it.
+// SetParams sets the direct arguments of the aggregate, such as the fraction of percentile_cont. An
+// argument that is not constant yet, such as $1, is stored in Spec as a typed NULL, because the
+// aggregate's result type depends on the argument's type.
 func (c *AggCall) SetParams(params []Expr) error {
 	vals, known := constValues(params)
 	if known {
@@ -49,7 +50,7 @@ func PartialAggs(n Node, others []AggCall) []AggCall {
 // may be returned, because the operators above still filter, sort and limit. Expressions refer to
 // the output of the MergeAgg.
 type GroupPushdown struct {
-	// Having, if set, is true for every needed group.
+	// Having, if set, is a predicate on groups. Groups that fail it may be dropped.
 	Having Expr
 	// Limit, if not negative, is the number of groups needed: the first by OrderBy, or any if
 	// OrderBy is empty.

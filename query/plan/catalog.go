@@ -73,8 +73,9 @@ type Virtual struct {
 	// Find, if set, returns a superset of the rows whose column col has one of the keys, or nil if
 	// it cannot look them up. need is as for Scan.
 	Find func(ctx *fn.Context, need []int, col int, keys *column.Vector) (*column.Batch, error)
-	// Keys returns all string keys of a column, so that a predicate can select among them, or nil.
-	// It is set together with Find.
+	// Keys returns all string values by which Find can look up rows in column col, or nil. The
+	// caller can evaluate a predicate on these values and pass the matches to Find. Keys is set
+	// together with Find.
 	Keys func(col int) *column.Vector
 	// Finds reports whether Find supports a column. It is set together with Find.
 	Finds func(col int) bool
@@ -99,7 +100,7 @@ type Relation struct {
 	Columns []KnownColumn
 	// Name, if set, overrides the name of Table as the column qualifier.
 	Name string
-	// Of is set if Virtual supplies the rows of a table. It is that table's definition, and Virtual
+	// Of is set if Virtual stands in for a stored table. It is that table's definition, and Virtual
 	// has the same column order.
 	Of *schema.Table
 	// ReadErr, if set, is the error that any read of the relation currently fails with.

@@ -37,7 +37,8 @@ func (n *Redistribute) Inputs() []Node {
 	return []Node{n.Input}
 }
 
-// Ports returns the inputs of the stage rooted at n, in port order.
+// Ports returns the Redistribute nodes that feed the stage rooted at n, ordered by their Port
+// field. A stage is the part of a plan between two shuffles.
 func Ports(n Node) []*Redistribute {
 	if r, ok := n.(*Redistribute); ok {
 		return []*Redistribute{r}
@@ -49,8 +50,8 @@ func Ports(n Node) []*Redistribute {
 	return out
 }
 
-// Operators lists the operators of the stage rooted at n, including its ports, in preorder. Broker
-// and server rely on getting the same order.
+// Operators lists the operators of the stage rooted at n in preorder, down to and including the
+// Redistribute nodes that feed it. Broker and server rely on getting the same order.
 func Operators(n Node) []Node {
 	out := []Node{n}
 	if _, ok := n.(*Redistribute); ok {
@@ -95,7 +96,8 @@ func (l *Leaf) ColumnOf(e Expr) *LeafCol {
 	return nil
 }
 
-// ownColumn is like ColumnOf for an expression over Cols. It returns an index, or -1.
+// ownColumn traces e, an expression over l.Cols, to a column of the scanned table, as ColumnOf
+// does. It returns the column's index in l.Cols, or -1.
 func (l *Leaf) ownColumn(e Expr) int {
 	c, ok := e.(*ColRef)
 	if !ok {
@@ -110,7 +112,8 @@ func (l *Leaf) ownColumn(e Expr) int {
 	}
 	j := &l.Joins[col.Join-1]
 	if j.Kind != JoinInner {
-		return -1 // unmatched rows are NULL-extended
+		// The two key columns differ in unmatched rows, where the build side is NULL.
+		return -1
 	}
 	for i, k := range j.Keys {
 		own, ok := k.(*ColRef)

@@ -106,12 +106,13 @@ type Let struct {
 	Value, Body Expr
 }
 
-// Variable is the value of the enclosing Let that has the same pointer as its Var.
+// Variable refers to the value that an enclosing Let has computed. It is matched to Let.Var by
+// pointer identity.
 type Variable struct{ Typ schema.Type }
 
-// OuterRef is column Index of the row of the enclosing query Depth levels up
-// (1 = the next one). It occurs only inside the plan of a Subquery or a
-// lateral join.
+// OuterRef is a correlated reference to column Index of an enclosing query. Depth is 1 for the
+// immediately enclosing query, 2 for its parent, and so on. An OuterRef occurs only inside the plan
+// of a Subquery or a lateral join.
 type OuterRef struct {
 	Depth int
 	Index int
@@ -136,8 +137,8 @@ type Subquery struct {
 	Plan Node
 	// Correlated is true if Plan has outer references and must run once per row.
 	Correlated bool
-	Arg        Expr     // SubqueryAny, SubqueryAll
-	Op         *fn.Func // boolean comparison of (Arg, column 0)
+	Arg        Expr     // left operand of ANY or ALL
+	Op         *fn.Func // compares Arg with the first column of Plan
 	Typ        schema.Type
 }
 
@@ -146,8 +147,8 @@ type AggCall struct {
 	Spec   *agg.Spec
 	Args   []Expr
 	Filter Expr // FILTER (WHERE …), nil for none
-	// Params holds the constant arguments while some are still unknown. It is nil once they have
-	// been bound into Spec.
+	// Params holds the direct arguments, such as a percentile, as long as one of them is not
+	// constant yet. It is nil once their values have been stored in Spec.
 	Params []Expr
 	// OrderBy orders the input within the aggregate (array_agg, string_agg);
 	// then the aggregation runs at the broker.

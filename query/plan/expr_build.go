@@ -33,7 +33,7 @@ func Conjuncts(e Expr) []Expr {
 	return []Expr{e}
 }
 
-// Conjoin is the AND of a list, nil for an empty one.
+// Conjoin returns the AND of the expressions in list, or nil if the list is empty.
 func Conjoin(list []Expr) Expr {
 	switch len(list) {
 	case 0:

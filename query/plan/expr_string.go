@@ -92,7 +92,8 @@ func QuoteName(name string, index int) string {
 	return name
 }
 
-// literalString prints a constant; numbers and booleans bare, others with their type.
+// literalString formats a constant. Numbers and booleans are unquoted, and other values have the
+// form 'text'::type.
 func literalString(v column.Value) string {
 	if v.Null {
 		return "NULL"
@@ -134,7 +135,8 @@ func printCall(b *strings.Builder, e *Call) {
 	b.WriteByte(')')
 }
 
-// printSyntax prints the functions that stand for syntax: slices, rows and VARIADIC.
+// printSyntax prints a call that represents special SQL syntax: an array slice, a ROW constructor
+// or a VARIADIC call. It returns false for other calls.
 func printSyntax(b *strings.Builder, e *Call) bool {
 	of, variadic := strings.CutPrefix(e.Fn.Name, VariadicPrefix)
 	switch {

@@ -13,19 +13,20 @@ import (
 type Fragment struct {
 	// Version is the wire version of the fragment and its response. Zero means the newest.
 	Version uint32
-	// Leaf is decoded with a Table that has only ID, Version, Name and Type,
-	// and without names of output columns: a server knows its tables by id.
+	// Leaf is the table scan to execute. After decoding, its Table has only ID, Version, Name and
+	// Type, because the server looks up the definition by ID. Output column names are not sent
+	// either.
 	Leaf     *Leaf
 	Segments []string
-	// Consuming lists the Segments that were consuming at routing time. If one has been sealed
-	// since, the server also reads its successors, so that a stale broker misses no rows. Since
-	// version 3.
+	// Consuming lists the Segments that were still ingesting from the stream when the broker routed
+	// the query. If one has been sealed since, the server also reads its successors, so that a
+	// broker with stale routing misses no rows. Added in wire version 3.
 	Consuming []string
-	// Seen holds the broker's read watermarks of replicated partitions. A replica that lags waits
-	// until it reaches them, which keeps reads monotonic. The response reports the new watermarks.
-	// Since version 4.
+	// Seen holds, for each replicated partition, the highest sequence number that the broker's
+	// queries have read up to. A lagging replica waits until it reaches these watermarks, which
+	// keeps reads monotonic. The response reports the new watermarks. Added in wire version 4.
 	Seen []SnapshotMark
-	// NowMicros is the statement's time, µs UTC.
+	// NowMicros is the statement's value of now(), in Unix microseconds.
 	NowMicros int64
 	Zone      string // the session's TimeZone
 	Dialect   fn.Dialect
@@ -40,16 +41,18 @@ type Fragment struct {
 	TimeoutMicros int64
 	// Snapshot limits the visible rows per partition. Partitions without a mark are fully visible.
 	Snapshot []SnapshotMark
-	// Stage, if set, replaces Leaf. Send, if set, directs the output to other servers instead of
-	// the broker. Since version 6.
+	// Stage, if set, is executed instead of Leaf. Send, if set, directs the output to other servers
+	// instead of the broker. Both were added in wire version 6.
 	Stage *Stage
 	Send  *Send
-	// Inputs, if set, lists the build sides that other servers send. Since version 7.
+	// Inputs, if set, lists the join build sides that other servers send to this fragment. Added in
+	// wire version 7.
 	Inputs *Inputs
 	// Pushdown is set if the fragment reads every segment of an aggregating leaf. The server then
 	// finalizes the groups, applies Pushdown, and returns FinishedColumns.
 	Pushdown *GroupPushdown
-	// Codes is Leaf.Codes if the fragment reads every segment. It is not part of the wire format.
+	// Codes requests dictionary codes instead of strings. It is copied from Leaf.Codes only if this
+	// fragment reads every segment of the leaf, and is not part of the wire format.
 	Codes *KeyCodes
 	// Sides holds the encoded build sides of the leaf's joins, if they came from another process.
 	// It is sent separately from the encoded fragment.

@@ -23,7 +23,7 @@ type Guard interface {
 
 // Use describes a reference to a relation.
 type Use struct {
-	// Name is the name in the statement's tree.
+	// Name is the relation's name in the parse tree.
 	Name *pg.RangeVar
 	// View is the OID of the view that contains the reference, or 0.
 	View uint32
@@ -42,8 +42,9 @@ type SideEffect struct {
 type Restriction struct {
 	// Replacement, if set, replaces the relation.
 	Replacement *Relation
-	// Column reports whether the column with an ID, 0 for pseudocolumns, may be referenced. Nil
-	// allows all. Denied is the error for a forbidden column.
+	// Column reports whether the statement may reference the column with the given ID, which is 0
+	// for pseudocolumns. A nil function allows all columns. Denied is the error for a forbidden
+	// column.
 	Column func(id uint32) bool
 	Denied error
 	// Rows holds the policies. A row must satisfy at least one rule of every list.
@@ -61,12 +62,13 @@ type RowRule struct {
 	Catalog Catalog
 	// Reads maps the IDs of the columns that the rule may reference to their names.
 	Reads map[uint32]string
-	// Own is true if the requesting user wrote the rule. Like the statement, it must not raise
-	// errors for rows that other rules hide.
+	// Own is true if the requesting user wrote the rule. Such a rule is as untrusted as the
+	// statement: it must not raise errors for rows that other rules hide, because an error could
+	// leak their values.
 	Own bool
 }
 
-// OwnLocation is the source position of a generated column reference whose value the client never
-// sees. It needs no privilege and is not masked. UPDATE uses it to copy the columns that it does
-// not set.
+// OwnLocation is a special source position that marks a generated column reference whose value the
+// client never sees. Such a reference needs no privilege and is not masked. UPDATE uses it to copy
+// the columns that it does not set.
 const OwnLocation = -2

@@ -81,8 +81,8 @@ func Intrinsic(name string, args []schema.Type, d fn.Dialect) *fn.Func {
 	return quantifiedFunc(name, f, args, all, false)
 }
 
-// subscriptFunc is array[i]: NULL outside the bounds. int2vector and oidvector
-// begin at 0, other arrays at 1.
+// subscriptFunc returns the function that implements array[i]. An index out of bounds yields NULL.
+// Indexes start at 0 for int2vector and oidvector, and at 1 for other arrays.
 func subscriptFunc(array schema.Type) *fn.Func {
 	base := int32(1)
 	if array.ID == schema.TypeInt2Vector || array.ID == schema.TypeOIDVector {
@@ -127,8 +127,9 @@ func sliceFunc(array schema.Type) *fn.Func {
 	}
 }
 
-// quantifiedFunc is x op ANY (array) or x op ALL (array) for the operator f. With swap, the array
-// is the first argument and its elements are the left operands.
+// quantifiedFunc returns the function that implements x op ANY (array) or x op ALL (array), where f
+// is the operator. If swap is true, the array is the first argument and its elements are the left
+// operands.
 func quantifiedFunc(name string, f *fn.Func, args []schema.Type, all, swap bool) *fn.Func {
 	return &fn.Func{
 		Name: name, Args: args, Ret: schema.Bool, NullCall: true,

@@ -56,7 +56,8 @@ func betweenFunc(args []schema.Type) *fn.Func {
 	}
 }
 
-// anyBetween returns NULL if no element matches and some element is NULL.
+// anyBetween reports, as a SQL boolean, whether any array element is in [lo, hi]. The result is
+// NULL if an argument is NULL, or if no element matches and some element is NULL.
 func anyBetween(array, lo, hi column.Value) column.Value {
 	if array.Null || lo.Null || hi.Null {
 		return column.NullValue(schema.Bool)

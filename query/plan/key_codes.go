@@ -21,6 +21,6 @@ type KeyCodes struct {
 // KeyDict maps codes to strings. It is read-only and does not reference the memory of segments.
 type KeyDict struct {
 	Values *column.Vector
-	// Rows holds the row of Values for each code. It is nil if the codes are the rows.
+	// Rows maps each code to a row of Values. It is nil if the codes index Values directly.
 	Rows []uint32
 }

@@ -56,7 +56,8 @@ func (c *comparer) with(op string, x int64) Expr {
 	return &Call{Fn: f, Args: args, Typ: schema.Bool}
 }
 
-// OverLeaf rewrites an expression over a leaf's output to one over its columns.
+// OverLeaf rewrites an expression over a leaf's output into an expression over leaf.Cols, by
+// inlining the Output expressions.
 func OverLeaf(leaf *Leaf, e Expr) Expr {
 	return Rewrite(e, func(x Expr) Expr {
 		if c, ok := x.(*ColRef); ok {
@@ -66,8 +67,8 @@ func OverLeaf(leaf *Leaf, e Expr) Expr {
 	})
 }
 
-// IsPlainScan reports whether an operator is a leaf that returns plain rows, so
-// that more work can be moved into it.
+// IsPlainScan reports whether n is a Leaf without aggregation, ORDER BY or LIMIT, so that more
+// operators can be pushed down into it.
 func IsPlainScan(n Node) bool {
 	l, ok := n.(*Leaf)
 	return ok && !l.Aggregate && l.Limit < 0 && len(l.OrderBy) == 0
@@ -122,8 +123,8 @@ func UnionLeaves(n Node, rules optrule.Config) []*Leaf {
 	return out
 }
 
-// FinishedColumns describes the finished groups of a leaf: its group columns,
-// then one result per aggregation.
+// FinishedColumns returns the output columns of an aggregating leaf after final aggregation: the
+// group keys, followed by the result of each aggregate.
 func FinishedColumns(l *Leaf) []LeafCol {
 	var out []LeafCol
 	for _, e := range l.GroupBy {

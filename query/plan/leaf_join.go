@@ -22,16 +22,16 @@ type LeafJoin struct {
 	BuildKeys []int
 	// Residual is an additional join predicate, or nil.
 	Residual Expr
-	// NullAware makes JoinAnti mean NOT IN: a NULL on either side keeps a row out,
-	// unless Build has no rows.
+	// NullAware gives JoinAnti the semantics of NOT IN: a NULL key on either side rejects the probe
+	// row, unless the build side is empty.
 	NullAware bool
 	// SwapRows, if not 0, is a threshold for the actual row count of Build. Reaching it means that
 	// the build side was underestimated, and that the join would be cheaper with its sides swapped.
 	SwapRows float64
 	// Table is the hash table, once Build has run.
 	Table *join.Table
-	// From, if set, replaces Table: the servers that run this leaf send the build rows directly to
-	// the probing servers.
+	// From, if set, is used instead of Table. It is the leaf that produces the build rows, and the
+	// servers that run From send those rows directly to the probing servers.
 	From *Leaf
 }
 

@@ -33,7 +33,8 @@ func TestTimeRangeIsSound(t *testing.T) {
 	}
 }
 
-// TestSplitByRanges checks the filters of the two leaves.
+// TestSplitByRanges checks that one resulting leaf reads the keys outside the ranges and the other
+// the keys inside, and that both keep the original filter.
 func TestSplitByRanges(t *testing.T) {
 	c, s := plantest.TPCH()
 	q, err := plantest.PrepareSQL(t, "select l_orderkey, sum(l_quantity) from lineitem where l_tax > 0 group by l_orderkey", plan.Options{Catalog: c, Statistics: s})

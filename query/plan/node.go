@@ -2,6 +2,12 @@
 // brokers send to servers, and the Catalog, Statistics and Options from which plans are built. It
 // also has the only code that enumerates the children of operators and expressions.
 //
+// Terms:
+//   - A leaf is a table scan, together with the filters, joins and partial aggregation that are
+//     pushed down to the servers.
+//   - A stage is the part of a plan between two shuffles, and its ports are its inputs.
+//   - An intrinsic is a function that implements SQL syntax, such as an array subscript.
+//
 // The planning passes are in the subdirectories, and query/compiler runs them in order. query/rel
 // and query/exec execute plans. See DESIGN.md.
 package plan
@@ -29,14 +35,15 @@ type Node interface {
 	Inputs() []Node
 }
 
-// LeafCol is an input column of a leaf: a column of the table by stable id.
-// ID 0 with a Pseudo name is a pseudo column (_seq, _partition, _segment, …).
+// LeafCol is an input column of a leaf. ID is the stable ID of a table column. For a pseudocolumn,
+// such as _seq, _partition or _segment, ID is 0 and Pseudo holds the name.
 type LeafCol struct {
 	ID     uint32
 	Name   string
 	Type   schema.Type
 	Pseudo string
-	// Join, if not 0, makes this column BuildCol of Leaf.Joins[Join-1].Build. ID is then 0.
+	// Join, if not 0, means that the column comes from a join instead of the table: it is column
+	// number BuildCol of Leaf.Joins[Join-1].Build. ID is then 0.
 	Join     uint32
 	BuildCol uint32
 }
@@ -53,12 +60,12 @@ type LeafCol struct {
 // the rewrites.
 type Leaf struct {
 	Table *schema.Table
-	// Temporal selects the states of a temporal table. It is nil for other tables.
+	// Temporal selects which row versions of a temporal table to read. It is nil for other tables.
 	Temporal *Temporal
 	// Sample is the TABLESAMPLE clause, or nil.
 	Sample *Sample
 	Cols   []LeafCol
-	Filter Expr // nil: all rows; over the table's own columns
+	Filter Expr // may be nil; must not reference joined columns
 	// Joins apply to the rows that pass Filter. After then filters the joined rows, and may
 	// reference all columns.
 	Joins     []LeafJoin
@@ -66,8 +73,9 @@ type Leaf struct {
 	Aggregate bool
 	Output    []Expr
 	OrderBy   []SortKey
-	Limit     int64 // -1: no limit; includes OFFSET
-	// First, if set, allows a leaf without Limit to return only the top rows of each partition.
+	Limit     int64 // LIMIT plus OFFSET, or -1 for no limit
+	// First, if set, allows a leaf without Limit to return only the top rows of each window
+	// partition.
 	First   *PartitionTopN
 	GroupBy []Expr
 	Aggs    []AggCall
@@ -102,13 +110,13 @@ func (l *Leaf) Planned() *Leaf {
 	return l
 }
 
-// MergeAgg merges the partial groups of a Leaf (or of anything with that
-// output) and finishes them: group columns, then one column per aggregation.
-// Without group columns it returns exactly one row.
+// MergeAgg is the final aggregation. It merges the partial groups of a Leaf, or of another operator
+// with the same output, and returns the group columns followed by one column per aggregate. Without
+// group columns it returns exactly one row.
 //
-// GroupingSets, when not nil, lists the indexes of the group columns of each
-// set: the partial groups, which are by all of the columns, are merged for each
-// of them. NumberSets adds a last column with the number of the row's set.
+// GroupingSets, if not nil, lists the indexes of the group columns of each set. The input is
+// grouped by all columns and is merged once per set. NumberSets appends a column with the number of
+// the row's grouping set.
 type MergeAgg struct {
 	Input  Node
 	Groups int // number of leading group columns
@@ -122,9 +130,9 @@ type MergeAgg struct {
 	Out      []OutCol
 }
 
-// Aggregate aggregates rows at the broker: group columns, then results.
-// GroupingSets, when not nil, lists the indexes into GroupBy of each set;
-// NumberSets adds a last column with the number of the row's set.
+// Aggregate groups its input rows and returns the group columns followed by the aggregate results.
+// GroupingSets, if not nil, lists the indexes into GroupBy of each set. NumberSets appends a column
+// with the number of the row's grouping set.
 type Aggregate struct {
 	Input        Node
 	GroupBy      []Expr
@@ -265,8 +273,8 @@ type FunctionScan struct {
 	Out        []OutCol
 }
 
-// CTE is a common table expression, computed once. A recursive one is
-// Base UNION [ALL] Step, where Step reads it by a CTEScan.
+// CTE is a common table expression that is computed once. A recursive CTE has the form Base UNION
+// [ALL] Step, where Step reads the previous iteration through a CTEScan.
 type CTE struct {
 	Name      string
 	Plan      Node // the plan of a non-recursive CTE
@@ -278,7 +286,8 @@ type CTE struct {
 	// row.
 	Correlated bool
 	Out        []OutCol
-	// Original is the CTE as it was planned, which copies inherit. Nil means the CTE itself.
+	// Original points to the CTE that the planner created, if this CTE is a copy. Otherwise it is
+	// nil.
 	Original *CTE
 }
 
@@ -312,7 +321,7 @@ type Sample struct {
 	Seed uint64
 }
 
-// String is the sample as EXPLAIN shows it.
+// String formats the clause for EXPLAIN.
 func (s *Sample) String() string {
 	method := "bernoulli"
 	if s.Blocks {

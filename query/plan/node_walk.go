@@ -16,9 +16,9 @@ func EachExpr(n Node, f func(Expr)) { eachExprSlot(n, func(e *Expr) { f(*e) }) }
 // ReplaceExprs replaces each non-nil expression e of an operator with f(e), in place.
 func ReplaceExprs(n Node, f func(Expr) Expr) { eachExprSlot(n, func(e *Expr) { *e = f(*e) }) }
 
-// eachExprSlot is the only list of the expression fields of operators. It omits the pushdown hints
-// and MergeAgg.Aggs, which are derived from other operators. Of a FunctionScan, it visits only the
-// arguments.
+// eachExprSlot calls f with a pointer to each non-nil expression field of an operator. It is the
+// only place that lists these fields. It omits the pushdown hints and MergeAgg.Aggs, which are
+// derived from other operators. For a FunctionScan, it visits only the call's arguments.
 func eachExprSlot(n Node, f func(*Expr)) {
 	one := func(e *Expr) {
 		if *e != nil {

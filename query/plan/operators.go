@@ -39,7 +39,8 @@ func SameOrder(a, b schema.Type) bool {
 	return ca != 0 && ca == cb && a.Kind() == b.Kind() && (a.Kind() != schema.KindInt64 || a.Scale == b.Scale)
 }
 
-// OrderClass groups types that are ordered alike; 0 is none.
+// OrderClass returns an ID that is the same for all types with the same sort order, such as text
+// and varchar. It returns 0 if t cannot be compared by its stored values.
 func OrderClass(t schema.Type) schema.TypeID {
 	if t.List {
 		return 0
@@ -69,8 +70,8 @@ var NegatedOperators = map[string]string{
 // CommutedOperators maps each comparison to the operator for swapped operands. It is read-only.
 var CommutedOperators = map[string]string{"=": "=", "<>": "<>", "<": ">", "<=": ">=", ">": "<", ">=": "<="}
 
-// Hashable reports whether equality of a type is equality of its stored form,
-// so that = can be a join key.
+// Hashable reports whether l = r can be a hash join key, that is, whether equality can be decided
+// from the stored values without a cast.
 func Hashable(l, r schema.Type) bool { return SameOrder(l, r) }
 
 // IsText reports whether t is a string type without modifiers. Such types need no cast between

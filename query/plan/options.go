@@ -9,11 +9,13 @@ import (
 // PinotRules are the Pinot query options that change the meaning of a statement. They apply only in
 // Pinot's dialect.
 type PinotRules struct {
-	// Defaults reads NULL as the column's default value, as Pinot does without enableNullHandling.
-	// It must not be set for statements that write what they read.
+	// Defaults makes queries read NULL as the column's default value, as Pinot does without
+	// enableNullHandling. It must not be set for statements that store the rows they read, because
+	// their NULLs would be lost.
 	Defaults bool
-	// Multistage is useMultistageEngine: there is no default LIMIT, and integer arithmetic stays
-	// integral. It is implied for queries that only that engine supports.
+	// Multistage is Pinot's option useMultistageEngine: there is no default LIMIT, and integer
+	// arithmetic returns integers. It is implied for queries that only Pinot's multi-stage engine
+	// supports.
 	Multistage bool
 }
 
@@ -44,12 +46,14 @@ type Options struct {
 	// TableAt is nil, the current schema is used.
 	SystemTime *TimeClause
 	TableAt    func(ctx *fn.Context, t *schema.Table, at TimePoint) (*schema.Table, error)
-	// ResolveAtTag is called for every relation that the statement reads outside of policies. It
-	// returns the relation to use instead of ref.Current. It may be nil.
+	// ResolveAtTag returns the definition that a relation had at a tag (a named snapshot), to be
+	// used instead of ref.Current. It is called for every relation that the statement reads outside
+	// of row policies. It may be nil.
 	ResolveAtTag func(ctx *fn.Context, ref RelationRef) (*Relation, error)
 }
 
-// RelationRef is a reference to a relation, which may have had another definition at a tag.
+// RelationRef is a statement's reference to a relation. It is the argument of Options.ResolveAtTag,
+// because the relation may have had a different definition at a tag (a named snapshot).
 type RelationRef struct {
 	Schema, Name string
 	Quoted       bool
@@ -57,6 +61,7 @@ type RelationRef struct {
 	Current *Relation
 	// Nested is true inside a view or function, whose references are bound by ID instead of by name.
 	Nested bool
-	// Tag is the name of the tag as of which the relation is read, or nil.
+	// Tag evaluates to the name of the snapshot tag at which the relation is read. It is nil if
+	// there is no tag.
 	Tag Expr
 }

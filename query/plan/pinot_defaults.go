@@ -20,7 +20,7 @@ func DefaultedList(e Expr) (ref *ColRef, with *Const, ok bool) {
 	return ref, with, ok && ref.Typ.List
 }
 
-// IsEmptyList is the condition that a list has no elements.
+// IsEmptyList returns the predicate cardinality(list) = 0.
 func IsEmptyList(list Expr) Expr {
 	count, _, _ := builtins.Resolve("cardinality", []schema.Type{list.Type()}, fn.Postgres) // both functions always resolve
 	equals, _, _ := builtins.Resolve("=", []schema.Type{schema.Int32, schema.Int32}, fn.Postgres)
@@ -69,7 +69,8 @@ func DefaultedColumn(e Expr) (ref *ColRef, with *Const, ok bool) {
 	return ref, with, isTest && isConst && isRef && !test.Negated && c.Typ == ref.Typ && SameExpr(test.Arg, ref)
 }
 
-// BareColumn matches a column reference, with or without a default.
+// BareColumn returns the column if e is a column reference, or a column reference wrapped in a CASE
+// that replaces NULL with a default value.
 func BareColumn(e Expr) (*ColRef, bool) {
 	if ref, _, ok := DefaultedColumn(e); ok {
 		return ref, true
@@ -78,10 +79,12 @@ func BareColumn(e Expr) (*ColRef, bool) {
 	return ref, ok
 }
 
-// IsDefaulted reports whether DefaultedColumn matches e.
+// IsDefaulted reports whether e is a column with NULL replaced by a default value. See
+// DefaultedColumn.
 func IsDefaulted(e Expr) bool { _, _, ok := DefaultedColumn(e); return ok }
 
-// StripDefaults removes the defaults of the columns for which free returns true.
+// StripDefaults simplifies CASE WHEN c IS NULL THEN default ELSE c END to c, for each column c for
+// which free returns true.
 func StripDefaults(e Expr, free func(col int) bool) Expr {
 	return Rewrite(e, func(x Expr) Expr {
 		if ref, _, ok := DefaultedColumn(x); ok && free(ref.Index) {
@@ -126,7 +129,8 @@ func (l *Leaf) WithoutNulls(free func(c *LeafCol) bool) *Leaf {
 	return out
 }
 
-// withoutNullTests removes "OR c IS NULL" from a condition.
+// withoutNullTests removes "OR c IS NULL" from a condition, for each column c that free reports to
+// have no NULLs.
 func withoutNullTests(e Expr, free func(col int) bool) Expr {
 	return RewriteUp(e, func(x Expr) Expr {
 		never := func(a Expr) bool {

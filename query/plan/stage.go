@@ -14,13 +14,14 @@ type Stage struct {
 	ID string
 	// Root is the top operator. The Redistribute nodes at the bottom have no input.
 	Root Node
-	// Senders holds the number of sending fragments for each port.
+	// Senders holds the number of fragments that send rows to each input of the stage, indexed by
+	// Redistribute.Port.
 	Senders []int
 }
 
 // Send describes the destination of a fragment's rows.
 type Send struct {
-	// Port is the input of the receiving stage.
+	// Port is the index of the receiving stage's input that gets the rows.
 	Port int
 	// Keys are the partitioning keys, over the fragment's output.
 	Keys []Expr

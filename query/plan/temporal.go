@@ -7,12 +7,13 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// Temporal selects the states of a temporal table that a leaf reads. Segments store every event
-// ever written. Servers resolve the events to the selected states before they apply the rest of the
-// leaf.
+// Temporal specifies which row versions of a temporal table a leaf reads, by system time and valid
+// time. Segments store every write as an event. Servers resolve the events to the selected versions
+// before they apply the rest of the leaf.
 type Temporal struct {
-	// System is in commit numbers. Valid is in days or microseconds, depending on the valid-time
-	// type. The broker sets both when it sends the leaf.
+	// System is the system time to read, in commit numbers. Valid is the valid time to read, in
+	// days or microseconds, depending on the type of the valid-time column. The broker sets both
+	// when it sends the leaf.
 	System, Valid TimeSpan
 	// Clauses are the statement's time clauses, from which the broker computes the spans. Nil means
 	// the session's setting, or else the latest state over all valid time. They are not sent to
@@ -27,21 +28,25 @@ type Temporal struct {
 	Past bool
 }
 
-// TimeSpan is the single point From if AsOf is set, and otherwise the range from From to To. For a
-// point in system time, a nonzero To is a hint for DIFF: the scan may omit rows that are identical
-// as of commit To-1.
+// TimeSpan is the single point From if AsOf is set, and otherwise the range from From to To.
+//
+// For a point in system time, a nonzero To is an optimization hint from DIFF, which compares two
+// states of a table: the scan may omit rows that are the same at From and at commit To-1.
 type TimeSpan struct {
 	AsOf     bool
 	From, To int64
-	// Expired selects the stored events that history expiry would make unreachable, given the
-	// cutoffs From in system time and the start of Temporal.Valid in valid time.
+	// Expired selects the stored events that history retention may delete, because no query could
+	// see them anymore. The retention cutoffs are From in system time and the start of
+	// Temporal.Valid in valid time.
 	Expired bool
-	// For a system-time range, Shadowed includes versions that were overwritten within their own
-	// commit. Changes allows omitting keys that are the same in the first and last state, and
-	// returns a NULL _sys_from for versions that predate the range.
+	// Shadowed and Changes apply to a system-time range. Shadowed includes row versions that were
+	// overwritten by the same commit that wrote them. Changes lets the scan omit keys whose rows
+	// are the same at both ends of the range, and returns a NULL _sys_from for versions that
+	// predate the range.
 	Shadowed, Changes bool
-	// PerCommit makes the rows of each commit in a range of system time equal to the result of a
-	// query as of that commit, including their valid time.
+	// PerCommit applies to a system-time range. It guarantees that, for every commit in the range,
+	// the returned versions that were current at that commit equal the result of a query AS OF that
+	// commit, including their valid-time periods.
 	PerCommit bool
 }
 
@@ -54,7 +59,9 @@ type TimeClause struct {
 	From, To  TimePoint // To is the end of a range
 	Current   bool      // WITH CURRENT SCHEMA
 	Symmetric bool      // BETWEEN SYMMETRIC
-	PerRow    bool      // AS OF a column of the other join input; the scan reads all system time
+	// PerRow is true if the AS OF time is a column of the other input of a join. The scan then
+	// reads the whole system-time history.
+	PerRow bool
 }
 
 // TimePoint is a timestamp, version or tag. Expr is constant once parameters, subqueries and outer
@@ -139,7 +146,7 @@ func (l *Leaf) ImpliesFilterOf(of *Leaf) bool {
 	return !slices.ContainsFunc(Conjuncts(of.Filter), func(c Expr) bool { return !own[ExprString(c)] })
 }
 
-// String is the clause as EXPLAIN shows it.
+// String formats the clause for EXPLAIN.
 func (c *TimeClause) String() string {
 	switch c.Kind {
 	case sql.TimeFromTo:

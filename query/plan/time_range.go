@@ -44,7 +44,8 @@ type span struct{ from, to int64 }
 
 var everything = span{math.MinInt64, math.MaxInt64}
 
-// spanOf returns an interval that holds column i of every row that passes e.
+// spanOf returns the bounds that predicate e implies for column i. The bounds may be wider than
+// necessary.
 func spanOf(e Expr, i int) span {
 	switch e := e.(type) {
 	case *And:

@@ -96,7 +96,9 @@ func Similarity(e Expr) (n Nearest, err error) {
 	return n, nil
 }
 
-// VectorIndex returns the vector index config of a leaf column. A decoded leaf has no config.
+// VectorIndex returns the vector index configuration of a leaf column. ok is false if the column
+// has no vector index, and for a leaf that was decoded from a fragment, which lacks the table
+// configuration.
 func (l *Leaf) VectorIndex(col int) (c schema.VectorIndexConfig, ok bool) {
 	id := l.Cols[col].ID
 	for _, t := range []*schema.Table{l.Table, l.Offline} {
@@ -147,9 +149,11 @@ func (l *Leaf) CompleteSimilarities() {
 type Vectors struct {
 	// Off disables vector indexes.
 	Off bool
-	// Breadth is the search breadth of segment.VectorSearch.
+	// Breadth is the number of candidates that an approximate search considers (the
+	// vector_ef_search setting), or 0 if it is not set.
 	Breadth int
-	// First is set if the leaf's top-N may use an approximate search.
+	// First is the approximate nearest-neighbor search that may serve the leaf's ORDER BY distance
+	// LIMIT k, or nil.
 	First *Nearest
 }
 

@@ -14,8 +14,8 @@ import (
 // operators, and links to other operators.
 var unwalked = []string{"Leaf.First", "Leaf.Of", "LeafJoin.From", "MergeAgg.Aggs", "MergeAgg.Pushdown", "CTEScan.CTE", "SubqueryExpr.Query"}
 
-// fillExprs stores a column that is named after its field in every expression field below v. It returns
-// the names, sorted.
+// fillExprs sets every Expr field reachable from v to a ColRef whose name is the path of that
+// field. It returns the names, sorted.
 func fillExprs(v reflect.Value, path string) (names []string) {
 	switch typ := v.Type(); {
 	case typ == reflect.TypeFor[plan.Expr]():

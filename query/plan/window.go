@@ -16,8 +16,8 @@ type Window struct {
 	Out []OutCol
 }
 
-// WindowCall is one window function: an aggregation (Agg set), or a function that
-// query/window knows.
+// WindowCall is a call of a window function: an aggregate if Agg is set, and otherwise a function
+// of package window, such as rank or lag.
 type WindowCall struct {
 	Func        string
 	Args        []Expr // arguments of a non-aggregate function
@@ -34,18 +34,19 @@ type WindowFrame struct {
 	Mode       window.Mode
 	Start, End FrameBound
 	Exclude    window.Exclude
-	// Key is the sort key of RANGE with offsets, in the type in which offsets are
-	// added to it.
+	// Key is the ORDER BY expression of a RANGE frame with offsets, cast to the type in which the
+	// offsets are added.
 	Key Expr
 }
 
-// FrameBound is an end of a frame.
+// FrameBound is the start or the end of a window frame.
 type FrameBound struct {
 	Kind window.Bound
 	// Offset is the distance of PRECEDING or FOLLOWING, otherwise nil.
 	Offset Expr
-	// At is the key value at a RANGE bound. It is nil for integers and floats, for which the
-	// executor computes the bound without overflow.
+	// At computes the boundary value of a RANGE frame, that is, the sort key plus or minus Offset.
+	// It is nil for integers and floats, for which the executor computes the boundary itself to
+	// avoid overflow.
 	At Expr
 }
 

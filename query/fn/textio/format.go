@@ -149,7 +149,7 @@ func appendRounded(dst []byte, f float64, digits int) []byte {
 	var buf [32]byte
 	e := strconv.AppendFloat(buf[:0], f, 'e', digits-1, 64)
 	at := bytes.IndexByte(e, 'e')
-	exp, _ := strconv.Atoi(string(e[at+1:])) // written by strconv
+	exp, _ := strconv.Atoi(string(e[at+1:])) // cannot fail: strconv wrote the exponent
 	start := len(dst)
 	if exp < -4 || exp >= digits {
 		dst = trimFraction(append(dst, e[:at]...), start)
@@ -166,7 +166,8 @@ func trimFraction(dst []byte, start int) []byte {
 	return bytes.TrimSuffix(bytes.TrimRight(dst, "0"), []byte("."))
 }
 
-// appendFloat uses the exponent form outside 1e-4 … 1e<digits>.
+// appendFloat appends the shortest text that round-trips. It uses scientific notation if the
+// decimal exponent is less than -4 or at least digits.
 func appendFloat(dst []byte, f float64, bits, digits int) []byte {
 	switch {
 	case math.IsNaN(f):
@@ -239,8 +240,8 @@ func appendUUID(dst, b []byte) []byte {
 	return dst
 }
 
-// formatReg formats a value of a reg type as the object's name. An unknown OID is shown as a
-// number, and 0 as "-".
+// formatReg formats a value of an OID alias type, such as regclass, as the object's name. An
+// unknown OID is shown as a number, and 0 as "-".
 func formatReg(dst []byte, ctx *fn.Context, id schema.TypeID, oid uint32) []byte {
 	if oid == 0 {
 		return append(dst, '-')
@@ -251,7 +252,8 @@ func formatReg(dst []byte, ctx *fn.Context, id schema.TypeID, oid uint32) []byte
 	return strconv.AppendUint(dst, uint64(oid), 10)
 }
 
-// RegName returns the name of the object with an OID, for the reg type id. ctx may be nil.
+// RegName returns the name of the catalog object with the given OID. id is the OID alias type, such
+// as regclass, and selects the kind of object. ctx may be nil.
 func RegName(ctx *fn.Context, id schema.TypeID, oid uint32) (string, bool) {
 	if id == schema.TypeRegtype {
 		if name, ok := pgtype.FormatType(oid, -1); ok {

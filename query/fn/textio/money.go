@@ -9,7 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// parseMoney parses $1,234.56, -$5 and (5.25), rounding to hundredths.
+// parseMoney parses an amount such as $1,234.56, -$5 or (5.25) and returns it in cents, rounded.
+// Parentheses denote a negative amount.
 func parseMoney(s string) (int64, error) {
 	text := strings.TrimSpace(s)
 	negative := false

@@ -181,7 +181,8 @@ func parseFloat(s string, t schema.Type) (float64, error) {
 	return f, nil
 }
 
-// hasNonZeroDigit distinguishes underflow from a literal zero.
+// hasNonZeroDigit reports whether the mantissa of a float literal is nonzero. If such a literal
+// parses as 0, it has underflowed.
 func hasNonZeroDigit(s string) bool {
 	mant, _, _ := strings.Cut(strings.ToLower(s), "e")
 	return strings.ContainsAny(mant, "123456789")
@@ -295,8 +296,8 @@ func parseNegativeOID(text, s string) (uint32, error) {
 	return uint32(n), nil
 }
 
-// LookupReg resolves an object name for the reg type id. Without a session, it only finds built-in
-// types.
+// LookupReg resolves an object name to its OID. id is the OID alias type, such as regclass. Without
+// a session, LookupReg only finds built-in types.
 func LookupReg(ctx *fn.Context, name string, id schema.TypeID) (uint32, error) {
 	if id == schema.TypeRegtype {
 		if oid, ok := pgtype.NamedType(name); ok {
@@ -344,7 +345,7 @@ func LookupRole(ctx *fn.Context, name string) (uint32, bool) {
 	return ctx.Session.LookupRole(strings.Trim(name, `"`))
 }
 
-// parseBits parses 0101, b0101 or x1f.
+// parseBits parses a bit string in binary (0101 or b0101) or hexadecimal (x1f) notation.
 func parseBits(s []byte, t schema.Type) ([]byte, error) {
 	text := bytes.TrimSpace(s)
 	if len(text) > 0 && (text[0] == 'x' || text[0] == 'X') {

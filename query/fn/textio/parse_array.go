@@ -189,7 +189,8 @@ func (p *listParser) quoted() (string, error) {
 	return "", p.malformed()
 }
 
-// LiteralType returns an array type with the dimensions of a literal.
+// LiteralType returns the array type t with as many dimensions as the array literal s has leading
+// braces. It returns t unchanged unless t is a one-dimensional array type.
 func LiteralType(s []byte, t schema.Type) schema.Type {
 	if !t.List || t.More > 0 {
 		return t

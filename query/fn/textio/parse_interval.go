@@ -152,7 +152,8 @@ func (p *intervalParser) add(number string, u unit) error {
 	return p.claim(u)
 }
 
-// secondUnits are the units that fractional seconds, such as '1.5 seconds', count as having set.
+// secondUnits are the units that a field with fractional seconds sets. After '1.5 seconds', for
+// example, a milliseconds field is rejected as a duplicate.
 var secondUnits = []unit{{micros: pgtime.MicrosPerSecond}, {micros: 1000}, {micros: 1}}
 
 func (p *intervalParser) addDays(days float64) {

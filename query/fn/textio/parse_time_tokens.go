@@ -175,8 +175,8 @@ func (p *timeParser) word(w timeWord) (fieldSet, error) {
 	return p.name(w.text)
 }
 
-// dateWord parses a date. After a date, the token is a time with an offset (040506-08) or a zone
-// name.
+// dateWord parses a token of kind wordDate. If the date has already been parsed, the token is
+// instead a time with an offset (040506-08) or a zone name.
 func (p *timeParser) dateWord(w string) (fieldSet, error) {
 	if p.label == "" && p.have&(haveMonth|haveDay) != haveMonth|haveDay {
 		return p.date(w)
@@ -322,7 +322,8 @@ func (p *timeParser) number(w string, have fieldSet) (fieldSet, error) {
 		}
 	case haveYear | haveMonth:
 		if p.named && long && p.shortYear {
-			// The first number was the day after all: 08-Jan-1999.
+			// The first number was taken for a two-digit year, but it is the day, as in
+			// 08-Jan-1999.
 			p.day, p.year, p.shortYear = int(p.year), int64(n), false
 			return haveDay, nil
 		}

@@ -225,7 +225,7 @@ func putScaledInterval(c *fn.Call, iv column.Interval, f, d float64) error {
 		return pgtime.ErrIntervalRange
 	}
 	out := column.Interval{Months: int32(months), Days: int32(days)}
-	// The fraction of months, in days, rounded to microseconds of a day.
+	// Convert the fractional months to days, at 30 days a month.
 	monthDays := cleanFraction((months - float64(out.Months)) * 30)
 	seconds := cleanFraction((days - float64(out.Days) + monthDays - math.Trunc(monthDays)) * 86400)
 	if math.Abs(seconds) >= 86400 {

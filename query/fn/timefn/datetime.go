@@ -69,7 +69,8 @@ func nowLocal(c *fn.Call, put func(int64) error) error {
 	return put(pgtime.ToLocal(loc, c.Ctx.NowMicros))
 }
 
-// dateTrunc truncates a whole vector when unit and zone are constant.
+// dateTrunc returns the implementation of date_trunc for type t. If the unit and the time zone are
+// constant, it resolves them once per vector instead of once per row.
 func dateTrunc(t schema.Type) fn.EvalFunc {
 	return func(ctx *fn.Context, args []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {
 		out.Reset(t)
@@ -196,7 +197,7 @@ func binError(iv column.Interval) error {
 	return errBinStride
 }
 
-// atZone is AT TIME ZONE with a zone name.
+// atZone implements AT TIME ZONE with a zone name.
 func atZone(c *fn.Call, i int, shift func(*time.Location, int64) int64) error {
 	loc, err := fn.Memoize(c, func() (*time.Location, error) { return pgtime.LoadZone(c.Str(0, i)) }, 0)
 	if err != nil {
@@ -207,7 +208,7 @@ func atZone(c *fn.Call, i int, shift func(*time.Location, int64) int64) error {
 	return err
 }
 
-// atOffset is AT TIME ZONE with an interval.
+// atOffset implements AT TIME ZONE with a UTC offset that is given as an interval.
 func atOffset(c *fn.Call, i int, sign int64) error {
 	iv, ts := c.Interval(0, i), c.Int64(1, i)
 	if iv.Months != 0 || iv.Days != 0 {

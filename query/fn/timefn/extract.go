@@ -90,8 +90,8 @@ func FieldRange(field string, t schema.Type) (least, most int64, scale uint8, ok
 	return 0, 0, 0, false
 }
 
-// fieldState describes a field of an infinite timestamp: stateNull, or ±1 for an infinity. It is 0
-// for an ordinary value.
+// fieldState is the result of extracting a field from an infinite timestamp: stateNull for NULL, or
+// ±1 for ±Infinity. It is 0 if the timestamp is finite.
 type fieldState int
 
 const stateNull fieldState = 2
@@ -117,7 +117,8 @@ func fieldReader(t schema.Type) fieldFunc {
 			local, east := pgtime.TimeTZ(c.Bytes(1, i))
 			x, scale := pgtime.TimestampField(f, local, east)
 			if f <= pgtime.FieldHour {
-				x, scale = pgtime.ClockField(f, local) // handles 24:00
+				// TimestampField would wrap 24:00 around to 00:00.
+				x, scale = pgtime.ClockField(f, local)
 			}
 			return x, scale, 0, nil
 		case schema.TypeInterval:

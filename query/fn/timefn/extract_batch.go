@@ -24,7 +24,8 @@ func newBatchExtractor(args []*column.Vector) (batchExtractor, bool) {
 		return batchExtractor{}, false
 	}
 	f, err := fieldOf(string(args[0].Bytes(0)), args[1].Type)
-	// The scale of a Julian day depends on the value, and that of the epoch on the type.
+	// The batch path needs one fixed number of fraction digits. That number varies by value for the
+	// Julian day, and the epoch of a date has fewer digits than TimestampField returns.
 	if err != nil || f == pgtime.FieldJulian || f == pgtime.FieldEpoch && args[1].Type.ID == schema.TypeDate {
 		return batchExtractor{}, false
 	}
@@ -32,7 +33,8 @@ func newBatchExtractor(args []*column.Vector) (batchExtractor, bool) {
 	return batchExtractor{field: f, scale: scale, times: args[1], zone: time.UTC}, true
 }
 
-// extract fills dst with the fields × 10^scale of the rows starting at from, or returns false.
+// extract computes the field for len(dst) rows, starting at row from, as integers scaled by
+// 10^e.scale. It returns false if an input is infinite or out of range.
 func (e *batchExtractor) extract(dst []int64, from int) bool {
 	if !e.readTimestamps(dst, from) {
 		return false
@@ -88,7 +90,8 @@ func (e *batchExtractor) readTimestamps(dst []int64, from int) bool {
 	return true
 }
 
-// fill sets all rows of out, which holds floats or Decimals, or returns false.
+// fill computes the field for all rows of out, a float8 or numeric vector. It returns false if an
+// input is infinite or out of range.
 func (e *batchExtractor) fill(out *column.Vector) bool {
 	var buf [256]int64
 	for from := 0; from < out.N; from += len(buf) {

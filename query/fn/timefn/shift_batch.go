@@ -62,7 +62,7 @@ func shiftTimestamps(dst, src []int64, micros int64) bool {
 func shiftByColumn(ctx *fn.Context, dst []int64, args []*column.Vector, sign int64, t schema.Type) bool {
 	times, step := args[0].Int64s, stride(args[0])
 	var months int32
-	var days, micros uint64 // largest magnitudes
+	var days, micros uint64 // largest absolute Days and Micros of any interval
 	for i, iv := range args[1].Intervals[:len(dst)] {
 		ts := times[i*step]
 		if ts < pgtime.MinTimestamp+2*maxShift || ts > pgtime.MaxTimestamp-2*maxShift {

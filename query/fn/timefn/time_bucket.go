@@ -29,7 +29,7 @@ func registerTimeBucket(r *fn.Registry) {
 
 // Buckets divides timestamps, dates or integers into buckets of equal width.
 type Buckets struct {
-	size, origin int64 // in the type's unit: days, microseconds or 1
+	size, origin int64 // in days for dates and in microseconds for timestamps
 	months       int64 // width of calendar buckets, for which size is 0
 	unit         int64 // length of a day in the type's unit; 0 for integers
 }
@@ -37,7 +37,7 @@ type Buckets struct {
 // NewBuckets returns buckets for values of type t. The width is an integer if t is an integer type,
 // and an interval otherwise.
 func NewBuckets(width column.Value, t schema.Type) (Buckets, error) {
-	const monday = 10959 // 2000-01-03
+	const monday = 10959 // 2000-01-03, in days since 1970-01-01
 	b := Buckets{size: width.I}
 	if !t.IsInteger() {
 		b.unit = pgtime.MicrosPerDay

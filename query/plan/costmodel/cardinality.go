@@ -22,14 +22,15 @@ type Cardinality struct {
 type columnEstimate struct {
 	Distinct float64 // 0 if unknown
 	nulls    float64 // fraction of the rows
-	ranged   bool    // lo and hi bound the values, on the scale of numberOf
+	ranged   bool    // lo and hi are valid; see numberOf for their units
 	lo, hi   float64
 	// keys is the column's distinct count before any filter if the column is a unique key of its
 	// table, and 0 otherwise.
 	keys float64
 	mean float64 // mean of a count or sum, assumed to be exponentially distributed; 0 if unknown
 
-	// sampled is plan.ColumnStatistics.Distribution. It is nil outside the scan of the column's table.
+	// sampled returns the column's histogram and most common values. It is set only in the estimate
+	// for the table scan, not for the operators above the scan.
 	sampled    func() *plan.Distribution
 	restricted bool // a predicate on this column has been applied
 }
@@ -42,7 +43,8 @@ func (p *Cardinality) DistinctOf(i int) float64 {
 	return max(min(p.Cols[i].Distinct, p.Rows), 1)
 }
 
-// scale applies a selectivity that is independent of the columns.
+// scale updates the row count and the distinct counts for a filter with selectivity share. The
+// filter is assumed to be independent of all columns.
 func (p *Cardinality) scale(share float64) {
 	before := max(p.Rows, 1)
 	p.Rows = max(p.Rows*share, 1)
@@ -169,9 +171,10 @@ func (e *Estimator) copyOf(n plan.Node) *Cardinality {
 	return &Cardinality{Rows: in.Rows, Cols: append([]columnEstimate(nil), in.Cols...)}
 }
 
-// union adds the rows of another branch of a UNION. Like join keys, the smaller set of values is
-// assumed to be contained in the larger, unless the ranges are disjoint or one branch has a
-// constant, which usually labels the branch.
+// union adds the estimate for another branch of a UNION to p. For each column, it assumes that the
+// smaller set of distinct values is contained in the larger. It adds the distinct counts instead if
+// the value ranges are disjoint, or if one branch has a single value, which is usually a constant
+// that labels the branch.
 func (p *Cardinality) union(other *Cardinality) {
 	for i := range min(len(p.Cols), len(other.Cols)) {
 		a, b := p.Cols[i], other.Cols[i]

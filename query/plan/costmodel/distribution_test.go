@@ -11,7 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// sampledTable has one integer column with the given values, and a complete sample of them.
+// sampledTable returns the estimate and the distribution for a table with one integer column that
+// holds the given values. The sample covers all rows.
 func sampledTable(values []int64, distinct float64) (*Cardinality, *plan.Distribution) {
 	var b DistributionBuilder
 	b.Add(&column.Vector{Type: schema.Int64, N: len(values), Int64s: values})

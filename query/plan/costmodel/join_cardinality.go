@@ -12,7 +12,7 @@ const minUniqueShare = 0.95
 // KeyDomain describes the values from which a join key is drawn. The zero value means unknown.
 type KeyDomain struct {
 	lo, hi float64
-	keys   float64 // see columnEstimate.keys
+	keys   float64 // distinct count if the column is a unique key, otherwise 0
 }
 
 // KeyDomain returns the domain of column i.
@@ -89,8 +89,9 @@ func (e *Estimator) applyJoin(p, build *Cardinality, kind plan.JoinKind, share, 
 	return extended
 }
 
-// minUnmatched is the smallest estimated fraction of left rows without a match. Containment often
-// predicts none, but a query that asks for such rows expects some.
+// minUnmatched is the smallest estimated fraction of left rows without a join match. The
+// containment assumption often predicts that all rows match, but a query with an outer or anti join
+// suggests that some do not.
 const minUnmatched = 0.05
 
 // nullExtended returns the estimate for a column that an outer join sets to NULL in a fraction of

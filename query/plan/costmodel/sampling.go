@@ -24,7 +24,7 @@ type Sampling struct {
 	Missing MissingSamples
 
 	wait time.Duration                    // remaining time to wait for samples
-	used map[columnKey]*plan.Distribution // keeps the estimates of one statement consistent
+	used map[columnKey]*plan.Distribution // cached so that estimates stay consistent within a statement
 }
 
 type columnKey struct{ table, column uint32 }

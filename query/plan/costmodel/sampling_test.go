@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// slowTable is a table whose samples never arrive within the wait.
+// slowTable is a fake plan.Statistics whose Sample calls always time out.
 type slowTable struct {
 	requests int
 	arrived  *plan.Distribution

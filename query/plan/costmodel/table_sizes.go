@@ -57,7 +57,8 @@ func (t observedTable) Column(id uint32) plan.ColumnStatistics {
 	return t.known.Column(id)
 }
 
-// DistrustsFilters reports whether WithMinRows applies to a table. of may be nil.
+// DistrustsFilters reports whether estimates must ignore the filters on a table, because they
+// proved less selective than estimated at run time (see WithMinRows). of may be nil.
 func DistrustsFilters(of plan.StatisticsOf, table uint32) bool {
 	if of == nil {
 		return false

@@ -66,7 +66,7 @@ func Diff(t *schema.Table, space, name string, args *sql.Diff, expired bool) (*s
 		From:    sql.LeftJoin(fromCTE("r")[0], cteRef("m"), d.sameKey("m", "r", sql.Equal(sql.Column("m", "valid_from"), sql.Column("r", "valid_from")))),
 	}
 	if t.Temporal().SystemOnly() {
-		q.Columns = slices.Delete(q.Columns, len(keys), len(keys)+2) // valid_from and valid_to
+		q.Columns = slices.Delete(q.Columns, len(keys), len(keys)+2) // drop valid_from and valid_to
 	}
 	if args.ValidFrom != "" {
 		before := "<"
@@ -89,11 +89,11 @@ type diffBuilder struct {
 	table   *pg.RangeVar
 	args    *sql.Diff
 	expired bool
-	err     error // the first error of parse
+	err     error // first error from parsing an argument of DIFF
 
-	sources      []*pg.Node // the outputs that rename the table's columns
-	keys, values []string   // new names of the key columns, and of the others except valid time
-	names        []string   // original names of values
+	sources      []*pg.Node // select list that renames the table's columns
+	keys, values []string   // internal names of the key and value columns
+	names        []string   // original names of the value columns
 	pairs        []string   // old_v and new_v for each v in values
 }
 
@@ -215,7 +215,8 @@ func (d *diffBuilder) key(relation string, more ...string) []*pg.Node {
 	return columns(relation, slices.Concat(d.keys, more)...)
 }
 
-// sameKey returns a join condition on the key of two relations and on more.
+// sameKey returns a join condition that equates the key columns of relations a and b, ANDed with
+// the predicates in more.
 func (d *diffBuilder) sameKey(a, b string, more ...*pg.Node) *pg.Node {
 	var equal []*pg.Node
 	for _, k := range d.keys {
@@ -224,7 +225,8 @@ func (d *diffBuilder) sameKey(a, b string, more ...*pg.Node) *pg.Node {
 	return sql.And(append(equal, more...)...)
 }
 
-// window applies a window function to the pieces of each key, in the order of valid time.
+// window returns the expression function(column) OVER (PARTITION BY key ORDER BY start of valid
+// time).
 func (d *diffBuilder) window(function, column string) *pg.Node {
 	return sql.Over(sql.Call(function, sql.Column(column)), d.key(""), sql.Column("_from_"))
 }

@@ -92,8 +92,8 @@ func (s nodeFactory) nullTest(n *pg.Node, kind pg.NullTestType) *pg.Node {
 	return &pg.Node{Node: &pg.Node_NullTest{NullTest: &pg.NullTest{Arg: n, Nulltesttype: kind}}}
 }
 
-// rankPredicates returns the predicates that a row sorts before, and equal to, the direct arguments
-// of f.
+// rankPredicates returns two predicates on an input row: that it sorts before the hypothetical row
+// given by the direct arguments of f, and that it ties with that row.
 func (s nodeFactory) rankPredicates(f *pg.FuncCall) (before, equal *pg.Node) {
 	var alternatives, same []*pg.Node
 	for i, n := range f.AggOrder {

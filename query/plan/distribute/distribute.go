@@ -67,8 +67,9 @@ func NeedsExchanges(root plan.Node, opt plan.Options) (bool, costmodel.TableSize
 // partitioned is a subplan that runs on several servers, each over one partition of the rows.
 type partitioned struct {
 	node plan.Node
-	// by lists the partitioning keys, as columns of node in hash order. Rows that are equal in all
-	// columns of one key are on the same server.
+	// by lists the keys by which the rows are partitioned. Each key is a list of node's columns, in
+	// the order in which they were hashed. Rows that are equal in all columns of one key are on the
+	// same server.
 	by [][]int
 	// after adds the operators that combine the gathered partitions. It is nil if concatenation
 	// suffices.

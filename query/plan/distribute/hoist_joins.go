@@ -52,7 +52,7 @@ func (s *joinSplitter) node(n plan.Node) plan.Node {
 	return out
 }
 
-// exprs splits the joins in the subqueries of an operator's expressions.
+// exprs hoists the leaf joins inside the subqueries of an operator's expressions.
 func (s *joinSplitter) exprs(n plan.Node) {
 	plan.ReplaceExprs(n, func(e plan.Expr) plan.Expr {
 		return plan.RewriteUp(e, func(x plan.Expr) plan.Expr {
@@ -84,7 +84,8 @@ func (s *joinSplitter) cte(c *plan.CTE) *plan.CTE {
 	return &out
 }
 
-// rows returns the replacement for a non-aggregating leaf.
+// rows returns a plan equivalent to the non-aggregating leaf l, in which the hoisted joins run
+// above the leaf.
 func (s *joinSplitter) rows(l *plan.Leaf) plan.Node {
 	n, at := s.joined(l)
 	p := &plan.Project{Input: n, Out: l.Out}

@@ -44,7 +44,8 @@ func (d *distributor) window(n *plan.Window) *partitioned {
 	return &partitioned{node: &out, by: by, worthwhile: true}
 }
 
-// windowInput is like joinInput, but also accepts a leaf with a top-N per partition.
+// windowInput returns the input of a Window as a partitioned subplan or a leaf, or nil if the input
+// must run on the broker. Unlike joinInput, it accepts a leaf with a per-partition top-N.
 func (d *distributor) windowInput(n plan.Node, keys []plan.Expr) *partitioned {
 	if l, ok := n.(*plan.Leaf); ok && l.First != nil && plan.IsPlainScan(l) && !plan.IsCorrelated(l) {
 		return &partitioned{node: l}
@@ -63,14 +64,16 @@ func sharedPartitionKeys(n *plan.Window) []plan.Expr {
 	return keys
 }
 
-// mayFailWithoutRows reports whether a frame offset of c may be invalid even for an empty input.
-// Only the broker can raise that error, because no stage runs if all segments are pruned.
+// mayFailWithoutRows reports whether a frame offset of c may be NULL or negative, which is an error
+// even for an empty input. Such a window must stay on the broker: if all segments are pruned, no
+// server runs the window and the error would be lost.
 func mayFailWithoutRows(c plan.WindowCall) bool {
 	return slices.ContainsFunc([]plan.Expr{c.Frame.Start.Offset, c.Frame.End.Offset}, func(e plan.Expr) bool {
 		if k, ok := e.(*plan.Const); ok {
 			return k.Value.Null || c.Frame.Mode != window.Range && k.Value.I < 0
 		}
-		// NeedsExchanges sees unbound parameters. They are constants by the time of AddExchanges.
+		// Assume that an offset with a parameter is valid. Only NeedsExchanges sees parameters;
+		// AddExchanges runs after they are bound and checks the actual value.
 		return e != nil && !plan.Contains(e, func(x plan.Expr) bool { _, ok := x.(*plan.Param); return ok })
 	})
 }

@@ -79,7 +79,8 @@ func limitOrderedScan(input *plan.Node, key plan.SortKey, n int64) {
 	}
 }
 
-// limitExtremum treats a lone min or max as ORDER BY … LIMIT 1.
+// limitExtremum optimizes an ungrouped aggregation that computes only min(x) or max(x). If the
+// input is a virtual table that can be scanned in the order of x, only its first row is read.
 func limitExtremum(a *plan.Aggregate) {
 	if len(a.GroupBy) > 0 || len(a.Aggs) != 1 {
 		return

@@ -11,7 +11,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/rls"
 )
 
-// failByConstants lists the functions whose failure depends only on their constant arguments.
+// failByConstants lists the functions that can fail because of a constant argument, such as an
+// invalid pattern or unit, but not because of the column value. Their errors reveal nothing about
+// rows that a policy hides.
 var failByConstants = map[string]bool{
 	"~~": true, "!~~": true, "~~*": true, "!~~*": true, "~": true, "!~": true, "~*": true, "!~*": true,
 	"date_trunc": true, "date_part": true, "extract": true, "text_match": true,
@@ -27,8 +29,9 @@ func (f *finalizer) computeAhead(list []plan.Expr) error {
 	return f.err
 }
 
-// protectPolicy makes a leaf evaluate non-leakproof predicates only after the leakproof ones, which
-// include the policy. It also keeps slow expressions from seeing hidden values.
+// protectPolicy keeps a leaf from leaking rows that row-level security hides. Predicates that are
+// not leakproof are evaluated only after the leakproof ones, which include the policy. Potentially
+// slow expressions are evaluated only for visible rows, which closes a timing side channel.
 func (f *finalizer) protectPolicy(l *plan.Leaf) {
 	var safe, leaky, last []plan.Expr
 	filter := l.Filter
@@ -62,8 +65,9 @@ func isValidSimilarity(e plan.Expr) bool {
 	return err == nil
 }
 
-// cannotFail is the callback for rls.Leakproof in a bound plan. Subqueries are constants by the
-// time the filter runs. A call in failByConstants is tested with a dummy value.
+// cannotFail reports whether e raises no error for any row. It is the callback for rls.Leakproof
+// once parameters are bound. Subqueries qualify because they are constants by the time the filter
+// runs. A call of a function in failByConstants qualifies if it succeeds for a dummy column value.
 func (f *finalizer) cannotFail(e plan.Expr) bool {
 	if _, ok := e.(*plan.Subquery); ok {
 		return true

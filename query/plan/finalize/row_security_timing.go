@@ -18,7 +18,8 @@ import (
 const (
 	// usualSize is the assumed size of a column value, which an attacker does not control.
 	usualSize = 32
-	// quickWork is the work allowed per hidden value, in steps of about a nanosecond.
+	// quickWork is the maximum estimated cost, in steps of about a nanosecond, of an expression
+	// that may be evaluated on the values of rows that a policy hides.
 	quickWork = 1 << 20
 )
 
@@ -34,8 +35,8 @@ var (
 // replacing lists the functions that can substitute one argument for each byte of another.
 var replacing = []string{"replace", "regexp_replace", "regexpreplace"}
 
-// workBound is an upper bound for one evaluation: the result size, in bytes or elements, and the
-// work.
+// workBound holds upper bounds for one evaluation of an expression: the size of the result, in
+// bytes or elements, and the CPU work, in steps of about a nanosecond.
 type workBound struct{ size, work float64 }
 
 func boundWork(e plan.Expr) workBound {

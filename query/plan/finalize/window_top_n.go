@@ -83,7 +83,8 @@ func pushRankFilter(f *plan.Filter, d fn.Dialect) {
 	}
 }
 
-// onlyRanks reports whether all functions rank rows in one order.
+// onlyRanks reports whether all calls of n are row_number, rank or dense_rank with the same
+// PARTITION BY and ORDER BY.
 func onlyRanks(n *plan.Window) bool {
 	for i := range n.Calls {
 		c := &n.Calls[i]

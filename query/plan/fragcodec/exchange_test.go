@@ -120,7 +120,8 @@ func TestStagesRoundTrip(t *testing.T) {
 			if got, want := types(back.Stage.Root.Columns()), types(f.Stage.Root.Columns()); got != want {
 				t.Errorf("%s: columns %s, want %s", text, got, want)
 			}
-			for n := range raw { // must fail, not panic
+			for n := range raw {
+				// Decoding any truncated fragment must return an error and not panic.
 				if _, err := Decode(raw[:n]); err == nil {
 					t.Fatalf("%s: a fragment truncated to %d of %d bytes was accepted", text, n, len(raw))
 				}

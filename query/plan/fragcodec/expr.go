@@ -472,8 +472,8 @@ func (d *decoder) aggs() []plan.AggCall {
 	return out
 }
 
-// resolve finds the function of a decoded call. The name of FILTERMV contains SQL, which only the
-// binder can compile.
+// resolve finds the function of a decoded call. FILTERMV is special: its encoded name embeds a SQL
+// predicate, which only the binder can compile.
 func (d *decoder) resolve(name string, args []schema.Type) (*fn.Func, error) {
 	if strings.HasPrefix(name, plan.FilterMVPrefix) && len(args) == 1 {
 		if f, err := sqlbind.FilterMVFunc(name, args[0]); err == nil {

@@ -112,7 +112,8 @@ func TestFragmentRoundTrip(t *testing.T) {
 	}
 }
 
-// Functions are resolved by name, so an older server can report the one that it lacks.
+// Functions are encoded by name, so an older server's error can name the function that it does not
+// support.
 func TestUnknownFunctionIsNamed(t *testing.T) {
 	b, err := Encode(fragmentOf(t, "select stddev_pop(sqrt(price)) from events"))
 	if err != nil {

@@ -5,9 +5,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// Tags that start the optional temporal section of a leaf. knownMark is a flag for tables with
-// expired history. The tags must differ from the first byte of a sample, which can occur at the
-// same position.
+// Tags that start the optional temporal section of an encoded leaf. knownMark is a flag that is
+// ORed into the tag if the table has expired history. The tags must differ from the first byte of
+// the TABLESAMPLE section, which is at the same position if the temporal section is absent.
 const (
 	temporalMark = 1 + iota
 	changesMark

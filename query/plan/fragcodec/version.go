@@ -44,7 +44,8 @@ func knownFragment() uint32 {
 // CommonFragment returns the version to use for a server, given the version that it registered.
 // Encode rejects the result if the server is older than the previous release.
 func CommonFragment(server uint32) uint32 {
-	return min(max(server, 1), FragmentVersion) // to Encode, 0 means the newest version
+	// Never return 0, which Encode would interpret as the newest version.
+	return min(max(server, 1), FragmentVersion)
 }
 
 func checkVersion(v uint32) error {

@@ -25,7 +25,7 @@ const (
 	ClauseGapFill        // time_bucket_gapfill
 	clausePinotGapFill
 	ClauseWindow
-	ClauseQualify     // also FETCH FIRST ... WITH TIES
+	ClauseQualify     // QUALIFY, or FETCH FIRST ... WITH TIES
 	ClauseSetFunction // a set-returning function that is evaluated in the select list
 	ClauseDistinct
 	ClauseDistinctOn
@@ -45,8 +45,9 @@ func (q *Query) SelectWith(allowed Clauses) *SelectBody {
 	return nil
 }
 
-// clauses returns the clauses of the query, not those of its subqueries. It clears each field that it
-// has classified in a copy, and whatever remains set is unknown.
+// clauses returns the optional clauses that the query uses, ignoring its subqueries. It works on a
+// copy of q and clears each field that it knows. Any field that is still set, such as a newly added
+// one, is reported as clauseUnknown.
 func (q *Query) clauses() Clauses {
 	rest := *q
 	rest.Body, rest.Cols = nil, nil
@@ -125,8 +126,8 @@ func unknownIn[T any](rest *T) Clauses {
 	return clauseUnknown
 }
 
-// RewritableOutput are the clauses that stay correct when RewriteOutput replaces expressions by
-// others with the same values.
+// RewritableOutput is the set of clauses that a query may have if a rule is to replace its output
+// expressions with equivalent ones by calling RewriteOutput.
 const RewritableOutput = ClauseWith | ClauseOrderBy | ClauseLimit | ClauseOffset | ClauseBarrier |
 	ClauseGrouping | ClauseHaving | ClauseWindow | ClauseQualify | ClauseSetFunction | ClauseDistinct |
 	ClauseDistinctOn

@@ -31,14 +31,14 @@ func (s RelSet) Covers(e plan.Expr) bool {
 	return ok
 }
 
-// CoversQuery is like Covers for a query.
+// CoversQuery reports whether q and its nested queries reference only relations in s.
 func (s RelSet) CoversQuery(q *Query) bool {
 	ok := true
 	EachQueryExpr(q, func(x plan.Expr) { ok = ok && !s.isForeign(x) })
 	return ok
 }
 
-// CoversItem is like Covers for a FROM item.
+// CoversItem reports whether a FROM item references only relations in s.
 func (s RelSet) CoversItem(it FromItem) bool {
 	ok := true
 	fromSlots(it, func(e *plan.Expr) { ok = ok && s.Covers(*e) })

@@ -21,7 +21,8 @@ type ColumnVar struct {
 	Loc int
 }
 
-// AggExpr is an aggregation, to be computed by an operator below.
+// AggExpr is a call of an aggregate function. The physical planner replaces it with a reference to
+// the output of an aggregation operator.
 type AggExpr struct {
 	Call plan.AggCall
 	Typ  schema.Type
@@ -91,7 +92,8 @@ func recordType(row schema.Type) schema.Type {
 	return row
 }
 
-// WindowExpr is a window function, to be computed by an operator below.
+// WindowExpr is a call of a window function. The physical planner replaces it with a reference to
+// the output of a Window operator.
 type WindowExpr struct{ plan.WindowCall }
 
 // Type implements Expr.
@@ -131,7 +133,7 @@ func AtLocation(e plan.Expr, loc int) plan.Expr {
 	return e
 }
 
-// OpInfo is a comparison that is resolved for given types.
+// OpInfo is a comparison operator whose overload has been resolved for the operand types.
 type OpInfo struct {
 	Fn *fn.Func
 	// Right is the type to which the right side must be cast.
@@ -177,8 +179,8 @@ func ExprName(e plan.Expr) string {
 	return ""
 }
 
-// ReplaceRelations returns e with the columns of each key of the map replaced by the same columns
-// of its value. It does not enter subqueries.
+// ReplaceRelations returns e with each reference to a column of relation r redirected to the same
+// column of with[r], if that is set. It does not enter subqueries.
 func ReplaceRelations(e plan.Expr, with map[*Relation]*Relation) plan.Expr {
 	return plan.Rewrite(e, func(x plan.Expr) plan.Expr {
 		if v, ok := x.(*ColumnVar); ok && with[v.Rel] != nil {

@@ -37,13 +37,16 @@ func Flatten(items []FromItem, where []plan.Expr, rules optrule.Config) ([]FromI
 	return out, conds
 }
 
-// flattens reports whether the join is no more than a product with a filter.
+// flattens reports whether j is a plain inner join, which is equivalent to a cross product with a
+// filter.
 func (j JoinItem) flattens() bool {
 	j.KeepOuter = false // irrelevant for an inner join
 	return j.Kind == plan.JoinInner && j.Plain() && !slices.ContainsFunc(j.On, HasVolatile)
 }
 
-// reduceJoin returns the kind to which the predicates above an outer join reduce it.
+// reduceJoin performs outer join simplification and returns the resulting join kind. For example, a
+// LEFT JOIN becomes an inner join if one of conds, the predicates above the join, rejects its
+// NULL-extended rows.
 func reduceJoin(j *JoinItem, conds []plan.Expr) plan.JoinKind {
 	if j.KeepOuter {
 		return j.Kind

@@ -67,8 +67,9 @@ func (b *SelectBody) GroupingValue(g *GroupingExpr) (plan.Expr, error) {
 	return c, nil
 }
 
-// OverGroups rewrites an expression over input rows to one over groups. A constant counts as a
-// group key only if it is the very node that GROUP BY names.
+// OverGroups replaces the group keys in e with GroupRefs, so that e can be evaluated above the
+// aggregation. A constant counts as a group key only if it is the same node (by pointer) as the
+// GROUP BY item, not merely an equal value.
 func (b *SelectBody) OverGroups(e plan.Expr) plan.Expr {
 	if _, ok := e.(*AggExpr); ok {
 		return e
@@ -111,10 +112,11 @@ func (b *SelectBody) NeedsSetNumber() bool {
 	return found
 }
 
-// maxGroupingSets bounds what CUBE expands to.
+// maxGroupingSets limits the number of grouping sets that a GROUP BY clause may expand to.
 const maxGroupingSets = 4096
 
-// CrossSets combines the grouping sets of two items.
+// CrossSets returns the cross product of the grouping sets of two GROUP BY items: the union of each
+// set in a with each set in b.
 func CrossSets(a, b [][]int) ([][]int, error) {
 	if len(a)*len(b) > maxGroupingSets {
 		return nil, sqlerr.New(sqlerr.StatementTooComplex, "too many grouping sets present (maximum %d)", maxGroupingSets)

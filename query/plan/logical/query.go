@@ -20,13 +20,14 @@ type Query struct {
 	Order         []SetKey // ORDER BY of a set operation or VALUES; a SELECT keeps its ORDER BY in Body
 	Limit, Offset plan.Expr
 	CTEs          []*CTEDef
-	// Barrier marks a security barrier, into which only leakproof predicates may be pushed. Fenced
-	// also keeps physical operators out. See package rls.
+	// Barrier marks the query as a security barrier, into which only leakproof predicates may be
+	// pushed. Fenced additionally prevents physical operators from being pushed into the query's
+	// plan. See package rls.
 	Barrier, Fenced bool
 }
 
-// OutputColumn is an output column. A record column has its fields in hidden
-// columns from Record.first on.
+// OutputColumn is an output column of a query. The fields of a record column are stored in
+// consecutive hidden columns, starting at index Record.first.
 type OutputColumn struct {
 	Name   string
 	Typ    schema.Type
@@ -34,7 +35,8 @@ type OutputColumn struct {
 	Record *recordInfo
 }
 
-// SetKey is an ORDER BY item by output column.
+// SetKey is an ORDER BY item of a set operation or VALUES list. Col is the index of an output
+// column.
 type SetKey struct {
 	Col              int
 	Desc, NullsFirst bool
@@ -89,7 +91,7 @@ type CTEDef struct {
 	Step         *Query
 	Recursive    bool
 	All          bool
-	Materialized bool // MATERIALIZED was written
+	Materialized bool // declared AS MATERIALIZED
 	Refs         int
 	// PeriodScans counts the scans in the CTE that read a temporal table over a range of valid
 	// time, rather than AS OF a single point.
@@ -108,9 +110,11 @@ type JoinItem struct {
 	Left, Right FromItem
 	On          []plan.Expr
 	Asof        bool           // ASOF JOIN; Kind is JoinInner or JoinLeft
-	Sequenced   bool           // SEQUENCED JOIN
+	Sequenced   bool           // SEQUENCED JOIN: valid-time periods must overlap
 	Tolerance   *sql.TimePoint // TOLERANCE of an ASOF JOIN, or nil
-	KeepOuter   bool           // the LEFT JOIN must not be reduced, because a predicate has to see all left rows
+	// KeepOuter prevents a LEFT JOIN from being simplified to an inner join, because a predicate
+	// above it has to be evaluated for all left rows.
+	KeepOuter bool
 	// Periods and Pieces are temporary state of a SEQUENCED LEFT JOIN, set only while its query is
 	// being bound. Periods holds the valid-time start and end of the left input, then of the right
 	// input. Pieces is the relation that will replace the join.
@@ -156,16 +160,17 @@ func SelectFrom(rel *Relation, cols []OutputColumn) *Query {
 	return &Query{Body: body, Cols: slices.Clone(cols)}
 }
 
-// GapFill is GROUP BY time_bucket_gapfill(…) of a SELECT.
+// GapFill describes a GROUP BY time_bucket_gapfill(…), which adds output rows for empty time
+// buckets.
 type GapFill struct {
 	Group    int // index of the bucket among the group keys
 	From, To plan.Expr
 	ToLast   bool
 }
 
-// PinotGaps is Pinot's GAPFILL(time, format, start, end, granularity, FILL(column, mode)…,
-// TIMESERIESON(column…)) of a select list. Rows are added to the output for the buckets in
-// which a series has none; those outside of start and end are dropped.
+// PinotGaps describes a call of Pinot's GAPFILL(time, format, start, end, granularity, FILL(column,
+// mode)…, TIMESERIESON(column…)) in a select list. It adds a row for each time bucket that is
+// missing from a series, and drops the rows outside the range from start to end.
 type PinotGaps struct {
 	// Exprs holds the time expression, its bucket start in milliseconds, the series columns, and
 	// the FILL_PREVIOUS_VALUE columns, in that order.
@@ -173,7 +178,8 @@ type PinotGaps struct {
 	Series   int
 	From, To plan.Expr // epoch milliseconds
 	Step     int64
-	// Back converts MillisColumn to the format of the time expression.
+	// Back converts a bucket start in milliseconds, referenced as MillisColumn, back to the format
+	// of the time expression.
 	Back plan.Expr
 	Loc  int
 }

@@ -30,7 +30,7 @@ type Relation struct {
 	// reference, because a table can have thousands.
 	fields map[int]int
 	Sample *plan.Sample // TABLESAMPLE clause of a stored table
-	AsOf   string       // the snapshot that a stored table is read as of, "" for none
+	AsOf   string       // name of the snapshot to read, or ""
 	// Temporal is set only for a temporal table.
 	Temporal *plan.Temporal
 	// ReadsTemporal is true if the relation reads a temporal table at more than one valid time.
@@ -39,8 +39,9 @@ type Relation struct {
 	Events bool
 	// Defaulted is true if NULLs are read as Pinot's default values.
 	Defaulted bool
-	// Restricted is true if a Guard restricts the relation, HasPolicy if it hides rows, and Target
-	// if the statement writes to it.
+	// Restricted is true if access control (plan.Guard) restricts the relation. HasPolicy is true
+	// if a row-level security policy hides some of its rows. Target is true if the statement writes
+	// to the relation.
 	Restricted, HasPolicy, Target bool
 	// RowType is the type of the relation's rows if that has a name, else the zero Type.
 	RowType schema.Type
@@ -60,7 +61,7 @@ type relationColumn struct {
 	// record is set for a composite column, whose fields are hidden columns.
 	record   *recordInfo
 	Hidden   bool // not part of * and not found by name
-	Stored   bool // read without Pinot's default
+	Stored   bool // NULL is not replaced with Pinot's default value
 	Unmasked bool // bypasses the column mask; see plan.OwnLocation
 	// Computed, if set, is an expression that the table scan evaluates to produce this column. It
 	// reads only the column whose index is input.
@@ -73,7 +74,7 @@ type recordInfo struct {
 	names    []string
 	first    int
 	nullable bool
-	typ      schema.Type // as in RecordExpr
+	typ      schema.Type // the table's row type, or the zero Type
 }
 
 // NewTableRelation returns the range table entry for a stored or virtual table.
@@ -301,8 +302,9 @@ func (r *Relation) AddColumns(cols []OutputColumn) {
 	}
 }
 
-// NewFunctionRelation makes a function a relation. A single result column is named after the
-// relation, unless the function names it, as jsonb_array_elements does.
+// NewFunctionRelation returns the range table entry for a function in FROM. A single result column
+// is named after the relation, unless the function declares a column name, as jsonb_array_elements
+// does.
 func NewFunctionRelation(name string, c *plan.Call, ordinality bool) *Relation {
 	rel := &Relation{Name: name, Call: c, Ordinal: ordinality, scalar: !c.Fn.Set}
 	switch {

@@ -30,10 +30,10 @@ func (s *SetFunctions) Relation(c *plan.Call) *Relation {
 	return rel
 }
 
-// Place decides how the set-returning functions of the select list run. Several that
-// are whole output columns run in lockstep in the projection. In all other cases the functions are
-// joined laterally, which allows them anywhere in an expression. aggregated is true if the SELECT
-// has aggregates or window functions.
+// Place decides where the set-returning functions of the select list are evaluated. If there are
+// several and each is an entire output column, the projection runs them in lockstep. Otherwise they
+// move to FROM as a lateral join, which allows them anywhere in an expression. aggregated is true
+// if the SELECT has aggregates or window functions.
 func (s *SetFunctions) Place(aggregated bool) error {
 	if !s.HasCalls && len(s.rels) == 0 {
 		return nil
@@ -88,7 +88,8 @@ func (s *SetFunctions) sortsBySet() bool {
 	})
 }
 
-// innermostSets returns the distinct set-returning calls whose arguments contain no other.
+// innermostSets returns the distinct set-returning calls that have no set-returning call in their
+// arguments.
 func (s *SetFunctions) innermostSets() []*plan.Call {
 	var calls []*plan.Call
 	collect := func(e plan.Expr) bool {

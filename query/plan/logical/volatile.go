@@ -19,16 +19,18 @@ func IsVolatile(q *Query) bool {
 	return found
 }
 
-// HasVolatile is IsVolatile for an expression. Pinot's marker for the elements of a multi-value
-// column is declared volatile only to keep it from being folded, and does not count.
+// HasVolatile reports whether e or one of its subqueries calls a volatile function. It ignores
+// plan.ElementOf, the marker for an element of a multi-value column, which is declared volatile
+// only so that rules leave it in place.
 func HasVolatile(e plan.Expr) bool {
 	found := false
 	WalkDeep(e, func(x plan.Expr) { found = found || plan.IsVolatileCall(x) && !plan.IsElement(x) })
 	return found
 }
 
-// SharedOperands collects the operands that the expansion of a construct, such as NULLIF or a row
-// comparison, mentions more than once.
+// SharedOperands ensures that a volatile operand is evaluated only once when the binder expands a
+// construct that repeats the operand. For example, NULLIF(random(), 0) becomes a CASE that uses its
+// first argument twice.
 type SharedOperands struct{ lets []plan.Let }
 
 // Share returns an expression for the value of e that may be copied: a variable if e is volatile,
@@ -47,8 +49,8 @@ func (s *SharedOperands) Share(e plan.Expr) plan.Expr {
 	return v
 }
 
-// Bind defines the variables around body. Operands are evaluated in the order in which they were
-// shared.
+// Bind wraps body in a plan.Let for each variable that Share returned. The operands are evaluated
+// in the order of the Share calls.
 func (s *SharedOperands) Bind(body plan.Expr) plan.Expr {
 	for _, let := range slices.Backward(s.lets) {
 		let.Body = body

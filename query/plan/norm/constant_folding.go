@@ -279,8 +279,9 @@ func (ev *evaluator) array(e *plan.Array) (column.Value, error) {
 	return column.Value{Type: e.Typ, List: list}, nil
 }
 
-// Fold replaces the constant parts of an expression by their values. Parts
-// whose evaluation fails stay: the error is raised if a row reaches them.
+// Fold replaces the constant subexpressions of e with their values. A subexpression whose
+// evaluation fails is left unchanged, so that the error is raised only if a row reaches it at run
+// time.
 func Fold(ctx *fn.Context, e plan.Expr, stable bool) plan.Expr {
 	return plan.RewriteUp(e, func(x plan.Expr) plan.Expr { return FoldOne(ctx, x, stable) })
 }
@@ -345,7 +346,8 @@ func sameLogic(e plan.Expr, args []plan.Expr, folded plan.Expr) plan.Expr {
 	return folded
 }
 
-// foldCase drops branches that are never or always taken.
+// foldCase removes the branches of a CASE whose condition is constant false or NULL. A branch whose
+// condition is constant true becomes the ELSE.
 func foldCase(e *plan.Case) plan.Expr {
 	var whens []plan.When
 	for _, w := range e.Whens {

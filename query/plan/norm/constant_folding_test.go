@@ -179,7 +179,8 @@ func TestFoldingAgreesWithEval(t *testing.T) {
 			"Fold":              run(norm.Fold(ctx, constant, true), row),
 			"Fold with columns": run(norm.Fold(ctx, e, true), row),
 		} {
-			// Unlike Fold, Evaluate may fail where eval skips an operand.
+			// Evaluate computes every operand, so it may fail on an operand that package eval
+			// skips. Fold ignores such failures.
 			mayDiffer := kind == "error" || how == "Evaluate" && strings.HasPrefix(got, "error")
 			if got != want && (!mayDiffer || !errorDependsOnOrder(ctx, constant)) {
 				t.Errorf("%s: %s gives %s, eval gives %s", plan.ExprString(constant), how, got, want)

@@ -35,8 +35,8 @@ func NormalizeFilter(ctx *fn.Context, l *plan.Leaf) {
 	l.Filter = z.OnlyTrueOrNil(z.Expr(l.Filter))
 }
 
-// OnlyTrue simplifies a predicate for which FALSE and NULL are equivalent. For example, x IS TRUE
-// becomes x.
+// OnlyTrue simplifies a predicate in a context, such as WHERE, that treats FALSE and NULL alike.
+// For example, x IS TRUE becomes x.
 func (z *Normalizer) OnlyTrue(e plan.Expr) plan.Expr {
 	switch x := e.(type) {
 	case *plan.And:
@@ -194,8 +194,8 @@ func (z *Normalizer) in(e *plan.In) plan.Expr {
 	return e
 }
 
-// mergeEquals merges comparisons of one expression with constants into a
-// list: = joined by OR, <> joined by AND.
+// mergeEquals rewrites x = 1 OR x = 2 to x IN (1, 2), and x <> 1 AND x <> 2 to x NOT IN (1, 2).
+// args are the operands of whole, which is returned if nothing can be merged.
 func (z *Normalizer) mergeEquals(args []plan.Expr, op string, neg bool, whole plan.Expr) plan.Expr {
 	if !z.Rules.Enabled(optrule.MergeComparisons) {
 		return whole

@@ -8,8 +8,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// withEmptyLists adjusts cond, a predicate on the column list, so that it accepts an empty list if
-// passes is true and rejects it otherwise.
+// withEmptyLists adjusts cond, a predicate on the multi-value column list, so that an empty list
+// satisfies it if and only if passes is true. Pinot treats an empty list as the column's default
+// value, and passes is the predicate's result for that default.
 func (z *Normalizer) withEmptyLists(cond plan.Expr, list *plan.ColRef, passes bool) plan.Expr {
 	empty := &plan.Const{Value: column.Value{Type: list.Typ, List: column.New(list.Typ.Elem(), 0)}}
 	v, err := Evaluate(z.Ctx, plan.Rewrite(cond, func(e plan.Expr) plan.Expr {
@@ -27,8 +28,9 @@ func (z *Normalizer) withEmptyLists(cond plan.Expr, list *plan.ColRef, passes bo
 	return plan.FoldLogic([]plan.Expr{cond, &plan.Not{Arg: plan.IsEmptyList(list)}}, false)
 }
 
-// StripFilterDefaults rewrites a leaf's predicates on defaulted columns to use the bare columns. If
-// the filter rejects a column's NULLs, the default is removed from the whole leaf.
+// StripFilterDefaults removes Pinot's NULL-to-default substitution from a leaf's filter, rewriting
+// the predicates to equivalent ones on the stored columns so that indexes apply. If the filter
+// rejects a column's NULLs, the substitution is also removed from the rest of the leaf.
 func (z *Normalizer) StripFilterDefaults(l *plan.Leaf) {
 	if l.Filter == nil || z.Dialect != fn.Pinot || !plan.Contains(l.Filter, plan.IsDefaulted) {
 		return
@@ -52,8 +54,9 @@ func (z *Normalizer) StripFilterDefaults(l *plan.Leaf) {
 	l.Filter = z.OnlyTrueOrNil(plan.FoldLogic(parts, false))
 }
 
-// stripPredicateDefaults returns an equivalent predicate over bare columns, or e if there is none.
-// sifted lists the columns whose NULLs the filter rejects.
+// stripPredicateDefaults returns a predicate equivalent to e that does not substitute Pinot's
+// default values for NULL, or e if there is none. sifted lists the columns whose NULLs the filter
+// rejects.
 func (z *Normalizer) stripPredicateDefaults(e plan.Expr, sifted []int) plan.Expr {
 	ref, passes, ok := z.passesNull(e)
 	if !ok {

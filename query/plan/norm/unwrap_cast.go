@@ -65,9 +65,10 @@ func preservesValues(from, to schema.Type) bool {
 	return false
 }
 
-// unwrapZoneCast rewrites (timestamp or date)::timestamptz op constant. In UTC, it compares with
-// the constant's local time. In other zones, daylight saving makes that ambiguous, so it keeps the
-// comparison and adds an implied one with a day's margin for indexes and statistics.
+// unwrapZoneCast rewrites (timestamp or date)::timestamptz op constant, so that indexes and
+// statistics apply. If the session's time zone is UTC, it compares the column directly with the
+// constant's local time. In other zones, daylight saving time makes that inexact, so it keeps the
+// original comparison and adds a looser one on the column, with a margin of one day.
 func (z *Normalizer) unwrapZoneCast(e *plan.Call, c *plan.Cast, k column.Value) plan.Expr {
 	local, err := castfn.CastValue(z.Ctx, k, schema.Timestamp)
 	if err != nil || !z.Stable || local.I == math.MinInt64 || local.I == math.MaxInt64 {
@@ -119,7 +120,8 @@ func isUTC(zone string) bool {
 	return false
 }
 
-// unwrapCastIn is unwrapCast for an IN list. It drops the values that the column cannot represent.
+// unwrapCastIn rewrites column::wider IN (constants) to an IN list of the column's own type, or
+// returns nil. It drops the constants that the column's type cannot represent.
 func (z *Normalizer) unwrapCastIn(e *plan.In, c *plan.Cast) plan.Expr {
 	t := c.Arg.Type()
 	if !z.Rules.Enabled(optrule.UnwrapCast) || !preservesValues(t, c.Typ) {

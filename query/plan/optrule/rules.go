@@ -16,89 +16,121 @@ type Set uint64
 // The rules, roughly in the order in which they run, with their preconditions. The clauses that a
 // rule accepts are listed next to its code; see logical.Clauses.
 const (
-	// InlineCTE replaces a reference to a CTE by its query. The CTE is referenced once, and is
-	// not recursive, MATERIALIZED or volatile.
+	// InlineCTE replaces a reference to a CTE by its query.
+	//
+	// Preconditions: the CTE is referenced once, and is not recursive, MATERIALIZED or volatile.
 	InlineCTE Set = 1 << iota
 	// InlineSharedCTE gives each reference to a CTE its own copy of the query, if that is estimated
-	// to be cheaper than materializing the rows. The CTE is not MATERIALIZED or correlated, and
-	// only filters and joins stored tables, with cheap expressions.
+	// to be cheaper than materializing the rows.
+	//
+	// Preconditions: the CTE is not MATERIALIZED or correlated, and only filters and joins stored
+	// tables, with cheap expressions.
 	InlineSharedCTE
-	// PullUpSubquery merges a subquery in FROM into its parent. The subquery only filters and
-	// projects, is not volatile, and defines no correlated CTE. On the nullable side of an outer
-	// join it outputs only columns of its own relations. See subqueryPuller.mergeable for the conditions on
-	// how the parent uses the outputs.
+	// PullUpSubquery merges a subquery in FROM into its parent.
+	//
+	// Preconditions: the subquery only filters and projects, is not volatile, and defines no
+	// correlated CTE. On the nullable side of an outer join it outputs only columns of its own
+	// relations. See subqueryPuller.mergeable for the conditions on how the parent uses the
+	// outputs.
 	PullUpSubquery
-	// PushPredicate moves a WHERE predicate into the subquery whose columns it reads. The
-	// predicate is not volatile, has no subquery, and reads only outputs that are constant within
-	// each group and window partition. The subquery has no LIMIT, OFFSET, DISTINCT ON, grouping sets
-	// or gap filling. Only leakproof predicates pass a security barrier. The predicate grows by at
-	// most MaxCopiedNodes. If the subquery matches rows by equality, the predicate treats equal
-	// values, such as 1 and 1.0, alike.
+	// PushPredicate moves a WHERE predicate into the subquery whose columns it reads.
+	//
+	// Preconditions: the predicate is not volatile, has no subquery, and reads only outputs that
+	// are constant within each group and window partition. The subquery has no LIMIT, OFFSET,
+	// DISTINCT ON, grouping sets or gap filling. Only leakproof predicates pass a security barrier.
+	// The predicate grows by at most MaxCopiedNodes. If the subquery matches rows by equality, the
+	// predicate treats equal values, such as 1 and 1.0, alike.
 	PushPredicate
 	// PushImpliedFilter copies into a subquery the filters that the enclosing joins imply for it,
 	// including constant bounds on the other side of an equi-join. The conditions of PushPredicate
 	// apply, and the filter cannot fail.
 	PushImpliedFilter
 	// FilterSharedCTE filters a CTE by the disjunction of the filters of its references, under the
-	// conditions of PushImpliedFilter. The CTE is not recursive, MATERIALIZED or volatile.
+	// conditions of PushImpliedFilter.
+	//
+	// Preconditions: the CTE is not recursive, MATERIALIZED or volatile.
 	FilterSharedCTE
 	// PruneColumns replaces unused outputs of a subquery with NULL. The output must not be volatile
 	// or set-returning, be a sort key of a set operation, or take part in duplicate removal.
 	PruneColumns
-	// PruneSharedCTE applies PruneColumns to the outputs of a CTE that no reference reads. The CTE
-	// is not recursive, MATERIALIZED or volatile, and the outputs cannot fail.
+	// PruneSharedCTE applies PruneColumns to the outputs of a CTE that no reference reads.
+	//
+	// Preconditions: the CTE is not recursive, MATERIALIZED or volatile, and the outputs cannot
+	// fail.
 	PruneSharedCTE
 	// SimplifyExists drops the select list, DISTINCT, ORDER BY and LIMIT 1 of an EXISTS
 	// subquery that has no aggregation, OFFSET or set-returning function.
 	SimplifyExists
-	// EagerAggregation aggregates the right side of a LEFT JOIN before the join. The join is an
-	// equi-join, and only count, sum, min and max read the right side, with arguments that are NULL
-	// for a NULL-extended row.
+	// EagerAggregation aggregates the right side of a LEFT JOIN before the join.
+	//
+	// Preconditions: the join is an equi-join, and only count, sum, min and max read the right
+	// side, with arguments that are NULL for a NULL-extended row.
 	EagerAggregation
 	// EagerKeyAggregation aggregates by a join key before an inner join that adds several text
-	// columns to the group key. Only count, sum, min and max read the aggregated tables.
+	// columns to the group key.
+	//
+	// Preconditions: only count, sum, min and max read the aggregated tables.
 	EagerKeyAggregation
-	// LateDimensionJoin is like EagerKeyAggregation for a query that does not group by the join key,
-	// or also groups by columns of the aggregated tables. The table with the text columns is
-	// unfiltered, and the aggregation is estimated to remove most rows.
+	// LateDimensionJoin is like EagerKeyAggregation for a query that does not group by the join
+	// key, or also groups by columns of the aggregated tables.
+	//
+	// Preconditions: the table with the text columns is unfiltered, and the aggregation is
+	// estimated to remove most rows.
 	LateDimensionJoin
 	// PivotAggregation aggregates one input of an inner join before the join, if several aggregates
-	// select their rows by CASE or FILTER. The aggregates are count, sum, min and max of cheap
-	// expressions on that input, and the aggregation is estimated to remove most rows.
+	// select their rows by CASE or FILTER.
+	//
+	// Preconditions: the aggregates are count, sum, min and max of cheap expressions on that input,
+	// and the aggregation is estimated to remove most rows.
 	PivotAggregation
 	// SplitAggregation moves the aggregation of a query into a subquery, so that correlated
-	// subqueries over its groups can be decorrelated. There are no grouping sets or gap filling.
+	// subqueries over its groups can be decorrelated.
+	//
+	// Preconditions: there are no grouping sets or gap filling.
 	SplitAggregation
-	// DecorrelateScalar turns a scalar subquery into a left join. The subquery is not volatile,
-	// is correlated only by equalities in WHERE, and is a plain lookup, an aggregation without
-	// GROUP BY and HAVING, or has LIMIT 1.
+	// DecorrelateScalar turns a scalar subquery into a left join.
+	//
+	// Preconditions: the subquery is not volatile, is correlated only by equalities in WHERE, and
+	// is a plain lookup, an aggregation without GROUP BY and HAVING, or has LIMIT 1.
 	DecorrelateScalar
-	// DecorrelateExists turns EXISTS into a left join with the subquery's keys. The subquery is
-	// not volatile, only filters, and is correlated by equalities and at most one inequality.
+	// DecorrelateExists turns EXISTS into a left join with the subquery's keys.
+	//
+	// Preconditions: the subquery is not volatile, only filters, and is correlated by equalities
+	// and at most one inequality.
 	DecorrelateExists
-	// DecorrelateQuantified turns ANY and ALL into left joins. The subquery is not volatile,
-	// only filters, and is correlated only by equalities in WHERE.
+	// DecorrelateQuantified turns ANY and ALL into left joins.
+	//
+	// Preconditions: the subquery is not volatile, only filters, and is correlated only by
+	// equalities in WHERE.
 	DecorrelateQuantified
 	// DecorrelateArray turns ARRAY(subquery) into a left join with array_agg, under the
 	// conditions of DecorrelateQuantified and without DISTINCT.
 	DecorrelateArray
-	// DecorrelateLateral turns a lateral subquery with a small constant LIMIT into a join with a top-N
-	// per key, if that is estimated to be cheaper than a scan per outer row. The subquery is not
-	// volatile, only filters and sorts one table, and is correlated only by equalities in WHERE.
+	// DecorrelateLateral turns a lateral subquery with a small constant LIMIT into a join with a
+	// top-N per key, if that is estimated to be cheaper than a scan per outer row.
+	//
+	// Preconditions: the subquery is not volatile, only filters and sorts one table, and is
+	// correlated only by equalities in WHERE.
 	DecorrelateLateral
 	// WrapSubquery moves the query of IN or EXISTS into a derived table, so that the rules for
-	// subqueries that only filter apply. The query is uncorrelated, or has only GROUP BY and HAVING
-	// and is correlated by equalities, whose columns are added to the group key.
+	// subqueries that only filter apply.
+	//
+	// Preconditions: the query is uncorrelated, or has only GROUP BY and HAVING and is correlated
+	// by equalities, whose columns are added to the group key.
 	WrapSubquery
 	// PushJSONPath evaluates a constant path on a jsonb column in the scan of the column's table.
-	// The table is not temporal, and no prefix of the path is a group key.
+	//
+	// Preconditions: the table is not temporal, and no prefix of the path is a group key.
 	PushJSONPath
-	// CountBeforeUnnest groups the rows of a table before jsonb_array_elements expands them. The
-	// only aggregate is count(*), and the query has no other input, subquery or volatile function.
-	// It reads no members of the elements.
+	// CountBeforeUnnest groups the rows of a table before jsonb_array_elements expands them.
+	//
+	// Preconditions: the only aggregate is count(*), and the query has no other input, subquery or
+	// volatile function. It reads no members of the elements.
 	CountBeforeUnnest
 	// SkipNullArrays filters out NULLs in the scan of a JSON value that a set-returning function
-	// expands. The table and the function are joined by an inner join.
+	// expands.
+	//
+	// Preconditions: the table and the function are joined by an inner join.
 	SkipNullArrays
 	// FlattenJoins merges inner joins into the enclosing FROM list. The join must not be an ASOF
 	// join or have a volatile condition.
@@ -106,18 +138,24 @@ const (
 	// ReduceOuterJoin turns an outer join into an inner or one-sided join under a predicate that
 	// rejects its NULL-extended rows.
 	ReduceOuterJoin
-	// LeftToAntiJoin turns a LEFT JOIN under IS NULL on a right join key into an anti join. The
-	// join is not lateral, and nothing else above it reads the right side.
+	// LeftToAntiJoin turns a LEFT JOIN under IS NULL on a right join key into an anti join.
+	//
+	// Preconditions: the join is not lateral, and nothing else above it reads the right side.
 	LeftToAntiJoin
 	// PushJoinPredicate moves WHERE predicates to the preserved side of an outer join, and ON
-	// predicates to its nullable side. The predicate is not volatile.
+	// predicates to its nullable side.
+	//
+	// Preconditions: the predicate is not volatile.
 	PushJoinPredicate
 	// FactorOr extracts the conjuncts that all arms of an OR share, and derives a filter for each
-	// table from the arms. The OR is not volatile and has no subquery.
+	// table from the arms.
+	//
+	// Preconditions: the OR is not volatile and has no subquery.
 	FactorOr
-	// SemiJoin turns IN, EXISTS and NOT EXISTS in WHERE into a semi or anti join. The subquery
-	// only filters, is correlated only in WHERE, and shares an equality with the outer query. If it is
-	// correlated, its predicates are not volatile.
+	// SemiJoin turns IN, EXISTS and NOT EXISTS in WHERE into a semi or anti join.
+	//
+	// Preconditions: the subquery only filters, is correlated only in WHERE, and shares an equality
+	// with the outer query. If it is correlated, its predicates are not volatile.
 	SemiJoin
 	// NotInJoin extends SemiJoin to an uncorrelated NOT IN, as a NULL-aware anti join.
 	NotInJoin
@@ -127,8 +165,8 @@ const (
 	// ReorderJoins orders inner joins by cost. It does not apply if an input is lateral.
 	ReorderJoins
 	// SemiJoinReduction filters the right side of a join by the keys of the left side, which is
-	// read a second time. The second read must return the same keys; see repeatable and
-	// needsAllMatches.
+	// read a second time for this purpose. The second read must return the same keys; see the
+	// functions repeatable and needsAllMatches in package physical.
 	SemiJoinReduction
 	// LateJoinReduction applies SemiJoinReduction to a left or anti join in a leaf when a later
 	// inner join makes the leaf selective. It does not apply if a join condition of the leaf can
@@ -146,14 +184,19 @@ const (
 	// ParameterizeScan rescans a large table for each outer row, with the outer values as
 	// constants in its filter.
 	ParameterizeScan
-	// DistinctToGroup turns SELECT DISTINCT over tables into GROUP BY. The query has no
-	// aggregation or window function, and its outputs are not volatile, set-returning or subqueries.
+	// DistinctToGroup turns SELECT DISTINCT over tables into GROUP BY.
+	//
+	// Preconditions: the query has no aggregation or window function, and its outputs are not
+	// volatile, set-returning or subqueries.
 	DistinctToGroup
-	// DistinctSetInputs removes duplicates in the scans below a set operation without ALL. The
-	// scan is uncorrelated and outputs only scalar columns whose values mostly repeat.
+	// DistinctSetInputs removes duplicates in the scans below a set operation without ALL.
+	//
+	// Preconditions: the scan is uncorrelated and outputs only scalar columns whose values mostly
+	// repeat.
 	DistinctSetInputs
-	// ShareSums computes sum(a + c) from sum(a) and count(a). a is a smallint column and c is
-	// small enough to rule out an overflow.
+	// ShareSums computes sum(a + c) from sum(a) and count(a).
+	//
+	// Preconditions: a is a smallint column and c is small enough to rule out an overflow.
 	ShareSums
 	// PartialAggregation computes partial aggregates on servers. It requires that servers can
 	// evaluate all keys and arguments, and that no aggregate has ORDER BY.
@@ -174,14 +217,18 @@ const (
 	// PushHaving lets servers apply HAVING to the groups that they finalize. It does not apply with
 	// grouping sets.
 	PushHaving
-	// WindowTopN keeps only the first rows of each window partition under an upper bound on a
-	// rank. All window functions of the query are ranks over the same window.
+	// WindowTopN keeps only the first rows of each window partition under an upper bound on a rank.
+	//
+	// Preconditions: all window functions of the query are ranks over the same window.
 	WindowTopN
-	// DistinctOnTopN lets a scan return only the first row of each DISTINCT ON key. The query has
-	// ORDER BY, and servers can evaluate its select list and sort keys.
+	// DistinctOnTopN lets a scan return only the first row of each DISTINCT ON key.
+	//
+	// Preconditions: the query has ORDER BY, and servers can evaluate its select list and sort
+	// keys.
 	DistinctOnTopN
-	// UnwrapCast compares a column with a constant in the column's own type. The cast on the
-	// column preserves every value; see preservesValues.
+	// UnwrapCast compares a column with a constant in the column's own type.
+	//
+	// Preconditions: the cast on the column preserves every value; see preservesValues.
 	UnwrapCast
 	// PushNot moves NOT inwards by De Morgan's laws and negated operators.
 	PushNot

@@ -38,7 +38,8 @@ func (p *planner) aggregateElements(n plan.Node, keys []plan.Expr, calls []plan.
 			partial, calls, grouped = leaf, leaf.Aggs, leaf.GroupBy
 		}
 	}
-	for i, k := range keys { // unnesting in sequence yields the cross product
+	for i, k := range keys {
+		// Unnest one key at a time, which yields the cross product of the keys' elements.
 		if !plan.IsElement(k) {
 			continue
 		}

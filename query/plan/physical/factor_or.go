@@ -7,7 +7,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 )
 
-// maxOrArms bounds the alternatives that are compared with each other.
+// maxOrArms is the maximum number of arms of an OR that is searched for common conjuncts or implied
+// filters.
 const maxOrArms = 64
 
 // factorOrs factors the common conjuncts out of each OR:
@@ -51,7 +52,8 @@ func commonConditions(c plan.Expr) []plan.Expr {
 	return common
 }
 
-// computedOnce reports whether the node e must not be duplicated.
+// computedOnce reports whether a rewrite must not duplicate the node e, for example because it is a
+// subquery or a volatile call.
 func computedOnce(e plan.Expr) bool {
 	_, sub := e.(*logical.SubqueryExpr)
 	return sub || logical.Immovable(e)

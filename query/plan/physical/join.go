@@ -16,12 +16,12 @@ type joiner struct {
 	outer *outerLink
 	items []logical.FromItem
 	rels  []logical.RelSet // relations of each item
-	deps  []logical.RelSet // siblings that an item refers to laterally
-	local logical.RelSet   // all relations of the group
+	deps  []logical.RelSet // for each item, the relations it references laterally
+	local logical.RelSet   // relations of all items
 
 	own     [][]plan.Expr // single-item predicates, by item
 	joins   []plan.Expr   // predicates on several items
-	tops    []plan.Expr   // predicates on no item
+	tops    []plan.Expr   // predicates that reference no item, applied last
 	semis   []*plannedSemi
 	classes []*equivalenceClass
 }
@@ -326,9 +326,9 @@ func (p *planner) outerJoin(j *logical.JoinItem, where []plan.Expr, outer *outer
 	return n, l, err
 }
 
-// selectsUnmatched reports whether a predicate above a join makes it an anti join. A key is never
-// NULL in a matched row, so IS NULL on a right key selects exactly the unmatched rows of a left
-// join. The predicate must be the last reader of the right side, whose layout is right.
+// selectsUnmatched reports whether cond, a predicate above the left join j, turns j into an anti
+// join. A join key is never NULL in a matched row, so IS NULL on a right key selects exactly the
+// unmatched rows. Nothing but cond may read the columns of the right side, which right lists.
 func (p *planner) selectsUnmatched(cond plan.Expr, j *plan.Join, right *layout) bool {
 	test, ok := cond.(*plan.IsNull)
 	if !ok || test.Negated || j.Kind != plan.JoinLeft || !p.rules.Enabled(optrule.LeftToAntiJoin) || logical.HasVolatile(j.Residual) || hasSubquery(j.Residual) {
@@ -361,8 +361,8 @@ func (p *planner) chooseSides(j *plan.Join) *plan.Join {
 	return j
 }
 
-// hasSubquery reports whether e has a subquery. Its plan references the joined columns by position,
-// so the sides cannot be swapped.
+// hasSubquery reports whether e contains a subquery. A join with such a predicate cannot swap its
+// sides, because the subquery's plan references the joined columns by position.
 func hasSubquery(e plan.Expr) bool {
 	return plan.Contains(e, func(e plan.Expr) bool { _, ok := e.(*plan.Subquery); return ok })
 }

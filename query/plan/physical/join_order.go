@@ -12,10 +12,10 @@ import (
 type itemSet uint64
 
 const (
-	// exhaustive is the largest join that is ordered by dynamic programming. Larger joins are
-	// ordered greedily, and their subtrees up to this size are then ordered again.
+	// exhaustive is the maximum number of join inputs that are ordered by dynamic programming.
+	// Larger joins are ordered greedily, and their subtrees up to this size are then reoptimized.
 	exhaustive = 8
-	// maxOrdered is the largest join that is reordered at all.
+	// maxOrdered is the maximum number of inputs for which a join is reordered at all.
 	maxOrdered = 48
 )
 
@@ -27,10 +27,11 @@ const (
 	costPair    = 0.5  // a pair of rows in a nested loop
 	smallTable  = 50_000
 	mediumTable = 1_000_000
-	// costStage is the latency of a leaf that waits for a build side with joins of its own.
+	// costStage accounts for the added latency when a leaf must wait for a build side that itself
+	// contains joins.
 	costStage = 25_000.0
-	// costMoreKeys is the cost factor of a multi-column key. A single-column key is probed once per
-	// dictionary value and filters the scan.
+	// costMoreKeys multiplies the probe cost of a join on several key columns. A single-column key
+	// is cheaper because it is probed once per dictionary value and can filter the scan.
 	costMoreKeys = 6.0
 )
 
@@ -45,11 +46,11 @@ type joinTree struct {
 	leaves       int // number of leaves that run the join; 0 if the broker does
 }
 
-// joinEdge is an edge of the join graph. An equi-join edge has a key for each side, and an
-// equivalence class has one for each item.
+// joinEdge is an edge of the join graph. For an equality predicate, keys has one entry per operand.
+// For an equivalence class, it has one entry per FROM item in the class.
 type joinEdge struct {
 	set         itemSet
-	selectivity float64 // selectivity; 0 for an equi-join
+	selectivity float64 // 0 for an equi-join, which is estimated from keys
 	keys        []joinKey
 }
 
@@ -69,7 +70,7 @@ type orderer struct {
 	memo   map[itemSet]float64
 }
 
-// order returns the cheapest tree that is found.
+// order returns the cheapest join tree that the search finds.
 func (o *orderer) order() *joinTree {
 	o.memo = map[itemSet]float64{}
 	if len(o.rows) <= exhaustive {
@@ -191,7 +192,8 @@ func (o *orderer) keyCount(probe, build itemSet) int {
 	return keys
 }
 
-// probeCost grows as the hash table outgrows the CPU caches.
+// probeCost returns the cost of one probe of a hash table with the given number of rows. The cost
+// rises as the table outgrows the CPU caches.
 func probeCost(rows float64) float64 {
 	switch {
 	case rows <= smallTable:
@@ -228,8 +230,9 @@ func (o *orderer) size(set itemSet) float64 {
 	return n
 }
 
-// matches returns the selectivities of the equi-join keys and of the other predicates between a and
-// b, and whether there is a key.
+// matches estimates the join of the item sets a and b. keys is the selectivity of the equi-join
+// keys, share is the selectivity of the other predicates, and keyed reports whether there is an
+// equi-join key.
 func (o *orderer) matches(a, b itemSet) (keys, share float64, keyed bool) {
 	left, right, share, domain := 1.0, 1.0, 1.0, 0.0
 	for i := range o.edges {

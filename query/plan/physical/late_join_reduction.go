@@ -29,7 +29,9 @@ func (p *planner) reduceEarlierJoins(l *plan.Leaf) {
 				continue
 			}
 			keys := keysAfterInnerJoins(l, key)
-			if p.est.Cardinality(keys).Rows > p.est.Table(l).Rows/2 { // not selective
+			if p.est.Cardinality(keys).Rows > p.est.Table(l).Rows/2 {
+				// The inner joins keep more than half of the rows, so a reduction would save
+				// little.
 				return
 			}
 			if r := p.weigh(keys, t, j.BuildKeys[k]); r != nil && (best == nil || r.gain > best.gain) && repeatable(keys) && readsOnlyOffline(keys) {
@@ -42,8 +44,9 @@ func (p *planner) reduceEarlierJoins(l *plan.Leaf) {
 	}
 }
 
-// keysAfterInnerJoins returns a leaf that outputs key, a column of l's table, for the rows that have
-// a match in each inner join on one column of that table.
+// keysAfterInnerJoins returns a leaf that outputs key, a column of l's table, for the rows that
+// survive l's filter and inner joins. It applies only the inner joins whose key is a single column
+// of that table, as semi joins, so it may return extra keys.
 func keysAfterInnerJoins(l *plan.Leaf, key plan.Expr) *plan.Leaf {
 	out := *l
 	out.Output, out.OutNames, out.Out = []plan.Expr{key}, []string{"key"}, []plan.OutCol{{Name: "key", Type: key.Type()}}

@@ -53,7 +53,8 @@ func (l *layout) find(e plan.Expr) int {
 	return l.index.Find(l.exprs, e)
 }
 
-// lower turns a bound expression into one over the columns of l.
+// lower converts a logical expression to a physical one, which references the columns of layout l
+// by position. It also plans the expression's subqueries.
 func (p *planner) lower(e plan.Expr, l *layout) (plan.Expr, error) {
 	var failed error
 	out := plan.Rewrite(e, func(x plan.Expr) plan.Expr {

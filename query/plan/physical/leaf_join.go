@@ -93,9 +93,10 @@ const (
 	swapProbeFactor    = 2
 )
 
-// setSwapRows sets the size at which the build side of j, a join of the leaf probe, causes the
-// statement to be re-planned. Only a filtered scan qualifies: it streams its rows, so a restart
-// loses little work, and costmodel.WithMinRows can make it the probe side.
+// setSwapRows sets j.SwapRows, the actual build-side row count at which the statement is re-planned
+// with the join sides swapped. j is a join in the leaf probe. The build side must be a filtered
+// scan: such a scan streams its rows, so a restart loses little work, and costmodel.WithMinRows can
+// correct its estimate.
 func (p *planner) setSwapRows(probe *plan.Leaf, j *plan.LeafJoin) {
 	if j.Kind != plan.JoinInner || !plan.IsPlainScan(j.Build) || !p.rules.Enabled(optrule.ReorderJoins) || !p.est.HasStatistics(probe) {
 		return

@@ -8,9 +8,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/costmodel"
 )
 
-// System catalog relations cover all tables and support lookups by key. Clients typically join a
-// dozen of them to describe one table among thousands. A join without stored tables is therefore
-// planned as a left-deep chain of lookup joins.
+// System catalog relations, such as pg_class, have rows for every table and support lookups by key.
+// Clients typically join a dozen of them to describe one table among thousands. A join without
+// stored tables is therefore planned as a left-deep chain of lookup joins.
 
 // maxLookupKeys is the largest number of keys for which a lookup join is used.
 const maxLookupKeys = 4096
@@ -171,7 +171,8 @@ func rowsOfCall(c *plan.Call) float64 {
 	return costmodel.CatalogRows
 }
 
-// manyStarts is the largest number of items for which each one is tried as the start of the chain.
+// manyStarts is the maximum number of join inputs for which lookupOrder tries every input as the
+// first one. For larger joins it tries only the inputs that are cheapest to scan.
 const manyStarts = 12
 
 // lookupOrder returns the cheapest chain of lookup joins that it finds.

@@ -1,6 +1,10 @@
 // Package physical converts a logical query to operators. It orders joins by cost, assigns column
-// positions, and pushes filters, projections, joins and partial aggregation into the leaves that
-// servers run.
+// positions, and pushes filters, projections, joins and partial aggregation into the leaves (table
+// scans) that servers run.
+//
+// An item is an entry of a FROM list. A layout lists the logical expressions that an operator
+// outputs. Lowering rewrites a logical expression to reference a layout's columns by position.
+// Fusing pushes a join into a leaf.
 package physical
 
 import (
@@ -198,7 +202,8 @@ func (p *planner) selectPlan(q *logical.Query, b *logical.SelectBody, outer *out
 	return p.output(n, l, q, b, outer)
 }
 
-// filter adds a Filter for conditions.
+// filter applies the predicates conds to n. It pushes them into the leaves of n if possible, and
+// adds a Filter operator otherwise.
 func (p *planner) filter(n plan.Node, l *layout, conds []plan.Expr) (plan.Node, error) {
 	if len(conds) == 0 {
 		return n, nil
@@ -435,7 +440,8 @@ func (p *planner) computeQualified(n plan.Node, l *layout, b *logical.SelectBody
 	return out, newLayout(exprs, l.outer), nil
 }
 
-// fitsOverLeaf reports whether OverLeaf would add at most MaxCopiedNodes to e.
+// fitsOverLeaf reports whether inlining the leaf's output expressions into e (plan.OverLeaf) would
+// add at most logical.MaxCopiedNodes nodes.
 func fitsOverLeaf(leaf *plan.Leaf, e plan.Expr) bool {
 	added := 0
 	return !plan.Contains(e, func(x plan.Expr) bool {

@@ -118,8 +118,8 @@ func refersOutside(e plan.Expr, r *logical.Relation) bool {
 	return plan.Contains(e, func(x plan.Expr) bool { v, ok := x.(*logical.ColumnVar); return ok && v.Rel != r })
 }
 
-// scanVirtual reads a virtual table. Its output has all columns; only those of
-// Need are filled.
+// scanVirtual plans the scan of a virtual table. The output has all of the table's columns, but
+// only the referenced ones, listed in VirtualScan.Need, hold data.
 func (p *planner) scanVirtual(r *logical.Relation, where []plan.Expr, outer *outerLink) (plan.Node, *layout, error) {
 	v := &plan.VirtualScan{Rel: r.Table.Virtual, Need: []int{}}
 	for i, c := range r.Cols {
@@ -224,7 +224,7 @@ func (p *planner) planCTE(c *logical.CTEDef) error {
 type cteState struct {
 	defined *outerLink // the outer row of the query that defines the CTE
 	node    *plan.CTE  // nil until planned
-	link    *outerLink // the link with which it was planned
+	link    *outerLink // records whether the CTE has outer references
 	inStep  bool       // the recursive term is being planned
 }
 
@@ -250,8 +250,9 @@ func (p *planner) canPrecompute(c plan.Expr) bool {
 	return found && constant && norm.LeafSafe(e, p.dialect)
 }
 
-// replayedRows is the number of rows that query/rel caches for a table that a correlated subquery
-// rereads.
+// replayedRows is the maximum number of rows that package rel caches when a correlated subquery
+// reads the same table for each outer row. A table up to this size is cheaper to scan once than to
+// rescan with a filter.
 const replayedRows = 65_536
 
 // shouldParameterize reports whether a filtered rescan per outer row is preferable to one full

@@ -37,12 +37,12 @@ func (j *joiner) semi(n plan.Node, l *layout, s *plannedSemi) (plan.Node, *layou
 	return n, l, nil
 }
 
-// earlySemiRatio is the largest ratio of subquery rows to item rows at which a semi join runs
-// before the other joins.
+// earlySemiRatio decides whether a semi join runs before the other joins. It may do so only if its
+// subquery has at most this fraction of the rows of the FROM item that it filters.
 const earlySemiRatio = 0.2
 
-// pushSemiJoins applies selective semi joins directly to their item. The others run after all
-// joins, when fewer rows remain.
+// pushSemiJoins applies each selective semi join directly to the FROM item that it filters. The
+// other semi joins run after all joins, when fewer rows remain.
 func (j *joiner) pushSemiJoins(parts []subplan) error {
 	var late []*plannedSemi
 	for _, s := range j.semis {
@@ -85,7 +85,8 @@ func (j *joiner) matchesMostRows(s *plannedSemi, parts []subplan, i int) bool {
 // join to count as unselective.
 const mostKeys = 0.9
 
-// semiJoinItem returns the only item that a semi join references, or -1.
+// semiJoinItem returns the index of the FROM item that the predicates of a semi join reference, or
+// -1 if they reference several.
 func (j *joiner) semiJoinItem(s *plannedSemi) int {
 	used := logical.RelSet{}
 	for _, c := range s.Conds {

@@ -51,9 +51,10 @@ func (p *planner) reduceRightSide(j *plan.Join) {
 	}
 }
 
-// needsAllMatches reports whether reduction could change the result. NOT IN must see NULL keys. In
-// a left or anti join, a row ingested between the two scans of the left side would wrongly appear
-// unmatched. Inner and semi joins drop that row, as if it had arrived later.
+// needsAllMatches reports whether semi-join reduction of the right side could change the result of
+// j. NOT IN must see NULL keys, which the reduction removes. The reduction also scans the left side
+// twice, and a row ingested between the scans may lose its match. A left or anti join would wrongly
+// return that row as unmatched, whereas an inner or semi join drops it, as if it had arrived later.
 func needsAllMatches(j *plan.Join) bool {
 	return j.NullAware || (j.Kind == plan.JoinLeft || j.Kind == plan.JoinAnti) && !readsOnlyOffline(j.Left)
 }
@@ -95,7 +96,8 @@ func repeatable(n plan.Node) bool {
 		!slices.ContainsFunc(n.Inputs(), func(in plan.Node) bool { return !repeatable(in) })
 }
 
-// reduction is a candidate that filters column col by the output of keys.
+// reduction is a candidate semi-join reduction: it restricts column col of a join's right side to
+// the values that the plan keys returns. gain is the estimated saving in nanoseconds.
 type reduction struct {
 	keys plan.Node
 	col  int
@@ -106,7 +108,8 @@ type reduction struct {
 // cost of processing the rows.
 type reductionTarget struct{ rows, distinct, cost float64 }
 
-// target estimates the leaf that produces a column of a plan.
+// target returns the estimates for the leaf that produces column col of n. ok is false if a
+// semi-join reduction on that column cannot be pushed into a leaf.
 func (p *planner) target(n plan.Node, col int) (t reductionTarget, ok bool) {
 	l, e := sourceLeaf(n, col)
 	if l == nil || !norm.LeafSafe(e, p.dialect) || l.After != nil && canFail(e) {
@@ -162,7 +165,8 @@ func readInColumn(n plan.Node, e plan.Expr) (*plan.Leaf, plan.Expr) {
 	return nil, nil
 }
 
-// withKeyFilter returns a copy of a plan with a semi join in the leaf that sourceLeaf finds.
+// withKeyFilter returns a copy of n in which column col is restricted to the values that keys
+// returns. It adds a semi join to the leaf that produces the column; see sourceLeaf.
 func (p *planner) withKeyFilter(n plan.Node, col int, keys plan.Node) plan.Node {
 	if l, ok := n.(*plan.Leaf); ok {
 		_, e := sourceLeaf(n, col)
@@ -191,8 +195,9 @@ func (p *planner) withKeyFilter(n plan.Node, col int, keys plan.Node) plan.Node 
 	return out
 }
 
-// reduceBuildSide passes a key filter on e, an expression over the leaf l, on to the build side of
-// join i, if that is an inner or semi join on e. It modifies l.Joins.
+// reduceBuildSide propagates a semi-join reduction of leaf l to the build side of its join i. The
+// reduction restricts the expression e to the values that keys returns. The join must be an inner
+// or semi join, and e must be one of its keys or build columns. reduceBuildSide modifies l.Joins.
 func (p *planner) reduceBuildSide(l *plan.Leaf, i int, e plan.Expr, keys plan.Node) {
 	j := &l.Joins[i]
 	if j.Kind != plan.JoinInner && j.Kind != plan.JoinSemi {
@@ -273,7 +278,8 @@ func readsJoin(l *plan.Leaf, n int) bool {
 	return false
 }
 
-// weigh returns the reduction if its saving sufficiently exceeds its cost, and nil otherwise.
+// weigh estimates the net saving of filtering the leaf that t describes by the output of keys. It
+// returns the candidate reduction, or nil if the saving is too small.
 func (p *planner) weigh(keys plan.Node, t reductionTarget, col int) *reduction {
 	wanted := p.est.Cardinality(keys)
 	share := min(wanted.DistinctOf(0)/max(t.distinct, 1), 1)

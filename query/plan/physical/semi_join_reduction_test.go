@@ -9,7 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/plantest"
 )
 
-// A second read of a random sample would select other keys than the first.
+// Semi-join reduction scans the left input twice, so it must not apply to a TABLESAMPLE scan, which
+// would return different keys each time.
 func TestSemiJoinReductionNeedsRepeatableInput(t *testing.T) {
 	c, s := plantest.TPCH()
 	for part, reduced := range map[string]bool{"part": true, "part TABLESAMPLE BERNOULLI (50)": false} {

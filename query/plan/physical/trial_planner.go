@@ -8,7 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/optrule"
 )
 
-// TrialPlanner implements rewrite.Estimator with plans that are never run.
+// TrialPlanner implements rewrite.Estimator. It gives the rewrite rules row and cost estimates by
+// building throwaway physical plans.
 type TrialPlanner struct {
 	Ctx        *fn.Context
 	Statistics plan.StatisticsOf
@@ -38,8 +39,8 @@ func (t *TrialPlanner) estimate(q *logical.Query) (rows, nanos float64) {
 	return p.est.Cardinality(n).Rows, nanos
 }
 
-// CheaperToRepeat implements rewrite.Estimator. The broker handles each materialized row once per
-// reader.
+// CheaperToRepeat implements rewrite.Estimator. It reports whether running q once per reader is
+// cheaper than materializing it, in which case the broker would process every row once per reader.
 func (t *TrialPlanner) CheaperToRepeat(q *logical.Query, readers int) bool {
 	rows, nanos := t.estimate(q)
 	return float64(readers)*rows*rowNanos-float64(readers-1)*nanos > minSavedNanos

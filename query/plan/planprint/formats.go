@@ -60,8 +60,9 @@ func (e *Explained) Properties() Properties {
 	return p
 }
 
-// isPropertyName reports whether the text before a colon is a label, such as "Top-N Limit", and
-// not the name of a server or segment. Those can contain hyphens, but no spaces.
+// isPropertyName reports whether the text before a colon is a label, such as "Top-N Limit", rather
+// than the name of a server or segment. Server and segment names can contain hyphens, but no
+// spaces.
 func isPropertyName(name string) bool {
 	spaced := strings.Contains(name, " ")
 	return !strings.ContainsFunc(name, func(r rune) bool {

@@ -153,8 +153,8 @@ func PrepareSQL(t testing.TB, text string, opt plan.Options) (*compiler.Query, e
 	return compiler.Prepare(NewContext(), &stmts[0], opt)
 }
 
-// NewTemporalCatalog adds two temporal tables, prices and rates, to NewCatalog. Each has the key k, the
-// value v, and is valid from the date in day.
+// NewTemporalCatalog returns NewCatalog with two additional temporal tables, prices and rates. Each
+// has a key column k, a value column v, and a date column day at which the row becomes valid.
 func NewTemporalCatalog() *Catalog {
 	c := NewCatalog()
 	for i, name := range []string{"prices", "rates"} {

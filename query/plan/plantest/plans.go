@@ -9,7 +9,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/planprint"
 )
 
-// Distributed returns the plan of a statement for servers that exchange rows.
+// Distributed plans a statement on the TPC-H catalog and adds exchanges between servers, regardless
+// of cost if always is set. It fails the test if that modifies the original plan or changes the
+// output columns.
 func Distributed(t *testing.T, text string, always bool) plan.Node {
 	t.Helper()
 	c, s := TPCH()

@@ -134,7 +134,7 @@ func (g *RandomFilters) call(op string, arg plan.Expr, v column.Value) plan.Expr
 	return &plan.Call{Fn: f, Args: args, Typ: schema.Bool}
 }
 
-// Truth evaluates a condition over a row.
+// Truth evaluates a predicate for one row and returns TRUE, FALSE or NULL.
 func Truth(t *testing.T, e plan.Expr, row []column.Value) column.Value {
 	t.Helper()
 	v, err := norm.Evaluate(NewContext(), plan.Rewrite(e, func(x plan.Expr) plan.Expr {

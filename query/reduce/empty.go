@@ -5,8 +5,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// Empty returns one row of initial states: the result of an ungrouped aggregating leaf over no
-// segments.
+// Empty returns one row with the initial partial state of each aggregate. That is what a scan that
+// aggregates without GROUP BY yields if there are no segments.
 func Empty(aggs []plan.AggCall) (*column.Batch, error) {
 	b := &column.Batch{N: 1}
 	for i := range aggs {

@@ -23,7 +23,7 @@ type SetsMerger struct {
 // parent group then needs to be hashed.
 type rollup struct {
 	parent *Merger  // nil if the set hashes every row
-	groups []uint32 // the group for each group of parent
+	groups []uint32 // maps the parent's group IDs to this set's group IDs
 }
 
 // findGroups sets m.gids to the group of each row of b, using the parent's group IDs. The parent
@@ -48,7 +48,8 @@ func (r *rollup) findGroups(m *Merger, b *column.Batch) {
 	}
 }
 
-// parentOf returns the merger of the latest set so far that has all columns of set, or nil.
+// parentOf returns the merger of the most recently added grouping set that contains all columns of
+// set, or nil.
 func (m *SetsMerger) parentOf(set []int) *Merger {
 	for i, parent := range slices.Backward(m.mergers) {
 		if len(set) > 0 && !slices.ContainsFunc(set, func(k int) bool { return !slices.Contains(m.sets[i], k) }) {
@@ -58,8 +59,8 @@ func (m *SetsMerger) parentOf(set []int) *Merger {
 	return nil
 }
 
-// NewSetsMerger returns a merger of rows with group columns of the given types
-// for grouping sets, which list indexes of those columns.
+// NewSetsMerger returns a SetsMerger. groupTypes are the types of all group columns, and each
+// element of sets lists the indexes of the group columns in one grouping set.
 func NewSetsMerger(sets [][]int, groupTypes []schema.Type, aggs []plan.AggCall) *SetsMerger {
 	m := &SetsMerger{types: groupTypes, sets: sets}
 	for _, set := range sets {
@@ -82,7 +83,8 @@ func (m *SetsMerger) Bytes() int64 {
 	return n
 }
 
-// Growth bounds the bytes of large allocations caused by adding that many rows.
+// Growth returns an upper bound on the bytes that large allocations take when the given number of
+// rows is added.
 func (m *SetsMerger) Growth(rows int) int64 {
 	n := int64(0)
 	for i, x := range m.mergers {

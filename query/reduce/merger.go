@@ -14,8 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// Merger merges partial groups, as leaves return them: group columns, then the
-// state columns of each aggregation. It is used by one goroutine.
+// Merger merges partial aggregation results. Each input row has the group columns, followed by the
+// state columns of each aggregate. A Merger is not safe for concurrent use.
 type Merger struct {
 	types []schema.Type
 	specs []*agg.Spec
@@ -53,7 +53,8 @@ func (m *Merger) Bytes() int64 {
 	return n
 }
 
-// Growth bounds the bytes of large allocations caused by adding that many rows.
+// Growth returns an upper bound on the bytes that large allocations take when the given number of
+// rows is added.
 func (m *Merger) Growth(rows int) int64 {
 	n := int64(0)
 	if len(m.types) > 0 {
@@ -137,8 +138,8 @@ func (m *Merger) findGroups(b *column.Batch) {
 	m.n = m.table.Len()
 }
 
-// Find sets ids to the group of each row of a batch, kernel.NoRow for groups that are
-// new. There must be group columns.
+// Find sets ids[i] to the group ID of row i of b, or to kernel.NoRow if the merger has no such
+// group. The merger must have group columns.
 func (m *Merger) Find(b *column.Batch, ids []uint32) error {
 	if err := m.check(b); err != nil {
 		return err

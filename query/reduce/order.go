@@ -16,7 +16,8 @@ func Order(b *column.Batch, keys []SortKey, limit int64) []uint32 {
 	return rows
 }
 
-// OrderChecked is Order with a cancellation check, as in order.SortChecked.
+// OrderChecked is like Order, but calls check periodically and stops if it returns an error. See
+// order.SortChecked.
 func OrderChecked(b *column.Batch, keys []SortKey, limit int64, check func() error) ([]uint32, error) {
 	cols := make([]order.Key, len(keys))
 	for i, k := range keys {
@@ -61,7 +62,8 @@ func allRows(n int) []uint32 {
 // OrderBytes estimates the bytes that Order allocates.
 func OrderBytes(rows int) int64 { return int64(rows) * order.BytesPerRow }
 
-// candidates returns the rows that may be among the first limit ones by the first key.
+// candidates returns a superset of the top limit rows of b. It compares only a fixed-size prefix of
+// the first sort key, which is cheaper than sorting all rows.
 func candidates(b *column.Batch, key SortKey, limit int) []uint32 {
 	if limit == 0 {
 		return []uint32{}
@@ -105,7 +107,8 @@ func RowsBefore(buf []uint32, b, cutoff *column.Batch, at int, keys []SortKey) [
 	return before.Positions(0, tied[:0])
 }
 
-// comparerTo returns kernel.CompareRows for a row of v and row at of c.
+// comparerTo returns a function that computes kernel.CompareRows(v, i, c, at) for a row i, with
+// fast paths for int64 and byte strings.
 func comparerTo(v, c *column.Vector, at int) func(i uint32) int {
 	switch {
 	case v.Const || c.Const || v.HasNulls() || c.IsNull(at):

@@ -161,7 +161,8 @@ func TestSortAndMergeSorted(t *testing.T) {
 	}
 }
 
-// compareText orders "number,text": numbers descending with NULL first.
+// compareText compares two rows formatted as "digit,text". It orders by the digit, descending with
+// NULL ("-") first, and then by the text.
 func compareText(x, y string) int {
 	if x[0] != y[0] {
 		if x[0] == '-' || y[0] != '-' && x[0] > y[0] {

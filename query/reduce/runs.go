@@ -53,7 +53,7 @@ func NewRuns(keys []SortKey, sources []func() (*column.Batch, error)) *Runs {
 	return r
 }
 
-// advance reads the run's next batch; false at the end.
+// advance reads the run's next non-empty batch. It returns false if the run is exhausted.
 func (r *run) advance(keys []SortKey) (bool, error) {
 	for {
 		b, err := r.next()

@@ -17,7 +17,8 @@ type SortKey struct {
 	NullsFirst bool
 }
 
-// appendRowKey appends the comparable bytes of row i.
+// appendRowKey appends the sort key of row i to dst, encoded so that bytes.Compare yields the sort
+// order.
 func appendRowKey(dst []byte, b *column.Batch, i int, keys []SortKey) []byte {
 	for _, k := range keys {
 		dst = kernel.AppendOrderKey(dst, b.Cols[k.Col], i, k.Desc, k.NullsFirst)
@@ -25,7 +26,7 @@ func appendRowKey(dst []byte, b *column.Batch, i int, keys []SortKey) []byte {
 	return dst
 }
 
-// rowKeys returns the comparable bytes of all rows.
+// rowKeys returns the byte-comparable sort key of each row of b.
 func rowKeys(b *column.Batch, keys []SortKey) [][]byte {
 	out := make([][]byte, b.N)
 	ends := make([]int, b.N)
@@ -106,7 +107,7 @@ func textBytes(batches []*column.Batch, k int) int {
 // source is a sorted batch that is being merged.
 type source struct {
 	batch int
-	at    uint32 // row in the concatenation
+	at    uint32 // position of the next row in the concatenation of all batches
 	keys  [][]byte
 }
 

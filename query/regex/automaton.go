@@ -13,7 +13,7 @@ type automaton struct {
 	prog *syntax.Prog
 	left bool
 	once sync.Once
-	dfa  *dfa // see determinize
+	dfa  *dfa // built on first use by determinize
 }
 
 // newAutomaton compiles a subexpression in Go's syntax. If left is true, it scans backward.
@@ -34,10 +34,11 @@ func newAutomaton(text string, left bool) *automaton {
 // states is a sparse set of instructions in insertion order.
 type states struct {
 	list []uint32
-	in   []uint32 // instruction to index in list
+	in   []uint32 // maps an instruction to its index in list
 }
 
-// reset empties the set and sizes it for n instructions. Stale entries of in are harmless.
+// reset empties the set and sizes it for n instructions. It need not clear s.in, because add
+// validates each entry against s.list.
 func (s *states) reset(n int) *states {
 	if s.list = s.list[:0]; len(s.in) < n {
 		s.in = make([]uint32, n)
@@ -54,8 +55,9 @@ func (s *states) add(pc uint32) bool {
 	return true
 }
 
-// reach scans from offset from toward offset to and calls visit at each accepting position, until
-// visit returns false. If the DFA falls back, the calls start again from the first position.
+// reach scans the input between the offsets from and to, and calls visit at each accepting position
+// until visit returns false. It tries the DFA first. If the DFA gives up, the NFA starts over, so
+// visit can see a position twice.
 func (a *automaton) reach(in *run, from, to int, visit func(at int) bool) {
 	if in.useDFA && in.err == nil && a.determinize(in.re).reach(in, from, to, a.left, visit) {
 		return

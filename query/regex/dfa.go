@@ -47,8 +47,8 @@ const (
 	maxTransitions = 1 << 14
 )
 
-// useDFA counts a search of n bytes and reports whether it should try DFAs. A DFA scan cannot be
-// canceled, so slow searches are excluded.
+// useDFA records a search over n bytes and reports whether it should try the DFAs. A DFA scan
+// cannot be canceled, so searches that may take long do not use them.
 func (re *Regexp) useDFA(n int) bool {
 	return re.cost <= maxDFACost && !re.slow(n) && (re.searches.Load() >= hotSearches || re.searches.Add(1) >= hotSearches)
 }
@@ -67,7 +67,7 @@ func (a *automaton) determinize(re *Regexp) *dfa {
 // dfaState identifies a state during construction.
 type dfaState struct {
 	threads  string // sorted instructions before the epsilon closure, four bytes each
-	previous string // see dfaBuilder.contextOf
+	previous string // the kind of the previous byte; see dfaBuilder.contextOf
 }
 
 type dfaBuilder struct {
@@ -100,7 +100,8 @@ func (b *dfaBuilder) build(re *Regexp) *dfa {
 	return d
 }
 
-// classify partitions the bytes and fills b.samples.
+// classify groups the bytes into classes that the pattern treats alike, and stores one byte of each
+// class in b.samples.
 func (b *dfaBuilder) classify() (class [256]uint8) {
 	b.samples = make([]string, fixedClasses)
 	bySignature := map[string]uint8{}
@@ -233,7 +234,8 @@ func (d *dfa) span(r *run, from int) (start, end int, ok bool) {
 	return -1, -1, true
 }
 
-// reach is like automaton.reach. It can call visit before it returns false.
+// reach is like automaton.reach, but returns false if the caller must fall back to the NFA. It may
+// already have called visit by then.
 func (d *dfa) reach(r *run, from, to int, backward bool, visit func(at int) bool) (ok bool) {
 	if d == nil {
 		return false

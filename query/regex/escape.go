@@ -86,7 +86,8 @@ func (t *parser) codePoint(c byte) error {
 	return nil
 }
 
-// bracket copies [...]: a backslash sequence works in it, [ is literal.
+// bracket translates a bracket expression [...] to Go's syntax. Inside it, backslash escapes apply,
+// and [ is a literal unless it starts a class such as [:alpha:].
 func (t *parser) bracket() error {
 	if rest := t.in[t.pos:]; strings.HasPrefix(rest, "[[:<:]]") || strings.HasPrefix(rest, "[[:>:]]") {
 		t.out.WriteString(`\b`)
@@ -128,7 +129,8 @@ func (t *parser) bracket() error {
 	return sqlerr.New(sqlerr.InvalidRegexp, "invalid regular expression: brackets [] not balanced")
 }
 
-// class copies [:name:] inside brackets.
+// class translates a [ inside a bracket expression, which either starts a class such as [:alpha:]
+// or is a literal.
 func (t *parser) class() error {
 	rest := t.in[t.pos:]
 	if strings.HasPrefix(rest, "[.") || strings.HasPrefix(rest, "[=") {

@@ -60,13 +60,16 @@ func (r *run) firstFrom(from int) (m []int, err error) {
 	re, extraSlots, slow := r.re.test, 0, r.re.slow(len(r.src)-from)
 	switch {
 	case r.re.anchored && from > 0:
-		// Go cannot start a search in the middle of a string, and anchors depend on the previous byte.
+		// Anchors depend on the previous byte, but package regexp cannot start a search in the
+		// middle of a string. Start one byte early instead, with a variant of the pattern that
+		// skips that byte.
 		if re, err = r.re.resumed(); err != nil {
 			return nil, sqlerr.New(sqlerr.InvalidRegexp, "invalid regular expression: %s", message(err))
 		}
 		from, extraSlots = from-1, 2
 	case !r.re.anchored && slow:
-		// Go does not skip to the literal prefix when it searches through a reader.
+		// Skip to the pattern's literal prefix here, because package regexp does not when it
+		// searches through an io.RuneReader.
 		prefix, _ := re.LiteralPrefix()
 		skip := bytes.Index(r.src[from:], []byte(prefix))
 		if skip < 0 {

@@ -17,7 +17,7 @@ type linear struct {
 // linearStep is one part of a pattern.
 type linearStep struct {
 	kind    linearKind
-	literal []byte     // linearLiteral, linearOptional
+	literal []byte     // the text to match, for linearLiteral and linearOptional
 	class   *[256]bool // linearRun: the bytes that match
 	least   int        // linearRun: minimum length, 0 or 1
 	except  int        // linearRun: the only byte outside the class, or -1
@@ -38,8 +38,8 @@ const (
 // work.
 const maxOptional = 4
 
-// newLinear returns the matcher of a pattern in Go's syntax, nil for one
-// that is not linear.
+// newLinear returns a linear matcher for a pattern in Go's syntax, or nil if the matcher does not
+// support the pattern.
 func newLinear(pattern string) *linear {
 	re, err := syntax.Parse(pattern, syntax.Perl)
 	if err != nil {
@@ -137,7 +137,7 @@ func byteClass(re *syntax.Regexp) *[256]bool {
 		return nil
 	}
 	class := new([256]bool)
-	wide := 0 // characters beyond ASCII
+	wide := 0 // number of non-ASCII characters in the class
 	for i := 0; i < len(ranges); i += 2 {
 		for r := ranges[i]; r <= ranges[i+1] && r < 0x80; r++ {
 			class[r] = true
@@ -202,8 +202,8 @@ func (l *linear) find(src []byte, m []int) bool {
 	return ok
 }
 
-// match runs the steps from number step on at position at and returns where the
-// match ends.
+// match runs l.steps[step:] against src[at:]. It returns the end offset of the match and whether
+// there is one.
 func (l *linear) match(src []byte, at, step int, m []int) (int, bool) {
 	for ; step < len(l.steps); step++ {
 		s := &l.steps[step]

@@ -40,7 +40,7 @@ type node struct {
 	once struct{ forward, backward, rests sync.Once }
 	to   *automaton // scans forward
 	back *automaton // scans backward
-	tail []*node    // sequence: tail[i] is parts[i:]
+	tail []*node    // for a sequence, tail[i] is the concatenation of parts[i:]
 }
 
 // preference follows PostgreSQL's rules: an atom has no preference, a concatenation takes the first

@@ -22,7 +22,8 @@ func parse(pattern, flags string) (*Regexp, error) {
 		if end := strings.IndexByte(pattern, ')'); end > 2 && strings.Trim(pattern[2:end], "bceimnpqstwx") == "" {
 			embedded := pattern[2:end]
 			if strings.Contains(embedded, "m") {
-				// Pinot queries pass Java patterns, in which the s of (?ms) does not cancel the m.
+				// In PostgreSQL, the flag s overrides an earlier m. Pinot queries pass Java
+				// patterns, in which (?ms) enables both, so use the equivalent flag w.
 				embedded = strings.ReplaceAll(embedded, "s", "w")
 			}
 			flags += embedded
@@ -129,7 +130,8 @@ func (p *parser) alternatives(depth int) (*node, error) {
 	return out, nil
 }
 
-// branch reads quantified atoms.
+// branch parses one alternative of an alternation: a sequence of atoms, each with an optional
+// quantifier.
 func (p *parser) branch(depth int) (*node, error) {
 	out := &node{kind: sequence}
 	for p.skip(); p.pos < len(p.in) && p.in[p.pos] != '|' && p.in[p.pos] != ')'; p.skip() {
@@ -228,7 +230,7 @@ func (p *parser) group(depth int) (*node, error) {
 	return out, nil
 }
 
-// maxRepeat is the largest number in a bound.
+// maxRepeat is the largest count allowed in a {m,n} quantifier.
 const maxRepeat = 255
 
 // quantified reads the quantifier of an atom, if there is one.

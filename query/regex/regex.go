@@ -23,13 +23,15 @@ import (
 
 // Regexp is a compiled expression. It is safe for concurrent use.
 type Regexp struct {
-	test    *regexp.Regexp // leftmost-first
-	longest *regexp.Regexp // leftmost-longest
-	// resumed matches any character and then, as group 1, the expression. See run.firstFrom.
+	test    *regexp.Regexp // Go's engine with leftmost-first semantics
+	longest *regexp.Regexp // Go's engine with leftmost-longest semantics
+	// resumed returns a variant of the expression that first consumes one arbitrary character and
+	// captures the original match as group 1. run.firstFrom uses it to resume a search in the
+	// middle of a string.
 	resumed func() (*regexp.Regexp, error)
 	root    *node
 	groups  int
-	cost    int    // the approximate number of steps for each character, at worst
+	cost    int    // approximate worst-case steps per input character
 	flags   string // Go flags, prepended to each subexpression
 	linear  *linear
 	// lazy is true if the shortest match wins. anchored is true if the pattern has zero-width
@@ -37,15 +39,17 @@ type Regexp struct {
 	lazy, anchored bool
 	// words is true if the pattern has word boundaries, which Go supports only for ASCII.
 	words bool
-	// unanchored returns the DFA that accepts where any match ends, or nil.
+	// unanchored returns a DFA that finds a match starting at any offset, or nil if the DFA would
+	// be too large.
 	unanchored func() *dfa
-	// required returns a substring of every match, which may be empty.
+	// required returns a literal that every match must contain. The literal may be empty.
 	required func() []byte
-	// searches counts up to hotSearches, and transitions up to maxTransitions.
+	// searches counts the searches until it reaches hotSearches, when DFAs are enabled. transitions
+	// is the total size of the DFAs, which maxTransitions limits.
 	searches, transitions atomic.Int32
 }
 
-// maxBytes bounds the text of a pattern.
+// maxBytes is the maximum length of a pattern.
 const maxBytes = 32 << 10
 
 // maxThreadSlots limits the capture group positions, 16 bytes each, that all NFA threads of one

@@ -35,7 +35,8 @@ func (r *run) tick(steps int) bool {
 	return r.err == nil
 }
 
-// span returns where the first match at or after from begins and ends, -1 for none.
+// span returns the start and end offsets of the first match in r.src[from:], relative to r.src.
+// Both are -1 if there is no match.
 func (r *run) span(from int) (start, end int) {
 	re := r.re
 	if r.useDFA {

@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
-// mergeAgg merges the partial aggregates of a leaf. Groups that a server finalized, because it had
-// all their rows, are passed through.
+// mergeAgg merges the partial aggregates that servers return. If one server had all rows of a group
+// and already finalized it, the group is passed through.
 type mergeAgg struct {
 	q     *flow.Runtime
 	input flow.Operator
@@ -25,10 +25,11 @@ type mergeAgg struct {
 	done  []*column.Batch // finalized groups, returned before the merged ones
 	kept  int64           // bytes reserved for done
 	given int             // number of batches in done already returned
-	more  *flow.RowFile   // spilled overflow of done, or nil
+	more  *flow.RowFile   // finalized groups that were spilled to disk, or nil
 
 	// Under memory pressure, partial states of new groups spill to the hash partitions in parts.
-	// rest then merges one partition at a time. level is the repartitioning depth.
+	// The nested operator in rest then merges one partition at a time. level is the repartitioning
+	// depth.
 	level int
 	parts *flow.SpillPartitions
 	rest  *mergeAgg
@@ -101,7 +102,7 @@ func (m *mergeAgg) Next() (*column.Batch, error) {
 
 // run consumes the input, merging partial groups and buffering finalized ones.
 func (m *mergeAgg) run() error {
-	var merger partialMerger // created lazily, because a single server finalizes its own groups
+	var merger partialMerger // created lazily, because all groups may arrive already finalized
 	err := m.pushGroups(func(b *column.Batch, finished bool) error {
 		if finished {
 			return m.bufferFinalized(b)
@@ -189,7 +190,8 @@ type aggregate struct {
 	ready   bool
 
 	// Under memory pressure, existing groups stay in memory and rows of new groups spill to hash
-	// partitions. rest then aggregates one partition at a time.
+	// partitions. The nested operator in rest then aggregates one partition at a time. level is the
+	// repartitioning depth.
 	level    int
 	spilling bool
 	set      int
@@ -348,7 +350,8 @@ func (a *aggregate) run() error {
 	return nil
 }
 
-// wideInput is the target maximum, in bytes, of the arguments aggregated in one step.
+// wideInput is the size, in bytes, of the aggregate arguments above which a batch is aggregated in
+// smaller slices.
 const wideInput = 4 << 20
 
 // inputWidth returns the bytes of variable-length argument data, with constants expanded.
@@ -446,8 +449,8 @@ func (c *aggCall) eval(q *flow.Runtime, b *column.Batch) (aggInput, error) {
 	return in, nil
 }
 
-// read evaluates an argument or sort key. Rows buffered for ORDER BY must have the declared type,
-// so they never use the scaled representation.
+// read evaluates an argument or sort key. If the aggregate accepts it, a numeric is returned as a
+// scaled integer, except with ORDER BY, whose buffered rows must have the declared type.
 func (c *aggCall) read(p *eval.Program, q *flow.Runtime, b *column.Batch, sel column.Bitmap) (*column.Vector, error) {
 	if c.order == nil && c.spec.AcceptsScaled() {
 		return p.EvalScaled(q.Ctx, b, sel)

@@ -18,11 +18,13 @@ type broadcastInput struct {
 	begun bool             // input is open
 	// invariant is true if the table can be reused across runs of the leaf.
 	invariant bool
-	// from is set if the rows travel directly between servers.
+	// from is the leaf that produces the rows, if servers send them directly to each other.
+	// Otherwise it is nil.
 	from *leaf
 }
 
-// side creates one build side of n. If n has several, the expensive ones are prefetched.
+// side creates the build side of join j in the leaf n. If n has several joins, their expensive
+// build sides are computed concurrently.
 func (b *builder) side(n *plan.Leaf, j *plan.LeafJoin) (*broadcastInput, error) {
 	if b.sendsSide(n, j) {
 		from, err := b.leaf(j.Build.(*plan.Leaf))
@@ -90,7 +92,7 @@ func (s *broadcastInput) build() (*jointable.Table, error) {
 	if err != nil {
 		return nil, err
 	}
-	for i, v := range rows.Cols { // leaves require flat vectors
+	for i, v := range rows.Cols { // servers do not accept constant vectors
 		rows.Cols[i] = v.Flatten()
 	}
 	if s.q.env.Leaves.BuildsHashTables() {
@@ -114,7 +116,7 @@ func (s *broadcastInput) add(b *column.Batch, owned bool) error {
 	return s.rows.Add(b, owned)
 }
 
-// free releases the table after a run, unless it is invariant.
+// free releases the hash table after a run of the leaf, unless later runs can reuse it.
 func (s *broadcastInput) free() {
 	if s.from != nil {
 		s.from.Close()

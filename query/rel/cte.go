@@ -11,9 +11,9 @@ import (
 // maxRounds limits the number of iterations of a recursive CTE.
 const maxRounds = 100_000
 
-// cteState is a common table expression in execution: computed at its first
-// read, then read by all its scans. While a recursive one is computed, the
-// scans in its step read the rows of the previous round.
+// cteState is the run-time state of a CTE. The rows are materialized on the first read and shared
+// by all scans of the CTE. While a recursive CTE is being computed, the scans in its recursive term
+// read the rows of the previous iteration.
 type cteState struct {
 	q    *query
 	node *plan.CTE
@@ -21,13 +21,14 @@ type cteState struct {
 	base flow.Operator
 	step flow.Operator
 	rows *flow.Spool
-	// The cached rows are valid if ready is set and the value of epoch still equals computedAt.
+	// The cached rows are valid if ready is set and epoch.now() still equals computedAt, which
+	// means that no outer row or work table that the CTE reads has changed.
 	ready      bool
 	epoch      epoch
 	computedAt uint64
 
-	working *column.Batch // the previous round, while step runs
-	rounds  uint64        // how often working was replaced
+	working *column.Batch // work table: the previous iteration's rows, while step runs
+	rounds  uint64        // number of times that the work table was replaced
 }
 
 func (b *builder) cteScan(n *plan.CTEScan) (flow.Operator, error) {
@@ -46,9 +47,9 @@ func (b *builder) findCTE(c *plan.CTE) *cteState {
 	return b.q.ctes[c.Identity()]
 }
 
-// cte returns the state of a CTE that b.sub defines. A CTE that reads an outer row or a work table
-// belongs to that subplan and is recomputed when either changes. Any other is computed once for the
-// statement, even if it is volatile.
+// cte returns the state of a CTE that is defined in the current subplan, b.sub. A CTE that reads an
+// outer row or a recursive work table belongs to that subplan and is recomputed when either
+// changes. Any other CTE is computed once per statement, even if it is volatile.
 func (b *builder) cte(c *plan.CTE) (*cteState, error) {
 	if st := b.findCTE(c); st != nil {
 		return st, nil
@@ -124,7 +125,8 @@ func (st *cteState) recurse() error {
 	return err
 }
 
-// round runs one operator and returns its new rows, which it adds to the result.
+// round runs one iteration of a recursive CTE, adds the rows of op to the result and returns them.
+// If seen is not nil, as for UNION without ALL, duplicates are dropped.
 func (st *cteState) round(op flow.Operator, seen *kernel.RowTable) (*column.Batch, error) {
 	fresh := flow.NewBuffer(st.q.Runtime, flow.TypesOf(st.node.Out))
 	defer func() { st.q.Mem.Release(fresh.Held) }()

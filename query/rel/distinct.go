@@ -15,7 +15,7 @@ type distinct struct {
 	q     *flow.Runtime
 	input flow.Operator
 	types []schema.Type   // input types
-	on    []*eval.Program // nil: all columns
+	on    []*eval.Program // DISTINCT ON keys; nil means all columns
 
 	seen *kernel.RowTable
 	held int64
@@ -90,7 +90,7 @@ func (d *distinct) Next() (*column.Batch, error) {
 	}
 }
 
-// add finds the rows of a batch that are new and puts their positions into pos.
+// add sets d.pos to the positions of the rows of b whose key has not been seen before.
 func (d *distinct) add(b *column.Batch) error {
 	d.pos = d.pos[:0]
 	cols := b.Cols[:len(d.types)]

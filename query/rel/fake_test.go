@@ -74,11 +74,11 @@ func (c *testCatalog) Relation(_ context.Context, _, name string, _ bool) (*plan
 }
 func (c *testCatalog) RelationNames() []string { return nil }
 
-// testLeaves runs leaves over 100 rows (k = i % 4, v = i) in batches of 7,
-// row by row and without partial aggregation: one group per batch and key.
+// testLeaves is a fake Leaves that scans 100 rows (k = i % 4, v = i) in batches of 7. With GROUP BY
+// it returns each row as a separate partial group, which leaves all merging to the caller.
 type testLeaves struct {
 	NoServers
-	block chan struct{} // when set, RunLeaf waits for the end of the context
+	block chan struct{} // if set, RunLeaf blocks until the context is canceled
 	fail  error
 	ran   int
 }
@@ -156,8 +156,8 @@ func runLeafBatch(ctx *fn.Context, leaf *plan.Leaf, b *column.Batch) (*column.Ba
 	return out, addStates(ctx, leaf, b, out)
 }
 
-// addStates adds the state columns: every row is a group of its own, or all
-// are one without group columns.
+// addStates appends the partial aggregate states for b to out. With GROUP BY, each row forms its
+// own group. Otherwise all rows form one group.
 func addStates(ctx *fn.Context, leaf *plan.Leaf, b, out *column.Batch) error {
 	n := b.N
 	if len(leaf.GroupBy) == 0 {
@@ -217,8 +217,8 @@ func bind(ctx *fn.Context, text string) (plan.Node, error) {
 	return q.Bind(ctx, nil)
 }
 
-// result runs a statement and prints its rows: cells divided by spaces, rows
-// by commas; an error as its SQLSTATE.
+// result runs a statement and formats its result, with spaces between cells and commas between
+// rows. For an error it returns the SQLSTATE.
 func result(ctx *fn.Context, text string, env Env) string {
 	root, err := bind(ctx, text)
 	if err != nil {

@@ -8,7 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
-// Gathering is one execution of a Gather.
+// Gathering describes one execution of a plan.Gather, which runs a subplan on the servers and
+// collects its output.
 type Gathering struct {
 	Node *plan.Gather
 	// Leaves maps each leaf below Node to its resolved form, ready to send to servers.
@@ -32,7 +33,7 @@ func (b *builder) gather(n *plan.Gather) (flow.Operator, error) {
 }
 
 // collectLeaves builds operators for the leaves below n. The leaves run on servers, but their
-// subqueries and build sides run here.
+// subqueries and build sides run on the broker.
 func (b *builder) collectLeaves(n plan.Node, leaves map[*plan.Leaf]*leaf) error {
 	for _, p := range plan.Ports(n) {
 		l, ok := p.Input.(*plan.Leaf)
@@ -51,7 +52,8 @@ func (b *builder) collectLeaves(n plan.Node, leaves map[*plan.Leaf]*leaf) error 
 	return nil
 }
 
-// resolve resolves all leaves, computing their build sides concurrently.
+// resolve prepares all leaves for sending to servers, by evaluating their subqueries and join build
+// sides. The build sides are computed concurrently.
 func (g *gather) resolve() (*Gathering, error) {
 	for _, l := range g.leaves {
 		if err := l.beginSides(); err != nil {

@@ -63,7 +63,8 @@ func (g *grouping) bytes() int64 {
 	return n
 }
 
-// growth bounds the bytes of large allocations caused by adding that many rows.
+// growth returns an upper bound on the bytes that large allocations take when the given number of
+// rows is added.
 func (g *grouping) growth(rows int) int64 {
 	n, groups := int64(0), 0
 	if len(g.set) > 0 {
@@ -231,7 +232,7 @@ func (g *grouping) replay(i int) error {
 	return g.accs[i].Update(ids, b.N, b.Cols[1:1+len(c.args)])
 }
 
-// firstOfEach keeps the first row of each tuple of the first n columns.
+// firstOfEach deduplicates b by its first n columns, keeping the first row of each key.
 func firstOfEach(b *column.Batch, n int) *column.Batch {
 	seen, ids := kernel.NewRowTable(flow.VectorTypes(b.Cols[:n])), make([]uint32, b.N)
 	seen.Number(b.Cols[:n], ids)

@@ -106,7 +106,8 @@ func (h *hooks) resolveLeaf(n *plan.Leaf) (*plan.Leaf, error) {
 	return out, failed
 }
 
-// constant computes an expression that is the same for all rows of a leaf.
+// constant evaluates e if it is an outer reference or a subquery, which has the same value for all
+// rows of a leaf. It returns false for other expressions.
 func (h *hooks) constant(e plan.Expr) (column.Value, bool, error) {
 	switch e := e.(type) {
 	case *plan.OuterRef:

@@ -23,7 +23,7 @@ type joiner struct {
 	leftKeys  []*eval.Program
 	rightKeys []*eval.Program
 	residual  *eval.Program
-	read      []int         // columns of a pair that residual reads
+	read      []int         // columns of the joined row that the residual predicate reads
 	either    *disjunctKeys // key pushdown for an OR predicate, or nil
 
 	side    *buildSide // nil until the right side is read
@@ -34,7 +34,7 @@ type joiner struct {
 	begun        *column.Batch // the first left batch, if it was read before the right side
 	batch        *column.Batch // current left batch
 	leftMatched  column.Bitmap // matched rows of batch
-	rightMatched column.Bitmap // for RIGHT and FULL
+	rightMatched column.Bitmap // matched build rows, for RIGHT, FULL and flipped joins
 	ended        bool          // the left input is exhausted
 	tail         int           // next right row to consider for output after probing
 
@@ -44,7 +44,7 @@ type joiner struct {
 	aheadAll      bool // ahead holds the entire left input
 
 	lpos, rpos []uint32
-	pair       column.Batch // input of residual
+	pair       column.Batch // candidate pairs on which the residual predicate is evaluated
 	cond       column.Bitmap
 	out        column.Batch
 	cols       []*column.Vector // reusable vectors for out
@@ -59,8 +59,8 @@ type matcher interface {
 	// match marks the left rows that have a match. Semi and anti joins without a residual predicate
 	// call it instead of next.
 	match(matched column.Bitmap)
-	// next fills left and right with further pairs of rows and returns their number, 0 at
-	// the end of the batch. Pairs are in the order of the left rows.
+	// next fills left and right with the row indexes of the next candidate pairs, ordered by left
+	// row. It returns the number of pairs, which is 0 once the left batch is exhausted.
 	next(left, right []uint32) int
 	// skip discards the remaining candidates of the current left row if it has already matched.
 	skip(matched column.Bitmap)
@@ -205,8 +205,8 @@ func (j *joiner) isEmpty() bool {
 	return j.side.rows.N == 0 && !j.keepsLeft() && (j.flipped || j.node.Kind != plan.JoinAnti)
 }
 
-// outer reports whether the matcher itself emits unmatched left rows, paired with join.None. That
-// is only possible without a residual predicate.
+// outer reports whether the matcher itself emits unmatched left rows, paired with kernel.NoRow.
+// That is possible only without a residual predicate.
 func (j *joiner) outer() bool { return j.keepsLeft() && j.residual == nil }
 
 func (j *joiner) Next() (*column.Batch, error) {
@@ -252,7 +252,8 @@ func (j *joiner) nextRows() (*column.Batch, error) {
 // build reads the right side.
 func (j *joiner) build() error {
 	if _, ok := j.right.(*prefetcher); ok {
-		// The right side is being prefetched, so start the left side too.
+		// The right side is being prefetched in the background. Read the first left batch now, so
+		// that both inputs run concurrently.
 		b, err := j.left.Next()
 		if err != nil {
 			return err
@@ -276,7 +277,8 @@ func (j *joiner) build() error {
 	return j.matcher.index()
 }
 
-// nextLeft reads the left side.
+// nextLeft returns the next batch of the left (probe) input, starting with any rows that were read
+// ahead.
 func (j *joiner) nextLeft() (*column.Batch, error) {
 	switch {
 	case j.begun != nil:
@@ -438,7 +440,9 @@ func everyRow(pos []uint32, n int) bool {
 	return true
 }
 
-// endBatch finishes a left batch.
+// endBatch finishes the current left batch. It returns the rows that can be emitted only now: the
+// result of a semi or anti join, or the unmatched rows of a left outer join with a residual
+// predicate.
 func (j *joiner) endBatch() *column.Batch {
 	b := j.batch
 	j.batch = nil
@@ -457,7 +461,7 @@ func (j *joiner) endBatch() *column.Batch {
 	return nil
 }
 
-// leftRows returns some rows of a left batch.
+// leftRows returns the rows of the left batch b at the positions pos.
 func (j *joiner) leftRows(b *column.Batch, pos []uint32) *column.Batch {
 	if cap(pos) > cap(j.lpos) {
 		j.lpos = pos

@@ -167,7 +167,8 @@ func (p *asofMatcher) nearest(i int) int {
 	return at
 }
 
-// lastEqual returns the last index before to whose value equals the one at index at.
+// lastEqual returns the last index in the range [at, to) of p.sorted whose value equals the range's
+// first value. If the range is empty, it returns the range's end.
 func (p *asofMatcher) lastEqual(at, to int) int {
 	if at >= to {
 		return to

@@ -13,7 +13,7 @@ import (
 type buildSide struct {
 	j     *joiner
 	input flow.BatchAccumulator
-	rows  *column.Batch // input, concatenated
+	rows  *column.Batch // all input batches, concatenated
 	keys  []int         // indexes of the key columns in rows
 	table *join.Table
 	held  int64 // bytes reserved for indexes

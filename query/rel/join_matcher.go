@@ -64,7 +64,8 @@ func rowsOf(dst []uint32, n int) []uint32 {
 
 func (p *hashMatcher) match(matched column.Bitmap) {
 	if p.j.node.NullAware && p.j.side.rows.N > 0 {
-		// NOT IN is never true if there is a NULL on either side.
+		// NOT IN is never true if there is a NULL on either side. Mark the affected rows as
+		// matched, so that the anti join drops them.
 		if p.j.side.table.HasNull() {
 			matched.SetAll(len(p.first))
 			return

@@ -19,8 +19,8 @@ type rangeMatcher struct {
 	value  *eval.Program // sort key of the right rows
 	lo, hi *limit        // optional bounds on value
 	other  *eval.Program // optional second expression over right rows
-	least  *limit        // lower bound on other
-	below  bool          // least is an upper bound instead
+	least  *limit        // lower bound on the second expression
+	below  bool          // true if least is an upper bound instead of a lower one
 
 	sorted *sortedRows
 	jumps  maxTree
@@ -53,7 +53,8 @@ func (l *limit) eval(q *flow.Runtime, b *column.Batch) error {
 
 func (l *limit) null(i int) bool { return l != nil && l.vec.IsNull(i) }
 
-// rangeMatcher returns nil for a join without inequalities.
+// rangeMatcher returns a range matcher for j, or nil if the join condition has no inequality
+// between the two sides.
 func (b *builder) rangeMatcher(j *joiner) (matcher, error) {
 	conds := j.node.Inequalities()
 	if len(conds) == 0 {
@@ -215,7 +216,8 @@ func newMaxTree(words []uint64) maxTree {
 	return j
 }
 
-// next returns the first index in [at, to) whose value is >= least, or to.
+// next returns the first index in the range [at, to) whose value is >= least. If there is none, it
+// returns the end of the range.
 func (j maxTree) next(at, to int, least uint64) int {
 	level, width := 0, 1
 	for at < to {

@@ -77,7 +77,8 @@ func (p *graceJoin) addLeft(b *column.Batch) error {
 	if !p.j.node.NullAware {
 		return p.lefts.Add(b, keys)
 	}
-	var known []uint32 // NULL NOT IN a non-empty set is never true
+	// Drop the rows with a NULL key, because NULL NOT IN (a non-empty set) is never true.
+	var known []uint32
 	for i := range b.N {
 		if !keys[0].IsNull(i) {
 			known = append(known, uint32(i))

@@ -171,7 +171,7 @@ var joinConds = []struct{ keys, rest []pairCond }{
 	{rest: []pairCond{{2, 2, "<"}}},
 	{rest: []pairCond{{3, 3, ">="}}},
 	{rest: []pairCond{{1, 1, "<"}, {1, 1, ">="}}}, // never true
-	{rest: []pairCond{{2, 2, ">="}, {3, 3, "<"}}}, // a point in intervals
+	{rest: []pairCond{{2, 2, ">="}, {3, 3, "<"}}}, // interval join: bounds on two different right columns
 	{rest: []pairCond{{2, 2, "<="}, {3, 3, ">"}}}, // the same with the comparisons reversed
 	{rest: []pairCond{{2, 2, ">="}, {3, 3, "<"}, {0, 0, ">"}}},
 	{rest: []pairCond{{1, 1, ">"}, {2, 2, "<>"}}},
@@ -286,7 +286,8 @@ func naiveAsof(kind plan.JoinKind, l, r *column.Batch, keys []pairCond, near pai
 	return out
 }
 
-// TestRangeJoinComparesFewPairs uses inputs too large for a nested loop.
+// TestRangeJoinComparesFewPairs checks that inequality joins do not compare all row pairs. Its
+// inputs are too large for a nested loop to finish.
 func TestRangeJoinComparesFewPairs(t *testing.T) {
 	f := func(text, want string) {
 		t.Helper()

@@ -7,10 +7,10 @@ import (
 	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
-// This file pushes keys down into scans of virtual relations. A catalog relation can have a million
-// rows when a statement needs only the fifty of one table. A scan collects keys from its own
-// predicates and from joins above it, and looks them up if the relation supports that. Pushdown is
-// best effort, so predicates and joins are still evaluated.
+// This file pushes keys down into scans of virtual relations, such as the system catalogs. A
+// catalog relation can have a million rows when a statement needs only the fifty that describe one
+// table. A scan collects keys from its own predicates and from joins above it, and looks them up if
+// the relation supports that. Pushdown is best effort, so predicates and joins are still evaluated.
 
 // maxKeys is the maximum number of keys that a join pushes down.
 const maxKeys = 4096
@@ -65,7 +65,9 @@ func (j *joiner) weight() int {
 	return max(weightOf(j.left), weightOf(j.right))
 }
 
-// limit forwards keys to the input that has col, unless that could change the remaining rows.
+// limit implements keyFilterable. It forwards the keys to the join input that provides column col,
+// unless filtering that input could change other rows of the result, as on the nullable side of an
+// outer join.
 func (j *joiner) limit(col int, keys *column.Vector) bool {
 	side, kind, onRight := j.left, j.node.Kind, col >= len(j.leftTypes)
 	switch {
@@ -160,7 +162,8 @@ func (j *joiner) limitRight() error {
 	return nil
 }
 
-// limitLeft pushes the build keys into the left input.
+// limitLeft pushes the join keys of a small build side down into the left input, so that a catalog
+// scan there can skip rows without a match.
 func (j *joiner) limitLeft() {
 	l, ok := j.left.(keyFilterable)
 	if !ok || l.weight() <= maxKeys || j.side.rows.N > maxKeys || j.ahead != nil || j.begun != nil || j.ended ||
@@ -179,7 +182,8 @@ func (j *joiner) limitLeft() {
 	}
 }
 
-// ownVector copies n rows of a vector that belongs to an expression.
+// ownVector returns a copy of the first n rows of v. Expressions reuse their result vectors, so a
+// result must be copied to be retained.
 func ownVector(v *column.Vector, n int) *column.Vector {
 	out := column.New(v.Type, n)
 	for i := range n {
@@ -195,7 +199,8 @@ type ownLimit struct {
 	list  bool
 }
 
-// keyPick is any other single-column scan predicate. It is evaluated on the relation's key list.
+// keyPick is a scan predicate on one column that is not an equality, such as LIKE. It is evaluated
+// on the list of the column's keys to select the keys to look up.
 type keyPick struct {
 	col  int
 	cond *eval.Program

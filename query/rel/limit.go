@@ -14,7 +14,7 @@ type limiter struct {
 	q             *flow.Runtime
 	input         flow.Operator
 	offset, count *eval.Program
-	skip, left    int64 // left < 0: no limit
+	skip, left    int64 // rows still to skip and to return; left < 0 means no limit
 	ended         bool
 }
 
@@ -49,7 +49,8 @@ func (l *limiter) Open() error {
 	return nil
 }
 
-// number evaluates LIMIT or OFFSET. It returns missing if the clause is absent or NULL.
+// number evaluates the argument of LIMIT or OFFSET. If the clause is absent or NULL, it returns the
+// default given in missing.
 func (l *limiter) number(p *eval.Program, missing int64, clause string) (int64, error) {
 	if p == nil {
 		return missing, nil

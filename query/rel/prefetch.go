@@ -15,7 +15,7 @@ import (
 // prefetcher runs its input in a separate goroutine from the time it is opened, so that independent
 // inputs execute concurrently. Its queue is unbounded until memory pressure applies backpressure.
 type prefetcher struct {
-	q  *query // forked for the goroutine
+	q  *query // a fork of the query, used only by the goroutine
 	op flow.Operator
 
 	stop context.CancelFunc // nil if not running
@@ -89,7 +89,8 @@ func (a *prefetcher) Open() error {
 	inner, stop := context.WithCancel(a.q.top)
 	a.q.Ctx.Context, a.stop = inner, stop
 	a.done, a.err = false, nil
-	// sync.Cond does not observe cancellation, so wake a blocked put.
+	// sync.Cond does not observe cancellation, so explicitly wake the producer if it is blocked in
+	// put.
 	context.AfterFunc(inner, func() {
 		a.mu.Lock()
 		defer a.mu.Unlock()
@@ -156,7 +157,7 @@ func (a *prefetcher) Next() (*column.Batch, error) {
 	return b, nil
 }
 
-// Push implements flow.Pusher: the batches belong to the receiver.
+// Push implements flow.Pusher. It transfers ownership of each batch to emit.
 func (a *prefetcher) Push(emit func(*column.Batch) error) error {
 	for {
 		b, err := a.Next()

@@ -1,7 +1,9 @@
 // Package rel implements the relational operators above the leaves of a plan, such as joins,
 // aggregation, sorts, windows and subqueries. They are vectorized pull operators that spill under
-// memory pressure. They run on the broker, and on servers in exchange stages. Table scans are
-// delegated to an implementation of Leaves. See DESIGN.md.
+// memory pressure. They run on the broker, and on servers in exchange stages.
+//
+// A leaf is a table scan together with the filters, joins and aggregation that were pushed down
+// into it. Leaves run on servers, through an implementation of the Leaves interface. See DESIGN.md.
 package rel
 
 import (
@@ -21,9 +23,9 @@ type Leaves interface {
 	// RunLeaf runs leaf and calls emit serially for each batch, transferring ownership. It returns
 	// early if emit fails, with that error, or if ctx is canceled.
 	RunLeaf(ctx *fn.Context, leaf *plan.Leaf, emit func(*column.Batch) error) error
-	// RunGroups is RunLeaf for an aggregating leaf. If finished is true, the batch has keys and
-	// final results, its groups occur in no other batch, and groups excluded by want may be
-	// omitted. Otherwise it has keys and partial states.
+	// RunGroups is like RunLeaf, for a leaf that aggregates. If emit's argument finished is true,
+	// the batch has group keys and final results, its groups occur in no other batch, and groups
+	// excluded by want may be omitted. Otherwise the batch has group keys and partial states.
 	RunGroups(ctx *fn.Context, leaf *plan.Leaf, want *plan.GroupPushdown, emit func(b *column.Batch, finished bool) error) error
 	// RunGather runs the subplan below a Gather node on servers and passes each batch to emit, as
 	// RunLeaf does.
@@ -40,8 +42,8 @@ type Leaves interface {
 	Near(leaf *plan.Leaf) bool
 }
 
-// NoServers is the Leaves of a plan that reads no table: running a leaf fails, and no optimization
-// applies. Test doubles embed it.
+// NoServers implements Leaves for a plan that reads no table. Running a leaf fails, and all
+// optional optimizations are off. Test doubles embed it.
 type NoServers struct{}
 
 func errNoServers() error {

@@ -20,7 +20,7 @@ func TestOperators(t *testing.T) {
 			t.Errorf("%s\n got %s\nwant %s", text, got, want)
 		}
 	}
-	// Leaves, partial groups.
+	// Scans of a stored table, and merging of partial aggregates.
 	f("select count(*), sum(v), min(v), max(k) from events", "100 4950 0 3")
 	f("select k, count(*), sum(v) from events group by k order by k", "0 25 1200,1 25 1225,2 25 1250,3 25 1275")
 	f("select v from events where v >= 97 order by v desc", "99,98,97")
@@ -41,7 +41,7 @@ func TestOperators(t *testing.T) {
 	f("select distinct on (grp) grp, id from a order by grp, id desc", "0 6,1 7,2 8,null 9")
 	f("select 1, 'x', null", "1 x null")
 	f("values (1, 'a'), (2, null)", "1 a,2 null")
-	// Groups.
+	// GROUP BY, grouping sets and aggregates.
 	f("select grp, count(*), sum(id), avg(id) from a group by grp order by grp", "0 3 9 3.0000000000000000,1 3 12 4.0000000000000000,2 3 15 5.0000000000000000,null 1 9 9.0000000000000000")
 	f("select count(*) filter (where id > 5), count(grp) from a", "4 9")
 	f("select grp, count(*) from a group by rollup(grp) order by grp nulls last, 2", "0 3,1 3,2 3,null 1,null 10")

@@ -20,7 +20,8 @@ type query struct {
 	stop context.CancelFunc
 	env  Env
 	ctes map[*plan.CTE]*cteState
-	// forks are the queries of prefetchers. top is their parent context.
+	// forks are the copies of this query that prefetcher goroutines use. top is the context from
+	// which their contexts are derived.
 	forks []*query
 	top   context.Context
 }
@@ -33,7 +34,8 @@ func (q *query) closeAllFiles() {
 	}
 }
 
-// Run starts a plan, whose parameters are bound.
+// Run starts executing a plan and returns its result rows. The plan's parameters must already be
+// bound.
 func Run(ctx *fn.Context, root plan.Node, env Env) (Rows, error) {
 	if env.Leaves == nil {
 		env.Leaves = NoServers{}
@@ -46,7 +48,7 @@ func Run(ctx *fn.Context, root plan.Node, env Env) (Rows, error) {
 	}
 	q := &query{Runtime: flow.NewRuntime(ctx, env.Spill), stop: stop, env: env, ctes: map[*plan.CTE]*cteState{}, top: ctx.Context}
 	if done := env.OnDone; done != nil {
-		var mu sync.Mutex // operators may end in several goroutines
+		var mu sync.Mutex // operators may be closed from several goroutines
 		q.env.OnDone = func(n plan.Node, s Stats) {
 			mu.Lock()
 			defer mu.Unlock()

@@ -21,7 +21,7 @@ type virtualScan struct {
 
 	own    []ownLimit
 	picks  []keyPick
-	limits []keyLimit // pushed down by joins
+	limits []keyLimit // key filters pushed down by joins
 }
 
 func (b *builder) virtualScan(n *plan.VirtualScan) (flow.Operator, error) {
@@ -75,7 +75,7 @@ type functionScan struct {
 	q          *flow.Runtime
 	call       *plan.Call
 	args       []*eval.Program
-	scalar     *eval.Program // for a function that returns one value
+	scalar     *eval.Program // set if the function is not set-returning
 	ordinality bool
 	types      []schema.Type
 	scan       flow.BatchScan

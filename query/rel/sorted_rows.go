@@ -58,7 +58,8 @@ func (s *buildSide) sortRows(value *column.Vector) (*sortedRows, error) {
 	return out, nil
 }
 
-// group returns the range in rows of the key whose first build row is first.
+// group returns the range of s.rows that has one join key. The key is identified by its first build
+// row, as returned by the hash table.
 func (s *sortedRows) group(first uint32) (from, to int) {
 	switch {
 	case s.from == nil:
@@ -72,7 +73,8 @@ func (s *sortedRows) group(first uint32) (from, to int) {
 // search returns the first index in [from, to) whose value is > v[i], or >= with orEqual.
 func (s *sortedRows) search(from, to int, v *column.Vector, i int, orEqual bool) int {
 	if v.Kind() == schema.KindInt64 && s.value.Kind() == schema.KindInt64 && !v.Const {
-		// The words are contiguous, which saves a cache miss per step.
+		// Search the sort keys in s.words instead of the values. They are contiguous, which saves a
+		// cache miss per step.
 		words, w := s.words[from:to], uint64(v.Int64s[i])^1<<63
 		return from + sort.Search(len(words), func(k int) bool { return words[k] > w || orEqual && words[k] == w })
 	}

@@ -10,11 +10,11 @@ import (
 // reopened for each outer row.
 type subplan struct {
 	q      *query
-	parent *subplan // the plan that the enclosing operator belongs to
+	parent *subplan // the enclosing subplan; nil at the top level
 	op     flow.Operator
-	batch  *column.Batch // the enclosing row
+	batch  *column.Batch // batch and row identify the current outer row
 	row    int
-	runs   uint64 // how often run was called
+	runs   uint64 // number of calls of run; see epoch
 	// ctes holds the CTEs defined in this subplan that depend on an outer row or a work table.
 	ctes map[*plan.CTE]*cteState
 	// repeats is true if the plan runs for many outer rows.
@@ -58,7 +58,8 @@ func (s *subplan) run(batch *column.Batch, row int, emit func(*column.Batch) (mo
 	}
 }
 
-// ancestor returns the subplan that is the given number of levels further out, nil for the statement.
+// ancestor returns the subplan that encloses s by the given number of levels, or nil if that is the
+// top level of the statement.
 func (s *subplan) ancestor(levels int) *subplan {
 	for ; s != nil && levels > 0; levels-- {
 		s = s.parent
@@ -66,9 +67,10 @@ func (s *subplan) ancestor(levels int) *subplan {
 	return s
 }
 
-// epoch detects when a cached result is stale. It is a list of counters: the runs of the subplan
-// whose outer row the result depends on, and the rounds of the recursive CTEs whose work tables it
-// reads. They only grow, so the result is valid as long as their sum stays the same.
+// epoch detects when a cached result is stale. It points to the counters that the result depends
+// on: the run count of the subplan that supplies its outer row, and the iteration count of each
+// recursive CTE whose work table it reads. The counters only grow, so the result is valid as long
+// as their sum is unchanged.
 type epoch []*uint64
 
 // epoch returns the counters that invalidate the cached result of a plan that runs within b.sub.

@@ -21,12 +21,14 @@ type subquery struct {
 	node *plan.Subquery
 	plan *subplan
 	refs []outerKey
-	// perRow is true if the subquery is evaluated by forRow, and false if by once.
+	// perRow is true if the subquery is evaluated for each input row (see forRow), and false if one
+	// result serves all rows (see once).
 	perRow bool
 	// memoizes is true if the result depends only on the values of refs.
 	memoizes bool
 
-	// done is the result of once, which is valid while epoch is at doneAt.
+	// done caches the result of a subquery that is not evaluated per row. It is valid while
+	// epoch.now() equals doneAt.
 	done   *subResult
 	epoch  epoch
 	doneAt uint64
@@ -38,7 +40,8 @@ type subquery struct {
 	first []uint32
 }
 
-// outerKey is a column of an enclosing row, seen from inside the subquery.
+// outerKey identifies a column of an outer row, by the number of query levels up and the column
+// index.
 type outerKey struct{ depth, index int }
 
 // subResult is a subquery result: value for scalar, EXISTS and ARRAY, or col for ANY and ALL.
@@ -54,7 +57,8 @@ func newSubquery(h *hooks, sq *plan.Subquery) (*subquery, error) {
 	w := walker{}
 	w.node(sq.Plan, 1)
 	s.refs, s.memoizes = w.refs, !w.volatile && len(w.workTables) == 0
-	// As in PostgreSQL, even a volatile subquery runs again only when a row that it reads changes.
+	// As in PostgreSQL, even a volatile subquery is rerun only when an outer row that it references
+	// changes.
 	if s.perRow = w.nearest() == 1 || w.nearest() > 1 && s.memoizes; !s.perRow {
 		s.epoch = (&builder{q: h.q, sub: h.sub}).epoch(max(w.nearest()-1, 0), w.workTables)
 	}
@@ -153,7 +157,7 @@ func copyValue(v column.Value) column.Value {
 	return own.Value(0)
 }
 
-// runList collects the column, for ARRAY, ANY and ALL.
+// runList runs an ARRAY, ANY or ALL subquery for row i of in, and collects its output column.
 func (s *subquery) runList(in *column.Batch, i int) (*subResult, error) {
 	r := &subResult{col: column.New(s.node.Plan.Columns()[0].Type, 0)}
 	err := s.plan.run(in, i, func(b *column.Batch) (bool, error) {
@@ -172,7 +176,7 @@ func (s *subquery) runList(in *column.Batch, i int) (*subResult, error) {
 		r.keys = join.Build(&column.Batch{N: r.col.N, Cols: []*column.Vector{r.col}}, []int{0})
 	}
 	if len(s.refs) > 0 {
-		return r, nil // correlated results are transient and not charged
+		return r, nil // correlated results are short-lived, so no memory is reserved
 	}
 	return r, s.q.Mem.Reserve(flow.VectorBytes(r.col) + join.MaxBuildBytes(r.col.N))
 }
@@ -188,7 +192,8 @@ func (s *subquery) equality() bool {
 		s.node.Kind == plan.SubqueryAll && s.node.Op.Name == "<>"
 }
 
-// quantifyAll compares all rows of arg with one result.
+// quantifyAll evaluates the ANY or ALL comparison for each of the n rows of arg against the same
+// subquery result r.
 func (s *subquery) quantifyAll(r *subResult, arg *column.Vector, n int, sel column.Bitmap) (*column.Vector, error) {
 	if r.keys != nil && r.col.N > 0 {
 		return s.lookUpAll(r, arg, n), nil
@@ -208,7 +213,7 @@ func (s *subquery) quantifyAll(r *subResult, arg *column.Vector, n int, sel colu
 	return &s.out, nil
 }
 
-// quantify is x op ANY (rows) or x op ALL (rows), with three-valued logic.
+// quantify evaluates x op ANY (r) or x op ALL (r) with three-valued logic.
 func (s *subquery) quantify(r *subResult, x column.Value) (column.Value, error) {
 	all := s.node.Kind == plan.SubqueryAll
 	null := column.NullValue(schema.Bool)

@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
-// values is a list of rows of expressions.
+// values is the operator for a VALUES list.
 type values struct {
 	q     *flow.Runtime
 	rows  [][]*eval.Program

@@ -9,8 +9,9 @@ import (
 
 // walker collects the external dependencies of a subplan.
 type walker struct {
-	refs []outerKey // deduplicated; depth is relative to the plan
-	// workTables are the enclosing recursive CTEs whose previous round the plan reads.
+	refs []outerKey // distinct outer references, with depths relative to the subplan
+	// workTables are the enclosing recursive CTEs whose work table (the rows of the previous
+	// iteration) the plan reads.
 	workTables []*plan.CTE
 	volatile   bool
 	// ctes has the dependencies of every CTE that the plan reads.
@@ -79,7 +80,7 @@ func (w *walker) cte(c *plan.CTE) *walker {
 	return w.ctes[c]
 }
 
-// ref records a reference if it leads out of the plan.
+// ref records an outer reference, unless it refers to a row produced inside the plan being walked.
 func (w *walker) ref(k outerKey) {
 	if k.depth >= 1 && !slices.Contains(w.refs, k) {
 		w.refs = append(w.refs, k)

@@ -26,7 +26,8 @@ func TestWindowExtensions(t *testing.T) {
 	f("select id, n from (select id, rank() over (order by grp) n from a) x where 4 >= n order by 2, 1", "0 1,3 1,6 1,1 4,4 4,7 4")
 	f("select count(*) from (select rank() over (order by grp) n, dense_rank() over (order by grp) d from a) x where d = 2", "3")
 	f("select count(*) from (select row_number() over (order by id) n from a) x where n <= 0", "0")
-	// Only a subquery reads id after the sort.
+	// The window operator must keep the column id, although only a correlated subquery reads it
+	// afterwards.
 	f("select (select a.id + i from generate_series(1, 1) i), rank() over (order by id desc) from a where id < 2", "2 1,1 2")
 	// QUALIFY filters window results and can use output aliases.
 	f("select id from a qualify row_number() over (partition by grp order by id desc) = 1 order by id", "6,7,8,9")
@@ -60,7 +61,8 @@ func TestGapFill(t *testing.T) {
 	f("select extract(day from d)::int, n from (select time_bucket_gapfill('1 day', t, '2023-12-31', '2024-01-02') d, count(*) n from "+series+" group by d) s order by d", "31 null,1 4")
 	f("select extract(month from d)::int from (select time_bucket_gapfill('1 month', t, '2023-12-31', '2024-03-01') d from "+series+" group by d) s order by d", "12,1,2")
 	f("select b, sum(v) from (select time_bucket_gapfill(10, id) b, count(*) v from b where id between 0 and 39 group by 1) s group by b order by b", "0 10,10 10,20 null,30 null")
-	// Empty input yields a series only if there are no series columns.
+	// With empty input, gaps are filled only if the time range is explicit and the time bucket is
+	// the only group key.
 	f("select time_bucket_gapfill(1, id, 1, 3), count(*) from a where false group by 1 order by 1", "1 null,2 null")
 	f("select time_bucket_gapfill(1, id, 1, 3), name, count(*) from a where false group by 1, 2", "")
 	f("select time_bucket_gapfill(1, id), count(*) from a where false group by 1", "")
@@ -140,7 +142,7 @@ func TestStackedWindows(t *testing.T) {
 		{"'key number ' || g % 3", "g % 2, k", "g % 7 > 0", 1 << 30},
 		{"round(g % 90, g % 3)", "k", "g < 0", 1 << 30},
 		{"g % 1000", "g % 7", "true", 1 << 30},
-		{"least(g / 10, 5000)", "k", "true", 48 << 20}, // a run becomes too large
+		{"least(g / 10, 5000)", "k", "true", 48 << 20}, // one partition is too large to stream
 	} {
 		run := func(keys string) string {
 			return result(limited(c.memory), `select 'ok', count(*), sum(a * g), sum(b * g) from (
@@ -166,7 +168,8 @@ window w as (partition by g % 30011 order by nullif(g::bigint * g % 11, 3) desc)
 	}
 }
 
-// TestWindowTotals compares whole-partition aggregates with the same frames over sorted input.
+// TestWindowTotals checks the fast path for aggregates over a whole partition. It compares the
+// result with that of an equivalent explicit frame, which sorts the input.
 func TestWindowTotals(t *testing.T) {
 	for _, keys := range []string{"", "partition by nullif(g % 100, 7), 'key ' || g % 3", "partition by round(g % 90, g % 3)", "partition by g % 40000"} {
 		run := func(window string) string {

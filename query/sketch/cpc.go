@@ -81,7 +81,8 @@ func ReadCPC(b []byte) (s *cpc.CpcSketch, err error) {
 		return nil, malformed(b, cpcKind)
 	}
 	err = safeDecode(b, cpcKind, func() error {
-		if s, err = cpc.NewCpcSketchFromSliceWithDefault(b); err != nil || 32*coupons < 3<<lgK { // sparse form
+		if s, err = cpc.NewCpcSketchFromSliceWithDefault(b); err != nil || 32*coupons < 3<<lgK {
+			// The coupon count is verified only for sketches that are not in sparse form.
 			return err
 		}
 		return checkCoupons(s, coupons)
@@ -133,7 +134,8 @@ func (s *CPC) Append(dst []byte) []byte {
 	return append(dst, b...)
 }
 
-// AppendAdded encodes only the added values, preserving the more accurate pre-union estimator.
+// AppendAdded encodes a sketch of only the values passed to Add. Unlike Append, it bypasses the
+// union, which would discard the state of the more accurate HIP estimator.
 func (s *CPC) AppendAdded(dst []byte) []byte {
 	if s.added == nil {
 		s.added, _ = cpc.NewCpcSketchWithDefault(s.lgK)

@@ -9,7 +9,8 @@ import (
 	"github.com/apache/datasketches-go/theta"
 )
 
-// report builds a summary in the Java libraries' format.
+// report builds a text summary of a sketch, in the format of toString in the Java DataSketches
+// library.
 type report struct {
 	text   []byte
 	format string // fmt format for the label of a line

@@ -80,10 +80,11 @@ func (s *FrequentLongs) Append(dst []byte) []byte { return append(dst, s.s.ToSli
 // Bytes implements Sketch.
 func (s *FrequentLongs) Bytes() int64 { return 160 + 24*int64(s.s.GetCurrentMapCapacity()) }
 
-// FrequentStrings is FrequentLongs for strings.
+// FrequentStrings is the Apache DataSketches frequent items sketch for strings.
 type FrequentStrings struct {
 	s *frequencies.ItemsSketch[string]
-	// given and longest are the total and maximum input string lengths. Both bound memory use.
+	// given is the total length of all input strings, and longest is the maximum length. Bytes
+	// derives an upper bound on memory from them.
 	given, longest int64
 }
 

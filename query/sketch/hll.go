@@ -22,7 +22,7 @@ const (
 // 5-bit registers, starting at the lowest bits.
 type HLL struct {
 	log2m     int
-	registers []uint8 // nil while it is empty
+	registers []uint8 // nil while the sketch is empty
 }
 
 // NewHLL returns an empty sketch of 2^log2m registers. While empty, it adopts the size of a merged

@@ -16,7 +16,7 @@ import (
 // HLLPlus precisions. The dense precision has the same limits as an HLL's log2m.
 const (
 	DefaultPlusPrecision = 14
-	MaxSparsePrecision   = 25 // an entry has 32 bits
+	MaxSparsePrecision   = 25 // a sparse entry must fit in 32 bits
 )
 
 // HLLPlus is stream-lib's HyperLogLog++ (Heule et al., 2013) over 64-bit hashes. If sp > 0, it
@@ -73,7 +73,7 @@ func (s *HLLPlus) raise(at, rank uint32) {
 	s.dense.registers[at] = max(s.dense.registers[at], uint8(min(rank, 31)))
 }
 
-// firstBits returns the sp bits of an entry.
+// firstBits extracts the sp-bit hash prefix from a sparse entry.
 func firstBits(entry uint32) uint32 { return entry >> (1 + 6*(entry&1)) }
 
 // raiseBy applies a sparse entry to the registers.
@@ -110,7 +110,8 @@ func (s *HLLPlus) expand() {
 	s.sparse, s.compacted = nil, 0
 }
 
-// uvarints fills dst with 32-bit uvarints.
+// uvarints decodes len(dst) uvarints from b and returns the remaining bytes. ok is false if a value
+// is malformed or exceeds 32 bits.
 func uvarints(b []byte, dst []uint32) (rest []byte, ok bool) {
 	for i := range dst {
 		x, n := binary.Uvarint(b)

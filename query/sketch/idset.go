@@ -39,7 +39,8 @@ const (
 
 // IDSetOptions control when a set switches to a Bloom filter, and the size of that filter.
 type IDSetOptions struct {
-	// ThresholdBytes is the size up to which integers are kept exactly.
+	// ThresholdBytes is the largest encoded size at which integers are stored as an exact bitmap
+	// instead of a Bloom filter.
 	ThresholdBytes     int
 	ExpectedInsertions int
 	// FalsePositives is the false positive rate at ExpectedInsertions.

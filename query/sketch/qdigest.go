@@ -20,7 +20,8 @@ type QDigest struct {
 	maxError        float64
 	least, greatest int64
 	total           float64
-	// nodes have nonzero counts. nodes[:compacted] are distinct and in pre-order.
+	// nodes holds the tree nodes with a nonzero count. nodes[:compacted] are distinct and in
+	// pre-order.
 	nodes     []qnode
 	compacted int
 }
@@ -99,8 +100,9 @@ func spanOf(nodes []qnode) uint8 {
 	return max(nodes[0].level, uint8(bits.Len64(nodes[0].low^nodes[len(nodes)-1].low)))
 }
 
-// appendTree appends nodes in post-order, adding empty branch nodes. A node absorbs its children if
-// their combined count is below light.
+// appendTree appends the tree of the sorted nodes to dst in post-order, adding empty branch nodes
+// where needed. A node absorbs its children's counts if their sum, including its own count, is
+// below the threshold light.
 func appendTree(dst, nodes []qnode, light float64) []qnode {
 	level := spanOf(nodes)
 	root := qnode{low: nodes[0].low >> level << level, level: level}

@@ -32,7 +32,7 @@ type KLL struct {
 
 const (
 	kllFamily, kllWidth                     = 15, 8
-	kllShort, kllFull                       = 2, 5 // words of the preamble
+	kllShort, kllFull                       = 2, 5 // preamble sizes, in 4-byte words
 	kllFlagEmpty, kllFlagSorted, kllFlagOne = 1, 2, 4
 	kllHead                                 = 4 * kllFull
 )
@@ -97,7 +97,8 @@ func (s *KLL) readLevels(b []byte) bool {
 	return s.N == int64(le.Uint64(b[8:])) && s.N > 0 && s.N <= maxWeight && s.MinK >= kllWidth
 }
 
-// Append appends the encoded sketch, which has no more items than KLLCapacity.
+// Append appends the encoded sketch to dst. The sketch must not have more items than KLLCapacity
+// allows.
 func (s *KLL) Append(dst []byte) []byte {
 	le := binary.LittleEndian
 	begin := func(words, version, flags byte) {
@@ -131,13 +132,14 @@ type TDigest struct {
 	Centroids       []Centroid // in ascending order
 }
 
-// Centroid is the mean of some values.
+// Centroid summarizes a cluster of N values in a t-digest by their mean.
 type Centroid struct {
 	Mean float64
 	N    int64
 }
 
-// The encodings of a digest: with doubles, and with floats.
+// The two t-digest encodings. The verbose one stores float64 values, and the small one float32
+// values.
 const digestVerbose, digestSmall = 1, 2
 
 // ReadTDigest decodes a digest.

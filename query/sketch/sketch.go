@@ -18,7 +18,7 @@ var ErrMalformed = errors.New("malformed sketch")
 
 // Sketch is a mergeable summary. It is not safe for concurrent use.
 type Sketch interface {
-	// Add counts row i of a vector of numbers or strings, which is not NULL.
+	// Add adds row i of a vector of numbers or strings to the sketch. The row must not be NULL.
 	Add(v *column.Vector, i int)
 	// Merge merges an encoded sketch. Empty input is an empty sketch.
 	Merge(encoded []byte) error

@@ -21,7 +21,7 @@ type Theta struct {
 	entries int
 	theta   uint64
 	hashes  []uint64
-	// compacted is the length of the prefix that is sorted, distinct and below theta.
+	// hashes[:compacted] is sorted and distinct, and was below theta at the last compaction.
 	compacted int
 }
 

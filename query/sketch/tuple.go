@@ -20,7 +20,7 @@ type Tuple struct {
 	combine func(a, b int32) int32
 	theta   uint64
 	entries []tupleEntry
-	// compacted is the length of the prefix that is sorted, distinct and below theta.
+	// entries[:compacted] is sorted and distinct, and was below theta at the last compaction.
 	compacted int
 }
 
@@ -45,10 +45,10 @@ func NewTuple(entries int, combine func(a, b int32) int32) *Tuple {
 	return &Tuple{most: entries, combine: combine, theta: noThreshold}
 }
 
-// Add implements Sketch: the key has the value 1.
+// Add implements Sketch. It adds row i of v as a key with the value 1.
 func (s *Tuple) Add(v *column.Vector, i int) { s.AddValue(v, i, 1) }
 
-// AddValue counts row i of a vector as a key with a value.
+// AddValue adds row i of keys to the sketch, with the given value.
 func (s *Tuple) AddValue(keys *column.Vector, i int, value int32) {
 	s.insert(tupleEntry{thetaHash(keys, i), value})
 }
@@ -136,7 +136,7 @@ func (s *Tuple) Append(dst []byte) []byte {
 	dst[flags] &^= flagOrdered // the library never marks tuple sketches as ordered
 	le := binary.LittleEndian
 	for _, e := range s.entries {
-		dst = append(le.AppendUint32(le.AppendUint64(dst, e.hash), uint32(e.value)), 0) // update mode Sum
+		dst = append(le.AppendUint32(le.AppendUint64(dst, e.hash), uint32(e.value)), 0) // the trailing 0 encodes the update mode Sum
 	}
 	return dst
 }

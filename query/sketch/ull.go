@@ -20,7 +20,7 @@ const (
 // encoding is a precision byte followed by the registers.
 type ULL struct {
 	p         int
-	registers []byte // nil while it is empty
+	registers []byte // nil while the sketch is empty
 	key       []byte
 }
 
@@ -100,8 +100,9 @@ func (s *ULL) Append(dst []byte) []byte {
 	return append(dst, s.registers...)
 }
 
-// The constants of the paper's FGRA estimator: the weights of the two low bits of a register, the
-// exponent, and the variance.
+// Constants of the FGRA (further generalized remaining area) estimator from Ertl's UltraLogLog
+// paper. ullEta holds the weight for each value of a register's two low bits, ullTau is the
+// exponent, and ullVariance is the variance factor.
 var ullEta = [4]float64{4.663135422063788, 2.1378502137958524, 2.781144650979996, 0.9824082545153715}
 
 const (

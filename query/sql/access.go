@@ -16,7 +16,8 @@ import (
 type MaskClause struct {
 	Name, Column  string
 	Roles, Except []string
-	// Kind is null, hash, truncate with Length, or expression with SQL.
+	// Kind is "null", "hash", "truncate" or "expression". Length is set for "truncate", and SQL for
+	// "expression".
 	Kind      string
 	Length    int
 	SQL       string
@@ -31,7 +32,8 @@ func readDropMask(s *source, toks []token, i int, c *Command) (int, error) {
 	return s.maskName(toks, i, c)
 }
 
-// maskName reads name ON table.
+// maskName parses the "name ON table" part of CREATE MASK or DROP MASK, and returns the next token
+// index.
 func (s *source) maskName(toks []token, i int, c *Command) (int, error) {
 	names, next := s.dotted(toks, i)
 	if len(names) != 1 || !s.is(toks, next, "on") {
@@ -96,7 +98,8 @@ func (s *source) namesAfter(toks []token, i int, word string) (out []string, nex
 	return out, i
 }
 
-// closing returns the parenthesis that closes the one at i, 0 if there is no such pair.
+// closing returns the index of the token that closes the parenthesis at toks[i]. It returns 0 if
+// toks[i] is not an opening parenthesis or is never closed.
 func closing(toks []token, i int) int {
 	if i >= len(toks) || toks[i].kind != '(' {
 		return 0
@@ -114,7 +117,8 @@ func closing(toks []token, i int) int {
 	return 0
 }
 
-// Balanced reports whether text can be wrapped in parentheses without escaping from them.
+// Balanced reports whether the parentheses in text are balanced, so that text cannot break out of
+// parentheses that are put around it. For example, it is false for "a) OR (b".
 func Balanced(text string) bool {
 	toks := tokens("(" + text + "\n)")
 	return closing(toks, 0) == len(toks)-1

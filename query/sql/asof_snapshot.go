@@ -9,9 +9,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// asOfSnapshot parses AS OF SNAPSHOT 'name'. After a table or its alias, the clause applies to that
-// table. Elsewhere it applies to the whole statement. It also does so at the very end of a
-// statement, unless it follows a table in a set operation.
+// asOfSnapshot parses AS OF SNAPSHOT 'name'. Directly after a table or its alias, the clause
+// applies to that table, and elsewhere to the whole statement. As an exception, a clause that ends
+// the statement applies to the whole statement even after a table, unless the statement is a set
+// operation.
 func asOfSnapshot(s *source, toks []token, i int) (int, error) {
 	if i > 0 && toks[i-1].kind == '.' || !s.follows(toks, i, "of", "snapshot") {
 		return 0, nil

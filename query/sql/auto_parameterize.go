@@ -17,11 +17,11 @@ type Pattern struct {
 	Constants []Constant
 }
 
-// Constant is a constant of a condition.
+// Constant is a literal that auto-parameterization extracted from a WHERE clause.
 type Constant struct {
 	Kind ConstantKind
 	Int  int64
-	Text string // without its quotes
+	Text string // a string literal's value, without the quotes
 	at   int    // byte offset
 }
 
@@ -61,11 +61,11 @@ func PatternOf(text string) (p Pattern, ok bool) {
 	return Pattern{string(append(f.out, text[f.copied:]...)), f.found}, true
 }
 
-// patternFinder reads a text token by token.
+// patternFinder scans a query token by token and builds its auto-parameterized Pattern.
 type patternFinder struct {
 	s      scanner
 	out    []byte
-	copied int // how much of the text is in out
+	copied int // number of bytes of the query already copied to out
 	found  []Constant
 	begun  bool // the first token was seen
 	ended  bool // a semicolon was seen
@@ -76,8 +76,8 @@ type patternFinder struct {
 	// last is a pending constant, which is extracted if the next token ends the comparison.
 	last      Constant
 	lastEnd   int  // 0 if no constant is pending
-	betweens  bool // BETWEEN was the token before, or the one before last
-	betweened bool // the token before is the lower bound of a BETWEEN
+	betweens  bool // the scanner is at the lower bound of a BETWEEN
+	betweened bool // the previous token was the extracted lower bound of a BETWEEN
 }
 
 // flushConstant extracts the pending constant if t ends its comparison.

@@ -19,7 +19,8 @@ import (
 // The methods create the parts that need state. The functions in this file create all other nodes.
 type Builder struct {
 	aliases int
-	// source holds the texts given to Expression, each at the offset that its nodes refer to.
+	// source concatenates the SQL texts passed to Expression. The locations in the parsed nodes are
+	// offsets into it.
 	source     string
 	extensions map[int]extension
 }
@@ -46,8 +47,9 @@ func (b *Builder) Alias(hint string) string {
 // key: it must not be shown.
 func HiddenName(name string) string { return "\x00" + name }
 
-// Expression parses an expression that is stored as text, such as a CHECK constraint. The result
-// keeps the spelling of its names and its extension syntax, but only in the builder's statement.
+// Expression parses an expression that is stored as text, such as a CHECK constraint. The builder
+// records the original spelling of names and any extension syntax, so the result must be used only
+// in this builder's Statement.
 func (b *Builder) Expression(text string) (*pg.Node, error) {
 	own := expressionPrefix + text + expressionSuffix
 	list, err := Parse(strings.Repeat(" ", len(b.source))+own, false)
@@ -84,8 +86,8 @@ func (b *Builder) Statement(root *pg.Node) *Statement {
 	return &Statement{Node: root, extensions: b.extensions, Built: true, located: b.source}
 }
 
-// PrintedStatement is Statement for a statement whose text is logged. The text omits extension
-// syntax.
+// PrintedStatement is like Statement, but also deparses the tree into Text, so that the statement
+// can be logged. The text omits extension syntax.
 func (b *Builder) PrintedStatement(root *pg.Node) (*Statement, error) {
 	text, err := pg.Deparse(&pg.ParseResult{Stmts: []*pg.RawStmt{{Stmt: root}}})
 	if err != nil {
@@ -179,7 +181,8 @@ func (q Select) subLink(kind pg.SubLinkType) *pg.Node {
 	return &pg.Node{Node: &pg.Node_SubLink{SubLink: &pg.SubLink{SubLinkType: kind, Subselect: q.Node(), Location: noLocation}}}
 }
 
-// Update returns an UPDATE of all rows of a table. The assignments are results of As.
+// Update returns an UPDATE statement without a WHERE clause. Build each assignment with As(value,
+// column).
 func Update(table *pg.RangeVar, assignments []*pg.Node) *pg.Node {
 	return &pg.Node{Node: &pg.Node_UpdateStmt{UpdateStmt: &pg.UpdateStmt{Relation: table, TargetList: assignments}}}
 }
@@ -215,7 +218,8 @@ func Join(left *pg.Node, right *pg.RangeVar, condition *pg.Node) []*pg.Node {
 	return from
 }
 
-// As returns an output column, or an assignment of UPDATE.
+// As returns "value AS name" for a select list. In an UPDATE, the same node means "SET name =
+// value".
 func As(value *pg.Node, name string) *pg.Node {
 	return &pg.Node{Node: &pg.Node_ResTarget{ResTarget: &pg.ResTarget{Name: name, Val: value, Location: noLocation}}}
 }
@@ -270,7 +274,7 @@ func Default() *pg.Node {
 	return &pg.Node{Node: &pg.Node_SetToDefault{SetToDefault: &pg.SetToDefault{Location: noLocation}}}
 }
 
-// Version returns VERSION commit as a point in system time.
+// Version returns the point in system time at the given commit number, as in AS OF VERSION n.
 func Version(commit uint64) TimePoint { return TimePoint{Kind: PointVersion, Node: Int(int64(commit))} }
 
 // Op applies a binary operator.

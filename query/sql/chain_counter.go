@@ -9,7 +9,8 @@ package sql
 type chainCounter struct {
 	levels []chainLevel // the top level, then each open parenthesis, bracket and CASE
 	sum    int          // total of tokens over all levels
-	// joins counts the joins and set operations of the current statement. No separator ends them.
+	// joins counts the joins and set operations of the current statement. Commas, AND and OR do not
+	// reset it.
 	joins int
 	// bodies counts BEGIN ATOMIC bodies, which nest across semicolons.
 	bodies  int

@@ -47,7 +47,8 @@ func WithDefaultLimit(text string, limit int64) string {
 		own := text[stmt.Offset:stmt.End]
 		toks := tokens(own)
 		last := len(toks) - 1
-		for k := 1; k < last; k++ { // The clause precedes Pinot's OPTION (…) suffix.
+		for k := 1; k < last; k++ {
+			// LIMIT must be inserted before Pinot's OPTION (…) suffix.
 			if isWord(own, toks[k], "option") && closing(toks, k+1) == last && len(stmt.Options) > 0 {
 				last = k - 1
 			}

@@ -49,7 +49,8 @@ func TestWithDefaultLimit(t *testing.T) {
 	}
 }
 
-// A definition is stored by printing its tree, so the tree must not abbreviate long lists.
+// A CHECK constraint is stored by deparsing its syntax tree, so the parser must not move long IN
+// lists out of that tree.
 func TestDefinitionsKeepAllConstants(t *testing.T) {
 	const n = 2 * minIntegers
 	list, err := Parse("CREATE TABLE t (a int CHECK (a IN ("+strings.Repeat("1, ", n-1)+"1)))", false)

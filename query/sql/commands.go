@@ -101,24 +101,26 @@ func (s *source) offsetOf(toks []token, i int) int {
 // Command is a statement outside PostgreSQL's grammar, such as one that manages tags, legal holds
 // or masks.
 type Command struct {
-	Name  string       // as it is written: CREATE TAG, ROLLBACK TABLE, VERIFY, …
+	Name  string       // the command's keywords, such as CREATE TAG or VERIFY
 	Table *pg.RangeVar // nil if the command names no table
-	Tag   string       // the name of a tag or a hold
+	Tag   string       // the name of a tag or a legal hold
 	// At is the system time to tag or roll back to. A nil Node means now. Valid is the valid time
 	// of a tag. For a legal hold, Valid and Until bound the held range.
 	At, Valid, Until TimePoint
-	Message          string // also the REASON of a hold
-	From, To         uint64 // commit range of VERIFY and CREATE HOLD, 0 if unbounded; From is also the entry of REPEAT AUDIT
+	Message          string // the MESSAGE clause, or the REASON of a legal hold
+	// From and To are the commit range of VERIFY and CREATE HOLD, where 0 means unbounded. For
+	// REPEAT AUDIT, From is the number of the audit log entry.
+	From, To uint64
 	// Where is the condition of CREATE HOLD and ERASE as text, "" for none.
 	Where string
 	// Query is the text of the query in RECEIPT FOR. From is the commit of its AT VERSION clause.
 	Query string
 	// Hold is set by CREATE TAG … HOLD, and DryRun by EXPIRE … DRY RUN.
 	Hold, DryRun bool
-	Retain       Retention // of ALTER TABLE … RETAIN
+	Retain       Retention // set by ALTER TABLE … RETAIN
 	// PartitionBy is set only by ALTER TABLE … PARTITION BY.
 	PartitionBy []PartitionTerm
-	Mask        *MaskClause // of CREATE MASK and DROP MASK
+	Mask        *MaskClause // set by CREATE MASK and DROP MASK
 }
 
 // Retention holds the clause RETAIN SYSTEM_TIME 'period' VALID_TIME 'period'. A field is nil if its

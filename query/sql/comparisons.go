@@ -7,14 +7,15 @@ import (
 
 // Generated SQL can contain very long predicates such as a = 1 OR a = 2 OR … or a <> 1 AND a <> 2
 // AND …. To keep the tree small, the parser sees only the first comparison for each operand and
-// operator, and the constants go to the side table (extComparisons). Other comparisons are
-// deduplicated by their text.
+// operator, and the integer and string constants are stored outside the tree, in an extComparisons
+// extension. Comparisons with other constants are deduplicated by their text.
 
-// comparison is a condition "operand operator constant": text[start:end].
+// comparison locates a condition of the form "operand operator constant" in the SQL text. The
+// condition is text[start:end], and its constant is text[constant:end].
 type comparison struct {
 	start, constant, end int
 	kind                 constantKind
-	next                 connective // the following connective
+	next                 connective // the AND or OR that follows the comparison
 }
 
 type constantKind uint8
@@ -22,7 +23,7 @@ type constantKind uint8
 const (
 	constantOther constantKind = iota
 	constantInteger
-	constantText // between plain quotes
+	constantText // a plain single-quoted string
 )
 
 // connective is the AND or OR between two conditions.
@@ -49,7 +50,7 @@ type comparisonFinder struct {
 	list   []comparison
 	before connective
 	depth  int   // nesting depth of parentheses and CASE
-	ranges []int // the depths at which an AND belongs to a BETWEEN
+	ranges []int // the depth of each BETWEEN whose AND has not been seen yet
 	found  []comparisonRun
 }
 
@@ -59,7 +60,7 @@ const (
 	compareNone     comparisonState = iota // within some other expression
 	compareBegin                           // a condition begins
 	compareOperand                         // after an operand
-	compareDot                             // after a dot in its name
+	compareDot                             // after a dot in a qualified operand name
 	compareConstant                        // after the operator
 	compareNegative                        // after the sign of a number
 	compareDone                            // after the constant
@@ -204,7 +205,7 @@ func (f *comparisonFinder) flush() {
 	list := f.list
 	f.list = nil
 	// AND binds tighter than OR, so a conjunction interrupts a run of ORs.
-	ors, ands := 0, 0 // start indexes of the current runs
+	ors, ands := 0, 0 // start indexes of the current OR run and AND run
 	for i, c := range list {
 		if c.next == joinedByAnd && i+1 < len(list) {
 			continue
@@ -262,13 +263,13 @@ func (s *source) blankRun(run comparisonRun) {
 type Constants struct {
 	Integers []int64
 	Texts    []string
-	Or       bool // OR joins the comparisons, not AND
+	Or       bool // true if the comparisons are joined by OR, false for AND
 }
 
 func (c *Constants) add(text string, kind constantKind) {
 	switch kind {
 	case constantInteger:
-		x, _ := strconv.ParseInt(text, 10, 64) // checked by isPlainInteger
+		x, _ := strconv.ParseInt(text, 10, 64) // cannot fail: isPlainInteger accepted the token
 		c.Integers = append(c.Integers, x)
 	case constantText:
 		c.Texts = append(c.Texts, strings.ReplaceAll(text[1:len(text)-1], "''", "'"))

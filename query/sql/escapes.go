@@ -30,10 +30,11 @@ func Unescape(text string) string {
 	}
 }
 
-// unescape rewrites a literal with its quotes in place.
+// unescape decodes the backslash escapes of a string literal in place. lit includes the quotes, and
+// is padded with spaces to keep its length.
 func unescape(lit []byte) {
 	if len(lit) < 2 || lit[len(lit)-1] != '\'' {
-		return // unterminated
+		return // unterminated literal; the parser reports it
 	}
 	from := string(lit[1 : len(lit)-1])
 	to := lit[:1]

@@ -10,8 +10,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// storesExpressions reports whether a statement can define expressions that are stored by printing
-// their syntax trees. Such a tree must contain every constant.
+// storesExpressions reports whether a statement can define expressions, such as CHECK constraints,
+// that are stored by deparsing their syntax trees. Long constant lists must stay in such a tree, or
+// they would be missing from the stored text.
 func storesExpressions(raw *pg.RawStmt) bool {
 	switch raw.Stmt.GetNode().(type) {
 	case *pg.Node_CreateStmt, *pg.Node_AlterTableStmt, *pg.Node_IndexStmt:

@@ -14,8 +14,9 @@ type rule func(s *source, toks []token, i int) (int, error)
 // syntaxRules lists the syntax extensions. Rules with the same keyword are tried in order.
 var syntaxRules = []struct {
 	keyword string // the word at which the rule begins
-	// triggers are space-separated words that suggest the extension. A text without any trigger skips
-	// all rules, so prefer rare words. None may be longer than longestKeyword.
+	// triggers are space-separated words whose presence suggests that the extension is used.
+	// Parsing skips all rules for a text without any trigger, so prefer rare words. A trigger must
+	// not be longer than longestKeyword.
 	triggers string
 	parse    rule
 }{
@@ -90,8 +91,8 @@ var rules, triggerWords = func() (byKeyword map[string][]rule, words [256][]stri
 // isExtensionWord reports whether a lower-case word is the trigger of a rule.
 func isExtensionWord(w string) bool { return w != "" && slices.Contains(triggerWords[w[0]], w) }
 
-// blankExtensions finds extensions, keeps them in the side table and blanks
-// them out of the text to be parsed.
+// blankExtensions finds the syntax that PostgreSQL's grammar lacks, records it in s.exts, and
+// overwrites it with spaces in the parser's input.
 func (s *source) blankExtensions() error {
 	toks := tokens(s.text)
 	s.parse = []byte(s.text)
@@ -178,7 +179,8 @@ func joinKind(s *source, toks []token, i int) (int, error) {
 	return join - i + 1, nil
 }
 
-// pinotLimit rewrites LIMIT a, b to LIMIT b and records the offset a in the side table.
+// pinotLimit rewrites LIMIT a, b to LIMIT b and records the offset a as an extension, outside the
+// syntax tree.
 func pinotLimit(s *source, toks []token, i int) (int, error) {
 	if !s.pinot || i+3 >= len(toks) || toks[i+2].kind != ',' || !isCount(toks[i+1]) || !isCount(toks[i+3]) {
 		return 0, nil

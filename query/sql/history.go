@@ -20,7 +20,7 @@ type Diff struct {
 	ValidFrom, ValidTo         string
 	ValidFromKind, ValidToKind PointKind
 	Key                        []string // the columns of KEY (…), which identify the rows of a view
-	Keys                       string   // a condition on columns of the key, "" for none
+	Keys                       string   // the KEYS WHERE condition on key columns, or ""
 }
 
 // DiffOf returns the arguments of a DIFF call, or nil if it names only a table.
@@ -62,7 +62,7 @@ func diffArgs(s *source, toks []token, i int) (int, error) {
 func (s *source) diffArg(toks []token, i, end, n int, d *Diff) (int, error) {
 	switch {
 	case n < 2 && (s.is(toks, i, "committed") || s.is(toks, i, "pending")):
-		// The end of time selects the latest commit that the statement can see.
+		// The timestamp 'infinity' selects the latest commit that the statement can see.
 		*[]*string{&d.From, &d.To}[n] = "'infinity'"
 		if s.is(toks, i, "pending") {
 			*[]*PointKind{&d.FromKind, &d.ToKind}[n] = PointPending

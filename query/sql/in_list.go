@@ -8,10 +8,10 @@ import (
 )
 
 // Generated SQL can contain very long integer lists such as IN (1, 2, 3, …). A tree node costs
-// about a hundred times as much as an integer, so the parser sees only the first element and the
-// list goes to the side table (extIntegers).
+// about a hundred times as much as an integer, so the parser sees only the first element, and the
+// list is stored outside the tree, in an extIntegers extension.
 
-// minIntegers is the minimum length of a list that moves to the side table.
+// minIntegers is the minimum length at which a list of constants is stored outside the syntax tree.
 const minIntegers = 64
 
 // integerList locates an IN list of integers at text[start:end]. The first integer is
@@ -31,7 +31,7 @@ type listState uint8
 const (
 	listNone   listState = iota
 	listIn               // after IN
-	listOpen             // after its parenthesis
+	listOpen             // after the opening parenthesis
 	listNumber           // after a number
 	listComma            // after a comma
 )
@@ -75,7 +75,8 @@ func isPlainInteger(text string, t token) bool {
 	return true
 }
 
-// blankConstants moves long IN lists and comparison runs from the parser's input to the side table.
+// blankConstants removes long IN lists and long chains of comparisons from the parser's input, and
+// records their constants in s.exts.
 func (s *source) blankConstants(sum *summary) {
 	if s.parse == nil {
 		s.parse = []byte(s.text)
@@ -102,7 +103,7 @@ func (s *Statement) IntegersOf(list []*pg.Node) (out []int64, loc int) {
 	sc := scanner{text: e.Text}
 	for t := sc.next(); t.kind != tokEnd; t = sc.next() {
 		if t.kind == tokNumber {
-			x, _ := strconv.ParseInt(e.Text[t.start:t.end], 10, 64) // checked by isPlainInteger
+			x, _ := strconv.ParseInt(e.Text[t.start:t.end], 10, 64) // cannot fail: isPlainInteger accepted the token
 			out = append(out, x)
 		}
 	}

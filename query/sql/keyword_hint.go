@@ -7,7 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// leadingWords begin statements.
+// leadingWords are the keywords that can begin a statement. didYouMean suggests them for typos.
 var leadingWords = []string{
 	"select", "with", "values", "table", "insert", "update", "delete", "create", "alter", "drop",
 	"explain", "show", "set", "reset", "begin", "start", "commit", "rollback", "savepoint", "release",

@@ -23,7 +23,10 @@ func readDropHold(s *source, toks []token, i int, c *Command) (int, error) {
 	return s.holdName(toks, i, c)
 }
 
-// readCreateHold reads name ON table [WHERE condition] [VALID_TIME FROM a TO b] [FROM VERSION m TO n] REASON 'text'.
+// readCreateHold parses the arguments of the statement that creates a legal hold:
+//
+//	CREATE HOLD name ON table [WHERE condition] [VALID_TIME FROM a TO b]
+//		[FROM VERSION m TO n] REASON 'text'
 func readCreateHold(s *source, toks []token, i int, c *Command) (int, error) {
 	i, err := s.holdName(toks, i, c)
 	if err != nil {
@@ -61,7 +64,8 @@ func readCreateHold(s *source, toks []token, i int, c *Command) (int, error) {
 	return i + 2, nil
 }
 
-// condition reads WHERE and what follows up to a token at which end is true, or the end of the statement.
+// condition parses an optional WHERE clause into c.Where. The clause extends to the first token for
+// which end returns true, or to the end of the statement.
 func (s *source) condition(toks []token, i int, c *Command, end func(int) bool) (int, error) {
 	if !s.is(toks, i, "where") {
 		return i, nil

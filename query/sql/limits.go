@@ -24,22 +24,24 @@ const (
 
 // summary is the result of the token scan that precedes parsing.
 type summary struct {
-	extension bool // a keyword of an extension occurs
+	extension bool // the text may use syntax that PostgreSQL's grammar lacks
 	lists     []integerList
 	runs      []comparisonRun
 	deepest   int // upper bound on the tokens along one tree path
 }
 
-// nesting counts what makes the parser recurse, in addition to chainCounter.open.
+// nesting counts the open constructs that make the parser recurse, other than the parentheses,
+// brackets and CASE expressions that chainCounter.open counts.
 type nesting struct {
 	prefix int // NOT and prefix operators whose operand is still open
-	signs  int // + and - in a row: they bind tighter than anything else
-	joins  int // JOIN without its ON or USING
+	signs  int // consecutive unary + and -, which end at the next operand
+	joins  int // JOINs whose ON or USING has not been seen yet
 }
 
 func (n *nesting) total() int { return n.prefix + n.signs + n.joins }
 
-// checkLimits bounds nesting in one pass over the text.
+// checkLimits scans the tokens of text once and rejects excessive nesting. The same pass detects
+// syntax extensions and long constant lists.
 func checkLimits(text string) (summary, error) {
 	var sum summary
 	var n nesting
@@ -98,7 +100,8 @@ func checkLimits(text string) (summary, error) {
 	}
 }
 
-// longestKeyword is the length of the longest word that the pass looks for.
+// longestKeyword is the length of the longest keyword that the token scan before parsing has to
+// recognize.
 const longestKeyword = len("system_time")
 
 // lowerWord appends the lower-case form of t to b if t is a word of at most longestKeyword bytes.
@@ -145,14 +148,14 @@ func (n *nesting) word(w string) bool {
 	return true
 }
 
-// level is a message of the tree with its depth.
+// level is a protobuf message of the syntax tree, together with its depth.
 type level struct {
 	m     protoreflect.Message
 	depth int
 }
 
-// checkDepth bounds the depth of a tree without recursion. Node, the wrapper
-// around each message, does not count.
+// checkDepth returns an error if the tree is deeper than maxTreeDepth. It does not recurse. The
+// pg.Node wrapper around each message does not count as a level.
 func checkDepth(tree *pg.ParseResult) error {
 	stack := []level{{tree.ProtoReflect(), 0}}
 	node := (&pg.Node{}).ProtoReflect().Descriptor()

@@ -44,12 +44,13 @@ var periodPredicates = map[string][]endComparison{
 	// This entry is used when the right operand is a bare name, which may turn out to be a period
 	// or a column. The comparisons are correct in both cases.
 	"contains a name": {{leftFrom, "<=", rightFrom}, {leftTo, ">", rightFrom}, {leftTo, ">=", rightTo}},
-	// The ASOF JOIN planner adds the upper bound, which depends on TOLERANCE.
+	// This entry is for WITHIN in an ASOF JOIN. It has only the lower bound, because the planner
+	// adds the upper bound, which depends on TOLERANCE.
 	"the nearest within": {{leftFrom, ">=", rightFrom}},
 }
 
-// startsPeriod reports whether two adjacent tokens begin PERIOD (a, b). The word alone is not a
-// trigger, because it is a common column name.
+// startsPeriod reports whether two adjacent tokens begin PERIOD (a, b). The word "period" alone
+// does not trigger the slower extension parsing, because it is a common column name.
 func startsPeriod(text string, a, b token) bool { return b.kind == '(' && isWord(text, a, "period") }
 
 // period parses a predicate keyword after VALID_TIME or PERIOD (a, b).
@@ -70,9 +71,9 @@ func period(s *source, toks []token, i int) (int, error) {
 	return 0, nil
 }
 
-// markNamedPeriods records the predicates whose left operand is a name, as in job OVERLAPS PERIOD
-// (a, b), and reports whether there are any. Their keywords are also valid aliases, so it is only
-// called after a syntax error. parse is the text that failed.
+// markNamedPeriods records the period predicates whose left operand is a name, as in job OVERLAPS
+// PERIOD (a, b), and reports whether there are any. Keywords such as CONTAINS are also valid
+// aliases, so this function runs only after a syntax error. parse is the text that failed to parse.
 func (s *source) markNamedPeriods(parse string) bool {
 	s.parse = []byte(parse)
 	toks, before := tokens(parse), len(s.periods)
@@ -110,7 +111,8 @@ func (s *source) operator(toks []token, i int) string {
 	return s.text[toks[i].start:toks[i].end]
 }
 
-// predicate replaces the keyword tokens with && and records the predicate.
+// predicate records a period predicate such as OVERLAPS, and replaces its keyword with the operator
+// &&, which PostgreSQL's grammar accepts.
 func (s *source) predicate(toks []token, first, last int, word string) {
 	at := toks[first].start
 	s.blank(at, toks[last].end)

@@ -109,7 +109,7 @@ func (s *source) expandJunctions(m protoreflect.Message) {
 	n, _ := m.Interface().(*pg.Node)
 	call := n.GetFuncCall()
 	if call == nil || len(call.Args) < 2 || call.AggDistinct || call.AggFilter != nil || call.Over != nil || len(call.AggOrder) > 0 {
-		return // fails later as an unknown function
+		return // left as a call, which the binder rejects as an unknown function
 	}
 	if op, ok := s.junctions[int(call.Location)]; ok {
 		n.Node = &pg.Node_BoolExpr{BoolExpr: &pg.BoolExpr{Boolop: op, Args: call.Args, Location: call.Location}}

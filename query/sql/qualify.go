@@ -15,13 +15,14 @@ type qualifyClause struct {
 	start, end int // byte range of the condition
 }
 
-// wordsAfterAlias are keywords that show a preceding "qualify" to be an identifier.
+// wordsAfterAlias are keywords that can follow an alias or a column name. If one follows the word
+// "qualify", that word is an identifier and not the QUALIFY keyword.
 var wordsAfterAlias = []string{
 	"from", "where", "group", "having", "window", "order", "limit", "offset", "fetch", "for", "union", "intersect", "except",
 	"join", "inner", "left", "right", "full", "cross", "natural", "on", "using", "as", "and", "or", "is", "in", "like", "ilike", "between", "tablesample",
 }
 
-// wordsBeforeName are followed by an expression or a name.
+// wordsBeforeName are the keywords that must be followed by an expression or a name.
 var wordsBeforeName = []string{
 	"select", "distinct", "all", "as", "from", "join", "by", "where", "having", "on", "and", "or", "not", "case", "when", "then",
 	"else", "in", "is", "like", "ilike", "between", "limit", "offset", "update", "into", "table", "set", "returning", "with",
@@ -65,8 +66,8 @@ func qualify(s *source, toks []token, i int) (int, error) {
 	return 1, nil
 }
 
-// firstTarget returns the first token of the select list that a later token belongs to,
-// -1 if there is none.
+// firstTarget finds the SELECT that contains token i and returns the index of the first token of
+// its select list, or -1.
 func (s *source) firstTarget(toks []token, i int) int {
 	depth := 0
 	for i--; i >= 0 && depth >= 0; i-- {

@@ -102,7 +102,7 @@ func (w *referenceFinder) add(loc, parts int, r Reference) {
 	sc := scanner{text: w.s.source(), pos: loc}
 	for i := range ids {
 		if i > 0 {
-			sc.next() // the dot
+			sc.next() // skip the dot between two parts of the name
 		}
 		r.End = sc.next().end
 	}

@@ -148,7 +148,8 @@ func (s *shaper) constant() {
 	s.constants = 1
 }
 
-// write writes a token, after the commas that followed a list of constants.
+// write appends a token to the fingerprint. A comma after a constant is held back in case the list
+// of constants continues, so write emits that comma first.
 func (s *shaper) write(token string) {
 	if s.constants > 0 && s.commas > 0 {
 		s.out.WriteByte(',')

@@ -8,19 +8,20 @@ import (
 // The syntax tree is a third-party type that cannot hold new nodes, so extensions are stored in a
 // side table, keyed by byte offset. Other packages read the table through accessors that take a node.
 
-// extensionKind names a construct that the grammar lacks.
+// extensionKind identifies a SQL construct that PostgreSQL's grammar lacks.
 type extensionKind uint8
 
-// The extensions.
+// Kinds of syntax extension. Each defines the byte offset under which it is stored in
+// Statement.extensions.
 const (
 	// extLimitOffset is the offset a of Pinot's LIMIT a, b, keyed by the
 	// offset of b.
 	extLimitOffset extensionKind = iota + 1
-	// extIntegers is a long integer list, keyed by the offset of its first element, which alone is
-	// in the tree.
+	// extIntegers is a long IN list of integers, keyed by the offset of its first element. Only
+	// that element is in the syntax tree.
 	extIntegers
-	// extComparisons holds the constants of a comparison run, keyed by the offset of the first
-	// constant.
+	// extComparisons holds the constants of a long chain such as a = 1 OR a = 2 OR …, keyed by the
+	// offset of the first constant.
 	extComparisons
 	// extIgnoreNulls is IGNORE NULLS of a window function, keyed by the offset of what
 	// follows OVER.
@@ -52,16 +53,18 @@ const (
 	extShadowed
 )
 
-// extension is one piece of blanked-out syntax.
+// extension is a piece of non-PostgreSQL syntax that was overwritten with spaces before parsing,
+// together with its parsed content.
 type extension struct {
 	Kind       extensionKind
-	Start, End int    // the blanked bytes
+	Start, End int    // byte range that was overwritten with spaces
 	Text       string // kind-specific payload
 	// Constants is set for extComparisons.
 	Constants *Constants
 	// Condition is set for extQualify.
 	Condition *pg.Node
-	// Payloads of the correspondingly named kinds. Insert is set for extPut.
+	// Each of these fields is set for one kind of extension: Times for extTimes, Commit for
+	// extCommit, and so on. Insert is set for extPut.
 	Times      *Times
 	Commit     *CommitClause
 	Command    *Command
@@ -86,7 +89,8 @@ func (s *Statement) JoinOf(j *pg.JoinExpr) JoinClauses {
 		if e.Kind != extJoin {
 			continue
 		}
-		// JoinExpr has no location, so its JOIN is the one between the two inputs.
+		// A JoinExpr has no source location. Identify its JOIN keyword as the one that lies between
+		// the locations of the two inputs.
 		_, end := locationRange(j.Larg.ProtoReflect())
 		start, _ := locationRange(j.Rarg.ProtoReflect())
 		if end < at && at < start {
@@ -112,7 +116,8 @@ func (s *Statement) ConstantsOf(comparison *pg.A_Expr) *Constants {
 	return e.Constants
 }
 
-// LimitOffsetOf returns the text and location of a in Pinot's LIMIT a, b, if ok is true.
+// LimitOffsetOf returns the text and location of the offset in Pinot's "LIMIT offset, count". ok is
+// false if sel has no such clause.
 func (s *Statement) LimitOffsetOf(sel *pg.SelectStmt) (text string, loc int, ok bool) {
 	e, ok := s.extensionOf(sel.LimitCount, extLimitOffset)
 	return e.Text, e.Start, ok

@@ -37,8 +37,8 @@ type Statement struct {
 	// Options holds Pinot query options from preceding SET statements and the OPTION(…) suffix,
 	// or is nil.
 	Options map[string]string
-	// extensions holds the blanked-out syntax, keyed by the byte offset that
-	// each extension's kind defines; nil when there is none.
+	// extensions is the side table for syntax that the tree cannot represent. Its keys are byte
+	// offsets, as documented for each extensionKind. It is nil if there are no extensions.
 	extensions map[int]extension
 	// Command is set for a statement outside PostgreSQL's grammar. Node is then a placeholder.
 	Command *Command
@@ -139,7 +139,7 @@ func parseText(text string, pinot, compact bool) ([]Statement, error) {
 // source holds the state of one Parse call.
 type source struct {
 	text  string
-	parse []byte // text with the extensions blanked out
+	parse []byte // the parser's input: text with extensions replaced by spaces
 	pinot bool
 	exts  map[int]extension
 	opts  []optionClause
@@ -155,8 +155,8 @@ type source struct {
 	// the first token of its table and timesEnd is the token after the clause.
 	points            []pointText
 	everys            []everyClause
-	periods           map[int]string // predicates of periods, by offset
-	products          bool           // a period intersection occurs
+	periods           map[int]string // period predicate keywords, such as OVERLAPS, by byte offset
+	products          bool           // the text has a period intersection, p * q
 	timesOf, timesEnd int
 }
 
@@ -195,7 +195,7 @@ func (s *source) statement(raw *pg.RawStmt) Statement {
 	st := Statement{Node: raw.Stmt, Text: s.text, Offset: min(start, end), extensions: s.exts}
 	for _, e := range s.exts {
 		switch {
-		case e.Kind == extPut && skipSpace(s.text, e.End) == start: // the parsed statement starts after the blanked prefix
+		case e.Kind == extPut && skipSpace(s.text, e.End) == start: // the parser saw only the query after PUT INTO table
 			st.Node, st.Offset = wrapPut(raw.Stmt, e.Insert), e.Start
 		case e.Start < st.Offset || e.Start >= end:
 		case e.Kind == extPut:
@@ -277,7 +277,7 @@ func syntaxError(text string, err error) error {
 	return e
 }
 
-// byteOffset returns the offset of character n (from 0).
+// byteOffset converts the zero-based character index n to a byte offset in text.
 func byteOffset(text string, n int) int {
 	for i := range text {
 		if n == 0 {

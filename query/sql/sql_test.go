@@ -79,7 +79,8 @@ func TestParsePinotLimit(t *testing.T) {
 	}
 }
 
-// IGNORE NULLS is keyed by the token after OVER and is not reserved elsewhere.
+// IGNORE NULLS is recorded under the offset of the token after OVER. Outside a window function
+// call, the words remain usable as identifiers.
 func TestParseNullTreatment(t *testing.T) {
 	f := func(text string, ignored ...string) {
 		t.Helper()
@@ -121,7 +122,8 @@ func TestParseJoinWords(t *testing.T) {
 	f("select t.asof from t join s on true", "join", "")
 }
 
-// A QUALIFY condition keeps its locations, and QUALIFY is not reserved elsewhere.
+// The nodes of a QUALIFY condition keep their source locations, and "qualify" remains usable as an
+// identifier.
 func TestParseQualify(t *testing.T) {
 	f := func(text, target, condition string) {
 		t.Helper()
@@ -207,7 +209,8 @@ func TestParseLimits(t *testing.T) {
 	f("parentheses", "select "+strings.Repeat("(", n)+"1"+strings.Repeat(")", n))
 	f("brackets", "select array"+strings.Repeat("[", n)+strings.Repeat("]", n))
 	f("case", "select "+strings.Repeat("case when 1 then ", n))
-	// Keywords that are used as names, and separators that do not end the enclosing expression.
+	// These inputs could trick the nesting counter into undercounting: they use keywords as names,
+	// or separators that do not end the enclosing expression.
 	for _, unit := range []string{
 		"(t.end + ", "(select 1 end, ", "case when t.end then ", "not t.and = ", "not t.or = ", "not f(1, 2) = ", "@ f(1, 2) + ",
 		"not a between (b and c) and ", "not a is distinct from ",
@@ -247,8 +250,8 @@ func TestParseWideStatements(t *testing.T) {
 	}
 }
 
-// TestParseComparisonRuns counts the comparisons left in the tree and the constants in the side
-// table.
+// TestParseComparisonRuns checks that long AND and OR chains of comparisons are collapsed. It
+// counts the comparisons left in the syntax tree and the constants stored outside it.
 func TestParseComparisonRuns(t *testing.T) {
 	const n = 100
 	row := func(format, by string) string {

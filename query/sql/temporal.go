@@ -5,7 +5,9 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+
 	pg "github.com/sqlc-dev/oliphant"
+
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
@@ -22,8 +24,8 @@ type Times struct {
 type TimeClause struct {
 	Kind TimeKind
 	From TimePoint
-	// To is the end of a range. It is also b in AS OF a UNLIKE b, which DIFF uses to allow omitting
-	// rows common to both commits.
+	// To is the end of a range. In "AS OF a UNLIKE b" it holds b. DIFF generates that form, which
+	// reads the table as of a but lets the scan omit rows that are the same as of b.
 	To TimePoint
 	// Current is set by WITH CURRENT SCHEMA.
 	Current bool
@@ -34,28 +36,31 @@ type TimeClause struct {
 // TimeKind is the form of a TimeClause.
 type TimeKind uint8
 
-// The kinds of clauses.
+// Kinds of TimeClause.
 const (
 	TimeAsOf    TimeKind = iota // AS OF e, CONTAINS e
 	TimeFromTo                  // FROM a TO b, excluding b
 	TimeBetween                 // BETWEEN a AND b, including b
 	TimeAll
-	// TimeEvents selects the raw events, with the schema as of From. VERIFY uses it.
+	// TimeEvents selects the table's stored change events instead of row versions, with the schema
+	// as of From. VERIFY uses it.
 	TimeEvents
-	// TimeShadowed is TimeAll plus the events superseded within their own commit.
+	// TimeShadowed is like TimeAll, but also selects writes that were overwritten within the same
+	// commit.
 	TimeShadowed
 	// TimeChanges selects the row versions between two system times, in either order. Unchanged
 	// keys may be omitted, and _sys_from is NULL for preexisting rows. DIFF uses it.
 	TimeChanges
-	// TimeForgotten selects the raw events that EXPIRE would remove with the system-time horizon at
-	// From. A valid-time clause sets the valid-time horizon.
+	// TimeForgotten selects the stored change events that EXPIRE would remove if it dropped the
+	// history before the system time From. A valid-time clause sets the corresponding cutoff in
+	// valid time.
 	TimeForgotten
 )
 
 // TimePoint is a point in system time or valid time.
 type TimePoint struct {
 	Kind PointKind
-	Node *pg.Node // an expression
+	Node *pg.Node // the expression for the time, commit number or tag name
 }
 
 // PointKind is the way a TimePoint is specified.
@@ -73,7 +78,8 @@ const (
 // TimesOf returns the temporal clauses of a table, or nil.
 func (s *Statement) TimesOf(r *pg.RangeVar) *Times { return s.extensions[int(r.Location)].Times }
 
-// within returns the extension of a kind that begins in the statement.
+// within returns an extension of the given kind that starts inside this statement. The side table
+// is shared by all statements of one text, so it may also hold extensions of other statements.
 func (s *Statement) within(kind extensionKind) (extension, bool) {
 	for _, e := range s.extensions {
 		if e.Kind == kind && e.Start >= s.Offset && e.Start < max(s.End, s.Offset+1) {
@@ -83,7 +89,8 @@ func (s *Statement) within(kind extensionKind) (extension, bool) {
 	return extension{}, false
 }
 
-// pointText is an expression of a clause that is still to be parsed.
+// pointText is the byte range of an expression in an extension clause. parsePoints later parses the
+// expression and stores it in the TimePoint.
 type pointText struct {
 	start, end int
 	into       *TimePoint
@@ -190,7 +197,8 @@ func forTime(s *source, toks []token, i int) (int, error) {
 	return next - i, s.addTimes(toks[table].start, toks[next-1].end, times)
 }
 
-// addTimes adds clauses to those of the table at an offset.
+// addTimes merges the temporal clauses t into the clauses already recorded for the table at byte
+// offset key. end is the byte offset at which t ends.
 func (s *source) addTimes(key, end int, t *Times) error {
 	s.blank(t.At, end)
 	e, ok := s.exts[key]
@@ -442,7 +450,7 @@ func forPortion(s *source, toks []token, i int) (int, error) {
 // changedTable returns the first token of the DELETE or UPDATE target that directly precedes token
 // i, or -1.
 func (s *source) changedTable(toks []token, i int) int {
-	for range 2 { // perhaps there is an alias
+	for range 2 { // the second iteration skips an alias
 		name := s.nameBefore(toks, i)
 		if name <= 0 {
 			return -1
@@ -535,7 +543,7 @@ func wrapPut(n *pg.Node, ins *pg.InsertStmt) *pg.Node {
 	return &pg.Node{Node: &pg.Node_InsertStmt{InsertStmt: ins}}
 }
 
-// IsPut reports whether the statement, an INSERT by its tree, is PUT INTO.
+// IsPut reports whether the statement is PUT INTO, which the syntax tree represents as an INSERT.
 func (s *Statement) IsPut() bool {
 	_, ok := s.within(extPut)
 	return ok

@@ -15,7 +15,7 @@ import (
 // everyClause is VALID_TIME EVERY 'interval' in GROUP BY.
 type everyClause struct {
 	at    int    // byte offset of VALID_TIME
-	width string // the literal
+	width string // the interval literal, with its quotes
 	zone  string // the AT TIME ZONE literal, or ""
 }
 
@@ -53,7 +53,8 @@ func (s *source) expandEverys(tree *pg.ParseResult) error {
 	return nil
 }
 
-// groupedAt returns the SELECT whose GROUP BY has a column at an offset.
+// groupedAt returns the SELECT whose GROUP BY has a column reference at the given byte offset, or
+// nil.
 func groupedAt(m protoreflect.Message, at int) (found *pg.SelectStmt) {
 	if sel, ok := m.Interface().(*pg.SelectStmt); ok {
 		for _, g := range sel.GroupClause {
@@ -115,7 +116,8 @@ func appendFromTables(dst []fromTable, n *pg.Node, nullable bool) []fromTable {
 	return dst
 }
 
-// expandEvery samples the intersection of the valid time ranges in FROM.
+// expandEvery rewrites one SELECT that has GROUP BY VALID_TIME EVERY. The generated sample times
+// cover the intersection of the FOR VALID_TIME ranges of the tables in FROM.
 func (s *source) expandEvery(sel *pg.SelectStmt, e everyClause) error {
 	var tables []fromTable
 	for _, n := range sel.FromClause {

@@ -8,9 +8,11 @@ import (
 
 // Versioning holds the temporal clauses of CREATE TABLE.
 type Versioning struct {
-	Key      []string
-	Forward  bool   // VALID_TIME FORWARD (from), else PERIOD FOR VALID_TIME (from, to)
-	From, To string // empty without valid time
+	Key []string
+	// Forward is true for VALID_TIME FORWARD (from), where a row is valid until the key's next row.
+	// It is false for PERIOD FOR VALID_TIME (from, to).
+	Forward  bool
+	From, To string // names of the valid-time columns, if any
 	At       int    // byte offset of the first clause
 	Retain   Retention
 	// PartitionBy is nil where the statement has no such clause.
@@ -89,7 +91,7 @@ func versioning(s *source, toks []token, i int) (int, error) {
 // next token index.
 func (s *source) versionedColumns(toks []token, open int, v *Versioning) (int, error) {
 	last := s.closed(toks, open) - 1
-	kept := false // an earlier element remains for the parser
+	kept := false // an earlier table element was left in the parser's input
 	for at := open + 1; at < last; {
 		end := at
 		for ; end < last && toks[end].kind != ','; end++ {
@@ -115,8 +117,8 @@ func (s *source) versionedColumns(toks []token, open int, v *Versioning) (int, e
 	return last + 1, nil
 }
 
-// rowTime extracts GENERATED ALWAYS AS ROW START or ROW END at token i, for the column whose name is
-// token name. A repeated clause is left to the parser, which rejects it.
+// rowTime extracts GENERATED ALWAYS AS ROW START or ROW END at token i. toks[name] is the name of
+// the column being defined. A repeated clause is left to the parser, which rejects it.
 func (s *source) rowTime(toks []token, i, name int, v *Versioning) {
 	switch {
 	case !s.is(toks, i, "generated") || !s.follows(toks, i, "always", "as", "row"):

@@ -16,8 +16,8 @@ import (
 
 // Range summarizes a column over a set of rows, such as a segment.
 type Range struct {
-	// Type is the type of Min and Max, that of the column when they were
-	// written; it may be narrower than the table's column is now.
+	// Type is the type of Min and Max. It is the column's type at the time the rows were written,
+	// which may be narrower than the column's current type.
 	Type schema.Type
 	// HasRange is true if Min and Max bound the non-NULL values.
 	HasRange bool
@@ -265,8 +265,8 @@ func (m *matcher) compare(op string, c *plan.ColRef, k column.Value) outcome {
 	return out | o
 }
 
-// compareCast returns the outcomes of column::type op constant, for casts that
-// keep the order of values.
+// compareCast returns the possible outcomes of the comparison CAST(column) op k. It can rule
+// outcomes out only if the cast preserves the order of values.
 func (m *matcher) compareCast(op string, cast *plan.Cast, k column.Value) outcome {
 	c, ok := cast.Arg.(*plan.ColRef)
 	if !ok || !plan.IsComparison(op) || !keepsOrder(c.Typ, cast.Typ) || !plan.SameOrder(cast.Typ, k.Type) {
@@ -308,8 +308,8 @@ func keepsOrder(from, to schema.Type) bool {
 	return false
 }
 
-// rangeOutcomes returns what x op k can be for lo <= x <= hi, given how the
-// bounds compare with k.
+// rangeOutcomes returns the possible outcomes of x op k for any x in a range. lo and hi are the
+// results of comparing the range's minimum and maximum with k.
 func rangeOutcomes(op string, lo, hi int) outcome {
 	switch op {
 	case "=":
@@ -339,7 +339,8 @@ func outcomes(t, f bool) outcome {
 	return out
 }
 
-// like uses the fixed prefix of a pattern.
+// like returns the possible outcomes of c LIKE k. It rules out a match if no value in the column's
+// range can start with the pattern's literal prefix.
 func (m *matcher) like(c *plan.ColRef, k column.Value) outcome {
 	if k.Null {
 		return canNull

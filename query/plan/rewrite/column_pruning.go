@@ -57,8 +57,9 @@ func outputCannotFail(q *logical.Query, col int) bool {
 	return false
 }
 
-// pruneClauses are the clauses under which a subquery's unused outputs can be dropped. The clauses
-// of a SELECT hold their own expressions and do not reference its outputs.
+// pruneClauses are the clauses that a subquery may have if its unused outputs are to be dropped.
+// Clauses such as ORDER BY are safe because in a SELECT they hold their own expressions instead of
+// referencing outputs.
 const pruneClauses = logical.ClauseWith | logical.ClauseOrderBy | logical.ClauseLimit | logical.ClauseOffset | logical.ClauseBarrier |
 	logical.ClauseGrouping | logical.ClauseGroupingSets | logical.ClauseHaving | logical.ClauseOuterAggregate | logical.ClauseGapFill |
 	logical.ClauseWindow | logical.ClauseQualify | logical.ClauseSetFunction | logical.ClauseDistinctOn

@@ -56,7 +56,8 @@ func (u *unnester) correlate(q *logical.Query, b *logical.SelectBody) (c correla
 	return c, true
 }
 
-// key matches a hashable correlated equality.
+// key splits e into its inner and outer operand if e is a correlated equality that can serve as a
+// hash join key.
 func (c *correlation) key(e plan.Expr) (k keyPair, ok bool) {
 	eq, isCall := e.(*plan.Call)
 	if !isCall || eq.Fn.Name != "=" || len(eq.Args) != 2 || !plan.Hashable(eq.Args[0].Type(), eq.Args[1].Type()) {

@@ -39,7 +39,8 @@ func Decorrelate(q *logical.Query, d fn.Dialect, s plan.StatisticsOf, est Estima
 	return u.changed
 }
 
-// query works bottom-up, because decorrelating inner subqueries can enable outer ones.
+// query rewrites q and the queries nested in it. It works bottom-up, because decorrelating an inner
+// subquery can make an outer one eligible.
 func (u *unnester) query(q *logical.Query) {
 	if u.seen[q] {
 		return
@@ -205,8 +206,8 @@ func (j *subJoins) connects(c *correlation) bool {
 	return len(c.residual) == 0 && slices.ContainsFunc(c.keys, func(k keyPair) bool { return len(j.local.Used(k.out)) > 0 })
 }
 
-// derive joins the subquery, grouped by its keys and with extra outputs. It returns the derived
-// table and the index of the first extra output.
+// derive groups the subquery by its correlation keys, computes outputs per group, and records a
+// left join with the result. It returns the derived table and the column index of outputs[0].
 func (j *subJoins) derive(c *correlation, outputs []plan.Expr) (*logical.Relation, int) {
 	rel, on, first := c.grouped(outputs)
 	j.add(subJoin{rel, on})
@@ -243,7 +244,8 @@ func (c *correlation) grouped(outputs []plan.Expr) (rel *logical.Relation, on []
 	return rel, on, len(b.GroupBy)
 }
 
-// install adds the joins above FROM. Predicates that do not reference them stay below.
+// install left-joins the decorrelated subqueries to the FROM clause. WHERE predicates that do not
+// reference the subqueries stay below the new joins.
 func (j *subJoins) install() {
 	b := j.body
 	added := logical.RelSet{}

@@ -12,9 +12,10 @@ import (
 // The costs that decide between a scan per outer row and one top-N per key, in nanoseconds.
 const (
 	rescanNanos   = 100_000 // dispatching a scan and finding the rows of one key
-	topNRowNanos  = 10      // rejecting a row
+	topNRowNanos  = 10      // checking one input row against the top N
 	topNKeptNanos = 1000    // retaining and joining a row
-	// minLateralRows keeps the plan of a lookup of a few keys independent of the inner estimate.
+	// minLateralRows is the minimum number of outer rows for decorrelation. A lookup of fewer keys
+	// always scans per row, so a wrong estimate for the inner table cannot change its plan.
 	minLateralRows = 32
 )
 
@@ -116,7 +117,8 @@ func (u *unnester) hasRowCount(r *logical.Relation) bool {
 	return s != nil && s.Rows() > 0
 }
 
-// topNIsCheaper compares one top-N over all keys of c with a scan for each row of outer.
+// topNIsCheaper reports whether computing the top N of every key of the subquery c in one scan
+// costs less than running the subquery for each row of outer.
 func (u *unnester) topNIsCheaper(outer *logical.FromGroup, c *correlation, limit int64) bool {
 	q := &logical.Query{Body: &logical.SelectBody{From: outer}}
 	if !u.isEstimable(q) || !logical.IsClosed(q) {

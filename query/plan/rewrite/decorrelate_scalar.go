@@ -161,7 +161,7 @@ func (j *subJoins) first(s *logical.SubqueryExpr, b *logical.SelectBody, c *corr
 	return rel.Ref(len(c.keys), -1)
 }
 
-// array replaces ARRAY(SELECT x … ORDER BY y).
+// array decorrelates ARRAY(SELECT x … ORDER BY y) into a join with array_agg(x ORDER BY y) per key.
 func (j *subJoins) array(s *logical.SubqueryExpr) plan.Expr {
 	b := logical.PlainBody(s.Query)
 	if b == nil || b.Distinct {

@@ -62,8 +62,8 @@ func predicatesOn(it logical.FromItem, conds []plan.Expr) []plan.Expr {
 	})
 }
 
-// maxTransitivePredicates bounds the conjunctions for which withTransitiveBounds does its
-// superlinear work.
+// maxTransitivePredicates is the number of conjuncts at which withTransitiveBounds stops deriving
+// more, because its cost is superlinear.
 const maxTransitivePredicates = 128
 
 // withTransitiveBounds appends the constant bounds that follow from column equalities: a = b AND

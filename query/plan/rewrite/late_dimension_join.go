@@ -31,7 +31,8 @@ func (u *unnester) joinDimensionLate(q *logical.Query, b *logical.SelectBody) {
 	if !ok {
 		return
 	}
-	// The derived table does not exist yet, so its group keys refer to a placeholder at first.
+	// The derived table does not exist yet, so references to its group keys point to a placeholder
+	// relation, which is replaced at the end.
 	placeholder := &logical.Relation{}
 	var replaceKeys func(plan.Expr) plan.Expr
 	replaceKeys = func(e plan.Expr) plan.Expr {
@@ -79,8 +80,9 @@ func widestDimension(groupBy []plan.Expr) *logical.Relation {
 	return widest
 }
 
-// splitOffDimension describes the tables of b other than dim. ok is false unless b is an inner join
-// of stored tables in which the only predicate on dim is one equi-join.
+// splitOffDimension returns the part of b that is aggregated before the join: the tables other than
+// dim, with their predicates and keys. ok is false unless b is an inner join of stored tables in
+// which the only predicate on dim is one equi-join.
 func (u *unnester) splitOffDimension(b *logical.SelectBody, dim *logical.Relation) (c correlation, ok bool) {
 	items, where := logical.Flatten(b.From.Items, b.From.Where, u.rules)
 	c.inside = logical.RelSet{}

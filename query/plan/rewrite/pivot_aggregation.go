@@ -67,7 +67,8 @@ func (u *unnester) aggregateBeforePivot(q *logical.Query, b *logical.SelectBody)
 	}
 	out.GroupBy, _ = plan.RewriteList(b.GroupBy, p.overGroups)
 	out.RewriteOutput(p.overGroups)
-	// Without keys, an empty input would yield one partial group.
+	// The derived table needs a group key, because an aggregation without GROUP BY returns one row
+	// even for empty input.
 	if p.failed || len(p.body.GroupBy) == 0 || min(joined, factRows) < minPivotReduction*u.estimator.Rows(p.groups.Query) {
 		return
 	}
@@ -179,9 +180,10 @@ func (p *pivot) partial(a *logical.AggExpr, args ...plan.Expr) plan.Expr {
 	return p.column(&logical.AggExpr{Call: plan.AggCall{Spec: a.Call.Spec, Args: args}, Typ: a.Typ, Loc: a.Loc})
 }
 
-// canOverflow reports whether a cheap expression can fail other than at the size limit of numeric.
-// A query may rely on CASE or FILTER to avoid that error, and the fallback to the plan as written is
-// impossible once a row has been returned.
+// canOverflow reports whether the cheap expression e can fail, not counting an overflow of type
+// numeric. A query may rely on CASE or FILTER to avoid such an error, so e must not be evaluated
+// for additional rows. Falling back to the original plan does not help once a row has been
+// returned.
 func canOverflow(e plan.Expr) bool {
 	return plan.Contains(e, func(x plan.Expr) bool { return x.Type() != schema.Numeric && !cannotFail(x) })
 }

@@ -42,7 +42,7 @@ func onlyRefersTo(e plan.Expr, rel *logical.Relation) bool {
 	})
 }
 
-// pushClauses are the clauses of a subquery into which a predicate can be pushed.
+// pushClauses are the clauses that a subquery may have if a predicate is to be pushed into it.
 const pushClauses = logical.ClauseWith | logical.ClauseOrderBy | logical.ClauseBarrier | logical.ClauseGrouping | logical.ClauseHaving |
 	logical.ClauseOuterAggregate | logical.ClauseWindow | logical.ClauseQualify | logical.ClauseSetFunction | logical.ClauseDistinct
 

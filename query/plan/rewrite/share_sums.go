@@ -18,7 +18,7 @@ import (
 // maxShift limits the constant c in sum(a + c), so that the rewrite cannot overflow.
 const maxShift = 1 << 20
 
-// ShareSumsClauses are the clauses of a query whose sums can be shared.
+// ShareSumsClauses are the clauses that a query may have if ShareSums is to be applied to it.
 const ShareSumsClauses = logical.RewritableOutput | logical.ClauseGroupingSets | logical.ClauseGapFill | logical.ClauseOuterAggregate
 
 // shiftedSum is a sum of a column plus a constant.

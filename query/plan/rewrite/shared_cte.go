@@ -98,7 +98,8 @@ func mayFailAtBind(cond plan.Expr) bool {
 	})
 }
 
-// maxCTECopies bounds the growth of a statement by InlineSharedCTEs.
+// maxCTECopies is the maximum number of references that a CTE may have to be inlined by
+// InlineSharedCTEs. It bounds the growth of the statement.
 const maxCTECopies = 8
 
 // InlineSharedCTEs replaces the references to large, cheap CTEs with copies of their queries, so

@@ -1,6 +1,7 @@
 // Package rewrite implements the optimizer rules that transform a logical query in place: CTE
 // inlining, subquery pull-up, predicate pushdown, column pruning, decorrelation and eager
-// aggregation.
+// aggregation. The rules run on the output of package sqlbind, before package physical builds the
+// plan.
 package rewrite
 
 import (
@@ -48,8 +49,8 @@ func Simplify(ctx *fn.Context, q *logical.Query, rules optrule.Config) {
 		})
 	})
 	q.EachInput(func(c *logical.Query) { Simplify(ctx, c, rules) })
-	// A CTE is simplified after its readers, which include later CTEs, so that their filters have
-	// reached its references.
+	// Simplify each CTE after the queries that read it, which include later CTEs. By then their
+	// predicates have been pushed down to the CTE's references, where filterSharedCTE finds them.
 	for _, c := range slices.Backward(q.CTEs) {
 		if rules.Enabled(optrule.FilterSharedCTE) {
 			filterSharedCTE(q, c)

@@ -8,11 +8,13 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/optrule"
 )
 
-// elementFunctions return no rows for NULL.
+// elementFunctions are the functions that expand a JSON array into rows. They return no rows for a
+// NULL argument.
 var elementFunctions = []string{"json_array_elements", "json_array_elements_text", "jsonb_array_elements", "jsonb_array_elements_text"}
 
-// skipNullArrays adds t.a IS NOT NULL to FROM t, jsonb_array_elements(t.a). Servers then skip the
-// documents that lack the array with a NULL bitmap, instead of sending them to the broker.
+// skipNullArrays adds the predicate t.a IS NOT NULL to a query of the form FROM t,
+// jsonb_array_elements(t.a). Servers can then use the NULL bitmap to skip documents that lack the
+// array, instead of sending them to the broker.
 func skipNullArrays(q *logical.Query, rules optrule.Config) {
 	b, ok := q.Body.(*logical.SelectBody)
 	if !ok || b.From == nil || logical.IsVolatile(q) {

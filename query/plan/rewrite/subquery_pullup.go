@@ -24,9 +24,11 @@ type subqueryPuller struct {
 	parent *logical.Query
 	body   *logical.SelectBody // the SELECT of parent
 	subst  map[*logical.Relation]*logical.SelectBody
-	sizes  map[*logical.Relation][]int // nodes of each output of a relation in subst, after substitution
-	uses   logical.UseCounts           // column use counts of parent; nil until needed
-	ctes   []*logical.CTEDef
+	// sizes holds, for each relation in subst, the node count of each output expression after
+	// substitution.
+	sizes map[*logical.Relation][]int
+	uses  logical.UseCounts // column use counts of parent; nil until needed
+	ctes  []*logical.CTEDef
 	// full stops further merges in this pass. It is set after merging a derived table that has a
 	// subquery in its select list.
 	full bool
@@ -88,7 +90,9 @@ func (p *subqueryPuller) mergeable(rel *logical.Relation, nullable bool) *logica
 	for i, t := range b.Targets {
 		v, isVar := t.Expr.(*logical.ColumnVar)
 		switch {
-		case nullable && !(isVar && own[v.Rel]): // only plain columns become NULL in unmatched rows
+		case nullable && !(isVar && own[v.Rel]):
+			// An outer join sets the subquery's outputs to NULL in unmatched rows. After the merge,
+			// that would still hold for plain columns, but not for constants or expressions.
 			return nil
 		case !isVar && pinned[i]:
 			return nil

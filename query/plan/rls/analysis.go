@@ -20,8 +20,9 @@ func (a *Analysis) evaluatedAhead(e plan.Expr) bool {
 	return true
 }
 
-// PlainPolicy reports whether a policy is leakproof and certain to end up in its leaf's filter. An
-// equality between columns is not, because it can become a join predicate.
+// PlainPolicy reports whether a row policy is leakproof and certain to become part of the filter of
+// the table scan (the leaf). An equality between two columns does not qualify, because the planner
+// may turn it into a join predicate.
 func (a *Analysis) PlainPolicy(d fn.Dialect, cond plan.Expr) bool {
 	joinable := func(c plan.Expr) bool {
 		call, ok := c.(*plan.Call)
@@ -31,7 +32,7 @@ func (a *Analysis) PlainPolicy(d fn.Dialect, cond plan.Expr) bool {
 }
 
 // LeakyConditions reports whether the statement has a non-leakproof expression outside its final
-// outputs. It collects the constants of those expressions in a.passing.
+// outputs. It also collects the constant subexpressions that it encounters in a.passing.
 func (a *Analysis) LeakyConditions(q *logical.Query) bool {
 	before := a.Ahead
 	defer func() { a.passing, a.Ahead = slices.Clone(a.Ahead[len(before):]), before }()

@@ -32,8 +32,8 @@ var neverFail = map[string]bool{
 	"lower": true, "upper": true, "length": true, "char_length": true, "starts_with": true,
 }
 
-// Leakproof reports whether an expression cannot fail. For a node that is not known to be safe, it
-// defers to the callback given.
+// Leakproof reports whether an expression cannot fail. For a node that is not known to be safe, the
+// result is given(node).
 func Leakproof(e plan.Expr, given func(plan.Expr) bool) bool {
 	switch x := e.(type) {
 	case *plan.Const, *plan.Param, *plan.ColRef, *logical.ColumnVar, *plan.OuterRef, *plan.And, *plan.Or, *plan.Not, *plan.IsNull, *plan.In, *plan.Case:
@@ -66,9 +66,10 @@ func widens(from, to schema.Type) bool {
 	return i >= 0 && (slices.Index(widening, to) > i || to == schema.Numeric) || from.IsText() && plan.IsText(to)
 }
 
-// PassesBarrier reports whether a predicate on rel may be pushed into the barrier q. The predicate
-// and the masks that it reads must be leakproof. The binder has queued its constants for early
-// evaluation.
+// PassesBarrier reports whether a predicate on rel may be pushed into rel's subquery q, which is a
+// security barrier. The predicate and the column masks that it reads must be leakproof. Constant
+// subexpressions count as leakproof, because the binder has queued them for evaluation before any
+// row is read.
 func PassesBarrier(q *logical.Query, rel *logical.Relation, cond plan.Expr) bool {
 	body, ok := q.Body.(*logical.SelectBody)
 	return ok && Leakproof(cond, norm.FoldsAtBind) && !plan.Contains(cond, func(e plan.Expr) bool {

@@ -12,10 +12,10 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 )
 
-// The most common non-plain policy checks a membership table: tenant IN (SELECT …), or the
-// equivalent EXISTS. As a semi join it runs after the leaf's filter, which forces non-leakproof
-// predicates onto the broker. Rewritten to tenant = ANY (ARRAY(SELECT …)) with a precomputed
-// array, it is a plain policy.
+// Many policies check a membership table: tenant IN (SELECT …), or the equivalent EXISTS. As a semi
+// join, the check runs after the scan's filter, so non-leakproof predicates have to be evaluated
+// later, on the broker. Rewritten to tenant = ANY (ARRAY(SELECT …)) with a precomputed array, the
+// check becomes part of the scan's filter.
 
 // WithSets rewrites the membership subqueries of a policy on rel to precomputed arrays.
 func WithSets(cond plan.Expr, rel *logical.Relation) plan.Expr {

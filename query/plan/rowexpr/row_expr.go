@@ -27,7 +27,7 @@ type Expr struct {
 	Names   []sql.Ident
 	dialect fn.Dialect
 	stmt    *sql.Statement
-	root    *pg.Node // Names[i] is replaced with parameter $(i+1)
+	root    *pg.Node // the syntax tree, with Names[i] replaced by parameter $(i+1)
 }
 
 // Parse parses a row-level expression.
@@ -82,8 +82,9 @@ func (e *Expr) bindNode(n *pg.Node, types []schema.Type) (plan.Expr, *typecheck.
 // candidateTypes are tried in order for an untyped field that does not bind as text.
 var candidateTypes = []schema.Type{schema.Float64, schema.Int64, schema.Bool, schema.JSON, schema.Text.AsList(), schema.Float64.AsList(), schema.Int64.AsList()}
 
-// Bind returns the expression over columns that correspond to Names. Unset entries of types are
-// inferred and filled in. If as is set, the result is converted to it.
+// Bind resolves and type-checks the expression. Input column i is the field Names[i] and has type
+// types[i]; unset entries of types are inferred and filled in. Unless the parameter as is the zero
+// Type, the result is converted to that type.
 func (e *Expr) Bind(types []schema.Type, as schema.Type) (out plan.Expr, err error) {
 	defer sqlbind.RecoverPanic(&err)
 	var loose []int
@@ -101,7 +102,7 @@ func (e *Expr) Bind(types []schema.Type, as schema.Type) (out plan.Expr, err err
 	return out, checkDeterministic(out)
 }
 
-// maxTries bounds the search for types.
+// maxTries is the maximum number of field type combinations that Expr.search tries.
 const maxTries = 1000
 
 // search tries candidateTypes for the untyped fields, changing as few as possible.

@@ -71,7 +71,7 @@ func usingColumn(items []*Item, id sql.Ident, side string) (plan.Expr, string, e
 	if i, m := logical.FindName(len(cols), func(i int) (string, bool) { return cols[i].Name, true }, id); m != logical.NoMatch {
 		return e, cols[i].Name, nil
 	}
-	return e, id.Name, nil // a hidden column
+	return e, id.Name, nil // a hidden column, which * does not include
 }
 
 // JoinUsing adds the equalities of USING and builds the join's output columns: the merged columns
@@ -80,7 +80,8 @@ func JoinUsing(check *typecheck.Checker, item *logical.JoinItem, using []string,
 	merged := &Item{ColsVisible: true}
 	var leftUsed, rightUsed []string
 	for i, written := range using {
-		// The tree does not say whether the name was quoted, but only a quoted one has capitals.
+		// The syntax tree does not record whether the name was quoted. The parser lowercases
+		// unquoted names, so a name with capitals must have been quoted.
 		id := sql.Ident{Name: written, Quoted: !check.Pinot() && written != strings.ToLower(written)}
 		if j.IsNatural {
 			id.Quoted = true

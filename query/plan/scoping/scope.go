@@ -26,7 +26,7 @@ type Scope struct {
 // Item is a namespace entry: a relation or a join result, with its columns.
 type Item struct {
 	Name   string
-	Schema string // of a table, for qualified names
+	Schema string // the table's schema, for resolving qualified names
 	Rel    *logical.Relation
 	Cols   []Column // columns of a join; Rel is then nil
 	// RelVisible allows qualified references, and ColsVisible allows unqualified ones.
@@ -126,7 +126,7 @@ func (s *Scope) Item(schemaName string, id sql.Ident) (*Item, logical.MatchKind)
 	return s.Items[i], m
 }
 
-// Column finds a bare column at one level.
+// Column resolves an unqualified column name at this query level only.
 func (s *Scope) Column(id sql.Ident, loc int) (plan.Expr, logical.MatchKind) {
 	var found plan.Expr
 	best := logical.NoMatch
@@ -194,7 +194,8 @@ func (s *Scope) OnlyCTEs() *Scope {
 	return &Scope{Parent: s.Parent.OnlyCTEs(), CTEs: s.CTEs}
 }
 
-// UndefinedColumn is the error for a bare name that nothing matches.
+// UndefinedColumn returns the error for an unqualified column name that does not resolve, with a
+// spelling hint if a similar name exists.
 func (s *Scope) UndefinedColumn(id sql.Ident, loc int) error {
 	name := id.Name
 	if !id.Quoted {
@@ -213,7 +214,8 @@ func (s *Scope) UndefinedColumn(id sql.Ident, loc int) error {
 	return e
 }
 
-// UndefinedIn is the error for a qualified name whose table is known.
+// UndefinedIn returns the error for a reference table.column whose table exists but has no such
+// column.
 func UndefinedIn(it *Item, id sql.Ident, loc int) error {
 	name := id.Name
 	if !id.Quoted {
@@ -264,9 +266,10 @@ func AddItems(sc *Scope, items []*Item) error {
 	return nil
 }
 
-// perRowSystemTime returns the value of a system time pseudocolumn of a table that is read as of a
-// column, or nil for any other column. The scan reads all of system time, but the statement must
-// see what a query as of a single commit sees: no row has been superseded yet.
+// perRowSystemTime returns the value of a system-time pseudocolumn of a table whose FOR SYSTEM_TIME
+// AS OF refers to a column of another table. It returns nil for any other column or table. The scan
+// reads all row versions, but each version must look as it did at the requested time, when it had
+// not been superseded yet. For example, _sys_to is NULL.
 func perRowSystemTime(r *logical.Relation, col, loc int) plan.Expr {
 	if r.Temporal == nil || r.Temporal.Clauses.System == nil || !r.Temporal.Clauses.System.PerRow {
 		return nil
@@ -284,7 +287,8 @@ func perRowSystemTime(r *logical.Relation, col, loc int) plan.Expr {
 	return r.Ref(col, loc)
 }
 
-// ArgScope returns the scope that resolves parameter names to arguments.
+// ArgScope returns the scope for the body of the SQL function f, in which each parameter name
+// resolves to its argument in args.
 func ArgScope(f *plan.Function, args []plan.Expr) *Scope {
 	it := &Item{Name: f.Name, RelVisible: true, ColsVisible: true}
 	for i, a := range f.Args {
@@ -295,7 +299,8 @@ func ArgScope(f *plan.Function, args []plan.Expr) *Scope {
 	return &Scope{Items: []*Item{it}}
 }
 
-// BindFunc binds a generated query in scope sc, which may be nil. what prefixes its errors. If
-// trusted is not nil, the query resolves its names there, in PostgreSQL's dialect and without
-// privilege checks, so it must not contain anything that the client wrote.
+// BindFunc binds a generated query in scope sc, which may be nil. Errors are prefixed with the
+// description in what. If trusted is not nil, names are resolved in that catalog, in PostgreSQL's
+// dialect and without privilege checks, so the query must not contain anything that the client
+// wrote.
 type BindFunc func(what string, stmt *sql.Statement, sc *Scope, trusted plan.Catalog) (*logical.Query, error)

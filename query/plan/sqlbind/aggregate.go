@@ -45,8 +45,8 @@ func (x *exprBinder) constArgs(nodes []*pg.Node, name string) ([]plan.Expr, erro
 	return out, nil
 }
 
-// constantAtBind reports whether an expression depends on nothing but
-// parameters and the execution.
+// constantAtBind reports whether an expression is constant within one execution of the statement.
+// The expression may use parameters and stable functions.
 func constantAtBind(e plan.Expr) bool {
 	return !plan.Contains(e, func(x plan.Expr) bool {
 		switch x.(type) {
@@ -246,8 +246,8 @@ func isArgument(args []plan.Expr, e plan.Expr) bool {
 	})
 }
 
-// aggArgs binds the arguments. WITHIN GROUP gives the ordered expression as
-// argument and the direct arguments as parameters.
+// aggArgs binds the per-row arguments (args) and the constant arguments (params) of an aggregate
+// call. With WITHIN GROUP, args are the ORDER BY expressions and params are the direct arguments.
 func (x *exprBinder) aggArgs(f *pg.FuncCall, name string) (args, params []plan.Expr, order []*pg.Node, err error) {
 	loc := int(f.Location)
 	switch {

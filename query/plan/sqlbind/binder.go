@@ -30,8 +30,12 @@ type binder struct {
 	opt  plan.Options // opt.Dialect and opt.Pinot are only initial values; read the Checker's instead
 	stmt *sql.Statement
 
-	chained        int                        // operator depth that the enclosing ADD and MULT calls expand to
-	repeats        int                        // how often the enclosing aggregates bind the current expression; 0 means once
+	// chained is the depth of the operator chains that the enclosing calls of Pinot's variadic ADD
+	// and MULT expand to.
+	chained int
+	// repeats is the number of times that the current expression is bound because enclosing
+	// aggregates expand to several copies of their arguments. 0 means once.
+	repeats        int
 	args           []plan.Expr                // arguments of the SQL function being inlined, or nil
 	nested         int                        // depth of enclosing views and functions
 	asOf           string                     // default snapshot for tables without AS OF SNAPSHOT

@@ -75,7 +75,8 @@ func setCTEColumns(d *logical.CTEDef, q *logical.Query, c *pg.CommonTableExpr) e
 	return nil
 }
 
-// recursiveCTE binds base UNION [ALL] step, where step reads the CTE.
+// recursiveCTE binds a CTE of the form "base UNION [ALL] step", where the recursive term step
+// references the CTE itself.
 func (b *binder) recursiveCTE(def *logical.CTEDef, c *pg.CommonTableExpr, sel *pg.SelectStmt, sc *scoping.Scope) error {
 	loc := int(c.Location)
 	if slices.ContainsFunc(sel.WithClause.GetCtes(), func(n *pg.Node) bool { return n.GetCommonTableExpr().Ctename == def.Name }) {

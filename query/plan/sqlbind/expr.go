@@ -250,7 +250,8 @@ func (x *exprBinder) nullTest(t *pg.NullTest) (plan.Expr, error) {
 	}
 	negated := t.Nulltesttype == pg.NullTestType_IS_NOT_NULL
 	if r, ok := a.(*logical.RecordExpr); ok {
-		// A row IS NULL when all its fields are, IS NOT NULL when none is.
+		// For a row value, IS NULL is true if all fields are NULL, and IS NOT NULL is true if no
+		// field is NULL.
 		args := make([]plan.Expr, len(r.Fields))
 		for i, f := range r.Fields {
 			args[i] = &plan.IsNull{Arg: f, Negated: negated}

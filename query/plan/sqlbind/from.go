@@ -180,7 +180,8 @@ func (b *binder) rangeSubselect(r *pg.RangeSubselect, sc *scoping.Scope) (logica
 	}
 	outer := sc
 	if !r.Lateral {
-		// Earlier FROM items are not visible, but error messages mention them.
+		// Without LATERAL, the subquery cannot see the earlier FROM items. They are listed in
+		// Pending only to improve the error message.
 		outer = &scoping.Scope{Parent: sc.Parent, CTEs: sc.CTEs, Pending: sc.Items}
 	}
 	q, err := b.query(sel, outer)
@@ -200,8 +201,8 @@ func (b *binder) rangeSubselect(r *pg.RangeSubselect, sc *scoping.Scope) (logica
 	return singleItem(rel, "")
 }
 
-// relationFunctions maps the functions that implement PostgreSQL's system views to those views.
-// Here, the function is implemented by reading the view.
+// relationFunctions maps system functions to the equivalent system views. PostgreSQL defines each
+// view in terms of its function. Alluvium does the reverse: a call of the function reads the view.
 var relationFunctions = map[string]string{
 	"pg_show_all_settings": "pg_settings", "pg_available_extensions": "pg_available_extensions",
 	"pg_available_extension_versions": "pg_available_extension_versions", "pg_stat_get_activity": "pg_stat_activity",

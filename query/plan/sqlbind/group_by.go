@@ -54,9 +54,9 @@ func (sb *selectBinder) hasGroupingSets() bool {
 	return slices.ContainsFunc(sb.stmt.GroupClause, func(n *pg.Node) bool { return n.GetGroupingSet() != nil })
 }
 
-// targetGroupColumn is groupColumn for queries with grouping sets. Two output columns with equal
-// expressions are separate group columns there: in SELECT n, n AS m ... GROUP BY ROLLUP (n, m), one
-// grouping set has n but not m.
+// targetGroupColumn is like groupColumn, but in a query with grouping sets it treats two output
+// columns with equal expressions as separate group keys. For example, in SELECT n, n AS m ... GROUP
+// BY ROLLUP (n, m), one grouping set has n but not m.
 func (sb *selectBinder) targetGroupColumn(e plan.Expr, loc int) (int, error) {
 	if _, isConst := e.(*plan.Const); sb.groupTargets == nil || isConst || plan.Contains(e, plan.IsSetCall) {
 		return sb.groupColumn(e, loc)
@@ -145,7 +145,7 @@ func (sb *selectBinder) groupExprs(n *pg.Node) ([]int, error) {
 	return set, nil
 }
 
-// groupColumn returns the position of a group expression, which it adds if need be.
+// groupColumn returns the index of e in the GROUP BY list, appending e if it is not there yet.
 func (sb *selectBinder) groupColumn(e plan.Expr, loc int) (int, error) {
 	e, err := sb.ResolveUnknown(e, loc)
 	if err != nil {
@@ -239,7 +239,8 @@ type sharedKey struct {
 	expr   plan.Expr // nil until the first occurrence is bound
 }
 
-// findSharedKeys finds the shared keys in GROUP BY, before the select list is bound.
+// findSharedKeys records the GROUP BY items that contain a volatile call, a subquery or a SQL
+// function; see sharedKey. It runs before the select list is bound.
 func (sb *selectBinder) findSharedKeys(items []*pg.Node) {
 	for _, n := range items {
 		switch item := n.Node.(type) {

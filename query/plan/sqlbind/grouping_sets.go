@@ -13,7 +13,8 @@ import (
 // codeTooManyArguments is the SQLSTATE of a call with too many arguments.
 const codeTooManyArguments = "54023"
 
-// maxGroupingArgs is the number of bits of GROUPING's result.
+// maxGroupingArgs is the maximum number of arguments of GROUPING, whose integer result has one bit
+// per argument.
 const maxGroupingArgs = 31
 
 // grouping binds GROUPING(…).

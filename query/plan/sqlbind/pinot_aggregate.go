@@ -138,7 +138,8 @@ func (b *binder) multiplyRepeats(n, loc int) error {
 
 func (b *binder) setRepeats(n int) { b.repeats = n }
 
-// ofDistinct binds an aggregation that is a function of the list of the distinct values of its first argument.
+// ofDistinct binds the aggregate f as function(array_agg(DISTINCT x), more...), where x is the
+// first argument of f.
 func (x *exprBinder) ofDistinct(f *pg.FuncCall, function string, more ...*pg.Node) (plan.Expr, error) {
 	list := sqltree.CallOf(f, "array_agg", f.Args[0])
 	list.AggDistinct = true
@@ -155,7 +156,8 @@ func (x *exprBinder) stUnion(f *pg.FuncCall) (plan.Expr, error) {
 	return plan.OrElse(e, &plan.Const{Value: column.BytesValue(schema.Bytea, none.AppendBytes(nil))}), nil
 }
 
-// extremeRows binds EXPRMIN(x, by, …) and EXPRMAX, which return one row per tied extreme.
+// extremeRows binds Pinot's EXPRMIN(x, key, …) and EXPRMAX, which return x from the row with the
+// smallest or largest key. If several rows tie, each yields a result row.
 func (x *exprBinder) extremeRows(f *pg.FuncCall, name string) (plan.Expr, error) {
 	list, err := x.aggregate(f, name)
 	if err != nil {
@@ -259,7 +261,8 @@ func (x *exprBinder) pinotAgg(f *pg.FuncCall, name string) (plan.Expr, error) {
 			return nil, err
 		}
 	}
-	// With GROUP BY, every group has at least one value.
+	// With GROUP BY, every group has at least one row, so most aggregates do not need Pinot's
+	// default result for empty input.
 	hasRows := x.sel != nil && len(x.sel.stmt.GroupClause) > 0 && f.AggFilter == nil && !strings.HasSuffix(name, "_samp") && !strings.HasSuffix(name, "mv")
 	if v, ok := logical.PinotEmptyResult(strings.TrimSuffix(strings.TrimSuffix(name, "mv"), "exact"), f.AggDistinct, e.Type()); ok && x.ShowsDefaults() && !hasRows {
 		return plan.OrElse(e, &plan.Const{Value: v}), nil

@@ -14,8 +14,9 @@ import (
 // group by whole lists, and the broker unnests the partial groups before it merges them. No raw
 // rows are sent, and each distinct list is unnested once.
 
-// arrayToMV binds ARRAYTOMV(x), which makes Pinot's multi-stage engine group an array by element.
-// Predicates apply to elements regardless.
+// arrayToMV binds ARRAYTOMV(x), which marks an array as a multi-value column, so that GROUP BY
+// groups by its elements as in Pinot's multi-stage engine. Predicates apply to the elements with or
+// without ARRAYTOMV.
 func (x *exprBinder) arrayToMV(n *pg.Node) (plan.Expr, error) {
 	e, err := x.plainExpr(n)
 	if err == nil && x.sel != nil && e.Type().List {
@@ -24,7 +25,8 @@ func (x *exprBinder) arrayToMV(n *pg.Node) (plan.Expr, error) {
 	return e, err
 }
 
-// asGrouped replaces a multi-value column that is grouped by element with the element marker.
+// asGrouped wraps e in plan.ElementOf if e is a multi-value column that the query groups by
+// element. Otherwise it returns e.
 func (x *exprBinder) asGrouped(e plan.Expr) plan.Expr {
 	if x.sel == nil || x.inAgg || !slices.ContainsFunc(x.sel.elements, func(l plan.Expr) bool { return plan.SameExpr(l, e) }) {
 		return e

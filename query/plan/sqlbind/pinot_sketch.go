@@ -34,8 +34,10 @@ func (x *exprBinder) quotedExpr(arg *pg.Node, bind func(n *pg.Node) (plan.Expr, 
 	return e, typecheck.ErrorAt(err, sql.NodeLoc(arg))
 }
 
-// thetaOfSets binds DISTINCTCOUNTTHETASKETCH(x, 'parameters', 'condition 1', …, 'SET_INTERSECT($1, $2)') and
-// its raw form: a sketch for each condition, $0 for all rows, and functions that combine them.
+// thetaOfSets binds DISTINCTCOUNTTHETASKETCH(x, 'parameters', 'condition 1', …, 'SET_INTERSECT($1,
+// $2)'). It builds sketch $0 from all rows and sketch $n from the rows that satisfy condition n,
+// and combines them as the last argument specifies. If raw is set, the result is the sketch instead
+// of its estimate.
 func (x *exprBinder) thetaOfSets(f *pg.FuncCall, raw bool) (plan.Expr, error) {
 	loc, last := int(f.Location), len(f.Args)-1
 	if f.Over != nil {
@@ -79,7 +81,8 @@ func (x *exprBinder) thetaOfSets(f *pg.FuncCall, raw bool) (plan.Expr, error) {
 
 var thetaOperations = map[string]string{"set_union": "thetasketchunion", "set_intersect": "thetasketchintersect", "set_diff": "thetasketchdiff"}
 
-// thetaSet binds $n, or an operation over such sets.
+// thetaSet binds a theta sketch set expression: either $n, which stands for sketches[n], or a
+// union, intersection or difference of such expressions.
 func (x *exprBinder) thetaSet(n *pg.Node, sketches []plan.Expr) (plan.Expr, error) {
 	if p := n.GetParamRef(); p != nil && p.Number >= 0 && int(p.Number) < len(sketches) {
 		return sketches[p.Number], nil

@@ -46,7 +46,8 @@ type securityState struct {
 	hides, policyReads bool // copied to Result
 }
 
-// allow checks a relation with the guard, and returns the relation to read and its restrictions.
+// allow checks the user's privileges on a relation. It returns the relation to read, and the row
+// policies and column masks that apply to it.
 func (b *binder) allow(found *plan.Relation, name *pg.RangeVar) (*plan.Relation, *plan.Restriction, error) {
 	if b.opt.Guard == nil {
 		return found, nil, nil
@@ -64,13 +65,15 @@ func (b *binder) allow(found *plan.Relation, name *pg.RangeVar) (*plan.Relation,
 	return found, x, err
 }
 
-// enter records that the definition of an object is being bound, until leave is called.
+// enter records that the body of the view or function with the given OID is being bound, until
+// leave is called.
 func (b *binder) enter(oid uint32) (leave func()) {
 	b.definitions = append(b.definitions, oid)
 	return func() { b.definitions = b.definitions[:len(b.definitions)-1] }
 }
 
-// allowCall checks a call of a built-in function with the guard.
+// allowCall checks whether a call of a built-in function with side effects is permitted. Without a
+// Guard, it only records the call in b.unchecked.
 func (b *binder) allowCall(call *plan.Call) error {
 	if !sqltree.HasSideEffect(call.Fn) {
 		return nil
@@ -219,9 +222,9 @@ func (b *binder) rowCondition(rel *logical.Relation, rows [][]*plan.RowRule) (pl
 			all = append(all, plan.FoldLogic(any, true))
 		}
 	}
-	// A user-written filter that can fail could reveal hidden rows through its errors. It is safe
-	// only if the table's policies are certain to run first, in the leaf's filter (see
-	// rls.Analysis.PlainPolicy).
+	// An access token's row filter (in own) is written by the user. If it can fail, its errors
+	// could reveal hidden rows, so it is safe only if the table's policies are certain to run
+	// first, in the scan's filter (see rls.Analysis.PlainPolicy).
 	if len(own) > 0 && !rls.Leakproof(plan.FoldLogic(own, false), norm.FoldsAtBind) && !b.leaks.PlainPolicy(b.Dialect, plan.FoldLogic(slices.Clone(all), false)) {
 		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: table %s has row-level security policies, so a token's row filter can only compare columns with constants", rel.Table.Qualifier())
 	}
@@ -257,8 +260,8 @@ func (b *binder) bindRule(rel *logical.Relation, rule *plan.RowRule, bind func(*
 	return out, err
 }
 
-// Policy binds a query that selects the policy predicate from a table or, if masked is a column
-// ID, that column's mask.
+// Policy binds a query over table that returns, for each row, the result of the row policies in x.
+// If masked is not zero, the query instead returns the masked value of the column with that ID.
 func Policy(ctx *fn.Context, table *plan.Relation, x *plan.Restriction, masked uint32, guard plan.Guard) (_ *Result, err error) {
 	b := newBinder(ctx, &sql.Statement{}, plan.Options{Guard: guard})
 	item := &logical.RelItem{Rel: logical.NewTableRelation(table, table.Qualifier())}

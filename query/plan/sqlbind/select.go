@@ -95,7 +95,8 @@ func (x *exprBinder) rowCount(n *pg.Node) (plan.Expr, error) {
 	return x.Coerce(e, schema.Int64, true, sql.NodeLoc(n))
 }
 
-// limitOffset reads the offset of LIMIT a, b.
+// limitOffset binds the offset in the MySQL-style clause LIMIT offset, count. text is an integer or
+// a parameter such as $1.
 func (x *exprBinder) limitOffset(text string, loc int) (plan.Expr, error) {
 	var n int64
 	if _, err := fmt.Sscanf(text, "%d", &n); err == nil {
@@ -227,7 +228,8 @@ func (sb *selectBinder) headerName(rt *pg.ResTarget, e plan.Expr) string {
 		e = e.(*plan.Call).Args[0]
 	}
 	if v, ok := e.(*logical.ColumnVar); ok && v.Rel.Cols[v.Col].Pseudo == "" && rt.Val.GetColumnRef() != nil && sb.source().VirtualName(rt.Val.GetColumnRef()) == "" {
-		// The alias of a join or of a function can refer to a column by another name.
+		// Use the declared spelling only if it equals the written name, ignoring case. The alias of
+		// a join or a function may have given the column a different name.
 		written, _ := sb.source().FigureName(rt.Val)
 		if name := v.Rel.Cols[v.Col].Name; strings.EqualFold(name, written) {
 			return name
@@ -359,8 +361,8 @@ func (sb *selectBinder) isTarget(e plan.Expr) bool {
 	return slices.ContainsFunc(sb.body.Targets, func(t logical.Target) bool { return plan.SameExpr(t.Expr, e) })
 }
 
-// outputExpr binds an item of ORDER BY or DISTINCT ON: the number or the name
-// of an output column, else an expression over the input.
+// outputExpr binds an item of ORDER BY or DISTINCT ON. The item is tried as the position of an
+// output column, then as the name of one, and finally as an expression over the input.
 func (sb *selectBinder) outputExpr(n *pg.Node, clause string) (plan.Expr, error) {
 	if e, err := sb.ordinal(n, clause); e != nil || err != nil {
 		return e, err
@@ -413,8 +415,8 @@ func (sb *selectBinder) typedTarget(i int) (plan.Expr, error) {
 	return e, err
 }
 
-// targetNamed finds an output column by name; several of that name must be
-// the same expression.
+// targetNamed returns the output column with the given name, or nil. The name is ambiguous if
+// several outputs have it and their expressions differ.
 func (sb *selectBinder) targetNamed(id sql.Ident, loc int, clause string) (plan.Expr, error) {
 	found := -1
 	for i := range sb.body.Targets {

@@ -65,7 +65,8 @@ func (b *binder) setOperation(s *pg.SelectStmt, sc *scoping.Scope) (*logical.Que
 	return q, b.setOrder(q, s)
 }
 
-// setOrder binds ORDER BY over output columns: names or numbers.
+// setOrder binds the ORDER BY of a set operation or VALUES, which can refer to output columns only
+// by name or position.
 func (b *binder) setOrder(q *logical.Query, s *pg.SelectStmt) error {
 	for _, n := range s.SortClause {
 		k := n.GetSortBy()

@@ -67,7 +67,8 @@ func (x *exprBinder) functionArgs(list []*plan.Function, f *pg.FuncCall) (*plan.
 	return fun, args, nil
 }
 
-// namedArgs binds arguments and returns their names, "" for those without one.
+// namedArgs binds the arguments of a call and returns their names. A positional argument has the
+// name "".
 func (x *exprBinder) namedArgs(list []*pg.Node) (args []plan.Expr, names []string, err error) {
 	for i, n := range list {
 		name := ""

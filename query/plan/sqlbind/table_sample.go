@@ -61,7 +61,8 @@ func (b *binder) tableSample(r *pg.RangeTableSample, sc *scoping.Scope) (logical
 	return item, names, nil
 }
 
-// sampleNumber reads an argument, which must be known when the statement is planned.
+// sampleNumber evaluates a numeric argument of TABLESAMPLE, which must be constant at planning
+// time. code and null are the SQLSTATE and the message of the error for a NULL argument.
 func (b *binder) sampleNumber(n *pg.Node, sc *scoping.Scope, code, null string) (float64, error) {
 	x := exprBinder{binder: b, sc: &scoping.Scope{Parent: sc.Parent, CTEs: sc.CTEs}, clause: "TABLESAMPLE"}
 	e, err := x.expr(n)

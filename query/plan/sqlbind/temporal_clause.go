@@ -185,8 +185,9 @@ func (b *binder) historicalSchema(found *plan.Relation) (*plan.Relation, error) 
 	return &out, nil
 }
 
-// validAtSample binds a call of sql.SampleFunc, the condition that GROUP BY VALID_TIME EVERY puts on
-// one relation of FROM. It is true for a relation that has no valid time.
+// validAtSample binds a call of sql.SampleFunc. GROUP BY VALID_TIME EVERY generates one such call
+// per relation in FROM, to select the rows that are valid at the sampled time. The result is TRUE
+// for a relation that has no valid time.
 func (x *exprBinder) validAtSample(f *pg.FuncCall) (plan.Expr, error) {
 	validFrom, cond, nullable := f.Args[0], f.Args[1], f.Args[2].GetAConst().GetBoolval().GetBoolval()
 	e, err := x.expr(validFrom)
@@ -206,7 +207,7 @@ func (x *exprBinder) validAtSample(f *pg.FuncCall) (plan.Expr, error) {
 		return nil, sqlerr.Unsupported("VALID_TIME EVERY with a temporal table on the nullable side of an outer join")
 	}
 	if v, ok := e.(*logical.ColumnVar); ok && v.Rel.Temporal != nil && v.Rel.Temporal.Clauses.Valid == nil {
-		v.Rel.Temporal.Clauses.Valid = &plan.TimeClause{Kind: sql.TimeAll} // overrides SET VALID_TIME
+		v.Rel.Temporal.Clauses.Valid = &plan.TimeClause{Kind: sql.TimeAll} // so that the session's SET VALID_TIME does not apply
 	}
 	return x.expr(cond)
 }

@@ -76,8 +76,9 @@ func (b *binder) historyOf(f *pg.FuncCall, sc *scoping.Scope) (*logical.Relation
 	return logical.NewQueryRelation(parts[0], q), nil
 }
 
-// resolvedCatalog adds the current name of a relation to a catalog. The catalog of a view knows only
-// the names that its relations had when the view was created.
+// resolvedCatalog wraps a catalog so that one relation also resolves under its current name. This
+// matters inside a view, whose catalog knows relations only by the names they had when the view was
+// created.
 type resolvedCatalog struct {
 	plan.Catalog
 	space, name string

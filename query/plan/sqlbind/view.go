@@ -16,7 +16,8 @@ import (
 const maxNested = 64
 
 // within binds a separately parsed statement, such as a view definition, against catalog c. Errors
-// are prefixed with what and lose their position, which would not refer to the client's query.
+// are prefixed with the description in what. Their position is cleared, because it would not refer
+// to the client's query.
 func (b *binder) within(stmt *sql.Statement, c plan.Catalog, what string, bind func(sel *pg.SelectStmt) error) error {
 	if b.nested++; b.nested > maxNested {
 		return sqlerr.New(sqlerr.StatementTooComplex, "%s expands to more than %d nested views and functions", what, maxNested)

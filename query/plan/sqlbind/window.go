@@ -29,8 +29,8 @@ func (sb *selectBinder) unusedWindows() error {
 	return nil
 }
 
-// qualify binds QUALIFY, a condition on the results of window functions. It may name
-// outputs.
+// qualify binds QUALIFY, which filters on the results of window functions. The condition may refer
+// to aliases in the select list.
 func (sb *selectBinder) qualify() error {
 	cond, loc := sb.binder.stmt.QualifyOf(sb.stmt)
 	if cond == nil {
@@ -231,7 +231,8 @@ func frameBound(options int32) window.Bound {
 	return window.CurrentRow
 }
 
-// frameOffset binds an offset, which is the same for all rows.
+// frameOffset binds the n of "n PRECEDING" or "n FOLLOWING", which must not reference the query's
+// own columns.
 func (x *exprBinder) frameOffset(n *pg.Node, clause string) (plan.Expr, error) {
 	in := *x
 	in.aggs, in.windows, in.sets, in.clause = false, false, false, "window "+clause

@@ -113,8 +113,8 @@ func (src Source) subLinkName(s *pg.SubLink) (string, int) {
 	return "", 0
 }
 
-// pinotName prints simple expressions as Pinot's header does: count(*),
-// sum(price).
+// pinotName returns the column name that Pinot derives from an expression, such as count(*) or
+// sum(price). It returns false for expressions that it cannot format.
 func (src Source) pinotName(n *pg.Node) (string, bool) {
 	switch x := n.GetNode().(type) {
 	case *pg.Node_ColumnRef:
@@ -242,10 +242,12 @@ func (src Source) pinotCallName(f *pg.FuncCall) (string, bool) {
 	return name + "(" + strings.Join(args, ",") + ")", true
 }
 
-// NoName is the name of an output column that has none.
+// NoName is PostgreSQL's placeholder name for an output column without an alias or a derivable
+// name.
 const NoName = "?column?"
 
-// valueFunction is a keyword that is a function: CURRENT_DATE, USER.
+// valueFunction describes a keyword such as CURRENT_DATE: its output column name, the function to
+// call, and an optional type to cast the result to.
 type valueFunction struct{ name, Call, Cast string }
 
 // ValueFunctions describes the keywords that are function calls, such as CURRENT_DATE.

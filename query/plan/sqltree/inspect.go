@@ -144,7 +144,8 @@ func callsSet(m protoreflect.Message) (found bool) {
 	return found
 }
 
-// LoneExpr returns the expression of SELECT expression, nil for any other query.
+// LoneExpr returns x if s is just SELECT x, with one scalar expression and no FROM or similar
+// clauses. Otherwise it returns nil.
 func LoneExpr(s *pg.SelectStmt) *pg.Node {
 	if s.Op > pg.SetOperation_SETOP_NONE || len(s.TargetList) != 1 || len(s.FromClause)+len(s.ValuesLists)+len(s.GroupClause)+len(s.DistinctClause) > 0 ||
 		s.WhereClause != nil || s.HavingClause != nil || s.LimitCount != nil || s.LimitOffset != nil || s.WithClause != nil {
@@ -167,7 +168,8 @@ func LoneExpr(s *pg.SelectStmt) *pg.Node {
 	return e
 }
 
-// takesUnit are the functions whose first argument may be a bare word.
+// takesUnit lists the functions whose first argument is a time unit that may be unquoted, as in
+// TIMESTAMPADD(DAY, 1, ts).
 var takesUnit = map[string]bool{"timestampadd": true, "timestampdiff": true, "dateadd": true, "datediff": true}
 
 // UnitArgument returns the argument of a call that may be a bare unit such as DAY, or nil.

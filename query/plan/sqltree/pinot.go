@@ -36,7 +36,7 @@ func stagedExpr(n *pg.Node) bool {
 	return false
 }
 
-// fillsGaps reports whether a SELECT, or one that it reads, has GAPFILL.
+// fillsGaps reports whether a SELECT, or a subquery in its FROM clause, calls Pinot's GAPFILL.
 func fillsGaps(s *pg.SelectStmt) bool {
 	for _, t := range s.GetTargetList() {
 		if slices.Contains(NameParts(t.GetResTarget().GetVal().GetFuncCall().GetFuncname()), "gapfill") {
@@ -83,6 +83,6 @@ func (src Source) TruncatedName(c *pg.ColumnRef) (column string, g schema.Granul
 	if !src.Pinot || len(name) < 2 || name[0] != '$' && name[0] != '_' || !strings.Contains(name[1:], "$") {
 		return "", 0, false
 	}
-	ids := src.Idents(c) // original case
+	ids := src.Idents(c) // as spelled in the query, not lowercased
 	return schema.ParseTruncated("$" + ids[len(ids)-1].Name[1:])
 }

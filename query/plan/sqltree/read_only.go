@@ -30,7 +30,7 @@ func ReadsOnly(text string) bool {
 	return err != nil || StatementsReadOnly(statements)
 }
 
-// StatementsReadOnly is ReadsOnly for parsed statements.
+// StatementsReadOnly is like ReadsOnly, but takes parsed statements.
 func StatementsReadOnly(statements []sql.Statement) bool {
 	reads := true
 	for _, s := range statements {

@@ -56,7 +56,7 @@ func SameSyntax(a, b proto.Message) bool {
 	return bytes.Equal(syntaxKey(nil, a.ProtoReflect()), syntaxKey(nil, b.ProtoReflect()))
 }
 
-// syntaxKey appends a form of a tree that leaves out positions.
+// syntaxKey appends a serialization of the syntax tree m to dst, omitting source positions.
 func syntaxKey(dst []byte, m protoreflect.Message) []byte {
 	fields := m.Descriptor().Fields()
 	for i := range fields.Len() {
@@ -99,8 +99,8 @@ func WithoutPositions(n *pg.Node) *pg.Node {
 	return n
 }
 
-// Qualify returns a copy of an expression in which the unqualified names that satisfy columns are
-// qualified with relation. Subqueries are left unchanged.
+// Qualify returns a copy of an expression in which each unqualified column name becomes
+// relation.name, if columns(name) is true. Subqueries are left unchanged.
 func Qualify(e *pg.Node, relation string, columns func(name string) bool) *pg.Node {
 	e = proto.Clone(e).(*pg.Node)
 	inner := map[*pg.ColumnRef]bool{}

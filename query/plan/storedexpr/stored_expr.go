@@ -82,7 +82,8 @@ func ReferencedFields(s *schema.Schema, texts ...string) []int {
 	return fields
 }
 
-// ReferencesColumn reports whether ReferencedFields would find the column of that name.
+// ReferencesColumn reports whether any of the stored expressions in texts references the named
+// column.
 func ReferencesColumn(column string, texts ...string) bool {
 	return len(ReferencedFields(&schema.Schema{Fields: []schema.Field{{Name: column}}}, texts...)) > 0
 }

@@ -40,15 +40,16 @@ func AddBounds(tc *typecheck.Checker, item *logical.JoinItem, by plan.Inequality
 	to, _ := begins.Rel.PseudoColumn("_valid_to")
 	end := begins.Rel.Ref(to, -1)
 	if far == nil {
-		// For one key and one commit, at most one row is valid at a time, so an ordinary join
-		// suffices.
+		// At most one row per key is valid at any time, as of a given commit. If the join fixes
+		// both the whole key and the commit, there is no nearest row to choose, so an ordinary join
+		// replaces the ASOF join.
 		asked := begins.Rel.Temporal.Clauses.System
 		known := asked == nil || asked.Kind == sql.TimeAsOf || perRow
 		item.Asof = len(logical.RelsOf(item.Right)) > 1 || !known || !castsAreInjective(at) || !bindsWholeKey(begins.Rel, item.On)
 		return add("<", left, end)
 	}
 	if begins.Rel.Table.Table.Temporal().Forward {
-		// In this kind of table a row stays valid until the key's next row, so TOLERANCE is
+		// In a table with Forward set, a row stays valid until the key's next row, so TOLERANCE is
 		// measured from the start of the row's period instead of its end.
 		if err := add("<", left, end); err != nil {
 			return err

@@ -11,8 +11,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// PerRowClause returns the system-time clause for a scan of table, whose own clauses refer to the
-// other input of a join. It rejects everything but FOR SYSTEM_TIME AS OF on a temporal table.
+// PerRowClause returns the system-time clause with which to scan a table whose time clauses refer
+// to columns of the other join input. The scan reads all versions. Only FOR SYSTEM_TIME AS OF on a
+// temporal table supports such references; anything else is an error.
 func PerRowClause(table *plan.Relation, system, valid *plan.TimeClause) (*plan.TimeClause, error) {
 	what := ""
 	switch {
@@ -47,8 +48,9 @@ func PerRowPredicates(tc *typecheck.Checker, rel *logical.Relation, p plan.TimeP
 	return []plan.Expr{begun, &plan.Or{Args: []plan.Expr{&plan.IsNull{Arg: rel.Ref(t, -1)}, over}}}, err
 }
 
-// CheckHorizon returns a check that fails for any left row whose time is before the table's history
-// horizon, or nil. The check must also see the rows that have no match.
+// CheckHorizon returns a run-time check that fails if a left row of the join asks for a time before
+// the table's history horizon, the oldest commit that is still retained. It returns nil if no
+// history has expired. The check must also see the left rows that have no match.
 func CheckHorizon(tc *typecheck.Checker, rel *logical.Relation, at plan.Expr) (*HorizonCheck, error) {
 	var commit uint64
 	var micros int64
@@ -71,8 +73,8 @@ func CheckHorizon(tc *typecheck.Checker, rel *logical.Relation, at plan.Expr) (*
 	return &HorizonCheck{known, &plan.IsNull{Arg: rel.Ref(f, -1), Negated: true}}, nil
 }
 
-// HorizonCheck holds the check for each left row of a join, and the predicate that the row has a
-// match.
+// HorizonCheck makes a join fail if a left row asks for expired history. known is the expression
+// that raises the error, and partner is true if the left row has a match.
 type HorizonCheck struct{ known, partner plan.Expr }
 
 // Apply adds the check above a join. An inner join becomes a filtered left join, so that the check

@@ -10,8 +10,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 )
 
-// Sequenced binds a SEQUENCED JOIN, which matches rows with overlapping valid time. It adds the
-// intersection to the namespace all, as valid_from and valid_to.
+// Sequenced binds a SEQUENCED JOIN, which matches rows with overlapping valid-time periods. It
+// returns the namespace entries in all, plus the columns valid_from and valid_to, which hold the
+// intersection of the periods.
 func Sequenced(tc *typecheck.Checker, item *logical.JoinItem, all, left, right []*scoping.Item) ([]*scoping.Item, error) {
 	lf, lt, err := validTime(left)
 	if err != nil {

@@ -103,7 +103,7 @@ func replaceItem(q *logical.Query, slot *logical.FromItem, rel *logical.Relation
 	return used
 }
 
-// project returns a query that selects targets and then used from item.
+// project returns a query over item whose select list is targets, followed by the columns in used.
 func project(item logical.FromItem, targets []logical.Target, used []*logical.ColumnVar) *logical.Query {
 	for i, v := range used {
 		targets = append(targets, logical.Target{Name: usedName(i), Expr: v})
@@ -117,8 +117,9 @@ func project(item logical.FromItem, targets []logical.Target, used []*logical.Co
 
 func usedName(i int) string { return "c" + strconv.Itoa(i) }
 
-// splitIntoPieces returns a query for the start and end of each piece of the joined rows, followed by
-// the columns in used. Those of the relations in right are NULL in a gap.
+// splitIntoPieces returns a query that splits the joined rows into periods with a match and gaps
+// without one. Its columns are the start and the end of each piece, followed by the columns in
+// used. In a gap, the columns of the relations in right are NULL.
 func splitIntoPieces(joined *logical.Query, used []*logical.ColumnVar, right logical.RelSet, bind scoping.BindFunc) (_ *logical.Query, err error) {
 	var tree sql.Builder
 	parse := func(text string) *pg.Node {

@@ -40,7 +40,8 @@ func DifferInDimensions(types []schema.Type) bool {
 	return slices.ContainsFunc(types, func(t schema.Type) bool { return t.List && t.More != types[first].More })
 }
 
-// commonDimensions returns the greatest Type.More among arrays and array literals.
+// commonDimensions returns the largest number of extra array dimensions (Type.More) among the
+// arrays and array literals in list.
 func commonDimensions(list []plan.Expr) (more uint8) {
 	for _, e := range list {
 		t := e.Type()

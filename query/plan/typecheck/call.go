@@ -34,7 +34,9 @@ func (tc *Checker) Call(name string, args []plan.Expr, loc int) (plan.Expr, erro
 			if a.Type().ID != schema.TypeUnknown {
 				return nil, sqlerr.Unsupported("a multidimensional array as an argument of " + name).At(loc)
 			}
-			// The literal has more dimensions than the overload was chosen for.
+			// The untyped literal turned out to be an array with more dimensions than overload
+			// resolution assumed. Reject it if the parameter type is fixed, and otherwise resolve
+			// the call again with the literal's real type.
 			if len(args) > 1 && i < len(f.Args) && f.Args[i] == castTo[i] {
 				return nil, sqlerr.New(codeArraySubscript, "wrong number of array subscripts").At(loc)
 			}

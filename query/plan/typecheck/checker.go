@@ -200,7 +200,8 @@ func (tc *Checker) inferParam(p *plan.Param, t schema.Type, loc int) (plan.Expr,
 	return e, nil
 }
 
-// CoerceBool converts a condition; clause names it in the error.
+// CoerceBool converts a condition to boolean. clause names the enclosing clause, such as WHERE, in
+// the error message.
 func (tc *Checker) CoerceBool(e plan.Expr, clause string, loc int) (plan.Expr, error) {
 	t := e.Type()
 	if t == schema.Bool {
@@ -220,7 +221,8 @@ func (tc *Checker) ResolveUnknown(e plan.Expr, loc int) (plan.Expr, error) {
 	return e, nil
 }
 
-// CommonType converts expressions to one type; what names the construct.
+// CommonType converts the expressions to their common type, which it also returns. The parameter
+// what names the construct, such as CASE, in errors, and locs(i) is the source position of list[i].
 func (tc *Checker) CommonType(list []plan.Expr, what string, locs func(int) int) ([]plan.Expr, schema.Type, error) {
 	list = logical.AsValues(list)
 	t, ok := pgtype.CommonType(plan.ExprTypes(list))
@@ -240,7 +242,7 @@ func (tc *Checker) CommonType(list []plan.Expr, what string, locs func(int) int)
 	out := make([]plan.Expr, len(list))
 	for i, e := range list {
 		if plan.IsText(e.Type()) && plan.IsText(t) {
-			out[i] = e // same representation
+			out[i] = e // text types share a representation, so no cast is needed
 			continue
 		}
 		x, err := tc.coerceExactly(e, t, false, locs(i))
@@ -273,5 +275,6 @@ func mismatch(list []plan.Expr, what string, locs func(int) int) error {
 // SingleStage reports whether the semantics of Pinot's single-stage engine apply.
 func (tc *Checker) SingleStage() bool { return tc.Pinot() && !tc.PinotRules.Multistage }
 
-// ShowsDefaults reports whether NULLs are read as default values.
+// ShowsDefaults reports whether NULLs are read as the column's default value, as in Pinot without
+// null handling.
 func (tc *Checker) ShowsDefaults() bool { return tc.Pinot() && tc.PinotRules.Defaults }

@@ -10,7 +10,8 @@ import (
 // operand, so nesting them grows the tree exponentially.
 const maxExprSize = 200_000
 
-// CheckRepeat returns an error if that many copies of e would exceed maxExprSize.
+// CheckRepeat returns an error if repeating e the given number of times would exceed maxExprSize
+// nodes.
 func (tc *Checker) CheckRepeat(e plan.Expr, times, loc int) error {
 	if tc.size(e) > maxExprSize/max(times, 1) {
 		return sqlerr.New(sqlerr.StatementTooComplex, "expression is too complex").At(loc)

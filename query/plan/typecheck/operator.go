@@ -56,8 +56,9 @@ func (tc *Checker) Binary(name string, left, right plan.Expr, loc int) (plan.Exp
 	return e, err
 }
 
-// comparesJSON reports whether a jsonb comparison needs order keys. Comparing the stored text
-// suffices only for equality with a constant that contains no number.
+// comparesJSON reports whether c is a jsonb comparison that must go through jsonb_order_key. Equal
+// numbers can have different text (1 and 1.0), so comparing the stored text suffices only for
+// equality with a constant that contains no number.
 func comparesJSON(c *plan.Call) bool {
 	if len(c.Args) != 2 || c.Args[0].Type() != schema.JSONB || c.Args[1].Type() != schema.JSONB {
 		return false
@@ -115,7 +116,8 @@ func (tc *Checker) CompareRows(name string, l, r *logical.RecordExpr, loc int) (
 	return nil, sqlerr.Unsupported("operator " + name + " between rows").At(loc)
 }
 
-// orderRows is a lexicographic comparison: a < b OR a = b AND (rest).
+// orderRows expands the lexicographic comparison of two rows. For example, (a, b) < (x, y) becomes
+// a < x OR (a = x AND b < y).
 func (tc *Checker) orderRows(name string, l, r []plan.Expr, loc int) (plan.Expr, error) {
 	if len(l) == 1 {
 		return tc.Binary(name, l[0], r[0], loc)
@@ -219,8 +221,8 @@ func (tc *Checker) DistinctFrom(left, right plan.Expr, negated bool, loc int) (p
 	}}, nil
 }
 
-// keepsLeft reports whether PostgreSQL compares two types without casting the left operand. It has
-// cross-type operators for integers, floats and timestamps.
+// keepsLeft reports whether PostgreSQL compares two types without casting the left operand. That is
+// the case where PostgreSQL has cross-type operators, as for integers, floats and timestamps.
 func keepsLeft(l, r schema.Type) bool {
 	return l.IsInteger() && r.IsInteger() || l == schema.Float32 && r.IsNumeric() || l.IsTime() && r.IsTime() ||
 		l.ID == schema.TypeName && r.IsText()
@@ -260,7 +262,8 @@ func exactPattern(op string, left, right plan.Expr) (string, bool) {
 	return s, begins && ends && plain && s != ""
 }
 
-// OrderedKeys applies orderKey to each sort key, in place.
+// OrderedKeys replaces each jsonb sort key, in place, with an expression whose bytes sort in jsonb
+// order. Other keys are unchanged.
 func (tc *Checker) OrderedKeys(keys []plan.SortKey) []plan.SortKey {
 	for i := range keys {
 		keys[i].Expr = tc.orderKey(keys[i].Expr)

@@ -217,8 +217,8 @@ func (tc *Checker) pinotArgs(name string, args []plan.Expr, loc int) ([]plan.Exp
 	return args, nil
 }
 
-// pinotCommon unifies branches, as of a CASE, that mix numbers with strings or timestamps. The
-// result is STRING if any branch is a string, otherwise LONG.
+// pinotCommon converts a mix of numbers with strings or timestamps, such as the branches of a CASE,
+// to one type. That type is STRING if any expression is a string, and LONG otherwise.
 func (tc *Checker) pinotCommon(list []plan.Expr) []plan.Expr {
 	out, to := slices.Clone(list), schema.Int64
 	if slices.ContainsFunc(list, func(e plan.Expr) bool { return e.Type().IsText() && !isUntyped(e) }) {
@@ -234,8 +234,9 @@ func (tc *Checker) pinotCommon(list []plan.Expr) []plan.Expr {
 	return out
 }
 
-// DividedAs returns the type of an operand of a division that must not truncate: that of the
-// single-stage engine, and the function DIVIDE.
+// DividedAs returns the type to which an operand of type t is converted so that dividing integers
+// does not truncate. Pinot's DIVIDE function and the / operator of its single-stage engine work
+// this way. other is the type of the other operand.
 func DividedAs(t, other schema.Type) schema.Type {
 	if isNumber(t) && t.IsInteger() && (isNumber(other) && other.IsInteger() || other == schema.Unknown) {
 		return schema.Float64
@@ -250,8 +251,9 @@ var ofStoredSketches = map[string]string{
 	"percentilekll":          "percentilestoredkll", "percentiletdigest": "percentilestoredtdigest", "percentileest": "percentilestoredest",
 }
 
-// pinotArgType returns the type to which Pinot converts an otherwise unsupported aggregate
-// argument. Raw sketches hash the stored representation.
+// pinotArgType returns the type to which Pinot converts an aggregate argument of type t that no
+// overload accepts. Aggregates that return a raw sketch use Pinot's storage type (INT for BOOLEAN,
+// LONG for TIMESTAMP), because the sketch's contents depend on it.
 func pinotArgType(name string, t schema.Type) (to schema.Type, ok bool) {
 	switch stored := strings.HasPrefix(name, "distinctcountraw") || name == "frequentlongssketch" || name == "percentilerawest"; {
 	case name == "frequentstringssketch":

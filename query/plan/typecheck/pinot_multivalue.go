@@ -19,8 +19,8 @@ func (tc *Checker) ComparesElements(list, single plan.Expr) bool {
 	return tc.Dialect == fn.Pinot && list.Type().Kind() == schema.KindList && single.Type().Kind() != schema.KindList
 }
 
-// multiValue binds an operator between a multi-value column and a single value;
-// nil for any other operator.
+// multiValue binds an operator between a multi-value column and a scalar. It returns nil if the
+// operator does not apply to the elements of such a column.
 func (tc *Checker) multiValue(name string, left, right plan.Expr, loc int) (plan.Expr, error) {
 	list, single, op := left, right, plan.CommutedOperators[name]
 	if !tc.ComparesElements(list, single) {

@@ -109,8 +109,8 @@ func comparesOutputs(q *logical.Query) bool {
 	return len(q.Order) > 0
 }
 
-// mergesValues reports whether converting the columns can make different values equal. Among the
-// implicit casts, those to a float can.
+// mergesValues reports whether converting the columns to types can make distinct values equal. Of
+// the implicit casts, only a cast to a float can, because it rounds.
 func mergesValues(cols []logical.OutputColumn, types []schema.Type) bool {
 	for i, t := range types {
 		if from := cols[i].Typ; from != t && from.ID != schema.TypeUnknown && (t.ID == schema.TypeFloat32 || t.ID == schema.TypeFloat64) {
@@ -121,7 +121,8 @@ func mergesValues(cols []logical.OutputColumn, types []schema.Type) bool {
 }
 
 // castsSetCall reports whether converting the columns would put a cast around a set-returning
-// function. A projection expands such a function only if it is a whole output.
+// function. That would not work, because a projection expands such a function only if the call is
+// the entire output expression.
 func castsSetCall(q *logical.Query, types []schema.Type) bool {
 	if b, ok := q.Body.(*logical.SelectBody); ok {
 		for i, t := range types {

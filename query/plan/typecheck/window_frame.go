@@ -16,7 +16,8 @@ func (tc *Checker) CountOffset(e plan.Expr, clause string, loc int) (plan.Expr, 
 	return tc.Coerce(e, schema.Int64, false, loc)
 }
 
-// rangeTypes are the types in which offsets are added to sort keys.
+// rangeTypes maps the type of a RANGE frame's sort key to the types to which the key and the offset
+// are converted before they are added.
 var rangeTypes = map[schema.TypeID]struct{ key, offset schema.Type }{
 	schema.TypeInt16:       {schema.Int64, schema.Int64},
 	schema.TypeInt32:       {schema.Int64, schema.Int64},

@@ -27,10 +27,12 @@ type View struct {
 	tables  map[uint32]*schema.Table // the temporal tables, by ID
 }
 
-// Inspect binds a view to find its columns and tables. It fails with 42809 if none is temporal.
+// Inspect binds a view to find its columns and its temporal tables. It fails with SQLSTATE 42809 if
+// the view reads no temporal table.
 func Inspect(bind scoping.BindFunc, name *pg.RangeVar) (*View, error) {
 	v := &View{bind: bind, name: name, tables: map[uint32]*schema.Table{}}
-	// The clause overrides SET SYSTEM_TIME, whose tag would select a past definition of the view.
+	// Read the view explicitly as of the latest time. Otherwise the session's SET SYSTEM_TIME could
+	// name a tag, which would select a past definition of the view.
 	latest := sql.Times{System: &sql.TimeClause{From: sql.TimePoint{Node: sql.String("infinity")}}}
 	all := sql.Select{Columns: []*pg.Node{sql.Star()}, From: sql.From(v.tree.WithTimes(name, latest))}
 	q, err := bind("DIFF or HISTORY", v.tree.Statement(all.Node()), nil, nil)
@@ -111,7 +113,8 @@ func (v *View) state(times sql.Times) sql.Select {
 
 func internalName(col int) string { return "c" + strconv.Itoa(col) }
 
-// row returns references to the columns of state, followed by more.
+// row returns references to the view's columns under their internal names (see View.state),
+// followed by the expressions in more.
 func (v *View) row(more ...*pg.Node) (refs []*pg.Node) {
 	for i := range v.columns {
 		refs = append(refs, sql.Column(internalName(i)))

@@ -61,7 +61,7 @@ func (g *Gatherer) Take(b *column.Batch, pos []uint32) *column.Batch {
 	return &g.out
 }
 
-// NullColumns returns a batch of n rows of NULLs.
+// NullColumns returns one vector of n NULLs for each type.
 func NullColumns(types []schema.Type, n int) []*column.Vector {
 	out := make([]*column.Vector, len(types))
 	for i, t := range types {

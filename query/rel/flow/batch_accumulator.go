@@ -24,7 +24,7 @@ func NewBatchAccumulator(q *Runtime, types []schema.Type) BatchAccumulator {
 	return BatchAccumulator{q: q, types: types}
 }
 
-// tailRows is the size up to which copied batches are coalesced.
+// tailRows is the number of rows up to which small copied batches are merged into one part.
 const tailRows = 1 << 14
 
 // Add appends b, without copying if b is owned and large enough.
@@ -79,7 +79,7 @@ func (p *BatchAccumulator) Batch() (*column.Batch, error) {
 		for _, part := range p.Parts {
 			p.q.pacer.Yield()
 			kernel.Concat(dst, part.Cols[k])
-			part.Cols[k] = nil // no longer needed
+			part.Cols[k] = nil // let the garbage collector free the copied column
 		}
 		all.Cols[k] = dst
 	}

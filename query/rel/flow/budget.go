@@ -84,7 +84,8 @@ func VectorBytes(v *column.Vector) int64 {
 	return n
 }
 
-// NameOperator names the operator that ran out of memory.
+// NameOperator adds the operator's name to the detail of an out-of-memory error that has no detail
+// yet. It returns other errors unchanged.
 func NameOperator(err error, name string) error {
 	var e *sqlerr.Error
 	if !errors.As(err, &e) || e.Code != sqlerr.OutOfMemory || e.Detail != "" {
@@ -95,5 +96,6 @@ func NameOperator(err error, name string) error {
 	return &named
 }
 
-// SortBytes estimates what sorting rows allocates: their order, and a copy of them.
+// SortBytes estimates the bytes that sorting b allocates: the permutation and a sorted copy of the
+// rows.
 func SortBytes(b *column.Batch) int64 { return BatchBytes(b) + reduce.OrderBytes(b.N) }

@@ -12,9 +12,9 @@ import (
 // Arrays above largeArrayBytes are copied in steps of copyStepBytes.
 const largeArrayBytes, copyStepBytes = 1 << 20, 256 << 10
 
-// growLargeArrays makes room for src in the large arrays of dst. The runtime cannot preempt the
-// copy that append makes, so a garbage collection that starts meanwhile stops every query until the
-// copy ends.
+// growLargeArrays grows the large arrays of dst in small steps, so that src can be appended without
+// reallocation. The Go runtime cannot preempt the single large copy that append would make, so a
+// garbage collection that started meanwhile would stall every query until the copy ends.
 func growLargeArrays(dst, src *column.Vector) {
 	growInSteps(&dst.Int32s, src.N, 4)
 	growInSteps(&dst.Int64s, src.N, 8)
@@ -22,13 +22,16 @@ func growLargeArrays(dst, src *column.Vector) {
 	growInSteps(&dst.Float64s, src.N, 8)
 	growInSteps(&dst.Decimals, src.N, 24)
 	growInSteps(&dst.Offsets, src.N, 4)
-	// Wide numerics also use Data, but have no offsets.
+	// Grow Data only for strings. Large numerics also use Data, but have no Offsets from which to
+	// compute the size.
 	if src.Kind() == schema.KindBytes && !src.Const && src.N > 0 {
 		growInSteps(&dst.Data, int(src.Offsets[src.N]-src.Offsets[0]), 1)
 	}
 }
 
-// growInSteps makes room for more elements of size bytes each if the array is large.
+// growInSteps ensures that a large array has capacity for the given number of additional elements,
+// yielding the CPU between copy steps. size is the element size in bytes. Small arrays are left
+// unchanged.
 func growInSteps[T any](array *[]T, more, size int) {
 	old := *array
 	if len(old)*size < largeArrayBytes || len(old)+more <= cap(old) {

@@ -48,7 +48,7 @@ type Runtime struct {
 	Mem   Budget
 	spill *resource.Spill       // nil if spilling is disabled
 	files map[*RowFile]struct{} // open spill files
-	pacer *resource.Pacer       // shared with forks
+	pacer *resource.Pacer       // pauses long queries for short ones; shared with forks
 }
 
 // NewRuntime returns a runtime that charges memory to ctx.Memory. If spill is nil, operators fail

@@ -48,7 +48,8 @@ func (p *SpillPartitions) Add(b *column.Batch, keys []*column.Vector) error {
 		p.pos[i] = p.pos[i][:0]
 	}
 	for i, h := range p.hashes {
-		// Rehash, because the partition's hash tables use the original hash.
+		// Hash again, salted with the level. Otherwise all keys of a partition would share hash
+		// bits, and would collide in its hash table and at the next level.
 		k := kernel.HashWord(h+uint64(p.level)) % PartitionCount
 		p.pos[k] = append(p.pos[k], uint32(i))
 	}
@@ -71,7 +72,7 @@ func (p *SpillPartitions) Add(b *column.Batch, keys []*column.Vector) error {
 	return nil
 }
 
-// AddSelected is Add for the rows at pos.
+// AddSelected is like Add, but writes only the rows at the positions pos.
 func (p *SpillPartitions) AddSelected(b *column.Batch, keys []*column.Vector, pos []uint32) error {
 	switch len(pos) {
 	case 0:

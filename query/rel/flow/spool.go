@@ -12,7 +12,7 @@ type Spool struct {
 	q     *Runtime
 	owner string
 	// Rows are kept in chunks, because one growing batch would copy each row about five times.
-	chunks []*column.Batch // the rows before those in the buffer
+	chunks []*column.Batch // full chunks, which precede the buffered rows
 	held   int64           // bytes reserved for chunks
 	rows   *Buffer
 	file   *RowFile // if not nil, holds all rows
@@ -81,7 +81,7 @@ func (s *Spool) Reader() (*SpoolReader, error) {
 // SpoolReader iterates over the rows of a Spool.
 type SpoolReader struct {
 	scan BatchScan
-	rest []*column.Batch // read after scan
+	rest []*column.Batch // batches to read once scan is exhausted
 	file *rowReader      // if not nil, used instead of scan
 }
 

@@ -1,4 +1,5 @@
-// Package setop implements INTERSECT and EXCEPT.
+// Package setop implements the hash-based operator for INTERSECT and EXCEPT, which can spill to
+// disk. Package rel creates it for plan.SetOp nodes, and implements UNION itself.
 package setop
 
 import (
@@ -174,8 +175,8 @@ func (x *intersect) nextLeft() (*column.Batch, error) {
 	return x.left.Next()
 }
 
-// number sets ids to each row's ID in the table. Without insert, and while spilling, unseen rows get
-// NoRow.
+// number sets x.ids to the hash table ID of each row of b. New rows are inserted if insert is true
+// and the operator is not spilling. Otherwise their ID is kernel.NoRow.
 func (x *intersect) number(b *column.Batch, insert bool) error {
 	x.ids = slices.Grow(x.ids[:0], b.N)[:b.N]
 	cols := b.Cols[:len(x.types)]
@@ -204,7 +205,8 @@ func (x *intersect) number(b *column.Batch, insert bool) error {
 	return x.q.Mem.Reserve(grown)
 }
 
-// spill writes the rows that have no ID to disk.
+// spill writes the rows of b that are not in the hash table to the given partitions, if those are
+// not nil.
 func (x *intersect) spill(b *column.Batch, to *flow.SpillPartitions) error {
 	if to == nil {
 		return x.q.Check()
@@ -241,7 +243,8 @@ func (x *intersect) nextRows() (*column.Batch, error) {
 			x.leftIsRead = true
 			break
 		}
-		// Only EXCEPT DISTINCT must remember the rows without a match.
+		// Only EXCEPT DISTINCT inserts unmatched left rows into the table, because it must emit
+		// each of them only once.
 		if err := x.number(b, x.except && !x.all && !x.hasAllLeft); err != nil {
 			return nil, err
 		}

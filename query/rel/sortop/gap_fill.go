@@ -107,7 +107,7 @@ type filler struct {
 	at   []int64  // time of each output row
 }
 
-// missing marks a generated row.
+// missing stands in for the input row index of a row that was generated to fill a gap.
 const missing = ^uint32(0)
 
 func (g *gapFill) filler(in *column.Batch) (*filler, error) {
@@ -154,7 +154,7 @@ func (g *gapFill) value(p *eval.Program) (column.Value, error) {
 	return v.Value(0), nil
 }
 
-// timeAt returns the time of a row, which is not NULL.
+// timeAt returns row i of a time column as an integer. The row must not be NULL.
 func timeAt(v *column.Vector, i int) int64 {
 	if v.Const {
 		i = 0
@@ -165,7 +165,8 @@ func timeAt(v *column.Vector, i int) int64 {
 	return v.Int64s[i]
 }
 
-// bounds returns the first and the last time.
+// bounds returns the minimum and maximum of a time column. The last result is false if the column
+// has no non-NULL value.
 func bounds(v *column.Vector) (low, high int64, any bool) {
 	for i := range v.N {
 		if v.IsNull(i) {

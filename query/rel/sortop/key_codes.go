@@ -12,13 +12,14 @@ import (
 
 // CodeSource is an operator that may be able to return string columns as dictionary codes.
 type CodeSource interface {
-	// RequestCodes applies to all later executions of the operator.
+	// RequestCodes asks for the given columns as dictionary codes. The request applies to all later
+	// executions of the operator.
 	RequestCodes(*plan.KeyCodes)
 }
 
-// keyCodes lets an operator that only compares some string columns of a leaf work on their
-// dictionary codes, and decodes its output. The first batch of an execution shows which columns are
-// encoded. A nil *keyCodes does nothing.
+// keyCodes lets an operator work on dictionary codes instead of strings, for scanned columns that
+// the operator only compares. It decodes those columns in the operator's output. The first batch of
+// an execution shows which columns are actually encoded. A nil *keyCodes does nothing.
 type keyCodes struct {
 	request plan.KeyCodes
 	input   []plan.OutCol
@@ -27,8 +28,8 @@ type keyCodes struct {
 	rows    []uint32
 }
 
-// requestCodes asks op, which executes input, for the codes of the keys that are string columns. It
-// returns nil if there are none.
+// requestCodes asks op, the operator for the plan node input, to return the string columns among
+// keys as dictionary codes. It returns nil if there is no such column or op cannot provide codes.
 func requestCodes(op flow.Operator, input plan.Node, keys []plan.Expr) *keyCodes {
 	source, isSource := op.(CodeSource)
 	if leaf, ok := input.(*plan.Leaf); !ok || !isSource || leaf.Aggregate || leaf.Temporal != nil {
@@ -48,8 +49,8 @@ func requestCodes(op flow.Operator, input plan.Node, keys []plan.Expr) *keyCodes
 	return c
 }
 
-// comparedColumns returns the keys that are columns and that neither a computed key nor one of
-// others reads.
+// comparedColumns returns the columns that are used only for comparison. These are the keys that
+// are plain columns, except for columns that a computed key or an expression in others also reads.
 func comparedColumns(keys, others []plan.Expr) (cols []plan.Expr) {
 	for _, e := range keys {
 		if _, ok := e.(*plan.ColRef); ok {
@@ -150,7 +151,8 @@ func sortExprs(keys []plan.SortKey) []plan.Expr {
 	return exprs
 }
 
-// recompile prepares w, which holds no rows, for input whose key columns have other types.
+// recompile adapts w to new input types, after key columns have switched between strings and
+// dictionary codes. w must not hold any rows.
 func (w *windows) recompile(types []schema.Type) error {
 	n, leaf := *w.node, *w.node.Input.(*plan.Leaf)
 	n.Input, n.Calls, n.Out, leaf.Out = &leaf, slices.Clone(n.Calls), slices.Clone(n.Out), slices.Clone(leaf.Out)

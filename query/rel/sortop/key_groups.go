@@ -33,7 +33,8 @@ func KeyGroups(q *flow.Runtime, table *join.Table, n int) ([]uint32, error) {
 	})
 }
 
-// GroupRanges returns the range of each group other than join.None in a list that is sorted by group.
+// GroupRanges returns the range [from[g], to[g]) that each group g occupies once the rows are
+// sorted by group. Rows in the group join.None are not counted.
 func GroupRanges(groups []uint32) (from, to []uint32) {
 	from, to = make([]uint32, len(groups)), make([]uint32, len(groups))
 	for _, g := range groups {

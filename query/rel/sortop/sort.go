@@ -27,12 +27,15 @@ type sorter struct {
 	runs  []*flow.RowFile
 	ready bool
 	codes *keyCodes
-	// pruned is set while the first limit rows of buf are sorted and the last of them is a cutoff.
+	// pruned is set while the first limit rows of buf are sorted. The last of those rows is then
+	// the top-N cutoff: new rows that do not sort before it are dropped.
 	pruned bool
 	before []uint32
 	kept   flow.Gatherer
 
-	rows   []uint32 // sort permutation of buf, returned up to at; unused after spilling
+	// rows is the sort permutation of buf. rows[:at] have already been returned. It is unused after
+	// spilling.
+	rows   []uint32
 	at     int
 	merged *reduce.Runs
 	given  int64 // rows returned from merged
@@ -55,7 +58,8 @@ func NewSort(b flow.Builder, n *plan.Sort) (flow.Operator, error) {
 	return s, err
 }
 
-// compileSortKeys compiles sort keys; a key that is a column needs no column of its own.
+// compileSortKeys compiles the computed sort keys and appends a column for each to types. A key
+// that is a plain column reference sorts by that input column directly.
 func compileSortKeys(b flow.Builder, keys []plan.SortKey, types []schema.Type) ([]*eval.Program, []reduce.SortKey, []schema.Type, error) {
 	var progs []*eval.Program
 	var order []reduce.SortKey
@@ -253,7 +257,7 @@ func (s *sorter) writeRun() error {
 	return f.Flush()
 }
 
-// merge begins to read the runs.
+// merge spills the remaining buffered rows and starts the k-way merge of all sorted runs.
 func (s *sorter) merge() error {
 	if s.buf.Batch.N > 0 {
 		if err := s.writeRun(); err != nil {

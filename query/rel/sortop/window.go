@@ -23,7 +23,7 @@ type windows struct {
 	types  []schema.Type
 	sorts  []windowSort
 	rows   flow.BatchAccumulator
-	held   int64 // bytes of the results
+	held   int64 // bytes reserved for the result columns
 	out    flow.BatchScan
 	ready  bool
 	limits windowLimits
@@ -34,12 +34,14 @@ type windows struct {
 	chain   *windowChain  // set when streaming over an external sort
 	pool    *windowPool   // set when evaluating in parallel
 	totals  *windowTotals // set when aggregating whole partitions batch by batch
-	uses    []columnUse   // by input column
+	uses    []columnUse   // how long each input column is needed
 	codes   *keyCodes
-	// contiguous is the result of contiguousKeys. runs is set while the pool is reading such input.
+	// contiguous lists the partition key columns by which the input is already clustered, if any
+	// (see contiguousKeys). runs is set while the worker pool streams over such input.
 	contiguous []int
 	runs       *windowRuns
-	// Only workers have these reusable buffers.
+	// Reusable sort buffers. They are set only in the copies of the operator that parallel workers
+	// use.
 	partitioner *order.Partitioner
 	sorted      []column.Vector
 }
@@ -47,7 +49,7 @@ type windows struct {
 // windowSort groups the calls that share PARTITION BY and ORDER BY.
 type windowSort struct {
 	node  *plan.WindowCall // a representative call
-	keys  []*eval.Program  // partition, then order
+	keys  []*eval.Program  // the PARTITION BY keys, then the ORDER BY keys
 	calls []windowCall
 }
 
@@ -99,13 +101,15 @@ func newWindows(b flow.Builder, n *plan.Window) (*windows, error) {
 		}
 		s.calls = append(s.calls, c)
 	}
-	// Sort by longer keys first, which often satisfies the shorter ones too.
+	// Run the sorts with the most keys first. The rows are then often already in order for the
+	// sorts with fewer keys.
 	slices.SortStableFunc(w.sorts, func(a, b windowSort) int { return len(b.keys) - len(a.keys) })
 	w.spill.keys = sharedKeys(w.sorts)
 	return w, nil
 }
 
-// addWindowSort finds or adds the order that a call needs.
+// addWindowSort returns the windowSort of w with the same PARTITION BY and ORDER BY as the call n,
+// adding one if there is none.
 func addWindowSort(b flow.Builder, w *windows, n *plan.WindowCall) (*windowSort, error) {
 	for i := range w.sorts {
 		if w.sorts[i].node.SameOrder(n) {
@@ -232,7 +236,8 @@ func (w *windows) run(input flow.Operator) error {
 	return w.compute(in)
 }
 
-// compute sets w.out to the results for in, which holds whole partitions and is reordered.
+// compute evaluates all window functions over a batch and stores the result in w.out. The batch
+// must consist of whole partitions, and is reordered in place.
 func (w *windows) compute(in *column.Batch) error {
 	r := windowResults{}
 	for i := range w.sorts {
@@ -259,8 +264,9 @@ func (r *windowResults) add(c *windowCall, v *column.Vector) {
 	r.cols, r.numbers = append(r.cols, v), append(r.numbers, c.number)
 }
 
-// computeSort evaluates the calls of s. It reorders in and the earlier results, unless all calls
-// are whole-partition aggregates that need no sort.
+// computeSort evaluates the window functions of s and adds their results to r. It reorders the
+// input batch and the earlier results, unless all calls are whole-partition aggregates, which need
+// no sort.
 func (w *windows) computeSort(s *windowSort, in *column.Batch, r *windowResults) error {
 	ids, count, ok, err := s.numbers(w.q, in)
 	if err != nil {
@@ -302,7 +308,7 @@ func (w *windows) computeSort(s *windowSort, in *column.Batch, r *windowResults)
 	return nil
 }
 
-// partition groups in by the partition keys of s and sorts each partition.
+// partition groups the input rows by the partition keys of s and sorts each partition.
 func (w *windows) partition(s *windowSort, in *column.Batch) (order.Partitioned, error) {
 	if err := w.q.Mem.Check(int64(in.N) * (order.BytesPerRow + int64(len(s.keys))*8)); err != nil {
 		return order.Partitioned{}, err
@@ -316,8 +322,8 @@ func (w *windows) partition(s *windowSort, in *column.Batch) (order.Partitioned,
 	}
 	split := len(s.node.PartitionBy)
 	// The partitioner leaves partitions in order of appearance, whereas a full sort orders them by
-	// key. If s has more partition keys than all calls share, that order decides the ties of later
-	// sorts. Use the partitioner only where the result is the same.
+	// key. The difference would change how a later stable sort breaks ties. So use the partitioner
+	// only if s is the last sort, or if all sorts share its partition keys.
 	if w.reusesBuffers(in) && (split == len(w.spill.keys) || s == &w.sorts[len(w.sorts)-1]) {
 		return w.partitioner.Sort(in.N, keys[:split], keys[split:]), nil
 	}

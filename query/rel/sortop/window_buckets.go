@@ -23,7 +23,8 @@ const (
 	minBuckets = 4
 	// maxBuckets keeps a bucket's share of an input batch large enough to copy efficiently.
 	maxBuckets = 128
-	// partBytes is the amount of input that is ordered by bucket at a time, within the CPU cache.
+	// partBytes is the amount of input that is reordered by bucket in one step. It is small enough
+	// to fit in the CPU cache.
 	partBytes = 768 << 10
 )
 
@@ -50,7 +51,7 @@ func (w *windows) canUseBuckets() bool {
 	return !w.q.Mem.UnderPressure(w.rows.Held + int64(w.rows.Rows)*order.BytesPerRow)
 }
 
-// newWindowBuckets distributes the buffered rows of w, which keeps their memory reserved.
+// newWindowBuckets hashes the buffered rows of w into buckets. Their memory stays reserved by w.
 func newWindowBuckets(w *windows) (*windowBuckets, error) {
 	sizes := make([]int, min(w.rows.Rows/bucketRows, maxBuckets))
 	b := &windowBuckets{w: w, sizes: sizes}
@@ -109,7 +110,8 @@ func groupBatches(batches []*column.Batch) [][]*column.Batch {
 	return append(groups, batches[start:])
 }
 
-// distribute turns each group in one worker's share into a part.
+// distribute processes one worker's share of groups. It concatenates the batches of each group,
+// orders the rows by bucket, and stores the result in b.parts.
 func (b *windowBuckets) distribute(groups [][]*column.Batch, worker, workers int) error {
 	w, err := b.w.fork()
 	if err != nil {
@@ -146,8 +148,8 @@ func (b *windowBuckets) distribute(groups [][]*column.Batch, worker, workers int
 	return nil
 }
 
-// orderByBucket is a counting sort. It sets rows to the permutation, overwrites hashes, and returns
-// the start of each bucket followed by the row count.
+// orderByBucket sorts rows by hash bucket with a counting sort. It sets rows to the permutation and
+// overwrites hashes. It returns the start offset of each bucket, followed by the total row count.
 func orderByBucket(rows []uint32, hashes []uint64, buckets int) []uint32 {
 	starts := make([]uint32, buckets+1)
 	for i, h := range hashes {

@@ -12,7 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
-// A slice of an array column shares the elements of its batch, including those of other buckets.
+// A slice of an array column shares the element vector of the whole batch. A worker must reserve
+// memory only for the elements of its own bucket's rows.
 func TestBucketReservesOnlyItsOwnArrayElements(t *testing.T) {
 	const rows, length = 1000, 100
 	elems := &column.Vector{Type: schema.Int64, N: rows * length, Int64s: make([]int64, rows*length)}

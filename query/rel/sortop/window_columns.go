@@ -77,7 +77,8 @@ func (w *windows) appendInput(dst, src *column.Batch, from, to int) {
 	}
 }
 
-// permuteInput replaces in by the given rows of it, one column at a time to limit peak memory.
+// permuteInput replaces the contents of the batch with the given rows, in that order. It copies one
+// column at a time to limit peak memory.
 func (w *windows) permuteInput(in *column.Batch, rows []uint32) error {
 	for i, v := range in.Cols {
 		if w.uses[i] != usedAfterSort {
@@ -98,7 +99,8 @@ func (w *windows) permuteInput(in *column.Batch, rows []uint32) error {
 	return nil
 }
 
-// reusesBuffers reports whether w is a worker that sorts in with its own buffers.
+// reusesBuffers reports whether the batch can be sorted with w's reusable buffers. Only parallel
+// workers have them, and use them only up to maxReusedRows.
 func (w *windows) reusesBuffers(in *column.Batch) bool {
 	return w.partitioner != nil && in.N <= maxReusedRows
 }

@@ -109,8 +109,8 @@ func isNegative(v column.Value) bool {
 	return v.I < 0
 }
 
-// bounds returns for each row the value at which its frame ends; nil for an end without
-// offset.
+// bounds returns, for each row, the sort key value at this bound of its RANGE frame, which is the
+// key plus or minus the offset. It returns nil for a bound without an offset.
 func (e *frameEnd) bounds(q *flow.Runtime, in *column.Batch, key *window.RangeKey, offset column.Value, end bool) (*column.Vector, error) {
 	switch {
 	case e.offset == nil:

@@ -20,14 +20,16 @@ type windowPool struct {
 	owner   *windows
 	source  windowSource // nil once exhausted
 	workers []*windowWorker
-	// The tasks from finished to started are running or unread. Task i uses worker i % len(workers).
+	// The tasks numbered in [finished, started) are running or have unread results. Task i uses
+	// worker i % len(workers).
 	finished, started int
 }
 
 // windowSource divides the input of a window operator into sets of whole partitions.
 type windowSource interface {
-	// nextSet prepares the next set, or returns nil at the end. The returned function runs on a
-	// worker's goroutine and completes dst, which is initially empty.
+	// nextSet prepares the next set of partitions, or returns nil if there are no more. The
+	// returned function runs on a worker's goroutine and finishes loading the set into dst, which
+	// is initially empty.
 	nextSet(dst *column.Batch) (load func(), err error)
 }
 
@@ -46,8 +48,9 @@ func newWindowPool(owner *windows, source windowSource) *windowPool {
 	return &windowPool{owner: owner, source: source, workers: make([]*windowWorker, poolSize())}
 }
 
-// parallelSafe reports whether workers can evaluate the calls. Expressions that servers can
-// evaluate use no state of the statement or the session.
+// parallelSafe reports whether worker goroutines can evaluate the window functions, which requires
+// expressions that use no statement or session state. That is the same condition as for evaluation
+// on servers, so it uses norm.LeafSafe.
 func (w *windows) parallelSafe() bool {
 	return !slices.ContainsFunc(plan.NodeExprs(w.node), func(e plan.Expr) bool { return !norm.LeafSafe(e, w.q.Ctx.Dialect) })
 }
@@ -130,7 +133,7 @@ func (w *windowWorker) evaluate() error {
 	return op.reserve(buffers)
 }
 
-// maxReusedRows is the size of the largest set for which a worker keeps buffers.
+// maxReusedRows is the largest task, in rows, whose buffers a worker keeps for its next task.
 const maxReusedRows = 1 << 19
 
 // close waits for the running tasks and releases the workers' memory. p may be nil.

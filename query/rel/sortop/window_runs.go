@@ -19,12 +19,13 @@ type windowRuns struct {
 	// batch is the current input batch, of which the rows before pos have been consumed.
 	batch *column.Batch
 	pos   int
-	rest  *column.Batch // the run that was not scheduled
+	rest  *column.Batch // the last run, which was not given to a worker
 	ended bool          // the input is exhausted
 }
 
-// contiguousKeys returns input columns of n such that the rows with equal values are contiguous and
-// consist of whole partitions of every call. It returns nil if there are none.
+// contiguousKeys returns the columns by which the input of n is already clustered, provided that
+// every window function partitions by all of them. The input can then be cut wherever these columns
+// change without splitting a partition. Otherwise it returns nil.
 func contiguousKeys(n *plan.Window) []int {
 	keys := clusteredBy(n.Input)
 	for _, c := range n.Calls {
@@ -116,8 +117,8 @@ func (r *windowRuns) fits(run *column.Batch) bool {
 	return run.N < maxReusedRows && !r.w.q.Mem.UnderPressure(int64(poolSize())*(2*flow.BatchBytes(run)+int64(run.N)*order.BytesPerRow))
 }
 
-// nextBoundary returns the first row of the batch, from row from > 0 on, whose keys differ from
-// those of the row before it. It returns the row count if there is none.
+// nextBoundary returns the first index i >= from at which the clustering keys of r.batch differ
+// from those of row i-1, or the row count if there is none. The starting index must be positive.
 func (r *windowRuns) nextBoundary(from int) int {
 	for i := from; i < r.batch.N; i++ {
 		for _, k := range r.w.contiguous {
@@ -129,7 +130,8 @@ func (r *windowRuns) nextBoundary(from int) int {
 	return r.batch.N
 }
 
-// Next returns the rows that nextSet has not scheduled.
+// Next returns the input rows that nextSet did not hand to a worker, so that the blocking algorithm
+// can process them.
 func (r *windowRuns) Next() (b *column.Batch, err error) {
 	switch {
 	case r.rest != nil:

@@ -15,7 +15,7 @@ import (
 type windowSpill struct {
 	keys  []*eval.Program // empty if there is no common key
 	level int
-	parts *flow.SpillPartitions // nil: all rows fit so far
+	parts *flow.SpillPartitions // nil as long as all rows fit in memory
 	rest  *windows
 }
 

@@ -16,12 +16,12 @@ import (
 // is spilled until its totals are known.
 type windowStream struct {
 	q     *flow.Runtime
-	input flow.Operator // a sort
+	input flow.Operator // returns rows sorted by partition and order keys
 	sort  *windowSort
 	calls []streamedCall
 	peers bool // some frame extends to the current row's last peer
 
-	wait  *flow.Buffer     // rows that are not computed yet
+	wait  *flow.Buffer     // buffered input rows that have not been evaluated yet
 	last  []*column.Vector // keys of the last processed row, or nil
 	ranks streamedRanks
 	part  *flow.RowFile // spilled prefix of the current partition, or nil
@@ -79,7 +79,8 @@ func newWindowStream(q *flow.Runtime, input flow.Operator, s *windowSort) *windo
 		w.peers = w.peers || c.how == streamedRunning && c.node.Frame.Mode != window.RowsMode
 		w.calls = append(w.calls, c)
 	}
-	// Totals go last because they are appended to the spilled columns.
+	// Order the calls so that whole-partition aggregates come last. Their results are known only at
+	// the end of a partition, and are then appended to the other columns.
 	slices.SortStableFunc(w.calls, func(a, b streamedCall) int { return int(a.how) - int(b.how) })
 	return w
 }
@@ -262,8 +263,9 @@ func (w *windowStream) beginPartition() {
 	}
 }
 
-// partition processes a slice of one partition, given as peer group boundaries. samePeers is true
-// if the first group began earlier, and whole if the slice ends the partition.
+// partition evaluates consecutive rows of one partition. peers holds the boundaries of their peer
+// groups. samePeers is true if the first group continues from the previous call, and whole is true
+// if the rows reach the end of the partition.
 func (w *windowStream) partition(in *column.Batch, peers []uint32, samePeers, whole bool) error {
 	from, to := int(peers[0]), int(peers[len(peers)-1])
 	out := &column.Batch{N: to - from, Cols: slices.Clone(in.Slice(from, to).Cols)}

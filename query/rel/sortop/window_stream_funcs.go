@@ -7,7 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/window"
 )
 
-// streamedRanks counts the rows and the peers of a partition so far.
+// streamedRanks holds the current row_number, rank and dense_rank within a partition.
 type streamedRanks struct{ rows, rank, dense int64 }
 
 // of evaluates a ranking function and advances the counters. peers holds peer group boundaries;
@@ -36,7 +36,8 @@ func (r *streamedRanks) of(function string, peers []uint32, samePeers bool) *col
 	return v
 }
 
-// running returns the aggregation of all rows up to each one, or up to its last peer.
+// running computes a running aggregate. Each row's result covers the partition up to that row in
+// ROWS mode, and up to the row's last peer otherwise.
 func (c *streamedCall) running(peers []uint32) (*column.Vector, error) {
 	from, to := peers[0], peers[len(peers)-1]
 	out := column.New(c.node.Typ, int(to-from))

@@ -25,7 +25,8 @@ func (w *windows) fill(input flow.Operator) error {
 	})
 }
 
-// maxUnprunedBytes limits the input that a top-N buffers in order to evaluate it in buckets.
+// maxUnprunedBytes is the maximum input that a per-partition top-N buffers without pruning, so that
+// it can be evaluated in one parallel pass. See canDeferPruning.
 const maxUnprunedBytes = 256 << 20
 
 // canDeferPruning reports whether there is memory to keep buffering. With many partitions, one

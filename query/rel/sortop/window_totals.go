@@ -10,7 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/rel/flow"
 )
 
-// maxTotalsPartitions is the number of partitions up to which their hash table stays in the CPU cache.
+// maxTotalsPartitions is the maximum number of partitions for windowTotals. It keeps the hash table
+// of partition keys within the CPU cache.
 const maxTotalsPartitions = 1 << 15
 
 // windowTotals evaluates whole-partition aggregates batch by batch. It aggregates the buffered input
@@ -24,7 +25,8 @@ type windowTotals struct {
 	gather  flow.Gatherer
 }
 
-// newWindowTotals returns nil if a call needs sorted input, or if there are too many partitions.
+// newWindowTotals aggregates the buffered input of w by partition. It returns nil if this fast path
+// does not apply, for example because a call needs sorted input or there are too many partitions.
 func newWindowTotals(w *windows) (*windowTotals, error) {
 	s := &w.sorts[0]
 	if len(w.sorts) > 1 || !s.whole() || len(w.rows.Parts) < 2 || !w.parallelSafe() {
@@ -52,7 +54,8 @@ func newWindowTotals(w *windows) (*windowTotals, error) {
 	return t, nil
 }
 
-// numberPartitions sets t.ids and the number of results. It returns false if there are too many.
+// numberPartitions stores each row's partition ID in t.ids and the partition count in t.results.N.
+// It returns false if there are more than maxTotalsPartitions.
 func (t *windowTotals) numberPartitions(w *windows, s *windowSort) (bool, error) {
 	table := kernel.NewRowTable(plan.ExprTypes(s.node.PartitionBy))
 	idBytes := 4 * int64(w.rows.Rows)

@@ -9,7 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/window"
 )
 
-// maxUnsortedPartitions limits the partition IDs for aggregation without sorting.
+// maxUnsortedPartitions is the maximum number of partition IDs for which whole-partition aggregates
+// are computed without sorting.
 const maxUnsortedPartitions = 1 << 20
 
 // whole reports whether every call aggregates its entire partition, so that no sort is needed.
@@ -72,7 +73,7 @@ func (c *windowCall) aggregatePartitions(w *windows, batches []*column.Batch, id
 	return results, acc.Final(0, count, results)
 }
 
-// accumulate adds the rows of in to the partitions ids.
+// accumulate adds a batch of rows to acc. ids[i] is the partition ID of row i.
 func (c *windowCall) accumulate(w *windows, acc accum.Accumulator, in *column.Batch, ids []uint32) error {
 	args, filter, err := c.arguments(w.q, in)
 	if err != nil {

@@ -14,20 +14,22 @@ import (
 // Join is an inner lateral join with a set-returning function.
 type Join struct {
 	Scan *plan.FunctionScan
-	// Filter is the condition of a filter directly above Scan, over the columns of the join, or nil.
-	// The caller applies it, and then the residual of the join.
+	// Filter is the condition of a filter node directly above Scan, rewritten over the join's
+	// output columns, or nil. The caller must apply it, followed by the join's residual predicate.
 	Filter plan.Expr
 	left   plan.Node
-	args   []plan.Expr // over the columns of left
+	args   []plan.Expr // the function's arguments, over the left input's columns
 }
 
-// Match returns nil if the lateral join n needs the general operator.
+// Match recognizes a lateral join that this package can execute. It returns nil if n needs the
+// general lateral join operator.
 func Match(n *plan.Join) *Join {
 	if n.Kind != plan.JoinInner && n.Kind != plan.JoinCross || len(n.LeftKeys) > 0 {
 		return nil
 	}
 	j, right, ok := &Join{left: n.Left}, n.Right, true
-	// overJoin translates an expression of the right side.
+	// overJoin rewrites an expression of the right side to read the join's output columns. It
+	// clears ok if that is not possible.
 	overJoin := func(e plan.Expr) plan.Expr {
 		switch e := e.(type) {
 		case *plan.ColRef:
@@ -78,17 +80,18 @@ type operator struct {
 
 	batch   column.Batch     // the current left rows
 	next    int              // the first row of batch for which the function has not been called
-	vectors []*column.Vector // the arguments for batch, or nil if they fail for some row
+	vectors []*column.Vector // evaluated arguments for batch; nil if evaluation failed
 	values  []column.Value
-	// skipNulls is true once the function has returned no rows for NULL as its only argument.
+	// skipNulls is set once a single-argument function has returned no rows for NULL. Later NULL
+	// arguments then skip the call.
 	skipNulls bool
 
-	set     column.Batch // the result for row next-1
-	emitted int          // rows of set
+	set     column.Batch // the function's result for left row next-1
+	emitted int          // number of rows of set already emitted
 	held    int64        // bytes reserved for set
 
 	pos      []uint32
-	right    []*column.Vector // the function's columns of out
+	right    []*column.Vector // output columns that hold the function's results
 	repeated flow.Gatherer
 	out      column.Batch
 }
@@ -145,8 +148,9 @@ func (op *operator) Next() (*column.Batch, error) {
 	return op.output(), nil
 }
 
-// expand appends the results of the next left rows directly to the output, while they are certain to
-// fit. If the first may not, or the function has no AppendSet, it uses call.
+// expand is the fast path that appends the function's results for the next left rows directly to
+// the output batch, as long as they are certain to fit. It falls back to op.call if not even one
+// row is certain to fit, or if the function has no AppendSet.
 func (op *operator) expand() error {
 	appendSet := op.scan.Call.Fn.AppendSet
 	if appendSet == nil || op.vectors == nil {

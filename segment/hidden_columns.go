@@ -2,9 +2,9 @@ package segment
 
 import "github.com/alluviumdb/alluvium/internal/schema"
 
-// hiddenColumns is the first id of the hidden columns, which hold `_seq`, the truncated times of
-// timestamp indexes and jsonb sub-columns. Hidden columns are not in the schema and do not
-// contribute to RowSum.
+// hiddenColumns is the first id of the hidden columns, which hold row sequence numbers (`_seq`),
+// the truncated times of timestamp indexes and jsonb sub-columns. Hidden columns are not in the
+// schema and do not contribute to the segment's row checksum (RowSum).
 const hiddenColumns = 1 << 31
 
 // maxDerivable limits the ids of columns that can have a timestamp index, because the ids of the
@@ -14,8 +14,8 @@ const maxDerivable = 1 << 26
 // Hidden reports whether columnID identifies a hidden column.
 func Hidden(columnID uint32) bool { return columnID >= hiddenColumns }
 
-// TruncatedColumnID returns the id of the hidden column that holds a column's
-// times truncated to a granularity; ok is false if the id is too large for one.
+// TruncatedColumnID returns the id of the hidden column that holds a column's times truncated to
+// granularity g. ok is false if columnID is too large to derive such an id.
 func TruncatedColumnID(columnID uint32, g schema.Granularity) (id uint32, ok bool) {
 	return hiddenColumns | columnID<<4 | uint32(g), columnID < maxDerivable
 }

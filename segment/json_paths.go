@@ -49,9 +49,10 @@ type JSONPath struct {
 	// Columns is the id of the sub-column per type, or 0 if there is none. A sub-column has one row
 	// per document, and is NULL unless the path has a value of that type. Objects have no sub-column.
 	Columns [NumJSONTypes]uint32
-	// Floats and Scales are the ids of a float8 and a bigint sub-column that together represent every
-	// JSONInt and JSONNumber of the path exactly (package jsonnum). Both are 0 if the path has no
-	// JSONNumber, or has a number without such a representation. If set, Columns[JSONNumber] may be 0.
+	// Floats and Scales are the ids of two sub-columns that store each number at the path as a
+	// float8 and a count of fractional digits, from which package jsonnum restores the exact
+	// number. Both are 0 if the path has no JSONNumber, or has a number that cannot be stored this
+	// way. If they are set, Columns[JSONNumber] may be 0.
 	Floats, Scales uint32
 }
 

@@ -2,7 +2,7 @@ package segment
 
 // MultiValued is implemented by list columns that expose their dictionary-encoded elements.
 type MultiValued interface {
-	// Elements returns nil where the elements have no dictionary.
+	// Elements returns the list elements, or nil if they are not dictionary-encoded.
 	Elements() Elements
 }
 

@@ -145,7 +145,7 @@ func appendPartitions(dst []byte, m map[uint32]*Partitions) []byte {
 	return dst
 }
 
-// partitions reads what appendPartitions wrote.
+// partitions decodes the partition metadata that appendPartitions wrote.
 func (d *statsDecoder) partitions(s *Stats) {
 	for range d.uint32() {
 		c := s.Column(d.uint32())

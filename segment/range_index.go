@@ -3,8 +3,8 @@ package segment
 // RangeIndex groups documents into buckets of ascending values. A range predicate covers some
 // buckets fully and at most two partially.
 type RangeIndex interface {
-	// Span returns the buckets that hold values of a range. For a column with
-	// a dictionary the Int bounds are ids.
+	// Span returns the buckets that overlap r. For a dictionary-encoded column, the integer bounds
+	// of r are dictionary ids.
 	Span(r ValueRange) RangeSpan
 	// Docs returns the documents of buckets [first, end) within one block of BlockRows documents,
 	// as offsets into the block. They are sorted by bucket and then by offset. NULL documents

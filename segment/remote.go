@@ -26,8 +26,8 @@ type Remote interface {
 
 // Needs declares how a query uses the columns of a remote segment.
 type Needs struct {
-	// Opened lists the columns that expose their dictionaries. Other columns appear to have none,
-	// so nothing is fetched for them until a value is read.
+	// Opened lists the columns whose dictionaries the query may use. Any other column reports no
+	// dictionary, so nothing is fetched for it until a value is read.
 	Opened []uint32
 	// Searched is the subset of Opened whose indexes the query may use. Ordered lists further
 	// columns whose zone maps it needs.

@@ -193,7 +193,7 @@ func (h CellHasher) setNulls(nulls column.Bitmap, dst []uint64) {
 // in document order. Columns may arrive in any order.
 type RowSummer struct{ acc []uint64 }
 
-// NewRowSummer returns a summer over n rows.
+// NewRowSummer returns a RowSummer for n rows.
 func NewRowSummer(n int) *RowSummer { return &RowSummer{acc: make([]uint64, n)} }
 
 // AddCells adds the cell hashes of one column to consecutive rows, starting at row from. The hashes
@@ -214,11 +214,11 @@ func (s *RowSummer) AddIDs(from int, ids []uint32, cells []uint64) {
 	}
 }
 
-// AddOne adds one cell hash to row i. Sums wrap, so adding a difference replaces the hash that
-// AddIDs added for a NULL row.
+// AddOne adds cell to the hash of row i. Addition wraps around, so a caller can correct a NULL row
+// after AddIDs by adding the NULL hash minus the hash that AddIDs added.
 func (s *RowSummer) AddOne(i int, cell uint64) { s.acc[i] += cell }
 
-// AddAll adds the same cell to every row.
+// AddAll adds the same cell hash to every row.
 func (s *RowSummer) AddAll(cell uint64) {
 	for i := range s.acc {
 		s.acc[i] += cell

@@ -1,6 +1,9 @@
 // Package segment defines the interfaces through which queries, servers and tools read segments
-// (Segment, Column, Dictionary and the indexes), and the metadata they share. segment/immutable and
-// segment/mutable implement the interfaces; the query engine imports neither.
+// (Segment, Column, Dictionary and the indexes), and the metadata they share. A segment is a
+// columnar chunk of a table's rows. A consuming segment (segment/mutable) is still ingesting rows,
+// and a sealed segment (segment/immutable) is a read-only file. The query engine imports neither
+// implementation. As in Pinot, a row is called a document, and its document id is its position in
+// the segment.
 //
 // Reads are vectorized: each call fills a slice or bitmap for many rows, which avoids per-row
 // interface calls.
@@ -78,8 +81,9 @@ type ColumnMeta struct {
 	// (raw columns).
 	Cardinality uint32
 	Nulls       uint32
-	// NullsInexact is true if Nulls was counted over other documents, as in a view of a segment.
-	// Nulls then only indicates whether the column can contain NULLs. It is never stored.
+	// NullsInexact is true if Nulls was counted over a different set of rows, for example over the
+	// whole segment instead of this view of it. Nulls then only indicates whether the column can
+	// contain NULLs. The flag is not stored in files.
 	NullsInexact bool
 	// Sorted is true if values are non-decreasing in document order and none is NULL.
 	Sorted bool
@@ -133,8 +137,8 @@ type Metadata struct {
 	Records  uint64
 	Rejected uint64
 	Errors   []RowError
-	// RowSum is an order-free 64-bit checksum: the wrapping sum of a hash of
-	// every row (segment.RowHash), equal for all replicas and encodings.
+	// RowSum is a checksum of the rows that does not depend on their order or encoding, so it is
+	// equal on all replicas. It is the sum, modulo 2^64, of the RowHash of every row.
 	RowSum uint64
 	// TimeColumn is the id of the table's time column, or 0. MinTime and MaxTime bound it in µs
 	// since the Unix epoch, or in the column's own unit if it is a plain integer.
@@ -192,9 +196,9 @@ type Column interface {
 	// no fast path, it returns false without modifying dst, and the caller must read the values.
 	MatchRange(from uint32, n int, r ValueRange, dst column.Bitmap) (bool, error)
 
-	// Zones returns min and max per block of BlockRows documents, nil when
-	// not known. For dictionary columns the bounds are ids when the
-	// dictionary is sorted, otherwise nil is returned.
+	// Zones returns the minimum and maximum of each block of BlockRows documents, or nil if they
+	// are unknown. For a dictionary column the bounds are dictionary ids, so the result is nil if
+	// the dictionary is unsorted.
 	Zones() *Zones
 	// Inverted returns the inverted index, or nil.
 	Inverted() InvertedIndex
@@ -218,10 +222,9 @@ func (s *IDSet) Contains(id uint32) bool {
 	return s.Lo <= id && id <= s.Hi
 }
 
-// ValueRange is an inclusive range of a fixed-width kind: int32 and int64
-// columns use the Int bounds, floats the Float bounds (NaN is above all
-// numbers, as in PostgreSQL: a HiFloat of NaN includes all, a LoFloat of NaN
-// only NaN).
+// ValueRange is an inclusive range of numbers. Integer columns use the Int bounds and float columns
+// use the Float bounds. As in PostgreSQL, NaN sorts above all numbers: a HiFloat of NaN imposes no
+// upper bound, and a LoFloat of NaN matches only NaN.
 type ValueRange struct {
 	LoInt, HiInt     int64
 	LoFloat, HiFloat float64

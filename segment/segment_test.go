@@ -99,8 +99,8 @@ func TestEqualValuesHashEqually(t *testing.T) {
 	}
 }
 
-// TestRowSummer compares the columnar sum with the sum over rows, for vectors,
-// dictionary ids and any order of columns.
+// TestRowSummer checks that the checksum computed column by column equals the sum of RowHash over
+// all rows, for plain and dictionary-encoded columns in any order.
 func TestRowSummer(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	const n = 500

@@ -24,8 +24,8 @@ type StarTree interface {
 
 // StarTreeMeta describes a star-tree.
 type StarTreeMeta struct {
-	// Dimensions lists column ids in split order. NoStar[i] is true if dimension i has no star
-	// nodes.
+	// Dimensions lists column ids in the order in which the tree splits on them. NoStar[i] is true
+	// if dimension i has no star nodes, which aggregate over all values of the dimension.
 	Dimensions []uint32
 	NoStar     []bool
 	// Metrics lists the stored aggregations, sorted by key.
@@ -81,8 +81,8 @@ type StarTreeSelection struct {
 
 // StarTreeDimension describes how a query uses one dimension. The zero value means unused.
 type StarTreeDimension struct {
-	// Needed is true if the caller groups or filters the records by this dimension, so star nodes
-	// cannot be used.
+	// Needed is true if the caller groups or filters the records by this dimension. Star nodes,
+	// which aggregate over all values of the dimension, then cannot be used.
 	Needed bool
 	// Filtered restricts the selection to ids in Set, plus NULL if Nulls is set. It does not imply
 	// Needed.
@@ -106,7 +106,7 @@ type StarTreeMetric interface {
 	// Args returns the aggregation's arguments for n rows, given the values of
 	// Columns, in that order. They are valid until the next call.
 	Args(n int, cols []*column.Vector) ([]*column.Vector, error)
-	// StateTypes are the types of the columns that hold a state.
+	// StateTypes returns the types of the columns that store the partial aggregation state.
 	StateTypes() []schema.Type
 	// New returns an empty accumulator.
 	New() StarTreeAccumulator

@@ -69,15 +69,14 @@ const (
 	statsTruncated = 2
 )
 
-// EncodeStats returns the statistics of a segment in a compact form:
+// EncodeStats returns the statistics of a segment in a compact form. partitions is keyed by column
+// id. Long string bounds are shortened with TruncateBounds. The layout is:
 //
-//	version, flags (1 byte each), then uvarints numDocs, timeColumn,
-//	varints minTime, maxTime (if flagged), uvarint number of columns;
-//	per column by rising id: uvarint id difference, flags byte, type,
-//	uvarint nulls, uvarint cardinality, min and max (if flagged);
-//	the partitions of columns, if there are any (appendPartitions).
-//
-// Long text bounds are truncated so that they stay bounds. partitions are by column id.
+//   - Header: version byte, flags byte, uvarint numDocs, uvarint timeColumn, varint minTime and
+//     maxTime (if flagged), uvarint column count.
+//   - For each column in id order: uvarint id delta, flags byte, type, uvarint NULL count, uvarint
+//     cardinality, min and max (if flagged).
+//   - Partition metadata, if any (see appendPartitions).
 func EncodeStats(m *Metadata, partitions map[uint32]*Partitions) []byte {
 	dst := []byte{statsVersion, 0}
 	dst = binary.AppendUvarint(dst, uint64(m.NumDocs))
@@ -99,7 +98,7 @@ func EncodeStats(m *Metadata, partitions map[uint32]*Partitions) []byte {
 	return appendPartitions(dst, partitions)
 }
 
-// columnsByID returns the positions of the user's columns in order of their ids.
+// columnsByID returns the indexes in cols of the non-hidden columns, sorted by column id.
 func columnsByID(cols []ColumnMeta) []int {
 	order := make([]int, 0, len(cols))
 	for i := range cols {
@@ -156,7 +155,7 @@ func TruncateBounds(lo, hi column.Value, limit int) (l, h column.Value, cut, ok 
 	return lo, hi, cut, true
 }
 
-// DecodeStats reads what EncodeStats wrote.
+// DecodeStats decodes the output of EncodeStats. It returns ErrStats for malformed input.
 func DecodeStats(src []byte) (*Stats, error) {
 	d := statsDecoder{src: src}
 	s := d.stats()

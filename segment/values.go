@@ -15,11 +15,11 @@ type Values struct {
 	Type schema.Type
 	N    int
 
-	whole *column.Vector // nil if the values are packed
+	whole *column.Vector // nil if the values are stored in compressed parts
 	parts Parts
 }
 
-// Parts provides access to a packed dictionary.
+// Parts provides access to a dictionary that is stored as separately compressed parts.
 type Parts interface {
 	// Part returns the decompressed part that contains id, and the id of its first value. It panics
 	// with *CorruptionPanic if decompression fails; see Guard.
@@ -57,7 +57,7 @@ func (v *Values) Whole() *column.Vector {
 		return v.whole
 	}
 	out := column.New(v.Type, v.N)
-	_ = v.Each(0, v.N, func(_ int, part *column.Vector) error { // f never fails
+	_ = v.Each(0, v.N, func(_ int, part *column.Vector) error { // the callback never fails
 		base := uint32(len(out.Data)) - part.Offsets[0]
 		out.Data = append(out.Data, part.Data[part.Offsets[0]:part.Offsets[part.N]]...)
 		for _, end := range part.Offsets[1 : part.N+1] {

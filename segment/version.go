@@ -4,10 +4,11 @@ package segment
 // buffers, and a reader rejects a column that uses an unknown feature. Servers and minions register
 // their FormatVersion, so that during a rolling upgrade segments are built for the oldest reader.
 const (
-	// FormatTexts adds packed string dictionaries.
+	// FormatTexts adds string dictionaries that are stored in compressed parts.
 	FormatTexts = 2
-	// FormatStripes adds stripe directories to large forward buffers. Older readers ignore them,
-	// but an older replica would build different bytes.
+	// FormatStripes adds directories that divide large forward indexes into stripes, which can be
+	// fetched separately. Older readers ignore them, but an older replica would build different
+	// bytes.
 	FormatStripes = 3
 	// FormatVectors adds vector indexes. Older readers ignore the index but reject its config.
 	FormatVectors = 4

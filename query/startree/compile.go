@@ -1,6 +1,7 @@
-// Package startree connects star-tree indexes to SQL. It compiles the configured aggregates,
-// derives the canonical keys that match them to queries, and derives a tree configuration from a
-// query. It does not build, store or search trees.
+// Package startree connects star-tree indexes to SQL. A star-tree stores pre-aggregated values
+// (metrics) for combinations of column values (dimensions). The package compiles the configured
+// aggregates, derives the canonical keys that match them to queries, and derives a tree
+// configuration from a query. It does not build, store or search trees.
 package startree
 
 import (
@@ -49,12 +50,12 @@ func Check(t *schema.Table) error {
 	return errors.Join(errs...)
 }
 
-// metric is a bound aggregation.
+// metric is a star-tree aggregate that has been resolved against the table's schema and compiled.
 type metric struct {
 	call *plan.AggCall
 	cols []plan.LeafCol
 	key  string
-	// progs has one program per argument.
+	// progs holds the compiled expression of each argument of the aggregate.
 	progs []*eval.Program
 	ctx   *fn.Context
 	in    column.Batch

@@ -51,7 +51,7 @@ type rollup struct {
 	leaf  *plan.Leaf
 	table *schema.Table
 	tree  schema.StarTreeConfig
-	times []string // dimensions that are truncated times
+	times []string // time dimensions that are truncated with date_trunc
 	err   error    // first error
 }
 
@@ -179,8 +179,8 @@ func metricFor(call *plan.AggCall) schema.StarTreeMetric {
 	return m
 }
 
-// Covers reports whether star-tree t can serve leaf. As in Rollup, predicates on untruncated time
-// columns are assumed constant per segment.
+// Covers reports whether star-tree t has all dimensions and metrics that leaf needs. Like Rollup,
+// it assumes that a predicate on an untruncated time column accepts or rejects whole segments.
 func Covers(ctx *fn.Context, t *schema.StarTreeConfig, leaf *plan.Leaf) bool {
 	if !leaf.Aggregate || len(leaf.Joins) > 0 || leaf.Sample != nil || leaf.Temporal != nil {
 		return false
@@ -198,7 +198,9 @@ func Covers(ctx *fn.Context, t *schema.StarTreeConfig, leaf *plan.Leaf) bool {
 		if !call.Spec.DistinctInput() || call.Spec.OrderSensitive() {
 			return false
 		}
-		for _, a := range call.Args { // duplicate-insensitive aggregates can read dimensions
+		for _, a := range call.Args {
+			// An aggregate that ignores duplicates, such as min, can be computed from dimension
+			// values.
 			r.key(a)
 		}
 	}
@@ -219,7 +221,7 @@ func (r *rollup) has(t *schema.StarTreeConfig, call *plan.AggCall) bool {
 	if bare {
 		i = r.table.Schema.IndexID(r.leaf.Cols[ref.Index].ID)
 	}
-	full := i >= 0 && r.table.Schema.Fields[i].NotNull // count(x) is count(*)
+	full := i >= 0 && r.table.Schema.Fields[i].NotNull // for a NOT NULL column, count(x) equals count(*)
 	switch {
 	case same(name):
 		return true
@@ -229,7 +231,8 @@ func (r *rollup) has(t *schema.StarTreeConfig, call *plan.AggCall) bool {
 	return name == "COUNT" && full || name == "SUM" && same("AVG") || name == "AVG" && same("SUM") && (full || same("COUNT"))
 }
 
-// finer reports whether the truncated time want can be derived from one of dimensions.
+// finer reports whether dimensions has the same time column as want, truncated to a unit from which
+// want's unit can be derived (for example, hours for days).
 func finer(dimensions []string, want string) bool {
 	column, unit, _ := schema.ParseTruncated(want)
 	return slices.ContainsFunc(dimensions, func(n string) bool {

@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// Leaf holds the execution statistics of a leaf. It is sent as JSON and combined with Merge.
+// Leaf holds the execution statistics of a leaf, the part of a query plan that servers run on their
+// segments. It is sent as JSON and combined with Merge.
 type Leaf struct {
 	// DocsScanned counts rows read after passing the filter. TotalDocs counts the rows of all
 	// queried segments, including pruned ones.
@@ -37,9 +38,10 @@ type Leaf struct {
 	PeakBytes int64 `json:"peakBytes"`
 	// AnswerBytes is the size of the values that servers returned. The server sets it.
 	AnswerBytes int64 `json:"answerBytes,omitempty"`
-	// Remote covers segments read from the deep store.
+	// Remote holds statistics on the segments that were read directly from the deep store.
 	Remote Remote `json:"remote,omitzero"`
-	// Shown has the read watermark of each partition named in the fragment.
+	// Shown reports how many rows were visible to the query in each partition that the request
+	// names.
 	Shown []Shown `json:"shown,omitempty"`
 	// Segments has one entry per segment if tracing is enabled.
 	Segments []Segment `json:"segments,omitempty"`
@@ -55,7 +57,7 @@ type Remote struct {
 	// Requests and Bytes count fetches from the deep store.
 	Requests int64 `json:"requests"`
 	Bytes    int64 `json:"bytes"`
-	// DiskBytes and MemoryBytes were found in the caches.
+	// DiskBytes and MemoryBytes count the bytes served from the disk cache and the memory cache.
 	DiskBytes   int64 `json:"diskBytes"`
 	MemoryBytes int64 `json:"memoryBytes"`
 }
@@ -108,7 +110,7 @@ type Segment struct {
 	// StarTree names the star-tree that was read in place of rows; Matched then
 	// counts its records.
 	StarTree string `json:"starTree,omitempty"`
-	// Time is the CPU-time of the workers in the segment.
+	// Time is the CPU time that all workers spent on the segment.
 	Time time.Duration `json:"nanos"`
 }
 

@@ -59,7 +59,8 @@ func storesOnlyText(cfg *schema.TableConfig, name string) bool {
 type pathRecorder struct {
 	segment.JSONPaths // nil, because planning reads no values
 	column            string
-	// isLeaf maps the name of a path to whether no path below it was looked up.
+	// isLeaf has an entry for each looked-up path and its ancestors. The value is false if a
+	// descendant of the path was looked up.
 	isLeaf map[string]bool
 }
 

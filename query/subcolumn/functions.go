@@ -23,8 +23,8 @@ var (
 	asJSONB = newFunc("as_jsonb", schema.JSONB, putJSON)
 	// asJSON converts a value other than a string to json.
 	asJSON = newFunc("as_json", schema.JSON, putJSON)
-	// hasElements is @> for a pattern that satisfies isStringArray. Equal strings have the same
-	// canonical text, so it decodes nothing.
+	// hasElements implements @> for a pattern that is an array of strings (see isStringArray). It
+	// compares elements without decoding them, because equal strings have the same canonical text.
 	hasElements = newFunc("has_elements", schema.Bool, func(c *fn.Call, i int) error {
 		found := false
 		jsontext.EachItem(c.Bytes(1, i), func(want []byte) bool {
@@ -87,7 +87,7 @@ func withArgs(e *plan.Call, first ...plan.Expr) plan.Expr {
 	return &plan.Call{Fn: e.Fn, Args: slices.Concat(first, e.Args[len(first):]), Typ: e.Typ}
 }
 
-// lookup returns value #> steps.
+// lookup returns an expression equivalent to the SQL expression value #> steps.
 func lookup(value plan.Expr, steps []string) plan.Expr {
 	f := newFunc("lookup_path", schema.JSONB, func(c *fn.Call, i int) error {
 		if b := jsonfn.LookupPath(c.Bytes(0, i), steps); b != nil {
@@ -98,8 +98,9 @@ func lookup(value plan.Expr, steps []string) plan.Expr {
 	return apply(f, value, textConst(fmt.Sprintf("%q", steps)))
 }
 
-// project returns an object that has only the given descendants of root. It is never NULL: it has
-// the ancestors of a path even in the rows that lack the path. Its keys are not in canonical order.
+// project returns an expression that builds a JSON object containing only the given paths below
+// root. The object is never NULL and contains the ancestors of a path even in rows that lack the
+// path. Its keys are not in canonical order.
 func (r *rewriter) project(root *path, paths []*path) plan.Expr {
 	slices.SortFunc(paths, func(a, b *path) int { return slices.Compare(a.keys, b.keys) })
 	var members [][]string
@@ -117,8 +118,9 @@ func (r *rewriter) project(root *path, paths []*path) plan.Expr {
 	return apply(f, append(args, textConst(fmt.Sprintf("%q", members)))...)
 }
 
-// appendObject appends the object in which members[k][depth:] leads to the given row of values[k].
-// members is sorted, and none is a prefix of another.
+// appendObject appends a nested JSON object to dst. For each k, the object holds the given row of
+// values[k] under the key path members[k][depth:]. members must be sorted, and no path may be a
+// prefix of another.
 func appendObject(dst []byte, members [][]string, values []*column.Vector, depth, row int) []byte {
 	dst = append(dst, '{')
 	start := len(dst)

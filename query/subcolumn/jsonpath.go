@@ -11,9 +11,10 @@ import (
 // accessors that follow it. It stops before a key that has escapes.
 var rootAccessor = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|\$(?:\."[^"\\]*")*`)
 
-// accessedMembers returns the keys that follow each $ of a jsonpath. It returns nil if the result
-// can depend on any other part of the document. That includes strict mode, which distinguishes a
-// missing ancestor from a scalar, and keyvalue(), whose IDs are positions.
+// accessedMembers returns the keys that follow each $ of a jsonpath, such as [a b] for $.a.b. It
+// returns nil if the result of the jsonpath can depend on any other part of the document. This is
+// the case in strict mode, which distinguishes a missing ancestor from a scalar, and with
+// keyvalue(), which returns IDs based on positions in the document.
 func accessedMembers(jsonpath string) (members [][]string) {
 	if strings.HasPrefix(jsonpath, "strict") || strings.Contains(jsonpath, ".keyvalue()") {
 		return nil

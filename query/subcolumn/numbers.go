@@ -22,7 +22,8 @@ func (r *rewriter) floats(p *path, types typeSet) *segment.ColumnMeta {
 // evaluated once per entry of the dictionary that holds the numbers as text.
 const minRepeats = 256
 
-// number reads the values of the given types at p, some of which have a fraction, as type to.
+// number returns an expression that reads the JSON numbers at p from their float8 sub-column and
+// converts them to type to. It returns nil if that is impossible or not worthwhile.
 func (r *rewriter) number(p *path, types typeSet, to schema.Type) plan.Expr {
 	floats := r.floats(p, types)
 	switch {
@@ -47,8 +48,9 @@ func (r *rewriter) number(p *path, types typeSet, to schema.Type) plan.Expr {
 	return out
 }
 
-// numberText prints the values of the given types at p as text or jsonb, if all are numbers and no
-// single sub-column has their text.
+// numberText returns an expression that formats the numbers at p as type t (text or jsonb) from
+// their float and scale sub-columns. It returns nil if types includes a non-number or if a single
+// sub-column already holds all the values.
 func (r *rewriter) numberText(p *path, types typeSet, t schema.Type) plan.Expr {
 	if types == 0 || r.stored(p, types) != nil {
 		return nil
@@ -63,7 +65,8 @@ func (r *rewriter) numberText(p *path, types typeSet, t schema.Type) plan.Expr {
 	}), r.input(p, floats), r.input(p, scales))
 }
 
-// asNumeric returns the function that restores numbers of type t from their floats and scales.
+// asNumeric returns a function that reconstructs an exact decimal of type t from its float8 value
+// and its scale (the number of fractional digits).
 func asNumeric(t schema.Type) *fn.Func {
 	f, scaled := &fn.Func{Name: "as_numeric", Ret: t, Volatility: fn.Immutable}, t.IsScaled()
 	f.Eval = func(_ *fn.Context, args []*column.Vector, n int, _ column.Bitmap, out *column.Vector) error {
@@ -92,7 +95,8 @@ func position(v *column.Vector, row int) int {
 }
 
 // numberComparison rewrites path::numeric op constant to a comparison of floats, which can use
-// pruning and indexes. It is exact, because jsonnum.Parse accepts both operands.
+// pruning and indexes. The result is exact because both operands have passed jsonnum.Parse, which
+// accepts only numbers that round-trip through a float64.
 func (r *rewriter) numberComparison(e *plan.Call) plan.Expr {
 	if !plan.IsComparison(e.Fn.Name) {
 		return nil

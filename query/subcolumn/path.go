@@ -14,7 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// maxKeys limits the length of a path. Further steps are evaluated on its value.
+// maxKeys limits the number of keys in a path. Any further keys are looked up at run time in the
+// JSON value at that path.
 const maxKeys = 64
 
 // typeSet is a set of JSON types.
@@ -207,7 +208,8 @@ func (r *rewriter) subColumn(id uint32) *segment.ColumnMeta {
 // value returns the jsonb value at a non-empty path.
 func (r *rewriter) value(p *path) plan.Expr { return r.valueOfTypes(p, r.types(p)) }
 
-// valueOfTypes is like value, but may yield NULL for values of other types.
+// valueOfTypes returns an expression for the jsonb value at p. The expression may yield NULL in
+// rows where the value's JSON type is not in types.
 func (r *rewriter) valueOfTypes(p *path, types typeSet) plan.Expr {
 	if types &= r.types(p); types == 0 {
 		return null(schema.JSONB)
@@ -248,7 +250,7 @@ func (r *rewriter) text(p *path) plan.Expr {
 	}
 }
 
-// exists returns a condition, never NULL, for the rows that have p.
+// exists returns a never-NULL condition that is true in the rows whose document contains path p.
 func (r *rewriter) exists(p *path) plan.Expr {
 	if len(p.keys) == 0 {
 		return notNull(p.doc)

@@ -15,7 +15,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// pinotPath is like extractedPrefix for a function that takes a document and a path such as $.a[0].
+// pinotPath resolves the constant path argument, such as $.a[0], of a Pinot JSON function. It
+// returns the leading object keys as p and the steps from the first possible array index on as
+// rest.
 func (r *rewriter) pinotPath(e *plan.Call) (p *path, rest []string) {
 	text := constantStrings(e.Args[1])
 	if p = r.parentOf(e.Args[0]); p == nil || text == nil {
@@ -91,7 +93,8 @@ func entersArray(p jsonmatch.Path) bool {
 	return slices.ContainsFunc(p, func(s jsonmatch.Step) bool { return s.Array })
 }
 
-// matchCondition translates c, which label identifies. The result is never NULL.
+// matchCondition translates JSON_MATCH condition c into a never-NULL expression. label identifies c
+// in the predicate cache.
 func (r *rewriter) matchCondition(root *path, c *jsonmatch.Cond, label string) plan.Expr {
 	withArrays := 0
 	for _, arg := range c.Args {

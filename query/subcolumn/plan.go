@@ -1,9 +1,12 @@
-// Package subcolumn rewrites the expressions of a leaf so that they read the sub-columns into which
-// one segment divides its JSON columns (segment.JSONPaths), instead of whole documents.
+// Package subcolumn rewrites JSON expressions so that they read sub-columns instead of whole
+// documents. A sub-column holds the values of one JSON type at one path of a JSON column in one
+// segment (see segment.JSONPaths). Values without a sub-column are stored in the remainder column.
+// A path that no single sub-column covers is assembled: its jsonb value is rebuilt at read time.
 //
-// The rewrite is per segment, because the same path can be a bigint column in one segment, have
-// mixed types in the next and be absent from a third. A rewritten expression has the same values
-// and raises the same errors as the original. Expressions that no rule matches stay unchanged.
+// The executor rewrites a leaf (the part of a plan that runs on segments) once per segment, because
+// the same path can be a bigint column in one segment, have mixed types in the next and be absent
+// from a third. A rewritten expression has the same values and raises the same errors as the
+// original. Expressions that no rule matches stay unchanged.
 package subcolumn
 
 import (
@@ -22,7 +25,8 @@ import (
 // number it is cheaper to reassemble whole documents once.
 const maxAssembled = 32
 
-// maxLookups limits the path lookups per segment. Further paths are assembled.
+// maxLookups limits the path lookups per segment. Any further path is treated as having no
+// sub-column, so its value is reassembled at read time.
 const maxLookups = 1024
 
 // Input is a column that rewritten expressions read: a stored sub-column, or, if ID is 0, a path
@@ -49,7 +53,7 @@ type Plan struct {
 	Inputs []Input
 	// Unread lists the jsonb columns that no rewritten expression references.
 	Unread []int
-	// whole names the columns with sub-columns that are still referenced.
+	// whole names the JSON columns that have sub-columns but must still be read as whole documents.
 	whole []string
 }
 
@@ -108,7 +112,8 @@ func (p *Plan) references(col int) bool {
 	return reads(p.Leaf.Filter) || slices.ContainsFunc(p.Exprs, reads)
 }
 
-// WithInputs returns the column indexes cols and those of the inputs whose parent is among them.
+// WithInputs returns cols followed by the column indexes of all Inputs that belong to a JSON column
+// in cols.
 func (p *Plan) WithInputs(cols []int) []int {
 	out := slices.Clone(cols)
 	for i, in := range p.Inputs {
@@ -155,7 +160,7 @@ type rewriter struct {
 	inputs    []Input
 	assembled int
 	lookups   int
-	err       error // the first error of the segment
+	err       error // first error from reading the segment
 }
 
 // pathsOf returns the paths of a leaf column, or nil if the column has no sub-columns.

@@ -17,12 +17,13 @@ import (
 // maxPatternBytes limits the constants that are decomposed into one test per path.
 const maxPatternBytes = 4096
 
-// falseIfMissing lists the functions for which the result of documentCall is FALSE in the rows that
-// lack the path.
+// falseIfMissing lists the functions that documentCall rewrites to an expression that is FALSE when
+// the path is missing. In a filter, they need no separate check that the path exists.
 var falseIfMissing = map[string]bool{"@>": true, "<@": true, "=": true, "?": true, "jsonb_exists": true, "?|": true, "?&": true}
 
-// documentCall rewrites a strict function of the value at a path and of constants. The result is
-// valid only in the rows that have the path.
+// documentCall rewrites a call such as doc->'a' @> constant, whose arguments are a JSON path and a
+// constant. The result is valid only in rows that contain path p, so the caller must handle the
+// other rows.
 func (r *rewriter) documentCall(e *plan.Call) (p *path, result plan.Expr) {
 	name := e.Fn.Name
 	isJSONPath := name == "@?" || name == "@@" || strings.HasPrefix(name, "jsonb_path_")
@@ -57,8 +58,8 @@ func (r *rewriter) documentCall(e *plan.Call) (p *path, result plan.Expr) {
 
 func hasMembers(value []byte) bool { return len(value) > len("{}") && value[0] == '{' }
 
-// hasKeys implements ?, ?| and ?&. It does not apply to arrays and strings, which these operators
-// search too.
+// hasKeys implements ?, ?| and ?& for objects. It returns nil if p can hold an array or a string,
+// because these operators also match array elements and string values.
 func (r *rewriter) hasKeys(p *path, keys []string, all bool) plan.Expr {
 	if len(keys) == 0 || len(keys) > maxAssembled || r.types(p)&(arrayType|stringType) != 0 {
 		return nil
@@ -203,7 +204,8 @@ func (r *rewriter) withPrefilter(cond plan.Expr) plan.Expr {
 	return and(notNull(r.input(remainder, r.meta.Column(in.Reads[0]))), cond)
 }
 
-// strictInput returns a column whose NULL makes e NULL, or nil.
+// strictInput returns a column such that e is NULL whenever the column is NULL. It returns nil if
+// it finds none.
 func strictInput(e plan.Expr) *plan.ColRef {
 	switch e := e.(type) {
 	case *plan.ColRef:
@@ -228,8 +230,9 @@ func canonicalInteger(s string) (int64, bool) {
 	return n, err == nil && strconv.FormatInt(n, 10) == s
 }
 
-// simplifyComparison lets pruning and indexes see the path in a rewritten comparison with a
-// constant. It folds an absent path, and removes the cast from a bigint sub-column.
+// simplifyComparison simplifies a rewritten comparison with a constant so that pruning and indexes
+// can use it. It folds the comparison to NULL if the path is absent from the segment, and removes a
+// lossless cast from a bigint sub-column.
 func (r *rewriter) simplifyComparison(e plan.Expr) plan.Expr {
 	call, ok := e.(*plan.Call)
 	if !ok || !slices.Contains([]string{"=", "<>", "<", "<=", ">", ">="}, call.Fn.Name) {

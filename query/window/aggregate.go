@@ -37,7 +37,7 @@ func (r *run) aggregate() (*column.Vector, error) {
 	return all, nil
 }
 
-// sharesFrames reports whether it pays to evaluate identical consecutive frames only once.
+// sharesFrames reports whether it is worthwhile to evaluate identical consecutive frames only once.
 func (r *run) sharesFrames(k *rowSubset) bool {
 	if name := r.Agg.Name; !r.Agg.Distinct && (name == "count" || name == "sum" && r.Args[0].Kind() == schema.KindInt32) {
 		return false // each frame costs only one subtraction anyway
@@ -189,8 +189,8 @@ func scaledInts(v *column.Vector) (vals []int64, scale uint8, ok bool) {
 	return vals, scale, over == 0 && most <= math.MaxInt64
 }
 
-// floatSums computes sum and avg of floats. Values are added in row order only while the frame
-// start is fixed.
+// floatSums computes sum and avg of floats. If the frame start moves, values are not added in row
+// order, so rounding can differ from that of a sequential sum.
 func floatSums(r *run, f *frames, args []*column.Vector) (*column.Vector, error) {
 	v := args[0]
 	vals := v.Float64s

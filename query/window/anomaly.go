@@ -89,7 +89,8 @@ func (r *run) scorePartition(out *column.Vector, from, to int) error {
 	return nil
 }
 
-// forestSize reads a constant argument at the first row of a partition.
+// forestSize reads the optional size argument at index arg and checks that it is in [least, most].
+// It returns otherwise if the argument is missing or NULL.
 func (r *run) forestSize(arg, row, otherwise, least, most int, name string) (int, error) {
 	if len(r.Args) <= arg || r.Args[arg].IsNull(row) {
 		return otherwise, nil
@@ -112,13 +113,13 @@ func (t *cutTree) learn(vals []float64, dims int) []float64 {
 	return out
 }
 
-// shingles turns the last size values into one point, so that the forest can detect unusual
-// sequences.
+// shingles combines each run of size consecutive values into one multidimensional point (a
+// shingle), so that the forest can detect unusual sequences.
 type shingles struct {
 	size  int
 	last  []float64 // the last size-1 values
 	rows  []int
-	whole []bool    // the row has a point
+	whole []bool    // whole[i] is true if rows[i] has a complete shingle
 	vals  []float64 // coordinates of all points, concatenated
 }
 

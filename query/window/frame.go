@@ -48,8 +48,9 @@ type Frame struct {
 	Range                  *RangeKey // set for RANGE with offsets
 }
 
-// RangeKey is the sort key of RANGE with offsets, and for each row the values at which
-// its frame begins and ends, of the same kind as the key.
+// RangeKey describes a RANGE frame with offsets. Key is the ORDER BY column. Start and End hold,
+// for each row, the key values at which its frame starts and ends, in the same physical type as
+// Key.
 type RangeKey struct {
 	Key        *column.Vector
 	Start, End *column.Vector // nil where the frame has no such offset
@@ -72,8 +73,8 @@ func (k *RangeKey) slice(from, to int) *RangeKey {
 // span holds a row range [lo[i], hi[i]) per frame. Both bounds are non-decreasing.
 type span struct{ lo, hi []uint32 }
 
-// frames represents frame i as the ordered union of range i of each span. There are several spans
-// only with EXCLUDE.
+// frames holds n window frames. Frame i consists of the rows [s.lo[i], s.hi[i]) of every span s, in
+// order. There are several spans only if EXCLUDE splits the frames.
 type frames struct {
 	n     int
 	spans []span
@@ -166,7 +167,8 @@ func (r *run) peerBound(dst []uint32, end bool) {
 	}
 }
 
-// groupBound computes a boundary that is move peer groups from the current row's.
+// groupBound computes a GROUPS frame boundary. move is its signed distance, in peer groups, from
+// the current row's peer group.
 func (r *run) groupBound(dst []uint32, move int, end bool) {
 	if end {
 		move++

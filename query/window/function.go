@@ -11,8 +11,8 @@ import (
 
 // function is a non-aggregate window function.
 type function struct {
-	// resolve returns the types to which the arguments are cast and the type of the
-	// result; ok is false if there is no such form.
+	// resolve returns the types to which the arguments are cast, and the result type. ok is false
+	// if the function does not accept these arguments.
 	resolve func(args []schema.Type) (castTo []schema.Type, result schema.Type, ok bool)
 	compute func(r *run) (*column.Vector, error)
 	// framed is true if the function depends on the frame. nullable is true if it accepts IGNORE
@@ -159,8 +159,8 @@ func cumeDist(r *run) (*column.Vector, error) {
 	return out, nil
 }
 
-// ntile reads the bucket count from the partition's first row. The leading buckets absorb the
-// remainder.
+// ntile divides each partition into equal buckets, taking the bucket count from the partition's
+// first row. If the rows do not divide evenly, the first buckets get one extra row each.
 func ntile(r *run) (*column.Vector, error) {
 	out := r.numbers()
 	arg := r.Args[0]

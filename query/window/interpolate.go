@@ -26,7 +26,7 @@ func interpolate(r *run) (*column.Vector, error) {
 	vals, out := r.Args[0], r.numbers()
 	position := positions(r.Args[1])
 	r.eachPartition(func(from, to uint32) {
-		last := -1 // row with a value
+		last := -1 // most recent non-NULL row
 		for i := int(from); i < int(to); i++ {
 			if vals.IsNull(i) {
 				out.SetNull(i)
@@ -42,7 +42,7 @@ func interpolate(r *run) (*column.Vector, error) {
 	return out, nil
 }
 
-// fillLine fills the rows between two that have values.
+// fillLine linearly interpolates the rows between the non-NULL rows a and b.
 func fillLine(out *column.Vector, position func(int) float64, at *column.Vector, a, b int) {
 	if at.IsNull(a) || at.IsNull(b) {
 		return

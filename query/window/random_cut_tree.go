@@ -18,11 +18,12 @@ type cutTree struct {
 	boxes  []float64 // per node: minimum corner, then maximum corner
 	free   []int32   // nodes that are not in use
 	root   int32
-	sample []int32 // leaves of the points of the sample
-	seen   int     // points so far
+	sample []int32 // leaf node of each sampled point
+	seen   int     // number of points offered so far
 }
 
-// cutNode is a cut with two children, or a leaf with equal points.
+// cutNode is either an inner node, which splits its points at a cut, or a leaf, which holds copies
+// of one point.
 type cutNode struct {
 	parent, left, right int32 // left is noNode for a leaf
 	dim                 int32
@@ -83,7 +84,7 @@ func (t *cutTree) insert(p []float64) int32 {
 		t.cover(n, p)
 		t.nodes[n].points++
 		if t.nodes[n].left == noNode {
-			return n // an equal point
+			return n // the leaf already holds a point equal to p
 		}
 		n = t.side(n, p)
 	}
@@ -105,7 +106,7 @@ func (t *cutTree) side(n int32, p []float64) int32 {
 	return t.nodes[n].right
 }
 
-// cover widens the box of a node to hold a point.
+// cover extends the bounding box of node n to include p.
 func (t *cutTree) cover(n int32, p []float64) {
 	low, high := t.box(n)
 	for d, x := range p {
@@ -149,7 +150,8 @@ func (t *cutTree) around(n int32, p []float64) float64 {
 	return sum
 }
 
-// split puts a cut above a node, with the point on the other side, and returns its leaf.
+// split inserts a parent above node n whose cut separates n from a new leaf for p. It returns the
+// new leaf.
 func (t *cutTree) split(n int32, p []float64, dim int, cut float64) int32 {
 	parent := t.nodes[n].parent
 	at := t.newNode(cutNode{parent: parent, dim: int32(dim), cut: cut, points: t.nodes[n].points + 1})

@@ -10,7 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/pgtype"
 )
 
-// inputRows applies IGNORE NULLS.
+// inputRows returns the rows that the function may read: all rows, or only the non-NULL rows with
+// IGNORE NULLS.
 func (r *run) inputRows() rowSubset {
 	if r.IgnoreNulls {
 		return selectRows(r.rows.N, nil, r.Args[0])
@@ -26,7 +27,8 @@ func (k *rowSubset) row(i uint32) uint32 {
 	return k.rows[i]
 }
 
-// framed computes a function that chooses a row of each frame.
+// framed evaluates a function such as first_value, which returns its argument at one row of each
+// frame. choose selects that row.
 func (r *run) framed(choose func(f *frames, i int) uint32) (*column.Vector, error) {
 	k := r.inputRows()
 	f := k.frames(r.frames())
@@ -69,7 +71,7 @@ func nthValue(r *run) (*column.Vector, error) {
 	})
 }
 
-// nth returns row n, from 0, of frame i.
+// nth returns the nth row (zero-based) of frame i, or none if the frame is too short.
 func (f *frames) nth(i int, n uint32) uint32 {
 	for _, s := range f.spans {
 		size := s.hi[i] - s.lo[i]
@@ -150,7 +152,8 @@ func (r *run) commonDistance() (int64, bool) {
 	return int64(offsets[0]), !r.Args[1].HasNulls() && slices.Equal(offsets[1:], offsets[:len(offsets)-1])
 }
 
-// shiftPartition sets dst to the source rows of the partition that starts at row from.
+// shiftPartition sets dst[i] to the row that lag or lead reads for row i of a partition. The
+// partition starts at row from.
 func (r *run) shiftPartition(dst []uint32, from uint32, offset int64) {
 	for i := range dst {
 		if at := uint64(int64(i) + offset); at < uint64(len(dst)) {
@@ -161,7 +164,7 @@ func (r *run) shiftPartition(dst []uint32, from uint32, offset int64) {
 	}
 }
 
-// distance is the second argument of lag and lead, 1 without one.
+// distance returns the offset argument of lag or lead for row i. The default is 1.
 func (r *run) distance(i int) (far int64, null bool) {
 	if len(r.Args) == 1 {
 		return 1, false

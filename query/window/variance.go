@@ -59,7 +59,7 @@ type prefixSums struct {
 	squares column.Int128
 }
 
-// advance moves end forward.
+// advance extends the sums to cover vals[:end].
 func (p *prefixSums) advance(vals []int64, end uint32) {
 	for _, x := range vals[p.end:end] {
 		// scaledInts bounds the sum of the absolute values by 2^63, and hence the squares by 2^126.
@@ -92,8 +92,9 @@ func exactVariances(r *run, f *frames, args []*column.Vector) (*column.Vector, e
 	})
 }
 
-// floatVariances uses slidingFold, because subtracting floats would cancel. Short frames and frames
-// with a fixed start add their values in row order, and so round exactly as in PostgreSQL.
+// floatVariances uses slidingFold instead of prefix sums, because subtracting large floats loses
+// precision. Short frames and frames with a fixed start add their values in row order, so they
+// round exactly as in PostgreSQL.
 func floatVariances[T float32 | float64](r *run, f *frames, vals []T) (*column.Vector, error) {
 	at := func(row uint32) (m agg.Moments) {
 		m.Add(float64(vals[row]))

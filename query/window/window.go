@@ -29,7 +29,7 @@ type Rows struct {
 
 // Call is a window function call whose arguments are evaluated over the sorted rows.
 type Call struct {
-	// Func is the name of a function of this package; "" for an aggregation.
+	// Func is the name of a non-aggregate window function. It is empty if Agg is set.
 	Func string
 	Agg  *agg.Spec
 	Args []*column.Vector

@@ -177,7 +177,8 @@ func close(v *column.Vector, i int, want *column.Vector) bool {
 	return d*d <= 1e-24*max(1, b.F*b.F)
 }
 
-// TestValuesOfFrames compares functions that choose a row, with and without NULLs.
+// TestValuesOfFrames compares first_value, last_value, nth_value, lag and lead with a reference
+// implementation, with and without IGNORE NULLS.
 func TestValuesOfFrames(t *testing.T) {
 	for seed := range testutil.Scale[uint64](150, 1500) {
 		r := rand.New(rand.NewPCG(seed, 3))
@@ -218,7 +219,7 @@ func TestValuesOfFrames(t *testing.T) {
 	}
 }
 
-// choose returns the row whose value a function gives for row i, -1 for none.
+// choose returns the row whose value call c should return for row i, or -1 if there is none.
 func (s *sample) choose(c *Call, i, far int) int {
 	var rows []int // candidates, in order
 	for j := range s.rows.N {

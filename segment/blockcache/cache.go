@@ -1,11 +1,10 @@
-// Package blockcache is a bounded two-tier (memory and local disk) cache of checksummed byte ranges
-// of immutable remote objects. It coalesces and deduplicates range requests. Callers supply the
-// function that reads an object and interpret the bytes.
+// Package blockcache is a bounded two-tier (memory and local disk) cache of checksummed byte
+// ranges, called pieces, of immutable remote objects such as segment files in the deep store. It
+// coalesces and deduplicates range requests. Callers supply the function that reads an object and
+// interpret the bytes.
 //
 // Cached data is on the Go heap, so an evicted piece stays valid for readers that still reference
-// it.
-//
-// Cache.mu is the only mutex. Fetches, file removal and eviction callbacks run without it.
+// it. Cache.mu is the only mutex. Fetches, file removal and eviction callbacks run without it.
 package blockcache
 
 import (
@@ -82,7 +81,7 @@ func New(cfg Config) *Cache {
 // Close waits for in-flight fetches. Every Pin must have been released.
 func (c *Cache) Close() { c.fetching.Wait() }
 
-// Source fills p with the bytes of an object from off on.
+// Source reads len(p) bytes of an object into p, starting at offset off.
 type Source func(ctx context.Context, off int64, p []byte) error
 
 // Object is an immutable remote byte sequence.
@@ -185,7 +184,8 @@ func (c *Cache) unlock() {
 	}
 }
 
-// mainBytes returns the memory limit excluding the window.
+// mainBytes returns the memory limit for admitted entries. The remaining quarter is for entries
+// that the admission policy rejected.
 func (c *Cache) mainBytes() int64 { return c.cfg.MemoryBytes / 4 * 3 }
 
 // use records a use of p at clock value now and reports whether its last-use time advanced.

@@ -15,7 +15,7 @@ type disk struct {
 	dirs map[string]*objectDir
 	// files is the LRU list of completely written pieces.
 	files             list[file]
-	bytes, tailBytes  int64 // size of all files, and of tail files
+	bytes, tailBytes  int64 // total size of all files, and of the cached footers among them
 	evictions, errors int64
 }
 
@@ -102,7 +102,7 @@ func (d *disk) add(dir *objectDir, s span) *file {
 	return f
 }
 
-// find returns the file of a piece, nil if there is none that can be read.
+// find returns the cache file of p, or nil if there is none or it is still being written.
 func (d *disk) find(o *Object, p *Piece) *file {
 	if dir := d.dirs[o.Name]; dir != nil {
 		if f := dir.files[p.span()]; f != nil && f.link.listed() {

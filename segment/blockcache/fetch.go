@@ -26,11 +26,11 @@ var errOpening = errors.New("could not open a cached block")
 // fetch is an in-flight read of one or more entries. Sessions share it, and it continues as long as
 // any of its entries is pinned.
 type fetch struct {
-	session *Session // the initiator, whose counters are charged
+	session *Session // the session that started the fetch; its counters are charged
 	object  *Object
 	entries []*entry // sorted by offset
 	end     int64    // end offset of the entries
-	file    *file    // cache file of the single entry, or nil
+	file    *file    // disk cache file to read, or nil; if set, there is only one entry
 	cancel  context.CancelFunc
 	pinned  int // number of pinned entries; guarded by Cache.mu
 }
@@ -81,7 +81,7 @@ func (f *fetch) run(ctx context.Context) error {
 		return nil
 	}
 	err := f.fromSource(ctx)
-	if errors.Is(err, segment.ErrCorrupt) { // possibly corrupted in transit
+	if errors.Is(err, segment.ErrCorrupt) { // retry once, in case the data was corrupted in transit
 		err = f.fromSource(ctx)
 	}
 	if err == nil {
@@ -107,7 +107,7 @@ func (f *fetch) finish(err error) {
 	}
 }
 
-// aligned returns n bytes that begin at a multiple of 8.
+// aligned allocates n bytes at an 8-byte-aligned address.
 func aligned(n int64) []byte { return make([]byte, n, (n+7)&^7) }
 
 // fromDisk reads the single entry from its cache file and reports whether it succeeded.

@@ -18,7 +18,7 @@ func (l *list[T]) push(k *link[T], of *T) {
 	k.prev.next, k.next.prev = k, k
 }
 
-// last returns nil for an empty list.
+// last returns the least recently used element, or nil if the list is empty.
 func (l *list[T]) last() *T {
 	if l.root.prev == nil {
 		return nil

@@ -4,7 +4,8 @@ package blockcache
 // process read cached pieces while the source is unavailable. A tail can therefore evict pieces,
 // but is removed only with its object. Tails use at most half of the disk tier.
 
-// tailOffset is the sentinel offset in the name of a tail file.
+// tailOffset is the sentinel offset in the name of a file that caches an object's footer (its
+// tail).
 const tailOffset = -1
 
 // Tail returns the bytes saved by StoreTail, possibly in an earlier process, or nil. The caller

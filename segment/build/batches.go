@@ -100,8 +100,8 @@ type accumulator struct {
 	// postponed is true once postponeDictionary has dropped dict, which it does at most once.
 	postponed bool
 
-	// last is the source dictionary of the previous batch of input rows. remap translates its ids
-	// to ids in dict.
+	// last is the source dictionary of the previous batch of input rows. remap translates ids in
+	// last to ids in dict.
 	last    *column.Vector
 	remap   []uint32
 	unknown int // number of unmapped ids in remap
@@ -132,7 +132,7 @@ func (a *accumulator) add(v *column.Vector) error {
 	if a.dict == nil {
 		d.n += v.N
 		if a.holdsDocuments() && v.N > 0 {
-			// Without a final row count, the capacity doubles.
+			// If the final row count is unknown, reserve space for twice the rows so far.
 			reserveData(d.values, int(v.Offsets[v.N]-v.Offsets[0]), d.n, cmp.Or(a.rows, 2*d.n))
 		}
 		return appendRows(d.values, v)
@@ -185,7 +185,7 @@ func (a *accumulator) textBytes() int {
 	return len(a.data.values.Data)
 }
 
-// addNulls notes the NULL rows of v, whose row 0 is row base of the column.
+// addNulls records the NULL rows of v. Row 0 of v is row base of the column.
 func (d *data) addNulls(v *column.Vector, base int) {
 	if !v.HasNulls() {
 		return

@@ -40,8 +40,8 @@ type Config struct {
 	// Yield, if set, is called between units of work, typically every few milliseconds, and may
 	// block to throttle the build.
 	Yield func()
-	// ColumnMemory, if set, receives the size of the column that FromColumns is reading, after each
-	// run. An error aborts the build.
+	// ColumnMemory, if set, is called after each batch that FromColumns reads, with the memory that
+	// the current column uses so far. An error aborts the build.
 	ColumnMemory func(bytes int64) error
 }
 
@@ -79,7 +79,7 @@ type source interface {
 	rows() int
 	// load reads the column of schema field f. It returns nil if the source lacks the column.
 	load(f *schema.Field) (*data, error)
-	// seqs returns the stored _seq of each row, nil if the source stores none.
+	// seqs returns the stored sequence number (_seq) of each row, or nil if the source stores none.
 	seqs() ([]int64, error)
 }
 
@@ -294,7 +294,8 @@ func (b *builder) place(e *encodedColumn) (format.Column, error) {
 	return c, nil
 }
 
-// seqColumn writes the _seq column if it cannot be derived from row positions.
+// seqColumn writes the hidden column of row sequence numbers (_seq), unless they can be derived
+// from row positions.
 func (b *builder) seqColumn() error {
 	seqs, err := b.src.seqs()
 	if err != nil {

@@ -139,8 +139,8 @@ func testRows(n int) []*column.Vector {
 	return cols
 }
 
-// TestSameRowsSameBytes builds one table from batches of different sizes and
-// from consuming segments with and without dictionaries.
+// TestSameRowsSameBytes checks that the same rows produce an identical file, whether they come from
+// batches of different sizes or from consuming segments with or without dictionaries.
 func TestSameRowsSameBytes(t *testing.T) {
 	const n = 3000
 	for _, sorted := range []string{"", "country", "code"} {

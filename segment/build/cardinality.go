@@ -10,9 +10,9 @@ import (
 // boundBitsPerValue sizes the bitmap of distinctLowerBound, which then undercounts by at most about 3%.
 const boundBitsPerValue = 16
 
-// distinctLowerBound returns lower bounds on the number of distinct values and, for strings, on their
-// total size. It hashes the values into a bitmap, which is much cheaper than building a dictionary, and
-// stops once the count exceeds limit. d must be in the values form.
+// distinctLowerBound returns lower bounds on the number of distinct values and, for strings, on
+// their total size. It hashes the values into a bitmap, which is much cheaper than building a
+// dictionary, and stops once the count exceeds limit. d must hold plain values, not dictionary ids.
 func (d *data) distinctLowerBound(p *plan, limit int) (count, bytes int) {
 	width := bits.Len(uint(limit * boundBitsPerValue))
 	v, nulls, seen := d.values, d.nullBits(), column.NewBitmap(1<<width)
@@ -38,11 +38,13 @@ func (d *data) distinctLowerBound(p *plan, limit int) (count, bytes int) {
 	return count, bytes
 }
 
-// probeValues is the cardinality from which an accumulator may postpone its dictionary.
+// probeValues is the dictionary size at which an accumulator starts to consider switching to plain
+// values (see postponeDictionary).
 const probeValues = 1 << 15
 
-// maxPostponedText limits the string data of a column whose dictionary is postponed. Later rows may
-// repeat long strings, which only a dictionary can hold.
+// maxPostponedText limits the bytes of strings that an accumulator buffers as plain values after
+// postponeDictionary. Later rows may repeat long strings, which would exceed the column size limit
+// without a dictionary.
 const maxPostponedText = 512 << 20
 
 // postponeDictionary switches to plain values if nearly all values so far are distinct. Such a
@@ -64,7 +66,8 @@ func (a *accumulator) postponeDictionary() {
 	d.materialise()
 }
 
-// resumeDictionary undoes postponeDictionary if the next run would exceed limit bytes of string data.
+// resumeDictionary switches from plain values back to dictionary ids (undoing postponeDictionary)
+// if adding the batch next would exceed limit bytes of string data.
 func (a *accumulator) resumeDictionary(next *column.Encoded, limit int) {
 	if !a.postponed || a.dict != nil || next.Values.Kind() != schema.KindBytes || a.textBytes()+plainTextBytes(next) <= limit {
 		return
@@ -74,7 +77,7 @@ func (a *accumulator) resumeDictionary(next *column.Encoded, limit int) {
 	d.ids, d.values = a.dict.encode(d.values, d.nullBits(), 0, make([]uint32, 0, a.rows)), nil
 }
 
-// plainTextBytes returns the size of a run of strings after decoding.
+// plainTextBytes returns the total size of the strings in e after dictionary decoding.
 func plainTextBytes(e *column.Encoded) (size int) {
 	if e.IDs == nil {
 		v := e.Values.Flatten()

@@ -13,8 +13,9 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// TestPostponedDictionary compares a build from columns, which postpones these dictionaries, with a
-// Builder, which does not. The cardinalities are around the dictionary limit.
+// TestPostponedDictionary checks that FromColumns and FromBatches write identical files, although
+// only FromColumns delays building the dictionary of a mostly distinct column. The cardinalities
+// are close to the limit for dictionary encoding.
 func TestPostponedDictionary(t *testing.T) {
 	const rows = 5 * probeValues
 	for _, typ := range []schema.Type{schema.Int64, schema.Text} {
@@ -22,7 +23,7 @@ func TestPostponedDictionary(t *testing.T) {
 			v := column.New(typ, rows)
 			for i := range rows {
 				x := i % values
-				text := strconv.Itoa(x/3) + strings.Repeat("\x00", x%3*2) // around the length limit of textKey
+				text := strconv.Itoa(x/3) + strings.Repeat("\x00", x%3*2) // lengths around the 7 bytes that textKey stores inline
 				v.Append(column.Value{I: int64(spreadHash(uint64(x))), B: []byte(text), Null: i%1001 == 0})
 			}
 			s := &schema.Schema{Name: "t", Version: 1, Fields: []schema.Field{{ID: 1, Name: "a", Type: typ}}}

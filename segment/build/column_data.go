@@ -29,7 +29,7 @@ type data struct {
 	runs         *encoding.RunLengths[uint32] // RLE of ids, valid if runsComputed; nil if there are too many runs
 	runsComputed bool
 
-	values *column.Vector // n rows; its own Nulls are not used
+	values *column.Vector // one value per row; NULLs are tracked in nulls, not in values.Nulls
 	// manyValues is true if the cardinality is already known to exceed the dictionary limit.
 	manyValues bool
 

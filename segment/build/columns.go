@@ -19,9 +19,9 @@ import (
 type Columns interface {
 	// Rows returns the number of rows.
 	Rows() int
-	// Read calls f with consecutive runs of schema field i, Rows rows in total. It may be called
-	// more than once for a column. A run is valid until f returns, and its dictionary until Read
-	// returns.
+	// Read passes the values of schema field i to f in consecutive batches, Rows rows in total. It
+	// may be called more than once for a column. A batch is valid until f returns, and its
+	// dictionary until Read returns.
 	Read(ctx context.Context, i int, f func(*column.Encoded) error) error
 }
 
@@ -102,7 +102,7 @@ const (
 	newID     = math.MaxUint32 - 1
 )
 
-// addRun adds a run of rows.
+// addRun appends a batch of rows, which may be dictionary-encoded.
 func (a *accumulator) addRun(e *column.Encoded) error {
 	t := a.plan.field.Type
 	if e.Values.Kind() != t.Kind() {
@@ -125,7 +125,7 @@ func (a *accumulator) addRun(e *column.Encoded) error {
 	return a.enforceLimits()
 }
 
-// addIDs appends a dictionary-encoded run, translating its ids to the accumulator's dictionary.
+// addIDs appends a dictionary-encoded batch, translating its ids to the accumulator's dictionary.
 // Each distinct value is looked up only once.
 func (a *accumulator) addIDs(e *column.Encoded) {
 	if a.last != e.Values {
@@ -141,7 +141,7 @@ func (a *accumulator) addIDs(e *column.Encoded) {
 	a.translate(a.data.ids[at:], e)
 }
 
-// translate fills dst with the column's ids of the rows of e.
+// translate sets dst[i] to the id that row i of e has in the accumulator's dictionary.
 func (a *accumulator) translate(dst []uint32, e *column.Encoded) {
 	if a.unknown > 0 {
 		a.mapNewIDs(e)
@@ -195,8 +195,8 @@ func (d *data) addNullBits(nulls column.Bitmap, n int) {
 	}
 }
 
-// appendByID appends the rows of a run with a dictionary to dst, NULL rows as
-// zero or empty.
+// appendByID decodes a dictionary-encoded batch and appends its values to dst. NULL rows become
+// zero or empty values.
 func appendByID(dst *column.Vector, e *column.Encoded) error {
 	src := e.Values
 	if e.Nulls.Any() && src.Kind() != schema.KindBytes {

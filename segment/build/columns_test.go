@@ -26,8 +26,9 @@ func (v vectors) Read(_ context.Context, i int, f func(*column.Encoded) error) e
 	return nil
 }
 
-// TestColumnsEqualBatches uses cardinalities above, at and below the dictionary limit. The batch
-// builder does not know the row count in advance but must produce the same bytes.
+// TestColumnsEqualBatches checks that FromColumns and FromBatches write identical files, although
+// only FromColumns knows the row count in advance. It uses cardinalities above, at and below the
+// limit for dictionary encoding.
 func TestColumnsEqualBatches(t *testing.T) {
 	const rows = 6000
 	times := make([]int64, rows)

@@ -8,7 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment/format"
 )
 
-// maxBases limits the base columns whose ids stay in memory, at four bytes per row each.
+// maxBases limits the columns whose dictionary ids stay in memory, at four bytes per row each, so
+// that later columns can be encoded as a function of them.
 const maxBases = 4
 
 // bases holds the written columns on which later columns may be functionally dependent.
@@ -20,17 +21,18 @@ type baseColumn struct {
 	card int
 }
 
-// add retains a column as a candidate base. Low-cardinality columns are unlikely to be keys and are
-// skipped.
+// add retains a column as a candidate from which later columns may be derived. Low-cardinality
+// columns are skipped, because they are unlikely to determine another column.
 func (b *bases) add(id uint32, d *data) {
 	if b != nil && len(b.columns) < maxBases && d.nulls == nil && d.dict.N > smallCardinality && d.dict.N <= d.n/4 {
 		b.columns = append(b.columns, baseColumn{id, d.ids, d.dict.N})
 	}
 }
 
-// find returns a base column that functionally determines d, and the id lookup table. A lookup
-// costs a scan about 1 ns per row, so columns with one-byte ids are not derived, and the base may
-// have at most twice the cardinality of d.
+// find returns an earlier column that functionally determines d, and a table that maps that
+// column's dictionary ids to the ids of d. The lookup slows scans by about 1 ns per row, so it must
+// save enough space: d must need more than one byte per id, and the earlier column may have at most
+// twice the cardinality of d.
 func (b *bases) find(d *data) (*baseColumn, []uint32) {
 	if b == nil || d.nulls != nil || d.dict.N <= smallCardinality {
 		return nil, nil
@@ -61,13 +63,13 @@ func dependencyTable(c *baseColumn, ids []uint32) []uint32 {
 		}
 	}
 	for i := range table {
-		table[i]-- // every id of a dictionary occurs
+		table[i]-- // no entry is still 0, because every dictionary id occurs in some row
 	}
 	return table
 }
 
-// derived encodes the ids as a lookup table over a base column and reports whether a base was
-// found.
+// derived tries to store the dictionary ids of d as a lookup table indexed by the ids of an earlier
+// column. It reports whether it found such a column.
 func (e *encodedColumn) derived(d *data, p *plan) bool {
 	base, table := p.bases.find(d)
 	if base == nil {

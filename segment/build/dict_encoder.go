@@ -65,7 +65,8 @@ func (e *dictEncoder) encode(part vector, nulls column.Bitmap, base int, ids []u
 // hashedText is set in the keys of strings that are too long to be their own key.
 const hashedText = 1 << 63
 
-// textKey returns the bytes and length of a string of up to seven bytes, or else a hash.
+// textKey returns the hash table key of a string. A string of up to seven bytes is packed into the
+// key together with its length. A longer string is hashed.
 func textKey(v vector, row int) uint64 {
 	from, to := v.Offsets[row], v.Offsets[row+1]
 	n := uint64(to - from)
@@ -75,8 +76,8 @@ func textKey(v vector, row int) uint64 {
 	return prefixKey(v.Data[from:])>>(64-8*n)<<3 | n
 }
 
-// hashKeys fills keys with a number for each row from row from on: the value
-// itself for kinds of up to 64 bits, a hash for others.
+// hashKeys computes the hash table keys of len(keys) rows, starting at row from. The key is the
+// value itself for kinds of up to 64 bits, and otherwise a hash.
 func hashKeys(v vector, from int, keys []uint64) {
 	const sign = 1 << 63
 	n := len(keys)
@@ -164,7 +165,8 @@ func (e *dictEncoder) prefetch(keys []uint64) {
 	}
 }
 
-// id returns the id of row i of part, whose key is given.
+// id returns the dictionary id of row i of part, adding the value if it is new. key is the row's
+// key from hashKeys.
 func (e *dictEncoder) id(part vector, i int, key uint64) uint32 {
 	mask := uint64(len(e.slots) - 1)
 	for at := spreadHash(key) & mask; ; at = (at + 1) & mask {

@@ -112,8 +112,9 @@ func useDictionary(d *data, p *plan) (bool, error) {
 		return true, nil
 	}
 	if !d.sortDictionary() {
-		// A dictionary would merge distinct values, so ignore the config. The segment then lacks
-		// the indexes that need a dictionary, and queries scan the column instead.
+		// A dictionary would merge values that compare equal but print differently, such as 2.5 and
+		// 2.50, so store plain values even if the config asks for a dictionary. The segment then
+		// lacks the indexes that need a dictionary, and queries scan the column instead.
 		d.materialise()
 		return false, nil
 	}
@@ -255,8 +256,8 @@ func (e *encodedColumn) dictionary(d *data, p *plan) error {
 	return nil
 }
 
-// values writes the dictionary. Dictionaries of list elements are never packed, because list
-// predicates read them in full.
+// values writes the dictionary, compressed if possible. Dictionaries of list elements are never
+// compressed, because list predicates read them in full.
 func (e *encodedColumn) values(d *data, p *plan) error {
 	if p.packTexts {
 		packed, err := index.PackDictionary(d.dict)
@@ -348,7 +349,7 @@ func fillNulls[T encoding.Number](v []T, nulls column.Bitmap) []T {
 	out := slices.Clone(v)
 	first := 0
 	for nulls.Get(first) {
-		first++ // not all rows are NULL
+		first++ // terminates, because at least one row is not NULL
 	}
 	prev := v[first]
 	for i := range out {
@@ -452,7 +453,8 @@ func extremes(n int, nulls column.Bitmap, less func(a, b int) bool) (lo, hi int)
 	return lo, hi
 }
 
-// numberExtremes is extremes for integers and floats. NaN is the largest value.
+// numberExtremes returns the first rows with the smallest and the largest number, or -1 if all rows
+// are NULL. NaN is the largest value.
 func numberExtremes[T encoding.Number](v []T, nulls column.Bitmap) (lo, hi int) {
 	lo, hi = -1, -1
 	var least, most T

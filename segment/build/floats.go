@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment/index"
 )
 
-// encodeALP returns the ALP encoding of v, or nil if it saves less than 25% or compression is
-// disabled.
+// encodeALP encodes v with ALP (adaptive lossless floating-point compression). It returns nil if
+// that saves less than 25% or compression is disabled.
 func encodeALP[T encoding.Float](v []T, d *data, p *plan) []byte {
 	if p.hasCodec && p.codec == encoding.CodecNone {
 		return nil

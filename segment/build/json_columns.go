@@ -16,8 +16,8 @@ import (
 // minShreddedRows is the number of documents below which sub-columns would be mostly metadata.
 const minShreddedRows = 32
 
-// shreds reports whether a column should get sub-columns. A config that needs a dictionary
-// of whole documents, or the PASS_THROUGH codec, keeps the documents as text.
+// shreds reports whether a JSON column should be split into one sub-column per path. It is not
+// split if the config requires a dictionary of whole documents or the PASS_THROUGH codec.
 func (b *builder) shreds(d *data, p *plan) bool {
 	return shred.Supports(d.typ) && b.cfg.supports(segment.FormatShredded) && d.n-d.nullCount() >= minShreddedRows &&
 		!p.dict && !p.sorted && p.codec != encoding.CodecNone && !d.needsDictionary()
@@ -102,9 +102,10 @@ func subColumnPlan(sub *shred.SubColumn, parent *plan) *plan {
 	}
 }
 
-// nearlyUnique estimates whether 90% of many strings are distinct. Documents are full of identifiers
-// and free text, whose dictionaries would dominate the build time. Sampling by hash includes all
-// occurrences of a sampled value.
+// nearlyUnique estimates whether at least 90% of the strings in v are distinct. It returns false
+// for small inputs. JSON documents often contain identifiers and free text, and building
+// dictionaries for them would dominate the build time. It samples by hash, so that the sample
+// includes all occurrences of a sampled value.
 func nearlyUnique(v *column.Vector) bool {
 	const samples = 2048
 	if v.N < samples {
@@ -119,7 +120,7 @@ func nearlyUnique(v *column.Vector) bool {
 	return len(seen) >= samples*9/10
 }
 
-// spread returns a sub-column with n rows, NULL where it has no value.
+// spread expands a sparse sub-column to n rows, with NULL in the rows that have no value.
 func spread(sub *shred.SubColumn, n int) *data {
 	src := sub.Values
 	if src.N == n {

@@ -7,7 +7,7 @@ import (
 
 // skipDictionary detects long, mostly distinct strings whose dictionary preferDictionary would
 // reject. Building that dictionary would take several times the column's memory and dominate the
-// build time. d must be in the values form.
+// build time. d must hold plain values, not dictionary ids.
 func (d *data) skipDictionary(p *plan) (bool, error) {
 	if p.dict || d.typ.Kind() != schema.KindBytes || len(d.values.Data) <= shortText*d.n {
 		return false, nil

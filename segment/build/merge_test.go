@@ -25,7 +25,7 @@ func mergeTable(sorted string) *schema.Table {
 	}}, Config: &schema.TableConfig{TimeColumn: "at", Indexing: schema.IndexingConfig{SortedColumn: sorted}}}
 }
 
-// mergeRows makes rows of which some cells are NULL.
+// mergeRows returns n random rows that include some NULLs.
 func mergeRows(def *schema.Table, rng *rand.Rand, n, values int) *column.Batch {
 	b := &column.Batch{N: n}
 	for i := range def.Schema.Fields {
@@ -155,7 +155,7 @@ func TestMergeEqualsBuildingAtOnce(t *testing.T) {
 	}
 }
 
-// Rolled-up rows agree in all dimensions, and their metrics add up.
+// A rollup combines the rows that are equal in all dimensions and sums their metrics.
 func TestRollUp(t *testing.T) {
 	def := mergeTable("")
 	for seed := range uint64(20) {

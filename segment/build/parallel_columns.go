@@ -74,7 +74,8 @@ func (p *plan) canEncodeInBackground() bool {
 	return len(p.granularities) == 0 && p.vector == nil && id != schema.TypeJSON && id != schema.TypeJSONB
 }
 
-// startColumn encodes a column in the background, without regard to the columns before it.
+// startColumn encodes a column in the background. It does not try to derive the column from earlier
+// columns; finishColumn does that.
 func (b *builder) startColumn(ctx context.Context, running *sync.WaitGroup, p *plan) *pendingColumn {
 	c := &pendingColumn{done: make(chan error, 1)}
 	work := func() (err error) {
@@ -83,7 +84,7 @@ func (b *builder) startColumn(ctx context.Context, running *sync.WaitGroup, p *p
 		}
 		b.arrange(p, c.d)
 		c.e, err = encode(c.d, p)
-		c.d.values, c.d.chunksOf = nil, nil // free the plain values while the column waits
+		c.d.values, c.d.chunksOf = nil, nil // free the plain values while the column waits to be written
 		return err
 	}
 	safego.Go(running, func() error {

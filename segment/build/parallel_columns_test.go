@@ -11,8 +11,9 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// TestParallelBuildIsIdentical mixes related and unrelated columns, because derived encoding depends on
-// the order of the columns.
+// TestParallelBuildIsIdentical checks that parallel and sequential builds write the same file. It
+// includes functionally dependent columns, whose encoding depends on the columns written before
+// them.
 func TestParallelBuildIsIdentical(t *testing.T) {
 	const rows = 4000
 	rng, derived := rand.New(rand.NewPCG(1, 2)), 0

@@ -32,9 +32,9 @@ type plan struct {
 	codec         encoding.Codec
 	hasCodec      bool
 	elements      elementPlan // list columns only
-	bases         *bases      // candidates for derived encoding; may be nil
-	packTexts     bool        // allow a packed string dictionary
-	loaded        *data       // the column, if sortRows kept it
+	bases         *bases      // earlier columns from which this column's ids may be derived; may be nil
+	packTexts     bool        // allow a compressed string dictionary
+	loaded        *data       // the column's data, if sortRows has already loaded it
 }
 
 // CheckConfig validates the schema and indexing config of t for a build and returns all errors

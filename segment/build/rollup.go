@@ -31,8 +31,8 @@ type Rollup struct {
 	Round map[string]int64
 }
 
-// MergeRolledUp is Merge with rows rolled up. The rows have no sequence numbers any
-// more.
+// MergeRolledUp is like Merge, but aggregates rows as specified by how. The output rows have no
+// sequence numbers.
 func MergeRolledUp(ctx context.Context, fsys vfs.FS, path string, pieces []MergeInput, cfg Config, how Rollup) (Result, error) {
 	all, err := newMergeSource(pieces, cfg)
 	if err != nil {

@@ -42,7 +42,7 @@ func (r *rollupSource) bound(d *data, limit float64) {
 	type part struct {
 		sum    float64
 		number uint32
-		scale  uint8 // maximum scale, which is the scale of the sum
+		scale  uint8 // largest decimal scale so far, which the sum will have
 	}
 	parts, keys := make([]part, len(r.first)), make([]uint32, d.n)
 	nulls, parted := d.nullBits(), false

@@ -10,7 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// TestRollupKeepsDistinctDimensions rolls up two segments that each hold every value once.
+// TestRollupKeepsDistinctDimensions checks that a rollup combines equal dimension values but never
+// distinct ones. Each of the two input segments holds every value once.
 func TestRollupKeepsDistinctDimensions(t *testing.T) {
 	f := func(typ schema.Type, round int64, values ...column.Value) {
 		t.Helper()

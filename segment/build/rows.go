@@ -38,7 +38,8 @@ func withCapacity[T any](s []T, n int) []T {
 // maxReservedText limits the string data that reserveRows allocates from an estimate.
 const maxReservedText = 512 << 20
 
-// reserveRows prepares v for a run of next rows, given that v will have total rows in the end.
+// reserveRows preallocates v for its final size of total rows. next is the number of rows about to
+// be appended.
 func reserveRows(v *column.Vector, next, total int) {
 	switch v.Kind() {
 	case schema.KindInt32:
@@ -89,7 +90,7 @@ func gatherRows(v *column.Vector, order []uint32) *column.Vector {
 	return out
 }
 
-// gatherBytes is gatherRows for strings.
+// gatherBytes sets out to the strings of v at rows order[0], order[1], and so on.
 func gatherBytes(out, v *column.Vector, order []uint32) {
 	size := uint32(0)
 	out.Offsets = make([]uint32, len(order)+1)
@@ -114,9 +115,9 @@ func appendElems(dst, src *column.Vector, lo, hi int) {
 	}
 }
 
-// appendRows appends the rows of src (not Const) to dst, with NULL rows empty.
-// dst's Nulls are left alone. It fails when bytes or elements outgrow the
-// 32-bit offsets of a vector.
+// appendRows appends the rows of src, which must not be a constant vector, to dst. NULL strings and
+// lists are appended as empty values, and dst.Nulls is not updated. It fails if the data would
+// overflow the 32-bit offsets of a vector.
 func appendRows(dst, src *column.Vector) error {
 	n := src.N
 	switch src.Kind() {

@@ -46,7 +46,8 @@ func (b *builder) sortRows() error {
 	return nil
 }
 
-// ascending detects plain 64-bit integers, such as timestamps, that are already in order.
+// ascending reports whether d holds plain, non-NULL 64-bit integers, such as timestamps, that are
+// already sorted.
 func (d *data) ascending() bool {
 	return d.nulls == nil && d.dict == nil && d.typ.Kind() == schema.KindInt64 && slices.IsSorted(d.values.Int64s[:d.n])
 }
@@ -79,12 +80,14 @@ func sortedBy(rows, ranks []uint32, groups int) []uint32 {
 // coarsen merges the ranks of dates or timestamps that truncate to the same unit.
 func (d *data) coarsen(ranks []uint32, groups int, unit schema.Granularity) {
 	const none = math.MaxUint32
-	to := slices.Repeat([]uint32{none}, groups) // first a representative row of each rank, then the new rank
+	// to first maps each rank to a row with that rank. The second loop overwrites each entry with
+	// the new rank.
+	to := slices.Repeat([]uint32{none}, groups)
 	for row, k := range ranks {
 		to[k] = uint32(row)
 	}
 	next, begins := uint32(0), int64(0)
-	for k, row := range to[:groups-1] { // the last rank is that of NULL
+	for k, row := range to[:groups-1] { // skip the last rank, which is reserved for NULL
 		if row == none {
 			continue
 		}
@@ -118,8 +121,8 @@ func (d *data) micros(row uint32) int64 {
 	}
 }
 
-// rankRows returns for each row the rank of its value among the distinct
-// values, NULLs having the last, and the number of ranks.
+// rankRows returns the dense rank of each row's value, and the number of ranks. The last rank is
+// reserved for NULL.
 func (d *data) rankRows() (ranks []uint32, groups int) {
 	if d.dict != nil && d.sortDictionary() {
 		ranks = slices.Clone(d.ids)

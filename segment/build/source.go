@@ -114,9 +114,9 @@ func reserveData(v *column.Vector, extra, rowsRead, totalRows int) {
 	}
 }
 
-// usedValues returns the values that occur in ids, in their order, and
-// renumbers ids accordingly. A consuming segment's dictionary may hold values
-// of rows that are not in the view.
+// usedValues returns the dictionary values that ids references, in dictionary order, and renumbers
+// ids to match. The dictionary of a consuming segment can contain values that were ingested after
+// the snapshot being built.
 func usedValues(values *column.Vector, ids []uint32, nulls column.Bitmap) *column.Vector {
 	used := column.NewBitmap(values.N)
 	for i, id := range ids {

@@ -28,9 +28,9 @@ type treeDimension struct {
 type starTrees struct {
 	configs  []schema.StarTreeConfig
 	auto     bool
-	wanted   map[uint32]bool // ids of the columns to keep
+	wanted   map[uint32]bool // column ids of the configured dimensions
 	retained map[uint32]*treeDimension
-	raw      map[uint32]bool // dimensions whose values allow no dictionary: see sortDictionary
+	raw      map[uint32]bool // dimensions that could not be dictionary-encoded (see sortDictionary)
 }
 
 // starTreePlan returns a collector for the table's configured star-trees, or nil if it has none.
@@ -69,7 +69,7 @@ func dimensionID(s *schema.Schema, name string) (uint32, bool) {
 	return segment.TruncatedColumnID(s.Fields[i].ID, g)
 }
 
-// forceDictionary reports whether a column needs a dictionary for a tree.
+// forceDictionary reports whether a column is a star-tree dimension, which requires a dictionary.
 func forceDictionary(ix *schema.IndexingConfig, name string) bool {
 	return slices.ContainsFunc(ix.StarTrees, func(t schema.StarTreeConfig) bool { return slices.Contains(t.Dimensions, name) })
 }
@@ -148,8 +148,8 @@ func (b *builder) starTrees() error {
 	return nil
 }
 
-// starTree builds one tree, nil when the segment's dimensions have too many
-// values for it or one of them has no dictionary.
+// starTree builds one star-tree. It returns nil if the dimensions have too many distinct values or
+// if a dimension has no dictionary.
 func (b *builder) starTree(c *schema.StarTreeConfig) (*format.StarTree, error) {
 	var dims []startree.Dimension
 	var kept []*treeDimension
@@ -188,7 +188,7 @@ func (b *builder) starTree(c *schema.StarTreeConfig) (*format.StarTree, error) {
 	return t, b.treeMetrics(t, shape, c)
 }
 
-// treeDimension writes the ids of one dimension of the records.
+// treeDimension writes the column that holds dimension i's dictionary id for each star-tree record.
 func (b *builder) treeDimension(shape *startree.Shape, i int, k *treeDimension) (format.Column, error) {
 	ids, nulls := shape.IDs(i)
 	e := &encodedColumn{entry: format.Column{Meta: &segment.ColumnMeta{
@@ -250,8 +250,9 @@ func sortedKeys(m map[string]segment.StarTreeMetric) []string {
 	return out
 }
 
-// foldMetric computes the states of a metric. It returns nil if evaluation fails, for example on
-// overflow. Queries then scan the rows and fail only if they select the offending row.
+// foldMetric computes the partial aggregation state of a metric for each star-tree record. It
+// returns nil if evaluation fails, for example on overflow. Queries then scan the rows and fail
+// only if they select the offending row.
 func (b *builder) foldMetric(shape *startree.Shape, m segment.StarTreeMetric) ([]*column.Vector, error) {
 	var cols []*column.Vector
 	for _, id := range m.Columns() {

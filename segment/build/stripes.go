@@ -6,8 +6,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment/format"
 )
 
-// addStripes records the stripe directory of a large forward buffer, so that remote readers can
-// fetch it in parts.
+// addStripes divides a large forward index into checksummed byte ranges (stripes) and records their
+// boundaries, so that remote readers can fetch only the rows they need.
 func addStripes(c *format.Column, e *encodedColumn, rows int) {
 	for i, p := range e.buffers {
 		if p.role != format.RoleForward || len(p.bytes) <= format.StripeBytes {

@@ -24,7 +24,7 @@ func (b *builder) timestampIndex(d *data, p *plan) error {
 	return nil
 }
 
-// truncate returns the times of d truncated to a granularity. d stays as it is.
+// truncate returns a copy of d with its times truncated to granularity g.
 func (d *data) truncate(g schema.Granularity) *data {
 	out := *d
 	out.manyValues = false

@@ -36,7 +36,8 @@ const (
 	alpHead       = 64
 	// maxExponent is the largest power of ten that is used.
 	maxExponent = 18
-	// maxScaled bounds the integers, which float64 holds exactly.
+	// maxScaled limits the magnitude of the encoded integers, so that a float64 represents them
+	// exactly.
 	maxScaled = 1 << 52
 )
 
@@ -48,13 +49,14 @@ var inverses = [maxExponent + 1]float64{
 	1e0, 1e-1, 1e-2, 1e-3, 1e-4, 1e-5, 1e-6, 1e-7, 1e-8, 1e-9, 1e-10, 1e-11, 1e-12, 1e-13, 1e-14, 1e-15, 1e-16, 1e-17, 1e-18,
 }
 
-// unscale decodes an integer. It is monotonically non-decreasing in d.
+// unscale converts the ALP-encoded integer d back to a float. It is monotonically non-decreasing in
+// d.
 func unscale[T Float](d int64, e, f uint8) T { return T(float64(d) * powers[f] * inverses[e]) }
 
 // ALP reads floats that are stored as scaled integers.
 type ALP[T Float] struct {
 	entries   []alpEntry
-	values    []T      // the exceptions
+	values    []T      // exceptions: floats that cannot be stored as scaled integers
 	positions []uint16 // position of each exception in its block
 	ints      *FOR[int64]
 }
@@ -112,7 +114,8 @@ func (a *ALP[T]) valid() bool {
 	return next == len(a.positions)
 }
 
-// exceptions returns the exceptions of a block.
+// exceptions returns the positions and values of the floats in a block that are stored verbatim
+// instead of as scaled integers.
 func (a *ALP[T]) exceptions(e *alpEntry) ([]uint16, []T) {
 	return a.positions[e.First:][:e.N], a.values[e.First:][:e.N]
 }
@@ -181,7 +184,7 @@ func (a *ALP[T]) patch(e *alpEntry, docs []uint32, dst []T) {
 	}
 }
 
-// unscaleAll sets dst to the values of the integers src.
+// unscaleAll decodes the scaled integers in src to floats in dst, using the exponents of block e.
 func unscaleAll[T Float](dst []T, src []int64, e *alpEntry) {
 	up, down := powers[e.F], inverses[e.E]
 	i := 0
@@ -194,8 +197,8 @@ func unscaleAll[T Float](dst []T, src []int64, e *alpEntry) {
 	}
 }
 
-// Match implements Fixed. The bounds are turned into integers once for each
-// pair of exponents, so that the packed integers are compared.
+// Match implements Fixed. It converts lo and hi to scaled integers whenever the exponents change,
+// and compares the packed integers without decoding them to floats.
 func (a *ALP[T]) Match(from uint32, n int, lo, hi T, dst column.Bitmap) {
 	s := getScratch()
 	defer putScratch(s)
@@ -227,7 +230,8 @@ type alpBounds struct {
 	lo, hi int64
 }
 
-// boundsOf returns the integers whose values lie in [lo, hi].
+// boundsOf returns the range of scaled integers that decode to floats in [lo, hi] with exponents e
+// and f.
 func boundsOf[T Float](lo, hi T, e, f uint8) alpBounds {
 	b := alpBounds{known: true, e: e, f: f, lo: 1, hi: 0}
 	if lo != lo {

@@ -60,8 +60,8 @@ func sampleEvenly[T Float](v []T, n int) []T {
 	return out
 }
 
-// chooseExponents returns the best exponent pairs for a column. It costs the sample in small
-// groups, because values may drift across the column.
+// chooseExponents returns the exponent pairs that encode a sample of the column most compactly. It
+// estimates the size for small groups of values, because their range may drift across the column.
 func chooseExponents[T Float](v []T) []exponents {
 	type choice struct {
 		exponents

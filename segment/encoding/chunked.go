@@ -85,7 +85,7 @@ func (c *Chunked) checkEntry(i int) bool {
 		e.Offset <= size && uint64(e.Bytes) <= size-e.Offset && e.Codec <= uint8(CodecZSTD)
 }
 
-// end returns the document that follows chunk i.
+// end returns one past the last document id in chunk i.
 func (c *Chunked) end(i int) int {
 	if i+1 < len(c.entries) {
 		return int(c.entries[i+1].First)
@@ -143,7 +143,7 @@ func readLength(raw []byte, i int, width uint8) uint32 {
 
 var chunkPool = sync.Pool{New: func() any { return new(chunk) }}
 
-// Read appends the values of n documents from from on to dst.
+// Read appends the values of documents [from, from+n) to dst.
 func (c *Chunked) Read(from uint32, n int, dst *column.Vector) error {
 	if n == 0 {
 		return nil
@@ -220,7 +220,9 @@ func (c *Chunked) gatherCached(i int, docs []uint32, dst *column.Vector) error {
 	return err
 }
 
-// gatherUncached computes only the offsets of docs, because most rows of a sparse column are empty.
+// gatherUncached decompresses chunk i into scratch and appends the values of docs to dst. Unlike
+// decode, it builds no offset table for the whole chunk, which would be wasteful for a column whose
+// rows are mostly empty.
 func (c *Chunked) gatherUncached(i int, docs []uint32, scratch *chunk, dst *column.Vector) error {
 	e := &c.entries[i]
 	raw, err := Codec(e.Codec).decompress(scratch.data[:0], c.body[e.Offset:e.Offset+uint64(e.Bytes)], int(e.Raw))
@@ -255,7 +257,9 @@ func sumLengths(raw []byte, from, to int, width uint8) (sum uint64) {
 		if to-from < 8 {
 			w &= 1<<(8*uint(to-from)) - 1
 		}
-		sum += (w&evenBytes + w>>8&evenBytes) * lanes >> 48 // the top lane receives the sum of all four
+		// Add the eight bytes pairwise into four 16-bit lanes. The multiplication then sums the
+		// lanes into the top 16 bits.
+		sum += (w&evenBytes + w>>8&evenBytes) * lanes >> 48
 	}
 	for ; from < to; from++ {
 		sum += uint64(readLength(raw, from, width))
@@ -308,8 +312,8 @@ func AppendChunked(dst []byte, v *column.Vector, codec Codec) ([]byte, error) {
 	return AppendChunkedYielding(dst, v, codec, 0, func() {})
 }
 
-// AppendChunkedYielding is AppendChunked that calls yield after every few megabytes. target is
-// the uncompressed size of a chunk in bytes, or 0 for the default.
+// AppendChunkedYielding is like AppendChunked, but calls yield after every 64 chunks. target is the
+// uncompressed size of a chunk in bytes, or 0 for the default.
 func AppendChunkedYielding(dst []byte, v *column.Vector, codec Codec, target int, yield func()) ([]byte, error) {
 	var entries []chunkEntry
 	var raw, body []byte
@@ -378,7 +382,7 @@ func appendChunk(dst []byte, v *column.Vector, from, to int, width uint8) []byte
 	return append(dst, v.Data[start:end]...)
 }
 
-// appendLength appends a length for readLength.
+// appendLength appends n as a little-endian integer of width bytes.
 func appendLength(dst []byte, n uint32, width uint8) []byte {
 	switch width {
 	case 1:

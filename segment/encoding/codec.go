@@ -34,9 +34,9 @@ func (c Codec) String() string {
 	return fmt.Sprintf("codec(%d)", uint8(c))
 }
 
-// ParseCodec returns the codec for a name as in Pinot's compressionCodec. The
-// fast family (LZ4, LZ4_LENGTH_PREFIXED, SNAPPY) becomes LZ4, the dense one
-// (ZSTANDARD, ZSTD, GZIP) ZSTD, PASS_THROUGH and NONE no compression.
+// ParseCodec returns the codec for one of Pinot's compressionCodec names. LZ4, LZ4_LENGTH_PREFIXED
+// and SNAPPY select LZ4. ZSTANDARD, ZSTD and GZIP select Zstandard. PASS_THROUGH and NONE disable
+// compression.
 func ParseCodec(name string) (Codec, error) {
 	switch strings.ToUpper(name) {
 	case "PASS_THROUGH", "NONE":
@@ -85,8 +85,8 @@ func (c Codec) compress(dst, src []byte) ([]byte, Codec, error) {
 	return dst, c, nil
 }
 
-// decompress appends the raw bytes of src, of which there must be exactly
-// size, to dst.
+// decompress appends the decompressed src to dst. It reports corruption unless the result has
+// exactly size bytes.
 func (c Codec) decompress(dst, src []byte, size int) ([]byte, error) {
 	at := len(dst)
 	switch c {

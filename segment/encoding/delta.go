@@ -20,10 +20,9 @@ type deltaHeader struct {
 
 const deltaHeaderBytes = int(unsafe.Sizeof(deltaHeader{}))
 
-// Delta reads integers as differences between neighbours, which suits values
-// that mostly ascend, such as _seq of reordered rows. Reading one value costs
-// unpacking its block. Its buffer is laid out like that of FOR, with 24-byte
-// headers.
+// Delta reads delta-encoded integers, an encoding that suits mostly ascending values such as row
+// sequence numbers. Reading a single value decodes its whole block. The buffer has the same layout
+// as for FOR, but with 24-byte headers.
 type Delta[T Integer] struct {
 	headers []deltaHeader
 	words   []uint64
@@ -53,7 +52,7 @@ func NewDelta[T Integer](buf []byte, n int) (*Delta[T], error) {
 	return d, nil
 }
 
-// decode leaves the values of block b, as two's complement, in s.u64.
+// decode decodes block b into s.u64, as two's complement values.
 func (d *Delta[T]) decode(b int, s *scratch) {
 	h := &d.headers[b]
 	at, w := uint64(h.Offset)*8, uint(h.Width)
@@ -153,7 +152,7 @@ func SizeDelta[T Integer](v []T) int {
 	return size
 }
 
-// AppendDelta appends v as differences.
+// AppendDelta appends the delta encoding of v to dst.
 func AppendDelta[T Integer](dst []byte, v []T) []byte {
 	headers := make([]deltaHeader, blocks(len(v)))
 	var words []uint64

@@ -21,7 +21,8 @@ const derivedHead = 64
 // tableEntry is an element type of the lookup table of a derived column.
 type tableEntry interface{ uint8 | uint16 | uint32 }
 
-// DerivedIDs reads ids through the ids of another column.
+// DerivedIDs computes a column's dictionary ids by looking up the ids of another column, the base,
+// in a table.
 type DerivedIDs[T tableEntry] struct {
 	base  IDs
 	table []T
@@ -29,7 +30,7 @@ type DerivedIDs[T tableEntry] struct {
 
 var _ IDs = (*DerivedIDs[uint8])(nil)
 
-// DerivedBase returns the column id of the base.
+// DerivedBase returns the id of the column from which the column encoded in buf is derived.
 func DerivedBase(buf []byte) (uint32, error) {
 	if len(buf) < derivedHead {
 		return 0, segment.Corruptf("the dictionary id mapping is truncated to %d bytes", len(buf))
@@ -57,8 +58,8 @@ func NewDerived(buf []byte, base IDs, baseCard, card int) (IDs, error) {
 	return nil, segment.Corruptf("invalid entry size of %d bytes in a dictionary id mapping", width)
 }
 
-// Rebased binds a reader that NewDerived returned for a nil base to base. The lookup table is
-// shared and not revalidated.
+// Rebased returns a copy of derived that reads its input ids from base. derived must have been
+// created by NewDerived with a nil base. The lookup table is shared and not revalidated.
 func Rebased(derived, base IDs) IDs {
 	if derived == nil {
 		return base
@@ -120,8 +121,8 @@ func (d *DerivedIDs[T]) Match(from uint32, n int, set segment.IDSet, dst column.
 	}
 }
 
-// AppendDerived appends a table from the ids of a base column to those below
-// card.
+// AppendDerived appends a lookup table that maps each dictionary id of column base to an id of the
+// derived column, whose cardinality is card.
 func AppendDerived(dst []byte, base uint32, table []uint32, card int) []byte {
 	head := make([]byte, derivedHead)
 	binary.LittleEndian.PutUint32(head, base)

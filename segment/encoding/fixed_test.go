@@ -50,7 +50,7 @@ func checkFixed[T Number](t *testing.T, rng *rand.Rand, r Fixed[T], v []T) {
 	}
 }
 
-// someDocs returns about one of every step documents, ascending.
+// someDocs returns a sorted random sample of about n/step document ids below n.
 func someDocs(rng *rand.Rand, n, step int) (docs []uint32) {
 	for i := range n {
 		if rng.IntN(step) != 0 {
@@ -119,7 +119,7 @@ func testInts[T Integer](t *testing.T, extremes []T) {
 	}
 }
 
-// bytesOf is Bytes for a type parameter.
+// bytesOf reinterprets v as bytes without copying.
 func bytesOf[T Number](v []T) []byte {
 	switch x := any(v).(type) {
 	case []int32:

@@ -141,7 +141,8 @@ func (f *FOR[T]) matchBlock(h *forHeader, lo, hi int64, s *scratch) {
 		return
 	}
 	w := uint(h.Width)
-	// Differences of ordered int64 fit a uint64.
+	// Make the bounds relative to Base. Subtracting as uint64 cannot overflow, because the bound is
+	// at least Base.
 	rlo, rhi := uint64(0), uint64(hi)-uint64(h.Base)
 	if lo > h.Base {
 		rlo = uint64(lo) - uint64(h.Base)
@@ -192,7 +193,7 @@ func bounds[T Integer](v []T) (lo, hi int64) {
 	return int64(mn), int64(mx)
 }
 
-// AppendFOR appends v in frame of reference.
+// AppendFOR appends the frame-of-reference encoding of v to dst.
 func AppendFOR[T Integer](dst []byte, v []T) []byte {
 	headers := make([]forHeader, blocks(len(v)))
 	var words []uint64

@@ -8,8 +8,8 @@ const (
 	denseGatherPlain  = 64
 	denseGatherAVX2   = 32
 	denseGatherAVX512 = 8
-	// sparseGather is the number of documents in a block below which all are
-	// fetched one by one without regard to blocks.
+	// sparseGather is the average number of requested documents per block below which Gather
+	// extracts each value separately instead of grouping the documents by block.
 	sparseGather = 24
 )
 
@@ -26,8 +26,8 @@ func isSparse(docs []uint32) bool {
 	return uint64(len(docs))*BlockLen < sparseGather*span
 }
 
-// fetchPacked sets dst to the values of docs, packed in blocks of w bits each,
-// 1 <= w <= 32.
+// fetchPacked sets dst[i] to the value at position docs[i] of words, which is bit-packed at w bits
+// per value. It requires 1 <= w <= 32.
 func fetchPacked(dst []uint32, docs []uint32, words []uint64, w uint) {
 	const lanes = 2 * lanePairs
 	rows := View[uint32](Bytes(words))
@@ -42,8 +42,9 @@ func fetchPacked(dst []uint32, docs []uint32, words []uint64, w uint) {
 	}
 }
 
-// fetchFOR gathers from FOR blocks of at most 32 bits. A zero-width block may point past the end of
-// words, so the index is clamped and the result masked.
+// fetchFOR sets dst[i] to the value at position docs[i] of frame-of-reference blocks with at most
+// 32 bits per value. A zero-width block may point past the end of words, so the index is clamped
+// and the result masked.
 func fetchFOR[T Integer](dst []T, docs []uint32, headers []forHeader, words []uint64) {
 	const lanes = 2 * lanePairs
 	rows := View[uint32](Bytes(words))
@@ -102,7 +103,7 @@ func pick[T uint32 | Integer, V uint32 | uint64](dst []T, docs []uint32, b uint3
 	return len(docs)
 }
 
-// fetchBase gathers from a zero-width block.
+// fetchBase gathers from a block with a bit width of 0, in which every value equals base.
 func fetchBase[T Integer](dst []T, docs []uint32, b uint32, base T) int {
 	dst = dst[:len(docs)]
 	for i, doc := range docs {
@@ -114,7 +115,8 @@ func fetchBase[T Integer](dst []T, docs []uint32, b uint32, base T) int {
 	return len(docs)
 }
 
-// fetch32 extracts single values. It handles values that straddle two rows without a branch, which
+// fetch32 extracts the values of the leading docs that are in block b without unpacking the whole
+// block, and returns their count. It handles values that straddle two words without a branch, which
 // would often be mispredicted.
 func fetch32[T uint32 | Integer](dst []T, docs []uint32, b uint32, src []uint64, w uint, base T) int {
 	const lanes = 2 * lanePairs

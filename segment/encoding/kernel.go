@@ -15,17 +15,18 @@ var (
 	matchRange32 = matchRange32Plain
 	// matchSet32 sets bit i of dst when bit src[i] of set is one.
 	matchSet32 = matchSet32Plain
-	// matchUints sets bit i of dst when lo <= v[i] <= hi, all of it modulo 2^64.
+	// matchUints sets bit i of dst if v[i] is in [lo, hi]. The range may wrap around modulo 2^64,
+	// so it also works for signed values.
 	matchUints = matchUintsPlain
-	// The match functions of raw values set bit i of dst when lo <= v[i] <= hi,
-	// for 64 values per word of dst. No bound is NaN.
+	// These kernels match unpacked values. They set bit i of dst if lo <= v[i] <= hi, and process
+	// 64 values per word of dst. The bounds must not be NaN.
 	matchUint16s  = matchWordsPlain[uint16]
 	matchInt32s   = matchWordsPlain[int32]
 	matchInt64s   = matchWordsPlain[int64]
 	matchFloat32s = matchWordsPlain[float32]
 	matchFloat64s = matchWordsPlain[float64]
-	// expandRuns32 and expandRuns64 set dst to the values of rows lo, lo+1, … of
-	// a block of runs; vals has runPad values beyond those of the runs.
+	// expandRuns32 and expandRuns64 decode rows lo, lo+1, … of a run-length encoded block into dst.
+	// vals holds one value per run, followed by runPad values of padding.
 	expandRuns32 = expandRunsPlain[uint32]
 	expandRuns64 = expandRunsPlain[uint64]
 	// spreadRunBits expands per-run match bits to per-row bits.
@@ -33,7 +34,7 @@ var (
 )
 
 const (
-	lanePairs = 8  // words of two 32-bit lanes in a row
+	lanePairs = 8  // 64-bit words per row of a packed block; each holds two 32-bit lanes
 	slots32   = 32 // values per lane of a 32-bit block
 	highBits  = 0x8000000080000000
 )
@@ -41,7 +42,7 @@ const (
 // twice returns x in both halves of a word.
 func twice(x uint32) uint64 { return uint64(x)<<32 | uint64(x) }
 
-// lowMask returns w one-bits, w <= 32.
+// lowMask returns a mask with the low w bits set. It requires w <= 32.
 func lowMask(w uint) uint32 { return uint32(uint64(1)<<w - 1) }
 
 // unpack32Plain is the scalar unpack32. It unpacks two adjacent 32-bit lanes with each 64-bit
@@ -75,7 +76,8 @@ func unpack32Plain(dst *[BlockLen]uint32, src []uint64, w uint) {
 	}
 }
 
-// joinRows assembles values whose low bits end row a and whose high bits begin row b.
+// joinRows unpacks values that straddle two rows of a packed block. Their low bits are at the top
+// of each lane of a, and their high bits at the bottom of the same lane of b.
 func joinRows(d, a, b *[lanePairs]uint64, sh, w uint) {
 	up := 32 - sh
 	lo, hi := twice(lowMask(up)), twice(lowMask(w-up))
@@ -113,7 +115,7 @@ func pack32(dst []uint64, src *[BlockLen]uint32, w uint) {
 	}
 }
 
-// spread puts the bits of a byte at the even positions of 16 bits.
+// spread maps a byte to a 16-bit value in which bit i of the byte has moved to bit 2i.
 var spread = func() (t [256]uint16) {
 	for i := range t {
 		for b := range 8 {
@@ -163,8 +165,8 @@ func matchRange32Plain(dst *[blockWords]uint64, src []uint64, w uint, lo, hi uin
 	}
 }
 
-// matchPairs returns the results for a row of sixteen values: those of even
-// lanes in bits 0..7, those of odd lanes in bits 32..39.
+// matchPairs tests sixteen packed values against a range. It returns the match bits of the even
+// lanes in bits 0..7 and those of the odd lanes in bits 32..39.
 func matchPairs(a *[lanePairs]uint64, sh uint, mask, hi, lo uint64) uint64 {
 	v0, v1, v2, v3 := a[0]>>sh&mask, a[1]>>sh&mask, a[2]>>sh&mask, a[3]>>sh&mask
 	v4, v5, v6, v7 := a[4]>>sh&mask, a[5]>>sh&mask, a[6]>>sh&mask, a[7]>>sh&mask

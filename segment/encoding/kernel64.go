@@ -5,7 +5,7 @@ const (
 	slots64 = 64 // values per lane of a 64-bit block
 )
 
-// lowMask64 returns w one-bits, w <= 64.
+// lowMask64 returns a mask with the low w bits set. It requires w <= 64.
 func lowMask64(w uint) uint64 {
 	if w >= 64 {
 		return ^uint64(0)

@@ -11,7 +11,8 @@ import (
 // table, because moving one from a general register emits a legacy SSE instruction, whose AVX-SSE
 // transition penalty is 100 cycles or more.
 
-// row32 and row64 are the two halves of a row.
+// row32 and row64 represent one 64-byte row of a packed block as two halves, each the size of an
+// AVX2 register.
 type (
 	row32 [2][8]uint32
 	row64 [2][4]uint64
@@ -38,12 +39,12 @@ var (
 func load32(v *[8]uint32) archsimd.Uint32x8 { return archsimd.LoadUint32x8(v) }
 func load64(v *[4]uint64) archsimd.Uint64x4 { return archsimd.LoadUint64x4(v) }
 
-// rows32 returns the w rows of a block.
+// rows32 reinterprets a block packed at w <= 32 bits per value as w rows of 64 bytes.
 func rows32(src []uint64, w uint) []row32 {
 	return unsafe.Slice((*row32)(unsafe.Pointer(&src[:lanePairs*w][0])), w)
 }
 
-// rows64 returns the w rows of a block of wide values.
+// rows64 reinterprets a block packed in 64-bit lanes as w rows of 64 bytes.
 func rows64(src []uint64, w uint) []row64 {
 	return unsafe.Slice((*row64)(unsafe.Pointer(&src[:lanes64*w][0])), w)
 }
@@ -117,15 +118,18 @@ func matchRange32AVX2(dst *[blockWords]uint64, src []uint64, w uint, lo, hi uint
 	archsimd.ClearAVXUpperBits()
 }
 
-// bySlot transposes a 4x4 byte matrix from lane order to slot order in each register half.
-// slotOrder then joins the halves of each slot: slots 0 and 2 low, slots 1 and 3 high.
+// These shuffles restore the original order of values in matchRange8AVX2, where slot k means the
+// kth value of every lane. bySlot transposes the 4x4 byte matrix in each register half, which
+// groups the bytes by slot instead of by lane. slotOrder then moves slots 0 and 2 to the low half
+// of the register, and slots 1 and 3 to the high half.
 var (
 	bySlot    = [32]int8{0, 4, 8, 12, 1, 5, 9, 13, 2, 6, 10, 14, 3, 7, 11, 15, 0, 4, 8, 12, 1, 5, 9, 13, 2, 6, 10, 14, 3, 7, 11, 15}
 	slotOrder = [8]uint32{0, 4, 2, 6, 1, 5, 3, 7}
 )
 
-// matchRange8AVX2 is matchRange32AVX2 for values that fit a byte. Four slots of a lane are spread over its four bytes,
-// and compared at once.
+// matchRange8AVX2 is a faster matchRange32AVX2 for widths of up to 8 bits. It spreads four
+// consecutive values of each 32-bit lane over the lane's four bytes, so that one instruction
+// compares 32 values.
 func matchRange8AVX2(dst *[blockWords]uint64, rows []row32, w uint, lo, hi uint32) {
 	const sign, eachByte = 1 << 7, 0x01010101
 	two, one := lowMask(2*w), lowMask(w)*0x00010001

@@ -27,8 +27,8 @@ func Width(cardinality int) uint {
 // PackedBytes returns the size of n packed values of w bits.
 func PackedBytes(n int, w uint) int { return blocks(n) * 64 * int(w) }
 
-// NewPacked returns a reader of n ids of w bits below cardinality. It checks
-// every id, since callers index tables with them.
+// NewPacked returns a reader of n dictionary ids packed at w bits each. It checks that every id is
+// less than cardinality, because callers use ids as indexes.
 func NewPacked(buf []byte, n int, w uint, cardinality int) (*Packed, error) {
 	if w > 32 || len(buf) != PackedBytes(n, w) {
 		return nil, segment.Corruptf("wrong buffer size for %d ids of %d bits each: got %d bytes", n, w, len(buf))
@@ -80,7 +80,8 @@ func (p *Packed) Read(from uint32, dst []uint32) {
 	}
 }
 
-// readPart copies values from position lo of a block on and returns their number.
+// readPart unpacks block b and copies its values to dst, starting at position lo. It returns the
+// number of values copied.
 func (p *Packed) readPart(b, lo int, dst []uint32) int {
 	s := getScratch()
 	unpack32(&s.u32, p.block(b), p.width)

@@ -37,7 +37,8 @@ type runMap struct {
 	runs    int
 }
 
-// openRunMap reads the map of n rows and returns the bytes that follow it.
+// openRunMap parses the row-to-run map of n rows at the start of buf. It also returns the rest of
+// buf, which holds the run values.
 func openRunMap(buf []byte, n int) (*runMap, []byte, error) {
 	if len(buf) < runHead {
 		return nil, nil, segment.Corruptf("run-length data is truncated to %d bytes", len(buf))
@@ -120,7 +121,7 @@ func (m *runMap) span(b int) (first, n int) {
 	return first, n
 }
 
-// find sets dst to the runs of documents, which ascend.
+// find sets dst[i] to the index of the run that contains docs[i]. docs must be sorted.
 func (m *runMap) find(docs, dst []uint32) {
 	current := ^uint32(0)
 	var before [blockWords]uint32 // run number at the start of each word
@@ -148,11 +149,12 @@ var noStarts [blockWords]uint64
 // matchStep is the number of blocks whose runs are matched at once.
 const matchStep = 32
 
-// runPad is how far kernels read beyond the values of a block's runs.
+// runPad is the number of padding values needed after the run values of a block, because the SIMD
+// kernels read past the end.
 const runPad = 32
 
-// readStep is the number of blocks whose run values are read together, because the runs of one
-// block rarely fill a packed block.
+// readStep is the number of 512-row blocks whose run values are read at once. The run values are
+// themselves packed in groups of 512, and one block of rows usually has far fewer runs.
 const readStep = 8
 
 // runScratch is the working memory of one call.
@@ -293,8 +295,8 @@ func (m *runMap) step(pos, n int) (rows, first, runs int) {
 	return rows, first, last + k - first
 }
 
-// expandSteps sets dst to the values of the rows from row pos on; vals[0] is
-// the value of run first.
+// expandSteps decodes len(dst) run-length encoded rows into dst, starting at row pos. vals[0] is
+// the value of the run with index first.
 func expandSteps[T uint32 | uint64](m *runMap, dst, vals []T, first, pos int, expand func(dst, vals []T, starts *[blockWords]uint64, lo int)) {
 	for len(dst) > 0 {
 		b, lo := pos/BlockLen, pos%BlockLen
@@ -350,8 +352,8 @@ type RLE[T Number] struct {
 	vals Fixed[T]
 }
 
-// NewRLE returns a reader of n numbers; open gives the reader of the values of
-// the runs.
+// NewRLE returns a reader of n run-length encoded numbers. open creates the reader for the part of
+// buf that holds one value per run.
 func NewRLE[T Number](buf []byte, n int, open func(buf []byte, runs int) (Fixed[T], error)) (*RLE[T], error) {
 	m, rest, err := openRunMap(buf, n)
 	if err != nil {

@@ -67,8 +67,9 @@ func expandRuns64AVX512(dst, vals []uint64, starts *[blockWords]uint64, lo int) 
 	archsimd.ClearAVXUpperBits()
 }
 
-// spreadRunBitsVBMI2 computes the transitions between run bits, deposits them at the run starts,
-// and takes the prefix XOR.
+// spreadRunBitsVBMI2 expands one match bit per run to one bit per row. It marks the runs whose bit
+// differs from the previous run's, moves each mark to the run's first row, and fills in the other
+// rows with a prefix XOR.
 func spreadRunBitsVBMI2(dst, starts *[blockWords]uint64, runs []uint64, at int) {
 	on := runs[at>>6] >> (uint(at) & 63) & 1
 	zero := archsimd.Int8x64{}
@@ -95,7 +96,7 @@ func spreadRunBitsVBMI2(dst, starts *[blockWords]uint64, runs []uint64, at int) 
 	archsimd.ClearAVXUpperBits()
 }
 
-// bitsFrom returns 64 bits from bit at on; those beyond the end are zero.
+// bitsFrom returns the 64 bits of v that start at bit offset at. Bits past the end of v are zero.
 func bitsFrom(v []uint64, at int) uint64 {
 	i, shift := at>>6, uint(at)&63
 	if i >= len(v) {

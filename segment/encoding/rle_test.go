@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// runsOf returns n values below card in runs of about mean rows.
+// runsOf returns n random values below card. Equal values form runs with an average length of mean.
 func runsOf(rng *rand.Rand, n, card, mean int) []uint32 {
 	v := make([]uint32, n)
 	for i := range v {

@@ -40,7 +40,7 @@ func OpenBitmap(buf []byte, limit uint32) (*roaring.Bitmap, error) {
 	return OpenChecked(buf)
 }
 
-// OpenChecked returns the bitmap of bytes that OpenBitmap accepted before.
+// OpenChecked is like OpenBitmap but skips validation. buf must have been validated before.
 func OpenChecked(buf []byte) (*roaring.Bitmap, error) {
 	b := roaring.New()
 	if _, err := b.FromUnsafeBytes(buf); err != nil {
@@ -78,7 +78,7 @@ func CheckBitmap(buf []byte, limit uint32) (n uint64, err error) {
 
 type roaringHeader struct {
 	containers int
-	runs       []byte // a bit per container
+	runs       []byte // one bit per container, set for run containers
 	keys       []byte // key and cardinality-1 of each container
 	size       int
 }

@@ -8,7 +8,8 @@ type roaringPart struct {
 	runs int // 0 unless it is a run container
 }
 
-// newRoaringPart returns the first container of docs and the rest of them.
+// newRoaringPart splits off the leading docs that belong to one roaring container. It returns the
+// container and the remaining docs.
 func newRoaringPart(docs []uint32) (p roaringPart, rest []uint32) {
 	key, n, runs := docs[0]>>16, 1, 1
 	for n < len(docs) && docs[n]>>16 == key {

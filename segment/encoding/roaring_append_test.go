@@ -10,8 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// TestAppendSorted compares with the library: containers of every kind and
-// mixtures of them, with and without offsets.
+// TestAppendSorted checks that AppendSorted produces the same bytes as the roaring library, for
+// every container type and mixtures of them, with and without an offset header.
 func TestAppendSorted(t *testing.T) {
 	rng := rand.New(rand.NewPCG(5, 6))
 	pick := func(from, n, stride uint32) (docs []uint32) {

@@ -8,8 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/simd"
 )
 
-// level selects the kernels that are dispatched by a switch, because calling them through a
-// variable would make the callers' slices escape.
+// level holds the selected SIMD level of the kernels that are dispatched by a switch. Calling these
+// kernels through a function variable would make the callers' slices escape to the heap.
 var level struct{ addBase32, addBase64, unscale simd.Level }
 
 func init() {

@@ -9,7 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// sampleData is the input for kernel calibration.
+// sampleData is the input on which the SIMD variants of each kernel are timed to select the
+// fastest.
 type sampleData struct {
 	u32, ids [BlockLen]uint32
 	u64      [BlockLen]uint64
@@ -17,7 +18,7 @@ type sampleData struct {
 	bits     [blockWords]uint64
 	starts   [blockWords]uint64 // a run begins at every fourth row or so
 	words    []uint64           // packed values
-	set      column.Bitmap      // of 1,024 ids
+	set      column.Bitmap      // random subset of 1,024 dictionary ids
 	i32      []int32
 	i64      []int64
 	f32      []float32

@@ -43,7 +43,8 @@ func randomWords(rng *rand.Rand, n int) []uint64 {
 	return v
 }
 
-// checkBlock compares all kernels on the words of a block.
+// checkBlock checks that each SIMD kernel in k gives the same result as the scalar kernel on one
+// packed block.
 func checkBlock(t *testing.T, k kernelSet, words []uint64, w uint, lo, hi uint64, set column.Bitmap) {
 	t.Helper()
 	var v, want [BlockLen]uint64
@@ -72,7 +73,8 @@ func checkBlock(t *testing.T, k kernelSet, words []uint64, w uint, lo, hi uint64
 		func(dst *[blockWords]uint64) { matchSet32Plain(dst, &v32, set) })
 }
 
-// checkMatch compares the output of two kernels, starting from different destination bits.
+// checkMatch checks that two kernels produce the same bitmap. One destination starts as all ones
+// and the other as all zeros, which exposes bits that a kernel fails to write.
 func checkMatch(t *testing.T, name string, twin, plain func(*[blockWords]uint64)) {
 	t.Helper()
 	var got, want [blockWords]uint64

@@ -12,7 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// checkMatchWords compares a kernel with the plain one over all pairs of bounds.
+// checkMatchWords compares the range-matching kernel f with the scalar implementation for all pairs
+// of bounds.
 func checkMatchWords[T Number](t *testing.T, v, bounds []T, f func(v []T, lo, hi T, dst []uint64)) {
 	t.Helper()
 	v = v[:len(v)/64*64]
@@ -39,7 +40,7 @@ func checkAddBase[T Integer](t *testing.T, src []uint32, base T, f func(dst []T,
 	}
 }
 
-// floatsOf fills a slice with floats of all kinds.
+// floatsOf returns n random floats that include signed zeros, NaN and infinities.
 func floatsOf[T float32 | float64](rng *rand.Rand, n int) []T {
 	special := []T{0, T(math.Copysign(0, -1)), T(math.NaN()), T(math.Inf(1)), T(math.Inf(-1)), 1, -1}
 	v := make([]T, n)

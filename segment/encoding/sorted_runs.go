@@ -42,8 +42,8 @@ func NewRuns(buf []byte, n, cardinality int) (*Runs, error) {
 	return r, nil
 }
 
-// marksPerRun makes the skip index dense enough that find rarely needs a search, which mispredicts
-// branches.
+// marksPerRun is the target number of skip index entries per run. At this density, find rarely
+// needs a search, which would cause branch mispredictions.
 const marksPerRun = 8
 
 // mark builds the skip index up to document last.
@@ -61,10 +61,10 @@ func (r *Runs) mark(last uint32) {
 	}
 }
 
-// find returns the id of a document.
+// find returns the dictionary id of a document.
 func (r *Runs) find(doc uint32) int {
 	id := int(r.marks[doc>>(r.shift&31)])
-	id += int((uint64(r.starts[id+1]) - uint64(doc) - 1) >> 63) // 1 if the next run has begun, without a branch
+	id += int((uint64(r.starts[id+1]) - uint64(doc) - 1) >> 63) // branch-free: adds 1 if doc >= starts[id+1]
 	if doc >= r.starts[id+1] {
 		id += 1 + seek(r.starts[id+2:], doc)
 	}

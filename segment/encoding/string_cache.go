@@ -43,7 +43,7 @@ func StringCacheUsage() (blocks int, bytes int64) {
 	return len(stringCache.parts), stringCache.held
 }
 
-// part returns block i unpacked.
+// part returns the decompressed block i, from the cache if possible.
 func (x *PackedStrings) part(i int) (*stringBlock, error) {
 	if p := x.cached[i].Load(); p != nil {
 		if !p.used.Load() { // avoid dirtying the cache line

@@ -12,7 +12,8 @@ import (
 // the body. Stripe.Buffer combines it with the header into a standalone buffer, which the regular
 // readers open and validate.
 
-// Cut is where a stripe begins: its first row, and its first byte in the buffer.
+// Cut is the start of a stripe, a separately readable part of an encoded column. It holds the
+// stripe's first row and its byte offset in the buffer.
 type Cut struct {
 	Row    uint32
 	Offset int
@@ -77,8 +78,9 @@ func forOffsets(buf []byte, at, n int) func(block int) int {
 	return func(b int) int { return at + align64(blocks(n)*forHeaderBytes) + 64*int(headers[b].Offset) }
 }
 
-// alpParts returns where the exceptions' values, their positions and the integers begin in a
-// buffer of n scaled floats of width bytes.
+// alpParts returns the byte offsets of three sections of an ALP-encoded buffer: the exception
+// values, the exception positions and the scaled integers. The buffer holds n floats of width bytes
+// each.
 func alpParts(buf []byte, n, width int) (values, positions, ints int) {
 	count := int(binary.LittleEndian.Uint32(buf))
 	values = alpHead + align64(blocks(n)*alpEntryBytes)
@@ -86,12 +88,13 @@ func alpParts(buf []byte, n, width int) (values, positions, ints int) {
 	return values, positions, positions + align64(count*2)
 }
 
-// Stripe is a row range of a forward buffer.
+// Stripe is the part of an encoded column (a forward buffer) that covers a range of rows.
 type Stripe struct {
 	Encoding segment.Encoding
-	// Rows is the number of rows of the whole buffer, Width the size of a value as for Cuts.
+	// Rows is the row count of the whole buffer. Width is the size of a value in bytes if it is 4
+	// or 8, and otherwise 0.
 	Rows, Width int
-	// Head is the bytes of the buffer before its first stripe, aligned.
+	// Head holds the bytes of the buffer that precede its first stripe. It must be 8-byte aligned.
 	Head []byte
 	// The stripe covers the rows [From, To). Body holds its aligned bytes, which start Skip bytes
 	// after Head.

@@ -124,8 +124,9 @@ func matchFloat64sAVX2(v []float64, lo, hi float64, dst []uint64) {
 	archsimd.ClearAVXUpperBits()
 }
 
-// matchSet32AVX2 keeps a small set in four registers and shifts each id's bit into the sign
-// position.
+// matchSet32AVX2 tests ids against a bitmap of up to 1,024 bits, which it holds in four registers.
+// It shifts each id's bit into the sign bit of its lane, so that one instruction extracts eight
+// results.
 func matchSet32AVX2(dst *[blockWords]uint64, src *[BlockLen]uint32, set column.Bitmap) {
 	if len(set) > setTableBits/64 {
 		matchSet32Plain(dst, src, set)
@@ -155,7 +156,8 @@ func matchSet32AVX2(dst *[blockWords]uint64, src *[BlockLen]uint32, set column.B
 	archsimd.ClearAVXUpperBits()
 }
 
-// expandRuns32AVX2 expands eight rows per permute of the next eight run values.
+// expandRuns32AVX2 decodes a run-length encoded block eight rows at a time. Each step loads the
+// next eight run values and permutes them so that each row gets the value of its run.
 func expandRuns32AVX2(dst, vals []uint32, starts *[blockWords]uint64, lo int) {
 	if lo != 0 || len(dst) != BlockLen {
 		expandRunsPlain(dst, vals, starts, lo)
@@ -175,8 +177,9 @@ func expandRuns32AVX2(dst, vals []uint32, starts *[blockWords]uint64, lo int) {
 	archsimd.ClearAVXUpperBits()
 }
 
-// runPairs maps the run-start bits of rows 1 to 3 to the 32-bit permute indexes for four 64-bit
-// values.
+// runPairs is the permutation table of expandRuns64AVX2. Its index has one bit for each of rows 1
+// to 3 of a group of four, set if a run starts at that row. An entry selects each row's 64-bit run
+// value as a pair of 32-bit lanes.
 var runPairs = func() (t [8][8]uint32) {
 	for starts := range uint32(8) {
 		run := uint32(0)

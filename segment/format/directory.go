@@ -27,7 +27,7 @@ const (
 	RoleJSON       Role = 10
 	RoleGeo        Role = 11
 	RoleTimestamp  Role = 12
-	RoleTexts      Role = 13 // a packed string dictionary, instead of RoleDictionary
+	RoleTexts      Role = 13 // a compressed string dictionary, used instead of RoleDictionary
 	RoleVector     Role = 14
 )
 

@@ -1,6 +1,8 @@
 // Package format encodes the container structure of a segment file: header, trailer, footer and the
-// directory of columns and buffers (see segment/FORMAT.md). It does no I/O and does not interpret
-// buffer contents.
+// directory of columns and buffers (see segment/FORMAT.md). A buffer is a checksummed byte range
+// that holds one part of a column, such as its values, its dictionary or an index. segment/build
+// writes files in this format and segment/immutable reads them. The package does no I/O and does
+// not interpret buffer contents.
 package format
 
 import (
@@ -90,7 +92,7 @@ func (t *Trailer) Append(dst []byte) []byte {
 	return append(dst, Magic...)
 }
 
-// ReadTrailer reads the last TrailerBytes of a file of that length.
+// ReadTrailer decodes and validates b, the last TrailerBytes of a file of fileLength bytes.
 func ReadTrailer(b []byte, fileLength uint64) (Trailer, error) {
 	var t Trailer
 	if len(b) != TrailerBytes || fileLength < HeaderBytes+TrailerBytes ||

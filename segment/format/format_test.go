@@ -70,7 +70,8 @@ func TestFooterRejectsCorruption(t *testing.T) {
 	}
 }
 
-// TestUnknownParts checks forward compatibility.
+// TestUnknownParts checks forward compatibility: a reader skips unknown optional parts of a footer
+// and rejects unknown required parts.
 func TestUnknownParts(t *testing.T) {
 	b := AppendFooter(nil, sampleFooter())
 	section := func(flags byte) []byte {

@@ -69,7 +69,7 @@ func (r *Reader) fail(what string) {
 // Err returns the first error.
 func (r *Reader) Err() error { return r.err }
 
-// Uint reads what Writer.Uint wrote.
+// Uint reads an unsigned integer written by Writer.Uint.
 func (r *Reader) Uint() uint64 {
 	x, n := binary.Uvarint(r.dir)
 	if n <= 0 {
@@ -80,7 +80,7 @@ func (r *Reader) Uint() uint64 {
 	return x
 }
 
-// Int reads what Writer.Int wrote.
+// Int reads a signed integer written by Writer.Int.
 func (r *Reader) Int() int64 {
 	x, n := binary.Varint(r.dir)
 	if n <= 0 {
@@ -102,7 +102,7 @@ func (r *Reader) Count() int {
 	return int(n)
 }
 
-// Text reads what Writer.Text wrote.
+// Text reads a string written by Writer.Text.
 func (r *Reader) Text() string {
 	n := r.Uint()
 	if n > uint64(len(r.dir)) {
@@ -114,7 +114,7 @@ func (r *Reader) Text() string {
 	return s
 }
 
-// Array reads what Writer.Array wrote, without copying.
+// Array returns the next array written by Writer.Array, without copying it.
 func (r *Reader) Array() []byte {
 	n := r.Uint()
 	if n > uint64(len(r.body)) || padded(n) > uint64(len(r.body)) {
@@ -139,10 +139,10 @@ func (w *Writer) Reset() {
 	w.dir, w.arrays, w.size = w.dir[:0], w.arrays[:0], 0
 }
 
-// Uint adds a number.
+// Uint adds an unsigned integer to the frame.
 func (w *Writer) Uint(x uint64) { w.dir = binary.AppendUvarint(w.dir, x) }
 
-// Int adds a number that may be negative.
+// Int adds a signed integer to the frame.
 func (w *Writer) Int(x int64) { w.dir = binary.AppendVarint(w.dir, x) }
 
 // Text adds a string to the directory.

@@ -16,8 +16,8 @@ import (
 // Graph is an HNSW index. Once built, it is safe for concurrent use.
 //
 // Layer 0 contains every distinct vector, and each higher layer contains 1/links of the layer
-// below. Documents with identical codes share one node and are chained to the first of them.
-// Otherwise duplicates would fill each other's neighbor lists and trap searches.
+// below. Documents with identical quantized vectors share one node and are chained to the first of
+// them. Otherwise duplicates would fill each other's neighbor lists and trap searches.
 type Graph struct {
 	space
 	links int    // M: maximum neighbors in upper layers; 2M in layer 0
@@ -28,20 +28,20 @@ type Graph struct {
 	base  []uint32 // layer 0 neighbor list of each document
 	upper []uint32 // per upper-layer node: its height, then one list per layer
 
-	sketches []uint64 // one-bit sketches, sketchWords per document
+	sketches []uint64 // one-bit-per-dimension approximations of the vectors, sketchWords per document
 
 	unindexed []uint32 // unindexable documents; see segment.VectorMatches
 }
 
 var _ segment.VectorIndex = (*Graph)(nil)
 
-// none is the null document. It also pads neighbor lists.
+// none is the document id that means no document. It also pads neighbor lists.
 const none = math.MaxUint32
 
 // Fields of a document's entry in Graph.rows.
 const (
-	rowScale     = iota // float32 bits of the code's scale
-	rowSquare           // squared norm of the code, or a sentinel below
+	rowScale     = iota // scale factor of the quantized vector, as float32 bits
+	rowSquare           // squared norm of the quantized vector, or markNull or markOdd
 	rowDuplicate        // next document with the same quantized vector, or none
 	rowUpper            // offset in upper, or none
 	rowWords

@@ -21,11 +21,12 @@ type walker struct {
 	q code
 	// linking is true for searches that insert a node.
 	linking bool
-	// found holds the nearest nodes so far. open is the min-heap of unexpanded nodes, stored as
-	// complements.
+	// found is a max-heap of the nearest nodes so far. open holds the nodes whose neighbors have
+	// not been visited yet. Its entries are bitwise complemented, which turns the max-heap into a
+	// min-heap.
 	found, open heap
 	seen        column.Bitmap
-	marked      []uint32 // set bits of seen, for clearing
+	marked      []uint32 // documents marked in seen, so that it can be reset cheaply
 	compared    int
 
 	values   []int16
@@ -65,7 +66,9 @@ func (w *walker) measure(q *code, docs []uint32) []hit {
 // prefetch loads the memory that measure will read. Go has no prefetch intrinsic, but these
 // independent loads overlap their cache misses.
 func (w *walker) prefetch(docs []uint32) {
-	const line, lines = 32, 4 // elements per cache line; the hardware prefetches further lines
+	// A cache line holds 32 elements. Loading the first 4 lines of a vector is enough, because the
+	// hardware prefetches the rest.
+	const line, lines = 32, 4
 	g, sum := w.g, uint32(0)
 	stride := g.stride()
 	for _, doc := range docs {
@@ -82,7 +85,8 @@ func (w *walker) prefetch(docs []uint32) {
 	w.touched += sum
 }
 
-// descend searches the layers above layer and leaves its entry points in found.
+// descend searches the layers above layer, from the top down. It leaves the nearest nodes in
+// w.found, as the starting points for searching layer.
 func (w *walker) descend(layer int) {
 	w.docs = append(w.docs[:0], w.g.entry)
 	w.found = append(w.found[:0], w.measure(&w.q, w.docs)...)
@@ -114,8 +118,9 @@ func (w *walker) search(layer, n int, some *docFilter, limit int) bool {
 	return w.compared <= limit
 }
 
-// takeOpen pops the next nodes to expand into docs and reports whether there are any. Queries pop
-// several to overlap cache misses. Builds pop one, because their working set is already cached.
+// takeOpen moves the nearest unexpanded nodes from w.open to w.docs and reports whether there were
+// any. A query takes several at once so that their cache misses overlap. An index build takes one,
+// because its working set is already cached.
 func (w *walker) takeOpen(layer, n int) bool {
 	most := 1
 	if !w.linking && layer == 0 {

@@ -94,7 +94,9 @@ func TestRecall(t *testing.T) {
 	}
 }
 
-// TestFilteredWalksStayShort counts distance computations because timing is unreliable.
+// TestFilteredWalksStayShort checks that a filtered graph search keeps its recall while doing at
+// most 25% more work than an unfiltered one. It counts distance computations because timing is
+// unreliable.
 func TestFilteredWalksStayShort(t *testing.T) {
 	const n, k = 12_000, 3
 	clusters := hnswtest.NewClusters(12, 12, 0.3)
@@ -140,7 +142,8 @@ func TestNextListsAll(t *testing.T) {
 	}
 }
 
-// TestScales uses tightly clustered vectors far from the origin, plus one outlier.
+// TestScales checks that quantization can still distinguish tightly clustered vectors that are far
+// from the origin, even with an extreme outlier.
 func TestScales(t *testing.T) {
 	vectors := hnswtest.NewClusters(1, 2, 0.001).Draw(2000, 1)
 	for _, x := range vectors {

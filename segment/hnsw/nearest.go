@@ -31,7 +31,8 @@ func (g *Graph) Nearest(s *segment.VectorSearch) (out segment.VectorMatches, ok 
 	w.start(g)
 	some := &docFilter{min(s.Docs, g.Docs()), s.Among}
 	count := some.count()
-	// Oversample to compensate for quantization error.
+	// Return a few more than K candidates, because distances between quantized vectors are
+	// approximate.
 	k := min(s.K, count)
 	if k = min(k+2+k/16, count); k > 0 {
 		share := float64(count) / float64(g.Docs())
@@ -54,9 +55,9 @@ func (g *Graph) Nearest(s *segment.VectorSearch) (out segment.VectorMatches, ok 
 	return out, true
 }
 
-// breadth returns efSearch for a filter with selectivity share. A filtered search visits many
-// non-matching nodes per candidate, so the default shrinks to visit only slightly more nodes than
-// an unfiltered search.
+// breadth returns the candidate list size (efSearch) for a search whose filter passes the fraction
+// share of all documents. A filtered search visits many non-matching nodes per candidate, so the
+// default size is reduced until the search visits only slightly more nodes than an unfiltered one.
 func breadth(asked, k int, share float64) int {
 	if asked > 0 {
 		return max(asked, k)
@@ -65,7 +66,8 @@ func breadth(asked, k int, share float64) int {
 	return int(max(defaultBreadth*math.Sqrt(share*math.Sqrt(share)), least))
 }
 
-// documents returns up to k documents of the nodes that were found, the nearest first.
+// documents returns up to k documents that belong to the graph nodes in w.found and pass the
+// filter, nearest first. A node has several documents if their vectors are equal.
 func (w *walker) documents(k int, some *docFilter) []uint32 {
 	slices.Sort(w.found)
 	out := make([]uint32, 0, k)

@@ -20,10 +20,10 @@ type code struct {
 }
 
 const (
-	// codeLength is the Euclidean norm of a code. It keeps elements within int16 and all partial
-	// dot products within int32.
+	// codeLength is the Euclidean norm to which quantized vectors are scaled. It keeps elements
+	// within int16 and all partial dot products within int32.
 	codeLength = 32000
-	// Codes are zero-padded to a multiple of lanes elements.
+	// Quantized vectors are zero-padded to a multiple of lanes elements.
 	lanes = 16
 	// longest is the maximum vector norm, chosen so that squared distances fit in a float32.
 	longest = 1e18
@@ -39,7 +39,8 @@ type space struct {
 	centre []float32
 }
 
-// newSpace fits a space to the sample column v.
+// newSpace derives the quantization parameters (dimension count and center) from c and the sample
+// vectors in v.
 func newSpace(c schema.VectorIndexConfig, v *column.Vector) space {
 	if c.Dimensions == 0 {
 		c.Dimensions = usualLength(v)
@@ -88,7 +89,7 @@ func usualLength(v *column.Vector) int {
 	return best
 }
 
-// vectorAt returns list i, nil if it or one of its elements is NULL.
+// vectorAt returns the vector in row i of v, or nil if the row or any of its elements is NULL.
 func vectorAt(v *column.Vector, i int) []float32 {
 	if v.IsNull(i) {
 		return nil
@@ -146,12 +147,12 @@ func (s *space) encode(x []float32, dst []int16) (c code, ok bool) {
 	return c, true
 }
 
-// between returns a value that increases with the distance between a and row b, given the dot
-// product of their codes.
+// between returns a value that increases with the distance between the quantized vectors a and b,
+// given their dot product. b is a document's entry in Graph.rows.
 //
 // The inner product is not a metric: long vectors would attract all edges and leave short ones
-// unreachable. Edges are therefore chosen by the L2 distance after the Möbius transformation
-// x/|x|² (Zhou et al., 2019).
+// unreachable. While the graph is built (linking is true), it is therefore replaced by the L2
+// distance after the Möbius transformation x/|x|² (Zhou et al., 2019).
 func (s *space) between(a *code, b *[rowWords]uint32, product int32, linking bool) float32 {
 	sa, sb := float64(a.scale), float64(math.Float32frombits(b[rowScale]))
 	ab, inner := float64(sa*sb*float64(product)), s.distance == schema.DistanceInnerProduct

@@ -18,10 +18,12 @@ const (
 	pruneSpeedup = 3
 )
 
-// usesSketches reports whether a scan of count documents is pruned with sketches.
+// usesSketches reports whether a scan of count documents first rules out candidates by their
+// one-bit approximations (sketches).
 func (g *Graph) usesSketches(count int) bool { return count >= minPrunedScan && len(g.sketches) > 0 }
 
-// scanCost estimates the cost of scanning count documents, in code comparisons.
+// scanCost estimates the cost of scanning count documents. The unit is one distance computation on
+// quantized vectors.
 func (g *Graph) scanCost(count int) int {
 	if g.usesSketches(count) {
 		return count / pruneSpeedup
@@ -75,8 +77,9 @@ func (w *walker) bound(some *docFilter, from uint32) uint32 {
 	return from
 }
 
-// rerank compares the listed documents whose lower bound could reach the top k. It starts with the
-// 2k best bounds to tighten the threshold early.
+// rerank computes the distances of the documents in w.listed whose lower bound does not rule them
+// out of the top k. It starts with the 2k documents that have the lowest bounds, to tighten the
+// threshold early.
 func (w *walker) rerank(k int) {
 	w.open = w.open[:0]
 	worst := float32(math.MaxFloat32)

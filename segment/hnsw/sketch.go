@@ -8,25 +8,26 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// A sketch quantizes a code to one bit per dimension: the signs after a random rotation (RaBitQ;
-// Gao and Long, 2024). Its distance estimate is too coarse for ranking, but has a known error
-// bound, so it prunes most documents with about a tenth of the memory traffic.
+// A sketch approximates a vector with one bit per dimension: the signs after a random rotation
+// (RaBitQ; Gao and Long, 2024). Its distance estimate is too coarse for ranking, but has a known
+// error bound, so it prunes most documents with about a tenth of the memory traffic.
 //
 // The first word holds two float32 values: the squared norm in the low half, and the squared norm
 // divided by the rotated vector's L1 norm in the high half. The sign bits follow, with 1 for
 // positive.
 
 const (
-	// minSketchDimensions is the dimension count below which reading codes is as fast as reading
-	// sketches.
+	// minSketchDimensions is the minimum dimension count for storing sketches. Below it, reading
+	// the int16 vectors is just as fast.
 	minSketchDimensions = 48
 	// planes is the number of bits per dimension of a quantized query.
 	planes = 3
 	// planeStep is the optimal step of an 8-level uniform quantizer for a normal distribution, in
 	// standard deviations (Max, 1960).
 	planeStep = 0.586
-	// errorSigmas is the margin of the lower bound, in standard deviations. A borderline neighbor
-	// is missed with probability 1/70, and closer ones far less often.
+	// errorSigmas is the safety margin, in standard deviations, that turns a sketch's distance
+	// estimate into a lower bound. A neighbor that barely belongs in the result is missed with
+	// probability 1/70, and closer ones far less often.
 	errorSigmas = 2.2
 	// signLoss is the fraction of the squared norm lost to sign quantization.
 	signLoss = 1 - 2/math.Pi
@@ -43,7 +44,8 @@ func (s *space) sketchWords() int {
 	return 1 + s.signWords()
 }
 
-// rotate scales and rotates a code, padded to a multiple of 64 dimensions. It reuses dst.
+// rotate converts a quantized vector to floats, pads it to a multiple of 64 dimensions and applies
+// a fixed pseudorandom rotation. It reuses dst.
 func (s *space) rotate(c *code, dst []float32) []float32 {
 	n := 64 * s.signWords()
 	dst = slices.Grow(dst[:0], n)[:n]
@@ -88,8 +90,8 @@ func (g *Graph) addSketches(from uint32) {
 	}
 }
 
-// sketch writes doc's sketch to dst. A document without a code gets an infinite norm. It returns
-// scratch for reuse.
+// sketch writes the one-bit approximation of doc's vector to dst. A document without an indexed
+// vector gets an infinite norm. It returns scratch for reuse.
 func (g *Graph) sketch(doc uint32, dst []uint64, scratch []float32) []float32 {
 	clear(dst)
 	if !g.hasCode(doc) {
@@ -110,8 +112,9 @@ func (g *Graph) sketch(doc uint32, dst []uint64, scratch []float32) []float32 {
 	return scratch
 }
 
-// probe is a query quantized for comparison with sketches. Each rotated element is step·(±1 ± 2
-// ± 4), with one bit plane per term.
+// probe is a query vector prepared for comparison with one-bit sketches. Each element of the
+// rotated query is rounded to step·(±1 ± 2 ± 4). The three signs are stored in three bitmaps
+// (planes), so that a dot product needs only XOR and popcount.
 type probe struct {
 	planes  [][planes]uint64 // the query's bit planes, one entry per 64 dimensions
 	rotated []float32
@@ -119,8 +122,8 @@ type probe struct {
 	// cost·h, where h is the weighted Hamming distance to the planes. Both fields include the dot
 	// product's coefficient in the distance.
 	best, cost float32
-	// A document's distance is weight·(its squared norm) + offset − d, where d is the dot product
-	// that best and cost bound.
+	// The lower bound on a document's distance is weight·(its squared norm) + offset − factor·(best
+	// − cost·h). The norm and the factor are stored in the document's sketch.
 	weight, offset float32
 }
 
@@ -153,7 +156,7 @@ func (p *probe) setQuery(s *space, q *code) {
 }
 
 // bounds sets dst[i] to a probabilistic lower bound on the distance of docs[i], in the units of
-// space.between. It is NaN or infinite for documents without a code.
+// space.between. It is NaN or infinite for documents without an indexed vector.
 var bounds = boundsPlain
 
 func boundsPlain(p *probe, sketches []uint64, docs []uint32, dst []float32) {

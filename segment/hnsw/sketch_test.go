@@ -42,7 +42,7 @@ func TestSketchPruning(t *testing.T) {
 	for _, c := range []struct {
 		name     string
 		vectors  [][]float32
-		compares float64 // maximum fraction of codes compared
+		compares float64 // maximum fraction of vectors that may survive pruning
 	}{
 		{"clusters", changed(50, 128, same), 0.1},
 		{"no power of two", changed(50, 150, same), 0.1},
@@ -80,7 +80,9 @@ func TestSketchPruning(t *testing.T) {
 	}
 }
 
-// TestPrunedScanReturnsK covers multiple batches, duplicates and a query at the center.
+// TestPrunedScanReturnsK checks that a scan with sketch pruning returns at least k distinct
+// documents. It covers multiple batches, duplicate vectors and a query that equals the quantization
+// center.
 func TestPrunedScanReturnsK(t *testing.T) {
 	vectors := slices.Repeat(hnswtest.NewClusters(3, minSketchDimensions, 1).Draw(7, 1), pruneBatch/6)
 	g := unlinked(schema.DistanceL2, vectors)

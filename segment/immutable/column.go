@@ -41,7 +41,8 @@ type Column struct {
 
 var _ segment.Column = (*Column)(nil)
 
-// openColumn checks the buffers of a column of that many rows.
+// openColumn validates the buffers of a column with the given row count and returns a reader for
+// it.
 func (s *Segment) openColumn(entry *format.Column, rows uint32) (*Column, error) {
 	if err := entry.Unsupported(); err != nil {
 		return nil, err
@@ -143,7 +144,7 @@ func (c *Column) openDict() error {
 	return c.openIDs(raw)
 }
 
-// openIDs opens the forward data of a column with a dictionary.
+// openIDs opens the per-row dictionary ids that are encoded in raw.
 func (c *Column) openIDs(raw []byte) (err error) {
 	card := int(c.meta.Cardinality)
 	switch c.meta.Encoding {
@@ -222,8 +223,8 @@ func (c *Column) Ranges() segment.SortedIndex {
 	return c.runs
 }
 
-// Inverted implements segment.Column. The index is checked at the first call;
-// when it is corrupt its Postings return the error.
+// Inverted implements segment.Column. The first call validates the index. If it is corrupt, the
+// Postings and SetDocs methods of the result return the error.
 func (c *Column) Inverted() segment.InvertedIndex {
 	if c.dict == nil {
 		return nil

@@ -10,8 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment/mutable"
 )
 
-// TestConsumingSegmentSealsToSameBytes seals random rows from a consuming
-// segment and writes them from batches: the files must be the same.
+// TestConsumingSegmentSealsToSameBytes checks that sealing a consuming segment produces the same
+// file as building the same random rows from batches.
 func TestConsumingSegmentSealsToSameBytes(t *testing.T) {
 	for seed := range testutil.Scale[uint64](4, 20) {
 		rng := rand.New(rand.NewPCG(seed, 5))

@@ -298,7 +298,7 @@ var sampleFile = sync.OnceValue(func() sample {
 	return sample{file: file, digest: digest, footer: s.Directory(), at: s.end}
 })
 
-// openBytes opens and queries a file with that content.
+// openBytes opens b as a segment file, reads it and returns a hash of the results.
 func openBytes(b []byte) (uint64, error) {
 	s, err := open(vfs.NewMapping(b, nil))
 	if err != nil {

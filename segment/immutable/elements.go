@@ -30,8 +30,8 @@ func (e elements) Column() segment.Column { return e.lists().child }
 // Starts implements segment.Elements.
 func (e elements) Starts(from uint32, dst []int64) { e.lists().starts.Read(from, dst) }
 
-// Inverted implements segment.Elements. The index is checked at the first call;
-// when it is corrupt its Postings return the error.
+// Inverted implements segment.Elements. The first call validates the index. If it is corrupt, the
+// Postings and SetDocs methods of the result return the error.
 func (e elements) Inverted() segment.InvertedIndex {
 	c := e.col
 	c.invOnce.Do(func() {

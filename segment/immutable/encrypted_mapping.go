@@ -8,8 +8,9 @@ import (
 	"github.com/alluviumdb/alluvium/segment/shred"
 )
 
-// An encrypted file has a sparse mapping. Each buffer is decrypted into it before its first
-// checksum verification, and stays resident until the segment is released.
+// An encrypted file cannot be memory-mapped directly, so its mapping starts out empty (sparse).
+// Each buffer is decrypted into the mapping before its checksum is first verified, and stays in
+// memory until the segment is released.
 
 // fill decrypts n bytes at offset off into the mapping, if the file is encrypted. It must be called
 // within segment.Guard.
@@ -38,7 +39,8 @@ func (s *Segment) MissingBytes(id uint32) (bytes int64) {
 	if !ok || !s.Sparse() {
 		return 0
 	}
-	// The paths that a query reads are not known yet, so all sub-columns count.
+	// Count all sub-columns of a JSON column, because it is not yet known which paths the query
+	// reads.
 	if dir, ok := s.footer.Columns[i].Meta.JSON.(*shred.Directory); ok {
 		for _, sub := range dir.SubColumns() {
 			bytes += s.MissingBytes(sub)
@@ -54,8 +56,8 @@ func (s *Segment) MissingBytes(id uint32) (bytes int64) {
 	return bytes
 }
 
-// ReadAt reads from a sparse file without making the bytes resident. It fails after the last
-// Release.
+// ReadAt decrypts part of the file into p without keeping the plaintext in memory. It requires
+// Sparse to be true, and fails after the last Release.
 func (s *Segment) ReadAt(p []byte, off int64) (n int, err error) {
 	if !s.Retain() {
 		return 0, segment.ErrClosed

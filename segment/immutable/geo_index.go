@@ -19,8 +19,8 @@ type lazyGeo struct {
 
 var _ segment.GeoIndexed = (*Column)(nil)
 
-// Geo implements segment.GeoIndexed. The index is checked at the first call;
-// when it is corrupt its Match returns the error.
+// Geo implements segment.GeoIndexed. The first call validates the index. If it is corrupt, the
+// Match method of the result returns the error.
 func (c *Column) Geo() segment.GeoIndex {
 	c.geo.once.Do(func() {
 		if b := c.entry.Buffer(format.RoleGeo); b != nil {
@@ -41,7 +41,7 @@ func (c *Column) openGeo(b *format.Buffer) segment.GeoIndex {
 	return brokenGeo{err}
 }
 
-// checkGeo reads the whole index.
+// checkGeo validates the entire geo index, if the column has one.
 func (c *Column) checkGeo() error {
 	switch x := c.Geo().(type) {
 	case *index.Geo:

@@ -19,8 +19,8 @@ type lazyJSON struct {
 
 var _ segment.JSONIndexed = (*Column)(nil)
 
-// JSON implements segment.JSONIndexed. The index is checked at the first call;
-// when it is corrupt its Match returns the error.
+// JSON implements segment.JSONIndexed. The first call validates the index. If it is corrupt, the
+// Match method of the result returns the error.
 func (c *Column) JSON() segment.JSONIndex {
 	c.json.once.Do(func() {
 		if b := c.entry.Buffer(format.RoleJSON); b != nil {
@@ -41,7 +41,7 @@ func (c *Column) openJSON(b *format.Buffer) segment.JSONIndex {
 	return brokenJSON{err}
 }
 
-// checkJSON reads the whole index.
+// checkJSON validates the entire JSON index, if the column has one.
 func (c *Column) checkJSON() error {
 	switch x := c.JSON().(type) {
 	case *index.JSON:

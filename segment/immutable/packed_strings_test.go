@@ -15,7 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/format"
 )
 
-// packedFile is a segment with a single column that has a packed string dictionary.
+// packedFile is a segment with a single column whose string dictionary is compressed.
 var packedFile = sync.OnceValue(func() sample {
 	const rows = 2100
 	v := column.New(schema.Text, rows)

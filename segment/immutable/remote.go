@@ -119,11 +119,12 @@ type columnPieces struct {
 	entry *format.Column
 	// buffers holds the block cache piece for each element of entry.Buffers.
 	buffers []blockcache.Piece
-	// list spans all buffers of a list column, including those of its elements. It is nil for other
-	// columns.
+	// list is one byte range that spans all buffers of a list column, including those of its
+	// elements. It is nil for other columns.
 	list *blockcache.Piece
-	// stripes holds the per-row forward data; an unstriped buffer is one stripe. starts has the
-	// first row of each stripe, followed by the row count.
+	// stripes divides the column's per-row data into row ranges that can be fetched separately; a
+	// small column has only one. starts holds the first row of each stripe, followed by the row
+	// count.
 	stripes []blockcache.Piece
 	starts  []uint32
 	// head is the buffer header that precedes the stripes, or nil.
@@ -131,12 +132,13 @@ type columnPieces struct {
 	// base is the column that this column derives its dictionary ids from, if any. It is nil until
 	// the id lookup table has been read.
 	base atomic.Pointer[columnPieces]
-	// dictionary is the dictionary's identity, which is stable across evictions.
+	// dictionary is the cache key for results computed from the dictionary. It stays the same when
+	// the dictionary is evicted and fetched again.
 	dictionary *segment.Identity
 	err        error
 }
 
-// pieces returns the pieces of a column, or nil if the segment lacks it.
+// pieces returns the fetchable byte ranges of a column, or nil if the segment lacks the column.
 func (r *Remote) pieces(id uint32) *columnPieces {
 	i, ok := r.byID[id]
 	if !ok {
@@ -246,8 +248,8 @@ func (p *columnPieces) appendCore(dst []*blockcache.Piece) []*blockcache.Piece {
 	return dst
 }
 
-// index returns the piece of an inverted or range index. It returns nil if there is none, or if
-// fetching and scanning the column would be faster than fetching the index.
+// index returns the byte range of the column's inverted or range index. It returns nil if there is
+// no such index, or if fetching and scanning the column would be faster than fetching the index.
 func (p *columnPieces) index(role format.Role) *blockcache.Piece {
 	x, rows := p.buffer(role), p.entry.Buffer(format.RoleForward)
 	if x == nil || rows == nil || p.entry.Meta.Encoding != segment.EncodingDerived && x.Length > 2*int64(rows.Length)+format.StripeBytes {

@@ -170,8 +170,8 @@ func TestStripes(t *testing.T) {
 	}
 }
 
-// checkMatchAcross checks a range match that is not aligned to a bitmap word against the decoded
-// values.
+// checkMatchAcross runs a range predicate on rows that are not aligned to a bitmap word, and
+// compares the result with the decoded values.
 func checkMatchAcross(t *testing.T, c segment.Column, from uint32, values *column.Vector) {
 	t.Helper()
 	bits, limit := column.NewBitmap(values.N), values.Value(values.N/2+1)
@@ -214,8 +214,9 @@ func readRemote(file []byte, id uint32) error {
 	})
 }
 
-// withStripes returns the file with new params and a patch applied to the forward buffer of column
-// i. It recomputes stripe checksums where possible.
+// withStripes returns a copy of the test file in which column i has the stripe directory params,
+// unless that is nil, and has patch written into its data at offset at. It recomputes the stripe
+// checksums where possible.
 func withStripes(i int, params []byte, at int, patch []byte) []byte {
 	file := slices.Clone(stripedFile())
 	t, _ := format.ReadTrailer(file[len(file)-format.TrailerBytes:], uint64(len(file)))
@@ -276,7 +277,8 @@ func TestCorruptStripe(t *testing.T) {
 	}
 }
 
-// TestRemoteFlippedBytes reads corrupt files with valid checksums.
+// TestRemoteFlippedBytes flips bits in a file and repairs its checksums. Reading it as a remote
+// segment must succeed or return ErrCorrupt or ErrUnsupported.
 func TestRemoteFlippedBytes(t *testing.T) {
 	sm := sampleFile()
 	for pos := 0; pos < len(sm.file)-format.TrailerBytes; pos += 5 * testutil.ScaleFlag("flip-step", 131, *flipStep) {

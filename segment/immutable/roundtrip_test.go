@@ -233,7 +233,7 @@ func equalValues(a, b column.Value) bool {
 	return segment.Compare(a, b) == 0
 }
 
-// order returns the rows of the table in the order of the segment.
+// order returns, for each document of s, the index of the table row that it came from.
 func (tb *table) order(t *testing.T, s *Segment) []int {
 	t.Helper()
 	order := make([]int, tb.n)
@@ -354,7 +354,8 @@ func checkRebuild(t *testing.T, fs vfs.FS, tb *table, res build.Result) {
 	}
 }
 
-// checkColumn compares every way to read a column with the rows.
+// checkColumn checks each read method of c against the expected rows. It returns a description of
+// the first mismatch, or "" if there is none.
 func checkColumn(rng *rand.Rand, c segment.Column, rows *column.Vector, order []int) string {
 	if len(order) == 0 {
 		return ""

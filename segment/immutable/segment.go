@@ -62,8 +62,8 @@ var _ segment.Memoizer = (*Segment)(nil)
 // Memo implements segment.Memoizer.
 func (s *Segment) Memo() *segment.Memo { return &s.memo }
 
-// Open maps the file at path and verifies its footer. The caller owns one
-// reference, which Release gives back.
+// Open maps the file at path and verifies its footer. The caller owns one reference and must call
+// Release.
 func Open(fsys vfs.FS, path string, opt Options) (*Segment, error) {
 	m, err := vfs.MapSparse(fsys, path)
 	if err != nil {
@@ -144,14 +144,15 @@ func (s *Segment) NumDocs() uint32 { return s.footer.Meta.NumDocs }
 // Identity implements segment.Identified.
 func (s *Segment) Identity() *segment.Identity { return s.identity }
 
-// Directory returns the decoded footer with the place of every buffer. Read-only.
+// Directory returns the decoded footer, which locates every buffer. The caller must not modify it.
 func (s *Segment) Directory() *format.Footer { return s.footer }
 
 // Holds reports whether addr is in the mapped file. It attributes a segment.FaultError to a
 // segment.
 func (s *Segment) Holds(addr uintptr) bool { return s.mapping.Holds(addr) }
 
-// Raw returns the bytes of the file, nil if they cannot be decrypted. Read-only, until Release.
+// Raw returns the bytes of the file, or nil if they cannot be decrypted. They must not be modified
+// and are valid until Release.
 func (s *Segment) Raw() []byte {
 	if segment.Guard(func() error { return s.fill(0, uint64(len(s.data))) }) != nil {
 		return nil

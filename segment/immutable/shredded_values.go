@@ -9,7 +9,8 @@ import (
 type shreddedValues struct{ documents segment.JSONReader }
 
 func (c *Column) openShredded() error {
-	// The footer validates the sub-columns of top-level columns only.
+	// Reject list elements and star-tree columns, because decoding the footer validates sub-column
+	// references only for top-level columns.
 	if c.seg.byID == nil || c.seg.Metadata().Column(c.meta.ID) != c.meta {
 		return segment.Corruptf("only a top-level column can have JSON sub-columns")
 	}

@@ -69,7 +69,8 @@ func (t *starTree) column(id uint32) (*Column, error) {
 	return nil, nil
 }
 
-// open opens the tree, with the dictionaries of the segment's columns.
+// open opens the star-tree. column looks up the segment's columns, whose dictionaries the tree's
+// dimensions share.
 func (t *starTree) open(column func(id uint32) (*Column, error)) (*treeRecords, error) {
 	r := &treeRecords{seg: t.seg, dims: map[uint32]*Column{}, meta: t.metadata()}
 	var readers []startree.Reader
@@ -104,8 +105,9 @@ func (t *starTree) open(column func(id uint32) (*Column, error)) (*treeRecords, 
 	return r, nil
 }
 
-// metadata describes the records as a segment. It lists only the timestamp index dimensions, which
-// queries look up in the metadata.
+// metadata returns segment metadata that presents the star-tree's records as rows. Its column list
+// has only the hidden dimensions of timestamp indexes, because queries look those up in the
+// metadata.
 func (t *starTree) metadata() *segment.Metadata {
 	m := *t.seg.Metadata()
 	m.NumDocs, m.Columns = t.entry.Meta.Records, nil

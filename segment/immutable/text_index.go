@@ -19,8 +19,8 @@ type lazyText struct {
 
 var _ segment.TextIndexed = (*Column)(nil)
 
-// Text implements segment.TextIndexed. The index is checked at the first call;
-// when it is corrupt its Match returns the error.
+// Text implements segment.TextIndexed. The first call validates the index. If it is corrupt, the
+// Match method of the result returns the error.
 func (c *Column) Text() segment.TextIndex {
 	c.text.once.Do(func() {
 		if b := c.entry.Buffer(format.RoleText); b != nil {
@@ -41,7 +41,7 @@ func (c *Column) openText(b *format.Buffer) segment.TextIndex {
 	return brokenText{err}
 }
 
-// checkText reads the whole index.
+// checkText validates the entire text index, if the column has one.
 func (c *Column) checkText() error {
 	switch x := c.Text().(type) {
 	case *index.Text:

@@ -39,7 +39,7 @@ func TestTruncatedFile(t *testing.T) {
 	var fault *segment.FaultError
 	var v column.Vector
 	err = segment.Guard(func() error {
-		for _, c := range used { // constant columns do not read the mapping
+		for _, c := range used { // try several columns, because a constant column never reads the mapping
 			if err := c.Read(0, 5000, &v); err != nil {
 				return err
 			}

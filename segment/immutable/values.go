@@ -19,7 +19,7 @@ type values interface {
 	match(from uint32, n int, r segment.ValueRange, dst column.Bitmap) bool
 }
 
-// openValues opens the forward data of a column without a dictionary.
+// openValues opens the per-row values of a column without a dictionary.
 func (c *Column) openValues() error {
 	if c.meta.Type.Kind() == schema.KindList {
 		return c.openList()
@@ -133,7 +133,7 @@ func (x *fixedValues[T]) match(from uint32, n int, r segment.ValueRange, dst col
 	return true
 }
 
-// intBounds narrows a range to the values of T.
+// intBounds clamps a range to the values that T can represent.
 func intBounds[T int32 | int64](r segment.ValueRange) (lo, hi T, empty bool) {
 	least, most := int64(math.MinInt64), int64(math.MaxInt64)
 	if _, narrow := any(lo).(int32); narrow {

@@ -93,7 +93,7 @@ func (x *rawDecimals) gather(docs []uint32, dst *column.Vector) error {
 	return nil
 }
 
-// intervals reads intervals.
+// intervals reads an uncompressed column of SQL intervals.
 type intervals struct {
 	noMatch
 	raw []byte

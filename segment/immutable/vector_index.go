@@ -34,7 +34,7 @@ func (c *Column) Vectors() (segment.VectorIndex, error) {
 	return x.graph, nil
 }
 
-// checkVectors reads the whole index.
+// checkVectors validates the entire vector index, if the column has one.
 func (c *Column) checkVectors() error {
 	if x, err := c.Vectors(); x == nil {
 		return err

@@ -26,7 +26,7 @@ type View struct {
 	bytes  int64 // total size of the pinned pieces
 }
 
-// pinRef locates a piece within a pin.
+// pinRef identifies a pinned byte range as entry i of a blockcache.Pin.
 type pinRef struct {
 	pin *blockcache.Pin
 	i   int
@@ -86,7 +86,8 @@ func (v *View) each(columns []uint32, f func(*columnPieces)) {
 	}
 }
 
-// toLoad returns the pieces that planning always reads.
+// toLoad returns the byte ranges that Load fetches: the dictionaries, NULL bitmaps, indexes and
+// zone maps that the query needs before it reads any rows.
 func (v *View) toLoad() (all []*blockcache.Piece) {
 	v.each(v.needs.Opened, func(p *columnPieces) {
 		all = p.appendCore(all)

@@ -16,7 +16,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment/index"
 )
 
-// viewColumn is a column of a View. It exposes only the features declared in Expect.
+// viewColumn is a column of a remote segment. It exposes its dictionary, indexes and zone map only
+// if the query requested them through View.Expect.
 type viewColumn struct {
 	view   *View
 	pieces *columnPieces
@@ -117,7 +118,7 @@ func (v *View) openColumn(p *columnPieces) (c *Column, err error) {
 	}
 	c = p.blank(nil, rows)
 	if nulls := p.buffer(format.RoleNulls); nulls == nil {
-		err = c.openNulls() // no NULLs, or only NULLs
+		err = c.openNulls() // without a NULL bitmap, either no row or every row is NULL
 	} else {
 		c.nulls, err = openPiece(v, nulls, func(s *Segment) (*roaring.Bitmap, error) {
 			x := p.blank(s, rows)
@@ -267,7 +268,8 @@ func (c *viewColumn) Elements() segment.Elements {
 	return c.col.Elements()
 }
 
-// openIndex decodes an index piece with open. It returns the zero value if piece is nil.
+// openIndex fetches the byte range of an index and decodes it with open. It returns the zero value
+// if piece is nil.
 func openIndex[T any](c *viewColumn, piece *blockcache.Piece, open func(*Column) (T, error)) (x T, err error) {
 	if piece == nil {
 		return x, nil

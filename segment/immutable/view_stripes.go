@@ -11,8 +11,9 @@ import (
 	"github.com/alluviumdb/alluvium/segment/format"
 )
 
-// striped reads the forward data of a remote column. Each stripe is opened as a standalone column
-// and looked up in the cache on every read, so a scan does not pin stripes it has finished.
+// striped reads the per-row data of a remote column, which is fetched in row ranges called stripes.
+// Each stripe is opened as a standalone column and looked up in the cache on every read, so a scan
+// does not pin stripes it has finished.
 type striped struct {
 	view   *View
 	pieces *columnPieces
@@ -102,7 +103,9 @@ func (s striped) matches(from uint32, n int, dst column.Bitmap, match func(c *Co
 			match(c, first, k, dst[at/64:])
 			return
 		}
-		part := column.NewBitmap(k) // slow path; scans avoid it because blocks do not span stripes
+		// Slow path: the stripe's results do not start at a word boundary of dst. Scans avoid it,
+		// because a block of rows never spans two stripes.
+		part := column.NewBitmap(k)
 		match(c, first, k, part)
 		for i := range k {
 			if dst.Clear(at + i); part.Get(i) {
@@ -112,7 +115,7 @@ func (s striped) matches(from uint32, n int, dst column.Bitmap, match func(c *Co
 	})
 }
 
-// stripedIDs reads dictionary ids.
+// stripedIDs reads the dictionary ids of a remote column.
 type stripedIDs struct{ striped }
 
 // ids returns the dictionary id reader of stripe c. It panics with a corruption error if there is
@@ -139,7 +142,7 @@ func (s stripedIDs) Match(from uint32, n int, set segment.IDSet, dst column.Bitm
 	s.matches(from, n, dst, func(c *Column, first uint32, k int, dst column.Bitmap) { s.ids(c).Match(first, k, set, dst) })
 }
 
-// stripedValues reads values without a dictionary.
+// stripedValues reads the values of a remote column that has no dictionary.
 type stripedValues struct{ striped }
 
 var vectorPool = sync.Pool{New: func() any { return new(column.Vector) }}

@@ -14,7 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/build"
 )
 
-// wideSegment builds a segment with that many columns.
+// wideSegment builds a segment with the given numbers of columns and rows.
 func wideSegment(tb testing.TB, fs vfs.FS, path string, columns, rows int) build.Result {
 	tb.Helper()
 	s := &schema.Schema{Name: "wide"}
@@ -34,8 +34,8 @@ func wideSegment(tb testing.TB, fs vfs.FS, path string, columns, rows int) build
 	return res
 }
 
-// TestWideTableOpensLazily checks over a real mapping that opening a wide
-// table touches no column and that using one column touches only that.
+// TestWideTableOpensLazily checks that opening a memory-mapped segment with 5,000 columns opens
+// none of them, and that using one column opens only that column.
 func TestWideTableOpensLazily(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "seg")
 	res := wideSegment(t, vfs.OS, path, 5000, 3)

@@ -31,7 +31,7 @@ func NewClusters(n, dimensions int, spread float64) *Clusters {
 	return c
 }
 
-// Draw returns n vectors, the same for the same seed.
+// Draw returns n random vectors from the clusters. The result is determined by seed.
 func (c *Clusters) Draw(n int, seed uint64) [][]float32 {
 	r, out := rand.New(rand.NewPCG(seed, 3)), make([][]float32, n)
 	for i := range out {

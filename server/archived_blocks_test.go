@@ -37,7 +37,8 @@ func newArchivedCluster(t *testing.T) *archivedCluster {
 	return c
 }
 
-// write commits a staged block and an inline block, and returns the number of their rows.
+// write commits a large COPY, whose rows are staged on the server, and a small INSERT, whose row is
+// stored inline in the commit. It returns the total row count.
 func (c *archivedCluster) write() uint64 {
 	c.t.Helper()
 	if _, err := c.conn.PgConn().CopyFrom(c.t.Context(), strings.NewReader(copyLines(1, rowsPerCopy)), "COPY w FROM STDIN"); err != nil {

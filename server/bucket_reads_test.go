@@ -36,7 +36,7 @@ type bucketCluster struct {
 	// interrupt, if set, makes the next fragment that sends rows to other servers fail. The
 	// function is called instead of running that fragment.
 	interrupt atomic.Pointer[func()]
-	// finalized counts the fragments that finalized their groups.
+	// finalized counts the query fragments that computed final instead of partial aggregates.
 	finalized atomic.Int64
 }
 
@@ -198,7 +198,8 @@ func (c *bucketCluster) checkOneBucket(sql string) {
 	}
 }
 
-// TestBucketJoins compares joins and aggregations by bucket with those of tables with one bucket.
+// TestBucketJoins checks that joins and aggregations on tables with several hash buckets return the
+// same rows as on single-bucket tables.
 func TestBucketJoins(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		c := newBucketCluster(t)
@@ -281,7 +282,8 @@ func TestExchangeRetryKeepsSnapshot(t *testing.T) {
 				if _, err := writer.Exec(t.Context(), "BEGIN; "+write+"; COMMIT"); err != nil {
 					t.Error(err)
 				}
-				time.Sleep(100 * time.Millisecond) // virtual time, in which the reader's broker sees the commit
+				// Let virtual time pass, so that the reading query's broker learns of the commit.
+				time.Sleep(100 * time.Millisecond)
 			}
 			c.interrupt.Store(&commit)
 			if got := c.rows(sql); !slices.Equal(got, want) {

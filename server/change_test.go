@@ -92,7 +92,8 @@ func testStreamChangeWhileConsuming(t *testing.T) {
 	c.awaitEvents(120)
 }
 
-// A partition that stopped at a gap resumes when the gap policy changes.
+// A partition that stopped because stream records had expired (a gap) resumes when the table's gap
+// policy changes to resume.
 func TestGapPolicyChange(t *testing.T) { testutil.VirtualTime(t, testGapPolicyChange) }
 
 func testGapPolicyChange(t *testing.T) {
@@ -107,7 +108,8 @@ func testGapPolicyChange(t *testing.T) {
 	if h, _ := c.srv.Health(); h[key] != "" {
 		t.Errorf("health still says %q", h[key])
 	}
-	// The empty segment before the gap is built and uploaded like any other.
+	// Skipping the expired stream records (the gap) ends an empty segment, which must be built and
+	// uploaded like any other.
 	c.awaitDurable(1)
 }
 
@@ -139,7 +141,8 @@ func testSchemaChangeForcesTheNextSegment(t *testing.T) {
 		}
 	}
 	check()
-	// A replay of the first segment still uses the old schema.
+	// Delete the first segment's file, so that it is rebuilt from the stream. The rebuild must
+	// still use the old schema.
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
 	c.srv.Close()
 	mustRemove(t, c.srv.env.SegmentPath(seg.TableId, seg.Name), filepath.Join(c.dir, "deep"))

@@ -19,7 +19,8 @@ import (
 	"github.com/alluviumdb/alluvium/server/metrics"
 )
 
-// steps fails the n-th completion call and all later ones, as if the server had died.
+// steps fails the n-th controller call of the segment completion protocol and all later calls, as
+// if the server had died.
 type steps struct {
 	n     int64
 	after bool // the n-th call is applied, but its response is lost
@@ -148,7 +149,9 @@ func testDropDuringSeal(t *testing.T, viewLags bool) {
 	var calls atomic.Int32
 	publishing, dropped := make(chan struct{}), make(chan struct{})
 	pause := func() (before, after bool) {
-		if calls.Add(1) == 2 { // the first call ends the segment
+		if calls.Add(1) == 2 {
+			// Pause the second controller call, which publishes the segment. The first call ends
+			// it.
 			close(publishing)
 			<-dropped
 		}

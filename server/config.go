@@ -32,14 +32,14 @@ type Config struct {
 	Instance *pb.Instance
 	// DataDir holds all local files: segments, journals, write blocks and caches.
 	DataDir    string
-	FS         vfs.FS // nil means the operating system's
+	FS         vfs.FS // nil means the operating system's file system
 	Controller api.Controller
 	DeepStore  objstore.Store
 	// Standalone is true if the controller runs in this process, and so has the same deep store.
 	Standalone bool
 	OpenSource streams.OpenSource
-	// LeaveStream deregisters a table's stream consumer, unless one of the other streams needs it.
-	// It may be nil.
+	// LeaveStream deregisters the consumer of the stream left, which a table no longer reads,
+	// unless one of the streams in others shares that consumer. It may be nil.
 	LeaveStream func(ctx context.Context, left *schema.StreamConfig, others []*schema.StreamConfig) error
 	// Keys, if not nil, encrypts the files written to FS. DecryptedBytes then limits the memory for
 	// decrypted segment data; zero means a quarter of the machine's memory.
@@ -53,9 +53,9 @@ type Config struct {
 	Dial certs.Dialer
 	// Demo allows unauthenticated HTTP requests from this host while the cluster has no users.
 	Demo bool
-	// MaxConsumingBytes limits the memory of unbuilt segments. Above it the largest is sealed
-	// early, and 25% above it consumers pause. Zero means an eighth of the machine's memory, at
-	// most 4 GiB.
+	// MaxConsumingBytes limits the memory of consuming segments, including sealed ones whose file
+	// is not built yet. Above the limit, the largest segment is sealed early. At 25% above the
+	// limit, consumers pause. Zero means an eighth of the machine's memory, at most 4 GiB.
 	MaxConsumingBytes int64
 	// DiscoveryInterval is how often partitions are listed; 0 means 10 s.
 	DiscoveryInterval time.Duration
@@ -80,8 +80,8 @@ type Config struct {
 	Spill *resource.Spill
 	// Meter records resource usage by table. It may be nil.
 	Meter *metering.Meter
-	// StuckAfter is how long a consumer may receive nothing from a stream that has new records; 0
-	// means 2 min.
+	// StuckAfter is how long a consumer may receive nothing from a stream that has new records
+	// before it is considered stuck; 0 means 2 min.
 	StuckAfter time.Duration
 	// ScrubInterval is the time between scrubs of local files and deep-store objects; 0 means 5
 	// min, and a negative value disables scrubbing. ScrubBytes is the read rate per second; 0 means

@@ -48,7 +48,8 @@ func (s *Server) sendCopy(ctx context.Context, r *pb.CopySegmentRequest, send fu
 	if err != nil {
 		return api.Errorf(http.StatusNotFound, "segment %s has no journaled rows on this server: %v", seg.Name, err)
 	}
-	slices.SortFunc(names, func(a, b string) int { return strings.Compare(b, a) }) // the newest file first, before rotation deletes it
+	// Send the newest file first, because the running consumer may soon rotate and delete it.
+	slices.SortFunc(names, func(a, b string) int { return strings.Compare(b, a) })
 	for _, name := range names {
 		if !journal.IsFile(name) {
 			continue
@@ -60,8 +61,8 @@ func (s *Server) sendCopy(ctx context.Context, r *pb.CopySegmentRequest, send fu
 	return nil
 }
 
-// respondToProbe confirms that this server can serve a segment. It sends the table's hot columns
-// and, for a consuming segment, the row count.
+// respondToProbe confirms to another server that this server can serve a segment. It sends the
+// table's hot (recently queried) columns and, for a consuming segment, the row count.
 func (s *Server) respondToProbe(seg *pb.Segment, send func(*pb.CopySegmentChunk) error) error {
 	h := s.segments.Get(seg.Name)
 	if can, _ := s.canServe(seg); !can || h == nil {

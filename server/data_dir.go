@@ -63,8 +63,9 @@ const (
 // consumer's journal records whether that consumer still has to catch up.
 const refillFile = "REFILL"
 
-// removeRefillFile ignores errors: a leftover file only hides empty partitions after the next start,
-// until their consumers reach the end of the stream.
+// removeRefillFile deletes the marker that says the server started without data. Errors are
+// ignored. If the marker remains, the only effect is that after the next start, empty partitions
+// are not served until their consumers reach the end of the stream.
 func (s *Server) removeRefillFile() {
 	if s.env.EmptyAtStart && s.env.FS.Remove(filepath.Join(s.env.DataDir, refillFile)) == nil {
 		_ = s.env.FS.SyncDir(s.env.DataDir)
@@ -76,8 +77,9 @@ func withSum(cluster string) string {
 	return fmt.Sprintf("%s %08x\n", cluster, crc32.ChecksumIEEE([]byte(cluster)))
 }
 
-// bindCluster restricts the view to the cluster that owns the data directory. In any other cluster,
-// all local segments would be unknown and therefore dropped.
+// bindCluster reads the ID of the cluster that owns the data directory, and makes the server reject
+// state from any other cluster. Another cluster would not list the local segments, so the server
+// would delete them.
 func (s *Server) bindCluster() error {
 	raw, err := vfs.ReadFile(s.env.FS, filepath.Join(s.env.DataDir, clusterFile))
 	switch {

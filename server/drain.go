@@ -30,13 +30,15 @@ func (s *Server) Leave(ctx context.Context) {
 }
 
 // Drain prepares for shutdown. It notifies the controllers, hands consuming partitions over to
-// other replicas, and stops consuming. It then waits until no fragment is running and all sole
-// copies are uploaded, or until ctx is done. New fragments are still accepted; brokers stop sending
-// them.
+// other replicas, and stops consuming. It then waits until no query fragment is running and every
+// segment that only this server has is uploaded, or until ctx is done. New fragments are still
+// accepted, but brokers stop sending them.
 func (s *Server) Drain(ctx context.Context) {
 	s.env.Draining.Store(true)
 	s.env.RequestHeartbeat()
-	s.env.RequestReconcile() // a draining server uploads without deferring to other replicas
+	// Start pending segment uploads now. A draining server does not wait for another replica to
+	// upload.
+	s.env.RequestReconcile()
 	s.handOver(ctx)
 	s.consumers.CancelConsumers()
 	if err := s.archiveBlocks(ctx); err != nil {
@@ -46,8 +48,9 @@ func (s *Server) Drain(ctx context.Context) {
 	}
 }
 
-// handOver reports this server as not serving the consuming segments that another replica serves,
-// because it is about to fall behind.
+// handOver moves queries on consuming segments to other replicas, because this server is about to
+// stop consuming and fall behind. It reports as not served each consuming segment that another
+// replica serves.
 func (s *Server) handOver(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
 	defer cancel()
@@ -80,20 +83,24 @@ func (s *Server) hasSoleCopies() bool {
 }
 
 const (
-	// finalArchiveTimeout limits the upload of committed blocks at shutdown.
+	// finalArchiveTimeout limits how long shutdown spends uploading committed write blocks (batches
+	// of transactionally written rows) to the deep store.
 	finalArchiveTimeout = 10 * time.Second
-	// feederStopTimeout limits the wait for feeders to stop committing blocks at shutdown.
+	// feederStopTimeout limits how long shutdown waits for feeders, which ingest streams through
+	// transactions, to stop committing.
 	feederStopTimeout  = 3 * time.Second
 	feederPollInterval = 20 * time.Millisecond
 )
 
-// archiveBlocks uploads the committed blocks of this server's tables that the leader has not
-// archived yet. It has its own timeout, because running queries may have used up the drain timeout.
+// archiveBlocks uploads to the deep store the committed write blocks (batches of transactionally
+// written rows) that the leader controller has not archived yet. It has its own timeout, because
+// running queries may have used up the drain timeout.
 func (s *Server) archiveBlocks(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finalArchiveTimeout)
 	defer cancel()
-	// A feeder keeps committing blocks until it notices the drain. A feeder that is stuck, for example
-	// on an unreachable stream, must not use up the time for the upload.
+	// Wait for feeders, which ingest streams through transactions, because they keep committing
+	// blocks until they notice the drain. The wait is limited so that a stuck feeder, for example
+	// on an unreachable stream, cannot use up the time for the upload.
 	deadline := time.Now().Add(feederStopTimeout)
 	for s.feeds.Sessions.Load() > 0 && time.Now().Before(deadline) && retry.Sleep(ctx, feederPollInterval) {
 	}

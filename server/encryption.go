@@ -32,7 +32,8 @@ func encryptionRule(dataDir string, view *clusterview.View) crypt.Rule {
 		if !ofTable {
 			return crypt.Appendable, ""
 		}
-		id, _ := strconv.ParseUint(rest[:len(rest)-len(strings.TrimLeft(rest, "0123456789"))], 10, 32) // no table has the id 0
+		// A parse error yields id 0, which matches no table.
+		id, _ := strconv.ParseUint(rest[:len(rest)-len(strings.TrimLeft(rest, "0123456789"))], 10, 32)
 		if t := view.State().Tables[uint32(id)]; t != nil && t.Def != nil {
 			return form, t.Def.Config.Encryption.Key
 		}

@@ -20,11 +20,12 @@ import (
 	"github.com/alluviumdb/alluvium/server/streams"
 )
 
-// sharedFeed is a cluster of three servers and a broker whose table "fed" has several buckets.
+// sharedFeed is a cluster of three servers and a broker. All three servers ingest one stream into
+// the table "fed", which has several buckets.
 type sharedFeed struct {
 	*replicatedWrites
 	first *cluster
-	sent  map[uint32]int // records by partition
+	sent  map[uint32]int // number of records produced, by stream partition
 	total int
 }
 
@@ -34,7 +35,9 @@ const (
 	versionedFeed  = "WITH SYSTEM VERSIONING WITH (replication = 2"
 )
 
-// newSharedFeed creates the table. options is the end of the statement, up to an open option list.
+// newSharedFeed starts the cluster and creates the table. options is the part of the CREATE TABLE
+// statement after the columns. It must end in an unclosed WITH list, to which the stream options
+// are appended.
 func newSharedFeed(t *testing.T, partitions int, options string) *sharedFeed {
 	w := &replicatedWrites{t: t, servers: startServers(t, 3, partitions, func(*cluster) {})}
 	for _, c := range w.servers {
@@ -56,7 +59,7 @@ func (f *sharedFeed) exec(sql string) {
 	}
 }
 
-// awaitLeases waits until the servers read even shares of the partitions.
+// awaitLeases waits until the stream's partitions are evenly distributed over the given servers.
 func (f *sharedFeed) awaitLeases(partitions int, servers ...*cluster) {
 	f.t.Helper()
 	testutil.Eventually(f.t, func() error { return checkLeases(partitions, servers) })
@@ -78,7 +81,8 @@ func checkLeases(partitions int, servers []*cluster) error {
 	return nil
 }
 
-// update appends a record for one of the keys of a group. Every other record is too large to inline.
+// update produces a stream record that updates one of the keys of a group. Every second record is
+// too large to be stored inline in a commit.
 func (f *sharedFeed) update(partition uint32, group int) {
 	n := f.sent[partition]
 	f.sent[partition]++
@@ -163,7 +167,8 @@ func testFeedersHandOverPartitions(f *sharedFeed) {
 	f.start(b)
 	step(3*time.Second, handover, a, b, c)
 
-	// The buckets move abruptly, so the feeders may have to read some records again.
+	// Move the table's buckets without a graceful handover, so the servers may have to read some
+	// stream records again.
 	a.place([]string{a.id, b.id}, 0, func(*pb.Segment) bool { return true })
 	f.produce(3*time.Second, failover)
 	f.checkRows(feedPartitions * keysPerGroup)
@@ -184,7 +189,8 @@ func TestFeedersShareCommits(t *testing.T) {
 	})
 }
 
-// A server that responds to its peers but cannot do its work loses its partitions until it recovers.
+// A server that still responds to its peers, but cannot read the stream or commit, loses its stream
+// partitions to the other servers until it recovers.
 func TestImpairedFeederYields(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		f := newSharedFeed(t, feedPartitions, versionedFeed)
@@ -217,7 +223,9 @@ func TestFeedersFollowResharding(t *testing.T) {
 		for group := range 3 {
 			f.first.stream.AddPartition(uint32(1+group), 0)
 		}
-		f.total = 3 * keysPerGroup // the children's records are produced first, but must win
+		// The child partitions' records are produced first but must be applied last, so give them
+		// the higher values of n.
+		f.total = 3 * keysPerGroup
 		for i := range 3 * keysPerGroup {
 			f.update(uint32(1+i/keysPerGroup), i/keysPerGroup)
 		}
@@ -259,7 +267,8 @@ func TestHandoverPreservesMarkers(t *testing.T) {
 	})
 }
 
-// The feeder restores omitted values from buckets that only other servers hold.
+// When a change event omits an unchanged value, the ingesting server must read it from the stored
+// row, even if only another server holds that row's bucket.
 func TestOmittedValuesInRemoteBuckets(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		const keys, omitted = 12, "__debezium_unavailable_value"
@@ -274,7 +283,9 @@ func TestOmittedValuesInRemoteBuckets(t *testing.T) {
 		for id := range keys {
 			emit("u", id, 1, omitted)
 		}
-		for id := range keys { // a commit separates the two events of each key change
+		for id := range keys {
+			// Change each primary key with a delete and an insert, and put a commit between the two
+			// events.
 			emit("d", id, 0, "")
 			eventually(t, "the delete is committed", func() bool { return f.lag() == 0 })
 			emit("c", id+100, 2, omitted)
@@ -285,8 +296,8 @@ func TestOmittedValuesInRemoteBuckets(t *testing.T) {
 	})
 }
 
-// While the only replica of a bucket is unavailable, the feeders wait. Each feeder reports the
-// records that it rejects.
+// While the only replica of a bucket is unavailable, stream ingestion waits on all servers and
+// loses no records. Each server still reports the records that it rejects.
 func TestFeedersWaitForUnreplicatedBucket(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		f := newSharedFeed(t, feedPartitions, "WITH SYSTEM VERSIONING WITH (replication = 1")
@@ -302,10 +313,11 @@ func TestFeedersWaitForUnreplicatedBucket(t *testing.T) {
 	})
 }
 
-// The rate limit applies to the table, not to each server. Every feeder records its own gaps.
+// The ingestion rate limit applies to the whole table, not to each server. Each server records the
+// gaps (expired stream records) in the partitions that it reads.
 func TestFeedersShareRateLimitAndRecordGaps(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
-		const records = 40 // per partition, which may read two per second
+		const records = 40 // per partition; the limit allows each partition two per second
 		f := newSharedFeed(t, feedPartitions, versionedFeed+`, stream.on_gap = resume, "stream.topic.consumption.rate.limit" = '12'`)
 		f.first.stream.RandomizeBatches(1)
 		for i := range records * feedPartitions {
@@ -347,7 +359,8 @@ func (f unreadableFile) ReadAt(p []byte, at int64) (int, error) {
 	return f.File.ReadAt(p, at)
 }
 
-// All feeders wait while the only replica of a bucket stores blocks but does not append them.
+// Stream ingestion must pause on all servers (backpressure) while a bucket's only replica accepts
+// committed row blocks but cannot append them to its consuming segment.
 func TestFeedersWaitForStalledConsumer(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		f := newSharedFeed(t, feedPartitions, "WITH SYSTEM VERSIONING WITH (replication = 1")

@@ -161,7 +161,7 @@ func TestMarkersEndCommits(t *testing.T) { testutil.VirtualTime(t, testMarkersEn
 
 func testMarkersEndCommits(t *testing.T) {
 	c := newController(t, 2)
-	c.tune = func(s *Server) { s.feeds.MaxBufferedBytes = 4 << 10 } // force open commits to spill
+	c.tune = func(s *Server) { s.feeds.MaxBufferedBytes = 4 << 10 } // force uncommitted rows to spill
 	c.start()
 	conn := connectBroker(t, &writeSteps{Controller: c.ctl, c: c})
 	c.makeRates("fed", "REALTIME", fmt.Sprintf(rateStream, `,"alluvium.commit.marker":"batch end"`))
@@ -175,7 +175,7 @@ func testMarkersEndCommits(t *testing.T) {
 	c.stream.Add(0, `{"batch end":"first"}`)
 	add(0, 70)
 	c.stream.Add(0, `{"batch end":true}`)
-	add(0, 5) // never committed
+	add(0, 5) // never committed, because no marker follows
 	want := "kafka:rates first 0:0-61 120\nkafka:rates <nil> 0:61-132 140\n"
 	const commits = "SELECT author, message, token, rows FROM system.commits ORDER BY commit"
 	got := awaitRows(t, conn, commits, "two commits", func(rows string) bool { return strings.Count(rows, "\n") >= 2 })
@@ -202,7 +202,8 @@ func (s *unlistableStream) Partitions(ctx context.Context) ([]ingest.Partition, 
 	return s.Stream.Partitions(ctx)
 }
 
-// Child partitions are read after their parents, whether the split happens online or offline.
+// After a stream partition splits, the child partitions are read after their parent, whether or not
+// the server was running during the split.
 func TestFedPartitionsFollowEachOther(t *testing.T) {
 	testutil.VirtualTime(t, testFedPartitionsFollowEachOther)
 }
@@ -236,7 +237,8 @@ func testFedPartitionsFollowEachOther(t *testing.T) {
 	add(2)
 	c.start()
 	has(3)
-	// A server whose copy slots are all busy still responds to probes.
+	// A server that has reached its limit of concurrent segment copies must still respond to probes
+	// from its peers.
 	for range cap(c.srv.peerSlots) {
 		c.srv.peerSlots <- struct{}{}
 	}
@@ -249,7 +251,8 @@ func testFedPartitionsFollowEachOther(t *testing.T) {
 	}
 }
 
-// TestOffsetsOfFedTable pauses a feed, resumes it at a later offset, and rewinds it.
+// TestOffsetsOfFedTable pauses stream ingestion into a temporal table, resumes it at a later
+// offset, and rewinds it.
 func TestOffsetsOfFedTable(t *testing.T) { testutil.VirtualTime(t, testOffsetsOfFedTable) }
 
 func testOffsetsOfFedTable(t *testing.T) {
@@ -340,7 +343,7 @@ func (r farReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	return r.Reader.Fetch(ctx)
 }
 
-// Another server takes over the feed while the first cannot reach the stream.
+// A second server takes over stream ingestion while the first cannot reach the stream.
 func TestFeederFailover(t *testing.T) { testutil.VirtualTime(t, testFeederFailover) }
 
 func testFeederFailover(t *testing.T) {

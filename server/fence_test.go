@@ -83,8 +83,9 @@ func testLeaveNotifiesBrokers(t *testing.T) {
 	eventually(t, "the server is ready again", func() bool { return !a.srv.View().State().Instances[b.id].Starting })
 }
 
-// A fragment from a broker with a newer state makes a lagging server probe its controller, which
-// moves the watch if that controller is cut off from the leader.
+// When a query fragment shows that the broker has a newer cluster state, the server must probe its
+// controller. The probe lets the server switch controllers if its own is cut off from the Raft
+// leader.
 func TestStaleServerProbesController(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		c := newCluster(t, 1, 1000, "")

@@ -66,7 +66,9 @@ func (g grpcServer) Execute(r *pb.QueryRequest, out grpc.ServerStreamingServer[p
 		if cause := sqlerr.Cause(err); cause != "" {
 			g.s.env.Log.Error("internal error", "query", r.QueryId, "err", err, "cause", cause)
 		}
-		return out.Send(&pb.QueryChunk{Error: queryError(err), Stats: raw}) // failed work is metered too
+		// Send the statistics with the error, because failed queries also count toward resource
+		// usage.
+		return out.Send(&pb.QueryChunk{Error: queryError(err), Stats: raw})
 	}
 	return out.Send(&pb.QueryChunk{Stats: raw})
 }
@@ -193,7 +195,8 @@ func (g grpcServer) FetchBlock(_ context.Context, r *pb.FetchBlockRequest) (*pb.
 	switch {
 	case errors.Is(err, blocks.ErrNotFound):
 		return nil, api.ToStatus(api.Errorf(http.StatusNotFound, "block %s: %v", r.Id, err))
-	case err != nil: // the block may still exist
+	case err != nil:
+		// Do not report "not found": the read failed, but the block may still exist.
 		return nil, api.ToStatus(api.Errorf(http.StatusInternalServerError, "block %s: %v", r.Id, err))
 	}
 	return &pb.FetchBlockResponse{Data: data}, nil

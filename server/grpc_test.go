@@ -48,7 +48,8 @@ func (c *cluster) client() pb.ServerClient {
 	return pb.NewServerClient(conn)
 }
 
-// leaf reads column n of the events.
+// leaf returns a plan that reads column n of the table "events", and the names of the table's
+// segments.
 func (c *cluster) leaf() (*plan.Leaf, []string) {
 	tab := c.srv.View().State().TableByName("events")
 	f := tab.Def.Schema.Fields[tab.Def.Schema.Index("n")]

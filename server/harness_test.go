@@ -38,7 +38,9 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	flag.Set("test.parallel", "6") // tests wait for fsync, and some for the real clock
+	// Tests mostly wait for fsync or the real clock, so run six at once regardless of the core
+	// count.
+	flag.Set("test.parallel", "6")
 	codecs.Init()
 	goleak.VerifyTestMain(m)
 }
@@ -47,7 +49,7 @@ func TestMain(m *testing.M) {
 // Most tests run it under testutil.VirtualTime. A test that fails logs the state of the controller
 // and of every running server.
 type cluster struct {
-	version uint32 // of the last definition that define created
+	version uint32 // version of the last table definition that define created
 
 	t      testing.TB
 	dir    string
@@ -58,7 +60,7 @@ type cluster struct {
 	fs     vfs.FS               // the server's file system; nil means the operating system's
 	disk   *killableDisk        // wraps fs
 	open   func() ingest.Source // opens the server's source; nil uses the stream field
-	scrub  time.Duration        // 0 means the default
+	scrub  time.Duration        // Config.ScrubInterval; 0 means the default
 	// diskUsed is the simulated disk usage, in GiB out of 100.
 	diskUsed *atomic.Uint64
 	// stuckAfter sets Config.StuckAfter; 0 means the default.
@@ -71,7 +73,8 @@ type cluster struct {
 	grpc       net.Listener   // the controller's listener; unused until serveController
 	srv        *Server
 	disconnect func() // makes srv unreachable for other servers
-	// shown simulates a broker's read watermarks by partition; nil disables them.
+	// shown simulates a broker's record of how many rows of each partition queries have already
+	// seen, which provides monotonic reads. nil disables it.
 	shown map[uint32]uint64
 }
 
@@ -113,7 +116,7 @@ func (g *gate) hold(t testing.TB) (release func()) {
 // link is the controller as the server sees it, with scripted faults.
 type link struct {
 	*controller.Controller
-	down atomic.Bool // every completion call fails
+	down atomic.Bool // makes every segment completion call fail
 	// rejectServing makes ServeSegments fail, so that the server is never listed in Serving.
 	rejectServing atomic.Bool
 	// rejectRegistration makes Register fail.
@@ -259,7 +262,7 @@ func eventTable(replicas, rows int, more string) []byte {
  "realtime.segment.flush.threshold.rows":"%d","realtime.segment.flush.threshold.time":"6h"%s}},"tenants":{},"metadata":{}}`, replicas, rows, more)
 }
 
-// newCluster returns a controller, a server and the table of events.
+// newCluster starts a controller and a server, and creates the table "events".
 func newCluster(t *testing.T, partitions, rows int, more string) *cluster {
 	t.Helper()
 	c := newController(t, partitions)
@@ -378,8 +381,8 @@ func (c *cluster) restart() {
 	c.start()
 }
 
-// loseRecords expires offsets [100, 150) of partition 0 unread while the server is down, and leaves
-// [150, 200).
+// loseRecords creates a gap in partition 0. While the server is down, it produces offsets [100,
+// 200) and expires everything before offset 150. It then restarts the server.
 func (c *cluster) loseRecords() {
 	c.t.Helper()
 	c.srv.Close()
@@ -388,7 +391,7 @@ func (c *cluster) loseRecords() {
 	c.start()
 }
 
-// kill ends the server as SIGKILL does: nothing is written after it.
+// kill stops the server like SIGKILL, by failing all disk writes while the server closes.
 func (c *cluster) kill() {
 	c.t.Helper()
 	c.disk.dead.Store(true)
@@ -606,7 +609,7 @@ func (c *cluster) awaitEvents(n int) {
 	}
 }
 
-// segments returns the segments in a status.
+// segments returns the segments that have the given status.
 func (c *cluster) segments(status pb.SegmentStatus) []*pb.Segment {
 	var out []*pb.Segment
 	for _, t := range c.srv.View().State().Tables {

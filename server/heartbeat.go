@@ -48,7 +48,7 @@ func (s *Server) waitForHeartbeat(pause time.Duration) {
 // registration is what this server last registered with the cluster.
 type registration struct {
 	known    bool
-	starting bool // also set while leaving; brokers prefer other replicas
+	starting bool // also true during shutdown; makes brokers prefer other replicas
 }
 
 func (s *Server) sendHeartbeat(registered *registration) error {

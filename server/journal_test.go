@@ -24,7 +24,8 @@ func (c *cluster) flushJournals() {
 	}
 }
 
-// A clean restart needs no records that were already consumed.
+// After a clean shutdown, the server restores all consumed rows from its journal, so the stream may
+// have expired those records.
 func TestStopCostsNoRows(t *testing.T) { testutil.VirtualTime(t, testStopCostsNoRows) }
 
 func testStopCostsNoRows(t *testing.T) {
@@ -102,8 +103,9 @@ func testEndedRowsOutliveTheStream(t *testing.T) {
 	c.awaitEvents(130)
 }
 
-// A delayed proposal wins after the consumer has journaled later rows. The journal is truncated to
-// the end, and the later rows move to the next segment.
+// The controller accepts a delayed proposal to end a segment after the consumer has already
+// journaled rows past that end. The journal must be truncated to the agreed end, and the later rows
+// must move to the next segment.
 func TestLateEndTruncatesJournal(t *testing.T) {
 	testutil.VirtualTime(t, testLateEndTruncatesJournal)
 }
@@ -140,8 +142,8 @@ func testLateEndTruncatesJournal(t *testing.T) {
 	c.checkContiguous()
 }
 
-// A segment can start and end before the view shows it. It must not be dropped, because its records
-// may have expired.
+// A segment can start and end before the server's copy of the cluster state lists it. The server
+// must not drop such a segment as unassigned, because the stream may no longer have its records.
 func TestSegmentEndsBeforeItIsShown(t *testing.T) {
 	testutil.VirtualTime(t, testSegmentEndsBeforeItIsShown)
 }
@@ -218,7 +220,8 @@ func testTruncatedJournalBlockIsReread(t *testing.T) {
 	c.add(0, 0, rows)
 	c.awaitEvents(rows)
 	c.flushJournals()
-	c.add(0, rows, 10) // makes the consumer adopt the written block
+	// The next batch makes the consumer replace its in-memory block with the mapped block file.
+	c.add(0, rows, 10)
 	c.awaitEvents(rows + 10)
 	files, err := filepath.Glob(filepath.Join(c.data, "consuming", "*", "*", "*.block"))
 	if err != nil || len(files) != 1 {
@@ -233,7 +236,9 @@ func testTruncatedJournalBlockIsReread(t *testing.T) {
 	c.awaitEvents(rows + 10)
 }
 
-// Rows read past an end whose response was lost survive the loss of the stream.
+// The controller ends a segment, but its response is lost, so the consumer reads past the end
+// offset. Those extra rows must carry over to the next segment even if the stream no longer has
+// them.
 func TestCarryOverSurvivesStreamLoss(t *testing.T) {
 	testutil.VirtualTime(t, testCarryOverSurvivesStreamLoss)
 }

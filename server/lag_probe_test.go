@@ -71,7 +71,7 @@ func TestLagOfPausedTemporalTable(t *testing.T) {
 		c.awaitLag(streams.ConsumerConsuming, 0)
 		c.callJSON("POST", "/tables/fed/pauseConsumption", "", &struct{}{})
 		c.awaitLag(streams.ConsumerPaused, 0)
-		c.restart() // this process has never read the stream
+		c.restart() // the new process must report lag without having consumed
 		c.stream.Add(0, `{"id":1}`, `{"id":2}`)
 		c.awaitLag(streams.ConsumerPaused, 2)
 	})

@@ -35,7 +35,7 @@ func (c *cluster) makeReplicated(name string, replicas int) {
 }
 
 // TestLostWrites wipes the only replica of committed rows. Queries fail until an operator abandons
-// those rows. Inline rows survive.
+// those rows. Small writes survive, because they are stored inline in the controller's log.
 func TestLostWrites(t *testing.T) { testutil.VirtualTime(t, testLostWrites) }
 
 func testLostWrites(t *testing.T) {
@@ -101,7 +101,8 @@ func testLostWrites(t *testing.T) {
 	has(3)
 }
 
-// A block is lost if its server was removed, but not if the server is only unreachable.
+// A committed block of rows counts as lost if the server that stored it was removed from the
+// cluster, but not if that server is only unreachable.
 func TestUnreachableBlockIsNotLost(t *testing.T) {
 	testutil.VirtualTime(t, testUnreachableBlockIsNotLost)
 }
@@ -169,7 +170,8 @@ func (s *gatedListing) List(ctx context.Context, prefix string, f func(objstore.
 	return s.Store.List(ctx, prefix, f)
 }
 
-// A table is dropped while a server with a stale view searches for its blocks. No rows are lost.
+// A table is dropped while a server with a stale cluster state searches for the table's committed
+// row blocks. The server must not report the rows as lost.
 func TestStaleViewReportsNoLoss(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		c := newController(t, 1)

@@ -60,7 +60,7 @@ func TestCountsOnlyGrow(t *testing.T) {
 	ask := func() {
 		n, _, err := c.total()
 		if err != nil {
-			return // errors are allowed
+			return // a query may fail, but must never return a lower count
 		}
 		if n < last {
 			t.Fatalf("%d rows after %d", n, last)
@@ -93,7 +93,8 @@ func TestCountsOnlyGrow(t *testing.T) {
 	c.awaitDurable(len(c.segments(pb.SegmentStatus_SEGMENT_DURABLE)))
 }
 
-// A broker with a stale state also gets the successors of segments that have ended since.
+// A broker with a stale cluster state may name a consuming segment that has since ended. The server
+// must also read that segment's successors, so that the query misses no rows.
 func TestOldStateMissesNoRows(t *testing.T) { testutil.VirtualTime(t, testOldStateMissesNoRows) }
 
 func testOldStateMissesNoRows(t *testing.T) {
@@ -141,7 +142,8 @@ func testMonotonicReadsAfterFailover(t *testing.T) {
 	b.awaitEvents(150)
 }
 
-// A replica waits for rows that another one has served, unless the stream no longer has them.
+// If another replica has already served more rows, a query waits until this replica has consumed
+// them too, or has reached the end of the stream.
 func TestQueriesWaitForWatermark(t *testing.T) { testutil.VirtualTime(t, testQueriesWaitForWatermark) }
 
 func testQueriesWaitForWatermark(t *testing.T) {
@@ -237,7 +239,8 @@ func testWatermarkOfPausedPartition(t *testing.T) {
 	shows(100)
 }
 
-// queryWithWatermark queries partition 0 with the given read watermark.
+// queryWithWatermark queries partition 0 as a broker would whose earlier queries have already seen
+// the given number of rows.
 func (c *cluster) queryWithWatermark(t *testing.T, seen uint64) (stats.Leaf, error) {
 	tab := c.srv.View().State().TableByName("events")
 	col := tab.Def.Schema.Fields[tab.Def.Schema.Index("n")]

@@ -16,8 +16,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// second starts another server of the same cluster, whose controller then
-// serves commands.
+// second starts a second server in the same cluster. It also starts the controller's gRPC service,
+// so that tests can send commands.
 func (c *cluster) second() *cluster {
 	c.t.Helper()
 	c.serveController()

@@ -33,7 +33,8 @@ func (c *cluster) awaitResumed(n int64) {
 	}
 }
 
-// Every remedy in the error message works.
+// When unread records expire, the partition stops with an error message that suggests ways to
+// resume. Each suggestion must work.
 func TestGapRemedies(t *testing.T) {
 	testutil.Slow(t)
 	testutil.VirtualTime(t, testGapRemedies)
@@ -69,7 +70,8 @@ func testGapRemedies(t *testing.T) {
 	f(150, 50, func(c *cluster) { c.call("PUT", "/tables/events", eventTable(1, 1000, `,"alluvium.on.gap":"resume"`)) })
 }
 
-// An impossible resume request is reported, and a later one still works.
+// A request to resume at an expired offset is reported as an error, and a later valid request still
+// works.
 func TestImpossibleResume(t *testing.T) { testutil.VirtualTime(t, testImpossibleResume) }
 
 func testImpossibleResume(t *testing.T) {
@@ -103,7 +105,8 @@ func testStreamTruncated(t *testing.T) {
 	c.awaitResumed(110)
 }
 
-// The stop is cleared when the missing offsets reappear.
+// A partition that stopped because its offset was beyond the end of the stream resumes by itself
+// once the stream reaches that offset again.
 func TestStopEndsByItself(t *testing.T) { testutil.VirtualTime(t, testStopEndsByItself) }
 
 func testStopEndsByItself(t *testing.T) {

@@ -137,7 +137,7 @@ func testReingest(t *testing.T) {
 		return n
 	}
 	eventually(t, "99 rows in ended segments", func() bool { return rows() == 99 && c.ctl.State().NumSegments() == 3 })
-	c.stream.Replace(0, 0, `{"user":"u0","n":0}`) // simulates a fixed decoder
+	c.stream.Replace(0, 0, `{"user":"u0","n":0}`) // make the record valid, as if the decoder had been fixed
 	var plan struct {
 		Load  uint64
 		Rows  uint64
@@ -146,7 +146,9 @@ func testReingest(t *testing.T) {
 			Segments []string
 		}
 	}
-	eventually(t, "the preview knows all rows", func() bool { // consuming rows are known only from heartbeats
+	eventually(t, "the preview knows all rows", func() bool {
+		// Retry, because the controller learns the row counts of consuming segments only from
+		// heartbeats.
 		plan.Moves = nil
 		c.callJSON("POST", "/v1/tables/events/offsets?dryRun=true", `{"to":"smallest"}`, &plan)
 		return plan.Rows == 99

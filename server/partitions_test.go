@@ -10,7 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// The statistics of a committed segment list the partitions of its values.
+// The column statistics of a committed segment list the hash partitions (segmentPartitionConfig)
+// that the column's values belong to.
 func TestCommittedPartitions(t *testing.T) { testutil.VirtualTime(t, testCommittedPartitions) }
 
 func testCommittedPartitions(t *testing.T) {

@@ -42,8 +42,9 @@ func (c *cluster) startMinion() {
 	c.t.Cleanup(func() { m.Close() })
 }
 
-// TestPurgedKeys purges the rows with n = 1000 on two replicas with checkpoints. A row that had
-// lost to a purged row becomes visible on both, also after a restart.
+// TestPurgedKeys purges the rows with n = 1000 from an upsert table whose two replicas have
+// checkpointed their key indexes. A row that arrives after the purge request and loses to a row
+// being purged must become visible on both replicas, also after a restart.
 func TestPurgedKeys(t *testing.T) {
 	testutil.Slow(t)
 	testutil.VirtualTime(t, testPurgedKeys)
@@ -86,7 +87,8 @@ func testPurgedKeys(t *testing.T) {
 	add(5, 2+4+16+32+64, "d 64 0", "b 128 1")
 }
 
-// A partial upsert would copy purged values into new rows.
+// Purging a partial-upsert table requires paused ingestion, because new rows could otherwise
+// inherit values from the rows being purged.
 func TestPurgeOfPartialRowsNeedsAPause(t *testing.T) {
 	testutil.VirtualTime(t, testPurgeOfPartialRowsNeedsAPause)
 }

@@ -37,8 +37,9 @@ func TestUpsertPartitionAssignedBack(t *testing.T) {
 	})
 }
 
-// A replica whose end offset loses to a later one learns of the next segment from the controller's
-// response. It must serve that segment's rows even if its cluster view is stale.
+// Two replicas propose different end offsets for a segment, and the later offset wins. The losing
+// replica learns of the next segment from the controller's response. It must serve that segment's
+// rows even if its copy of the cluster state is stale.
 func TestLosingEndProposalWithStaleView(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		r := newReplicas(t, 2, 1, 100, "")
@@ -54,7 +55,7 @@ func TestLosingEndProposalWithStaleView(t *testing.T) {
 		winner.add(0, 50, 50)
 		eventually(t, "the loser proposes an end", func() bool { return loser.link.proposed.Load() != nil })
 		loser.replica.held.Store(true)
-		time.Sleep(1200 * time.Millisecond) // until the fetch in progress has timed out
+		time.Sleep(1200 * time.Millisecond) // let the fetch in progress time out
 		winner.add(0, 100, 20)
 		winner.awaitEvents(120)
 		winner.link.down.Store(false)

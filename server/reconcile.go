@@ -61,11 +61,12 @@ func (s *Server) awaitWork(st *clusterview.State, changed <-chan struct{}, tick 
 // reconcile starts what the cluster state assigns to this server and drops what it does not. Slow
 // work runs in background tasks.
 func (s *Server) reconcile(st *clusterview.State) {
-	s.sealed.Sweep(st) // first, before anything is written
+	// Remove leftover files first, before this pass writes any new ones.
+	s.sealed.Sweep(st)
 	s.reportDiscarded()
 	for _, t := range st.Tables {
 		if t.Def == nil {
-			continue // Health reports the error; leave the segments alone
+			continue // invalid table definition: Health reports it, and the segments stay
 		}
 		s.consumers.EnsureTable(t)
 		for _, seg := range t.Segments {
@@ -111,7 +112,9 @@ func (s *Server) ensureSegment(t *clusterview.Table, seg *pb.Segment) {
 	if work := s.sealed.NextStep(t, seg, h); work != nil {
 		s.env.StartSegmentTask(seg, work)
 	} else if seg.Status == pb.SegmentStatus_SEGMENT_DURABLE && s.env.Tasks.Failed(seg.Name) {
-		s.env.Tasks.ClearStep(seg.Name, metrics.StepTier) // the tier change was reverted
+		// No work is pending, so any failed move to another storage tier is no longer wanted. Clear
+		// its error.
+		s.env.Tasks.ClearStep(seg.Name, metrics.StepTier)
 		// Another replica has uploaded the segment, so an earlier upload failure no longer matters.
 		if s.env.Tasks.ClearStep(seg.Name, metrics.StepUpload) {
 			s.env.RecordDeepStoreResult(s.env.Ctx, nil)
@@ -168,8 +171,9 @@ func (s *Server) mayDrop(t *clusterview.Table, seg *pb.Segment, h *segstore.Hand
 	return false
 }
 
-// aheadOfView reports whether a segment was recently opened from an EndSegment response and has not
-// appeared in the view yet.
+// aheadOfView reports whether a segment is too new to be in this server's copy of the cluster
+// state. A consumer opens the next segment as soon as the controller's EndSegment response names
+// it, which can precede the state update.
 func (s *Server) aheadOfView(st *clusterview.State, h *segstore.Handle) bool {
 	return st.Tables[h.TableID] != nil && !h.SeenInState && time.Since(h.Opened) < 30*time.Second
 }

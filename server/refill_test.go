@@ -27,7 +27,7 @@ type replicatedWrites struct {
 	t       *testing.T
 	servers []*cluster
 	conn    *pgx.Conn
-	running sync.Map // of *Server by instance id
+	running sync.Map // maps instance id to *Server
 }
 
 // rowsPerCopy is large enough that the rows are staged as a block instead of being inlined in the
@@ -106,7 +106,8 @@ func (c *cluster) isReady() bool {
 	return ready
 }
 
-// Controllers cannot place replicas on a server that has not registered.
+// A server must not report readiness before it has registered, because controllers cannot place
+// replicas on it until then.
 func TestReadyOnlyAfterRegistration(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		c := newController(t, 1)
@@ -149,7 +150,8 @@ func TestReadyOnlyAfterRefill(t *testing.T) {
 	})
 }
 
-// A replica takes the rows from any current replica, not only from the servers that staged them.
+// A new replica copies committed rows from any current replica, not only from the servers that
+// originally received the write.
 func TestRefillAfterBothReplicasWereReplaced(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		w := newReplicatedWrites(t, 4)
@@ -218,7 +220,8 @@ func TestMonotonicReadsAfterDiskLoss(t *testing.T) {
 	})
 }
 
-// A replica without rows does not accept a gap while the replica that has them is unreachable.
+// A replica has lost its disk, and the stream has expired the records. It must not treat them as
+// lost while the replica that still has the rows is unreachable, but wait and copy them.
 func TestExpiredRowsAreRefilledFromAPeer(t *testing.T) {
 	for _, policy := range []string{"stop", "resume"} {
 		t.Run(policy, func(t *testing.T) {
@@ -236,7 +239,7 @@ func TestExpiredRowsAreRefilledFromAPeer(t *testing.T) {
 				}
 				intact.srv.Close()
 				intact.start()
-				time.Sleep(time.Minute) // until the next attempt to copy the journal
+				time.Sleep(time.Minute) // wait for the next attempt to copy the peer's journal
 				intact.awaitEvents(50)
 				wiped.awaitEvents(50)
 			})

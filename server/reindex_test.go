@@ -15,8 +15,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment/immutable"
 )
 
-// indexed counts the sealed segments and those whose column user has exactly
-// these indexes.
+// indexed returns the number of sealed segments, and how many of them have exactly the named
+// indexes on the column "user".
 func (c *cluster) indexed(names ...string) (sealed, with int) {
 	slices.Sort(names)
 	for _, h := range c.srv.segments.All() {
@@ -104,8 +104,8 @@ func TestIndexesOfALiveTable(t *testing.T) {
 	c.awaitEvents(1200)
 }
 
-// TestIndexesAfterCrash restarts with derived files that are intact, truncated, unfinished or
-// outdated.
+// TestIndexesAfterCrash restarts the server with derived files (local segment copies with rebuilt
+// indexes) that are intact, truncated, unfinished or outdated.
 func TestIndexesAfterCrash(t *testing.T) { testutil.VirtualTime(t, testIndexesAfterCrash) }
 
 func testIndexesAfterCrash(t *testing.T) {

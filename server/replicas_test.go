@@ -90,7 +90,8 @@ type replicaReader struct {
 	heard atomic.Int64 // Unix ns of the last unblocked fetch
 }
 
-// LastResponse implements ingest.LivenessReporter. A held stream appears unresponsive.
+// LastResponse implements ingest.LivenessReporter. While fetches are blocked, the stream appears
+// unresponsive.
 func (r *replicaReader) LastResponse() (time.Time, bool) {
 	if at := r.heard.Load(); at > 0 {
 		return time.Unix(0, at), true
@@ -232,8 +233,8 @@ func testObjectPutBack(t *testing.T) {
 	r[1].awaitCopyHealth("")
 }
 
-// awaitCopyHealth waits until the health of the table's copies contains words, or is ok if words is
-// empty.
+// awaitCopyHealth waits until the health entry for the table's segment copies contains the text
+// words. If words is empty, it waits until segments and the deep store are healthy.
 func (c *cluster) awaitCopyHealth(words string) {
 	c.t.Helper()
 	eventually(c.t, c.id+" tells "+words, func() bool {
@@ -245,7 +246,8 @@ func (c *cluster) awaitCopyHealth(words string) {
 	})
 }
 
-// A lagging replica catches up to the agreed end, or downloads the file if it is too slow.
+// A lagging replica consumes up to the segment's agreed end offset, or downloads the committed file
+// if catching up takes too long.
 func TestReplicaBehind(t *testing.T) {
 	t.Parallel()
 	for _, late := range []bool{false, true} {
@@ -356,7 +358,8 @@ func testFewerRowsAreNotTaken(t *testing.T) {
 	b.awaitEvents(60)
 }
 
-// A damaged file whose object is damaged as well is healed from another server.
+// If both a server's segment file and the deep-store object are lost, they are restored from
+// another server.
 func TestScrubHealsFromPeers(t *testing.T) { testutil.VirtualTime(t, testScrubHealsFromPeers) }
 
 func testScrubHealsFromPeers(t *testing.T) {
@@ -376,8 +379,8 @@ func testScrubHealsFromPeers(t *testing.T) {
 	awaitSameFiles(t, r)
 }
 
-// During a deep-store outage, a segment moves directly between servers, and the source keeps it
-// until then.
+// During a deep-store outage, a segment is copied directly between servers. The source keeps its
+// copy until the target has the segment.
 func TestMoveWithoutDeepStore(t *testing.T) { testutil.VirtualTime(t, testMoveWithoutDeepStore) }
 
 func testMoveWithoutDeepStore(t *testing.T) {
@@ -401,8 +404,8 @@ func testMoveWithoutDeepStore(t *testing.T) {
 	b.awaitEvents(150)
 }
 
-// A server that has lost its journal is still listed as serving. The departing replica must verify
-// its row count before dropping the segment.
+// A server that has lost its journal can still be listed as serving. A departing replica must
+// therefore check that server's row count before it drops its own copy.
 func TestLeavingCopyWaitsForRows(t *testing.T) { testutil.VirtualTime(t, testLeavingCopyWaitsForRows) }
 
 func testLeavingCopyWaitsForRows(t *testing.T) {
@@ -510,7 +513,9 @@ func testMonotonicReadsAcrossReplicas(t *testing.T) {
 		}
 	}
 	t.Logf("%d answers, %d refusals", answers, refusals)
-	if answers < 20 { // a lagging replica rejects queries at a timing-dependent rate
+	if answers < 20 {
+		// The threshold is low because a lagging replica rejects a timing-dependent share of the
+		// queries.
 		t.Error("too few queries succeeded")
 	}
 	for _, c := range r {

@@ -44,8 +44,9 @@ func (c *cluster) each(name string, f func(v *column.Vector, i int)) {
 	}
 }
 
-// Columns are widened, renamed and dropped during consumption. Sealed rows follow the current
-// schema, records keep their original key, and a rollback restores dropped values.
+// Columns are widened, renamed and dropped during consumption. Sealed rows are read with the
+// current schema, stream records still use a renamed column's original field name, and a schema
+// rollback restores dropped values.
 func TestColumnsChangeWhileConsuming(t *testing.T) {
 	testutil.VirtualTime(t, testColumnsChangeWhileConsuming)
 }

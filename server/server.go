@@ -54,7 +54,7 @@ type Server struct {
 	gate   *auth.Gate
 	cache  *blockcache.Cache
 
-	// The components, from the lowest layer up.
+	// The server's components, in dependency order from the lowest layer up.
 	segments  *segstore.Set
 	peers     *peer.Pool
 	keys      *pkindex.Set
@@ -71,11 +71,14 @@ type Server struct {
 	serving   servingReporter
 	dir       dirIdentity
 	deltas    heartbeatDeltas // owned by the heartbeat loop
-	wiped     atomic.Uint64   // number of the last wipe job that is complete here
+	// wiped is the number of the last wipe job (erasure of purged rows from disk) that this server
+	// has completed.
+	wiped atomic.Uint64
 
 	// The fields below are owned by Start and then by the reconcile loop.
 	clusterID string
-	// nothingDiscarded is true once the directory of discarded files was found empty (recovery.go).
+	// nothingDiscarded is true once the directory for files discarded after a quorum loss was found
+	// empty, so that it is not listed again. See quorum_loss_rollback.go.
 	nothingDiscarded bool
 }
 
@@ -108,7 +111,9 @@ func New(cfg Config) (*Server, error) {
 	s.segments = segstore.NewSet()
 	s.segments.Memory.Limit.Store(cfg.MaxConsumingBytes)
 	arenaDir := ""
-	if cfg.FS == vfs.OS { // arena files bypass FS, so they would not be encrypted
+	if cfg.FS == vfs.OS {
+		// Spill to files only on the plain OS file system. Arena files bypass cfg.FS, so they would
+		// not be encrypted.
 		arenaDir = cfg.DataDir
 		s.segments.Memory.Arena = &vfs.Arena{Limit: cfg.MaxConsumingBytes / 4 * 3, Dir: arenaDir}
 	}
@@ -180,7 +185,9 @@ func (s *Server) Close() error {
 	s.sealed.SaveHotColumns(true)
 	s.peers.Close()
 	s.consumers.Close()
-	s.segments.Close() // first, because segments pin the primary-key indexes
+	// Close the segments before the primary-key indexes, because segments hold references to the
+	// indexes.
+	s.segments.Close()
 	s.keys.Close()
 	s.temporals.Clear()
 	s.cache.Close()
@@ -216,7 +223,8 @@ func (s *Server) DropBlocks(_ context.Context, ids []string) error {
 // rereads after a crash.
 const journalInterval = time.Second
 
-// runJournalLoop flushes the journals and the hot-column list until the server closes.
+// runJournalLoop periodically writes the journals of consuming segments, and the list of recently
+// queried columns, to disk until the server closes.
 func (s *Server) runJournalLoop() {
 	for retry.Sleep(s.env.Ctx, journalInterval) {
 		s.consumers.FlushJournals()

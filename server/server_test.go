@@ -102,7 +102,7 @@ func testControllerOutage(t *testing.T) {
 	c.awaitEvents(50)
 	c.link.down.Store(true)
 	c.add(0, 50, 100)
-	c.awaitEvents(150) // ingestion continues past the threshold
+	c.awaitEvents(150) // ingestion continues past the segment's row limit
 	eventually(t, "the error is reported", func() bool {
 		h, _ := c.srv.Health()
 		return strings.Contains(h["controller"], "away")
@@ -126,7 +126,8 @@ func testCrashBeforePublish(t *testing.T) {
 	c.add(0, 0, 100)
 	c.link.down.Store(false)
 	c.awaitDurable(1)
-	// The next segment ends, but its publication never reaches the controller.
+	// The next segment is committed, but the server restarts before it can upload the file to the
+	// deep store.
 	c.deep.down.Store(true)
 	c.add(0, 100, 120)
 	eventually(t, "a committed segment", func() bool { return len(c.segments(pb.SegmentStatus_SEGMENT_COMMITTED)) == 1 })

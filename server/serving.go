@@ -26,9 +26,9 @@ const (
 	maxServingChanges = 1000
 )
 
-// servingReporter tracks the reports of which replicas this server serves. Brokers route only to
-// those. Each reconcile pass compares the cluster state with the local segments, so a lost report
-// is simply sent again.
+// servingReporter holds the state for reporting to the controllers which segment replicas this
+// server can serve. Brokers route queries only to reported replicas. Each reconcile pass compares
+// the cluster state with the local segments, so a lost report is simply sent again.
 type servingReporter struct {
 	busy atomic.Bool // a request is in flight
 	// leaving is true once shutdown has begun.

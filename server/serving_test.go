@@ -19,7 +19,7 @@ func (c *cluster) awaitServedBy(ids ...string) {
 	c.t.Helper()
 	eventually(c.t, fmt.Sprint("every segment is served by ", ids), func() bool {
 		t := c.srv.View().State().TableByName("events")
-		if t == nil { // not in the view yet
+		if t == nil { // the server's cluster state does not have the table yet
 			return false
 		}
 		for _, seg := range t.Segments {
@@ -84,14 +84,15 @@ func testStartingEndsWhenAllIsServed(t *testing.T) {
 	c.awaitEvents(250)
 }
 
-// Warm-up reads the hot columns, so it detects corruption without a query.
+// When a server loads a segment, it warms up the recently queried columns by reading them. That
+// detects corruption before any query runs.
 func TestLoadedCopiesAreWarmed(t *testing.T) { testutil.VirtualTime(t, testLoadedCopiesAreWarmed) }
 
 func testLoadedCopiesAreWarmed(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 150)
 	c.awaitDurable(1)
-	c.awaitEvents(150) // reads column n
+	c.awaitEvents(150) // this query marks column n as recently queried
 	c.srv.Close()
 	seg := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
 	path := c.srv.env.SegmentPath(seg.TableId, seg.Name)
@@ -148,7 +149,8 @@ func testDrainHandsPartitionsOver(t *testing.T) {
 	b.awaitEvents(100)
 }
 
-// A draining server uploads its sole copies.
+// A draining server waits until the segments that no other server has are uploaded to the deep
+// store.
 func TestDrainUploadsLastCopies(t *testing.T) { testutil.VirtualTime(t, testDrainUploadsLastCopies) }
 
 func testDrainUploadsLastCopies(t *testing.T) {
@@ -167,7 +169,8 @@ func testDrainUploadsLastCopies(t *testing.T) {
 	}
 }
 
-// A server that is new to a table fetches its hot columns from a peer.
+// A server that is new to a table asks a peer which columns were recently queried, so that it can
+// warm them up.
 func TestNewServerLearnsColumns(t *testing.T) { testutil.VirtualTime(t, testNewServerLearnsColumns) }
 
 func testNewServerLearnsColumns(t *testing.T) {
@@ -175,7 +178,7 @@ func testNewServerLearnsColumns(t *testing.T) {
 	a, b := r[0], r[1]
 	a.add(0, 0, 150)
 	awaitSameFiles(t, r)
-	a.awaitEvents(150) // reads column n
+	a.awaitEvents(150) // this query marks column n as recently queried
 	b.srv.Close()
 	mustRemove(t, b.data)
 	b.start()

@@ -82,7 +82,8 @@ func simulate(t *testing.T, rng *rand.Rand) {
 		s.replica.held.Store(false)
 		s.line.calm.Store(true)
 	}
-	time.Sleep(time.Minute) // cheaper than polling in virtual time
+	// Let the servers converge. In virtual time, one long sleep is cheaper than polling.
+	time.Sleep(time.Minute)
 	clusters := make([]*cluster, servers)
 	for i, s := range all {
 		s.awaitEvents(rows)
@@ -157,7 +158,7 @@ type simLog struct {
 
 	mu      sync.Mutex
 	st      *state.State
-	events  []*pb.WatchEvent // number i has index i+1
+	events  []*pb.WatchEvent // events[i] has log index i+1
 	changed chan struct{}
 	servers []string
 }

@@ -12,8 +12,9 @@ import (
 	"github.com/alluviumdb/alluvium/server/metrics"
 )
 
-// A server must report that the output of a task is missing from the deep store. If it rebuilt the
-// segment from the stream and served it, the controller would retire the task's intact inputs.
+// If the output segment of a background task, such as a merge, is missing from the deep store, the
+// server must report an error. If it instead rebuilt the segment from the stream and served it, the
+// controller would delete the task's intact input segments.
 func TestLostTaskOutputIsNotRebuilt(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 250)

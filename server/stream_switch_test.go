@@ -13,7 +13,8 @@ import (
 	"github.com/alluviumdb/alluvium/server/streams"
 )
 
-// gaps waits until n gaps are recorded, and returns them.
+// gaps waits until the cluster state records n gaps (ranges of stream records that were skipped),
+// and returns them.
 func (c *cluster) gaps(n int) []*pb.Gap {
 	c.t.Helper()
 	eventually(c.t, fmt.Sprintf("%d gaps", n), func() bool { return len(c.srv.View().State().Gaps) >= n })
@@ -24,7 +25,8 @@ func (c *cluster) gaps(n int) []*pb.Gap {
 	return gaps
 }
 
-// checkLedger requires the offset ledger of every partition to be consistent.
+// checkLedger checks that, in every partition, the segments and the recorded gaps together account
+// for the consumed stream offsets.
 func (c *cluster) checkLedger() []ledger.Partition {
 	c.t.Helper()
 	st := c.ctl.State()
@@ -37,8 +39,8 @@ func (c *cluster) checkLedger() []ledger.Partition {
 	return parts
 }
 
-// Rows of the old stream stay. The recreated stream is read from its start, whether it is shorter
-// or longer.
+// When a stream is deleted and recreated, the table keeps the old stream's rows. The new stream is
+// read from its start, whether it is shorter or longer than the old one.
 func TestStreamRecreatedWhileConsuming(t *testing.T) {
 	testutil.Slow(t)
 	testutil.VirtualTime(t, testStreamRecreatedWhileConsuming)
@@ -157,7 +159,8 @@ func testStreamRecreatedTwice(t *testing.T) {
 	c.checkLedger()
 }
 
-// A replay must not read the same offsets from a recreated stream.
+// A lost segment must not be rebuilt from a recreated stream, in which the same offsets hold
+// different records.
 func TestOldGenerationIsNotReadFromTheNewStream(t *testing.T) {
 	testutil.VirtualTime(t, testOldGenerationIsNotReadFromTheNewStream)
 }

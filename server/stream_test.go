@@ -100,7 +100,8 @@ func testStreamsAreClosed(t *testing.T) {
 		c.add(0, 200+10*i, 10)
 		c.awaitEvents(210 + 10*i)
 		eventually(t, "the replaced stream is closed", get(i).isClosed)
-		// The state still has the first definition, which is older and ignored.
+		// The cluster state still has the original table definition. A reconcile pass must ignore
+		// it, because its version is older.
 		c.srv.env.RequestReconcile()
 	}
 	c.restart()
@@ -156,7 +157,8 @@ func TestUnreadableTableIsInHealth(t *testing.T) {
 	}
 }
 
-// A failed deletion survives a restart, because its log index is not reported as applied.
+// A failed deletion of deep-store objects is retried after a restart. Until it succeeds, heartbeats
+// must not report the deletion's log index as applied.
 func TestDeletionOutlivesRestart(t *testing.T) { testutil.VirtualTime(t, testDeletionOutlivesRestart) }
 
 func testDeletionOutlivesRestart(t *testing.T) {

@@ -13,7 +13,8 @@ import (
 	"github.com/alluviumdb/alluvium/server/streams"
 )
 
-// deafStream opens a number of readers that never receive anything.
+// deafStream is a stream whose first readers never receive any records. deaf counts how many such
+// readers remain to be opened.
 type deafStream struct {
 	*servertest.Stream
 	deaf *atomic.Int32

@@ -10,8 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/server/instance"
 )
 
-// SystemTable returns this server's rows of a system table; the columns are
-// those that api documents for it.
+// SystemTable returns this server's rows of the named system table. The table's name constant in
+// package clusterstate documents the columns.
 func (s *Server) SystemTable(ctx context.Context, name string) (*column.Batch, error) {
 	switch name {
 	case clusterstate.SystemIngestionErrors:

@@ -22,7 +22,7 @@ import (
 // tieredStore is a deep store that knows storage classes, and whose ranged reads can be stopped.
 type tieredStore struct {
 	objstore.Store
-	classes sync.Map // by key
+	classes sync.Map // storage class by object key
 	ranges  atomic.Int64
 	// before, unless nil, is called by each ranged read and may fail it.
 	before atomic.Pointer[func(context.Context) error]
@@ -47,7 +47,8 @@ func (s *tieredStore) GetRange(ctx context.Context, key string, off int64, p []b
 	return s.Store.GetRange(ctx, key, off, p)
 }
 
-// tiered is a server with five durable segments, which become cold at coldAge.
+// tiered is a test cluster with five durable segments, which move to a remote storage tier at age
+// coldAge.
 type tiered struct {
 	*cluster
 	store *tieredStore
@@ -79,7 +80,8 @@ func (c *tiered) putTiers(tiers string) {
 	c.call("PUT", "/tables/events", []byte(strings.Replace(string(eventTable(1, 200, "")), `"tenants"`, `"tierConfigs":[`+tiers+`],"tenants"`, 1)))
 }
 
-// awaitTier waits until all durable segments are remote and have no files, or the reverse.
+// awaitTier waits until all durable segments are read remotely and have no local file or, if remote
+// is false, until all have a local file.
 func (c *tiered) awaitTier(remote bool) {
 	c.t.Helper()
 	eventually(c.t, fmt.Sprint("remote: ", remote), func() bool {
@@ -124,7 +126,9 @@ func testTiersMoveUnderQueries(t *testing.T) {
 		}
 	})
 	c.awaitTier(false)
-	if err := os.WriteFile(c.object(), []byte("rotten"), 0o644); err != nil { // must be repaired before the file is deleted
+	// Corrupt a deep-store object. The server must repair it before deleting its local copy of the
+	// segment.
+	if err := os.WriteFile(c.object(), []byte("rotten"), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	time.Sleep(coldAge)

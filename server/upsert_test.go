@@ -24,7 +24,8 @@ const (
 	keyedSums = `"upsertConfig":{"mode":"PARTIAL","comparisonColumns":["at"],"deleteRecordColumn":"gone","partialUpsertStrategies":{"n":"INCREMENT"}}`
 )
 
-// makeKeyed creates an upsert or dedup table with the config fragment how.
+// makeKeyed creates an upsert or dedup table. how is the JSON fragment with its upsertConfig or
+// dedupConfig.
 func (c *cluster) makeKeyed(replicas, rows int, how string) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), testutil.Timeout)
@@ -37,10 +38,12 @@ func (c *cluster) makeKeyed(replicas, rows int, how string) {
 
 // keyedRows is the reference model of an upsert table.
 type keyedRows struct {
-	rng  *rand.Rand
-	rows map[string][2]int64 // columns n and at of each user's latest row; n is -1 after a delete
+	rng *rand.Rand
+	// rows maps each user to the values of the columns "n" and "at" in the user's latest row. n is
+	// -1 after a delete.
+	rows map[string][2]int64
 	at   int64
-	sums bool // n is an optional increment
+	sums bool // partial upsert: n is added to the stored value and may be omitted
 }
 
 // record returns a random record, which may be out of order or a delete.
@@ -199,8 +202,8 @@ func testDedup(t *testing.T) {
 	c.shows(7, 21)
 }
 
-// After a restart, restored rows are indexed even if the stream is idle and they are too many for a
-// query to index.
+// After a restart, the rows recovered from the journal must be added to the primary-key index, even
+// if the stream is idle and there are too many rows for a query to index inline.
 func TestRestoredRowsAreIndexed(t *testing.T) { testutil.VirtualTime(t, testRestoredRowsAreIndexed) }
 
 func testRestoredRowsAreIndexed(t *testing.T) {
@@ -299,7 +302,8 @@ func testMovedPartition(t *testing.T) {
 	to.shows(l.total())
 }
 
-// The index skips the gap that an abandoned segment leaves, also after a restart.
+// When a lost segment is abandoned, the primary-key index must skip its row numbers and continue
+// with the next segment, also after a restart.
 func TestLostSegmentBetween(t *testing.T) { testutil.VirtualTime(t, testLostSegmentBetween) }
 
 func testLostSegmentBetween(t *testing.T) {

@@ -29,7 +29,9 @@ func (s *Server) wipe(st *clusterview.State) {
 		if err := s.writes.Wipe(st); err != nil {
 			return instance.StepFailed(metrics.StepDelete, err)
 		}
-		s.temporals.Clear() // key dictionaries keep the keys of removed rows, possibly in files
+		// Drop the caches of temporal tables, because their key dictionaries still contain the keys
+		// of purged rows and may have spilled to files.
+		s.temporals.Clear()
 		s.wiped.Store(job.Number)
 		s.env.RequestHeartbeat()
 		return nil

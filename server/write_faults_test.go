@@ -24,8 +24,8 @@ import (
 // writeFault is a fault injected while a statement stages a block or commits.
 type writeFault struct {
 	name string
-	// after loses the response of an applied step, kill restarts the server, and disk fails its
-	// writes.
+	// If after is set, the step is applied but its response is lost. kill kills and restarts the
+	// server. disk makes the server's disk writes fail during the step.
 	after, kill, disk bool
 }
 
@@ -40,7 +40,7 @@ type writeSteps struct {
 	c *cluster
 
 	mu    gate // guards the fields below
-	left  int  // steps up to the fault, 0 for none
+	left  int  // steps remaining until the fault; 0 means no fault
 	fault writeFault
 }
 
@@ -132,12 +132,14 @@ func testWritesWithFaultsAtEveryStep(t *testing.T) {
 		testutil.Eventually(t, func() error { return conn.QueryRow(context.Background(), sql, args...).Scan(&n) })
 		return n
 	}
-	// Enough rows to be staged as a block instead of inlined.
+	// This many rows are too large to be stored inline in the commit, so they are first staged on
+	// the server as a block.
 	const copied = 10_001
 	kinds := []struct {
-		sql   string // COPY data is generated separately
+		sql   string // the data for COPY is generated separately
 		steps int
-		// expected result before and after the statement
+		// before and after are the expected results of the count query before and after the
+		// statement.
 		before, after int
 		count         string
 	}{
@@ -188,7 +190,8 @@ func testWritesWithFaultsAtEveryStep(t *testing.T) {
 			}
 		}
 	}
-	// Inline rows are eventually flushed to files and leave the state.
+	// Small writes are stored inline in the cluster state. The server must eventually flush them to
+	// files, so that the state can drop them.
 	rows := count("SELECT (SELECT count(*) FROM one) + (SELECT count(*) FROM two)")
 	eventually(t, "rows in files", func() bool {
 		held := uint64(0)
@@ -206,7 +209,8 @@ func testWritesWithFaultsAtEveryStep(t *testing.T) {
 	}
 }
 
-// copyLines returns rows that are varied enough not to fit in an inline block.
+// copyLines returns COPY input whose values are varied enough that the encoded rows are too large
+// to be stored inline in a commit.
 func copyLines(id, rows int) string {
 	var b strings.Builder
 	for i := range rows {

@@ -23,7 +23,9 @@ func testSchemaChangeRejectsNoBlock(t *testing.T) {
 	if _, err := conn.Exec(t.Context(), "INSERT INTO one VALUES (1, 1), (2, 2)"); err != nil {
 		t.Fatal(err)
 	}
-	for i := range 8 { // The consumer races with reconcile, so one change may not show the bug.
+	for i := range 8 {
+		// Repeat the schema change, because the bug depends on a race between the consumer and the
+		// reconcile loop.
 		if _, err := conn.Exec(t.Context(), fmt.Sprintf("ALTER TABLE one ADD c%d int DEFAULT 3", i)); err != nil {
 			t.Fatal(err)
 		}

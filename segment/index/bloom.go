@@ -66,8 +66,8 @@ func BloomSize(n int, fpp float64, limit int) int {
 	return max(blocks, 1) * bloomBlock
 }
 
-// AppendBloom appends a filter of size bytes (as BloomSize returns) of values
-// with these hashes.
+// AppendBloom appends a Bloom filter that contains the given value hashes. size is the filter size
+// in bytes, as returned by BloomSize.
 func AppendBloom(dst []byte, hashes []uint64, size int) []byte {
 	at := len(dst)
 	dst = append(dst, make([]byte, size)...)

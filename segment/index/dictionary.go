@@ -1,6 +1,9 @@
 // Package index builds and reads the per-column structures of immutable segments: sorted
 // dictionaries, zone maps, Bloom filters, and inverted, range, text, JSON and geo indexes. It works
 // on byte slices; segment/build and segment/immutable locate them in files.
+//
+// A document is a row, identified by its position in the segment. A posting list is the sorted set
+// of documents that contain a value. FOR stands for frame-of-reference encoding.
 package index
 
 import (
@@ -103,7 +106,8 @@ func OpenDictionary(buf []byte, n int, t schema.Type) (*Dictionary, error) {
 	return d, d.CheckOrder()
 }
 
-// dictionaryBytes returns the size of the fixed part for n values.
+// dictionaryBytes returns the size of a dictionary of n values, excluding variable-length string
+// data. It returns false if kind k cannot have a dictionary.
 func dictionaryBytes(k schema.Kind, n int) (int, bool) {
 	switch k {
 	case schema.KindBool:

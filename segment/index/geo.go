@@ -150,13 +150,13 @@ type cellDoc struct {
 	doc  uint32
 }
 
-// NewGeoBuilder returns a builder of an index over the cells of a level.
+// NewGeoBuilder returns a builder that indexes points by their S2 cell at the given level.
 func NewGeoBuilder(level int) *GeoBuilder {
 	return &GeoBuilder{level: level, others: roaring.New()}
 }
 
-// Cell returns the S2 cell of value, or 0 unless it is a valid point of the same kind as the first
-// point.
+// Cell returns the S2 cell id of value. It returns 0 if value is not a valid point, or if its kind
+// (geometry or geography) differs from that of the first point seen.
 func (b *GeoBuilder) Cell(value []byte) uint64 {
 	p, geography, ok := geo.ReadPoint(value)
 	if !ok || !geo.OnEarth(p) || b.known && geography != b.geography {

@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// buildGeo makes an index of values; nil ones are NULL.
+// buildGeo builds a geo index over values. A nil value stands for NULL.
 func buildGeo(tb testing.TB, values [][]byte, level int) []byte {
 	tb.Helper()
 	b := NewGeoBuilder(level)

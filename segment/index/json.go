@@ -180,7 +180,7 @@ type recordCursor struct {
 	x     *JSON
 	from  uint32 // the document that first[0] describes
 	first [513]int64
-	n     int // documents in first
+	n     int // number of documents whose offsets are loaded in first
 }
 
 // docOf returns the document of a record and the first record of the next document.

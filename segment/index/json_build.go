@@ -50,11 +50,13 @@ func isUnder(key, root string) bool {
 type JSONBuilder struct {
 	options segment.JSONOptions
 	root    *jsonNode
-	nodes   []*jsonNode // by id
+	nodes   []*jsonNode // indexed by jsonNode.id
 	terms   int
 	starts  []int64 // first record of each document
 	postTo  []uint32
-	records []uint32 // records[i] contains the term postTo[i]; ascending
+	// records is parallel to postTo: record records[i] contains term postTo[i]. Record numbers
+	// ascend.
+	records []uint32
 }
 
 // jsonNode is a JSON path and the distinct scalar values seen at that path.
@@ -66,7 +68,7 @@ type jsonNode struct {
 	members  map[string]*jsonNode
 	element  *jsonNode
 	position *jsonNode         // synthetic path for array indexes
-	values   map[string]uint32 // text -> term
+	values   map[string]uint32 // maps a scalar's text to its term id
 	id       uint32
 }
 
@@ -166,7 +168,9 @@ func (b *JSONBuilder) term(n *jsonNode, text []byte) uint32 {
 	return t
 }
 
-// flattenObject copies the terms of single-record members into every record of the other members.
+// flattenObject returns the flattened records of a JSON object. The terms of members that flatten
+// to a single record, such as scalars, are copied into every record of the members that flatten to
+// several (arrays).
 func (b *JSONBuilder) flattenObject(n *jsonNode, value []byte) [][]uint32 {
 	var single []uint32
 	var many [][]uint32

@@ -156,7 +156,8 @@ func (x *JSON) eachValue(t *jsonmatch.Equals, lo, hi int, f func(id int) error) 
 	return nil
 }
 
-// atPositions restricts records to the explicit array indexes in p.
+// atPositions removes the records whose array positions differ from the explicit subscripts in p,
+// such as the 1 in $.a[1].
 func (x *JSON) atPositions(p jsonmatch.Path, records *roaring.Bitmap) error {
 	for i, s := range p {
 		if !s.Array || s.Index == jsonmatch.AnyElement {

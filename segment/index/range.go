@@ -190,8 +190,8 @@ func AppendRange(dst []byte, keys []int64, null func(doc uint32) bool) []byte {
 // noBucket is the bucket of NULL documents.
 const noBucket = maxBuckets
 
-// appendBlockDocs appends the documents of one block by bucket, and where each
-// bucket ends.
+// appendBlockDocs appends one block's documents to docs, grouped by bucket, and appends the end
+// position of each of the n buckets to starts.
 func appendBlockDocs(starts []uint32, docs []uint16, buckets []uint16, n int) ([]uint32, []uint16) {
 	next := make([]uint32, n+1) // next[b] counts documents of buckets below b
 	for _, b := range buckets {

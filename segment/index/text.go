@@ -300,8 +300,10 @@ func union(a, b *roaring.Bitmap) *roaring.Bitmap {
 type TextBuilder struct {
 	words  map[string]uint32
 	postTo []uint32
-	docs   []uint32 // docs[i] contains the word postTo[i]; ascending
-	valid  *roaring.Bitmap
+	// docs is parallel to postTo: document docs[i] contains word postTo[i]. Document numbers
+	// ascend.
+	docs  []uint32
+	valid *roaring.Bitmap
 }
 
 // NewTextBuilder returns a builder.

@@ -28,8 +28,8 @@ func OpenZones(buf []byte, docs int, float bool) (*segment.Zones, error) {
 	return &segment.Zones{MinInt: v[:n:n], MaxInt: v[n:]}, nil
 }
 
-// AppendIntZones appends the zone map of v; documents for which null reports
-// true do not count.
+// AppendIntZones appends the zone map (per-block minimum and maximum) of v. It ignores documents
+// for which null returns true.
 func AppendIntZones[T int32 | int64 | uint32](dst []byte, v []T, null func(uint32) bool) []byte {
 	n := zoneCount(len(v))
 	zones := make([]int64, 2*n)
@@ -46,7 +46,8 @@ func AppendIntZones[T int32 | int64 | uint32](dst []byte, v []T, null func(uint3
 	return append(dst, encoding.Bytes(zones)...)
 }
 
-// AppendFloatZones is AppendIntZones for floats; NaN is above all numbers.
+// AppendFloatZones appends the zone map of a float column, like AppendIntZones. NaN sorts above all
+// numbers.
 func AppendFloatZones[T float32 | float64](dst []byte, v []T, null func(uint32) bool) []byte {
 	n := zoneCount(len(v))
 	zones := make([]float64, 2*n)

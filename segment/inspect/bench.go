@@ -30,7 +30,7 @@ type ColumnBench struct {
 	ID         uint32  `json:"id"`
 	Name       string  `json:"name"`
 	Encoding   string  `json:"encoding"`
-	Bytes      uint64  `json:"bytes"`      // all buffers
+	Bytes      uint64  `json:"bytes"`      // total size of the column's buffers
 	IndexBytes uint64  `json:"indexBytes"` // indexes and zone maps
 	BitsPerRow float64 `json:"bitsPerRow"`
 	Read       float64 `json:"readRowsPerSecond"`   // sequential scan
@@ -117,8 +117,8 @@ type bencher struct {
 	rows [benchBlock]uint32
 }
 
-// rate repeats a pass over the column, once to warm up, and returns its rows
-// per second.
+// rate runs pass once to warm up, then repeats it for at least x.time and returns the throughput in
+// rows per second.
 func (x *bencher) rate(pass func() (int, error)) (float64, error) {
 	if n, err := pass(); err != nil || n == 0 {
 		return 0, err

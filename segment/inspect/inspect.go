@@ -213,7 +213,7 @@ func EncodingName(e segment.Encoding) string {
 	return fmt.Sprintf("encoding(%d)", e)
 }
 
-// maxText is the length at which values are cut for display.
+// maxText is the length in bytes at which values are truncated for display.
 const maxText = 60
 
 // Text formats a value for display. Strings are quoted and truncated, binary data is hexadecimal,

@@ -26,7 +26,8 @@ func rowsName(block, n int) string { return fmt.Sprintf("%06d-%06d%s", block, n,
 
 // Restored describes the result of recovery.
 type Restored struct {
-	// Note is the note of the recovered checkpoint, or "" if there is none.
+	// Note is the opaque string that the caller saved with the recovered checkpoint, or "" if there
+	// is none.
 	Note string
 	// Shown is the read watermark: an upper bound on the rows that queries have seen.
 	Shown uint32
@@ -57,8 +58,8 @@ func Remove(fsys vfs.FS, dir string) error { return fsys.RemoveAll(dir) }
 type recovery struct {
 	j      *Journal
 	end    string
-	blocks []*mutable.Block // the intact prefix of the blocks
-	broken bool             // the next block is unreadable
+	blocks []*mutable.Block // blocks read so far, from block 0 without gaps
+	broken bool             // true if the block after those in blocks is unreadable
 	note   string
 	err    error
 }
@@ -105,7 +106,7 @@ func (o *recovery) clear(names []string, rows string) {
 	for _, name := range names {
 		kept := name == rows || name == watermarkName || name == unknownWatermarkName || strings.HasSuffix(name, blockSuffix) && name < blockName(o.j.blocks)
 		if !kept {
-			o.j.fs.Remove(o.j.path(name)) // leftovers are overwritten later
+			o.j.fs.Remove(o.j.path(name)) // best effort: a file that remains is overwritten later
 		}
 	}
 }

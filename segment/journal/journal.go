@@ -75,8 +75,8 @@ type rowsFile struct {
 	note   string
 }
 
-// keyOf identifies a segment and everything its rows depend on. Recovery rejects files with a
-// different key.
+// keyOf returns a string that identifies a segment, its schema version and its start position in
+// the stream. Every journal frame stores this key, and recovery rejects files with a different one.
 func keyOf(c *mutable.Config) string {
 	return fmt.Sprintf("%q %d %d %d %d %q %d", c.Name, c.Table.ID, c.Table.Schema.Version, c.Partition, c.FirstSeq, c.StartOffset, c.CreatedMicros)
 }
@@ -152,7 +152,7 @@ func (j *Journal) writeBlocks(v *mutable.View, s *scratch) (map[int]*mutable.Blo
 	return out, nil
 }
 
-// create writes a file of one frame.
+// create writes a new file that contains the single frame in s.frame.
 func (j *Journal) create(name string, s *scratch) error {
 	f, err := j.fs.Create(j.path(name))
 	if err != nil {
@@ -160,7 +160,7 @@ func (j *Journal) create(name string, s *scratch) error {
 	}
 	err = errors.Join(write(f, s), f.Close())
 	if err != nil {
-		j.fs.Remove(j.path(name)) // the next checkpoint rewrites it
+		j.fs.Remove(j.path(name)) // the next checkpoint writes the file again
 		return err
 	}
 	j.unsynced = append(j.unsynced, name)
@@ -221,7 +221,8 @@ func (j *Journal) abandon() {
 	if r.file == nil {
 		return
 	}
-	r.file.Close() // checksums detect lost writes on recovery
+	// A close error can be ignored, because recovery detects lost writes by checksum.
+	r.file.Close()
 	if r.frames > 0 {
 		j.old = append(j.old, r.name)
 	} else {
@@ -280,7 +281,9 @@ func (j *Journal) end(v *mutable.View, note string) error {
 	if err := j.sync(); err != nil {
 		return err
 	}
-	return j.fs.SyncDir(j.dir) // make the deletion of the later rows durable
+	// Make the deletion of the old rows files durable. Otherwise a crash could bring back rows past
+	// the sealed end.
+	return j.fs.SyncDir(j.dir)
 }
 
 // rewind reports whether the journal is ahead of v. If so, it makes the next checkpoint rewrite the
@@ -332,7 +335,8 @@ func (j *Journal) Close() {
 func (j *Journal) close() {
 	j.closed = true
 	if j.rows.file != nil {
-		j.rows.file.Close() // checksums detect lost writes on recovery
+		// A close error can be ignored, because recovery detects lost writes by checksum.
+		j.rows.file.Close()
 		j.rows.file = nil
 	}
 	j.watermark.close()

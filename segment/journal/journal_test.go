@@ -45,7 +45,8 @@ func fill(t testing.TB, s *mutable.Segment, n int) {
 
 func who(i int) string { return fmt.Sprint("u", i%1000) }
 
-// open opens the journal and checks that the segment is as it was at some commit.
+// open recovers the journal and checks that the recovered rows and stream position are consistent
+// with each other.
 func open(t testing.TB, fs vfs.FS, end string) (*Journal, *mutable.Segment, Restored) {
 	t.Helper()
 	j, s, res, err := Open(fs, testDir, config(), end)
@@ -173,7 +174,7 @@ func TestSealBeforeLastCheckpoint(t *testing.T) {
 				t.Fatal(err)
 			}
 			checkRows(t, v)
-			checkpoint(t, j, s) // the journal is closed: it changes nothing
+			checkpoint(t, j, s) // a no-op, because the journal is closed
 			for _, end := range []string{"", offset(sealed)} {
 				for _, disk := range []*vfs.MemFS{fs, fs.CrashClone()} {
 					_, again, res := open(t, disk, end)

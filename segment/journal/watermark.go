@@ -86,12 +86,14 @@ func (s *watermarkFile) read() uint32 {
 
 func (s *watermarkFile) close() {
 	if s.file != nil {
-		s.file.Close() // entries are checked when they are read
+		// A close error can be ignored, because read verifies each entry's checksum.
+		s.file.Close()
 		s.file = nil
 	}
 }
 
-// watermarkStep is the number of extra rows reserved by each watermark write.
+// watermarkStep is how many rows ahead of the published rows the watermark is set, so that the
+// watermark file is rarely written.
 const watermarkStep = 1 << 18
 
 // AdvanceWatermark records that queries may see up to the given number of rows. The ingesting
@@ -131,7 +133,8 @@ func (j *Journal) SetWatermarkUnknown(unknown bool) error {
 	return errors.Join(vfs.WriteFile(j.fs, path, nil), j.fs.SyncDir(filepath.Dir(j.dir)))
 }
 
-// WatermarkUnknown reports whether the journal in dir has the flag of SetWatermarkUnknown.
+// WatermarkUnknown reports whether the journal in dir is flagged as not knowing how many rows
+// queries have seen. See SetWatermarkUnknown.
 func WatermarkUnknown(fsys vfs.FS, dir string) bool {
 	_, err := fsys.Stat(filepath.Join(dir, unknownWatermarkName))
 	return err == nil

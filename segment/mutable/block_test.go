@@ -126,11 +126,12 @@ func TestDictionaryOfOneBigBlock(t *testing.T) {
 	}
 }
 
-// TestFloat32Range has bounds that lie between neighbouring float32 values.
+// TestFloat32Range checks range predicates whose float64 bounds fall between adjacent float32
+// values.
 func TestFloat32Range(t *testing.T) {
 	s := oneColumn(t, schema.Field{Type: schema.Float32}, schema.IndexingConfig{})
-	x := float64(float32(0.1)) // above 0.1
-	y := float64(float32(0.7)) // below 0.7
+	x := float64(float32(0.1)) // rounds to slightly more than 0.1
+	y := float64(float32(0.7)) // rounds to slightly less than 0.7
 	vals := []float64{x, y, math.NaN(), math.Inf(1), -1}
 	fill(t, s, schema.Float32, len(vals), func(i int) column.Value { return column.FloatValue(schema.Float32, vals[i]) })
 	col := onlyColumn(t, s.Snapshot())

@@ -55,7 +55,7 @@ func TestChains(t *testing.T) {
 	})
 }
 
-// checkLists compares AppendDocs with the rows.
+// checkLists checks that the inverted index's AppendDocs returns the same rows as a scan of want.
 func checkLists(t *testing.T, col *Column, want *column.Vector) {
 	t.Helper()
 	lister, d := col.Inverted().(segment.DocLister), col.Dictionary()
@@ -80,7 +80,8 @@ func checkLists(t *testing.T, col *Column, want *column.Vector) {
 	}
 }
 
-// TestConcurrentChainReads checks the writer's store order under the race detector.
+// TestConcurrentChainReads reads the linked-list inverted index while the writer appends, so that
+// the race detector checks the order of the writer's stores.
 func TestConcurrentChainReads(t *testing.T) {
 	const keys = 3001
 	s := oneColumn(t, schema.Field{Type: schema.Int64}, inverting())

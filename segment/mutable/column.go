@@ -60,7 +60,8 @@ type span struct {
 	at   int
 }
 
-// next returns the first span of [from+at, from+n).
+// next returns the part of the row range [from+at, from+n) that is in the same block as its first
+// row.
 func (c *Column) next(from uint32, at, n int) span {
 	doc := int(from) + at
 	row := doc % segment.BlockRows
@@ -280,7 +281,7 @@ func (c *Column) collectNulls() *roaring.Bitmap {
 	}
 	bm := roaring.New()
 	if _, err := bm.FromBuffer(b.bytes()); err != nil {
-		panic("mutable: could not decode null bitmap: " + err.Error()) // unreachable: just encoded
+		panic("mutable: could not decode null bitmap: " + err.Error()) // unreachable: the bitmap was encoded just above
 	}
 	return bm
 }

@@ -12,14 +12,14 @@ import (
 	"github.com/alluviumdb/alluvium/segment/encoding"
 )
 
-// columnWriter appends to one column. It chooses each block's encoding when the block starts:
-// dictionary IDs while values repeat, and raw values from then on. Only the segment's writer may
-// use it.
+// columnWriter appends to one column. It chooses each block's encoding when the block starts: it
+// uses dictionary IDs as long as values repeat often enough, and otherwise switches permanently to
+// raw values. Only the segment's writer may use it.
 type columnWriter struct {
 	columnInfo
 	storage storage
 
-	dict               dictWriter // nil when the column never had one
+	dict               dictWriter // nil if the column was never dictionary-encoded
 	raw                rawWriter  // non-nil if the open block is raw
 	blockStartDictSize int        // dictionary size at the start of the block
 
@@ -35,7 +35,7 @@ type columnWriter struct {
 
 	nulls     []uint64 // null bitmap of the open block; nil until a row is NULL
 	nullsOpen int
-	nullCount uint32 // in all blocks
+	nullCount uint32 // number of NULLs in all closed blocks
 
 	closed       []*part
 	closedBytes  int64 // memory used by closed blocks
@@ -258,7 +258,8 @@ func (w *columnWriter) appendNulls(nulls column.Bitmap, from, n, at int) {
 	}
 }
 
-// appendIDs stores ids with two bytes each while the dictionary allows it.
+// appendIDs appends dictionary IDs to the open block. It stores them as 16-bit integers until the
+// dictionary exceeds 65,536 values, and as 32-bit integers afterwards.
 func (w *columnWriter) appendIDs(ids []uint32) {
 	n := len(ids)
 	if w.ids32 == nil && w.dict.size() <= 1<<16 {
@@ -279,7 +280,8 @@ func (w *columnWriter) appendIDs(ids []uint32) {
 	w.ids32 = append(w.ids32, ids...)
 }
 
-// chain adds rows of the open block, starting at row at, to the chains.
+// chain adds rows of the open block, starting at row at, to the linked-list inverted index (see
+// chains).
 func (w *columnWriter) chain(ids []uint32, at int, nulls []uint64) {
 	first := uint32(len(w.closed)*segment.BlockRows + at)
 	w.chains.add(first, ids, &part{nulls: nulls}, w.dict.size())
@@ -354,8 +356,9 @@ func (w *columnWriter) closeIDs(p *part, ids []uint32) (held, packed int64) {
 	return held + size, held + size
 }
 
-// index builds the posting lists of a closing block and returns their size in bytes. If the
-// cardinality is too high, this and all later blocks use chains instead.
+// index builds the posting lists of a closing block and returns their size in bytes. If the block
+// has too many distinct IDs, this and all later blocks are indexed with per-ID linked lists (see
+// chains) instead.
 func (w *columnWriter) index(p *part, ids []uint32) int64 {
 	if p.post = buildPostings(ids, p.nulls, p.lo, p.hi); p.post != nil {
 		return p.post.bytes()

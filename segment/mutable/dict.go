@@ -19,7 +19,8 @@ type dictWriter interface {
 	// view returns a reader of the values so far; it is the same object until
 	// a value is added.
 	view() *dictView
-	// heldBytes is the memory held, packedBytes the size in a sealed segment.
+	// heldBytes returns the dictionary's memory usage. packedBytes returns the size it would have
+	// in a sealed segment.
 	heldBytes() int64
 	packedBytes() int64
 }
@@ -49,7 +50,8 @@ func newDictSeed() dictSeed { return dictSeed{ints: rand.Uint64() | 1, bytes: ma
 // Len implements segment.Dictionary.
 func (d *dictView) Len() int { return d.values.N }
 
-// Identity implements segment.Dictionary: ids never change.
+// Identity implements segment.Dictionary. All snapshots of a dictionary share one identity, because
+// an assigned ID never changes.
 func (d *dictView) Identity() *segment.Identity { return d.identity }
 
 // Sorted implements segment.Dictionary: ids are in order of arrival.
@@ -107,8 +109,8 @@ func (d *dictView) probe(hash uint32, equal func(id uint32) bool) (uint32, bool)
 	}
 }
 
-// appendValues appends the values of ids. Where there is no value at all
-// (every row so far is NULL) it appends zero values.
+// appendValues appends the dictionary value of each ID to dst. If the dictionary is empty because
+// every row so far is NULL, it appends zero values.
 func (d *dictView) appendValues(dst *column.Vector, ids []uint32) {
 	n := len(ids)
 	switch d.values.Kind() {

@@ -47,7 +47,7 @@ func (t *hashTable) free(hash uint32) uint32 {
 	return at
 }
 
-// insert adds an entry, which is not yet there, to a table that is not full.
+// insert adds an entry. The entry must not exist yet, and the table must not be full.
 func (t *hashTable) insert(hash, id uint32) {
 	atomic.StoreUint64(&t.slots[t.free(hash)], uint64(hash)<<32|uint64(id+1))
 	t.used++

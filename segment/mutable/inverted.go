@@ -10,9 +10,10 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// inverted is the inverted index of a view. It uses posting lists for the closed blocks that have
-// them and chains for later rows. It scans the open block if there are no chains, and also scans
-// instead of following a long chain.
+// inverted is the inverted index of one column of a View. It uses posting lists for the closed
+// blocks that have them, and per-ID linked lists of rows (see chains) for later rows. It falls back
+// to scanning when the open block has no linked lists or when an ID's list is too long to follow
+// cheaply.
 type inverted struct{ col *Column }
 
 var (
@@ -44,7 +45,8 @@ func (x inverted) sources(id uint32, end int, f func(s source)) {
 	}
 }
 
-// unchained returns the number of leading blocks that the chains do not cover.
+// unchained returns the number of leading blocks that the linked-list index (see chains) does not
+// cover.
 func (x inverted) unchained() int {
 	n := x.col.blocks()
 	if c := x.col.st.chains; c != nil {
@@ -53,8 +55,9 @@ func (x inverted) unchained() int {
 	return n
 }
 
-// chained appends an ID's rows from the chains in ascending order. It also returns the number of
-// leading blocks that the result does not cover.
+// chained appends the rows that the linked-list index (see chains) has for id, in ascending order.
+// It also returns the number of leading blocks that the caller must still search. That is all
+// blocks if there is no such index or the list is too long.
 func (x inverted) chained(id uint32, dst []uint32) (rows []uint32, blocks int) {
 	c, before := x.col.st.chains, len(dst)
 	if c == nil {

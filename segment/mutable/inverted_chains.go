@@ -15,10 +15,13 @@ import (
 // writer stores the link block, then the link, and finally the head, atomically. A reachable link
 // never changes.
 type chains struct {
-	from  uint32                       // first indexed row
-	heads atomic.Pointer[[]uint32]     // per ID: newest row + 1, or 0
-	links atomic.Pointer[[]*linkBlock] // one per block, starting at the block of row from
-	open  *linkBlock                   // links of the open block; used only by the writer
+	from uint32 // first indexed row
+	// heads holds the list head of each dictionary ID: the number of its newest row plus 1, or 0 if
+	// the ID has no rows.
+	heads atomic.Pointer[[]uint32]
+	// links holds one linkBlock per block, starting with the block of the first indexed row.
+	links atomic.Pointer[[]*linkBlock]
+	open  *linkBlock // links of the open block; used only by the writer
 	// count is the number of links in open.
 	count int
 }
@@ -26,7 +29,8 @@ type chains struct {
 // linkBlock holds, per row, the previous row with the same ID plus 1, or 0.
 type linkBlock [segment.BlockRows]uint32
 
-// newChains returns chains starting at row from, which must be block-aligned.
+// newChains returns an empty linked-list index whose first row is from, which must be
+// block-aligned.
 func newChains(from uint32) *chains {
 	c := &chains{from: from, count: segment.BlockRows}
 	heads, links := []uint32{}, []*linkBlock{}
@@ -78,7 +82,8 @@ func (c *chains) appendRows(id, end uint32, limit int, dst []uint32) ([]uint32, 
 	if heads := *c.heads.Load(); int(id) < len(heads) {
 		head = atomic.LoadUint32(&heads[id])
 	}
-	links := *c.links.Load() // loaded after the head, so it covers the whole chain
+	// Load links after the head, so that links includes every block that the list passes through.
+	links := *c.links.Load()
 	for head != 0 {
 		row := head - 1
 		if row < end {
@@ -116,7 +121,7 @@ func (c *chains) countRows(id, end uint32, limit int) (int, bool) {
 // walkLimit returns the chain length beyond which scanning all rows is faster.
 func walkLimit(rows uint32) int { return 64 + int(rows/256) }
 
-// bytes is the memory that the chains hold.
+// bytes returns the memory usage of the index. c may be nil.
 func (c *chains) bytes() int64 {
 	if c == nil {
 		return 0

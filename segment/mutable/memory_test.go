@@ -104,7 +104,7 @@ func TestAppendAllocations(t *testing.T) {
 		t.Fatal(err)
 	}
 	batches := eventBatches(10, 1000)
-	for i := range 70 { // past the first block
+	for i := range 70 { // warm up with enough rows to close the first block
 		mustAppend(t, s, batches[i%10])
 	}
 	i := 0

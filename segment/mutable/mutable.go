@@ -37,8 +37,8 @@ var (
 	// ErrFull is returned if a batch would overflow document IDs or offsets. No rows are appended,
 	// and the caller should continue in a new segment.
 	ErrFull = errors.New("consuming segment is full")
-	// ErrBatch is returned for a batch that does not fit the schema. Nothing
-	// of it was appended.
+	// ErrBatch is returned for a batch that does not match the schema. No rows of the batch are
+	// appended.
 	ErrBatch = errors.New("batch does not match the segment's schema")
 )
 
@@ -104,7 +104,7 @@ type Segment struct {
 	cols    []*columnWriter
 	vectors map[int]*growingVectors // by column index; the map is immutable
 	paths   pathCache
-	rows    uint32 // appended, published or not
+	rows    uint32 // number of appended rows, including unpublished rows
 	marks   []segment.SeqMark
 	errors  []segment.RowError
 	// Reusable buffers: scratch for one block of IDs, and runs for Append's input.
@@ -159,13 +159,15 @@ func timeColumn(t *schema.Table) uint32 {
 
 // storage holds a column's encoding and index options.
 type storage struct {
-	dictionary   bool // forced, regardless of cardinality
+	dictionary   bool // always use a dictionary, regardless of cardinality
 	noDictionary bool
-	warmsUp      bool // see warmUpBlocks
+	warmsUp      bool // tolerate more new dictionary values in early blocks; see warmUpBlocks
 	inverted     bool
-	sorted       bool   // only sealed segments are sorted
+	sorted       bool   // the table's sort column; rows are sorted only when sealed
 	codec        string // applies only to sealed segments
-	pages        bool   // compress pages in memory; for JSON, which is large and slower to parse than to decompress
+	// pages enables in-memory compression of string pages. It is set for JSON columns, because
+	// documents are large and decompressing them costs less than parsing them.
+	pages bool
 }
 
 func storageOf(t *schema.Table, f *schema.Field) storage {
@@ -184,9 +186,8 @@ func storageOf(t *schema.Table, f *schema.Field) storage {
 	}
 }
 
-// Append adds rows, whose columns are in the order of the schema's fields.
-// They are not visible before Commit. The batch is copied. After an error
-// nothing of it was appended.
+// Append copies a batch of rows into the segment. The batch's columns must be in schema order. The
+// rows are not visible until Commit. On error, no rows are appended.
 func (s *Segment) Append(rows *column.Batch) error {
 	s.runs = s.runs[:0]
 	for _, v := range rows.Cols {
@@ -315,7 +316,7 @@ func MarkDue(first, seq uint64) uint64 {
 	return seq + segment.BlockRows - (seq-first)%segment.BlockRows
 }
 
-// LastMark returns the latest mark.
+// LastMark returns the most recent mapping from a stream offset to a row sequence number.
 func (s *Segment) LastMark() segment.SeqMark { return s.marks[len(s.marks)-1] }
 
 // publish returns the state that results from applying commit c to prev.

@@ -351,10 +351,10 @@ func TestEncodingFollowsCardinality(t *testing.T) {
 			t.Errorf("%s: inverted %t", c.Meta().Name, got)
 		}
 	}
-	f(1, true, true)   // few values
+	f(1, true, true)   // low cardinality: keeps its dictionary
 	f(2, false, false) // unique text: raw from the second block on
 	f(3, true, false)
-	f(4, false, false) // unique times
+	f(4, false, false) // unique timestamps: switches to raw encoding
 	f(5, false, false) // floats are always raw
 	f(6, false, false) // lists are always raw
 }

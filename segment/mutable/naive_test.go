@@ -34,7 +34,7 @@ func (n *naive) append(b *column.Batch) {
 // generator generates the values of one column.
 type generator struct {
 	typ      schema.Type
-	distinct int // number of different values, 0 for nearly all different
+	distinct int // number of distinct values; 0 means nearly unique values
 	nulls    float64
 	rising   bool
 	at       int64
@@ -137,7 +137,8 @@ func randomBatch(r *rand.Rand, gens []*generator, n int) *column.Batch {
 	return b
 }
 
-// same compares values bit by bit, NaN equal to NaN.
+// same reports whether two values are equal, treating NaN as equal to NaN and NULL as equal to
+// NULL.
 func same(a, b column.Value) bool {
 	if a.Null || b.Null {
 		return a.Null == b.Null

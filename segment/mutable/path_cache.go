@@ -15,9 +15,11 @@ import (
 )
 
 const (
-	// maxCachedPaths bounds the paths per segment. Queries read further paths from the documents.
+	// maxCachedPaths limits how many JSON paths a segment caches as sub-columns. For any other
+	// path, queries parse the JSON documents.
 	maxCachedPaths = 128
-	// extractRows is the batch size of an extraction. It divides segment.BlockRows.
+	// extractRows is the number of JSON documents from which a path is extracted per batch. It must
+	// divide segment.BlockRows.
 	extractRows = 1024
 	// missing marks a row without a value in cachedPath.types.
 	missing = segment.NumJSONTypes
@@ -173,7 +175,9 @@ func (p *cachedPath) snapshot(w *columnWriter, rows, present uint32) *Column {
 	// A query on a newer view has already extracted more rows. The dictionary and the min/max
 	// bounds may therefore include values that this view cannot see.
 	st.nulls = rows - present
-	if int(rows) < len(st.closed)*segment.BlockRows { // posting lists would include invisible rows
+	if int(rows) < len(st.closed)*segment.BlockRows {
+		// The posting lists of closed blocks would include rows beyond this view, so disable the
+		// index.
 		info := *st.columnInfo
 		info.inverted, st.columnInfo = false, &info
 	}
@@ -215,7 +219,9 @@ func (p *cachedPath) catchUp(ctx context.Context, docs *Column, cache *pathCache
 	return nil
 }
 
-// extract distributes the path's values over one vector per type. The vectors lack trailing NULLs.
+// extract reads the path's value from each document and appends it to the vector for its JSON type.
+// Trailing NULLs are not appended, so the vectors may be shorter than docs. It returns false if a
+// value cannot be parsed.
 func (p *cachedPath) extract(typ schema.Type, docs *column.Vector, values *[segment.JSONObject]column.Vector) bool {
 	for t := range segment.JSONObject {
 		values[t].Reset(t.ColumnType())

@@ -36,9 +36,9 @@ const (
 	maxSpan = 1 << 20
 )
 
-// buildPostings returns the postings of a block of ids in [lo, hi], or nil
-// where the block has too many ids to make them worthwhile. Rows that are NULL
-// have none.
+// buildPostings builds the posting lists of a block whose IDs are in [lo, hi], skipping NULL rows.
+// It returns nil if the block has too many distinct IDs, or too wide an ID range, for posting lists
+// to pay off.
 func buildPostings(ids []uint32, nulls []uint64, lo, hi uint32) *postings {
 	if hi < lo || hi-lo >= maxSpan {
 		return nil
@@ -117,7 +117,7 @@ func (p *postings) find(id uint32) (posting, bool) {
 	return posting{count: p.counts[i], at: p.starts[i]}, true
 }
 
-// set sets the bits of the rows of an entry.
+// set sets the bit in dst for each row in posting list e.
 func (p *postings) set(e posting, dst column.Bitmap) {
 	if e.count > maxListed {
 		for i, w := range p.words[e.at:][:len(dst)] {

@@ -17,7 +17,8 @@ type rawWriter interface {
 	// close finalizes the full block, returns its reader and size in bytes, and starts the next
 	// block.
 	close() (values, int64)
-	// zone returns the bounds of the open block, nil when the kind has none.
+	// zone returns the minimum and maximum of the open block, or nil if the column's type has no
+	// zone map.
 	zone() *zone
 	heldBytes() int64
 	// packedBytes is the size of the open block in a sealed segment.

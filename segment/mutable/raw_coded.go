@@ -16,9 +16,9 @@ type codedValues[T any] struct {
 
 // fixedCodec serializes a fixed-width type.
 type fixedCodec[T any] struct {
-	size   int // bytes of a value
+	size   int // serialized size of one value in bytes
 	append func(dst []byte, v []T) []byte
-	at     func(buf []byte, n, i int) T // value i of n
+	at     func(buf []byte, n, i int) T // decodes value i from a buffer of n values
 	slot   func(*column.Vector) *[]T
 }
 

@@ -9,7 +9,7 @@ import (
 // fixedWriter buffers the open block of a fixed-width type, without a zone map.
 type fixedWriter[T any] struct {
 	slot   func(*column.Vector) *[]T
-	size   int64 // bytes of a value
+	size   int64 // in-memory size of one value in bytes
 	code   *fixedCodec[T]
 	vals   []T
 	reader *fixedValues[T]

@@ -18,7 +18,7 @@ func packInts[T encoding.Integer](f *fixedValues[T]) (values, int64) {
 	buf := encoding.AppendFOR(nil, f.vals)
 	packed, err := openInts(buf, f.slot)
 	if err != nil {
-		panic("mutable: could not decode packed integers: " + err.Error()) // unreachable: just encoded
+		panic("mutable: could not decode packed integers: " + err.Error()) // unreachable: the buffer was encoded just above
 	}
 	return packed, int64(cap(buf))
 }

@@ -27,7 +27,7 @@ type pagedValues struct {
 
 // pageBuffer caches one decompressed page.
 type pageBuffer struct {
-	page  uint32 // page index + 1, or 0
+	page  uint32 // index of the cached page plus 1; 0 if none
 	bytes [pageBytes]byte
 }
 
@@ -146,7 +146,8 @@ func putDocuments(w *frame.Writer, v *column.Vector) {
 	w.Array(encoding.Bytes([]uint64(v.Nulls)))
 }
 
-// readDocuments fills the empty marker vector v from the pages that putDocuments wrote after it.
+// readDocuments decodes the compressed pages written by putDocuments into v. The caller has already
+// read v as an empty vector, which is the marker that pages follow.
 func readDocuments(r *frame.Reader, rows int, v *column.Vector) error {
 	pages, err := readPages(r, rows, false)
 	if err != nil {

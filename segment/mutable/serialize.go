@@ -39,8 +39,8 @@ type closedValues interface {
 // Blocks returns the number of closed blocks that the view has.
 func (v *View) Blocks() int { return int(v.st.rows / segment.BlockRows) }
 
-// PutBlock adds closed block k to a frame: per column what it added to the
-// dictionary, then its rows. FORMAT.md has the layout.
+// PutBlock serializes closed block k into a frame. For each column it writes the dictionary values
+// that the block introduced, then the block's rows. FORMAT.md describes the layout.
 func (v *View) PutBlock(w *frame.Writer, k int) {
 	for i := range v.st.cols {
 		st := &v.st.cols[i]

@@ -30,7 +30,7 @@ type growingVectors struct {
 	seg    *Segment
 	config schema.VectorIndexConfig
 
-	busy  atomic.Bool // a catch-up is running or has failed
+	busy  atomic.Bool // true while background indexing runs, and after it fails
 	docs  atomic.Uint32
 	bytes atomic.Int64
 
@@ -49,7 +49,8 @@ func newGrowingVectors(s *Segment, f *schema.Field) *growingVectors {
 
 var _ segment.VectorIndexed = (*Column)(nil)
 
-// Vectors implements segment.VectorIndexed. The index may lack the latest rows, or have more than the view.
+// Vectors implements segment.VectorIndexed. All views share the index, so it may lack this view's
+// latest rows or include rows beyond the view.
 func (c *Column) Vectors() (segment.VectorIndex, error) {
 	x := c.vectors
 	if x == nil {
@@ -75,7 +76,7 @@ func (x *growingVectors) Nearest(s *segment.VectorSearch) (segment.VectorMatches
 	return x.graph.Nearest(s)
 }
 
-// extend inserts the rows of a column that the index lacks, until the segment is sealed.
+// extend adds the rows of c that are not indexed yet. It stops early if the segment is sealed.
 func (x *growingVectors) extend(c *Column) error {
 	defer runtime.KeepAlive(c) // keep memory-mapped blocks from being unmapped
 	var rows column.Vector

@@ -23,11 +23,13 @@ type assembler struct {
 type assembly struct {
 	docs   []uint32
 	shapes cursor
-	spans  [][]byte  // per row, the part of its shape that describes the root path
+	// spans holds, for each row, the part of the row's shape (its encoded member list) that
+	// describes the requested path.
+	spans  [][]byte
 	inputs []*cursor // indexed by shape operation; inputs[opRare] reads the remainder column
-	used   []uint16  // the operations whose inputs have rows
+	used   []uint16  // indexes of the inputs that the current batch reads
 
-	floats, scales cursor // for loadNumbers
+	floats, scales cursor // scratch cursors for loadNumbers
 }
 
 var assemblies = sync.Pool{New: func() any { return new(assembly) }}
@@ -149,8 +151,9 @@ func (a *assembler) load(w *assembly, docs []uint32, sequential bool) error {
 	return nil
 }
 
-// plan validates and returns the part of a shape that describes the root path, and requests the
-// values that it refers to. The span is empty if the path is missing.
+// plan validates a document's shape (its encoded member list) and returns the part that describes
+// the requested path, a.root. It also adds doc to the cursor of each sub-column that this part
+// refers to. The result is empty if the document lacks the path.
 func (a *assembler) plan(w *assembly, doc uint32, shape []byte) (span []byte, ok bool) {
 	for len(shape) >= 2 && int(binary.LittleEndian.Uint16(shape)>>3) != a.root+1 {
 		shape = shape[2:]
@@ -230,8 +233,9 @@ func (a *assembler) print(w *assembly, dst, span []byte) (_ []byte, ok bool) {
 	return dst, true
 }
 
-// printRun appends the next run of rare members below the root path. It returns the entries after
-// the run, or nil if there is no such run.
+// printRun appends, as JSON, the next run of adjacent object members from a row of the remainder
+// column, which holds the members without a sub-column. It skips members outside the requested
+// path. It returns the unread entries, or nil if no run is found.
 func (a *assembler) printRun(dst, entries []byte) (out, rest []byte) {
 	started := false
 	for !started || len(entries) > 0 {

@@ -22,7 +22,8 @@ func Supports(t schema.Type) bool { return t == schema.JSON || t == schema.JSONB
 
 // Directory lists the paths and hidden columns of one shredded column. It is immutable once built.
 type Directory struct {
-	// Shapes and Remainder are column ids. Remainder is 0 if every member has a path in Paths.
+	// Shapes is the id of the column that records each document's structure. Remainder is the id of
+	// the column for members whose path is not in Paths, or 0 if there are no such members.
 	Shapes, Remainder uint32
 	// Verbatim is the column's own id if its type is json rather than jsonb, and 0 otherwise. A
 	// json column stores its original text, so it needs no shapes, no remainder and no sub-columns
@@ -42,8 +43,9 @@ type Path struct {
 	label []byte // the text printed before the value: `"key": `
 }
 
-// Add appends a path of depth keys below the latest path of depth-1 keys. It returns nil if there is
-// no such parent. The first path is the root, with depth 0.
+// Add appends a path that is depth keys long and ends in key. Paths must be added in preorder,
+// starting with the root at depth 0, so the parent is the most recent path of length depth-1. Add
+// returns nil if there is no such parent.
 func (d *Directory) Add(depth int, key string) *Path {
 	n := len(d.Paths)
 	p := Path{end: n + 1}
@@ -159,14 +161,16 @@ func (d *Directory) Open(seg segment.Segment, keys []string) segment.JSONReader 
 
 var errCorrupt = segment.Corruptf("the sub-columns of a jsonb column are inconsistent")
 
-// A shape is a sequence of uint16 operations. Other than these two, an operation is
-// (path index + 1) << 3 | type: a value from a sub-column, or the start of an object.
+// A shape describes a document's structure as a sequence of uint16 operations. Every operation
+// other than these two is (path index + 1) << 3 | type, and stands for a value from a sub-column or
+// the start of an object.
 const (
 	opEnd  = 0 // the end of an object
-	opRare = 1 // a run of members from the remainder
+	opRare = 1 // adjacent members that are stored in the remainder column
 )
 
-// MaxPaths is the greatest number of paths that shapes can refer to.
+// MaxPaths is the maximum number of paths in a Directory. A shape operation has 13 bits for the
+// path index.
 const MaxPaths = 1<<13 - 1
 
 func valueOp(path int, t segment.JSONType) uint16 { return uint16(path+1)<<3 | uint16(t) }
@@ -179,7 +183,7 @@ func splitOp(op uint16) (path int, t segment.JSONType) {
 // column.
 type rareMember struct {
 	parent     uint64 // index of the path of the enclosing object
-	continues  bool   // the member belongs to the same run as the previous entry
+	continues  bool   // true if it directly follows the previous entry in the same object
 	key, value []byte
 }
 

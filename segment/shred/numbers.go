@@ -25,7 +25,9 @@ func AppendNumber(floats, scales, src *column.Vector, i int) bool {
 	return ok
 }
 
-// mergeNumbers returns the sub-columns JSONPath.Floats and Scales, or nil. Either argument may be nil.
+// mergeNumbers merges a path's integer and non-integer sub-columns into one sub-column of floats
+// and one of decimal scales. It returns nil if the path has no non-integers, or if a number cannot
+// be stored exactly in that form. Either argument may be nil.
 func mergeNumbers(integers, others *SubColumn) (floats, scales *SubColumn) {
 	if others == nil {
 		return nil, nil

@@ -275,7 +275,8 @@ func TestAppendSealMerge(t *testing.T) {
 	}
 }
 
-// The path changes its type after the first block, while other readers advance the cache.
+// TestSeveralBlocks covers a JSON path whose values change from integers to strings after the first
+// block, while concurrent readers extend the path cache.
 func TestSeveralBlocks(t *testing.T) {
 	var docs, want []string
 	for i := range segment.BlockRows + 9000 {
@@ -378,7 +379,8 @@ func TestMalformedDocuments(t *testing.T) {
 	}
 }
 
-// noisySegment damages the shapes and the remainder as they are read.
+// noisySegment randomly corrupts the shape and remainder columns of a shredded jsonb column as they
+// are read.
 type noisySegment struct {
 	segment.Segment
 	rng *rand.Rand

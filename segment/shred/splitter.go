@@ -30,7 +30,8 @@ type SubColumn struct {
 	ID uint32
 	// Name is a suffix for the name of the jsonb column. It serves only diagnostics.
 	Name string
-	// Path is nil for the shapes, the remainder and scales, which are never indexed.
+	// Path is the JSON path whose values the column holds. It is nil for the shape, remainder and
+	// scale columns, which are never indexed.
 	Path *Path
 	// Rows lists the rows that have a value, in order. Values has one element for each.
 	Rows   []uint32
@@ -103,7 +104,7 @@ func (n *pathNode) markSelected() {
 type splitter struct {
 	dir               *Directory
 	nodes             []*pathNode // parallel to dir.Paths
-	shapes, remainder *SubColumn  // nil for Copy
+	shapes, remainder *SubColumn  // nil when called from Copy, which keeps the document text
 	forced            [][]string
 	row               uint32
 	doc               []byte

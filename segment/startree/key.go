@@ -25,13 +25,13 @@ func (a key) compare(b key) int {
 // field is the bit range of one dimension in a key.
 type field struct{ shift, width uint }
 
-// layout places dimensions in keys.
+// layout assigns each dimension its bit range in a key.
 type layout struct {
 	fields []field
 	bits   uint // total width of all fields
 }
 
-// newLayout returns false when the dimensions do not fit.
+// newLayout assigns bit ranges to dims. It returns false if they need more than maxKeyBits.
 func newLayout(dims []Dimension) (layout, bool) {
 	l := layout{fields: make([]field, len(dims))}
 	for i := len(dims) - 1; i >= 0; i-- {
@@ -113,8 +113,8 @@ func sortEntries(entries, scratch []entry, bits uint) []entry {
 	return entries
 }
 
-// sortByte moves src to dst ordered by one byte of the key, stably. It returns
-// false, having done nothing, when the byte is the same everywhere.
+// sortByte is one stable radix sort pass: it copies src to dst, ordered by the key byte at shift.
+// It returns false without copying if all keys have the same value in that byte.
 func sortByte(src, dst []entry, shift uint) bool {
 	digit := func(k key) byte { return byte(k.lo >> (shift & 63)) }
 	if shift >= 64 {

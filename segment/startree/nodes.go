@@ -257,7 +257,9 @@ func (s *selection) scan(n node, depth int) bool {
 	if !filtered {
 		return s.take(n.start, n.end)
 	}
-	s.limit -= size / 4 // filtering a record costs less than selecting it
+	// Charge a quarter of the budget per scanned record, because filtering a record is cheaper than
+	// aggregating it.
+	s.limit -= size / 4
 	for i := 0; i < size; {
 		if !s.keep[i] {
 			i++

@@ -14,7 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// Dimension is a column of the rows to build a tree of.
+// Dimension is one dictionary-encoded input column of a star-tree.
 type Dimension struct {
 	// IDs are the dictionary ids of the rows; those of NULL rows are ignored.
 	// It may be nil when all rows are NULL.
@@ -45,7 +45,8 @@ func (d *Dimension) id(row int) uint32 {
 
 // Shape is the structure of a tree that is being built.
 type Shape struct {
-	// RowRecord is the base record of each row.
+	// RowRecord maps each input row to its base record, the record with the row's exact dimension
+	// values.
 	RowRecord []uint32
 	// Steps describe how to compute the aggregated records from earlier records.
 	Steps []Step
@@ -114,8 +115,9 @@ const minRecordBudget = 1 << 14
 type builder struct {
 	*Shape
 	maxLeaf int
-	// budget is the record count beyond which nodes get no star child. The tree stays correct, but
-	// queries read more records.
+	// budget limits the tree's size. Once the tree has this many records, nodes no longer get a
+	// star child (the child that aggregates over a dimension). The tree stays correct, but queries
+	// read more records.
 	budget  int
 	scratch [2][]entry
 }

@@ -18,14 +18,14 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "write the golden files of testdata anew")
 
-// randomDims returns dimensions of random cardinalities with NULLs now and then.
+// randomDims returns dimensions with random cardinalities, some of which contain NULLs.
 func randomDims(rng *rand.Rand, rows int) []Dimension {
 	dims := make([]Dimension, 1+rng.IntN(5))
 	for d := range dims {
 		x := &dims[d]
 		x.Cardinality, x.NoStar = 1+rng.IntN(20), rng.IntN(5) == 0
 		if rng.IntN(10) == 0 {
-			x.Cardinality = 1 << 30 // keys of more than 64 bits
+			x.Cardinality = 1 << 30 // wide IDs exercise packed keys of more than 64 bits
 		}
 		if rng.IntN(3) == 0 {
 			x.Nulls = column.NewBitmap(rows)

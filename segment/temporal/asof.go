@@ -33,8 +33,8 @@ func (r *resolver) asOf(at int64) (*result, error) {
 	return a, nil
 }
 
-// winners returns, per source, the newest document of each key that overlaps span. An entry may be
-// nil.
+// winners finds each key's newest event that overlaps span, and returns these events as one
+// document bitmap per source. A bitmap may be nil.
 //
 // It scans newest first, tracks resolved keys in a bitmap and prunes blocks with zone maps. Once
 // few keys remain, it switches to index lookups, because a single stale or absent key would

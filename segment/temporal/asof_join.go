@@ -68,14 +68,15 @@ func (t *Table) LookUp(segs []segment.Segment, q *Query, probes *Probes) (out []
 type lookup struct {
 	r      *resolver
 	seen   [][]Rows
-	groups []probeGroup // by key
+	groups []probeGroup // indexed by key ID
 	// near has, per key, one bit for each of 64 time buckets, set if a probe may fall in that
 	// bucket.
 	near     []uint64
 	probes   []probe // grouped by key
 	instants []int64 // parallel to probes; separate for cache locality
-	// gaps holds, per probe, the span around its instant that no newer event covers. It is nil if
-	// the query needs no intervals.
+	// gaps holds, for each probe, the valid-time span around its instant that none of the events
+	// scanned so far (all newer than the match) covers. The match's interval is clipped to this
+	// span. gaps is nil if the query needs no intervals.
 	gaps []Span
 	// least and last are the earliest and latest probed instants. A bucket of near is 1<<shift
 	// wide.
@@ -111,7 +112,8 @@ type joinMatches struct {
 
 const (
 	probeBytes = 24 + 16 + 8 // memory per probe row: the probe, its gap span and its key ID
-	// The comparison budget is testsAtLeast plus testsPerRow for each event.
+	// An ASOF JOIN lookup may compare events with probes testsAtLeast times, plus testsPerRow times
+	// per event. Beyond that, LookUp gives up and the caller falls back to Resolve.
 	testsPerRow, testsAtLeast = 16, 1 << 24
 )
 
@@ -359,7 +361,7 @@ func (l *lookup) sees(a *probe, seq uint64) bool {
 // at.
 func (s *Span) exclude(event Span, at int64) {
 	switch {
-	case event.From >= event.To: // empty intervals are never written
+	case event.From >= event.To: // defensive: stored events never have an empty interval
 	case event.From > at:
 		s.To = min(s.To, event.From)
 	default:
@@ -393,7 +395,7 @@ func (r *resolver) matchesView(s *source, a *joinMatches) (*view, error) {
 		case ProbeIndex:
 			meta := metaOf(x.ID(), x.Type)
 			v.add(meta.ID, newIntColumn(&meta, a.rows))
-		case SystemTo: // a missing column reads as NULL
+		case SystemTo: // add no column; a missing column reads as NULL
 		default:
 			v.add(x.ID(), r.extra(s, x, a.docs, a.from, a.to))
 		}

@@ -49,7 +49,8 @@ func (h *history) randomProbes(r *rand.Rand, commit uint64, each bool) ([]probeC
 	return list, out
 }
 
-// checkLookUp compares what is looked up with the model.
+// checkLookUp compares the results of LookUp (the ASOF JOIN) for random probe rows with the
+// reference model.
 func (h *history) checkLookUp(t *testing.T, r *rand.Rand, commit uint64) {
 	t.Helper()
 	for _, each := range []bool{false, true} {

@@ -7,9 +7,10 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Changed returns the sorted IDs of the keys that have rows in exactly one of a and b. All other
-// keys have the same state in both. It also returns the affected valid-time spans of each key, or
-// nil for all time.
+// Changed compares two table versions, given as their sets of visible rows a and b. It returns the
+// sorted IDs of the keys that have a row in only one of the sets. All other keys have the same
+// state in both versions. It also returns the affected valid-time spans of each key, or nil for all
+// time.
 func (t *Table) Changed(segs []segment.Segment, own uint64, a, b []Rows) ([]uint32, [][]Span, error) {
 	rows := differing(a, b)
 	if len(rows) == 0 {

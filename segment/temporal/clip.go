@@ -19,12 +19,14 @@ type winner struct {
 type clipper struct {
 	r  *resolver
 	at int64
-	// list holds the winners, newest source first. of maps a key to 1 + its index in list.
+	// list holds the event in effect for each key, newest source first. The slice named of maps a
+	// key ID to its index in list plus 1, or to 0 if the key has no such event.
 	list []winner
 	of   []uint32
 	left []winner // reusable result buffer for the beyond method
-	// known runs from the earliest end to the latest start of any event. Clipping cannot occur
-	// outside it.
+	// known runs from the earliest end to the latest start of any event. An interval can be
+	// shortened only at another event's start or end, so nothing outside this span needs to be
+	// searched.
 	known Span
 	// Scratch buffers for the events being read.
 	docs, all          []uint32
@@ -70,10 +72,12 @@ func (r *resolver) clip(at int64, won []column.Bitmap, a *result) error {
 	return nil
 }
 
-// clip switches to index lookups when at most 1/clipLookupShare of the winners remain.
+// clipLookupShare is the threshold at which clip stops scanning and uses index lookups: when at
+// most 1/clipLookupShare of the intervals still need clipping.
 const clipLookupShare = 8
 
-// open loads the winners.
+// open loads the intervals and sequence numbers of the events in won (the event in effect for each
+// key) into c.list.
 func (c *clipper) open(won []column.Bitmap) error {
 	n := 0
 	for _, w := range won {
@@ -114,9 +118,10 @@ func (c *clipper) read(s *source) error {
 	return s.interval(c.docs, c.starts, c.ends, c.seqs)
 }
 
-// reach returns the initial window radius, which covers the finite endpoints of most winners.
+// reach returns the radius of the first time window to scan around c.at. It is chosen so that the
+// window contains the finite endpoints of most events in c.list.
 func (c *clipper) reach() int64 {
-	var far [65]int // histogram by bit length
+	var far [65]int // histogram of distances from c.at, by bit length
 	forever := c.r.t.cols.forever()
 	for i := range c.list {
 		h := &c.list[i]
@@ -138,7 +143,8 @@ func (c *clipper) reach() int64 {
 // within shortens the visible intervals of the winning events where newer events in span overlap
 // them.
 func (c *clipper) within(span Span) error {
-	// An event can clip only winners in its own source or an older one.
+	// An event can shorten only older events, which are in its own source or an older source.
+	// unions[i] is the span that encloses the intervals that source i can shorten.
 	unions, at := make([]Span, len(c.r.sources)), len(c.list)
 	union := Span{c.at, c.at + 1}
 	for i := len(unions) - 1; i >= 0; i-- {
@@ -153,7 +159,8 @@ func (c *clipper) within(span Span) error {
 			break
 		}
 		part := Span{max(span.From, unions[i].From), min(span.To, unions[i].To)}
-		// No newer event covers the instant, so a clipping event ends before it or starts after it.
+		// The event in effect is the newest one that contains c.at. A newer event that shortens it
+		// must therefore end before c.at or start after it.
 		before := window{begin: anytime, end: [2]int64{part.From + 1, c.at}}
 		behind := window{begin: [2]int64{c.at + 1, part.To - 1}, end: anytime}
 		for b := range s.blocks() {
@@ -168,7 +175,8 @@ func (c *clipper) within(span Span) error {
 	return nil
 }
 
-// block clips the winners against the events in block b of source i that match w.
+// block shortens the intervals in c.list where they overlap newer events in block b of source i. It
+// reads only the events that match the time window w.
 func (c *clipper) block(i, b int, w *window) error {
 	if w.begin[0] > w.begin[1] || w.end[0] > w.end[1] {
 		return nil
@@ -210,8 +218,8 @@ func (c *clipper) end(i int) error {
 	return nil
 }
 
-// beyond returns the winners that events outside span could still clip, or false if they are too
-// many for index lookups.
+// beyond returns the events in c.list whose intervals extend past span and could still be shortened
+// by events outside it. It returns false if there are too many for index lookups.
 func (c *clipper) beyond(span Span) ([]winner, bool) {
 	out := c.left[:0]
 	before, behind := c.known.From <= span.From, c.known.To >= span.To
@@ -226,7 +234,8 @@ func (c *clipper) beyond(span Span) ([]winner, bool) {
 	return out, true
 }
 
-// lookUp clips the given winners using the key index. They must be ordered by source.
+// lookUp shortens the intervals of the given events by finding newer events of their keys in the
+// key index. The events must be ordered by source.
 func (c *clipper) lookUp(of []winner) error {
 	for i, s := range c.r.sources {
 		for len(of) > 0 && int(of[0].source) < i {

@@ -5,7 +5,7 @@ import "slices"
 // cover is the interval set covered by the newer events of a key, as sorted disjoint spans. A
 // single span is stored inline because the events of most keys are contiguous.
 type cover struct {
-	one  Span // empty if more is used, or nothing is covered
+	one  Span // the only span; empty if there are none or they are in more
 	more []Span
 	// last is the most recently changed index of more. It is a search hint, since events tend to
 	// arrive in time order.

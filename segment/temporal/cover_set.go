@@ -1,8 +1,9 @@
 package temporal
 
-// coverSet holds a cover per key without pointers, so that it can spill. A key takes 16 bytes while
-// its cover is a single span. Longer covers are lists in shared chunks, with capacities that are
-// powers of two.
+// coverSet holds, for every key, the set of valid-time intervals that newer events cover (see
+// cover). It contains no per-key pointers, so its memory can spill to disk. A key takes 16 bytes
+// while it has a single span. Keys with more spans use lists in shared chunks, with capacities that
+// are powers of two.
 type coverSet struct {
 	r *resolver
 	// keys holds each key's only span, the zero Span, or a packed spanList.
@@ -17,14 +18,15 @@ type coverSet struct {
 	err error
 }
 
-// spanList locates the n spans of a cover. Its capacity is 1<<class, and hint is cover.last.
+// spanList locates one key's list of n spans in a coverSet's chunks. The list's capacity is
+// 1<<class. hint is the index at which the next search starts (see cover.last).
 type spanList struct {
 	place   int64 // chunk<<32 | offset
 	class   int
 	n, hint int
 }
 
-// pack encodes l as a Span with From > To, which no interval has.
+// pack encodes l as a Span with From > To, which distinguishes it from a real interval.
 func (l spanList) pack() Span {
 	return Span{l.place<<5 | int64(l.class), ^(int64(l.n)<<32 | int64(l.hint))}
 }
@@ -57,7 +59,8 @@ func (c *coverSet) take(key uint32, s Span, dst []Span) []Span {
 		return dst
 	}
 	l := unpackList(*at)
-	if l.n == 1<<l.class { // cover.take adds at most one span, and must not reallocate
+	if l.n == 1<<l.class {
+		// Grow the full list now: takeMore may add one span, and must not reallocate the list.
 		full := l
 		if l = c.store(c.spans(full), full.class+1); c.err != nil {
 			return dst

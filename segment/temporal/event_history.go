@@ -53,8 +53,9 @@ func (r *resolver) replay() (*result, error) {
 type replay struct {
 	r           *resolver
 	now, before fold
-	cuts        [][]fragment // by source
-	// shown counts the emitted fragments, and reserved those whose memory is reserved.
+	cuts        [][]fragment // output fragments, indexed by source
+	// shown is the number of fragments emitted. reserved is the number of fragments for which
+	// memory has been reserved.
 	shown, reserved int
 }
 
@@ -93,7 +94,7 @@ func (p *replay) key(events []event) {
 	}
 }
 
-// coalesce merges adjacent cells of the same event in place.
+// coalesce merges adjacent timeline intervals (cells) that belong to the same event, in place.
 func coalesce(cells []cell) []cell {
 	out := cells[:0]
 	for _, c := range cells {
@@ -158,14 +159,15 @@ func (p *replay) emit(c cell, until uint64) {
 		case until <= sys.From:
 			return
 		case until <= c.since && !(sys.Shadowed && (!p.now.forward || c.from == e.from)):
-			// The cell was superseded within its own commit, so it is output only if the query
-			// requests shadowed events. In a FORWARD table, a part cut off by a later observation
-			// does not count as shadowed.
+			// The interval was superseded within the commit that wrote it, so it was never visible.
+			// Output it only if the query requests such shadowed events. In a FORWARD table, where
+			// a value holds until the key's next event, the part cut off by that next event does
+			// not count as shadowed.
 			return
 		}
 		if sys.Changes && c.since <= sys.From {
 			if c.since = 0; until == 0 {
-				return // unchanged within the range
+				return // the row did not change in the queried commit range
 			}
 		}
 	}
@@ -195,7 +197,7 @@ func (r *resolver) eachBatch(f func([]event) error) error {
 	lists := make([][][]uint32, len(r.sources))
 	for b := 0; b*width < r.keys; b++ {
 		events := make([]event, 0, docs/batches)
-		for i, s := range slices.Backward(r.sources) { // the oldest first
+		for i, s := range slices.Backward(r.sources) { // oldest source first
 			if b%perPass == 0 {
 				lists[i] = s.partitionByKey(uint32(b*width), uint32(width), perPass)
 			}
@@ -215,8 +217,8 @@ func (r *resolver) eachBatch(f func([]event) error) error {
 // documents of several batches, so fewer passes need more memory.
 const maxKeyPasses = 8
 
-// partitionByKey returns the ascending documents of n consecutive ranges of width key IDs, of which
-// the first starts at lo.
+// partitionByKey splits the key IDs starting at lo into n consecutive ranges of width IDs each. For
+// each range it returns the documents with a key in that range, in ascending order.
 func (s *source) partitionByKey(lo, width uint32, n int) [][]uint32 {
 	lists, total := make([][]uint32, n), uint64(width)*uint64(n)
 	for d, k := range s.keys {
@@ -298,7 +300,7 @@ func (r *resolver) eventsOf(keys []uint32, parts [][]Span) (events []event, err 
 		places := newKeySpans(keys, 0)
 		wanted = func(key uint32, from, to int64) bool { return anyOverlaps(parts[places.indexOf(key)], from, to) }
 	}
-	for i := len(r.sources) - 1; i >= 0; i-- { // the oldest first
+	for i := len(r.sources) - 1; i >= 0; i-- { // oldest source first
 		s := r.sources[i]
 		lo, hi, err := s.ix.prepareKeys(keys)
 		if err != nil {

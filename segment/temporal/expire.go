@@ -92,8 +92,8 @@ func (r *resolver) keysOf(rows []*roaring.Bitmap, at []int) column.Bitmap {
 type collector struct {
 	r       *resolver
 	kept    []RetainedRange
-	keys    []column.Bitmap   // per retained range; nil for all keys
-	expired []*roaring.Bitmap // by source
+	keys    []column.Bitmap   // key IDs that each retained range applies to; nil means all keys
+	expired []*roaring.Bitmap // expired documents, indexed by source
 
 	// These flags are indexed by the events of the current key. stays marks the retained events,
 	// and firm marks the events that dropDeletes must not expire.
@@ -162,7 +162,7 @@ func (f *collector) decide(events []event, state []Rows, k *RetainedRange) {
 		}
 		s := f.span(&e)
 		if s.From >= s.To {
-			continue // empty intervals are never written
+			continue // defensive: stored events never have an empty interval
 		}
 		f.parts = c.take(s, f.parts[:0])
 		if slices.ContainsFunc(f.parts, k.Valid.intersects) {

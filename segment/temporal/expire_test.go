@@ -133,7 +133,9 @@ func TestForgotten(t *testing.T) {
 	gone := 0
 	for seed := range uint64(programmeCount()) + 1 {
 		if seed == uint64(programmeCount()) {
-			seed = 226 // regression: rollback to an interval that a FORWARD Delete extended
+			// This seed is a regression test. It rolls a FORWARD table back to an interval that was
+			// extended by deleting the key's next event.
+			seed = 226
 		}
 		r := rand.New(rand.NewPCG(seed, 23))
 		h := newHistory(r)
@@ -157,7 +159,7 @@ func TestForgotten(t *testing.T) {
 			x.held, x.from = r.IntN(h.keys), r.Uint64N(last+1)
 			x.to = x.from + r.Uint64N(last+1-x.from)
 		}
-		for _, since := range []uint64{x.horizon, last} { // the second pass advances the horizon
+		for _, since := range []uint64{x.horizon, last} { // the second pass retains only the last commit
 			x.horizon = since
 			want, kept := x.results(t), x.kept()
 			found, err := NewTable(h.table.cols).Expired(t.Context(), h.segs, kept, nil)

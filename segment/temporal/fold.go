@@ -30,18 +30,21 @@ type cell struct {
 type fold struct {
 	forward bool
 	forever int64
-	// perCommit is System.PerCommit. INVARIANT: if it is set, adjacent cells have different events.
+	// perCommit is a copy of System.PerCommit: an overwrite ends a whole cell, and its remainders
+	// start as new cells. INVARIANT: if it is set, adjacent cells have different events.
 	perCommit bool
 	events    []event
 	cells     []cell
-	// facts lists the observations of a FORWARD table, sorted by start time.
+	// facts is used only for FORWARD tables, where a value holds until the key's next event. It
+	// lists the key's current events, sorted by start time.
 	facts []fact
 	// ended is called with each superseded cell and the commit that superseded it.
 	ended func(c cell, until uint64)
 	buf   []cell
 }
 
-// fact is the event in effect from a start time. Event -1 represents a Close.
+// fact records which event of a FORWARD table takes effect at a start time. event is -1 for a
+// Close, after which the key has no value.
 type fact struct {
 	from  int64
 	event int
@@ -165,7 +168,8 @@ func (f *fold) keepIfUnchanged(c cell, commit uint64) {
 	f.ended(c, commit)
 }
 
-// keepUnchangedParts ends c at commit, except where the same event is in effect after the rollback.
+// keepUnchangedParts handles a timeline cell c from before a rollback. The parts of c in which the
+// same event is still in effect keep c's system-time start. The other parts end at commit.
 func (f *fold) keepUnchangedParts(c cell, commit uint64) {
 	at := c.from
 	first := sort.Search(len(f.cells), func(i int) bool { return f.cells[i].to > c.from })

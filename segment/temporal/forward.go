@@ -157,7 +157,8 @@ func (r *resolver) begin(best []latest, source int, docs []uint32, closed column
 	return nil
 }
 
-// lookUp finds the latest events of some keys by the index.
+// lookUp uses the key index to find each given key's latest event that starts at or before at, and
+// stores it in best.
 func (r *resolver) lookUp(best []latest, keys []uint32, at int64, sets [][2]column.Bitmap) error {
 	if len(keys) == 0 {
 		return nil

@@ -12,7 +12,7 @@ import (
 // the events that superseded them may have expired.
 func (r *resolver) clipToHorizon(a *result) (*result, error) {
 	if r.t.cols.Forward() {
-		return a, nil // FORWARD events have no interval to clip
+		return a, nil // events of FORWARD tables have only a start time, so there is nothing to clip
 	}
 	out := &result{of: make([]sourceResult, len(r.sources))}
 	for i, s := range r.sources {

@@ -10,8 +10,9 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// A table with only system time is resolved as a PERIOD table whose events are all valid from
-// -infinity to infinity. The two bounds are not stored. Their column IDs are below those of Extra.
+// A table that has system time but no valid time is resolved as if every event were valid from
+// -infinity to infinity. The two bounds are not stored, so they get synthetic column IDs, below the
+// IDs of the Extra columns.
 const (
 	implicitFromID = math.MaxUint32 - 64 - iota
 	implicitToID
@@ -31,7 +32,7 @@ type constantDateColumn struct {
 	day  int32
 }
 
-// Meta implements segment.Column, as the methods below do.
+// Meta implements segment.Column.
 func (c *constantDateColumn) Meta() *segment.ColumnMeta { return &c.meta }
 
 // Nulls returns nil, because no value is NULL.

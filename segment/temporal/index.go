@@ -22,13 +22,14 @@ type index struct {
 	least, greatest uint32
 	// retired holds earlier allocations of keys, which running queries may still read.
 	retired []offheap.Allocation
-	// byKey has the documents of each key.
+	// byKey maps each key ID to its documents.
 	byKey postings
-	// times holds the valid-time zone map of each block and is copy-on-write. It covers the first
-	// timed documents, which can exceed len(keys) after a failed extend.
+	// times holds the valid-time zone map of each block and is copy-on-write. timed is the number
+	// of documents that the zone maps cover, which can exceed len(keys) after a failed extend.
 	times []*zoneMap
 	timed uint32
-	// orders holds the memory of the zone maps' permutations, and spare is its unused part.
+	// orders holds the off-heap chunks that back each zoneMap.order. spare is the unused rest of
+	// the last chunk.
 	orders []offheap.Allocation
 	spare  []uint16
 	// encoder maps rows to key IDs. It is valid only for the segment whose identity is in the next
@@ -51,7 +52,7 @@ func (x *index) extend(seg segment.Segment, c *Columns, k *keydict.Keys, n uint3
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if uint32(len(x.keys.Items)) >= n {
-		return nil // extended concurrently
+		return nil // another goroutine has already extended the index
 	}
 	defer x.updateOverhead()
 	if of := identityOf(seg); x.encoder == nil || of == nil || x.of != of {
@@ -143,7 +144,7 @@ func (x *index) appendDocs(dst []uint32, key, n uint32) []uint32 {
 	return x.byKey.append(dst, x.keys.Items, key, n)
 }
 
-// dropEncoder frees the encoder, which only further documents would need.
+// dropEncoder frees the key encoder, which is needed only to index additional documents.
 func (x *index) dropEncoder() {
 	x.mu.RLock()
 	dropped := x.encoder == nil
@@ -169,8 +170,8 @@ func (x *index) updateOverhead() {
 // preallocated.
 const orderChunkRows = 1 << 20
 
-// newOrder returns memory for the permutation of n documents. left, which is at least n, is the
-// number of documents that may still need one.
+// newOrder allocates a zoneMap.order for n documents. left is the number of documents, including
+// these n, that may still need such memory, and determines how much is preallocated.
 func (x *index) newOrder(n, left int) ([]uint16, error) {
 	if len(x.spare) < n {
 		chunk, err := offheap.NewArray[uint16](x.alloc, min(left, orderChunkRows))

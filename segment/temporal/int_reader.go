@@ -101,7 +101,7 @@ func (x *intReader) bounds() (lo, hi int64) {
 // match sets the bits of the documents from+i (i < n) whose value is between lo and hi, and
 // clears the others. from is a multiple of 64.
 func (x *intReader) match(from uint32, n int, lo, hi int64, dst column.Bitmap) error {
-	clear(dst) // including bits past n
+	clear(dst) // also clears the bits past n
 	if err := x.matchValues(from, n, lo, hi, dst); err != nil {
 		return err
 	}

@@ -8,9 +8,9 @@ import (
 	"github.com/alluviumdb/alluvium/segment/temporal/keydict"
 )
 
-// The state of a key during a span depends only on the events that overlap the span, and their
-// visible intervals depend only on the events that overlap them. This file uses that to avoid
-// reading the full history of a key.
+// A key's state during a valid-time span depends only on the events that overlap the span. The
+// visible interval of each such event depends in turn only on the events that overlap that event.
+// This file uses both facts to avoid reading a key's full history.
 
 // relevantSpans returns the valid-time spans to read for each of Query.Keys[lo:hi], or nil to read
 // all events.
@@ -39,7 +39,8 @@ func (r *resolver) queriedEvents(lo, hi int) ([]event, error) {
 	if err != nil || parts == nil || changes || r.q.Except == nil && !r.q.clips() {
 		return events, err
 	}
-	// Also read the events that can clip the ones just found.
+	// A newer event outside the queried spans can still shorten an event found above. Read again,
+	// using the found events' full intervals as the spans.
 	wider := newKeySpans(keys, len(events))
 	for i := range events {
 		e := &events[i]
@@ -59,7 +60,8 @@ func anyOverlaps(parts []Span, from, to int64) bool {
 	return false
 }
 
-// appendNear appends the documents of key whose zones overlap any of the spans in parts.
+// appendNear appends the documents of key that, according to the zone maps, may overlap any of the
+// valid-time spans in parts.
 func (s *source) appendNear(dst []uint32, key uint32, parts []Span) []uint32 {
 	at := len(dst)
 	dst = s.ix.appendDocs(dst, key, s.docs)
@@ -149,8 +151,9 @@ func (p *keySpans) list() [][]Span {
 	return out
 }
 
-// partsOf groups the intervals of docs, which is indexed by source, by the sorted keys. It returns
-// nil for FORWARD tables and for too many documents.
+// partsOf reads the valid-time intervals of the given documents and groups them by key, in the
+// order of the sorted keys. docs has one list per source. It returns nil if events have no end time
+// (FORWARD tables) or there are more than maxSpanRows documents.
 func (r *resolver) partsOf(keys []uint32, docs [][]uint32) ([][]Span, error) {
 	n := 0
 	for _, list := range docs {

@@ -6,8 +6,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// Open-ended events and stale keys would force an instant query to scan the whole history. Once
-// most keys are resolved, the rest are therefore looked up in the key index.
+// A point-in-time query scans events newest first until it has found one for every key. A single
+// key that has not changed for a long time would force it to scan the whole history. Once most keys
+// are resolved, the remaining keys are therefore looked up in the key index.
 
 // lookUpCost is the cost of fetching a row through the index, relative to scanning one.
 const lookUpCost = 4
@@ -82,8 +83,8 @@ func (r *resolver) addNewest(keys []uint32, span Span, won []column.Bitmap) erro
 	return nil
 }
 
-// nearKeys returns the live documents that share a key with a winner and may overlap its interval,
-// in order.
+// nearKeys returns, in ascending order, the visible documents that have the same key as one of the
+// given events and may overlap that event's interval.
 func (s *source) nearKeys(dst []uint32, of []winner) []uint32 {
 	dst = dst[:0]
 	one := make([]Span, 1)

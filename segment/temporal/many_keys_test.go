@@ -15,9 +15,9 @@ import (
 	"github.com/alluviumdb/alluvium/segment/temporal/offheap"
 )
 
-// manyKeys builds one segment per million rows, in which each of n keys has the given number of
-// consecutive periods. Each period lists the keys in a different order. types are those of the key
-// columns, whose IDs start at 3.
+// manyKeys builds a table of n keys, each with the given number of consecutive periods, in segments
+// of about a million rows. Each period lists the keys in a different order. types gives the types
+// of the key columns, whose IDs start at 3.
 func manyKeys(tb testing.TB, n, periods int, types ...schema.Type) (Columns, []segment.Segment, []Rows) {
 	tb.Helper()
 	const first, segmentRows = 3 << 40, 1 << 20
@@ -111,7 +111,7 @@ func benchmarkManyKeys(b *testing.B, m *offheap.Memory, cols Columns, segs []seg
 	run("all valid time", func() error { return resolve(Query{Valid: Always}) })
 }
 
-// Each key must be in exactly one batch, with all its events, however batches are grouped in passes.
+// eachBatch must deliver all events of a key in exactly one batch, regardless of the batch size.
 func TestBatchesPartitionKeys(t *testing.T) {
 	const keys, periods = 1000, 3
 	cols, segs, seen := manyKeys(t, keys, periods, schema.Int32)

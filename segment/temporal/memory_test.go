@@ -16,7 +16,8 @@ import (
 
 func alwaysSpill(int64) bool { return true }
 
-// tinyMemory returns a Memory that maps every array, and checks at the end that none has leaked.
+// tinyMemory returns a Memory that allocates even the smallest arrays off-heap. At the end of the
+// test, it checks that no array has leaked.
 func tinyMemory(t *testing.T, limit int64) *offheap.Memory {
 	m := offheap.NewMemory(limit, t.TempDir())
 	m.MinMapped = 1
@@ -42,7 +43,7 @@ func visibleRows(segs []segment.Segment) (n int) {
 // Neither the index nor per-key query state may count against a small memory limit. Failures to
 // spill must be reported, and must leave the Table usable.
 func TestManyKeysUnderMemoryLimit(t *testing.T) {
-	const keys = 110_000 // enough for prefetching
+	const keys = 110_000 // large enough that the key dictionary prefetches hash slots
 	for _, types := range [][]schema.Type{{schema.Text}, {schema.Int32, schema.Int32}} {
 		cols, segs, seen := manyKeys(t, keys, 2, types...)
 		m, account := tinyMemory(t, 0), resource.NewAccount(64<<10)
@@ -103,7 +104,8 @@ func TestPinnedIndexStaysMapped(t *testing.T) {
 	}
 }
 
-// TestCoverSet compares the packed covers with plain ones.
+// TestCoverSet checks that coverSet, which packs the interval sets of many keys, returns the same
+// results as one plain cover per key.
 func TestCoverSet(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
 	for range 30 {
@@ -122,7 +124,8 @@ func TestCoverSet(t *testing.T) {
 	}
 }
 
-// No cache evicts a Table with mapped arrays, so the Table must free obsolete and small indexes itself.
+// A Table with off-heap arrays is never evicted as a whole, so it must itself free the indexes of
+// replaced segments and, on Shrink, of small segments.
 func TestMappedTableFreesIndexes(t *testing.T) {
 	const rows = 1000
 	cols, segs, _ := manyKeys(t, rows, 1, schema.Int32)

@@ -15,7 +15,8 @@ func (s *source) reordered() bool { return s.seqs != nil && !s.seqs.meta.Sorted 
 // interval and operation.
 const orderBytes = 4 + 4*8
 
-// mostReordered returns the rows of the largest reordered source.
+// mostReordered returns the row count of the largest source whose documents are not in sequence
+// order.
 func (r *resolver) mostReordered() (rows int64) {
 	for _, s := range r.sources {
 		if s.reordered() {
@@ -60,7 +61,7 @@ func (s *source) newestFirst() (order []uint32, seqs []int64, err error) {
 
 // newestTracker finds the newest document of each key in a reordered source.
 type newestTracker struct {
-	best []candidate // by key
+	best []candidate // indexed by key ID
 	keys []uint32    // keys that have a candidate
 	docs []uint32
 	seqs []int64
@@ -97,7 +98,8 @@ func (c *newestTracker) enter(s *source, from uint32, sel, settled column.Bitmap
 	return nil
 }
 
-// end adds the source's winners to won and their keys to settled, and returns their count.
+// end finishes a source. It adds each key's newest document to won and the key to settled, and
+// returns the number of keys.
 func (c *newestTracker) end(settled, won column.Bitmap) int {
 	for _, k := range c.keys {
 		settled.Set(int(k))

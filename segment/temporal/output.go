@@ -45,16 +45,17 @@ func (r *resolver) outputSegments(a *result) ([]segment.Segment, error) {
 	return out, nil
 }
 
-// maskedView wraps v in a full mask, to signal that its dictionaries and bounds include values of
-// other rows.
+// maskedView wraps v in a mask that selects all of its rows. The mask signals to the executor that
+// v's dictionaries and min/max bounds may include values that no row of v has.
 func maskedView(v segment.Segment, id *segment.Identity) segment.Segment {
 	all := roaring.New()
 	all.AddRange(0, uint64(v.NumDocs()))
 	return segment.Mask(v, all, id)
 }
 
-// identities returns the cache identities of a source's two outputs. They are nil if the segment is
-// growing or has no identity, or if the query adds columns.
+// identities returns the cache identities of a source's two output segments: one for fully visible
+// events and one for fragments of partly visible events. Both are nil if the segment is growing or
+// has no identity, or if the query adds columns.
 func (r *resolver) identities(s *source, x *sourceResult) (whole, cuts *segment.Identity) {
 	if _, grows := s.seg.(segment.Growing); grows || s.id == nil || len(r.q.Extra) > 0 {
 		return nil, nil
@@ -83,7 +84,7 @@ func (r *resolver) extended(s *source) (*view, error) {
 			v.add(x.ID(), col)
 		case SystemFrom, AssertedAt, Commit:
 			v.add(x.ID(), r.commits(s, x, nil))
-		case SystemTo: // a missing column reads as NULL
+		case SystemTo: // add no column; a missing column reads as NULL
 		default:
 			return nil, fmt.Errorf("unknown kind of temporal system column: %d", x.Kind)
 		}
@@ -113,7 +114,8 @@ func metaOf(id uint32, t schema.Type) segment.ColumnMeta {
 // viewBytes is the size of a fragment in a view: its document and interval.
 const viewBytes = 20
 
-// fragmentView exposes fragments as a segment.
+// fragmentView returns a segment with one row per fragment, which is a visible subinterval of a
+// partly superseded event.
 func (r *resolver) fragmentView(s *source, cuts []fragment) (*view, error) {
 	if err := r.reserve(int64(len(cuts)) * viewBytes); err != nil {
 		return nil, err
@@ -139,7 +141,8 @@ func (r *resolver) fragmentView(s *source, cuts []fragment) (*view, error) {
 	return v, nil
 }
 
-// partsView returns documents, each with its interval, as a segment without extra columns.
+// partsView returns a segment with one row per entry of docs, whose valid-time columns are replaced
+// by from and to. It does not add the Query.Extra columns.
 func (r *resolver) partsView(s *source, docs []uint32, from, to []int64) *view {
 	v := newView(s.seg, docs)
 	v.add(r.t.cols.From, newIntColumn(s.from.meta, from))

@@ -52,8 +52,9 @@ type remoteView struct {
 	view *view
 }
 
-// asOutput returns v as a segment.Remote if its underlying segment is one. A remote segment accepts
-// only one declaration of its needs, so at most one output of a source may be a segment.Remote.
+// asOutput returns v as a segment.Remote if the underlying segment is remote, and v itself
+// otherwise. A query may call Expect only once on a remote segment, so at most one output segment
+// per source may be a segment.Remote.
 func (v *view) asOutput() segment.Segment {
 	if remote := segment.RemoteOf(v.of); remote != nil {
 		return &remoteView{remote, v}
@@ -72,7 +73,9 @@ func (v *remoteView) Column(id uint32) (segment.Column, error) { return v.view.C
 
 // Expect implements segment.Remote.
 func (v *remoteView) Expect(n segment.Needs) int64 {
-	if v.view.docs != nil { // a selection of documents exposes no indexes
+	if v.view.docs != nil {
+		// A view that selects documents does not expose the segment's indexes, so they need not be
+		// fetched.
 		n.Searched, n.Ordered = nil, nil
 	}
 	return v.Remote.Expect(n)
@@ -90,8 +93,8 @@ func (v *remoteView) Fetch(rows []segment.Rows) segment.Prefetch {
 	return v.Remote.Fetch(stored)
 }
 
-// storedRanges returns ranges that cover the given ranges of the sorted selection docs. It
-// coalesces nearby documents.
+// storedRanges maps row ranges of a view to document ranges of the underlying segment. docs lists
+// the view's documents in ascending order. Nearby documents are coalesced into one range.
 func storedRanges(docs []uint32, ranges []segment.DocRange) (out []segment.DocRange) {
 	const near = 512
 	for _, r := range ranges {

@@ -15,13 +15,15 @@ type result struct{ of []sourceResult }
 type sourceResult struct {
 	// whole holds the documents that are visible with their full interval, or is nil.
 	whole *roaring.Bitmap
-	// closed holds the effective Close events of a FORWARD table.
+	// closed holds the Close events, which end a key's value, that no newer event has superseded.
+	// Only FORWARD tables have them.
 	closed *roaring.Bitmap
 	// cuts holds the fragments of partly visible events, sorted by document and start time.
 	cuts []fragment
-	// wholeID and cutsID are the cache identities of the two outputs for the segment identified by
-	// of. Another segment with the same rows can have different dictionaries and needs new
-	// identities. Table.mu guards all three fields.
+	// wholeID and cutsID are the cache identities of the output segments built from whole and cuts.
+	// They are valid only for the input segment whose identity is in the first field, because
+	// another segment with the same rows can have different dictionaries. Table.mu guards all three
+	// fields.
 	of, wholeID, cutsID *segment.Identity
 }
 

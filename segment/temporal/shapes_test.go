@@ -18,7 +18,7 @@ import (
 
 const (
 	shapeDays  = 7 // days per period
-	shapeFiles = 4 // segments of regular periods
+	shapeFiles = 4 // number of segments, not counting those with corrections
 )
 
 // prices generates consecutive periods for all instruments, followed by 10% randomly scattered

@@ -12,7 +12,7 @@ import (
 // source is one query's read state for one segment: its visible rows, key index and temporal
 // columns.
 type source struct {
-	seg segment.Segment // without a mask
+	seg segment.Segment // the underlying segment, with any mask removed
 	// id is the segment's identity, or nil. indexKey is valid only if cacheable is true.
 	id        *segment.Identity
 	indexKey  indexKey
@@ -39,7 +39,7 @@ type source struct {
 	seqs   *intReader
 	lo, hi uint64
 
-	from, to *intReader // to is nil in FORWARD tables
+	from, to *intReader // valid-time start and end; to is nil in FORWARD tables
 	op       *intReader // nil if all events are Puts
 }
 
@@ -123,7 +123,7 @@ func (s *source) hidden(seq int64) bool { return s.lazyVisibility && !within(s.s
 // reaches reports whether any event of the segment may overlap span.
 func (s *source) reaches(span Span) bool {
 	if s.to == nil {
-		return true // FORWARD events are open-ended
+		return true // FORWARD tables store no end time, so any event may overlap
 	}
 	first, _ := s.from.bounds()
 	_, end := s.to.bounds()
@@ -200,7 +200,7 @@ func setRange(b column.Bitmap, lo, hi int) {
 	}
 }
 
-// blocks is the number of blocks with documents that may be seen.
+// blocks returns the number of blocks that contain potentially visible documents.
 func (s *source) blocks() int { return int((s.docs + segment.BlockRows - 1) / segment.BlockRows) }
 
 // block returns the first document of a block and the number of its documents.

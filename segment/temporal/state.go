@@ -68,7 +68,8 @@ func (w *walk) open(s *source, known *sourceResult) {
 	}
 }
 
-// putBits ORs b into dst, ignoring bits beyond the length of dst.
+// putBits overwrites the start of dst with the bits of b, dropping the bits that do not fit. b may
+// be nil.
 func putBits(dst column.Bitmap, b *roaring.Bitmap) {
 	if b == nil {
 		return
@@ -103,15 +104,17 @@ func merge(known, cuts []fragment) []fragment {
 	return append(out, known...)
 }
 
-// The batch size, the number of covers that fit in a core's cache, and the maximum partition count.
+// walkRows is the number of rows per batch. Each batch is split into at most maxParts key ranges of
+// about nearKeys keys, so that the per-key state of one range fits in the CPU cache.
 const (
 	walkRows = 16 * segment.BlockRows
 	nearKeys = 4096
 	maxParts = 64
 )
 
-// run scans the source in batches. Each batch is partitioned by key range, because visiting rows in
-// arrival order would miss the cache on every cover.
+// run scans the source in batches, newest first. Each batch is partitioned by key range, because
+// visiting rows in arrival order would cause a CPU cache miss on every access to the per-key state
+// in covers.
 func (w *walk) run(covers *coverSet) error {
 	n := int(w.s.docs)
 	if w.s.reordered() { // documents are not in sequence order
@@ -229,7 +232,7 @@ func (w *walk) extent(span Span) (Span, bool) {
 	if w.s.to == nil {
 		span.To = span.From + 1
 	}
-	return span, span.From < span.To // empty intervals are never written
+	return span, span.From < span.To // defensive: stored events never have an empty interval
 }
 
 // record adds an event to the result. w.parts holds the parts of span that no newer event covers.

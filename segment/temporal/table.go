@@ -120,11 +120,11 @@ type resolver struct {
 	t       *Table
 	q       *Query
 	work    *workspace
-	sources []*source // the newest first
+	sources []*source // newest source first
 	// mixed is true if the sequence ranges of the sources overlap.
 	mixed bool
 	keys  int
-	// scratch bitmaps of a block
+	// sel and tmp are scratch bitmaps with one bit per row of a block.
 	sel, tmp column.Bitmap
 }
 
@@ -191,8 +191,8 @@ func (r *resolver) run() (*result, error) {
 	return a, err
 }
 
-// resolve computes the result for all keys after a cache miss. The parameter named of is the cache
-// key, or nil if the input is not cacheable.
+// resolve computes the result for all keys after a cache miss. Its argument is the cache key, or
+// nil if the input is not cacheable.
 func (r *resolver) resolve(of []sourceKey) (*result, error) {
 	forward := r.t.cols.Forward()
 	switch {

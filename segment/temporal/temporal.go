@@ -3,6 +3,15 @@
 // exposes them as ordinary segments, so the query executor needs no temporal logic. Callers
 // describe commits as ranges of visible sequence numbers. See DESIGN.md.
 //
+// The package uses these terms:
+//
+//   - An event is a stored row that sets or deletes a key's value for an interval of valid time.
+//     Where events of a key overlap, the one with the highest sequence number is in effect.
+//   - A fragment is a part of an event's interval that remains visible when newer events supersede
+//     the rest. Clipping computes these parts.
+//   - A source is an input segment together with one query's read state for it.
+//   - A FORWARD table stores only start times. An event is valid until the key's next event.
+//
 // Lock order: index.mu, then Keys.mu. Table.mu is never held together with either.
 package temporal
 
@@ -38,7 +47,8 @@ type Columns struct {
 	// From and To are the start and end of valid time. To is 0 in FORWARD tables, where an event is
 	// valid until the key's next event.
 	From, To uint32
-	// Op is the operation. Segments without the column have Puts only.
+	// Op is the column that holds each event's operation: Put, Delete or Close. In a segment
+	// without this column, every event is a Put.
 	Op uint32
 	// Time is the type of valid time: DATE, TIMESTAMP or TIMESTAMPTZ.
 	Time schema.Type
@@ -62,7 +72,8 @@ func ColumnsOf(def *schema.Table) Columns {
 	return out
 }
 
-// Forward reports whether the table is a FORWARD table.
+// Forward reports whether the table is a FORWARD table, in which an event has no end time and is
+// valid until the key's next event.
 func (c *Columns) Forward() bool { return c.To == 0 }
 
 // open opens a segment's valid-time start and end columns. The end column is nil in FORWARD tables.
@@ -154,9 +165,9 @@ type Query struct {
 	// Clip must be set if the query reads the valid-time columns. They then hold the visible
 	// interval, which can be shorter than the stored one.
 	Clip bool
-	// Extra are the columns to add.
+	// Extra lists the computed system columns to add to the result.
 	Extra []Extra
-	// Commits is needed for System and for Extra.
+	// Commits maps rows to commits. It is required if System or Extra is set.
 	Commits Commits
 	// Reserve, if set, is called before memory is allocated, and with a negative size to release
 	// working memory. The other reservations last until the query ends.
@@ -166,7 +177,7 @@ type Query struct {
 	UnderPressure func(bytes int64) bool
 }
 
-// System is the range [From, To) of commits.
+// System is the system-time range of a query: the commits [From, To).
 type System struct {
 	From, To uint64
 	// Epochs is in commit order. The first starts at commit 0 or at the oldest retained commit,
@@ -202,12 +213,12 @@ const (
 	ValidTo                     // end of the visible interval
 	SystemFrom                  // first commit at which the row is visible
 	SystemTo                    // commit that superseded the row, or NULL
-	AssertedAt                  // the commit of the row's event
+	AssertedAt                  // commit that wrote the row's event
 	Commit                      // like AssertedAt, so that a query can read both number and timestamp
 	ProbeIndex                  // index of the matching probe row in LookUp
 )
 
-// ID returns the column id under which segments have the column.
+// ID returns the reserved column id of this kind of system column in output segments.
 func (k ExtraKind) ID() uint32 { return math.MaxUint32 - 1 - uint32(k) }
 
 // ID returns the column ID. The number and the timestamp of a commit have different IDs, because a

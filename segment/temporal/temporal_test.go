@@ -22,13 +22,14 @@ import (
 	"github.com/alluviumdb/alluvium/segment/temporal/temporaltest"
 )
 
-// programmes is how many random histories TestResolve goes through.
+// programmes is the number of random histories that TestResolve checks.
 var programmes = flag.Int("programmes", 40, "random histories that are compared with the model")
 
-// programmeCount returns the number of random histories in the current tier.
+// programmeCount returns the number of random histories to check, which is reduced in short test
+// runs.
 func programmeCount() int { return testutil.ScaleFlag("programmes", 8, *programmes) }
 
-// The columns of the tables of these tests.
+// Column IDs of the test tables.
 const (
 	colKey = iota + 1
 	colField
@@ -56,7 +57,7 @@ type history struct {
 	sorted bool
 	segs   []segment.Segment
 	open   *mutable.Segment // the consuming segment
-	stored int              // events in segments
+	stored int              // number of events already appended to segments
 	fs     *vfs.MemFS
 	files  []string // names of the sealed segments
 	names  int
@@ -655,7 +656,9 @@ func (h *history) same(t *testing.T, what string, got, want []row) {
 	}
 }
 
-// checkSystem checks that the bitemporal rectangles cover each point of the model exactly once.
+// checkSystem checks queries over a range of commits. Each result row is a rectangle in system time
+// and valid time, and each (commit, day) at which the model has a value for a key must be in
+// exactly one rectangle.
 func (h *history) checkSystem(t *testing.T, r *rand.Rand) {
 	t.Helper()
 	head := uint64(len(h.Commits))
@@ -688,7 +691,8 @@ func (h *history) checkShadowed(t *testing.T) {
 	got := h.query(t, &Query{Seen: []Rows{{0, uint64(len(h.Events))}}, System: sys, Valid: Always, Commits: h, Extra: extraColumns(h.def)}, true)
 	for i, e := range h.Events {
 		if h.Forward {
-			e.To = e.From + 1 // a FORWARD event can be shadowed only at its start
+			// In a FORWARD table, only an event with the same start time can shadow another.
+			e.To = e.From + 1
 		}
 		for day := e.From; day < min(e.To, temporaltest.Days+1) && e.Op == temporaltest.Put; day++ {
 			gone := slices.ContainsFunc(h.Events[i+1:], func(f temporaltest.Event) bool {

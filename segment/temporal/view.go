@@ -57,7 +57,7 @@ func (v *view) add(id uint32, c segment.Column) {
 	v.meta.Columns = append(v.meta.Columns, meta)
 }
 
-// renamed is a column with another id.
+// renamed exposes a column under a different column id.
 type renamed struct {
 	segment.Column
 	meta *segment.ColumnMeta
@@ -66,7 +66,7 @@ type renamed struct {
 // Meta implements segment.Column.
 func (r *renamed) Meta() *segment.ColumnMeta { return r.meta }
 
-// Metadata implements segment.Segment, as the methods below do.
+// Metadata implements segment.Segment.
 func (v *view) Metadata() *segment.Metadata { return &v.meta }
 
 // NumDocs returns the number of documents.

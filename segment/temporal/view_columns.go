@@ -14,7 +14,7 @@ import (
 // unindexed implements the index methods of segment.Column for a column without indexes.
 type unindexed struct{}
 
-// Zones implements segment.Column, as the methods below do.
+// Zones implements segment.Column.
 func (unindexed) Zones() *segment.Zones { return nil }
 
 // Inverted returns no index.
@@ -44,7 +44,7 @@ func newGatherColumn(of segment.Column, docs []uint32) *gatherColumn {
 	return &gatherColumn{of: of, docs: docs, meta: pickedMeta(of.Meta())}
 }
 
-// Meta implements segment.Column, as the methods below do.
+// Meta implements segment.Column.
 func (c *gatherColumn) Meta() *segment.ColumnMeta { return c.meta }
 
 // Dictionary returns the underlying column's dictionary.
@@ -70,7 +70,7 @@ func (c *gatherColumn) Nulls() *roaring.Bitmap {
 	return c.nulls
 }
 
-// ReadIDs gathers ids.
+// ReadIDs implements segment.Column by gathering from the underlying column.
 func (c *gatherColumn) ReadIDs(from uint32, dst []uint32) {
 	c.of.GatherIDs(c.docs[from:int(from)+len(dst)], dst)
 }
@@ -103,7 +103,7 @@ func matchIDs(ids []uint32, set segment.IDSet, dst column.Bitmap) {
 	}
 }
 
-// Read gathers values.
+// Read implements segment.Column by gathering from the underlying column.
 func (c *gatherColumn) Read(from uint32, n int, dst *column.Vector) error {
 	return c.of.Gather(c.docs[from:int(from)+n], dst)
 }
@@ -116,7 +116,7 @@ func (c *gatherColumn) Gather(docs []uint32, dst *column.Vector) error {
 // plain stubs the dictionary methods of segment.Column.
 type plain struct{ unindexed }
 
-// Dictionary implements segment.Column, as the methods below do.
+// Dictionary implements segment.Column.
 func (plain) Dictionary() segment.Dictionary { return nil }
 
 // ReadIDs must not be called, because the column has no dictionary.
@@ -169,13 +169,13 @@ func newRowNumbers(first uint64, docs []uint32) *intColumn {
 	return newIntColumn(&segment.ColumnMeta{ID: segment.SeqColumnID, Name: segment.SeqColumnName, Type: schema.Int64}, vals)
 }
 
-// Meta implements segment.Column, as the methods below do.
+// Meta implements segment.Column.
 func (c *intColumn) Meta() *segment.ColumnMeta { return &c.meta }
 
 // Nulls returns the documents that are NULL.
 func (c *intColumn) Nulls() *roaring.Bitmap { return c.nulls }
 
-// Read copies values.
+// Read implements segment.Column.
 func (c *intColumn) Read(from uint32, n int, dst *column.Vector) error {
 	dst.Reset(c.meta.Type)
 	dst.Resize(n)
@@ -221,13 +221,13 @@ type seqColumn struct {
 	value func(seq uint64) uint64
 }
 
-// Meta implements segment.Column, as the methods below do.
+// Meta implements segment.Column.
 func (c *seqColumn) Meta() *segment.ColumnMeta { return &c.meta }
 
 // Nulls returns nil, because no value is NULL.
 func (c *seqColumn) Nulls() *roaring.Bitmap { return nil }
 
-// Read computes values.
+// Read implements segment.Column.
 func (c *seqColumn) Read(from uint32, n int, dst *column.Vector) error {
 	docs := make([]uint32, n)
 	for i := range docs {

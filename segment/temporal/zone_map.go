@@ -50,7 +50,7 @@ func (z zone) and(o zone) zone {
 // zoneMap is the valid-time zone map of one block. It is immutable once published.
 type zoneMap struct {
 	zone
-	// parts are the zones of partRows documents each.
+	// parts holds the time bounds of each group of partRows documents.
 	parts []zone
 	// order, if not nil, is a permutation that clusters the block's documents by valid time, and
 	// parts follows that order. It keeps pruning effective for corrections scattered over the past.
@@ -90,7 +90,8 @@ func (t *zoneMap) around(at, n int) zone {
 	return z
 }
 
-// scattered reports whether the zones of a complete block are much wider than its events.
+// scattered reports whether a complete block's events are so poorly clustered by valid time that
+// its zones are much wider than the events' own intervals, which makes pruning ineffective.
 func (t *zoneMap) scattered(from, to []int64) bool {
 	if to == nil || t.first == t.last {
 		return false
@@ -139,7 +140,7 @@ func sortKeys(keys, buf []uint64) []uint64 {
 			next[uint8(k>>shift)]++
 		}
 		if int(next[uint8(keys[0]>>shift)]) == len(keys) {
-			continue // this byte is constant
+			continue // all keys have the same value in this byte
 		}
 		at := uint32(0)
 		for b, n := range next {
@@ -272,7 +273,9 @@ func (s *source) match(from uint32, n int, w *window, sel, tmp column.Bitmap) er
 	return nil
 }
 
-// pick is like match for a clustered block.
+// pick sets the bits in sel of the events that match w, for a block whose zones follow the
+// permutation t.order. It reads only the documents of matching zones, unless they exceed a quarter
+// of the block.
 func (s *source) pick(from uint32, n int, t *zoneMap, w *window, sel, tmp column.Bitmap) error {
 	rows := 0
 	for i := range t.parts {

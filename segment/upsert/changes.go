@@ -15,7 +15,8 @@ type Changes struct {
 	SolePartition bool
 }
 
-// Omission lists the columns that a row takes from the row that it replaces.
+// Omission lists the columns that a change event left out because they were unchanged. The new row
+// inherits them from the key's previous row.
 type Omission struct {
 	Columns []int
 	// Insert is true for an insert event. An insert omits values only if it is the second half of
@@ -75,8 +76,9 @@ func (m *Merger) hasNullKey(rows *column.Batch) bool {
 	return slices.ContainsFunc(m.at.keys, func(col int) bool { return rows.Cols[col].HasNulls() })
 }
 
-// admitTruncate reports whether the TRUNCATE marker in a row can be applied, and rejects it otherwise.
-// The source sends the event to one partition, and it has no position in the others.
+// admitTruncate reports whether the TRUNCATE marker in a row can be applied, and rejects the row
+// otherwise. Only single-partition streams support TRUNCATE, because the source sends the event to
+// just one partition, so its order relative to the rows of other partitions is unknown.
 func (c *changeBatch) admitTruncate(row int) bool {
 	if !c.SolePartition {
 		c.rejected = append(c.rejected, Rejection{row, "TRUNCATE is not supported for a stream with more than one partition"})
@@ -101,7 +103,8 @@ func (m *Merger) keyChangeSource(row int, justDeleted priorRow) priorRow {
 	return priorRow{}
 }
 
-// precedes reports whether d was caused by the row immediately before the given one.
+// precedes reports whether the superseding row of this undo entry comes immediately before the
+// given row.
 func (d undoEntry) precedes(row uint64) bool { return d.cause > 0 && d.cause+1 == row }
 
 // justDeleted returns the row that the most recently indexed event deleted, if any. A segment can

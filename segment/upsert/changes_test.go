@@ -121,11 +121,13 @@ func TestMergeChanges(t *testing.T) {
 	f(true, "", 2, "u 1 1 ? 0", "u 1 2 ? 0")
 	f(true, "", 1, "c 1 1 a 0", "d 1 ? - 1", "u 1 2 ? 0")
 	f(true, "1b", 0, "c 1 5 a 0", "d 1 ? - 1", "c 1 4 late 0", "c 1 5 b 0", "d 7 ? - 1")
-	// A primary key change.
+	// A primary key change arrives as a delete followed by an insert, which inherits omitted values
+	// from the deleted row.
 	f(true, "3a", 0, "c 1 1 a 0", "d 1 ? - 1", "c 2 1 ? 0", "d 2 ? - 1", "c 3 1 ? 0")
 	f(true, "3c", 1, "c 1 1 a 0", "d 1 ? - 1", "c 3 1 c 0", "c 2 1 ? 0")
 	f(false, "", 1, "c 1 1 a 0", "d 1 ? - 1", "c 2 1 ? 0")
-	// TRUNCATE.
+	// A TRUNCATE event (t) deletes all earlier rows. It is rejected if the stream has several
+	// partitions.
 	f(true, "1c", 1, "c 1 9 a 0", "c 2 9 b 0", "t - - - 1", "c 1 1 c 0", "u 2 9 ? 0")
 	f(true, "", 0, "t - - - 1", "c 1 9 a 0", "t - - - 1")
 	f(false, "1a", 1, "c 1 9 a 0", "t - - - 1")
@@ -161,7 +163,8 @@ func TestKeyChangeAcrossSegments(t *testing.T) {
 	}
 }
 
-// Checkpoints of earlier versions have to stay usable.
+// Checkpoints store the rule's id. The id must not change between releases, or existing checkpoints
+// would be rejected.
 func TestRuleIDIsStable(t *testing.T) {
 	rule := Rule{Key: []uint32{1, 2}, Compare: 3, Deleted: 4, ttl: 1e9}
 	const text = "{Key:[1 2] First:false Compare:3 Deleted:4 float:false ttl:1e+09 deletedTTL:0}"

@@ -269,7 +269,8 @@ func (s *saver) others(x *Index) (blocks [][]byte, log []undoChunk, bounds []byt
 	return blocks, slices.Clone(d.log), bounds, d.known, nil
 }
 
-// late encodes the late rows before s.end, one section per block.
+// late encodes the bitmaps of late rows (rows that lost to an earlier row of their key) before
+// s.end, one section per block.
 func (s *saver) late(x *Index) (sections [][]byte) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -20,7 +20,7 @@ type restorer struct {
 	x *Index
 
 	wg     sync.WaitGroup
-	slots  chan []byte // one buffer per worker
+	slots  chan []byte // pool of read buffers; its size limits the number of workers
 	mu     sync.Mutex  // guards the fields below
 	shards []*shard    // in hash order; nil until decoded
 	err    error
@@ -72,7 +72,9 @@ func (s *restorer) into(buf []byte) (sectionKind, []byte, error) {
 	if kind != sectionKeys && crc32c.Sum(buf) != binary.LittleEndian.Uint32(head[4:]) {
 		return 0, nil, errDamaged
 	}
-	if kind == sectionKeys { // the worker verifies the checksum
+	if kind == sectionKeys {
+		// Append the checksum to the payload, so that the decoding worker can verify it in
+		// parallel.
 		buf = binary.LittleEndian.AppendUint32(buf, binary.LittleEndian.Uint32(head[4:]))
 	}
 	return kind, buf, nil
@@ -129,7 +131,7 @@ func (s *restorer) sections() error {
 	}
 }
 
-// words returns the numbers of a section.
+// words decodes a section's payload as little-endian uint64 values.
 func words(data []byte) []uint64 {
 	out := make([]uint64, len(data)/8)
 	for i := range out {

@@ -18,10 +18,11 @@ func End(seg segment.Segment) (uint64, error) {
 	return r.end, nil
 }
 
-// Replaced returns the documents that compaction can drop from consecutive segments of a partition
-// without changing the result of a replay. With a TTL it returns none, because expiry depends on
-// earlier rows. The last row is always kept, to preserve the end of the sequence range. late is nil
-// or holds each segment's recorded late rows, as for IndexRowsExcept.
+// Replaced returns the superseded documents that compaction can drop from consecutive segments of a
+// partition, without changing which rows are visible when the index is rebuilt. With a TTL it
+// returns none, because expiry depends on earlier rows. The last row is always kept, to preserve
+// the end of the sequence range. late is nil or holds, per segment, the rows recorded as having
+// lost to an earlier row; see IndexRowsExcept.
 func Replaced(rule Rule, segs []segment.Segment, late []*roaring.Bitmap) ([]*roaring.Bitmap, error) {
 	out := make([]*roaring.Bitmap, len(segs))
 	if rule.expires() || len(segs) == 0 {
@@ -56,9 +57,10 @@ func Replaced(rule Rule, segs []segment.Segment, late []*roaring.Bitmap) ([]*roa
 	return out, nil
 }
 
-// Purged extends gone, the documents to purge from each segment of a partition, with the dead
-// versions of the same keys, which a replay would otherwise resurrect. It does not add visible rows
-// or a key's latest tombstone. late is as for Replaced.
+// Purged completes a purge. gone holds the documents to purge from each segment of a partition.
+// Purged adds the superseded versions of the same keys, which would otherwise become visible again
+// when the index is rebuilt. It does not add visible rows or a key's latest tombstone. See Replaced
+// for the late parameter.
 func Purged(rule Rule, segs []segment.Segment, late, gone []*roaring.Bitmap) error {
 	if !slices.ContainsFunc(gone, func(docs *roaring.Bitmap) bool { return !docs.IsEmpty() }) {
 		return nil

@@ -9,8 +9,10 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// comparisonCache holds the comparison values of recent rows and a zone map of all rows. A new row
-// usually exceeds the maximum of its predecessor's block, so old values rarely have to be read.
+// comparisonCache caches the values of the comparison column, which decides which version of a key
+// wins. It holds exact values for recent rows and per-block min/max bounds for all rows. A new
+// row's value usually exceeds the maximum of the block that holds the key's previous version, so
+// old values rarely have to be read from a segment.
 type comparisonCache struct {
 	highest int64 // maximum comparison value of all rows
 	any     bool
@@ -18,7 +20,7 @@ type comparisonCache struct {
 	base    uint64
 	latest  []int64 // latest[i] is the value of row first+i
 	first   uint64
-	swept   int // number of leading blocks already evicted
+	swept   int // number of leading blocks whose expired keys were evicted
 }
 
 // nullValue is the comparison value of NULL, which is lower than all others.
@@ -128,7 +130,8 @@ func (x *Index) compare(b *batch) error {
 		}
 		return nil
 	}
-	// The watermark stays between its current value and highest while the batch is applied.
+	// Compute an upper bound for the TTL watermark during this batch. A block whose values are
+	// unexpired even at that bound needs no exact values for the TTL check.
 	highest := max(x.watermark.value, slices.Max(b.values))
 	for _, value := range x.watermark.pending {
 		highest = max(highest, value)

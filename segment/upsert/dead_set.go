@@ -19,7 +19,7 @@ var ErrSnapshotTooOld = errors.New("snapshot too old: its row visibility informa
 type deadSet struct {
 	blocks []*deadBlock // indexed by row/segment.BlockRows - base; nil if no row is dead
 	base   uint64
-	log    []undoChunk // ordered by cause
+	log    []undoChunk // undo log, ordered by superseding row
 	n      int         // entries in log
 	// known is the oldest read position that log can reconstruct.
 	known uint64
@@ -27,9 +27,10 @@ type deadSet struct {
 
 type deadBlock struct {
 	bits [segment.BlockRows / 64]uint64
-	// changed is one past the last row that marked a row of this block dead.
+	// changed is the sequence number, plus 1, of the latest row that caused a row of this block to
+	// be marked dead.
 	changed uint64
-	late    *lateRows // nil if there are none
+	late    *lateRows // rows that lost to a row of an earlier segment, or nil
 }
 
 // undoChunk is a run of undo log entries with the time of the last one.
@@ -38,7 +39,8 @@ type undoChunk struct {
 	list []undoEntry
 }
 
-// undoEntry records that cause superseded row.
+// undoEntry records that one row superseded another. Both fields are sequence numbers: cause is the
+// new row, and row is the superseded one.
 type undoEntry struct{ cause, row uint64 }
 
 // keyOnlyFlag is set in undoEntry.row if the row was already dead or expired, so that only its key
@@ -124,7 +126,8 @@ func (d *deadSet) versionBefore(row, end uint64) (uint64, bool) {
 	return row, true
 }
 
-// from returns the index of the first chunk with a cause at or after the given one.
+// from returns the index of the first undo chunk that has an entry whose superseding row is at or
+// after cause.
 func (d *deadSet) from(cause uint64) int {
 	at, _ := slices.BinarySearchFunc(d.log, cause, func(x undoChunk, cause uint64) int {
 		if x.list[len(x.list)-1].cause < cause {

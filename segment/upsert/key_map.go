@@ -19,12 +19,13 @@ type keyMap struct {
 	// relative to base, because a 48-bit slot field cannot hold the high bits that identify the
 	// bucket.
 	base uint64
-	// touched keeps the compiler from eliminating the loads in prefetch.
+	// touched receives the sum of the values that prefetch loads, so that the compiler cannot
+	// eliminate the loads.
 	touched uint64
 }
 
 func newKeyMap(arena *vfs.Arena) *keyMap {
-	s, _ := newShard(arena, 0, 0) // a heap allocation cannot fail
+	s, _ := newShard(arena, 0, 0) // an empty shard is allocated on the heap, which cannot fail
 	return &keyMap{dir: []*shard{s}, arena: arena, splitSlots: maxSlots}
 }
 

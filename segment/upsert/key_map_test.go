@@ -20,7 +20,8 @@ func TestKeyMap(t *testing.T) {
 	m.splitSlots = 1 << 10
 	keys := make([]hash, 40_000)
 	for i := range keys {
-		keys[i] = hash{mix(uint64(i / 2)), uint16(i % 2)} // pairs of keys differ only in the tag
+		// Each pair of keys has the same 64-bit hash and differs only in the 16-bit tag.
+		keys[i] = hash{mix(uint64(i / 2)), uint16(i % 2)}
 	}
 	for row := range uint64(60_000) {
 		h := keys[rng.IntN(len(keys))]

@@ -15,7 +15,8 @@ import (
 // segments are deleted, the caller stores the affected rows durably (Late, UntrackLate) and passes
 // them to IndexRowsExcept whenever it builds an index.
 
-// lateRows are the late rows of one block whose winner is in an earlier segment.
+// lateRows marks the rows of one block that lost on arrival to an existing row of their key (the
+// winner) in an earlier segment.
 type lateRows struct {
 	bits         [segment.BlockRows / 64]uint64
 	lowestWinner uint64
@@ -23,7 +24,8 @@ type lateRows struct {
 
 func (l *lateRows) isEmpty() bool { return l.bits == [len(l.bits)]uint64{} }
 
-// markLate records a late row, which must already be dead.
+// markLate records that row lost on arrival to winner, an earlier row of the same key. row must
+// already be marked dead.
 func (d *deadSet) markLate(row, winner uint64) {
 	b := d.block(row / segment.BlockRows)
 	if b == nil {
@@ -37,8 +39,9 @@ func (d *deadSet) markLate(row, winner uint64) {
 	b.late.lowestWinner = min(b.late.lowestWinner, winner)
 }
 
-// Late returns, in ascending order, up to limit late rows whose winner precedes the row first. The
-// result can also contain late rows with other winners.
+// Late returns, in ascending order, up to limit rows that lost on arrival to a row with a sequence
+// number below first. Winners are tracked only per block, so the result can also contain rows that
+// lost to later winners.
 func (x *Index) Late(first uint64, limit int) (rows []uint64) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

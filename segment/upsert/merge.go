@@ -14,15 +14,15 @@ import (
 // safe for concurrent use.
 type Merger struct {
 	fields []schema.Field
-	how    []schema.Strategy // per field; "" keeps the incoming value
+	how    []schema.Strategy // merge strategy per field; "" keeps the incoming value
 	at     struct{ keys, compare, deleted []int }
 	out    []*column.Vector
 	keys   hasher
 	values []int64
 	before []priorRow
-	// several is true with multiple comparison columns. The index then orders rows by arrival, so a
-	// late row is rewritten as a copy of the current version. late is true if the batch has such a
-	// row.
+	// several is true if the table has multiple comparison columns. The index then simply lets the
+	// last row of a key win, so the Merger must rewrite an out-of-order row as a copy of the key's
+	// current version. late is true if the batch has such a row.
 	several, late bool
 	erased        []erasureFilter
 	// void marks the previous versions that must not be merged because they are purged or about to
@@ -175,7 +175,8 @@ func (m *Merger) find(x *Index, rows *column.Batch) (old []uint64, err error) {
 	m.before = m.before[:0]
 	// justDeleted is the row that the previous row deleted.
 	justDeleted, truncated := x.justDeleted(), false
-	// The watermark must move as it will in the index, which never sees the rejected rows.
+	// Advance the local copy of the TTL watermark exactly as the index will. The index never sees
+	// rejected rows, so only admitted rows count.
 	admitted := 0
 	admit := func(i int) {
 		if x.rule.expires() {

@@ -27,7 +27,8 @@ func TestMerger(t *testing.T) {
 	shows("1 1 a x 5 1 ab - 7", "2 1 b - - - - - 7")
 	add("1 2 - y 3 0.5 bc - -")
 	shows("2 1 b - - - - - 7", "1 2 a x 8 1 abc - -")
-	add("1 3 c - 1 2 - - -", "2 2 - y 2147483647 3 z - 1", "1 4 - - 1 - d - 9", "2 3 - - 5 - - - 1") // within one batch
+	// Several updates of the same key in one batch are merged in order.
+	add("1 3 c - 1 2 - - -", "2 2 - y 2147483647 3 z - 1", "1 4 - - 1 - d - 9", "2 3 - - 5 - - - 1")
 	shows("1 4 c x 10 2 abcd - 9", "2 3 b y 2147483647 3 z - 1")
 	add("1 2 late - 100 - - - -") // out of order, so invisible
 	shows("1 4 c x 10 2 abcd - 9", "2 3 b y 2147483647 3 z - 1")
@@ -45,9 +46,9 @@ func TestMultipleComparisonColumns(t *testing.T) {
 	}}, Config: &schema.TableConfig{Upsert: &schema.UpsertConfig{Partial: true, Default: schema.Overwrite, Comparisons: []string{"a", "b"}, Deleted: "gone",
 		Strategies: map[string]schema.Strategy{"sum": schema.Increment}}}}
 	add, shows := merging(t, def)
-	add("1 5 - x 1 -", "1 - 90 - 2 -") // within one batch
+	add("1 5 - x 1 -", "1 - 90 - 2 -") // two updates of one key in the same batch
 	shows("1 5 90 x 3 -")
-	add("1 4 - late 100 -") // late by column a, regardless of column b
+	add("1 4 - late 100 -") // out of order by column a (4 < 5), whatever column b holds
 	shows("1 5 90 x 3 -")
 	add("1 6 - y 1 -", "1 5 - late 100 -", "1 - 91 z 1 -", "1 - - late 100 -")
 	shows("1 6 91 z 5 -")

@@ -43,8 +43,8 @@ type model struct {
 	cfg    *schema.TableConfig
 	rows   []event
 	latest map[string]int
-	high   int64 // the watermark
-	begin  int   // the rows before it were deleted with their segments
+	high   int64 // TTL watermark, from which key expiry is measured
+	begin  int   // first remaining row; earlier segments were deleted
 }
 
 func (m *model) add(e event) {
@@ -103,7 +103,7 @@ type partition struct {
 	files []*immutable.Segment
 	live  *mutable.Segment
 	names int
-	late  roaring.Bitmap // rows that were recorded as late when a segment was deleted
+	late  roaring.Bitmap // rows recorded as having lost to a row of a deleted segment
 	lost  uint64         // compaction invalidated read positions before this one
 }
 
@@ -147,7 +147,7 @@ func (p *partition) open() {
 	}
 }
 
-// grow appends rows whose values rise, with some late ones among them.
+// grow appends n rows with mostly increasing comparison values, some of them out of order.
 func (p *partition) grow(n, keys int) {
 	b := &column.Batch{N: n}
 	for i := range p.def.Schema.Fields {
@@ -275,12 +275,14 @@ func (p *partition) follow(x *Index) {
 	}
 }
 
-// lateIn returns the recorded late rows relative to the first row of a segment.
+// lateIn returns the rows in p.late, renumbered relative to the first row of s, as IndexRowsExcept
+// expects.
 func (p *partition) lateIn(s segment.Segment) *roaring.Bitmap {
 	return roaring.AddOffset64(&p.late, -int64(s.Metadata().FirstSeq))
 }
 
-// deleteOldest deletes the first segment, as retention does, and records the rows that lost to it.
+// deleteOldest deletes the first segment, as retention does. It records in p.late the rows that are
+// invisible because they lost to a row of that segment.
 func (p *partition) deleteOldest(x *Index) {
 	// Skip tables with a TTL, because the model's TTL watermark would still include the deleted
 	// rows.
@@ -385,8 +387,9 @@ func TestPartitions(t *testing.T) {
 	}
 }
 
-// A row that arrives after the winner of its key was deleted must not lose to a late row of that key,
-// neither in a rebuilt index nor in a merge.
+// Row B loses on arrival to row A of the same key, and retention later deletes A. B must stay
+// invisible and must not win against newer rows of the key, even after the index is rebuilt or the
+// segments are merged.
 func TestLateRowsOutliveTheirWinner(t *testing.T) {
 	for _, cfg := range []*schema.TableConfig{{Upsert: &schema.UpsertConfig{Compare: "v"}}, {Dedup: &schema.DedupConfig{}}} {
 		p := newPartition(t, rand.New(rand.NewPCG(5, 5)))

@@ -43,7 +43,8 @@ func (m *Merger) findSeveral(x *Index, rows *column.Batch) ([]uint64, error) {
 		switch b.late, gone[i] = !newer, m.deletes(rows, i); {
 		case b.late:
 			m.late, gone[i] = true, dead
-		case dead || gone[i]: // no merging across a delete
+		case dead || gone[i]:
+			// A row inherits nothing if it is a delete or follows one.
 			*b, values[i] = priorRow{}, own
 		}
 	}
@@ -72,7 +73,7 @@ func (m *Merger) priors(x *Index, rows *column.Batch) (old []uint64) {
 	return old
 }
 
-// row returns the values of a row in some columns.
+// row returns the value at index i of each vector in cols.
 func row(cols []*column.Vector, i int) []column.Value {
 	out := make([]column.Value, len(cols))
 	for k, v := range cols {

@@ -66,7 +66,7 @@ func TestPurged(t *testing.T) {
 			rng := rand.New(rand.NewPCG(s+1, 9))
 			p := newPartition(t, rng)
 			for range 3 {
-				p.grow(1+rng.IntN(100), 30) // too few rows to advance the TTL much
+				p.grow(1+rng.IntN(100), 30) // few enough rows that the TTL watermark barely advances
 				p.seal()
 			}
 			old := p.index()

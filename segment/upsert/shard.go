@@ -80,7 +80,7 @@ func (s *shard) home(a uint64) int {
 	return int(hi)
 }
 
-// find returns the slot of a key, or the one where it belongs.
+// find returns the slot of a key or, if the key is absent, the slot at which to insert it.
 func (s *shard) find(h hash) (at int, found bool) {
 	for i := s.home(h.a); ; i++ {
 		w := s.wordAt(i)

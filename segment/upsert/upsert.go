@@ -6,7 +6,7 @@
 // sequence number (_seq), so sealing, merging and downloading segments do not affect it. There are
 // two exceptions:
 //
-//   - A row that lost to a since-deleted row needs extra state. See late.go.
+//   - A row that lost to a since-deleted row needs extra state. See late_rows.go.
 //   - A purge changes the input (Purged). The old index keeps working with the purged segments
 //     until a new index has been built.
 //
@@ -40,17 +40,18 @@ type Index struct {
 	truncateKey hash
 
 	mu     sync.Mutex // guards the fields below
-	begin  uint64     // earlier rows have been deleted
+	begin  uint64     // first row of the partition; earlier rows were deleted
 	next   uint64     // next row to index
 	keys   *keyMap
 	dead   deadSet
 	values comparisonCache
-	// watermark advances only if the rule has a TTL.
+	// watermark is the comparison value that key expiry is measured from. It advances only if the
+	// rule has a TTL.
 	watermark watermark
 	rows      batch
-	masks     map[string]*cachedMask // by segment
-	// marks holds recent segment boundaries. evictedAt is the position of the last key eviction,
-	// before which Save is impossible.
+	masks     map[string]*cachedMask // cached visibility masks, by segment name
+	// marks holds the state at recent segment boundaries, where checkpoints can be taken. evictedAt
+	// is the sequence number of the last key eviction. Save cannot reconstruct an earlier state.
 	marks     []mark
 	evictedAt uint64
 	// truncated is the latest TRUNCATE marker since the index was created or restored.
@@ -226,7 +227,8 @@ func (x *Index) apply(b *batch, now time.Time) error {
 			return err
 		}
 		switch {
-		case replaces && !x.dead.has(old): // a tombstone is already dead
+		case replaces && !x.dead.has(old):
+			// Skipped if old is a tombstone, because tombstones are marked dead on arrival.
 			x.dead.kill(old, row, now)
 			if deletes && x.rule.Changes {
 				x.lastDelete = undoEntry{cause: row, row: old}
@@ -281,5 +283,5 @@ type batch struct {
 	vec        column.Vector
 
 	first    uint64          // first sequence number of the segment
-	rejected *roaring.Bitmap // see IndexRowsExcept
+	rejected *roaring.Bitmap // rows known to have lost to an earlier row; see IndexRowsExcept
 }

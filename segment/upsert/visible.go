@@ -117,7 +117,8 @@ func (x *Index) PruneMasks(there func(name string) bool) {
 	maps.DeleteFunc(x.masks, func(name string, _ *cachedMask) bool { return !there(name) })
 }
 
-// visibleDocs returns the documents visible at end. back must be true if any were superseded later.
+// visibleDocs returns the documents that a reader of the rows before end sees. The caller must set
+// back if any document was superseded at or after end, so that the undo log is applied.
 func (x *Index) visibleDocs(r *reader, end uint64, back bool) (*roaring.Bitmap, error) {
 	n := r.seg.NumDocs()
 	words := make([]uint64, (n+63)/64)

@@ -32,7 +32,8 @@ func (w *watermark) add(row uint64, value int64) {
 // advance completes the current window if row, the next row, belongs to another one.
 func (w *watermark) advance(row uint64) {
 	if window := row / watermarkRows; window != w.window {
-		// A window that has lost most of its rows to a purge is too small for a reliable median.
+		// Use the window's median only if at least half of its rows remain. After a purge, fewer
+		// rows would give an unreliable median.
 		if n := len(w.pending); n >= watermarkRows/2 {
 			slices.Sort(w.pending)
 			w.value = max(w.value, w.pending[(n-1)/2])

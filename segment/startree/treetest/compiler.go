@@ -13,7 +13,7 @@ import (
 // Compiler implements segment.StarTreeCompiler.
 type Compiler struct{}
 
-// ErrFunction is returned for other functions than COUNT and SUM.
+// ErrFunction is returned for any function other than COUNT and SUM.
 var ErrFunction = errors.New("treetest: unknown function")
 
 // CompileStarTreeMetric implements segment.StarTreeCompiler.

@@ -25,7 +25,8 @@ type dictionary struct {
 	text   offheap.Array[byte]
 	isText bool
 	null   uint32 // code of NULL + 1, or 0
-	// touched keeps the compiler from eliminating the loads in prefetch.
+	// touched receives the sum of the values that prefetch loads, so that the compiler cannot
+	// eliminate the loads.
 	touched uint32
 }
 
@@ -35,7 +36,8 @@ const (
 	spread = 0x9e3779b97f4a7c15
 	// prefetchRows is the number of values whose slots are loaded together.
 	prefetchRows = 128
-	// cachedSlots is the table size up to which prefetching does not pay.
+	// cachedSlots is the largest hash table size that is assumed to fit in the CPU cache, so that
+	// prefetching is skipped.
 	cachedSlots = 1 << 17
 )
 

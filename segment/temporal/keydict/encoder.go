@@ -54,7 +54,7 @@ func (x *Encoder) Bytes() (n int64) {
 	return n
 }
 
-// codes appends the codes of a key column in some documents.
+// codes appends the dictionary codes of key column i for the documents [from, from+n) to dst.
 func (x *Encoder) codes(dst []uint32, col segment.Column, i int, c *dictionary, from uint32, n int, buf *column.Vector) ([]uint32, error) {
 	if col == nil { // the segment predates the column, so all values are NULL
 		code, err := c.addNull()

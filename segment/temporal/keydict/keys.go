@@ -1,4 +1,6 @@
-// Package keydict assigns dense IDs to the keys of a temporal table. See ../DESIGN.md.
+// Package keydict assigns dense IDs to the keys of a temporal table, so that package temporal can
+// keep per-key state in arrays. A code identifies a distinct value of one key column, and a key ID
+// identifies a whole key. See ../DESIGN.md.
 package keydict
 
 import (
@@ -18,10 +20,12 @@ import (
 // Each key column is dictionary-encoded. For a single column, the code is the key ID. For a
 // composite key, each further column maps the pair (ID of the prefix, code) to a new ID.
 type Keys struct {
-	// mu also keeps the dictionaries' memory mapped, so no slice of it may outlive the lock.
-	mu    sync.RWMutex
-	cols  []dictionary
-	pairs []dictionary // pairs[i] is for columns 0 to i+1; see pairOf
+	// mu guards the dictionaries. An insertion can unmap their off-heap memory, so no slice of that
+	// memory may be used after mu is released.
+	mu   sync.RWMutex
+	cols []dictionary
+	// pairs[i] assigns IDs to key prefixes that consist of columns 0 to i+1; see pairOf.
+	pairs []dictionary
 }
 
 func pairOf(prefix, code uint32) uint64 { return uint64(prefix)<<32 | uint64(code) }

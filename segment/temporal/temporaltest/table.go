@@ -72,7 +72,7 @@ func Day(day int64) string {
 	return time.Unix(day*86_400, 0).UTC().Format("DATE '2006-01-02'")
 }
 
-// keyed formats a key of the model as SQL values.
+// keyed converts a model key to the SQL values of the two key columns, k and f.
 func keyed(key int) (k int, f string) { return key / 2, [...]string{"'bid'", "'ask'"}[key%2] }
 
 // hasNullPad reports whether the column pad of an event is NULL.
@@ -175,7 +175,8 @@ func (h *Table) write(t testing.TB) {
 	first := len(h.Events)
 	h.Write(h.rng, h.Keys)
 	pad, blind := "''", true
-	if h.rng.IntN(6) == 0 { // too large to inline in the commit
+	if h.rng.IntN(6) == 0 {
+		// Make the rows too large to be stored inline in the commit record.
 		noise := make([]byte, 10<<10)
 		for i := range noise {
 			noise[i] = byte(h.rng.Uint32())
@@ -192,7 +193,8 @@ func (h *Table) write(t testing.TB) {
 	}
 	for i := first; i < len(h.Events); i++ {
 		e := &h.Events[i]
-		if e.Op == Close { // SQL produces Close only for ranges
+		if e.Op == Close {
+			// SQL has no statement that writes a single Close event, so use a Put instead.
 			e.Op = Put
 		}
 		k, f := keyed(e.Key)
@@ -292,7 +294,8 @@ func (h *Table) CheckAll(t testing.TB) {
 	}
 }
 
-// rectangles checks that FOR SYSTEM_TIME ALL covers each point of the model exactly once.
+// rectangles checks that FOR SYSTEM_TIME ALL returns exactly one row for each commit, key and day
+// at which the model has a value.
 func (h *Table) rectangles(t testing.TB) {
 	t.Helper()
 	type rectangle struct {
@@ -396,8 +399,8 @@ func (h *Table) backtest(t testing.TB) {
 	}
 }
 
-// sampledJoin reads the table twice, as of a random and of the latest commit, and samples both sides
-// every day.
+// sampledJoin joins the table as of a random commit with its latest state, and checks the result of
+// GROUP BY VALID_TIME EVERY '1 day' against the model.
 func (h *Table) sampledJoin(t testing.TB) {
 	t.Helper()
 	type pair struct{ Day, Old, New int }

@@ -13,7 +13,8 @@ import (
 // figure is a row of the view in checkView, without its key. Sum is -1 for NULL.
 type figure struct{ Rows, Sum int }
 
-// figures computes the view of checkView at a commit, by k.
+// figures computes from the model the expected rows, at a commit, of the view that checkView
+// creates. The map key is the grouping column k.
 func (h *Table) figures(commit, least int) map[int]figure {
 	out := map[int]figure{}
 	for _, x := range h.True(uint64(commit), h.Keys, 0, Forever) {

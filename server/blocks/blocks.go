@@ -66,7 +66,7 @@ type Store struct {
 	writing bool
 	next    int // number of the next file
 
-	writeMu sync.Mutex // held by the leader; guards the fields below
+	writeMu sync.Mutex // held by the group commit leader; guards the fields below
 	file    *file
 	buf     []byte
 }
@@ -105,7 +105,8 @@ type write struct {
 	done chan outcome
 }
 
-// outcome delivers a write's result, or promotes the waiter to leader.
+// outcome is sent to a waiting Put call. It carries either the result of the write or, if lead is
+// true, the instruction to lead the next group commit.
 type outcome struct {
 	err  error
 	lead bool
@@ -236,8 +237,8 @@ func (s *Store) Put(blocks ...Block) error {
 	return err
 }
 
-// write appends a group of blocks with one fsync. After a failure it rotates the file, whose tail
-// is then undefined.
+// write appends a group of blocks with one fsync. A failure leaves the tail of the file undefined,
+// so the next group goes to a new file.
 func (s *Store) write(group []*write) error {
 	s.writeMu.Lock()
 	defer s.writeMu.Unlock()
@@ -283,7 +284,8 @@ func (s *Store) write(group []*write) error {
 	return err
 }
 
-// smallBytes is the largest block that is buffered to coalesce writes.
+// smallBytes is the size up to which blocks are copied into a shared buffer to save write calls.
+// Larger blocks are written directly.
 const smallBytes = 64 << 10
 
 func (s *Store) append(f vfs.File, group []*write) error {

@@ -53,7 +53,7 @@ func TestAcknowledgedBlocksOutliveACrash(t *testing.T) {
 	}
 	s.Committed("1")
 	s.Committed("2")
-	s.Sweep(func() (map[string]bool, bool) { return nil, false }, time.Now()) // references are unknown
+	s.Sweep(func() (map[string]bool, bool) { return nil, false }, time.Now()) // drops nothing, because the set of referenced blocks is unknown
 	s.Sweep(func() (map[string]bool, bool) {
 		s.Committed("20") // committed during the sweep
 		return map[string]bool{"2": true, "3": true}, true

@@ -32,7 +32,8 @@ func (s *Store) Compact() error {
 	return s.fs.SyncDir(s.dir)
 }
 
-// closeStale returns the stale files, after rotating the active file if it is one of them.
+// closeStale returns the files that contain data of dropped blocks. If the active file is among
+// them, it stops accepting appends.
 func (s *Store) closeStale() (stale []*file) {
 	s.writeMu.Lock()
 	defer s.writeMu.Unlock()
@@ -99,8 +100,8 @@ func (s *Store) copyInto(to *file, blocks map[string]*block) (map[string]*block,
 	return copies, to.f.Sync()
 }
 
-// installCopies points the blocks that are still live at their copies. It deletes the new file if
-// there are none.
+// installCopies updates the index so that blocks that are still live refer to their copies in the
+// new file. It deletes the new file if no copied block is still live.
 func (s *Store) installCopies(to *file, was, copies map[string]*block) error {
 	s.mu.Lock()
 	for id, b := range was {

@@ -24,20 +24,23 @@ import (
 // segment from the same records. One goroutine owns it; others may use env, table, seg and live.
 type appender struct {
 	env    *instance.Env
-	table  *schema.Table // at the segment's schema version
+	table  *schema.Table // the definition as of the segment's schema version
 	seg    *pb.Segment
 	live   *mutable.Segment
 	reader streams.Reader // opened by the owner; a failed append may close it
 	dec    ingest.Decoder
-	merger *upsert.Merger     // nil if rows are appended unchanged
+	merger *upsert.Merger     // merges upserts with the key's previous row; nil if rows are appended unchanged
 	keys   *pkindex.Partition // required if there is a merger
-	// privateIndex, if set, is merged against instead of the partition's current index.
+	// privateIndex, if set, is the primary-key index in which merger looks up previous rows,
+	// instead of the partition's current index.
 	privateIndex *upsert.Index
 	// beforePublish, if set, receives the segment's new row count before the rows become visible.
 	beforePublish func(rows uint32)
 
-	next     ingest.Offset
-	mark     string // fingerprint of the last record, for streams without an identity
+	next ingest.Offset
+	// mark is a fingerprint of the last record. It detects a re-created stream if the stream has no
+	// unique ID.
+	mark     string
 	records  uint64
 	rejected uint64
 	full     bool // the segment could not hold the last batch
@@ -130,7 +133,8 @@ func newestArrival(b *ingest.RawBatch) int64 {
 	return b.Records[len(b.Records)-1].Timestamp
 }
 
-// blockRejections returns the rejected records that a feeder attached to the last decoded block.
+// blockRejections returns the rejected records listed in the last decoded write block. Only blocks
+// from transactional stream ingestion list any.
 func (a *appender) blockRejections() writelog.RejectedRecords {
 	if d, ok := a.dec.(*writelog.Decoder); ok {
 		return d.Rejected

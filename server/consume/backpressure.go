@@ -49,8 +49,9 @@ func (c *Consumer) withCPUSlot(b *ingest.RawBatch, f func() error) error {
 
 var errMemory = errors.New("consuming segments have reached their memory limit: waiting for segments to be sealed and built")
 
-// waitForMemory pauses the consumer briefly above the hard limit, and reports whether it did. An
-// empty segment proceeds if no build is pending, because waiting would free nothing.
+// waitForMemory pauses the consumer briefly if consuming segments exceed the hard memory limit, and
+// reports whether it did. The consumer of an empty segment does not pause unless a segment build is
+// pending, because waiting would free nothing.
 func (c *Consumer) waitForMemory(ctx context.Context) bool {
 	m := &c.svc.segments.Memory
 	if !m.OverHardLimit() || c.records == 0 && m.Pending.Load() == 0 {
@@ -63,8 +64,8 @@ func (c *Consumer) waitForMemory(ctx context.Context) bool {
 	return true
 }
 
-// SealLargest seals the largest consuming segment early when all together are
-// over the memory limit.
+// SealLargest seals the largest consuming segment early if the total memory of consuming segments
+// exceeds the limit.
 func (s *Service) SealLargest() {
 	if !s.segments.Memory.ShouldSeal() {
 		return

@@ -17,7 +17,8 @@ type carryOver struct {
 	note  string
 }
 
-// handoff is the state that a consumer inherits from its predecessor.
+// handoff is the state that a consumer inherits from the consumer of the partition's previous
+// segment.
 type handoff struct {
 	carried *carryOver // may be nil
 	cold    bool       // the partition is not yet near the end of the stream
@@ -30,8 +31,9 @@ type handoff struct {
 	saved bool
 }
 
-// carryOver returns the rows past end. It returns nil if there are none, or if rereading the stream
-// would give next different contents.
+// carryOver returns the rows that were consumed past end, for reuse in the next segment. It returns
+// nil if there are none, or if the next segment would then differ from one that another replica
+// read from the stream.
 func (c *Consumer) carryOver(end mutable.Position, next *pb.Segment) *carryOver {
 	view := c.live.Snapshot()
 	at := view.Position()
@@ -45,7 +47,7 @@ func (c *Consumer) carryOver(end mutable.Position, next *pb.Segment) *carryOver 
 	}
 	marks, known := c.marksFrom(end)
 	if !known && at.Rows-end.Rows >= segment.BlockRows {
-		return nil // a sequence mark would be missing
+		return nil // the next segment would lack an offset-to-row mapping that other replicas have
 	}
 	return &carryOver{view: view, end: end, marks: marks, note: c.note()}
 }
@@ -98,12 +100,12 @@ func (a *appender) markProposals(b *ingest.RawBatch) {
 type proposal struct {
 	end   ingest.Offset
 	first uint64 // sequence number of the next segment if it begins here
-	// marks are the sequence marks that the next segment would have.
+	// marks are the offset-to-row mappings that the next segment would have if it began here.
 	marks []segment.SeqMark
 }
 
-// recordProposal remembers the current offset as a possible end, since a proposal can win even if
-// its response is lost.
+// recordProposal remembers the current offset as a possible end of the segment. The controller may
+// accept a proposal even if its response is lost.
 func (a *appender) recordProposal() {
 	if n := len(a.proposals); n == 0 || a.proposals[n-1].end != a.next {
 		a.proposals = append(a.proposals, proposal{end: a.next, first: a.nextSeq()})

@@ -46,8 +46,8 @@ func (c *Consumer) read(t *testing.T, from, to int) {
 	c.next = b.Next
 }
 
-// A segment that starts with carried-over rows equals one read from the stream, so their checksums
-// match.
+// A segment that starts with rows consumed past the previous segment's end must be identical to one
+// read from the stream, so that the checksums of all replicas match.
 func TestCarryOverMatchesReplay(t *testing.T) {
 	const end, rows = 40_000, 250_000
 	c := consumerAt(t, 0)

@@ -25,7 +25,7 @@ type completion struct {
 	catchUpTime time.Duration
 
 	dueSince     time.Time // when this replica began waiting for another replica to propose the end
-	pending      *endCall  // the latest proposal, until its response is handled
+	pending      *endCall  // the latest EndSegment request; nil once its response is handled
 	lastProposal time.Time
 
 	goal      *pb.Segment // the ended segment, while the replica catches up to its end
@@ -51,7 +51,8 @@ const (
 	endDownload                  // discard the rows and download the committed file
 )
 
-// yields reports whether a replica that has reached a threshold should let the others propose.
+// yields reports whether a replica that has reached a flush threshold should wait for another
+// replica to propose the segment's end. A lagging replica waits up to yieldTime.
 func (c *completion) yields(lagging bool, now time.Time) bool {
 	if !lagging {
 		c.dueSince = time.Time{}
@@ -63,7 +64,8 @@ func (c *completion) yields(lagging bool, now time.Time) bool {
 	return now.Sub(c.dueSince) < yieldTime
 }
 
-// mayPropose reports whether the last proposal, if any, is handled and old enough for another one.
+// mayPropose reports whether the replica may propose an end offset now: no proposal is pending, and
+// the previous one was sent at least proposalInterval ago.
 func (c *completion) mayPropose(now time.Time) bool {
 	return c.pending == nil && (c.lastProposal.IsZero() || now.Sub(c.lastProposal) >= proposalInterval)
 }
@@ -107,8 +109,10 @@ func (c *completion) knownEnd(observed *pb.Segment) *pb.EndSegmentResponse {
 	return nil
 }
 
-// decide returns what a replica at offset at does about the agreed end. A replica that is behind
-// makes the end its goal, and gives up after catchUpTime if there is a file to download.
+// decide chooses the action of a replica that has consumed up to offset at, given the segment's
+// agreed end. A replica that has reached the end seals the segment. A replica that is behind keeps
+// consuming, but after catchUpTime it downloads the segment file instead, if one has been
+// committed.
 func (c *completion) decide(end *pb.EndSegmentResponse, at ingest.Offset, now time.Time) endAction {
 	if at >= ingest.Offset(end.Ended.EndOffset) {
 		return endSeal

@@ -125,7 +125,8 @@ func (rt *tableRuntime) setHealth(state string) {
 	}
 }
 
-// startError returns why the table's stream has never been read and since when (Unix µs), or "".
+// startError returns the error that has prevented consumption of the table's stream from starting,
+// and the time of the first failure in Unix µs. It returns "" once the table has partitions.
 func (rt *tableRuntime) startError(st *clusterview.State) (why string, since int64) {
 	if t := st.Tables[rt.Def().ID]; t == nil || len(t.Partitions) > 0 {
 		return "", 0

@@ -42,33 +42,38 @@ type Consumer struct {
 	interrupt atomic.Pointer[context.CancelFunc]
 
 	// The fields below are owned by the consumer's goroutine.
-	completion  completion
-	src         *tableStream // nil until the first connection
-	limiter     streams.RateLimiter
-	lateRows    boundaryCheck
-	refillTo    uint64      // see beginRefill
-	watermark   *watermark  // nil if the segment is queryable
+	completion completion
+	src        *tableStream // nil until the first connection
+	limiter    streams.RateLimiter
+	lateRows   boundaryCheck
+	refillTo   uint64 // target for recovering the rows that this replica lacks; see beginRefill
+	// watermark is the position that the consumer must reach before the segment is queryable, so
+	// that queries never lose rows they have already seen. It is nil once the segment is queryable.
+	watermark   *watermark
 	pendingSkip *offsetSkip // offsets to skip before the next segment, or nil
-	stopped     bool        // stopped at an offset gap
+	stopped     bool        // consumption has stopped because the stream lacks the next offset
 	wasIdle     bool        // the latest fetch returned no batch
 	backlogged  bool        // the latest batch was far from the end of the stream
-	// healthy is true once the cluster state shows no stop for the partition. reportedStop is true
-	// if the last report, sent at reportedAt, was a stop. failedResume is the timestamp of a resume
-	// request that could not be applied.
+	// These fields track the reports to the controller that the partition has stopped at an offset
+	// gap. healthy is true once the cluster state no longer shows the partition as stopped.
+	// reportedStop is true if the last report, sent at reportedAt, said that it had stopped.
+	// failedResume is the timestamp of an operator's resume request that could not be applied.
 	healthy, reportedStop bool
 	reportedAt            time.Time
 	failedResume          int64
 	first                 int64 // stream timestamp of the first record, µs, 0 until there is one
 
-	commitRequest commitRequest // see hasRowsBeforeRequest
+	commitRequest commitRequest // progress of a forced commit; see hasRowsBeforeRequest
 
-	unmatched int // number of the decoder's unmatched fields already reported to rt.Fields
+	// unmatched counts the record fields without a matching column that have already been reported
+	// to rt.Fields.
+	unmatched int
 
 	// fetchedAt is a lower bound on when the stream returned the last batch, which may have been
 	// buffered since.
 	fetchedAt time.Time
 
-	switchTimer streams.SwitchTimer // delays a return to a previously consumed stream
+	switchTimer streams.SwitchTimer // delays switching back to a stream that was consumed earlier
 
 	forced    atomic.Bool // seal early to free memory
 	reconnect atomic.Bool // the stream may have been replaced, so reconnect
@@ -328,7 +333,7 @@ func (c *Consumer) consume(ctx context.Context) (done bool, err error) {
 		case err != nil:
 			return c.fetchFailed(ctx, err)
 		case batch == nil:
-			c.keys.TryAdvance(c.live) // the index may have been busy earlier
+			c.keys.TryAdvance(c.live) // retry, because the primary-key index may have been locked earlier
 			continue
 		}
 		if err := c.processBatch(batch); err != nil {

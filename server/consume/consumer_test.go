@@ -93,7 +93,7 @@ func TestWatermarkSurvivesJournalCopy(t *testing.T) {
 		go g.Serve(l)
 		defer g.Stop()
 
-		c := startReplica(t, "b", l.Addr().String(), 40) // its goroutine waits for records
+		c := startReplica(t, "b", l.Addr().String(), 40) // the consumer's goroutine is now idle, waiting for records
 		c.watermark = &watermark{seq: 200}
 		if !c.copyJournalFromPeer(t.Context()) {
 			t.Fatal("the journal was not copied")
@@ -104,7 +104,8 @@ func TestWatermarkSurvivesJournalCopy(t *testing.T) {
 	})
 }
 
-// A consumer whose segment moves away while it fetches rows from a peer raises no alarm.
+// A consumer that is canceled while it fetches rows from a peer, for example because its segment
+// was reassigned, must not report the rows as lost.
 func TestCanceledConsumerReportsNoGap(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		c := startReplica(t, "a", "", 10)

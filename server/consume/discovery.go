@@ -13,8 +13,9 @@ import (
 	"github.com/alluviumdb/alluvium/server/streams"
 )
 
-// missedPartitions returns the partitions that were created and expired between two discoveries:
-// unlisted IDs between the highest known and the highest listed. Their consumers report the gap.
+// missedPartitions returns the stream partitions that were created and expired between two polls,
+// and so were never listed. They show up as unlisted IDs between the highest known ID and the
+// highest listed ID. They are registered anyway, so that their consumers report the lost records.
 func missedPartitions(table *clusterview.Table, parts []ingest.Partition) (out []ingest.Partition) {
 	type topic struct {
 		stream string
@@ -110,9 +111,10 @@ func (rt *tableRuntime) discover(ctx context.Context, src ingest.Source) error {
 	return err
 }
 
-// isRegistered reports whether a listed partition needs no proposal. It needs one if it is new, has
-// gained a stream identity, or changed identity while it has no consumer. A consumer reports such a
-// change itself.
+// isRegistered reports whether the cluster state's entry p is up to date for a partition that the
+// stream listed. It returns false if the partition is new, if the stream now reports an ID that p
+// lacks, or if the stream's ID changed while the partition has no consumer. A running consumer
+// reports such a change itself.
 func isRegistered(p *pb.Partition, seen ingest.Partition) bool {
 	return p != nil && (seen.Stream == "" || p.Stream == seen.Stream || p.Stream != "" && p.Opened && !p.Done)
 }

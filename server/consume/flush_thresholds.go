@@ -7,8 +7,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// maxWriteBlocks is the block count at which a segment ends. It bounds the cluster state, which
-// lists every block. The buckets of a table share the limit, but each gets at least minWriteBlocks.
+// maxWriteBlocks is the number of SQL write blocks at which a consuming segment is sealed. It
+// bounds the size of the cluster state, which lists every block. The limit is divided among a
+// table's buckets, but each bucket gets at least minWriteBlocks.
 const (
 	maxWriteBlocks = 20_000
 	minWriteBlocks = 2_000

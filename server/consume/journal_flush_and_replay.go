@@ -55,7 +55,7 @@ func (s *Service) openJournal(seg *pb.Segment, cfg mutable.Config) (*journal.Jou
 	return j, live, res, nil
 }
 
-// restoreNote restores the state that note encoded.
+// restoreNote restores the consumer state from the journalNote that was recovered with the journal.
 func (c *Consumer) restoreNote(res journal.Restored) {
 	var n journalNote
 	if json.Unmarshal([]byte(res.Note), &n) != nil {

@@ -140,7 +140,7 @@ func (c *Consumer) stop(ctx context.Context, def *schema.Table, why error) {
 	c.setState(streams.ConsumerStoppedGap, why)
 	c.env.Health.Set(c.gapKey(), "stopped: "+why.Error())
 	if c.reportStop(ctx, why.Error()) {
-		c.healthy, c.reportedAt = false, time.Time{} // report the recovery immediately
+		c.healthy, c.reportedAt = false, time.Time{} // bypass the rate limit, so that a recovery is reported immediately
 	}
 	for end := time.Now().Add(streams.GapRecheck); time.Now().Before(end) && ctx.Err() == nil; {
 		if c.endedSeg.Load() != nil || c.rt.Def() != def || c.resumeRequest() != nil || c.commitRequested() {
@@ -150,8 +150,8 @@ func (c *Consumer) stop(ctx context.Context, def *schema.Table, why error) {
 	}
 }
 
-// clearStopped removes the stop from the server's health. It must run before the partition's next
-// consumer starts, which uses the same key.
+// clearStopped removes the "partition stopped" entry from the server's health status. It must run
+// before the partition's next consumer starts, which uses the same health key.
 func (c *Consumer) clearStopped() {
 	if c.stopped {
 		c.stopped = false
@@ -159,7 +159,8 @@ func (c *Consumer) clearStopped() {
 	}
 }
 
-// markHealthy clears any reported stop. It is called for every batch.
+// markHealthy withdraws any earlier report that the partition has stopped. It is called for every
+// batch.
 func (c *Consumer) markHealthy(ctx context.Context) {
 	c.clearStopped()
 	if !c.healthy && time.Since(c.reportedAt) > streams.GapRecheck {
@@ -167,8 +168,8 @@ func (c *Consumer) markHealthy(ctx context.Context) {
 	}
 }
 
-// stoppedElsewhere reports whether another replica has reported a stop. This replica cannot clear
-// that stop while the other one exists.
+// stoppedElsewhere reports whether another replica has reported the partition as stopped. This
+// replica cannot withdraw that report while the other replica exists.
 func (c *Consumer) stoppedElsewhere() bool {
 	t := c.env.View.State().Tables[c.table.ID]
 	by := ""

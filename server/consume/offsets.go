@@ -36,8 +36,9 @@ func (s *Service) StreamOffsets(ctx context.Context, r *pb.StreamOffsetsRequest)
 	return res, nil
 }
 
-// openForOffsets returns the table's external stream and a function that releases it. A feeder does
-// not share its connection, so a table with a feeder gets a new one.
+// openForOffsets returns a connection to the table's external stream and a function that releases
+// it. If the table also accepts SQL writes, package feed reads the stream and does not share its
+// connection, so a new one is opened.
 func (rt *tableRuntime) openForOffsets(ctx context.Context) (ingest.Source, func(), error) {
 	def := rt.Def()
 	if def.Source() != schema.SourceStreamAndSQL {

@@ -40,7 +40,7 @@ func (c *Consumer) commitRequested() bool {
 	return len(c.env.View.State().Segment(c.table.ID, c.seg.Name).GetCommitJobs()) > 0
 }
 
-// commitRequest records when a consumer of the write partition first saw a request to end its segment.
+// commitRequest records when a consumer of SQL writes first saw a request to seal its segment.
 type commitRequest struct {
 	at      time.Time
 	written ingest.Offset // the end of the committed rows at that time

@@ -32,8 +32,8 @@ func newMerger(t *schema.Table) *upsert.Merger {
 	return m
 }
 
-// waitForKeyIndex pauses a merging consumer briefly if the primary-key index lacks rows of earlier
-// segments, and reports whether it did.
+// waitForKeyIndex pauses the consumer of a partial-upsert table briefly if the primary-key index
+// does not yet cover all earlier segments. It reports whether it paused.
 func (c *Consumer) waitForKeyIndex(ctx context.Context) bool {
 	if c.merger == nil || c.keys.Index().Next() >= c.seg.FirstSeq {
 		return false

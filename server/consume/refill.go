@@ -18,21 +18,22 @@ import (
 	"github.com/alluviumdb/alluvium/server/peer"
 )
 
-// A replica of a consuming segment that starts without the segment's rows, because it is new or
-// has lost its disk, must refill before it counts as a replica.
+// A replica of a consuming segment that starts without the segment's rows, because it is new or has
+// lost its disk, must recover those rows ("refill") before it counts as a replica.
 //
-// Rows written with SQL exist only on the replicas. An operator who saw "ready" too early would
-// stop the last server that has them. A replica of the write partition therefore is not ready,
-// and does not report itself as serving, until it has stored every block that was committed when
-// it started. Queries need no such protection: each names the committed rows that it must see.
+// Rows written with SQL exist only on the replicas. If a new replica reported "ready" too early, an
+// operator might stop the last server that has them. A replica of the write partition therefore is
+// not ready, and does not report itself as serving, until it has stored every block that was
+// committed when it started. Queries need no such protection, because each query specifies the
+// committed rows that it must see.
 //
-// Rows of a stream can be read again, but a query must not see fewer of them than an earlier query
-// did. A server that has lost its disk does not know how many rows it had shown, so it hides the
-// partition until it has reached the end of the stream. The journal records that, in case the
-// server restarts again first.
+// Rows from a stream can be reread, but a query must not see fewer of them than an earlier query
+// did. A server that has lost its disk does not know how many rows it had served, so it hides the
+// partition until it reaches the end of the stream. The journal records this state, in case the
+// server restarts before then.
 
-// unknownWatermark is the watermark.seq of a partition that stays hidden until the end of its
-// stream.
+// unknownWatermark is the value of watermark.seq if it is unknown how many rows queries have seen.
+// The partition then stays hidden until the consumer reaches the end of the stream.
 const unknownWatermark = math.MaxUint64
 
 // beginRefill decides whether a consumer that is about to start must first refill, that is, catch
@@ -49,7 +50,8 @@ func (c *Consumer) beginRefill(t *clusterview.Table, restored journal.Restored) 
 	}
 }
 
-// restoreUnknownWatermark resumes a refill that a restart interrupted, if the journal of seg has one.
+// restoreUnknownWatermark keeps the partition hidden if the journal of seg shows that, before the
+// restart, the replica was still rereading the stream after a disk loss.
 func (c *Consumer) restoreUnknownWatermark(seg *pb.Segment) {
 	if journal.WatermarkUnknown(c.env.FS, c.env.JournalDir(seg.TableId, seg.Name)) {
 		c.raiseWatermark(unknownWatermark)

@@ -26,7 +26,8 @@ func (r *replayer) checkReplayable() error {
 	return nil
 }
 
-// replayError adds the segment and a remedy to errors that mean that its records are gone.
+// replayError adds the segment's name and a hint for operators to err if err means that the stream
+// no longer has the segment's records.
 func (r *replayer) replayError(err error) error {
 	var other *ingest.ReplacedError
 	var out *ingest.OutOfRangeError

@@ -49,7 +49,7 @@ func TestReplayFetchTimesOut(t *testing.T) {
 }
 
 func TestTruncateBatch(t *testing.T) {
-	offsets := []ingest.Offset{"b", "d", "f"} // sparse
+	offsets := []ingest.Offset{"b", "d", "f"} // offsets need not be contiguous
 	f := func(next, end ingest.Offset, records int, wantNext ingest.Offset) {
 		t.Helper()
 		b := &ingest.RawBatch{Records: make([]ingest.Record, 3), Next: next, Offset: func(i int) ingest.Offset { return offsets[i] }}
@@ -68,7 +68,8 @@ func TestTruncateBatch(t *testing.T) {
 	f("g", "a", 0, "a")
 }
 
-// Truncated records count as lag. Otherwise a replica would clear its watermark too early.
+// Records that truncateBatch cuts off count as lag. Otherwise a recovering replica would assume
+// that it had reached the end of the stream and serve queries too early.
 func TestTruncateBatchAddsLag(t *testing.T) {
 	offsets := []ingest.Offset{"b", "d", "f"}
 	f := func(lag, millis int64, end ingest.Offset, wantLag, wantMillis int64) {

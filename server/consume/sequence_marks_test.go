@@ -13,7 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/mutable"
 )
 
-// Sequence marks do not depend on batch boundaries.
+// A segment's offset-to-row mappings (sequence marks) do not depend on how records are batched.
 func TestMarksDependOnRecords(t *testing.T) {
 	table := &schema.Table{Name: "t", Schema: &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "n", Type: schema.Int32}}}}
 	f := func(batch int, rowsOf func(record int) int, want ...segment.SeqMark) {

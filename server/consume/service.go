@@ -2,6 +2,14 @@
 // journals rows, agrees with the other replicas on where each segment ends, and handles offset gaps
 // and operator requests. Package lifecycle takes over once a segment has ended.
 //
+// Terms:
+//
+//   - A write partition presents a table's committed SQL writes as a stream (package writelog).
+//   - A feeder commits the records of an external stream to write partitions (package feed).
+//   - The journal is the on-disk copy of a consuming segment.
+//   - A sequence mark maps a stream offset to a row sequence number.
+//   - The watermark is the highest position of a partition that queries may have seen.
+//
 // Lock order: tableRuntime.mu comes first, because a source may deliver events while it is being
 // opened. tableRuntime.healthMu, Service.mu and Consumer.mu may follow it, and are never held
 // together.
@@ -40,15 +48,15 @@ type Config struct {
 	LeaveStream       func(ctx context.Context, left *schema.StreamConfig, others []*schema.StreamConfig) error
 	DiscoveryInterval time.Duration
 	StuckAfter        time.Duration
-	// Scheduler shares the CPUs between backlogs and long queries.
+	// Scheduler shares the CPUs between consumers that are catching up and long-running queries.
 	Scheduler *resource.CPUScheduler
 }
 
 // Service runs the consumers of a server and the stream connections of their tables. It is safe
 // for concurrent use.
 type Service struct {
-	// CatchUpTime is how long a lagging replica tries to reach an end offset. Tests change it
-	// before the start.
+	// CatchUpTime is how long a lagging replica tries to reach a segment's end offset before it
+	// downloads the segment instead. Tests may change it before any consumer starts.
 	CatchUpTime time.Duration
 
 	cfg      Config
@@ -251,7 +259,8 @@ func (s *Service) CannotFeed(table uint32) bool {
 	return rt != nil && rt.feed.Unavailable()
 }
 
-// ExchangeFeederStatus records the status of another server's feeder and returns this server's.
+// ExchangeFeederStatus records another server's status as a reader of a table's stream (see package
+// feed), and returns this server's status for the same table.
 func (s *Service) ExchangeFeederStatus(peer *pb.FeederStatus) *pb.FeederStatus {
 	if rt := s.runtime(peer.GetTableId()); rt != nil {
 		return rt.feed.ExchangeStatus(peer)
@@ -259,7 +268,8 @@ func (s *Service) ExchangeFeederStatus(peer *pb.FeederStatus) *pb.FeederStatus {
 	return &pb.FeederStatus{Server: s.env.Instance.Id}
 }
 
-// FeedReports returns a report for each stream partition that this server feeds to a table.
+// FeedReports returns a report for each stream partition that this server ingests transactionally
+// (see package feed).
 func (s *Service) FeedReports() (out []*pb.ConsumerReport) {
 	for _, rt := range s.runtimes() {
 		out = append(out, rt.feed.Reports()...)

@@ -39,7 +39,7 @@ func (c *Consumer) endWithSkip(ctx context.Context, l *offsetSkip, reason string
 		}
 		if c.completion.catchingUp() {
 			c.pendingSkip = nil
-			return false, nil // another replica's end won, so try to reach it
+			return false, nil // the controller accepted another replica's later end offset, so keep reading
 		}
 		c.pause(ctx, time.Second)
 	}

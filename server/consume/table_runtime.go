@@ -32,10 +32,11 @@ type tableRuntime struct {
 	retention      atomic.Int64
 	lastFetchError atomic.Int64 // time of the last failed fetch, in Unix ms
 	watermarks     watermarks
-	feed           *feed.Feed // idle unless the table has a feeder
+	feed           *feed.Feed // idle unless the table has both a stream and SQL writes
 	retentionAt    time.Time  // when the retention was fetched; owned by run
 	discoveredAt   time.Time  // when the partitions were listed; owned by run
-	// progress is keyed by segment name and owned by run.
+	// progress holds each consumer's last observed position, by segment name, to detect stalls.
+	// Only the run goroutine accesses it.
 	progress map[string]progress
 
 	mu      sync.Mutex // guards the fields below
@@ -45,7 +46,7 @@ type tableRuntime struct {
 	healthMu      sync.Mutex // guards the fields below
 	healthRemoved bool       // stop has removed the health entry
 	lastError     string     // why the stream cannot be read, "" when it can
-	errorSince    int64      // µs since 1970
+	errorSince    int64      // when the errors began, in Unix µs
 }
 
 // update applies a newer definition. If the stream config changed, readers reconnect before their
@@ -183,10 +184,11 @@ func (e streamEvents) Throttled(partition uint32) {
 	e.rt.env.Metrics.StepErrors.WithLabelValues(metrics.StepFetch).Inc()
 }
 
-// writeStream is the stream config of write partitions.
+// writeStream is the synthetic stream config for consumers that read committed SQL writes.
 var writeStream = &schema.StreamConfig{Kind: "writes", Decoder: "writes", Start: "smallest"}
 
-// streamOf returns the stream config for a table's consumers, which may read its write partition.
+// streamOf returns the stream config for a table's consumers. If the table accepts SQL writes, the
+// result is writeStream, with the flush thresholds of the table's external stream if it has one.
 func streamOf(t *schema.Table) *schema.StreamConfig {
 	s := t.Config.Stream
 	switch t.Source() {
@@ -234,8 +236,8 @@ func (rt *tableRuntime) stalledOffsets() map[uint32]string {
 	}
 	offsets := map[uint32]string{}
 	for _, r := range reports {
-		// The probe would repeat the read that a stuck consumer failed at, and a retry of that read
-		// would replace the STUCK state (see FetchRetry).
+		// Skip stuck consumers. The lag probe would repeat their failing read, and its retries
+		// would overwrite the STUCK state with RETRYING (see FetchRetry).
 		if !streams.Fetching(r.State) && r.State != streams.ConsumerStuck {
 			offsets[r.Partition] = r.OffsetText
 		}

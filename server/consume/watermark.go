@@ -20,12 +20,13 @@ type watermark struct {
 	// seq is one past the last row that may have been seen. It is persisted ahead of the rows, so
 	// it can be too high.
 	seq uint64
-	// end is the end of the stream when the consumer reconnected, or "" if unknown. It is also an
-	// upper bound on what was seen.
+	// end is the stream's end offset when the consumer reconnected, or "" if unknown. Queries
+	// cannot have seen records past it, so reaching it also satisfies the watermark.
 	end ingest.Offset
 }
 
-// unknown reports whether only the end of the stream bounds w, which may be nil.
+// unknown reports whether the number of rows that queries have seen is unknown, so that the
+// consumer must read to the end of the stream. w may be nil.
 func (w *watermark) unknown() bool { return w != nil && w.seq == unknownWatermark }
 
 // watermarks holds each partition's watermark between one consumer and the next.

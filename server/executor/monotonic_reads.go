@@ -22,8 +22,8 @@ const (
 	streamDelay = 100 * time.Millisecond
 )
 
-// acquireMonotonic retains a fragment's segments once they reach the broker's read watermarks
-// (Fragment.Seen), and returns how far each partition extends.
+// acquireMonotonic pins a fragment's segments, waiting until they contain all rows that the broker
+// has already seen (Fragment.Seen). It also returns each partition's end sequence number.
 func (s *Service) acquireMonotonic(ctx context.Context, f *plan.Fragment) ([]segment.Segment, []stats.Shown, error) {
 	var end <-chan time.Time // timeout; nil before the first wait
 	began := time.Now()
@@ -88,9 +88,9 @@ func partitionEnds(segs []segment.Segment, marks []plan.SnapshotMark) []stats.Sh
 	return out
 }
 
-// firstLagging returns the index of the first partition that is below its watermark, or -1. A
-// partition with ended[i] set is exempt, because the stream no longer has the rows. ended may be
-// nil.
+// firstLagging returns the index of the first partition that has fewer rows here (shown) than the
+// broker has already seen, or -1. A partition is exempt if ended[i] is set: its consumer is at the
+// end of the stream, so the missing rows will never arrive. ended may be nil.
 func firstLagging(seen []plan.SnapshotMark, shown []stats.Shown, ended []bool) int {
 	for i, m := range seen {
 		if shown[i].Rows < m.Seq && (ended == nil || !ended[i]) {
@@ -113,7 +113,7 @@ func (s *Service) partitionsAtEnd(f *plan.Fragment, after time.Time) []bool {
 	return out
 }
 
-// laggingError returns the error for a partition that is below its watermark.
+// laggingError returns the error for a partition that lacks rows that the broker has already seen.
 func (s *Service) laggingError(f *plan.Fragment, partition uint32) error {
 	e := &segstore.MissingError{Segments: f.Consuming}
 	for _, name := range f.Consuming {

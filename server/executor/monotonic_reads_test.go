@@ -21,7 +21,8 @@ type fakeConsumers struct {
 
 func (c fakeConsumers) AtEnd(uint32, uint32, time.Time) bool { return c.atEnd() }
 
-// The replica has 150 rows, and another one has served 170.
+// This replica has 150 rows, but the broker has already seen 170 from another replica. The query
+// must wait for the missing rows, unless the stream no longer has them.
 func TestAcquireBelowWatermark(t *testing.T) {
 	for _, tc := range []struct {
 		name     string

@@ -104,7 +104,8 @@ func (s *Service) runFragment(ctx context.Context, end context.CancelCauseFunc, 
 	if f.Stage != nil {
 		return s.runStage(ctx, end, f, emit)
 	}
-	// Acquire before resolving the table: once a segment is local, its table is known.
+	// Acquire the segments before looking up the table. Acquiring waits for them to arrive, and by
+	// then this server's cluster view also contains their table.
 	segs, shown, err := s.acquireMonotonic(ctx, f)
 	if err != nil {
 		return stats.Leaf{}, err
@@ -210,7 +211,7 @@ func (s *Service) resolve(f *plan.Fragment) (*plan.Leaf, error) {
 	return &leaf, nil
 }
 
-// acquire retains the segments, waiting briefly for missing ones.
+// acquire pins the named segments, waiting briefly for any that are not on this server yet.
 func (s *Service) acquire(ctx context.Context, names, open []string) ([]segment.Segment, error) {
 	segs, grown, err := s.segments.Acquire(names, open)
 	if err == nil || s.env.Draining.Load() {

@@ -10,10 +10,10 @@ import (
 	"github.com/alluviumdb/alluvium/server/segstore"
 )
 
-// acquireWithSuccessors retains a fragment's segments. If a segment that the broker believes to be
-// consuming has ended here, its successors are included, because the query would otherwise miss
-// rows that earlier queries saw. If a segment that the broker knows as ended is still consuming
-// here, the call waits for it.
+// acquireWithSuccessors pins a fragment's segments. If the broker believes that a segment is
+// consuming but it has ended here, the partition's later segments are included, because the query
+// would otherwise miss rows that earlier queries saw. If the broker knows that a segment has ended
+// but it is still consuming here, the call waits for it to end.
 func (s *Service) acquireWithSuccessors(ctx context.Context, f *plan.Fragment) ([]segment.Segment, error) {
 	names, open := f.Segments, f.Consuming
 	if f.Version == 2 {
@@ -35,7 +35,8 @@ func (s *Service) acquireWithSuccessors(ctx context.Context, f *plan.Fragment) (
 	}
 }
 
-// missingSuccessors returns the successors of the consuming segments that are not in names.
+// missingSuccessors returns the segments that follow the given consuming segments in their
+// partitions and are not already listed in names.
 func (s *Service) missingSuccessors(consuming, names []string) (more []string) {
 	for _, name := range consuming {
 		for next := s.successorName(name); next != ""; next = s.successorName(next) {
@@ -47,9 +48,9 @@ func (s *Service) missingSuccessors(consuming, names []string) (more []string) {
 	return more
 }
 
-// successorName returns the segment after an ended one, or "" if the segment is still consuming or
-// is the last. It also returns a successor on another server, so that the broker learns that this
-// replica is incomplete.
+// successorName returns the name of the next segment in the same partition, or "" if the given
+// segment is still consuming or is the last. It does so even if the next segment is on another
+// server, so that the broker learns that this replica is incomplete.
 func (s *Service) successorName(name string) string {
 	h := s.segments.Get(name)
 	if h == nil {

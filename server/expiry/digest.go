@@ -49,7 +49,7 @@ func Digests(ctx context.Context, t *clusterview.Table, end uint64, segs []segme
 			break
 		}
 		if d.count(rows.From, to) == to-rows.From {
-			continue // the commit is intact
+			continue // none of this commit's rows is removed
 		}
 		if version := t.SchemaAt(c.Number); d.def == nil || d.def.Schema.Version != version {
 			if d.def, err = t.DefAtCommit(c.Number); err != nil {
@@ -173,7 +173,7 @@ func (s *seqIndex) countRetained(first, end uint32) (n uint64) {
 
 type digests struct {
 	segs              []*seqIndex
-	def               *schema.Table // as of the current commit
+	def               *schema.Table // the table definition as of the commit being digested
 	retained, removed []row
 }
 
@@ -185,7 +185,7 @@ func (d *digests) count(from, to uint64) (n uint64) {
 	return n
 }
 
-// readRows is the batch size in sequence numbers.
+// readRows is the number of row sequence numbers that one read covers.
 const readRows = 1 << 16
 
 // commit returns the digests of a commit's retained and removed rows.
@@ -246,7 +246,8 @@ func (d *digests) read(rows []row) (*column.Batch, error) {
 
 func (d *digests) readColumn(f *schema.Field, rows []row) (*column.Vector, error) {
 	v := column.New(f.Type, len(rows))
-	for rest := rows; len(rest) > 0; { // runs of documents that ascend in one segment
+	// Read one run at a time. A run is a sequence of ascending document IDs in the same segment.
+	for rest := rows; len(rest) > 0; {
 		n := 1
 		for n < len(rest) && rest[n].of == rest[0].of && rest[n].doc > rest[n-1].doc {
 			n++
@@ -261,7 +262,7 @@ func (d *digests) readColumn(f *schema.Field, rows []row) (*column.Vector, error
 
 var errColumnType = errors.New("the stored type does not match the schema")
 
-// extend appends the values of rows of one segment.
+// extend appends to v the values of column f for the given rows, which must all be in one segment.
 func (d *digests) extend(v *column.Vector, f *schema.Field, rows []row) error {
 	seg := d.segs[rows[0].of].seg
 	col, err := seg.Column(f.ID)
@@ -292,8 +293,9 @@ func (d *digests) extend(v *column.Vector, f *schema.Field, rows []row) error {
 	return nil
 }
 
-// convertExactly converts the values of a column whose type has changed to type t. It returns nil if
-// that loses information, which could hide a forgery.
+// convertExactly casts v to type t, for a column whose type was altered after the digest was
+// computed. It returns nil if the cast is lossy, because a tampered value could then still match
+// the digest.
 func convertExactly(v *column.Vector, t schema.Type) *column.Vector {
 	ctx, out, back := &fn.Context{Context: context.Background()}, &column.Vector{}, &column.Vector{}
 	if castfn.Cast(ctx, v, t, nil, out) != nil || castfn.Cast(ctx, out, v.Type, nil, back) != nil {

@@ -20,9 +20,9 @@ import (
 	"github.com/alluviumdb/alluvium/segment/temporal"
 )
 
-// Expired returns, per segment, the documents that no query within horizon h can observe. segs must
-// hold a complete prefix of each of their buckets. reserve, if not nil, is called before memory is
-// allocated.
+// Expired returns, per segment, the documents that no query within retention horizon h can observe.
+// For each bucket that they cover, segs must hold all rows from the start up to some sequence
+// number. reserve, if not nil, is called before memory is allocated.
 func Expired(ctx context.Context, st *clusterview.State, t *clusterview.Table, h *pb.Horizon, segs []segment.Segment, reserve func(bytes int64) error) ([]*roaring.Bitmap, error) {
 	if h == nil {
 		return emptyBitmaps(len(segs)), nil
@@ -77,7 +77,8 @@ func emptyBitmaps(n int) []*roaring.Bitmap {
 	return out
 }
 
-// retainedRange returns the range that retains the commits [from, to].
+// retainedRange describes the rows that must be kept so that the bucket can be queried as of any
+// commit in [from, to].
 func retainedRange(b clusterview.Bucket, from, to uint64, hasValid bool, valid int64) temporal.RetainedRange {
 	k := temporal.RetainedRange{States: [][]temporal.Rows{rows(b.VisibleAt(from))}, Valid: temporal.Always}
 	k.Written = temporal.Rows{From: b.RowsAt(from), To: b.RowsAt(to)}
@@ -106,7 +107,9 @@ func rows(list []clusterview.SeqRange) []temporal.Rows {
 // restrictToHold narrows k to the keys and valid time of a legal hold.
 func restrictToHold(ctx context.Context, k *temporal.RetainedRange, t *clusterview.Table, h *clusterstate.Hold, segs []segment.Segment) (err error) {
 	k.Whole = true
-	if h.ValidFrom != nil && !t.Def.Temporal().Forward { // in a FORWARD table, earlier events can extend into the hold
+	// In a FORWARD table, an event stays valid until the key's next event. An earlier event can
+	// therefore extend into the held period, so the lower bound does not apply.
+	if h.ValidFrom != nil && !t.Def.Temporal().Forward {
 		k.Valid.From = max(k.Valid.From, *h.ValidFrom)
 	}
 	if h.ValidTo != nil {
@@ -146,8 +149,8 @@ func docs(ctx context.Context, cond *match.Condition, segs []segment.Segment) ([
 	return out, nil
 }
 
-// Erased returns, per segment, the documents that match where and precede the end of their
-// bucket. It returns an error if a legal hold protects any of them.
+// Erased returns, per segment, the documents that match where and whose sequence number is below
+// their bucket's entry in ends. It returns an error if a legal hold protects any of them.
 func Erased(ctx context.Context, st *clusterview.State, t *clusterview.Table, where string, now int64, ends clusterstate.BucketEnds, segs []segment.Segment) ([]*roaring.Bitmap, error) {
 	cond, err := match.Compile(t.Def, where, now)
 	if err != nil {

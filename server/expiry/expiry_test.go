@@ -9,7 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment/temporal"
 )
 
-// A valid-time hold on a FORWARD table must also retain events that start before the held range.
+// In a FORWARD table, an event stays valid until the key's next event. A legal hold on a valid-time
+// range must therefore also retain events that start before the range.
 func TestValidTimeHold(t *testing.T) {
 	from, to := int64(10), int64(20)
 	for forward, want := range map[bool]temporal.Span{false: {From: from, To: to}, true: {From: temporal.Always.From, To: to}} {

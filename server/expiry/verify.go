@@ -33,7 +33,7 @@ func (e *MismatchError) Error() string {
 	return fmt.Sprintf("one of commits %d to %d: %s", e.First, e.Last, e.Reason)
 }
 
-// MisplacedRowError reports that the row with sequence number Seq is stored in another bucket.
+// MisplacedRowError reports that the row with sequence number Seq is stored in the wrong bucket.
 type MisplacedRowError struct{ Seq uint64 }
 
 func (e *MisplacedRowError) Error() string {
@@ -124,9 +124,11 @@ func VerifyBeforeRemoval(ctx context.Context, t *pb.Table, commits iter.Seq2[*pb
 	})
 }
 
-// verify checks the rows below end of the selected commits.
+// verify checks the commits for which selects returns true, ignoring rows with sequence numbers at
+// or above end.
 func (v *RowVerifier) verify(ctx context.Context, commits iter.Seq2[*pb.Commit, error], end uint64, selects func(rowRange) (bool, error)) error {
-	var removal *pb.Removal // the latest removal covers all incomplete commits
+	// Only the latest removal is needed, because it has digests for all commits with missing rows.
+	var removal *pb.Removal
 	version := uint32(1)
 	for c, err := range commits {
 		if err = errors.Join(err, ctx.Err()); err != nil {
@@ -293,7 +295,9 @@ func (v *RowVerifier) checkRemainders(ctx context.Context, removal *pb.Removal, 
 	return nil
 }
 
-// countUncovered accounts for an incomplete block that extends past the rows that a removal covers.
+// countUncovered moves rows from Verified to Uncovered for a block that has lost rows and extends
+// past covered, the end of the range that the removal digested. The block's original digest no
+// longer applies, so no digest covers its rows past that point.
 func (v *RowVerifier) countUncovered(r rowRange, covered uint64) {
 	from := r.FirstSeq
 	for _, b := range r.Blocks {
@@ -306,7 +310,8 @@ func (v *RowVerifier) countUncovered(r rowRange, covered uint64) {
 	}
 }
 
-// maxRemainders bounds the size of a removal's record. Above it, commits share a digest.
+// maxRemainders is the maximum number of digests of remaining rows that a removal records. If the
+// removal affects more commits, consecutive commits share a digest.
 const maxRemainders = 1024
 
 // groupRemainders combines the digests of single commits into the form that a removal records.

@@ -79,7 +79,7 @@ func (c *csvWriter) list(v *column.Vector, i int) error {
 
 func (c *csvWriter) comma(k int) {
 	if k > 0 {
-		c.w.WriteByte(',') // errors are reported by end
+		c.w.WriteByte(',') // bufio remembers write errors, and the final Flush returns them
 	}
 }
 

@@ -49,7 +49,7 @@ const blockRows = 2 * segment.BlockRows
 // writer writes blocks of rows. Vectors are in the order of the fields and flat.
 type writer interface {
 	block(cols []*column.Vector, rows int) error
-	// end writes what follows the last row. It does not close the output.
+	// end writes any footer and flushes buffered data. It does not close the output.
 	end() error
 }
 

@@ -8,9 +8,10 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// assignPartitions divides partitions among servers, whose shares differ by at most one. It uses
-// rendezvous hashing with bounded loads, so most partitions stay when a server joins or leaves. Each
-// table has its own order, so that the remainders of different tables go to different servers.
+// assignPartitions divides stream partitions among servers, so that their partition counts differ
+// by at most one. It uses rendezvous hashing with bounded loads, so few partitions move when a
+// server joins or leaves. The hash includes the table ID, so that the extra partitions of different
+// tables go to different servers.
 func assignPartitions(table uint32, partitions []uint32, servers []string) map[string][]uint32 {
 	type pair struct {
 		weight    uint64

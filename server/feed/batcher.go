@@ -28,7 +28,8 @@ func (f *feeder) commitLimits() schema.StreamCommits {
 	return limits
 }
 
-// gather passes micro-batches to runCommits until the session ends.
+// gather groups decoded rows into micro-batches and sends them to runCommits until the session
+// ends.
 func (f *feeder) gather() error {
 	b := batcher{f: f, limits: f.commitLimits(), open: map[uint32]*microBatch{}}
 	timer := time.NewTimer(time.Hour)
@@ -94,8 +95,9 @@ func (b *batcher) timeLeft(c *microBatch) time.Duration {
 	case c.rows == 0 && !c.truncates():
 		interval = max(interval, emptyBatchDelay)
 	}
-	// Feeders align their intervals to the wall clock, so that their proposals reach the leader
-	// together. Add keeps the monotonic clock reading, which Truncate would drop.
+	// When several servers read the stream, they align their commit intervals to the wall clock, so
+	// that their proposals reach the Raft leader together. Add keeps the monotonic clock reading,
+	// which Truncate would drop.
 	if b.f.feed.sharesStream() && b.limits.Marker == "" {
 		begun = begun.Add(-time.Duration(begun.UnixNano()) % min(interval, b.limits.Time))
 	}
@@ -139,8 +141,9 @@ func (b *batcher) add(p *feedPart) error {
 	return nil
 }
 
-// flush arranges for r.flushed to be set after the reader's last commit. Records that still wait for
-// their marker are discarded, and the next holder of the partition reads them again.
+// flush arranges for r.flushed to be set once the stopped reader's last rows are committed. Records
+// that are still waiting for a commit marker are discarded, and the server that takes over the
+// partition rereads them.
 func (b *batcher) flush(r *partitionReader) {
 	key := b.batchKey(r.part.ID)
 	if b.limits.Marker != "" {

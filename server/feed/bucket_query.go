@@ -19,11 +19,13 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
 )
 
-// remoteQueryTimeout limits a query on another server, whose view may be stuck.
+// remoteQueryTimeout limits a query on another server, which could otherwise wait forever for its
+// cluster view to catch up.
 const remoteQueryTimeout = 30 * time.Second
 
-// query runs a leaf on a replica of a bucket, over at least the rows up to a commit. emit owns its
-// batch. It may see rows twice, if a replica fails.
+// query runs a leaf plan on a replica of a bucket, once that replica has all rows up to the given
+// commit. emit takes ownership of each batch. If a replica fails, the query is retried on another
+// one, so emit may receive rows twice.
 func (f *feeder) query(leaf *plan.Leaf, bucket schema.Bucket, commit uint64, emit func(*column.Batch) error) error {
 	seg := f.state().Bucket(bucket).Segment()
 	if len(seg.GetReplicas()) == 0 {

@@ -50,7 +50,8 @@ func (f *feeder) discover() error {
 	}
 }
 
-// partitionEvents counts the registrations and the ends of partitions.
+// partitionEvents returns a counter that increases whenever a stream partition is registered or
+// read to its end.
 func (f *feeder) partitionEvents() (n int) {
 	for _, at := range fedPartitions(f.state()) {
 		if n++; at.Done {
@@ -82,11 +83,13 @@ func (f *feeder) listPartitions() (map[uint32]ingest.Partition, error) {
 	return byID, err
 }
 
-// addExpired adds the partitions that left the stream before they were fully read. Their readers
-// detect and record the gap. It takes and returns the times since which partitions are unlisted.
+// addExpired adds to parts the partitions that the stream stopped listing before they were fully
+// read, so that their readers detect and record the gap. before and the result map each unlisted
+// partition to the time when it was first missed.
 //
-// A partition may also be unlisted because another feeder has a newer listing. Its parents are then
-// unknown here, so it counts as expired only after a whole discovery interval.
+// A partition may also be unlisted because it is new and another server has a more recent listing.
+// Its parent partitions are then unknown here, so it counts as expired only after a whole discovery
+// interval.
 func (f *feeder) addExpired(parts map[uint32]ingest.Partition, before map[uint32]time.Time) map[uint32]time.Time {
 	unlisted := map[uint32]time.Time{}
 	for id, at := range committedPositions(f.state()) {

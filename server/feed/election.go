@@ -14,8 +14,9 @@ import (
 	"github.com/alluviumdb/alluvium/server/streams"
 )
 
-// isFeeder reports whether this server should feed the table, and whether the table is paused. An
-// impaired server defers to a healthy one. A paused table has one feeder, which reports its offsets.
+// isFeeder reports whether this server should read the table's stream, and whether the table is
+// paused. A server that cannot read or commit defers to a healthy one. For a paused table, one
+// server is still chosen, so that it can report the offsets.
 func (fd *Feed) isFeeder() (feeds, paused bool) {
 	t := fd.state()
 	if t == nil || fd.env.Draining.Load() {
@@ -27,7 +28,8 @@ func (fd *Feed) isFeeder() (feeds, paused bool) {
 	return slices.Contains(fd.bucketHolders(), fd.env.Instance.Id) && !(fd.impaired() && fd.leases.hasHealthyPeer()), false
 }
 
-// isElected reports whether this server is the first replica of seg that can feed.
+// isElected reports whether this server is the highest-priority replica of seg that is able to read
+// the table's stream.
 func (fd *Feed) isElected(seg *pb.Segment) bool {
 	if !slices.Contains(seg.GetReplicas(), fd.env.Instance.Id) {
 		return false
@@ -38,7 +40,8 @@ func (fd *Feed) isElected(seg *pb.Segment) bool {
 	return !slices.ContainsFunc(order[:before], canFeed) && !(fd.impaired() && slices.ContainsFunc(order[before+1:], canFeed))
 }
 
-// feedOrder returns a segment's replicas in order of priority as feeders: serving replicas first.
+// feedOrder returns a segment's replicas in order of priority for reading the table's stream.
+// Serving replicas come first.
 func feedOrder(seg *pb.Segment) []string {
 	serves := func(id string) bool { return slices.Contains(seg.Serving, id) }
 	first := slices.DeleteFunc(slices.Clone(seg.Replicas), func(id string) bool { return !serves(id) })

@@ -69,7 +69,9 @@ func newEventRules(t *schema.Table) (*eventRules, error) {
 		}
 	}
 	r.opt = decode.Options{Runs: true, MaxRecordBytes: t.Config.MaxRecordSize, FillDefault: func(f *schema.Field) bool {
-		if t.Config.ReadsChanges() && f.Name == x.ValidTo { // storedVersions finds only open-ended versions
+		// Never fill in a default for the valid-time end, because storedVersions finds only
+		// open-ended row versions.
+		if t.Config.ReadsChanges() && f.Name == x.ValidTo {
 			return false
 		}
 		return t.FillsDefault(&full.Fields[full.Index(f.Name)])

@@ -36,8 +36,8 @@ const (
 // errSessionObsolete ends a session that must restart with new settings or move to another server.
 var errSessionObsolete = errors.New("the table's ingestion settings changed")
 
-// Run feeds the table whenever this server is its feeder. It returns when the table's context
-// is canceled.
+// Run ingests the table's stream whenever this server is chosen to do so (see isFeeder). It returns
+// when the table's context is canceled.
 func (fd *Feed) Run() {
 	safego.Daemon(&fd.env.WG, fd.runStatusLoop)
 	var wait retry.Backoff
@@ -76,9 +76,10 @@ func (fd *Feed) awaitState(ctx context.Context, holds func() bool) {
 	_, _ = fd.env.View.WaitFor(ctx, func(*clusterview.State) bool { return holds() })
 }
 
-// feeder is one ingestion session. It reads from the committed offsets until an error or a change
-// of settings. One reader per leased partition sends parts to gather, which forms micro-batches, and
-// runCommits commits one while the next is gathered.
+// feeder is one ingestion session. It reads the stream from the committed offsets until an error
+// occurs or the table's settings change. It is a pipeline: one reader per leased partition decodes
+// records, gather groups the rows into micro-batches, and runCommits commits each micro-batch while
+// the next is being gathered.
 type feeder struct {
 	env      *instance.Env
 	svc      *Service
@@ -90,13 +91,13 @@ type feeder struct {
 	cancel   context.CancelCauseFunc
 	parts    chan *feedPart
 	batches  chan *microBatch
-	listings chan map[uint32]ingest.Partition // from discover to runReaders
+	listings chan map[uint32]ingest.Partition // carries the stream's partition list from discover to runReaders
 	stopped  chan *partitionReader            // tells gather that a reader has sent its last part
 	id       string                           // prefix of the session's block IDs
-	resets   uint32                           // offsetResets at the start of the session
+	resets   uint32                           // how often the table's offsets had been reset when the session started
 
 	blockCount     atomic.Uint64 // number of blocks created
-	partitionCount atomic.Int32  // number of partitions that all feeders read
+	partitionCount atomic.Int32  // number of partitions being read, across all servers
 	committedIndex atomic.Uint64 // log index of the session's last commit
 }
 
@@ -175,8 +176,8 @@ func (f *feeder) propose(c *pb.CommitWrites) (index uint64, err error) {
 			return 0, err
 		}
 		begun := time.Now()
-		// The end of the session does not cancel the call, because the next holder of the partitions
-		// has to start after this commit.
+		// Do not cancel the call when the session ends. The server that takes over the partitions
+		// must start after this commit, so the commit's outcome has to be known.
 		ctx, cancel := context.WithTimeout(f.feed.Ctx, instance.ProposeTimeout)
 		res, err := f.env.Controller.Propose(ctx, &pb.Command{Body: &pb.Command_CommitWrites{CommitWrites: c}})
 		cancel()

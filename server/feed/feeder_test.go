@@ -13,7 +13,8 @@ import (
 	"github.com/alluviumdb/alluvium/server/writelog"
 )
 
-// A reader must stop after a failed send, or its next part would claim the lost part's offsets.
+// A failed send must return an error so that the reader stops. Otherwise the reader's next part
+// would commit the offsets of the unsent rows, and those rows would be lost.
 func TestNothingFollowsLostPart(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()

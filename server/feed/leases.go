@@ -11,28 +11,31 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// leaseTable decides which stream partitions this server reads, from the statuses that the feeders
-// of a table exchange. It does no I/O and is safe for concurrent use.
+// leaseTable decides which stream partitions this server reads, based on the statuses exchanged by
+// a table's feeders (the servers that ingest its stream). It does no I/O and is safe for concurrent
+// use.
 //
-// Each feeder wants its share of assignPartitions among the feeders that it sees. Feeders may see
-// different peers, so they act on what the others announce rather than on the assignment:
+// Each feeder runs assignPartitions over the feeders that it can see, and announces its own share
+// as the partitions that it "wants". Feeders may see different peers and so compute different
+// assignments. They therefore act on each other's announcements:
 //
 //   - A feeder releases a partition only to a peer that wants it or already holds it.
 //   - A feeder acquires a partition that it wants once no peer holds it.
-//   - Every feeder acquires a partition that nobody has wanted or held for a while.
+//   - Any feeder acquires a partition that no feeder has wanted or held for a while.
 //
-// The lower instance ID wins a tie. Leases only avoid wasted work: the log rejects duplicates.
+// The lower instance ID wins a tie. Leases only avoid wasted work. They are not needed for
+// correctness, because the Raft log rejects duplicate commits.
 type leaseTable struct {
 	interval time.Duration // between status exchanges
-	// changed signals that a decision may have changed.
+	// changed signals the reader set to reevaluate which partitions this server should read.
 	changed chan struct{}
 
 	mu         sync.Mutex
-	own        *pb.FeederStatus // immutable; replaced by update
+	own        *pb.FeederStatus // this server's status; immutable, replaced by update
 	releasedAt time.Time        // when own.ReleasedIndex was set
 	peers      map[string]*peerFeeder
 	orphaned   map[uint32]time.Time // when each partition was first seen with no feeder wanting or holding it
-	// The inputs of the assignment that own.Wanted comes from.
+	// members and partitions are the inputs from which own.Wanted was last computed.
 	members    []string
 	partitions []uint32
 }
@@ -106,14 +109,16 @@ func (l *leaseTable) unreachable(id string) bool {
 	return l.peers[id] != nil && l.peers[id].unreachable
 }
 
-// alive reports whether a peer's status still counts. Silence alone does not end a lease, because
-// this server may be the one that is slow.
+// alive reports whether a peer is considered live, so that its leases are honored. A peer is dead
+// only if it has been silent and a call to it has failed. Silence alone is not enough, because it
+// may be this server that is slow.
 func (l *leaseTable) alive(p *peerFeeder) bool {
 	return p != nil && p.status != nil && (!p.unreachable || time.Since(p.heard) < l.interval*3/2)
 }
 
-// contacts returns the peers to exchange statuses with: the servers that hold a bucket, and those
-// that still feed. It forgets all others.
+// contacts returns the peers to exchange statuses with: the replicas of the table's buckets
+// (holders), and any other servers that are still reading the stream or have just released
+// partitions. It removes all other peers from the table.
 func (l *leaseTable) contacts(holders []string) (out []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -147,7 +152,7 @@ func (l *leaseTable) hasHealthyPeer() bool {
 	return len(l.feeders(pb.FeederHealth_FEEDER_HEALTHY)) > 0
 }
 
-// hasIdlePeer reports whether a server that holds a bucket is not known to be feeding.
+// hasIdlePeer reports whether some peer is not known to have an active ingestion session.
 func (l *leaseTable) hasIdlePeer() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -161,8 +166,9 @@ func (l *leaseTable) hasPeers() bool {
 	return slices.ContainsFunc(l.feeders(pb.FeederHealth_FEEDER_IMPAIRED), func(s *pb.FeederStatus) bool { return len(s.Held) > 0 })
 }
 
-// want computes this server's share of partitions. The peers must be told before the next call to
-// decide, so that at least one of two feeders that want the same partition knows about the other.
+// want computes this server's share of the partitions and stores it in the server's status. The
+// caller must announce that status before the next call to decide, so that if two servers want the
+// same partition, at least one of them knows about the other.
 func (l *leaseTable) want(partitions []uint32, health pb.FeederHealth) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

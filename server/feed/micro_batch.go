@@ -19,8 +19,8 @@ const (
 	// records. Waiting helps because rejected records can be persisted only together with a block
 	// of rows.
 	emptyBatchDelay = 10 * time.Second
-	// maxUnappendedRows is how far commits may run ahead of a server's consuming segments, since
-	// queries wait for those rows.
+	// maxUnappendedRows is the number of committed rows that a server's consuming segments may lack
+	// before backpressure applies. Queries have to wait for those rows.
 	maxUnappendedRows = 1 << 20
 	// maxBufferedBytes limits the memory of all open micro-batches of a table.
 	maxBufferedBytes = 128 << 20
@@ -30,18 +30,18 @@ const (
 type microBatch struct {
 	all      []*feedPart
 	parts    []*feedPart      // parts that are not staged yet
-	staged   []*pb.WriteBlock // blocks of the spilled parts
+	staged   []*pb.WriteBlock // blocks that were stored early to free memory
 	ranges   []*pb.FedRange
 	begun    time.Time
-	rows     int   // staged and unstaged
-	bytes    int64 // bytes of parts
+	rows     int   // total row count, staged or not
+	bytes    int64 // memory used by the unstaged parts
 	message  string
 	rejected writelog.RejectedRecords
 	// periodic is true if the micro-batch was closed because the commit interval elapsed. Only then
 	// may the leader delay the commit to combine it with other feeders' commits, because this
 	// feeder has nothing else to commit meanwhile.
 	periodic bool
-	stopped  []*partitionReader // readers that have no parts in later micro-batches
+	stopped  []*partitionReader // stopped readers whose last rows are committed once this micro-batch is
 }
 
 func (c *microBatch) add(p *feedPart) {

@@ -18,9 +18,10 @@ type version struct {
 	row  int
 }
 
-// restoreOmitted completes the rows whose events omit unchanged values, from the previous version in
-// the micro-batch or in the table. It adds its reads to info, so that the commit fails, and is
-// retried, if SQL changes or erases those versions in the meantime.
+// restoreOmitted fills in the unchanged column values that change events omit. It takes them from
+// the key's previous row version, in the micro-batch or in the table. It records the keys that it
+// reads in info, so that the commit fails and is retried if a SQL statement changes or erases those
+// rows in the meantime.
 func (f *feeder) restoreOmitted(c *microBatch, info *pb.CommitInfo) error {
 	if !slices.ContainsFunc(c.parts, func(p *feedPart) bool { return len(p.omissions) > 0 }) {
 		return nil
@@ -73,10 +74,11 @@ func (f *feeder) keysToRestore(c *microBatch) (keys *column.Batch, followsCommit
 	return wanted.rows, followsCommit
 }
 
-// restorer replays the rows of a micro-batch in order.
+// restorer processes the change events of a micro-batch in order. It tracks the latest version of
+// each key in order to fill in omitted values.
 type restorer struct {
 	f       *feeder
-	current map[string]version // by encoded key
+	current map[string]version // latest row version, by encoded primary key
 	deleted version            // the version that the previous row deleted
 }
 

@@ -37,7 +37,9 @@ type partitionReader struct {
 	switchTimer streams.SwitchTimer
 	flushed     atomic.Bool // the reader has stopped, and its parts are committed or discarded
 	versions    versionTracker
-	unmatched   int // number of the decoder's unmatched fields already reported to FieldUsage
+	// unmatched counts the record fields without a matching column that have already been reported
+	// to FieldUsage.
+	unmatched int
 }
 
 // feedPart holds the rows decoded from consecutive records of one partition.
@@ -254,8 +256,9 @@ func (r *partitionReader) decode(b *ingest.RawBatch, from, to int, next ingest.O
 	return r.send(p)
 }
 
-// send passes a part to the feeder. It fails once the reader is stopped, and the reader must then
-// exit: a later part would claim this part's offsets.
+// send passes decoded rows to the batcher. It fails once the reader is stopped. The reader must
+// then exit, because the next part would cover the offsets of the unsent part without containing
+// its rows.
 func (r *partitionReader) send(p *feedPart) error {
 	if p.to.LastRowBucket = r.at.LastRowBucket; p.rows != nil {
 		key := rowblock.KeyColumns(r.f.table, p.rows).Slice(p.n-1, p.n)

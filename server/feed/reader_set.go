@@ -38,7 +38,8 @@ func (f *feeder) runReaders() error {
 		if s.listed == nil {
 			continue
 		}
-		// The readers exit only once the session is canceled, so an error must not just be returned.
+		// Cancel the session on error instead of returning. The deferred Wait blocks until the
+		// readers exit, which they do only once the session is canceled.
 		f.abortOn(safego.Call(func() error {
 			pause, err := s.reconcile()
 			recheck = time.After(pause)
@@ -82,8 +83,9 @@ func (s *readerSet) reconcile() (time.Duration, error) {
 	f.partitionCount.Store(int32(len(readable)))
 	fd.leases.want(readable, health)
 	fd.announce()
-	// Feeders usually start together. If the first one took every partition, it would have to decode
-	// a backlog's fetched records alone before it could hand the partitions over.
+	// Wait briefly for the other servers, which usually start at the same time. If this server took
+	// every partition, it would have to decode all the records that it had fetched before it could
+	// hand partitions over, which is slow with a backlog.
 	if time.Since(s.started) < f.svc.ElectionInterval/2 && fd.leases.hasIdlePeer() {
 		return pollInterval, nil
 	}

@@ -1,12 +1,15 @@
 // Package feed ingests the stream of a table that SQL also writes to: a temporal table or a
-// writable upsert table. Such a table needs one order over the rows of each key. A feeder therefore
-// commits micro-batches of stream records to the table's buckets, just as a broker commits SQL
-// writes. A table with one bucket elects one feeder. Otherwise, every server that holds a bucket is
-// a feeder and leases a share of the stream's partitions.
+// writable upsert table. Such a table needs a single order over the rows of each key, whatever
+// their source. A feeder, which is a server that reads the stream, therefore commits micro-batches
+// of records to the table's buckets (hash partitions by key), just as a broker commits SQL writes.
+// Package consume then appends the committed rows to segments.
 //
-// Elections and leases are best effort, and two readers of a partition are safe. Each commit names
-// its offset ranges, and the Raft log accepts it only if they start where the previous commit
-// ended. A feeder whose commit is rejected restarts from the committed offsets.
+// A table with one bucket elects one feeder. Otherwise, every server that holds a bucket is a
+// feeder and leases a share of the stream's partitions.
+//
+// Elections and leases are best effort, and it is safe for two feeders to read the same partition.
+// Each commit lists its offset ranges, and the Raft log accepts it only if they start where the
+// previous commit ended. A feeder whose commit is rejected restarts from the committed offsets.
 //
 // feedStatus.mu and leaseTable.mu are never held together or during I/O.
 package feed
@@ -31,7 +34,8 @@ import (
 	"github.com/alluviumdb/alluvium/server/writelog"
 )
 
-// Service holds what the feeders of all tables on a server share.
+// Service holds the settings and dependencies that transactional stream ingestion shares across all
+// tables on a server.
 type Service struct {
 	// These default to the constants of the same names. Tests lower them before the start.
 	MaxBufferedBytes                                 int64
@@ -68,7 +72,8 @@ func (s *Service) client(server string) (pb.ServerClient, error) {
 	return s.peers.Client(addr)
 }
 
-// Feed is the feed of one table. It outlives feeder sessions and is safe for concurrent use.
+// Feed manages transactional stream ingestion for one table on this server. It outlives individual
+// ingestion sessions (see feeder) and is safe for concurrent use.
 type Feed struct {
 	*streams.Table
 	env       *instance.Env
@@ -105,5 +110,6 @@ func (fd *Feed) PendingErrors() []segment.RowError {
 	return fd.status.pendingRejected(writelog.RejectedRecords{}).List
 }
 
-// StartError returns why no partition has been read and since when (Unix µs), or "" if one has.
+// StartError returns the error that has prevented reading from starting, and the time of the first
+// failure in Unix µs. It returns "" once any partition is being read.
 func (fd *Feed) StartError() (why string, since int64) { return fd.status.startError() }

@@ -48,7 +48,8 @@ func TestRetryWaitsForSlowReplica(t *testing.T) {
 	})
 }
 
-// A retry and a remote query can both take longer than failoverAfter to time out.
+// Consecutive commit failures must mark the feeder as impaired even if each attempt takes longer
+// than failoverAfter, as a retry or a remote query can.
 func TestSlowFailuresImpairFeeder(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		var s feedStatus

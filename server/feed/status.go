@@ -12,12 +12,13 @@ import (
 	"github.com/alluviumdb/alluvium/server/writelog"
 )
 
-// feedStatus is the reported status of a table's feed. It outlives sessions.
+// feedStatus is the status that a table's stream ingestion reports. It outlives ingestion sessions.
 type feedStatus struct {
 	mu        sync.Mutex // guards the fields below and those of the partitions
 	parts     map[uint32]*partitionStatus
 	retention int64 // stream retention in ms, or -1 if unknown
-	// rejected holds the rejected records that no committed block carries yet.
+	// rejected holds the rejected records that have not been persisted yet. They are stored with
+	// the next committed block of rows.
 	rejected writelog.RejectedRecords
 	// lastError is why the stream cannot be read, or "". since is when the errors began.
 	lastError string
@@ -108,8 +109,9 @@ func (s *feedStatus) recordCommitFailure(begun time.Time, timeout time.Duration)
 	s.lastFailure = time.Now()
 }
 
-// cannotCommit reports whether all attempts to commit have failed for a third of timeout. Failures
-// are forgotten after timeout, because a server that has yielded makes no further attempts.
+// cannotCommit reports whether commits have been failing continuously for at least a third of
+// timeout. Failures expire after timeout, because a server that has handed the stream to a peer
+// makes no further attempts that could clear them.
 func (s *feedStatus) cannotCommit(timeout time.Duration) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -275,7 +277,8 @@ func (s *feedStatus) committed(f *feeder, c *microBatch) {
 	}
 }
 
-// pendingRejected returns the rejected records that no block carries yet, followed by more.
+// pendingRejected returns the rejected records that have not been persisted yet, with the records
+// in more appended.
 func (s *feedStatus) pendingRejected(more writelog.RejectedRecords) writelog.RejectedRecords {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -284,14 +287,15 @@ func (s *feedStatus) pendingRejected(more writelog.RejectedRecords) writelog.Rej
 	return out
 }
 
-// setRejected replaces the rejected records that no block carries yet.
+// setRejected replaces the list of rejected records that have not been persisted yet.
 func (s *feedStatus) setRejected(r writelog.RejectedRecords) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.rejected = r
 }
 
-// startError returns why no partition has been read and since when (Unix µs), or "" if one has.
+// startError returns the error that has prevented reading from starting, and the time of the first
+// failure in Unix µs. It returns "" once any partition is being read.
 func (s *feedStatus) startError() (why string, since int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

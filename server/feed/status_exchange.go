@@ -16,8 +16,9 @@ import (
 // pollInterval is how often a feeder checks a condition that it expects to change soon.
 const pollInterval = 10 * time.Millisecond
 
-// sharesStream reports whether the table has several feeders. With one bucket it has only one,
-// because that bucket's replicas have to append every row anyway.
+// sharesStream reports whether the stream's partitions are divided among several servers. A table
+// with one bucket uses a single server, because that bucket's replicas have to append every row
+// anyway.
 func (fd *Feed) sharesStream() bool { return fd.Def().Buckets() > 1 }
 
 // bucketHolders returns the replicas of all buckets.
@@ -108,7 +109,8 @@ func (fd *Feed) backlogged() bool {
 	return rows > fd.svc.MaxUnappendedRows
 }
 
-// awaitConsumers blocks while every live replica that serves some bucket is backlogged.
+// awaitConsumers applies backpressure. For each bucket, it blocks while all of the bucket's live
+// serving replicas are too far behind in appending committed rows.
 func (f *feeder) awaitConsumers() error {
 	f.feed.leases.refresh(f.feed.backlogged())
 	for id := range f.table.Buckets() {

@@ -13,7 +13,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// storedVersions returns the open-ended version of each key as of a commit, by encoded key.
+// storedVersions returns the latest row version of each key as of a commit, that is, the version
+// whose valid time has no end. The map is keyed by encoded primary key.
 func (f *feeder) storedVersions(commit uint64, keys *column.Batch) (map[string]version, error) {
 	buckets := rowblock.BucketsOf(keys, f.table.Buckets())
 	results := make([][]*column.Batch, f.table.Buckets())

@@ -50,13 +50,14 @@ type Env struct {
 	Starting atomic.Bool
 	// Draining is true once the server has stopped consuming in order to shut down.
 	Draining atomic.Bool
-	// RunningLeaves is the number of running leaf fragments, to which segment builds yield.
+	// RunningLeaves is the number of running leaf query fragments. Segment builds throttle
+	// themselves while it is nonzero.
 	RunningLeaves atomic.Int64
 	// EmptyAtStart is true if the data directory was new when this process started, or if an
 	// earlier process stopped before it had begun to refill the directory.
 	EmptyAtStart bool
-	// WaitForSegments is how long a fragment waits for segments or cluster state that its broker
-	// already knows.
+	// WaitForSegments is how long a query fragment waits for segments or cluster state that the
+	// broker has seen but this server does not have yet.
 	WaitForSegments time.Duration
 }
 

@@ -32,7 +32,8 @@ type task struct {
 
 func newTaskSet() *TaskSet { return &TaskSet{m: map[string]*task{}} }
 
-// Begin claims a name. It returns false if a task is running or backing off.
+// Begin marks the named task as running. It returns false if that task is already running or is
+// backing off after a failure.
 func (t *TaskSet) Begin(name string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -54,7 +55,7 @@ const (
 	lastRetry  = 15 * time.Second
 )
 
-// End releases a name that Begin claimed. An error starts or extends its backoff.
+// End marks the named task as finished. A non-nil err starts or extends the task's backoff.
 func (t *TaskSet) End(name string, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -85,8 +86,8 @@ func (t *TaskSet) Failed(name string) bool {
 	return t.m[name] != nil && t.m[name].err != nil
 }
 
-// ClearStep discards a failure of the given step, which is no longer needed, and reports whether
-// there was one.
+// ClearStep discards the named task's failure if it occurred in the given step, and reports whether
+// it did. Call it when that step is no longer needed.
 func (t *TaskSet) ClearStep(name, step string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -122,7 +123,8 @@ func (t *TaskSet) Failures(keep func(name string) bool) map[string]error {
 	return out
 }
 
-// stepError is a failed step of a segment's work.
+// stepError labels an error with the step of segment processing that failed, such as the build or
+// the upload.
 type stepError struct {
 	step string
 	err  error

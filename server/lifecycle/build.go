@@ -73,7 +73,7 @@ func (s *Service) build(ctx context.Context, t *clusterview.Table, seg *pb.Segme
 	}
 	if h.Journal != nil {
 		if err := h.Journal.Remove(); err != nil {
-			s.env.Log.Warn("could not remove journal of built segment", "segment", seg.Name, "err", err) // the sweep retries
+			s.env.Log.Warn("could not remove journal of built segment", "segment", seg.Name, "err", err) // the periodic Sweep removes it later
 		}
 	}
 	took := time.Since(start)

@@ -16,7 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/server/metrics"
 )
 
-// RemoveFile deletes a segment's local file, derived file and journal.
+// RemoveFile deletes a segment's local file, its reindexed copy and its journal.
 func (s *Service) RemoveFile(tableID uint32, name string) error {
 	s.removeDerived(tableID, name)
 	if err := s.env.RemoveJournal(tableID, name); err != nil {
@@ -36,9 +36,9 @@ type deletionQueue struct {
 	done uint64 // state index up to which all deletions are complete
 }
 
-// applied returns the state index to report as applied, given the index of the current view. It
-// does not advance while a deletion is pending. Controllers retain deletions until all servers are
-// past them, so a restart loses none.
+// applied returns the cluster state index to report as applied, given the index of the current
+// view. The result does not advance while a deletion is pending. Controllers retain each deletion
+// until all servers report a later index, so a restarting server cannot miss one.
 func (d *deletionQueue) applied(seen uint64) uint64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -76,8 +76,9 @@ func (d *deletionQueue) all() []*pb.Segment {
 	return out
 }
 
-// deleter returns the server that deletes the object of a deleted segment: its
-// first replica that is still registered, else the first of all servers.
+// deleter returns the server that is responsible for removing a segment's object from the deep
+// store: the segment's first replica that is still registered, or else the server with the lowest
+// ID.
 func deleter(st *clusterview.State, seg *pb.Segment) string {
 	for _, id := range seg.Replicas {
 		if st.Instances[id] != nil {
@@ -114,7 +115,8 @@ func (s *Service) DeleteObjects(st *clusterview.State) {
 	}
 }
 
-// removeUnopenedFiles removes the files of a deleted segment that has no handle, as after a crash.
+// removeUnopenedFiles removes the local files of a deleted segment that is not open on this server,
+// which can happen after a crash.
 func (s *Service) removeUnopenedFiles(seg *pb.Segment) {
 	if s.segments.Get(seg.Name) != nil || s.env.Tasks.Busy(seg.Name) {
 		return // dropping the handle removes the files
@@ -203,8 +205,9 @@ func (s *Service) old(path string) bool {
 	return err == nil && (time.Since(info.ModTime) > sweepAge || info.ModTime.Before(s.wipedBefore))
 }
 
-// SweepBefore immediately removes the orphaned files from before a wipe job's creation time. Only
-// the reconcile loop calls it.
+// SweepBefore removes orphaned files older than created, without waiting for sweepAge. created is
+// the creation time of a wipe job, which physically removes erased data. Only the reconcile loop
+// calls it.
 func (s *Service) SweepBefore(st *clusterview.State, created time.Time) {
 	if created.After(s.wipedBefore) {
 		s.wipedBefore = created
@@ -214,8 +217,9 @@ func (s *Service) SweepBefore(st *clusterview.State, created time.Time) {
 	}
 }
 
-// AppliedIndex returns the state index to report in heartbeats, given the index of the view. It
-// stays behind while a deletion is pending.
+// AppliedIndex returns the cluster state index to report in heartbeats, given the index of the
+// view. The result does not advance while a deep-store deletion is pending, so that the controllers
+// retain that deletion.
 func (s *Service) AppliedIndex(seen uint64) uint64 { return s.deletions.applied(seen) }
 
 // sweepJournals removes the orphaned journals of segments that are built, deleted or reassigned.

@@ -31,7 +31,8 @@ const decryptedIdle = time.Minute
 
 // decryptedMemory accounts for the memory of decrypted columns.
 type decryptedMemory struct {
-	// tight is true if the local files exceed the limit. Otherwise fragments skip the accounting.
+	// tight is true if the local files would exceed the memory limit if fully decrypted. Otherwise,
+	// query fragments skip the accounting.
 	tight atomic.Bool
 	// held is the last measured usage plus what fragments have decrypted since. reserved is set
 	// aside for running fragments. Both are in bytes.
@@ -65,7 +66,8 @@ func (s *Service) ReserveDecrypted(ctx context.Context, f *plan.Fragment, segs [
 		for c := range f.Leaf.Cols {
 			need += file.MissingBytes(f.Leaf.Cols[c].ID)
 		}
-		// Primary-key and temporal indexes can only read local files.
+		// Upsert and temporal tables may exceed the limit, because their indexes cannot read
+		// through the block cache.
 		if d.reserved.Add(need)+d.held.Load() <= s.cfg.DecryptedBytes || need == 0 || t.Def.Model().Versioned() {
 			reserved += need
 			continue

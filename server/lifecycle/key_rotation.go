@@ -39,7 +39,7 @@ func (s *Service) reencrypt(ctx context.Context, t *clusterview.Table, seg *pb.S
 	}
 	defer release()
 	path, key := s.env.SegmentPath(seg.TableId, seg.Name), s.keyOf(t)
-	derived, _ := crypt.Outdated(s.env.FS, s.cfg.Keys, s.derivedPath(seg.TableId, seg.Name)) // usually there is no derived file
+	derived, _ := crypt.Outdated(s.env.FS, s.cfg.Keys, s.derivedPath(seg.TableId, seg.Name)) // ignore the error, because most segments have no reindexed file
 	if derived {
 		s.removeDerived(seg.TableId, seg.Name)
 	}

@@ -92,8 +92,9 @@ func (s *Service) openOrFetch(ctx context.Context, t *clusterview.Table, seg *pb
 	return file, nil
 }
 
-// openVerified is like openLocal, but first verifies the checksum of a quarantined segment, since
-// only its derived file may have been corrupt.
+// openVerified is like openLocal, but first verifies the file's checksum if the segment was
+// quarantined. The file may well be intact, because the corruption may have been in its reindexed
+// copy.
 func (s *Service) openVerified(seg *pb.Segment) (*immutable.Segment, error) {
 	if _, suspect := s.suspects.Load(seg.Name); suspect {
 		if err := s.CheckFile(seg); err != nil {
@@ -221,8 +222,8 @@ func (s *Service) store(path string, r io.Reader, seg *pb.Segment) error {
 	return s.env.FS.SyncDir(filepath.Dir(path))
 }
 
-// recoverEnded recovers a segment that ended but was never committed, from its built file or by
-// replay.
+// recoverEnded recovers a segment that has an end offset but was never committed. It uses the
+// segment's built file if there is one, and otherwise replays the journal and the stream.
 func (s *Service) recoverEnded(ctx context.Context, t *clusterview.Table, seg *pb.Segment) error {
 	file, err := s.openBuilt(seg)
 	if err != nil {

@@ -97,8 +97,8 @@ func (s *Service) openDerived(def *schema.Table, seg *pb.Segment) (*immutable.Se
 	return nil, errors.New("the reindexed file does not match the segment's rows or the table config")
 }
 
-// preferDerived releases file and returns the derived file if only the latter has the configured
-// layout.
+// preferDerived returns the file to serve. If file has an outdated index layout and an up-to-date
+// reindexed copy exists, it releases file and returns that copy.
 func (s *Service) preferDerived(t *clusterview.Table, seg *pb.Segment, file *immutable.Segment) *immutable.Segment {
 	def, err := segstore.DesiredLayout(t, file.Metadata())
 	if err != nil || file.Metadata().Layout == def.Layout() {

@@ -158,7 +158,8 @@ func (s *Service) sweepCache(st *clusterview.State) {
 			if !s.env.Assigned(seg) {
 				continue
 			}
-			// A segment that does not fit on the disk is remote too.
+			// Also keep segments that are read from the deep store because they do not fit on the
+			// local disk.
 			if h := s.segments.Get(seg.Name); t.Def == nil || clusterstate.IsRemote(t.Def, seg, now) || h == nil || h.RemoteForm() != nil {
 				placed[cacheName(seg)] = true
 			}

@@ -46,7 +46,7 @@ func (m *remoteMetrics) Collect(ch chan<- prometheus.Metric) {
 		ch <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, float64(n), labels...)
 	}
 	for _, t := range m.s.remoteTables() {
-		name, typ := t.table.Name, string(t.table.Def.Type) // the two tables of a hybrid table share a name
+		name, typ := t.table.Name, string(t.table.Def.Type) // the OFFLINE and REALTIME tables of a hybrid table share a name
 		gauge(m.segments, t.segments, name, typ)
 		gauge(m.stored, t.bytes, name, typ)
 		counter(m.requests, t.Requests.Load(), name, typ)

@@ -46,14 +46,14 @@ type scrubber struct {
 	seen     map[string]*copyState // keyed by location (file or object) and segment
 }
 
-// copyState is the scrub history of one copy.
+// copyState records the scrubber's findings for one copy of a segment.
 type copyState struct {
 	version string    // version at the last verification, or ""
 	read    time.Time // time of the last verification
 	damaged bool      // found damaged and not verified since
 }
 
-// scrubTarget is one copy to check.
+// scrubTarget is one copy of a segment to verify: a local file or a deep-store object.
 type scrubTarget struct {
 	t            *clusterview.Table
 	seg          *pb.Segment
@@ -61,7 +61,7 @@ type scrubTarget struct {
 	size         int64
 	version      string
 	missing      bool
-	metadataOnly bool // check only the metadata
+	metadataOnly bool // check only existence and size, without reading the contents
 	*copyState
 }
 
@@ -196,7 +196,9 @@ func (b *scrubber) check(ctx context.Context, c *scrubTarget) {
 		switch {
 		case err == nil:
 			c.copyState.version, c.copyState.read = c.version, time.Now()
-			if c.copyState.damaged { // stays set while the repair is running
+			// The copy is intact again. Clear the damaged flag, unless the segment's task is still
+			// running or has failed.
+			if c.copyState.damaged {
 				b.env.Tasks.ClearStep(c.seg.Name, metrics.StepScrub)
 				c.copyState.damaged = b.env.Tasks.Busy(c.seg.Name) || b.env.Tasks.Failed(c.seg.Name)
 			}
@@ -306,8 +308,9 @@ func (s *Service) RepairObject(ctx context.Context, seg *pb.Segment) error {
 		return err
 	}
 	storage, err := s.put(ctx, key, seg, schema.Encryption{SSE: seg.Encryption, KMSKey: seg.KmsKey, Key: seg.EncryptedBy})
-	// Clean up if the segment was deleted meanwhile. A shared file may still belong to its owner,
-	// so it is left to orphan collection.
+	// If the segment was deleted during the upload, markDurable removes the object again. Skip that
+	// for a file shared with another segment (FileOf), which may still need it. Orphan collection
+	// handles such files.
 	if err == nil && seg.FileOf == "" && s.env.View.State().Segment(seg.TableId, seg.Name) == nil {
 		_, err = s.markDurable(ctx, key, seg, storage)
 	}

@@ -1,9 +1,13 @@
-// Package lifecycle manages a segment from its end to its deletion: it builds, commits, uploads,
-// loads, warms, reindexes, tiers, scrubs and removes segment files.
+// Package lifecycle manages a segment from the time it stops consuming until it is deleted: it
+// builds, commits, uploads, loads, warms, reindexes, tiers, scrubs and removes segment files. A
+// remote segment has no local file and is read from the deep store through a block cache. A derived
+// file is a local copy of a segment, rebuilt with the table's current indexes.
 //
 // The reconcile loop calls NextStep for each segment and runs the result as a task. Every step is
 // derived from the cluster state and the segment's handle, so a failed or interrupted step is
-// simply run again. The package's mutexes are never held together.
+// simply run again.
+//
+// The package's mutexes are never held together.
 package lifecycle
 
 import (
@@ -46,9 +50,10 @@ type Consumers interface {
 // Service manages the files and objects of a server's sealed segments. It is safe for
 // concurrent use, except where a method is reserved for the reconcile loop.
 type Service struct {
-	// UploadTurn is how long each replica has for an upload. Tests lower it before the start.
+	// UploadTurn is how long each replica has to upload a segment before the next replica also
+	// tries. Tests lower it before the server starts.
 	UploadTurn time.Duration
-	// Hot holds the columns to warm up.
+	// Hot tracks recently queried columns, which are preloaded when a segment is opened.
 	Hot HotColumns
 
 	cfg       Config
@@ -73,8 +78,9 @@ type Service struct {
 
 	// The fields below are owned by the reconcile loop.
 	swept time.Time
-	// wipedBefore is when the last wipe job was created. The view is at least that recent, so older
-	// orphans can be removed without waiting for sweepAge.
+	// wipedBefore is the creation time of the last wipe job, which physically removes erased data.
+	// The cluster view is at least that recent, so older orphaned files can be removed without
+	// waiting for sweepAge.
 	wipedBefore time.Time
 }
 

@@ -22,7 +22,8 @@ import (
 // log. Brokers need not know it: the local and remote forms have the same rows and are swapped
 // atomically.
 
-// tierStep returns the task that moves a segment to its tier, or nil. h is nil, local or remote.
+// tierStep returns the task that moves a segment to its configured storage tier, or nil if none is
+// needed. h is nil if the segment is not open. Otherwise it must have a local file or be remote.
 func (s *Service) tierStep(t *clusterview.Table, seg *pb.Segment, h *segstore.Handle) func(context.Context) error {
 	now := time.Now().UnixMicro()
 	remote := clusterstate.IsRemote(t.Def, seg, now)
@@ -98,8 +99,9 @@ func (s *Service) serveRemote(ctx context.Context, t *clusterview.Table, seg *pb
 	return nil
 }
 
-// toRemote deletes a segment's local file. The object becomes the only copy, so it is first
-// verified in full and repaired if necessary.
+// toRemote switches a segment to being read from the deep store and deletes its local file. The
+// deep-store object becomes the only copy, so it is first verified in full and repaired if
+// necessary.
 func (s *Service) toRemote(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *segstore.Handle) error {
 	start, object := time.Now(), &scrubTarget{t: t, seg: seg, place: placeObject}
 	err := s.readCopy(ctx, object, math.MaxInt64)
@@ -139,8 +141,8 @@ func (s *Service) toLocal(ctx context.Context, t *clusterview.Table, seg *pb.Seg
 	return nil
 }
 
-// diskReserve caps the disk space, otherwise a tenth, that downloads leave free for journals,
-// builds and spills.
+// diskReserve is the disk space that downloads leave free for journals, builds and spills. On a
+// small disk, a tenth of the capacity is reserved instead.
 const diskReserve = 4 << 30
 
 // checkDiskSpace returns an error if a segment's file would use the reserved space.
@@ -152,8 +154,8 @@ func (s *Service) checkDiskSpace(seg *pb.Segment) error {
 	return nil
 }
 
-// overflowsDisk reports whether a segment should be served remotely because its file does not fit.
-// Upsert and dedup tables always need local files, and temporal tables do outside a remote tier.
+// overflowsDisk reports whether a segment should be read from the deep store because its file does
+// not fit on the local disk. This fallback is not available to upsert, dedup or temporal tables.
 func (s *Service) overflowsDisk(t *clusterview.Table, seg *pb.Segment) bool {
 	if seg.Status != pb.SegmentStatus_SEGMENT_DURABLE || t.Def.Model().Versioned() || s.checkDiskSpace(seg) == nil {
 		return false

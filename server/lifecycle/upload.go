@@ -29,7 +29,7 @@ func (s *Service) EnsureOtherCopy(ctx context.Context, t *clusterview.Table, seg
 	var servers []*pb.Instance
 	for _, id := range seg.Serving {
 		in := s.env.View.State().Instances[id]
-		if in != nil && in.GrpcAddr == "" { // cannot be probed, so trust the state
+		if in != nil && in.GrpcAddr == "" { // the replica has no address to probe, so trust the cluster state
 			h.HandedOver.Store(true)
 			return nil
 		}
@@ -64,8 +64,9 @@ func objectKey(table, name string, crc uint32) string {
 // uploadTurn is how long each replica has to upload a segment before the next one tries too.
 const uploadTurn = 15 * time.Second
 
-// shouldUpload reports whether it is this server's turn to upload a committed segment. Turns follow
-// Segment.Replicas: Segment.Serving changes during a commit, so two servers could both come first.
+// shouldUpload reports whether it is this server's turn to upload a committed segment. The order is
+// derived from Segment.Replicas. Segment.Serving is unsuitable because it changes during a commit,
+// so two servers could each believe that they are first.
 func (s *Service) shouldUpload(seg *pb.Segment) bool {
 	ids := seg.Replicas
 	at, n := slices.Index(ids, s.env.Instance.Id), max(len(ids), 1)

@@ -27,7 +27,7 @@ const (
 	// warmTime limits the warm-up of one segment, and warmStart the total warm-up at startup.
 	warmTime  = 5 * time.Second
 	warmStart = time.Minute
-	// maxHot is the number of columns that are remembered for a table.
+	// maxHot is the number of recently queried columns that are tracked per table.
 	maxHot = 32
 	// HotFile persists the hot columns across restarts. It is written at most every hotInterval.
 	HotFile     = "hot-columns.json"
@@ -84,7 +84,8 @@ func (c *HotColumns) Of(tableID uint32) []uint32 {
 	return ids[:min(len(ids), maxHot)]
 }
 
-// shouldFetch returns true once for a table without hot columns.
+// shouldFetch reports whether to request a table's recently queried columns from another server. It
+// returns true at most once per table, and only if none are known locally.
 func (c *HotColumns) shouldFetch(tableID uint32) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

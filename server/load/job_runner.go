@@ -16,8 +16,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 )
 
-// maxUnnamedJobs limits the concurrent jobs without a segment name. Each job uses a core, and
-// prefetch buffers that no pool accounts for.
+// maxUnnamedJobs limits the concurrent build jobs that do not specify a segment name. Each job uses
+// one core and allocates prefetch buffers that are not charged to any memory pool.
 const maxUnnamedJobs = 2
 
 var errJobMemory = api.Errorf(http.StatusServiceUnavailable, "out of memory: retry when the server is less busy, or use alluvium ingest")
@@ -25,8 +25,8 @@ var errJobMemory = api.Errorf(http.StatusServiceUnavailable, "out of memory: ret
 // JobRunner builds segments for controllers, with one worker per job. It is safe for concurrent use.
 type JobRunner struct {
 	memory *resource.Pool
-	// Jobs with a segment name run one at a time, because they cannot be split and may need much
-	// memory.
+	// named and unnamed limit the concurrent jobs with and without a segment name. Named jobs run
+	// one at a time, because they put all rows in one segment and may need a lot of memory.
 	named, unnamed *semaphore.Weighted
 }
 

@@ -63,7 +63,7 @@ type Progress struct {
 	TotalRows         int64
 	Bytes             int64 // input bytes read
 	TotalBytes        int64
-	Files, TotalFiles int // wholly read
+	Files, TotalFiles int // files read to the end, and all input files
 	Segments          int // emitted or skipped; TotalSegments is 0 while it is unknown
 	TotalSegments     int
 }
@@ -82,12 +82,12 @@ type Built struct {
 // Summary is the result of a load.
 type Summary struct {
 	Files        int
-	Rows         int64 // in emitted segments
+	Rows         int64 // rows in emitted segments
 	InputBytes   int64
-	Segments     int // emitted
+	Segments     int // number of segments emitted
 	SegmentBytes int64
 	Skipped      int // segments skipped because of Options.Done
-	// Rejected are the rows that were left out.
+	// Rejected counts the rows that were skipped because they do not match the schema.
 	Rejected Rejected
 	// Names lists all segments of the load in order, including skipped ones. They must be published
 	// together.

@@ -78,7 +78,7 @@ func TestParquetSegmentEqualsBatches(t *testing.T) {
 // counts, and that segments finished by an earlier attempt are skipped.
 func TestBuildIsDeterministic(t *testing.T) {
 	testutil.Slow(t)
-	path := ssbFile(t, 130_000) // two row groups, which are divided
+	path := ssbFile(t, 130_000) // two row groups, which must be split across segments
 	inputs := mustFind(t, path)
 	load := func(workers int, done func(string) bool) (map[string]Built, Summary) {
 		got, emit := collect()

@@ -38,7 +38,7 @@ type loader struct {
 	mu       sync.Mutex
 	progress Progress
 	summary  Summary
-	names    [][]string // segment names of each unit
+	names    [][]string // segment names, indexed by work unit
 	left     []int64    // rows of each Parquet file that are not in a segment yet
 }
 
@@ -95,7 +95,9 @@ func (l *loader) begin() {
 	for _, u := range l.plan.units {
 		p.TotalRows += u.rows
 		if len(u.files) > 0 {
-			p.TotalRows, p.TotalSegments = -1<<62, -1<<30 // one unknown count makes the total unknown
+			// The row count of these files is unknown, so the totals are too. The large negative
+			// values are clamped to 0, meaning unknown, below.
+			p.TotalRows, p.TotalSegments = -1<<62, -1<<30
 		}
 	}
 	p.TotalRows, p.TotalSegments = max(p.TotalRows, 0), max(p.TotalSegments, 0)
@@ -104,7 +106,7 @@ func (l *loader) begin() {
 	l.summary.Files, l.summary.InputBytes = p.TotalFiles, p.TotalBytes
 }
 
-// work runs the units on the workers; the first error stops all.
+// work runs the planned work units in parallel. The first error cancels the rest.
 func (l *loader) work(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -180,7 +182,7 @@ func (l *loader) skip(unit int, name string, rows int64) bool {
 	return done
 }
 
-// unitDone counts the files that u completed.
+// unitDone updates the progress with the Parquet files whose last remaining rows were in u.
 func (l *loader) unitDone(u *unit) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -237,7 +239,7 @@ func (l *loader) advance(rows, bytes int64) {
 	}
 }
 
-// parquetColumns adapts a Parquet unit to build.Columns.
+// parquetColumns implements build.Columns over the Parquet row groups of one work unit.
 type parquetColumns struct {
 	l     *loader
 	u     *unit
@@ -300,8 +302,8 @@ func (p *parquetColumns) reportUpTo(rows, bytes int64) {
 
 func (p *parquetColumns) finish() { p.reportUpTo(p.u.rows, p.u.bytes) }
 
-// loadByRows builds a unit of whole files. It flushes a segment at RowsPerSegment rows or
-// segmentMemory bytes.
+// loadByRows reads a work unit's files row by row and builds segments from them. It flushes a
+// segment at RowsPerSegment rows or segmentMemory bytes.
 func (l *loader) loadByRows(ctx context.Context, i int, u *unit) error {
 	defer l.opt.File.Stores.Prefetch(ctx, u.inputs(l.inputs))()
 	t := l.newRowLoader(i, u)
@@ -337,12 +339,13 @@ type rowLoader struct {
 	errors   []segment.RowError
 }
 
-// partitionWriter builds the successive segments of one partition of a unit.
+// partitionWriter buffers the rows of one table partition within a work unit, and builds a sequence
+// of segments from them.
 type partitionWriter struct {
 	name   string
 	part   int
 	b      *build.Builder
-	picked []uint32 // its rows in the current batch
+	picked []uint32 // indexes of this partition's rows in the current batch
 }
 
 func (l *loader) newRowLoader(i int, u *unit) *rowLoader {
@@ -430,7 +433,8 @@ func (t *rowLoader) name(l *partitionWriter) string {
 	return cmp.Or(t.l.opt.Name, fmt.Sprintf("%s_%d", l.name, l.part))
 }
 
-// full reports whether the writer must be flushed. For a named segment, that is an error.
+// full reports whether the writer has reached its row or memory limit and must be flushed. If
+// Options.Name requires a single segment, reaching a limit is an error.
 func (t *rowLoader) full(l *partitionWriter) (bool, error) {
 	if t.l.opt.Name == "" {
 		return l.b.Rows() >= t.l.opt.RowsPerSegment || l.b.MemoryBytes() >= segmentMemory, nil

@@ -8,17 +8,18 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// maxPartitionWriters limits the open segments of a unit, which share its memory budget. Beyond it,
-// partitions share segments.
+// maxPartitionWriters limits the segments that one work unit builds at a time, because they share
+// the unit's memory budget. If the table has more partitions, several partitions share a segment.
 const maxPartitionWriters = 128
 
 // partitioning assigns rows to partition writers. The zero value uses a single writer.
 type partitioning struct {
 	schema.Partitioning
-	column int // index in the fields
+	column int // index of the partition column in the schema's fields
 }
 
-// partitioning uses the first column in schema order that has more than one partition.
+// partitioning returns how rows are divided among segments. It uses the first column, in schema
+// order, that is configured with more than one partition.
 func (o *Options) partitioning() partitioning {
 	if o.Table.Config == nil || o.Name != "" {
 		return partitioning{}

@@ -33,7 +33,7 @@ type unit struct {
 	bytes  int64 // input size
 }
 
-// unitBytes is the target input size of a unit of whole files.
+// unitBytes is the target input size of a work unit whose files are read row by row.
 const unitBytes = 256 << 20
 
 // RowsPerSegment returns maxNumRecordsPerSegment from the table's task.taskTypeConfigsMap, or 0 if
@@ -177,8 +177,9 @@ func (p *planner) balance(all []rowGroupSlice, total int64) {
 	}
 }
 
-// cut ends unit k at the row group boundary nearest to k/n of the rows. It splits row groups larger
-// than an eighth of a segment.
+// cut divides the row groups into about n work units of equal size. Unit k ends at the row group
+// boundary nearest to k/n of the rows. Row groups larger than an eighth of a segment may be split
+// between units.
 func (p *planner) cut(all []rowGroupSlice, total, n int64) {
 	limit := int64(p.opt.RowsPerSegment)
 	u, done, k := unit{}, int64(0), int64(1)

@@ -38,7 +38,8 @@ type decodedBatch struct {
 // maxBufferedRejections bounds decodedBatch.rejected. One call of Next can reject a whole file.
 const maxBufferedRejections = 1024
 
-// openReadAhead is like transform.OpenFile.
+// openReadAhead opens a file like transform.OpenFile, but decodes it ahead of the caller on another
+// goroutine.
 func openReadAhead(ctx context.Context, in file.Input, t *schema.Table, opt file.Options) (_ file.Reader, err error) {
 	r := &readAhead{
 		rejected: opt.Rejected, current: &decodedBatch{}, filling: &decodedBatch{},
@@ -102,7 +103,8 @@ func (r *readAhead) advance() {
 	r.current = <-r.ready
 }
 
-// Next implements file.Reader. The context of openReadAhead cancels it.
+// Next implements file.Reader. It ignores its context and is canceled by the one that was passed to
+// openReadAhead.
 func (r *readAhead) Next(context.Context) (*column.Batch, error) {
 	for r.current.err == nil {
 		r.advance()

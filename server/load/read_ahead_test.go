@@ -12,7 +12,7 @@ import (
 )
 
 // TestReadAhead checks that segments record the same rejected rows with and without read-ahead, and
-// that errors on either side stop the decoding goroutine.
+// that an error in the decoder or in its caller stops the decoding goroutine.
 func TestReadAhead(t *testing.T) {
 	text, rejected := []byte("a,b\n"), int64(0)
 	for i := range 70_000 {

@@ -53,7 +53,7 @@ func (r *Rejected) Check(taken int64) error {
 // because it builds each column independently.
 func (l *loader) retryByRows(ctx context.Context, i int, u *unit) error {
 	l.mu.Lock()
-	l.names[i] = nil // the row path uses different segment names
+	l.names[i] = nil // loading row by row produces different segment names
 	l.mu.Unlock()
 	t := l.newRowLoader(i, u)
 	for _, c := range u.pieces {

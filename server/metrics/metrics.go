@@ -24,7 +24,8 @@ type Metrics struct {
 	QueryTime                        prometheus.Observer      // the step histogram for queries
 	QueriesOK                        prometheus.Counter       // the query counter for successes
 	Quarantined                      prometheus.Counter
-	// By location of the copy: file or object.
+	// The scrub counters are labeled by the location of the segment copy: local file or deep-store
+	// object.
 	ScrubBytes, ScrubDamaged, ScrubRepaired *prometheus.CounterVec
 	DiskBytes                               prometheus.Gauge
 	PendingUploads                          prometheus.Gauge

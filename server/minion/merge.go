@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"time"
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -12,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
 	"github.com/alluviumdb/alluvium/segment/upsert"
+	"time"
 )
 
 // maxRowErrors limits the rejected-record samples in a merged segment.
@@ -113,8 +113,8 @@ func (w *Work) openMergeInput(ctx context.Context, seg *pb.Segment) (p build.Mer
 	return build.MergeInput{Segment: file, Drop: rows}, nil
 }
 
-// dropReplaced marks the superseded rows of an upsert or dedup table for removal, if all pieces are
-// too old for any snapshot to need them.
+// dropReplaced marks the superseded rows of an upsert or dedup table for removal. It does nothing
+// unless all input segments are too old for any snapshot read to need those rows.
 func (w *Work) dropReplaced(pieces []build.MergeInput) error {
 	def, err := clusterstate.DecodeTable(w.Unit.Table)
 	if err != nil {
@@ -148,7 +148,8 @@ func (w *Work) dropReplaced(pieces []build.MergeInput) error {
 	return nil
 }
 
-// lateRows returns the recorded late rows of each input segment of an upsert or dedup table.
+// lateRows returns, for each input segment of an upsert or dedup table, the rows that were recorded
+// as late: they arrived but did not replace their key's existing row.
 func (w *Work) lateRows() (late []*roaring.Bitmap, err error) {
 	late = make([]*roaring.Bitmap, len(w.Unit.Replaces))
 	for i, seg := range w.Unit.Replaces {
@@ -173,9 +174,10 @@ func release(pieces []build.MergeInput) {
 	}
 }
 
-// extendMaxTime raises seg.MaxTime to that of its inputs, whose times were rounded down. A hybrid
-// table's time boundary derives from MaxTime. With the rounded value, the REALTIME table would
-// return the same rows again.
+// extendMaxTime raises seg.MaxTime to the maximum of the input segments, because a rollup has
+// rounded the row timestamps down. A hybrid table's time boundary derives from MaxTime. With the
+// rounded value, queries would read the rows after the boundary from the REALTIME table as well,
+// and count them twice.
 func extendMaxTime(seg *pb.Segment, of []*pb.Segment) {
 	for _, s := range of {
 		if s.HasTime && (!seg.HasTime || s.MaxTime > seg.MaxTime) {

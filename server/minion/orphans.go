@@ -11,7 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/objstore"
 )
 
-// The number of keys per controller request, and the maximum listed in the result.
+// orphanBatchSize is the number of object keys checked per controller request. maxReportedKeys is
+// the maximum number of keys listed in the task's result.
 const (
 	orphanBatchSize = 500
 	maxReportedKeys = 200

@@ -15,7 +15,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/objstore"
 )
 
-// emptyCluster sends the state of the cluster "own" and then stops the view.
+// emptyCluster is a fake controller that sends one empty snapshot, with cluster ID "own", and then
+// stops the view.
 type emptyCluster struct {
 	api.Controller
 	stop context.CancelFunc

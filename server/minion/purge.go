@@ -83,8 +83,8 @@ func (w *Work) purgeKeys(ctx context.Context, rule upsert.Rule, cond *match.Cond
 	return w.Result(map[string]uint64{"rowsPurged": purged})
 }
 
-// rewriteWithout rewrites each input segment without its documents in gone and its dead rows. It
-// skips segments with nothing to remove.
+// rewriteWithout rewrites each input segment without the documents in gone and without rows that
+// were already marked as deleted. It skips segments with nothing to remove.
 func (w *Work) rewriteWithout(ctx context.Context, pieces []build.MergeInput, gone []*roaring.Bitmap) error {
 	for i, seg := range w.Unit.Replaces {
 		w.Progress(uint64(i), uint64(len(w.Unit.Replaces)), "writing "+seg.Name)

@@ -233,7 +233,7 @@ func (w *Work) Add(ctx context.Context, path string, res build.Result, def *sche
 	}
 	m := res.Metadata
 	newest := m.MaxTime
-	if seg.HasTime { // see extendMaxTime
+	if seg.HasTime { // keep the MaxTime from before timestamps were rounded down; see extendMaxTime
 		newest = max(newest, seg.MaxTime)
 	}
 	seg.Name, seg.Rows, seg.Records, seg.Rejected, seg.SchemaVersion = m.Name, uint64(m.NumDocs), m.Records, m.Rejected, m.SchemaVersion

@@ -21,14 +21,15 @@ import (
 	"github.com/alluviumdb/alluvium/server/segstore"
 )
 
-// Documents can have unbounded keys. These limits apply to the pairs of a path and a type in one
-// column.
+// JSON documents can have any number of distinct keys. These constants limit the (path, type) pairs
+// that are tracked per column.
 const (
 	maxPerSegment = 1000
 	maxPerTable   = 5000
 )
 
-// maxParsedRows is the size of the largest sealed segment whose json columns are parsed.
+// maxParsedRows is the row count of the largest sealed segment whose json columns are parsed to
+// collect paths.
 const maxParsedRows = 4096
 
 // typeNames are the results of jsonb_typeof.
@@ -42,7 +43,7 @@ type typedPath struct{ path, typ string }
 type pathCount struct {
 	typedPath
 	rows      int64
-	firstSeen int64 // µs
+	firstSeen int64 // Unix µs
 }
 
 // pathCounts lists paths in order of their first appearance, so that a limit drops the same ones
@@ -74,11 +75,12 @@ type cacheKey struct {
 	rowSum  uint64
 }
 
-// segmentCounts holds the counts of the first rows of a column.
+// segmentCounts holds the JSON path counts of one column in one segment. rows is the number of rows
+// counted so far.
 type segmentCounts struct {
 	pathCounts
 	rows uint32
-	used bool // by the current call of Rows
+	used bool // accessed by the current call of Rows; unused entries are evicted
 }
 
 // Collector caches the counts of each segment. A call of Rows that times out thus leaves less work
@@ -143,7 +145,7 @@ func (c *Collector) countColumn(ctx context.Context, t *clusterview.Table, id ui
 			all = append(all, p)
 		}
 	}
-	// Frequent paths come first, so that the unbounded keys of old segments cannot crowd them out.
+	// Sort frequent paths first, so that many rare keys in old segments cannot use up the limit.
 	slices.SortStableFunc(all, func(a, b pathCount) int { return cmp.Compare(b.rows, a.rows) })
 	var total pathCounts
 	for _, p := range all {

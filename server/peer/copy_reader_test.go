@@ -56,6 +56,6 @@ func TestRequireRows(t *testing.T) {
 	}
 	f(readerOf(columns, rows), 50, nil)
 	f(readerOf(columns, rows), 51, ErrFewerRows)
-	f(readerOf(columns), 51, nil) // a sealed replica
+	f(readerOf(columns), 51, nil) // a sealed replica sends no row count, and always has enough rows
 	f(readerOf(), 0, io.EOF)
 }

@@ -66,9 +66,10 @@ func (p *Pool) Close() {
 // ErrNoPeer is returned when there is no other server to request a segment from.
 var ErrNoPeer = errors.New("no other server is available to provide the segment")
 
-// Candidates lists the servers that may have a copy of a segment: serving replicas, assigned
-// replicas, and then all others, because a former replica retains the last copy. For a durable
-// segment, other servers are listed only if no replica is.
+// Candidates lists the other servers that may have a copy of a segment: serving replicas first,
+// then assigned replicas, then all remaining servers, because a former replica keeps a segment if
+// it has the last copy. If the segment is in the deep store, the remaining servers are included
+// only when there is no other replica.
 func (p *Pool) Candidates(st *clusterview.State, seg *pb.Segment) (out []*pb.Instance) {
 	add := func(id string) {
 		in := st.Instances[id]

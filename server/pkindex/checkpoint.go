@@ -17,8 +17,9 @@ import (
 // the checkpoint and replays only later rows. A checkpoint is derived state: if it is missing,
 // corrupt or written for other upsert settings, the index is rebuilt from the segments.
 
-// CheckpointRows is the minimum number of rows between checkpoints, which take about a second to
-// replay. The rows must also number at least an eighth of the keys. Tests lower it.
+// CheckpointRows is the minimum number of new rows between two checkpoints. Replaying that many
+// rows takes about a second. A checkpoint also requires the new rows to number at least an eighth
+// of the index's keys. Tests lower it.
 var CheckpointRows uint64 = 1 << 20
 
 const (
@@ -31,12 +32,12 @@ type CheckpointInfo struct {
 	known   bool   // the file has been looked up
 	End     uint64 // the file covers the rows before this one; 0 if there is no file
 	pending bool   // the file has yet to be loaded
-	tried   uint64 // end of the last checkpoint attempt
+	tried   uint64 // the End of the last checkpoint that was attempted
 	Resumed uint64 // end of the checkpoint that was loaded, or 0
 }
 
-// checkpointName returns the file name. It includes the purge index, so a checkpoint from before a
-// purge is never loaded.
+// checkpointName returns the checkpoint's file name. It includes the Raft log index of the last
+// purge, so that a checkpoint that still contains purged rows is never loaded.
 func (k *Partition) checkpointName() string {
 	if purged := k.purged.Load(); purged > 0 {
 		return fmt.Sprintf("%d-%d-%d%s", k.id.table, k.id.partition, purged, checkpointSuffix)
@@ -74,8 +75,8 @@ func (k *Partition) savedAt() uint64 {
 	return end
 }
 
-// canReplay reports whether replay may start. Replay waits while segments that the checkpoint
-// covers are still loading.
+// canReplay reports whether rows may be replayed into the index. It returns false while segments
+// that the checkpoint covers are still loading.
 func (k *Partition) canReplay(st *clusterview.State, span keySpan) bool {
 	file := k.Checkpoint()
 	switch {
@@ -89,7 +90,8 @@ func (k *Partition) canReplay(st *clusterview.State, span keySpan) bool {
 	return false
 }
 
-// loadCheckpoint replaces the index with the checkpoint if that is pending and further ahead.
+// loadCheckpoint replaces the index with the checkpoint, if the checkpoint has not been loaded yet
+// and covers more rows.
 func (k *Partition) loadCheckpoint() {
 	k.work.Lock()
 	defer k.work.Unlock()

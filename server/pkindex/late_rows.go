@@ -17,22 +17,26 @@ import (
 	"github.com/alluviumdb/alluvium/server/segstore"
 )
 
-// When the oldest segments of an upsert or dedup partition are deleted, a primary-key index that is
-// rebuilt from the remaining rows can no longer tell which of them lost to a deleted row. Servers
-// therefore record these late rows as deleted rows in the cluster state. Every later index skips
-// them, on any replica, and merges drop them.
+// A late row is a row of an upsert or dedup table that never became current, because an earlier row
+// with the same key took precedence. If the segment with that earlier row is deleted, an index
+// rebuilt from the remaining rows would make the late row visible. Servers therefore record such
+// late rows as deleted in the cluster state. Every later index skips them, on any replica, and
+// merges drop them.
 //
 // A deleted segment stays readable for the table's snapshot retention, so a server that restarts
 // before it has recorded the rows still finds them.
 
 const (
-	// lateRowsPerCommit bounds the size of one log entry.
+	// lateRowsPerCommit limits the rows that one commit marks as deleted, which bounds the size of
+	// the Raft log entry.
 	lateRowsPerCommit = 1 << 20
-	// lateRowsInterval limits the commit rate while new rows keep losing to a deleted segment.
+	// lateRowsInterval is the minimum time between commits that record late rows. It matters while
+	// incoming rows keep being overridden by rows of a deleted segment.
 	lateRowsInterval = 5 * time.Second
 )
 
-// Apply adds the rows of a segment to x, except recorded late rows.
+// Apply adds the rows of a segment to index x, skipping the rows that the cluster state marks as
+// deleted.
 func (k *Partition) Apply(x *upsert.Index, seg segment.Segment, at time.Time) error {
 	sets := k.env.View.State().Segment(k.id.table, seg.Metadata().Name).GetDead()
 	if len(sets) == 0 {
@@ -45,7 +49,8 @@ func (k *Partition) Apply(x *upsert.Index, seg segment.Segment, at time.Time) er
 	return x.IndexRowsExcept(seg, at, late)
 }
 
-// reconcileLateRows starts recording the rows that lost to a deleted segment, if there are any.
+// reconcileLateRows starts a task that marks rows as deleted if the row that took precedence over
+// them is in a deleted segment. A rebuilt index would otherwise make them visible.
 func (k *Partition) reconcileLateRows(t *clusterview.Table) {
 	first := firstVisibleRow(t, k.id.partition)
 	if first == 0 || time.Now().UnixMicro() < k.lateRowsDue.Load() || len(k.Index().Late(first, 1)) == 0 {
@@ -64,7 +69,8 @@ func (k *Partition) reconcileLateRows(t *clusterview.Table) {
 	})
 }
 
-// firstVisibleRow returns the first row of a partition that has not been deleted with its segment.
+// firstVisibleRow returns the first sequence number of the partition's oldest visible segment, or 0
+// if there is none.
 func firstVisibleRow(t *clusterview.Table, partition uint32) uint64 {
 	for seg := range t.From(partition, 0) {
 		if clusterstate.Visible(seg) {
@@ -74,7 +80,8 @@ func firstVisibleRow(t *clusterview.Table, partition uint32) uint64 {
 	return 0
 }
 
-// recordLateRows commits the ascending rows as deleted, unless another replica has done so.
+// recordLateRows marks rows, given as ascending sequence numbers, as deleted in the cluster state.
+// It skips rows that another replica has already marked.
 func (k *Partition) recordLateRows(ctx context.Context, rows []uint64) error {
 	st := k.env.View.State()
 	t := st.Tables[k.id.table]
@@ -112,8 +119,8 @@ func (k *Partition) recordLateRows(ctx context.Context, rows []uint64) error {
 	return err
 }
 
-// unrecorded returns the rows that a segment still stores and that are not yet recorded as deleted,
-// relative to its first row.
+// unrecorded returns the subset of rows that seg still stores and that the cluster state does not
+// yet mark as deleted. The result holds offsets from the segment's first sequence number.
 func (k *Partition) unrecorded(seg *pb.Segment, rows []uint64) (*roaring.Bitmap, error) {
 	if seg.Purged > 0 {
 		files, _, err := k.owner.segments.Acquire([]string{seg.Name}, nil)

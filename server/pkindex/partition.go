@@ -35,14 +35,15 @@ type Partition struct {
 	def   *schema.Table
 	// purged is the log index of the last purge that the index and its checkpoint reflect.
 	purged atomic.Uint64
-	// lateRowsDue is the earliest time, in µs, at which late rows are recorded again.
+	// lateRowsDue is the earliest time, in Unix µs, at which reconcileLateRows may commit again.
 	lateRowsDue atomic.Int64
 	// pins counts the segments that refer to this index. A segment can outlive its assignment to
 	// this server and then be assigned again, so the index stays open while it is pinned.
 	pins atomic.Int32
 
 	work sync.Mutex // serializes advancing and replacing the index
-	// begin is the first row of the partition, as the state shows it; guarded by work.
+	// begin is the sequence number of the partition's oldest row according to the cluster state. It
+	// is guarded by work.
 	begin  uint64
 	closed bool               // Set.retain has closed the index; guarded by work
 	seen   *clusterview.Table // table state at the last refreshParts; owned by the reconcile loop
@@ -89,7 +90,9 @@ func (k *Partition) reset() {
 	old := k.x
 	k.x, k.file.pending = next, k.file.End > 0
 	k.mu.Unlock()
-	old.Close() // outside mu, because the index calls find under its own lock
+	// Close outside k.mu to avoid a deadlock: the index calls find, which takes k.mu, while it
+	// holds its own lock.
+	old.Close()
 }
 
 // Covers reports whether the index has all rows of an ended segment, or all rows before a consuming
@@ -230,8 +233,9 @@ func (k *Partition) skipGap(row uint64) uint64 {
 	return after
 }
 
-// arrivalTime returns when a segment's rows arrived, or zero if that is before the index's history
-// window. Within the window it also expires older history.
+// arrivalTime returns the time to record for a segment's rows in the index's undo log, or zero if
+// the rows are older than the undo retention. Unless it returns zero, it also trims expired entries
+// from the undo log.
 func (k *Partition) arrivalTime(seg segment.Segment) time.Time {
 	now, keep := time.Now(), upsert.UndoRetention(k.def)
 	at := now
@@ -265,8 +269,8 @@ func (k *Partition) TryAdvance(live *mutable.Segment) {
 	}
 }
 
-// RewindTo resets the index if it is past row, where a consumer is about to append: the reread rows
-// may differ. k may be nil.
+// RewindTo resets the index if it already includes rows at or after row, where a consumer is about
+// to append. The rows that the consumer rereads may differ from the indexed ones. k may be nil.
 func (k *Partition) RewindTo(row uint64) {
 	if k == nil || k.Index().Next() <= row {
 		return

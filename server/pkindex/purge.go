@@ -27,8 +27,9 @@ func purgedIndex(t *clusterview.Table, partition uint32) uint64 {
 	return t.Partitions[partition].GetPurgedIndex()
 }
 
-// purgedEnd returns the end of a purged segment's original row range, or 0 if no rows were purged.
-// The file does not record rows purged from its end.
+// purgedEnd returns the end of a segment's original sequence number range if a purge has removed
+// rows from it, and 0 otherwise. The value comes from the cluster state, because the file does not
+// show that trailing rows were removed.
 func purgedEnd(t *clusterview.Table, m *segment.Metadata) uint64 {
 	if t == nil {
 		return 0
@@ -60,7 +61,7 @@ func ReplacedByPurge(t *clusterview.Table, m *segment.Metadata) bool {
 			return true
 		}
 	}
-	return false // it has expired, or is newer than the state
+	return false // no replacement exists: the segment has expired or is not in the view yet
 }
 
 // rebuildAfterPurge replaces the index with one that lacks the purged rows. Rows before sealed are

@@ -46,7 +46,8 @@ func (s *Set) AccountMemory() {
 
 // Set holds the primary-key indexes of a server. It is safe for concurrent use.
 type Set struct {
-	// MaxIndexLagRows is the most rows that a query indexes itself. Tests lower it before the start.
+	// MaxIndexLagRows is the maximum number of rows that a query indexes inline to catch up a
+	// lagging index. Tests lower it before the server starts.
 	MaxIndexLagRows uint64
 
 	env       *instance.Env
@@ -187,7 +188,7 @@ func (s *Set) spans(t *clusterview.Table) map[uint32]keySpan {
 		if !known {
 			span = keySpan{seg.FirstSeq, seg.FirstSeq, seg.FirstSeq}
 		} else if seg.FirstSeq > span.exist && span.end == span.exist {
-			span.end = seg.FirstSeq // the rows in between were abandoned
+			span.end = seg.FirstSeq // skip the gap left by a lost segment that an operator abandoned
 		}
 		if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
 			span.exist = max(span.exist, seg.FirstSeq+clusterstate.SeqCount(seg))
@@ -237,5 +238,6 @@ func (s *Set) All() (out []*Partition) {
 	return out
 }
 
-// maxIndexLagRows is the default limit on the rows that a query indexes itself.
+// maxIndexLagRows is the default limit on the rows that a query indexes inline to catch up a
+// lagging index.
 const maxIndexLagRows = 1 << 20

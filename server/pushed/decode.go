@@ -162,8 +162,8 @@ func (b *batcher) flush() error {
 	return err
 }
 
-// decodeSlots limits concurrent decoding to the number of CPUs. Decoding a record can take ten times
-// its size in scratch memory, which no account covers.
+// decodeSlots limits concurrent decoding to the number of CPUs. Decoding a record can take ten
+// times its size in scratch memory, which is not charged to any memory budget.
 var decodeSlots = make(chan struct{}, runtime.GOMAXPROCS(0))
 
 func (b *batcher) runDecoder(records []ingest.Record) {

@@ -27,7 +27,7 @@ type decoderSpec struct {
 type rowDecoder struct {
 	ingest.Decoder
 	decoderSpec
-	probes []int // the output column for each of probed, or -1
+	probes []int // for each entry of probed, the index of its probe column, or -1
 }
 
 // maxPooledBody is the largest request whose decoder, with its buffers, is reused.
@@ -92,8 +92,8 @@ func newRowDecoder(spec decoderSpec) (_ *rowDecoder, err error) {
 	return d, err
 }
 
-// addProbe adds a null probe for f to s and returns its index. It returns -1 if f does not read a
-// field of the record.
+// addProbe appends a null probe for f to s: a column that is true where the record has an explicit
+// null for f. It returns the probe's index, or -1 if f does not read a field of the record.
 func addProbe(s *schema.Schema, f *schema.Field) int {
 	keys, _ := decode.OuterKeys(f) // The decoder reports an invalid path.
 	if len(keys) == 0 || schema.IsRecordPart(keys[0]) || f.FromArrival || f.Path == schema.UnknownFieldsPath {

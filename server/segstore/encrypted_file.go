@@ -23,14 +23,15 @@ func (h *Handle) DecryptedSize() (held, total int64, ok bool) {
 
 // EncryptedFile is the state of a segment's encrypted file.
 type EncryptedFile struct {
-	Key  atomic.Pointer[string] // the key that the file was verified to have
+	Key  atomic.Pointer[string] // name of the key that the file is known to be encrypted with
 	Used atomic.Int64           // Unix time of the last query; updated only while memory is tight
-	// Opened is the decrypted size right after the last reopen, which another reopen cannot free.
+	// Opened is the number of decrypted bytes held right after the file was last reopened.
+	// Reopening it again cannot free that memory.
 	Opened atomic.Int64
 
 	mu     sync.Mutex // guards the fields below
 	of     *immutable.Segment
-	cached *immutable.Remote // reads that file through the block cache
+	cached *immutable.Remote // reads the file in the field above through the block cache
 }
 
 // ViaBlockCache returns a reader of file that goes through the block cache, or nil if the file is

@@ -43,15 +43,17 @@ type Handle struct {
 	Cold atomic.Bool
 	// Refilling is true while a new replica of a write partition lacks committed rows.
 	Refilling atomic.Bool
-	// Saved and SaveFailed report the outcome of the latest write of the journal. A new replica
-	// starts with neither.
+	// Saved and SaveFailed report the outcome of the latest journal write. Both are false until a
+	// new replica's first write.
 	Saved, SaveFailed atomic.Bool
-	// HandedOver is true once another server has confirmed its copy of this unassigned segment.
+	// HandedOver applies to a segment that is no longer assigned to this server. It is true once
+	// another server has confirmed that it has a copy.
 	HandedOver atomic.Bool
 	// Keys is the partition's primary-key index, or nil. It is set before the handle is shared.
 	Keys KeyIndex
-	// Superseded counts the rows that Keys hides from queries. supersededCount is the result that it
-	// was taken from; only CountSuperseded uses it.
+	// Superseded is the number of rows that the primary-key index hides from queries.
+	// supersededCount holds the full result of the last count, which CountSuperseded passes to the
+	// next one.
 	Superseded      atomic.Uint64
 	supersededCount upsert.SupersededCount
 	// Journal is set if the segment was consumed or replayed on this server.
@@ -70,15 +72,17 @@ type Handle struct {
 	file    *immutable.Segment
 	remote  *immutable.Remote
 	class   string // known storage class of the object
-	bytes   int64  // charged to memory
+	bytes   int64  // bytes currently charged to the memory budget
 	state   string
 	err     error
 	dropped bool
 	next    string  // name of the successor, or "" if unknown
 	masks   []*mask // cached delete masks
-	// layoutChecked is the definition that the layout was last compared with.
+	// layoutChecked is the table definition against which the segment's encodings and indexes were
+	// last checked.
 	layoutChecked *schema.Table
-	// otherLayout is true if the remote segment's layout differed from that definition.
+	// otherLayout is true if the segment is remote and its encodings or indexes differ from those
+	// in layoutChecked.
 	otherLayout bool
 }
 
@@ -254,8 +258,9 @@ func (h *Handle) IsSealed() bool {
 	return h.file != nil || h.remote != nil || h.view != nil
 }
 
-// ReportedState returns the state of a copy for heartbeats. Controllers and system tables count a
-// CONSUMING or BUILDING copy as a replica, so that copy must have its rows, and have them on disk.
+// ReportedState returns the state to report in heartbeats. Controllers and system tables count a
+// CONSUMING or BUILDING segment as a healthy replica. Such a segment is therefore reported as
+// LOADING while it lacks rows, and as ERROR if its journal cannot be written.
 func (h *Handle) ReportedState(state string) string {
 	switch {
 	case state != StateConsuming && state != StateBuilding:

@@ -27,7 +27,8 @@ func (m *Memory) Budget() int64 { return max(m.Limit.Load()-m.Keys.Load(), m.Lim
 // hardLimit is 25% above the budget, which leaves time to seal before consumers must pause.
 func (m *Memory) hardLimit() int64 { return m.Budget() + m.Budget()/4 }
 
-// ShouldSeal reports whether memory is over budget and pending builds will free at most half of it.
+// ShouldSeal reports whether a consuming segment should be sealed early: memory is over budget, and
+// pending builds will free at most half of the memory in use.
 func (m *Memory) ShouldSeal() bool {
 	held := m.Held.Load()
 	return held > m.Budget() && m.Pending.Load() <= held/2

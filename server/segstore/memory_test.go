@@ -17,12 +17,12 @@ func TestMemoryThresholds(t *testing.T) {
 	f(1001, 0, true, false)
 	f(1250, 0, true, false)
 	f(1251, 0, true, true)
-	f(1251, 800, false, true) // builds are about to free it
+	f(1251, 800, false, true) // no early seal, because pending builds will free most of the memory
 	m.Keys.Store(600)
 	f(400, 0, false, false)
 	f(401, 0, true, false)
 	f(501, 0, true, true)
-	m.Keys.Store(1 << 40) // a quarter stays reserved for segments
+	m.Keys.Store(1 << 40) // a quarter of the limit stays reserved for segments
 	f(250, 0, false, false)
 	f(251, 0, true, false)
 }

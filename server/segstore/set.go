@@ -140,8 +140,9 @@ func (e *MissingError) Error() string {
 	return text
 }
 
-// Acquire retains all named segments, or none and returns a *MissingError. Only the segments in
-// open may still be consuming. The channel is closed at the next change, when a retry may succeed.
+// Acquire pins all named segments. If any is unavailable, it pins none and returns a *MissingError.
+// A segment that is still consuming counts as unavailable unless it is listed in open. The returned
+// channel is closed at the next change, when a retry may succeed.
 func (s *Set) Acquire(names, open []string) (segs []segment.Segment, grown <-chan struct{}, err error) {
 	s.mu.RLock()
 	handles := make([]*Handle, len(names))

@@ -15,11 +15,11 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 )
 
-// Stream is a stream in memory. Offsets are record numbers. It is safe for
-// concurrent use and implements ingest.Source; Close does not end it.
+// Stream is an in-memory ingest.Source whose offsets are record numbers. It is safe for concurrent
+// use and remains usable after Close.
 type Stream struct {
 	mu      sync.Mutex
-	made    int                   // incarnation, part of the stream's identity
+	made    int                   // incremented by Recreate; part of the stream's identity
 	parts   map[uint32]*partition // nil while the stream does not exist
 	err     error                 // injected error
 	ragged  int                   // maximum random batch size; 0 for full batches
@@ -31,7 +31,7 @@ type partition struct {
 	first   int // offset of the oldest record held
 	closed  bool
 	parents []uint32
-	hidden  bool // no longer listed
+	hidden  bool // omitted from Partitions, like an expired shard
 }
 
 // record is a value with its append time in Unix microseconds.
@@ -213,7 +213,7 @@ type reader struct {
 	stream string // identity of the stream that next refers to
 }
 
-// maxBatch keeps batches small, so that thresholds are met closely.
+// maxBatch keeps batches small, so that segments do not overshoot their flush thresholds by much.
 const maxBatch = 50
 
 var errNothing = errors.New("nothing new")

@@ -26,8 +26,9 @@ type FieldUsage struct {
 	unmatched map[string]struct{}
 }
 
-// Observe adds a batch that was decoded with schema s. seen is the result of the previous call for
-// the same decoder, or 0: the number of its unmatched fields that are already recorded.
+// Observe records the field usage of a batch that was decoded with schema s. seen is the number of
+// entries in out.Unmatched that are already recorded. Pass 0 for a new decoder, and afterwards the
+// result of the previous call.
 func (u *FieldUsage) Observe(s *schema.Schema, out *ingest.Decoded, seen int, now time.Time) int {
 	if len(out.Filled) != len(s.Fields) || out.Rows.N == 0 && len(out.Unmatched) == seen {
 		return seen // the rows were written with SQL, or nothing is new

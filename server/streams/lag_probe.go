@@ -23,7 +23,7 @@ type LagProbe struct {
 
 // measuredLag is the distance from a consumer's position to the end of its partition.
 type measuredLag struct {
-	offset, end string    // as the source prints them
+	offset, end string    // consumer position and end offset, as formatted by the source
 	records     int64     // -1 if the source cannot count records
 	oldest      time.Time // timestamp of the first unread record; zero if there is none or it is unknown
 	expires     time.Time

@@ -79,8 +79,8 @@ type SwitchTimer struct {
 	since  time.Time
 }
 
-// Confirm records that the source has reported stream, and reports whether it has done so for at
-// least SwitchDelay.
+// Confirm records that the source has reported the given stream ID. It returns true once the source
+// has kept reporting that ID for SwitchDelay.
 func (t *SwitchTimer) Confirm(stream string) bool {
 	if t.stream != stream || t.since.IsZero() {
 		t.stream, t.since = stream, time.Now()

@@ -1,6 +1,6 @@
-// Package streams holds what packages consume and feed both need to read a table's stream:
-// connecting, the partition reader, start positions, rate limits, lag measurement, and the consumer
-// states that are reported.
+// Package streams provides the stream-reading code that packages consume and feed share:
+// connections, the partition reader, start positions, rate limits, lag measurement, and the
+// reported consumer states.
 package streams
 
 import (
@@ -21,7 +21,8 @@ import (
 type Table struct {
 	// Ctx is canceled when the table is dropped or the server closes.
 	Ctx context.Context
-	// Effort is the CPU time spent on backlogs, by which the scheduler ranks tables.
+	// Effort is the CPU time that the table has spent catching up on its stream. The CPU scheduler
+	// uses it to prioritize work.
 	Effort resource.CPUUsage
 	Fields FieldUsage
 	Lag    LagProbe
@@ -45,7 +46,8 @@ func (t *Table) Def() *schema.Table { return t.definition.Load() }
 // SetDef replaces the definition of the table.
 func (t *Table) SetDef(def *schema.Table) { t.definition.Store(def) }
 
-// WithCPUSlot calls f, which processes a batch of a backlog, with a slot from the CPU scheduler.
+// WithCPUSlot calls f while holding a slot from the CPU scheduler. It is used to process batches
+// while a partition is catching up.
 func (t *Table) WithCPUSlot(f func() error) error {
 	w := resource.Worker{Usage: &t.Effort}
 	w.Begin()
@@ -57,15 +59,16 @@ func (t *Table) WithCPUSlot(f func() error) error {
 // OpenSource opens the stream of a table.
 type OpenSource func(ctx context.Context, cfg *schema.StreamConfig, ev ingest.Events) (ingest.Source, []string, error)
 
-// SwitchDelay is how long a source must keep reporting a suspect stream identity before ingestion
+// SwitchDelay is how long a source must keep reporting a different stream ID before ingestion
 // switches to it. Stale Kafka brokers can report a deleted topic for a while.
 const SwitchDelay = 30 * time.Second
 
 // GapRecheck is how often a partition that stopped at a gap retries.
 const GapRecheck = 10 * time.Second
 
-// OpenStream opens a new connection to the external stream in def. For an S3 source, a table shares
-// its file ledger with its branches, because they start at its offsets.
+// OpenStream opens a new connection to the external stream in def. An S3 source records the files
+// that it has listed in a ledger, which its offsets refer to. A table's branches share that ledger,
+// because they start from the table's offsets.
 func (t *Table) OpenStream(ctx context.Context, def *schema.Table, ev ingest.Events) (ingest.Source, []string, error) {
 	if def.Config.Stream.Kind == "s3" {
 		table := t.env.View.State().Tables[def.ID]

@@ -9,16 +9,17 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// changeRules adapts a pipeline to change events, which are not always complete rows.
+// changeRules adapts a pipeline to change data capture events, which are not always complete rows.
 //
-// In an upsert table with a delete column, a delete or TRUNCATE event becomes a marker: a row that
-// no query sees. A marker needs only its key, so constraints, expression errors and filters on its
-// other values must not get it dropped, or the deleted row would stay.
+// In an upsert table with a delete column, a delete or TRUNCATE event becomes a marker: a tombstone
+// row that no query sees. A marker needs only its key. Constraints, expression errors and filters
+// on its other values must not drop it, or the deleted row would stay visible.
 //
-// An event can also omit unchanged values. The pipeline maps them to the table's columns and leaves
-// it to the upsert merger to restore them.
+// An event can also omit unchanged values. The pipeline determines which table columns are
+// affected, and the upsert merger later restores their values.
 //
-// The same holds for a temporal table, whose feeder applies the markers and restores the values.
+// Temporal tables work the same way, except that package feed applies the markers and restores the
+// values.
 type changeRules struct {
 	key     []int // columns of the primary key, or of the key and the valid-time start
 	deleted int   // the delete column, or -1
@@ -31,9 +32,11 @@ type changeRules struct {
 	upsert, partial bool
 	merges          bool // omitted values are restored
 	truncates       bool // TRUNCATE empties the table
-	// ignoresDeletes is true if an upsert table has no column that could show a delete.
+	// ignoresDeletes is true if an upsert table has no column in which to record that a row was
+	// deleted.
 	ignoresDeletes bool
-	// filtersMarkers is true if the filter uses event metadata, as in __op = 'd'.
+	// filtersMarkers is true if the table's filter also applies to delete and TRUNCATE events. That
+	// is the case if it uses event metadata, as in __op = 'd'.
 	filtersMarkers bool
 
 	batch []ingest.Change // the change event of each record in the current batch
@@ -122,8 +125,8 @@ func (r *changeRules) mayLack(record uint32, col int) bool {
 	return r.merges && slices.Contains(r.batch[record].Unchanged, col)
 }
 
-// begin rejects the events that the table cannot apply, and rewrites the Unchanged list of the others
-// to name columns of the table instead of values of the record.
+// begin prepares a batch of change events and rejects the events that the table cannot apply. For
+// the remaining events, it translates the Unchanged list from record fields to table columns.
 func (r *changeRules) begin(p *pipeline, changes []ingest.Change) {
 	r.batch = changes
 	for _, record := range p.origin {
@@ -139,7 +142,8 @@ func (r *changeRules) begin(p *pipeline, changes []ingest.Change) {
 		switch {
 		case i > 0 && p.origin[i-1] == record:
 		case r.isMarker(record):
-			// A delete does not contain the comparison value, so it takes that of the deleted row.
+			// A delete event lacks the upsert comparison column. Mark the column as unchanged, so
+			// that it is copied from the row being deleted.
 			if c.Unchanged = nil; c.Op == ingest.ChangeDelete && r.compare >= 0 {
 				c.Unchanged = []int{r.compare}
 			}
@@ -204,7 +208,8 @@ func (r *changeRules) setCommitTimes(p *pipeline) {
 	})
 }
 
-// finishMarkers sets the delete column of markers, and the NULL key that identifies a TRUNCATE.
+// finishMarkers sets the delete column to true in rows that represent delete or TRUNCATE events.
+// For a TRUNCATE it also sets the key to NULL, which distinguishes it from a delete.
 func (r *changeRules) finishMarkers(p *pipeline) {
 	if r.deleted < 0 {
 		return
@@ -221,7 +226,8 @@ func (r *changeRules) finishMarkers(p *pipeline) {
 	}
 }
 
-// override replaces the value of each row for which f returns true. It copies v only if there is one.
+// override replaces the value of each row for which f returns true. It copies v's vector only if at
+// least one row changes.
 func override(v *value, f func(row int) (column.Value, bool)) {
 	var to *column.Vector
 	for row := range v.vec.N {

@@ -19,7 +19,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 )
 
-// rule is an expression of the config.
+// rule is one ingestion expression of a table: a transform, an aggregation, a generated column or
+// the filter.
 type rule struct {
 	where   string // config path, for error messages
 	name    string // output name; "" for the filter
@@ -58,8 +59,9 @@ func compile(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options, stre
 	c := &compiler{cfg: cfg, schema: s, streamed: streamed, opt: opt, p: &pipeline{read: &schema.Schema{Name: s.Name}},
 		byName: map[string]*rule{}, sources: map[string]schema.Field{}, values: map[string]*value{}}
 	c.opt.TimeColumn, c.opt.FillDefault, c.opt.Runs = "", nil, false
-	// Only jsonb columns are checked. Expressions must give the same rows as on a replica of an older
-	// release, which has no such columns in stream tables but can have intermediate jsonb values.
+	// Validate jsonb only in table columns, not in intermediate values. All replicas must produce
+	// the same rows, and older releases do not validate intermediate jsonb values. They have no
+	// jsonb columns in stream tables, so validating columns is safe.
 	c.opt.UncheckedJSONB = func(f *schema.Field) bool { return s.Index(f.Name) < 0 }
 	if opt.VerbatimJSON != nil {
 		c.opt.VerbatimJSON = c.keepsWhitespace
@@ -174,7 +176,8 @@ func (c *compiler) field(name string) *schema.Field {
 	return nil
 }
 
-// typeRule binds an expression after its dependencies.
+// typeRule infers the input types of a rule and binds its expression, after doing the same for the
+// rules that it depends on.
 func (c *compiler) typeRule(r *rule) {
 	if r.typing {
 		c.fail(r.describe(), errors.New("the expression has a circular dependency on itself"))
@@ -338,7 +341,8 @@ func (c *compiler) raw(name string) *value {
 	return v
 }
 
-// emit compiles a rule. Non-NULL values of own take precedence over the rule's result.
+// emit compiles a rule into a pipeline step. own, if not nil, is the record's value for the output
+// column, and takes precedence over the rule's result unless it is NULL.
 func (c *compiler) emit(r *rule, to schema.Field, own *value) *value {
 	if r.emitted {
 		c.fail(r.describe(), errors.New("the expression has a circular dependency through an unnested array"))

@@ -120,7 +120,8 @@ func (r *fileReader) reportRejected(n int) error {
 	return nil
 }
 
-// count advances the file row number by n decoded rows, skipping gaps.
+// count advances the file row number by n decoded rows, skipping the rows that the file reader
+// rejected.
 func (r *fileReader) count(n int) {
 	for r.row += int64(n); len(r.gaps) > 0 && r.gaps[0] <= r.row; r.gaps = r.gaps[1:] {
 		r.row++

@@ -31,7 +31,7 @@ type pipeline struct {
 	ineffective []error
 
 	// Per-batch state.
-	origin, spare []uint32 // the record of each row
+	origin, spare []uint32 // origin maps each row to its record; spare is its scratch buffer
 	rowErrors     []rowError
 	reasons       map[uint32]string // rejection reason by record
 	times         []uint32
@@ -152,7 +152,8 @@ func (v *value) next() *column.Vector {
 	return to
 }
 
-// take makes vec current. Segments require its null bitmap to be either empty or full-length.
+// take makes vec the value's current vector. It normalizes the null bitmap, which segments require
+// to be either empty or full-length.
 func (v *value) take(vec *column.Vector) {
 	for part := vec; part != nil && part.Kind() != schema.KindInvalid; part = part.Elems {
 		if !part.HasNulls() {
@@ -193,7 +194,8 @@ func (p *pipeline) reject(record uint32, reason string) {
 	}
 }
 
-// rejectFailedRows rejects the records of failed rows that the optional filter does not drop.
+// rejectFailedRows rejects each record that has a row with an error, unless the filter drops that
+// row anyway. filter may be nil.
 func (p *pipeline) rejectFailedRows(filter *column.Vector) {
 	for _, f := range p.rowErrors {
 		if !isTrue(filter, f.row) {

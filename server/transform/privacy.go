@@ -26,8 +26,9 @@ func compileToRun(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options,
 	return p, err
 }
 
-// protect applies privacy treatments after all expressions have been evaluated. It returns the mask
-// of filtered rows and rows of erased data subjects, or nil.
+// protect applies the table's privacy treatments, such as pseudonymization, after all expressions
+// have been evaluated. It returns a mask of the rows to drop, because they match the filter or
+// belong to an erased data subject. The mask may be nil.
 func (p *pipeline) protect() (unwanted *column.Vector) {
 	if p.filter != nil {
 		unwanted = p.filter.vec

@@ -24,7 +24,8 @@ type step struct {
 	inputs []*value
 	// program is nil if the step passes through its single input.
 	program *eval.Program
-	// own, if set, overrides the result wherever it is not NULL.
+	// own, if set, is the record's value for the output column. It overrides the expression's
+	// result wherever it is not NULL.
 	own     *value
 	lenient bool
 	// anyText is true for a text column without a length limit.
@@ -138,7 +139,8 @@ func (s *step) rows(p *pipeline, from, to int, own, v *column.Vector, err error)
 	}
 }
 
-// put appends row i of a result.
+// put appends row i of an expression's result to the output column. It returns a rejection reason,
+// or "".
 func (s *step) put(v *column.Vector, i int) string {
 	if v.Const {
 		i = 0

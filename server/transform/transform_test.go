@@ -185,7 +185,8 @@ func TestNotNullFieldsGetPinotDefaults(t *testing.T) {
 	tab.Config.Upsert = &schema.UpsertConfig{Compare: "l"}
 	expect(t, tab, `{}`, "refused: l: missing value")
 	tab.Config.Upsert = nil
-	tab.Schema.ColumnNulls = true // as for NOT NULL in SQL
+	// With SQL NOT NULL semantics, a missing value is an error and gets no default.
+	tab.Schema.ColumnNulls = true
 	expect(t, tab, `{}`, "refused: i: missing value")
 }
 
@@ -217,7 +218,8 @@ func TestFilterOfUnnestedRows(t *testing.T) {
 		`{"l":[4]}`, "NULL|4")
 }
 
-// TestAvroTimes uses an Avro timestamp field that is not a table column.
+// TestAvroTimes checks that expressions can read an Avro timestamp field that is not a table
+// column.
 func TestAvroTimes(t *testing.T) {
 	for expression, want := range map[string]string{"ts / 1000": "172800", "toEpochDays(ts)": "2", "CASE WHEN ts > 5 THEN 1 END": "1"} {
 		tab := table(t, "x:LONG", transforms("x", expression))
@@ -257,7 +259,8 @@ func TestComplexTypes(t *testing.T) {
 	}
 }
 
-// TestWideBatches uses records that are within the size limit individually but not together.
+// TestWideBatches checks that a batch is reported as too large if its unnested records exceed the
+// size limit together, although each fits on its own.
 func TestWideBatches(t *testing.T) {
 	wide := `{"s":"` + strings.Repeat("x", 100<<10) + `","l":[` + strings.Repeat("1,", 99) + `1]}`
 	records := slices.Repeat([]ingest.Record{{Value: []byte(wide)}}, 8)

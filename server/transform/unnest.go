@@ -12,10 +12,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// level holds the values available after unnesting one array. Level 0 holds the input rows.
-//
-// The array is read as JSON and decoded again, so it can come from any format or from an
-// expression. Sibling arrays produce their cross product, as in Pinot.
+// level is a stage of the pipeline that holds the values available after unnesting one array. Level
+// 0 holds the input rows. The array is first read as JSON text and then decoded into elements, so
+// it can come from any record format or from an expression. Sibling arrays produce their cross
+// product, as in Pinot.
 type level struct {
 	// fields are the record fields to decode, and read holds their values. steps compute the
 	// remaining values.
@@ -48,8 +48,9 @@ func (c *compiler) unnests(name string) bool {
 	return x != nil && slices.Contains(x.Unnest, name)
 }
 
-// takesElements reports whether the name of an unnested array refers to its elements. It refers to
-// the whole array if other names access fields of the elements.
+// takesElements reports whether the name of an unnested array stands for a single element. If any
+// column or expression reads a field of the elements, as in "items.price", the plain name "items"
+// stands for the whole array instead.
 func (c *compiler) takesElements(name string) bool {
 	if !c.unnests(name) {
 		return false
@@ -81,7 +82,8 @@ func (c *compiler) locate(f schema.Field, name string) *value {
 	return v
 }
 
-// arrayField prefixes an array's name in errors when the plain name refers to its elements.
+// arrayField is the prefix that names a whole unnested array in error messages, when the array's
+// plain name stands for a single element.
 const arrayField = "the array "
 
 // withKeys returns f with a JSON path made of path and keys.

@@ -8,7 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 )
 
-// commitsPerLookup is about how many commits can be listed in the time of one lookup in the state.
+// commitsPerLookup is the approximate cost of looking up one commit in the cluster state, relative
+// to the cost of adding one commit to a commitList.
 const commitsPerLookup = 16
 
 // commitTimes maps rows to their commits and commit times. The goroutines of one leaf share it.
@@ -27,7 +28,7 @@ type commitTimes struct {
 
 // commitList holds the commits that wrote rows, in ascending order.
 type commitList struct {
-	ends    []uint64 // exclusive end row
+	ends    []uint64 // for each commit, the sequence number after its last row
 	commits []uint64
 	micros  []int64
 }

@@ -30,8 +30,9 @@ func (s *deletedFilter) Apply(_ context.Context, in Scan) (_ Scan, err error) {
 	return in, err
 }
 
-// maskDeleted hides the rows that were deleted as of the fragment's planning state or by its own
-// transaction. A query therefore sees an UPDATE in all segments or in none.
+// maskDeleted hides the rows that were deleted as of the Raft log index at which the fragment was
+// planned, and the rows that the fragment's own transaction has deleted. A query therefore sees an
+// UPDATE in all segments or in none.
 func (s *deletedFilter) maskDeleted(f *plan.Fragment, segs []segment.Segment) ([]segment.Segment, error) {
 	if f.Fence.Dead == 0 && len(f.Dead) == 0 {
 		return segs, nil
@@ -78,13 +79,14 @@ func deleteSetsAt(seg *pb.Segment, index uint64) ([]*pb.DeadSet, error) {
 	return sets, nil
 }
 
-// crossesBoundary reports whether seg has rows that the cluster state does not assign to it.
-// recorded is the segment in that state, or nil.
+// crossesBoundary reports whether seg has rows that the cluster state assigns to a different
+// segment. recorded is seg's entry in the cluster state, or nil.
 //
-// A segment can end before the last row that its consumer has appended. The state then moves the
-// deletes past the end to the next segment, and the consumer moves the rows themselves. Either can
-// happen first: the state may have ended a segment that still holds the rows, or the next segment
-// may hold them before the state has arrived.
+// A segment's agreed end can precede the last row that its consumer has appended. The cluster state
+// then reassigns the deletes of the surplus rows to the next segment, and the consumer moves the
+// rows themselves. Either can happen first: the state may show a segment as ended while it still
+// holds the surplus rows, or the next segment may hold them before it appears in this server's
+// view.
 func crossesBoundary(seg segment.Segment, recorded *pb.Segment) bool {
 	if recorded == nil {
 		return !isUncommitted(seg)
@@ -93,9 +95,10 @@ func crossesBoundary(seg segment.Segment, recorded *pb.Segment) bool {
 		uint64(seg.NumDocs()) > clusterstate.SeqCount(recorded)
 }
 
-// deletedInNeighbors returns the deleted rows of seg that the state records with other segments,
-// encoded like plan.DeadRows. It returns a *segstore.MissingError unless the state accounts for
-// every row of seg.
+// deletedInNeighbors returns the deleted rows of seg, taken from the delete bitmaps of whichever
+// segments the cluster state assigns those rows to (see crossesBoundary). The result is encoded
+// like plan.DeadRows. It returns a *segstore.MissingError unless the state accounts for every row
+// of seg.
 func deletedInNeighbors(t *clusterview.Table, seg segment.Segment, index uint64) ([]byte, error) {
 	m, dead := seg.Metadata(), roaring.New()
 	missing := &segstore.MissingError{Segments: []string{m.Name}}
@@ -129,7 +132,8 @@ func deletedInNeighbors(t *clusterview.Table, seg segment.Segment, index uint64)
 	return dead.ToBytes()
 }
 
-// maskUncached hides the rows in sets and in own, such as one transaction's uncommitted deletes.
+// maskUncached hides the deleted rows in sets and in own. own holds deletes that apply only to this
+// query, such as its transaction's uncommitted deletes, so the mask is not cached.
 func maskUncached(seg segment.Segment, sets []*pb.DeadSet, own []plan.DeadRows) (segment.Segment, error) {
 	dead, err := clusterstate.UnionDeleteBitmaps(sets)
 	if err != nil {

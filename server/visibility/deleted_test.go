@@ -18,8 +18,8 @@ import (
 	"github.com/alluviumdb/alluvium/server/segstore"
 )
 
-// The first segment ends after three of five rows, and rows 1 and 3 are dead. The server's state and
-// its consumer learn of the end at different times.
+// The first segment ends after three of five rows, and rows 1 and 3 are deleted. Both must stay
+// hidden, whether the server's cluster view or its consumer learns of the segment's end first.
 func TestDeadRowsAcrossSegmentEnd(t *testing.T) {
 	def := &schema.Table{ID: 1, Name: "t", Config: &schema.TableConfig{}, Schema: &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "n", Type: schema.Int64}}}}
 	consuming := func(name string, first uint64, rows int) segment.Segment {

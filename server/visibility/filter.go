@@ -23,9 +23,11 @@ type Scan struct {
 	// Leaf is the fragment's leaf with this server's table definition.
 	Leaf     *plan.Leaf
 	Segments []segment.Segment
-	// Eval evaluates expressions and accounts for memory. Only late filters use it.
+	// Eval evaluates expressions and accounts for memory. It is set only for the filters that run
+	// after the join hash tables are built (see Filters.For).
 	Eval *fn.Context
-	// RunTasks is exec.Engine.RunTasks. Only late filters use it.
+	// RunTasks runs tasks in parallel; see exec.Engine.RunTasks. It is set only for the filters
+	// that run after the join hash tables are built.
 	RunTasks func(ctx *fn.Context, n int, work time.Duration, task func(i int) error) error
 }
 
@@ -49,7 +51,8 @@ func NewFilters(env *instance.Env, set *segstore.Set, keys *pkindex.Set, tempora
 	deleted := &deletedFilter{env, set}
 	return &Filters{
 		rows: chain{deleted, snapshotFilter{}},
-		// The only deleted rows of an upsert table are late rows, which the primary-key index hides.
+		// Upsert tables need no delete filter. Their delete bitmaps list only rows that never
+		// became current, which the primary-key index already hides.
 		upserts: chain{&supersededFilter{env, keys}, snapshotFilter{}},
 		// Temporal queries select rows by commit, so they need no snapshot filter.
 		events:   deleted,
@@ -58,9 +61,9 @@ func NewFilters(env *instance.Env, set *segstore.Set, keys *pkindex.Set, tempora
 	}
 }
 
-// For returns the filters of a leaf, which must have this server's table definition. Apply early
-// before the fragment exchanges any rows, and late once the leaf's joins have their hash tables,
-// which an as-of join needs to resolve versions.
+// For returns the two filters for a leaf, which must have this server's table definition. Apply the
+// early filter before the fragment exchanges any rows. Apply the late filter once the leaf's join
+// hash tables are built, because an as-of join needs them to resolve row versions.
 func (f *Filters) For(leaf *plan.Leaf) (early, late Filter) {
 	switch {
 	// leaf.Temporal is nil if the leaf reads the raw events of a temporal table, which is the next

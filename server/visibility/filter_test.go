@@ -34,7 +34,8 @@ func TestUpsertRowsAtSnapshot(t *testing.T) {
 	}
 	keys.MaxIndexLagRows = 4
 	visible := map[uint64][]uint32{2: {0, 1}, 3: {1, 2}, 4: {2, 3}}
-	for _, seq := range []uint64{2, 3, 4, 3, 2} { // older snapshots both before and after newer ones
+	// Read the older snapshots both before and after a newer one has advanced the index.
+	for _, seq := range []uint64{2, 3, 4, 3, 2} {
 		want := visible[seq]
 		scan, err := scanAt(seq)
 		if err != nil {

@@ -11,9 +11,10 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// sequencePruner drops the segments that a predicate on _seq excludes, so that a search of a
-// temporal table's latest events does not scan its whole history. The executor knows only the first
-// sequence number of a segment, because it also runs on views.
+// sequencePruner drops the segments that a predicate on _seq excludes, so that a query for a
+// temporal table's latest events does not scan its whole history. The executor cannot prune them
+// itself: it also runs on views of segments, so it relies only on a segment's first sequence
+// number.
 type sequencePruner struct{}
 
 func (sequencePruner) Apply(_ context.Context, in Scan) (Scan, error) {

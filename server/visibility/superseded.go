@@ -95,7 +95,9 @@ func readPoints(t *clusterview.Table, f *plan.Fragment, segs []segment.Segment) 
 		}
 	}
 	marks := f.Snapshot
-	if len(marks) == 0 { // later SQL writes are hidden, so they must not supersede rows
+	// SQL writes committed after the query was planned are hidden, so they must not supersede the
+	// rows that it sees.
+	if len(marks) == 0 {
 		marks = slices.DeleteFunc(slices.Clone(f.Seen), func(m plan.SnapshotMark) bool { return !schema.IsWritePartition(m.Partition) })
 	}
 	for _, mark := range marks {
@@ -108,7 +110,7 @@ func readPoints(t *clusterview.Table, f *plan.Fragment, segs []segment.Segment) 
 	return ends, nil
 }
 
-// lastRow returns the number after the last row of a partition's ended segments.
+// lastRow returns the sequence number after the last row of a partition's sealed segments.
 func lastRow(t *clusterview.Table, partition uint32) (end uint64) {
 	for seg := range t.From(partition, 0) {
 		if clusterstate.Visible(seg) && seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {

@@ -22,8 +22,8 @@ import (
 	"github.com/alluviumdb/alluvium/server/instance"
 )
 
-// temporalFilter resolves the events of temporal tables. It caches a key index per bucket, which may
-// be evicted at any time and is then rebuilt.
+// temporalFilter computes the visible row versions of a temporal table from its stored events. It
+// caches a key index per bucket, which may be evicted at any time and is then rebuilt.
 type temporalFilter struct {
 	env   *instance.Env
 	cache *TemporalCache
@@ -137,7 +137,8 @@ func anyRetiredBy(t *clusterview.Table, segs []segment.Segment, micros int64) bo
 	})
 }
 
-// temporalRead is the state of resolveTimes for one leaf.
+// temporalRead holds the state for computing the row versions that one scan of a temporal table
+// sees.
 type temporalRead struct {
 	Scan
 	st      *clusterview.State

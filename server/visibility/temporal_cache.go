@@ -18,11 +18,13 @@ import (
 )
 
 // TemporalCache owns the key indexes of a server's temporal tables, which share one memory budget.
-// Large arrays use up to three quarters of the budget and then spill to files. Heap memory gets the
-// rest, in an LRU cache. Eviction drops an index that is entirely on the heap, but only the cached
-// results and small segments of a larger one. It is safe for concurrent use.
+// Large arrays are allocated off-heap, up to three quarters of the budget, and then spill to files.
+// Heap memory gets the rest of the budget and is managed as an LRU cache. Evicting an index that is
+// entirely on the heap drops it. Evicting a larger index frees only its cached results and its data
+// for small segments.
 //
-// Lock order: temporalFilter.mu, then mu. Eviction callbacks run without either.
+// TemporalCache is safe for concurrent use. Lock order: temporalFilter.mu, then mu. Eviction
+// callbacks run without either.
 type TemporalCache struct {
 	log    *slog.Logger
 	limit  int64
@@ -133,8 +135,8 @@ func (c *TemporalCache) dropIf(match func(*temporalIndex) bool) {
 // temporalIdleTime is how long an unused index is kept. It outlasts the gap between daily jobs.
 const temporalIdleTime = 36 * time.Hour
 
-// Sweep drops idle indexes, those of dropped tables, those of buckets without a segment in local,
-// and those that may contain keys that ERASE has removed.
+// Sweep drops an index if it is idle, its table was dropped, its bucket has no segment in local, or
+// it may contain keys that ERASE has removed.
 func (c *TemporalCache) Sweep(st *clusterview.State, local []*segstore.Handle) {
 	held := map[bucketKey]bool{}
 	for _, h := range local {

@@ -45,7 +45,8 @@ func (r *temporalRead) restrictToProbes() error {
 	return nil
 }
 
-// splitProbeBytes is the memory for the hash, the bucket and the index of a probe.
+// splitProbeBytes is the extra memory per probe row when probes are divided among buckets: the key
+// hash, the bucket number and the row index.
 const splitProbeBytes = 8 + 4 + 4
 
 // probeBuckets divides n probe rows, with the given keys and valid times, among the buckets and
@@ -72,7 +73,8 @@ func (r *temporalRead) probeBuckets(n int, keys []*column.Vector, at *column.Vec
 	})
 }
 
-// fewProbesRatio is the minimum number of table rows per probe row for restrictToProbes.
+// fewProbesRatio is the minimum ratio of table rows to as-of join probe rows at which the scan is
+// restricted to the probed keys.
 const fewProbesRatio = 8
 
 // joinKey returns the build-side columns that are joined to the table's key, or nil unless they
@@ -229,7 +231,8 @@ func (r *temporalRead) resolveAsOfJoin() (*plan.Leaf, error) {
 	return nil, nil
 }
 
-// errNoLookup stops lookUp when one bucket cannot use it, because all buckets must run the same leaf.
+// errNoLookup aborts the as-of join fast path (lookUp) if any bucket cannot use it, because all
+// buckets must run the same leaf plan.
 var errNoLookup = errors.New("cannot use key lookups for this as-of join")
 
 // lookUp tries to resolve join i as an as-of join. See resolveAsOfJoin.
@@ -316,7 +319,7 @@ func visibleAtTimes(st *clusterview.State, bucket clusterview.Bucket, when *colu
 	}
 	most := countAtMost(commits, last)
 	when = when.Flatten()
-	seen, of = append(seen, nil), make([]uint32, n) // entry 0 sees nothing
+	seen, of = append(seen, nil), make([]uint32, n) // seen[0] means that no rows are visible
 	known := make([]uint32, most+1)
 	for i := range of {
 		if when.IsNull(i) {

@@ -15,8 +15,8 @@ const (
 	// maxEvaluatedKeys is the largest cardinality of a key column for which a predicate is evaluated
 	// on all its values.
 	maxEvaluatedKeys = 100_000
-	// fewKeys limits pushdown to selective predicates: at most this many keys, or one key in this
-	// many.
+	// fewKeys restricts pushdown to selective predicates. A predicate may match at most fewKeys
+	// keys or 1/fewKeys of all keys, whichever is more.
 	fewKeys = 64
 )
 
@@ -77,8 +77,8 @@ func onlyColumn(e plan.Expr) int {
 	return at
 }
 
-// matchingCodes returns the sorted codes of a key column that satisfy cond, or nil if it does
-// not evaluate cond.
+// matchingCodes returns the sorted dictionary codes of the key column's values that satisfy cond.
+// It returns nil if cond cannot be pushed down.
 func matchingCodes(ctx *fn.Context, leaf *plan.Leaf, cond plan.Expr, at int, t *temporalTable, key int) ([]uint32, error) {
 	keys, typ := t.Keys(), leaf.Cols[at].Type
 	if values := equalTo(cond, typ); values != nil {
@@ -112,8 +112,8 @@ func matchingCodes(ctx *fn.Context, leaf *plan.Leaf, cond plan.Expr, at int, t *
 	return set.Positions(0, []uint32{}), nil
 }
 
-// equalTo returns the constants of "column = constant" or "column IN (constants)", if equal values
-// of type t share one code. Otherwise it returns nil.
+// equalTo returns the constants of "column = constant" or "column IN (constants)", provided that
+// equal values of type t have the same dictionary code. Otherwise it returns nil.
 func equalTo(cond plan.Expr, t schema.Type) (values []column.Value) {
 	var arg plan.Expr
 	switch c := cond.(type) {

@@ -46,7 +46,7 @@ func NewUncommitted(env *instance.Env, writes *writelog.Store) *Uncommitted {
 type uncommittedRows struct {
 	mu   sync.Mutex // guards the fields below
 	ids  []string
-	ends []uint32 // rows up to the end of each block
+	ends []uint32 // cumulative row count at the end of each block
 	live *mutable.Segment
 	// fields are the columns of live.
 	fields []schema.Field
@@ -102,8 +102,8 @@ func (s *Uncommitted) Segments(ctx context.Context, f *plan.Fragment) (out []seg
 	return out, nil
 }
 
-// blocksByBucket divides a fragment's blocks by bucket. Only temporal rows are resolved together with
-// their bucket, so the blocks of other tables all count as bucket 0.
+// blocksByBucket groups the uncommitted blocks of a fragment's transaction by bucket. Only temporal
+// tables are processed bucket by bucket, so the blocks of other tables all count as bucket 0.
 func (s *Uncommitted) blocksByBucket(f *plan.Fragment) [][]plan.PrivateBlock {
 	t := s.env.View.State().Tables[f.Leaf.Table.ID]
 	if t == nil || t.Def.Model() != schema.ModelTemporal {
@@ -176,7 +176,8 @@ func uncommittedTable(t *clusterview.Table, b *plan.PrivateBlock) (*schema.Table
 	return schema.NewTable(t.Def.ID, t.Def.Version, t.Def.Name, t.Def.Type, own, &cfg), nil
 }
 
-// withoutDeleted returns the rows that the transaction has not deleted again.
+// withoutDeleted returns the transaction's uncommitted rows, excluding any that the same
+// transaction has since deleted.
 func (r *uncommittedRows) withoutDeleted(dead []plan.DeadRows) (segment.Segment, error) {
 	all := roaring.New()
 	for _, d := range dead {

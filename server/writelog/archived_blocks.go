@@ -26,15 +26,16 @@ func predecessors(st *clusterview.State) []string {
 	return clusterstate.Predecessors(st.Settings[clusterstate.SettingRestoredFrom])
 }
 
-// archiveReader reads the archived blocks of a table for one writeReader.
-//
-// A consumer interrupts Fetch about once a second, which can be too short to download a pack. A
-// lookup therefore runs in the background, and the next call for the same block picks it up.
+// archiveReader reads a table's blocks from the deep store for one writeReader. Blocks are archived
+// in packs, which are objects that hold many blocks. A consumer interrupts Fetch about once a
+// second, which can be too short to download a pack. A lookup therefore runs in the background, and
+// the next call for the same block collects its result.
 type archiveReader struct {
-	packs   *blockarchive.Reader // nil before the first listing, and while pending owns it
+	packs   *blockarchive.Reader // nil before the first lookup and while a pending lookup is using it
 	pending *archiveLookup
-	// preferred is true if the previous block came from the deep store. The next one is then likely to
-	// be in the cached pack, and the servers are unlikely to have it.
+	// preferred is true if the previous block came from the deep store, which is then tried first.
+	// The next block is likely to be in the archive object that is already cached, and the servers
+	// are unlikely to have it.
 	preferred bool
 }
 
@@ -105,7 +106,8 @@ func (a *archiveReader) read(ctx context.Context, s *Store, b *pb.WriteBlock) ([
 	return l.data, l.err
 }
 
-// run reads block b. It tries the cached listing of the packs first, and lists them again on a miss.
+// run reads block b from the deep store. It tries the cached listing of archive objects first, and
+// refreshes the listing on a miss.
 func (l *archiveLookup) run(ctx context.Context, s *Store, b *pb.WriteBlock) (err error) {
 	if l.packs != nil {
 		if l.data, err = l.packs.Read(ctx, b); !errors.Is(err, blockarchive.ErrNotArchived) {

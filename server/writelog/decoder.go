@@ -12,12 +12,13 @@ import (
 	"github.com/alluviumdb/alluvium/segment/mutable"
 )
 
-// Decoder decodes blocks. Their columns match the segment's, because the log accepts only
-// blocks of the current schema and a schema change ends the segment.
+// Decoder decodes committed write blocks into rows for a consuming segment. A block's columns
+// always match the segment's, because the Raft log accepts only blocks with the current schema, and
+// a schema change ends the segment.
 type Decoder struct {
 	Fields []schema.Field
-	// Rejected holds the rejected records attached to the last block, which arrive as the record
-	// key.
+	// Rejected holds the rejected stream records listed in the last decoded block. writeReader
+	// passes that list as JSON in Record.Key.
 	Rejected RejectedRecords
 }
 

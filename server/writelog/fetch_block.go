@@ -14,7 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/server/blocks"
 )
 
-// blockHedgeDelay is how long a server may take to send a block before the next one is asked too.
+// blockHedgeDelay is how long to wait for a server to send a block before sending a hedged request
+// to the next server.
 const blockHedgeDelay = 250 * time.Millisecond
 
 // Block returns the data of a block, from this server or from one of servers. It returns

@@ -73,7 +73,8 @@ func inlineBlocks(bucket clusterview.Bucket) (out []blocks.Block, below uint64) 
 	return out, below
 }
 
-// flushedUpTo returns the sequence number up to which the state records this server's flushes.
+// flushedUpTo returns the sequence number below which, according to the cluster state, this server
+// has written the bucket's inline blocks to disk.
 func (s *Store) flushedUpTo(bucket clusterview.Bucket) uint64 {
 	for _, k := range bucket.Partition().GetKept() {
 		if k.Server == s.env.Instance.Id {

@@ -173,9 +173,10 @@ func blockSources(t *clusterview.Table, b *pb.WriteBlock) []string {
 	return sources
 }
 
-// fetchBlock returns the data of a committed block and makes sure that it is on this server's disk.
-// A replica that cannot store the block falls behind, so that it does not count as a copy. The
-// exception is the only replica that serves the segment, since queries have no other choice.
+// fetchBlock returns the data of a committed block and stores the block on this server's disk. If
+// storing fails, it returns the error, so that this replica falls behind and does not count as a
+// durable copy. The error is ignored if no other replica serves the segment, because queries depend
+// on this one.
 func (r *writeReader) fetchBlock(ctx context.Context, t *clusterview.Table, b *pb.WriteBlock) ([]byte, error) {
 	s := r.w.store
 	data, err := r.committedBlock(ctx, t, b)

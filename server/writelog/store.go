@@ -1,9 +1,11 @@
-// Package writelog stores the blocks of rows that SQL statements and feeders write, and presents a
-// table's committed blocks as a stream.
+// Package writelog stores the blocks of rows that SQL statements and transactional stream ingestion
+// (package feed) write. It presents the committed blocks of each of a table's buckets as a stream
+// partition, called a write partition.
 //
-// A writer stages blocks on servers and commits them with one Raft entry, which assigns their row
-// numbers. An ordinary consumer then reads the table's write partition, so replication, sealing and
-// merging work as they do for streams. A block is kept until its segment is in the deep store.
+// A writer first stages blocks, that is, stores them durably on servers. It then commits them with
+// one Raft entry, which assigns their row sequence numbers. An ordinary consumer reads the write
+// partition, so replication, sealing and merging work as they do for streams. A block is kept until
+// its segment is in the deep store.
 package writelog
 
 import (
@@ -111,14 +113,15 @@ func (s *Store) wantedBlocks() (wanted map[string]bool, known bool) {
 	return wanted, true
 }
 
-// Wipe drops all unneeded blocks and compacts the files, so that their bytes leave the disk.
+// Wipe drops all unneeded blocks and compacts the files, which physically erases the blocks' data.
 func (s *Store) Wipe(st *clusterview.State) error {
 	s.sweepBlocks()
 	s.Blocks.DropWhere(neverCommitted(st))
 	return s.Blocks.Compact()
 }
 
-// HasBlocks reports whether this server can rebuild a write segment without other servers.
+// HasBlocks reports whether this server can restore a segment of SQL writes without other servers:
+// it has all of the segment's blocks, or the segment is in the deep store.
 func (s *Store) HasBlocks(t *clusterview.Table, seg *pb.Segment) bool {
 	next, end := seg.FirstSeq, seg.FirstSeq+seg.Rows
 	for b := range t.BucketOf(seg.Partition).Blocks(next) {

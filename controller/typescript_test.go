@@ -55,12 +55,12 @@ type uiContent map[string]struct{ Schema map[string]any }
 
 func (d *uiDocument) typeScript() string {
 	var b strings.Builder
-	b.WriteString("// The types of the controller's HTTP API, made from its OpenAPI document by\n" +
+	b.WriteString("// The types of the controller's HTTP API, generated from its OpenAPI document by\n" +
 		"// go test ./controller -run TestUITypes -rewrite\n")
 	for _, name := range slices.Sorted(maps.Keys(d.Components.Schemas)) {
 		fmt.Fprintf(&b, "\nexport interface %s %s\n", name, tsObject(d.Components.Schemas[name], ""))
 	}
-	b.WriteString("\n/** Every operation: names of its parameters, and the documents that it takes and answers. */\nexport interface Operations {\n")
+	b.WriteString("\n/** Maps each operation to its parameter names and its request and response types. */\nexport interface Operations {\n")
 	for _, path := range slices.Sorted(maps.Keys(d.Paths)) {
 		for _, method := range slices.Sorted(maps.Keys(d.Paths[path])) {
 			op := d.Paths[path][method]

@@ -1,6 +1,9 @@
 #!/usr/bin/env python3
-"""The answers of the examples by a second hand: makes their records anew and adds up what the pages ask, without the
-store. Fails if a page has another answer."""
+"""Verifies the query results shown in the examples without using Alluvium.
+
+Regenerates each example's records and computes the results in Python. Fails if a page shows a
+different result.
+"""
 import math
 import pathlib
 import sys

@@ -25,7 +25,7 @@ type BuildRequest struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	ProtocolVersion uint32                 `protobuf:"varint,1,opt,name=protocol_version,json=protocolVersion,proto3" json:"protocol_version,omitempty"`
 	Id              string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
-	ControllerAddr  string                 `protobuf:"bytes,3,opt,name=controller_addr,json=controllerAddr,proto3" json:"controller_addr,omitempty"` // where BuildInputs is served
+	ControllerAddr  string                 `protobuf:"bytes,3,opt,name=controller_addr,json=controllerAddr,proto3" json:"controller_addr,omitempty"` // address of the controller's BuildInputs service
 	Table           []byte                 `protobuf:"bytes,4,opt,name=table,proto3" json:"table,omitempty"`                                         // an encoded Table, because the server's copy may have another version
 	Job             []byte                 `protobuf:"bytes,5,opt,name=job,proto3" json:"job,omitempty"`                                             // remotebuild.Job as gob, because file names need not be valid UTF-8
 	unknownFields   protoimpl.UnknownFields
@@ -97,13 +97,14 @@ func (x *BuildRequest) GetJob() []byte {
 	return nil
 }
 
-// BuildChunk is a part of a file. The first chunk of a Build is empty and accepts the request.
+// BuildChunk is part of a streamed file. The first chunk of a Build response is empty and signals
+// that the server has accepted the request.
 type BuildChunk struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Data          []byte                 `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
-	Segment       string                 `protobuf:"bytes,2,opt,name=segment,proto3" json:"segment,omitempty"` // ends the file of the segment with this name
-	Crc           uint32                 `protobuf:"varint,3,opt,name=crc,proto3" json:"crc,omitempty"`        // CRC32C of that file
-	Outcome       []byte                 `protobuf:"bytes,4,opt,name=outcome,proto3" json:"outcome,omitempty"` // ends the build: its result or error, as gob
+	Segment       string                 `protobuf:"bytes,2,opt,name=segment,proto3" json:"segment,omitempty"` // if set, marks the end of the named segment's file
+	Crc           uint32                 `protobuf:"varint,3,opt,name=crc,proto3" json:"crc,omitempty"`        // CRC32C of the completed segment file
+	Outcome       []byte                 `protobuf:"bytes,4,opt,name=outcome,proto3" json:"outcome,omitempty"` // set in the final chunk: the build's gob-encoded result or error
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

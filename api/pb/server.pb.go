@@ -21,7 +21,8 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// FeederHealth ranks feeders. A feeder ignores the leases of those that rank below it.
+// FeederHealth ranks feeders, the servers that ingest a table's stream transactionally. A feeder
+// ignores the partition leases of less healthy feeders.
 type FeederHealth int32
 
 const (
@@ -78,9 +79,9 @@ type QueryRequest struct {
 	ProtocolVersion uint32                 `protobuf:"varint,1,opt,name=protocol_version,json=protocolVersion,proto3" json:"protocol_version,omitempty"`
 	QueryId         string                 `protobuf:"bytes,2,opt,name=query_id,json=queryId,proto3" json:"query_id,omitempty"`
 	Fragment        []byte                 `protobuf:"bytes,3,opt,name=fragment,proto3" json:"fragment,omitempty"`
-	DeadlineMicros  int64                  `protobuf:"varint,4,opt,name=deadline_micros,json=deadlineMicros,proto3" json:"deadline_micros,omitempty"` // wall time left for the fragment, µs; 0 none
+	DeadlineMicros  int64                  `protobuf:"varint,4,opt,name=deadline_micros,json=deadlineMicros,proto3" json:"deadline_micros,omitempty"` // wall time left for the fragment, in µs; 0 for no limit
 	PlanIndex       uint64                 `protobuf:"varint,5,opt,name=plan_index,json=planIndex,proto3" json:"plan_index,omitempty"`                // state index that the broker planned with
-	ClusterId       string                 `protobuf:"bytes,6,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`                 // of the broker; a restored cluster has a new ID
+	ClusterId       string                 `protobuf:"bytes,6,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`                 // the broker's cluster ID; a restored cluster has a new ID
 	Sides           [][]byte               `protobuf:"bytes,7,rep,name=sides,proto3" json:"sides,omitempty"`                                          // broadcast build side of each join, as Arrow IPC
 	DeadIndex       uint64                 `protobuf:"varint,30,opt,name=dead_index,json=deadIndex,proto3" json:"dead_index,omitempty"`               // log index of the table's last delete up to plan_index
 	Private         []*WriteBlock          `protobuf:"bytes,40,rep,name=private,proto3" json:"private,omitempty"`                                     // the transaction's uncommitted inserts
@@ -596,7 +597,7 @@ type CheckStreamResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Error         string                 `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
 	Warnings      []string               `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	Sample        [][]byte               `protobuf:"bytes,3,rep,name=sample,proto3" json:"sample,omitempty"` // empty from older servers
+	Sample        [][]byte               `protobuf:"bytes,3,rep,name=sample,proto3" json:"sample,omitempty"` // the sampled records; older servers return none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -716,7 +717,7 @@ func (x *StreamOffsetsRequest) GetWishes() []*PartitionWish {
 type PartitionWish struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Partition     uint32                 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
-	At            string                 `protobuf:"bytes,2,opt,name=at,proto3" json:"at,omitempty"`             // smallest, largest, a time, offset:<position>
+	At            string                 `protobuf:"bytes,2,opt,name=at,proto3" json:"at,omitempty"`             // position to resolve: smallest, largest, a time or offset:<position>
 	Position      string                 `protobuf:"bytes,3,opt,name=position,proto3" json:"position,omitempty"` // the consumer's current offset; "" if unknown
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -824,7 +825,7 @@ type PartitionOffsets struct {
 	At            []byte                 `protobuf:"bytes,2,opt,name=at,proto3" json:"at,omitempty"`
 	AtText        string                 `protobuf:"bytes,3,opt,name=at_text,json=atText,proto3" json:"at_text,omitempty"`
 	Position      []byte                 `protobuf:"bytes,4,opt,name=position,proto3" json:"position,omitempty"`
-	Ahead         int64                  `protobuf:"varint,5,opt,name=ahead,proto3" json:"ahead,omitempty"` // records from position to at, -1 unknown
+	Ahead         int64                  `protobuf:"varint,5,opt,name=ahead,proto3" json:"ahead,omitempty"` // number of records between the offsets position and at; -1 if unknown
 	Earliest      []byte                 `protobuf:"bytes,6,opt,name=earliest,proto3" json:"earliest,omitempty"`
 	EarliestText  string                 `protobuf:"bytes,7,opt,name=earliest_text,json=earliestText,proto3" json:"earliest_text,omitempty"`
 	Latest        []byte                 `protobuf:"bytes,8,opt,name=latest,proto3" json:"latest,omitempty"`
@@ -1224,18 +1225,20 @@ func (*StageBlockResponse) Descriptor() ([]byte, []int) {
 	return file_pb_server_proto_rawDescGZIP(), []int{17}
 }
 
-// FeederStatus is what the feeders of a table with several buckets tell each other.
+// FeederStatus is exchanged between the servers that ingest the stream of a multi-bucket table, so
+// that they can divide the stream partitions among themselves.
 type FeederStatus struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	TableId       uint32                 `protobuf:"varint,1,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
-	Server        string                 `protobuf:"bytes,2,opt,name=server,proto3" json:"server,omitempty"`
-	Incarnation   uint64                 `protobuf:"fixed64,3,opt,name=incarnation,proto3" json:"incarnation,omitempty"` // random; changes when the server restarts
-	Version       uint64                 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`          // increases with every change
-	Health        FeederHealth           `protobuf:"varint,5,opt,name=health,proto3,enum=alluvium.v1.FeederHealth" json:"health,omitempty"`
-	Wanted        []uint32               `protobuf:"varint,6,rep,packed,name=wanted,proto3" json:"wanted,omitempty"`                             // the server's share of the stream partitions, in its own view
-	Held          []uint32               `protobuf:"varint,7,rep,packed,name=held,proto3" json:"held,omitempty"`                                 // stream partitions whose records the server may still commit
-	ReleasedIndex uint64                 `protobuf:"varint,8,opt,name=released_index,json=releasedIndex,proto3" json:"released_index,omitempty"` // log index of its last commit before a recent release, or 0
-	Backlogged    bool                   `protobuf:"varint,9,opt,name=backlogged,proto3" json:"backlogged,omitempty"`                            // its consumers are too far behind the commits
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	TableId     uint32                 `protobuf:"varint,1,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
+	Server      string                 `protobuf:"bytes,2,opt,name=server,proto3" json:"server,omitempty"`
+	Incarnation uint64                 `protobuf:"fixed64,3,opt,name=incarnation,proto3" json:"incarnation,omitempty"` // random; changes when the server restarts
+	Version     uint64                 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`          // increases with every change
+	Health      FeederHealth           `protobuf:"varint,5,opt,name=health,proto3,enum=alluvium.v1.FeederHealth" json:"health,omitempty"`
+	Wanted      []uint32               `protobuf:"varint,6,rep,packed,name=wanted,proto3" json:"wanted,omitempty"` // stream partitions that the server considers to be its share
+	Held        []uint32               `protobuf:"varint,7,rep,packed,name=held,proto3" json:"held,omitempty"`     // stream partitions whose records the server may still commit
+	// Log index of the server's last commit before it recently released a partition lease, or 0.
+	ReleasedIndex uint64 `protobuf:"varint,8,opt,name=released_index,json=releasedIndex,proto3" json:"released_index,omitempty"`
+	Backlogged    bool   `protobuf:"varint,9,opt,name=backlogged,proto3" json:"backlogged,omitempty"` // the server's consumers lag too far behind the committed writes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1336,7 +1339,7 @@ func (x *FeederStatus) GetBacklogged() bool {
 type FeederStatusRequest struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	ProtocolVersion uint32                 `protobuf:"varint,1,opt,name=protocol_version,json=protocolVersion,proto3" json:"protocol_version,omitempty"`
-	Status          *FeederStatus          `protobuf:"bytes,2,opt,name=status,proto3" json:"status,omitempty"` // of the caller
+	Status          *FeederStatus          `protobuf:"bytes,2,opt,name=status,proto3" json:"status,omitempty"` // the calling server's status
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }

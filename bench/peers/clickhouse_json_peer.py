@@ -9,9 +9,9 @@ import peer
 class Engine(clickhouse_peer.Engine):
     def load(self, table, files, threads, dir):
         self.open(threads, dir)
-        # A wide part has about a dozen files per path, so with the default settings the rare keys
-        # exhaust a limit of 20,000 open files. The table therefore has Alluvium's limit of 256
-        # paths, and only the merged part is wide.
+        # A ClickHouse part in the wide format has about a dozen files per path, so with the default
+        # settings the rare keys exhaust a limit of 20,000 open files. The table therefore has
+        # Alluvium's limit of 256 paths, and only the merged part is wide.
         self.query(f"CREATE TABLE {table} (doc JSON(max_dynamic_paths = 256)) ENGINE = MergeTree ORDER BY tuple()"
                    f" SETTINGS min_bytes_for_wide_part = {1 << 40}")
         self.query(f"SYSTEM STOP MERGES {table}")

@@ -8,7 +8,8 @@ from chdb import session
 
 import peer
 
-# Other types have the same name.
+# Maps the benchmark's type names to ClickHouse's. Types that are not listed have the same name in
+# both.
 TYPES = {"int16": "Int16", "int32": "Int32", "int64": "Int64", "float64": "Float64", "date": "Date", "timestamp": "DateTime",
          "text": "String"}
 

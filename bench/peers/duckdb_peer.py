@@ -1,4 +1,4 @@
-"""DuckDB in this process, with a database in a file."""
+"""In-process DuckDB, with a database file on disk."""
 
 import os
 import time

@@ -1,4 +1,4 @@
-"""DuckDB in this process, over Parquet files in S3. Each load is a new database with empty caches."""
+"""In-process DuckDB over Parquet files in S3. Each load creates a new database with empty caches."""
 
 import os
 import sys
@@ -14,7 +14,7 @@ class Engine(duckdb_peer.Engine):
         if self.con is not None:
             self.con.close()
         packaged = os.path.join(sys.prefix, "duckdb", "extensions")
-        # conda-forge builds extensions itself, and so without DuckDB's signature.
+        # conda-forge builds its own extensions, so they lack DuckDB's signature.
         config = {"extension_directory": packaged, "allow_unsigned_extensions": True} if os.path.isdir(packaged) else {}
         con = self.con = duckdb.connect(config=config)
         try:

@@ -1,4 +1,4 @@
-"""Hyper, the engine of Tableau, in a process that this one starts, with a database in a file."""
+"""Tableau's Hyper engine, running as a child process with a database file on disk."""
 
 import os
 import time

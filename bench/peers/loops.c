@@ -193,7 +193,10 @@ static double now(void) {
   return t.tv_sec + t.tv_nsec * 1e-9;
 }
 
-/* The best of several samples, since other work only slows a loop down. */
+/*
+ * Returns the best of several samples, because interference from other processes can only slow a
+ * loop down.
+ */
 static double measure(void (*loop)(void), int rows) {
   double best = 1e9;
   for (int sample = 0; sample < 10; sample++) {

@@ -1,15 +1,15 @@
-"""The protocol between the benchmark and a peer that runs in this process.
+"""The protocol between the benchmark and a peer, a database engine that Alluvium is compared with.
 
 Requests are JSON lines on standard input, each answered by one JSON line:
 
     {"op": "load", "table": T, "files": [...], "columns": [{"name", "type", "low"}],
      "sorted_by": C, "threads": N, "dir": D}   -> {"version", "seconds", "merge_seconds", "bytes"},
-                                                  and "pid" where another process does the work
+                                                  and "pid" if another process does the work
     {"op": "add", "table": T, "files": [...]}  -> {}, after one commit with the rows of the files
     {"op": "run", "sql": Q, "runs": N}         -> {"ms": [...]}
     {"op": "rows", "sql": Q}                   -> {"rows": [[text or null]]}
 
-A failure is answered by {"error": text}.
+A failed request returns {"error": text}.
 """
 
 import json
@@ -30,7 +30,7 @@ def sort_table(execute, table, sorted_by, *afterwards):
 
 
 def serve(engine):
-    """Answers requests until standard input ends."""
+    """Serves requests until standard input is closed."""
     # Libraries may print to stdout, so responses use a separate descriptor.
     answers = os.fdopen(os.dup(1), "w")
     os.dup2(2, 1)
@@ -66,7 +66,7 @@ def timed(engine, sql):
 
 
 def plain(value):
-    """Values as text; dates and times in SQL's form."""
+    """Formats a value as a string, using SQL notation for dates and times."""
     if value is None:
         return None
     return repr(value) if isinstance(value, float) else str(value)

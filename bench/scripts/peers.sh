@@ -7,7 +7,7 @@ python3 -c 'import duckdb, chdb, tableauhyperapi, deltalake, pyarrow' 2> /dev/nu
 python=.tools/python/bin/python
 [ -x $python ] || python3 -m venv .tools/python
 for package in duckdb chdb tableauhyperapi deltalake pyarrow; do
-  # A peer that cannot be installed is left out of the reports.
+  # A comparison engine that cannot be installed is omitted from the reports.
   $python -c "import $package" 2> /dev/null || .tools/python/bin/pip install -q $package >&2 || echo "no $package" >&2
 done
 echo $python

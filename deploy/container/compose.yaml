@@ -4,7 +4,7 @@ name: alluvium
 
 x-role: &role
   image: alluvium
-  pull_policy: never # make image
+  pull_policy: never # build the image locally with `make image`
   restart: unless-stopped
   read_only: true
   cap_drop: [ALL]

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Scans the binary for known vulnerabilities in dependencies and in Go. A stripped binary is
-# checked by module instead of by function, which is stricter.
+# Scans the binary for known vulnerabilities in dependencies and in Go. A stripped binary is checked
+# by module instead of by function, which is stricter.
 #   scripts/build/vulncheck.sh [--change]
 # The database is downloaded as a module, so only a Go proxy is needed. --change, used by `make
-# integration`, pins the database and checks the Go release in go.mod, so that only problems a
-# change can fix fail.
+# integration`, pins the database and checks the Go release in go.mod, so that it fails only on
+# problems that a commit can fix.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 day=latest

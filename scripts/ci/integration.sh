@@ -21,7 +21,7 @@ concurrently() {
   log=$(mktemp -p "$work")
   "$1" > "$log" 2>&1 &
   pid=$!
-  # As in step, "||" would disable errexit inside the command.
+  # Do not capture the status with "||", which would disable errexit inside the command.
   set +e
   (set -e; "$2")
   status=$?
@@ -53,7 +53,7 @@ stop_services() {
   scripts/services/kinesis-local.sh stop "$work/kinesis" || true
 }
 
-# Stream sources and the deep store, against Apache Kafka, a Kinesis emulator and an S3 server.
+# Tests stream sources and the deep store against Apache Kafka, a Kinesis emulator and an S3 server.
 suite_sources() {
   trap stop_services EXIT
   ALLUVIUM_TEST_KAFKA=$(scripts/services/kafka.sh start "$work/kafka" 18092)
@@ -66,43 +66,45 @@ suite_sources() {
   go_test -timeout 4m -run 'TestFormatsOverKafka|TestCopyS3|TestTiers|TestIceberg|TestBackupAndClone' ./internal/node
 }
 
-# Temporal tables compared with their reference model, on more random programs than in `make test-all`.
+# Compares temporal tables with their reference model, using more random programs than `make
+# test-all`.
 suite_models() {
   go_test -timeout 4m -run TestResolve ./segment/temporal -programmes 2000
   go_test -timeout 4m -run TestTemporalModel ./internal/node -temporal-programmes 60
 }
 
-# The demo through psql, a browser and Pinot's clients.
+# Tests the demo with psql, a browser and Pinot's clients.
 suite_demo() {
   go_test -timeout 2m -run PSQL ./broker/pgwire
   scripts/ci/demo-check.sh "$work/demo"
   scripts/compat/pinot-clients.sh "$work/pinot"
 }
 
-# The examples, the commands in the documentation, and the console of a cluster.
+# Tests the examples, the commands in the documentation, and the console on a multi-process cluster.
 suite_examples() { concurrently check_console scripts/ci/examples.sh; }
 check_console() { scripts/ci/console-check.sh "$work/console"; }
 
-# The documentation site and its links.
+# Builds the documentation site and checks its links.
 suite_docs() { scripts/build/docs.sh; }
 
-# PostgreSQL drivers and tools.
+# Tests PostgreSQL drivers and tools.
 suite_pgclients() { scripts/compat/pg-clients.sh; }
 
-# Logins through OpenLDAP, certificates and tokens.
+# Tests authentication with OpenLDAP, certificates and tokens.
 suite_identity() { scripts/compat/identity-check.sh "$work/identity"; }
 
-# Known vulnerabilities, the HTTP API against its OpenAPI document, and encryption at rest.
+# Scans for known vulnerabilities, checks the HTTP API against its OpenAPI document, and tests
+# encryption at rest.
 suite_api() { concurrently scripts/ci/encryption.sh check_api; }
 check_api() {
   scripts/build/vulncheck.sh --change
   scripts/compat/openapi-check.sh "$work/openapi"
 }
 
-# The Helm chart, the CDK stack and the other ways to deploy.
+# Tests the Helm chart, the CDK stack and the other deployment methods.
 suite_deploy() { scripts/ci/deploy-check.sh; }
 
-# Query results compared with DuckDB, ClickHouse and Hyper.
+# Compares query results with DuckDB, ClickHouse and Hyper.
 suite_peers() {
   local common python
   python=$(bench/scripts/peers.sh)
@@ -112,16 +114,16 @@ suite_peers() {
   bin/alluvium-bench ssb --joined --quick "${common[@]}"
   bin/alluvium-bench tpcds --quick --runs 1 --peer duckdb --maker "$(bench/scripts/tpcds.sh)" "${common[@]}"
   bin/alluvium-bench tpch --sf 1 --rounds 1 --runs 1 --peer duckdb "${common[@]}"
-  # The command behind `make bench`, with the suites that are not covered above.
+  # Run the command that `make bench` uses, on the benchmark suites that are not covered above.
   cp docs/benchmarks.md "$work/benchmarks.md"
   bin/alluvium-bench all --quick --timeout 5m --suites ingest,freshness,qps --page "$work/benchmarks.md" "${common[@]}"
 }
 
-# Whole clusters in virtual time under overlapping faults, from a fixed seed so that an unrelated
-# change does not meet a new fault schedule. `make nightly` uses fresh seeds.
+# Simulates whole clusters in virtual time with overlapping faults. The seed is fixed so that an
+# unrelated change does not fail on a new fault schedule. `make nightly` uses fresh seeds.
 suite_simulation() { go test -vet=off -count=1 -timeout 20m -v ./internal/test/simulation -sim-seed 2232236 -sim-time 5m; }
 
-# Clusters of real processes that are killed, upgraded, restored and partitioned.
+# Tests multi-process clusters through crashes, upgrades, restores and network partitions.
 suite_cluster() { CLUSTER_S3=versitygw go_test -timeout 30m -v ./internal/test/clustertest; }
 
 [ $# -gt 0 ] || set -- "${all_suites[@]}"

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
-# The long runs: the race detector on the slow tests, a minute for each fuzzer, more seeds for the
-# randomized tests, the long form of the cluster tests, more real clients, and the benchmarks.
-# A failure does not stop the remaining runs. The report is written to dist/nightly.md.
+# Runs the slow checks: the race detector on the slow tests, a minute for each fuzzer, more seeds
+# for the randomized tests, the long form of the cluster tests, more real clients, and the
+# benchmarks. A failure does not stop the remaining checks. The report is written to
+# dist/nightly.md.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 out=dist/nightly.md

@@ -15,7 +15,7 @@ import tempfile
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 T = "segment/temporal"
 
-# pitfall, file, fix, replacement, package, test
+# Each entry is (pitfall name, file, code of the fix, code that reverts it, package, test).
 PITFALLS = [
     ("non-monotonic system time", "controller/state/commitlog/log.go",
      "max(e.Command.TimeMicros, last.GetTimeMicros()+1)", "e.Command.TimeMicros", "controller/state", "TestCommits"),
@@ -62,7 +62,8 @@ def run_mutation(path, fix, replacement, package, test):
         mutant, overlay = pathlib.Path(temp_dir, "changed.go"), pathlib.Path(temp_dir, "overlay.json")
         mutant.write_text(text.replace(fix, replacement))
         overlay.write_text(json.dumps({"Replace": {str(ROOT / path): str(mutant)}}))
-        timeout = "20s" if test == "TestSamePeriodsAgain" else "10m"  # it passes within a second, or takes days
+        # TestSamePeriodsAgain takes under a second with its fix and days without it.
+        timeout = "20s" if test == "TestSamePeriodsAgain" else "10m"
         run = subprocess.run(["go", "test", "-vet=off", "-overlay", overlay, "-timeout", timeout, "-run", f"^{test}$", "./" + package],
                              cwd=ROOT, capture_output=True, text=True)
     output = run.stdout + run.stderr

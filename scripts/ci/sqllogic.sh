@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# sqllogic.sh [DIR [EVERY]]: runs the sqllogictest files in DIR (default: the project's), or one in
-# EVERY, against a temporary standalone instance.
+# sqllogic.sh [DIR [EVERY]]: runs the sqllogictest files in DIR (default: the project's) against a
+# temporary standalone instance. With EVERY=n, runs only every nth file.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Turns TLS on in a running cluster of three controllers, two servers and two brokers, one process after the other, and
-# writes and reads a row after each restart. usage: scripts/ci/tls-check.sh DIR
+# Enables TLS with rolling restarts in a cluster of three controllers, two servers and two brokers.
+# Writes and reads a row after each restart.
+# usage: scripts/ci/tls-check.sh DIR
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 dir=$(realpath -m "$1") base=${IDENTITY_BASE:-17740}

@@ -1,10 +1,10 @@
-"""TPC-H on two servers beside one process with all roles, on the same machine.
+"""Compares TPC-H on a two-server cluster and on a standalone process, on the same machine.
 
-    bin/alluvium-bench tpch --sf 1 --rounds 1 --runs 1 --peer duckdb --cache DIR   # makes the data, and is no part of this
+    bin/alluvium-bench tpch --sf 1 --rounds 1 --runs 1 --peer duckdb --cache DIR   # generates the data
     .tools/python/bin/python scripts/ci/two-servers.py --data DIR/tpch
 
-Prints a Markdown table: the least processor time and wall time of several runs in ms, taken in turn, and whether both
-gave the same rows. Processor time is that of all processes together.
+Prints a Markdown table with the minimum CPU time and wall time, in ms, over several alternating
+runs, and whether both setups returned the same rows. CPU time is summed over all processes.
 """
 import argparse, glob, json, os, re, shutil, socket, subprocess, tempfile, time, urllib.request
 import duckdb, psycopg
@@ -84,7 +84,7 @@ class Store:
             self.cursor.execute('SET ' + s)
 
     def cpu(self):
-        """Milliseconds of processor time so far."""
+        """Returns the total CPU time that the processes have used, in milliseconds."""
         return sum(int(open(t).read().split()[0]) for p in self.processes for t in glob.glob('/proc/%d/task/*/schedstat' % p.pid)) / 1e6
 
     def ask(self, sql):
@@ -117,7 +117,7 @@ def main():
         print('| query | one process: CPU ms | wall | %d servers: CPU ms | wall | CPU ratio | wall ratio | rows |\n|%s' % (o.servers, '---|' * 8))
         for path in sorted(glob.glob(o.queries + '/*.sql')):
             sql = open(path).read().strip().rstrip(';')
-            same = len({repr(sorted(map(repr, s.ask(sql)[1]))) for s in stores}) == 1  # equal keys come in any order
+            same = len({repr(sorted(map(repr, s.ask(sql)[1]))) for s in stores}) == 1  # rows that tie in ORDER BY may be in any order
             times = [[s.ask(sql)[0] for s in stores] for _ in range(o.runs)]
             (a, b), (c, d) = (tuple(min(t[i][k] for t in times) for k in range(2)) for i in range(2))
             print('| %s | %.0f | %.0f | %.0f | %.0f | %.2f | %.2f | %s |' % (os.path.basename(path)[:-4], a, b, c, d, c / a, d / b, 'equal' if same else 'DIFFER'), flush=True)

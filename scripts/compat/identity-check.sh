@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Logins against OpenLDAP's slapd, by certificates, tokens and the emergency file, with psql, curl and our own commands.
+# Tests authentication with OpenLDAP, certificates, tokens and the emergency access file, using
+# psql, curl and the alluvium CLI.
 # usage: scripts/compat/identity-check.sh DIR
 set -euo pipefail
 cd "$(dirname "$0")/../.."

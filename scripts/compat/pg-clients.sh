@@ -15,7 +15,7 @@ cleanup() {
 }
 trap cleanup EXIT
 
-# serve NAME starts a standalone and leaves its port in $port.
+# serve NAME starts a standalone instance and sets $port to its port.
 serve() {
   port=$((20000 + RANDOM % 10000))
   bin/alluvium standalone --data-dir "$work/$1" --admin-password secret --pg-addr "127.0.0.1:$port" \
@@ -33,7 +33,7 @@ serve() {
 
 export PGHOST=127.0.0.1 PGUSER=admin PGPASSWORD=secret PGDATABASE=alluvium
 run() { psql -X -q -v ON_ERROR_STOP=1 -p "$port" "$@"; }
-# dump leaves out the lines that differ each time.
+# dump prints the schema without the \restrict and \unrestrict lines, which differ on every run.
 dump() { pg_dump -s -p "$port" | grep -v '^\\\(un\)\?restrict'; }
 
 serve first
@@ -63,7 +63,7 @@ diff "$work/first.sql" "$work/second.sql"
 grep -q 'CREATE VIEW public.named' "$work/first.sql"
 echo "pg_dump: $(grep -c '^CREATE' "$work/first.sql") definitions are identical after a dump and restore"
 
-# Clients in other languages, each of which skips itself where it cannot be installed.
+# Test clients in other languages. A client that cannot be installed is skipped.
 export PORT=$source DBT_SEND_ANONYMOUS_USAGE_STATS=false
 dir=scripts/compat/pg-clients
 node=.tools/pg-node

@@ -100,8 +100,9 @@ def alike(got, want):
 
 
 def cases():
-    """Yields each case's location, query, expected result and twin. A comment's reason applies
-    until the next comment.
+    """Yields each case's location, query, expected result and twin (the equivalent DuckDB query).
+
+    If a comment gives a reason for omitting twins, the reason applies until the next comment.
     """
     for path in sorted(CORPUS.glob("*.txt")):
         reason = ""

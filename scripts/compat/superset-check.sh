@@ -1,5 +1,7 @@
 #!/usr/bin/env bash
-# Superset, the whole application, over pinotdb against the demo. Installs it into .tools. usage: scripts/compat/superset-check.sh DIR
+# Tests the full Superset application against the demo, through pinotdb. Installs Superset into
+# .tools.
+# usage: scripts/compat/superset-check.sh DIR
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 dir=$(realpath -m "$1") base=${PINOT_BASE:-18300} python=.tools/superset-app/bin/python

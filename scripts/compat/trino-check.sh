@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Trino with its Pinot connector against the demo. Fetches conda-forge's Trino into .tools (1 GB), for which it needs micromamba.
+# Tests Trino's Pinot connector against the demo. Requires micromamba, which downloads conda-forge's
+# Trino into .tools (1 GB).
 # usage: scripts/compat/trino-check.sh DIR
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -12,7 +13,7 @@ fi
 export TRINO=$((base + 7))
 
 mkdir -p "$dir"/trino/{etc/catalog,plugin}
-ln -sf "$env"/opt/trino-server/plugin/{pinot,memory} "$dir/trino/plugin/" # the others would take minutes to load
+ln -sf "$env"/opt/trino-server/plugin/{pinot,memory} "$dir/trino/plugin/" # the other plugins would take minutes to load
 echo connector.name=memory > "$dir/trino/etc/catalog/memory.properties"
 cat > "$dir/trino/etc/config.properties" << END
 node.environment=check
@@ -21,7 +22,8 @@ node.bind-ip=127.0.0.1
 http-server.http.port=$TRINO
 discovery.uri=http://127.0.0.1:$TRINO
 END
-catalog() { # name, user
+# catalog NAME USER writes the properties file of a Trino catalog for the Pinot connector.
+catalog() {
   cat > "$dir/trino/etc/catalog/$1.properties" << END
 connector.name=pinot
 pinot.controller-urls=127.0.0.1:$CONTROLLER

@@ -32,7 +32,7 @@ s3=scripts/services/${CLUSTER_S3:-s3-local}.sh
 export AWS_ACCESS_KEY_ID=${AWS_ACCESS_KEY_ID:-alluvium} AWS_SECRET_ACCESS_KEY=${AWS_SECRET_ACCESS_KEY:-alluvium-secret}
 export AWS_REGION=${AWS_REGION:-us-east-1}
 
-# The ports of instance number $2 of a role: http grpc raft pg.
+# Each function prints one port of a role's instance number $1.
 controller_http() { echo $((base + 10 * $1)); }
 controller_raft() { echo $((base + 10 * $1 + 1)); }
 controller_grpc() { echo $((base + 10 * $1 + 2)); }
@@ -48,7 +48,7 @@ controllers() {
   (IFS=,; echo "${list[*]}")
 }
 
-# The roster of voters: id=raft address=grpc address, for each controller.
+# peers prints the Raft voters, each as ID=RAFT_ADDRESS=GRPC_ADDRESS.
 peers() {
   local list=()
   for i in 0 1 2; do
@@ -127,7 +127,7 @@ start() {
     ALLUVIUM_CLUSTER_SECRET=$(cat "$ALLUVIUM_CLUSTER_SECRET_FILE") # other users cannot read the file
     export ALLUVIUM_CLUSTER_SECRET
   fi
-  # setsid: a signal to this script's group must not reach the cluster.
+  # Use setsid so that signals to this script's process group do not reach the cluster.
   ${CLUSTER_APART:+env -u ALLUVIUM_CLUSTER_SECRET_FILE} setsid "${as[@]}" bash -c "exec $(cat "$dir/$name/cmd")" >> "$dir/$name/log" 2>&1 < /dev/null &
   echo $! > "$dir/$name/pid"
 }

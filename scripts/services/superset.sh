@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# superset.sh PYTHON: puts the few files of Superset's package that scripts/compat/superset_alone.py needs into .tools/superset.
+# superset.sh PYTHON: installs into .tools/superset only the Superset files that
+# scripts/compat/superset_alone.py needs.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 files=(superset/constants.py superset/db_engine_specs/{base,postgres,pinot}.py)

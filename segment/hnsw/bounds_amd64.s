@@ -35,8 +35,8 @@ document:
 fetched:
 	MOVL  (DI), BX
 	IMULQ R11, BX
-	ADDQ  SI, BX   // the sketch
-	MOVQ  R10, R12 // the planes of a word
+	ADDQ  SI, BX   // address of the document's sketch
+	MOVQ  R10, R12 // address of the query's bit planes for the current word
 	MOVQ  $8, R13  // byte offset of the word in the sketch
 	XORL  DX, DX   // weighted Hamming distance
 

@@ -1,8 +1,8 @@
 import { defineConfig } from "vite";
 
-// The bundle is embedded in the binary: no inline script (strict CSP), no
-// source map, assets under /ui/assets/. "npm run dev" passes calls of the API on to
-// a running controller, ALLUVIUM_URL or the default one.
+// The bundle is embedded in the binary and served from /ui/assets/. It has no source maps, and no
+// inline scripts because the CSP forbids them. "npm run dev" proxies API calls to the controller at
+// ALLUVIUM_URL.
 const controller = process.env["ALLUVIUM_URL"] ?? "http://127.0.0.1:9000";
 
 export default defineConfig({

@@ -154,7 +154,7 @@ class Hook:
             return None  # other roles shut down gracefully without a drain
         instance = self.cluster.instance("server", hosts)
         if instance is None:
-            return None  # it never registered, or was removed already
+            return None  # the instance never registered or was already removed
         self.job = self.job or self.cluster.drain(instance["id"])
         job = self.cluster.job(self.job)
         if job["status"] in ("DONE", "FAILED", "CANCELLED"):
@@ -190,7 +190,7 @@ class Hook:
         if not found:
             raise ValueError(f"Auto Scaling group {name} does not exist")
         if any(p["ProcessName"] == "AlarmNotification" for p in found[0].get("SuspendedProcesses", [])):
-            return {"group": name, "suspended": True}  # by an operator, or by a rolling update
+            return {"group": name, "suspended": True}  # an operator or a rolling update suspended scaling
         min_size, max_size = found[0]["MinSize"], found[0]["MaxSize"]
         capacity = max(min_size, min(max_size, recommendation["desired"]))
         if capacity != found[0]["DesiredCapacity"]:

@@ -37,10 +37,12 @@ def values(name, text):
 
 
 def loss_horizons(text):
-    """The loss horizons of one server's partitions that are more than a minute behind.
+    """Returns the loss horizon (seconds until unread records expire) of each partition that lags by
+    more than a minute on one server.
 
-    The horizon of a partition without lag equals the stream's retention, however short that is.
-    The alert AlluviumUnreadRecordsExpiring in deploy/prometheus has the same condition.
+    Partitions without lag are excluded because their horizon equals the stream's retention,
+    which may be short. The alert AlluviumUnreadRecordsExpiring in deploy/prometheus has the same
+    condition.
     """
     def by_labels(name):
         return {labels: float(value) for labels, value in re.findall(rf"^{name}({{.*}}) (\S+)$", text, re.M)}

@@ -151,7 +151,7 @@ class LiveClusterTest(unittest.TestCase):
         self.assertEqual([name for name, _ in aws.calls], ["complete_lifecycle_action"])
 
     def test_launch_reinvokes(self):
-        aws = AWS("192.0.2.1")  # it never registers
+        aws = AWS("192.0.2.1")  # a host that never registers with the cluster
         self.assertEqual(self.hook(aws).handle(lifecycle("Launch"), Context(0)), "reinvoked")
         self.assertEqual([name for name, _ in aws.calls], ["record_lifecycle_action_heartbeat", "invoke"])
         self.assertEqual(json.loads(aws.calls[1][1]["Payload"]), lifecycle("Launch"))

@@ -14,7 +14,7 @@ function figure(metricName: string, statistic: "Minimum" | "Maximum") {
   return new cloudwatch.Metric({ namespace: "Alluvium", metricName, dimensionsMap: { Cluster: Aws.STACK_NAME }, statistic, period });
 }
 
-/** Alarms, which docs/operations/aws.md explains, and a dashboard of them. */
+/** CloudWatch alarms and a dashboard that shows them. docs/operations/aws.md explains each alarm. */
 export class Alarms extends Construct {
   readonly topic = new sns.Topic(this, "Topic");
   private readonly widgets: cloudwatch.IWidget[] = [];

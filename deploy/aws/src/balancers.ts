@@ -16,7 +16,10 @@ export interface BalancersProps {
   settings: Settings;
 }
 
-/** The controller and broker load balancers. The broker's uses TCP, so one host name serves both HTTP and PostgreSQL. */
+/**
+ * The controller and broker load balancers. The broker load balancer uses TCP, so one host name
+ * serves both HTTP and PostgreSQL.
+ */
 export class Balancers extends Construct {
   readonly controller: elb.ApplicationLoadBalancer;
   readonly broker: elb.NetworkLoadBalancer;

@@ -32,7 +32,7 @@ export interface GroupProps extends Machines {
   /** Secrets, keyed by environment variable name. */
   secrets: Record<string, secrets.ISecret>;
   permissions: iam.PolicyStatement[];
-  /** Steps of boot.sh that come before the role is started. */
+  /** Calls to boot.sh functions that run before Alluvium starts. */
   steps?: string[];
 }
 

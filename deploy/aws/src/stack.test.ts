@@ -94,7 +94,8 @@ test("hooks exist only while somebody answers them", () => {
 });
 
 test("roles may do no more than they must", () => {
-  const anywhere = /^(ssm:UpdateInstanceInformation|ssmmessages:\w+|\w+:Describe\w+)$/; // no resource-level permissions
+  // These actions do not support resource-level permissions.
+  const anywhere = /^(ssm:UpdateInstanceInformation|ssmmessages:\w+|\w+:Describe\w+)$/;
   for (const s of statements("")) {
     for (const action of [s.Action].flat()) {
       assert.doesNotMatch(action, /\*/);

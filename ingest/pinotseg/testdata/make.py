@@ -32,7 +32,7 @@ def make_rows(n):
         row.update((k, f()) for k, f in one.items())
         row.update((k, [one[k[:-1]]() for _ in range(r.randint(1, 3))]) for k in LISTS)
         row = {k: v for k, v in row.items() if k in ("id", "map") or r.random() > .1}
-        if i == 100:  # larger than a chunk
+        if i == 100:  # one row has values larger than a Pinot chunk
             row["text"], row["texts"] = "long " * 1000, ["a", "long " * 1000]
         yield row
 

@@ -74,7 +74,9 @@ def commit_hash(previous, c):
 
 
 def positioned_digests(c, buckets):
-    """Yields the first sequence number and the digest of each block. Updates buckets, by table ID."""
+    """Yields the first sequence number and the digest of each block in commit c. Also updates
+    buckets, which maps table IDs to bucket counts.
+    """
     for d in c["definitions"]:
         if d["kind"] == "table" and not d["dropped"]:
             buckets[d["id"]] = json.loads(b64decode(d["body"])).get("buckets", 1)

@@ -1,7 +1,9 @@
 import java.sql.*;
 import java.util.*;
 
-/** Jdbc PORT: pgJDBC: metadata, prepared statements in text and binary, pages, batches. */
+/**
+ * Jdbc PORT: tests pgJDBC with metadata, text and binary prepared statements, paging and batches.
+ */
 class Jdbc {
     static void check(boolean ok, Object what) {
         if (!ok) throw new AssertionError(what);

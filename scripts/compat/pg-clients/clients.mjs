@@ -1,4 +1,4 @@
-// clients.mjs PORT: node-postgres and postgres.js.
+// clients.mjs PORT: tests the node-postgres and postgres.js drivers.
 import assert from 'node:assert/strict'
 import pg from 'pg'
 import Cursor from 'pg-cursor'

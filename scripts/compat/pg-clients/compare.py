@@ -1,4 +1,6 @@
-"""compare.py HERE POSTGRESQL FILE…: checks that statements return the same result types on both ports."""
+"""compare.py ALLUVIUM_PORT POSTGRES_PORT FILE…: checks that both servers return the same result
+types.
+"""
 import sys
 
 import psycopg2

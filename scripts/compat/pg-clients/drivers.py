@@ -1,4 +1,7 @@
-"""drivers.py PORT: psycopg2, psycopg 3 and asyncpg: types both ways, cursors, COPY, transactions, cancel."""
+"""drivers.py PORT: tests psycopg2, psycopg 3 and asyncpg.
+
+Covers type round trips, cursors, COPY, transactions and cancellation.
+"""
 import asyncio
 import datetime as dt
 import decimal
@@ -76,7 +79,7 @@ async def asyncpg_():
         assert [r["i"] async for r in con.cursor("select i from drv order by i limit 120", prefetch=50)] == list(range(1, 121))
     await con.copy_records_to_table("drv", records=[(-1, "c")], columns=["i", "t"])
     assert await con.fetchval("delete from drv where i < 0 returning t") == "c"
-    assert (await con.fetchval("select x from drv x where i = 1"))[4] == "ünï"  # a row as a value
+    assert (await con.fetchval("select x from drv x where i = 1"))[4] == "ünï"  # a whole row as a composite value
     begin = time.monotonic()
     try:
         await con.fetch(slow, timeout=0.3)

@@ -1,4 +1,5 @@
--- Statements as BI tools send them, divided by lines of ----. They must give columns of the same types as PostgreSQL.
+-- Statements that BI tools send, separated by lines of ----. The result types must match
+-- PostgreSQL's.
 -- Grafana: version, tables, columns, series
 SELECT current_setting('server_version_num')::int / 100 AS version
 ----

@@ -32,7 +32,8 @@ MAX_SILENT = 0.003
 
 SESSION = "SET TimeZone = 'America/Los_Angeles'; SET DateStyle = 'ISO, MDY'"
 
-# Type OIDs. A column declared as name is stored as text, and the row of a view has the type record.
+# Type OIDs that Alluvium may return in place of PostgreSQL's: text for name, text[] for name[], and
+# record for the row type of a view.
 FIRST_USER_OID = 16384
 SUBSTITUTE_TYPES = {19: 25, 1003: 1009, FIRST_USER_OID: 2249}
 
@@ -62,7 +63,8 @@ TOKEN = re.compile(
 PLANNER = re.compile(
     r"explain\b|(re)?set (local |session )?(enable_|\w*work_mem|\w*parallel|\w+_cost|jit|geqo|\w+_collapse_limit|hash_mem|plan_cache)"
 )
-# Results that depend on the clock, on chance or on physical storage. Only their columns are compared.
+# Matches statements whose results depend on the clock, randomness or physical storage. Only their
+# result columns are compared, not their rows.
 UNSTABLE = re.compile(
     r"\b(now|random|gen_random_uuid|current_time(stamp)?|localtime(stamp)?|\w+_timestamp\(\)|ctid|tableoid|pg_\w+_size)(?!\w)"
 )
@@ -79,7 +81,7 @@ class Statement:
     file: str
     line: int
     sql: str
-    code: str  # lower case, without comments and the contents of strings, with single spaces
+    code: str  # normalized SQL: lower case, single spaces, no comments, emptied string literals
     copy_data: bytes = b""
 
     @property
@@ -89,7 +91,9 @@ class Statement:
 
 
 def read_statements(corpus, name):
-    """Splits a file as psql does. Of psql's own commands, only the one that names a data file counts."""
+    """Splits a file into statements as psql does. Meta-commands are not run, except the one that
+    sets the data file name.
+    """
     text = (corpus / "sql" / f"{name}.sql").read_text()
     pos, start, depth, code, data_file = 0, None, 0, [], None
     while pos < len(text):
@@ -120,7 +124,7 @@ def read_statements(corpus, name):
 @dataclasses.dataclass
 class Outcome:
     sqlstate: str = ""  # empty on success
-    message: str = ""  # of the error, or the command tag
+    message: str = ""  # the error message, or the command tag on success
     columns: list = dataclasses.field(default_factory=list)  # (name, type OID)
     rows: list = dataclasses.field(default_factory=list)
 

@@ -35,7 +35,10 @@ import org.apache.pinot.spi.data.Schema;
 import org.apache.pinot.spi.utils.JsonUtils;
 import org.apache.pinot.spi.utils.builder.TableConfigBuilder;
 
-/** Pinot's own classes against the cluster of scripts/compat/pinot-clients.sh: those of pinot-admin, the Java client and the JDBC driver. */
+/**
+ * Tests Pinot's own Java classes (pinot-admin, the Java client and the JDBC driver) against the
+ * cluster that scripts/compat/pinot-clients.sh starts.
+ */
 public class Clients {
   static final String CONTROLLER = "127.0.0.1:" + System.getenv("CONTROLLER"), BROKER = "127.0.0.1:" + System.getenv("BROKER");
   static final String PASSWORD = System.getenv("PASSWORD");
@@ -56,7 +59,7 @@ public class Clients {
       e.printStackTrace();
       System.exit(1);
     }
-    System.exit(0); // the clients leave threads behind
+    System.exit(0); // exit explicitly, because the clients leave threads running
   }
 
   static void same(Object got, Object want) {

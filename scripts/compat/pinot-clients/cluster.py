@@ -1,4 +1,4 @@
-"""The cluster that scripts/compat/pinot-clients.sh runs."""
+"""Helpers for accessing the cluster that scripts/compat/pinot-clients.sh starts."""
 import base64
 import json
 import os

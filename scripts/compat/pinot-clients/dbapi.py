@@ -1,4 +1,4 @@
-"""Pinot's Python client: its DB-API and its dialect of SQLAlchemy."""
+"""Tests the DB-API and the SQLAlchemy dialect of pinotdb, Pinot's Python client."""
 import pinotdb
 from sqlalchemy import MetaData, Table, create_engine, func, inspect, select, text
 

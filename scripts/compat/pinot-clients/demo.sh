@@ -1,4 +1,5 @@
-# Starts the demo in $dir on seven ports from $base on. It is stopped, with the other processes in pids, when the script ends.
+# Starts the demo in $dir, using seven ports starting at $base. The demo and the other processes in
+# pids are stopped when the script exits.
 export CONTROLLER=$base BROKER=$((base + 1)) PASSWORD=secret PYTHONDONTWRITEBYTECODE=1
 mkdir -p "$dir"
 ALLUVIUM_ADMIN_PASSWORD=$PASSWORD ${ALLUVIUM:-bin/alluvium} standalone --demo --data-dir "$dir/data" --copy-dir "$dir" --controller-addr 127.0.0.1:$base \

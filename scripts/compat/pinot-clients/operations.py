@@ -1,4 +1,4 @@
-"""Operations of Pinot's controller that need servers and brokers, against a running demo."""
+"""Tests the Pinot controller operations that need servers and brokers, against a running demo."""
 import json
 import threading
 import urllib.parse
@@ -42,7 +42,7 @@ eventually("the rows are gone", lambda: count("colours") == 0)
 call("POST", "/v2/segments?tableName=colours&tableType=OFFLINE", file, "application/octet-stream")
 eventually("the rows are back", lambda: count("colours") == 2)
 
-# Statements are validated without being run, and cancelled by their clients' ids.
+# Statements can be validated without running them, and cancelled by client query ID.
 good, bad = call("POST", "/validateMultiStageQuery", {"sqls": [f"SET timeoutMs=1000; SELECT price FROM {T}", f"SELECT prise FROM {T}"]})
 assert good["compiledSuccessfully"] and bad["errorCode"] == "UNKNOWN_COLUMN", (good, bad)
 ended = []

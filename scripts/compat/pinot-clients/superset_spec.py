@@ -4,7 +4,7 @@ on both Pinot engines, with results computed in Python.
 import pathlib
 import sys
 
-import pinotdb.sqlalchemy  # noqa: F401 before the packages that it needs are made absent
+import pinotdb.sqlalchemy  # noqa: F401 (import before superset_alone stubs out its dependencies)
 import sqlalchemy as sa
 
 from cluster import BROKER, CONTROLLER, PASSWORD

@@ -108,7 +108,7 @@ def pushed(sql):
 
 
 def passed(pinot, twin):
-    """A dynamic table: a query in Pinot's dialect in the place of a name."""
+    """Checks a passthrough query (Trino's "dynamic table"): Pinot SQL used as a table name."""
     same(f'SELECT * FROM "{pinot}"', twin)
 
 
@@ -116,7 +116,7 @@ table_of({"schemaName": "Sales", "dimensionFieldSpecs": [
     {"name": name, "dataType": kind.removesuffix("[]"), "singleValueField": not kind.endswith("[]")} for name, (kind, _) in COLUMNS.items()]}, ROWS)
 table_of({"schemaName": "gaps", "dimensionFieldSpecs": [{"name": "id", "dataType": "INT"}, {"name": "who", "dataType": "STRING"}],
           "metricFieldSpecs": [{"name": "n", "dataType": "LONG"}]}, [{"id": 1}, {"id": 2, "who": "ann", "n": 4}])
-# The demo's table gets an OFFLINE half, with rows from before its stream.
+# Make the demo's table hybrid by adding an OFFLINE table with rows that predate the stream.
 call("POST", "/tables", {"tableName": T, "tableType": "OFFLINE", "segmentsConfig": {"timeColumnName": "arrivalTime", "replication": "1"}, "tenants": {}, "tableIndexConfig": {}})
 load(T, [{"campaign": "archive", "price": i, "arrivalTime": 1700000000000 + i} for i in range(5)])
 call("POST", f"/tables/{T}/pauseConsumption")
@@ -163,9 +163,9 @@ for sql in [
 ]:
     same(sql.format("(SELECT * FROM sales LIMIT 1000)"))
 
-# Trino lowercases table names, and therefore these passthrough queries.
+# A passthrough query is written as a table name, so Trino converts it to lower case.
 same('SELECT id, tags, code, sold, doc FROM "SELECT * FROM sales WHERE id = 4"', "SELECT id, tags, code, sold, doc FROM sales WHERE id = 4")
-passed("SELECT id FROM sales ORDER BY id DESC", "SELECT id FROM sales WHERE id >= 30")  # Pinot's LIMIT 10
+passed("SELECT id FROM sales ORDER BY id DESC", "SELECT id FROM sales WHERE id >= 30")  # Pinot applies a default LIMIT 10
 passed("SELECT id FROM sales ORDER BY id LIMIT 3, 2", "SELECT id FROM sales WHERE id IN (3, 4)")
 passed("SELECT id FROM sales WHERE tags = 't1' AND (qty BETWEEN 0 AND 2 OR shopName IN ('')) LIMIT 50",
        "SELECT id FROM sales WHERE contains(tags, 't1') AND (qty BETWEEN 0 AND 2 OR shopname = '')")

@@ -21,7 +21,8 @@ CREATE MACRO bucket(width, t) AS time_bucket(width, t, TIMESTAMP '1970-01-01');
 CREATE MACRO occurrences(s, part) AS [i - 1 FOR i IN range(1, length(s) + 1) IF starts_with(s[i:], part)];
 CREATE MACRO pieces(s, separator) AS [p FOR p IN string_split(s, separator) IF p <> ''];
 CREATE MACRO ngrams(s, n) AS [s[i:i + n - 1] FOR i IN range(1, length(s) - n + 2)];
--- Java's compareTo: the difference of the first characters that differ, else that of the lengths.
+-- Java's compareTo: the difference between the first differing characters, or else between the
+-- lengths.
 CREATE MACRO compare_texts(a, b) AS coalesce(
   [unicode(a[i]) - unicode(b[i]) FOR i IN range(1, least(length(a), length(b)) + 1) IF a[i] <> b[i]][1], length(a) - length(b));
 
@@ -49,7 +50,8 @@ CREATE MACRO geohash(lat, lon, n) AS array_to_string(
 CREATE MACRO geohash_centre(s, axis, span) AS span * list_sum(
   [(((strpos(geohash_digits(), s[i // 5 + 1]) - 1) >> (4 - i % 5) & 1) - 0.5) / 2 ** (i // 2 + 1) FOR i IN range(axis, 5 * length(s), 2)]);
 
--- Funnels over n as time: each time of the first step, with the next of the second and of the third.
+-- Funnels: pairs each occurrence of step 1 (a) with the next occurrence of step 2 (b) and then of
+-- step 3 (c).
 CREATE MACRO rounds(firsts, seconds, thirds) AS TABLE
   SELECT a, list_min([t FOR t IN seconds IF t > a]) AS b, list_min([t FOR t IN thirds IF t > b]) AS c FROM unnest(firsts) u(a);
 CREATE MACRO steps_within(width, a, b, c) AS 1 + coalesce(b - a < width, false)::INT + coalesce(c - a < width, false)::INT;

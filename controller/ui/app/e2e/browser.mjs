@@ -18,7 +18,7 @@ const patience = 60_000;
 const desk = { width: 1360, height: 850 };
 const phone = { width: 390, height: 800 };
 
-/** Opens a page of the console in a browser of its own. */
+/** Opens the console in a new browser instance. */
 export async function open(options = {}) {
   const browser = await chromium.launch({
     executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium",
@@ -55,7 +55,7 @@ export async function open(options = {}) {
       assert.deepEqual(foreign, [], "another host was asked");
       assert.deepEqual(faults, [], "faults of the pages");
     },
-    /** Goes to a page of another controller. */
+    /** Navigates to a URL on another controller, and allows requests to that origin. */
     visit(address) {
       origins.push(new URL(address).origin);
       return page.goto(address);
@@ -77,7 +77,7 @@ export async function open(options = {}) {
       assert.deepEqual(answer.exceptions, [], sql);
       return answer.resultTable?.rows;
     },
-    /** Puts a text into the nth editor of the page. */
+    /** Replaces the contents of the page's nth editor. */
     async type(sql, nth = 0) {
       const editor = page.locator(".cm-content").nth(nth);
       await editor.click();
@@ -86,8 +86,8 @@ export async function open(options = {}) {
       await page.keyboard.insertText(sql); // fill() creates inline styles, which the CSP blocks
     },
     /**
-     * Fails on serious axe violations at phone width (dark) and desktop width (light). A name
-     * enables screenshots.
+     * Fails on serious accessibility violations (axe) at phone width in dark mode and at desktop
+     * width in light mode. Passing a name enables screenshots.
      */
     async check(name) {
       for (const [size, colorScheme, suffix] of [[phone, "dark", "-phone"], [desk, "light", ""]]) {

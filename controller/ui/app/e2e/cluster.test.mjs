@@ -43,7 +43,7 @@ test("an instance has a page, from where it is drained", async () => {
   await dialog("li:has-text('no other server')").first().waitFor();
   await dialog("li:has-text('Queries on web_transactions would fail')").waitFor();
   await dialog("button[type=submit]").click();
-  await dialog("[role=alert]").waitFor(); // the only server cannot leave: the dialog says why and stays
+  await dialog("[role=alert]").waitFor(); // the only server cannot be drained, so the dialog shows an error
   assert.match(await dialog("[role=alert]").textContent(), /cannot be drained/);
   await ui.check("drain-refused");
   await page.keyboard.press("Escape");

@@ -1,5 +1,5 @@
-// The console of a cluster of processes, some of which freeze and die. scripts/ci/console-check.sh starts
-// one; UI_CLUSTER is its endpoints.json.
+// Tests the console while processes of the cluster are suspended or killed.
+// scripts/ci/console-check.sh starts the cluster, and UI_CLUSTER is the path of its endpoints.json.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { after, before, describe, test } from "node:test";
@@ -37,7 +37,7 @@ describe("a cluster", { skip: !process.env.UI_CLUSTER && "no UI_CLUSTER" }, () =
     await page.click("button[type=submit]");
     await page.click("#create");
     await page.waitForSelector("[data-figure=rows] b:text-is('2')");
-    for (let i = 0; i < 5; i++) { // so that every server holds something
+    for (let i = 0; i < 5; i++) { // load enough files to give every server a segment
       const file = { name: `more${i}.csv`, mimeType: "text/csv", buffer: Buffer.from(`${csv}west,${i},2024-05-01T10:00:00Z\n`) };
       await ui.api("POST", "/ingestFromFile?tableNameWithType=sales_OFFLINE", { multipart: { file } });
     }

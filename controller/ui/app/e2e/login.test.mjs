@@ -12,7 +12,8 @@ test("what was typed outlives the session", { skip: !password && "no UI_PASSWORD
   await page.goto(`${base}/ui/query`);
   await ui.type("SELECT 41 + 1 AS answer");
   await page.context().clearCookies();
-  await page.dispatchEvent("#run", "click"); // another request may have opened the window already
+  // Dispatch the event directly, because another request may already have opened the login dialog.
+  await page.dispatchEvent("#run", "click");
   await page.waitForSelector("dialog[open] input[type=password]");
   await page.fill("dialog[open] input[type=password]", `not ${password}`);
   await page.click("dialog[open] button[type=submit]");

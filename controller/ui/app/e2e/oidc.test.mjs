@@ -1,4 +1,5 @@
-// Logins at a real provider: scripts/compat/keycloak-check.sh starts it, and a cluster that trusts it.
+// Tests login with a real OpenID Connect provider. scripts/compat/keycloak-check.sh starts Keycloak
+// and a cluster that trusts it.
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";

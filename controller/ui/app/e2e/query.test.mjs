@@ -59,7 +59,7 @@ test("notices, time zones and omitted series are shown", async () => {
   await page.waitForSelector(`${rows} >> text=2026-01-01 00:00:00.0 UTC`);
   await page.waitForSelector(".note:has-text('12 of 20 series')");
   await page.hover(".u-over", { position: { x: 2, y: 20 } });
-  await page.waitForSelector(".u-legend >> text=2026-01-01 00:00:00 UTC"); // not the browser's zone
+  await page.waitForSelector(".u-legend >> text=2026-01-01 00:00:00 UTC"); // UTC, regardless of the browser's time zone
   await page.click("[aria-label=Chart] >> text=Bar");
   await ui.check("query-series");
 });

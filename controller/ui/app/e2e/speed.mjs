@@ -1,5 +1,5 @@
-// Measures how long pages take until they show their data, each in a browser that has nothing cached.
-// This is not a test because timings depend on machine load.
+// Measures how long each page takes to show its data with a cold browser cache. This is not a test
+// because timings depend on machine load.
 //
 //   UI_URL=http://127.0.0.1:9000 node e2e/speed.mjs [PAGE…]
 import { base, open } from "./browser.mjs";

@@ -105,7 +105,8 @@ test("an index is added with a preview, and dropped", async () => {
   await page.click("button[aria-label='Drop the bloom index on price']");
   await agree("Drop");
   await page.waitForSelector("button[aria-label='Drop the bloom index on price']", { state: "detached" });
-  await page.locator("tr", { hasText: "price" }).locator("text=Add index").click(); // for a version that differs from the first
+  // Add an index again, so that the latest table version differs from the first.
+  await page.locator("tr", { hasText: "price" }).locator("text=Add index").click();
   await agree("Add");
 });
 

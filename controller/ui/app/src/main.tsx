@@ -61,13 +61,14 @@ class Boundary extends Component {
   }
 }
 
-// Preload the first page while the layout renders. Shown loads it again and reports any error.
+// Preload the first page while the layout renders. The Shown component loads it again and reports
+// any error.
 match(place(location).parts)?.route.load().catch(() => {});
 applyTheme();
 listen();
 const app = document.getElementById("app")!;
 if (location.pathname.startsWith(url("shared"))) {
-  // Other sites may embed these pages: nothing else can be reached from them.
+  // Other sites may embed shared dashboards, so render them without the console's navigation.
   render(<main class="alone"><Shown /></main>, app);
 } else {
   listenForPalette();

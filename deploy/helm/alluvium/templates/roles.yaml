@@ -29,7 +29,7 @@ spec:
   updateStrategy:
     type: RollingUpdate
     rollingUpdate:
-      partition: {{ ternary 10000 0 $.Values.upgrade.ordered }} # blocks the update until `alluvium rollout` lowers it
+      partition: {{ ternary 10000 0 $.Values.upgrade.ordered }} # blocks the update until `alluvium rollout` lowers the partition
   selector:
     matchLabels: {{ $labels }}
   template:
@@ -66,7 +66,7 @@ spec:
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
-            - name: ALLUVIUM_POOL # empty where Kubernetes does not copy the label from the node
+            - name: ALLUVIUM_POOL # empty if Kubernetes does not copy the node's zone label to the pod
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
             {{- if $admin }}
             - name: ALLUVIUM_ADMIN_PASSWORD_FILE
@@ -213,7 +213,7 @@ spec:
           name: alluvium_desired_replicas
           selector:
             matchLabels: {{ merge (dict "role" $role) $v.autoscaling.matchLabels | toJson }}
-        # An average of 1 makes the metric the number of replicas.
+        # With a target average of 1, the desired replica count equals the metric's value.
         target: {type: AverageValue, averageValue: "1"}
   behavior:
     scaleDown:

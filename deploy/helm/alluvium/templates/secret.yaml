@@ -7,8 +7,8 @@ metadata:
   name: {{ $name }}
   labels: {{- include "alluvium.selector" . | nindent 4 }}
   annotations:
-    # Keep the Secret on uninstall: the volumes remain, and it encrypts secrets in the archived
-    # state.
+    # Keep the Secret on uninstall, because the volumes remain and the cluster secret is needed to
+    # decrypt the secrets in the archived cluster state.
     helm.sh/resource-policy: keep
 data:
   {{- range list "cluster-secret" "admin-password" }}

@@ -76,7 +76,8 @@ DROP MASK short ON people; DROP MASK IF EXISTS short ON people
 > DROP MASK
 > DROP MASK
 
--- Attributes of a user, or of its nearest role.
+-- user_attribute returns the user's own attribute, or else the attribute of the nearest granted
+-- role.
 ALTER TABLE people ENABLE ROW LEVEL SECURITY; CREATE POLICY regional ON people USING (region = user_attribute('region'))
 > ALTER TABLE
 > CREATE POLICY

@@ -731,7 +731,8 @@ SELECT who FROM barred WHERE n::int = 1
 RESET SESSION AUTHORIZATION
 > RESET
 
--- SET LOCAL ROLE lasts until the end of the message, and row locks take the UPDATE privilege.
+-- SET LOCAL ROLE lasts until the end of the Query message, and row locks require the UPDATE
+-- privilege.
 CREATE TABLE lockable (id int); INSERT INTO lockable VALUES (1); GRANT SELECT ON lockable TO viewer
 > CREATE TABLE
 > INSERT 0 1

@@ -40,7 +40,7 @@ SELECT a FROM n WHERE id = 11
 > {{1,2},{3,4}}
 DROP TABLE n
 > DROP TABLE
--- A column declared with one dimension is given a multidimensional array.
+-- A column declared with one dimension rejects multidimensional arrays until its type is altered.
 CREATE TABLE n (a int[])
 > CREATE TABLE
 INSERT INTO n VALUES ('{{1}}')

@@ -1,4 +1,4 @@
--- Parameters of functions have defaults and names.
+-- Function parameters can have names and default values.
 CREATE FUNCTION scaled(x int, times int DEFAULT 2 + 1, plus int = 0) RETURNS int LANGUAGE sql AS 'SELECT x * times + plus';
 > CREATE FUNCTION
 SELECT scaled(5), scaled(5, 2), scaled(5, plus => 1), scaled(times => 4, x => 1), scaled(1, 2, 3);

@@ -1,4 +1,4 @@
--- The name of a table is the type of its rows.
+-- A table name can be used as the composite type of its rows.
 CREATE TABLE things (id int, name text, tags text[], at timestamp)
 > CREATE TABLE
 SELECT (str::"public"."things").* FROM unnest(ARRAY['(1,"a ""b"",",{x},)', '(2,,"{y,z}",2026-01-02)']) str

@@ -1,4 +1,4 @@
--- A type, a field of EXTRACT or a keyword is not a column of the same name.
+-- Type names, EXTRACT fields and keywords are not mistaken for columns with the same name.
 CREATE TABLE stays (guest int, at timestamp, date date, year int, CHECK (extract(year FROM at) > 2000), CHECK (stays.at::date >= date))
 > CREATE TABLE
 CREATE UNIQUE INDEX nightly ON stays (guest, (at::date)) WHERE guest > 0
@@ -21,7 +21,7 @@ INSERT INTO stays VALUES (1, '2024-01-01 11:00') ON CONFLICT (guest, (arrival::d
 > INSERT 0 0
 INSERT INTO stays VALUES (2, '1999-01-01')
 > ERROR 23514
--- Volatility comes from the functions that an expression calls.
+-- An expression's volatility depends on the functions that it calls.
 CREATE TABLE quotes (current_bid int, at timestamp, tz timestamptz, date date GENERATED ALWAYS AS (at::date) STORED, ask int GENERATED ALWAYS AS (current_bid + 1) STORED)
 > CREATE TABLE
 INSERT INTO quotes VALUES (1, '2024-01-01 10:00') RETURNING date, ask
@@ -68,7 +68,7 @@ DROP FUNCTION zero
 > ERROR 2BP01
 ALTER TABLE stubs ADD b int DEFAULT nextval('absent')
 > ERROR 42P01
--- The constraints of a temporary table follow its columns.
+-- The constraints of a temporary table are updated when its columns are renamed or dropped.
 CREATE TEMP TABLE scratch (a int CHECK (a > 0), b int CHECK (b > 0))
 > CREATE TABLE
 ALTER TABLE scratch RENAME b TO c
@@ -120,7 +120,7 @@ SELECT old_commits, new_commits, changed_columns FROM DIFF(rates, TAG 'rates_fir
 > 1.500000|2.000000|{commits}
 DROP TAG 'rates_first'
 > DROP TAG
--- A permanent error is not a serialization failure, and an unknown option is an error.
+-- Permanent errors are not reported as serialization failures, and unknown options are rejected.
 ALTER TABLE stays SET (time_column = arrival)
 > ERROR 0A000
 ALTER TABLE stays SET (autovacuum_enable = off)

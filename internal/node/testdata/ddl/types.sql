@@ -1,4 +1,4 @@
--- Columns of types that only SQL writes.
+-- Column types that can be written only through SQL.
 CREATE TABLE kinds (id int PRIMARY KEY, doc jsonb, took interval, host inet, net cidr, price money, mac macaddr, flags bit(4), few varbit(6), at timetz, n numeric, spans interval[])
 > CREATE TABLE
 INSERT INTO kinds VALUES (1, '{"b":1,  "a":2}', '1 mon 2 days', '10.0.0.1/8', '10.0.0.0/8', 12.34, '08:00:2b:01:02:03', b'0101', b'11', '12:00+02', 'Infinity', '{1 day,2:00}')

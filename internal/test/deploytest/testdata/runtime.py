@@ -1,4 +1,7 @@
-"""Stands in for Lambda's runtime, with a boto3 whose calls the test answers: runtime.py HANDLER EVENT"""
+"""A fake Lambda runtime, with a boto3 stub that forwards calls to the test.
+
+Usage: runtime.py HANDLER EVENT
+"""
 
 import importlib
 import json

@@ -9,9 +9,9 @@ type Given = string | number | boolean | undefined;
 export type Params<K extends Operation> = Record<Operations[K]["path"], string | number> & Partial<Record<Operations[K]["query"], Given>>;
 
 export interface Options {
-  /** JSON, or a string that is JSON already. */
+  /** A value to encode as JSON, or an already encoded JSON string. */
   body?: unknown;
-  /** Bytes or a form, sent as they are. */
+  /** A binary or form body, sent unchanged. */
   file?: Blob | FormData;
   signal?: AbortSignal | undefined;
 }
@@ -114,13 +114,13 @@ async function once(method: string, path: string, o: Options & { headers?: Recor
   }
 }
 
-/** Takes the message out of an error body {"code", "error"}; falls back to the body itself. */
+/** Extracts the message from an error body {"code", "error"}, or else returns the body itself. */
 export function errorText(status: number, body: string): string {
   try {
     const parsed = JSON.parse(body) as { error?: string };
     if (parsed.error) return parsed.error;
   } catch {
-    // Not JSON: shown as it is.
+    // The body is not JSON, so it is returned as plain text below.
   }
   return body.trim() || `HTTP status ${status}`;
 }

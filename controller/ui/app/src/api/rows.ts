@@ -10,7 +10,7 @@ export interface QueryEnd extends Omit<QueryAnswer, "resultTable"> {
   numSegmentsPrunedByBroker: number;
   numSegmentsPrunedByServer: number;
   snapshot?: string;
-  /** As in PostgreSQL, such as INSERT 0 3. */
+  /** The PostgreSQL command tag, such as INSERT 0 3. */
   command?: string;
   /** Whether the result was truncated at the row limit. */
   moreRows?: boolean;
@@ -78,7 +78,7 @@ export class Collector {
 /** Interval between display updates while streaming, in ms. */
 const pace = 200;
 
-/** Makes the broker reject any write. Requests that repeat an earlier one carry it. */
+/** This header makes the broker reject writes. It is sent whenever the console reruns a query. */
 const readOnlyHeader = { "Alluvium-Reads-Only": "1" };
 
 export interface Ask {

@@ -1,4 +1,4 @@
-// The types of the controller's HTTP API, made from its OpenAPI document by
+// The types of the controller's HTTP API, generated from its OpenAPI document by
 // go test ./controller -run TestUITypes -rewrite
 
 export interface ActivityList {
@@ -1555,7 +1555,7 @@ export interface ZkStat {
   "numChildren": number;
 }
 
-/** Every operation: names of its parameters, and the documents that it takes and answers. */
+/** Maps each operation to its parameter names and its request and response types. */
 export interface Operations {
   /** Get the host, build and configuration of this controller */
   "GET /appconfigs": { path: never; query: never; in: undefined; out: AppConfigs };

@@ -59,7 +59,7 @@ function Login(p: { done: () => void }) {
   );
 }
 
-/** Leaves for the identity provider, which sends the browser back to this page. */
+/** Redirects to the identity provider, which redirects back to this page after login. */
 function toProvider() {
   location.assign(address("/v1/login/oidc", { next: location.pathname + location.search }));
 }

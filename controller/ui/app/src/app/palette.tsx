@@ -32,7 +32,7 @@ export function openPalette() {
   if (!document.querySelector(".palette")) openDialog((close) => <Palette close={close} />);
 }
 
-/** Opens the palette at Ctrl+K, and at / outside of fields. */
+/** Opens the command palette when the user presses Ctrl+K, or / outside an input field. */
 export function listenForPalette() {
   addEventListener("keydown", (e) => {
     const typing = (e.composedPath()[0] as Element).matches?.("input, textarea, select, [contenteditable=true]");

@@ -105,7 +105,7 @@ export function filled(sql: string, values: Record<string, string>): string {
   );
 }
 
-/** The tables that a statement names, with their aliases. */
+/** Returns the tables that a statement references, with their aliases. */
 export function tablesIn(sql: string, all: TableName[]): { table: TableName; alias: string }[] {
   const byName = new Map<string, TableName>();
   for (const t of [...all].reverse()) byName.set(t.name.toLowerCase(), t);

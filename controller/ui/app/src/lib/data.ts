@@ -52,7 +52,7 @@ export class Source<T> {
     };
   }
 
-  /** Fetches now; calls during a fetch share it. */
+  /** Fetches immediately. Concurrent calls share one request. */
   refresh(): Promise<void> {
     this.running ??= this.fetch().finally(() => {
       this.running = undefined;
@@ -105,7 +105,9 @@ export function useData<T>(key: string, load: () => Promise<T>, every = 0): Fetc
     source = new Source<T>(load, () => sources.delete(key));
     sources.set(key, source as Source<unknown>);
   }
-  source.load = load; // only under this key: an entry for an earlier key keeps its own request
+  // Update only the current key's cache entry. Entries for earlier keys keep their own load
+  // function.
+  source.load = load;
   useEffect(() => source.join(() => redraw((n) => n + 1), every), [source, every]);
   return source.state;
 }
@@ -149,7 +151,7 @@ export function useNow(): number {
   return now;
 }
 
-/** Whether data is older than it should be: three periods, and at least 5 s. */
+/** Reports whether polled or failed data is older than both three poll intervals and 5 s. */
 export function isStale(of: Fetched<unknown>, now: number): boolean {
   return of.at > 0 && (of.error !== undefined || of.every > 0) && now - of.at > Math.max(3 * of.every, 5000);
 }

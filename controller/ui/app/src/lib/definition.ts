@@ -81,7 +81,7 @@ interface TableConfig {
 
 export interface Retention {
   value: string;
-  /** As in Pinot, such as DAYS. */
+  /** A Pinot time unit, such as DAYS. */
   unit: string;
 }
 

@@ -9,7 +9,7 @@ import { recordText } from "./records";
 import { identifier, literal, type Row, rowsOf, tableIdentifier } from "./sql";
 
 export interface Finding {
-  /** good: the row is there; bad: this is why it is not; plain: this is not the reason. */
+  /** good: the row was found; bad: explains why the row is missing; plain: informational. */
   tone: "good" | "bad" | "plain";
   text: string;
   rows?: Row[];
@@ -64,7 +64,10 @@ function contains(stored: unknown, wanted: unknown): boolean {
   return Object.entries(wanted).every(([name, value]) => fields.some(([n, v]) => n.toLowerCase() === name.toLowerCase() && contains(v, value)));
 }
 
-/** Compares a logged record with the input. "partial" means that it has further fields. */
+/**
+ * Compares a logged record with the input. "partial" means that the logged record has additional
+ * fields.
+ */
 export function compareRecord(logged: string, record: Record<string, unknown>): "exact" | "partial" | undefined {
   let stored: unknown;
   try {
@@ -103,7 +106,9 @@ export async function lookFor(table: string, input: string, doc: Combined, repor
   checkRetention(pairs, doc, report);
 }
 
-/** Asks the cluster how it would ingest the record. Returns undefined if it cannot say. */
+/**
+ * Previews how the cluster would ingest the record. Returns undefined if no preview is available.
+ */
 async function previewRecord(table: string, record: string, report: Report) {
   try {
     return await call("POST /v1/tables/{table}/preview", { table }, { body: { record } });
@@ -128,7 +133,8 @@ async function searchRejected(table: string, record: Record<string, unknown>, re
 /** Searches the table, and returns whether a row matches every pair. */
 async function searchTable(table: string, pairs: Pair[], schema: SchemaDoc, report: Report): Promise<boolean> {
   const select = (where: Pair[], limit: number) => rowsOf(`SELECT * FROM ${tableIdentifier(table)} WHERE ${condition(where)} LIMIT ${limit}`, "dialect=postgres");
-  // Probing each column finds invalid values and types without equality, which would fail the search.
+  // Query each column separately first, to exclude invalid values and types without an equality
+  // operator. Either would make the combined query fail.
   const comparable: Pair[] = [];
   const absent: Pair[] = [];
   let invalid = false;

@@ -15,7 +15,7 @@ export function number(n: number): string {
 
 /** Formats a number or a decimal string with thousands separators, without rounding it. */
 export function exactly(n: number | string): string {
-  // Fifteen digits drop only the noise of binary fractions, as in 0.30000000000000004.
+  // Rounding to 15 significant digits removes only floating-point noise, as in 0.30000000000000004.
   const text = String(typeof n === "number" && !Number.isInteger(n) ? Number(n.toPrecision(15)) : n);
   return text.replace(/^-?\d+/, (digits) => digits.replace(/\B(?=(\d{3})+$)/g, ","));
 }
@@ -63,7 +63,7 @@ export function bytes(n: number): string {
   return `${i === 0 ? Math.round(n) : n.toFixed(n < 10 ? 2 : 1)} ${units[i]}`;
 }
 
-/** A duration in the largest unit that keeps it readable; negative means unknown. */
+/** Formats a duration in the largest readable unit. A negative duration is shown as "unknown". */
 export function duration(ms: number): string {
   if (ms < 0) return "unknown";
   if (ms < 10 && !Number.isInteger(ms)) return `${ms.toFixed(1)} ms`;
@@ -78,7 +78,7 @@ export function unknownOr(n: number, f: (n: number) => string): string {
   return n < 0 ? "unknown" : f(n);
 }
 
-/** Epoch µs as UTC text without the zone letter. */
+/** Formats epoch microseconds as "YYYY-MM-DD HH:MM:SS" in UTC. */
 export function micros(us: number): string {
   return new Date(us / 1000).toISOString().replace("T", " ").slice(0, 19);
 }
@@ -98,7 +98,7 @@ export function age(ms: number): string {
   return ms < 2000 ? "just now" : `${ms < 60_000 ? `${Math.floor(ms / 1000)} s` : duration(ms)} ago`;
 }
 
-/** How long ago something was, short. */
+/** Formats a timestamp in epoch ms relative to now, such as "5 min ago". */
 export function ago(ms: number, now = Date.now()): string {
   const s = Math.max(0, Math.round((now - ms) / 1000));
   if (s < 60) return `${s} s ago`;

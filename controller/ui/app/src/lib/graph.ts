@@ -108,7 +108,8 @@ export function draw(g: Given, view: View, o: ChartOptions = {}): Drawing {
   const chosenYs = (o.y ?? []).map((name) => g.names.indexOf(name));
   const free = (kind: Kind, ...taken: (number | undefined)[]) => kinds.flatMap((k, i) => (k === kind && !taken.includes(i) && !chosenYs.includes(i) ? [i] : []));
   const notes: string[] = [];
-  // Columns that the author left out by choosing others are not worth a note.
+  // Adds a note that lists the columns missing from the chart. If the panel selects its y columns
+  // explicitly, only those columns are considered.
   const noteUnused = (...used: (number | undefined)[]) => {
     const unused = (chosenYs.length > 0 ? chosenYs : [...g.names.keys()]).filter((i) => !used.includes(i));
     if (unused.length > 0) notes.push(`Columns not shown: ${unused.map((i) => g.names[i]).join(", ")}.`);

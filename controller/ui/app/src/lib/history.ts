@@ -14,7 +14,7 @@ export interface Temporal {
 /** A row version, valid from x0 to x1 and current from commit y0 until y1. */
 export interface Piece {
   text: string;
-  /** Epoch seconds; infinite where there is no end. */
+  /** The valid-time bounds in epoch seconds; infinite if unbounded. */
   x0: number;
   x1: number;
   y0: number;
@@ -42,9 +42,9 @@ export function piecesOf(r: Rows, t: Temporal): Piece[] {
 }
 
 export interface Axes {
-  /** Moments of valid time at which something changes. */
+  /** The valid times at which a version starts or ends. */
   xs: number[];
-  /** Commits that changed something. */
+  /** The commits at which a version starts or ends. */
   ys: number[];
   x: (seconds: number) => number;
   y: (commit: number) => number;

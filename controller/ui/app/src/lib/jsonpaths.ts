@@ -12,17 +12,20 @@ export interface JsonPath {
   rows: number;
   /** The fraction of the column's documents that have the path. */
   frequency: number;
-  /** In epoch ms. */
+  /** When the path was first seen, in epoch ms. */
   firstSeen: number;
 }
 
-/** Fetches the paths of a table. Outside the schema public, the name is schema.table. */
+/** Fetches the JSON paths of a table. Pass schema.table for a table outside the public schema. */
 export async function fetchPaths(table: string): Promise<JsonPath[]> {
   const sql = "SELECT column_name, path, type, rows, extract(epoch FROM first_seen) * 1000 FROM system.json_paths WHERE table_name IN ($1, $2) ORDER BY rows DESC, path";
   return mergePaths((await query("/sql", { body: { sql, parameters: [`${table}_OFFLINE`, `${table}_REALTIME`] }, most: 50_000 })).rows);
 }
 
-/** Merges the rows for the types of a path and for both halves of a hybrid table. It omits the root. */
+/**
+ * Merges rows of system.json_paths into one entry per path, omitting the root path. The input has a
+ * row per JSON type, and separate rows for the OFFLINE and REALTIME tables of a hybrid table.
+ */
 export function mergePaths(rows: unknown[][]): JsonPath[] {
   const merged = new Map<string, JsonPath>();
   const id = (column: string, path: string) => JSON.stringify([column, path]);
@@ -62,11 +65,13 @@ export interface PartialPath {
   /** The table or alias, if the column is qualified. Like column, it is in lower case. */
   owner: string | undefined;
   column: string;
-  /** The complete keys. */
+  /** The keys that have been typed in full. */
   keys: string[];
   /** The beginning of the next key, as typed. */
   typed: string;
-  /** What encloses that key: nothing yet, a string literal, or the array literal of #>. */
+  /**
+   * The syntax around the unfinished key: none yet, a string literal, or the array literal of #>.
+   */
   within: "nothing" | "string" | "array";
 }
 
@@ -76,7 +81,7 @@ const partialPath = new RegExp(
   String.raw`(?:(${name})\.)?(${name})((?:\s*->\s*'${characters}'|\['${characters}'\])*)\s*(?:(?:->>?|\[)\s*(?:'(${characters}))?|#>>?\s*'\{([^'{}"]*))$`,
 );
 
-/** Parses the path expression with which text ends, if there is one. */
+/** Parses the unfinished path expression at the end of `text`, if any. */
 export function partialPathAt(text: string): PartialPath | undefined {
   const m = partialPath.exec(text);
   if (!m) return undefined;

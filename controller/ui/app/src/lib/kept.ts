@@ -2,7 +2,7 @@
 
 export interface Past {
   sql: string;
-  /** Epoch ms. */
+  /** When the query ran, in epoch ms. */
   at: number;
   ms: number;
   /** -1 if the query failed. */
@@ -33,7 +33,7 @@ function write(key: string, value: unknown) {
 
 export const past = (): Past[] => read<Past[]>(pastKey, []);
 
-/** Prepends a run, replacing any earlier run of the same SQL. */
+/** Adds a query to the front of the history, replacing any earlier entry with the same SQL. */
 export function added(list: Past[], run: Past): Past[] {
   if (run.sql.length > longest) return list;
   return [run, ...list.filter((p) => p.sql !== run.sql)].slice(0, most);

@@ -4,7 +4,7 @@ import type { Combined, Suggestion } from "../api/schema";
 export interface Stream {
   kind: "kafka" | "kinesis";
   topic: string;
-  /** Broker list of Kafka, region of Kinesis. */
+  /** The Kafka broker list or the Kinesis region. */
   where: string;
   from: "smallest" | "largest";
   /** Additional settings, such as credentials. */

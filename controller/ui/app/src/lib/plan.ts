@@ -28,14 +28,14 @@ export interface SegmentWork {
   /** -1 if the segment was pruned. */
   matched: number;
   rows: number;
-  /** ms */
+  /** Time spent on the segment, in ms. */
   time: number;
   how: string;
 }
 
 export interface Plan {
   ran: boolean;
-  /** ms */
+  /** Total time, in ms. */
   total: number;
   steps: Step[];
   summary: [string, string][];

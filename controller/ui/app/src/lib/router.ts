@@ -1,10 +1,10 @@
-// Addresses of pages: real URLs under /ui/, so that links, the back button and
-// reloads work. Plain <a href> elements are enough; listen() catches their clicks.
+// Client-side routing. Pages have real URLs under /ui/, so links, the back button and reloads work.
+// Use plain <a href> elements: listen() intercepts their clicks.
 import { useLayoutEffect, useState } from "preact/hooks";
 
 const base = "/ui";
 
-/** The address of a page: url("tables", name, "segments") with every part escaped. */
+/** Builds a page URL, escaping each part. Example: url("tables", name, "segments"). */
 export function url(...parts: (string | number)[]): string {
   return [base, ...parts.map((p) => encodeURIComponent(p))].join("/") + (parts.length === 0 ? "/" : "");
 }

@@ -22,7 +22,10 @@ export function tableIdentifier(name: string): string {
   return name.split(".").map(identifier).join(".");
 }
 
-/** Runs a query and returns its rows by the names of their columns. Options are Pinot's: name=value;… */
+/**
+ * Runs a query and returns each row as an object keyed by column name. queryOptions uses Pinot's
+ * syntax: name=value;…
+ */
 export async function rowsOf(text: string, queryOptions = "enableNullHandling=true"): Promise<Row[]> {
   const a = await sql(text, { queryOptions });
   if (a.exceptions.length > 0) throw new Error(a.exceptions.map((e) => e.message).join("\n"));

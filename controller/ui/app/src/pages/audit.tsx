@@ -22,7 +22,7 @@ const conditions: Record<string, string> = {
 const times: [string, string][] = [["1 hour", "Hour"], ["1 day", "Day"], ["30 days", "Month"]];
 const tones: Record<string, Tone> = { ok: "good", begun: "plain", abandoned: "warn", failed: "warn" };
 
-/** Rows come newest first, and an ORDER BY would read them all. */
+/** system.audit already returns the newest rows first. An ORDER BY would force a full scan. */
 function entriesSql(view: string, within: string): string {
   return `SELECT seq, to_char(at, 'YYYY-MM-DD HH24:MI:SS') AS time, user_name, kind, action, outcome, statement, detail, rows, line FROM system.audit
 WHERE at > now() - interval ${literal(within)} AND ${conditions[view]} LIMIT ${shown}`;

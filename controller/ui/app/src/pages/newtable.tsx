@@ -99,7 +99,7 @@ function FromFile(p: { done: (x: Proposal) => void }) {
         <input type="file" accept=".json,.jsonl,.ndjson,.csv,.tsv,.parquet,.avro,.gz,.zst,.bz2,.lz4"
           onChange={(e) => {
             void take(e.currentTarget.files?.[0]);
-            e.currentTarget.value = ""; // the same file may be chosen again
+            e.currentTarget.value = ""; // reset the input so that the same file can be selected again
           }} />
       </label>
       <Fault error={error} what="Could not infer a schema from this file." />

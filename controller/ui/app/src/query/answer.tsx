@@ -10,7 +10,7 @@ import { type Column, Table } from "../ui/table";
 
 const numeric = new Set(["INT", "LONG", "FLOAT", "DOUBLE", "BIG_DECIMAL"]);
 
-/** Formats a value of a result. Brokers send timestamps with a time zone in UTC, without an offset. */
+/** Formats a result value. Brokers send timestamptz values in UTC, without an offset. */
 function cellText(of: Rows, column: number, value: unknown): string {
   return hasTimeZone(of, column) && /^\d/.test(String(value)) ? `${cell(value)} UTC` : cell(value);
 }

@@ -113,7 +113,8 @@ function PanelCard(p: { panel: Shape["panels"][number]; path: string; selection:
   const [state, setState] = useState<{ rows?: Rows; error?: Error; busy: boolean }>({ busy: true });
   const running = useRef<AbortController>(undefined);
   const load = () => {
-    // A refresh must not restart a running query, or one slower than the interval would never finish.
+    // A refresh must not restart a running query. Otherwise a query that takes longer than the
+    // refresh interval would never finish.
     if (running.current) return;
     const abort = (running.current = new AbortController());
     const finish = (outcome: { rows: Rows } | { error: Error }) => {

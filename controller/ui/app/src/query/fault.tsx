@@ -1,10 +1,12 @@
 import { advice, ApiError } from "../api/client";
 import { Icon } from "../ui/icon";
 
-/** The parts of a broker's message. */
+/** A broker's error message, split into its parts. */
 export interface Parts {
   text: string;
-  /** A line of the statement, and the one with the caret below it. */
+  /**
+   * The statement line that contains the error. `caret` is the line that marks the position with ^.
+   */
   line: string;
   caret: string;
   hint: string;

@@ -11,7 +11,10 @@ export { closeCompletion };
 
 const maxPathLength = 500;
 
-/** Offers JSON keys, columns of the tables in the statement, tables and functions; keywords come from the language. */
+/**
+ * Suggests JSON keys, columns of the statement's tables, tables and functions. CodeMirror's SQL
+ * language support suggests the keywords.
+ */
 async function complete(at: CompletionContext): Promise<CompletionResult | null> {
   const path = partialPathAt(at.state.sliceDoc(Math.max(0, at.pos - maxPathLength), at.pos));
   if (path) return completePath(at, path);
@@ -87,7 +90,7 @@ export function mark(view: EditorView, error: { at: number; message: string } | 
   if (error) {
     const from = Math.min(error.at, view.state.doc.length);
     const length = /^(?:"[^"]*"|[\w\u0080-\uffff]+|.)?/.exec(view.state.sliceDoc(from, from + 100))![0].length;
-    const back = length === 0 && from > 0 ? 1 : 0; // at the end of the text
+    const back = length === 0 && from > 0 ? 1 : 0; // at the end of the text, mark the last character
     marks.push({ from: from - back, to: from + length, severity: "error", message: error.message });
   }
   view.dispatch(setDiagnostics(view.state, marks));

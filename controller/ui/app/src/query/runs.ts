@@ -8,7 +8,7 @@ export const mostRows = 100_000;
 
 export interface Shown {
   sql: string;
-  /** When it began, epoch ms. */
+  /** When the statement started, in epoch ms. */
   began: number;
   /** When the result was complete; 0 until then. */
   at: number;
@@ -18,9 +18,12 @@ export interface Shown {
 
 export interface Runs {
   shown: Shown | undefined;
-  /** When the present run began, 0 for none. */
+  /** When the running statement started, or 0 if none is running. */
   running: number;
-  /** A quiet run refreshes the shown result, and cannot write. */
+  /**
+   * Runs a statement. If `quiet` is set, it refreshes the displayed result and is not allowed to
+   * write.
+   */
   run: (sql: string, options: Record<string, string>, quiet?: boolean) => Promise<Shown | undefined>;
   cancel: () => void;
   /** Cancels the running statement and clears the result. */

@@ -173,7 +173,9 @@ function History(p: SideProps) {
   );
 }
 
-/** Puts a link into the clipboard; where the browser forbids that, it is shown to be copied. */
+/**
+ * Copies a link to the clipboard. If the browser denies access, shows the link for manual copying.
+ */
 export async function copyLink(link: string) {
   try {
     await navigator.clipboard.writeText(link);

@@ -35,7 +35,7 @@ export function TravelBar(p: { travel: Travel; change: (t: Travel) => void }) {
   );
 }
 
-/** Asks for the time to read. */
+/** Opens a dialog in which the user chooses the snapshot or point in time to query. */
 export function askTravel(now: Travel, latest: { snapshot: string; at: number } | undefined, change: (t: Travel) => void) {
   act({
     title: "Time travel",

@@ -1,5 +1,5 @@
-// The editor's library, fetched when the first editor is shown. It lives in a
-// shadow root: there its styles are allowed by the strict Content-Security-Policy.
+// The CodeMirror integration, loaded when the first editor is shown. The editor is mounted in a
+// shadow root, where the strict Content-Security-Policy allows its styles.
 import { closeBrackets, closeBracketsKeymap, completionKeymap } from "@codemirror/autocomplete";
 import { defaultKeymap, history, historyKeymap } from "@codemirror/commands";
 import { json, jsonParseLinter } from "@codemirror/lang-json";

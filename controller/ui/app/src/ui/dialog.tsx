@@ -71,7 +71,7 @@ export interface Action {
   fields?: Field[];
   /** Performs a dry run, which must succeed before the action is offered. */
   preview?: (v: Values) => Promise<ComponentChildren>;
-  /** The word on the button, such as "Pause". */
+  /** The label of the confirm button, such as "Pause". */
   verb: string;
   danger?: boolean;
   /** Text that the user must type to confirm an irreversible action. */
@@ -91,8 +91,9 @@ function ActionDialog(p: { a: Action; close: () => void }) {
   const [values, setValues] = useState(() => initialValues(fields));
   const [plan, setPlan] = useState<ComponentChildren>();
   const [error, setError] = useState<Error>();
-  // A dialog without fields previews by itself. Its button starts disabled, because a click that was
-  // aimed at "Preview" could otherwise arrive after the preview and confirm the action.
+  // A dialog without fields runs its preview as soon as it opens. Its button starts disabled,
+  // because a click that was aimed at "Preview" could otherwise arrive after the preview and
+  // confirm the action.
   const previewsOnOpen = a.preview !== undefined && !a.fields?.length;
   const [busy, setBusy] = useState(previewsOnOpen);
   const planned = !a.preview || plan !== undefined;

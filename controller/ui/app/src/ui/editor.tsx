@@ -18,7 +18,7 @@ export function Editor(p: Given & { mounted?: (m: Mounted) => void }) {
         setReady(true);
         now.mounted?.(made.current);
       },
-      () => {}, // the plain field stays
+      () => {}, // if CodeMirror fails to load, keep the plain text area
     );
     return () => {
       gone = true;
@@ -26,7 +26,7 @@ export function Editor(p: Given & { mounted?: (m: Mounted) => void }) {
       made.current = undefined;
     };
   }, []);
-  // A frame later, p.value could be older than the document and would undo what was typed.
+  // useEffect would run a frame later, when p.value could be stale and overwrite newly typed text.
   useLayoutEffect(() => made.current?.set(p.value), [p.value]);
   return (
     <div class="editor">

@@ -8,7 +8,7 @@ export interface Field {
   name: string;
   label: string;
   kind?: "text" | "password" | "number" | "select" | "switch" | "area";
-  /** For a select: values, or values with their texts. */
+  /** The choices of a select field: values, or [value, label] pairs. */
   options?: (string | [string, string])[];
   hint?: ComponentChildren;
   placeholder?: string;

@@ -131,7 +131,7 @@ export function Empty(p: { icon?: IconName; title: string; children?: ComponentC
   );
 }
 
-/** Names with values, one a line. */
+/** A list of name-value pairs, one per line. */
 export function Facts(p: { items: [string, ComponentChildren][] }) {
   return (
     <dl class="facts">

@@ -35,7 +35,10 @@ export function Pie(p: { slices: Slice[]; label: string; size: number; format: (
   );
 }
 
-/** The outline of a slice between two shares of the circle, from the top clockwise. */
+/**
+ * Returns the SVG path of a slice. `from` and `to` are fractions of the circle, clockwise from the
+ * top.
+ */
 function arc(from: number, to: number): string {
   if (to - from > 0.99999) return `M0 ${-radius}A${radius} ${radius} 0 1 1 0 ${radius}A${radius} ${radius} 0 1 1 0 ${-radius}z`;
   const point = (share: number) => `${(radius * Math.sin(2 * Math.PI * share)).toFixed(2)} ${(-radius * Math.cos(2 * Math.PI * share)).toFixed(2)}`;

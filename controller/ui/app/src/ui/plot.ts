@@ -1,5 +1,5 @@
-// Draws ChartData with uPlot: one plot for each unit, so that no two measures
-// share a scale, with one cursor over all.
+// Draws ChartData with uPlot. Each unit gets a separate plot, so that different units never share a
+// scale. The plots' cursors are synchronized.
 import uPlot from "uplot";
 import "uplot/dist/uPlot.min.css";
 import { exactly, micros, tick } from "../lib/format";
@@ -37,7 +37,7 @@ export function plot(box: HTMLElement, o: PlotOptions) {
     let first = 0;
     plots = groups.map((lines, group) => {
       const u = new uPlot(options(d, lines, first, box, o, sync.key, (i) => byUnit(data!.lines)[group]![i]!), aligned(d, lines), box);
-      if (groups.length > 1 && lines.length === 1) name(u, lines[0]!.name); // the others have a legend
+      if (groups.length > 1 && lines.length === 1) name(u, lines[0]!.name); // plots with several lines have a legend instead
       first += lines.length;
       return u;
     });
@@ -73,7 +73,9 @@ function aligned(d: ChartData, lines: Line[]): uPlot.AlignedData {
 function options(d: ChartData, lines: Line[], first: number, box: HTMLElement, o: PlotOptions, sync: string, latest: (line: number) => Line): uPlot.Options {
   const style = getComputedStyle(box);
   const colour = (name: string) => {
-    const probe = document.createElement("i"); // light-dark() has a value only where it is used
+    // CSS resolves light-dark() only when it is applied, so read the color from a temporary
+    // element.
+    const probe = document.createElement("i");
     probe.style.color = `var(${name})`;
     box.append(probe);
     const value = getComputedStyle(probe).color;
@@ -127,7 +129,10 @@ export function timeTexts(at: number[]): string[] {
   });
 }
 
-/** Bars and areas begin at 0; a flat line lies in the middle. */
+/**
+ * Returns the padded y-axis range. The range includes 0 except in scatter plots, and is never
+ * empty.
+ */
 function scale(min: number, max: number, kind: ChartData["kind"]): [number, number] {
   if (min === null || max === null) return [0, 1];
   if (kind !== "scatter") [min, max] = [Math.min(0, min), Math.max(0, max)];
@@ -138,7 +143,7 @@ function scale(min: number, max: number, kind: ChartData["kind"]): [number, numb
 
 function shortened(texts: string[], width: number): string[] {
   const fits = Math.max(1, Math.floor(width / 7));
-  const every = fits < 5 ? Math.ceil(5 / fits) : 1; // too many to name all
+  const every = fits < 5 ? Math.ceil(5 / fits) : 1; // skip labels if fewer than 5 characters fit in each
   return texts.map((t, i) => (i % every ? "" : t.length > fits * every ? `${t.slice(0, fits * every - 1)}…` : t));
 }
 

@@ -16,9 +16,9 @@ export interface Column<T> {
   right?: boolean;
   /** Wraps long text. */
   wrap?: boolean;
-  /** In characters; measured if not given. */
+  /** The column width in characters. By default, it is estimated from the contents. */
   width?: number;
-  /** Explains the header. */
+  /** Help text for the column header. */
   hint?: string;
   /** Adds a filter on the column's distinct values. */
   facet?: boolean;
@@ -27,7 +27,7 @@ export interface Column<T> {
 }
 
 interface Props<T> {
-  /** What the rows are, such as "segments". */
+  /** A plural noun for the rows, such as "segments". */
   label: string;
   rows: T[];
   columns: Column<T>[];
@@ -55,9 +55,9 @@ export interface Remote {
   ask: (q: { search?: string; sort?: string }) => void;
 }
 
-const rowHeight = 32; // as in the style sheet
+const rowHeight = 32; // in pixels; must match style.css
 const drawnWhole = 150;
-/** Tables this short need no filter. */
+/** Tables with at most this many rows are shown without a filter. */
 const glance = 7;
 
 export function Table<T>(p: Props<T>) {

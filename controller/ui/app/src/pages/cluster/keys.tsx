@@ -7,7 +7,7 @@ import { act } from "../../ui/dialog";
 import { Card, Empty, Loading, Progress, State, type Tone } from "../../ui/page";
 import { Table } from "../../ui/table";
 
-/** A table with one of its keys. */
+/** A table paired with one of the encryption keys that it uses. */
 interface Use extends KeyTableInfo {
   key: string;
   /** Segment counts: all segments (total), and segments that use a current key (done). */

@@ -12,7 +12,10 @@ interface Tenant {
   servers: string[];
 }
 
-/** Reads the tenants from the tags of the instances: x_OFFLINE, x_REALTIME and x_BROKER belong to x. */
+/**
+ * Derives the tenants from instance tags. The tags x_OFFLINE, x_REALTIME and x_BROKER belong to
+ * tenant x.
+ */
 export function tenantsOf(instances: Pick<InstanceInfo, "id" | "role" | "tags">[]): Tenant[] {
   const all = new Map<string, Tenant>();
   for (const i of instances) {

@@ -22,7 +22,7 @@ export function TwoTimes(p: { pieces: Piece[]; label: string }) {
       <svg viewBox={`0 0 ${width} ${top + height + 4}`} role="img" aria-label={p.label}>
         {xs.map((v) => {
           const at = px(v);
-          const shown = at - free > 84; // the width of a date label
+          const shown = at - free > 84; // skip labels that would overlap; a date label is 84 units wide
           if (shown) free = at;
           return (
             <g key={v}>

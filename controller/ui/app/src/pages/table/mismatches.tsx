@@ -9,7 +9,10 @@ const kinds = [
 
 const shownNames = 20;
 
-/** Names on which a table and its stream disagree. It is empty if there are none. */
+/**
+ * Lists record fields that match no column, and columns that never received a value. Renders
+ * nothing if there are none.
+ */
 export function Mismatches(p: { name: string }) {
   const text = `SELECT kind, name FROM system.ingestion_mismatches WHERE table_name = ${literal(p.name)} ORDER BY name LIMIT 10000`;
   const rows = useData(text, () => rowsOf(text), 10000).data ?? [];

@@ -5,7 +5,9 @@ import { Diff } from "../../ui/diff";
 import type { Values } from "../../ui/form";
 import { Card } from "../../ui/page";
 
-/** Shows and edits the retention period. Each table of a hybrid table has its own. */
+/**
+ * Shows and edits the retention period. A hybrid table has separate OFFLINE and REALTIME periods.
+ */
 export function RetentionCard(p: { name: string }) {
   const doc = useData(`definition ${p.name}`, () => definitionOf(p.name)).data;
   if (!doc) return null;

@@ -138,7 +138,7 @@ func tableOf(snap *snapshot.Snapshot, st *clusterview.State, t *schema.Table) (*
 	if tab := st.Tables[t.ID]; tab != nil && len(tab.Partitions) == 0 {
 		return &snapshot.Table{ID: t.ID, Index: snap.Index()}, nil
 	}
-	return nil, sqlerr.New(sqlerr.ObjectNotInState, "the snapshot does not cover table %q: a snapshot includes only the tables that were read when it was taken", t.Name).
+	return nil, sqlerr.New(sqlerr.ObjectNotInState, "the snapshot does not cover table %q: the table was not read when the snapshot was taken", t.Name).
 		WithHint("Use a snapshot from a statement or REPEATABLE READ transaction that read all of the required tables.")
 }
 

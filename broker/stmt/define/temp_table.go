@@ -138,7 +138,7 @@ func alterTemporary(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *ca
 	// Defaults must be constants, because reshape does not evaluate expressions.
 	computed := slices.ContainsFunc(fields, func(f schema.Field) bool { return f.Computed != "" && slices.Contains(t.Backfill, f.Name) })
 	if len(x.Blocks) > 0 && (computed || len(t.Rechecks()) > 0) {
-		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot add a CHECK constraint, or a column with a non-constant default, to a non-empty temporary table")
+		return sqlerr.New(sqlerr.FeatureNotSupported, "in a non-empty temporary table, a new column cannot have a non-constant default, and a new or retyped column cannot have a CHECK constraint")
 	}
 	if err := bindDefinition(ctx, env, t, x.Table); err != nil {
 		return err

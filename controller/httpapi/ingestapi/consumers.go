@@ -23,7 +23,7 @@ func (h *Handlers) consumerRoutes() []httpapi.Route {
 			})},
 		{Method: "GET", Path: "/v1/tables/{table}/consuming", Summary: "List consuming partitions with their offsets, lag and freshness", Out: consumingList{}, Handle: h.Resolve.ForTable(h.v1Consuming)},
 		{Method: "GET", Path: "/v1/tables/{table}/audit", Summary: "Get the ranges of stream offsets that the table has ingested from each partition", Out: auditDoc{}, Handle: h.Resolve.ForTable(h.v1Audit)},
-		{Method: "GET", Path: "/v1/gaps", Summary: "List the ranges of records that expired from a stream before they were ingested", Out: gapList{}, Handle: h.v1Gaps},
+		{Method: "GET", Path: "/v1/gaps", Summary: "List the ranges of records that were lost or skipped, for example because they expired from the stream", Out: gapList{}, Handle: h.v1Gaps},
 	}
 }
 

@@ -2001,7 +2001,7 @@ export interface Operations {
   "POST /v1/dashboards/{dashboard}/panels/{panel}": { path: "dashboard" | "panel"; query: never; in: Selection; out: string };
   /** List cluster events and who initiated them, newest first */
   "GET /v1/events": { path: never; query: "table" | "limit"; in: undefined; out: EventList };
-  /** List the ranges of records that expired from a stream before they were ingested */
+  /** List the ranges of records that were lost or skipped, for example because they expired from the stream */
   "GET /v1/gaps": { path: never; query: never; in: undefined; out: GapList };
   /** List all instances with their state, health and load */
   "GET /v1/instances": { path: never; query: never; in: undefined; out: InstanceInfos };

@@ -74,10 +74,11 @@ func VisibleDocs(seg Segment) *roaring.Bitmap {
 // Identity implements Identified.
 func (m *Masked) Identity() *Identity { return m.identity }
 
-// Bloom implements BloomReader. The underlying filter remains valid for a subset of the rows.
-func (m *Masked) Bloom(columnID uint32) (BloomFilter, error) {
-	if r, ok := m.Segment.(BloomReader); ok {
-		return r.Bloom(columnID)
+// PruningIndex implements PruningIndexed. The underlying index remains valid for a subset of the
+// rows.
+func (m *Masked) PruningIndex(t *IndexType, columnID uint32) (PruningIndex, error) {
+	if r, ok := m.Segment.(PruningIndexed); ok {
+		return r.PruningIndex(t, columnID)
 	}
 	return nil, nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
 	"github.com/alluviumdb/alluvium/query/pgtype"
+	"github.com/alluviumdb/alluvium/segment/indextype"
 )
 
 // index is an index as clients see it: it belongs to a key constraint or was named by CREATE INDEX.
@@ -26,14 +27,21 @@ type index struct {
 	def       *ddl.Index // from CREATE INDEX; nil for a constraint's index
 }
 
-// accessMethods lists the index access methods and their OIDs: PostgreSQL's, then Alluvium's.
-var accessMethods = []struct {
+type accessMethod struct {
 	name string
 	oid  uint32
-}{
-	{"btree", oidBtree}, {"hash", oidHash}, {"gist", 783}, {"gin", 2742}, {"brin", 3580},
-	{"inverted", 14101}, {"range", 14102}, {"bloom", 14103}, {"json", 14104}, {"text", 14105}, {"hnsw", 14106},
 }
+
+// accessMethods lists the index access methods and their OIDs: PostgreSQL's, then Alluvium's.
+var accessMethods = func() []accessMethod {
+	all := []accessMethod{{"btree", oidBtree}, {"hash", oidHash}, {"gist", 783}, {"gin", 2742}, {"brin", 3580}}
+	for _, t := range indextype.All {
+		if t.Name != "" {
+			all = append(all, accessMethod{t.Name, t.OID})
+		}
+	}
+	return all
+}()
 
 func methodOID(name string) uint32 {
 	for _, m := range accessMethods {

@@ -3,7 +3,9 @@ package ddl
 import (
 	"slices"
 	"strings"
+
 	pg "github.com/sqlc-dev/oliphant"
+
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -418,7 +420,7 @@ func (t *Table) reset(list []*pg.Node) error {
 		name := optionName(n.GetDefElem())
 		var err error
 		switch name {
-		case "retention", "tiers", "inverted", "range", "bloom", "json_index", "text_index", "no_dictionary", "sorted_by", "encryption", "encryption_key", "kms_key":
+		case "retention", "tiers", "encryption", "encryption_key", "kms_key":
 			err = t.setOption(name, "")
 		case "unknown_fields", "avro_reader_schema":
 			err = t.setOption(name, "")
@@ -429,7 +431,9 @@ func (t *Table) reset(list []*pg.Node) error {
 		case "tenant":
 			delete(t.config, "tenants")
 		default:
-			if !isStorageParameter(name) {
+			if listOptions[name] != "" {
+				err = t.setOption(name, "")
+			} else if !isStorageParameter(name) {
 				err = sqlerr.New(sqlerr.InvalidParameter, "option %q cannot be reset", name)
 			}
 		}

@@ -10,13 +10,16 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
+	"github.com/alluviumdb/alluvium/segment/indextype"
 )
 
-// indexKeys maps each index access method to the key in tableIndexConfig that lists the columns
-// with such an index.
-var indexKeys = map[string]string{
-	"inverted": "invertedIndexColumns", "hash": "invertedIndexColumns", "range": "rangeIndexColumns", "bloom": "bloomFilterColumns",
-	"json": "jsonIndexColumns", "text": "textIndexColumns",
+// columnsKey returns the key in tableIndexConfig that lists the columns of type typ that are
+// indexed with an access method, or "" if there is no such key.
+func columnsKey(method string, typ schema.Type) string {
+	if t := indextype.ByName(methodFor(method, typ)); t != nil {
+		return t.ColumnsKey
+	}
+	return ""
 }
 
 // Index is the stored definition of a CREATE INDEX. It is implemented by adding its columns to
@@ -70,7 +73,7 @@ func (x *Index) list(s *schema.Schema, i, at int) string {
 	if i < len(x.Lists) {
 		return x.Lists[i]
 	}
-	return indexKeys[methodFor(x.Method, s.Fields[at].Type)]
+	return columnsKey(x.Method, s.Fields[at].Type)
 }
 
 // listed reports whether the index adds the column s.Fields[at] to the tableIndexConfig list with
@@ -147,7 +150,7 @@ func (t *Table) indexColumn(x *Index, name string) error {
 		return err
 	}
 	f := &t.Schema.Fields[i]
-	key := indexKeys[methodFor(x.Method, f.Type)]
+	key := columnsKey(x.Method, f.Type)
 	switch {
 	case key == "":
 		return noMethod(x.Method)
@@ -179,8 +182,18 @@ func (t *Table) noticeScanned(f *schema.Field) {
 }
 
 func noMethod(name string) error {
+	methods := []string{"btree", "hash"}
+	for _, t := range indextype.All {
+		if t.Name != "" {
+			methods = append(methods, t.Name)
+		}
+		if t == indextype.JSON {
+			methods = append(methods, "gin") // PostgreSQL's name for it
+		}
+	}
+	last := len(methods) - 1
 	return sqlerr.New(sqlerr.UndefinedObject, "access method %q does not exist", name).
-		WithHint("Available access methods are btree, hash, inverted, range, bloom, json, gin, text and hnsw.")
+		WithHint("Available access methods are %s and %s.", strings.Join(methods[:last], ", "), methods[last])
 }
 
 // KeyPart returns an index column or expression as SQL.
@@ -200,6 +213,8 @@ func methodFor(method string, typ schema.Type) string {
 			return "inverted"
 		}
 		return "range"
+	case "hash":
+		return "inverted"
 	case "brin":
 		return "range"
 	case "gin", "gist":

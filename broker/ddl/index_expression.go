@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
 	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
+	"github.com/alluviumdb/alluvium/segment/indextype"
 )
 
 // Segments index only columns. A predicate on a single-column expression is evaluated once per
@@ -122,18 +123,18 @@ func (t *Table) indexExpression(x *Index, part string, expr *pg.Node) error {
 	if len(fields) != 1 {
 		return nil // The session rejects an expression without columns when it binds the expression.
 	}
-	if indexKeys[methodFor(x.Method, schema.Text)] == "" {
+	if columnsKey(x.Method, schema.Text) == "" {
 		return noMethod(x.Method)
 	}
-	f, key := &t.Schema.Fields[fields[0]], "invertedIndexColumns"
+	f, key := &t.Schema.Fields[fields[0]], indextype.Inverted.ColumnsKey
 	if t.indexPath(x, f, expr) {
 		return nil
 	}
 	switch {
 	case f.Type.ID == schema.TypeJSON || f.Type.ID == schema.TypeJSONB:
-		key = "jsonIndexColumns"
+		key = indextype.JSON.ColumnsKey
 	case f.Type.IsTime() && !f.Type.List:
-		key = "rangeIndexColumns"
+		key = indextype.Range.ColumnsKey
 	}
 	x.Columns, x.IDs, x.Lists = append(x.Columns, f.Name), append(x.IDs, f.ID), append(x.Lists, key)
 	if !f.Type.AllowsDictionary() {

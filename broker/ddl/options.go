@@ -14,11 +14,12 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/segment/indextype"
 )
 
 // options holds the setter of each option of WITH (…) and SET (…). Each option needs a description
 // in internal/reference/data/table-options.txt.
-var options = map[string]func(t *Table, value string) error{
+var options = withListOptions(map[string]func(t *Table, value string) error{
 	"time_column":        (*Table).setTimeColumn,
 	"time_format":        (*Table).setTimeFormat,
 	"retention":          (*Table).setRetention,
@@ -46,15 +47,6 @@ var options = map[string]func(t *Table, value string) error{
 	},
 	"server_tenant": func(t *Table, v string) error { t.section("tenants")["server"] = v; return nil },
 	"broker_tenant": func(t *Table, v string) error { t.section("tenants")["broker"] = v; return nil },
-	"sorted_by": func(t *Table, v string) error {
-		return t.setColumnList("tableIndexConfig", "sortedColumn", v)
-	},
-	"inverted":      listOption("invertedIndexColumns"),
-	"range":         listOption("rangeIndexColumns"),
-	"bloom":         listOption("bloomFilterColumns"),
-	"json_index":    listOption("jsonIndexColumns"),
-	"text_index":    listOption("textIndexColumns"),
-	"no_dictionary": listOption("noDictionaryColumns"),
 	"metrics": func(t *Table, v string) error {
 		for _, name := range split(v) {
 			i, err := t.Find(name)
@@ -88,7 +80,18 @@ var options = map[string]func(t *Table, value string) error{
 		merge(t.config, patch)
 		return nil
 	},
-}
+})
+
+// listOptions maps the table options that set a list of columns to their keys in tableIndexConfig.
+var listOptions = func() map[string]string {
+	keys := map[string]string{"sorted_by": "sortedColumn", "no_dictionary": "noDictionaryColumns"}
+	for _, t := range indextype.All {
+		if t.TableOption != "" {
+			keys[t.TableOption] = t.ColumnsKey
+		}
+	}
+	return keys
+}()
 
 // OptionNames returns the sorted names of the table options, including the short stream options.
 func OptionNames() []string {
@@ -125,7 +128,7 @@ func split(v string) (out []string) {
 }
 
 // setColumnList resolves a comma-separated list of columns and stores it in the config.
-func (t *Table) setColumnList(section, key, value string) error {
+func (t *Table) setColumnList(key, value string) error {
 	list := []any{}
 	for _, name := range split(value) {
 		i, err := t.Find(name)
@@ -134,12 +137,16 @@ func (t *Table) setColumnList(section, key, value string) error {
 		}
 		list = append(list, t.Schema.Fields[i].Name)
 	}
-	t.section(section)[key] = list
+	t.section("tableIndexConfig")[key] = list
 	return nil
 }
 
-func listOption(key string) func(*Table, string) error {
-	return func(t *Table, v string) error { return t.setColumnList("tableIndexConfig", key, v) }
+// withListOptions adds a setter for each of listOptions to setters, and returns setters.
+func withListOptions(setters map[string]func(*Table, string) error) map[string]func(*Table, string) error {
+	for name, key := range listOptions {
+		setters[name] = func(t *Table, v string) error { return t.setColumnList(key, v) }
+	}
+	return setters
 }
 
 // merge applies a JSON merge patch, in which null deletes a key.

@@ -10,12 +10,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// listOptions holds the table options that correspond to a list of columns in tableIndexConfig.
-var listOptions = map[string]string{
-	"sorted_by": "sortedColumn", "inverted": "invertedIndexColumns", "range": "rangeIndexColumns", "bloom": "bloomFilterColumns",
-	"json_index": "jsonIndexColumns", "text_index": "textIndexColumns", "no_dictionary": "noDictionaryColumns",
-}
-
 // TableOptions returns the WITH options that would recreate a table, as name=value sorted by name.
 // It omits the given indexes, which CREATE INDEX recreates.
 func TableOptions(t *schema.Table, indexes []*Index) []string {

@@ -37,8 +37,8 @@ var rules = []rule{
 	{"internal/timetext", nil},
 	{"internal/json/jsonmatch", []string{"internal/json/jsontext"}},
 	{"internal/schema", []string{"internal/json/jsonmatch", "internal/timetext"}},
-	{"internal/schema/pinotconf", []string{"internal/schema", "internal/json/jsonmatch", "internal/json/jsontext", "internal/timetext"}},
-	{"internal/security/redact", []string{"internal/json/jsontext"}},
+	{"internal/schema/pinotconf", []string{"segment", "segment/indextype", "internal/schema", "internal/json/jsonmatch", "internal/json/jsontext", "internal/timetext"}},
+	{"internal/security/redact", []string{"segment/indextype", "internal/json/jsontext"}},
 	{"internal/sqlerr", nil},
 	{"internal/crc32c", nil},
 	{"internal/editdist", nil},
@@ -104,7 +104,7 @@ var rules = []rule{
 
 	{"query/sql", []string{"internal/sqlerr"}},
 	{"query/join", []string{"query/kernel", "internal/schema", "internal/column", "internal/resource"}},
-	{"query/", []string{"query/...", "segment", "query/sketch", "query/fn/geofn/h3", "internal/json/jsonb", "internal/fulltext", "internal/geo", "internal/timetext", "internal/json/jsontext", "internal/json/jsonmatch", "internal/json/jsonnum", "internal/schema", "internal/column", "internal/simd", "internal/sqlerr", "internal/resource", "internal/invariants"}},
+	{"query/", []string{"query/...", "segment", "segment/indextype", "query/sketch", "query/fn/geofn/h3", "internal/json/jsonb", "internal/fulltext", "internal/geo", "internal/timetext", "internal/json/jsontext", "internal/json/jsonmatch", "internal/json/jsonnum", "internal/schema", "internal/column", "internal/simd", "internal/sqlerr", "internal/resource", "internal/invariants"}},
 
 	{"api", []string{"api/pb", "internal/security/auth", "internal/security/certs"}},
 	{"api/clusterstate", []string{"api/pb", "internal/schema/...", "internal/security/redact"}},
@@ -112,9 +112,9 @@ var rules = []rule{
 
 	// Roles never import each other; only server composes segment, ingest and
 	// query.
-	{"controller", []string{"controller/...", "api/...", "segment", "segment/format", "internal/..."}},
+	{"controller", []string{"controller/...", "api/...", "segment", "segment/format", "segment/indextype", "internal/..."}},
 	{"server", []string{"server/...", "api/...", "segment", "segment/...", "ingest", "ingest/...", "query/...", "internal/..."}},
-	{"broker", []string{"broker/...", "api/...", "segment", "query/...", "internal/..."}},
+	{"broker", []string{"broker/...", "api/...", "segment", "segment/indextype", "query/...", "internal/..."}},
 	// Tables in memory for the tests of the broker's packages.
 	{testTables, []string{"broker/...", "api/...", "segment", "segment/build", "segment/immutable", "segment/mutable", "query/...", "internal/..."}},
 }
@@ -129,7 +129,7 @@ var exempt = []string{"cmd/", "bench", "internal/test/clustertest", "internal/te
 // forbidden lists exceptions to the tree patterns in rules.
 var forbidden = map[string][]string{
 	"broker/": {"query/kernel", "query/exec"},
-	"query/":  {"segment/immutable", "segment/mutable", "segment/build", "segment/encoding", "segment/index", "segment/blockcache"},
+	"query/":  {"segment/immutable", "segment/mutable", "segment/build", "segment/encoding", "segment/index/", "segment/blockcache"},
 }
 
 // testTables is the test-only package that runs the server-side (leaf) executor over in-memory
@@ -218,6 +218,15 @@ func TestBrokerWithoutLeafExecutor(t *testing.T) {
 		if matchesAny(strings.TrimPrefix(path, module), []string{"query/exec"}) {
 			t.Errorf("the broker pulls in %s", path)
 		}
+	}
+}
+
+// TestIndexTypesWithoutStorage keeps the registry of index types small, because every package that
+// parses a table config depends on it.
+func TestIndexTypesWithoutStorage(t *testing.T) {
+	seen := dependencies(t, "segment/indextype")
+	if !seen[module+"segment"] || seen[module+"segment/encoding"] {
+		t.Error("segment/indextype must depend on segment, and not on segment/encoding")
 	}
 }
 

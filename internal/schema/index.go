@@ -10,9 +10,8 @@ type IndexingConfig struct {
 	SortedColumn string
 	Inverted     []string
 	NoDictionary []string
-	Dictionary   []string               // forced dictionary
-	Range        []string               // range indexes
-	Bloom        map[string]BloomConfig // by column
+	Dictionary   []string // forced dictionary
+	Range        []string // range indexes
 	JSON         map[string]JSONIndexConfig
 	JSONPaths    map[string][]string          `json:",omitempty"` // indexed paths such as $.a.b, by jsonb column
 	Text         []string                     `json:",omitempty"` // full-text indexes
@@ -23,6 +22,8 @@ type IndexingConfig struct {
 	Compression  map[string]string            // column -> codec of raw chunks
 	Partition    map[string]Partitioning      // by column: how rows are spread over partitions
 	StarTrees    []StarTreeConfig             `json:",omitempty"`
+	// Pruning holds the indexes that have a segment.PruningMethod, by the name of the index type.
+	Pruning map[string]IndexOptions `json:",omitempty"`
 	// DefaultStarTree enables a star-tree index whose dimensions are chosen automatically for each
 	// segment.
 	DefaultStarTree bool `json:",omitempty"`
@@ -30,24 +31,9 @@ type IndexingConfig struct {
 	KeepNulls bool `json:",omitempty"`
 }
 
-// BloomConfig configures the size of a column's Bloom filter.
-type BloomConfig struct {
-	FPP      float64 // false positive probability; 0 means 0.05
-	MaxBytes int     // 0 means no bound
-}
-
-// CheckBloom returns an error if t does not support a Bloom filter.
-func CheckBloom(t Type) error {
-	switch {
-	case t.List:
-		return errors.New("a bloom filter on a multi-value column is not supported")
-	case t.Kind() == KindBool:
-		return errors.New("a bloom filter on BOOLEAN is not supported, because it would filter nothing")
-	case t.ID == TypeJSON || t.ID == TypeJSONB || t.ID == TypeInterval || t.ID == TypeChar:
-		return fmt.Errorf("a bloom filter on %s is not supported, because equal values can have different binary representations", DataTypeName(t))
-	}
-	return nil
-}
+// IndexOptions maps each column with an index of one type to the options of that index. The index
+// type defines the Go type of the options.
+type IndexOptions map[string]any
 
 // GeoIndexConfig is Pinot's configuration of an H3 index.
 type GeoIndexConfig struct {

@@ -16,10 +16,18 @@ func (t *Table) Layout() string {
 	}
 	ix := t.Config.Indexing
 	ix.Partition = nil // describes the stream, not the segment layout
+	// Segments record the hash, so the encoding must not change. It has Bloom filters in the sixth
+	// field. The five fields before it shadow those of IndexingConfig to keep that order.
+	bloom := ix.Pruning["bloom"]
+	ix.Pruning = maps.Clone(ix.Pruning)
+	maps.DeleteFunc(ix.Pruning, func(name string, columns IndexOptions) bool { return name == "bloom" || len(columns) == 0 })
 	b, err := json.Marshal(struct {
+		SortedColumn                              string
+		Inverted, NoDictionary, Dictionary, Range []string
+		Bloom                                     IndexOptions
 		*IndexingConfig
 		PartitionBy []PartitionTerm `json:",omitempty"`
-	}{&ix, t.PartitionBy()})
+	}{ix.SortedColumn, ix.Inverted, ix.NoDictionary, ix.Dictionary, ix.Range, bloom, &ix, t.PartitionBy()})
 	if err != nil {
 		return "" // the config has no cycles, functions or channels
 	}
@@ -41,9 +49,13 @@ func (ix *IndexingConfig) For(s *Schema) IndexingConfig {
 	out.Inverted, out.NoDictionary = filterNames(ix.Inverted, encodable), filterNames(ix.NoDictionary, has)
 	out.Dictionary, out.Range = filterNames(ix.Dictionary, encodable), filterNames(ix.Range, has)
 	out.Text, out.FST, out.Geo = filterNames(ix.Text, has), filterNames(ix.FST, has), filterKeys(ix.Geo, has)
-	out.Bloom, out.JSON, out.Timestamps = filterKeys(ix.Bloom, has), filterKeys(ix.JSON, has), filterKeys(ix.Timestamps, has)
+	out.JSON, out.Timestamps = filterKeys(ix.JSON, has), filterKeys(ix.Timestamps, has)
 	out.Vector, out.JSONPaths = filterKeys(ix.Vector, has), filterKeys(ix.JSONPaths, has)
 	out.Compression, out.Partition = filterKeys(ix.Compression, has), filterKeys(ix.Partition, has)
+	out.Pruning = maps.Clone(ix.Pruning)
+	for name, columns := range ix.Pruning {
+		out.Pruning[name] = filterKeys(columns, has)
+	}
 	out.StarTrees = nil
 	for _, t := range ix.StarTrees {
 		if t.within(has) {

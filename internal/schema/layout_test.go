@@ -12,9 +12,10 @@ func TestLayout(t *testing.T) {
 		t.Error("equal configs differ")
 	}
 	for _, ix := range []IndexingConfig{
-		{Inverted: []string{"a"}}, {Range: []string{"a"}}, {Bloom: map[string]BloomConfig{"a": {}}}, {SortedColumn: "a"},
+		{Inverted: []string{"a"}}, {Range: []string{"a"}}, {Pruning: map[string]IndexOptions{"bloom": {"a": nil}}}, {SortedColumn: "a"},
 		{Timestamps: map[string][]Granularity{"a": {GranularityDay}}}, {StarTrees: []StarTreeConfig{{Dimensions: []string{"a"}}}},
 		{JSON: map[string]JSONIndexConfig{"a": {}}}, {NoDictionary: []string{"a"}}, {DefaultStarTree: true},
+		{Pruning: map[string]IndexOptions{"other": {"a": nil}}},
 		{Text: []string{"a"}}, {FST: []string{"a"}}, {Geo: map[string]GeoIndexConfig{"a": {Resolutions: []int{5}}}},
 	} {
 		if table(ix).Layout() == plain {
@@ -31,12 +32,12 @@ func TestIndexingForOlderSchema(t *testing.T) {
 	ix := IndexingConfig{
 		SortedColumn: "b", Inverted: []string{"a", "b"}, Range: []string{"b"},
 		Text: []string{"a", "b"}, FST: []string{"b"}, Geo: map[string]GeoIndexConfig{"b": {Resolutions: []int{5}}},
-		Bloom:      map[string]BloomConfig{"a": {}, "b": {}},
+		Pruning:    map[string]IndexOptions{"bloom": {"a": nil, "b": nil}},
 		Timestamps: map[string][]Granularity{"b": {GranularityDay}},
 		StarTrees:  []StarTreeConfig{{Dimensions: []string{"a"}}, {Dimensions: []string{"a", "b"}}},
 	}
 	want := IndexingConfig{
-		Inverted: []string{"a"}, Range: []string{}, Bloom: map[string]BloomConfig{"a": {}},
+		Inverted: []string{"a"}, Range: []string{}, Pruning: map[string]IndexOptions{"bloom": {"a": nil}},
 		Text: []string{"a"}, FST: []string{}, Geo: map[string]GeoIndexConfig{},
 		Timestamps: map[string][]Granularity{}, StarTrees: []StarTreeConfig{{Dimensions: []string{"a"}}},
 	}

@@ -8,18 +8,19 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/bloom"
 )
 
 // randomBloom randomly adds a Bloom filter to a column.
 func (g *gen) randomBloom(table *schema.Table, f *schema.Field) {
-	if schema.CheckBloom(f.Type) != nil || !g.chance(0.4) {
+	if bloom.Type.CheckType(f.Type, false) != nil || !g.chance(0.4) {
 		return
 	}
 	ix := &table.Config.Indexing
-	if ix.Bloom == nil {
-		ix.Bloom = map[string]schema.BloomConfig{}
+	if ix.Pruning == nil {
+		ix.Pruning = map[string]schema.IndexOptions{"bloom": {}}
 	}
-	ix.Bloom[f.Name] = schema.BloomConfig{FPP: []float64{0, 0.5, 0.01}[g.r.IntN(3)], MaxBytes: g.r.IntN(2) * 64}
+	ix.Pruning["bloom"][f.Name] = bloom.Options{FPP: []float64{0, 0.5, 0.01}[g.r.IntN(3)], MaxBytes: g.r.IntN(2) * 64}
 }
 
 // TestBloomPrunes queries absent values within a segment's min/max range.
@@ -28,7 +29,7 @@ func TestBloomPrunes(t *testing.T) {
 	table := g.storedTable()
 	table.Config.Indexing = schema.IndexingConfig{
 		NoDictionary: []string{"c1"},
-		Bloom:        map[string]schema.BloomConfig{"c1": {FPP: 1e-6}, "c8": {FPP: 1e-6}, "c2": {FPP: 1e-6}},
+		Pruning:      map[string]schema.IndexOptions{"bloom": {"c1": bloom.Options{FPP: 1e-6}, "c8": bloom.Options{FPP: 1e-6}, "c2": bloom.Options{FPP: 1e-6}}},
 	}
 	rows := g.table(2000)
 	for _, row := range rows {
@@ -84,7 +85,7 @@ func BenchmarkBloomPruning(b *testing.B) {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
 			g := newGen(1)
 			table := g.storedTable()
-			table.Config.Indexing = schema.IndexingConfig{Bloom: map[string]schema.BloomConfig{"c8": {FPP: 1e-6}}}
+			table.Config.Indexing = schema.IndexingConfig{Pruning: map[string]schema.IndexOptions{"bloom": {"c8": bloom.Options{FPP: 1e-6}}}}
 			sealed := storeSealed(b, table, "a", g.table(10_000))
 			segs := make([]segment.Segment, n)
 			for i := range segs {

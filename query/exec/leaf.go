@@ -178,7 +178,7 @@ func (q *query) planSegments(segs []segment.Segment) error {
 		q.cost.reading += time.Since(start)
 		q.stats.Work += time.Duration(planning.Load())
 	}()
-	plans, bloomed := make([]*segPlan, len(segs)), make([]bool, len(segs))
+	plans, prunedBy := make([]*segPlan, len(segs)), make([]*segment.IndexType, len(segs))
 	var docs int64
 	for _, s := range segs {
 		docs += int64(s.NumDocs())
@@ -194,8 +194,8 @@ func (q *query) planSegments(segs []segment.Segment) error {
 		if segs[i].NumDocs() == 0 || q.joins.Empty() || !filter.CanMatch(q.Task, segs[i]) {
 			return nil
 		}
-		match, err := filter.BloomsMatch(q.Task, segs[i])
-		if bloomed[i] = !match; err != nil || !match {
+		var err error
+		if prunedBy[i], err = filter.PrunedBy(q.Task, segs[i]); err != nil || prunedBy[i] != nil {
 			return err
 		}
 		if q.remote.reads(segs[i]) {
@@ -222,7 +222,7 @@ func (q *query) planSegments(segs []segment.Segment) error {
 		return err
 	}
 	for i, p := range plans {
-		q.countSegment(segs[i].Metadata(), p != nil, bloomed[i])
+		q.countSegment(segs[i].Metadata(), p != nil, prunedBy[i])
 		if p != nil {
 			q.segs = append(q.segs, p)
 		}
@@ -244,7 +244,7 @@ func pointLookupColumn(leaf *plan.Leaf) int {
 	return col.Index
 }
 
-func (q *query) countSegment(m *segment.Metadata, kept, bloomed bool) {
+func (q *query) countSegment(m *segment.Metadata, kept bool, prunedBy *segment.IndexType) {
 	s := &q.stats
 	s.SegmentsQueried++
 	s.TotalDocs += int64(m.NumDocs)
@@ -261,8 +261,8 @@ func (q *query) countSegment(m *segment.Metadata, kept, bloomed bool) {
 	s.SegmentsPruned++
 	if q.opt.Trace {
 		method := "pruned"
-		if bloomed {
-			method = "pruned by bloom filter"
+		if prunedBy != nil {
+			method = "pruned by " + prunedBy.Title
 		}
 		s.Segments = append(s.Segments, stats.Segment{Name: m.Name, Docs: int64(m.NumDocs), Pruned: true, Method: method})
 	}
@@ -270,7 +270,7 @@ func (q *query) countSegment(m *segment.Metadata, kept, bloomed bool) {
 
 // countUnread records a segment as pruned for the given reason.
 func (q *query) countUnread(seg segment.Segment, why string) {
-	q.countSegment(seg.Metadata(), false, false)
+	q.countSegment(seg.Metadata(), false, nil)
 	if st := q.stats.Segments; q.opt.Trace {
 		st[len(st)-1].Method = why
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/bloom"
 	"github.com/alluviumdb/alluvium/segment/format"
 )
 
@@ -305,10 +306,12 @@ func TestCheckConfig(t *testing.T) {
 		tb.Schema.Fields[0].Type = schema.JSON
 		tb.Config.Indexing = schema.IndexingConfig{Range: []string{"country"}}
 	}, `range index of column "country"`)
-	f(ix(func(x *schema.IndexingConfig) { x.Bloom = map[string]schema.BloomConfig{"nope": {}} }), `bloomFilterColumns: column "nope" does not exist`)
+	f(ix(func(x *schema.IndexingConfig) {
+		x.Pruning = map[string]schema.IndexOptions{"bloom": {"nope": bloom.Options{}}}
+	}), `bloomFilterColumns: column "nope" does not exist`)
 	f(func(tb *schema.Table) {
 		tb.Schema.Fields[0].Type = schema.JSON
-		tb.Config.Indexing = schema.IndexingConfig{Bloom: map[string]schema.BloomConfig{"country": {}}}
+		tb.Config.Indexing = schema.IndexingConfig{Pruning: map[string]schema.IndexOptions{"bloom": {"country": bloom.Options{}}}}
 	}, `bloom filter of column "country"`)
 	f(ix(func(x *schema.IndexingConfig) { x.SortedColumn = "nope" }), `column "nope" does not exist`)
 	f(ix(func(x *schema.IndexingConfig) { x.NoDictionary = []string{"country"} }), "no dictionary")

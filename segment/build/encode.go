@@ -80,7 +80,7 @@ func encode(d *data, p *plan) (*encodedColumn, error) {
 
 // indexes writes the indexes that do not depend on the column's encoding.
 func (e *encodedColumn) indexes(d *data, p *plan) error {
-	e.bloom(d, p)
+	e.pruningIndexes(d, p)
 	e.ranges(d, p)
 	if err := e.json(d, p); err != nil {
 		return err

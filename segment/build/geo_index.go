@@ -12,15 +12,12 @@ import (
 
 // planGeo reports whether a field has a geo index, and its S2 cell level. Only the finest
 // resolution is stored, because a coarser cell is a range of finer cell ids.
-func planGeo(f *schema.Field, ix *schema.IndexingConfig) (level int, ok bool, err error) {
+func planGeo(f *schema.Field, ix *schema.IndexingConfig) (level int, ok bool) {
 	c, ok := ix.Geo[f.Name]
 	if !ok || len(c.Resolutions) == 0 {
-		return 0, false, nil
+		return 0, false
 	}
-	if err := schema.CheckGeoIndex(f.Type); err != nil {
-		return 0, false, segment.Unsupportedf("geo index of column %q: %v", f.Name, err)
-	}
-	return geo.H3Level(slices.Max(c.Resolutions)), true, nil
+	return geo.H3Level(slices.Max(c.Resolutions)), true
 }
 
 // geo writes the geo index of a column. A column of one value needs none.

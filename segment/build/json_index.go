@@ -16,9 +16,6 @@ func planJSON(f *schema.Field, ix *schema.IndexingConfig) (*segment.JSONOptions,
 	if !ok {
 		return nil, nil
 	}
-	if err := schema.CheckJSONIndex(f.Type); err != nil {
-		return nil, segment.Unsupportedf("JSON index of column %q: %v", f.Name, err)
-	}
 	o := &segment.JSONOptions{MaxLevels: c.MaxLevels, ExcludeArrays: c.ExcludeArrays, ExcludeFields: c.ExcludeFields}
 	var err error
 	if o.Include, err = pathKeys(c.IncludePaths); err != nil {

@@ -1,6 +1,7 @@
 package build
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -9,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/encoding"
+	"github.com/alluviumdb/alluvium/segment/indextype"
 )
 
 // plan holds the encoding and index options of one column.
@@ -21,7 +23,7 @@ type plan struct {
 	noDict        bool
 	ranges        bool
 	granularities []schema.Granularity
-	bloom         *schema.BloomConfig // nil for no filter
+	pruning       []pruningPlan
 	json          *segment.JSONOptions
 	chunkBytes    int        // chunk size of the chunked encoding; 0 for the default
 	indexedPaths  [][]string // JSON paths to index in a jsonb column
@@ -53,7 +55,7 @@ func planColumns(t *schema.Table) ([]plan, error) {
 	if t.Config != nil {
 		ix = t.Config.Indexing
 	}
-	errs := []error{checkNames(t.Schema, &ix)}
+	errs := []error{checkColumns(t.Schema, &ix)}
 	plans := make([]plan, len(t.Schema.Fields))
 	ids := map[uint32]bool{0: true, segment.SeqColumnID: true}
 	for i := range plans {
@@ -68,8 +70,8 @@ func planColumns(t *schema.Table) ([]plan, error) {
 	return plans, errors.Join(errs...)
 }
 
-// checkNames rejects references to unknown columns.
-func checkNames(s *schema.Schema, ix *schema.IndexingConfig) error {
+// checkColumns rejects references to unknown columns, and indexes on unsupported types.
+func checkColumns(s *schema.Schema, ix *schema.IndexingConfig) error {
 	var errs []error
 	check := func(what string, names ...string) {
 		for _, n := range names {
@@ -79,16 +81,19 @@ func checkNames(s *schema.Schema, ix *schema.IndexingConfig) error {
 		}
 	}
 	check("sortedColumn", ix.SortedColumn)
-	check("invertedIndexColumns", ix.Inverted...)
 	check("noDictionaryColumns", ix.NoDictionary...)
 	check("dictionary columns", ix.Dictionary...)
-	check("rangeIndexColumns", ix.Range...)
-	check("text index", ix.Text...)
-	check("H3 index", slices.Collect(maps.Keys(ix.Geo))...)
-	check("vector index", slices.Collect(maps.Keys(ix.Vector))...)
-	check("jsonIndexColumns", slices.Collect(maps.Keys(ix.JSON))...)
 	check("timestampConfig", slices.Collect(maps.Keys(ix.Timestamps))...)
-	check("bloomFilterColumns", slices.Collect(maps.Keys(ix.Bloom))...)
+	for _, t := range indextype.All {
+		for _, name := range t.Columns(ix) {
+			check(cmp.Or(t.FieldConfigLabel, t.ColumnsKey), name)
+			if i := s.Index(name); i >= 0 {
+				if err := t.CheckColumn(&s.Fields[i], ix); err != nil {
+					errs = append(errs, segment.Unsupportedf("%s of column %q: %v", t.Title, name, err))
+				}
+			}
+		}
+	}
 	return errors.Join(errs...)
 }
 
@@ -103,9 +108,6 @@ func planColumn(f *schema.Field, ix *schema.IndexingConfig) (plan, error) {
 	}
 	p.dict = p.dict || p.inverted || forceDictionary(ix, f.Name) || f.Type.Kind() == schema.KindBool
 	if slices.Contains(ix.Range, f.Name) {
-		if err := schema.CheckRange(f.Type, p.noDict); err != nil {
-			return p, segment.Unsupportedf("range index of column %q: %v", f.Name, err)
-		}
 		p.ranges = true
 		p.dict = p.dict || !hasRangeKey(f.Type.Kind())
 	}
@@ -114,11 +116,10 @@ func planColumn(f *schema.Field, ix *schema.IndexingConfig) (plan, error) {
 			return p, segment.Unsupportedf("timestamp index of column %q: %v", f.Name, err)
 		}
 	}
-	if c, ok := ix.Bloom[f.Name]; ok {
-		if err := schema.CheckBloom(f.Type); err != nil {
-			return p, segment.Unsupportedf("bloom filter of column %q: %v", f.Name, err)
+	for _, t := range indextype.Pruning {
+		if options, ok := ix.Pruning[t.Name][f.Name]; ok {
+			p.pruning = append(p.pruning, pruningPlan{t.Pruning, options})
 		}
-		p.bloom = &c
 	}
 	if name, ok := ix.Compression[f.Name]; ok {
 		c, err := encoding.ParseCodec(name)
@@ -134,14 +135,10 @@ func planColumn(f *schema.Field, ix *schema.IndexingConfig) (plan, error) {
 	if p.indexedPaths, err = planPathIndexes(f, ix); err != nil {
 		return p, err
 	}
-	if p.text, err = planText(f, ix); err != nil {
-		return p, err
-	}
-	if p.geoLevel, p.geo, err = planGeo(f, ix); err != nil {
-		return p, err
-	}
-	if p.vector, err = planVector(f, ix); err != nil {
-		return p, err
+	p.text = slices.Contains(ix.Text, f.Name)
+	p.geoLevel, p.geo = planGeo(f, ix)
+	if c, ok := ix.Vector[f.Name]; ok {
+		p.vector = &c
 	}
 	k := f.Type.Kind()
 	if k == schema.KindList {

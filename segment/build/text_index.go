@@ -2,24 +2,11 @@ package build
 
 import (
 	"errors"
-	"slices"
 
-	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/format"
 	"github.com/alluviumdb/alluvium/segment/index"
 )
-
-// planText reports whether a field has a text index.
-func planText(f *schema.Field, ix *schema.IndexingConfig) (bool, error) {
-	if !slices.Contains(ix.Text, f.Name) {
-		return false, nil
-	}
-	if err := schema.CheckTextIndex(f.Type); err != nil {
-		return false, segment.Unsupportedf("text index of column %q: %v", f.Name, err)
-	}
-	return true, nil
-}
 
 // text writes the text index of a column. The index is omitted if the column is constant or the
 // index would exceed the format's limits; queries then scan.

@@ -4,23 +4,9 @@ import (
 	"context"
 	"errors"
 
-	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/format"
 	"github.com/alluviumdb/alluvium/segment/hnsw"
 )
-
-// planVector returns the vector index config of a field, or nil.
-func planVector(f *schema.Field, ix *schema.IndexingConfig) (*schema.VectorIndexConfig, error) {
-	c, ok := ix.Vector[f.Name]
-	if !ok {
-		return nil, nil
-	}
-	if err := schema.CheckVectorIndex(f.Type); err != nil {
-		return nil, segment.Unsupportedf("vector index of column %q: %v", f.Name, err)
-	}
-	return &c, nil
-}
 
 // vector writes the vector index of a column. This dominates the build time, so it can be canceled
 // through ctx.

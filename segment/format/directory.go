@@ -6,6 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/indextype"
 	"github.com/alluviumdb/alluvium/segment/shred"
 )
 
@@ -13,7 +14,7 @@ import (
 type Role uint8
 
 // Buffer roles. Roles that this version does not write are reserved, so that errors and dumps can
-// name them.
+// name them. Pruning indexes declare their roles, such as 8, in their segment.IndexType.
 const (
 	RoleForward    Role = 1 // values or dictionary ids in document order
 	RoleDictionary Role = 2
@@ -22,7 +23,6 @@ const (
 	RoleInverted   Role = 5
 	RoleOffsets    Role = 6 // start position of each list in the element column
 	RoleRange      Role = 7
-	RoleBloom      Role = 8
 	RoleText       Role = 9
 	RoleJSON       Role = 10
 	RoleGeo        Role = 11
@@ -36,9 +36,12 @@ func (r Role) String() string {
 		return "nodes"
 	}
 	names := [...]string{1: "forward", "dictionary", "nulls", "zones", "inverted", "offsets",
-		"range", "bloom", "text", "json", "geo", "timestamp", "packed dictionary", "vector"}
-	if int(r) < len(names) && r > 0 {
+		"range", RoleText: "text", "json", "geo", "timestamp", "packed dictionary", "vector"}
+	if int(r) < len(names) && names[r] != "" {
 		return names[r]
+	}
+	if t := r.pruningType(); t != nil {
+		return t.Name
 	}
 	return fmt.Sprintf("role(%d)", uint8(r))
 }
@@ -50,7 +53,17 @@ func (r Role) known() bool { return r >= RoleForward && r <= RoleOffsets || r ==
 // Optional reports whether a reader may ignore buffers of the role. Such buffers speed up queries
 // and hold no row data.
 func (r Role) Optional() bool {
-	return r == RoleZones || r == RoleInverted || r >= RoleRange && r <= RoleTimestamp || r == RoleVector
+	return r == RoleZones || r == RoleInverted || r >= RoleRange && r <= RoleTimestamp || r == RoleVector || r.pruningType() != nil
+}
+
+// pruningType returns the pruning index type that has the role, or nil.
+func (r Role) pruningType() *segment.IndexType {
+	for _, t := range indextype.Pruning {
+		if Role(t.Pruning.Role) == r {
+			return t
+		}
+	}
+	return nil
 }
 
 // Buffer locates one contiguous byte range of a column.

@@ -83,7 +83,7 @@ func TestUnknownParts(t *testing.T) {
 		t.Errorf("unknown required section: %v", err)
 	}
 	f := sampleFooter()
-	f.Columns[0].Buffers[1].Role = RoleBloom
+	f.Columns[0].Buffers[1].Role = RoleText
 	got, err := ReadFooter(AppendFooter(nil, f), 1000)
 	if err != nil || got.Columns[0].Unsupported() != nil {
 		t.Errorf("unknown optional buffer: %v", err)

@@ -7,6 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/format"
 	"github.com/alluviumdb/alluvium/segment/index"
+	"github.com/alluviumdb/alluvium/segment/indextype"
 )
 
 // check runs the validations that are too expensive for opening a column.
@@ -28,8 +29,10 @@ func (c *Column) check() error {
 	if err := c.checkRange(); err != nil {
 		return err
 	}
-	if err := c.checkBloom(); err != nil {
-		return err
+	for _, t := range indextype.Pruning {
+		if err := c.checkPruningIndex(t); err != nil {
+			return err
+		}
 	}
 	if err := c.checkText(); err != nil {
 		return err

@@ -20,6 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/bloom"
 	"github.com/alluviumdb/alluvium/segment/build"
 	"github.com/alluviumdb/alluvium/segment/encoding"
 	"github.com/alluviumdb/alluvium/segment/format"
@@ -72,7 +73,7 @@ func smallTable(rng *rand.Rand, rows int) *table {
 				SortedColumn: "sorted", Inverted: []string{"dict", "number", "numbers"}, NoDictionary: []string{"for", "text", "long", "scaled"},
 				Range:      []string{"dict", "for", "float"},
 				Timestamps: map[string][]schema.Granularity{"ascending": {schema.GranularitySecond}},
-				Bloom:      map[string]schema.BloomConfig{"dict": {}, "for": {}}, JSON: map[string]schema.JSONIndexConfig{"text": {}},
+				Pruning:    map[string]schema.IndexOptions{"bloom": {"dict": bloom.Options{}, "for": bloom.Options{}}}, JSON: map[string]schema.JSONIndexConfig{"text": {}},
 				Text: []string{"dict"}, Geo: map[string]schema.GeoIndexConfig{"place": {Resolutions: []int{6}}},
 			},
 		}},
@@ -225,12 +226,12 @@ func queryJSON(c *Column, note func([]byte)) error {
 }
 
 func queryBloom(s *Segment, c *Column, note func([]byte)) error {
-	x, err := s.Bloom(c.meta.ID)
+	x, err := s.PruningIndex(bloom.Type, c.meta.ID)
 	if err != nil || x == nil {
 		return err
 	}
 	for h := range uint64(200) {
-		if x.MayContain(h * 0x9e3779b97f4a7c15) {
+		if x.MayContain(column.IntValue(schema.Int64, int64(h))) {
 			note([]byte{byte(h)})
 		}
 	}

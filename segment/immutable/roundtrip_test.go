@@ -17,6 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/bloom"
 	"github.com/alluviumdb/alluvium/segment/build"
 )
 
@@ -155,11 +156,11 @@ func randomColumn(rng *rand.Rand, t schema.Type, rows int) *column.Vector {
 
 func randomIndexing(rng *rand.Rand, f *schema.Field, ix *schema.IndexingConfig) {
 	k := f.Type.Kind()
-	if schema.CheckBloom(f.Type) == nil && rng.IntN(3) == 0 {
-		if ix.Bloom == nil {
-			ix.Bloom = map[string]schema.BloomConfig{}
+	if bloom.Type.CheckType(f.Type, false) == nil && rng.IntN(3) == 0 {
+		if ix.Pruning == nil {
+			ix.Pruning = map[string]schema.IndexOptions{"bloom": {}}
 		}
-		ix.Bloom[f.Name] = schema.BloomConfig{MaxBytes: rng.IntN(2) * 96}
+		ix.Pruning["bloom"][f.Name] = bloom.Options{MaxBytes: rng.IntN(2) * 96}
 	}
 	if schema.CheckRange(f.Type, false) == nil && rng.IntN(3) == 0 {
 		ix.Range = append(ix.Range, f.Name)

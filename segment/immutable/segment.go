@@ -52,7 +52,7 @@ type lazyColumn struct {
 	col  *Column
 	err  error
 
-	bloom lazyBloom // not in col, so that it can be read without opening the column
+	pruning lazyPruning // not in col, so that it can be read without opening the column
 }
 
 var _ segment.Segment = (*Segment)(nil)

@@ -8,7 +8,6 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/blockcache"
 	"github.com/alluviumdb/alluvium/segment/format"
-	"github.com/alluviumdb/alluvium/segment/index"
 )
 
 // View is one query's handle to a remote segment. It pins dictionaries and indexes from first use
@@ -35,7 +34,7 @@ type pinRef struct {
 var (
 	_ segment.Remote          = (*View)(nil)
 	_ segment.Identified      = (*View)(nil)
-	_ segment.BloomReader     = (*View)(nil)
+	_ segment.PruningIndexed  = (*View)(nil)
 	_ segment.StarTreeIndexed = (*View)(nil)
 )
 
@@ -216,20 +215,21 @@ func (r *Remote) window(p *blockcache.Piece, raw []byte) *Segment {
 	return s
 }
 
-// Bloom implements segment.BloomReader. It exposes filters only for the columns in Needs.Searched.
-func (v *View) Bloom(columnID uint32) (segment.BloomFilter, error) {
-	p := v.pieces(columnID)
-	if p == nil || p.buffer(format.RoleBloom) == nil || !v.searched(columnID) {
+// PruningIndex implements segment.PruningIndexed. It exposes indexes only for the columns in
+// Needs.Searched.
+func (v *View) PruningIndex(t *segment.IndexType, columnID uint32) (segment.PruningIndex, error) {
+	p, role := v.pieces(columnID), format.Role(t.Pruning.Role)
+	if p == nil || p.buffer(role) == nil || !v.searched(columnID) {
 		return nil, nil
 	}
-	piece := p.buffer(format.RoleBloom)
+	piece := p.buffer(role)
 	h := v.session.Pin(v.object, piece)
 	defer h.Release()
-	x, err := h.Open(0, func(raw []byte) (any, error) { return v.window(piece, raw).openBloom(p.entry) })
+	x, err := h.Open(0, func(raw []byte) (any, error) { return v.window(piece, raw).openPruningIndex(t, p.entry) })
 	if err != nil {
 		return nil, err
 	}
-	return x.(*index.Bloom), nil
+	return x.(segment.PruningIndex), nil
 }
 
 // StarTrees implements segment.StarTreeIndexed.

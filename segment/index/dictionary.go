@@ -1,5 +1,5 @@
 // Package index builds and reads the per-column structures of immutable segments: sorted
-// dictionaries, zone maps, Bloom filters, and inverted, range, text, JSON and geo indexes. It works
+// dictionaries, zone maps, and inverted, range, text, JSON and geo indexes. It works
 // on byte slices; segment/build and segment/immutable locate them in files.
 package index
 

@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/bloom"
 	"github.com/alluviumdb/alluvium/segment/build"
 )
 
@@ -65,7 +66,7 @@ func TestDumpIndexes(t *testing.T) {
 		Table: &schema.Table{Name: "things", Schema: s, Config: &schema.TableConfig{Indexing: schema.IndexingConfig{
 			NoDictionary: []string{"amount", "money", "mixed", "small", "doc"},
 			Inverted:     []string{"tags"},
-			Range:        []string{"amount", "key"}, Bloom: map[string]schema.BloomConfig{"amount": {}},
+			Range:        []string{"amount", "key"}, Pruning: map[string]schema.IndexOptions{"bloom": {"amount": bloom.Options{}}},
 			JSON: map[string]schema.JSONIndexConfig{"doc": {}}, Text: []string{"words"},
 		}}},
 		Meta: &segment.Metadata{Name: "things_0", Table: "things"},

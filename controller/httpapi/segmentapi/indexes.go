@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/indextype"
 )
 
 func (h *Handlers) indexRoutes() []httpapi.Route {
@@ -138,26 +139,10 @@ func indexesOf(def *schema.Table) map[string][]string {
 		out[def.Schema.Fields[i].Name] = []string{"forward_index"}
 	}
 	ix := def.Config.Indexing.For(def.Schema)
-	add := func(index string, columns ...string) {
-		for _, name := range columns {
-			out[name] = append(out[name], index)
+	for _, t := range indextype.All {
+		for _, name := range t.Columns(&ix) {
+			out[name] = append(out[name], t.RESTName)
 		}
-	}
-	add("inverted_index", ix.Inverted...)
-	add("range_index", ix.Range...)
-	add("text_index", ix.Text...)
-	add("fst_index", ix.FST...)
-	for name := range ix.Bloom {
-		add("bloom_filter", name)
-	}
-	for name := range ix.JSON {
-		add("json_index", name)
-	}
-	for name := range ix.Geo {
-		add("h3_index", name)
-	}
-	for name := range ix.Vector {
-		add("vector_index", name)
 	}
 	return out
 }

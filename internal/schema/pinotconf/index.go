@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/segment/indextype"
 )
 
 // readIndexing reads tableIndexConfig.
@@ -24,7 +25,9 @@ func (r *tableReader) readIndexing(o *object) {
 	if s := o.child("streamConfigs"); s != nil {
 		r.setStream(s)
 	}
-	r.readBlooms(o)
+	for _, t := range indextype.Pruning {
+		r.readPruningIndexes(o, t)
+	}
 	r.readJSONIndexes(o)
 	ix.Range = o.names("rangeIndexColumns")
 	for _, column := range o.names("textIndexColumns") {
@@ -165,6 +168,10 @@ func (r *tableReader) readIndexTypes(o *object, key, column string) {
 }
 
 func (r *tableReader) addIndex(o *object, key, kind, column string) {
+	if t := indextype.ByName(strings.ToLower(kind)); t != nil && t.Pruning != nil {
+		r.addPruningIndex(t, column, t.Pruning.DefaultOptions)
+		return
+	}
 	switch strings.ToUpper(kind) {
 	case "INVERTED":
 		addOnce(&r.cfg.Indexing.Inverted, column)
@@ -176,8 +183,6 @@ func (r *tableReader) addIndex(o *object, key, kind, column string) {
 	case "JSON":
 		r.addJSON(column, schema.JSONIndexConfig{})
 	case "TIMESTAMP": // configured by timestampConfig
-	case "BLOOM":
-		r.setBloom(column, schema.BloomConfig{})
 	case "RANGE":
 		addOnce(&r.cfg.Indexing.Range, column)
 	case "TEXT":
@@ -215,8 +220,8 @@ func (r *tableReader) readIndexes(o *object, column string) {
 		dict.ignore("onHeap", "useVarLengthDictionary", "intern")
 		dict.done()
 	}
-	if b := o.child("bloom"); b != nil {
-		r.readBloom(b, column)
+	for _, t := range indextype.Pruning {
+		r.readPruningIndex(o.child(t.Name), t, column)
 	}
 	if x := o.child("timestamp"); x != nil {
 		r.readTimestampConfig(x, column)

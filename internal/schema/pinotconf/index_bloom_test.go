@@ -6,10 +6,11 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/segment/bloom"
 )
 
 func TestParseBloom(t *testing.T) {
-	f := func(indexing, fields string, want map[string]schema.BloomConfig, warned, failed string) {
+	f := func(indexing, fields string, want schema.IndexOptions, warned, failed string) {
 		t.Helper()
 		doc := `{"tableName":"t","tableType":"OFFLINE","tableIndexConfig":{` + indexing + `},"fieldConfigList":[` + fields + `]}`
 		cfg, _, _, warnings, err := ParsePinotTable([]byte(doc))
@@ -19,18 +20,18 @@ func TestParseBloom(t *testing.T) {
 			}
 			return
 		}
-		if err != nil || !reflect.DeepEqual(cfg.Indexing.Bloom, want) {
+		if err != nil || !reflect.DeepEqual(cfg.Indexing.Pruning["bloom"], want) {
 			t.Errorf("%s: %v, %v", doc, cfg, err)
 		}
 		if got := strings.Join(warnings, "\n"); !strings.Contains(got, warned) {
 			t.Errorf("warnings %q lack %q", got, warned)
 		}
 	}
-	f(`"bloomFilterColumns":["a","b"]`, ``, map[string]schema.BloomConfig{"a": {}, "b": {}}, "", "")
+	f(`"bloomFilterColumns":["a","b"]`, ``, schema.IndexOptions{"a": bloom.Options{}, "b": bloom.Options{}}, "", "")
 	f(`"bloomFilterColumns":["a"],"bloomFilterConfigs":{"a":{"fpp":0.01,"maxSizeInBytes":1000,"loadOnHeap":true}}`, ``,
-		map[string]schema.BloomConfig{"a": {FPP: 0.01, MaxBytes: 1000}}, "bloomFilterConfigs.a.loadOnHeap: has no effect", "")
+		schema.IndexOptions{"a": bloom.Options{FPP: 0.01, MaxBytes: 1000}}, "bloomFilterConfigs.a.loadOnHeap: has no effect", "")
 	f(``, `{"name":"a","indexTypes":["BLOOM"]},{"name":"b","indexes":{"bloom":{"fpp":"0.2"}}},{"name":"c","indexes":{"bloom":{"disabled":true}}}`,
-		map[string]schema.BloomConfig{"a": {}, "b": {FPP: 0.2}}, "", "")
+		schema.IndexOptions{"a": bloom.Options{}, "b": bloom.Options{FPP: 0.2}}, "", "")
 	f(`"bloomFilterConfigs":{"a":{"fpp":1}}`, ``, nil, "", "bloomFilterConfigs.a.fpp: must be a number between 0 and 1")
 	f(`"bloomFilterConfigs":{"a":{"maxSizeInBytes":-1}}`, ``, nil, "", "must be an integer")
 }
@@ -42,7 +43,7 @@ func TestValidateBloom(t *testing.T) {
 	}}
 	f := func(column, want string) {
 		t.Helper()
-		cfg := &schema.TableConfig{Indexing: schema.IndexingConfig{Bloom: map[string]schema.BloomConfig{column: {}}}}
+		cfg := &schema.TableConfig{Indexing: schema.IndexingConfig{Pruning: map[string]schema.IndexOptions{"bloom": {column: bloom.Options{}}}}}
 		err := Validate(cfg, s)
 		if want == "" && err == nil {
 			return

@@ -1,7 +1,6 @@
 package pinotconf
 
 import (
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -77,17 +76,4 @@ func (r *tableReader) readResolutions(o *object, column, key string) {
 	c.Resolutions = slices.Compact(c.Resolutions)
 	r.cfg.Indexing.Geo[column] = c
 	o.warn(key, "the geo index of %q uses S2 cells of about the size of H3 resolution %d; coarser resolutions need no separate index", column, c.Resolutions[len(c.Resolutions)-1])
-}
-
-func (v *validator) geoIndexes(ix *schema.IndexingConfig) {
-	const path = "fieldConfigList: H3 index"
-	names := slices.Sorted(maps.Keys(ix.Geo))
-	v.columns(path, names)
-	for _, n := range names {
-		if i := v.schema.Index(n); i >= 0 {
-			if err := schema.CheckGeoIndex(v.schema.Fields[i].Type); err != nil {
-				v.fail("%s: %q: %w", path, n, err)
-			}
-		}
-	}
 }

@@ -100,15 +100,7 @@ func (r *tableReader) readJSONIndex(o *object, column string) {
 func (v *validator) jsonIndexes(ix *schema.IndexingConfig) {
 	v.pathIndexes(ix)
 	const path = "tableIndexConfig.jsonIndexColumns"
-	names := slices.Sorted(maps.Keys(ix.JSON))
-	v.columns(path, names)
-	for _, n := range names {
-		if i := v.schema.Index(n); i >= 0 {
-			if err := schema.CheckJSONIndex(v.schema.Fields[i].Type); err != nil {
-				v.fail("%s: %q: %w", path, n, err)
-			}
-		}
-		c := ix.JSON[n]
+	for n, c := range ix.JSON {
 		for _, p := range slices.Concat(c.IncludePaths, c.ExcludePaths) {
 			if _, err := jsonmatch.ParsePath(p); err != nil {
 				v.fail("%s: %q: %w", path, n, err)

@@ -26,21 +26,8 @@ func (r *tableReader) addFST(o *object, key, column string) {
 	o.warn(key, "the FST index of %q is implemented by the sorted dictionary", column)
 }
 
-func (v *validator) textIndexes(ix *schema.IndexingConfig) {
-	const path = "fieldConfigList: text index"
-	v.columns(path, ix.Text)
-	for _, n := range ix.Text {
-		if i := v.schema.Index(n); i >= 0 {
-			if err := schema.CheckTextIndex(v.schema.Fields[i].Type); err != nil {
-				v.fail("%s: %q: %w", path, n, err)
-			}
-		}
-	}
-}
-
 func (v *validator) fstIndexes(ix *schema.IndexingConfig) {
 	const path = "tableIndexConfig.fstIndexColumns"
-	v.columns(path, ix.FST)
 	for _, n := range ix.FST {
 		i := v.schema.Index(n)
 		switch {

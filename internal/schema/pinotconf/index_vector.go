@@ -76,16 +76,3 @@ func (o *object) bounded(key string, lo, hi int, dst *int) {
 		*dst = n
 	}
 }
-
-func (v *validator) vectorIndexes(ix *schema.IndexingConfig) {
-	const path = "fieldConfigList: vector index"
-	names := slices.Sorted(maps.Keys(ix.Vector))
-	v.columns(path, names)
-	for _, n := range names {
-		if i := v.schema.Index(n); i >= 0 {
-			if err := schema.CheckVectorIndex(v.schema.Fields[i].Type); err != nil {
-				v.fail("%s: %q: %w", path, n, err)
-			}
-		}
-	}
-}

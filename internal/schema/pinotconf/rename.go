@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/segment/indextype"
 )
 
 // editObject applies edit to a JSON object, preserving the spelling of numbers.
@@ -190,7 +191,7 @@ func (r *renamer) value(key string, v any, kind schema.ExpressionKind) any {
 			} else {
 				part = r.value(k, part, kind)
 			}
-			if k == r.old && byColumn[key] {
+			if k == r.old && (byColumn[key] || indextype.IsConfigsKey(key)) {
 				k = r.now
 			}
 			out[k] = part
@@ -217,6 +218,6 @@ func (r *renamer) expression(text string, kind schema.ExpressionKind) string {
 	return out
 }
 
-// byColumn lists the config sections whose keys are column names.
-var byColumn = map[string]bool{"jsonIndexConfigs": true, "bloomFilterConfigs": true, "columnPartitionMap": true, "noDictionaryConfig": true,
+// byColumn lists the config sections whose keys are column names, except those of index types.
+var byColumn = map[string]bool{"columnPartitionMap": true, "noDictionaryConfig": true,
 	"partialUpsertStrategies": true, "fieldToFunctionMap": true, "jsonPathIndexes": true}

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/indextype"
 )
 
 // Validate checks a table config against the schema: every named column exists, once, and has a
@@ -14,7 +16,9 @@ import (
 func Validate(cfg *schema.TableConfig, s *schema.Schema) error {
 	v := validator{schema: s}
 	ix := &cfg.Indexing
-	v.columns("tableIndexConfig.invertedIndexColumns", ix.Inverted)
+	for _, t := range indextype.All {
+		v.indexedColumns(t, ix)
+	}
 	v.columns("tableIndexConfig.noDictionaryColumns", ix.NoDictionary)
 	if ix.SortedColumn != "" {
 		v.columns("tableIndexConfig.sortedColumn", []string{ix.SortedColumn})
@@ -24,12 +28,7 @@ func Validate(cfg *schema.TableConfig, s *schema.Schema) error {
 	}
 	v.indexes(ix)
 	v.jsonIndexes(ix)
-	v.textIndexes(ix)
 	v.fstIndexes(ix)
-	v.geoIndexes(ix)
-	v.vectorIndexes(ix)
-	v.blooms(ix)
-	v.ranges(ix)
 	v.starTrees(ix)
 	v.timestamps(ix)
 	v.partitions(ix)
@@ -144,6 +143,23 @@ func (v *validator) hint(name string) string {
 		return fmt.Sprintf(", did you mean %s?", near)
 	}
 	return ""
+}
+
+// indexedColumns checks that the columns with an index of type t exist and support it.
+func (v *validator) indexedColumns(t *segment.IndexType, ix *schema.IndexingConfig) {
+	path := "tableIndexConfig." + t.ColumnsKey
+	if t.FieldConfigLabel != "" {
+		path = "fieldConfigList: " + t.FieldConfigLabel
+	}
+	names := t.Columns(ix)
+	v.columns(path, names)
+	for _, n := range names {
+		if i := v.schema.Index(n); i >= 0 {
+			if err := t.CheckColumn(&v.schema.Fields[i], ix); err != nil {
+				v.fail("%s: %q: %w", path, n, err)
+			}
+		}
+	}
 }
 
 func (v *validator) indexes(ix *schema.IndexingConfig) {

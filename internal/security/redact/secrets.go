@@ -16,6 +16,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/json/jsontext"
+	"github.com/alluviumdb/alluvium/segment/indextype"
 )
 
 // HiddenSecret is the placeholder for a secret that is stored separately.
@@ -252,7 +253,7 @@ func (r rules) below(key string) rules {
 	}
 	return rules{
 		secret: r.secret || isSecretKey(key),
-		names:  columnKeys[key],
+		names:  columnKeys[key] || indextype.IsConfigsKey(key),
 		code:   r.code || expressionKeys[key],
 	}
 }
@@ -260,8 +261,8 @@ func (r rules) below(key string) rules {
 // These keys of Pinot's table config need special detection rules. The value of a key in columnKeys
 // is an object keyed by column name. The value of a key in expressionKeys is an expression.
 var (
-	columnKeys = setOf("columnPartitionMap", "partialUpsertStrategies", "noDictionaryConfig", "bloomFilterConfigs",
-		"jsonIndexConfigs", "jsonPathIndexes", "multiColumnTextIndexConfig", "columnMajorSegmentBuilder", "fieldToFunctionMap", "prefixesToRename")
+	columnKeys = setOf("columnPartitionMap", "partialUpsertStrategies", "noDictionaryConfig",
+		"jsonPathIndexes", "multiColumnTextIndexConfig", "columnMajorSegmentBuilder", "fieldToFunctionMap", "prefixesToRename")
 	expressionKeys = setOf("transformFunction", "filterFunction", "aggregationFunction", "fieldToFunctionMap", "expression", "columnName", "query", "description")
 )
 

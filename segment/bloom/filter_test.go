@@ -1,4 +1,4 @@
-package index
+package bloom
 
 import (
 	"encoding/hex"
@@ -11,13 +11,13 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-func bloomOf(t *testing.T, hashes []uint64, fpp float64, limit int) *Bloom {
+func bloomOf(t *testing.T, hashes []uint64, fpp float64, limit int) *filter {
 	t.Helper()
-	x, err := OpenBloom(AppendBloom(nil, hashes, BloomSize(len(hashes), fpp, limit)))
+	x, err := open(appendFilter(nil, hashes, filterSize(len(hashes), fpp, limit)))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return x
+	return x.(*filter)
 }
 
 func TestBloomAccuracy(t *testing.T) {
@@ -29,14 +29,14 @@ func TestBloomAccuracy(t *testing.T) {
 		}
 		x := bloomOf(t, hashes, fpp, 0)
 		for _, h := range hashes {
-			if !x.MayContain(h) {
+			if !x.mayContainHash(h) {
 				t.Fatal("a value is missing")
 			}
 		}
 		passed := 0
 		const probes = 100_000
 		for range probes {
-			if x.MayContain(rng.Uint64()) {
+			if x.mayContainHash(rng.Uint64()) {
 				passed++
 			}
 		}
@@ -49,7 +49,7 @@ func TestBloomAccuracy(t *testing.T) {
 func TestBloomSize(t *testing.T) {
 	f := func(n int, fpp float64, limit, want int) {
 		t.Helper()
-		if got := BloomSize(n, fpp, limit); got != want {
+		if got := filterSize(n, fpp, limit); got != want {
 			t.Errorf("%d values, %g, limit %d: %d bytes, want %d", n, fpp, limit, got, want)
 		}
 	}
@@ -58,7 +58,7 @@ func TestBloomSize(t *testing.T) {
 	f(1000, 0.05, 0, 864)
 	f(1000, 0.05, 100, 96)
 	f(1000, 0.05, 1, 32)
-	f(1<<31, 1e-12, 0, maxBloomBlocks*bloomBlock)
+	f(1<<31, 1e-12, 0, maxBlocks*blockBytes)
 }
 
 // TestBloomGolden detects changes to the stored format: the hash function, the block selection and
@@ -75,14 +75,14 @@ func TestBloomGolden(t *testing.T) {
 		}
 	}
 	const want = "0050000000022000004000020001000208010000100001000000050000002200"
-	if got := hex.EncodeToString(AppendBloom(nil, hashes, bloomBlock)); got != want {
+	if got := hex.EncodeToString(appendFilter(nil, hashes, blockBytes)); got != want {
 		t.Errorf("bytes %s", got)
 	}
 }
 
 func TestOpenBloomRejectsInvalidSize(t *testing.T) {
 	for _, n := range []int{0, 1, 31, 33} {
-		if _, err := OpenBloom(make([]byte, n)); !errors.Is(err, segment.ErrCorrupt) {
+		if _, err := open(make([]byte, n)); !errors.Is(err, segment.ErrCorrupt) {
 			t.Errorf("%d bytes: %v", n, err)
 		}
 	}
@@ -91,13 +91,13 @@ func TestOpenBloomRejectsInvalidSize(t *testing.T) {
 func FuzzBloom(f *testing.F) {
 	f.Add([]byte("some bytes of a filter, 32 of it"), uint64(7))
 	f.Fuzz(func(t *testing.T, buf []byte, h uint64) {
-		x, err := OpenBloom(buf)
+		x, err := open(buf)
 		if err != nil {
 			return
 		}
-		before := x.MayContain(h)
-		grown, err := OpenBloom(AppendBloom(nil, []uint64{h}, len(buf)))
-		if err != nil || !grown.MayContain(h) {
+		before := x.(*filter).mayContainHash(h)
+		grown, err := open(appendFilter(nil, []uint64{h}, len(buf)))
+		if err != nil || !grown.(*filter).mayContainHash(h) {
 			t.Fatalf("a value is missing (%v, %v before)", err, before)
 		}
 	})
@@ -108,13 +108,13 @@ func BenchmarkBloomMayContain(b *testing.B) {
 	for i := range hashes {
 		hashes[i] = rand.Uint64()
 	}
-	x, err := OpenBloom(AppendBloom(nil, hashes, BloomSize(len(hashes), 0.05, 0)))
+	x, err := open(appendFilter(nil, hashes, filterSize(len(hashes), 0.05, 0)))
 	if err != nil {
 		b.Fatal(err)
 	}
 	i := 0
 	for b.Loop() {
-		x.MayContain(hashes[i&(1<<20-1)])
+		x.(*filter).mayContainHash(hashes[i&(1<<20-1)])
 		i++
 	}
 }

@@ -13,7 +13,7 @@ const maxTextBytes = 128 << 20
 
 var errLongText = errors.New("the value would exceed the limit of 128 MB when converted to JSON")
 
-var errLongList = errors.New("an array would exceed 128 MB")
+var errLongList = errors.New("an array would exceed the size limit of 128 MB")
 
 // NanosToMicros converts nanoseconds to microseconds. It rounds half up, to match how timestamps
 // with nine fractional digits are parsed from text.

@@ -7,12 +7,10 @@ import (
 	"math/rand/v2"
 	"sync"
 	"time"
-
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/kinesis"
 	"github.com/aws/aws-sdk-go-v2/service/kinesis/types"
 	"github.com/aws/smithy-go"
-
 	"github.com/alluviumdb/alluvium/internal/awsconf"
 	"github.com/alluviumdb/alluvium/internal/safego"
 )
@@ -52,8 +50,8 @@ const (
 )
 
 var (
-	errTakenOver = errors.New("another server holds this consumer's subscription")
-	errEnded     = errors.New("the subscription ended prematurely")
+	errTakenOver = errors.New("another server holds this consumer's subscription to the shard")
+	errEnded = errors.New("the subscription ended prematurely")
 )
 
 // join returns a cursor that covers all records after at, or nil if the reader must poll for now.
@@ -190,7 +188,7 @@ func (t *fanOut) receive(ctx context.Context, s *subscription, events *kinesis.S
 		counted = now
 		a := response{records: v.Records, lagMillis: aws.ToInt64(v.MillisBehindLatest), last: aws.ToString(v.ContinuationSequenceNumber) == ""}
 		if a.last && len(v.ChildShards) == 0 {
-			return nil, errors.New("an event has neither a continuation sequence number nor child shards")
+			return nil, errors.New("invalid SubscribeToShard event: it has neither a continuation sequence number nor child shards")
 		}
 		silence.Stop() // add may block on slow readers
 		if err := s.add(ctx, a); err != nil || a.last {

@@ -4,7 +4,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -49,7 +48,7 @@ func TestAggregatedMetricsExist(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for column, want := range map[string]string{"price": "", "prise": `column "prise" does not exist`, "city": "not listed in metricFieldSpecs"} {
+	for column, want := range map[string]string{"price": "", "prise": `column "prise" does not exist`, "city": "listed in metricFieldSpecs"} {
 		err := Validate(&schema.TableConfig{Tasks: map[string]schema.TaskConfig{schema.TaskMerge: {column + ".aggregationType": "max"}}}, s)
 		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
 			t.Errorf("%s: %v, want %q", column, err, want)

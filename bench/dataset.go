@@ -33,7 +33,7 @@ func openDataset(cache string, t data.Table, rows int) (*dataset, error) {
 		d.Files = append(d.Files, filepath.Join(dir, fmt.Sprintf("part-%d.parquet", i)))
 	}
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
-		if err := makeDataset(dir, t, rows); err != nil {
+		if err := generateDataset(dir, t, rows); err != nil {
 			return nil, fmt.Errorf("generating %s: %w", dir, err)
 		}
 	} else if err != nil {
@@ -45,8 +45,8 @@ func openDataset(cache string, t data.Table, rows int) (*dataset, error) {
 
 func filesOf(t data.Table) int { return cmp.Or(t.Files, datasetFiles) }
 
-// makeDataset writes the files to a temporary directory and atomically renames it to dir.
-func makeDataset(dir string, t data.Table, rows int) error {
+// generateDataset writes the files to a temporary directory and atomically renames it to dir.
+func generateDataset(dir string, t data.Table, rows int) error {
 	if err := os.MkdirAll(filepath.Dir(dir), 0o755); err != nil {
 		return err
 	}

@@ -59,7 +59,7 @@ func Latest(ctx context.Context, w io.Writer, o LatestOptions) error {
 	defer cancel()
 	done := make(chan error, 1)
 	before, start := feed.sent.Load(), time.Now()
-	go func() { done <- feed.steady(live, o.Rate) }()
+	go func() { done <- feed.sendAtRate(live, o.Rate) }()
 	r, err := loadgen.Run(ctx, loadgen.Job{Protocol: loadgen.ProtoPrepared, Addr: a.pg, Clients: o.Clients, Warm: o.Length / 10, Length: o.Length,
 		SQL: latestQuery, Keys: o.Keys, Settings: plainSettings})
 	rate := float64(feed.sent.Load()-before) / time.Since(start).Seconds()
@@ -167,8 +167,8 @@ func (f *readingFeed) flush(ctx context.Context) error {
 	return nil
 }
 
-// steady sends records at a rate until ctx ends.
-func (f *readingFeed) steady(ctx context.Context, rate int) error {
+// sendAtRate sends records at a rate until ctx ends.
+func (f *readingFeed) sendAtRate(ctx context.Context, rate int) error {
 	const perSecond = 50
 	tick := time.NewTicker(time.Second / perSecond)
 	defer tick.Stop()

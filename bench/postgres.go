@@ -30,7 +30,7 @@ type postgres struct {
 }
 
 func startPostgres(ctx context.Context, o *TemporalOptions, _ string) (temporalEngine, error) {
-	if !o.takesPart("postgres") {
+	if !o.includes("postgres") {
 		return nil, nil
 	}
 	found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/initdb")
@@ -112,19 +112,19 @@ func (p *postgres) close() {
 func (p *postgres) begin(ctx context.Context) error {
 	h := &history{o: p.o, r: 1}
 	for c := 1; c <= h.commits(); c++ {
-		if err := p.text(fmt.Sprintf("commit-%04d", c), h.next(c)); err != nil {
+		if err := p.writeCopyFile(fmt.Sprintf("commit-%04d", c), h.next(c)); err != nil {
 			return err
 		}
 	}
-	if err := p.text("probes", h.probes()); err != nil {
+	if err := p.writeCopyFile("probes", h.probes()); err != nil {
 		return err
 	}
 	_, err := p.conn.Exec(ctx, "CREATE TABLE ev (instrument int, vf date, vt date, price double precision, volume bigint, currency text, c int, seq bigint)")
 	return err
 }
 
-// text writes the rows of b to the named file in COPY text format.
-func (p *postgres) text(name string, b *column.Batch) error {
+// writeCopyFile writes the rows of b to the named file in COPY text format.
+func (p *postgres) writeCopyFile(name string, b *column.Batch) error {
 	f, err := os.Create(filepath.Join(p.dir, name))
 	if err != nil {
 		return err

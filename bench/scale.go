@@ -49,7 +49,7 @@ func Scale(ctx context.Context, w io.Writer, o ScaleOptions) error {
 	}
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "%s. Each server has %.2f of a core.\n\n", report.Machine(), o.Cores)
-	for _, part := range []func(context.Context, io.Writer, string, ScaleOptions) error{growth, joins} {
+	for _, part := range []func(context.Context, io.Writer, string, ScaleOptions) error{measureScaleOut, measureServerJoins} {
 		if err := part(ctx, &b, broker, o); err != nil {
 			w.Write(b.Bytes()) // print the partial results
 			return err
@@ -65,8 +65,8 @@ func fillTopic(ctx context.Context, broker, topic string, rows int) error {
 	return demo.Fill(ctx, []string{broker}, topic, rows)
 }
 
-// growth measures each cluster size, and one cluster with a replication factor of 2.
-func growth(ctx context.Context, w io.Writer, broker string, o ScaleOptions) error {
+// measureScaleOut measures each cluster size, and one cluster with a replication factor of 2.
+func measureScaleOut(ctx context.Context, w io.Writer, broker string, o ScaleOptions) error {
 	fmt.Fprintf(w, "%d demo records are ingested from %d partitions, then 8 clients run `%s`.\n\n", o.Rows, scalePartitions, scaleQuery)
 	fmt.Fprint(w, "| servers | replicas | rows/s | × linear | rows per CPU-second per replica | × | queries/s | × linear | p99 ms |\n|---|---|---|---|---|---|---|---|---|\n")
 	var first scaleResult
@@ -147,20 +147,20 @@ func (f *fleet) consume(ctx context.Context, broker, topic string, rows, copies 
 	return waitCount(ctx, conn, "bench_events", rows)
 }
 
-// joins measures the impact on clients of adding a third server to a two-server cluster, for each
+// measureServerJoins measures the impact on clients of adding a third server to a two-server cluster, for each
 // data size in o.State.
-func joins(ctx context.Context, w io.Writer, broker string, o ScaleOptions) error {
+func measureServerJoins(ctx context.Context, w io.Writer, broker string, o ScaleOptions) error {
 	fmt.Fprintf(w, "\nA third server joins a two-server cluster that ingests %d records per second while 4 clients each run 20 queries per second.\n\n", o.Rate)
 	fmt.Fprint(w, "| GB stored | rebalance s | p99 ms before | p99 ms during | ratio | longest ingestion pause before, ms | during, ms | failed queries |\n|---|---|---|---|---|---|---|---|\n")
 	for _, gb := range o.State {
-		if err := join(ctx, w, broker, gb, o); err != nil {
+		if err := measureServerJoin(ctx, w, broker, gb, o); err != nil {
 			return fmt.Errorf("adding a server to a cluster with %d GB of data: %w", gb, err)
 		}
 	}
 	return nil
 }
 
-func join(ctx context.Context, w io.Writer, broker string, gb int, o ScaleOptions) error {
+func measureServerJoin(ctx context.Context, w io.Writer, broker string, gb int, o ScaleOptions) error {
 	f, err := startFleet(ctx, 2, o.Cores)
 	if err != nil {
 		return err

@@ -390,7 +390,7 @@ func (r *runner) variant(ctx context.Context, v *variant) error {
 			if v.Queries != nil && !v.Queries(q.Name) {
 				continue
 			}
-			if err := r.sameAnswer(ctx, self, q); err != nil {
+			if err := r.checkSameResult(ctx, self, q); err != nil {
 				return err
 			}
 			if err := r.measureQuery(ctx, self, q, out.Blocks); err != nil {
@@ -402,9 +402,9 @@ func (r *runner) variant(ctx context.Context, v *variant) error {
 	return nil
 }
 
-// sameAnswer checks that a query returns the same rows under an alternative configuration as in the
+// checkSameResult checks that a query returns the same rows under an alternative configuration as in the
 // main measurement.
-func (r *runner) sameAnswer(ctx context.Context, self *alluvium, q *query) error {
+func (r *runner) checkSameResult(ctx context.Context, self *alluvium, q *query) error {
 	if r.failed(self.name(), q.Name) {
 		return nil
 	}

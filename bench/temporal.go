@@ -229,7 +229,7 @@ func (t *temporalRun) report() []byte {
 	return b.Bytes()
 }
 
-// takesPart reports whether the options select a competing engine.
-func (o *TemporalOptions) takesPart(name string) bool {
+// includes reports whether the options select a competing engine.
+func (o *TemporalOptions) includes(name string) bool {
 	return len(o.Only) == 0 || slices.Contains(o.Only, name)
 }

@@ -100,7 +100,7 @@ type pythonHistory struct {
 
 func peerHistory(flag string, kind peerKind, last string) func(context.Context, *TemporalOptions, string) (temporalEngine, error) {
 	return func(ctx context.Context, o *TemporalOptions, _ string) (temporalEngine, error) {
-		if !o.takesPart(flag) {
+		if !o.includes(flag) {
 			return nil, nil
 		}
 		p, err := startPeer(ctx, kind, &Options{Python: o.Python, Peers: o.Peers, Scratch: o.Scratch})

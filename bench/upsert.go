@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
 	"github.com/jackc/pgx/v5"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -61,8 +62,8 @@ func Upserts(ctx context.Context, w io.Writer, o UpsertOptions, rows []int) erro
 	return nil
 }
 
-// gate formats whether a target was met.
-func gate(ok bool) string {
+// formatTargetMet formats whether a target was met.
+func formatTargetMet(ok bool) string {
 	if ok {
 		return "reached"
 	}
@@ -112,7 +113,7 @@ func Upsert(ctx context.Context, w io.Writer, o UpsertOptions) error {
 	}
 	rate, size := cost["plain"]/cost["upsert"], bytes/max(keys, 1)
 	fmt.Fprintf(w, "\nUpsert throughput per CPU-second is %.2f × that of a plain table (target at least %.1f: %s). %.1f bytes per key (target at most %d: %s).\n",
-		rate, minUpsertRate, gate(rate >= minUpsertRate), size, maxKeyBytes, gate(size <= maxKeyBytes))
+		rate, minUpsertRate, formatTargetMet(rate >= minUpsertRate), size, maxKeyBytes, formatTargetMet(size <= maxKeyBytes))
 	return s.restartOrders(ctx, w, o, int(keys))
 }
 
@@ -157,7 +158,7 @@ func (s *store) drainOrders(ctx context.Context, name string, config []byte, o U
 	if err := s.post(ctx, "/tables", config); err != nil {
 		return 0, 0, err
 	}
-	if err := s.consumed(ctx, conn, name, o.Rows); err != nil {
+	if err := s.awaitConsumed(ctx, conn, name, o.Rows); err != nil {
 		return 0, 0, err
 	}
 	wall := time.Since(start)
@@ -172,8 +173,8 @@ func (s *store) drainOrders(ctx context.Context, name string, config []byte, o U
 	return wall, after - before, waitCount(ctx, conn, name, want)
 }
 
-// consumed waits until a table has ingested the given number of rows.
-func (s *store) consumed(ctx context.Context, conn *pgx.Conn, table string, rows int) error {
+// awaitConsumed waits until a table has ingested the given number of rows.
+func (s *store) awaitConsumed(ctx context.Context, conn *pgx.Conn, table string, rows int) error {
 	for ctx.Err() == nil {
 		var n int
 		if err := conn.QueryRow(ctx, "SELECT coalesce(sum(rows), 0)::bigint FROM system.segments WHERE table_name = $1 || '_REALTIME'", table).Scan(&n); err != nil {

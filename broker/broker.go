@@ -162,7 +162,7 @@ func New(cfg Config) *Broker {
 		Audit: b.recorder, AuditEntry: src.auditEntry, Budgets: b.budgets, LogConstants: cfg.LogConstants,
 		SlowQueryThreshold: cfg.SlowQueryThreshold,
 		Rules:              func() *resource.Rules { return b.view.State().Rules }, Logger: cfg.Logger, Registerer: cfg.Registerer,
-		Number: brokerNumber(cfg.Instance.Id), Elsewhere: b.forwardCancel, CatchUp: b.catchUp,
+		Number: brokerNumber(cfg.Instance.Id), ForwardCancel: b.forwardCancel, CatchUp: b.catchUp,
 	})
 	b.peers = pgwire.Peers{Secret: cfg.Secret, TLS: cfg.PeerTLS}
 	b.gate = auth.NewGate(b.view, cfg.Secret, b.trustsLocalClients)
@@ -176,7 +176,7 @@ func New(cfg Config) *Broker {
 		Engine: b.engine, BrokerID: cfg.Instance.Id, Database: Database, Logger: cfg.Logger, DecodeRecords: cfg.DecodeRecords,
 		User:     func(r *http.Request) string { return auth.User(r.Context()) },
 		Reader:   func(r *http.Request) bool { return !auth.IsAdmin(r.Context()) },
-		Boundary: b.boundaryFor(cat), Host: cfg.Instance.Host, Port: int(cfg.Instance.Port), PeerAddrs: b.httpOf, ForwardAuth: b.gate.ForwardHeader, Dial: cfg.Dial,
+		Boundary: b.boundaryFor(cat), Host: cfg.Instance.Host, Port: int(cfg.Instance.Port), PeerAddrs: b.peerHTTPAddrs, ForwardAuth: b.gate.ForwardHeader, Dial: cfg.Dial,
 	})
 	b.queries = queries
 	b.http = auth.SameSite(b.syncedOnly(b.gate.Users(b.gate.CancelOnRevoke(queries, loginEnded))))
@@ -242,7 +242,7 @@ func (b *Broker) Gate() *auth.Gate { return b.gate }
 func (b *Broker) Start(l net.Listener) {
 	safego.Daemon(&b.wg, func() { b.view.Run(b.ctx, b.cfg.Controller) })
 	safego.Daemon(&b.wg, b.runHeartbeatLoop)
-	safego.Daemon(&b.wg, b.dropOwnPending)
+	safego.Daemon(&b.wg, b.dropAbandonedTables)
 	b.recorder.Start()
 	safego.Daemon(&b.wg, func() {
 		if err := b.pg.Serve(l); !errors.Is(err, pgwire.ErrServerClosed) {

@@ -69,8 +69,8 @@ func (b *Broker) otherBrokers(pid int32) (out []*pb.Instance) {
 	return out
 }
 
-// httpOf returns the HTTP addresses of the other brokers that may own the given session.
-func (b *Broker) httpOf(pid int32) (out []string) {
+// peerHTTPAddrs returns the HTTP addresses of the other brokers that may own the given session.
+func (b *Broker) peerHTTPAddrs(pid int32) (out []string) {
 	for _, in := range b.otherBrokers(pid) {
 		if in.HttpAddr != "" {
 			out = append(out, in.HttpAddr)

@@ -211,8 +211,8 @@ func (s *source) Routes() []sysinfo.Route {
 	var out []sysinfo.Route
 	for _, p := range s.b.scatter.Peers() {
 		out = append(out, sysinfo.Route{
-			Server: p.Instance, State: p.Rank.String(), Since: p.Since, Running: p.Running, Asked: int64(p.Asked), Failed: int64(p.Failed),
-			Outrun: int64(p.Outrun), Pace: p.Pace, P50: p.P50, P99: p.P99, LastError: p.LastError, FailedAt: p.FailedAt,
+			Server: p.Instance, State: p.Rank.String(), Since: p.Since, Running: p.Running, Asked: int64(p.Requests), Failed: int64(p.Failed),
+			Outrun: int64(p.LostRaces), Pace: p.Slowdown, P50: p.P50, P99: p.P99, LastError: p.LastError, FailedAt: p.FailedAt,
 		})
 	}
 	return out

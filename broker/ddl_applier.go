@@ -120,9 +120,9 @@ func (p *sessionSource) Users() []*pb.User {
 	return slices.Collect(maps.Values(p.b.view.State().With(p.changes).Users))
 }
 
-// dropOwnPending drops uncommitted tables that this broker's transactions created before it
+// dropAbandonedTables drops uncommitted tables that this broker's transactions created before it
 // restarted. Those transactions can no longer commit or roll back.
-func (b *Broker) dropOwnPending() {
+func (b *Broker) dropAbandonedTables() {
 	st, err := b.view.WaitFor(b.ctx, func(st *clusterview.State) bool { return st.Synced })
 	if err != nil {
 		return

@@ -15,8 +15,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// withFiles returns a controller with one server and an OFFLINE table.
-func withFiles(t *testing.T) (*testNode, *pb.Table) {
+// startWithOfflineTable returns a controller with one server and an OFFLINE table.
+func startWithOfflineTable(t *testing.T) (*testNode, *pb.Table) {
 	deep, err := objstore.Open(t.Context(), "file://"+t.TempDir(), objstore.Options{})
 	if err != nil {
 		t.Fatal(err)
@@ -38,7 +38,7 @@ func TestLargeManifest(t *testing.T) {
 }
 
 func testLargeManifest(t *testing.T) {
-	n, tab := withFiles(t)
+	n, tab := startWithOfflineTable(t)
 	must := func(cmd *pb.Command) uint64 {
 		t.Helper()
 		res, err := n.cluster.Propose(t.Context(), cmd)

@@ -21,14 +21,14 @@ import (
 // fakeBroker counts requests and responds with a configurable handler.
 type fakeBroker struct {
 	*httptest.Server
-	asked atomic.Int32
-	act   atomic.Pointer[http.HandlerFunc]
+	requests atomic.Int32
+	act      atomic.Pointer[http.HandlerFunc]
 }
 
 func newFakeBroker(t *testing.T, n *testNode, id string, tags ...string) *fakeBroker {
 	b := &fakeBroker{}
 	b.Server = serveHTTP(memnet.Listen(), http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		b.asked.Add(1)
+		b.requests.Add(1)
 		io.Copy(io.Discard, r.Body)
 		if act := b.act.Load(); act != nil {
 			(*act)(w, r)
@@ -42,7 +42,7 @@ func newFakeBroker(t *testing.T, n *testNode, id string, tags ...string) *fakeBr
 	return b
 }
 
-func (b *fakeBroker) does(f http.HandlerFunc) { b.act.Store(&f) }
+func (b *fakeBroker) setHandler(f http.HandlerFunc) { b.act.Store(&f) }
 
 // hangUp closes the connection without a response, like a killed process.
 func hangUp(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
@@ -62,30 +62,30 @@ func testOnlyReadOnlyQueriesAreRetried(t *testing.T) {
 		status, _ = n.call(t, "POST", "/sql", `{"sql":"`+sql+`"}`)
 		return status
 	}
-	lost.does(hangUp)
+	lost.setHandler(hangUp)
 	for range 4 {
 		if status := ask("select 1"); status != 200 {
 			t.Errorf("query with one broker down: status %d", status)
 		}
 	}
-	well.asked.Store(0)
-	lost.asked.Store(0)
+	well.requests.Store(0)
+	lost.requests.Store(0)
 	failed := int32(0)
 	for range 4 {
 		if ask("insert into t values (1)") != 200 {
 			failed++
 		}
 	}
-	if failed == 0 || lost.asked.Load() != failed || well.asked.Load() != 4-failed {
-		t.Errorf("%d of 4 inserts failed; the lost broker got %d, the other %d", failed, lost.asked.Load(), well.asked.Load())
+	if failed == 0 || lost.requests.Load() != failed || well.requests.Load() != 4-failed {
+		t.Errorf("%d of 4 inserts failed; the lost broker got %d, the other %d", failed, lost.requests.Load(), well.requests.Load())
 	}
-	lost.does(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(503) }) // still starting, so nothing was executed
+	lost.setHandler(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(503) }) // still starting, so nothing was executed
 	for range 4 {
 		if status := ask("insert into t values (1)"); status != 200 {
 			t.Errorf("insert with one broker not ready: status %d", status)
 		}
 	}
-	lost.does(func(w http.ResponseWriter, _ *http.Request) {
+	lost.setHandler(func(w http.ResponseWriter, _ *http.Request) {
 		w.Write(make([]byte, 1<<20))
 		panic(http.ErrAbortHandler)
 	})
@@ -101,13 +101,13 @@ func testOnlyReadOnlyQueriesAreRetried(t *testing.T) {
 	}
 }
 
-// watched records the tables that a broker's watch received.
-type watched struct {
+// tableWatcher records the tables that a broker's watch received.
+type tableWatcher struct {
 	mu     sync.Mutex
 	tables map[string]string // by table: "own" if this broker serves it, else its tenant
 }
 
-func (w *watched) take(ev *pb.WatchEvent) error {
+func (w *tableWatcher) take(ev *pb.WatchEvent) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, c := range ev.Changes {
@@ -121,7 +121,7 @@ func (w *watched) take(ev *pb.WatchEvent) error {
 	return nil
 }
 
-func (w *watched) of(table string) string {
+func (w *tableWatcher) of(table string) string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.tables[table]
@@ -137,7 +137,7 @@ func testBrokerTenants(t *testing.T) {
 	newFakeBroker(t, n, "Broker_a", "a")
 	newFakeBroker(t, n, "Broker_b", "b_BROKER")
 	register(t, n, serverInstance("Server_1", 1))
-	var told [2]watched
+	var told [2]tableWatcher
 	ctx, cancel := context.WithCancel(t.Context())
 	var all sync.WaitGroup
 	defer all.Wait()

@@ -81,7 +81,7 @@ type Controller struct {
 
 	wake         chan struct{} // requests an immediate placement pass
 	finalArchive sync.Once
-	begun        time.Time
+	started      time.Time
 
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -103,7 +103,7 @@ func New(cfg Config) (*Controller, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	c := &Controller{
 		cfg: cfg, log: cfg.Logger.With("instance", cfg.ID), metrics: newMetrics(),
-		wake: make(chan struct{}, 1), ctx: ctx, cancel: cancel, begun: time.Now(),
+		wake: make(chan struct{}, 1), ctx: ctx, cancel: cancel, started: time.Now(),
 	}
 	c.wireServices()
 	c.registerMetrics()

@@ -107,7 +107,7 @@ type requestCase struct {
 	want               string
 }
 
-func (n *testNode) ask(t *testing.T, list []requestCase) {
+func (n *testNode) checkRequests(t *testing.T, list []requestCase) {
 	t.Helper()
 	for _, a := range list {
 		status, body := n.call(t, a.method, a.path, a.body)
@@ -145,7 +145,7 @@ func TestTableState(t *testing.T) { testutil.VirtualTime(t, testTableState) }
 
 func testTableState(t *testing.T) {
 	n, _, _ := consumingTable(t)
-	n.ask(t, []requestCase{
+	n.checkRequests(t, []requestCase{
 		{"GET", "/tables/events/state", "", 200, `"enabled"`},
 		{"PUT", "/tables/events/state?state=off", "", 400, "enable or disable"},
 		{"PUT", "/tables/nothing/state?state=disable", "", 404, "nothing"},
@@ -167,7 +167,7 @@ func TestPinotTables(t *testing.T) { testutil.VirtualTime(t, testPinotTables) }
 
 func testPinotTables(t *testing.T) {
 	n, sealed, open := consumingTable(t)
-	n.ask(t, []requestCase{
+	n.checkRequests(t, []requestCase{
 		{"GET", "/tables/events/consumerWatermarks", "", 200, `{"watermarks":[{"partitionGroupId":0,"sequenceNumber":1,"offset":10}]}`},
 		{"GET", "/tables/events/badLLCSegmentsPerPartition", "", 200, `{}`},
 		{"GET", "/tables/events/pauselessDebugInfo", "", 200, `{"instanceToErrorSegmentsMap":{},"committingSegments":[]}`},
@@ -193,7 +193,7 @@ func testPinotTables(t *testing.T) {
 		{Name: sealed.Name, State: "ONLINE", Rows: 10, Layout: layout}}}); err != nil {
 		t.Fatal(err)
 	}
-	n.ask(t, []requestCase{
+	n.checkRequests(t, []requestCase{
 		{"GET", "/tables/events/indexes", "", 200, `"user":{"forward_index":1,"inverted_index":1}`},
 		{"GET", "/segments/events/isStale", "", 200, `{"Server_a_1":{"staleSegmentList":[],"validResponse":true,"errorMessage":""}}`},
 	})
@@ -204,7 +204,7 @@ func TestPinotCluster(t *testing.T) { testutil.VirtualTime(t, testPinotCluster) 
 func testPinotCluster(t *testing.T) {
 	n, _, _ := consumingTable(t)
 	parts := `{"instancePartitionsName":"DefaultTenant_CONSUMING","partitionToInstancesMap":{"0_0":["Server_a_1"]}}`
-	n.ask(t, []requestCase{
+	n.checkRequests(t, []requestCase{
 		{"GET", "/leader/tables", "", 200, `{"leadControllerId":"` + n.cluster.Leader() + `","tableNames":["events_REALTIME"]}`},
 		{"GET", "/leader/tables/cat", "", 404, "cat"},
 		{"GET", "/invalidconfigs", "", 200, "{}"},
@@ -253,7 +253,7 @@ func TestZooKeeperView(t *testing.T) { testutil.VirtualTime(t, testZooKeeperView
 
 func testZooKeeperView(t *testing.T) {
 	n, sealed, open := consumingTable(t)
-	n.ask(t, []requestCase{
+	n.checkRequests(t, []requestCase{
 		{"GET", "/zk/ls?path=/", "", 200, `["alluvium"]`},
 		{"GET", "/zk/ls?path=/alluvium", "", 200, `["CONFIGS","EXTERNALVIEW","IDEALSTATES","INSTANCES","LIVEINSTANCES","PROPERTYSTORE"]`},
 		{"GET", "/zk/ls?path=/alluvium/PROPERTYSTORE/SEGMENTS/events_REALTIME", "", 200, `["` + sealed.Name + `","` + open.Name + `"]`},
@@ -317,7 +317,7 @@ func testReplaceSegments(t *testing.T) {
 	l := newLoader(t)
 	upload := func(name string, status int, want string) {
 		t.Helper()
-		l.ask(t, []requestCase{{"POST", "/v2/segments?tableName=events_OFFLINE", string(l.segmentFile(name, nil, 1)), status, want}})
+		l.checkRequests(t, []requestCase{{"POST", "/v2/segments?tableName=events_OFFLINE", string(l.segmentFile(name, nil, 1)), status, want}})
 	}
 	const segments = "/segments/events"
 	l.serve("ONLINE", "a", "b")
@@ -330,9 +330,9 @@ func testReplaceSegments(t *testing.T) {
 	id := "?type=OFFLINE&segmentLineageEntryId=" + entry.ID
 	visible := func(want string) {
 		t.Helper()
-		l.ask(t, []requestCase{{"GET", segments, "", 200, `["` + want + `"]`}})
+		l.checkRequests(t, []requestCase{{"GET", segments, "", 200, `["` + want + `"]`}})
 	}
-	l.ask(t, []requestCase{
+	l.checkRequests(t, []requestCase{
 		{"POST", segments + "/startReplaceSegments?type=OFFLINE", `{}`, 400, "are both empty"},
 		{"POST", segments + "/startReplaceSegments?type=OFFLINE", `{"segmentsFrom":["a"],"segmentsTo":["c"]}`, 409, "already adding or replacing segment a"},
 		{"POST", segments + "/endReplaceSegments" + id, "", 409, "not uploaded yet: b"},
@@ -340,13 +340,13 @@ func testReplaceSegments(t *testing.T) {
 	})
 	upload("b", 200, "segment: b")
 	visible("a")
-	l.ask(t, []requestCase{
+	l.checkRequests(t, []requestCase{
 		{"GET", segments + "/lineage", "", 200, `"segmentsFrom":["a"],"segmentsTo":["b"],"state":"IN_PROGRESS"`},
 		{"POST", segments + "/endReplaceSegments" + id, "", 200, "Replaced 1 segments"},
 		{"GET", segments + "/lineage", "", 200, `"COMPLETED"`},
 	})
 	visible("b")
-	l.ask(t, []requestCase{{"POST", segments + "/revertReplaceSegments" + id, "", 200, "Reverted"}, {"GET", segments + "/lineage", "", 200, `"REVERTED"`}})
+	l.checkRequests(t, []requestCase{{"POST", segments + "/revertReplaceSegments" + id, "", 200, "Reverted"}, {"GET", segments + "/lineage", "", 200, `"REVERTED"`}})
 	visible("a")
 }
 
@@ -388,7 +388,7 @@ func testIngestFile(t *testing.T) {
 		t.Errorf("asked for %+v", got)
 	}
 	f("", 200, "already")
-	l.ask(t, []requestCase{
+	l.checkRequests(t, []requestCase{
 		{"POST", "/ingestFromURI?tableNameWithType=events_OFFLINE&sourceURIStr=file:///etc/passwd", "", 400, "s3://"},
 		{"POST", "/ingestFromURI?tableNameWithType=none", "", 404, `OFFLINE table \"none\" does not exist`},
 	})
@@ -406,5 +406,5 @@ func TestSchemaAndConfigErrorsAreCombined(t *testing.T) {
 func testSchemaAndConfigErrorsAreCombined(t *testing.T) {
 	const doc = `{"tableName":"t","schema":{"schemaName":"t","dimensionFieldSpecs":[{"name":"a","dataType":"WHAT"}]},
 		"offline":{"tableName":"t","tableType":"OFFLINE","segmentsConfig":{"replication":"x"}}}`
-	startSingleNode(t, nil).ask(t, []requestCase{{"POST", "/tableConfigs", doc, 400, "WHAT"}, {"POST", "/tableConfigs", doc, 400, "replication"}})
+	startSingleNode(t, nil).checkRequests(t, []requestCase{{"POST", "/tableConfigs", doc, 400, "WHAT"}, {"POST", "/tableConfigs", doc, 400, "replication"}})
 }

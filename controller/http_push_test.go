@@ -94,8 +94,8 @@ func (p *pusher) push(path, file string, status int, want string, headers ...str
 	}
 }
 
-// has checks the names and row counts of the visible segments.
-func (p *pusher) has(want string) {
+// checkSegments checks the names and row counts of the visible segments.
+func (p *pusher) checkSegments(want string) {
 	p.t.Helper()
 	var got []string
 	for seg := range p.State().TableSegments(p.State().TableOfType("events", "OFFLINE").Id) {
@@ -117,25 +117,25 @@ func testPushAgain(t *testing.T) {
 	p.push("/v2/segments", pinotSegment("a", "1"), 410, "cannot refresh segment a", "REFRESH_ONLY", "true")
 	p.push("/v2/segments", pinotSegment("a", "1"), 200, "segment: a of table: events_OFFLINE")
 	p.push("/segments", pinotSegment("a", "1"), 200, "segment: a of")
-	p.has("a:1")
+	p.checkSegments("a:1")
 	p.push("/v2/segments?allowRefresh=false", pinotSegment("a", "2"), 409, "allowRefresh")
 	p.push("/v2/segments", pinotSegment("a", "broken"), 400, "broken")
-	p.has("a:1")
+	p.checkSegments("a:1")
 	p.push("/v2/segments", pinotSegment("a", "2"), 200, "segment: a of", "REFRESH_ONLY", "true")
-	p.has("a~2:2")
+	p.checkSegments("a~2:2")
 	p.push("/v2/segments", pinotSegment("a", "1"), 200, "segment: a of")
-	p.has("a~3:1")
+	p.checkSegments("a~3:1")
 	p.push("/v2/segments", pinotSegment("a~3", "5"), 400, "reserved for refreshed segments")
-	p.ask(t, []requestCase{
+	p.checkRequests(t, []requestCase{
 		{"GET", "/segments/events/lineage", "", 200, `"lineageEntries":{}`},
 		{"GET", "/segments/events/a/metadata", "", 200, `"a~3"`},
 		{"DELETE", "/segments/events/a", "", 200, "a~3 deleted"},
 	})
-	p.has("")
+	p.checkSegments("")
 	p.push("/v2/segments", pinotSegment("a", "1"), 200, "segment: a of")
-	p.has("a~4:1")
-	p.ask(t, []requestCase{{"POST", "/segments/events/delete", `["a"]`, 200, "Deleted 1"}})
-	p.has("")
+	p.checkSegments("a~4:1")
+	p.checkRequests(t, []requestCase{{"POST", "/segments/events/delete", `["a"]`, 200, "Deleted 1"}})
+	p.checkSegments("")
 }
 
 // A segment push aborts an unfinished push of the same segment that a crashed controller left
@@ -150,7 +150,7 @@ func testPushAfterCrash(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.push("/v2/segments", pinotSegment("a", "3"), 200, "segment: a of")
-	p.has("a:3")
+	p.checkSegments("a:3")
 	if status := p.State().Load(left.Id).Status; status != pb.LoadStatus_LOAD_ABORTED {
 		t.Errorf("the abandoned load is %v, want it aborted", status)
 	}
@@ -182,9 +182,9 @@ func testPushByAddress(t *testing.T) {
 	p.push("/segments/batchUpload?tableName=events", list("b\n"), 400, "a name line")
 	p.push("/segments/batchUpload?tableName=events", list("b\ns3://x/b\nc\ns3://x/none\n"), 400, "segment c (1 earlier segments were added)")
 	p.push("/segments/batchUpload?tableName=events", list("b\ns3://x/b\nc\ns3://x/c\n"), 200, "segments: [b, c] of")
-	p.has("a:1")
-	p.ask(t, []requestCase{{"POST", "/segments/events/endReplaceSegments?type=OFFLINE&segmentLineageEntryId=" + entry.ID, "", 200, "Replaced 1"}})
-	p.has("b:2 c:3")
+	p.checkSegments("a:1")
+	p.checkRequests(t, []requestCase{{"POST", "/segments/events/endReplaceSegments?type=OFFLINE&segmentLineageEntryId=" + entry.ID, "", 200, "Replaced 1"}})
+	p.checkSegments("b:2 c:3")
 }
 
 func FuzzArchived(f *testing.F) {

@@ -191,7 +191,7 @@ func testWatermarkIsSetOnce(t *testing.T) {
 	l := newLoader(t)
 	const path = "/tasks/RealtimeToOfflineSegmentsTask/events_REALTIME/metadata"
 	l.hybrid()
-	l.ask(t, []requestCase{
+	l.checkRequests(t, []requestCase{
 		{"GET", path, "", 200, "{}"},
 		{"PUT", path, `{"watermarkMs":99000000000000}`, 400, "in the past"},
 		{"PUT", path, `{}`, 400, "watermarkMs"},
@@ -285,9 +285,11 @@ func testExpiredRowsAreMovedFirst(t *testing.T) {
 
 // RealtimeToOfflineSegmentsTask must make progress even if every segment contains late-arriving
 // rows with old timestamps.
-func TestLateRowsKeepNothingOpen(t *testing.T) { testutil.VirtualTime(t, testLateRowsKeepNothingOpen) }
+func TestLateRowsDoNotBlockOfflineMove(t *testing.T) {
+	testutil.VirtualTime(t, testLateRowsDoNotBlockOfflineMove)
+}
 
-func testLateRowsKeepNothingOpen(t *testing.T) {
+func testLateRowsDoNotBlockOfflineMove(t *testing.T) {
 	l := newLoader(t)
 	_, realtime := l.hybrid()
 	const day = 86_400_000_000
@@ -312,9 +314,11 @@ func testLateRowsKeepNothingOpen(t *testing.T) {
 
 // An OFFLINE row with a future timestamp must not push the hybrid table's time boundary into the
 // future, which would hide all REALTIME rows.
-func TestWrongTimesHideNoStream(t *testing.T) { testutil.VirtualTime(t, testWrongTimesHideNoStream) }
+func TestFutureOfflineRowsDoNotHideRealtimeRows(t *testing.T) {
+	testutil.VirtualTime(t, testFutureOfflineRowsDoNotHideRealtimeRows)
+}
 
-func testWrongTimesHideNoStream(t *testing.T) {
+func testFutureOfflineRowsDoNotHideRealtimeRows(t *testing.T) {
 	l := newLoader(t)
 	const day = 86_400_000_000
 	now := l.now.Load()

@@ -15,14 +15,14 @@ func TestNewIngestionFeaturesWaitForUpgrade(t *testing.T) {
 		n, server := startSingleNode(t, nil), serverInstance("Server_a_1", 1)
 		server.Build, server.CommandVersion, server.SegmentFormat = "old", cmdversion.WithRecordFormats-1, segment.FormatPages
 		register(t, n, server)
-		n.ask(t, []requestCase{{"POST", "/tableConfigs", table, 400, "until every node has been upgraded: Server_a_1"}})
+		n.checkRequests(t, []requestCase{{"POST", "/tableConfigs", table, 400, "until every node has been upgraded: Server_a_1"}})
 		const changes = `{"tableName":"c","realtime":{"tableName":"c","tableType":"REALTIME","tableIndexConfig":{"streamConfigs":{"streamType":"kafka",
 			"stream.kafka.topic.name":"c","stream.kafka.broker.list":"b:1","stream.kafka.decoder.class.name":"debezium"}}},
 			"schema":{"schemaName":"c","dimensionFieldSpecs":[{"name":"doc","dataType":"JSONB"}]}}`
-		n.ask(t, []requestCase{{"POST", "/tableConfigs", changes, 400, "jsonb columns in a stream table cannot be used until"}})
+		n.checkRequests(t, []requestCase{{"POST", "/tableConfigs", changes, 400, "jsonb columns in a stream table cannot be used until"}})
 		server.Build, server.CommandVersion = "new", cmdversion.Newest
 		register(t, n, server)
-		n.ask(t, []requestCase{{"POST", "/tableConfigs", table, 200, ""}})
+		n.checkRequests(t, []requestCase{{"POST", "/tableConfigs", table, 200, ""}})
 	})
 }
 
@@ -33,6 +33,6 @@ func TestSystemVersioningWaitsForUpgrade(t *testing.T) {
 		n, server := startSingleNode(t, nil), serverInstance("Server_a_1", 1)
 		server.Build, server.CommandVersion, server.SegmentFormat = "old", cmdversion.WithRecordFormats-1, segment.FormatPages
 		register(t, n, server)
-		n.ask(t, []requestCase{{"POST", "/tableConfigs", table, 400, "until every node has been upgraded: Server_a_1"}})
+		n.checkRequests(t, []requestCase{{"POST", "/tableConfigs", table, 400, "until every node has been upgraded: Server_a_1"}})
 	})
 }

@@ -87,7 +87,7 @@ type registerOp struct {
 	write string // "" for a read
 }
 
-var register3 = porcupine.Model{
+var registerModel = porcupine.Model{
 	Partition: func(h []porcupine.Operation) [][]porcupine.Operation {
 		byKey := map[string][]porcupine.Operation{}
 		for _, op := range h {
@@ -272,7 +272,7 @@ func TestLinearizable(t *testing.T) {
 	if reads < minReads {
 		t.Error("too few reads were answered to prove anything")
 	}
-	if res := porcupine.CheckOperationsTimeout(register3, h.ops, time.Minute); res == porcupine.Illegal {
+	if res := porcupine.CheckOperationsTimeout(registerModel, h.ops, time.Minute); res == porcupine.Illegal {
 		t.Error("the history is not linearizable")
 	}
 }

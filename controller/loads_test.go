@@ -33,23 +33,23 @@ const testOfflineTable = `{"tableName":"events","tableType":"OFFLINE","segmentsC
 // OFFLINE table.
 type loader struct {
 	*testNode
-	t      *testing.T
-	deep   objstore.Store
-	store  *movable // wraps deep; this is the store that the controller uses
-	folder string
-	now    atomic.Int64 // fake clock in Unix µs, shared with the controller
+	t     *testing.T
+	deep  objstore.Store
+	store *relocatableStore // wraps deep; this is the store that the controller uses
+	dir   string
+	now   atomic.Int64 // fake clock in Unix µs, shared with the controller
 }
 
 const loadServer = "Server_a_1"
 
-// movable simulates a relocated deep store: the URIs of its objects change once moved is set.
-type movable struct {
+// relocatableStore simulates a relocated deep store: the URIs of its objects change once moved is set.
+type relocatableStore struct {
 	objstore.Store
 	moved atomic.Bool
 }
 
 // URI implements objstore.Store.
-func (m *movable) URI(key string) string {
+func (m *relocatableStore) URI(key string) string {
 	if m.moved.Load() {
 		return m.Store.URI(key)
 	}
@@ -76,13 +76,13 @@ func testMovedStoreKeepsLoads(t *testing.T) {
 }
 
 func newLoader(t *testing.T) *loader {
-	l := &loader{t: t, folder: t.TempDir()}
+	l := &loader{t: t, dir: t.TempDir()}
 	l.now.Store(time.Date(2026, 1, 10, 0, 0, 0, 0, time.UTC).UnixMicro())
 	var err error
-	if l.deep, err = objstore.Open(t.Context(), "file://"+l.folder, objstore.Options{}); err != nil {
+	if l.deep, err = objstore.Open(t.Context(), "file://"+l.dir, objstore.Options{}); err != nil {
 		t.Fatal(err)
 	}
-	l.store = &movable{Store: l.deep}
+	l.store = &relocatableStore{Store: l.deep}
 	l.testNode = startSingleNode(t, func(c *Config) {
 		c.DeepStore, c.DataDir = l.store, t.TempDir()
 		c.Now = func() time.Time { return time.UnixMicro(l.now.Load()) }
@@ -133,8 +133,8 @@ func (l *loader) segmentFile(name string, change func(*schema.Table, *segment.Me
 	return raw
 }
 
-// answer sends a request, checks its status and decodes the response.
-func (l *loader) answer(method, path string, body []byte, status int, out any) string {
+// request sends a request, checks its status and decodes the response.
+func (l *loader) request(method, path string, body []byte, status int, out any) string {
 	l.t.Helper()
 	got, text := l.call(l.t, method, "/v1/tables/events/loads"+path, string(body))
 	if got != status {
@@ -151,13 +151,13 @@ func (l *loader) answer(method, path string, body []byte, status int, out any) s
 func (l *loader) begin(key, mode string) rest.LoadInfo {
 	l.t.Helper()
 	var info rest.LoadInfo
-	l.answer("POST", "", fmt.Appendf(nil, `{"key":%q,"mode":%q}`, key, mode), 200, &info)
+	l.request("POST", "", fmt.Appendf(nil, `{"key":%q,"mode":%q}`, key, mode), 200, &info)
 	return info
 }
 
 func (l *loader) stage(load uint64, name string, times ...int64) {
 	l.t.Helper()
-	l.answer("PUT", fmt.Sprintf("/%d/segments/%s", load, name), l.segmentFile(name, nil, times...), 200, nil)
+	l.request("PUT", fmt.Sprintf("/%d/segments/%s", load, name), l.segmentFile(name, nil, times...), 200, nil)
 }
 
 // serve makes the fake server report the named segments in the given state.
@@ -174,7 +174,7 @@ func (l *loader) serve(state string, names ...string) {
 
 func (l *loader) commit(load uint64, segments, status int, out any) string {
 	l.t.Helper()
-	return l.answer("POST", fmt.Sprintf("/%d/commit?segments=%d&timeout=0s", load, segments), nil, status, out)
+	return l.request("POST", fmt.Sprintf("/%d/commit?segments=%d&timeout=0s", load, segments), nil, status, out)
 }
 
 // visible counts the segments that queries see.
@@ -247,7 +247,7 @@ func testStageErrors(t *testing.T) {
 	good := l.segmentFile("a", nil, 1)
 	f := func(what, path string, body []byte, status int, want string) {
 		t.Helper()
-		if text := l.answer("PUT", path, body, status, nil); !strings.Contains(text, want) {
+		if text := l.request("PUT", path, body, status, nil); !strings.Contains(text, want) {
 			t.Errorf("%s: %s, want %q", what, text, want)
 		}
 	}
@@ -290,7 +290,7 @@ func testBeginLoadErrors(t *testing.T) {
 	l := newLoader(t)
 	f := func(body string, status int, want string) {
 		t.Helper()
-		if text := l.answer("POST", "", []byte(body), status, nil); !strings.Contains(text, want) {
+		if text := l.request("POST", "", []byte(body), status, nil); !strings.Contains(text, want) {
 			t.Errorf("%s: %s, want %q", body, text, want)
 		}
 	}
@@ -302,7 +302,7 @@ func testBeginLoadErrors(t *testing.T) {
 	f(`{"key":"k","mode":"replace-range","from":"2024-01-02","to":"2024-01-02"}`, 400, "empty")
 	f(`nonsense`, 400, "must be JSON")
 	var info rest.LoadInfo
-	l.answer("POST", "", []byte(`{"key":"k","mode":"replace-range","from":"1970-01-01","to":"1970-01-02T00:00:01Z"}`), 200, &info)
+	l.request("POST", "", []byte(`{"key":"k","mode":"replace-range","from":"1970-01-01","to":"1970-01-02T00:00:01Z"}`), 200, &info)
 	if *info.From != 0 || *info.To != 86401e6 {
 		t.Errorf("range %d to %d", *info.From, *info.To)
 	}
@@ -374,7 +374,7 @@ func testAbandonedLoadsExpire(t *testing.T) {
 	l.now.Add((2 * time.Second).Microseconds())
 	keep()
 	var info rest.LoadInfo
-	l.answer("GET", fmt.Sprint("/", load.ID), nil, 200, &info)
+	l.request("GET", fmt.Sprint("/", load.ID), nil, 200, &info)
 	if info.Status != "ABORTED" || !strings.Contains(info.Reason, "24h") || l.State().Segment("a") != nil {
 		t.Errorf("%+v", info)
 	}
@@ -382,7 +382,7 @@ func testAbandonedLoadsExpire(t *testing.T) {
 	if objects := l.objects(); len(objects) != 1 || !strings.Contains(objects[0], "/a-") {
 		t.Errorf("remaining objects: %v, want only the file that its server deletes", objects)
 	}
-	l.answer("PUT", fmt.Sprintf("/%d/segments/a", load.ID), l.segmentFile("a", nil, 1), 409, nil)
+	l.request("PUT", fmt.Sprintf("/%d/segments/a", load.ID), l.segmentFile("a", nil, 1), 409, nil)
 }
 
 func TestAbortLoad(t *testing.T) { testutil.VirtualTime(t, testAbortLoad) }
@@ -392,7 +392,7 @@ func testAbortLoad(t *testing.T) {
 	load := l.begin("k", "append")
 	l.stage(load.ID, "a", 1)
 	var info rest.LoadInfo
-	l.answer("DELETE", fmt.Sprintf("/%d?reason=bad+file", load.ID), nil, 200, &info)
+	l.request("DELETE", fmt.Sprintf("/%d?reason=bad+file", load.ID), nil, 200, &info)
 	if info.Status != "ABORTED" || info.Reason != "bad file" || l.State().NumSegments() != 0 {
 		t.Errorf("%+v", info)
 	}
@@ -416,7 +416,7 @@ func testAbortWithoutServers(t *testing.T) {
 	if got := l.State().Segment("a").Replicas; len(got) != 0 || len(l.objects()) != 1 {
 		t.Fatalf("replicas %v, objects %v", got, l.objects())
 	}
-	l.answer("DELETE", fmt.Sprint("/", load.ID), nil, 200, nil)
+	l.request("DELETE", fmt.Sprint("/", load.ID), nil, 200, nil)
 	if err := l.reconcileLoads(t.Context()); err != nil || len(l.objects()) != 0 {
 		t.Errorf("left are %v, %v", l.objects(), err)
 	}
@@ -474,7 +474,7 @@ func testLoadSurvivesTheLeader(t *testing.T) {
 	l.stage(load.ID, "b", 2)
 	l.serve("ONLINE", "a", "b")
 	other := &loader{testNode: follower(t, nodes), t: t, deep: deep}
-	other.answer("POST", fmt.Sprintf("/%d/commit?segments=2&timeout=10s", load.ID), nil, http.StatusOK, nil)
+	other.request("POST", fmt.Sprintf("/%d/commit?segments=2&timeout=10s", load.ID), nil, http.StatusOK, nil)
 	if other.visible() != 2 {
 		t.Errorf("%d visible", other.visible())
 	}

@@ -27,16 +27,16 @@ func logicalConfig(tables ...string) string {
 	return `{"tableName":"orders","refOfflineTableName":"` + tables[0] + `","physicalTableConfigMap":{"` + strings.Join(tables, `":{},"`) + `":{}}}`
 }
 
-// regions starts a controller with the OFFLINE tables "us" and "eu" and the schema "orders".
-func regions(t *testing.T) *testNode {
+// startWithRegionalTables starts a controller with the OFFLINE tables "us" and "eu" and the schema "orders".
+func startWithRegionalTables(t *testing.T) *testNode {
 	n := startSingleNode(t, nil)
 	register(t, n, serverInstance("Server_a_1", 1))
 	register(t, n, &pb.Instance{Id: "Broker_b_1", Role: pb.Role_ROLE_BROKER, Host: "b", Port: 1, CommandVersion: cmdversion.Newest})
 	for name, more := range map[string][]string{"us": {"state", "note"}, "eu": {"note"}} {
-		n.ask(t, []requestCase{{"POST", "/tableConfigs", fmt.Sprintf(`{"tableName":%q,"schema":%s,
+		n.checkRequests(t, []requestCase{{"POST", "/tableConfigs", fmt.Sprintf(`{"tableName":%q,"schema":%s,
 			"offline":{"tableName":%[1]q,"tableType":"OFFLINE","segmentsConfig":{"replication":"1","timeColumnName":"day"}}}`, name, logicalSchema(name, more...)), 200, ""}})
 	}
-	n.ask(t, []requestCase{
+	n.checkRequests(t, []requestCase{
 		{"POST", "/logicalTables", logicalConfig("us_OFFLINE"), 400, "requires a schema of the same name"},
 		{"POST", "/schemas", logicalSchema("orders"), 200, ""},
 	})
@@ -46,7 +46,7 @@ func regions(t *testing.T) *testNode {
 func TestLogicalTables(t *testing.T) { testutil.VirtualTime(t, testLogicalTables) }
 
 func testLogicalTables(t *testing.T) {
-	n := regions(t)
+	n := startWithRegionalTables(t)
 	const all, orders = "/logicalTables", "/logicalTables/orders"
 	both := logicalConfig("us_OFFLINE", "eu_OFFLINE")
 	query := func(want string) {
@@ -56,7 +56,7 @@ func testLogicalTables(t *testing.T) {
 			t.Errorf("the view is %s, %v", v.SQL, err)
 		}
 	}
-	n.ask(t, []requestCase{
+	n.checkRequests(t, []requestCase{
 		{"GET", all, "", 200, "[]"},
 		{"GET", orders, "", 404, "orders"},
 		{"PUT", orders, both, 404, "orders"},
@@ -82,13 +82,13 @@ func testLogicalTables(t *testing.T) {
 		{"PUT", "/schemas/orders?force=true", logicalSchema("orders"), 409, `uses column \"note\"`},
 	})
 	query(`SELECT "id", "day", "note" FROM "eu_OFFLINE"` + "\nUNION ALL " + `SELECT "id", "day", "note" FROM "us_OFFLINE"`)
-	n.ask(t, []requestCase{
+	n.checkRequests(t, []requestCase{
 		{"PUT", orders, strings.Replace(both, "orders", "other", 1), 400, "differs"},
 		{"PUT", orders, logicalConfig("us_OFFLINE"), 200, "successfully updated"},
 		{"DELETE", "/tables/eu", "", 200, ""},
 	})
 	query(`SELECT "id", "day", "note" FROM "us_OFFLINE"`)
-	n.ask(t, []requestCase{
+	n.checkRequests(t, []requestCase{
 		{"DELETE", orders, "", 200, "successfully deleted"},
 		{"GET", all, "", 200, "[]"},
 		{"DELETE", "/schemas/orders", "", 200, ""},
@@ -101,14 +101,14 @@ func testLogicalTables(t *testing.T) {
 func TestLogicalTablesHaveOwners(t *testing.T) { testutil.VirtualTime(t, testLogicalTablesHaveOwners) }
 
 func testLogicalTablesHaveOwners(t *testing.T) {
-	n := regions(t)
+	n := startWithRegionalTables(t)
 	f := func(user, method, path, body string, want int) {
 		t.Helper()
 		if status, answer := n.call(t, method, path, body, func(r *http.Request) { r.SetBasicAuth(user, "correct horse") }); status != want {
 			t.Errorf("%s: %s %s: %d %s", user, method, path, status, answer)
 		}
 	}
-	n.ask(t, []requestCase{{"POST", "/users", `{"username":"root","password":"correct horse","role":"ADMIN"}`, 200, ""}})
+	n.checkRequests(t, []requestCase{{"POST", "/users", `{"username":"root","password":"correct horse","role":"ADMIN"}`, 200, ""}})
 	f("root", "PUT", "/v1/roles/ann", `{"login":true,"password":"correct horse","memberOf":["`+access.Operator+`"]}`, 200)
 	f("root", "PUT", "/v1/roles/bob", `{"login":true,"password":"correct horse"}`, 200)
 	us, eu := logicalConfig("us_OFFLINE"), logicalConfig("eu_OFFLINE")
@@ -129,8 +129,8 @@ func testLogicalTablesHaveOwners(t *testing.T) {
 
 func TestApplyRespectsLogicalTables(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
-		n := regions(t)
-		n.ask(t, []requestCase{{"POST", "/logicalTables", logicalConfig("us_OFFLINE", "eu_OFFLINE"), 200, ""}})
+		n := startWithRegionalTables(t)
+		n.checkRequests(t, []requestCase{{"POST", "/logicalTables", logicalConfig("us_OFFLINE", "eu_OFFLINE"), 200, ""}})
 		us := string(n.State().TableByName("us").ConfigJson)
 		n.apply(t, "prune=true&dryRun=true", 409, us)
 		n.apply(t, "prune=true", 409, us)

@@ -28,9 +28,9 @@ func startCandidate(t *testing.T, id string, others ...*testNode) *testNode {
 	return start(t, cfg)
 }
 
-// changeTo requests a Raft membership change. It expects an error that contains refusal, or success
+// changeMembership requests a Raft membership change. It expects an error that contains refusal, or success
 // if refusal is empty.
-func changeTo(t *testing.T, n *testNode, add, remove, refusal string) *pb.ControllersResponse {
+func changeMembership(t *testing.T, n *testNode, add, remove, refusal string) *pb.ControllersResponse {
 	t.Helper()
 	res, err := n.members.Controllers(t.Context(), &pb.ControllersRequest{Add: add, Remove: remove})
 	var refused *api.Error
@@ -68,8 +68,8 @@ func testChangeVoters(t *testing.T) {
 		c.ID, c.Secret, c.DataDir, c.Lease, c.ElectionTimeout = "a", "s3cret", t.TempDir(), time.Second, 300*time.Millisecond
 	})
 	a.createTable(t)
-	changeTo(t, a, "b", "", "controller b because it has not asked to join")
-	changeTo(t, a, "", "a", "the only voter")
+	changeMembership(t, a, "b", "", "controller b because it has not asked to join")
+	changeMembership(t, a, "", "a", "the only voter")
 	nodes := []*testNode{a}
 	for _, id := range []string{"b", "c", "d"} {
 		n := startCandidate(t, id, a)
@@ -79,15 +79,15 @@ func testChangeVoters(t *testing.T) {
 		}
 		nodes = append(nodes, n)
 	}
-	if res := changeTo(t, a, "b", "", ""); len(res.Warnings) != 1 || !strings.Contains(res.Warnings[0], "to get an odd number") {
+	if res := changeMembership(t, a, "b", "", ""); len(res.Warnings) != 1 || !strings.Contains(res.Warnings[0], "to get an odd number") {
 		t.Errorf("two voters: %v", res.Warnings)
 	}
-	if res := changeTo(t, nodes[1], "c", "", ""); len(res.Warnings) != 0 { // sent to a follower
+	if res := changeMembership(t, nodes[1], "c", "", ""); len(res.Warnings) != 0 { // sent to a follower
 		t.Errorf("three voters: %v", res.Warnings)
 	}
 	ready(t, nodes[:3]...)
 	old := leader(t, nodes[:3])
-	changeTo(t, nodes[2], "d", old.id, "")
+	changeMembership(t, nodes[2], "d", old.id, "")
 	ready(t, nodes[3])
 	if nodes[3].State().TableByName("events") == nil {
 		t.Error("the new controller lacks the state")
@@ -97,13 +97,13 @@ func testChangeVoters(t *testing.T) {
 		return !ready && strings.Contains(h["raft"], "was removed from the cluster")
 	})
 	// A retry after a lost response succeeds.
-	changeTo(t, nodes[2], "d", old.id, "")
-	if res := changeTo(t, nodes[2], "", old.id, ""); !strings.Contains(res.Status, "controller "+old.id+" is not a member") {
+	changeMembership(t, nodes[2], "d", old.id, "")
+	if res := changeMembership(t, nodes[2], "", old.id, ""); !strings.Contains(res.Status, "controller "+old.id+" is not a member") {
 		t.Errorf("removing it again: %s", res.Status)
 	}
-	changeTo(t, nodes[2], "e", "nobody", "controller e because it has not asked to join")
+	changeMembership(t, nodes[2], "e", "nobody", "controller e because it has not asked to join")
 	rest := 0
-	for _, m := range changeTo(t, nodes[3], "", "", "").Controllers {
+	for _, m := range changeMembership(t, nodes[3], "", "", "").Controllers {
 		if m.State == members.StateLeader || m.State == members.StateVoter {
 			rest++
 		}

@@ -15,9 +15,9 @@ func TestPathIndexesWaitForUpgrade(t *testing.T) {
 		n, server := startSingleNode(t, nil), serverInstance("Server_a_1", 1)
 		server.Build, server.CommandVersion, server.SegmentFormat = "old", cmdversion.WithRecordFormats-1, segment.FormatPages
 		register(t, n, server)
-		n.ask(t, []requestCase{{"POST", "/tableConfigs", table, 400, "until every node has been upgraded: Server_a_1"}})
+		n.checkRequests(t, []requestCase{{"POST", "/tableConfigs", table, 400, "until every node has been upgraded: Server_a_1"}})
 		server.Build, server.CommandVersion = "new", cmdversion.Newest
 		register(t, n, server)
-		n.ask(t, []requestCase{{"POST", "/tableConfigs", table, 200, ""}})
+		n.checkRequests(t, []requestCase{{"POST", "/tableConfigs", table, 200, ""}})
 	})
 }

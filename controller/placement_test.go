@@ -41,8 +41,8 @@ func (c *fakeServers) work() {
 	}
 }
 
-// held returns the number of consuming and sealed segments assigned to a server.
-func (c *fakeServers) held(id string) int {
+// segmentCount returns the number of consuming and sealed segments assigned to a server.
+func (c *fakeServers) segmentCount(id string) int {
 	h := c.n.State().Held(0, id)
 	return h.Consuming + h.Sealed
 }
@@ -56,8 +56,8 @@ func (c *fakeServers) until(what string, ok func() bool) {
 	})
 }
 
-// done reads a job ID from an HTTP response body and waits for the job to succeed.
-func (c *fakeServers) done(answer string) {
+// awaitJob reads a job ID from an HTTP response body and waits for the job to succeed.
+func (c *fakeServers) awaitJob(answer string) {
 	c.t.Helper()
 	var res struct{ JobID, ID string }
 	if err := json.Unmarshal([]byte(answer), &res); err != nil || res.JobID+res.ID == "" {
@@ -107,19 +107,19 @@ func testAutoscalingCalls(t *testing.T) {
 	c.join(fresh)
 	c.must("GET", "/v1/tables/events/rebalance", 200, `"segmentsBefore":4,"segmentsAfter":2`)
 	c.must("POST", fmt.Sprintf(rebalance, true), 200, `"status":"DONE"`, `"totalSegmentsToBeMoved":2`, "downtime=true has no effect", "bestEfforts=true has no effect")
-	if c.held(fresh) != 0 {
+	if c.segmentCount(fresh) != 0 {
 		t.Error("a dry run moves segments")
 	}
-	c.done(c.must("POST", fmt.Sprintf(rebalance, false), 200, `"status":"IN_PROGRESS"`))
-	if c.held(fresh) != 2 || c.held(old) != 2 {
-		t.Errorf("after the rebalance %d and %d", c.held(old), c.held(fresh))
+	c.awaitJob(c.must("POST", fmt.Sprintf(rebalance, false), 200, `"status":"IN_PROGRESS"`))
+	if c.segmentCount(fresh) != 2 || c.segmentCount(old) != 2 {
+		t.Errorf("after the rebalance %d and %d", c.segmentCount(old), c.segmentCount(fresh))
 	}
 
 	c.must("DELETE", "/instances/"+old, 409, "holds 2 segments that would lose a replica")
 	c.must("PUT", "/instances/"+old+"/updateTags?tags=x_BROKER", 400, "cannot assign broker tag")
 	c.must("PUT", "/instances/"+old+"/updateTags?tags=&updateBrokerResource=false", 200)
 	job := c.must("POST", fmt.Sprintf(rebalance, false), 200)
-	c.done(job)
+	c.awaitJob(job)
 	if body := c.must("GET", "/segments/events/servers", 200, fresh); strings.Contains(body, old) {
 		t.Errorf("the old server still has segments: %s", body)
 	}
@@ -140,9 +140,9 @@ func testDrain(t *testing.T) {
 	propose(t, n, tab.Id, 0, 1, 2)
 	c.must("POST", "/v1/instances/Server_a_1/drain", 409, `3 segments of table \"events_REALTIME\" cannot be moved: no other server`)
 	c.join("Server_b_1")
-	c.done(c.must("POST", "/v1/instances/Server_a_1/drain", 200, `"kind":"drain"`))
-	if c.held("Server_a_1") != 0 || c.held("Server_b_1") != 3 {
-		t.Errorf("after the drain %d and %d", c.held("Server_a_1"), c.held("Server_b_1"))
+	c.awaitJob(c.must("POST", "/v1/instances/Server_a_1/drain", 200, `"kind":"drain"`))
+	if c.segmentCount("Server_a_1") != 0 || c.segmentCount("Server_b_1") != 3 {
+		t.Errorf("after the drain %d and %d", c.segmentCount("Server_a_1"), c.segmentCount("Server_b_1"))
 	}
 	c.must("DELETE", "/v1/instances/Server_a_1/drain", 200, "is accepting segments again")
 }
@@ -160,7 +160,7 @@ func testAutomaticRebalance(t *testing.T) {
 	tab := n.createTable(t)
 	propose(t, n, tab.Id, 0, 1, 2, 3)
 	c.join("Server_b_1")
-	c.until("two segments on the new server", func() bool { return c.held("Server_b_1") == 2 && c.held("Server_a_1") == 2 })
+	c.until("two segments on the new server", func() bool { return c.segmentCount("Server_b_1") == 2 && c.segmentCount("Server_a_1") == 2 })
 }
 
 func TestTenants(t *testing.T) { testutil.VirtualTime(t, testTenants) }
@@ -196,7 +196,7 @@ func testTenants(t *testing.T) {
 	f("POST", "/tables", on("x", "2"), 200)
 	tab := n.State().TableByName("events")
 	propose(t, n, tab.Id, 0, 1)
-	if c.held("Server_a_1") != 0 || c.held("Server_b_1") != 2 {
+	if c.segmentCount("Server_a_1") != 0 || c.segmentCount("Server_b_1") != 2 {
 		t.Error("the table is on another tenant's server")
 	}
 	f("POST", "/instances/updateTags/validate", `[{"instanceName":"Server_b_1","newTags":["DefaultTenant"]}]`, 200, `"isSafe":false`,
@@ -212,15 +212,15 @@ func testTenants(t *testing.T) {
 	if status != 200 {
 		t.Fatal(answer)
 	}
-	c.done(answer)
-	if c.held("Server_a_1") != 2 || c.held("Server_b_1")+c.held("Server_c_1") != 0 {
+	c.awaitJob(answer)
+	if c.segmentCount("Server_a_1") != 2 || c.segmentCount("Server_b_1")+c.segmentCount("Server_c_1") != 0 {
 		t.Error("the table does not follow its tenant")
 	}
 	status, answer = n.call(t, "POST", "/tenants/DefaultTenant/rebalance", "")
 	if status != 200 {
 		t.Fatal(answer)
 	}
-	c.done(answer)
+	c.awaitJob(answer)
 	f("DELETE", "/tenants/x?type=server", "", 200)
 }
 

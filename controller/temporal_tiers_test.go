@@ -18,10 +18,10 @@ func TestTemporalTiersWaitForUpgrade(t *testing.T) {
 		n, server := startSingleNode(t, nil), serverInstance("Server_a_1", 1)
 		server.Build, server.CommandVersion, server.SegmentFormat = "old", cmdversion.WithRecordFormats-1, segment.FormatPages
 		register(t, n, server)
-		n.ask(t, []requestCase{{"POST", "/tableConfigs", table(""), 400, "tiers in a temporal table cannot be used until every node has been upgraded"}})
+		n.checkRequests(t, []requestCase{{"POST", "/tableConfigs", table(""), 400, "tiers in a temporal table cannot be used until every node has been upgraded"}})
 		server.Build, server.CommandVersion = "new", cmdversion.Newest
 		register(t, n, server)
-		n.ask(t, []requestCase{
+		n.checkRequests(t, []requestCase{
 			{"POST", "/tableConfigs", table("DefaultTenant_OFFLINE"), 422, "do not support tiers with a server tag"},
 			{"POST", "/tableConfigs", table(""), 200, ""},
 		})

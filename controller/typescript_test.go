@@ -14,8 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// typesOfUI is the generated TypeScript file with the API types of the web console.
-const typesOfUI = "ui/app/src/api/schema.ts"
+// uiTypesFile is the generated TypeScript file with the API types of the web console.
+const uiTypesFile = "ui/app/src/api/schema.ts"
 
 // The console compiles against generated types, so a removed route or renamed field breaks its
 // build.
@@ -29,12 +29,12 @@ func testUITypes(t *testing.T) {
 	}
 	want := doc.typeScript()
 	if *rewrite {
-		if err := os.WriteFile(typesOfUI, []byte(want), 0o644); err != nil {
+		if err := os.WriteFile(uiTypesFile, []byte(want), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if got, err := os.ReadFile(typesOfUI); string(got) != want {
-		t.Errorf("%s is out of date (%v): go test ./controller -run TestUITypes -rewrite", typesOfUI, err)
+	if got, err := os.ReadFile(uiTypesFile); string(got) != want {
+		t.Errorf("%s is out of date (%v): go test ./controller -run TestUITypes -rewrite", uiTypesFile, err)
 	}
 }
 

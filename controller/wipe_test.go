@@ -21,7 +21,7 @@ func TestWipeIgnoresUnstartedInstances(t *testing.T) {
 
 func testWipeIgnoresUnstartedInstances(t *testing.T) {
 	n := startSingleNode(t, nil)
-	n.ask(t, []requestCase{
+	n.checkRequests(t, []requestCase{
 		{"POST", "/instances", `{"host":"later","port":1,"type":"SERVER"}`, 200, ""},
 		{"POST", "/v1/wipe", "", 200, `"wipe"`},
 	})

@@ -166,7 +166,7 @@ func (c *Controller) routes() []httpapi.Route {
 		(&clusterapi.Handlers{
 			Cluster: c.cluster, Liveness: c.liveness, Members: c.members, Authz: c.authz, Proxy: c.proxy,
 			Placement: c.placement, Reporter: c.reporter, Tables: c.tables, AuditLog: c.auditLog, Resolve: resolve,
-			SQL: sqlProxy, Log: c.log, Started: c.begun, Health: c.Health, PeriodicTasks: c.periodicTasks, ID: cfg.ID,
+			SQL: sqlProxy, Log: c.log, Started: c.started, Health: c.Health, PeriodicTasks: c.periodicTasks, ID: cfg.ID,
 			DataDir: cfg.DataDir, AdvertiseHTTP: cfg.AdvertiseHTTP, AdvertiseGRPC: cfg.AdvertiseGRPC,
 			AdvertiseRaft: cfg.AdvertiseRaft, Demo: cfg.Demo, Version: cfg.Version, Lease: cfg.Lease,
 			LoadExpiry: cfg.LoadExpiry, RetiredKeep: cfg.RetiredKeep, Now: cfg.Now, TableNames: cfg.TableNames,

@@ -31,9 +31,9 @@ func (s *steps) cut() (before, after bool) {
 	return s.n < 0 || s.n == 0 && !s.after, s.n == 0
 }
 
-// TestDeathAtEveryStep kills the server before and after each controller call of segment completion
+// TestCrashAtEveryCompletionStep kills the server before and after each controller call of segment completion
 // (end, publish, mark durable). It then restarts the server and checks the row count.
-func TestDeathAtEveryStep(t *testing.T) {
+func TestCrashAtEveryCompletionStep(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
 	for _, after := range []bool{false, true} {

@@ -42,9 +42,11 @@ func testCrashAtEveryFileOperation(t *testing.T) {
 }
 
 // A disk that fails for a while delays sealed segments and loses nothing.
-func TestDiskFaultPasses(t *testing.T) { testutil.VirtualTime(t, testDiskFaultPasses) }
+func TestTransientDiskFailureLosesNothing(t *testing.T) {
+	testutil.VirtualTime(t, testTransientDiskFailureLosesNothing)
+}
 
-func testDiskFaultPasses(t *testing.T) {
+func testTransientDiskFailureLosesNothing(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.srv.Close()
 	broken := &brokenDisk{FS: vfs.NewMem()}

@@ -204,11 +204,11 @@ func (s *unlistableStream) Partitions(ctx context.Context) ([]ingest.Partition, 
 
 // After a stream partition splits, the child partitions are read after their parent, whether or not
 // the server was running during the split.
-func TestFedPartitionsFollowEachOther(t *testing.T) {
-	testutil.VirtualTime(t, testFedPartitionsFollowEachOther)
+func TestChildPartitionsAreReadAfterParents(t *testing.T) {
+	testutil.VirtualTime(t, testChildPartitionsAreReadAfterParents)
 }
 
-func testFedPartitionsFollowEachOther(t *testing.T) {
+func testChildPartitionsAreReadAfterParents(t *testing.T) {
 	c := newController(t, 1)
 	s := &unlistableStream{Stream: c.stream}
 	c.open = func() ingest.Source { return s }

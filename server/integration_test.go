@@ -133,7 +133,7 @@ func TestRealTopicUpserts(t *testing.T) {
 			c.restart()
 		}
 	}
-	c.shows(40, sum)
+	c.awaitTotal(40, sum)
 }
 
 // A temporal table ingests each record of a real topic exactly once across a crash.

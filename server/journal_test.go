@@ -26,9 +26,11 @@ func (c *cluster) flushJournals() {
 
 // After a clean shutdown, the server restores all consumed rows from its journal, so the stream may
 // have expired those records.
-func TestStopCostsNoRows(t *testing.T) { testutil.VirtualTime(t, testStopCostsNoRows) }
+func TestCleanRestartRereadsNothing(t *testing.T) {
+	testutil.VirtualTime(t, testCleanRestartRereadsNothing)
+}
 
-func testStopCostsNoRows(t *testing.T) {
+func testCleanRestartRereadsNothing(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 150)
 	c.stream.Add(0, `not json`)
@@ -54,9 +56,11 @@ func testStopCostsNoRows(t *testing.T) {
 }
 
 // A killed server rereads only the rows that it had not journaled.
-func TestKillCostsTheLastRows(t *testing.T) { testutil.VirtualTime(t, testKillCostsTheLastRows) }
+func TestKillRereadsOnlyUnjournaledRows(t *testing.T) {
+	testutil.VirtualTime(t, testKillRereadsOnlyUnjournaledRows)
+}
 
-func testKillCostsTheLastRows(t *testing.T) {
+func testKillRereadsOnlyUnjournaledRows(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 150)
 	c.awaitEvents(150)

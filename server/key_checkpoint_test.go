@@ -22,7 +22,7 @@ func testKeyCheckpoint(t *testing.T) {
 			records[i] = l.record(40)
 		}
 		c.stream.Add(0, records...)
-		c.shows(l.total())
+		c.awaitTotal(l.total())
 	}
 	keys := func() *pkindex.Partition {
 		if all := c.srv.keys.All(); len(all) == 1 {
@@ -38,7 +38,7 @@ func testKeyCheckpoint(t *testing.T) {
 	c.start()
 	// Check before querying, because a query would index these few rows itself.
 	eventually(t, "the index resumes from the checkpoint", func() bool { k := keys(); return k != nil && k.Checkpoint().Resumed >= 200 })
-	c.shows(l.total())
+	c.awaitTotal(l.total())
 	add()
 	path := keys().CheckpointPath()
 	c.srv.Close()
@@ -51,6 +51,6 @@ func testKeyCheckpoint(t *testing.T) {
 	}
 	f.Close()
 	c.start()
-	c.shows(l.total())
+	c.awaitTotal(l.total())
 	add()
 }

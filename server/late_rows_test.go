@@ -28,7 +28,7 @@ func testLateRowsStayHiddenAfterRestart(t *testing.T, how string) {
 	c.awaitDurable(2)
 	c.stream.Add(0, record("b", 100, 5)) // stays in the consuming segment
 	eventually(t, "the last row is indexed", func() bool { return c.srv.keys.All()[0].Index().Next() == 5 })
-	c.shows(3, 12)
+	c.awaitTotal(3, 12)
 
 	oldest := c.srv.View().State().TableByName("events").Sorted()[0]
 	drop := &pb.DeleteSegments{TableId: oldest.TableId, Segments: []string{oldest.Name}}
@@ -45,9 +45,9 @@ func testLateRowsStayHiddenAfterRestart(t *testing.T, how string) {
 		}
 		return nil
 	})
-	c.shows(1, 10)
+	c.awaitTotal(1, 10)
 	c.restart()
-	c.shows(1, 10)
+	c.awaitTotal(1, 10)
 	c.stream.Add(0, record("a", 1000, 3))
-	c.shows(2, 1010)
+	c.awaitTotal(2, 1010)
 }

@@ -118,11 +118,11 @@ func testSegmentsMove(t *testing.T) {
 
 // A stale broker queries a partition that has moved. It must get an error instead of partial
 // results.
-func TestPartitionGoesOnElsewhere(t *testing.T) {
-	testutil.VirtualTime(t, testPartitionGoesOnElsewhere)
+func TestStaleQueryOfMovedPartitionFails(t *testing.T) {
+	testutil.VirtualTime(t, testStaleQueryOfMovedPartitionFails)
 }
 
-func testPartitionGoesOnElsewhere(t *testing.T) {
+func testStaleQueryOfMovedPartitionFails(t *testing.T) {
 	a := newCluster(t, 1, 100, "")
 	a.add(0, 0, 50)
 	a.awaitEvents(50)
@@ -143,7 +143,7 @@ func testPartitionGoesOnElsewhere(t *testing.T) {
 }
 
 // Repeatedly moving a consuming segment neither loses nor duplicates records.
-func TestConsumingSegmentMovesToAndFro(t *testing.T) {
+func TestConsumingSegmentMovesRepeatedly(t *testing.T) {
 	t.Parallel() // on the real clock, so that faults interrupt work in progress
 	a := newCluster(t, 1, 100, "")
 	b := a.second()

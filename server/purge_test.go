@@ -60,7 +60,7 @@ func testPurgedKeys(t *testing.T) {
 			c.stream.Add(0, fmt.Sprintf(`{"user":%q,"n":%s,"at":%s}`, f[0], f[1], f[2]))
 		}
 		for _, c := range servers {
-			c.shows(count, sum)
+			c.awaitTotal(count, sum)
 		}
 	}
 	add(3, 1003, "a 1 1", "b 1000 1", "c 2 1", "a 1 2")

@@ -20,7 +20,7 @@ func TestUpsertPartitionAssignedBack(t *testing.T) {
 			}
 		}
 		add(150)
-		a.shows(rows.total())
+		a.awaitTotal(rows.total())
 		a.awaitDurable(1)
 		b := a.second()
 		b.kill()
@@ -28,7 +28,7 @@ func TestUpsertPartitionAssignedBack(t *testing.T) {
 		time.Sleep(2 * reconcileInterval)
 		a.move(a.id, all)
 		add(100)
-		a.shows(rows.total())
+		a.awaitTotal(rows.total())
 		a.awaitDurable(2)
 		eventually(t, "the server is ready", func() bool {
 			_, ready := a.srv.Health()

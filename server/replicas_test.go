@@ -136,7 +136,7 @@ func awaitSameFiles(t *testing.T, servers []*cluster) {
 }
 
 // Replicas build identical files despite different batches, lost responses and restarts.
-func TestReplicasComeToTheSameSegments(t *testing.T) {
+func TestReplicasBuildIdenticalSegments(t *testing.T) {
 	testutil.SlowUnlessRace(t)
 	t.Parallel() // on the real clock, so that faults interrupt work in progress
 	r := newReplicas(t, 3, 2, 100, "")
@@ -332,9 +332,11 @@ func testCopiesComeFromPeers(t *testing.T) {
 }
 
 // A peer's journal is used only if it is ahead of the local one.
-func TestFewerRowsAreNotTaken(t *testing.T) { testutil.VirtualTime(t, testFewerRowsAreNotTaken) }
+func TestShorterPeerJournalIsIgnored(t *testing.T) {
+	testutil.VirtualTime(t, testShorterPeerJournalIsIgnored)
+}
 
-func testFewerRowsAreNotTaken(t *testing.T) {
+func testShorterPeerJournalIsIgnored(t *testing.T) {
 	r := newReplicas(t, 2, 1, 1000, "")
 	a, b := r[0], r[1]
 	a.add(0, 0, 40)

@@ -190,12 +190,12 @@ func testOldGenerationIsNotReadFromTheNewStream(t *testing.T) {
 
 // Random stream recreations and restarts neither duplicate rows nor lose them without a recorded
 // gap.
-func TestRandomLifeOfAStream(t *testing.T) {
+func TestRandomStreamRecreations(t *testing.T) {
 	testutil.Slow(t)
-	testutil.VirtualTime(t, testRandomLifeOfAStream)
+	testutil.VirtualTime(t, testRandomStreamRecreations)
 }
 
-func testRandomLifeOfAStream(t *testing.T) {
+func testRandomStreamRecreations(t *testing.T) {
 	for seed := range uint64(4) {
 		rng := rand.New(rand.NewPCG(seed, 7))
 		c := newCluster(t, 2, 60, "")

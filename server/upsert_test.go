@@ -78,7 +78,7 @@ func (l *keyedRows) total() (count, sum int64) {
 	return count, sum
 }
 
-func (c *cluster) shows(count, sum int64) {
+func (c *cluster) awaitTotal(count, sum int64) {
 	c.t.Helper()
 	testutil.Eventually(c.t, func() error {
 		if n, s, err := c.total(); err != nil || n != count || s != sum {
@@ -128,7 +128,7 @@ func followRows(t *testing.T, how string, l *keyedRows) {
 			}
 		}
 		for _, c := range servers {
-			c.shows(l.total())
+			c.awaitTotal(l.total())
 		}
 		want, _ := l.total()
 		testutil.Eventually(t, func() error {
@@ -160,7 +160,7 @@ func TestEachKeyOnce(t *testing.T) {
 		c.stream.Add(0, records...)
 	}
 	add(0)
-	c.shows(users, 0)
+	c.awaitTotal(users, 0)
 	var ended atomic.Bool
 	done := make(chan struct{})
 	go func() {
@@ -183,7 +183,7 @@ func TestEachKeyOnce(t *testing.T) {
 		}
 	}
 	<-done
-	c.shows(users, users*60)
+	c.awaitTotal(users, users*60)
 	if answers == 0 {
 		t.Error("no query succeeded during ingestion")
 	}
@@ -197,9 +197,9 @@ func testDedup(t *testing.T) {
 	for i := range 4 {
 		c.add(0, i*50, 100) // overlaps the previous batch by half
 	}
-	c.shows(7, 0+1+2+3+4+5+6)
+	c.awaitTotal(7, 0+1+2+3+4+5+6)
 	c.restart()
-	c.shows(7, 21)
+	c.awaitTotal(7, 21)
 }
 
 // After a restart, the rows recovered from the journal must be added to the primary-key index, even
@@ -213,10 +213,10 @@ func testRestoredRowsAreIndexed(t *testing.T) {
 		records = append(records, fmt.Sprintf(`{"user":"u%d","n":%d}`, i%30, i))
 	}
 	c.stream.Add(0, records...)
-	c.shows(30, (170+199)*30/2)
+	c.awaitTotal(30, (170+199)*30/2)
 	c.tune = func(s *Server) { s.keys.MaxIndexLagRows = 10 }
 	c.restart()
-	c.shows(30, (170+199)*30/2)
+	c.awaitTotal(30, (170+199)*30/2)
 }
 
 // TestPartialRows checks that all replicas merge partial upserts identically.
@@ -237,7 +237,7 @@ func testPartialRows(t *testing.T) {
 			servers[1].start()
 		}
 		for _, c := range servers {
-			c.shows(30, sum)
+			c.awaitTotal(30, sum)
 		}
 	}
 	awaitSameFiles(t, servers)
@@ -273,7 +273,7 @@ func testMovedPartition(t *testing.T) {
 	}
 	for range 4 {
 		add()
-		from.shows(l.total())
+		from.awaitTotal(l.total())
 	}
 	job := &pb.Command{Key: "drain", Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: balance.Drain(from.id, "")}}}
 	draining := true
@@ -297,9 +297,9 @@ func testMovedPartition(t *testing.T) {
 		}
 		return true
 	})
-	to.shows(l.total())
+	to.awaitTotal(l.total())
 	add()
-	to.shows(l.total())
+	to.awaitTotal(l.total())
 }
 
 // When a lost segment is abandoned, the primary-key index must skip its row numbers and continue
@@ -314,7 +314,7 @@ func testLostSegmentBetween(t *testing.T) {
 	}
 	for from := 0; from < len(records); from += 10 {
 		c.stream.Add(0, records[from:from+10]...)
-		c.shows(int64(from+10), int64(from+10))
+		c.awaitTotal(int64(from+10), int64(from+10))
 	}
 	segs := c.srv.View().State().TableByName("events").Sorted()
 	if len(segs) < 4 {
@@ -328,7 +328,7 @@ func testLostSegmentBetween(t *testing.T) {
 		t.Fatal(err)
 	}
 	left := int64(len(records)) - int64(segs[1].Rows)
-	c.shows(left, left)
+	c.awaitTotal(left, left)
 	c.restart()
-	c.shows(left, left)
+	c.awaitTotal(left, left)
 }

@@ -13,10 +13,10 @@ import (
 // opposed to rows consumed from a stream. See schema.WritePartition.
 const WritePartition = schema.WritePartition
 
-// StagedFor is how long after its first write a transaction can still be committed. Servers keep
+// StagedWriteTTL is how long after its first write a transaction can still be committed. Servers keep
 // the transaction's staged (uncommitted) row blocks somewhat longer, so that a commit never refers
 // to a block that has been deleted.
-const StagedFor = 6 * time.Hour
+const StagedWriteTTL = 6 * time.Hour
 
 // BlockCopies is how many servers must persist a block, if the table has that many replicas.
 const BlockCopies = 2
@@ -55,9 +55,9 @@ func WriteOffsetText(seq uint64) string { return strconv.FormatUint(seq, 10) }
 // partitions.
 const LoadPartition = WritePartition + 1
 
-// InPlace reports whether seg covers an offset range of a stream partition or the write partition.
+// CoversOffsetRange reports whether seg covers an offset range of a stream partition or the write partition.
 // Batch segments do not.
-func InPlace(tableType string, seg *pb.Segment) bool {
+func CoversOffsetRange(tableType string, seg *pb.Segment) bool {
 	return tableType == "REALTIME" && seg.GetPartition() != LoadPartition || schema.IsWritePartition(seg.GetPartition())
 }
 

@@ -75,7 +75,7 @@ func roundedLike(a, b Rows) Rows {
 	for i, row := range a {
 		out[i] = slices.Clone(row)
 		for k, v := range row {
-			if k < len(b[i]) && v != nil && b[i][k] != nil && nearly(*v, *b[i][k]) {
+			if k < len(b[i]) && v != nil && b[i][k] != nil && nearlyEqual(*v, *b[i][k]) {
 				out[i][k] = b[i][k]
 			}
 		}
@@ -83,7 +83,7 @@ func roundedLike(a, b Rows) Rows {
 	return out
 }
 
-func nearly(a, b string) bool {
+func nearlyEqual(a, b string) bool {
 	x, err1 := strconv.ParseFloat(a, 64)
 	y, err2 := strconv.ParseFloat(b, 64)
 	digits := min(fractionDigits(a), fractionDigits(b))
@@ -111,7 +111,7 @@ func sameValue(a, b *string) bool {
 		return a == b
 	case *a == *b:
 		return true
-	case isWhole(*a) && isWhole(*b):
+	case isInteger(*a) && isInteger(*b):
 		return false
 	}
 	x, err1 := strconv.ParseFloat(*a, 64)
@@ -119,7 +119,7 @@ func sameValue(a, b *string) bool {
 	return err1 == nil && err2 == nil && math.Abs(x-y) <= floatTolerance*max(math.Abs(x), math.Abs(y))
 }
 
-func isWhole(s string) bool {
+func isInteger(s string) bool {
 	return strings.Trim(strings.TrimPrefix(s, "-"), "0123456789") == ""
 }
 

@@ -118,8 +118,8 @@ func actionOf(parsed *sql.Statement) string {
 	return first
 }
 
-// maxNamed limits the number of table names that are copied from a statement into its audit entry.
-const maxNamed = 100
+// maxTableNames limits the number of table names that are copied from a statement into its audit entry.
+const maxTableNames = 100
 
 // tablesNamed returns the relation names in a statement, without resolving them.
 func tablesNamed(parsed *sql.Statement) (names []string) {
@@ -130,7 +130,7 @@ func tablesNamed(parsed *sql.Statement) (names []string) {
 		if space != "" && space != "public" {
 			name = space + "." + name
 		}
-		if len(names) < maxNamed && !slices.Contains(names, name) {
+		if len(names) < maxTableNames && !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}

@@ -148,11 +148,11 @@ func (w *Auditor) logStart() error {
 	w.entry.ID = w.rec.NewID()
 	e := w.entry
 	e.Outcome, e.Context = audit.Begun, nil
-	return unrecorded(w.rec.Require(e))
+	return auditFailureError(w.rec.Require(e))
 }
 
-// unrecorded converts a failure of the audit log to the client's error.
-func unrecorded(err error) error {
+// auditFailureError converts a failure of the audit log to the client's error.
+func auditFailureError(err error) error {
 	if err == nil {
 		return nil
 	}

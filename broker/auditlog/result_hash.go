@@ -81,11 +81,11 @@ func (w *auditedRows) pull() (*column.Batch, error) {
 	if !of.synchronous || e.ID != "" {
 		// The client may already have received rows, because auditing is asynchronous or the start
 		// of the query was logged (which sets e.ID).
-		return nil, unrecorded(of.record(e))
+		return nil, auditFailureError(of.record(e))
 	}
 	err = of.rec.Require(e)
 	of.ended = err == nil
-	return nil, unrecorded(err)
+	return nil, auditFailureError(err)
 }
 
 // ResultHash is an order-independent hash of a result: the SHA-256 of the row count and of the sum

@@ -114,7 +114,7 @@ func (g *guard) Relation(r *plan.Relation, use plan.Use) (*plan.Restriction, err
 	}
 	var err error
 	if t := r.Definition(); t != nil {
-		err = g.policies(x, o, t, target, r.Table == nil)
+		err = g.addPolicies(x, o, t, target, r.Table == nil)
 	}
 	if err == nil {
 		x.Replacement, err = g.substituteQuery(r.OID, x)
@@ -196,9 +196,9 @@ func hidesTimeBoundary(r *plan.Relation, use plan.Use, x *plan.Restriction) bool
 	return len(x.Rows) > 0 || at >= 0 && x.Masks[r.Table.Schema.Fields[at].ID] != nil
 }
 
-// policies adds a table's row predicates and column masks to x. written is true for the rows of a
+// addPolicies adds a table's row predicates and column masks to x. written is true for the rows of a
 // RETURNING clause, which are masked but not filtered.
-func (g *guard) policies(x *plan.Restriction, o access.Object, t *schema.Table, target, written bool) error {
+func (g *guard) addPolicies(x *plan.Restriction, o access.Object, t *schema.Table, target, written bool) error {
 	rights := g.az.Rights()
 	for id, p := range rights.Masks(o) {
 		rule, err := g.az.catalog().Rule(p, MaskText(p, t, g.az.Explaining != notExplained), t)
@@ -229,11 +229,11 @@ func (g *guard) policies(x *plan.Restriction, o access.Object, t *schema.Table, 
 		// incomplete dumps.
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "query would be affected by row-level security policy for table %q", o.Name)
 	}
-	return g.filters(x, o, t)
+	return g.addTokenFilters(x, o, t)
 }
 
-// filters adds the row filters of the session's login token to a restriction.
-func (g *guard) filters(x *plan.Restriction, o access.Object, t *schema.Table) error {
+// addTokenFilters adds the row filters of the session's login token to a restriction.
+func (g *guard) addTokenFilters(x *plan.Restriction, o access.Object, t *schema.Table) error {
 	filters, err := g.az.TokenFilters(g.ctx, o)
 	for _, text := range filters {
 		rule, simple, err := rls.ReadRule(text, t)

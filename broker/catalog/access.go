@@ -176,11 +176,11 @@ func (e *entry) pinotQuery() string {
 	return e.table.Config.Tasks[schema.TaskMaterializedView][schema.ViewQuery]
 }
 
-// withSources returns id and its transitive dependencies. Unlike withUsed, it also follows the
+// withSources returns id and its transitive dependencies. Unlike withDependencies, it also follows the
 // table names in the queries of Pinot materialized views. Such a name matches tables in every
 // schema.
 func (s *snapshot) withSources(id uint32) []uint32 {
-	ids := s.withUsed([]uint32{id})
+	ids := s.withDependencies([]uint32{id})
 	for i := 0; i < len(ids); i++ {
 		text := s.byOID[tableOID(ids[i])].pinotQuery()
 		if text == "" {
@@ -189,7 +189,7 @@ func (s *snapshot) withSources(id uint32) []uint32 {
 		names, _ := sqltree.TableNames(text) // the controller has validated the SQL
 		for _, e := range s.entries {
 			if schema.Mentioned(names, e.name) && !slices.Contains(ids, ObjectID(e.oid)) {
-				ids = s.withUsed(append(ids, ObjectID(e.oid)))
+				ids = s.withDependencies(append(ids, ObjectID(e.oid)))
 			}
 		}
 	}

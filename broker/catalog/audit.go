@@ -62,7 +62,7 @@ func (t *auditReader) next() (*column.Batch, error) {
 		"statement", "parameters", "tables", "rows", "snapshot", "commit", "answer_hash", "code", "detail", "duration_ms", "count", "hash", "line")
 	for r.Len() < auditBatch {
 		if len(t.lines) == 0 {
-			if more, err := t.open(); err != nil {
+			if more, err := t.nextBlock(); err != nil {
 				return nil, err
 			} else if !more {
 				break
@@ -82,8 +82,8 @@ func (t *auditReader) next() (*column.Batch, error) {
 	return r.Done(nil), nil
 }
 
-// open decodes the next block. It returns false at the end.
-func (t *auditReader) open() (more bool, err error) {
+// nextBlock decodes the next block. It returns false at the end.
+func (t *auditReader) nextBlock() (more bool, err error) {
 	if len(t.blocks) == 0 && t.bounds.To >= t.bounds.From {
 		if t.blocks, err = t.src.Audit(t.ctx, t.bounds); err != nil {
 			return false, err
@@ -116,12 +116,12 @@ func addEntry(r *vtable.Rowset, l *audit.Line, text []byte) {
 		params, _ = json.Marshal(values) // marshaling strings cannot fail
 	}
 	r.Add(l.Seq, l.At, string(l.Kind), l.Action, string(l.Outcome), optional(l.User), optional(l.Role), optional(l.Client), optional(l.Application),
-		l.Instance, unlessZero(l.Session), optional(l.ID), optional(l.Statement), params, append([]string{}, l.Tables...), rows, optional(l.Snapshot),
-		unlessZero(l.Commit), optional(l.AnswerHash), optional(l.Code), optional(l.Detail), unlessZero(float64(l.Micros)/1000), max(l.Count, 1), l.Hash, text)
+		l.Instance, nullIfZero(l.Session), optional(l.ID), optional(l.Statement), params, append([]string{}, l.Tables...), rows, optional(l.Snapshot),
+		nullIfZero(l.Commit), optional(l.AnswerHash), optional(l.Code), optional(l.Detail), nullIfZero(float64(l.Micros)/1000), max(l.Count, 1), l.Hash, text)
 }
 
-// unlessZero maps 0 to NULL.
-func unlessZero[T int32 | uint64 | float64](x T) any {
+// nullIfZero maps 0 to NULL.
+func nullIfZero[T int32 | uint64 | float64](x T) any {
 	if x == 0 {
 		return nil
 	}

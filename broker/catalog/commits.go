@@ -39,7 +39,7 @@ func (c *Catalog) commitAccess(ctx *fn.Context, tables []string) commitview.Acce
 		// A user with the AUDIT privilege can already read the committed statements in the audit
 		// log.
 		return commitview.Everything
-	case c.holdsForAll(ctx, (*access.Rights).CanViewStats, tables...):
+	case c.allowedOnAll(ctx, (*access.Rights).CanViewStats, tables...):
 		return commitview.Counts
 	}
 	return commitview.Existence

@@ -13,9 +13,9 @@ import (
 // resolved to. When a definition is printed, each name is replaced with the object's current name,
 // and qualified if the object is not on the search path, so that the text keeps its meaning.
 
-// definedText returns the SQL of a view or function, with its names rewritten so that they resolve
+// definitionSQL returns the SQL of a view or function, with its names rewritten so that they resolve
 // correctly under the given search path.
-func (s *snapshot) definedText(o *object, path []string) string {
+func (s *snapshot) definitionSQL(o *object, path []string) string {
 	text := strings.TrimSuffix(strings.TrimSpace(o.SQL), ";")
 	stmt, err := o.statement()
 	if err != nil {
@@ -48,7 +48,7 @@ func (s *snapshot) currentName(refs []Ref, r *sql.Reference, path []string) (tex
 		o := s.objects[refs[i].ID]
 		return visibleName(o.namespace, o.name, path), true
 	}
-	e := s.referred(refs[i].ID)
+	e := s.entryByID(refs[i].ID)
 	if e == nil {
 		return "", false
 	}
@@ -102,7 +102,7 @@ func visibleName(space, name string, path []string) string {
 
 // viewText is the query of a view as PostgreSQL prints it.
 func (s *snapshot) viewText(e *entry, path []string) string {
-	text := s.definedText(e.view, path)
+	text := s.definitionSQL(e.view, path)
 	if e.view.Named {
 		names := make([]string, len(e.view.Columns))
 		for i, c := range e.view.Columns {

@@ -129,7 +129,7 @@ func (s *snapshot) functionText(o *object, part fn.FunctionPart) string {
 		return result
 	case fn.FunctionDefinition:
 		return "CREATE OR REPLACE FUNCTION " + visibleName(o.namespace, o.name, nil) + "(" + strings.Join(args, ", ") + ")\n RETURNS " + result +
-			"\n LANGUAGE sql\nAS $function$" + s.definedText(o, nil) + "$function$\n"
+			"\n LANGUAGE sql\nAS $function$" + s.definitionSQL(o, nil) + "$function$\n"
 	}
 	return strings.Join(args, ", ")
 }

@@ -44,8 +44,8 @@ func (c *Catalog) Rollups(table uint32) (out []*ViewDefinition) {
 	return out
 }
 
-// withUsed returns ids and their transitive dependencies.
-func (s *snapshot) withUsed(ids []uint32) []uint32 {
+// withDependencies returns ids and their transitive dependencies.
+func (s *snapshot) withDependencies(ids []uint32) []uint32 {
 	ids = slices.Clone(ids)
 	for i := 0; i < len(ids); i++ {
 		if o := s.objects[ids[i]]; o != nil {
@@ -58,7 +58,7 @@ func (s *snapshot) withUsed(ids []uint32) []uint32 {
 // FirstEncrypted returns the first table with its own encryption config among ids and their
 // transitive dependencies, or nil.
 func (c *Catalog) FirstEncrypted(ids []uint32) *schema.Table {
-	for _, id := range c.snapshot().withUsed(ids) {
+	for _, id := range c.snapshot().withDependencies(ids) {
 		k := c.ByID(id)
 		if k == nil {
 			continue

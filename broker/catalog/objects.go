@@ -378,7 +378,7 @@ func (d *boundCatalog) Relation(ctx context.Context, schemaName, name string, qu
 		if r.ID == 0 {
 			return d.c.Relation(ctx, schemaName, name, quoted)
 		}
-		e := d.c.snapshot().referred(r.ID)
+		e := d.c.snapshot().entryByID(r.ID)
 		if e == nil {
 			return nil, nil
 		}
@@ -407,9 +407,9 @@ func (r *Ref) half() schema.TableType {
 	return typ
 }
 
-// referred returns the entry with the given ID, or nil. A hybrid table is found by the ID of either
+// entryByID returns the entry with the given ID, or nil. A hybrid table is found by the ID of either
 // its OFFLINE or its REALTIME part.
-func (s *snapshot) referred(id uint32) *entry {
+func (s *snapshot) entryByID(id uint32) *entry {
 	if e := s.byOID[tableOID(id)]; e != nil {
 		return e
 	}

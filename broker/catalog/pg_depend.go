@@ -31,7 +31,7 @@ func dependRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 			r.Add(oidPgClass, e.oid, oidPgNamespace, space, 0, "n")
 		}
 		if e.seq != nil {
-			s.sequenceUses(r, e)
+			s.addSequenceDependency(r, e)
 			continue
 		}
 		for i := range e.table.Schema.Fields {
@@ -66,17 +66,17 @@ func dependRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 		}
 		if e.view != nil {
 			r.Add(oidPgRewrite, e.ruleOID(), oidPgClass, e.oid, 0, "i")
-			s.uses(r, oidPgRewrite, e.ruleOID(), e.view.Uses)
+			s.addDependencies(r, oidPgRewrite, e.ruleOID(), e.view.Uses)
 		}
 	}
 	for _, p := range s.userProcs() {
-		s.uses(r, oidPgProc, tableOID(p.Id), p.Uses)
+		s.addDependencies(r, oidPgProc, tableOID(p.Id), p.Uses)
 	}
 	return r.Done(map[string]any{"objsubid": 0})
 }
 
-// uses adds the dependencies of a view or function.
-func (s *snapshot) uses(r *vtable.Rowset, class int, oid uint32, ids []uint32) {
+// addDependencies adds the dependencies of a view or function.
+func (s *snapshot) addDependencies(r *vtable.Rowset, class int, oid uint32, ids []uint32) {
 	for _, id := range ids {
 		other := oidPgClass
 		if s.isFunction(id) {
@@ -97,8 +97,8 @@ func rewriteRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 	return r.Done(map[string]any{"rulename": "_RETURN", "ev_type": "1", "ev_enabled": "O", "is_instead": true})
 }
 
-// sequenceUses adds the dependency of a sequence on its owning column.
-func (s *snapshot) sequenceUses(r *vtable.Rowset, e *entry) {
+// addSequenceDependency adds the dependency of a sequence on its owning column.
+func (s *snapshot) addSequenceDependency(r *vtable.Rowset, e *entry) {
 	q := e.seq.Sequence
 	table := s.byOID[tableOID(q.Table)]
 	if q.Table == 0 || table == nil {

@@ -186,7 +186,7 @@ func procRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 	}
 	for _, p := range s.userProcs() {
 		space, _ := s.namespaceOID(p.namespace)
-		r.Add(tableOID(p.Id), p.name, "f", p.result, p.Set, false, "v", len(p.in), p.in, 0, s.definedText(p.object, nil), space, oidSQL,
+		r.Add(tableOID(p.Id), p.name, "f", p.result, p.Set, false, "v", len(p.in), p.in, 0, s.definitionSQL(p.object, nil), space, oidSQL,
 			listOrNull(p.names), listOrNull(p.modes), listOrNull(p.all), 100, "u", len(p.defaults), optional(strings.Join(p.defaults, ", ")))
 	}
 	return r.Done(map[string]any{

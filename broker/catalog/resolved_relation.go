@@ -48,7 +48,7 @@ func (c *Catalog) ByID(id uint32) *ResolvedRelation {
 // ByTableID is like ByID, but finds a hybrid table by the ID of either its OFFLINE or its REALTIME
 // part.
 func (c *Catalog) ByTableID(id uint32) *ResolvedRelation {
-	if e := c.snapshot().referred(id); e != nil && id != 0 {
+	if e := c.snapshot().entryByID(id); e != nil && id != 0 {
 		return e.resolved()
 	}
 	return nil

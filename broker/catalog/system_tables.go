@@ -85,8 +85,8 @@ func systemInstances(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch,
 	return r.Done(nil), nil
 }
 
-// unknown maps a negative count, which means unknown, to NULL.
-func unknown(n int64) any {
+// nullIfNegative maps a negative count, which means unknown, to NULL.
+func nullIfNegative(n int64) any {
 	if n < 0 {
 		return nil
 	}
@@ -110,8 +110,8 @@ func systemConsumers(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch,
 	r := vtable.NewRowset(d, "table_name", "partition", "instance_id", "segment_name", "state", "offset_text", "latest_offset",
 		"lag_rows", "lag_ms", "rows", "error", "since", "heard_at")
 	for _, x := range list {
-		r.Add(x.Table, unknown(int64(x.Partition)), x.Instance, optional(x.Segment), x.State, optional(x.Offset), optional(x.Latest),
-			unknown(x.LagRows), unknown(x.LagMillis), unknown(x.Rows), optional(x.Error), x.Since, x.Heard)
+		r.Add(x.Table, nullIfNegative(int64(x.Partition)), x.Instance, optional(x.Segment), x.State, optional(x.Offset), optional(x.Latest),
+			nullIfNegative(x.LagRows), nullIfNegative(x.LagMillis), nullIfNegative(x.Rows), optional(x.Error), x.Since, x.Heard)
 	}
 	return r.Done(nil), nil
 }
@@ -169,7 +169,7 @@ func systemStreamReads(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batc
 func systemGaps(c *Catalog, _ *fn.Context, d *vtable.Def) (*column.Batch, error) {
 	r := vtable.NewRowset(d, "table_name", "partition", "from_offset", "to_offset", "rows_lost", "recorded_at", "reason")
 	for _, g := range c.src.Gaps() {
-		r.Add(g.Table, g.Partition, g.From, g.To, unknown(g.Count), g.At, optional(g.Reason))
+		r.Add(g.Table, g.Partition, g.From, g.To, nullIfNegative(g.Count), g.At, optional(g.Reason))
 	}
 	return r.Done(nil), nil
 }

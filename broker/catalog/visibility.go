@@ -60,9 +60,9 @@ func (c *Catalog) withVisibleRoles(ctx *fn.Context, d *vtable.Def, rows *column.
 	})
 }
 
-// holdsForAll reports whether check accepts the session's privileges on each of the named tables.
+// allowedOnAll reports whether check accepts the session's privileges on each of the named tables.
 // If the list is empty or a table has been dropped, the result is true only for administrators.
-func (c *Catalog) holdsForAll(ctx *fn.Context, check func(*access.Rights, access.Object) bool, tables ...string) bool {
+func (c *Catalog) allowedOnAll(ctx *fn.Context, check func(*access.Rights, access.Object) bool, tables ...string) bool {
 	rights := rightsOf(ctx)
 	if rights == nil || rights.Can(access.Administer) {
 		return true
@@ -75,5 +75,5 @@ func (c *Catalog) holdsForAll(ctx *fn.Context, check func(*access.Rights, access
 
 // seesValues reports whether the session may read all rows and columns of the tables.
 func (c *Catalog) seesValues(ctx *fn.Context, tables ...string) bool {
-	return c.holdsForAll(ctx, (*access.Rights).ReadsAll, tables...)
+	return c.allowedOnAll(ctx, (*access.Rights).ReadsAll, tables...)
 }

@@ -1,6 +1,11 @@
 package ddl
 
 import (
+	"slices"
+	"strings"
+
+	pg "github.com/sqlc-dev/oliphant"
+
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -9,9 +14,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
-	pg "github.com/sqlc-dev/oliphant"
-	"slices"
-	"strings"
 )
 
 // Alter applies one ALTER TABLE subcommand.
@@ -296,7 +298,7 @@ func (t *Table) alterType(c *pg.AlterTableCmd) error {
 			t.changed = append(t.changed, f.Name)
 		}
 		err := pinotconf.CheckField(f, &next)
-		if err == nil && (def.RawDefault == nil || t.isSame(def.RawDefault, f.Name, next.Type)) {
+		if err == nil && (def.RawDefault == nil || t.isIdentityConversion(def.RawDefault, f.Name, next.Type)) {
 			*f = next
 			return nil
 		}
@@ -374,9 +376,9 @@ func (t *Table) Replace(x Rewrite) {
 	t.Renamed[x.Column] = x.Next
 }
 
-// isSame reports whether an expression is the column itself or a cast of the column to its new
+// isIdentityConversion reports whether an expression is the column itself or a cast of the column to its new
 // type, which is what ALTER … TYPE does without USING.
-func (t *Table) isSame(n *pg.Node, column string, typ schema.Type) bool {
+func (t *Table) isIdentityConversion(n *pg.Node, column string, typ schema.Type) bool {
 	if c := n.GetTypeCast(); c != nil {
 		if to, err := typecheck.TypeOf(c.TypeName, fn.Postgres); err != nil || to != typ {
 			return false

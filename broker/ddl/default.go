@@ -127,15 +127,15 @@ func (t *Table) SetSequence(column, sequence string) {
 
 var identities = map[string]string{"a": "always", "d": "default"}
 
-// check adds a CHECK constraint.
-func (t *Table) check(c *pg.Constraint) error {
+// addCheck adds a CHECK constraint.
+func (t *Table) addCheck(c *pg.Constraint) error {
 	text, err := t.storedText(c.RawExpr, "check constraint")
 	if err != nil {
 		return err
 	}
 	k := schema.Check{Name: c.Conname, Expression: text}
 	if k.Name == "" {
-		k.Name = t.checkName(&k)
+		k.Name = t.checkConstraintName(&k)
 	}
 	if t.hasConstraint(k.Name) {
 		return sqlerr.New(sqlerr.DuplicateObject, "constraint %q for relation %q already exists", k.Name, t.Schema.Name)
@@ -144,14 +144,14 @@ func (t *Table) check(c *pg.Constraint) error {
 	return nil
 }
 
-// checkName generates a constraint name as PostgreSQL does. It includes the column if exactly one
+// checkConstraintName generates a constraint name as PostgreSQL does. It includes the column if exactly one
 // is referenced.
-func (t *Table) checkName(k *schema.Check) string {
+func (t *Table) checkConstraintName(k *schema.Check) string {
 	about := ""
 	if fields := storedexpr.ReferencedFields(t.Schema, k.Expression); len(fields) == 1 {
 		about = t.Schema.Fields[fields[0]].Name + "_"
 	}
-	return t.freeName(about + "check")
+	return t.unusedConstraintName(about + "check")
 }
 
 // checkRules validates generated columns, and rejects defaults and constraints that a stream table

@@ -154,7 +154,7 @@ func (t *Table) indexColumn(x *Index, name string) error {
 	key := columnsKey(x.Method, f.Type)
 	switch {
 	case key == "":
-		return noMethod(x.Method)
+		return unknownMethodError(x.Method)
 	case x.Unique && !f.Type.Keyable() && f.Type.ID != schema.TypeJSON:
 		return sqlerr.Unsupported("a unique index on a column of type " + f.Type.String())
 	case methodFor(x.Method, f.Type) == "range" && !x.Unique && f.Type.ID == schema.TypeJSONB:
@@ -182,7 +182,7 @@ func (t *Table) noticeScanned(f *schema.Field) {
 	t.notice("queries will scan column " + f.Name + " because values of type " + f.Type.String() + " cannot be indexed")
 }
 
-func noMethod(name string) error {
+func unknownMethodError(name string) error {
 	methods := []string{"btree", "hash"}
 	for _, t := range indextype.All {
 		if t.Name != "" {
@@ -274,7 +274,7 @@ func (t *Table) RemoveFromIndexes(column string) {
 		switch part := part.(type) {
 		case []any:
 			ix[key] = slices.DeleteFunc(slices.Clone(part), func(v any) bool {
-				return key == starTrees && mentions(v, column) || key != starTrees && v == column
+				return key == starTrees && starTreeUsesColumn(v, column) || key != starTrees && v == column
 			})
 		case map[string]any:
 			if key != "streamConfigs" {

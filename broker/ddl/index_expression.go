@@ -126,7 +126,7 @@ func (t *Table) indexExpression(x *Index, part string, expr *pg.Node) error {
 		return nil // The session rejects an expression without columns when it binds the expression.
 	}
 	if columnsKey(x.Method, schema.Text) == "" {
-		return noMethod(x.Method)
+		return unknownMethodError(x.Method)
 	}
 	f, key := &t.Schema.Fields[fields[0]], indextype.Inverted.ColumnsKey
 	if t.indexPath(x, f, expr) {

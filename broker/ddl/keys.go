@@ -93,7 +93,7 @@ func (t *Table) unique(c *pg.Constraint, f *schema.Field) error {
 
 func (t *Table) addUnique(u schema.Unique) error {
 	if u.Name == "" {
-		u.Name = t.freeName(strings.Join(u.Columns, "_") + "_key")
+		u.Name = t.unusedConstraintName(strings.Join(u.Columns, "_") + "_key")
 	} else if t.hasConstraint(u.Name) {
 		return sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", u.Name)
 	}
@@ -101,8 +101,8 @@ func (t *Table) addUnique(u schema.Unique) error {
 	return nil
 }
 
-// freeName generates an unused constraint name as PostgreSQL does.
-func (t *Table) freeName(about string) string {
+// unusedConstraintName generates an unused constraint name as PostgreSQL does.
+func (t *Table) unusedConstraintName(about string) string {
 	_, base := schema.SplitSchema(t.Schema.Name)
 	base += "_" + about
 	name := base
@@ -203,8 +203,8 @@ type Reference struct {
 
 var referentialActions = map[string]string{"": "", "a": "", "r": "", "c": "cascade", "n": "set null", "d": "set default"}
 
-// foreign applies a FOREIGN KEY or REFERENCES constraint.
-func (t *Table) foreign(c *pg.Constraint, f *schema.Field) error {
+// addForeignKey applies a FOREIGN KEY or REFERENCES constraint.
+func (t *Table) addForeignKey(c *pg.Constraint, f *schema.Field) error {
 	loc := int(c.Location)
 	switch {
 	case c.FkMatchtype == "f" && len(c.FkAttrs) > 1:
@@ -221,7 +221,7 @@ func (t *Table) foreign(c *pg.Constraint, f *schema.Field) error {
 		k.Keys = append(k.Keys, n.GetString_().GetSval())
 	}
 	if k.Name == "" {
-		k.Name = t.freeName(strings.Join(names, "_") + "_fkey")
+		k.Name = t.unusedConstraintName(strings.Join(names, "_") + "_fkey")
 	} else if t.hasConstraint(k.Name) {
 		return sqlerr.New(sqlerr.DuplicateObject, "constraint %q for relation %q already exists", k.Name, t.Schema.Name).At(loc)
 	}

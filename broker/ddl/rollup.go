@@ -73,8 +73,8 @@ func sameDocument(want any) func(any) bool {
 	}
 }
 
-// mentions reports whether a star-tree references a column.
-func mentions(tree any, column string) bool {
+// starTreeUsesColumn reports whether a star-tree references a column.
+func starTreeUsesColumn(tree any, column string) bool {
 	doc, err := json.Marshal(map[string]any{"tableIndexConfig": map[string]any{starTrees: []any{tree}}})
 	if err != nil {
 		return false

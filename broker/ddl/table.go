@@ -419,7 +419,7 @@ func (t *Table) constraint(c *pg.Constraint, f *schema.Field) error {
 		f.Identity = identities[c.GeneratedWhen]
 		return t.addSerial(f, c.Options)
 	case pg.ConstrType_CONSTR_CHECK:
-		return t.check(c)
+		return t.addCheck(c)
 	case pg.ConstrType_CONSTR_GENERATED:
 		return t.generate(f, c)
 	case pg.ConstrType_CONSTR_PRIMARY:
@@ -434,7 +434,7 @@ func (t *Table) constraint(c *pg.Constraint, f *schema.Field) error {
 			t.notice("the foreign key is ignored: it is neither enforced nor stored")
 			return nil
 		}
-		return t.foreign(c, f)
+		return t.addForeignKey(c, f)
 	case pg.ConstrType_CONSTR_EXCLUSION:
 		if t.LooseKeys {
 			t.notice("the constraint is ignored: it is neither enforced nor stored")

@@ -282,7 +282,7 @@ func TestErrors(t *testing.T) {
 func TestPartialResult(t *testing.T) {
 	c := testengine.New(t)
 	h := newHandler(t, c, nil)
-	c.Miss("numbers__0__7")
+	c.MarkSegmentsUnavailable("numbers__0__7")
 	r := post(t, h, sqlBody{"sql": "SELECT COUNT(*) FROM numbers"})
 	if len(r.Exceptions) != 1 || r.Exceptions[0].ErrorCode != errorSegmentUnavailable || r.ResultTable != nil {
 		t.Errorf("without allowPartial: %+v", r)

@@ -111,7 +111,7 @@ func (m *metadata) defaults() tableDefaults {
 // snapshot writes a snapshot's manifests and adds the snapshot to m. If it is older than the
 // current snapshot, the table's default schema, partition spec and sort order are reset to before.
 func (w *Writer) snapshot(ctx context.Context, m *metadata, s *Snapshot, before tableDefaults) (list string, changed bool, err error) {
-	parent, current, err := m.place(s.ID)
+	parent, current, err := m.chooseParent(s.ID)
 	if err != nil {
 		return "", false, err
 	}
@@ -150,8 +150,8 @@ func (w *Writer) snapshot(ctx context.Context, m *metadata, s *Snapshot, before 
 	return x.List, true, nil
 }
 
-// place returns the parent for snapshot id, or nil, and whether the snapshot becomes current.
-func (m *metadata) place(id int64) (parent *snapshot, current bool, err error) {
+// chooseParent returns the parent for snapshot id, or nil, and whether the snapshot becomes current.
+func (m *metadata) chooseParent(id int64) (parent *snapshot, current bool, err error) {
 	latest, err := m.latest()
 	if err != nil {
 		return nil, false, err

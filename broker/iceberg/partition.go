@@ -13,11 +13,11 @@ var transforms = map[string]func(t time.Time) int64{
 	"identity": nil,
 	"year":     func(t time.Time) int64 { return int64(t.Year() - 1970) },
 	"month":    func(t time.Time) int64 { return int64(t.Year()-1970)*12 + int64(t.Month()-1) },
-	"day":      func(t time.Time) int64 { return floor(t.Unix(), 24*60*60) },
-	"hour":     func(t time.Time) int64 { return floor(t.Unix(), 60*60) },
+	"day":      func(t time.Time) int64 { return floorDiv(t.Unix(), 24*60*60) },
+	"hour":     func(t time.Time) int64 { return floorDiv(t.Unix(), 60*60) },
 }
 
-func floor(a, b int64) int64 {
+func floorDiv(a, b int64) int64 {
 	if a%b < 0 {
 		return a/b - 1
 	}

@@ -66,7 +66,7 @@ func (t *Table) load(ctx context.Context) error {
 	text, err := t.get(ctx, hintFile)
 	switch {
 	case isNotFound(err):
-		t.version, err = t.newest(ctx)
+		t.version, err = t.listLatestVersion(ctx)
 	case err == nil:
 		if t.hint, err = strconv.Atoi(strings.TrimSpace(string(text))); err != nil {
 			return sqlerr.New(sqlerr.DataCorrupted, "Iceberg version hint file %s does not contain a version number", t.store.URI(t.prefix+hintFile))
@@ -74,7 +74,7 @@ func (t *Table) load(ctx context.Context) error {
 		t.version = max(t.version, t.hint)
 	}
 	if err == nil {
-		t.version, err = t.after(ctx, t.version)
+		t.version, err = t.probeLatestVersion(ctx, t.version)
 	}
 	if err != nil {
 		return err
@@ -91,8 +91,8 @@ func (t *Table) load(ctx context.Context) error {
 	return err
 }
 
-// newest finds the latest metadata version by listing, or returns 0.
-func (t *Table) newest(ctx context.Context) (n int, err error) {
+// listLatestVersion finds the latest metadata version by listing, or returns 0.
+func (t *Table) listLatestVersion(ctx context.Context) (n int, err error) {
 	err = t.store.List(ctx, t.prefix+metadataDir, func(i objstore.Info) error {
 		name, ok := strings.CutSuffix(strings.TrimPrefix(i.Key, t.prefix+metadataDir+"v"), ".metadata.json")
 		if v, err := strconv.Atoi(name); ok && err == nil {
@@ -168,15 +168,15 @@ func (t *Table) updateHint(ctx context.Context) error {
 		}
 		t.hint = latest
 		var err error
-		if latest, err = t.after(ctx, latest); err != nil {
+		if latest, err = t.probeLatestVersion(ctx, latest); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// after probes the versions after n and returns the last one that exists.
-func (t *Table) after(ctx context.Context, n int) (int, error) {
+// probeLatestVersion probes the versions after n and returns the last one that exists.
+func (t *Table) probeLatestVersion(ctx context.Context, n int) (int, error) {
 	for {
 		if _, err := t.store.Head(ctx, t.prefix+versionFile(n+1)); isNotFound(err) {
 			return n, nil

@@ -119,7 +119,7 @@ func (f typeMapping) bound(b []byte, upper bool) []byte {
 			b = wholeRunes(b)
 		}
 		if upper {
-			return above(b, f.name == "string")
+			return prefixUpperBound(b, f.name == "string")
 		}
 	}
 	return b
@@ -149,9 +149,9 @@ func runeBytes(first byte) int {
 	return 1
 }
 
-// above returns an upper bound for all values with prefix b, or nil. It modifies b. For text it
+// prefixUpperBound returns an upper bound for all values with prefix b, or nil. It modifies b. For text it
 // increments only ASCII bytes, so that the result is valid UTF-8.
-func above(b []byte, text bool) []byte {
+func prefixUpperBound(b []byte, text bool) []byte {
 	last := byte(0xff)
 	if text {
 		last = 0x7f

@@ -52,7 +52,7 @@ func (t *Table) Writer(ctx context.Context, s *Shape, x *Snapshot) (*Writer, err
 	if err != nil {
 		return nil, err
 	}
-	before, _, err := m.place(x.ID)
+	before, _, err := m.chooseParent(x.ID)
 	if err != nil {
 		return nil, err
 	}

@@ -141,11 +141,11 @@ type State struct {
 	Rank     routing.HealthRank
 	Since    time.Time // time of the last change of Rank, or zero
 	Running  int64
-	// Asked counts all finished requests, Failed the requests that failed because of the server,
+	// Requests counts all finished requests, Failed the requests that failed because of the server,
 	// and Outrun the hedged requests that another replica completed first.
-	Asked, Failed, Outrun uint64
-	// Pace is the latency relative to requests of the same kind; 1 is typical.
-	Pace      float64
+	Requests, Failed, LostRaces uint64
+	// Slowdown is the latency relative to requests of the same kind; 1 is typical.
+	Slowdown  float64
 	P50, P99  time.Duration
 	LastError string
 	FailedAt  time.Time
@@ -156,7 +156,7 @@ func (p *Peer) state() State {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return State{
-		Instance: p.instance, Rank: routing.HealthRank(p.rank.Load()), Since: p.since, Running: p.running.Load(), Asked: p.requests, Failed: p.failed, Outrun: p.lostRaces,
-		Pace: float64(p.slowdown.Load()) / 256, P50: u.p50, P99: u.p99, LastError: p.lastErr, FailedAt: p.failedAt,
+		Instance: p.instance, Rank: routing.HealthRank(p.rank.Load()), Since: p.since, Running: p.running.Load(), Requests: p.requests, Failed: p.failed, LostRaces: p.lostRaces,
+		Slowdown: float64(p.slowdown.Load()) / 256, P50: u.p50, P99: u.p99, LastError: p.lastErr, FailedAt: p.failedAt,
 	}
 }

@@ -25,7 +25,7 @@ func TestCancelAtAnotherBroker(t *testing.T) {
 		}
 		s := newServer(t, func(c *Config) {
 			c.Secret = secret
-			c.Engine = testengine.New(t).Engine(session.Config{Number: number, Elsewhere: elsewhere})
+			c.Engine = testengine.New(t).Engine(session.Config{Number: number, ForwardCancel: elsewhere})
 		})
 		return s, serve(t, s)
 	}

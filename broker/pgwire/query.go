@@ -153,7 +153,7 @@ func (c *conn) rows(p *portal, limit int) error {
 			if p.name != "" {
 				// Return the unsent rows to the cursor, so that a later FETCH or MOVE starts at the
 				// right position.
-				p.result.Return(p.batch.N - p.next)
+				p.result.Unread(p.batch.N - p.next)
 			}
 			p.result.Suspend()
 			c.out.send(&pgproto3.PortalSuspended{})

@@ -80,7 +80,7 @@ func (c *replicaSelector) byPartition(n int) []int32 {
 		case len(may) == 0:
 			server = -1
 		case !chosen:
-			server = pickWithinLimit(may, n, load, rows[partition], share(total, max(c.busy, 1)))
+			server = pickWithinLimit(may, n, load, rows[partition], loadLimit(total, max(c.busy, 1)))
 		}
 		of[partition], at[i] = server, server
 	}

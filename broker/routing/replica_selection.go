@@ -122,7 +122,7 @@ func newRoutingTables(st *clusterview.State, x *listing, h *Health) *routingTabl
 		case how == schema.SelectBalanced:
 			at = c.balanced(n)
 		default:
-			at = c.fewest()
+			at = c.fewestServers()
 		}
 		w := &routingTable{servers: c.servers, at: at}
 		w.unpruned = w.route(x, nil)
@@ -235,9 +235,9 @@ func (c *replicaSelector) balanced(n int) []int32 {
 		case s.stats == nil:
 			// Use the same replica for an unsealed segment in every routing table, because its
 			// replicas may have consumed up to different offsets.
-			at[i] = pickWithinLimit(may, 0, open, 1, share(opened, c.busy))
+			at[i] = pickWithinLimit(may, 0, open, 1, loadLimit(opened, c.busy))
 		default:
-			at[i] = pickWithinLimit(may, n, sealed, int64(s.seg.Rows), share(rows, c.busy))
+			at[i] = pickWithinLimit(may, n, sealed, int64(s.seg.Rows), loadLimit(rows, c.busy))
 		}
 	}
 	return at
@@ -256,8 +256,8 @@ func (c *replicaSelector) weigh() (rows, open int64) {
 	return rows, open
 }
 
-// share returns the load limit for each of n servers, which is 1/16 above the mean load.
-func share(total int64, n int) int64 {
+// loadLimit returns the load limit for each of n servers, which is 1/16 above the mean load.
+func loadLimit(total int64, n int) int64 {
 	return (total*17/16 + int64(n) - 1) / int64(n)
 }
 
@@ -280,9 +280,9 @@ func pickWithinLimit(may []int32, n int, load []int64, weight, limit int64) int3
 	return least
 }
 
-// fewest covers the segments with few servers, typically one replica group, by greedy set cover. It
+// fewestServers covers the segments with few servers, typically one replica group, by greedy set cover. It
 // favors servers that earlier routing tables did not use.
-func (c *replicaSelector) fewest() []int32 {
+func (c *replicaSelector) fewestServers() []int32 {
 	at := make([]int32, len(c.eligible))
 	holds := make([][]int32, len(c.servers))
 	left := make([]int, len(c.servers))

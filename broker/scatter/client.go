@@ -180,7 +180,7 @@ func (r *remote) receive(ctx context.Context, req *pb.QueryRequest, emit func(*c
 		switch {
 		case chunk.Error != nil:
 			json.Unmarshal(chunk.Stats, &st) // older servers send no statistics with an error
-			return st, reported(chunk.Error)
+			return st, decodeQueryError(chunk.Error)
 		case chunk.Stats != nil:
 			err := json.Unmarshal(chunk.Stats, &st)
 			return st, err
@@ -229,7 +229,7 @@ func (r *remote) unsupported(why string) error {
 		WithHint("During a rolling upgrade, new features are unavailable until all servers have been upgraded.")}
 }
 
-func reported(e *pb.QueryError) error {
+func decodeQueryError(e *pb.QueryError) error {
 	if len(e.MissingSegments) > 0 {
 		return &missingError{e.Message, e.MissingSegments, e.Sqlstate == sqlerr.IOError}
 	}

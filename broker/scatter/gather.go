@@ -86,7 +86,7 @@ func (r *runner) runExchange(ctx *fn.Context, leaves []*plan.Leaf, prepare func(
 			err = run.run(ctx)
 		}
 		if err == nil {
-			run.count()
+			run.reportStats()
 			return nil
 		}
 		if ctx.Err() != nil || timedOut(ctx, err) {

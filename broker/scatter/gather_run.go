@@ -97,7 +97,7 @@ func (x *gatherRun) run(ctx *fn.Context) error {
 	case x.exchangeErr != nil:
 		return x.exchangeErr
 	}
-	return x.release()
+	return x.flushBuffered()
 }
 
 // stage adds the stage that computes root, and recursively the stages and scans that feed it. The
@@ -167,7 +167,7 @@ func (x *gatherRun) begin() {
 func (x *gatherRun) launches() (list []launch) {
 	for i, s := range x.stages {
 		for k, at := range s.at {
-			list = append(list, launch{s.depth(), i == 0, func(began func()) { x.compute(s, at.Instance, x.fragment(s, k), began) }})
+			list = append(list, launch{s.depth(), i == 0, func(began func()) { x.runStage(s, at.Instance, x.fragment(s, k), began) }})
 		}
 	}
 	for _, s := range x.scans {
@@ -176,7 +176,7 @@ func (x *gatherRun) launches() (list []launch) {
 			depth = math.MaxInt // a scan that receives no build sides is only a sender, so it starts last
 		}
 		for i := range s.parts {
-			list = append(list, launch{depth, s.to == nil, func(began func()) { x.read(s, i, began) }})
+			list = append(list, launch{depth, s.to == nil, func(began func()) { x.runScan(s, i, began) }})
 		}
 	}
 	return list
@@ -205,8 +205,8 @@ func (x *gatherRun) finish(work *sync.WaitGroup) {
 	x.cancel()
 }
 
-// compute runs a stage on a server. The server signals readiness with an empty first batch.
-func (x *gatherRun) compute(s *stage, instance string, f *plan.Fragment, ready func()) {
+// runStage runs a stage on a server. The server signals readiness with an empty first batch.
+func (x *gatherRun) runStage(s *stage, instance string, f *plan.Fragment, ready func()) {
 	st, err := x.execute(instance, f, func(b *column.Batch) error {
 		if len(b.Cols) == 0 {
 			ready()
@@ -337,7 +337,7 @@ func (x *gatherRun) put(b *column.Batch, finished bool) error {
 	if x.bytes <= x.bufferLimit() {
 		return nil
 	}
-	return x.release()
+	return x.flushBuffered()
 }
 
 // bufferLimit returns how many bytes of the result may be buffered.
@@ -348,8 +348,8 @@ func (x *gatherRun) bufferLimit() int64 {
 	return maxBufferedRowBytes
 }
 
-// release emits the buffered batches. The caller holds x.out, unless all goroutines have exited.
-func (x *gatherRun) release() error {
+// flushBuffered emits the buffered batches. The caller holds x.out, unless all goroutines have exited.
+func (x *gatherRun) flushBuffered() error {
 	held := x.buffered
 	x.streaming, x.buffered = true, nil
 	for _, p := range held {

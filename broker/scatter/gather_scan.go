@@ -170,9 +170,9 @@ func (l *leafRun) buildFilter(p *routing.Assignment, j *plan.LeafJoin) *plan.Ran
 	return nil
 }
 
-// read runs a scan on one server's assigned segments. If the server receives build sides, it
+// runScan runs a scan on one server's assigned segments. If the server receives build sides, it
 // signals its readiness with an empty first batch.
-func (x *gatherRun) read(s *scan, part int, ready func()) {
+func (x *gatherRun) runScan(s *scan, part int, ready func()) {
 	p := &s.parts[part]
 	f := s.run.fragment(x.ctx, x.st, p, s.want)
 	var shared int

@@ -20,15 +20,15 @@ func (x *gatherRun) mergeOperatorStats(s *stage, ops []stats.Operator) {
 	}
 }
 
-// count reports the statistics of the successful attempt.
-func (x *gatherRun) count() {
+// reportStats reports the statistics of the successful attempt.
+func (x *gatherRun) reportStats() {
 	rows := map[*plan.Leaf]int64{}
 	for _, s := range x.scans {
 		t := &s.run.tally
 		if s.run.sharedOnly != nil {
 			t.stats = *t.withoutSegmentCounts()
 		}
-		x.r.count(s.of, s.run.leaf, t)
+		x.r.addLeafStats(s.of, s.run.leaf, t)
 		x.r.recordSnapshot(s.of, s.run)
 		if s.to != nil {
 			rows[s.of.Planned()] += s.rows

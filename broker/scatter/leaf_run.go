@@ -255,7 +255,7 @@ func (l *leafRun) failover(ctx *fn.Context, p routing.Assignment, tried []string
 	parts, missing, gone := l.place(st, p, tried)
 	switch {
 	case gone && l.r.opt.AllowPartial && l.emitted():
-		l.lose(p.Segments)
+		l.recordMissingSegments(p.Segments)
 		return nil, st, nil
 	case gone:
 		return nil, st, errStale
@@ -269,8 +269,8 @@ func (l *leafRun) failover(ctx *fn.Context, p routing.Assignment, tried []string
 		return nil, st, cause // all replicas failed, and waiting will not help
 	}
 	if l.r.opt.AllowPartial {
-		l.lose(stuck)
-		l.gaveUp(tried)
+		l.recordMissingSegments(stuck)
+		l.recordFailedServers(tried)
 		return fresh, st, nil
 	}
 	return l.wait(ctx, st, p, cause)
@@ -376,7 +376,7 @@ func (l *leafRun) recordReply(a *reply) {
 			// the requested position even if it has more rows.
 			shown.Rows = a.marks[i].Seq
 		}
-		l.reached(shown.Partition, shown.Rows)
+		l.recordReadPosition(shown.Partition, shown.Rows)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -389,14 +389,14 @@ func (l *leafRun) recordReply(a *reply) {
 	l.tally.stats.Merge(&a.stats)
 }
 
-// gaveUp records the servers whose rows are missing from a partial result.
-func (l *leafRun) gaveUp(instances []string) {
+// recordFailedServers records the servers whose rows are missing from a partial result.
+func (l *leafRun) recordFailedServers(instances []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.tally.queried = append(l.tally.queried, instances...)
 }
 
-func (l *leafRun) lose(segments []string) {
+func (l *leafRun) recordMissingSegments(segments []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.tally.missing = append(l.tally.missing, segments...)

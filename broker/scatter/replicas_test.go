@@ -150,7 +150,7 @@ func TestFencedServersAreRetried(t *testing.T) {
 				t.Errorf("planned with index %d, sent %d", g.index.Load(), f.Fence.Index)
 			}
 			if behind--; behind >= 0 {
-				return stats.Leaf{}, reported(&pb.QueryError{Sqlstate: sqlerr.IOError, Message: "behind", Fenced: true})
+				return stats.Leaf{}, decodeQueryError(&pb.QueryError{Sqlstate: sqlerr.IOError, Message: "behind", Fenced: true})
 			}
 			return answer(f, emit)
 		}

@@ -265,7 +265,7 @@ func (r *runner) runTable(ctx *fn.Context, of, leaf *plan.Leaf, want *plan.Group
 		}
 		return run
 	})
-	r.count(of, leaf, &run.tally)
+	r.addLeafStats(of, leaf, &run.tally)
 	if err == nil {
 		r.recordSnapshot(of, run)
 	}
@@ -338,8 +338,8 @@ func clientError(err error) error {
 	return outage(err)
 }
 
-// count adds the statistics of a leafRun to the query's.
-func (r *runner) count(of, leaf *plan.Leaf, t *tally) {
+// addLeafStats adds the statistics of a leafRun to the query's.
+func (r *runner) addLeafStats(of, leaf *plan.Leaf, t *tally) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.pruned += t.pruned

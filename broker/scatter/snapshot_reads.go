@@ -112,7 +112,7 @@ func (r *runner) tableSnapshot(ctx *fn.Context, leaf *plan.Leaf, st *clusterview
 func (r *runner) writtenSincePinned(leaf *plan.Leaf, st *clusterview.State) bool {
 	pinned := r.pinned()
 	then, now := pinned.Tables[leaf.Table.ID], st.Tables[leaf.Table.ID]
-	if then == now || then == nil || now == nil || leaf.Temporal != nil || streams(now) || now.History().GetFromIndex() > pinned.Index {
+	if then == now || then == nil || now == nil || leaf.Temporal != nil || hasStreamPartitions(now) || now.History().GetFromIndex() > pinned.Index {
 		return false
 	}
 	return now.Written() != then.Written() || now.DeadIndex() != then.DeadIndex()
@@ -153,7 +153,7 @@ func (r *runner) positions(ctx *fn.Context, t *schema.Table) (*snapshot.Table, e
 		base = st // the table was created after the transaction's first read
 	}
 	run := &leafRun{}
-	if streams(st.Tables[t.ID]) {
+	if hasStreamPartitions(st.Tables[t.ID]) {
 		var err error
 		leaf := &plan.Leaf{Table: t}
 		run, err = r.attempt(ctx, st, false, func() *leafRun {
@@ -165,14 +165,14 @@ func (r *runner) positions(ctx *fn.Context, t *schema.Table) (*snapshot.Table, e
 	}
 	for b := range base.Tables[t.ID].Buckets() {
 		if p := b.Partition(); p != nil {
-			run.reached(p.Id, b.NextSeq())
+			run.recordReadPosition(p.Id, b.NextSeq())
 		}
 	}
-	return run.read(t.ID, base.Index), nil
+	return run.buildSnapshot(t.ID, base.Index), nil
 }
 
-// reached records that the leaf has read a partition up to row position seq.
-func (l *leafRun) reached(partition uint32, seq uint64) {
+// recordReadPosition records that the leaf has read a partition up to row position seq.
+func (l *leafRun) recordReadPosition(partition uint32, seq uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.ends == nil {
@@ -181,8 +181,8 @@ func (l *leafRun) reached(partition uint32, seq uint64) {
 	l.ends[partition] = max(l.ends[partition], seq)
 }
 
-// read returns the snapshot formed by a log index and the run's read positions.
-func (l *leafRun) read(table uint32, index uint64) *snapshot.Table {
+// buildSnapshot returns the snapshot formed by a log index and the run's read positions.
+func (l *leafRun) buildSnapshot(table uint32, index uint64) *snapshot.Table {
 	out := &snapshot.Table{ID: table, Index: index}
 	for _, partition := range slices.Sorted(maps.Keys(l.ends)) {
 		out.Ends = append(out.Ends, snapshot.End{Partition: partition, Seq: l.ends[partition]})
@@ -199,10 +199,10 @@ func (r *runner) recordSnapshot(of *plan.Leaf, l *leafRun) {
 		// Take the bucket positions from the cluster state, because no server reports a bucket that
 		// was pruned.
 		if p := b.Partition(); p != nil {
-			l.reached(p.Id, b.NextSeq())
+			l.recordReadPosition(p.Id, b.NextSeq())
 		}
 	}
-	t := l.read(l.leaf.Table.ID, l.src.index)
+	t := l.buildSnapshot(l.leaf.Table.ID, l.src.index)
 	if of.Offline != nil {
 		if b := r.pinned().Tables[of.Offline.ID].Boundary(); b != nil {
 			t.Boundary = &b.Time
@@ -211,8 +211,8 @@ func (r *runner) recordSnapshot(of *plan.Leaf, l *leafRun) {
 	r.reading.Note(t)
 }
 
-// streams reports whether a table has stream partitions.
-func streams(t *clusterview.Table) bool {
+// hasStreamPartitions reports whether a table has stream partitions.
+func hasStreamPartitions(t *clusterview.Table) bool {
 	if t == nil {
 		return false
 	}

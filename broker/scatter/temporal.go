@@ -204,7 +204,7 @@ func (m *timeResolver) system(c *plan.TimeClause) (r plan.TimeSpan, err error) {
 
 // systemRange resolves FROM a TO b or BETWEEN a AND b.
 func (m *timeResolver) systemRange(c *plan.TimeClause) (r plan.TimeSpan, err error) {
-	if err = m.ordered(c); err != nil {
+	if err = m.checkRangeOrder(c); err != nil {
 		return r, err
 	}
 	if r.From, err = m.commit(c.From, 0); err != nil {
@@ -224,8 +224,8 @@ func (m *timeResolver) systemRange(c *plan.TimeClause) (r plan.TimeSpan, err err
 	return r, nil
 }
 
-// ordered rejects an empty timestamp range, even if both bounds resolve to the same commit.
-func (m *timeResolver) ordered(c *plan.TimeClause) error {
+// checkRangeOrder rejects an empty timestamp range, even if both bounds resolve to the same commit.
+func (m *timeResolver) checkRangeOrder(c *plan.TimeClause) error {
 	if c.From.Kind != sql.PointTime || c.To.Kind != sql.PointTime {
 		return nil
 	}

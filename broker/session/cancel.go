@@ -46,7 +46,7 @@ func (e *Engine) CancelLocal(r CancelRequest) bool {
 	e.mu.Lock()
 	s := e.sessions[r.PID]
 	e.mu.Unlock()
-	if s == nil || !r.mayEnd(s) {
+	if s == nil || !r.authorizedFor(s) {
 		return false
 	}
 	why := stmt.ErrCanceled
@@ -68,15 +68,15 @@ var ErrTerminated = sqlerr.New(sqlerr.AdminShutdown, "terminating connection due
 
 // OnTermination registers f to be called when the session is terminated. f runs on another
 // goroutine and must not block.
-func (s *Session) OnTermination(f func()) { s.hangUp.Store(&f) }
+func (s *Session) OnTermination(f func()) { s.onTerminate.Store(&f) }
 
 func (s *Session) terminate() {
-	if f := s.hangUp.Load(); f != nil {
+	if f := s.onTerminate.Load(); f != nil {
 		(*f)()
 	}
 }
 
-func (r *CancelRequest) mayEnd(s *Session) bool {
+func (r *CancelRequest) authorizedFor(s *Session) bool {
 	if r.User == "" {
 		var a, b [4]byte
 		binary.BigEndian.PutUint32(a[:], r.Secret)
@@ -89,5 +89,5 @@ func (r *CancelRequest) mayEnd(s *Session) bool {
 // CancelAnywhere executes a request on whichever broker has the session. A load balancer can route
 // the request to a different broker.
 func (e *Engine) CancelAnywhere(ctx context.Context, r CancelRequest) bool {
-	return e.CancelLocal(r) || e.cfg.Elsewhere != nil && e.cfg.Elsewhere(ctx, r)
+	return e.CancelLocal(r) || e.cfg.ForwardCancel != nil && e.cfg.ForwardCancel(ctx, r)
 }

@@ -61,9 +61,9 @@ func (s *Session) ClosePortal(name string) {
 	s.cursors.Remove(name)
 }
 
-// Return moves a portal back by the given number of rows. The front end calls it for the rows of
+// Unread moves a portal back by the given number of rows. The front end calls it for the rows of
 // the latest batch that it has not sent to the client.
-func (r *Result) Return(rows int) {
+func (r *Result) Unread(rows int) {
 	cursor.Unread(&r.exec, rows)
 }
 

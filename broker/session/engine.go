@@ -90,11 +90,11 @@ type Config struct {
 	PlanCacheSize int
 	// Number identifies this broker in process IDs, and is at most 2,047. Elsewhere forwards a
 	// cancel request to the other brokers, and may be nil.
-	Number     uint32
-	Elsewhere  func(context.Context, CancelRequest) bool
-	Now        func() time.Time // nil means time.Now
-	Logger     *slog.Logger
-	Registerer prometheus.Registerer
+	Number        uint32
+	ForwardCancel func(context.Context, CancelRequest) bool
+	Now           func() time.Time // nil means time.Now
+	Logger        *slog.Logger
+	Registerer    prometheus.Registerer
 	// LogConstants includes the constants of statements in the log.
 	LogConstants bool
 	// SlowQueryThreshold is the duration from which a statement is logged as slow; 0 disables the log.
@@ -144,7 +144,7 @@ func New(cfg Config) *Engine {
 	e.services = &stmt.Services{
 		Statistics: cfg.Statistics, NewRunner: cfg.NewRunner, TableAt: cfg.TableAt, Past: cfg.Past, Signer: cfg.Signer, Files: cfg.Files,
 		KnowsStreamProperty: cfg.KnowsStreamProperty, CatchUp: cfg.CatchUp, Spill: cfg.Spill, Rules: cfg.Rules,
-		Gate: resource.NewAdmissionQueue(), Now: cfg.Now, PlanSeconds: e.metrics.plan,
+		Admission: resource.NewAdmissionQueue(), Now: cfg.Now, PlanSeconds: e.metrics.plan,
 	}
 	return e
 }

@@ -182,7 +182,7 @@ func (s *Session) record(r *Result) {
 		// The result was closed before Finish collected the statistics.
 		st = r.exec.Runner.Stats()
 	}
-	if r.exec.Hides {
+	if r.exec.HasHiddenData {
 		// system.query_stats must not reveal how many rows are hidden by row-level security.
 		st = leaf.Stats{}
 	}
@@ -211,7 +211,7 @@ func (s *Session) command(ctx context.Context, r *Result, n *pg.Node) (err error
 	case *pg.Node_LockStmt:
 		r.exec.Tag, err = "LOCK TABLE", s.lockTables(st.LockStmt)
 	case *pg.Node_VacuumStmt:
-		r.exec.Tag, err = s.maintain(ctx, st.VacuumStmt)
+		r.exec.Tag, err = s.vacuumOrAnalyze(ctx, st.VacuumStmt)
 	case *pg.Node_ReindexStmt:
 		r.exec.Tag = "REINDEX"
 		if st.ReindexStmt.Kind == pg.ReindexObjectType_REINDEX_OBJECT_TABLE {
@@ -241,9 +241,9 @@ func (s *Session) command(ctx context.Context, r *Result, n *pg.Node) (err error
 	return err
 }
 
-// maintain executes VACUUM and ANALYZE. Their work happens automatically, so it only checks that
+// vacuumOrAnalyze executes VACUUM and ANALYZE. Their work happens automatically, so it only checks that
 // the tables exist.
-func (s *Session) maintain(ctx context.Context, v *pg.VacuumStmt) (string, error) {
+func (s *Session) vacuumOrAnalyze(ctx context.Context, v *pg.VacuumStmt) (string, error) {
 	tag := "ANALYZE"
 	if v.IsVacuumcmd {
 		if tag = "VACUUM"; s.txn.IsOpen() {

@@ -12,9 +12,9 @@ import (
 	"github.com/alluviumdb/alluvium/broker/session"
 )
 
-// TestExplainIsReadByOthers checks the parts of EXPLAIN that other programs parse: the costs on the
+// TestExplainIsMachineReadable checks the parts of EXPLAIN that other programs parse: the costs on the
 // first line, which postgres_fdw reads, and the keys of the JSON format.
-func TestExplainIsReadByOthers(t *testing.T) {
+func TestExplainIsMachineReadable(t *testing.T) {
 	s := openSession(t, testengine.New(t).Engine(session.Config{}), session.Options{})
 	const query = "SELECT product, count(*) FROM events WHERE product <> '<a&b>' GROUP BY product"
 	first, _, _ := strings.Cut(mustAsk(t, s, "EXPLAIN "+query), "\n")

@@ -395,7 +395,7 @@ func TestStoppedTableIsNoticed(t *testing.T) {
 func TestPartialResults(t *testing.T) {
 	c := testengine.New(t)
 	s := openSession(t, c.Engine(session.Config{}), session.Options{})
-	c.Miss("numbers__0__1")
+	c.MarkSegmentsUnavailable("numbers__0__1")
 	if _, err := ask(s, "SELECT count(*) FROM numbers"); sqlerr.Code(err) != sqlerr.IOError {
 		t.Errorf("partial result without allow_partial: %v", err)
 	}
@@ -414,7 +414,7 @@ func TestPartialResults(t *testing.T) {
 	if fmt.Sprint(a.changes) != fmt.Sprint(partial("on")) {
 		t.Errorf("parameters %v", a.changes)
 	}
-	c.Miss()
+	c.MarkSegmentsUnavailable()
 	for i, want := range [][]settings.ParamStatus{partial("off"), nil} {
 		if a, err = ask(s, "SELECT count(*) FROM numbers"); err != nil || fmt.Sprint(a.changes) != fmt.Sprint(want) {
 			t.Errorf("complete result %d: parameters %v, %v", i, a.changes, err)
@@ -476,8 +476,8 @@ func waitForQuery(t *testing.T, e *session.Engine) session.RunningQuery {
 	return running[0]
 }
 
-// TestCallerGoesAway cancels the caller's context, as a disconnecting HTTP client does.
-func TestCallerGoesAway(t *testing.T) {
+// TestCallerCancellation cancels the caller's context, as a disconnecting HTTP client does.
+func TestCallerCancellation(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		e := testengine.New(t).Engine(session.Config{})
 		s := openSession(t, e, session.Options{})

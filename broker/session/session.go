@@ -73,7 +73,7 @@ type Session struct {
 	// cancelPlanning cancels the planning of a short statement, which is not yet listed as running.
 	// It is nil at other times.
 	cancelPlanning atomic.Pointer[context.CancelCauseFunc]
-	hangUp         atomic.Pointer[func()] // ends the client's connection
+	onTerminate    atomic.Pointer[func()] // ends the client's connection
 	idle           idleState
 
 	// partial is the last value of the status parameter alluvium.partial that was sent to the

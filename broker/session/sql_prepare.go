@@ -2,7 +2,9 @@ package session
 
 import (
 	"context"
+
 	pg "github.com/sqlc-dev/oliphant"
+
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -31,8 +33,8 @@ func (s *Session) storeNamed(ctx context.Context, p *stmt.Prepared, n *pg.Prepar
 	return nil
 }
 
-// executed returns the prepared statement that EXECUTE names.
-func (s *Session) executed(e *pg.ExecuteStmt) (*stmt.Prepared, error) {
+// lookupExecuteTarget returns the prepared statement that EXECUTE names.
+func (s *Session) lookupExecuteTarget(e *pg.ExecuteStmt) (*stmt.Prepared, error) {
 	p, err := s.Stored(e.Name)
 	if err == nil && p.Parsed != nil && p.Parsed.Node.GetExecuteStmt() != nil {
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "cannot execute a prepared statement that is itself an EXECUTE statement") // could recurse forever
@@ -42,7 +44,7 @@ func (s *Session) executed(e *pg.ExecuteStmt) (*stmt.Prepared, error) {
 
 // executeNamed executes EXECUTE.
 func (s *Session) executeNamed(ctx context.Context, r *Result, p *stmt.Prepared, e *pg.ExecuteStmt) error {
-	named, err := s.executed(e)
+	named, err := s.lookupExecuteTarget(e)
 	if err != nil {
 		return err
 	}
@@ -82,7 +84,7 @@ func (s *Session) arguments(ctx context.Context, parsed *sql.Statement, e *pg.Ex
 
 // resolveExecute implements explain.ExecuteResolver.
 func (s *Session) resolveExecute(ctx context.Context, parsed *sql.Statement, e *pg.ExecuteStmt) (*stmt.Prepared, []column.Value, error) {
-	named, err := s.executed(e)
+	named, err := s.lookupExecuteTarget(e)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -64,9 +64,9 @@ type setting struct {
 	report bool
 	// follows names another setting that supplies this setting's value until it is set explicitly.
 	follows string
-	// only lists the values that Alluvium implements. Other valid values are rejected as
+	// supportedValues lists the values that Alluvium implements. Other valid values are rejected as
 	// unsupported. If it is nil, all valid values are accepted.
-	only []string
+	supportedValues []string
 
 	// compatOnly marks a PostgreSQL setting that is accepted but has no effect. context, unit,
 	// least and most correspond to the pg_settings columns context, unit, min_val and max_val. An
@@ -176,9 +176,9 @@ func CanonicalName(name string) string {
 // normalise checks a value and returns it in the form that SHOW prints.
 func (d *setting) normalise(v string) (string, error) {
 	norm, err := d.read(v)
-	if err == nil && d.only != nil && !slices.Contains(d.only, norm) {
+	if err == nil && d.supportedValues != nil && !slices.Contains(d.supportedValues, norm) {
 		return "", sqlerr.New(sqlerr.FeatureNotSupported, "%s = %q is not supported", d.name, v).
-			WithHint("Only %q is supported.", d.only[len(d.only)-1])
+			WithHint("Only %q is supported.", d.supportedValues[len(d.supportedValues)-1])
 	}
 	return norm, err
 }

@@ -35,10 +35,10 @@ func compatSettings() []setting {
 		if d.settable() {
 			d.doc = "Accepted for compatibility and has no effect."
 		}
-		if d.only = onlyValues[d.name]; d.only != nil {
+		if d.supportedValues = onlyValues[d.name]; d.supportedValues != nil {
 			d.doc = "Accepted for compatibility. Values that would change behavior are rejected."
 		}
-		d.def = d.shown(d.def)
+		d.def = d.formatValue(d.def)
 		out = append(out, d)
 	}
 	return out
@@ -124,9 +124,9 @@ func (d *setting) units() *units {
 	return &u
 }
 
-// shown formats a number of base units as SHOW prints it. For example, 1024 becomes "1MB" if the
+// formatValue formats a number of base units as SHOW prints it. For example, 1024 becomes "1MB" if the
 // setting's unit is kB.
-func (d *setting) shown(number string) string {
+func (d *setting) formatValue(number string) string {
 	u := d.units()
 	n, err := strconv.ParseInt(number, 10, 64)
 	if u == nil || err != nil || n <= 0 {
@@ -173,7 +173,7 @@ func (d *setting) number(v string, bad func(string) (string, error)) (string, er
 		return "", sqlerr.New(sqlerr.InvalidParameter, "%s%s is outside the valid range for parameter %q (%s%s .. %s%s)", whole, unit, d.name,
 			plainNumber(d.least), unit, plainNumber(d.most), unit)
 	}
-	return d.shown(whole), nil
+	return d.formatValue(whole), nil
 }
 
 func plainNumber(x float64) string {

@@ -58,7 +58,7 @@ func (env *Env) BindAndAdmit(r *Execution, p *Prepared, params []column.Value) (
 		return nil, err
 	}
 	st.Rows = sync.OnceValue(func() int64 { return r.estimate(root) })
-	r.lane = rules.Lane(st)
+	r.workloadClass = rules.Lane(st)
 	return root, r.Admit()
 }
 
@@ -80,7 +80,7 @@ func (r *Execution) Admit() (err error) {
 	if r.Admitted() {
 		return nil
 	}
-	r.releaseSlot, err = r.env.Gate.Enter(r.Ctx, r.lane)
+	r.releaseSlot, err = r.env.Admission.Enter(r.Ctx, r.workloadClass)
 	return err
 }
 

@@ -100,7 +100,7 @@ type Services struct {
 	Rules               func() *resource.Rules
 	Now                 func() time.Time
 
-	Gate        *resource.AdmissionQueue
+	Admission   *resource.AdmissionQueue
 	PlanSeconds interface{ Observe(float64) }
 	Constraints TableCache // compiled constraints; used by package constraint
 }

@@ -27,7 +27,7 @@ func (env *Env) addExchanges(r *Execution, root plan.Node) plan.Node {
 		return root
 	}
 	stats := env.Statistics
-	if r.Hides {
+	if r.HasHiddenData {
 		// Plan without value distributions. Otherwise the exchanges shown by EXPLAIN could reveal
 		// which values are common in rows that a security policy hides.
 		stats = costmodel.WithoutDistributions(stats)

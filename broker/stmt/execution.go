@@ -50,14 +50,14 @@ type Execution struct {
 	// Transfer is a *bulk.CopyIn for COPY FROM STDIN, and a *bulk.Options for COPY TO STDOUT.
 	Transfer any
 
-	Runner   leaf.Runner
-	Stats    *leaf.Stats // set when all rows have been read
-	RowCount int64       // rows returned so far
-	Err      error
-	Watch    *authz.Watch
-	Hides    bool // a policy hides rows or values from the statement
+	Runner        leaf.Runner
+	Stats         *leaf.Stats // set when all rows have been read
+	RowCount      int64       // rows returned so far
+	Err           error
+	Watch         *authz.Watch
+	HasHiddenData bool // a policy hides rows or values from the statement
 
-	lane          *resource.Rule
+	workloadClass *resource.Rule
 	releaseSlot   func() // releases the admission slot; nil without one
 	caughtUp      bool   // the broker has already waited for recent commits on behalf of this statement
 	snapshotSaved bool   // last_snapshot has been set

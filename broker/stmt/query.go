@@ -200,7 +200,7 @@ func (env *Env) watchPrivileges(r *Execution, q *compiler.Query) error {
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: cannot apply a policy that reads other tables while snapshot, system_time or valid_time is set").
 			WithHint("Reset the setting, and put AS OF SNAPSHOT or FOR SYSTEM_TIME after the table names in the statement instead.")
 	}
-	r.Hides = r.Hides || q.Hides
+	r.HasHiddenData = r.HasHiddenData || q.Hides
 	if len(q.TagWarnings) > 0 {
 		r.TagWarnings = q.TagWarnings
 	}

@@ -166,7 +166,7 @@ func (h ReadSet) Changes() (out []Change, err error) {
 			}
 		}
 		if len(held) > 0 {
-			out = append(out, Change{Table: table, Held: held})
+			out = append(out, Change{Table: table, ReadRows: held})
 		}
 	}
 	return out, nil

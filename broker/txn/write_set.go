@@ -16,7 +16,7 @@ type Change struct {
 	// CatalogIndex accompanies Truncate or Dead. It is the value of Txn.CatalogIndex before the
 	// statement resolved foreign keys, and lets the commit detect a foreign key added since.
 	CatalogIndex uint64
-	Held         []*pb.DeadRows // rows that must be unchanged at commit
+	ReadRows     []*pb.DeadRows // rows that must be unchanged at commit
 	Block        *pb.WriteBlock
 	// Keys holds the key hashes of the whole statement. It is set on the change with the
 	// statement's first Block, or on a separate change.
@@ -173,14 +173,14 @@ func (c *Change) addTo(w *pb.CommitWrites) {
 	case c.Horizon != nil:
 		of.Horizon = c.Horizon
 	case c.Block != nil:
-		of.Blocks, of.Keys = append(of.Blocks, committed(c.Block)), MergeKeys(of.Keys, c.Keys)
+		of.Blocks, of.Keys = append(of.Blocks, withoutSchema(c.Block)), MergeKeys(of.Keys, c.Keys)
 	default:
-		of.Dead, of.Held, of.Keys = append(of.Dead, c.Dead...), append(of.Held, c.Held...), MergeKeys(of.Keys, c.Keys)
+		of.Dead, of.Held, of.Keys = append(of.Dead, c.Dead...), append(of.Held, c.ReadRows...), MergeKeys(of.Keys, c.Keys)
 	}
 }
 
-// committed returns a block without its schema, as it is stored in a commit.
-func committed(b *pb.WriteBlock) *pb.WriteBlock {
+// withoutSchema returns a block without its schema, as it is stored in a commit.
+func withoutSchema(b *pb.WriteBlock) *pb.WriteBlock {
 	if b.Schema != nil {
 		b = proto.Clone(b).(*pb.WriteBlock)
 		b.Schema = nil

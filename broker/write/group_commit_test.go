@@ -13,7 +13,7 @@ import (
 )
 
 // While the first group hangs, later inserts still commit and are still batched.
-func TestGroupsPassOneThatIsStuck(t *testing.T) {
+func TestGroupCommitBypassesStalledGroup(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		var mu sync.Mutex
 		var sizes []int
@@ -61,7 +61,7 @@ func TestGroupsPassOneThatIsStuck(t *testing.T) {
 
 // Even if commits are slow, a client must not spend long queuing behind other clients' commits,
 // because several groups may be in flight at once.
-func TestGroupsWhereCommitsAreSlow(t *testing.T) {
+func TestGroupCommitWithSlowCommits(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		const commit = 20 * time.Millisecond
 		s := &groupCommitter{ctx: context.Background(), wg: &sync.WaitGroup{}, run: func(g *group) {

@@ -31,7 +31,7 @@ func (w *Writer) Head() uint64 { return w.view.State().Head() }
 
 // Log implements txn.CommitLog.
 func (w *Writer) Log() commitlog.Log {
-	return commitlog.Log{State: w.view.State(), Controller: w.ctl, Cache: &w.old}
+	return commitlog.Log{State: w.view.State(), Controller: w.ctl, Cache: &w.commitCache}
 }
 
 // Commits implements txn.CommitLog.

@@ -67,8 +67,8 @@ type Writer struct {
 	number uint64     // last sequence number given to a commit request of this Writer
 	open   []uint64   // sequence numbers of the commit requests in flight, ascending
 
-	inline inlineBudget
-	old    commitlog.Cache
+	inline      inlineBudget
+	commitCache commitlog.Cache
 }
 
 // New returns a Writer that commits through ctl and stages rows on servers.
@@ -305,7 +305,7 @@ func writesDisabledTable(st *clusterview.State, cmd *pb.Command) bool {
 func controllerError(err error) error {
 	var e *api.Error
 	if !errors.As(err, &e) {
-		return unknown(err)
+		return ambiguousCommitError(err)
 	}
 	switch e.Code {
 	case clusterstate.CodeHeadMoved:
@@ -331,10 +331,10 @@ func controllerError(err error) error {
 	case http.StatusUnprocessableEntity:
 		return sqlerr.New(sqlerr.FeatureNotSupported, "%w", err)
 	}
-	return unknown(err)
+	return ambiguousCommitError(err)
 }
 
-func unknown(err error) error {
+func ambiguousCommitError(err error) error {
 	return sqlerr.New(sqlerr.TransactionUnknown, "could not determine whether the transaction was committed: %w", err).
 		WithHint("No controller responded. Check whether the rows were written before you retry.")
 }

@@ -29,11 +29,11 @@ func TestNewSegmentsAreBalanced(t *testing.T) {
 func TestScaleOutMovesNoMoreThanNeeded(t *testing.T) {
 	c := newCluster(t, realtime(`,"segmentsConfig":{"replication":2}`), "a", "b", "c")
 	c.sealed(30, []string{"a", "b"}, []string{"b", "c"}, []string{"c", "a"}) // 20 replicas per server
-	if p := c.plan(Scope{Even: true}); len(p.Moves) != 0 {
+	if p := c.plan(Scope{Balance: true}); len(p.Moves) != 0 {
 		t.Fatalf("%d moves in a balanced cluster", len(p.Moves))
 	}
 	c.join("d")
-	p := c.plan(Scope{Even: true})
+	p := c.plan(Scope{Balance: true})
 	if len(p.Moves) != 15 || p.Bytes() != 15<<20 {
 		t.Errorf("%d moves of %d bytes, want 15", len(p.Moves), p.Bytes())
 	}
@@ -62,7 +62,7 @@ func TestSmallTablesSpread(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		moves += len(all.Table(r, Scope{Even: true}, 0).Moves)
+		moves += len(all.PlanTable(r, Scope{Balance: true}, 0).Moves)
 	}
 	if moves != 5 {
 		t.Errorf("%d of ten tables move to the new server, want 5", moves)
@@ -79,7 +79,7 @@ func TestLostServers(t *testing.T) {
 	c.seal(1, "a", pb.SegmentStatus_SEGMENT_COMMITTED)
 	c.seal(2, "a", pb.SegmentStatus_SEGMENT_DURABLE)
 	repair := func() int {
-		p := c.plan(Scope{Lost: true})
+		p := c.plan(Scope{RepairOnly: true})
 		for i := range p.Moves {
 			c.assign(c.survey().Begin(c.rules(), &p.Moves[i])...)
 		}
@@ -135,7 +135,7 @@ func TestMovesAreMakeBeforeBreak(t *testing.T) {
 		t.Errorf("taken back: %v", a)
 	}
 	c.gone["c"] = true // the move's destination is lost, so the replica on "b" is retained
-	p := c.plan(Scope{Lost: true})
+	p := c.plan(Scope{RepairOnly: true})
 	if len(p.Moves) != 1 || fmt.Sprint(p.Moves[0].To) != "[a b]" {
 		t.Fatalf("after the loss of the new server: %+v", p.Moves)
 	}
@@ -207,7 +207,7 @@ func TestTiersAndCompleted(t *testing.T) {
 func TestNoEligibleServer(t *testing.T) {
 	c := newCluster(t, realtime(`,"segmentsConfig":{"replication":2},"tenants":{"server":"x"}`), "a", "b")
 	c.sealed(3, []string{"a", "b"})
-	if p := c.plan(Scope{Even: true}); len(p.Moves) != 0 || p.Stuck != 3 {
+	if p := c.plan(Scope{Balance: true}); len(p.Moves) != 0 || p.Stuck != 3 {
 		t.Errorf("plan: %+v", p)
 	}
 	if why := c.rules().Check(c.survey()); !strings.Contains(why, "no server has tag x_REALTIME") {
@@ -227,7 +227,7 @@ func TestFullDisks(t *testing.T) {
 	c := newCluster(t, realtime(""), "a", "b", "c")
 	c.sealed(9, []string{"a"})
 	s := Survey(c.st, Health{Free: func(id string) int64 { return map[string]int64{"a": -1, "b": 5 << 20, "c": -1}[id] }})
-	p := s.Table(c.rules(), Scope{Even: true}, 0)
+	p := s.PlanTable(c.rules(), Scope{Balance: true}, 0)
 	if p.After["b"] != 2 || p.After["c"] < 3 {
 		t.Errorf("b has room for two segments: %v", p.After)
 	}

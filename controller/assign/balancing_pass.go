@@ -24,7 +24,7 @@ func (g *group) balance() {
 	e.on = make([][]int32, len(g.count))
 	for i := range g.items {
 		if !g.items[i].fixed {
-			for _, s := range g.items[i].at {
+			for _, s := range g.items[i].servers {
 				e.on[s] = append(e.on[s], int32(i))
 			}
 		}
@@ -41,7 +41,7 @@ func (g *group) balance() {
 // make the replica counts more even.
 func (e *balancingPass) shouldMove(it *item) bool {
 	to := e.order[0]
-	return e.canAccept(to, it) && slices.ContainsFunc(it.at, func(from int32) bool { return e.count[from] >= e.count[to]+2 && e.allows(it, to, from) })
+	return e.canAccept(to, it) && slices.ContainsFunc(it.servers, func(from int32) bool { return e.count[from] >= e.count[to]+2 && e.allows(it, to, from) })
 }
 
 // slackDivisor sets the tolerated load difference between servers to 1/20 of the mean.
@@ -112,7 +112,7 @@ func (e *balancingPass) moveOne(from int32) bool {
 			}
 			e.on[from] = slices.Delete(e.on[from], at, at+1)
 			e.on[to] = append(e.on[to], i)
-			it.at[slices.Index(it.at, from)] = to
+			it.servers[slices.Index(it.servers, from)] = to
 			e.count[from]--
 			e.count[to]++
 			e.unload(from, it)

@@ -24,7 +24,7 @@ func BenchmarkPlan(b *testing.B) {
 			if err != nil {
 				b.Fatal(err)
 			}
-			for _, m := range c.Table(r, Scope{Even: true}, 0).Moves {
+			for _, m := range c.PlanTable(r, Scope{Balance: true}, 0).Moves {
 				copies += len(m.Added)
 			}
 		}

@@ -24,7 +24,7 @@ func (c *Cluster) candidatesFor(class *Class, replication int, partition uint32)
 		s.domain[i] = -1
 	}
 	parts := class.parts
-	if parts == nil && class.Clustered() {
+	if parts == nil && class.HasReplicaGroups() {
 		parts, _ = PartitionInstances(c, class, nil) // Rules.Check reports a shortage of servers to the user
 	}
 	if parts != nil {

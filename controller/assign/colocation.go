@@ -32,7 +32,7 @@ func (c *Cluster) Anchor(r *Rules) uint32 {
 }
 
 func (r *Rules) colocatable() bool {
-	return r.Together && r.def.Buckets() > 1 && !r.Classes[0].Clustered() && r.Classes[0].parts == nil
+	return r.Together && r.def.Buckets() > 1 && !r.Classes[0].HasReplicaGroups() && r.Classes[0].parts == nil
 }
 
 // anchorPlacement returns the servers of each bucket of the anchor, the table that this table is
@@ -52,11 +52,11 @@ func (g *group) anchorPlacement(r *Rules) [][]int32 {
 		lead, it := leadOf(segs), &item{}
 		for _, id := range lead.Replicas {
 			if s, known := g.c.index[id]; known && !slices.Contains(lead.Leaving, id) && g.allows(it, s, -1) && g.canAccept(s, it) {
-				it.at = append(it.at, s)
+				it.servers = append(it.servers, s)
 				count[s]++
 			}
 		}
-		if placement[b] = it.at; len(it.at) != g.want {
+		if placement[b] = it.servers; len(it.servers) != g.replication {
 			return nil
 		}
 	}
@@ -85,7 +85,7 @@ func (g *group) colocate(r *Rules) bool {
 	for i := range g.items {
 		it := &g.items[i]
 		for _, s := range placement[schema.BucketOfPartition(it.seg.Partition)] {
-			if slices.Contains(it.at, s) {
+			if slices.Contains(it.servers, s) {
 				continue
 			}
 			if incoming[s].weight += it.weight - it.remoteWeight; !g.canAccept(s, &incoming[s]) {
@@ -96,7 +96,7 @@ func (g *group) colocate(r *Rules) bool {
 	for i := range g.items {
 		it := &g.items[i]
 		switch to := placement[schema.BucketOfPartition(it.seg.Partition)]; {
-		case len(it.at) == len(to) && !slices.ContainsFunc(to, func(s int32) bool { return !slices.Contains(it.at, s) }):
+		case len(it.servers) == len(to) && !slices.ContainsFunc(to, func(s int32) bool { return !slices.Contains(it.servers, s) }):
 		case it.fixed:
 			g.later++
 		default:
@@ -109,11 +109,11 @@ func (g *group) colocate(r *Rules) bool {
 // replace discards the planned replicas of a segment and plans replicas on the given servers
 // instead.
 func (g *group) replace(it *item, servers []int32) {
-	for _, s := range it.at {
+	for _, s := range it.servers {
 		g.count[s]--
 		g.unload(s, it)
 	}
-	it.at = nil
+	it.servers = nil
 	for _, s := range servers {
 		g.put(it, s)
 	}

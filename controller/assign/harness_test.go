@@ -114,7 +114,7 @@ func (c *cluster) survey() *Cluster {
 	})
 }
 
-func (c *cluster) plan(s Scope) *Plan { return c.survey().Table(c.rules(), s, 0) }
+func (c *cluster) plan(s Scope) *Plan { return c.survey().PlanTable(c.rules(), s, 0) }
 
 // assign applies segment-to-server assignments to the test's cluster state.
 func (c *cluster) assign(list ...*pb.Assignment) {

@@ -32,9 +32,9 @@ func (u *Unit) FinishMove() []*pb.Assignment {
 	}
 	ready := true
 	for _, id := range seg.Replicas {
-		ready = ready && (slices.Contains(seg.Leaving, id) || c.up(id) && u.has(id))
+		ready = ready && (slices.Contains(seg.Leaving, id) || c.up(id) && u.servedBy(id))
 	}
-	if lacking := max(u.want, 1) - (len(seg.Replicas) - len(seg.Leaving)); ready && lacking > 0 {
+	if lacking := max(u.replication, 1) - (len(seg.Replicas) - len(seg.Leaving)); ready && lacking > 0 {
 		return u.propagate(u.keep(lacking))
 	}
 	a := &pb.Assignment{Segment: seg.Name, Expected: seg.Replicas}
@@ -60,7 +60,7 @@ func (u *Unit) keep(n int) *pb.Assignment {
 	seg := u.lead
 	a := &pb.Assignment{Segment: seg.Name, Expected: seg.Replicas, Replicas: seg.Replicas}
 	for _, id := range seg.Leaving {
-		if n > 0 && u.c.up(id) && u.has(id) {
+		if n > 0 && u.c.up(id) && u.servedBy(id) {
 			n--
 		} else {
 			a.Leaving = append(a.Leaving, id)
@@ -105,7 +105,7 @@ func (u *Unit) AbortMove() []*pb.Assignment {
 	a := &pb.Assignment{Segment: seg.Name, Expected: seg.Replicas}
 	safe := false
 	for _, id := range seg.Replicas {
-		if slices.Contains(seg.Leaving, id) || u.has(id) {
+		if slices.Contains(seg.Leaving, id) || u.servedBy(id) {
 			a.Replicas = append(a.Replicas, id)
 			safe = safe || !u.c.gone(id)
 		}
@@ -141,7 +141,7 @@ func (c *Cluster) PlaceNew(r *Rules, segments []*pb.Segment, now int64) [][]stri
 		}
 		g.complete()
 		var ids []string
-		for _, s := range g.items[0].at {
+		for _, s := range g.items[0].servers {
 			ids = append(ids, c.servers[s].id)
 		}
 		out = append(out, ids)
@@ -153,7 +153,7 @@ func (c *Cluster) PlaceNew(r *Rules, segments []*pb.Segment, now int64) [][]stri
 // include the table's existing replicas.
 func (c *Cluster) newCountedGroup(r *Rules, key groupKey) *group {
 	g := &group{candidates: c.candidatesFor(&r.Classes[key.class], r.Replication, key.part), c: c, consuming: key.consuming,
-		want: r.Replication, count: make([]int32, len(c.servers))}
+		replication: r.Replication, count: make([]int32, len(c.servers))}
 	for i := range c.servers {
 		held := c.st.Held(r.TableID, c.servers[i].id)
 		// With r.Together, whole partitions are placed. Each has one consuming segment, so counting
@@ -170,7 +170,7 @@ func (c *Cluster) PickNewReplica(r *Rules, seg *pb.Segment, now int64) string {
 	g, it := c.newCountedGroup(r, r.keyOf(seg, now)), &item{seg: seg, segs: 1, weight: weight(seg), remote: r.remote(seg, now)}
 	for _, id := range seg.Replicas {
 		if i, known := c.index[id]; known {
-			it.at = append(it.at, i)
+			it.servers = append(it.servers, i)
 		}
 	}
 	if s := g.choose(it); s >= 0 {

@@ -9,15 +9,15 @@ import (
 
 // Scope restricts which replicas a plan may move.
 type Scope struct {
-	// Lost restricts the plan to adding missing replicas. Replicas on the wrong servers are not
+	// RepairOnly restricts the plan to adding missing replicas. Replicas on the wrong servers are not
 	// moved.
-	Lost bool
+	RepairOnly bool
 	// From, if set, restricts the plan to moving replicas off the server with this ID.
 	From string
 	// Consuming allows consuming segments to move.
 	Consuming bool
-	// Even allows the plan to move replicas in order to balance the load.
-	Even bool
+	// Balance allows the plan to move replicas in order to balance the load.
+	Balance bool
 }
 
 // Move specifies the target servers for a segment and for any segments that must move with it (see
@@ -72,7 +72,7 @@ type item struct {
 	segs      int // number of segments that move together
 	bytes     int64
 	scattered bool // the segments belong together but are on different servers
-	at        []int32
+	servers   []int32
 	weight    int64
 	// remoteWeight is the part of weight that needs no disk space, because those segments are read
 	// directly from the deep store.
@@ -97,21 +97,21 @@ type groupKey struct {
 // group is a set of segments with the same candidate servers. Each group is balanced separately.
 type group struct {
 	*candidates
-	c         *Cluster
-	scope     Scope
-	consuming bool
-	want      int // replication factor
-	items     []item
-	count     []int32 // replicas per server
-	short     int
-	stuck     int
-	later     int
+	c           *Cluster
+	scope       Scope
+	consuming   bool
+	replication int // replication factor
+	items       []item
+	count       []int32 // replicas per server
+	short       int
+	stuck       int
+	later       int
 }
 
-// Table plans the replica moves for a table. now is the current time in Unix microseconds. Replicas
+// PlanTable plans the replica moves for a table. now is the current time in Unix microseconds. Replicas
 // stay in place unless the placement rules or load balancing require a move. Later plans on c treat
 // these moves as done.
-func (c *Cluster) Table(r *Rules, scope Scope, now int64) *Plan {
+func (c *Cluster) PlanTable(r *Rules, scope Scope, now int64) *Plan {
 	groups := map[groupKey]*group{}
 	var order []*group
 	out := &Plan{Before: map[string]int{}, After: map[string]int{}}
@@ -120,7 +120,7 @@ func (c *Cluster) Table(r *Rules, scope Scope, now int64) *Plan {
 		g := groups[key]
 		if g == nil {
 			g = &group{candidates: c.candidatesFor(&r.Classes[key.class], r.Replication, key.part), c: c, scope: scope, consuming: key.consuming,
-				want: r.Replication, count: make([]int32, len(c.servers))}
+				replication: r.Replication, count: make([]int32, len(c.servers))}
 			groups[key] = g
 			order = append(order, g)
 		}
@@ -128,7 +128,7 @@ func (c *Cluster) Table(r *Rules, scope Scope, now int64) *Plan {
 	}
 	for _, g := range order {
 		g.complete()
-		if scope.Even && !g.colocate(r) {
+		if scope.Balance && !g.colocate(r) {
 			g.balance()
 		}
 		out.Short += g.short
@@ -136,7 +136,7 @@ func (c *Cluster) Table(r *Rules, scope Scope, now int64) *Plan {
 		out.Later += g.later
 		for i := range g.items {
 			out.Segments += g.items[i].segs
-			out.add(c, &g.items[i], g.want)
+			out.add(c, &g.items[i], g.replication)
 		}
 	}
 	return out
@@ -158,7 +158,7 @@ func (r *Rules) keyOf(seg *pb.Segment, now int64) groupKey {
 // not nil, seg stands for all segments in unit, which move together.
 func (g *group) add(seg *pb.Segment, unit []*pb.Segment, isRemote func(*pb.Segment) bool) {
 	remote := unit == nil && isRemote(seg)
-	it := item{seg: seg, segs: 1, bytes: int64(seg.Bytes), weight: weight(seg), remote: remote, at: make([]int32, 0, g.want)}
+	it := item{seg: seg, segs: 1, bytes: int64(seg.Bytes), weight: weight(seg), remote: remote, servers: make([]int32, 0, g.replication)}
 	if remote {
 		it.bytes = 0 // a remote-tier segment stays in the deep store, so a move copies nothing
 	}
@@ -196,7 +196,7 @@ func (g *group) add(seg *pb.Segment, unit []*pb.Segment, isRemote func(*pb.Segme
 		}
 		later = later || building && (g.domain[i] < 0 || id == g.scope.From)
 		if g.stays(&it, i) {
-			it.at = append(it.at, i)
+			it.servers = append(it.servers, i)
 			g.count[i]++
 		} else {
 			g.unload(i, &it)
@@ -214,12 +214,12 @@ func (g *group) stays(it *item, server int32) bool {
 	switch {
 	case slices.Contains(it.seg.Leaving, id):
 		return false
-	case it.fixed || g.scope.Lost:
+	case it.fixed || g.scope.RepairOnly:
 		return true
 	case g.scope.From != "":
 		return id != g.scope.From
 	}
-	return len(it.at) < g.want && g.allows(it, server, -1)
+	return len(it.servers) < g.replication && g.allows(it, server, -1)
 }
 
 // allows reports whether placing a replica on server respects the limit on replicas per failure
@@ -231,7 +231,7 @@ func (g *group) allows(it *item, server, except int32) bool {
 		return false
 	}
 	n := 0
-	for _, other := range it.at {
+	for _, other := range it.servers {
 		if other == server {
 			return false
 		}
@@ -285,10 +285,10 @@ func (g *group) complete() {
 		it := &g.items[i]
 		// The segment cannot move now but still has a replica, so leave its missing replicas to a
 		// later plan.
-		if it.fixed && !g.scope.Lost && len(it.at) > 0 {
+		if it.fixed && !g.scope.RepairOnly && len(it.servers) > 0 {
 			continue
 		}
-		for len(it.at) < g.want {
+		for len(it.servers) < g.replication {
 			s := g.choose(it)
 			if s < 0 {
 				break
@@ -300,7 +300,7 @@ func (g *group) complete() {
 }
 
 func (g *group) put(it *item, server int32) {
-	it.at = append(it.at, server)
+	it.servers = append(it.servers, server)
 	g.count[server]++
 	g.load(server, it)
 }
@@ -315,7 +315,7 @@ func (g *group) choose(it *item) int32 {
 		}
 		for _, s := range g.members {
 			has := slices.Contains(it.seg.Replicas, g.c.servers[s].id)
-			if slices.Contains(it.at, s) || g.c.servers[s].id == g.scope.From || !relaxed && !g.allows(it, s, -1) || !has && !g.canAccept(s, it) {
+			if slices.Contains(it.servers, s) || g.c.servers[s].id == g.scope.From || !relaxed && !g.allows(it, s, -1) || !has && !g.canAccept(s, it) {
 				continue
 			}
 			if has {
@@ -351,19 +351,19 @@ func (g *group) less(a, b int32) bool {
 
 // fallBack leaves misplaced replicas in place if no other server can take them.
 func (g *group) fallBack(it *item) {
-	if len(it.at) >= g.want {
+	if len(it.servers) >= g.replication {
 		return
 	}
-	before := len(it.at)
+	before := len(it.servers)
 	for _, id := range it.seg.Replicas {
-		if i, known := g.c.index[id]; known && len(it.at) < g.want && !g.c.servers[i].gone && !slices.Contains(it.at, i) {
+		if i, known := g.c.index[id]; known && len(it.servers) < g.replication && !g.c.servers[i].gone && !slices.Contains(it.servers, i) {
 			g.put(it, i)
 		}
 	}
-	if len(it.at) > before {
+	if len(it.servers) > before {
 		g.stuck += it.segs
 	}
-	if len(it.at) < g.want {
+	if len(it.servers) < g.replication {
 		g.short += it.segs
 	}
 }
@@ -375,7 +375,7 @@ func (p *Plan) add(c *Cluster, it *item, want int) {
 		p.Before[id] += it.segs
 	}
 	stay := 0
-	for _, i := range it.at {
+	for _, i := range it.servers {
 		id := c.servers[i].id
 		p.After[id] += it.segs
 		m.To = append(m.To, id)

@@ -18,7 +18,7 @@ func TestRemoteUnitsNeedNoDisk(t *testing.T) {
 	for _, tier.Remote = range []bool{false, true} {
 		r := RulesFor(schema.Realtime, &schema.TableConfig{Placement: schema.PlacementConfig{Tiers: []schema.TierConfig{tier}}})
 		r.TableID, r.Together = c.id, true
-		p := Survey(c.st, Health{Free: func(string) int64 { return 1 }}).Table(r, Scope{Even: true, Consuming: true}, 0)
+		p := Survey(c.st, Health{Free: func(string) int64 { return 1 }}).PlanTable(r, Scope{Balance: true, Consuming: true}, 0)
 		if moved := len(p.Moves) > 0; moved != tier.Remote {
 			t.Errorf("remote: %v, but %d moves to a full disk", tier.Remote, len(p.Moves))
 		}

@@ -45,7 +45,7 @@ func (r *Rules) ChangedPartitions(c *Cluster) []*pb.InstancePartitions {
 	for i := range r.Classes {
 		class := &r.Classes[i]
 		switch {
-		case class.Clustered():
+		case class.HasReplicaGroups():
 			if next, err := PartitionInstances(c, class, class.parts); err == nil && !proto.Equal(next, class.parts) {
 				out = append(out, next)
 			}

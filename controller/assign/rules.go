@@ -104,8 +104,8 @@ func partsOf(tab *pb.Table, class string) *pb.InstancePartitions {
 // other servers, when they are sealed or grow older.
 func (r *Rules) DependsOnAge() bool { return r.sealed > 0 || len(r.tiers) > 0 }
 
-// Clustered reports whether the servers of the placement class are organized into replica groups.
-func (c *Class) Clustered() bool { return c.Groups.ReplicaGroups > 0 }
+// HasReplicaGroups reports whether the servers of the placement class are organized into replica groups.
+func (c *Class) HasReplicaGroups() bool { return c.Groups.ReplicaGroups > 0 }
 
 // ClassOf returns the placement class of a segment, which determines the servers that may host it.
 // now is the current time in Unix microseconds.
@@ -147,9 +147,9 @@ func (r *Rules) Check(c *Cluster) string {
 			return fmt.Sprintf("no server has tag %s, which is required for %s segments", class.Tag, class.Name)
 		case n < r.Replication:
 			return fmt.Sprintf("replication factor %d exceeds the number of servers with tag %s (%d)", r.Replication, class.Tag, n)
-		case class.Clustered() && class.Groups.ReplicaGroups != r.Replication:
+		case class.HasReplicaGroups() && class.Groups.ReplicaGroups != r.Replication:
 			return fmt.Sprintf("%s: numReplicaGroups (%d) must equal the replication factor (%d), because each group holds one replica", class.Name, class.Groups.ReplicaGroups, r.Replication)
-		case class.Clustered():
+		case class.HasReplicaGroups():
 			if _, err := PartitionInstances(c, class, nil); err != nil {
 				return err.Error()
 			}

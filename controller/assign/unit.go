@@ -16,18 +16,18 @@ import (
 // The lead segment defines the unit's servers, and segments added later inherit them. Callers must
 // reassign the whole unit in one command, so that some server always has all of it.
 type Unit struct {
-	c    *Cluster
-	want int // replication factor
-	lead *pb.Segment
-	all  []*pb.Segment
+	c           *Cluster
+	replication int // replication factor
+	lead        *pb.Segment
+	all         []*pb.Segment
 }
 
 // Unit returns the set of segments that must move together with seg. r is nil if the table's
 // placement rules cannot be parsed.
 func (c *Cluster) Unit(r *Rules, seg *pb.Segment) *Unit {
-	u := &Unit{c: c, want: 1, lead: seg, all: []*pb.Segment{seg}}
+	u := &Unit{c: c, replication: 1, lead: seg, all: []*pb.Segment{seg}}
 	if r != nil {
-		u.want = r.Replication
+		u.replication = r.Replication
 	}
 	if r != nil && r.Together {
 		u.all = slices.Collect(c.st.PartitionSegments(seg.TableId, seg.Partition))
@@ -85,9 +85,9 @@ func (u *Unit) Key() string {
 // Segments returns the unit's segments. The caller must not modify the slice.
 func (u *Unit) Segments() []*pb.Segment { return u.all }
 
-// has reports whether server id serves queries on every segment of u. In a multi-segment unit,
+// servedBy reports whether server id serves queries on every segment of u. In a multi-segment unit,
 // segments of uncommitted loads are ignored.
-func (u *Unit) has(id string) bool {
+func (u *Unit) servedBy(id string) bool {
 	for _, seg := range u.all {
 		if (len(u.all) == 1 || !seg.Staged) && !u.c.serves(seg, id) {
 			return false

@@ -39,11 +39,11 @@ func TestPartitionsMoveWhole(t *testing.T) {
 		c.open(p, "a")
 		c.grow(p, 3, "a")
 	}
-	if p := c.plan(Scope{Even: true, Consuming: true}); len(p.Moves) != 0 || p.Segments != 24 {
+	if p := c.plan(Scope{Balance: true, Consuming: true}); len(p.Moves) != 0 || p.Segments != 24 {
 		t.Fatalf("with one server: %+v", p)
 	}
 	c.join("b", "c")
-	p := c.plan(Scope{Even: true, Consuming: true})
+	p := c.plan(Scope{Balance: true, Consuming: true})
 	if len(p.Moves) != 4 || p.Bytes() != 4*3<<20 || p.After["b"] != 8 {
 		t.Fatalf("%d moves of %d bytes, then %v", len(p.Moves), p.Bytes(), p.After)
 	}
@@ -65,7 +65,7 @@ func TestPartitionsMoveWhole(t *testing.T) {
 	if got, to := c.where(part), m.To[0]; got != strings.TrimSpace(strings.Repeat(to+" ", 5)) {
 		t.Errorf("the partition is on %s, want %s", got, to)
 	}
-	p = c.plan(Scope{Even: true, Consuming: true})
+	p = c.plan(Scope{Balance: true, Consuming: true})
 	c.execute(p)
 	if got := c.copies(); !strings.Contains("a:9 b:8 c:8 a:8 b:9 c:8 a:8 b:8 c:9", got) {
 		t.Errorf("copies %s", got)
@@ -83,7 +83,7 @@ func TestScatteredPartition(t *testing.T) {
 	if got := c.where(0); got != "b a a" {
 		t.Fatal(got)
 	}
-	p := c.plan(Scope{Lost: true})
+	p := c.plan(Scope{RepairOnly: true})
 	if len(p.Moves) != 1 {
 		t.Fatalf("plan %+v", p)
 	}

@@ -250,7 +250,7 @@ func (k *Balancer) repair(st *state.State, c *assign.Cluster, now time.Time, bud
 				continue // plan in a later pass, once the new replica groups are applied
 			}
 		}
-		p := c.Table(w.rules, assign.Scope{Lost: true}, now.UnixMicro())
+		p := c.PlanTable(w.rules, assign.Scope{RepairOnly: true}, now.UnixMicro())
 		w.checked, w.short, w.health, w.tried = true, p.Short > 0, health, now
 		budget -= p.Segments
 		for i := range p.Moves {
@@ -305,7 +305,7 @@ func (k *Balancer) autoRebalance(st *state.State, c *assign.Cluster, now time.Ti
 		if on := w.rules.Rebalance; on == "off" || on == "" && !k.limits.Auto {
 			continue
 		}
-		p := c.Table(w.rules, assign.Scope{Even: true, Consuming: true}, now.UnixMicro())
+		p := c.PlanTable(w.rules, assign.Scope{Balance: true, Consuming: true}, now.UnixMicro())
 		budget -= p.Segments
 		w.balanced = p.Later == 0
 		if len(p.Moves) > 0 {

@@ -232,7 +232,7 @@ func (k *Balancer) planOf(st *state.State, c *assign.Cluster, now time.Time, job
 		return nil, fmt.Errorf("could not read the table config")
 	}
 	k.assumeOtherMoves(st, c, tab.Id)
-	return c.Table(w.rules, assign.Scope{Even: true, Consuming: !params.KeepConsuming}, now.UnixMicro()), nil
+	return c.PlanTable(w.rules, assign.Scope{Balance: true, Consuming: !params.KeepConsuming}, now.UnixMicro()), nil
 }
 
 // assumeOtherMoves counts the active and planned moves of other tables' rebalance jobs as done.
@@ -264,7 +264,7 @@ func (k *Balancer) planDrain(st *state.State, c *assign.Cluster, now time.Time, 
 			continue
 		}
 		if w := k.tableStateOf(tab); w != nil {
-			all.Join(c.Table(w.rules, assign.Scope{From: instance, Consuming: true}, now.UnixMicro()))
+			all.Join(c.PlanTable(w.rules, assign.Scope{From: instance, Consuming: true}, now.UnixMicro()))
 		}
 	}
 	return all

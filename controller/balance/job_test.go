@@ -12,9 +12,9 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 )
 
-// newCopies returns a cluster of two servers and a job that raises a table's replication from 1 to
+// newReplicationJob returns a cluster of two servers and a job that raises a table's replication from 1 to
 // 2.
-func newCopies(t *testing.T, partitions int) (*sim, *pb.Job) {
+func newReplicationJob(t *testing.T, partitions int) (*sim, *pb.Job) {
 	s := &sim{t: t, rnd: rand.New(rand.NewPCG(1, 1)), now: time.UnixMilli(1_700_000_000_000), st: state.New(), k: NewBalancer(),
 		servers: map[string]*simServer{}, rules: map[[2]uint32]*assign.Rules{}}
 	s.join()
@@ -35,7 +35,7 @@ func newCopies(t *testing.T, partitions int) (*sim, *pb.Job) {
 
 // Additional replicas count against the per-server move limit.
 func TestAddedCopiesAreLimited(t *testing.T) {
-	s, job := newCopies(t, 10)
+	s, job := newReplicationJob(t, 10)
 	begun := 0
 	// No new replica becomes ready during these steps, so no move finishes.
 	for range 4 {
@@ -61,7 +61,7 @@ func TestAddedCopiesAreLimited(t *testing.T) {
 func TestOvertakenMoves(t *testing.T) {
 	for _, late := range []bool{false, true} {
 		t.Run(fmt.Sprint("given up ", late), func(t *testing.T) {
-			s, job := newCopies(t, 1)
+			s, job := newReplicationJob(t, 1)
 			seg := slices.Collect(s.st.Segments())[0]
 			m := resume(job)
 			s.k.movers[job.Id] = m

@@ -48,20 +48,20 @@ type simServer struct {
 
 // sim is a cluster in virtual time.
 type sim struct {
-	t       *testing.T
-	rnd     *rand.Rand
-	now     time.Time
-	st      *state.State
-	k       *Balancer
-	leads   time.Time // when the current leader was elected
-	servers map[string]*simServer
-	log     []string
-	verbose bool
-	joined  int
-	offset  int
-	calm    bool // random events have stopped
-	moves   int
-	rules   map[[2]uint32]*assign.Rules // by table and version
+	t           *testing.T
+	rnd         *rand.Rand
+	now         time.Time
+	st          *state.State
+	k           *Balancer
+	leaderSince time.Time // when the current leader was elected
+	servers     map[string]*simServer
+	log         []string
+	verbose     bool
+	joined      int
+	offset      int
+	calm        bool // random events have stopped
+	moves       int
+	rules       map[[2]uint32]*assign.Rules // by table and version
 }
 
 const tick = 5 * time.Second
@@ -74,7 +74,7 @@ var simLimits = Limits{Auto: true, Delay: 10 * time.Second, Moves: 3, Timeout: 5
 func simulate(t *testing.T, seed uint64, verbose bool) {
 	s := &sim{t: t, rnd: rand.New(rand.NewPCG(seed, 1)), now: time.UnixMilli(1_700_000_000_000), st: state.New(), k: NewBalancer(),
 		servers: map[string]*simServer{}, rules: map[[2]uint32]*assign.Rules{}, verbose: verbose}
-	s.leads = s.now.Add(-time.Hour)
+	s.leaderSince = s.now.Add(-time.Hour)
 	for range 3 + s.rnd.IntN(4) {
 		s.join()
 	}
@@ -93,7 +93,7 @@ func simulate(t *testing.T, seed uint64, verbose bool) {
 	}
 }
 
-func (s *sim) say(format string, args ...any) {
+func (s *sim) logf(format string, args ...any) {
 	line := fmt.Sprintf("%s %s", s.now.Format(time.TimeOnly), fmt.Sprintf(format, args...))
 	s.log = append(s.log, line)
 	if s.verbose {
@@ -102,7 +102,7 @@ func (s *sim) say(format string, args ...any) {
 }
 
 func (s *sim) fail(format string, args ...any) {
-	s.say("WRONG: "+format, args...)
+	s.logf("WRONG: "+format, args...)
 	s.t.Errorf(format, args...)
 }
 
@@ -121,7 +121,7 @@ func (s *sim) join() {
 	in := &pb.Instance{Id: id, Role: pb.Role_ROLE_SERVER, Pool: []string{"x", "y"}[s.joined%2]}
 	s.apply(&pb.Command{Body: &pb.Command_PutInstance{PutInstance: &pb.PutInstance{Instance: in}}})
 	s.servers[id] = &simServer{up: true, since: s.now, copies: map[string]time.Time{}, breaks: s.rnd.IntN(20) == 0}
-	s.say("%s joins in pool %s", id, in.Pool)
+	s.logf("%s joins in pool %s", id, in.Pool)
 }
 
 // simConfig returns a table config. Table t1 uses upserts, so all segments of one of its partitions
@@ -139,7 +139,7 @@ func (s *sim) createTable(name string, replication, partitions int) {
 		list = append(list, &pb.Partition{Id: uint32(i)})
 	}
 	s.create(&pb.Table{Name: name, Type: "REALTIME", SchemaJson: sch, ConfigJson: simConfig(name, replication, "DefaultTenant")}, list)
-	s.say("table %s with %d partitions, replication %d", name, partitions, replication)
+	s.logf("table %s with %d partitions, replication %d", name, partitions, replication)
 }
 
 func (s *sim) create(tab *pb.Table, partitions []*pb.Partition) *pb.Table {
@@ -167,7 +167,7 @@ func (s *sim) health() assign.Health {
 		if srv == nil || srv.up {
 			return 0
 		}
-		return min(s.now.Sub(srv.since), s.now.Sub(s.leads))
+		return min(s.now.Sub(srv.since), s.now.Sub(s.leaderSince))
 	}
 	return assign.Health{
 		Alive: func(id string) bool { return silent(id) < 10*time.Second },
@@ -209,12 +209,12 @@ func (s *sim) event() {
 		if up > 2 {
 			id := s.pick(isUp)
 			s.servers[id].up, s.servers[id].since = false, s.now
-			s.say("%s dies", id)
+			s.logf("%s dies", id)
 		}
 	case 1, 2:
 		if id := s.pick(func(srv *simServer) bool { return !srv.up }); id != "" {
 			s.servers[id].up, s.servers[id].since = true, s.now
-			s.say("%s is back", id)
+			s.logf("%s is back", id)
 		}
 	case 3:
 		if len(s.servers) < 9 {
@@ -225,16 +225,16 @@ func (s *sim) event() {
 			s.drain(id)
 		}
 	case 5:
-		s.k, s.leads = NewBalancer(), s.now
-		s.say("another controller leads")
+		s.k, s.leaderSince = NewBalancer(), s.now
+		s.logf("another controller leads")
 	case 6:
-		s.say("rebalance of %s: %s", tab.Name, s.apply(&pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: Rebalance(tab, &Params{}, "admin")}}}).Error)
+		s.logf("rebalance of %s: %s", tab.Name, s.apply(&pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: Rebalance(tab, &Params{}, "admin")}}}).Error)
 	case 7:
 		for j := range s.st.Jobs() {
 			if jobstate.JobOpen(j) {
 				to := []pb.JobStatus{pb.JobStatus_JOB_PAUSED, pb.JobStatus_JOB_RUNNING, pb.JobStatus_JOB_CANCELLED}[s.rnd.IntN(3)]
 				s.apply(&pb.Command{Body: &pb.Command_SteerJob{SteerJob: &pb.SteerJob{Id: j.Id, Status: to}}})
-				s.say("%s is %s", j.Id, jobstate.JobStatusName(to))
+				s.logf("%s is %s", j.Id, jobstate.JobStatusName(to))
 				return
 			}
 		}
@@ -242,12 +242,12 @@ func (s *sim) event() {
 		if id := s.pick(isUp); id != "" {
 			tag := []string{"DefaultTenant", "other"}[s.rnd.IntN(2)]
 			s.apply(tuned(&pb.TuneInstance{Id: id, Tags: &pb.TagList{Tags: []string{tag}}}))
-			s.say("%s is tagged %s", id, tag)
+			s.logf("%s is tagged %s", id, tag)
 		}
 	case 9:
 		tenant, r := []string{"DefaultTenant", "other"}[s.rnd.IntN(2)], 1+s.rnd.IntN(2)
 		s.apply(&pb.Command{Body: &pb.Command_UpdateTable{UpdateTable: &pb.UpdateTable{TableId: tab.Id, ExpectedVersion: tab.Version, ConfigJson: simConfig(tab.Name, r, tenant)}}})
-		s.say("%s belongs to %s, replication %d", tab.Name, tenant, r)
+		s.logf("%s belongs to %s, replication %d", tab.Name, tenant, r)
 	default:
 		s.seal(tab)
 	}
@@ -257,7 +257,7 @@ func (s *sim) drain(id string) {
 	yes := true
 	s.apply(tuned(&pb.TuneInstance{Id: id, Draining: &yes}))
 	s.apply(&pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: Drain(id, "admin")}}})
-	s.say("%s is drained", id)
+	s.logf("%s is drained", id)
 }
 
 // seal ends each consuming segment of a table that has a ready replica on a running server.
@@ -327,7 +327,7 @@ func (s *sim) step() {
 		if next != nil {
 			s.apply(&pb.Command{Body: &pb.Command_AdvanceJob{AdvanceJob: next}})
 			if next.Status > pb.JobStatus_JOB_RUNNING {
-				s.say("%s: %s %s", job.Id, jobstate.JobStatusName(next.Status), next.Error)
+				s.logf("%s: %s %s", job.Id, jobstate.JobStatusName(next.Status), next.Error)
 			}
 		}
 	}
@@ -389,14 +389,14 @@ func (s *sim) decide(cmd *pb.Command) {
 			continue
 		}
 		s.moves++
-		s.say("%s (%s): %v leaving %v, serving %v", a.Segment, cmd.GetAssignSegments().Reason, now.Replicas, now.Leaving, now.Serving)
+		s.logf("%s (%s): %v leaving %v, serving %v", a.Segment, cmd.GetAssignSegments().Reason, now.Replicas, now.Leaving, now.Serving)
 		if was, is := s.serving(old), s.serving(now); is < was && is < s.replication(now) {
 			s.fail("%s was served by %d servers, now by %d: %v -> %v", a.Segment, was, is, old.Serving, now.Serving)
 		}
 		if len(now.Replicas) == 0 {
 			s.fail("%s has no replica", a.Segment)
 		}
-		s.checkKept(old, now)
+		s.checkLastReplicaRetained(old, now)
 	}
 	for tab := range s.st.Tables() {
 		if s.rulesOf(tab).Together && cmd.GetAssignSegments() != nil {
@@ -438,9 +438,9 @@ func (s *sim) checkTogether(tab *pb.Table) {
 	}
 }
 
-// checkKept fails the test if the last replica of a segment was dropped before the segment was
+// checkLastReplicaRetained fails the test if the last replica of a segment was dropped before the segment was
 // uploaded to the deep store.
-func (s *sim) checkKept(old, now *pb.Segment) {
+func (s *sim) checkLastReplicaRetained(old, now *pb.Segment) {
 	if now.Status != pb.SegmentStatus_SEGMENT_COMMITTED {
 		return
 	}
@@ -471,7 +471,7 @@ func (s *sim) rulesOf(tab *pb.Table) *assign.Rules {
 
 // converge heals all faults and checks that every segment ends up correctly placed.
 func (s *sim) converge() {
-	s.say("peace")
+	s.logf("peace")
 	s.calm = true
 	for _, srv := range s.servers {
 		if !srv.up {
@@ -516,7 +516,7 @@ func (s *sim) converge() {
 	// Each new leader rechecks every table. The moves must eventually stop.
 	for i := 0; ; i++ {
 		before := s.moves
-		s.k, s.leads = NewBalancer(), s.now
+		s.k, s.leaderSince = NewBalancer(), s.now
 		s.quiesce(100)
 		if s.moves == before {
 			return

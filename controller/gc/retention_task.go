@@ -31,10 +31,10 @@ func planRetention(s *tasks.Scope) ([]tasks.Subtask, error) {
 	if len(names) == 0 {
 		return nil, nil
 	}
-	return []tasks.Subtask{expiredUnit(s.State, s.Table, names)}, nil
+	return []tasks.Subtask{retentionSubtask(s.State, s.Table, names)}, nil
 }
 
-func expiredUnit(st *state.State, tab *pb.Table, names []string) tasks.Subtask {
+func retentionSubtask(st *state.State, tab *pb.Table, names []string) tasks.Subtask {
 	u := tasks.Subtask{Table: tab.Id, Replaces: names[:min(len(names), maxListedSegments)]}
 	for _, name := range names {
 		seg := st.Segment(name)
@@ -45,7 +45,7 @@ func expiredUnit(st *state.State, tab *pb.Table, names []string) tasks.Subtask {
 
 // runRetentionJob deletes a table's expired segments under a new job.
 func (c *Collector) runRetentionJob(ctx context.Context, st *state.State, tab *pb.Table, names []string) error {
-	job, err := tasks.Job(schema.TaskRetention, tab, "", tasks.Plan{Units: []tasks.Subtask{expiredUnit(st, tab, names)}})
+	job, err := tasks.Job(schema.TaskRetention, tab, "", tasks.Plan{Units: []tasks.Subtask{retentionSubtask(st, tab, names)}})
 	if err != nil {
 		return err
 	}

@@ -11,7 +11,7 @@ import (
 
 // Retention must not delete a segment that only looks old because its timestamps were read in the
 // wrong unit, unless a setting allows it. Backfilled rows that really are old do expire.
-func TestDoubtfulTimes(t *testing.T) {
+func TestImplausibleTimestamps(t *testing.T) {
 	now := time.Date(2026, 1, 10, 0, 0, 0, 0, time.UTC)
 	year := 365 * 24 * time.Hour
 	def := &schema.Table{ID: 1, Schema: &schema.Schema{Fields: []schema.Field{{Name: "ts", Type: schema.Timestamp}}},

@@ -49,8 +49,8 @@ func setOf(items ...string) map[string]bool {
 	return set
 }
 
-// permitted is middleware that rejects callers who lack the privilege that rt requires.
-func (a *router) permitted(rt *Route, next http.Handler) http.Handler {
+// requirePrivilege is middleware that rejects callers who lack the privilege that rt requires.
+func (a *router) requirePrivilege(rt *Route, next http.Handler) http.Handler {
 	need := cmp.Or(rt.Needs, actions[rt.Method+" "+rt.Path])
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !auth.IsAdmin(r.Context()) {

@@ -111,15 +111,15 @@ func (a *router) add(rt *Route) {
 	switch {
 	case rt.Public:
 	case rt.mutates():
-		h = a.syncedOnly(a.srv.Gate.Users(a.catchUpForWrite(a.permitted(rt, h))))
+		h = a.syncedOnly(a.srv.Gate.Users(a.catchUpForWrite(a.requirePrivilege(rt, h))))
 	default:
-		h = a.syncedOnly(a.srv.Gate.Users(a.catchUpForRead(a.permitted(rt, h))))
+		h = a.syncedOnly(a.srv.Gate.Users(a.catchUpForRead(a.requirePrivilege(rt, h))))
 	}
 	mux := a.mux
 	if rt.Literal {
 		mux = a.literals
 	}
-	mux.Handle(rt.Method+" "+rt.Path, a.measured(rt.Method+" "+rt.Path, a.srv.auditOutcome(rt, h)))
+	mux.Handle(rt.Method+" "+rt.Path, a.withMetrics(rt.Method+" "+rt.Path, a.srv.auditOutcome(rt, h)))
 }
 
 // find returns the mux that matches a request, or nil. If both match, a pattern in the main mux
@@ -189,8 +189,8 @@ func (a *router) syncedOnly(next http.Handler) http.Handler {
 	})
 }
 
-// measured counts requests by route and status.
-func (a *router) measured(name string, next http.Handler) http.Handler {
+// withMetrics counts requests by route and status.
+func (a *router) withMetrics(name string, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		start := time.Now()
 		rec := &statusRecorder{ResponseWriter: w, status: http.StatusOK}

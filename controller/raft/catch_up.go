@@ -23,10 +23,10 @@ const catchUpFile = "refill"
 
 // catchUp is the state of a node that may not vote yet, because it is joining or lost its log.
 type catchUp struct {
-	until atomic.Uint64 // log index that the node must apply before it may vote
-	on    atomic.Bool
-	free  atomic.Bool // set by Bootstrap, because a new cluster has no log to catch up with
-	dir   string
+	until        atomic.Uint64 // log index that the node must apply before it may vote
+	on           atomic.Bool
+	bootstrapped atomic.Bool // set by Bootstrap, because a new cluster has no log to catch up with
+	dir          string
 }
 
 // notAdmitted is the target index of a node that no leader has added yet.
@@ -263,14 +263,14 @@ func (n *Node) awaitCatchUp() {
 			return
 		}
 		whole := n.Leader() != "" && n.raft.AppliedIndex() >= max(n.catchUp.until.Load(), 1) && n.State().ClusterID != ""
-		if !whole && !n.catchUp.free.Load() {
+		if !whole && !n.catchUp.bootstrapped.Load() {
 			continue
 		}
 		if err := n.catchUp.end(); err != nil {
 			n.fsm.log.Error("could not record completion of log recovery", "err", err)
 			continue
 		}
-		if err := n.raft.ReloadConfig(n.usual); err != nil {
+		if err := n.raft.ReloadConfig(n.normalConfig); err != nil {
 			n.fsm.log.Error("could not re-enable elections after log recovery; this controller cannot become leader until it restarts", "err", err)
 		}
 		if whole {
@@ -290,7 +290,7 @@ func (n *Node) Exclude() error {
 		return nil
 	}
 	n.catchUp.guard()
-	conf := n.usual
+	conf := n.normalConfig
 	conf.HeartbeatTimeout, conf.ElectionTimeout = never, never
 	n.workers.Go(n.awaitCatchUp)
 	return n.raft.ReloadConfig(conf)

@@ -72,14 +72,14 @@ func (n *Node) Cluster() string {
 	if id := n.State().ClusterID; id != "" {
 		return id
 	}
-	return n.known.Cluster
+	return n.loadedMembership.Cluster
 }
 
 // SaveMembership persists the cluster ID and the number of voters if they have changed. Calls must
 // not be concurrent.
 func (n *Node) SaveMembership() error {
 	now := membership{Cluster: n.State().ClusterID, Voters: len(n.Voters())}
-	if n.catchUp.dir == "" || now.Cluster == "" || now == n.noted {
+	if n.catchUp.dir == "" || now.Cluster == "" || now == n.savedMembership {
 		return nil
 	}
 	raw, err := json.Marshal(now)
@@ -87,7 +87,7 @@ func (n *Node) SaveMembership() error {
 		err = writeSynced(n.catchUp.dir, clusterFile, string(raw)+"\n")
 	}
 	if err == nil {
-		n.noted = now
+		n.savedMembership = now
 	}
 	return err
 }

@@ -46,7 +46,7 @@ func (n *Node) Bootstrap(peers map[string]string) error {
 	if err := n.raft.BootstrapCluster(voters(peers, n.id, n.advertise)).Error(); err != nil && !errors.Is(err, raft.ErrCantBootstrap) {
 		return fmt.Errorf("could not bootstrap cluster: %w", err)
 	}
-	n.catchUp.free.Store(true)
+	n.catchUp.bootstrapped.Store(true)
 	return nil
 }
 

@@ -85,31 +85,31 @@ type Config struct {
 
 // Node is one member of the cluster of controllers. It is safe for concurrent use.
 type Node struct {
-	id        string
-	advertise string
-	raft      *raft.Raft
-	fsm       *fsm
-	stream    *streamLayer
-	transport *raft.NetworkTransport
-	votes     *guardedTransport
-	catchUp   *catchUp
-	known     membership // loaded at startup
-	noted     membership // last written by SaveMembership
-	closers   []io.Closer
-	disk      *diskGuard
-	logs      raft.LogStore
-	snaps     raft.SnapshotStore
-	watchers  atomic.Int64
-	announced atomic.Uint64 // highest index passed to AnnounceCommit
-	expected  atomic.Uint64 // highest index passed to Expect
-	lead      chan bool
-	pending   pending
+	id               string
+	advertise        string
+	raft             *raft.Raft
+	fsm              *fsm
+	stream           *streamLayer
+	transport        *raft.NetworkTransport
+	votes            *guardedTransport
+	catchUp          *catchUp
+	loadedMembership membership // loaded at startup
+	savedMembership  membership // last written by SaveMembership
+	closers          []io.Closer
+	disk             *diskGuard
+	logs             raft.LogStore
+	snaps            raft.SnapshotStore
+	watchers         atomic.Int64
+	announced        atomic.Uint64 // highest index passed to AnnounceCommit
+	expected         atomic.Uint64 // highest index passed to Expect
+	lead             chan bool
+	pending          pending
 
-	closing   chan struct{}  // closed by Close
-	workers   sync.WaitGroup // goroutines that exit when closing is closed
-	usual     raft.ReloadableConfig
-	closeOnce sync.Once
-	closeErr  error
+	closing      chan struct{}  // closed by Close
+	workers      sync.WaitGroup // goroutines that exit when closing is closed
+	normalConfig raft.ReloadableConfig
+	closeOnce    sync.Once
+	closeErr     error
 }
 
 // Open starts a node. If Dir is empty and Join is not set, it bootstraps a cluster of Peers.
@@ -129,7 +129,7 @@ func (n *Node) open(cfg Config) error {
 	}
 	var err error
 	if err = bootstrapFromSeed(cfg.Dir, cfg.ID, n.advertise, cfg.Box, cfg.Logger); err == nil {
-		n.known, err = loadMembership(cfg.Dir)
+		n.loadedMembership, err = loadMembership(cfg.Dir)
 	}
 	if err != nil {
 		return errors.Join(err, cfg.Listener.Close())
@@ -142,7 +142,7 @@ func (n *Node) open(cfg Config) error {
 		Stream: n.stream,
 		Logger: logger, MaxPool: transportPool, Timeout: transportWait,
 	})
-	st, err := openVerified(cfg, len(cfg.Peers) <= 1 && !cfg.Join && n.known.Voters <= 1, logger)
+	st, err := openVerified(cfg, len(cfg.Peers) <= 1 && !cfg.Join && n.loadedMembership.Voters <= 1, logger)
 	if err != nil {
 		return err
 	}
@@ -153,7 +153,7 @@ func (n *Node) open(cfg Config) error {
 	}
 	n.votes = guardVotes(n.transport, n.catchUp)
 	conf := raftConfig(cfg, logger, n.lead)
-	n.usual = raft.ReloadableConfig{
+	n.normalConfig = raft.ReloadableConfig{
 		TrailingLogs: conf.TrailingLogs, SnapshotInterval: conf.SnapshotInterval, SnapshotThreshold: conf.SnapshotThreshold,
 		HeartbeatTimeout: conf.HeartbeatTimeout, ElectionTimeout: conf.ElectionTimeout,
 	}
@@ -193,7 +193,7 @@ func (n *Node) run(conf *raft.Config, st *stores) (err error) {
 		n.workers.Go(n.awaitCatchUp)
 		return nil
 	}
-	return n.raft.ReloadConfig(n.usual)
+	return n.raft.ReloadConfig(n.normalConfig)
 }
 
 func raftConfig(cfg Config, logger hclog.Logger, lead chan bool) *raft.Config {

@@ -213,10 +213,10 @@ func testWatchTooOld(t *testing.T) {
 // TestBrokerGetsTableWithIndex checks that a broker's watch does not report the log index of a
 // table's creation before it has delivered the table.
 func TestBrokerGetsTableWithIndex(t *testing.T) {
-	testutil.VirtualTime(t, testBrokersHearOfTablesInTime)
+	testutil.VirtualTime(t, testBrokerGetsTableWithIndex)
 }
 
-func testBrokersHearOfTablesInTime(t *testing.T) {
+func testBrokerGetsTableWithIndex(t *testing.T) {
 	n := open(t, Config{ID: "a"})
 	lead(t, n)
 	set(t, n, "other")

@@ -22,10 +22,10 @@ type History struct {
 type key struct{ role, tenant string }
 
 type groupHistory struct {
-	began time.Time
-	disks []point // oldest first
-	asked []point
-	had   []point // number of live instances over time
+	began   time.Time
+	disks   []point // oldest first
+	desired []point
+	actual  []point // number of live instances over time
 }
 
 // point is a timestamped sample.
@@ -73,15 +73,15 @@ func (h *History) Growth(g Group, now time.Time) float64 {
 // only after the lower count has been sufficient for p.Hold.
 func (h *History) Hold(g Group, a *Advice, p Policy, now time.Time) {
 	past := h.of(g, now)
-	past.asked = append(since(past.asked, now.Add(-p.Hold)), point{now, float64(a.Desired)})
-	past.had = append(since(past.had, now.Add(-p.Hold)), point{now, float64(a.Current)})
-	highest := largest(past.asked)
+	past.desired = append(since(past.desired, now.Add(-p.Hold)), point{now, float64(a.Desired)})
+	past.actual = append(since(past.actual, now.Add(-p.Hold)), point{now, float64(a.Current)})
+	highest := largest(past.desired)
 	if now.Sub(past.began) < p.Hold {
 		highest = max(highest, a.Current) // too little history to justify a scale-down
 	}
 	// Cap the recommendation at the recent peak instance count rather than the current count, so
 	// that failed instances are replaced.
-	if highest = min(highest, largest(past.had)); a.Desired < highest {
+	if highest = min(highest, largest(past.actual)); a.Desired < highest {
 		a.Desired = highest
 		a.first(Reason{signalHold, highest, "scale-down is delayed until load has stayed low for " + p.Hold.String()})
 	}

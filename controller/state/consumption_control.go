@@ -15,8 +15,8 @@ import (
 // segment, an offset skip on the partition. Consumers watch the state and act on it, so a request
 // also reaches a server that is down at the time.
 
-// streamed returns the table with the given ID, or an error if it is not a REALTIME table.
-func (t *tx) streamed(id uint32) (*pb.Table, error) {
+// realtimeTable returns the table with the given ID, or an error if it is not a REALTIME table.
+func (t *tx) realtimeTable(id uint32) (*pb.Table, error) {
 	tab := t.Table(id)
 	switch {
 	case tab == nil:
@@ -36,7 +36,7 @@ const (
 // pauseTable pauses or resumes consumption. It is idempotent. Quota enforcement never replaces or
 // lifts a manual pause.
 func (t *tx) pauseTable(c *pb.PauseTable) (proto.Message, error) {
-	tab, err := t.streamed(c.TableId)
+	tab, err := t.realtimeTable(c.TableId)
 	if err != nil {
 		return nil, err
 	}
@@ -71,7 +71,7 @@ func (t *tx) commitSegments(c *pb.CommitSegments) (proto.Message, error) {
 	// A table that SQL writes to has consuming segments even if it has no stream.
 	if tab == nil || t.Partition(tab.Id, clusterstate.WritePartition) == nil {
 		var err error
-		if tab, err = t.streamed(c.TableId); err != nil {
+		if tab, err = t.realtimeTable(c.TableId); err != nil {
 			return nil, err
 		}
 	}
@@ -116,7 +116,7 @@ func (s *State) CommitJob(tableID uint32, index uint64) []*pb.Segment {
 
 // moveOffsets atomically requests offset skips and rewinds.
 func (t *tx) moveOffsets(c *pb.MoveOffsets) (proto.Message, error) {
-	tab, err := t.streamed(c.TableId)
+	tab, err := t.realtimeTable(c.TableId)
 	if err != nil {
 		return nil, err
 	}

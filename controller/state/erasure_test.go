@@ -12,7 +12,7 @@ import (
 // Once a wipe job has started to erase the remaining copies of purged rows, write blocks that were
 // staged before the purge cannot be committed. The cutoff time does not advance past committed
 // blocks that are still needed.
-func TestFenceOfBlocks(t *testing.T) {
+func TestWipeFencesStagedBlocks(t *testing.T) {
 	m, tab := writable(t)
 	begin := func(kind string, table uint32) *pb.Command {
 		return &pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: &pb.Job{Kind: kind, TableId: table}}}}

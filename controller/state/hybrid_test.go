@@ -118,7 +118,7 @@ func TestBoundaryNeverLeavesAHole(t *testing.T) {
 	m.rejected(api.ErrConflict, "ends before the requested time boundary", moveBoundary(m, off, 0))
 }
 
-func TestBoundaryGoesWithTheOtherHalf(t *testing.T) {
+func TestDroppingRealtimeTableClearsBoundary(t *testing.T) {
 	m, off, _ := hybrid(t)
 	m.must(deleteHalf("t", "REALTIME"))
 	m.boundary(off, nil)

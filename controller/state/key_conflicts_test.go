@@ -80,7 +80,7 @@ func TestKeys(t *testing.T) {
 
 // A transaction may delete rows only if its catalog is recent enough to include every foreign key
 // that references the table.
-func TestReferred(t *testing.T) {
+func TestDeleteRequiresCurrentForeignKeys(t *testing.T) {
 	m, tab := writable(t)
 	m.must(m.writes(tab, &pb.TableWrites{Blocks: []*pb.WriteBlock{{Id: "1", Rows: 9, Data: []byte("x")}}}))
 	seg := m.st.writeSegment(tab, 0).Name

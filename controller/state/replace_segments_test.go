@@ -62,9 +62,9 @@ func TestRevertedSegmentsCountAsLoaded(t *testing.T) {
 	}
 }
 
-// TestAnnouncedSegmentsComeWithTheirLoad checks that a load cannot stage a segment whose name
+// TestReservedSegmentNames checks that a load cannot stage a segment whose name
 // another load has reserved.
-func TestAnnouncedSegmentsComeWithTheirLoad(t *testing.T) {
+func TestReservedSegmentNames(t *testing.T) {
 	m, id := offline(t)
 	l := m.load(&pb.Command{Body: &pb.Command_BeginLoad{BeginLoad: &pb.BeginLoad{TableId: id, Key: "r", Mode: pb.LoadMode_LOAD_REPLACE_SEGMENTS, Announced: []string{"b"}}}})
 	other := m.load(begin(id, "upload", pb.LoadMode_LOAD_APPEND))

@@ -43,7 +43,7 @@ func (t *tx) changePartition(old, in *pb.Partition) {
 		p.Stream = in.Stream
 		t.adoptStream(p)
 	case old.Done && old.Stream != "" && old.End != nil && !wasRead(t.PartitionSegments(old.TableId, old.Id), in.Stream):
-		t.revive(p, in)
+		t.reopenPartition(p, in)
 	case !old.Opened:
 		p.Stream, p.Parents = in.Stream, in.Parents
 		p.StartOffset, p.StartOffsetText = in.StartOffset, in.StartOffsetText
@@ -77,9 +77,9 @@ func (t *tx) adoptStream(p *pb.Partition) {
 	}
 }
 
-// revive reopens a fully consumed partition after its stream has been re-created, and records the
+// reopenPartition reopens a fully consumed partition after its stream has been re-created, and records the
 // switch as an offset gap.
-func (t *tx) revive(p, in *pb.Partition) {
+func (t *tx) reopenPartition(p, in *pb.Partition) {
 	end := p.End
 	p.Stream, p.Parents = in.Stream, in.Parents
 	p.Generation++

@@ -178,7 +178,7 @@ func TestStopAndResume(t *testing.T) {
 
 // When one replica has stopped consuming, a report from a healthy replica must not clear the
 // partition's stopped status or its pending resume request.
-func TestReplicasStopByThemselves(t *testing.T) {
+func TestReplicasStopIndependently(t *testing.T) {
 	m := newMachine(t)
 	id := m.table()
 	seg := m.last(id, 0)

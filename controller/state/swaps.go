@@ -136,7 +136,7 @@ func (t *tx) swapOutput(l *pb.Load, in *pb.Segment, old []*pb.Segment) *pb.Segme
 	seg.CommittedMicros = t.cmd.TimeMicros
 	seg.CreatedMicros, seg.EndedMicros = cmp.Or(seg.CreatedMicros, t.cmd.TimeMicros), cmp.Or(seg.EndedMicros, t.cmd.TimeMicros)
 	seg.EndReason = "task"
-	if !clusterstate.InPlace(t.Table(l.TableId).Type, seg) {
+	if !clusterstate.CoversOffsetRange(t.Table(l.TableId).Type, seg) {
 		seg.Sequence = t.Index
 	}
 	seg.Origins = nil
@@ -185,7 +185,7 @@ func checkRowsPreserved(tab *pb.Table, forgets bool, old, made []*pb.Segment) er
 		return apierr.Invalid("cannot replace segments: the new segments cover %d rows, but the old ones cover %d", is, was)
 	case dropped == 0 && known && len(versions) == 1 && wasSum != isSum:
 		return apierr.Invalid("the rows of the new segments differ from the old ones: checksum is %x, expected %x", isSum, wasSum)
-	case !slices.ContainsFunc(old, func(s *pb.Segment) bool { return clusterstate.InPlace(tab.GetType(), s) }):
+	case !slices.ContainsFunc(old, func(s *pb.Segment) bool { return clusterstate.CoversOffsetRange(tab.GetType(), s) }):
 		return nil
 	}
 	return checkRangesPreserved(old, made)

@@ -4,6 +4,7 @@ import (
 	"iter"
 	"math"
 	"slices"
+
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
@@ -186,8 +187,8 @@ func (t *tx) checkBlock(tab *pb.Table, b *pb.WriteBlock, fence int64) error {
 		return apierr.Invalid("table %q has no bucket %d", tab.Name, b.Bucket)
 	case b.SchemaVersion != tab.SchemaVersion:
 		return apierr.Conflict("the columns of table %q were modified concurrently", tab.Name)
-	case len(b.Data) == 0 && t.cmd.TimeMicros-b.StagedMicros > clusterstate.StagedFor.Microseconds():
-		return fenced("cannot commit because the transaction's writes to table %q have expired: they are more than %v old", tab.Name, clusterstate.StagedFor)
+	case len(b.Data) == 0 && t.cmd.TimeMicros-b.StagedMicros > clusterstate.StagedWriteTTL.Microseconds():
+		return fenced("cannot commit because the transaction's writes to table %q have expired: they are more than %v old", tab.Name, clusterstate.StagedWriteTTL)
 	case b.StagedMicros < fence: // applies to inline blocks too, because servers later write them to files
 		return apierr.Conflict("cannot commit: rows of table %q were erased after the transaction wrote to it", tab.Name)
 	}

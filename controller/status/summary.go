@@ -50,9 +50,9 @@ type summaryCache struct {
 	took time.Duration
 }
 
-// summaryShare is the lifetime of a cached Summary, as a multiple of the time taken to compute it.
+// summaryTTLFactor is the lifetime of a cached Summary, as a multiple of the time taken to compute it.
 // That limits recomputation to about a tenth of a core.
-const summaryShare = 10
+const summaryTTLFactor = 10
 
 // Summary returns a recent summary of all tables.
 func (rp *Reporter) Summary(ctx context.Context) *Summary {
@@ -60,7 +60,7 @@ func (rp *Reporter) Summary(ctx context.Context) *Summary {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	begun := rp.Now()
-	if s.last == nil || begun.Sub(s.last.At) >= summaryShare*s.took {
+	if s.last == nil || begun.Sub(s.last.At) >= summaryTTLFactor*s.took {
 		s.last = rp.sumUp(ctx)
 		s.last.At, s.took = begun, rp.Now().Sub(begun)
 	}

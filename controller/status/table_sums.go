@@ -30,13 +30,13 @@ type segmentSums struct {
 // rowsAndBytes is the size of segments. rows includes the deleted rows.
 type rowsAndBytes struct{ rows, deleted, bytes uint64 }
 
-// followPeriod is how often the per-table totals are updated in the background. Regular updates
+// totalsUpdatePeriod is how often the per-table totals are updated in the background. Regular updates
 // keep each diff small and let old cluster states be garbage-collected.
-const followPeriod = 10 * time.Second
+const totalsUpdatePeriod = 10 * time.Second
 
 // RunTotalsUpdater keeps the per-table totals current until shutdown.
 func (rp *Reporter) RunTotalsUpdater() {
-	for wait := time.Second; rp.Cluster.Sleep(rp.Ctx, wait); wait = followPeriod {
+	for wait := time.Second; rp.Cluster.Sleep(rp.Ctx, wait); wait = totalsUpdatePeriod {
 		rp.sums.table(rp.Cluster.State(), 0)
 	}
 }

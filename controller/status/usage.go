@@ -28,9 +28,9 @@ type Accountant struct {
 // which storage is charged, so a new leader resumes there.
 const storageSource = "storage"
 
-// storagePerTable scales the interval between storage usage reports with the number of tables. For
+// reportIntervalPerTable scales the interval between storage usage reports with the number of tables. For
 // 10,000 tables, the interval is ten minutes.
-const storagePerTable = 60 * time.Millisecond
+const reportIntervalPerTable = 60 * time.Millisecond
 
 // Run records storage usage until ctx is done. It runs on the leader.
 func (a *Accountant) Run(ctx context.Context) {
@@ -39,7 +39,7 @@ func (a *Accountant) Run(ctx context.Context) {
 		if err != nil && ctx.Err() == nil {
 			a.Log.Debug("could not record storage usage; retrying", "err", err)
 		}
-		wait = max(metering.Period, time.Duration(tables)*storagePerTable)
+		wait = max(metering.Period, time.Duration(tables)*reportIntervalPerTable)
 	}
 }
 

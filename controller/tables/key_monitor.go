@@ -72,8 +72,8 @@ type tableKeys struct {
 	version uint32
 }
 
-// needs returns the keys that the table requires for queries and ingestion.
-func (t *tableKeys) needs(clusterKey string) (keys []string) {
+// requiredKeys returns the keys that the table requires for queries and ingestion.
+func (t *tableKeys) requiredKeys(clusterKey string) (keys []string) {
 	// Every table needs the cluster key, which encrypts SQL writes until they are sealed.
 	if clusterKey != "" {
 		keys = append(keys, clusterKey)
@@ -220,10 +220,10 @@ func (mon *KeyMonitor) Reconcile(ctx context.Context) (err error) {
 	}
 	views := mon.viewSources(st)
 	for _, id := range slices.Sorted(maps.Keys(tables)) {
-		tab, needed := st.Table(id), tables[id].needs(mon.Keys.ClusterKey())
+		tab, needed := st.Table(id), tables[id].requiredKeys(mon.Keys.ClusterKey())
 		for _, source := range views[id] {
 			if keys := tables[source.Id]; keys != nil {
-				needed = append(needed, keys.needs("")...)
+				needed = append(needed, keys.requiredKeys("")...)
 			}
 		}
 		if lock := mon.lockCommand(tab, needed); lock != nil {

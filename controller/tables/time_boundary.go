@@ -84,7 +84,7 @@ func (mgr *Boundaries) UpdateBoundary(ctx context.Context, st *state.State, offl
 	}
 	until, exact := tasks.MovedUntil(realtime)
 	field := &def.Schema.Fields[def.Schema.Index(def.Config.TimeColumn)]
-	facts := boundaryFacts{
+	facts := boundaryInputs{
 		exact: exact && field.IsEpochBased(), moved: field.FromMicros(until) - 1,
 		newest: newestRow(st, def, mgr.Now()), oldest: oldestRow(st, realtime, observed), set: offline.Boundary != nil,
 	}
@@ -140,8 +140,8 @@ type rowTime struct {
 	known bool
 }
 
-// boundaryFacts holds the inputs of boundaryOf.
-type boundaryFacts struct {
+// boundaryInputs holds the inputs of boundaryOf.
+type boundaryInputs struct {
 	newest rowTime // in the OFFLINE table
 	oldest rowTime // in the REALTIME table
 	set    bool    // the table already has a time boundary
@@ -156,7 +156,7 @@ type boundaryFacts struct {
 // unchanged. As in Pinot, the boundary is one day (one hour for hourly pushes) before the newest
 // OFFLINE row, because the last period may be incomplete. The boundary is later if the REALTIME
 // table does not reach back that far.
-func boundaryOf(def *schema.Table, f boundaryFacts) (at int64, ok bool) {
+func boundaryOf(def *schema.Table, f boundaryInputs) (at int64, ok bool) {
 	if f.newest.none || !f.newest.known {
 		return 0, false
 	}

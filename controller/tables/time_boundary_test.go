@@ -16,7 +16,7 @@ func TestBoundaryRule(t *testing.T) {
 	none, unknown := rowTime{none: true, known: true}, rowTime{}
 	f := func(what string, hourly bool, newest, oldest rowTime, set bool, want int64, wantOK bool) {
 		t.Helper()
-		if got, ok := boundaryOf(def(hourly), boundaryFacts{newest: newest, oldest: oldest, set: set}); ok != wantOK || ok && got != want {
+		if got, ok := boundaryOf(def(hourly), boundaryInputs{newest: newest, oldest: oldest, set: set}); ok != wantOK || ok && got != want {
 			t.Errorf("%s: %d %v, want %d %v", what, got, ok, want, wantOK)
 		}
 	}
@@ -30,7 +30,7 @@ func TestBoundaryRule(t *testing.T) {
 	f("nobody tells any more", false, row(100), unknown, true, 0, false)
 	f("at the beginning of time", false, row(100), row(math.MinInt64), false, 76, true)
 	for moved, want := range map[int64]int64{110: 100, 90: 90} {
-		if got, _ := boundaryOf(def(false), boundaryFacts{newest: row(100), oldest: row(10), exact: true, moved: moved}); got != want {
+		if got, _ := boundaryOf(def(false), boundaryInputs{newest: row(100), oldest: row(10), exact: true, moved: moved}); got != want {
 			t.Errorf("with the task watermark at %d: boundary %d, want %d", moved, got, want)
 		}
 	}

@@ -59,7 +59,7 @@ type mergeSettings struct {
 }
 
 func planMerge(s *Scope) ([]Subtask, error) {
-	p := &merger{s: s, most: s.Settings.Int(schema.TaskMaxUnits, maxSubtasks)}
+	p := &merger{s: s, maxUnits: s.Settings.Int(schema.TaskMaxUnits, maxSubtasks)}
 	levels := mergeLevels(s.Settings)
 	if s.Def.Model().Versioned() && slices.ContainsFunc(levels, func(l mergeLevel) bool { return l.rollUp }) {
 		return nil, fmt.Errorf("table %q: upsert and dedup tables cannot be rolled up", s.Def.Name)
@@ -69,7 +69,7 @@ func planMerge(s *Scope) ([]Subtask, error) {
 			// Batch-loaded segments are not merged automatically, so that they keep the size that
 			// the user chose.
 			if p.inPlace(run[0]) {
-				p.grow(run)
+				p.planAutomaticMerges(run)
 				p.aggregate(run)
 			}
 		}
@@ -83,16 +83,16 @@ func planMerge(s *Scope) ([]Subtask, error) {
 
 // merger collects the subtasks of a merge plan.
 type merger struct {
-	s     *Scope
-	most  int
-	units []Subtask
-	taken map[string]bool // segments already in a subtask
-	err   error
+	s        *Scope
+	maxUnits int
+	units    []Subtask
+	taken    map[string]bool // segments already in a subtask
+	err      error
 }
 
 // add adds a subtask that merges segs, unless the plan is full.
 func (p *merger) add(segs []*pb.Segment, how mergeSettings) {
-	if len(p.units) >= p.most {
+	if len(p.units) >= p.maxUnits {
 		return
 	}
 	if n := &p.s.Def.Config.Ingestion; n.RollsUp() && (how.RollUp || p.wasAggregated(segs[0])) {
@@ -167,7 +167,7 @@ func (p *merger) runs() func(yield func([]*pb.Segment) bool) {
 				// consumer needs it at startup.
 				run = run[:n-1]
 			}
-			if len(run) > 0 && !(ready && p.joins(run[len(run)-1], seg)) && !flush() {
+			if len(run) > 0 && !(ready && p.canMerge(run[len(run)-1], seg)) && !flush() {
 				return
 			}
 			if ready {
@@ -178,8 +178,8 @@ func (p *merger) runs() func(yield func([]*pb.Segment) bool) {
 	}
 }
 
-// joins reports whether a and b can be merged.
-func (p *merger) joins(a, b *pb.Segment) bool {
+// canMerge reports whether a and b can be merged.
+func (p *merger) canMerge(a, b *pb.Segment) bool {
 	if a.SchemaVersion != b.SchemaVersion {
 		return false
 	}
@@ -187,11 +187,11 @@ func (p *merger) joins(a, b *pb.Segment) bool {
 }
 
 func (p *merger) inPlace(seg *pb.Segment) bool {
-	return clusterstate.InPlace(string(p.s.Def.Type), seg)
+	return clusterstate.CoversOffsetRange(string(p.s.Def.Type), seg)
 }
 
-// grow adds a merge subtask for each window of adjacent segments in run that is worth merging.
-func (p *merger) grow(run []*pb.Segment) {
+// planAutomaticMerges adds a merge subtask for each window of adjacent segments in run that is worth merging.
+func (p *merger) planAutomaticMerges(run []*pb.Segment) {
 	span := mergeSpan
 	if r := p.s.Def.Config.Retention; r > 0 {
 		span = min(span, r/10)
@@ -204,7 +204,7 @@ func (p *merger) grow(run []*pb.Segment) {
 	for from := 0; from < len(run); {
 		w := window{span: span, def: p.s.Def}
 		to := from
-		for to < len(run) && w.take(run[to]) {
+		for to < len(run) && w.tryAdd(run[to]) {
 			to++
 		}
 		if to == from {
@@ -217,7 +217,7 @@ func (p *merger) grow(run []*pb.Segment) {
 			from += w.at + 1
 			continue
 		}
-		if to-from >= minMergeInputs || w.past && to-from > 1 {
+		if to-from >= minMergeInputs || w.exceedsSpan && to-from > 1 {
 			p.add(run[from:to], mergeSettings{})
 		}
 		from = to
@@ -232,7 +232,7 @@ type window struct {
 	rows, bytes    uint64
 	largest        uint64
 	oldest, newest int64
-	past           bool // the next segment would exceed span
+	exceedsSpan    bool // the next segment would exceed span
 }
 
 // maxBytes limits the size of the input files. A merge holds a jsonb column as text, which is many
@@ -244,7 +244,7 @@ func (w *window) maxBytes() uint64 {
 	return mergeBytes
 }
 
-func (w *window) take(seg *pb.Segment) bool {
+func (w *window) tryAdd(seg *pb.Segment) bool {
 	oldest, newest, ok := clusterstate.SegmentTimes(w.def, seg)
 	if !ok {
 		oldest, newest = seg.EndedMicros, seg.EndedMicros
@@ -252,8 +252,8 @@ func (w *window) take(seg *pb.Segment) bool {
 	if w.n > 0 {
 		oldest, newest = min(oldest, w.oldest), max(newest, w.newest)
 	}
-	w.past = w.n > 0 && newest-oldest > w.span.Microseconds()
-	if w.past || w.n == maxMergeInputs || w.rows+seg.Rows > mergeRows || w.bytes+seg.Bytes > w.maxBytes() {
+	w.exceedsSpan = w.n > 0 && newest-oldest > w.span.Microseconds()
+	if w.exceedsSpan || w.n == maxMergeInputs || w.rows+seg.Rows > mergeRows || w.bytes+seg.Bytes > w.maxBytes() {
 		return false
 	}
 	if seg.Rows > w.largest {

@@ -23,13 +23,13 @@ type Planner struct {
 	// Sealed is passed on as Scope.Sealed. Set it before calling Due.
 	Sealed func(tab *pb.Table, before, late int64) bool
 
-	mu      sync.Mutex
-	last    *state.State          // cluster state at the previous call of Due
-	checked map[uint32]time.Time  // last check, by table
-	turn    map[uint32]string     // by table: the task type that was started last, for round-robin
-	runs    map[subject]time.Time // when each schedule was last evaluated
-	notes   map[subject]Note
-	defs    map[uint32]*definition // parsed definitions by table ID
+	mu          sync.Mutex
+	last        *state.State          // cluster state at the previous call of Due
+	checked     map[uint32]time.Time  // last check, by table
+	lastStarted map[uint32]string     // by table: the task type that was started last, for round-robin
+	runs        map[subject]time.Time // when each schedule was last evaluated
+	notes       map[subject]Note
+	defs        map[uint32]*definition // parsed definitions by table ID
 }
 
 // subject identifies what is scheduled: a task type and, unless the type is cluster-wide, a table.
@@ -52,7 +52,7 @@ type Note struct {
 
 // NewPlanner returns an empty Planner.
 func NewPlanner() *Planner {
-	return &Planner{checked: map[uint32]time.Time{}, turn: map[uint32]string{}, runs: map[subject]time.Time{}, notes: map[subject]Note{}, defs: map[uint32]*definition{}}
+	return &Planner{checked: map[uint32]time.Time{}, lastStarted: map[uint32]string{}, runs: map[subject]time.Time{}, notes: map[subject]Note{}, defs: map[uint32]*definition{}}
 }
 
 // LastCheck returns the outcome of the last planning attempt for a task type and table.
@@ -130,7 +130,7 @@ func (p *Planner) nextJob(st *state.State, tab *pb.Table, now time.Time, idle bo
 		p.checked[tab.Id] = now
 	}
 	kinds := Names()
-	next := slices.Index(kinds, p.turn[tab.Id]) + 1
+	next := slices.Index(kinds, p.lastStarted[tab.Id]) + 1
 	for _, kind := range slices.Concat(kinds[next:], kinds[:next]) {
 		t := types[kind]
 		s := &Scope{State: st, Now: now, Table: tab, Def: def, Settings: def.Config.Tasks[kind], Sealed: p.Sealed}
@@ -145,7 +145,7 @@ func (p *Planner) nextJob(st *state.State, tab *pb.Table, now time.Time, idle bo
 			continue
 		}
 		if job := p.plan(t, s); job != nil {
-			p.turn[tab.Id] = kind
+			p.lastStarted[tab.Id] = kind
 			return job
 		}
 	}
@@ -216,7 +216,7 @@ func (p *Planner) Prune(st *state.State) {
 	gone := func(table uint32) bool { return table != 0 && st.Table(table) == nil }
 	maps.DeleteFunc(p.defs, func(id uint32, _ *definition) bool { return gone(id) })
 	maps.DeleteFunc(p.checked, func(id uint32, _ time.Time) bool { return gone(id) })
-	maps.DeleteFunc(p.turn, func(id uint32, _ string) bool { return gone(id) })
+	maps.DeleteFunc(p.lastStarted, func(id uint32, _ string) bool { return gone(id) })
 	maps.DeleteFunc(p.notes, func(s subject, _ Note) bool { return gone(s.table) })
 	maps.DeleteFunc(p.runs, func(s subject, _ time.Time) bool { return gone(s.table) })
 }

@@ -106,8 +106,8 @@ func TestSchedule(t *testing.T) {
 	}
 }
 
-// TestTypesTakeTurns checks that a busy task type does not starve the others.
-func TestTypesTakeTurns(t *testing.T) {
+// TestTaskTypesRoundRobin checks that a busy task type does not starve the others.
+func TestTaskTypesRoundRobin(t *testing.T) {
 	st := offline(t, `{"MergeRollupTask":{"1day.bucketTimePeriod":"1d"},"RefreshSegmentTask":{}}`, [2]int64{day(3), day(3) + 1}, [2]int64{day(3), day(3) + 1})
 	p := NewPlanner()
 	var got []string

@@ -23,7 +23,7 @@ type hybridFixture struct {
 	bucket            string // the task's bucketTimePeriod; "" means 10h
 }
 
-func newHalves(t *testing.T) *hybridFixture {
+func newHybridFixture(t *testing.T) *hybridFixture {
 	doc := []byte(`{"schemaName":"t","dateTimeFieldSpecs":[{"name":"at","dataType":"LONG","format":"1:HOURS:EPOCH","granularity":"1:HOURS"}]}`)
 	config := `{"tableName":"t","tableType":"%s","segmentsConfig":{"timeColumnName":"at","replication":"1"}%s}`
 	table := func(id uint32, typ, more string) *pb.Table {
@@ -90,7 +90,7 @@ func (h *hybridFixture) plan(now int64, sealed func(*pb.Table, int64, int64) boo
 }
 
 func TestMovesBucketAfterBucket(t *testing.T) {
-	h := newHalves(t)
+	h := newHybridFixture(t)
 	all := func(*pb.Table, int64, int64) bool { return true }
 	f := func(what string, now int64, sealed func(*pb.Table, int64, int64) bool, want string) {
 		t.Helper()
@@ -136,7 +136,7 @@ func TestMovesBucketAfterBucket(t *testing.T) {
 // TestMovesStrayRowsAtOnce checks that a row at time 0 costs only one run, even if the segment also
 // has a future row.
 func TestMovesStrayRowsAtOnce(t *testing.T) {
-	h := newHalves(t)
+	h := newHybridFixture(t)
 	h.add(h.realtime, "a", 0, 1_000_000).EndedMicros = 5003 * 3600 * 1e6
 	h.add(h.realtime, "b", 5003, 5020)
 	if got, want := h.plan(9000, nil), `a of 0 to 5000, then {"watermarkMs":18000000000}`; got != want {
@@ -150,7 +150,7 @@ func TestMovesStrayRowsAtOnce(t *testing.T) {
 
 // TestMovesOnce checks that a plan with a stale watermark is not executed.
 func TestMovesOnce(t *testing.T) {
-	h := newHalves(t)
+	h := newHybridFixture(t)
 	h.add(h.realtime, "a", 103, 109)
 	units, err := h.units(1000, nil)
 	if err != nil || len(units) != 1 {
@@ -173,7 +173,7 @@ func TestMovesOnce(t *testing.T) {
 }
 
 func TestBucketsHoldWholeTicks(t *testing.T) {
-	h := newHalves(t)
+	h := newHybridFixture(t)
 	h.bucket = "90m"
 	h.add(h.realtime, "a", 100, 100)
 	if got, want := h.plan(1000, nil), `a of 100 to 102, then {"watermarkMs":367200000}`; got != want {
@@ -183,7 +183,7 @@ func TestBucketsHoldWholeTicks(t *testing.T) {
 
 // TestLevelsMergeNeighbours checks that a level does not merge across a segment of a higher level.
 func TestLevelsMergeNeighbours(t *testing.T) {
-	h := newHalves(t)
+	h := newHybridFixture(t)
 	for i, name := range []string{"a", "b", "c"} {
 		h.add(h.realtime, name, 100, 101).FirstSeq = uint64(i)
 	}
@@ -200,7 +200,7 @@ func TestLevelsMergeNeighbours(t *testing.T) {
 }
 
 func TestMovesWaitForLoads(t *testing.T) {
-	h := newHalves(t)
+	h := newHybridFixture(t)
 	h.add(h.realtime, "a", 100, 105)
 	def, err := clusterstate.DecodeTable(h.realtime)
 	if err != nil {

@@ -37,7 +37,7 @@ func planRefresh(s *Scope) ([]Subtask, error) {
 		if !clusterstate.Visible(seg) || seg.Status != pb.SegmentStatus_SEGMENT_DURABLE {
 			continue
 		}
-		if seg.SchemaVersion != s.Table.SchemaVersion || layouts.at(seg) != layouts.now || borrowedKey(seg, s.Def.Config.Encryption) ||
+		if seg.SchemaVersion != s.Table.SchemaVersion || layouts.at(seg) != layouts.now || sharedFileHasOtherKey(seg, s.Def.Config.Encryption) ||
 			shreds && predatesSubColumns(seg) {
 			old = append(old, seg)
 		}
@@ -60,10 +60,10 @@ func predatesSubColumns(seg *pb.Segment) bool {
 	return err == nil && slices.ContainsFunc(stats.Columns, func(c segment.ColumnStats) bool { return isJSON(c.Type) && c.HasRange })
 }
 
-// borrowedKey reports whether seg shares another table's file whose S3 encryption may differ from
+// sharedFileHasOtherKey reports whether seg shares another table's file whose S3 encryption may differ from
 // e. This table's config history does not show how that file was encrypted, so the segment's
 // metadata is compared directly. Keys are compared by suffix, because a key's ARN ends with its ID.
-func borrowedKey(seg *pb.Segment, e schema.Encryption) bool {
+func sharedFileHasOtherKey(seg *pb.Segment, e schema.Encryption) bool {
 	return seg.FileOf != "" && e.SSE != "" && (seg.Encryption != e.SSE || !strings.HasSuffix(seg.KmsKey, e.KMSKey))
 }
 

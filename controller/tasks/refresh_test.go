@@ -14,7 +14,7 @@ func TestBorrowedKey(t *testing.T) {
 	f := func(fileOf, sse, key string, want bool) {
 		t.Helper()
 		seg := &pb.Segment{FileOf: fileOf, Encryption: "aws:kms", KmsKey: "arn:aws:kms:eu-west-1:111122223333:key/one"}
-		if got := borrowedKey(seg, schema.Encryption{SSE: sse, KMSKey: key}); got != want {
+		if got := sharedFileHasOtherKey(seg, schema.Encryption{SSE: sse, KMSKey: key}); got != want {
 			t.Errorf("file of %q, wanted %s %s: %v", fileOf, sse, key, got)
 		}
 	}

@@ -171,10 +171,10 @@ func (r *reader) readEntry(ctx context.Context) error {
 	defer fetches.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var ahead []*content
+	var ahead []*fileContent
 	for todo := e.Files[r.at.file:]; len(todo)+len(ahead) > 0; ahead = slices.Delete(ahead, 0, 1) {
 		for ; len(todo) > 0 && len(ahead) < prefetchFiles; todo = todo[1:] {
-			c := &content{store: r.store, ledgerFile: todo[0], ready: make(chan struct{})}
+			c := &fileContent{store: r.store, ledgerFile: todo[0], ready: make(chan struct{})}
 			ahead = append(ahead, c)
 			safego.BestEffort(&fetches, func() { c.fetch(ctx) })
 		}
@@ -191,7 +191,7 @@ func (r *reader) readEntry(ctx context.Context) error {
 
 // readFile reads a file from row r.at.row. A parse error that makes the rest of the file unreadable
 // becomes a final rejected record.
-func (r *reader) readFile(ctx context.Context, e *entry, c *content) error {
+func (r *reader) readFile(ctx context.Context, e *entry, c *fileContent) error {
 	<-c.ready
 	if err := c.check(ctx); err != nil {
 		return err
@@ -215,7 +215,7 @@ func (r *reader) readFile(ctx context.Context, e *entry, c *content) error {
 type batcher struct {
 	*reader
 	entry   *entry
-	content *content
+	content *fileContent
 	skip    uint64 // leading records to skip when resuming
 	records []ingest.Record
 	values  []byte // backing buffer of the record values

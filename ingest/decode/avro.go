@@ -243,7 +243,7 @@ func (r *avroRows) change() (row bool, reason string, err error) {
 		body, at = &e.rows[0], e.before
 	}
 	if kind != ingest.ChangeTruncate {
-		if r.in.b = e.starts[at]; r.absent(body.typ) {
+		if r.in.b = e.starts[at]; r.nextIsNull(body.typ) {
 			return false, "the change event has no row in field " + e.fields[at].Name, nil
 		}
 		if reason, err = r.value(body, 1); reason != "" || err != nil {
@@ -285,8 +285,8 @@ func (r *avroRows) commitTime() (millis int64, known bool) {
 	return 0, false
 }
 
-// absent reports whether the next value is null.
-func (r *avroRows) absent(t *avroschema.Type) bool {
+// nextIsNull reports whether the next value is null.
+func (r *avroRows) nextIsNull(t *avroschema.Type) bool {
 	if t.Kind != avroschema.Union {
 		return false
 	}

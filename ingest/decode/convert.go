@@ -22,8 +22,8 @@ func (t *target) fromText(s, raw []byte) string {
 	switch t.op {
 	case opText:
 		return t.putText(s)
-	case opEvent:
-		return t.eventFromText(s, raw)
+	case opRowOperation:
+		return t.rowOperationFromText(s, raw)
 	case opInstant, opDate, opTime:
 		return t.timeFromText(s, raw)
 	case opJSON:
@@ -347,7 +347,7 @@ func (t *target) fromNumber(raw []byte) string {
 		return t.putText(raw)
 	case opJSON:
 		return t.putJSON(raw)
-	case opBytes, opUUID, opTime, opEvent, opSQL:
+	case opBytes, opUUID, opTime, opRowOperation, opSQL:
 		if t.typ.ID == schema.TypeMoney {
 			return t.putSQL("number", raw, raw)
 		}

@@ -83,7 +83,7 @@ func (c *debezium) Decode(records []ingest.Record, out *ingest.Decoded) {
 	out.Changes = c.changes
 }
 
-func (c *debezium) current() *ingest.Change { return &c.changes[c.d.nth] }
+func (c *debezium) current() *ingest.Change { return &c.changes[c.d.recordIndex] }
 
 // begin starts an event with the given operation code. The caller must call end.
 func (c *debezium) begin(op []byte) ingest.ChangeOp {

@@ -41,9 +41,9 @@ type jsonDecoder struct {
 	usedAlias   bool // a key of the current record matched only case-insensitively
 	lookAhead   bool
 
-	levels []*level // the top level, then one per unnested array
-	record *ingest.Record
-	nth    int // index of the current record in its batch
+	levels      []*level // the top level, then one per unnested array
+	record      *ingest.Record
+	recordIndex int // index of the current record in its batch
 	// failed is the column whose value was rejected, or nil for malformed JSON.
 	failed *target
 	// value holds the unescaped form of the string being read.
@@ -164,7 +164,7 @@ func (d *jsonDecoder) Decode(records []ingest.Record, out *ingest.Decoded) {
 	rows := d.levels[len(d.levels)-1]
 	uneven := false
 	for i := range records {
-		d.nth, d.usedAlias = i, false
+		d.recordIndex, d.usedAlias = i, false
 		if reason := d.decodeRecord(&records[i]); reason != "" {
 			if reason = d.retry(&records[i], reason); reason != "" {
 				out.Rejected = append(out.Rejected, ingest.Rejected{Record: i, Reason: reason, Unreadable: d.file.unreadable})
@@ -192,7 +192,7 @@ func (d *jsonDecoder) Decode(records []ingest.Record, out *ingest.Decoded) {
 	for i := range d.runs {
 		d.runs[i] = column.Encoded{N: rows.row, Values: d.cols[i]}
 	}
-	d.widen()
+	d.repeatOuterValues()
 	out.Rows, out.Runs = column.Batch{N: rows.row, Cols: d.cols}, d.runs
 	if d.runs != nil {
 		out.Rows.Cols = nil

@@ -26,9 +26,9 @@ const (
 	opText
 	opJSON
 	opBytes
-	opUUID  // 16 bytes
-	opEvent // PUT, DELETE or CLOSE: the operation column of a temporal table
-	opSQL   // a type without a JSON form; see Options.ParseSQL
+	opUUID         // 16 bytes
+	opRowOperation // PUT, DELETE or CLOSE: the operation column of a temporal table
+	opSQL          // a type without a JSON form; see Options.ParseSQL
 )
 
 // target fills one column. Its from… methods either append one value to vec and return "", or
@@ -92,7 +92,7 @@ func newTarget(f *schema.Field, opt Options) (*target, error) {
 		t.vec.Elems = elem.vec
 	}
 	switch {
-	case t.op == opEvent: // a temporal table's operation column is optional and defaults to PUT
+	case t.op == opRowOperation: // a temporal table's operation column is optional and defaults to PUT
 	case f.Name == opt.TimeColumn:
 		t.required = "missing time value"
 	case f.NotNull:
@@ -132,7 +132,7 @@ func (t *target) setDefault(f *schema.Field) error {
 func (t *target) putNull() {
 	t.absent++
 	switch {
-	case t.op == opEvent: // the default operation is PUT
+	case t.op == opRowOperation: // the default operation is PUT
 		t.vec.Int32s = append(t.vec.Int32s, schema.OpPut)
 		t.vec.N++
 		return
@@ -168,7 +168,7 @@ func newScalarTarget(f *schema.Field, typ schema.Type, opt Options) (*target, er
 		t.op, t.lo, t.hi = opInt, -1<<15, 1<<15-1
 	case schema.TypeInt32:
 		if f.ID == schema.OpColumnID {
-			t.op = opEvent
+			t.op = opRowOperation
 			break
 		}
 		t.op, t.lo, t.hi = opInt, -1<<31, 1<<31-1

@@ -9,8 +9,8 @@ import (
 // temporalOps holds the names of a temporal table's row operations, indexed by code.
 var temporalOps = [...]string{schema.OpPut: "PUT", schema.OpDelete: "DELETE", schema.OpClose: "CLOSE"}
 
-// eventFromText parses the name of a temporal row operation and appends its code.
-func (t *target) eventFromText(s, raw []byte) string {
+// rowOperationFromText parses the name of a temporal row operation and appends its code.
+func (t *target) rowOperationFromText(s, raw []byte) string {
 	for op, name := range temporalOps {
 		if foldEqual(s, name) {
 			t.vec.Int32s = append(t.vec.Int32s, int32(op))

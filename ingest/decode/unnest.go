@@ -239,9 +239,9 @@ func ValueBytes(v *column.Vector, i int) int {
 	return 8
 }
 
-// widen repeats the values outside the innermost unnested array, so that every column has one value
+// repeatOuterValues repeats the values outside the innermost unnested array, so that every column has one value
 // per output row.
-func (d *jsonDecoder) widen() {
+func (d *jsonDecoder) repeatOuterValues() {
 	last := len(d.levels) - 1
 	var below []uint32 // output rows per element of the level
 	for i := last - 1; i >= 0; i-- {
@@ -253,7 +253,7 @@ func (d *jsonDecoder) widen() {
 				d.runs[t.column].Values, d.runs[t.column].IDs = t.vec, l.rowElements(below)
 				continue
 			}
-			t.widen(below)
+			t.repeatValues(below)
 			d.cols[t.column] = t.wide
 			if d.runs != nil {
 				d.runs[t.column].Values = t.wide
@@ -280,8 +280,8 @@ func (l *level) rowElements(below []uint32) []uint32 {
 	return l.elementIDs
 }
 
-// widen fills t.wide by repeating value i below[i] times.
-func (t *target) widen(below []uint32) {
+// repeatValues fills t.wide by repeating value i below[i] times.
+func (t *target) repeatValues(below []uint32) {
 	if t.wide == nil {
 		t.wide = &column.Vector{}
 	}

@@ -212,7 +212,7 @@ func (r *csvReader) record() (bool, error) {
 		case status == csvtext.Incomplete || end == 0:
 			return false, nil
 		}
-		r.halve()
+		r.collapseDoubledDelimiters()
 		r.at, r.length = r.at+end, end
 		r.sawQuotes = r.sawQuotes || r.Delimiter == '\t' && r.anyQuoted()
 		if !r.blank() {

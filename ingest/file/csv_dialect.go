@@ -188,8 +188,8 @@ func (s *csvSplitter) anyQuoted() bool {
 	return slices.ContainsFunc(s.Fields, func(f csvtext.Field) bool { return f.Quoted })
 }
 
-// halve drops the empty cells inside doubled delimiters.
-func (s *csvSplitter) halve() {
+// collapseDoubledDelimiters drops the empty cells inside doubled delimiters.
+func (s *csvSplitter) collapseDoubledDelimiters() {
 	if !s.doubled {
 		return
 	}

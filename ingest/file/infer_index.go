@@ -61,7 +61,7 @@ func (f *inferrer) inverted(s *schema.Schema, stats []columnStats, time int) []s
 	budget := max(1, len(s.Fields)/columnsPerIndex)
 	for _, c := range all {
 		name, st := s.Fields[c.field].Name, &stats[c.field]
-		other, same := by[st.firsts]
+		other, same := by[st.firstRowsHash]
 		// A scattered column, whose equal values are rarely adjacent, is expensive to index. Ignore
 		// that for small files, where index size is irrelevant, and for streams, whose first
 		// records understate cardinalities.
@@ -80,7 +80,7 @@ func (f *inferrer) inverted(s *schema.Schema, stats []columnStats, time int) []s
 		default:
 			lookUps = append(lookUps, name+" ("+c.why+")")
 		}
-		chosen[c.field], by[st.firsts] = true, name
+		chosen[c.field], by[st.firstRowsHash] = true, name
 		if scattered {
 			budget--
 		}

@@ -33,7 +33,7 @@ func TestProposedIndexes(t *testing.T) {
 		for _, c := range cols {
 			s.Fields = append(s.Fields, schema.Field{Name: c.name, Type: schema.Type{ID: c.typ}})
 			st := statsOf(c.values, rows)
-			st.firsts = c.firsts
+			st.firstRowsHash = c.firsts
 			stats = append(stats, st)
 		}
 		if got := strings.Join(in.inverted(s, stats, -1), " "); got != want {
@@ -75,8 +75,8 @@ func TestCorrelatedColumns(t *testing.T) {
 		st[i].add(v, 1000)
 		st[i].add(v, 5000)
 	}
-	if st[0].firsts != st[1].firsts || st[0].firsts == st[2].firsts || len(st[0].distinct) != len(st[2].distinct) {
-		t.Errorf("%d, %d and %d of %d and %d values", st[0].firsts, st[1].firsts, st[2].firsts, len(st[0].distinct), len(st[2].distinct))
+	if st[0].firstRowsHash != st[1].firstRowsHash || st[0].firstRowsHash == st[2].firstRowsHash || len(st[0].distinct) != len(st[2].distinct) {
+		t.Errorf("%d, %d and %d of %d and %d values", st[0].firstRowsHash, st[1].firstRowsHash, st[2].firstRowsHash, len(st[0].distinct), len(st[2].distinct))
 	}
 }
 

@@ -20,14 +20,14 @@ import (
 type columnStats struct {
 	rows, nulls int
 	distinct    map[uint64]struct{}
-	// firsts hashes the row numbers at which each distinct value first appears. Columns whose
+	// firstRowsHash hashes the row numbers at which each distinct value first appears. Columns whose
 	// values correspond one-to-one have the same hash.
-	firsts   uint64
-	runs     int // runs of equal values, ignoring NULLs
-	lastHash uint64
-	descents int // number of rows whose value is less than the previous row's; 0 if sorted
-	last     int64
-	lo, hi   int64 // value range of an integer column
+	firstRowsHash uint64
+	runs          int // runs of equal values, ignoring NULLs
+	lastHash      uint64
+	descents      int // number of rows whose value is less than the previous row's; 0 if sorted
+	last          int64
+	lo, hi        int64 // value range of an integer column
 }
 
 // measure computes per-column statistics from the first rows of each input.
@@ -82,7 +82,7 @@ func (c *columnStats) add(v *column.Vector, n int) {
 		}
 		if c.distinct[hash] = struct{}{}; len(c.distinct) > known {
 			known = len(c.distinct)
-			c.firsts = c.firsts*1099511628211 + uint64(c.rows)
+			c.firstRowsHash = c.firstRowsHash*1099511628211 + uint64(c.rows)
 		}
 		switch v.Kind() {
 		case schema.KindInt32, schema.KindInt64:

@@ -115,7 +115,7 @@ func (r *jsonReader) next(ctx context.Context) (*column.Batch, error) {
 func (r *jsonReader) findObjects() error {
 	for r.records = r.records[:0]; len(r.records) < batchRows; {
 		b, err := r.object(len(r.records) > 0)
-		if errors.Is(err, errWindow) || errors.Is(err, io.EOF) {
+		if errors.Is(err, errBufferPinned) || errors.Is(err, io.EOF) {
 			break
 		}
 		if err != nil {
@@ -147,8 +147,8 @@ func (r *jsonReader) errorOf(x ingest.Rejected) *Error {
 	return e
 }
 
-// errWindow reports that the buffer needs a refill while the current batch still points into it.
-var errWindow = errors.New("the read buffer is full")
+// errBufferPinned reports that the buffer needs a refill while the current batch still points into it.
+var errBufferPinned = errors.New("the read buffer is full")
 
 // jsonState is the token that the reader expects next.
 type jsonState uint8
@@ -163,7 +163,7 @@ const (
 )
 
 // object returns the text of the next JSON object, or io.EOF. pinned means that the caller still
-// holds slices of the read buffer, so object returns errWindow instead of refilling the buffer.
+// holds slices of the read buffer, so object returns errBufferPinned instead of refilling the buffer.
 func (r *jsonReader) object(pinned bool) ([]byte, error) {
 	for {
 		r.at = skipBlank(r.buf, r.at)
@@ -177,7 +177,7 @@ func (r *jsonReader) object(pinned bool) ([]byte, error) {
 			}
 		}
 		if pinned && !r.eof {
-			return nil, errWindow
+			return nil, errBufferPinned
 		}
 		if !r.fill() {
 			return nil, r.atEnd()

@@ -18,13 +18,13 @@ import (
 // ParquetFile provides random access to the columns and row groups of a Parquet file, preserving
 // dictionary encoding. It is safe for concurrent use.
 type ParquetFile struct {
-	in     Input
-	blob   blob
-	file   *parquetfmt.File
-	schema *schema.Schema
-	cols   []parquetColumn // indexed like schema.Fields
-	states sync.Pool       // pool of reusable *chunkReader values
-	opt    Options
+	in           Input
+	blob         blob
+	file         *parquetfmt.File
+	schema       *schema.Schema
+	cols         []parquetColumn // indexed like schema.Fields
+	chunkReaders sync.Pool       // pool of reusable *chunkReader values
+	opt          Options
 }
 
 // parquetColumn locates a field's values in the file.
@@ -215,7 +215,7 @@ func (p *ParquetFile) readColumn(ctx context.Context, memory *filemem.Reservatio
 	if err == nil {
 		r.reject = reject
 		err = r.read(ctx, memory, group, from, to, f)
-		p.states.Put(r)
+		p.chunkReaders.Put(r)
 	}
 	return p.wrapError(field, err)
 }

@@ -29,7 +29,7 @@ type chunkReader struct {
 }
 
 func (p *ParquetFile) chunkReader(field int) (*chunkReader, error) {
-	r, _ := p.states.Get().(*chunkReader)
+	r, _ := p.chunkReaders.Get().(*chunkReader)
 	if r == nil {
 		r = &chunkReader{p: p}
 	}

@@ -169,7 +169,7 @@ func openPinot(ctx context.Context, in Input, s *schema.Schema, opt Options) (*p
 // maxHeldBytes bounds the dictionaries and chunks that are in memory while a segment is read.
 const maxHeldBytes = 4 << 30
 
-var errHeld = fmt.Errorf("%w: columns that need more than %d GiB of memory in total", pinotseg.ErrUnsupported, maxHeldBytes>>30)
+var errSegmentMemoryLimit = fmt.Errorf("%w: columns that need more than %d GiB of memory in total", pinotseg.ErrUnsupported, maxHeldBytes>>30)
 
 // reserve grows the memory reservation to cover the open column cursors plus n more bytes.
 func (r *pinotReader) reserve(n int) error {
@@ -183,7 +183,7 @@ func (r *pinotReader) reserve(n int) error {
 // total exceeds maxHeldBytes.
 func (r *pinotReader) charge(total int) error {
 	if int64(total) > maxHeldBytes {
-		return errHeld
+		return errSegmentMemoryLimit
 	}
 	return r.memory.Reserve(filemem.Page, total)
 }

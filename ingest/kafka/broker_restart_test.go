@@ -10,9 +10,9 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 )
 
-// persistent starts a broker that keeps its records and its address over
+// startPersistentBroker starts a broker that keeps its records and its address over
 // restarts.
-func persistent(t *testing.T, dir string, port int) *kfake.Cluster {
+func startPersistentBroker(t *testing.T, dir string, port int) *kfake.Cluster {
 	t.Helper()
 	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.Ports(port), kfake.DataDir(dir), kfake.SeedTopics(1, topic))
 	if err != nil {
@@ -25,7 +25,7 @@ func persistent(t *testing.T, dir string, port int) *kfake.Cluster {
 func TestBrokerRestart(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	c := persistent(t, dir, 0)
+	c := startPersistentBroker(t, dir, 0)
 	_, text, err := net.SplitHostPort(c.ListenAddrs()[0])
 	if err != nil {
 		t.Fatal(err)
@@ -49,7 +49,7 @@ func TestBrokerRestart(t *testing.T) {
 		got <- batch
 	}()
 	b.awaitRetry()
-	c = persistent(t, dir, port)
+	c = startPersistentBroker(t, dir, port)
 	defer c.Close()
 	b.produce(5, 5)
 	if err := <-failed; err != nil {

@@ -23,7 +23,7 @@ func (o *options) configureSecurity(ctx context.Context, p *properties, brokers 
 	if !wantTLS && !wantSASL && protocol != "" && protocol != "PLAINTEXT" {
 		return fmt.Errorf("kafka: unknown security.protocol %q (supported: PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL)", protocol)
 	}
-	if err := cmp.Or(contradiction(p, wantTLS, wantSASL), checkMSKPorts(brokers, protocol, mechanism)); err != nil {
+	if err := cmp.Or(checkIgnoredSecuritySettings(p, wantTLS, wantSASL), checkMSKPorts(brokers, protocol, mechanism)); err != nil {
 		return err
 	}
 	if wantTLS {
@@ -43,7 +43,7 @@ func (o *options) configureSecurity(ctx context.Context, p *properties, brokers 
 	return err
 }
 
-func contradiction(p *properties, wantTLS, wantSASL bool) error {
+func checkIgnoredSecuritySettings(p *properties, wantTLS, wantSASL bool) error {
 	for _, name := range []string{"sasl.mechanism", "sasl.jaas.config", "sasl.username", "sasl.password"} {
 		if !wantSASL && p.get(name) != "" {
 			return fmt.Errorf("kafka: %s needs security.protocol SASL_PLAINTEXT or SASL_SSL", name)

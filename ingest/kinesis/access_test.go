@@ -55,13 +55,13 @@ func TestRoleIsAssumedAndRenewed(t *testing.T) {
 		src := b.table(map[string]string{"iamRoleBasedAccessEnabled": "true", "roleArn": role, "externalId": "agreed", "requests_per_second_limit": "0.2"})
 		b.client = src.stream.api
 		r := b.follow(src, trimHorizon)
-		b.quiet(70*time.Minute, r)
+		b.expectNoRecords(70*time.Minute, r)
 		b.delay("after the first session", r)
 		expect(t, "fault", b.events.takeError(), nil)
 
 		b.fake.FailAlways("AssumeRole", "AccessDenied")
 		b.fake.ExpireSessions()
-		b.quiet(30*time.Second, r)
+		b.expectNoRecords(30*time.Second, r)
 		contains(t, b.events.takeError(), "sts:AssumeRole on "+role+": missing permission sts:AssumeRole")
 		b.fake.FailAlways("AssumeRole", "")
 		b.delay("with a new session", r)
@@ -79,7 +79,7 @@ func TestErrorsAreExplained(t *testing.T) {
 			b.fake.ExpireIterators()
 			b.putOne("meanwhile")
 			for range 10 {
-				b.quiet(5800*time.Millisecond, r)
+				b.expectNoRecords(5800*time.Millisecond, r)
 				contains(t, b.events.takeError(), append(want, "kinesis:"+operation+" on events")...)
 			}
 			b.fake.FailAlways(operation, "")
@@ -127,7 +127,7 @@ func TestCost(t *testing.T) {
 			_, err := b.client.CreateStream(b.ctx, &kinesis.CreateStreamInput{StreamName: &b.stream, StreamModeDetails: &types.StreamModeDetails{StreamMode: mode}})
 			b.must(err)
 			r := b.follow(b.table(map[string]string{"fanOut": fanOut}), trimHorizon)
-			b.quiet(5*time.Second, r)
+			b.expectNoRecords(5*time.Second, r)
 			b.delay(strings.Repeat(" ", 1<<16-1), r) // 64 KiB including the one-byte partition key
 			u := b.hub.Usage()[1]
 			expect(t, "usage", []any{u.Stream, u.Billing, u.PushedBytes + u.PolledBytes, u.ShardHours > 0}, []any{"priced", mode, 1 << 16, fanOut})

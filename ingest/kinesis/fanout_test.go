@@ -24,8 +24,8 @@ import (
 
 const ownStream = "arn:aws:kinesis:us-east-1:000000000000:stream/events"
 
-// pushed opens another source with fan-out enabled.
-func (b *fixture) pushed(props map[string]string) *Source {
+// openFanOutSource opens another source with fan-out enabled.
+func (b *fixture) openFanOutSource(props map[string]string) *Source {
 	b.t.Helper()
 	all := map[string]string{"fanOut": "true"}
 	maps.Copy(all, props)
@@ -41,8 +41,8 @@ func (b *fixture) follow(src *Source, at ingest.Offset) ingest.Reader {
 	return b.from(src, 0, ingest.Position{Stream: parts[0].Stream, Offset: at})
 }
 
-// quiet fetches from the readers for d and expects no records.
-func (b *fixture) quiet(d time.Duration, readers ...ingest.Reader) {
+// expectNoRecords fetches from the readers for d and expects no records.
+func (b *fixture) expectNoRecords(d time.Duration, readers ...ingest.Reader) {
 	b.t.Helper()
 	for end := time.Now().Add(d); time.Now().Before(end); {
 		for _, r := range readers {
@@ -88,14 +88,14 @@ func contains(t testing.TB, got string, want ...string) {
 func TestTablesShareASubscriptionThatIsRenewed(t *testing.T) {
 	inBubble(t, 1, func(b *fixture) {
 		b.fake.SetConsumerDelay(10 * time.Second)
-		readers := []ingest.Reader{b.follow(b.pushed(nil), trimHorizon), b.follow(b.pushed(nil), trimHorizon)}
+		readers := []ingest.Reader{b.follow(b.openFanOutSource(nil), trimHorizon), b.follow(b.openFanOutSource(nil), trimHorizon)}
 		b.delay("polled while the consumer is made", readers...)
 		contains(t, b.usage().Note, "not active yet")
-		b.quiet(15*time.Second, readers...)
+		b.expectNoRecords(15*time.Second, readers...)
 		polls := b.fake.Calls("GetRecords")
 		for i := range 11 {
 			expect(t, "delay", b.delay(strconv.Itoa(i), readers...), "0s")
-			b.quiet(time.Minute, readers...)
+			b.expectNoRecords(time.Minute, readers...)
 		}
 		expect(t, "polls", b.fake.Calls("GetRecords"), polls)
 		expect(t, "subscriptions", b.fake.Calls("SubscribeToShard"), 3)
@@ -108,9 +108,9 @@ func TestTablesShareASubscriptionThatIsRenewed(t *testing.T) {
 
 func TestNextSegmentKeepsTheSubscription(t *testing.T) {
 	inBubble(t, 1, func(b *fixture) {
-		src := b.pushed(nil)
+		src := b.openFanOutSource(nil)
 		r := b.follow(src, trimHorizon)
-		b.quiet(5*time.Second, r)
+		b.expectNoRecords(5*time.Second, r)
 		polls := b.fake.Calls("GetRecords")
 		b.putOne("0")
 		for i := range 20 {
@@ -135,9 +135,9 @@ func TestServersDoNotFightForASubscription(t *testing.T) {
 		other := *b
 		other.hub = NewHub()
 		other.hub.transport = b.fake
-		readers := []ingest.Reader{b.follow(b.pushed(nil), trimHorizon), other.follow(other.pushed(nil), trimHorizon)}
+		readers := []ingest.Reader{b.follow(b.openFanOutSource(nil), trimHorizon), other.follow(other.openFanOutSource(nil), trimHorizon)}
 		for i := range 120 {
-			b.quiet(10*time.Second, readers...)
+			b.expectNoRecords(10*time.Second, readers...)
 			if d := b.delay(strconv.Itoa(i), readers...); d > time.Second {
 				t.Errorf("record %d took %v", i, d)
 			}
@@ -154,18 +154,18 @@ func TestServersDoNotFightForASubscription(t *testing.T) {
 
 func TestSlowTableDoesNotBlockFanOut(t *testing.T) {
 	inBubble(t, 1, func(b *fixture) {
-		fast, slow := b.follow(b.pushed(nil), trimHorizon), b.follow(b.pushed(nil), trimHorizon)
-		b.quiet(5*time.Second, fast, slow)
+		fast, slow := b.follow(b.openFanOutSource(nil), trimHorizon), b.follow(b.openFanOutSource(nil), trimHorizon)
+		b.expectNoRecords(5*time.Second, fast, slow)
 		var want []string
 		for i := range 30 {
 			want = append(want, strconv.Itoa(i))
 			expect(t, "delay", b.delay(want[i], fast), "0s")
 			time.Sleep(time.Second)
 		}
-		for _, r := range []ingest.Reader{slow, b.follow(b.pushed(nil), trimHorizon)} {
+		for _, r := range []ingest.Reader{slow, b.follow(b.openFanOutSource(nil), trimHorizon)} {
 			values, _ := b.read(r, len(want))
 			expect(t, "values", values, want)
-			b.quiet(2*time.Second, fast, r)
+			b.expectNoRecords(2*time.Second, fast, r)
 		}
 		expect(t, "shards", []int64{b.usage().PushedShards, b.usage().PolledShards}, "[1 0]")
 		expect(t, "subscriptions", b.fake.Calls("SubscribeToShard"), 1)
@@ -178,9 +178,9 @@ func TestBacklogIsPushedWithinBounds(t *testing.T) {
 	testutil.Slow(t)
 	inBubble(t, 1, func(b *fixture) {
 		const n, size = 16, 1 << 20
-		src := b.pushed(nil)
+		src := b.openFanOutSource(nil)
 		r := b.follow(src, trimHorizon)
-		b.quiet(5*time.Second, r)
+		b.expectNoRecords(5*time.Second, r)
 		b.fake.FailAlways("GetRecords", "ProvisionedThroughputExceededException")
 		for i := range n {
 			b.putOne(strconv.Itoa(i) + strings.Repeat(" ", size))
@@ -203,16 +203,16 @@ func TestSubscriptionErrors(t *testing.T) {
 		t.Helper()
 		inBubble(t, 1, func(b *fixture) {
 			b.fake.FailAlways(operation, code)
-			r := b.follow(b.pushed(nil), trimHorizon)
+			r := b.follow(b.openFanOutSource(nil), trimHorizon)
 			for range 2 {
-				b.quiet(10*time.Second, r)
+				b.expectNoRecords(10*time.Second, r)
 				b.events.takeError()
-				b.quiet(6*time.Second, r)
+				b.expectNoRecords(6*time.Second, r)
 				contains(t, b.events.takeError(), append(want, "shardId-000000000000 is falling back from enhanced fan-out to polling")...)
 				contains(t, b.usage().Note, want...)
 				b.delay("polled", r)
 				b.fake.FailAlways(operation, "")
-				b.quiet(15*time.Second, r)
+				b.expectNoRecords(15*time.Second, r)
 				expect(t, "delay", b.delay("pushed", r), "0s")
 				if b.fake.FailAlways(operation, code); operation != "SubscribeToShard" {
 					// Only SubscribeToShard is called again after a success, so the other
@@ -231,13 +231,13 @@ func TestSubscriptionErrors(t *testing.T) {
 
 func TestSubscriptionComesBack(t *testing.T) {
 	inBubble(t, 1, func(b *fixture) {
-		r := b.follow(b.pushed(map[string]string{"stream.consumer_name": "mine"}), trimHorizon)
+		r := b.follow(b.openFanOutSource(map[string]string{"stream.consumer_name": "mine"}), trimHorizon)
 		f := func(harm func()) {
 			t.Helper()
-			b.quiet(2*time.Minute, r)
+			b.expectNoRecords(2*time.Minute, r)
 			harm()
 			b.delay("meanwhile", r)
-			b.quiet(15*time.Second, r)
+			b.expectNoRecords(15*time.Second, r)
 			expect(t, "delay", b.delay("pushed", r), "0s")
 		}
 		f(b.fake.CutSubscriptions)
@@ -254,8 +254,8 @@ func TestEndsArePushed(t *testing.T) {
 	f := func(end func(*fixture), want func(error) bool) {
 		t.Helper()
 		inBubble(t, 1, func(b *fixture) {
-			r := b.follow(b.pushed(nil), trimHorizon)
-			b.quiet(5*time.Second, r)
+			r := b.follow(b.openFanOutSource(nil), trimHorizon)
+			b.expectNoRecords(5*time.Second, r)
 			b.putOne("last")
 			b.read(r, 1)
 			end(b)
@@ -281,7 +281,7 @@ func TestEndsArePushed(t *testing.T) {
 func TestPreviewRegistersNoConsumer(t *testing.T) {
 	inBubble(t, 1, func(b *fixture) {
 		b.putOne("x")
-		sample, err := ingest.Sample(b.ctx, b.pushed(nil), 10, 100)
+		sample, err := ingest.Sample(b.ctx, b.openFanOutSource(nil), 10, 100)
 		b.must(err)
 		expect(t, "sample", len(sample), 1)
 		src, _, err := b.hub.Open(b.ctx, &schema.StreamConfig{Topic: b.stream, Properties: map[string]string{
@@ -334,7 +334,7 @@ func TestHTTP2IsNegotiatedOverTLS(t *testing.T) {
 	b.fake.FailAlways("GetShardIterator", "InternalFailure")
 	b.register("alluvium-c1")
 	b.hub = NewHub()
-	src := b.pushed(map[string]string{"endpoint": front.URL})
+	src := b.openFanOutSource(map[string]string{"endpoint": front.URL})
 	src.now = b.clock.Now
 	values, _ := b.read(b.follow(src, trimHorizon), 1)
 	expect(t, "values", values, "[0]")

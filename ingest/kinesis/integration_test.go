@@ -127,7 +127,7 @@ func TestRealFanOut(t *testing.T) {
 	b.must(err)
 	byARN := *b
 	byARN.hub, byARN.stream = NewHub(), stream.arn
-	src := byARN.pushed(map[string]string{"endpoint": b.src.stream.endpoint})
+	src := byARN.openFanOutSource(map[string]string{"endpoint": b.src.stream.endpoint})
 	testutil.Eventually(t, func() error {
 		_, err := src.consumer.find(b.ctx, stream.identity)
 		return err
@@ -136,7 +136,7 @@ func TestRealFanOut(t *testing.T) {
 	values, first := b.read(r, 1)
 	expect(t, "values", values, numbers(0, 4))
 	for byARN.usage().PushedShards == 0 {
-		b.quiet(100*time.Millisecond, r)
+		b.expectNoRecords(100*time.Millisecond, r)
 		b.must(b.ctx.Err())
 	}
 	b.delay("4", r)

@@ -83,7 +83,7 @@ func (p *poller) poll(ctx context.Context) (*ingest.RawBatch, error) {
 		return p.receive(ctx)
 	}
 	if p.tail == nil && p.iterator == nil && !p.isOld() {
-		if err := p.sameStream(ctx); err != nil {
+		if err := p.checkStreamIdentity(ctx); err != nil {
 			return nil, err
 		}
 		p.tail = p.shard.rejoin(p)
@@ -128,7 +128,7 @@ func (p *poller) subscribe(ctx context.Context) error {
 	if p.cursor != nil {
 		return nil
 	}
-	if err := p.sameStream(ctx); err != nil {
+	if err := p.checkStreamIdentity(ctx); err != nil {
 		return err
 	}
 	if p.cursor = p.fanOut.join(ctx, p.identity, p.at); p.cursor != nil {
@@ -177,7 +177,7 @@ func (p *poller) checkEmulatorStream(ctx context.Context, out *kinesis.GetRecord
 		return nil
 	}
 	p.suspectAt = time.Now()
-	return p.sameStream(ctx)
+	return p.checkStreamIdentity(ctx)
 }
 
 // read calls GetRecords under the shard's read lock. If the poller has then caught up, it
@@ -267,7 +267,7 @@ func (p *poller) pollError(err error) error {
 // seek verifies the stream's identity and gets an iterator at the current position. If mayBeTrimmed
 // is set, the next response is checked for data loss.
 func (p *poller) seek(ctx context.Context, mayBeTrimmed bool) error {
-	if err := p.sameStream(ctx); err != nil {
+	if err := p.checkStreamIdentity(ctx); err != nil {
 		return err
 	}
 	p.check, p.expected, p.skip = mayBeTrimmed, nil, false
@@ -283,8 +283,8 @@ func (p *poller) seek(ctx context.Context, mayBeTrimmed bool) error {
 	return nil
 }
 
-// sameStream returns a ReplacedError if the stream has been recreated.
-func (p *poller) sameStream(ctx context.Context) error {
+// checkStreamIdentity returns a ReplacedError if the stream has been recreated.
+func (p *poller) checkStreamIdentity(ctx context.Context) error {
 	if p.identity == "" {
 		return nil
 	}
@@ -328,11 +328,11 @@ func (p *poller) seekError(ctx context.Context, err error) error {
 		return err
 	}
 	p.suspectAt = time.Now()
-	if other := p.sameStream(ctx); other != nil {
+	if other := p.checkStreamIdentity(ctx); other != nil {
 		return other
 	}
 	if isMissing {
-		return p.missing(ctx, err)
+		return p.classifyNotFound(ctx, err)
 	}
 	if p.at.kind != atRecord {
 		return err
@@ -344,9 +344,9 @@ func (p *poller) seekError(ctx context.Context, err error) error {
 	return p.outOfRange(first)
 }
 
-// missing classifies a not-found error. Shards are numbered in creation order, so an unlisted shard
+// classifyNotFound classifies a not-found error. Shards are numbered in creation order, so an unlisted shard
 // has expired if a higher number is listed, and otherwise does not exist yet.
-func (p *poller) missing(ctx context.Context, err error) error {
+func (p *poller) classifyNotFound(ctx context.Context, err error) error {
 	shards, lerr := p.shard.stream.listShards(ctx)
 	if lerr != nil {
 		return err

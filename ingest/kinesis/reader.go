@@ -139,7 +139,7 @@ func (p *poller) fetch(ctx context.Context) (*ingest.RawBatch, error) {
 }
 
 const (
-	minPause = 100 * time.Millisecond
+	minBackoff = 100 * time.Millisecond
 	// maxBackoff caps the retry backoff. It is short so that a persistent error is reported
 	// continuously.
 	maxBackoff = 4 * time.Second
@@ -147,7 +147,7 @@ const (
 
 // backoff returns an exponential delay with jitter, so that shards do not retry in lockstep.
 func backoff(attempt int) time.Duration {
-	d := retry.Delay(attempt-1, minPause, maxBackoff)
+	d := retry.Delay(attempt-1, minBackoff, maxBackoff)
 	return d*3/4 + rand.N(d/2)
 }
 

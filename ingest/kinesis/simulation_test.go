@@ -22,26 +22,26 @@ import (
 type simulation struct {
 	*fixture
 	rnd     *rand.Rand
-	tables  []*consumption
-	records []written
+	tables  []*simulatedTable
+	records []recordLocation
 	days    int
 }
 
-// written is the location of a produced record.
-type written struct {
+// recordLocation is the location of a produced record.
+type recordLocation struct {
 	shard uint32
 	at    ingest.Offset
 }
 
-// consumption models a server's read state for one table.
-type consumption struct {
+// simulatedTable models a server's read state for one table.
+type simulatedTable struct {
 	src   *Source
-	parts map[uint32]*reading
+	parts map[uint32]*shardReadState
 	got   map[string]int
 	since int64 // time of the last shard listing, in Unix milliseconds
 }
 
-type reading struct {
+type shardReadState struct {
 	parents []uint32
 	at      ingest.Position
 	reader  ingest.Reader
@@ -62,7 +62,7 @@ func TestRandomStreamHistories(t *testing.T) {
 			for range 1 + p.rnd.IntN(3) {
 				src := b.table(map[string]string{"requests_per_second_limit": "0.05", "maxRecordsToFetch": strconv.Itoa(1 + p.rnd.IntN(9)),
 					"fanOut": strconv.FormatBool(seed%2 == 1 && p.rnd.IntN(4) > 0)})
-				p.tables = append(p.tables, &consumption{src: src, parts: map[uint32]*reading{}, got: map[string]int{}})
+				p.tables = append(p.tables, &simulatedTable{src: src, parts: map[uint32]*shardReadState{}, got: map[string]int{}})
 			}
 			for _, c := range p.tables {
 				p.discover(c)
@@ -120,7 +120,7 @@ func (p *simulation) write(n int) {
 		shard, err := shardNumber(*out.ShardId)
 		p.must(err)
 		for i := range values {
-			p.records = append(p.records, written{shard, p.at(fmt.Sprint(*out.SequenceNumber, ":", i))})
+			p.records = append(p.records, recordLocation{shard, p.at(fmt.Sprint(*out.SequenceNumber, ":", i))})
 		}
 	}
 }
@@ -170,7 +170,7 @@ func (p *simulation) day() {
 }
 
 // discover adds new shards, including those that expired before they were listed.
-func (p *simulation) discover(c *consumption) {
+func (p *simulation) discover(c *simulatedTable) {
 	now := time.Now().UnixMilli()
 	defer func() { c.since = now }()
 	parts, err := c.src.Partitions(p.ctx)
@@ -187,14 +187,14 @@ func (p *simulation) discover(c *consumption) {
 	}
 }
 
-func (p *simulation) begin(c *consumption, part ingest.Partition) *reading {
+func (p *simulation) begin(c *simulatedTable, part ingest.Partition) *shardReadState {
 	at, err := c.src.Resolve(p.ctx, part.ID, ingest.Start{Kind: ingest.StartEarliest, Timestamp: c.since})
 	p.must(err)
-	return &reading{parents: part.Parents, at: ingest.Position{Stream: part.Stream, Offset: at}}
+	return &shardReadState{parents: part.Parents, at: ingest.Position{Stream: part.Stream, Offset: at}}
 }
 
 // read fetches once from each shard whose parents are done.
-func (p *simulation) read(c *consumption) {
+func (p *simulation) read(c *simulatedTable) {
 	for id, r := range c.parts {
 		ready := !r.done
 		for _, parent := range r.parents {
@@ -206,7 +206,7 @@ func (p *simulation) read(c *consumption) {
 	}
 }
 
-func (p *simulation) fetch(c *consumption, id uint32, r *reading) {
+func (p *simulation) fetch(c *simulatedTable, id uint32, r *shardReadState) {
 	if r.reader == nil {
 		var err error
 		r.reader, err = c.src.Open(p.ctx, id, r.at)
@@ -234,21 +234,21 @@ func (p *simulation) fetch(c *consumption, id uint32, r *reading) {
 	}
 }
 
-func (r *reading) close() {
+func (r *shardReadState) close() {
 	if r.reader != nil {
 		r.reader.Close()
 		r.reader = nil
 	}
 }
 
-func (p *simulation) stop(c *consumption) {
+func (p *simulation) stop(c *simulatedTable) {
 	for _, r := range c.parts {
 		r.close()
 	}
 }
 
 // check describes the first incorrectly delivered record, or returns "".
-func (p *simulation) check(c *consumption) string {
+func (p *simulation) check(c *simulatedTable) string {
 	for i, w := range p.records {
 		got, gaps := c.got[strconv.Itoa(i)], 0
 		if r := c.parts[w.shard]; r != nil {

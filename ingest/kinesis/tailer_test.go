@@ -310,19 +310,19 @@ func TestLastResponseIsRequestTime(t *testing.T) {
 		b.must(err)
 		r := b.follow(b.src, start)
 		age := func() time.Duration { at, _ := r.LastResponse(); return time.Since(at) }
-		b.quiet(5*time.Second, r)
+		b.expectNoRecords(5*time.Second, r)
 		if age() > 2*time.Second {
 			b.t.Errorf("LastResponse of an idle shard is %v old", age())
 		}
 		const delay = 10 * time.Second
 		b.fake.SetDelay(delay)
-		b.quiet(delay, r)
+		b.expectNoRecords(delay, r)
 		for range 20 {
-			if b.quiet(time.Second, r); age() < delay {
+			if b.expectNoRecords(time.Second, r); age() < delay {
 				b.t.Fatalf("responses take %v, but LastResponse is only %v old", delay, age())
 			}
 		}
 		b.fake.SetDelay(0)
-		b.quiet(delay, r)
+		b.expectNoRecords(delay, r)
 	})
 }

@@ -92,7 +92,7 @@ func Load(ctx context.Context, a Access) (aws.Config, *http.Client, error) {
 	if err != nil {
 		return aws.Config{}, nil, fmt.Errorf("AWS configuration: %w", err)
 	}
-	client := closable(cfg.HTTPClient)
+	client := newClosableClient(cfg.HTTPClient)
 	cfg.HTTPClient = ForSDK(client)
 	if a.RoleARN != "" {
 		cfg.Credentials = a.assume(cfg)
@@ -103,10 +103,10 @@ func Load(ctx context.Context, a Access) (aws.Config, *http.Client, error) {
 	return cfg, client, nil
 }
 
-// closable returns an HTTP client whose idle connections can be closed. It copies the settings of
+// newClosableClient returns an HTTP client whose idle connections can be closed. It copies the settings of
 // the SDK's client, including AWS_CA_BUNDLE, and likewise does not follow redirects. Its Transport
 // is an *http.Transport.
-func closable(loaded aws.HTTPClient) *http.Client {
+func newClosableClient(loaded aws.HTTPClient) *http.Client {
 	b, ok := loaded.(*awshttp.BuildableClient)
 	if !ok {
 		b = awshttp.NewBuildableClient()

@@ -136,10 +136,10 @@ func TestExplain(t *testing.T) {
 	}
 }
 
-// early is a fake HTTP client that responds before it has read the request body to EOF.
-type early struct{ body io.Reader }
+// earlyResponseTransport is a fake HTTP client that responds before it has read the request body to EOF.
+type earlyResponseTransport struct{ body io.Reader }
 
-func (e *early) RoundTrip(r *http.Request) (*http.Response, error) {
+func (e *earlyResponseTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	e.body = r.Body
 	_, err := io.CopyN(io.Discard, r.Body, r.ContentLength)
 	return &http.Response{StatusCode: http.StatusOK, Header: http.Header{}, Body: http.NoBody}, err
@@ -150,7 +150,7 @@ func TestResponseBeforeRequestEOF(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	transport := &early{}
+	transport := &earlyResponseTransport{}
 	client.Transport = transport
 	if _, err := sts.NewFromConfig(cfg).GetCallerIdentity(t.Context(), nil); err != nil {
 		t.Fatal(err)

@@ -201,7 +201,7 @@ func ParseDecimal(s string) (Decimal, error) {
 // scale is the infinity's sign, or 0 for NaN.
 func splitNumber(s string) (digits string, scale int, err error) {
 	s = strings.TrimSpace(s)
-	if sign, ok := specialText(s); ok {
+	if sign, ok := parseSpecial(s); ok {
 		return "", sign, nil
 	}
 	mant, exp, err := splitExponent(s)

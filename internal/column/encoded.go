@@ -68,13 +68,13 @@ func (v *Vector) gather(values *Vector, ids []uint32) bool {
 	}
 	switch v.Kind() {
 	case schema.KindInt32:
-		v.Int32s = picked(v.Int32s, values.Int32s, ids)
+		v.Int32s = appendGathered(v.Int32s, values.Int32s, ids)
 	case schema.KindInt64:
-		v.Int64s = picked(v.Int64s, values.Int64s, ids)
+		v.Int64s = appendGathered(v.Int64s, values.Int64s, ids)
 	case schema.KindFloat64:
-		v.Float64s = picked(v.Float64s, values.Float64s, ids)
+		v.Float64s = appendGathered(v.Float64s, values.Float64s, ids)
 	case schema.KindBytes:
-		v.pickTexts(values, ids)
+		v.gatherBytes(values, ids)
 	default:
 		return false
 	}
@@ -82,7 +82,7 @@ func (v *Vector) gather(values *Vector, ids []uint32) bool {
 	return true
 }
 
-func (v *Vector) pickTexts(values *Vector, ids []uint32) {
+func (v *Vector) gatherBytes(values *Vector, ids []uint32) {
 	at, size := values.Offsets, 0
 	for _, id := range ids {
 		size += int(at[id+1] - at[id])
@@ -94,7 +94,7 @@ func (v *Vector) pickTexts(values *Vector, ids []uint32) {
 	}
 }
 
-func picked[T any](dst, values []T, ids []uint32) []T {
+func appendGathered[T any](dst, values []T, ids []uint32) []T {
 	at := len(dst)
 	dst = slices.Grow(dst, len(ids))[:at+len(ids)]
 	for i, id := range ids {

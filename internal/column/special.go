@@ -71,8 +71,8 @@ func (d Decimal) rank() int {
 	return 1
 }
 
-// specialText parses NaN (sign 0) or an infinity (sign ±1).
-func specialText(s string) (sign int, ok bool) {
+// parseSpecial parses NaN (sign 0) or an infinity (sign ±1).
+func parseSpecial(s string) (sign int, ok bool) {
 	s = strings.ToLower(s)
 	if s == "nan" {
 		return 0, true

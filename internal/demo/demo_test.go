@@ -21,7 +21,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func TestEventIsWhatTheSchemaSays(t *testing.T) {
+func TestEventMatchesSchema(t *testing.T) {
 	g := NewGenerator(7)
 	now := time.Date(2026, 1, 2, 15, 4, 5, 0, time.UTC)
 	for range 1000 {
@@ -94,7 +94,7 @@ func streamDir(t *testing.T) string {
 	return dir
 }
 
-func TestKeptPortIsStable(t *testing.T) {
+func TestPersistentPortIsStable(t *testing.T) {
 	dir := t.TempDir()
 	first, err := persistentPort(dir)
 	if err != nil {

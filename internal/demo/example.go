@@ -125,7 +125,7 @@ func (e *Example) Send(ctx context.Context, brokers []string, only string) error
 		return err
 	}
 	defer cl.Close()
-	sent := failure{}
+	sent := firstProduceError{}
 	for i := range e.Records {
 		r := &e.Records[i]
 		if !r.selected(only) {

@@ -4,12 +4,14 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
-	benchmarkindices "github.com/alluviumdb/alluvium/examples/benchmark-indices"
-	"github.com/aws/aws-sdk-go-v2/service/kinesis/types"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"io"
 	"strconv"
 	"time"
+
+	"github.com/aws/aws-sdk-go-v2/service/kinesis/types"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	benchmarkindices "github.com/alluviumdb/alluvium/examples/benchmark-indices"
 )
 
 // IndexFeed generates the records of the benchmark-indices example: an initial burst of bond
@@ -112,7 +114,7 @@ func SendIndices(ctx context.Context, brokers []string, topic string, f *IndexFe
 	if err := ensureTopic(ctx, cl, topic, 1); err != nil {
 		return err
 	}
-	sent := failure{}
+	sent := firstProduceError{}
 	for {
 		record, key, last := f.Append(nil)
 		if last {

@@ -27,7 +27,7 @@ func Fill(ctx context.Context, brokers []string, topic string, n int) error {
 		return err
 	}
 	defer cl.Close()
-	f := failure{}
+	f := firstProduceError{}
 	g := NewGenerator(1)
 	var events slab
 	now := time.Now()
@@ -61,13 +61,13 @@ func (s *slab) next(g *Generator, now time.Time) []byte {
 	return event[:len(event):len(event)]
 }
 
-// failure keeps the first error of asynchronous produces.
-type failure struct {
+// firstProduceError keeps the first error of asynchronous produces.
+type firstProduceError struct {
 	mu  sync.Mutex
 	err error
 }
 
-func (f *failure) promise(_ *kgo.Record, err error) {
+func (f *firstProduceError) promise(_ *kgo.Record, err error) {
 	if err == nil {
 		return
 	}
@@ -78,7 +78,7 @@ func (f *failure) promise(_ *kgo.Record, err error) {
 	}
 }
 
-func (f *failure) get() error {
+func (f *firstProduceError) get() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.err

@@ -40,7 +40,7 @@ func TestPaceKeepsTheRate(t *testing.T) {
 	})
 }
 
-func TestPaceForgivesLongPauses(t *testing.T) {
+func TestPaceLimitsCatchUp(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 61*time.Second)
 		defer cancel()

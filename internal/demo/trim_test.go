@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// TestOffsetsGoOnAfterTrim checks that offsets are not reused after a trim and a restart.
-func TestOffsetsGoOnAfterTrim(t *testing.T) {
+// TestOffsetsAreNotReusedAfterTrim checks that offsets are not reused after a trim and a restart.
+func TestOffsetsAreNotReusedAfterTrim(t *testing.T) {
 	ctx, dir := context.Background(), streamDir(t)
 	open := func() *Stream {
 		t.Helper()

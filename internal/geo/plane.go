@@ -47,7 +47,7 @@ func between(a, b, c Point) bool {
 
 func onSegment(a, b, c Point) bool { return between(a, b, c) && orient(a, b, c) == 0 }
 
-func segmentsMeet(a, b, c, d Point) bool {
+func segmentsIntersect(a, b, c, d Point) bool {
 	o1, o2, o3, o4 := orient(a, b, c), orient(a, b, d), orient(c, d, a), orient(c, d, b)
 	return o1 != o2 && o3 != o4 && o1*o2 <= 0 && o3*o4 <= 0 && (o1 != 0 || o2 != 0) ||
 		o1 == 0 && between(a, b, c) || o2 == 0 && between(a, b, d) || o3 == 0 && between(c, d, a) || o4 == 0 && between(c, d, b)
@@ -234,7 +234,7 @@ func (g *Geometry) eachSegment(f func(a, b Point)) {
 }
 
 func segmentDistance(a, b, c, d Point) float64 {
-	if a != b && c != d && segmentsMeet(a, b, c, d) {
+	if a != b && c != d && segmentsIntersect(a, b, c, d) {
 		return 0
 	}
 	return min(pointToSegment(a, c, d), pointToSegment(b, c, d), pointToSegment(c, a, b), pointToSegment(d, a, b))

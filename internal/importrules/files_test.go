@@ -21,7 +21,7 @@ var mayMakeFiles = map[string]string{
 	"query/plan/plantest/golden.go": "only tests import it, to rewrite expected plans",
 }
 
-func TestFilesGoThroughTheSeam(t *testing.T) {
+func TestFilesAreCreatedThroughVFS(t *testing.T) {
 	root := os.DirFS("../..")
 	for _, tree := range []string{"broker", "controller", "ingest", "internal/remotebuild", "query", "segment", "server"} {
 		err := fs.WalkDir(root, tree, func(name string, d fs.DirEntry, err error) error {

@@ -34,12 +34,12 @@ func BenchmarkAudit(b *testing.B) {
 		}
 		awaitAnswer(b, conns[0], "SELECT value FROM system.cluster_settings WHERE name = 'alluvium.audit.retention'", retention)
 		for _, clients := range []int{1, len(conns)} {
-			b.Run(fmt.Sprintf("%s/clients=%d", mode[0], clients), func(b *testing.B) { askOften(b, conns[:clients]) })
+			b.Run(fmt.Sprintf("%s/clients=%d", mode[0], clients), func(b *testing.B) { runPointQueries(b, conns[:clients]) })
 		}
 	}
 }
 
-func askOften(b *testing.B, conns []*pgx.Conn) {
+func runPointQueries(b *testing.B, conns []*pgx.Conn) {
 	var asked atomic.Int64
 	var wg sync.WaitGroup
 	for _, conn := range conns {

@@ -187,13 +187,13 @@ func quotasOfRoles(t *testing.T, n *Node, root, ann *pgx.Conn) {
 	}
 }
 
-// copied is the audit log as a sink received it.
-type copied struct {
+// receivedAuditLog is the audit log as a sink received it.
+type receivedAuditLog struct {
 	mu sync.Mutex
 	v  audit.Verifier
 }
 
-func (c *copied) add(t *testing.T, line []byte) {
+func (c *receivedAuditLog) add(t *testing.T, line []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if _, err := c.v.Add(line); err != nil {
@@ -202,7 +202,7 @@ func (c *copied) add(t *testing.T, line []byte) {
 }
 
 // checkComplete returns an error unless the receiver has all entries up to seq.
-func (c *copied) checkComplete(seq uint64) error {
+func (c *receivedAuditLog) checkComplete(seq uint64) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.v.First.Seq != 1 || c.v.Last.Seq < seq {
@@ -223,7 +223,7 @@ func TestAuditLogExport(t *testing.T) {
 	n, conn := quietNode(t, func(c *Config) { c.S3Endpoint = s3.URL })
 	configure(t, n, conn, audit.SettingEvents, "ddl")
 	script(t, conn, "CREATE TABLE a (n int)")
-	var bySyslog, byKafka copied
+	var bySyslog, byKafka receivedAuditLog
 	post(t, n, "/cluster/configs", fmt.Sprintf(`{"alluvium.audit.send.siem": "syslog+tcp://%s", "alluvium.audit.send.bus": "kafka://%s/trail", "alluvium.audit.send.vault": "s3://logs/audit"}`,
 		syslogInto(t, &bySyslog), kafka.ListenAddrs()[0]))
 	awaitText(t, "audit/", func() string { return fmt.Sprint(s3.Keys("logs", "audit/")) })
@@ -249,7 +249,7 @@ func TestAuditLogExport(t *testing.T) {
 }
 
 // syslogInto starts a syslog receiver and returns its address.
-func syslogInto(t *testing.T, c *copied) net.Addr {
+func syslogInto(t *testing.T, c *receivedAuditLog) net.Addr {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

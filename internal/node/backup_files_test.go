@@ -14,8 +14,8 @@ func (c *s3Cluster) files() string {
 	return fmt.Sprint(c.s3.Keys("deep", "segments/"), c.s3.Keys("deep", "loads/"), c.s3.Keys("deep", "backups/"))
 }
 
-// refuses checks the status and error message of a request.
-func (c *s3Cluster) refuses(path, body string, status int, want string) {
+// expectRejected checks the status and error message of a request.
+func (c *s3Cluster) expectRejected(path, body string, status int, want string) {
 	c.t.Helper()
 	if got, raw := c.try("POST", path, []byte(body)); got != status || !strings.Contains(string(raw), want) {
 		c.t.Errorf("%s %s: %d %s", path, body, got, raw)
@@ -45,11 +45,11 @@ func TestBackupAndClone(t *testing.T) {
 	}
 
 	c.exec(`UPDATE twin SET n = 2 WHERE city = 'city 2'`)
-	c.is(sum+"twin", 1211)
-	c.is(sum+"sales", 1181)
+	c.expectInt(sum+"twin", 1211)
+	c.expectInt(sum+"sales", 1181)
 	const merge = `{"type":"MergeRollupTask","table":"%s","settings":{"1day.bucketTimePeriod":"1d","1day.bufferTimePeriod":"0s"}}`
 	c.task("/v1/tasks", fmt.Sprintf(merge, "sales"))
-	c.refuses("/v1/tables/sales/purge", `{"where":"city = 'city 3'","dryRun":true}`, http.StatusOK, `["backup monday","table twin"]`)
+	c.expectRejected("/v1/tables/sales/purge", `{"where":"city = 'city 3'","dryRun":true}`, http.StatusOK, `["backup monday","table twin"]`)
 	c.task("/v1/tables/sales/purge", `{"where":"city = 'city 3'"}`)
 	c.exec(`DROP TABLE sales`)
 	c.restart()
@@ -61,10 +61,10 @@ func TestBackupAndClone(t *testing.T) {
 	c.eventually(sum+"twin", 1211)
 	c.exec(`DROP TABLE twin`)
 
-	c.refuses("/v1/backups/mondai/restore", ``, http.StatusNotFound, "did you mean monday")
+	c.expectRejected("/v1/backups/mondai/restore", ``, http.StatusNotFound, "did you mean monday")
 	c.post("/v1/backups/monday/restore", ``)
 	c.eventually(sum+"sales", 1181)
-	c.refuses("/v1/backups/monday/restore", ``, http.StatusConflict, "already exists")
+	c.expectRejected("/v1/backups/monday/restore", ``, http.StatusConflict, "already exists")
 	c.do("DELETE", "/v1/backups/monday", nil, nil)
 	c.post("/v1/tables/sales/clone", `{"name":"third"}`)
 	c.exec(`DROP TABLE sales`)

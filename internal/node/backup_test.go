@@ -40,8 +40,8 @@ func (c *s3Cluster) post(path, body string) {
 	c.do("POST", path, []byte(body), nil)
 }
 
-// is checks a query result without retrying.
-func (c *s3Cluster) is(sql string, want int64) {
+// expectInt checks a query result without retrying.
+func (c *s3Cluster) expectInt(sql string, want int64) {
 	c.t.Helper()
 	if got := one[int64](c.t, c.conn, sql); got != want {
 		c.t.Errorf("%s: %d, want %d", sql, got, want)
@@ -134,7 +134,7 @@ SELECT string_agg(message, ', ' ORDER BY commit) FROM system.commits WHERE commi
 		t.Errorf("VERIFY: %s", got)
 	}
 	c.exec(`ROLLBACK TABLE third TO VERSION 3`)
-	c.is("SELECT sum(rate)::bigint FROM third", 320)
+	c.expectInt("SELECT sum(rate)::bigint FROM third", 320)
 }
 
 // cloneOfBuckets checks that clones and restored backups of a hash-bucketed table keep the rows,
@@ -156,7 +156,7 @@ func cloneOfBuckets(t *testing.T) {
 		for _, table := range []string{name, name + "2"} {
 			c.eventually("SELECT sum(n)::bigint FROM "+table, 50)
 			c.exec("INSERT INTO " + table + " SELECT g, 100 FROM generate_series(1, 100) g ON CONFLICT (id) DO NOTHING")
-			c.is("SELECT sum(n)::bigint FROM "+table, 5050)
+			c.expectInt("SELECT sum(n)::bigint FROM "+table, 5050)
 		}
 		c.post("/v1/tables/"+name+"/purge", `{"where":"id > 50"}`)
 		c.eventually("SELECT sum(n)::bigint FROM "+name, 2525)
@@ -174,7 +174,7 @@ func branchOfTemporal(t *testing.T) {
 	c.post("/v1/tables/t/branch", `{"name":"branch"}`)
 	c.s3.Put("in", "b.json", `{"id":1,"n":20,"vf":"2024-02-01"}`)
 	c.eventually("SELECT sum(n)::bigint FROM branch", 21)
-	c.is("SELECT sum(rows)::bigint FROM system.commits WHERE 'branch' = ANY(tables)", 1)
+	c.expectInt("SELECT sum(rows)::bigint FROM system.commits WHERE 'branch' = ANY(tables)", 1)
 }
 
 // For an upsert table that ingests from S3, a branch keeps ingesting, a clone does not, and a
@@ -194,7 +194,7 @@ func branchOfPrefix(t *testing.T) {
 	put("b", 200)
 	c.eventually(sum+"t", 410)
 	c.eventually(sum+"branch", 410)
-	c.is(sum+"clone", 20)
+	c.expectInt(sum+"clone", 20)
 	c.exec(`DROP TABLE t`)
 	put("c", 3000)
 	c.post("/v1/backups/b/restore", ``)

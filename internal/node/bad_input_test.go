@@ -14,7 +14,7 @@ import (
 func TestWideRecords(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
-	brokers, produce := topicsOf(t, "wide")
+	brokers, produce := startKafkaTopics(t, "wide")
 	var records []*kgo.Record
 	for i := range 9 {
 		records = append(records, &kgo.Record{Value: fmt.Appendf(nil, `{"id":%d,"s":%q,"l":[%s1]}`, i, strings.Repeat("x", 100<<10), strings.Repeat("1,", 99))})

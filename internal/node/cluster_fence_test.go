@@ -12,13 +12,13 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// watchOf is a fake watch stream that reports a given cluster ID.
-type watchOf struct {
+// fakeWatchStream is a fake watch stream that reports a given cluster ID.
+type fakeWatchStream struct {
 	grpc.ClientStream
 	cluster string
 }
 
-func (w watchOf) RecvMsg(m any) error {
+func (w fakeWatchStream) RecvMsg(m any) error {
 	m.(*pb.WatchEvent).ClusterId = w.cluster
 	return nil
 }
@@ -37,7 +37,7 @@ func TestClusterFence(t *testing.T) {
 		t.Errorf("before the first watch: %v", err)
 	}
 	for _, cluster := range []string{"old", "recovered"} {
-		if err := (&firstWatch{watchOf{cluster: cluster}, fence}).RecvMsg(&pb.WatchEvent{}); err != nil {
+		if err := (&firstWatch{fakeWatchStream{cluster: cluster}, fence}).RecvMsg(&pb.WatchEvent{}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -106,7 +106,7 @@ func TestEncryptedProcess(t *testing.T) {
 	check := func(when string) {
 		t.Helper()
 		s.awaitAllRows()
-		s.nothingInClear(when)
+		s.checkNoPlaintext(when)
 		if found, all := m.plaintextObjects(deep); found != nil || all == 0 {
 			t.Errorf("plaintext %s, among %d objects: %v", when, all, found)
 		}
@@ -118,21 +118,21 @@ func TestEncryptedProcess(t *testing.T) {
 	s.task("/v1/tasks", `{"type":"MergeRollupTask","table":"notes","settings":{"1day.mergeType":"concat","1day.bucketTimePeriod":"1d","1day.bufferTimePeriod":"0s"}}`)
 	s.exec(`CREATE TABLE files (note text); ALTER TABLE notes SET (inverted = 'note')`)
 	uploadCSV(p.t, p.Addr("controller-addr"), "files_OFFLINE", "note\n"+marker+"\n")
-	s.is("SELECT count(*) FROM files WHERE note = '"+marker+"'", 1)
+	s.expectInt("SELECT count(*) FROM files WHERE note = '"+marker+"'", 1)
 	s.exec(`DROP TABLE files`)
 	s.add()
 	check("after a merge")
 
 	s.add()
 	p.kill()
-	s.nothingInClear("after kill -9")
+	s.checkNoPlaintext("after kill -9")
 	p.start()
 	check("after a restart")
 
 	p.kill()
 	m.must(nil, os.Rename(filepath.Join(keys, "k"), filepath.Join(keys, "away")))
 	p.start()
-	s.locked("file:k", "DELETED")
+	s.awaitLocked("file:k", "DELETED")
 	s.until("the server is ready for other tables", func() (bool, any) {
 		status, body := get(t, "http://"+p.Addr("server-http-addr")+"/health/readiness")
 		return status == http.StatusOK, body
@@ -146,7 +146,7 @@ func TestEncryptedProcess(t *testing.T) {
 	s.eventually("SELECT count(*) FROM system.segments WHERE table_name LIKE 'notes%' AND state = 'DURABLE' AND rows > 0 AND (kms_key IS NULL OR NOT remote)", 0)
 	s.until("rows come from the block cache", func() (bool, any) {
 		s.exec("SET result_cache = off")
-		s.is("SELECT count(DISTINCT note) FROM notes", s.written)
+		s.expectInt("SELECT count(DISTINCT note) FROM notes", s.written)
 		files, err := filepath.Glob(filepath.Join(s.cfg.DataDir, "server", "block-cache", "*", "*"))
 		return len(files) > 0, err
 	})
@@ -177,7 +177,7 @@ func TestEncryptedProcess(t *testing.T) {
 	if out, err := p.command("restore").CombinedOutput(); err != nil {
 		t.Fatalf("restore: %v: %s", err, out)
 	}
-	s.nothingInClear("before the first start")
+	s.checkNoPlaintext("before the first start")
 	p.start()
 	check("after a restore")
 }

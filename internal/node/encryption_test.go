@@ -61,7 +61,7 @@ type secrets struct {
 func newSecrets(c *s3Cluster, key string) *secrets {
 	c.conn = c.connect()
 	c.post("/cluster/configs", `{"alluvium.tasks.MergeRollupTask":"off","alluvium.merge.age":"0s","alluvium.snapshot.retention":"0s"}`)
-	kafka, produce := topicsOf(c.t, "events")
+	kafka, produce := startKafkaTopics(c.t, "events")
 	c.exec(fmt.Sprintf(`CREATE TABLE notes (n bigint, at timestamp, note text) WITH (time_column = 'at', encryption_key = '%s');
 		CREATE TABLE events (n bigint PRIMARY KEY, note text) WITH (stream = kafka, stream.topic = events, stream.brokers = '%s', stream.start = smallest,
 			mode = upsert, encryption_key = '%[1]s')`, key, kafka))
@@ -100,16 +100,16 @@ func (s *secrets) seal() {
 	s.eventually("SELECT sum(rows)::bigint FROM system.segments WHERE state = 'DURABLE' AND table_name NOT LIKE 'sales%'", s.written+s.streamed)
 }
 
-func (s *secrets) nothingInClear(when string) {
+func (s *secrets) checkNoPlaintext(when string) {
 	s.t.Helper()
 	if found := plaintextFiles(s.t, s.cfg.DataDir); found != nil {
 		s.t.Errorf("in clear %s: %v", when, found)
 	}
 }
 
-// locked waits until both tables are locked because their encryption key is unavailable, and checks
+// awaitLocked waits until both tables are locked because their encryption key is unavailable, and checks
 // that the error messages say so.
-func (s *secrets) locked(key, state string) {
+func (s *secrets) awaitLocked(key, state string) {
 	s.t.Helper()
 	s.eventually(fmt.Sprintf("SELECT count(*) FROM system.keys WHERE key = '%s' AND state = '%s' AND locked_since IS NOT NULL", key, state), 2)
 	conn := s.connect()
@@ -158,16 +158,16 @@ SELECT o FROM pg_class, unnest(reloptions) o WHERE relname = 'notes' AND o LIKE 
 	s.add()
 	s.until("a file is read in pieces, for lack of memory", func() (bool, any) {
 		s.exec("SET result_cache = off")
-		s.is("SELECT count(DISTINCT note) FROM notes", s.written)
+		s.expectInt("SELECT count(DISTINCT note) FROM notes", s.written)
 		_, metrics := get(t, "http://"+s.Addr("server-http-addr")+"/metrics")
 		return !strings.Contains(metrics, "alluvium_server_decrypted_misses_total 0"), nil
 	})
-	s.nothingInClear("while it runs")
+	s.checkNoPlaintext("while it runs")
 
 	fake.Set("first", keyfake.Disabled)
-	s.locked("aws-kms:first", "DISABLED")
+	s.awaitLocked("aws-kms:first", "DISABLED")
 	s.restart()
-	s.locked("aws-kms:first", "DISABLED")
+	s.awaitLocked("aws-kms:first", "DISABLED")
 	fake.Set("first", keyfake.Enabled)
 	s.awaitAllRows()
 
@@ -185,7 +185,7 @@ SELECT o FROM pg_class, unnest(reloptions) o WHERE relname = 'notes' AND o LIKE 
 	s.restart()
 	s.awaitAllRows()
 	s.Close()
-	s.nothingInClear("after all")
+	s.checkNoPlaintext("after all")
 
 	cfg := s.cfg
 	cfg.Encryption = Encryption{}
@@ -233,14 +233,14 @@ RESET SESSION AUTHORIZATION
 		SELECT regexp_replace(table_name, '[~_].*', '') AS name FROM system.keys WHERE key = 'aws-kms:%s' AND (is_current OR segments > 0)) k`
 	awaitAnswer(t, c.conn, fmt.Sprintf(having, "first"), "cloned nested pay pinot stored")
 	awaitAnswer(t, c.conn, fmt.Sprintf(having, "other"), "fee joined")
-	c.is("SELECT count(*) FROM system.table_versions WHERE table_name LIKE 'stored%' AND version > 2", 0)
+	c.expectInt("SELECT count(*) FROM system.table_versions WHERE table_name LIKE 'stored%' AND version > 2", 0)
 
 	following := []string{"stored", "nested", "joined", "chosen", "rollup", "cloned", "pinot"}
 	fake.Set("first", keyfake.Disabled)
 	for _, name := range following {
 		awaitAnswer(t, c.conn, "SELECT count(*) FROM "+name, "ERROR 55000")
 	}
-	c.is("SELECT count(*) FROM copied JOIN fee USING (n)", 1)
+	c.expectInt("SELECT count(*) FROM copied JOIN fee USING (n)", 1)
 	fake.Set("first", keyfake.Enabled)
 	for _, name := range append(following, "pay") {
 		c.eventually("SELECT min(n) FROM "+name, 1)
@@ -266,7 +266,7 @@ func TestNoEncryption(t *testing.T) {
 	if _, err := c.conn.Exec(t.Context(), `CREATE TABLE t (n int) WITH (encryption_key = 'file:k')`); err == nil || !strings.Contains(err.Error(), "--cluster-key") {
 		t.Errorf("a table with a key: %v", err)
 	}
-	c.is("SELECT count(*) FROM system.keys", 0)
+	c.expectInt("SELECT count(*) FROM system.keys", 0)
 }
 
 // Key administrators and cluster operators have separate privileges.

@@ -93,7 +93,7 @@ func TestGarbageOnEveryPort(t *testing.T) {
 	}
 	for _, flag := range []string{"pg-addr", "controller-addr", "broker-addr", "server-http-addr", "controller-grpc-addr", "server-addr", "raft-addr"} {
 		for _, s := range starts {
-			answer := speak(t, n.Addr(flag), s)
+			answer := sendRaw(t, n.Addr(flag), s)
 			// Skip the Raft port, which responds with random bytes that could match the pattern by
 			// chance.
 			tells := flag != "raft-addr" && goInternals.MatchString(answer)
@@ -107,8 +107,8 @@ func TestGarbageOnEveryPort(t *testing.T) {
 	}
 }
 
-// speak sends text, half-closes the connection and returns the response.
-func speak(t *testing.T, addr, text string) string {
+// sendRaw sends text, half-closes the connection and returns the response.
+func sendRaw(t *testing.T, addr, text string) string {
 	t.Helper()
 	c, err := net.Dial("tcp", addr)
 	if err != nil {

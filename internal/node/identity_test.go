@@ -80,8 +80,8 @@ func (v *authCluster) pgURL(user, password, cert string) string {
 	return u
 }
 
-// wire retries sql on new connections until the result or error contains want.
-func (v *authCluster) wire(t *testing.T, url, sql, want string) {
+// awaitSQL retries sql on new connections until the result or error contains want.
+func (v *authCluster) awaitSQL(t *testing.T, url, sql, want string) {
 	t.Helper()
 	awaitText(t, want, func() (answer string) {
 		conn, err := pgx.Connect(t.Context(), url)
@@ -133,8 +133,8 @@ func TestAuthenticationMethods(t *testing.T) {
 func (v *authCluster) checkOIDC(t *testing.T) {
 	token := v.issuer.Token(nil)
 	v.call(t, "Bearer "+token, "POST /sql", whoAmIJSON, "I am oidc:admin.")
-	v.wire(t, v.pgURL(auth.TokenUser, token, ""), whoAmI, "I am oidc:admin.")
-	v.wire(t, v.pgURL(auth.TokenUser, v.issuer.Token(identitytest.Claims{"aud": "x"}), ""), whoAmI, "not meant for this cluster")
+	v.awaitSQL(t, v.pgURL(auth.TokenUser, token, ""), whoAmI, "I am oidc:admin.")
+	v.awaitSQL(t, v.pgURL(auth.TokenUser, v.issuer.Token(identitytest.Claims{"aud": "x"}), ""), whoAmI, "not meant for this cluster")
 	// A user who is named admin at the identity provider gets no privileges from that name.
 	v.call(t, "Bearer "+token, "PUT /users/admin", `{"password":"that of a thief"}`, "403")
 
@@ -148,13 +148,13 @@ func (v *authCluster) checkOIDC(t *testing.T) {
 
 func (v *authCluster) checkLDAP(t *testing.T) {
 	v.call(t, basicLogin("eve", "listed"), "POST /sql", whoAmIJSON, "I am ldap:eve.")
-	v.wire(t, v.pgURL("eve", "listed", ""), whoAmI, "I am ldap:eve.")
-	v.wire(t, v.pgURL("eve", "guessed", ""), whoAmI, "28P01")
+	v.awaitSQL(t, v.pgURL("eve", "listed", ""), whoAmI, "I am ldap:eve.")
+	v.awaitSQL(t, v.pgURL("eve", "guessed", ""), whoAmI, "28P01")
 	v.directory.Unavailable.Store(true)
 	defer v.directory.Unavailable.Store(false)
 	v.call(t, basicLogin("eve", "guessed"), "GET /v1/session", "", "503")
-	v.wire(t, v.pgURL("eve", "guessed", ""), whoAmI, "08006")
-	v.wire(t, v.pgURL("admin", testPassword, ""), whoAmI, "I am admin.")
+	v.awaitSQL(t, v.pgURL("eve", "guessed", ""), whoAmI, "08006")
+	v.awaitSQL(t, v.pgURL("admin", testPassword, ""), whoAmI, "I am admin.")
 }
 
 func (v *authCluster) checkCertificates(t *testing.T) {
@@ -164,9 +164,9 @@ func (v *authCluster) checkCertificates(t *testing.T) {
 	v.await(t, tlsClient(v.client(expired)), "", "GET /v1/session", "", "alluvium certs user")
 	v.await(t, tlsClient(v.client(newPKI(t).user("robot", time.Hour))), "", "GET /v1/session", "", "401")
 	v.await(t, tlsClient(v.client(v.roles())), "", "GET /v1/session", "", "401")
-	v.wire(t, v.pgURL("robot", "", good), whoAmI, "I am robot.")
-	v.wire(t, v.pgURL("robot", "", expired), whoAmI, "alluvium certs user")
-	v.wire(t, v.pgURL("admin", "", good), whoAmI, "28P01")
+	v.awaitSQL(t, v.pgURL("robot", "", good), whoAmI, "I am robot.")
+	v.awaitSQL(t, v.pgURL("robot", "", expired), whoAmI, "alluvium certs user")
+	v.awaitSQL(t, v.pgURL("admin", "", good), whoAmI, "28P01")
 
 	idle, busy := dial(t, v.pgURL("robot", "", good)), dial(t, v.pgURL("robot", "never typed", ""))
 	ended := make(chan string, 2)
@@ -177,7 +177,7 @@ func (v *authCluster) checkCertificates(t *testing.T) {
 	go func() {
 		ended <- httpResponse(t, tlsClient(v.client(good)), "POST", v.nodes["controller"].URL("controller-addr")+"/sql", "", `{"sql":"SELECT pg_sleep(600)","queryOptions":"timeoutMs=600000"}`)
 	}()
-	v.wire(t, v.pgURL("admin", testPassword, ""), "SELECT count(*) || ' sleep' FROM pg_stat_activity WHERE usename = 'robot' AND query LIKE '%sleep%'", "2 sleep")
+	v.awaitSQL(t, v.pgURL("admin", testPassword, ""), "SELECT count(*) || ' sleep' FROM pg_stat_activity WHERE usename = 'robot' AND query LIKE '%sleep%'", "2 sleep")
 	v.call(t, asAdmin, "DELETE /users/robot", "", "200")
 	endsWith(t, idle, "no longer allowed to log in")
 	for range 2 {
@@ -197,7 +197,7 @@ func (v *authCluster) checkEmergency(t *testing.T) {
 	login := basicLogin(auth.EmergencyUser, password)
 	v.call(t, login, "POST /users", `{"username":"rescued","password":"a new beginning","role":"ADMIN"}`, "200")
 	v.call(t, login, "POST /sql", whoAmIJSON, "I am emergency.")
-	v.wire(t, v.pgURL(auth.EmergencyUser, password, ""), whoAmI, "28P01") // only the controller has the emergency credentials file
+	v.awaitSQL(t, v.pgURL(auth.EmergencyUser, password, ""), whoAmI, "28P01") // only the controller has the emergency credentials file
 	v.call(t, "", "GET /metrics", "", `alluvium_logins_total{method="emergency",result="accepted"}`)
 	if err := os.Remove(file); err != nil {
 		t.Fatal(err)
@@ -207,7 +207,7 @@ func (v *authCluster) checkEmergency(t *testing.T) {
 
 func (v *authCluster) checkTokens(t *testing.T) {
 	own := v.token(t, asAdmin, `{}`).Token
-	v.wire(t, v.pgURL(auth.TokenUser, own, ""), whoAmI, "I am admin.")
+	v.awaitSQL(t, v.pgURL(auth.TokenUser, own, ""), whoAmI, "I am admin.")
 	v.call(t, "Bearer "+own, "POST /v1/tokens", `{}`, "403")
 	v.call(t, asAdmin, "POST /v1/tokens", `{"filter":{"orders":"false"}}`, "400")
 	v.call(t, basicLogin("eve", "listed"), "POST /v1/tokens", `{"roles":["alluvium_admin"]}`, "403")
@@ -237,7 +237,7 @@ func (v *authCluster) checkRows(t *testing.T) {
 	const sum = `SELECT 'sum ' || sum(amount) || '.' FROM orders`
 	sees := func(token, want string) {
 		t.Helper()
-		v.wire(t, v.pgURL(auth.TokenUser, token, ""), sum, want)
+		v.awaitSQL(t, v.pgURL(auth.TokenUser, token, ""), sum, want)
 		v.call(t, "Bearer "+token, "POST /sql", `{"sql":"`+sum+`"}`, want)
 	}
 	v.call(t, asAdmin, "GET /v1/roles", "", "clerk") // wait until the controller has seen the new roles
@@ -249,7 +249,7 @@ func (v *authCluster) checkRows(t *testing.T) {
 	filtered := v.token(t, asAdmin, `{"filters":{"orders":"amount < 20"}}`).Token
 	sees(filtered, "sum 1.")
 	v.call(t, "Bearer "+filtered, "DELETE /users/clerk", "", "403")
-	v.wire(t, v.pgURL(auth.TokenUser, filtered, ""), "DROP TABLE orders", "42501")
+	v.awaitSQL(t, v.pgURL(auth.TokenUser, filtered, ""), "DROP TABLE orders", "42501")
 	v.call(t, asAdmin, "POST /v1/tokens", `{"roles":["shopp"]}`, "does not exist")
 
 	v.call(t, asAdmin, "PUT /v1/dashboards/sums", `{"title":"Sums","panels":[{"title":"All","view":"table","sql":"`+sum+`"}]}`, "200")
@@ -258,7 +258,7 @@ func (v *authCluster) checkRows(t *testing.T) {
 
 	ofClerk := v.token(t, basicLogin("clerk", "at the desk"), `{}`).Token
 	v.call(t, "Bearer "+ofClerk, "PUT /users/clerk", `{"password":"that of a thief"}`, "403")
-	v.wire(t, v.pgURL(auth.TokenUser, ofClerk, ""), "ALTER ROLE clerk PASSWORD 'that of a thief'", "42501")
+	v.awaitSQL(t, v.pgURL(auth.TokenUser, ofClerk, ""), "ALTER ROLE clerk PASSWORD 'that of a thief'", "42501")
 
 	eve, clerk := dial(t, v.pgURL("eve", "listed", "")), dial(t, v.pgURL(auth.TokenUser, ofClerk, ""))
 	run("CREATE ROLE eve NOLOGIN", "ALTER ROLE clerk NOLOGIN")

@@ -22,9 +22,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// topicsOf starts Kafka with single-partition topics, and returns its address and a produce
+// startKafkaTopics starts Kafka with single-partition topics, and returns its address and a produce
 // function.
-func topicsOf(t *testing.T, names ...string) (string, func(...*kgo.Record)) {
+func startKafkaTopics(t *testing.T, names ...string) (string, func(...*kgo.Record)) {
 	kafka, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, names...))
 	if err != nil {
 		t.Fatal(err)
@@ -57,7 +57,7 @@ func (c *batchCluster) checkAudit(table string) {
 // TestAvroOfTwoTopics ingests Avro through a schema registry outage and a change of transforms.
 func TestAvroOfTwoTopics(t *testing.T) {
 	t.Parallel()
-	brokers, produce := topicsOf(t, "eu", "us")
+	brokers, produce := startKafkaTopics(t, "eu", "us")
 	var away atomic.Bool
 	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		if away.Load() {
@@ -125,7 +125,7 @@ func TestAvroOfTwoTopics(t *testing.T) {
 func TestAggregatedTable(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
-	brokers, produce := topicsOf(t, "moves")
+	brokers, produce := startKafkaTopics(t, "moves")
 	c := newBatchCluster(t)
 	c.do("POST", "/cluster/configs", []byte(`{"alluvium.tasks":"off","alluvium.merge.age":"0s"}`), nil)
 	script(t, c.connect(), fmt.Sprintf(`CREATE TABLE moves (device text, far boolean GENERATED ALWAYS AS (device > 'a') STORED, n bigint, most int)
@@ -151,7 +151,7 @@ func TestAggregatedTable(t *testing.T) {
 func TestAggregatesOfFewSegments(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
-	brokers, produce := topicsOf(t, "tills")
+	brokers, produce := startKafkaTopics(t, "tills")
 	c := newBatchCluster(t)
 	create := func(name, metrics, indexing, ingestion string) {
 		c.do("POST", "/schemas", fmt.Appendf(nil, `{"schemaName":%q,"dimensionFieldSpecs":[{"name":"item","dataType":"STRING"}],"metricFieldSpecs":[%s]}`, name, metrics), nil)
@@ -274,7 +274,7 @@ func TestErasureDiscardsRejectedRecords(t *testing.T) {
 		"without_rows": "(id int) WITH (",
 		"upserted":     "(id int PRIMARY KEY) WITH (mode = upsert, ",
 	}
-	brokers, produce := topicsOf(t, slices.Collect(maps.Keys(tables))...)
+	brokers, produce := startKafkaTopics(t, slices.Collect(maps.Keys(tables))...)
 	c := newBatchCluster(t)
 	conn := c.connect()
 	for name, definition := range tables {

@@ -22,7 +22,7 @@ type documentCluster struct {
 }
 
 func newDocumentCluster(t *testing.T, n *Node, replicas int64) *documentCluster {
-	kafka, produce := topicsOf(t, "docs")
+	kafka, produce := startKafkaTopics(t, "docs")
 	c := &documentCluster{s3Cluster: &s3Cluster{batchCluster: &batchCluster{Node: n, t: t}, conn: connect(t, n)}, produce: produce, replicas: replicas}
 	c.post("/cluster/configs", `{"alluvium.tasks":"off","alluvium.merge.age":"0s","alluvium.snapshot.retention":"0s"}`)
 	c.exec("SET result_cache = off")
@@ -147,7 +147,7 @@ func TestEncryptedJSONSubColumns(t *testing.T) {
 	c.exec("INSERT INTO notes SELECT jsonb_build_object('note', md5(i::text)) FROM generate_series(1, 10000) i")
 	c.post("/tables/notes/forceCommit", "")
 	c.until("the file is read through the block cache", func() (bool, any) {
-		c.is("SELECT count(DISTINCT doc->>'note') FROM notes", 10000)
+		c.expectInt("SELECT count(DISTINCT doc->>'note') FROM notes", 10000)
 		_, metrics := get(t, "http://"+c.Addr("server-http-addr")+"/metrics")
 		return !strings.Contains(metrics, "alluvium_server_decrypted_misses_total 0"), nil
 	})

@@ -39,7 +39,7 @@ func TestDashboardQueriesHaveNoSideEffects(t *testing.T) {
 
 // A Pinot materialized view is refreshed with cluster privileges, but must not bypass row-level
 // security.
-func TestPoliciesBehindViewsOfPinot(t *testing.T) {
+func TestPinotViewsRespectPolicies(t *testing.T) {
 	t.Parallel()
 	n := startSecuredNode(t, nil)
 	admin := login(t, n, "admin")

@@ -24,7 +24,7 @@ func (v *authCluster) checkLockOut(t *testing.T) {
 	sql("ALTER ROLE tellers SET attribute.failed_login_limit = 'few'", "22023")
 	sql("ALTER ROLE tellers SET attribute.failed_login_limit = 3", "200 ")
 	right := v.pgURL("teller", "the right one", "")
-	v.wire(t, right, "SELECT user_attribute('failed_login_limit')", "3")
+	v.awaitSQL(t, right, "SELECT user_attribute('failed_login_limit')", "3")
 	open, err := connect("teller", "the right one")
 	if err != nil {
 		t.Fatal(err)
@@ -33,23 +33,23 @@ func (v *authCluster) checkLockOut(t *testing.T) {
 
 	for range 2 { // a successful login resets the failure count
 		guess("teller", 2)
-		v.wire(t, right, whoAmI, "I am teller.")
+		v.awaitSQL(t, right, whoAmI, "I am teller.")
 	}
 	guess("robot", 4)
 	guess("teller", 3)
 	endsWith(t, open, "no longer allowed to log in")
-	v.wire(t, right, whoAmI, "28P01")
-	v.wire(t, v.pgURL("robot", "the right one", ""), whoAmI, "I am robot.")
+	v.awaitSQL(t, right, whoAmI, "28P01")
+	v.awaitSQL(t, v.pgURL("robot", "the right one", ""), whoAmI, "I am robot.")
 
 	sql("ALTER ROLE teller LOGIN", "200 ")
-	v.wire(t, right, whoAmI, "I am teller.")
+	v.awaitSQL(t, right, whoAmI, "I am teller.")
 	for range 3 { // failed HTTP logins at the controller lock the user out too
 		v.call(t, basicLogin("teller", "guessed"), "GET /tables", "", "401 ")
 	}
-	v.wire(t, right, whoAmI, "28P01")
+	v.awaitSQL(t, right, whoAmI, "28P01")
 
 	sql("ALTER ROLE admin SET attribute.failed_login_limit = 1", "200 ")
-	v.wire(t, v.pgURL("admin", testPassword, ""), "SELECT user_attribute('failed_login_limit')", "1")
+	v.awaitSQL(t, v.pgURL("admin", testPassword, ""), "SELECT user_attribute('failed_login_limit')", "1")
 	guess("admin", 2) // the last administrator is never locked out
 	sql("ALTER ROLE admin RESET attribute.failed_login_limit", "200 ")
 }

@@ -139,7 +139,7 @@ func TestDataDirIsLocked(t *testing.T) {
 }
 
 // A controller generates and persists a cluster secret. Other roles require a configured one.
-func TestClusterSecretOfTheDataFolder(t *testing.T) {
+func TestGeneratedClusterSecret(t *testing.T) {
 	t.Parallel()
 	cfg := ephemeralConfig(t.TempDir())
 	read := func() string {

@@ -61,7 +61,7 @@ func TestPoliciesHold(t *testing.T) {
 
 // When a row-level security policy looks up the user in a membership table, predicates that can
 // fail are still pushed down, but are never evaluated on hidden rows.
-func TestPoliciesOfMembers(t *testing.T) {
+func TestMembershipPolicies(t *testing.T) {
 	t.Parallel()
 	n := startSecuredNode(t, nil)
 	admin := login(t, n, "admin")
@@ -94,7 +94,7 @@ func TestPoliciesOfMembers(t *testing.T) {
 
 // Expensive functions must not be evaluated on values that a policy hides, because the run time
 // would leak those values. Cheap functions are still evaluated once per dictionary entry.
-func TestPoliciesByTheClock(t *testing.T) {
+func TestPoliciesResistTimingAttacks(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
 	n := startSecuredNode(t, nil)

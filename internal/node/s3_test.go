@@ -63,7 +63,7 @@ func encryptionByTable(t *testing.T) {
 	c.awaitHealth(why)
 	c.eventually("SELECT count(*) FROM system.segments WHERE errors::text LIKE '%s3:PutObject on s3://deep/segments/secret/%"+why+"%'", 1)
 	c.exec(`INSERT INTO secret VALUES (2)`)
-	c.is("SELECT count(*) FROM secret", 2)
+	c.expectInt("SELECT count(*) FROM secret", 2)
 	c.s3.Intercept(nil)
 	c.eventually("SELECT count(*) FROM system.segments WHERE state = 'DURABLE' AND kms_key = 'key-1'", 1)
 	c.awaitHealth("")
@@ -103,7 +103,7 @@ func prefixAsSource(t *testing.T) {
 	const why = "s3:GetObject on s3://in/p/d.json: missing permission s3:GetObject"
 	c.awaitHealth(why)
 	c.eventually(fmt.Sprintf("SELECT count(*) FROM system.consumers WHERE state = 'RETRYING' AND error LIKE '%%%s%%'", why), 1)
-	c.is(sum, 80)
+	c.expectInt(sum, 80)
 
 	// A file that is deleted before it is read is recorded as a gap, and does not block later
 	// files.

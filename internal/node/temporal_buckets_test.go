@@ -19,5 +19,5 @@ func TestTemporalPagesWithBuckets(t *testing.T) {
 
 func TestAsOfJoinWithBuckets(t *testing.T) {
 	t.Parallel()
-	checkLookUps(t, start(t, testConfig(t)), 3)
+	checkAsOfJoins(t, start(t, testConfig(t)), 3)
 }

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// checkLookUps compares as-of joins with equivalent joins that cannot prune by time.
-func checkLookUps(t *testing.T, n *Node, buckets int) {
+// checkAsOfJoins compares as-of joins with equivalent joins that cannot prune by time.
+func checkAsOfJoins(t *testing.T, n *Node, buckets int) {
 	t.Helper()
 	conn := connect(t, n)
 	ask := func(sql string) string {

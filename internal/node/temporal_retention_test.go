@@ -12,8 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// leaveOut purges a table's expired history and waits for completion.
-func leaveOut(t *testing.T, n *Node, conn *pgx.Conn, table string) {
+// purgeExpiredHistory purges a table's expired history and waits for completion.
+func purgeExpiredHistory(t *testing.T, n *Node, conn *pgx.Conn, table string) {
 	t.Helper()
 	post(t, n, "/tables/"+table+"/forceCommit", "")
 	begin := func() {
@@ -37,7 +37,7 @@ func leaveOut(t *testing.T, n *Node, conn *pgx.Conn, table string) {
 }
 
 // catchUp repeats the model's current state for each commit that did not change the table.
-func (w *world) catchUp() {
+func (w *temporalModel) catchUp() {
 	for head := int(one[int64](w.t, w.conn, "SELECT max(commit) FROM system.commits")); w.first+len(w.commits)-1 < head; {
 		w.commits = append(w.commits, w.now())
 	}
@@ -45,7 +45,7 @@ func (w *world) catchUp() {
 
 // checkKnown queries the table as of every commit. Retained and tagged commits must match the
 // model. Expired commits must fail, except for key 1, which is under a legal hold.
-func (w *world) checkKnown(tagged int) {
+func (w *temporalModel) checkKnown(tagged int) {
 	w.t.Helper()
 	for at := range w.commits {
 		query := fmt.Sprintf("SELECT k, v, vf, vt FROM world FOR SYSTEM_TIME AS OF VERSION %d", w.first+at)
@@ -62,9 +62,9 @@ func (w *world) checkKnown(tagged int) {
 	}
 }
 
-// TestTemporalForgets checks that retained history is unchanged and expired history is
+// TestTemporalHistoryRetention checks that retained history is unchanged and expired history is
 // inaccessible, before and after the purge and a restart.
-func TestTemporalForgets(t *testing.T) {
+func TestTemporalHistoryRetention(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
 	n := start(t, testConfig(t))
@@ -88,7 +88,7 @@ func TestTemporalForgets(t *testing.T) {
 		w.step()
 	}
 	w.checkKnown(tagged)
-	leaveOut(t, n, w.conn, "world")
+	purgeExpiredHistory(t, n, w.conn, "world")
 	w.catchUp()
 	w.checkKnown(tagged)
 	w.exec(fmt.Sprintf("CREATE TAG 'late' ON world AT VERSION %d", w.first+1), "TM006")
@@ -98,7 +98,7 @@ func TestTemporalForgets(t *testing.T) {
 		}
 	}
 	check()
-	checkForgottenFacts(t, w.conn)
+	checkValidTimeRetention(t, w.conn)
 	w.checkTimesOfRows(tagged)
 	checkHeldByOldName(t, w.conn)
 	n = restart(t, n)
@@ -110,7 +110,7 @@ func TestTemporalForgets(t *testing.T) {
 
 // checkTimesOfRows checks that a join with per-row system times is correct or fails, and that DIFF
 // works from a retained tag.
-func (w *world) checkTimesOfRows(tagged int) {
+func (w *temporalModel) checkTimesOfRows(tagged int) {
 	w.t.Helper()
 	w.exec("CREATE TABLE probes (n int, k int, known bigint, at timestamptz)", "")
 	w.exec(fmt.Sprintf("INSERT INTO probes SELECT c.commit, k, c.commit, c.committed_at FROM system.commits c, generate_series(0, 5) k WHERE c.commit >= %d", w.first), "")
@@ -162,9 +162,9 @@ func (w *world) checkTimesOfRows(tagged int) {
 	}
 }
 
-// checkForgottenFacts checks that EXPIRE hides the periods that are older than the table's
+// checkValidTimeRetention checks that EXPIRE hides the periods that are older than the table's
 // valid-time retention.
-func checkForgottenFacts(t *testing.T, conn *pgx.Conn) {
+func checkValidTimeRetention(t *testing.T, conn *pgx.Conn) {
 	for _, q := range [][2]string{
 		{`CREATE TABLE facts (k int, v text, vf date, vt date, KEY (k), PERIOD FOR VALID_TIME (vf, vt)) WITH SYSTEM VERSIONING RETAIN VALID_TIME '10 years';
 			PUT INTO facts VALUES (1, 'a', '2000-01-01', '2001-01-01'), (1, 'b', '2001-01-01', NULL), (2, 'c', '2002-01-01', '2003-01-01')`, ""},

@@ -58,9 +58,9 @@ func runText(t *testing.T, conn *pgx.Conn, page string) {
 	}
 }
 
-// world is a naive model of a temporal table: the value of each key on each day at each commit, or
+// temporalModel is a naive model of a temporal table: the value of each key on each day at each commit, or
 // 0.
-type world struct {
+type temporalModel struct {
 	t       *testing.T
 	conn    *pgx.Conn
 	rng     *rand.Rand
@@ -74,9 +74,9 @@ const worldKeys, worldDays = 4, 10
 
 func januaryDay(n int) string { return fmt.Sprintf("2024-01-%02d", n+1) }
 
-func (w *world) now() [worldKeys][worldDays]int { return w.commits[len(w.commits)-1] }
+func (w *temporalModel) now() [worldKeys][worldDays]int { return w.commits[len(w.commits)-1] }
 
-func (w *world) exec(sql, state string) {
+func (w *temporalModel) exec(sql, state string) {
 	w.t.Helper()
 	w.log = append(w.log, sql)
 	if _, err := w.conn.Exec(context.Background(), sql); sqlState(err) != state {
@@ -85,13 +85,13 @@ func (w *world) exec(sql, state string) {
 }
 
 // span returns a random non-empty range of days [from, to).
-func (w *world) span() (from, to int) {
+func (w *temporalModel) span() (from, to int) {
 	from = w.rng.IntN(worldDays)
 	return from, from + 1 + w.rng.IntN(worldDays-from)
 }
 
 // step writes to the table and records the new state in the model.
-func (w *world) step() {
+func (w *temporalModel) step() {
 	next := w.now()
 	set := func(key, from, to, value int) {
 		for d := from; d < to; d++ {
@@ -172,7 +172,7 @@ func (w *world) step() {
 
 // compare runs a query that returns keys, values and valid periods, and compares each key's value
 // on each day with want.
-func (w *world) compare(query string, want [worldKeys][worldDays]int) {
+func (w *temporalModel) compare(query string, want [worldKeys][worldDays]int) {
 	w.t.Helper()
 	got, err := answers(w.conn, query)
 	if err != nil {
@@ -198,7 +198,7 @@ func (w *world) compare(query string, want [worldKeys][worldDays]int) {
 }
 
 // check compares as-of queries with the model, both over all valid time and on single days.
-func (w *world) check() {
+func (w *temporalModel) check() {
 	w.t.Helper()
 	w.compare("SELECT k, v, vf, vt FROM world", w.now())
 	at := max(w.rng.IntN(len(w.commits)), w.horizon-w.first)
@@ -214,8 +214,8 @@ func (w *world) check() {
 
 // checkWorld applies random writes to a new temporal table and compares query results with the
 // model.
-func checkWorld(t *testing.T, n *Node, seed uint64, steps int) *world {
-	w := &world{t: t, conn: connect(t, n), rng: rand.New(rand.NewPCG(seed, 7)), commits: make([][worldKeys][worldDays]int, 1)}
+func checkWorld(t *testing.T, n *Node, seed uint64, steps int) *temporalModel {
+	w := &temporalModel{t: t, conn: connect(t, n), rng: rand.New(rand.NewPCG(seed, 7)), commits: make([][worldKeys][worldDays]int, 1)}
 	w.exec("DROP TABLE IF EXISTS world", "")
 	w.exec("CREATE TABLE world (k int, v int, vf date, vt date, KEY (k), PERIOD FOR VALID_TIME (vf, vt)) WITH SYSTEM VERSIONING PARTITION BY (week(vf))", "")
 	w.first = int(one[int64](t, w.conn, "SELECT coalesce(max(commit), 0) FROM system.commits"))
@@ -234,8 +234,8 @@ func checkWorld(t *testing.T, n *Node, seed uint64, steps int) *world {
 	return w
 }
 
-// checkHeldTable checks that FOR UPDATE on a temporal table conflicts with concurrent writes.
-func checkHeldTable(t *testing.T, n *Node) {
+// checkTemporalForUpdate checks that FOR UPDATE on a temporal table conflicts with concurrent writes.
+func checkTemporalForUpdate(t *testing.T, n *Node) {
 	a, b := connect(t, n), connect(t, n)
 	for _, write := range []string{"PUT INTO g VALUES (5, 2, '2024-01-01', NULL, 1)", "INSERT INTO trades VALUES ('XS9', '2024-01-01', 1)"} {
 		for _, other := range []bool{false, true} {
@@ -326,7 +326,7 @@ func TestTemporal(t *testing.T) {
 	n := start(t, cfg)
 	runText(t, connect(t, n), readBitemporalPages(t))
 	runPage(t, connect(t, n), "testdata/temporal.md")
-	checkHeldTable(t, n)
+	checkTemporalForUpdate(t, n)
 	checkSnapshot(t, n)
 	auditor := runIndices(t, n)
 	runText(t, connect(t, n), auditor)
@@ -349,6 +349,6 @@ func TestTemporal(t *testing.T) {
 	checkCopies(t, w.conn, cfg.CopyDir)
 	runPage(t, w.conn, "../../docs/operations/burst-cost.md")
 	runPage(t, w.conn, "../../docs/operations/buckets.md")
-	checkLookUps(t, n, 1)
+	checkAsOfJoins(t, n, 1)
 	checkStream(t, n)
 }

@@ -228,7 +228,7 @@ func checkNoPlainText(t *testing.T, listeners map[string]string) {
 	for _, flag := range []string{"controller-grpc-addr", "server-addr", "raft-addr"} {
 		// The probe is a valid gRPC preface and as long as Raft's first message, so either port
 		// would respond if it accepted plaintext.
-		if answer := speak(t, listeners[flag], "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x00\x00"); answer != "" {
+		if answer := sendRaw(t, listeners[flag], "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x00\x00"); answer != "" {
 			t.Errorf("%s answers %q", flag, answer)
 		}
 	}

@@ -99,10 +99,10 @@ func TestPartialUpsertIgnoresLateRowOfStatement(t *testing.T) {
 	mustAnswer(t, conn, "SELECT * FROM late_partial ORDER BY id", "1|6|stored\n2|2|first")
 }
 
-// stateOf is a row in the test's model of the upsert table.
-type stateOf struct{ n, at int64 }
+// upsertRow is a row in the test's model of the upsert table.
+type upsertRow struct{ n, at int64 }
 
-type states map[string]stateOf
+type states map[string]upsertRow
 
 // writeStates applies random DML to an upsert table without a stream, and compares it with a map.
 func writeStates(t *testing.T, c *batchCluster, conn *pgx.Conn) states {
@@ -159,14 +159,14 @@ func writeStates(t *testing.T, c *batchCluster, conn *pgx.Conn) states {
 }
 
 // put upserts a row unless it is older than the stored one.
-func (s states) put(city string, x stateOf) {
+func (s states) put(city string, x upsertRow) {
 	if old, had := s[city]; !had || x.at >= old.at {
 		s[city] = x
 	}
 }
 
-func (s states) random(rng *rand.Rand) (city string, x stateOf) {
-	return fmt.Sprint("city ", rng.IntN(12)), stateOf{rng.Int64N(20), rng.Int64N(30)}
+func (s states) random(rng *rand.Rand) (city string, x upsertRow) {
+	return fmt.Sprint("city ", rng.IntN(12)), upsertRow{rng.Int64N(20), rng.Int64N(30)}
 }
 
 // change applies a random change to the model and returns the equivalent SQL.
@@ -182,24 +182,24 @@ func (s states) change(rng *rand.Rand) string {
 		return "INSERT INTO states VALUES " + value + " ON CONFLICT DO NOTHING"
 	case 1:
 		if s[city] = x; had {
-			s[city] = stateOf{old.n + x.n, old.at}
+			s[city] = upsertRow{old.n + x.n, old.at}
 		}
 		return "INSERT INTO states VALUES " + value + " ON CONFLICT (city) DO UPDATE SET n = states.n + excluded.n"
 	case 2:
 		for k, y := range s {
 			if y.n > x.n {
-				s[k] = stateOf{y.n - 1, y.at}
+				s[k] = upsertRow{y.n - 1, y.at}
 			}
 		}
 		return fmt.Sprintf("UPDATE states SET n = n - 1 WHERE n > %d", x.n)
 	case 3:
-		maps.DeleteFunc(s, func(k string, y stateOf) bool { return y.n == x.n || k == city })
+		maps.DeleteFunc(s, func(k string, y upsertRow) bool { return y.n == x.n || k == city })
 		return fmt.Sprintf("DELETE FROM states WHERE n = %d OR city = '%s'", x.n, city)
 	case 4:
 		if s[city] = x; had && old.n > 10 {
 			delete(s, city)
 		} else if had {
-			s[city] = stateOf{x.n, old.at}
+			s[city] = upsertRow{x.n, old.at}
 		}
 		return "MERGE INTO states s USING (VALUES " + value + ") v(city, n, at) ON s.city = v.city WHEN MATCHED AND s.n > 10 THEN DELETE " +
 			"WHEN MATCHED THEN UPDATE SET n = v.n WHEN NOT MATCHED THEN INSERT VALUES (v.city, v.n, v.at)"
@@ -236,7 +236,7 @@ func (s states) compare(t *testing.T, conn *pgx.Conn) {
 	}
 	got, n := states{}, 0
 	var city string
-	var x stateOf
+	var x upsertRow
 	if _, err := pgx.ForEachRow(rows, []any{&city, &x.n, &x.at}, func() error { got[city], n = x, n+1; return nil }); err != nil {
 		t.Fatal(err)
 	}

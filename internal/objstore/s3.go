@@ -140,7 +140,7 @@ func (s *s3Store) GetRange(ctx context.Context, key string, off int64, p []byte)
 	}
 	rng := fmt.Sprintf("bytes=%d-%d", off, off+int64(len(p))-1)
 	out, err := call(s, key, func(c *s3.Client) (*s3.GetObjectOutput, error) {
-		return c.GetObject(ctx, &s3.GetObjectInput{Bucket: &s.bucket, Key: name, Range: &rng}, wholeObjectsOnly)
+		return c.GetObject(ctx, &s3.GetObjectInput{Bucket: &s.bucket, Key: name, Range: &rng}, skipChecksumValidation)
 	})
 	if err != nil {
 		return err
@@ -153,9 +153,9 @@ func (s *s3Store) GetRange(ctx context.Context, key string, off int64, p []byte)
 	return err
 }
 
-// wholeObjectsOnly disables checksum validation for range reads, because the checksum covers the
+// skipChecksumValidation disables checksum validation for range reads, because the checksum covers the
 // whole object.
-func wholeObjectsOnly(o *s3.Options) {
+func skipChecksumValidation(o *s3.Options) {
 	o.ResponseChecksumValidation = aws.ResponseChecksumValidationWhenRequired
 }
 

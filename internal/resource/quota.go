@@ -142,8 +142,8 @@ func parseAllowance(m Measure, text string) (Allowance, error) {
 	return a, nil
 }
 
-// binds reports whether the quota applies to p.
-func (q *Quota) binds(p Principal) bool {
+// appliesToUser reports whether the quota applies to p.
+func (q *Quota) appliesToUser(p Principal) bool {
 	return like(normalize(p.User), q.user) &&
 		(q.role == "" || slices.ContainsFunc(p.Roles, func(role string) bool { return like(normalize(role), q.role) }))
 }
@@ -185,7 +185,7 @@ func (r *Rules) StorageViolations(tables []Stored) []string {
 	for _, q := range r.Quotas {
 		about := func(t *Stored) bool {
 			owned := q.user != "" || q.role != "" || q.each == "user"
-			return q.Storage > 0 && q.covers(t.TableRef) && (!owned || t.Owner.User != "" && q.binds(t.Owner))
+			return q.Storage > 0 && q.covers(t.TableRef) && (!owned || t.Owner.User != "" && q.appliesToUser(t.Owner))
 		}
 		used := map[string]int64{}
 		for i := range tables {

@@ -111,7 +111,7 @@ type QuotaCharge struct {
 func (b *QuotaLimiter) Open(r *Rules, p Principal) *QuotaCharge {
 	var quotas []*Quota
 	for _, q := range r.Quotas {
-		if q.binds(p) {
+		if q.appliesToUser(p) {
 			quotas = append(quotas, q)
 		}
 	}

@@ -90,7 +90,7 @@ func TestMemoryOfQuotas(t *testing.T) {
 	}
 }
 
-func TestOverfull(t *testing.T) {
+func TestStorageViolations(t *testing.T) {
 	ann := Principal{"ann", []string{"analyst"}}
 	tables := []Stored{{TableRef{"a", "shop"}, ann, 60}, {TableRef{"b", "shop"}, Principal{}, 50}, {TableRef{"c", "bank"}, ann, 30}, {TableRef{"d", "bank"}, Principal{User: "bob"}, 10}}
 	for quota, want := range map[string]string{

@@ -66,9 +66,9 @@ func TestAccount(t *testing.T) {
 	}
 }
 
-// TestPoolEndsTheLargest checks that an exhausted pool cancels the statement that uses the most
+// TestPoolCancelsLargestStatement checks that an exhausted pool cancels the statement that uses the most
 // memory.
-func TestPoolEndsTheLargest(t *testing.T) {
+func TestPoolCancelsLargestStatement(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		p := NewPool(1000)
 		var large *Account

@@ -17,7 +17,7 @@ func timeField(t *testing.T, typ Type, format string) *Field {
 	return f
 }
 
-func TestCanDivide(t *testing.T) {
+func TestIsTimeOrdered(t *testing.T) {
 	f := func(want bool, typ Type, format string) {
 		t.Helper()
 		if got := timeField(t, typ, format).IsTimeOrdered(); got != want {

@@ -124,8 +124,8 @@ const wideModifiers = 255
 
 // The maximum precision and absolute scale of NUMERIC(p,s).
 const (
-	MostDigits = 1000
-	MostScale  = 1000
+	MaxDeclaredPrecision = 1000
+	MaxDeclaredScale     = 1000
 )
 
 // NumericOf returns NUMERIC(precision,scale), whose bounds the caller checks.

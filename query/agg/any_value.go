@@ -11,7 +11,7 @@ import (
 var anyValueDef = definition{
 	id:              idAnyValue,
 	names:           []string{"any_value"},
-	bind:            one(func(t schema.Type) bool { return t.Kind() != schema.KindInvalid }),
+	bind:            bindOneArg(func(t schema.Type) bool { return t.Kind() != schema.KindInvalid }),
 	ignoresDistinct: true,
 	result:          argType,
 	states:          func(s *Spec) []schema.Type { return s.Args },

@@ -17,7 +17,7 @@ import (
 var hllDef = definition{
 	id:              idHLL,
 	names:           []string{"approx_count_distinct", "distinctcounthll"},
-	bind:            one(func(t schema.Type) bool { return t.Kind() != schema.KindInvalid }),
+	bind:            bindOneArg(func(t schema.Type) bool { return t.Kind() != schema.KindInvalid }),
 	ignoresDistinct: true,
 	rowArgs:         1,
 	paramTypes:      []schema.Type{schema.Int32},
@@ -54,7 +54,7 @@ func hllParams(s *Spec, params []column.Value) ([]column.Value, error) {
 var thetaDef = definition{
 	id:              idTheta,
 	names:           []string{"distinctcountthetasketch"},
-	bind:            one(func(t schema.Type) bool { return t.Kind() != schema.KindInvalid }),
+	bind:            bindOneArg(func(t schema.Type) bool { return t.Kind() != schema.KindInvalid }),
 	ignoresDistinct: true,
 	rowArgs:         1,
 	paramTypes:      []schema.Type{schema.Text},
@@ -93,7 +93,7 @@ func thetaParams(s *Spec, params []column.Value) ([]column.Value, error) {
 var cpcDef = definition{
 	id:              idCPC,
 	names:           []string{"distinctcountcpcsketch"},
-	bind:            one(func(t schema.Type) bool { return t.Kind() != schema.KindInvalid }),
+	bind:            bindOneArg(func(t schema.Type) bool { return t.Kind() != schema.KindInvalid }),
 	ignoresDistinct: true,
 	rowArgs:         1,
 	paramTypes:      []schema.Type{schema.Int32},

@@ -11,7 +11,7 @@ import (
 var arrayAggDef = definition{
 	id:    idArrayAgg,
 	names: []string{"array_agg"},
-	bind: one(func(t schema.Type) bool {
+	bind: bindOneArg(func(t schema.Type) bool {
 		return t.Kind() != schema.KindInvalid && t.Kind() != schema.KindList
 	}),
 	result: func(s *Spec) schema.Type { return s.Args[0].AsList() },

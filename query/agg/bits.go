@@ -18,7 +18,7 @@ func bitsDef(id accum.ID, name string, f func(a, b int64) int64) definition {
 	return definition{
 		id:              id,
 		names:           []string{name},
-		bind:            one(schema.Type.IsInteger),
+		bind:            bindOneArg(schema.Type.IsInteger),
 		ignoresDistinct: name != "bit_xor",
 		result:          argType,
 		states:          func(s *Spec) []schema.Type { return []schema.Type{s.Args[0]} },

@@ -17,7 +17,7 @@ func boolDef(id accum.ID, decides bool, names ...string) definition {
 	return definition{
 		id:              id,
 		names:           names,
-		bind:            one(func(t schema.Type) bool { return t == schema.Bool }),
+		bind:            bindOneArg(func(t schema.Type) bool { return t == schema.Bool }),
 		ignoresDistinct: true,
 		result:          fixed(schema.Bool),
 		states:          fixedStates(schema.Bool),

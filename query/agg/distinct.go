@@ -38,13 +38,13 @@ type distinct struct {
 	starts []int
 }
 
-// listedWords is the maximum number of set members that are cached in distinct.listed.
-const listedWords = 1 << 20
+// maxListedWords is the maximum number of set members that are cached in distinct.listed.
+const maxListedWords = 1 << 20
 
 func newDistinct(s *Spec) *distinct {
 	a := &distinct{spec: s, inner: *s}
 	a.inner.Distinct = false
-	if !a.word() {
+	if !a.fitsInWord() {
 		a.intern = kernel.NewKeyTable()
 		for _, t := range s.Args {
 			a.vals = append(a.vals, column.New(t, 0))
@@ -53,8 +53,8 @@ func newDistinct(s *Spec) *distinct {
 	return a
 }
 
-// word reports whether values fit in 64 bits and need no interning.
-func (a *distinct) word() bool {
+// fitsInWord reports whether values fit in 64 bits and need no interning.
+func (a *distinct) fitsInWord() bool {
 	if len(a.spec.Args) != 1 {
 		return false
 	}
@@ -80,7 +80,7 @@ func (a *distinct) Bytes() int64 {
 // array_agg, which keeps one.
 func (a *distinct) Update(groups []uint32, n int, args []*column.Vector) error {
 	v := args[0]
-	if !a.word() || a.keepsNull() {
+	if !a.fitsInWord() || a.keepsNull() {
 		a.updateWide(groups, n, args)
 		return nil
 	}
@@ -100,7 +100,7 @@ type Fresh interface {
 // UpdateFresh implements Fresh.
 func (a *distinct) UpdateFresh(groups []uint32, n int, args []*column.Vector) error {
 	k := args[0].Kind()
-	a.fresh = a.word() && !a.keepsNull() && (k == schema.KindInt32 || k == schema.KindInt64) && a.pairs.mix()
+	a.fresh = a.fitsInWord() && !a.keepsNull() && (k == schema.KindInt32 || k == schema.KindInt64) && a.pairs.allowInterleaving()
 	defer func() { a.fresh = false }()
 	return a.Update(groups, n, args)
 }
@@ -144,7 +144,7 @@ func (a *distinct) keepsNull() bool { return a.spec.ID == idArrayAgg }
 
 func (a *distinct) add(g uint32, w uint64) {
 	if a.fresh {
-		a.pairs.list(g, w)
+		a.pairs.appendUnique(g, w)
 		a.n[g]++
 		return
 	}
@@ -216,7 +216,7 @@ func (a *distinct) internRow(args []*column.Vector, i int) uint32 {
 // members returns the distinct values of groups [from, to), encoded as 64-bit words. The values of
 // group from+i are words[starts[i]:starts[i+1]].
 func (a *distinct) members(from, to int) (words []uint64, starts []int) {
-	if a.pairs.Len() > listedWords {
+	if a.pairs.Len() > maxListedWords {
 		return a.list(from, to)
 	}
 	if len(a.listed) != a.pairs.Len() || len(a.starts) != len(a.n)+1 {
@@ -295,7 +295,7 @@ func wordValue(t schema.Type, w uint64) column.Value {
 func (a *distinct) State(from, to int, dst []*column.Vector) error {
 	words, starts := a.members(from, to)
 	var buf []byte
-	if a.word() && !a.keepsNull() {
+	if a.fitsInWord() && !a.keepsNull() {
 		for g := range to - from {
 			buf = a.appendWordSet(buf[:0], words[starts[g]:starts[g+1]])
 			dst[0].AppendBytes(buf)

@@ -78,10 +78,10 @@ func (s *groupWords) hash(g uint32) {
 	}
 }
 
-// mix reports whether the caller may append unique (group, word) pairs to the list in any group
+// allowInterleaving reports whether the caller may append unique (group, word) pairs to the list in any group
 // order, and switches an empty set to that mode. It returns false if the set already holds pairs
 // that the new ones could duplicate.
-func (s *groupWords) mix() bool {
+func (s *groupWords) allowInterleaving() bool {
 	s.mixed = s.mixed || s.Len() == 0
 	return s.mixed && s.hashed.Len() == 0
 }
@@ -96,8 +96,8 @@ func (s *groupWords) begin(g uint32) {
 	s.first[g] = uint32(len(s.groups)) + 1
 }
 
-// list adds w to group g without hashing. The caller guarantees that w is not a duplicate.
-func (s *groupWords) list(g uint32, w uint64) {
+// appendUnique adds w to group g without hashing. The caller guarantees that w is not a duplicate.
+func (s *groupWords) appendUnique(g uint32, w uint64) {
 	s.groups, s.words = append(s.groups, g), append(s.words, w)
 	s.left++
 }

@@ -13,10 +13,10 @@ func TestGroupWords(t *testing.T) {
 		var s groupWords
 		want := map[[2]uint64]bool{}
 		had := map[uint32]bool{}
-		if round%2 == 0 && s.mix() {
+		if round%2 == 0 && s.allowInterleaving() {
 			for range r.IntN(50) {
 				if g, w := uint32(r.IntN(9)), uint64(r.IntN(1000)); !want[[2]uint64{uint64(g), w}] {
-					s.list(g, w)
+					s.appendUnique(g, w)
 					want[[2]uint64{uint64(g), w}], had[g] = true, true
 				}
 			}
@@ -26,7 +26,7 @@ func TestGroupWords(t *testing.T) {
 			if !had[g] {
 				s.begin(g)
 				for w := range uint64(r.IntN(5)) {
-					s.list(g, w)
+					s.appendUnique(g, w)
 					want[[2]uint64{uint64(g), w}], had[g] = true, true
 				}
 				continue

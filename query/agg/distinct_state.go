@@ -97,7 +97,7 @@ func isWordSet(b []byte) bool { return len(b) > 2 && b[2] == distinctVersion }
 
 // mergeWordSet adds the values of an encoded set to a group.
 func (a *distinct) mergeWordSet(g uint32, b []byte) error {
-	if id := accum.ID(binary.LittleEndian.Uint16(b)); id != a.spec.ID || !a.word() || a.keepsNull() {
+	if id := accum.ID(binary.LittleEndian.Uint16(b)); id != a.spec.ID || !a.fitsInWord() || a.keepsNull() {
 		return fmt.Errorf("%w: unexpected state encoding for aggregation %d", accum.ErrCorruptState, id)
 	}
 	if a.fresh = a.n[g] == 0; a.fresh {

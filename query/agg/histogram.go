@@ -84,14 +84,14 @@ func (a *histogram) Update(groups []uint32, n int, args []*column.Vector) error 
 	return nil
 }
 
-// of returns the bins of a group.
-func (a *histogram) of(g int) []int64 { return a.counts[g*a.bins : (g+1)*a.bins] }
+// binsOf returns the bins of a group.
+func (a *histogram) binsOf(g int) []int64 { return a.counts[g*a.bins : (g+1)*a.bins] }
 
 func (a *histogram) State(from, to int, dst []*column.Vector) error {
 	var buf []byte
 	for g := from; g < to; g++ {
 		buf = accum.AppendHeader(buf[:0], a.spec.ID)
-		for _, c := range a.of(g) {
+		for _, c := range a.binsOf(g) {
 			buf = binary.AppendUvarint(buf, uint64(c))
 		}
 		dst[0].AppendBytes(buf)
@@ -128,7 +128,7 @@ func (a *histogram) Merge(groups []uint32, n int, states []*column.Vector) error
 func (a *histogram) Final(from, to int, dst *column.Vector) error {
 	for g := from; g < to; g++ {
 		list := column.New(schema.Float64, a.bins)
-		for _, c := range a.of(g) {
+		for _, c := range a.binsOf(g) {
 			appendFloat(list, float64(c), 1)
 		}
 		dst.Append(column.Value{Type: dst.Type, List: list})

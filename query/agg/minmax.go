@@ -21,7 +21,7 @@ func extremeDef(id accum.ID, name string, sign int) definition {
 	return definition{
 		id:              id,
 		names:           []string{name},
-		bind:            one(isOrdered),
+		bind:            bindOneArg(isOrdered),
 		ignoresDistinct: true,
 		result:          extremeResult,
 		states:          func(s *Spec) []schema.Type { return s.Args },

@@ -12,7 +12,7 @@ import (
 var modeDef = definition{
 	id:         idMode,
 	names:      []string{"mode"},
-	bind:       one(isRanked),
+	bind:       bindOneArg(isRanked),
 	orderedSet: true,
 	rowArgs:    1,
 	params: func(s *Spec, params []column.Value) ([]column.Value, error) {

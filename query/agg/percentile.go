@@ -16,7 +16,7 @@ import (
 // takes p from 0 to 100.
 var (
 	percentileContDef = percentileDef(idPercentileCont, "percentile_cont", bindPercentileCont, contResult, percentileCont)
-	percentileDiscDef = percentileDef(idPercentileDisc, "percentile_disc", one(isRanked), discResult, percentileDisc)
+	percentileDiscDef = percentileDef(idPercentileDisc, "percentile_disc", bindOneArg(isRanked), discResult, percentileDisc)
 	percentileDef100  = definition{
 		id:         idPercentile,
 		names:      []string{"percentile"},

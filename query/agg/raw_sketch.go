@@ -47,9 +47,9 @@ var (
 		digestKind.def(idStoredTDigest, "percentilestoredtdigest", floatQuantile),
 		qdigestKind.def(idStoredEst, "percentilestoredest", intQuantile),
 		tupleKind.def(idRawTuple, "distinctcountrawintegersumtuplesketch", inBase64),
-		tupleKind.def(idTupleCount, "distinctcounttuplesketch", ofSample(func(keys, _, part float64) float64 { return keys / part })),
-		tupleKind.def(idTupleSum, "sumvaluesintegersumtuplesketch", ofSample(func(_, sum, part float64) float64 { return math.Floor(sum/part + 0.5) })),
-		tupleKind.def(idTupleAvg, "avgvalueintegersumtuplesketch", ofSample(func(keys, sum, _ float64) float64 { return math.Floor(sum/keys + 0.5) })),
+		tupleKind.def(idTupleCount, "distinctcounttuplesketch", tupleSampleResult(func(keys, _, part float64) float64 { return keys / part })),
+		tupleKind.def(idTupleSum, "sumvaluesintegersumtuplesketch", tupleSampleResult(func(_, sum, part float64) float64 { return math.Floor(sum/part + 0.5) })),
+		tupleKind.def(idTupleAvg, "avgvalueintegersumtuplesketch", tupleSampleResult(func(keys, sum, _ float64) float64 { return math.Floor(sum/keys + 0.5) })),
 	}
 )
 
@@ -181,26 +181,26 @@ type rawResult struct {
 	of  func(s raw.Sketch, params []column.Value) column.Value
 }
 
-func printed(encode func(dst, src []byte) []byte, skip int) rawResult {
+func encodedResult(encode func(dst, src []byte) []byte, skip int) rawResult {
 	return rawResult{schema.Text, func(s raw.Sketch, _ []column.Value) column.Value {
 		return column.BytesValue(schema.Text, encode(nil, s.Append(nil)[skip:]))
 	}}
 }
 
 var (
-	inHex, inBase64 = printed(hex.AppendEncode, 0), printed(base64.StdEncoding.AppendEncode, 0)
+	inHex, inBase64 = encodedResult(hex.AppendEncode, 0), encodedResult(base64.StdEncoding.AppendEncode, 0)
 	// The hash4j library expects only the UltraLogLog registers, so skip the leading precision
 	// byte.
-	registersInBase64 = printed(base64.StdEncoding.AppendEncode, 1)
+	registersInBase64 = encodedResult(base64.StdEncoding.AppendEncode, 1)
 	estimated         = rawResult{schema.Int64, func(s raw.Sketch, _ []column.Value) column.Value {
 		return column.IntValue(schema.Int64, s.(raw.Counter).Estimate())
 	}}
 )
 
-// ofSample returns a finalizer for tuple sketches. f receives the number of sampled keys, the sum
+// tupleSampleResult returns a finalizer for tuple sketches. f receives the number of sampled keys, the sum
 // of their values and the sampling fraction. Its result is converted to an integer, or to NULL if
 // it is NaN.
-func ofSample(f func(keys, sum, part float64) float64) rawResult {
+func tupleSampleResult(f func(keys, sum, part float64) float64) rawResult {
 	return rawResult{schema.Int64, func(s raw.Sketch, _ []column.Value) column.Value {
 		keys, sum, part := s.(*raw.Tuple).Sample()
 		if x := f(float64(keys), float64(sum), part); !math.IsNaN(x) {
@@ -214,7 +214,7 @@ func (k *rawKind) def(id accum.ID, name string, result rawResult) *definition {
 	return &definition{
 		id: id, names: []string{name}, pinotOnly: true, ignoresDistinct: !k.duplicateSensitive,
 		bind: func(args []schema.Type, d fn.Dialect) ([]schema.Type, bool) {
-			castTo, ok := one(func(schema.Type) bool { return true })(args, d)
+			castTo, ok := bindOneArg(func(schema.Type) bool { return true })(args, d)
 			if ok && castTo[0] != schema.Bytea {
 				castTo[0], ok = k.inputType(castTo[0])
 			}

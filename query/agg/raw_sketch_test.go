@@ -61,7 +61,7 @@ func inThreeParts(t testing.TB, s *Spec, n int, value func(i int) any) string {
 
 // The serialized sketches depend on insertion order, so this test checks their estimates rather
 // than their bytes. scripts/compat/sketches/run.sh checks that the Java libraries can read them.
-func TestRawSketchesSurviveTheirStates(t *testing.T) {
+func TestRawSketchStateRoundTrip(t *testing.T) {
 	var file strings.Builder
 	write := func(s *Spec, n int, value func(int) any) string {
 		text := inThreeParts(t, s, n, value)

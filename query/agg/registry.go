@@ -365,8 +365,8 @@ func isFloat(t schema.Type) bool {
 	return t.Kind() == schema.KindFloat32 || t.Kind() == schema.KindFloat64
 }
 
-// one returns a bind function for a single argument whose type satisfies accept.
-func one(accept func(schema.Type) bool) func([]schema.Type, fn.Dialect) ([]schema.Type, bool) {
+// bindOneArg returns a bind function for a single argument whose type satisfies accept.
+func bindOneArg(accept func(schema.Type) bool) func([]schema.Type, fn.Dialect) ([]schema.Type, bool) {
 	return func(args []schema.Type, _ fn.Dialect) ([]schema.Type, bool) {
 		if len(args) != 1 {
 			return nil, false

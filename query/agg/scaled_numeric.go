@@ -135,7 +135,7 @@ func (a *numerics) Absorb(groups []uint32, other accum.Accumulator) error {
 }
 
 func (a *numerics) State(from, to int, dst []*column.Vector) error {
-	if p := a.only(); p != nil {
+	if p := a.singlePart(); p != nil {
 		return p.state(from, to, dst)
 	}
 	all, err := a.consolidate()
@@ -146,7 +146,7 @@ func (a *numerics) State(from, to int, dst []*column.Vector) error {
 }
 
 func (a *numerics) Final(from, to int, dst *column.Vector) error {
-	if p := a.only(); p != nil {
+	if p := a.singlePart(); p != nil {
 		return p.final(from, to, dst)
 	}
 	all, err := a.consolidate()
@@ -156,9 +156,9 @@ func (a *numerics) Final(from, to int, dst *column.Vector) error {
 	return all.Final(from, to, dst)
 }
 
-// only returns the single per-scale accumulator if all input consisted of scaled integers with the
+// singlePart returns the single per-scale accumulator if all input consisted of scaled integers with the
 // same scale. Otherwise it returns nil.
-func (a *numerics) only() *scaledPart {
+func (a *numerics) singlePart() *scaledPart {
 	if a.all != nil || len(a.parts) != 1 {
 		return nil
 	}

@@ -39,15 +39,15 @@ func (a *powerSums) add(b powerSums) {
 	a.n, a.mean = n, a.mean+d*b.n
 }
 
-// leastVariance is the threshold below which a variance is treated as zero.
-const leastVariance = 1e-19
+// minVariance is the threshold below which a variance is treated as zero.
+const minVariance = 1e-19
 
 func (a powerSums) skewness() float64 {
 	variance := a.m2 / (a.n - 1)
 	switch {
 	case a.n < 3:
 		return math.NaN()
-	case variance < leastVariance:
+	case variance < minVariance:
 		return 0
 	}
 	return a.n * a.m3 / ((a.n - 1) * (a.n - 2) * variance * math.Sqrt(variance))
@@ -58,7 +58,7 @@ func (a powerSums) kurtosis() float64 {
 	switch {
 	case a.n < 4:
 		return math.NaN()
-	case variance < leastVariance:
+	case variance < minVariance:
 		return 0
 	}
 	return (a.n*(a.n+1)*a.m4 - 3*a.m2*a.m2*(a.n-1)) / ((a.n - 1) * (a.n - 2) * (a.n - 3) * variance * variance)

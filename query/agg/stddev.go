@@ -29,7 +29,7 @@ func varianceDef(id accum.ID, sp varianceKind, names ...string) definition {
 	return definition{
 		id:    id,
 		names: names,
-		bind:  one(schema.Type.IsNumeric),
+		bind:  bindOneArg(schema.Type.IsNumeric),
 		result: func(s *Spec) schema.Type {
 			if s.Dialect == fn.Pinot || isFloat(s.Args[0]) {
 				return schema.Float64
@@ -51,8 +51,8 @@ func varianceDef(id accum.ID, sp varianceKind, names ...string) definition {
 	}
 }
 
-// enough reports whether the statistic is defined for n values.
-func (sp varianceKind) enough(n int64) bool { return n > 1 || n == 1 && !sp.sample }
+// isDefinedFor reports whether the statistic is defined for n values.
+func (sp varianceKind) isDefinedFor(n int64) bool { return n > 1 || n == 1 && !sp.sample }
 
 // Moments are the running count, sum and sum of squared deviations from the
 // mean (Youngs and Cramer), which stay accurate where a sum of squares would
@@ -149,7 +149,7 @@ func (a *floatVariance) State(from, to int, dst []*column.Vector) error {
 
 func (a *floatVariance) Final(from, to int, dst *column.Vector) error {
 	for _, m := range a.st[from:to] {
-		if !a.enough(m.N) {
+		if !a.isDefinedFor(m.N) {
 			dst.AppendNull()
 			continue
 		}
@@ -316,7 +316,7 @@ func (a *exactVariance) Final(from, to int, dst *column.Vector) error {
 
 // appendMeasure appends the final result of one group.
 func (sp varianceKind) appendMeasure(dst *column.Vector, s exactSums) error {
-	if !sp.enough(s.n) {
+	if !sp.isDefinedFor(s.n) {
 		dst.AppendNull()
 		return nil
 	}

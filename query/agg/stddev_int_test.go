@@ -49,7 +49,7 @@ func TestIntVariance(t *testing.T) {
 				t.Fatal(err)
 			}
 			for g, sums := range general.st {
-				if got.IsNull(g) == general.enough(sums.n) || !got.IsNull(g) && got.Numeric(g).String() != general.exactMeasure(sums).String() {
+				if got.IsNull(g) == general.isDefinedFor(sums.n) || !got.IsNull(g) && got.Numeric(g).String() != general.exactMeasure(sums).String() {
 					t.Fatalf("round %d: %s(%v) of %+v: got %v", round, s.Name, typ, sums, got.Numeric(g))
 				}
 			}

@@ -11,7 +11,7 @@ import (
 var sumDef = definition{
 	id:     idSum,
 	names:  []string{"sum"},
-	bind:   one(func(t schema.Type) bool { return t.IsNumeric() || t == schema.Interval }),
+	bind:   bindOneArg(func(t schema.Type) bool { return t.IsNumeric() || t == schema.Interval }),
 	result: sumResult,
 	states: func(s *Spec) []schema.Type { return []schema.Type{sumStateType(s.Args[0])} },
 	open:   func(s *Spec) accum.Accumulator { return openSum(s, false) },
@@ -22,7 +22,7 @@ var sumDef = definition{
 var avgDef = definition{
 	id:     idAvg,
 	names:  []string{"avg"},
-	bind:   one(schema.Type.IsNumeric),
+	bind:   bindOneArg(schema.Type.IsNumeric),
 	result: avgResult,
 	states: func(s *Spec) []schema.Type {
 		return []schema.Type{sumStateType(s.Args[0]), schema.Int64}

@@ -83,7 +83,7 @@ func (a *intSum) update64(groups []uint32, vals []int64, nulls column.Bitmap) {
 	case groups == nil:
 		sum, n := kernel.SumInt64Except(vals, nulls)
 		a.add(0, sum, n)
-	case nulls == nil && a.fit(vals):
+	case nulls == nil && a.reserveHeadroom(vals):
 		kernel.AddGroupsInt64(a.st, groups[:len(vals)], vals)
 	case nulls == nil:
 		a.bound = math.MaxInt64
@@ -110,9 +110,9 @@ func (a *intSum) Rows(rows []uint32) {
 	}
 }
 
-// fit reports whether vals can be added without overflow checks, even if they all belong to one
+// reserveHeadroom reports whether vals can be added without overflow checks, even if they all belong to one
 // group. If so, it increases a.bound by the largest amount that they can add.
-func (a *intSum) fit(vals []int64) bool {
+func (a *intSum) reserveHeadroom(vals []int64) bool {
 	over, most := bits.Mul64(kernel.Magnitude(vals), uint64(len(vals)))
 	if over != 0 || most > math.MaxInt64 || a.bound > math.MaxInt64-most {
 		return false

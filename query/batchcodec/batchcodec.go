@@ -142,8 +142,8 @@ func arrowType(t schema.Type) (arrow.DataType, error) {
 	return nil, fmt.Errorf("could not encode batch: no encoding for type %s", t)
 }
 
-// maxMore is the maximum number of array dimensions beyond the first.
-const maxMore = 5
+// maxExtraDimensions is the maximum number of array dimensions beyond the first.
+const maxExtraDimensions = 5
 
 // typeText encodes a logical type as a string for the metadata of an Arrow field.
 func typeText(t schema.Type) string {
@@ -172,7 +172,7 @@ func parseType(s string) (schema.Type, error) {
 	if t.List {
 		t.More = uint8(n[3] - 1)
 	}
-	if t.More > maxMore || t.Kind() == schema.KindInvalid || t.Kind() == schema.KindList && t.Elem().Kind() == schema.KindInvalid {
+	if t.More > maxExtraDimensions || t.Kind() == schema.KindInvalid || t.Kind() == schema.KindList && t.Elem().Kind() == schema.KindInvalid {
 		return schema.Type{}, fmt.Errorf("%w: invalid type %q", ErrMalformed, s)
 	}
 	return t, nil

@@ -193,7 +193,7 @@ func TestNestedArraysOfWideNumerics(t *testing.T) {
 	want := column.Numeric{Coef: new(big.Int).Lsh(big.NewInt(1), 200)}
 	v := column.New(schema.Numeric, 1)
 	v.AppendNumeric(want)
-	for more := range uint8(maxMore + 1) {
+	for more := range uint8(maxExtraDimensions + 1) {
 		outer := column.New(schema.Type{ID: schema.TypeNumeric, List: true, More: more}, 1)
 		outer.Append(column.Value{Type: outer.Type, List: v})
 		v = outer

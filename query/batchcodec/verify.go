@@ -43,7 +43,7 @@ const (
 )
 
 // maxDepth bounds the nesting of fields: one for each array dimension, and one for the elements.
-const maxDepth = maxMore + 2
+const maxDepth = maxExtraDimensions + 2
 
 // verify checks the metadata of one message.
 func verify(meta []byte) error {

@@ -135,7 +135,7 @@ func liveRows(fr *frame, args []*column.Vector, buf *column.Bitmap) column.Bitma
 			continue
 		}
 		if len(sel) == 0 || len(*buf) == 0 || &sel[0] != &(*buf)[0] {
-			*buf = words(*buf, fr.n)
+			*buf = resizeBitmap(*buf, fr.n)
 			setSelected(*buf, fr)
 			sel = *buf
 		}

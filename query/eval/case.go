@@ -60,7 +60,7 @@ func (x *caseWhen) eval(fr *frame) (*column.Vector, error) {
 }
 
 func (x *caseWhen) scaled(fr *frame) (*column.Vector, error) {
-	x.rest, x.hit, x.null = words(x.rest, fr.n), words(x.hit, fr.n), words(x.null, fr.n)
+	x.rest, x.hit, x.null = resizeBitmap(x.rest, fr.n), resizeBitmap(x.hit, fr.n), resizeBitmap(x.null, fr.n)
 	setSelected(x.rest, fr)
 	x.results, x.taken = x.results[:0], x.taken[:0]
 	for i, cond := range x.conds {
@@ -84,7 +84,7 @@ func (x *caseWhen) scaled(fr *frame) (*column.Vector, error) {
 	t := x.typ
 	if t.Kind() == schema.KindDecimal {
 		var err error
-		if t, err = x.oneScale(fr); err != nil {
+		if t, err = x.unifyScales(fr); err != nil {
 			return nil, err
 		}
 	}
@@ -92,10 +92,10 @@ func (x *caseWhen) scaled(fr *frame) (*column.Vector, error) {
 	return &x.out, nil
 }
 
-// oneScale picks the output representation of a numeric CASE. If all branch results are scaled
+// unifyScales picks the output representation of a numeric CASE. If all branch results are scaled
 // integers with the same scale, it returns that scaled type. Otherwise it converts them to Decimals
 // and returns the declared type of the CASE.
-func (x *caseWhen) oneScale(fr *frame) (schema.Type, error) {
+func (x *caseWhen) unifyScales(fr *frame) (schema.Type, error) {
 	t := x.typ
 	for _, v := range x.results {
 		switch {

@@ -35,7 +35,7 @@ type Program struct {
 	typ  schema.Type
 	fr   frame
 	nul  column.Bitmap
-	wide wide
+	wide batchSlicer
 }
 
 // frame is the input batch and selection of one evaluation.
@@ -93,13 +93,13 @@ func (p *Program) Type() schema.Type { return p.typ }
 // Errors such as division by zero are raised only for rows of sel.
 func (p *Program) Eval(ctx *fn.Context, in *column.Batch, sel column.Bitmap) (*column.Vector, error) {
 	if p.wide.rows > 0 && p.wide.rows < in.N {
-		return p.parts(ctx, in, sel)
+		return p.evalInSlices(ctx, in, sel)
 	}
 	p.fr = frame{ctx: ctx, in: in, n: in.N, sel: sel}
 	v, err := p.root.eval(&p.fr)
 	if in.N > 1 && errors.Is(err, fn.ErrWide) {
 		p.wide.rows = in.N
-		return p.parts(ctx, in, sel)
+		return p.evalInSlices(ctx, in, sel)
 	}
 	return v, err
 }
@@ -114,7 +114,7 @@ func (p *Program) EvalScaled(ctx *fn.Context, in *column.Batch, sel column.Bitma
 	v, err := x.scaled(&p.fr)
 	if in.N > 1 && errors.Is(err, fn.ErrWide) {
 		p.wide.rows = in.N
-		return p.parts(ctx, in, sel)
+		return p.evalInSlices(ctx, in, sel)
 	}
 	return v, err
 }
@@ -124,10 +124,10 @@ func (p *Program) EvalScaled(ctx *fn.Context, in *column.Batch, sel column.Bitma
 // and may be sel itself.
 func (p *Program) Filter(ctx *fn.Context, in *column.Batch, sel, dst column.Bitmap) error {
 	if p.wide.rows > 0 {
-		return p.filterParts(ctx, in, sel, dst)
+		return p.filterInSlices(ctx, in, sel, dst)
 	}
 	p.fr = frame{ctx: ctx, in: in, n: in.N, sel: sel}
-	p.nul = words(p.nul, in.N)
+	p.nul = resizeBitmap(p.nul, in.N)
 	t := dst
 	if len(sel) > 0 && len(dst) > 0 && &sel[0] == &dst[0] {
 		t = make(column.Bitmap, len(dst))
@@ -135,7 +135,7 @@ func (p *Program) Filter(ctx *fn.Context, in *column.Batch, sel, dst column.Bitm
 	err := truth(p.root, &p.fr, t, p.nul)
 	if in.N > 1 && errors.Is(err, fn.ErrWide) {
 		p.wide.rows = in.N
-		return p.filterParts(ctx, in, sel, dst)
+		return p.filterInSlices(ctx, in, sel, dst)
 	}
 	if err != nil {
 		return err
@@ -211,8 +211,8 @@ func setSelected(dst column.Bitmap, fr *frame) {
 	dst.SetAll(fr.n)
 }
 
-// words resizes b to hold n bits. The contents are undefined.
-func words(b column.Bitmap, n int) column.Bitmap {
+// resizeBitmap resizes b to hold n bits. The contents are undefined.
+func resizeBitmap(b column.Bitmap, n int) column.Bitmap {
 	w := column.Words(n)
 	if cap(b) < w {
 		return make(column.Bitmap, w)

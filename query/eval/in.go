@@ -100,7 +100,7 @@ func (x *in) matchShort(v *column.Vector, n int, t column.Bitmap) {
 			}
 		}
 	}
-	x.t2 = words(x.t2, n)
+	x.t2 = resizeBitmap(x.t2, n)
 	for _, k := range x.short {
 		switch {
 		case v.Kind() == schema.KindInt64:

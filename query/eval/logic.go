@@ -16,7 +16,7 @@ type logic struct {
 
 // vector converts the TRUE and NULL bitmaps that tr computes to a boolean vector.
 func (l *logic) vector(tr predicateNode, fr *frame) (*column.Vector, error) {
-	l.t, l.null = words(l.t, fr.n), words(l.null, fr.n)
+	l.t, l.null = resizeBitmap(l.t, fr.n), resizeBitmap(l.null, fr.n)
 	if err := tr.truth(fr, l.t, l.null); err != nil {
 		return nil, err
 	}
@@ -39,7 +39,7 @@ func (x *and) truth(fr *frame, t, null column.Bitmap) error {
 	if err := truth(x.args[0], fr, t, null); err != nil {
 		return err
 	}
-	x.t2, x.null2, x.sel = words(x.t2, fr.n), words(x.null2, fr.n), words(x.sel, fr.n)
+	x.t2, x.null2, x.sel = resizeBitmap(x.t2, fr.n), resizeBitmap(x.null2, fr.n), resizeBitmap(x.sel, fr.n)
 	for _, a := range x.args[1:] {
 		copy(x.sel, t)
 		kernel.Or(x.sel, null)
@@ -65,7 +65,7 @@ func (x *or) truth(fr *frame, t, null column.Bitmap) error {
 	if err := truth(x.args[0], fr, t, null); err != nil {
 		return err
 	}
-	x.t2, x.null2, x.sel = words(x.t2, fr.n), words(x.null2, fr.n), words(x.sel, fr.n)
+	x.t2, x.null2, x.sel = resizeBitmap(x.t2, fr.n), resizeBitmap(x.null2, fr.n), resizeBitmap(x.sel, fr.n)
 	for _, a := range x.args[1:] {
 		setSelected(x.sel, fr)
 		kernel.AndNot(x.sel, t)

@@ -9,17 +9,17 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// wide holds the state for evaluating a batch a few rows at a time. This is needed when a function
+// batchSlicer holds the state for evaluating a batch a few rows at a time. This is needed when a function
 // returns fn.ErrWide because its results for a full batch would be too large.
-type wide struct {
+type batchSlicer struct {
 	rows int // rows to evaluate at a time; 0 means the whole batch
 	out  column.Vector
 	held resource.Reservation
 }
 
-// parts evaluates a batch in slices and concatenates the results. The slice size shrinks on
+// evalInSlices evaluates a batch in slices and concatenates the results. The slice size shrinks on
 // fn.ErrWide and doubles on success.
-func (p *Program) parts(ctx *fn.Context, in *column.Batch, sel column.Bitmap) (*column.Vector, error) {
+func (p *Program) evalInSlices(ctx *fn.Context, in *column.Batch, sel column.Bitmap) (*column.Vector, error) {
 	w := &p.wide
 	w.out.Reset(p.typ)
 	err := w.each(in, sel, func(part *column.Batch, sel column.Bitmap, _ int) error {
@@ -37,8 +37,8 @@ func (p *Program) parts(ctx *fn.Context, in *column.Batch, sel column.Bitmap) (*
 	return &w.out, err
 }
 
-// filterParts is like Filter, but evaluates the batch a few rows at a time.
-func (p *Program) filterParts(ctx *fn.Context, in *column.Batch, sel, dst column.Bitmap) error {
+// filterInSlices is like Filter, but evaluates the batch a few rows at a time.
+func (p *Program) filterInSlices(ctx *fn.Context, in *column.Batch, sel, dst column.Bitmap) error {
 	out := make(column.Bitmap, len(dst))
 	err := p.wide.each(in, sel, func(part *column.Batch, sel column.Bitmap, from int) error {
 		p.fr = frame{ctx: ctx, in: part, n: part.N, sel: sel}
@@ -56,7 +56,7 @@ func (p *Program) filterParts(ctx *fn.Context, in *column.Batch, sel, dst column
 }
 
 // each calls f with each slice of in and its starting row.
-func (w *wide) each(in *column.Batch, sel column.Bitmap, f func(part *column.Batch, sel column.Bitmap, from int) error) error {
+func (w *batchSlicer) each(in *column.Batch, sel column.Bitmap, f func(part *column.Batch, sel column.Bitmap, from int) error) error {
 	for from := 0; from < in.N; {
 		to := min(from+w.rows, in.N)
 		err := f(rowsOf(in, from, to), bitsOf(sel, from, to), from)
@@ -74,7 +74,7 @@ func (w *wide) each(in *column.Batch, sel column.Bitmap, f func(part *column.Bat
 }
 
 // reserve charges memory for a copy of n rows of v.
-func (w *wide) reserve(ctx *fn.Context, v *column.Vector, n int) error {
+func (w *batchSlicer) reserve(ctx *fn.Context, v *column.Vector, n int) error {
 	w.held.Account = ctx.Memory
 	size := v.MemoryBytes()
 	if v.Const {

@@ -42,9 +42,9 @@ type Stage struct {
 	// Ports holds the stage's input queues, indexed by port number.
 	Ports []*Port
 
-	hub  *Hub
-	id   string
-	wake func() bool // unregisters the cancellation callback
+	hub      *Hub
+	id       string
+	stopWake func() bool // unregisters the cancellation callback
 }
 
 // Open registers a stage under id. Canceling ctx aborts the stage. The caller must close it.
@@ -53,7 +53,7 @@ func (h *Hub) Open(ctx context.Context, id string, cfg Config) (*Stage, error) {
 	for _, n := range cfg.Senders {
 		s.Ports = append(s.Ports, newPort(ctx, n, &cfg))
 	}
-	s.wake = context.AfterFunc(ctx, func() {
+	s.stopWake = context.AfterFunc(ctx, func() {
 		for _, p := range s.Ports {
 			p.wake()
 		}
@@ -61,7 +61,7 @@ func (h *Hub) Open(ctx context.Context, id string, cfg Config) (*Stage, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.stages[id] != nil {
-		s.wake()
+		s.stopWake()
 		return nil, sqlerr.New(sqlerr.InternalError, "stage %s is already running", id)
 	}
 	if h.stages == nil {
@@ -76,7 +76,7 @@ func (s *Stage) Close() {
 	s.hub.mu.Lock()
 	delete(s.hub.stages, s.id)
 	s.hub.mu.Unlock()
-	s.wake()
+	s.stopWake()
 	for _, p := range s.Ports {
 		p.Close()
 	}
@@ -91,10 +91,10 @@ func (h *Hub) Running() int {
 
 // Inlet is one sender's connection to a port. It is not safe for concurrent use.
 type Inlet struct {
-	ctx  context.Context
-	port *Port
-	wake func() bool
-	from string
+	ctx      context.Context
+	port     *Port
+	stopWake func() bool
+	from     string
 }
 
 // Inlet connects a sender to a port until ctx is canceled. The argument from identifies the sender
@@ -111,7 +111,7 @@ func (h *Hub) Inlet(ctx context.Context, stage string, port int, from string) (*
 		return nil, sqlerr.New(sqlerr.InternalError, "input %d is out of range for a stage with %d inputs", port, len(s.Ports))
 	}
 	p := s.Ports[port]
-	return &Inlet{ctx: ctx, port: p, wake: context.AfterFunc(ctx, p.wake), from: from}, nil
+	return &Inlet{ctx: ctx, port: p, stopWake: context.AfterFunc(ctx, p.wake), from: from}, nil
 }
 
 // Put transfers ownership of r to the port. It blocks under backpressure.
@@ -120,7 +120,7 @@ func (i *Inlet) Put(r Rows) error { return i.port.put(i.ctx, r) }
 // End marks the sender as finished. If err is not nil, the reader of the port receives it as a
 // connection failure.
 func (i *Inlet) End(err error) {
-	i.wake()
+	i.stopWake()
 	if err != nil {
 		err = sqlerr.New(sqlerr.ConnectionFailure, "the row stream from %s was interrupted: %w", i.from, err)
 	}

@@ -31,12 +31,12 @@ const (
 // Partitioner distributes rows to receivers by hash, by range or by broadcast. It is not safe for
 // concurrent use.
 type Partitioner struct {
-	ctx   *fn.Context
-	keys  []*eval.Program
-	split *plan.Split
-	near  []*plan.RangeFilter
-	to    []receiver
-	left  int // number of receivers that are not done
+	ctx          *fn.Context
+	keys         []*eval.Program
+	split        *plan.Split
+	rangeFilters []*plan.RangeFilter
+	to           []receiver
+	left         int // number of receivers that are not done
 
 	hashes []uint64
 }
@@ -54,7 +54,7 @@ func NewPartitioner(ctx *fn.Context, send *plan.Send, to []Outlet) (*Partitioner
 	if err != nil {
 		return nil, err
 	}
-	d := &Partitioner{ctx: ctx, keys: keys, split: send.Split, near: send.Filters, left: len(to)}
+	d := &Partitioner{ctx: ctx, keys: keys, split: send.Split, rangeFilters: send.Filters, left: len(to)}
 	for _, o := range to {
 		d.to = append(d.to, receiver{out: o})
 	}
@@ -67,7 +67,7 @@ func (d *Partitioner) Add(b *column.Batch) error {
 	if b.N == 0 {
 		return nil
 	}
-	if len(d.to) == 1 && d.near == nil {
+	if len(d.to) == 1 && d.rangeFilters == nil {
 		return d.put(&d.to[0], b)
 	}
 	for i := range d.to {
@@ -75,7 +75,7 @@ func (d *Partitioner) Add(b *column.Batch) error {
 	}
 	choose := d.byHash
 	switch {
-	case d.near != nil:
+	case d.rangeFilters != nil:
 		choose = d.broadcast
 	case d.split != nil:
 		choose = d.bySplit
@@ -93,7 +93,7 @@ func (d *Partitioner) Add(b *column.Batch) error {
 
 // broadcast assigns every row to each receiver, subject to the receiver's range filter.
 func (d *Partitioner) broadcast(b *column.Batch) error {
-	for i, n := range d.near {
+	for i, n := range d.rangeFilters {
 		r := &d.to[i]
 		for row := range b.N {
 			r.pos = append(r.pos, uint32(row))

@@ -18,9 +18,9 @@ type Dialer func(to plan.Receiver, port int) (Outlet, error)
 
 // Sink sends a fragment's output to the broker or partitions it among servers.
 type Sink struct {
-	emit    func(*column.Batch) error
-	divider *Partitioner // if not nil, used instead of emit
-	rows    int64
+	emit        func(*column.Batch) error
+	partitioner *Partitioner // if not nil, used instead of emit
+	rows        int64
 }
 
 // NewSink returns a fragment's sink. If send is nil, batches go to emit, which takes ownership. The
@@ -47,25 +47,25 @@ func NewSink(ctx *fn.Context, send *plan.Send, ways Dialer, emit func(*column.Ba
 	if err != nil {
 		return fail(err)
 	}
-	return &Sink{divider: d}, nil
+	return &Sink{partitioner: d}, nil
 }
 
 // Put sends b and takes ownership of it.
 func (k *Sink) Put(b *column.Batch) error {
 	k.rows += int64(b.N)
-	if k.divider == nil {
+	if k.partitioner == nil {
 		return k.emit(b)
 	}
-	return k.divider.Add(b)
+	return k.partitioner.Add(b)
 }
 
 // End closes the sink with the fragment's error, if any, and returns the error to report to the
 // broker.
 func (k *Sink) End(err error) error {
-	if k.divider == nil {
+	if k.partitioner == nil {
 		return err
 	}
-	return k.divider.End(err)
+	return k.partitioner.End(err)
 }
 
 // Rows returns the number of rows passed to Put.

@@ -37,7 +37,7 @@ func TestSteadyStateDoesNotAllocate(t *testing.T) {
 		}
 		morsels, _ := q.morsels(q.segs)
 		run := func() {
-			if err := w.do(&morsels[0]); err != nil {
+			if err := w.runMorsel(&morsels[0]); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -43,7 +43,7 @@ func TestBloomPrunes(t *testing.T) {
 	f := func(filter plan.Expr, pruned bool) {
 		t.Helper()
 		leaf := &plan.Leaf{Cols: leafCols(), Filter: filter, Limit: -1, Output: []plan.Expr{ref(colLong)}}
-		_, stats, err := runLeaf(t, eager(), leaf, []segment.Segment{sealed}, Options{Trace: true})
+		_, stats, err := runLeaf(t, parallelEngine(), leaf, []segment.Segment{sealed}, Options{Trace: true})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -34,7 +34,7 @@ func TestCountsOfSortedValues(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		compareTexts(t, name, merged(t, eager(), leaf, segs), want)
+		compareTexts(t, name, merged(t, parallelEngine(), leaf, segs), want)
 		_, st, err := runLeaf(t, New(Config{Workers: -1}), leaf, segs, Options{})
 		if err != nil {
 			t.Fatal(err)

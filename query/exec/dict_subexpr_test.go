@@ -34,6 +34,6 @@ func TestDictionarySubexpressions(t *testing.T) {
 			t.Fatal(err)
 		}
 		slices.Sort(want)
-		compareTexts(t, fmt.Sprintf("seed %d", seed), merged(t, eager(), leaf, segs), want)
+		compareTexts(t, fmt.Sprintf("seed %d", seed), merged(t, parallelEngine(), leaf, segs), want)
 	}
 }

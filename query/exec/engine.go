@@ -64,8 +64,8 @@ type Options struct {
 // Engine executes leaves. It is safe for concurrent use, and all leaves share one limit on helper
 // goroutines. An idle Engine has no goroutines and need not be closed.
 type Engine struct {
-	helpers *pool.Helpers
-	turns   *resource.CPUScheduler
+	helpers   *pool.Helpers
+	scheduler *resource.CPUScheduler
 	// forceTrees uses star-trees even if a scan is cheaper. For tests.
 	forceTrees bool
 	// forceMerges is for tests. It overrides the cost heuristics of GROUP BY, so that string keys
@@ -89,10 +89,10 @@ func New(cfg Config) *Engine {
 	if n == 0 {
 		n = resource.Cores() - 1
 	}
-	e := &Engine{helpers: pool.NewHelpers(n), turns: cfg.Scheduler, cache: cache.New(cfg.CacheBytes), seed: maphash.MakeSeed(), partitionThreshold: group.PartitionThreshold}
+	e := &Engine{helpers: pool.NewHelpers(n), scheduler: cfg.Scheduler, cache: cache.New(cfg.CacheBytes), seed: maphash.MakeSeed(), partitionThreshold: group.PartitionThreshold}
 	e.flights.init()
-	if e.turns == nil {
-		e.turns = resource.NewCPUScheduler(resource.Cores())
+	if e.scheduler == nil {
+		e.scheduler = resource.NewCPUScheduler(resource.Cores())
 	}
 	e.domains = domain.New(e.cache)
 	if cfg.CacheBytes < 0 {
@@ -115,7 +115,7 @@ func (e *Engine) RunTasks(ctx *fn.Context, n int, work time.Duration, task func(
 	if n == 1 {
 		return task(0)
 	}
-	usage := &resource.CPUUsage{Scheduler: e.turns, Done: ctx.Done()}
+	usage := &resource.CPUUsage{Scheduler: e.scheduler, Done: ctx.Done()}
 	usage.Pacer.Start(ctx.NowMicros)
 	return e.helpers.Parallel(n, e.helpers.Workers(float64(work)), func(_, i int) error {
 		w := resource.Worker{Usage: usage}

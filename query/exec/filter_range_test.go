@@ -95,7 +95,7 @@ func TestRangeIndexResults(t *testing.T) {
 		leaf, all := rangeLeaf(filter), &plan.GroupPushdown{Limit: -1}
 		leaf.Output, leaf.Aggregate = nil, true
 		leaf.Aggs = []plan.AggCall{aggOf(t, "count"), aggOf(t, "sum", rangeRef(0)), aggOf(t, "min", rangeRef(3)), aggOf(t, "max", rangeRef(3))}
-		want, _, err := runLeaf(t, eager(), leaf, []segment.Segment{without}, Options{Pushdown: all})
+		want, _, err := runLeaf(t, parallelEngine(), leaf, []segment.Segment{without}, Options{Pushdown: all})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -27,7 +27,7 @@ func TestGroupPushdown(t *testing.T) {
 		segs := g.segments(rows, 3)
 		for col := range colList {
 			leaf := groupCounts(t, col)
-			batches, _, err := runLeaf(t, eager(), leaf, segs, Options{Pushdown: &plan.GroupPushdown{Limit: -1}})
+			batches, _, err := runLeaf(t, parallelEngine(), leaf, segs, Options{Pushdown: &plan.GroupPushdown{Limit: -1}})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -36,7 +36,7 @@ func TestGroupPushdown(t *testing.T) {
 				for _, limit := range []int64{0, 1, 7, 50} {
 					want := randomPushdown(g, all, key, limit)
 					checkPushdown(t, fmt.Sprintf("seed %d column %d key %d limit %d", seed, col, key, limit), all, want,
-						finished(t, eager(), leaf, segs, want))
+						finished(t, parallelEngine(), leaf, segs, want))
 				}
 			}
 		}

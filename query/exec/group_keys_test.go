@@ -31,7 +31,7 @@ func TestDependentKeys(t *testing.T) {
 				t.Fatal(err)
 			}
 			slices.Sort(want)
-			compareTexts(t, fmt.Sprintf("seed %d column %d", seed, col), merged(t, eager(), leaf, segs), want)
+			compareTexts(t, fmt.Sprintf("seed %d column %d", seed, col), merged(t, parallelEngine(), leaf, segs), want)
 		}
 	}
 }
@@ -57,7 +57,7 @@ func TestCaseKeys(t *testing.T) {
 				t.Fatal(err)
 			}
 			slices.Sort(want)
-			compareTexts(t, fmt.Sprintf("seed %d case %d", seed, i), merged(t, eager(), leaf, segs), want)
+			compareTexts(t, fmt.Sprintf("seed %d case %d", seed, i), merged(t, parallelEngine(), leaf, segs), want)
 		}
 	}
 }
@@ -79,6 +79,6 @@ func TestTimeBucketKeys(t *testing.T) {
 			t.Fatal(err)
 		}
 		slices.Sort(want)
-		compareTexts(t, fmt.Sprintf("seed %d", seed), merged(t, eager(), leaf, segs), want)
+		compareTexts(t, fmt.Sprintf("seed %d", seed), merged(t, parallelEngine(), leaf, segs), want)
 	}
 }

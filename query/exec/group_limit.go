@@ -14,7 +14,7 @@ func (q *query) fixGroups(op *group.Operator, morsels []morsel, workers int) ([]
 	}
 	base := first.sink.(*group.Sink)
 	for ; len(morsels) > 0 && !base.Frozen(); morsels = morsels[1:] {
-		if err := first.do(&morsels[0]); err != nil {
+		if err := first.runMorsel(&morsels[0]); err != nil {
 			return nil, err
 		}
 	}

@@ -21,9 +21,9 @@ func TestGroupLimitWithoutOrder(t *testing.T) {
 			for _, k := range keys {
 				leaf.GroupBy = append(leaf.GroupBy, ref(k))
 			}
-			all := merged(t, eager(), leaf, segs)
+			all := merged(t, parallelEngine(), leaf, segs)
 			for _, limit := range []int64{1, 10, 300} {
-				got := finished(t, eager(), leaf, segs, &plan.GroupPushdown{Limit: limit})
+				got := finished(t, parallelEngine(), leaf, segs, &plan.GroupPushdown{Limit: limit})
 				what := fmt.Sprintf("seed %d keys %v limit %d", seed, keys, limit)
 				if len(got) < min(int(limit), len(all)) {
 					t.Errorf("%s: %d groups of %d", what, len(got), len(all))

@@ -53,7 +53,7 @@ func TestGroupByDependentBuildColumns(t *testing.T) {
 			leaf.Cols = append(leaf.Cols, plan.LeafCol{Type: types[i], Join: 1, BuildCol: uint32(i)})
 		}
 		seg := keySegment("s", key)
-		compareTexts(t, fmt.Sprint("join ", kind), merged(t, eager(), leaf, []segment.Segment{seg}), want)
+		compareTexts(t, fmt.Sprint("join ", kind), merged(t, parallelEngine(), leaf, []segment.Segment{seg}), want)
 	}
 }
 
@@ -76,6 +76,6 @@ func TestGroupByBuildStrings(t *testing.T) {
 			GroupBy: []plan.Expr{&plan.ColRef{Index: 1, Typ: schema.Text}, &plan.ColRef{Index: 2, Typ: schema.Text}},
 			Joins:   []plan.LeafJoin{{Kind: kind, Keys: []plan.Expr{&plan.ColRef{Typ: schema.Int64}}, BuildKeys: []int{0}, Table: join.Build(side, []int{0})}}}
 		all := plan.AllGroups()
-		compareNear(t, fmt.Sprint("join ", kind), finished(t, merging(), leaf, segs, &all), finished(t, eager(), leaf, segs, &all))
+		compareNear(t, fmt.Sprint("join ", kind), finished(t, dictionaryMergingEngine(), leaf, segs, &all), finished(t, parallelEngine(), leaf, segs, &all))
 	}
 }

@@ -52,6 +52,6 @@ func TestJoinRuntimeFilters(t *testing.T) {
 				}
 			}
 		}
-		compareTexts(t, fmt.Sprint("case ", i), merged(t, eager(), leaf, []segment.Segment{testseg.New("s", 100, cols...)}), []string{strconv.Itoa(want)})
+		compareTexts(t, fmt.Sprint("case ", i), merged(t, parallelEngine(), leaf, []segment.Segment{testseg.New("s", 100, cols...)}), []string{strconv.Itoa(want)})
 	}
 }

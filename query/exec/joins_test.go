@@ -50,9 +50,9 @@ func newJoinFixture(t *testing.T, seed uint64) *joinFixture {
 	return x
 }
 
-// seen returns a random join input whose columns are visible to expressions: 0 for the table, or
+// randomVisibleInput returns a random join input whose columns are visible to expressions: 0 for the table, or
 // the number of a build side.
-func (x *joinFixture) seen() int {
+func (x *joinFixture) randomVisibleInput() int {
 	for {
 		side := x.g.r.IntN(len(x.leaf.Joins) + 1)
 		if side == 0 || x.leaf.Joins[side-1].HasColumns() {
@@ -64,7 +64,7 @@ func (x *joinFixture) seen() int {
 // shift rewrites an expression on the table's columns to read the same columns of a randomly chosen
 // join input.
 func (x *joinFixture) shift(e plan.Expr) plan.Expr {
-	side := x.seen()
+	side := x.randomVisibleInput()
 	return plan.Rewrite(e, func(e plan.Expr) plan.Expr {
 		if c, ok := e.(*plan.ColRef); ok {
 			return sideRef(side, c.Index)
@@ -76,7 +76,7 @@ func (x *joinFixture) shift(e plan.Expr) plan.Expr {
 // condition returns a random comparison between two join inputs.
 func (x *joinFixture) condition() plan.Expr {
 	c := joinableCols[x.g.r.IntN(len(joinableCols))]
-	return call(compareFunc(opNames[x.g.r.IntN(6)], tableTypes[c]), sideRef(x.seen(), c), sideRef(x.seen(), c))
+	return call(compareFunc(opNames[x.g.r.IntN(6)], tableTypes[c]), sideRef(x.randomVisibleInput(), c), sideRef(x.randomVisibleInput(), c))
 }
 
 // addJoin joins with a random build side, often one with few values per key.
@@ -87,7 +87,7 @@ func (x *joinFixture) addJoin(t *testing.T) {
 	side := len(x.leaf.Joins) + 1
 	for range 1 + g.r.IntN(2) {
 		c := joinableCols[g.r.IntN(len(joinableCols))]
-		j.Keys = append(j.Keys, sideRef(x.seen(), c))
+		j.Keys = append(j.Keys, sideRef(x.randomVisibleInput(), c))
 		j.BuildKeys = append(j.BuildKeys, c)
 	}
 	if g.chance(0.4) { // unique keys
@@ -97,7 +97,7 @@ func (x *joinFixture) addJoin(t *testing.T) {
 		j.NullAware = true
 	} else if g.chance(0.3) {
 		c := joinableCols[g.r.IntN(len(joinableCols))]
-		j.Residual = call(compareFunc(opNames[g.r.IntN(6)], tableTypes[c]), sideRef(x.seen(), c), sideRef(side, c))
+		j.Residual = call(compareFunc(opNames[g.r.IntN(6)], tableTypes[c]), sideRef(x.randomVisibleInput(), c), sideRef(side, c))
 	}
 	x.join(t, j, build)
 }
@@ -186,9 +186,9 @@ func naivePair(t *testing.T, j *plan.LeafJoin, pair, build []column.Value) (is, 
 	return !v.Null && v.I != 0, false
 }
 
-// bare returns a copy of the leaf without its joins, for the reference evaluator to run on the
+// leafWithoutJoins returns a copy of the leaf without its joins, for the reference evaluator to run on the
 // already joined rows in x.rows.
-func (x *joinFixture) bare() *plan.Leaf {
+func (x *joinFixture) leafWithoutJoins() *plan.Leaf {
 	l := *x.leaf
 	l.Filter, l.Joins, l.After = l.After, nil, nil
 	return &l
@@ -228,7 +228,7 @@ func (x *joinFixture) groupByBuildRow() {
 	}
 }
 
-func joinEngines() []*Engine { return []*Engine{New(Config{Workers: -1}), eager()} }
+func joinEngines() []*Engine { return []*Engine{New(Config{Workers: -1}), parallelEngine()} }
 
 func TestJoinedGroupsMetamorphic(t *testing.T) {
 	for seed := range testutil.ScaleFlag("seeds", 10, 40**seeds) {
@@ -248,7 +248,7 @@ func TestJoinedGroupsMetamorphic(t *testing.T) {
 			}
 			x.leaf.Aggs = append(x.leaf.Aggs, a)
 		}
-		want, err := naiveAggregate(x.bare(), x.rows)
+		want, err := naiveAggregate(x.leafWithoutJoins(), x.rows)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -264,7 +264,7 @@ func TestJoinedRowsMetamorphic(t *testing.T) {
 		for range 1 + x.g.r.IntN(5) {
 			x.leaf.Output = append(x.leaf.Output, x.shift(x.g.key()))
 		}
-		rows, err := naiveRows(x.bare(), x.rows)
+		rows, err := naiveRows(x.leafWithoutJoins(), x.rows)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -292,7 +292,7 @@ func TestJoinedTopNMetamorphic(t *testing.T) {
 			x.leaf.OrderBy = append(x.leaf.OrderBy, k)
 			x.leaf.Output = append(x.leaf.Output, k.Expr)
 		}
-		rows, err := naiveRows(x.bare(), x.rows)
+		rows, err := naiveRows(x.leafWithoutJoins(), x.rows)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -26,17 +26,17 @@ const morselBlocks = 4
 // query is the state of one leaf execution.
 type query struct {
 	*scan.Task
-	e       *Engine
-	opt     Options
-	op      operator
-	joins   *probe.Joins // nil without joins
-	vectors plan.Vectors
-	remote  *remoteLeaf // nil: all segments are local
-	segs    []*segPlan
-	workers []*worker // created lazily; may contain nil
-	stats   stats.Leaf
-	cost    leafCost
-	effort  resource.CPUUsage
+	e        *Engine
+	opt      Options
+	op       operator
+	joins    *probe.Joins // nil without joins
+	vectors  plan.Vectors
+	remote   *remoteLeaf // nil: all segments are local
+	segs     []*segPlan
+	workers  []*worker // created lazily; may contain nil
+	stats    stats.Leaf
+	cost     leafCost
+	cpuUsage resource.CPUUsage
 	// coded has an entry for each output column that is returned as dictionary codes instead of
 	// strings. The key is the column's position.
 	coded map[int]segmentCodes
@@ -57,10 +57,10 @@ type operator interface {
 
 func newQuery(e *Engine, ctx *fn.Context, leaf *plan.Leaf, opt Options) *query {
 	q := &query{Task: scan.NewTask(ctx, leaf, e.helpers, &e.buffers, opt.MemoryLimit), e: e, opt: opt}
-	q.effort.Scheduler = e.turns
+	q.cpuUsage.Scheduler = e.scheduler
 	if ctx != nil && ctx.Context != nil {
-		q.effort.Done = ctx.Done()
-		q.effort.Pacer.Start(ctx.NowMicros)
+		q.cpuUsage.Done = ctx.Done()
+		q.cpuUsage.Pacer.Start(ctx.NowMicros)
 	}
 	return q
 }
@@ -91,7 +91,7 @@ func (q *query) run(segs []segment.Segment, parts []*cacheEntry, emit func(*colu
 	if err := q.PlanSubColumns(segs); err != nil {
 		return err
 	}
-	if q.remote = q.expect(segs); q.remote != nil {
+	if q.remote = q.prepareRemote(segs); q.remote != nil {
 		defer q.remote.unload(segs)
 		if q.Leaf.Aggregate && q.remote.wave(segs, len(segs)) < len(segs) {
 			return q.aggregateInWaves(segs, parts, emit)
@@ -126,7 +126,7 @@ func (q *query) read(segs []segment.Segment, parts []*cacheEntry) error {
 	if err := q.planSegments(segs); err != nil {
 		return err
 	}
-	if err := q.attach(parts); err != nil {
+	if err := q.attachPartialResults(parts); err != nil {
 		return err
 	}
 	if err := q.op.Prepare(q.filters()); err != nil {
@@ -293,7 +293,7 @@ func (q *query) scan(segs []*segPlan) error {
 	if err != nil {
 		return err
 	}
-	defer first.turn.Leave()
+	defer first.cpu.Leave()
 	if q.remote != nil {
 		defer q.endReads(q.planReads(morsels))
 	}
@@ -316,12 +316,12 @@ func (q *query) scan(segs []*segPlan) error {
 		case err != nil:
 			return err
 		case spans != nil:
-			return w.span(spans[task])
+			return w.runSpan(spans[task])
 		}
-		return w.do(&morsels[task])
+		return w.runMorsel(&morsels[task])
 	}, func(i int) {
 		if w := q.workers[i]; w != nil {
-			w.turn.Leave()
+			w.cpu.Leave()
 		}
 	})
 	if errors.Is(err, errStop) {
@@ -339,11 +339,11 @@ func (q *query) worker(i int) (*worker, error) {
 		}
 		switch s := w.sink.(type) {
 		case *rowSink:
-			s.helper, s.turn = i > 0, &w.turn
+			s.helper, s.cpu = i > 0, &w.cpu
 		case *partitionTopSink:
-			s.rest.helper, s.rest.turn = i > 0, &w.turn
+			s.rest.helper, s.rest.cpu = i > 0, &w.cpu
 		case *group.Sink:
-			s.SetWorker(i > 0, &w.turn)
+			s.SetWorker(i > 0, &w.cpu)
 		}
 		q.workers[i] = w
 	}

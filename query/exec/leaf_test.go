@@ -258,7 +258,7 @@ func TestRejectedLeaves(t *testing.T) {
 func TestEmitErrorEndsLeaf(t *testing.T) {
 	want := errors.New("client has gone")
 	leaf := &plan.Leaf{Cols: twoCols, Limit: -1, Output: []plan.Expr{refA}}
-	_, err := eager().RunLeaf(testContext(), leaf, []segment.Segment{bigSegment(100_000)}, Options{}, func(*column.Batch) error { return want })
+	_, err := parallelEngine().RunLeaf(testContext(), leaf, []segment.Segment{bigSegment(100_000)}, Options{}, func(*column.Batch) error { return want })
 	if !errors.Is(err, want) {
 		t.Errorf("got %v", err)
 	}
@@ -328,7 +328,7 @@ func TestManyWordKeys(t *testing.T) {
 		leaf.GroupBy = append(leaf.GroupBy, &plan.ColRef{Index: i, Typ: schema.Int64})
 		cols = append(cols, testseg.Col{ID: uint32(i + 1), Name: "k", Vec: v})
 	}
-	got := merged(t, eager(), leaf, []segment.Segment{testseg.New("s", n, cols...), testseg.New("s", n, cols...)})
+	got := merged(t, parallelEngine(), leaf, []segment.Segment{testseg.New("s", n, cols...), testseg.New("s", n, cols...)})
 	if len(got) != 8 {
 		t.Errorf("%d groups, want 8", len(got))
 	}

@@ -18,8 +18,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// manySegment returns a segment of n rows with distinct numbers and strings, numbered from first.
-func manySegment(name string, first, n int, dict bool) *testseg.Segment {
+// distinctValuesSegment returns a segment of n rows with distinct numbers and strings, numbered from first.
+func distinctValuesSegment(name string, first, n int, dict bool) *testseg.Segment {
 	a, b := column.New(schema.Int64, n), column.New(schema.Text, n)
 	for i := range n {
 		x := (first + i) * 1_000_003 % (1 << 40)
@@ -42,22 +42,22 @@ func distinctOf(c plan.AggCall) plan.AggCall {
 	return c
 }
 
-// hungryLeaf is a memory-intensive leaf.
-type hungryLeaf struct {
+// memoryIntensiveLeaf is a memory-intensive leaf.
+type memoryIntensiveLeaf struct {
 	name string
 	leaf plan.Leaf
 	want *plan.GroupPushdown
 }
 
-func hungryLeaves(t testing.TB) []hungryLeaf {
+func memoryIntensiveLeaves(t testing.TB) []memoryIntensiveLeaf {
 	all := &plan.GroupPushdown{Limit: -1}
 	count := aggOf(t, "count")
 	separator := konst(column.TextValue(","))
-	agg := func(name string, want *plan.GroupPushdown, groupBy []plan.Expr, aggs ...plan.AggCall) hungryLeaf {
-		return hungryLeaf{name, plan.Leaf{Cols: manyCols, Aggregate: true, Limit: -1, GroupBy: groupBy, Aggs: aggs}, want}
+	agg := func(name string, want *plan.GroupPushdown, groupBy []plan.Expr, aggs ...plan.AggCall) memoryIntensiveLeaf {
+		return memoryIntensiveLeaf{name, plan.Leaf{Cols: manyCols, Aggregate: true, Limit: -1, GroupBy: groupBy, Aggs: aggs}, want}
 	}
 	by := func(e ...plan.Expr) []plan.Expr { return e }
-	return []hungryLeaf{
+	return []memoryIntensiveLeaf{
 		agg("distinct text", all, nil, distinctOf(aggOf(t, "count", manyB))),
 		agg("distinct numbers", all, nil, distinctOf(aggOf(t, "count", manyA))),
 		agg("distinct states", nil, nil, distinctOf(aggOf(t, "count", manyB))),
@@ -94,8 +94,8 @@ func TestMemoryIsCounted(t *testing.T) {
 	testutil.Slow(t)
 	const rows = 40_000
 	for _, dict := range []bool{false, true} {
-		segs := []segment.Segment{manySegment("s1", 0, rows, dict), manySegment("s2", rows/2, rows, dict)}
-		for _, h := range hungryLeaves(t) {
+		segs := []segment.Segment{distinctValuesSegment("s1", 0, rows, dict), distinctValuesSegment("s2", rows/2, rows, dict)}
+		for _, h := range memoryIntensiveLeaves(t) {
 			name := fmt.Sprintf("%s, dictionary %v", h.name, dict)
 			e := func() *Engine { return New(Config{Workers: 1, CacheBytes: -1}) }
 			before, live := heapNow(), int64(0)
@@ -138,7 +138,7 @@ func TestMemoryIsCounted(t *testing.T) {
 // TestQueryOverLimitFailsAlone checks that leaves exceeding their limit do not affect concurrent
 // small ones.
 func TestQueryOverLimitFailsAlone(t *testing.T) {
-	segs := []segment.Segment{manySegment("s1", 0, 40_000, true), manySegment("s2", 20_000, 40_000, false)}
+	segs := []segment.Segment{distinctValuesSegment("s1", 0, 40_000, true), distinctValuesSegment("s2", 20_000, 40_000, false)}
 	e := New(Config{Workers: 2, CacheBytes: 2 << 20})
 	small := &plan.Leaf{Cols: manyCols, Aggregate: true, Limit: -1, Aggs: []plan.AggCall{aggOf(t, "count"), aggOf(t, "sum", manyA)},
 		Filter: call(compareFunc("<", schema.Int64), manyA, konst(column.IntValue(schema.Int64, 1<<38)))}
@@ -148,7 +148,7 @@ func TestQueryOverLimitFailsAlone(t *testing.T) {
 	}
 	errs := make(chan error, 64)
 	var wg sync.WaitGroup
-	for _, h := range hungryLeaves(t) {
+	for _, h := range memoryIntensiveLeaves(t) {
 		wg.Go(func() {
 			for range 3 {
 				if err := run(&h.leaf, Options{Pushdown: h.want, MemoryLimit: 64 << 10}); sqlerr.Code(err) != sqlerr.OutOfMemory && err != nil {
@@ -179,7 +179,7 @@ func TestQueryOverLimitFailsAlone(t *testing.T) {
 
 func TestStreamingAggregationReservesOneSpan(t *testing.T) {
 	leaf := &plan.Leaf{Cols: manyCols, Aggregate: true, Limit: -1, GroupBy: []plan.Expr{manyA}, Aggs: []plan.AggCall{aggOf(t, "sum", manyA)}}
-	_, stats, err := runLeaf(t, New(Config{Workers: -1}), leaf, []segment.Segment{manySegment("s", 0, 80_000, false)}, Options{})
+	_, stats, err := runLeaf(t, New(Config{Workers: -1}), leaf, []segment.Segment{distinctValuesSegment("s", 0, 80_000, false)}, Options{})
 	if err != nil || stats.PeakBytes > 8<<20 {
 		t.Errorf("reserved %d kB: %v", stats.PeakBytes>>10, err)
 	}

@@ -106,7 +106,7 @@ func TestEveryAggregationMetamorphic(t *testing.T) {
 			want := merged(t, New(Config{Workers: -1}), leaf, plain)
 			what := fmt.Sprintf("seed %d query %d (%s)", seed, q, leafText(leaf))
 			compareNear(t, what, merged(t, New(Config{Workers: -1}), leaf, segs), want)
-			compareNear(t, what+" parallel", merged(t, eager(), leaf, segs), want)
+			compareNear(t, what+" parallel", merged(t, parallelEngine(), leaf, segs), want)
 		}
 	}
 }

@@ -28,17 +28,17 @@ var seeds = flag.Int("seeds", 2, "random tables per metamorphic test")
 // tier uses only one.
 func seedCount() int { return testutil.ScaleFlag("seeds", 1, *seeds) }
 
-// eager returns an engine that parallelizes even the smallest leaf.
-func eager() *Engine {
+// parallelEngine returns an engine that parallelizes even the smallest leaf.
+func parallelEngine() *Engine {
 	e := New(Config{Workers: 3})
 	e.helpers.Inline = 0
 	return e
 }
 
-// merging returns an engine that always runs in parallel and always encodes string group keys by
+// dictionaryMergingEngine returns an engine that always runs in parallel and always encodes string group keys by
 // merging the segment dictionaries.
-func merging() *Engine {
-	e := eager()
+func dictionaryMergingEngine() *Engine {
+	e := parallelEngine()
 	e.forceMerges = true
 	return e
 }
@@ -211,8 +211,8 @@ func TestAggregateMetamorphic(t *testing.T) {
 			}
 			what := fmt.Sprintf("seed %d query %d (%s)", seed, q, leafText(leaf))
 			compareTexts(t, what, merged(t, New(Config{Workers: -1}), leaf, segs), want)
-			compareTexts(t, what+" parallel", merged(t, eager(), leaf, segs), want)
-			compareTexts(t, what+" merging", merged(t, merging(), leaf, segs), want)
+			compareTexts(t, what+" parallel", merged(t, parallelEngine(), leaf, segs), want)
+			compareTexts(t, what+" merging", merged(t, dictionaryMergingEngine(), leaf, segs), want)
 		}
 	}
 }
@@ -251,7 +251,7 @@ func TestRowsMetamorphic(t *testing.T) {
 			want := texts(naiveOutput(t, leaf.Output, rows))
 			slices.Sort(want)
 			what := fmt.Sprintf("seed %d %s", seed, leafText(leaf))
-			for _, e := range []*Engine{New(Config{Workers: -1}), eager()} {
+			for _, e := range []*Engine{New(Config{Workers: -1}), parallelEngine()} {
 				batches, _, err := runLeaf(t, e, leaf, segs, Options{})
 				if err != nil {
 					t.Fatal(err)
@@ -271,7 +271,7 @@ func checkLimit(t *testing.T, leaf *plan.Leaf, segs []segment.Segment, all []str
 	for _, limit := range []int64{0, 3, 5000} {
 		cut := *leaf
 		cut.Limit = limit
-		batches, _, err := runLeaf(t, eager(), &cut, segs, Options{})
+		batches, _, err := runLeaf(t, parallelEngine(), &cut, segs, Options{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -326,7 +326,7 @@ func TestTopNMetamorphic(t *testing.T) {
 			out := naiveOutput(t, leaf.Output, rows)
 			slices.SortStableFunc(out, func(a, b []column.Value) int { return naiveOrder(leaf.OrderBy, a, b) })
 			want := texts(out[:min(len(out), int(leaf.Limit))])
-			for _, e := range []*Engine{New(Config{Workers: -1}), eager()} {
+			for _, e := range []*Engine{New(Config{Workers: -1}), parallelEngine()} {
 				batches, _, err := runLeaf(t, e, leaf, segs, Options{})
 				if err != nil {
 					t.Fatal(err)

@@ -16,7 +16,7 @@ import (
 func TestGroupsBeyondTheLimit(t *testing.T) {
 	testutil.Slow(t)
 	const rows = 80_000
-	segs := []segment.Segment{manySegment("s1", 0, rows, false), manySegment("s2", rows/2, rows, false)}
+	segs := []segment.Segment{distinctValuesSegment("s1", 0, rows, false), distinctValuesSegment("s2", rows/2, rows, false)}
 	leaf := &plan.Leaf{Cols: manyCols, Aggregate: true, Limit: -1, GroupBy: []plan.Expr{manyA}, Aggs: []plan.AggCall{aggOf(t, "count"), aggOf(t, "sum", manyA)}}
 	for divideAt, limit := range map[int]int64{0: 7 << 19, 1000: 6 << 20} {
 		e := New(Config{Workers: 1})
@@ -44,7 +44,7 @@ func TestGroupsBeyondTheLimit(t *testing.T) {
 func TestPartitionedGroupsStayWithinTheQuota(t *testing.T) {
 	testutil.Slow(t)
 	const rows, limit = 100_000, 17 << 20
-	segs := []segment.Segment{manySegment("s1", 0, rows, false), manySegment("s2", rows/2, rows, false)}
+	segs := []segment.Segment{distinctValuesSegment("s1", 0, rows, false), distinctValuesSegment("s2", rows/2, rows, false)}
 	leaf := &plan.Leaf{Cols: manyCols, Aggregate: true, Limit: -1, GroupBy: []plan.Expr{manyB}, Aggs: []plan.AggCall{aggOf(t, "count"), aggOf(t, "sum", manyA)}}
 	e := New(Config{Workers: 1, CacheBytes: -1})
 	e.partitionThreshold, e.helpers.Inline = 1000, math.MaxFloat64

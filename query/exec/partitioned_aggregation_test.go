@@ -19,7 +19,7 @@ import (
 // TestPartitionedGroups compares partitioned with unpartitioned aggregation, also under HAVING and
 // top-N.
 func TestPartitionedGroups(t *testing.T) {
-	never, soon := eager(), eager()
+	never, soon := parallelEngine(), parallelEngine()
 	never.partitionThreshold, soon.partitionThreshold = 0, 40
 	divided := 0
 	for seed := range seedCount() {
@@ -94,9 +94,9 @@ func firstCounts(t *testing.T, groups []string, col, n int) []int {
 // distinct values.
 func TestCountDistinctOfWideRange(t *testing.T) {
 	const rows = 50_000
-	segs := []segment.Segment{manySegment("s1", 0, rows, false), manySegment("s2", rows/2, rows, false)}
+	segs := []segment.Segment{distinctValuesSegment("s1", 0, rows, false), distinctValuesSegment("s2", rows/2, rows, false)}
 	leaf := &plan.Leaf{Cols: manyCols, Aggregate: true, Limit: -1, Aggs: []plan.AggCall{distinctOf(aggOf(t, "count", manyA))}}
-	e := eager()
+	e := parallelEngine()
 	e.partitionThreshold = 1000
 	for _, filter := range []struct {
 		filter plan.Expr

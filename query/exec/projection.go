@@ -51,7 +51,7 @@ func (op *rows) NewSink(r *scan.Reader) (scan.Sink, error) {
 // Finish emits the rows that the workers have buffered.
 func (op *rows) Finish(sinks []scan.Sink, _ func(*column.Batch) error) error {
 	for _, s := range sinks {
-		s.(*rowSink).helper, s.(*rowSink).turn = false, nil // Finish runs on the calling goroutine
+		s.(*rowSink).helper, s.(*rowSink).cpu = false, nil // Finish runs on the calling goroutine
 		if err := s.(*rowSink).flush(); err != nil {
 			return err
 		}
@@ -88,7 +88,7 @@ type rowSink struct {
 	// helper is set if the sink runs on a helper goroutine rather than the caller's. Each helper
 	// holds a token from the engine-wide limit on parallelism.
 	helper bool
-	turn   *resource.Worker // CPU scheduler handle; nil after the scan
+	cpu    *resource.Worker // CPU scheduler handle; nil after the scan
 }
 
 // reset starts a batch with the given capacity.
@@ -154,12 +154,12 @@ func (s *rowSink) flush() error {
 	}
 	b := s.batch
 	s.reset(b.N)
-	if s.turn == nil {
+	if s.cpu == nil {
 		return s.op.send(b)
 	}
 	// Sending can block on a slow client. Release the CPU slot and the helper goroutine's token
 	// meanwhile, so that other queries can use them.
-	return s.turn.RunBlocking(func() error {
+	return s.cpu.RunBlocking(func() error {
 		if s.helper {
 			return s.q.Helpers.WithoutToken(func() error { return s.op.send(b) })
 		}

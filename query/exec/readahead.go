@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	// maxAhead limits the bytes prefetched per leaf. It sustains several GB/s at 30 ms store
+	// maxReadAheadBytes limits the bytes prefetched per leaf. It sustains several GB/s at 30 ms store
 	// latency.
-	maxAhead = 128 << 20
+	maxReadAheadBytes = 128 << 20
 	// maxFetchGroupBytes is the size at which no more morsels are added to a fetchGroup, the unit
 	// in which remote data is fetched.
 	maxFetchGroupBytes = 16 << 20
@@ -134,7 +134,9 @@ func (a *readAhead) close() {
 	}
 }
 
-func (q *query) newReadAhead() *readAhead { return &readAhead{window: min(q.remote.budget, maxAhead)} }
+func (q *query) newReadAhead() *readAhead {
+	return &readAhead{window: min(q.remote.budget, maxReadAheadBytes)}
+}
 
 // planReads assigns the morsels of remote segments to fetch groups.
 func (q *query) planReads(morsels []morsel) *readAhead {
@@ -259,7 +261,7 @@ func (w *worker) await(f segment.Prefetch) error {
 	if f.Ready() {
 		return f.Wait()
 	}
-	return w.turn.RunBlocking(f.Wait)
+	return w.cpu.RunBlocking(f.Wait)
 }
 
 // fetchLate fetches, for the rows that just passed the filter, the columns of a remote segment that

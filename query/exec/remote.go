@@ -21,8 +21,8 @@ import (
 // (readahead.go), and processed in waves: batches of segments whose dictionaries and indexes fit in
 // memory together.
 
-// planners is the number of remote segments planned concurrently. Planning is I/O-bound.
-const planners = 32
+// maxRemotePlanners is the number of remote segments planned concurrently. Planning is I/O-bound.
+const maxRemotePlanners = 32
 
 // remoteLeaf is a leaf's state for reading remote segments.
 type remoteLeaf struct {
@@ -43,9 +43,9 @@ type remoteLeaf struct {
 	opened, keys, joined, ordered []int
 }
 
-// expect tells each remote segment which columns the query needs, and records the segment's memory
+// prepareRemote tells each remote segment which columns the query needs, and records the segment's memory
 // estimate. It returns nil if the query reads no remote segment.
-func (q *query) expect(segs []segment.Segment) *remoteLeaf {
+func (q *query) prepareRemote(segs []segment.Segment) *remoteLeaf {
 	var far *remoteLeaf
 	for _, seg := range segs {
 		r := segment.RemoteOf(seg)
@@ -187,7 +187,7 @@ func (far *remoteLeaf) wave(segs []segment.Segment, most int) int {
 func (q *query) planRemote(segs []segment.Segment, plans []*segPlan, planOne func(i int) error) error {
 	var g safego.Group
 	var failed atomic.Bool
-	g.SetLimit(planners)
+	g.SetLimit(maxRemotePlanners)
 	for i := 0; i < len(segs) && !failed.Load(); i++ {
 		if q.remote.reads(segs[i]) {
 			g.Start(func() error {
@@ -226,9 +226,9 @@ func (far *remoteLeaf) unload(segs []segment.Segment) {
 	}
 }
 
-// uncharge releases the memory reserved for remote segments, except for segments that a top-N
+// releaseUnreferencedSegments releases the memory reserved for remote segments, except for segments that a top-N
 // candidate row still refers to.
-func (q *query) uncharge() {
+func (q *query) releaseUnreferencedSegments() {
 	held := map[*scan.Segment]bool{}
 	note := func(rows []topRow) {
 		for i := range rows {
@@ -269,7 +269,7 @@ func (q *query) readWave(segs []segment.Segment) error {
 	q.collectSegments()
 	q.segs = nil
 	q.remote.unload(segs)
-	q.uncharge()
+	q.releaseUnreferencedSegments()
 	return nil
 }
 

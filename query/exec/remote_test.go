@@ -80,7 +80,7 @@ func TestRemoteMetamorphic(t *testing.T) {
 		}
 		far := newRemoteStore(t, []int64{1 << 10, 64 << 20}[seed%2], part(0)[1], part(1)[1], part(2)[1])
 		segs := append(far.views(t.Context()), part(3)[0])
-		e := eager()
+		e := parallelEngine()
 		e.forceTrees = true
 		for q := range 8 {
 			leaf := g.treeLeaf(table)
@@ -118,7 +118,7 @@ func checkRemoteRows(t *testing.T, g *gen, rows [][]column.Value, segs []segment
 	if err != nil {
 		t.Fatal(err)
 	}
-	batches, _, err := runLeaf(t, eager(), leaf, segs, Options{})
+	batches, _, err := runLeaf(t, parallelEngine(), leaf, segs, Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -247,7 +247,7 @@ func checkRemoteFailures(t *testing.T, leaf *plan.Leaf, local []segment.Segment)
 				}
 				return away
 			}
-			_, _, err := runLeaf(t, eager(), leaf, segs, Options{})
+			_, _, err := runLeaf(t, parallelEngine(), leaf, segs, Options{})
 			cancel(nil)
 			far.cache.Close()
 			if failed = <-turn > n; err != nil && !errors.Is(err, away) || failed && err == nil && leaf.Aggregate {

@@ -61,12 +61,12 @@ type cacheEntry struct {
 	item *cache.Item // nil until the entry is in the cache
 	leaf *cachedLeaf
 	segs segmentSet
-	// wanted is the canonical encoding of Options.Pushdown for a full result.
-	wanted  string
-	batches []*column.Batch
-	part    *partialResult
-	scan    time.Duration // scan time that the partial result saves
-	base    stats.Leaf    // segment counts to report on a hit
+	// pushdownKey is the canonical encoding of Options.Pushdown for a full result.
+	pushdownKey string
+	batches     []*column.Batch
+	part        *partialResult
+	scan        time.Duration // scan time that the partial result saves
+	base        stats.Leaf    // segment counts to report on a hit
 }
 
 // runHistory records the last uncached run of a leaf, for cache admission.
@@ -156,7 +156,7 @@ func (c *resultCache) lookup(r *cachedRun) *cacheEntry {
 		return nil
 	}
 	for _, e := range l.entries {
-		if e.part == nil && e.wanted == string(r.wanted) && e.segs.same(&r.segs) {
+		if e.part == nil && e.pushdownKey == string(r.pushdownKey) && e.segs.same(&r.segs) {
 			c.cache.Hit(e.item)
 			return e
 		}
@@ -278,7 +278,7 @@ func (l *cachedLeaf) replaced(e *cacheEntry) []*cacheEntry {
 		if (o.part == nil) != (e.part == nil) {
 			continue
 		}
-		needless := o.wanted == e.wanted && o.segs.same(&e.segs)
+		needless := o.pushdownKey == e.pushdownKey && o.segs.same(&e.segs)
 		single := o.part != nil && len(o.segs.ids) == 1
 		switch {
 		case needless, o.part != nil && !single && o.segs.within(all):
@@ -305,9 +305,9 @@ func (c *resultCache) remove(e *cacheEntry) {
 	}
 }
 
-// knows reports whether the leaf already has cache entries, or whether its previous run makes it
+// hasHistory reports whether the leaf already has cache entries, or whether its previous run makes it
 // eligible for caching.
-func (c *resultCache) knows(r *cachedRun) bool {
+func (c *resultCache) hasHistory(r *cachedRun) bool {
 	if _, again := c.lastRun(r.hash); again {
 		return true
 	}

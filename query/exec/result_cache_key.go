@@ -35,11 +35,11 @@ type cachedRun struct {
 	full             uint64
 	// key encodes partLeaf and the settings that affect it; wanted encodes Options.Pushdown. Both are
 	// valid only during the run.
-	key, wanted []byte
-	hash        uint64 // hash of key
-	sealed      []segment.Segment
-	segs        segmentSet // identities of the sealed segments, in the same order
-	tail        []segment.Segment
+	key, pushdownKey []byte
+	hash             uint64 // hash of key
+	sealed           []segment.Segment
+	segs             segmentSet // identities of the sealed segments, in the same order
+	tail             []segment.Segment
 }
 
 var keyBuffers = sync.Pool{New: func() any { return new([]byte) }}
@@ -98,7 +98,7 @@ func (r *cachedRun) encode(buf *[]byte) bool {
 		}
 	}
 	*buf = key
-	r.key, r.wanted = key[:n:n], key[n:]
+	r.key, r.pushdownKey = key[:n:n], key[n:]
 	r.hash = maphash.Bytes(r.e.seed, r.key)
 	return true
 }

@@ -143,9 +143,9 @@ func nullColumn() *scan.Column {
 	return &scan.Column{Const: &column.Vector{N: 1, Const: true}}
 }
 
-// attach adds cached partial results to the scan as pseudo-segments. Their group keys occupy extra
+// attachPartialResults adds cached partial results to the scan as pseudo-segments. Their group keys occupy extra
 // columns, so the real segments are padded to the same number of columns.
-func (q *query) attach(parts []*cacheEntry) error {
+func (q *query) attachPartialResults(parts []*cacheEntry) error {
 	op, ok := q.op.(*group.Operator)
 	if !ok || len(parts) == 0 {
 		return nil

@@ -33,7 +33,7 @@ func (r *cachedRun) compute(emit func(*column.Batch) error) (stats.Leaf, error) 
 		st, _, err := r.e.runLeaf(r.ctx, r.leaf, r.sealed, nil, r.opt, emit)
 		return st, err
 	}
-	if !r.e.results.knows(r) {
+	if !r.e.results.hasHistory(r) {
 		if w := r.window(); w != nil {
 			return w.runWindow(emit)
 		}
@@ -156,7 +156,7 @@ func (r *cachedRun) finish(c *coverage, emit func(*column.Batch) error) (stats.L
 		return emit(b)
 	})
 	if err == nil && keep && !kept.failed {
-		e := &cacheEntry{segs: r.segs, wanted: string(r.wanted), batches: kept.batches}
+		e := &cacheEntry{segs: r.segs, pushdownKey: string(r.pushdownKey), batches: kept.batches}
 		setBase(&e.base, &st, r.sealed)
 		cache.put(r.key, e)
 	}

@@ -46,7 +46,7 @@ func TestJoinFindsFewKeys(t *testing.T) {
 			leaf.Cols = leaf.Cols[:1]
 		}
 		leaf.Joins[0].Table = join.Build(&column.Batch{N: build.N, Cols: []*column.Vector{build}}, []int{0})
-		batches, stats, err := runLeaf(t, eager(), leaf, segs, Options{})
+		batches, stats, err := runLeaf(t, parallelEngine(), leaf, segs, Options{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -88,7 +88,7 @@ func TestJoinKeyBitmap(t *testing.T) {
 			leaf := &plan.Leaf{Cols: []plan.LeafCol{{ID: 1, Name: "k", Type: typ}}, Limit: -1, Output: []plan.Expr{k},
 				Joins: []plan.LeafJoin{{Kind: kind, Keys: []plan.Expr{k}, BuildKeys: []int{0}}}}
 			leaf.Joins[0].Table = join.Build(&column.Batch{N: build.N, Cols: []*column.Vector{build}}, []int{0})
-			batches, stats, err := runLeaf(t, eager(), leaf, []segment.Segment{keySegment("s", v)}, Options{})
+			batches, stats, err := runLeaf(t, parallelEngine(), leaf, []segment.Segment{keySegment("s", v)}, Options{})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -155,7 +155,7 @@ func TestJoinSearchesUnevenKeys(t *testing.T) {
 		k := &plan.ColRef{Index: 0, Typ: schema.Int64}
 		leaf := &plan.Leaf{Cols: []plan.LeafCol{{ID: 1, Name: "k", Type: schema.Int64}}, Limit: -1, Output: []plan.Expr{k},
 			Joins: []plan.LeafJoin{{Kind: plan.JoinSemi, Keys: []plan.Expr{k}, BuildKeys: []int{0}, Table: join.Build(&column.Batch{N: build.N, Cols: []*column.Vector{build}}, []int{0})}}}
-		batches, stats, err := runLeaf(t, eager(), leaf, []segment.Segment{keySegment("s", v)}, Options{})
+		batches, stats, err := runLeaf(t, parallelEngine(), leaf, []segment.Segment{keySegment("s", v)}, Options{})
 		if err != nil {
 			t.Fatal(err)
 		}

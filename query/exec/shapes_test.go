@@ -25,7 +25,7 @@ func (g *gen) shape(rows [][]column.Value) {
 		withoutNulls(rows, colInt)
 	}
 	if g.chance(0.6) {
-		g.follow(rows)
+		g.addFunctionalDependency(rows)
 	}
 	if g.chance(0.7) {
 		at := int64(0)
@@ -62,8 +62,8 @@ func (g *gen) repeat(rows [][]column.Value, c int) {
 	}
 }
 
-// follow makes colName functionally dependent on colLong.
-func (g *gen) follow(rows [][]column.Value) {
+// addFunctionalDependency makes colName functionally dependent on colLong.
+func (g *gen) addFunctionalDependency(rows [][]column.Value) {
 	for _, row := range rows {
 		k := g.r.IntN(300)
 		row[colLong] = column.IntValue(tableTypes[colLong], int64(k)*1_000_000_007)
@@ -123,7 +123,7 @@ func TestSelectiveQueriesSkipGlobalDictionary(t *testing.T) {
 	}
 	f := func(filter plan.Expr, groups int) *Engine {
 		t.Helper()
-		e := eager()
+		e := parallelEngine()
 		leaf := &plan.Leaf{Cols: leafCols(), Filter: filter, Aggregate: true, Limit: -1, GroupBy: []plan.Expr{ref(colName)}, Aggs: []plan.AggCall{{Spec: count}}}
 		batches, _, err := runLeaf(t, e, leaf, segs, Options{})
 		if err != nil {

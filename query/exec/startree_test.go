@@ -132,7 +132,7 @@ func TestStarTreeMetamorphic(t *testing.T) {
 		g.starTrees(table)
 		half := len(rows) / 2
 		first, second := store(t, table, "a", rows[:half]), store(t, table, "b", rows[half:])
-		force := eager()
+		force := parallelEngine()
 		force.forceTrees = true
 		for q := range 12 {
 			leaf := g.treeLeaf(table)
@@ -143,7 +143,7 @@ func TestStarTreeMetamorphic(t *testing.T) {
 			what := fmt.Sprintf("seed %d query %d (%s)", seed, q, leafText(leaf))
 			compareTexts(t, what+" sealed", merged(t, force, leaf, []segment.Segment{first[1], second[1]}), want)
 			compareTexts(t, what+" mixed", merged(t, force, leaf, []segment.Segment{first[0], second[1]}), want)
-			compareTexts(t, what+" by cost", merged(t, eager(), leaf, []segment.Segment{first[1], second[1]}), want)
+			compareTexts(t, what+" by cost", merged(t, parallelEngine(), leaf, []segment.Segment{first[1], second[1]}), want)
 			used += treesUsed(t, force, leaf, second[1], nil)
 			if n := treesUsed(t, force, leaf, second[1], map[string]string{"star_tree": "off"}); n > 0 {
 				t.Errorf("%s: a star-tree was used although star-trees are disabled", what)

@@ -22,7 +22,7 @@ func TestStarTreeOfTruncatedTimes(t *testing.T) {
 		{Dimensions: []string{"$c1$DAY", "$c0$DAY"}, Metrics: sum, MaxLeaf: 10},
 	}
 	seg := timeSegmentWith(t, 5000, 3, trees, schema.GranularityHour, schema.GranularityDay)
-	force := eager()
+	force := parallelEngine()
 	force.forceTrees = true
 	total, _, err := agg.Resolve("sum", []schema.Type{schema.Int64}, false, fn.Postgres)
 	if err != nil {

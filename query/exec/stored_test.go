@@ -120,9 +120,9 @@ func TestStoredSegments(t *testing.T) {
 				t.Fatal(err)
 			}
 			for way, segs := range ways {
-				compareTexts(t, fmt.Sprintf("seed %d query %d %s (%s)", seed, q, way, leafText(leaf)), merged(t, eager(), leaf, segs), want)
+				compareTexts(t, fmt.Sprintf("seed %d query %d %s (%s)", seed, q, way, leafText(leaf)), merged(t, parallelEngine(), leaf, segs), want)
 			}
-			compareTexts(t, fmt.Sprintf("seed %d query %d merging (%s)", seed, q, leafText(leaf)), merged(t, merging(), leaf, ways["mixed"]), want)
+			compareTexts(t, fmt.Sprintf("seed %d query %d merging (%s)", seed, q, leafText(leaf)), merged(t, dictionaryMergingEngine(), leaf, ways["mixed"]), want)
 		}
 		checkStoredTopN(t, g, rows, ways)
 	}
@@ -144,7 +144,7 @@ func checkStoredTopN(t *testing.T, g *gen, rows [][]column.Value, ways map[strin
 	slices.SortStableFunc(out, func(a, b []column.Value) int { return naiveOrder(leaf.OrderBy, a, b) })
 	want := texts(out[:min(len(out), 40)])
 	for way, segs := range ways {
-		batches, _, err := runLeaf(t, eager(), leaf, segs, Options{})
+		batches, _, err := runLeaf(t, parallelEngine(), leaf, segs, Options{})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -157,18 +157,18 @@ func within(blocks []scan.Block, from, to uint32) []scan.Block {
 	return blocks[lo:max(lo, hi)]
 }
 
-// span aggregates the rows of one key range and emits its groups, which are then complete.
-func (w *worker) span(s span) error {
+// runSpan aggregates the rows of one key range and emits its groups, which are then complete.
+func (w *worker) runSpan(s span) error {
 	sink := w.sink.(*group.Sink)
 	// Rows arrive in key order if they come from one segment and skip the hash join probes, which
 	// may reorder them.
 	sink.BeginSpan(len(s) == 1 && (w.joins == nil || s[0].sp.joins.Resolved()))
 	for i := range s {
-		if err := w.do(&s[i]); err != nil {
+		if err := w.runMorsel(&s[i]); err != nil {
 			return err
 		}
 	}
-	w.turn.Begin()
-	defer w.turn.End()
+	w.cpu.Begin()
+	defer w.cpu.End()
 	return sink.EndSpan()
 }

@@ -57,7 +57,7 @@ func (g *gen) sortedSegments(rows [][]column.Value, by, n int, apart bool) []seg
 // TestStreamingAggregation compares streaming with hash aggregation, also under HAVING and top-N.
 func TestStreamingAggregation(t *testing.T) {
 	testutil.Slow(t)
-	never, spans := eager(), eager()
+	never, spans := parallelEngine(), parallelEngine()
 	never.partitionThreshold, spans.partitionThreshold = 0, 100
 	made := 0
 	for seed := range uint64(2) {
@@ -99,7 +99,7 @@ func TestStreamingAggregation(t *testing.T) {
 // TestStreamingAggregationAfterJoin covers both joins that reduce to a filter on the scan and joins
 // that probe a hash table.
 func TestStreamingAggregationAfterJoin(t *testing.T) {
-	never, spans := eager(), eager()
+	never, spans := parallelEngine(), parallelEngine()
 	never.partitionThreshold, spans.partitionThreshold = 0, 100
 	key, build := column.New(schema.Int64, 0), column.New(schema.Int64, 0)
 	for i := range int64(6000) {

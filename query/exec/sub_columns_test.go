@@ -94,7 +94,7 @@ func TestSubColumns(t *testing.T) {
 		top := rows
 		top.OrderBy, top.Limit = []plan.SortKey{{Expr: n}}, 3
 		run := func(leaf *plan.Leaf, segs []segment.Segment) (result []string, trace string) {
-			batches, st, err := runLeaf(t, eager(), leaf, segs, Options{Trace: true})
+			batches, st, err := runLeaf(t, parallelEngine(), leaf, segs, Options{Trace: true})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -104,7 +104,7 @@ func runTimes(t *testing.T, leaf *plan.Leaf, zone string, segs ...segment.Segmen
 	ctx := testContext()
 	ctx.Zone = zone
 	var out []*column.Batch
-	stats, err := eager().RunLeaf(ctx, leaf, segs, Options{Trace: true}, func(b *column.Batch) error {
+	stats, err := parallelEngine().RunLeaf(ctx, leaf, segs, Options{Trace: true}, func(b *column.Batch) error {
 		out = append(out, b)
 		return nil
 	})

@@ -335,7 +335,7 @@ func (s *topSink) Consume(c *scan.Chunk) error {
 		if s.pos = s.text.survivors(s.r.IDs(s.op.keys[0], c), s.pos[:0]); len(s.pos) == 0 {
 			return nil
 		}
-		c = s.text.only(s, c)
+		c = s.text.survivorChunk(s, c)
 	}
 	first, err := s.r.Vector(s.op.keys[0], c)
 	if err != nil {

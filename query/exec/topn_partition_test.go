@@ -33,7 +33,7 @@ func TestPartitionTopNMetamorphic(t *testing.T) {
 		}
 		x.leaf.Output = append(x.leaf.Output, f.PartitionBy...)
 		x.leaf.First = f
-		rows, err := naiveRows(x.bare(), x.rows)
+		rows, err := naiveRows(x.leafWithoutJoins(), x.rows)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -21,9 +21,9 @@ type waveSegment struct {
 // and prunes segments that cannot enter the top N. A query for the latest rows thus reads few
 // segments, while a full scan soon reaches full parallelism.
 func (op *topN) runWaves(segs []segment.Segment) error {
-	left := op.inOrder(segs)
+	left := op.sortSegments(segs)
 	for n := 1; len(left) > 0; n = min(2*n, len(segs)) {
-		left = op.dropBeaten(left)
+		left = op.pruneSegments(left)
 		next := make([]segment.Segment, min(n, len(left)))
 		for i := range next {
 			next[i] = left[i].seg
@@ -37,9 +37,9 @@ func (op *topN) runWaves(segs []segment.Segment) error {
 	return nil
 }
 
-// inOrder sorts the segments by the minimum of the first sort key, or by its maximum for DESC, so
+// sortSegments sorts the segments by the minimum of the first sort key, or by its maximum for DESC, so
 // that the most promising come first. Segments with unknown bounds precede all others.
-func (op *topN) inOrder(segs []segment.Segment) []waveSegment {
+func (op *topN) sortSegments(segs []segment.Segment) []waveSegment {
 	out := make([]waveSegment, len(segs))
 	for i, s := range segs {
 		out[i].seg = s
@@ -83,9 +83,9 @@ func (op *topN) bestOf(seg segment.Segment) (int64, bool) {
 	return cm.Min.I, true
 }
 
-// dropBeaten removes the segments that cannot contribute to the result, because some worker already
+// pruneSegments removes the segments that cannot contribute to the result, because some worker already
 // has N rows at least as good as any of their rows.
-func (op *topN) dropBeaten(left []waveSegment) []waveSegment {
+func (op *topN) pruneSegments(left []waveSegment) []waveSegment {
 	return slices.DeleteFunc(left, func(w waveSegment) bool {
 		if !w.known || !op.beaten(w.best) {
 			return false

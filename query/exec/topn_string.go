@@ -80,9 +80,9 @@ func (b *stringBound) open(s *topSink, sp *scan.Segment) {
 	}
 }
 
-// only returns a chunk with just the rows of c that passed the top-N threshold, so that only their
+// survivorChunk returns a chunk with just the rows of c that passed the top-N threshold, so that only their
 // strings are decoded.
-func (b *stringBound) only(s *topSink, c *scan.Chunk) *scan.Chunk {
+func (b *stringBound) survivorChunk(s *topSink, c *scan.Chunk) *scan.Chunk {
 	if len(s.pos) == c.N {
 		return c
 	}

@@ -59,18 +59,18 @@ type worker struct {
 	// step is the number of rows per Consume call. It shrinks when computed strings are large.
 	step     int
 	computes bool
-	// turn is the worker's handle in the CPU scheduler.
-	turn resource.Worker
+	// cpu is the worker's handle in the CPU scheduler.
+	cpu resource.Worker
 }
 
 func newWorker(q *query) (*worker, error) {
-	w := &worker{q: q, mem: q.Mem.Share(), turn: resource.Worker{Usage: &q.effort}}
+	w := &worker{q: q, mem: q.Mem.Share(), cpu: resource.Worker{Usage: &q.cpuUsage}}
 	w.reader = scan.NewReader(q.Task, q.Exprs)
 	w.reader.Mem = &w.mem
 	w.run = filter.NewRun(q.Task)
 	w.docs = q.Buf.Uint32s(2 * scan.ChunkRows)[:0]
 	w.sel = q.Buf.Bitmap(segment.BlockRows)
-	w.step, w.computes = scan.ChunkRows, w.reader.Computes()
+	w.step, w.computes = scan.ChunkRows, w.reader.ComputesVariableWidth()
 	if w.computes {
 		w.step = firstStep
 	}
@@ -82,10 +82,10 @@ func newWorker(q *query) (*worker, error) {
 	return w, err
 }
 
-// do runs one morsel.
-func (w *worker) do(m *morsel) error {
-	w.turn.Begin()
-	defer func() { m.sp.nanos.Add(int64(w.turn.End())) }()
+// runMorsel runs one morsel.
+func (w *worker) runMorsel(m *morsel) error {
+	w.cpu.Begin()
+	defer func() { m.sp.nanos.Add(int64(w.cpu.End())) }()
 	if m.ahead != nil {
 		return w.doRemote(m)
 	}
@@ -109,7 +109,7 @@ func (w *worker) read(m *morsel) error {
 		if w.sink.Done() {
 			return errStop
 		}
-		w.turn.MaybeYield()
+		w.cpu.MaybeYield()
 		if err := pool.Canceled(w.q.Ctx); err != nil {
 			return err
 		}
@@ -302,7 +302,7 @@ func (w *worker) forward() error {
 
 // checkpoint lets other queries run, and returns an error if this one was canceled.
 func (w *worker) checkpoint() error {
-	w.turn.MaybeYield()
+	w.cpu.MaybeYield()
 	return pool.Canceled(w.q.Ctx)
 }
 
@@ -355,7 +355,7 @@ const (
 // last n rows. If they were large, it also checks for cancellation and updates the memory
 // accounting.
 func (w *worker) adapt(n int) error {
-	width := w.reader.Width()
+	width := w.reader.VariableBytes()
 	if width < stepBytes/2 {
 		w.step = min(max(w.step, 2*n), scan.ChunkRows)
 	} else if width > stepBytes {
@@ -364,7 +364,7 @@ func (w *worker) adapt(n int) error {
 	if width < pool.MinReserve {
 		return nil
 	}
-	w.turn.MaybeYield()
+	w.cpu.MaybeYield()
 	if err := pool.Canceled(w.q.Ctx); err != nil {
 		return err
 	}

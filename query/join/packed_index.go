@@ -105,8 +105,8 @@ type slot struct {
 // slotCount sizes a hash table for a load factor of at most 0.6.
 func slotCount(rows int) int { return rows + rows*2/3 + 8 }
 
-// home returns the first slot to probe for hash.
-func home(hash uint64, places int) uint64 {
+// homeSlot returns the first slot to probe for hash.
+func homeSlot(hash uint64, places int) uint64 {
 	at, _ := bits.Mul64(hash, uint64(places))
 	return at
 }
@@ -114,7 +114,7 @@ func home(hash uint64, places int) uint64 {
 func (b *builder) hashed() packedIndex {
 	h := make(hashIndex, slotCount(b.t.rows.N))
 	b.eachWord(func(i int, w uint64) {
-		at := home(kernel.HashWord(w), len(h))
+		at := homeSlot(kernel.HashWord(w), len(h))
 		for h[at].row != 0 && h[at].key != w {
 			at = h.after(at)
 		}
@@ -138,14 +138,14 @@ func (h hashIndex) find(keys []uint64, dst []uint32) {
 	n := 0
 	dst = dst[:len(keys)]
 	for i, w := range keys {
-		p := &h[home(kernel.HashWord(w), len(h))]
+		p := &h[homeSlot(kernel.HashWord(w), len(h))]
 		dst[i] = p.row - 1
 		late[n&(chunk-1)] = uint16(i)
 		n += boolToInt(p.row != 0) & boolToInt(p.key != w)
 	}
 	for _, i := range late[:n] {
 		w := keys[i]
-		at := h.after(home(kernel.HashWord(w), len(h)))
+		at := h.after(homeSlot(kernel.HashWord(w), len(h)))
 		for h[at].row != 0 && h[at].key != w {
 			at = h.after(at)
 		}

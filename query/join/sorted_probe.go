@@ -17,14 +17,14 @@ func (t *Table) FirstOfSorted(vals *column.Vector, dst []uint32) bool {
 	}
 	switch vals.Kind() {
 	case schema.KindInt32:
-		return ofMany(t, vals.Int32s[:vals.N], dst)
+		return searchSorted(t, vals.Int32s[:vals.N], dst)
 	case schema.KindInt64:
-		return ofMany(t, vals.Int64s[:vals.N], dst)
+		return searchSorted(t, vals.Int64s[:vals.N], dst)
 	}
 	return false
 }
 
-func ofMany[V int32 | int64](t *Table, vals []V, dst []uint32) bool {
+func searchSorted[V int32 | int64](t *Table, vals []V, dst []uint32) bool {
 	switch k := t.cols[0]; k.Kind() {
 	case schema.KindInt32:
 		return placeRows(t, vals, k.Int32s[:t.rows.N], dst)

@@ -25,7 +25,7 @@ func (b *builder) wide() *wideIndex {
 			if t.hasNull && kernel.AnyNull(t.cols, from+i) {
 				continue
 			}
-			at := x.search(h[i], t.cols, from+i, home(h[i], len(x.slots)))
+			at := x.search(h[i], t.cols, from+i, homeSlot(h[i], len(x.slots)))
 			b.chain(from+i, uint32(x.slots[at]))
 			x.slots[at] = tag(h[i]) | uint64(from+i+1)
 		}
@@ -72,11 +72,11 @@ func (x *wideIndex) find(h []uint64, keys []*column.Vector, from int, dst []uint
 	// Load all home slots before comparing keys, so that cache misses overlap. An empty slot means
 	// no match.
 	for i, hash := range h {
-		dst[i] = uint32(x.slots[home(hash, len(x.slots))])
+		dst[i] = uint32(x.slots[homeSlot(hash, len(x.slots))])
 	}
 	for i, hash := range h {
 		if dst[i] != 0 {
-			dst[i] = uint32(x.slots[x.search(hash, keys, from+i, home(hash, len(x.slots)))])
+			dst[i] = uint32(x.slots[x.search(hash, keys, from+i, homeSlot(hash, len(x.slots)))])
 		}
 		dst[i]--
 	}

@@ -109,8 +109,8 @@ func appendOrderedDecimal(dst []byte, d column.Decimal) []byte {
 	return appendOrderedDigits(dst, d.Coef.AppendDigits(buf[:0]), int(d.Scale))
 }
 
-// farPoint is the escape code for a decimal exponent that needs more than 16 bits.
-const farPoint = math.MaxUint16
+// longExponentEscape is the escape code for a decimal exponent that needs more than 16 bits.
+const longExponentEscape = math.MaxUint16
 
 // appendOrderedNumeric writes a class byte (negative, zero, positive, NaN),
 // the number of digits before the point and the digits without trailing
@@ -132,10 +132,10 @@ func appendOrderedDigits(dst, coef []byte, scale int) []byte {
 	}
 	dst = append(dst, class)
 	at := len(dst)
-	if point := len(digits) - scale + 1<<14; point < farPoint {
+	if point := len(digits) - scale + 1<<14; point < longExponentEscape {
 		dst = binary.BigEndian.AppendUint16(dst, uint16(point))
 	} else {
-		dst = binary.BigEndian.AppendUint16(dst, farPoint)
+		dst = binary.BigEndian.AppendUint16(dst, longExponentEscape)
 		dst = binary.BigEndian.AppendUint32(dst, uint32(point))
 	}
 	dst = append(append(dst, bytes.TrimRight(digits, "0")...), 0)

@@ -121,9 +121,9 @@ func (t *RowTable) number(cols []*column.Vector, ids []uint32, insert bool) {
 	}
 }
 
-// home returns the first slot to probe. It rehashes because input from another hash table or from a
+// homeSlot returns the first slot to probe. It rehashes because input from another hash table or from a
 // hash partition is ordered by hash, which would cause clustering and quadratic insertion time.
-func (t *RowTable) home(hash uint64) uint64 {
+func (t *RowTable) homeSlot(hash uint64) uint64 {
 	at, _ := bits.Mul64(HashWord(hash^homeSalt), uint64(len(t.slots)))
 	return at
 }
@@ -131,7 +131,7 @@ func (t *RowTable) home(hash uint64) uint64 {
 // homeSalt decorrelates slot positions from other uses of the hash.
 const homeSalt = 0x3C79AC492BA7B653
 
-func (t *RowTable) after(at uint64) uint64 { return (at + 1) & uint64(len(t.slots)-1) }
+func (t *RowTable) nextSlot(at uint64) uint64 { return (at + 1) & uint64(len(t.slots)-1) }
 
 // grow ensures capacity for the given number of additional rows.
 func (t *RowTable) grow(rows int) {
@@ -151,9 +151,9 @@ func (t *RowTable) grow(rows int) {
 		if i%rowChunk == 0 {
 			t.prefetch(t.hashes[i:min(i+rowChunk, t.n)])
 		}
-		at := t.home(h)
+		at := t.homeSlot(h)
 		for t.slots[at] != 0 {
-			at = t.after(at)
+			at = t.nextSlot(at)
 		}
 		t.slots[at] = h<<32 | uint64(i+1)
 	}
@@ -182,7 +182,7 @@ func (t *RowTable) prefetch(hashes []uint64) {
 	}
 	var loaded byte
 	for _, h := range hashes {
-		loaded += byte(t.slots[t.home(h)])
+		loaded += byte(t.slots[t.homeSlot(h)])
 	}
 	runtime.KeepAlive(loaded)
 }
@@ -192,10 +192,10 @@ func (t *RowTable) prefetch(hashes []uint64) {
 func (t *RowTable) candidates(h []uint64, ids []uint32) {
 	t.prefetch(h)
 	for i, hash := range h {
-		at := t.home(hash)
+		at := t.homeSlot(hash)
 		s := t.slots[at]
 		for s != 0 && s>>32 != hash&(1<<32-1) {
-			at = t.after(at)
+			at = t.nextSlot(at)
 			s = t.slots[at]
 		}
 		ids[i] = uint32(s)
@@ -236,8 +236,8 @@ func clearIntMismatches[T int32 | int64](keys, v []T, ids []uint32) {
 
 // search returns the row's ID + 1, or 0 and the slot in which to insert the row.
 func (t *RowTable) search(hash uint64, cols []*column.Vector, i int) (n uint32, at uint64) {
-	at = t.home(hash)
-	for ; t.slots[at] != 0; at = t.after(at) {
+	at = t.homeSlot(hash)
+	for ; t.slots[at] != 0; at = t.nextSlot(at) {
 		s := t.slots[at]
 		if s>>32 == hash&(1<<32-1) && t.same(int(uint32(s))-1, cols, i) {
 			return uint32(s), at

@@ -162,7 +162,7 @@ func BenchmarkRowTable(b *testing.B) {
 }
 
 // Input sorted by hash must not cause long probe sequences.
-func TestRowTableTakesSortedHashes(t *testing.T) {
+func TestRowTableWithInputSortedByHash(t *testing.T) {
 	const rows = 1 << 17
 	v := column.New(schema.Int64, rows)
 	for i := range rows {
@@ -182,7 +182,7 @@ func TestRowTableTakesSortedHashes(t *testing.T) {
 	for from := 0; from < rows; from += len(ids) {
 		table.Number([]*column.Vector{sorted.Slice(from, from+len(ids))}, ids)
 		for _, hash := range table.hashes[from:] {
-			for at := table.home(hash); table.slots[at] != 0; at = table.after(at) {
+			for at := table.homeSlot(hash); table.slots[at] != 0; at = table.nextSlot(at) {
 				steps++
 			}
 		}

@@ -31,37 +31,37 @@ func sumInt32AVX2(v []int32) int64 {
 	return sum + sumInt32(v)
 }
 
-// halves sums the high and low 32 bits separately. The high halves are biased by 2^31 because AVX2
+// splitSum sums the high and low 32 bits separately. The high halves are biased by 2^31 because AVX2
 // has no 64-bit arithmetic shift. Shift counts are vectors because a scalar count is loaded by a
 // legacy SSE instruction, which incurs the AVX-SSE transition penalty.
-type halves struct{ hi, lo archsimd.Int64x4 }
+type splitSum struct{ hi, lo archsimd.Int64x4 }
 
-// halving holds the vector constants for splitting 64-bit values into 32-bit halves.
-type halving struct {
+// splitConstants holds the vector constants for splitting 64-bit values into 32-bit halves.
+type splitConstants struct {
 	sign, low archsimd.Int64x4
 	half      archsimd.Uint64x4
 }
 
-func newHalving() halving {
-	return halving{archsimd.BroadcastInt64x4(-1 << 63), archsimd.BroadcastInt64x4(1<<32 - 1), archsimd.BroadcastUint64x4(32)}
+func newSplitConstants() splitConstants {
+	return splitConstants{archsimd.BroadcastInt64x4(-1 << 63), archsimd.BroadcastInt64x4(1<<32 - 1), archsimd.BroadcastUint64x4(32)}
 }
 
-func (c *halving) add(h *halves, x archsimd.Int64x4) {
+func (c *splitConstants) add(h *splitSum, x archsimd.Int64x4) {
 	h.hi = h.hi.Add(x.Xor(c.sign).AsUint64x4().ShiftRight(c.half).AsInt64x4())
 	h.lo = h.lo.Add(x.And(c.low))
 }
 
 // total combines the sums of the high and low halves of n values, and removes the sign bias.
-func (h *halves) total(n int) column.Int128 {
+func (h *splitSum) total(n int) column.Int128 {
 	return halves128(total4(h.hi)-int64(n)<<31, uint64(total4(h.lo)))
 }
 
 func sumInt64AVX2(v []int64) column.Int128 {
 	var total column.Int128
-	c := newHalving()
+	c := newSplitConstants()
 	for len(v) >= 8 {
 		n := min(len(v), sumPart) &^ 7
-		var a, b halves
+		var a, b splitSum
 		for part := v[:n]; len(part) >= 8; part = part[8:] {
 			c.add(&a, archsimd.LoadInt64x4((*[4]int64)(part)))
 			c.add(&b, archsimd.LoadInt64x4((*[4]int64)(part[4:])))
@@ -117,8 +117,8 @@ func sumInt32ExceptAVX2(v []int32, nulls column.Bitmap) (sum int64, n int) {
 
 func sumInt64ExceptAVX2(v []int64, nulls column.Bitmap) (sum column.Int128, n int) {
 	full := min(len(nulls), len(v)/64, sumPart/64)
-	c := newHalving()
-	var h halves
+	c := newSplitConstants()
+	var h splitSum
 	for i, w := range nulls[:full] {
 		keep := ^w
 		n += bits.OnesCount64(keep)

@@ -56,7 +56,7 @@ func SortChecked(n int, keys []Key, check func() error) (*Order, error) {
 			return nil, s.err
 		}
 	}
-	if o := &p.o; !o.ascends() {
+	if o := &p.o; !o.isSorted() {
 		o.Rows = s.sortWords(o.words, n)
 	}
 	if s.err != nil {
@@ -105,8 +105,8 @@ func (o *Order) Row(i uint32) uint32 {
 	return o.Rows[i]
 }
 
-// ascends reports whether the rows are in order.
-func (o *Order) ascends() bool {
+// isSorted reports whether the rows are in order.
+func (o *Order) isSorted() bool {
 	for i := 1; i < o.n; i++ {
 		for _, w := range o.words {
 			if a, b := w.vals[i-1], w.vals[i]; a < b {

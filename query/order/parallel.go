@@ -29,9 +29,9 @@ func (s *radixSorter) sortInParallel(items []item, words []word, workers int) {
 	var next atomic.Int64
 	// Divide the scratch space evenly among the workers. split has made every task small enough to
 	// fit.
-	share, errs := len(s.spare)/workers, make([]error, workers)
+	share, errs := len(s.scratch)/workers, make([]error, workers)
 	runWorkers(workers, func(worker int) {
-		w := radixSorter{spare: s.spare[worker*share:][:share], work: s.work, check: s.check, err: s.err}
+		w := radixSorter{scratch: s.scratch[worker*share:][:share], work: s.work, check: s.check, err: s.err}
 		for i := next.Add(1); i <= int64(len(tasks)) && w.err == nil; i = next.Add(1) {
 			w.sortLoaded(tasks[i-1].items, tasks[i-1].words)
 		}

@@ -22,19 +22,19 @@ type Partitioned struct {
 // and a later sort key is read only for ties. It is meant for inputs that fit in the CPU cache, and
 // reuses its buffers between calls. The zero value is ready to use.
 type Partitioner struct {
-	ids, rows, tied          []uint32
-	partitions, peers, spare []uint32
-	codes                    []uint64
-	items                    []item
-	key                      column.Vector
-	table                    pairTable
-	radix                    radixSorter
+	ids, rows, tied            []uint32
+	partitions, peers, scratch []uint32
+	codes                      []uint64
+	items                      []item
+	key                        column.Vector
+	table                      pairTable
+	radix                      radixSorter
 }
 
 // Bytes returns the size of the buffers.
 func (p *Partitioner) Bytes() int64 {
-	positions := cap(p.ids) + cap(p.rows) + cap(p.tied) + cap(p.partitions) + cap(p.peers) + cap(p.spare)
-	return int64(4*positions+8*cap(p.codes)+16*(cap(p.items)+cap(p.radix.spare)+cap(p.table.slots))) + p.key.MemoryBytes()
+	positions := cap(p.ids) + cap(p.rows) + cap(p.tied) + cap(p.partitions) + cap(p.peers) + cap(p.scratch)
+	return int64(4*positions+8*cap(p.codes)+16*(cap(p.items)+cap(p.radix.scratch)+cap(p.table.slots))) + p.key.MemoryBytes()
 }
 
 // Sort groups n > 0 rows by partitionBy and stably sorts each group by orderBy. The result is valid
@@ -147,7 +147,7 @@ func (p *Partitioner) collectTies() []uint32 {
 
 // splitPeers sorts and splits the peer groups by p.codes, which has an entry per row of collectTies.
 func (p *Partitioner) splitPeers() {
-	out, codes, from := resize(p.spare, len(p.rows)+1)[:0], p.codes, uint32(0)
+	out, codes, from := resize(p.scratch, len(p.rows)+1)[:0], p.codes, uint32(0)
 	for _, to := range p.peers[1:] {
 		out = append(out, from)
 		if to-from > 1 {
@@ -164,7 +164,7 @@ func (p *Partitioner) splitPeers() {
 		}
 		from = to
 	}
-	p.peers, p.spare = append(out, from), p.peers
+	p.peers, p.scratch = append(out, from), p.peers
 }
 
 // sortGroup stably sorts codes and rows together.

@@ -27,11 +27,11 @@ type item struct {
 // fit in the CPU cache. Digits and words are read only as far as they are needed to break ties, and
 // a bucket that is already sorted, such as one key's rows of a time series, costs a single pass.
 type radixSorter struct {
-	spare  []item
-	counts []uint32     // a stack with one histogram per recursion level
-	work   int          // items processed
-	check  func() error // may be nil
-	err    error        // set by a failed check, after which the order is undefined
+	scratch []item
+	counts  []uint32     // a stack with one histogram per recursion level
+	work    int          // items processed
+	check   func() error // may be nil
+	err     error        // set by a failed check, after which the order is undefined
 }
 
 // sortWords returns the sort permutation of n rows. words[0] is the most significant.
@@ -113,10 +113,10 @@ func (s *radixSorter) sortValues(items []item) {
 // distribute sorts items by the digit at shift. ends has one zero per digit value, and receives the
 // end of each bucket.
 func (s *radixSorter) distribute(items []item, shift uint, ends []uint32) {
-	if len(s.spare) < len(items) {
-		s.spare = make([]item, len(items))
+	if len(s.scratch) < len(items) {
+		s.scratch = make([]item, len(items))
 	}
-	mask, spare := uint64(len(ends)-1), s.spare
+	mask, spare := uint64(len(ends)-1), s.scratch
 	shift &= 63 // lets the compiler drop the range check of each shift
 	for _, it := range items {
 		ends[it.val>>shift&mask]++

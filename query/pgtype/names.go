@@ -119,7 +119,7 @@ func splitModifiers(s string) (name string, mods []int, ok bool) {
 	}
 	for _, m := range strings.Split(s[open+1:end], ",") {
 		n, err := strconv.Atoi(strings.TrimSpace(m))
-		if err != nil || n < -schema.MostScale || n > 10485760 {
+		if err != nil || n < -schema.MaxDeclaredScale || n > 10485760 {
 			return "", nil, false
 		}
 		mods = append(mods, n)
@@ -144,14 +144,14 @@ func applyModifiers(t schema.Type, mods []int) (schema.Type, bool) {
 }
 
 func numericType(t schema.Type, mods []int) (schema.Type, bool) {
-	if len(mods) > 2 || mods[0] < 1 || mods[0] > schema.MostDigits {
+	if len(mods) > 2 || mods[0] < 1 || mods[0] > schema.MaxDeclaredPrecision {
 		return t, false
 	}
 	scale := 0
 	if len(mods) == 2 {
 		scale = mods[1]
 	}
-	return schema.NumericOf(mods[0], scale), scale >= -schema.MostScale && scale <= schema.MostScale
+	return schema.NumericOf(mods[0], scale), scale >= -schema.MaxDeclaredScale && scale <= schema.MaxDeclaredScale
 }
 
 // FormatType is PostgreSQL's format_type: the SQL name of a type by OID and modifier; typmod -1

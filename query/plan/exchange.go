@@ -90,15 +90,15 @@ func (l *Leaf) ColumnOf(e Expr) *LeafCol {
 	if c.Index >= len(out) {
 		return nil
 	}
-	if i := l.ownColumn(out[c.Index]); i >= 0 {
+	if i := l.scannedColumn(out[c.Index]); i >= 0 {
 		return &l.Cols[i]
 	}
 	return nil
 }
 
-// ownColumn traces e, an expression over l.Cols, to a column of the scanned table, as ColumnOf
+// scannedColumn traces e, an expression over l.Cols, to a column of the scanned table, as ColumnOf
 // does. It returns the column's index in l.Cols, or -1.
-func (l *Leaf) ownColumn(e Expr) int {
+func (l *Leaf) scannedColumn(e Expr) int {
 	c, ok := e.(*ColRef)
 	if !ok {
 		return -1

@@ -169,7 +169,7 @@ func printSyntax(b *strings.Builder, e *Call) bool {
 // printQuantified prints x op ANY (array) and x op ALL (array).
 func printQuantified(b *strings.Builder, e *Call) bool {
 	if op, ok := strings.CutPrefix(e.Fn.Name, AnyElementPrefix); ok || e.Fn.Name == BetweenName {
-		printOfElements(b, e, op)
+		printAnyElement(b, e, op)
 		return true
 	}
 	word := "ANY"
@@ -188,8 +188,8 @@ func printQuantified(b *strings.Builder, e *Call) bool {
 	return true
 }
 
-// printOfElements prints ANY (array) op x and ANY (array) BETWEEN x AND y.
-func printOfElements(b *strings.Builder, e *Call, op string) {
+// printAnyElement prints ANY (array) op x and ANY (array) BETWEEN x AND y.
+func printAnyElement(b *strings.Builder, e *Call, op string) {
 	b.WriteString("(ANY (")
 	printExpr(b, e.Args[0])
 	if e.Fn.Name == BetweenName {

@@ -32,14 +32,14 @@ func (l *Leaf) SplitHybrid(at int64) ([]*Leaf, error) {
 		return nil, err
 	}
 	bound := boundaryValue(realtime.Cols[i].Type, at)
-	asked := everything
+	asked := unboundedSpan
 	if l.Filter != nil {
 		asked = spanOf(l.Filter, i)
 	}
 	switch {
-	case asked != everything && asked.from > bound.I, asked.from > asked.to:
+	case asked != unboundedSpan && asked.from > bound.I, asked.from > asked.to:
 		return []*Leaf{l.On(l.Table)}, nil
-	case asked.to <= bound.I && asked != everything:
+	case asked.to <= bound.I && asked != unboundedSpan:
 		return []*Leaf{l.On(l.Offline)}, nil
 	}
 	upTo, err := compareTime("<=", realtime, i, bound)
@@ -52,7 +52,7 @@ func (l *Leaf) SplitHybrid(at int64) ([]*Leaf, error) {
 	}
 	// Rows with a NULL time belong to the REALTIME table. If the filter restricts the time column,
 	// it rejects those rows anyway.
-	if asked == everything {
+	if asked == unboundedSpan {
 		behind = &Or{Args: []Expr{behind, &IsNull{Arg: realtime.timeRef(i)}}}
 	}
 	offline.Cols = realtime.Cols

@@ -11,7 +11,7 @@ import (
 
 // GroupColumn traces group key i to a column of the scanned table, either directly or through an
 // inner equi-join. It returns the column's index in Cols, or -1 if there is no such column.
-func (l *Leaf) GroupColumn(i int) int { return l.ownColumn(l.GroupBy[i]) }
+func (l *Leaf) GroupColumn(i int) int { return l.scannedColumn(l.GroupBy[i]) }
 
 // SplitByRanges splits the leaf for partition-wise aggregation. common reads the rows whose column
 // col is inside one of the ranges, and own reads the rest. col must be an integer column without

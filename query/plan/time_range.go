@@ -16,7 +16,7 @@ func TimeRange(l *Leaf) (from, to int64, ok bool) {
 		return 0, 0, false
 	}
 	s := spanOf(l.Filter, i)
-	return s.from, s.to, s != everything
+	return s.from, s.to, s != unboundedSpan
 }
 
 // timeColumn returns the index of the time column in the leaf, -1 for none.
@@ -42,14 +42,14 @@ func timeColumn(l *Leaf) int {
 // span is an inclusive interval.
 type span struct{ from, to int64 }
 
-var everything = span{math.MinInt64, math.MaxInt64}
+var unboundedSpan = span{math.MinInt64, math.MaxInt64}
 
 // spanOf returns the bounds that predicate e implies for column i. The bounds may be wider than
 // necessary.
 func spanOf(e Expr, i int) span {
 	switch e := e.(type) {
 	case *And:
-		s := everything
+		s := unboundedSpan
 		for _, a := range e.Args {
 			t := spanOf(a, i)
 			s = span{max(s.from, t.from), min(s.to, t.to)}
@@ -69,7 +69,7 @@ func spanOf(e Expr, i int) span {
 	case *Call:
 		return spanOfCall(e, i)
 	}
-	return everything
+	return unboundedSpan
 }
 
 func spanOfList(list *column.Vector) span {
@@ -83,12 +83,12 @@ func spanOfList(list *column.Vector) span {
 
 func spanOfCall(e *Call, i int) span {
 	if len(e.Args) != 2 {
-		return everything
+		return unboundedSpan
 	}
 	c, isCol := e.Args[0].(*ColRef)
 	k, isConst := e.Args[1].(*Const)
 	if !isCol || !isConst || c.Index != i || !SameOrder(c.Typ, k.Value.Type) {
-		return everything
+		return unboundedSpan
 	}
 	v := k.Value.I
 	nothing := span{math.MaxInt64, math.MinInt64}
@@ -108,5 +108,5 @@ func spanOfCall(e *Call, i int) span {
 	case e.Fn.Name == ">":
 		return span{v + 1, math.MaxInt64}
 	}
-	return everything
+	return unboundedSpan
 }

@@ -21,8 +21,8 @@ type Nearest struct {
 	Dimensions int
 }
 
-// defaultSimilar is the default K of VECTOR_SIMILARITY.
-const defaultSimilar = 10
+// defaultNeighbors is the default K of VECTOR_SIMILARITY.
+const defaultNeighbors = 10
 
 // distanceFuncs maps each distance function to its metric and to the sort direction that puts the
 // nearest row first.
@@ -134,7 +134,7 @@ func (l *Leaf) CompleteSimilarities() {
 		if !ok {
 			c.Distance = schema.DistanceL2
 		}
-		args := []Expr{ref, given[1], &Const{Value: column.IntValue(schema.Int64, defaultSimilar)},
+		args := []Expr{ref, given[1], &Const{Value: column.IntValue(schema.Int64, defaultNeighbors)},
 			&Const{Value: column.IntValue(schema.Int32, int64(c.Distance))}, &Const{Value: column.IntValue(schema.Int32, int64(c.Dimensions))}}
 		copy(args[2:], given[2:])
 		f, err := ResolveExact(vectorfn.VectorSimilarity, ExprTypes(args), fn.Postgres)

@@ -82,8 +82,8 @@ func (r *Runs) start() error {
 	return nil
 }
 
-// picked identifies an input row that the merge has chosen for output.
-type picked struct {
+// pickedRow identifies an input row that the merge has chosen for output.
+type pickedRow struct {
 	batch *column.Batch
 	row   int
 }
@@ -95,10 +95,10 @@ func (r *Runs) Next(n int) (*column.Batch, error) {
 			return nil, err
 		}
 	}
-	var rows []picked
+	var rows []pickedRow
 	for len(r.heap) > 0 && len(rows) < n {
 		top := r.heap[0]
-		rows = append(rows, picked{top.batch, top.at})
+		rows = append(rows, pickedRow{top.batch, top.at})
 		if top.at++; top.at == top.batch.N {
 			more, err := top.advance(r.keys)
 			if err != nil {

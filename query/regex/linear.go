@@ -77,7 +77,7 @@ func (l *linear) add(re *syntax.Regexp) bool {
 		if re.Op == syntax.OpPlus {
 			least = 1
 		}
-		l.steps = append(l.steps, linearStep{kind: linearRun, class: class, least: least, except: onlyOther(class)})
+		l.steps = append(l.steps, linearStep{kind: linearRun, class: class, least: least, except: soleExcludedByte(class)})
 		return true
 	case syntax.OpCapture:
 		l.steps = append(l.steps, linearStep{kind: linearMark, slot: 2 * re.Cap})
@@ -98,8 +98,8 @@ func (l *linear) add(re *syntax.Regexp) bool {
 	return false
 }
 
-// onlyOther returns the only byte outside class, or -1 if there is not exactly one.
-func onlyOther(class *[256]bool) int {
+// soleExcludedByte returns the only byte outside class, or -1 if there is not exactly one.
+func soleExcludedByte(class *[256]bool) int {
 	other := -1
 	for b, in := range class {
 		switch {

@@ -22,10 +22,10 @@ type mergeAgg struct {
 	out   flow.BatchScan
 	ready bool
 
-	done  []*column.Batch // finalized groups, returned before the merged ones
-	kept  int64           // bytes reserved for done
-	given int             // number of batches in done already returned
-	more  *flow.RowFile   // finalized groups that were spilled to disk, or nil
+	done         []*column.Batch // finalized groups, returned before the merged ones
+	doneBytes    int64           // bytes reserved for done
+	doneReturned int             // number of batches in done already returned
+	doneSpill    *flow.RowFile   // finalized groups that were spilled to disk, or nil
 
 	// Under memory pressure, partial states of new groups spill to the hash partitions in parts.
 	// The nested operator in rest then merges one partition at a time. level is the repartitioning
@@ -53,12 +53,12 @@ func (m *mergeAgg) Close() {
 func (m *mergeAgg) release() {
 	m.drop()
 	m.parts.Close()
-	m.more.Close()
+	m.doneSpill.Close()
 	if m.rest != nil {
 		m.rest.Close()
 	}
-	m.q.Mem.Release(m.kept)
-	m.ready, m.done, m.kept, m.given, m.more, m.parts, m.rest = false, nil, 0, 0, nil, nil, nil
+	m.q.Mem.Release(m.doneBytes)
+	m.ready, m.done, m.doneBytes, m.doneReturned, m.doneSpill, m.parts, m.rest = false, nil, 0, 0, nil, nil, nil
 }
 
 // drop releases the memory of the merged groups.
@@ -115,8 +115,8 @@ func (m *mergeAgg) run() error {
 	if err == nil {
 		err = m.parts.Flush()
 	}
-	if err == nil && m.more != nil {
-		err = m.more.Open()
+	if err == nil && m.doneSpill != nil {
+		err = m.doneSpill.Open()
 	}
 	if err != nil || merger.add == nil && m.done != nil {
 		return err

@@ -7,14 +7,14 @@ import (
 )
 
 func (m *mergeAgg) nextDone() (*column.Batch, error) {
-	if m.given < len(m.done) {
-		m.given++
-		return m.done[m.given-1], nil
+	if m.doneReturned < len(m.done) {
+		m.doneReturned++
+		return m.done[m.doneReturned-1], nil
 	}
-	if m.more == nil {
+	if m.doneSpill == nil {
 		return nil, nil
 	}
-	return m.more.Next()
+	return m.doneSpill.Next()
 }
 
 // mergeOrSpill merges a batch of partial groups. Once memory runs short, it merges only the groups that
@@ -51,17 +51,17 @@ func (m *mergeAgg) mergeOrSpill(merger *partialMerger, b *column.Batch) error {
 // bufferFinalized buffers a batch of finalized groups, spilling under memory pressure.
 func (m *mergeAgg) bufferFinalized(b *column.Batch) error {
 	n := flow.BatchBytes(b)
-	if m.more == nil && len(m.done) > 0 && m.q.CanSpill() && m.q.Mem.UnderPressure(n) {
+	if m.doneSpill == nil && len(m.done) > 0 && m.q.CanSpill() && m.q.Mem.UnderPressure(n) {
 		var err error
-		if m.more, err = m.q.NewRowFile("aggregation", flow.TypesOf(m.node.Columns())); err != nil {
+		if m.doneSpill, err = m.q.NewRowFile("aggregation", flow.TypesOf(m.node.Columns())); err != nil {
 			return err
 		}
 	}
-	if m.more != nil {
-		return m.more.Add(b)
+	if m.doneSpill != nil {
+		return m.doneSpill.Add(b)
 	}
 	m.done = append(m.done, b)
-	m.kept += n
+	m.doneBytes += n
 	return m.q.Mem.Reserve(n)
 }
 

@@ -128,7 +128,7 @@ func (g *grouping) add(groups []*column.Vector, inputs []aggInput, n int) error 
 			continue
 		}
 		if g.orderedInput[i] != nil {
-			if err := g.keep(i, ids, in.vecs, rows); err != nil {
+			if err := g.bufferOrdered(i, ids, in.vecs, rows); err != nil {
 				return err
 			}
 			continue
@@ -169,8 +169,8 @@ func (g *grouping) pick(rows []uint32) []uint32 {
 	return g.sub
 }
 
-// keep buffers rows for aggregate i, which has an ORDER BY.
-func (g *grouping) keep(i int, ids []uint32, vecs []*column.Vector, n int) error {
+// bufferOrdered buffers rows for aggregate i, which has an ORDER BY.
+func (g *grouping) bufferOrdered(i int, ids []uint32, vecs []*column.Vector, n int) error {
 	group := column.New(schema.Int64, n)
 	for _, id := range ids[:n] {
 		group.Int64s = append(group.Int64s, int64(id))

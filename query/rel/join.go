@@ -31,12 +31,12 @@ type joiner struct {
 	parts   *graceJoin // set if the build side has spilled
 	level   int        // repartitioning depth
 
-	begun        *column.Batch // the first left batch, if it was read before the right side
-	batch        *column.Batch // current left batch
-	leftMatched  column.Bitmap // matched rows of batch
-	rightMatched column.Bitmap // matched build rows, for RIGHT, FULL and flipped joins
-	ended        bool          // the left input is exhausted
-	tail         int           // next right row to consider for output after probing
+	firstLeftBatch *column.Batch // the first left batch, if it was read before the right side
+	batch          *column.Batch // current left batch
+	leftMatched    column.Bitmap // matched rows of batch
+	rightMatched   column.Bitmap // matched build rows, for RIGHT, FULL and flipped joins
+	ended          bool          // the left input is exhausted
+	tail           int           // next right row to consider for output after probing
 
 	pairsCompared int64        // limited by maxPairs in joins without keys
 	ahead         *flow.Buffer // left rows read ahead for key pushdown, or nil
@@ -162,7 +162,7 @@ func columnsRead(e plan.Expr, n int) []int {
 
 func (j *joiner) Open() error {
 	j.release()
-	j.batch, j.begun, j.ended, j.tail, j.pairsCompared = nil, nil, false, 0, 0
+	j.batch, j.firstLeftBatch, j.ended, j.tail, j.pairsCompared = nil, nil, false, 0, 0
 	if err := j.left.Open(); err != nil {
 		return err
 	}
@@ -258,8 +258,8 @@ func (j *joiner) build() error {
 		if err != nil {
 			return err
 		}
-		j.begun, j.ended = b, b == nil
-	} else if err := j.limitRight(); err != nil {
+		j.firstLeftBatch, j.ended = b, b == nil
+	} else if err := j.pushKeysRight(); err != nil {
 		return err
 	}
 	side := newBuildSide(j)
@@ -267,7 +267,7 @@ func (j *joiner) build() error {
 	if err := side.fill(j.right); err != nil || j.parts != nil {
 		return err
 	}
-	j.limitLeft()
+	j.pushKeysLeft()
 	if j.marksRight() {
 		j.rightMatched = column.NewBitmap(side.rows.N)
 	}
@@ -281,9 +281,9 @@ func (j *joiner) build() error {
 // ahead.
 func (j *joiner) nextLeft() (*column.Batch, error) {
 	switch {
-	case j.begun != nil:
-		b := j.begun
-		j.begun = nil
+	case j.firstLeftBatch != nil:
+		b := j.firstLeftBatch
+		j.firstLeftBatch = nil
 		return b, nil
 	case j.ahead != nil:
 		if b := j.aheadScan.Next(); b != nil || j.aheadAll {

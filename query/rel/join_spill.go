@@ -48,8 +48,8 @@ func (p *graceJoin) addRight(b *column.Batch, keys []*column.Vector) error {
 func (p *graceJoin) readLeft() error {
 	j := p.j
 	p.read = true
-	if j.begun != nil {
-		if err := p.addLeft(j.begun); err != nil {
+	if j.firstLeftBatch != nil {
+		if err := p.addLeft(j.firstLeftBatch); err != nil {
 			return err
 		}
 	}

@@ -31,8 +31,8 @@ func weightOf(op flow.Operator) int {
 	return 0
 }
 
-// keyLimit restricts a column of a virtual relation to a set of keys.
-type keyLimit struct {
+// keyFilter restricts a column of a virtual relation to a set of keys.
+type keyFilter struct {
 	col  int
 	keys *column.Vector
 }
@@ -48,7 +48,7 @@ func (v *virtualScan) limit(col int, keys *column.Vector) bool {
 	if v.rel.Find == nil || col >= len(v.rel.Cols) || !v.rel.Finds(col) {
 		return false
 	}
-	v.limits = append(v.limits, keyLimit{col, keys})
+	v.limits = append(v.limits, keyFilter{col, keys})
 	return true
 }
 
@@ -119,9 +119,9 @@ func (s *sources) limit(col int, keys *column.Vector) bool {
 	return ok && col < len(s.cols) && s.cols[col] >= 0 && l.limit(s.cols[col], keys)
 }
 
-// limitRight reads the left input first and pushes its keys into the right input, if the planner
+// pushKeysRight reads the left input first and pushes its keys into the right input, if the planner
 // chose that direction.
-func (j *joiner) limitRight() error {
+func (j *joiner) pushKeysRight() error {
 	if j.node.Lookup != plan.RightSide || weightOf(j.right) <= maxKeys {
 		return nil
 	}
@@ -157,16 +157,16 @@ func (j *joiner) limitRight() error {
 		if err != nil {
 			return err
 		}
-		j.right.(keyFilterable).limit(c, ownVector(keys, rows.Batch.N))
+		j.right.(keyFilterable).limit(c, copyVector(keys, rows.Batch.N))
 	}
 	return nil
 }
 
-// limitLeft pushes the join keys of a small build side down into the left input, so that a catalog
+// pushKeysLeft pushes the join keys of a small build side down into the left input, so that a catalog
 // scan there can skip rows without a match.
-func (j *joiner) limitLeft() {
+func (j *joiner) pushKeysLeft() {
 	l, ok := j.left.(keyFilterable)
-	if !ok || l.weight() <= maxKeys || j.side.rows.N > maxKeys || j.ahead != nil || j.begun != nil || j.ended ||
+	if !ok || l.weight() <= maxKeys || j.side.rows.N > maxKeys || j.ahead != nil || j.firstLeftBatch != nil || j.ended ||
 		j.keepsLeft() || j.node.Kind == plan.JoinAnti && !j.flipped {
 		return
 	}
@@ -176,15 +176,15 @@ func (j *joiner) limitLeft() {
 		}
 	}
 	if j.either != nil {
-		if keys := j.either.of(j); keys != nil {
+		if keys := j.either.evaluate(j); keys != nil {
 			l.limit(j.either.col, keys)
 		}
 	}
 }
 
-// ownVector returns a copy of the first n rows of v. Expressions reuse their result vectors, so a
+// copyVector returns a copy of the first n rows of v. Expressions reuse their result vectors, so a
 // result must be copied to be retained.
-func ownVector(v *column.Vector, n int) *column.Vector {
+func copyVector(v *column.Vector, n int) *column.Vector {
 	out := column.New(v.Type, n)
 	for i := range n {
 		out.AppendFrom(v, i)
@@ -192,8 +192,8 @@ func ownVector(v *column.Vector, n int) *column.Vector {
 	return out
 }
 
-// ownLimit is a scan predicate col = value or col = ANY (value), where value reads no column.
-type ownLimit struct {
+// keyEquality is a scan predicate col = value or col = ANY (value), where value reads no column.
+type keyEquality struct {
 	col   int
 	value *eval.Program
 	list  bool
@@ -207,7 +207,7 @@ type keyPick struct {
 }
 
 // ownLimits extracts the conjuncts of filter that can drive key lookups.
-func (b *builder) ownLimits(filter plan.Expr) (limits []ownLimit, picks []keyPick, err error) {
+func (b *builder) ownLimits(filter plan.Expr) (limits []keyEquality, picks []keyPick, err error) {
 	conds := []plan.Expr{filter}
 	if and, ok := filter.(*plan.And); ok {
 		conds = and.Args
@@ -228,7 +228,7 @@ func (b *builder) ownLimits(filter plan.Expr) (limits []ownLimit, picks []keyPic
 		if err != nil {
 			return nil, nil, err
 		}
-		limits = append(limits, ownLimit{col, p, list})
+		limits = append(limits, keyEquality{col, p, list})
 	}
 	return limits, picks, nil
 }
@@ -257,26 +257,26 @@ func equalTo(c plan.Expr) (col int, value plan.Expr, list bool) {
 }
 
 // keyFilters returns the scan's key filters: first from its predicates, then from joins.
-func (v *virtualScan) keyFilters() ([]keyLimit, error) {
-	var out []keyLimit
+func (v *virtualScan) keyFilters() ([]keyFilter, error) {
+	var out []keyFilter
 	for _, o := range v.own {
 		x, err := o.value.Eval(v.q.Ctx, &column.Batch{N: 1}, nil)
 		if err != nil {
 			return nil, err
 		}
-		keys := ownVector(x, 1)
+		keys := copyVector(x, 1)
 		if o.list {
 			if keys.IsNull(0) {
 				continue
 			}
 			keys = keys.Value(0).List
 		}
-		out = append(out, keyLimit{o.col, keys})
+		out = append(out, keyFilter{o.col, keys})
 	}
 	if v.rel.Keys != nil && v.rel.Rows() > maxKeys {
 		for _, p := range v.picks {
 			if keys := v.pick(p); keys != nil {
-				out = append(out, keyLimit{p.col, keys})
+				out = append(out, keyFilter{p.col, keys})
 			}
 		}
 	}

@@ -85,9 +85,9 @@ func equalAcross(c plan.Expr, left, right int) (col int, value plan.Expr, list b
 	return -1, nil, false
 }
 
-// of evaluates the pushdown keys over the build side of j. It returns nil if there are more than
+// evaluate evaluates the pushdown keys over the build side of j. It returns nil if there are more than
 // maxKeys, or on an error, which is left for the join to report.
-func (e *disjunctKeys) of(j *joiner) *column.Vector {
+func (e *disjunctKeys) evaluate(j *joiner) *column.Vector {
 	n := j.side.rows.N
 	b := &column.Batch{N: n}
 	for _, t := range j.leftTypes {

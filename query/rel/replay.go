@@ -12,12 +12,12 @@ const maxReplayed = 65_536
 // replay caches an uncorrelated part of a correlated subplan, so that servers are queried once. An
 // input with more than maxReplayed rows is re-executed each time.
 type replay struct {
-	q     *flow.Runtime
-	input flow.Operator
-	kept  *flow.Buffer
-	scan  flow.BatchScan
-	state replayState
-	few   bool // keys were pushed down for this run, so bypass the cache
+	q           *flow.Runtime
+	input       flow.Operator
+	cache       *flow.Buffer
+	scan        flow.BatchScan
+	state       replayState
+	bypassCache bool // keys were pushed down for this run, so bypass the cache
 }
 
 type replayState uint8
@@ -55,16 +55,16 @@ func (b *builder) replay(n plan.Node) (flow.Operator, error) {
 	in := *b
 	in.replayed = true
 	op, err := in.Build(n)
-	return &replay{q: b.Runtime(), input: op, kept: flow.NewBuffer(b.Runtime(), flow.TypesOf(n.Columns()))}, err
+	return &replay{q: b.Runtime(), input: op, cache: flow.NewBuffer(b.Runtime(), flow.TypesOf(n.Columns()))}, err
 }
 
 func (r *replay) Open() error {
-	r.scan, r.few = flow.BatchScan{}, false
+	r.scan, r.bypassCache = flow.BatchScan{}, false
 	if r.state == replayWhole {
-		r.scan.Batch = r.kept.Batch
+		r.scan.Batch = r.cache.Batch
 		return nil
 	}
-	r.kept.Free()
+	r.cache.Free()
 	return r.input.Open()
 }
 
@@ -83,12 +83,12 @@ func (r *replay) weight() int {
 
 func (r *replay) limit(col int, keys *column.Vector) bool {
 	l, ok := r.input.(keyFilterable)
-	r.few = r.state != replayWhole && ok && l.limit(col, keys) || r.few
-	return r.few
+	r.bypassCache = r.state != replayWhole && ok && l.limit(col, keys) || r.bypassCache
+	return r.bypassCache
 }
 
 func (r *replay) Next() (*column.Batch, error) {
-	if r.few {
+	if r.bypassCache {
 		return r.input.Next()
 	}
 	if r.state == replayFresh {
@@ -105,7 +105,7 @@ func (r *replay) Next() (*column.Batch, error) {
 // fill caches the input until it ends or exceeds maxReplayed.
 func (r *replay) fill() error {
 	r.state = replayLarge
-	for r.kept.Batch.N <= maxReplayed {
+	for r.cache.Batch.N <= maxReplayed {
 		if err := r.q.Check(); err != nil {
 			return err
 		}
@@ -118,10 +118,10 @@ func (r *replay) fill() error {
 			r.input.Close()
 			break
 		}
-		if err := r.kept.Add(b); err != nil {
+		if err := r.cache.Add(b); err != nil {
 			return err
 		}
 	}
-	r.scan.Batch = r.kept.Batch
+	r.scan.Batch = r.cache.Batch
 	return nil
 }

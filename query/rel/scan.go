@@ -19,9 +19,9 @@ type virtualScan struct {
 	// batches is set if the relation streams its rows.
 	batches func() (*column.Batch, error)
 
-	own    []ownLimit
+	own    []keyEquality
 	picks  []keyPick
-	limits []keyLimit // key filters pushed down by joins
+	limits []keyFilter // key filters pushed down by joins
 }
 
 func (b *builder) virtualScan(n *plan.VirtualScan) (flow.Operator, error) {

@@ -94,13 +94,13 @@ func NewFrequentStrings(mapSize int) *FrequentStrings {
 	return &FrequentStrings{s: s}
 }
 
-func (s *FrequentStrings) saw(text int) {
+func (s *FrequentStrings) recordLength(text int) {
 	s.given, s.longest = s.given+int64(text), max(s.longest, int64(text))
 }
 
 // Add implements Sketch.
 func (s *FrequentStrings) Add(v *column.Vector, i int) {
-	s.saw(len(v.Bytes(i)))
+	s.recordLength(len(v.Bytes(i)))
 	_ = s.s.Update(string(v.Bytes(i)))
 }
 
@@ -111,7 +111,7 @@ func (s *FrequentStrings) Merge(b []byte) error {
 			for texts := b[32+8*binary.LittleEndian.Uint32(b[8:]):]; len(texts) > 0; {
 				n := int(binary.LittleEndian.Uint32(texts))
 				texts = texts[4+n:]
-				s.saw(n)
+				s.recordLength(n)
 			}
 		}
 		other, err := frequencies.NewFrequencyItemsSketchFromSlice(b, common.ItemSketchStringHasher{}, common.ItemSketchStringSerDe{})

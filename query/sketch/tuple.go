@@ -16,10 +16,10 @@ const DefaultTupleEntries = 1 << 14
 // is encoded in compact format version 3, where an entry is the hash, an int32 and an update mode
 // byte.
 type Tuple struct {
-	most    int
-	combine func(a, b int32) int32
-	theta   uint64
-	entries []tupleEntry
+	maxEntries int
+	combine    func(a, b int32) int32
+	theta      uint64
+	entries    []tupleEntry
 	// entries[:compacted] is sorted and distinct, and was below theta at the last compaction.
 	compacted int
 }
@@ -42,7 +42,7 @@ func Sum(a, b int32) int32 { return a + b }
 // NewTuple returns an empty sketch that retains up to entries hashes and merges values with
 // combine.
 func NewTuple(entries int, combine func(a, b int32) int32) *Tuple {
-	return &Tuple{most: entries, combine: combine, theta: noThreshold}
+	return &Tuple{maxEntries: entries, combine: combine, theta: noThreshold}
 }
 
 // Add implements Sketch. It adds row i of v as a key with the value 1.
@@ -78,8 +78,8 @@ func (s *Tuple) compact() {
 		}
 		s.entries = out
 	}
-	if len(s.entries) > s.most {
-		s.theta = min(s.theta, s.entries[s.most].hash)
+	if len(s.entries) > s.maxEntries {
+		s.theta = min(s.theta, s.entries[s.maxEntries].hash)
 	}
 	s.compacted, _ = slices.BinarySearchFunc(s.entries, s.theta, byHash)
 	s.entries = s.entries[:s.compacted]

@@ -74,15 +74,15 @@ type patternFinder struct {
 	// compares is true if the previous token is a comparison operator.
 	compares bool
 	// last is a pending constant, which is extracted if the next token ends the comparison.
-	last      Constant
-	lastEnd   int  // 0 if no constant is pending
-	betweens  bool // the scanner is at the lower bound of a BETWEEN
-	betweened bool // the previous token was the extracted lower bound of a BETWEEN
+	last            Constant
+	lastEnd         int  // 0 if no constant is pending
+	inLowerBound    bool // the scanner is at the lower bound of a BETWEEN
+	afterLowerBound bool // the previous token was the extracted lower bound of a BETWEEN
 }
 
 // flushConstant extracts the pending constant if t ends its comparison.
 func (f *patternFinder) flushConstant(t token, word string) {
-	f.betweened = false
+	f.afterLowerBound = false
 	if f.lastEnd == 0 {
 		return
 	}
@@ -90,9 +90,9 @@ func (f *patternFinder) flushConstant(t token, word string) {
 		f.out = append(f.out, f.s.text[f.copied:f.last.at]...)
 		f.out = append(f.out, 0, byte(f.last.Kind))
 		f.found = append(f.found, f.last)
-		f.copied, f.betweened = f.lastEnd, f.betweens
+		f.copied, f.afterLowerBound = f.lastEnd, f.inLowerBound
 	}
-	f.lastEnd, f.betweens = 0, false
+	f.lastEnd, f.inLowerBound = 0, false
 }
 
 func endsComparison(t token, word string) bool {
@@ -137,7 +137,7 @@ func (f *patternFinder) next(t token, word string) bool {
 		return false
 	case tokNumber, tokString:
 		if !f.where || !compares {
-			f.betweens = false
+			f.inLowerBound = false
 		} else if c, ok := readConstant(f.s.text, t); ok {
 			f.last, f.lastEnd = c, t.end
 		}
@@ -147,7 +147,7 @@ func (f *patternFinder) next(t token, word string) bool {
 
 // word consumes a word. It returns false if the query cannot be parameterized.
 func (f *patternFinder) word(word string) bool {
-	f.betweens = false
+	f.inLowerBound = false
 	switch {
 	case word == "select", word == "join", word == "option":
 		return false // subqueries, joins and options are not supported
@@ -156,9 +156,9 @@ func (f *patternFinder) word(word string) bool {
 	case endsWhere(word) && f.depth == 0:
 		f.where = false
 	case word == "between":
-		f.compares, f.betweens = true, true
+		f.compares, f.inLowerBound = true, true
 	case word == "and":
-		f.compares = f.betweened
+		f.compares = f.afterLowerBound
 	}
 	return true
 }

@@ -85,7 +85,7 @@ func (f *comparisonFinder) next(text string, t token, word string) {
 	case t.kind == '(':
 		f.depth++
 		f.begin(joinedByNothing)
-	case follows == joinedByAnd && f.inRange():
+	case follows == joinedByAnd && f.inBetween():
 		f.ranges = f.ranges[:len(f.ranges)-1]
 		f.flush()
 	case follows != joinedByNothing && complete:
@@ -102,8 +102,8 @@ func (f *comparisonFinder) next(text string, t token, word string) {
 	}
 }
 
-// inRange reports whether the next AND belongs to a BETWEEN.
-func (f *comparisonFinder) inRange() bool {
+// inBetween reports whether the next AND belongs to a BETWEEN.
+func (f *comparisonFinder) inBetween() bool {
 	n := len(f.ranges)
 	return n > 0 && f.ranges[n-1] == f.depth
 }

@@ -206,7 +206,7 @@ func comparePeriods(n *pg.Node, x *pg.A_Expr, word string) error {
 	}
 	all := &pg.BoolExpr{Boolop: pg.BoolExprType_AND_EXPR, Location: x.Location}
 	for _, c := range periodPredicates[word] {
-		all.Args = append(all.Args, compared(proto.Clone(ends[c.left]).(*pg.Node), c.op, proto.Clone(ends[c.right]).(*pg.Node), x.Location))
+		all.Args = append(all.Args, comparisonNode(proto.Clone(ends[c.left]).(*pg.Node), c.op, proto.Clone(ends[c.right]).(*pg.Node), x.Location))
 	}
 	if n.Node = all.Args[0].Node; len(all.Args) > 1 {
 		n.Node = &pg.Node_BoolExpr{BoolExpr: all}
@@ -239,7 +239,7 @@ func namedEnds(n *pg.Node, startPrefix, endPrefix string) (from, to *pg.Node) {
 	return bound(startPrefix), bound(endPrefix)
 }
 
-func compared(left *pg.Node, op string, right *pg.Node, loc int32) *pg.Node {
+func comparisonNode(left *pg.Node, op string, right *pg.Node, loc int32) *pg.Node {
 	return &pg.Node{Node: &pg.Node_AExpr{AExpr: &pg.A_Expr{
 		Kind: pg.A_Expr_Kind_AEXPR_OP, Name: []*pg.Node{stringNode(op)}, Location: loc, Lexpr: left, Rexpr: right,
 	}}}
@@ -257,7 +257,7 @@ func endsOf(n *pg.Node) (from, to *pg.Node) {
 	}
 	begin, end := extreme(pg.MinMaxOp_IS_GREATEST, froms), extreme(pg.MinMaxOp_IS_LEAST, tos)
 	ifAny := func(x *pg.Node) *pg.Node {
-		when := &pg.CaseWhen{Expr: compared(begin, "<", end, -1), Result: x, Location: -1}
+		when := &pg.CaseWhen{Expr: comparisonNode(begin, "<", end, -1), Result: x, Location: -1}
 		return &pg.Node{Node: &pg.Node_CaseExpr{CaseExpr: &pg.CaseExpr{Args: []*pg.Node{{Node: &pg.Node_CaseWhen{CaseWhen: when}}}, Location: -1}}}
 	}
 	return ifAny(begin), ifAny(end)

@@ -25,7 +25,7 @@ func genericAggregate(r *run, f *frames, args []*column.Vector) (*column.Vector,
 			grows = s.lo[i] == s.lo[i-1] || s.lo[i] >= s.hi[i-1]
 		}
 	}
-	m := merger{run: r, f: f, args: args, out: column.New(r.Type, f.n)}
+	m := frameAggregator{run: r, f: f, args: args, out: column.New(r.Type, f.n)}
 	switch {
 	case total <= f.n*shortFrame, r.Agg.OrderSensitive() && !grows:
 		return m.out, m.all()
@@ -35,31 +35,31 @@ func genericAggregate(r *run, f *frames, args []*column.Vector) (*column.Vector,
 	return m.out, m.segmentTree()
 }
 
-// merger appends the results of an aggregation over frames to out.
-type merger struct {
+// frameAggregator appends the results of an aggregation over frames to out.
+type frameAggregator struct {
 	*run
 	f    *frames
 	args []*column.Vector
 	out  *column.Vector
-	part picked
+	part rowSelection
 }
 
-// picked lists input rows or states with their target groups.
-type picked struct {
+// rowSelection lists input rows or states with their target groups.
+type rowSelection struct {
 	groups, rows []uint32
 	vecs         []*column.Vector
 }
 
-func (p *picked) reset() { p.groups, p.rows = p.groups[:0], p.rows[:0] }
+func (p *rowSelection) reset() { p.groups, p.rows = p.groups[:0], p.rows[:0] }
 
-func (p *picked) add(group, from, to uint32) {
+func (p *rowSelection) add(group, from, to uint32) {
 	for ; from < to; from++ {
 		p.groups, p.rows = append(p.groups, group), append(p.rows, from)
 	}
 }
 
 // take returns the picked rows of vectors.
-func (p *picked) take(from []*column.Vector) []*column.Vector {
+func (p *rowSelection) take(from []*column.Vector) []*column.Vector {
 	for len(p.vecs) < len(from) {
 		p.vecs = append(p.vecs, &column.Vector{})
 	}
@@ -70,7 +70,7 @@ func (p *picked) take(from []*column.Vector) []*column.Vector {
 }
 
 // checkLimits checks cancellation and memory.
-func (m *merger) checkLimits(acc accum.Accumulator) error {
+func (m *frameAggregator) checkLimits(acc accum.Accumulator) error {
 	if err := m.limits.Check(); err != nil {
 		return err
 	}
@@ -78,7 +78,7 @@ func (m *merger) checkLimits(acc accum.Accumulator) error {
 }
 
 // all aggregates each frame from scratch, without sharing work between frames.
-func (m *merger) all() error {
+func (m *frameAggregator) all() error {
 	for from := 0; from < m.f.n; {
 		to, rows := from, 0
 		for to < m.f.n && (to == from || rows+m.f.rows(to) <= partRows) {
@@ -110,7 +110,7 @@ func (m *merger) all() error {
 }
 
 // growing aggregates incrementally, restarting whenever the frame start moves.
-func (m *merger) growing() error {
+func (m *frameAggregator) growing() error {
 	s := m.f.spans[0]
 	var acc accum.Accumulator
 	at, since := uint32(0), 0

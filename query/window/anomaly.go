@@ -32,7 +32,7 @@ func resolveAnomalyScore(args []schema.Type) ([]schema.Type, schema.Type, bool) 
 // non-finite values get a NULL score and are not sampled. Scores are deterministic because each
 // tree is seeded with its index.
 func anomalyScore(r *run) (*column.Vector, error) {
-	out := r.numbers()
+	out := r.newResult()
 	var failed error
 	r.eachPartition(func(from, to uint32) {
 		if failed == nil {

@@ -24,12 +24,12 @@ var functions map[string]*function
 
 func init() {
 	functions = map[string]*function{
-		"row_number":    {resolve: plain(schema.Int64), compute: rowNumber},
-		"rank":          {resolve: plain(schema.Int64), compute: rank},
-		"dense_rank":    {resolve: plain(schema.Int64), compute: denseRank},
-		"percent_rank":  {resolve: plain(schema.Float64), compute: percentRank},
-		"cume_dist":     {resolve: plain(schema.Float64), compute: cumeDist},
-		"ntile":         {resolve: plain(schema.Int32, schema.Int32), compute: ntile},
+		"row_number":    {resolve: fixedSignature(schema.Int64), compute: rowNumber},
+		"rank":          {resolve: fixedSignature(schema.Int64), compute: rank},
+		"dense_rank":    {resolve: fixedSignature(schema.Int64), compute: denseRank},
+		"percent_rank":  {resolve: fixedSignature(schema.Float64), compute: percentRank},
+		"cume_dist":     {resolve: fixedSignature(schema.Float64), compute: cumeDist},
+		"ntile":         {resolve: fixedSignature(schema.Int32, schema.Int32), compute: ntile},
 		"lag":           {resolve: resolveLagLead, compute: lag, nullable: true},
 		"lead":          {resolve: resolveLagLead, compute: lead, nullable: true},
 		"first_value":   {resolve: valueOf(), compute: firstValue, framed: true, nullable: true},
@@ -58,8 +58,8 @@ func Resolve(name string, args []schema.Type) (castTo []schema.Type, result sche
 	return functions[name].resolve(args)
 }
 
-// plain returns a resolver for a fixed signature.
-func plain(result schema.Type, want ...schema.Type) func([]schema.Type) ([]schema.Type, schema.Type, bool) {
+// fixedSignature returns a resolver for a fixed signature.
+func fixedSignature(result schema.Type, want ...schema.Type) func([]schema.Type) ([]schema.Type, schema.Type, bool) {
 	return func(args []schema.Type) ([]schema.Type, schema.Type, bool) {
 		return want, result, len(args) == len(want) && assignable(args, want)
 	}
@@ -93,9 +93,9 @@ func assignable(args, want []schema.Type) bool {
 	return true
 }
 
-// ranking calls f for each peer group [a, b) of each partition [from, to). group starts at 1 in
+// eachPeerGroup calls f for each peer group [a, b) of each partition [from, to). group starts at 1 in
 // each partition.
-func (r *run) ranking(f func(from, to, a, b uint32, group int)) {
+func (r *run) eachPeerGroup(f func(from, to, a, b uint32, group int)) {
 	peers, g := r.rows.Peers, 0
 	r.eachPartition(func(from, to uint32) {
 		for n := 1; peers[g] < to; n++ {
@@ -105,14 +105,14 @@ func (r *run) ranking(f func(from, to, a, b uint32, group int)) {
 	})
 }
 
-func (r *run) numbers() *column.Vector {
+func (r *run) newResult() *column.Vector {
 	v := column.New(r.Type, 0)
 	v.Resize(r.rows.N)
 	return v
 }
 
 func rowNumber(r *run) (*column.Vector, error) {
-	out := r.numbers()
+	out := r.newResult()
 	r.eachPartition(func(from, to uint32) {
 		for i := from; i < to; i++ {
 			out.Int64s[i] = int64(i-from) + 1
@@ -128,20 +128,20 @@ func fillWith[T any](dst []T, x T) {
 }
 
 func rank(r *run) (*column.Vector, error) {
-	out := r.numbers()
-	r.ranking(func(from, _, a, b uint32, _ int) { fillWith(out.Int64s[a:b], int64(a-from)+1) })
+	out := r.newResult()
+	r.eachPeerGroup(func(from, _, a, b uint32, _ int) { fillWith(out.Int64s[a:b], int64(a-from)+1) })
 	return out, nil
 }
 
 func denseRank(r *run) (*column.Vector, error) {
-	out := r.numbers()
-	r.ranking(func(_, _, a, b uint32, group int) { fillWith(out.Int64s[a:b], int64(group)) })
+	out := r.newResult()
+	r.eachPeerGroup(func(_, _, a, b uint32, group int) { fillWith(out.Int64s[a:b], int64(group)) })
 	return out, nil
 }
 
 func percentRank(r *run) (*column.Vector, error) {
-	out := r.numbers()
-	r.ranking(func(from, to, a, b uint32, _ int) {
+	out := r.newResult()
+	r.eachPeerGroup(func(from, to, a, b uint32, _ int) {
 		x := 0.0
 		if to-from > 1 {
 			x = float64(a-from) / float64(to-from-1)
@@ -152,8 +152,8 @@ func percentRank(r *run) (*column.Vector, error) {
 }
 
 func cumeDist(r *run) (*column.Vector, error) {
-	out := r.numbers()
-	r.ranking(func(from, to, a, b uint32, _ int) {
+	out := r.newResult()
+	r.eachPeerGroup(func(from, to, a, b uint32, _ int) {
 		fillWith(out.Float64s[a:b], float64(b-from)/float64(to-from))
 	})
 	return out, nil
@@ -162,7 +162,7 @@ func cumeDist(r *run) (*column.Vector, error) {
 // ntile divides each partition into equal buckets, taking the bucket count from the partition's
 // first row. If the rows do not divide evenly, the first buckets get one extra row each.
 func ntile(r *run) (*column.Vector, error) {
-	out := r.numbers()
+	out := r.newResult()
 	arg := r.Args[0]
 	var failed error
 	r.eachPartition(func(from, to uint32) {

@@ -23,7 +23,7 @@ func resolveInterpolate(args []schema.Type) ([]schema.Type, schema.Type, bool) {
 // interpolate fills NULLs by linear interpolation. Leading and trailing NULLs of a partition
 // remain.
 func interpolate(r *run) (*column.Vector, error) {
-	vals, out := r.Args[0], r.numbers()
+	vals, out := r.Args[0], r.newResult()
 	position := positions(r.Args[1])
 	r.eachPartition(func(from, to uint32) {
 		last := -1 // most recent non-NULL row

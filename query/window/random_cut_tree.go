@@ -117,7 +117,7 @@ func (t *cutTree) cover(n int32, p []float64) {
 // randomCut draws a cut in the bounding box of n and p, and reports whether it separates them.
 func (t *cutTree) randomCut(n int32, p []float64) (dim int, cut float64, apart bool) {
 	low, high := t.box(n)
-	at := t.r.Float64() * t.around(n, p)
+	at := t.r.Float64() * t.boxExtent(n, p)
 	dim = -1
 	for d, x := range p {
 		from, to := min(low[d], x), max(high[d], x)
@@ -140,8 +140,8 @@ func (t *cutTree) randomCut(n int32, p []float64) (dim int, cut float64, apart b
 	return dim, cut, cut < low[dim] || cut >= high[dim]
 }
 
-// around returns the sum of the side lengths of the bounding box of n and p.
-func (t *cutTree) around(n int32, p []float64) float64 {
+// boxExtent returns the sum of the side lengths of the bounding box of n and p.
+func (t *cutTree) boxExtent(n int32, p []float64) float64 {
 	low, high := t.box(n)
 	sum := 0.0
 	for d, x := range p {
@@ -235,7 +235,7 @@ func (t *cutTree) score(p []float64) float64 {
 	sum, left := 0.0, 1.0 // left is the probability that p is not yet isolated
 	n, depth := t.root, 0.0
 	for ; ; depth++ {
-		if all := t.around(n, p); all > 0 {
+		if all := t.boxExtent(n, p); all > 0 {
 			low, high := t.box(n)
 			box := 0.0
 			for d := range low {

@@ -7,13 +7,13 @@ const blockRows = 16
 
 // segmentTree aggregates each frame from a tree of partial states, in time logarithmic in the frame
 // size (Leis et al., "Efficient Processing of Window Functions in Analytical SQL Queries", 2015).
-func (m *merger) segmentTree() error {
+func (m *frameAggregator) segmentTree() error {
 	levels, err := m.levels()
 	if err != nil {
 		return err
 	}
 	const frames = 1024 // frames per step
-	parts := make([]picked, len(levels)+1)
+	parts := make([]rowSelection, len(levels)+1)
 	for from := 0; from < m.f.n; from += frames {
 		to := min(from+frames, m.f.n)
 		for k := range parts {
@@ -49,7 +49,7 @@ func (m *merger) segmentTree() error {
 }
 
 // cover adds the tree nodes that exactly cover [lo, hi) to parts, which has one entry per level.
-func cover(parts []picked, group, lo, hi uint32) {
+func cover(parts []rowSelection, group, lo, hi uint32) {
 	for k := range parts {
 		first, last := (lo+blockRows-1)/blockRows, hi/blockRows
 		if k == len(parts)-1 || first >= last {
@@ -63,7 +63,7 @@ func cover(parts []picked, group, lo, hi uint32) {
 }
 
 // levels builds the segment tree, lowest level first.
-func (m *merger) levels() ([][]*column.Vector, error) {
+func (m *frameAggregator) levels() ([][]*column.Vector, error) {
 	var levels [][]*column.Vector
 	n := m.args[0].N
 	for n > blockRows {

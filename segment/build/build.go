@@ -149,7 +149,7 @@ type builder struct {
 // run writes all columns and the footer and returns the metadata.
 func (b *builder) run() (*segment.Metadata, error) {
 	b.sums = segment.NewRowSummer(b.rows)
-	meta := stamp(b.cfg, b.rows)
+	meta := initialMetadata(b.cfg, b.rows)
 	b.footer.Meta = meta
 	if err := b.sortRows(); err != nil {
 		return nil, err
@@ -168,8 +168,8 @@ func (b *builder) run() (*segment.Metadata, error) {
 	return meta, b.file.footer(&b.footer)
 }
 
-// stamp returns the metadata that does not depend on the data.
-func stamp(cfg Config, rows int) *segment.Metadata {
+// initialMetadata returns the metadata that does not depend on the data.
+func initialMetadata(cfg Config, rows int) *segment.Metadata {
 	m := segment.Metadata{}
 	if cfg.Meta != nil {
 		m = *cfg.Meta
@@ -233,7 +233,7 @@ func (b *builder) column(p *plan, d *data) error {
 		return err
 	}
 	p.bases = &b.bases
-	if b.shreds(d, p) {
+	if b.shouldShred(d, p) {
 		return b.addShredded(d, p)
 	}
 	return b.add(d, p)
@@ -253,7 +253,7 @@ func (b *builder) add(d *data, p *plan) error {
 
 // store writes an encoded column and adds it to the footer.
 func (b *builder) store(e *encodedColumn, d *data, p *plan) error {
-	c, err := b.place(e)
+	c, err := b.writeBuffers(e)
 	if err != nil {
 		return err
 	}
@@ -271,8 +271,8 @@ func (b *builder) store(e *encodedColumn, d *data, p *plan) error {
 	return nil
 }
 
-// place writes the buffers of an encoded column and returns its directory entry.
-func (b *builder) place(e *encodedColumn) (format.Column, error) {
+// writeBuffers writes the buffers of an encoded column and returns its directory entry.
+func (b *builder) writeBuffers(e *encodedColumn) (format.Column, error) {
 	c := e.entry
 	for _, p := range e.buffers {
 		buf, err := b.file.buffer(p)
@@ -283,7 +283,7 @@ func (b *builder) place(e *encodedColumn) (format.Column, error) {
 		c.Meta.Bytes += buf.Length
 	}
 	if e.child != nil {
-		child, err := b.place(e.child)
+		child, err := b.writeBuffers(e.child)
 		if err != nil {
 			return c, err
 		}

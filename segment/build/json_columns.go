@@ -16,9 +16,9 @@ import (
 // minShreddedRows is the number of documents below which sub-columns would be mostly metadata.
 const minShreddedRows = 32
 
-// shreds reports whether a JSON column should be split into one sub-column per path. It is not
+// shouldShred reports whether a JSON column should be split into one sub-column per path. It is not
 // split if the config requires a dictionary of whole documents or the PASS_THROUGH codec.
-func (b *builder) shreds(d *data, p *plan) bool {
+func (b *builder) shouldShred(d *data, p *plan) bool {
 	return shred.Supports(d.typ) && b.cfg.supports(segment.FormatShredded) && d.n-d.nullCount() >= minShreddedRows &&
 		!p.dict && !p.sorted && p.codec != encoding.CodecNone && !d.needsDictionary()
 }

@@ -106,7 +106,7 @@ func planColumn(f *schema.Field, ix *schema.IndexingConfig) (plan, error) {
 		dict:     slices.Contains(ix.Dictionary, f.Name) || slices.Contains(ix.FST, f.Name) || f.Type.ID == schema.TypeSymbol,
 		codec:    encoding.CodecLZ4,
 	}
-	p.dict = p.dict || p.inverted || forceDictionary(ix, f.Name) || f.Type.Kind() == schema.KindBool
+	p.dict = p.dict || p.inverted || isStarTreeDimension(ix, f.Name) || f.Type.Kind() == schema.KindBool
 	if slices.Contains(ix.Range, f.Name) {
 		p.ranges = true
 		p.dict = p.dict || !hasRangeKey(f.Type.Kind())

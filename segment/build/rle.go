@@ -15,7 +15,7 @@ func (d *data) idRuns() (runs *encoding.RunLengths[uint32], size int) {
 	w := encoding.Width(d.dict.N)
 	size = encoding.PackedBytes(d.n, w)
 	if !d.runsComputed {
-		d.runs, d.runsComputed = encoding.CutRuns(d.ids, d.n/2), true
+		d.runs, d.runsComputed = encoding.EncodeRuns(d.ids, d.n/2), true
 	}
 	if d.runs != nil {
 		if short := d.runs.MapBytes() + encoding.PackedBytes(len(d.runs.Values), w); preferRLE(short, size) {
@@ -28,7 +28,7 @@ func (d *data) idRuns() (runs *encoding.RunLengths[uint32], size int) {
 // intRuns run-length encodes v. It returns nil unless RLE is preferable to an encoding of best
 // bytes.
 func intRuns[T int32 | int64](v []T, best int) *encoding.RunLengths[T] {
-	runs := encoding.CutRuns(v, len(v)/2)
+	runs := encoding.EncodeRuns(v, len(v)/2)
 	if runs == nil || !preferRLE(runs.MapBytes()+encoding.SizeFOR(runs.Values), best) {
 		return nil
 	}

@@ -108,7 +108,7 @@ func (r *rollupSource) fold(d *data, how Aggregate) (*data, error) {
 		out.values.Float64s = foldNumbers(r, d, seen, d.values.Float64s, how)
 	case schema.KindDecimal:
 		out.values = column.New(d.typ, len(r.first))
-		for _, n := range foldGroups(r, d, seen, d.values.Numeric, how.ofNumerics) {
+		for _, n := range foldGroups(r, d, seen, d.values.Numeric, how.combineNumerics) {
 			out.values.AppendNumeric(n)
 		}
 	default:
@@ -156,7 +156,7 @@ func foldNumbers[T int32 | int64 | float32 | float64](r *rollupSource, d *data, 
 	})
 }
 
-func (how Aggregate) ofNumerics(a, b column.Numeric) column.Numeric {
+func (how Aggregate) combineNumerics(a, b column.Numeric) column.Numeric {
 	switch {
 	case how == Min || how == Max:
 		if (b.Cmp(a) < 0) == (how == Min) {

@@ -69,8 +69,8 @@ func dimensionID(s *schema.Schema, name string) (uint32, bool) {
 	return segment.TruncatedColumnID(s.Fields[i].ID, g)
 }
 
-// forceDictionary reports whether a column is a star-tree dimension, which requires a dictionary.
-func forceDictionary(ix *schema.IndexingConfig, name string) bool {
+// isStarTreeDimension reports whether a column is a star-tree dimension, which requires a dictionary.
+func isStarTreeDimension(ix *schema.IndexingConfig, name string) bool {
 	return slices.ContainsFunc(ix.StarTrees, func(t schema.StarTreeConfig) bool { return slices.Contains(t.Dimensions, name) })
 }
 
@@ -206,7 +206,7 @@ func (b *builder) treeDimension(shape *startree.Shape, i int, k *treeDimension) 
 		e.buffer(format.RoleNulls, raw)
 	}
 	e.buffer(format.RoleForward, encoding.AppendPacked(nil, ids, encoding.Width(k.card)))
-	return b.place(e)
+	return b.writeBuffers(e)
 }
 
 // treeMetrics aggregates and writes count(*) and the configured metrics, in key order.
@@ -314,5 +314,5 @@ func (b *builder) treeState(v *column.Vector) (format.Column, error) {
 	if err != nil {
 		return format.Column{}, err
 	}
-	return b.place(e)
+	return b.writeBuffers(e)
 }

@@ -166,5 +166,5 @@ func AppendDelta[T Integer](dst []byte, v []T) []byte {
 		}
 		words = appendBlock(words, &rel, uint(w), &tmp)
 	}
-	return appendHeaded(dst, Bytes(headers), words)
+	return appendWithHeaders(dst, Bytes(headers), words)
 }

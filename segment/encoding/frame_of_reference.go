@@ -210,7 +210,7 @@ func AppendFOR[T Integer](dst []byte, v []T) []byte {
 		}
 		words = appendBlock(words, &rel, uint(w), &tmp)
 	}
-	return appendHeaded(dst, Bytes(headers), words)
+	return appendWithHeaders(dst, Bytes(headers), words)
 }
 
 // appendBlock appends one block, bit-packed at w bits per value.
@@ -221,9 +221,9 @@ func appendBlock(words []uint64, rel *[BlockLen]uint64, w uint, tmp *[BlockLen]u
 	return words
 }
 
-// appendHeaded appends the block headers, zero-padded to a multiple of 64 bytes, followed by the
+// appendWithHeaders appends the block headers, zero-padded to a multiple of 64 bytes, followed by the
 // packed words.
-func appendHeaded(dst, headers []byte, words []uint64) []byte {
+func appendWithHeaders(dst, headers []byte, words []uint64) []byte {
 	dst = append(dst, headers...)
 	dst = append(dst, make([]byte, align64(len(headers))-len(headers))...)
 	return append(dst, Bytes(words)...)

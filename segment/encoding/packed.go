@@ -37,7 +37,7 @@ func NewPacked(buf []byte, n int, w uint, cardinality int) (*Packed, error) {
 	if cardinality < 1 && n > 0 {
 		return nil, segment.Corruptf("the column has dictionary ids but no dictionary")
 	}
-	if uint64(lowMask(w)) >= uint64(cardinality) && p.above(blocks(n), uint32(cardinality)) {
+	if uint64(lowMask(w)) >= uint64(cardinality) && p.anyAtLeast(blocks(n), uint32(cardinality)) {
 		return nil, segment.Corruptf("id is out of range for a dictionary of %d values", cardinality)
 	}
 	return p, nil
@@ -47,8 +47,8 @@ func NewPacked(buf []byte, n int, w uint, cardinality int) (*Packed, error) {
 // process.
 func TrustPacked(buf []byte, w uint) *Packed { return &Packed{words: View[uint64](buf), width: w} }
 
-// above reports whether a value in the first n blocks is limit or more.
-func (p *Packed) above(n int, limit uint32) bool {
+// anyAtLeast reports whether a value in the first n blocks is limit or more.
+func (p *Packed) anyAtLeast(n int, limit uint32) bool {
 	s := getScratch()
 	defer putScratch(s)
 	for b := range n {

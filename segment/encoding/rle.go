@@ -75,7 +75,7 @@ func (m *runMap) valid(n int) bool {
 			return false
 		}
 		w := &m.maps[e.Map-1]
-		if w[0]&1 != 0 || beyond(w, n-b*BlockLen) {
+		if w[0]&1 != 0 || anyBitFrom(w, n-b*BlockLen) {
 			return false
 		}
 		last += countBlock(w)
@@ -83,8 +83,8 @@ func (m *runMap) valid(n int) bool {
 	return last+1 == m.runs
 }
 
-// beyond reports whether a bit at or above n is set.
-func beyond(w *[blockWords]uint64, n int) bool {
+// anyBitFrom reports whether a bit at or above n is set.
+func anyBitFrom(w *[blockWords]uint64, n int) bool {
 	for i := n >> 6; i < blockWords; i++ {
 		x := w[i]
 		if i == n>>6 {

@@ -10,9 +10,9 @@ type RunLengths[T uint32 | Number] struct {
 	maps    [][blockWords]uint64
 }
 
-// CutRuns run-length encodes v, which must not contain NaN. It returns nil, without allocating, if
+// EncodeRuns run-length encodes v, which must not contain NaN. It returns nil, without allocating, if
 // there are more than limit runs.
-func CutRuns[T uint32 | Number](v []T, limit int) *RunLengths[T] {
+func EncodeRuns[T uint32 | Number](v []T, limit int) *RunLengths[T] {
 	runs, maps := countRuns(v, limit)
 	if runs > limit {
 		return nil
@@ -55,7 +55,7 @@ func countRuns[T uint32 | Number](v []T, limit int) (runs, maps int) {
 		if from == 0 || part[0] != v[from-1] {
 			runs++
 		}
-		if n := changes(part); n > 0 {
+		if n := countChanges(part); n > 0 {
 			runs += n
 			maps++
 		}
@@ -63,8 +63,8 @@ func countRuns[T uint32 | Number](v []T, limit int) (runs, maps int) {
 	return runs, maps
 }
 
-// changes returns how many values differ from the one before them.
-func changes[T uint32 | Number](v []T) int {
+// countChanges returns how many values differ from the one before them.
+func countChanges[T uint32 | Number](v []T) int {
 	n := 0
 	for i := 1; i < len(v); i++ {
 		if v[i] != v[i-1] {

@@ -25,7 +25,7 @@ func runsOf(rng *rand.Rand, n, card, mean int) []uint32 {
 
 // appendRLEIDs appends ids below card in run-length form.
 func appendRLEIDs(ids []uint32, card int) []byte {
-	r := CutRuns(ids, len(ids))
+	r := EncodeRuns(ids, len(ids))
 	return AppendPacked(r.AppendMap(nil), r.Values, Width(card))
 }
 
@@ -58,20 +58,20 @@ func TestRunLengthNumbers(t *testing.T) {
 				narrow = append(narrow, int32(x)-1<<19)
 				floats = append(floats, float64(x)/7)
 			}
-			cut := CutRuns(wide, n)
+			cut := EncodeRuns(wide, n)
 			a, err := NewRLE(aligned(AppendFOR(cut.AppendMap(nil), cut.Values)), n, openFOR)
 			if err != nil {
 				t.Fatal(err)
 			}
 			checkFixed(t, rng, a, wide)
-			short := CutRuns(narrow, n)
+			short := EncodeRuns(narrow, n)
 			b, err := NewRLE(aligned(AppendFOR(short.AppendMap(nil), short.Values)), n,
 				func(b []byte, runs int) (Fixed[int32], error) { return NewFOR[int32](b, runs) })
 			if err != nil {
 				t.Fatal(err)
 			}
 			checkFixed(t, rng, b, narrow)
-			reals := CutRuns(floats, n)
+			reals := EncodeRuns(floats, n)
 			c, err := NewRLE(aligned(AppendRaw(reals.AppendMap(nil), reals.Values)), n,
 				func(b []byte, runs int) (Fixed[float64], error) { return NewRaw[float64](b, runs) })
 			if err != nil {
@@ -83,10 +83,10 @@ func TestRunLengthNumbers(t *testing.T) {
 }
 
 func TestCutRunsGivesUp(t *testing.T) {
-	if r := CutRuns([]uint32{1, 2, 3, 4}, 3); r != nil {
+	if r := EncodeRuns([]uint32{1, 2, 3, 4}, 3); r != nil {
 		t.Errorf("4 runs within a limit of 3: %v", r.Values)
 	}
-	if r := CutRuns([]int64{5, 5, 7, 7}, 2); r == nil || !slices.Equal(r.Values, []int64{5, 7}) {
+	if r := EncodeRuns([]int64{5, 5, 7, 7}, 2); r == nil || !slices.Equal(r.Values, []int64{5, 7}) {
 		t.Errorf("runs of 5 5 7 7: %+v", r)
 	}
 }

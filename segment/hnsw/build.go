@@ -89,7 +89,7 @@ func (b *Builder) Add(ctx context.Context, v *column.Vector) error {
 	if err := each(ctx, high, b.insert); err != nil {
 		return err
 	}
-	if err := b.byRegion(ctx, low); err != nil {
+	if err := b.sortByRegion(ctx, low); err != nil {
 		return err
 	}
 	return each(ctx, low, b.insert)
@@ -105,9 +105,9 @@ func each(ctx context.Context, docs []uint32, f func(uint32)) error {
 	return nil
 }
 
-// byRegion sorts documents by their nearest layer 2 node, so that consecutive insertions have good
+// sortByRegion sorts documents by their nearest layer 2 node, so that consecutive insertions have good
 // cache locality.
-func (b *Builder) byRegion(ctx context.Context, docs []uint32) error {
+func (b *Builder) sortByRegion(ctx context.Context, docs []uint32) error {
 	const layer = 2
 	if b.entry == none || b.height(b.entry) < layer || len(docs) < 1<<14 {
 		return nil
@@ -136,7 +136,7 @@ func (b *Builder) addDocument(x []float32, null bool) bool {
 	c, ok := b.encode(x, b.codes[at:])
 	if !ok {
 		if !null {
-			row[rowSquare], b.unindexed = markOdd, append(b.unindexed, doc)
+			row[rowSquare], b.unindexed = markUnindexable, append(b.unindexed, doc)
 		}
 		return false
 	}

@@ -82,7 +82,7 @@ func (g *Graph) openRows() error {
 	next := 0
 	for doc := range g.Docs() {
 		r := g.row(doc)
-		if r[rowSquare] == markOdd {
+		if r[rowSquare] == markUnindexable {
 			g.unindexed = append(g.unindexed, doc)
 		}
 		if twin := r[rowDuplicate]; twin != none && (twin <= doc || twin >= g.Docs()) {

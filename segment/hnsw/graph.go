@@ -41,7 +41,7 @@ const none = math.MaxUint32
 // Fields of a document's entry in Graph.rows.
 const (
 	rowScale     = iota // scale factor of the quantized vector, as float32 bits
-	rowSquare           // squared norm of the quantized vector, or markNull or markOdd
+	rowSquare           // squared norm of the quantized vector, or markNull or markUnindexable
 	rowDuplicate        // next document with the same quantized vector, or none
 	rowUpper            // offset in upper, or none
 	rowWords
@@ -49,8 +49,8 @@ const (
 
 // Sentinels for NULL and unindexable vectors.
 const (
-	markNull = none
-	markOdd  = none - 1
+	markNull        = none
+	markUnindexable = none - 1
 )
 
 // Docs returns the number of documents.
@@ -77,7 +77,7 @@ func (g *Graph) row(doc uint32) *[rowWords]uint32 {
 	return (*[rowWords]uint32)(g.rows[int(doc)*rowWords:])
 }
 
-func (g *Graph) hasCode(doc uint32) bool { return g.row(doc)[rowSquare] < markOdd }
+func (g *Graph) hasCode(doc uint32) bool { return g.row(doc)[rowSquare] < markUnindexable }
 
 func (g *Graph) code(doc uint32) code {
 	r, stride := g.row(doc), g.stride()

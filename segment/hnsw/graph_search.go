@@ -57,7 +57,7 @@ func (w *walker) measure(q *code, docs []uint32) []hit {
 	w.products, w.hits = slices.Grow(w.products[:0], len(docs))[:len(docs)], w.hits[:0]
 	products(q.values, g.codes, docs, w.products)
 	for i, doc := range docs {
-		w.hits = append(w.hits, newHit(g.between(q, g.row(doc), w.products[i], w.linking), doc))
+		w.hits = append(w.hits, newHit(g.distanceBetween(q, g.row(doc), w.products[i], w.linking), doc))
 	}
 	w.compared += len(docs)
 	return w.hits

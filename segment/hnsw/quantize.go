@@ -25,10 +25,10 @@ const (
 	codeLength = 32000
 	// Quantized vectors are zero-padded to a multiple of lanes elements.
 	lanes = 16
-	// longest is the maximum vector norm, chosen so that squared distances fit in a float32.
-	longest = 1e18
-	// sampled is the sample size for estimating the center.
-	sampled = 255
+	// maxNorm is the maximum vector norm, chosen so that squared distances fit in a float32.
+	maxNorm = 1e18
+	// centerSampleSize is the sample size for estimating the center.
+	centerSampleSize = 255
 )
 
 // space quantizes vectors and converts dot products to distances.
@@ -50,7 +50,7 @@ func newSpace(c schema.VectorIndexConfig, v *column.Vector) space {
 		return s
 	}
 	var sample [][]float32
-	for i := 0; i < v.N; i += v.N/sampled + 1 {
+	for i := 0; i < v.N; i += v.N/centerSampleSize + 1 {
 		if x := vectorAt(v, i); len(x) == c.Dimensions && s.factor(x) > 0 {
 			sample = append(sample, x)
 		}
@@ -112,7 +112,7 @@ func (s *space) factor(x []float32) float64 {
 		square += float64(float64(e) * float64(e))
 	}
 	switch length := math.Sqrt(square); {
-	case !(length <= longest): // the negated comparison also catches NaN
+	case !(length <= maxNorm): // the negated comparison also catches NaN
 		return 0
 	case s.distance != schema.DistanceCosine:
 		return 1
@@ -147,13 +147,13 @@ func (s *space) encode(x []float32, dst []int16) (c code, ok bool) {
 	return c, true
 }
 
-// between returns a value that increases with the distance between the quantized vectors a and b,
+// distanceBetween returns a value that increases with the distance between the quantized vectors a and b,
 // given their dot product. b is a document's entry in Graph.rows.
 //
 // The inner product is not a metric: long vectors would attract all edges and leave short ones
 // unreachable. While the graph is built (linking is true), it is therefore replaced by the L2
 // distance after the Möbius transformation x/|x|² (Zhou et al., 2019).
-func (s *space) between(a *code, b *[rowWords]uint32, product int32, linking bool) float32 {
+func (s *space) distanceBetween(a *code, b *[rowWords]uint32, product int32, linking bool) float32 {
 	sa, sb := float64(a.scale), float64(math.Float32frombits(b[rowScale]))
 	ab, inner := float64(sa*sb*float64(product)), s.distance == schema.DistanceInnerProduct
 	if inner && !linking {

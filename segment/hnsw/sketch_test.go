@@ -25,8 +25,8 @@ func unlinked(by schema.Distance, vectors [][]float32) *Graph {
 	return &b.Graph
 }
 
-// changed returns clustered vectors modified by f.
-func changed(clusters, dimensions int, f func(i int, x []float32)) [][]float32 {
+// modifiedVectors returns clustered vectors modified by f.
+func modifiedVectors(clusters, dimensions int, f func(i int, x []float32)) [][]float32 {
 	vectors := hnswtest.NewClusters(clusters, dimensions, 0.3).Draw(minPrunedScan+520, 1)
 	for i, x := range vectors {
 		f(i, x)
@@ -44,17 +44,17 @@ func TestSketchPruning(t *testing.T) {
 		vectors  [][]float32
 		compares float64 // maximum fraction of vectors that may survive pruning
 	}{
-		{"clusters", changed(50, 128, same), 0.1},
-		{"no power of two", changed(50, 150, same), 0.1},
-		{"noise", changed(1, 64, same), 1},
-		{"two tight clusters", changed(1, 96, func(i int, x []float32) { x[0] += float32(i%2) * 300 }), 1},
-		{"few dimensions count", changed(50, 150, func(_ int, x []float32) { clear(x[:146]) }), 0.5},
-		{"sparse", changed(50, 128, func(_ int, x []float32) {
+		{"clusters", modifiedVectors(50, 128, same), 0.1},
+		{"no power of two", modifiedVectors(50, 150, same), 0.1},
+		{"noise", modifiedVectors(1, 64, same), 1},
+		{"two tight clusters", modifiedVectors(1, 96, func(i int, x []float32) { x[0] += float32(i%2) * 300 }), 1},
+		{"few dimensions count", modifiedVectors(50, 150, func(_ int, x []float32) { clear(x[:146]) }), 0.5},
+		{"sparse", modifiedVectors(50, 128, func(_ int, x []float32) {
 			for d := range x {
 				x[d] = max(x[d]-1, 0)
 			}
 		}), 0.5},
-		{"all lengths", changed(50, 64, func(_ int, x []float32) {
+		{"all lengths", modifiedVectors(50, 64, func(_ int, x []float32) {
 			length := float32(math.Exp(2 * r.NormFloat64()))
 			for d := range x {
 				x[d] *= length

@@ -30,7 +30,7 @@ var _ segment.Column = (*Column)(nil)
 
 func newColumn(st *columnState, rows uint32) *Column {
 	c := &Column{st: st, rows: rows}
-	if st.pure {
+	if st.allDictEncoded {
 		c.dict = st.dict
 	}
 	return c

@@ -30,8 +30,8 @@ type columnWriter struct {
 	// nil until the column has such a block.
 	chains *chains
 
-	known []uint32  // maps input IDs to dictionary ID + 1; see translate
-	one   [1]uint32 // scratch for translate
+	inputIDMap []uint32  // maps input IDs to dictionary ID + 1; see translate
+	one        [1]uint32 // scratch for translate
 
 	nulls     []uint64 // null bitmap of the open block; nil until a row is NULL
 	nullsOpen int
@@ -59,11 +59,11 @@ type columnState struct {
 	open   *part
 	// dict decodes the dictionary-encoded blocks. pure is true if all blocks are
 	// dictionary-encoded.
-	dict   *dictView
-	pure   bool
-	nulls  uint32
-	zone   *zone   // min and max of the open block, if it holds raw numbers
-	chains *chains // nil as long as all closed blocks have posting lists
+	dict           *dictView
+	allDictEncoded bool
+	nulls          uint32
+	zone           *zone   // min and max of the open block, if it holds raw numbers
+	chains         *chains // nil as long as all closed blocks have posting lists
 }
 
 // newColumnWriter rejects the same configurations as the segment builder, so that consumed rows can
@@ -226,7 +226,7 @@ func (w *columnWriter) append(e *column.Encoded, from, n, at int, scratch []uint
 // that IDs are assigned in row order as for plain input.
 func (w *columnWriter) translate(e *column.Encoded, from int, ids []uint32) {
 	if from == 0 {
-		w.known = append(w.known[:0], make([]uint32, e.Values.N)...)
+		w.inputIDMap = append(w.inputIDMap[:0], make([]uint32, e.Values.N)...)
 	}
 	nulls := e.Nulls.Any()
 	for i, id := range e.IDs[from : from+len(ids)] {
@@ -234,11 +234,11 @@ func (w *columnWriter) translate(e *column.Encoded, from int, ids []uint32) {
 			ids[i] = 0
 			continue
 		}
-		if w.known[id] == 0 {
+		if w.inputIDMap[id] == 0 {
 			w.dict.encode(e.Values, int(id), w.one[:])
-			w.known[id] = w.one[0] + 1
+			w.inputIDMap[id] = w.one[0] + 1
 		}
-		ids[i] = w.known[id] - 1
+		ids[i] = w.inputIDMap[id] - 1
 	}
 }
 
@@ -318,15 +318,15 @@ func (w *columnWriter) closeBlock(scratch []uint32) {
 	}
 	p.held, p.packed = held, packed
 	if w.dict != nil {
-		p.known = w.dict.size()
+		p.dictSize = w.dict.size()
 	}
-	w.keep(p, w.nullsOpen)
+	w.addClosedBlock(p, w.nullsOpen)
 	w.nulls, w.nullsOpen, w.open = nil, 0, nil
 	w.chooseEncoding(p)
 }
 
-// keep appends a closed block and updates the totals.
-func (w *columnWriter) keep(p *part, nulls int) {
+// addClosedBlock appends a closed block and updates the totals.
+func (w *columnWriter) addClosedBlock(p *part, nulls int) {
 	w.closedBytes += p.held
 	w.closedPacked += p.packed
 	w.closed = append(w.closed, p)
@@ -424,7 +424,7 @@ func (w *columnWriter) state() columnState {
 	}
 	st := columnState{
 		columnInfo: &w.columnInfo, closed: w.closed, open: w.open,
-		pure: w.raw == nil, nulls: w.nullCount + uint32(w.nullsOpen), chains: w.chains,
+		allDictEncoded: w.raw == nil, nulls: w.nullCount + uint32(w.nullsOpen), chains: w.chains,
 	}
 	if w.dict != nil {
 		st.dict = w.dict.view()

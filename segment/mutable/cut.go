@@ -45,15 +45,15 @@ func (v *View) Cut(at Position) (*Segment, error) {
 
 // block returns closed block k in a form that another segment can restore.
 func (v *View) block(k int) *Block {
-	b := &Block{parts: make([]*part, len(v.st.cols)), fresh: make([]*column.Vector, len(v.st.cols))}
+	b := &Block{parts: make([]*part, len(v.st.cols)), newDictValues: make([]*column.Vector, len(v.st.cols))}
 	for i := range v.st.cols {
 		st := &v.st.cols[i]
 		p, known := *st.closed[k], 0
 		if k > 0 {
-			known = st.closed[k-1].known
+			known = st.closed[k-1].dictSize
 		}
-		if p.known > known {
-			b.fresh[i] = st.dict.values.Slice(known, p.known)
+		if p.dictSize > known {
+			b.newDictValues[i] = st.dict.values.Slice(known, p.dictSize)
 		}
 		b.parts[i] = &p
 	}

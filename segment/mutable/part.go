@@ -26,7 +26,7 @@ type part struct {
 
 	// For closed parts only: known is the dictionary size at close, held is the memory usage, and
 	// packed is the size in a sealed segment.
-	known        int
+	dictSize     int
 	held, packed int64
 	// file keeps the backing file mapping alive. See Block.
 	file any

@@ -23,7 +23,7 @@ func TestCachedPathKeepsDictionaryOfRepeatingStrings(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if got := p.writers[segment.JSONString].state().pure; got != want {
+		if got := p.writers[segment.JSONString].state().allDictEncoded; got != want {
 			t.Errorf("%d distinct values: dictionary-encoded is %t", distinct, got)
 		}
 	}

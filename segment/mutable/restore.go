@@ -35,7 +35,7 @@ func (s *Segment) Restore(blocks []*Block, open []*column.Batch, at Position) er
 	s.growScratch(segment.BlockRows)
 	for _, b := range blocks {
 		for i, w := range s.cols {
-			if err := w.restore(b.parts[i], b.fresh[i], s.scratch); err != nil {
+			if err := w.restore(b.parts[i], b.newDictValues[i], s.scratch); err != nil {
 				return err
 			}
 		}
@@ -69,7 +69,7 @@ func (w *columnWriter) restore(p *part, fresh *column.Vector, scratch []uint32) 
 	case p.ids != nil && w.inverted:
 		w.reindex(p, scratch[:segment.BlockRows])
 	}
-	w.keep(p, int(p.countNulls(segment.BlockRows)))
+	w.addClosedBlock(p, int(p.countNulls(segment.BlockRows)))
 	w.chooseEncoding(p)
 	return nil
 }
@@ -84,14 +84,14 @@ func (w *columnWriter) restoreDictionary(p *part, fresh *column.Vector, scratch 
 	if w.dict == nil {
 		return nil
 	}
-	if p.known = w.dict.size(); fresh != nil {
-		p.known += fresh.N
+	if p.dictSize = w.dict.size(); fresh != nil {
+		p.dictSize += fresh.N
 		for at := 0; at < fresh.N; at += len(scratch) {
 			w.dict.encode(fresh, at, scratch[:min(len(scratch), fresh.N-at)])
 		}
 	}
-	if w.dict.size() != p.known || p.ids != nil && int(p.hi) >= max(p.known, 1) {
-		return segment.Corruptf("block does not match its dictionary: the highest id is %d and the dictionary has %d values, expected %d", p.hi, w.dict.size(), p.known)
+	if w.dict.size() != p.dictSize || p.ids != nil && int(p.hi) >= max(p.dictSize, 1) {
+		return segment.Corruptf("block does not match its dictionary: the highest id is %d and the dictionary has %d values, expected %d", p.hi, w.dict.size(), p.dictSize)
 	}
 	return nil
 }
@@ -116,7 +116,7 @@ func (s *Segment) Adopt(blocks map[int]*Block) {
 		w.closed = slices.Clone(w.closed) // published states share the old slice
 		for k, b := range blocks {
 			old, p := w.closed[k], b.parts[i]
-			p.known = old.known
+			p.dictSize = old.dictSize
 			w.closedBytes += p.held - old.held
 			w.closed[k] = p
 		}

@@ -13,8 +13,8 @@ import (
 // Block is one closed block of all columns, usually backed by a mapped file. The file stays alive
 // as long as a segment or view references the block.
 type Block struct {
-	parts []*part
-	fresh []*column.Vector // per column: the values that the block added to the dictionary, or nil
+	parts         []*part
+	newDictValues []*column.Vector // per column: the values that the block added to the dictionary, or nil
 }
 
 // Holds reports whether addr is within one of the view's mapped files.
@@ -46,12 +46,12 @@ func (v *View) PutBlock(w *frame.Writer, k int) {
 		st := &v.st.cols[i]
 		p, known := st.closed[k], 0
 		if k > 0 {
-			known = st.closed[k-1].known
+			known = st.closed[k-1].dictSize
 		}
 		w.Uint(uint64(st.id))
-		w.Uint(uint64(p.known - known))
-		if p.known > known {
-			putVector(w, st.dict.values.Slice(known, p.known))
+		w.Uint(uint64(p.dictSize - known))
+		if p.dictSize > known {
+			putVector(w, st.dict.values.Slice(known, p.dictSize))
 		}
 		p.put(w)
 	}
@@ -104,7 +104,7 @@ func (z *zone) put(w *frame.Writer) {
 // block. If fresh is true, the data was just written and validation of IDs and pages is skipped.
 func ReadBlock(r *frame.Reader, s *schema.Schema, file any, fresh bool) (*Block, error) {
 	fields := s.Fields
-	b := &Block{parts: make([]*part, len(fields)), fresh: make([]*column.Vector, len(fields))}
+	b := &Block{parts: make([]*part, len(fields)), newDictValues: make([]*column.Vector, len(fields))}
 	for i := range fields {
 		f := &fields[i]
 		if id := r.Uint(); uint32(id) != f.ID && r.Err() == nil {
@@ -115,7 +115,7 @@ func ReadBlock(r *frame.Reader, s *schema.Schema, file any, fresh bool) (*Block,
 			if err != nil {
 				return nil, err
 			}
-			b.fresh[i] = v
+			b.newDictValues[i] = v
 		}
 		p, err := readPart(r, f.Type, fresh)
 		if err != nil {

@@ -50,7 +50,7 @@ func (t *Table) LookUp(segs []segment.Segment, q *Query, probes *Probes) (out []
 	}
 	for _, s := range r.sources {
 		found, err := l.source(s)
-		if err != nil || l.tests < 0 {
+		if err != nil || l.comparisonBudget < 0 {
 			return nil, false, err
 		}
 		if len(found.docs) > 0 {
@@ -80,11 +80,11 @@ type lookup struct {
 	gaps []Span
 	// least and last are the earliest and latest probed instants. A bucket of near is 1<<shift
 	// wide.
-	least, last int64
-	shift       int
-	wait        int // number of unresolved probes
-	tests       int // remaining comparison budget
-	matches     *joinMatches
+	least, last      int64
+	shift            int
+	unresolved       int // number of unresolved probes
+	comparisonBudget int // remaining comparison budget
+	matches          *joinMatches
 	// Buffers for the current batch of events.
 	docs                [probeBatchRows]uint32
 	from, to, ops, seqs []int64
@@ -119,11 +119,11 @@ const (
 
 // lookup groups the probes by key with a counting sort.
 func (r *resolver) lookup(probes *Probes) (*lookup, error) {
-	l := &lookup{r: r, seen: probes.Seen, least: math.MaxInt64, last: math.MinInt64, tests: testsAtLeast}
+	l := &lookup{r: r, seen: probes.Seen, least: math.MaxInt64, last: math.MinInt64, comparisonBudget: testsAtLeast}
 	for _, s := range r.sources {
-		l.tests += testsPerRow * int(s.docs)
+		l.comparisonBudget += testsPerRow * int(s.docs)
 	}
-	if err := r.reserveTemporary(int64(probes.N)*probeBytes + r.mostReordered()*orderBytes); err != nil {
+	if err := r.reserveTemporary(int64(probes.N)*probeBytes + r.maxReorderedRows()*orderBytes); err != nil {
 		return nil, err
 	}
 	keys, err := r.t.keys.Find(probes.Key, probes.N)
@@ -148,7 +148,7 @@ func (r *resolver) lookup(probes *Probes) (*lookup, error) {
 		at := numberAt(when, i)
 		l.least, l.last = min(l.least, at), max(l.last, at)
 		l.groups[k].n++
-		l.wait++
+		l.unresolved++
 	}
 	l.shift = max(bits.Len64(uint64(l.last)-uint64(l.least))-6, 0)
 	next := uint32(0)
@@ -156,7 +156,7 @@ func (r *resolver) lookup(probes *Probes) (*lookup, error) {
 		g := &l.groups[k]
 		g.at, next, g.n = next, next+g.n, 0
 	}
-	l.probes, l.instants = make([]probe, l.wait), make([]int64, l.wait)
+	l.probes, l.instants = make([]probe, l.unresolved), make([]int64, l.unresolved)
 	for i, k := range keys {
 		if k == keydict.NoKey {
 			continue
@@ -174,7 +174,7 @@ func (r *resolver) lookup(probes *Probes) (*lookup, error) {
 		g.n++
 	}
 	if r.q.clips() || r.q.Valid != Always {
-		l.gaps = slices.Repeat([]Span{known}, l.wait)
+		l.gaps = slices.Repeat([]Span{known}, l.unresolved)
 	}
 	return l, nil
 }
@@ -209,12 +209,12 @@ func (l *lookup) source(s *source) (*joinMatches, error) {
 		return l.matches, l.reordered(s)
 	}
 	asked := touching(Span{l.least, l.last + 1})
-	for b := s.blocks() - 1; b >= 0 && l.wait > 0 && l.tests >= 0; b-- {
+	for b := s.blocks() - 1; b >= 0 && l.unresolved > 0 && l.comparisonBudget >= 0; b-- {
 		if l.gaps == nil && !s.mayMatch(&s.times[b].zone, &asked) {
 			continue
 		}
 		first, n := s.block(b)
-		for hi := n; hi > 0 && l.tests >= 0; {
+		for hi := n; hi > 0 && l.comparisonBudget >= 0; {
 			lo := (hi - 1) / probeBatchRows * probeBatchRows
 			if err := l.read(s, first+uint32(lo), hi-lo); err != nil {
 				return nil, err
@@ -231,7 +231,7 @@ func (l *lookup) source(s *source) (*joinMatches, error) {
 
 // reordered scans a source whose documents are not in sequence order.
 func (l *lookup) reordered(s *source) error {
-	if l.wait == 0 {
+	if l.unresolved == 0 {
 		return nil
 	}
 	order, seqs, err := s.newestFirst()
@@ -248,7 +248,7 @@ func (l *lookup) reordered(s *source) error {
 			return err
 		}
 	}
-	for i := 0; i < len(order) && l.tests >= 0; i++ {
+	for i := 0; i < len(order) && l.comparisonBudget >= 0; i++ {
 		l.event(s, order[i], int(order[i]))
 	}
 	l.matches.sort()
@@ -284,7 +284,7 @@ func (l *lookup) read(s *source, first uint32, n int) error {
 	near := uint64(math.MaxUint64)
 	if l.gaps == nil {
 		z := s.times[first/segment.BlockRows].around(int(first%segment.BlockRows), n)
-		near = l.bits(z.first, z.end)
+		near = l.bits(z.minStart, z.maxEnd)
 	}
 	docs, m := l.docs[:n], 0
 	for i, k := range s.keys[first:][:n] {
@@ -304,7 +304,7 @@ func (l *lookup) read(s *source, first uint32, n int) error {
 			return err
 		}
 	}
-	for i := m - 1; i >= 0 && l.tests >= 0; i-- {
+	for i := m - 1; i >= 0 && l.comparisonBudget >= 0; i-- {
 		l.event(s, docs[i], i)
 	}
 	return nil
@@ -321,7 +321,7 @@ func (l *lookup) event(s *source, doc uint32, read int) {
 		return
 	}
 	g, seq, put := &l.groups[key], uint64(l.seqs[read]), s.op == nil || l.ops[read] == Put
-	l.tests -= int(g.n)
+	l.comparisonBudget -= int(g.n)
 	for i := int(g.at); i < int(g.at+g.n); i++ {
 		at := l.instants[i]
 		covers := span.From <= at && at < span.To
@@ -347,7 +347,7 @@ func (l *lookup) drop(key uint32, i int) {
 	if l.gaps != nil {
 		l.gaps[i] = l.gaps[last]
 	}
-	l.wait--
+	l.unresolved--
 	if g.n--; g.n == 0 {
 		l.near[key] = 0
 	}

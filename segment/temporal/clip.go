@@ -93,7 +93,7 @@ func (c *clipper) open(won []column.Bitmap) error {
 	}
 	for i, s := range c.r.sources {
 		for _, t := range s.times[:s.blocks()] {
-			c.known = Span{min(c.known.From, t.soon), max(c.known.To, t.last)}
+			c.known = Span{min(c.known.From, t.minEnd), max(c.known.To, t.maxStart)}
 		}
 		c.docs = won[i].Positions(0, c.docs[:0])
 		if len(c.docs) == 0 {
@@ -193,12 +193,12 @@ func (c *clipper) block(i, b int, w *window) error {
 			c.docs = append(c.docs, d)
 		}
 	}
-	return c.end(i)
+	return c.applyNewerEvents(i)
 }
 
-// end applies the events in c.docs, which belong to source i. Each shortens the visible interval of
+// applyNewerEvents applies the events in c.docs, which belong to source i. Each shortens the visible interval of
 // its key's winning event if it is newer than that event and overlaps it.
-func (c *clipper) end(i int) error {
+func (c *clipper) applyNewerEvents(i int) error {
 	s := c.r.sources[i]
 	if err := c.read(s); err != nil {
 		return err
@@ -248,7 +248,7 @@ func (c *clipper) lookUp(of []winner) error {
 			return err
 		}
 		c.docs = s.nearKeys(c.docs, of)
-		if err := c.end(i); err != nil {
+		if err := c.applyNewerEvents(i); err != nil {
 			return err
 		}
 	}

@@ -35,8 +35,8 @@ func (r *resolver) replay() (*result, error) {
 			p.key(events[:n])
 			events = events[n:]
 		}
-		grown := int64(p.shown-p.reserved) * fragmentBytes
-		p.reserved = p.shown
+		grown := int64(p.emitted-p.reserved) * fragmentBytes
+		p.reserved = p.emitted
 		return r.reserve(grown)
 	})
 	if err != nil {
@@ -54,9 +54,9 @@ type replay struct {
 	r           *resolver
 	now, before fold
 	cuts        [][]fragment // output fragments, indexed by source
-	// shown is the number of fragments emitted. reserved is the number of fragments for which
+	// emitted is the number of fragments emitted. reserved is the number of fragments for which
 	// memory has been reserved.
-	shown, reserved int
+	emitted, reserved int
 }
 
 func (p *replay) key(events []event) {
@@ -172,7 +172,7 @@ func (p *replay) emit(c cell, until uint64) {
 		}
 	}
 	p.cuts[e.source] = append(p.cuts[e.source], fragment{doc: e.doc, from: c.from, to: c.to, since: c.since, until: until})
-	p.shown++
+	p.emitted++
 }
 
 // eachBatch calls f with batches of events sorted by key and sequence number. A key never spans

@@ -41,7 +41,7 @@ func (t *Table) Expired(ctx context.Context, segs []segment.Segment, kept []Reta
 	at := make([]int, len(r.sources)) // index in segs of each source
 	for i, s := range r.sources {
 		f.expired[i] = roaring.New()
-		at[i] = slices.IndexFunc(segs, func(seg segment.Segment) bool { return bare(seg) == s.seg })
+		at[i] = slices.IndexFunc(segs, func(seg segment.Segment) bool { return unmask(seg) == s.seg })
 	}
 	for i := range kept {
 		if kept[i].Of != nil {
@@ -65,8 +65,8 @@ func (t *Table) Expired(ctx context.Context, segs []segment.Segment, kept []Reta
 	return out, nil
 }
 
-// bare returns a segment without its mask.
-func bare(seg segment.Segment) segment.Segment {
+// unmask returns a segment without its mask.
+func unmask(seg segment.Segment) segment.Segment {
 	if m, ok := seg.(*segment.Masked); ok {
 		return m.Segment
 	}
@@ -124,11 +124,11 @@ func (f *collector) key(events []event) {
 		k := &f.kept[i]
 		for j := range events {
 			if e := &events[j]; k.Written.From <= uint64(e.seq) && uint64(e.seq) < k.Written.To && k.Valid.intersects(f.span(e)) {
-				f.stay(j, k)
+				f.retain(j, k)
 			}
 		}
 		for _, state := range k.States {
-			f.decide(events, state, k)
+			f.retainEffective(events, state, k)
 		}
 	}
 	f.dropDeletes(events)
@@ -139,7 +139,7 @@ func (f *collector) key(events []event) {
 	}
 }
 
-func (f *collector) stay(event int, k *RetainedRange) {
+func (f *collector) retain(event int, k *RetainedRange) {
 	f.stays[event] = true
 	f.firm[event] = f.firm[event] || k.Whole
 }
@@ -152,9 +152,9 @@ func (f *collector) span(e *event) Span {
 	return Span{e.from, e.to}
 }
 
-// decide retains the events that are in effect at some instant of k.Valid when only the rows in
+// retainEffective retains the events that are in effect at some instant of k.Valid when only the rows in
 // state are visible.
-func (f *collector) decide(events []event, state []Rows, k *RetainedRange) {
+func (f *collector) retainEffective(events []event, state []Rows, k *RetainedRange) {
 	var c cover
 	for i, e := range slices.Backward(events) {
 		if !within(state, uint64(e.seq)) {
@@ -166,7 +166,7 @@ func (f *collector) decide(events []event, state []Rows, k *RetainedRange) {
 		}
 		f.parts = c.take(s, f.parts[:0])
 		if slices.ContainsFunc(f.parts, k.Valid.intersects) {
-			f.stay(i, k)
+			f.retain(i, k)
 		}
 	}
 }

@@ -61,7 +61,7 @@ func (x *retention) kept() []RetainedRange {
 		k.Whole = true
 		for _, seg := range x.segs {
 			rows := roaring.New()
-			for d, event := range eventsIn(bare(seg)) {
+			for d, event := range eventsIn(unmask(seg)) {
 				if x.Events[event].Key == x.held {
 					rows.Add(uint32(d))
 				}
@@ -128,11 +128,11 @@ func (x *retention) needed(event int) bool {
 	return slices.ContainsFunc(x.pins, func(c uint64) bool { return wins(c, 0) })
 }
 
-// TestForgotten checks that expiry preserves retained results and removes every unneeded row.
-func TestForgotten(t *testing.T) {
+// TestExpiredPreservesRetainedResults checks that expiry preserves retained results and removes every unneeded row.
+func TestExpiredPreservesRetainedResults(t *testing.T) {
 	gone := 0
-	for seed := range uint64(programmeCount()) + 1 {
-		if seed == uint64(programmeCount()) {
+	for seed := range uint64(historyCount()) + 1 {
+		if seed == uint64(historyCount()) {
 			// This seed is a regression test. It rolls a FORWARD table back to an interval that was
 			// extended by deleting the key's next event.
 			seed = 226
@@ -167,7 +167,7 @@ func TestForgotten(t *testing.T) {
 				t.Fatal(err)
 			}
 			for i, seg := range h.segs {
-				events := eventsIn(bare(seg))
+				events := eventsIn(unmask(seg))
 				gone += int(found[i].GetCardinality())
 				all := column.NewBitmap(int(seg.NumDocs()))
 				all.SetAll(int(seg.NumDocs()))
@@ -183,7 +183,7 @@ func TestForgotten(t *testing.T) {
 						t.Errorf("unneeded event %d was retained", event)
 					}
 				}
-				h.segs[i] = segment.Mask(bare(seg), stays, new(segment.Identity))
+				h.segs[i] = segment.Mask(unmask(seg), stays, new(segment.Identity))
 			}
 			h.table = NewTable(h.table.cols)
 			for i, got := range x.results(t) {
@@ -205,7 +205,7 @@ func TestForgotten(t *testing.T) {
 			t.Fatalf("seed %d: forward %v, %+v, events %+v, commits %+v", seed, h.Forward, x, h.Events, h.Commits)
 		}
 	}
-	if gone < programmeCount() {
+	if gone < historyCount() {
 		t.Errorf("only %d rows expired in %d histories", gone, *programmes)
 	}
 }

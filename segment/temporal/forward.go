@@ -66,7 +66,7 @@ func (r *resolver) begunBefore(all *result, at int64) ([]column.Bitmap, error) {
 	for i := range best {
 		best[i] = latest{at: math.MinInt64, source: -1}
 	}
-	sets, blocks := r.deciding(all), r.blocksBefore(at)
+	sets, blocks := r.liveEvents(all), r.blocksBefore(at)
 	var docs, left []uint32
 	read := 0
 	for _, b := range blocks {
@@ -85,7 +85,7 @@ func (r *resolver) begunBefore(all *result, at int64) ([]column.Bitmap, error) {
 			sel[i] &= w | sets[b.source][1][int(from>>6)+i]
 		}
 		docs = sel.Positions(from, docs[:0])
-		if err := r.begin(best, b.source, docs, sets[b.source][1]); err != nil {
+		if err := r.updateLatest(best, b.source, docs, sets[b.source][1]); err != nil {
 			return nil, err
 		}
 		read += len(docs)
@@ -106,9 +106,9 @@ func (r *resolver) begunBefore(all *result, at int64) ([]column.Bitmap, error) {
 	return out, nil
 }
 
-// deciding returns two bitmaps per source: the Put events and the Close events that have not been
+// liveEvents returns two bitmaps per source: the Put events and the Close events that have not been
 // superseded.
-func (r *resolver) deciding(all *result) [][2]column.Bitmap {
+func (r *resolver) liveEvents(all *result) [][2]column.Bitmap {
 	out := make([][2]column.Bitmap, len(r.sources))
 	for i, s := range r.sources {
 		out[i] = [2]column.Bitmap{column.NewBitmap(int(s.docs)), column.NewBitmap(int(s.docs))}
@@ -122,8 +122,8 @@ func (r *resolver) deciding(all *result) [][2]column.Bitmap {
 func (r *resolver) blocksBefore(at int64) (out []blockStart) {
 	for i, s := range r.sources {
 		for b := range s.blocks() {
-			if z := s.times[b]; z.first <= at {
-				out = append(out, blockStart{i, b, min(z.last, at)})
+			if z := s.times[b]; z.minStart <= at {
+				out = append(out, blockStart{i, b, min(z.maxStart, at)})
 			}
 		}
 	}
@@ -142,9 +142,9 @@ func undecided(best []latest, dst []uint32, last int64) []uint32 {
 	return dst
 }
 
-// begin updates best, which holds the latest-starting event of each key, with the events in docs.
+// updateLatest updates best, which holds the latest-starting event of each key, with the events in docs.
 // docs must be sorted.
-func (r *resolver) begin(best []latest, source int, docs []uint32, closed column.Bitmap) error {
+func (r *resolver) updateLatest(best []latest, source int, docs []uint32, closed column.Bitmap) error {
 	s, starts := r.sources[source], make([]int64, len(docs))
 	if err := s.from.gather(docs, starts); err != nil {
 		return err
@@ -185,7 +185,7 @@ func (r *resolver) lookUp(best []latest, keys []uint32, at int64, sets [][2]colu
 				kept = append(kept, d)
 			}
 		}
-		if err := r.begin(best, i, kept, sets[i][1]); err != nil {
+		if err := r.updateLatest(best, i, kept, sets[i][1]); err != nil {
 			return err
 		}
 	}

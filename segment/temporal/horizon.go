@@ -45,7 +45,7 @@ func (r *resolver) splitAtHorizon(s *source, docs *roaring.Bitmap) (*roaring.Bit
 	docs.WriteDenseTo(all)
 	var out []uint32
 	for b := range s.blocks() {
-		if z := s.times[b]; z.first >= known.From && z.end <= known.To {
+		if z := s.times[b]; z.minStart >= known.From && z.maxEnd <= known.To {
 			continue
 		}
 		from, n := s.block(b)

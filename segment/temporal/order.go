@@ -15,9 +15,9 @@ func (s *source) reordered() bool { return s.seqs != nil && !s.seqs.meta.Sorted 
 // interval and operation.
 const orderBytes = 4 + 4*8
 
-// mostReordered returns the row count of the largest source whose documents are not in sequence
+// maxReorderedRows returns the row count of the largest source whose documents are not in sequence
 // order.
-func (r *resolver) mostReordered() (rows int64) {
+func (r *resolver) maxReorderedRows() (rows int64) {
 	for _, s := range r.sources {
 		if s.reordered() {
 			rows = max(rows, int64(s.docs))

@@ -191,7 +191,7 @@ func (c countingColumn) MatchRange(from uint32, n int, r segment.ValueRange, dst
 }
 
 // Open-ended events and stale keys must not make an instant query scan the whole history.
-func TestFarEventsCostLittle(t *testing.T) {
+func TestInstantQueryAvoidsFullScan(t *testing.T) {
 	for _, shape := range shapes[2:testutil.Scale(3, 6)] {
 		p, values, asked := &prices{keys: 5000, periods: 50}, 0, 0
 		shape.with(p)

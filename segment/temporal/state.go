@@ -16,7 +16,7 @@ import (
 // In a FORWARD table, an event is superseded only by a newer one with the same start time. The
 // result lists the effective Puts in whole and the effective Closes in closed.
 func (r *resolver) state() (*result, error) {
-	if err := r.reserveTemporary(r.mostReordered() * orderBytes); err != nil {
+	if err := r.reserveTemporary(r.maxReorderedRows() * orderBytes); err != nil {
 		return nil, err
 	}
 	spans, err := temporary[Span](r, r.keys)

@@ -25,9 +25,9 @@ import (
 // programmes is the number of random histories that TestResolve checks.
 var programmes = flag.Int("programmes", 40, "random histories that are compared with the model")
 
-// programmeCount returns the number of random histories to check, which is reduced in short test
+// historyCount returns the number of random histories to check, which is reduced in short test
 // runs.
-func programmeCount() int { return testutil.ScaleFlag("programmes", 8, *programmes) }
+func historyCount() int { return testutil.ScaleFlag("programmes", 8, *programmes) }
 
 // Column IDs of the test tables.
 const (
@@ -425,7 +425,7 @@ func TestResolve(t *testing.T) { testResolve(t, nil) }
 func TestResolveSpilled(t *testing.T) { testResolve(t, tinyMemory(t, 300)) }
 
 func testResolve(t *testing.T, m *offheap.Memory) {
-	for seed := range uint64(programmeCount()) {
+	for seed := range uint64(historyCount()) {
 		r := rand.New(rand.NewPCG(seed, 17))
 		h := newHistory(r)
 		if m != nil {
@@ -769,7 +769,7 @@ func TestFragmentsReserveMemory(t *testing.T) {
 }
 
 // Repeatedly rewriting the same intervals must not take quadratic time.
-func TestSamePeriodsAgain(t *testing.T) {
+func TestRewritingIntervalsIsNotQuadratic(t *testing.T) {
 	if testutil.RaceEnabled {
 		t.Skip("the race detector checks every byte of a copy onto itself, which makes the test quadratic")
 	}

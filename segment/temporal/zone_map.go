@@ -13,7 +13,7 @@ import (
 const partRows = 512
 
 // zone bounds a set of events: they start in [first, last] and end in [soon, end].
-type zone struct{ first, last, soon, end int64 }
+type zone struct{ minStart, maxStart, minEnd, maxEnd int64 }
 
 var noZone = zone{math.MaxInt64, math.MinInt64, math.MaxInt64, math.MinInt64}
 
@@ -35,16 +35,16 @@ func (w *window) has(from, to int64) bool {
 func zoneOf(from, to []int64) zone {
 	z := noZone
 	for _, t := range from {
-		z.first, z.last = min(z.first, t), max(z.last, t)
+		z.minStart, z.maxStart = min(z.minStart, t), max(z.maxStart, t)
 	}
 	for _, t := range to {
-		z.soon, z.end = min(z.soon, t), max(z.end, t)
+		z.minEnd, z.maxEnd = min(z.minEnd, t), max(z.maxEnd, t)
 	}
 	return z
 }
 
-func (z zone) and(o zone) zone {
-	return zone{min(z.first, o.first), max(z.last, o.last), min(z.soon, o.soon), max(z.end, o.end)}
+func (z zone) union(o zone) zone {
+	return zone{min(z.minStart, o.minStart), max(z.maxStart, o.maxStart), min(z.minEnd, o.minEnd), max(z.maxEnd, o.maxEnd)}
 }
 
 // zoneMap is the valid-time zone map of one block. It is immutable once published.
@@ -70,9 +70,9 @@ func (t *zoneMap) grown(at int, from, to []int64) *zoneMap {
 			out.parts = append(out.parts, z)
 		} else {
 			last := &out.parts[len(out.parts)-1]
-			*last = last.and(z)
+			*last = last.union(z)
 		}
-		out.zone = out.and(z)
+		out.zone = out.union(z)
 		at, from, to = at+n, from[n:], to[min(n, len(to)):]
 	}
 	return out
@@ -85,7 +85,7 @@ func (t *zoneMap) around(at, n int) zone {
 	}
 	z := noZone
 	for _, p := range t.parts[at/partRows : (at+n-1)/partRows+1] {
-		z = z.and(p)
+		z = z.union(p)
 	}
 	return z
 }
@@ -93,18 +93,18 @@ func (t *zoneMap) around(at, n int) zone {
 // scattered reports whether a complete block's events are so poorly clustered by valid time that
 // its zones are much wider than the events' own intervals, which makes pruning ineffective.
 func (t *zoneMap) scattered(from, to []int64) bool {
-	if to == nil || t.first == t.last {
+	if to == nil || t.minStart == t.maxStart {
 		return false
 	}
-	reach := func(from, to int64) float64 { return float64(min(to, t.last+1)) - float64(from) }
+	reach := func(from, to int64) float64 { return float64(min(to, t.maxStart+1)) - float64(from) }
 	events, parts := 0.0, 0.0
 	for i := range from {
 		events += reach(from[i], to[i])
 	}
 	for _, p := range t.parts {
-		parts += reach(p.first, p.end)
+		parts += reach(p.minStart, p.maxEnd)
 	}
-	all := reach(t.first, t.end)
+	all := reach(t.minStart, t.maxEnd)
 	return parts/float64(len(t.parts)) > 2*events/float64(len(from))+all/64
 }
 
@@ -112,11 +112,11 @@ func (t *zoneMap) scattered(from, to []int64) bool {
 // not widen every zone. It stores the permutation in order.
 func (t *zoneMap) sort(from, to []int64, order []uint16) {
 	const placeBits = 42 // leaves 6 bits for the length and 16 for the document
-	coarse := max(bits.Len64(uint64(t.last-t.first))-placeBits, 0)
+	coarse := max(bits.Len64(uint64(t.maxStart-t.minStart))-placeBits, 0)
 	keys := make([]uint64, len(from))
 	for i := range keys {
 		length := (bits.Len64(uint64(to[i]-from[i])) + 1) / 2
-		keys[i] = uint64(length)<<58 | uint64(from[i]-t.first)>>coarse<<16 | uint64(i)
+		keys[i] = uint64(length)<<58 | uint64(from[i]-t.minStart)>>coarse<<16 | uint64(i)
 	}
 	keys = sortKeys(keys, make([]uint64, len(keys)))
 	t.order, t.parts = order, t.parts[:0]
@@ -127,7 +127,7 @@ func (t *zoneMap) sort(from, to []int64, order []uint16) {
 		d := uint16(k)
 		t.order[i] = d
 		p := &t.parts[len(t.parts)-1]
-		*p = p.and(zone{from[d], from[d], to[d], to[d]})
+		*p = p.union(zone{from[d], from[d], to[d], to[d]})
 	}
 }
 
@@ -250,7 +250,7 @@ func (s *source) find(b int, w *window, sel, tmp column.Bitmap) (bool, error) {
 
 // mayMatch reports whether an event in z can match w.
 func (s *source) mayMatch(z *zone, w *window) bool {
-	return z.first <= w.begin[1] && z.last >= w.begin[0] && (s.to == nil || z.end >= w.end[0] && z.soon <= w.end[1])
+	return z.minStart <= w.begin[1] && z.maxStart >= w.begin[0] && (s.to == nil || z.maxEnd >= w.end[0] && z.minEnd <= w.end[1])
 }
 
 // match sets the bits of the documents from+i (i < n) whose events lie in a window.

@@ -16,9 +16,9 @@ import (
 	"github.com/alluviumdb/alluvium/segment/temporal/temporaltest"
 )
 
-// TestTimesOfBlocks checks that zone map pruning preserves results for scattered and sequential
+// TestZoneMapPruning checks that zone map pruning preserves results for scattered and sequential
 // events.
-func TestTimesOfBlocks(t *testing.T) {
+func TestZoneMapPruning(t *testing.T) {
 	testutil.Slow(t)
 	const keys, days, rows = 300, 5000, segment.BlockRows + 3000
 	h, r, date := &history{Model: &temporaltest.Model{}}, rand.New(rand.NewPCG(8, 8)), schema.Type{ID: schema.TypeDate}
@@ -94,7 +94,7 @@ func TestTimesOfBlocks(t *testing.T) {
 }
 
 // The clustered zone map of a segment's last block must be rebuilt when a merge extends the block.
-func TestTimesOfMergedFiles(t *testing.T) {
+func TestZoneMapAfterMerge(t *testing.T) {
 	const days, rows = 5000, 2000
 	h, r, date := &history{Model: &temporaltest.Model{}, keys: rows, fs: vfs.NewMem()}, rand.New(rand.NewPCG(8, 9)), schema.Type{ID: schema.TypeDate}
 	h.def = &schema.Table{ID: 1, Name: "t", Config: &schema.TableConfig{}, Schema: &schema.Schema{Name: "t", Fields: []schema.Field{

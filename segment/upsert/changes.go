@@ -42,7 +42,7 @@ func (c *changeBatch) omits(col int) bool { return slices.Contains(c.columns, co
 // MergeChanges is Merge for change events. It restores omitted values, and removes the rows that it
 // rejects from the result. Rejections are in order of their rows.
 func (m *Merger) MergeChanges(x *Index, rows column.Batch, changes Changes) (column.Batch, []Rejection, error) {
-	if !m.partial && !m.several && len(changes.Omissions) == 0 && (changes.SolePartition || !m.hasNullKey(&rows)) {
+	if !m.partial && !m.multiComparison && len(changes.Omissions) == 0 && (changes.SolePartition || !m.hasNullKey(&rows)) {
 		return rows, nil, nil
 	}
 	m.changes = changeBatch{Changes: changes}

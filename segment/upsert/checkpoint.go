@@ -198,7 +198,7 @@ func (s *saver) keys(x *Index, from uint64) (next uint64, more bool, buf []byte,
 
 // rest writes the sections that follow the keys.
 func (s *saver) rest(x *Index) error {
-	blocks, log, bounds, known, err := s.others(x)
+	blocks, log, bounds, known, err := s.copyDeadState(x)
 	if err != nil {
 		return err
 	}
@@ -225,8 +225,8 @@ func (s *saver) rest(x *Index) error {
 	return s.err
 }
 
-// others copies the dead bitmaps, undo log and bounds for a checkpoint at s.end.
-func (s *saver) others(x *Index) (blocks [][]byte, log []undoChunk, bounds []byte, known uint64, err error) {
+// copyDeadState copies the dead bitmaps, undo log and bounds for a checkpoint at s.end.
+func (s *saver) copyDeadState(x *Index) (blocks [][]byte, log []undoChunk, bounds []byte, known uint64, err error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.err != nil {
@@ -266,7 +266,7 @@ func (s *saver) others(x *Index) (blocks [][]byte, log []undoChunk, bounds []byt
 		}
 		bounds = numbers(bounds, uint64(b.lo), uint64(b.hi), min(uint64(b.rows), s.end-first))
 	}
-	return blocks, slices.Clone(d.log), bounds, d.known, nil
+	return blocks, slices.Clone(d.log), bounds, d.oldestReadSeq, nil
 }
 
 // late encodes the bitmaps of late rows (rows that lost to an earlier row of their key) before

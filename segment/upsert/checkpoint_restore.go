@@ -120,7 +120,7 @@ func (s *restorer) sections() error {
 		case kind == sectionLog && len(n)%2 == 1:
 			s.log(n)
 		case kind == sectionKnown && len(n) == 1:
-			s.x.dead.known = n[0]
+			s.x.dead.oldestReadSeq = n[0]
 			return nil
 		default:
 			err = errDamaged

@@ -21,8 +21,8 @@ type deadSet struct {
 	base   uint64
 	log    []undoChunk // undo log, ordered by superseding row
 	n      int         // entries in log
-	// known is the oldest read position that log can reconstruct.
-	known uint64
+	// oldestReadSeq is the oldest read position that log can reconstruct.
+	oldestReadSeq uint64
 }
 
 type deadBlock struct {
@@ -97,7 +97,7 @@ func (d *deadSet) logKeyUpdate(row, cause uint64, now time.Time) {
 
 func (d *deadSet) note(x undoEntry, now time.Time) {
 	if now.IsZero() {
-		d.known, d.log, d.n = x.cause+1, nil, 0
+		d.oldestReadSeq, d.log, d.n = x.cause+1, nil, 0
 		return
 	}
 	if n := len(d.log); n == 0 || len(d.log[n-1].list) == undoChunkEntries {
@@ -149,14 +149,14 @@ func (d *deadSet) trimLog(before time.Time) {
 	}
 	for _, x := range d.log[:drop] {
 		d.n -= len(x.list)
-		d.known = x.list[len(x.list)-1].cause + 1
+		d.oldestReadSeq = x.list[len(x.list)-1].cause + 1
 	}
 	d.log = slices.Delete(d.log, 0, drop)
 }
 
 // since returns the rows in [first, end) that were superseded at or after readSeq.
 func (d *deadSet) since(readSeq, first, end uint64) (out []uint64, err error) {
-	if readSeq < d.known {
+	if readSeq < d.oldestReadSeq {
 		return nil, ErrSnapshotTooOld
 	}
 	for _, x := range d.log[d.from(readSeq):] {

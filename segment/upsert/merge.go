@@ -13,18 +13,18 @@ import (
 // partial upserts, multiple comparison columns and change events with omitted values. It is not
 // safe for concurrent use.
 type Merger struct {
-	fields []schema.Field
-	how    []schema.Strategy // merge strategy per field; "" keeps the incoming value
-	at     struct{ keys, compare, deleted []int }
-	out    []*column.Vector
-	keys   hasher
-	values []int64
-	before []priorRow
-	// several is true if the table has multiple comparison columns. The index then simply lets the
+	fields     []schema.Field
+	strategies []schema.Strategy // merge strategy per field; "" keeps the incoming value
+	at         struct{ keys, compare, deleted []int }
+	out        []*column.Vector
+	keys       hasher
+	values     []int64
+	before     []priorRow
+	// multiComparison is true if the table has multiple comparison columns. The index then simply lets the
 	// last row of a key win, so the Merger must rewrite an out-of-order row as a copy of the key's
 	// current version. late is true if the batch has such a row.
-	several, late bool
-	erased        []erasureFilter
+	multiComparison, late bool
+	erased                []erasureFilter
 	// void marks the previous versions that must not be merged because they are purged or about to
 	// be.
 	void []bool
@@ -65,7 +65,7 @@ func NewMerger(t *schema.Table) *Merger {
 	if u == nil || !u.Partial && len(u.Comparisons) == 0 && !t.Config.MergesChanges() || t.Model() != schema.ModelUpsert {
 		return nil
 	}
-	m := &Merger{fields: t.Schema.Fields, how: t.MergedBy(), several: len(u.Comparisons) > 0, partial: u.Partial}
+	m := &Merger{fields: t.Schema.Fields, strategies: t.MergedBy(), multiComparison: len(u.Comparisons) > 0, partial: u.Partial}
 	for i := range m.fields {
 		switch name := m.fields[i].Name; {
 		case u.ComparedBy(name):
@@ -96,15 +96,15 @@ func (m *Merger) Merge(x *Index, rows column.Batch) (column.Batch, error) {
 		return rows, x.err
 	}
 	find := m.find
-	if m.several {
-		find = m.findSeveral
+	if m.multiComparison {
+		find = m.findMultiComparison
 	}
 	old, err := find(x, &rows)
 	if err != nil || !slices.ContainsFunc(m.before, func(b priorRow) bool { return b.kind != noPrior }) {
 		return rows, err
 	}
 	out := column.Batch{N: rows.N, Cols: slices.Clone(rows.Cols)}
-	for i, how := range m.how {
+	for i, how := range m.strategies {
 		if !m.late && !m.changes.omits(i) && (how == "" || how == schema.ForceOverwrite || how == schema.Overwrite && !rows.Cols[i].HasNulls()) {
 			continue
 		}

@@ -5,9 +5,9 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// findSeveral locates each row's previous version, like Merger.find, in a table with multiple
+// findMultiComparison locates each row's previous version, like Merger.find, in a table with multiple
 // comparison columns. Each producer sets its own comparison column and inherits the others.
-func (m *Merger) findSeveral(x *Index, rows *column.Batch) ([]uint64, error) {
+func (m *Merger) findMultiComparison(x *Index, rows *column.Batch) ([]uint64, error) {
 	old, err := m.prepareFetch(x, m.priors(x, rows))
 	if err != nil {
 		return nil, err

@@ -141,14 +141,14 @@ func (x *Index) IndexRowsExcept(seg segment.Segment, now time.Time, rejected *ro
 		return err
 	}
 	for {
-		more, err := x.takeSome(r, now, rejected)
+		more, err := x.indexBatch(r, now, rejected)
 		if err != nil || !more {
 			return err
 		}
 	}
 }
 
-func (x *Index) takeSome(r *reader, now time.Time, rejected *roaring.Bitmap) (more bool, err error) {
+func (x *Index) indexBatch(r *reader, now time.Time, rejected *roaring.Bitmap) (more bool, err error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.err != nil {

@@ -42,7 +42,7 @@ func (c *Consumer) withCPUSlot(b *ingest.RawBatch, f func() error) error {
 	}
 	if !c.backlogged {
 		c.backlogged = true
-		c.rt.Effort.Reset()
+		c.rt.BacklogCPU.Reset()
 	}
 	return c.rt.WithCPUSlot(f)
 }

@@ -16,7 +16,7 @@ import (
 // them.
 func TestBacklogsShareCPUSlots(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
-		rt := &tableRuntime{Table: &streams.Table{Effort: resource.CPUUsage{Scheduler: resource.NewCPUScheduler(2), Backlog: true}}}
+		rt := &tableRuntime{Table: &streams.Table{BacklogCPU: resource.CPUUsage{Scheduler: resource.NewCPUScheduler(2), Backlog: true}}}
 		start := time.Now()
 		batch := func() error {
 			time.Sleep(time.Second)

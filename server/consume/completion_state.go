@@ -51,9 +51,9 @@ const (
 	endDownload                  // discard the rows and download the committed file
 )
 
-// yields reports whether a replica that has reached a flush threshold should wait for another
+// shouldDeferProposal reports whether a replica that has reached a flush threshold should wait for another
 // replica to propose the segment's end. A lagging replica waits up to yieldTime.
-func (c *completion) yields(lagging bool, now time.Time) bool {
+func (c *completion) shouldDeferProposal(lagging bool, now time.Time) bool {
 	if !lagging {
 		c.dueSince = time.Time{}
 		return false

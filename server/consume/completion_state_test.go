@@ -75,7 +75,7 @@ func TestCompletionYields(t *testing.T) {
 	var c completion
 	f := func(elapsed time.Duration, lagging, want bool) {
 		t.Helper()
-		if got := c.yields(lagging, epoch.Add(elapsed)); got != want {
+		if got := c.shouldDeferProposal(lagging, epoch.Add(elapsed)); got != want {
 			t.Errorf("after %v, lagging %t: got %t, want %t", elapsed, lagging, got, want)
 		}
 	}

@@ -61,7 +61,7 @@ type Consumer struct {
 	healthy, reportedStop bool
 	reportedAt            time.Time
 	failedResume          int64
-	first                 int64 // stream timestamp of the first record, µs, 0 until there is one
+	firstRecordMicros     int64 // stream timestamp of the first record, µs, 0 until there is one
 
 	commitRequest commitRequest // progress of a forced commit; see hasRowsBeforeRequest
 
@@ -408,7 +408,7 @@ func (c *Consumer) fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	b, idle, err := c.reader.Fetch(fctx)
 	c.wasIdle = idle
 	if idle && ctx.Err() == nil {
-		c.idle(heard, tracked)
+		c.recordIdleFetch(heard, tracked)
 		return nil, nil
 	}
 	if err != nil {
@@ -475,9 +475,9 @@ func (c *Consumer) processBatch(b *ingest.RawBatch) error {
 	if err := c.withCPUSlot(b, func() (err error) { b, err = c.appendPrefix(b); return err }); err != nil {
 		return err
 	}
-	if c.first == 0 && len(b.Records) > 0 {
-		c.first = min(b.Records[0].Timestamp, time.Now().UnixMicro())
-		c.journal.first.Store(c.first)
+	if c.firstRecordMicros == 0 && len(b.Records) > 0 {
+		c.firstRecordMicros = min(b.Records[0].Timestamp, time.Now().UnixMicro())
+		c.journal.first.Store(c.firstRecordMicros)
 	}
 	c.limiter.Add(time.Now(), len(b.Records), c.rateLimit())
 	c.keys.TryAdvance(c.live)

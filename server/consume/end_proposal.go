@@ -33,7 +33,7 @@ func (c *Consumer) end(ctx context.Context, reason string, partitionDone bool) b
 // endAtThreshold is like end, but continues reading if the response is slow. Rows past the agreed
 // end are carried over to the next segment.
 func (c *Consumer) endAtThreshold(ctx context.Context, reason string) bool {
-	if !canCarryOver(reason) || c.exceeds(hardBound) {
+	if !canCarryOver(reason) || c.exceedsThreshold(maxThresholdMultiple) {
 		return c.end(ctx, reason, false)
 	}
 	c.sendEnd(ctx, reason, false)
@@ -111,7 +111,7 @@ func (c *Consumer) endFailed(ctx context.Context, err error) {
 	if !refused {
 		c.env.Health.Set("controller", err.Error())
 	}
-	if refused || c.exceeds(hardBound) {
+	if refused || c.exceedsThreshold(maxThresholdMultiple) {
 		c.setState(streams.ConsumerRetrying, fmt.Errorf("waiting for the controller: %w", err))
 		c.pause(ctx, time.Second)
 	}
@@ -120,7 +120,7 @@ func (c *Consumer) endFailed(ctx context.Context, err error) {
 // defersToReplicas reports whether this replica is lagging and should, for now, let another replica
 // end a segment that is due because of its age or a schema change.
 func (c *Consumer) defersToReplicas() bool {
-	return c.completion.yields(len(c.seg.Replicas) > 1 && (c.backlogged || c.h.Cold.Load()), time.Now())
+	return c.completion.shouldDeferProposal(len(c.seg.Replicas) > 1 && (c.backlogged || c.h.Cold.Load()), time.Now())
 }
 
 // startNext starts the partition's next segment with the carried-over rows, without waiting for the

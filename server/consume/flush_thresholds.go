@@ -15,9 +15,9 @@ const (
 	minWriteBlocks = 2_000
 )
 
-// hardBound is the multiple of its flush thresholds to which a segment may grow while the
+// maxThresholdMultiple is the multiple of its flush thresholds to which a segment may grow while the
 // controller is unavailable.
-const hardBound = 2
+const maxThresholdMultiple = 2
 
 // flushDeadline returns when the segment reaches its time threshold, measured from its creation or
 // its first record, whichever is later.
@@ -26,13 +26,13 @@ func (c *Consumer) flushDeadline() time.Time {
 	if d == 0 {
 		d = schema.DefaultFlushTime
 	}
-	return time.UnixMicro(max(c.seg.CreatedMicros, c.first)).Add(d)
+	return time.UnixMicro(max(c.seg.CreatedMicros, c.firstRecordMicros)).Add(d)
 }
 
-// flushReason returns why the segment should end now, or "". Below hardBound, it returns "" while a
+// flushReason returns why the segment should end now, or "". Below maxThresholdMultiple, it returns "" while a
 // proposal is pending or was sent very recently.
 func (c *Consumer) flushReason() string {
-	if !c.completion.mayPropose(time.Now()) && !c.exceeds(hardBound) {
+	if !c.completion.mayPropose(time.Now()) && !c.exceedsThreshold(maxThresholdMultiple) {
 		return ""
 	}
 	cfg := c.streamConfig()
@@ -81,8 +81,8 @@ func flushBytes(cfg *schema.StreamConfig, partition uint32) int64 {
 	return schema.DefaultFlushBytes - schema.DefaultFlushBytes*int64(bits.Reverse8(uint8(partition)))/512
 }
 
-// exceeds reports whether the segment has reached the given multiple of its row or size threshold.
-func (c *Consumer) exceeds(times int) bool {
+// exceedsThreshold reports whether the segment has reached the given multiple of its row or size threshold.
+func (c *Consumer) exceedsThreshold(times int) bool {
 	cfg := c.streamConfig()
 	return c.full || int64(c.live.Rows()) >= int64(times)*int64(flushRows(cfg)) || c.live.PackedBytes() >= int64(times)*flushBytes(cfg, c.seg.Partition)
 }

@@ -61,7 +61,7 @@ func (c *Consumer) restoreNote(res journal.Restored) {
 	if json.Unmarshal([]byte(res.Note), &n) != nil {
 		return // no note, so nothing was restored
 	}
-	c.first, c.report.OffsetText = n.First, n.Offset
+	c.firstRecordMicros, c.report.OffsetText = n.First, n.Offset
 	c.journal.first.Store(n.First)
 }
 

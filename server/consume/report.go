@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/server/streams"
 )
 
-// count adds a batch to the metrics.
-func (c *Consumer) count(b *ingest.RawBatch) {
+// recordBatchMetrics adds a batch to the metrics.
+func (c *Consumer) recordBatchMetrics(b *ingest.RawBatch) {
 	m, name := c.env.Metrics, c.table.Name
 	m.Records.WithLabelValues(name).Add(float64(len(b.Records)))
 	m.Rows.WithLabelValues(name).Add(float64(c.out.Rows.N))
@@ -29,7 +29,7 @@ func (c *Consumer) count(b *ingest.RawBatch) {
 // observeBatch updates the report and the metrics of the partition.
 func (c *Consumer) observeBatch(b *ingest.RawBatch, arrival int64) {
 	now := time.Now()
-	c.count(b)
+	c.recordBatchMetrics(b)
 	if !streams.IsBacklog(b) {
 		c.markCaughtUp()
 	}
@@ -58,11 +58,11 @@ func (c *Consumer) observeBatch(b *ingest.RawBatch, arrival int64) {
 // maximum backoff.
 const errorWindow = 6 * time.Second
 
-// idle records a fetch that returned no records. heard is when the stream last responded. The
+// recordIdleFetch records a fetch that returned no records. heard is when the stream last responded. The
 // caller must obtain it before the fetch, because a later response may carry unprocessed records.
 // The consumer returns to CONSUMING if it was catching up, or was retrying and has had no recent
 // error.
-func (c *Consumer) idle(heard time.Time, tracked bool) {
+func (c *Consumer) recordIdleFetch(heard time.Time, tracked bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	faulty := time.Since(time.UnixMilli(c.rt.lastFetchError.Load())) < errorWindow

@@ -25,11 +25,11 @@ import (
 // per segment. segs must contain all existing rows of one bucket with sequence numbers below end,
 // and end must belong to that bucket.
 func Digests(ctx context.Context, t *clusterview.Table, end uint64, segs []segment.Segment, gone []*roaring.Bitmap) (out clusterstate.Removed, err error) {
-	d := digests{}
+	d := digester{}
 	out.End = end
 	for i, seg := range segs {
-		s := &seqIndex{seg: seg, gone: gone[i]}
-		if err := s.number(); err != nil {
+		s := &seqIndex{seg: seg, removed: gone[i]}
+		if err := s.loadSeqs(); err != nil {
 			return out, err
 		}
 		out.Rows += gone[i].GetCardinality()
@@ -69,8 +69,8 @@ func Digests(ctx context.Context, t *clusterview.Table, end uint64, segs []segme
 
 // seqIndex locates the rows of a segment by sequence number.
 type seqIndex struct {
-	seg  segment.Segment
-	gone *roaring.Bitmap
+	seg     segment.Segment
+	removed *roaring.Bitmap
 	// seqs holds the sorted sequence numbers, or is nil if they are consecutive from first. docs
 	// holds the corresponding documents, or is nil if the segment is already in that order.
 	seqs  []int64
@@ -85,9 +85,9 @@ type row struct {
 	of  int // segment index
 }
 
-func (s *seqIndex) number() (err error) {
+func (s *seqIndex) loadSeqs() (err error) {
 	s.first = s.seg.Metadata().FirstSeq
-	if s.seqs, err = readNumbers(s.seg); err != nil || slices.IsSorted(s.seqs) {
+	if s.seqs, err = readSeqs(s.seg); err != nil || slices.IsSorted(s.seqs) {
 		return err
 	}
 	s.docs = make([]uint32, len(s.seqs))
@@ -113,8 +113,8 @@ func (s *seqIndex) at(i uint32) row {
 
 func bySeq(a, b row) int { return cmp.Compare(a.seq, b.seq) }
 
-// readNumbers returns the stored sequence numbers of seg, or nil if they are implicit.
-func readNumbers(seg segment.Segment) ([]int64, error) {
+// readSeqs returns the stored sequence numbers of seg, or nil if they are implicit.
+func readSeqs(seg segment.Segment) ([]int64, error) {
 	col, err := seg.Column(segment.SeqColumnID)
 	if err != nil || col == nil {
 		return nil, err
@@ -130,9 +130,9 @@ func readNumbers(seg segment.Segment) ([]int64, error) {
 	return out, nil
 }
 
-// numbersOf returns a mapping from documents to sequence numbers.
-func numbersOf(seg segment.Segment) (func(doc uint32) uint64, error) {
-	seqs, err := readNumbers(seg)
+// seqLookup returns a mapping from documents to sequence numbers.
+func seqLookup(seg segment.Segment) (func(doc uint32) uint64, error) {
+	seqs, err := readSeqs(seg)
 	if seqs == nil {
 		first := seg.Metadata().FirstSeq
 		return func(doc uint32) uint64 { return first + uint64(doc) }, err
@@ -157,28 +157,28 @@ func (s *seqIndex) within(from, to uint64) (first, end uint32) {
 // countRetained counts the rows at positions [first, end) that are not being removed.
 func (s *seqIndex) countRetained(first, end uint32) (n uint64) {
 	if s.docs == nil && end > first {
-		n = uint64(end-first) - s.gone.Rank(end-1)
+		n = uint64(end-first) - s.removed.Rank(end-1)
 		if first > 0 {
-			n += s.gone.Rank(first - 1)
+			n += s.removed.Rank(first - 1)
 		}
 		return n
 	}
 	for i := first; i < end; i++ {
-		if !s.gone.Contains(s.docs[i]) {
+		if !s.removed.Contains(s.docs[i]) {
 			n++
 		}
 	}
 	return n
 }
 
-type digests struct {
+type digester struct {
 	segs              []*seqIndex
 	def               *schema.Table // the table definition as of the commit being digested
 	retained, removed []row
 }
 
 // count returns the number of retained rows with sequence numbers in [from, to).
-func (d *digests) count(from, to uint64) (n uint64) {
+func (d *digester) count(from, to uint64) (n uint64) {
 	for _, s := range d.segs {
 		n += s.countRetained(s.within(from, to))
 	}
@@ -189,7 +189,7 @@ func (d *digests) count(from, to uint64) (n uint64) {
 const readRows = 1 << 16
 
 // commit returns the digests of a commit's retained and removed rows.
-func (d *digests) commit(ctx context.Context, from, to uint64) (stay, leave []byte, err error) {
+func (d *digester) commit(ctx context.Context, from, to uint64) (stay, leave []byte, err error) {
 	sums := [2]rowblock.RemainderDigest{{First: from}, {First: from}}
 	for ; from < to; from += readRows {
 		if err := ctx.Err(); err != nil {
@@ -211,13 +211,13 @@ func (d *digests) commit(ctx context.Context, from, to uint64) (stay, leave []by
 }
 
 // gather splits the rows in [from, to) into retained and removed rows, in sequence order.
-func (d *digests) gather(from, to uint64) {
+func (d *digester) gather(from, to uint64) {
 	d.retained, d.removed = d.retained[:0], d.removed[:0]
 	for of, s := range d.segs {
 		first, end := s.within(from, to)
 		for i := first; i < end; i++ {
 			r := s.at(i)
-			if r.of = of; s.gone.Contains(r.doc) {
+			if r.of = of; s.removed.Contains(r.doc) {
 				d.removed = append(d.removed, r)
 			} else {
 				d.retained = append(d.retained, r)
@@ -232,7 +232,7 @@ func (d *digests) gather(from, to uint64) {
 }
 
 // read fetches rows using the schema of their commit.
-func (d *digests) read(rows []row) (*column.Batch, error) {
+func (d *digester) read(rows []row) (*column.Batch, error) {
 	out := &column.Batch{N: len(rows)}
 	for i := range d.def.Schema.Fields {
 		v, err := d.readColumn(&d.def.Schema.Fields[i], rows)
@@ -244,7 +244,7 @@ func (d *digests) read(rows []row) (*column.Batch, error) {
 	return out, nil
 }
 
-func (d *digests) readColumn(f *schema.Field, rows []row) (*column.Vector, error) {
+func (d *digester) readColumn(f *schema.Field, rows []row) (*column.Vector, error) {
 	v := column.New(f.Type, len(rows))
 	// Read one run at a time. A run is a sequence of ascending document IDs in the same segment.
 	for rest := rows; len(rest) > 0; {
@@ -263,7 +263,7 @@ func (d *digests) readColumn(f *schema.Field, rows []row) (*column.Vector, error
 var errColumnType = errors.New("the stored type does not match the schema")
 
 // extend appends to v the values of column f for the given rows, which must all be in one segment.
-func (d *digests) extend(v *column.Vector, f *schema.Field, rows []row) error {
+func (d *digester) extend(v *column.Vector, f *schema.Field, rows []row) error {
 	seg := d.segs[rows[0].of].seg
 	col, err := seg.Column(f.ID)
 	if err != nil {

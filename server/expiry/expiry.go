@@ -197,7 +197,7 @@ func dropLater(seg segment.Segment, docs *roaring.Bitmap, written uint64) error 
 	if docs.IsEmpty() {
 		return nil
 	}
-	seqs, err := numbersOf(seg)
+	seqs, err := seqLookup(seg)
 	if err != nil {
 		return err
 	}

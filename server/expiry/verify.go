@@ -51,7 +51,7 @@ type RowVerifier struct {
 	// recorded removal, and Uncovered rows have no digest to check against.
 	Verified, Removed, Uncovered uint64
 
-	rows       digests
+	rows       digester
 	head       uint64                   // the last commit read
 	defs       map[uint32]*schema.Table // by schema version
 	incomplete []rowRange               // commits that lack rows
@@ -69,9 +69,9 @@ type rowRange struct {
 // AddSegment adds the rows of a segment, which must stay open until Verify returns. It returns a
 // *MisplacedRowError if the segment has a row of another bucket.
 func (v *RowVerifier) AddSegment(seg segment.Segment) error {
-	s := &seqIndex{seg: seg, gone: roaring.New()}
+	s := &seqIndex{seg: seg, removed: roaring.New()}
 	v.rows.segs = append(v.rows.segs, s)
-	if err := s.number(); err != nil || seg.NumDocs() == 0 {
+	if err := s.loadSeqs(); err != nil || seg.NumDocs() == 0 {
 		return err
 	}
 	for _, r := range []row{s.at(0), s.at(seg.NumDocs() - 1)} {
@@ -109,13 +109,13 @@ func VerifyBeforeRemoval(ctx context.Context, t *pb.Table, commits iter.Seq2[*pb
 	if !slices.ContainsFunc(gone, func(docs *roaring.Bitmap) bool { return !docs.IsEmpty() }) {
 		return nil
 	}
-	v, after := RowVerifier{Table: t, Bucket: schema.BucketOfSeq(end)}, digests{}
+	v, after := RowVerifier{Table: t, Bucket: schema.BucketOfSeq(end)}, digester{}
 	for i, seg := range segs {
 		if err := v.AddSegment(seg); err != nil {
 			return err
 		}
 		s := *v.rows.segs[i]
-		s.gone = gone[i]
+		s.removed = gone[i]
 		after.segs = append(after.segs, &s)
 	}
 	return v.verify(ctx, commits, end, func(r rowRange) (bool, error) {

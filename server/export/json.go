@@ -71,7 +71,7 @@ func (j *jsonWriter) scalar(v *column.Vector, i int) {
 		j.line = append(j.line, '"')
 		j.line = hex.AppendEncode(j.line, v.Bytes(i))
 		j.line = append(j.line, '"')
-	case bare(v, i):
+	case isBareJSON(v, i):
 		start := len(j.line)
 		j.line = text(j.line, v, i)
 		for k, c := range j.line[start:] {
@@ -85,8 +85,8 @@ func (j *jsonWriter) scalar(v *column.Vector, i int) {
 	}
 }
 
-// bare reports whether a value's text format is valid JSON without quoting.
-func bare(v *column.Vector, i int) bool {
+// isBareJSON reports whether a value's text format is valid JSON without quoting.
+func isBareJSON(v *column.Vector, i int) bool {
 	switch v.Kind() {
 	case schema.KindFloat32:
 		return finite(float64(v.Float32s[i]))

@@ -130,7 +130,7 @@ func (f *feeder) commit(c *microBatch) error {
 	}
 	f.feed.status.setRejected(rejected)
 	f.env.Metrics.Steps.WithLabelValues(metrics.StepCommit).Observe(time.Since(begun).Seconds())
-	f.feed.status.committed(f, c)
+	f.feed.status.recordCommit(f, c)
 	return nil
 }
 

@@ -129,7 +129,7 @@ func (r *partitionReader) read() error {
 		case err == nil:
 		case idle && r.ctx.Err() == nil:
 			heard, _ := r.reader.LastResponse()
-			r.report.idle(heard)
+			r.report.recordIdleFetch(heard)
 			continue
 		default:
 			return r.handleReadError(err)

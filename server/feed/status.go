@@ -214,8 +214,8 @@ func (s *feedStatus) recordError(err error) {
 	}
 }
 
-// idle records a fetch that returned no records.
-func (p *partitionStatus) idle(heard time.Time) {
+// recordIdleFetch records a fetch that returned no records.
+func (p *partitionStatus) recordIdleFetch(heard time.Time) {
 	p.s.mu.Lock()
 	defer p.s.mu.Unlock()
 	p.asOf = streams.Latest(p.asOf, heard)
@@ -239,8 +239,8 @@ func (p *partitionStatus) setBusy(busy bool) {
 	p.busy, p.asOf = busy, time.Now()
 }
 
-// committed updates the reports and metrics after a commit.
-func (s *feedStatus) committed(f *feeder, c *microBatch) {
+// recordCommit updates the reports and metrics after a commit.
+func (s *feedStatus) recordCommit(f *feeder, c *microBatch) {
 	now, m := time.Now(), f.env.Metrics
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -31,9 +31,9 @@ const decryptedIdle = time.Minute
 
 // decryptedMemory accounts for the memory of decrypted columns.
 type decryptedMemory struct {
-	// tight is true if the local files would exceed the memory limit if fully decrypted. Otherwise,
+	// limited is true if the local files would exceed the memory limit if fully decrypted. Otherwise,
 	// query fragments skip the accounting.
-	tight atomic.Bool
+	limited atomic.Bool
 	// held is the last measured usage plus what fragments have decrypted since. reserved is set
 	// aside for running fragments. Both are in bytes.
 	held, reserved atomic.Int64
@@ -109,7 +109,7 @@ func (s *Service) EvictDecrypted(st *clusterview.State) {
 	}
 	limit, idle := s.cfg.DecryptedBytes, time.Now().Add(-decryptedIdle).Unix()
 	s.decrypted.held.Store(held)
-	s.decrypted.tight.Store(size > limit)
+	s.decrypted.limited.Store(size > limit)
 	if size <= limit || held <= limit/8*7 {
 		return
 	}
@@ -128,4 +128,4 @@ func (s *Service) EvictDecrypted(st *clusterview.State) {
 }
 
 // DecryptionLimited reports whether fragments must call ReserveDecrypted.
-func (s *Service) DecryptionLimited() bool { return s.decrypted.tight.Load() }
+func (s *Service) DecryptionLimited() bool { return s.decrypted.limited.Load() }

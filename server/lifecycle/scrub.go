@@ -57,7 +57,7 @@ type copyState struct {
 type scrubTarget struct {
 	t            *clusterview.Table
 	seg          *pb.Segment
-	place        string
+	location     string
 	size         int64
 	version      string
 	missing      bool
@@ -80,7 +80,7 @@ func (b *scrubber) pass(ctx context.Context, st *clusterview.State) {
 	copies := append(b.files(st), b.objects(ctx, st)...)
 	known := make(map[string]*copyState, len(copies))
 	for _, c := range copies {
-		key := c.place + " " + c.seg.Name
+		key := c.location + " " + c.seg.Name
 		if c.copyState = b.seen[key]; c.copyState == nil {
 			c.copyState = &copyState{}
 		}
@@ -140,7 +140,7 @@ func (b *scrubber) files(st *clusterview.State) (out []*scrubTarget) {
 			if err != nil && !errors.Is(err, fs.ErrNotExist) {
 				continue // this error does not prove that the file is damaged
 			}
-			out = append(out, &scrubTarget{t: t, seg: seg, place: placeFile, size: info.Size, missing: err != nil,
+			out = append(out, &scrubTarget{t: t, seg: seg, location: placeFile, size: info.Size, missing: err != nil,
 				version: strconv.FormatInt(info.ModTime.UnixNano(), 36)})
 		}
 	}
@@ -158,7 +158,7 @@ func (b *scrubber) objects(ctx context.Context, st *clusterview.State) (out []*s
 				continue
 			}
 			if key, err := b.env.DeepStore.Key(seg.Uri); err == nil && seg.Bytes > 0 {
-				wanted[key] = &scrubTarget{t: t, seg: seg, place: placeObject, missing: true, metadataOnly: b.svc.skipsChecksum(t, seg)}
+				wanted[key] = &scrubTarget{t: t, seg: seg, location: placeObject, missing: true, metadataOnly: b.svc.skipsChecksum(t, seg)}
 			}
 		}
 	}
@@ -212,24 +212,24 @@ func (b *scrubber) check(ctx context.Context, c *scrubTarget) {
 	if now := s.env.View.State().Segment(c.seg.TableId, c.seg.Name); now == nil || !s.env.Assigned(now) || ctx.Err() != nil {
 		return // deleted or moved meanwhile
 	}
-	if h := s.segments.Get(c.seg.Name); c.place == placeFile && h != nil && h.RemoteForm() != nil {
+	if h := s.segments.Get(c.seg.Name); c.location == placeFile && h != nil && h.RemoteForm() != nil {
 		return // moved to a remote tier meanwhile
 	}
-	s.env.Metrics.ScrubDamaged.WithLabelValues(c.place).Inc()
-	s.env.Log.Error("segment copy is damaged; restoring it from another copy", "segment", c.seg.Name, "copy", c.place, "err", damage)
+	s.env.Metrics.ScrubDamaged.WithLabelValues(c.location).Inc()
+	s.env.Log.Error("segment copy is damaged; restoring it from another copy", "segment", c.seg.Name, "copy", c.location, "err", damage)
 	c.copyState.version, c.copyState.damaged = "", true
 	s.env.StartTask(c.seg.Name, func(ctx context.Context) error {
 		var err error
-		if c.place == placeFile {
+		if c.location == placeFile {
 			err = s.repairFile(ctx, c, damage)
 		} else {
 			err = s.RepairObject(ctx, c.seg)
 		}
 		if err != nil {
-			return instance.StepFailed(metrics.StepScrub, fmt.Errorf("the %s is damaged (%w) and could not be restored: %w", c.place, damage, err))
+			return instance.StepFailed(metrics.StepScrub, fmt.Errorf("the %s is damaged (%w) and could not be restored: %w", c.location, damage, err))
 		}
-		s.env.Metrics.ScrubRepaired.WithLabelValues(c.place).Inc()
-		s.env.Log.Info("damaged segment copy restored", "segment", c.seg.Name, "copy", c.place)
+		s.env.Metrics.ScrubRepaired.WithLabelValues(c.location).Inc()
+		s.env.Log.Info("damaged segment copy restored", "segment", c.seg.Name, "copy", c.location)
 		return nil
 	})
 }
@@ -243,7 +243,7 @@ func (s *Service) readCopy(ctx context.Context, c *scrubTarget, rate int64) erro
 	defer r.Close()
 	h := crc32c.New()
 	n, err := io.Copy(h, &throttledReader{ctx: ctx, r: r, rate: rate})
-	s.env.Metrics.ScrubBytes.WithLabelValues(c.place).Add(float64(n))
+	s.env.Metrics.ScrubBytes.WithLabelValues(c.location).Add(float64(n))
 	if err != nil {
 		return err
 	}
@@ -254,7 +254,7 @@ func (s *Service) readCopy(ctx context.Context, c *scrubTarget, rate int64) erro
 }
 
 func (s *Service) openCopy(ctx context.Context, c *scrubTarget) (io.ReadCloser, error) {
-	if c.place == placeObject {
+	if c.location == placeObject {
 		key, err := s.env.DeepStore.Key(c.seg.Uri)
 		if err != nil {
 			return nil, err

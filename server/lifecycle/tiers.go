@@ -103,7 +103,7 @@ func (s *Service) serveRemote(ctx context.Context, t *clusterview.Table, seg *pb
 // deep-store object becomes the only copy, so it is first verified in full and repaired if
 // necessary.
 func (s *Service) toRemote(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *segstore.Handle) error {
-	start, object := time.Now(), &scrubTarget{t: t, seg: seg, place: placeObject}
+	start, object := time.Now(), &scrubTarget{t: t, seg: seg, location: placeObject}
 	err := s.readCopy(ctx, object, math.MaxInt64)
 	if isLost(err) {
 		s.env.Log.Warn("uploading segment again before removing its local file", "segment", seg.Name, "err", err)

@@ -38,11 +38,11 @@ const (
 // it is reported as serving, so its first queries do not hit a cold disk. It is safe for concurrent
 // use.
 type HotColumns struct {
-	mu    sync.Mutex
-	m     map[uint32]map[uint32]int64 // Unix time of the last use, by table and column
-	dirty bool
-	saved time.Time
-	asked map[uint32]bool // tables whose hot columns were requested from other servers
+	mu        sync.Mutex
+	m         map[uint32]map[uint32]int64 // Unix time of the last use, by table and column
+	dirty     bool
+	saved     time.Time
+	requested map[uint32]bool // tables whose hot columns were requested from other servers
 }
 
 // Record marks the columns of a leaf as used.
@@ -89,13 +89,13 @@ func (c *HotColumns) Of(tableID uint32) []uint32 {
 func (c *HotColumns) shouldFetch(tableID uint32) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.m[tableID]) > 0 || c.asked[tableID] {
+	if len(c.m[tableID]) > 0 || c.requested[tableID] {
 		return false
 	}
-	if c.asked == nil {
-		c.asked = map[uint32]bool{}
+	if c.requested == nil {
+		c.requested = map[uint32]bool{}
 	}
-	c.asked[tableID] = true
+	c.requested[tableID] = true
 	return true
 }
 

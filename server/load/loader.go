@@ -186,7 +186,7 @@ func (l *loader) skip(unit int, name string, rows int64) bool {
 func (l *loader) unitDone(u *unit) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, c := range u.pieces {
+	for _, c := range u.rowGroups {
 		l.left[c.input] -= c.to - c.from
 		if l.left[c.input] == 0 {
 			l.progress.Files++
@@ -252,7 +252,7 @@ type parquetColumns struct {
 
 func (p *parquetColumns) open(ctx context.Context) error {
 	p.files = map[int]*file.ParquetFile{}
-	for _, c := range p.u.pieces {
+	for _, c := range p.u.rowGroups {
 		if p.files[c.input] != nil {
 			continue
 		}
@@ -276,7 +276,7 @@ func (p *parquetColumns) Rows() int { return int(p.u.rows) }
 
 // Read implements build.Columns.
 func (p *parquetColumns) Read(ctx context.Context, i int, f func(*column.Encoded) error) error {
-	for _, c := range p.u.pieces {
+	for _, c := range p.u.rowGroups {
 		if err := p.files[c.input].ReadColumn(ctx, c.group, i, c.from, c.to, f); err != nil {
 			return err
 		}

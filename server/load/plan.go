@@ -26,11 +26,11 @@ type rowGroupSlice struct {
 // unit is one worker task: either Parquet row group slices that form one segment, or whole files
 // that are read by row into one or more segments.
 type unit struct {
-	name   string
-	pieces []rowGroupSlice
-	files  []int // indexes in the inputs
-	rows   int64 // 0 if unknown
-	bytes  int64 // input size
+	name      string
+	rowGroups []rowGroupSlice
+	files     []int // indexes in the inputs
+	rows      int64 // 0 if unknown
+	bytes     int64 // input size
 }
 
 // unitBytes is the target input size of a work unit whose files are read row by row.
@@ -144,14 +144,14 @@ func (p *planner) parquet(ctx context.Context, from, to int) error {
 	return nil
 }
 
-// footersAtOnce limits concurrent reads of Parquet footers.
-const footersAtOnce = 16
+// maxConcurrentFooterReads limits concurrent reads of Parquet footers.
+const maxConcurrentFooterReads = 16
 
 // groups returns the row group sizes of the Parquet inputs [from, to).
 func (p *planner) groups(ctx context.Context, from, to int) ([][]int64, error) {
 	out := make([][]int64, to-from)
 	g, ctx := safego.NewGroup(ctx)
-	g.SetLimit(footersAtOnce)
+	g.SetLimit(maxConcurrentFooterReads)
 	for i := range out {
 		g.Start(func() error {
 			f, err := file.OpenParquet(ctx, p.inputs[from+i], p.opt.Table.Schema, p.opt.File)
@@ -169,7 +169,7 @@ func (p *planner) groups(ctx context.Context, from, to int) ([][]int64, error) {
 func (p *planner) balance(all []rowGroupSlice, total int64) {
 	limit, before := int64(p.opt.RowsPerSegment), len(p.units)
 	for n := (total + limit - 1) / limit; ; n++ {
-		p.cut(all, total, n)
+		p.splitIntoUnits(all, total, n)
 		if int64(len(p.units)-before) <= n {
 			return
 		}
@@ -177,10 +177,10 @@ func (p *planner) balance(all []rowGroupSlice, total int64) {
 	}
 }
 
-// cut divides the row groups into about n work units of equal size. Unit k ends at the row group
+// splitIntoUnits divides the row groups into about n work units of equal size. Unit k ends at the row group
 // boundary nearest to k/n of the rows. Row groups larger than an eighth of a segment may be split
 // between units.
-func (p *planner) cut(all []rowGroupSlice, total, n int64) {
+func (p *planner) splitIntoUnits(all []rowGroupSlice, total, n int64) {
 	limit := int64(p.opt.RowsPerSegment)
 	u, done, k := unit{}, int64(0), int64(1)
 	flush := func() {
@@ -191,9 +191,9 @@ func (p *planner) cut(all []rowGroupSlice, total, n int64) {
 		u = unit{}
 	}
 	add := func(c rowGroupSlice) {
-		u.pieces = append(u.pieces, c)
+		u.rowGroups = append(u.rowGroups, c)
 		u.rows += c.to - c.from
-		u.bytes += p.share(c)
+		u.bytes += p.estimateBytes(c)
 		done += c.to - c.from
 	}
 	end := func() int64 { return (total*min(k, n) + n - 1) / n }
@@ -222,8 +222,8 @@ func (p *planner) cut(all []rowGroupSlice, total, n int64) {
 	flush()
 }
 
-// share estimates the input bytes of a slice from its row count.
-func (p *planner) share(c rowGroupSlice) int64 {
+// estimateBytes estimates the input bytes of a slice from its row count.
+func (p *planner) estimateBytes(c rowGroupSlice) int64 {
 	rows := p.rows[c.input]
 	if rows == 0 {
 		return 0
@@ -240,7 +240,7 @@ func (p *planner) name(u *unit) string {
 		write("%q %d %q;", in.Path, in.Bytes, in.Version)
 	}
 	last := -1
-	for _, c := range u.pieces {
+	for _, c := range u.rowGroups {
 		if c.input != last {
 			note(c.input)
 			last = c.input
@@ -267,7 +267,7 @@ func (p *planner) name(u *unit) string {
 func (u *unit) inputs(all []file.Input) []file.Input {
 	var out []file.Input
 	last := -1
-	for _, c := range u.pieces {
+	for _, c := range u.rowGroups {
 		if c.input != last {
 			out = append(out, all[c.input])
 			last = c.input

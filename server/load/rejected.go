@@ -56,8 +56,8 @@ func (l *loader) retryByRows(ctx context.Context, i int, u *unit) error {
 	l.names[i] = nil // loading row by row produces different segment names
 	l.mu.Unlock()
 	t := l.newRowLoader(i, u)
-	for _, c := range u.pieces {
-		if err := t.piece(ctx, c); err != nil {
+	for _, c := range u.rowGroups {
+		if err := t.loadRowGroup(ctx, c); err != nil {
 			return err
 		}
 	}
@@ -87,7 +87,7 @@ func (t *rowLoader) options(in file.Input) file.Options {
 	return opt
 }
 
-func (t *rowLoader) piece(ctx context.Context, c rowGroupSlice) error {
+func (t *rowLoader) loadRowGroup(ctx context.Context, c rowGroupSlice) error {
 	in, table := t.l.inputs[c.input], t.l.opt.Table
 	f, err := file.OpenParquet(ctx, in, table.Schema, transform.FileOptions(table, t.options(in)))
 	if err != nil {

@@ -42,7 +42,7 @@ func TestReadySoonAfterLeaderElection(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer m.Close()
-		m.wg.Go(m.lease)
+		m.wg.Go(m.runLeaseLoop)
 
 		time.Sleep(3 * election)
 		if components, ready := m.Health(); !ready {

@@ -4,14 +4,16 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"time"
+
 	"github.com/RoaringBitmap/roaring/v2"
+
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
 	"github.com/alluviumdb/alluvium/segment/upsert"
-	"time"
 )
 
 // maxRowErrors limits the rejected-record samples in a merged segment.
@@ -203,9 +205,9 @@ func (w *Work) mergedMetadata(of []*pb.Segment, pieces []build.MergeInput) (*pb.
 		meta.CreatedMicros, meta.SealedMicros = min(meta.CreatedMicros, s.CreatedMicros), max(meta.SealedMicros, s.EndedMicros)
 	}
 	seg.CreatedMicros, seg.EndedMicros = meta.CreatedMicros, meta.SealedMicros
-	if !clusterstate.InPlace(w.Unit.Table.Type, first) {
+	if !clusterstate.CoversOffsetRange(w.Unit.Table.Type, first) {
 		seg.Partition = first.Partition
-		meta.Name = fmt.Sprintf("%s_merged_%d_%d", w.Unit.Table.Name, w.Unit.Load, len(w.made))
+		meta.Name = fmt.Sprintf("%s_merged_%d_%d", w.Unit.Table.Name, w.Unit.Load, len(w.outputs))
 		return seg, meta
 	}
 	seg.Partition, seg.Sequence, seg.LastSequence = first.Partition, first.Sequence, clusterstate.LastSequence(last)

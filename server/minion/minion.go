@@ -77,7 +77,7 @@ type Minion struct {
 
 	mu       sync.Mutex // guards the fields below
 	working  map[uint64]*Work
-	contact  error // result of the last lease request
+	leaseErr error // result of the last lease request
 	draining bool
 }
 
@@ -94,7 +94,7 @@ func New(cfg Config) (*Minion, error) {
 	m := &Minion{
 		cfg: cfg, log: cfg.Logger.With("instance", cfg.Instance.Id), view: clusterview.New(cfg.Instance.Id, cfg.Logger),
 		metrics: newMetrics(cfg.Registerer), ctx: ctx, cancel: cancel, wake: make(chan struct{}, 1),
-		fs: crypt.Temporary(cfg.Keys, vfs.OS, crypt.WriteOnce), working: map[uint64]*Work{}, contact: errors.New("not yet connected"),
+		fs: crypt.Temporary(cfg.Keys, vfs.OS, crypt.WriteOnce), working: map[uint64]*Work{}, leaseErr: errors.New("not yet connected"),
 	}
 	m.view.WantOwn() // watch users and tables, but not the segments assigned to servers
 	m.gate = auth.NewGate(m.view, cfg.Secret, func() bool { return cfg.Demo && m.view.NoUsers() })
@@ -110,8 +110,8 @@ func (m *Minion) Start() error {
 		return fmt.Errorf("could not prepare the task directory: %w", err)
 	}
 	safego.Daemon(&m.wg, func() { m.view.Run(m.ctx, m.cfg.Controller) })
-	safego.Daemon(&m.wg, m.heartbeats)
-	safego.Daemon(&m.wg, m.lease)
+	safego.Daemon(&m.wg, m.runHeartbeatLoop)
+	safego.Daemon(&m.wg, m.runLeaseLoop)
 	return nil
 }
 
@@ -152,24 +152,24 @@ func (m *Minion) Health() (map[string]string, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	h := map[string]string{"controller": "ok"}
-	if m.contact != nil {
-		h["controller"] = m.contact.Error()
+	if m.leaseErr != nil {
+		h["controller"] = m.leaseErr.Error()
 	}
 	m.cfg.Keys.Health(h)
-	return h, m.contact == nil && !m.draining
+	return h, m.leaseErr == nil && !m.draining
 }
 
-func (m *Minion) heartbeats() {
+func (m *Minion) runHeartbeatLoop() {
 	registered := false
 	for pause := time.Duration(0); retry.Sleep(m.ctx, pause); {
 		pause = time.Second
-		if err := m.beat(&registered); err != nil {
+		if err := m.sendHeartbeat(&registered); err != nil {
 			pause = 200 * time.Millisecond
 		}
 	}
 }
 
-func (m *Minion) beat(registered *bool) error {
+func (m *Minion) sendHeartbeat(registered *bool) error {
 	ctx, cancel := context.WithTimeout(m.ctx, 5*time.Second)
 	defer cancel()
 	if !*registered {
@@ -197,8 +197,8 @@ func (m *Minion) beat(registered *bool) error {
 // minLeaseBackoff is the wait after the first failed request for work. It doubles up to Config.Poll.
 const minLeaseBackoff = 10 * time.Millisecond
 
-// lease requests subtasks whenever the minion has free capacity.
-func (m *Minion) lease() {
+// runLeaseLoop requests subtasks whenever the minion has free capacity.
+func (m *Minion) runLeaseLoop() {
 	kinds := slices.Sorted(maps.Keys(executors))
 	var backoff time.Duration // zero unless the last request failed
 	for m.ctx.Err() == nil {
@@ -213,7 +213,7 @@ func (m *Minion) lease() {
 		if r.Free > 0 {
 			res, err := m.cfg.Controller.LeaseUnits(m.ctx, r)
 			m.mu.Lock()
-			m.contact = err
+			m.leaseErr = err
 			m.mu.Unlock()
 			// The minion is not ready until a request succeeds, and the first one usually fails
 			// because the controllers are still electing a leader.

@@ -28,7 +28,7 @@ func deleteOrphans(ctx context.Context, w *Work) error {
 	if err := json.Unmarshal(w.Unit.Settings, &how); err != nil {
 		return fmt.Errorf("invalid task settings: %w", err)
 	}
-	if err := w.onlyCluster(ctx); err != nil {
+	if err := w.checkSoleCluster(ctx); err != nil {
 		return err
 	}
 	o := orphanScanner{w: w, dry: how.DryRun, before: time.Now().Add(-how.OlderThan)}
@@ -104,10 +104,10 @@ func (o *orphanScanner) flush(ctx context.Context) error {
 	return nil
 }
 
-// onlyCluster returns an error if another cluster has archived its state in the deep store, such as
+// checkSoleCluster returns an error if another cluster has archived its state in the deep store, such as
 // the cluster that this one was restored from. The age of that state is irrelevant, because an idle
 // or stopped cluster still needs its files.
-func (w *Work) onlyCluster(ctx context.Context) error {
+func (w *Work) checkSoleCluster(ctx context.Context) error {
 	own := w.m.view.State().ClusterID
 	if own == "" {
 		return fmt.Errorf("the ID of this cluster is not known yet")

@@ -43,7 +43,7 @@ func TestOrphanCleanupRespectsIdleClusters(t *testing.T) {
 		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, nil, 0o600), os.Chtimes(path, old, old)); err != nil {
 			t.Fatal(err)
 		}
-		if err := w.onlyCluster(t.Context()); (err == nil) != (cluster == "own") {
+		if err := w.checkSoleCluster(t.Context()); (err == nil) != (cluster == "own") {
 			t.Errorf("with a year-old state of cluster %q: %v", cluster, err)
 		}
 	}

@@ -65,17 +65,17 @@ func TestRoundingPreservesMaxTime(t *testing.T) {
 		if err := w.execute(t.Context()); err != nil {
 			t.Fatalf("%s: %v", what, err)
 		}
-		if len(w.made) != 1 || w.made[0].MinTime != from || w.made[0].MaxTime != to {
-			t.Errorf("%s: %v, want times from %d to %d", what, w.made, from, to)
+		if len(w.outputs) != 1 || w.outputs[0].MinTime != from || w.outputs[0].MaxTime != to {
+			t.Errorf("%s: %v, want times from %d to %d", what, w.outputs, from, to)
 		}
-		return w.made
+		return w.outputs
 	}
 	round := map[string]int64{"at": 24}
-	moved := run("a move", &pb.TaskUnit{Load: 2, Kind: schema.TaskRealtimeToOffline, Source: realtime, Reads: first.made},
+	moved := run("a move", &pb.TaskUnit{Load: 2, Kind: schema.TaskRealtimeToOffline, Source: realtime, Reads: first.outputs},
 		moveSettings{From: "0", To: "48", Newest: 47, Rows: 100, RollUp: true, Round: round}, 24, 47)
 	run("a merge later", &pb.TaskUnit{Load: 3, Kind: schema.TaskMerge, Replaces: moved}, struct{}{}, 24, 47)
 	run("written anew", &pb.TaskUnit{Load: 4, Kind: schema.TaskRefresh, Replaces: moved}, struct{}{}, 24, 47)
-	plain := run("a move as it is", &pb.TaskUnit{Load: 5, Kind: schema.TaskRealtimeToOffline, Source: realtime, Reads: first.made},
+	plain := run("a move as it is", &pb.TaskUnit{Load: 5, Kind: schema.TaskRealtimeToOffline, Source: realtime, Reads: first.outputs},
 		moveSettings{From: "0", To: "48", Newest: 47, Rows: 100}, 30, 40)
 	w := newWork(m, &pb.TaskUnit{Load: 7, Kind: schema.TaskMerge, Table: offline, Replaces: plain, Settings: []byte(`{"rollUp":true,"aggregations":{"price":"max"}}`)})
 	if err := w.execute(t.Context()); err == nil || !strings.Contains(err.Error(), `no metric "price"`) {

@@ -59,7 +59,7 @@ type Work struct {
 	mu          sync.Mutex // guards the fields below
 	note        string
 	done, total uint64
-	made        []*pb.Segment
+	outputs     []*pb.Segment
 	unchanged   []string
 	result      string
 }
@@ -122,7 +122,7 @@ func (w *Work) report(ctx context.Context, status pb.UnitStatus, note string) (*
 	r := &pb.ReportUnitRequest{ProtocolVersion: api.ProtocolVersion, InstanceId: w.m.cfg.Instance.Id, Load: w.Unit.Load, Status: status,
 		Note: w.note, Done: w.done, Total: w.total}
 	if status == pb.UnitStatus_UNIT_BUILT {
-		r.Segments, r.Unchanged, r.Result = w.made, w.unchanged, w.result
+		r.Segments, r.Unchanged, r.Result = w.outputs, w.unchanged, w.result
 	}
 	w.mu.Unlock()
 	if note != "" {
@@ -254,7 +254,7 @@ func (w *Work) Add(ctx context.Context, path string, res build.Result, def *sche
 	seg.Encryption, seg.KmsKey, seg.EncryptedBy = kept.SSE, kept.KMSKey, kept.EncryptedBy
 	w.m.metrics.bytes.WithLabelValues("written").Add(float64(res.Bytes))
 	w.mu.Lock()
-	w.made = append(w.made, seg)
+	w.outputs = append(w.outputs, seg)
 	w.mu.Unlock()
 	return os.Remove(path)
 }

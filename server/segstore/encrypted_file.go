@@ -30,7 +30,7 @@ type EncryptedFile struct {
 	Opened atomic.Int64
 
 	mu     sync.Mutex // guards the fields below
-	of     *immutable.Segment
+	source *immutable.Segment
 	cached *immutable.Remote // reads the file in the field above through the block cache
 }
 
@@ -39,7 +39,7 @@ type EncryptedFile struct {
 func (e *EncryptedFile) ViaBlockCache(session *blockcache.Session, file *immutable.Segment) *immutable.Remote {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.of == file {
+	if e.source == file {
 		return e.cached
 	}
 	read := func(_ context.Context, off int64, p []byte) error {
@@ -54,12 +54,12 @@ func (e *EncryptedFile) ViaBlockCache(session *blockcache.Session, file *immutab
 	// If the file is shared with another segment, its footer has that segment's name. Use the
 	// corrected metadata of the open file.
 	*pieces.Metadata() = *meta
-	e.of, e.cached = file, pieces
+	e.source, e.cached = file, pieces
 	return pieces
 }
 
-// is reports whether seg is the latest result of ViaBlockCache.
-func (e *EncryptedFile) is(seg segment.Segment) bool {
+// isCachedReader reports whether seg is the latest result of ViaBlockCache.
+func (e *EncryptedFile) isCachedReader(seg segment.Segment) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return seg == segment.Segment(e.cached)

@@ -18,12 +18,12 @@ import (
 // Stream is an in-memory ingest.Source whose offsets are record numbers. It is safe for concurrent
 // use and remains usable after Close.
 type Stream struct {
-	mu      sync.Mutex
-	made    int                   // incremented by Recreate; part of the stream's identity
-	parts   map[uint32]*partition // nil while the stream does not exist
-	err     error                 // injected error
-	ragged  int                   // maximum random batch size; 0 for full batches
-	changed chan struct{}
+	mu             sync.Mutex
+	incarnation    int                   // incremented by Recreate; part of the stream's identity
+	parts          map[uint32]*partition // nil while the stream does not exist
+	err            error                 // injected error
+	maxRandomBatch int                   // maximum random batch size; 0 for full batches
+	changed        chan struct{}
 }
 
 type partition struct {
@@ -52,7 +52,7 @@ func NewStream(n int) *Stream {
 // Recreate replaces the stream with an empty one that has a new identity and n partitions.
 func (s *Stream) Recreate(n int) {
 	s.update(func() {
-		s.made++
+		s.incarnation++
 		s.parts = map[uint32]*partition{}
 		for i := range n {
 			s.parts[uint32(i)] = &partition{}
@@ -64,7 +64,7 @@ func (s *Stream) Recreate(n int) {
 func (s *Stream) Delete() { s.update(func() { s.parts = nil }) }
 
 // identity returns the stream's identity; the caller holds mu.
-func (s *Stream) identity() string { return fmt.Sprintf("%p-%d", s, s.made) }
+func (s *Stream) identity() string { return fmt.Sprintf("%p-%d", s, s.incarnation) }
 
 // fault returns the currently injected error. The caller must hold mu.
 func (s *Stream) fault() error {
@@ -100,7 +100,7 @@ func (s *Stream) Replace(part uint32, i int, value string) {
 
 // RandomizeBatches makes each fetch return between 1 and most records, so that replicas see
 // different batch boundaries.
-func (s *Stream) RandomizeBatches(most int) { s.update(func() { s.ragged = most }) }
+func (s *Stream) RandomizeBatches(most int) { s.update(func() { s.maxRandomBatch = most }) }
 
 // AddPartition adds a partition that succeeds the given parents.
 func (s *Stream) AddPartition(part uint32, parents ...uint32) {
@@ -250,8 +250,8 @@ func (r *reader) try() (*ingest.RawBatch, <-chan struct{}, error) {
 		return nil, nil, &ingest.OutOfRangeError{Wanted: offset(r.next), Earliest: offset(p.first), Latest: offset(end), Missing: -1}
 	case r.next < end:
 		n := maxBatch
-		if r.s.ragged > 0 {
-			n = 1 + rand.IntN(r.s.ragged)
+		if r.s.maxRandomBatch > 0 {
+			n = 1 + rand.IntN(r.s.maxRandomBatch)
 		}
 		return r.batch(p, min(end, r.next+n)), nil, nil
 	case p.closed:

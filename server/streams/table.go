@@ -21,11 +21,11 @@ import (
 type Table struct {
 	// Ctx is canceled when the table is dropped or the server closes.
 	Ctx context.Context
-	// Effort is the CPU time that the table has spent catching up on its stream. The CPU scheduler
+	// BacklogCPU is the CPU time that the table has spent catching up on its stream. The CPU scheduler
 	// uses it to prioritize work.
-	Effort resource.CPUUsage
-	Fields FieldUsage
-	Lag    LagProbe
+	BacklogCPU resource.CPUUsage
+	Fields     FieldUsage
+	Lag        LagProbe
 
 	env        *instance.Env
 	connect    OpenSource
@@ -35,7 +35,7 @@ type Table struct {
 // NewTable returns the state of a table that is ingested until ctx is canceled.
 func NewTable(ctx context.Context, env *instance.Env, def *schema.Table, open OpenSource, scheduler *resource.CPUScheduler) *Table {
 	t := &Table{Ctx: ctx, env: env, connect: open}
-	t.Effort.Scheduler, t.Effort.Done, t.Effort.Backlog = scheduler, ctx.Done(), true
+	t.BacklogCPU.Scheduler, t.BacklogCPU.Done, t.BacklogCPU.Backlog = scheduler, ctx.Done(), true
 	t.definition.Store(def)
 	return t
 }
@@ -49,7 +49,7 @@ func (t *Table) SetDef(def *schema.Table) { t.definition.Store(def) }
 // WithCPUSlot calls f while holding a slot from the CPU scheduler. It is used to process batches
 // while a partition is catching up.
 func (t *Table) WithCPUSlot(f func() error) error {
-	w := resource.Worker{Usage: &t.Effort}
+	w := resource.Worker{Usage: &t.BacklogCPU}
 	w.Begin()
 	defer w.Leave()
 	defer w.End()

@@ -15,7 +15,9 @@ import (
 )
 
 // ChangesFiles reports whether loading files into t requires a transform pipeline.
-func ChangesFiles(t *schema.Table) bool { return t.Config != nil && needed(t.Config, t.Schema, false) }
+func ChangesFiles(t *schema.Table) bool {
+	return t.Config != nil && needsPipeline(t.Config, t.Schema, false)
+}
 
 // Unused is like file.Unused but counts the inputs of transforms as used. It skips Pinot segments
 // to avoid unpacking them. Their unused columns are reported when they are read.

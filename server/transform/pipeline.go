@@ -17,14 +17,14 @@ import (
 // An error in any row rejects the entire record, unless the filter drops that row.
 type pipeline struct {
 	// read and readOptions configure the input decoder.
-	read        *schema.Schema
-	readOptions decode.Options
-	parts       []*recordPart
-	levels      []*level
-	filter      *value // nil for none
-	columns     []output
-	private     []*privacy.Column
-	changes     *changeRules // nil unless the records are change events
+	read           *schema.Schema
+	readOptions    decode.Options
+	parts          []*recordPart
+	levels         []*level
+	filter         *value // nil for none
+	columns        []output
+	privacyColumns []*privacy.Column
+	changes        *changeRules // nil unless the records are change events
 	// redactErrors is true if rejection reasons must not contain record data.
 	redactErrors bool
 	// ineffective lists config entries that have no effect. Check reports them.
@@ -38,7 +38,7 @@ type pipeline struct {
 	rowsPer       []uint32
 	cols          []*column.Vector
 	filled        []bool
-	unwanted      value // drop mask that combines the filter with erased data subjects
+	dropMask      value // drop mask that combines the filter with erased data subjects
 }
 
 // value is an input, intermediate or output column. Its producer sets vec for each batch.
@@ -98,7 +98,7 @@ func (p *pipeline) run(records []ingest.Record, count int, out *ingest.Decoded) 
 		p.changes.exemptMarkers(p)
 		p.changes.setCommitTimes(p)
 	}
-	unwanted := p.protect()
+	unwanted := p.applyPrivacyRules()
 	p.cols = p.cols[:0]
 	for i := range p.columns {
 		p.complete(i)

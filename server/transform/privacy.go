@@ -22,18 +22,18 @@ func compileToRun(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options,
 		return nil, err
 	}
 	p.redactErrors = privacy.RedactsRejected(cfg)
-	p.private, err = privacy.Columns(cfg, s)
+	p.privacyColumns, err = privacy.Columns(cfg, s)
 	return p, err
 }
 
-// protect applies the table's privacy treatments, such as pseudonymization, after all expressions
+// applyPrivacyRules applies the table's privacy treatments, such as pseudonymization, after all expressions
 // have been evaluated. It returns a mask of the rows to drop, because they match the filter or
 // belong to an erased data subject. The mask may be nil.
-func (p *pipeline) protect() (unwanted *column.Vector) {
+func (p *pipeline) applyPrivacyRules() (unwanted *column.Vector) {
 	if p.filter != nil {
 		unwanted = p.filter.vec
 	}
-	for _, c := range p.private {
+	for _, c := range p.privacyColumns {
 		v := p.columns[c.Index].value
 		if c.Treats() {
 			to := v.next()
@@ -42,8 +42,8 @@ func (p *pipeline) protect() (unwanted *column.Vector) {
 		}
 		if c.Erases() {
 			before := unwanted
-			p.unwanted.vec, p.unwanted.typ = before, schema.Bool
-			unwanted = p.unwanted.next()
+			p.dropMask.vec, p.dropMask.typ = before, schema.Bool
+			unwanted = p.dropMask.next()
 			for i := range v.vec.N {
 				unwanted.Append(column.BoolValue(isTrue(before, i) || c.IsErased(v.vec.Value(i))))
 			}

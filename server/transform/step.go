@@ -54,7 +54,7 @@ func (s *step) run(p *pipeline) {
 		return
 	}
 	v, err := s.eval(&s.in)
-	if err == nil && own == nil && !v.Const && !v.HasNulls() && s.takeWhole(v) {
+	if err == nil && own == nil && !v.Const && !v.HasNulls() && s.tryUseVector(v) {
 		s.to.vec = &s.direct
 		return
 	}
@@ -62,9 +62,9 @@ func (s *step) run(p *pipeline) {
 	s.to.vec = s.fill.Finish()
 }
 
-// takeWhole is the fast path for a NULL-free result. It returns false if values need per-row
+// tryUseVector is the fast path for a NULL-free result. It returns false if values need per-row
 // coercion.
-func (s *step) takeWhole(v *column.Vector) bool {
+func (s *step) tryUseVector(v *column.Vector) bool {
 	if v.Type == schema.Int64 && s.to.typ == schema.Int32 {
 		s.direct = column.Vector{Type: schema.Int32, N: v.N, Int32s: s.narrow[:0]}
 		for _, x := range v.Int64s[:v.N] {

@@ -48,8 +48,8 @@ func withRules(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options) de
 	return opt
 }
 
-// needed reports whether the table requires a pipeline in addition to a decoder.
-func needed(cfg *schema.TableConfig, s *schema.Schema, streamed bool) bool {
+// needsPipeline reports whether the table requires a pipeline in addition to a decoder.
+func needsPipeline(cfg *schema.TableConfig, s *schema.Schema, streamed bool) bool {
 	n := &cfg.Ingestion
 	return len(n.Transforms)+len(n.Aggregations)+len(n.Privacy) > 0 || n.Filter != "" || n.Complex != nil || streamed && cfg.ReadsChanges() ||
 		slices.ContainsFunc(s.Fields, func(f schema.Field) bool {
@@ -83,7 +83,7 @@ func Check(t *schema.Table) error {
 			return fmt.Errorf("ingestionConfig.avroConfig.readerSchema: %w", err)
 		}
 	}
-	if needed(cfg, s, streamed) {
+	if needsPipeline(cfg, s, streamed) {
 		p, err := compile(cfg, s, opt, streamed)
 		if err != nil {
 			return err
@@ -129,7 +129,7 @@ func NewValidatingDecoder(cfg *schema.TableConfig, s *schema.Schema, opt decode.
 }
 
 func newRecordDecoder(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options) (ingest.Decoder, error) {
-	if !needed(cfg, s, true) {
+	if !needsPipeline(cfg, s, true) {
 		return decode.New(cfg.Stream.Decoder, s, opt)
 	}
 	p, err := compileToRun(cfg, s, opt, true)

@@ -93,7 +93,7 @@ func (s *Store) RunSweepLoop() {
 func (s *Store) sweepBlocks() {
 	if s.Blocks.Len() > 0 {
 		// The extra hour allows for clock skew.
-		s.Blocks.Sweep(s.wantedBlocks, time.Now().Add(-clusterstate.StagedFor-time.Hour))
+		s.Blocks.Sweep(s.wantedBlocks, time.Now().Add(-clusterstate.StagedWriteTTL-time.Hour))
 	}
 }
 

@@ -207,7 +207,7 @@ func TestRandom(t *testing.T) {
 	if statement == nil {
 		t.Fatalf("no statements are of the kind %q", *only)
 	}
-	defer func() { t.Logf("%d statements, of which PostgreSQL rejected %d", *count, c.refused) }()
+	defer func() { t.Logf("%d statements, of which PostgreSQL rejected %d", *count, c.rejected) }()
 	for n := *seed; n < *seed+uint64(*count) && found < 60; n++ {
 		sql := statement(n)
 		first, ok := c.differs(sql)
@@ -227,7 +227,7 @@ func TestRandom(t *testing.T) {
 // comparer runs statements on both engines.
 type comparer struct {
 	ours, theirs engine
-	refused      int
+	rejected     int
 }
 
 func (c *comparer) query(sql string) (got, want *Result) {
@@ -244,7 +244,7 @@ func (c *comparer) query(sql string) (got, want *Result) {
 func (c *comparer) differs(sql string) (code string, ok bool) {
 	got, want := c.query(sql)
 	if want.Error != "" {
-		c.refused++
+		c.rejected++
 	}
 	return got.Error, want.Error == "" && !Same(got, want)
 }

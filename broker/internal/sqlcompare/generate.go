@@ -56,14 +56,14 @@ type generator struct {
 func Statement(seed uint64) string {
 	g := &generator{r: rand.New(rand.NewPCG(seed, 15))}
 	sql := g.statement()
-	if g.one(12) {
+	if g.oneIn(12) {
 		sql = "SET datestyle = '" + oneOf(g.r, "SQL", "ISO", "German", "Postgres") + ", " + oneOf(g.r, "DMY", "MDY", "YMD") + "'; " + sql
 	}
 	return sql
 }
 
-// one returns true with probability 1/n.
-func (g *generator) one(n int) bool { return g.r.IntN(n) == 0 }
+// oneIn returns true with probability 1/n.
+func (g *generator) oneIn(n int) bool { return g.r.IntN(n) == 0 }
 
 func (g *generator) alias(prefix string) string {
 	g.names++
@@ -109,7 +109,7 @@ func (g *generator) from() string {
 			break
 		}
 		on := l + " = " + r
-		if join != "FULL JOIN" && g.one(3) {
+		if join != "FULL JOIN" && g.oneIn(3) {
 			on += " AND " + g.cond(1)
 		}
 		sql += " " + join + " " + next.sql + " ON " + on
@@ -132,7 +132,7 @@ func pickKind(r *rand.Rand, cols []col, k kind) string {
 
 // source returns a random FROM item, which is a table or a subquery.
 func (g *generator) source() source {
-	if g.depth < 2 && g.one(5) {
+	if g.depth < 2 && g.oneIn(5) {
 		return g.derived()
 	}
 	table := oneOf(g.r, "t1", "t1", "t1", "t2", "t2", "t3", "lt")
@@ -167,7 +167,7 @@ func (g *generator) derived() source {
 }
 
 func (g *generator) where() string {
-	if g.one(3) {
+	if g.oneIn(3) {
 		return ""
 	}
 	return " WHERE " + g.cond(2)
@@ -186,9 +186,9 @@ func (g *generator) rows() string {
 		keys = append(keys, fmt.Sprint(i+1)+oneOf(g.r, "", "", " DESC", " NULLS FIRST", " DESC NULLS LAST"))
 	}
 	sql := "SELECT " + oneOf(g.r, "", "", "", "DISTINCT ") + strings.Join(list, ", ") + from + g.where()
-	if g.one(2) {
+	if g.oneIn(2) {
 		sql += " ORDER BY " + strings.Join(keys, ", ") + fmt.Sprintf(" LIMIT %d", 1+g.r.IntN(20))
-		if g.one(3) {
+		if g.oneIn(3) {
 			sql += fmt.Sprintf(" OFFSET %d", g.r.IntN(10))
 		}
 	}
@@ -222,7 +222,7 @@ func (g *generator) grouped() string {
 		}
 		sql += " GROUP BY " + set
 	}
-	if g.one(3) {
+	if g.oneIn(3) {
 		sql += " HAVING " + oneOf(g.r, "count(*) > 2", "max("+g.expr(kInt, 1)+") > 3", "count(*) FILTER (WHERE "+g.cond(1)+") < 5")
 	}
 	return sql
@@ -264,7 +264,7 @@ func (g *generator) aggregate() string {
 		e := g.expr(oneOf(g.r, kInt, kText, kNum), 1)
 		call = "array_agg(" + distinct + e + " ORDER BY " + e + oneOf(g.r, "", " DESC", " NULLS FIRST") + ")"
 	}
-	if g.one(5) {
+	if g.oneIn(5) {
 		call += " FILTER (WHERE " + g.cond(1) + ")"
 	}
 	return call
@@ -297,7 +297,7 @@ func (g *generator) common() string {
 	name := q.sql[strings.LastIndex(q.sql, " ")+1:]
 	with := "WITH " + name + " AS " + oneOf(g.r, "", "MATERIALIZED ") + strings.TrimSuffix(q.sql, " "+name) + " "
 	g.cols = q.cols
-	if g.one(2) {
+	if g.oneIn(2) {
 		return with + "SELECT " + g.expr(kInt, 2) + ", " + g.aggregate() + " FROM " + name + " GROUP BY 1"
 	}
 	return with + "SELECT " + g.expr(g.anyKind(), 2) + ", " + g.expr(g.anyKind(), 2) + " FROM " + name + g.where()

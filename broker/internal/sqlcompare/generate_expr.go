@@ -74,10 +74,10 @@ var literals = map[kind][]string{
 
 // leaf returns a column of the given kind from the scope, or a literal.
 func (g *generator) leaf(k kind) string {
-	if c := pickKind(g.r, g.cols, k); c != "" && !g.one(4) {
+	if c := pickKind(g.r, g.cols, k); c != "" && !g.oneIn(4) {
 		return c
 	}
-	if g.one(12) {
+	if g.oneIn(12) {
 		return "NULL::" + string(k)
 	}
 	return oneOf(g.r, literals[k]...)
@@ -88,7 +88,7 @@ func (g *generator) expr(k kind, depth int) string {
 	if k == kBool {
 		return g.cond(depth)
 	}
-	if depth <= 0 || g.one(3) {
+	if depth <= 0 || g.oneIn(3) {
 		return g.leaf(k)
 	}
 	t := oneOf(g.r, templates[k]...)
@@ -113,7 +113,7 @@ var conditions = []string{
 // cond returns a random predicate.
 func (g *generator) cond(depth int) string {
 	if depth <= 0 {
-		if c := pickKind(g.r, g.cols, kBool); c != "" && g.one(2) {
+		if c := pickKind(g.r, g.cols, kBool); c != "" && g.oneIn(2) {
 			return c
 		}
 		return fmt.Sprintf("%s %s %s", g.leaf(kInt), oneOf(g.r, "=", "<", ">=", "<>"), g.leaf(kInt))

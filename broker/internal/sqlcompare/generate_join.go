@@ -46,17 +46,17 @@ func (g *generator) joinedTables() (from string, conds []string) {
 	for range 1 + g.r.IntN(3) {
 		before := g.cols
 		table := g.joinTable()
-		if g.one(6) {
+		if g.oneIn(6) {
 			from += g.joinedDerived(before)
 			continue
 		}
 		next, own := g.aliased(table)
 		on := g.keyPair(before, own)
-		if g.one(3) {
+		if g.oneIn(3) {
 			on += " AND " + g.keyPair(before, own)
 		}
 		if join := oneOf(g.r, ",", ",", ",", "JOIN", "LEFT JOIN", "LEFT JOIN", "RIGHT JOIN", "FULL JOIN"); join != "," {
-			if join != "FULL JOIN" && g.one(3) {
+			if join != "FULL JOIN" && g.oneIn(3) {
 				on += " AND " + g.cond(1)
 			}
 			from += " " + join + " " + next + " ON " + on
@@ -65,7 +65,7 @@ func (g *generator) joinedTables() (from string, conds []string) {
 		// Write CROSS JOIN instead of a comma. A comma binds more loosely than JOIN, which would
 		// hide the earlier tables from later ON clauses.
 		from += " CROSS JOIN " + next
-		if g.one(6) {
+		if g.oneIn(6) {
 			on = "(" + on + " AND " + g.cond(1) + " OR " + on + " AND " + g.cond(1) + ")"
 		}
 		conds = append(conds, on)
@@ -101,7 +101,7 @@ func (g *generator) keyPair(left, right []col) string {
 		if l == "" || r == "" {
 			continue
 		}
-		if g.one(15) {
+		if g.oneIn(15) {
 			return l + " IS NOT DISTINCT FROM " + r
 		}
 		return l + " = " + r
@@ -120,7 +120,7 @@ func (g *generator) column() string {
 
 // joinCondition returns a random predicate on one table, on several tables, or with a subquery.
 func (g *generator) joinCondition() string {
-	if g.one(2) {
+	if g.oneIn(2) {
 		return g.cond(1)
 	}
 	c := g.correlated()
@@ -167,14 +167,14 @@ func (g *generator) joinedRows(from string) string {
 		list = append(list, g.column())
 		order = append(order, fmt.Sprint(i+1)+oneOf(g.r, "", "", " DESC", " NULLS FIRST", " DESC NULLS LAST"))
 	}
-	if g.one(4) {
+	if g.oneIn(4) {
 		table, own := g.joinTable(), g.cols
 		sub, cols := g.aliased(table)
 		list = append(list, "(SELECT "+oneOf(g.r, "count(*)", "max("+pickKind(g.r, cols, kInt)+")")+" FROM "+sub+" WHERE "+g.keyPair(own, cols)+")")
 		order = append(order, fmt.Sprint(len(list)))
 	}
 	sql := "SELECT " + strings.Join(list, ", ") + from
-	if g.one(2) {
+	if g.oneIn(2) {
 		sql += " ORDER BY " + strings.Join(order, ", ") + fmt.Sprintf(" LIMIT %d", 1+g.r.IntN(20))
 	}
 	return sql
@@ -192,12 +192,12 @@ func (g *generator) joinedGroups(from string) string {
 	}
 	for range 1 + g.r.IntN(3) {
 		x := pickKind(g.r, g.cols, oneOf(g.r, kInt, kInt, kBig))
-		if n := pickKind(g.r, g.cols, kNum); n != "" && g.one(3) {
+		if n := pickKind(g.r, g.cols, kNum); n != "" && g.oneIn(3) {
 			x = oneOf(g.r, n, n+" * (1 - "+n+")", n+" + "+x)
 		}
 		list = append(list, oneOf(g.r, "count(*)", "count("+x+")", "sum("+x+")", "sum("+x+")", "avg("+x+")", "min("+x+")", "max("+x+")", "count(DISTINCT "+x+")"))
 	}
-	if g.one(5) {
+	if g.oneIn(5) {
 		by += " HAVING count(*) > " + oneOf(g.r, "1", "3", "(SELECT count(*) / 20 FROM t2)")
 	}
 	return "SELECT " + strings.Join(list, ", ") + from + by

@@ -31,17 +31,17 @@ func (g *generator) windows() string {
 	var named []string
 	for range 1 + g.r.IntN(3) {
 		part := ""
-		if g.one(2) {
+		if g.oneIn(2) {
 			part = "PARTITION BY " + g.expr(oneOf(g.r, kInt, kInt, kBool, kText, kNum, kDate), 1)
 		}
 		o := g.windowOrder()
 		frame := g.frame(&o)
 		over := "(" + strings.Join([]string{part, o.sql, frame}, " ") + ")"
 		switch name := g.alias("w"); {
-		case g.one(5):
+		case g.oneIn(5):
 			named = append(named, name+" AS "+over)
 			over = name
-		case g.one(8):
+		case g.oneIn(8):
 			named = append(named, name+" AS ("+part+")")
 			over = "(" + name + " " + o.sql + " " + frame + ")"
 		}
@@ -76,14 +76,14 @@ var distances = map[kind][]string{
 
 // frame returns a random frame clause that is valid for the window's ordering, or "".
 func (g *generator) frame(o *windowOrder) string {
-	if g.one(4) {
+	if g.oneIn(4) {
 		return ""
 	}
 	mode, distance := "RANGE", distances[o.key]
 	switch {
-	case o.unique && g.one(2):
+	case o.unique && g.oneIn(2):
 		mode, distance = "ROWS", []string{"0", "1", "2", "5", "40", "1 + 1"}
-	case o.sql != "" && g.one(2):
+	case o.sql != "" && g.oneIn(2):
 		mode, distance = "GROUPS", []string{"0", "1", "2", "7"}
 	}
 	ends := []string{"UNBOUNDED PRECEDING", "", "CURRENT ROW", "", "UNBOUNDED FOLLOWING"}
@@ -100,7 +100,7 @@ func (g *generator) frame(o *windowOrder) string {
 	first, start := pick(0, 4)
 	_, end := pick(max(first, 1), 5)
 	exclude := oneOf(g.r, "", "", "", " EXCLUDE CURRENT ROW", " EXCLUDE GROUP", " EXCLUDE TIES", " EXCLUDE NO OTHERS")
-	if first <= 2 && g.one(5) {
+	if first <= 2 && g.oneIn(5) {
 		return mode + " " + start + exclude
 	}
 	return mode + " BETWEEN " + start + " AND " + end + exclude
@@ -108,7 +108,7 @@ func (g *generator) frame(o *windowOrder) string {
 
 func (g *generator) windowFunc(o *windowOrder, frame string) string {
 	value := func() string { return g.expr(oneOf(g.r, kInt, kText, kNum, kTime, kFloat, kSpan, kInts), 1) }
-	if o.unique && g.one(2) {
+	if o.unique && g.oneIn(2) {
 		switch g.r.IntN(7) {
 		case 0:
 			return "row_number()"
@@ -125,7 +125,7 @@ func (g *generator) windowFunc(o *windowOrder, frame string) string {
 		}
 		return oneOf(g.r, "first_value", "last_value") + "(" + value() + ")"
 	}
-	if g.one(4) {
+	if g.oneIn(4) {
 		return oneOf(g.r, "rank()", "dense_rank()", "percent_rank()", "cume_dist()")
 	}
 	call := ""
@@ -148,7 +148,7 @@ func (g *generator) windowFunc(o *windowOrder, frame string) string {
 			call = oneOf(g.r, "string_agg("+g.expr(kText, 1)+", '/')", "array_agg("+g.expr(oneOf(g.r, kInt, kText), 1)+")")
 		}
 	}
-	if g.one(5) {
+	if g.oneIn(5) {
 		call += fmt.Sprintf(" FILTER (WHERE %s)", g.cond(1))
 	}
 	return call

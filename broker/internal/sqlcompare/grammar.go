@@ -99,7 +99,7 @@ func (s scope) with(cols []col) scope {
 	return s
 }
 
-func (g *grammar) one(n int) bool { return g.r.IntN(n) == 0 }
+func (g *grammar) oneIn(n int) bool { return g.r.IntN(n) == 0 }
 
 func (g *grammar) alias(prefix string) string {
 	g.aliases++
@@ -152,14 +152,14 @@ func selectList(exprs []*Syntax) *Syntax {
 }
 
 func (g *grammar) query(s scope, kinds []kind) *Syntax {
-	if !g.one(3) || !g.spend(featureWith) {
+	if !g.oneIn(3) || !g.spend(featureWith) {
 		return g.body(s, kinds)
 	}
 	var definitions []*Syntax
 	recursive := ""
-	for len(definitions) == 0 || g.one(3) && g.spend(featureWith) {
+	for len(definitions) == 0 || g.oneIn(3) && g.spend(featureWith) {
 		name, kinds := g.alias("w"), g.kinds()
-		if g.one(4) {
+		if g.oneIn(4) {
 			recursive = "RECURSIVE "
 			definitions = append(definitions, g.recursiveCTE(s.empty(), name, kinds))
 		} else {
@@ -192,7 +192,7 @@ func (g *grammar) recursiveCTE(s scope, name string, kinds []kind) *Syntax {
 	base := seq("SELECT ", row(in, seq("(abs(", g.expr(in, kInt, 1), ") % 3)::int")), from, g.where(in))
 
 	with, previous := seq(), name
-	if g.one(2) {
+	if g.oneIn(2) {
 		previous = g.alias("w")
 		with = seq("WITH ", previous, " AS ", g.materialization(), "(SELECT * FROM ", name, ") ")
 		s.ctes = append(slices.Clip(s.ctes), relation{previous, cols})
@@ -210,12 +210,12 @@ func (g *grammar) recursiveCTE(s scope, name string, kinds []kind) *Syntax {
 // body generates a query without a WITH clause.
 func (g *grammar) body(s scope, kinds []kind) *Syntax {
 	switch {
-	case g.one(3) && g.spend(featureSetOperation):
+	case g.oneIn(3) && g.spend(featureSetOperation):
 		left, right := g.setOperand(s.empty(), kinds), g.setOperand(s.empty(), kinds)
 		op := oneOf(g.r, "UNION ALL", "UNION ALL", "UNION ALL", "UNION", "INTERSECT", "INTERSECT ALL", "EXCEPT", "EXCEPT ALL")
 		operand := func(q *Syntax) *Syntax { return seq("SELECT * FROM (", q, ") ", g.alias("q")) }
 		return seq("(", left, ") ", op, " (", right, ")", g.tail(len(kinds), false)).or(operand(left), operand(right))
-	case g.one(25):
+	case g.oneIn(25):
 		rows := make([]*Syntax, 1+g.r.IntN(3))
 		for i := range rows {
 			rows[i] = seq("(", commaList(g.exprs(s.empty(), kinds, 1)), ")")
@@ -228,7 +228,7 @@ func (g *grammar) body(s scope, kinds []kind) *Syntax {
 // setOperand generates an input of a set operation. It often selects bare columns, because the
 // optimizer rule distinct_set_inputs applies only to such inputs.
 func (g *grammar) setOperand(s scope, kinds []kind) *Syntax {
-	if !g.one(3) {
+	if !g.oneIn(3) {
 		return g.query(s, kinds)
 	}
 	from, in := g.from(s)
@@ -238,29 +238,29 @@ func (g *grammar) setOperand(s scope, kinds []kind) *Syntax {
 func (g *grammar) selectQuery(s scope, kinds []kind) *Syntax {
 	from, in := g.from(s.empty())
 	clauses := seq(from, g.where(in))
-	out, keys, windows := in, []groupKey(nil), g.one(3) && g.uses(featureWindow)
-	if len(in.inputs) > 0 && !g.one(3) && g.uses(featureGrouping) {
+	out, keys, windows := in, []groupKey(nil), g.oneIn(3) && g.uses(featureWindow)
+	if len(in.inputs) > 0 && !g.oneIn(3) && g.uses(featureGrouping) {
 		var groupBy *Syntax
 		groupBy, keys, out = g.groupBy(in)
 		clauses = seq(clauses, groupBy)
-		if g.one(4) {
+		if g.oneIn(4) {
 			clauses = seq(clauses, optional(" HAVING ", g.expr(out, kBool, 2)))
 		}
 	}
 	out.windows, out.outerRows = windows, s.outerRows
 	exprs := g.exprs(out, kinds, 2)
 	for _, key := range keys {
-		if i := slices.Index(kinds, key.kind); i >= 0 && g.one(2) {
+		if i := slices.Index(kinds, key.kind); i >= 0 && g.oneIn(2) {
 			exprs[i] = key.expr
 		}
 	}
-	if kinds[0] == kInt && g.one(30) {
+	if kinds[0] == kInt && g.oneIn(30) {
 		out.windows = false
 		exprs[0] = seq("generate_series(1, (", g.leaf(out, kInt), ")::int % 3)").or(exprs[0])
 	}
 	list := selectList(exprs)
 
-	qualifies := len(in.inputs) > 0 && !g.standard && g.one(2) && g.uses(featureWindow)
+	qualifies := len(in.inputs) > 0 && !g.standard && g.oneIn(2) && g.uses(featureWindow)
 	head, tail := seq("SELECT "), g.tail(len(kinds), !windows && !qualifies) // no WITH TIES together with window functions or QUALIFY
 	switch g.r.IntN(12) {
 	case 0, 1:
@@ -287,7 +287,7 @@ type groupKey struct {
 // groupBy returns a GROUP BY clause, which may be empty, and the scope after aggregation.
 func (g *grammar) groupBy(in scope) (*Syntax, []groupKey, scope) {
 	candidates, count := in.local(), g.r.IntN(3)
-	if g.one(2) {
+	if g.oneIn(2) {
 		candidates = in.inputs[0]
 		count = oneOf(g.r, count, count, len(candidates))
 	}
@@ -300,7 +300,7 @@ func (g *grammar) groupBy(in scope) (*Syntax, []groupKey, scope) {
 		switch {
 		case c.kind == kCoin:
 			continue
-		case g.one(6):
+		case g.oneIn(6):
 			// Generate only standard SQL here. If the select list repeats a group key whose
 			// subquery has QUALIFY, the two are not recognized as the same expression.
 			restore := g.standard
@@ -317,14 +317,14 @@ func (g *grammar) groupBy(in scope) (*Syntax, []groupKey, scope) {
 		keys, exprs = append(keys, key), append(exprs, key.expr)
 	}
 	out := in.empty().with(visible)
-	if out.rows = &in; g.one(2) {
+	if out.rows = &in; g.oneIn(2) {
 		// Restrict aggregate arguments to the last relation in FROM.
 		in.inputs = in.inputs[len(in.inputs)-1:]
 	}
 	switch {
 	case len(keys) == 0:
 		return seq(), nil, out
-	case len(keys) <= 2 && g.one(6):
+	case len(keys) <= 2 && g.oneIn(6):
 		return seq(" GROUP BY ", oneOf(g.r, "ROLLUP", "CUBE", "GROUPING SETS"), " (", commaList(exprs), ")"), keys, out
 	}
 	return seq(" GROUP BY ", commaList(exprs)), keys, out
@@ -353,11 +353,11 @@ func (g *grammar) sortKeys(keys []string) *Syntax {
 // tail generates the optional ORDER BY, LIMIT and OFFSET clauses of a query with n output columns.
 // If ties is true, it may use FETCH FIRST … WITH TIES.
 func (g *grammar) tail(n int, ties bool) *Syntax {
-	if g.one(3) || !g.uses(featureOrder) {
+	if g.oneIn(3) || !g.uses(featureOrder) {
 		return seq()
 	}
 	keys, count := g.columns(n, true), oneOf(g.r, "1", "1", "1", "2", "3", "5", fmt.Sprint(g.r.IntN(4)))
-	if ties && g.one(3) {
+	if ties && g.oneIn(3) {
 		return optional(" ORDER BY ", g.sortKeys(keys[:1]), " FETCH FIRST ", count, " ROWS WITH TIES")
 	}
 	limit := oneOf(g.r, "", " LIMIT "+count, " LIMIT "+count, " LIMIT "+count+" OFFSET 1", " OFFSET "+count)
@@ -366,13 +366,13 @@ func (g *grammar) tail(n int, ties bool) *Syntax {
 
 func (g *grammar) where(s scope) *Syntax {
 	var conds []*Syntax
-	if len(s.outer) > 0 && len(s.inputs) > 0 && !g.one(4) {
+	if len(s.outer) > 0 && len(s.inputs) > 0 && !g.oneIn(4) {
 		conds = append(conds, g.comparison(s.local(), s.outer))
 	}
-	if g.one(2) && g.uses(featureFilter) {
+	if g.oneIn(2) && g.uses(featureFilter) {
 		conds = append(conds, g.expr(s, kBool, 2))
 	}
-	if g.one(2) && g.spend(featureSubquery) {
+	if g.oneIn(2) && g.spend(featureSubquery) {
 		conds = append(conds, g.subquery(s, kBool))
 	}
 	if len(conds) == 0 {
@@ -402,7 +402,7 @@ func (g *grammar) comparison(left, right []col) *Syntax {
 
 // from returns a FROM clause, which may be empty, and the scope with its columns.
 func (g *grammar) from(s scope) (*Syntax, scope) {
-	if g.one(30) {
+	if g.oneIn(30) {
 		return seq(), s
 	}
 	from, cols := g.source(s, false)
@@ -417,7 +417,7 @@ func (g *grammar) from(s scope) (*Syntax, scope) {
 func (g *grammar) join(left *Syntax, s scope, kinds ...string) (*Syntax, scope) {
 	join := oneOf(g.r, kinds...)
 	right, cols := g.source(s, join != "RIGHT JOIN" && join != "FULL JOIN")
-	if g.one(8) && g.spend(featureJoin) {
+	if g.oneIn(8) && g.spend(featureJoin) {
 		var inner scope
 		right, inner = g.join(right, s.empty().with(cols), "JOIN", "LEFT JOIN", "FULL JOIN")
 		right, cols = seq("(", right, ")"), inner.local()
@@ -427,10 +427,10 @@ func (g *grammar) join(left *Syntax, s scope, kinds ...string) (*Syntax, scope) 
 		return seq(left, " CROSS JOIN ", right).or(left, right), both
 	}
 	conds := []*Syntax{g.comparison(s.local(), cols).or(seq("true"))}
-	if g.one(8) {
+	if g.oneIn(8) {
 		conds[0] = seq("true")
 	}
-	if g.one(2) && g.uses(featureFilter) {
+	if g.oneIn(2) && g.uses(featureFilter) {
 		conds = append(conds, g.expr(both, kBool, 2))
 	}
 	return seq(left, " ", join, " ", right, " ON ", conjunction(conds)).or(left, right), both
@@ -439,19 +439,19 @@ func (g *grammar) join(left *Syntax, s scope, kinds ...string) (*Syntax, scope) 
 // source returns an item of FROM and its columns. If lateral is true, it may refer to s.inputs.
 func (g *grammar) source(s scope, lateral bool) (*Syntax, []col) {
 	alias, prefix, inner := g.alias("x"), "", s.empty()
-	if lateral && g.one(2) {
+	if lateral && g.oneIn(2) {
 		prefix, inner = "LATERAL ", s.nested()
 	}
 	named := func(rel relation) (*Syntax, []col) { return seq(rel.name, " ", alias), qualified(alias, rel.cols) }
 	switch {
-	case len(s.ctes) > 0 && !g.one(3):
+	case len(s.ctes) > 0 && !g.oneIn(3):
 		return named(oneOf(g.r, s.ctes...))
 	case g.spend(featureDerivedTable):
 		q, kinds := g.derived(inner, g.kinds())
 		return seq(prefix, "(", q, ") ", alias), qualified(alias, outputs(kinds))
-	case g.one(25):
+	case g.oneIn(25):
 		return seq(prefix, "generate_series(1, (", g.leaf(inner, kInt), ")::int % 4) ", alias, "(c0)"), qualified(alias, outputs([]kind{kInt}))
-	case len(g.views) > 0 && g.one(4):
+	case len(g.views) > 0 && g.oneIn(4):
 		return named(oneOf(g.r, g.views...))
 	}
 	return named(oneOf(g.r, g.tables...))
@@ -460,7 +460,7 @@ func (g *grammar) source(s scope, lateral bool) (*Syntax, []col) {
 // derived generates a query for FROM or WITH and returns it with its output types. It sometimes
 // adds a volatile column of type kCoin after the requested ones.
 func (g *grammar) derived(s scope, kinds []kind) (*Syntax, []kind) {
-	if !g.one(4) || !g.uses(featureVolatile) {
+	if !g.oneIn(4) || !g.uses(featureVolatile) {
 		return g.query(s, kinds), kinds
 	}
 	from, in := g.from(s)
@@ -470,15 +470,15 @@ func (g *grammar) derived(s scope, kinds []kind) (*Syntax, []kind) {
 
 // write returns an INSERT, UPDATE or DELETE.
 func (g *grammar) write(target relation) *Syntax {
-	if g.one(3) {
+	if g.oneIn(3) {
 		return seq("INSERT INTO ", target.name, " (k, n, s) ", g.query(scope{}, []kind{kInt, kNum, kText}))
 	}
 	s := scope{}.with(qualified("x0", target.cols))
 	where := seq(" WHERE ", g.subquery(s, kBool))
-	if g.one(2) {
+	if g.oneIn(2) {
 		where = g.where(s)
 	}
-	if g.one(2) {
+	if g.oneIn(2) {
 		return seq("DELETE FROM ", target.name, " x0", where)
 	}
 	return seq("UPDATE ", target.name, " x0 SET v = ", g.expr(s, kInt, 2), ", s = ", g.expr(s, kText, 1), where)

@@ -64,9 +64,9 @@ func (g *grammar) expr(s scope, k kind, depth int) *Syntax {
 	switch {
 	case k == kCoin:
 		return g.volatile(s)
-	case g.one(4) && g.spend(featureSubquery):
+	case g.oneIn(4) && g.spend(featureSubquery):
 		return g.subquery(s, k).or(g.literal(k))
-	case depth == 0 || k != kBool && g.one(5):
+	case depth == 0 || k != kBool && g.oneIn(5):
 		return g.leaf(s, k)
 	}
 	return g.operator(s, k, depth)
@@ -127,23 +127,23 @@ func (g *grammar) leaf(s scope, k kind) *Syntax {
 	}
 	var e *Syntax
 	switch {
-	case s.windows && k == kInt && g.one(2):
+	case s.windows && k == kInt && g.oneIn(2):
 		// PostgreSQL 15 turns a predicate on a window function into a "run condition", and returns stale
 		// rows if that predicate is correlated. Adding 0 prevents the optimization.
 		call := g.window(s, false)
 		e = seq(call)
 		e.postgres = []any{"(", call, " + 0)"}
-	case s.rows != nil && (local == "" || g.one(2)):
+	case s.rows != nil && (local == "" || g.oneIn(2)):
 		e = g.aggregate(*s.rows, k)
-	case s.outerRows != nil && g.one(10):
+	case s.outerRows != nil && g.oneIn(10):
 		if c := pickKind(g.r, s.outerRows.local(), k); c != "" && k != kBool && k != kJSON {
 			e = seq("max(", c, ")")
 		}
-	case outer != "" && (local == "" || g.one(3)):
+	case outer != "" && (local == "" || g.oneIn(3)):
 		e = seq(outer)
-	case local != "" && !g.one(15):
+	case local != "" && !g.oneIn(15):
 		e = seq(local)
-	case g.one(6):
+	case g.oneIn(6):
 		e = seq("NULL::", string(k))
 	}
 	if e == nil {
@@ -155,7 +155,7 @@ func (g *grammar) leaf(s scope, k kind) *Syntax {
 // volatile returns an expression that is randomly 0 or 1 (see kCoin).
 func (g *grammar) volatile(s scope) *Syntax {
 	const toss = "floor(random() * 2)::int"
-	if c := pickKind(g.r, s.local(), kInt); c != "" && g.one(3) {
+	if c := pickKind(g.r, s.local(), kInt); c != "" && g.oneIn(3) {
 		return seq("(SELECT ", toss, " WHERE ", c, " IS NULL OR ", c, " IS NOT NULL)").or(seq(toss))
 	}
 	return seq(toss)
@@ -178,10 +178,10 @@ func (g *grammar) aggregate(s scope, k kind) *Syntax {
 		arg = seq("(", arg, ")::int") // the sum of bigints would be a numeric
 	}
 	call := seq(oneOf(g.r, aggregates[k]...), "(", oneOf(g.r, "", "", "", "", "", "DISTINCT "), arg, ")")
-	if k == kInt && g.one(6) {
+	if k == kInt && g.oneIn(6) {
 		call = seq("count(*)")
 	}
-	if g.one(10) {
+	if g.oneIn(10) {
 		call = seq(call, optional(" FILTER (WHERE ", g.expr(s, kBool, 1), ")"))
 	}
 	return call
@@ -193,10 +193,10 @@ func (g *grammar) window(s scope, filters bool) *Syntax {
 	s.windows = false
 	key := func() *Syntax { return seq("(", g.expr(s, kInt, g.r.IntN(2)), " + 0)") }
 	partition, order := seq(), seq(" ORDER BY ", key(), oneOf(g.r, "", " DESC"))
-	if c := pickKind(g.r, s.local(), g.kind()); c != "" && !g.one(3) {
+	if c := pickKind(g.r, s.local(), g.kind()); c != "" && !g.oneIn(3) {
 		partition = optional("PARTITION BY ", c)
 	}
-	if filters && s.rows == nil && g.one(2) {
+	if filters && s.rows == nil && g.oneIn(2) {
 		var all []string
 		for _, c := range s.local() {
 			if c.kind != kCoin {
@@ -205,10 +205,10 @@ func (g *grammar) window(s scope, filters bool) *Syntax {
 		}
 		return seq("row_number() OVER (", partition, " ORDER BY ", g.sortKeys(all), ")").or(seq("rank() OVER (", partition, order, ")"))
 	}
-	if g.one(2) {
+	if g.oneIn(2) {
 		return seq(oneOf(g.r, "rank", "dense_rank"), "() OVER (", partition, order, ")")
 	}
-	if g.one(2) {
+	if g.oneIn(2) {
 		order = seq()
 	}
 	return seq("(", oneOf(g.r, aggregates[kInt]...), "(", key(), ") OVER (", partition, optional(order), "))::int")
@@ -217,27 +217,27 @@ func (g *grammar) window(s scope, filters bool) *Syntax {
 // subquery returns a random expression of type k that contains a subquery.
 func (g *grammar) subquery(s scope, k kind) *Syntax {
 	inner := s.nested()
-	if g.one(5) {
+	if g.oneIn(5) {
 		inner.outer, inner.outerRows = nil, nil
 	}
 	operand := s
 	operand.windows = false
 	switch {
-	case k == kBool && g.one(3):
+	case k == kBool && g.oneIn(3):
 		return seq("(", oneOf(g.r, "", "NOT "), "EXISTS (", g.query(inner, g.kinds()), "))")
-	case k == kBool && g.one(6):
+	case k == kBool && g.oneIn(6):
 		kinds := []kind{kInt, g.kind()}
 		return seq("((", commaList(g.exprs(operand, kinds, 0)), ")", oneOf(g.r, " IN (", " NOT IN ("), g.query(inner, kinds), "))")
-	case k == kBool && !g.one(5):
+	case k == kBool && !g.oneIn(5):
 		of := g.kind()
 		op := oneOf(g.r, "IN", "IN", "IN", "NOT IN", "NOT IN", "< ANY", "<> ANY", ">= ALL", "= ALL", "<> ALL")
 		return seq("(", g.expr(operand, of, g.r.IntN(2)), " ", op, " (", g.query(inner, []kind{of}), "))")
-	case k == kInt && g.one(6):
+	case k == kInt && g.oneIn(6):
 		return seq("cardinality(ARRAY(", g.query(inner, []kind{g.kind()}), "))")
-	case g.one(4):
+	case g.oneIn(4):
 		name := g.alias("q")
 		return seq("(SELECT ", name, ".c0 FROM (", g.query(inner, []kind{k}), ") ", name, " ORDER BY 1", oneOf(g.r, "", " DESC"), " LIMIT 1)")
-	case g.one(3):
+	case g.oneIn(3):
 		return seq("(", g.query(inner, []kind{k}), ")") // fails if the subquery returns more than one row
 	}
 	from, in := g.from(inner.empty())

@@ -4,27 +4,27 @@ package sqlcompare
 // keys. The general grammar rarely satisfies all preconditions of the optimizer rules for such
 // queries at once.
 func (g *grammar) report() *Syntax {
-	if g.one(6) {
+	if g.oneIn(6) {
 		return g.dimensionReport()
 	}
-	if g.one(5) {
+	if g.oneIn(5) {
 		return g.pivotReport()
 	}
-	if g.one(6) {
+	if g.oneIn(6) {
 		return g.outerJoinReport()
 	}
-	if g.one(6) {
+	if g.oneIn(6) {
 		return g.lateralReport()
 	}
-	if g.one(10) {
+	if g.oneIn(10) {
 		return g.elementReport()
 	}
 	kinds := []kind{kInt, kInt, g.kind()}
-	if g.one(12) {
+	if g.oneIn(12) {
 		keys := []kind{kInt, kInt, kInt}
 		return seq(g.reportInput(keys), " UNION ", g.reportInput(keys), " UNION ", g.reportInput(keys))
 	}
-	with, shared := seq(), g.one(2)
+	with, shared := seq(), g.oneIn(2)
 	if shared {
 		with = seq("WITH shared AS (", g.reportInput(kinds), ") ")
 	}
@@ -34,12 +34,12 @@ func (g *grammar) report() *Syntax {
 	for range oneOf(g.r, 2, 2, 3) {
 		alias := g.alias("x")
 		input, cols := seq("shared ", alias), qualified(alias, outputs(kinds))
-		if !shared || g.one(5) {
+		if !shared || g.oneIn(5) {
 			input = seq("(", g.reportInput(kinds), ") ", alias)
 		}
 		key := cols[g.r.IntN(2)].name
-		exists := from != nil && g.one(5)
-		if !exists && !g.one(3) {
+		exists := from != nil && g.oneIn(5)
+		if !exists && !g.oneIn(3) {
 			conds = append(conds, g.keyFilter(key))
 		}
 		if from == nil {
@@ -47,7 +47,7 @@ func (g *grammar) report() *Syntax {
 			continue
 		}
 		on := seq(key, " = ", pickKind(g.r, in.local(), kInt))
-		if g.one(3) {
+		if g.oneIn(3) {
 			on = seq(on, optional(" AND ", g.keyFilter(pickKind(g.r, in.with(cols).local(), kInt))))
 		}
 		if exists {
@@ -55,14 +55,14 @@ func (g *grammar) report() *Syntax {
 			continue
 		}
 		from = seq(from, oneOf(g.r, " ", " ", " LEFT ", " LEFT ", " LEFT ", " RIGHT ", " FULL "), "JOIN ", input, " ON ", on)
-		if !g.one(3) {
+		if !g.oneIn(3) {
 			// Usually add the input's columns to the scope. If they are left out, only the input's
 			// own join condition and filter read them.
 			in = in.with(cols)
 		}
 	}
 	groupBy := seq()
-	if g.one(2) {
+	if g.oneIn(2) {
 		groupBy, _, in = g.groupBy(in)
 	}
 	return seq(with, "SELECT ", selectList(g.exprs(in, kinds, 1)), " FROM ", from, " WHERE ", conjunction(conds), groupBy, g.tail(len(kinds), false))
@@ -70,17 +70,17 @@ func (g *grammar) report() *Syntax {
 
 // reportInput returns a scan, a join, an aggregation or a UNION ALL of those, with three outputs.
 func (g *grammar) reportInput(kinds []kind) *Syntax {
-	if g.one(3) {
+	if g.oneIn(3) {
 		left, right := g.reportInput(kinds), g.reportInput(kinds)
 		return seq(left, " UNION ALL ", right).or(left, right)
 	}
 	from, cols := g.source(scope{}, false)
 	in := scope{}.with(cols)
-	if g.one(4) {
+	if g.oneIn(4) {
 		from, in = g.join(from, in, "JOIN", "JOIN", "LEFT JOIN")
 	}
 	exprs, groupBy := []*Syntax{seq(pickKind(g.r, in.local(), kInt)), g.leaf(in, kInt), g.leaf(in, kinds[2])}, ""
-	if g.one(4) {
+	if g.oneIn(4) {
 		exprs[1], groupBy = seq("count(*)::int"), " GROUP BY 1, 3"
 	}
 	return seq("SELECT ", selectList(exprs), " FROM ", from, g.where(in), groupBy)
@@ -135,7 +135,7 @@ func (g *grammar) dimensionReport() *Syntax {
 // pivotReport generates a query with several conditional aggregates over a join.
 func (g *grammar) pivotReport() *Syntax {
 	fact, dim := oneOf(g.r, g.tables...).name, oneOf(g.r, g.tables...).name
-	if g.one(3) {
+	if g.oneIn(3) {
 		fact = "(SELECT k, v, w, n FROM " + fact + " UNION ALL SELECT k, w, v, n FROM " + dim + ")"
 	}
 	var aggs []*Syntax

@@ -213,9 +213,9 @@ func fill(seg *mutable.Segment, fields []schema.Field, rows [][]string) error {
 	return seg.Commit(mutable.Commit{})
 }
 
-// Miss makes later queries treat segments as unavailable, which causes an error or a partial
+// MarkSegmentsUnavailable makes later queries treat segments as unavailable, which causes an error or a partial
 // result.
-func (c *Cluster) Miss(segments ...string) {
+func (c *Cluster) MarkSegmentsUnavailable(segments ...string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.missing = segments

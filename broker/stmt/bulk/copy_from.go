@@ -174,7 +174,7 @@ func (c *CopyIn) Write(data []byte) error {
 		}
 		data = c.rest
 	}
-	used, err := c.take(data, false)
+	used, err := c.parseRows(data, false)
 	if err != nil {
 		return err
 	}
@@ -187,8 +187,8 @@ func (c *CopyIn) Write(data []byte) error {
 	return nil
 }
 
-// take parses complete rows and returns the number of bytes consumed.
-func (c *CopyIn) take(data []byte, last bool) (int, error) {
+// parseRows parses complete rows and returns the number of bytes consumed.
+func (c *CopyIn) parseRows(data []byte, last bool) (int, error) {
 	if c.fields == nil {
 		c.begin()
 	}
@@ -200,7 +200,7 @@ func (c *CopyIn) take(data []byte, last bool) (int, error) {
 
 // Finish is called at the end of the input. It writes all rows atomically.
 func (c *CopyIn) Finish() error {
-	if _, err := c.take(c.rest, true); err != nil {
+	if _, err := c.parseRows(c.rest, true); err != nil {
 		return err
 	}
 	c.rest = nil
@@ -218,8 +218,8 @@ func (c *CopyIn) Finish() error {
 // Close discards the rows unless Finish has succeeded.
 func (c *CopyIn) Close() { c.writer.Close() }
 
-// row completes a row, and flushes the buffer if it is full.
-func (c *CopyIn) row() error {
+// endRow completes a row, and flushes the buffer if it is full.
+func (c *CopyIn) endRow() error {
 	c.n++
 	c.lines = append(c.lines, c.line)
 	if c.n < txn.BlockRows && (c.n%1024 != 0 || c.size() < txn.BlockBytes) {
@@ -276,14 +276,14 @@ func (c *CopyIn) locateError(src *column.Batch, err error) error {
 			one.Cols[k] = v.Gather([]int{i})
 		}
 		if _, e := c.loader.BuildRows(c.r.FnCtx, one); e != nil {
-			return c.at(e, c.lines[i], nil, nil)
+			return c.withInputPosition(e, c.lines[i], nil, nil)
 		}
 	}
 	return err
 }
 
-// at adds the input line and column to an error.
-func (c *CopyIn) at(err error, line int32, f *copyField, value []byte) error {
+// withInputPosition adds the input line and column to an error.
+func (c *CopyIn) withInputPosition(err error, line int32, f *copyField, value []byte) error {
 	e, ok := err.(*sqlerr.Error) //nolint:errorlint // annotating a wrapped error would drop its wrapper
 	if !ok {
 		return err
@@ -303,7 +303,7 @@ func (c *CopyIn) at(err error, line int32, f *copyField, value []byte) error {
 }
 
 func (c *CopyIn) inputError(code, format string, args ...any) error {
-	return c.at(sqlerr.New(code, format, args...), c.line, nil, nil)
+	return c.withInputPosition(sqlerr.New(code, format, args...), c.line, nil, nil)
 }
 
 // readWhere compiles the WHERE clause of COPY FROM, which may be nil.

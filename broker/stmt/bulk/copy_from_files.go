@@ -150,7 +150,7 @@ func (c *CopyIn) loadLines(store objstore.Store, object objstore.Info) error {
 			return err
 		}
 	}
-	if _, err := c.take(c.rest, true); err != nil {
+	if _, err := c.parseRows(c.rest, true); err != nil {
 		return err
 	}
 	c.rest = c.rest[:0]

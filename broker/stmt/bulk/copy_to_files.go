@@ -27,8 +27,8 @@ const (
 	// files together reach copyOpenBytes.
 	copyFileBytes = 64 << 20
 	copyOpenBytes = 256 << 20
-	// undoTime limits how long a failed COPY spends deleting the files that it has written.
-	undoTime = 30 * time.Second
+	// cleanupTimeout limits how long a failed COPY spends deleting the files that it has written.
+	cleanupTimeout = 30 * time.Second
 )
 
 // copyToFiles is a prepared COPY TO files.
@@ -68,7 +68,7 @@ func (k *copyToFiles) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execut
 	}
 	defer store.Close()
 	out := &fileSetWriter{copyToFiles: k, ctx: r.Ctx, fn: r.FnCtx, store: store, prefix: prefix, open: map[string]*outputFile{}, memory: resource.Reservation{Account: r.Memory}}
-	n, err := out.all(r)
+	n, err := out.writeAll(r)
 	if err != nil {
 		out.undo()
 		return err
@@ -114,9 +114,9 @@ type outputFile struct {
 	parquet *columnar.ParquetWriter // encoder for the Parquet format
 }
 
-// all writes all rows of r to files and then writes the _SUCCESS marker. It fails if the
+// writeAll writes all rows of r to files and then writes the _SUCCESS marker. It fails if the
 // destination is not empty.
-func (o *fileSetWriter) all(r *stmt.Execution) (n int64, err error) {
+func (o *fileSetWriter) writeAll(r *stmt.Execution) (n int64, err error) {
 	err = o.store.List(o.ctx, o.prefix, func(i objstore.Info) error {
 		return sqlerr.New(duplicateFile, "COPY destination %s is not empty: found %s", o.address, i.Key).WithHint("Use a different prefix, or delete the existing files.")
 	})
@@ -143,7 +143,7 @@ func (o *fileSetWriter) all(r *stmt.Execution) (n int64, err error) {
 		}
 	}
 	for _, f := range o.open {
-		if err := o.end(f); err != nil {
+		if err := o.uploadFile(f); err != nil {
 			return 0, r.ClientError(err)
 		}
 	}
@@ -209,7 +209,7 @@ func (o *fileSetWriter) append(dir string, b *column.Batch) error {
 	size := txn.BatchSize(b)
 	f.size += size
 	if o.size += size; f.size >= copyFileBytes {
-		return o.end(f)
+		return o.uploadFile(f)
 	}
 	if o.size >= copyOpenBytes {
 		largest := f
@@ -218,7 +218,7 @@ func (o *fileSetWriter) append(dir string, b *column.Batch) error {
 				largest = x
 			}
 		}
-		return o.end(largest)
+		return o.uploadFile(largest)
 	}
 	return o.memory.Set(o.size)
 }
@@ -254,8 +254,8 @@ func (o *fileSetWriter) file(dir string) (*outputFile, error) {
 	return f, nil
 }
 
-// end closes and uploads a file.
-func (o *fileSetWriter) end(f *outputFile) error {
+// uploadFile closes and uploads a file.
+func (o *fileSetWriter) uploadFile(f *outputFile) error {
 	delete(o.open, f.dir)
 	ending := o.opt.Format
 	if ending == "text" {
@@ -283,7 +283,7 @@ func (o *fileSetWriter) put(key string, data []byte) error {
 
 // undo deletes the files that a failed COPY has uploaded.
 func (o *fileSetWriter) undo() {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(o.ctx), undoTime)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(o.ctx), cleanupTimeout)
 	defer cancel()
 	for _, key := range o.written {
 		if err := o.store.Delete(ctx, key); err != nil {

@@ -330,10 +330,10 @@ func (c *CopyIn) takeTuple(data []byte) (int, error) {
 		if p.Quoted {
 			f.v.AppendNull()
 		} else if err := f.addBinary(c, p.Text); err != nil {
-			return 0, c.at(err, c.line, f, nil)
+			return 0, c.withInputPosition(err, c.line, f, nil)
 		}
 	}
-	return at, c.row()
+	return at, c.endRow()
 }
 
 // addBinary appends a value in its binary form.

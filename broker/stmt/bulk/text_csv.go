@@ -109,10 +109,10 @@ func (c *CopyIn) takeLine(line []byte, csv bool) error {
 		if null {
 			f.v.AppendNull()
 		} else if err := f.add(c.r.FnCtx, p.Text); err != nil {
-			return c.at(err, c.line, f, p.Text)
+			return c.withInputPosition(err, c.line, f, p.Text)
 		}
 	}
-	return c.row()
+	return c.endRow()
 }
 
 func (c *CopyIn) checkHeader() error {

@@ -53,7 +53,7 @@ func CheckSplitColumns(env *stmt.Env, r *stmt.Execution, t *schema.Table, fields
 	for _, field := range fields {
 		x := rules.Generated[field]
 		var b sql.Builder
-		q := sql.Select{From: fromState(env, &b, t, "pending", sql.PointPending), Where: keyFilter(t, keys)}
+		q := sql.Select{From: fromAllPeriods(env, &b, t, "pending", sql.PointPending), Where: keyFilter(t, keys)}
 		for _, input := range x.Fields {
 			q.Columns = append(q.Columns, sql.Column(t.Schema.Fields[input].Name))
 		}
@@ -74,7 +74,7 @@ func CheckSplitColumns(env *stmt.Env, r *stmt.Execution, t *schema.Table, fields
 		// Most tables have no invalid rows, so try a plain scan first. If the scan finds an invalid
 		// row, repeat it with an anti join that excludes committed rows.
 		if err = scanUnguarded(env, r, b.Statement(q.Node()), generate); invalid != nil {
-			committed := sql.Select{Columns: []*pg.Node{sql.True()}, From: fromState(env, &b, t, "committed", sql.PointTime), Where: keyFilter(t, keys)}
+			committed := sql.Select{Columns: []*pg.Node{sql.True()}, From: fromAllPeriods(env, &b, t, "committed", sql.PointTime), Where: keyFilter(t, keys)}
 			for _, name := range append(slices.Clone(t.Temporal().Key), t.Temporal().ValidFrom, t.Temporal().ValidTo) {
 				committed.Where = append(committed.Where, sql.Equal(sql.Column("committed", name), sql.Column("pending", name)))
 			}

@@ -95,7 +95,7 @@ func selectViolations(env *stmt.Env, b *sql.Builder, t *schema.Table, checks []s
 		cases = append(cases, sql.Not(holds), sql.Int(int64(i)))
 	}
 	violated, x := sql.Case(cases...), t.Temporal()
-	q = sql.Select{Columns: []*pg.Node{violated}, From: fromState(env, b, t, "", state), Where: []*pg.Node{sql.IsNotNull(violated)}}
+	q = sql.Select{Columns: []*pg.Node{violated}, From: fromAllPeriods(env, b, t, "", state), Where: []*pg.Node{sql.IsNotNull(violated)}}
 	for _, name := range append(slices.Clone(x.Key), x.ValidFrom, x.ValidTo) {
 		q.Columns = append(q.Columns, sql.Column(name))
 	}
@@ -126,9 +126,9 @@ func findViolation(env *stmt.Env, r *stmt.Execution, t *schema.Table, checks []s
 	})
 }
 
-// fromState returns a FROM clause that reads the temporal table t over all of valid time. It
+// fromAllPeriods returns a FROM clause that reads the temporal table t over all of valid time. It
 // includes the transaction's uncommitted writes if state is sql.PointPending.
-func fromState(env *stmt.Env, b *sql.Builder, t *schema.Table, alias string, state sql.PointKind) []*pg.Node {
+func fromAllPeriods(env *stmt.Env, b *sql.Builder, t *schema.Table, alias string, state sql.PointKind) []*pg.Node {
 	latest := sql.TimePoint{Kind: state, Node: sql.String("infinity")}
 	times := sql.Times{System: &sql.TimeClause{From: latest, Current: true}, Valid: &sql.TimeClause{Kind: sql.TimeAll}}
 	return sql.From(b.WithTimes(env.TableRef(t, alias), times))

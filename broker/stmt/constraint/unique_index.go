@@ -2,6 +2,10 @@ package constraint
 
 import (
 	"context"
+	"slices"
+
+	pg "github.com/sqlc-dev/oliphant"
+
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -10,8 +14,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/sql"
-	pg "github.com/sqlc-dev/oliphant"
-	"slices"
 )
 
 // A unique expression index or partial index is a unique key with computed values. The broker
@@ -194,9 +196,9 @@ func ArbiterIndex(t *schema.Table, c *pg.InferClause) (*schema.UniqueIndex, erro
 	return nil, unproven
 }
 
-// SameByIndex returns the join conditions under which rows of target and other have the same index
+// IndexJoinConditions returns the join conditions under which rows of target and other have the same index
 // key.
-func SameByIndex(t *schema.Table, x *schema.UniqueIndex, target, other string) ([]*pg.Node, error) {
+func IndexJoinConditions(t *schema.Table, x *schema.UniqueIndex, target, other string) ([]*pg.Node, error) {
 	var out []*pg.Node
 	for _, part := range x.Parts {
 		e, err := readColumnExpression(t, part)

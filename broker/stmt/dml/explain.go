@@ -35,7 +35,7 @@ func (t *writeTree) of(p *stmt.Prepared) (*planprint.Explained, error) {
 			return nil, err
 		}
 		e := planprint.ExplainTree(root, t.opt)
-		nameWith(e)
+		labelCTEScans(e)
 		return e, nil
 	case *insertPlan:
 		out, err := t.change("Insert", w.table, w.query)
@@ -57,13 +57,13 @@ func (t *writeTree) of(p *stmt.Prepared) (*planprint.Explained, error) {
 	return nil, sqlerr.Unsupported("EXPLAIN " + syntax.StatementName(p.Parsed.Node))
 }
 
-// nameWith relabels scans of CTE results with the names of the CTEs.
-func nameWith(e *planprint.Explained) {
+// labelCTEScans relabels scans of CTE results with the names of the CTEs.
+func labelCTEScans(e *planprint.Explained) {
 	if name, ok := strings.CutPrefix(e.Title, "Virtual Scan on "+partPrefix+"."); ok {
 		e.Title = "CTE Scan on " + name
 	}
 	for _, i := range e.Inputs {
-		nameWith(i)
+		labelCTEScans(i)
 	}
 }
 

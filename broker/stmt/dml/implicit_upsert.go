@@ -15,8 +15,8 @@ import (
 // implicitUpsert is the conflict action of a table in upsert or partial_upsert mode that has no
 // stream. An INSERT without ON CONFLICT merges rows as stream ingestion would.
 type implicitUpsert struct {
-	how  []schema.Strategy // merge strategy by field; "" overwrites
-	keys []int
+	strategies []schema.Strategy // merge strategy by field; "" overwrites
+	keys       []int
 	// compare lists the comparison columns, which decide which of two rows is newer. If there are
 	// none, the last row wins.
 	compare []int
@@ -42,13 +42,13 @@ func prepareImplicitUpsert(ctx context.Context, env *stmt.Env, p *stmt.Prepared,
 		return prepareConflict(ctx, env, p, t, to, clause, nil)
 	}
 	clause.Action = pg.OnConflictAction_ONCONFLICT_UPDATE
-	own := &implicitUpsert{how: t.MergedBy()}
-	for i := range own.how {
+	own := &implicitUpsert{strategies: t.MergedBy()}
+	for i := range own.strategies {
 		switch name := t.Schema.Fields[i].Name; {
 		case u.ComparedBy(name):
 			own.compare = append(own.compare, i)
 		case u.Partial && from[i] < 0:
-			own.how[i] = schema.Ignore
+			own.strategies[i] = schema.Ignore
 		}
 	}
 	for _, name := range t.Schema.PrimaryKey {
@@ -130,17 +130,17 @@ func (o *implicitUpsert) mergeAll(c int, old column.Value, rows []int) column.Va
 }
 
 func (o *implicitUpsert) merged(c int, old, fresh column.Value) column.Value {
-	if o.how[c] == "" {
+	if o.strategies[c] == "" {
 		return fresh
 	}
-	return segment.MergeValues(o.how[c], old, fresh)
+	return segment.MergeValues(o.strategies[c], old, fresh)
 }
 
-// over merges the incoming rows into the stored rows in found. It implements updatePlan.over. found
+// mergeIntoStored merges the incoming rows into the stored rows in found. It implements updatePlan.over. found
 // has each stored row's segment, row number and columns. Incoming rows are applied one by one
 // instead of combined, because a row older than the stored row must not contribute any value. A
 // stored row is omitted if all incoming rows with its key are older.
-func (o *implicitUpsert) over(found *column.Batch) *column.Batch {
+func (o *implicitUpsert) mergeIntoStored(found *column.Batch) *column.Batch {
 	old := &column.Batch{N: found.N, Cols: found.Cols[2:]}
 	newer := make([][]int, found.N)
 	var buf []byte

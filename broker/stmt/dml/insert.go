@@ -290,8 +290,8 @@ func (ins *insertPlan) writeQuery(env *stmt.Env, r *stmt.Execution, k *tableWrit
 	})
 }
 
-// missing returns n default values for field i.
-func (ins *insertPlan) missing(ctx *fn.Context, i, n int) (*column.Vector, error) {
+// defaultValues returns n default values for field i.
+func (ins *insertPlan) defaultValues(ctx *fn.Context, i, n int) (*column.Vector, error) {
 	if x, ok := ins.fixed[i]; ok {
 		return column.NewConst(x, n), nil
 	}
@@ -329,7 +329,7 @@ func (ins *insertPlan) buildRows(ctx *fn.Context, src *column.Batch) (*column.Ba
 			v = src.Cols[from]
 		} else {
 			var err error
-			if v, err = ins.missing(ctx, i, src.N); err != nil {
+			if v, err = ins.defaultValues(ctx, i, src.N); err != nil {
 				return nil, err
 			}
 		}

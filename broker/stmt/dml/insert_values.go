@@ -237,7 +237,7 @@ func (ins *insertPlan) gatherCells(ctx *fn.Context, out *column.Vector, field in
 			v = computed[c.n]
 		case cellDefault:
 			var one *column.Vector
-			if one, err = ins.missing(ctx, field, 1); err == nil {
+			if one, err = ins.defaultValues(ctx, field, 1); err == nil {
 				v = one.Value(0)
 			}
 		}

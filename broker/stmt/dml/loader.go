@@ -69,7 +69,7 @@ func (l *Loader) FillDefaults(ctx *fn.Context, field int, v, explicit *column.Ve
 	if count == 0 {
 		return v, nil
 	}
-	defaults, err := l.ins.missing(ctx, field, count)
+	defaults, err := l.ins.defaultValues(ctx, field, count)
 	if err == nil {
 		defaults, err = constraint.Coerce(ctx, l.ins.table, &l.ins.table.Schema.Fields[field], defaults)
 	}

@@ -61,8 +61,8 @@ func PrepareMerge(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.Me
 	var which []*pg.Node
 	var values [][]*pg.Node
 	for i, w := range n.MergeWhenClauses {
-		c := ofSource(w.GetMergeWhenClause(), n.SourceRelation, t.Schema)
-		cond, err := whenOf(c, syntax.InternalColumn(name, m.present()))
+		c := qualifyWithSource(w.GetMergeWhenClause(), n.SourceRelation, t.Schema)
+		cond, err := whenCondition(c, syntax.InternalColumn(name, m.presenceColumn()))
 		if err != nil {
 			return err
 		}
@@ -97,10 +97,10 @@ func PrepareMerge(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.Me
 	return nil
 }
 
-// ofSource rewrites a WHEN NOT MATCHED clause so that column names which also exist in the target
+// qualifyWithSource rewrites a WHEN NOT MATCHED clause so that column names which also exist in the target
 // are qualified with the source's alias. Such a clause has no target row, so the names can only
 // mean the source.
-func ofSource(c *pg.MergeWhenClause, source *pg.Node, table *schema.Schema) *pg.MergeWhenClause {
+func qualifyWithSource(c *pg.MergeWhenClause, source *pg.Node, table *schema.Schema) *pg.MergeWhenClause {
 	name := aliasOf(source)
 	if c.MatchKind != pg.MergeMatchKind_MERGE_WHEN_NOT_MATCHED_BY_TARGET || name == "" {
 		return c
@@ -129,18 +129,18 @@ func aliasOf(n *pg.Node) string {
 	return ""
 }
 
-// present returns the name of a target column that is never NULL in a stored row. After the left
+// presenceColumn returns the name of a target column that is never NULL in a stored row. After the left
 // join, it is NULL exactly for the source rows without a match.
-func (m *mergePlan) present() string {
+func (m *mergePlan) presenceColumn() string {
 	if m.table.Model() == schema.ModelTemporal {
 		return "_valid_from"
 	}
 	return "_row"
 }
 
-// whenOf returns the full condition of a WHEN clause, including the MATCHED or NOT MATCHED test.
+// whenCondition returns the full condition of a WHEN clause, including the MATCHED or NOT MATCHED test.
 // present is an expression that is NULL if the source row has no match.
-func whenOf(c *pg.MergeWhenClause, present *pg.Node) (*pg.Node, error) {
+func whenCondition(c *pg.MergeWhenClause, present *pg.Node) (*pg.Node, error) {
 	switch c.MatchKind {
 	case pg.MergeMatchKind_MERGE_WHEN_NOT_MATCHED_BY_TARGET:
 		return sql.And(sql.IsNull(present), c.Condition), nil

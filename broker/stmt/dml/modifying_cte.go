@@ -68,7 +68,7 @@ func PrepareWithCTEs(ctx context.Context, env *stmt.Env, p *stmt.Prepared) (err 
 		}
 		part, names := cte.Ctequery, cte.Aliascolnames
 		if part.GetSelectStmt() != nil {
-			switch readers := readersOf(cte.Ctename, slices.Delete(slices.Clone(with.Ctes), i, i+1), last); {
+			switch readers := countCTEReferences(cte.Ctename, slices.Delete(slices.Clone(with.Ctes), i, i+1), last); {
 			case readers > 0 && syntax.HasLockingClause(part):
 				// Execute the CTE separately, because only the outermost query of a plan can lock
 				// rows.
@@ -99,9 +99,9 @@ func PrepareWithCTEs(ctx context.Context, env *stmt.Env, p *stmt.Prepared) (err 
 	return nil
 }
 
-// readersOf counts the statements that reference a CTE, among the other CTEs (others) and the main
+// countCTEReferences counts the statements that reference a CTE, among the other CTEs (others) and the main
 // statement (last).
-func readersOf(name string, others []*pg.Node, last *pg.Node) (n int) {
+func countCTEReferences(name string, others []*pg.Node, last *pg.Node) (n int) {
 	for _, o := range append(others, last) {
 		if sqltree.Mentions(o, name) {
 			n++
@@ -110,8 +110,8 @@ func readersOf(name string, others []*pg.Node, last *pg.Node) (n int) {
 	return n
 }
 
-// readOf returns the CTEs that a statement references, directly or indirectly.
-func readOf(n *pg.Node, known []*pg.Node) (out []*pg.Node) {
+// referencedCTEs returns the CTEs that a statement references, directly or indirectly.
+func referencedCTEs(n *pg.Node, known []*pg.Node) (out []*pg.Node) {
 	readers := []*pg.Node{n}
 	for _, c := range slices.Backward(known) {
 		if slices.ContainsFunc(readers, func(n *pg.Node) bool { return sqltree.Mentions(n, c.GetCommonTableExpr().Ctename) }) {
@@ -125,7 +125,7 @@ func readOf(n *pg.Node, known []*pg.Node) (out []*pg.Node) {
 // add prepares a CTE or the main statement as the next step of c. known lists the CTEs that are in
 // scope. types accumulates the parameter types that the steps infer.
 func (c *ctePlan) add(ctx context.Context, env *stmt.Env, p *stmt.Prepared, name string, n *pg.Node, known []*pg.Node, recursive bool, types *[]schema.Type) error {
-	if read := readOf(n, known); len(read) > 0 {
+	if read := referencedCTEs(n, known); len(read) > 0 {
 		with := syntax.WithOf(n)
 		*with = &pg.WithClause{Ctes: append(read, (*with).GetCtes()...), Recursive: recursive || (*with).GetRecursive(), Location: -1}
 	}

@@ -64,7 +64,7 @@ func prepareConflict(ctx context.Context, env *stmt.Env, p *stmt.Prepared, t *sc
 	target := syntax.AliasOrName(to)
 	var where []*pg.Node
 	if index != nil {
-		if where, err = constraint.SameByIndex(t, index, target, excluded); err != nil {
+		if where, err = constraint.IndexJoinConditions(t, index, target, excluded); err != nil {
 			return nil, err
 		}
 	}
@@ -79,7 +79,7 @@ func prepareConflict(ctx context.Context, env *stmt.Env, p *stmt.Prepared, t *sc
 	}
 	out.update = &updatePlan{extra: excludedRows(t, &out.excluded)}
 	if implicit != nil {
-		out.update.over = implicit.over
+		out.update.transform = implicit.mergeIntoStored
 	}
 	own := &stmt.Prepared{Parsed: p.Parsed, DeclaredTypes: p.ParamTypes, CatalogVersion: p.CatalogVersion}
 	if err := out.update.prepare(ctx, env, own, updateClauses{"UPDATE", to, fromExcluded(append(where, c.WhereClause)), c.TargetList, nil}); err != nil {

@@ -171,7 +171,7 @@ func (f *freedKeys) enforce(env *stmt.Env, r *stmt.Execution, x *updatePlan, del
 		switch {
 		case found < 0:
 		case action == "":
-			return nil, f.stillReferred(r, x.table, ref, values, found)
+			return nil, f.stillReferencedError(r, x.table, ref, values, found)
 		case x.verb == "UPDATE":
 			next := f.nextOf(i, values)
 			f.deferred = append(f.deferred, func() error { return runAction(env, r, ref, action, values, next, nil) })
@@ -222,7 +222,7 @@ func findReferencedKey(env *stmt.Env, r *stmt.Execution, ref *freedKey, values *
 	})
 }
 
-func (f *freedKeys) stillReferred(r *stmt.Execution, t *schema.Table, ref *freedKey, values *constraint.KeyRows, at int) error {
+func (f *freedKeys) stillReferencedError(r *stmt.Execution, t *schema.Table, ref *freedKey, values *constraint.KeyRows, at int) error {
 	other := catalog.BaseName(ref.Table.Name)
 	return sqlerr.New(constraint.ForeignKeyViolation, "update or delete on table %q violates foreign key constraint %q on table %q", catalog.BaseName(t.Name), ref.Key.Name, other).
 		WithDetail("%s is still referenced from table %q.", constraint.DescribeKey(r.FnCtx, ref.Key.Keys, values.Cols, at), other).On(constraint.ErrorFields(ref.Table, "", ref.Key.Name))

@@ -71,8 +71,8 @@ func (a bitmapApplier) retire(x *updatePlan, b *column.Batch) *column.Batch {
 		b = b.Where(func(i int) bool { return !x.except.Has(b.Cols[0].Value(i).B, b.Cols[1].Value(i).I) })
 	}
 	b = a.k.env.Txn.View.ClaimRows(x.table, b)
-	if x.over != nil {
-		b = x.over(b)
+	if x.transform != nil {
+		b = x.transform(b)
 	}
 	return a.k.deleted.Add(b)
 }

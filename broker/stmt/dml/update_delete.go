@@ -73,7 +73,7 @@ type updatePlan struct {
 	frees     []freedKey    // foreign keys that reference the table
 	except    *txn.RowSet   // rows that the enclosing statement deletes, or nil
 	// over, if not nil, transforms and filters the query's rows.
-	over         func(found *column.Batch) *column.Batch
+	transform    func(found *column.Batch) *column.Batch
 	catalogIndex uint64 // Txn.CatalogIndex at prepare time
 }
 

@@ -177,7 +177,7 @@ func (o *explainPlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execut
 
 // addPlanDetails adds costs and routing details to extra, which holds the results of ANALYZE.
 func addPlanDetails(env *stmt.Env, r *stmt.Execution, o *explainPlan, extra planprint.ExplainOptions) planprint.ExplainOptions {
-	if r.Hides || o.mutation != nil && env.Authz.Rights().Key() != "" {
+	if r.HasHiddenData || o.mutation != nil && env.Authz.Rights().Key() != "" {
 		// Omit row estimates and segment pruning, which would leak information about rows that a
 		// security policy hides.
 		return extra

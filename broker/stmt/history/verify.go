@@ -5,6 +5,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
+	"slices"
+
+	pg "github.com/sqlc-dev/oliphant"
+
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
@@ -16,9 +21,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/sql"
-	pg "github.com/sqlc-dev/oliphant"
-	"math"
-	"slices"
 )
 
 // verifyColumns describe what VERIFY returns: a row for each commit of the table.
@@ -26,18 +28,18 @@ var verifyColumns = []plan.OutCol{{Name: "commit", Type: schema.Int64}, {Name: "
 
 // Values of the state column of VERIFY.
 const (
-	verified        = "ok"
-	brokenChain     = "commit record does not match the previous record in the hash chain"
-	otherRows       = "rows do not match the digest recorded at commit"
-	changedColumns  = "only the commit record was verified: the commit changed columns"
-	withoutContents = "only the commit record was verified: its rows have no digest"
-	partlyGone      = "ok, excluding %d removed rows"
-	partlyChecked   = "%d rows were removed: run VERIFY on all commits to verify the remaining rows"
+	verified       = "ok"
+	brokenChain    = "commit record does not match the previous record in the hash chain"
+	digestMismatch = "rows do not match the digest recorded at commit"
+	changedColumns = "only the commit record was verified: the commit changed columns"
+	noDigest       = "only the commit record was verified: its rows have no digest"
+	partlyRemoved  = "ok, excluding %d removed rows"
+	partlyChecked  = "%d rows were removed: run VERIFY on all commits to verify the remaining rows"
 )
 
 // severities lists the outcomes of VERIFY from least to most severe. Each hash bucket of a table is
 // verified separately, and a commit reports the most severe outcome among its buckets.
-var severities = []string{verified, partlyGone, partlyChecked, withoutContents, changedColumns, otherRows, brokenChain}
+var severities = []string{verified, partlyRemoved, partlyChecked, noDigest, changedColumns, digestMismatch, brokenChain}
 
 // commitResult is the outcome of verifying one commit, either within one hash bucket of the table
 // or combined over all buckets.
@@ -62,7 +64,7 @@ func combineResults(results []commitResult) *column.Batch {
 				sum.state = x.state
 			}
 		}
-		if sum.state == partlyGone || sum.state == partlyChecked {
+		if sum.state == partlyRemoved || sum.state == partlyChecked {
 			sum.state = fmt.Sprintf(sum.state, sum.removed)
 		}
 		out.Cols[0].Append(column.IntValue(schema.Int64, int64(sum.commit)))
@@ -307,9 +309,9 @@ func (v *verification) checkSurvivingRows(whole bool) {
 		case !whole:
 			x.state = partlyChecked
 		case v.proven:
-			x.state = partlyGone
+			x.state = partlyRemoved
 		default:
-			x.state = otherRows
+			x.state = digestMismatch
 		}
 	}
 }
@@ -363,11 +365,11 @@ func (v *verification) end() {
 	case !c.intact:
 		state = brokenChain
 	case len(c.Blocks) > 0 && len(c.Blocks[0].Digest) == 0:
-		state = withoutContents
+		state = noDigest
 	case v.wrong && c.changed:
 		state = changedColumns
 	case v.wrong:
-		state = otherRows
+		state = digestMismatch
 	}
 	v.results = append(v.results, commitResult{c.number, c.EndSeq - c.FirstSeq, v.removed, state})
 	v.todo, v.block, v.rows, v.after, v.wrong, v.removed = v.todo[1:], 0, nil, 0, false, 0

@@ -49,33 +49,33 @@ func TestVerificationNamesTheCommit(t *testing.T) {
 		}
 	}
 	f(rows(0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11), verified, verified, verified)
-	f(rows(0, 1, 2, 3, 8, 9, 10, 11), verified, otherRows, verified)
-	f(rows(0, 1, 2, 3, 4, 6, 7, 8, 9, 10, 11), verified, otherRows, verified)
-	f(rows(0, 1, 2, 3, 4, 5, 5, 6, 7, 8, 9, 10, 11), verified, otherRows, verified)
-	f(rows(0, 1), otherRows, otherRows, otherRows)
+	f(rows(0, 1, 2, 3, 8, 9, 10, 11), verified, digestMismatch, verified)
+	f(rows(0, 1, 2, 3, 4, 6, 7, 8, 9, 10, 11), verified, digestMismatch, verified)
+	f(rows(0, 1, 2, 3, 4, 5, 5, 6, 7, 8, 9, 10, 11), verified, digestMismatch, verified)
+	f(rows(0, 1), digestMismatch, digestMismatch, digestMismatch)
 	other := rows(0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11)
 	other.Cols[0].Int64s[7]++
-	f(other, verified, otherRows, verified)
-	f(rows(), otherRows, otherRows, otherRows)
+	f(other, verified, digestMismatch, verified)
+	f(rows(), digestMismatch, digestMismatch, digestMismatch)
 	// With a recorded removal, rows below sequence number 5 may be missing. Whether the right rows
 	// were removed is left to checkSurvivingRows.
 	removal = &pb.Removal{Rows: 2, End: 5}
 	f(rows(0, 1, 4, 5, 6, 7, 8, 9, 10, 11), verified, verified, verified)
-	f(rows(0, 1, 5, 6, 7, 8, 9), verified, verified, otherRows)
-	f(rows(0, 1, 6, 7, 8, 9, 10, 11), verified, otherRows, verified)
+	f(rows(0, 1, 5, 6, 7, 8, 9), verified, verified, digestMismatch)
+	f(rows(0, 1, 6, 7, 8, 9, 10, 11), verified, digestMismatch, verified)
 }
 
 func TestCommitGetsTheWorstStateOfItsBuckets(t *testing.T) {
 	out := combineResults([]commitResult{
-		{1, 2, 0, verified}, {3, 4, 1, partlyGone}, {4, 1, 0, otherRows},
-		{2, 5, 0, verified}, {3, 3, 2, partlyGone}, {4, 2, 1, partlyGone},
+		{1, 2, 0, verified}, {3, 4, 1, partlyRemoved}, {4, 1, 0, digestMismatch},
+		{2, 5, 0, verified}, {3, 3, 2, partlyRemoved}, {4, 2, 1, partlyRemoved},
 		{1, 1, 0, verified}, {3, 1, 0, verified}, {4, 1, 0, verified},
 	})
 	var got []string
 	for i := range out.N {
 		got = append(got, fmt.Sprintf("%d %d %s", out.Cols[0].Int64s[i], out.Cols[1].Int64s[i], out.Cols[2].Bytes(i)))
 	}
-	if want := []string{"1 3 ok", "2 5 ok", "3 8 ok, excluding 3 removed rows", "4 4 " + otherRows}; !slices.Equal(got, want) {
+	if want := []string{"1 3 ok", "2 5 ok", "3 8 ok, excluding 3 removed rows", "4 4 " + digestMismatch}; !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
 }

@@ -44,8 +44,8 @@ type importer struct {
 // Values of --start that the importer interprets. Other values go into the stream config as they
 // are.
 const (
-	startOfPinot  = "pinot"
-	startOfConfig = "config"
+	startAtPinotOffsets = "pinot"
+	startFromConfig     = "config"
 )
 
 // NewImport returns the `import` command with its `pinot` subcommand.
@@ -374,12 +374,12 @@ func (t *tableImport) setStart(ctx context.Context, typ string, config map[strin
 		t.note("%s segments are not copied: %s", typ, why)
 	case len(streams) == 0 && why == "":
 		t.note("OFFLINE rows are not copied; add --segments to copy them")
-	case len(streams) > 0 && start == startOfPinot && kindOf(streams[0]) != "kafka":
+	case len(streams) > 0 && start == startAtPinotOffsets && kindOf(streams[0]) != "kafka":
 		err = fmt.Errorf("--start pinot is supported only for Kafka, not for %s; specify a timestamp", kindOf(streams[0]))
-	case len(streams) > 0 && start == startOfPinot:
+	case len(streams) > 0 && start == startAtPinotOffsets:
 		at, err = t.currentOffsets(ctx)
 	}
-	if err != nil || start == startOfConfig {
+	if err != nil || start == startFromConfig {
 		return err
 	}
 	if len(at) > 0 {

@@ -29,7 +29,7 @@ func moveTaskOf(config map[string]any) map[string]any {
 	return objectAt(objectAt(objectAt(config, "task"), "taskTypeConfigsMap"), schema.TaskRealtimeToOffline)
 }
 
-func customOf(config map[string]any) map[string]any {
+func customConfigs(config map[string]any) map[string]any {
 	for _, key := range []string{"metadata", "customConfigs"} {
 		if objectAt(config, key) == nil {
 			config[key] = map[string]any{}
@@ -63,7 +63,7 @@ func (t *tableImport) suspendTask(ctx context.Context, configs map[string]map[st
 		t.note("%s resumes at %s", schema.TaskRealtimeToOffline, time.UnixMilli(t.suspended.watermark).UTC().Format(time.RFC3339))
 	}
 	task[schema.TaskEnabled] = "false"
-	customOf(configs["REALTIME"])[pinotconf.KeyImportWatermark] = strconv.FormatInt(t.suspended.watermark, 10)
+	customConfigs(configs["REALTIME"])[pinotconf.KeyImportWatermark] = strconv.FormatInt(t.suspended.watermark, 10)
 	return nil
 }
 
@@ -126,6 +126,6 @@ func (t *tableImport) resumeTask(ctx context.Context) error {
 	}
 	config := configs["REALTIME"]
 	delete(moveTaskOf(config), schema.TaskEnabled)
-	delete(customOf(config), pinotconf.KeyImportWatermark)
+	delete(customConfigs(config), pinotconf.KeyImportWatermark)
 	return t.ours.Call(ctx, http.MethodPut, t.path()+"_REALTIME", config, nil)
 }

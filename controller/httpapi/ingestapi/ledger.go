@@ -31,7 +31,9 @@ func (h *Handlers) v1Audit(_ *http.Request, tab *pb.Table) (any, error) {
 			gaps = append(gaps, g)
 		}
 	}
-	segs := slices.DeleteFunc(slices.Collect(st.TableSegments(tab.Id)), func(s *pb.Segment) bool { return !clusterstate.Visible(s) || !clusterstate.InPlace(tab.Type, s) })
+	segs := slices.DeleteFunc(slices.Collect(st.TableSegments(tab.Id)), func(s *pb.Segment) bool {
+		return !clusterstate.Visible(s) || !clusterstate.CoversOffsetRange(tab.Type, s)
+	})
 	parts := ledger.Check(segs, gaps)
 	for i := range parts {
 		if stop := st.Partition(tab.Id, parts[i].Partition).GetStop(); stop != nil {

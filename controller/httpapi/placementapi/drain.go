@@ -135,7 +135,7 @@ func (h *Handlers) drainObstacles(ctx context.Context, id string) []string {
 			out = append(out, fmt.Sprintf("could not read the config of table %q: %v", lookup.TypedName(tab), err))
 			continue
 		}
-		if p := cluster.Table(rules, assign.Scope{From: id, Consuming: true}, h.Now().UnixMicro()); p.Stuck > 0 {
+		if p := cluster.PlanTable(rules, assign.Scope{From: id, Consuming: true}, h.Now().UnixMicro()); p.Stuck > 0 {
 			out = append(out, fmt.Sprintf("%d segments of table %q cannot be moved: no other server with tag %s can host them", p.Stuck, lookup.TypedName(tab), rules.Classes[0].Tag))
 		}
 	}

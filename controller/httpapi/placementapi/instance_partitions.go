@@ -100,12 +100,12 @@ func (h *Handlers) getParts(r *http.Request) (any, error) {
 	return out, nil
 }
 
-func divideCommand(tab *pb.Table, parts ...*pb.InstancePartitions) *pb.Command {
+func instancePartitionsCommand(tab *pb.Table, parts ...*pb.InstancePartitions) *pb.Command {
 	return &pb.Command{Body: &pb.Command_DivideInstances{DivideInstances: &pb.DivideInstances{TableId: tab.Id, Partitions: parts}}}
 }
 
 func (h *Handlers) putPartitions(r *http.Request, tab *pb.Table, parts ...*pb.InstancePartitions) error {
-	_, err := h.Cluster.Propose(r.Context(), divideCommand(tab, parts...))
+	_, err := h.Cluster.Propose(r.Context(), instancePartitionsCommand(tab, parts...))
 	return err
 }
 
@@ -203,7 +203,7 @@ func (h *Handlers) assignInstances(r *http.Request) (any, error) {
 	for i := range classes {
 		class := &classes[i]
 		var p *pb.InstancePartitions
-		if class.Clustered() {
+		if class.HasReplicaGroups() {
 			if p, err = assign.PartitionInstances(cluster, class, class.Parts()); err != nil {
 				return nil, apierr.Conflict("%v", err)
 			}
@@ -365,7 +365,7 @@ func (h *Handlers) putTenantParts(r *http.Request) (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		cmds = append(cmds, divideCommand(classes[i].tab, parts))
+		cmds = append(cmds, instancePartitionsCommand(classes[i].tab, parts))
 	}
 	if err := h.Cluster.ProposeAll(r.Context(), cmds); err != nil {
 		return nil, err

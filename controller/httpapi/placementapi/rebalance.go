@@ -47,7 +47,7 @@ func (h *Handlers) previewOf(ctx context.Context, tab *pb.Table, keepConsuming b
 	st := h.Cluster.State()
 	cluster := h.Placement.Survey(ctx, st)
 	rules = rules.With(rules.ChangedPartitions(cluster))
-	p := cluster.Table(rules, assign.Scope{Even: true, Consuming: !keepConsuming}, h.Now().UnixMicro())
+	p := cluster.PlanTable(rules, assign.Scope{Balance: true, Consuming: !keepConsuming}, h.Now().UnixMicro())
 	out := &rest.Preview{Table: lookup.TypedName(tab), Moves: []rest.MoveInfo{}, Bytes: p.Bytes(), Servers: []rest.ServerPreview{}}
 	receives := map[string]*rest.ServerPreview{}
 	for in := range st.Instances() {

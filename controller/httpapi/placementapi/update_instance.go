@@ -72,11 +72,11 @@ func (h *Handlers) updateTags(r *http.Request) (any, error) {
 	if err := h.updateInstances(r.Context(), &pb.TuneInstance{Id: in.Id, Tags: &pb.TagList{Tags: tags}}); err != nil {
 		return nil, err
 	}
-	return httpapi.Changed(fmt.Sprintf("Updated tags: %v for instance: %s", tags, in.Id), h.unplaceable(r.Context())), nil
+	return httpapi.Changed(fmt.Sprintf("Updated tags: %v for instance: %s", tags, in.Id), h.placementWarnings(r.Context())), nil
 }
 
-// unplaceable returns a warning for each table that currently has too few servers.
-func (h *Handlers) unplaceable(ctx context.Context) []string {
+// placementWarnings returns a warning for each table that currently has too few servers.
+func (h *Handlers) placementWarnings(ctx context.Context) []string {
 	return h.tablesLackingServers(h.Cluster.State(), h.Liveness.Observe(ctx))
 }
 
@@ -128,7 +128,7 @@ func (h *Handlers) putInstanceConfig(r *http.Request) (any, error) {
 	if err := h.updateInstances(r.Context(), t); err != nil {
 		return nil, err
 	}
-	return httpapi.Changed("Updated instance "+in.Id, h.unplaceable(r.Context())), nil
+	return httpapi.Changed("Updated instance "+in.Id, h.placementWarnings(r.Context())), nil
 }
 
 // onePool returns the instance's pool, or nil if none is given. Pinot allows a different pool for

@@ -48,7 +48,7 @@ func TestEveryFieldHasAVersion(t *testing.T) {
 	}
 	known := map[protoreflect.FullName]bool{}
 	for _, m := range []proto.Message{&pb.Command{}, &pb.SnapshotRecord{}} {
-		reach(m.ProtoReflect().Descriptor(), known)
+		collectFields(m.ProtoReflect().Descriptor(), known)
 	}
 	for name := range known {
 		_, listed := fields[name]
@@ -67,8 +67,8 @@ func isCommand(field protoreflect.FullName) bool {
 	return field.Parent() == "alluvium.v1.Command" && len(commands[field.Name()]) > 0
 }
 
-// reach adds the fields of m and of its nested messages to known.
-func reach(m protoreflect.MessageDescriptor, known map[protoreflect.FullName]bool) {
+// collectFields adds the fields of m and of its nested messages to known.
+func collectFields(m protoreflect.MessageDescriptor, known map[protoreflect.FullName]bool) {
 	for i := range m.Fields().Len() {
 		f := m.Fields().Get(i)
 		if known[f.FullName()] {
@@ -76,7 +76,7 @@ func reach(m protoreflect.MessageDescriptor, known map[protoreflect.FullName]boo
 		}
 		known[f.FullName()] = true
 		if f.Message() != nil {
-			reach(f.Message(), known)
+			collectFields(f.Message(), known)
 		}
 	}
 }

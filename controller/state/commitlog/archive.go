@@ -52,8 +52,8 @@ func (l *Log) AddRun(r *pb.CommitRun) {
 	}
 	for _, t := range r.GetTables() {
 		key := sortedmap.Key32(t.GetTableId())
-		last, _ := l.touched.Get(key)
-		l.touched.Set(key, max(last, t.GetLast()))
+		last, _ := l.lastChange.Get(key)
+		l.lastChange.Set(key, max(last, t.GetLast()))
 	}
 }
 

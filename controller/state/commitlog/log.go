@@ -21,13 +21,13 @@ import (
 
 // Log holds the recent commits in full and older commits as archived runs.
 type Log struct {
-	commits sortedmap.Map[*pb.Commit]        // unarchived commits, by number
-	runs    sortedmap.Map[*pb.CommitRun]     // archived commits, by last number
-	packed  sortedmap.Map[*pb.CommitRecords] // compressed commits of runs, by first commit number
-	keys    sortedmap.Map[*pb.CommitKeys]    // key hashes of recent commits, by number and table
-	tokens  sortedmap.Map[uint64]            // commit numbers by idempotency token
-	touched sortedmap.Map[uint64]            // latest commit by table ID
-	head    uint64
+	commits    sortedmap.Map[*pb.Commit]        // unarchived commits, by number
+	runs       sortedmap.Map[*pb.CommitRun]     // archived commits, by last number
+	packed     sortedmap.Map[*pb.CommitRecords] // compressed commits of runs, by first commit number
+	keys       sortedmap.Map[*pb.CommitKeys]    // key hashes of recent commits, by number and table
+	tokens     sortedmap.Map[uint64]            // commit numbers by idempotency token
+	lastChange sortedmap.Map[uint64]            // latest commit by table ID
+	head       uint64
 
 	definitions clusterstate.Definitions // as of head; never modified in place
 }
@@ -40,13 +40,13 @@ func (l *Log) ByToken(token string) (uint64, bool) { return l.tokens.Get(token) 
 
 // LastChange returns the latest commit that transactions on a table can conflict with, or 0.
 func (l *Log) LastChange(tableID uint32) uint64 {
-	last, _ := l.touched.Get(sortedmap.Key32(tableID))
+	last, _ := l.lastChange.Get(sortedmap.Key32(tableID))
 	return last
 }
 
 // DropTable forgets the LastChange and the key hashes of a table. Its commits stay in the hash chain.
 func (l *Log) DropTable(tableID uint32) {
-	l.touched.Delete(sortedmap.Key32(tableID))
+	l.lastChange.Delete(sortedmap.Key32(tableID))
 	l.dropKeys(tableID)
 }
 
@@ -87,7 +87,7 @@ func (l *Log) Add(c *pb.Commit) {
 	}
 	for _, t := range c.GetTables() {
 		if !onlyExpires(t) {
-			l.touched.Set(sortedmap.Key32(t.GetTableId()), c.GetNumber())
+			l.lastChange.Set(sortedmap.Key32(t.GetTableId()), c.GetNumber())
 		}
 	}
 }

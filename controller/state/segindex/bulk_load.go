@@ -13,12 +13,12 @@ import (
 type segmentLoad struct {
 	at      []segmentKey
 	entries []entry
-	held    []holderKey
+	held    []serverKey
 	pending []segmentKey
 	retired []segmentKey
-	// twice is set if the input has duplicates or is unsorted. The segments are then inserted one
+	// needsInserts is set if the input has duplicates or is unsorted. The segments are then inserted one
 	// by one, and the last duplicate wins.
-	twice bool
+	needsInserts bool
 }
 
 // Load adds a segment of a snapshot to an empty map. It becomes visible with FinishLoad.
@@ -29,11 +29,11 @@ func (m *Map) Load(seg *pb.Segment) {
 	l := m.loading
 	at := segmentKey{positionOf(seg), strings.Clone(seg.Name)}
 	if n := len(l.at); n > 0 && at.Compare(l.at[n-1]) <= 0 {
-		l.twice = true
+		l.needsInserts = true
 	}
 	l.at, l.entries = append(l.at, at), append(l.entries, m.entryOf(seg, len(l.at)))
 	for _, id := range holders(seg) {
-		l.held = append(l.held, holderKey{m.number(id), at.position})
+		l.held = append(l.held, serverKey{m.number(id), at.position})
 	}
 	if IsPending(seg) {
 		l.pending = append(l.pending, at)
@@ -58,17 +58,17 @@ func (m *Map) FinishLoad() {
 	keys, spots := make([]sortedmap.Key, len(names)), make([]position, len(names))
 	for i, n := range names {
 		keys[i], spots[i] = sortedmap.Key(l.at[n].name), l.at[n].position
-		l.twice = l.twice || i > 0 && keys[i] == keys[i-1]
+		l.needsInserts = l.needsInserts || i > 0 && keys[i] == keys[i-1]
 	}
-	if l.twice {
+	if l.needsInserts {
 		for i, at := range l.at {
-			m.Set(l.entries[i].open(at.name))
+			m.Set(l.entries[i].decode(at.name))
 		}
 		return
 	}
-	slices.SortFunc(l.held, holderKey.Compare)
+	slices.SortFunc(l.held, serverKey.Compare)
 	l.held = slices.Compact(l.held)
 	m.byKey, m.byName = treemap.Build(l.at, l.entries), treemap.Build(keys, spots)
-	m.held = treemap.Build(l.held, make([]struct{}, len(l.held)))
+	m.byServer = treemap.Build(l.held, make([]struct{}, len(l.held)))
 	m.pending, m.retired = treemap.Build(l.pending, make([]struct{}, len(l.pending))), treemap.Build(l.retired, make([]struct{}, len(l.retired)))
 }

@@ -25,10 +25,10 @@ import (
 type Map struct {
 	byKey  treemap.Map[segmentKey, entry]
 	byName treemap.Map[sortedmap.Key, position]
-	// held indexes segment positions by the servers that are assigned or serve them. numbers maps
+	// byServer indexes segment positions by the servers that are assigned or serve them. numbers maps
 	// server IDs to small integers, which are valid only within this process.
-	held    treemap.Map[holderKey, struct{}]
-	numbers treemap.Map[sortedmap.Key, uint32]
+	byServer treemap.Map[serverKey, struct{}]
+	numbers  treemap.Map[sortedmap.Key, uint32]
 	// pending indexes the segments that are not in the deep store yet. retired indexes the segments
 	// that were replaced or deleted, but are retained for snapshot reads.
 	pending, retired treemap.Map[segmentKey, struct{}]
@@ -63,13 +63,13 @@ func (p segmentKey) Compare(o segmentKey) int {
 	return cmp.Or(p.compare(o.position), strings.Compare(p.name, o.name))
 }
 
-type holderKey struct {
+type serverKey struct {
 	server uint32
 	position
 }
 
 // Compare implements treemap.Key.
-func (h holderKey) Compare(o holderKey) int {
+func (h serverKey) Compare(o serverKey) int {
 	return cmp.Or(cmp.Compare(h.server, o.server), h.compare(o.position))
 }
 
@@ -105,8 +105,8 @@ func pack(seg *pb.Segment) string {
 	return string(append(out, seg.ColumnStats...))
 }
 
-// open returns the entry's segment, decoding it if it is stored serialized.
-func (e entry) open(name string) *pb.Segment {
+// decode returns the entry's segment, decoding it if it is stored serialized.
+func (e entry) decode(name string) *pb.Segment {
 	if e.msg != nil {
 		return e.msg
 	}
@@ -137,7 +137,7 @@ func (m *Map) Get(name string) *pb.Segment {
 		return nil
 	}
 	e, _ := treemap.Get(m.byKey, segmentKey{at, name})
-	return e.open(name)
+	return e.decode(name)
 }
 
 // from iterates over the segments in order, starting at first and continuing while the predicate
@@ -145,7 +145,7 @@ func (m *Map) Get(name string) *pb.Segment {
 func (m *Map) from(first position, more func(position) bool) iter.Seq[*pb.Segment] {
 	return func(yield func(*pb.Segment) bool) {
 		for p, e := range treemap.From(m.byKey, segmentKey{position: first}) {
-			if !more(p.position) || !yield(e.open(p.name)) {
+			if !more(p.position) || !yield(e.decode(p.name)) {
 				return
 			}
 		}
@@ -171,7 +171,7 @@ func (m *Map) Set(seg *pb.Segment) {
 	if old == nil || !sameHolders(old, seg) {
 		m.unindexHolders(old, seg)
 		for _, id := range holders(seg) {
-			m.held = treemap.Set(m.held, holderKey{m.number(id), at.position}, struct{}{})
+			m.byServer = treemap.Set(m.byServer, serverKey{m.number(id), at.position}, struct{}{})
 		}
 	}
 }
@@ -239,7 +239,7 @@ func (m *Map) unindexHolders(old, now *pb.Segment) {
 			still = still || other.Name != old.Name && slices.Contains(holders(other), id)
 		}
 		if !still {
-			m.held = treemap.Delete(m.held, holderKey{m.number(id), at})
+			m.byServer = treemap.Delete(m.byServer, serverKey{m.number(id), at})
 		}
 	}
 }
@@ -261,7 +261,7 @@ func (m *Map) Of(id string) iter.Seq[*pb.Segment] {
 		if !ok {
 			return
 		}
-		for h := range treemap.From(m.held, holderKey{server: n}) {
+		for h := range treemap.From(m.byServer, serverKey{server: n}) {
 			if h.server != n {
 				return
 			}
@@ -315,10 +315,10 @@ func (m *Map) ChangedSegments(before *Map) iter.Seq2[*pb.Segment, *pb.Segment] {
 		for p, c := range treemap.Diff(before.byKey, m.byKey) {
 			var old, now *pb.Segment
 			if c.Had {
-				old = c.Old.open(p.name)
+				old = c.Old.decode(p.name)
 			}
 			if c.Has {
-				now = c.New.open(p.name)
+				now = c.New.decode(p.name)
 			}
 			if !yield(old, now) {
 				return

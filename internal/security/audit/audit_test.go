@@ -215,7 +215,7 @@ func TestFloodOfLogins(t *testing.T) {
 				refused += max(l.Count, 1)
 			}
 		}
-		if refused != tries || v.Last.Seq != perWindow+maxSums+2 || c.count(`"ann"`) != 1 || len(c.text) > 40<<10 {
+		if refused != tries || v.Last.Seq != perWindow+maxSummaries+2 || c.count(`"ann"`) != 1 || len(c.text) > 40<<10 {
 			t.Errorf("%d entries of %d bytes record %d rejections", v.Last.Seq, len(c.text), refused)
 		}
 	})

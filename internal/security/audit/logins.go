@@ -11,12 +11,12 @@ import (
 
 // Unauthenticated clients could flood the log, so rejections are rate-limited. In each window a
 // process logs at most perWindow of them individually, and at most perClient per user and address.
-// The rest are summarized: one count each for maxSums clients, and one for all others.
+// The rest are summarized: one count each for maxSummaries clients, and one for all others.
 const (
-	window    = time.Minute
-	perClient = 5
-	perWindow = 60
-	maxSums   = 20
+	window       = time.Minute
+	perClient    = 5
+	perWindow    = 60
+	maxSummaries = 20
 )
 
 // HTTP authenticates every request, so requests from one user and address count as one login for
@@ -79,7 +79,7 @@ func (r *Recorder) logIndividually(v clientKey) bool {
 		d.written[v]++
 		return true
 	}
-	if d.sums[v] == 0 && len(d.sums) >= maxSums {
+	if d.sums[v] == 0 && len(d.sums) >= maxSummaries {
 		v = clientKey{kind: Login}
 	}
 	d.sums[v]++

@@ -28,10 +28,10 @@ const (
 // Retention defaults and limits. Size is capped because the cluster state tracks every log object.
 const (
 	defaultRetention = 400 * 24 * time.Hour
-	leastRetention   = time.Hour
+	minRetention     = time.Hour
 	defaultMaxBytes  = 20 << 30
-	leastMaxBytes    = 1 << 20
-	mostMaxBytes     = 200 << 30
+	minSizeLimit     = 1 << 20
+	maxSizeLimit     = 200 << 30
 )
 
 // changeKinds lists the kinds that the value "changes" of SettingEvents selects.
@@ -62,7 +62,7 @@ var settings = map[string]func(p *Policy, value string) error{
 	SettingExcept: (*Policy).setExcept,
 	SettingRetention: func(p *Policy, v string) error {
 		d, err := resource.ParseDuration(v)
-		if err != nil || d < leastRetention {
+		if err != nil || d < minRetention {
 			return fmt.Errorf("must be a duration of at least one hour, such as 400d, not %q", v)
 		}
 		p.Retention = d
@@ -70,7 +70,7 @@ var settings = map[string]func(p *Policy, value string) error{
 	},
 	SettingMaxBytes: func(p *Policy, v string) error {
 		n, err := resource.ParseSize(v)
-		if err != nil || n < leastMaxBytes || n > mostMaxBytes {
+		if err != nil || n < minSizeLimit || n > maxSizeLimit {
 			return fmt.Errorf("must be a size from 1MB to 200GB, not %q", v)
 		}
 		p.MaxBytes = n

@@ -54,13 +54,13 @@ type Config struct {
 //
 // Lock order: logins.mu, then mu.
 type Recorder struct {
-	cfg    Config
-	source string
-	ids    atomic.Uint64
-	wake   chan struct{} // signals that entries are queued
-	hurry  chan struct{} // skips the Linger delay
-	logins loginTracker
-	stop   func() // ends run and waits for it; nil before Start
+	cfg      Config
+	source   string
+	ids      atomic.Uint64
+	wake     chan struct{} // signals that entries are queued
+	flushNow chan struct{} // skips the Linger delay
+	logins   loginTracker
+	stop     func() // ends run and waits for it; nil before Start
 
 	mu      sync.Mutex // guards the fields below
 	queue   []*batch   // oldest first; queue[0] may be in flight
@@ -82,7 +82,7 @@ type batch struct {
 
 // NewRecorder returns a Recorder whose entries wait until Start is called.
 func NewRecorder(cfg Config) *Recorder {
-	return &Recorder{cfg: cfg, source: rand.Text(), wake: make(chan struct{}, 1), hurry: make(chan struct{}, 1)}
+	return &Recorder{cfg: cfg, source: rand.Text(), wake: make(chan struct{}, 1), flushNow: make(chan struct{}, 1)}
 }
 
 // Policy returns the current policy, or nil if auditing is off.
@@ -109,7 +109,7 @@ func (r *Recorder) AddSync(e Entry) error {
 	if b == nil {
 		return fmt.Errorf("%w: %d MB of entries are queued", ErrNotDurable, maxQueued>>20)
 	}
-	signal(r.hurry)
+	signal(r.flushNow)
 	t := time.NewTimer(SyncTimeout)
 	defer t.Stop()
 	select {
@@ -175,7 +175,7 @@ func (r *Recorder) enqueue(e *Entry) *batch {
 	b.text, b.oldest, b.newest = append(b.text, buf.Bytes()...), min(b.oldest, at), max(b.newest, at)
 	r.queued += buf.Len()
 	if b.closed = len(b.text) >= batchBytes; b.closed {
-		signal(r.hurry)
+		signal(r.flushNow)
 	}
 	return b
 }
@@ -217,7 +217,7 @@ func (r *Recorder) run(ctx context.Context) {
 		case <-ctx.Done():
 		}
 		select {
-		case <-r.hurry:
+		case <-r.flushNow:
 		case <-time.After(Linger):
 		case <-ctx.Done():
 		}

@@ -2,16 +2,16 @@ package auth
 
 import "context"
 
-type whoKey struct{}
+type capturedUserKey struct{}
 
 // CaptureUser returns a context in which a Gate stores the authenticated name in *user, so that
 // outer middleware can attribute a later rejection.
 func CaptureUser(ctx context.Context, user *string) context.Context {
-	return context.WithValue(ctx, whoKey{}, user)
+	return context.WithValue(ctx, capturedUserKey{}, user)
 }
 
-func announce(ctx context.Context, l *Login) {
-	if user, ok := ctx.Value(whoKey{}).(*string); ok {
+func storeCapturedUser(ctx context.Context, l *Login) {
+	if user, ok := ctx.Value(capturedUserKey{}).(*string); ok {
 		*user = l.Principal.User
 	}
 }

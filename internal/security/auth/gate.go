@@ -142,7 +142,7 @@ func (g *Gate) authenticate(w http.ResponseWriter, r *http.Request) (*http.Reque
 		return nil, false
 	}
 	admitConn(w, r)
-	announce(r.Context(), l)
+	storeCapturedUser(r.Context(), l)
 	return r.WithContext(context.WithValue(r.Context(), loginKey{}, l)), true
 }
 
@@ -169,7 +169,7 @@ func (g *Gate) identify(r *http.Request) (*Login, error) {
 	c := clientOf(r)
 	if token, ok := strings.CutPrefix(r.Header.Get("Authorization"), bearerPrefix); ok {
 		if SecretEqual(token, g.secret) {
-			return g.conclude(Attempt{Client: c, Repeated: true}, trusted(clusterUser, BySecret), nil)
+			return g.finishAttempt(Attempt{Client: c, Repeated: true}, trusted(clusterUser, BySecret), nil)
 		}
 		return g.bearer(r.Context(), c, token)
 	}
@@ -177,10 +177,10 @@ func (g *Gate) identify(r *http.Request) (*Login, error) {
 		return g.password(r.Context(), c, user, password)
 	}
 	if user, l, err := g.certificate(c); user != "" {
-		return g.conclude(Attempt{Client: c, User: user, Method: ByCertificate}, l, err)
+		return g.finishAttempt(Attempt{Client: c, User: user, Method: ByCertificate}, l, err)
 	}
 	if g.open() && TrustedLoopback(r) {
-		return g.conclude(Attempt{Client: c, Repeated: true}, trusted(LoopbackUser, ByLoopback), nil)
+		return g.finishAttempt(Attempt{Client: c, Repeated: true}, trusted(LoopbackUser, ByLoopback), nil)
 	}
 	return nil, ErrBadLogin
 }

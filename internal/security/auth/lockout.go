@@ -24,13 +24,13 @@ type Lockout struct {
 // EnableLockout locks users out after too many consecutive wrong passwords. A lockout is reported
 // to observers (see Observe) as an Attempt with Ended set.
 func (g *Gate) EnableLockout(l Lockout) {
-	f := &failures{inRow: map[string]int{}}
+	f := &failures{consecutive: map[string]int{}}
 	g.Observe(func(a Attempt) error {
 		if a.Method != ByPassword || a.Ended || a.Repeated {
 			return nil
 		}
 		if a.Err == nil {
-			f.forget(a.User)
+			f.reset(a.User)
 		}
 		if !errors.Is(a.Err, ErrBadLogin) {
 			return nil
@@ -42,7 +42,7 @@ func (g *Gate) EnableLockout(l Lockout) {
 		ctx, cancel := context.WithTimeout(context.Background(), lockoutTimeout)
 		defer cancel()
 		if l.Disable(ctx, a.User) == nil {
-			f.forget(a.User)
+			f.reset(a.User)
 			a.Ended, a.Err = true, fmt.Errorf("the user is locked out after %d failed logins", limit)
 			_ = g.notify(a) // the lockout applies regardless
 		}
@@ -53,19 +53,19 @@ func (g *Gate) EnableLockout(l Lockout) {
 // failures counts consecutive wrong passwords per user. It tracks only users with a failure limit,
 // so attackers cannot grow it with arbitrary names.
 type failures struct {
-	mu    sync.Mutex
-	inRow map[string]int
+	mu          sync.Mutex
+	consecutive map[string]int
 }
 
 func (f *failures) add(user string) int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.inRow[user]++
-	return f.inRow[user]
+	f.consecutive[user]++
+	return f.consecutive[user]
 }
 
-func (f *failures) forget(user string) {
+func (f *failures) reset(user string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	delete(f.inRow, user)
+	delete(f.consecutive, user)
 }

@@ -92,8 +92,8 @@ const (
 	// ErrExpired means that the credentials expired or were revoked.
 	ErrExpired = loginError("the session or token has expired or was revoked: log in again, or get a new token")
 
-	errBarred   = loginError("the user was dropped or is no longer allowed to log in")
-	errNeedsTLS = loginError("token and LDAP authentication require TLS: connect with sslmode=verify-full")
+	errUserDisabled = loginError("the user was dropped or is no longer allowed to log in")
+	errNeedsTLS     = loginError("token and LDAP authentication require TLS: connect with sslmode=verify-full")
 )
 
 // TokenUser is the user name with which a PostgreSQL client sends a token as its password. A real
@@ -113,8 +113,8 @@ func (g *Gate) Observe(f func(Attempt) error) {
 	g.observers.Store(&all)
 }
 
-// conclude finishes every attempt: it validates the login and notifies observers.
-func (g *Gate) conclude(a Attempt, l *Login, err error) (*Login, error) {
+// finishAttempt finishes every attempt: it validates the login and notifies observers.
+func (g *Gate) finishAttempt(a Attempt, l *Login, err error) (*Login, error) {
 	if err == nil {
 		a.User, a.Method = l.Principal.User, l.Method
 		if p := l.Principal; !p.Trusted && !p.External && p.AccountID == "" {
@@ -173,9 +173,9 @@ func (g *Gate) password(ctx context.Context, c Client, user, password string) (*
 	a := attemptOf(c, user, l)
 	if l != nil && g.checker.Cached(verifier, password) {
 		a.Repeated = true
-		return g.conclude(a, l, nil)
+		return g.finishAttempt(a, l, nil)
 	}
-	return g.conclude(a, l, g.throttled(ctx, c, user, func() error {
+	return g.finishAttempt(a, l, g.throttled(ctx, c, user, func() error {
 		return wrongUnless(g.checker.Check(verifier, password) && l != nil)
 	}))
 }
@@ -219,7 +219,7 @@ func (g *Gate) bearer(ctx context.Context, c Client, token string) (*Login, erro
 	case errors.Is(err, errForeignToken):
 		err = ErrBadLogin
 	}
-	return g.conclude(a, l, err)
+	return g.finishAttempt(a, l, err)
 }
 
 // Dialogue is the protocol-specific part of a login. An error aborts the login without counting as
@@ -235,10 +235,10 @@ type Dialogue interface {
 // clients on this machine. Without LDAP, unknown and known users see the same exchange.
 func (g *Gate) Handshake(ctx context.Context, c Client, local bool, user string, d Dialogue) (*Login, error) {
 	if local && g.open() {
-		return g.conclude(Attempt{Client: c}, trusted(user, ByLoopback), nil)
+		return g.finishAttempt(Attempt{Client: c}, trusted(user, ByLoopback), nil)
 	}
 	if name, l, err := g.certificate(c); name != "" && name == user {
-		return g.conclude(Attempt{Client: c, User: user, Method: ByCertificate}, l, err)
+		return g.finishAttempt(Attempt{Client: c, User: user, Method: ByCertificate}, l, err)
 	}
 	verifier, l := g.lookupVerifier(user)
 	if l == nil && (user == TokenUser || g.providers().Directory != nil) {
@@ -248,7 +248,7 @@ func (g *Gate) Handshake(ctx context.Context, c Client, local bool, user string,
 	if err != nil {
 		return nil, err
 	}
-	return g.conclude(attemptOf(c, user, l), l, g.throttled(ctx, c, user, func() error { return wrongUnless(right && l != nil) }))
+	return g.finishAttempt(attemptOf(c, user, l), l, g.throttled(ctx, c, user, func() error { return wrongUnless(right && l != nil) }))
 }
 
 // plaintextLogin requests a token or LDAP password. It requires TLS.
@@ -258,7 +258,7 @@ func (g *Gate) plaintextLogin(ctx context.Context, c Client, user string, d Dial
 		a.Method = ByToken
 	}
 	if c.TLS == nil {
-		return g.conclude(a, nil, errNeedsTLS)
+		return g.finishAttempt(a, nil, errNeedsTLS)
 	}
 	password, err := d.Password()
 	switch {

@@ -188,7 +188,7 @@ func TestTokensCannotEscalatePrivileges(t *testing.T) {
 func TestTokenEndsWhenItsUserNameIsReused(t *testing.T) {
 	b := newGateFixture(t)
 	b.accounts["bot"] = Account{ID: "first", Admin: true}
-	l, err := b.gate.conclude(Attempt{}, &Login{Principal: &Principal{User: "bot"}, Method: ByCertificate}, nil)
+	l, err := b.gate.finishAttempt(Attempt{}, &Login{Principal: &Principal{User: "bot"}, Method: ByCertificate}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

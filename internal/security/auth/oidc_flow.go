@@ -20,9 +20,9 @@ const (
 // ErrNoIssuer is returned for a browser login if no OIDC provider is configured.
 const ErrNoIssuer = loginError("no OpenID Connect provider is configured: see --identity-file")
 
-// ownPage matches allowed post-login redirects. It excludes dot segments and backslashes to prevent
+// allowedRedirect matches allowed post-login redirects. It excludes dot segments and backslashes to prevent
 // open redirects.
-var ownPage = regexp.MustCompile(`^/ui/[\w/%-]*(\?[^\\\x00-\x20]*)?$`)
+var allowedRedirect = regexp.MustCompile(`^/ui/[\w/%-]*(\?[^\\\x00-\x20]*)?$`)
 
 // HasIssuer reports whether an OIDC provider is configured for browser logins.
 func (g *Gate) HasIssuer() bool { return g.providers().Issuer != nil }
@@ -74,7 +74,7 @@ func (g *Gate) HandleOIDCCallback(w http.ResponseWriter, r *http.Request) error 
 	}
 	setFlow(w, r, "", -1)
 	p, err := g.finish(r, seed)
-	l, err := g.conclude(Attempt{Client: clientOf(r), Method: ByOIDC}, &Login{Principal: p, Method: ByOIDC}, err)
+	l, err := g.finishAttempt(Attempt{Client: clientOf(r), Method: ByOIDC}, &Login{Principal: p, Method: ByOIDC}, err)
 	if err != nil {
 		return err
 	}
@@ -82,7 +82,7 @@ func (g *Gate) HandleOIDCCallback(w http.ResponseWriter, r *http.Request) error 
 		return err
 	}
 	next, _ := b64.DecodeString(next64) // on error, the check below falls back to /ui/
-	if !ownPage.Match(next) {
+	if !allowedRedirect.Match(next) {
 		next = []byte("/ui/")
 	}
 	http.Redirect(w, r, string(next), http.StatusFound)

@@ -36,7 +36,7 @@ type Slot struct {
 	limiter *PreAuthLimiter
 	conn    net.Conn
 	from    string
-	late    *time.Timer
+	timeout *time.Timer
 
 	// limiter.mu guards the fields below.
 	at     *list.Element // nil once released
@@ -76,7 +76,7 @@ func (l *PreAuthLimiter) insert(s *Slot) (out *Slot) {
 	}
 	*s.peers++
 	s.at = l.pending.PushBack(s)
-	s.late = time.AfterFunc(PreAuthTimeout, func() {
+	s.timeout = time.AfterFunc(PreAuthTimeout, func() {
 		if s.Release() {
 			s.conn.Close()
 		}
@@ -115,7 +115,7 @@ func (s *Slot) releaseLocked() bool {
 	if s.at == nil {
 		return false
 	}
-	s.late.Stop()
+	s.timeout.Stop()
 	s.limiter.pending.Remove(s.at)
 	s.at = nil
 	if *s.peers--; *s.peers == 0 {

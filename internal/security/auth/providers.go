@@ -88,7 +88,7 @@ func (g *Gate) directory(ctx context.Context, c Client, user, password string) (
 	key := g.checker.hash(MockVerifier(g.secret, user), password)
 	l := &Login{Principal: g.bound.get(key, g.now()), Method: ByLDAP}
 	if a.Repeated = l.Principal != nil; a.Repeated {
-		return g.conclude(a, l, nil)
+		return g.finishAttempt(a, l, nil)
 	}
 	err := g.throttled(ctx, c, user, func() (err error) {
 		if l.Principal, err = g.providers().Directory.Bind(ctx, user, password); err == nil {
@@ -96,7 +96,7 @@ func (g *Gate) directory(ctx context.Context, c Client, user, password string) (
 		}
 		return err
 	})
-	return g.conclude(a, l, err)
+	return g.finishAttempt(a, l, err)
 }
 
 // bindings caches LDAP binds by a keyed hash of name and password.
@@ -136,7 +136,7 @@ func (g *Gate) recheckDirectory(ctx context.Context, p *Principal) error {
 	case errors.Is(err, ErrProviderUnavailable):
 		return nil
 	case err != nil:
-		return errBarred
+		return errUserDisabled
 	case !now.Equal(p):
 		return loginError("the user's groups or attributes have changed: log in again")
 	}

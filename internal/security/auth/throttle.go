@@ -111,7 +111,7 @@ func (p *Throttle) Wait(ctx context.Context, user, addr string) (done func(right
 // add adjusts the accumulated penalty time of a key. The caller holds mu.
 func (p *Throttle) add(k throttleKey, d time.Duration) {
 	now := p.now()
-	dropPast(p.debt, now)
+	pruneExpired(p.debt, now)
 	from := p.debt[k]
 	if from.Before(now) {
 		from = now
@@ -127,15 +127,15 @@ func (p *Throttle) add(k throttleKey, d time.Duration) {
 // map of exemptions is full, it is cleared first. The caller holds mu.
 func (p *Throttle) recordSuccess(k throttleKey) {
 	now := p.now()
-	dropPast(p.exempt, now)
+	pruneExpired(p.exempt, now)
 	if len(p.exempt) >= maxThrottleKeys {
 		clear(p.exempt)
 	}
 	p.exempt[k] = now.Add(exemptionTTL)
 }
 
-// dropPast removes expired entries from a full map.
-func dropPast(m map[throttleKey]time.Time, now time.Time) {
+// pruneExpired removes expired entries from a full map.
+func pruneExpired(m map[throttleKey]time.Time, now time.Time) {
 	if len(m) < maxThrottleKeys {
 		return
 	}

@@ -108,7 +108,7 @@ func (g *Gate) Linked(r *http.Request, token string) (l *Login, only string, err
 	if err == nil && !ok {
 		err = ErrBadLogin
 	}
-	l, err = g.conclude(Attempt{Client: clientOf(r), Method: ByToken}, l, err)
+	l, err = g.finishAttempt(Attempt{Client: clientOf(r), Method: ByToken}, l, err)
 	return l, only, err
 }
 

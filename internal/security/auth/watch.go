@@ -43,17 +43,17 @@ func (g *Gate) currentVerifier(l *Login) (verifier string, err error) {
 	}
 	p := l.owner()
 	if l.creator != nil && p.Trusted && p.User == LoopbackUser && !g.open() {
-		return "", errBarred // passwordless demo access has ended
+		return "", errUserDisabled // passwordless demo access has ended
 	}
 	if _, name, _ := strings.Cut(p.User, ":"); p.External && g.accounts.Disabled(name) {
-		return "", errBarred
+		return "", errUserDisabled
 	}
 	if p.Trusted || p.External {
 		return "", nil
 	}
 	account, known := g.accounts.Account(p.User)
 	if !known || p.AccountID != "" && p.AccountID != account.ID {
-		return "", errBarred
+		return "", errUserDisabled
 	}
 	return account.Verifier, nil
 }

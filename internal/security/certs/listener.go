@@ -75,7 +75,7 @@ const (
 
 func isHello(b []byte) bool { return len(b) == helloBytes && b[1] == 3 && b[2] <= 4 && b[5] == 1 }
 
-func (c *Conn) begin() {
+func (c *Conn) detectTLS() {
 	head := make([]byte, 1, helloBytes)
 	if _, c.err = io.ReadFull(c.Conn, head); c.err == nil && head[0] == recordHandshake {
 		head = head[:helloBytes]
@@ -84,7 +84,7 @@ func (c *Conn) begin() {
 	if c.err != nil {
 		return
 	}
-	again := &rewound{c.Conn, *bytes.NewReader(head)}
+	again := &replayConn{c.Conn, *bytes.NewReader(head)}
 	switch {
 	case isHello(head):
 		c.tls = tls.Server(again, c.from.conf)
@@ -100,7 +100,7 @@ func (c *Conn) begin() {
 
 // Read implements net.Conn.
 func (c *Conn) Read(p []byte) (int, error) {
-	if c.once.Do(c.begin); c.err != nil {
+	if c.once.Do(c.detectTLS); c.err != nil {
 		// Wrap the error as a network read error, so that the server closes the connection without
 		// sending a response.
 		return 0, &net.OpError{Op: "read", Net: "tcp", Addr: c.RemoteAddr(), Err: c.err}
@@ -110,7 +110,7 @@ func (c *Conn) Read(p []byte) (int, error) {
 
 // Write implements net.Conn.
 func (c *Conn) Write(p []byte) (int, error) {
-	if c.once.Do(c.begin); c.err != nil {
+	if c.once.Do(c.detectTLS); c.err != nil {
 		return 0, c.err
 	}
 	return c.stream.Write(p)
@@ -128,14 +128,14 @@ func (c *Conn) Close() error {
 	return c.tls.Close()
 }
 
-// rewound is a connection that first replays the bytes that were consumed to detect TLS.
-type rewound struct {
+// replayConn is a connection that first replays the bytes that were consumed to detect TLS.
+type replayConn struct {
 	net.Conn
 	head bytes.Reader
 }
 
 // Read implements net.Conn.
-func (r *rewound) Read(p []byte) (int, error) {
+func (r *replayConn) Read(p []byte) (int, error) {
 	if r.head.Len() > 0 {
 		return r.head.Read(p)
 	}

@@ -90,9 +90,9 @@ type header struct {
 	wrapped []byte
 }
 
-// begin creates a header with a random salt for a new file or message, and returns it with the
+// newHeader creates a header with a random salt for a new file or message, and returns it with the
 // cipher for the body.
-func begin(ctx context.Context, from keys, name string, form Form) (header, cipher.AEAD, error) {
+func newHeader(ctx context.Context, from keys, name string, form Form) (header, cipher.AEAD, error) {
 	d, err := from.Current(ctx, name)
 	if err != nil {
 		return header{}, nil, err

@@ -222,7 +222,7 @@ func TestAppendableMatchesPlainFile(t *testing.T) {
 	}
 }
 
-func TestKeyAway(t *testing.T) {
+func TestKeyUnavailable(t *testing.T) {
 	ring, dir := keysIn(t)
 	mem := vfs.NewMem()
 	fsys := FS(ring, mem, always(WriteOnce, "file:b"))

@@ -73,7 +73,7 @@ func (s *fileSystem) Create(name string) (vfs.File, error) {
 	}
 	// Fetch the key before creating the file, so that a key failure does not truncate an existing
 	// file.
-	h, aead, err := begin(context.Background(), s.keys, key, form)
+	h, aead, err := newHeader(context.Background(), s.keys, key, form)
 	if err != nil {
 		return nil, pathError("create", name, err)
 	}

@@ -87,7 +87,7 @@ func (b *LogCipher) next() (_ header, _ cipher.AEAD, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.left == 0 {
-		if b.head, b.aead, err = begin(context.Background(), b.keys, "", message); err != nil {
+		if b.head, b.aead, err = newHeader(context.Background(), b.keys, "", message); err != nil {
 			return header{}, nil, err
 		}
 		b.left = maxMessages
@@ -144,7 +144,7 @@ func (b *LogCipher) Writer(w io.Writer) (io.WriteCloser, error) {
 	if b == nil {
 		return unclosed{w}, nil
 	}
-	h, aead, err := begin(context.Background(), b.keys, "", WriteOnce)
+	h, aead, err := newHeader(context.Background(), b.keys, "", WriteOnce)
 	if err == nil {
 		_, err = w.Write(h.padded())
 	}

@@ -45,8 +45,8 @@ const maxCachedHeaders = 1 << 16
 // ClusterKey implements objstore.Store.
 func (s *store) ClusterKey() string { return s.ring.ClusterKey() }
 
-// explain adds the object's URI to err and marks permanent key failures.
-func (s *store) explain(key string, err error) error {
+// wrapError adds the object's URI to err and marks permanent key failures.
+func (s *store) wrapError(key string, err error) error {
 	var e *keyring.Error
 	switch locked := errors.As(err, &e); {
 	case locked && e.State.Locks():
@@ -78,9 +78,9 @@ func (s *store) put(ctx context.Context, put putFunc, key string, r io.ReadSeeke
 	for _, set := range opts {
 		set(&asked)
 	}
-	h, aead, err := begin(ctx, s.ring, asked.EncryptedBy, WriteOnce)
+	h, aead, err := newHeader(ctx, s.ring, asked.EncryptedBy, WriteOnce)
 	if err != nil {
-		return s.explain(key, err)
+		return s.wrapError(key, err)
 	}
 	defer s.evict(key)
 	stored := StoredBytes(size)
@@ -108,7 +108,7 @@ func (s *store) Get(ctx context.Context, key string) (io.ReadCloser, error) {
 	r, _, err := decrypting(ctx, s.ring, body, s.headerOf)
 	if err != nil {
 		body.Close() // the first error is the one that matters
-		return nil, s.explain(key, err)
+		return nil, s.wrapError(key, err)
 	}
 	return readCloser{r, body}, nil
 }
@@ -148,7 +148,7 @@ func (s *store) describe(ctx context.Context, key string) (objstore.Info, object
 		info.Bytes, err = plainBytes(info.Bytes)
 	}
 	info.EncryptedBy = h.key
-	return info, object{h, info.Bytes}, s.explain(key, err)
+	return info, object{h, info.Bytes}, s.wrapError(key, err)
 }
 
 // Head implements objstore.Store. It needs no key.
@@ -184,7 +184,7 @@ func (s *store) GetRange(ctx context.Context, key string, off int64, p []byte) e
 		// ciphertext without an error.
 		return s.Store.GetRange(ctx, key, off, p)
 	}
-	s.remember(key, o)
+	s.cacheHeader(key, o)
 	return s.readRange(ctx, key, o, off, p)
 }
 
@@ -194,7 +194,7 @@ func (s *store) readRange(ctx context.Context, key string, o object, off int64, 
 	}
 	aead, err := o.open(ctx, s.ring)
 	if err != nil {
-		return s.explain(key, err)
+		return s.wrapError(key, err)
 	}
 	buf := scratches.Get().(*scratch)
 	defer scratches.Put(buf)
@@ -204,10 +204,10 @@ func (s *store) readRange(ctx context.Context, key string, o object, off int64, 
 	if err := s.Store.GetRange(ctx, key, at, stored); err != nil {
 		return err
 	}
-	return s.explain(key, w.decrypt(p, off, stored, buf))
+	return s.wrapError(key, w.decrypt(p, off, stored, buf))
 }
 
-func (s *store) remember(key string, o object) {
+func (s *store) cacheHeader(key string, o object) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for other := range s.headers {

@@ -97,14 +97,14 @@ func (m *Mapping) check() error {
 // maxNameBytes bounds an external user name.
 const maxNameBytes = 256
 
-func goodName(name string) bool {
+func validName(name string) bool {
 	return name != "" && len(name) <= maxNameBytes && utf8.ValidString(name) && !strings.ContainsFunc(name, unicode.IsControl)
 }
 
 // principal maps an external user, and rejects one that gets no role. member tests group membership
 // and values reads a claim.
 func (m *Mapping) principal(prefix, name string, member func(group string) bool, values func(claim string) []string) (*auth.Principal, error) {
-	if !goodName(name) {
+	if !validName(name) {
 		return nil, auth.Rejectf("the identity provider did not return a usable user name")
 	}
 	p := &auth.Principal{User: prefix + name, External: true}

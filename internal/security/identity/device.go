@@ -34,7 +34,7 @@ func (d *Device) Token(ctx context.Context) (string, error) {
 		return "", err
 	}
 	ctx = context.WithValue(ctx, oauth2.HTTPClient, client)
-	c := withSecret(&oauth2.Config{ClientID: d.ClientID, Endpoint: found.Endpoint(), Scopes: scopes(d.Scopes)})
+	c := withAuthStyle(&oauth2.Config{ClientID: d.ClientID, Endpoint: found.Endpoint(), Scopes: scopes(d.Scopes)})
 	if d.refresh != "" {
 		if token, err := d.take(c.TokenSource(ctx, &oauth2.Token{RefreshToken: d.refresh}).Token()); err == nil {
 			return token, nil

@@ -118,7 +118,7 @@ const dummyRDN = "cn=no such user of Alluvium,"
 func (d *LDAP) Bind(ctx context.Context, user, password string) (p *auth.Principal, err error) {
 	// Reject passwords that could succeed without being right: LDAP treats an empty password as an
 	// anonymous bind, and servers written in C may truncate a password at a NUL byte.
-	if password == "" || strings.ContainsRune(password, 0) || !goodName(user) {
+	if password == "" || strings.ContainsRune(password, 0) || !validName(user) {
 		return nil, auth.ErrBadLogin
 	}
 	err = d.withConn(ctx, func(c *ldap.Conn) error {

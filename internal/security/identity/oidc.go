@@ -229,9 +229,9 @@ func scopes(given []string) []string {
 	return append([]string{"openid"}, slices.DeleteFunc(slices.Clone(given), func(s string) bool { return s == "openid" })...)
 }
 
-// withSecret sets how the client credentials are sent to the token endpoint. Otherwise the oauth2
+// withAuthStyle sets how the client credentials are sent to the token endpoint. Otherwise the oauth2
 // package would try both styles and could send a single-use authorization code twice.
-func withSecret(c *oauth2.Config) *oauth2.Config {
+func withAuthStyle(c *oauth2.Config) *oauth2.Config {
 	if c.Endpoint.AuthStyle = oauth2.AuthStyleInParams; c.ClientSecret != "" {
 		c.Endpoint.AuthStyle = oauth2.AuthStyleInHeader
 	}
@@ -255,7 +255,7 @@ func (o *OIDC) Finish(ctx context.Context, f auth.Flow, code string) (*auth.Prin
 	}
 	limited, cancel := context.WithTimeout(context.WithValue(ctx, oauth2.HTTPClient, o.client), requestTimeout)
 	defer cancel()
-	t, err := withSecret(c).Exchange(limited, code, oauth2.VerifierOption(f.Verifier))
+	t, err := withAuthStyle(c).Exchange(limited, code, oauth2.VerifierOption(f.Verifier))
 	if refused, ok := errors.AsType[*oauth2.RetrieveError](err); ok && refused.ErrorCode != "" {
 		return nil, auth.Rejectf("the identity provider denied the login: %.80q", refused.ErrorCode)
 	} else if err != nil {

@@ -98,7 +98,7 @@ type key struct {
 	status  Status
 	used    time.Time
 	current []byte // wrapped data key for new files
-	made    time.Time
+	created time.Time
 	secrets map[string][]byte // plaintext data keys, by wrapped key
 	// rejected caches recent unwrap failures by wrapped key.
 	rejected map[string]Status
@@ -253,27 +253,27 @@ func (k *key) serialized(ctx context.Context, call func(context.Context)) error 
 		return ctx.Err()
 	}
 	defer func() { <-k.callSlot }()
-	limited, cancel := context.WithTimeoutCause(ctx, callTimeout, errSlow)
+	limited, cancel := context.WithTimeoutCause(ctx, callTimeout, errProviderTimeout)
 	defer cancel()
 	call(limited)
 	return ctx.Err()
 }
 
-var errSlow = errors.New("timed out waiting for the key provider")
+var errProviderTimeout = errors.New("timed out waiting for the key provider")
 
 // abandoned reports whether the caller canceled ctx, as opposed to the provider timing out. Such a
 // failure must not change the key's status.
 func abandoned(ctx context.Context) bool {
-	return ctx.Err() != nil && !errors.Is(context.Cause(ctx), errSlow)
+	return ctx.Err() != nil && !errors.Is(context.Cause(ctx), errProviderTimeout)
 }
 
 // unwrap decrypts one data key and caches the outcome. If the provider rejects it, the other data
 // keys of k stay usable: k may be an alias that now points to a different master key.
 func (r *Ring) unwrap(ctx context.Context, k *key, wrapped []byte) {
-	secret, err := sized(k.provider.unwrap(ctx, k.id, wrapped))
+	secret, err := checkKeyLength(k.provider.unwrap(ctx, k.id, wrapped))
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	switch e := k.explain(err); {
+	switch e := k.wrapError(err); {
 	case e == nil:
 		k.secrets[string(wrapped)] = secret
 		delete(k.rejected, string(wrapped))
@@ -290,7 +290,7 @@ func (r *Ring) unwrap(ctx context.Context, k *key, wrapped []byte) {
 // dataKeyLife.
 func (r *Ring) check(ctx context.Context, k *key) {
 	r.mu.Lock()
-	wrapped, made := k.current, k.made
+	wrapped, made := k.current, k.created
 	r.mu.Unlock()
 	var secret []byte
 	var err error
@@ -302,7 +302,7 @@ func (r *Ring) check(ctx context.Context, k *key) {
 	}
 	// Unwrap even a newly generated key, to avoid writing data that this process cannot decrypt.
 	if err == nil {
-		secret, err = sized(k.provider.unwrap(ctx, k.id, wrapped))
+		secret, err = checkKeyLength(k.provider.unwrap(ctx, k.id, wrapped))
 	}
 	if err != nil && abandoned(ctx) {
 		return
@@ -310,12 +310,12 @@ func (r *Ring) check(ctx context.Context, k *key) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err == nil {
-		k.current, k.made, k.secrets[string(wrapped)] = wrapped, made, secret
+		k.current, k.created, k.secrets[string(wrapped)] = wrapped, made, secret
 	}
-	r.updateStatus(k, k.explain(err))
+	r.updateStatus(k, k.wrapError(err))
 }
 
-func sized(secret []byte, err error) ([]byte, error) {
+func checkKeyLength(secret []byte, err error) ([]byte, error) {
 	if err == nil && len(secret) != SecretBytes {
 		return nil, fmt.Errorf("the provider returned a data key with an invalid length of %d bytes", len(secret))
 	}
@@ -358,7 +358,7 @@ func (r *Ring) Check(ctx context.Context, name string) Status {
 
 func (r *Ring) checkNow(ctx context.Context, k *key) Status {
 	if err := k.serialized(ctx, func(ctx context.Context) { r.check(ctx, k) }); err != nil {
-		return Status{Key: k.name, State: Unreachable, Err: k.explain(err), Checked: r.cfg.Now()}
+		return Status{Key: k.name, State: Unreachable, Err: k.wrapError(err), Checked: r.cfg.Now()}
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()

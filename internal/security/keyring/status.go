@@ -52,8 +52,8 @@ func (e *Error) Error() string { return fmt.Sprintf("key %s %s: %v", e.Key, word
 // missing data file.
 func (e *Error) Unwrap() error { return vfs.ErrLocked }
 
-// explain converts a provider error to an *Error. Nil stays nil.
-func (k *key) explain(err error) *Error {
+// wrapError converts a provider error to an *Error. Nil stays nil.
+func (k *key) wrapError(err error) *Error {
 	if err == nil {
 		return nil
 	}

@@ -53,7 +53,7 @@ func TestAuditSurvivesKills(t *testing.T) {
 	waitProgress(t, &count, 200, recoveryTimeout)
 	stop()
 	wg.Wait()
-	checkTrail(t, c, slices.Concat(answered...))
+	checkAuditLog(t, c, slices.Concat(answered...))
 }
 
 // auditVictim picks the process to kill in round i. It cycles through the roles, and prefers the
@@ -101,7 +101,7 @@ func queryUntil(ctx context.Context, c *Cluster, client int, count *atomic.Int64
 	return done
 }
 
-func checkTrail(t *testing.T, c *Cluster, answered []string) {
+func checkAuditLog(t *testing.T, c *Cluster, answered []string) {
 	texts := func(sql string) (out []string) {
 		until(t, sql+" succeeds", func() (err error) {
 			out, err = Texts(context.Background(), c.Role("broker")[0].Addresses["pg"], sql)

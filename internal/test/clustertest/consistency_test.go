@@ -12,9 +12,9 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// readsWhatOthersWrote checks read-your-writes for a client that switches brokers with each
+// checkReadYourWrites checks read-your-writes for a client that switches brokers with each
 // statement.
-func readsWhatOthersWrote(t *testing.T, c *Cluster) {
+func checkReadYourWrites(t *testing.T, c *Cluster) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()

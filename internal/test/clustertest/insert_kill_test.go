@@ -29,7 +29,7 @@ func killInserts(t *testing.T, c *Cluster, replicas, kills int) {
 	ctx := context.Background()
 	must(t, c.Call(ctx, "POST", "/schemas", []byte(insertSchema), nil))
 	must(t, c.Call(ctx, "POST", "/tables", fmt.Appendf(nil, insertTable, replicas), nil))
-	readsWhatOthersWrote(t, c)
+	checkReadYourWrites(t, c)
 	wctx, stop := context.WithCancel(ctx)
 	defer stop()
 	const clients = 8

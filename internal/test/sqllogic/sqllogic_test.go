@@ -110,7 +110,7 @@ func TestRun(t *testing.T) {
 	}
 }
 
-func TestReadRefuses(t *testing.T) {
+func TestReadRejectsMalformedFiles(t *testing.T) {
 	for _, text := range []string{"nonsense\n", "statement maybe\nx\n", "skipif\n", "hash-threshold x\n"} {
 		if _, err := Read(strings.NewReader(text), "postgresql"); err == nil {
 			t.Errorf("%q is read", text)

@@ -90,16 +90,16 @@ func (s *kllSketch) compact(k int) {
 		}
 		for h := range s.levels {
 			if len(s.levels[h]) >= kllCapacity(h, len(s.levels), k) {
-				s.lift(h)
+				s.compactLevel(h)
 				break
 			}
 		}
 	}
 }
 
-// lift compacts level h: it moves one item of each adjacent pair to level h+1 and discards the
+// compactLevel compacts level h: it moves one item of each adjacent pair to level h+1 and discards the
 // other. If the number of items is odd, the last item stays at level h.
-func (s *kllSketch) lift(h int) {
+func (s *kllSketch) compactLevel(h int) {
 	l := s.levels[h]
 	if h == 0 {
 		slices.Sort(l)

@@ -140,11 +140,11 @@ func nextQuantile(q float64, size int) float64 {
 // plus merges two centroids. other.mean must be >= c.mean.
 func (c centroid) plus(other centroid) centroid {
 	n := c.n + other.n
-	return centroid{between(c.mean, other.mean, float64(other.n)/float64(n)), n}
+	return centroid{interpolate(c.mean, other.mean, float64(other.n)/float64(n)), n}
 }
 
-// between interpolates linearly, clamping to [x, y].
-func between(x, y, fraction float64) float64 {
+// interpolate interpolates linearly, clamping to [x, y].
+func interpolate(x, y, fraction float64) float64 {
 	if x == y {
 		return x
 	}
@@ -182,7 +182,7 @@ func (s *digest) finite(at float64) float64 {
 		if next == pos {
 			return mean, true
 		}
-		return between(val, mean, (at-pos)/(next-pos)), true
+		return interpolate(val, mean, (at-pos)/(next-pos)), true
 	}
 	for _, c := range s.centroids {
 		if x, ok := step(float64(before)+float64(c.n-1)/2, c.mean); ok {

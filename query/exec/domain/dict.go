@@ -264,8 +264,8 @@ func (d *Dict) Gather(ids []uint32, dst *column.Vector) {
 	}
 }
 
-// Copied estimates the bytes needed to copy the given number of values.
-func (d *Dict) Copied(values int) int64 {
+// CopyBytes estimates the bytes needed to copy the given number of values.
+func (d *Dict) CopyBytes(values int) int64 {
 	if d.merged != nil {
 		return d.merged.bytes
 	}

@@ -25,8 +25,8 @@ type dictUnion struct {
 	ordered bool
 }
 
-// held returns the size of m in bytes.
-func (m *dictUnion) held() int64 {
+// memoryBytes returns the size of m in bytes.
+func (m *dictUnion) memoryBytes() int64 {
 	n := int64(cap(m.at)) * 4
 	for _, t := range m.tables {
 		n += int64(cap(t.ByID)) * 4

@@ -31,8 +31,8 @@ type Cache struct {
 // New returns a Cache that charges its entries to the shared cache.
 func New(shared *cache.Cache) *Cache { return &Cache{shared: shared, byKey: map[Key]*domain{}} }
 
-// bound returns the maximum bytes of one global dictionary.
-func (ds *Cache) bound() int64 { return ds.shared.Capacity() / 4 }
+// maxDomainBytes returns the maximum bytes of one global dictionary.
+func (ds *Cache) maxDomainBytes() int64 { return ds.shared.Capacity() / 4 }
 
 // domain is the global dictionary of one column. The dictionary is append-only, so snapshots of its
 // header stay valid.
@@ -107,11 +107,11 @@ func (ds *Cache) Share(key Key, dicts []Source, build bool, stop func() bool) (*
 	defer d.mu.Unlock()
 	d.shares++
 	if !d.covers(dicts) {
-		if !build || estimatedBytes(dicts) > ds.bound() || d.tooLarge > 0 && total >= d.tooLarge {
+		if !build || estimatedBytes(dicts) > ds.maxDomainBytes() || d.tooLarge > 0 && total >= d.tooLarge {
 			return nil, nil
 		}
 		d.resetIfStale(total)
-		if !d.build(dicts, ds.bound(), stop) {
+		if !d.build(dicts, ds.maxDomainBytes(), stop) {
 			if !stop() {
 				d.tooLarge = total
 			}
@@ -156,7 +156,7 @@ func (ds *Cache) domain(key Key) *domain {
 func (ds *Cache) account(d *domain) {
 	held := d.bytes()
 	if d.merged != nil {
-		held += d.merged.held()
+		held += d.merged.memoryBytes()
 	}
 	ds.shared.Put(d.item, held)
 }

@@ -51,7 +51,7 @@ func (d *domain) seed(dicts []Source, limit int64, stop func() bool) bool {
 	switch {
 	case m == nil:
 		return !stop()
-	case m.held()+m.bytes+4*int64(len(m.at)) > limit:
+	case m.memoryBytes()+m.bytes+4*int64(len(m.at)) > limit:
 		return false
 	}
 	d.dict.Values, d.dict.borrowed, d.dict.held = m.values(ordered[0].Values), true, true
@@ -107,12 +107,12 @@ func (ds *Cache) Merge(mem *pool.Memory, key Key, dicts []Source, stop func() bo
 	if m == nil {
 		return nil, nil
 	}
-	if m.ordered && m.held() <= ds.bound() {
+	if m.ordered && m.memoryBytes() <= ds.maxDomainBytes() {
 		kept := *m
 		kept.vals = nil
 		d.merged = &kept
 		ds.account(d)
-		_ = mem.Reserve(-m.held())
+		_ = mem.Reserve(-m.memoryBytes())
 	}
 	return m.dict(dicts[0].Values), m.tables
 }
@@ -125,7 +125,7 @@ func mergeWithin(mem *pool.Memory, dicts []Source, stop func() bool) *dictUnion 
 	}
 	m := mergeDictionaries(dicts, stop)
 	if m != nil {
-		need -= m.held()
+		need -= m.memoryBytes()
 	}
 	_ = mem.Reserve(-need)
 	return m

@@ -177,7 +177,7 @@ func (b *filterBuilder) maybeCacheDocs(p *IDs, cost float64) (*cachedDocs, error
 	}
 	c := sp.Cols[p.Col]
 	if b.indexCost(p) < float64(docs)*costScanID {
-		if err := b.unite(c, &p.set, e.docs); err != nil {
+		if err := b.unionPostings(c, &p.set, e.docs); err != nil {
 			return nil, err
 		}
 	} else {

@@ -116,11 +116,11 @@ func (b *filterBuilder) buildInverted(p *IDs, share float64) (filterNode, error)
 	if nulls {
 		copy(x.dense, c.NullBits(&b.sp.Task.Buf, b.sp.Docs))
 	}
-	return x, b.unite(c, &p.set, x.dense)
+	return x, b.unionPostings(c, &p.set, x.dense)
 }
 
-// unite ORs the posting lists of set into dst.
-func (b *filterBuilder) unite(c *scan.Column, set *idSet, dst column.Bitmap) (err error) {
+// unionPostings ORs the posting lists of set into dst.
+func (b *filterBuilder) unionPostings(c *scan.Column, set *idSet, dst column.Bitmap) (err error) {
 	inv := c.Source.Inverted()
 	set.each(func(id uint32) bool {
 		err = inv.SetDocs(id, dst)

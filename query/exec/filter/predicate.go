@@ -286,7 +286,7 @@ func mergePredicates(p, q predicate, and bool) predicate {
 	}
 	if a, ok := p.(*predRange); ok && and {
 		if b, ok := q.(*predRange); ok && a.col == b.col {
-			m := &predRange{col: a.col, r: intersectRanges(a.r, b.r), src: both(a.src, a.neg, b.src, b.neg, and)}
+			m := &predRange{col: a.col, r: intersectRanges(a.r, b.r), src: mergedSource(a.src, a.neg, b.src, b.neg, and)}
 			return m
 		}
 	}
@@ -294,7 +294,7 @@ func mergePredicates(p, q predicate, and bool) predicate {
 }
 
 func mergeIDs(a, b *IDs, and bool) predicate {
-	m := &IDs{Col: a.Col, src: both(a.src, a.neg, b.src, b.neg, and)}
+	m := &IDs{Col: a.Col, src: mergedSource(a.src, a.neg, b.src, b.neg, and)}
 	if and {
 		m.set, m.Nulls = a.set.intersect(&b.set), a.Nulls && b.Nulls
 	} else {
@@ -303,8 +303,8 @@ func mergeIDs(a, b *IDs, and bool) predicate {
 	return m
 }
 
-// both returns the source expression of a merged predicate, for the trace.
-func both(a plan.Expr, an bool, b plan.Expr, bn, and bool) plan.Expr {
+// mergedSource returns the source expression of a merged predicate, for the trace.
+func mergedSource(a plan.Expr, an bool, b plan.Expr, bn, and bool) plan.Expr {
 	switch { // runtime filters have no source expression
 	case a == nil:
 		return negated(b, bn)

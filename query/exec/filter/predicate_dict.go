@@ -12,9 +12,9 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// lazyDictRows is the dictionary size up to which a predicate is always evaluated once per
+// maxEagerDictValues is the dictionary size up to which a predicate is always evaluated once per
 // dictionary value instead of once per row.
-const lazyDictRows = 4096
+const maxEagerDictValues = 4096
 
 // cachedDictRows applies to predicates whose matches will be cached. Such a predicate is evaluated
 // once per dictionary value unless the dictionary has more than this many values per input row.
@@ -37,7 +37,7 @@ func (sp *Filter) matchDict(ctx *fn.Context, c *scan.Column, i int, e plan.Expr,
 			return m.set, m.nulls, true
 		}
 	}
-	limit := max(lazyDictRows, sp.rowsHint)
+	limit := max(maxEagerDictValues, sp.rowsHint)
 	if keep {
 		// The result will be cached for later queries, which justifies evaluating more values.
 		limit = max(limit, cachedDictRows*sp.rowsHint)
@@ -64,7 +64,7 @@ func (sp *Filter) evalNewValues(ctx *fn.Context, c *scan.Column, i int, e plan.E
 		if err != nil {
 			return m, 0, false
 		}
-		return known.with(v, from), c.Values.N - from, true
+		return known.extend(v, from), c.Values.N - from, true
 	case neg != inverse:
 		set = set.complement()
 		if from > 0 {
@@ -78,9 +78,9 @@ func (sp *Filter) evalNewValues(ctx *fn.Context, c *scan.Column, i int, e plan.E
 	return matches{set: set}, seen, true
 }
 
-// with returns m extended by the predicate results in v, which belong to consecutive dictionary IDs
+// extend returns m extended by the predicate results in v, which belong to consecutive dictionary IDs
 // starting at the given ID. The last row of v is the result for NULL.
-func (m *matches) with(v *column.Vector, from int) matches {
+func (m *matches) extend(v *column.Vector, from int) matches {
 	t := column.NewBitmap(v.N)
 	kernel.PackBools(v.Bools[:v.N], t)
 	kernel.AndNot(t, v.Nulls)

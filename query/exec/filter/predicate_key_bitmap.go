@@ -22,9 +22,9 @@ type keyBitmapNode struct{ pred *predKeyBitmap }
 
 func (x *keyBitmapNode) skips(b scan.Block) bool { return false }
 
-// none reports whether block b cannot match, because no join key lies between the block's minimum
+// excludesBlock reports whether block b cannot match, because no join key lies between the block's minimum
 // and maximum in the zone map.
-func (x *keyBitmapNode) none(c *scan.Column, b scan.Block) bool {
+func (x *keyBitmapNode) excludesBlock(c *scan.Column, b scan.Block) bool {
 	z := c.Source.Zones()
 	if z == nil || b.Index >= len(z.MinInt) || b.Index >= len(z.MaxInt) {
 		return false
@@ -36,7 +36,7 @@ func (x *keyBitmapNode) none(c *scan.Column, b scan.Block) bool {
 
 func (x *keyBitmapNode) apply(run *Run, b scan.Block, sel column.Bitmap) error {
 	c := run.r.Segment.Cols[x.pred.col]
-	if x.none(c, b) {
+	if x.excludesBlock(c, b) {
 		clear(sel)
 		return nil
 	}

@@ -127,7 +127,7 @@ func (s *listSearch) matching(ctx *fn.Context, call *plan.Call, col int) (idSet,
 		return ids, true
 	}
 	n := s.dict.Len()
-	if float64(n) > max(lazyDictRows, s.sp.rowsHint) {
+	if float64(n) > max(maxEagerDictValues, s.sp.rowsHint) {
 		return idSet{}, false
 	}
 	v, err := s.evalSingles(ctx, call, col)

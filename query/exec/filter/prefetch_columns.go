@@ -40,7 +40,7 @@ func (sp *Filter) scans(f filterNode, b scan.Block, dst []int) ([]int, bool) {
 		some, all := f.zone(sp.Cols[f.pred.col], b)
 		return zoned(f.pred.col, some, all)
 	case *keyBitmapNode:
-		return zoned(f.pred.col, !f.none(sp.Cols[f.pred.col], b), false)
+		return zoned(f.pred.col, !f.excludesBlock(sp.Cols[f.pred.col], b), false)
 	case *rangeIndexNode:
 		return zoned(f.col, !f.skips(b), false)
 	case *exprNode:

@@ -196,7 +196,7 @@ func (a *aggState) update(r *scan.Reader, groups []uint32, c *scan.Chunk) error 
 	if a.call.Filter < 0 || a.tree != nil && a.tree.Filtered {
 		return a.fold(r, groups, c)
 	}
-	if err := a.pass(r, groups, c); err != nil || len(a.pos) == 0 {
+	if err := a.applyFilter(r, groups, c); err != nil || len(a.pos) == 0 {
 		return err
 	}
 	if groups != nil {
@@ -205,8 +205,8 @@ func (a *aggState) update(r *scan.Reader, groups []uint32, c *scan.Chunk) error 
 	return a.fold(a.filtered, groups, &a.sub)
 }
 
-// pass sets a.sub to the rows that satisfy FILTER, to be read through a.filtered.
-func (a *aggState) pass(r *scan.Reader, groups []uint32, c *scan.Chunk) error {
+// applyFilter sets a.sub to the rows that satisfy FILTER, to be read through a.filtered.
+func (a *aggState) applyFilter(r *scan.Reader, groups []uint32, c *scan.Chunk) error {
 	v, err := r.Vector(a.call.Filter, c)
 	if err != nil {
 		return err

@@ -48,9 +48,9 @@ type Operator struct {
 	threshold *topNThreshold
 	// counts is the count(DISTINCT x) call that countGroups rewrote to GROUP BY x, or nil.
 	counts *Call
-	// known holds the aggregate states that were computed from segment metadata without a scan, or
+	// metadataStates holds the aggregate states that were computed from segment metadata without a scan, or
 	// nil.
-	known []accum.Accumulator
+	metadataStates []accum.Accumulator
 }
 
 // input holds the segments that the operator reads and its execution context.
@@ -209,7 +209,7 @@ func (op *Operator) Finish(sinks []scan.Sink, emit func(*column.Batch) error) er
 	if err := base.closeSegment(); err != nil {
 		return err
 	}
-	if op.flushes() && len(sinks) > 1 && op.q.Mem.UnderPressure() {
+	if op.canFlush() && len(sinks) > 1 && op.q.Mem.UnderPressure() {
 		return flushAll(sinks)
 	}
 	if op.streaming {
@@ -230,8 +230,8 @@ func (op *Operator) Finish(sinks []scan.Sink, emit func(*column.Batch) error) er
 		return op.emitCount(base.table.countValues(), emit)
 	}
 	op.Found = base.table.n
-	if op.known != nil {
-		for i, acc := range op.known {
+	if op.metadataStates != nil {
+		for i, acc := range op.metadataStates {
 			if err := agg.Fold(base.aggs[i].acc, acc, op.Calls[i].Call.Spec, []uint32{0}); err != nil {
 				return err
 			}

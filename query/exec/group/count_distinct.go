@@ -39,7 +39,7 @@ func (t *groupTable) countValues() int {
 	null := make([]uint64, t.p.width)
 	switch k := t.keys[0].k; {
 	case k.nullable:
-		null[t.p.marks[0].word] = 1 << t.p.marks[0].shift
+		null[t.p.nullBits[0].word] = 1 << t.p.nullBits[0].shift
 	case k.kind == keyWord:
 		return t.n
 	}

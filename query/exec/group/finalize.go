@@ -76,7 +76,7 @@ func (f *finalizer) having(live []uint32) ([]uint32, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := f.need(f.want.Having); err != nil {
+	if err := f.materialize(f.want.Having); err != nil {
 		return nil, err
 	}
 	sel := column.NewBitmap(f.n)
@@ -99,7 +99,7 @@ func (f *finalizer) topN(rows []uint32) ([]uint32, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := f.need(key.Expr); err != nil {
+	if err := f.materialize(key.Expr); err != nil {
 		return nil, err
 	}
 	if err := f.reserve(12 * int64(len(rows))); err != nil {
@@ -175,8 +175,8 @@ func (f *finalizer) exactTopN(rows []uint32, words []uint64) []uint32 {
 	return rows
 }
 
-// need materializes the columns that e reads.
-func (f *finalizer) need(e plan.Expr) error {
+// materialize materializes the columns that e reads.
+func (f *finalizer) materialize(e plan.Expr) error {
 	for _, i := range scan.ColumnsOf(e) {
 		if err := f.makeColumn(i); err != nil {
 			return err

@@ -48,9 +48,9 @@ type tablePlan struct {
 	// A packed key consists of width 64-bit words. For each GROUP BY key, fields holds the position
 	// of its code and marks holds the position of its NULL bit. order is the order in which the
 	// keys are packed.
-	width         int
-	fields, marks []field
-	order         []int
+	width            int
+	fields, nullBits []field
+	order            []int
 }
 
 // planTable chooses tableSlots for at most maxSlots slots with at least rowsPerSlot expected rows
@@ -246,7 +246,7 @@ func (t *groupTable) groups(c *scan.Chunk) ([]uint32, error) {
 			return nil, err
 		}
 	}
-	t.find(t.fill(c.N))
+	t.find(t.packKeys(c.N))
 	return t.gids[:c.N], nil
 }
 

@@ -33,7 +33,7 @@ func (op *Operator) findBuildRowKeys(groupBy []plan.Expr) {
 		if s.known[j] || !joins[j].HasColumns() {
 			continue
 		}
-		if !joins[j].Table.Unique() || !s.identified(j, groupBy) {
+		if !joins[j].Table.Unique() || !s.groupsByJoinKey(j, groupBy) {
 			s.findDependencies(j, groupBy)
 			s.combineStrings(j, groupBy)
 			continue
@@ -42,13 +42,13 @@ func (op *Operator) findBuildRowKeys(groupBy []plan.Expr) {
 		op.Keys = append(op.Keys, &Key{Type: schema.Int32, side: j + 1, sideRows: joins[j].Table.Rows().N})
 		s.known[j] = true
 		for k := j + 1; k < len(joins); k++ {
-			s.known[k] = s.known[k] || s.follows(k)
+			s.known[k] = s.known[k] || s.determinesBuildRow(k)
 		}
 	}
 }
 
-// identified reports whether groupBy includes the whole key of build side j.
-func (s *buildRowKeys) identified(j int, groupBy []plan.Expr) bool {
+// groupsByJoinKey reports whether groupBy includes the whole key of build side j.
+func (s *buildRowKeys) groupsByJoinKey(j int, groupBy []plan.Expr) bool {
 	x := &s.op.q.Leaf.Joins[j]
 	for i, k := range x.Keys {
 		if !s.groups(groupBy, func(c int, col *plan.LeafCol) bool {
@@ -72,8 +72,8 @@ func (s *buildRowKeys) groups(groupBy []plan.Expr, is func(c int, col *plan.Leaf
 	return false
 }
 
-// follows reports whether the existing keys determine the build row of join j.
-func (s *buildRowKeys) follows(j int) bool {
+// determinesBuildRow reports whether the existing keys determine the build row of join j.
+func (s *buildRowKeys) determinesBuildRow(j int) bool {
 	x := &s.op.q.Leaf.Joins[j]
 	if !x.HasColumns() || !x.Table.Unique() || x.Residual != nil {
 		return false

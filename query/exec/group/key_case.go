@@ -63,8 +63,8 @@ func branchNumber(i int) plan.Expr {
 	return &plan.Const{Value: column.IntValue(schema.Int32, int64(i))}
 }
 
-// serves reports whether every column that the CASE can return is dictionary-encoded in sp.
-func (c *caseKey) serves(sp *scan.Segment) bool {
+// supports reports whether every column that the CASE can return is dictionary-encoded in sp.
+func (c *caseKey) supports(sp *scan.Segment) bool {
 	return len(c.branches) > 0 && !slices.ContainsFunc(c.branches, func(b plan.Expr) bool {
 		ref, ok := b.(*plan.ColRef)
 		return ok && !sp.Cols[ref.Index].IsDict()

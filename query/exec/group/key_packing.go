@@ -54,7 +54,7 @@ func (f field) add(rows []uint64, width int, codes []uint64) {
 
 // planFields packs the keys into words using first-fit decreasing.
 func (p *tablePlan) planFields() {
-	p.fields, p.marks = make([]field, len(p.keys)), make([]field, len(p.keys))
+	p.fields, p.nullBits = make([]field, len(p.keys)), make([]field, len(p.keys))
 	var free []int // unused bits in each word
 	put := func(bits int) field {
 		w := slices.IndexFunc(free, func(n int) bool { return n >= bits })
@@ -74,14 +74,14 @@ func (p *tablePlan) planFields() {
 	}
 	for _, k := range p.order {
 		if p.keys[k].nullable {
-			p.marks[k] = put(1)
+			p.nullBits[k] = put(1)
 		}
 	}
 	p.width = len(free)
 }
 
-// fill combines the codes that the key readers produced for the current n rows into packed keys.
-func (t *groupTable) fill(n int) []uint64 {
+// packKeys combines the codes that the key readers produced for the current n rows into packed keys.
+func (t *groupTable) packKeys(n int) []uint64 {
 	p := t.p
 	if p.width == 1 && len(t.keys) == 1 {
 		return t.keys[0].codes[:n]
@@ -92,7 +92,7 @@ func (t *groupTable) fill(n int) []uint64 {
 	}
 	for _, k := range p.order {
 		if p.keys[k].nullable {
-			p.marks[k].mark(rows, p.width, t.keys[k])
+			p.nullBits[k].mark(rows, p.width, t.keys[k])
 		}
 	}
 	return rows
@@ -139,7 +139,7 @@ func (t *groupTable) code(k, g int) (code uint64, null bool) {
 		}
 	}
 	row := t.words[g*p.width:]
-	return p.fields[k].of(row), p.keys[k].nullable && p.marks[k].of(row) != 0
+	return p.fields[k].of(row), p.keys[k].nullable && p.nullBits[k].of(row) != 0
 }
 
 // digit extracts the code of key k from a mixed-radix slot index.

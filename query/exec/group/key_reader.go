@@ -263,7 +263,7 @@ func (kr *keyReader) canUseCase(sp *scan.Segment) bool {
 	if kr.caseKey == nil {
 		kr.caseKey = newCaseKey(sp.Task.Exprs[kr.k.Expr])
 	}
-	return kr.caseKey.serves(sp)
+	return kr.caseKey.supports(sp)
 }
 
 // openBytes returns an upper bound on the bytes that open allocates.

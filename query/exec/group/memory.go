@@ -222,7 +222,7 @@ func (s *Sink) keyBytes(i int) int64 {
 	k := s.table.keys[i]
 	n := (kernel.ValueBytes(s.op.Keys[i].Type) + 4) * int64(s.table.n)
 	if k.dict != nil {
-		n += k.dict.Copied(s.table.n)
+		n += k.dict.CopyBytes(s.table.n)
 	}
 	return n
 }

@@ -20,10 +20,10 @@ func (op *Operator) aggregateFromMetadata() error {
 		if !ok {
 			continue
 		}
-		if op.known == nil {
+		if op.metadataStates == nil {
 			op.openKnown()
 		}
-		for i, acc := range op.known {
+		for i, acc := range op.metadataStates {
 			if err := acc.Merge([]uint32{0}, 1, states[i]); err != nil {
 				return err
 			}
@@ -46,7 +46,7 @@ func (op *Operator) openKnown() {
 	for i := range op.Calls {
 		acc := op.Calls[i].Call.Spec.New()
 		acc.Grow(1)
-		op.known = append(op.known, acc)
+		op.metadataStates = append(op.metadataStates, acc)
 	}
 }
 

@@ -78,16 +78,16 @@ func (s *Sink) keyVector(k int, rows []uint32) (*column.Vector, error) {
 	if err != nil {
 		return nil, err
 	}
-	v, err := p.Eval(s.op.q.Ctx, in, s.table.haveRows(rows))
+	v, err := p.Eval(s.op.q.Ctx, in, s.table.nonEmpty(rows))
 	if err != nil {
 		return nil, err
 	}
 	return v.Flatten(), nil
 }
 
-// haveRows returns the non-empty groups, or nil if all are non-empty. A preallocated empty group
+// nonEmpty returns the non-empty groups, or nil if all are non-empty. A preallocated empty group
 // has a key that occurs in no row, so evaluating an expression on it could raise a spurious error.
-func (t *groupTable) haveRows(groups []uint32) column.Bitmap {
+func (t *groupTable) nonEmpty(groups []uint32) column.Bitmap {
 	if t.p.kind != tableSlots {
 		return nil
 	}

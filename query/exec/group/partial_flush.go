@@ -10,8 +10,8 @@ import (
 // The consumer of partial states merges them anyway, so a group may be emitted more than once.
 // Under memory pressure, a worker therefore flushes its groups and starts with an empty table.
 
-// flushes reports whether groups may be emitted before the scan ends.
-func (op *Operator) flushes() bool {
+// canFlush reports whether groups may be emitted before the scan ends.
+func (op *Operator) canFlush() bool {
 	return op.q.want == nil && (op.plan.kind == tablePacked || op.plan.kind == tableWide || op.plan.kind == tableDirect)
 }
 
@@ -23,7 +23,7 @@ func (s *Sink) SetWorker(helper bool, turn *resource.Worker) { s.helper, s.turn 
 // maybeFlush flushes before a chunk is added if the worker would exceed its quota, or if the leaf
 // is under memory pressure and the worker holds a large share.
 func (s *Sink) maybeFlush(rows int) error {
-	if !s.op.flushes() {
+	if !s.op.canFlush() {
 		return nil
 	}
 	m := &s.op.q.Mem
@@ -65,7 +65,7 @@ func (s *Sink) outgrowsQuota(rows int) bool {
 // flushOnOOM recovers from an out-of-memory error by flushing, if possible. Otherwise it returns
 // the error.
 func (s *Sink) flushOnOOM(err error) error {
-	if err == nil || !s.op.flushes() || s.table.n == 0 || sqlerr.Code(err) != sqlerr.OutOfMemory {
+	if err == nil || !s.op.canFlush() || s.table.n == 0 || sqlerr.Code(err) != sqlerr.OutOfMemory {
 		return err
 	}
 	return s.flush()

@@ -211,7 +211,7 @@ func (d *partitioner) read(c *scan.Chunk) ([]uint64, error) {
 		}
 	}
 	for _, a := range d.filtered {
-		if err := a.pass(d.s.r, nil, c); err != nil {
+		if err := a.applyFilter(d.s.r, nil, c); err != nil {
 			return nil, err
 		}
 	}
@@ -220,7 +220,7 @@ func (d *partitioner) read(c *scan.Chunk) ([]uint64, error) {
 			return nil, err
 		}
 	}
-	return t.fill(c.N), nil
+	return t.packKeys(c.N), nil
 }
 
 // read sets vec to the chunk's values. Rows excluded by FILTER get arbitrary values.

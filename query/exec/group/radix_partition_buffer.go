@@ -15,7 +15,7 @@ func (d *partitioner) buffer(p *partition, words []uint64, rows []uint32) error 
 			p.cols = append(p.cols, *column.New(d.cols[i].vec.Type, d.expected))
 		}
 	}
-	if p.n > 0 && d.retyped(p) {
+	if p.n > 0 && d.typeChanged(p) {
 		if err := d.fold(p); err != nil {
 			return err
 		}
@@ -53,9 +53,9 @@ func appendWords(dst, words []uint64, width int, rows []uint32) []uint64 {
 	return dst
 }
 
-// retyped reports whether a column's type differs from that of the buffer. The scale of scaled
+// typeChanged reports whether a column's type differs from that of the buffer. The scale of scaled
 // numerics can change between chunks.
-func (d *partitioner) retyped(p *partition) bool {
+func (d *partitioner) typeChanged(p *partition) bool {
 	for i := range d.cols {
 		if d.cols[i].vec.Type != p.cols[i].Type {
 			return true
@@ -64,8 +64,8 @@ func (d *partitioner) retyped(p *partition) bool {
 	return false
 }
 
-// done empties the buffer and retains its capacity.
-func (p *partition) done() { p.n, p.words = 0, p.words[:0] }
+// clearBuffer empties the buffer and retains its capacity.
+func (p *partition) clearBuffer() { p.n, p.words = 0, p.words[:0] }
 
 func (d *partitioner) bufferedBytes() int64 {
 	n := int64(0)

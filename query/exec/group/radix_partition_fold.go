@@ -21,7 +21,7 @@ func (d *partitioner) open() *Sink {
 func (d *partitioner) foldAll() error {
 	quota := d.s.op.workerQuota()
 	for i := range d.parts {
-		if quota > 0 && d.s.op.flushes() && d.s.Bytes() > quota-quota/4 {
+		if quota > 0 && d.s.op.canFlush() && d.s.Bytes() > quota-quota/4 {
 			return d.s.flush()
 		}
 		if err := d.fold(&d.parts[i]); err != nil {
@@ -65,7 +65,7 @@ func (d *partitioner) foldInto(s *Sink, p *partition) error {
 			}
 		}
 	}
-	p.done()
+	p.clearBuffer()
 	return nil
 }
 

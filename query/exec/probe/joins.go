@@ -25,9 +25,9 @@ type step struct {
 	none     uint32
 	// repeats is true if this join or an earlier one can output a table row more than once.
 	repeats bool
-	// leads is true if a later join uses a column of this build side as its key.
-	leads bool
-	side  *buildSummary
+	// feedsLaterJoin is true if a later join uses a column of this build side as its key.
+	feedsLaterJoin bool
+	side           *buildSummary
 }
 
 // Check returns an internal error if the joins of l are malformed or unsupported.
@@ -87,7 +87,7 @@ func New(t *scan.Task) *Joins {
 		for _, k := range s.Keys {
 			s.keys = append(s.keys, t.AddExpr(k))
 			if c, ok := k.(*plan.ColRef); ok && t.Leaf.Cols[c.Index].Join > 0 {
-				j.steps[t.Leaf.Cols[c.Index].Join-1].leads = true
+				j.steps[t.Leaf.Cols[c.Index].Join-1].feedsLaterJoin = true
 			}
 		}
 		if s.Residual != nil {

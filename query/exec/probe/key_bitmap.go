@@ -80,7 +80,7 @@ func (st *step) bitmapFilter(sp *scan.Segment, k int, always bool) (*scan.Runtim
 		return nil, nil
 	}
 	share, err := sampleSelectivity(&sets[k], sp, at)
-	if err != nil || share > passShare && !always {
+	if err != nil || share > maxFilterSelectivity && !always {
 		return nil, err
 	}
 	return &scan.RuntimeFilter{Col: at, Keys: &sets[k], Share: share}, nil
@@ -100,7 +100,7 @@ func (st *step) bitmapIDFilter(sp *scan.Segment, k, at int) *scan.RuntimeFilter 
 	}
 	ids := sp.Task.Buf.Bitmap(c.Values.N)
 	set.Match(c.Values.Whole(), ids)
-	if float64(ids.Count()) > passShare*float64(c.Values.N) {
+	if float64(ids.Count()) > maxFilterSelectivity*float64(c.Values.N) {
 		return nil
 	}
 	return &scan.RuntimeFilter{Col: at, IDs: ids}
@@ -114,15 +114,15 @@ func (st *step) filterSuffices() bool {
 const (
 	samples    = 16
 	sampleRows = 64
-	// remoteShare is the assumed selectivity for remote segments, where each sample would cost a
+	// remoteSelectivity is the assumed selectivity for remote segments, where each sample would cost a
 	// request.
-	remoteShare = 0.1
+	remoteSelectivity = 0.1
 )
 
 // sampleSelectivity estimates the fraction of rows whose value in col is in s.
 func sampleSelectivity(s *scan.IntSet, sp *scan.Segment, col int) (float64, error) {
 	if segment.RemoteOf(sp.Source) != nil {
-		return remoteShare, nil
+		return remoteSelectivity, nil
 	}
 	var v column.Vector
 	var hit [sampleRows / 64]uint64
@@ -139,18 +139,18 @@ func sampleSelectivity(s *scan.IntSet, sp *scan.Segment, col int) (float64, erro
 	return (float64(hits) + 0.5) / (float64(rows) + 1), nil
 }
 
-// manyValues is the dictionary size from which a join uses a key bitmap instead of probing the hash
+// largeDictionary is the dictionary size from which a join uses a key bitmap instead of probing the hash
 // table with every dictionary value before the scan.
-const manyValues = 1 << 12
+const largeDictionary = 1 << 12
 
 // resolveLarge replaces the probe stage of a join on a large integer dictionary, using the key
 // bitmap as a runtime filter. It returns false if that is not possible.
 func (st *step) resolveLarge(sp *scan.Segment, i int, known DocsLookup) (*scan.RuntimeFilter, bool) {
-	if len(st.Keys) != 1 || !st.needsMatch() || !st.resolvable() || st.leads {
+	if len(st.Keys) != 1 || !st.needsMatch() || !st.resolvable() || st.feedsLaterJoin {
 		return nil, false
 	}
 	at := st.ownColumn(sp, 0)
-	if at < 0 || !sp.Cols[at].IsDict() || sp.Cols[at].Values.N < manyValues || !isInteger(sp.Cols[at].Type) {
+	if at < 0 || !sp.Cols[at].IsDict() || sp.Cols[at].Values.N < largeDictionary || !isInteger(sp.Cols[at].Type) {
 		return nil, false
 	}
 	sets := st.keyBitmaps(sp)

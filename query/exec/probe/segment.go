@@ -30,8 +30,8 @@ type Segment struct {
 // Resolved reports whether filtered rows can bypass the join pipeline.
 func (s *Segment) Resolved() bool { return s.all }
 
-// passShare is the selectivity above which an optional runtime filter is omitted.
-const passShare = 0.8
+// maxFilterSelectivity is the selectivity above which an optional runtime filter is omitted.
+const maxFilterSelectivity = 0.8
 
 // DocsLookup returns the cached bitmap and selectivity of the documents whose value in col is in
 // set, or nil.
@@ -68,7 +68,7 @@ func (j *Joins) Open(sp *scan.Segment, known DocsLookup) (*Segment, []scan.Runti
 			if !st.needsMatch() { // left and anti joins keep unmatched rows
 				continue
 			}
-			if x := st.idFilter(sp, at, first, passShare); x != nil {
+			if x := st.idFilter(sp, at, first, maxFilterSelectivity); x != nil {
 				out = append(out, *x)
 			}
 			continue
@@ -260,7 +260,7 @@ func (st *step) compositeKeyFilter(sp *scan.Segment, k int, have []scan.RuntimeF
 		return nil, st.side.err
 	}
 	first := firstMatches(st.side.keys[k], sp.Cols[at].Values)
-	return st.idFilter(sp, at, first, passShare), nil
+	return st.idFilter(sp, at, first, maxFilterSelectivity), nil
 }
 
 // manyRows is the number of build rows per dictionary value above which a hash table of one key

@@ -66,10 +66,10 @@ type ExprPlan struct {
 	// vals holds the result per dictionary ID followed by the result for NULL, or the single result
 	// for ModeConst. failed is set if evaluation raised an error; readers then evaluate per row,
 	// because the failing value may be filtered out.
-	vals   *column.Vector
-	shown  *segment.Values // vals wrapped as a segment.Values
-	failed bool
-	whole  *column.Vector // vals as scaled integers if possible, else vals
+	vals       *column.Vector
+	shown      *segment.Values // vals wrapped as a segment.Values
+	failed     bool
+	scaledVals *column.Vector // vals as scaled integers if possible, else vals
 }
 
 // choose selects the evaluation Mode of x in a segment, given the estimated number of rows to
@@ -124,7 +124,7 @@ func (s *ExprPlan) values(ctx *fn.Context, sp *Segment, x *Expr) *column.Vector 
 		if s.Mode == ModeConst {
 			s.vals, err = sp.EvalConst(ctx, x.Expr)
 		} else {
-			s.vals, err = sp.evalHeld(ctx, x.Expr, s.Col)
+			s.vals, err = sp.evalDictReserved(ctx, x.Expr, s.Col)
 		}
 		if s.failed = err != nil; !s.failed {
 			s.shown = segment.ValuesOf(s.vals)
@@ -142,8 +142,8 @@ func (s *ExprPlan) numbers(ctx *fn.Context, sp *Segment, x *Expr) *column.Vector
 	if vals == nil {
 		return nil
 	}
-	s.scaled.Do(func() { s.whole = kernel.Scaled(vals) })
-	return s.whole
+	s.scaled.Do(func() { s.scaledVals = kernel.Scaled(vals) })
+	return s.scaledVals
 }
 
 // EvalConst evaluates an expression on columns that are constant in the segment.
@@ -163,8 +163,8 @@ func (sp *Segment) EvalConst(ctx *fn.Context, e plan.Expr) (*column.Vector, erro
 	return column.NewConst(v.Value(0), 1), nil
 }
 
-// evalHeld is like EvalDict but charges the result to the leaf's memory.
-func (sp *Segment) evalHeld(ctx *fn.Context, e plan.Expr, col int) (*column.Vector, error) {
+// evalDictReserved is like EvalDict but charges the result to the leaf's memory.
+func (sp *Segment) evalDictReserved(ctx *fn.Context, e plan.Expr, col int) (*column.Vector, error) {
 	held := kernel.ValueBytes(e.Type()) * int64(sp.Cols[col].Values.N)
 	if err := sp.Task.Mem.Reserve(held); err != nil {
 		return nil, err

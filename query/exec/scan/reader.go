@@ -102,8 +102,8 @@ func (r *Reader) Next(c *Chunk) {
 	c.gen, c.r = r.gen, r
 }
 
-// Width returns the bytes of variable-length values computed for the current chunk.
-func (r *Reader) Width() int {
+// VariableBytes returns the bytes of variable-length values computed for the current chunk.
+func (r *Reader) VariableBytes() int {
 	n := 0
 	for i := range r.exprs {
 		x := &r.exprs[i]
@@ -119,9 +119,9 @@ func (r *Reader) Width() int {
 	return n
 }
 
-// Computes reports whether any expression computes strings or lists, whose size is unknown in
+// ComputesVariableWidth reports whether any expression computes strings or lists, whose size is unknown in
 // advance.
-func (r *Reader) Computes() bool {
+func (r *Reader) ComputesVariableWidth() bool {
 	for i := range r.exprs {
 		e := r.exprs[i].x.Expr
 		if _, isCol := e.(*plan.ColRef); !isCol && kernel.IsVariable(e.Type()) {

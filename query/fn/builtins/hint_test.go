@@ -12,7 +12,7 @@ import (
 
 // The "Did you mean" hint for an unknown function must not suggest the name that was typed, or a
 // function that exists only in the other dialect.
-func TestHintsOfUnknownFunctions(t *testing.T) {
+func TestUnknownFunctionHints(t *testing.T) {
 	f := func(name string, d fn.Dialect, want string) {
 		t.Helper()
 		var e *sqlerr.Error

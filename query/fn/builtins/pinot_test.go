@@ -80,7 +80,7 @@ func pinotSample(t schema.Type, k int) column.Value {
 
 // Batch evaluation must match row-by-row evaluation for any mix of constant arguments, and
 // unselected rows must not raise errors.
-func TestPinotFunctionsByVector(t *testing.T) {
+func TestPinotBatchMatchesRowwise(t *testing.T) {
 	const rows = 6
 	ctx := &fn.Context{Context: context.Background(), Dialect: fn.Pinot}
 	eachPinotFunc(func(def *fn.Func, types []schema.Type) {
@@ -122,7 +122,7 @@ func TestPinotFunctionsByVector(t *testing.T) {
 
 // The fast paths of DATEADD and JSONPATHSTRING must match row-by-row evaluation, across month ends
 // and for all JSON kinds.
-func TestPinotLoops(t *testing.T) {
+func TestPinotFastPaths(t *testing.T) {
 	ctx := &fn.Context{Context: context.Background(), Dialect: fn.Pinot}
 	f := func(name string, args ...*column.Vector) {
 		t.Helper()

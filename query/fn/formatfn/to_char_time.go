@@ -172,7 +172,7 @@ func era(written string, bc bool) string {
 	return out
 }
 
-func (p *timeParts) shownYear() int64 {
+func (p *timeParts) displayYear() int64 {
 	if p.y <= 0 && !p.interval {
 		return 1 - p.y
 	}
@@ -180,7 +180,7 @@ func (p *timeParts) shownYear() int64 {
 }
 
 func (p *timeParts) dateField(t tplToken) string {
-	y := p.shownYear()
+	y := p.displayYear()
 	isoYear, week := int64(0), 0
 	if !p.interval && t.field[0] == 'I' { // only the ISO fields need the week
 		if isoYear, week = pgtime.ISOWeek(p.day); isoYear <= 0 {
@@ -290,7 +290,7 @@ func (p *timeParts) name(t tplToken) string {
 		}
 	}
 	if t.field != "RM" {
-		s = inCase(s, t.written)
+		s = matchCase(s, t.written)
 	}
 	if !t.fill {
 		for len(s) < width {
@@ -300,8 +300,8 @@ func (p *timeParts) name(t tplToken) string {
 	return s
 }
 
-// inCase capitalizes s like the template pattern: DAY, Day or day.
-func inCase(s, like string) string {
+// matchCase capitalizes s like the template pattern: DAY, Day or day.
+func matchCase(s, like string) string {
 	switch {
 	case len(like) > 1 && like[0] < 'a' && like[1] < 'a':
 		return strings.ToUpper(s)

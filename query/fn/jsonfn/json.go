@@ -346,8 +346,8 @@ func jsonHas(b []byte, key string) bool {
 	return len(b) > 0 && b[0] == '"' && string(jsontext.Unquote(b)) == key
 }
 
-// jsonHasOf implements ?& (all) and ?| (any) in a single pass over the document.
-func jsonHasOf(b []byte, keys []string, all bool) bool {
+// jsonHasKeys implements ?& (all) and ?| (any) in a single pass over the document.
+func jsonHasKeys(b []byte, keys []string, all bool) bool {
 	wanted := make(map[string]struct{}, len(keys))
 	for _, k := range keys {
 		wanted[k] = struct{}{}

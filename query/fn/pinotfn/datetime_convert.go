@@ -56,7 +56,7 @@ func convertLoop(c *fn.Call, times []int64) bool {
 		}
 	}
 	// Negative times need the slow path, because they truncate toward zero.
-	if t.clock == nil && !slices.ContainsFunc(times, func(ms int64) bool { return ms < 0 }) {
+	if t.bucketZone == nil && !slices.ContainsFunc(times, func(ms int64) bool { return ms < 0 }) {
 		truncAll(times, t.grain, 0)
 	} else {
 		for i, ms := range times {
@@ -202,9 +202,9 @@ type timeConverter struct {
 	// milliseconds.
 	size, grain int64
 	unit        timeUnit
-	// clock is the zone whose local time aligns the buckets. If it is nil, they are aligned to the
+	// bucketZone is the zone whose local time aligns the buckets. If it is nil, they are aligned to the
 	// epoch.
-	clock *time.Location
+	bucketZone *time.Location
 }
 
 // newTimeConverter parses the arguments of row i. zoned is true if a fifth argument is a time zone.
@@ -228,9 +228,9 @@ func newTimeConverter(c *fn.Call, i int, zoned bool) (t *timeConverter, err erro
 	t.grain = max(t.unit.toMillis(t.size), 1)
 	switch {
 	case zoned && len(c.Args) > 4:
-		t.clock, err = zoneArg(c, 4, i)
+		t.bucketZone, err = zoneArg(c, 4, i)
 	case t.out.pattern != nil:
-		t.clock = t.out.zone
+		t.bucketZone = t.out.zone
 	}
 	return t, err
 }
@@ -268,16 +268,16 @@ var clockCycles = map[int64]int64{1: 1000, 1000: 60_000, 60_000: 3_600_000, 3_60
 // bucketStart returns the start of the bucket of ms. In local time, buckets restart with each larger unit:
 // 7-day buckets start on the 1st, 8th, … 29th of each month.
 func (t *timeConverter) bucketStart(ms int64) int64 {
-	if t.clock == nil {
+	if t.bucketZone == nil {
 		return ms / t.grain * t.grain
 	}
-	local := pgtime.ToLocal(t.clock, ms*1000) / 1000
+	local := pgtime.ToLocal(t.bucketZone, ms*1000) / 1000
 	if t.unit.num < msDay {
 		return ms - pgtime.FloorMod(local, clockCycles[t.unit.num])%t.grain
 	}
 	day := pgtime.FloorDiv(local, msDay)
 	_, _, ofMonth := pgtime.CivilDate(day)
-	return pgtime.FromLocal(t.clock, (day-int64(ofMonth-1)%t.size)*pgtime.MicrosPerDay) / 1000
+	return pgtime.FromLocal(t.bucketZone, (day-int64(ofMonth-1)%t.size)*pgtime.MicrosPerDay) / 1000
 }
 
 // read returns argument 0 as ms since 1970.

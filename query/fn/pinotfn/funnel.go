@@ -66,14 +66,14 @@ func funnelEventOf(c *fn.Call, i int) error {
 // funnel slides a window over the events of a group. The window always starts at an event of the
 // first step.
 type funnel struct {
-	ctx                       *fn.Context
-	err                       error
-	events                    []funnelEvent // sorted by time
-	from, to                  int           // the window is events[from:to]
-	steps                     int32
-	length, gap               int64 // window length, and maximum time between events (0 for unlimited)
-	once, ordered, increasing bool
-	stats                     []string // statistics to compute over step durations
+	ctx                              *fn.Context
+	err                              error
+	events                           []funnelEvent // sorted by time
+	from, to                         int           // the window is events[from:to]
+	steps                            int32
+	length, gap                      int64 // window length, and maximum time between events (0 for unlimited)
+	deduplicate, ordered, increasing bool
+	stats                            []string // statistics to compute over step durations
 }
 
 func newFunnel(c *fn.Call, i int) (*funnel, error) {
@@ -118,7 +118,7 @@ func (f *funnel) setOption(option string) error {
 	for mode := range strings.SplitSeq(strings.TrimPrefix(option, "MODE="), ",") {
 		switch strings.TrimSpace(mode) {
 		case "STRICT_DEDUPLICATION":
-			f.once = true
+			f.deduplicate = true
 		case "STRICT_ORDER":
 			f.ordered = true
 		case "STRICT_INCREASE":
@@ -155,7 +155,7 @@ func (f *funnel) slide() bool {
 // breaks reports whether event e aborts the funnel under STRICT_DEDUPLICATION (it repeats the last
 // step) or STRICT_ORDER (it is not the next step). reached is the number of steps completed so far.
 func (f *funnel) breaks(e funnelEvent, reached int32) bool {
-	return f.once && e.step == reached-1 || f.ordered && e.step != reached
+	return f.deduplicate && e.step == reached-1 || f.ordered && e.step != reached
 }
 
 // reached returns the number of steps completed in order within the window.

@@ -218,7 +218,7 @@ func toScale(x float64, scale int, round bool) float64 {
 // then to a scale.
 func toPrecision(c *fn.Call, i int) error {
 	n, digits := c.Numeric(0, i), int(c.Int32(1, i))
-	if digits < 0 || len(c.Args) > 2 && (c.Int32(2, i) < 0 || c.Int32(2, i) > schema.MostScale) {
+	if digits < 0 || len(c.Args) > 2 && (c.Int32(2, i) < 0 || c.Int32(2, i) > schema.MaxDeclaredScale) {
 		return sqlerr.New(sqlerr.InvalidParameter, "precision or scale of sumPrecision is out of range")
 	}
 	if !n.IsSpecial() && digits > 0 && column.DigitCount(n.Coef) > digits {

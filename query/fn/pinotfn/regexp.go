@@ -60,7 +60,7 @@ func pinotRegexpReplace(c *fn.Call, i int) error {
 	}
 	src, template, only := c.Bytes(0, i), c.Bytes(2, i), -1
 	if len(c.Args) > 3 {
-		before := between(src, 0, int64(max(c.Int32(3, i), 0)))
+		before := charRange(src, 0, int64(max(c.Int32(3, i), 0)))
 		c.Out.Data, src = append(c.Out.Data, before...), src[len(before):]
 	}
 	if len(c.Args) > 4 {

@@ -83,8 +83,8 @@ func registerSubstring(r *fn.Registry, sig string, part func(c *fn.Call, i int, 
 	}
 }
 
-// between returns characters [from, to). Negative positions count from the end.
-func between(b []byte, from, to int64) []byte {
+// charRange returns characters [from, to). Negative positions count from the end.
+func charRange(b []byte, from, to int64) []byte {
 	if from < 0 || to < 0 {
 		n := int64(pgtype.RuneCount(b))
 		if from < 0 {
@@ -101,23 +101,23 @@ const toTheEnd = 1 << 40
 
 func registerPinotSubstrings(r *fn.Registry) {
 	arg := func(c *fn.Call, k, i int) int64 { return int64(c.Int32(k, i)) }
-	registerSubstring(r, "substr(text,int4) text", func(c *fn.Call, i int, b []byte) []byte { return between(b, arg(c, 1, i), toTheEnd) })
+	registerSubstring(r, "substr(text,int4) text", func(c *fn.Call, i int, b []byte) []byte { return charRange(b, arg(c, 1, i), toTheEnd) })
 	registerSubstring(r, "substr(text,int4,int4) text", func(c *fn.Call, i int, b []byte) []byte {
 		if arg(c, 2, i) == -1 {
-			return between(b, arg(c, 1, i), toTheEnd)
+			return charRange(b, arg(c, 1, i), toTheEnd)
 		}
-		return between(b, arg(c, 1, i), arg(c, 2, i))
+		return charRange(b, arg(c, 1, i), arg(c, 2, i))
 	})
-	registerSubstring(r, "substring(text,int4) text", func(c *fn.Call, i int, b []byte) []byte { return between(b, arg(c, 1, i)-1, toTheEnd) })
+	registerSubstring(r, "substring(text,int4) text", func(c *fn.Call, i int, b []byte) []byte { return charRange(b, arg(c, 1, i)-1, toTheEnd) })
 	registerSubstring(r, "substring(text,int4,int4) text", func(c *fn.Call, i int, b []byte) []byte {
-		return between(b, arg(c, 1, i)-1, arg(c, 1, i)-1+arg(c, 2, i))
+		return charRange(b, arg(c, 1, i)-1, arg(c, 1, i)-1+arg(c, 2, i))
 	})
-	registerSubstring(r, "leftsubstr(text,int4) text", func(c *fn.Call, i int, b []byte) []byte { return between(b, 0, max(arg(c, 1, i), 0)) }, "left")
+	registerSubstring(r, "leftsubstr(text,int4) text", func(c *fn.Call, i int, b []byte) []byte { return charRange(b, 0, max(arg(c, 1, i), 0)) }, "left")
 	registerSubstring(r, "rightsubstr(text,int4) text", func(c *fn.Call, i int, b []byte) []byte {
 		if arg(c, 1, i) <= 0 {
 			return nil
 		}
-		return between(b, -arg(c, 1, i), toTheEnd)
+		return charRange(b, -arg(c, 1, i), toTheEnd)
 	}, "right")
 	registerSubstring(r, "firstline(text) text", func(_ *fn.Call, _ int, b []byte) []byte {
 		if end := bytes.IndexAny(b, "\r\n"); end >= 0 {
@@ -199,13 +199,15 @@ func registerPinotSearch(r *fn.Registry) {
 		if c.Int32(2, i) < 0 {
 			return -1
 		}
-		return bytes.LastIndex(b[:min(len(between(b, 0, int64(c.Int32(2, i))))+len(part), len(b))], part)
+		return bytes.LastIndex(b[:min(len(charRange(b, 0, int64(c.Int32(2, i))))+len(part), len(b))], part)
 	})
 	for name, test := range map[string]func(b, part []byte) bool{
 		"endswith": bytes.HasSuffix, "contains": bytes.Contains,
-		"startswithcaseinsensitive": func(b, part []byte) bool { return bytes.EqualFold(between(b, 0, int64(pgtype.RuneCount(part))), part) },
+		"startswithcaseinsensitive": func(b, part []byte) bool {
+			return bytes.EqualFold(charRange(b, 0, int64(pgtype.RuneCount(part))), part)
+		},
 		"endswithcaseinsensitive": func(b, part []byte) bool {
-			return len(part) == 0 || bytes.EqualFold(between(b, -int64(pgtype.RuneCount(part)), toTheEnd), part)
+			return len(part) == 0 || bytes.EqualFold(charRange(b, -int64(pgtype.RuneCount(part)), toTheEnd), part)
 		},
 	} {
 		r.PinotRow(name+"(text,text) bool", func(c *fn.Call, i int) error { return c.PutBool(test(c.Bytes(0, i), c.Bytes(1, i))) })

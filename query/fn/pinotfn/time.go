@@ -417,9 +417,9 @@ func (s calendarStep) add(ms, n int64) int64 {
 	return pgtime.AddMonths(pgtime.FloorDiv(ms, msDay), int64(int32(n*s.months)))*msDay + pgtime.FloorMod(ms, msDay)
 }
 
-// adding returns a function that adds n units to a time in milliseconds. The function caches the
+// adder returns a function that adds n units to a time in milliseconds. The function caches the
 // last month that it saw, so times in the same month need no calendar arithmetic.
-func (s calendarStep) adding(n int64) func(ms int64) int64 {
+func (s calendarStep) adder(n int64) func(ms int64) int64 {
 	if s.months == 0 {
 		return func(ms int64) int64 { return ms + n*s.millis }
 	}
@@ -463,7 +463,7 @@ func registerPinotCalendar(r *fn.Registry) {
 	}, "dateadd")
 	add.Eval = timeLoop(add, 2, func(c *fn.Call, i int) (func(int64) int64, error) {
 		s, err := stepArg(c, i)
-		return s.adding(c.Int64(1, i)), err
+		return s.adder(c.Int64(1, i)), err
 	})
 	r.PinotRow("timestampdiff(text,int8,int8) int8", func(c *fn.Call, i int) error {
 		s, err := stepArg(c, i)

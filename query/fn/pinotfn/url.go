@@ -79,9 +79,9 @@ func labels(host []byte, n int) []byte {
 	return host
 }
 
-// significant returns the last two labels of a host name in com, net, org or co, and otherwise the
+// significantDomain returns the last two labels of a host name in com, net, org or co, and otherwise the
 // last three. This is how Pinot finds the "first significant subdomain".
-func significant(host []byte) []byte {
+func significantDomain(host []byte) []byte {
 	switch string(labels(host, 1)) {
 	case "com", "net", "org", "co":
 		return labels(host, 2)
@@ -98,12 +98,12 @@ func registerPinotURLs(r *fn.Registry) {
 		"urldomainwithoutwww": func(u urlParts) []byte { return bytes.TrimPrefix(u.host, www) },
 		"urltopleveldomain":   func(u urlParts) []byte { return labels(u.host, 1) },
 		"urlfirstsignificantsubdomain": func(u urlParts) []byte {
-			first, _, _ := bytes.Cut(significant(u.host), []byte("."))
+			first, _, _ := bytes.Cut(significantDomain(u.host), []byte("."))
 			return first
 		},
-		"cuttofirstsignificantsubdomain": func(u urlParts) []byte { return significant(u.host) },
+		"cuttofirstsignificantsubdomain": func(u urlParts) []byte { return significantDomain(u.host) },
 		"cuttofirstsignificantsubdomainwithwww": func(u urlParts) []byte {
-			if short := significant(u.host); !bytes.HasPrefix(u.host, www) || len(u.host) != len(www)+len(short) {
+			if short := significantDomain(u.host); !bytes.HasPrefix(u.host, www) || len(u.host) != len(www)+len(short) {
 				return short
 			}
 			return u.host

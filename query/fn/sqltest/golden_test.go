@@ -64,7 +64,7 @@ func runFile(t *testing.T, file string) {
 			continue
 		}
 		if *rewrite && !own {
-			want, ok = askPostgres(t, expr, zone), true
+			want, ok = queryPostgres(t, expr, zone), true
 		}
 		out.WriteString(expr + " => " + want + "\n")
 		if !ok {
@@ -153,7 +153,7 @@ func (noCatalog) Relation(context.Context, string, string, bool) (*plan.Relation
 }
 func (noCatalog) RelationNames() []string { return nil }
 
-func askPostgres(t *testing.T, expr, zone string) string {
+func queryPostgres(t *testing.T, expr, zone string) string {
 	t.Helper()
 	cmd := exec.Command("psql", "-XAtq", "-F", "|", "-R", " ; ", "-P", "null=NULL", "-v", "VERBOSITY=sqlstate",
 		"-c", fmt.Sprintf("SET timezone = '%s'", zone), "-c", "SELECT "+expr)

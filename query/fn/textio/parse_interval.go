@@ -74,7 +74,7 @@ func parseInterval(s string, style pgtype.IntervalStyle) (column.Interval, error
 		err = p.words(low)
 	}
 	if err == nil && len(p.units) == 0 {
-		err = p.bad()
+		err = p.syntaxError()
 	}
 	if err != nil {
 		return column.Interval{}, err
@@ -82,7 +82,7 @@ func parseInterval(s string, style pgtype.IntervalStyle) (column.Interval, error
 	return p.result()
 }
 
-func (p *intervalParser) bad() error {
+func (p *intervalParser) syntaxError() error {
 	return sqlerr.New(sqlerr.InvalidDatetime, "invalid input syntax for type interval: %q", p.text)
 }
 
@@ -110,7 +110,7 @@ func (p *intervalParser) accumulate(field *int64, n, scale int64) {
 // field has set.
 func (p *intervalParser) claim(units ...unit) error {
 	if slices.ContainsFunc(units, func(u unit) bool { return slices.Contains(p.units, u) }) {
-		return p.bad()
+		return p.syntaxError()
 	}
 	p.units = append(p.units, units...)
 	return nil
@@ -127,7 +127,7 @@ func (p *intervalParser) add(number string, u unit) error {
 	p.overflow = p.overflow || err != nil
 	frac, err := strconv.ParseFloat("0."+fracText, 64)
 	if err != nil {
-		return p.bad()
+		return p.syntaxError()
 	}
 	if number[0] == '-' {
 		frac = -frac
@@ -233,7 +233,7 @@ func (p *intervalParser) field(w, next string) (usedNext bool, err error) {
 	}
 	num, name := splitNumber(w)
 	if num == "" {
-		return false, p.bad()
+		return false, p.syntaxError()
 	}
 	if name != "" {
 		if strings.HasPrefix(name, "-") {
@@ -248,7 +248,7 @@ func (p *intervalParser) field(w, next string) (usedNext bool, err error) {
 		return false, p.number(num, "day")
 	}
 	if next != "" {
-		return false, p.bad()
+		return false, p.syntaxError()
 	}
 	return false, p.number(num, "second")
 }
@@ -256,7 +256,7 @@ func (p *intervalParser) field(w, next string) (usedNext bool, err error) {
 func (p *intervalParser) number(num, name string) error {
 	u, ok := findUnit(name)
 	if !ok {
-		return p.bad()
+		return p.syntaxError()
 	}
 	return p.add(num, u)
 }
@@ -266,7 +266,7 @@ func (p *intervalParser) yearMonth(y, m string) error {
 	yn, err1 := strconv.Atoi(y)
 	mn, err2 := strconv.Atoi(m)
 	if err1 != nil || err2 != nil || mn < 0 || mn > 11 {
-		return p.bad()
+		return p.syntaxError()
 	}
 	if strings.HasPrefix(y, "-") {
 		mn = -mn
@@ -297,12 +297,12 @@ func (p *intervalParser) clock(w string) error {
 	neg := strings.HasPrefix(w, "-")
 	parts := strings.Split(strings.TrimLeft(w, "+-"), ":")
 	if len(parts) > 3 {
-		return p.bad()
+		return p.syntaxError()
 	}
 	secs, frac, hasFrac := strings.Cut(parts[len(parts)-1], ".")
 	us, ok := fraction(frac)
 	if !ok {
-		return p.bad()
+		return p.syntaxError()
 	}
 	scale := pgtime.MicrosPerHour
 	if len(parts) == 2 && hasFrac {
@@ -315,7 +315,7 @@ func (p *intervalParser) clock(w string) error {
 	}
 	for i, s := range parts {
 		if !ascii.AllDigits(s) {
-			return p.bad()
+			return p.syntaxError()
 		}
 		n, err := strconv.ParseInt(s, 10, 64)
 		p.overflow = p.overflow || err != nil || scale == pgtime.MicrosPerMinute && n > 59 || i > 0 && n > 60
@@ -340,7 +340,7 @@ func (p *intervalParser) iso(s string) error {
 			return sqlerr.Unsupported("an ISO 8601 interval in the alternative format or with an exponent")
 		}
 		if num == "" || names[rest[0]] == "" {
-			return p.bad()
+			return p.syntaxError()
 		}
 		p.units = p.units[:0] // ISO 8601 input may repeat a unit
 		if err := p.number(num, names[rest[0]]); err != nil {

@@ -42,7 +42,7 @@ const (
 	haveZone
 	haveYearDay
 	haveEra
-	haveHalf // AM or PM
+	haveMeridiem // AM or PM
 
 	haveDate = haveYear | haveMonth | haveDay
 )
@@ -71,7 +71,7 @@ type timeParser struct {
 	special    string // epoch, infinity, -infinity, now
 }
 
-func (p *timeParser) bad() error {
+func (p *timeParser) syntaxError() error {
 	return sqlerr.New(sqlerr.InvalidDatetime, "invalid input syntax for type %s: %q", pgtype.Unmodified(p.typ), p.text)
 }
 
@@ -144,11 +144,11 @@ func (p *timeParser) value() (int64, error) {
 	case err != nil:
 		return 0, err
 	case p.typ.ID == schema.TypeTime && p.have&haveTime == 0:
-		return 0, p.bad()
+		return 0, p.syntaxError()
 	case p.typ.ID == schema.TypeTime:
 		return us, nil
 	case p.have&haveDate != haveDate:
-		return 0, p.bad()
+		return 0, p.syntaxError()
 	}
 	day := pgtime.DayNumber(p.year, p.month, p.day)
 	first := int64(pgtime.MinDay)
@@ -234,7 +234,7 @@ func (p *timeParser) instant(day, us int64) (int64, error) {
 
 func (p *timeParser) specialValue() (int64, error) {
 	if p.typ.ID == schema.TypeTime && p.special != "now" {
-		return 0, p.bad()
+		return 0, p.syntaxError()
 	}
 	switch p.special {
 	case "infinity":
@@ -245,7 +245,7 @@ func (p *timeParser) specialValue() (int64, error) {
 		return 0, nil
 	}
 	if p.ctx == nil {
-		return 0, p.bad()
+		return 0, p.syntaxError()
 	}
 	loc, err := fn.SessionZone(p.ctx)
 	if err != nil || p.typ.ID == schema.TypeTimestampTZ {
@@ -271,7 +271,7 @@ func (p *timeParser) infinite(date, ts int64) int64 {
 // relativeDay sets the date for "today", "tomorrow" or "yesterday" in the session's time zone.
 func (p *timeParser) relativeDay(days int64) error {
 	if p.ctx == nil {
-		return p.bad()
+		return p.syntaxError()
 	}
 	loc, err := fn.SessionZone(p.ctx)
 	if err != nil {

@@ -136,7 +136,7 @@ func (p *timeParser) words(s string) error {
 	}
 	list, ok := scanTimeWords(s)
 	if !ok {
-		return p.bad()
+		return p.syntaxError()
 	}
 	for _, w := range list {
 		set, err := p.word(w)
@@ -144,12 +144,12 @@ func (p *timeParser) words(s string) error {
 			return err
 		}
 		if p.have&set != 0 {
-			return p.bad()
+			return p.syntaxError()
 		}
 		p.have |= set
 	}
 	if p.label != "" {
-		return p.bad()
+		return p.syntaxError()
 	}
 	return nil
 }
@@ -192,11 +192,11 @@ func (p *timeParser) dateWord(w string) (fieldSet, error) {
 	julian := p.label == "julian"
 	at := strings.IndexByte(w, '-')
 	if at < 0 || p.have&haveTime != 0 {
-		return 0, p.bad()
+		return 0, p.syntaxError()
 	}
 	secs, ok := pgtime.ParseOffset(w[at:])
 	if !ok {
-		return 0, p.bad()
+		return 0, p.syntaxError()
 	}
 	p.offset = int64(secs)
 	if julian {
@@ -204,7 +204,7 @@ func (p *timeParser) dateWord(w string) (fieldSet, error) {
 		return set | haveZone, err
 	}
 	p.label = ""
-	set, err := p.run(w[:at], p.have)
+	set, err := p.parseConcatenated(w[:at], p.have)
 	return set | haveZone, err
 }
 
@@ -223,7 +223,7 @@ func (p *timeParser) date(w string) (fieldSet, error) {
 			end = ascii.SkipWhile(s, 0, ascii.IsAlpha)
 			m := monthNumber(s[:end])
 			if m == 0 || (p.have|set)&haveMonth != 0 {
-				return 0, p.bad()
+				return 0, p.syntaxError()
 			}
 			p.month, p.named = m, true
 			set |= haveMonth
@@ -238,7 +238,7 @@ func (p *timeParser) date(w string) (fieldSet, error) {
 		set |= f
 	}
 	if (p.have|set)&^(haveZone|haveYearDay) != haveDate {
-		return 0, p.bad() // only a zone may precede a date
+		return 0, p.syntaxError() // only a zone may precede a date
 	}
 	return set, nil
 }
@@ -247,7 +247,7 @@ func orBad(err error, p *timeParser) error {
 	if err != nil {
 		return err
 	}
-	return p.bad()
+	return p.syntaxError()
 }
 
 // numberWord parses a token of kind wordNumber.
@@ -260,14 +260,14 @@ func (p *timeParser) numberWord(w string) (fieldSet, error) {
 		}
 		day, err := strconv.ParseInt(w, 10, 64)
 		if err != nil || day > pgtime.MaxDay {
-			return 0, p.bad()
+			return 0, p.syntaxError()
 		}
 		p.year, p.month, p.day = pgtime.CivilDate(day + pgtime.MinDay)
 		p.julian = true
 		return haveDate, nil
 	case "time":
 		p.label = ""
-		return p.run(w, p.have|haveDate)
+		return p.parseConcatenated(w, p.have|haveDate)
 	}
 	whole, _, point := strings.Cut(w, ".")
 	have := p.have
@@ -278,9 +278,9 @@ func (p *timeParser) numberWord(w string) (fieldSet, error) {
 	case point && have&haveDate == 0:
 		return p.date(w)
 	case point && len(whole) > 2:
-		return p.run(w, have)
+		return p.parseConcatenated(w, have)
 	case len(whole) >= 6 && (have&haveDate == 0 || have&haveTime == 0):
-		return p.run(w, have)
+		return p.parseConcatenated(w, have)
 	}
 	return p.number(w, have)
 }
@@ -290,10 +290,10 @@ func (p *timeParser) number(w string, have fieldSet) (fieldSet, error) {
 	whole, frac, point := strings.Cut(w, ".")
 	if point {
 		if len(whole) > 2 || have&haveDate == haveDate {
-			return p.run(w, have)
+			return p.parseConcatenated(w, have)
 		}
 		if us, ok := fraction(frac); !ok || us != 0 {
-			return 0, p.bad()
+			return 0, p.syntaxError()
 		}
 	}
 	if len(whole) > 9 {
@@ -330,7 +330,7 @@ func (p *timeParser) number(w string, have fieldSet) (fieldSet, error) {
 	case haveMonth | haveDay:
 		field = haveYear
 	default:
-		return p.run(w, have)
+		return p.parseConcatenated(w, have)
 	}
 	switch field {
 	case haveYear:
@@ -343,13 +343,13 @@ func (p *timeParser) number(w string, have fieldSet) (fieldSet, error) {
 	return field, nil
 }
 
-// run parses concatenated fields: YYMMDD or YYYYMMDD if the date is still missing, and otherwise
+// parseConcatenated parses concatenated fields: YYMMDD or YYYYMMDD if the date is still missing, and otherwise
 // hhmmss[.f] or hhmm.
-func (p *timeParser) run(w string, have fieldSet) (fieldSet, error) {
+func (p *timeParser) parseConcatenated(w string, have fieldSet) (fieldSet, error) {
 	whole, frac, point := strings.Cut(w, ".")
 	n := len(whole)
 	if !ascii.AllDigits(whole) {
-		return 0, p.bad()
+		return 0, p.syntaxError()
 	}
 	if !point && have&haveDate != haveDate && n >= 6 {
 		p.year, p.month, p.day = int64(atoi(whole[:n-4])), atoi(whole[n-4:n-2]), atoi(whole[n-2:])
@@ -358,7 +358,7 @@ func (p *timeParser) run(w string, have fieldSet) (fieldSet, error) {
 	}
 	us, ok := fraction(frac)
 	if !ok || have&haveTime != 0 || n != 6 && n != 4 {
-		return 0, p.bad()
+		return 0, p.syntaxError()
 	}
 	p.hour, p.min, p.us = atoi(whole[:2]), atoi(whole[2:4]), us
 	if n == 6 {
@@ -374,11 +374,11 @@ func (p *timeParser) clock(w string) error {
 	us, ok := fraction(frac)
 	parts[len(parts)-1] = last
 	if !ok || len(parts) > 3 {
-		return p.bad()
+		return p.syntaxError()
 	}
 	for _, s := range parts {
 		if !ascii.AllDigits(s) || len(s) > 9 {
-			return p.bad()
+			return p.syntaxError()
 		}
 	}
 	if point && len(parts) == 2 {
@@ -396,7 +396,7 @@ func (p *timeParser) name(w string) (fieldSet, error) {
 	switch w {
 	case "am", "pm":
 		p.am, p.pm = w == "am", w == "pm"
-		return haveHalf, nil
+		return haveMeridiem, nil
 	case "bc", "ad":
 		p.bc = w == "bc"
 		return haveEra, nil
@@ -404,7 +404,7 @@ func (p *timeParser) name(w string) (fieldSet, error) {
 		return 0, nil
 	case "t":
 		if p.typ.ID != schema.TypeTime && p.have&haveDate != haveDate {
-			return 0, p.bad()
+			return 0, p.syntaxError()
 		}
 		p.label = "time"
 		return 0, nil
@@ -436,7 +436,7 @@ func (p *timeParser) name(w string) (fieldSet, error) {
 		if err := pgtime.UnsupportedAbbreviation(w); err != nil {
 			return 0, err
 		}
-		return 0, p.bad()
+		return 0, p.syntaxError()
 	}
 	p.zone = loc
 	return haveZone, nil

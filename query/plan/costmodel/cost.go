@@ -19,10 +19,10 @@ type Cost struct {
 // Unit costs. A row costs as much as in PostgreSQL. A column value is much cheaper, because leaves
 // read whole blocks.
 const (
-	rowPrice   = 0.01
-	valuePrice = 0.00025
-	// leafPrice is the cost of a round trip to the servers.
-	leafPrice = 1
+	rowCost   = 0.01
+	valueCost = 0.00025
+	// roundTripCost is the cost of a round trip to the servers.
+	roundTripCost = 1
 )
 
 // Coster computes and memoizes operator costs from cardinality estimates.
@@ -47,7 +47,7 @@ func (p *Coster) Cost(n plan.Node) Cost {
 	} else {
 		p.operator(n, &c)
 	}
-	c.Total += c.Rows * rowPrice
+	c.Total += c.Rows * rowCost
 	c.Total = max(c.Total, c.Startup)
 	p.memo[n] = c
 	return c
@@ -63,8 +63,8 @@ func (p *Coster) leaf(l *plan.Leaf, c *Cost) {
 	if l.Offline != nil {
 		scanned += TableRows(p.est.stats, l.Offline.ID)
 	}
-	c.Startup += leafPrice
-	c.Total = c.Startup + scanned*valuePrice*float64(max(len(l.Cols), 1))
+	c.Startup += roundTripCost
+	c.Total = c.Startup + scanned*valueCost*float64(max(len(l.Cols), 1))
 	if l.Aggregate || len(l.OrderBy) > 0 {
 		c.Startup = c.Total
 	}
@@ -78,13 +78,13 @@ func (p *Coster) operator(n plan.Node, c *Cost) {
 		c.Total += x.Total
 		slowest = max(slowest, x.Startup)
 	}
-	work := rows * rowPrice / 4
+	work := rows * rowCost / 4
 	switch n := n.(type) {
 	case *plan.Sort:
 		work *= max(math.Log2(rows), 1)
 	case *plan.Join:
 		if len(n.LeftKeys) == 0 && n.Asof == nil && len(n.Inequalities()) == 0 {
-			work = p.Cost(n.Left).Rows * p.Cost(n.Right).Rows * valuePrice
+			work = p.Cost(n.Left).Rows * p.Cost(n.Right).Rows * valueCost
 		}
 	case *plan.CTEScan:
 		if n.CTE.Plan != nil && len(n.Inputs()) == 0 {

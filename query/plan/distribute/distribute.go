@@ -35,8 +35,8 @@ const (
 // The broker merges partial groups itself, without an exchange, as long as their number and total
 // size stay within these limits.
 const (
-	mergedGroups = 250_000
-	mergedBytes  = 6 << 20
+	maxBrokerMergeGroups = 250_000
+	maxBrokerMergeBytes  = 6 << 20
 )
 
 // AddExchanges returns an equivalent plan in which servers run large joins, aggregations and windows,
@@ -256,7 +256,7 @@ func (d *distributor) merged(n *plan.MergeAgg, keys []plan.Expr) *partitioned {
 	}
 	out.Input = newRedistribute(l, refs)
 	groups := d.est.Cardinality(l).Rows
-	many := groups >= mergedGroups || groups*rowWidth(l.Out) >= mergedBytes
+	many := groups >= maxBrokerMergeGroups || groups*rowWidth(l.Out) >= maxBrokerMergeBytes
 	return &partitioned{node: &out, by: [][]int{by}, worthwhile: many && (d.opt.Finished == nil || !d.opt.Finished(l))}
 }
 

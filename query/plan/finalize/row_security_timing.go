@@ -16,24 +16,24 @@ import (
 // Under a policy, potentially expensive expressions are therefore evaluated per visible row.
 
 const (
-	// usualSize is the assumed size of a column value, which an attacker does not control.
-	usualSize = 32
-	// quickWork is the maximum estimated cost, in steps of about a nanosecond, of an expression
+	// assumedValueSize is the assumed size of a column value, which an attacker does not control.
+	assumedValueSize = 32
+	// maxWorkPerValue is the maximum estimated cost, in steps of about a nanosecond, of an expression
 	// that may be evaluated on the values of rows that a policy hides.
-	quickWork = 1 << 20
+	maxWorkPerValue = 1 << 20
 )
 
-// modest lists common functions whose result is at most twice as long as their arguments.
-// modestKinds lists name prefixes of such functions.
+// lowGrowthFuncs lists common functions whose result is at most twice as long as their arguments.
+// lowGrowthPrefixes lists name prefixes of such functions.
 var (
-	modest = strings.Fields(`+ - * / % abs round trunc floor ceil || concat coalesce nullif least greatest lower upper initcap
+	lowGrowthFuncs = strings.Fields(`+ - * / % abs round trunc floor ceil || concat coalesce nullif least greatest lower upper initcap
 		substr substring left right trim btrim ltrim rtrim split_part splitpart regexpextract -> ->> #> #>> md5 sha256 encode convert_to
 		to_char todatetime datetimeconvert tostring date_part extract`)
-	modestKinds = []string{"jsonextract", "jsonpath", plan.SubscriptName}
+	lowGrowthPrefixes = []string{"jsonextract", "jsonpath", plan.SubscriptName}
 )
 
-// replacing lists the functions that can substitute one argument for each byte of another.
-var replacing = []string{"replace", "regexp_replace", "regexpreplace"}
+// replaceFuncs lists the functions that can substitute one argument for each byte of another.
+var replaceFuncs = []string{"replace", "regexp_replace", "regexpreplace"}
 
 // workBound holds upper bounds for one evaluation of an expression: the size of the result, in
 // bytes or elements, and the CPU work, in steps of about a nanosecond.
@@ -56,21 +56,21 @@ func boundWork(e plan.Expr) workBound {
 	case *plan.In:
 		return workBound{1, work + sum}
 	case *plan.ColRef, *plan.Subquery, *plan.OuterRef:
-		return workBound{size: usualSize}
+		return workBound{size: assumedValueSize}
 	case *plan.Case:
 		return workBound{largest, work}
 	case *plan.Call:
 		switch name := x.Fn.Name; {
-		case slices.Contains(replacing, name):
+		case slices.Contains(replaceFuncs, name):
 			size = sum + largest*second
-		case slices.Contains(modest, name) || slices.ContainsFunc(modestKinds, func(k string) bool { return strings.HasPrefix(name, k) }):
+		case slices.Contains(lowGrowthFuncs, name) || slices.ContainsFunc(lowGrowthPrefixes, func(k string) bool { return strings.HasPrefix(name, k) }):
 			size = 2 * sum
 		}
 	case *plan.Cast:
 		// A cast adds little to the size, unless it parses a computed string. For example, the
 		// short string '1e100000' becomes a numeric with over 100,000 digits.
 		if _, column := x.Arg.(*plan.ColRef); column || !x.Arg.Type().IsText() || x.Typ.IsText() {
-			size = sum + usualSize
+			size = sum + assumedValueSize
 		}
 	default:
 		size = sum
@@ -85,7 +85,7 @@ func boundWork(e plan.Expr) workBound {
 // forcePerRow makes a potentially slow expression volatile. Servers never evaluate volatile
 // expressions on dictionaries, segment constants or star-trees.
 func (f *finalizer) forcePerRow(e plan.Expr) plan.Expr {
-	if boundWork(e).work <= quickWork || plan.Contains(e, plan.IsVolatileCall) || plan.Contains(e, plan.IsSimilarity) {
+	if boundWork(e).work <= maxWorkPerValue || plan.Contains(e, plan.IsVolatileCall) || plan.Contains(e, plan.IsSimilarity) {
 		return e
 	}
 	random, _, err := builtins.Resolve("random", nil, f.z.Dialect)

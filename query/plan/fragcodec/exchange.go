@@ -21,7 +21,7 @@ func (w *encoder) exchange(f *plan.Fragment, version uint32) {
 	w.bool(f.Send != nil)
 	if s := f.Send; s != nil {
 		if version < structuredKeyFragment && slices.ContainsFunc(s.Keys, hasStructuredType) {
-			w.err = olderThan(structuredKeyFragment, "exchanges partitioned by jsonb or record keys")
+			w.err = versionRequiredError(structuredKeyFragment, "exchanges partitioned by jsonb or record keys")
 		}
 		w.uvarint(uint64(s.Port))
 		w.exprs(s.Keys)

@@ -24,7 +24,7 @@ const (
 // maxNodeDepth bounds the nesting of decoded operators.
 const maxNodeDepth = 500
 
-func olderThan(version uint32, what string) error {
+func versionRequiredError(version uint32, what string) error {
 	return fmt.Errorf("%w: %s require fragment version %d or later", ErrFragment, what, version)
 }
 

@@ -12,7 +12,7 @@ const (
 	temporalMark = 1 + iota
 	changesMark
 	shadowedMark
-	forgottenMark
+	expiredMark
 	perCommitMark
 	knownMark = 8
 )
@@ -29,7 +29,7 @@ func (w *encoder) temporal(t *plan.Temporal) {
 	case t.System.Shadowed:
 		mark = shadowedMark
 	case t.System.Expired:
-		mark = forgottenMark
+		mark = expiredMark
 	case t.System.PerCommit && w.version < perCommitFragment:
 		w.err = errOldPerCommit
 		return
@@ -58,7 +58,7 @@ func (d *decoder) temporal() *plan.Temporal {
 	}
 	mark, t := d.uvarint(), &plan.Temporal{}
 	kind := mark &^ knownMark
-	t.System.Changes, t.System.Shadowed, t.System.Expired = kind == changesMark, kind == shadowedMark, kind == forgottenMark
+	t.System.Changes, t.System.Shadowed, t.System.Expired = kind == changesMark, kind == shadowedMark, kind == expiredMark
 	t.System.PerCommit = kind == perCommitMark
 	for _, r := range []*plan.TimeSpan{&t.System, &t.Valid} {
 		r.AsOf, r.From, r.To = d.bool(), d.varint(), d.varint()

@@ -10,7 +10,7 @@ import (
 
 func (w *encoder) window(n *plan.Window) {
 	if w.version < WindowFragment {
-		w.err = olderThan(WindowFragment, "window functions")
+		w.err = versionRequiredError(WindowFragment, "window functions")
 	}
 	w.byte(tagWindow)
 	w.node(n.Input)

@@ -11,9 +11,9 @@ type childless struct{}
 func (childless) Children() ([]plan.Expr, bool)      { return nil, false }
 func (childless) WithChildren([]plan.Expr) plan.Expr { panic("plan: the expression has no children") }
 
-// inTurn returns a rewrite function that ignores its argument and yields the list in order. The
+// replaceInOrder returns a rewrite function that ignores its argument and yields the list in order. The
 // rewrite must visit the operands in the order in which Children lists them.
-func inTurn(list []plan.Expr) func(plan.Expr) plan.Expr {
+func replaceInOrder(list []plan.Expr) func(plan.Expr) plan.Expr {
 	return func(plan.Expr) plan.Expr {
 		next := list[0]
 		list = list[1:]
@@ -35,7 +35,7 @@ func (e *AggExpr) Children() (children []plan.Expr, outer bool) {
 
 // WithChildren implements plan.LogicalExpr.
 func (e *AggExpr) WithChildren(children []plan.Expr) plan.Expr {
-	call, _ := plan.RewriteAgg(&e.Call, inTurn(children))
+	call, _ := plan.RewriteAgg(&e.Call, replaceInOrder(children))
 	return &AggExpr{Call: call, Typ: e.Typ, Loc: e.Loc}
 }
 
@@ -58,7 +58,7 @@ func (e *WindowExpr) Children() (children []plan.Expr, outer bool) {
 
 // WithChildren implements plan.LogicalExpr.
 func (e *WindowExpr) WithChildren(children []plan.Expr) plan.Expr {
-	call, _ := e.Rewritten(inTurn(children))
+	call, _ := e.Rewritten(replaceInOrder(children))
 	return &WindowExpr{WindowCall: call}
 }
 

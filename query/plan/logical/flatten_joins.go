@@ -23,7 +23,7 @@ func Flatten(items []FromItem, where []plan.Expr, rules optrule.Config) ([]FromI
 			if rules.Enabled(optrule.ReduceOuterJoin) {
 				join.Kind = reduceJoin(it, conds)
 			}
-			if join.flattens() && rules.Enabled(optrule.FlattenJoins) {
+			if join.canFlatten() && rules.Enabled(optrule.FlattenJoins) {
 				items = slices.Concat(items[:i], []FromItem{it.Left, it.Right}, items[i+1:])
 				conds = append(conds, it.On...)
 				i--
@@ -37,9 +37,9 @@ func Flatten(items []FromItem, where []plan.Expr, rules optrule.Config) ([]FromI
 	return out, conds
 }
 
-// flattens reports whether j is a plain inner join, which is equivalent to a cross product with a
+// canFlatten reports whether j is a plain inner join, which is equivalent to a cross product with a
 // filter.
-func (j JoinItem) flattens() bool {
+func (j JoinItem) canFlatten() bool {
 	j.KeepOuter = false // irrelevant for an inner join
 	return j.Kind == plan.JoinInner && j.Plain() && !slices.ContainsFunc(j.On, HasVolatile)
 }

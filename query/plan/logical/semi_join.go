@@ -51,7 +51,7 @@ func MatchSemiJoin(c plan.Expr, local RelSet, rules optrule.Config) (SemiJoinSpe
 		}
 		s.Conds = append(s.Conds, &plan.Call{Fn: eq, Args: args, Typ: sub.Typ})
 	}
-	return s, s.keyed(local)
+	return s, s.hasEquiJoinKey(local)
 }
 
 // Accepts reports whether the subquery is [NOT] EXISTS or [NOT] IN, including = ANY and <> ALL, and
@@ -109,9 +109,9 @@ func (s *SemiJoinSpec) split(b *SelectBody, local RelSet, rules optrule.Config) 
 	return true
 }
 
-// keyed reports whether there is an equi-join predicate between the subquery and the relations in
+// hasEquiJoinKey reports whether there is an equi-join predicate between the subquery and the relations in
 // local.
-func (s *SemiJoinSpec) keyed(local RelSet) bool {
+func (s *SemiJoinSpec) hasEquiJoinKey(local RelSet) bool {
 	for _, c := range s.Conds {
 		if _, _, ok := EquiJoinKeys(c, local, s.Rels); ok {
 			return true

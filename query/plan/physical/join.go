@@ -92,7 +92,7 @@ func (j *joiner) plan() (plan.Node, *layout, error) {
 // keepsWrittenOrder reports whether cost-based ordering is skipped: there are too few or too many
 // items, one is lateral, or all are virtual tables without lookups.
 func (j *joiner) keepsWrittenOrder() bool {
-	if len(j.items) < 2 || len(j.items) > maxOrdered || !j.p.rules.Enabled(optrule.ReorderJoins) {
+	if len(j.items) < 2 || len(j.items) > maxReorderedItems || !j.p.rules.Enabled(optrule.ReorderJoins) {
 		return true
 	}
 	choice := false

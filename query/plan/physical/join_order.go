@@ -12,11 +12,11 @@ import (
 type itemSet uint64
 
 const (
-	// exhaustive is the maximum number of join inputs that are ordered by dynamic programming.
+	// maxExhaustiveItems is the maximum number of join inputs that are ordered by dynamic programming.
 	// Larger joins are ordered greedily, and their subtrees up to this size are then reoptimized.
-	exhaustive = 8
-	// maxOrdered is the maximum number of inputs for which a join is reordered at all.
-	maxOrdered = 48
+	maxExhaustiveItems = 8
+	// maxReorderedItems is the maximum number of inputs for which a join is reordered at all.
+	maxReorderedItems = 48
 )
 
 // Join costs. The unit is one probe of a small hash table.
@@ -73,7 +73,7 @@ type orderer struct {
 // order returns the cheapest join tree that the search finds.
 func (o *orderer) order() *joinTree {
 	o.memo = map[itemSet]float64{}
-	if len(o.rows) <= exhaustive {
+	if len(o.rows) <= maxExhaustiveItems {
 		return o.enumerate(1<<len(o.rows) - 1)
 	}
 	return o.refine(o.greedy())
@@ -83,7 +83,7 @@ func (o *orderer) order() *joinTree {
 // (Neumann and Radke, "Adaptive Optimization of Very Large Join Queries", 2018). The greedy search
 // runs a cheap join first even if it multiplies the rows that all later joins process.
 func (o *orderer) refine(t *joinTree) *joinTree {
-	if bits.OnesCount64(uint64(t.set)) <= exhaustive {
+	if bits.OnesCount64(uint64(t.set)) <= maxExhaustiveItems {
 		return o.enumerate(t.set)
 	}
 	var refined *joinTree

@@ -8,7 +8,7 @@ import (
 // although each is locally cheapest.
 func TestManyTablesJoinByKeys(t *testing.T) {
 	o := &orderer{rows: []float64{1_000_000}, leaves: []int{1}}
-	for i := range exhaustive + 2 {
+	for i := range maxExhaustiveItems + 2 {
 		o.rows, o.leaves = append(o.rows, float64(1+10*i)), append(o.leaves, 1)
 		o.edges = append(o.edges, joinEdge{set: 1 | 2<<i, keys: []joinKey{{set: 1, distinct: 1000}, {set: 2 << i, distinct: float64(1 + 10*i)}}})
 	}
@@ -30,9 +30,9 @@ func TestManyTablesJoinByKeys(t *testing.T) {
 	}
 }
 
-// TestStarsAreReadOnce checks that a star join probes each dimension separately. A cross product of
+// TestStarJoinProbesEachDimension checks that a star join probes each dimension separately. A cross product of
 // the dimensions is small, but its multi-column key cannot filter the scan.
-func TestStarsAreReadOnce(t *testing.T) {
+func TestStarJoinProbesEachDimension(t *testing.T) {
 	o := &orderer{rows: []float64{600_000, 120, 8, 2191}, leaves: []int{1, 1, 1, 1}}
 	for i, distinct := range []float64{3000, 200, 2406} {
 		o.edges = append(o.edges, joinEdge{set: 1 | 2<<i, keys: []joinKey{{set: 1, distinct: distinct}, {set: 2 << i, distinct: o.rows[i+1]}}})
@@ -53,7 +53,7 @@ func TestRefineImprovesGreedyOrder(t *testing.T) {
 	join(0, 1, 1800, 365)
 	join(1, 2, 52, 52)
 	join(0, 3, 1_000_000, 200_000)
-	for i := len(o.rows); i <= exhaustive; i++ {
+	for i := len(o.rows); i <= maxExhaustiveItems; i++ {
 		o.rows, o.leaves = append(o.rows, 1e9), append(o.leaves, 1)
 		join(2, i, 3650, 1e9)
 	}

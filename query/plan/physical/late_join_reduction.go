@@ -34,7 +34,7 @@ func (p *planner) reduceEarlierJoins(l *plan.Leaf) {
 				// little.
 				return
 			}
-			if r := p.weigh(keys, t, j.BuildKeys[k]); r != nil && (best == nil || r.gain > best.gain) && repeatable(keys) && readsOnlyOffline(keys) {
+			if r := p.costReduction(keys, t, j.BuildKeys[k]); r != nil && (best == nil || r.gain > best.gain) && repeatable(keys) && readsOnlyOffline(keys) {
 				best = r
 			}
 		}

@@ -22,7 +22,7 @@ func (p *planner) fuse(j *plan.Join, l *layout) (plan.Node, *layout) {
 	if p.rules.Enabled(optrule.DistinctSemiKeys) {
 		p.distinctKeys(j)
 	}
-	if !p.rules.Enabled(optrule.LeafJoin) || len(j.LeftKeys) == 0 || j.NullAware && (len(j.LeftKeys) > 1 || j.Residual != nil) || !leafKind(j) || plan.IsCorrelated(j.Left) || plan.IsCorrelated(j.Right) {
+	if !p.rules.Enabled(optrule.LeafJoin) || len(j.LeftKeys) == 0 || j.NullAware && (len(j.LeftKeys) > 1 || j.Residual != nil) || !leafSupportsJoin(j) || plan.IsCorrelated(j.Left) || plan.IsCorrelated(j.Right) {
 		return p.chooseSides(j), l
 	}
 	leaves := p.probeLeaves(j.Left)
@@ -109,8 +109,8 @@ func (p *planner) setSwapRows(probe *plan.Leaf, j *plan.LeafJoin) {
 // canFail reports whether e, which may be nil, can raise an error that depends on the row.
 func canFail(e plan.Expr) bool { return e != nil && !rls.Leakproof(e, norm.FoldsAtBind) }
 
-// leafKind reports whether a leaf can run this kind of join.
-func leafKind(j *plan.Join) bool {
+// leafSupportsJoin reports whether a leaf can run this kind of join.
+func leafSupportsJoin(j *plan.Join) bool {
 	switch j.Kind {
 	case plan.JoinInner, plan.JoinLeft, plan.JoinSemi, plan.JoinAnti:
 		return !j.Lateral && j.Asof == nil

@@ -26,10 +26,10 @@ func lookupRows(n plan.Node, col int) (rows float64, ok bool) {
 	case *plan.Filter:
 		return lookupRows(n.Input, col)
 	case *plan.Project:
-		return findsByExpr(n.Input, n.Exprs[col])
+		return lookupRowsOfExpr(n.Input, n.Exprs[col])
 	case *plan.Aggregate:
 		if n.GroupingSets == nil && col < len(n.GroupBy) {
-			return findsByExpr(n.Input, n.GroupBy[col])
+			return lookupRowsOfExpr(n.Input, n.GroupBy[col])
 		}
 	case *plan.Join:
 		left := len(n.Left.Columns())
@@ -45,15 +45,15 @@ func lookupRows(n plan.Node, col int) (rows float64, ok bool) {
 	return 0, false
 }
 
-func findsByExpr(n plan.Node, e plan.Expr) (rows float64, ok bool) {
+func lookupRowsOfExpr(n plan.Node, e plan.Expr) (rows float64, ok bool) {
 	if c, isCol := e.(*plan.ColRef); isCol {
 		return lookupRows(n, c.Index)
 	}
 	return 0, false
 }
 
-func findsByAny(n plan.Node, keys []plan.Expr) bool {
-	return slices.ContainsFunc(keys, func(k plan.Expr) bool { _, ok := findsByExpr(n, k); return ok })
+func supportsLookup(n plan.Node, keys []plan.Expr) bool {
+	return slices.ContainsFunc(keys, func(k plan.Expr) bool { _, ok := lookupRowsOfExpr(n, k); return ok })
 }
 
 // lookupSide chooses the side of a join that is read by key lookup, after the other side has been
@@ -62,8 +62,8 @@ func (p *planner) lookupSide(j *plan.Join) plan.JoinSide {
 	if j.Lateral || j.NullAware || j.Asof != nil || len(j.LeftKeys) == 0 {
 		return plan.NoSide
 	}
-	right := j.Kind != plan.JoinRight && j.Kind != plan.JoinFull && findsByAny(j.Right, j.RightKeys)
-	left := (j.Kind == plan.JoinInner || j.Kind == plan.JoinRight || j.Kind == plan.JoinSemi) && findsByAny(j.Left, j.LeftKeys)
+	right := j.Kind != plan.JoinRight && j.Kind != plan.JoinFull && supportsLookup(j.Right, j.RightKeys)
+	left := (j.Kind == plan.JoinInner || j.Kind == plan.JoinRight || j.Kind == plan.JoinSemi) && supportsLookup(j.Left, j.LeftKeys)
 	l, r := p.est.Cardinality(j.Left).Rows, p.est.Cardinality(j.Right).Rows
 	switch {
 	case right && (!left || l <= r):
@@ -80,7 +80,7 @@ func (p *planner) scanRows(n plan.Node) float64 {
 	case *plan.VirtualScan:
 		all, least := p.est.Virtual(n.Rel), 1.0
 		for _, c := range plan.Conjuncts(n.Filter) {
-			if picksKeys(n.Rel, c) {
+			if isLookupPredicate(n.Rel, c) {
 				least = min(least, p.est.Selectivity(all, c))
 			}
 		}
@@ -100,8 +100,8 @@ func (p *planner) scanRows(n plan.Node) float64 {
 	return sum
 }
 
-// picksKeys reports whether a predicate on a virtual table can be evaluated by key lookup.
-func picksKeys(r *plan.Virtual, cond plan.Expr) bool {
+// isLookupPredicate reports whether a predicate on a virtual table can be evaluated by key lookup.
+func isLookupPredicate(r *plan.Virtual, cond plan.Expr) bool {
 	col, single := -1, true
 	plan.Walk(cond, func(x plan.Expr) bool {
 		if c, ok := x.(*plan.ColRef); ok {
@@ -171,9 +171,9 @@ func rowsOfCall(c *plan.Call) float64 {
 	return costmodel.CatalogRows
 }
 
-// manyStarts is the maximum number of join inputs for which lookupOrder tries every input as the
+// maxLookupStarts is the maximum number of join inputs for which lookupOrder tries every input as the
 // first one. For larger joins it tries only the inputs that are cheapest to scan.
-const manyStarts = 12
+const maxLookupStarts = 12
 
 // lookupOrder returns the cheapest chain of lookup joins that it finds.
 func (o *orderer) lookupOrder() *joinTree {
@@ -181,9 +181,9 @@ func (o *orderer) lookupOrder() *joinTree {
 	for i := range starts {
 		starts[i] = i
 	}
-	if len(starts) > manyStarts {
+	if len(starts) > maxLookupStarts {
 		slices.SortStableFunc(starts, func(a, b int) int { return int(min(o.reads[a]-o.reads[b], 1e9)) })
-		starts = starts[:manyStarts/3]
+		starts = starts[:maxLookupStarts/3]
 	}
 	var best *joinTree
 	for _, i := range starts {

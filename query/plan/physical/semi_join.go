@@ -73,7 +73,7 @@ func (j *joiner) matchesMostRows(s *plannedSemi, parts []subplan, i int) bool {
 	}
 	for _, c := range s.Conds {
 		if outer, inner, ok := logical.EquiJoinKeys(c, j.rels[i], s.Rels); ok {
-			if col := s.layout.find(inner); col < 0 || sub.DistinctOf(col) < mostKeys*j.keyOf(outer, parts).distinct {
+			if col := s.layout.find(inner); col < 0 || sub.DistinctOf(col) < unselectiveKeyFraction*j.keyOf(outer, parts).distinct {
 				return false
 			}
 		}
@@ -81,9 +81,9 @@ func (j *joiner) matchesMostRows(s *plannedSemi, parts []subplan, i int) bool {
 	return true
 }
 
-// mostKeys is the fraction of a FROM item's join keys that a subquery must contain for its semi
+// unselectiveKeyFraction is the fraction of a FROM item's join keys that a subquery must contain for its semi
 // join to count as unselective.
-const mostKeys = 0.9
+const unselectiveKeyFraction = 0.9
 
 // semiJoinItem returns the index of the FROM item that the predicates of a semi join reference, or
 // -1 if they reference several.
@@ -96,8 +96,8 @@ func (j *joiner) semiJoinItem(s *plannedSemi) int {
 }
 
 const (
-	// fewDistinct is the largest ratio of distinct keys to rows at which deduplication pays off.
-	fewDistinct = 0.5
+	// maxDedupRatio is the largest ratio of distinct keys to rows at which deduplication pays off.
+	maxDedupRatio = 0.5
 	// manySemiRows is the smallest input that is worth deduplicating.
 	manySemiRows = 10_000
 )
@@ -108,7 +108,7 @@ func (p *planner) distinctKeys(j *plan.Join) {
 		return
 	}
 	in := p.est.Cardinality(j.Right)
-	if in.Rows < manySemiRows || costmodel.GroupCount(in, j.RightKeys) > fewDistinct*in.Rows {
+	if in.Rows < manySemiRows || costmodel.GroupCount(in, j.RightKeys) > maxDedupRatio*in.Rows {
 		return
 	}
 	cols := j.Right.Columns()

@@ -26,7 +26,7 @@ const (
 
 // reduceRightSide applies semi-join reduction if it is estimated to pay off.
 func (p *planner) reduceRightSide(j *plan.Join) {
-	if !leafKind(j) || plan.IsCorrelated(j.Left) || plan.IsCorrelated(j.Right) || needsAllMatches(j) {
+	if !leafSupportsJoin(j) || plan.IsCorrelated(j.Left) || plan.IsCorrelated(j.Right) || needsAllMatches(j) {
 		return
 	}
 	var best *reduction
@@ -40,7 +40,7 @@ func (p *planner) reduceRightSide(j *plan.Join) {
 			continue
 		}
 		for _, s := range p.keySources(j.Left, j.LeftKeys[i]) {
-			if n := p.weigh(s, t, c.Index); n != nil && (best == nil || n.gain > best.gain) && repeatable(s) {
+			if n := p.costReduction(s, t, c.Index); n != nil && (best == nil || n.gain > best.gain) && repeatable(s) {
 				best = n
 			}
 		}
@@ -138,11 +138,11 @@ func sourceLeaf(n plan.Node, col int) (*plan.Leaf, plan.Expr) {
 		}
 	case *plan.Aggregate:
 		if col < len(n.GroupBy) && n.GroupingSets == nil {
-			return readInColumn(n.Input, n.GroupBy[col])
+			return sourceLeafOfExpr(n.Input, n.GroupBy[col])
 		}
 	case *plan.Project:
 		if !slices.ContainsFunc(n.Exprs, plan.IsSetCall) {
-			return readInColumn(n.Input, n.Exprs[col])
+			return sourceLeafOfExpr(n.Input, n.Exprs[col])
 		}
 	case *plan.Filter:
 		return sourceLeaf(n.Input, col)
@@ -158,7 +158,7 @@ func sourceLeaf(n plan.Node, col int) (*plan.Leaf, plan.Expr) {
 	return nil, nil
 }
 
-func readInColumn(n plan.Node, e plan.Expr) (*plan.Leaf, plan.Expr) {
+func sourceLeafOfExpr(n plan.Node, e plan.Expr) (*plan.Leaf, plan.Expr) {
 	if c, ok := e.(*plan.ColRef); ok {
 		return sourceLeaf(n, c.Index)
 	}
@@ -212,7 +212,7 @@ func (p *planner) reduceBuildSide(l *plan.Leaf, i int, e plan.Expr, keys plan.No
 	if col < 0 || j.Build.Columns()[col].Type != e.Type() {
 		return
 	}
-	if t, ok := p.target(j.Build, col); ok && p.weigh(keys, t, col) != nil {
+	if t, ok := p.target(j.Build, col); ok && p.costReduction(keys, t, col) != nil {
 		j.Build = p.withKeyFilter(j.Build, col, keys)
 	}
 }
@@ -278,9 +278,9 @@ func readsJoin(l *plan.Leaf, n int) bool {
 	return false
 }
 
-// weigh estimates the net saving of filtering the leaf that t describes by the output of keys. It
+// costReduction estimates the net saving of filtering the leaf that t describes by the output of keys. It
 // returns the candidate reduction, or nil if the saving is too small.
-func (p *planner) weigh(keys plan.Node, t reductionTarget, col int) *reduction {
+func (p *planner) costReduction(keys plan.Node, t reductionTarget, col int) *reduction {
 	wanted := p.est.Cardinality(keys)
 	share := min(wanted.DistinctOf(0)/max(t.distinct, 1), 1)
 	cost := p.work(keys) + t.rows*probeNanos + wanted.Rows*rowNanos

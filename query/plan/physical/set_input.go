@@ -21,7 +21,7 @@ func (p *planner) distinctSetInput(n plan.Node) plan.Node {
 			return n
 		}
 	}
-	if len(keys) == 0 || costmodel.GroupCount(in, keys) > fewDistinct*in.Rows {
+	if len(keys) == 0 || costmodel.GroupCount(in, keys) > maxDedupRatio*in.Rows {
 		return n
 	}
 	out := slices.Clone(n.Columns())

@@ -53,22 +53,22 @@ type Explained struct {
 func ExplainTree(root plan.Node, opt ExplainOptions) *Explained {
 	p := explainer{opt: opt, seen: map[*plan.CTE]bool{}}
 	if opt.Statistics != nil {
-		p.price = costmodel.NewCoster(opt.Statistics)
+		p.coster = costmodel.NewCoster(opt.Statistics)
 	}
 	return p.node(root, "")
 }
 
 // explainer describes operators.
 type explainer struct {
-	opt   ExplainOptions
-	seen  map[*plan.CTE]bool
-	price *costmodel.Coster // nil without statistics
+	opt    ExplainOptions
+	seen   map[*plan.CTE]bool
+	coster *costmodel.Coster // nil without statistics
 }
 
 func (p *explainer) node(n plan.Node, part string) *Explained {
 	e := &Explained{Part: part, Title: describe(n), Details: detailLines(n), rows: !p.opt.Costs}
-	if p.price != nil {
-		c := p.price.Cost(n)
+	if p.coster != nil {
+		c := p.coster.Cost(n)
 		e.Cost = &c
 	}
 	if p.opt.Actual != nil {

@@ -200,9 +200,9 @@ func readsStored(q *logical.Query) bool {
 	return false
 }
 
-// connects reports whether a subquery can become a join with the relations of this
+// canJoin reports whether a subquery can become a join with the relations of this
 // SELECT.
-func (j *subJoins) connects(c *correlation) bool {
+func (j *subJoins) canJoin(c *correlation) bool {
 	return len(c.residual) == 0 && slices.ContainsFunc(c.keys, func(k keyPair) bool { return len(j.local.Used(k.out)) > 0 })
 }
 

@@ -51,7 +51,7 @@ func (j *subJoins) wrapSubquery(s *logical.SubqueryExpr) {
 		return
 	}
 	c, ok := j.correlate(q, b)
-	if !ok || !j.connects(&c) || b.Having != nil && !c.inside.Covers(b.Having) {
+	if !ok || !j.canJoin(&c) || b.Having != nil && !c.inside.Covers(b.Having) {
 		return
 	}
 	for _, t := range b.Targets {
@@ -162,10 +162,10 @@ func (x *extremes) condition(rel *logical.Relation, first int) plan.Expr {
 	return plan.FoldLogic(parts, true)
 }
 
-// ofAll returns the replacement for an EXISTS that has no correlated equality. It compares the
+// overAllRows returns the replacement for an EXISTS that has no correlated equality. It compares the
 // outer value with the minimum or maximum of all the subquery's rows, computed by uncorrelated
 // scalar subqueries.
-func (x *extremes) ofAll(c *correlation) plan.Expr {
+func (x *extremes) overAllRows(c *correlation) plan.Expr {
 	var parts []plan.Expr
 	for _, a := range x.aggs {
 		b := &logical.SelectBody{From: &logical.FromGroup{Items: c.items, Where: c.own}, Grouped: true, Targets: []logical.Target{{Name: logical.ExprName(a), Expr: a}}}
@@ -193,14 +193,14 @@ func (j *subJoins) exists(s *logical.SubqueryExpr) plan.Expr {
 		x, ok := c.extremes(c.residual[0], j.dialect)
 		if ok && len(c.keys) == 0 {
 			j.changed = true
-			return x.ofAll(&c)
+			return x.overAllRows(&c)
 		}
-		if c.residual = nil; !ok || !j.connects(&c) {
+		if c.residual = nil; !ok || !j.canJoin(&c) {
 			return s
 		}
 		rel, first := j.derive(&c, x.aggs)
 		return isTrueExpr(x.condition(rel, first))
-	case !j.connects(&c):
+	case !j.canJoin(&c):
 		return s
 	}
 	rel, _ := j.derive(&c, nil)
@@ -223,7 +223,7 @@ func (j *subJoins) quantified(s *logical.SubqueryExpr) plan.Expr {
 		return s
 	}
 	c, ok := j.correlate(s.Query, b)
-	if !ok || !j.connects(&c) {
+	if !ok || !j.canJoin(&c) {
 		return s
 	}
 	y := b.Targets[0].Expr

@@ -17,7 +17,7 @@ func (j *subJoins) scalar(s *logical.SubqueryExpr) plan.Expr {
 	}
 	c, ok := j.correlate(q, b)
 	switch {
-	case !ok || !j.connects(&c):
+	case !ok || !j.canJoin(&c):
 	case q.Only(logical.ClauseOrderBy):
 		return j.singleRow(s, b, &c)
 	case q.Only(logical.ClauseOrderBy|logical.ClauseLimit) && isOne(q.Limit):
@@ -169,7 +169,7 @@ func (j *subJoins) array(s *logical.SubqueryExpr) plan.Expr {
 	}
 	c, ok := j.correlate(s.Query, b)
 	x := b.Targets[0].Expr
-	if !ok || !j.connects(&c) || !c.inside.Covers(x) {
+	if !ok || !j.canJoin(&c) || !c.inside.Covers(x) {
 		return s
 	}
 	for _, k := range b.Order {

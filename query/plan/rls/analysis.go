@@ -35,7 +35,7 @@ func (a *Analysis) PlainPolicy(d fn.Dialect, cond plan.Expr) bool {
 // outputs. It also collects the constant subexpressions that it encounters in a.passing.
 func (a *Analysis) LeakyConditions(q *logical.Query) bool {
 	before := a.Ahead
-	defer func() { a.passing, a.Ahead = slices.Clone(a.Ahead[len(before):]), before }()
+	defer func() { a.predicateConstants, a.Ahead = slices.Clone(a.Ahead[len(before):]), before }()
 	leaky := false
 	var given func(e plan.Expr) bool
 	var visit func(q *logical.Query)
@@ -76,10 +76,12 @@ type Analysis struct {
 	// Ahead lists the constants that were accepted as leakproof. Each execution must evaluate them
 	// before it reads a row.
 	Ahead []plan.Expr
-	// passing holds the constant subexpressions of the statement's predicates. They need early
+	// predicateConstants holds the constant subexpressions of the statement's predicates. They need early
 	// evaluation only if the statement has a security barrier.
-	passing []plan.Expr
+	predicateConstants []plan.Expr
 }
 
 // AddBarrier records that the statement has a security barrier, into which its predicates may be pushed.
-func (a *Analysis) AddBarrier() { a.Ahead, a.passing = append(a.Ahead, a.passing...), nil }
+func (a *Analysis) AddBarrier() {
+	a.Ahead, a.predicateConstants = append(a.Ahead, a.predicateConstants...), nil
+}

@@ -128,7 +128,7 @@ func (x *exprBinder) composedAgg(f *pg.FuncCall, name string) (plan.Expr, error)
 func (x *exprBinder) assignAggregate(a *logical.AggExpr) (plan.Expr, error) {
 	home, at := x.owningSelect(a), x
 	if home != x.sel {
-		at = home.around
+		at = home.subqueryClause
 	}
 	switch {
 	case at == nil:

@@ -40,7 +40,7 @@ func (sb *selectBinder) gapFill() error {
 		if len(sb.fills) > 0 {
 			return sqlerr.New(sqlerr.FeatureNotSupported, "%s without OVER requires %s in GROUP BY", sb.fills[0].name, timefn.GapBucket).At(sb.fills[0].loc)
 		}
-		return sb.noGapBucket()
+		return sb.rejectGapBucket()
 	}
 	bucket := b.GroupBy[b.Gaps.Group]
 	series := slices.Delete(slices.Clone(b.GroupBy), b.Gaps.Group, b.Gaps.Group+1)
@@ -53,8 +53,8 @@ func (sb *selectBinder) gapFill() error {
 	return sb.gapBounds(b.Gaps, bucket.(*plan.Call))
 }
 
-// noGapBucket rejects time_bucket_gapfill outside GROUP BY, where it would have no effect.
-func (sb *selectBinder) noGapBucket() error {
+// rejectGapBucket rejects time_bucket_gapfill outside GROUP BY, where it would have no effect.
+func (sb *selectBinder) rejectGapBucket() error {
 	found := false
 	sb.body.EachOutput(func(e plan.Expr) { found = found || plan.Contains(e, isGapBucket) })
 	if found {

@@ -107,7 +107,7 @@ func (x *exprBinder) composedPinotAgg(f *pg.FuncCall, name string) (plan.Expr, e
 	case name == "fasthll" && n == 1:
 		return x.pinotAgg(sqltree.CallOf(f, name, sqltree.CallNode(sqltree.ScalarCall("fasthllbytes", f.Location, f.Args[0]))), "distinctcounthll")
 	case name == "idset" && n <= 2:
-		return x.ofDistinct(f, "idsetof", append(f.Args[1:n:n], sqltree.TextNode("", f.Location))[0])
+		return x.overDistinctValues(f, "idsetof", append(f.Args[1:n:n], sqltree.TextNode("", f.Location))[0])
 	case name == "stunion" && n == 1:
 		return x.stUnion(f)
 	case name == "sumprecision" && n <= 3:
@@ -138,9 +138,9 @@ func (b *binder) multiplyRepeats(n, loc int) error {
 
 func (b *binder) setRepeats(n int) { b.repeats = n }
 
-// ofDistinct binds the aggregate f as function(array_agg(DISTINCT x), more...), where x is the
+// overDistinctValues binds the aggregate f as function(array_agg(DISTINCT x), more...), where x is the
 // first argument of f.
-func (x *exprBinder) ofDistinct(f *pg.FuncCall, function string, more ...*pg.Node) (plan.Expr, error) {
+func (x *exprBinder) overDistinctValues(f *pg.FuncCall, function string, more ...*pg.Node) (plan.Expr, error) {
 	list := sqltree.CallOf(f, "array_agg", f.Args[0])
 	list.AggDistinct = true
 	return x.funcCall(sqltree.ScalarCall(function, f.Location, append([]*pg.Node{sqltree.CallNode(list)}, more...)...))
@@ -148,7 +148,7 @@ func (x *exprBinder) ofDistinct(f *pg.FuncCall, function string, more ...*pg.Nod
 
 // stUnion binds ST_UNION. Without null handling, the result for no rows is an empty point.
 func (x *exprBinder) stUnion(f *pg.FuncCall) (plan.Expr, error) {
-	e, err := x.ofDistinct(f, "stunionof")
+	e, err := x.overDistinctValues(f, "stunionof")
 	if err != nil || !x.ShowsDefaults() {
 		return e, err
 	}

@@ -24,12 +24,12 @@ import (
 // and masks. From then on the query is ordinary SQL, so indexes and caches need no special
 // handling. Package rls prevents errors from leaking hidden rows.
 
-// restricted is a FROM item with the row policies and column masks that apply to it.
-type restricted struct {
+// restrictedItem is a FROM item with the row policies and column masks that apply to it.
+type restrictedItem struct {
 	item *logical.RelItem
 	*plan.Restriction
-	// around lists the tables whose policies led to this relation, to detect recursion.
-	around []uint32
+	// enclosingPolicies lists the tables whose policies led to this relation, to detect recursion.
+	enclosingPolicies []uint32
 }
 
 // securityState is the binder's access control state.
@@ -37,7 +37,7 @@ type securityState struct {
 	inView             uint32   // OID of the enclosing view; see plan.Use.View
 	definitions        []uint32 // OIDs of the enclosing views and functions; see plan.Use.Within
 	inPolicies         []uint32 // the tables whose policies are being bound
-	restricted         []restricted
+	restricted         []restrictedItem
 	barriers           []*logical.Query // queries of security_barrier views
 	reads              []uint32
 	unchecked          []plan.SideEffect // calls with side effects that no Guard checked
@@ -90,7 +90,7 @@ func (b *binder) restrict(it logical.FromItem, x *plan.Restriction) {
 	if x != nil {
 		item := it.(*logical.RelItem)
 		item.Rel.Restricted = true
-		b.restricted = append(b.restricted, restricted{item, x, b.inPolicies})
+		b.restricted = append(b.restricted, restrictedItem{item, x, b.inPolicies})
 	}
 }
 
@@ -110,7 +110,7 @@ func (b *binder) applyRestrictions(q *logical.Query) error {
 		if len(x.Rows)+len(x.Masks) == 0 {
 			continue
 		}
-		if slices.Contains(x.around, x.item.Rel.Table.OID) {
+		if slices.Contains(x.enclosingPolicies, x.item.Rel.Table.OID) {
 			return sqlerr.New("42P17", "infinite recursion detected in policy for relation %q", x.item.Rel.Table.Qualifier())
 		}
 		if err := b.wrapInPolicies(q, x, uses, leaky); err != nil {
@@ -124,7 +124,7 @@ func (b *binder) applyRestrictions(q *logical.Query) error {
 	return b.Ctx.Canceled()
 }
 
-func (x restricted) checkColumns(uses logical.UseCounts) error {
+func (x restrictedItem) checkColumns(uses logical.UseCounts) error {
 	rel := x.item.Rel
 	for i := range rel.Cols {
 		if x.Column != nil && uses.Count(rel, i) > 0 && !rel.Cols[i].Unmasked && !x.Column(rel.ColumnID(i)) {
@@ -135,9 +135,9 @@ func (x restricted) checkColumns(uses logical.UseCounts) error {
 }
 
 // wrapInPolicies replaces a relation with a subquery that applies its policies and masks.
-func (b *binder) wrapInPolicies(q *logical.Query, x restricted, uses logical.UseCounts, leaky bool) error {
+func (b *binder) wrapInPolicies(q *logical.Query, x restrictedItem, uses logical.UseCounts, leaky bool) error {
 	inner := x.item.Rel
-	b.inPolicies = append(slices.Clip(x.around), inner.Table.OID)
+	b.inPolicies = append(slices.Clip(x.enclosingPolicies), inner.Table.OID)
 	body := &logical.SelectBody{From: &logical.FromGroup{Items: []logical.FromItem{&logical.RelItem{Rel: inner}}}}
 	sub, places := &logical.Query{Body: body}, map[int]int{}
 	for i, n := 0, len(inner.Cols); i < n; i++ {
@@ -188,7 +188,7 @@ func (b *binder) makeBarrier(sub *logical.Query, leaky bool) {
 }
 
 // maskedColumn returns a column of a restricted relation, with its mask applied.
-func (b *binder) maskedColumn(x restricted, col int) (plan.Expr, error) {
+func (b *binder) maskedColumn(x restrictedItem, col int) (plan.Expr, error) {
 	rel := x.item.Rel
 	c := rel.Cols[col]
 	rule := x.Masks[rel.ColumnID(col)]
@@ -267,7 +267,7 @@ func Policy(ctx *fn.Context, table *plan.Relation, x *plan.Restriction, masked u
 	item := &logical.RelItem{Rel: logical.NewTableRelation(table, table.Qualifier())}
 	var e plan.Expr
 	if masked != 0 {
-		e, err = b.maskedColumn(restricted{item: item, Restriction: x}, item.Rel.FieldColumn(table.Table.Schema.IndexID(masked)))
+		e, err = b.maskedColumn(restrictedItem{item: item, Restriction: x}, item.Rel.FieldColumn(table.Table.Schema.IndexID(masked)))
 	} else {
 		e, err = b.rowCondition(item.Rel, x.Rows)
 	}

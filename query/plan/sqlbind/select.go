@@ -129,8 +129,8 @@ type selectBinder struct {
 
 	sharedKeys []sharedKey
 
-	fills  []fillCall  // locf and interpolate calls whose windows are not set yet
-	around *exprBinder // binder of the clause that contains the current subquery
+	fills          []fillCall  // locf and interpolate calls whose windows are not set yet
+	subqueryClause *exprBinder // binder of the clause that contains the current subquery
 	// elements are the multi-value columns that are grouped by element. multiValues are the
 	// arguments of ARRAYTOMV.
 	elements, multiValues []plan.Expr

@@ -238,8 +238,8 @@ func (x *exprBinder) subLinkQuery(s *pg.SubLink) (*logical.Query, error) {
 		return nil, sqlerr.Unsupported("this kind of subquery").At(int(s.Location))
 	}
 	if x.sel != nil {
-		defer func(before *exprBinder) { x.sel.around = before }(x.sel.around)
-		x.sel.around = x
+		defer func(before *exprBinder) { x.sel.subqueryClause = before }(x.sel.subqueryClause)
+		x.sel.subqueryClause = x
 	}
 	return x.binder.query(sel, x.sc)
 }

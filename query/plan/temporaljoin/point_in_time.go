@@ -75,7 +75,7 @@ func CheckHorizon(tc *typecheck.Checker, rel *logical.Relation, at plan.Expr) (*
 
 // HorizonCheck makes a join fail if a left row asks for expired history. known is the expression
 // that raises the error, and partner is true if the left row has a match.
-type HorizonCheck struct{ known, partner plan.Expr }
+type HorizonCheck struct{ known, hasMatch plan.Expr }
 
 // Apply adds the check above a join. An inner join becomes a filtered left join, so that the check
 // sees all left rows. d may be nil.
@@ -85,7 +85,7 @@ func (d *HorizonCheck) Apply(item *logical.JoinItem) logical.FromItem {
 	}
 	all := &logical.FromGroup{Items: []logical.FromItem{item}, Where: []plan.Expr{d.known}}
 	if item.KeepOuter = true; item.Kind == plan.JoinInner {
-		item.Kind, all.Where = plan.JoinLeft, append(all.Where, d.partner)
+		item.Kind, all.Where = plan.JoinLeft, append(all.Where, d.hasMatch)
 	}
 	return all
 }

@@ -244,8 +244,8 @@ func DividedAs(t, other schema.Type) schema.Type {
 	return t
 }
 
-// ofStoredSketches maps aggregates to their variants over a column of serialized sketches.
-var ofStoredSketches = map[string]string{
+// storedSketchAggregates maps aggregates to their variants over a column of serialized sketches.
+var storedSketchAggregates = map[string]string{
 	"distinctcounthll": "distinctcountstoredhll", "distinctcountthetasketch": "distinctcountstoredthetasketch",
 	"distinctcountcpcsketch": "distinctcountstoredcpcsketch",
 	"percentilekll":          "percentilestoredkll", "percentiletdigest": "percentilestoredtdigest", "percentileest": "percentilestoredest",
@@ -271,7 +271,7 @@ func pinotArgType(name string, t schema.Type) (to schema.Type, ok bool) {
 func (tc *Checker) PinotAggArgs(name string, args []plan.Expr, distinct bool, loc int) (_ string, _ []plan.Expr, _ bool, err error) {
 	switch {
 	case len(args) == 1 && args[0].Type() == schema.Bytea: // Pinot treats BYTES as serialized sketches
-		name = cmp.Or(ofStoredSketches[name], name)
+		name = cmp.Or(storedSketchAggregates[name], name)
 	case name == "distinctcounthllplus" || name == "distinctcountull":
 		name = "distinctcounthll"
 	}

@@ -115,10 +115,10 @@ func checkNumericModifiers(name, mods string, loc int) error {
 	var p, s int
 	n, _ := fmt.Sscanf(mods, "(%d,%d)", &p, &s) // typeModifiers produced mods, so it is well-formed
 	switch {
-	case n > 0 && (p < 1 || p > schema.MostDigits):
-		return sqlerr.New(sqlerr.InvalidParameter, "NUMERIC precision %d must be between 1 and %d", p, schema.MostDigits).At(loc)
-	case n > 1 && (s < -schema.MostScale || s > schema.MostScale):
-		return sqlerr.New(sqlerr.InvalidParameter, "NUMERIC scale %d must be between %d and %d", s, -schema.MostScale, schema.MostScale).At(loc)
+	case n > 0 && (p < 1 || p > schema.MaxDeclaredPrecision):
+		return sqlerr.New(sqlerr.InvalidParameter, "NUMERIC precision %d must be between 1 and %d", p, schema.MaxDeclaredPrecision).At(loc)
+	case n > 1 && (s < -schema.MaxDeclaredScale || s > schema.MaxDeclaredScale):
+		return sqlerr.New(sqlerr.InvalidParameter, "NUMERIC scale %d must be between %d and %d", s, -schema.MaxDeclaredScale, schema.MaxDeclaredScale).At(loc)
 	}
 	return nil
 }

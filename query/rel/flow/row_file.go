@@ -13,10 +13,10 @@ import (
 // RowFile is a spill file that is written once and can be read repeatedly. It stores encoded
 // batches, each prefixed with a 4-byte little-endian length.
 type RowFile struct {
-	q    *Runtime
-	file *resource.SpillFile
-	wait *Buffer // rows that are not written yet
-	own  rowReader
+	q       *Runtime
+	file    *resource.SpillFile
+	pending *Buffer // rows that are not written yet
+	reader  rowReader
 }
 
 // BlockBytes returns the target size of a spilled batch. It shrinks with the memory limit, because
@@ -40,7 +40,7 @@ func (q *Runtime) NewRowFile(owner string, types []schema.Type) (*RowFile, error
 	if err != nil {
 		return nil, err
 	}
-	r := &RowFile{q: q, file: f, wait: NewBuffer(q, types)}
+	r := &RowFile{q: q, file: f, pending: NewBuffer(q, types)}
 	if q.files == nil {
 		q.files = map[*RowFile]struct{}{}
 	}
@@ -50,10 +50,10 @@ func (q *Runtime) NewRowFile(owner string, types []schema.Type) (*RowFile, error
 
 // Add appends the rows of a batch.
 func (f *RowFile) Add(b *column.Batch) error {
-	if err := f.wait.Add(b); err != nil {
+	if err := f.pending.Add(b); err != nil {
 		return err
 	}
-	if f.wait.Held < f.q.BlockBytes() {
+	if f.pending.Held < f.q.BlockBytes() {
 		return nil
 	}
 	return f.Flush()
@@ -61,10 +61,10 @@ func (f *RowFile) Add(b *column.Batch) error {
 
 // Flush writes buffered rows. It must be called before reading.
 func (f *RowFile) Flush() error {
-	if f.wait.Batch.N == 0 {
+	if f.pending.Batch.N == 0 {
 		return nil
 	}
-	data, err := batchcodec.Encode(f.wait.Batch)
+	data, err := batchcodec.Encode(f.pending.Batch)
 	if err != nil {
 		return err
 	}
@@ -74,7 +74,7 @@ func (f *RowFile) Flush() error {
 		return err
 	}
 	_, err = f.file.Write(data)
-	f.wait.Free()
+	f.pending.Free()
 	return err
 }
 
@@ -84,18 +84,18 @@ func (f *RowFile) Close() {
 		return
 	}
 	f.file.Close()
-	f.wait.Free()
+	f.pending.Free()
 	delete(f.q.files, f)
 }
 
 // Open flushes the file and rewinds it for Next.
 func (f *RowFile) Open() error {
-	f.own = rowReader{f: f}
+	f.reader = rowReader{f: f}
 	return f.Flush()
 }
 
 // Next implements Operator.
-func (f *RowFile) Next() (*column.Batch, error) { return f.own.next() }
+func (f *RowFile) Next() (*column.Batch, error) { return f.reader.next() }
 
 // rowReader reads a file from its beginning.
 type rowReader struct {

@@ -102,9 +102,9 @@ type filler struct {
 	to      int64 // exclusive bound on bucket starts
 	empty   bool  // the time range is undefined
 
-	rows []uint32 // input row of each output row, or missing
-	of   []uint32 // input row that supplies the series columns
-	at   []int64  // time of each output row
+	rows       []uint32 // input row of each output row, or missing
+	seriesRows []uint32 // input row that supplies the series columns
+	at         []int64  // time of each output row
 }
 
 // missing stands in for the input row index of a row that was generated to fill a gap.
@@ -221,7 +221,7 @@ func (f *filler) add(row, place uint32, t int64, o *order.Order) {
 	if row == missing && f.in.N > 0 {
 		of = o.Row(place)
 	}
-	f.rows, f.of, f.at = append(f.rows, row), append(f.of, of), append(f.at, t)
+	f.rows, f.seriesRows, f.at = append(f.rows, row), append(f.seriesRows, of), append(f.at, t)
 }
 
 // checkLimits checks cancellation and memory, because a wide time range generates many rows.
@@ -236,7 +236,7 @@ func (f *filler) checkLimits() error {
 func (f *filler) batch(types []schema.Type, n *plan.GapFill) *column.Batch {
 	out := &column.Batch{N: len(f.rows), Cols: make([]*column.Vector, len(types))}
 	for _, k := range n.Series {
-		out.Cols[k] = window.Pick(f.in.Cols[k], f.of)
+		out.Cols[k] = window.Pick(f.in.Cols[k], f.seriesRows)
 	}
 	t := column.New(types[n.Time], 0)
 	t.Resize(out.N)

@@ -35,12 +35,12 @@ type sorter struct {
 
 	// rows is the sort permutation of buf. rows[:at] have already been returned. It is unused after
 	// spilling.
-	rows   []uint32
-	at     int
-	merged *reduce.Runs
-	given  int64 // rows returned from merged
-	held   int64 // bytes reserved for rows
-	g      flow.Gatherer
+	rows     []uint32
+	at       int
+	merged   *reduce.Runs
+	returned int64 // rows returned from merged
+	held     int64 // bytes reserved for rows
+	g        flow.Gatherer
 }
 
 // NewSort returns a sort operator, or a top-N operator if n has a limit.
@@ -110,7 +110,7 @@ func (s *sorter) release() {
 	}
 	s.q.Mem.Release(s.held)
 	s.pruned = false
-	s.held, s.ready, s.runs, s.rows, s.at, s.merged, s.given = 0, false, nil, nil, 0, nil, 0
+	s.held, s.ready, s.runs, s.rows, s.at, s.merged, s.returned = 0, false, nil, nil, 0, nil, 0
 }
 
 func (s *sorter) Next() (*column.Batch, error) {
@@ -147,7 +147,7 @@ func (s *sorter) nextRows() (*column.Batch, error) {
 // nextMerged returns up to n rows of the spilled runs.
 func (s *sorter) nextMerged(n int64) (*column.Batch, error) {
 	if s.limit >= 0 {
-		n = min(n, s.limit-s.given)
+		n = min(n, s.limit-s.returned)
 	}
 	if n == 0 {
 		return nil, nil
@@ -159,7 +159,7 @@ func (s *sorter) nextMerged(n int64) (*column.Batch, error) {
 	if err != nil || b == nil {
 		return nil, err
 	}
-	s.given += int64(b.N)
+	s.returned += int64(b.N)
 	return &column.Batch{N: b.N, Cols: b.Cols[:s.width]}, nil
 }
 

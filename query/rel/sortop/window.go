@@ -268,7 +268,7 @@ func (r *windowResults) add(c *windowCall, v *column.Vector) {
 // input batch and the earlier results, unless all calls are whole-partition aggregates, which need
 // no sort.
 func (w *windows) computeSort(s *windowSort, in *column.Batch, r *windowResults) error {
-	ids, count, ok, err := s.numbers(w.q, in)
+	ids, count, ok, err := s.partitionIDs(w.q, in)
 	if err != nil {
 		return err
 	}

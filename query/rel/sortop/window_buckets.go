@@ -43,7 +43,7 @@ type windowBuckets struct {
 
 // canUseBuckets reports whether the buffered input should be evaluated by windowBuckets.
 func (w *windows) canUseBuckets() bool {
-	if w.rows.Rows < minBuckets*bucketRows || len(w.spill.keys) == 0 || w.sorts[0].whole() || !w.parallelSafe() {
+	if w.rows.Rows < minBuckets*bucketRows || len(w.spill.keys) == 0 || w.sorts[0].aggregatesWholePartitions() || !w.parallelSafe() {
 		return false
 	}
 	// Require memory for a second copy of the input, because with skewed keys one bucket can

@@ -21,29 +21,29 @@ type windowStream struct {
 	calls []streamedCall
 	peers bool // some frame extends to the current row's last peer
 
-	wait  *flow.Buffer     // buffered input rows that have not been evaluated yet
-	last  []*column.Vector // keys of the last processed row, or nil
-	ranks streamedRanks
-	part  *flow.RowFile // spilled prefix of the current partition, or nil
-	ended bool
-	queue []streamedRows
+	pending *flow.Buffer     // buffered input rows that have not been evaluated yet
+	last    []*column.Vector // keys of the last processed row, or nil
+	ranks   streamedRanks
+	part    *flow.RowFile // spilled prefix of the current partition, or nil
+	ended   bool
+	queue   []streamedRows
 }
 
 // streamedCall is a window function with its state.
 type streamedCall struct {
 	*windowCall
-	how streamed
+	how streamingMode
 	acc accum.Accumulator
 	// in and passes are the arguments and FILTER bitmap (nil means all rows) of the current batch.
 	in     []*column.Vector
 	passes column.Bitmap
 }
 
-// streamed classifies how a call is evaluated incrementally.
-type streamed uint8
+// streamingMode classifies how a call is evaluated incrementally.
+type streamingMode uint8
 
 const (
-	notStreamed streamed = iota
+	notStreamed streamingMode = iota
 	streamedRank
 	streamedRunning
 	streamedTotal
@@ -57,7 +57,7 @@ type streamedRows struct {
 	totals []*column.Vector // single-row vectors
 }
 
-func (c *windowCall) streams() streamed {
+func (c *windowCall) streams() streamingMode {
 	n, f := c.node, &c.node.Frame
 	switch {
 	case n.Agg == nil && slices.Contains([]string{"row_number", "rank", "dense_rank"}, n.Func):
@@ -89,8 +89,8 @@ func (w *windowStream) Open() error { return w.input.Open() }
 
 func (w *windowStream) Close() {
 	w.input.Close()
-	if w.wait != nil {
-		w.wait.Free()
+	if w.pending != nil {
+		w.pending.Free()
 	}
 	w.part.Close()
 	for _, r := range w.queue {
@@ -145,7 +145,7 @@ func (w *windowStream) read() error {
 		return err
 	}
 	for most := 4 * w.q.BlockBytes(); ; most *= 2 {
-		for !w.ended && (w.wait == nil || w.wait.Held < most) {
+		for !w.ended && (w.pending == nil || w.pending.Held < most) {
 			b, err := w.input.Next()
 			if err != nil {
 				return err
@@ -153,17 +153,17 @@ func (w *windowStream) read() error {
 			if w.ended = b == nil; w.ended {
 				break
 			}
-			if w.wait == nil {
-				w.wait = flow.NewBuffer(w.q, flow.VectorTypes(b.Cols))
+			if w.pending == nil {
+				w.pending = flow.NewBuffer(w.q, flow.VectorTypes(b.Cols))
 			}
-			if err := w.wait.Add(b); err != nil {
+			if err := w.pending.Add(b); err != nil {
 				return err
 			}
 		}
-		if w.wait == nil {
+		if w.pending == nil {
 			return nil
 		}
-		if done, err := w.compute(w.wait.Batch); done || err != nil {
+		if done, err := w.compute(w.pending.Batch); done || err != nil {
 			return err
 		}
 	}
@@ -189,10 +189,10 @@ func (w *windowStream) compute(in *column.Batch) (bool, error) {
 	if err := w.partitions(in.Slice(0, n), keys, cutStarts(parts, n), cutStarts(peers, n)); err != nil {
 		return false, err
 	}
-	old := w.wait
-	w.wait = flow.NewBuffer(w.q, flow.VectorTypes(in.Cols))
+	old := w.pending
+	w.pending = flow.NewBuffer(w.q, flow.VectorTypes(in.Cols))
 	if n < in.N {
-		err = w.wait.Add(in.Slice(n, in.N))
+		err = w.pending.Add(in.Slice(n, in.N))
 	}
 	old.Drop()
 	return true, err
@@ -277,7 +277,7 @@ func (w *windowStream) partition(in *column.Batch, peers []uint32, samePeers, wh
 		switch c.how {
 		case streamedRank:
 			ranks = w.ranks
-			v = ranks.of(c.node.Func, peers, samePeers)
+			v = ranks.evaluate(c.node.Func, peers, samePeers)
 		case streamedRunning:
 			v, err = c.running(peers)
 		default:

@@ -10,9 +10,9 @@ import (
 // streamedRanks holds the current row_number, rank and dense_rank within a partition.
 type streamedRanks struct{ rows, rank, dense int64 }
 
-// of evaluates a ranking function and advances the counters. peers holds peer group boundaries;
+// evaluate evaluates a ranking function and advances the counters. peers holds peer group boundaries;
 // samePeers is true if the first group continues from the previous call.
-func (r *streamedRanks) of(function string, peers []uint32, samePeers bool) *column.Vector {
+func (r *streamedRanks) evaluate(function string, peers []uint32, samePeers bool) *column.Vector {
 	from := peers[0]
 	v := column.New(schema.Int64, 0)
 	v.Resize(int(peers[len(peers)-1] - from))

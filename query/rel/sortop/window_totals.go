@@ -29,7 +29,7 @@ type windowTotals struct {
 // does not apply, for example because a call needs sorted input or there are too many partitions.
 func newWindowTotals(w *windows) (*windowTotals, error) {
 	s := &w.sorts[0]
-	if len(w.sorts) > 1 || !s.whole() || len(w.rows.Parts) < 2 || !w.parallelSafe() {
+	if len(w.sorts) > 1 || !s.aggregatesWholePartitions() || len(w.rows.Parts) < 2 || !w.parallelSafe() {
 		return nil, nil
 	}
 	// Leave variable-length results, such as those of array_agg, to overPartitions, which accounts

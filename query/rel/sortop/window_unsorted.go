@@ -13,8 +13,8 @@ import (
 // are computed without sorting.
 const maxUnsortedPartitions = 1 << 20
 
-// whole reports whether every call aggregates its entire partition, so that no sort is needed.
-func (s *windowSort) whole() bool {
+// aggregatesWholePartitions reports whether every call aggregates its entire partition, so that no sort is needed.
+func (s *windowSort) aggregatesWholePartitions() bool {
 	for i := range s.calls {
 		n := s.calls[i].node
 		f := &n.Frame
@@ -26,10 +26,10 @@ func (s *windowSort) whole() bool {
 	return true
 }
 
-// numbers assigns each row a partition ID below count. ok is false if the calls need sorted input
+// partitionIDs assigns each row a partition ID below count. ok is false if the calls need sorted input
 // or count would be too large.
-func (s *windowSort) numbers(q *flow.Runtime, in *column.Batch) (ids []uint32, count int, ok bool, err error) {
-	if !s.whole() {
+func (s *windowSort) partitionIDs(q *flow.Runtime, in *column.Batch) (ids []uint32, count int, ok bool, err error) {
+	if !s.aggregatesWholePartitions() {
 		return nil, 0, false, nil
 	}
 	if err := q.Mem.Check(int64(in.N) * order.BytesPerRow); err != nil {

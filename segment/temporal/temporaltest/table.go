@@ -82,7 +82,7 @@ func hasNullPad(event int) bool { return event%2 == 1 }
 func (h *Table) Step(t testing.TB) {
 	t.Helper()
 	if len(h.Commits) > 1 && h.rng.IntN(4) == 0 {
-		h.goBack(t)
+		h.rollBackOrTruncate(t)
 	} else {
 		h.write(t)
 	}
@@ -99,8 +99,8 @@ func (h *Table) Step(t testing.TB) {
 	}
 }
 
-// goBack takes the table back to an earlier commit, or empties it.
-func (h *Table) goBack(t testing.TB) {
+// rollBackOrTruncate takes the table back to an earlier commit, or empties it.
+func (h *Table) rollBackOrTruncate(t testing.TB) {
 	t.Helper()
 	h.done++
 	message := fmt.Sprint(h.Name, " ", h.done)

@@ -155,7 +155,7 @@ var theGrid = sync.OnceValue(func() *grid {
 	for res := 1; res <= MaxResolution; res++ {
 		g.unit[res] = g.unit[res-1] / apertures[res%2].point()
 	}
-	g.layFaces()
+	g.initFaces()
 	centres := g.baseCentres()
 	for i, v := range centres {
 		f := &g.faces[homes[i]]
@@ -171,7 +171,7 @@ var theGrid = sync.OnceValue(func() *grid {
 
 func corner(k int) complex128 { return 2 * units[2*(k%3)].point() }
 
-func (g *grid) layFaces() {
+func (g *grid) initFaces() {
 	var vertices [12]r3.Vector
 	for i, p := range northern {
 		vertices[i] = vectorOf(p[0], p[1])

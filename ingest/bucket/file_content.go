@@ -25,11 +25,11 @@ type lostFileError struct{ why string }
 
 func (e *lostFileError) Error() string { return e.why }
 
-// content reads the version of a file that was recorded when the file was discovered. It tracks
+// fileContent reads the version of a file that was recorded when the file was discovered. It tracks
 // object store errors itself, because a parser cannot distinguish a broken connection from a
 // truncated file. A truncated file looks the same to every replica, but a store error does not, so
 // a store error must be retried instead of causing rejected records.
-type content struct {
+type fileContent struct {
 	store objstore.Store
 	ledgerFile
 	ready chan struct{} // closed when fetch returns
@@ -41,7 +41,7 @@ type content struct {
 }
 
 // fetch prefetches the file into c.data, unless it is larger than smallBytes.
-func (c *content) fetch(ctx context.Context) {
+func (c *fileContent) fetch(ctx context.Context) {
 	defer close(c.ready)
 	if c.Bytes > smallBytes {
 		return
@@ -59,7 +59,7 @@ func (c *content) fetch(ctx context.Context) {
 
 // recordRead notes that the object store was read, so that check must verify the file's version
 // again. It saves the first error and returns err.
-func (c *content) recordRead(err error) error {
+func (c *fileContent) recordRead(err error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.unverified = true; c.storeErr == nil {
@@ -70,7 +70,7 @@ func (c *content) recordRead(err error) error {
 
 // check verifies that all bytes read so far belong to the recorded version. It returns a
 // *lostFileError if that version is no longer available. Other errors are retryable.
-func (c *content) check(ctx context.Context) error {
+func (c *fileContent) check(ctx context.Context) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.unverified {
@@ -96,7 +96,7 @@ func (c *content) check(ctx context.Context) error {
 
 // missing distinguishes a deleted file from a missing bucket, for which Head returns the same
 // error.
-func (c *content) missing(ctx context.Context, why string) error {
+func (c *fileContent) missing(ctx context.Context, why string) error {
 	if err := c.store.List(ctx, c.Key, func(objstore.Info) error { return errStopListing }); err != nil && !errors.Is(err, errStopListing) {
 		return err
 	}
@@ -104,7 +104,7 @@ func (c *content) missing(ctx context.Context, why string) error {
 }
 
 // ReadAt implements file.Content.
-func (c *content) ReadAt(ctx context.Context, p []byte, off int64) error {
+func (c *fileContent) ReadAt(ctx context.Context, p []byte, off int64) error {
 	switch {
 	case off < 0 || off > c.Bytes-int64(len(p)):
 		return io.ErrUnexpectedEOF // a corrupt file, not a store error
@@ -116,7 +116,7 @@ func (c *content) ReadAt(ctx context.Context, p []byte, off int64) error {
 }
 
 // Stream implements file.Content.
-func (c *content) Stream(ctx context.Context) (io.ReadCloser, error) {
+func (c *fileContent) Stream(ctx context.Context) (io.ReadCloser, error) {
 	if c.data != nil {
 		return io.NopCloser(bytes.NewReader(c.data)), nil
 	}
@@ -130,7 +130,7 @@ func (c *content) Stream(ctx context.Context) (io.ReadCloser, error) {
 // trackedBody wraps a response body and reports read errors to the content that it belongs to.
 type trackedBody struct {
 	io.ReadCloser
-	c *content
+	c *fileContent
 }
 
 // Read implements io.Reader.

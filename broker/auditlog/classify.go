@@ -154,33 +154,11 @@ func tablesNamed(parsed *sql.Statement) (names []string) {
 				}
 			}
 		}
-		eachChild(m, visit)
+		sql.EachChild(m, visit)
 	}
 	if c := parsed.Command; c != nil && c.Table != nil {
 		add(c.Table.Schemaname, c.Table.Relname)
 	}
 	visit(parsed.Node.ProtoReflect())
 	return names
-}
-
-// eachChild calls f for each direct submessage of m.
-func eachChild(m protoreflect.Message, f func(protoreflect.Message)) {
-	if n, ok := m.Interface().(*pg.Node); ok { // avoid ranging over a oneof with hundreds of fields
-		if field := m.WhichOneof(m.Descriptor().Oneofs().Get(0)); n != nil && field != nil {
-			f(m.Get(field).Message())
-		}
-		return
-	}
-	m.Range(func(field protoreflect.FieldDescriptor, v protoreflect.Value) bool {
-		switch {
-		case field.Message() == nil || field.IsMap():
-		case field.IsList():
-			for i := range v.List().Len() {
-				f(v.List().Get(i).Message())
-			}
-		default:
-			f(v.Message())
-		}
-		return true
-	})
 }

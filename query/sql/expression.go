@@ -51,7 +51,7 @@ func Walk(n *pg.Node, visit func(*pg.Node)) {
 		if n, ok := m.Interface().(*pg.Node); ok {
 			visit(n)
 		}
-		eachChild(m, walk)
+		EachChild(m, walk)
 	}
 	walk(n.ProtoReflect())
 }

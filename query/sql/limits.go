@@ -171,7 +171,7 @@ func checkDepth(tree *pg.ParseResult) error {
 		if top.m.Descriptor() != node {
 			depth++
 		}
-		eachChild(top.m, push)
+		EachChild(top.m, push)
 	}
 	return nil
 }

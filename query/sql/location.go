@@ -68,7 +68,7 @@ func locationRange(m protoreflect.Message) (first, last int) {
 		first = int(m.Get(fd).Int())
 		last = first
 	}
-	eachChild(m, func(child protoreflect.Message) {
+	EachChild(m, func(child protoreflect.Message) {
 		a, b := locationRange(child)
 		first, last = min(first, a), max(last, b)
 	})

@@ -142,17 +142,10 @@ func (s *source) expandPeriods(m protoreflect.Message) (err error) {
 	if len(s.periods) == 0 && !s.products {
 		return nil
 	}
-	m.Range(func(fd protoreflect.FieldDescriptor, v protoreflect.Value) bool {
-		switch {
-		case fd.Message() == nil:
-		case fd.IsList():
-			for i := 0; i < v.List().Len() && err == nil; i++ {
-				err = s.expandPeriods(v.List().Get(i).Message())
-			}
-		default:
-			err = s.expandPeriods(v.Message())
+	EachChild(m, func(child protoreflect.Message) {
+		if err == nil {
+			err = s.expandPeriods(child)
 		}
-		return err == nil
 	})
 	if sel, ok := m.Interface().(*pg.SelectStmt); ok && err == nil {
 		sel.TargetList = periodTargets(sel.TargetList)

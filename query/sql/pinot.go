@@ -105,7 +105,7 @@ func (s *source) expandJunctions(m protoreflect.Message) {
 	if len(s.junctions) == 0 {
 		return
 	}
-	eachChild(m, s.expandJunctions)
+	EachChild(m, s.expandJunctions)
 	n, _ := m.Interface().(*pg.Node)
 	call := n.GetFuncCall()
 	if call == nil || len(call.Args) < 2 || call.AggDistinct || call.AggFilter != nil || call.Over != nil || len(call.AggOrder) > 0 {
@@ -127,7 +127,7 @@ func (s *source) expandUsers(m protoreflect.Message) {
 	if !s.users {
 		return
 	}
-	eachChild(m, s.expandUsers)
+	EachChild(m, s.expandUsers)
 	n, _ := m.Interface().(*pg.Node)
 	if f := n.GetSqlvalueFunction(); f.GetOp() == pg.SQLValueFunctionOp_SVFOP_USER {
 		name := &pg.Node{Node: &pg.Node_String_{String_: &pg.String{Sval: "user"}}}
@@ -163,7 +163,7 @@ func (s *source) expandMinuses(m protoreflect.Message) {
 	if len(s.minuses) == 0 {
 		return
 	}
-	eachChild(m, s.expandMinuses)
+	EachChild(m, s.expandMinuses)
 	sel, _ := m.Interface().(*pg.SelectStmt)
 	if sel.GetOp() != pg.SetOperation_SETOP_UNION {
 		return

@@ -60,7 +60,7 @@ func (w *referenceFinder) visit(m protoreflect.Message, with []string) {
 	case *pg.WithClause:
 		return
 	}
-	eachChild(m, func(child protoreflect.Message) { w.visit(child, with) })
+	EachChild(m, func(child protoreflect.Message) { w.visit(child, with) })
 }
 
 // timeClause visits the expressions of a clause, which may be nil.
@@ -109,20 +109,4 @@ func (w *referenceFinder) add(loc, parts int, r Reference) {
 	if r.Function && strings.HasPrefix(w.s.source()[skipSpace(w.s.source(), r.End):], "(") || !r.Function {
 		w.found = append(w.found, r)
 	}
-}
-
-// eachChild calls f for each direct child of m.
-func eachChild(m protoreflect.Message, f func(protoreflect.Message)) {
-	m.Range(func(fd protoreflect.FieldDescriptor, v protoreflect.Value) bool {
-		switch {
-		case fd.Message() == nil:
-		case fd.IsList():
-			for i := range v.List().Len() {
-				f(v.List().Get(i).Message())
-			}
-		default:
-			f(v.Message())
-		}
-		return true
-	})
 }

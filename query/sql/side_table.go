@@ -153,6 +153,6 @@ func (s *Statement) hasQualify(m protoreflect.Message) (found bool) {
 	if output, ok := m.Interface().(*pg.ResTarget); ok {
 		_, found = s.extensions[int(output.Location)]
 	}
-	eachChild(m, func(child protoreflect.Message) { found = found || s.hasQualify(child) })
+	EachChild(m, func(child protoreflect.Message) { found = found || s.hasQualify(child) })
 	return found
 }

@@ -63,19 +63,10 @@ func groupedAt(m protoreflect.Message, at int) (found *pg.SelectStmt) {
 			}
 		}
 	}
-	m.Range(func(fd protoreflect.FieldDescriptor, v protoreflect.Value) bool {
-		switch {
-		case fd.Message() == nil:
-		case fd.IsList():
-			for i := range v.List().Len() {
-				if found == nil {
-					found = groupedAt(v.List().Get(i).Message(), at)
-				}
-			}
-		default:
-			found = groupedAt(v.Message(), at)
+	EachChild(m, func(child protoreflect.Message) {
+		if found == nil {
+			found = groupedAt(child, at)
 		}
-		return found == nil
 	})
 	return found
 }
@@ -181,7 +172,7 @@ func substituteParams(m protoreflect.Message, args []*pg.Node) {
 		n.Node = args[n.GetParamRef().Number-1].Node
 		return
 	}
-	eachChild(m, func(child protoreflect.Message) { substituteParams(child, args) })
+	EachChild(m, func(child protoreflect.Message) { substituteParams(child, args) })
 }
 
 // compare returns SQL that compares a valid-time column with the sample time. With AT TIME ZONE the
@@ -215,5 +206,5 @@ func clearLocations(m protoreflect.Message) {
 	if fd := m.Descriptor().Fields().ByName("location"); fd != nil && fd.Kind() == protoreflect.Int32Kind {
 		m.Set(fd, protoreflect.ValueOfInt32(-1))
 	}
-	eachChild(m, clearLocations)
+	EachChild(m, clearLocations)
 }

@@ -129,18 +129,7 @@ func callsSet(m protoreflect.Message) (found bool) {
 			return true
 		}
 	}
-	m.Range(func(fd protoreflect.FieldDescriptor, v protoreflect.Value) bool {
-		switch {
-		case fd.Message() == nil:
-		case fd.IsList():
-			for i := 0; i < v.List().Len() && !found; i++ {
-				found = callsSet(v.List().Get(i).Message())
-			}
-		default:
-			found = callsSet(v.Message())
-		}
-		return !found
-	})
+	sql.EachChild(m, func(child protoreflect.Message) { found = found || callsSet(child) })
 	return found
 }
 

@@ -11,6 +11,8 @@ import (
 	pg "github.com/sqlc-dev/oliphant"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // Mentions reports whether an unqualified table name occurs in a statement.
@@ -37,18 +39,7 @@ func Params(n *pg.Node) (numbers []int) {
 // Walk calls f for every message of a syntax tree. The parser limits the recursion depth.
 func Walk(m protoreflect.Message, f func(protoreflect.Message)) {
 	f(m)
-	m.Range(func(fd protoreflect.FieldDescriptor, v protoreflect.Value) bool {
-		switch {
-		case fd.Message() == nil:
-		case fd.IsList():
-			for i := range v.List().Len() {
-				Walk(v.List().Get(i).Message(), f)
-			}
-		default:
-			Walk(v.Message(), f)
-		}
-		return true
-	})
+	sql.EachChild(m, func(child protoreflect.Message) { Walk(child, f) })
 }
 
 // SameSyntax reports whether two trees differ by nothing but positions in the text.

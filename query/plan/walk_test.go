@@ -49,12 +49,40 @@ func visited[T any](walk func(T, func(plan.Expr)), root T) (names []string) {
 
 func unnamed(plan.Expr) plan.Expr { return &plan.ColRef{} }
 
-func TestOperatorWalksReachEveryExpression(t *testing.T) {
-	for _, n := range []plan.Node{
+// emptyOperators returns the zero value of each operator. It omits CTE, which is shared between its
+// CTEScans and is never the input of another operator.
+func emptyOperators() []plan.Node {
+	return []plan.Node{
 		&plan.Leaf{}, &plan.MergeAgg{}, &plan.Aggregate{}, &plan.Filter{}, &plan.Project{}, &plan.Sort{},
 		&plan.Limit{}, &plan.Distinct{}, &plan.Join{}, &plan.SetOp{}, &plan.Values{}, &plan.VirtualScan{},
 		&plan.FunctionScan{}, &plan.CTEScan{}, &plan.Window{}, &plan.GapFill{}, &plan.Gather{}, &plan.Redistribute{},
-	} {
+	}
+}
+
+func TestInputWalksReachEveryInput(t *testing.T) {
+	for _, n := range emptyOperators() {
+		var want, got []plan.Node
+		newInput := func() plan.Node {
+			want = append(want, &plan.Values{})
+			return want[len(want)-1]
+		}
+		for field, v := range reflect.ValueOf(n).Elem().Fields() {
+			if field.Type == reflect.TypeFor[plan.Node]() {
+				v.Set(reflect.ValueOf(newInput()))
+			}
+		}
+		if leaf, ok := n.(*plan.Leaf); ok {
+			leaf.Joins = []plan.LeafJoin{{Build: newInput()}, {Build: newInput()}}
+		}
+		err := plan.EachInput(n, func(in *plan.Node) error { got = append(got, *in); return nil })
+		if err != nil || !slices.Equal(got, want) || !slices.Equal(n.Inputs(), want) {
+			t.Errorf("%T: EachInput visited %v (error %v) and Inputs returned %v, want %v", n, got, err, n.Inputs(), want)
+		}
+	}
+}
+
+func TestOperatorWalksReachEveryExpression(t *testing.T) {
+	for _, n := range emptyOperators() {
 		want := fillExprs(reflect.ValueOf(n), "")
 		replaced := plan.CopyNode(n)
 		plan.ReplaceExprs(replaced, unnamed)

@@ -2,6 +2,7 @@ package rest
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"net/url"
 )
@@ -95,4 +96,29 @@ type PurgeAnswer struct {
 	// HeldBy lists the backups, clones, branches and other clusters that may still have the rows. A
 	// purge does not change them.
 	HeldBy []string `json:"heldBy,omitempty"`
+}
+
+// BackupRequest is the body of POST /v1/tables/{table}/backup.
+type BackupRequest struct {
+	Name string `json:"name,omitempty"` // default: table name and timestamp
+	// SealedOnly leaves out the segments that are still consuming from the stream.
+	SealedOnly bool `json:"sealedOnly,omitempty"`
+	// WaitSeconds limits the wait for segment uploads.
+	WaitSeconds uint32 `json:"waitSeconds,omitempty"`
+}
+
+// CloneRequest is the body of POST /v1/tables/{table}/clone and /v1/tables/{table}/branch.
+type CloneRequest struct {
+	Name        string          `json:"name"`
+	TableConfig json.RawMessage `json:"tableConfig,omitempty"` // replaces the source's config
+	SealedOnly  bool            `json:"sealedOnly,omitempty"`
+	WaitSeconds uint32          `json:"waitSeconds,omitempty"`
+}
+
+// RestoreRequest is the body of POST /v1/backups/{backup}/restore.
+type RestoreRequest struct {
+	Name        string          `json:"name,omitempty"` // default: the original table name
+	TableConfig json.RawMessage `json:"tableConfig,omitempty"`
+	Paused      bool            `json:"paused,omitempty"` // do not consume the stream
+	WaitSeconds uint32          `json:"waitSeconds,omitempty"`
 }

@@ -204,3 +204,14 @@ func (p *Partition) checkContiguous(a, b *pb.Segment, gaps []*pb.Gap) {
 	}
 	p.fault("segment %s begins at offset %s, but %s ended at %s, and no gap is recorded", b.Name, b.StartOffsetText, a.Name, a.EndOffsetText)
 }
+
+// AuditDoc is the response of GET /v1/tables/{table}/audit: the per-partition accounting of the
+// stream records that a table has ingested.
+type AuditDoc struct {
+	Table      string      `json:"table"`
+	Partitions []Partition `json:"partitions"`
+	// HidesRows is true if queries can return fewer rows than the segments store. That happens if
+	// newer versions supersede rows, or if the table is hybrid and its older rows are read from the
+	// OFFLINE table.
+	HidesRows bool `json:"hidesRows,omitempty"`
+}

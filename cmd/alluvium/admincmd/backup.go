@@ -13,39 +13,39 @@ import (
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
 )
 
-// manifestRequest holds the flags of the backup, restore, clone and branch commands. Its exported
-// fields are the request body.
-type manifestRequest struct {
-	Name        string          `json:"name,omitempty"`
-	SealedOnly  bool            `json:"sealedOnly,omitempty"`
-	Paused      bool            `json:"paused,omitempty"`
-	TableConfig json.RawMessage `json:"tableConfig,omitempty"`
-	WaitSeconds int             `json:"waitSeconds"`
-
-	client     rest.Client // not embedded, or its exported fields would become part of the body
+// manifestFlags holds the flags of the backup, restore, clone and branch commands.
+type manifestFlags struct {
+	client     rest.Client
+	sealedOnly bool
+	paused     bool
 	wait       time.Duration
 	configFile string
 }
 
-func (m *manifestRequest) addFlags(cmd *cobra.Command, seals, makesTable bool) {
+func (m *manifestFlags) addFlags(cmd *cobra.Command, seals, makesTable bool) {
 	f := cmd.Flags()
 	f.DurationVar(&m.wait, "wait", 5*time.Minute, "maximum time to wait for the deep store and the servers")
 	if seals {
-		f.BoolVar(&m.SealedOnly, "sealed-only", false, "exclude consuming segments instead of sealing them first")
+		f.BoolVar(&m.sealedOnly, "sealed-only", false, "exclude consuming segments instead of sealing them first")
 	}
 	if makesTable {
 		f.StringVar(&m.configFile, "table-config", "", "table config file for the new table; use it to change the tenant, retention, indexes or secrets")
 	}
 }
 
-func (m *manifestRequest) post(cmd *cobra.Command, path string, out any) (err error) {
-	if m.configFile != "" {
-		if m.TableConfig, err = os.ReadFile(m.configFile); err != nil {
-			return err
-		}
+func (m *manifestFlags) waitSeconds() uint32 { return uint32(max(m.wait/time.Second, 1)) }
+
+// tableConfig returns the contents of the --table-config file, or nil if the flag is not set.
+func (m *manifestFlags) tableConfig() (json.RawMessage, error) {
+	if m.configFile == "" {
+		return nil, nil
 	}
-	m.WaitSeconds, m.client.HTTP.Timeout = max(int(m.wait.Seconds()), 1), 2*m.wait+time.Minute
-	body, err := json.Marshal(m)
+	return os.ReadFile(m.configFile)
+}
+
+func (m *manifestFlags) post(cmd *cobra.Command, path string, req, out any) error {
+	m.client.HTTP.Timeout = 2*m.wait + time.Minute
+	body, err := json.Marshal(req)
 	if err != nil {
 		return fmt.Errorf("%s is not valid JSON: %w", m.configFile, err)
 	}
@@ -54,9 +54,9 @@ func (m *manifestRequest) post(cmd *cobra.Command, path string, out any) (err er
 
 // createTable sends a restore, clone or branch request to path and prints a summary of the new
 // table.
-func (m *manifestRequest) createTable(cmd *cobra.Command, path string) error {
+func (m *manifestFlags) createTable(cmd *cobra.Command, path string, req any) error {
 	var res rest.CopyInfo
-	if err := m.post(cmd, path, &res); err != nil {
+	if err := m.post(cmd, path, req, &res); err != nil {
 		return err
 	}
 	status := fmt.Sprintf("Created table %s with %s rows in %s segments. No data was copied.", res.Table, cli.FormatCount(int64(res.Rows)), cli.FormatCount(int64(res.Segments)))
@@ -79,7 +79,7 @@ A backup is a manifest in the deep store that records a table's definition, segm
 offsets. No data is copied. The segment files are retained until the backup is deleted, even if
 the table is dropped.`,
 	}
-	m := &manifestRequest{}
+	m := &manifestFlags{}
 	cli.AddClientFlags(cmd, &m.client)
 	cmd.AddCommand(backupCreate(m), cli.WithOutput(backupList(&m.client)), backupRestore(m), cli.Destructive("permanently delete backup $1", &cobra.Command{
 		Use: "delete BACKUP", Short: "Delete a backup, including any of its files that nothing else uses", Args: cobra.ExactArgs(1),
@@ -90,15 +90,16 @@ the table is dropped.`,
 	return cmd
 }
 
-func backupCreate(m *manifestRequest) *cobra.Command {
+func backupCreate(m *manifestFlags) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "create TABLE [BACKUP]", Short: "Create a backup of a table", Args: cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			req := rest.BackupRequest{SealedOnly: m.sealedOnly, WaitSeconds: m.waitSeconds()}
 			if len(args) > 1 {
-				m.Name = args[1]
+				req.Name = args[1]
 			}
 			var b rest.BackupInfo
-			if err := m.post(cmd, "/v1/tables/"+url.PathEscape(args[0])+"/backup", &b); err != nil {
+			if err := m.post(cmd, "/v1/tables/"+url.PathEscape(args[0])+"/backup", req, &b); err != nil {
 				return err
 			}
 			fmt.Fprintf(cmd.OutOrStdout(), "Created backup %s with %s rows of table %s in %s segments.\n", b.Name, cli.FormatCount(int64(b.Rows)), b.Table, cli.FormatCount(int64(b.Segments)))
@@ -126,18 +127,23 @@ func backupList(c *rest.Client) *cobra.Command {
 	}
 }
 
-func backupRestore(m *manifestRequest) *cobra.Command {
+func backupRestore(m *manifestFlags) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "restore BACKUP [TABLE]", Short: "Restore a backup as a table and resume ingestion from the saved stream offsets", Args: cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(args) > 1 {
-				m.Name = args[1]
+			config, err := m.tableConfig()
+			if err != nil {
+				return err
 			}
-			return m.createTable(cmd, "/v1/backups/"+url.PathEscape(args[0])+"/restore")
+			req := rest.RestoreRequest{TableConfig: config, Paused: m.paused, WaitSeconds: m.waitSeconds()}
+			if len(args) > 1 {
+				req.Name = args[1]
+			}
+			return m.createTable(cmd, "/v1/backups/"+url.PathEscape(args[0])+"/restore", req)
 		},
 	}
 	m.addFlags(cmd, false, true)
-	cmd.Flags().BoolVar(&m.Paused, "paused", false, "restore the table with ingestion paused")
+	cmd.Flags().BoolVar(&m.paused, "paused", false, "restore the table with ingestion paused")
 	return cmd
 }
 
@@ -150,12 +156,16 @@ func newBranch() *cobra.Command {
 }
 
 func copyCommand(verb, short string) *cobra.Command {
-	m := &manifestRequest{}
+	m := &manifestFlags{}
 	cmd := &cobra.Command{
 		Use: verb + " TABLE NEW", Short: short, Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			m.Name = args[1]
-			return m.createTable(cmd, "/v1/tables/"+url.PathEscape(args[0])+"/"+verb)
+			config, err := m.tableConfig()
+			if err != nil {
+				return err
+			}
+			req := rest.CloneRequest{Name: args[1], TableConfig: config, SealedOnly: m.sealedOnly, WaitSeconds: m.waitSeconds()}
+			return m.createTable(cmd, "/v1/tables/"+url.PathEscape(args[0])+"/"+verb, req)
 		},
 	}
 	cli.AddClientFlags(cmd, &m.client)

@@ -26,13 +26,13 @@ func tableVerify(c *rest.Client) *cobra.Command {
 			// requests. A merge, retention or a restart in between makes them disagree, so retry
 			// before reporting a mismatch.
 			for attempt := 1; ; attempt++ {
-				var doc tableLedger
+				var doc ledger.AuditDoc
 				if err := c.Do(cmd.Context(), "GET", "/v1/tables/"+url.PathEscape(args[0])+"/audit", nil, &doc); err != nil {
 					return err
 				}
 				counted, err := countByPartition(cmd, c, args[0])
 				if err == nil {
-					err = doc.addStopped(cmd, c, args[0])
+					err = addStopped(cmd, c, args[0], &doc)
 				}
 				lacksRows := slices.ContainsFunc(doc.Partitions, func(p ledger.Partition) bool { return !doc.HidesRows && counted[p.Partition] < p.Rows })
 				switch {
@@ -52,13 +52,6 @@ const (
 	verifyAttempts   = 5
 	verifyRetryDelay = time.Second
 )
-
-// tableLedger is the controller's per-partition accounting of the stream records that a table has
-// ingested.
-type tableLedger struct {
-	Partitions []ledger.Partition `json:"partitions"`
-	HidesRows  bool               `json:"hidesRows"`
-}
 
 // unchecked describes what the command does not verify.
 func unchecked(parts []ledger.Partition, counted map[uint32]uint64, hidesRows bool) string {
@@ -93,7 +86,7 @@ func countByPartition(cmd *cobra.Command, c *rest.Client, table string) (map[uin
 
 // addStopped reports a problem for each partition whose consumer has stopped. The record counts of
 // such a partition add up, but new records are no longer ingested.
-func (d *tableLedger) addStopped(cmd *cobra.Command, c *rest.Client, table string) error {
+func addStopped(cmd *cobra.Command, c *rest.Client, table string, d *ledger.AuditDoc) error {
 	rows, err := rest.Query[[2]any](cmd.Context(), c, fmt.Sprintf(
 		`SELECT "partition", error FROM system.consumers WHERE table_name = %s AND state LIKE 'STOPPED%%' LIMIT 100000`,
 		sqlquote.Literal(table)))

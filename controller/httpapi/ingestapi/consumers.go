@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
+	"github.com/alluviumdb/alluvium/controller/ledger"
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/members"
 )
@@ -22,7 +23,7 @@ func (h *Handlers) consumerRoutes() []httpapi.Route {
 				return httpapi.Changed("Partition metrics are removed with their consumers; nothing to remove for "+lookup.TypedName(tab), nil), nil
 			})},
 		{Method: "GET", Path: "/v1/tables/{table}/consuming", Summary: "List consuming partitions with their offsets, lag and freshness", Out: consumingList{}, Handle: h.Resolve.ForTable(h.v1Consuming)},
-		{Method: "GET", Path: "/v1/tables/{table}/audit", Summary: "Get the ranges of stream offsets that the table has ingested from each partition", Out: auditDoc{}, Handle: h.Resolve.ForTable(h.v1Audit)},
+		{Method: "GET", Path: "/v1/tables/{table}/audit", Summary: "Get the ranges of stream offsets that the table has ingested from each partition", Out: ledger.AuditDoc{}, Handle: h.Resolve.ForTable(h.v1Audit)},
 		{Method: "GET", Path: "/v1/gaps", Summary: "List the ranges of records that were lost or skipped, for example because they expired from the stream", Out: gapList{}, Handle: h.v1Gaps},
 	}
 }

@@ -11,15 +11,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-type auditDoc struct {
-	Table      string             `json:"table"`
-	Partitions []ledger.Partition `json:"partitions"`
-	// HidesRows is true if queries can return fewer rows than the segments store. That happens if
-	// newer versions supersede rows, or if the table is hybrid and its older rows are read from the
-	// OFFLINE table.
-	HidesRows bool `json:"hidesRows,omitempty"`
-}
-
 func (h *Handlers) v1Audit(_ *http.Request, tab *pb.Table) (any, error) {
 	if tab.Type == string(schema.Offline) {
 		return nil, apierr.Invalid("table %q is an OFFLINE table and has no stream offsets to verify", tab.Name)
@@ -44,7 +35,7 @@ func (h *Handlers) v1Audit(_ *http.Request, tab *pb.Table) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return auditDoc{Table: tab.Name, Partitions: append([]ledger.Partition{}, parts...), HidesRows: def.Model().Versioned() || st.OtherHalf(tab) != nil}, nil
+	return ledger.AuditDoc{Table: tab.Name, Partitions: append([]ledger.Partition{}, parts...), HidesRows: def.Model().Versioned() || st.OtherHalf(tab) != nil}, nil
 }
 
 type gapInfo struct {

@@ -29,36 +29,14 @@ func (h *Handlers) backupRoutes() []httpapi.Route {
 	const one = "/v1/backups/{backup}"
 	return []httpapi.Route{
 		{Method: "GET", Path: "/v1/backups", Summary: "List table backups", Out: backupList{}, Handle: h.listBackups},
-		{Method: "POST", Path: "/v1/tables/{table}/backup", Summary: "Back up a table", In: backupRequest{}, Out: rest.BackupInfo{}, Handle: h.Resolve.ForTable(h.postBackup)},
+		{Method: "POST", Path: "/v1/tables/{table}/backup", Summary: "Back up a table", In: rest.BackupRequest{}, Out: rest.BackupInfo{}, Handle: h.Resolve.ForTable(h.postBackup)},
 		{Method: "DELETE", Path: one, Summary: "Delete a backup, including any of its files that nothing else uses", Out: rest.Change{}, Handle: h.deleteBackup},
-		{Method: "POST", Path: one + "/restore", Summary: "Restore a backup to a new table", In: restoreRequest{}, Out: rest.CopyInfo{}, Handle: h.restoreBackup},
+		{Method: "POST", Path: one + "/restore", Summary: "Restore a backup to a new table", In: rest.RestoreRequest{}, Out: rest.CopyInfo{}, Handle: h.restoreBackup},
 		{Method: "POST", Path: "/v1/tables/{table}/clone", Summary: "Clone a table's current rows; the clone does not consume the stream",
-			In: cloneRequest{}, Out: rest.CopyInfo{}, Handle: h.Resolve.ForTable(h.cloneHandler("clone", false))},
+			In: rest.CloneRequest{}, Out: rest.CopyInfo{}, Handle: h.Resolve.ForTable(h.cloneHandler("clone", false))},
 		{Method: "POST", Path: "/v1/tables/{table}/branch", Summary: "Create a branch: a clone of the table's current rows that continues to consume the stream",
-			In: cloneRequest{}, Out: rest.CopyInfo{}, Handle: h.Resolve.ForTable(h.cloneHandler("branch", true))},
+			In: rest.CloneRequest{}, Out: rest.CopyInfo{}, Handle: h.Resolve.ForTable(h.cloneHandler("branch", true))},
 	}
-}
-
-type backupRequest struct {
-	Name string `json:"name,omitempty"` // default: table name and timestamp
-	// SealedOnly leaves out the segments that are still consuming from the stream.
-	SealedOnly bool `json:"sealedOnly,omitempty"`
-	// WaitSeconds limits the wait for segment uploads.
-	WaitSeconds uint32 `json:"waitSeconds,omitempty"`
-}
-
-type cloneRequest struct {
-	Name        string          `json:"name"`
-	TableConfig json.RawMessage `json:"tableConfig,omitempty"` // replaces the source's config
-	SealedOnly  bool            `json:"sealedOnly,omitempty"`
-	WaitSeconds uint32          `json:"waitSeconds,omitempty"`
-}
-
-type restoreRequest struct {
-	Name        string          `json:"name,omitempty"` // default: the original table name
-	TableConfig json.RawMessage `json:"tableConfig,omitempty"`
-	Paused      bool            `json:"paused,omitempty"` // do not consume the stream
-	WaitSeconds uint32          `json:"waitSeconds,omitempty"`
 }
 
 type backupList struct {
@@ -99,7 +77,7 @@ func (h *Handlers) listBackups(*http.Request) (any, error) {
 }
 
 func (h *Handlers) postBackup(r *http.Request, tab *pb.Table) (any, error) {
-	var req backupRequest
+	var req rest.BackupRequest
 	if err := h.readManifestRequest(r, &req); err != nil {
 		return nil, err
 	}
@@ -161,7 +139,7 @@ func (h *Handlers) restoreBackup(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	var req restoreRequest
+	var req rest.RestoreRequest
 	if err := h.readManifestRequest(r, &req); err != nil {
 		return nil, err
 	}
@@ -181,7 +159,7 @@ func (h *Handlers) restoreBackup(r *http.Request) (any, error) {
 // which continues to consume the source's stream. Otherwise it is a clone, which does not.
 func (h *Handlers) cloneHandler(kind string, consume bool) func(*http.Request, *pb.Table) (any, error) {
 	return func(r *http.Request, tab *pb.Table) (any, error) {
-		var req cloneRequest
+		var req rest.CloneRequest
 		if err := h.readManifestRequest(r, &req); err != nil {
 			return nil, err
 		}
@@ -192,7 +170,7 @@ func (h *Handlers) cloneHandler(kind string, consume bool) func(*http.Request, *
 		if err != nil {
 			return nil, err
 		}
-		return h.copyTable(r, m, restoreRequest{req.Name, req.TableConfig, !consume, req.WaitSeconds}, "a "+kind+" of "+tab.Name)
+		return h.copyTable(r, m, rest.RestoreRequest{req.Name, req.TableConfig, !consume, req.WaitSeconds}, "a "+kind+" of "+tab.Name)
 	}
 }
 
@@ -210,7 +188,7 @@ func (h *Handlers) checkFreeName(name string) error {
 
 // copyTable creates a table from the segments listed in a backup manifest, and waits until servers
 // can serve it. words describes where the new table came from.
-func (h *Handlers) copyTable(r *http.Request, m *pb.Manifest, req restoreRequest, words string) (any, error) {
+func (h *Handlers) copyTable(r *http.Request, m *pb.Manifest, req rest.RestoreRequest, words string) (any, error) {
 	list, err := h.Backups.DefinitionsOf(r.Context(), m, req.Name, req.TableConfig)
 	if err != nil {
 		return nil, err

@@ -39,6 +39,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/metering"
 	"github.com/alluviumdb/alluvium/internal/obs"
 	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/access"
@@ -314,19 +315,19 @@ func (b *Broker) Health() (map[string]string, bool) {
 	return h, synced && !b.draining
 }
 
-// runHeartbeatLoop registers the broker and sends heartbeats until Close. Failures are retried with
-// backoff.
+// runHeartbeatLoop registers the broker and sends heartbeats until Close. Until the first heartbeat
+// succeeds, it retries with a short backoff, so that a starting broker becomes ready quickly.
 func (b *Broker) runHeartbeatLoop() {
-	registered := false
-	for pause := time.Duration(0); ; {
+	registered, succeeded := false, false
+	backoff := retry.Backoff{Max: b.cfg.HeartbeatInterval}
+	for {
 		err := b.sendHeartbeat(&registered)
 		b.mu.Lock()
 		b.heartbeatErr = err
 		b.mu.Unlock()
-		if err == nil {
-			pause = b.cfg.HeartbeatInterval
-		} else {
-			pause = min(max(2*pause, 50*time.Millisecond), b.cfg.HeartbeatInterval)
+		pause := b.cfg.HeartbeatInterval
+		if succeeded = succeeded || err == nil; !succeeded {
+			pause = backoff.Next()
 		}
 		select {
 		case <-time.After(pause):

@@ -103,11 +103,13 @@ func (r *remote) cancelFragment(ctx context.Context, hangUp func(), id string) {
 	defer hangUp()
 	ctx, cancel := context.WithTimeout(ctx, cancelTimeout)
 	defer cancel()
-	for pause := cancelBackoff; ; pause *= 2 {
+	backoff := retry.Backoff{Min: cancelBackoff, Max: cancelTimeout}
+	for {
 		res, err := r.c.Cancel(ctx, &pb.CancelRequest{QueryId: id})
 		if err != nil {
 			return
 		}
+		pause := backoff.Next()
 		if res.Found {
 			pause = cancelTimeout
 		}

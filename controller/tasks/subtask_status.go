@@ -3,12 +3,14 @@ package tasks
 import (
 	"encoding/json"
 	"fmt"
+	"math"
 	"strings"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/retry"
 )
 
 // Status is the status of a subtask.
@@ -124,7 +126,7 @@ func (u *UnitState) ready(now time.Time) bool {
 	if u.Status != Waiting {
 		return false
 	}
-	return u.Attempts == 0 || now.Sub(time.UnixMilli(u.Finished)) >= initialBackoff<<(u.Attempts-1)
+	return u.Attempts == 0 || now.Sub(time.UnixMilli(u.Finished)) >= retry.Delay(u.Attempts-1, initialBackoff, math.MaxInt64)
 }
 
 // Step returns the progress update of a running task, or nil if nothing changed.

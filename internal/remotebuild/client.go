@@ -20,6 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest/file"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
@@ -67,10 +68,8 @@ func (c *Client) Build(ctx context.Context, servers func(context.Context) []*pb.
 		if !time.Now().Before(deadline) {
 			return res, err
 		}
-		select {
-		case <-time.After(retryInterval):
-		case <-ctx.Done():
-			return res, ctx.Err()
+		if err := retry.Wait(ctx, retryInterval); err != nil {
+			return res, err
 		}
 	}
 }

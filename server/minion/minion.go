@@ -6,7 +6,6 @@
 package minion
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -200,7 +199,8 @@ const minLeaseBackoff = 10 * time.Millisecond
 // runLeaseLoop requests subtasks whenever the minion has free capacity.
 func (m *Minion) runLeaseLoop() {
 	kinds := slices.Sorted(maps.Keys(executors))
-	var backoff time.Duration // zero unless the last request failed
+	backoff := retry.Backoff{Min: minLeaseBackoff, Max: m.cfg.Poll}
+	wait := m.cfg.Poll
 	for m.ctx.Err() == nil {
 		m.mu.Lock()
 		r := &pb.LeaseUnitsRequest{ProtocolVersion: api.ProtocolVersion, InstanceId: m.cfg.Instance.Id, Kinds: kinds,
@@ -217,8 +217,11 @@ func (m *Minion) runLeaseLoop() {
 			m.mu.Unlock()
 			// The minion is not ready until a request succeeds, and the first one usually fails
 			// because the controllers are still electing a leader.
-			if backoff = min(max(2*backoff, minLeaseBackoff), m.cfg.Poll); err == nil {
-				backoff = 0
+			if err != nil {
+				wait = backoff.Next()
+			} else {
+				wait = m.cfg.Poll
+				backoff.Reset()
 			}
 			for _, u := range res.GetUnits() {
 				m.begin(u)
@@ -229,7 +232,7 @@ func (m *Minion) runLeaseLoop() {
 			continue
 		}
 		select {
-		case <-time.After(cmp.Or(backoff, m.cfg.Poll)):
+		case <-time.After(wait):
 		case <-m.wake:
 		case <-m.ctx.Done():
 		}

@@ -11,3 +11,11 @@ func TestOnlyTheDelimiterIsEscaped(t *testing.T) {
 		t.Errorf("Literal = %s, want %s", got, want)
 	}
 }
+
+func TestUnquoteInvertsLiteral(t *testing.T) {
+	for _, s := range []string{"", "'", "''", `a'b\`} {
+		if got := Unquote(Literal(s)); got != s {
+			t.Errorf("Unquote(%s) = %q", Literal(s), got)
+		}
+	}
+}

@@ -7,6 +7,7 @@ import (
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
 )
 
 // asOfSnapshot parses AS OF SNAPSHOT 'name'. Directly after a table or its alias, the clause
@@ -22,7 +23,7 @@ func asOfSnapshot(s *source, toks []token, i int) (int, error) {
 			WithHint("Use SHOW last_snapshot to get the snapshot of the most recent query.")
 	}
 	name := toks[i+3]
-	e := extension{Kind: extSnapshot, Start: toks[i].start, End: name.end, Text: strings.ReplaceAll(s.text[name.start+1:name.end-1], "''", "'")}
+	e := extension{Kind: extSnapshot, Start: toks[i].start, End: name.end, Text: sqlquote.Unquote(s.text[name.start:name.end])}
 	key := e.Start
 	if t := s.tableBefore(toks, i); t >= 0 && (!s.ends(toks, i+4) || s.afterSetOperator(toks, i)) {
 		key = toks[t].start

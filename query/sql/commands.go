@@ -2,11 +2,11 @@ package sql
 
 import (
 	"strconv"
-	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
 )
 
 // CommitClause holds the options of COMMIT MESSAGE 'text' TOKEN 'text' IF HEAD = n, which may
@@ -62,7 +62,7 @@ func commitClause(s *source, toks []token, i int) (int, error) {
 func (s *source) literal(t token) string {
 	v := s.text[t.start:t.end]
 	if len(v) >= 2 && v[0] == '\'' {
-		return strings.ReplaceAll(v[1:len(v)-1], "''", "'")
+		return sqlquote.Unquote(v)
 	}
 	// The parser decodes the other forms, such as E'...' and $$...$$.
 	if tree, err := pg.Parse("select " + v); err == nil {

@@ -3,6 +3,8 @@ package sql
 import (
 	"strconv"
 	"strings"
+
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
 )
 
 // Generated SQL can contain very long predicates such as a = 1 OR a = 2 OR … or a <> 1 AND a <> 2
@@ -272,6 +274,6 @@ func (c *Constants) add(text string, kind constantKind) {
 		x, _ := strconv.ParseInt(text, 10, 64) // cannot fail: isPlainInteger accepted the token
 		c.Integers = append(c.Integers, x)
 	case constantText:
-		c.Texts = append(c.Texts, strings.ReplaceAll(text[1:len(text)-1], "''", "'"))
+		c.Texts = append(c.Texts, sqlquote.Unquote(text))
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/sqlquote"
 )
 
 // rule parses one syntax extension whose keyword is token i. It returns the number of tokens
@@ -265,7 +266,7 @@ func (s *source) optionValue(toks []token, k int) (string, int) {
 	}
 	v := s.text[toks[k].start:toks[last].end]
 	if k == last && toks[k].kind == tokString && v[0] == '\'' && len(v) >= 2 {
-		v = strings.ReplaceAll(v[1:len(v)-1], "''", "'")
+		v = sqlquote.Unquote(v)
 	}
 	return v, last
 }

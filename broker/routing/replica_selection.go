@@ -5,7 +5,6 @@ import (
 	"reflect"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -68,30 +67,15 @@ func (w *routingTables) validFor(x *listing, st *clusterview.State, h *Health) b
 }
 
 // routingCache holds routing tables by table ID.
-type routingCache struct {
-	mu sync.RWMutex
-	m  map[uint32]*routingTables
-}
+type routingCache struct{ tableCache[routingTables] }
 
 func (c *routingCache) of(st *clusterview.State, id uint32, x *listing, h *Health) *routingTables {
-	c.mu.RLock()
-	w := c.m[id]
-	c.mu.RUnlock()
+	w := c.get(id)
 	if w.validFor(x, st, h) {
 		return w
 	}
 	w = newRoutingTables(st, x, h)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.m == nil {
-		c.m = map[uint32]*routingTables{}
-	}
-	for other := range c.m {
-		if st.Tables[other] == nil {
-			delete(c.m, other)
-		}
-	}
-	c.m[id] = w
+	c.put(st, id, w)
 	return w
 }
 

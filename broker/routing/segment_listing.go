@@ -64,32 +64,17 @@ func compareListed(a, b *listedSegment) int {
 }
 
 // listings caches the latest listing of each table.
-type listings struct {
-	mu sync.RWMutex
-	m  map[uint32]*listing
-}
+type listings struct{ tableCache[listing] }
 
 // of returns the listing of a table's segments in the given cluster state.
 func (l *listings) of(st *clusterview.State, id uint32, stats *statsCache) *listing {
 	t := st.Tables[id]
-	l.mu.RLock()
-	old := l.m[id]
-	l.mu.RUnlock()
+	old := l.get(id)
 	if old != nil && (old.table == t || old.table.SameLayout(t)) {
 		return old
 	}
 	x := newListing(t, stats, old)
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.m == nil {
-		l.m = map[uint32]*listing{}
-	}
-	for other := range l.m {
-		if st.Tables[other] == nil {
-			delete(l.m, other)
-		}
-	}
-	l.m[id] = x
+	l.put(st, id, x)
 	return x
 }
 

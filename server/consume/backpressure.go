@@ -57,7 +57,7 @@ func (c *Consumer) waitForMemory(ctx context.Context) bool {
 	if !m.OverHardLimit() || c.records == 0 && m.Pending.Load() == 0 {
 		return false
 	}
-	c.setState(streams.ConsumerRetrying, errMemory)
+	c.reporter.setState(streams.ConsumerRetrying, errMemory)
 	c.env.Metrics.MemoryWaits.Inc()
 	c.env.RequestReconcile()
 	c.pause(ctx, 50*time.Millisecond)

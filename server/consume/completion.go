@@ -62,7 +62,7 @@ func (c *Consumer) sealAt(end, next *pb.Segment, reason string) {
 	c.clearStopped()
 	c.passWatermark(end)
 	view, err := c.truncate(end)
-	c.setState(streams.ConsumerEnded, nil)
+	c.reporter.setState(streams.ConsumerEnded, nil)
 	c.env.Log.Info("segment ended", "table", c.table.Name, "partition", end.Partition, "segment", end.Name, "reason", reason,
 		"rows", end.Rows, "start", end.StartOffsetText, "end", end.EndOffsetText)
 	if next == nil {
@@ -89,7 +89,7 @@ func (c *Consumer) abandon(end *pb.Segment, why error) {
 	c.live.Seal()
 	c.clearStopped()
 	c.passWatermark(end)
-	c.setState(streams.ConsumerEnded, nil)
+	c.reporter.setState(streams.ConsumerEnded, nil)
 	c.svc.segments.Remove(end.Name)
 	c.rollOver(c.svc.successor(end), nil)
 }

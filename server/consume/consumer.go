@@ -3,7 +3,6 @@ package consume
 import (
 	"context"
 	"errors"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -49,19 +48,14 @@ type Consumer struct {
 	refillTo   uint64 // target for recovering the rows that this replica lacks; see beginRefill
 	// watermark is the position that the consumer must reach before the segment is queryable, so
 	// that queries never lose rows they have already seen. It is nil once the segment is queryable.
-	watermark   *watermark
-	pendingSkip *offsetSkip // offsets to skip before the next segment, or nil
-	stopped     bool        // consumption has stopped because the stream lacks the next offset
-	wasIdle     bool        // the latest fetch returned no batch
-	backlogged  bool        // the latest batch was far from the end of the stream
-	// These fields track the reports to the controller that the partition has stopped at an offset
-	// gap. healthy is true once the cluster state no longer shows the partition as stopped.
-	// reportedStop is true if the last report, sent at reportedAt, said that it had stopped.
-	// failedResume is the timestamp of an operator's resume request that could not be applied.
-	healthy, reportedStop bool
-	reportedAt            time.Time
-	failedResume          int64
-	firstRecordMicros     int64 // stream timestamp of the first record, µs, 0 until there is one
+	watermark         *watermark
+	pendingSkip       *offsetSkip // offsets to skip before the next segment, or nil
+	stopped           bool        // consumption has stopped because the stream lacks the next offset
+	wasIdle           bool        // the latest fetch returned no batch
+	backlogged        bool        // the latest batch was far from the end of the stream
+	stops             stopReporter
+	failedResume      int64 // timestamp of an operator's resume request that could not be applied
+	firstRecordMicros int64 // stream timestamp of the first record, µs, 0 until there is one
 
 	commitRequest commitRequest // progress of a forced commit; see hasRowsBeforeRequest
 
@@ -79,13 +73,7 @@ type Consumer struct {
 	reconnect atomic.Bool // the stream may have been replaced, so reconnect
 	stuck     atomic.Bool // reopening the stream did not help
 
-	mu        sync.Mutex // guards the fields below
-	lastState string     // the state in the last report
-	report    pb.ConsumerReport
-	rate      streams.RateMeter
-	newest    int64     // stream timestamp of the newest visible record, µs
-	startedAt time.Time // when the consumer was started
-	asOf      time.Time // when the stream last reported the lag; zero if never
+	reporter *progressReporter
 }
 
 // StartConsumer starts consuming a segment that is assigned to this server. It does nothing while
@@ -138,7 +126,8 @@ func (s *Service) launch(rt *tableRuntime, t *clusterview.Table, seg *pb.Segment
 	c := &Consumer{
 		appender: newAppender(s.env, table, seg, live, dec), completion: completion{catchUpTime: s.CatchUpTime},
 		svc: s, rt: rt, h: s.segments.NewHandle(t, seg, segstore.StateConsuming),
-		cancel: cancel, done: make(chan struct{}), startedAt: time.Now(),
+		cancel: cancel, done: make(chan struct{}),
+		reporter: newProgressReporter(rt, seg), stops: stopReporter{env: s.env, tableName: table.Name, seg: seg},
 	}
 	c.beforePublish = c.persistWatermark
 	c.keys = s.keys.Attach(c.h, t.Def)
@@ -147,8 +136,6 @@ func (s *Service) launch(rt *tableRuntime, t *clusterview.Table, seg *pb.Segment
 	c.journal.file = j
 	c.h.Cold.Store(from.cold)
 	c.h.Saved.Store(from.saved)
-	c.report = pb.ConsumerReport{TableId: table.ID, Partition: seg.Partition, Segment: seg.Name, State: streams.ConsumerCatchingUp,
-		OffsetText: seg.StartOffsetText, LagRecords: -1, LagMillis: -1, FreshnessMillis: -1, LossHorizonMillis: -1}
 	c.restoreNote(rows)
 	c.h.Account(live.Bytes())
 	c.initWatermark(rows)
@@ -181,7 +168,7 @@ func (s *Service) launch(rt *tableRuntime, t *clusterview.Table, seg *pb.Segment
 // closes or another replica ends the segment. The rows that were published stay queryable.
 func (c *Consumer) halt(ctx context.Context, err error) {
 	c.reader.Close()
-	c.setState(streams.ConsumerStuck, err)
+	c.reporter.setState(streams.ConsumerStuck, err)
 	c.env.Metrics.StepErrors.WithLabelValues(metrics.StepFetch).Inc()
 	c.env.Log.Error("consumption stopped", "table", c.table.Name, "partition", c.seg.Partition, "err", err)
 	for ctx.Err() == nil {
@@ -260,11 +247,11 @@ func (c *Consumer) run(ctx context.Context) {
 		}
 		if errors.Is(err, ingest.ErrUnknownPartition) {
 			c.clearUnknownWatermark()
-			c.setState(streams.ConsumerNoPartition, err)
+			c.reporter.setState(streams.ConsumerNoPartition, err)
 			c.pause(ctx, wait.Next())
 			continue
 		}
-		c.setState(streams.ConsumerRetrying, err)
+		c.reporter.setState(streams.ConsumerRetrying, err)
 		c.env.Metrics.StepErrors.WithLabelValues(metrics.StepFetch).Inc()
 		c.env.Log.Warn("consumption interrupted", "table", c.table.Name, "partition", c.seg.Partition, "err", err)
 		c.pause(ctx, wait.Next())
@@ -408,7 +395,7 @@ func (c *Consumer) fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	b, idle, err := c.reader.Fetch(fctx)
 	c.wasIdle = idle
 	if idle && ctx.Err() == nil {
-		c.recordIdleFetch(heard, tracked)
+		c.reporter.recordIdleFetch(heard, tracked, c.markCaughtUp)
 		return nil, nil
 	}
 	if err != nil {

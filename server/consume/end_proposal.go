@@ -112,7 +112,7 @@ func (c *Consumer) endFailed(ctx context.Context, err error) {
 		c.env.Health.Set("controller", err.Error())
 	}
 	if refused || c.exceedsThreshold(maxThresholdMultiple) {
-		c.setState(streams.ConsumerRetrying, fmt.Errorf("waiting for the controller: %w", err))
+		c.reporter.setState(streams.ConsumerRetrying, fmt.Errorf("waiting for the controller: %w", err))
 		c.pause(ctx, time.Second)
 	}
 }

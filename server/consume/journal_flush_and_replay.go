@@ -61,15 +61,16 @@ func (c *Consumer) restoreNote(res journal.Restored) {
 	if json.Unmarshal([]byte(res.Note), &n) != nil {
 		return // no note, so nothing was restored
 	}
-	c.firstRecordMicros, c.report.OffsetText = n.First, n.Offset
+	c.firstRecordMicros = n.First
+	c.reporter.restoreOffset(n.Offset)
 	c.journal.first.Store(n.First)
 }
 
 // note returns the encoded journalNote.
 func (c *Consumer) note() string {
-	c.mu.Lock()
-	n := journalNote{First: c.journal.first.Load(), Offset: c.report.OffsetText}
-	c.mu.Unlock()
+	// Read the offset first: processBatch stores journal.first before it reports a batch's offset.
+	offset, _, _ := c.reporter.progress()
+	n := journalNote{First: c.journal.first.Load(), Offset: offset}
 	raw, err := json.Marshal(n)
 	if err != nil {
 		panic("server: could not encode journal metadata: " + err.Error()) // unreachable

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -137,11 +136,9 @@ func (c *Consumer) stop(ctx context.Context, def *schema.Table, why error) {
 	c.clearWatermark() // the loss is being reported, so stop hiding the remaining rows
 	c.endRefill()
 	c.markCaughtUp()
-	c.setState(streams.ConsumerStoppedGap, why)
+	c.reporter.setState(streams.ConsumerStoppedGap, why)
 	c.env.Health.Set(c.gapKey(), "stopped: "+why.Error())
-	if c.reportStop(ctx, why.Error()) {
-		c.healthy, c.reportedAt = false, time.Time{} // bypass the rate limit, so that a recovery is reported immediately
-	}
+	c.stops.reportStopped(ctx, why)
 	for end := time.Now().Add(streams.GapRecheck); time.Now().Before(end) && ctx.Err() == nil; {
 		if c.endedSeg.Load() != nil || c.rt.Def() != def || c.resumeRequest() != nil || c.commitRequested() {
 			return
@@ -163,41 +160,7 @@ func (c *Consumer) clearStopped() {
 // batch.
 func (c *Consumer) markHealthy(ctx context.Context) {
 	c.clearStopped()
-	if !c.healthy && time.Since(c.reportedAt) > streams.GapRecheck {
-		c.healthy = c.reportStop(ctx, "") && !c.stoppedElsewhere()
-	}
-}
-
-// stoppedElsewhere reports whether another replica has reported the partition as stopped. This
-// replica cannot withdraw that report while the other replica exists.
-func (c *Consumer) stoppedElsewhere() bool {
-	t := c.env.View.State().Tables[c.table.ID]
-	by := ""
-	if t != nil {
-		by = t.Partitions[c.seg.Partition].GetStop().GetInstance()
-	}
-	return by != "" && by != c.env.Instance.Id
-}
-
-// reportStop records in the cluster state why the partition has stopped, or clears the stop if why
-// is "". It skips redundant reports and returns true on success.
-func (c *Consumer) reportStop(ctx context.Context, why string) bool {
-	t := c.env.View.State().Tables[c.table.ID]
-	if t == nil || !c.reportedStop && t.Partitions[c.seg.Partition].GetStop().GetReason() == why {
-		return t != nil
-	}
-	c.reportedAt = time.Now()
-	tctx, cancel := context.WithTimeout(ctx, instance.ProposeTimeout)
-	defer cancel()
-	_, err := c.env.Controller.StopPartition(tctx, &pb.StopPartitionRequest{
-		ProtocolVersion: api.ProtocolVersion, InstanceId: c.env.Instance.Id, Segment: c.seg.Name, Reason: why,
-	})
-	if err != nil {
-		c.env.Log.Warn("could not report partition status to the controller", "table", c.table.Name, "partition", c.seg.Partition, "err", err)
-		return false
-	}
-	c.reportedStop = why != ""
-	return true
+	c.stops.reportHealthy(ctx)
 }
 
 func (c *Consumer) gapKey() string {

@@ -79,7 +79,7 @@ func (c *Consumer) waitPaused(ctx context.Context) {
 	c.clearStopped()
 	c.clearUnknownWatermark()
 	c.markCaughtUp()
-	c.setState(streams.ConsumerPaused, c.pauseError())
+	c.reporter.setState(streams.ConsumerPaused, c.pauseError())
 	c.pause(ctx, pausedPollInterval)
 }
 

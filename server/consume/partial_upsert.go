@@ -38,7 +38,7 @@ func (c *Consumer) waitForKeyIndex(ctx context.Context) bool {
 	if c.merger == nil || c.keys.Index().Next() >= c.seg.FirstSeq {
 		return false
 	}
-	c.setState(streams.ConsumerCatchingUp, pkindex.ErrBehind)
+	c.reporter.setState(streams.ConsumerCatchingUp, pkindex.ErrBehind)
 	c.env.RequestReconcile()
 	c.pause(ctx, 50*time.Millisecond)
 	return true

@@ -5,7 +5,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
-	"github.com/alluviumdb/alluvium/server/streams"
 )
 
 // Freshness returns the minimum, over the consuming segments in segs, of the newest record's
@@ -21,9 +20,7 @@ func (s *Service) Freshness(segs []segment.Segment) int64 {
 		if c == nil {
 			continue
 		}
-		c.mu.Lock()
-		ms := c.newest / 1000
-		c.mu.Unlock()
+		ms := c.reporter.newestMicros() / 1000
 		if ms > 0 && (oldest == 0 || ms < oldest) {
 			oldest = ms
 		}
@@ -49,14 +46,7 @@ func (s *Service) ExpectsWrites(table uint32, seq uint64) bool {
 		return true
 	}
 	c := s.Consumer(seg.Name)
-	return c == nil || !c.h.Refilling.Load() && !c.failing()
-}
-
-// failing reports whether the consumer's last attempt to read ended with an error.
-func (c *Consumer) failing() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.report.Error != ""
+	return c == nil || !c.h.Refilling.Load() && !c.reporter.failing()
 }
 
 // AtEnd reports whether a partition's consumer was at the end of the stream after the given time. A
@@ -66,11 +56,7 @@ func (s *Service) AtEnd(table, partition uint32, after time.Time) bool {
 		if c.table.ID != table || c.seg.Partition != partition {
 			continue
 		}
-		c.mu.Lock()
-		r := &c.report
-		end := (r.LagRecords == 0 || r.LagRecords < 0 && r.LagMillis == 0) && c.asOf.After(after)
-		halted := r.State == streams.ConsumerStoppedGap || r.State == streams.ConsumerPaused
-		c.mu.Unlock()
+		end, halted := c.reporter.atEnd(after)
 		if halted {
 			seg := s.env.View.State().Segment(table, c.Name())
 			end = end || seg != nil && !s.env.ServedByPeer(seg)

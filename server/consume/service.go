@@ -11,7 +11,7 @@
 //   - The watermark is the highest position of a partition that queries may have seen.
 //
 // Lock order: tableRuntime.mu comes first, because a source may deliver events while it is being
-// opened. tableRuntime.healthMu, Service.mu and Consumer.mu may follow it, and are never held
+// opened. tableRuntime.healthMu, Service.mu and progressReporter.mu may follow it, and are never held
 // together.
 package consume
 

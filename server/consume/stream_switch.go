@@ -64,10 +64,7 @@ func (c *Consumer) switchStream(ctx context.Context, e *ingest.ReplacedError) (d
 
 // switchReason describes the switch, including the unread records of the old stream if known.
 func (c *Consumer) switchReason(e *ingest.ReplacedError) string {
-	c.mu.Lock()
-	behind := c.report.LagRecords
-	c.mu.Unlock()
-	if behind > 0 {
+	if behind := c.reporter.lagRecords(); behind > 0 {
 		return fmt.Sprintf("%v; at least %d records of the old stream were not consumed", e, behind)
 	}
 	return e.Error()

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/ingest"
-	"github.com/alluviumdb/alluvium/server/streams"
 )
 
 // A consumer is stuck if it has neither advanced nor received a response for StuckAfter, although
@@ -28,7 +27,7 @@ func (rt *tableRuntime) detectStuck(ctx context.Context, src ingest.Source) {
 		if c.rt != rt {
 			continue
 		}
-		offset, heard, reads := c.progress()
+		offset, heard, reads := c.reporter.progress()
 		p := rt.progress[c.Name()]
 		switch {
 		case !reads || p.offset != offset || now.Sub(heard) < after:
@@ -59,18 +58,6 @@ func (rt *tableRuntime) reopen() {
 	rt.mu.Unlock()
 	closeUnused()
 	rt.svc.interrupt(rt.Def().ID)
-}
-
-// progress returns the consumer's offset, when the stream last responded, and whether the consumer
-// should be reading.
-func (c *Consumer) progress() (offset string, heard time.Time, reads bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	switch c.report.State {
-	case streams.ConsumerConsuming, streams.ConsumerCatchingUp, streams.ConsumerRetrying:
-		reads = true
-	}
-	return c.report.OffsetText, c.asOf, reads
 }
 
 // hasRecordsAfter reports whether the stream has records past offset. It returns false on error,

@@ -162,7 +162,7 @@ func (e streamEvents) FetchRetry(partition uint32, attempt int, err error) {
 	}
 	for _, c := range s.All() {
 		if c.table.ID == def.ID && c.seg.Partition == partition {
-			c.setState(state, err)
+			c.reporter.setState(state, err)
 		}
 	}
 	if state == streams.ConsumerNoPartition {

@@ -14,7 +14,7 @@ func TestSilentStreamHasUnknownLag(t *testing.T) {
 	now := time.Unix(1_700_000_000, 0)
 	f := func(heard time.Time, state, wantState string, wantLag int64) {
 		t.Helper()
-		c := &Consumer{asOf: heard, startedAt: now.Add(-5 * time.Second)}
+		c := &progressReporter{asOf: heard, startedAt: now.Add(-5 * time.Second)}
 		r := &pb.ConsumerReport{State: state}
 		c.adjustForSilence(r, now)
 		if r.State != wantState || r.LagRecords != wantLag || (wantState != state) != (r.Error != "") {
@@ -28,7 +28,7 @@ func TestSilentStreamHasUnknownLag(t *testing.T) {
 	f(time.Time{}, streams.ConsumerConsuming, streams.ConsumerConsuming, -1)
 	f(time.Time{}, streams.ConsumerRetrying, streams.ConsumerRetrying, -1)
 
-	c := &Consumer{startedAt: now.Add(-20 * time.Second)}
+	c := &progressReporter{startedAt: now.Add(-20 * time.Second)}
 	r := &pb.ConsumerReport{State: streams.ConsumerCatchingUp}
 	if c.adjustForSilence(r, now); r.State != streams.ConsumerRetrying || !strings.HasSuffix(r.Error, "for 20s") || r.HeardMicros != 0 {
 		t.Errorf("a stream that never responded: %v", r)

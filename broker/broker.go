@@ -2,6 +2,9 @@
 // sends the leaves of each plan (the parts that read a table's segments) to servers, and merges the
 // results. It serves clients over the PostgreSQL wire protocol and Pinot's HTTP API. It stores no
 // table data and has no durable state.
+//
+// Lock order: the mutexes of this package are never nested. Broker.mu precedes the locks of the
+// cluster view and the audit recorder. observer.mu is held during a request to the controller.
 package broker
 
 import (

@@ -7,6 +7,9 @@
 // choice of a replica for each of them, and a Route is the result for one query. A bucket is a hash
 // partition of a table. A partition is colocated if one server must read all of it, as in upsert
 // tables.
+//
+// Lock order: the mutexes of this package are never nested, because listings and routing tables are
+// built before their cache is locked.
 package routing
 
 import (

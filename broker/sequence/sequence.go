@@ -1,6 +1,9 @@
 // Package sequence implements nextval, currval and setval. A broker allocates ranges of values
 // through the replicated log and serves them from a cache, so values are unique but can have gaps.
 // None of the package's mutexes is held while another is acquired.
+//
+// Lock order: the mutexes of this package are never nested. Only cachedRange.mu is held during a
+// request to the controller.
 package sequence
 
 import (

@@ -5,6 +5,8 @@
 // servers, depending on the table's replication. A log entry then commits it. A small block is
 // instead sent inline in that entry, which makes it durable; servers persist it later. Concurrent
 // small inserts share a group commit.
+//
+// Lock order: the mutexes of this package are never nested, and none is held during an RPC.
 package write
 
 import (

@@ -1,6 +1,9 @@
 // Package resource manages the memory, CPU and spill space of a process. It provides memory budgets
 // and accounting (Budget, Pool, Account), admission control (AdmissionQueue, Rule), quotas (Quota),
 // CPU scheduling (CPUScheduler) and spill files (Spill). It does not depend on plans or segments.
+//
+// Lock order: the mutexes of this package are never nested. QuotaLimiter calls its Now and Brokers
+// functions with its mutex held.
 package resource
 
 import (

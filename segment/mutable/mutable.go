@@ -12,6 +12,8 @@
 //   - A part, dictView or state is immutable once published.
 //
 // The only locks guard the lazily built vector index and jsonb sub-columns. The writer takes neither.
+//
+// Lock order: pathCache.mu and growingVectors.mu are never nested.
 package mutable
 
 import (

@@ -14,6 +14,9 @@
 // sequence number therefore sees one version of each key, regardless of concurrent ingestion.
 //
 // Index.mu guards all mutable state of an index and is held while calling Find.
+//
+// Lock order: Index.mu is held while the index reads rows, so it precedes the locks that the caller
+// needs to look up a segment. No lock is acquired under restorer.mu.
 package upsert
 
 import (

@@ -5,6 +5,9 @@
 // holds the Principal (the authenticated identity) and the expiry of the credentials. A ticket is a
 // Login that is serialized and signed with a key derived from the cluster secret, so that any
 // process can verify it. A verifier is a stored SCRAM password hash.
+//
+// Lock order: the mutexes of this package are never nested. None is held while a password is hashed
+// or an observer is called.
 package auth
 
 import (

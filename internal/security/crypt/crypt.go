@@ -23,6 +23,9 @@
 // data. Appends never rewrite earlier records.
 //
 // A message consists of a random nonce, ciphertext and tag.
+//
+// Lock order: the mutexes of this package are never nested. LogCipher.mu is held while a new key is
+// obtained, so it precedes the locks of the keyring.
 package crypt
 
 import (

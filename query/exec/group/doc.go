@@ -9,4 +9,7 @@
 //
 // This package never spills to disk. Under memory pressure it emits partial groups early. The final
 // aggregation in package query/rel merges them, and spills if necessary.
+//
+// Lock order: the mutexes of one Operator are never nested. Operator.emitMu or serialEmitter.mu is
+// held while the caller's emit function runs, so both precede the caller's locks.
 package group

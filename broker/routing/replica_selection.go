@@ -197,6 +197,8 @@ func affinity(seg *pb.Segment) uint32 {
 
 // rendezvousScore rates a server for a key. With rendezvous hashing, adding or removing a server
 // moves only that server's segments, so other caches stay warm.
+//
+// See Thaler and Ravishankar, "Using Name-Based Mappings to Increase Hit Rates", 1998.
 func rendezvousScore(key uint32, server string) uint32 {
 	h := hash(key, server)
 	h ^= h >> 16

@@ -132,6 +132,8 @@ const loadSampleSegments = 16
 // leastLoaded returns the routing table whose busiest server has the lowest load. Ties go to the
 // first table, which keeps caches warm. With two replicas this is the power of two choices.
 // Requests count as load as soon as they start, so queries do not herd onto an idle server.
+//
+// See Mitzenmacher, "The Power of Two Choices in Randomized Load Balancing", 2001.
 func (r *Router) leastLoaded(tables *routingTables, some []int32) *routingTable {
 	best := tables.list[0]
 	if len(tables.list) == 1 || r.Load == nil {

@@ -367,7 +367,7 @@ func (l *leafRun) end(instance string) {
 func (l *leafRun) recordReply(a *reply) {
 	l.r.s.watermarks.note(l.r.s.view.State(), l.leaf.Table.ID, a.marks, a.stats.Shown[:min(a.shared, len(a.stats.Shown))])
 	if len(a.stats.Shown) < len(a.marks) {
-		// A server of an older release does not report how far it has read.
+		// A snapshot with a missing read position would not reproduce this result.
 		l.positionsUnknown.Store(true)
 	}
 	for i, shown := range a.stats.Shown {

@@ -39,7 +39,9 @@ type Source struct {
 	stream *stream
 	events ingest.Events
 	limit  int32 // records per GetRecords
-	now    func() time.Time
+	// now is the clock for stream positions and retention checks, so that tests can age a stream by
+	// days. Timeouts, backoff and rate limits use package time.
+	now func() time.Time
 	// consumer is nil unless enhanced fan-out is enabled.
 	consumer      *consumer
 	checkHashKeys bool

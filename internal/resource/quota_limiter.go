@@ -18,7 +18,8 @@ import (
 type QuotaLimiter struct {
 	// Brokers returns the number of brokers; nil means one.
 	Brokers func() int
-	Now     func() time.Time
+	// Now is the clock that refills the token buckets. The rest of this package uses package time.
+	Now func() time.Time
 
 	mu       sync.Mutex // guards the fields below and QuotaCharge.in
 	balances map[balanceKey]*balance

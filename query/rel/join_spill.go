@@ -8,6 +8,9 @@ import (
 
 // graceJoin is a Grace hash join, used when the build side does not fit in memory. Both inputs are
 // hash-partitioned to disk and joined one pair of partitions at a time.
+//
+// See Kitsuregawa, Tanaka and Moto-oka, "Application of Hash to Data Base Machine and Its
+// Architecture", 1983.
 type graceJoin struct {
 	j             *joiner
 	lefts, rights *flow.SpillPartitions

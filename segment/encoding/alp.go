@@ -13,8 +13,8 @@ import (
 // Float is a floating-point kind.
 type Float interface{ float32 | float64 }
 
-// ALP (Afroozeh, Kuffo and Boncz, "ALP: Adaptive Lossless floating-Point Compression", 2023) stores
-// decimal-like floats as scaled integers. Each block has exponents e and f such that integer ·
+// ALP (Afroozeh, Kuffó and Boncz, "ALP: Adaptive Lossless floating-Point Compression", SIGMOD 2024)
+// stores decimal-like floats as scaled integers. Each block has exponents e and f such that integer ·
 // 10^f · 10^-e reproduces the exact bits. Values without such an integer are stored verbatim as
 // exceptions. The sections are 64-byte aligned:
 //

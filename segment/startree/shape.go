@@ -8,6 +8,8 @@
 // which holds the same records aggregated over dimension d. Every node has one record that
 // aggregates all of its rows. A query follows the matching children for a filtered dimension, all
 // children for a grouped dimension, and the star child otherwise.
+//
+// See Im et al., "Pinot: Realtime OLAP for 530 Million Users", SIGMOD 2018.
 package startree
 
 import (

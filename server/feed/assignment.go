@@ -12,6 +12,9 @@ import (
 // by at most one. It uses rendezvous hashing with bounded loads, so few partitions move when a
 // server joins or leaves. The hash includes the table ID, so that the extra partitions of different
 // tables go to different servers.
+//
+// See Mirrokni, Thorup and Zadimoghaddam, "Consistent Hashing with Bounded Loads", 2018, which
+// applies the same kind of bound to a hash ring.
 func assignPartitions(table uint32, partitions []uint32, servers []string) map[string][]uint32 {
 	type pair struct {
 		weight    uint64

@@ -97,6 +97,8 @@ func (o *orderer) refine(t *joinTree) *joinTree {
 func (o *orderer) single(i int) *joinTree { return &joinTree{set: 1 << i, leaves: o.leaves[i]} }
 
 // enumerate finds the cheapest bushy tree of the items by dynamic programming over their subsets.
+//
+// See Vance and Maier, "Rapid Bushy Join-order Optimization with Cartesian Products", SIGMOD 1996.
 func (o *orderer) enumerate(items itemSet) *joinTree {
 	full := itemSet(1)<<bits.OnesCount64(uint64(items)) - 1
 	best := make([]*joinTree, full+1)

@@ -87,20 +87,6 @@ type treeMatch struct {
 	sets   []*filter.IDs
 }
 
-// treeSource lists the star-tree metrics (pre-aggregated states) from which an aggregate of the
-// query is computed.
-type treeSource struct {
-	byValue bool // true if the aggregate reads dimension values instead of metrics
-	terms   []treeMetricTerm
-}
-
-// treeMetricTerm is one pre-aggregated input of an aggregate, such as sum(b) in sum(a) - sum(b).
-// Its state column i is column ks[i] of star-tree metric ms[i].
-type treeMetricTerm struct {
-	ms, ks []int
-	negate bool
-}
-
 func (m *treeMatch) recordCost() float64 {
 	return costTreeRecord * float64(1+len(m.q.Exprs))
 }
@@ -175,7 +161,8 @@ func (m *treeMatch) coversCall(c *group.Call) bool {
 	if m.q.opt.Settings["float_sum"] == "exact" && c.Call.Spec.FloatSum() {
 		return false
 	}
-	src, ok := m.source(c)
+	d := Deriver{Meta: m.meta, Cols: m.q.Leaf.Cols, Stats: m.raw.Segment}
+	src, ok := d.Derive(c.Call)
 	if ok {
 		m.calls = append(m.calls, src)
 		return true
@@ -189,7 +176,7 @@ func (m *treeMatch) coversCall(c *group.Call) bool {
 			return false
 		}
 	}
-	m.calls = append(m.calls, treeSource{byValue: true})
+	m.calls = append(m.calls, treeSource{})
 	return true
 }
 
@@ -212,12 +199,12 @@ func (m *treeMatch) plan(recs segment.StarTreeRecords, number int, budget float6
 	}
 	sp.Stored = make([]scan.Stored, len(m.calls))
 	for i := range m.calls {
-		sp.Stored[i] = m.calls[i].open(recs)
+		sp.Stored[i] = openStates(m.calls[i], recs)
 	}
 	return sp, nil
 }
 
-func (s *treeSource) open(recs segment.StarTreeRecords) scan.Stored {
+func openStates(s treeSource, recs segment.StarTreeRecords) scan.Stored {
 	var c scan.Stored
 	for _, t := range s.terms {
 		term := scan.Term{Negate: t.negate}

@@ -4,32 +4,60 @@ import (
 	"math"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/exec/group"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/startree"
+	"github.com/alluviumdb/alluvium/segment"
 )
 
-// source finds the star-tree metrics from which aggregate c can be computed.
-func (m *treeMatch) source(c *group.Call) (treeSource, bool) {
-	spec, cols := c.Call.Spec, m.q.Leaf.Cols
-	key, ok := startree.Key(c.Call, cols)
+// Deriver computes the aggregates of a leaf from the metrics of one star-tree in one segment.
+type Deriver struct {
+	Meta  *segment.StarTreeMeta
+	Cols  []plan.LeafCol
+	Stats ColumnStats
+}
+
+// ColumnStats describes a leaf's columns, by index, in the segment that has the star-tree.
+type ColumnStats interface {
+	// NeverNull reports whether the column is stored and has no NULLs.
+	NeverNull(col int) bool
+	// IntRange returns the bounds of a stored integer column. ok is false if they are unknown.
+	IntRange(col int) (lo, hi int64, ok bool)
+}
+
+// treeSource lists the star-tree metrics (pre-aggregated states) from which an aggregate of the
+// query is computed. It is empty if the aggregate reads dimension values instead.
+type treeSource struct {
+	terms []treeMetricTerm
+}
+
+// treeMetricTerm is one pre-aggregated input of an aggregate, such as sum(b) in sum(a) - sum(b).
+// Its state column i is column States[i] of star-tree metric Metrics[i].
+type treeMetricTerm struct {
+	ms, ks []int
+	negate bool
+}
+
+// Derive finds the star-tree metrics from which aggregate c can be computed.
+func (d *Deriver) Derive(c *plan.AggCall) (treeSource, bool) {
+	spec, cols := c.Spec, d.Cols
+	key, ok := startree.Key(c, cols)
 	if !ok {
 		return treeSource{}, false
 	}
-	if at := m.meta.Metric(key); at >= 0 && m.meta.Metrics[at].States == len(spec.StateTypes()) {
+	if at := d.Meta.Metric(key); at >= 0 && d.Meta.Metrics[at].States == len(spec.StateTypes()) {
 		return oneTerm(allStates(at, len(spec.StateTypes()))), true
 	}
-	if spec.Distinct || len(c.Call.Args) != 1 {
+	if spec.Distinct || len(c.Args) != 1 {
 		return treeSource{}, false
 	}
-	arg := c.Call.Args[0]
+	arg := c.Args[0]
 	switch spec.Name {
 	case "count":
-		return m.countSource(arg)
+		return d.countSource(arg)
 	case "avg":
-		return m.avgSource(arg)
+		return d.avgSource(arg)
 	case "sum":
-		return m.sumSource(arg)
+		return d.sumSource(arg)
 	}
 	return treeSource{}, false
 }
@@ -45,28 +73,28 @@ func allStates(metric, n int) treeMetricTerm {
 }
 
 // metric returns the metric index of a parameterless aggregate, or -1.
-func (m *treeMatch) metric(name string, arg plan.Expr) int {
-	key, ok := startree.ArgKey(name, arg, m.q.Leaf.Cols)
+func (d *Deriver) metric(name string, arg plan.Expr) int {
+	key, ok := startree.ArgKey(name, arg, d.Cols)
 	if !ok {
 		return -1
 	}
-	return m.meta.Metric(key)
+	return d.Meta.Metric(key)
 }
 
 // countSource derives count(x) from count(*) if x has no NULLs.
-func (m *treeMatch) countSource(arg plan.Expr) (treeSource, bool) {
-	at := m.meta.Metric(startree.CountKey)
-	if at < 0 || !m.neverNull(arg) {
+func (d *Deriver) countSource(arg plan.Expr) (treeSource, bool) {
+	at := d.Meta.Metric(startree.CountKey)
+	if at < 0 || !d.neverNull(arg) {
 		return treeSource{}, false
 	}
 	return oneTerm(allStates(at, 1)), true
 }
 
 // avgSource derives avg(x) from sum(x) and count(x).
-func (m *treeMatch) avgSource(arg plan.Expr) (treeSource, bool) {
-	sum, count := m.metric("sum", arg), m.metric("count", arg)
-	if count < 0 && m.neverNull(arg) {
-		count = m.meta.Metric(startree.CountKey)
+func (d *Deriver) avgSource(arg plan.Expr) (treeSource, bool) {
+	sum, count := d.metric("sum", arg), d.metric("count", arg)
+	if count < 0 && d.neverNull(arg) {
+		count = d.Meta.Metric(startree.CountKey)
 	}
 	if sum < 0 || count < 0 {
 		return treeSource{}, false
@@ -76,17 +104,17 @@ func (m *treeMatch) avgSource(arg plan.Expr) (treeSource, bool) {
 
 // sumSource derives sum(x) from the state of avg(x), or an integer sum(a ± b) from sum(a) and
 // sum(b).
-func (m *treeMatch) sumSource(arg plan.Expr) (treeSource, bool) {
-	if at := m.metric("avg", arg); at >= 0 {
+func (d *Deriver) sumSource(arg plan.Expr) (treeSource, bool) {
+	if at := d.metric("avg", arg); at >= 0 {
 		return oneTerm(treeMetricTerm{ms: []int{at}, ks: []int{0}}), true
 	}
 	call, ok := arg.(*plan.Call)
-	if !ok || len(call.Args) != 2 || call.Fn.Name != "+" && call.Fn.Name != "-" || !m.sumDistributes(call) {
+	if !ok || len(call.Args) != 2 || call.Fn.Name != "+" && call.Fn.Name != "-" || !d.sumDistributes(call) {
 		return treeSource{}, false
 	}
 	var out treeSource
 	for i, a := range call.Args {
-		at := m.metric("sum", a)
+		at := d.metric("sum", a)
 		if at < 0 {
 			return treeSource{}, false
 		}
@@ -98,18 +126,14 @@ func (m *treeMatch) sumSource(arg plan.Expr) (treeSource, bool) {
 }
 
 // neverNull reports whether an expression is a column without NULLs.
-func (m *treeMatch) neverNull(e plan.Expr) bool {
+func (d *Deriver) neverNull(e plan.Expr) bool {
 	ref, ok := e.(*plan.ColRef)
-	if !ok {
-		return false
-	}
-	c := m.raw.Cols[ref.Index]
-	return c.Const == nil && c.Source != nil && !c.HasNulls()
+	return ok && d.Stats.NeverNull(ref.Index)
 }
 
 // sumDistributes reports whether sum(a ± b) equals sum(a) ± sum(b): both are non-NULL integers of
 // the same type, and no row can raise an overflow error.
-func (m *treeMatch) sumDistributes(call *plan.Call) bool {
+func (d *Deriver) sumDistributes(call *plan.Call) bool {
 	lo, hi := int64(math.MinInt64), int64(math.MaxInt64)
 	switch {
 	case !call.Typ.IsInteger() || call.Typ.ID == schema.TypeInt16:
@@ -120,14 +144,14 @@ func (m *treeMatch) sumDistributes(call *plan.Call) bool {
 	var least, most [2]float64
 	for i, a := range call.Args {
 		ref, ok := a.(*plan.ColRef)
-		if !ok || ref.Typ != call.Typ || !m.neverNull(a) {
+		if !ok || ref.Typ != call.Typ || !d.neverNull(a) {
 			return false
 		}
-		meta := m.raw.Cols[ref.Index].Meta
-		if !meta.HasRange || m.raw.Cols[ref.Index].Cast {
+		from, to, ok := d.Stats.IntRange(ref.Index)
+		if !ok {
 			return false
 		}
-		least[i], most[i] = float64(meta.Min.I), float64(meta.Max.I)
+		least[i], most[i] = float64(from), float64(to)
 	}
 	if call.Fn.Name == "-" {
 		least[1], most[1] = -most[1], -least[1]

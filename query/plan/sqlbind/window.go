@@ -146,89 +146,11 @@ func (x *exprBinder) over(w *plan.WindowCall, d *scoping.Window) error {
 		}
 		w.OrderBy = append(w.OrderBy, x.OrderedKeys(keys)...)
 	}
-	w.Frame, err = x.frame(w.OrderBy, d.Frame)
+	w.Frame = plan.DefaultFrame
+	if d.Frame.FrameOptions&scoping.FrameNonDefault != 0 {
+		w.Frame, err = x.Frame(w.OrderBy, d.Frame, x.frameOffset)
+	}
 	return err
-}
-
-// Bits of WindowDef.FrameOptions. The bit for a frame end is the bit for the same frame start,
-// shifted left by one.
-const (
-	frameRows               = 0x00004
-	frameGroups             = 0x00008
-	frameUnboundedPreceding = 0x00020
-	frameUnboundedFollowing = 0x00080
-	framePreceding          = 0x00800
-	frameFollowing          = 0x02000
-	frameExcludeCurrentRow  = 0x08000
-	frameExcludeGroup       = 0x10000
-	frameExcludeTies        = 0x20000
-)
-
-// frame binds a frame clause.
-func (x *exprBinder) frame(order []plan.SortKey, d *pg.WindowDef) (plan.WindowFrame, error) {
-	if d.FrameOptions&scoping.FrameNonDefault == 0 {
-		return plan.DefaultFrame, nil
-	}
-	f := plan.WindowFrame{Start: plan.FrameBound{Kind: frameBound(d.FrameOptions)}, End: plan.FrameBound{Kind: frameBound(d.FrameOptions >> 1)}}
-	switch {
-	case d.FrameOptions&frameExcludeCurrentRow != 0:
-		f.Exclude = window.ExcludeCurrentRow
-	case d.FrameOptions&frameExcludeGroup != 0:
-		f.Exclude = window.ExcludeGroup
-	case d.FrameOptions&frameExcludeTies != 0:
-		f.Exclude = window.ExcludeTies
-	}
-	clause := "RANGE"
-	switch {
-	case d.FrameOptions&frameRows != 0:
-		f.Mode, clause = window.RowsMode, "ROWS"
-	case d.FrameOptions&frameGroups != 0:
-		f.Mode, clause = window.Groups, "GROUPS"
-		if len(order) == 0 {
-			return f, sqlerr.New(sql.WindowingError, "GROUPS mode requires an ORDER BY clause").At(int(d.Location))
-		}
-	}
-	if d.StartOffset == nil && d.EndOffset == nil {
-		return f, nil
-	}
-	if f.Mode == window.Range && len(order) != 1 {
-		return f, sqlerr.New(sql.WindowingError, "RANGE with offset PRECEDING/FOLLOWING requires exactly one ORDER BY column").At(int(d.Location))
-	}
-	for _, b := range []struct {
-		bound *plan.FrameBound
-		node  *pg.Node
-	}{{&f.Start, d.StartOffset}, {&f.End, d.EndOffset}} {
-		if b.node == nil {
-			continue
-		}
-		e, err := x.frameOffset(b.node, clause)
-		if err != nil {
-			return f, err
-		}
-		if f.Mode != window.Range {
-			b.bound.Offset, err = x.CountOffset(e, clause, sql.NodeLoc(b.node))
-		} else {
-			err = x.RangeOffset(&f, b.bound, order[0], e, sql.NodeLoc(b.node))
-		}
-		if err != nil {
-			return f, err
-		}
-	}
-	return f, nil
-}
-
-func frameBound(options int32) window.Bound {
-	switch {
-	case options&frameUnboundedPreceding != 0:
-		return window.UnboundedPreceding
-	case options&frameUnboundedFollowing != 0:
-		return window.UnboundedFollowing
-	case options&framePreceding != 0:
-		return window.Preceding
-	case options&frameFollowing != 0:
-		return window.Following
-	}
-	return window.CurrentRow
 }
 
 // frameOffset binds the n of "n PRECEDING" or "n FOLLOWING", which must not reference the query's

@@ -34,7 +34,7 @@ func (p *ParquetFile) chunkReader(field int) (*chunkReader, error) {
 		r = &chunkReader{p: p}
 	}
 	r.field, r.col = field, &p.cols[field]
-	return r, r.conv.init(r.col.leaf, &p.schema.Fields[field], p.opt)
+	return r, r.conv.init(r.col.leaf, &p.schema.Fields[field], p.opt.Decode)
 }
 
 func (r *chunkReader) read(ctx context.Context, memory *filemem.Reservation, group int, from, to int64, f func(*column.Encoded) error) error {

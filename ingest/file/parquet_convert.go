@@ -36,15 +36,15 @@ type converter struct {
 
 const missingValue = "missing value (the field is NOT NULL)"
 
-func (c *converter) init(l *parquetfmt.Leaf, f *schema.Field, opt Options) error {
+func (c *converter) init(l *parquetfmt.Leaf, f *schema.Field, opt decode.Options) error {
 	c.leaf, c.field, c.elem, c.required = l, f, f.Type.Elem(), ""
-	c.opt = opt.Decode
+	c.opt = opt
 	c.opt.TimeColumn = ""
 	if err := c.resetFiller(); err != nil {
 		return err
 	}
 	switch {
-	case f.Name == opt.Decode.TimeColumn:
+	case f.Name == opt.TimeColumn:
 		c.required = "missing time value"
 	case f.NotNull:
 		c.required = missingValue

@@ -39,12 +39,16 @@ func (x *exprBinder) grouping(g *pg.GroupingFunc) (plan.Expr, error) {
 	return &logical.GroupingExpr{Args: args, Loc: loc}, nil
 }
 
-// expandGrouping replaces each GROUPING call with an expression over the grouping set number.
+// expandGrouping expands the GROUPING calls of the SELECT, if it has any.
 func (sb *selectBinder) expandGrouping() error {
 	if !sb.hasGrouping {
 		return nil
 	}
-	b := sb.body
+	return ExpandGrouping(sb.body)
+}
+
+// ExpandGrouping replaces each GROUPING call in b with an expression over the grouping set number.
+func ExpandGrouping(b *logical.SelectBody) error {
 	var failed error
 	rewriteAboveGroups(b, func(e plan.Expr) plan.Expr {
 		return plan.Rewrite(e, func(x plan.Expr) plan.Expr {

@@ -116,14 +116,6 @@ func addEntry(r *vtable.Rowset, l *audit.Line, text []byte) {
 		params, _ = json.Marshal(values) // marshaling strings cannot fail
 	}
 	r.Add(l.Seq, l.At, string(l.Kind), l.Action, string(l.Outcome), optional(l.User), optional(l.Role), optional(l.Client), optional(l.Application),
-		l.Instance, nullIfZero(l.Session), optional(l.ID), optional(l.Statement), params, append([]string{}, l.Tables...), rows, optional(l.Snapshot),
-		nullIfZero(l.Commit), optional(l.AnswerHash), optional(l.Code), optional(l.Detail), nullIfZero(float64(l.Micros)/1000), max(l.Count, 1), l.Hash, text)
-}
-
-// nullIfZero maps 0 to NULL.
-func nullIfZero[T int32 | uint64 | float64](x T) any {
-	if x == 0 {
-		return nil
-	}
-	return x
+		l.Instance, vtable.NullIfZero(l.Session), optional(l.ID), optional(l.Statement), params, append([]string{}, l.Tables...), rows, optional(l.Snapshot),
+		vtable.NullIfZero(l.Commit), optional(l.AnswerHash), optional(l.Code), optional(l.Detail), vtable.NullIfZero(float64(l.Micros)/1000), max(l.Count, 1), l.Hash, text)
 }

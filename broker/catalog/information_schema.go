@@ -45,7 +45,7 @@ func infoTablesRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 		if view {
 			typ = "VIEW"
 		}
-		r.Add(schemaName, name, typ, yesNo(writes))
+		r.Add(schemaName, name, typ, vtable.YesNo(writes))
 	})
 	return r.Done(map[string]any{"table_catalog": c.src.Database(), "is_typed": "NO"})
 }
@@ -78,12 +78,12 @@ func infoColumnsRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 		if required {
 			nullable = "NO"
 		}
-		x := facetsOf(t)
+		x := vtable.FacetsOf(t)
 		if f.HasTimePrecision && !t.List {
-			x.timePrecision = f.TimeDigits()
+			x.TimePrecision = f.TimeDigits()
 		}
-		r.Add(schemaName, table, name, num, nullable, dataType(t), x.length, x.octets, x.precision, x.radix, x.scale,
-			x.timePrecision, pgtype.InternalName(t), itoa(num), def, yesNo(identity != nil), identity, yesNo(writes), is, expression)
+		r.Add(schemaName, table, name, num, nullable, vtable.DataType(t), x.Length, x.Octets, x.Precision, x.Radix, x.Scale,
+			x.TimePrecision, pgtype.InternalName(t), itoa(num), def, vtable.YesNo(identity != nil), identity, vtable.YesNo(writes), is, expression)
 	}
 	for _, v := range s.defs {
 		for i, col := range v.Cols {
@@ -108,59 +108,6 @@ func infoColumnsRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 		"table_catalog": db, "udt_catalog": db, "udt_schema": "pg_catalog", "is_self_referencing": "NO",
 		"identity_cycle": "NO",
 	})
-}
-
-// dataType is the name of a type as information_schema shows it.
-func dataType(t schema.Type) string {
-	switch {
-	case t.List, t.ID == schema.TypeNested:
-		return "ARRAY"
-	case t.ID == schema.TypeInt2Vector || t.ID == schema.TypeOIDVector:
-		return "ARRAY"
-	}
-	t.Length, t.Precision, t.Scale = 0, 0, 0
-	return t.String()
-}
-
-// facets holds the length and precision attributes of a type. Attributes that do not apply are nil.
-type facets struct {
-	length, octets, precision, radix, scale, timePrecision any
-}
-
-func facetsOf(t schema.Type) facets {
-	var x facets
-	if t.List {
-		return x
-	}
-	switch t.ID {
-	case schema.TypeInt16:
-		x.precision, x.radix, x.scale = 16, 2, 0
-	case schema.TypeInt32:
-		x.precision, x.radix, x.scale = 32, 2, 0
-	case schema.TypeInt64:
-		x.precision, x.radix, x.scale = 64, 2, 0
-	case schema.TypeFloat32:
-		x.precision, x.radix = 24, 2
-	case schema.TypeFloat64:
-		x.precision, x.radix = 53, 2
-	case schema.TypeNumeric:
-		x.radix = 10
-		if t.Precision > 0 {
-			x.precision, x.scale = t.Digits()
-		}
-	case schema.TypeVarchar, schema.TypeChar:
-		x.octets = 1 << 30
-		if t.Length > 0 {
-			x.length, x.octets = t.Length, t.Length*4
-		}
-	case schema.TypeText, schema.TypeSymbol:
-		x.octets = 1 << 30
-	case schema.TypeDate:
-		x.timePrecision = 0
-	case schema.TypeTime, schema.TypeTimeTZ, schema.TypeTimestamp, schema.TypeTimestampTZ, schema.TypeInterval:
-		x.timePrecision = 6
-	}
-	return x
 }
 
 func characterSetRows(c *Catalog, _ *snapshot, d *vtable.Def) *column.Batch {

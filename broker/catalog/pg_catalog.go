@@ -158,11 +158,11 @@ func attributeRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 	generated, grants := "", any(nil)
 	add := func(rel uint32, f *schema.Field, num int, notNull, hasDefault bool, identity string) {
 		name, t := f.Name, f.Type
-		p, mod := physicalOf(t), f.Typmod()
+		p, mod := vtable.PhysicalOf(t), f.Typmod()
 		if a, ok := t.Array(); ok { // the typmod encodes the number of dimensions; see pgtype.FormatType
-			p.dims, mod = int(a.More)+1, -1-int32(a.More)
+			p.Dims, mod = int(a.More)+1, -1-int32(a.More)
 		}
-		r.Add(rel, name, t.OID(), p.length, num, p.dims, mod, p.byVal, p.align, p.storage, notNull, p.collation, hasDefault, identity, generated, grants)
+		r.Add(rel, name, t.OID(), p.Length, num, p.Dims, mod, p.ByVal, p.Align, p.Storage, notNull, p.Collation, hasDefault, identity, generated, grants)
 	}
 	for _, v := range s.defs {
 		for i, c := range v.Cols {
@@ -212,29 +212,6 @@ func notNull(e *entry, f *schema.Field) bool {
 	}
 	return false
 }
-
-// physical holds the storage attributes of a type for pg_attribute.
-type physical struct {
-	length, dims   int
-	byVal          bool
-	align, storage string
-	collation      int64
-}
-
-// physicals holds the storage attributes of each built-in type, by type OID.
-var physicals = func() map[uint32]physical {
-	m := map[uint32]physical{}
-	for _, t := range pgtype.PGTypes() {
-		p := physical{length: int(t.Len), byVal: t.ByVal, align: t.Align, storage: t.Storage, collation: int64(t.Collation)}
-		if t.Category == "A" && t.Name[0] == '_' {
-			p.dims = 1
-		}
-		m[t.OID] = p
-	}
-	return m
-}()
-
-func physicalOf(t schema.Type) physical { return physicals[t.OID()] }
 
 func indexRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 	r := vtable.NewRowset(d, "indexrelid", "indrelid", "indnatts", "indnkeyatts", "indkey", "indcollation", "indclass", "indoption",

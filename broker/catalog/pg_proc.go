@@ -145,14 +145,6 @@ const (
 	oidSQL      = 14
 )
 
-// listOrNull returns a list as a column value, or NULL if the list is empty.
-func listOrNull[T any](list []T) any {
-	if len(list) == 0 {
-		return nil
-	}
-	return list
-}
-
 // procTypeOID is the OID of an argument type; the pseudo types of
 // functions over any type are shown as "any" and anyarray.
 func procTypeOID(t schema.Type) uint32 {
@@ -187,7 +179,7 @@ func procRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 	for _, p := range s.userProcs() {
 		space, _ := s.namespaceOID(p.namespace)
 		r.Add(tableOID(p.Id), p.name, "f", p.result, p.Set, false, "v", len(p.in), p.in, 0, s.definitionSQL(p.object, nil), space, oidSQL,
-			listOrNull(p.names), listOrNull(p.modes), listOrNull(p.all), 100, "u", len(p.defaults), optional(strings.Join(p.defaults, ", ")))
+			vtable.ListOrNull(p.names), vtable.ListOrNull(p.modes), vtable.ListOrNull(p.all), 100, "u", len(p.defaults), optional(strings.Join(p.defaults, ", ")))
 	}
 	return r.Done(map[string]any{
 		"proowner": oidOwner, "prorows": 0, "prosupport": 0,

@@ -18,7 +18,7 @@ func typeRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 	for i := range pgtype.PGTypes() {
 		add(&pgtype.PGTypes()[i], oidPgCatalog, 0)
 	}
-	row, array := rowTypes()
+	row, array := vtable.RowTypes()
 	addRow := func(oid uint32, name string, namespace, relation uint32) {
 		row.OID, row.Name, row.Array = oid, name, oid+1
 		add(&row, namespace, relation)
@@ -36,21 +36,6 @@ func typeRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 	return r.Done(map[string]any{
 		"typowner": oidOwner, "typisdefined": true, "typanalyze": 0, "typnotnull": false, "typbasetype": 0, "typtypmod": -1, "typndims": 0,
 	})
-}
-
-// rowTypes returns pg_type templates for the row types of tables and for their array types.
-func rowTypes() (row, array pgtype.PGType) {
-	for _, t := range pgtype.PGTypes() {
-		switch t.Name {
-		case "record":
-			row = t
-		case "_text":
-			array = t
-		}
-	}
-	row.Kind, row.Category = "c", "C"
-	array.Collation, array.Align = 0, "d"
-	return row, array
 }
 
 // rangeRows builds pg_range for the range types that pg_type lists. Alluvium does not support range

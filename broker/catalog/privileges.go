@@ -23,7 +23,7 @@ func rolesRows(c *Catalog, _ *fn.Context, d *vtable.Def) (*column.Batch, error) 
 	return r.Done(map[string]any{"rolreplication": false, "rolpassword": "********"}), nil
 }
 
-func validUntil(u role) any { return ifKnown(u.ValidUntilMicros != 0, u.ValidUntilMicros) }
+func validUntil(u role) any { return vtable.IfKnown(u.ValidUntilMicros != 0, u.ValidUntilMicros) }
 
 func userRows(c *Catalog, _ *fn.Context, d *vtable.Def) (*column.Batch, error) {
 	r := vtable.NewRowset(d, "usename", "usesysid", "usecreatedb", "usesuper", "usebypassrls", "valuntil")
@@ -63,7 +63,7 @@ func applicableRoleRows(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Bat
 	if rights := rightsOf(ctx); rights != nil {
 		for _, name := range rights.Roles() {
 			for _, m := range access.Memberships(c.Access().Role(name)) {
-				r.Add(name, m.Role, yesNo(m.Admin))
+				r.Add(name, m.Role, vtable.YesNo(m.Admin))
 			}
 		}
 	}
@@ -106,7 +106,7 @@ func (s *snapshot) eachGrant(e *entry, column uint32, some access.Privileges, f 
 			g.Role = "PUBLIC"
 		}
 		for _, p := range (g.Privileges & some).Each() {
-			f(cmp.Or(g.By, owner), g.Role, p.String(), yesNo(g.Options.Has(p)))
+			f(cmp.Or(g.By, owner), g.Role, p.String(), vtable.YesNo(g.Options.Has(p)))
 		}
 	}
 }
@@ -115,7 +115,7 @@ func privilegeRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 	r := vtable.NewRowset(d, "table_schema", "table_name", "grantor", "grantee", "privilege_type", "is_grantable", "with_hierarchy")
 	eachRelation(s, func(schemaName, name string, _, _ bool) {
 		s.eachGrant(s.exact[schema.JoinSchema(schemaName, name)], 0, access.Table.All(), func(grantor, grantee, privilege, grantable string) {
-			r.Add(schemaName, name, grantor, grantee, privilege, grantable, yesNo(privilege == "SELECT"))
+			r.Add(schemaName, name, grantor, grantee, privilege, grantable, vtable.YesNo(privilege == "SELECT"))
 		})
 	})
 	return r.Done(map[string]any{"table_catalog": c.src.Database()})
@@ -166,7 +166,7 @@ func (s *snapshot) eachPolicy(masks bool, f func(e *entry, p *access.Policy)) {
 	}
 }
 
-func parenthesized(text string) any { return ifKnown(text != "", "("+text+")") }
+func parenthesized(text string) any { return vtable.IfKnown(text != "", "("+text+")") }
 
 func policyRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 	r := vtable.NewRowset(d, "oid", "polname", "polrelid", "polcmd", "polpermissive", "polroles", "polqual", "polwithcheck")

@@ -165,14 +165,6 @@ func (c *Catalog) stats(ctx context.Context) map[string]*tableStats {
 	return out
 }
 
-// ifKnown returns v if known, and NULL otherwise.
-func ifKnown[T any](known bool, v T) any {
-	if !known {
-		return nil
-	}
-	return v
-}
-
 func statTableRows(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
 	stats := c.stats(ctx)
 	r := vtable.NewRowset(d, "relid", "relname", "n_live_tup", "n_tup_ins")

@@ -174,7 +174,7 @@ func infoSequencesRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 		if q.Cycle {
 			cycle = "YES"
 		}
-		r.Add(e.namespace, e.name, t.String(), facetsOf(t).precision, itoa64(q.Start), itoa64(q.Min), itoa64(q.Max), itoa64(q.Increment), cycle)
+		r.Add(e.namespace, e.name, t.String(), vtable.FacetsOf(t).Precision, itoa64(q.Start), itoa64(q.Min), itoa64(q.Max), itoa64(q.Increment), cycle)
 	}
 	return r.Done(map[string]any{"sequence_catalog": c.src.Database(), "numeric_precision_radix": 2, "numeric_scale": 0})
 }

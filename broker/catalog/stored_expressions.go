@@ -47,13 +47,6 @@ func identityOf(f *schema.Field) any {
 	return map[string]any{"always": "ALWAYS", "default": "BY DEFAULT"}[f.Identity]
 }
 
-func yesNo(yes bool) string {
-	if yes {
-		return "YES"
-	}
-	return "NO"
-}
-
 func itoa64(n int64) string { return strconv.FormatInt(n, 10) }
 
 // The OIDs of defaults and CHECK constraints are derived from the table's ID.

@@ -33,7 +33,7 @@ func systemTables(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, er
 				topic = topic.(string) + ", " + other.Topic
 			}
 		}
-		r.Add(t.Name, string(t.Type), t.ID, t.Version, len(t.Schema.Fields), st.segments, st.consuming, ifKnown(!st.partial, st.rows), ifKnown(!st.partial, st.bytes),
+		r.Add(t.Name, string(t.Type), t.ID, t.Version, len(t.Schema.Fields), st.segments, st.consuming, vtable.IfKnown(!st.partial, st.rows), vtable.IfKnown(!st.partial, st.bytes),
 			optional(cfg.TimeColumn), retentionOf(cfg.Retention), max(cfg.Replication, 1),
 			cmp.Or(cfg.BrokerTenant, schema.DefaultTenant), cmp.Or(cfg.ServerTenant, schema.DefaultTenant), kind, topic, gap,
 			optional(control.Paused[t.ID]), quotaOf(cfg.Quota.StorageBytes), quotaOf(cfg.Quota.QueriesPerSecond), optional(control.Boundaries[t.Name]))
@@ -66,8 +66,8 @@ func systemSegments(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, 
 		online, allReported, errs := seen.Serving(&s)
 		errs = append(errs, s.Warnings...)
 		rows, bytes, known := seen.Size(&s)
-		r.Add(s.Table, s.Name, s.Partition, s.State, ifKnown(known, rows), ifKnown(known, bytes), s.MinTime, s.MaxTime, optional(s.Start),
-			optional(s.End), s.Created, optional(s.URI), len(s.Servers), ifKnown(allReported, online), append([]string{}, s.Servers...), errs,
+		r.Add(s.Table, s.Name, s.Partition, s.State, vtable.IfKnown(known, rows), vtable.IfKnown(known, bytes), s.MinTime, s.MaxTime, optional(s.Start),
+			optional(s.End), s.Created, optional(s.URI), len(s.Servers), vtable.IfKnown(allReported, online), append([]string{}, s.Servers...), errs,
 			optional(s.Encryption), optional(s.KMSKey), optional(s.Tier), s.Remote)
 	}
 	return r.Done(nil), nil
@@ -83,14 +83,6 @@ func systemInstances(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch,
 			optional(i.Processor), optional(i.Kernels))
 	}
 	return r.Done(nil), nil
-}
-
-// nullIfNegative maps a negative count, which means unknown, to NULL.
-func nullIfNegative(n int64) any {
-	if n < 0 {
-		return nil
-	}
-	return n
 }
 
 func systemRemoteReads(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
@@ -110,8 +102,8 @@ func systemConsumers(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch,
 	r := vtable.NewRowset(d, "table_name", "partition", "instance_id", "segment_name", "state", "offset_text", "latest_offset",
 		"lag_rows", "lag_ms", "rows", "error", "since", "heard_at")
 	for _, x := range list {
-		r.Add(x.Table, nullIfNegative(int64(x.Partition)), x.Instance, optional(x.Segment), x.State, optional(x.Offset), optional(x.Latest),
-			nullIfNegative(x.LagRows), nullIfNegative(x.LagMillis), nullIfNegative(x.Rows), optional(x.Error), x.Since, x.Heard)
+		r.Add(x.Table, vtable.NullIfNegative(int64(x.Partition)), x.Instance, optional(x.Segment), x.State, optional(x.Offset), optional(x.Latest),
+			vtable.NullIfNegative(x.LagRows), vtable.NullIfNegative(x.LagMillis), vtable.NullIfNegative(x.Rows), optional(x.Error), x.Since, x.Heard)
 	}
 	return r.Done(nil), nil
 }
@@ -169,7 +161,7 @@ func systemStreamReads(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batc
 func systemGaps(c *Catalog, _ *fn.Context, d *vtable.Def) (*column.Batch, error) {
 	r := vtable.NewRowset(d, "table_name", "partition", "from_offset", "to_offset", "rows_lost", "recorded_at", "reason")
 	for _, g := range c.src.Gaps() {
-		r.Add(g.Table, g.Partition, g.From, g.To, nullIfNegative(g.Count), g.At, optional(g.Reason))
+		r.Add(g.Table, g.Partition, g.From, g.To, vtable.NullIfNegative(g.Count), g.At, optional(g.Reason))
 	}
 	return r.Done(nil), nil
 }

@@ -6,6 +6,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/alluviumdb/alluvium/ingest/decode/jsonscan"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/timetext"
 )
@@ -75,7 +76,7 @@ func (r *timeParser) parse(b []byte) (int64, bool) {
 			return micros, true
 		}
 	}
-	d, fits, ok := parseNumber(b)
+	d, fits, ok := jsonscan.ParseNumber(b)
 	if !ok || !fits {
 		return 0, false
 	}
@@ -83,13 +84,13 @@ func (r *timeParser) parse(b []byte) (int64, bool) {
 }
 
 // number parses a numeric timestamp in the format's time unit, and rounds it to microseconds.
-func (r *timeParser) number(d decimal) (micros int64, ok bool) {
+func (r *timeParser) number(d jsonscan.Decimal) (micros int64, ok bool) {
 	if r.nanos%1000 == 0 {
-		v, res := d.scaled(uint64(r.nanos/1000), 0)
-		return v, res != scaleOverflow
+		v, res := d.Scaled(uint64(r.nanos/1000), 0)
+		return v, res != jsonscan.ScaleOverflow
 	}
-	v, res := d.scaled(uint64(r.nanos), -3)
-	return v, res != scaleOverflow
+	v, res := d.Scaled(uint64(r.nanos), -3)
+	return v, res != jsonscan.ScaleOverflow
 }
 
 // ticks converts a timestamp to the format's time unit, rounding down. It is the inverse of number.

@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
+	"github.com/alluviumdb/alluvium/ingest/file/parquetfmt"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/csvtext"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -155,7 +156,7 @@ func (r *csvReader) cell(field int, b []byte, quoted bool) string {
 	switch {
 	case !quoted && r.opt.null(b):
 		return f.Null()
-	case !ascii(b) && !utf8.Valid(b):
+	case !parquetfmt.IsASCII(b) && !utf8.Valid(b):
 		return notUTF8
 	case f.List():
 		return f.DelimitedList(b, cmp.Or(r.opt.ListDelimiter, ';'))

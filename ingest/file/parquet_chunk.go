@@ -15,7 +15,7 @@ type chunkReader struct {
 	p     *ParquetFile
 	field int
 	col   *parquetColumn
-	conv  converter
+	conv  parquetfmt.Converter
 	pages parquetfmt.PageDecoder
 
 	group    int
@@ -25,7 +25,7 @@ type chunkReader struct {
 	reject   rejectFunc
 
 	dict          *column.Vector // the column chunk's dictionary in the field's type; nil until a page uses it
-	badDictValues []badValue
+	badDictValues []parquetfmt.BadValue
 }
 
 func (p *ParquetFile) chunkReader(field int) (*chunkReader, error) {
@@ -34,7 +34,7 @@ func (p *ParquetFile) chunkReader(field int) (*chunkReader, error) {
 		r = &chunkReader{p: p}
 	}
 	r.field, r.col = field, &p.cols[field]
-	return r, r.conv.init(r.col.leaf, &p.schema.Fields[field], p.opt.Decode)
+	return r, r.conv.Init(r.col.leaf, &p.schema.Fields[field], p.opt.Decode)
 }
 
 func (r *chunkReader) read(ctx context.Context, memory *filemem.Reservation, group int, from, to int64, f func(*column.Encoded) error) error {
@@ -72,12 +72,12 @@ func (r *chunkReader) nextPage(ctx context.Context, skip int64) (bool, error) {
 
 // values returns the current page's values converted to the field's type. For a dictionary-encoded
 // page, it returns the converted dictionary instead.
-func (r *chunkReader) values() (_ *column.Vector, _ []badValue, err error) {
+func (r *chunkReader) values() (_ *column.Vector, _ []parquetfmt.BadValue, err error) {
 	if !r.pages.ByID {
-		return r.conv.convert(&r.pages.Native)
+		return r.conv.Convert(&r.pages.Native)
 	}
 	if r.dict == nil {
-		r.dict, r.badDictValues, err = r.conv.convert(r.pages.Dict)
+		r.dict, r.badDictValues, err = r.conv.Convert(r.pages.Dict)
 	}
 	return r.dict, r.badDictValues, err
 }
@@ -117,12 +117,12 @@ func (r *chunkReader) flat() error {
 // checkNulls rejects the rows in [lo, hi) that are NULL although the field is required. first is
 // the row number, within the row group, of bit 0 of nulls.
 func (r *chunkReader) checkNulls(nulls column.Bitmap, lo, hi int, first int64) error {
-	if nulls == nil || r.conv.required == "" || r.col.defaultValue != nil {
+	if nulls == nil || r.conv.Required == "" || r.col.defaultValue != nil {
 		return nil
 	}
 	for i := lo; i < hi; i++ {
 		if nulls.Get(i) {
-			if err := r.reject(first+int64(i), r.conv.required); err != nil {
+			if err := r.reject(first+int64(i), r.conv.Required); err != nil {
 				return err
 			}
 		}
@@ -153,7 +153,7 @@ func sliceRun(e *column.Encoded, lo, hi int) *column.Encoded {
 }
 
 // checkValues rejects the rows in [lo, hi) whose values could not be converted.
-func (r *chunkReader) checkValues(e *column.Encoded, faults []badValue, lo, hi int, first int64) error {
+func (r *chunkReader) checkValues(e *column.Encoded, faults []parquetfmt.BadValue, lo, hi int, first int64) error {
 	if len(faults) == 0 {
 		return nil
 	}
@@ -173,10 +173,10 @@ func (r *chunkReader) checkValues(e *column.Encoded, faults []badValue, lo, hi i
 }
 
 // reasonsOf indexes rejection reasons by value position.
-func reasonsOf(faults []badValue) map[uint32]string {
+func reasonsOf(faults []parquetfmt.BadValue) map[uint32]string {
 	reasons := make(map[uint32]string, len(faults))
 	for _, f := range faults {
-		reasons[uint32(f.at)] = f.reason
+		reasons[uint32(f.At)] = f.Reason
 	}
 	return reasons
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/ingest/file/filemem"
+	"github.com/alluviumdb/alluvium/ingest/file/parquetfmt"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -50,7 +51,7 @@ func (p *ParquetFile) readNested(ctx context.Context, memory *filemem.Reservatio
 			reason = strings.TrimPrefix(decoded.Rejected[0].Reason, optional.Name+": ")
 			out.AppendNull()
 		} else if out.AppendFrom(decoded.Rows.Cols[0], 0); decoded.Rows.Cols[0].IsNull(0) && c.defaultValue == nil && p.required(field) {
-			reason = missingValue
+			reason = parquetfmt.MissingValue
 		}
 		if reason != "" {
 			if err := reject(row, reason); err != nil {

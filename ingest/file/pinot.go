@@ -17,6 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
 	"github.com/alluviumdb/alluvium/ingest/file/filemem"
+	"github.com/alluviumdb/alluvium/ingest/file/parquetfmt"
 	"github.com/alluviumdb/alluvium/ingest/pinotseg"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -332,7 +333,7 @@ func (r *pinotReader) put(f *decode.Filler, t pinotseg.Type, v []byte) string {
 	switch {
 	case !ok:
 		return fmt.Sprintf("the value cannot be read as %s", t)
-	case !ascii(v) && !utf8.Valid(v):
+	case !parquetfmt.IsASCII(v) && !utf8.Valid(v):
 		return "text is not valid UTF-8"
 	}
 	return f.Text(v)

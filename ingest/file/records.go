@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
+	"github.com/alluviumdb/alluvium/ingest/file/parquetfmt"
 )
 
 // Content supplies the bytes of a file to Records.
@@ -166,7 +167,7 @@ func (r *csvReader) appendObject(dst []byte, keys [][]byte) (_ []byte, fault str
 		switch dst = append(dst, keys[i]...); {
 		case !f.Quoted && r.opt.null(cell):
 			dst = append(dst, "null"...)
-		case !ascii(cell) && !utf8.Valid(cell):
+		case !parquetfmt.IsASCII(cell) && !utf8.Valid(cell):
 			return dst, "text is not valid UTF-8"
 		default:
 			dst = decode.AppendQuoted(dst, cell)

@@ -90,7 +90,7 @@ var rules = []rule{
 	{"internal/hive", nil},
 	{"internal/csvtext", nil},
 	{"ingest/avroschema", []string{"ingest", "internal/schema"}},
-	{"ingest/decode/jsonscan", nil},
+	{"ingest/decode/jsonscan", []string{"internal/column"}},
 	{"ingest/file/fileerr", nil},
 	{"ingest/file/filemem", []string{"ingest/file/fileerr", "internal/resource"}},
 	{"ingest/file/parquetfmt", []string{"ingest", "ingest/decode", "ingest/file/fileerr", "ingest/file/filemem", "internal/schema", "internal/column"}},

@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/exec/group"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 	"github.com/alluviumdb/alluvium/query/kernel"
+	"github.com/alluviumdb/alluvium/query/startree"
 	"github.com/alluviumdb/alluvium/query/stats"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -82,7 +83,7 @@ type treeMatch struct {
 	// needed marks the leaf columns whose individual values the query uses. The traversal must not
 	// take a star node for them, because a star node aggregates over all values of its dimension.
 	needed []bool
-	calls  []treeSource
+	calls  []startree.Derivation
 	rest   filter.And // residual predicates
 	sets   []*filter.IDs
 }
@@ -161,7 +162,7 @@ func (m *treeMatch) coversCall(c *group.Call) bool {
 	if m.q.opt.Settings["float_sum"] == "exact" && c.Call.Spec.FloatSum() {
 		return false
 	}
-	d := Deriver{Meta: m.meta, Cols: m.q.Leaf.Cols, Stats: m.raw.Segment}
+	d := startree.Deriver{Meta: m.meta, Cols: m.q.Leaf.Cols, Stats: m.raw.Segment}
 	src, ok := d.Derive(c.Call)
 	if ok {
 		m.calls = append(m.calls, src)
@@ -176,7 +177,7 @@ func (m *treeMatch) coversCall(c *group.Call) bool {
 			return false
 		}
 	}
-	m.calls = append(m.calls, treeSource{})
+	m.calls = append(m.calls, startree.Derivation{})
 	return true
 }
 
@@ -204,12 +205,12 @@ func (m *treeMatch) plan(recs segment.StarTreeRecords, number int, budget float6
 	return sp, nil
 }
 
-func openStates(s treeSource, recs segment.StarTreeRecords) scan.Stored {
+func openStates(s startree.Derivation, recs segment.StarTreeRecords) scan.Stored {
 	var c scan.Stored
-	for _, t := range s.terms {
-		term := scan.Term{Negate: t.negate}
-		for i, at := range t.ms {
-			term.Cols = append(term.Cols, recs.State(at, t.ks[i]))
+	for _, t := range s.Terms {
+		term := scan.Term{Negate: t.Negate}
+		for i, at := range t.Metrics {
+			term.Cols = append(term.Cols, recs.State(at, t.States[i]))
 		}
 		c.Terms = append(c.Terms, term)
 	}

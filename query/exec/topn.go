@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/exec/pool"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 	"github.com/alluviumdb/alluvium/query/kernel"
+	"github.com/alluviumdb/alluvium/query/order"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -178,7 +179,7 @@ func isInteger(k schema.Kind) bool { return k == schema.KindInt32 || k == schema
 
 // topRow is a top-N candidate: its byte-comparable sort key and its location.
 type topRow struct {
-	// abbrev is an order-preserving 64-bit abbreviation of the first sort key (see abbreviateKeys).
+	// abbrev is an order-preserving 64-bit abbreviation of the first sort key (see AbbreviateKeys).
 	// key is compared only if the abbreviations are equal.
 	abbrev uint64
 	key    []byte
@@ -194,30 +195,6 @@ func (r *topRow) compare(abbrev uint64, key []byte) int {
 		return cmp.Compare(r.abbrev, abbrev)
 	}
 	return bytes.Compare(r.key, key)
-}
-
-// abbreviateKeys overwrites dst with a 64-bit abbreviation of each value of the sort key v. A row
-// with a smaller abbreviation sorts first. If exact is true, equal abbreviations imply equal values,
-// except for 0 and math.MaxUint64, which also stand for NULL.
-func abbreviateKeys(dst []uint64, v *column.Vector, k *plan.SortKey) (abbrevs []uint64, exact bool) {
-	dst, exact = kernel.OrderWords(dst[:0], v, nil)
-	if k.Desc {
-		for i := range dst {
-			dst[i] = ^dst[i]
-		}
-	}
-	if v.HasNulls() {
-		null := uint64(math.MaxUint64)
-		if k.NullsFirst {
-			null = 0
-		}
-		for i := range dst {
-			if v.IsNull(i) {
-				dst[i] = null
-			}
-		}
-	}
-	return dst, exact
 }
 
 // isAbbreviated reports whether abbreviating a sort key is cheaper than encoding it.
@@ -314,7 +291,7 @@ func (s *topSink) consumeBuffered(c *scan.Chunk) (err error) {
 	if s.vecs, err = appendVectors(s.vecs[:0], s.r, s.op.keys, c); err != nil {
 		return err
 	}
-	s.abbrevs, _ = abbreviateKeys(s.abbrevs, s.vecs[0], &s.op.order[0])
+	s.abbrevs, _ = order.AbbreviateKeys(s.abbrevs, s.vecs[0], &s.op.order[0])
 	if err := s.buffer.add(s.r.Segment, c, s.vecs, s.abbrevs); err != nil {
 		return err
 	}
@@ -356,7 +333,7 @@ func (s *topSink) Consume(c *scan.Chunk) error {
 		return nil
 	}
 	if isAbbreviated(s.op.order[0]) {
-		s.abbrevs, _ = abbreviateKeys(s.abbrevs, first, &s.op.order[0])
+		s.abbrevs, _ = order.AbbreviateKeys(s.abbrevs, first, &s.op.order[0])
 	} else {
 		s.abbrevs = append(s.abbrevs[:0], make([]uint64, c.N)...)
 	}

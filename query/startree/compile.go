@@ -93,7 +93,7 @@ func (c *metric) prepare() error {
 	if c.call.Spec.OrderSensitive() || len(c.call.OrderBy) > 0 {
 		return errNoStates
 	}
-	key, ok := Key(c.call, c.cols)
+	key, ok := metricKey(c.call, c.cols)
 	if !ok {
 		return errNoKey
 	}

@@ -8,11 +8,11 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// Key returns the canonical form of an aggregate call, such as `sum($12 bigint)`. Columns appear by
+// metricKey returns the canonical form of an aggregate call, such as `sum($12 bigint)`. Columns appear by
 // ID, which survives renames, and functions and constants include their types. Calls with equal
 // keys produce the same states from the same rows. ok is false if a star-tree cannot store the
 // aggregate.
-func Key(call *plan.AggCall, cols []plan.LeafCol) (key string, ok bool) {
+func metricKey(call *plan.AggCall, cols []plan.LeafCol) (key string, ok bool) {
 	p := keyPrinter{cols: cols, ok: !call.Spec.OrderSensitive() && len(call.OrderBy) == 0}
 	p.b.WriteString(call.Spec.Name)
 	if call.Spec.Distinct {
@@ -25,8 +25,8 @@ func Key(call *plan.AggCall, cols []plan.LeafCol) (key string, ok bool) {
 	return p.b.String(), p.ok
 }
 
-// ArgKey returns the canonical form (see Key) of the aggregate call name(arg).
-func ArgKey(name string, arg plan.Expr, cols []plan.LeafCol) (key string, ok bool) {
+// argKey returns the canonical form (see Key) of the aggregate call name(arg).
+func argKey(name string, arg plan.Expr, cols []plan.LeafCol) (key string, ok bool) {
 	p := keyPrinter{cols: cols, ok: true}
 	p.b.WriteString(name)
 	p.list([]plan.Expr{arg})

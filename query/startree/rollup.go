@@ -147,7 +147,7 @@ func (r *rollup) metric(call *plan.AggCall) {
 	m := metricFor(call)
 	c, err := compile(r.table, &m)
 	if err == nil {
-		if key, ok := Key(call, r.leaf.Cols); !ok || key != c.key {
+		if key, ok := metricKey(call, r.leaf.Cols); !ok || key != c.key {
 			err = errNoKey
 		}
 	}

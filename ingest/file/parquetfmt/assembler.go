@@ -237,7 +237,7 @@ func (a *Assembler) appendNext(dst []byte, c *leafCursor) ([]byte, error) {
 	case len(b) > a.limit-len(dst):
 		return dst, fileerr.TooLarge("a row", a.limit)
 	case l.Julian:
-		return appendTimestamp(dst, time.UnixMicro(JulianMicros(b)), false), nil
+		return appendTimestamp(dst, time.UnixMicro(julianMicros(b)), false), nil
 	case l.Kind == LogicalDecimal:
 		d, err := decode.BigEndianDecimal(b, l.Scale)
 		if err != nil {
@@ -245,7 +245,7 @@ func (a *Assembler) appendNext(dst []byte, c *leafCursor) ([]byte, error) {
 		}
 		return append(dst, d.String()...), nil
 	case l.Kind == LogicalUUID:
-		return decode.AppendQuoted(dst, FormatUUID(b)), nil
+		return decode.AppendQuoted(dst, formatUUID(b)), nil
 	case l.Kind == LogicalBinary:
 		return append(hex.AppendEncode(append(dst, `"\\x`...), b), '"'), nil
 	case !utf8.Valid(b):
@@ -264,7 +264,7 @@ func appendInt(dst []byte, l *Logical, x int64, unsigned uint64) []byte {
 		days := min(max(x, math.MinInt32), math.MaxInt32)
 		return time.Unix(days*86400, 0).UTC().AppendFormat(dst, `"2006-01-02"`)
 	case LogicalTime:
-		return time.UnixMicro(TicksToMicros(x, l.Nanos)).UTC().AppendFormat(dst, `"15:04:05.999999"`)
+		return time.UnixMicro(ticksToMicros(x, l.Nanos)).UTC().AppendFormat(dst, `"15:04:05.999999"`)
 	case LogicalTimestamp:
 		perSecond := int64(time.Second) / l.Nanos
 		return appendTimestamp(dst, time.Unix(x/perSecond, x%perSecond*l.Nanos), l.UTC)

@@ -58,8 +58,8 @@ func physicalLogical(t parquet.Type) Logical {
 	return Logical{Kind: LogicalBinary}
 }
 
-// TicksToMicros converts x ticks of nanos nanoseconds each to microseconds.
-func TicksToMicros(x, nanos int64) int64 {
+// ticksToMicros converts x ticks of nanos nanoseconds each to microseconds.
+func ticksToMicros(x, nanos int64) int64 {
 	switch nanos {
 	case 1_000_000:
 		return x * 1000
@@ -69,17 +69,17 @@ func TicksToMicros(x, nanos int64) int64 {
 	return x
 }
 
-// FormatUUID returns the canonical text of a 16-byte UUID.
-func FormatUUID(b []byte) []byte {
+// formatUUID returns the canonical text of a 16-byte UUID.
+func formatUUID(b []byte) []byte {
 	if len(b) != 16 {
 		return b
 	}
 	return fmt.Appendf(nil, "%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
 }
 
-// JulianMicros converts an INT96 timestamp (nanoseconds of the day, then the Julian day) to Unix
+// julianMicros converts an INT96 timestamp (nanoseconds of the day, then the Julian day) to Unix
 // microseconds.
-func JulianMicros(b []byte) int64 {
+func julianMicros(b []byte) int64 {
 	const epoch = 2_440_588 // 1970-01-01
 	if len(b) != 12 {
 		return 0 // INT96 always has 12 bytes

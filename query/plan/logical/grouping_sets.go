@@ -25,10 +25,10 @@ func (*GroupingExpr) Type() schema.Type { return schema.Int32 }
 // Type implements plan.Expr.
 func (SetNumber) Type() schema.Type { return schema.Int32 }
 
-// GroupingValue returns an expression that computes the GROUPING call g from the row's grouping set
+// groupingValue returns an expression that computes the GROUPING call g from the row's grouping set
 // number. The result has one bit per argument, with the last argument in the lowest bit. A bit is
 // set if the grouping set omits that argument.
-func (b *SelectBody) GroupingValue(g *GroupingExpr) (plan.Expr, error) {
+func (b *SelectBody) groupingValue(g *GroupingExpr) (plan.Expr, error) {
 	at := make([]int, len(g.Args))
 	for i, a := range g.Args {
 		at[i] = slices.IndexFunc(b.GroupBy, func(e plan.Expr) bool { return plan.SameExpr(e, a) })
@@ -161,4 +161,37 @@ func Cube(parts [][]int) ([][]int, error) {
 		out = append(out, set)
 	}
 	return out, nil
+}
+
+// ExpandGrouping replaces each GROUPING call in b with an expression over the grouping set number.
+func ExpandGrouping(b *SelectBody) error {
+	var failed error
+	RewriteAboveGroups(b, func(e plan.Expr) plan.Expr {
+		return plan.Rewrite(e, func(x plan.Expr) plan.Expr {
+			g, ok := x.(*GroupingExpr)
+			if !ok || failed != nil {
+				return x
+			}
+			y, err := b.groupingValue(g)
+			if failed = err; err != nil {
+				return x
+			}
+			return y
+		})
+	})
+	return failed
+}
+
+// RewriteAboveGroups applies f to the select list, ORDER BY, DISTINCT ON and HAVING.
+func RewriteAboveGroups(b *SelectBody, f func(plan.Expr) plan.Expr) {
+	for i := range b.Targets {
+		b.Targets[i].Expr = f(b.Targets[i].Expr)
+	}
+	for i := range b.Order {
+		b.Order[i].Expr = f(b.Order[i].Expr)
+	}
+	b.DistinctOn, _ = plan.RewriteList(b.DistinctOn, f)
+	if b.Having != nil {
+		b.Having = f(b.Having)
+	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -243,4 +244,14 @@ func (b *SelectBody) EachOutput(f func(plan.Expr)) {
 	if b.Qualify != nil {
 		f(b.Qualify)
 	}
+}
+
+// WithCTE returns (WITH c SELECT e), or e if c is nil.
+func WithCTE(c *CTEDef, e plan.Expr) plan.Expr {
+	if c == nil {
+		return e
+	}
+	body := &SelectBody{From: &FromGroup{}, Targets: []Target{{Name: sqltree.NoName, Expr: e}}}
+	q := &Query{Body: body, Cols: []OutputColumn{{Name: sqltree.NoName, Typ: e.Type()}}, CTEs: []*CTEDef{c}}
+	return &SubqueryExpr{Kind: plan.SubqueryScalar, Query: q, Typ: e.Type()}
 }

@@ -133,3 +133,12 @@ func SelectField(e plan.Expr, name string, loc int) (plan.Expr, error) {
 	}
 	return AtLocation(r.Fields[i], loc), nil
 }
+
+// AnyNull returns the predicate that some field of r is NULL.
+func AnyNull(r *RecordExpr) plan.Expr {
+	parts := make([]plan.Expr, len(r.Fields))
+	for i, f := range r.Fields {
+		parts[i] = &plan.IsNull{Arg: f}
+	}
+	return plan.FoldLogic(parts, true)
+}

@@ -32,7 +32,7 @@ func (x *exprBinder) constArgs(nodes []*pg.Node, name string) ([]plan.Expr, erro
 			out = append(out, &plan.Const{Value: v})
 			continue
 		}
-		if !constantAtBind(e) {
+		if !logical.ConstantAtBind(e) {
 			return nil, sqlerr.Unsupported("a non-constant direct argument of " + name).At(sql.NodeLoc(n))
 		}
 		if e.Type().ID == schema.TypeUnknown {
@@ -43,18 +43,6 @@ func (x *exprBinder) constArgs(nodes []*pg.Node, name string) ([]plan.Expr, erro
 		out = append(out, e)
 	}
 	return out, nil
-}
-
-// constantAtBind reports whether an expression is constant within one execution of the statement.
-// The expression may use parameters and stable functions.
-func constantAtBind(e plan.Expr) bool {
-	return !plan.Contains(e, func(x plan.Expr) bool {
-		switch x.(type) {
-		case *logical.ColumnVar, *plan.ColRef, *plan.OuterRef, *logical.AggExpr, *logical.OuterAgg, *logical.WindowExpr, *logical.SubqueryExpr, *plan.Subquery, *logical.RecordExpr, *logical.GroupingExpr, *logical.GroupRef, logical.SetNumber:
-			return true
-		}
-		return logical.Immovable(x)
-	})
 }
 
 // withSumFallback binds an aggregate, and emulates two overloads that have no implementation:

@@ -77,10 +77,10 @@ func (sb *selectBinder) gapBounds(g *logical.GapFill, bucket *plan.Call) error {
 			continue
 		}
 		op, time, bound := c.Fn.Name, c.Args[0], c.Args[1]
-		if !constantAtBind(bound) {
+		if !logical.ConstantAtBind(bound) {
 			op, time, bound = plan.CommutedBounds[op], bound, time
 		}
-		if !constantAtBind(bound) || !plan.SameExpr(withoutCast(time), withoutCast(t)) {
+		if !logical.ConstantAtBind(bound) || !plan.SameExpr(withoutCast(time), withoutCast(t)) {
 			continue
 		}
 		bound, err := x.Coerce(bound, bucket.Typ, true, -1)

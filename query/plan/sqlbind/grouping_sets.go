@@ -44,26 +44,7 @@ func (sb *selectBinder) expandGrouping() error {
 	if !sb.hasGrouping {
 		return nil
 	}
-	return ExpandGrouping(sb.body)
-}
-
-// ExpandGrouping replaces each GROUPING call in b with an expression over the grouping set number.
-func ExpandGrouping(b *logical.SelectBody) error {
-	var failed error
-	rewriteAboveGroups(b, func(e plan.Expr) plan.Expr {
-		return plan.Rewrite(e, func(x plan.Expr) plan.Expr {
-			g, ok := x.(*logical.GroupingExpr)
-			if !ok || failed != nil {
-				return x
-			}
-			y, err := b.GroupingValue(g)
-			if failed = err; err != nil {
-				return x
-			}
-			return y
-		})
-	})
-	return failed
+	return logical.ExpandGrouping(sb.body)
 }
 
 // groupRefs replaces group keys with group references in all expressions above the aggregation.
@@ -71,21 +52,7 @@ func ExpandGrouping(b *logical.SelectBody) error {
 // later.
 func (sb *selectBinder) groupRefs() error {
 	if b := sb.body; b.GroupingSets != nil {
-		rewriteAboveGroups(b, b.OverGroups)
+		logical.RewriteAboveGroups(b, b.OverGroups)
 	}
 	return nil
-}
-
-// rewriteAboveGroups applies f to the select list, ORDER BY, DISTINCT ON and HAVING.
-func rewriteAboveGroups(b *logical.SelectBody, f func(plan.Expr) plan.Expr) {
-	for i := range b.Targets {
-		b.Targets[i].Expr = f(b.Targets[i].Expr)
-	}
-	for i := range b.Order {
-		b.Order[i].Expr = f(b.Order[i].Expr)
-	}
-	b.DistinctOn, _ = plan.RewriteList(b.DistinctOn, f)
-	if b.Having != nil {
-		b.Having = f(b.Having)
-	}
 }

@@ -132,7 +132,7 @@ func (x *exprBinder) rowQuantified(s *pg.SubLink, r *logical.RecordExpr, name st
 		shared = &logical.CTEDef{Name: "subquery", Cols: q.Cols, Query: q, Materialized: true}
 		another = func() (*logical.Query, error) { return shared.SelectAll(), nil }
 		q = shared.SelectAll()
-		// withCTE will wrap the whole comparison in a subquery, where the row's fields become outer
+		// WithCTE will wrap the whole comparison in a subquery, where the row's fields become outer
 		// references.
 		fields, err := x.asOuterValues(r.Fields, loc)
 		if err != nil {
@@ -146,7 +146,7 @@ func (x *exprBinder) rowQuantified(s *pg.SubLink, r *logical.RecordExpr, name st
 	}
 	found := c.exist(c.cmp)
 	if direct && !all {
-		return withCTE(shared, found), nil
+		return logical.WithCTE(shared, found), nil
 	}
 	unknown, err := x.rowUnknown(r, name, another, loc)
 	if err != nil {
@@ -155,19 +155,9 @@ func (x *exprBinder) rowQuantified(s *pg.SubLink, r *logical.RecordExpr, name st
 	some := &plan.Case{Typ: schema.Bool, Else: plan.BoolConst(false), Whens: []plan.When{
 		{Cond: found, Then: plan.BoolConst(true)}, {Cond: unknown, Then: &plan.Const{Value: column.NullValue(schema.Bool)}}}}
 	if all {
-		return withCTE(shared, &plan.Not{Arg: some}), nil
+		return logical.WithCTE(shared, &plan.Not{Arg: some}), nil
 	}
-	return withCTE(shared, some), nil
-}
-
-// withCTE returns (WITH c SELECT e), or e if c is nil.
-func withCTE(c *logical.CTEDef, e plan.Expr) plan.Expr {
-	if c == nil {
-		return e
-	}
-	body := &logical.SelectBody{From: &logical.FromGroup{}, Targets: []logical.Target{{Name: sqltree.NoName, Expr: e}}}
-	q := &logical.Query{Body: body, Cols: []logical.OutputColumn{{Name: sqltree.NoName, Typ: e.Type()}}, CTEs: []*logical.CTEDef{c}}
-	return &logical.SubqueryExpr{Kind: plan.SubqueryScalar, Query: q, Typ: e.Type()}
+	return logical.WithCTE(shared, some), nil
 }
 
 // rowUnknown returns a predicate that is true if the comparison with some row is NULL. That
@@ -185,18 +175,9 @@ func (x *exprBinder) rowUnknown(r *logical.RecordExpr, name string, another func
 		}
 	}
 	return &plan.Or{Args: []plan.Expr{
-		&plan.And{Args: []plan.Expr{c[0].exist(anyNull(c[0].row)), c[1].exist(anyNull(c[1].row), &plan.IsNull{Arg: c[1].cmp})}}, // the first EXISTS is uncorrelated and runs once
-		&plan.And{Args: []plan.Expr{anyNull(r), c[2].exist(&plan.IsNull{Arg: c[2].cmp})}},
+		&plan.And{Args: []plan.Expr{c[0].exist(logical.AnyNull(c[0].row)), c[1].exist(logical.AnyNull(c[1].row), &plan.IsNull{Arg: c[1].cmp})}}, // the first EXISTS is uncorrelated and runs once
+		&plan.And{Args: []plan.Expr{logical.AnyNull(r), c[2].exist(&plan.IsNull{Arg: c[2].cmp})}},
 	}}, nil
-}
-
-// anyNull returns the predicate that some field of r is NULL.
-func anyNull(r *logical.RecordExpr) plan.Expr {
-	parts := make([]plan.Expr, len(r.Fields))
-	for i, f := range r.Fields {
-		parts[i] = &plan.IsNull{Arg: f}
-	}
-	return plan.FoldLogic(parts, true)
 }
 
 // subLink binds a subquery in an expression.

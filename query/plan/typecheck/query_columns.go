@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -210,4 +211,18 @@ func (tc *Checker) ValuesColumn(body *logical.ValuesBody, s *pg.SelectStmt, i in
 		body.Rows[k][i] = col[k]
 	}
 	return t, err
+}
+
+// SetCTEColumns sets the columns of a CTE from its query and its column list.
+func SetCTEColumns(d *logical.CTEDef, q *logical.Query, c *pg.CommonTableExpr) error {
+	d.Cols = slices.Clone(q.Cols)
+	list := sqltree.NameParts(c.Aliascolnames)
+	if len(list) > len(q.VisibleCols()) {
+		return sqlerr.New(sqlerr.InvalidColumnReference, "WITH query %q has %d columns available but %d columns specified",
+			d.Name, len(q.VisibleCols()), len(list)).At(int(c.Location))
+	}
+	for i, n := range list {
+		d.Cols[i].Name = n
+	}
+	return nil
 }

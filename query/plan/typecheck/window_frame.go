@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/window"
 )
 
-// CountOffset converts the offset of a ROWS or GROUPS frame.
-func (tc *Checker) CountOffset(e plan.Expr, clause string, loc int) (plan.Expr, error) {
+// countOffset converts the offset of a ROWS or GROUPS frame.
+func (tc *Checker) countOffset(e plan.Expr, clause string, loc int) (plan.Expr, error) {
 	if t := e.Type(); t.ID != schema.TypeUnknown && !t.IsInteger() {
 		return nil, sqlerr.New(sqlerr.DatatypeMismatch, "argument of %s must be type bigint, not type %s", clause, PlainType(t)).At(loc)
 	}
@@ -35,8 +35,8 @@ var rangeTypes = map[schema.TypeID]struct{ key, offset schema.Type }{
 	schema.TypeInterval:    {schema.Interval, schema.Interval},
 }
 
-// RangeOffset binds the offset of a RANGE frame.
-func (tc *Checker) RangeOffset(f *plan.WindowFrame, b *plan.FrameBound, order plan.SortKey, offset plan.Expr, loc int) error {
+// rangeOffset binds the offset of a RANGE frame.
+func (tc *Checker) rangeOffset(f *plan.WindowFrame, b *plan.FrameBound, order plan.SortKey, offset plan.Expr, loc int) error {
 	const unsupported = "RANGE with offset PRECEDING/FOLLOWING is not supported for column type %s"
 	key := order.Expr.Type()
 	types, ok := rangeTypes[key.ID]
@@ -118,9 +118,9 @@ func (tc *Checker) Frame(order []plan.SortKey, d *pg.WindowDef, bindOffset func(
 			return f, err
 		}
 		if f.Mode != window.Range {
-			b.bound.Offset, err = tc.CountOffset(e, clause, sql.NodeLoc(b.node))
+			b.bound.Offset, err = tc.countOffset(e, clause, sql.NodeLoc(b.node))
 		} else {
-			err = tc.RangeOffset(&f, b.bound, order[0], e, sql.NodeLoc(b.node))
+			err = tc.rangeOffset(&f, b.bound, order[0], e, sql.NodeLoc(b.node))
 		}
 		if err != nil {
 			return f, err

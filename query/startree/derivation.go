@@ -1,11 +1,10 @@
-package exec
+package startree
 
 import (
 	"math"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/startree"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -24,31 +23,31 @@ type ColumnStats interface {
 	IntRange(col int) (lo, hi int64, ok bool)
 }
 
-// treeSource lists the star-tree metrics (pre-aggregated states) from which an aggregate of the
+// Derivation lists the star-tree metrics (pre-aggregated states) from which an aggregate of the
 // query is computed. It is empty if the aggregate reads dimension values instead.
-type treeSource struct {
-	terms []treeMetricTerm
+type Derivation struct {
+	Terms []Term
 }
 
-// treeMetricTerm is one pre-aggregated input of an aggregate, such as sum(b) in sum(a) - sum(b).
+// Term is one pre-aggregated input of an aggregate, such as sum(b) in sum(a) - sum(b).
 // Its state column i is column States[i] of star-tree metric Metrics[i].
-type treeMetricTerm struct {
-	ms, ks []int
-	negate bool
+type Term struct {
+	Metrics, States []int
+	Negate          bool
 }
 
 // Derive finds the star-tree metrics from which aggregate c can be computed.
-func (d *Deriver) Derive(c *plan.AggCall) (treeSource, bool) {
+func (d *Deriver) Derive(c *plan.AggCall) (Derivation, bool) {
 	spec, cols := c.Spec, d.Cols
-	key, ok := startree.Key(c, cols)
+	key, ok := metricKey(c, cols)
 	if !ok {
-		return treeSource{}, false
+		return Derivation{}, false
 	}
 	if at := d.Meta.Metric(key); at >= 0 && d.Meta.Metrics[at].States == len(spec.StateTypes()) {
 		return oneTerm(allStates(at, len(spec.StateTypes()))), true
 	}
 	if spec.Distinct || len(c.Args) != 1 {
-		return treeSource{}, false
+		return Derivation{}, false
 	}
 	arg := c.Args[0]
 	switch spec.Name {
@@ -59,22 +58,22 @@ func (d *Deriver) Derive(c *plan.AggCall) (treeSource, bool) {
 	case "sum":
 		return d.sumSource(arg)
 	}
-	return treeSource{}, false
+	return Derivation{}, false
 }
 
-func oneTerm(t treeMetricTerm) treeSource { return treeSource{terms: []treeMetricTerm{t}} }
+func oneTerm(t Term) Derivation { return Derivation{Terms: []Term{t}} }
 
-func allStates(metric, n int) treeMetricTerm {
-	t := treeMetricTerm{}
+func allStates(metric, n int) Term {
+	t := Term{}
 	for k := range n {
-		t.ms, t.ks = append(t.ms, metric), append(t.ks, k)
+		t.Metrics, t.States = append(t.Metrics, metric), append(t.States, k)
 	}
 	return t
 }
 
 // metric returns the metric index of a parameterless aggregate, or -1.
 func (d *Deriver) metric(name string, arg plan.Expr) int {
-	key, ok := startree.ArgKey(name, arg, d.Cols)
+	key, ok := argKey(name, arg, d.Cols)
 	if !ok {
 		return -1
 	}
@@ -82,45 +81,45 @@ func (d *Deriver) metric(name string, arg plan.Expr) int {
 }
 
 // countSource derives count(x) from count(*) if x has no NULLs.
-func (d *Deriver) countSource(arg plan.Expr) (treeSource, bool) {
-	at := d.Meta.Metric(startree.CountKey)
+func (d *Deriver) countSource(arg plan.Expr) (Derivation, bool) {
+	at := d.Meta.Metric(CountKey)
 	if at < 0 || !d.neverNull(arg) {
-		return treeSource{}, false
+		return Derivation{}, false
 	}
 	return oneTerm(allStates(at, 1)), true
 }
 
 // avgSource derives avg(x) from sum(x) and count(x).
-func (d *Deriver) avgSource(arg plan.Expr) (treeSource, bool) {
+func (d *Deriver) avgSource(arg plan.Expr) (Derivation, bool) {
 	sum, count := d.metric("sum", arg), d.metric("count", arg)
 	if count < 0 && d.neverNull(arg) {
-		count = d.Meta.Metric(startree.CountKey)
+		count = d.Meta.Metric(CountKey)
 	}
 	if sum < 0 || count < 0 {
-		return treeSource{}, false
+		return Derivation{}, false
 	}
-	return oneTerm(treeMetricTerm{ms: []int{sum, count}, ks: []int{0, 0}}), true
+	return oneTerm(Term{Metrics: []int{sum, count}, States: []int{0, 0}}), true
 }
 
 // sumSource derives sum(x) from the state of avg(x), or an integer sum(a ± b) from sum(a) and
 // sum(b).
-func (d *Deriver) sumSource(arg plan.Expr) (treeSource, bool) {
+func (d *Deriver) sumSource(arg plan.Expr) (Derivation, bool) {
 	if at := d.metric("avg", arg); at >= 0 {
-		return oneTerm(treeMetricTerm{ms: []int{at}, ks: []int{0}}), true
+		return oneTerm(Term{Metrics: []int{at}, States: []int{0}}), true
 	}
 	call, ok := arg.(*plan.Call)
 	if !ok || len(call.Args) != 2 || call.Fn.Name != "+" && call.Fn.Name != "-" || !d.sumDistributes(call) {
-		return treeSource{}, false
+		return Derivation{}, false
 	}
-	var out treeSource
+	var out Derivation
 	for i, a := range call.Args {
 		at := d.metric("sum", a)
 		if at < 0 {
-			return treeSource{}, false
+			return Derivation{}, false
 		}
 		t := allStates(at, 1)
-		t.negate = i == 1 && call.Fn.Name == "-"
-		out.terms = append(out.terms, t)
+		t.Negate = i == 1 && call.Fn.Name == "-"
+		out.Terms = append(out.Terms, t)
 	}
 	return out, true
 }

@@ -1,4 +1,4 @@
-package file
+package parquetfmt
 
 import (
 	"bytes"
@@ -11,33 +11,32 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
-	"github.com/alluviumdb/alluvium/ingest/file/parquetfmt"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// badValue is a value that could not be converted.
-type badValue struct {
-	at     int
-	reason string
+// BadValue is a value that could not be converted.
+type BadValue struct {
+	At     int
+	Reason string
 }
 
-// converter converts physical Parquet values to a field's type. A dictionary is converted once
+// Converter converts physical Parquet values to a field's type. A dictionary is converted once
 // instead of once per row.
-type converter struct {
-	leaf     *parquetfmt.Leaf
+type Converter struct {
+	leaf     *Leaf
 	field    *schema.Field
 	elem     schema.Type
 	opt      decode.Options
 	filler   *decode.Filler // converts scalars, also for a list field
-	required string
+	Required string
 	fast     func(*column.Vector) (*column.Vector, bool)
 }
 
-const missingValue = "missing value (the field is NOT NULL)"
+const MissingValue = "missing value (the field is NOT NULL)"
 
-func (c *converter) init(l *parquetfmt.Leaf, f *schema.Field, opt decode.Options) error {
-	c.leaf, c.field, c.elem, c.required = l, f, f.Type.Elem(), ""
+func (c *Converter) Init(l *Leaf, f *schema.Field, opt decode.Options) error {
+	c.leaf, c.field, c.elem, c.Required = l, f, f.Type.Elem(), ""
 	c.opt = opt
 	c.opt.TimeColumn = ""
 	if err := c.resetFiller(); err != nil {
@@ -45,27 +44,27 @@ func (c *converter) init(l *parquetfmt.Leaf, f *schema.Field, opt decode.Options
 	}
 	switch {
 	case f.Name == opt.TimeColumn:
-		c.required = "missing time value"
+		c.Required = "missing time value"
 	case f.NotNull:
-		c.required = missingValue
+		c.Required = MissingValue
 	}
 	c.fast = c.fastPath()
 	return nil
 }
 
-// convert converts v to the field's element type. The result may alias v, but does not overwrite
+// Convert converts v to the field's element type. The result may alias v, but does not overwrite
 // earlier results.
-func (c *converter) convert(v *column.Vector) (*column.Vector, []badValue, error) {
+func (c *Converter) Convert(v *column.Vector) (*column.Vector, []BadValue, error) {
 	if c.fast != nil {
 		if out, ok := c.fast(v); ok {
 			return out, nil, nil
 		}
 	}
 	c.filler.Reset()
-	var faults []badValue
+	var faults []BadValue
 	for i := range v.N {
 		if reason := c.fill(v, i); reason != "" {
-			faults = append(faults, badValue{i, reason})
+			faults = append(faults, BadValue{i, reason})
 			c.filler.Truncate(i)
 			if len(faults) > 1 && len(faults) > v.N/2 && v.N > 1<<16 {
 				// Most values cannot be converted, so fail the read instead of collecting a reason
@@ -91,7 +90,7 @@ func appendZero(f *decode.Filler) {
 }
 
 // resetFiller replaces the filler with a newly allocated one.
-func (c *converter) resetFiller() error {
+func (c *Converter) resetFiller() error {
 	single := *c.field
 	single.Type, single.NotNull = c.elem, false
 	var err error
@@ -100,35 +99,35 @@ func (c *converter) resetFiller() error {
 }
 
 // fastPath returns a vectorized conversion, or nil if values must be converted individually.
-func (c *converter) fastPath() func(*column.Vector) (*column.Vector, bool) {
+func (c *Converter) fastPath() func(*column.Vector) (*column.Vector, bool) {
 	l, t := c.leaf, c.elem
 	switch l.Logical.Kind {
-	case parquetfmt.LogicalBool:
+	case LogicalBool:
 		if t.ID == schema.TypeBool {
 			return c.relabel
 		}
-	case parquetfmt.LogicalInt:
+	case LogicalInt:
 		return c.fastInts()
-	case parquetfmt.LogicalFloat:
+	case LogicalFloat:
 		if l.Physical == parquet.Types.Double && t.ID == schema.TypeFloat64 || l.Physical == parquet.Types.Float && t.ID == schema.TypeFloat32 {
 			return c.relabel
 		}
-	case parquetfmt.LogicalDate:
+	case LogicalDate:
 		if t.ID == schema.TypeDate && l.Physical == parquet.Types.Int32 {
 			return c.relabel
 		}
-	case parquetfmt.LogicalTimestamp:
+	case LogicalTimestamp:
 		if (t.ID == schema.TypeTimestamp || t.ID == schema.TypeTimestampTZ) && l.Physical == parquet.Types.Int64 {
 			return c.instants
 		}
-	case parquetfmt.LogicalText, parquetfmt.LogicalBinary:
+	case LogicalText, LogicalBinary:
 		if (t.ID == schema.TypeText || t.ID == schema.TypeSymbol) && c.field.MaxLength == 0 {
 			return c.text
 		}
 		if t.ID == schema.TypeBytea {
 			return c.relabel
 		}
-	case parquetfmt.LogicalDecimal:
+	case LogicalDecimal:
 		if t.Kind() == schema.KindInt64 && t.ID == schema.TypeNumeric && t.Scale == l.Logical.Scale && t.Precision >= l.Logical.Precision {
 			return c.scaled
 		}
@@ -136,7 +135,7 @@ func (c *converter) fastPath() func(*column.Vector) (*column.Vector, bool) {
 	return nil
 }
 
-func (c *converter) fastInts() func(*column.Vector) (*column.Vector, bool) {
+func (c *Converter) fastInts() func(*column.Vector) (*column.Vector, bool) {
 	is32 := c.leaf.Physical == parquet.Types.Int32
 	switch {
 	case c.elem.ID == schema.TypeInt32 && is32, c.elem.ID == schema.TypeInt64 && !is32:
@@ -148,13 +147,13 @@ func (c *converter) fastInts() func(*column.Vector) (*column.Vector, bool) {
 }
 
 // relabel changes a vector's type without copying its data.
-func (c *converter) relabel(v *column.Vector) (*column.Vector, bool) {
+func (c *Converter) relabel(v *column.Vector) (*column.Vector, bool) {
 	out := *v
 	out.Type, out.Nulls = c.elem, nil
 	return &out, true
 }
 
-func (c *converter) widen(v *column.Vector) (*column.Vector, bool) {
+func (c *Converter) widen(v *column.Vector) (*column.Vector, bool) {
 	out := column.New(c.elem, 0)
 	out.Resize(v.N)
 	out.Nulls = nil
@@ -165,7 +164,7 @@ func (c *converter) widen(v *column.Vector) (*column.Vector, bool) {
 }
 
 // scaled is the fast path for decimals that the column stores as scaled int64 values.
-func (c *converter) scaled(v *column.Vector) (*column.Vector, bool) {
+func (c *Converter) scaled(v *column.Vector) (*column.Vector, bool) {
 	switch v.Kind() {
 	case schema.KindInt32:
 		return c.widen(v)
@@ -176,7 +175,7 @@ func (c *converter) scaled(v *column.Vector) (*column.Vector, bool) {
 }
 
 // instants scales timestamps to microseconds in place. It returns false on overflow.
-func (c *converter) instants(v *column.Vector) (*column.Vector, bool) {
+func (c *Converter) instants(v *column.Vector) (*column.Vector, bool) {
 	in := v.Int64s[:v.N]
 	switch c.leaf.Logical.Nanos {
 	case 1_000_000:
@@ -198,11 +197,11 @@ func (c *converter) instants(v *column.Vector) (*column.Vector, bool) {
 
 // text is the zero-copy fast path for string columns. It returns false if any string contains NUL
 // or invalid UTF-8.
-func (c *converter) text(v *column.Vector) (*column.Vector, bool) {
+func (c *Converter) text(v *column.Vector) (*column.Vector, bool) {
 	if bytes.IndexByte(v.Data, 0) >= 0 {
 		return nil, false
 	}
-	if !ascii(v.Data) {
+	if !IsASCII(v.Data) {
 		for i := range v.N {
 			if !utf8.Valid(v.Bytes(i)) {
 				return nil, false
@@ -212,7 +211,7 @@ func (c *converter) text(v *column.Vector) (*column.Vector, bool) {
 	return c.relabel(v)
 }
 
-func ascii(b []byte) bool {
+func IsASCII(b []byte) bool {
 	for len(b) >= 8 {
 		if binary.LittleEndian.Uint64(b)&0x8080808080808080 != 0 {
 			return false
@@ -228,7 +227,7 @@ func ascii(b []byte) bool {
 }
 
 // fill converts one value.
-func (c *converter) fill(v *column.Vector, i int) string {
+func (c *Converter) fill(v *column.Vector, i int) string {
 	f := c.filler
 	switch v.Kind() {
 	case schema.KindBool:
@@ -245,53 +244,53 @@ func (c *converter) fill(v *column.Vector, i int) string {
 	return c.fillBytes(v.Bytes(i))
 }
 
-func (c *converter) fillInt(x int64, unsigned uint64) string {
+func (c *Converter) fillInt(x int64, unsigned uint64) string {
 	f, l := c.filler, &c.leaf.Logical
 	switch l.Kind {
-	case parquetfmt.LogicalUnsigned:
+	case LogicalUnsigned:
 		if unsigned > math.MaxInt64 {
 			return f.Number(fmt.Appendf(nil, "%d", unsigned))
 		}
 		return f.Int(int64(unsigned))
-	case parquetfmt.LogicalDate:
+	case LogicalDate:
 		if int64(int32(x)) != x {
 			return "the date is out of range"
 		}
 		return f.Date(int32(x))
-	case parquetfmt.LogicalTime:
-		return f.TimeOfDay(parquetfmt.TicksToMicros(x, l.Nanos))
-	case parquetfmt.LogicalTimestamp:
+	case LogicalTime:
+		return f.TimeOfDay(ticksToMicros(x, l.Nanos))
+	case LogicalTimestamp:
 		if l.Nanos == 1_000_000 && (x > math.MaxInt64/1000 || x < math.MinInt64/1000) {
 			return "the timestamp is out of range"
 		}
-		return f.Instant(parquetfmt.TicksToMicros(x, l.Nanos))
-	case parquetfmt.LogicalDecimal:
+		return f.Instant(ticksToMicros(x, l.Nanos))
+	case LogicalDecimal:
 		return f.Decimal(column.DecimalFromInt64(x, l.Scale))
 	}
 	return f.Int(x)
 }
 
-func (c *converter) fillBytes(b []byte) string {
+func (c *Converter) fillBytes(b []byte) string {
 	f, l := c.filler, &c.leaf.Logical
 	switch {
 	case l.Julian:
-		return f.Instant(parquetfmt.JulianMicros(b))
-	case l.Kind == parquetfmt.LogicalDecimal:
+		return f.Instant(julianMicros(b))
+	case l.Kind == LogicalDecimal:
 		d, err := decode.BigEndianDecimal(b, l.Scale)
 		if err != nil {
 			return err.Error()
 		}
 		return f.Decimal(d)
-	case l.Kind == parquetfmt.LogicalUUID:
+	case l.Kind == LogicalUUID:
 		if c.elem.ID == schema.TypeUUID || c.elem.ID == schema.TypeBytea {
 			return f.Binary(b)
 		}
-		return f.Text(parquetfmt.FormatUUID(b))
-	case l.Kind == parquetfmt.LogicalBinary && (c.elem.ID == schema.TypeBytea || c.elem.ID == schema.TypeUUID):
+		return f.Text(formatUUID(b))
+	case l.Kind == LogicalBinary && (c.elem.ID == schema.TypeBytea || c.elem.ID == schema.TypeUUID):
 		return f.Binary(b)
 	case !utf8.Valid(b):
 		return "text is not valid UTF-8"
-	case l.Kind == parquetfmt.LogicalJSON:
+	case l.Kind == LogicalJSON:
 		return f.Untyped(b)
 	}
 	return f.Text(b)

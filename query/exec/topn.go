@@ -291,7 +291,7 @@ func (s *topSink) consumeBuffered(c *scan.Chunk) (err error) {
 	if s.vecs, err = appendVectors(s.vecs[:0], s.r, s.op.keys, c); err != nil {
 		return err
 	}
-	s.abbrevs, _ = order.AbbreviateKeys(s.abbrevs, s.vecs[0], &s.op.order[0])
+	s.abbrevs, _ = order.AbbreviateKeys(s.abbrevs, s.vecs[0], s.op.order[0].Desc, s.op.order[0].NullsFirst)
 	if err := s.buffer.add(s.r.Segment, c, s.vecs, s.abbrevs); err != nil {
 		return err
 	}
@@ -333,7 +333,7 @@ func (s *topSink) Consume(c *scan.Chunk) error {
 		return nil
 	}
 	if isAbbreviated(s.op.order[0]) {
-		s.abbrevs, _ = order.AbbreviateKeys(s.abbrevs, first, &s.op.order[0])
+		s.abbrevs, _ = order.AbbreviateKeys(s.abbrevs, first, s.op.order[0].Desc, s.op.order[0].NullsFirst)
 	} else {
 		s.abbrevs = append(s.abbrevs[:0], make([]uint64, c.N)...)
 	}

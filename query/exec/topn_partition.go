@@ -171,7 +171,7 @@ func (s *partitionTopSink) Consume(c *scan.Chunk) error {
 	if len(s.vecs) == 0 {
 		s.abbrevs = append(s.abbrevs[:0], make([]uint64, c.N)...)
 	} else {
-		s.abbrevs, exact = order.AbbreviateKeys(s.abbrevs, s.vecs[0], &s.op.order[0])
+		s.abbrevs, exact = order.AbbreviateKeys(s.abbrevs, s.vecs[0], s.op.order[0].Desc, s.op.order[0].NullsFirst)
 	}
 	exact = exact && len(s.vecs) <= 1
 	s.seen += c.N

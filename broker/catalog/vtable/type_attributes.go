@@ -22,6 +22,7 @@ type Facets struct {
 	Length, Octets, Precision, Radix, Scale, TimePrecision any
 }
 
+// FacetsOf returns a type's attributes for information_schema.
 func FacetsOf(t schema.Type) Facets {
 	var x Facets
 	if t.List {
@@ -79,6 +80,7 @@ var physicals = func() map[uint32]Physical {
 	return m
 }()
 
+// PhysicalOf returns a type's storage attributes.
 func PhysicalOf(t schema.Type) Physical { return physicals[t.OID()] }
 
 // RowTypes returns pg_type templates for the row types of tables and for their array types.

@@ -24,6 +24,7 @@ func IfKnown[T any](known bool, v T) any {
 	return v
 }
 
+// YesNo formats a boolean as information_schema's yes_or_no domain.
 func YesNo(yes bool) string {
 	if yes {
 		return "YES"

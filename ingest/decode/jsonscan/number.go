@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// Decimal is a parsed number: ±mant × 10^exp. A number of more than 19 digits may not fit, in which
+// Decimal is a parsed number: ±Mant × 10^exp. A number of more than 19 digits may not fit, in which
 // case callers parse its text with a slower method.
 type Decimal struct {
 	Mant uint64
@@ -85,12 +85,14 @@ func parseExponent(b []byte) (e int, ok bool) {
 	return e, true
 }
 
+// Pow10 holds the powers of ten that fit in a uint64, by exponent.
 var Pow10 = [...]uint64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10,
 	1e11, 1e12, 1e13, 1e14, 1e15, 1e16, 1e17, 1e18, 1e19}
 
-// ScaleResult is the outcome of decimal.scaled.
+// ScaleResult is the outcome of Decimal.Scaled.
 type ScaleResult uint8
 
+// Scaling is exact, drops nonzero digits, or overflows an int64.
 const (
 	ScaleExact ScaleResult = iota
 	ScaleRounded

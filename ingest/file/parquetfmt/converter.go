@@ -29,12 +29,14 @@ type Converter struct {
 	elem     schema.Type
 	opt      decode.Options
 	filler   *decode.Filler // converts scalars, also for a list field
-	Required string
+	Required string         // the reason for rejecting a NULL, or "" if NULL is allowed
 	fast     func(*column.Vector) (*column.Vector, bool)
 }
 
+// MissingValue is the reason for rejecting a NULL in a NOT NULL field.
 const MissingValue = "missing value (the field is NOT NULL)"
 
+// Init prepares c to convert the values of column l to the type of field f.
 func (c *Converter) Init(l *Leaf, f *schema.Field, opt decode.Options) error {
 	c.leaf, c.field, c.elem, c.Required = l, f, f.Type.Elem(), ""
 	c.opt = opt
@@ -211,6 +213,7 @@ func (c *Converter) text(v *column.Vector) (*column.Vector, bool) {
 	return c.relabel(v)
 }
 
+// IsASCII reports whether b has only ASCII characters.
 func IsASCII(b []byte) bool {
 	for len(b) >= 8 {
 		if binary.LittleEndian.Uint64(b)&0x8080808080808080 != 0 {

@@ -1,6 +1,6 @@
 // Package parquetfmt decodes the Apache Parquet format. Open reads the footer and schema, a
-// PageDecoder reads one column chunk, and an Assembler rebuilds nested values as JSON. Package file
-// maps the results to table columns.
+// PageDecoder reads one column chunk, an Assembler rebuilds nested values as JSON, and a Converter
+// converts values to a field's type. Package file maps the results to table columns.
 //
 // The Arrow library's reader is not used because it neither verifies page checksums nor bounds the
 // sizes that a file declares, and rejects a whole file for one unknown column type.

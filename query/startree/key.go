@@ -25,7 +25,7 @@ func metricKey(call *plan.AggCall, cols []plan.LeafCol) (key string, ok bool) {
 	return p.b.String(), p.ok
 }
 
-// argKey returns the canonical form (see Key) of the aggregate call name(arg).
+// argKey returns the canonical form (see metricKey) of the aggregate call name(arg).
 func argKey(name string, arg plan.Expr, cols []plan.LeafCol) (key string, ok bool) {
 	p := keyPrinter{cols: cols, ok: true}
 	p.b.WriteString(name)

@@ -22,7 +22,7 @@ func consumerAt(t *testing.T, from int) *Consumer {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &Consumer{appender: appender{live: live, seg: seg, next: ingest.Offset(seg.StartOffset)}}
+	return &Consumer{reporter: &progressReporter{}, appender: appender{live: live, seg: seg, next: ingest.Offset(seg.StartOffset)}}
 }
 
 // read appends records [from, to), each with its number as its value.

@@ -62,6 +62,7 @@ func (r *catchUp) begin() error {
 
 // guard disables voting until Admit sets a target index and the node reaches it.
 func (r *catchUp) guard() {
+	r.bootstrapped.Store(false)
 	r.until.Store(notAdmitted)
 	r.on.Store(true)
 }

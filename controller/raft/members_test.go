@@ -131,3 +131,26 @@ func testForeignNode(t *testing.T) {
 		t.Errorf("dialling it: %v", err)
 	}
 }
+
+// Having bootstrapped the cluster does not exempt a node from a later exclusion.
+func TestExcludeAfterBootstrap(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		n := open(t, Config{ID: "a", Dir: t.TempDir(), Join: true})
+		if err := n.Bootstrap(nil); err != nil {
+			t.Fatal(err)
+		}
+		cluster(t, n, "c1")
+		waitFor(t, "the node may vote", func() bool { return !n.CatchingUp() })
+		if err := n.Exclude(); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second)
+		if !n.Waiting() {
+			t.Fatal("the excluded node may vote without having been admitted")
+		}
+		if err := n.Admit(n.State().Index); err != nil {
+			t.Fatal(err)
+		}
+		waitFor(t, "the node may vote again", func() bool { return !n.CatchingUp() })
+	})
+}

@@ -3,14 +3,17 @@ package controller
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/archive"
+	"github.com/alluviumdb/alluvium/controller/gc"
 	"github.com/alluviumdb/alluvium/controller/recovery"
 	"github.com/alluviumdb/alluvium/controller/settings"
 	"github.com/alluviumdb/alluvium/internal/objstore"
@@ -161,5 +164,53 @@ func TestRestoreCountsVisibleSegments(t *testing.T) {
 		check(2, 0)
 		remove("current")
 		check(0, 2)
+	})
+}
+
+// TestChangeClusterSecret follows "Change the cluster secret" in docs/operations/backup-restore.md.
+func TestChangeClusterSecret(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		const verifier = "SCRAM-SHA-256$4096:c2FsdA==$a2V5:a2V5"
+		ctx, store, dir := t.Context(), newObservedStore(t), t.TempDir()
+		n := startSingleNode(t, func(c *Config) { c.DeepStore, c.DataDir, c.Secret = store, dir, "old" })
+		user := &pb.User{Name: "operator", Admin: true, ScramVerifier: verifier}
+		if _, err := n.cluster.Propose(ctx, &pb.Command{Body: &pb.Command_PutUser{PutUser: &pb.PutUser{User: user}}}); err != nil {
+			t.Fatal(err)
+		}
+		n.awaitArchived(t)
+		n.stop()
+		var oldKeys []string
+		err := store.List(ctx, "state/", func(o objstore.Info) error { oldKeys = append(oldKeys, o.Key); return nil })
+		if err != nil || len(oldKeys) == 0 {
+			t.Fatalf("the archive has the objects %v (error: %v)", oldKeys, err)
+		}
+		checkRestorable := func() {
+			t.Helper()
+			if st, err := archive.Read(ctx, store, "", "new"); err != nil || st.User("operator").GetScramVerifier() != verifier {
+				t.Errorf("the new secret does not restore the password (error: %v)", err)
+			}
+		}
+
+		n = startSingleNode(t, func(c *Config) { c.DeepStore, c.DataDir, c.Secret = store, dir, "new" })
+		n.setGrace(t, "1m")
+		n.awaitArchived(t)
+		checkRestorable()
+
+		job, err := n.jobs.Begin(ctx, &pb.Job{Kind: clusterstate.JobWipe, Subject: "cluster"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		testutil.EventuallyWithin(t, gc.WipeTimeout, func() error {
+			if got := n.State().Job(job.Id); got.GetStatus() != pb.JobStatus_JOB_DONE {
+				return fmt.Errorf("the wipe has not finished: %v", got)
+			}
+			return nil
+		})
+		checkRestorable()
+		for _, key := range oldKeys {
+			if _, err := store.Head(ctx, key); !errors.Is(err, objstore.ErrNotFound) {
+				t.Errorf("%s was written with the old secret and survived the wipe (error: %v)", key, err)
+			}
+		}
 	})
 }

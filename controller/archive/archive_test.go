@@ -215,3 +215,52 @@ func TestParseKeyWithoutTime(t *testing.T) {
 		t.Errorf("key of an older release: got %+v, %t", o, ok)
 	}
 }
+
+// After a restart, the first write makes the whole archive readable with the current cluster secret.
+// It replaces the snapshot only if the secret may have changed.
+func TestWriterWithNewSecret(t *testing.T) {
+	for name, tc := range map[string]struct {
+		userInSnapshot bool
+		secret         string
+		wantObjects    int // number of objects that a restore reads
+	}{
+		"same secret":             {true, "old", 3},
+		"credentials in snapshot": {true, "new", 1},
+		"credentials in journal":  {false, "new", 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			ctx := t.Context()
+			store, err := objstore.Open(ctx, "file://"+t.TempDir(), objstore.Options{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			h := &history{st: state.New(), log: map[uint64][]byte{}}
+			h.apply(t, &pb.Command{Body: &pb.Command_Bootstrap{Bootstrap: &pb.Bootstrap{ClusterId: "c1"}}})
+			addUser := func(name string) {
+				h.apply(t, &pb.Command{Body: &pb.Command_PutUser{PutUser: &pb.PutUser{User: &pb.User{Name: name, Admin: true, ScramVerifier: verifier}}}})
+			}
+			write := func(w *Writer) {
+				if err := w.Write(ctx, h.st, h.time(), h); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if tc.userInSnapshot {
+				addUser("a")
+			}
+			old := NewWriter(store, "c1", "old", vfs.OS, t.TempDir())
+			write(old)
+			addUser("b")
+			write(old)
+			addUser("c")
+			write(NewWriter(store, "c1", tc.secret, vfs.OS, t.TempDir()))
+
+			if got, err := Read(ctx, store, "", tc.secret); err != nil || text(t, got) != text(t, h.st) {
+				t.Errorf("the restored state differs (error: %v)", err)
+			}
+			objects, err := list(ctx, store, "c1")
+			if links, _ := chain(objects); err != nil || len(links) != tc.wantObjects {
+				t.Errorf("a restore reads %d objects, want %d (error: %v)", len(links), tc.wantObjects, err)
+			}
+		})
+	}
+}

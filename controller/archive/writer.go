@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -45,6 +46,7 @@ type Writer struct {
 	store   objstore.Store
 	cluster string
 	seal    func(string) string
+	open    func(string) string
 	fs      vfs.FS
 	dir     string // for temporary files
 
@@ -53,12 +55,15 @@ type Writer struct {
 	time                        time.Time // recovery point of the last archived state
 	snapshotBytes, journalBytes int64     // size of the last snapshot, and of the journals since
 	count                       int       // journals since the last snapshot
+	// uncheckedSnapshot is the key of the last snapshot if another writer may have written it with
+	// a different cluster secret, and "" otherwise.
+	uncheckedSnapshot string
 }
 
 // NewWriter returns the writer of a cluster's archive.
 func NewWriter(store objstore.Store, cluster, clusterSecret string, fs vfs.FS, dir string) *Writer {
-	seal, _ := Seal(clusterSecret)
-	return &Writer{store: store, cluster: cluster, seal: seal, fs: fs, dir: dir}
+	seal, open := Seal(clusterSecret)
+	return &Writer{store: store, cluster: cluster, seal: seal, open: open, fs: fs, dir: dir}
 }
 
 // Reached returns the last archived log index.
@@ -91,7 +96,10 @@ func (w *Writer) Write(ctx context.Context, st *state.State, at time.Time, log L
 		return nil
 	case w.snapshotBytes == 0, w.count >= maxJournals, w.journalBytes > max(w.snapshotBytes, minJournalBytes):
 		return w.snapshot(ctx, st, at, log, retainedSnapshots)
+	case w.uncheckedSnapshot != "" && !w.usesCurrentSecret(ctx, w.uncheckedSnapshot, st):
+		return w.snapshot(ctx, st, at, log, retainedSnapshots)
 	}
+	w.uncheckedSnapshot = ""
 	err := w.journal(ctx, st, at, log)
 	if errors.Is(err, ErrCompacted) {
 		return w.snapshot(ctx, st, at, log, retainedSnapshots)
@@ -124,7 +132,7 @@ func (w *Writer) loadPosition(ctx context.Context, index uint64) error {
 	w.time = timeAt(objects, reached)
 	for _, o := range links {
 		if o.snapshot {
-			w.snapshotBytes = max(o.bytes, 1)
+			w.snapshotBytes, w.uncheckedSnapshot = max(o.bytes, 1), o.key
 			continue
 		}
 		w.journalBytes += o.bytes
@@ -139,6 +147,42 @@ func (w *Writer) loadPosition(ctx context.Context, index uint64) error {
 	}
 	w.loaded = true
 	return nil
+}
+
+// usesCurrentSecret reports whether a snapshot and its journals are known to need no cluster secret
+// other than the writer's. A restore takes only one secret, so the writer must not add journals to
+// them otherwise. current is the state that is about to be archived.
+//
+// Every writer makes this check, so journals have the same secret as their snapshot and need not be
+// read. A snapshot without credentials does not reveal its secret, and passes only if current has
+// no credentials either.
+func (w *Writer) usesCurrentSecret(ctx context.Context, key string, current *state.State) bool {
+	var sealed []string
+	err := get(ctx, w.store, key, func(r io.Reader) error {
+		st, err := state.Read(r)
+		if err == nil {
+			sealed = credentials(st)
+		}
+		return err
+	})
+	if err != nil {
+		return false
+	}
+	if len(sealed) == 0 {
+		return len(credentials(current)) == 0
+	}
+	return !slices.ContainsFunc(sealed, func(s string) bool { return Sealed(w.open(s)) })
+}
+
+// credentials returns the non-empty stream secrets and password verifiers of st.
+func credentials(st *state.State) (out []string) {
+	st.WithSecrets(func(s string) string {
+		if s != "" {
+			out = append(out, s)
+		}
+		return s
+	})
+	return out
 }
 
 func (w *Writer) journal(ctx context.Context, st *state.State, at time.Time, log Log) error {
@@ -174,7 +218,7 @@ func (w *Writer) snapshot(ctx context.Context, st *state.State, at time.Time, lo
 		return err
 	}
 	w.reached, w.snapshotBytes, w.journalBytes, w.count = st.Index, size, 0, 0
-	w.time = at
+	w.time, w.uncheckedSnapshot = at, ""
 	return w.prune(ctx, kept)
 }
 

@@ -103,3 +103,20 @@ func TestStaleServerProbesController(t *testing.T) {
 		}
 	})
 }
+
+func TestReadBucketRejectsOtherCluster(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newCluster(t, 1, 1000, "")
+		c.add(0, 0, 1)
+		c.awaitEvents(1)
+		for cluster, wantFenced := range map[string]bool{"another": true, c.ctl.State().ClusterID: false} {
+			chunks, err := c.client().ReadBucket(t.Context(), &pb.ReadBucketRequest{ProtocolVersion: api.ProtocolVersion, ClusterId: cluster})
+			if err == nil {
+				_, err = chunks.Recv()
+			}
+			if errors.Is(api.FromStatus(err), api.ErrFenced) != wantFenced {
+				t.Errorf("caller of cluster %s: got %v, want fenced = %t", cluster, err, wantFenced)
+			}
+		}
+	})
+}

@@ -174,6 +174,11 @@ func (g grpcServer) ReadBucket(r *pb.ReadBucketRequest, out grpc.ServerStreaming
 	if err := checkVersion(r.ProtocolVersion); err != nil {
 		return err
 	}
+	// A restored cluster reuses table IDs and commit numbers, and may reuse the secret and addresses.
+	if own := g.s.env.View.State().ClusterID; r.ClusterId != own {
+		return api.ToStatus(api.Errorf(api.ErrFenced.Code, "server %s belongs to cluster %q, but the caller belongs to cluster %q",
+			g.s.env.Instance.Id, own, r.ClusterId))
+	}
 	f, err := fragcodec.Decode(r.Fragment)
 	if err != nil {
 		return status.Error(codes.InvalidArgument, err.Error())

@@ -1395,7 +1395,8 @@ type ReadBucketRequest struct {
 	ProtocolVersion uint32                 `protobuf:"varint,1,opt,name=protocol_version,json=protocolVersion,proto3" json:"protocol_version,omitempty"`
 	Fragment        []byte                 `protobuf:"bytes,2,opt,name=fragment,proto3" json:"fragment,omitempty"`
 	Bucket          uint32                 `protobuf:"varint,3,opt,name=bucket,proto3" json:"bucket,omitempty"`
-	Commit          uint64                 `protobuf:"varint,4,opt,name=commit,proto3" json:"commit,omitempty"` // the replica waits for the rows up to this commit
+	Commit          uint64                 `protobuf:"varint,4,opt,name=commit,proto3" json:"commit,omitempty"`                       // the replica waits for the rows up to this commit
+	ClusterId       string                 `protobuf:"bytes,5,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"` // the caller's cluster ID
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -1456,6 +1457,13 @@ func (x *ReadBucketRequest) GetCommit() uint64 {
 		return x.Commit
 	}
 	return 0
+}
+
+func (x *ReadBucketRequest) GetClusterId() string {
+	if x != nil {
+		return x.ClusterId
+	}
+	return ""
 }
 
 // DropBlocksRequest names staged blocks that are not going to be committed.
@@ -1867,12 +1875,14 @@ const file_pb_server_proto_rawDesc = "" +
 	"backlogged\"s\n" +
 	"\x13FeederStatusRequest\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x121\n" +
-	"\x06status\x18\x02 \x01(\v2\x19.alluvium.v1.FeederStatusR\x06status\"\x8a\x01\n" +
+	"\x06status\x18\x02 \x01(\v2\x19.alluvium.v1.FeederStatusR\x06status\"\xa9\x01\n" +
 	"\x11ReadBucketRequest\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12\x1a\n" +
 	"\bfragment\x18\x02 \x01(\fR\bfragment\x12\x16\n" +
 	"\x06bucket\x18\x03 \x01(\rR\x06bucket\x12\x16\n" +
-	"\x06commit\x18\x04 \x01(\x04R\x06commit\"%\n" +
+	"\x06commit\x18\x04 \x01(\x04R\x06commit\x12\x1d\n" +
+	"\n" +
+	"cluster_id\x18\x05 \x01(\tR\tclusterId\"%\n" +
 	"\x11DropBlocksRequest\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\tR\x03ids\"\x14\n" +
 	"\x12DropBlocksResponse\"N\n" +

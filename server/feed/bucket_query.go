@@ -65,7 +65,10 @@ func (f *feeder) queryPeer(server string, leaf *plan.Leaf, bucket schema.Bucket,
 	}
 	ctx, cancel := context.WithTimeout(f.ctx, remoteQueryTimeout)
 	defer cancel()
-	chunks, err := client.ReadBucket(ctx, &pb.ReadBucketRequest{ProtocolVersion: api.ProtocolVersion, Fragment: fragment, Bucket: uint32(bucket), Commit: commit})
+	chunks, err := client.ReadBucket(ctx, &pb.ReadBucketRequest{
+		ProtocolVersion: api.ProtocolVersion, ClusterId: f.env.View.State().ClusterID,
+		Fragment: fragment, Bucket: uint32(bucket), Commit: commit,
+	})
 	for err == nil {
 		var chunk *pb.QueryChunk
 		if chunk, err = chunks.Recv(); errors.Is(err, io.EOF) {

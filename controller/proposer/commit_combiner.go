@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/safego"
 )
 
 // maxCombineDelay limits how long a commit of stream records waits to be combined with commits from
@@ -76,7 +77,14 @@ func (c *commitCombiner) propose(cmd *pb.Command, hint *pb.CombineHint) (*pb.App
 			}
 			c.mu.Unlock()
 		}
-		c.applyRound(round.proposals)
+		if err := safego.Call(func() error { c.applyRound(round.proposals); return nil }); err != nil {
+			// A panic fails the proposals that have no result yet.
+			for _, q := range round.proposals {
+				if q.res == nil && q.err == nil {
+					q.err = err
+				}
+			}
+		}
 		close(round.applied)
 	}
 	<-round.applied

@@ -76,3 +76,26 @@ func TestCommitsThatAreNotCombined(t *testing.T) {
 		}
 	}
 }
+
+func TestCombinerPanicFailsEveryCaller(t *testing.T) {
+	testutil.Bubble(t, func(t *testing.T) {
+		c := commitCombiner{tables: map[uint32]*feederSet{}, apply: func(cmd *pb.Command) (*pb.ApplyResponse, error) {
+			if cmd.GetCommitWrites().Info.Token == "b c" {
+				panic("injected")
+			}
+			return &pb.ApplyResponse{}, nil
+		}}
+		propose := func(feeder string, wantErr bool) {
+			cmd := &pb.Command{Body: &pb.Command_CommitWrites{CommitWrites: streamCommit(feeder)}}
+			if _, err := c.propose(cmd, &pb.CombineHint{Feeder: feeder, IntervalMicros: 200_000}); (err != nil) != wantErr {
+				t.Errorf("feeder %s: got %v, want error = %t", feeder, err, wantErr)
+			}
+		}
+		propose("a", false)
+		var round sync.WaitGroup // b and c share a round, because both wait for a
+		round.Go(func() { propose("b", true) })
+		round.Go(func() { propose("c", true) })
+		round.Wait()
+		propose("a", false)
+	})
+}

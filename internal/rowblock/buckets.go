@@ -2,6 +2,7 @@ package rowblock
 
 import (
 	"math/bits"
+	"sync"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -40,19 +41,29 @@ func SplitByKey(t *schema.Table, rows *column.Batch) []*column.Batch {
 	if t.Buckets() == 1 {
 		return []*column.Batch{rows}
 	}
-	selected := make([][]int, t.Buckets())
-	for i, b := range BucketsOf(KeyColumns(t, rows), t.Buckets()) {
-		selected[b] = append(selected[b], i)
-	}
-	out := make([]*column.Batch, len(selected))
-	for b, list := range selected {
-		if len(list) == 0 {
+	out := make([]*column.Batch, t.Buckets())
+	for b, part := range SplitRunsByKey(t, RunsOf(rows)) {
+		if part == nil {
 			continue
 		}
-		out[b] = &column.Batch{N: len(list)}
-		for _, v := range rows.Cols {
-			out[b].Cols = append(out[b].Cols, v.Gather(list))
+		out[b] = &column.Batch{N: part.Len()}
+		for _, c := range part {
+			out[b].Cols = append(out[b].Cols, c.Values) // splitting never adds a dictionary
 		}
 	}
+	return out
+}
+
+var splitters = sync.Pool{New: func() any { return new(splitter) }}
+
+// SplitRunsByKey is SplitByKey for rows that may be dictionary-encoded. It always copies the rows.
+func SplitRunsByKey(t *schema.Table, rows Runs) []Runs {
+	var key []int
+	for _, name := range t.BucketKey() {
+		key = append(key, t.Schema.Index(name))
+	}
+	s := splitters.Get().(*splitter)
+	out := s.Split(rows, key, t.Buckets())
+	splitters.Put(s) // not deferred, because a panic can leave its buffers dirty
 	return out
 }

@@ -70,9 +70,9 @@ func Concat(list ...Runs) Runs {
 	return out
 }
 
-// Splitter divides rows among buckets as BucketsOf does, but hashes each dictionary entry only once
+// splitter divides rows among buckets as BucketsOf does, but hashes each dictionary entry only once
 // and reuses its buffers. The zero value is ready to use. It is not safe for concurrent use.
-type Splitter struct {
+type splitter struct {
 	keyHashes, valueHashes []uint64
 	input                  []byte
 	selected               [][]uint32 // row numbers by bucket
@@ -82,7 +82,7 @@ type Splitter struct {
 
 // Split copies rows into one batch per bucket, preserving their order. key lists the indexes of the
 // key columns. Each batch's dictionaries have only the entries that it uses.
-func (s *Splitter) Split(rows Runs, key []int, buckets schema.Bucket) []Runs {
+func (s *splitter) Split(rows Runs, key []int, buckets schema.Bucket) []Runs {
 	s.keyHashes = resize(s.keyHashes, rows.Len())
 	clear(s.keyHashes)
 	for _, col := range key {
@@ -119,7 +119,7 @@ func resize[T any](buf []T, n int) []T { return slices.Grow(buf[:0], n)[:n] }
 
 var nullHash = xxhash.Sum64(nil)
 
-func (s *Splitter) addKeyColumn(c *column.Encoded) {
+func (s *splitter) addKeyColumn(c *column.Encoded) {
 	hashes := s.hashValues(c.Values.Flatten())
 	for row := range s.keyHashes {
 		h := nullHash
@@ -133,7 +133,7 @@ func (s *Splitter) addKeyColumn(c *column.Encoded) {
 }
 
 // hashValues returns the hash of each value. The result is valid until the next call.
-func (s *Splitter) hashValues(v *column.Vector) []uint64 {
+func (s *splitter) hashValues(v *column.Vector) []uint64 {
 	s.valueHashes = resize(s.valueHashes, v.N)
 	kind, input := v.Kind(), s.input
 	for i := range s.valueHashes {
@@ -160,7 +160,7 @@ func (s *Splitter) hashValues(v *column.Vector) []uint64 {
 }
 
 // take copies the selected rows of c, which must have no NULLs if it is dictionary-encoded.
-func (s *Splitter) take(c *column.Encoded, selected []uint32) column.Encoded {
+func (s *splitter) take(c *column.Encoded, selected []uint32) column.Encoded {
 	if c.IDs == nil {
 		return column.Encoded{N: len(selected), Values: gather(c.Values, selected)}
 	}

@@ -57,7 +57,7 @@ func TestSplitterMatchesBucketsOf(t *testing.T) {
 		}
 		return s
 	}
-	var s Splitter
+	var s splitter
 	for range 40 {
 		buckets, key := schema.Bucket(1+r.IntN(9)), r.Perm(len(types))[:1+r.IntN(3)]
 		want, pieces := map[schema.Bucket][]string{}, make([][]Runs, buckets)
@@ -107,7 +107,7 @@ func TestSplitAndConcatPreserveWideNumerics(t *testing.T) {
 		return Runs{{N: v.N, Values: v}}
 	}
 	wide := fmt.Sprintf("1%050d", 7)
-	pieces := new(Splitter).Split(Concat(numerics("1.5"), numerics("2", wide), numerics("3")), []int{0}, 1)
+	pieces := new(splitter).Split(Concat(numerics("1.5"), numerics("2", wide), numerics("3")), []int{0}, 1)
 	got, want := pieces[0][0].Values, numerics("1.5", "2", wide, "3")[0].Values
 	if !slices.Equal(got.Decimals, want.Decimals) || !slices.Equal(got.Data, want.Data) || !got.Wide() {
 		t.Errorf("got %v, want %v", got, want)

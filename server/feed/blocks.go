@@ -5,7 +5,6 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
@@ -68,8 +67,6 @@ func encodeRows(rows rowblock.Runs) ([]*encodedBlock, error) {
 	return append(first, rest...), err
 }
 
-var splitters = sync.Pool{New: func() any { return new(rowblock.Splitter) }}
-
 // setRows copies n rows out of a decoder's buffers and divides them among the buckets of t.
 func (p *feedPart) setRows(t *schema.Table, rows rowblock.Runs, n int) (err error) {
 	if p.n = n; n == 0 {
@@ -77,13 +74,7 @@ func (p *feedPart) setRows(t *schema.Table, rows rowblock.Runs, n int) (err erro
 	}
 	split := []rowblock.Runs{rows}
 	if t.Buckets() > 1 {
-		var key []int
-		for _, name := range t.BucketKey() {
-			key = append(key, t.Schema.Index(name))
-		}
-		s := splitters.Get().(*rowblock.Splitter)
-		split = s.Split(rows, key, t.Buckets())
-		splitters.Put(s)
+		split = rowblock.SplitRunsByKey(t, rows)
 	} else if n < minBlockRows {
 		split[0] = rowblock.Concat(rows)
 	}

@@ -1,0 +1,133 @@
+package commitlog
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"reflect"
+	"slices"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+)
+
+// fakeController serves archives by their first commit and counts the requests.
+type fakeController struct {
+	api.Controller
+	archives map[uint64][]byte
+	err      error
+	fetches  int
+}
+
+func (c *fakeController) ReadCommits(_ context.Context, r *pb.CommitRecordsRequest) (*pb.CommitRecords, error) {
+	c.fetches++
+	return &pb.CommitRecords{Data: c.archives[r.First]}, c.err
+}
+
+// newLog returns a log of 10 commits, of which 1-4 and 5-8 are archived. Every fifth is a rollback.
+func newLog(t *testing.T) (Log, *fakeController) {
+	controller := &fakeController{archives: map[uint64][]byte{}}
+	var changes []*pb.Change
+	var recent []*pb.Commit
+	var hash, archivedHash []byte
+	for n := uint64(1); n <= 10; n++ {
+		c := &pb.Commit{
+			Number: n, Index: n, TimeMicros: int64(n), Author: fmt.Sprint("user", n%3), Token: fmt.Sprint("file", n%7),
+			Tables: []*pb.TableCommit{{TableId: 1, FirstSeq: n - 1, EndSeq: n}},
+		}
+		if n%5 == 0 {
+			c.Tables[0].Rollback = 1
+		}
+		c.Hash = clusterstate.CommitHash(hash, c)
+		if hash, recent = c.Hash, append(recent, c); len(recent) == 4 {
+			run, data, err := clusterstate.PackCommits(archivedHash, recent)
+			if err != nil {
+				t.Fatal(err)
+			}
+			controller.archives[run.First], archivedHash, recent = data, hash, nil
+			changes = append(changes, &pb.Change{Entity: &pb.Change_CommitRun{CommitRun: run}})
+		}
+	}
+	for _, c := range recent {
+		changes = append(changes, &pb.Change{Entity: &pb.Change_Commit{Commit: c}})
+	}
+	return Log{State: clusterview.New("", slog.Default()).State().With(changes), Controller: controller, Cache: &Cache{}}, controller
+}
+
+func TestRecordFetchesEachArchiveOnce(t *testing.T) {
+	log, controller := newLog(t)
+	for _, step := range []struct {
+		number, want uint64
+		fetches      int
+	}{{0, 0, 0}, {11, 0, 0}, {9, 9, 0}, {4, 4, 1}, {1, 1, 1}, {5, 5, 2}, {2, 2, 2}} {
+		c, err := log.Record(t.Context(), step.number)
+		if err != nil || c.GetNumber() != step.want || controller.fetches != step.fetches {
+			t.Errorf("%+v: got commit %d and error %v after %d fetches", step, c.GetNumber(), err, controller.fetches)
+		}
+	}
+}
+
+func TestSummariesMatchRecords(t *testing.T) {
+	log, _ := newLog(t)
+	var n uint64
+	for c, err := range log.All(t.Context()) {
+		if n++; err != nil || c.Number != n {
+			t.Fatalf("got %v, %v, want commit %d", c, err, n)
+		}
+		got, err := log.Summary(t.Context(), n)
+		if want := (Summary{Author: c.Author, Tables: []uint32{1}}); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("Summary(%d) = %v, %v, want %v", n, got, err, want)
+		}
+	}
+	if n != 10 {
+		t.Errorf("got %d commits, want 10", n)
+	}
+}
+
+func TestSearchesCoverArchivedAndRecentCommits(t *testing.T) {
+	log, _ := newLog(t)
+	if got, ok := log.WithToken("file2"); !ok || !slices.Equal(got, []uint64{2, 9}) {
+		t.Errorf("WithToken = %v, %v, want commits 2 and 9", got, ok)
+	}
+	if _, ok := log.WithToken("0:100-250"); ok {
+		t.Error("WithToken accepted a stream's offset range, which archives do not index")
+	}
+	if got, err := log.Removals(t.Context()); err != nil || len(got) != 2 || got[0].Number != 5 || got[1].Number != 10 {
+		t.Errorf("Removals = %v, %v, want commits 5 and 10", got, err)
+	}
+}
+
+func TestFailedFetchesAreNotCached(t *testing.T) {
+	log, controller := newLog(t)
+	controller.err = errors.New("unreachable")
+	if _, err := log.Record(t.Context(), 1); sqlerr.Code(err) != sqlerr.IOError {
+		t.Errorf("unreachable controller: got %v", err)
+	}
+	intact := controller.archives[1]
+	controller.err, controller.archives[1] = nil, controller.archives[5]
+	if _, err := log.Record(t.Context(), 1); sqlerr.Code(err) != sqlerr.DataCorrupted {
+		t.Errorf("substituted archive: got %v", err)
+	}
+	controller.archives[1] = intact
+	if c, err := log.Record(t.Context(), 1); err != nil || c.GetNumber() != 1 {
+		t.Errorf("retry: got %v, %v", c, err)
+	}
+}
+
+func TestCacheEvictsOldestArchive(t *testing.T) {
+	var cache runCache[int]
+	runs := []*pb.CommitRun{{Hash: []byte("a")}, {Hash: []byte("b")}, {Hash: []byte("c")}}
+	for i, r := range runs {
+		cache.put(r, i, cacheBytes/2)
+	}
+	for i, r := range runs {
+		if _, cached := cache.get(r); cached != (i > 0) {
+			t.Errorf("archive %d: cached = %v", i, cached)
+		}
+	}
+}

@@ -1,0 +1,108 @@
+package pastcatalog
+
+import (
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/catalog/sysinfo"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+type noUsers struct{ sysinfo.Source }
+
+func (noUsers) Users() []*pb.User { return nil }
+
+// newState returns a hash chain in which commit 2 creates the tag "release" for commit 1. Each view
+// has one column, whose name shows whether it was defined before or after the tag.
+func newState() *clusterview.State {
+	view := func(id uint32, name, col, refs string) *pb.Definition {
+		body := fmt.Appendf(nil, `{"sql":"SELECT 1","named":true,"columns":[{"name":%q,"type":"integer"}],"refs":[%s]}`, col, refs)
+		return &pb.Definition{Id: id, Kind: clusterstate.KindView, Name: name, Body: body}
+	}
+	var changes []*pb.Change
+	for i, defs := range [][]*pb.Definition{
+		{view(1, "stable", "before", ""), view(2, "replaced", "before", ""), view(3, "dependent", "before", `{"name":"replaced","id":2}`), view(4, "old_name", "before", "")},
+		{{Id: 5, Kind: clusterstate.KindTag, Name: "release", Body: []byte(`{"tag":{"commit":1}}`)}},
+		{view(2, "replaced", "after", ""), view(4, "new_name", "before", ""), view(6, "added", "after", "")},
+	} {
+		n := uint64(i + 1)
+		for _, d := range defs {
+			d.Commit = n
+			o := &pb.SQLObject{Id: d.Id, Kind: d.Kind, Name: d.Name, Definition: d.Body}
+			changes = append(changes, &pb.Change{Entity: &pb.Change_Object{Object: o}})
+		}
+		changes = append(changes, &pb.Change{Entity: &pb.Change_Commit{Commit: &pb.Commit{Number: n, Index: n, Definitions: defs}}})
+	}
+	return clusterview.New("", slog.Default()).State().With(changes)
+}
+
+func TestResolveView(t *testing.T) {
+	st := newState()
+	src := &Source{
+		Catalog: &fixedSource{Source: noUsers{}, objects: slices.Collect(maps.Values(st.Objects))},
+		State:   func() *clusterview.State { return st },
+	}
+	release, variable := &plan.Const{Value: column.TextValue("release")}, &plan.ColRef{Typ: schema.Text}
+	type result struct {
+		column   string
+		invoker  bool
+		warnings int
+		code     string
+	}
+	for _, tc := range []struct {
+		name, view string
+		tag        plan.Expr
+		pin        uint64
+		want       result
+	}{
+		{"no tag", "replaced", nil, 0, result{column: "after"}},
+		{"unchanged view keeps owner privileges", "stable", release, 0, result{column: "before"}},
+		{"replaced view loses owner privileges", "replaced", release, 0, result{column: "before", invoker: true}},
+		{"replaced dependency", "dependent", release, 0, result{column: "before", invoker: true}},
+		{"name before a rename", "old_name", release, 0, result{column: "before"}},
+		{"name after a rename", "new_name", release, 0, result{column: "before"}},
+		{"view created after the tag", "added", release, 0, result{column: "after", warnings: 1}},
+		{"variable tag and unchanged view", "stable", variable, 0, result{column: "before"}},
+		{"variable tag and changed dependency", "dependent", variable, 0, result{code: sqlerr.FeatureNotSupported}},
+		{"pinned", "replaced", nil, 2, result{column: "before", invoker: true}},
+		{"pinned before the view", "added", nil, 2, result{code: sqlerr.ObjectNotInState}},
+		{"pinned before the tag", "stable", release, 1, result{code: sqlerr.UnknownCommit}},
+		{"pinned with a variable tag", "stable", variable, 2, result{code: sqlerr.ObjectNotInState}},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			current := catalog.New(src.Catalog)
+			opt := plan.Options{Catalog: current, SearchPath: []string{schema.PublicSchema}}
+			r := src.Attach(&opt, current)
+			if tc.pin > 0 {
+				if err := r.Pin(&opt, st, tc.pin); err != nil {
+					t.Fatal(err)
+				}
+			}
+			rel, err := opt.Catalog.Relation(t.Context(), "", tc.view, false)
+			if err != nil {
+				t.Fatal(err)
+			}
+			rel, err = opt.ResolveAtTag(&fn.Context{Context: t.Context()}, plan.RelationRef{Name: tc.view, Current: rel, Tag: tc.tag})
+			var got result
+			if err != nil {
+				got.code = sqlerr.Code(err)
+			} else if rel != nil {
+				got = result{column: rel.View.Names[0], invoker: rel.View.Invoker, warnings: len(r.Warnings())}
+			}
+			if got != tc.want {
+				t.Errorf("got %+v (error %v), want %+v", got, err, tc.want)
+			}
+		})
+	}
+}

@@ -1,0 +1,84 @@
+package offheap
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+)
+
+const mib = 1 << 20
+
+func TestPlacementFollowsBudget(t *testing.T) {
+	a := &Allocator{Memory: NewMemory(mib, t.TempDir())}
+	check := func(want [3]int64) {
+		t.Helper()
+		anonymous, files := a.Memory.Usage()
+		if got := [3]int64{a.HeapBytes(), anonymous, files}; got != want || a.MappedBytes() != anonymous+files {
+			t.Errorf("heap, anonymous and file bytes = %v with %d mapped, want %v", got, a.MappedBytes(), want)
+		}
+	}
+	var live []Allocation
+	for _, step := range []struct {
+		bytes int
+		want  [3]int64
+	}{{64, [3]int64{64, 0, 0}}, {mib, [3]int64{64, mib, 0}}, {mib, [3]int64{64, mib, mib}}} {
+		x, err := NewArray[uint64](a, step.bytes/8)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if len(x.Items) != step.bytes/8 || slices.Max(x.Items) != 0 {
+			t.Errorf("got %d items up to %d, want %d zeros", len(x.Items), slices.Max(x.Items), step.bytes/8)
+		}
+		live = append(live, x.Mem)
+		check(step.want)
+	}
+	for range 2 { // freeing is idempotent
+		FreeAll(live)
+		check([3]int64{})
+	}
+}
+
+func TestGrowPreservesItems(t *testing.T) {
+	for name, memory := range map[string]*Memory{"heap only": nil, "spilling": NewMemory(mib, t.TempDir())} {
+		t.Run(name, func(t *testing.T) {
+			a := &Allocator{Memory: memory}
+			var x Array[int]
+			defer x.Free()
+			var want []int
+			for i := range 200_000 {
+				if err := x.Grow(a, 1); err != nil {
+					t.Fatal(err)
+				}
+				x.Items, want = append(x.Items, i), append(want, i)
+			}
+			if !slices.Equal(x.Items, want) {
+				t.Error("growing changed the items")
+			}
+			if got, want := a.HeapBytes()+a.MappedBytes(), BytesOf[int](cap(x.Items)); got != want {
+				t.Errorf("%d bytes are allocated, want only the %d of the last array", got, want)
+			}
+		})
+	}
+}
+
+func TestFailedGrowLeavesArrayUnchanged(t *testing.T) {
+	notDir := filepath.Join(t.TempDir(), "file")
+	if err := os.WriteFile(notDir, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	a := &Allocator{Memory: NewMemory(mib, notDir)}
+	x, err := NewArray[byte](a, mib)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer x.Free()
+	x.Items[0] = 7
+	if err := x.Grow(a, 1); !errors.Is(err, ErrAllocation) {
+		t.Fatalf("got %v, want ErrAllocation", err)
+	}
+	if len(x.Items) != mib || x.Items[0] != 7 || a.MappedBytes() != mib {
+		t.Errorf("the array changed: %d items, %d mapped bytes", len(x.Items), a.MappedBytes())
+	}
+}

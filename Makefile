@@ -56,9 +56,13 @@ endif
 # it builds must not inherit these settings.
 FAST_GC := GOGC=500 GOMEMLIMIT=1500MiB
 
+# The environment of the compiler and linker, and the arguments of env(1) for the test binaries.
+TOOL_ENV := $(FAST_GC)
+TEST_ENV := -u GOGC -u GOMEMLIMIT
+
 # Many tests wait more than they compute, so one more package than there are cores runs at a time.
 # `make lint` runs vet, which on an empty cache would analyze every dependency.
-GO_TEST = $(FAST_GC) $(GO) test -exec 'env -u GOGC -u GOMEMLIMIT' -p $$(($$(getconf _NPROCESSORS_ONLN) + 1)) -vet=off $(TESTFLAGS)
+GO_TEST = $(TOOL_ENV) $(GO) test -exec 'env $(TEST_ENV)' -p $$(($$(getconf _NPROCESSORS_ONLN) + 1)) -vet=off $(TESTFLAGS)
 
 .PHONY: build run modules stdlib bench-tools ui ui-test ui-shots test test-all cover race lint fuzz-short fuzz bench integration sqllogic \
 	chaos vulncheck nightly docs reference release-ui release image deploy-check cluster-up cluster-down generate clean
@@ -105,7 +109,11 @@ ui-shots: build
 	UI_SHOTS=$(CURDIR)/docs/ui scripts/ci/demo-check.sh $$(mktemp -d)
 	UI_SHOTS=$(CURDIR)/docs/ui scripts/ci/console-check.sh $$(mktemp -d)
 
-# The fast tests of every package.
+# The fast tests of every package. Hundreds of short compiler and linker runs already keep all cores
+# busy, so each is cheapest on one thread and without garbage collection. GOGC=400 saves a fifth of
+# the tests' CPU time. test-all repeats the same tests with the default settings.
+test: TOOL_ENV := GOGC=off GOMEMLIMIT=1500MiB GOMAXPROCS=1
+test: TEST_ENV := -u GOMEMLIMIT -u GOMAXPROCS $(addprefix GOMAXPROCS=,$(GOMAXPROCS)) GOGC=400
 test: ui
 	$(GO_TEST) -short $(or $(PKGS),./...)
 

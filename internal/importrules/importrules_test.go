@@ -291,7 +291,9 @@ func packages(t *testing.T) []listed {
 
 var listPackages = sync.OnceValues(func() ([]listed, error) {
 	var stderr bytes.Buffer
-	cmd := exec.Command("go", "list", "-json=ImportPath,Imports", module+"...")
+	// An import path pattern would make the go command download the go.mod of every transitive
+	// dependency.
+	cmd := exec.Command("go", "list", "-json=ImportPath,Imports", "../../...")
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {

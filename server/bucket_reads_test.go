@@ -122,6 +122,7 @@ func (c *bucketCluster) compare(statements ...string) {
 // TestTemporalModelOnSeveralServers compares random histories with the model. No statement may fail,
 // even if one replica does.
 func TestTemporalModelOnSeveralServers(t *testing.T) {
+	testutil.SlowUnlessRace(t)
 	testutil.VirtualTime(t, func(t *testing.T) {
 		c := newBucketCluster(t)
 		for seed := range uint64(testutil.Scale(2, *temporalProgrammes)) {
@@ -148,6 +149,7 @@ func TestTemporalModelOnSeveralServers(t *testing.T) {
 
 // TestBucketPruning checks that constants of various types select the bucket that has their rows.
 func TestBucketPruning(t *testing.T) {
+	testutil.SlowUnlessRace(t)
 	testutil.VirtualTime(t, func(t *testing.T) {
 		c := newBucketCluster(t)
 		for i, x := range []struct {
@@ -200,6 +202,7 @@ func (c *bucketCluster) checkOneBucket(sql string) {
 
 // TestBucketJoins compares joins and aggregations by bucket with those of tables with one bucket.
 func TestBucketJoins(t *testing.T) {
+	testutil.SlowUnlessRace(t)
 	testutil.VirtualTime(t, func(t *testing.T) {
 		c := newBucketCluster(t)
 		const columns = "k int, f int, v int, vf date, vt date, PERIOD FOR VALID_TIME (vf, vt), "

@@ -129,6 +129,7 @@ func (f *sharedFeed) checkRows(keys int) {
 }
 
 func TestFeedersHandOverPartitions(t *testing.T) {
+	testutil.SlowUnlessRace(t)
 	for name, options := range map[string]string{"temporal": versionedFeed, "upsert": "WITH (replication = 2, mode = upsert, stream.writable = true"} {
 		t.Run(name, func(t *testing.T) {
 			testutil.VirtualTime(t, func(t *testing.T) { testFeedersHandOverPartitions(newSharedFeed(t, feedPartitions, options)) })
@@ -186,6 +187,7 @@ func TestFeedersShareCommits(t *testing.T) {
 
 // A server that responds to its peers but cannot do its work loses its partitions until it recovers.
 func TestImpairedFeederYields(t *testing.T) {
+	testutil.SlowUnlessRace(t)
 	testutil.VirtualTime(t, func(t *testing.T) {
 		f := newSharedFeed(t, feedPartitions, versionedFeed)
 		c := f.servers[2]

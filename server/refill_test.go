@@ -151,6 +151,7 @@ func TestReadyOnlyAfterRefill(t *testing.T) {
 
 // A replica takes the rows from any current replica, not only from the servers that staged them.
 func TestRefillAfterBothReplicasWereReplaced(t *testing.T) {
+	testutil.SlowUnlessRace(t)
 	testutil.VirtualTime(t, func(t *testing.T) {
 		w := newReplicatedWrites(t, 4)
 		for _, c := range w.replicas() {
@@ -220,6 +221,7 @@ func TestMonotonicReadsAfterDiskLoss(t *testing.T) {
 
 // A replica without rows does not accept a gap while the replica that has them is unreachable.
 func TestExpiredRowsAreRefilledFromAPeer(t *testing.T) {
+	testutil.SlowUnlessRace(t)
 	for _, policy := range []string{"stop", "resume"} {
 		t.Run(policy, func(t *testing.T) {
 			testutil.VirtualTime(t, func(t *testing.T) {

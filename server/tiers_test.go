@@ -101,6 +101,7 @@ func (c *tiered) object() string {
 // TestTiersMoveUnderQueries moves segments to the deep store and takes them back while queries
 // run, none of which fails.
 func TestTiersMoveUnderQueries(t *testing.T) {
+	testutil.SlowUnlessRace(t)
 	testutil.VirtualTime(t, testTiersMoveUnderQueries)
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state/entity"
 	"github.com/alluviumdb/alluvium/controller/state/watchfilter"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // brokerView models the tables and stubs that a broker has received.
@@ -94,7 +95,7 @@ func tuned(id string, tags ...string) *pb.Command {
 // TestBrokersKnowTheirTables applies random changes and watch restarts. The broker must always have
 // its own tables in full and only stubs of others.
 func TestBrokersKnowTheirTables(t *testing.T) {
-	for seed := range uint64(40) {
+	for seed := range testutil.Scale[uint64](8, 40) {
 		rng := rand.New(rand.NewPCG(seed, 7))
 		m := newMachine(t)
 		self := &pb.Instance{Id: "b", Role: pb.Role_ROLE_BROKER, Tags: []string{"x"}}

@@ -5,11 +5,14 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // TestWritesToBuckets runs the same statements on a table with one bucket and on a table with several
 // buckets on two servers. Results and errors must be equal.
 func TestWritesToBuckets(t *testing.T) {
+	testutil.SlowUnlessRace(t)
 	t.Parallel()
 	deep := "file://" + t.TempDir()
 	n := startSecuredNode(t, func(cfg *Config) { cfg.DeepStore = deep })

@@ -10,6 +10,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // answer returns a statement's rows with | between the values, or its SQLSTATE.
@@ -44,6 +46,7 @@ func answer(conn *pgx.Conn, sql string) string {
 // TestDefinitions runs the scripts in testdata/ddl. Lines that start with "> " are expected
 // results.
 func TestDefinitions(t *testing.T) {
+	testutil.SlowUnlessRace(t)
 	t.Parallel()
 	n := startSecuredNode(t, nil)
 	files, err := filepath.Glob("testdata/ddl/*.sql")

@@ -25,6 +25,7 @@ func awaitTrace(t *testing.T, conn *pgx.Conn, query, want string) {
 
 // TestJSONPathIndexesAndStatistics follows a table through a seal, a path index and a column rename.
 func TestJSONPathIndexesAndStatistics(t *testing.T) {
+	testutil.SlowUnlessRace(t)
 	n := sharedNode(t)
 	conn := connect(t, n)
 	script(t, conn, "SET result_cache = off", "CREATE TABLE shredded (doc jsonb)",

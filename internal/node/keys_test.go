@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // A primary key is enforced across concurrent writers and all write paths.
@@ -95,6 +97,7 @@ func TestPrimaryKey(t *testing.T) {
 
 // When clients insert the same key concurrently, exactly one succeeds.
 func TestPrimaryKeyRaces(t *testing.T) {
+	testutil.SlowUnlessRace(t)
 	n := sharedNode(t)
 	conn := connect(t, n)
 	ctx := context.Background()

@@ -24,6 +24,7 @@ func gzipText(s string) string {
 
 // TestRecordFormatOptions checks that the table options for record formats reach the decoders.
 func TestRecordFormatOptions(t *testing.T) {
+	testutil.SlowUnlessRace(t)
 	t.Parallel()
 	conn := login(t, startSecuredNode(t, nil), "admin")
 	create := func(table, options string) (produce func(values ...string)) {

@@ -3,12 +3,15 @@ package node
 import (
 	"fmt"
 	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // TestTemporalKeyConflicts commits a transaction after another session has written to its table.
 // Small commits record the hashes of their keys for conflict detection. Large commits do not, so
 // their conflicts are found by searching the stored rows.
 func TestTemporalKeyConflicts(t *testing.T) {
+	testutil.SlowUnlessRace(t)
 	t.Parallel()
 	for _, buckets := range []string{"1", "5"} {
 		t.Run(buckets+" buckets", func(t *testing.T) { testTemporalKeyConflicts(t, buckets) })

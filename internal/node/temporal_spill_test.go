@@ -12,6 +12,7 @@ import (
 // TestTemporalKeysSpill queries a table whose key index exceeds both the cache and the memory
 // limit, and checks that ERASE, a wipe and DROP TABLE free the index.
 func TestTemporalKeysSpill(t *testing.T) {
+	testutil.SlowUnlessRace(t)
 	t.Parallel()
 	c := newBatchClusterWith(t, func(cfg *Config) { cfg.CacheBytes = 1 << 10 })
 	conn := c.connect()

@@ -16,9 +16,9 @@ import (
 // TestBandJoin compares joins that use a band index with a nested loop. The key has few values, so
 // that workers switch to the index in the middle of a chunk.
 func TestBandJoin(t *testing.T) {
-	for seed := range testutil.Scale[uint64](8, 48) {
+	for seed := range testutil.Scale[uint64](4, 48) {
 		g := newGen(seed + 7000)
-		table, build := g.table(400), g.table(80)
+		table, build := g.table(testutil.Scale(150, 400)), g.table(80)
 		segs := g.segments(table, 2)
 		j := plan.LeafJoin{Kind: []plan.JoinKind{plan.JoinInner, plan.JoinLeft, plan.JoinSemi, plan.JoinAnti}[seed%4],
 			Keys: []plan.Expr{ref(colBool)}, BuildKeys: []int{colBool}}

@@ -18,6 +18,7 @@ import (
 // TestTopBuffer compares a large top-N with a sort. The first key has ties, NULLs, and the extreme
 // values whose abbreviations equal those of NULL. The second key is unique.
 func TestTopBuffer(t *testing.T) {
+	testutil.SlowUnlessRace(t)
 	const n = 3 * bufferedTopN
 	cols := leafCols()
 	for seed := uint64(0); seed < 16; seed += testutil.Scale[uint64](3, 1) {

@@ -100,6 +100,7 @@ func checkPartitionTopN(t *testing.T, name string, f *plan.PartitionTopN, sorted
 // TestPartitionTopNSkipsBlocks uses roughly time-ordered rows with ties, in which some keys, NULL
 // among them, occur only once.
 func TestPartitionTopNSkipsBlocks(t *testing.T) {
+	testutil.SlowUnlessRace(t)
 	const n = 2*segment.BlockRows + 5000
 	r := rand.New(rand.NewPCG(1, 1))
 	cols := leafCols()
@@ -179,6 +180,7 @@ func TestPartitionTopNWithManyTies(t *testing.T) {
 // TestPartitionTopNWithManyKeys covers the cutoffFilter, with ties and with NULLs, whose abbreviated
 // key equals that of the largest value.
 func TestPartitionTopNWithManyKeys(t *testing.T) {
+	testutil.SlowUnlessRace(t)
 	const n, partitions, null = 400_000, 15_000, math.MaxUint64
 	r := rand.New(rand.NewPCG(1, 2))
 	keys, times := column.New(schema.Int32, n), column.New(schema.Timestamp, n)

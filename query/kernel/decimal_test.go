@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // boundaryDecimal returns a Decimal that is often next to a power, a square or a rounding tie.
@@ -36,7 +37,7 @@ func boundaryDecimal(r *rand.Rand) column.Decimal {
 
 func TestDecimalsMatchArbitraryPrecision(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	for range 50_000 {
+	for range testutil.Scale(5_000, 50_000) {
 		a, b, scale := boundaryDecimal(r), boundaryDecimal(r), r.IntN(1+r.IntN(40))
 		x, y := column.NumericOf(a), column.NumericOf(b)
 		check := func(op string, got column.Decimal, ok bool, want column.Numeric) {

@@ -288,6 +288,7 @@ func naiveAsof(kind plan.JoinKind, l, r *column.Batch, keys []pairCond, near pai
 
 // TestRangeJoinComparesFewPairs uses inputs too large for a nested loop.
 func TestRangeJoinComparesFewPairs(t *testing.T) {
+	testutil.Slow(t)
 	f := func(text, want string) {
 		t.Helper()
 		if got := result(testContext(), text, Env{}); got != want {

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
@@ -111,10 +112,11 @@ func TestPerPartitionTopNMemory(t *testing.T) {
 // path by putting a subquery in PARTITION BY. The sort keys have ties, so the test also checks
 // stability.
 func TestWindowBuckets(t *testing.T) {
-	for _, key := range []string{
+	partitionKeys := []string{
 		"nullif(r % 1000, 7)", "'key number ' || r % 3", "r % 50, r % 7 = 0", "r", "g / 50000",
 		"round(r % 90, g % 3)", "(r % 2)::float8 * (g % 3 - 1)", "array[r % 20, null]",
-	} {
+	}
+	for _, key := range testutil.Scale(partitionKeys[:2], partitionKeys) {
 		run := func(keys string) string {
 			return result(limited(1<<30), `select count(*), sum(a * r), sum(b * r), sum(c * r), sum(length(d) * r) from (
 select r, lag(g) over w a, sum(g) filter (where g % 5 > 0) over (w range 3 preceding) b,
@@ -132,6 +134,7 @@ window w as (partition by `+keys+` order by r % 977)) x`, Env{})
 // with the blocking algorithm. It forces the blocking algorithm by putting a subquery in PARTITION
 // BY.
 func TestStackedWindows(t *testing.T) {
+	testutil.SlowUnlessRace(t)
 	for _, c := range []struct {
 		key, second, filter string
 		memory              int64

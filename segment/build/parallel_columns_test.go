@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -14,6 +15,7 @@ import (
 // TestParallelBuildIsIdentical mixes related and unrelated columns, because derived encoding depends on
 // the order of the columns.
 func TestParallelBuildIsIdentical(t *testing.T) {
+	testutil.SlowUnlessRace(t)
 	const rows = 4000
 	rng, derived := rand.New(rand.NewPCG(1, 2)), 0
 	for range 20 {

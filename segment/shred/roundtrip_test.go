@@ -234,7 +234,7 @@ func checkSegments(t *testing.T, rng *rand.Rand, docs []string, segs ...segment.
 }
 
 func TestAppendSealMerge(t *testing.T) {
-	for seed := range testutil.Scale[uint64](7, 24) {
+	for seed := range testutil.Scale[uint64](4, 24) {
 		rng, fs := rand.New(rand.NewPCG(seed, 7)), vfs.NewMem()
 		docs := randomDocs(rng, 60+rng.IntN(40<<(seed%8)))
 		s := must(mutable.New(mutable.Config{Table: table}))
@@ -366,7 +366,7 @@ func TestMalformedDocuments(t *testing.T) {
 	rng := rand.New(rand.NewPCG(5, 6))
 	cases := []string{`{"a":1}`, `{"a": 1, "a": 2}`, `{"b": 1, "a": 2}`, `{"a": -0}`, `{"a": 01}`, `{"a": "\/"}`, `{"a": "\u000a"}`,
 		`{"a": "\u001F"}`, `{"\u0061": 1}`, ` {}`, `{} `, `{"a": }`, `{"a": 1, }`, `{`, `"`, `"\`, `["\`, `{"": 1, "": 1}`}
-	for range 300 {
+	for range testutil.Scale(50, 300) {
 		const noise = "{}[],:\"\\0- \n"
 		doc := jsonb.Append(nil, randomValue(rng, 0))
 		doc[rng.IntN(len(doc))] = noise[rng.IntN(len(noise))]

@@ -7,10 +7,12 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // Replicas batch records differently, so the element decoder's batch limit must not affect the rows.
 func TestUnnestingBeyondBatchLimit(t *testing.T) {
+	testutil.Slow(t)
 	var columns []string
 	for i := range 256 {
 		columns = append(columns, fmt.Sprintf("a.b.c%d:BOOLEAN", i))

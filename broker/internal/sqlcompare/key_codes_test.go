@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
@@ -62,6 +63,7 @@ func (h localEngine) wantSameRows(t *testing.T, sql, reference string) {
 // TestDictionaryCodes checks sorts and windows that use dictionary codes instead of strings as
 // keys. The reference is the same query with computed keys, which are never dictionary-encoded.
 func TestDictionaryCodes(t *testing.T) {
+	testutil.SlowUnlessRace(t)
 	for _, consuming := range []bool{false, true} {
 		e, spill := openLarge(t, 140_000, consuming)
 		setup := ""

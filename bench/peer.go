@@ -88,7 +88,7 @@ func (p *peer) call(ctx context.Context, request map[string]any, out any) error 
 	}
 	raw, err := p.out.ReadBytes('\n')
 	if err != nil {
-		return fmt.Errorf("%s ended: %w", p.name(), errors.Join(err, ctx.Err()))
+		return fmt.Errorf("%s exited unexpectedly: %w", p.name(), errors.Join(err, ctx.Err()))
 	}
 	var failed struct{ Error string }
 	if err := json.Unmarshal(raw, &failed); err == nil && failed.Error != "" {
@@ -138,7 +138,8 @@ func peerType(t schema.Type) string {
 	return "text"
 }
 
-// sqlFor returns the query, or its totally ordered form, in the peer's dialect.
+// sqlFor returns the SQL of q in the competing engine's dialect. If check is true, it returns the
+// variant with a deterministic row order.
 func (p *peer) sqlFor(q *query, check bool) string {
 	switch {
 	case p.kind.module == "chdb" && q.ClickHouse != "":

@@ -19,14 +19,17 @@ import (
 
 // TemporalOptions configures Temporal.
 type TemporalOptions struct {
-	// Periods is the number of periods per instrument, with one commit per period. Ten commits of
-	// corrections add another 10% of rows, followed by one small commit.
+	// Instruments is the number of financial instruments with a price history. Periods is the
+	// number of valid-time periods per instrument; each period is written in one commit. Ten
+	// commits of retroactive corrections then add another 10% of rows, followed by one small
+	// commit.
 	Instruments, Periods int
 	Runs                 int // timed executions per query
 	// Commits is the number of commits up to which measureCommitGrowth grows a table's history; 0
 	// skips that measurement.
 	Commits int
-	// Python and Peers are as in Options.
+	// Python and Peers locate the interpreter and the scripts that run the competing engines, as in
+	// Options.
 	Python, Peers string
 	// Only names the competing engines to measure; empty means all.
 	Only []string
@@ -52,7 +55,8 @@ type temporalEngine interface {
 const temporalQueryBudget = 20 * time.Second
 
 // Temporal measures writes, retroactive corrections and as-of queries on a bitemporal table. The
-// peers store an event table, and resolve versions at query time.
+// competing engines store a plain table of change events, and work out the valid version of a row
+// at query time.
 func Temporal(ctx context.Context, w io.Writer, o TemporalOptions) error {
 	dir, err := os.MkdirTemp(o.Scratch, "temporal-")
 	if err != nil {
@@ -68,7 +72,7 @@ func Temporal(ctx context.Context, w io.Writer, o TemporalOptions) error {
 	for _, start := range temporalEngines {
 		s, err := start(ctx, &o, dir)
 		if errors.Is(err, errNotInstalled) {
-			fmt.Fprintf(os.Stderr, "left out: %v\n", err)
+			fmt.Fprintf(os.Stderr, "skipping an engine: %v\n", err)
 			continue
 		}
 		if err == nil && s != nil {
@@ -96,8 +100,10 @@ type temporalRun struct {
 
 // temporalStats holds an engine's write rates, and the wall and CPU milliseconds of each query.
 type temporalStats struct {
-	name               string
-	periods, corrected [2]float64 // rows per wall second and per CPU second
+	name string
+	// periods and corrected are the write rates of the initial load and of the corrections, each in
+	// rows per wall second and per CPU second.
+	periods, corrected [2]float64
 	bytes              int64
 	took, cpu          []float64
 }
@@ -194,7 +200,7 @@ func (t *temporalRun) report() []byte {
 	for _, s := range t.stores {
 		fmt.Fprintf(&b, " %s |", s.name)
 	}
-	b.WriteString(" to the best peer | wanted |\n|---" + strings.Repeat("|---", len(t.stores)+2) + "|\n")
+	b.WriteString(" ratio to the best peer | target |\n|---" + strings.Repeat("|---", len(t.stores)+2) + "|\n")
 	line := func(what, wanted string, more bool, value func(f *temporalStats) float64, format string) {
 		fmt.Fprintf(&b, "| %s |", what)
 		best := math.NaN()
@@ -212,18 +218,18 @@ func (t *temporalRun) report() []byte {
 		fmt.Fprintf(&b, " %.2f × | %s |\n", value(&t.stores[0])/best, wanted)
 	}
 	line("rows/s, periods", "1,500,000", true, func(f *temporalStats) float64 { return f.periods[0] }, "%.0f")
-	line("rows in a second of the processor", "", true, func(f *temporalStats) float64 { return f.periods[1] }, "%.0f")
-	line("rows/s, corrections", "0.9 × those of periods", true, func(f *temporalStats) float64 { return f.corrected[0] }, "%.0f")
-	line("rows in a second of the processor", "", true, func(f *temporalStats) float64 { return f.corrected[1] }, "%.0f")
+	line("rows per CPU-second", "", true, func(f *temporalStats) float64 { return f.periods[1] }, "%.0f")
+	line("rows/s, corrections", "0.9 × the rate for periods", true, func(f *temporalStats) float64 { return f.corrected[0] }, "%.0f")
+	line("rows per CPU-second", "", true, func(f *temporalStats) float64 { return f.corrected[1] }, "%.0f")
 	line("MB on disk", "1.1 × DuckDB's", false, func(f *temporalStats) float64 { return float64(f.bytes) / 1e6 }, "%.1f")
 	for i, q := range temporalQueries {
 		line(q.Name+", ms", q.Wanted, false, func(f *temporalStats) float64 { return f.took[i] }, "%.2f")
-		line("– ms of the processor", "", false, func(f *temporalStats) float64 { return f.cpu[i] }, "%.2f")
+		line("– CPU ms", "", false, func(f *temporalStats) float64 { return f.cpu[i] }, "%.2f")
 	}
 	return b.Bytes()
 }
 
-// takesPart reports whether the options select a competing engine.
-func (o *TemporalOptions) takesPart(name string) bool {
+// includes reports whether the options select a competing engine.
+func (o *TemporalOptions) includes(name string) bool {
 	return len(o.Only) == 0 || slices.Contains(o.Only, name)
 }

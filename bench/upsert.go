@@ -20,7 +20,7 @@ type UpsertOptions struct {
 	Rows, Keys int
 	Partitions int
 	Rounds     int
-	Kafka      string // "" starts kfake in a process of its own
+	Kafka      string // broker address; "" starts an in-memory broker
 }
 
 const upsertSchema = `{"schemaName":%q,"primaryKeyColumns":["id"],
@@ -62,8 +62,8 @@ func Upserts(ctx context.Context, w io.Writer, o UpsertOptions, rows []int) erro
 	return nil
 }
 
-// gate formats whether a target was met.
-func gate(ok bool) string {
+// formatTargetMet formats whether a target was met.
+func formatTargetMet(ok bool) string {
 	if ok {
 		return "reached"
 	}
@@ -90,7 +90,7 @@ func Upsert(ctx context.Context, w io.Writer, o UpsertOptions) error {
 		return err
 	}
 	defer s.stop()
-	fmt.Fprintf(w, "| table | rows | keys | wall s | rows/s | CPU s of the store | rows per CPU-second |\n|---|---|---|---|---|---|---|\n")
+	fmt.Fprintf(w, "| table | rows | keys | wall s | rows/s | Alluvium CPU s | rows per CPU-second |\n|---|---|---|---|---|---|---|\n")
 	cost := map[string]float64{}
 	for round := range max(o.Rounds, 1) {
 		for _, mode := range []struct{ name, config string }{{"plain", ""}, {"upsert", `,"upsertConfig":{"mode":"FULL"}`}} {
@@ -112,8 +112,8 @@ func Upsert(ctx context.Context, w io.Writer, o UpsertOptions) error {
 		return err
 	}
 	rate, size := cost["plain"]/cost["upsert"], bytes/max(keys, 1)
-	fmt.Fprintf(w, "\nUpsert against plain, by processor time: %.2f × the rate (at least %.1f: %s). %.1f bytes a key (at most %d: %s).\n",
-		rate, minUpsertRate, gate(rate >= minUpsertRate), size, maxKeyBytes, gate(size <= maxKeyBytes))
+	fmt.Fprintf(w, "\nUpsert throughput per CPU-second is %.2f × that of a plain table (target at least %.1f: %s). %.1f bytes per key (target at most %d: %s).\n",
+		rate, minUpsertRate, formatTargetMet(rate >= minUpsertRate), size, maxKeyBytes, formatTargetMet(size <= maxKeyBytes))
 	return s.restartOrders(ctx, w, o, int(keys))
 }
 
@@ -158,7 +158,7 @@ func (s *store) drainOrders(ctx context.Context, name string, config []byte, o U
 	if err := s.post(ctx, "/tables", config); err != nil {
 		return 0, 0, err
 	}
-	if err := s.consumed(ctx, conn, name, o.Rows); err != nil {
+	if err := s.awaitConsumed(ctx, conn, name, o.Rows); err != nil {
 		return 0, 0, err
 	}
 	wall := time.Since(start)
@@ -173,8 +173,8 @@ func (s *store) drainOrders(ctx context.Context, name string, config []byte, o U
 	return wall, after - before, waitCount(ctx, conn, name, want)
 }
 
-// consumed waits until a table has ingested the given number of rows.
-func (s *store) consumed(ctx context.Context, conn *pgx.Conn, table string, rows int) error {
+// awaitConsumed waits until a table has ingested the given number of rows.
+func (s *store) awaitConsumed(ctx context.Context, conn *pgx.Conn, table string, rows int) error {
 	for ctx.Err() == nil {
 		var n int
 		if err := conn.QueryRow(ctx, "SELECT coalesce(sum(rows), 0)::bigint FROM system.segments WHERE table_name = $1 || '_REALTIME'", table).Scan(&n); err != nil {
@@ -239,7 +239,7 @@ func (s *store) restartOrders(ctx context.Context, w io.Writer, o UpsertOptions,
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(w, "Restart: the process stopped and was healthy after %.2f s, and showed the %d keys of all tables after %.2f s and %.2f s of processor time.\n",
+	fmt.Fprintf(w, "Restart: the process was healthy again after %.2f s, and the %d keys of all tables were queryable after %.2f s (%.2f s of CPU time).\n",
 		up.Seconds(), keys, time.Since(start).Seconds(), cpu)
 	return nil
 }

@@ -1,6 +1,7 @@
 // Package broker assembles the broker role. A broker watches the cluster state, plans statements,
-// scatters their leaves to servers, and serves clients over the PostgreSQL wire protocol and
-// Pinot's HTTP API. It stores no table data and has no durable state.
+// sends the leaves of each plan (the parts that read a table's segments) to servers, and merges the
+// results. It serves clients over the PostgreSQL wire protocol and Pinot's HTTP API. It stores no
+// table data and has no durable state.
 package broker
 
 import (
@@ -79,7 +80,8 @@ type Config struct {
 	LogConstants bool
 	// SlowQueryThreshold is the duration from which a statement is logged as slow; 0 disables the log.
 	SlowQueryThreshold time.Duration
-	// Signer signs receipts. If it is nil, RECEIPT is rejected.
+	// Signer signs query receipts, which attest to a query's result. If it is nil, the RECEIPT
+	// statement is rejected.
 	Signer attestation.Signer
 	// Files gives COPY access to server-side files.
 	Files stmt.Files
@@ -160,7 +162,7 @@ func New(cfg Config) *Broker {
 		Audit: b.recorder, AuditEntry: src.auditEntry, Budgets: b.budgets, LogConstants: cfg.LogConstants,
 		SlowQueryThreshold: cfg.SlowQueryThreshold,
 		Rules:              func() *resource.Rules { return b.view.State().Rules }, Logger: cfg.Logger, Registerer: cfg.Registerer,
-		Number: brokerNumber(cfg.Instance.Id), Elsewhere: b.forwardCancel, CatchUp: b.catchUp,
+		Number: brokerNumber(cfg.Instance.Id), ForwardCancel: b.forwardCancel, CatchUp: b.catchUp,
 	})
 	b.peers = pgwire.Peers{Secret: cfg.Secret, TLS: cfg.PeerTLS}
 	b.gate = auth.NewGate(b.view, cfg.Secret, b.trustsLocalClients)
@@ -174,7 +176,7 @@ func New(cfg Config) *Broker {
 		Engine: b.engine, BrokerID: cfg.Instance.Id, Database: Database, Logger: cfg.Logger, DecodeRecords: cfg.DecodeRecords,
 		User:     func(r *http.Request) string { return auth.User(r.Context()) },
 		Reader:   func(r *http.Request) bool { return !auth.IsAdmin(r.Context()) },
-		Boundary: b.boundaryFor(cat), Host: cfg.Instance.Host, Port: int(cfg.Instance.Port), PeerAddrs: b.httpOf, ForwardAuth: b.gate.ForwardHeader, Dial: cfg.Dial,
+		Boundary: b.boundaryFor(cat), Host: cfg.Instance.Host, Port: int(cfg.Instance.Port), PeerAddrs: b.peerHTTPAddrs, ForwardAuth: b.gate.ForwardHeader, Dial: cfg.Dial,
 	})
 	b.queries = queries
 	b.http = auth.SameSite(b.syncedOnly(b.gate.Users(b.gate.CancelOnRevoke(queries, loginEnded))))
@@ -240,7 +242,7 @@ func (b *Broker) Gate() *auth.Gate { return b.gate }
 func (b *Broker) Start(l net.Listener) {
 	safego.Daemon(&b.wg, func() { b.view.Run(b.ctx, b.cfg.Controller) })
 	safego.Daemon(&b.wg, b.runHeartbeatLoop)
-	safego.Daemon(&b.wg, b.dropOwnPending)
+	safego.Daemon(&b.wg, b.dropAbandonedTables)
 	b.recorder.Start()
 	safego.Daemon(&b.wg, func() {
 		if err := b.pg.Serve(l); !errors.Is(err, pgwire.ErrServerClosed) {
@@ -342,8 +344,8 @@ func (b *Broker) sendHeartbeat(registered *bool) error {
 		inst := proto.Clone(b.cfg.Instance).(*pb.Instance)
 		inst.ProtocolVersion, inst.FragmentVersion = api.ProtocolVersion, fragcodec.FragmentVersion
 		inst.Audits = true
-		// Brokers report the segment format too, because it implies which storage tiers they
-		// support.
+		// Brokers read no segments, but must report the segment format too, because the controller
+		// uses it to recognize instances of releases that are too old.
 		inst.SegmentFormat = segment.FormatVersion
 		if _, err := b.cfg.Controller.Register(ctx, &pb.RegisterRequest{ProtocolVersion: api.ProtocolVersion, Instance: inst}); err != nil {
 			return err

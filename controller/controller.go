@@ -81,7 +81,7 @@ type Controller struct {
 
 	wake         chan struct{} // requests an immediate placement pass
 	finalArchive sync.Once
-	begun        time.Time
+	started      time.Time
 
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -103,7 +103,7 @@ func New(cfg Config) (*Controller, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	c := &Controller{
 		cfg: cfg, log: cfg.Logger.With("instance", cfg.ID), metrics: newMetrics(),
-		wake: make(chan struct{}, 1), ctx: ctx, cancel: cancel, begun: time.Now(),
+		wake: make(chan struct{}, 1), ctx: ctx, cancel: cancel, started: time.Now(),
 	}
 	c.wireServices()
 	c.registerMetrics()
@@ -178,8 +178,9 @@ func (c *Controller) Close() error {
 // Handler serves the admin HTTP API and the UI.
 func (c *Controller) Handler() http.Handler { return c.handler }
 
-// Health returns the state of the controller's components. The controller is ready when the
-// cluster has a leader, has been bootstrapped, and knows this controller's command version.
+// Health returns the state of the controller's components. The controller is ready when the cluster
+// has a leader and has been bootstrapped, the disk is writable, and this controller has registered
+// which version of Raft commands it supports.
 func (c *Controller) Health() (components map[string]string, ready bool) {
 	h := map[string]string{"raft": "ok", "cluster": "ok"}
 	if c.cluster.Node == nil || c.cluster.Node.Leader() == "" {

@@ -16,7 +16,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// hybrid adds a REALTIME table to the loader's OFFLINE table.
+// hybrid turns the fixture's OFFLINE table into a hybrid table by adding a REALTIME table of the
+// same name.
 func (l *loader) hybrid() (offline, realtime *pb.Table) {
 	l.t.Helper()
 	if status, body := l.call(l.t, "POST", "/tables", testTable); status != 200 {
@@ -61,7 +62,7 @@ func testHybridOverHTTP(t *testing.T) {
 	f("GET", "/tables/events/timeBoundary", "", 200, `"timeColumn":"ts"`, `"timeValue":""`)
 	f("POST", "/tables/events/timeBoundary", "", 503, "no rows with a time")
 
-	// Schema changes and column renames apply to both tables of the pair.
+	// Schema changes and column renames apply to both the OFFLINE and the REALTIME table.
 	f("PUT", "/schemas/events", strings.Replace(testSchema, `[{"name":"user"`, `[{"name":"city","dataType":"STRING"},{"name":"user"`, 1), 200)
 	f("POST", "/v1/tables/events/columns/user/rename?to=who", "", 200)
 	for _, tab := range l.State().TablesNamed("events") {
@@ -126,8 +127,9 @@ func testApplyHybrid(t *testing.T) {
 	f("none events_REALTIME, delete events_OFFLINE", "prune=true", wide, testTable)
 }
 
-// TestBoundaryFollowsLoads checks that the time boundary tracks batch loads and the server's
-// reports on consuming segments.
+// TestBoundaryFollowsLoads checks the time boundary of a hybrid table, at which queries switch from
+// OFFLINE to REALTIME data. The boundary must track batch loads and the server's reports on
+// consuming segments.
 func TestBoundaryFollowsLoads(t *testing.T) { testutil.VirtualTime(t, testBoundaryFollowsLoads) }
 
 func testBoundaryFollowsLoads(t *testing.T) {
@@ -189,19 +191,20 @@ func testWatermarkIsSetOnce(t *testing.T) {
 	l := newLoader(t)
 	const path = "/tasks/RealtimeToOfflineSegmentsTask/events_REALTIME/metadata"
 	l.hybrid()
-	l.ask(t, []requestCase{
+	l.checkRequests(t, []requestCase{
 		{"GET", path, "", 200, "{}"},
 		{"PUT", path, `{"watermarkMs":99000000000000}`, 400, "in the past"},
 		{"PUT", path, `{}`, 400, "watermarkMs"},
 		{"PUT", "/tasks/MergeRollupTask/events_REALTIME/metadata", `{"watermarkMs":5000}`, 400, "only for RealtimeToOfflineSegmentsTask"},
-		{"PUT", path, `{"watermarkMs":5000}`, 200, "resumes at 5000"},
-		{"PUT", path, `{"watermarkMs":5000}`, 200, "resumes at 5000"},
+		{"PUT", path, `{"watermarkMs":5000}`, 200, "set to 5000"},
+		{"PUT", path, `{"watermarkMs":5000}`, 200, "set to 5000"},
 		{"PUT", path, `{"watermarkMs":4000}`, 409, "would duplicate or lose"},
 		{"GET", path, "", 200, `{"id":"events_REALTIME","simpleFields":{"watermarkMs":"5000"}}`},
 	})
 }
 
-// The boundary advances past REALTIME segments before they expire.
+// Before retention deletes REALTIME segments of a hybrid table, the time boundary must advance past
+// them, so that queries read that time range from the OFFLINE table.
 func TestRetentionLeavesNoHole(t *testing.T) { testutil.VirtualTime(t, testRetentionLeavesNoHole) }
 
 func testRetentionLeavesNoHole(t *testing.T) {
@@ -237,7 +240,8 @@ func testRetentionLeavesNoHole(t *testing.T) {
 	}
 }
 
-// Retention waits a limited time for RealtimeToOfflineSegmentsTask.
+// Retention waits a limited time for RealtimeToOfflineSegmentsTask to move expired rows to the
+// OFFLINE table before it deletes them.
 func TestExpiredRowsAreMovedFirst(t *testing.T) {
 	testutil.VirtualTime(t, testExpiredRowsAreMovedFirst)
 }
@@ -279,10 +283,13 @@ func testExpiredRowsAreMovedFirst(t *testing.T) {
 	f(names[:2]...)
 }
 
-// Late rows in every segment do not block RealtimeToOfflineSegmentsTask.
-func TestLateRowsKeepNothingOpen(t *testing.T) { testutil.VirtualTime(t, testLateRowsKeepNothingOpen) }
+// RealtimeToOfflineSegmentsTask must make progress even if every segment contains late-arriving
+// rows with old timestamps.
+func TestLateRowsDoNotBlockOfflineMove(t *testing.T) {
+	testutil.VirtualTime(t, testLateRowsDoNotBlockOfflineMove)
+}
 
-func testLateRowsKeepNothingOpen(t *testing.T) {
+func testLateRowsDoNotBlockOfflineMove(t *testing.T) {
 	l := newLoader(t)
 	_, realtime := l.hybrid()
 	const day = 86_400_000_000
@@ -305,10 +312,13 @@ func testLateRowsKeepNothingOpen(t *testing.T) {
 	}
 }
 
-// A future timestamp in the OFFLINE table does not keep the boundary in the future.
-func TestWrongTimesHideNoStream(t *testing.T) { testutil.VirtualTime(t, testWrongTimesHideNoStream) }
+// An OFFLINE row with a future timestamp must not push the hybrid table's time boundary into the
+// future, which would hide all REALTIME rows.
+func TestFutureOfflineRowsDoNotHideRealtimeRows(t *testing.T) {
+	testutil.VirtualTime(t, testFutureOfflineRowsDoNotHideRealtimeRows)
+}
 
-func testWrongTimesHideNoStream(t *testing.T) {
+func testFutureOfflineRowsDoNotHideRealtimeRows(t *testing.T) {
 	l := newLoader(t)
 	const day = 86_400_000_000
 	now := l.now.Load()

@@ -14,8 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// typesOfUI is the generated TypeScript file with the API types of the web console.
-const typesOfUI = "ui/app/src/api/schema.ts"
+// uiTypesFile is the generated TypeScript file with the API types of the web console.
+const uiTypesFile = "ui/app/src/api/schema.ts"
 
 // The console compiles against generated types, so a removed route or renamed field breaks its
 // build.
@@ -29,12 +29,12 @@ func testUITypes(t *testing.T) {
 	}
 	want := doc.typeScript()
 	if *rewrite {
-		if err := os.WriteFile(typesOfUI, []byte(want), 0o644); err != nil {
+		if err := os.WriteFile(uiTypesFile, []byte(want), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if got, err := os.ReadFile(typesOfUI); string(got) != want {
-		t.Errorf("%s is out of date (%v): go test ./controller -run TestUITypes -rewrite", typesOfUI, err)
+	if got, err := os.ReadFile(uiTypesFile); string(got) != want {
+		t.Errorf("%s is out of date (%v): go test ./controller -run TestUITypes -rewrite", uiTypesFile, err)
 	}
 }
 
@@ -55,12 +55,12 @@ type uiContent map[string]struct{ Schema map[string]any }
 
 func (d *uiDocument) typeScript() string {
 	var b strings.Builder
-	b.WriteString("// The types of the controller's HTTP API, made from its OpenAPI document by\n" +
+	b.WriteString("// The types of the controller's HTTP API, generated from its OpenAPI document by\n" +
 		"// go test ./controller -run TestUITypes -rewrite\n")
 	for _, name := range slices.Sorted(maps.Keys(d.Components.Schemas)) {
 		fmt.Fprintf(&b, "\nexport interface %s %s\n", name, tsObject(d.Components.Schemas[name], ""))
 	}
-	b.WriteString("\n/** Every operation: names of its parameters, and the documents that it takes and answers. */\nexport interface Operations {\n")
+	b.WriteString("\n/** Maps each operation to its parameter names and its request and response types. */\nexport interface Operations {\n")
 	for _, path := range slices.Sorted(maps.Keys(d.Paths)) {
 		for _, method := range slices.Sorted(maps.Keys(d.Paths[path])) {
 			op := d.Paths[path][method]
@@ -72,7 +72,8 @@ func (d *uiDocument) typeScript() string {
 	return b.String()
 }
 
-// names lists the parameters of one kind.
+// names returns a TypeScript union of the names of the operation's parameters in one location, such
+// as "path" or "query".
 func (op *uiOperation) names(in string) string {
 	var out []string
 	for _, p := range op.Parameters {
@@ -86,8 +87,8 @@ func (op *uiOperation) names(in string) string {
 	return strings.Join(out, " | ")
 }
 
-// ts returns the TypeScript type of the JSON content. If there is no JSON content, it returns the
-// fallback type in the parameter otherwise.
+// ts returns the TypeScript type of a JSON request or response body, or the given fallback type if
+// there is no JSON body.
 func (c uiContent) ts(otherwise string) string {
 	if doc, ok := c["application/json"]; ok {
 		return tsType(doc.Schema, "  ")
@@ -99,7 +100,7 @@ func tsType(schema map[string]any, indent string) string {
 	if ref, ok := schema["$ref"].(string); ok {
 		return strings.TrimPrefix(ref, "#/components/schemas/")
 	}
-	if all, ok := schema["allOf"].([]any); ok { // nullable
+	if all, ok := schema["allOf"].([]any); ok { // the document uses allOf only to make a reference nullable
 		return tsType(all[0].(map[string]any), indent) + " | null"
 	}
 	if values, ok := schema["enum"].([]any); ok {

@@ -19,7 +19,8 @@ import (
 	"github.com/alluviumdb/alluvium/server/metrics"
 )
 
-// steps fails the n-th completion call and all later ones, as if the server had died.
+// steps fails the n-th controller call of the segment completion protocol and all later calls, as
+// if the server had died.
 type steps struct {
 	n     int64
 	after bool // the n-th call is applied, but its response is lost
@@ -30,9 +31,9 @@ func (s *steps) cut() (before, after bool) {
 	return s.n < 0 || s.n == 0 && !s.after, s.n == 0
 }
 
-// TestDeathAtEveryStep kills the server before and after each controller call of segment completion
+// TestCrashAtEveryCompletionStep kills the server before and after each controller call of segment completion
 // (end, publish, mark durable). It then restarts the server and checks the row count.
-func TestDeathAtEveryStep(t *testing.T) {
+func TestCrashAtEveryCompletionStep(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
 	for _, after := range []bool{false, true} {
@@ -148,7 +149,9 @@ func testDropDuringSeal(t *testing.T, viewLags bool) {
 	var calls atomic.Int32
 	publishing, dropped := make(chan struct{}), make(chan struct{})
 	pause := func() (before, after bool) {
-		if calls.Add(1) == 2 { // the first call ends the segment
+		if calls.Add(1) == 2 {
+			// Pause the second controller call, which publishes the segment. The first call ends
+			// it.
 			close(publishing)
 			<-dropped
 		}

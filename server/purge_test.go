@@ -42,8 +42,9 @@ func (c *cluster) startMinion() {
 	c.t.Cleanup(func() { m.Close() })
 }
 
-// TestPurgedKeys purges the rows with n = 1000 on two replicas with checkpoints. A row that had
-// lost to a purged row becomes visible on both, also after a restart.
+// TestPurgedKeys purges the rows with n = 1000 from an upsert table whose two replicas have
+// checkpointed their key indexes. A row that arrives after the purge request and loses to a row
+// being purged must become visible on both replicas, also after a restart.
 func TestPurgedKeys(t *testing.T) {
 	testutil.Slow(t)
 	testutil.VirtualTime(t, testPurgedKeys)
@@ -59,7 +60,7 @@ func testPurgedKeys(t *testing.T) {
 			c.stream.Add(0, fmt.Sprintf(`{"user":%q,"n":%s,"at":%s}`, f[0], f[1], f[2]))
 		}
 		for _, c := range servers {
-			c.shows(count, sum)
+			c.awaitTotal(count, sum)
 		}
 	}
 	add(3, 1003, "a 1 1", "b 1000 1", "c 2 1", "a 1 2")
@@ -86,7 +87,8 @@ func testPurgedKeys(t *testing.T) {
 	add(5, 2+4+16+32+64, "d 64 0", "b 128 1")
 }
 
-// A partial upsert would copy purged values into new rows.
+// Purging a partial-upsert table requires paused ingestion, because new rows could otherwise
+// inherit values from the rows being purged.
 func TestPurgeOfPartialRowsNeedsAPause(t *testing.T) {
 	testutil.VirtualTime(t, testPurgeOfPartialRowsNeedsAPause)
 }

@@ -24,7 +24,8 @@ const (
 	keyedSums = `"upsertConfig":{"mode":"PARTIAL","comparisonColumns":["at"],"deleteRecordColumn":"gone","partialUpsertStrategies":{"n":"INCREMENT"}}`
 )
 
-// makeKeyed creates an upsert or dedup table with the config fragment how.
+// makeKeyed creates an upsert or dedup table. how is the JSON fragment with its upsertConfig or
+// dedupConfig.
 func (c *cluster) makeKeyed(replicas, rows int, how string) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), testutil.Timeout)
@@ -37,10 +38,12 @@ func (c *cluster) makeKeyed(replicas, rows int, how string) {
 
 // keyedRows is the reference model of an upsert table.
 type keyedRows struct {
-	rng  *rand.Rand
-	rows map[string][2]int64 // columns n and at of each user's latest row; n is -1 after a delete
+	rng *rand.Rand
+	// rows maps each user to the values of the columns "n" and "at" in the user's latest row. n is
+	// -1 after a delete.
+	rows map[string][2]int64
 	at   int64
-	sums bool // n is an optional increment
+	sums bool // partial upsert: n is added to the stored value and may be omitted
 }
 
 // record returns a random record, which may be out of order or a delete.
@@ -75,7 +78,7 @@ func (l *keyedRows) total() (count, sum int64) {
 	return count, sum
 }
 
-func (c *cluster) shows(count, sum int64) {
+func (c *cluster) awaitTotal(count, sum int64) {
 	c.t.Helper()
 	testutil.Eventually(c.t, func() error {
 		if n, s, err := c.total(); err != nil || n != count || s != sum {
@@ -125,7 +128,7 @@ func followRows(t *testing.T, how string, l *keyedRows) {
 			}
 		}
 		for _, c := range servers {
-			c.shows(l.total())
+			c.awaitTotal(l.total())
 		}
 		want, _ := l.total()
 		testutil.Eventually(t, func() error {
@@ -157,7 +160,7 @@ func TestEachKeyOnce(t *testing.T) {
 		c.stream.Add(0, records...)
 	}
 	add(0)
-	c.shows(users, 0)
+	c.awaitTotal(users, 0)
 	var ended atomic.Bool
 	done := make(chan struct{})
 	go func() {
@@ -180,7 +183,7 @@ func TestEachKeyOnce(t *testing.T) {
 		}
 	}
 	<-done
-	c.shows(users, users*60)
+	c.awaitTotal(users, users*60)
 	if answers == 0 {
 		t.Error("no query succeeded during ingestion")
 	}
@@ -194,13 +197,13 @@ func testDedup(t *testing.T) {
 	for i := range 4 {
 		c.add(0, i*50, 100) // overlaps the previous batch by half
 	}
-	c.shows(7, 0+1+2+3+4+5+6)
+	c.awaitTotal(7, 0+1+2+3+4+5+6)
 	c.restart()
-	c.shows(7, 21)
+	c.awaitTotal(7, 21)
 }
 
-// After a restart, restored rows are indexed even if the stream is idle and they are too many for a
-// query to index.
+// After a restart, the rows recovered from the journal must be added to the primary-key index, even
+// if the stream is idle and there are too many rows for a query to index inline.
 func TestRestoredRowsAreIndexed(t *testing.T) { testutil.VirtualTime(t, testRestoredRowsAreIndexed) }
 
 func testRestoredRowsAreIndexed(t *testing.T) {
@@ -210,10 +213,10 @@ func testRestoredRowsAreIndexed(t *testing.T) {
 		records = append(records, fmt.Sprintf(`{"user":"u%d","n":%d}`, i%30, i))
 	}
 	c.stream.Add(0, records...)
-	c.shows(30, (170+199)*30/2)
+	c.awaitTotal(30, (170+199)*30/2)
 	c.tune = func(s *Server) { s.keys.MaxIndexLagRows = 10 }
 	c.restart()
-	c.shows(30, (170+199)*30/2)
+	c.awaitTotal(30, (170+199)*30/2)
 }
 
 // TestPartialRows checks that all replicas merge partial upserts identically.
@@ -234,7 +237,7 @@ func testPartialRows(t *testing.T) {
 			servers[1].start()
 		}
 		for _, c := range servers {
-			c.shows(30, sum)
+			c.awaitTotal(30, sum)
 		}
 	}
 	awaitSameFiles(t, servers)
@@ -270,7 +273,7 @@ func testMovedPartition(t *testing.T) {
 	}
 	for range 4 {
 		add()
-		from.shows(l.total())
+		from.awaitTotal(l.total())
 	}
 	job := &pb.Command{Key: "drain", Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: balance.Drain(from.id, "")}}}
 	draining := true
@@ -294,12 +297,13 @@ func testMovedPartition(t *testing.T) {
 		}
 		return true
 	})
-	to.shows(l.total())
+	to.awaitTotal(l.total())
 	add()
-	to.shows(l.total())
+	to.awaitTotal(l.total())
 }
 
-// The index skips the gap that an abandoned segment leaves, also after a restart.
+// When a lost segment is abandoned, the primary-key index must skip its row numbers and continue
+// with the next segment, also after a restart.
 func TestLostSegmentBetween(t *testing.T) { testutil.VirtualTime(t, testLostSegmentBetween) }
 
 func testLostSegmentBetween(t *testing.T) {
@@ -310,7 +314,7 @@ func testLostSegmentBetween(t *testing.T) {
 	}
 	for from := 0; from < len(records); from += 10 {
 		c.stream.Add(0, records[from:from+10]...)
-		c.shows(int64(from+10), int64(from+10))
+		c.awaitTotal(int64(from+10), int64(from+10))
 	}
 	segs := c.srv.View().State().TableByName("events").Sorted()
 	if len(segs) < 4 {
@@ -324,7 +328,7 @@ func testLostSegmentBetween(t *testing.T) {
 		t.Fatal(err)
 	}
 	left := int64(len(records)) - int64(segs[1].Rows)
-	c.shows(left, left)
+	c.awaitTotal(left, left)
 	c.restart()
-	c.shows(left, left)
+	c.awaitTotal(left, left)
 }

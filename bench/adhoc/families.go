@@ -162,7 +162,7 @@ var metrics = []struct {
 	{"CPU, new constants", func(r queryRuns) float64 { return r.Fresh.CPU }},
 }
 
-// compare compares Alluvium with the best peer that can run the query.
+// compare compares Alluvium with the fastest competing engine that can run the query.
 func (q queryResult) compare(millis func(queryRuns) float64) comparison {
 	c := comparison{Own: millis(q.Engines[self]), Peer: math.Inf(1)}
 	for _, peer := range q.Engines[reference:] {
@@ -180,7 +180,7 @@ func (r *familyResult) markdown(o *Options) []byte {
 	for i, e := range r.Engines {
 		fmt.Fprintf(&b, "| %s | %.1f | %.1f | %d | %d | %d |\n", e.Name, e.LoadSeconds, e.LoadCPUSeconds, e.StoredBytes>>20, r.Memory[i].Now>>20, r.Memory[i].Peak>>20)
 	}
-	b.WriteString("\nMilliseconds of Alluvium / the best peer. For a query with fixed constants, only the first run counts as new.\n\n| Query |")
+	b.WriteString("\nTimes are in milliseconds: Alluvium / the fastest other engine. For a query with fixed constants, only the first run counts as new.\n\n| Query |")
 	for _, m := range metrics {
 		fmt.Fprintf(&b, " %s |", m.name)
 	}

@@ -59,9 +59,9 @@ type Options struct {
 func (o Options) check() error {
 	switch {
 	case min(o.Records, o.Indices, o.Partitions, len(o.Servers)) < 1:
-		return errors.New("a burst needs records, indices, partitions and servers")
+		return errors.New("--records, --indices, --partitions and --servers must each be at least 1")
 	case o.Cores == 0 && slices.Max(o.Servers) > 1:
-		return errors.New("several servers need a CPU limit, such as --cores 0.35")
+		return errors.New("running several servers requires a CPU limit, such as --cores 0.35")
 	}
 	return nil
 }
@@ -179,8 +179,9 @@ func measure(ctx context.Context, env Env, s *stream, servers int, o Options) (*
 	return r, r.timeQueries(ctx, conn, s, max(o.Records/o.Indices, 1))
 }
 
-// awaitIdle waits, for at most a minute, until the servers have finished their background work. That
-// work would slow down the queries of small clusters most, and so flatter the scaling.
+// awaitIdle waits, for at most a minute, until the servers have finished their background work.
+// That work would slow down the queries of small clusters most, which would make scaling look
+// better than it is.
 func awaitIdle(ctx context.Context, servers []*exec.Cmd) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()

@@ -20,7 +20,7 @@ import (
 // stream is a Kafka topic or a fake Kinesis stream. It is not safe for concurrent use.
 type stream struct {
 	name    string // shown in reports
-	options string // table options that read the stream
+	options string // CREATE TABLE options that connect a table to the stream
 	// put appends a record to the stream partition of the given financial index. flush waits until
 	// all records are stored.
 	put   func(index int, record []byte) error
@@ -74,7 +74,7 @@ func openKinesis(ctx context.Context, name string, shards int) (*stream, error) 
 		return nil, errors.Join(err, fake.Close())
 	}
 	return &stream{
-		name: "a Kinesis fake without throughput limits",
+		name: "simulated Kinesis without throughput limits",
 		options: fmt.Sprintf("stream = kinesis, stream.topic = '%s', stream.region = 'us-east-1', stream.endpoint = '%s', "+
 			"stream.access_key = 'stand-in-key', stream.secret_key = 'stand-in-secret'", name, fake.URL()),
 		put:   func(index int, record []byte) error { return fake.Put(name, strconv.Itoa(index), record) },

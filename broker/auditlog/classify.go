@@ -71,7 +71,7 @@ func kindOfNode(n *pg.Node) audit.Kind {
 		}
 		return ""
 	case *pg.Node_VariableShowStmt, *pg.Node_TransactionStmt, *pg.Node_DiscardStmt, *pg.Node_PrepareStmt, *pg.Node_DeallocateStmt,
-		*pg.Node_ExecuteStmt, *pg.Node_DeclareCursorStmt, *pg.Node_FetchStmt, *pg.Node_ClosePortalStmt, // the inner statement is audited
+		*pg.Node_ExecuteStmt, *pg.Node_DeclareCursorStmt, *pg.Node_FetchStmt, *pg.Node_ClosePortalStmt, // the statement that these run is audited separately
 		*pg.Node_ListenStmt, *pg.Node_UnlistenStmt, *pg.Node_NotifyStmt, *pg.Node_LockStmt, *pg.Node_ConstraintsSetStmt,
 		*pg.Node_VacuumStmt, *pg.Node_ReindexStmt, *pg.Node_ClusterStmt, *pg.Node_CheckPointStmt:
 		return ""
@@ -118,8 +118,8 @@ func actionOf(parsed *sql.Statement) string {
 	return first
 }
 
-// maxNamed limits the number of table names that are copied from a statement into its audit entry.
-const maxNamed = 100
+// maxTableNames limits the number of table names that are copied from a statement into its audit entry.
+const maxTableNames = 100
 
 // tablesNamed returns the relation names in a statement, without resolving them.
 func tablesNamed(parsed *sql.Statement) (names []string) {
@@ -130,7 +130,7 @@ func tablesNamed(parsed *sql.Statement) (names []string) {
 		if space != "" && space != "public" {
 			name = space + "." + name
 		}
-		if len(names) < maxNamed && !slices.Contains(names, name) {
+		if len(names) < maxTableNames && !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}

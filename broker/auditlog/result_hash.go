@@ -78,12 +78,14 @@ func (w *auditedRows) pull() (*column.Batch, error) {
 	}
 	e := of.outcome(audit.OK)
 	e.Rows, e.AnswerHash = &w.digest.Rows, w.digest.String()
-	if !of.synchronous || e.ID != "" { // the client has already received rows
-		return nil, unrecorded(of.record(e))
+	if !of.synchronous || e.ID != "" {
+		// The client may already have received rows, because auditing is asynchronous or the start
+		// of the query was logged (which sets e.ID).
+		return nil, auditFailureError(of.record(e))
 	}
 	err = of.rec.Require(e)
 	of.ended = err == nil
-	return nil, unrecorded(err)
+	return nil, auditFailureError(err)
 }
 
 // ResultHash is an order-independent hash of a result: the SHA-256 of the row count and of the sum

@@ -10,10 +10,12 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
 	"github.com/alluviumdb/alluvium/query/pgtype"
+	"github.com/alluviumdb/alluvium/segment/indextype"
 )
 
-// index is an index as clients see it: it belongs to a key constraint or was named by CREATE INDEX.
-// Unnamed indexes in the table config are not shown.
+// index is an index that is listed in the system catalogs: it either backs a key constraint or was
+// created with CREATE INDEX. Indexes that are only configured in the table config have no name and
+// are not listed.
 type index struct {
 	oid       uint32
 	name      string
@@ -26,14 +28,21 @@ type index struct {
 	def       *ddl.Index // from CREATE INDEX; nil for a constraint's index
 }
 
-// accessMethods lists the index access methods and their OIDs: PostgreSQL's, then Alluvium's.
-var accessMethods = []struct {
+type accessMethod struct {
 	name string
 	oid  uint32
-}{
-	{"btree", oidBtree}, {"hash", oidHash}, {"gist", 783}, {"gin", 2742}, {"brin", 3580},
-	{"inverted", 14101}, {"range", 14102}, {"bloom", 14103}, {"json", 14104}, {"text", 14105}, {"hnsw", 14106},
 }
+
+// accessMethods lists the index access methods and their OIDs: PostgreSQL's, then Alluvium's.
+var accessMethods = func() []accessMethod {
+	all := []accessMethod{{"btree", oidBtree}, {"hash", oidHash}, {"gist", 783}, {"gin", 2742}, {"brin", 3580}}
+	for _, t := range indextype.All {
+		if t.Name != "" {
+			all = append(all, accessMethod{t.Name, t.OID})
+		}
+	}
+	return all
+}()
 
 func methodOID(name string) uint32 {
 	for _, m := range accessMethods {
@@ -163,7 +172,7 @@ func (x *index) option(i int) string {
 	return x.def.Options[i]
 }
 
-// order is a part's entry in pg_index.indoption: 1 for DESC, 2 for NULLS FIRST.
+// order returns the pg_index.indoption flags of key part i: 1 for DESC plus 2 for NULLS FIRST.
 func (x *index) order(i int) int16 {
 	o := x.option(i)
 	switch down := strings.Contains(o, " DESC"); {

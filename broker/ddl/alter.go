@@ -3,7 +3,9 @@ package ddl
 import (
 	"slices"
 	"strings"
+
 	pg "github.com/sqlc-dev/oliphant"
+
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -296,7 +298,7 @@ func (t *Table) alterType(c *pg.AlterTableCmd) error {
 			t.changed = append(t.changed, f.Name)
 		}
 		err := pinotconf.CheckField(f, &next)
-		if err == nil && (def.RawDefault == nil || t.isSame(def.RawDefault, f.Name, next.Type)) {
+		if err == nil && (def.RawDefault == nil || t.isIdentityConversion(def.RawDefault, f.Name, next.Type)) {
 			*f = next
 			return nil
 		}
@@ -320,7 +322,8 @@ func (t *Table) alterType(c *pg.AlterTableCmd) error {
 	})
 }
 
-// Rewrite is a type change in which the new column Next is backfilled and then replaces Column.
+// Rewrite is a column type change that must convert the existing rows. A temporary column named
+// Next is added and backfilled, and then replaces the column named Column.
 type Rewrite struct {
 	Column, Next string
 	Using        string // SQL expression over the old columns
@@ -373,9 +376,9 @@ func (t *Table) Replace(x Rewrite) {
 	t.Renamed[x.Column] = x.Next
 }
 
-// isSame reports whether an expression is the column itself or a cast of the column to its new
+// isIdentityConversion reports whether an expression is the column itself or a cast of the column to its new
 // type, which is what ALTER … TYPE does without USING.
-func (t *Table) isSame(n *pg.Node, column string, typ schema.Type) bool {
+func (t *Table) isIdentityConversion(n *pg.Node, column string, typ schema.Type) bool {
 	if c := n.GetTypeCast(); c != nil {
 		if to, err := typecheck.TypeOf(c.TypeName, fn.Postgres); err != nil || to != typ {
 			return false
@@ -418,7 +421,7 @@ func (t *Table) reset(list []*pg.Node) error {
 		name := optionName(n.GetDefElem())
 		var err error
 		switch name {
-		case "retention", "tiers", "inverted", "range", "bloom", "json_index", "text_index", "no_dictionary", "sorted_by", "encryption", "encryption_key", "kms_key":
+		case "retention", "tiers", "encryption", "encryption_key", "kms_key":
 			err = t.setOption(name, "")
 		case "unknown_fields", "avro_reader_schema":
 			err = t.setOption(name, "")
@@ -429,7 +432,9 @@ func (t *Table) reset(list []*pg.Node) error {
 		case "tenant":
 			delete(t.config, "tenants")
 		default:
-			if !isStorageParameter(name) {
+			if listOptions[name] != "" {
+				err = t.setOption(name, "")
+			} else if !isStorageParameter(name) {
 				err = sqlerr.New(sqlerr.InvalidParameter, "option %q cannot be reset", name)
 			}
 		}

@@ -10,13 +10,16 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
+	"github.com/alluviumdb/alluvium/segment/indextype"
 )
 
-// indexKeys maps each index access method to the key in tableIndexConfig that lists the columns
-// with such an index.
-var indexKeys = map[string]string{
-	"inverted": "invertedIndexColumns", "hash": "invertedIndexColumns", "range": "rangeIndexColumns", "bloom": "bloomFilterColumns",
-	"json": "jsonIndexColumns", "text": "textIndexColumns",
+// columnsKey returns the key in tableIndexConfig that lists the columns of type typ that are
+// indexed with an access method, or "" if there is no such key.
+func columnsKey(method string, typ schema.Type) string {
+	if t := indextype.ByName(methodFor(method, typ)); t != nil {
+		return t.ColumnsKey
+	}
+	return ""
 }
 
 // Index is the stored definition of a CREATE INDEX. It is implemented by adding its columns to
@@ -24,7 +27,7 @@ var indexKeys = map[string]string{
 type Index struct {
 	Method  string   `json:"method"`
 	Columns []string `json:"columns"`
-	// IDs identifies Columns across renames.
+	// IDs holds the column ID of each entry in Columns, so that the index survives column renames.
 	IDs []uint32 `json:"ids,omitempty"`
 	// Lists gives, for each column, the key of the list in tableIndexConfig to which the column was
 	// added. If Lists is absent, the key is derived from Method.
@@ -33,8 +36,9 @@ type Index struct {
 	Paths map[int]string `json:"paths,omitempty"`
 	// Unique is true if the schema has a unique key with the index's name.
 	Unique bool `json:"unique,omitempty"`
-	// Parts and Where are the SQL of a non-unique expression or partial index. Names maps the
-	// columns that they reference to IDs.
+	// Parts and Where hold the key expressions and the predicate of a non-unique expression or
+	// partial index, as SQL. Names maps the column names in that SQL to column IDs, so that the SQL
+	// can be updated after a rename.
 	Parts []string          `json:"parts,omitempty"`
 	Where string            `json:"where,omitempty"`
 	Names map[string]uint32 `json:"names,omitempty"`
@@ -70,7 +74,7 @@ func (x *Index) list(s *schema.Schema, i, at int) string {
 	if i < len(x.Lists) {
 		return x.Lists[i]
 	}
-	return indexKeys[methodFor(x.Method, s.Fields[at].Type)]
+	return columnsKey(x.Method, s.Fields[at].Type)
 }
 
 // listed reports whether the index adds the column s.Fields[at] to the tableIndexConfig list with
@@ -147,10 +151,10 @@ func (t *Table) indexColumn(x *Index, name string) error {
 		return err
 	}
 	f := &t.Schema.Fields[i]
-	key := indexKeys[methodFor(x.Method, f.Type)]
+	key := columnsKey(x.Method, f.Type)
 	switch {
 	case key == "":
-		return noMethod(x.Method)
+		return unknownMethodError(x.Method)
 	case x.Unique && !f.Type.Keyable() && f.Type.ID != schema.TypeJSON:
 		return sqlerr.Unsupported("a unique index on a column of type " + f.Type.String())
 	case methodFor(x.Method, f.Type) == "range" && !x.Unique && f.Type.ID == schema.TypeJSONB:
@@ -178,9 +182,19 @@ func (t *Table) noticeScanned(f *schema.Field) {
 	t.notice("queries will scan column " + f.Name + " because values of type " + f.Type.String() + " cannot be indexed")
 }
 
-func noMethod(name string) error {
+func unknownMethodError(name string) error {
+	methods := []string{"btree", "hash"}
+	for _, t := range indextype.All {
+		if t.Name != "" {
+			methods = append(methods, t.Name)
+		}
+		if t == indextype.JSON {
+			methods = append(methods, "gin") // PostgreSQL's name for it
+		}
+	}
+	last := len(methods) - 1
 	return sqlerr.New(sqlerr.UndefinedObject, "access method %q does not exist", name).
-		WithHint("Available access methods are btree, hash, inverted, range, bloom, json, gin, text and hnsw.")
+		WithHint("Available access methods are %s and %s.", strings.Join(methods[:last], ", "), methods[last])
 }
 
 // KeyPart returns an index column or expression as SQL.
@@ -200,6 +214,8 @@ func methodFor(method string, typ schema.Type) string {
 			return "inverted"
 		}
 		return "range"
+	case "hash":
+		return "inverted"
 	case "brin":
 		return "range"
 	case "gin", "gist":
@@ -258,7 +274,7 @@ func (t *Table) RemoveFromIndexes(column string) {
 		switch part := part.(type) {
 		case []any:
 			ix[key] = slices.DeleteFunc(slices.Clone(part), func(v any) bool {
-				return key == starTrees && mentions(v, column) || key != starTrees && v == column
+				return key == starTrees && starTreeUsesColumn(v, column) || key != starTrees && v == column
 			})
 		case map[string]any:
 			if key != "streamConfigs" {

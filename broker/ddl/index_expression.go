@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
 	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
+	"github.com/alluviumdb/alluvium/segment/indextype"
 )
 
 // Segments index only columns. A predicate on a single-column expression is evaluated once per
@@ -44,7 +45,8 @@ func (t *Table) expressionIndex(x *pg.IndexStmt, name string) (*schema.UniqueInd
 	return out, err
 }
 
-// describe records the key parts, the predicate and the columns that they reference.
+// describe stores the key expressions and the predicate of an expression or partial index in x,
+// along with the IDs of the columns that they reference.
 func (x *Index) describe(s *schema.Schema, special *schema.UniqueIndex) {
 	x.Parts, x.Where, x.Names = special.Parts, special.Where, map[string]uint32{}
 	for _, i := range storedexpr.ReferencedFields(s, special.Expressions()...) {
@@ -113,7 +115,8 @@ func (x *Index) Renumber(now map[uint32]uint32) (ok bool) {
 	return ok
 }
 
-// indexExpression indexes the JSON path or else the column of a single-column expression.
+// indexExpression configures a segment index for an index expression over a single column. If the
+// expression extracts a JSON path, that path is indexed. Otherwise the column itself is indexed.
 func (t *Table) indexExpression(x *Index, part string, expr *pg.Node) error {
 	fields := storedexpr.ReferencedFields(t.Schema, part)
 	if len(fields) > 1 {
@@ -122,18 +125,18 @@ func (t *Table) indexExpression(x *Index, part string, expr *pg.Node) error {
 	if len(fields) != 1 {
 		return nil // The session rejects an expression without columns when it binds the expression.
 	}
-	if indexKeys[methodFor(x.Method, schema.Text)] == "" {
-		return noMethod(x.Method)
+	if columnsKey(x.Method, schema.Text) == "" {
+		return unknownMethodError(x.Method)
 	}
-	f, key := &t.Schema.Fields[fields[0]], "invertedIndexColumns"
+	f, key := &t.Schema.Fields[fields[0]], indextype.Inverted.ColumnsKey
 	if t.indexPath(x, f, expr) {
 		return nil
 	}
 	switch {
 	case f.Type.ID == schema.TypeJSON || f.Type.ID == schema.TypeJSONB:
-		key = "jsonIndexColumns"
+		key = indextype.JSON.ColumnsKey
 	case f.Type.IsTime() && !f.Type.List:
-		key = "rangeIndexColumns"
+		key = indextype.Range.ColumnsKey
 	}
 	x.Columns, x.IDs, x.Lists = append(x.Columns, f.Name), append(x.IDs, f.ID), append(x.Lists, key)
 	if !f.Type.AllowsDictionary() {

@@ -34,7 +34,9 @@ func (t *Table) keyFields(names []*pg.Node, f *schema.Field, what string, loc in
 			return nil, sqlerr.New(sqlerr.DuplicateColumn, "column %q appears twice in %s", name, what).At(loc)
 		}
 		switch f := &t.Schema.Fields[t.Schema.Index(name)]; {
-		case !f.Type.Keyable() && f.Type.ID != schema.TypeJSON: // PostgreSQL cannot compare json either
+		case !f.Type.Keyable() && f.Type.ID != schema.TypeJSON:
+			// The type json gets the error below instead, because PostgreSQL does not allow it in a
+			// key either.
 			return nil, sqlerr.Unsupported("a key column of type " + f.Type.String()).At(loc)
 		case !f.Type.Keyable():
 			return nil, sqlerr.New(sqlerr.UndefinedObject, "column %q of type %s cannot be part of %s", f.Name, f.Type, what).At(loc)
@@ -55,7 +57,9 @@ func (t *Table) primaryKey(c *pg.Constraint, f *schema.Field) error {
 	}
 	for _, name := range names {
 		f := &t.Schema.Fields[t.Schema.Index(name)]
-		if t.exists && !f.NotNull { // existing columns stay nullable; writers check the key for NULLs
+		if t.exists && !f.NotNull {
+			// When a key is added to an existing table, its columns stay nullable in the schema.
+			// Existing rows are checked for NULLs now, and each later write checks its own rows.
 			t.requireNotNull(f)
 		} else {
 			f.NotNull = true
@@ -89,7 +93,7 @@ func (t *Table) unique(c *pg.Constraint, f *schema.Field) error {
 
 func (t *Table) addUnique(u schema.Unique) error {
 	if u.Name == "" {
-		u.Name = t.freeName(strings.Join(u.Columns, "_") + "_key")
+		u.Name = t.unusedConstraintName(strings.Join(u.Columns, "_") + "_key")
 	} else if t.hasConstraint(u.Name) {
 		return sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", u.Name)
 	}
@@ -97,8 +101,8 @@ func (t *Table) addUnique(u schema.Unique) error {
 	return nil
 }
 
-// freeName generates an unused constraint name as PostgreSQL does.
-func (t *Table) freeName(about string) string {
+// unusedConstraintName generates an unused constraint name as PostgreSQL does.
+func (t *Table) unusedConstraintName(about string) string {
 	_, base := schema.SplitSchema(t.Schema.Name)
 	base += "_" + about
 	name := base
@@ -199,8 +203,8 @@ type Reference struct {
 
 var referentialActions = map[string]string{"": "", "a": "", "r": "", "c": "cascade", "n": "set null", "d": "set default"}
 
-// foreign applies a FOREIGN KEY or REFERENCES constraint.
-func (t *Table) foreign(c *pg.Constraint, f *schema.Field) error {
+// addForeignKey applies a FOREIGN KEY or REFERENCES constraint.
+func (t *Table) addForeignKey(c *pg.Constraint, f *schema.Field) error {
 	loc := int(c.Location)
 	switch {
 	case c.FkMatchtype == "f" && len(c.FkAttrs) > 1:
@@ -217,7 +221,7 @@ func (t *Table) foreign(c *pg.Constraint, f *schema.Field) error {
 		k.Keys = append(k.Keys, n.GetString_().GetSval())
 	}
 	if k.Name == "" {
-		k.Name = t.freeName(strings.Join(names, "_") + "_fkey")
+		k.Name = t.unusedConstraintName(strings.Join(names, "_") + "_fkey")
 	} else if t.hasConstraint(k.Name) {
 		return sqlerr.New(sqlerr.DuplicateObject, "constraint %q for relation %q already exists", k.Name, t.Schema.Name).At(loc)
 	}

@@ -10,12 +10,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// listOptions holds the table options that correspond to a list of columns in tableIndexConfig.
-var listOptions = map[string]string{
-	"sorted_by": "sortedColumn", "inverted": "invertedIndexColumns", "range": "rangeIndexColumns", "bloom": "bloomFilterColumns",
-	"json_index": "jsonIndexColumns", "text_index": "textIndexColumns", "no_dictionary": "noDictionaryColumns",
-}
-
 // TableOptions returns the WITH options that would recreate a table, as name=value sorted by name.
 // It omits the given indexes, which CREATE INDEX recreates.
 func TableOptions(t *schema.Table, indexes []*Index) []string {
@@ -58,7 +52,9 @@ func TableOptions(t *schema.Table, indexes []*Index) []string {
 	}
 	delete(def.config, "tableName")
 	delete(def.config, "tableType")
-	delete(def.config, "uniqueKey") // implied by PRIMARY KEY, which may be added later
+	// Omit uniqueKey, because the PRIMARY KEY constraint sets it. A dump may add that constraint
+	// only after CREATE TABLE.
+	delete(def.config, "uniqueKey")
 	if rest := pruned(def.config); rest != nil {
 		if doc, err := json.Marshal(rest); err == nil {
 			found["config"] = string(doc)

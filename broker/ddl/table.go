@@ -30,7 +30,8 @@ type Table struct {
 	Renamed map[string]string
 	// Notices lists messages for the client about clauses that were ignored or adapted.
 	Notices []string
-	// LooseKeys omits foreign keys and accepts constraints that cannot be enforced.
+	// LooseKeys is true if enforce_constraints is off. Foreign keys are then omitted, and
+	// constraints that the table cannot enforce are ignored instead of rejected.
 	LooseKeys bool
 	// Versioning holds the temporal clauses of CREATE TABLE, or nil. It must be set before Create.
 	Versioning *sql.Versioning
@@ -418,7 +419,7 @@ func (t *Table) constraint(c *pg.Constraint, f *schema.Field) error {
 		f.Identity = identities[c.GeneratedWhen]
 		return t.addSerial(f, c.Options)
 	case pg.ConstrType_CONSTR_CHECK:
-		return t.check(c)
+		return t.addCheck(c)
 	case pg.ConstrType_CONSTR_GENERATED:
 		return t.generate(f, c)
 	case pg.ConstrType_CONSTR_PRIMARY:
@@ -433,7 +434,7 @@ func (t *Table) constraint(c *pg.Constraint, f *schema.Field) error {
 			t.notice("the foreign key is ignored: it is neither enforced nor stored")
 			return nil
 		}
-		return t.foreign(c, f)
+		return t.addForeignKey(c, f)
 	case pg.ConstrType_CONSTR_EXCLUSION:
 		if t.LooseKeys {
 			t.notice("the constraint is ignored: it is neither enforced nor stored")

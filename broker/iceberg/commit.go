@@ -20,9 +20,10 @@ type Snapshot struct {
 	// ID must increase with the version of the source data. 0 picks the next free ID, and skips the
 	// snapshot if the rows are unchanged.
 	ID int64
-	// Mark distinguishes snapshots with the same ID from different commit histories.
+	// Mark identifies the commit history that the source data belongs to. Two snapshots are the
+	// same only if both ID and Mark match.
 	Mark string
-	At   time.Time // time of the source version
+	At   time.Time // timestamp of the exported version of the data
 	// Summary holds additional snapshot summary entries.
 	Summary map[string]string
 	// Tags maps tag names to the IDs of this or other snapshots.
@@ -110,7 +111,7 @@ func (m *metadata) defaults() tableDefaults {
 // snapshot writes a snapshot's manifests and adds the snapshot to m. If it is older than the
 // current snapshot, the table's default schema, partition spec and sort order are reset to before.
 func (w *Writer) snapshot(ctx context.Context, m *metadata, s *Snapshot, before tableDefaults) (list string, changed bool, err error) {
-	parent, current, err := m.place(s.ID)
+	parent, current, err := m.chooseParent(s.ID)
 	if err != nil {
 		return "", false, err
 	}
@@ -149,8 +150,8 @@ func (w *Writer) snapshot(ctx context.Context, m *metadata, s *Snapshot, before 
 	return x.List, true, nil
 }
 
-// place returns the parent for snapshot id, or nil, and whether the snapshot becomes current.
-func (m *metadata) place(id int64) (parent *snapshot, current bool, err error) {
+// chooseParent returns the parent for snapshot id, or nil, and whether the snapshot becomes current.
+func (m *metadata) chooseParent(id int64) (parent *snapshot, current bool, err error) {
 	latest, err := m.latest()
 	if err != nil {
 		return nil, false, err
@@ -302,7 +303,8 @@ func (t *Table) files(ctx context.Context, m *metadata, s *snapshot) (map[string
 
 func readRecords[T any](ctx context.Context, t *Table, uri, schema string, codec *avro.Schema, f func(*T)) error {
 	key, err := t.store.Key(uri)
-	if err != nil { // other programs use other URI forms
+	if err != nil {
+		// The URI is not in the form that this store produces, so another program wrote it.
 		return errForeign
 	}
 	data, err := t.fetch(ctx, key)

@@ -94,8 +94,8 @@ func widens(from, to string) bool {
 	return from == to || from == "int" && to == "long" || from == "float" && to == "double"
 }
 
-// isInfinite reports whether a value is an infinite date or timestamp. Iceberg has none, so it is
-// exported as NULL.
+// isInfinite reports whether a value is an infinite date or timestamp. Iceberg cannot represent
+// infinity, so such values are exported as NULL.
 func isInfinite(v *column.Vector, i int) bool {
 	switch v.Type.ID {
 	case schema.TypeDate:
@@ -119,7 +119,7 @@ func (f typeMapping) bound(b []byte, upper bool) []byte {
 			b = wholeRunes(b)
 		}
 		if upper {
-			return above(b, f.name == "string")
+			return prefixUpperBound(b, f.name == "string")
 		}
 	}
 	return b
@@ -149,9 +149,9 @@ func runeBytes(first byte) int {
 	return 1
 }
 
-// above returns an upper bound for all values with prefix b, or nil. It modifies b. For text it
+// prefixUpperBound returns an upper bound for all values with prefix b, or nil. It modifies b. For text it
 // increments only ASCII bytes, so that the result is valid UTF-8.
-func above(b []byte, text bool) []byte {
+func prefixUpperBound(b []byte, text bool) []byte {
 	last := byte(0xff)
 	if text {
 		last = 0x7f
@@ -185,7 +185,7 @@ func bytesOf(c column.Int128, n int) parquet.FixedLenByteArray {
 	return slices.Clone(b[16-n:])
 }
 
-// fits reports whether a coefficient is within the precision.
+// fits reports whether the unscaled decimal value c has at most f.digits digits.
 func (f typeMapping) fits(c column.Int128) bool {
 	return new(big.Int).Abs(c.Big()).Cmp(column.Pow10(f.digits)) < 0
 }

@@ -25,7 +25,7 @@ func TestCancelAtAnotherBroker(t *testing.T) {
 		}
 		s := newServer(t, func(c *Config) {
 			c.Secret = secret
-			c.Engine = testengine.New(t).Engine(session.Config{Number: number, Elsewhere: elsewhere})
+			c.Engine = testengine.New(t).Engine(session.Config{Number: number, ForwardCancel: elsewhere})
 		})
 		return s, serve(t, s)
 	}
@@ -87,7 +87,7 @@ func sendCancel(t *testing.T, addr string, conn *pgx.Conn) {
 	if _, err := nc.Write(append(packet, conn.PgConn().SecretKey()...)); err != nil {
 		t.Fatal(err)
 	}
-	io.Copy(io.Discard, nc) // wait for the broker to process it
+	io.Copy(io.Discard, nc) // the broker closes the connection once it has handled the request
 }
 
 func askCancel(t *testing.T, conn *pgx.Conn, pid uint32) (found bool) {

@@ -39,7 +39,8 @@ type Dialer struct {
 	known uintptr
 }
 
-// reconnect caps the backoff, so that a server is noticed quickly even after a long outage.
+// reconnect caps gRPC's reconnection backoff at one second, so that the broker reconnects quickly
+// even after a long server outage.
 var reconnect = grpc.WithConnectParams(grpc.ConnectParams{
 	Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: time.Second},
 	MinConnectTimeout: 2 * time.Second,
@@ -113,7 +114,7 @@ type remote struct {
 type missingError struct {
 	text     string
 	segments []string
-	behind   bool // text describes a partition that is still catching up
+	behind   bool // true if the cause is a replica whose ingestion lags
 }
 
 func (e *missingError) Error() string { return e.text }
@@ -179,7 +180,7 @@ func (r *remote) receive(ctx context.Context, req *pb.QueryRequest, emit func(*c
 		switch {
 		case chunk.Error != nil:
 			json.Unmarshal(chunk.Stats, &st) // older servers send no statistics with an error
-			return st, reported(chunk.Error)
+			return st, decodeQueryError(chunk.Error)
 		case chunk.Stats != nil:
 			err := json.Unmarshal(chunk.Stats, &st)
 			return st, err
@@ -228,7 +229,7 @@ func (r *remote) unsupported(why string) error {
 		WithHint("During a rolling upgrade, new features are unavailable until all servers have been upgraded.")}
 }
 
-func reported(e *pb.QueryError) error {
+func decodeQueryError(e *pb.QueryError) error {
 	if len(e.MissingSegments) > 0 {
 		return &missingError{e.Message, e.MissingSegments, e.Sqlstate == sqlerr.IOError}
 	}

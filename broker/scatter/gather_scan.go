@@ -11,7 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// scan is a leaf, or a part of one, that servers read for a gatherRun.
+// scan is a table scan that servers execute for a gatherRun. A plan leaf becomes one scan, or two
+// for a hybrid table or a partition-wise aggregation.
 type scan struct {
 	of    *plan.Leaf
 	run   *leafRun
@@ -169,9 +170,9 @@ func (l *leafRun) buildFilter(p *routing.Assignment, j *plan.LeafJoin) *plan.Ran
 	return nil
 }
 
-// read runs a scan on one server's assigned segments. If the server receives build sides, it
+// runScan runs a scan on one server's assigned segments. If the server receives build sides, it
 // signals its readiness with an empty first batch.
-func (x *gatherRun) read(s *scan, part int, ready func()) {
+func (x *gatherRun) runScan(s *scan, part int, ready func()) {
 	p := &s.parts[part]
 	f := s.run.fragment(x.ctx, x.st, p, s.want)
 	var shared int

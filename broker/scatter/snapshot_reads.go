@@ -24,7 +24,7 @@ import (
 type tableSource struct {
 	st     *clusterview.State // for a snapshot, contains only this table
 	router *routing.Router
-	index  uint64 // log index; later deletes are not visible
+	index  uint64 // Raft log index of this version; later deletes are not visible
 	dead   uint64 // log index of the last visible delete
 	// at is the snapshot to read, or nil for the latest rows. cut holds the position at which to
 	// stop reading each partition that may have grown since the snapshot.
@@ -45,7 +45,9 @@ func (r *runner) source(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.State)
 		return &tableSource{st: st, router: r.s.router, index: st.Index, dead: st.Tables[leaf.Table.ID].DeadIndex()}, nil
 	}
 	if now := r.s.view.State(); (named || r.opt.Reading != nil) && now.Index > st.Index {
-		st = now // the newer state reflects segment moves and purges
+		// Use the latest state to locate the snapshot's segments, which may have been moved or
+		// purged since the query pinned st.
+		st = now
 	}
 	if st, err = r.awaitIndex(ctx, st, at.Index); err != nil {
 		return nil, err
@@ -110,7 +112,7 @@ func (r *runner) tableSnapshot(ctx *fn.Context, leaf *plan.Leaf, st *clusterview
 func (r *runner) writtenSincePinned(leaf *plan.Leaf, st *clusterview.State) bool {
 	pinned := r.pinned()
 	then, now := pinned.Tables[leaf.Table.ID], st.Tables[leaf.Table.ID]
-	if then == now || then == nil || now == nil || leaf.Temporal != nil || streams(now) || now.History().GetFromIndex() > pinned.Index {
+	if then == now || then == nil || now == nil || leaf.Temporal != nil || hasStreamPartitions(now) || now.History().GetFromIndex() > pinned.Index {
 		return false
 	}
 	return now.Written() != then.Written() || now.DeadIndex() != then.DeadIndex()
@@ -130,7 +132,8 @@ func (r *runner) explicitSnapshot(leaf *plan.Leaf) (*snapshot.Snapshot, error) {
 }
 
 // tableOf returns a table's entry in a snapshot. A table without an entry is readable only if it
-// has no partitions, so that a log index determines its rows.
+// has no ingestion partitions, because the snapshot's Raft log index alone then determines its
+// rows.
 func tableOf(snap *snapshot.Snapshot, st *clusterview.State, t *schema.Table) (*snapshot.Table, error) {
 	if at := snap.Of(t.ID); at != nil {
 		return at, nil
@@ -138,7 +141,7 @@ func tableOf(snap *snapshot.Snapshot, st *clusterview.State, t *schema.Table) (*
 	if tab := st.Tables[t.ID]; tab != nil && len(tab.Partitions) == 0 {
 		return &snapshot.Table{ID: t.ID, Index: snap.Index()}, nil
 	}
-	return nil, sqlerr.New(sqlerr.ObjectNotInState, "the snapshot does not cover table %q: a snapshot includes only the tables that were read when it was taken", t.Name).
+	return nil, sqlerr.New(sqlerr.ObjectNotInState, "the snapshot does not cover table %q: the table was not read when the snapshot was taken", t.Name).
 		WithHint("Use a snapshot from a statement or REPEATABLE READ transaction that read all of the required tables.")
 }
 
@@ -147,10 +150,10 @@ func tableOf(snap *snapshot.Snapshot, st *clusterview.State, t *schema.Table) (*
 func (r *runner) positions(ctx *fn.Context, t *schema.Table) (*snapshot.Table, error) {
 	base, st := r.pinned(), r.s.view.State()
 	if base.Tables[t.ID] == nil {
-		base = st // created after the state was pinned
+		base = st // the table was created after the transaction's first read
 	}
 	run := &leafRun{}
-	if streams(st.Tables[t.ID]) {
+	if hasStreamPartitions(st.Tables[t.ID]) {
 		var err error
 		leaf := &plan.Leaf{Table: t}
 		run, err = r.attempt(ctx, st, false, func() *leafRun {
@@ -162,14 +165,14 @@ func (r *runner) positions(ctx *fn.Context, t *schema.Table) (*snapshot.Table, e
 	}
 	for b := range base.Tables[t.ID].Buckets() {
 		if p := b.Partition(); p != nil {
-			run.reached(p.Id, b.NextSeq())
+			run.recordReadPosition(p.Id, b.NextSeq())
 		}
 	}
-	return run.read(t.ID, base.Index), nil
+	return run.buildSnapshot(t.ID, base.Index), nil
 }
 
-// reached records the read position of a partition.
-func (l *leafRun) reached(partition uint32, seq uint64) {
+// recordReadPosition records that the leaf has read a partition up to row position seq.
+func (l *leafRun) recordReadPosition(partition uint32, seq uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.ends == nil {
@@ -178,8 +181,8 @@ func (l *leafRun) reached(partition uint32, seq uint64) {
 	l.ends[partition] = max(l.ends[partition], seq)
 }
 
-// read returns the snapshot formed by a log index and the run's read positions.
-func (l *leafRun) read(table uint32, index uint64) *snapshot.Table {
+// buildSnapshot returns the snapshot formed by a log index and the run's read positions.
+func (l *leafRun) buildSnapshot(table uint32, index uint64) *snapshot.Table {
 	out := &snapshot.Table{ID: table, Index: index}
 	for _, partition := range slices.Sorted(maps.Keys(l.ends)) {
 		out.Ends = append(out.Ends, snapshot.End{Partition: partition, Seq: l.ends[partition]})
@@ -196,10 +199,10 @@ func (r *runner) recordSnapshot(of *plan.Leaf, l *leafRun) {
 		// Take the bucket positions from the cluster state, because no server reports a bucket that
 		// was pruned.
 		if p := b.Partition(); p != nil {
-			l.reached(p.Id, b.NextSeq())
+			l.recordReadPosition(p.Id, b.NextSeq())
 		}
 	}
-	t := l.read(l.leaf.Table.ID, l.src.index)
+	t := l.buildSnapshot(l.leaf.Table.ID, l.src.index)
 	if of.Offline != nil {
 		if b := r.pinned().Tables[of.Offline.ID].Boundary(); b != nil {
 			t.Boundary = &b.Time
@@ -208,8 +211,8 @@ func (r *runner) recordSnapshot(of *plan.Leaf, l *leafRun) {
 	r.reading.Note(t)
 }
 
-// streams reports whether a table has stream partitions.
-func streams(t *clusterview.Table) bool {
+// hasStreamPartitions reports whether a table has stream partitions.
+func hasStreamPartitions(t *clusterview.Table) bool {
 	if t == nil {
 		return false
 	}
@@ -256,8 +259,9 @@ func (c *snapshotCache) of(router *routing.Router, st *clusterview.State, t *sch
 		p = &cachedSnapshot{of: now, table: now.AsOf(at.Index, at.EndsByPartition()), router: router.Fork()}
 		ends := p.table.Cut
 		if t.Model() == schema.ModelUpsert {
-			// Rows in pruned segments still supersede others, so servers need the end of every
-			// partition, even if it coincides with the end of a segment.
+			// In an upsert table, rows in pruned segments still supersede rows in other segments.
+			// Servers therefore need the snapshot's end position for every partition, even where it
+			// falls on a segment boundary.
 			ends = at.EndsByPartition()
 		}
 		for _, partition := range slices.Sorted(maps.Keys(ends)) {

@@ -61,7 +61,8 @@ func (s *Session) Execute(ctx context.Context, p *stmt.Prepared, params []column
 }
 
 // matchArrayDimensions prepares a statement again if an array parameter has a different number of
-// dimensions than planned. The protocol has one type for all dimensions.
+// dimensions than planned. A PostgreSQL array type does not include the number of dimensions, so
+// the number is not known until the value arrives.
 func (s *Session) matchArrayDimensions(ctx context.Context, p **stmt.Prepared, params []column.Value) error {
 	var types []schema.Type
 	for i, v := range params {
@@ -177,10 +178,11 @@ func (s *Session) record(r *Result) {
 	var st leaf.Stats
 	if r.exec.Stats != nil {
 		st = *r.exec.Stats
-	} else if r.exec.Runner != nil { // closed before Finish
+	} else if r.exec.Runner != nil {
+		// The result was closed before Finish collected the statistics.
 		st = r.exec.Runner.Stats()
 	}
-	if r.exec.Hides {
+	if r.exec.HasHiddenData {
 		// system.query_stats must not reveal how many rows are hidden by row-level security.
 		st = leaf.Stats{}
 	}
@@ -209,7 +211,7 @@ func (s *Session) command(ctx context.Context, r *Result, n *pg.Node) (err error
 	case *pg.Node_LockStmt:
 		r.exec.Tag, err = "LOCK TABLE", s.lockTables(st.LockStmt)
 	case *pg.Node_VacuumStmt:
-		r.exec.Tag, err = s.maintain(ctx, st.VacuumStmt)
+		r.exec.Tag, err = s.vacuumOrAnalyze(ctx, st.VacuumStmt)
 	case *pg.Node_ReindexStmt:
 		r.exec.Tag = "REINDEX"
 		if st.ReindexStmt.Kind == pg.ReindexObjectType_REINDEX_OBJECT_TABLE {
@@ -239,9 +241,9 @@ func (s *Session) command(ctx context.Context, r *Result, n *pg.Node) (err error
 	return err
 }
 
-// maintain executes VACUUM and ANALYZE. Their work happens automatically, so it only checks that
+// vacuumOrAnalyze executes VACUUM and ANALYZE. Their work happens automatically, so it only checks that
 // the tables exist.
-func (s *Session) maintain(ctx context.Context, v *pg.VacuumStmt) (string, error) {
+func (s *Session) vacuumOrAnalyze(ctx context.Context, v *pg.VacuumStmt) (string, error) {
 	tag := "ANALYZE"
 	if v.IsVacuumcmd {
 		if tag = "VACUUM"; s.txn.IsOpen() {
@@ -328,7 +330,8 @@ func (s *Session) openQuotaCharge() *resource.QuotaCharge {
 
 // runNested implements stmt.Host.RunNested.
 func (s *Session) runNested(ctx context.Context, b *sql.Builder, root *pg.Node) (int64, error) {
-	parsed, err := b.PrintedStatement(root) // The audit log and pg_stat_activity show the text.
+	// Generate SQL text for the tree, because the audit log and pg_stat_activity show it.
+	parsed, err := b.PrintedStatement(root)
 	if err != nil {
 		return 0, err
 	}

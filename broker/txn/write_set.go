@@ -16,7 +16,7 @@ type Change struct {
 	// CatalogIndex accompanies Truncate or Dead. It is the value of Txn.CatalogIndex before the
 	// statement resolved foreign keys, and lets the commit detect a foreign key added since.
 	CatalogIndex uint64
-	Held         []*pb.DeadRows // rows that must be unchanged at commit
+	ReadRows     []*pb.DeadRows // rows that must be unchanged at commit
 	Block        *pb.WriteBlock
 	// Keys holds the key hashes of the whole statement. It is set on the change with the
 	// statement's first Block, or on a separate change.
@@ -47,11 +47,13 @@ type Change struct {
 // see them before the commit.
 type WriteSet struct{ changes []Change }
 
-// maxInlineBytes bounds the rows that a transaction holds inline, because every query that reads
-// them must send them to the servers.
+// maxInlineBytes limits the size of the uncommitted rows that a transaction keeps on the broker
+// instead of staging them on servers. Every query that reads such rows must send them to the
+// servers.
 const maxInlineBytes = 256 << 10
 
-// InlineBudget returns the unused part of maxInlineBytes.
+// InlineBudget returns how many more bytes of rows the transaction may keep on the broker instead
+// of staging them on servers.
 func (t *WriteSet) InlineBudget() int {
 	n := maxInlineBytes
 	for i := range t.changes {
@@ -65,7 +67,7 @@ func (t *WriteSet) empty() bool { return t == nil || len(t.changes) == 0 }
 
 // TableChanges are what a transaction has written to one table.
 type TableChanges struct {
-	Truncated bool // committed rows are invisible
+	Truncated bool // the transaction has truncated the table, so it sees no committed rows
 	Dead      []*pb.DeadRows
 	Blocks    []*pb.WriteBlock
 }
@@ -171,14 +173,14 @@ func (c *Change) addTo(w *pb.CommitWrites) {
 	case c.Horizon != nil:
 		of.Horizon = c.Horizon
 	case c.Block != nil:
-		of.Blocks, of.Keys = append(of.Blocks, committed(c.Block)), MergeKeys(of.Keys, c.Keys)
+		of.Blocks, of.Keys = append(of.Blocks, withoutSchema(c.Block)), MergeKeys(of.Keys, c.Keys)
 	default:
-		of.Dead, of.Held, of.Keys = append(of.Dead, c.Dead...), append(of.Held, c.Held...), MergeKeys(of.Keys, c.Keys)
+		of.Dead, of.Held, of.Keys = append(of.Dead, c.Dead...), append(of.Held, c.ReadRows...), MergeKeys(of.Keys, c.Keys)
 	}
 }
 
-// committed returns a block without its schema, as it is stored in a commit.
-func committed(b *pb.WriteBlock) *pb.WriteBlock {
+// withoutSchema returns a block without its schema, as it is stored in a commit.
+func withoutSchema(b *pb.WriteBlock) *pb.WriteBlock {
 	if b.Schema != nil {
 		b = proto.Clone(b).(*pb.WriteBlock)
 		b.Schema = nil

@@ -2,12 +2,11 @@ package assign
 
 import "slices"
 
-// balance moves replicas from the fullest server to the emptiest until their counts for this group
-// differ by at most one, where constraints allow. The extra replicas go to the servers with the
-// least total load.
-//
-// It terminates because each move either reduces the sum of squared counts, or leaves it unchanged
-// and reduces the sum of squared loads.
+// balance moves replicas from the fullest server to the emptiest until the servers' replica counts
+// for this group of segments differ by at most one, where constraints allow. If the replicas do not
+// divide evenly, the remainder goes to the servers with the least total load. It terminates because
+// each move either reduces the sum of squared counts, or leaves that sum unchanged and reduces the
+// sum of squared loads.
 func (g *group) balance() {
 	order := slices.DeleteFunc(slices.Clone(g.members), func(s int32) bool { return !g.c.servers[s].alive })
 	if len(order) < 2 {
@@ -25,7 +24,7 @@ func (g *group) balance() {
 	e.on = make([][]int32, len(g.count))
 	for i := range g.items {
 		if !g.items[i].fixed {
-			for _, s := range g.items[i].at {
+			for _, s := range g.items[i].servers {
 				e.on[s] = append(e.on[s], int32(i))
 			}
 		}
@@ -42,7 +41,7 @@ func (g *group) balance() {
 // make the replica counts more even.
 func (e *balancingPass) shouldMove(it *item) bool {
 	to := e.order[0]
-	return e.canAccept(to, it) && slices.ContainsFunc(it.at, func(from int32) bool { return e.count[from] >= e.count[to]+2 && e.allows(it, to, from) })
+	return e.canAccept(to, it) && slices.ContainsFunc(it.servers, func(from int32) bool { return e.count[from] >= e.count[to]+2 && e.allows(it, to, from) })
 }
 
 // slackDivisor sets the tolerated load difference between servers to 1/20 of the mean.
@@ -52,7 +51,7 @@ const slackDivisor = 20
 type balancingPass struct {
 	*group
 	order []int32   // servers, least loaded first
-	on    [][]int32 // items by server
+	on    [][]int32 // for each server, the indexes in items of its movable replicas
 	slack int64
 }
 
@@ -113,7 +112,7 @@ func (e *balancingPass) moveOne(from int32) bool {
 			}
 			e.on[from] = slices.Delete(e.on[from], at, at+1)
 			e.on[to] = append(e.on[to], i)
-			it.at[slices.Index(it.at, from)] = to
+			it.servers[slices.Index(it.servers, from)] = to
 			e.count[from]--
 			e.count[to]++
 			e.unload(from, it)

@@ -43,7 +43,8 @@ type Server struct {
 const (
 	// MaxBodyBytes limits the body of a request that is not a file upload.
 	MaxBodyBytes = 8 << 20
-	// uploadIdleTimeout is the idle timeout of an upload, which occupies one of a few slots.
+	// uploadIdleTimeout aborts an upload that stops sending data. Only a few uploads may run at
+	// once, so a stalled upload would block others.
 	uploadIdleTimeout = time.Minute
 )
 
@@ -56,8 +57,8 @@ type Route struct {
 	// on a separate mux.
 	Literal bool
 	Summary string
-	// Unsupported is the message of a Pinot operation that returns 501. Such routes are omitted from
-	// OpenAPI.
+	// Unsupported, if set, marks a Pinot operation that Alluvium does not implement. The route
+	// returns 501 with this message and is omitted from the OpenAPI document.
 	Unsupported string
 	// Params lists the query parameters as pairs of name and description.
 	Params [][2]string
@@ -110,15 +111,15 @@ func (a *router) add(rt *Route) {
 	switch {
 	case rt.Public:
 	case rt.mutates():
-		h = a.syncedOnly(a.srv.Gate.Users(a.catchUpForWrite(a.permitted(rt, h))))
+		h = a.syncedOnly(a.srv.Gate.Users(a.catchUpForWrite(a.requirePrivilege(rt, h))))
 	default:
-		h = a.syncedOnly(a.srv.Gate.Users(a.catchUpForRead(a.permitted(rt, h))))
+		h = a.syncedOnly(a.srv.Gate.Users(a.catchUpForRead(a.requirePrivilege(rt, h))))
 	}
 	mux := a.mux
 	if rt.Literal {
 		mux = a.literals
 	}
-	mux.Handle(rt.Method+" "+rt.Path, a.measured(rt.Method+" "+rt.Path, a.srv.auditOutcome(rt, h)))
+	mux.Handle(rt.Method+" "+rt.Path, a.withMetrics(rt.Method+" "+rt.Path, a.srv.auditOutcome(rt, h)))
 }
 
 // find returns the mux that matches a request, or nil. If both match, a pattern in the main mux
@@ -139,7 +140,8 @@ func (a *router) find(r *http.Request) *http.ServeMux {
 	return nil
 }
 
-// handler returns the route's handler with its body bounded.
+// handler returns the route's HTTP handler, which limits the size of the request body and encodes
+// the result.
 func (rt *Route) handler(log *slog.Logger) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		limit := int64(MaxBodyBytes)
@@ -187,8 +189,8 @@ func (a *router) syncedOnly(next http.Handler) http.Handler {
 	})
 }
 
-// measured counts requests by route and status.
-func (a *router) measured(name string, next http.Handler) http.Handler {
+// withMetrics counts requests by route and status.
+func (a *router) withMetrics(name string, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		start := time.Now()
 		rec := &statusRecorder{ResponseWriter: w, status: http.StatusOK}

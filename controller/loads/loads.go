@@ -76,8 +76,9 @@ const Period = 10 * time.Second
 // commitPoll is the initial interval at which a commit polls the servers' reports.
 const commitPoll = 5 * time.Millisecond
 
-// checkAcceptsFiles rejects a file load into a table that cannot take one, such as a table with key
-// constraints. It sets BesideStream for a REALTIME table.
+// checkAcceptsFiles returns an error if the table does not support file loads, for example because
+// it has key constraints. If the files are to be appended to a table that also consumes a stream,
+// it sets b.BesideStream.
 func (mgr *Manager) checkAcceptsFiles(b *pb.BeginLoad) error {
 	tab := mgr.Cluster.State().Table(b.TableId)
 	if tab == nil || b.Mode == pb.LoadMode_LOAD_SWAP || b.Mode == pb.LoadMode_LOAD_REREAD {
@@ -90,18 +91,18 @@ func (mgr *Manager) checkAcceptsFiles(b *pb.BeginLoad) error {
 		return apierr.Invalid("cannot load files into table %q because a file load does not check its key constraints: load a staging table, then run INSERT INTO %s SELECT from the staging table", tab.Name, tab.Name)
 	case def.Type == schema.Offline || tab.Temporal:
 	case def.Source() != schema.SourceStream || def.Model() == schema.ModelUpsert:
-		return apierr.Conflict("cannot load files into table %q: it is an upsert or dedup table, or is written with SQL", lookup.TypedName(tab))
+		return apierr.Conflict("cannot load files into table %q: file loads are not supported for REALTIME tables that use upsert, dedup or SQL writes", lookup.TypedName(tab))
 	case b.Mode != pb.LoadMode_LOAD_APPEND:
-		return apierr.Conflict("table %q consumes a stream: files can be appended but cannot replace rows", lookup.TypedName(tab))
+		return apierr.Conflict("cannot replace rows of table %q with a file load: a table that consumes a stream supports only append mode", lookup.TypedName(tab))
 	case tab.TaskMarks[schema.TaskRealtimeToOffline] != "":
-		return apierr.Conflict("cannot load files into table %q: it has moved rows to its OFFLINE table, so older rows loaded now would be invisible; load the files into the OFFLINE table", lookup.TypedName(tab))
+		return apierr.Conflict("cannot load files into table %q: its older rows have been moved to the OFFLINE table, so loaded rows before the time boundary would be invisible; load the files into the OFFLINE table instead", lookup.TypedName(tab))
 	default:
 		b.BesideStream = true
 	}
 	return nil
 }
 
-// Begin opens a load, or returns the existing load with the same key.
+// Begin opens a load, or returns the existing load with the same idempotency key.
 func (mgr *Manager) Begin(ctx context.Context, b *pb.BeginLoad) (*pb.Load, error) {
 	if mgr.DeepStore == nil {
 		return nil, apierr.NoDeepStore()
@@ -191,7 +192,7 @@ func Unloaded(st *state.State, l *pb.Load, observed map[string]members.Observati
 // notServedReason returns why a segment is not served yet, or "".
 func notServedReason(seg *pb.Segment, reports map[string]map[string]*pb.SegmentReport) string {
 	if len(seg.Replicas) == 0 {
-		return "has no server: no live server in the table's tenant has at least a tenth of its disk free"
+		return "is not assigned to a server: no live server in the table's tenant has at least a tenth of its disk free"
 	}
 	served := 0
 	for _, id := range seg.Replicas {
@@ -269,7 +270,8 @@ func (mgr *Manager) deleteLoadLeftovers(ctx context.Context, st *state.State, l 
 	if l.TableId == 0 {
 		return nil // the load produced no files
 	}
-	// Another cluster may be running a load with the same table name and ID.
+	// Delete nothing if other clusters share the deep store. One of them may be running a load with
+	// the same table name and ID, and therefore the same key prefix.
 	if others, err := archive.OtherClusters(ctx, mgr.DeepStore, st.ClusterID); err != nil || len(others) > 0 {
 		return err
 	}
@@ -320,7 +322,7 @@ func Failure(st *state.State, l *pb.Load, observed map[string]members.Observatio
 	return ""
 }
 
-// Bounds of the time that a commit waits for the servers.
+// The default and maximum time that a load commit waits for servers to load the staged segments.
 const (
 	DefaultCommitWait = 30 * time.Second
 	MaxCommitWait     = 10 * time.Minute

@@ -30,7 +30,8 @@ import (
 // query on a broker and loads the result like a file, replacing all rows. SQL materialized views
 // are separate, and brokers refresh them; controller/DESIGN.md gives the reasons.
 
-// loadView refreshes a view unless its sources are unchanged. It returns nil if it began no load.
+// loadView refreshes a Pinot materialized view, unless its source tables are unchanged. It returns
+// the load that it started, or nil.
 func (mgr *Manager) loadView(ctx context.Context, tab *pb.Table, def *schema.Table) (*pb.Load, error) {
 	text := lookup.ViewQuery(def.Config)
 	if err := mgr.Encryption.InheritKey(ctx, tab, lookup.SourcesOfQuery(mgr.TableNames, mgr.Cluster.State(), tab, text)); err != nil {
@@ -110,7 +111,7 @@ func (mgr *Manager) queryView(ctx context.Context, def *schema.Table, text strin
 	sources := mgr.Proxy.TablesOfQuery(text)
 	brokers := slices.DeleteFunc(mgr.Proxy.LiveBrokers(ctx), func(in *pb.Instance) bool { return !proxy.ServesAll(in, sources) })
 	if len(brokers) == 0 {
-		return errors.New("no broker is available for the view's source tables")
+		return errors.New("no broker is available to query the materialized view's source tables")
 	}
 	if mgr.WithDefaultLimit == nil {
 		return errors.New("this controller cannot parse SQL")
@@ -146,8 +147,8 @@ type responseLine struct {
 	PartialResult bool
 }
 
-// copyRows converts a streamed response to JSON objects. It fails on an incomplete result or a
-// column that s lacks.
+// copyRows converts the rows of a streamed broker response to JSON objects. It fails if the result
+// is incomplete or has a column that is not in schema s.
 func copyRows(w io.Writer, answer io.Reader, s *schema.Schema) error {
 	in, out := json.NewDecoder(answer), bufio.NewWriter(w)
 	var names []string
@@ -177,7 +178,7 @@ func copyRows(w io.Writer, answer io.Reader, s *schema.Schema) error {
 		}
 		names = l.DataSchema.ColumnNames
 		if i := slices.IndexFunc(names, func(n string) bool { return s.Index(n) < 0 }); i >= 0 {
-			return fmt.Errorf("the schema has no column %q%s", names[i], apierr.DidYouMean(names[i], lookup.ColumnNames(s)))
+			return fmt.Errorf("the query result does not match the materialized view: the view's schema has no column %q%s", names[i], apierr.DidYouMean(names[i], lookup.ColumnNames(s)))
 		}
 	}
 }
@@ -185,7 +186,7 @@ func copyRows(w io.Writer, answer io.Reader, s *schema.Schema) error {
 func writeObject(w io.Writer, names []string, row json.RawMessage) error {
 	var values []json.RawMessage
 	if err := json.Unmarshal(row, &values); err != nil || len(values) != len(names) {
-		return fmt.Errorf("the broker's response has a row that does not have %d columns", len(names))
+		return fmt.Errorf("a row in the broker's response is malformed: expected %d columns", len(names))
 	}
 	object := make(map[string]json.RawMessage, len(names))
 	for i, name := range names {

@@ -23,10 +23,10 @@ const catchUpFile = "refill"
 
 // catchUp is the state of a node that may not vote yet, because it is joining or lost its log.
 type catchUp struct {
-	until atomic.Uint64 // log index that the node must apply before it may vote
-	on    atomic.Bool
-	free  atomic.Bool // set by Bootstrap, because a new cluster has no log to catch up with
-	dir   string
+	until        atomic.Uint64 // log index that the node must apply before it may vote
+	on           atomic.Bool
+	bootstrapped atomic.Bool // set by Bootstrap, because a new cluster has no log to catch up with
+	dir          string
 }
 
 // notAdmitted is the target index of a node that no leader has added yet.
@@ -53,7 +53,8 @@ func (r *catchUp) load() error {
 	return nil
 }
 
-// begin disables voting like guard, and persists that in catchUpFile so that it survives a restart.
+// begin disables voting until the node has caught up. Unlike guard, it also writes catchUpFile, so
+// that voting stays disabled after a restart.
 func (r *catchUp) begin() error {
 	r.guard()
 	return r.save(notAdmitted)
@@ -118,7 +119,7 @@ func moveAside(dir, aside string) error {
 	return syncDir(dir)
 }
 
-// vote is the term and vote from the library's stable store.
+// vote holds the current term and the last vote, as read from Raft's stable store.
 type vote struct {
 	numbers map[string]uint64
 	voted   []byte
@@ -144,7 +145,7 @@ func readVote(s raft.StableStore) vote {
 	return v
 }
 
-// save writes the vote into a new log.
+// save writes the term and vote to a new stable store in dir.
 func (v vote) save(dir string) error {
 	st, err := openLog(dir, nil, newLogger(nil))
 	if err != nil {
@@ -185,11 +186,12 @@ func (g *guardedTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	g.NetworkTransport.SetHeartbeatHandler(g.untilClosed(handle))
 }
 
-// untilClosed returns a handler that close waits for, and that rejects heartbeats afterwards.
+// untilClosed wraps a heartbeat handler, so that close waits for running calls and later heartbeats
+// are rejected.
 //
-// The library handles heartbeats on the goroutines of the transport, which its Shutdown does not
-// wait for. A heartbeat with a new term writes to the stable store, and the library panics if that
-// store has been closed in the meantime.
+// hashicorp/raft handles heartbeats on the transport's goroutines, which its Shutdown does not wait
+// for. A heartbeat with a new term writes to the stable store, and the library panics if that store
+// has been closed in the meantime.
 func (g *guardedTransport) untilClosed(handle func(raft.RPC)) func(raft.RPC) {
 	return func(rpc raft.RPC) {
 		g.heartbeats.RLock()
@@ -223,7 +225,7 @@ func (g *guardedTransport) run() {
 	}
 }
 
-var errCatchingUp = errors.New("this controller lost its log and cannot vote until it has replicated it")
+var errCatchingUp = errors.New("this controller lost its Raft log and cannot vote until it has caught up with the leader")
 
 // denyElectionRPC denies a vote or leadership transfer request. It returns false for other RPCs.
 func denyElectionRPC(rpc raft.RPC) bool {
@@ -261,15 +263,15 @@ func (n *Node) awaitCatchUp() {
 			return
 		}
 		whole := n.Leader() != "" && n.raft.AppliedIndex() >= max(n.catchUp.until.Load(), 1) && n.State().ClusterID != ""
-		if !whole && !n.catchUp.free.Load() {
+		if !whole && !n.catchUp.bootstrapped.Load() {
 			continue
 		}
 		if err := n.catchUp.end(); err != nil {
 			n.fsm.log.Error("could not record completion of log recovery", "err", err)
 			continue
 		}
-		if err := n.raft.ReloadConfig(n.usual); err != nil {
-			n.fsm.log.Error("recovered voter will not stand for election until it restarts", "err", err)
+		if err := n.raft.ReloadConfig(n.normalConfig); err != nil {
+			n.fsm.log.Error("could not re-enable elections after log recovery; this controller cannot become leader until it restarts", "err", err)
 		}
 		if whole {
 			n.fsm.log.Info("log recovered from peers", "index", n.raft.AppliedIndex())
@@ -288,7 +290,7 @@ func (n *Node) Exclude() error {
 		return nil
 	}
 	n.catchUp.guard()
-	conf := n.usual
+	conf := n.normalConfig
 	conf.HeartbeatTimeout, conf.ElectionTimeout = never, never
 	n.workers.Go(n.awaitCatchUp)
 	return n.raft.ReloadConfig(conf)

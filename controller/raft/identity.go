@@ -13,7 +13,7 @@ import (
 // idFile stores the node's Raft server ID, which stays the same when its address changes.
 const idFile = "id"
 
-// Identity returns the id that a data directory belongs to, "" for a new one.
+// Identity returns the controller ID stored in a data directory, or "" if the directory is new.
 func Identity(dir string) (string, error) {
 	b, err := os.ReadFile(filepath.Join(dir, idFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -72,14 +72,14 @@ func (n *Node) Cluster() string {
 	if id := n.State().ClusterID; id != "" {
 		return id
 	}
-	return n.known.Cluster
+	return n.loadedMembership.Cluster
 }
 
 // SaveMembership persists the cluster ID and the number of voters if they have changed. Calls must
 // not be concurrent.
 func (n *Node) SaveMembership() error {
 	now := membership{Cluster: n.State().ClusterID, Voters: len(n.Voters())}
-	if n.catchUp.dir == "" || now.Cluster == "" || now == n.noted {
+	if n.catchUp.dir == "" || now.Cluster == "" || now == n.savedMembership {
 		return nil
 	}
 	raw, err := json.Marshal(now)
@@ -87,7 +87,7 @@ func (n *Node) SaveMembership() error {
 		err = writeSynced(n.catchUp.dir, clusterFile, string(raw)+"\n")
 	}
 	if err == nil {
-		n.noted = now
+		n.savedMembership = now
 	}
 	return err
 }

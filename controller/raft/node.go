@@ -38,7 +38,7 @@ var (
 	// lost.
 	ErrUncertain = errors.New("it is not known whether the command was applied")
 	// ErrClosed is returned after Close.
-	ErrClosed = errors.New("the controller is closed")
+	ErrClosed = errors.New("the controller has shut down")
 )
 
 const (
@@ -85,31 +85,31 @@ type Config struct {
 
 // Node is one member of the cluster of controllers. It is safe for concurrent use.
 type Node struct {
-	id        string
-	advertise string
-	raft      *raft.Raft
-	fsm       *fsm
-	stream    *streamLayer
-	transport *raft.NetworkTransport
-	votes     *guardedTransport
-	catchUp   *catchUp
-	known     membership // loaded at startup
-	noted     membership // last written by SaveMembership
-	closers   []io.Closer
-	disk      *diskGuard
-	logs      raft.LogStore
-	snaps     raft.SnapshotStore
-	watchers  atomic.Int64
-	announced atomic.Uint64 // highest index passed to AnnounceCommit
-	expected  atomic.Uint64 // the last entry that brokers wait for, see Expect
-	lead      chan bool
-	pending   pending
+	id               string
+	advertise        string
+	raft             *raft.Raft
+	fsm              *fsm
+	stream           *streamLayer
+	transport        *raft.NetworkTransport
+	votes            *guardedTransport
+	catchUp          *catchUp
+	loadedMembership membership // loaded at startup
+	savedMembership  membership // last written by SaveMembership
+	closers          []io.Closer
+	disk             *diskGuard
+	logs             raft.LogStore
+	snaps            raft.SnapshotStore
+	watchers         atomic.Int64
+	announced        atomic.Uint64 // highest index passed to AnnounceCommit
+	expected         atomic.Uint64 // highest index passed to Expect
+	lead             chan bool
+	pending          pending
 
-	closing   chan struct{}  // closed by Close
-	workers   sync.WaitGroup // goroutines that exit when closing is closed
-	usual     raft.ReloadableConfig
-	closeOnce sync.Once
-	closeErr  error
+	closing      chan struct{}  // closed by Close
+	workers      sync.WaitGroup // goroutines that exit when closing is closed
+	normalConfig raft.ReloadableConfig
+	closeOnce    sync.Once
+	closeErr     error
 }
 
 // Open starts a node. If Dir is empty and Join is not set, it bootstraps a cluster of Peers.
@@ -129,7 +129,7 @@ func (n *Node) open(cfg Config) error {
 	}
 	var err error
 	if err = bootstrapFromSeed(cfg.Dir, cfg.ID, n.advertise, cfg.Box, cfg.Logger); err == nil {
-		n.known, err = loadMembership(cfg.Dir)
+		n.loadedMembership, err = loadMembership(cfg.Dir)
 	}
 	if err != nil {
 		return errors.Join(err, cfg.Listener.Close())
@@ -142,7 +142,7 @@ func (n *Node) open(cfg Config) error {
 		Stream: n.stream,
 		Logger: logger, MaxPool: transportPool, Timeout: transportWait,
 	})
-	st, err := openVerified(cfg, len(cfg.Peers) <= 1 && !cfg.Join && n.known.Voters <= 1, logger)
+	st, err := openVerified(cfg, len(cfg.Peers) <= 1 && !cfg.Join && n.loadedMembership.Voters <= 1, logger)
 	if err != nil {
 		return err
 	}
@@ -153,7 +153,7 @@ func (n *Node) open(cfg Config) error {
 	}
 	n.votes = guardVotes(n.transport, n.catchUp)
 	conf := raftConfig(cfg, logger, n.lead)
-	n.usual = raft.ReloadableConfig{
+	n.normalConfig = raft.ReloadableConfig{
 		TrailingLogs: conf.TrailingLogs, SnapshotInterval: conf.SnapshotInterval, SnapshotThreshold: conf.SnapshotThreshold,
 		HeartbeatTimeout: conf.HeartbeatTimeout, ElectionTimeout: conf.ElectionTimeout,
 	}
@@ -174,8 +174,8 @@ func (n *Node) open(cfg Config) error {
 	return n.run(conf, st)
 }
 
-// run starts the library with elections disabled, and enables them unless the node must catch up
-// first.
+// run starts hashicorp/raft with elections disabled, and then enables them unless the node must
+// catch up first.
 func (n *Node) run(conf *raft.Config, st *stores) (err error) {
 	conf.HeartbeatTimeout, conf.ElectionTimeout = never, never
 	transport := &snapshotLoopDetector{guardedTransport: n.votes, past: make(chan uint64, 1)}
@@ -185,13 +185,15 @@ func (n *Node) run(conf *raft.Config, st *stores) (err error) {
 	n.workers.Go(func() { n.breakSnapshotLoops(transport.past) })
 	members := n.Members()
 	if i := slices.IndexFunc(members, func(m Member) bool { return m.ID == n.id }); i >= 0 && len(members) > 1 && members[i].Address != n.advertise {
-		n.catchUp.guard() // the directory was copied or moved: wait for the leader to admit it
+		// The node's address has changed, so its data directory was copied or moved. Do not vote
+		// until the leader has admitted the node again.
+		n.catchUp.guard()
 	}
 	if n.CatchingUp() {
 		n.workers.Go(n.awaitCatchUp)
 		return nil
 	}
-	return n.raft.ReloadConfig(n.usual)
+	return n.raft.ReloadConfig(n.normalConfig)
 }
 
 func raftConfig(cfg Config, logger hclog.Logger, lead chan bool) *raft.Config {
@@ -262,7 +264,8 @@ func (n *Node) result(ctx context.Context, f raft.ApplyFuture) (*state.Result, e
 	return res, nil
 }
 
-// wait waits for a pending proposal and maps the library's errors to this package's.
+// wait waits for a pending proposal, and converts hashicorp/raft errors to ErrNotLeader, ErrClosed
+// or ErrUncertain.
 func (n *Node) wait(ctx context.Context, f raft.Future) error {
 	done := make(chan error, 1)
 	go func() {

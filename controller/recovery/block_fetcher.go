@@ -37,10 +37,12 @@ type blockFetcher struct {
 	failing sync.Map
 }
 
-// source returns the source of the blocks in st. archived is the index of the last archived state.
+// source returns a function that reads the data of the write blocks in st. archived is the log
+// index of the last archived state.
 //
-// The state drops the data of an inline block about a second after its commit, but the Raft log
-// still has it. Reading it from there saves one request to a server per small INSERT.
+// Small blocks are stored inline in their commit. The state drops that data about a second after
+// the commit, but the Raft log still has it. Reading it from the log saves one request to a server
+// per small INSERT.
 func (f *blockFetcher) source(st *state.State, archived uint64) blockarchive.Source {
 	logged := sync.OnceValue(func() map[string][]byte { return f.readInlineBlocks(archived, st.Index) })
 	return func(ctx context.Context, b *pb.WriteBlock) ([]byte, error) {
@@ -75,7 +77,7 @@ func (f *blockFetcher) readInlineBlocks(after, to uint64) map[string][]byte {
 			collect(cmd)
 		}
 		if size > maxLoggedBlockBytes {
-			return errors.New("the row blocks stored in the Raft log exceed the size limit for reading them into memory")
+			return errors.New("could not read row blocks from the Raft log: their total size exceeds the memory limit")
 		}
 		return nil
 	})
@@ -103,7 +105,7 @@ func (f *blockFetcher) fetch(ctx context.Context, st *state.State, b *pb.WriteBl
 		errs = append(errs, fmt.Errorf("server %s: %w", id, err))
 	}
 	if len(errs) == 0 {
-		errs = append(errs, errors.New("no server that holds the rows is registered"))
+		errs = append(errs, errors.New("none of the servers that store the rows is registered in the cluster"))
 	}
 	return nil, fmt.Errorf("%w of table %q: %w", errBlockUnavailable, st.Table(b.TableId).GetName(), errors.Join(errs...))
 }

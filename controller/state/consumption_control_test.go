@@ -73,7 +73,7 @@ func TestCommitJobs(t *testing.T) {
 	count(one, 1)
 	count(all, 2)
 	m.must(end(m.last(id, 1).Name, "010", 10))
-	count(one, 1) // the next segment does not inherit the request
+	count(one, 1) // the next segment does not inherit the seal request
 	count(all, 2)
 	for range 2 * maxCommitJobs {
 		m.must(commitSegments(id, 0))
@@ -83,7 +83,8 @@ func TestCommitJobs(t *testing.T) {
 	}
 }
 
-// A pending skip carries over to the next segment, unless that starts past the target.
+// A pending request to skip to a stream offset carries over to the next segment, unless that
+// segment already starts at or after the offset.
 func TestSkip(t *testing.T) {
 	m := newMachine(t)
 	id := m.table()
@@ -129,7 +130,7 @@ func TestReread(t *testing.T) {
 	move := &pb.OffsetMove{Segment: open.Name, Offset: []byte("010"), OffsetText: "10", Reread: true, FromSequence: 1}
 	load := m.must(moveOffsets(id, move)).Index
 	m.rejected(api.ErrConflict, "already", moveOffsets(id, move))
-	m.rejected(api.ErrConflict, "segments, not 3", commitLoad(load, 3)) // nothing is staged yet
+	m.rejected(api.ErrConflict, "segments, expected 3", commitLoad(load, 3)) // nothing is staged yet
 	m.must(end(open.Name, "035", 5))
 	audit(29)
 	l := m.st.Load(load)
@@ -203,7 +204,8 @@ func TestRereadOfRemovedSegment(t *testing.T) {
 	m.rejected(api.ErrConflict, "was deleted or replaced", commitLoad(load, 2))
 }
 
-// With unnesting, a record yields several rows. Their sequence numbers must still be unique.
+// With array unnesting, one stream record yields several rows. Re-ingestion must reserve enough
+// sequence numbers to keep them unique.
 func TestRereadOfUnnestedRecords(t *testing.T) {
 	for _, rows := range []uint64{30, 31} {
 		m := newMachine(t)

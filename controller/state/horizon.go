@@ -11,9 +11,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// A temporal table expires history in two commits. The first advances the horizon, before which
-// queries are rejected. A task can then remove the unreachable rows at any time; its segment swap
-// is the second commit and records their digest. Each bucket has its own swap.
+// A temporal table expires history in two commits. The first advances the retention horizon;
+// queries on history before the horizon are rejected from then on. A background task later rewrites
+// the segments without the expired rows. Swapping in the new segments is the second commit, which
+// records a digest of the removed rows. Each bucket (write partition) is swapped separately.
 
 // moveHorizon advances a temporal table's retention horizon, which has two parts: a commit number
 // and a valid time.
@@ -65,14 +66,14 @@ func (t *tx) recordRemoval(l *pb.Load, made, replaced []*pb.Segment) error {
 	}
 	var told clusterstate.Removed
 	if err := json.Unmarshal([]byte(l.Result), &told); err != nil || told.Rows != gone || len(told.Digest) == 0 {
-		return apierr.Invalid("cannot commit load %d: it removes %d rows from table %q, but the task did not report a digest with a matching row count (it reported %d rows)", l.Id, gone, tab.Name, told.Rows)
+		return apierr.Invalid("cannot commit load %d: it removes %d rows from table %q, but the task result has no digest or a different row count (%d)", l.Id, gone, tab.Name, told.Rows)
 	}
 	_, erases := t.removesHistory(l)
 	job := t.JobByNumber(l.Job)
 	if erases {
 		for o := range t.Objects() {
 			if _, hold := clusterstate.ParseTagOrHold(o); hold != nil && hold.Table == tab.Id && !slices.Contains(told.Holds, o.Id) {
-				return apierr.Conflict("legal hold %q was created concurrently", o.Name)
+				return apierr.Conflict("cannot erase rows: legal hold %q was created concurrently", o.Name)
 			}
 		}
 	}

@@ -48,9 +48,9 @@ func (t *tx) beginLoad(c *pb.BeginLoad) (proto.Message, error) {
 	case tab.Temporal:
 		return nil, apierr.Conflict("table %q is temporal and accepts rows only through SQL, such as COPY", tab.Name)
 	case c.Key == "":
-		return nil, apierr.Invalid("the load has no key")
+		return nil, apierr.Invalid("cannot start the load: the request has no key")
 	case c.Mode == pb.LoadMode_LOAD_MODE_UNSPECIFIED:
-		return nil, apierr.Invalid("the load has no mode")
+		return nil, apierr.Invalid("cannot start the load: the request has no mode (append, replace or replace-range)")
 	case c.Mode == pb.LoadMode_LOAD_REPLACE_RANGE && c.FromTime >= c.ToTime:
 		return nil, apierr.Invalid("the time range to replace is empty: from %d to %d", c.FromTime, c.ToTime)
 	case len(c.Files)%2 != 0:
@@ -89,12 +89,14 @@ func (t *tx) touchLoad(l *pb.Load) *pb.Load {
 	return l
 }
 
-// openOrIntact reports whether a load is open, or committed and not superseded.
+// openOrIntact reports whether a load is still open, or is committed and none of its rows have
+// since been replaced or deleted.
 func openOrIntact(l *pb.Load) bool {
 	return l.Status == pb.LoadStatus_LOAD_OPEN || l.Status == pb.LoadStatus_LOAD_COMMITTED && !l.Superseded
 }
 
-// trimLoads deletes a table's oldest finished loads, except those that LoadedFiles needs.
+// trimLoads deletes the records of a table's oldest finished loads. It keeps those that LoadedFiles
+// needs in order to recognize files that are already loaded.
 func (t *tx) trimLoads(tableID uint32) {
 	var finished []*pb.Load
 	visible := visibleLoads(t.TableSegments(tableID))
@@ -123,8 +125,8 @@ func (t *tx) openLoad(id uint64) (*pb.Load, error) {
 	return l, nil
 }
 
-// stageSegment adds a segment to a load. Servers fetch it from now on, queries
-// do not see it. Staging the same file again changes nothing.
+// stageSegment adds a segment to an open load. Servers start to download the segment, but queries
+// do not see it until the load commits. Staging the same file again is a no-op.
 func (t *tx) stageSegment(c *pb.StageSegment) (proto.Message, error) {
 	in := c.Segment
 	if in.GetName() == "" || in.GetUri() == "" {
@@ -141,7 +143,7 @@ func (t *tx) stageSegment(c *pb.StageSegment) (proto.Message, error) {
 		return nil, apierr.Conflict("segment %s already exists with different content", in.Name)
 	}
 	if other := t.AnnouncedBy(l.TableId, in.Name); other != nil && other.Id != l.Id {
-		return nil, apierr.Conflict("load %d has already reserved segment %s", other.Id, in.Name)
+		return nil, apierr.Conflict("load %d has already reserved the segment name %s", other.Id, in.Name)
 	}
 	if err := checkRange(l, in); err != nil {
 		return nil, err
@@ -170,9 +172,9 @@ func checkRange(l *pb.Load, seg *pb.Segment) error {
 	case l.Mode != pb.LoadMode_LOAD_REPLACE_RANGE || seg.Rows == 0:
 		return nil
 	case !seg.HasTime:
-		return apierr.Invalid("segment %s has rows without a time value, but the load replaces a time range", seg.Name)
+		return apierr.Invalid("cannot use segment %s to replace a time range: it has rows without a time value", seg.Name)
 	case seg.MinTime < l.FromTime || seg.MaxTime >= l.ToTime:
-		return apierr.Invalid("segment %s spans %d to %d, outside the range that the load replaces (%d to %d)",
+		return apierr.Invalid("segment %s spans times %d to %d, outside the range that the load replaces (%d to %d)",
 			seg.Name, seg.MinTime, seg.MaxTime, l.FromTime, l.ToTime)
 	}
 	return nil
@@ -189,7 +191,7 @@ func (t *tx) commitLoad(c *pb.CommitLoad) (proto.Message, error) {
 		return nil, err
 	}
 	if l.Segments != c.Segments {
-		return nil, apierr.Conflict("load %d has %d staged segments, not %d", l.Id, l.Segments, c.Segments)
+		return nil, apierr.Conflict("cannot commit load %d: it has %d staged segments, expected %d", l.Id, l.Segments, c.Segments)
 	}
 	if err := t.checkFiles(l); err != nil {
 		return nil, err
@@ -212,7 +214,8 @@ func (t *tx) commitLoad(c *pb.CommitLoad) (proto.Message, error) {
 	}
 	t.closeGaps(l)
 	for _, seg := range replaced {
-		// A task's swap only rewrites rows, so the loads that added those rows are not superseded.
+		// A background task such as a merge only rewrites existing rows, so the loads that
+		// originally added those rows are not marked as superseded.
 		if l.Mode != pb.LoadMode_LOAD_SWAP {
 			t.supersede(seg)
 		}
@@ -254,7 +257,7 @@ func (s *State) replacedBy(l *pb.Load) ([]*pb.Segment, error) {
 				continue
 			}
 			if seg.MinTime < l.FromTime || seg.MaxTime >= l.ToTime {
-				return nil, apierr.Conflict("segment %s spans %d to %d and is only partly within the range to replace (%d to %d)",
+				return nil, apierr.Conflict("cannot replace part of a segment: segment %s spans times %d to %d and is only partly within the range to replace (%d to %d)",
 					seg.Name, seg.MinTime, seg.MaxTime, l.FromTime, l.ToTime)
 			}
 		}
@@ -296,8 +299,9 @@ func (t *tx) abortLoad(c *pb.AbortLoad) (proto.Message, error) {
 	return l, nil
 }
 
-// abortFileLoads aborts the open loads that bring new rows to a table. Their segments are built for
-// the columns that the table had when they began.
+// abortFileLoads aborts a table's open loads of input files. It is used after ALTER TABLE has
+// rewritten or validated the table's rows, because such a load builds its segments with the columns
+// that the table had when the load began.
 func (t *tx) abortFileLoads(tableID uint32, reason string) error {
 	for _, l := range slices.Collect(t.TableLoads(tableID)) {
 		if l.Status != pb.LoadStatus_LOAD_OPEN || l.Mode == pb.LoadMode_LOAD_SWAP || l.Mode == pb.LoadMode_LOAD_REREAD {

@@ -26,7 +26,8 @@ import (
 // JobLoads iterates over a job's subtask attempts, oldest first.
 func (s *State) JobLoads(job uint64) iter.Seq[*pb.Load] { return s.work.JobLoads(job) }
 
-// beginSwap opens an attempt at a subtask. It is idempotent per worker.
+// beginSwap starts a worker's attempt at a subtask, by opening a load that will swap in the
+// subtask's output segments. A retry by the same worker returns the existing load.
 func (t *tx) beginSwap(c *pb.BeginSwap) (proto.Message, error) {
 	job := t.JobByNumber(c.Job)
 	switch {
@@ -43,7 +44,7 @@ func (t *tx) beginSwap(c *pb.BeginSwap) (proto.Message, error) {
 		case l.Status == pb.LoadStatus_LOAD_OPEN && l.Worker == c.Worker:
 			return l, nil
 		default:
-			return nil, apierr.Conflict("subtask %d of job %s is complete or assigned to %s", c.Unit, job.Id, l.Worker)
+			return nil, apierr.Conflict("subtask %d of job %s is already complete or assigned to worker %s", c.Unit, job.Id, l.Worker)
 		}
 	}
 	l := &pb.Load{
@@ -59,7 +60,8 @@ func (t *tx) beginSwap(c *pb.BeginSwap) (proto.Message, error) {
 	return l, nil
 }
 
-// swapInputs returns the segments that an attempt replaces, or a conflict if an input has changed.
+// swapInputs returns the segments that a load replaces. It returns a conflict if one of the load's
+// input segments has changed since the load began.
 func (s *State) swapInputs(l *pb.Load) ([]*pb.Segment, error) {
 	for _, name := range l.Reads {
 		if !clusterstate.Visible(s.Segment(name)) || s.Segment(name) == nil {
@@ -73,7 +75,7 @@ func (s *State) swapInputs(l *pb.Load) ([]*pb.Segment, error) {
 		case seg == nil || !clusterstate.Visible(seg):
 			return nil, apierr.Conflict("segment %s was deleted or replaced concurrently", name)
 		case seg.TableId != l.TableId:
-			return nil, apierr.Invalid("segment %s belongs to another table", name)
+			return nil, apierr.Invalid("input segment %s belongs to another table", name)
 		case seg.Status != pb.SegmentStatus_SEGMENT_DURABLE:
 			return nil, apierr.Conflict("segment %s is not in the deep store yet", name)
 		case clusterstate.DeadIndex(seg) > l.Id:
@@ -95,7 +97,7 @@ func (t *tx) stageSwap(c *pb.StageSwap) (proto.Message, error) {
 	case err != nil:
 		return nil, err
 	case l.Mode != pb.LoadMode_LOAD_SWAP:
-		return nil, apierr.Conflict("load %d does not belong to a task", l.Id)
+		return nil, apierr.Conflict("cannot stage task output: load %d does not belong to a task", l.Id)
 	case l.Built:
 		return l, nil
 	}
@@ -114,7 +116,7 @@ func (t *tx) stageSwap(c *pb.StageSwap) (proto.Message, error) {
 		case in.GetName() == "" || in.GetUri() == "":
 			return nil, apierr.Invalid("a new segment has no name or no deep store location")
 		case l.TableId == 0:
-			return nil, apierr.Invalid("segment %s: the task has no table", in.Name)
+			return nil, apierr.Invalid("cannot stage segment %s: the task is not associated with a table", in.Name)
 		case t.Segment(in.Name) != nil:
 			return nil, apierr.Conflict("segment %s already exists", in.Name)
 		}
@@ -126,14 +128,15 @@ func (t *tx) stageSwap(c *pb.StageSwap) (proto.Message, error) {
 	return l, nil
 }
 
-// swapOutput fills in the metadata of an output segment.
+// swapOutput fills in the metadata of a segment that a background task produced from the segments
+// in old.
 func (t *tx) swapOutput(l *pb.Load, in *pb.Segment, old []*pb.Segment) *pb.Segment {
 	seg := clone(in)
 	seg.TableId, seg.Load, seg.Staged, seg.Status = l.TableId, l.Id, true, pb.SegmentStatus_SEGMENT_DURABLE
 	seg.CommittedMicros = t.cmd.TimeMicros
 	seg.CreatedMicros, seg.EndedMicros = cmp.Or(seg.CreatedMicros, t.cmd.TimeMicros), cmp.Or(seg.EndedMicros, t.cmd.TimeMicros)
 	seg.EndReason = "task"
-	if !clusterstate.InPlace(t.Table(l.TableId).Type, seg) {
+	if !clusterstate.CoversOffsetRange(t.Table(l.TableId).Type, seg) {
 		seg.Sequence = t.Index
 	}
 	seg.Origins = nil
@@ -179,10 +182,10 @@ func checkRowsPreserved(tab *pb.Table, forgets bool, old, made []*pb.Segment) er
 	case dropped != 0 && tab.GetTemporal() && !forgets:
 		return apierr.Invalid("table %q is temporal, so its new segments must contain all rows of the segments that they replace", tab.Name)
 	case was != is:
-		return apierr.Invalid("the new segments cover %d rows, but the old ones cover %d", is, was)
+		return apierr.Invalid("cannot replace segments: the new segments cover %d rows, but the old ones cover %d", is, was)
 	case dropped == 0 && known && len(versions) == 1 && wasSum != isSum:
 		return apierr.Invalid("the rows of the new segments differ from the old ones: checksum is %x, expected %x", isSum, wasSum)
-	case !slices.ContainsFunc(old, func(s *pb.Segment) bool { return clusterstate.InPlace(tab.GetType(), s) }):
+	case !slices.ContainsFunc(old, func(s *pb.Segment) bool { return clusterstate.CoversOffsetRange(tab.GetType(), s) }):
 		return nil
 	}
 	return checkRangesPreserved(old, made)
@@ -197,7 +200,7 @@ func checkRangesPreserved(old, made []*pb.Segment) error {
 			return clusterstate.LastSequence(o) == clusterstate.LastSequence(s) && o.Partition == s.Partition
 		})
 		if n < 0 {
-			return apierr.Invalid("cannot replace segments: the last sequence number of new segment %s does not match that of any old segment in its partition", s.Name)
+			return apierr.Invalid("cannot replace segments: new segment %s does not end at the same sequence number as any old segment in its partition", s.Name)
 		}
 		first, last := old[0], old[n]
 		if s.Partition != first.Partition || s.Sequence != first.Sequence || s.FirstSeq != first.FirstSeq || s.Generation != first.Generation ||
@@ -206,13 +209,13 @@ func checkRangesPreserved(old, made []*pb.Segment) error {
 		}
 		for i, o := range old[:n] {
 			if next := old[i+1]; !Contiguous(o, next) {
-				return apierr.Invalid("segment %s replaces segments %s and %s, which are not consecutive", s.Name, o.Name, next.Name)
+				return apierr.Invalid("segment %s cannot replace segments %s and %s because they are not consecutive", s.Name, o.Name, next.Name)
 			}
 		}
 		old = old[n+1:]
 	}
 	if len(old) > 0 {
-		return apierr.Invalid("no new segment covers %s", old[0].Name)
+		return apierr.Invalid("cannot replace segments: no new segment covers the rows of segment %s", old[0].Name)
 	}
 	return nil
 }
@@ -223,7 +226,8 @@ func Contiguous(a, b *pb.Segment) bool {
 		bytes.Equal(a.EndOffset, b.StartOffset) && a.FirstSeq+clusterstate.SeqCount(a) == b.FirstSeq
 }
 
-// setMarks updates task watermarks.
+// setMarks updates the per-table progress markers (watermarks) of background tasks. An empty value
+// deletes a marker.
 func (t *tx) setMarks(marks []*pb.TaskMark) error {
 	for _, m := range marks {
 		tab := t.Table(m.TableId)
@@ -231,7 +235,7 @@ func (t *tx) setMarks(marks []*pb.TaskMark) error {
 			return apierr.NotFound("table with id %d does not exist", m.TableId)
 		}
 		if m.Type == "" {
-			return apierr.Invalid("the watermark has no task type")
+			return apierr.Invalid("cannot set a task watermark without a task type")
 		}
 		tab = clone(tab)
 		if m.Value == "" {
@@ -247,7 +251,8 @@ func (t *tx) setMarks(marks []*pb.TaskMark) error {
 	return nil
 }
 
-// checkSwapReady fails unless the attempt's job is running and its output is staged.
+// checkSwapReady checks that a background task's load can be committed: its job must be running and
+// its output must be staged. Other loads always pass.
 func checkSwapReady(l *pb.Load, job *pb.Job) error {
 	if l.Mode != pb.LoadMode_LOAD_SWAP {
 		return nil
@@ -256,7 +261,7 @@ func checkSwapReady(l *pb.Load, job *pb.Job) error {
 		return apierr.Conflict("load %d belongs to a job that is not running (status %s)", l.Id, jobstate.JobStatusName(job.GetStatus()))
 	}
 	if !l.Built {
-		return apierr.Conflict("load %d is still in progress", l.Id)
+		return apierr.Conflict("cannot commit load %d: its subtask is still in progress", l.Id)
 	}
 	return nil
 }

@@ -28,9 +28,9 @@ type Accountant struct {
 // which storage is charged, so a new leader resumes there.
 const storageSource = "storage"
 
-// storagePerTable scales the interval between storage usage reports with the number of tables. For
+// reportIntervalPerTable scales the interval between storage usage reports with the number of tables. For
 // 10,000 tables, the interval is ten minutes.
-const storagePerTable = 60 * time.Millisecond
+const reportIntervalPerTable = 60 * time.Millisecond
 
 // Run records storage usage until ctx is done. It runs on the leader.
 func (a *Accountant) Run(ctx context.Context) {
@@ -39,7 +39,7 @@ func (a *Accountant) Run(ctx context.Context) {
 		if err != nil && ctx.Err() == nil {
 			a.Log.Debug("could not record storage usage; retrying", "err", err)
 		}
-		wait = max(metering.Period, time.Duration(tables)*storagePerTable)
+		wait = max(metering.Period, time.Duration(tables)*reportIntervalPerTable)
 	}
 }
 
@@ -49,7 +49,8 @@ func (a *Accountant) ChargeStorage(ctx context.Context, now time.Time) (tables i
 	st := a.Cluster.State()
 	from := time.Unix(int64(st.Usage().Reported(storageSource)), 0)
 	now = now.Truncate(time.Second)
-	if now.Sub(from) > time.Hour { // the cluster was empty or down
+	if now.Sub(from) > time.Hour {
+		// The cluster was empty or down since the last charge, so charge for one period only.
 		from = now.Add(-metering.Period)
 	}
 	report := &pb.RecordUsage{Source: storageSource, Number: uint64(now.Unix())}
@@ -60,7 +61,7 @@ func (a *Accountant) ChargeStorage(ctx context.Context, now time.Time) (tables i
 		}
 		def, err := clusterstate.DecodeTable(tab)
 		if err != nil {
-			continue // reported by the health check
+			continue // the health check reports tables that cannot be decoded
 		}
 		tables++
 		for at := from; at.Before(now); at = at.Truncate(time.Hour).Add(time.Hour) {
@@ -75,7 +76,7 @@ func (a *Accountant) ChargeStorage(ctx context.Context, now time.Time) (tables i
 	return tables, err
 }
 
-// ChargeUpload counts a segment that this controller has put into the deep store.
+// ChargeUpload meters this controller's upload of a segment to the deep store, for cost reports.
 func (a *Accountant) ChargeUpload(tab *pb.Table, bytes int64) {
 	if def, err := clusterstate.DecodeTable(tab); err == nil {
 		a.Meter.Add(def, &pb.UsageCounts{StoreWrites: 1, StoreWrittenBytes: uint64(bytes)})

@@ -195,7 +195,7 @@ func (u *tableUnion) resolve(name string) {
 		if at := def.Schema.Index(f.Name); at < 0 {
 			u.fail("%s has no column %q: add it to schema %q", name, f.Name, raw)
 		} else if has := def.Schema.Fields[at].Type; has != f.Type {
-			u.fail("column %q of %s has type %s, not %s", f.Name, name, has, f.Type)
+			u.fail("column %q of %s has type %s, but the logical table requires %s", f.Name, name, has, f.Type)
 		}
 	}
 	u.tables[name] = def
@@ -254,8 +254,8 @@ func (u *tableUnion) boundaryPredicates() (older, later string) {
 	return fmt.Sprintf(" WHERE %s <= (SELECT min(t)%s", sqlquote.Ident(column), from), fmt.Sprintf(" WHERE %s > (SELECT coalesce(min(t), %s)%s", sqlquote.Ident(column), never, from)
 }
 
-// inOldOrder puts the existing columns first, because column grants on a view are positional. It
-// rejects dropped or retyped columns.
+// inOldOrder returns s with the logical table's existing columns first, in their current order,
+// because column grants on a view are positional. It rejects dropped or retyped columns.
 func inOldOrder(s *schema.Schema, old *LogicalTable) (*schema.Schema, error) {
 	var was LogicalView
 	if err := json.Unmarshal(old.Object.Definition, &was); err != nil {

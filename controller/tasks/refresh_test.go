@@ -14,7 +14,7 @@ func TestBorrowedKey(t *testing.T) {
 	f := func(fileOf, sse, key string, want bool) {
 		t.Helper()
 		seg := &pb.Segment{FileOf: fileOf, Encryption: "aws:kms", KmsKey: "arn:aws:kms:eu-west-1:111122223333:key/one"}
-		if got := borrowedKey(seg, schema.Encryption{SSE: sse, KMSKey: key}); got != want {
+		if got := sharedFileHasOtherKey(seg, schema.Encryption{SSE: sse, KMSKey: key}); got != want {
 			t.Errorf("file of %q, wanted %s %s: %v", fileOf, sse, key, got)
 		}
 	}
@@ -22,7 +22,7 @@ func TestBorrowedKey(t *testing.T) {
 	f("s", "AES256", "", true)
 	f("s", "aws:kms", "one", false)
 	f("s", "", "", false)
-	f("", "aws:kms", "alias/one", false) // the table's own file
+	f("", "aws:kms", "alias/one", false) // the segment does not share another table's file
 }
 
 // The state machine rejects a swap that mixes batch segments with stream or SQL segments.

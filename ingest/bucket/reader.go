@@ -20,7 +20,8 @@ import (
 const (
 	batchRecords = 8192
 	batchBytes   = 1 << 20
-	// ledgerPollInterval is how often a caught-up reader checks for entries from other servers.
+	// ledgerPollInterval is how often a caught-up reader checks the ledger for files that other
+	// servers have discovered.
 	ledgerPollInterval = time.Second
 	maxBackoff         = 4 * time.Second
 )
@@ -109,8 +110,8 @@ func (r *reader) step(ctx context.Context) error {
 	case r.at.entry < length:
 		return r.readEntry(ctx)
 	case r.at != position{entry: length}:
-		// The ledger is shorter than the position. Discovering files now would reuse consumed
-		// offsets for different files.
+		// The reader's position is past the end of the ledger, the log of discovered files.
+		// Appending files now would assign them offsets that were already consumed.
 		return &ingest.OutOfRangeError{Wanted: r.at.offset(), Earliest: position{}.offset(), Latest: position{entry: length}.offset(), Missing: -1}
 	}
 	return r.discover(ctx)
@@ -162,17 +163,18 @@ func (r *reader) readEntry(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if int(r.at.file) >= len(e.Files) { // the offset was set manually
+	if int(r.at.file) >= len(e.Files) {
+		// A manually set offset can point past the entry's last file. Continue with the next entry.
 		return r.send(ctx, &ingest.RawBatch{}, position{entry: r.at.entry + 1}, e)
 	}
 	var fetches sync.WaitGroup
 	defer fetches.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var ahead []*content
+	var ahead []*fileContent
 	for todo := e.Files[r.at.file:]; len(todo)+len(ahead) > 0; ahead = slices.Delete(ahead, 0, 1) {
 		for ; len(todo) > 0 && len(ahead) < prefetchFiles; todo = todo[1:] {
-			c := &content{store: r.store, ledgerFile: todo[0], ready: make(chan struct{})}
+			c := &fileContent{store: r.store, ledgerFile: todo[0], ready: make(chan struct{})}
 			ahead = append(ahead, c)
 			safego.BestEffort(&fetches, func() { c.fetch(ctx) })
 		}
@@ -189,7 +191,7 @@ func (r *reader) readEntry(ctx context.Context) error {
 
 // readFile reads a file from row r.at.row. A parse error that makes the rest of the file unreadable
 // becomes a final rejected record.
-func (r *reader) readFile(ctx context.Context, e *entry, c *content) error {
+func (r *reader) readFile(ctx context.Context, e *entry, c *fileContent) error {
 	<-c.ready
 	if err := c.check(ctx); err != nil {
 		return err
@@ -213,7 +215,7 @@ func (r *reader) readFile(ctx context.Context, e *entry, c *content) error {
 type batcher struct {
 	*reader
 	entry   *entry
-	content *content
+	content *fileContent
 	skip    uint64 // leading records to skip when resuming
 	records []ingest.Record
 	values  []byte // backing buffer of the record values

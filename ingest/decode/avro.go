@@ -39,7 +39,7 @@ func (d *jsonDecoder) avroRows(w *ingest.WriterSchema) (valueReader, error) {
 		return nil, err
 	}
 	if t.Kind != avroschema.Record && t.Kind != avroschema.Union && t.Kind != avroschema.Map && len(d.root.targets) == 0 {
-		return nil, errors.New("the top-level type is not a record")
+		return nil, errors.New("the top-level type of the Avro schema is not a record")
 	}
 	r := &avroRows{d: d, root: avroStep{typ: t}}
 	if text := d.avro.ReaderSchema; text != "" {
@@ -58,7 +58,8 @@ func (d *jsonDecoder) avroRows(w *ingest.WriterSchema) (valueReader, error) {
 	return r, nil
 }
 
-// planAvro builds the plan for t. It terminates on recursive types because the node tree is finite.
+// planAvro builds the plan for decoding Avro type t into the columns at and below n. It terminates
+// even if t is recursive, because the tree of column paths is finite.
 func (d *jsonDecoder) planAvro(t *avroschema.Type, n *node) avroStep {
 	s := avroStep{typ: t, node: n}
 	if n == nil {
@@ -242,7 +243,7 @@ func (r *avroRows) change() (row bool, reason string, err error) {
 		body, at = &e.rows[0], e.before
 	}
 	if kind != ingest.ChangeTruncate {
-		if r.in.b = e.starts[at]; r.absent(body.typ) {
+		if r.in.b = e.starts[at]; r.nextIsNull(body.typ) {
 			return false, "the change event has no row in field " + e.fields[at].Name, nil
 		}
 		if reason, err = r.value(body, 1); reason != "" || err != nil {
@@ -284,8 +285,8 @@ func (r *avroRows) commitTime() (millis int64, known bool) {
 	return 0, false
 }
 
-// absent reports whether the next value is null.
-func (r *avroRows) absent(t *avroschema.Type) bool {
+// nextIsNull reports whether the next value is null.
+func (r *avroRows) nextIsNull(t *avroschema.Type) bool {
 	if t.Kind != avroschema.Union {
 		return false
 	}

@@ -16,19 +16,20 @@ import (
 
 // AvroReader reads Avro's binary encoding.
 type AvroReader struct {
-	// Textual makes AppendJSON use the format of file records: ISO 8601 times and bytes with a
-	// leading \x.
+	// Textual makes AppendJSON write times in ISO 8601 and bytes with a leading \x, as needed when
+	// the rows of a file are converted to stream records.
 	Textual bool
 	b       []byte
 	// steps is the number of values that may still be decoded. Some Avro values occupy zero bytes,
 	// so without this budget a tiny record could declare billions of them.
 	steps int
-	text  []byte // a value as JSON
+	text  []byte // scratch buffer for a value converted to JSON
 	// invalid describes a value that AppendJSON consumed but could not convert.
 	invalid string
 }
 
-// baseAvroSteps is the part of the value budget that is independent of input size.
+// baseAvroSteps is how many values any Avro record may contain. Reset allows more in proportion to
+// the record's size.
 const baseAvroSteps = 1 << 12
 
 // Reset starts reading b.
@@ -47,10 +48,10 @@ func (a *AvroReader) Remaining() int { return len(a.b) }
 // step charges one value to the budget and checks the depth limit.
 func (a *AvroReader) step(depth int) error {
 	if a.steps--; a.steps < 0 {
-		return errors.New("the record declares more values than are allowed for a record of its size")
+		return errors.New("the record declares too many values for its size in bytes")
 	}
 	if depth > avroschema.MaxDepth {
-		return errors.New("nested too deeply")
+		return errors.New("a value is nested too deeply")
 	}
 	return nil
 }
@@ -104,7 +105,7 @@ func (a *AvroReader) blocks(f func() error) error {
 			n = -n
 		}
 		if n < 0 || n > int64(len(a.b)) && n > 1<<16 {
-			return fmt.Errorf("the declared item count %d is invalid for the remaining %d bytes", n, len(a.b))
+			return fmt.Errorf("invalid array or map item count %d: only %d bytes remain", n, len(a.b))
 		}
 		for ; n > 0; n-- {
 			if err := f(); err != nil {
@@ -325,7 +326,7 @@ func fillAvroBytes(t *avroschema.Type, f *Filler, b []byte) string {
 		return f.Decimal(d)
 	}
 	if !f.AcceptsBinary() && !utf8.Valid(b) {
-		return "bytes are not valid text"
+		return "cannot convert a bytes value to text: it is not valid UTF-8"
 	}
 	return f.Binary(b)
 }

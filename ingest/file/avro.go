@@ -148,8 +148,9 @@ func (r *avroReader) metadata() (map[string][]byte, error) {
 			return meta, err
 		}
 		if n < 0 {
+			// A negative count is followed by the block's size in bytes, which is not needed.
 			n = -n
-			if _, err := r.long(); err != nil { // size of the block
+			if _, err := r.long(); err != nil {
 				return nil, err
 			}
 		}
@@ -179,7 +180,7 @@ func (r *avroReader) metadata() (map[string][]byte, error) {
 // makePlan maps the file's fields to the table's fields.
 func (r *avroReader) makePlan() error {
 	if r.root.Kind != avroschema.Record {
-		return fmt.Errorf("%w: the file's top-level type is not a record", fileerr.ErrMismatch)
+		return fmt.Errorf("%w: the top-level type of the file's Avro schema is not a record", fileerr.ErrMismatch)
 	}
 	names := make([]string, len(r.root.Fields))
 	for i, f := range r.root.Fields {
@@ -326,7 +327,7 @@ func (r *avroReader) nextBlock() error {
 		return err
 	}
 	if count < 0 || size < 0 || size > maxRecordBytes || size == 0 && count > 1<<20 {
-		return fileerr.Corruptf("invalid block of %d objects in %d bytes", count, size)
+		return fileerr.Corruptf("invalid block header: object count %d, size %d bytes", count, size)
 	}
 	data, err := r.take(int(size) + len(r.sync))
 	if err != nil {
@@ -411,7 +412,8 @@ func unpackSnappy(b []byte, limit int) ([]byte, error) {
 func (r *avroReader) readRecord(t *avroschema.Type, n *avroNode, depth int) error {
 	for i := range t.Fields {
 		kid := n.children[t.Fields[i].Name]
-		if kid == nil { // a field of another union branch
+		if kid == nil {
+			// The plan covers a different record type of this union, so skip the field.
 			kid = &avroNode{}
 		}
 		if err := r.value(t.Fields[i].Type, kid, depth+1); err != nil {
@@ -423,7 +425,7 @@ func (r *avroReader) readRecord(t *avroschema.Type, n *avroNode, depth int) erro
 
 func (r *avroReader) value(t *avroschema.Type, n *avroNode, depth int) error {
 	if depth > avroschema.MaxDepth {
-		return fileerr.Corruptf("nested too deeply")
+		return fileerr.Corruptf("a value is nested too deeply")
 	}
 	if t.Kind == avroschema.Union {
 		i, err := r.block.Branch(t)

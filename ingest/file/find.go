@@ -12,9 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
 	"github.com/bmatcuk/doublestar/v4"
-
 	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
 	"github.com/alluviumdb/alluvium/ingest/pinotseg"
 	"github.com/alluviumdb/alluvium/internal/hive"
@@ -188,7 +186,7 @@ func (f *finder) walkDir(ctx context.Context, dir string) error {
 		case d.IsDir() || hive.Hidden(d.Name()):
 			return nil
 		}
-		st, err := os.Stat(p) // follows links
+		st, err := os.Stat(p) // unlike d.Info, os.Stat follows symbolic links
 		if err != nil {
 			return &Error{Path: p, Err: stripPath(err)}
 		}
@@ -211,8 +209,8 @@ func (f *finder) segment(dir string) error {
 	return nil
 }
 
-// hiddenMatch reports whether name has a hidden component that the pattern does not explicitly
-// request.
+// hiddenMatch reports whether the path name has a hidden component, such as .git or _temporary,
+// that the glob pattern does not explicitly request.
 func hiddenMatch(pattern, name string) bool {
 	asked := func(part string) bool {
 		return slices.ContainsFunc(strings.Split(pattern, "/"), func(p string) bool { return strings.HasPrefix(p, part[:1]) })
@@ -265,7 +263,8 @@ func (f *finder) addS3(ctx context.Context, uri string) error {
 		return &Error{Path: uri, Err: doublestar.ErrBadPattern}
 	}
 	if key != "" && !strings.HasSuffix(key, "/") {
-		info, err := store.Head(ctx, key) // a literal key may contain glob characters
+		// Try the key literally first, because an object's name may contain glob characters.
+		info, err := store.Head(ctx, key)
 		if err == nil {
 			return f.object(base, info, true)
 		}
@@ -306,11 +305,11 @@ func (f *finder) object(base string, i objstore.Info, named bool) error {
 func splitURI(uri string) (base, key string, err error) {
 	bucket, key, _ := strings.Cut(strings.TrimPrefix(uri, "s3://"), "/")
 	if bucket == "" {
-		return "", "", fmt.Errorf("%s has no bucket", uri)
+		return "", "", fmt.Errorf("S3 URI %s has no bucket name", uri)
 	}
 	if strings.Contains(bucket, "?") {
 		// Reject a query string, because objstore would read an endpoint or an IAM role from it.
-		return "", "", fmt.Errorf("%s: options after the bucket are not supported", uri)
+		return "", "", fmt.Errorf("%s: query parameters after the bucket name are not supported", uri)
 	}
 	return "s3://" + bucket, key, nil
 }

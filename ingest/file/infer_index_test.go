@@ -33,7 +33,7 @@ func TestProposedIndexes(t *testing.T) {
 		for _, c := range cols {
 			s.Fields = append(s.Fields, schema.Field{Name: c.name, Type: schema.Type{ID: c.typ}})
 			st := statsOf(c.values, rows)
-			st.firsts = c.firsts
+			st.firstRowsHash = c.firsts
 			stats = append(stats, st)
 		}
 		if got := strings.Join(in.inverted(s, stats, -1), " "); got != want {
@@ -56,7 +56,8 @@ func TestProposedIndexes(t *testing.T) {
 		"product (9000 distinct strings in 20000 rows)", "customer (correlated with custkey)")
 	// A small table needs no lookup index.
 	f(2000, []col{{"custkey", long, 1200, 1}, {"region", text, 5, 2}}, "region")
-	// Keys rank above strings, and the number of lookup indexes is limited.
+	// Columns named like keys are preferred to string columns, and the number of point-lookup
+	// indexes is limited.
 	f(20000, []col{{"name", text, 5000, 1}, {"a_id", long, 5000, 2}, {"b_id", long, 5000, 3}, {"c_id", long, 5000, 4}, {"d_id", long, 5000, 5}},
 		"a_id b_id c_id d_id", "if your queries use them for point lookups: name.")
 }
@@ -74,8 +75,8 @@ func TestCorrelatedColumns(t *testing.T) {
 		st[i].add(v, 1000)
 		st[i].add(v, 5000)
 	}
-	if st[0].firsts != st[1].firsts || st[0].firsts == st[2].firsts || len(st[0].distinct) != len(st[2].distinct) {
-		t.Errorf("%d, %d and %d of %d and %d values", st[0].firsts, st[1].firsts, st[2].firsts, len(st[0].distinct), len(st[2].distinct))
+	if st[0].firstRowsHash != st[1].firstRowsHash || st[0].firstRowsHash == st[2].firstRowsHash || len(st[0].distinct) != len(st[2].distinct) {
+		t.Errorf("%d, %d and %d of %d and %d values", st[0].firstRowsHash, st[1].firstRowsHash, st[2].firstRowsHash, len(st[0].distinct), len(st[2].distinct))
 	}
 }
 

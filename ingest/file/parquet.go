@@ -18,13 +18,13 @@ import (
 // ParquetFile provides random access to the columns and row groups of a Parquet file, preserving
 // dictionary encoding. It is safe for concurrent use.
 type ParquetFile struct {
-	in     Input
-	blob   blob
-	file   *parquetfmt.File
-	schema *schema.Schema
-	cols   []parquetColumn // indexed like schema.Fields
-	states sync.Pool       // *chunkReader
-	opt    Options
+	in           Input
+	blob         blob
+	file         *parquetfmt.File
+	schema       *schema.Schema
+	cols         []parquetColumn // indexed like schema.Fields
+	chunkReaders sync.Pool       // pool of reusable *chunkReader values
+	opt          Options
 }
 
 // parquetColumn locates a field's values in the file.
@@ -64,7 +64,7 @@ func (p *ParquetFile) open(ctx context.Context) error {
 	return p.resolve()
 }
 
-// resolve finds the column of each field.
+// resolve maps each table field to a Parquet column, a partition directory value or a default.
 func (p *ParquetFile) resolve() error {
 	if p.opt.Unused != nil {
 		f := newInferrer(InferOptions{})
@@ -215,7 +215,7 @@ func (p *ParquetFile) readColumn(ctx context.Context, memory *filemem.Reservatio
 	if err == nil {
 		r.reject = reject
 		err = r.read(ctx, memory, group, from, to, f)
-		p.states.Put(r)
+		p.chunkReaders.Put(r)
 	}
 	return p.wrapError(field, err)
 }

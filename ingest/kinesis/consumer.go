@@ -37,7 +37,7 @@ type consumer struct {
 const lookupRetryInterval = 2 * time.Second
 
 // errNotActive is returned while Kinesis is creating the consumer, which takes seconds.
-var errNotActive = errors.New("the consumer is not active yet")
+var errNotActive = errors.New("the enhanced fan-out consumer is not active yet")
 
 // fanOut returns the fan-out state of a shard, creating it if necessary.
 func (c *consumer) fanOut(sh *shard) *fanOut {
@@ -49,7 +49,8 @@ func (c *consumer) fanOut(sh *shard) *fanOut {
 	return c.fanOuts[sh.id]
 }
 
-// describe adds the subscribed shards and any fallback reason to u.
+// describe adds to u the number of shards that have a subscription and, if a shard has fallen back
+// to polling, the reason.
 func (c *consumer) describe(u *ingest.Usage) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -109,7 +110,7 @@ func (c *consumer) search(ctx context.Context, identity string) (string, error) 
 	case stream.identity != identity:
 		return "", errors.New("the stream was recreated")
 	case !strings.HasPrefix(found, stream.arn+"/consumer/"):
-		return "", fmt.Errorf("%s is not a consumer of %s", found, stream.arn)
+		return "", fmt.Errorf("%s is not a consumer of stream %s", found, stream.arn)
 	}
 	return found, nil
 }

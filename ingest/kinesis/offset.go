@@ -38,7 +38,7 @@ const (
 	// maxSeqBytes is the binary size of a 129-digit sequence number, the longest that the Kinesis
 	// protocol allows.
 	maxSeqBytes = 54
-	endMark     = 255 // replaces the length byte
+	endMark     = 255 // stored instead of the length byte to encode the end of an expired shard
 )
 
 // Values of position.sub that mean "after the record". An aggregate needs its own value, which
@@ -173,7 +173,7 @@ var errOffset = errors.New("kinesis: invalid offset")
 
 func decodeOffset(o ingest.Offset) (position, error) {
 	if len(o) < placeBytes+tailBytes {
-		return position{}, fmt.Errorf("%w: it has %d bytes", errOffset, len(o))
+		return position{}, fmt.Errorf("%w: too short (%d bytes)", errOffset, len(o))
 	}
 	b, tail := []byte(o[:len(o)-tailBytes]), []byte(o[len(o)-tailBytes:])
 	p, err := decodePlace(new(big.Int).SetBytes(b[:placeBytes]), b[placeBytes:])

@@ -65,7 +65,7 @@ func TestTablesShareTheReadsOfAShard(t *testing.T) {
 		for range 4 {
 			readers = append(readers, b.from(b.table(nil), 0, ingest.Position{Offset: trimHorizon}))
 		}
-		time.Sleep(5 * time.Second) // all have caught up
+		time.Sleep(5 * time.Second) // let all readers catch up
 		before, worst := b.fake.Calls("GetRecords"), time.Duration(0)
 		for i := range 20 {
 			time.Sleep(time.Duration(i) * 37 * time.Millisecond)
@@ -272,7 +272,8 @@ func TestMalformedSequenceNumber(t *testing.T) {
 	}
 }
 
-// The iterators of some emulators continue into a recreated stream.
+// A recreated stream is detected even on an emulator whose old shard iterators keep working in the
+// new stream.
 func TestEmulatorStreamRecreated(t *testing.T) {
 	inBubble(t, 1, func(b *fixture) {
 		src := b.table(map[string]string{"endpoint": "http://stand-in"})
@@ -309,19 +310,19 @@ func TestLastResponseIsRequestTime(t *testing.T) {
 		b.must(err)
 		r := b.follow(b.src, start)
 		age := func() time.Duration { at, _ := r.LastResponse(); return time.Since(at) }
-		b.quiet(5*time.Second, r)
+		b.expectNoRecords(5*time.Second, r)
 		if age() > 2*time.Second {
 			b.t.Errorf("LastResponse of an idle shard is %v old", age())
 		}
 		const delay = 10 * time.Second
 		b.fake.SetDelay(delay)
-		b.quiet(delay, r)
+		b.expectNoRecords(delay, r)
 		for range 20 {
-			if b.quiet(time.Second, r); age() < delay {
+			if b.expectNoRecords(time.Second, r); age() < delay {
 				b.t.Fatalf("responses take %v, but LastResponse is only %v old", delay, age())
 			}
 		}
 		b.fake.SetDelay(0)
-		b.quiet(delay, r)
+		b.expectNoRecords(delay, r)
 	})
 }

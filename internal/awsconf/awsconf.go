@@ -78,8 +78,8 @@ func (a Access) Validate() error {
 }
 
 // Load returns an SDK config and its HTTP client, without making any request. The caller must close
-// the client's idle connections when done. The region is "" if neither a nor the environment sets
-// one.
+// the client's idle connections when done. The region is "" if neither a.Region nor the environment
+// sets one.
 func Load(ctx context.Context, a Access) (aws.Config, *http.Client, error) {
 	if err := a.Validate(); err != nil {
 		return aws.Config{}, nil, err
@@ -92,7 +92,7 @@ func Load(ctx context.Context, a Access) (aws.Config, *http.Client, error) {
 	if err != nil {
 		return aws.Config{}, nil, fmt.Errorf("AWS configuration: %w", err)
 	}
-	client := closable(cfg.HTTPClient)
+	client := newClosableClient(cfg.HTTPClient)
 	cfg.HTTPClient = ForSDK(client)
 	if a.RoleARN != "" {
 		cfg.Credentials = a.assume(cfg)
@@ -103,10 +103,10 @@ func Load(ctx context.Context, a Access) (aws.Config, *http.Client, error) {
 	return cfg, client, nil
 }
 
-// closable returns an HTTP client whose idle connections can be closed. It copies the settings of
+// newClosableClient returns an HTTP client whose idle connections can be closed. It copies the settings of
 // the SDK's client, including AWS_CA_BUNDLE, and likewise does not follow redirects. Its Transport
 // is an *http.Transport.
-func closable(loaded aws.HTTPClient) *http.Client {
+func newClosableClient(loaded aws.HTTPClient) *http.Client {
 	b, ok := loaded.(*awshttp.BuildableClient)
 	if !ok {
 		b = awshttp.NewBuildableClient()

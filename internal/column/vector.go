@@ -112,7 +112,7 @@ func (v *Vector) Resize(n int) {
 	case schema.KindInterval:
 		v.Intervals = grow(v.Intervals, n)
 	default:
-		panic("column: Resize of a variable-length vector")
+		panic("column: cannot resize a variable-length vector")
 	}
 }
 
@@ -236,7 +236,7 @@ func (v *Vector) Append(x Value) {
 		v.Elems.AppendAll(x.List)
 		v.Offsets = append(v.Offsets, uint32(v.Elems.N))
 	default:
-		panic(fmt.Sprintf("column: append to %v vector", v.Kind()))
+		panic(fmt.Sprintf("column: cannot append to %v vector", v.Kind()))
 	}
 	v.N++
 }
@@ -328,8 +328,8 @@ func (v *Vector) Flatten() *Vector {
 	return out
 }
 
-// Slice returns rows from..to as a vector that shares v's memory (its null
-// bitmap is copied when from is not a multiple of 64).
+// Slice returns rows [from, to) as a vector that shares v's values. The null bitmap is copied,
+// unless v is constant.
 func (v *Vector) Slice(from, to int) *Vector {
 	out := *v
 	out.narrow(from, to)

@@ -49,7 +49,7 @@ func TestWKT(t *testing.T) {
 	f("POINT(nan 1)", "invalid WKT: invalid numeric literal: NAN")
 	f("POINT(1 inf)", "invalid WKT: invalid numeric literal: INF")
 	f("POINT(1 2 3)", "invalid WKT: unexpected token: '3' (expected ')')")
-	f("POINT Z (1 2 3)", "invalid WKT: only two coordinates are supported")
+	f("POINT Z (1 2 3)", "invalid WKT: Z and M coordinates are not supported")
 	f("POINT(1 2) x", "invalid WKT: unexpected token: 'X' (expected EOF)")
 	f("CIRCLE(1 2)", "invalid WKT: unexpected token: 'CIRCLE' (expected geometry tag)")
 	f("", "invalid WKT: unexpected EOF")
@@ -58,10 +58,10 @@ func TestWKT(t *testing.T) {
 	f("POINT(1_0 2)", `invalid WKT: unexpected text "_0 2)"`)
 	f("SRID=4326", "invalid WKT: malformed SRID")
 	f("SRID=x;POINT(1 2)", "invalid WKT: malformed SRID")
-	f("POLYGON(EMPTY)", "invalid WKT: a ring needs at least four points")
+	f("POLYGON(EMPTY)", "invalid WKT: a polygon ring needs at least four points")
 	f(strings.Repeat("GEOMETRYCOLLECTION(", 9)+"POINT EMPTY)))))))))", "invalid WKT: collections are nested more than 8 levels deep")
-	f("POLYGON((0 0,1 0,1 1,0 1))", "invalid WKT: a ring must end where it begins")
-	f("POLYGON((0 0,1 0,0 0))", "invalid WKT: a ring needs at least four points")
+	f("POLYGON((0 0,1 0,1 1,0 1))", "invalid WKT: a polygon ring must end where it begins")
+	f("POLYGON((0 0,1 0,0 0))", "invalid WKT: a polygon ring needs at least four points")
 	f("LINESTRING(0 0)", "invalid WKT: a line needs at least two points")
 	f(strings.Repeat("GEOMETRYCOLLECTION(", 50), "invalid WKT: collections are nested more than 8 levels deep")
 }
@@ -137,7 +137,7 @@ func TestContains(t *testing.T) {
 		}
 	}
 	f(square, "POINT(1 1)", true)
-	f(square, "POINT(0 1)", false) // the boundary
+	f(square, "POINT(0 1)", false) // a point on the boundary is not contained
 	f(square, "POINT(4 4)", false)
 	f(square, "POINT(5 1)", false)
 	f(square, "POINT EMPTY", false)

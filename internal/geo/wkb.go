@@ -125,7 +125,7 @@ func appendPositions(dst []byte, o binary.AppendByteOrder, points []Point) []byt
 	return dst
 }
 
-// ParseBytes reads WKB or EWKB; with an SRID it is a geography.
+// ParseBytes parses WKB or EWKB. Input that has an SRID yields a geography.
 func ParseBytes(b []byte) (*Geometry, error) {
 	r := wkbReader{b: b}
 	g := r.geometry(0, 0)
@@ -173,7 +173,7 @@ func (r *wkbReader) uint32() uint32 { return r.order.Uint32(r.take(4)) }
 func (r *wkbReader) count(size int) int {
 	n := r.uint32()
 	if r.err == nil && uint64(n)*uint64(size) > uint64(len(r.b)) {
-		r.fail("input is too short for %d items", n)
+		r.fail("input is too short for the declared count of %d elements", n)
 	}
 	if r.err != nil {
 		return 0
@@ -211,7 +211,7 @@ func (r *wkbReader) head(depth int) Kind {
 // partSize is the minimum encoded size of a part, in bytes.
 const partSize = 9
 
-// geometry decodes a geometry. If only is nonzero, the geometry must be of that kind.
+// geometry decodes a geometry. If the Kind argument is nonzero, any other kind is an error.
 func (r *wkbReader) geometry(only Kind, depth int) Geometry {
 	g := Geometry{Kind: r.head(depth)}
 	if only != 0 && r.err == nil && g.Kind != only {

@@ -40,8 +40,8 @@ func (c *s3Cluster) post(path, body string) {
 	c.do("POST", path, []byte(body), nil)
 }
 
-// is checks a query result without retrying.
-func (c *s3Cluster) is(sql string, want int64) {
+// expectInt checks a query result without retrying.
+func (c *s3Cluster) expectInt(sql string, want int64) {
 	c.t.Helper()
 	if got := one[int64](c.t, c.conn, sql); got != want {
 		c.t.Errorf("%s: %d, want %d", sql, got, want)
@@ -58,7 +58,8 @@ func (c *s3Cluster) until(what string, done func() (bool, any)) {
 	})
 }
 
-// A clone is a consistent snapshot with unique keys, despite concurrent transactions.
+// cloneUnderWrites checks that a clone taken during concurrent transactions is a consistent
+// snapshot and still enforces its primary key.
 func cloneUnderWrites(t *testing.T) {
 	c := newS3Cluster(t)
 	c.exec(`CREATE TABLE accounts (id int PRIMARY KEY, balance bigint)`)
@@ -104,12 +105,12 @@ func cloneOfTemporal(t *testing.T) {
 	c.exec(`ROLLBACK TABLE rates TO VERSION 2`)
 	c.exec(`ALTER TABLE rates ADD COLUMN note text`)
 	c.post("/v1/tables/rates/backup", `{"name":"b"}`)
-	c.post("/v1/tables/rates/clone", `{"name":"twin"}`) // commit 6
+	c.post("/v1/tables/rates/clone", `{"name":"twin"}`) // creates commit 6, which is checked below
 	c.eventually("SELECT sum(rate)::bigint FROM twin", 21)
 	put("rates", 3, 4000)
 	put("twin", 3, 50000)
 	c.exec(`ROLLBACK TABLE rates TO VERSION 1`)
-	c.post("/v1/tables/twin/clone", `{"name":"third"}`) // commit 10
+	c.post("/v1/tables/twin/clone", `{"name":"third"}`) // creates commit 10, which is checked below
 	c.exec(`DROP TABLE rates; DROP TABLE twin`)
 	c.post("/v1/backups/b/restore", ``)
 	c.restart()
@@ -133,10 +134,11 @@ SELECT string_agg(message, ', ' ORDER BY commit) FROM system.commits WHERE commi
 		t.Errorf("VERIFY: %s", got)
 	}
 	c.exec(`ROLLBACK TABLE third TO VERSION 3`)
-	c.is("SELECT sum(rate)::bigint FROM third", 320)
+	c.expectInt("SELECT sum(rate)::bigint FROM third", 320)
 }
 
-// Copies of a table with buckets have the rows, deletions and keys of every bucket.
+// cloneOfBuckets checks that clones and restored backups of a hash-bucketed table keep the rows,
+// deletions and keys of every bucket.
 func cloneOfBuckets(t *testing.T) {
 	c := newS3Cluster(t)
 	c.s3.Put("in", "a.json", `{"id":1,"n":1}`)
@@ -154,14 +156,15 @@ func cloneOfBuckets(t *testing.T) {
 		for _, table := range []string{name, name + "2"} {
 			c.eventually("SELECT sum(n)::bigint FROM "+table, 50)
 			c.exec("INSERT INTO " + table + " SELECT g, 100 FROM generate_series(1, 100) g ON CONFLICT (id) DO NOTHING")
-			c.is("SELECT sum(n)::bigint FROM "+table, 5050)
+			c.expectInt("SELECT sum(n)::bigint FROM "+table, 5050)
 		}
 		c.post("/v1/tables/"+name+"/purge", `{"where":"id > 50"}`)
 		c.eventually("SELECT sum(n)::bigint FROM "+name, 2525)
 	}
 }
 
-// A branch of a temporal table resumes at the source table's stream position.
+// branchOfTemporal checks that a branch (a clone that keeps ingesting) of a temporal table resumes
+// at the source table's stream position.
 func branchOfTemporal(t *testing.T) {
 	c := newS3Cluster(t)
 	c.s3.Put("in", "a.json", `{"id":1,"n":1,"vf":"2024-01-01"}`)
@@ -171,7 +174,7 @@ func branchOfTemporal(t *testing.T) {
 	c.post("/v1/tables/t/branch", `{"name":"branch"}`)
 	c.s3.Put("in", "b.json", `{"id":1,"n":20,"vf":"2024-02-01"}`)
 	c.eventually("SELECT sum(n)::bigint FROM branch", 21)
-	c.is("SELECT sum(rows)::bigint FROM system.commits WHERE 'branch' = ANY(tables)", 1)
+	c.expectInt("SELECT sum(rows)::bigint FROM system.commits WHERE 'branch' = ANY(tables)", 1)
 }
 
 // For an upsert table that ingests from S3, a branch keeps ingesting, a clone does not, and a
@@ -191,7 +194,7 @@ func branchOfPrefix(t *testing.T) {
 	put("b", 200)
 	c.eventually(sum+"t", 410)
 	c.eventually(sum+"branch", 410)
-	c.is(sum+"clone", 20)
+	c.expectInt(sum+"clone", 20)
 	c.exec(`DROP TABLE t`)
 	put("c", 3000)
 	c.post("/v1/backups/b/restore", ``)

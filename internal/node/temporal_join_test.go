@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// checkLookUps compares as-of joins with equivalent joins that cannot prune by time.
-func checkLookUps(t *testing.T, n *Node, buckets int) {
+// checkAsOfJoins compares as-of joins with equivalent joins that cannot prune by time.
+func checkAsOfJoins(t *testing.T, n *Node, buckets int) {
 	t.Helper()
 	conn := connect(t, n)
 	ask := func(sql string) string {
@@ -114,7 +114,8 @@ func TestValidTimeEvery(t *testing.T) {
 			"2024-03-31", "2024-04-30", "2024-05-31"))
 }
 
-// A transaction's snapshot can be older than a timestamp that the transaction reads.
+// FOR SYSTEM_TIME AS OF a timestamp must return the same rows in every transaction, even if the
+// transaction's snapshot is older than that timestamp.
 func TestSystemTimeIsRepeatableAcrossSnapshots(t *testing.T) {
 	n := sharedNode(t)
 	reader, writer := connect(t, n), connect(t, n)

@@ -1,5 +1,6 @@
-// Package objstore provides the deep store: immutable objects in S3 or a local directory, addressed
-// by key.
+// Package objstore provides access to immutable objects in S3 or a local directory, addressed by
+// key. Its main use is the deep store, the durable storage for a cluster's segments and backups.
+// Package crypt adds client-side encryption on top of a Store.
 package objstore
 
 import (
@@ -17,7 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/awsconf"
 )
 
-// Errors of stores, checked with errors.Is.
+// Errors that a Store returns. Match them with errors.Is.
 var (
 	// ErrNotFound is returned when there is no object of that key.
 	ErrNotFound = errors.New("object not found")
@@ -26,7 +27,7 @@ var (
 	// ErrSize is returned when a reader yields more or fewer bytes than the declared size.
 	ErrSize = errors.New("object size differs from the declared size")
 	// ErrRange is returned by GetRange when the object ends before the range does.
-	ErrRange = errors.New("range is beyond the object's end")
+	ErrRange = errors.New("the requested byte range is beyond the end of the object")
 	// ErrKey is returned for a key with an empty part, a backslash, . or .. in it.
 	ErrKey = errors.New("invalid object key")
 	// ErrRefused marks permanent failures, such as denied access or a missing bucket.
@@ -80,8 +81,8 @@ type Store interface {
 	// URI returns the full URI of a key. Key is its inverse.
 	URI(key string) string
 	Key(uri string) (string, error)
-	// ClusterKey names the client-side key of objects that are put without one. It is "" if the store
-	// has no client-side encryption; see package crypt.
+	// ClusterKey returns the name of the default key for client-side encryption, or "" if the store
+	// does not encrypt. See package crypt.
 	ClusterKey() string
 	Close() error
 }
@@ -165,7 +166,7 @@ func Open(ctx context.Context, uri string, o Options) (Store, error) {
 		return openDir(u.Path)
 	case "s3":
 		if u.Host == "" {
-			return nil, fmt.Errorf("deep store %q has no bucket", uri)
+			return nil, fmt.Errorf("deep store %q has no bucket name", uri)
 		}
 		if err := o.setQuery(u.RawQuery); err != nil {
 			return nil, fmt.Errorf("deep store s3://%s%s: %w", u.Host, u.Path, err)

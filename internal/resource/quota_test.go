@@ -73,7 +73,7 @@ func TestQuotaLimiter(t *testing.T) {
 	f(bob, Cost{}, "", shop, TableRef{"items", "shop"})
 	f(root, Cost{}, "", shop)
 	f(root, Cost{}, "queries=4/s", shop)
-	now = now.Add(time.Hour) // the bucket is capped at the amount
+	now = now.Add(time.Hour) // a long idle time refills the token bucket only up to its capacity
 	f(root, Cost{}, "", shop)
 	f(root, Cost{}, "", shop)
 	f(root, Cost{}, "queries=4/s", shop)
@@ -90,7 +90,7 @@ func TestMemoryOfQuotas(t *testing.T) {
 	}
 }
 
-func TestOverfull(t *testing.T) {
+func TestStorageViolations(t *testing.T) {
 	ann := Principal{"ann", []string{"analyst"}}
 	tables := []Stored{{TableRef{"a", "shop"}, ann, 60}, {TableRef{"b", "shop"}, Principal{}, 50}, {TableRef{"c", "bank"}, ann, 30}, {TableRef{"d", "bank"}, Principal{User: "bob"}, 10}}
 	for quota, want := range map[string]string{

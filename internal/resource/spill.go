@@ -83,7 +83,7 @@ func (s *Spill) failed(owner string, err error) error {
 		return sqlerr.New(sqlerr.DiskFull, "disk full: could not spill the %s to %s", owner, s.dir).
 			WithHint("Free disk space, increase memory_limit, or reduce the number of rows that the query holds.")
 	}
-	return sqlerr.New(sqlerr.IOError, "could not use the spill file of the %s: %w", owner, err)
+	return sqlerr.New(sqlerr.IOError, "could not access the spill file for the %s: %w", owner, err)
 }
 
 // Size returns the bytes that were written.
@@ -119,9 +119,9 @@ func (f *SpillFile) Close() {
 	if f == nil || f.f == nil {
 		return
 	}
-	f.f.Close() // the content is discarded
+	f.f.Close() // errors do not matter, because the content is discarded
 	if f.name != "" {
-		f.s.fs.Remove(f.name) // OpenSpill retries on failure
+		f.s.fs.Remove(f.name) // if this fails, the next OpenSpill removes the file
 	}
 	f.s.used.Add(-f.size)
 	f.f, f.size = nil, 0

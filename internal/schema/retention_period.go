@@ -28,7 +28,7 @@ var retainUnits = map[string]Period{
 	"hour": {Time: time.Hour}, "minute": {Time: time.Minute}, "second": {Time: time.Second},
 }
 
-// maxPeriod bounds the numbers of a Period.
+// maxPeriod is the largest count that ReadPeriod accepts for a unit, as in "100000 days".
 const maxPeriod = 100_000
 
 // ReadPeriod parses a period such as "1 year 6 months". FOREVER or "" yields the zero value.
@@ -52,7 +52,7 @@ func ReadPeriod(text string) (p Period, err error) {
 		p.Months, p.Days, p.Time = p.Months+n*unit.Months, p.Days+n*unit.Days, p.Time+time.Duration(n)*unit.Time
 	}
 	if p.Forever() {
-		return p, errors.New("the period must not be zero, which would expire all history immediately")
+		return p, errors.New("the period must not be zero, because all history would expire immediately")
 	}
 	return p, nil
 }

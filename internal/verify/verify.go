@@ -1,9 +1,11 @@
 // Package verify checks temporal tables and receipts offline. It trusts only the public keys that
 // the caller supplies, and never writes to the deep store.
 //
-// A signed head or a receipt authenticates the hash chain. The chain authenticates the definitions
-// and the digests of the rows. The result of a receipt is recomputed from the verified files by a
-// temporary standalone node.
+// The commits of temporal tables form a hash chain. A head is a signed statement of the hash of one
+// commit, and a receipt is a signed statement that a query returned a result (see package
+// attestation). Either one authenticates the chain up to its commit. The chain in turn
+// authenticates the object definitions and the digests of the rows. The result of a receipt is
+// recomputed from the verified files by a temporary standalone node.
 package verify
 
 import (
@@ -28,8 +30,8 @@ import (
 var (
 	ErrTruncated      = errors.New("the hash chain ends too early")
 	ErrUnsigned       = errors.New("commits are not signed")
-	ErrExpired        = errors.New("the data of the receipt has expired")
-	ErrErased         = errors.New("the data of the receipt has been erased")
+	ErrExpired        = errors.New("the data that the receipt covers has expired")
+	ErrErased         = errors.New("the data that the receipt covers has been erased")
 	ErrResultMismatch = errors.New("the result does not match the receipt")
 )
 
@@ -61,7 +63,8 @@ type Options struct {
 type Report struct {
 	Cluster string
 	Commits uint64
-	// Head is the latest signed head, or nil. Signed is the latest commit that it or the receipt covers.
+	// Head is the latest signed head of the hash chain, or nil. Signed is the latest commit that is
+	// covered by the signature of Head or of the receipt.
 	Head    *attestation.Head
 	Signed  uint64
 	Tables  []TableReport
@@ -82,12 +85,13 @@ type verifier struct {
 	report  Report
 	dir     string // temporary directory
 	st      *state.State
-	heads   []string     // keys of the signed heads, oldest first
+	heads   []string     // deep store keys of the signed chain heads, oldest first
 	commits []*pb.Commit // commit records as read from the deep store
 	hashes  [][]byte     // recomputed hash of each commit
 	// definedBy holds the commit that last changed each definition, by ID.
 	definedBy map[uint32]uint64
-	// verified holds the tables, segments and blocks from which a receipt is recomputed.
+	// verified holds the segments and unsealed blocks from which the result of a receipt is
+	// recomputed.
 	verified []*pb.Change
 }
 
@@ -122,20 +126,21 @@ func Run(ctx context.Context, opt Options) (_ *Report, err error) {
 
 func openReceipt(opt Options, signed *attestation.SignedReceipt) (*attestation.Receipt, error) {
 	if err := decodeStrictly(opt.Receipt, signed); err != nil {
-		return nil, fmt.Errorf("not the output of a RECEIPT statement: %w", err)
+		return nil, fmt.Errorf("the file is not the output of a RECEIPT statement: %w", err)
 	}
 	r := &attestation.Receipt{}
 	if err := signed.Open(opt.Keys, r); err != nil {
 		return nil, err
 	}
 	if signed.Result != nil && signed.Result.Hash() != r.ResultHash {
-		return nil, fmt.Errorf("%w: the rows in the file do not have the signed hash", ErrResultMismatch)
+		return nil, fmt.Errorf("%w: the rows in the file do not match the signed hash", ErrResultMismatch)
 	}
 	return r, nil
 }
 
-// readState lists the signed heads before it reads the state. A running cluster writes them in the
-// opposite order, so no listed head is newer than the state.
+// readState reads the cluster state and the list of signed chain heads from the deep store. It
+// lists the heads first: a running cluster writes the state before the head, so no listed head is
+// newer than the state.
 func (v *verifier) readState(ctx context.Context) error {
 	ids, err := archive.Clusters(ctx, v.Store)
 	if err != nil {
@@ -158,7 +163,7 @@ func (v *verifier) readState(ctx context.Context) error {
 func (v *verifier) checkSigned(commit uint64) error {
 	switch signed := v.report.Signed; {
 	case signed == 0:
-		return fmt.Errorf("%w: the deep store has no signed head; the controllers need --signing-key", ErrUnsigned)
+		return fmt.Errorf("%w: the deep store has no signature for the hash chain; start the controllers with --signing-key", ErrUnsigned)
 	case commit > signed && !v.AllowUnsigned:
 		return fmt.Errorf("%w: no signature covers commits %d to %d; if the cluster is running, retry or pass --allow-unsigned", ErrUnsigned, signed+1, commit)
 	}
@@ -197,5 +202,5 @@ func (v *verifier) droppedError(table uint32) error {
 			}
 		}
 	}
-	return fmt.Errorf("table %d of the receipt does not exist", table)
+	return fmt.Errorf("the receipt refers to table %d, which does not exist", table)
 }

@@ -6,7 +6,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/agg/accum"
 )
 
-// Bitwise aggregates over integers. State: the running value, NULL for no rows.
+// These are the bitwise aggregates over integers. The state is the result so far, or NULL for an
+// empty group.
 var (
 	bitAndDef = bitsDef(idBitAnd, "bit_and", func(a, b int64) int64 { return a & b })
 	bitOrDef  = bitsDef(idBitOr, "bit_or", func(a, b int64) int64 { return a | b })
@@ -17,7 +18,7 @@ func bitsDef(id accum.ID, name string, f func(a, b int64) int64) definition {
 	return definition{
 		id:              id,
 		names:           []string{name},
-		bind:            one(schema.Type.IsInteger),
+		bind:            bindOneArg(schema.Type.IsInteger),
 		ignoresDistinct: name != "bit_xor",
 		result:          argType,
 		states:          func(s *Spec) []schema.Type { return []schema.Type{s.Args[0]} },

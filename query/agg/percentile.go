@@ -16,7 +16,7 @@ import (
 // takes p from 0 to 100.
 var (
 	percentileContDef = percentileDef(idPercentileCont, "percentile_cont", bindPercentileCont, contResult, percentileCont)
-	percentileDiscDef = percentileDef(idPercentileDisc, "percentile_disc", one(isRanked), discResult, percentileDisc)
+	percentileDiscDef = percentileDef(idPercentileDisc, "percentile_disc", bindOneArg(isRanked), discResult, percentileDisc)
 	percentileDef100  = definition{
 		id:         idPercentile,
 		names:      []string{"percentile"},
@@ -79,7 +79,8 @@ func bindPercentileCont(args []schema.Type, _ fn.Dialect) ([]schema.Type, bool) 
 	return numberTypes(args), len(args) == 1 && args[0].IsNumeric()
 }
 
-// numberTypes casts non-integers to float64. Integers sort the same without the cast.
+// numberTypes returns the type to cast a percentile's argument to: float64, except that integers
+// keep their type because the cast would not change their order.
 func numberTypes(args []schema.Type) []schema.Type {
 	if len(args) == 1 && args[0].IsInteger() {
 		return args

@@ -35,8 +35,8 @@ var (
 	frequentLongsDef   = longsKind.def(idFrequentLongs, "frequentlongssketch", inBase64)
 	frequentStringsDef = stringsKind.def(idFrequentStrings, "frequentstringssketch", inBase64)
 
-	// storedSketchDefs aggregate columns of serialized sketches. The planner uses faster aggregates
-	// for other columns.
+	// storedSketchDefs define the aggregates over columns that contain serialized sketches. For
+	// columns of plain values, the planner chooses faster aggregates.
 	storedSketchDefs = []*definition{
 		hllKind.def(idStoredHLL, "distinctcountstoredhll", estimated),
 		thetaKind.def(idStoredTheta, "distinctcountstoredthetasketch", estimated),
@@ -47,13 +47,14 @@ var (
 		digestKind.def(idStoredTDigest, "percentilestoredtdigest", floatQuantile),
 		qdigestKind.def(idStoredEst, "percentilestoredest", intQuantile),
 		tupleKind.def(idRawTuple, "distinctcountrawintegersumtuplesketch", inBase64),
-		tupleKind.def(idTupleCount, "distinctcounttuplesketch", ofSample(func(keys, _, part float64) float64 { return keys / part })),
-		tupleKind.def(idTupleSum, "sumvaluesintegersumtuplesketch", ofSample(func(_, sum, part float64) float64 { return math.Floor(sum/part + 0.5) })),
-		tupleKind.def(idTupleAvg, "avgvalueintegersumtuplesketch", ofSample(func(keys, sum, _ float64) float64 { return math.Floor(sum/keys + 0.5) })),
+		tupleKind.def(idTupleCount, "distinctcounttuplesketch", tupleSampleResult(func(keys, _, part float64) float64 { return keys / part })),
+		tupleKind.def(idTupleSum, "sumvaluesintegersumtuplesketch", tupleSampleResult(func(_, sum, part float64) float64 { return math.Floor(sum/part + 0.5) })),
+		tupleKind.def(idTupleAvg, "avgvalueintegersumtuplesketch", tupleSampleResult(func(keys, sum, _ float64) float64 { return math.Floor(sum/keys + 0.5) })),
 	}
 )
 
-// rawKind describes a sketch family.
+// rawKind describes a sketch algorithm, such as HyperLogLog or KLL, that uses Pinot's serialized
+// format.
 type rawKind struct {
 	// inputType returns the type to cast input to, and whether the input is accepted.
 	inputType func(schema.Type) (schema.Type, bool)
@@ -180,22 +181,26 @@ type rawResult struct {
 	of  func(s raw.Sketch, params []column.Value) column.Value
 }
 
-func printed(encode func(dst, src []byte) []byte, skip int) rawResult {
+func encodedResult(encode func(dst, src []byte) []byte, skip int) rawResult {
 	return rawResult{schema.Text, func(s raw.Sketch, _ []column.Value) column.Value {
 		return column.BytesValue(schema.Text, encode(nil, s.Append(nil)[skip:]))
 	}}
 }
 
 var (
-	inHex, inBase64   = printed(hex.AppendEncode, 0), printed(base64.StdEncoding.AppendEncode, 0)
-	registersInBase64 = printed(base64.StdEncoding.AppendEncode, 1) // hash4j format, without the precision byte
+	inHex, inBase64 = encodedResult(hex.AppendEncode, 0), encodedResult(base64.StdEncoding.AppendEncode, 0)
+	// The hash4j library expects only the UltraLogLog registers, so skip the leading precision
+	// byte.
+	registersInBase64 = encodedResult(base64.StdEncoding.AppendEncode, 1)
 	estimated         = rawResult{schema.Int64, func(s raw.Sketch, _ []column.Value) column.Value {
 		return column.IntValue(schema.Int64, s.(raw.Counter).Estimate())
 	}}
 )
 
-// ofSample computes an integer result, or NULL for NaN, from a tuple sketch's retained entries.
-func ofSample(f func(keys, sum, part float64) float64) rawResult {
+// tupleSampleResult returns a finalizer for tuple sketches. f receives the number of sampled keys, the sum
+// of their values and the sampling fraction. Its result is converted to an integer, or to NULL if
+// it is NaN.
+func tupleSampleResult(f func(keys, sum, part float64) float64) rawResult {
 	return rawResult{schema.Int64, func(s raw.Sketch, _ []column.Value) column.Value {
 		keys, sum, part := s.(*raw.Tuple).Sample()
 		if x := f(float64(keys), float64(sum), part); !math.IsNaN(x) {
@@ -209,7 +214,7 @@ func (k *rawKind) def(id accum.ID, name string, result rawResult) *definition {
 	return &definition{
 		id: id, names: []string{name}, pinotOnly: true, ignoresDistinct: !k.duplicateSensitive,
 		bind: func(args []schema.Type, d fn.Dialect) ([]schema.Type, bool) {
-			castTo, ok := one(func(schema.Type) bool { return true })(args, d)
+			castTo, ok := bindOneArg(func(schema.Type) bool { return true })(args, d)
 			if ok && castTo[0] != schema.Bytea {
 				castTo[0], ok = k.inputType(castTo[0])
 			}
@@ -265,8 +270,9 @@ func (a *rawSketches) Merge(groups []uint32, n int, states []*column.Vector) err
 	return nil
 }
 
-// A sketch can adopt the size of one merged into it, which Growth cannot predict: a few input bytes
-// can cost a megabyte per group. A batch may therefore exceed its prediction by at most
+// These constants limit the memory used by merging serialized sketches. A sketch can grow to the
+// size declared by an input sketch, so a few input bytes can cost a megabyte per group, which
+// Growth cannot predict. A batch is rejected if it exceeds the prediction by more than
 // growthSlackBytes plus maxExpansion times its input size.
 const growthSlackBytes, maxExpansion = 256 << 20, 128
 

@@ -17,7 +17,8 @@ type numerics struct {
 	all    accum.Accumulator // Decimal accumulator, created lazily
 }
 
-// scaledPart aggregates the integers of one scale.
+// scaledPart aggregates the NUMERIC inputs that arrive as int64 values with one particular decimal
+// scale.
 type scaledPart struct {
 	spec Spec
 	acc  accum.Accumulator
@@ -134,7 +135,7 @@ func (a *numerics) Absorb(groups []uint32, other accum.Accumulator) error {
 }
 
 func (a *numerics) State(from, to int, dst []*column.Vector) error {
-	if p := a.only(); p != nil {
+	if p := a.singlePart(); p != nil {
 		return p.state(from, to, dst)
 	}
 	all, err := a.consolidate()
@@ -145,7 +146,7 @@ func (a *numerics) State(from, to int, dst []*column.Vector) error {
 }
 
 func (a *numerics) Final(from, to int, dst *column.Vector) error {
-	if p := a.only(); p != nil {
+	if p := a.singlePart(); p != nil {
 		return p.final(from, to, dst)
 	}
 	all, err := a.consolidate()
@@ -155,15 +156,17 @@ func (a *numerics) Final(from, to int, dst *column.Vector) error {
 	return all.Final(from, to, dst)
 }
 
-// only returns the sole part if all input was scaled integers of one scale, and otherwise nil.
-func (a *numerics) only() *scaledPart {
+// singlePart returns the single per-scale accumulator if all input consisted of scaled integers with the
+// same scale. Otherwise it returns nil.
+func (a *numerics) singlePart() *scaledPart {
 	if a.all != nil || len(a.parts) != 1 {
 		return nil
 	}
 	return &a.parts[0]
 }
 
-// consolidate merges all parts into the Decimal accumulator.
+// consolidate merges the per-scale integer accumulators into the Decimal accumulator and returns
+// it.
 func (a *numerics) consolidate() (accum.Accumulator, error) {
 	all := a.decimals()
 	for i := range a.parts {

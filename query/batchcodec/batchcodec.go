@@ -1,8 +1,8 @@
 // Package batchcodec encodes a batch as an Arrow IPC stream with one record batch. It is the format
 // of rows and partial aggregates on the wire and in spill files.
 //
-// Kinds map to Arrow as follows; the logical type travels in the field's
-// metadata under "alluvium.type" (id, precision, scale, list, length).
+// The logical type is stored in the field's metadata under "alluvium.type" (id, precision, scale,
+// list, length). Vector kinds map to Arrow types as follows:
 //
 //	bool              Bool
 //	int32, int64      Int32, Int64
@@ -10,10 +10,10 @@
 //	bytes             Binary
 //	decimal           FixedSizeBinary(17): coefficient (16 bytes, little-endian), scale
 //	interval          FixedSizeBinary(16): months, days (int32), microseconds (int64)
-//	list              List of the element's
+//	list              List of the element's Arrow type
 //
-// A column with numerics of more than 38 digits is followed by one without a type of
-// its own, whose first value is their digits (column.Vector's Data).
+// A column that contains numerics of more than 38 digits is followed by an auxiliary Binary column,
+// whose first value is the buffer with their digits (column.Vector.Data).
 package batchcodec
 
 import (
@@ -40,7 +40,8 @@ var ErrTooLarge = errors.New("batch is too large to encode")
 
 const typeKey = "alluvium.type"
 
-// digitsType marks an auxiliary column with the wide-numeric digits of the preceding column.
+// digitsType is the type tag of an auxiliary column that holds the digits of the preceding column's
+// numerics with more than 38 digits.
 const digitsType = "digits"
 
 // Widths of the kinds that Arrow has no type for.
@@ -67,7 +68,7 @@ func Encode(b *column.Batch) ([]byte, error) {
 		}
 		cols = append(cols, array.MakeFromData(data))
 		if d := digitsOf(v); len(d) > math.MaxInt32 {
-			return nil, fmt.Errorf("%w: decimal column has %d bytes of digits", ErrTooLarge, len(d))
+			return nil, fmt.Errorf("%w: the values of a decimal column take %d bytes", ErrTooLarge, len(d))
 		} else if len(d) > 0 && b.N > 0 {
 			meta := arrow.NewMetadata([]string{typeKey}, []string{digitsType})
 			fields = append(fields, arrow.Field{Name: strconv.Itoa(i), Type: arrow.BinaryTypes.Binary, Metadata: meta})
@@ -141,8 +142,8 @@ func arrowType(t schema.Type) (arrow.DataType, error) {
 	return nil, fmt.Errorf("could not encode batch: no encoding for type %s", t)
 }
 
-// maxMore is the maximum number of array dimensions beyond the first.
-const maxMore = 5
+// maxExtraDimensions is the maximum number of array dimensions beyond the first.
+const maxExtraDimensions = 5
 
 // typeText encodes a logical type as a string for the metadata of an Arrow field.
 func typeText(t schema.Type) string {
@@ -171,7 +172,7 @@ func parseType(s string) (schema.Type, error) {
 	if t.List {
 		t.More = uint8(n[3] - 1)
 	}
-	if t.More > maxMore || t.Kind() == schema.KindInvalid || t.Kind() == schema.KindList && t.Elem().Kind() == schema.KindInvalid {
+	if t.More > maxExtraDimensions || t.Kind() == schema.KindInvalid || t.Kind() == schema.KindList && t.Elem().Kind() == schema.KindInvalid {
 		return schema.Type{}, fmt.Errorf("%w: invalid type %q", ErrMalformed, s)
 	}
 	return t, nil

@@ -103,7 +103,9 @@ func (x *call) apply(fr *frame, n int) error {
 	}
 	x.releaseResult()
 	among := sel
-	if x.fn.Volatility == fn.Volatile { // a retry would repeat side effects
+	if x.fn.Volatility == fn.Volatile {
+		// evalSelected retries a failed call if it has a selection. Disable the retry, because it
+		// would repeat the side effects.
 		among = nil
 	}
 	if err := evalSelected(x.vecs, n, among, x.typ, &x.out, func(args []*column.Vector) error { return x.fn.Eval(fr.ctx, args, n, sel, &x.out) }); err != nil {
@@ -133,7 +135,7 @@ func liveRows(fr *frame, args []*column.Vector, buf *column.Bitmap) column.Bitma
 			continue
 		}
 		if len(sel) == 0 || len(*buf) == 0 || &sel[0] != &(*buf)[0] {
-			*buf = words(*buf, fr.n)
+			*buf = resizeBitmap(*buf, fr.n)
 			setSelected(*buf, fr)
 			sel = *buf
 		}

@@ -1,5 +1,9 @@
 // Package eval compiles typed plan expressions into vectorized programs with SQL NULL semantics. It
 // is independent of storage, and reaches subqueries and outer rows only through Hooks.
+//
+// A program evaluates the rows of a batch that are marked in a selection bitmap. The results of
+// other rows are undefined, and these rows never cause an error. Intermediate numerics may be
+// scaled integers: int64 values that share one decimal scale.
 package eval
 
 import (
@@ -31,7 +35,7 @@ type Program struct {
 	typ  schema.Type
 	fr   frame
 	nul  column.Bitmap
-	wide wide
+	wide batchSlicer
 }
 
 // frame is the input batch and selection of one evaluation.
@@ -39,7 +43,7 @@ type frame struct {
 	ctx *fn.Context
 	in  *column.Batch
 	n   int
-	sel column.Bitmap // nil: all rows
+	sel column.Bitmap // rows to evaluate; nil means all rows
 }
 
 // none reports whether the selection is empty.
@@ -89,13 +93,13 @@ func (p *Program) Type() schema.Type { return p.typ }
 // Errors such as division by zero are raised only for rows of sel.
 func (p *Program) Eval(ctx *fn.Context, in *column.Batch, sel column.Bitmap) (*column.Vector, error) {
 	if p.wide.rows > 0 && p.wide.rows < in.N {
-		return p.parts(ctx, in, sel)
+		return p.evalInSlices(ctx, in, sel)
 	}
 	p.fr = frame{ctx: ctx, in: in, n: in.N, sel: sel}
 	v, err := p.root.eval(&p.fr)
 	if in.N > 1 && errors.Is(err, fn.ErrWide) {
 		p.wide.rows = in.N
-		return p.parts(ctx, in, sel)
+		return p.evalInSlices(ctx, in, sel)
 	}
 	return v, err
 }
@@ -110,7 +114,7 @@ func (p *Program) EvalScaled(ctx *fn.Context, in *column.Batch, sel column.Bitma
 	v, err := x.scaled(&p.fr)
 	if in.N > 1 && errors.Is(err, fn.ErrWide) {
 		p.wide.rows = in.N
-		return p.parts(ctx, in, sel)
+		return p.evalInSlices(ctx, in, sel)
 	}
 	return v, err
 }
@@ -120,10 +124,10 @@ func (p *Program) EvalScaled(ctx *fn.Context, in *column.Batch, sel column.Bitma
 // and may be sel itself.
 func (p *Program) Filter(ctx *fn.Context, in *column.Batch, sel, dst column.Bitmap) error {
 	if p.wide.rows > 0 {
-		return p.filterParts(ctx, in, sel, dst)
+		return p.filterInSlices(ctx, in, sel, dst)
 	}
 	p.fr = frame{ctx: ctx, in: in, n: in.N, sel: sel}
-	p.nul = words(p.nul, in.N)
+	p.nul = resizeBitmap(p.nul, in.N)
 	t := dst
 	if len(sel) > 0 && len(dst) > 0 && &sel[0] == &dst[0] {
 		t = make(column.Bitmap, len(dst))
@@ -131,7 +135,7 @@ func (p *Program) Filter(ctx *fn.Context, in *column.Batch, sel, dst column.Bitm
 	err := truth(p.root, &p.fr, t, p.nul)
 	if in.N > 1 && errors.Is(err, fn.ErrWide) {
 		p.wide.rows = in.N
-		return p.filterParts(ctx, in, sel, dst)
+		return p.filterInSlices(ctx, in, sel, dst)
 	}
 	if err != nil {
 		return err
@@ -157,7 +161,8 @@ func Value(ctx *fn.Context, e plan.Expr) (column.Value, error) {
 	return v.Value(0), nil
 }
 
-// truth computes a boolean node as bitmaps.
+// truth evaluates the boolean expression x. It marks the rows that are TRUE in t and the rows that
+// are NULL in null.
 func truth(x node, fr *frame, t, null column.Bitmap) error {
 	if tr, ok := x.(predicateNode); ok {
 		return tr.truth(fr, t, null)
@@ -206,8 +211,8 @@ func setSelected(dst column.Bitmap, fr *frame) {
 	dst.SetAll(fr.n)
 }
 
-// words resizes b to hold n bits. The contents are undefined.
-func words(b column.Bitmap, n int) column.Bitmap {
+// resizeBitmap resizes b to hold n bits. The contents are undefined.
+func resizeBitmap(b column.Bitmap, n int) column.Bitmap {
 	w := column.Words(n)
 	if cap(b) < w {
 		return make(column.Bitmap, w)

@@ -9,16 +9,17 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// wide evaluates a program in slices when its values are too large for a full batch (fn.ErrWide).
-type wide struct {
-	rows int // slice size; 0 disables slicing
+// batchSlicer holds the state for evaluating a batch a few rows at a time. This is needed when a function
+// returns fn.ErrWide because its results for a full batch would be too large.
+type batchSlicer struct {
+	rows int // rows to evaluate at a time; 0 means the whole batch
 	out  column.Vector
 	held resource.Reservation
 }
 
-// parts evaluates a batch in slices and concatenates the results. The slice size shrinks on
+// evalInSlices evaluates a batch in slices and concatenates the results. The slice size shrinks on
 // fn.ErrWide and doubles on success.
-func (p *Program) parts(ctx *fn.Context, in *column.Batch, sel column.Bitmap) (*column.Vector, error) {
+func (p *Program) evalInSlices(ctx *fn.Context, in *column.Batch, sel column.Bitmap) (*column.Vector, error) {
 	w := &p.wide
 	w.out.Reset(p.typ)
 	err := w.each(in, sel, func(part *column.Batch, sel column.Bitmap, _ int) error {
@@ -36,8 +37,8 @@ func (p *Program) parts(ctx *fn.Context, in *column.Batch, sel column.Bitmap) (*
 	return &w.out, err
 }
 
-// filterParts is like Filter, but evaluates the batch a few rows at a time.
-func (p *Program) filterParts(ctx *fn.Context, in *column.Batch, sel, dst column.Bitmap) error {
+// filterInSlices is like Filter, but evaluates the batch a few rows at a time.
+func (p *Program) filterInSlices(ctx *fn.Context, in *column.Batch, sel, dst column.Bitmap) error {
 	out := make(column.Bitmap, len(dst))
 	err := p.wide.each(in, sel, func(part *column.Batch, sel column.Bitmap, from int) error {
 		p.fr = frame{ctx: ctx, in: part, n: part.N, sel: sel}
@@ -55,7 +56,7 @@ func (p *Program) filterParts(ctx *fn.Context, in *column.Batch, sel, dst column
 }
 
 // each calls f with each slice of in and its starting row.
-func (w *wide) each(in *column.Batch, sel column.Bitmap, f func(part *column.Batch, sel column.Bitmap, from int) error) error {
+func (w *batchSlicer) each(in *column.Batch, sel column.Bitmap, f func(part *column.Batch, sel column.Bitmap, from int) error) error {
 	for from := 0; from < in.N; {
 		to := min(from+w.rows, in.N)
 		err := f(rowsOf(in, from, to), bitsOf(sel, from, to), from)
@@ -73,7 +74,7 @@ func (w *wide) each(in *column.Batch, sel column.Bitmap, f func(part *column.Bat
 }
 
 // reserve charges memory for a copy of n rows of v.
-func (w *wide) reserve(ctx *fn.Context, v *column.Vector, n int) error {
+func (w *batchSlicer) reserve(ctx *fn.Context, v *column.Vector, n int) error {
 	w.held.Account = ctx.Memory
 	size := v.MemoryBytes()
 	if v.Const {
@@ -111,7 +112,8 @@ func bitsOf(sel column.Bitmap, from, to int) column.Bitmap {
 // largeResult is the size in bytes at which a function result is charged to the statement.
 const largeResult = 1 << 20
 
-// chargeResult accounts for a large result buffer while it is retained.
+// chargeResult charges the function's output vector to the statement's memory account if the vector
+// is large.
 func (x *call) chargeResult(ctx *fn.Context) error {
 	n := x.out.MemoryBytes()
 	if n < largeResult && x.held.Held() == 0 {
@@ -121,7 +123,8 @@ func (x *call) chargeResult(ctx *fn.Context) error {
 	return x.held.Set(n)
 }
 
-// releaseResult frees the previous result if it was charged.
+// releaseResult drops the previous output vector, and releases its memory reservation, if the
+// vector was large enough to have one.
 func (x *call) releaseResult() {
 	if x.held.Held() > 0 {
 		x.out = column.Vector{}

@@ -2,6 +2,10 @@
 // buffers incoming rows with backpressure and spilling, and runs the operators of a stage. Callers
 // provide the network transport. See DESIGN.md.
 //
+// A stage is the part of a plan that consumes exchanged rows on one server. It has one input queue,
+// called a port, for each of its inputs. A sender writes to an Outlet, and the transport delivers
+// the rows to the port through an Inlet.
+//
 // Hub.mu and Port.mu are never held together.
 package exchange
 
@@ -26,7 +30,7 @@ type Hub struct {
 
 // Config describes the inputs of a stage.
 type Config struct {
-	// Senders is the number of senders for each port.
+	// Senders is the number of senders for each input queue (Port) of the stage.
 	Senders []int
 	// Memory is the statement's account. A nil Spill disables spilling.
 	Memory *resource.Account
@@ -38,9 +42,9 @@ type Stage struct {
 	// Ports holds the stage's input queues, indexed by port number.
 	Ports []*Port
 
-	hub  *Hub
-	id   string
-	wake func() bool // unregisters the cancellation callback
+	hub      *Hub
+	id       string
+	stopWake func() bool // unregisters the cancellation callback
 }
 
 // Open registers a stage under id. Canceling ctx aborts the stage. The caller must close it.
@@ -49,7 +53,7 @@ func (h *Hub) Open(ctx context.Context, id string, cfg Config) (*Stage, error) {
 	for _, n := range cfg.Senders {
 		s.Ports = append(s.Ports, newPort(ctx, n, &cfg))
 	}
-	s.wake = context.AfterFunc(ctx, func() {
+	s.stopWake = context.AfterFunc(ctx, func() {
 		for _, p := range s.Ports {
 			p.wake()
 		}
@@ -57,7 +61,7 @@ func (h *Hub) Open(ctx context.Context, id string, cfg Config) (*Stage, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.stages[id] != nil {
-		s.wake()
+		s.stopWake()
 		return nil, sqlerr.New(sqlerr.InternalError, "stage %s is already running", id)
 	}
 	if h.stages == nil {
@@ -72,7 +76,7 @@ func (s *Stage) Close() {
 	s.hub.mu.Lock()
 	delete(s.hub.stages, s.id)
 	s.hub.mu.Unlock()
-	s.wake()
+	s.stopWake()
 	for _, p := range s.Ports {
 		p.Close()
 	}
@@ -87,10 +91,10 @@ func (h *Hub) Running() int {
 
 // Inlet is one sender's connection to a port. It is not safe for concurrent use.
 type Inlet struct {
-	ctx  context.Context
-	port *Port
-	wake func() bool
-	from string
+	ctx      context.Context
+	port     *Port
+	stopWake func() bool
+	from     string
 }
 
 // Inlet connects a sender to a port until ctx is canceled. The argument from identifies the sender
@@ -104,18 +108,19 @@ func (h *Hub) Inlet(ctx context.Context, stage string, port int, from string) (*
 		return nil, ErrReceiverDone
 	}
 	if port < 0 || port >= len(s.Ports) {
-		return nil, sqlerr.New(sqlerr.InternalError, "port %d is out of range for a stage with %d ports", port, len(s.Ports))
+		return nil, sqlerr.New(sqlerr.InternalError, "input %d is out of range for a stage with %d inputs", port, len(s.Ports))
 	}
 	p := s.Ports[port]
-	return &Inlet{ctx: ctx, port: p, wake: context.AfterFunc(ctx, p.wake), from: from}, nil
+	return &Inlet{ctx: ctx, port: p, stopWake: context.AfterFunc(ctx, p.wake), from: from}, nil
 }
 
 // Put transfers ownership of r to the port. It blocks under backpressure.
 func (i *Inlet) Put(r Rows) error { return i.port.put(i.ctx, r) }
 
-// End marks the sender as finished. A non-nil err fails the reader.
+// End marks the sender as finished. If err is not nil, the reader of the port receives it as a
+// connection failure.
 func (i *Inlet) End(err error) {
-	i.wake()
+	i.stopWake()
 	if err != nil {
 		err = sqlerr.New(sqlerr.ConnectionFailure, "the row stream from %s was interrupted: %w", i.from, err)
 	}

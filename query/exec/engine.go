@@ -1,8 +1,10 @@
-// Package exec executes the leaves of a query plan on segments. It filters, joins, aggregates and
-// sorts rows and emits batches of rows or partial aggregates. It uses only the interfaces of
-// package segment and is independent of SQL syntax, file formats and segment placement.
+// Package exec executes the leaves of a query plan on segments. A leaf is a table scan together
+// with the operators pushed down into it. It filters, joins, aggregates and sorts rows and emits
+// batches of rows or partial aggregates. The package uses only the interfaces of package segment
+// and is independent of SQL syntax, file formats and segment placement.
 //
-// Parallelism is morsel-driven (Leis et al., "Morsel-Driven Parallelism", SIGMOD 2014).
+// Parallelism is morsel-driven (Leis et al., "Morsel-Driven Parallelism", SIGMOD 2014): workers
+// repeatedly take a morsel, which is a range of rows of one segment.
 //
 // Lock order: resultCache.mu before the mutex of cache.Cache.
 package exec
@@ -62,12 +64,13 @@ type Options struct {
 // Engine executes leaves. It is safe for concurrent use, and all leaves share one limit on helper
 // goroutines. An idle Engine has no goroutines and need not be closed.
 type Engine struct {
-	helpers *pool.Helpers
-	turns   *resource.CPUScheduler
+	helpers   *pool.Helpers
+	scheduler *resource.CPUScheduler
 	// forceTrees uses star-trees even if a scan is cheaper. For tests.
 	forceTrees bool
-	// forceMerges always encodes strings by merging dictionaries and uses an array for single-key
-	// groups. For tests.
+	// forceMerges is for tests. It overrides the cost heuristics of GROUP BY, so that string keys
+	// are always encoded by merging the segment dictionaries, and single-key groups are always
+	// stored in an array.
 	forceMerges bool
 	// partitionThreshold is the group count at which workers switch to radix partitioning.
 	partitionThreshold int
@@ -86,10 +89,10 @@ func New(cfg Config) *Engine {
 	if n == 0 {
 		n = resource.Cores() - 1
 	}
-	e := &Engine{helpers: pool.NewHelpers(n), turns: cfg.Scheduler, cache: cache.New(cfg.CacheBytes), seed: maphash.MakeSeed(), partitionThreshold: group.PartitionThreshold}
+	e := &Engine{helpers: pool.NewHelpers(n), scheduler: cfg.Scheduler, cache: cache.New(cfg.CacheBytes), seed: maphash.MakeSeed(), partitionThreshold: group.PartitionThreshold}
 	e.flights.init()
-	if e.turns == nil {
-		e.turns = resource.NewCPUScheduler(resource.Cores())
+	if e.scheduler == nil {
+		e.scheduler = resource.NewCPUScheduler(resource.Cores())
 	}
 	e.domains = domain.New(e.cache)
 	if cfg.CacheBytes < 0 {
@@ -112,7 +115,7 @@ func (e *Engine) RunTasks(ctx *fn.Context, n int, work time.Duration, task func(
 	if n == 1 {
 		return task(0)
 	}
-	usage := &resource.CPUUsage{Scheduler: e.turns, Done: ctx.Done()}
+	usage := &resource.CPUUsage{Scheduler: e.scheduler, Done: ctx.Done()}
 	usage.Pacer.Start(ctx.NowMicros)
 	return e.helpers.Parallel(n, e.helpers.Workers(float64(work)), func(_, i int) error {
 		w := resource.Worker{Usage: usage}

@@ -12,8 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/reduce"
 )
 
-// groupCounts returns a leaf that counts rows per value of a column of a random
-// table, with the sum of its first integer column.
+// groupCounts returns a leaf that groups a random table by col, and computes count(*) and the
+// maximum of column 0.
 func groupCounts(t *testing.T, col int) *plan.Leaf {
 	return &plan.Leaf{Cols: leafCols(), Aggregate: true, Limit: -1, GroupBy: []plan.Expr{ref(col)},
 		Aggs: []plan.AggCall{aggOf(t, "count"), aggOf(t, "max", ref(0))}}
@@ -27,7 +27,7 @@ func TestGroupPushdown(t *testing.T) {
 		segs := g.segments(rows, 3)
 		for col := range colList {
 			leaf := groupCounts(t, col)
-			batches, _, err := runLeaf(t, eager(), leaf, segs, Options{Pushdown: &plan.GroupPushdown{Limit: -1}})
+			batches, _, err := runLeaf(t, parallelEngine(), leaf, segs, Options{Pushdown: &plan.GroupPushdown{Limit: -1}})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -36,7 +36,7 @@ func TestGroupPushdown(t *testing.T) {
 				for _, limit := range []int64{0, 1, 7, 50} {
 					want := randomPushdown(g, all, key, limit)
 					checkPushdown(t, fmt.Sprintf("seed %d column %d key %d limit %d", seed, col, key, limit), all, want,
-						finished(t, eager(), leaf, segs, want))
+						finished(t, parallelEngine(), leaf, segs, want))
 				}
 			}
 		}

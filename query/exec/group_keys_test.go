@@ -31,7 +31,7 @@ func TestDependentKeys(t *testing.T) {
 				t.Fatal(err)
 			}
 			slices.Sort(want)
-			compareTexts(t, fmt.Sprintf("seed %d column %d", seed, col), merged(t, eager(), leaf, segs), want)
+			compareTexts(t, fmt.Sprintf("seed %d column %d", seed, col), merged(t, parallelEngine(), leaf, segs), want)
 		}
 	}
 }
@@ -57,12 +57,13 @@ func TestCaseKeys(t *testing.T) {
 				t.Fatal(err)
 			}
 			slices.Sort(want)
-			compareTexts(t, fmt.Sprintf("seed %d case %d", seed, i), merged(t, eager(), leaf, segs), want)
+			compareTexts(t, fmt.Sprintf("seed %d case %d", seed, i), merged(t, parallelEngine(), leaf, segs), want)
 		}
 	}
 }
 
-// TestTimeBucketKeys groups by monotonic functions, whose range follows from the column's.
+// TestTimeBucketKeys groups by date_trunc. Because the function is monotonic, the engine derives
+// the range of the group key from the column's minimum and maximum.
 func TestTimeBucketKeys(t *testing.T) {
 	trunc := testFunc("date_trunc", schema.Timestamp, []schema.Type{schema.Text, schema.Timestamp}, func(a []column.Value) (column.Value, error) {
 		return column.IntValue(schema.Timestamp, (a[1].I>>3)*pgtime.MicrosPerHour), nil
@@ -78,6 +79,6 @@ func TestTimeBucketKeys(t *testing.T) {
 			t.Fatal(err)
 		}
 		slices.Sort(want)
-		compareTexts(t, fmt.Sprintf("seed %d", seed), merged(t, eager(), leaf, segs), want)
+		compareTexts(t, fmt.Sprintf("seed %d", seed), merged(t, parallelEngine(), leaf, segs), want)
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// TestGroupByDependentBuildColumns groups by build-side columns with duplicates. owner determines
-// name but not kind.
+// TestGroupByDependentBuildColumns groups by build-side columns that have duplicate values. The
+// name column is functionally dependent on the owner column, and the kind column is not.
 func TestGroupByDependentBuildColumns(t *testing.T) {
 	for _, kind := range []plan.JoinKind{plan.JoinInner, plan.JoinLeft} {
 		const partners = 60
@@ -53,11 +53,12 @@ func TestGroupByDependentBuildColumns(t *testing.T) {
 			leaf.Cols = append(leaf.Cols, plan.LeafCol{Type: types[i], Join: 1, BuildCol: uint32(i)})
 		}
 		seg := keySegment("s", key)
-		compareTexts(t, fmt.Sprint("join ", kind), merged(t, eager(), leaf, []segment.Segment{seg}), want)
+		compareTexts(t, fmt.Sprint("join ", kind), merged(t, parallelEngine(), leaf, []segment.Segment{seg}), want)
 	}
 }
 
-// TestGroupByBuildStrings compares one combined key with separate string keys.
+// TestGroupByBuildStrings groups by two string columns of a join's build side. Combining them into
+// a single group key must give the same result as treating them as separate keys.
 func TestGroupByBuildStrings(t *testing.T) {
 	const rows = 200
 	side := &column.Batch{N: rows, Cols: []*column.Vector{column.New(schema.Int64, 0), column.New(schema.Text, 0), column.New(schema.Text, 0)}}
@@ -75,6 +76,6 @@ func TestGroupByBuildStrings(t *testing.T) {
 			GroupBy: []plan.Expr{&plan.ColRef{Index: 1, Typ: schema.Text}, &plan.ColRef{Index: 2, Typ: schema.Text}},
 			Joins:   []plan.LeafJoin{{Kind: kind, Keys: []plan.Expr{&plan.ColRef{Typ: schema.Int64}}, BuildKeys: []int{0}, Table: join.Build(side, []int{0})}}}
 		all := plan.AllGroups()
-		compareNear(t, fmt.Sprint("join ", kind), finished(t, merging(), leaf, segs, &all), finished(t, eager(), leaf, segs, &all))
+		compareNear(t, fmt.Sprint("join ", kind), finished(t, dictionaryMergingEngine(), leaf, segs, &all), finished(t, parallelEngine(), leaf, segs, &all))
 	}
 }

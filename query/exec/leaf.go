@@ -26,18 +26,19 @@ const morselBlocks = 4
 // query is the state of one leaf execution.
 type query struct {
 	*scan.Task
-	e       *Engine
-	opt     Options
-	op      operator
-	joins   *probe.Joins // nil without joins
-	vectors plan.Vectors
-	remote  *remoteLeaf // nil: all segments are local
-	segs    []*segPlan
-	workers []*worker // created lazily; may contain nil
-	stats   stats.Leaf
-	cost    leafCost
-	effort  resource.CPUUsage
-	// coded holds the codes of the output columns that are returned as codes, by position.
+	e        *Engine
+	opt      Options
+	op       operator
+	joins    *probe.Joins // nil without joins
+	vectors  plan.Vectors
+	remote   *remoteLeaf // nil: all segments are local
+	segs     []*segPlan
+	workers  []*worker // created lazily; may contain nil
+	stats    stats.Leaf
+	cost     leafCost
+	cpuUsage resource.CPUUsage
+	// coded has an entry for each output column that is returned as dictionary codes instead of
+	// strings. The key is the column's position.
 	coded map[int]segmentCodes
 }
 
@@ -56,10 +57,10 @@ type operator interface {
 
 func newQuery(e *Engine, ctx *fn.Context, leaf *plan.Leaf, opt Options) *query {
 	q := &query{Task: scan.NewTask(ctx, leaf, e.helpers, &e.buffers, opt.MemoryLimit), e: e, opt: opt}
-	q.effort.Scheduler = e.turns
+	q.cpuUsage.Scheduler = e.scheduler
 	if ctx != nil && ctx.Context != nil {
-		q.effort.Done = ctx.Done()
-		q.effort.Pacer.Start(ctx.NowMicros)
+		q.cpuUsage.Done = ctx.Done()
+		q.cpuUsage.Pacer.Start(ctx.NowMicros)
 	}
 	return q
 }
@@ -70,7 +71,9 @@ func (e *Engine) runLeaf(ctx *fn.Context, leaf *plan.Leaf, segs []segment.Segmen
 	defer q.Release()
 	err := pool.Guard(func() error { return q.run(segs, parts, emit) })
 	q.stats.PeakBytes += q.Mem.Peak()
-	if q.remote != nil { // more waves may follow
+	if q.remote != nil {
+		// Remote segments may be aggregated in several batches, each with its own call to runLeaf.
+		// Release the memory for the next batch.
 		q.Mem.ReleaseAll()
 	}
 	return q.stats, q.cost, err
@@ -88,7 +91,7 @@ func (q *query) run(segs []segment.Segment, parts []*cacheEntry, emit func(*colu
 	if err := q.PlanSubColumns(segs); err != nil {
 		return err
 	}
-	if q.remote = q.expect(segs); q.remote != nil {
+	if q.remote = q.prepareRemote(segs); q.remote != nil {
 		defer q.remote.unload(segs)
 		if q.Leaf.Aggregate && q.remote.wave(segs, len(segs)) < len(segs) {
 			return q.aggregateInWaves(segs, parts, emit)
@@ -123,7 +126,7 @@ func (q *query) read(segs []segment.Segment, parts []*cacheEntry) error {
 	if err := q.planSegments(segs); err != nil {
 		return err
 	}
-	if err := q.attach(parts); err != nil {
+	if err := q.attachPartialResults(parts); err != nil {
 		return err
 	}
 	if err := q.op.Prepare(q.filters()); err != nil {
@@ -173,12 +176,14 @@ func (q *query) newOperator(emit func(*column.Batch) error) operator {
 // planSegments prunes and plans segments, in parallel for large inputs.
 func (q *query) planSegments(segs []segment.Segment) error {
 	start := time.Now()
-	var planning atomic.Int64 // evaluating predicates on dictionaries can dominate the cost
+	// Planning time counts as work, because evaluating predicates on dictionaries can dominate the
+	// cost of a query.
+	var planning atomic.Int64
 	defer func() {
 		q.cost.reading += time.Since(start)
 		q.stats.Work += time.Duration(planning.Load())
 	}()
-	plans, bloomed := make([]*segPlan, len(segs)), make([]bool, len(segs))
+	plans, prunedBy := make([]*segPlan, len(segs)), make([]*segment.IndexType, len(segs))
 	var docs int64
 	for _, s := range segs {
 		docs += int64(s.NumDocs())
@@ -194,8 +199,8 @@ func (q *query) planSegments(segs []segment.Segment) error {
 		if segs[i].NumDocs() == 0 || q.joins.Empty() || !filter.CanMatch(q.Task, segs[i]) {
 			return nil
 		}
-		match, err := filter.BloomsMatch(q.Task, segs[i])
-		if bloomed[i] = !match; err != nil || !match {
+		var err error
+		if prunedBy[i], err = filter.PrunedBy(q.Task, segs[i]); err != nil || prunedBy[i] != nil {
 			return err
 		}
 		if q.remote.reads(segs[i]) {
@@ -222,7 +227,7 @@ func (q *query) planSegments(segs []segment.Segment) error {
 		return err
 	}
 	for i, p := range plans {
-		q.countSegment(segs[i].Metadata(), p != nil, bloomed[i])
+		q.countSegment(segs[i].Metadata(), p != nil, prunedBy[i])
 		if p != nil {
 			q.segs = append(q.segs, p)
 		}
@@ -244,7 +249,7 @@ func pointLookupColumn(leaf *plan.Leaf) int {
 	return col.Index
 }
 
-func (q *query) countSegment(m *segment.Metadata, kept, bloomed bool) {
+func (q *query) countSegment(m *segment.Metadata, kept bool, prunedBy *segment.IndexType) {
 	s := &q.stats
 	s.SegmentsQueried++
 	s.TotalDocs += int64(m.NumDocs)
@@ -261,8 +266,8 @@ func (q *query) countSegment(m *segment.Metadata, kept, bloomed bool) {
 	s.SegmentsPruned++
 	if q.opt.Trace {
 		method := "pruned"
-		if bloomed {
-			method = "pruned by bloom filter"
+		if prunedBy != nil {
+			method = "pruned by " + prunedBy.Title
 		}
 		s.Segments = append(s.Segments, stats.Segment{Name: m.Name, Docs: int64(m.NumDocs), Pruned: true, Method: method})
 	}
@@ -270,14 +275,14 @@ func (q *query) countSegment(m *segment.Metadata, kept, bloomed bool) {
 
 // countUnread records a segment as pruned for the given reason.
 func (q *query) countUnread(seg segment.Segment, why string) {
-	q.countSegment(seg.Metadata(), false, false)
+	q.countSegment(seg.Metadata(), false, nil)
 	if st := q.stats.Segments; q.opt.Trace {
 		st[len(st)-1].Method = why
 	}
 }
 
-// scan runs the morsels of planned segments. There is at least one worker
-// afterwards.
+// scan splits the planned segments into morsels and runs them in parallel. It always creates at
+// least one worker, so that the operator has a sink to finish.
 func (q *query) scan(segs []*segPlan) error {
 	morsels, work := q.morsels(segs)
 	n := q.Helpers.Workers(work)
@@ -288,7 +293,7 @@ func (q *query) scan(segs []*segPlan) error {
 	if err != nil {
 		return err
 	}
-	defer first.turn.Leave()
+	defer first.cpu.Leave()
 	if q.remote != nil {
 		defer q.endReads(q.planReads(morsels))
 	}
@@ -311,12 +316,12 @@ func (q *query) scan(segs []*segPlan) error {
 		case err != nil:
 			return err
 		case spans != nil:
-			return w.span(spans[task])
+			return w.runSpan(spans[task])
 		}
-		return w.do(&morsels[task])
+		return w.runMorsel(&morsels[task])
 	}, func(i int) {
 		if w := q.workers[i]; w != nil {
-			w.turn.Leave()
+			w.cpu.Leave()
 		}
 	})
 	if errors.Is(err, errStop) {
@@ -334,11 +339,11 @@ func (q *query) worker(i int) (*worker, error) {
 		}
 		switch s := w.sink.(type) {
 		case *rowSink:
-			s.helper, s.turn = i > 0, &w.turn
+			s.helper, s.cpu = i > 0, &w.cpu
 		case *partitionTopSink:
-			s.rest.helper, s.rest.turn = i > 0, &w.turn
+			s.rest.helper, s.rest.cpu = i > 0, &w.cpu
 		case *group.Sink:
-			s.SetWorker(i > 0, &w.turn)
+			s.SetWorker(i > 0, &w.cpu)
 		}
 		q.workers[i] = w
 	}

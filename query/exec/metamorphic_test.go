@@ -24,19 +24,21 @@ import (
 
 var seeds = flag.Int("seeds", 2, "random tables per metamorphic test")
 
-// seedCount returns the number of random tables of a metamorphic test in the current tier.
+// seedCount returns the number of random tables that a metamorphic test generates. The fast test
+// tier uses only one.
 func seedCount() int { return testutil.ScaleFlag("seeds", 1, *seeds) }
 
-// eager returns an engine that parallelizes even the smallest leaf.
-func eager() *Engine {
+// parallelEngine returns an engine that parallelizes even the smallest leaf.
+func parallelEngine() *Engine {
 	e := New(Config{Workers: 3})
 	e.helpers.Inline = 0
 	return e
 }
 
-// merging returns an eager engine with forceMerges set.
-func merging() *Engine {
-	e := eager()
+// dictionaryMergingEngine returns an engine that always runs in parallel and always encodes string group keys by
+// merging the segment dictionaries.
+func dictionaryMergingEngine() *Engine {
+	e := parallelEngine()
 	e.forceMerges = true
 	return e
 }
@@ -160,8 +162,8 @@ func compareTexts(t *testing.T, what string, got, want []string) {
 	}
 }
 
-// sameText compares the texts of two rows. Sums of doubles depend on the order
-// of the rows, so that fractions may differ in their last digits.
+// sameText compares two formatted rows. It tolerates differences in the last digits of floats,
+// because floating-point sums depend on row order.
 func sameText(got, want string) bool {
 	gs, ws := strings.Split(got, " | "), strings.Split(want, " | ")
 	return slices.EqualFunc(gs, ws, func(g, w string) bool {
@@ -209,8 +211,8 @@ func TestAggregateMetamorphic(t *testing.T) {
 			}
 			what := fmt.Sprintf("seed %d query %d (%s)", seed, q, leafText(leaf))
 			compareTexts(t, what, merged(t, New(Config{Workers: -1}), leaf, segs), want)
-			compareTexts(t, what+" parallel", merged(t, eager(), leaf, segs), want)
-			compareTexts(t, what+" merging", merged(t, merging(), leaf, segs), want)
+			compareTexts(t, what+" parallel", merged(t, parallelEngine(), leaf, segs), want)
+			compareTexts(t, what+" merging", merged(t, dictionaryMergingEngine(), leaf, segs), want)
 		}
 	}
 }
@@ -249,7 +251,7 @@ func TestRowsMetamorphic(t *testing.T) {
 			want := texts(naiveOutput(t, leaf.Output, rows))
 			slices.Sort(want)
 			what := fmt.Sprintf("seed %d %s", seed, leafText(leaf))
-			for _, e := range []*Engine{New(Config{Workers: -1}), eager()} {
+			for _, e := range []*Engine{New(Config{Workers: -1}), parallelEngine()} {
 				batches, _, err := runLeaf(t, e, leaf, segs, Options{})
 				if err != nil {
 					t.Fatal(err)
@@ -269,7 +271,7 @@ func checkLimit(t *testing.T, leaf *plan.Leaf, segs []segment.Segment, all []str
 	for _, limit := range []int64{0, 3, 5000} {
 		cut := *leaf
 		cut.Limit = limit
-		batches, _, err := runLeaf(t, eager(), &cut, segs, Options{})
+		batches, _, err := runLeaf(t, parallelEngine(), &cut, segs, Options{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -324,7 +326,7 @@ func TestTopNMetamorphic(t *testing.T) {
 			out := naiveOutput(t, leaf.Output, rows)
 			slices.SortStableFunc(out, func(a, b []column.Value) int { return naiveOrder(leaf.OrderBy, a, b) })
 			want := texts(out[:min(len(out), int(leaf.Limit))])
-			for _, e := range []*Engine{New(Config{Workers: -1}), eager()} {
+			for _, e := range []*Engine{New(Config{Workers: -1}), parallelEngine()} {
 				batches, _, err := runLeaf(t, e, leaf, segs, Options{})
 				if err != nil {
 					t.Fatal(err)

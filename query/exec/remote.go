@@ -21,12 +21,13 @@ import (
 // (readahead.go), and processed in waves: batches of segments whose dictionaries and indexes fit in
 // memory together.
 
-// planners is the number of remote segments planned concurrently. Planning is I/O-bound.
-const planners = 32
+// maxRemotePlanners is the number of remote segments planned concurrently. Planning is I/O-bound.
+const maxRemotePlanners = 32
 
 // remoteLeaf is a leaf's state for reading remote segments.
 type remoteLeaf struct {
-	// budget limits the bytes of a wave's segments and, separately, of prefetched rows.
+	// budget limits the memory, in bytes, of the remote segments that are loaded at the same time.
+	// The same limit applies separately to prefetched rows.
 	budget int64
 	// read is the number of bytes of row data read from earlier batches (waves) of segments.
 	read int64
@@ -42,9 +43,9 @@ type remoteLeaf struct {
 	opened, keys, joined, ordered []int
 }
 
-// expect declares the required columns to the remote segments. It returns nil if no remote segment
-// is read.
-func (q *query) expect(segs []segment.Segment) *remoteLeaf {
+// prepareRemote tells each remote segment which columns the query needs, and records the segment's memory
+// estimate. It returns nil if the query reads no remote segment.
+func (q *query) prepareRemote(segs []segment.Segment) *remoteLeaf {
 	var far *remoteLeaf
 	for _, seg := range segs {
 		r := segment.RemoteOf(seg)
@@ -186,7 +187,7 @@ func (far *remoteLeaf) wave(segs []segment.Segment, most int) int {
 func (q *query) planRemote(segs []segment.Segment, plans []*segPlan, planOne func(i int) error) error {
 	var g safego.Group
 	var failed atomic.Bool
-	g.SetLimit(planners)
+	g.SetLimit(maxRemotePlanners)
 	for i := 0; i < len(segs) && !failed.Load(); i++ {
 		if q.remote.reads(segs[i]) {
 			g.Start(func() error {
@@ -225,8 +226,9 @@ func (far *remoteLeaf) unload(segs []segment.Segment) {
 	}
 }
 
-// uncharge releases the reservations of segments that no retained row references.
-func (q *query) uncharge() {
+// releaseUnreferencedSegments releases the memory reserved for remote segments, except for segments that a top-N
+// candidate row still refers to.
+func (q *query) releaseUnreferencedSegments() {
 	held := map[*scan.Segment]bool{}
 	note := func(rows []topRow) {
 		for i := range rows {
@@ -267,12 +269,13 @@ func (q *query) readWave(segs []segment.Segment) error {
 	q.collectSegments()
 	q.segs = nil
 	q.remote.unload(segs)
-	q.uncharge()
+	q.releaseUnreferencedSegments()
 	return nil
 }
 
-// readRows scans the segments of an unordered leaf. With a limit, it reads local segments first and
-// then remote ones in waves of doubling size.
+// readRows scans segments, some of them remote, for a leaf with unordered output. With a LIMIT, it
+// reads the local segments first and then the remote segments in batches of doubling size, until it
+// has enough rows.
 func (q *query) readRows(segs []segment.Segment) error {
 	op, _ := q.op.(*rows)
 	limited, most := op != nil && q.Leaf.Limit >= 0, len(segs)
@@ -293,9 +296,9 @@ func (q *query) readRows(segs []segment.Segment) error {
 	return nil
 }
 
-// aggregateInWaves aggregates segments that do not fit in memory together by running the leaf once
-// per wave. The partial states are merged here if Options.Pushdown is set, and by the caller
-// otherwise.
+// aggregateInWaves aggregates remote segments that do not fit in memory together, by running the
+// leaf once for each batch (wave) of segments that fits. The partial states are merged here if
+// Options.Pushdown is set, and by the caller otherwise.
 func (q *query) aggregateInWaves(segs []segment.Segment, parts []*cacheEntry, emit func(*column.Batch) error) error {
 	opt, take := q.opt, emit
 	opt.Pushdown = nil

@@ -55,7 +55,7 @@ func newRemoteStore(t *testing.T, memory int64, segs ...segment.Segment) *remote
 	return s
 }
 
-// views returns the segments for a new session.
+// views starts a new block cache session and returns the remote segments bound to it.
 func (s *remoteStore) views(ctx context.Context) (segs []segment.Segment) {
 	s.session = s.cache.Session(ctx)
 	for _, r := range s.remotes {
@@ -64,8 +64,9 @@ func (s *remoteStore) views(ctx context.Context) (segs []segment.Segment) {
 	return segs
 }
 
-// TestRemoteMetamorphic reads remote segments and a consuming one, with a large cache and with a
-// tiny one that forces one wave per segment.
+// TestRemoteMetamorphic queries three remote segments and a consuming segment. It alternates
+// between a large block cache and one so small that the remote segments must be processed one at a
+// time.
 func TestRemoteMetamorphic(t *testing.T) {
 	trees := 0
 	for seed := range seedCount() {
@@ -79,7 +80,7 @@ func TestRemoteMetamorphic(t *testing.T) {
 		}
 		far := newRemoteStore(t, []int64{1 << 10, 64 << 20}[seed%2], part(0)[1], part(1)[1], part(2)[1])
 		segs := append(far.views(t.Context()), part(3)[0])
-		e := eager()
+		e := parallelEngine()
 		e.forceTrees = true
 		for q := range 8 {
 			leaf := g.treeLeaf(table)
@@ -107,7 +108,9 @@ func checkRemoteRows(t *testing.T, g *gen, rows [][]column.Value, segs []segment
 	t.Helper()
 	leaf := &plan.Leaf{Cols: leafCols(), Filter: g.filter(), Limit: -1, Output: []plan.Expr{g.key()}}
 	for c := range tableTypes {
-		if c != colDecimal { // dictionaries merge equal decimals of different scales
+		if c != colDecimal {
+			// The decimal column is left out, because a dictionary stores equal values such as 1.0
+			// and 1.00 only once, which changes how they print.
 			leaf.Output = append(leaf.Output, ref(c))
 		}
 	}
@@ -115,7 +118,7 @@ func checkRemoteRows(t *testing.T, g *gen, rows [][]column.Value, segs []segment
 	if err != nil {
 		t.Fatal(err)
 	}
-	batches, _, err := runLeaf(t, eager(), leaf, segs, Options{})
+	batches, _, err := runLeaf(t, parallelEngine(), leaf, segs, Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -244,7 +247,7 @@ func checkRemoteFailures(t *testing.T, leaf *plan.Leaf, local []segment.Segment)
 				}
 				return away
 			}
-			_, _, err := runLeaf(t, eager(), leaf, segs, Options{})
+			_, _, err := runLeaf(t, parallelEngine(), leaf, segs, Options{})
 			cancel(nil)
 			far.cache.Close()
 			if failed = <-turn > n; err != nil && !errors.Is(err, away) || failed && err == nil && leaf.Aggregate {

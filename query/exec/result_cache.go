@@ -33,7 +33,8 @@ const (
 	// window. Such a result is rebuilt synchronously whenever a segment enters or leaves the
 	// window.
 	windowChurn = 8
-	// backoffRuns is the number of runs before unprofitable partial results are retried.
+	// backoffRuns is the number of executions for which a leaf does not cache partial results,
+	// after one proved too large or too slow to merge.
 	backoffRuns = 64
 )
 
@@ -54,17 +55,18 @@ type cachedLeaf struct {
 	entries []*cacheEntry // oldest first
 }
 
-// cacheEntry is a partial result if part is set, and a full result otherwise.
+// cacheEntry is a cached result for a set of segments. It holds either mergeable aggregation states
+// (part, a partial result) or the emitted batches (a full result).
 type cacheEntry struct {
 	item *cache.Item // nil until the entry is in the cache
 	leaf *cachedLeaf
 	segs segmentSet
-	// wanted is the canonical encoding of Options.Pushdown for a full result.
-	wanted  string
-	batches []*column.Batch
-	part    *partialResult
-	scan    time.Duration // time spent scanning for a partial result
-	base    stats.Leaf    // segment counts to report on a hit
+	// pushdownKey is the canonical encoding of Options.Pushdown for a full result.
+	pushdownKey string
+	batches     []*column.Batch
+	part        *partialResult
+	scan        time.Duration // scan time that the partial result saves
+	base        stats.Leaf    // segment counts to report on a hit
 }
 
 // runHistory records the last uncached run of a leaf, for cache admission.
@@ -89,7 +91,7 @@ type leafCost struct {
 // those that must be scanned.
 type coverage struct {
 	parts []*cacheEntry     // partial results with disjoint sets of segments
-	rest  []segment.Segment // uncovered segments
+	rest  []segment.Segment // segments that no partial result covers
 	// churned is set if a multi-segment partial result includes a segment that is no longer
 	// queried. known is set if the leaf has any entry.
 	churned, known bool
@@ -154,7 +156,7 @@ func (c *resultCache) lookup(r *cachedRun) *cacheEntry {
 		return nil
 	}
 	for _, e := range l.entries {
-		if e.part == nil && e.wanted == string(r.wanted) && e.segs.same(&r.segs) {
+		if e.part == nil && e.pushdownKey == string(r.pushdownKey) && e.segs.same(&r.segs) {
 			c.cache.Hit(e.item)
 			return e
 		}
@@ -276,7 +278,7 @@ func (l *cachedLeaf) replaced(e *cacheEntry) []*cacheEntry {
 		if (o.part == nil) != (e.part == nil) {
 			continue
 		}
-		needless := o.wanted == e.wanted && o.segs.same(&e.segs)
+		needless := o.pushdownKey == e.pushdownKey && o.segs.same(&e.segs)
 		single := o.part != nil && len(o.segs.ids) == 1
 		switch {
 		case needless, o.part != nil && !single && o.segs.within(all):
@@ -303,8 +305,9 @@ func (c *resultCache) remove(e *cacheEntry) {
 	}
 }
 
-// knows reports whether the leaf qualifies for admission or already has entries.
-func (c *resultCache) knows(r *cachedRun) bool {
+// hasHistory reports whether the leaf already has cache entries, or whether its previous run makes it
+// eligible for caching.
+func (c *resultCache) hasHistory(r *cachedRun) bool {
 	if _, again := c.lastRun(r.hash); again {
 		return true
 	}

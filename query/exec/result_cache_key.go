@@ -29,16 +29,17 @@ type cachedRun struct {
 	// leaf.
 	partLeaf *plan.Leaf
 	windowed bool
-	// uncached bypasses the cache; shared enables deduplication.
+	// uncached bypasses the result cache. shared lets identical concurrent leaves share one
+	// execution.
 	uncached, shared bool
 	full             uint64
 	// key encodes partLeaf and the settings that affect it; wanted encodes Options.Pushdown. Both are
 	// valid only during the run.
-	key, wanted []byte
-	hash        uint64 // hash of key
-	sealed      []segment.Segment
-	segs        segmentSet // identities of the sealed segments, in the same order
-	tail        []segment.Segment
+	key, pushdownKey []byte
+	hash             uint64 // hash of key
+	sealed           []segment.Segment
+	segs             segmentSet // identities of the sealed segments, in the same order
+	tail             []segment.Segment
 }
 
 var keyBuffers = sync.Pool{New: func() any { return new([]byte) }}
@@ -56,7 +57,8 @@ func (e *Engine) cachedRun(ctx *fn.Context, leaf *plan.Leaf, segs []segment.Segm
 	r := &cachedRun{e: e, ctx: ctx, leaf: leaf, partLeaf: leaf, opt: opt, uncached: uncached}
 	r.split(segs)
 	r.shared = shared && len(r.tail) == 0
-	// Only aggregates can be merged with results from mutable segments.
+	// Mutable segments must be scanned on every run, and only an aggregation can merge such a scan
+	// with a cached result.
 	if len(r.sealed) == 0 || !leaf.Aggregate && len(r.tail) > 0 || uncached && !r.shared || !r.encode(buf) {
 		return nil
 	}
@@ -96,7 +98,7 @@ func (r *cachedRun) encode(buf *[]byte) bool {
 		}
 	}
 	*buf = key
-	r.key, r.wanted = key[:n:n], key[n:]
+	r.key, r.pushdownKey = key[:n:n], key[n:]
 	r.hash = maphash.Bytes(r.e.seed, r.key)
 	return true
 }

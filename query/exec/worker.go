@@ -31,7 +31,8 @@ type morsel struct {
 	blocks []scan.Block
 	// Only documents from..to-1 are read; all if to is 0.
 	from, to uint32
-	// ahead is nil for a local segment; fetchGroup indexes ahead.groups.
+	// ahead is the prefetcher of a remote segment's data, or nil for a local segment. fetchGroup is
+	// the index in ahead.groups of the data that this morsel reads.
 	ahead      *readAhead
 	fetchGroup int
 }
@@ -50,7 +51,7 @@ type worker struct {
 	mem     pool.Share
 	passed  int64
 	joins   *probe.Run // nil without joins
-	joining scan.Chunk // current probe input
+	joining scan.Chunk // chunk being probed against the join hash tables
 	// late holds rows of a remote segment that were fetched for the last chunk.
 	late segment.Prefetch
 	// joined counts join output rows since the last yield point.
@@ -58,18 +59,18 @@ type worker struct {
 	// step is the number of rows per Consume call. It shrinks when computed strings are large.
 	step     int
 	computes bool
-	// turn is the worker's handle in the CPU scheduler.
-	turn resource.Worker
+	// cpu is the worker's handle in the CPU scheduler.
+	cpu resource.Worker
 }
 
 func newWorker(q *query) (*worker, error) {
-	w := &worker{q: q, mem: q.Mem.Share(), turn: resource.Worker{Usage: &q.effort}}
+	w := &worker{q: q, mem: q.Mem.Share(), cpu: resource.Worker{Usage: &q.cpuUsage}}
 	w.reader = scan.NewReader(q.Task, q.Exprs)
 	w.reader.Mem = &w.mem
 	w.run = filter.NewRun(q.Task)
 	w.docs = q.Buf.Uint32s(2 * scan.ChunkRows)[:0]
 	w.sel = q.Buf.Bitmap(segment.BlockRows)
-	w.step, w.computes = scan.ChunkRows, w.reader.Computes()
+	w.step, w.computes = scan.ChunkRows, w.reader.ComputesVariableWidth()
 	if w.computes {
 		w.step = firstStep
 	}
@@ -81,10 +82,10 @@ func newWorker(q *query) (*worker, error) {
 	return w, err
 }
 
-// do runs one morsel.
-func (w *worker) do(m *morsel) error {
-	w.turn.Begin()
-	defer func() { m.sp.nanos.Add(int64(w.turn.End())) }()
+// runMorsel runs one morsel.
+func (w *worker) runMorsel(m *morsel) error {
+	w.cpu.Begin()
+	defer func() { m.sp.nanos.Add(int64(w.cpu.End())) }()
 	if m.ahead != nil {
 		return w.doRemote(m)
 	}
@@ -108,7 +109,7 @@ func (w *worker) read(m *morsel) error {
 		if w.sink.Done() {
 			return errStop
 		}
-		w.turn.MaybeYield()
+		w.cpu.MaybeYield()
 		if err := pool.Canceled(w.q.Ctx); err != nil {
 			return err
 		}
@@ -209,8 +210,9 @@ func (w *worker) selected(b scan.Block, sel column.Bitmap) error {
 // rows matches. Reversed chunks cannot be coalesced, so sparse matches would produce tiny chunks.
 const minReversedDensity = 8
 
-// reverses reports whether to forward the chunks of a block last to first. Joins buffer documents,
-// which must ascend, and remote rows are fetched per chunk.
+// reverses reports whether to pass the chunks of a block to the sink in reverse order. This is
+// ruled out with joins, which need ascending document IDs, and with remote columns that are fetched
+// per chunk.
 func (w *worker) reverses() bool {
 	s, ok := w.sink.(reverser)
 	return ok && w.joins == nil && w.sp.late == nil && s.PrefersReverse()
@@ -300,7 +302,7 @@ func (w *worker) forward() error {
 
 // checkpoint lets other queries run, and returns an error if this one was canceled.
 func (w *worker) checkpoint() error {
-	w.turn.MaybeYield()
+	w.cpu.MaybeYield()
 	return pool.Canceled(w.q.Ctx)
 }
 
@@ -349,9 +351,11 @@ const (
 	stepBytes = 4 << 20
 )
 
-// adapt adjusts step to the size of the last n rows.
+// adapt adjusts the number of rows per Consume call, given the size of the strings computed for the
+// last n rows. If they were large, it also checks for cancellation and updates the memory
+// accounting.
 func (w *worker) adapt(n int) error {
-	width := w.reader.Width()
+	width := w.reader.VariableBytes()
 	if width < stepBytes/2 {
 		w.step = min(max(w.step, 2*n), scan.ChunkRows)
 	} else if width > stepBytes {
@@ -360,7 +364,7 @@ func (w *worker) adapt(n int) error {
 	if width < pool.MinReserve {
 		return nil
 	}
-	w.turn.MaybeYield()
+	w.cpu.MaybeYield()
 	if err := pool.Canceled(w.q.Ctx); err != nil {
 		return err
 	}

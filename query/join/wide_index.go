@@ -25,7 +25,7 @@ func (b *builder) wide() *wideIndex {
 			if t.hasNull && kernel.AnyNull(t.cols, from+i) {
 				continue
 			}
-			at := x.search(h[i], t.cols, from+i, home(h[i], len(x.slots)))
+			at := x.search(h[i], t.cols, from+i, homeSlot(h[i], len(x.slots)))
 			b.chain(from+i, uint32(x.slots[at]))
 			x.slots[at] = tag(h[i]) | uint64(from+i+1)
 		}
@@ -40,7 +40,8 @@ func hashKeys(h []uint64, keys []*column.Vector, from int) {
 	}
 }
 
-// tag uses the low half of the hash, because the high half selects the slot.
+// tag returns the hash bits that a slot stores to skip most key comparisons. It uses the low half
+// of the hash, because the high half selects the slot.
 func tag(hash uint64) uint64 { return hash << 32 }
 
 // search returns the slot of row i of keys, or the empty slot where it belongs.
@@ -71,11 +72,11 @@ func (x *wideIndex) find(h []uint64, keys []*column.Vector, from int, dst []uint
 	// Load all home slots before comparing keys, so that cache misses overlap. An empty slot means
 	// no match.
 	for i, hash := range h {
-		dst[i] = uint32(x.slots[home(hash, len(x.slots))])
+		dst[i] = uint32(x.slots[homeSlot(hash, len(x.slots))])
 	}
 	for i, hash := range h {
 		if dst[i] != 0 {
-			dst[i] = uint32(x.slots[x.search(hash, keys, from+i, home(hash, len(x.slots)))])
+			dst[i] = uint32(x.slots[x.search(hash, keys, from+i, homeSlot(hash, len(x.slots)))])
 		}
 		dst[i]--
 	}

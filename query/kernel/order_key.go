@@ -109,8 +109,8 @@ func appendOrderedDecimal(dst []byte, d column.Decimal) []byte {
 	return appendOrderedDigits(dst, d.Coef.AppendDigits(buf[:0]), int(d.Scale))
 }
 
-// farPoint is the escape code for a decimal exponent that needs more than 16 bits.
-const farPoint = math.MaxUint16
+// longExponentEscape is the escape code for a decimal exponent that needs more than 16 bits.
+const longExponentEscape = math.MaxUint16
 
 // appendOrderedNumeric writes a class byte (negative, zero, positive, NaN),
 // the number of digits before the point and the digits without trailing
@@ -122,7 +122,8 @@ func appendOrderedNumeric(dst []byte, n column.Numeric) []byte {
 	return appendOrderedDigits(dst, n.Coef.Append(nil, 10), n.Scale)
 }
 
-// appendOrderedDigits is appendOrderedNumeric for a nonzero coefficient in base 10.
+// appendOrderedDigits appends the sort key of a nonzero numeric whose coefficient is given as
+// decimal text. See appendOrderedNumeric for the format.
 func appendOrderedDigits(dst, coef []byte, scale int) []byte {
 	digits, neg := bytes.CutPrefix(coef, []byte("-"))
 	class := byte(2)
@@ -131,10 +132,10 @@ func appendOrderedDigits(dst, coef []byte, scale int) []byte {
 	}
 	dst = append(dst, class)
 	at := len(dst)
-	if point := len(digits) - scale + 1<<14; point < farPoint {
+	if point := len(digits) - scale + 1<<14; point < longExponentEscape {
 		dst = binary.BigEndian.AppendUint16(dst, uint16(point))
 	} else {
-		dst = binary.BigEndian.AppendUint16(dst, farPoint)
+		dst = binary.BigEndian.AppendUint16(dst, longExponentEscape)
 		dst = binary.BigEndian.AppendUint32(dst, uint32(point))
 	}
 	dst = append(append(dst, bytes.TrimRight(digits, "0")...), 0)

@@ -16,7 +16,8 @@ const (
 	yieldAfterItems, yieldEveryItems = 1 << 19, 1 << 14
 )
 
-// item is a row with the word by which it is being sorted.
+// item is an element of the radix sort: a row index and the 64-bit part of the row's key that is
+// currently being sorted.
 type item struct {
 	val uint64
 	row uint32
@@ -26,11 +27,11 @@ type item struct {
 // fit in the CPU cache. Digits and words are read only as far as they are needed to break ties, and
 // a bucket that is already sorted, such as one key's rows of a time series, costs a single pass.
 type radixSorter struct {
-	spare  []item
-	counts []uint32     // a stack with one histogram per recursion level
-	work   int          // items processed
-	check  func() error // may be nil
-	err    error        // set by a failed check, after which the order is undefined
+	scratch []item
+	counts  []uint32     // a stack with one histogram per recursion level
+	work    int          // items processed
+	check   func() error // may be nil
+	err     error        // set by a failed check, after which the order is undefined
 }
 
 // sortWords returns the sort permutation of n rows. words[0] is the most significant.
@@ -112,10 +113,10 @@ func (s *radixSorter) sortValues(items []item) {
 // distribute sorts items by the digit at shift. ends has one zero per digit value, and receives the
 // end of each bucket.
 func (s *radixSorter) distribute(items []item, shift uint, ends []uint32) {
-	if len(s.spare) < len(items) {
-		s.spare = make([]item, len(items))
+	if len(s.scratch) < len(items) {
+		s.scratch = make([]item, len(items))
 	}
-	mask, spare := uint64(len(ends)-1), s.spare
+	mask, spare := uint64(len(ends)-1), s.scratch
 	shift &= 63 // lets the compiler drop the range check of each shift
 	for _, it := range items {
 		ends[it.val>>shift&mask]++
@@ -134,7 +135,8 @@ func (s *radixSorter) distribute(items []item, shift uint, ends []uint32) {
 		}
 		s.yield(len(step))
 	}
-	for from := 0; from < len(items); from += yieldEveryItems { // one large copy cannot be preempted
+	for from := 0; from < len(items); from += yieldEveryItems {
+		// Copy in chunks, because the Go runtime cannot preempt one large copy.
 		s.yield(copy(items[from:min(from+yieldEveryItems, len(items))], spare[from:]))
 	}
 }

@@ -92,7 +92,8 @@ func QuoteName(name string, index int) string {
 	return name
 }
 
-// literalString prints a constant; numbers and booleans bare, others with their type.
+// literalString formats a constant. Numbers and booleans are unquoted, and other values have the
+// form 'text'::type.
 func literalString(v column.Value) string {
 	if v.Null {
 		return "NULL"
@@ -134,7 +135,8 @@ func printCall(b *strings.Builder, e *Call) {
 	b.WriteByte(')')
 }
 
-// printSyntax prints the functions that stand for syntax: slices, rows and VARIADIC.
+// printSyntax prints a call that represents special SQL syntax: an array slice, a ROW constructor
+// or a VARIADIC call. It returns false for other calls.
 func printSyntax(b *strings.Builder, e *Call) bool {
 	of, variadic := strings.CutPrefix(e.Fn.Name, VariadicPrefix)
 	switch {
@@ -167,7 +169,7 @@ func printSyntax(b *strings.Builder, e *Call) bool {
 // printQuantified prints x op ANY (array) and x op ALL (array).
 func printQuantified(b *strings.Builder, e *Call) bool {
 	if op, ok := strings.CutPrefix(e.Fn.Name, AnyElementPrefix); ok || e.Fn.Name == BetweenName {
-		printOfElements(b, e, op)
+		printAnyElement(b, e, op)
 		return true
 	}
 	word := "ANY"
@@ -186,8 +188,8 @@ func printQuantified(b *strings.Builder, e *Call) bool {
 	return true
 }
 
-// printOfElements prints ANY (array) op x and ANY (array) BETWEEN x AND y.
-func printOfElements(b *strings.Builder, e *Call, op string) {
+// printAnyElement prints ANY (array) op x and ANY (array) BETWEEN x AND y.
+func printAnyElement(b *strings.Builder, e *Call, op string) {
 	b.WriteString("(ANY (")
 	printExpr(b, e.Args[0])
 	if e.Fn.Name == BetweenName {

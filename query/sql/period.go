@@ -44,12 +44,13 @@ var periodPredicates = map[string][]endComparison{
 	// This entry is used when the right operand is a bare name, which may turn out to be a period
 	// or a column. The comparisons are correct in both cases.
 	"contains a name": {{leftFrom, "<=", rightFrom}, {leftTo, ">", rightFrom}, {leftTo, ">=", rightTo}},
-	// The ASOF JOIN planner adds the upper bound, which depends on TOLERANCE.
+	// This entry is for WITHIN in an ASOF JOIN. It has only the lower bound, because the planner
+	// adds the upper bound, which depends on TOLERANCE.
 	"the nearest within": {{leftFrom, ">=", rightFrom}},
 }
 
-// startsPeriod reports whether two adjacent tokens begin PERIOD (a, b). The word alone is not a
-// trigger, because it is a common column name.
+// startsPeriod reports whether two adjacent tokens begin PERIOD (a, b). The word "period" alone
+// does not trigger the slower extension parsing, because it is a common column name.
 func startsPeriod(text string, a, b token) bool { return b.kind == '(' && isWord(text, a, "period") }
 
 // period parses a predicate keyword after VALID_TIME or PERIOD (a, b).
@@ -70,9 +71,9 @@ func period(s *source, toks []token, i int) (int, error) {
 	return 0, nil
 }
 
-// markNamedPeriods records the predicates whose left operand is a name, as in job OVERLAPS PERIOD
-// (a, b), and reports whether there are any. Their keywords are also valid aliases, so it is only
-// called after a syntax error. parse is the text that failed.
+// markNamedPeriods records the period predicates whose left operand is a name, as in job OVERLAPS
+// PERIOD (a, b), and reports whether there are any. Keywords such as CONTAINS are also valid
+// aliases, so this function runs only after a syntax error. parse is the text that failed to parse.
 func (s *source) markNamedPeriods(parse string) bool {
 	s.parse = []byte(parse)
 	toks, before := tokens(parse), len(s.periods)
@@ -110,7 +111,8 @@ func (s *source) operator(toks []token, i int) string {
 	return s.text[toks[i].start:toks[i].end]
 }
 
-// predicate replaces the keyword tokens with && and records the predicate.
+// predicate records a period predicate such as OVERLAPS, and replaces its keyword with the operator
+// &&, which PostgreSQL's grammar accepts.
 func (s *source) predicate(toks []token, first, last int, word string) {
 	at := toks[first].start
 	s.blank(at, toks[last].end)
@@ -204,7 +206,7 @@ func comparePeriods(n *pg.Node, x *pg.A_Expr, word string) error {
 	}
 	all := &pg.BoolExpr{Boolop: pg.BoolExprType_AND_EXPR, Location: x.Location}
 	for _, c := range periodPredicates[word] {
-		all.Args = append(all.Args, compared(proto.Clone(ends[c.left]).(*pg.Node), c.op, proto.Clone(ends[c.right]).(*pg.Node), x.Location))
+		all.Args = append(all.Args, comparisonNode(proto.Clone(ends[c.left]).(*pg.Node), c.op, proto.Clone(ends[c.right]).(*pg.Node), x.Location))
 	}
 	if n.Node = all.Args[0].Node; len(all.Args) > 1 {
 		n.Node = &pg.Node_BoolExpr{BoolExpr: all}
@@ -237,7 +239,7 @@ func namedEnds(n *pg.Node, startPrefix, endPrefix string) (from, to *pg.Node) {
 	return bound(startPrefix), bound(endPrefix)
 }
 
-func compared(left *pg.Node, op string, right *pg.Node, loc int32) *pg.Node {
+func comparisonNode(left *pg.Node, op string, right *pg.Node, loc int32) *pg.Node {
 	return &pg.Node{Node: &pg.Node_AExpr{AExpr: &pg.A_Expr{
 		Kind: pg.A_Expr_Kind_AEXPR_OP, Name: []*pg.Node{stringNode(op)}, Location: loc, Lexpr: left, Rexpr: right,
 	}}}
@@ -255,7 +257,7 @@ func endsOf(n *pg.Node) (from, to *pg.Node) {
 	}
 	begin, end := extreme(pg.MinMaxOp_IS_GREATEST, froms), extreme(pg.MinMaxOp_IS_LEAST, tos)
 	ifAny := func(x *pg.Node) *pg.Node {
-		when := &pg.CaseWhen{Expr: compared(begin, "<", end, -1), Result: x, Location: -1}
+		when := &pg.CaseWhen{Expr: comparisonNode(begin, "<", end, -1), Result: x, Location: -1}
 		return &pg.Node{Node: &pg.Node_CaseExpr{CaseExpr: &pg.CaseExpr{Args: []*pg.Node{{Node: &pg.Node_CaseWhen{CaseWhen: when}}}, Location: -1}}}
 	}
 	return ifAny(begin), ifAny(end)

@@ -24,8 +24,8 @@ type Times struct {
 type TimeClause struct {
 	Kind TimeKind
 	From TimePoint
-	// To is the end of a range. It is also b in AS OF a UNLIKE b, which DIFF uses to allow omitting
-	// rows common to both commits.
+	// To is the end of a range. In "AS OF a UNLIKE b" it holds b. DIFF generates that form, which
+	// reads the table as of a but lets the scan omit rows that are the same as of b.
 	To TimePoint
 	// Current is set by WITH CURRENT SCHEMA.
 	Current bool
@@ -36,28 +36,31 @@ type TimeClause struct {
 // TimeKind is the form of a TimeClause.
 type TimeKind uint8
 
-// The kinds of clauses.
+// Kinds of TimeClause.
 const (
 	TimeAsOf    TimeKind = iota // AS OF e, CONTAINS e
 	TimeFromTo                  // FROM a TO b, excluding b
 	TimeBetween                 // BETWEEN a AND b, including b
 	TimeAll
-	// TimeEvents selects the raw events, with the schema as of From. VERIFY uses it.
+	// TimeEvents selects the table's stored change events instead of row versions, with the schema
+	// as of From. VERIFY uses it.
 	TimeEvents
-	// TimeShadowed is TimeAll plus the events superseded within their own commit.
+	// TimeShadowed is like TimeAll, but also selects writes that were overwritten within the same
+	// commit.
 	TimeShadowed
 	// TimeChanges selects the row versions between two system times, in either order. Unchanged
 	// keys may be omitted, and _sys_from is NULL for preexisting rows. DIFF uses it.
 	TimeChanges
-	// TimeForgotten selects the raw events that EXPIRE would remove with the system-time horizon at
-	// From. A valid-time clause sets the valid-time horizon.
+	// TimeForgotten selects the stored change events that EXPIRE would remove if it dropped the
+	// history before the system time From. A valid-time clause sets the corresponding cutoff in
+	// valid time.
 	TimeForgotten
 )
 
 // TimePoint is a point in system time or valid time.
 type TimePoint struct {
 	Kind PointKind
-	Node *pg.Node // an expression
+	Node *pg.Node // the expression for the time, commit number or tag name
 }
 
 // PointKind is the way a TimePoint is specified.
@@ -75,7 +78,8 @@ const (
 // TimesOf returns the temporal clauses of a table, or nil.
 func (s *Statement) TimesOf(r *pg.RangeVar) *Times { return s.extensions[int(r.Location)].Times }
 
-// within returns the extension of a kind that begins in the statement.
+// within returns an extension of the given kind that starts inside this statement. The side table
+// is shared by all statements of one text, so it may also hold extensions of other statements.
 func (s *Statement) within(kind extensionKind) (extension, bool) {
 	for _, e := range s.extensions {
 		if e.Kind == kind && e.Start >= s.Offset && e.Start < max(s.End, s.Offset+1) {
@@ -85,7 +89,8 @@ func (s *Statement) within(kind extensionKind) (extension, bool) {
 	return extension{}, false
 }
 
-// pointText is an expression of a clause that is still to be parsed.
+// pointText is the byte range of an expression in an extension clause. parsePoints later parses the
+// expression and stores it in the TimePoint.
 type pointText struct {
 	start, end int
 	into       *TimePoint
@@ -108,7 +113,7 @@ func (s *source) parsePoints() error {
 			if e.Kind == extJoin {
 				// JoinOf finds join keywords by position, and would attribute this one to the join
 				// that contains the table.
-				return sqlerr.Unsupported(strings.ToUpper(e.Text) + " JOIN in a point in time").At(at)
+				return sqlerr.Unsupported(strings.ToUpper(e.Text) + " JOIN inside a point-in-time expression").At(at)
 			}
 			if s.inCommand(at) || s.inTableCopy(at) {
 				// Commands and COPY evaluate time expressions without the side table, so they would
@@ -192,7 +197,8 @@ func forTime(s *source, toks []token, i int) (int, error) {
 	return next - i, s.addTimes(toks[table].start, toks[next-1].end, times)
 }
 
-// addTimes adds clauses to those of the table at an offset.
+// addTimes merges the temporal clauses t into the clauses already recorded for the table at byte
+// offset key. end is the byte offset at which t ends.
 func (s *source) addTimes(key, end int, t *Times) error {
 	s.blank(t.At, end)
 	e, ok := s.exts[key]
@@ -424,7 +430,7 @@ func forPortion(s *source, toks []token, i int) (int, error) {
 		return 0, nil
 	}
 	if name := s.nameAt(toks, i+3); name == "" || name == "system_time" {
-		return 0, sqlerr.New(sqlerr.SyntaxError, "FOR PORTION OF can only be used with VALID_TIME or the name of that period").At(toks[i].start)
+		return 0, sqlerr.New(sqlerr.SyntaxError, "FOR PORTION OF can only be used with VALID_TIME or the name of the table's valid-time period").At(toks[i].start)
 	}
 	c := &TimeClause{}
 	next, err := s.timeClause(toks, i+4, c, true)
@@ -444,7 +450,7 @@ func forPortion(s *source, toks []token, i int) (int, error) {
 // changedTable returns the first token of the DELETE or UPDATE target that directly precedes token
 // i, or -1.
 func (s *source) changedTable(toks []token, i int) int {
-	for range 2 { // perhaps there is an alias
+	for range 2 { // the second iteration skips an alias
 		name := s.nameBefore(toks, i)
 		if name <= 0 {
 			return -1
@@ -537,7 +543,7 @@ func wrapPut(n *pg.Node, ins *pg.InsertStmt) *pg.Node {
 	return &pg.Node{Node: &pg.Node_InsertStmt{InsertStmt: ins}}
 }
 
-// IsPut reports whether the statement, an INSERT by its tree, is PUT INTO.
+// IsPut reports whether the statement is PUT INTO, which the syntax tree represents as an INSERT.
 func (s *Statement) IsPut() bool {
 	_, ok := s.within(extPut)
 	return ok

@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/bloom"
 	"github.com/alluviumdb/alluvium/segment/format"
 )
 
@@ -139,8 +140,8 @@ func testRows(n int) []*column.Vector {
 	return cols
 }
 
-// TestSameRowsSameBytes builds one table from batches of different sizes and
-// from consuming segments with and without dictionaries.
+// TestSameRowsSameBytes checks that the same rows produce an identical file, whether they come from
+// batches of different sizes or from consuming segments with or without dictionaries.
 func TestSameRowsSameBytes(t *testing.T) {
 	const n = 3000
 	for _, sorted := range []string{"", "country", "code"} {
@@ -305,16 +306,18 @@ func TestCheckConfig(t *testing.T) {
 		tb.Schema.Fields[0].Type = schema.JSON
 		tb.Config.Indexing = schema.IndexingConfig{Range: []string{"country"}}
 	}, `range index of column "country"`)
-	f(ix(func(x *schema.IndexingConfig) { x.Bloom = map[string]schema.BloomConfig{"nope": {}} }), `bloomFilterColumns: column "nope" does not exist`)
+	f(ix(func(x *schema.IndexingConfig) {
+		x.Pruning = map[string]schema.IndexOptions{"bloom": {"nope": bloom.Options{}}}
+	}), `bloomFilterColumns: column "nope" does not exist`)
 	f(func(tb *schema.Table) {
 		tb.Schema.Fields[0].Type = schema.JSON
-		tb.Config.Indexing = schema.IndexingConfig{Bloom: map[string]schema.BloomConfig{"country": {}}}
+		tb.Config.Indexing = schema.IndexingConfig{Pruning: map[string]schema.IndexOptions{"bloom": {"country": bloom.Options{}}}}
 	}, `bloom filter of column "country"`)
 	f(ix(func(x *schema.IndexingConfig) { x.SortedColumn = "nope" }), `column "nope" does not exist`)
 	f(ix(func(x *schema.IndexingConfig) { x.NoDictionary = []string{"country"} }), "no dictionary")
 	f(ix(func(x *schema.IndexingConfig) { x.Compression = map[string]string{"code": "CLP"} }), `codec "CLP"`)
 	f(func(tb *schema.Table) { tb.Schema.Fields[1].ID = 1 }, `"amount"`)
-	f(func(tb *schema.Table) { tb.Schema.Fields[0].Type = schema.Text.AsList() }, "sorting by column")
+	f(func(tb *schema.Table) { tb.Schema.Fields[0].Type = schema.Text.AsList() }, "cannot sort by column")
 	f(func(tb *schema.Table) { tb.Schema = nil }, "no schema")
 }
 

@@ -31,8 +31,8 @@ type Rollup struct {
 	Round map[string]int64
 }
 
-// MergeRolledUp is Merge with rows rolled up. The rows have no sequence numbers any
-// more.
+// MergeRolledUp is like Merge, but aggregates rows as specified by how. The output rows have no
+// sequence numbers.
 func MergeRolledUp(ctx context.Context, fsys vfs.FS, path string, pieces []MergeInput, cfg Config, how Rollup) (Result, error) {
 	all, err := newMergeSource(pieces, cfg)
 	if err != nil {
@@ -139,7 +139,7 @@ func (r *rollupSource) dimension(f *schema.Field) (*data, error) {
 			}
 		}
 	default:
-		return nil, segment.Unsupportedf("time rounding on column %q of type %v", f.Name, f.Type)
+		return nil, segment.Unsupportedf("cannot apply time rounding to column %q of type %v", f.Name, f.Type)
 	}
 	d.manyValues = false
 	d.normalise()

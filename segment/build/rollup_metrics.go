@@ -42,7 +42,7 @@ func (r *rollupSource) bound(d *data, limit float64) {
 	type part struct {
 		sum    float64
 		number uint32
-		scale  uint8 // maximum scale, which is the scale of the sum
+		scale  uint8 // largest decimal scale so far, which the sum will have
 	}
 	parts, keys := make([]part, len(r.first)), make([]uint32, d.n)
 	nulls, parted := d.nullBits(), false
@@ -108,11 +108,11 @@ func (r *rollupSource) fold(d *data, how Aggregate) (*data, error) {
 		out.values.Float64s = foldNumbers(r, d, seen, d.values.Float64s, how)
 	case schema.KindDecimal:
 		out.values = column.New(d.typ, len(r.first))
-		for _, n := range foldGroups(r, d, seen, d.values.Numeric, how.ofNumerics) {
+		for _, n := range foldGroups(r, d, seen, d.values.Numeric, how.combineNumerics) {
 			out.values.AppendNumeric(n)
 		}
 	default:
-		return nil, segment.Unsupportedf("rollup of a metric of type %v", d.typ)
+		return nil, segment.Unsupportedf("cannot roll up a metric of type %v", d.typ)
 	}
 	out.nulls = roaring.New()
 	for g := range r.first {
@@ -156,7 +156,7 @@ func foldNumbers[T int32 | int64 | float32 | float64](r *rollupSource, d *data, 
 	})
 }
 
-func (how Aggregate) ofNumerics(a, b column.Numeric) column.Numeric {
+func (how Aggregate) combineNumerics(a, b column.Numeric) column.Numeric {
 	switch {
 	case how == Min || how == Max:
 		if (b.Cmp(a) < 0) == (how == Min) {

@@ -141,7 +141,8 @@ func (f *FOR[T]) matchBlock(h *forHeader, lo, hi int64, s *scratch) {
 		return
 	}
 	w := uint(h.Width)
-	// Differences of ordered int64 fit a uint64.
+	// Make the bounds relative to Base. Subtracting as uint64 cannot overflow, because the bound is
+	// at least Base.
 	rlo, rhi := uint64(0), uint64(hi)-uint64(h.Base)
 	if lo > h.Base {
 		rlo = uint64(lo) - uint64(h.Base)
@@ -192,7 +193,7 @@ func bounds[T Integer](v []T) (lo, hi int64) {
 	return int64(mn), int64(mx)
 }
 
-// AppendFOR appends v in frame of reference.
+// AppendFOR appends the frame-of-reference encoding of v to dst.
 func AppendFOR[T Integer](dst []byte, v []T) []byte {
 	headers := make([]forHeader, blocks(len(v)))
 	var words []uint64
@@ -209,7 +210,7 @@ func AppendFOR[T Integer](dst []byte, v []T) []byte {
 		}
 		words = appendBlock(words, &rel, uint(w), &tmp)
 	}
-	return appendHeaded(dst, Bytes(headers), words)
+	return appendWithHeaders(dst, Bytes(headers), words)
 }
 
 // appendBlock appends one block, bit-packed at w bits per value.
@@ -220,9 +221,9 @@ func appendBlock(words []uint64, rel *[BlockLen]uint64, w uint, tmp *[BlockLen]u
 	return words
 }
 
-// appendHeaded appends the block headers, zero-padded to a multiple of 64 bytes, followed by the
+// appendWithHeaders appends the block headers, zero-padded to a multiple of 64 bytes, followed by the
 // packed words.
-func appendHeaded(dst, headers []byte, words []uint64) []byte {
+func appendWithHeaders(dst, headers []byte, words []uint64) []byte {
 	dst = append(dst, headers...)
 	dst = append(dst, make([]byte, align64(len(headers))-len(headers))...)
 	return append(dst, Bytes(words)...)

@@ -27,8 +27,8 @@ func Width(cardinality int) uint {
 // PackedBytes returns the size of n packed values of w bits.
 func PackedBytes(n int, w uint) int { return blocks(n) * 64 * int(w) }
 
-// NewPacked returns a reader of n ids of w bits below cardinality. It checks
-// every id, since callers index tables with them.
+// NewPacked returns a reader of n dictionary ids packed at w bits each. It checks that every id is
+// less than cardinality, because callers use ids as indexes.
 func NewPacked(buf []byte, n int, w uint, cardinality int) (*Packed, error) {
 	if w > 32 || len(buf) != PackedBytes(n, w) {
 		return nil, segment.Corruptf("wrong buffer size for %d ids of %d bits each: got %d bytes", n, w, len(buf))
@@ -37,7 +37,7 @@ func NewPacked(buf []byte, n int, w uint, cardinality int) (*Packed, error) {
 	if cardinality < 1 && n > 0 {
 		return nil, segment.Corruptf("the column has dictionary ids but no dictionary")
 	}
-	if uint64(lowMask(w)) >= uint64(cardinality) && p.above(blocks(n), uint32(cardinality)) {
+	if uint64(lowMask(w)) >= uint64(cardinality) && p.anyAtLeast(blocks(n), uint32(cardinality)) {
 		return nil, segment.Corruptf("id is out of range for a dictionary of %d values", cardinality)
 	}
 	return p, nil
@@ -47,8 +47,8 @@ func NewPacked(buf []byte, n int, w uint, cardinality int) (*Packed, error) {
 // process.
 func TrustPacked(buf []byte, w uint) *Packed { return &Packed{words: View[uint64](buf), width: w} }
 
-// above reports whether a value in the first n blocks is limit or more.
-func (p *Packed) above(n int, limit uint32) bool {
+// anyAtLeast reports whether a value in the first n blocks is limit or more.
+func (p *Packed) anyAtLeast(n int, limit uint32) bool {
 	s := getScratch()
 	defer putScratch(s)
 	for b := range n {
@@ -80,7 +80,8 @@ func (p *Packed) Read(from uint32, dst []uint32) {
 	}
 }
 
-// readPart copies values from position lo of a block on and returns their number.
+// readPart unpacks block b and copies its values to dst, starting at position lo. It returns the
+// number of values copied.
 func (p *Packed) readPart(b, lo int, dst []uint32) int {
 	s := getScratch()
 	unpack32(&s.u32, p.block(b), p.width)

@@ -1,6 +1,8 @@
 // Package format encodes the container structure of a segment file: header, trailer, footer and the
-// directory of columns and buffers (see segment/FORMAT.md). It does no I/O and does not interpret
-// buffer contents.
+// directory of columns and buffers (see segment/FORMAT.md). A buffer is a checksummed byte range
+// that holds one part of a column, such as its values, its dictionary or an index. segment/build
+// writes files in this format and segment/immutable reads them. The package does no I/O and does
+// not interpret buffer contents.
 package format
 
 import (
@@ -52,7 +54,7 @@ func CheckHeader(b []byte) error {
 		return segment.Corruptf("not a segment file")
 	}
 	if b[8] != Version {
-		return segment.Unsupportedf("format version %d, which this version of Alluvium cannot read", b[8])
+		return segment.Unsupportedf("format version %d cannot be read by this version of Alluvium", b[8])
 	}
 	for _, x := range b[9:HeaderBytes] {
 		if x != 0 {
@@ -90,7 +92,7 @@ func (t *Trailer) Append(dst []byte) []byte {
 	return append(dst, Magic...)
 }
 
-// ReadTrailer reads the last TrailerBytes of a file of that length.
+// ReadTrailer decodes and validates b, the last TrailerBytes of a file of fileLength bytes.
 func ReadTrailer(b []byte, fileLength uint64) (Trailer, error) {
 	var t Trailer
 	if len(b) != TrailerBytes || fileLength < HeaderBytes+TrailerBytes ||
@@ -101,7 +103,7 @@ func ReadTrailer(b []byte, fileLength uint64) (Trailer, error) {
 		return t, segment.Corruptf("trailer checksum mismatch")
 	}
 	if v := b[trailerVersion]; v != Version {
-		return t, segment.Unsupportedf("format version %d, which this version of Alluvium cannot read", v)
+		return t, segment.Unsupportedf("format version %d cannot be read by this version of Alluvium", v)
 	}
 	t.FooterOffset = binary.LittleEndian.Uint64(b)
 	t.FooterLength = binary.LittleEndian.Uint64(b[8:])

@@ -70,7 +70,8 @@ func TestFooterRejectsCorruption(t *testing.T) {
 	}
 }
 
-// TestUnknownParts checks forward compatibility.
+// TestUnknownParts checks forward compatibility: a reader skips unknown optional parts of a footer
+// and rejects unknown required parts.
 func TestUnknownParts(t *testing.T) {
 	b := AppendFooter(nil, sampleFooter())
 	section := func(flags byte) []byte {
@@ -83,7 +84,7 @@ func TestUnknownParts(t *testing.T) {
 		t.Errorf("unknown required section: %v", err)
 	}
 	f := sampleFooter()
-	f.Columns[0].Buffers[1].Role = RoleBloom
+	f.Columns[0].Buffers[1].Role = RoleText
 	got, err := ReadFooter(AppendFooter(nil, f), 1000)
 	if err != nil || got.Columns[0].Unsupported() != nil {
 		t.Errorf("unknown optional buffer: %v", err)

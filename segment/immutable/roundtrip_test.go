@@ -17,6 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/bloom"
 	"github.com/alluviumdb/alluvium/segment/build"
 )
 
@@ -155,11 +156,11 @@ func randomColumn(rng *rand.Rand, t schema.Type, rows int) *column.Vector {
 
 func randomIndexing(rng *rand.Rand, f *schema.Field, ix *schema.IndexingConfig) {
 	k := f.Type.Kind()
-	if schema.CheckBloom(f.Type) == nil && rng.IntN(3) == 0 {
-		if ix.Bloom == nil {
-			ix.Bloom = map[string]schema.BloomConfig{}
+	if bloom.Type.CheckType(f.Type, false) == nil && rng.IntN(3) == 0 {
+		if ix.Pruning == nil {
+			ix.Pruning = map[string]schema.IndexOptions{"bloom": {}}
 		}
-		ix.Bloom[f.Name] = schema.BloomConfig{MaxBytes: rng.IntN(2) * 96}
+		ix.Pruning["bloom"][f.Name] = bloom.Options{MaxBytes: rng.IntN(2) * 96}
 	}
 	if schema.CheckRange(f.Type, false) == nil && rng.IntN(3) == 0 {
 		ix.Range = append(ix.Range, f.Name)
@@ -233,7 +234,7 @@ func equalValues(a, b column.Value) bool {
 	return segment.Compare(a, b) == 0
 }
 
-// order returns the rows of the table in the order of the segment.
+// order returns, for each document of s, the index of the table row that it came from.
 func (tb *table) order(t *testing.T, s *Segment) []int {
 	t.Helper()
 	order := make([]int, tb.n)
@@ -354,7 +355,8 @@ func checkRebuild(t *testing.T, fs vfs.FS, tb *table, res build.Result) {
 	}
 }
 
-// checkColumn compares every way to read a column with the rows.
+// checkColumn checks each read method of c against the expected rows. It returns a description of
+// the first mismatch, or "" if there is none.
 func checkColumn(rng *rand.Rand, c segment.Column, rows *column.Vector, order []int) string {
 	if len(order) == 0 {
 		return ""

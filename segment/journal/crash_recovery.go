@@ -26,7 +26,8 @@ func rowsName(block, n int) string { return fmt.Sprintf("%06d-%06d%s", block, n,
 
 // Restored describes the result of recovery.
 type Restored struct {
-	// Note is the note of the recovered checkpoint, or "" if there is none.
+	// Note is the opaque string that the caller saved with the recovered checkpoint, or "" if there
+	// is none.
 	Note string
 	// Shown is the read watermark: an upper bound on the rows that queries have seen.
 	Shown uint32
@@ -57,8 +58,8 @@ func Remove(fsys vfs.FS, dir string) error { return fsys.RemoveAll(dir) }
 type recovery struct {
 	j      *Journal
 	end    string
-	blocks []*mutable.Block // the intact prefix of the blocks
-	broken bool             // the next block is unreadable
+	blocks []*mutable.Block // blocks read so far, from block 0 without gaps
+	broken bool             // true if the block after those in blocks is unreadable
 	note   string
 	err    error
 }
@@ -105,7 +106,7 @@ func (o *recovery) clear(names []string, rows string) {
 	for _, name := range names {
 		kept := name == rows || name == watermarkName || name == unknownWatermarkName || strings.HasSuffix(name, blockSuffix) && name < blockName(o.j.blocks)
 		if !kept {
-			o.j.fs.Remove(o.j.path(name)) // leftovers are overwritten later
+			o.j.fs.Remove(o.j.path(name)) // best effort: a file that remains is overwritten later
 		}
 	}
 }
@@ -136,7 +137,7 @@ func (o *recovery) restore(seg *mutable.Segment, name string, block int) error {
 		o.blocks = append(o.blocks, b)
 	}
 	if len(o.blocks) < block {
-		return segment.Corruptf("an earlier block is damaged")
+		return segment.Corruptf("cannot recover rows that follow a damaged journal block")
 	}
 	return segment.Guard(func() error { return seg.Restore(o.blocks[:block], rows, at) })
 }
@@ -151,7 +152,7 @@ func (o *recovery) readRows(raw []byte, block int) (rows []*column.Batch, at mut
 			break
 		}
 		if r.Text() != o.j.key || r.Uint() != uint64(block) {
-			return nil, at, segment.Corruptf("rows belong to another segment")
+			return nil, at, segment.Corruptf("journaled rows belong to another segment")
 		}
 		next := readPosition(r, at)
 		note := r.Text()

@@ -12,14 +12,14 @@ import (
 	"github.com/alluviumdb/alluvium/segment/encoding"
 )
 
-// columnWriter appends to one column. It chooses each block's encoding when the block starts:
-// dictionary IDs while values repeat, and raw values from then on. Only the segment's writer may
-// use it.
+// columnWriter appends to one column. It chooses each block's encoding when the block starts: it
+// uses dictionary IDs as long as values repeat often enough, and otherwise switches permanently to
+// raw values. Only the segment's writer may use it.
 type columnWriter struct {
 	columnInfo
 	storage storage
 
-	dict               dictWriter // nil when the column never had one
+	dict               dictWriter // nil if the column was never dictionary-encoded
 	raw                rawWriter  // non-nil if the open block is raw
 	blockStartDictSize int        // dictionary size at the start of the block
 
@@ -30,12 +30,12 @@ type columnWriter struct {
 	// nil until the column has such a block.
 	chains *chains
 
-	known []uint32  // maps input IDs to dictionary ID + 1; see translate
-	one   [1]uint32 // scratch for translate
+	inputIDMap []uint32  // maps input IDs to dictionary ID + 1; see translate
+	one        [1]uint32 // scratch for translate
 
 	nulls     []uint64 // null bitmap of the open block; nil until a row is NULL
 	nullsOpen int
-	nullCount uint32 // in all blocks
+	nullCount uint32 // number of NULLs in all closed blocks
 
 	closed       []*part
 	closedBytes  int64 // memory used by closed blocks
@@ -59,11 +59,11 @@ type columnState struct {
 	open   *part
 	// dict decodes the dictionary-encoded blocks. pure is true if all blocks are
 	// dictionary-encoded.
-	dict   *dictView
-	pure   bool
-	nulls  uint32
-	zone   *zone   // min and max of the open block, if it holds raw numbers
-	chains *chains // nil as long as all closed blocks have posting lists
+	dict           *dictView
+	allDictEncoded bool
+	nulls          uint32
+	zone           *zone   // min and max of the open block, if it holds raw numbers
+	chains         *chains // nil as long as all closed blocks have posting lists
 }
 
 // newColumnWriter rejects the same configurations as the segment builder, so that consumed rows can
@@ -74,11 +74,11 @@ func newColumnWriter(f *schema.Field, st storage) (*columnWriter, error) {
 	noDictionary := st.noDictionary || f.Type.Elem().Kind() == schema.KindInterval
 	switch {
 	case st.inverted && noDictionary:
-		return nil, segment.Unsupportedf("an inverted index on a column that has no dictionary")
+		return nil, segment.Unsupportedf("the column cannot have an inverted index because it has no dictionary")
 	case st.dictionary && noDictionary && f.Type.Elem().Kind() != schema.KindBool:
-		return nil, segment.Unsupportedf("a dictionary for a column of type %s that is stored without a dictionary", f.Type)
+		return nil, segment.Unsupportedf("the column (type %s) cannot have a dictionary because it uses raw encoding", f.Type)
 	case st.sorted && kind == schema.KindList:
-		return nil, segment.Unsupportedf("sorting by a multi-value column")
+		return nil, segment.Unsupportedf("cannot sort by a multi-value column")
 	}
 	if st.codec != "" {
 		codec, err := encoding.ParseCodec(st.codec)
@@ -164,7 +164,7 @@ func (w *columnWriter) check(e *column.Encoded, rows int) error {
 	v := e.Values
 	switch {
 	case v == nil || e.N != rows || e.IDs == nil && v.N != rows || e.IDs != nil && len(e.IDs) != rows:
-		return fmt.Errorf("%w: a vector is missing or does not have %d rows", ErrBatch, rows)
+		return fmt.Errorf("%w: a column vector is missing or does not have the expected %d rows", ErrBatch, rows)
 	case v.Kind() != w.typ.Kind() || v.Const:
 		return fmt.Errorf("%w: a vector of %s values (constant: %t) cannot be stored in a column of type %s", ErrBatch, v.Kind(), v.Const, w.typ)
 	case v.Kind() == schema.KindList && v.Elems.Kind() != w.typ.Elem().Kind():
@@ -226,7 +226,7 @@ func (w *columnWriter) append(e *column.Encoded, from, n, at int, scratch []uint
 // that IDs are assigned in row order as for plain input.
 func (w *columnWriter) translate(e *column.Encoded, from int, ids []uint32) {
 	if from == 0 {
-		w.known = append(w.known[:0], make([]uint32, e.Values.N)...)
+		w.inputIDMap = append(w.inputIDMap[:0], make([]uint32, e.Values.N)...)
 	}
 	nulls := e.Nulls.Any()
 	for i, id := range e.IDs[from : from+len(ids)] {
@@ -234,11 +234,11 @@ func (w *columnWriter) translate(e *column.Encoded, from int, ids []uint32) {
 			ids[i] = 0
 			continue
 		}
-		if w.known[id] == 0 {
+		if w.inputIDMap[id] == 0 {
 			w.dict.encode(e.Values, int(id), w.one[:])
-			w.known[id] = w.one[0] + 1
+			w.inputIDMap[id] = w.one[0] + 1
 		}
-		ids[i] = w.known[id] - 1
+		ids[i] = w.inputIDMap[id] - 1
 	}
 }
 
@@ -258,7 +258,8 @@ func (w *columnWriter) appendNulls(nulls column.Bitmap, from, n, at int) {
 	}
 }
 
-// appendIDs stores ids with two bytes each while the dictionary allows it.
+// appendIDs appends dictionary IDs to the open block. It stores them as 16-bit integers until the
+// dictionary exceeds 65,536 values, and as 32-bit integers afterwards.
 func (w *columnWriter) appendIDs(ids []uint32) {
 	n := len(ids)
 	if w.ids32 == nil && w.dict.size() <= 1<<16 {
@@ -279,7 +280,8 @@ func (w *columnWriter) appendIDs(ids []uint32) {
 	w.ids32 = append(w.ids32, ids...)
 }
 
-// chain adds rows of the open block, starting at row at, to the chains.
+// chain adds rows of the open block, starting at row at, to the linked-list inverted index (see
+// chains).
 func (w *columnWriter) chain(ids []uint32, at int, nulls []uint64) {
 	first := uint32(len(w.closed)*segment.BlockRows + at)
 	w.chains.add(first, ids, &part{nulls: nulls}, w.dict.size())
@@ -316,15 +318,15 @@ func (w *columnWriter) closeBlock(scratch []uint32) {
 	}
 	p.held, p.packed = held, packed
 	if w.dict != nil {
-		p.known = w.dict.size()
+		p.dictSize = w.dict.size()
 	}
-	w.keep(p, w.nullsOpen)
+	w.addClosedBlock(p, w.nullsOpen)
 	w.nulls, w.nullsOpen, w.open = nil, 0, nil
 	w.chooseEncoding(p)
 }
 
-// keep appends a closed block and updates the totals.
-func (w *columnWriter) keep(p *part, nulls int) {
+// addClosedBlock appends a closed block and updates the totals.
+func (w *columnWriter) addClosedBlock(p *part, nulls int) {
 	w.closedBytes += p.held
 	w.closedPacked += p.packed
 	w.closed = append(w.closed, p)
@@ -354,8 +356,9 @@ func (w *columnWriter) closeIDs(p *part, ids []uint32) (held, packed int64) {
 	return held + size, held + size
 }
 
-// index builds the posting lists of a closing block and returns their size in bytes. If the
-// cardinality is too high, this and all later blocks use chains instead.
+// index builds the posting lists of a closing block and returns their size in bytes. If the block
+// has too many distinct IDs, this and all later blocks are indexed with per-ID linked lists (see
+// chains) instead.
 func (w *columnWriter) index(p *part, ids []uint32) int64 {
 	if p.post = buildPostings(ids, p.nulls, p.lo, p.hi); p.post != nil {
 		return p.post.bytes()
@@ -421,7 +424,7 @@ func (w *columnWriter) state() columnState {
 	}
 	st := columnState{
 		columnInfo: &w.columnInfo, closed: w.closed, open: w.open,
-		pure: w.raw == nil, nulls: w.nullCount + uint32(w.nullsOpen), chains: w.chains,
+		allDictEncoded: w.raw == nil, nulls: w.nullCount + uint32(w.nullsOpen), chains: w.chains,
 	}
 	if w.dict != nil {
 		st.dict = w.dict.view()

@@ -9,7 +9,7 @@ import (
 )
 
 // ErrCut is returned by Cut for a position beyond the view.
-var ErrCut = errors.New("the position is outside the segment")
+var ErrCut = errors.New("the requested end position is outside the segment")
 
 // Cut returns a new segment that is the view truncated to an earlier position, with the
 // dictionaries, marks and rejected records that it had at that point. Closed blocks are shared.
@@ -45,15 +45,15 @@ func (v *View) Cut(at Position) (*Segment, error) {
 
 // block returns closed block k in a form that another segment can restore.
 func (v *View) block(k int) *Block {
-	b := &Block{parts: make([]*part, len(v.st.cols)), fresh: make([]*column.Vector, len(v.st.cols))}
+	b := &Block{parts: make([]*part, len(v.st.cols)), newDictValues: make([]*column.Vector, len(v.st.cols))}
 	for i := range v.st.cols {
 		st := &v.st.cols[i]
 		p, known := *st.closed[k], 0
 		if k > 0 {
-			known = st.closed[k-1].known
+			known = st.closed[k-1].dictSize
 		}
-		if p.known > known {
-			b.fresh[i] = st.dict.values.Slice(known, p.known)
+		if p.dictSize > known {
+			b.newDictValues[i] = st.dict.values.Slice(known, p.dictSize)
 		}
 		b.parts[i] = &p
 	}

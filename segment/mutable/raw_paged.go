@@ -27,7 +27,7 @@ type pagedValues struct {
 
 // pageBuffer caches one decompressed page.
 type pageBuffer struct {
-	page  uint32 // page index + 1, or 0
+	page  uint32 // index of the cached page plus 1; 0 if none
 	bytes [pageBytes]byte
 }
 
@@ -127,7 +127,7 @@ func readPages(r *frame.Reader, rows int, fresh bool) (*pagedValues, error) {
 	p.last = r.Array()
 	v := &column.Vector{Offsets: p.offsets}
 	if checkOffsets(v, len(p.full)*pageBytes+len(p.last)) != rows || p.offsets[0] != 0 || len(p.last) >= pageBytes {
-		return nil, segment.Corruptf("invalid block of %d offsets and %d pages", len(p.offsets), len(p.full))
+		return nil, segment.Corruptf("the value offsets of a block do not match its data (%d offsets, %d pages)", len(p.offsets), len(p.full))
 	}
 	return p, r.Err()
 }
@@ -146,7 +146,8 @@ func putDocuments(w *frame.Writer, v *column.Vector) {
 	w.Array(encoding.Bytes([]uint64(v.Nulls)))
 }
 
-// readDocuments fills the empty marker vector v from the pages that putDocuments wrote after it.
+// readDocuments decodes the compressed pages written by putDocuments into v. The caller has already
+// read v as an empty vector, which is the marker that pages follow.
 func readDocuments(r *frame.Reader, rows int, v *column.Vector) error {
 	pages, err := readPages(r, rows, false)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 // the events that superseded them may have expired.
 func (r *resolver) clipToHorizon(a *result) (*result, error) {
 	if r.t.cols.Forward() {
-		return a, nil // FORWARD events have no interval to clip
+		return a, nil // events of FORWARD tables have only a start time, so there is nothing to clip
 	}
 	out := &result{of: make([]sourceResult, len(r.sources))}
 	for i, s := range r.sources {
@@ -45,7 +45,7 @@ func (r *resolver) splitAtHorizon(s *source, docs *roaring.Bitmap) (*roaring.Bit
 	docs.WriteDenseTo(all)
 	var out []uint32
 	for b := range s.blocks() {
-		if z := s.times[b]; z.first >= known.From && z.end <= known.To {
+		if z := s.times[b]; z.minStart >= known.From && z.maxEnd <= known.To {
 			continue
 		}
 		from, n := s.block(b)

@@ -57,7 +57,7 @@ const (
 
 // ErrMoved is returned by Save if the state at the requested row can no longer be reconstructed. A
 // later row may succeed.
-var ErrMoved = errors.New("the state of the primary key index at this row is no longer available")
+var ErrMoved = errors.New("cannot checkpoint the primary key index because it has advanced too far past the requested row")
 
 // mark captures the state at a segment's first row that the undo log cannot reconstruct.
 type mark struct {
@@ -198,7 +198,7 @@ func (s *saver) keys(x *Index, from uint64) (next uint64, more bool, buf []byte,
 
 // rest writes the sections that follow the keys.
 func (s *saver) rest(x *Index) error {
-	blocks, log, bounds, known, err := s.others(x)
+	blocks, log, bounds, known, err := s.copyDeadState(x)
 	if err != nil {
 		return err
 	}
@@ -225,8 +225,8 @@ func (s *saver) rest(x *Index) error {
 	return s.err
 }
 
-// others copies the dead bitmaps, undo log and bounds for a checkpoint at s.end.
-func (s *saver) others(x *Index) (blocks [][]byte, log []undoChunk, bounds []byte, known uint64, err error) {
+// copyDeadState copies the dead bitmaps, undo log and bounds for a checkpoint at s.end.
+func (s *saver) copyDeadState(x *Index) (blocks [][]byte, log []undoChunk, bounds []byte, known uint64, err error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.err != nil {
@@ -266,10 +266,11 @@ func (s *saver) others(x *Index) (blocks [][]byte, log []undoChunk, bounds []byt
 		}
 		bounds = numbers(bounds, uint64(b.lo), uint64(b.hi), min(uint64(b.rows), s.end-first))
 	}
-	return blocks, slices.Clone(d.log), bounds, d.known, nil
+	return blocks, slices.Clone(d.log), bounds, d.oldestReadSeq, nil
 }
 
-// late encodes the late rows before s.end, one section per block.
+// late encodes the bitmaps of late rows (rows that lost to an earlier row of their key) before
+// s.end, one section per block.
 func (s *saver) late(x *Index) (sections [][]byte) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -317,4 +318,4 @@ func SavedAt(r io.Reader) (end uint64, err error) {
 	return binary.LittleEndian.Uint64(data[24:]), nil
 }
 
-var errDamaged = errors.New("the key checkpoint is damaged or has an unsupported version")
+var errDamaged = errors.New("the primary key checkpoint is damaged or has an unsupported version")

@@ -11,7 +11,7 @@ import (
 )
 
 // ErrSnapshotTooOld is returned when the undo log no longer reaches back to a read position.
-var ErrSnapshotTooOld = errors.New("row visibility at that snapshot is no longer available")
+var ErrSnapshotTooOld = errors.New("snapshot too old: its row visibility information is no longer available")
 
 // deadSet is a bitmap of the rows that are invisible as of the partition's latest row. Its undo log
 // records which row superseded each one, so a reader at an earlier position can reconstruct
@@ -19,17 +19,18 @@ var ErrSnapshotTooOld = errors.New("row visibility at that snapshot is no longer
 type deadSet struct {
 	blocks []*deadBlock // indexed by row/segment.BlockRows - base; nil if no row is dead
 	base   uint64
-	log    []undoChunk // ordered by cause
+	log    []undoChunk // undo log, ordered by superseding row
 	n      int         // entries in log
-	// known is the oldest read position that log can reconstruct.
-	known uint64
+	// oldestReadSeq is the oldest read position that log can reconstruct.
+	oldestReadSeq uint64
 }
 
 type deadBlock struct {
 	bits [segment.BlockRows / 64]uint64
-	// changed is one past the last row that marked a row of this block dead.
+	// changed is the sequence number, plus 1, of the latest row that caused a row of this block to
+	// be marked dead.
 	changed uint64
-	late    *lateRows // nil if there are none
+	late    *lateRows // rows that lost to a row of an earlier segment, or nil
 }
 
 // undoChunk is a run of undo log entries with the time of the last one.
@@ -38,7 +39,8 @@ type undoChunk struct {
 	list []undoEntry
 }
 
-// undoEntry records that cause superseded row.
+// undoEntry records that one row superseded another. Both fields are sequence numbers: cause is the
+// new row, and row is the superseded one.
 type undoEntry struct{ cause, row uint64 }
 
 // keyOnlyFlag is set in undoEntry.row if the row was already dead or expired, so that only its key
@@ -95,7 +97,7 @@ func (d *deadSet) logKeyUpdate(row, cause uint64, now time.Time) {
 
 func (d *deadSet) note(x undoEntry, now time.Time) {
 	if now.IsZero() {
-		d.known, d.log, d.n = x.cause+1, nil, 0
+		d.oldestReadSeq, d.log, d.n = x.cause+1, nil, 0
 		return
 	}
 	if n := len(d.log); n == 0 || len(d.log[n-1].list) == undoChunkEntries {
@@ -124,7 +126,8 @@ func (d *deadSet) versionBefore(row, end uint64) (uint64, bool) {
 	return row, true
 }
 
-// from returns the index of the first chunk with a cause at or after the given one.
+// from returns the index of the first undo chunk that has an entry whose superseding row is at or
+// after cause.
 func (d *deadSet) from(cause uint64) int {
 	at, _ := slices.BinarySearchFunc(d.log, cause, func(x undoChunk, cause uint64) int {
 		if x.list[len(x.list)-1].cause < cause {
@@ -146,14 +149,14 @@ func (d *deadSet) trimLog(before time.Time) {
 	}
 	for _, x := range d.log[:drop] {
 		d.n -= len(x.list)
-		d.known = x.list[len(x.list)-1].cause + 1
+		d.oldestReadSeq = x.list[len(x.list)-1].cause + 1
 	}
 	d.log = slices.Delete(d.log, 0, drop)
 }
 
 // since returns the rows in [first, end) that were superseded at or after readSeq.
 func (d *deadSet) since(readSeq, first, end uint64) (out []uint64, err error) {
-	if readSeq < d.known {
+	if readSeq < d.oldestReadSeq {
 		return nil, ErrSnapshotTooOld
 	}
 	for _, x := range d.log[d.from(readSeq):] {

@@ -33,7 +33,7 @@ func (c *Consumer) end(ctx context.Context, reason string, partitionDone bool) b
 // endAtThreshold is like end, but continues reading if the response is slow. Rows past the agreed
 // end are carried over to the next segment.
 func (c *Consumer) endAtThreshold(ctx context.Context, reason string) bool {
-	if !canCarryOver(reason) || c.exceeds(hardBound) {
+	if !canCarryOver(reason) || c.exceedsThreshold(maxThresholdMultiple) {
 		return c.end(ctx, reason, false)
 	}
 	c.sendEnd(ctx, reason, false)
@@ -106,12 +106,12 @@ func (c *Consumer) endFailed(ctx context.Context, err error) {
 		return
 	}
 	c.env.Metrics.StepErrors.WithLabelValues(metrics.StepSeal).Inc()
-	c.env.Log.Warn("could not propose segment end", "table", c.table.Name, "segment", c.seg.Name, "err", err)
+	c.env.Log.Warn("could not propose the segment's end offset to the controller", "table", c.table.Name, "segment", c.seg.Name, "err", err)
 	refused := errors.Is(err, api.ErrNotFound) || errors.Is(err, api.ErrFenced)
 	if !refused {
 		c.env.Health.Set("controller", err.Error())
 	}
-	if refused || c.exceeds(hardBound) {
+	if refused || c.exceedsThreshold(maxThresholdMultiple) {
 		c.setState(streams.ConsumerRetrying, fmt.Errorf("waiting for the controller: %w", err))
 		c.pause(ctx, time.Second)
 	}
@@ -120,7 +120,7 @@ func (c *Consumer) endFailed(ctx context.Context, err error) {
 // defersToReplicas reports whether this replica is lagging and should, for now, let another replica
 // end a segment that is due because of its age or a schema change.
 func (c *Consumer) defersToReplicas() bool {
-	return c.completion.yields(len(c.seg.Replicas) > 1 && (c.backlogged || c.h.Cold.Load()), time.Now())
+	return c.completion.shouldDeferProposal(len(c.seg.Replicas) > 1 && (c.backlogged || c.h.Cold.Load()), time.Now())
 }
 
 // startNext starts the partition's next segment with the carried-over rows, without waiting for the

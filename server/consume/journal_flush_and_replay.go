@@ -55,13 +55,13 @@ func (s *Service) openJournal(seg *pb.Segment, cfg mutable.Config) (*journal.Jou
 	return j, live, res, nil
 }
 
-// restoreNote restores the state that note encoded.
+// restoreNote restores the consumer state from the journalNote that was recovered with the journal.
 func (c *Consumer) restoreNote(res journal.Restored) {
 	var n journalNote
 	if json.Unmarshal([]byte(res.Note), &n) != nil {
 		return // no note, so nothing was restored
 	}
-	c.first, c.report.OffsetText = n.First, n.Offset
+	c.firstRecordMicros, c.report.OffsetText = n.First, n.Offset
 	c.journal.first.Store(n.First)
 }
 
@@ -72,7 +72,7 @@ func (c *Consumer) note() string {
 	c.mu.Unlock()
 	raw, err := json.Marshal(n)
 	if err != nil {
-		panic("server: could not encode journal note: " + err.Error()) // unreachable
+		panic("server: could not encode journal metadata: " + err.Error()) // unreachable
 	}
 	return string(raw)
 }
@@ -162,7 +162,7 @@ const journalHealth = "consuming rows on disk"
 func (s *Service) journalFailed(name string, err error) {
 	s.env.Metrics.StepErrors.WithLabelValues(metrics.StepPersist).Inc()
 	s.env.Health.Set(journalHealth, fmt.Sprintf("segment %s: %v", name, err))
-	s.env.Log.Warn("could not journal rows of consuming segment; they will be re-ingested after a restart", "segment", name, "err", err)
+	s.env.Log.Warn("could not write the rows of a consuming segment to its journal; they will be re-ingested after a restart", "segment", name, "err", err)
 }
 
 // hasJournal reports whether a segment has journal files.

@@ -54,7 +54,7 @@ func (c *Consumer) handleOutOfRange(ctx context.Context, out *ingest.OutOfRangeE
 
 // resumeAfterGap ends the segment and starts the next one after a gap.
 func (c *Consumer) resumeAfterGap(ctx context.Context, l *offsetSkip) (done bool, err error) {
-	c.env.Log.Error("resuming after gap", "table", c.table.Name, "partition", c.seg.Partition,
+	c.env.Log.Error("resuming ingestion after an offset gap", "table", c.table.Name, "partition", c.seg.Partition,
 		"from", c.src.FormatOffset(l.from), "to", c.src.FormatOffset(l.to), "missing", l.missing)
 	c.clearStopped()
 	return c.endWithSkip(ctx, l, "gap")
@@ -98,7 +98,7 @@ func (c *Consumer) resolveResume(ctx context.Context, request *pb.PartitionResum
 	switch request.From {
 	case pinotconf.ResumeLast:
 		if truncated {
-			return nil, errors.New("the stream ends before the last consumed record")
+			return nil, errors.New("the stream was truncated and now ends before the last consumed record")
 		}
 		return l, nil
 	case "smallest":
@@ -140,7 +140,7 @@ func (c *Consumer) stop(ctx context.Context, def *schema.Table, why error) {
 	c.setState(streams.ConsumerStoppedGap, why)
 	c.env.Health.Set(c.gapKey(), "stopped: "+why.Error())
 	if c.reportStop(ctx, why.Error()) {
-		c.healthy, c.reportedAt = false, time.Time{} // report the recovery immediately
+		c.healthy, c.reportedAt = false, time.Time{} // bypass the rate limit, so that a recovery is reported immediately
 	}
 	for end := time.Now().Add(streams.GapRecheck); time.Now().Before(end) && ctx.Err() == nil; {
 		if c.endedSeg.Load() != nil || c.rt.Def() != def || c.resumeRequest() != nil || c.commitRequested() {
@@ -150,8 +150,8 @@ func (c *Consumer) stop(ctx context.Context, def *schema.Table, why error) {
 	}
 }
 
-// clearStopped removes the stop from the server's health. It must run before the partition's next
-// consumer starts, which uses the same key.
+// clearStopped removes the "partition stopped" entry from the server's health status. It must run
+// before the partition's next consumer starts, which uses the same health key.
 func (c *Consumer) clearStopped() {
 	if c.stopped {
 		c.stopped = false
@@ -159,7 +159,8 @@ func (c *Consumer) clearStopped() {
 	}
 }
 
-// markHealthy clears any reported stop. It is called for every batch.
+// markHealthy withdraws any earlier report that the partition has stopped. It is called for every
+// batch.
 func (c *Consumer) markHealthy(ctx context.Context) {
 	c.clearStopped()
 	if !c.healthy && time.Since(c.reportedAt) > streams.GapRecheck {
@@ -167,8 +168,8 @@ func (c *Consumer) markHealthy(ctx context.Context) {
 	}
 }
 
-// stoppedElsewhere reports whether another replica has reported a stop. This replica cannot clear
-// that stop while the other one exists.
+// stoppedElsewhere reports whether another replica has reported the partition as stopped. This
+// replica cannot withdraw that report while the other replica exists.
 func (c *Consumer) stoppedElsewhere() bool {
 	t := c.env.View.State().Tables[c.table.ID]
 	by := ""
@@ -208,7 +209,7 @@ func (c *Consumer) gapKey() string {
 func (c *Consumer) handleLostWrites(ctx context.Context, out *ingest.OutOfRangeError) (done bool, err error) {
 	if c.resumeRequest() != nil {
 		return c.resumeAfterGap(ctx, &offsetSkip{from: out.Wanted, to: out.Earliest, missing: out.Missing,
-			reason: "rows written with SQL were lost on all replicas and abandoned manually"})
+			reason: "rows written with SQL were lost on all replicas and skipped at an operator's request"})
 	}
 	if c.copyJournalFromPeer(ctx) {
 		return true, nil

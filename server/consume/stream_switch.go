@@ -39,7 +39,7 @@ func (c *Consumer) endWithSkip(ctx context.Context, l *offsetSkip, reason string
 		}
 		if c.completion.catchingUp() {
 			c.pendingSkip = nil
-			return false, nil // another replica's end won, so try to reach it
+			return false, nil // the controller accepted another replica's later end offset, so keep reading
 		}
 		c.pause(ctx, time.Second)
 	}
@@ -53,11 +53,11 @@ func (c *Consumer) switchStream(ctx context.Context, e *ingest.ReplacedError) (d
 	start := e.Start
 	if last := c.lastSegmentOf(e.Is); last != nil {
 		if !c.switchTimer.Confirm(e.Is) {
-			return false, fmt.Errorf("%w; the table has consumed the reported stream before, and will switch back to it if the source keeps reporting it", e)
+			return false, fmt.Errorf("%w; the source now points to a stream that the table consumed earlier; ingestion will switch back to that stream if this persists", e)
 		}
 		start = ingest.Offset(last.EndOffset)
 	}
-	c.env.Log.Error("switching to new stream", "table", c.table.Name, "partition", c.seg.Partition,
+	c.env.Log.Error("stream was replaced; switching to new stream", "table", c.table.Name, "partition", c.seg.Partition,
 		"was", e.Was, "is", e.Is, "read", c.src.FormatOffset(c.next), "start", c.src.FormatOffset(start))
 	return c.endWithSkip(ctx, &offsetSkip{from: c.next, to: start, missing: -1, reason: c.switchReason(e), newGeneration: true, stream: e.Is}, "new_stream")
 }

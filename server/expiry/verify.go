@@ -33,11 +33,11 @@ func (e *MismatchError) Error() string {
 	return fmt.Sprintf("one of commits %d to %d: %s", e.First, e.Last, e.Reason)
 }
 
-// MisplacedRowError reports that the row with sequence number Seq is stored in another bucket.
+// MisplacedRowError reports that the row with sequence number Seq is stored in the wrong bucket.
 type MisplacedRowError struct{ Seq uint64 }
 
 func (e *MisplacedRowError) Error() string {
-	return fmt.Sprintf("a row of bucket %d is stored in another bucket", schema.BucketOfSeq(e.Seq))
+	return fmt.Sprintf("a row that belongs to bucket %d is stored in another bucket", schema.BucketOfSeq(e.Seq))
 }
 
 // RowVerifier compares the stored rows of one bucket of a temporal table with the digests in its
@@ -51,7 +51,7 @@ type RowVerifier struct {
 	// recorded removal, and Uncovered rows have no digest to check against.
 	Verified, Removed, Uncovered uint64
 
-	rows       digests
+	rows       digester
 	head       uint64                   // the last commit read
 	defs       map[uint32]*schema.Table // by schema version
 	incomplete []rowRange               // commits that lack rows
@@ -69,9 +69,9 @@ type rowRange struct {
 // AddSegment adds the rows of a segment, which must stay open until Verify returns. It returns a
 // *MisplacedRowError if the segment has a row of another bucket.
 func (v *RowVerifier) AddSegment(seg segment.Segment) error {
-	s := &seqIndex{seg: seg, gone: roaring.New()}
+	s := &seqIndex{seg: seg, removed: roaring.New()}
 	v.rows.segs = append(v.rows.segs, s)
-	if err := s.number(); err != nil || seg.NumDocs() == 0 {
+	if err := s.loadSeqs(); err != nil || seg.NumDocs() == 0 {
 		return err
 	}
 	for _, r := range []row{s.at(0), s.at(seg.NumDocs() - 1)} {
@@ -109,13 +109,13 @@ func VerifyBeforeRemoval(ctx context.Context, t *pb.Table, commits iter.Seq2[*pb
 	if !slices.ContainsFunc(gone, func(docs *roaring.Bitmap) bool { return !docs.IsEmpty() }) {
 		return nil
 	}
-	v, after := RowVerifier{Table: t, Bucket: schema.BucketOfSeq(end)}, digests{}
+	v, after := RowVerifier{Table: t, Bucket: schema.BucketOfSeq(end)}, digester{}
 	for i, seg := range segs {
 		if err := v.AddSegment(seg); err != nil {
 			return err
 		}
 		s := *v.rows.segs[i]
-		s.gone = gone[i]
+		s.removed = gone[i]
 		after.segs = append(after.segs, &s)
 	}
 	return v.verify(ctx, commits, end, func(r rowRange) (bool, error) {
@@ -124,9 +124,11 @@ func VerifyBeforeRemoval(ctx context.Context, t *pb.Table, commits iter.Seq2[*pb
 	})
 }
 
-// verify checks the rows below end of the selected commits.
+// verify checks the commits for which selects returns true, ignoring rows with sequence numbers at
+// or above end.
 func (v *RowVerifier) verify(ctx context.Context, commits iter.Seq2[*pb.Commit, error], end uint64, selects func(rowRange) (bool, error)) error {
-	var removal *pb.Removal // the latest removal covers all incomplete commits
+	// Only the latest removal is needed, because it has digests for all commits with missing rows.
+	var removal *pb.Removal
 	version := uint32(1)
 	for c, err := range commits {
 		if err = errors.Join(err, ctx.Err()); err != nil {
@@ -245,7 +247,7 @@ func (v *RowVerifier) checkAddedColumns(r rowRange) error {
 			}
 			for i := range values.N {
 				if !values.IsNull(i) {
-					return v.mismatch(r.commit, r.commit, fmt.Sprintf("have a value in column %q, which was added later", f.Name))
+					return v.mismatch(r.commit, r.commit, fmt.Sprintf("have a value in column %q, which did not exist when they were committed", f.Name))
 				}
 			}
 		}
@@ -256,7 +258,7 @@ func (v *RowVerifier) checkAddedColumns(r rowRange) error {
 // checkRemainders verifies the commits with missing rows against the digests that the latest
 // removal recorded for their remaining rows. removal may be nil.
 func (v *RowVerifier) checkRemainders(ctx context.Context, removal *pb.Removal, end uint64) error {
-	const unrecorded, changed = "are incomplete, and no recorded removal accounts for that", "do not match the digest that their last removal recorded"
+	const unrecorded, changed = "are incomplete, and no recorded erasure or expiry explains the missing rows", "do not match the digest recorded by the last erasure or expiry"
 	var rest []byte
 	groups := removal.GetRemainders()
 	sums, group := make([][]byte, len(groups)), 0
@@ -293,7 +295,9 @@ func (v *RowVerifier) checkRemainders(ctx context.Context, removal *pb.Removal, 
 	return nil
 }
 
-// countUncovered accounts for an incomplete block that extends past the rows that a removal covers.
+// countUncovered moves rows from Verified to Uncovered for a block that has lost rows and extends
+// past covered, the end of the range that the removal digested. The block's original digest no
+// longer applies, so no digest covers its rows past that point.
 func (v *RowVerifier) countUncovered(r rowRange, covered uint64) {
 	from := r.FirstSeq
 	for _, b := range r.Blocks {
@@ -306,7 +310,8 @@ func (v *RowVerifier) countUncovered(r rowRange, covered uint64) {
 	}
 }
 
-// maxRemainders bounds the size of a removal's record. Above it, commits share a digest.
+// maxRemainders is the maximum number of digests of remaining rows that a removal records. If the
+// removal affects more commits, consecutive commits share a digest.
 const maxRemainders = 1024
 
 // groupRemainders combines the digests of single commits into the form that a removal records.

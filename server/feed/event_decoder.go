@@ -69,7 +69,9 @@ func newEventRules(t *schema.Table) (*eventRules, error) {
 		}
 	}
 	r.opt = decode.Options{Runs: true, MaxRecordBytes: t.Config.MaxRecordSize, FillDefault: func(f *schema.Field) bool {
-		if t.Config.ReadsChanges() && f.Name == x.ValidTo { // storedVersions finds only open-ended versions
+		// Never fill in a default for the valid-time end, because storedVersions finds only
+		// open-ended row versions.
+		if t.Config.ReadsChanges() && f.Name == x.ValidTo {
 			return false
 		}
 		return t.FillsDefault(&full.Fields[full.Index(f.Name)])
@@ -92,7 +94,7 @@ func (r *eventRules) validate(rows []column.Encoded, i int) string {
 	case op == schema.OpClose && r.from < 0:
 		return "CLOSE does not apply to tables without valid time: use DELETE instead"
 	case op == schema.OpClose && r.to >= 0:
-		return "CLOSE applies only to tables without a valid-time end column: use DELETE with a period instead"
+		return "CLOSE does not apply to tables with a valid-time end column: use DELETE with a period instead"
 	case op == schema.OpPut:
 		for _, col := range r.needed {
 			if rows[col].IDs == nil && rows[col].Values.IsNull(i) {

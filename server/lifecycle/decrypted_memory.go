@@ -31,8 +31,9 @@ const decryptedIdle = time.Minute
 
 // decryptedMemory accounts for the memory of decrypted columns.
 type decryptedMemory struct {
-	// tight is true if the local files exceed the limit. Otherwise fragments skip the accounting.
-	tight atomic.Bool
+	// limited is true if the local files would exceed the memory limit if fully decrypted. Otherwise,
+	// query fragments skip the accounting.
+	limited atomic.Bool
 	// held is the last measured usage plus what fragments have decrypted since. reserved is set
 	// aside for running fragments. Both are in bytes.
 	held, reserved atomic.Int64
@@ -65,7 +66,8 @@ func (s *Service) ReserveDecrypted(ctx context.Context, f *plan.Fragment, segs [
 		for c := range f.Leaf.Cols {
 			need += file.MissingBytes(f.Leaf.Cols[c].ID)
 		}
-		// Primary-key and temporal indexes can only read local files.
+		// Upsert and temporal tables may exceed the limit, because their indexes cannot read
+		// through the block cache.
 		if d.reserved.Add(need)+d.held.Load() <= s.cfg.DecryptedBytes || need == 0 || t.Def.Model().Versioned() {
 			reserved += need
 			continue
@@ -107,7 +109,7 @@ func (s *Service) EvictDecrypted(st *clusterview.State) {
 	}
 	limit, idle := s.cfg.DecryptedBytes, time.Now().Add(-decryptedIdle).Unix()
 	s.decrypted.held.Store(held)
-	s.decrypted.tight.Store(size > limit)
+	s.decrypted.limited.Store(size > limit)
 	if size <= limit || held <= limit/8*7 {
 		return
 	}
@@ -126,4 +128,4 @@ func (s *Service) EvictDecrypted(st *clusterview.State) {
 }
 
 // DecryptionLimited reports whether fragments must call ReserveDecrypted.
-func (s *Service) DecryptionLimited() bool { return s.decrypted.tight.Load() }
+func (s *Service) DecryptionLimited() bool { return s.decrypted.limited.Load() }

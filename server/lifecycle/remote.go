@@ -79,7 +79,7 @@ func (s *Service) OpenRemote(ctx context.Context, seg *pb.Segment) (*immutable.R
 		return nil, fmt.Errorf("%s: %w", seg.Uri, err)
 	}
 	if m := r.Metadata(); seg.RowSum != 0 && m.RowSum != seg.RowSum {
-		err = segment.Corruptf("%s does not contain the committed rows", seg.Uri)
+		err = segment.Corruptf("the row checksum of %s does not match the committed rows", seg.Uri)
 	} else {
 		err = checkIdentity(m, seg)
 	}
@@ -139,7 +139,7 @@ func (s *Service) RemoteFailure(ctx context.Context, tableID uint32, err error) 
 	}
 	text := err.Error()
 	s.reads.of(tableID).failure.Store(&text)
-	const only = "The segment is in a tier that is read from the deep store, and servers have no other copy of it."
+	const only = "The segment is in a remote tier, so its only copy is in the deep store."
 	switch {
 	case errors.Is(err, segment.ErrCorrupt):
 		return sqlerr.New(sqlerr.DataCorrupted, "the deep store has a damaged object: %s", text).WithHint("%s", only+" Restore the object, or delete the segment.")
@@ -158,7 +158,8 @@ func (s *Service) sweepCache(st *clusterview.State) {
 			if !s.env.Assigned(seg) {
 				continue
 			}
-			// A segment that does not fit on the disk is remote too.
+			// Also keep segments that are read from the deep store because they do not fit on the
+			// local disk.
 			if h := s.segments.Get(seg.Name); t.Def == nil || clusterstate.IsRemote(t.Def, seg, now) || h == nil || h.RemoteForm() != nil {
 				placed[cacheName(seg)] = true
 			}

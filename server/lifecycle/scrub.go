@@ -46,22 +46,22 @@ type scrubber struct {
 	seen     map[string]*copyState // keyed by location (file or object) and segment
 }
 
-// copyState is the scrub history of one copy.
+// copyState records the scrubber's findings for one copy of a segment.
 type copyState struct {
 	version string    // version at the last verification, or ""
 	read    time.Time // time of the last verification
 	damaged bool      // found damaged and not verified since
 }
 
-// scrubTarget is one copy to check.
+// scrubTarget is one copy of a segment to verify: a local file or a deep-store object.
 type scrubTarget struct {
 	t            *clusterview.Table
 	seg          *pb.Segment
-	place        string
+	location     string
 	size         int64
 	version      string
 	missing      bool
-	metadataOnly bool // check only the metadata
+	metadataOnly bool // check only existence and size, without reading the contents
 	*copyState
 }
 
@@ -80,7 +80,7 @@ func (b *scrubber) pass(ctx context.Context, st *clusterview.State) {
 	copies := append(b.files(st), b.objects(ctx, st)...)
 	known := make(map[string]*copyState, len(copies))
 	for _, c := range copies {
-		key := c.place + " " + c.seg.Name
+		key := c.location + " " + c.seg.Name
 		if c.copyState = b.seen[key]; c.copyState == nil {
 			c.copyState = &copyState{}
 		}
@@ -113,9 +113,9 @@ func (b *scrubber) pass(ctx context.Context, st *clusterview.State) {
 func (c *scrubTarget) metadataError() error {
 	switch {
 	case c.missing:
-		return errors.New("it is missing")
+		return errors.New("the file is missing")
 	case uint64(c.size) != c.seg.Bytes:
-		return fmt.Errorf("it has %d bytes, expected %d", c.size, c.seg.Bytes)
+		return fmt.Errorf("the file has %d bytes, expected %d", c.size, c.seg.Bytes)
 	}
 	return nil
 }
@@ -140,7 +140,7 @@ func (b *scrubber) files(st *clusterview.State) (out []*scrubTarget) {
 			if err != nil && !errors.Is(err, fs.ErrNotExist) {
 				continue // this error does not prove that the file is damaged
 			}
-			out = append(out, &scrubTarget{t: t, seg: seg, place: placeFile, size: info.Size, missing: err != nil,
+			out = append(out, &scrubTarget{t: t, seg: seg, location: placeFile, size: info.Size, missing: err != nil,
 				version: strconv.FormatInt(info.ModTime.UnixNano(), 36)})
 		}
 	}
@@ -158,7 +158,7 @@ func (b *scrubber) objects(ctx context.Context, st *clusterview.State) (out []*s
 				continue
 			}
 			if key, err := b.env.DeepStore.Key(seg.Uri); err == nil && seg.Bytes > 0 {
-				wanted[key] = &scrubTarget{t: t, seg: seg, place: placeObject, missing: true, metadataOnly: b.svc.skipsChecksum(t, seg)}
+				wanted[key] = &scrubTarget{t: t, seg: seg, location: placeObject, missing: true, metadataOnly: b.svc.skipsChecksum(t, seg)}
 			}
 		}
 	}
@@ -196,7 +196,9 @@ func (b *scrubber) check(ctx context.Context, c *scrubTarget) {
 		switch {
 		case err == nil:
 			c.copyState.version, c.copyState.read = c.version, time.Now()
-			if c.copyState.damaged { // stays set while the repair is running
+			// The copy is intact again. Clear the damaged flag, unless the segment's task is still
+			// running or has failed.
+			if c.copyState.damaged {
 				b.env.Tasks.ClearStep(c.seg.Name, metrics.StepScrub)
 				c.copyState.damaged = b.env.Tasks.Busy(c.seg.Name) || b.env.Tasks.Failed(c.seg.Name)
 			}
@@ -210,24 +212,24 @@ func (b *scrubber) check(ctx context.Context, c *scrubTarget) {
 	if now := s.env.View.State().Segment(c.seg.TableId, c.seg.Name); now == nil || !s.env.Assigned(now) || ctx.Err() != nil {
 		return // deleted or moved meanwhile
 	}
-	if h := s.segments.Get(c.seg.Name); c.place == placeFile && h != nil && h.RemoteForm() != nil {
+	if h := s.segments.Get(c.seg.Name); c.location == placeFile && h != nil && h.RemoteForm() != nil {
 		return // moved to a remote tier meanwhile
 	}
-	s.env.Metrics.ScrubDamaged.WithLabelValues(c.place).Inc()
-	s.env.Log.Error("segment copy is damaged; restoring it from another copy", "segment", c.seg.Name, "copy", c.place, "err", damage)
+	s.env.Metrics.ScrubDamaged.WithLabelValues(c.location).Inc()
+	s.env.Log.Error("segment copy is damaged; restoring it from another copy", "segment", c.seg.Name, "copy", c.location, "err", damage)
 	c.copyState.version, c.copyState.damaged = "", true
 	s.env.StartTask(c.seg.Name, func(ctx context.Context) error {
 		var err error
-		if c.place == placeFile {
+		if c.location == placeFile {
 			err = s.repairFile(ctx, c, damage)
 		} else {
 			err = s.RepairObject(ctx, c.seg)
 		}
 		if err != nil {
-			return instance.StepFailed(metrics.StepScrub, fmt.Errorf("the %s is damaged (%w) and could not be restored: %w", c.place, damage, err))
+			return instance.StepFailed(metrics.StepScrub, fmt.Errorf("the %s is damaged (%w) and could not be restored: %w", c.location, damage, err))
 		}
-		s.env.Metrics.ScrubRepaired.WithLabelValues(c.place).Inc()
-		s.env.Log.Info("damaged segment copy restored", "segment", c.seg.Name, "copy", c.place)
+		s.env.Metrics.ScrubRepaired.WithLabelValues(c.location).Inc()
+		s.env.Log.Info("damaged segment copy restored", "segment", c.seg.Name, "copy", c.location)
 		return nil
 	})
 }
@@ -241,7 +243,7 @@ func (s *Service) readCopy(ctx context.Context, c *scrubTarget, rate int64) erro
 	defer r.Close()
 	h := crc32c.New()
 	n, err := io.Copy(h, &throttledReader{ctx: ctx, r: r, rate: rate})
-	s.env.Metrics.ScrubBytes.WithLabelValues(c.place).Add(float64(n))
+	s.env.Metrics.ScrubBytes.WithLabelValues(c.location).Add(float64(n))
 	if err != nil {
 		return err
 	}
@@ -252,7 +254,7 @@ func (s *Service) readCopy(ctx context.Context, c *scrubTarget, rate int64) erro
 }
 
 func (s *Service) openCopy(ctx context.Context, c *scrubTarget) (io.ReadCloser, error) {
-	if c.place == placeObject {
+	if c.location == placeObject {
 		key, err := s.env.DeepStore.Key(c.seg.Uri)
 		if err != nil {
 			return nil, err
@@ -306,8 +308,9 @@ func (s *Service) RepairObject(ctx context.Context, seg *pb.Segment) error {
 		return err
 	}
 	storage, err := s.put(ctx, key, seg, schema.Encryption{SSE: seg.Encryption, KMSKey: seg.KmsKey, Key: seg.EncryptedBy})
-	// Clean up if the segment was deleted meanwhile. A shared file may still belong to its owner,
-	// so it is left to orphan collection.
+	// If the segment was deleted during the upload, markDurable removes the object again. Skip that
+	// for a file shared with another segment (FileOf), which may still need it. Orphan collection
+	// handles such files.
 	if err == nil && seg.FileOf == "" && s.env.View.State().Segment(seg.TableId, seg.Name) == nil {
 		_, err = s.markDurable(ctx, key, seg, storage)
 	}

@@ -27,7 +27,7 @@ const (
 	// warmTime limits the warm-up of one segment, and warmStart the total warm-up at startup.
 	warmTime  = 5 * time.Second
 	warmStart = time.Minute
-	// maxHot is the number of columns that are remembered for a table.
+	// maxHot is the number of recently queried columns that are tracked per table.
 	maxHot = 32
 	// HotFile persists the hot columns across restarts. It is written at most every hotInterval.
 	HotFile     = "hot-columns.json"
@@ -38,11 +38,11 @@ const (
 // it is reported as serving, so its first queries do not hit a cold disk. It is safe for concurrent
 // use.
 type HotColumns struct {
-	mu    sync.Mutex
-	m     map[uint32]map[uint32]int64 // Unix time of the last use, by table and column
-	dirty bool
-	saved time.Time
-	asked map[uint32]bool // tables whose hot columns were requested from other servers
+	mu        sync.Mutex
+	m         map[uint32]map[uint32]int64 // Unix time of the last use, by table and column
+	dirty     bool
+	saved     time.Time
+	requested map[uint32]bool // tables whose hot columns were requested from other servers
 }
 
 // Record marks the columns of a leaf as used.
@@ -84,17 +84,18 @@ func (c *HotColumns) Of(tableID uint32) []uint32 {
 	return ids[:min(len(ids), maxHot)]
 }
 
-// shouldFetch returns true once for a table without hot columns.
+// shouldFetch reports whether to request a table's recently queried columns from another server. It
+// returns true at most once per table, and only if none are known locally.
 func (c *HotColumns) shouldFetch(tableID uint32) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.m[tableID]) > 0 || c.asked[tableID] {
+	if len(c.m[tableID]) > 0 || c.requested[tableID] {
 		return false
 	}
-	if c.asked == nil {
-		c.asked = map[uint32]bool{}
+	if c.requested == nil {
+		c.requested = map[uint32]bool{}
 	}
-	c.asked[tableID] = true
+	c.requested[tableID] = true
 	return true
 }
 

@@ -115,8 +115,8 @@ func (w *Work) openMergeInput(ctx context.Context, seg *pb.Segment) (p build.Mer
 	return build.MergeInput{Segment: file, Drop: rows}, nil
 }
 
-// dropReplaced marks the superseded rows of an upsert or dedup table for removal, if all pieces are
-// too old for any snapshot to need them.
+// dropReplaced marks the superseded rows of an upsert or dedup table for removal. It does nothing
+// unless all input segments are too old for any snapshot read to need those rows.
 func (w *Work) dropReplaced(pieces []build.MergeInput) error {
 	def, err := clusterstate.DecodeTable(w.Unit.Table)
 	if err != nil {
@@ -150,12 +150,13 @@ func (w *Work) dropReplaced(pieces []build.MergeInput) error {
 	return nil
 }
 
-// lateRows returns the recorded late rows of each input segment of an upsert or dedup table.
+// lateRows returns, for each input segment of an upsert or dedup table, the rows that were recorded
+// as late: they arrived but did not replace their key's existing row.
 func (w *Work) lateRows() (late []*roaring.Bitmap, err error) {
 	late = make([]*roaring.Bitmap, len(w.Unit.Replaces))
 	for i, seg := range w.Unit.Replaces {
 		if late[i], err = clusterstate.UnionDeleteBitmaps(seg.Dead); err != nil {
-			return nil, fmt.Errorf("segment %s: could not decode the bitmap of its late rows: %w", seg.Name, err)
+			return nil, fmt.Errorf("segment %s: could not decode the bitmap of its out-of-order rows: %w", seg.Name, err)
 		}
 	}
 	return late, nil
@@ -175,9 +176,10 @@ func release(pieces []build.MergeInput) {
 	}
 }
 
-// extendMaxTime raises seg.MaxTime to that of its inputs, whose times were rounded down. A hybrid
-// table's time boundary derives from MaxTime. With the rounded value, the REALTIME table would
-// return the same rows again.
+// extendMaxTime raises seg.MaxTime to the maximum of the input segments, because a rollup has
+// rounded the row timestamps down. A hybrid table's time boundary derives from MaxTime. With the
+// rounded value, queries would read the rows after the boundary from the REALTIME table as well,
+// and count them twice.
 func extendMaxTime(seg *pb.Segment, of []*pb.Segment) {
 	for _, s := range of {
 		if s.HasTime && (!seg.HasTime || s.MaxTime > seg.MaxTime) {
@@ -203,9 +205,9 @@ func (w *Work) mergedMetadata(of []*pb.Segment, pieces []build.MergeInput) (*pb.
 		meta.CreatedMicros, meta.SealedMicros = min(meta.CreatedMicros, s.CreatedMicros), max(meta.SealedMicros, s.EndedMicros)
 	}
 	seg.CreatedMicros, seg.EndedMicros = meta.CreatedMicros, meta.SealedMicros
-	if !clusterstate.InPlace(w.Unit.Table.Type, first) {
+	if !clusterstate.CoversOffsetRange(w.Unit.Table.Type, first) {
 		seg.Partition = first.Partition
-		meta.Name = fmt.Sprintf("%s_merged_%d_%d", w.Unit.Table.Name, w.Unit.Load, len(w.made))
+		meta.Name = fmt.Sprintf("%s_merged_%d_%d", w.Unit.Table.Name, w.Unit.Load, len(w.outputs))
 		return seg, meta
 	}
 	seg.Partition, seg.Sequence, seg.LastSequence = first.Partition, first.Sequence, clusterstate.LastSequence(last)

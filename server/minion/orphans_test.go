@@ -15,7 +15,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/objstore"
 )
 
-// emptyCluster sends the state of the cluster "own" and then stops the view.
+// emptyCluster is a fake controller that sends one empty snapshot, with cluster ID "own", and then
+// stops the view.
 type emptyCluster struct {
 	api.Controller
 	stop context.CancelFunc
@@ -42,7 +43,7 @@ func TestOrphanCleanupRespectsIdleClusters(t *testing.T) {
 		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, nil, 0o600), os.Chtimes(path, old, old)); err != nil {
 			t.Fatal(err)
 		}
-		if err := w.onlyCluster(t.Context()); (err == nil) != (cluster == "own") {
+		if err := w.checkSoleCluster(t.Context()); (err == nil) != (cluster == "own") {
 			t.Errorf("with a year-old state of cluster %q: %v", cluster, err)
 		}
 	}

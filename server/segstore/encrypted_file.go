@@ -23,14 +23,15 @@ func (h *Handle) DecryptedSize() (held, total int64, ok bool) {
 
 // EncryptedFile is the state of a segment's encrypted file.
 type EncryptedFile struct {
-	Key  atomic.Pointer[string] // the key that the file was verified to have
+	Key  atomic.Pointer[string] // name of the key that the file is known to be encrypted with
 	Used atomic.Int64           // Unix time of the last query; updated only while memory is tight
-	// Opened is the decrypted size right after the last reopen, which another reopen cannot free.
+	// Opened is the number of decrypted bytes held right after the file was last reopened.
+	// Reopening it again cannot free that memory.
 	Opened atomic.Int64
 
 	mu     sync.Mutex // guards the fields below
-	of     *immutable.Segment
-	cached *immutable.Remote // reads that file through the block cache
+	source *immutable.Segment
+	cached *immutable.Remote // reads the file in the field above through the block cache
 }
 
 // ViaBlockCache returns a reader of file that goes through the block cache, or nil if the file is
@@ -38,7 +39,7 @@ type EncryptedFile struct {
 func (e *EncryptedFile) ViaBlockCache(session *blockcache.Session, file *immutable.Segment) *immutable.Remote {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.of == file {
+	if e.source == file {
 		return e.cached
 	}
 	read := func(_ context.Context, off int64, p []byte) error {
@@ -53,12 +54,12 @@ func (e *EncryptedFile) ViaBlockCache(session *blockcache.Session, file *immutab
 	// If the file is shared with another segment, its footer has that segment's name. Use the
 	// corrected metadata of the open file.
 	*pieces.Metadata() = *meta
-	e.of, e.cached = file, pieces
+	e.source, e.cached = file, pieces
 	return pieces
 }
 
-// is reports whether seg is the latest result of ViaBlockCache.
-func (e *EncryptedFile) is(seg segment.Segment) bool {
+// isCachedReader reports whether seg is the latest result of ViaBlockCache.
+func (e *EncryptedFile) isCachedReader(seg segment.Segment) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return seg == segment.Segment(e.cached)

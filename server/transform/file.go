@@ -15,7 +15,9 @@ import (
 )
 
 // ChangesFiles reports whether loading files into t requires a transform pipeline.
-func ChangesFiles(t *schema.Table) bool { return t.Config != nil && needed(t.Config, t.Schema, false) }
+func ChangesFiles(t *schema.Table) bool {
+	return t.Config != nil && needsPipeline(t.Config, t.Schema, false)
+}
 
 // Unused is like file.Unused but counts the inputs of transforms as used. It skips Pinot segments
 // to avoid unpacking them. Their unused columns are reported when they are read.
@@ -120,7 +122,8 @@ func (r *fileReader) reportRejected(n int) error {
 	return nil
 }
 
-// count advances the file row number by n decoded rows, skipping gaps.
+// count advances the file row number by n decoded rows, skipping the rows that the file reader
+// rejected.
 func (r *fileReader) count(n int) {
 	for r.row += int64(n); len(r.gaps) > 0 && r.gaps[0] <= r.row; r.gaps = r.gaps[1:] {
 		r.row++

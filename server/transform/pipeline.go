@@ -17,28 +17,28 @@ import (
 // An error in any row rejects the entire record, unless the filter drops that row.
 type pipeline struct {
 	// read and readOptions configure the input decoder.
-	read        *schema.Schema
-	readOptions decode.Options
-	parts       []*recordPart
-	levels      []*level
-	filter      *value // nil for none
-	columns     []output
-	private     []*privacy.Column
-	changes     *changeRules // nil unless the records are change events
+	read           *schema.Schema
+	readOptions    decode.Options
+	parts          []*recordPart
+	levels         []*level
+	filter         *value // nil for none
+	columns        []output
+	privacyColumns []*privacy.Column
+	changes        *changeRules // nil unless the records are change events
 	// redactErrors is true if rejection reasons must not contain record data.
 	redactErrors bool
 	// ineffective lists config entries that have no effect. Check reports them.
 	ineffective []error
 
 	// Per-batch state.
-	origin, spare []uint32 // the record of each row
+	origin, spare []uint32 // origin maps each row to its record; spare is its scratch buffer
 	rowErrors     []rowError
 	reasons       map[uint32]string // rejection reason by record
 	times         []uint32
 	rowsPer       []uint32
 	cols          []*column.Vector
 	filled        []bool
-	unwanted      value // drop mask that combines the filter with erased data subjects
+	dropMask      value // drop mask that combines the filter with erased data subjects
 }
 
 // value is an input, intermediate or output column. Its producer sets vec for each batch.
@@ -98,7 +98,7 @@ func (p *pipeline) run(records []ingest.Record, count int, out *ingest.Decoded) 
 		p.changes.exemptMarkers(p)
 		p.changes.setCommitTimes(p)
 	}
-	unwanted := p.protect()
+	unwanted := p.applyPrivacyRules()
 	p.cols = p.cols[:0]
 	for i := range p.columns {
 		p.complete(i)
@@ -152,7 +152,8 @@ func (v *value) next() *column.Vector {
 	return to
 }
 
-// take makes vec current. Segments require its null bitmap to be either empty or full-length.
+// take makes vec the value's current vector. It normalizes the null bitmap, which segments require
+// to be either empty or full-length.
 func (v *value) take(vec *column.Vector) {
 	for part := vec; part != nil && part.Kind() != schema.KindInvalid; part = part.Elems {
 		if !part.HasNulls() {
@@ -193,7 +194,8 @@ func (p *pipeline) reject(record uint32, reason string) {
 	}
 }
 
-// rejectFailedRows rejects the records of failed rows that the optional filter does not drop.
+// rejectFailedRows rejects each record that has a row with an error, unless the filter drops that
+// row anyway. filter may be nil.
 func (p *pipeline) rejectFailedRows(filter *column.Vector) {
 	for _, f := range p.rowErrors {
 		if !isTrue(filter, f.row) {

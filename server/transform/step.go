@@ -24,7 +24,8 @@ type step struct {
 	inputs []*value
 	// program is nil if the step passes through its single input.
 	program *eval.Program
-	// own, if set, overrides the result wherever it is not NULL.
+	// own, if set, is the record's value for the output column. It overrides the expression's
+	// result wherever it is not NULL.
 	own     *value
 	lenient bool
 	// anyText is true for a text column without a length limit.
@@ -53,7 +54,7 @@ func (s *step) run(p *pipeline) {
 		return
 	}
 	v, err := s.eval(&s.in)
-	if err == nil && own == nil && !v.Const && !v.HasNulls() && s.takeWhole(v) {
+	if err == nil && own == nil && !v.Const && !v.HasNulls() && s.tryUseVector(v) {
 		s.to.vec = &s.direct
 		return
 	}
@@ -61,9 +62,9 @@ func (s *step) run(p *pipeline) {
 	s.to.vec = s.fill.Finish()
 }
 
-// takeWhole is the fast path for a NULL-free result. It returns false if values need per-row
+// tryUseVector is the fast path for a NULL-free result. It returns false if values need per-row
 // coercion.
-func (s *step) takeWhole(v *column.Vector) bool {
+func (s *step) tryUseVector(v *column.Vector) bool {
 	if v.Type == schema.Int64 && s.to.typ == schema.Int32 {
 		s.direct = column.Vector{Type: schema.Int32, N: v.N, Int32s: s.narrow[:0]}
 		for _, x := range v.Int64s[:v.N] {
@@ -138,7 +139,8 @@ func (s *step) rows(p *pipeline, from, to int, own, v *column.Vector, err error)
 	}
 }
 
-// put appends row i of a result.
+// put appends row i of an expression's result to the output column. It returns a rejection reason,
+// or "".
 func (s *step) put(v *column.Vector, i int) string {
 	if v.Const {
 		i = 0

@@ -29,8 +29,9 @@ func (g *generator) fill(template string, depth int) string {
 	}
 }
 
-// templates lists the expression patterns of each kind. Integers stay small and divisors are never
-// zero, because it is unspecified which row fails first.
+// templates lists the expression patterns of each type (see fill). The patterns avoid overflow and
+// division by zero, because SQL does not specify which rows an expression is evaluated for, so one
+// engine could fail where the other succeeds.
 var templates = map[kind][]string{
 	kInt: {
 		"({int} % 100 + {int} % 100)", "({int} % 100 - {int} % 50)", "({int} % 100 * 3)", "({int} / 7)", "({int} % 5)", "abs({int} % 1000)",
@@ -73,21 +74,21 @@ var literals = map[kind][]string{
 
 // leaf returns a column of the given kind from the scope, or a literal.
 func (g *generator) leaf(k kind) string {
-	if c := pickKind(g.r, g.cols, k); c != "" && !g.one(4) {
+	if c := pickKind(g.r, g.cols, k); c != "" && !g.oneIn(4) {
 		return c
 	}
-	if g.one(12) {
+	if g.oneIn(12) {
 		return "NULL::" + string(k)
 	}
 	return oneOf(g.r, literals[k]...)
 }
 
-// expr returns an expression of a kind with at most depth levels.
+// expr returns a random expression of type k, nested at most depth levels deep.
 func (g *generator) expr(k kind, depth int) string {
 	if k == kBool {
 		return g.cond(depth)
 	}
-	if depth <= 0 || g.one(3) {
+	if depth <= 0 || g.oneIn(3) {
 		return g.leaf(k)
 	}
 	t := oneOf(g.r, templates[k]...)
@@ -112,7 +113,7 @@ var conditions = []string{
 // cond returns a random predicate.
 func (g *generator) cond(depth int) string {
 	if depth <= 0 {
-		if c := pickKind(g.r, g.cols, kBool); c != "" && g.one(2) {
+		if c := pickKind(g.r, g.cols, kBool); c != "" && g.oneIn(2) {
 			return c
 		}
 		return fmt.Sprintf("%s %s %s", g.leaf(kInt), oneOf(g.r, "=", "<", ">=", "<>"), g.leaf(kInt))

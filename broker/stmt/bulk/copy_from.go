@@ -28,7 +28,7 @@ import (
 type copyFromPlan struct {
 	table  *schema.Table
 	loader dml.Loader
-	cols   []int // fields of the table, in the order of the input
+	cols   []int // for each input column, its index in the table's schema
 	opt    *Options
 	// where is the WHERE condition, or nil.
 	where *constraint.RowCheck
@@ -124,18 +124,19 @@ type CopyIn struct {
 	// Binary decodes a value. The caller must set it if IsBinary returns true.
 	Binary func(raw []byte, t schema.Type) (column.Value, error)
 
-	fields []copyField     // one per input column
-	rest   []byte          // input after the last complete row
-	need   int             // length that rest must reach before it is scanned again
-	n      int             // buffered rows
-	lines  []int32         // line number of each buffered row
-	line   int32           // current line number
-	begun  bool            // the header has been read
-	ended  bool            // the end-of-data marker has been read
-	parts  []csvtext.Field // fields of the current row; in the text and binary formats, Quoted marks NULL
-	csv    *csvtext.Tokenizer
-	valid  bool   // the current chunk is known to be valid UTF-8
-	file   string // current file; "" for STDIN
+	fields []copyField // one per input column
+	rest   []byte      // input after the last complete row
+	// need is the length that rest must reach before it is searched again for a complete row.
+	need  int
+	n     int             // buffered rows
+	lines []int32         // line number of each buffered row
+	line  int32           // current line number
+	begun bool            // the header has been read
+	ended bool            // the end-of-data marker has been read
+	parts []csvtext.Field // fields of the current row; in the text and binary formats, Quoted marks NULL
+	csv   *csvtext.Tokenizer
+	valid bool   // the current chunk is known to be valid UTF-8
+	file  string // current file; "" for STDIN
 
 	partitions []hive.Partition // Hive-style column=value directories in the current file's path
 	// partitionErr is the error for an invalid value in a column=value directory name. It is
@@ -149,7 +150,8 @@ func (c *CopyIn) Columns() int { return len(c.cols) }
 // IsBinary reports whether the input has the binary format.
 func (c *CopyIn) IsBinary() bool { return c.opt.Format == "binary" }
 
-// begin allocates the buffers for parsing, which LoadRecords does not need.
+// begin allocates the parser's buffers. It is called lazily, because LoadRecords does not use the
+// parser.
 func (c *CopyIn) begin() {
 	c.fields = make([]copyField, len(c.cols))
 	for i, at := range c.cols {
@@ -172,19 +174,21 @@ func (c *CopyIn) Write(data []byte) error {
 		}
 		data = c.rest
 	}
-	used, err := c.take(data, false)
+	used, err := c.parseRows(data, false)
 	if err != nil {
 		return err
 	}
-	if c.need = 0; used == 0 { // avoid rescanning a long row for every chunk
+	if c.need = 0; used == 0 {
+		// No row is complete yet. Wait until the buffer has doubled, so that a very long row is not
+		// rescanned for every chunk.
 		c.need = min(2*len(data), maxCopyLine+1)
 	}
 	c.rest = append(c.rest[:0], data[used:]...)
 	return nil
 }
 
-// take parses complete rows and returns the number of bytes consumed.
-func (c *CopyIn) take(data []byte, last bool) (int, error) {
+// parseRows parses complete rows and returns the number of bytes consumed.
+func (c *CopyIn) parseRows(data []byte, last bool) (int, error) {
 	if c.fields == nil {
 		c.begin()
 	}
@@ -196,7 +200,7 @@ func (c *CopyIn) take(data []byte, last bool) (int, error) {
 
 // Finish is called at the end of the input. It writes all rows atomically.
 func (c *CopyIn) Finish() error {
-	if _, err := c.take(c.rest, true); err != nil {
+	if _, err := c.parseRows(c.rest, true); err != nil {
 		return err
 	}
 	c.rest = nil
@@ -214,8 +218,8 @@ func (c *CopyIn) Finish() error {
 // Close discards the rows unless Finish has succeeded.
 func (c *CopyIn) Close() { c.writer.Close() }
 
-// row completes a row, and flushes the buffer if it is full.
-func (c *CopyIn) row() error {
+// endRow completes a row, and flushes the buffer if it is full.
+func (c *CopyIn) endRow() error {
 	c.n++
 	c.lines = append(c.lines, c.line)
 	if c.n < txn.BlockRows && (c.n%1024 != 0 || c.size() < txn.BlockBytes) {
@@ -272,14 +276,14 @@ func (c *CopyIn) locateError(src *column.Batch, err error) error {
 			one.Cols[k] = v.Gather([]int{i})
 		}
 		if _, e := c.loader.BuildRows(c.r.FnCtx, one); e != nil {
-			return c.at(e, c.lines[i], nil, nil)
+			return c.withInputPosition(e, c.lines[i], nil, nil)
 		}
 	}
 	return err
 }
 
-// at adds the input line and column to an error.
-func (c *CopyIn) at(err error, line int32, f *copyField, value []byte) error {
+// withInputPosition adds the input line and column to an error.
+func (c *CopyIn) withInputPosition(err error, line int32, f *copyField, value []byte) error {
 	e, ok := err.(*sqlerr.Error) //nolint:errorlint // annotating a wrapped error would drop its wrapper
 	if !ok {
 		return err
@@ -299,7 +303,7 @@ func (c *CopyIn) at(err error, line int32, f *copyField, value []byte) error {
 }
 
 func (c *CopyIn) inputError(code, format string, args ...any) error {
-	return c.at(sqlerr.New(code, format, args...), c.line, nil, nil)
+	return c.withInputPosition(sqlerr.New(code, format, args...), c.line, nil, nil)
 }
 
 // readWhere compiles the WHERE clause of COPY FROM, which may be nil.
@@ -332,7 +336,9 @@ func (c *CopyIn) filter(src *column.Batch) (*column.Batch, error) {
 		var v column.Vector
 		if i := slices.Index(c.cols, f); i >= 0 {
 			v = *src.Cols[i]
-		} else { // A partition directory supplies the column.
+		} else {
+			// The column is not in the file. Its value comes from a column=value directory in the
+			// file's path.
 			v = *column.NewConst(c.loader.Constant(f), src.N)
 		}
 		v.Type = c.table.Schema.Fields[f].Type

@@ -55,7 +55,7 @@ func SplitChecks(t *schema.Table) (checks []schema.Check) {
 	changes := func(i int) bool { return isBound(i) || storedexpr.ComputedOnRead(x, &t.Schema.Fields[i]) }
 	for _, c := range t.Schema.Checks {
 		fields := storedexpr.ReferencedFields(t.Schema, c.Expression)
-		// The common CHECK (start < end) holds for every period.
+		// Skip the common CHECK (start < end), which shortening a period cannot violate.
 		trivial := len(fields) == 2 && isBound(fields[0]) && isBound(fields[1]) && comparesColumns(c.Expression)
 		if !trivial && slices.ContainsFunc(fields, changes) {
 			checks = append(checks, c)
@@ -95,7 +95,7 @@ func selectViolations(env *stmt.Env, b *sql.Builder, t *schema.Table, checks []s
 		cases = append(cases, sql.Not(holds), sql.Int(int64(i)))
 	}
 	violated, x := sql.Case(cases...), t.Temporal()
-	q = sql.Select{Columns: []*pg.Node{violated}, From: fromState(env, b, t, "", state), Where: []*pg.Node{sql.IsNotNull(violated)}}
+	q = sql.Select{Columns: []*pg.Node{violated}, From: fromAllPeriods(env, b, t, "", state), Where: []*pg.Node{sql.IsNotNull(violated)}}
 	for _, name := range append(slices.Clone(x.Key), x.ValidFrom, x.ValidTo) {
 		q.Columns = append(q.Columns, sql.Column(name))
 	}
@@ -126,8 +126,9 @@ func findViolation(env *stmt.Env, r *stmt.Execution, t *schema.Table, checks []s
 	})
 }
 
-// fromState returns a FROM clause for all periods of t, with or without the pending writes.
-func fromState(env *stmt.Env, b *sql.Builder, t *schema.Table, alias string, state sql.PointKind) []*pg.Node {
+// fromAllPeriods returns a FROM clause that reads the temporal table t over all of valid time. It
+// includes the transaction's uncommitted writes if state is sql.PointPending.
+func fromAllPeriods(env *stmt.Env, b *sql.Builder, t *schema.Table, alias string, state sql.PointKind) []*pg.Node {
 	latest := sql.TimePoint{Kind: state, Node: sql.String("infinity")}
 	times := sql.Times{System: &sql.TimeClause{From: latest, Current: true}, Valid: &sql.TimeClause{Kind: sql.TimeAll}}
 	return sql.From(b.WithTimes(env.TableRef(t, alias), times))

@@ -20,8 +20,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
-// createTemporaryIndex accepts an index that would only affect performance, and remembers its name
-// for DROP INDEX.
+// createTemporaryIndex executes CREATE INDEX on a temporary table. It builds nothing and only
+// records the name for DROP INDEX. A unique index is rejected, because it would have to be
+// enforced.
 func createTemporaryIndex(env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation, x *pg.IndexStmt) error {
 	if x.Unique {
 		return sqlerr.Unsupported("a unique index on a temporary table").WithHint("Declare a UNIQUE constraint in CREATE TEMPORARY TABLE.")
@@ -138,7 +139,7 @@ func alterTemporary(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *ca
 	// Defaults must be constants, because reshape does not evaluate expressions.
 	computed := slices.ContainsFunc(fields, func(f schema.Field) bool { return f.Computed != "" && slices.Contains(t.Backfill, f.Name) })
 	if len(x.Blocks) > 0 && (computed || len(t.Rechecks()) > 0) {
-		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot add a CHECK constraint, or a column with a non-constant default, to a non-empty temporary table")
+		return sqlerr.New(sqlerr.FeatureNotSupported, "in a non-empty temporary table, a new column cannot have a non-constant default, and a new or retyped column cannot have a CHECK constraint")
 	}
 	if err := bindDefinition(ctx, env, t, x.Table); err != nil {
 		return err
@@ -158,8 +159,8 @@ func alterTemporary(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *ca
 	return nil
 }
 
-// reshape converts a table's rows to new fields. Existing columns are matched by ID, and new ones
-// get their default.
+// reshape converts the rows of a temporary table to a new list of columns. Existing columns are
+// matched by ID, and new columns get their default value.
 func reshape(env *stmt.Env, x *txn.TempTable, fields []schema.Field) ([]txn.TempBlock, error) {
 	next := txn.TempTable{Table: x.Table}
 	read := env.Txn.Temps.Rows(x)

@@ -35,7 +35,7 @@ func (t *writeTree) of(p *stmt.Prepared) (*planprint.Explained, error) {
 			return nil, err
 		}
 		e := planprint.ExplainTree(root, t.opt)
-		nameWith(e)
+		labelCTEScans(e)
 		return e, nil
 	case *insertPlan:
 		out, err := t.change("Insert", w.table, w.query)
@@ -57,17 +57,18 @@ func (t *writeTree) of(p *stmt.Prepared) (*planprint.Explained, error) {
 	return nil, sqlerr.Unsupported("EXPLAIN " + syntax.StatementName(p.Parsed.Node))
 }
 
-// nameWith relabels scans of CTE results with the names of the CTEs.
-func nameWith(e *planprint.Explained) {
+// labelCTEScans relabels scans of CTE results with the names of the CTEs.
+func labelCTEScans(e *planprint.Explained) {
 	if name, ok := strings.CutPrefix(e.Title, "Virtual Scan on "+partPrefix+"."); ok {
 		e.Title = "CTE Scan on " + name
 	}
 	for _, i := range e.Inputs {
-		nameWith(i)
+		labelCTEScans(i)
 	}
 }
 
-// change describes the operator that writes to a table. query is nil for VALUES.
+// change returns the EXPLAIN node that writes to a table, such as "Insert on t". query supplies the
+// rows, and is nil for INSERT … VALUES.
 func (t *writeTree) change(verb string, table *schema.Table, query *stmt.Prepared) (*planprint.Explained, error) {
 	input := &planprint.Explained{Title: "Result"}
 	if query != nil {
@@ -86,7 +87,8 @@ func (t *writeTree) change(verb string, table *schema.Table, query *stmt.Prepare
 	return out, nil
 }
 
-// parts describes the main statement, with its CTEs as additional inputs.
+// parts returns the EXPLAIN tree of a statement with data-modifying CTEs. The CTEs appear as
+// additional inputs of the main statement.
 func (t *writeTree) parts(c *ctePlan) (*planprint.Explained, error) {
 	var out *planprint.Explained
 	var with []*planprint.Explained

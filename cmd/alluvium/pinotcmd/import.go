@@ -44,8 +44,8 @@ type importer struct {
 // Values of --start that the importer interprets. Other values go into the stream config as they
 // are.
 const (
-	startOfPinot  = "pinot"
-	startOfConfig = "config"
+	startAtPinotOffsets = "pinot"
+	startFromConfig     = "config"
 )
 
 // NewImport returns the `import` command with its `pinot` subcommand.
@@ -62,8 +62,8 @@ safe to run again. With --segments, it also copies the rows of Pinot's sealed se
 
 You can pass Pinot's address as an argument instead of using --controller. In that case,
 --controller refers to Alluvium, as it does in other commands. See docs/migration/from-pinot.md.`,
-		// Args runs before flags are filled in from the environment, so ALLUVIUM_CONTROLLER is
-		// never taken for Pinot's address.
+		// Cobra calls Args before flags are filled in from the environment, so ALLUVIUM_CONTROLLER
+		// is never mistaken for Pinot's address.
 		Args: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case len(args) > 0:
@@ -135,7 +135,7 @@ func (m *importer) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	names := append(slices.Compact(slices.Sorted(slices.Values(theirs.Tables))), logical...) // logical tables depend on physical ones
+	names := append(slices.Compact(slices.Sorted(slices.Values(theirs.Tables))), logical...) // logical tables go last, because they depend on physical tables
 	for _, name := range m.only {
 		if !slices.Contains(names, name) {
 			return fmt.Errorf("table %q does not exist in Pinot", name)
@@ -374,12 +374,12 @@ func (t *tableImport) setStart(ctx context.Context, typ string, config map[strin
 		t.note("%s segments are not copied: %s", typ, why)
 	case len(streams) == 0 && why == "":
 		t.note("OFFLINE rows are not copied; add --segments to copy them")
-	case len(streams) > 0 && start == startOfPinot && kindOf(streams[0]) != "kafka":
+	case len(streams) > 0 && start == startAtPinotOffsets && kindOf(streams[0]) != "kafka":
 		err = fmt.Errorf("--start pinot is supported only for Kafka, not for %s; specify a timestamp", kindOf(streams[0]))
-	case len(streams) > 0 && start == startOfPinot:
+	case len(streams) > 0 && start == startAtPinotOffsets:
 		at, err = t.currentOffsets(ctx)
 	}
-	if err != nil || start == startOfConfig {
+	if err != nil || start == startFromConfig {
 		return err
 	}
 	if len(at) > 0 {

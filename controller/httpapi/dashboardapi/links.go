@@ -89,7 +89,8 @@ type DashboardLink struct {
 	Until time.Time `json:"until"`
 }
 
-// grantOf returns the scope of a link: the dashboard and a digest of its current queries.
+// grantOf returns the scope string that is signed into a share link: the dashboard ID and a digest
+// of its current queries.
 func grantOf(o *pb.SQLObject, d *dashboard.Dashboard) string {
 	return "dashboard " + strconv.FormatUint(uint64(o.Id), 10) + " " + d.Digest()
 }
@@ -117,7 +118,7 @@ func (h *handlers) linkDashboard(r *http.Request) (any, error) {
 	case auth.PrincipalOf(r.Context()).Token:
 		return nil, api.Errorf(http.StatusForbidden, "cannot create a link when authenticated with a token, because the link could outlive the token")
 	case (!known || auth.LoginOf(r.Context()).Method == auth.ByEmergency) && !h.Authz.IsOpen():
-		return nil, apierr.Invalid("only cluster users can create links: log in as a cluster user, or create a token for the dashboard")
+		return nil, apierr.Invalid("only users defined in the cluster can create dashboard links: log in as such a user, or create a token for the dashboard")
 	}
 	until := h.Now().Add(time.Duration(req.Hours) * time.Hour).Truncate(time.Second).UTC()
 	token := h.grants().token(grant{user: user, what: grantOf(o, d), until: until})
@@ -190,7 +191,7 @@ func (h *handlers) getShared(r *http.Request) (any, error) {
 	return out, nil
 }
 
-// runShared runs a panel's query as the link's creator.
+// runShared runs a panel's query with the privileges of the user who created the share link.
 func (h *handlers) runShared(w http.ResponseWriter, r *http.Request) {
 	o, d, g, err := h.shared(r)
 	if err == nil {

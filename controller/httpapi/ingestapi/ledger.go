@@ -14,8 +14,9 @@ import (
 type auditDoc struct {
 	Table      string             `json:"table"`
 	Partitions []ledger.Partition `json:"partitions"`
-	// HidesRows is true if queries can return fewer rows than the segments store, because rows
-	// supersede others or lie before the time boundary of a hybrid table.
+	// HidesRows is true if queries can return fewer rows than the segments store. That happens if
+	// newer versions supersede rows, or if the table is hybrid and its older rows are read from the
+	// OFFLINE table.
 	HidesRows bool `json:"hidesRows,omitempty"`
 }
 
@@ -30,7 +31,9 @@ func (h *Handlers) v1Audit(_ *http.Request, tab *pb.Table) (any, error) {
 			gaps = append(gaps, g)
 		}
 	}
-	segs := slices.DeleteFunc(slices.Collect(st.TableSegments(tab.Id)), func(s *pb.Segment) bool { return !clusterstate.Visible(s) || !clusterstate.InPlace(tab.Type, s) })
+	segs := slices.DeleteFunc(slices.Collect(st.TableSegments(tab.Id)), func(s *pb.Segment) bool {
+		return !clusterstate.Visible(s) || !clusterstate.CoversOffsetRange(tab.Type, s)
+	})
 	parts := ledger.Check(segs, gaps)
 	for i := range parts {
 		if stop := st.Partition(tab.Id, parts[i].Partition).GetStop(); stop != nil {

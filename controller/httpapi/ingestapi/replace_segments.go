@@ -15,8 +15,9 @@ import (
 	"github.com/alluviumdb/alluvium/controller/proposer"
 )
 
-// Pinot's segment replacement protocol announces names, uploads the segments and then swaps them.
-// It maps to a load, whose ID is the lineage entry ID.
+// replaceRoutes returns the routes of Pinot's segment replacement protocol, in which a client
+// announces the new segments, uploads them, and then swaps them in atomically. Each replacement is
+// implemented as a batch load, and the load ID serves as Pinot's lineage entry ID.
 
 func (h *Handlers) replaceRoutes() []httpapi.Route {
 	const segments = "/segments/{table}"
@@ -115,7 +116,7 @@ func (h *Handlers) endReplace(r *http.Request, tab *pb.Table) (any, error) {
 	}
 	if l.Status == pb.LoadStatus_LOAD_OPEN && int(l.Segments) != len(l.Announced) {
 		missing := slices.DeleteFunc(slices.Clone(l.Announced), func(name string) bool { return h.Cluster.State().Segment(name) != nil })
-		return nil, apierr.Conflict("%d segments are not uploaded yet: %s", len(missing), apierr.FirstOf(missing, 5))
+		return nil, apierr.Conflict("cannot complete the segment replacement: %d segments are not uploaded yet: %s", len(missing), apierr.FirstOf(missing, 5))
 	}
 	if l, err = h.Loads.Commit(r.Context(), l, uint64(len(l.Announced)), loads.DefaultCommitWait); err != nil {
 		return nil, err

@@ -100,12 +100,12 @@ func (h *Handlers) getParts(r *http.Request) (any, error) {
 	return out, nil
 }
 
-func divideCommand(tab *pb.Table, parts ...*pb.InstancePartitions) *pb.Command {
+func instancePartitionsCommand(tab *pb.Table, parts ...*pb.InstancePartitions) *pb.Command {
 	return &pb.Command{Body: &pb.Command_DivideInstances{DivideInstances: &pb.DivideInstances{TableId: tab.Id, Partitions: parts}}}
 }
 
 func (h *Handlers) putPartitions(r *http.Request, tab *pb.Table, parts ...*pb.InstancePartitions) error {
-	_, err := h.Cluster.Propose(r.Context(), divideCommand(tab, parts...))
+	_, err := h.Cluster.Propose(r.Context(), instancePartitionsCommand(tab, parts...))
 	return err
 }
 
@@ -125,7 +125,7 @@ func (h *Handlers) putParts(r *http.Request) (any, error) {
 	name := strings.TrimPrefix(doc.Name, tab.Name+"_")
 	at := slices.IndexFunc(classes, func(class assign.Class) bool { return class.Name == name })
 	if at < 0 {
-		return nil, apierr.Invalid("instancePartitionsName: %q does not belong to this table", doc.Name)
+		return nil, apierr.Invalid("instancePartitionsName: %q is not a valid instance partitions name for this table", doc.Name)
 	}
 	parts, err := h.partsFrom(&doc, &classes[at])
 	if err != nil {
@@ -146,7 +146,7 @@ func (h *Handlers) partsFrom(doc *pinotParts, class *assign.Class) (*pb.Instance
 		i, err1 := strconv.ParseUint(part, 10, 16)
 		j, err2 := strconv.ParseUint(group, 10, 16)
 		if !ok || err1 != nil || err2 != nil {
-			return nil, apierr.Invalid("partitionToInstancesMap: %q is not <partition>_<replica group>", key)
+			return nil, apierr.Invalid("partitionToInstancesMap: key %q is not of the form <partition>_<replica group>", key)
 		}
 		p.Partitions, p.ReplicaGroups = max(p.Partitions, uint32(i)+1), max(p.ReplicaGroups, uint32(j)+1)
 	}
@@ -162,7 +162,7 @@ func (h *Handlers) partsFrom(doc *pinotParts, class *assign.Class) (*pb.Instance
 				return nil, apierr.Invalid("partitionToInstancesMap.%s: %q is not a server with tag %s", key, id, class.Tag)
 			}
 			if other, known := group[id]; known && other != i%int(p.ReplicaGroups) {
-				return nil, apierr.Invalid("partitionToInstancesMap.%s: %s is in two replica groups", key, id)
+				return nil, apierr.Invalid("partitionToInstancesMap.%s: server %s cannot be in two replica groups", key, id)
 			}
 			group[id] = i % int(p.ReplicaGroups)
 		}
@@ -203,7 +203,7 @@ func (h *Handlers) assignInstances(r *http.Request) (any, error) {
 	for i := range classes {
 		class := &classes[i]
 		var p *pb.InstancePartitions
-		if class.Clustered() {
+		if class.HasReplicaGroups() {
 			if p, err = assign.PartitionInstances(cluster, class, class.Parts()); err != nil {
 				return nil, apierr.Conflict("%v", err)
 			}
@@ -282,8 +282,9 @@ func (h *Handlers) segmentTiers(r *http.Request, tab *pb.Table) (any, error) {
 	return out, nil
 }
 
-// In Pinot, tables may share the instance partitions of their tenant. Here each table has its own,
-// so these routes apply to every table of the tenant.
+// tenantPartsRoutes returns the routes for a tenant's instance partitions, the assignment of
+// servers to replica groups. In Pinot, tables may share their tenant's assignment. In Alluvium each
+// table has its own, so these routes apply to every table of the tenant.
 
 func (h *Handlers) tenantPartsRoutes() []httpapi.Route {
 	const path = "/tenants/{tenant}/instancePartitions"
@@ -300,8 +301,8 @@ type tenantClass struct {
 	class assign.Class
 }
 
-// tenantClasses returns the classes that a request selects, and Pinot's name for their instance
-// partitions.
+// tenantClasses returns the requested placement class, such as CONSUMING, for each table of the
+// tenant. name is Pinot's name for the tenant's instance partitions, "<tenant>_<class>".
 func (h *Handlers) tenantClasses(r *http.Request) (name string, out []tenantClass, err error) {
 	tenant, err := h.Resolve.KnownTenant(r)
 	if err != nil {
@@ -364,7 +365,7 @@ func (h *Handlers) putTenantParts(r *http.Request) (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		cmds = append(cmds, divideCommand(classes[i].tab, parts))
+		cmds = append(cmds, instancePartitionsCommand(classes[i].tab, parts))
 	}
 	if err := h.Cluster.ProposeAll(r.Context(), cmds); err != nil {
 		return nil, err

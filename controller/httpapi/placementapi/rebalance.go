@@ -47,7 +47,7 @@ func (h *Handlers) previewOf(ctx context.Context, tab *pb.Table, keepConsuming b
 	st := h.Cluster.State()
 	cluster := h.Placement.Survey(ctx, st)
 	rules = rules.With(rules.ChangedPartitions(cluster))
-	p := cluster.Table(rules, assign.Scope{Even: true, Consuming: !keepConsuming}, h.Now().UnixMicro())
+	p := cluster.PlanTable(rules, assign.Scope{Balance: true, Consuming: !keepConsuming}, h.Now().UnixMicro())
 	out := &rest.Preview{Table: lookup.TypedName(tab), Moves: []rest.MoveInfo{}, Bytes: p.Bytes(), Servers: []rest.ServerPreview{}}
 	receives := map[string]*rest.ServerPreview{}
 	for in := range st.Instances() {
@@ -106,7 +106,7 @@ type rebalanceRequest struct {
 }
 
 // ignoredOptions lists the Pinot rebalance parameters that have no effect. Each maps to the value
-// that is accepted without a warning, and the explanation to give for any other value.
+// that is accepted without a warning ("*" for any), and the explanation to give for other values.
 var ignoredOptions = map[string][2]string{
 	"downtime":                              {"false", "the table always stays available"},
 	"bestEfforts":                           {"false", "a replica is removed only after its replacements are serving"},

@@ -72,15 +72,15 @@ func (h *Handlers) updateTags(r *http.Request) (any, error) {
 	if err := h.updateInstances(r.Context(), &pb.TuneInstance{Id: in.Id, Tags: &pb.TagList{Tags: tags}}); err != nil {
 		return nil, err
 	}
-	return httpapi.Changed(fmt.Sprintf("Updated tags: %v for instance: %s", tags, in.Id), h.unplaceable(r.Context())), nil
+	return httpapi.Changed(fmt.Sprintf("Updated tags: %v for instance: %s", tags, in.Id), h.placementWarnings(r.Context())), nil
 }
 
-// unplaceable names the tables that have too few servers.
-func (h *Handlers) unplaceable(ctx context.Context) []string {
+// placementWarnings returns a warning for each table that currently has too few servers.
+func (h *Handlers) placementWarnings(ctx context.Context) []string {
 	return h.tablesLackingServers(h.Cluster.State(), h.Liveness.Observe(ctx))
 }
 
-// tablesLackingServers names the tables that have too few servers in a state.
+// tablesLackingServers returns a warning for each table that has too few servers in st.
 func (h *Handlers) tablesLackingServers(st *state.State, observed map[string]members.Observation) []string {
 	cluster := assign.Survey(st, h.Placement.HealthOf(st, observed))
 	var out []string
@@ -90,7 +90,7 @@ func (h *Handlers) tablesLackingServers(st *state.State, observed map[string]mem
 			continue
 		}
 		if why := rules.Check(cluster); why != "" {
-			out = append(out, fmt.Sprintf("table %q: %s; its segments are not moved", lookup.TypedName(tab), why))
+			out = append(out, fmt.Sprintf("table %q: %s; the table's segments will not be moved", lookup.TypedName(tab), why))
 		}
 	}
 	return out
@@ -128,10 +128,11 @@ func (h *Handlers) putInstanceConfig(r *http.Request) (any, error) {
 	if err := h.updateInstances(r.Context(), t); err != nil {
 		return nil, err
 	}
-	return httpapi.Changed("Updated instance "+in.Id, h.unplaceable(r.Context())), nil
+	return httpapi.Changed("Updated instance "+in.Id, h.placementWarnings(r.Context())), nil
 }
 
-// onePool reduces Pinot's per-tag pools to a single pool, or nil.
+// onePool returns the instance's pool, or nil if none is given. Pinot allows a different pool for
+// each tag, but Alluvium requires all of them to be the same.
 func onePool(pool *string, pools map[string]json.RawMessage) (*string, error) {
 	for _, raw := range pools {
 		name := strings.Trim(string(raw), `"`)
@@ -160,7 +161,7 @@ func (h *Handlers) putInstanceState(r *http.Request) (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		return httpapi.Changed("Its segments are being moved by job "+job.(rest.JobInfo).ID, nil), nil
+		return httpapi.Changed("The instance's segments are being moved by job "+job.(rest.JobInfo).ID, nil), nil
 	case "DROP":
 		return h.removeInstance(r)
 	}
@@ -220,7 +221,7 @@ func (h *Handlers) removalObstacle(ctx context.Context, in *pb.Instance) string 
 	return ""
 }
 
-// onlyOnServers reports whether a segment has ended but is not in the deep store yet.
+// onlyOnServers reports whether a segment has stopped consuming but is not in the deep store yet.
 func onlyOnServers(seg *pb.Segment) bool {
 	return seg.Status == pb.SegmentStatus_SEGMENT_ENDED || seg.Status == pb.SegmentStatus_SEGMENT_COMMITTED
 }

@@ -27,7 +27,7 @@ type Suggestion struct {
 	// OFFLINE table otherwise.
 	Schema json.RawMessage `json:"schema"`
 	Config json.RawMessage `json:"config"`
-	// Notes explains the inferred choices.
+	// Notes explains why the column types and other settings were chosen.
 	Notes []string `json:"notes"`
 	// Sample holds the first records of a stream, truncated.
 	Sample []string `json:"sample,omitempty"`
@@ -185,7 +185,7 @@ func (h *Handlers) spoolSample(name string, from io.Reader) (path string, done f
 	case n == 0:
 		return "", nil, apierr.Invalid("the file is empty")
 	case n > maxSampleBytes:
-		return "", nil, api.Errorf(http.StatusRequestEntityTooLarge, "send at most the first %d MB of the file", maxSampleBytes>>20)
+		return "", nil, api.Errorf(http.StatusRequestEntityTooLarge, "the sample file is too large: send at most the first %d MB of the file", maxSampleBytes>>20)
 	}
 	return path, func() { os.RemoveAll(dir) }, nil
 }

@@ -99,8 +99,8 @@ func (h *Handlers) deleteTask(r *http.Request) (any, error) {
 	return httpapi.Changed("Successfully deleted task: "+r.PathValue("taskName"), nil), nil
 }
 
-// releaseTaskLock cancels the tasks that lock a table, because a lock cannot be released without
-// its job.
+// releaseTaskLock releases a table's task lock by cancelling the tasks that hold it. A job keeps
+// its locks until it ends.
 func (h *Handlers) releaseTaskLock(r *http.Request) (any, error) {
 	kind := r.URL.Query().Get("taskType")
 	if tasks.ByName(kind) == nil {
@@ -152,5 +152,5 @@ func (h *Handlers) putWatermark(r *http.Request) (any, error) {
 	if _, err := h.Cluster.Propose(r.Context(), &pb.Command{Body: &pb.Command_MarkTask{MarkTask: set}}); err != nil {
 		return nil, err
 	}
-	return httpapi.Changed(fmt.Sprintf("%s resumes at %d", set.Type, mark.Watermark), nil), h.Boundaries.ReconcileTable(r.Context(), offline.Id)
+	return httpapi.Changed(fmt.Sprintf("Watermark of %s set to %d", set.Type, mark.Watermark), nil), h.Boundaries.ReconcileTable(r.Context(), offline.Id)
 }

@@ -1,5 +1,7 @@
 // Package accounting holds the audit log and the usage totals of the cluster state. Both are built
-// from numbered reports, which are deduplicated per source. Watchers see neither.
+// from reports. Each reporting process, called a source, numbers its reports so that retries can be
+// deduplicated. Changes to the log and the totals are not sent to the nodes that watch the cluster
+// state.
 package accounting
 
 import (
@@ -49,13 +51,15 @@ func (l *AuditLog) Blocks(from uint64) iter.Seq[*pb.AuditBlock] {
 	}
 }
 
-// mutableHead returns a head that the command may change.
+// mutableHead replaces l.head with a copy and returns the copy, so that a command can modify it
+// without affecting earlier versions of the state.
 func (l *AuditLog) mutableHead() *pb.AuditHead {
 	l.head = proto.CloneOf(cmp.Or(l.head, &pb.AuditHead{Hash: audit.Origin}))
 	return l.head
 }
 
-// Record appends entries to the hash chain. It is idempotent and not visible to watchers.
+// Record appends entries to the hash chain. It ignores a report that was already applied, and emits
+// no change to watchers.
 func (l *AuditLog) Record(e logentry.Entry, c *pb.RecordAudit) error {
 	mark, known := l.marks.Get(c.Source)
 	if c.Number <= mark.GetNumber() {
@@ -63,7 +67,7 @@ func (l *AuditLog) Record(e logentry.Entry, c *pb.RecordAudit) error {
 	}
 	head := l.mutableHead()
 	if held := head.HeldBytes; held >= maxAuditReserved || held >= maxAuditHeld && !c.Reserved {
-		return api.Errorf(http.StatusInsufficientStorage, "%d MB of audit log entries are waiting to be written to the deep store", held>>20)
+		return api.Errorf(http.StatusInsufficientStorage, "the audit log backlog is full: %d MB of audit log entries are waiting to be written to the deep store", held>>20)
 	}
 	entries, err := audit.Unpack(nil, c.Data)
 	if err != nil || len(entries) == 0 {
@@ -98,7 +102,7 @@ func (l *AuditLog) expireSources(e logentry.Entry) {
 // Maintain records the expiry, forwarding and archiving of audit entries. It is idempotent.
 func (l *AuditLog) Maintain(c *pb.TendAudit) error {
 	if l.head == nil {
-		return apierr.Conflict("the audit log is empty")
+		return apierr.Conflict("cannot record audit log maintenance: the audit log is empty")
 	}
 	head := l.mutableHead()
 	for b := range l.Blocks(0) { // the map is copy-on-write, so the loop may modify it

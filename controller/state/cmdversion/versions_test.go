@@ -15,8 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/security/audit"
 )
 
-// TestEveryCommandHasAVersion fails for a command that was added without a line
-// in the table.
+// TestEveryCommandHasAVersion fails if a command type has no entry in the commands map.
 func TestEveryCommandHasAVersion(t *testing.T) {
 	body := (&pb.Command{}).ProtoReflect().Descriptor().Oneofs().ByName("body").Fields()
 	for i := range body.Len() {
@@ -49,7 +48,7 @@ func TestEveryFieldHasAVersion(t *testing.T) {
 	}
 	known := map[protoreflect.FullName]bool{}
 	for _, m := range []proto.Message{&pb.Command{}, &pb.SnapshotRecord{}} {
-		reach(m.ProtoReflect().Descriptor(), known)
+		collectFields(m.ProtoReflect().Descriptor(), known)
 	}
 	for name := range known {
 		_, listed := fields[name]
@@ -68,8 +67,8 @@ func isCommand(field protoreflect.FullName) bool {
 	return field.Parent() == "alluvium.v1.Command" && len(commands[field.Name()]) > 0
 }
 
-// reach adds the fields of m and of its nested messages to known.
-func reach(m protoreflect.MessageDescriptor, known map[protoreflect.FullName]bool) {
+// collectFields adds the fields of m and of its nested messages to known.
+func collectFields(m protoreflect.MessageDescriptor, known map[protoreflect.FullName]bool) {
 	for i := range m.Fields().Len() {
 		f := m.Fields().Get(i)
 		if known[f.FullName()] {
@@ -77,7 +76,7 @@ func reach(m protoreflect.MessageDescriptor, known map[protoreflect.FullName]boo
 		}
 		known[f.FullName()] = true
 		if f.Message() != nil {
-			reach(f.Message(), known)
+			collectFields(f.Message(), known)
 		}
 	}
 }
@@ -113,7 +112,7 @@ func TestSetVersion(t *testing.T) {
 	f(&pb.Command{Body: &pb.Command_ProposePartitions{ProposePartitions: partitions}}, 2, 3, false)
 }
 
-// TestUnknownCommand reads a command whose body a newer program added.
+// TestUnknownCommand checks that Check rejects a command type that only a newer release knows.
 func TestUnknownCommand(t *testing.T) {
 	raw, err := proto.Marshal(&pb.Command{Version: 1})
 	if err != nil {

@@ -21,13 +21,13 @@ import (
 
 // Log holds the recent commits in full and older commits as archived runs.
 type Log struct {
-	commits sortedmap.Map[*pb.Commit]        // unarchived commits, by number
-	runs    sortedmap.Map[*pb.CommitRun]     // archived commits, by last number
-	packed  sortedmap.Map[*pb.CommitRecords] // compressed commits of runs, by first commit number
-	keys    sortedmap.Map[*pb.CommitKeys]    // key hashes of recent commits, by number and table
-	tokens  sortedmap.Map[uint64]            // commit numbers by idempotency token
-	touched sortedmap.Map[uint64]            // latest commit by table ID
-	head    uint64
+	commits    sortedmap.Map[*pb.Commit]        // unarchived commits, by number
+	runs       sortedmap.Map[*pb.CommitRun]     // archived commits, by last number
+	packed     sortedmap.Map[*pb.CommitRecords] // compressed commits of runs, by first commit number
+	keys       sortedmap.Map[*pb.CommitKeys]    // key hashes of recent commits, by number and table
+	tokens     sortedmap.Map[uint64]            // commit numbers by idempotency token
+	lastChange sortedmap.Map[uint64]            // latest commit by table ID
+	head       uint64
 
 	definitions clusterstate.Definitions // as of head; never modified in place
 }
@@ -40,13 +40,13 @@ func (l *Log) ByToken(token string) (uint64, bool) { return l.tokens.Get(token) 
 
 // LastChange returns the latest commit that transactions on a table can conflict with, or 0.
 func (l *Log) LastChange(tableID uint32) uint64 {
-	last, _ := l.touched.Get(sortedmap.Key32(tableID))
+	last, _ := l.lastChange.Get(sortedmap.Key32(tableID))
 	return last
 }
 
 // DropTable forgets the LastChange and the key hashes of a table. Its commits stay in the hash chain.
 func (l *Log) DropTable(tableID uint32) {
-	l.touched.Delete(sortedmap.Key32(tableID))
+	l.lastChange.Delete(sortedmap.Key32(tableID))
 	l.dropKeys(tableID)
 }
 
@@ -87,7 +87,7 @@ func (l *Log) Add(c *pb.Commit) {
 	}
 	for _, t := range c.GetTables() {
 		if !onlyExpires(t) {
-			l.touched.Set(sortedmap.Key32(t.GetTableId()), c.GetNumber())
+			l.lastChange.Set(sortedmap.Key32(t.GetTableId()), c.GetNumber())
 		}
 	}
 }
@@ -141,7 +141,8 @@ func (l *Log) contentOf(number uint64) []byte {
 	return nil
 }
 
-// CommitAt returns the latest commit up to a time in µs, 0 for none.
+// CommitAt returns the number of the latest commit at or before a Unix time in microseconds, or 0
+// if there is none.
 func (l *Log) CommitAt(micros int64) uint64 {
 	for r := range sortedmap.Values(l.runs, "") {
 		if r.LastMicros <= micros {
@@ -153,15 +154,16 @@ func (l *Log) CommitAt(micros int64) uint64 {
 			}
 		}
 	}
-	// All archived commits are earlier. They read as time 0, which keeps the search monotonic.
+	// All archived commits are at or before micros. Commit returns nil for them, so their time
+	// reads as 0 and the binary search's predicate stays monotonic.
 	return uint64(sort.Search(int(l.head), func(i int) bool { return l.Commit(uint64(i)+1).GetTimeMicros() > micros }))
 }
 
 // CommitMicros returns the time of a commit, 0 for none.
 func (l *Log) CommitMicros(commit uint64) int64 { return l.PastCommit(commit).Micros }
 
-// Changed reports whether a commit in (after, last] changed a temporal table other than by a
-// removal. Archived commits can cause false positives.
+// Changed reports whether a commit in (after, last] changed a temporal table, not counting history
+// expiry and erasure. Archived commits can cause false positives.
 func (l *Log) Changed(tab *pb.Table, after, last uint64) bool {
 	for n := last; n > after; {
 		if r := l.runOf(n); r != nil {

@@ -180,7 +180,8 @@ func HexValue(c byte) int {
 	return -1
 }
 
-// Unescape appends the value of a string's raw text, which Text has checked.
+// Unescape appends the contents of a JSON string to dst, with its escape sequences decoded.
+// Scanner.Text must have validated raw.
 func Unescape(dst, raw []byte) []byte {
 	for i := 0; i < len(raw); {
 		if raw[i] != '\\' {
@@ -364,7 +365,7 @@ func (s *Scanner) skipArray(b []byte, i, depth int) int {
 
 // TooDeep records that the value at i exceeds MaxDepth, and returns -1.
 func (s *Scanner) TooDeep(i int) int {
-	return s.fail(i-1, fmt.Sprintf("nesting deeper than %d", s.MaxDepth))
+	return s.fail(i-1, fmt.Sprintf("nesting deeper than %d levels is not supported", s.MaxDepth))
 }
 
 // Colon reads the colon after a key and the space around it.

@@ -29,7 +29,7 @@ const (
 	dataPageV2     = 3
 )
 
-// byteStreamSplit is the one encoding that the library has no name for.
+// byteStreamSplit is the BYTE_STREAM_SPLIT encoding, for which the Arrow library has no constant.
 const byteStreamSplit parquet.Encoding = 9
 
 // pageHeader is a PageHeader of parquet.thrift, merged with the header of its page type.
@@ -104,7 +104,7 @@ type PageDecoder struct {
 	left  int64  // number of entries in Rest
 
 	Budget               *filemem.Budget
-	dictBytes, pageBytes int // charged for the dictionary and for the current page
+	dictBytes, pageBytes int // memory charged to Budget for the dictionary and for the current page
 	buf                  []byte
 
 	Dict *column.Vector // nil without a dictionary page
@@ -256,7 +256,7 @@ func (d *PageDecoder) readLevelsV2(h *pageHeader, stored []byte) (values []byte,
 
 func prefixedLevels(dst []uint32, b []byte, enc parquet.Encoding, highest, n int) ([]uint32, []byte, error) {
 	if enc != parquet.Encodings.RLE {
-		return dst, nil, fmt.Errorf("%w: levels encoded as %v", fileerr.ErrUnsupported, enc)
+		return dst, nil, fmt.Errorf("%w: repetition or definition levels encoded as %v", fileerr.ErrUnsupported, enc)
 	}
 	if len(b) < 4 || uint64(binary.LittleEndian.Uint32(b)) > uint64(len(b)-4) {
 		return dst, nil, fileerr.Corruptf("repetition or definition levels are truncated")
@@ -299,7 +299,7 @@ func (d *PageDecoder) readValues(b []byte, enc parquet.Encoding) error {
 		return appendSplit(native, b, n, d.Leaf.Physical, d.Leaf.length)
 	case parquet.Encodings.DeltaLengthByteArray, parquet.Encodings.DeltaByteArray:
 		if d.Leaf.Physical != parquet.Types.ByteArray && d.Leaf.Physical != parquet.Types.FixedLenByteArray {
-			return fileerr.Corruptf("%v cannot be encoded as %v", d.Leaf.Physical, enc)
+			return fileerr.Corruptf("Parquet type %v cannot be encoded as %v", d.Leaf.Physical, enc)
 		}
 		if enc == parquet.Encodings.DeltaByteArray {
 			return appendDeltaStrings(native, b, n, d.reserve)
@@ -365,12 +365,14 @@ func (d *PageDecoder) decompress(src []byte, size int) ([]byte, error) {
 
 var errPageSize = errors.New("page does not decompress to its declared size")
 
-// zstdPages never decodes beyond the capacity of its destination.
+// zstdPages returns the shared zstd decoder, which never decodes beyond the capacity of its
+// destination.
 var zstdPages = sync.OnceValues(func() (*zstd.Decoder, error) {
 	return zstd.NewReader(nil, zstd.WithDecodeAllCapLimit(true), zstd.WithDecoderConcurrency(0))
 })
 
-// decompressPage fills dst exactly. No codec allocates the size that src itself declares.
+// decompressPage decompresses src, which must fill dst exactly. Sizes declared inside src are
+// untrusted and never used to allocate memory.
 func decompressPage(codec compress.Compression, dst, src []byte) error {
 	switch codec {
 	case compress.Codecs.Snappy:

@@ -22,7 +22,7 @@ var (
 	ErrSurrogate   = errors.New("jsonb cannot store an unpaired Unicode surrogate")
 	ErrNumberRange = errors.New("a number is out of range for jsonb")
 	ErrExponent    = fmt.Errorf("a number in exponent notation expands to more than %d digits", maxDigits)
-	ErrGrowth      = fmt.Errorf("numbers in exponent notation expand to more than %d MiB", MaxGrowth>>20)
+	ErrGrowth      = fmt.Errorf("the jsonb value is too large: its numbers in exponent notation expand to more than %d MiB", MaxGrowth>>20)
 )
 
 // Check returns one of the errors above if a JSON document is not acceptable as new jsonb input. It
@@ -33,7 +33,8 @@ func Check(doc []byte) error {
 	return err
 }
 
-// check adds the growth of doc's numbers to growth.
+// check is like Check. It also returns growth plus the number of bytes that expanding the exponents
+// of doc's numbers would add.
 func check(doc []byte, growth int) (_ int, err error) {
 	for i := 0; i < len(doc) && err == nil; i++ {
 		switch start := i; {

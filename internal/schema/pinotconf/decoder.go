@@ -62,7 +62,7 @@ func readPayloadFormat(o *object, s *schema.StreamConfig) {
 	case "", "confluent":
 	case "glue":
 		if f.Registry || s.Decoder == "csv" {
-			o.fail(key, "glue cannot be combined with %s or the csv decoder", schema.RegistryURL)
+			o.fail(key, "the Glue Schema Registry cannot be combined with %s or the csv decoder", schema.RegistryURL)
 		}
 		f.Registry, f.Glue = true, true
 	default:
@@ -80,7 +80,7 @@ func readPayloadFormat(o *object, s *schema.StreamConfig) {
 		f.Compression = "auto"
 	}
 	if f.Registry && f.Compression != "" {
-		o.fail(key, "compressed records cannot be combined with a schema registry; the compression of the Glue serializer needs no setting")
+		o.fail(key, "cannot be combined with a schema registry; records compressed by the Glue serializer are decompressed automatically")
 	}
 }
 
@@ -125,8 +125,8 @@ func readCSVFormat(o *object, prefix string, f *schema.RecordFormat) {
 	}
 }
 
-// readOthers reads a table's additional streams. They inherit everything but their source from the
-// first.
+// readOthers parses the second and later streams of a table. They may differ from the first stream
+// only in their topic and connection properties.
 func (r *tableReader) readOthers(root *object) {
 	first := r.cfg.Stream
 	if len(r.others) >= schema.MaxTopics {

@@ -19,28 +19,15 @@ func (r *tableReader) readTextIndex(o *object, column string) {
 	o.done()
 }
 
-// addFST implements Pinot's FST index with a dictionary. Dictionaries are sorted, so a LIKE or
-// regexp prefix is a range and needs no automaton.
+// addFST implements Pinot's FST index with a dictionary. Dictionaries are sorted, so the prefix of
+// a LIKE pattern or regexp maps to a range of dictionary entries and needs no automaton.
 func (r *tableReader) addFST(o *object, key, column string) {
 	addOnce(&r.cfg.Indexing.FST, column)
-	o.warn(key, "the FST index of %q is implemented by the sorted dictionary", column)
-}
-
-func (v *validator) textIndexes(ix *schema.IndexingConfig) {
-	const path = "fieldConfigList: text index"
-	v.columns(path, ix.Text)
-	for _, n := range ix.Text {
-		if i := v.schema.Index(n); i >= 0 {
-			if err := schema.CheckTextIndex(v.schema.Fields[i].Type); err != nil {
-				v.fail("%s: %q: %w", path, n, err)
-			}
-		}
-	}
+	o.warn(key, "no separate FST index is built for column %q, because its sorted dictionary supports the same queries", column)
 }
 
 func (v *validator) fstIndexes(ix *schema.IndexingConfig) {
 	const path = "tableIndexConfig.fstIndexColumns"
-	v.columns(path, ix.FST)
 	for _, n := range ix.FST {
 		i := v.schema.Index(n)
 		switch {

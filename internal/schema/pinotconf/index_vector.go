@@ -49,13 +49,13 @@ func (r *tableReader) readVectorSettings(o *object, column string) {
 	switch kind, _ := o.str("vectorIndexType"); strings.ToUpper(kind) {
 	case "", "HNSW":
 	case "IVF_FLAT", "IVF_PQ", "IVF_ON_DISK":
-		o.warn("vectorIndexType", "the vector index of %q uses HNSW, which supports the same queries", column)
+		o.warn("vectorIndexType", "the vector index of %q uses HNSW instead of the requested type; HNSW supports the same queries", column)
 	default:
 		o.fail("vectorIndexType", "unknown type %q; use HNSW", kind)
 	}
 	if name, ok := o.str("vectorDistanceFunction"); ok {
 		if c.Distance, ok = distances[strings.ToUpper(name)]; !ok {
-			o.fail("vectorDistanceFunction", "unknown distance %q; valid values: %s", name, strings.Join(slices.Sorted(maps.Keys(distances)), ", "))
+			o.fail("vectorDistanceFunction", "unknown distance function %q; valid values: %s", name, strings.Join(slices.Sorted(maps.Keys(distances)), ", "))
 		}
 	}
 	o.bounded("vectorDimension", 1, schema.MaxVectorDimensions, &c.Dimensions)
@@ -74,18 +74,5 @@ func (o *object) bounded(key string, lo, hi int, dst *int) {
 		o.fail(key, "must be at most %d, not %d", hi, n)
 	case ok:
 		*dst = n
-	}
-}
-
-func (v *validator) vectorIndexes(ix *schema.IndexingConfig) {
-	const path = "fieldConfigList: vector index"
-	names := slices.Sorted(maps.Keys(ix.Vector))
-	v.columns(path, names)
-	for _, n := range names {
-		if i := v.schema.Index(n); i >= 0 {
-			if err := schema.CheckVectorIndex(v.schema.Fields[i].Type); err != nil {
-				v.fail("%s: %q: %w", path, n, err)
-			}
-		}
 	}
 }

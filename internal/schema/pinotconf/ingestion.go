@@ -10,8 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// recordTimestamp is the transform that makes a column the stream's record
-// timestamp, as Pinot spells it.
+// recordTimestamp is Pinot's transform function for filling a column with the timestamp of the
+// stream record.
 const recordTimestamp = schema.MetaPrefix + "recordTimestamp"
 
 func (r *tableReader) readIngestion(o *object) {
@@ -103,7 +103,7 @@ func (r *tableReader) readEnrichment(o *object) {
 		o.fail("enricherType", "%q is not supported; use generateColumn", kind)
 		return
 	}
-	o.silent("preComplexTypeTransform") // values are computed in dependency order
+	o.silent("preComplexTypeTransform") // irrelevant, because values are computed in dependency order
 	properties := o.child("properties")
 	o.done()
 	var functions *object
@@ -141,7 +141,7 @@ func (r *tableReader) readSourceField(o *object) {
 		r.cfg.Ingestion.SourceTypes = map[string]schema.Type{}
 	}
 	r.cfg.Ingestion.SourceTypes[name] = t
-	o.silent("preComplexTypeTransform") // values are converted on read
+	o.silent("preComplexTypeTransform") // irrelevant, because values are converted when they are read
 	o.done()
 }
 
@@ -174,14 +174,15 @@ func (r *tableReader) readComplexTypes(o *object) {
 
 var aggregationCall = regexp.MustCompile(`(?s)^(\w+)\s*\((.*)\)$`)
 
-// precisionArgument is the second argument of SUM_PRECISION, which bounds Pinot's buffers.
+// precisionArgument matches the second argument of SUM_PRECISION. Pinot uses it to size buffers;
+// Alluvium drops it.
 var precisionArgument = regexp.MustCompile(`,\s*\d+\s*$`)
 
 func (r *tableReader) readAggregation(o *object) {
 	const key = "aggregationFunction"
 	a := schema.Aggregation{}
 	if a.Column, _ = o.str("columnName"); a.Column == "" || r.computes(a.Column) {
-		o.fail("columnName", "%q is missing or specified more than once", a.Column)
+		o.fail("columnName", "column name %q is empty or specified more than once", a.Column)
 	}
 	text := o.expression(key)
 	o.done()
@@ -249,9 +250,9 @@ func (v *validator) ingestion(cfg *schema.TableConfig) {
 	for i := range v.schema.Fields {
 		switch f := &v.schema.Fields[i]; {
 		case aggregated[f.Name] && f.Role != schema.Metric:
-			v.fail("%s: %q is not one of metricFieldSpecs", path, f.Name)
+			v.fail("%s: cannot aggregate column %q because it is not listed in metricFieldSpecs", path, f.Name)
 		case len(aggregated) > 0 && f.Role == schema.Metric && !aggregated[f.Name]:
-			v.fail("%s: the metric %q has no aggregation", path, f.Name)
+			v.fail("%s: the metric %q has no aggregation; every metric requires one", path, f.Name)
 		case n.RollsUp() && f.Role == schema.Metric && !f.Type.IsNumeric():
 			v.fail("%s: metric %q has non-numeric type %s", path, f.Name, schema.DataTypeName(f.Type))
 		}

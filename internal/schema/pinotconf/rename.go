@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/segment/indextype"
 )
 
 // editObject applies edit to a JSON object, preserving the spelling of numbers.
@@ -23,7 +24,8 @@ func editObject(doc []byte, edit func(root map[string]any)) ([]byte, error) {
 	return json.Marshal(root)
 }
 
-// RenameField renames a column in a schema document. It is still read from its old record key.
+// RenameField renames a column in a schema document. The column's values are still read from the
+// old key in input records.
 func RenameField(doc []byte, old, now string, rename schema.ExpressionRenamer) ([]byte, error) {
 	s, _, err := ParsePinotSchema(doc)
 	if err != nil {
@@ -168,7 +170,7 @@ func (r *renamer) value(key string, v any, kind schema.ExpressionKind) any {
 		if holdsExpression[key] || key == "aggregationFunction" && strings.Contains(v, "(") {
 			return r.expression(v, kind)
 		}
-		// Pairs of a star-tree are written FUNCTION__column.
+		// The entries of a star-tree's functionColumnPairs have the form FUNCTION__column.
 		if f, column, ok := strings.Cut(v, "__"); ok && column == r.old && key == "functionColumnPairs" {
 			return f + "__" + r.now
 		}
@@ -190,7 +192,7 @@ func (r *renamer) value(key string, v any, kind schema.ExpressionKind) any {
 			} else {
 				part = r.value(k, part, kind)
 			}
-			if k == r.old && byColumn[key] {
+			if k == r.old && (byColumn[key] || indextype.IsConfigsKey(key)) {
 				k = r.now
 			}
 			out[k] = part
@@ -217,6 +219,6 @@ func (r *renamer) expression(text string, kind schema.ExpressionKind) string {
 	return out
 }
 
-// byColumn lists the config sections whose keys are column names.
-var byColumn = map[string]bool{"jsonIndexConfigs": true, "bloomFilterConfigs": true, "columnPartitionMap": true, "noDictionaryConfig": true,
+// byColumn lists the config sections whose keys are column names, except those of index types.
+var byColumn = map[string]bool{"columnPartitionMap": true, "noDictionaryConfig": true,
 	"partialUpsertStrategies": true, "fieldToFunctionMap": true, "jsonPathIndexes": true}

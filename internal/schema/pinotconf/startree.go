@@ -21,7 +21,9 @@ func (r *tableReader) readStarTrees(o *object) {
 	for _, o := range trees {
 		t := readStarTree(o)
 		ix.StarTrees = append(ix.StarTrees, t)
-		for _, n := range t.Dimensions { // the timestamp index creates the derived column
+		for _, n := range t.Dimensions {
+			// A dimension such as $ts$DAY implies a timestamp index, which creates that hidden
+			// column.
 			if column, g, ok := schema.ParseTruncated(n); ok {
 				r.addGranularity(column, g)
 			}
@@ -129,7 +131,7 @@ func (v *validator) starTrees(ix *schema.IndexingConfig) {
 		}
 		for _, n := range t.SkipStar {
 			if !slices.Contains(t.Dimensions, n) {
-				v.fail("%s.skipStarNodeCreationForDimensions: %q is not one of dimensionsSplitOrder", path, n)
+				v.fail("%s.skipStarNodeCreationForDimensions: %q is not listed in dimensionsSplitOrder", path, n)
 			}
 		}
 		for k := range t.Metrics {

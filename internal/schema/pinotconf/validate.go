@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/indextype"
 )
 
 // Validate checks a table config against the schema: every named column exists, once, and has a
@@ -14,7 +16,9 @@ import (
 func Validate(cfg *schema.TableConfig, s *schema.Schema) error {
 	v := validator{schema: s}
 	ix := &cfg.Indexing
-	v.columns("tableIndexConfig.invertedIndexColumns", ix.Inverted)
+	for _, t := range indextype.All {
+		v.indexedColumns(t, ix)
+	}
 	v.columns("tableIndexConfig.noDictionaryColumns", ix.NoDictionary)
 	if ix.SortedColumn != "" {
 		v.columns("tableIndexConfig.sortedColumn", []string{ix.SortedColumn})
@@ -24,12 +28,7 @@ func Validate(cfg *schema.TableConfig, s *schema.Schema) error {
 	}
 	v.indexes(ix)
 	v.jsonIndexes(ix)
-	v.textIndexes(ix)
 	v.fstIndexes(ix)
-	v.geoIndexes(ix)
-	v.vectorIndexes(ix)
-	v.blooms(ix)
-	v.ranges(ix)
 	v.starTrees(ix)
 	v.timestamps(ix)
 	v.partitions(ix)
@@ -71,7 +70,7 @@ func (v *validator) buckets(cfg *schema.TableConfig) {
 	case cfg.Buckets > schema.MaxBuckets:
 		v.fail("buckets: must be at most %d", schema.MaxBuckets)
 	case cfg.Buckets > 1 && cfg.Source() == schema.SourceStream:
-		v.fail("buckets: applies only to tables that accept SQL writes; this table is divided by the partitions of its stream")
+		v.fail("buckets: applies only to tables that accept SQL writes; this table uses the partitions of its stream instead")
 	}
 }
 
@@ -112,7 +111,8 @@ func (v *validator) records(cfg *schema.TableConfig) {
 	}
 }
 
-// decodesType reports whether a decoder supports t, a type for which OnlySQL is true.
+// decodesType reports whether the named stream decoder can produce values of t, one of the types
+// that normally only SQL can write (see Type.OnlySQL).
 func decodesType(decoder string, t schema.Type) bool {
 	if t.ID == schema.TypeJSONB {
 		return true
@@ -144,6 +144,23 @@ func (v *validator) hint(name string) string {
 		return fmt.Sprintf(", did you mean %s?", near)
 	}
 	return ""
+}
+
+// indexedColumns checks that the columns with an index of type t exist and support it.
+func (v *validator) indexedColumns(t *segment.IndexType, ix *schema.IndexingConfig) {
+	path := "tableIndexConfig." + t.ColumnsKey
+	if t.FieldConfigLabel != "" {
+		path = "fieldConfigList: " + t.FieldConfigLabel
+	}
+	names := t.Columns(ix)
+	v.columns(path, names)
+	for _, n := range names {
+		if i := v.schema.Index(n); i >= 0 {
+			if err := t.CheckColumn(&v.schema.Fields[i], ix); err != nil {
+				v.fail("%s: %q: %w", path, n, err)
+			}
+		}
+	}
 }
 
 func (v *validator) indexes(ix *schema.IndexingConfig) {
@@ -184,7 +201,7 @@ func (v *validator) timeColumn(cfg *schema.TableConfig) {
 	}
 	f := &v.schema.Fields[i]
 	if f.Role != schema.DateTime {
-		v.fail("%s: %q is not one of dateTimeFieldSpecs", path, f.Name)
+		v.fail("%s: column %q must be listed in dateTimeFieldSpecs", path, f.Name)
 	}
 }
 
@@ -200,7 +217,7 @@ func (v *validator) tasks(all map[string]schema.TaskConfig) {
 			path := fmt.Sprintf("task.taskTypeConfigsMap.%s.%s", kind, key)
 			v.columns(path, []string{column})
 			if i := v.schema.Index(column); i >= 0 && v.schema.Fields[i].Role != schema.Metric {
-				v.fail("%s: %q is not one of metricFieldSpecs", path, column)
+				v.fail("%s: column %q must be listed in metricFieldSpecs", path, column)
 			}
 		}
 	}

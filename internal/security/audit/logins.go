@@ -11,12 +11,12 @@ import (
 
 // Unauthenticated clients could flood the log, so rejections are rate-limited. In each window a
 // process logs at most perWindow of them individually, and at most perClient per user and address.
-// The rest are summarized: one count each for maxSums clients, and one for all others.
+// The rest are summarized: one count each for maxSummaries clients, and one for all others.
 const (
-	window    = time.Minute
-	perClient = 5
-	perWindow = 60
-	maxSums   = 20
+	window       = time.Minute
+	perClient    = 5
+	perWindow    = 60
+	maxSummaries = 20
 )
 
 // HTTP authenticates every request, so requests from one user and address count as one login for
@@ -44,7 +44,7 @@ func clientKeyOf(e *Entry) clientKey {
 type loginTracker struct {
 	mu      sync.Mutex // guards the fields below
 	seen    map[clientKey]time.Time
-	timer   *time.Timer // ends the window; nil outside of one
+	timer   *time.Timer // ends the rate-limit window; nil if no window is open
 	written map[clientKey]int
 	total   int
 	sums    map[clientKey]int64
@@ -79,14 +79,15 @@ func (r *Recorder) logIndividually(v clientKey) bool {
 		d.written[v]++
 		return true
 	}
-	if d.sums[v] == 0 && len(d.sums) >= maxSums {
+	if d.sums[v] == 0 && len(d.sums) >= maxSummaries {
 		v = clientKey{kind: Login}
 	}
 	d.sums[v]++
 	return false
 }
 
-// flushWindow logs the summaries and ends the window.
+// flushWindow ends the rate-limit window and logs the counts of the rejections that were suppressed
+// in it.
 func (r *Recorder) flushWindow() {
 	d := &r.logins
 	d.mu.Lock()

@@ -54,35 +54,35 @@ type Config struct {
 //
 // Lock order: logins.mu, then mu.
 type Recorder struct {
-	cfg    Config
-	source string
-	ids    atomic.Uint64
-	wake   chan struct{} // signals that entries are queued
-	hurry  chan struct{} // skips the Linger delay
-	logins loginTracker
-	stop   func() // ends run and waits for it; nil before Start
+	cfg      Config
+	source   string
+	ids      atomic.Uint64
+	wake     chan struct{} // signals that entries are queued
+	flushNow chan struct{} // skips the Linger delay
+	logins   loginTracker
+	stop     func() // ends run and waits for it; nil before Start
 
 	mu      sync.Mutex // guards the fields below
-	queue   []*batch   // the first may be in flight; the last accepts entries until closed
-	queued  int        // bytes
+	queue   []*batch   // oldest first; queue[0] may be in flight
+	queued  int        // total size of the queued entries in bytes
 	dropped int64      // dropped entries not yet reported in the log
 	number  uint64     // sequence number of the latest batch
 	lastErr error      // last error of the in-flight batch
-	since   time.Time  // first attempt of the in-flight batch, or zero
+	since   time.Time  // when the in-flight batch was first sent, or zero
 }
 
 // batch is a group of entries that commit together.
 type batch struct {
 	number         uint64
 	text           []byte
-	oldest, newest int64 // µs
+	oldest, newest int64 // range of the entries' timestamps, in Unix microseconds
 	closed         bool
 	durable        chan struct{}
 }
 
 // NewRecorder returns a Recorder whose entries wait until Start is called.
 func NewRecorder(cfg Config) *Recorder {
-	return &Recorder{cfg: cfg, source: rand.Text(), wake: make(chan struct{}, 1), hurry: make(chan struct{}, 1)}
+	return &Recorder{cfg: cfg, source: rand.Text(), wake: make(chan struct{}, 1), flushNow: make(chan struct{}, 1)}
 }
 
 // Policy returns the current policy, or nil if auditing is off.
@@ -109,7 +109,7 @@ func (r *Recorder) AddSync(e Entry) error {
 	if b == nil {
 		return fmt.Errorf("%w: %d MB of entries are queued", ErrNotDurable, maxQueued>>20)
 	}
-	signal(r.hurry)
+	signal(r.flushNow)
 	t := time.NewTimer(SyncTimeout)
 	defer t.Stop()
 	select {
@@ -175,7 +175,7 @@ func (r *Recorder) enqueue(e *Entry) *batch {
 	b.text, b.oldest, b.newest = append(b.text, buf.Bytes()...), min(b.oldest, at), max(b.newest, at)
 	r.queued += buf.Len()
 	if b.closed = len(b.text) >= batchBytes; b.closed {
-		signal(r.hurry)
+		signal(r.flushNow)
 	}
 	return b
 }
@@ -217,7 +217,7 @@ func (r *Recorder) run(ctx context.Context) {
 		case <-ctx.Done():
 		}
 		select {
-		case <-r.hurry:
+		case <-r.flushNow:
 		case <-time.After(Linger):
 		case <-ctx.Done():
 		}
@@ -240,7 +240,8 @@ func (r *Recorder) pending() int {
 	return len(r.queue)
 }
 
-// flush sends the currently queued batches. Later batches wake run again.
+// flush sends the batches that are queued when it is called. A batch that is added later signals
+// r.wake, so the next flush sends it.
 func (r *Recorder) flush(ctx context.Context) {
 	for range r.pending() {
 		r.mu.Lock()

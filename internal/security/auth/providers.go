@@ -69,7 +69,9 @@ func (g *Gate) certificate(c Client) (user string, l *Login, err error) {
 		o.Intermediates.AddCert(cert)
 	}
 	if o.CurrentTime.After(leaf.NotAfter) {
-		o.CurrentTime = leaf.NotAfter // check the issuer of an expired certificate
+		// Verify as of the expiry time, so that only a certificate from a trusted CA is reported as
+		// expired.
+		o.CurrentTime = leaf.NotAfter
 		err = Rejectf("the client certificate of %q expired on %s: get a new one (alluvium certs user)", leaf.Subject.CommonName, leaf.NotAfter.UTC().Format(time.DateOnly))
 	}
 	if _, bad := leaf.Verify(o); bad != nil {
@@ -86,7 +88,7 @@ func (g *Gate) directory(ctx context.Context, c Client, user, password string) (
 	key := g.checker.hash(MockVerifier(g.secret, user), password)
 	l := &Login{Principal: g.bound.get(key, g.now()), Method: ByLDAP}
 	if a.Repeated = l.Principal != nil; a.Repeated {
-		return g.conclude(a, l, nil)
+		return g.finishAttempt(a, l, nil)
 	}
 	err := g.throttled(ctx, c, user, func() (err error) {
 		if l.Principal, err = g.providers().Directory.Bind(ctx, user, password); err == nil {
@@ -94,7 +96,7 @@ func (g *Gate) directory(ctx context.Context, c Client, user, password string) (
 		}
 		return err
 	})
-	return g.conclude(a, l, err)
+	return g.finishAttempt(a, l, err)
 }
 
 // bindings caches LDAP binds by a keyed hash of name and password.
@@ -134,7 +136,7 @@ func (g *Gate) recheckDirectory(ctx context.Context, p *Principal) error {
 	case errors.Is(err, ErrProviderUnavailable):
 		return nil
 	case err != nil:
-		return errBarred
+		return errUserDisabled
 	case !now.Equal(p):
 		return loginError("the user's groups or attributes have changed: log in again")
 	}

@@ -33,7 +33,7 @@ func Temporary(ring *keyring.Ring, inner vfs.FS, form Form) vfs.FS {
 		return inner
 	}
 	secret := make(ephemeralKey, keyring.SecretBytes)
-	rand.Read(secret) // it never fails
+	rand.Read(secret) // crypto/rand.Read never fails
 	return &fileSystem{inner, secret, func(string) (Form, string) { return form, "" }}
 }
 
@@ -48,7 +48,8 @@ func (p ephemeralKey) Current(context.Context, string) (*keyring.DataKey, error)
 // Open implements keys.
 func (p ephemeralKey) Open(context.Context, string, []byte) ([]byte, error) { return p, nil }
 
-// fileSystem fetches keys with a background context and relies on the ring's timeout.
+// fileSystem is a vfs.FS that encrypts files. The methods of vfs.FS take no context, so it fetches
+// keys with a background context and relies on the key ring's timeout.
 type fileSystem struct {
 	vfs.FS
 	keys keys
@@ -72,7 +73,7 @@ func (s *fileSystem) Create(name string) (vfs.File, error) {
 	}
 	// Fetch the key before creating the file, so that a key failure does not truncate an existing
 	// file.
-	h, aead, err := begin(context.Background(), s.keys, key, form)
+	h, aead, err := newHeader(context.Background(), s.keys, key, form)
 	if err != nil {
 		return nil, pathError("create", name, err)
 	}
@@ -122,7 +123,7 @@ func (s *fileSystem) OpenReadWrite(name string) (vfs.File, error) {
 		return nil, err
 	}
 	if _, stored, err := readHeader(f); err == nil && stored == 0 {
-		f.Close() // nothing was written
+		f.Close() // nothing was written, so the error can be ignored
 		return s.Create(name)
 	}
 	return s.wrap(name, f)
@@ -246,7 +247,7 @@ func (f *writeOnceFile) Size() (int64, error) { return f.w.size, nil }
 // ReadAt implements vfs.File.
 func (f *writeOnceFile) ReadAt(p []byte, off int64) (int, error) {
 	if !errors.Is(f.w.err, errFinished) {
-		return 0, errors.New("cannot read an encrypted file before it is finished")
+		return 0, errors.New("cannot read an encrypted file that is still being written")
 	}
 	return chunkCipher{f.w.aead, f.w.size}.readAt(f.File, p, off)
 }

@@ -12,16 +12,16 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
-// LogCipher encrypts the controllers' log with the cluster key. It never evicts data keys, because
-// a key outage is itself recorded in the log. It is safe for concurrent use. A nil LogCipher passes
-// plaintext through and rejects ciphertext.
+// LogCipher encrypts the controllers' Raft log with the cluster key. It caches data keys forever,
+// because the log must stay writable to record an outage of the key provider. It is safe for
+// concurrent use. A nil LogCipher passes plaintext through and rejects ciphertext.
 type LogCipher struct {
 	keys *pinnedKeys
 
 	mu      sync.Mutex // guards the fields below
 	head    header
 	aead    cipher.AEAD
-	left    int                    // messages until the next salt
+	left    int                    // messages left until a new key is derived
 	ciphers map[string]cipher.AEAD // decryption cache, by header
 }
 
@@ -30,7 +30,7 @@ type LogCipher struct {
 const maxMessages = 1 << 24
 
 // errNoKey is returned when a nil LogCipher is given ciphertext.
-var errNoKey = fmt.Errorf("%w: it is encrypted, and this process has no --cluster-key", vfs.ErrLocked)
+var errNoKey = fmt.Errorf("%w: the data is encrypted, but this process was started without --cluster-key", vfs.ErrLocked)
 
 // NewLogCipher returns a LogCipher, or nil if ring is nil.
 func NewLogCipher(ctx context.Context, ring *keyring.Ring) (*LogCipher, error) {
@@ -87,7 +87,7 @@ func (b *LogCipher) next() (_ header, _ cipher.AEAD, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.left == 0 {
-		if b.head, b.aead, err = begin(context.Background(), b.keys, "", message); err != nil {
+		if b.head, b.aead, err = newHeader(context.Background(), b.keys, "", message); err != nil {
 			return header{}, nil, err
 		}
 		b.left = maxMessages
@@ -144,7 +144,7 @@ func (b *LogCipher) Writer(w io.Writer) (io.WriteCloser, error) {
 	if b == nil {
 		return unclosed{w}, nil
 	}
-	h, aead, err := begin(context.Background(), b.keys, "", WriteOnce)
+	h, aead, err := newHeader(context.Background(), b.keys, "", WriteOnce)
 	if err == nil {
 		_, err = w.Write(h.padded())
 	}

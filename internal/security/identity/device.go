@@ -34,7 +34,7 @@ func (d *Device) Token(ctx context.Context) (string, error) {
 		return "", err
 	}
 	ctx = context.WithValue(ctx, oauth2.HTTPClient, client)
-	c := withSecret(&oauth2.Config{ClientID: d.ClientID, Endpoint: found.Endpoint(), Scopes: scopes(d.Scopes)})
+	c := withAuthStyle(&oauth2.Config{ClientID: d.ClientID, Endpoint: found.Endpoint(), Scopes: scopes(d.Scopes)})
 	if d.refresh != "" {
 		if token, err := d.take(c.TokenSource(ctx, &oauth2.Token{RefreshToken: d.refresh}).Token()); err == nil {
 			return token, nil
@@ -56,7 +56,8 @@ func (d *Device) Token(ctx context.Context) (string, error) {
 	return d.take(c.DeviceAccessToken(ctx, code, oauth2.VerifierOption(verifier)))
 }
 
-// take saves the refresh token and returns the ID token. The access token may be opaque.
+// take saves the refresh token of a token response and returns its ID token. The access token is
+// not used, because it may be opaque rather than a JWT that the cluster can verify.
 func (d *Device) take(t *oauth2.Token, err error) (string, error) {
 	if err != nil {
 		return "", err

@@ -70,7 +70,7 @@ func TestTokens(t *testing.T) {
 	f(claimSet{"org.tenant": []any{"b", 7}}, "map[tenant:7,b]")
 	f(claimSet{"org.tenant": []string{"a,b", "c"}}, "contains a comma")
 	f(claimSet{"org.tenant": 1<<53 + 1}, "map[] true")
-	f(claimSet{"preferred_username": nil}, "no claim preferred_username")
+	f(claimSet{"preferred_username": nil}, "missing the claim preferred_username")
 	f(claimSet{"preferred_username": "a\nb"}, "usable user name")
 	f(claimSet{"aud": []string{"x", "api"}}, "oidc:ann")
 	f(claimSet{"aud": "another program"}, "not meant for this cluster")
@@ -126,7 +126,7 @@ func TestKeysOfTheProvider(t *testing.T) {
 	i.Unavailable.Store(false)
 	now = now.Add(minFetchInterval)
 	verify(t, o, second, "oidc:ann")
-	i.Rotate() // revokes the key; no token uses the new one
+	i.Rotate() // revokes the key that signed second
 	now = now.Add(keyRefreshInterval)
 	verify(t, o, second, "not signed by")
 }

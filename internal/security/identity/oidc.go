@@ -205,9 +205,9 @@ func (o *OIDC) principal(c claims) (*auth.Principal, error) {
 	name, _ := c.find(o.cfg.UserClaim).(string)
 	switch {
 	case name == "":
-		return nil, auth.Rejectf("the token has no claim %s", o.cfg.UserClaim)
+		return nil, auth.Rejectf("the token is missing the claim %s", o.cfg.UserClaim)
 	case o.cfg.UserClaim == "email" && slices.Contains(c.values("email_verified"), "false"):
-		return nil, auth.Rejectf("the identity provider has not verified the address %q", name)
+		return nil, auth.Rejectf("the identity provider has not verified the email address %q", name)
 	}
 	groups := c.values(o.cfg.GroupsClaim)
 	return o.cfg.principal(oidcPrefix, name, func(g string) bool { return slices.Contains(groups, g) }, c.values)
@@ -229,8 +229,9 @@ func scopes(given []string) []string {
 	return append([]string{"openid"}, slices.DeleteFunc(slices.Clone(given), func(s string) bool { return s == "openid" })...)
 }
 
-// withSecret sets the client authentication style. Autodetection could send a code twice.
-func withSecret(c *oauth2.Config) *oauth2.Config {
+// withAuthStyle sets how the client credentials are sent to the token endpoint. Otherwise the oauth2
+// package would try both styles and could send a single-use authorization code twice.
+func withAuthStyle(c *oauth2.Config) *oauth2.Config {
 	if c.Endpoint.AuthStyle = oauth2.AuthStyleInParams; c.ClientSecret != "" {
 		c.Endpoint.AuthStyle = oauth2.AuthStyleInHeader
 	}
@@ -254,7 +255,7 @@ func (o *OIDC) Finish(ctx context.Context, f auth.Flow, code string) (*auth.Prin
 	}
 	limited, cancel := context.WithTimeout(context.WithValue(ctx, oauth2.HTTPClient, o.client), requestTimeout)
 	defer cancel()
-	t, err := withSecret(c).Exchange(limited, code, oauth2.VerifierOption(f.Verifier))
+	t, err := withAuthStyle(c).Exchange(limited, code, oauth2.VerifierOption(f.Verifier))
 	if refused, ok := errors.AsType[*oauth2.RetrieveError](err); ok && refused.ErrorCode != "" {
 		return nil, auth.Rejectf("the identity provider denied the login: %.80q", refused.ErrorCode)
 	} else if err != nil {
@@ -266,12 +267,12 @@ func (o *OIDC) Finish(ctx context.Context, f auth.Flow, code string) (*auth.Prin
 		return nil, err
 	}
 	if nonce, _ := all["nonce"].(string); !auth.SecretEqual(nonce, f.Nonce) {
-		return nil, auth.Rejectf("the token was issued for a different login")
+		return nil, auth.Rejectf("the token was issued for a different login attempt (nonce mismatch)")
 	}
 	return o.principal(all)
 }
 
-// claims are the content of a token.
+// claims holds the decoded payload of a JWT.
 type claims map[string]any
 
 // find looks up a claim by exact name, then as a dotted path.

@@ -16,6 +16,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/json/jsontext"
+	"github.com/alluviumdb/alluvium/segment/indextype"
 )
 
 // HiddenSecret is the placeholder for a secret that is stored separately.
@@ -49,7 +50,7 @@ func RestoreSecrets(doc []byte, kept Secrets) ([]byte, error) {
 		if v, ok := kept.find(place); ok {
 			return v, nil
 		}
-		errs = append(errs, fmt.Errorf("%s: %s is a placeholder for a stored secret, but none is stored: supply the value", place, HiddenSecret))
+		errs = append(errs, fmt.Errorf("%s: %s is a placeholder for a stored secret, but no secret is stored for this setting: supply the actual value", place, HiddenSecret))
 		return value, nil
 	})
 	return out, errors.Join(append(errs, err)...)
@@ -170,7 +171,7 @@ type secretEditor struct {
 type rules struct {
 	secret bool // every value is secret
 	names  bool // child keys are column names, so they do not mark secrets
-	code   bool // strings are expressions
+	code   bool // strings are expressions, so their contents are not scanned for secrets
 }
 
 // maxDepth bounds the nesting of a document.
@@ -252,7 +253,7 @@ func (r rules) below(key string) rules {
 	}
 	return rules{
 		secret: r.secret || isSecretKey(key),
-		names:  columnKeys[key],
+		names:  columnKeys[key] || indextype.IsConfigsKey(key),
 		code:   r.code || expressionKeys[key],
 	}
 }
@@ -260,8 +261,8 @@ func (r rules) below(key string) rules {
 // These keys of Pinot's table config need special detection rules. The value of a key in columnKeys
 // is an object keyed by column name. The value of a key in expressionKeys is an expression.
 var (
-	columnKeys = setOf("columnPartitionMap", "partialUpsertStrategies", "noDictionaryConfig", "bloomFilterConfigs",
-		"jsonIndexConfigs", "jsonPathIndexes", "multiColumnTextIndexConfig", "columnMajorSegmentBuilder", "fieldToFunctionMap", "prefixesToRename")
+	columnKeys = setOf("columnPartitionMap", "partialUpsertStrategies", "noDictionaryConfig",
+		"jsonPathIndexes", "multiColumnTextIndexConfig", "columnMajorSegmentBuilder", "fieldToFunctionMap", "prefixesToRename")
 	expressionKeys = setOf("transformFunction", "filterFunction", "aggregationFunction", "fieldToFunctionMap", "expression", "columnName", "query", "description")
 )
 

@@ -12,9 +12,9 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// readsWhatOthersWrote checks read-your-writes for a client that switches brokers with each
+// checkReadYourWrites checks read-your-writes for a client that switches brokers with each
 // statement.
-func readsWhatOthersWrote(t *testing.T, c *Cluster) {
+func checkReadYourWrites(t *testing.T, c *Cluster) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
@@ -25,7 +25,8 @@ func readsWhatOthersWrote(t *testing.T, c *Cluster) {
 			t.Fatal(err)
 		}
 		defer conn.Close(context.Background())
-		// Fail instead of returning stale data if the controllers are slow; see retryUnavailable.
+		// Make a broker fail the statement instead of returning stale data if the controllers are
+		// slow to respond. retryUnavailable retries such failures.
 		if _, err := conn.Exec(ctx, "SET read_consistency = linearizable"); err != nil {
 			t.Fatal(err)
 		}

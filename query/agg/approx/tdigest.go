@@ -28,7 +28,8 @@ type centroid struct {
 	n    int64
 }
 
-// pendingPerCentroid limits the buffer of unmerged values, relative to the size of the digest.
+// pendingPerCentroid times the compression is the maximum number of values that a digest buffers
+// before it merges them into its centroids.
 const pendingPerCentroid = 5
 
 // centroidLists pools scratch slices for merging.
@@ -40,7 +41,8 @@ func (s *digest) heldBytes() int64 {
 
 func (s *digest) count() int64 { return s.n + int64(len(s.pending)) + s.low + s.high + s.nan }
 
-// add is the fast path. It returns false if the caller must use addSlow.
+// add adds x to the digest if that needs no allocation. If the pending buffer is full, it returns
+// false, and the caller must use addSlow.
 func (s *digest) add(x float64) bool {
 	if x-x != 0 {
 		s.addSpecial(x)
@@ -138,11 +140,11 @@ func nextQuantile(q float64, size int) float64 {
 // plus merges two centroids. other.mean must be >= c.mean.
 func (c centroid) plus(other centroid) centroid {
 	n := c.n + other.n
-	return centroid{between(c.mean, other.mean, float64(other.n)/float64(n)), n}
+	return centroid{interpolate(c.mean, other.mean, float64(other.n)/float64(n)), n}
 }
 
-// between interpolates linearly, clamping to [x, y].
-func between(x, y, fraction float64) float64 {
+// interpolate interpolates linearly, clamping to [x, y].
+func interpolate(x, y, fraction float64) float64 {
 	if x == y {
 		return x
 	}
@@ -180,7 +182,7 @@ func (s *digest) finite(at float64) float64 {
 		if next == pos {
 			return mean, true
 		}
-		return between(val, mean, (at-pos)/(next-pos)), true
+		return interpolate(val, mean, (at-pos)/(next-pos)), true
 	}
 	for _, c := range s.centroids {
 		if x, ok := step(float64(before)+float64(c.n-1)/2, c.mean); ok {

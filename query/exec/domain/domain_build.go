@@ -7,8 +7,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// build encodes dicts. It returns false if stopped, or if the domain exceeds limit bytes, in which
-// case it also clears the domain.
+// build adds the values of dicts to the global dictionary. It returns false if stop returns true or
+// if the dictionary exceeds limit bytes. In the latter case it also clears the dictionary.
 func (d *domain) build(dicts []Source, limit int64, stop func() bool) bool {
 	ok := d.seed(dicts, limit, stop)
 	for i := range dicts {
@@ -24,8 +24,9 @@ func (d *domain) build(dicts []Source, limit int64, stop func() bool) bool {
 	return ok
 }
 
-// seed initializes an empty domain by merging the sorted dictionaries, which is faster than hashing
-// and preserves order.
+// seed initializes an empty global dictionary by merging the sorted segment dictionaries, which is
+// faster than hashing and preserves order. It returns false if it was stopped or would exceed limit
+// bytes.
 func (d *domain) seed(dicts []Source, limit int64, stop func() bool) bool {
 	if d.dict.Size() > 1 {
 		return true
@@ -50,7 +51,7 @@ func (d *domain) seed(dicts []Source, limit int64, stop func() bool) bool {
 	switch {
 	case m == nil:
 		return !stop()
-	case m.held()+m.bytes+4*int64(len(m.at)) > limit:
+	case m.memoryBytes()+m.bytes+4*int64(len(m.at)) > limit:
 		return false
 	}
 	d.dict.Values, d.dict.borrowed, d.dict.held = m.values(ordered[0].Values), true, true
@@ -63,8 +64,9 @@ func (d *domain) seed(dicts []Source, limit int64, stop func() bool) bool {
 	return true
 }
 
-// seedIntegers initializes an empty domain with a copy of a sorted integer dictionary, whose values
-// are distinct. They are hashed only if another dictionary is added.
+// seedIntegers initializes an empty global dictionary with a copy of a segment's sorted integer
+// dictionary. Its values are already distinct, so they are hashed only if another dictionary is
+// added later.
 func (d *domain) seedIntegers(first *Source) {
 	if k := first.Values.Kind(); !first.Ordered || k != schema.KindInt32 && k != schema.KindInt64 {
 		return
@@ -105,12 +107,12 @@ func (ds *Cache) Merge(mem *pool.Memory, key Key, dicts []Source, stop func() bo
 	if m == nil {
 		return nil, nil
 	}
-	if m.ordered && m.held() <= ds.bound() {
+	if m.ordered && m.memoryBytes() <= ds.maxDomainBytes() {
 		kept := *m
 		kept.vals = nil
 		d.merged = &kept
 		ds.account(d)
-		_ = mem.Reserve(-m.held())
+		_ = mem.Reserve(-m.memoryBytes())
 	}
 	return m.dict(dicts[0].Values), m.tables
 }
@@ -123,7 +125,7 @@ func mergeWithin(mem *pool.Memory, dicts []Source, stop func() bool) *dictUnion 
 	}
 	m := mergeDictionaries(dicts, stop)
 	if m != nil {
-		need -= m.held()
+		need -= m.memoryBytes()
 	}
 	_ = mem.Reserve(-need)
 	return m

@@ -29,13 +29,13 @@ type aggState struct {
 	// buffers.
 	tree   *scan.Stored
 	states []*column.Vector
-	// codes, if not nil, collects global codes instead of values. folded is true if acc also holds
-	// data.
+	// codes, if not nil, collects the arguments as integer codes (see codeSpace) instead of passing
+	// values to acc. folded is true if acc nevertheless holds data, from pre-aggregated segments.
 	codes  *codeCollector
 	folded bool
 	// fromTable is true if the group table counts rows for this aggregate.
 	fromTable bool
-	scaled    bool // accepts numerics as scaled integers
+	scaled    bool // the accumulator accepts NUMERIC values as scaled integers
 
 	// filtered is a separate reader for an aggregate with a FILTER clause. It reads the arguments
 	// only for rows that pass the filter.
@@ -196,7 +196,7 @@ func (a *aggState) update(r *scan.Reader, groups []uint32, c *scan.Chunk) error 
 	if a.call.Filter < 0 || a.tree != nil && a.tree.Filtered {
 		return a.fold(r, groups, c)
 	}
-	if err := a.pass(r, groups, c); err != nil || len(a.pos) == 0 {
+	if err := a.applyFilter(r, groups, c); err != nil || len(a.pos) == 0 {
 		return err
 	}
 	if groups != nil {
@@ -205,8 +205,8 @@ func (a *aggState) update(r *scan.Reader, groups []uint32, c *scan.Chunk) error 
 	return a.fold(a.filtered, groups, &a.sub)
 }
 
-// pass sets a.sub to the rows that satisfy FILTER, to be read through a.filtered.
-func (a *aggState) pass(r *scan.Reader, groups []uint32, c *scan.Chunk) error {
+// applyFilter sets a.sub to the rows that satisfy FILTER, to be read through a.filtered.
+func (a *aggState) applyFilter(r *scan.Reader, groups []uint32, c *scan.Chunk) error {
 	v, err := r.Vector(a.call.Filter, c)
 	if err != nil {
 		return err
@@ -352,7 +352,7 @@ type idFolder struct {
 	vals        *segment.Values
 	dict        *domain.Dict // global dictionary; replaces vals if set
 	a           *aggState
-	fresh       bool // the pairs are distinct
+	fresh       bool // no (group, ID) pair occurs twice
 	pos, groups []uint32
 	buf         column.Vector
 	err         error

@@ -48,8 +48,9 @@ type Operator struct {
 	threshold *topNThreshold
 	// counts is the count(DISTINCT x) call that countGroups rewrote to GROUP BY x, or nil.
 	counts *Call
-	// known holds the states derived from segment metadata, or nil.
-	known []accum.Accumulator
+	// metadataStates holds the aggregate states that were computed from segment metadata without a scan, or
+	// nil.
+	metadataStates []accum.Accumulator
 }
 
 // input holds the segments that the operator reads and its execution context.
@@ -58,8 +59,8 @@ type input struct {
 	segs    []*filter.Filter
 	want    *plan.GroupPushdown // nil for partial aggregation
 	domains *domain.Cache
-	// force always encodes strings by merging dictionaries and uses an array for single-key groups.
-	// For tests.
+	// force makes tests with little data take the paths meant for large inputs: global dictionaries
+	// for strings, and an array for single-key groups.
 	force bool
 }
 
@@ -208,7 +209,7 @@ func (op *Operator) Finish(sinks []scan.Sink, emit func(*column.Batch) error) er
 	if err := base.closeSegment(); err != nil {
 		return err
 	}
-	if op.flushes() && len(sinks) > 1 && op.q.Mem.UnderPressure() {
+	if op.canFlush() && len(sinks) > 1 && op.q.Mem.UnderPressure() {
 		return flushAll(sinks)
 	}
 	if op.streaming {
@@ -229,8 +230,8 @@ func (op *Operator) Finish(sinks []scan.Sink, emit func(*column.Batch) error) er
 		return op.emitCount(base.table.countValues(), emit)
 	}
 	op.Found = base.table.n
-	if op.known != nil {
-		for i, acc := range op.known {
+	if op.metadataStates != nil {
+		for i, acc := range op.metadataStates {
 			if err := agg.Fold(base.aggs[i].acc, acc, op.Calls[i].Call.Spec, []uint32{0}); err != nil {
 				return err
 			}

@@ -19,7 +19,8 @@ type buildRowKeys struct {
 	op    *Operator
 	keyOf map[int]int  // join index to key index
 	known map[int]bool // joins whose build row is determined by the keys
-	// dependent holds the leaf columns found by findDependencies and combineStrings.
+	// dependent holds the grouped build-side columns that findDependencies or combineStrings
+	// replaced with a build row index.
 	dependent map[int]bool
 }
 
@@ -32,7 +33,7 @@ func (op *Operator) findBuildRowKeys(groupBy []plan.Expr) {
 		if s.known[j] || !joins[j].HasColumns() {
 			continue
 		}
-		if !joins[j].Table.Unique() || !s.identified(j, groupBy) {
+		if !joins[j].Table.Unique() || !s.groupsByJoinKey(j, groupBy) {
 			s.findDependencies(j, groupBy)
 			s.combineStrings(j, groupBy)
 			continue
@@ -41,13 +42,13 @@ func (op *Operator) findBuildRowKeys(groupBy []plan.Expr) {
 		op.Keys = append(op.Keys, &Key{Type: schema.Int32, side: j + 1, sideRows: joins[j].Table.Rows().N})
 		s.known[j] = true
 		for k := j + 1; k < len(joins); k++ {
-			s.known[k] = s.known[k] || s.follows(k)
+			s.known[k] = s.known[k] || s.determinesBuildRow(k)
 		}
 	}
 }
 
-// identified reports whether groupBy includes the whole key of build side j.
-func (s *buildRowKeys) identified(j int, groupBy []plan.Expr) bool {
+// groupsByJoinKey reports whether groupBy includes the whole key of build side j.
+func (s *buildRowKeys) groupsByJoinKey(j int, groupBy []plan.Expr) bool {
 	x := &s.op.q.Leaf.Joins[j]
 	for i, k := range x.Keys {
 		if !s.groups(groupBy, func(c int, col *plan.LeafCol) bool {
@@ -71,8 +72,8 @@ func (s *buildRowKeys) groups(groupBy []plan.Expr, is func(c int, col *plan.Leaf
 	return false
 }
 
-// follows reports whether the existing keys determine the build row of join j.
-func (s *buildRowKeys) follows(j int) bool {
+// determinesBuildRow reports whether the existing keys determine the build row of join j.
+func (s *buildRowKeys) determinesBuildRow(j int) bool {
 	x := &s.op.q.Leaf.Joins[j]
 	if !x.HasColumns() || !x.Table.Unique() || x.Residual != nil {
 		return false
@@ -169,6 +170,6 @@ func (s *buildRowKeys) buildRows(t *groupTable, j int, groups []uint32) []uint32
 
 // planSide encodes the key as the build row index plus one.
 func (k *Key) planSide() {
-	// The extra code is for unmatched rows.
+	// The extra code is for rows without a match in an outer join.
 	k.kind, k.dict = keyShared, domain.Numbered(k.sideRows+1)
 }

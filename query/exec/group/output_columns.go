@@ -35,7 +35,7 @@ func (op *Operator) splitKeys(groupBy []plan.Expr) {
 		out := Column{typ: e.Type(), Key: -1, expr: e, cols: scan.ColumnsOf(e)}
 		c, isCol := e.(*plan.ColRef)
 		switch {
-		case isCol && op.sides.has(c.Index): // determined by a build row
+		case isCol && op.sides.has(c.Index): // looked up later in the group's matching build row
 		case isCol && kernel.EqualImpliesIdentical(c.Typ):
 			out.Key = op.keyOf[c.Index]
 		case slices.ContainsFunc(out.cols, func(c int) bool { return !op.hasColumn(c) }) || len(out.cols) == 0:
@@ -78,16 +78,16 @@ func (s *Sink) keyVector(k int, rows []uint32) (*column.Vector, error) {
 	if err != nil {
 		return nil, err
 	}
-	v, err := p.Eval(s.op.q.Ctx, in, s.table.haveRows(rows))
+	v, err := p.Eval(s.op.q.Ctx, in, s.table.nonEmpty(rows))
 	if err != nil {
 		return nil, err
 	}
 	return v.Flatten(), nil
 }
 
-// haveRows returns the non-empty groups, or nil if all are non-empty. A preallocated empty group
+// nonEmpty returns the non-empty groups, or nil if all are non-empty. A preallocated empty group
 // has a key that occurs in no row, so evaluating an expression on it could raise a spurious error.
-func (t *groupTable) haveRows(groups []uint32) column.Bitmap {
+func (t *groupTable) nonEmpty(groups []uint32) column.Bitmap {
 	if t.p.kind != tableSlots {
 		return nil
 	}

@@ -10,19 +10,20 @@ import (
 // The consumer of partial states merges them anyway, so a group may be emitted more than once.
 // Under memory pressure, a worker therefore flushes its groups and starts with an empty table.
 
-// flushes reports whether groups may be emitted before the scan ends.
-func (op *Operator) flushes() bool {
+// canFlush reports whether groups may be emitted before the scan ends.
+func (op *Operator) canFlush() bool {
 	return op.q.want == nil && (op.plan.kind == tablePacked || op.plan.kind == tableWide || op.plan.kind == tableDirect)
 }
 
-// SetWorker records the CPU scheduler handle of the sink's worker and whether it is a helper, so
-// that the sink can yield while emitting. turn is nil after the scan.
+// SetWorker tells the sink which goroutine runs it, so that the sink can give up its CPU slot while
+// it blocks on output. helper is true for a goroutine from pool.Helpers. turn is the goroutine's
+// CPU scheduler handle, or nil after the scan.
 func (s *Sink) SetWorker(helper bool, turn *resource.Worker) { s.helper, s.turn = helper, turn }
 
 // maybeFlush flushes before a chunk is added if the worker would exceed its quota, or if the leaf
 // is under memory pressure and the worker holds a large share.
 func (s *Sink) maybeFlush(rows int) error {
-	if !s.op.flushes() {
+	if !s.op.canFlush() {
 		return nil
 	}
 	m := &s.op.q.Mem
@@ -64,7 +65,7 @@ func (s *Sink) outgrowsQuota(rows int) bool {
 // flushOnOOM recovers from an out-of-memory error by flushing, if possible. Otherwise it returns
 // the error.
 func (s *Sink) flushOnOOM(err error) error {
-	if err == nil || !s.op.flushes() || s.table.n == 0 || sqlerr.Code(err) != sqlerr.OutOfMemory {
+	if err == nil || !s.op.canFlush() || s.table.n == 0 || sqlerr.Code(err) != sqlerr.OutOfMemory {
 		return err
 	}
 	return s.flush()

@@ -38,7 +38,9 @@ type partitioner struct {
 	// expected estimates the buffered rows per partition.
 	expected int
 	cols     []bufferedColumn
-	lazy     []int // keys buffered by value, in cols[values:]
+	// lazy lists the keyLazy keys. Their codes are local to one table, so their values are buffered
+	// instead, in cols[values:].
+	lazy     []int
 	values   int
 	use      []aggColumns // indexed by aggregate
 	filtered []*aggState  // aggregates with computed arguments and a FILTER
@@ -209,7 +211,7 @@ func (d *partitioner) read(c *scan.Chunk) ([]uint64, error) {
 		}
 	}
 	for _, a := range d.filtered {
-		if err := a.pass(d.s.r, nil, c); err != nil {
+		if err := a.applyFilter(d.s.r, nil, c); err != nil {
 			return nil, err
 		}
 	}
@@ -218,7 +220,7 @@ func (d *partitioner) read(c *scan.Chunk) ([]uint64, error) {
 			return nil, err
 		}
 	}
-	return t.fill(c.N), nil
+	return t.packKeys(c.N), nil
 }
 
 // read sets vec to the chunk's values. Rows excluded by FILTER get arbitrary values.

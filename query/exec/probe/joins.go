@@ -13,7 +13,7 @@ import (
 type Joins struct {
 	task  *scan.Task
 	steps []step
-	after int // the expression of Leaf.After, -1 for none
+	after int // post-join filter (Leaf.After) in Task.Exprs, or -1
 }
 
 // step is one join in a leaf's sequence of hash joins.
@@ -23,11 +23,11 @@ type step struct {
 	residual int   // residual predicate in Task.Exprs, or -1
 	band     *band // nil if the residual predicate has no usable inequality
 	none     uint32
-	// repeats is true if a document can occur more than once after this step.
+	// repeats is true if this join or an earlier one can output a table row more than once.
 	repeats bool
-	// leads is true if a later join uses a column of this build side as its key.
-	leads bool
-	side  *buildSummary
+	// feedsLaterJoin is true if a later join uses a column of this build side as its key.
+	feedsLaterJoin bool
+	side           *buildSummary
 }
 
 // Check returns an internal error if the joins of l are malformed or unsupported.
@@ -44,7 +44,7 @@ func Check(l *plan.Leaf) error {
 		case !sameKinds(j):
 			return sqlerr.New(sqlerr.InternalError, "leaf join %d has mismatched key types", i+1)
 		case j.NullAware && (j.Kind != plan.JoinAnti || len(j.Keys) != 1 || j.Residual != nil):
-			return sqlerr.New(sqlerr.InternalError, "leaf join %d is marked null-aware, which requires an anti join with one key and no residual predicate", i+1)
+			return sqlerr.New(sqlerr.InternalError, "leaf join %d is invalid: a null-aware join must be an anti join with one key and no residual predicate", i+1)
 		}
 	}
 	for i := range l.Cols {
@@ -87,7 +87,7 @@ func New(t *scan.Task) *Joins {
 		for _, k := range s.Keys {
 			s.keys = append(s.keys, t.AddExpr(k))
 			if c, ok := k.(*plan.ColRef); ok && t.Leaf.Cols[c.Index].Join > 0 {
-				j.steps[t.Leaf.Cols[c.Index].Join-1].leads = true
+				j.steps[t.Leaf.Cols[c.Index].Join-1].feedsLaterJoin = true
 			}
 		}
 		if s.Residual != nil {

@@ -17,13 +17,13 @@ import (
 type Expr struct {
 	Expr plan.Expr
 	Cols []int // referenced columns, in ascending order
-	// col is the column of a bare reference, else -1.
+	// col is the column index if Expr is a plain column reference, and -1 otherwise.
 	col      int
 	Volatile bool
 	side     atomic.Pointer[ExprPlan]
 
 	splitOnce sync.Once
-	split     *splitExpr // see planParts
+	split     *splitExpr // Expr with its single-column subexpressions extracted, or nil
 }
 
 // NewExpr prepares an expression.
@@ -48,14 +48,15 @@ const (
 	ModeConst              // the same for all rows of the segment
 )
 
-// ExprPlan is an expression in one segment, shared by all workers.
+// ExprPlan describes how an expression is evaluated in one segment. All workers share it.
 type ExprPlan struct {
 	Mode Mode
 	Col  int // input column for ModeColumn and ModeDict
 	// x is the expression rewritten for this segment, or nil.
 	x *Expr
-	// split is the expression that ModeEval evaluates in parts, or nil. It can differ between
-	// segments, like x. parts holds the plans of split.parts.
+	// split, if not nil, is the expression with its single-column subexpressions extracted, so that
+	// they can be evaluated per dictionary value (ModeEval only). It can differ between segments,
+	// like x. parts holds the plans of those subexpressions.
 	split *splitExpr
 	parts []*ExprPlan
 	// rewritten is true if x reads JSON sub-columns. The original columns may then not be open.
@@ -65,10 +66,10 @@ type ExprPlan struct {
 	// vals holds the result per dictionary ID followed by the result for NULL, or the single result
 	// for ModeConst. failed is set if evaluation raised an error; readers then evaluate per row,
 	// because the failing value may be filtered out.
-	vals   *column.Vector
-	shown  *segment.Values // vals as dictionary values
-	failed bool
-	whole  *column.Vector // vals as scaled integers if possible, else vals
+	vals       *column.Vector
+	shown      *segment.Values // vals wrapped as a segment.Values
+	failed     bool
+	scaledVals *column.Vector // vals as scaled integers if possible, else vals
 }
 
 // choose selects the evaluation Mode of x in a segment, given the estimated number of rows to
@@ -123,7 +124,7 @@ func (s *ExprPlan) values(ctx *fn.Context, sp *Segment, x *Expr) *column.Vector 
 		if s.Mode == ModeConst {
 			s.vals, err = sp.EvalConst(ctx, x.Expr)
 		} else {
-			s.vals, err = sp.evalHeld(ctx, x.Expr, s.Col)
+			s.vals, err = sp.evalDictReserved(ctx, x.Expr, s.Col)
 		}
 		if s.failed = err != nil; !s.failed {
 			s.shown = segment.ValuesOf(s.vals)
@@ -141,8 +142,8 @@ func (s *ExprPlan) numbers(ctx *fn.Context, sp *Segment, x *Expr) *column.Vector
 	if vals == nil {
 		return nil
 	}
-	s.scaled.Do(func() { s.whole = kernel.Scaled(vals) })
-	return s.whole
+	s.scaled.Do(func() { s.scaledVals = kernel.Scaled(vals) })
+	return s.scaledVals
 }
 
 // EvalConst evaluates an expression on columns that are constant in the segment.
@@ -162,8 +163,8 @@ func (sp *Segment) EvalConst(ctx *fn.Context, e plan.Expr) (*column.Vector, erro
 	return column.NewConst(v.Value(0), 1), nil
 }
 
-// evalHeld is like EvalDict but charges the result to the leaf's memory.
-func (sp *Segment) evalHeld(ctx *fn.Context, e plan.Expr, col int) (*column.Vector, error) {
+// evalDictReserved is like EvalDict but charges the result to the leaf's memory.
+func (sp *Segment) evalDictReserved(ctx *fn.Context, e plan.Expr, col int) (*column.Vector, error) {
 	held := kernel.ValueBytes(e.Type()) * int64(sp.Cols[col].Values.N)
 	if err := sp.Task.Mem.Reserve(held); err != nil {
 		return nil, err

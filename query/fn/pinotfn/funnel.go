@@ -49,10 +49,11 @@ const MaxFunnelSteps = 100
 type funnelEvent struct {
 	time   int64
 	step   int32
-	fields []byte // see funnelFields
+	fields []byte // extra column values, as length-prefixed strings
 }
 
-// funnelEventOf encodes an event in nine bytes.
+// funnelEventOf encodes a row as a funnel event: 8 bytes of time, and 1 byte for the first step
+// whose condition is true.
 func funnelEventOf(c *fn.Call, i int) error {
 	if c.IsNull(0, i) {
 		return c.PutNull()
@@ -65,14 +66,14 @@ func funnelEventOf(c *fn.Call, i int) error {
 // funnel slides a window over the events of a group. The window always starts at an event of the
 // first step.
 type funnel struct {
-	ctx                       *fn.Context
-	err                       error
-	events                    []funnelEvent // sorted by time
-	from, to                  int           // the window is events[from:to]
-	steps                     int32
-	length, gap               int64 // window length, and maximum time between events (0 for unlimited)
-	once, ordered, increasing bool
-	stats                     []string // statistics to compute over step durations
+	ctx                              *fn.Context
+	err                              error
+	events                           []funnelEvent // sorted by time
+	from, to                         int           // the window is events[from:to]
+	steps                            int32
+	length, gap                      int64 // window length, and maximum time between events (0 for unlimited)
+	deduplicate, ordered, increasing bool
+	stats                            []string // statistics to compute over step durations
 }
 
 func newFunnel(c *fn.Call, i int) (*funnel, error) {
@@ -117,12 +118,12 @@ func (f *funnel) setOption(option string) error {
 	for mode := range strings.SplitSeq(strings.TrimPrefix(option, "MODE="), ",") {
 		switch strings.TrimSpace(mode) {
 		case "STRICT_DEDUPLICATION":
-			f.once = true
+			f.deduplicate = true
 		case "STRICT_ORDER":
 			f.ordered = true
 		case "STRICT_INCREASE":
 			f.increasing = true
-		case "KEEP_ALL": // only affects which rows become events
+		case "KEEP_ALL": // only affects which rows are collected, which has already happened
 		default:
 			return sqlerr.New(sqlerr.InvalidParameter, "%.100q is not a valid funnel mode", option)
 		}
@@ -130,8 +131,9 @@ func (f *funnel) setOption(option string) error {
 	return nil
 }
 
-// slide moves the window to the next event of the first step. As in Pinot, the window that
-// reaches the last event is the last one.
+// slide moves the window so that it starts at the next event that matches the funnel's first step.
+// It returns false if there is none or, as in Pinot, if the previous window already included the
+// last event.
 func (f *funnel) slide() bool {
 	if f.err = f.ctx.Canceled(); f.err != nil || f.to == len(f.events) {
 		return false
@@ -150,9 +152,10 @@ func (f *funnel) slide() bool {
 	return true
 }
 
-// breaks reports whether e violates a strict mode, given the number of steps reached.
+// breaks reports whether event e aborts the funnel under STRICT_DEDUPLICATION (it repeats the last
+// step) or STRICT_ORDER (it is not the next step). reached is the number of steps completed so far.
 func (f *funnel) breaks(e funnelEvent, reached int32) bool {
-	return f.once && e.step == reached-1 || f.ordered && e.step != reached
+	return f.deduplicate && e.step == reached-1 || f.ordered && e.step != reached
 }
 
 // reached returns the number of steps completed in order within the window.

@@ -15,10 +15,12 @@ import (
 )
 
 const (
-	// unionFanIn is the fan-in of the cascaded union. Each union removes interior edges, which
-	// reduces the intersections at the next level.
+	// unionFanIn is the number of geometries that are merged at a time when a union is computed as
+	// a tree. Each merge removes interior edges, which leaves fewer intersections for the next
+	// level.
 	unionFanIn = 8
-	// crossingBytes is the estimated memory of an overlay per vertex and per intersection.
+	// crossingBytes is the estimated memory that a union of geometries needs per vertex and per
+	// edge intersection.
 	crossingBytes = 2 << 10
 )
 
@@ -40,7 +42,7 @@ func unionOf(c *fn.Call, i int) error {
 			return err
 		}
 		if parts[k] = *g; g.Geography != parts[0].Geography {
-			return sqlerr.New(sqlerr.InvalidParameter, "cannot compute the union of geometries and geographies")
+			return sqlerr.New(sqlerr.InvalidParameter, "cannot mix geometry and geography values in a union")
 		}
 	}
 	if len(parts) == 0 {

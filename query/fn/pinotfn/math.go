@@ -190,7 +190,7 @@ func toScale(x float64, scale int, round bool) float64 {
 	var buf [32]byte
 	text := strconv.AppendFloat(buf[:0], math.Abs(x), 'e', -1, 64)
 	e := bytes.IndexByte(text, 'e')
-	exponent, _ := strconv.Atoi(string(text[e+1:])) // as AppendFloat wrote it
+	exponent, _ := strconv.Atoi(string(text[e+1:])) // cannot fail on the output of AppendFloat
 	digits := slices.DeleteFunc(text[:e], func(c byte) bool { return c == '.' })
 	keep := exponent + 1 + scale
 	switch {
@@ -218,7 +218,7 @@ func toScale(x float64, scale int, round bool) float64 {
 // then to a scale.
 func toPrecision(c *fn.Call, i int) error {
 	n, digits := c.Numeric(0, i), int(c.Int32(1, i))
-	if digits < 0 || len(c.Args) > 2 && (c.Int32(2, i) < 0 || c.Int32(2, i) > schema.MostScale) {
+	if digits < 0 || len(c.Args) > 2 && (c.Int32(2, i) < 0 || c.Int32(2, i) > schema.MaxDeclaredScale) {
 		return sqlerr.New(sqlerr.InvalidParameter, "precision or scale of sumPrecision is out of range")
 	}
 	if !n.IsSpecial() && digits > 0 && column.DigitCount(n.Coef) > digits {

@@ -83,8 +83,8 @@ func registerSubstring(r *fn.Registry, sig string, part func(c *fn.Call, i int, 
 	}
 }
 
-// between returns characters [from, to). Negative positions count from the end.
-func between(b []byte, from, to int64) []byte {
+// charRange returns characters [from, to). Negative positions count from the end.
+func charRange(b []byte, from, to int64) []byte {
 	if from < 0 || to < 0 {
 		n := int64(pgtype.RuneCount(b))
 		if from < 0 {
@@ -101,23 +101,23 @@ const toTheEnd = 1 << 40
 
 func registerPinotSubstrings(r *fn.Registry) {
 	arg := func(c *fn.Call, k, i int) int64 { return int64(c.Int32(k, i)) }
-	registerSubstring(r, "substr(text,int4) text", func(c *fn.Call, i int, b []byte) []byte { return between(b, arg(c, 1, i), toTheEnd) })
+	registerSubstring(r, "substr(text,int4) text", func(c *fn.Call, i int, b []byte) []byte { return charRange(b, arg(c, 1, i), toTheEnd) })
 	registerSubstring(r, "substr(text,int4,int4) text", func(c *fn.Call, i int, b []byte) []byte {
 		if arg(c, 2, i) == -1 {
-			return between(b, arg(c, 1, i), toTheEnd)
+			return charRange(b, arg(c, 1, i), toTheEnd)
 		}
-		return between(b, arg(c, 1, i), arg(c, 2, i))
+		return charRange(b, arg(c, 1, i), arg(c, 2, i))
 	})
-	registerSubstring(r, "substring(text,int4) text", func(c *fn.Call, i int, b []byte) []byte { return between(b, arg(c, 1, i)-1, toTheEnd) })
+	registerSubstring(r, "substring(text,int4) text", func(c *fn.Call, i int, b []byte) []byte { return charRange(b, arg(c, 1, i)-1, toTheEnd) })
 	registerSubstring(r, "substring(text,int4,int4) text", func(c *fn.Call, i int, b []byte) []byte {
-		return between(b, arg(c, 1, i)-1, arg(c, 1, i)-1+arg(c, 2, i))
+		return charRange(b, arg(c, 1, i)-1, arg(c, 1, i)-1+arg(c, 2, i))
 	})
-	registerSubstring(r, "leftsubstr(text,int4) text", func(c *fn.Call, i int, b []byte) []byte { return between(b, 0, max(arg(c, 1, i), 0)) }, "left")
+	registerSubstring(r, "leftsubstr(text,int4) text", func(c *fn.Call, i int, b []byte) []byte { return charRange(b, 0, max(arg(c, 1, i), 0)) }, "left")
 	registerSubstring(r, "rightsubstr(text,int4) text", func(c *fn.Call, i int, b []byte) []byte {
 		if arg(c, 1, i) <= 0 {
 			return nil
 		}
-		return between(b, -arg(c, 1, i), toTheEnd)
+		return charRange(b, -arg(c, 1, i), toTheEnd)
 	}, "right")
 	registerSubstring(r, "firstline(text) text", func(_ *fn.Call, _ int, b []byte) []byte {
 		if end := bytes.IndexAny(b, "\r\n"); end >= 0 {
@@ -144,7 +144,8 @@ func registerPinotSubstrings(r *fn.Registry) {
 	}, "trim")
 	registerSubstring(r, "ltrim(text) text", func(_ *fn.Call, _ int, b []byte) []byte { return bytes.TrimLeft(b, " \t\n\v\f\r") })
 	registerSubstring(r, "rtrim(text) text", func(_ *fn.Call, _ int, b []byte) []byte { return bytes.TrimRight(b, " \t\n\v\f\r") })
-	for _, name := range []string{"lpad", "rpad"} { // unlike in PostgreSQL, they never truncate
+	// Unlike PostgreSQL's, Pinot's LPAD and RPAD never truncate a string that is too long.
+	for _, name := range []string{"lpad", "rpad"} {
 		r.PinotRow(name+"(text,int4,text) text", func(c *fn.Call, i int) error {
 			b, fill := c.Bytes(0, i), c.Bytes(2, i)
 			if len(fill) == 0 {
@@ -198,13 +199,15 @@ func registerPinotSearch(r *fn.Registry) {
 		if c.Int32(2, i) < 0 {
 			return -1
 		}
-		return bytes.LastIndex(b[:min(len(between(b, 0, int64(c.Int32(2, i))))+len(part), len(b))], part)
+		return bytes.LastIndex(b[:min(len(charRange(b, 0, int64(c.Int32(2, i))))+len(part), len(b))], part)
 	})
 	for name, test := range map[string]func(b, part []byte) bool{
 		"endswith": bytes.HasSuffix, "contains": bytes.Contains,
-		"startswithcaseinsensitive": func(b, part []byte) bool { return bytes.EqualFold(between(b, 0, int64(pgtype.RuneCount(part))), part) },
+		"startswithcaseinsensitive": func(b, part []byte) bool {
+			return bytes.EqualFold(charRange(b, 0, int64(pgtype.RuneCount(part))), part)
+		},
 		"endswithcaseinsensitive": func(b, part []byte) bool {
-			return len(part) == 0 || bytes.EqualFold(between(b, -int64(pgtype.RuneCount(part)), toTheEnd), part)
+			return len(part) == 0 || bytes.EqualFold(charRange(b, -int64(pgtype.RuneCount(part)), toTheEnd), part)
 		},
 	} {
 		r.PinotRow(name+"(text,text) bool", func(c *fn.Call, i int) error { return c.PutBool(test(c.Bytes(0, i), c.Bytes(1, i))) })
@@ -317,8 +320,9 @@ func nthField(b []byte, sep byte, n int) []byte {
 	return nil
 }
 
-// affixes returns a row function that lists the prefixes or suffixes up to a length. An optional
-// third argument is prepended to each prefix or appended to each suffix.
+// affixes returns a row function that lists the prefixes of a string, or its suffixes if atEnd is
+// set, up to a maximum length. An optional third argument is prepended to each prefix or appended
+// to each suffix.
 func affixes(atEnd bool) fn.RowFunc {
 	return func(c *fn.Call, i int) error {
 		b, size := c.Bytes(0, i), 0
@@ -411,7 +415,8 @@ func hammingDistance[T comparable](a, b []T) (n int32) {
 	return n
 }
 
-// maxEditCells bounds the work of one edit distance.
+// maxEditCells limits the size of the dynamic programming matrix of one Levenshtein distance, i.e.
+// the product of the two string lengths.
 const maxEditCells = 1 << 26
 
 func levenshtein(c *fn.Call, i int) error {
@@ -419,7 +424,8 @@ func levenshtein(c *fn.Call, i int) error {
 	if fn.MulSize(len(a), len(b)) > maxEditCells {
 		return sqlerr.New("54000", "the strings are too long for levenshteinDistance")
 	}
-	if len(b) > len(a) && len(b) > fn.SmallBytes { // memory use is proportional to len(b)
+	if len(b) > len(a) && len(b) > fn.SmallBytes {
+		// Swap the strings, because memory use is proportional to len(b).
 		a, b = c.Bytes(1, i), bytes.Runes(a)
 	}
 	row := c.ScratchInts(len(b) + 1)
@@ -438,7 +444,9 @@ func levenshtein(c *fn.Call, i int) error {
 
 // soundex returns the American Soundex code: the first letter and three digits.
 func soundex(b []byte) []byte {
-	const digits = "0123012-02245501262301-202" // for A to Z; H and W do not separate equal codes
+	// The Soundex digit of each letter from A to Z. Vowels are 0. H and W are '-', because unlike
+	// vowels they do not separate two equal digits.
+	const digits = "0123012-02245501262301-202"
 	code, last := make([]byte, 0, 4), byte(0)
 	for _, c := range b {
 		if c &^= 0x20; c < 'A' || c > 'Z' || len(code) == 4 {

@@ -35,8 +35,8 @@ const (
 // The broker merges partial groups itself, without an exchange, as long as their number and total
 // size stay within these limits.
 const (
-	mergedGroups = 250_000
-	mergedBytes  = 6 << 20
+	maxBrokerMergeGroups = 250_000
+	maxBrokerMergeBytes  = 6 << 20
 )
 
 // AddExchanges returns an equivalent plan in which servers run large joins, aggregations and windows,
@@ -67,8 +67,9 @@ func NeedsExchanges(root plan.Node, opt plan.Options) (bool, costmodel.TableSize
 // partitioned is a subplan that runs on several servers, each over one partition of the rows.
 type partitioned struct {
 	node plan.Node
-	// by lists the partitioning keys, as columns of node in hash order. Rows that are equal in all
-	// columns of one key are on the same server.
+	// by lists the keys by which the rows are partitioned. Each key is a list of node's columns, in
+	// the order in which they were hashed. Rows that are equal in all columns of one key are on the
+	// same server.
 	by [][]int
 	// after adds the operators that combine the gathered partitions. It is nil if concatenation
 	// suffices.
@@ -255,7 +256,7 @@ func (d *distributor) merged(n *plan.MergeAgg, keys []plan.Expr) *partitioned {
 	}
 	out.Input = newRedistribute(l, refs)
 	groups := d.est.Cardinality(l).Rows
-	many := groups >= mergedGroups || groups*rowWidth(l.Out) >= mergedBytes
+	many := groups >= maxBrokerMergeGroups || groups*rowWidth(l.Out) >= maxBrokerMergeBytes
 	return &partitioned{node: &out, by: [][]int{by}, worthwhile: many && (d.opt.Finished == nil || !d.opt.Finished(l))}
 }
 

@@ -20,8 +20,9 @@ func (a *Analysis) evaluatedAhead(e plan.Expr) bool {
 	return true
 }
 
-// PlainPolicy reports whether a policy is leakproof and certain to end up in its leaf's filter. An
-// equality between columns is not, because it can become a join predicate.
+// PlainPolicy reports whether a row policy is leakproof and certain to become part of the filter of
+// the table scan (the leaf). An equality between two columns does not qualify, because the planner
+// may turn it into a join predicate.
 func (a *Analysis) PlainPolicy(d fn.Dialect, cond plan.Expr) bool {
 	joinable := func(c plan.Expr) bool {
 		call, ok := c.(*plan.Call)
@@ -31,10 +32,10 @@ func (a *Analysis) PlainPolicy(d fn.Dialect, cond plan.Expr) bool {
 }
 
 // LeakyConditions reports whether the statement has a non-leakproof expression outside its final
-// outputs. It collects the constants of those expressions in a.passing.
+// outputs. It also collects the constant subexpressions that it encounters in a.passing.
 func (a *Analysis) LeakyConditions(q *logical.Query) bool {
 	before := a.Ahead
-	defer func() { a.passing, a.Ahead = slices.Clone(a.Ahead[len(before):]), before }()
+	defer func() { a.predicateConstants, a.Ahead = slices.Clone(a.Ahead[len(before):]), before }()
 	leaky := false
 	var given func(e plan.Expr) bool
 	var visit func(q *logical.Query)
@@ -75,10 +76,12 @@ type Analysis struct {
 	// Ahead lists the constants that were accepted as leakproof. Each execution must evaluate them
 	// before it reads a row.
 	Ahead []plan.Expr
-	// passing holds the constant subexpressions of the statement's predicates. They need early
+	// predicateConstants holds the constant subexpressions of the statement's predicates. They need early
 	// evaluation only if the statement has a security barrier.
-	passing []plan.Expr
+	predicateConstants []plan.Expr
 }
 
 // AddBarrier records that the statement has a security barrier, into which its predicates may be pushed.
-func (a *Analysis) AddBarrier() { a.Ahead, a.passing = append(a.Ahead, a.passing...), nil }
+func (a *Analysis) AddBarrier() {
+	a.Ahead, a.predicateConstants = append(a.Ahead, a.predicateConstants...), nil
+}

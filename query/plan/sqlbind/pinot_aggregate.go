@@ -107,7 +107,7 @@ func (x *exprBinder) composedPinotAgg(f *pg.FuncCall, name string) (plan.Expr, e
 	case name == "fasthll" && n == 1:
 		return x.pinotAgg(sqltree.CallOf(f, name, sqltree.CallNode(sqltree.ScalarCall("fasthllbytes", f.Location, f.Args[0]))), "distinctcounthll")
 	case name == "idset" && n <= 2:
-		return x.ofDistinct(f, "idsetof", append(f.Args[1:n:n], sqltree.TextNode("", f.Location))[0])
+		return x.overDistinctValues(f, "idsetof", append(f.Args[1:n:n], sqltree.TextNode("", f.Location))[0])
 	case name == "stunion" && n == 1:
 		return x.stUnion(f)
 	case name == "sumprecision" && n <= 3:
@@ -138,8 +138,9 @@ func (b *binder) multiplyRepeats(n, loc int) error {
 
 func (b *binder) setRepeats(n int) { b.repeats = n }
 
-// ofDistinct binds an aggregation that is a function of the list of the distinct values of its first argument.
-func (x *exprBinder) ofDistinct(f *pg.FuncCall, function string, more ...*pg.Node) (plan.Expr, error) {
+// overDistinctValues binds the aggregate f as function(array_agg(DISTINCT x), more...), where x is the
+// first argument of f.
+func (x *exprBinder) overDistinctValues(f *pg.FuncCall, function string, more ...*pg.Node) (plan.Expr, error) {
 	list := sqltree.CallOf(f, "array_agg", f.Args[0])
 	list.AggDistinct = true
 	return x.funcCall(sqltree.ScalarCall(function, f.Location, append([]*pg.Node{sqltree.CallNode(list)}, more...)...))
@@ -147,7 +148,7 @@ func (x *exprBinder) ofDistinct(f *pg.FuncCall, function string, more ...*pg.Nod
 
 // stUnion binds ST_UNION. Without null handling, the result for no rows is an empty point.
 func (x *exprBinder) stUnion(f *pg.FuncCall) (plan.Expr, error) {
-	e, err := x.ofDistinct(f, "stunionof")
+	e, err := x.overDistinctValues(f, "stunionof")
 	if err != nil || !x.ShowsDefaults() {
 		return e, err
 	}
@@ -155,7 +156,8 @@ func (x *exprBinder) stUnion(f *pg.FuncCall) (plan.Expr, error) {
 	return plan.OrElse(e, &plan.Const{Value: column.BytesValue(schema.Bytea, none.AppendBytes(nil))}), nil
 }
 
-// extremeRows binds EXPRMIN(x, by, …) and EXPRMAX, which return one row per tied extreme.
+// extremeRows binds Pinot's EXPRMIN(x, key, …) and EXPRMAX, which return x from the row with the
+// smallest or largest key. If several rows tie, each yields a result row.
 func (x *exprBinder) extremeRows(f *pg.FuncCall, name string) (plan.Expr, error) {
 	list, err := x.aggregate(f, name)
 	if err != nil {
@@ -190,7 +192,7 @@ func (x *exprBinder) mode(f *pg.FuncCall) (plan.Expr, error) {
 		case "MAX":
 			order.SortbyDir = pg.SortByDir_SORTBY_DESC
 		default:
-			return nil, sqlerr.Unsupported("mode with a second argument other than 'MIN' or 'MAX'").At(sql.NodeLoc(f.Args[1]))
+			return nil, sqlerr.Unsupported("calling mode() with a second argument other than 'MIN' or 'MAX'").At(sql.NodeLoc(f.Args[1]))
 		}
 	}
 	c := sqltree.CallOf(f, "mode")
@@ -208,7 +210,7 @@ func distinctArg(f *pg.FuncCall) (bool, error) {
 			return text == "true" || f.AggDistinct, nil
 		}
 	}
-	return false, sqlerr.New(sqlerr.InvalidParameter, "the third argument must be true or false").At(sql.NodeLoc(f.Args[2]))
+	return false, sqlerr.New(sqlerr.InvalidParameter, "the third argument of listAgg or arrayAgg must be true or false").At(sql.NodeLoc(f.Args[2]))
 }
 
 // listAgg binds Pinot's LISTAGG(x, separator [, distinct]), with an optional WITHIN GROUP.
@@ -259,7 +261,8 @@ func (x *exprBinder) pinotAgg(f *pg.FuncCall, name string) (plan.Expr, error) {
 			return nil, err
 		}
 	}
-	// With GROUP BY, every group has at least one value.
+	// With GROUP BY, every group has at least one row, so most aggregates do not need Pinot's
+	// default result for empty input.
 	hasRows := x.sel != nil && len(x.sel.stmt.GroupClause) > 0 && f.AggFilter == nil && !strings.HasSuffix(name, "_samp") && !strings.HasSuffix(name, "mv")
 	if v, ok := logical.PinotEmptyResult(strings.TrimSuffix(strings.TrimSuffix(name, "mv"), "exact"), f.AggDistinct, e.Type()); ok && x.ShowsDefaults() && !hasRows {
 		return plan.OrElse(e, &plan.Const{Value: v}), nil

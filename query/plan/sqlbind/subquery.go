@@ -56,7 +56,7 @@ func (x *exprBinder) asOuterValues(fields []plan.Expr, loc int) ([]plan.Expr, er
 	out := make([]plan.Expr, len(fields))
 	for i, f := range fields {
 		if plan.Contains(f, immovable) || logical.HasVolatile(f) {
-			return nil, sqlerr.Unsupported("a volatile, set-returning, grouping or window function in a row that is compared with a subquery").At(loc)
+			return nil, sqlerr.Unsupported("using a volatile, set-returning, grouping or window function in a row comparison with a subquery").At(loc)
 		}
 		out[i] = plan.Rewrite(f, func(e plan.Expr) plan.Expr {
 			if a, ok := e.(*logical.AggExpr); ok {
@@ -238,8 +238,8 @@ func (x *exprBinder) subLinkQuery(s *pg.SubLink) (*logical.Query, error) {
 		return nil, sqlerr.Unsupported("this kind of subquery").At(int(s.Location))
 	}
 	if x.sel != nil {
-		defer func(before *exprBinder) { x.sel.around = before }(x.sel.around)
-		x.sel.around = x
+		defer func(before *exprBinder) { x.sel.subqueryClause = before }(x.sel.subqueryClause)
+		x.sel.subqueryClause = x
 	}
 	return x.binder.query(sel, x.sc)
 }

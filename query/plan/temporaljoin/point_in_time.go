@@ -11,17 +11,18 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// PerRowClause returns the system-time clause for a scan of table, whose own clauses refer to the
-// other input of a join. It rejects everything but FOR SYSTEM_TIME AS OF on a temporal table.
+// PerRowClause returns the system-time clause with which to scan a table whose time clauses refer
+// to columns of the other join input. The scan reads all versions. Only FOR SYSTEM_TIME AS OF on a
+// temporal table supports such references; anything else is an error.
 func PerRowClause(table *plan.Relation, system, valid *plan.TimeClause) (*plan.TimeClause, error) {
 	what := ""
 	switch {
 	case logical.VariesByRow(valid):
 		what = "a column reference in FOR VALID_TIME"
 	case table.Table.Model() != schema.ModelTemporal:
-		what = "a column reference in FOR SYSTEM_TIME on a relation that is not a temporal table"
+		what = "a column reference in FOR SYSTEM_TIME on a view or non-temporal table"
 	case system.Kind != sql.TimeAsOf || system.To.Expr != nil:
-		what = "a column reference in a range of system time"
+		what = "a column reference in a FOR SYSTEM_TIME range"
 	case system.From.Kind == sql.PointTag:
 		what = "a tag name that varies by row"
 	default:
@@ -47,8 +48,9 @@ func PerRowPredicates(tc *typecheck.Checker, rel *logical.Relation, p plan.TimeP
 	return []plan.Expr{begun, &plan.Or{Args: []plan.Expr{&plan.IsNull{Arg: rel.Ref(t, -1)}, over}}}, err
 }
 
-// CheckHorizon returns a check that fails for any left row whose time is before the table's history
-// horizon, or nil. The check must also see the rows that have no match.
+// CheckHorizon returns a run-time check that fails if a left row of the join asks for a time before
+// the table's history horizon, the oldest commit that is still retained. It returns nil if no
+// history has expired. The check must also see the left rows that have no match.
 func CheckHorizon(tc *typecheck.Checker, rel *logical.Relation, at plan.Expr) (*HorizonCheck, error) {
 	var commit uint64
 	var micros int64
@@ -71,9 +73,9 @@ func CheckHorizon(tc *typecheck.Checker, rel *logical.Relation, at plan.Expr) (*
 	return &HorizonCheck{known, &plan.IsNull{Arg: rel.Ref(f, -1), Negated: true}}, nil
 }
 
-// HorizonCheck holds the check for each left row of a join, and the predicate that the row has a
-// match.
-type HorizonCheck struct{ known, partner plan.Expr }
+// HorizonCheck makes a join fail if a left row asks for expired history. known is the expression
+// that raises the error, and partner is true if the left row has a match.
+type HorizonCheck struct{ known, hasMatch plan.Expr }
 
 // Apply adds the check above a join. An inner join becomes a filtered left join, so that the check
 // sees all left rows. d may be nil.
@@ -83,7 +85,7 @@ func (d *HorizonCheck) Apply(item *logical.JoinItem) logical.FromItem {
 	}
 	all := &logical.FromGroup{Items: []logical.FromItem{item}, Where: []plan.Expr{d.known}}
 	if item.KeepOuter = true; item.Kind == plan.JoinInner {
-		item.Kind, all.Where = plan.JoinLeft, append(all.Where, d.partner)
+		item.Kind, all.Where = plan.JoinLeft, append(all.Where, d.hasMatch)
 	}
 	return all
 }

@@ -102,12 +102,12 @@ type filler struct {
 	to      int64 // exclusive bound on bucket starts
 	empty   bool  // the time range is undefined
 
-	rows []uint32 // input row of each output row, or missing
-	of   []uint32 // input row that supplies the series columns
-	at   []int64  // time of each output row
+	rows       []uint32 // input row of each output row, or missing
+	seriesRows []uint32 // input row that supplies the series columns
+	at         []int64  // time of each output row
 }
 
-// missing marks a generated row.
+// missing stands in for the input row index of a row that was generated to fill a gap.
 const missing = ^uint32(0)
 
 func (g *gapFill) filler(in *column.Batch) (*filler, error) {
@@ -154,7 +154,7 @@ func (g *gapFill) value(p *eval.Program) (column.Value, error) {
 	return v.Value(0), nil
 }
 
-// timeAt returns the time of a row, which is not NULL.
+// timeAt returns row i of a time column as an integer. The row must not be NULL.
 func timeAt(v *column.Vector, i int) int64 {
 	if v.Const {
 		i = 0
@@ -165,7 +165,8 @@ func timeAt(v *column.Vector, i int) int64 {
 	return v.Int64s[i]
 }
 
-// bounds returns the first and the last time.
+// bounds returns the minimum and maximum of a time column. The last result is false if the column
+// has no non-NULL value.
 func bounds(v *column.Vector) (low, high int64, any bool) {
 	for i := range v.N {
 		if v.IsNull(i) {
@@ -220,7 +221,7 @@ func (f *filler) add(row, place uint32, t int64, o *order.Order) {
 	if row == missing && f.in.N > 0 {
 		of = o.Row(place)
 	}
-	f.rows, f.of, f.at = append(f.rows, row), append(f.of, of), append(f.at, t)
+	f.rows, f.seriesRows, f.at = append(f.rows, row), append(f.seriesRows, of), append(f.at, t)
 }
 
 // checkLimits checks cancellation and memory, because a wide time range generates many rows.
@@ -235,7 +236,7 @@ func (f *filler) checkLimits() error {
 func (f *filler) batch(types []schema.Type, n *plan.GapFill) *column.Batch {
 	out := &column.Batch{N: len(f.rows), Cols: make([]*column.Vector, len(types))}
 	for _, k := range n.Series {
-		out.Cols[k] = window.Pick(f.in.Cols[k], f.of)
+		out.Cols[k] = window.Pick(f.in.Cols[k], f.seriesRows)
 	}
 	t := column.New(types[n.Time], 0)
 	t.Resize(out.N)

@@ -27,17 +27,20 @@ type sorter struct {
 	runs  []*flow.RowFile
 	ready bool
 	codes *keyCodes
-	// pruned is set while the first limit rows of buf are sorted and the last of them is a cutoff.
+	// pruned is set while the first limit rows of buf are sorted. The last of those rows is then
+	// the top-N cutoff: new rows that do not sort before it are dropped.
 	pruned bool
 	before []uint32
 	kept   flow.Gatherer
 
-	rows   []uint32 // sort permutation of buf, returned up to at; unused after spilling
-	at     int
-	merged *reduce.Runs
-	given  int64 // rows returned from merged
-	held   int64 // bytes reserved for rows
-	g      flow.Gatherer
+	// rows is the sort permutation of buf. rows[:at] have already been returned. It is unused after
+	// spilling.
+	rows     []uint32
+	at       int
+	merged   *reduce.Runs
+	returned int64 // rows returned from merged
+	held     int64 // bytes reserved for rows
+	g        flow.Gatherer
 }
 
 // NewSort returns a sort operator, or a top-N operator if n has a limit.
@@ -55,7 +58,8 @@ func NewSort(b flow.Builder, n *plan.Sort) (flow.Operator, error) {
 	return s, err
 }
 
-// compileSortKeys compiles sort keys; a key that is a column needs no column of its own.
+// compileSortKeys compiles the computed sort keys and appends a column for each to types. A key
+// that is a plain column reference sorts by that input column directly.
 func compileSortKeys(b flow.Builder, keys []plan.SortKey, types []schema.Type) ([]*eval.Program, []reduce.SortKey, []schema.Type, error) {
 	var progs []*eval.Program
 	var order []reduce.SortKey
@@ -106,7 +110,7 @@ func (s *sorter) release() {
 	}
 	s.q.Mem.Release(s.held)
 	s.pruned = false
-	s.held, s.ready, s.runs, s.rows, s.at, s.merged, s.given = 0, false, nil, nil, 0, nil, 0
+	s.held, s.ready, s.runs, s.rows, s.at, s.merged, s.returned = 0, false, nil, nil, 0, nil, 0
 }
 
 func (s *sorter) Next() (*column.Batch, error) {
@@ -143,7 +147,7 @@ func (s *sorter) nextRows() (*column.Batch, error) {
 // nextMerged returns up to n rows of the spilled runs.
 func (s *sorter) nextMerged(n int64) (*column.Batch, error) {
 	if s.limit >= 0 {
-		n = min(n, s.limit-s.given)
+		n = min(n, s.limit-s.returned)
 	}
 	if n == 0 {
 		return nil, nil
@@ -155,7 +159,7 @@ func (s *sorter) nextMerged(n int64) (*column.Batch, error) {
 	if err != nil || b == nil {
 		return nil, err
 	}
-	s.given += int64(b.N)
+	s.returned += int64(b.N)
 	return &column.Batch{N: b.N, Cols: b.Cols[:s.width]}, nil
 }
 
@@ -253,7 +257,7 @@ func (s *sorter) writeRun() error {
 	return f.Flush()
 }
 
-// merge begins to read the runs.
+// merge spills the remaining buffered rows and starts the k-way merge of all sorted runs.
 func (s *sorter) merge() error {
 	if s.buf.Batch.N > 0 {
 		if err := s.writeRun(); err != nil {

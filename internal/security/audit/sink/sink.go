@@ -16,8 +16,8 @@ import (
 
 // Sink delivers lines to a receiver. It is not safe for concurrent use.
 type Sink interface {
-	// Send delivers lines numbered from first and waits for the receiver. After an error, some may
-	// have been delivered and the caller closes the Sink.
+	// Send delivers lines, whose sequence numbers start at first, and waits until the receiver has
+	// them. After an error, some lines may have been delivered, and the caller must close the Sink.
 	Send(ctx context.Context, first uint64, lines [][]byte) error
 	Close() error
 }
@@ -83,7 +83,7 @@ func (t Target) Open(ctx context.Context, cluster string, o Options) (Sink, erro
 		return s3Sink{store, cluster}, err
 	case "kafka":
 		if o.Kafka == nil {
-			return nil, fmt.Errorf("this controller cannot write to Kafka")
+			return nil, fmt.Errorf("this controller does not support Kafka as an audit log sink")
 		}
 		properties := map[string]string{"stream.kafka.broker.list": t.u.Host}
 		for name, values := range t.u.Query() {

@@ -18,7 +18,8 @@ var networks = map[string]string{"syslog+tcp": "tcp", "syslog+tls": "tcp", "sysl
 // priority is the facility "log audit" with the severity "informational".
 const priority = 13*8 + 6
 
-// maxDatagram truncates UDP messages, because an oversized one would block all later entries.
+// maxDatagram is the size in bytes to which UDP messages are truncated. An oversized message would
+// fail on every retry and block all later entries.
 const maxDatagram = 65_000
 
 // syslog sends RFC 5424 messages, length-prefixed over TCP and TLS (RFC 6587, RFC 5425).
@@ -59,7 +60,7 @@ func (s syslog) Send(ctx context.Context, _ uint64, lines [][]byte) error {
 		return err
 	}
 	if _, err := io.Copy(io.Discard, conn); err != nil && !errors.Is(err, io.ErrUnexpectedEOF) { // TLS closed without close_notify
-		return fmt.Errorf("the receiver did not read all entries: %w", err)
+		return fmt.Errorf("the syslog server did not read all audit log entries: %w", err)
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-// The types of the controller's HTTP API, made from its OpenAPI document by
+// The types of the controller's HTTP API, generated from its OpenAPI document by
 // go test ./controller -run TestUITypes -rewrite
 
 export interface ActivityList {
@@ -1555,7 +1555,7 @@ export interface ZkStat {
   "numChildren": number;
 }
 
-/** Every operation: names of its parameters, and the documents that it takes and answers. */
+/** Maps each operation to its parameter names and its request and response types. */
 export interface Operations {
   /** Get the host, build and configuration of this controller */
   "GET /appconfigs": { path: never; query: never; in: undefined; out: AppConfigs };
@@ -2001,7 +2001,7 @@ export interface Operations {
   "POST /v1/dashboards/{dashboard}/panels/{panel}": { path: "dashboard" | "panel"; query: never; in: Selection; out: string };
   /** List cluster events and who initiated them, newest first */
   "GET /v1/events": { path: never; query: "table" | "limit"; in: undefined; out: EventList };
-  /** List the ranges of records that expired from a stream before they were ingested */
+  /** List the ranges of records that were lost or skipped, for example because they expired from the stream */
   "GET /v1/gaps": { path: never; query: never; in: undefined; out: GapList };
   /** List all instances with their state, health and load */
   "GET /v1/instances": { path: never; query: never; in: undefined; out: InstanceInfos };

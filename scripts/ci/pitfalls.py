@@ -20,26 +20,26 @@ PITFALLS = [
     ("non-monotonic system time", "controller/state/commitlog/log.go",
      "max(e.Command.TimeMicros, last.GetTimeMicros()+1)", "e.Command.TimeMicros", "controller/state", "TestCommits"),
     ("distant period ends and stale keys force a full scan", T + "/lookup.go",
-     "*lookUpCost < rows", "*lookUpCost < 0", T, "TestFarEventsCostLittle"),
+     "*lookUpCost < rows", "*lookUpCost < 0", T, "TestInstantQueryAvoidsFullScan"),
     ("compaction loses the order within a commit", T + "/order.go",
      "s.seqs != nil && !s.seqs.meta.Sorted", "false", T, "TestResolve"),
     ("rewriting the same periods takes quadratic time", T + "/fold.go",
      "lo := sort.Search(len(f.cells), func(i int) bool { return f.cells[i].to > from })",
-     "lo := 0\nfor lo < len(f.cells) && f.cells[lo].to <= from {\nlo++\n}", T, "TestSamePeriodsAgain"),
+     "lo := 0\nfor lo < len(f.cells) && f.cells[lo].to <= from {\nlo++\n}", T, "TestRewritingIntervalsIsNotQuadratic"),
     ("ASOF JOIN reads unresolved events", T + "/asof_join.go",
      "if put {\n", "if !put {\ncontinue\n} else {\n", T, "TestResolve"),
     ("a partial correction replaces the whole period", T + "/fold.go",
      "if c.from < from {\n\t\t\tf.buf", "if false {\n\t\t\tf.buf", T, "TestResolve"),
     ("reading expired history returns a partial result", "broker/scatter/history_horizon.go",
-     "if !ok {\n\t\t\treturn known, expiredError(leaf, st, h, uint64(c))", "if !ok {\n\t\t\treturn known, nil", "internal/node", "TestTemporalForgets"),
+     "if !ok {\n\t\t\treturn known, expiredError(leaf, st, h, uint64(c))", "if !ok {\n\t\t\treturn known, nil", "internal/node", "TestTemporalHistoryRetention"),
     ("retention ignores row visibility", T + "/expire.go",
-     "f.decide(events, state, k)", "_ = state", T, "TestForgotten"),
+     "f.retainEffective(events, state, k)", "_ = state", T, "TestExpiredPreservesRetainedResults"),
     ("expiry drops rows pinned by a tag", "server/expiry/expiry.go",
-     "range h.Pins {", "range h.Pins[:0] {", "internal/node", "TestTemporalForgets"),
+     "range h.Pins {", "range h.Pins[:0] {", "internal/node", "TestTemporalHistoryRetention"),
     ("time travel uses the current schema", "internal/clusterview/state.go",
      "version := t.SchemaAt(commit)", "version := t.SchemaAt(1 << 62)", "internal/node", "TestTemporal"),
     ("scattered corrections defeat block pruning", T + "/zone_map.go",
-     "if whole && t.scattered(begin, until) {", "if false {", T, "TestTimesOfBlocks"),
+     "if whole && t.scattered(begin, until) {", "if false {", T, "TestZoneMapPruning"),
     ("BETWEEN excludes its upper bound", "broker/scatter/temporal.go",
      "r.To < math.MaxInt64 {\n\t\tr.To++", "r.To < math.MaxInt64 {\n\t\tr.To += 0", "internal/node", "TestTemporalModel"),
     ("unchanged values create new versions", "broker/stmt/dml/on_conflict_versioned.go",
@@ -47,7 +47,7 @@ PITFALLS = [
     ("compaction ignores valid time", "segment/build/sort.go",
      "terms := b.cfg.Table.PartitionBy()", "terms := b.cfg.Table.PartitionBy()[:0]", "segment/build", "TestPartitionBy"),
     ("a tombstone expires before the rows that it deletes", T + "/expire.go",
-     "case !f.firm[i] && !below.intersects(s):", "case !f.firm[i]:", T, "TestForgotten"),
+     "case !f.firm[i] && !below.intersects(s):", "case !f.firm[i]:", T, "TestExpiredPreservesRetainedResults"),
     ("rolled-back rows remain visible", T + "/source.go",
      "if len(s.seen) == 1 && s.seen[0] == (Rows{s.lo, s.hi + 1}) {", "if s.seqs == nil {", T, "TestResolve"),
 ]
@@ -57,13 +57,13 @@ def run_mutation(path, fix, replacement, package, test):
     """Returns None if the test fails without the fix, and otherwise an error message."""
     text = (ROOT / path).read_text()
     if text.count(fix) != 1:
-        return f"{path} contains the fix {text.count(cure)} times"
+        return f"{path} contains the fix {text.count(fix)} times"
     with tempfile.TemporaryDirectory() as temp_dir:
         mutant, overlay = pathlib.Path(temp_dir, "changed.go"), pathlib.Path(temp_dir, "overlay.json")
         mutant.write_text(text.replace(fix, replacement))
         overlay.write_text(json.dumps({"Replace": {str(ROOT / path): str(mutant)}}))
-        # TestSamePeriodsAgain takes under a second with its fix and days without it.
-        timeout = "20s" if test == "TestSamePeriodsAgain" else "10m"
+        # TestRewritingIntervalsIsNotQuadratic takes under a second with its fix and days without it.
+        timeout = "20s" if test == "TestRewritingIntervalsIsNotQuadratic" else "10m"
         run = subprocess.run(["go", "test", "-vet=off", "-overlay", overlay, "-timeout", timeout, "-run", f"^{test}$", "./" + package],
                              cwd=ROOT, capture_output=True, text=True)
     output = run.stdout + run.stderr

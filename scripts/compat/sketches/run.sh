@@ -17,5 +17,5 @@ if [[ ${1:-} == -rewrite ]]; then
 fi
 peer h3 200000 > "$work/cells"
 go test -count=1 ./query/fn/geofn/h3 -run TestMatchesReferenceH3 -answers "$work/cells"
-go test -count=1 ./query/agg -run RawSketchesSurviveTheirStates -sketches-to "$work/sketches"
+go test -count=1 ./query/agg -run TestRawSketchStateRoundTrip -sketches-to "$work/sketches"
 peer check "$work/sketches"

@@ -90,7 +90,7 @@ type replicaReader struct {
 	heard atomic.Int64 // Unix ns of the last unblocked fetch
 }
 
-// LastResponse implements ingest.LivenessReporter. While fetches are blocked, the stream appears
+// LastResponse implements ingest.Reader. While fetches are blocked, the stream appears
 // unresponsive.
 func (r *replicaReader) LastResponse() (time.Time, bool) {
 	if at := r.heard.Load(); at > 0 {

@@ -142,7 +142,7 @@ type State struct {
 	Since    time.Time // time of the last change of Rank, or zero
 	Running  int64
 	// Requests counts all finished requests, Failed the requests that failed because of the server,
-	// and Outrun the hedged requests that another replica completed first.
+	// and LostRaces the hedged requests that another replica completed first.
 	Requests, Failed, LostRaces uint64
 	// Slowdown is the latency relative to requests of the same kind; 1 is typical.
 	Slowdown  float64

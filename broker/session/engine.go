@@ -88,7 +88,7 @@ type Config struct {
 	AuditEntry func(ctx context.Context, seq uint64) (*audit.Line, error)
 	// PlanCacheSize is the number of cached plans; 0 means 1,024.
 	PlanCacheSize int
-	// Number identifies this broker in process IDs, and is at most 2,047. Elsewhere forwards a
+	// Number identifies this broker in process IDs, and is at most 2,047. ForwardCancel forwards a
 	// cancel request to the other brokers, and may be nil.
 	Number        uint32
 	ForwardCancel func(context.Context, CancelRequest) bool

@@ -21,7 +21,7 @@ const stageHedgeDelay = 2 * time.Second
 // send stages a block on as many servers as the table needs, and records them in b.Servers.
 //
 // When a replica is unavailable, another server of the same tenant keeps the second copy. Such a
-// substitute is not told about the commit and drops its copy after clusterstate.StagedFor, so at least one
+// substitute is not told about the commit and drops its copy after clusterstate.StagedWriteTTL, so at least one
 // copy must be on a replica. The other replicas fetch the block from there.
 func (w *Writer) send(ctx context.Context, t *schema.Table, b *pb.WriteBlock, data []byte, replicas []string) error {
 	need := min(clusterstate.BlockCopies, max(t.Config.Replication, 1), len(replicas))

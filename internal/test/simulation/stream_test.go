@@ -65,7 +65,7 @@ func (s remoteSource) Open(ctx context.Context, partition uint32, at ingest.Posi
 const fetchMaxWait = 500 * time.Millisecond
 
 // remoteReader long-polls a partition. Like the readers of real streams, it implements
-// ingest.LivenessReporter. Otherwise a server would mistake a cut link for the end of the stream.
+// LastResponse. Otherwise a server would mistake a cut link for the end of the stream.
 type remoteReader struct {
 	ingest.Reader
 	client *process

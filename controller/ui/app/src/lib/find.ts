@@ -94,7 +94,7 @@ export async function lookFor(table: string, input: string, doc: Combined, repor
   const byName = matchColumns(record, schema);
   const candidates = preview ? preview.rows.map((row): Pair[] => Object.entries(row)) : [byName.pairs];
   if (candidates.length > 1) report({ tone: "plain", text: `This record produces ${plural(candidates.length, "row")}. Only the first one was searched for.` });
-  if (!preview && byName.ignored.length > 0) report({ tone: "plain", text: `Not compared, because they are nested or match no column: ${byName.ignored.join(", ")}.` });
+  if (!preview && byName.ignored.length > 0) report({ tone: "plain", text: `These fields were ignored because they are nested or match no column: ${byName.ignored.join(", ")}.` });
   const pairs = candidates[0]!;
   if (pairs.length === 0) return report({ tone: "plain", text: "The table was not searched, because no field matches a column that can be compared." });
   if ((await searchTable(table, pairs, schema, report)) || rejected) return;

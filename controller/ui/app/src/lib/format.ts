@@ -45,6 +45,11 @@ export function percentage(fraction: number): string {
   return fraction > 0.999 && fraction < 1 ? ">99.9%" : `${(100 * fraction).toFixed(1)}%`;
 }
 
+/** Labels a table type. On its own, "offline" would read as a health status. */
+export function tableType(type: string): string {
+  return type === "OFFLINE" ? "OFFLINE (no stream)" : type;
+}
+
 export function plural(n: number, noun: string): string {
   return `${count(n)} ${noun}${n === 1 ? "" : "s"}`;
 }

@@ -128,7 +128,7 @@ export function draw(g: Given, view: View, o: ChartOptions = {}): Drawing {
   if (view === "pie") {
     const slices = slicesOf(g, x, ys[0]!);
     noteUnused(x, ys[0]);
-    return slices ? { view, slices, notes } : table("A pie chart needs values that are not negative and not all zero.");
+    return slices ? { view, slices, notes } : table("A pie chart needs at least one positive value and no negative values.");
   }
   noteUnused(x, series, ...(series === undefined ? ys : [ys[0]]));
 

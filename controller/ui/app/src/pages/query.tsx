@@ -168,7 +168,7 @@ function Result(p: { of: Shown; every: number; refresh: (ms: number) => void; op
   if (of.error) return <SqlFault error={of.error} />;
   if (!of.rows) return null;
   return (
-    <section aria-label="Answer">
+    <section aria-label="Query result">
       <div class="table-tools result-tools">
         <Told of={of.rows} />
         {of.at > 0 && <Taken at={of.at} every={of.rows.end?.writes ? 0 : p.every} />}

@@ -20,7 +20,7 @@ const tabs: Record<string, { text: string; docs: string; view: ComponentType<Pag
   load: { text: "Metrics", docs: "operations/monitoring", view: Load },
   usage: { text: "Usage", docs: "operations/usage-and-cost", view: Usage },
   scaling: { text: "Autoscaling", docs: "operations/scaling-and-rebalancing", view: Scaling },
-  settings: { text: "Settings", docs: "operations/deploy", view: Settings },
+  settings: { text: "Settings", docs: "reference/cluster-settings", view: Settings },
 };
 
 export default function ClusterPage(p: PageProps) {

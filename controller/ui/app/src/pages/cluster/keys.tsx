@@ -43,7 +43,7 @@ export function Keys() {
     <>
       <Card
         title="Encryption keys"
-        hint="Tables are locked while their key is unavailable. No data is lost"
+        hint="If a key becomes unavailable, its tables are locked until access is restored"
         of={of}
         actions={list && list.keys.length > 0 && <button type="button" onClick={check}>Check now…</button>}
       >

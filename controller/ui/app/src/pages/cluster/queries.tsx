@@ -50,7 +50,7 @@ function Statements() {
   const of = useData("query stats", () => rowsOf(expensive), 10000);
   const n = (name: string) => (r: Record<string, unknown>) => Number(r[name]);
   return (
-    <Card title="Top queries by total time" hint="Normalized queries on one broker since it started" of={of}>
+    <Card title="Top queries by total time" hint="From one broker since its last restart, with constants replaced by placeholders" of={of}>
       {of.data && (
         <Table
           label="statements"

@@ -32,6 +32,14 @@ function live<T>(r: ConsumerInfoV1, f: () => T): T | string {
   return r.state === "UNKNOWN" ? "unknown" : f();
 }
 
+/** The partition ID of bucket 0 (schema.WritePartition). Stream partitions have lower IDs. */
+const firstBucketPartition = 1_000_000;
+
+/** Hides a value for a bucket, whose offsets refer to its write log and not to the stream. */
+function streamOnly(r: ConsumerInfoV1, value: string): string {
+  return r.partition < firstBucketPartition ? value : "";
+}
+
 function Partitions(p: { rows: ConsumerInfoV1[] }) {
   return (
     <Table
@@ -42,12 +50,12 @@ function Partitions(p: { rows: ConsumerInfoV1[] }) {
       columns={[
         { id: "partition", head: "Partition", value: (r) => r.partition, cell: (r) => r.name || r.partition },
         { id: "state", head: "State", value: (r) => r.state, cell: (r) => <State value={r.state} title={r.error} />, facet: true },
-        { id: "lag", head: "Consumer lag", right: true, value: (r) => r.lagRecords, cell: (r) => unknownOr(r.lagRecords, (n) => `${count(n)} records`), hint: "Records in the stream that have not been read yet" },
+        { id: "lag", head: "Consumer lag", right: true, value: (r) => r.lagRecords, cell: (r) => unknownOr(r.lagRecords, (n) => plural(n, "record")), hint: "Records in the stream that have not been read yet" },
         { id: "fresh", head: "Freshness lag", right: true, value: (r) => r.freshnessMillis, cell: (r) => duration(r.freshnessMillis), hint: "Age of the newest row visible to queries" },
         { id: "rate", head: "Rows/s", right: true, value: (r) => r.rowsPerSecond, cell: (r) => live(r, () => count(r.rowsPerSecond)) },
-        { id: "offset", head: "Offset", right: true, value: (r) => r.offset },
-        { id: "end", head: "End offset", right: true, value: (r) => r.highWatermark },
-        { id: "loss", head: "Time to data loss", right: true, value: (r) => r.lossHorizonMillis, cell: (r) => duration(r.lossHorizonMillis), hint: "Estimated time until the stream's retention deletes unread records" },
+        { id: "offset", head: "Offset", right: true, value: (r) => streamOnly(r, r.offset) },
+        { id: "end", head: "End offset", right: true, value: (r) => streamOnly(r, r.highWatermark) },
+        { id: "loss", head: "Time to data loss", right: true, value: (r) => r.lossHorizonMillis, cell: (r) => streamOnly(r, duration(r.lossHorizonMillis)), hint: "Estimated time until the stream's retention deletes unread records" },
         { id: "memory", head: "Memory", right: true, value: (r) => r.memoryBytes, cell: (r) => live(r, () => bytes(r.memoryBytes)) },
         { id: "server", head: "Server", value: (r) => r.server, facet: true },
         ...(p.rows.some((r) => r.error) ? [{ id: "error", head: "Error", value: (r: ConsumerInfoV1) => r.error ?? "" }] : []),
@@ -141,7 +149,7 @@ function move(table: string) {
 }
 
 function Moves(p: { plan: MovePlan }) {
-  const words = { skip: "Skipped", reread: "Replayed", again: "Committed again", none: "No change" };
+  const words = { skip: "Skipped", reread: "Replayed", again: "Replayed as new commits", none: "No change" };
   return (
     <Table
       label="moves"

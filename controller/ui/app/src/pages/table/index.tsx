@@ -1,11 +1,11 @@
 import type { ComponentType } from "preact";
 import type { PageProps } from "../../app/routes";
 import { useCall } from "../../lib/data";
-import { bytes, count, duration, number } from "../../lib/format";
+import { bytes, count, duration, number, tableType } from "../../lib/format";
 import { url } from "../../lib/router";
 import { queryLink, tableIdentifier } from "../../lib/sql";
 import { Fault } from "../../ui/fault";
-import { Figure, Grid, Loading, Page, State, Tabs } from "../../ui/page";
+import { Figure, Grid, Loading, Page, Tabs } from "../../ui/page";
 import { Events } from "../events";
 import { chart } from "./chart";
 import { Columns } from "./columns";
@@ -50,10 +50,12 @@ export default function TablePage(p: PageProps) {
     );
   }
   const sum = (f: (t: (typeof halves)[number]) => number) => halves.reduce((a, t) => a + f(t), 0);
-  const live = halves.find((t) => t.consuming > 0);
+  // SQL writes also create consuming segments, but only a stream has a lag.
+  const stream = halves.find((t) => t.consuming > 0 && t.type === "REALTIME");
+  const live = stream ?? halves.find((t) => t.consuming > 0);
   const problem = halves.map((t) => t.problem).find(Boolean);
   return (
-    <Page title={name} above={{ text: "Tables", href: url("tables") }} docs={tabs[tab]?.docs} of={of} note={halves.map((t) => <State key={t.type} value={t.type} tone="plain" />)}
+    <Page title={name} above={{ text: "Tables", href: url("tables") }} docs={tabs[tab]?.docs} of={of} note={halves.map((t) => <span key={t.type} class="state plain" title="Table type">{tableType(t.type)}</span>)}
       actions={
         <>
           <a class="button" href={queryLink(`SELECT * FROM ${tableIdentifier(name)} LIMIT 100`)}>Query</a>
@@ -68,9 +70,9 @@ export default function TablePage(p: PageProps) {
             <Figure name="Rows" id="rows" value={`${sum((t) => t.uncounted) ? "≥ " : ""}${count(sum((t) => t.rows))}`} note={live ? `${number(live.rowsPerSecond)} rows/s` : undefined} />
             <Figure name="Size" value={bytes(sum((t) => t.bytes))} />
             <Figure name="Segments" value={count(sum((t) => t.segments))} note={live ? `${live.consuming} consuming` : undefined} />
-            {live && <Figure name="Freshness lag" value={duration(live.freshnessMillis)} note="max across partitions" />}
+            {stream && <Figure name="Freshness lag" value={duration(stream.freshnessMillis)} note="max across partitions" />}
             {halves.length > 1 && <Boundary name={name} />}
-            {live && <Figure name="Consumer lag" value={duration(live.lagMillis)} note="max across partitions" />}
+            {stream && <Figure name="Consumer lag" value={duration(stream.lagMillis)} note="max across partitions" />}
           </Grid>
           {streams && <Mismatches name={name} />}
           <Tabs label={name} at={tab} tabs={shown.map(([id, t]) => ({ id, text: t.text, href: url("tables", name, id) }))} />

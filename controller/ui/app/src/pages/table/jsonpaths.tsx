@@ -17,7 +17,7 @@ export function JsonPaths(p: { name: string }) {
           label="JSON paths"
           rows={paths.data}
           rowKey={(r) => JSON.stringify([r.column, r.path])}
-          empty={<Empty title="The table has no paths, or you may not read all of its data" />}
+          empty={<Empty title="No JSON paths were found, or you lack permission to read the whole table" />}
           columns={[
             { id: "column", head: "Column", value: (r) => r.column, facet: true },
             { id: "path", head: "Path", value: (r) => r.path, cell: (r) => <a href={topValues(r)}>{r.path}</a> },

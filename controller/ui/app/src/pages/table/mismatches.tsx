@@ -20,7 +20,7 @@ export function Mismatches(p: { name: string }) {
   });
   if (items.length === 0) return null;
   return (
-    <Card title="Unmatched names" hint="Check the spelling. The values of unmatched fields are not stored">
+    <Card title="Unmatched fields and columns" hint="Unmatched fields are not stored. If this is unexpected, check the column names">
       <Facts items={items} />
     </Card>
   );

@@ -11,7 +11,7 @@ export function Rejected(p: { name: string }) {
   const of = useData(text, () => rowsOf(text), 10000);
   const rows = (of.data ?? []).map((r) => ({ ...r, text: recordText(r["record"]) }) as Record<string, unknown> & { text: string });
   return (
-    <Card title="Rejected records" hint="Latest 1,000. Rejected records do not block ingestion" of={of}>
+    <Card title="Rejected records" hint="Shows the latest 1,000. Rejected records do not block ingestion" of={of}>
       {!of.data && !of.error && <Loading />}
       {of.data && (
         <Table

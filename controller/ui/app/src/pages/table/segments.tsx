@@ -34,10 +34,10 @@ export function Segments(p: { name: string }) {
             { id: "name", head: "Segment", value: (r) => r.name, cell: (r) => <button type="button" class="link" onClick={() => show(r)}>{r.name}</button> },
             { id: "status", head: "Status", unsorted: true, value: (r) => r.status, cell: (r) => <State value={r.status} /> },
             { id: "observed", head: "Replicas", unsorted: true, value: (r) => r.replicas.length, cell: (r) => r.replicas.map((x) => <State key={x.instance} value={x.state} title={`${x.instance} ${x.error ?? ""}`} />) },
-            { id: "rows", head: "Rows", right: true, value: (r) => r.rows, cell: (r) => (r.counted ? count(r.rows) : "unknown") },
+            { id: "rows", head: "Stored rows", hint: "Includes deleted and superseded rows", right: true, value: (r) => r.rows, cell: (r) => (r.counted ? count(r.rows) : "unknown") },
             { id: "bytes", head: "Size", right: true, value: (r) => r.bytes, cell: (r) => (r.bytes ? bytes(r.bytes) : "") },
-            { id: "time", head: "Min time", value: (r) => r.minTime, cell: (r) => timeOf(r.minTime) },
-            { id: "max", head: "Max time", unsorted: true, value: (r) => r.maxTime, cell: (r) => timeOf(r.maxTime) },
+            { id: "time", head: "Min time (UTC)", value: (r) => r.minTime, cell: (r) => timeOf(r.minTime) },
+            { id: "max", head: "Max time (UTC)", unsorted: true, value: (r) => r.maxTime, cell: (r) => timeOf(r.maxTime) },
             { id: "created", head: "Created", value: (r) => r.createdMillis, cell: (r) => millis(r.createdMillis) },
           ]}
         />
@@ -53,7 +53,7 @@ function show(s: SegmentInfo) {
         items={[
           ["Status", <State value={s.status} />],
           ["Partition", s.partition],
-          ["Rows", s.counted ? count(s.rows) : "unknown"],
+          ["Stored rows", s.counted ? count(s.rows) : "unknown"],
           ["Rejected records", count(s.rejected)],
           ["Offsets", `${s.startOffset} … ${s.endOffset || "open"}`],
           ["Sealed", s.endedMillis ? `${millis(s.endedMillis)} (${s.endReason ?? ""})` : "no"],

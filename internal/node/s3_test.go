@@ -59,7 +59,7 @@ func encryptionByTable(t *testing.T) {
 		c.post("/tables/"+table+"/forceCommit", ``)
 	}
 	c.eventually("SELECT count(*) FROM system.segments WHERE table_name = 'plain_OFFLINE' AND state = 'DURABLE' AND encryption IS NULL", 1)
-	const why = "the resource's KMS key is disabled, pending deletion or deleted; enable the key (KMS.DisabledException: key-1 is disabled.)"
+	const why = "KMS key is disabled, pending deletion or deleted; enable the key (KMS.DisabledException: key-1 is disabled.)"
 	c.awaitHealth(why)
 	c.eventually("SELECT count(*) FROM system.segments WHERE errors::text LIKE '%s3:PutObject on s3://deep/segments/secret/%"+why+"%'", 1)
 	c.exec(`INSERT INTO secret VALUES (2)`)

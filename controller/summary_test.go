@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/httpapi/clusterapi"
 	"github.com/alluviumdb/alluvium/controller/httpapi/segmentapi"
@@ -128,4 +129,26 @@ func testSuggest(t *testing.T) {
 	if left, err := filepath.Glob(filepath.Join(n.Controller.cfg.DataDir, "uploads", "*")); err != nil || len(left) > 0 {
 		t.Errorf("files are left: %v %v", left, err)
 	}
+}
+
+// A feeder and the consumer of the write partition report the same rows. The rows count once, and
+// the feeder's lag is visible.
+func TestFeederReportsInMonitoring(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		n := startSingleNode(t, nil)
+		tab := n.createTable(t)
+		register(t, n, serverInstance("Server_1", 1))
+		if _, err := n.Heartbeat(t.Context(), &pb.HeartbeatRequest{InstanceId: "Server_1", Consumers: []*pb.ConsumerReport{
+			{TableId: tab.Id, Partition: 3, RowsPerSecond: 7, LagMillis: 500},
+			{TableId: tab.Id, Partition: clusterstate.WritePartition, Segment: "writes", RowsPerSecond: 7},
+		}}); err != nil {
+			t.Fatal(err)
+		}
+		var page clusterapi.TablePage
+		n.get(t, "/v1/tables", &page)
+		if got := page.Tables[0]; got.RowsPerSecond != 7 || got.Lag != 500 {
+			t.Errorf("got %v rows/s and a lag of %d ms, want 7 and 500", got.RowsPerSecond, got.Lag)
+		}
+		n.checkRequests(t, []requestCase{{"GET", "/v1/tables/events/consuming", "", 200, `"lagMillis":500`}})
+	})
 }

@@ -82,6 +82,11 @@ func ConsumersOf(observed map[string]Observation, tableID uint32) []Consumer {
 	return out
 }
 
+// IsFeederReport reports whether r describes a stream partition that a feeder reads. Such a
+// partition has no segment and no pb.Partition. The feeder commits its rows to the table's write
+// partitions, whose consumers report the same rows again.
+func IsFeederReport(r *pb.ConsumerReport) bool { return r.Segment == "" }
+
 // Consumer is one server's report on a consuming partition.
 type Consumer struct {
 	Server string

@@ -14,6 +14,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/members"
 )
 
 // The sampling interval and the number of samples that the leader retains.
@@ -83,6 +84,9 @@ func (rp *Reporter) sampleActivity(ctx context.Context) ActivitySample {
 		_, lag, freshness := of.sums()
 		s.Lag, s.Freshness = max(s.Lag, lag), max(s.Freshness, freshness)
 		for part, r := range of {
+			if members.IsFeederReport(r) {
+				continue
+			}
 			id := partitionID{table, part}
 			read[id] = rp.Cluster.State().Segment(r.Segment).GetFirstSeq() + r.Rows
 			if before, known := rp.activity.read[id]; known && read[id] > before {

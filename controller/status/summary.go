@@ -141,7 +141,9 @@ func consumptionOf(observed map[string]members.Observation) map[uint32]consumpti
 func (c consumption) sums() (rate float64, lag, freshness int64) {
 	lag, freshness = -1, -1
 	for _, r := range c {
-		rate += r.RowsPerSecond
+		if !members.IsFeederReport(r) {
+			rate += r.RowsPerSecond
+		}
 		lag, freshness = max(lag, r.LagMillis), max(freshness, r.FreshnessMillis)
 	}
 	return rate, lag, freshness

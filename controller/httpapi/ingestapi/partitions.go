@@ -3,6 +3,7 @@ package ingestapi
 import (
 	"cmp"
 	"net/http"
+	"slices"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -43,7 +44,7 @@ func (h *Handlers) v1Consuming(r *http.Request, tab *pb.Table) (any, error) {
 	for _, con := range members.ConsumersOf(observed, tab.Id) {
 		consumers[con.Report.Partition] = append(consumers[con.Report.Partition], con)
 	}
-	out := []ConsumerInfoV1{}
+	out := feederPartitions(st.Partition(tab.Id, clusterstate.WritePartition).GetFed(), consumers)
 	for p := range st.TablePartitions(tab.Id) {
 		for _, con := range consumers[p.Id] {
 			out = append(out, consumerInfoOf(p, con))
@@ -53,6 +54,32 @@ func (h *Handlers) v1Consuming(r *http.Request, tab *pb.Table) (any, error) {
 		}
 	}
 	return consumingList{tab.Name, out, cmp.Or(h.Reporter.IngestionProblem(st, tab, status.StreamErrorsOf(observed)), status.Unserved(st, tab, observed))}, nil
+}
+
+// feederPartitions describes the stream partitions of a table with transactional ingestion, ordered
+// by number. A partition without a live feeder is shown at its committed offset.
+func feederPartitions(committed []*pb.FedPartition, consumers map[uint32][]members.Consumer) []ConsumerInfoV1 {
+	out := []ConsumerInfoV1{}
+	for id, list := range consumers {
+		for _, con := range list {
+			if members.IsFeederReport(con.Report) {
+				out = append(out, consumerInfoOf(&pb.Partition{Id: id}, con))
+			}
+		}
+	}
+	for _, p := range committed {
+		if len(consumers[p.Partition]) > 0 {
+			continue
+		}
+		info := ConsumerInfoV1{Partition: p.Partition, State: "UNASSIGNED", Offset: p.OffsetText,
+			LagRecords: -1, LagMillis: -1, Freshness: -1, LossHorizon: -1}
+		if p.Done {
+			info.State = "DONE"
+		}
+		out = append(out, info)
+	}
+	slices.SortStableFunc(out, func(a, b ConsumerInfoV1) int { return cmp.Compare(a.Partition, b.Partition) })
+	return out
 }
 
 func consumerInfoOf(p *pb.Partition, con members.Consumer) ConsumerInfoV1 {

@@ -202,7 +202,7 @@ func testTenants(t *testing.T) {
 	f("POST", "/instances/updateTags/validate", `[{"instanceName":"Server_b_1","newTags":["DefaultTenant"]}]`, 200, `"isSafe":false`,
 		"replication factor 2 exceeds the number of servers with tag x_REALTIME (1)")
 	f("GET", "/tenants/x/tables", "", 200, "events_REALTIME")
-	f("DELETE", "/tenants/x?type=server", "", 409, "has 1 tables")
+	f("DELETE", "/tenants/x?type=server", "", 409, "has 1 table,")
 	f("GET", "/tables/events/instancePartitions", "", 200, `"0_0":["Server_b_1","Server_c_1"]`)
 	f("GET", "/segments/events/tiers", "", 200, "x_REALTIME")
 	f("GET", "/tables/events/instances", "", 200, `"instances":["Server_b_1","Server_c_1"]`)

@@ -32,7 +32,7 @@ func TestIngestSkipsLoadedFiles(t *testing.T) {
 	in.write("f/1.csv", []byte("id\n1\n2\n"))
 	in.run(in.ingestInferred(dir), 0, "loaded 2 rows")
 	in.write("f/2.csv", []byte("id\n3\n"))
-	in.run(in.ingestInferred(dir), 0, "1 of 2 files that are already loaded", "loaded 1 rows")
+	in.run(in.ingestInferred(dir), 0, "1 of 2 files that are already loaded", "loaded 1 row in")
 	in.count(3)
 	if err := os.Chtimes(filepath.Join(dir, "1.csv"), time.Now(), time.Now()); err != nil {
 		t.Fatal(err)
@@ -129,7 +129,7 @@ func TestIngestChecksSchemaAndConfig(t *testing.T) {
 		t.Fatalf("the failed load removed the REALTIME table: %v", err)
 	}
 	good := filepath.Join(in.dir, "good.json")
-	in.run(in.ingest(good), 0, "orders_OFFLINE created", "loaded 1 rows")
+	in.run(in.ingest(good), 0, "orders_OFFLINE created", "loaded 1 row in")
 	in.run(in.ingest(good), 0, "nothing to do")
 
 	in.write("table.json", []byte(strings.Replace(offline, `"1"`, `"2"`, 1)))

@@ -446,7 +446,7 @@ func TestIngestResumesAfterKill(t *testing.T) {
 		t.Fatalf("the load was over before the kill: %v", loads)
 	}
 	in.count(0)
-	in.run(in.ingest(args...), 0, `resuming load \d+: \d+ segments`, "loaded 96,000 rows in 48 segments")
+	in.run(in.ingest(args...), 0, `resuming load \d+: \d+ segments?`, "loaded 96,000 rows in 48 segments")
 	in.count(96_000)
 	if left, _ := filepath.Glob(filepath.Join(in.dir, "alluvium-ingest-*")); len(left) > 0 {
 		t.Errorf("temporary directories remain: %v", left)

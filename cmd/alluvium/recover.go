@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/raft"
 	"github.com/alluviumdb/alluvium/internal/node"
 	"github.com/alluviumdb/alluvium/internal/obs"
+	"github.com/alluviumdb/alluvium/internal/plural"
 )
 
 func newRecover() *cobra.Command {
@@ -51,7 +52,7 @@ controller copies the log from the others when it starts.`,
 func printRecovery(cmd *cobra.Command, rec *raft.Recovery) {
 	out := cmd.OutOrStdout()
 	fmt.Fprintf(out, "Recovered the controller's state as of log entry %d.\n", rec.Index)
-	fmt.Fprintf(out, "%d later entries were lost:\n", len(rec.Lost))
+	fmt.Fprintf(out, "%d later %s lost:\n", len(rec.Lost), plural.Form(len(rec.Lost), "entry was", "entries were"))
 	for _, l := range rec.Lost {
 		if l.Command == "" {
 			fmt.Fprintf(out, "  %d: unreadable\n", l.Index)

@@ -97,7 +97,7 @@ func checkComplete(stderr io.Writer, f *recovery.Restored) error {
 	if rows == 0 {
 		return nil
 	}
-	fmt.Fprintf(stderr, "alluvium: restore is incomplete: the deep store lacks %s\n", countOf(rows, "committed row"))
+	fmt.Fprintf(stderr, "alluvium: restore is incomplete: the deep store lacks %s\n", cli.CountOf(rows, "committed row"))
 	return &cli.ExitError{Code: exitRowsMissing}
 }
 
@@ -122,9 +122,9 @@ func printRestoreReport(out io.Writer, f *recovery.Restored, dir string, dry boo
 }
 
 func printRestoredTable(out io.Writer, t recovery.RestoredTable) {
-	fmt.Fprintf(out, "%s: %s in %s", t.Name, countOf(t.Rows, "row"), countOf(uint64(t.Segments), "sealed segment"))
+	fmt.Fprintf(out, "%s: %s in %s", t.Name, cli.CountOf(t.Rows, "row"), cli.CountOf(t.Segments, "sealed segment"))
 	if t.UnsealedRows > 0 {
-		fmt.Fprintf(out, ", %s", countOf(t.UnsealedRows, "unsealed row"))
+		fmt.Fprintf(out, ", %s", cli.CountOf(t.UnsealedRows, "unsealed row"))
 	}
 	fmt.Fprintln(out)
 	if names := t.MissingSegments; len(names) > 0 {
@@ -133,11 +133,11 @@ func printRestoredTable(out io.Writer, t recovery.RestoredTable) {
 			names = append(names[:maxNames:maxNames], "...")
 		}
 		fmt.Fprintf(out, "  MISSING: %s in %s, which the new cluster omits: %s\n",
-			countOf(t.MissingSegmentRows, "row"), countOf(uint64(len(t.MissingSegments)), "sealed segment"), strings.Join(names, ", "))
+			cli.CountOf(t.MissingSegmentRows, "row"), cli.CountOf(len(t.MissingSegments), "sealed segment"), strings.Join(names, ", "))
 	}
 	if t.MissingUnsealedRows > 0 {
 		fmt.Fprintf(out, "  MISSING: %s. Queries on this table fail until you accept the loss; their error message explains how.\n",
-			countOf(t.MissingUnsealedRows, "unsealed row"))
+			cli.CountOf(t.MissingUnsealedRows, "unsealed row"))
 	}
 	for _, r := range t.Resume {
 		fmt.Fprintf(out, "  Partition %d resumes from stream offset %s.\n", r.Partition, r.Offset)
@@ -145,12 +145,4 @@ func printRestoredTable(out io.Writer, t recovery.RestoredTable) {
 	if t.Sealed {
 		fmt.Fprintln(out, "  The stream credentials could not be decrypted. Restore with the old cluster secret, or set them again in the table config.")
 	}
-}
-
-// countOf formats a number followed by a noun in the singular or the plural.
-func countOf(n uint64, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return cli.FormatCount(int64(n)) + " " + noun
 }

@@ -130,7 +130,7 @@ func verifyExitCode(err error) int {
 }
 
 func printVerifyReport(out io.Writer, r *verify.Report) {
-	fmt.Fprintf(out, "Cluster %s: the hash chain of %s is intact.\n", r.Cluster, countOf(r.Commits, "commit"))
+	fmt.Fprintf(out, "Cluster %s: the hash chain of %s is intact.\n", r.Cluster, cli.CountOf(r.Commits, "commit"))
 	if h := r.Head; h != nil {
 		fmt.Fprintf(out, "Commit %d was signed at %s with hash %s.\n", h.Commit, h.SignedAt.Format(time.RFC3339), h.Hash)
 	}
@@ -138,9 +138,9 @@ func printVerifyReport(out io.Writer, r *verify.Report) {
 		fmt.Fprintf(out, "WARNING: commits %d to %d are not signed.\n", r.Signed+1, r.Commits)
 	}
 	for _, t := range r.Tables {
-		fmt.Fprintf(out, "%s: %s verified, %s expired or erased\n", t.Name, countOf(t.Verified, "row"), countOf(t.Removed, "row"))
+		fmt.Fprintf(out, "%s: %s verified, %s expired or erased\n", t.Name, cli.CountOf(t.Verified, "row"), cli.CountOf(t.Removed, "row"))
 		if t.Uncovered > 0 {
-			fmt.Fprintf(out, "  WARNING: could not verify %s because no digest was recorded.\n", countOf(t.Uncovered, "row"))
+			fmt.Fprintf(out, "  WARNING: could not verify %s because no digest was recorded.\n", cli.CountOf(t.Uncovered, "row"))
 		}
 	}
 	if x := r.Receipt; x != nil {

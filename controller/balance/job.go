@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/assign"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/state/segindex"
+	"github.com/alluviumdb/alluvium/internal/plural"
 )
 
 // The kinds of jobs that move segments.
@@ -199,13 +200,13 @@ func (k *Balancer) replan(st *state.State, c *assign.Cluster, now time.Time, job
 	case len(m.plan) > 0:
 		return m.end(job, pb.JobStatus_JOB_FAILED, "the cluster is changing faster than segments can be moved")
 	case len(m.failed) > 0:
-		return m.end(job, pb.JobStatus_JOB_FAILED, fmt.Sprintf("timed out waiting for new replicas of %d segments: %s", len(m.failed), first(m.failed)))
+		return m.end(job, pb.JobStatus_JOB_FAILED, fmt.Sprintf("timed out waiting for new replicas of %s: %s", plural.Count(len(m.failed), "segment"), first(m.failed)))
 	case job.Kind == KindDrain && st.Held(0, job.Subject) != (segindex.Held{}):
 		held := st.Held(0, job.Subject)
-		return m.end(job, pb.JobStatus_JOB_FAILED, fmt.Sprintf("%d segments cannot be moved: add a server with the same tags and enough free disk space",
-			held.Consuming+held.Sealed))
+		return m.end(job, pb.JobStatus_JOB_FAILED, fmt.Sprintf("%s cannot be moved: add a server with the same tags and enough free disk space",
+			plural.Count(held.Consuming+held.Sealed, "segment")))
 	case p.Stuck > 0:
-		return m.end(job, pb.JobStatus_JOB_FAILED, fmt.Sprintf("%d segments could not be moved because too few servers have the table's tags", p.Stuck))
+		return m.end(job, pb.JobStatus_JOB_FAILED, fmt.Sprintf("%s could not be moved because too few servers have the table's tags", plural.Count(p.Stuck, "segment")))
 	}
 	return m.end(job, pb.JobStatus_JOB_DONE, "")
 }

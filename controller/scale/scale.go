@@ -7,6 +7,8 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"github.com/alluviumdb/alluvium/internal/plural"
 )
 
 // Roles that can be autoscaled. Controllers are Raft voters and are scaled manually.
@@ -97,7 +99,7 @@ func Advise(g Group, p Policy, schedules []Schedule, now time.Time) Advice {
 	if g.Role == Server {
 		a.addLagSignal(g, p)
 		a.addDiskSignal(g, p)
-		a.addReason(signalReplication, max(g.Replication, 1), "tables require %d replicas on different servers", max(g.Replication, 1))
+		a.addReason(signalReplication, max(g.Replication, 1), "tables require %s on different servers", plural.Count(max(g.Replication, 1), "replica"))
 	}
 	if g.Role == Broker {
 		a.addReason(signalMinimum, 1, "at least one broker is required to serve queries")

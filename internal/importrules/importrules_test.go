@@ -122,7 +122,7 @@ var rules = []rule{
 }
 
 // universal lists the small libraries that every package may import.
-var universal = []string{"internal/crc32c", "internal/editdist", "internal/retry", "internal/safego", "internal/sqlquote"}
+var universal = []string{"internal/crc32c", "internal/editdist", "internal/plural", "internal/retry", "internal/safego", "internal/sqlquote"}
 
 // exempt lists the directory trees that may import any package, because they wire together or test
 // the whole system.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
+	"github.com/alluviumdb/alluvium/internal/plural"
 	"github.com/alluviumdb/alluvium/internal/security/audit"
 )
 
@@ -171,10 +172,10 @@ func (x *findings) print(out io.Writer, v *audit.Verifier) {
 	}
 	fmt.Fprintf(out, "Entries %d to %d are intact.\n", v.First.Seq, v.Last.Seq)
 	if v.Duplicates > 0 {
-		fmt.Fprintf(out, "Ignored %d identical duplicate entries.\n", v.Duplicates)
+		fmt.Fprintf(out, "Ignored %d identical duplicate %s.\n", v.Duplicates, plural.Form(v.Duplicates, "entry", "entries"))
 	}
 	if x.dropped > 0 {
-		fmt.Fprintf(out, "The log reports %d events that were dropped for lack of space.\n", x.dropped)
+		fmt.Fprintf(out, "The log reports %s dropped for lack of space.\n", plural.Count(x.dropped, "event"))
 	}
 	fmt.Fprintf(out, "Last link: %s\n", v.Last)
 }

@@ -59,7 +59,7 @@ func (m *manifestRequest) createTable(cmd *cobra.Command, path string) error {
 	if err := m.post(cmd, path, &res); err != nil {
 		return err
 	}
-	status := fmt.Sprintf("Created table %s with %s rows in %s segments. No data was copied.", res.Table, cli.FormatCount(int64(res.Rows)), cli.FormatCount(int64(res.Segments)))
+	status := fmt.Sprintf("Created table %s with %s in %s. No data was copied.", res.Table, cli.CountOf(res.Rows, "row"), cli.CountOf(res.Segments, "segment"))
 	if res.Paused {
 		status += " Ingestion is paused until you resume it."
 	}
@@ -101,7 +101,7 @@ func backupCreate(m *manifestRequest) *cobra.Command {
 			if err := m.post(cmd, "/v1/tables/"+url.PathEscape(args[0])+"/backup", &b); err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "Created backup %s with %s rows of table %s in %s segments.\n", b.Name, cli.FormatCount(int64(b.Rows)), b.Table, cli.FormatCount(int64(b.Segments)))
+			fmt.Fprintf(cmd.OutOrStdout(), "Created backup %s with %s of table %s in %s.\n", b.Name, cli.CountOf(b.Rows, "row"), b.Table, cli.CountOf(b.Segments, "segment"))
 			return nil
 		},
 	}

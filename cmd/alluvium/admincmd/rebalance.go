@@ -8,6 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
+	"github.com/alluviumdb/alluvium/internal/plural"
 )
 
 func newRebalance() *cobra.Command {
@@ -52,7 +53,7 @@ func printPreview(cmd *cobra.Command, c *rest.Client, table string, q url.Values
 	if err := c.Do(cmd.Context(), "GET", "/v1/tables/"+url.PathEscape(table)+"/rebalance?"+q.Encode(), nil, &p); err != nil {
 		return err
 	}
-	fmt.Fprintf(cli.NoteWriter(cmd), "%d segments would move, %s\n", len(p.Moves), cli.FormatBytes(p.Bytes))
+	fmt.Fprintf(cli.NoteWriter(cmd), "%s would move, %s\n", plural.Count(len(p.Moves), "segment"), cli.FormatBytes(p.Bytes))
 	l := cli.NewListing("server", "pool", "segments_before", "segments_after", "incoming_segments", "incoming_size")
 	for _, s := range p.Servers {
 		l.Add(s.ID, s.Pool, s.Before, s.After, s.Receives, cli.ByteCount(s.Bytes))

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
+	"github.com/alluviumdb/alluvium/internal/plural"
 )
 
 // Benchmark results on which the sizing estimate is based. docs/operations/sizing.md lists them
@@ -173,8 +174,8 @@ func (w *workload) size(out io.Writer) error {
 func (w *workload) totalCores(s worksheet, covers float64) float64 {
 	wide := s.step("record size factor", max(w.recordBytes/demoRecordBytes, 1), "×", "%s B / %s B in the benchmark, at least 1", w.recordBytes, demoRecordBytes)
 	copies := float64(w.replicas)
-	ingest := s.step("ingestion", w.rows*wide*copies/ingestedRows, "cores", "%s rows/s × %s × %s replicas / %s rows/s per core", w.rows, wide, copies, ingestedRows)
-	build := s.step("building segments", w.rows*wide*copies/builtRows, "cores", "%s rows/s × %s × %s replicas / %s rows/s per core", w.rows, wide, copies, builtRows)
+	ingest := s.step("ingestion", w.rows*wide*copies/ingestedRows, "cores", "%s rows/s × %s × %s "+plural.Form(w.replicas, "replica", "replicas")+" / %s rows/s per core", w.rows, wide, copies, ingestedRows)
+	build := s.step("building segments", w.rows*wide*copies/builtRows, "cores", "%s rows/s × %s × %s "+plural.Form(w.replicas, "replica", "replicas")+" / %s rows/s per core", w.rows, wide, copies, builtRows)
 	ms, kind := w.queryMs, queryKinds[w.kind]
 	switch {
 	case ms > 0:
@@ -196,5 +197,5 @@ func (w *workload) storage(s worksheet, retention float64) (deep, disks float64)
 		row = s.step("stored row size", w.recordBytes/4, "B", "%s B / 4 (estimate; override with --stored-bytes)", w.recordBytes)
 	}
 	deep = s.step("deep store", w.rows*retention*row/1e9, "GB", "%s rows/s × %s s × %s B", w.rows, retention, row)
-	return deep, s.step("disks", deep*copies/diskFill, "GB", "%s GB × %s replicas / %s utilization", deep, copies, diskFill)
+	return deep, s.step("disks", deep*copies/diskFill, "GB", "%s GB × %s "+plural.Form(w.replicas, "replica", "replicas")+" / %s utilization", deep, copies, diskFill)
 }

@@ -119,7 +119,7 @@ func printSeekResult(m *rest.MovePlan, cmd *cobra.Command) error {
 		fmt.Fprintln(cli.NoteWriter(cmd), strings.Join(notes, "\n"))
 	}
 	if m.Load > 0 {
-		fmt.Fprintf(cli.NoteWriter(cmd), "load %d will replace %s rows when the replay has caught up\n", m.Load, cli.FormatCount(int64(m.Rows)))
+		fmt.Fprintf(cli.NoteWriter(cmd), "load %d will replace %s when the replay has caught up\n", m.Load, cli.CountOf(m.Rows, "row"))
 	}
 	return nil
 }

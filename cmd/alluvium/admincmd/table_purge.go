@@ -11,6 +11,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
+	"github.com/alluviumdb/alluvium/internal/plural"
 )
 
 func tablePurge(c *rest.Client) *cobra.Command {
@@ -41,7 +42,7 @@ func tablePurge(c *rest.Client) *cobra.Command {
 				if err := l.Print(cmd); err != nil {
 					return err
 				}
-				fmt.Fprintf(cli.NoteWriter(cmd), "%s rows in %d segments would be purged\n", cli.FormatCount(int64(res.Rows)), len(res.Segments))
+				fmt.Fprintf(cli.NoteWriter(cmd), "%s in %s would be purged\n", cli.CountOf(res.Rows, "row"), plural.Count(len(res.Segments), "segment"))
 				return nil
 			}
 			fmt.Fprintln(cmd.OutOrStdout(), cli.JobSummary(res.Job))

@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
 	"github.com/alluviumdb/alluvium/controller/ledger"
+	"github.com/alluviumdb/alluvium/internal/plural"
 	"github.com/alluviumdb/alluvium/internal/sqlquote"
 )
 
@@ -72,8 +73,8 @@ func unchecked(parts []ledger.Partition, counted map[uint32]uint64, hidesRows bo
 			consuming += n - p.Rows
 		}
 	}
-	return fmt.Sprintf("not checked: %s rows in consuming segments, and file checksums (run alluvium segment verify)",
-		cli.FormatCount(int64(consuming)))
+	return fmt.Sprintf("not checked: %s in consuming segments, and file checksums (run alluvium segment verify)",
+		cli.CountOf(consuming, "row"))
 }
 
 // countByPartition counts the rows of each partition. Rows loaded from files have no partition
@@ -129,7 +130,7 @@ func printVerification(cmd *cobra.Command, parts []ledger.Partition, counted map
 	for _, p := range parts {
 		list := p.Faults
 		if n := counted[p.Partition]; n < p.Rows && !hidesRows {
-			list = append(list, fmt.Sprintf("queries return %d rows, but the sealed segments contain %d", n, p.Rows))
+			list = append(list, fmt.Sprintf("queries return %s, but the sealed segments contain %d", plural.Count(n, "row"), p.Rows))
 		}
 		result := "ok"
 		if len(list) > 0 {

@@ -3,6 +3,8 @@ package cli
 import (
 	"fmt"
 	"strconv"
+
+	"github.com/alluviumdb/alluvium/internal/plural"
 )
 
 // FormatCount formats an integer with thousands separators, such as "1,500".
@@ -12,6 +14,11 @@ func FormatCount(n int64) string {
 		text = text[:i] + "," + text[i:]
 	}
 	return text
+}
+
+// CountOf is like plural.Count, but adds thousands separators, as in "1,500 rows".
+func CountOf[N plural.Integer](n N, noun string) string {
+	return FormatCount(int64(n)) + " " + plural.Form(n, noun, noun+"s")
 }
 
 // FormatBytes formats a size in decimal units, such as "2.0 kB".

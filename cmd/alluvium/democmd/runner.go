@@ -23,6 +23,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/demo"
 	"github.com/alluviumdb/alluvium/internal/node"
 	"github.com/alluviumdb/alluvium/internal/pages"
+	"github.com/alluviumdb/alluvium/internal/plural"
 )
 
 // runner runs an example: it starts a temporary database and a stream with the example's records,
@@ -76,7 +77,7 @@ func (o *demoOptions) runExample(cmd *cobra.Command, e *demo.Example) error {
 		}
 	}
 	if s.mismatches > 0 {
-		fmt.Fprintf(s.out, "%d results differ from the expected output.\n", s.mismatches)
+		fmt.Fprintf(s.out, "%d %s from the expected output.\n", s.mismatches, plural.Form(s.mismatches, "result differs", "results differ"))
 	}
 	if !o.check {
 		s.welcome()

@@ -21,6 +21,7 @@ import (
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
 	"github.com/alluviumdb/alluvium/ingest/file"
 	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
+	"github.com/alluviumdb/alluvium/internal/plural"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/server/load"
@@ -112,7 +113,7 @@ func (in *ingestion) attempt(ctx context.Context) error {
 		return nil
 	}
 	if n := len(in.load.Staged); n > 0 {
-		fmt.Fprintf(in.out, "resuming load %d: %d segments are already uploaded\n", in.load.ID, n)
+		fmt.Fprintf(in.out, "resuming load %d: %d %s already uploaded\n", in.load.ID, n, plural.Form(n, "segment is", "segments are"))
 	}
 	if in.unused, err = transform.Unused(ctx, in.inputs, in.table, in.file); err != nil {
 		return in.abort(ctx, err)
@@ -293,15 +294,8 @@ func (in *ingestion) printSummary(done rest.LoadInfo, took time.Duration) {
 	if in.req.Mode != "append" {
 		replaced = fmt.Sprintf(", replacing %d", done.Replaced)
 	}
-	fmt.Fprintf(in.out, "loaded %s rows in %s%s, %s, %.1f s, %s rows/s\n", cli.FormatCount(int64(done.Rows)), formatSegments(done.Segments),
+	fmt.Fprintf(in.out, "loaded %s in %s%s, %s, %.1f s, %s rows/s\n", cli.CountOf(done.Rows, "row"), cli.CountOf(done.Segments, "segment"),
 		replaced, cli.FormatBytes(int64(done.Bytes)), seconds, cli.FormatCount(int64(float64(done.Rows)/seconds)))
-}
-
-func formatSegments(n uint64) string {
-	if n == 1 {
-		return "1 segment"
-	}
-	return cli.FormatCount(int64(n)) + " segments"
 }
 
 const tempPrefix = "alluvium-ingest-"

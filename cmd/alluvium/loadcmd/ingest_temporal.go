@@ -80,7 +80,7 @@ func (in *ingestion) loadTemporal(ctx context.Context) error {
 		return err
 	}
 	seconds := max(time.Since(start).Seconds(), 1e-3)
-	fmt.Fprintf(in.out, "committed %s rows as commit %d, %.1f s, %s rows/s\n", cli.FormatCount(n), commit, seconds, cli.FormatCount(int64(float64(n)/seconds)))
+	fmt.Fprintf(in.out, "committed %s as commit %d, %.1f s, %s rows/s\n", cli.CountOf(n, "row"), commit, seconds, cli.FormatCount(int64(float64(n)/seconds)))
 	return nil
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
+	"github.com/alluviumdb/alluvium/internal/plural"
 	"github.com/alluviumdb/alluvium/server/load"
 )
 
@@ -106,11 +107,13 @@ func (p *progress) text(took time.Duration) string {
 		full := int(done * width)
 		fmt.Fprintf(&b, "[%s%s] ", strings.Repeat("=", full), strings.Repeat(" ", width-full))
 	}
-	fmt.Fprintf(&b, "%3.0f%%  %s rows  %s of %s  %d", 100*done, cli.FormatCount(s.Rows), cli.FormatBytes(s.Bytes), cli.FormatBytes(s.TotalBytes), s.Segments)
+	fmt.Fprintf(&b, "%3.0f%%  %s  %s of %s  ", 100*done, cli.CountOf(s.Rows, "row"), cli.FormatBytes(s.Bytes), cli.FormatBytes(s.TotalBytes))
 	if s.TotalSegments > 0 {
-		fmt.Fprintf(&b, "/%d", s.TotalSegments)
+		fmt.Fprintf(&b, "%d/%s", s.Segments, plural.Count(s.TotalSegments, "segment"))
+	} else {
+		b.WriteString(plural.Count(s.Segments, "segment"))
 	}
-	fmt.Fprintf(&b, " segments  %s rows/s", cli.FormatCount(int64(float64(s.Rows)/max(took.Seconds(), 1e-3))))
+	fmt.Fprintf(&b, "  %s rows/s", cli.FormatCount(int64(float64(s.Rows)/max(took.Seconds(), 1e-3))))
 	if p.note != "" {
 		b.WriteString("  " + p.note)
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
+	"github.com/alluviumdb/alluvium/internal/plural"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment/inspect"
 )
@@ -57,7 +58,7 @@ func segmentVerify() *cobra.Command {
 					fmt.Fprintf(os.Stderr, "%s: %v\n", f, err)
 					continue
 				}
-				fmt.Fprintf(cmd.OutOrStdout(), "%s: ok, %d documents, %d columns, %d bytes, crc %08x\n", f, v.Docs, v.Columns, v.Bytes, v.CRC)
+				fmt.Fprintf(cmd.OutOrStdout(), "%s: ok, %s, %s, %d bytes, crc %08x\n", f, plural.Count(v.Docs, "document"), plural.Count(v.Columns, "column"), v.Bytes, v.CRC)
 			}
 			if bad > 0 {
 				return &cli.ExitError{Code: 1}

@@ -86,7 +86,7 @@ func buildSegments(ctx context.Context, out io.Writer, o *ingestOptions, dir str
 		if err := os.Rename(b.Path, path); err != nil {
 			return err
 		}
-		fmt.Fprintf(out, "%s: %s rows, %s, crc %08x\n", path, cli.FormatCount(int64(b.Metadata.NumDocs)), cli.FormatBytes(b.Bytes), b.CRC)
+		fmt.Fprintf(out, "%s: %s, %s, crc %08x\n", path, cli.CountOf(b.Metadata.NumDocs, "row"), cli.FormatBytes(b.Bytes), b.CRC)
 	}
 	for _, what := range sum.Rejected.Messages() {
 		fmt.Fprintln(out, "skipped:", what)

@@ -113,7 +113,7 @@ func (c *conversion) rebuild(ctx context.Context, out io.Writer, seg *immutable.
 		return err
 	}
 	old := seg.SizeBytes()
-	fmt.Fprintf(out, "%s: %s rows, %s (%.2f × %s), crc %08x\n", c.out, cli.FormatCount(int64(res.Metadata.NumDocs)),
+	fmt.Fprintf(out, "%s: %s, %s (%.2f × %s), crc %08x\n", c.out, cli.CountOf(res.Metadata.NumDocs, "row"),
 		cli.FormatBytes(int64(res.Bytes)), float64(res.Bytes)/float64(old), cli.FormatBytes(int64(old)), res.CRC)
 	if c.schema == "" && res.Metadata.RowSum != seg.Metadata().RowSum {
 		return fmt.Errorf("%w: the rows in %s do not match the source segment", segment.ErrCorrupt, c.out)

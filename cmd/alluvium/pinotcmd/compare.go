@@ -19,6 +19,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
+	"github.com/alluviumdb/alluvium/internal/plural"
 	"github.com/alluviumdb/alluvium/internal/settings"
 )
 
@@ -172,7 +173,7 @@ func (c *comparer) difference(theirs, ours *queryRuns) string {
 
 func (c *comparer) rowsDiffer(theirs, ours [][]any, types []string) string {
 	if len(theirs) != len(ours) {
-		return fmt.Sprintf("Pinot returned %d rows, Alluvium returned %d", len(theirs), len(ours))
+		return fmt.Sprintf("Pinot returned %s, Alluvium returned %d", plural.Count(len(theirs), "row"), len(ours))
 	}
 	// Sort by the columns that are compared exactly before the floating-point columns, so that
 	// rounding differences do not put the two results in different orders.

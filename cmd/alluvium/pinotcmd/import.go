@@ -24,6 +24,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
 	"github.com/alluviumdb/alluvium/cmd/alluvium/loadcmd"
+	"github.com/alluviumdb/alluvium/internal/plural"
 	"github.com/alluviumdb/alluvium/internal/settings"
 )
 
@@ -446,7 +447,7 @@ func (t *tableImport) currentOffsets(ctx context.Context) (offsets, error) {
 		return nil, err
 	}
 	if n := info.ServersFailingToRespond + info.ServersUnparsableRespond; n > 0 {
-		return nil, fmt.Errorf("%d Pinot servers did not report their offsets", n)
+		return nil, fmt.Errorf("%s did not report offsets", plural.Count(n, "Pinot server"))
 	}
 	lowest := offsets{}
 	for segment, replicas := range info.Segments {

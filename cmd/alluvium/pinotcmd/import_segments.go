@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
 	"github.com/alluviumdb/alluvium/cmd/alluvium/loadcmd"
 	"github.com/alluviumdb/alluvium/ingest/file"
+	"github.com/alluviumdb/alluvium/internal/plural"
 )
 
 // Copying segments must neither lose nor duplicate rows. For each partition, the sealed segments
@@ -170,7 +171,7 @@ func (t *tableImport) planCopy(ctx context.Context, typ string, started offsets)
 	}
 	if len(segments) > 0 {
 		t.copies = append(t.copies, segmentCopy{t.name + "_" + typ, segments})
-		t.note("copies %s rows in %d %s segments, %s", cli.FormatCount(rows), len(segments), typ, cli.FormatBytes(bytes))
+		t.note("copies %s in %s, %s", cli.CountOf(rows, "row"), plural.Count(len(segments), string(typ)+" segment"), cli.FormatBytes(bytes))
 	}
 	return at, nil
 }

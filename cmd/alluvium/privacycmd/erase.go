@@ -17,6 +17,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
+	"github.com/alluviumdb/alluvium/internal/plural"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -110,7 +111,7 @@ func (r *receipt) eraseTables(cmd *cobra.Command, c *rest.Client, targets []*tar
 			e.After, err = t.count(cmd, c)
 		}
 		if err == nil && e.After > 0 {
-			err = fmt.Errorf("the erasure is incomplete: %d matching rows were written while it was running", e.After)
+			err = fmt.Errorf("the erasure is incomplete: %d %s written while it was running", e.After, plural.Form(e.After, "matching row was", "matching rows were"))
 		}
 		if err != nil {
 			r.Left = append(r.Left, fmt.Sprintf("table %s: %v", t.name, err))

@@ -9,6 +9,8 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/mattn/go-runewidth"
+
+	"github.com/alluviumdb/alluvium/internal/plural"
 )
 
 // rows is a query result in text format. A nil cell is NULL.
@@ -152,14 +154,7 @@ func (r *rows) table(b *strings.Builder) {
 	for _, row := range r.cells {
 		r.row(b, row, widths)
 	}
-	fmt.Fprintf(b, "(%s)\n\n", pluralize(len(r.cells), "row"))
-}
-
-func pluralize(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
+	fmt.Fprintf(b, "(%s)\n\n", plural.Count(len(r.cells), "row"))
 }
 
 func line(b *strings.Builder, i int, text string) {

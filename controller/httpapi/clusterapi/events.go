@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/state/jobstate"
+	"github.com/alluviumdb/alluvium/internal/plural"
 )
 
 func (h *Handlers) eventRoutes() []httpapi.Route {
@@ -89,7 +90,7 @@ func tableEvents(st *state.State, tab *pb.Table) []eventInfo {
 	}
 	for l := range st.TableLoads(tab.Id) {
 		if l.Status == pb.LoadStatus_LOAD_COMMITTED && l.Job == 0 {
-			out = append(out, eventInfo{Time: l.FinishedMicros / 1000, Kind: "load", Subject: tab.Name, Text: fmt.Sprintf("%d rows were loaded", l.Rows)})
+			out = append(out, eventInfo{Time: l.FinishedMicros / 1000, Kind: "load", Subject: tab.Name, Text: fmt.Sprintf("%d %s loaded", l.Rows, plural.Form(l.Rows, "row was", "rows were"))})
 		}
 	}
 	return out
@@ -98,7 +99,7 @@ func tableEvents(st *state.State, tab *pb.Table) []eventInfo {
 func gapEvent(st *state.State, g *pb.Gap) eventInfo {
 	what := "records"
 	if g.Missing >= 0 {
-		what = fmt.Sprintf("%d records", g.Missing)
+		what = plural.Count(g.Missing, "record")
 	}
 	return eventInfo{Time: g.TimeMicros / 1000, Kind: "loss", Subject: st.Table(g.TableId).GetName(), Failed: true,
 		Text: fmt.Sprintf("%s in partition %d were never consumed: %s", what, g.Partition, clusterstate.GapReason(g))}

@@ -19,6 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/plural"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
@@ -186,7 +187,7 @@ func (h *Handlers) resumeTable(ctx context.Context, tab *pb.Table, from string, 
 		if err != nil {
 			return nil, err
 		}
-		note = fmt.Sprintf("; %d partitions resume from %s", len(plan.Moves), from)
+		note = fmt.Sprintf("; %d %s from %s", len(plan.Moves), plural.Form(len(plan.Moves), "partition resumes", "partitions resume"), from)
 	}
 	if _, err := h.resumeStopped(ctx, tab, from, nil); err != nil {
 		return nil, err

@@ -19,6 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state/jobstate"
 	"github.com/alluviumdb/alluvium/controller/state/segindex"
+	"github.com/alluviumdb/alluvium/internal/plural"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -136,7 +137,7 @@ func (h *Handlers) drainObstacles(ctx context.Context, id string) []string {
 			continue
 		}
 		if p := cluster.PlanTable(rules, assign.Scope{From: id, Consuming: true}, h.Now().UnixMicro()); p.Stuck > 0 {
-			out = append(out, fmt.Sprintf("%d segments of table %q cannot be moved: no other server with tag %s can host them", p.Stuck, lookup.TypedName(tab), rules.Classes[0].Tag))
+			out = append(out, fmt.Sprintf("%s of table %q cannot be moved: no other server with tag %s is available", plural.Count(p.Stuck, "segment"), lookup.TypedName(tab), rules.Classes[0].Tag))
 		}
 	}
 	return out

@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/placement"
+	"github.com/alluviumdb/alluvium/internal/plural"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -52,7 +53,7 @@ func (h *Handlers) postTenant(r *http.Request) (any, error) {
 	if err := h.updateInstances(r.Context(), tunes...); err != nil {
 		return nil, err
 	}
-	return httpapi.Changed(fmt.Sprintf("Successfully created or updated tenant %s with %d more instances", doc.Name, len(tunes)), nil), nil
+	return httpapi.Changed(fmt.Sprintf("Successfully created or updated tenant %s with %s", doc.Name, plural.Count(len(tunes), "more instance")), nil), nil
 }
 
 type tenantMembers struct {
@@ -110,7 +111,7 @@ func (h *Handlers) deleteTenant(r *http.Request) (any, error) {
 		return nil, apierr.Invalid("parameter type must be server or broker, not %q", kind)
 	}
 	if used := lookup.TablesOfTenant(h.Cluster.State(), name, kind); len(used) > 0 {
-		return nil, apierr.Conflict("tenant %q has %d tables, including %s: move them to another tenant first", name, len(used), lookup.TypedName(used[0]))
+		return nil, apierr.Conflict("tenant %q has %s, including %s: move them to another tenant first", name, plural.Count(len(used), "table"), lookup.TypedName(used[0]))
 	}
 	role := map[string]pb.Role{"server": pb.Role_ROLE_SERVER, "broker": pb.Role_ROLE_BROKER}[kind]
 	var tunes []*pb.TuneInstance

@@ -18,6 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/state/segindex"
 	"github.com/alluviumdb/alluvium/internal/json/jsontext"
+	"github.com/alluviumdb/alluvium/internal/plural"
 )
 
 func (h *Handlers) updateInstanceRoutes() []httpapi.Route {
@@ -207,10 +208,10 @@ func (h *Handlers) removalObstacle(ctx context.Context, in *pb.Instance) string 
 				only = append(only, seg.Name)
 			}
 		}
-		why := fmt.Sprintf("instance %s %sholds %d segments that would lose a replica: %s",
-			in.Id, map[bool]string{true: "is alive and "}[alive], len(some), apierr.FirstOf(some, show))
+		why := fmt.Sprintf("instance %s %sholds %s that would lose a replica: %s",
+			in.Id, map[bool]string{true: "is alive and "}[alive], plural.Count(len(some), "segment"), apierr.FirstOf(some, show))
 		if len(only) > 0 {
-			why += fmt.Sprintf("; it has the only replica of %d segments, whose rows would be lost: %s", len(only), apierr.FirstOf(only, show))
+			why += fmt.Sprintf("; it has the only replica of %s, whose rows would be lost: %s", plural.Count(len(only), "segment"), apierr.FirstOf(only, show))
 		}
 		return why + ". Drain it first: POST /v1/instances/" + in.Id + "/drain"
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/settings"
 	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/internal/json/jsontext"
+	"github.com/alluviumdb/alluvium/internal/plural"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -361,7 +362,7 @@ func (p *applyPlan) prune(d *documentSet) error {
 				drop.Type = tab.Type
 			}
 			info := p.h.Reporter.TableInfo(tab, nil)
-			p.add(rest.AppliedThing{Kind: "table", Name: lookup.TypedName(tab), Action: applyDelete, Note: fmt.Sprintf("with %d segments, %d sealed rows", info.Segments, info.Rows)},
+			p.add(rest.AppliedThing{Kind: "table", Name: lookup.TypedName(tab), Action: applyDelete, Note: fmt.Sprintf("with %s, %s", plural.Count(info.Segments, "segment"), plural.Count(info.Rows, "sealed row"))},
 				&pb.Command{Body: &pb.Command_DeleteTable{DeleteTable: drop}})
 		}
 	}

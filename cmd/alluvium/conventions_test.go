@@ -192,3 +192,24 @@ func TestRenamedFlagKeepsOldName(t *testing.T) {
 		}
 	}
 }
+
+func TestUnknownHelpTopicFails(t *testing.T) {
+	for line, known := range map[string]bool{"help": true, "help table": true, "help table list": true, "help lst": false, "help table lst": false} {
+		root := newRoot()
+		rejectUnknownHelpTopics(root)
+		root.SetOut(io.Discard)
+		root.SetArgs(strings.Fields(line))
+		if err := root.ExecuteContext(t.Context()); (err == nil) != known {
+			t.Errorf("%s: error %v", line, err)
+		}
+	}
+}
+
+func TestSQLOutputFlag(t *testing.T) {
+	for _, flag := range []string{"-o", "--output", "--format"} {
+		sql, _, _ := newRoot().Find([]string{"sql"})
+		if err := sql.ParseFlags([]string{flag, "json"}); err != nil || sql.Flag("format").Value.String() != "json" {
+			t.Errorf("%s: format %s, error %v", flag, sql.Flag("format").Value, err)
+		}
+	}
+}

@@ -50,6 +50,20 @@ func applyConventions(root *cobra.Command) {
 	rejectUnknownSubcommands(root)
 }
 
+// rejectUnknownHelpTopics adds Cobra's help command and makes an unknown topic an error. By default,
+// Cobra prints a usage message and exits with status 0.
+func rejectUnknownHelpTopics(root *cobra.Command) {
+	root.InitDefaultHelpCmd()
+	help, _, _ := root.Find([]string{"help"})
+	help.Args = func(_ *cobra.Command, args []string) error {
+		topic, rest, err := root.Find(args)
+		if err != nil || !topic.HasSubCommands() {
+			return err
+		}
+		return usageError(topic, cobra.NoArgs(topic, rest))
+	}
+}
+
 // usageError adds a pointer to the command's help to err, which may be nil.
 func usageError(cmd *cobra.Command, err error) error {
 	if err == nil {

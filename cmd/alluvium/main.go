@@ -36,6 +36,7 @@ func main() {
 	// rejectUnknownSubcommands covers it.
 	cmd.InitDefaultCompletionCmd()
 	rejectUnknownSubcommands(cmd)
+	rejectUnknownHelpTopics(cmd)
 	if err := cmd.ExecuteContext(ctx); err != nil {
 		var quiet *cli.ExitError
 		if errors.As(err, &quiet) {

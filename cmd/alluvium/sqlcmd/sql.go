@@ -56,7 +56,8 @@ The exit status is 1 if a statement fails.`,
 	fs.StringVar(&f.device.CA, "oidc-ca", "", "PEM file of the CA that signed the provider's certificate (default: the system CAs)")
 	fs.StringArrayVarP(&f.commands, "command", "c", nil, "run these statements and exit")
 	fs.StringVarP(&f.file, "file", "f", "", "run the statements in this file and exit")
-	fs.StringVar(&f.format, "format", "table", "output format: table, csv, tsv or json")
+	fs.StringVarP(&f.format, "format", "o", "table", "output format: table, csv, tsv or json")
+	cli.AddFlagAlias(fs, "output", "format")
 	return cmd
 }
 

@@ -50,3 +50,15 @@ func testSegmentsByTime(t *testing.T) {
 	f("endTimestamp=25000", 200, "Deleted 1 segments")
 	count("", 2)
 }
+
+func TestConsumingSegmentsInfoNamesFeeders(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		n := startSingleNode(t, nil)
+		feeder := &pb.ConsumerReport{TableId: n.createTable(t).Id, Partition: 3}
+		register(t, n, serverInstance("Server_1", 1))
+		if _, err := n.Heartbeat(t.Context(), &pb.HeartbeatRequest{InstanceId: "Server_1", Consumers: []*pb.ConsumerReport{feeder}}); err != nil {
+			t.Fatal(err)
+		}
+		n.checkRequests(t, []requestCase{{"GET", "/tables/events/consumingSegmentsInfo", "", 200, `"events__3__feeder":[`}})
+	})
+}

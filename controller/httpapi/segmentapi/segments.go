@@ -2,6 +2,7 @@ package segmentapi
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"strconv"
 
@@ -191,7 +192,12 @@ func (h *Handlers) consumingInfo(r *http.Request, tab *pb.Table) (any, error) {
 		}
 	}
 	for _, con := range members.ConsumersOf(observed, tab.Id) {
-		info[con.Report.Segment] = append(info[con.Report.Segment], consumerInfoOfPinot(con))
+		name := con.Report.Segment
+		if members.IsFeederReport(con.Report) {
+			// A feeder has no segment. Its key starts like a segment name: table, then partition.
+			name = fmt.Sprintf("%s__%d__feeder", tab.Name, con.Report.Partition)
+		}
+		info[name] = append(info[name], consumerInfoOfPinot(con))
 	}
 	return consumingSegments{Silent: len(failing), Segments: info}, nil
 }

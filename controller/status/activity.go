@@ -131,7 +131,8 @@ func mean(values []float64) float64 {
 
 // queryTotals holds a broker's cumulative query counters.
 type queryTotals struct {
-	failed float64
+	seconds float64 // total duration of all queries
+	failed  float64
 	// buckets is a cumulative latency histogram, ordered by upper bound in seconds.
 	buckets []timeBucket
 }
@@ -170,6 +171,9 @@ func readTotals(r io.Reader) (t queryTotals, err error) {
 		if result, ok := strings.CutPrefix(name, `alluvium_broker_queries_total{result="`); ok && result != `ok"` {
 			t.failed += value
 		}
+		if name == `alluvium_broker_query_phase_seconds_sum{phase="total"` {
+			t.seconds = value
+		}
 		if le, ok := strings.CutPrefix(name, `alluvium_broker_query_phase_seconds_bucket{phase="total",le="`); ok {
 			if limit, err := strconv.ParseFloat(strings.TrimSuffix(le, `"`), 64); err == nil {
 				t.buckets = append(t.buckets, timeBucket{limit, value})
@@ -185,7 +189,7 @@ func (t queryTotals) since(old queryTotals) queryTotals {
 	if n == 0 || n != len(old.buckets) || t.buckets[n-1].count < old.buckets[n-1].count {
 		return t
 	}
-	out := queryTotals{failed: t.failed - old.failed, buckets: slices.Clone(t.buckets)}
+	out := queryTotals{seconds: t.seconds - old.seconds, failed: t.failed - old.failed, buckets: slices.Clone(t.buckets)}
 	for i := range out.buckets {
 		out.buckets[i].count -= old.buckets[i].count
 	}
@@ -202,6 +206,7 @@ func (s *ActivitySample) setQueryRates(before, now map[string]queryTotals, secon
 			continue
 		}
 		of := t.since(old)
+		sum.seconds += of.seconds
 		sum.failed += of.failed
 		if sum.buckets == nil {
 			sum.buckets = make([]timeBucket, len(of.buckets))
@@ -215,25 +220,39 @@ func (s *ActivitySample) setQueryRates(before, now map[string]queryTotals, secon
 		return
 	}
 	s.Queries, s.Failed = sum.buckets[len(sum.buckets)-1].count/seconds, sum.failed/seconds
-	s.P50, s.P99 = quantile(sum.buckets, 0.5), quantile(sum.buckets, 0.99)
+	s.P50, s.P99 = sum.quantile(0.5), sum.quantile(0.99)
 }
 
 // quantile estimates a latency quantile in milliseconds by linear interpolation within a bucket. It
 // returns -1 for an empty histogram.
-func quantile(buckets []timeBucket, q float64) float64 {
-	all := buckets[len(buckets)-1].count
+func (t queryTotals) quantile(q float64) float64 {
+	all := t.buckets[len(t.buckets)-1].count
 	if all <= 0 {
 		return -1
 	}
 	low, below := 0.0, 0.0
-	for _, b := range buckets {
+	for _, b := range t.buckets {
 		if b.count >= q*all && b.count > below {
 			if math.IsInf(b.le, 1) {
 				return 1000 * low
 			}
-			return 1000 * (low + (b.le-low)*(q*all-below)/(b.count-below))
+			return 1000 * (low + min((b.le-low)*(q*all-below)/(b.count-below), t.maxExcess()))
 		}
 		low, below = b.le, b.count
 	}
 	return 1000 * low
+}
+
+// maxExcess returns the most, in seconds, by which any query can exceed the lower bound of its
+// bucket, given the total duration. Interpolation alone is poor for few queries: it puts the p99 of
+// one 8 s query at 13 s, the upper bound of its bucket.
+func (t queryTotals) maxExcess() float64 {
+	excess := t.seconds
+	for i := 1; i < len(t.buckets); i++ {
+		excess -= t.buckets[i-1].le * (t.buckets[i].count - t.buckets[i-1].count)
+	}
+	if excess <= 0 { // the total duration is missing
+		return math.Inf(1)
+	}
+	return excess
 }

@@ -38,3 +38,21 @@ func TestQueryRates(t *testing.T) {
 	f("none", totals(1, 0, 0), totals(1, 0, 0), 0, 0, -1, -1)
 	f("it began anew", totals(500, 0, 0), totals(10, 0, 0), 1, 0, 50, 99)
 }
+
+func TestLatencyOfOneSlowQuery(t *testing.T) {
+	scrape := func(queries int) map[string]queryTotals {
+		totals, err := readTotals(strings.NewReader(fmt.Sprintf(`alluvium_broker_query_phase_seconds_bucket{phase="total",le="6.5"} 0
+alluvium_broker_query_phase_seconds_bucket{phase="total",le="13"} %d
+alluvium_broker_query_phase_seconds_bucket{phase="total",le="+Inf"} %[1]d
+alluvium_broker_query_phase_seconds_sum{phase="total"} %d`, queries, 8*queries)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return map[string]queryTotals{"broker": totals}
+	}
+	var s ActivitySample
+	s.setQueryRates(scrape(1), scrape(2), 10)
+	if s.P50 != 8000 || s.P99 != 8000 {
+		t.Errorf("got p50 %v and p99 %v, want 8000 ms", s.P50, s.P99)
+	}
+}

@@ -85,9 +85,10 @@ func (s *Server) heartbeat() *pb.HeartbeatRequest {
 	var disk, pending float64
 	for _, h := range s.segments.All() {
 		info := h.Info()
-		sr := &pb.SegmentReport{Name: info.Name, State: h.ReportedState(info.State), Bytes: info.Bytes, SupersededRows: h.Superseded.Load()}
+		sr := &pb.SegmentReport{Name: info.Name, State: h.ReportedState(info.State), Bytes: info.Bytes}
 		if info.Meta != nil {
 			sr.Rows = uint64(info.Meta.NumDocs)
+			sr.SupersededRows = h.SupersededRows(sr.Rows)
 		}
 		if info.Err != nil {
 			sr.Error = info.Err.Error()

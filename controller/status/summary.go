@@ -18,6 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/proxy"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // Reporter computes the size, health and load of the cluster.
@@ -99,7 +100,8 @@ func supersededRows(st *state.State, observed map[string]members.Observation) ma
 	bySegment := map[string]uint64{}
 	for _, o := range observed {
 		for _, s := range o.Heartbeat.GetSegments() {
-			if s.SupersededRows > bySegment[s.Name] {
+			// A dead server never corrects its provisional count for an unsealed segment.
+			if (o.Alive || s.State == "ONLINE") && s.SupersededRows > bySegment[s.Name] {
 				bySegment[s.Name] = s.SupersededRows
 			}
 		}
@@ -144,7 +146,11 @@ func (c consumption) sums() (rate float64, lag, freshness int64) {
 		if !members.IsFeederReport(r) {
 			rate += r.RowsPerSecond
 		}
-		lag, freshness = max(lag, r.LagMillis), max(freshness, r.FreshnessMillis)
+		lag = max(lag, r.LagMillis)
+		// The age of the last SQL write is not an ingestion delay.
+		if !schema.IsWritePartition(r.Partition) {
+			freshness = max(freshness, r.FreshnessMillis)
+		}
 	}
 	return rate, lag, freshness
 }

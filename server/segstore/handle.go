@@ -51,10 +51,10 @@ type Handle struct {
 	HandedOver atomic.Bool
 	// Keys is the partition's primary-key index, or nil. It is set before the handle is shared.
 	Keys KeyIndex
-	// Superseded is the number of rows that the primary-key index hides from queries.
+	// visibleRows is the number of rows that queries saw at the last count, or nil if unknown.
 	// supersededCount holds the full result of the last count, which CountSuperseded passes to the
 	// next one.
-	Superseded      atomic.Uint64
+	visibleRows     atomic.Pointer[uint64]
 	supersededCount upsert.SupersededCount
 	// Journal is set if the segment was consumed or replayed on this server.
 	Journal *journal.Journal
@@ -95,7 +95,10 @@ type KeyIndex interface {
 }
 
 // SetConsuming gives a new handle its consuming segment. The handle must not be shared yet.
-func (h *Handle) SetConsuming(live *mutable.Segment, j *journal.Journal) { h.live, h.Journal = live, j }
+func (h *Handle) SetConsuming(live *mutable.Segment, j *journal.Journal) {
+	h.live, h.Journal = live, j
+	h.visibleRows.Store(new(uint64))
+}
 
 // Indexed reports whether the primary-key index, if the table has one, covers seg.
 func (h *Handle) Indexed(seg *pb.Segment) bool { return h.Keys == nil || h.Keys.Covers(seg) }
@@ -273,7 +276,20 @@ func (h *Handle) ReportedState(state string) string {
 	return state
 }
 
-// CountSuperseded updates h.Superseded. h.Keys must be set, and only one goroutine may call it.
+// SupersededRows returns how many of the segment's stored rows the primary-key index hides from
+// queries. Rows added since the last CountSuperseded provisionally count as superseded. The
+// difference from stored is thus the visible row count as of that call, and does not rise and fall
+// while a stream overwrites the same keys.
+func (h *Handle) SupersededRows(stored uint64) uint64 {
+	visible := h.visibleRows.Load()
+	if h.Keys == nil || visible == nil {
+		return 0
+	}
+	return stored - min(*visible, stored)
+}
+
+// CountSuperseded updates the count that SupersededRows uses. h.Keys must be set, and only one
+// goroutine may call it.
 func (h *Handle) CountSuperseded() {
 	seg, ok := h.Acquire()
 	if !ok {
@@ -282,7 +298,8 @@ func (h *Handle) CountSuperseded() {
 	defer seg.Release()
 	// After an error the previous count stays, and the next pass tries again.
 	if count, err := h.Keys.Index().CountSuperseded(seg, h.supersededCount); err == nil {
-		h.Superseded.Store(count.Rows)
+		visible := uint64(seg.NumDocs()) - count.Rows
+		h.visibleRows.Store(&visible)
 		h.supersededCount = count
 	}
 }

@@ -23,7 +23,11 @@ func (o Observation) Size(s *Segment) (rows, bytes int64, ok bool) {
 func (o Observation) LiveRows(s *Segment, stored int64) int64 {
 	hidden := s.Deleted
 	for _, id := range s.Servers {
-		hidden = max(hidden, o[id].Segments[s.Name].Superseded)
+		// A dead server never corrects its provisional count for an unsealed segment.
+		in := o[id]
+		if r := in.Segments[s.Name]; in.responsive() || r.State == "ONLINE" {
+			hidden = max(hidden, r.Superseded)
+		}
 	}
 	return max(stored-hidden, 0)
 }

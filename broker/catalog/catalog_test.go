@@ -160,6 +160,7 @@ func TestSystemTables(t *testing.T) {
 			t.Errorf("%s\n got %s\nwant %s", text, got, strings.Join(want, "; "))
 		}
 	}
+	f("select distinct s.table_name from system.segments s join system.tables t on t.table_name = s.base_table_name where t.table_name = 'events'", "events_REALTIME")
 	f("select table_name, table_type, columns, segments, consuming_segments, rows, bytes, retention, stream_kind, on_gap from system.tables order by 1",
 		"WebLog|OFFLINE|3|0|0|0|0|||", "events|REALTIME|7|2|1|1012|128456|2 days|kafka|stop")
 	f("select segment_name, state, rows, online_replicas, replicas, errors from system.segments order by 1",

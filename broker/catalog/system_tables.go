@@ -60,7 +60,8 @@ func retentionOf(d time.Duration) any {
 
 func systemSegments(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
 	r := vtable.NewRowset(d, "table_name", "segment_name", "partition", "state", "rows", "bytes", "min_time", "max_time",
-		"start_offset", "end_offset", "created_at", "uri", "replicas", "online_replicas", "servers", "errors", "encryption", "kms_key", "tier", "remote")
+		"start_offset", "end_offset", "created_at", "uri", "replicas", "online_replicas", "servers", "errors", "encryption", "kms_key", "tier", "remote",
+		"base_table_name")
 	seen := c.src.Observe(ctx)
 	for _, s := range c.src.Segments() {
 		online, allReported, errs := seen.Serving(&s)
@@ -68,7 +69,7 @@ func systemSegments(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, 
 		rows, bytes, known := seen.Size(&s)
 		r.Add(s.Table, s.Name, s.Partition, s.State, ifKnown(known, rows), ifKnown(known, bytes), s.MinTime, s.MaxTime, optional(s.Start),
 			optional(s.End), s.Created, optional(s.URI), len(s.Servers), ifKnown(allReported, online), append([]string{}, s.Servers...), errs,
-			optional(s.Encryption), optional(s.KMSKey), optional(s.Tier), s.Remote)
+			optional(s.Encryption), optional(s.KMSKey), optional(s.Tier), s.Remote, rawName(s.Table))
 	}
 	return r.Done(nil), nil
 }
@@ -133,9 +134,9 @@ func systemJSONPaths(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch,
 	if err != nil {
 		return nil, err
 	}
-	r := vtable.NewRowset(d, "table_name", "column_name", "path", "type", "rows", "frequency", "first_seen")
+	r := vtable.NewRowset(d, "table_name", "column_name", "path", "type", "rows", "frequency", "first_seen", "base_table_name")
 	for _, p := range list {
-		r.Add(p.Table, p.Column, p.Path, p.Type, p.Rows, p.Frequency, p.FirstSeen)
+		r.Add(p.Table, p.Column, p.Path, p.Type, p.Rows, p.Frequency, p.FirstSeen, rawName(p.Table))
 	}
 	return r.Done(nil), nil
 }

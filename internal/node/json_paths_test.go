@@ -33,7 +33,7 @@ func TestJSONPathIndexesAndStatistics(t *testing.T) {
 		`INSERT INTO shredded VALUES ('{"n": null, "rare": true}'), (NULL)`)
 	checkPaths := func() {
 		t.Helper()
-		awaitTextRows(t, conn, "SELECT path, type, rows, frequency > 0.5 FROM system.json_paths WHERE table_name LIKE 'shredded%' AND first_seen <= now()",
+		awaitTextRows(t, conn, "SELECT path, type, rows, frequency > 0.5 FROM system.json_paths WHERE base_table_name = 'shredded' AND first_seen <= now()",
 			"$|object|70001|t", "$.n|null|1|f", "$.n|number|70000|t", "$.rare|boolean|1|f", "$.u|object|70000|t", "$.u.id|string|70000|t")
 	}
 	checkPaths()

@@ -5,16 +5,16 @@ import { watchSessions } from "./app/login";
 import { listenForPalette } from "./app/palette";
 import { match, type PageProps, type Route } from "./app/routes";
 import { applyTheme } from "./app/theme";
-import { listen, place, url, usePlace } from "./lib/router";
-import { Fault } from "./ui/fault";
+import { listen, parseLocation, url, useLocation } from "./lib/router";
+import { ErrorAlert } from "./ui/error";
 import { Empty, Loading, Page } from "./ui/page";
 import "./ui/style.css";
 
 const loaded = new Map<Route, ComponentType<PageProps>>();
 
 /** Renders the page for the current URL. */
-function Shown() {
-  const { parts, query } = usePlace();
+function CurrentPage() {
+  const { parts, query } = useLocation();
   const found = match(parts);
   const [, redraw] = useState(0);
   const [error, setError] = useState<Error>();
@@ -40,7 +40,7 @@ function Shown() {
     );
   }
   const View = loaded.get(found.route);
-  if (!View) return error ? <Fault error={error} retry={() => location.reload()} /> : <Loading />;
+  if (!View) return error ? <ErrorAlert error={error} retry={() => location.reload()} /> : <Loading />;
   return (
     <Boundary key={parts.slice(0, 2).join("/")}>
       <View at={found.at} query={query} />
@@ -56,26 +56,26 @@ class Boundary extends Component {
   }
   render() {
     const { error } = this.state;
-    if (error) return <Fault error={error} what="This page failed to render." retry={() => this.setState({ error: undefined })} />;
+    if (error) return <ErrorAlert error={error} what="This page failed to render." retry={() => this.setState({ error: undefined })} />;
     return this.props.children;
   }
 }
 
-// Preload the first page while the layout renders. The Shown component loads it again and reports
+// Preload the first page while the layout renders. CurrentPage loads it again and reports
 // any error.
-match(place(location).parts)?.route.load().catch(() => {});
+match(parseLocation(location).parts)?.route.load().catch(() => {});
 applyTheme();
 listen();
 const app = document.getElementById("app")!;
 if (location.pathname.startsWith(url("shared"))) {
   // Other sites may embed shared dashboards, so render them without the console's navigation.
-  render(<main class="alone"><Shown /></main>, app);
+  render(<main class="alone"><CurrentPage /></main>, app);
 } else {
   listenForPalette();
   watchSessions();
   render(
     <Layout>
-      <Shown />
+      <CurrentPage />
     </Layout>,
     app,
   );

@@ -2,11 +2,11 @@
 import type { Operations } from "./schema";
 
 export type Operation = keyof Operations;
-export type Answer<K extends Operation> = Operations[K]["out"];
+export type ApiResponse<K extends Operation> = Operations[K]["out"];
 
-type Given = string | number | boolean | undefined;
+type ParamValue = string | number | boolean | undefined;
 /** Path parameters (required) and query parameters (optional). */
-export type Params<K extends Operation> = Record<Operations[K]["path"], string | number> & Partial<Record<Operations[K]["query"], Given>>;
+export type Params<K extends Operation> = Record<Operations[K]["path"], string | number> & Partial<Record<Operations[K]["query"], ParamValue>>;
 
 export interface Options {
   /** A value to encode as JSON, or an already encoded JSON string. */
@@ -37,7 +37,7 @@ export function onExpired(f: () => Promise<void>) {
 }
 
 /** Builds a URL. Parameters fill placeholders such as {table}; the rest form the query string. */
-export function address(pattern: string, params: Record<string, Given>): string {
+export function buildUrl(pattern: string, params: Record<string, ParamValue>): string {
   const query = new URLSearchParams();
   const rest = new Map(Object.entries(params));
   const path = pattern.replace(/\{(\w+)\}/g, (_, name: string) => {
@@ -53,23 +53,23 @@ export function address(pattern: string, params: Record<string, Given>): string 
  * Calls a controller operation: call("GET /v1/tables/{table}/segments", {table}). If the session
  * has expired, waits for the user to log in and retries, so no input is lost.
  */
-export async function call<K extends Operation>(op: K, params: Params<K>, options: Options = {}): Promise<Answer<K>> {
+export async function call<K extends Operation>(op: K, params: Params<K>, options: Options = {}): Promise<ApiResponse<K>> {
   const [method, pattern] = op.split(" ") as [string, string];
-  const res = await send(method, address(pattern, params as Record<string, Given>), options);
+  const res = await send(method, buildUrl(pattern, params as Record<string, ParamValue>), options);
   const text = await res.text();
   const json = res.headers.get("Content-Type")?.startsWith("application/json");
-  return (json ? JSON.parse(text) : text) as Answer<K>;
+  return (json ? JSON.parse(text) : text) as ApiResponse<K>;
 }
 
 /** Runs SQL on a broker through the controller. */
-export async function sql(text: string, options: { signal?: AbortSignal; queryOptions?: string } = {}): Promise<QueryAnswer> {
+export async function sql(text: string, options: { signal?: AbortSignal; queryOptions?: string } = {}): Promise<QueryResponse> {
   const body = { sql: text, ...(options.queryOptions ? { queryOptions: options.queryOptions } : {}) };
   const res = await send("POST", "/sql", { body, signal: options.signal });
-  return (await res.json()) as QueryAnswer;
+  return (await res.json()) as QueryResponse;
 }
 
 /** A broker's query response, which the controller forwards unchanged. */
-export interface QueryAnswer {
+export interface QueryResponse {
   resultTable?: { dataSchema: { columnNames: string[]; columnDataTypes: string[] }; rows: unknown[][] };
   exceptions: { errorCode: number; message: string }[];
   timeUsedMs: number;
@@ -84,7 +84,7 @@ export interface QueryAnswer {
 /** Sends a request and returns the successful response, or throws an ApiError. */
 export async function send(method: string, path: string, o: Options & { headers?: Record<string, string> } = {}): Promise<Response> {
   for (let attempt = 0; ; attempt++) {
-    const res = await once(method, path, o);
+    const res = await sendOnce(method, path, o);
     if (res.ok) return res;
     const body = await res.text();
     const error = new ApiError(res.status, errorText(res.status, body), Number(/"position":\s*(\d+)/.exec(body)?.[1] ?? 0));
@@ -93,7 +93,7 @@ export async function send(method: string, path: string, o: Options & { headers?
   }
 }
 
-async function once(method: string, path: string, o: Options & { headers?: Record<string, string> }): Promise<Response> {
+async function sendOnce(method: string, path: string, o: Options & { headers?: Record<string, string> }): Promise<Response> {
   const init: RequestInit = {
     method,
     // X-Requested-With suppresses the browser's native login prompt.

@@ -1,8 +1,8 @@
 // Streamed query results: a header line with the columns, one line per row, and a trailer with statistics.
-import { ApiError, type QueryAnswer, send } from "./client";
+import { ApiError, type QueryResponse, send } from "./client";
 
 /** The trailer that a broker sends after the last row. */
-export interface QueryEnd extends Omit<QueryAnswer, "resultTable"> {
+export interface QueryEnd extends Omit<QueryResponse, "resultTable"> {
   numRowsResultSet: number;
   brokerId: string;
   numServersQueried: number;
@@ -19,7 +19,7 @@ export interface QueryEnd extends Omit<QueryAnswer, "resultTable"> {
 }
 
 /** Options for user-written queries. In the Pinot dialect, now() would return a number. */
-export const written = { dialect: "postgres" };
+export const userQueryOptions = { dialect: "postgres" };
 
 export interface Rows {
   names: string[];
@@ -57,9 +57,9 @@ export class Collector {
       this.rest += chunk;
       return;
     }
-    const whole = this.rest + chunk.slice(0, at);
+    const completeLines = this.rest + chunk.slice(0, at);
     this.rest = chunk.slice(at + 1);
-    for (const line of parseLines(whole)) this.take(line);
+    for (const line of parseLines(completeLines)) this.take(line);
   }
 
   private take(line: unknown) {
@@ -76,26 +76,26 @@ export class Collector {
 }
 
 /** Interval between display updates while streaming, in ms. */
-const pace = 200;
+const progressIntervalMillis = 200;
 
 /** This header makes the broker reject writes. It is sent whenever the console reruns a query. */
 const readOnlyHeader = { "Alluvium-Reads-Only": "1" };
 
-export interface Ask {
+export interface QueryRequest {
   readOnly?: boolean;
   body: unknown;
   /** The row limit. */
-  most: number;
+  maxRows: number;
   signal?: AbortSignal;
   /** Receives partial results: the first immediately, then periodically. */
-  show?: (r: Rows) => void;
+  onProgress?: (r: Rows) => void;
 }
 
 /** Sends a query to an endpoint with the same response format as POST /sql. */
-export async function query(path: string, ask: Ask): Promise<Rows> {
-  const headers = { Accept: `application/vnd.alluvium.rows; rows=${ask.most}, application/json`, ...(ask.readOnly ? readOnlyHeader : {}) };
-  const res = await send("POST", path, { body: ask.body, headers, signal: ask.signal });
-  if (res.headers.get("Content-Type")?.startsWith("application/json")) return whole((await res.json()) as QueryEnd & QueryAnswer);
+export async function query(path: string, request: QueryRequest): Promise<Rows> {
+  const headers = { Accept: `application/vnd.alluvium.rows; rows=${request.maxRows}, application/json`, ...(request.readOnly ? readOnlyHeader : {}) };
+  const res = await send("POST", path, { body: request.body, headers, signal: request.signal });
+  if (res.headers.get("Content-Type")?.startsWith("application/json")) return fromBufferedResponse((await res.json()) as QueryEnd & QueryResponse);
   const all = new Collector();
   const text = new TextDecoder();
   const reader = res.body!.getReader();
@@ -104,25 +104,25 @@ export async function query(path: string, ask: Ask): Promise<Rows> {
     const { done, value } = await reader.read();
     if (done) break;
     all.add(text.decode(value, { stream: true }));
-    if (all.out.end || !ask.show || Date.now() - shown < pace) continue;
+    if (all.out.end || !request.onProgress || Date.now() - shown < progressIntervalMillis) continue;
     shown = Date.now();
-    ask.show({ ...all.out, rows: all.out.rows.slice() });
+    request.onProgress({ ...all.out, rows: all.out.rows.slice() });
   }
   const { out } = all;
   if (!out.end) throw new ApiError(502, "The result is incomplete because the connection to the broker was lost.");
-  return checked(out);
+  return throwIfFailed(out);
 }
 
 /** Converts the response of a broker that does not support streaming. */
-function whole(a: QueryEnd & QueryAnswer): Rows {
+function fromBufferedResponse(a: QueryEnd & QueryResponse): Rows {
   const { resultTable, ...end } = a;
-  return checked({ names: resultTable?.dataSchema.columnNames ?? [], types: resultTable?.dataSchema.columnDataTypes ?? [], rows: resultTable?.rows ?? [], end });
+  return throwIfFailed({ names: resultTable?.dataSchema.columnNames ?? [], types: resultTable?.dataSchema.columnDataTypes ?? [], rows: resultTable?.rows ?? [], end });
 }
 
-function checked(r: Rows): Rows {
-  const faults = r.end!.exceptions;
-  if (faults.length === 0 || r.end!.partialResult) return r;
-  throw new ApiError(400, faults.map((e) => e.message).join("\n"));
+function throwIfFailed(r: Rows): Rows {
+  const errors = r.end!.exceptions;
+  if (errors.length === 0 || r.end!.partialResult) return r;
+  throw new ApiError(400, errors.map((e) => e.message).join("\n"));
 }
 
 /** Runs a query again, without allowing it to write, and fetches all rows as a file. */

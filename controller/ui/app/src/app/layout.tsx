@@ -3,7 +3,7 @@ import type { ComponentChildren } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { useCall } from "../lib/data";
 import { docsUrl } from "../lib/docs";
-import { url, usePlace } from "../lib/router";
+import { url, useLocation } from "../lib/router";
 import { Dialogs } from "../ui/dialog";
 import { Icon } from "../ui/icon";
 import logo from "../ui/logo.svg";
@@ -14,9 +14,9 @@ import { menu } from "./routes";
 import { chooseTheme, isDark } from "./theme";
 
 export function Layout(p: { children: ComponentChildren }) {
-  const place = usePlace();
+  const currentLocation = useLocation();
   const [open, setOpen] = useState(false);
-  useEffect(() => setOpen(false), [place.parts.join("/")]);
+  useEffect(() => setOpen(false), [currentLocation.parts.join("/")]);
   return (
     <div class={open ? "layout open" : "layout"}>
       <a class="skip" href="#main">Skip to main content</a>
@@ -36,7 +36,7 @@ export function Layout(p: { children: ComponentChildren }) {
         </button>
         <nav aria-label="Pages">
           {menu.map((m) => (
-            <a key={m.path} href={m.path ? url(...m.path.split("/")) : url()} aria-current={isAt(place.parts, m.path) ? "page" : undefined}>
+            <a key={m.path} href={m.path ? url(...m.path.split("/")) : url()} aria-current={isAt(currentLocation.parts, m.path) ? "page" : undefined}>
               <Icon name={m.icon} />
               {m.text}
             </a>
@@ -46,7 +46,7 @@ export function Layout(p: { children: ComponentChildren }) {
             Documentation
           </a>
         </nav>
-        <Foot />
+        <Footer />
       </aside>
       <main id="main" tabIndex={-1}>
         {p.children}
@@ -71,7 +71,7 @@ function Brand() {
   );
 }
 
-function Foot() {
+function Footer() {
   const session = useCall("GET /v1/session", {});
   const [dark, setDark] = useState(isDark);
   const user = session.data;

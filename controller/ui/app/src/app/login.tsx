@@ -1,20 +1,20 @@
 // Login and logout. The page stays mounted during login, so input is preserved and pending requests resume.
 import { useState } from "preact/hooks";
-import { address, ApiError, onExpired, send } from "../api/client";
+import { buildUrl, ApiError, onExpired, send } from "../api/client";
 import { refreshAll, useCall } from "../lib/data";
 import { Dialog, openDialog } from "../ui/dialog";
-import { Fault } from "../ui/fault";
+import { ErrorAlert } from "../ui/error";
 import { Fields } from "../ui/form";
 
-let waiting: Promise<void> | undefined;
+let pendingLogin: Promise<void> | undefined;
 
 /** Prompts for credentials when a session expires. Concurrent requests share one prompt. */
 export function watchSessions() {
   onExpired(() => {
-    waiting ??= new Promise<void>((done) => openDialog((close) => <Login done={() => (close(), done())} />)).finally(() => {
-      waiting = undefined;
+    pendingLogin ??= new Promise<void>((done) => openDialog((close) => <Login done={() => (close(), done())} />)).finally(() => {
+      pendingLogin = undefined;
     });
-    return waiting;
+    return pendingLogin;
   });
 }
 
@@ -31,7 +31,7 @@ function Login(p: { done: () => void }) {
   const [values, change] = useState({ username: "admin", password: "" });
   const [error, setError] = useState<string>();
   const [busy, setBusy] = useState(false);
-  const ways = useCall("GET /v1/login", {});
+  const loginMethods = useCall("GET /v1/login", {});
   const login = async (e: Event) => {
     e.preventDefault();
     setBusy(true);
@@ -49,9 +49,9 @@ function Login(p: { done: () => void }) {
     <Dialog title="Log in to Alluvium">
       <form onSubmit={login}>
         <Fields fields={fields} values={values} change={(v) => change(v as typeof values)} />
-        <Fault error={error} />
+        <ErrorAlert error={error} />
         <div class="actions">
-          {ways.data?.oidc && <button type="button" onClick={toProvider}>Single sign-on</button>}
+          {loginMethods.data?.oidc && <button type="button" onClick={toProvider}>Single sign-on</button>}
           <button type="submit" class="primary" disabled={busy}>{busy ? "Logging in…" : "Log in"}</button>
         </div>
       </form>
@@ -61,7 +61,7 @@ function Login(p: { done: () => void }) {
 
 /** Redirects to the identity provider, which redirects back to this page after login. */
 function toProvider() {
-  location.assign(address("/v1/login/oidc", { next: location.pathname + location.search }));
+  location.assign(buildUrl("/v1/login/oidc", { next: location.pathname + location.search }));
 }
 
 export async function logout() {

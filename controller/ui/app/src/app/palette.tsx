@@ -14,10 +14,10 @@ interface Target {
   keys?: string | undefined;
 }
 
-const most = 12;
+const maxResults = 12;
 
 /** Returns the targets that contain every typed word, prefix matches first. */
-export function found(targets: Target[], typed: string): Target[] {
+export function searchTargets(targets: Target[], typed: string): Target[] {
   const words = typed.toLowerCase().split(/\s+/).filter(Boolean);
   const hits = targets.filter((t) => {
     const all = `${t.text} ${t.kind} ${t.keys ?? ""}`.toLowerCase();
@@ -25,7 +25,7 @@ export function found(targets: Target[], typed: string): Target[] {
   });
   const first = words[0] ?? "";
   const rank = (t: Target) => (t.text.toLowerCase().startsWith(first) ? 0 : t.text.toLowerCase().includes(first) ? 1 : 2);
-  return hits.sort((a, b) => rank(a) - rank(b)).slice(0, most);
+  return hits.sort((a, b) => rank(a) - rank(b)).slice(0, maxResults);
 }
 
 export function openPalette() {
@@ -56,15 +56,15 @@ function Palette(p: { close: () => void }) {
     ...(dashboards.data?.dashboards ?? []).map((d) => ({ text: d.title || d.name, kind: "dashboard", icon: "dashboard" as const, href: url("dashboards", d.name) })),
     ...(instances.data?.instances ?? []).map((i) => ({ text: i, kind: "instance", icon: "cluster" as const, href: url("cluster", "instances", i) })),
   ];
-  const hits = found(targets, typed);
-  const go = (t: Target | undefined) => {
+  const hits = searchTargets(targets, typed);
+  const openTarget = (t: Target | undefined) => {
     if (!t) return;
     p.close();
     navigate(t.href);
   };
   useEffect(() => list.current?.children[at]?.scrollIntoView({ block: "nearest" }), [at]);
   const keys = (e: KeyboardEvent) => {
-    if (e.key === "Enter") go(hits[at]);
+    if (e.key === "Enter") openTarget(hits[at]);
     else if (e.key === "ArrowDown") setAt(Math.min(at + 1, hits.length - 1));
     else if (e.key === "ArrowUp") setAt(Math.max(at - 1, 0));
     else return;
@@ -81,7 +81,7 @@ function Palette(p: { close: () => void }) {
           }} />
         <ul id="palette-list" role="listbox" aria-label="Results" ref={list}>
           {hits.map((t, i) => (
-            <li key={t.href + t.kind} id={`palette-${i}`} role="option" aria-selected={i === at} onClick={() => go(t)} onPointerMove={() => setAt(i)}>
+            <li key={t.href + t.kind} id={`palette-${i}`} role="option" aria-selected={i === at} onClick={() => openTarget(t)} onPointerMove={() => setAt(i)}>
               <Icon name={t.icon} />
               <span>{t.text}</span>
               <span class="muted">{t.kind}</span>

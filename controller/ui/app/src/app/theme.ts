@@ -1,5 +1,5 @@
 // The theme follows the system setting until the user chooses one.
-const stored = "alluvium.theme";
+const storageKey = "alluvium.theme";
 
 export type Theme = "light" | "dark";
 
@@ -9,12 +9,12 @@ export function isDark(): boolean {
 }
 
 export function applyTheme() {
-  const chosen = localStorage.getItem(stored);
+  const chosen = localStorage.getItem(storageKey);
   if (chosen === "light" || chosen === "dark") document.documentElement.dataset["theme"] = chosen;
 }
 
 export function chooseTheme(t: Theme) {
-  localStorage.setItem(stored, t);
+  localStorage.setItem(storageKey, t);
   applyTheme();
   dispatchEvent(new Event("alluvium:theme"));
 }

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { filled, quoted, tablesIn, written } from "./catalog";
+import { substituteFilters, quoted, tablesIn, qualifiedName } from "./catalog";
 
 const all = [
   { schema: "public", name: "orders", view: false },
@@ -17,9 +17,9 @@ test("the tables of a statement are found with their aliases", () => {
 
 test("names are quoted where SQL needs it", () => {
   expect([quoted("userID"), quoted("order"), quoted('a"b'), quoted("a-b")]).toEqual(["userID", '"order"', '"a""b"', '"a-b"']);
-  expect(written(all[2]!)).toBe("system.queries");
+  expect(qualifiedName(all[2]!)).toBe("system.queries");
 });
 
 test("filters are written into a query as texts", () => {
-  expect(filled("SELECT '{a}' WHERE {a} IS NULL OR x = {b} -- {b}", { b: "it's" })).toBe("SELECT '{a}' WHERE NULL IS NULL OR x = 'it''s' -- {b}");
+  expect(substituteFilters("SELECT '{a}' WHERE {a} IS NULL OR x = {b} -- {b}", { b: "it's" })).toBe("SELECT '{a}' WHERE NULL IS NULL OR x = 'it''s' -- {b}");
 });

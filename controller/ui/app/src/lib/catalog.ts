@@ -14,24 +14,24 @@ export interface ColumnName {
 
 async function list(sql: string, ...parameters: string[]): Promise<string[][]> {
   const body = parameters.length > 0 ? { sql, parameters } : { sql };
-  return (await query("/sql", { body, most: 50_000 })).rows as string[][];
+  return (await query("/sql", { body, maxRows: 50_000 })).rows as string[][];
 }
 
-const keep = 60_000;
+const cacheMillis = 60_000;
 let tables: Promise<TableName[]> | undefined;
 
 /** Returns all tables, user tables first. The list is cached for a minute. */
 export function loadTables(): Promise<TableName[]> {
   if (!tables) {
     tables = fetchTables();
-    tables.catch(forgetTables);
-    setTimeout(forgetTables, keep);
+    tables.catch(invalidateTables);
+    setTimeout(invalidateTables, cacheMillis);
   }
   return tables;
 }
 
 /** Invalidates the cache. Call it after a statement that may create or drop tables. */
-export function forgetTables() {
+export function invalidateTables() {
   tables = undefined;
 }
 
@@ -46,17 +46,17 @@ const columns = new Map<string, Promise<ColumnName[]>>();
 
 export function loadColumns(t: TableName): Promise<ColumnName[]> {
   const key = JSON.stringify([t.schema, t.name]);
-  let known = columns.get(key);
-  if (!known) {
-    known = list("SELECT column_name, data_type FROM information_schema.columns WHERE table_schema = $1 AND table_name = $2 ORDER BY ordinal_position", t.schema, t.name).then((rows) =>
+  let cached = columns.get(key);
+  if (!cached) {
+    cached = list("SELECT column_name, data_type FROM information_schema.columns WHERE table_schema = $1 AND table_name = $2 ORDER BY ordinal_position", t.schema, t.name).then((rows) =>
       rows.map(([name, type]) => ({ name: name!, type: shortType(type!) })),
     );
-    columns.set(key, known);
-    const forget = () => columns.delete(key);
-    known.catch(forget);
-    setTimeout(forget, keep);
+    columns.set(key, cached);
+    const evict = () => columns.delete(key);
+    cached.catch(evict);
+    setTimeout(evict, cacheMillis);
   }
-  return known;
+  return cached;
 }
 
 let functions: Promise<string[]> | undefined;
@@ -92,14 +92,14 @@ export function quoted(name: string): string {
   return /^[A-Za-z_][A-Za-z0-9_]*$/.test(name) && !reserved.has(name.toLowerCase()) ? name : `"${name.replaceAll('"', '""')}"`;
 }
 
-export function written(t: TableName): string {
+export function qualifiedName(t: TableName): string {
   return t.schema === "public" ? quoted(t.name) : `${quoted(t.schema)}.${quoted(t.name)}`;
 }
 
 const token = /--[^\n]*|\/\*[\s\S]*?\*\/|'(?:[^']|'')*'|"((?:[^"]|"")*)"|([A-Za-z_\u0080-\uffff][\w\u0080-\uffff$]*)|[.,;()]/g;
 
 /** Substitutes filter values into a panel's query, except in quoted text and comments. */
-export function filled(sql: string, values: Record<string, string>): string {
+export function substituteFilters(sql: string, values: Record<string, string>): string {
   return sql.replace(/--[^\n]*|\/\*[\s\S]*?\*\/|'(?:[^']|'')*'|"(?:[^"]|"")*"|\{(\w+)\}/g, (all, name?: string) =>
     name === undefined ? all : values[name] ? `'${values[name].replaceAll("'", "''")}'` : "NULL",
   );

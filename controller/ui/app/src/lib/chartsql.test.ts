@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { chartSql, timeExpression } from "./chartsql";
-import { exactly, percentage, tick, withUnit } from "./format";
+import { formatExact, percentage, tick, withUnit } from "./format";
 import { settingsOf } from "./newtable";
 
 test("times are found in the forms that schemas have", () => {
@@ -12,12 +12,12 @@ test("times are found in the forms that schemas have", () => {
 });
 
 test("names in the query of a chart are quoted", () => {
-  expect(chartSql({ table: "shop.Orders", measure: "sum", of: 'a"b', by: { name: "x; DROP", dataType: "STRING" }, per: "day" }))
+  expect(chartSql({ table: "shop.Orders", measure: "sum", measureColumn: 'a"b', by: { name: "x; DROP", dataType: "STRING" }, per: "day" }))
     .toBe('SELECT "x; DROP", sum("a""b") AS "sum_a""b"\nFROM shop.Orders\nGROUP BY 1 ORDER BY 2 DESC LIMIT 20');
 });
 
 test("a single value is not rounded", () => {
-  expect([46_012, 99.96, 1234.5678, 0.1 + 0.2, 3e12, "-9007199254740993.50"].map(exactly)).toEqual(["46,012", "99.96", "1,234.5678", "0.3", "3,000,000,000,000", "-9,007,199,254,740,993.50"]);
+  expect([46_012, 99.96, 1234.5678, 0.1 + 0.2, 3e12, "-9007199254740993.50"].map(formatExact)).toEqual(["46,012", "99.96", "1,234.5678", "0.3", "3,000,000,000,000", "-9,007,199,254,740,993.50"]);
   expect([99.95, 99.96, 1_500_000].map(tick)).toEqual(["99.95", "99.96", "1.5M"]);
   expect([0.9996, 1, 0.0001].map(percentage)).toEqual([">99.9%", "100.0%", "<0.1%"]);
 });

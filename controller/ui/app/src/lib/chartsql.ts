@@ -2,11 +2,11 @@
 import type { FieldDoc } from "../api/schema";
 import { quoted } from "./catalog";
 
-export interface Wish {
+export interface ChartSpec {
   table: string;
   /** count, or a numeric aggregate such as sum. */
   measure: string;
-  of?: string | undefined;
+  measureColumn?: string | undefined;
   by: FieldDoc;
   /** The time granularity: minute, hour, day or month. */
   per: string;
@@ -22,8 +22,8 @@ export function timeExpression(f: FieldDoc): string | undefined {
   return n ? `to_timestamp(${quoted(f.name)}${n > 1 ? ` / ${n}` : ""})` : undefined;
 }
 
-export function chartSql(w: Wish): string {
-  const measure = w.measure === "count" ? "count(*) AS rows" : `${w.measure}(${quoted(w.of!)}) AS ${quoted(`${w.measure}_${w.of}`)}`;
+export function chartSql(w: ChartSpec): string {
+  const measure = w.measure === "count" ? "count(*) AS rows" : `${w.measure}(${quoted(w.measureColumn!)}) AS ${quoted(`${w.measure}_${w.measureColumn}`)}`;
   const from = `FROM ${w.table.split(".").map(quoted).join(".")}`;
   const time = timeExpression(w.by);
   if (!time) return `SELECT ${quoted(w.by.name)}, ${measure}\n${from}\nGROUP BY 1 ORDER BY 2 DESC LIMIT 20`;

@@ -1,7 +1,7 @@
 // Data fetching for pages, through useCall and useData. Components share cached responses. Data
 // survives a failed refresh and carries its age, so stale data can be marked.
 import { useEffect, useRef, useState } from "preact/hooks";
-import { type Answer, call, type Operation, type Params } from "../api/client";
+import { type ApiResponse, call, type Operation, type Params } from "../api/client";
 import type { Operations } from "../api/schema";
 
 export interface Fetched<T> {
@@ -16,11 +16,11 @@ export interface Fetched<T> {
 }
 
 /** Maximum retry backoff in ms. */
-const maxPause = 30_000;
+const maxBackoff = 30_000;
 /** Request timeout in ms, because a frozen controller never responds. */
 const requestTimeout = 20_000;
 /** Entries without subscribers are evicted after this many ms. */
-const keep = 120_000;
+const evictAfterMillis = 120_000;
 
 /** A cache entry. It polls while it has subscribers and the browser tab is visible. */
 export class Source<T> {
@@ -42,13 +42,13 @@ export class Source<T> {
     clearTimeout(this.timer);
     this.subscribers.add(changed);
     this.state = { ...this.state, every };
-    if (Date.now() - this.state.at >= Math.min(every || keep, 1000)) void this.refresh();
+    if (Date.now() - this.state.at >= Math.min(every || evictAfterMillis, 1000)) void this.refresh();
     else this.plan();
     return () => {
       this.subscribers.delete(changed);
       if (this.subscribers.size > 0) return;
       clearTimeout(this.timer);
-      this.timer = setTimeout(this.evict, keep);
+      this.timer = setTimeout(this.evict, evictAfterMillis);
     };
   }
 
@@ -84,15 +84,15 @@ export class Source<T> {
   private plan() {
     clearTimeout(this.timer);
     if (this.subscribers.size === 0) return;
-    const pause = nextPause(this.state.every, this.failures);
-    if (pause > 0) this.timer = setTimeout(() => (document.hidden ? this.plan() : void this.refresh()), pause);
+    const delay = nextDelay(this.state.every, this.failures);
+    if (delay > 0) this.timer = setTimeout(() => (document.hidden ? this.plan() : void this.refresh()), delay);
   }
 }
 
 /** Returns the delay before the next fetch, or 0 for none. One-off fetches repeat only after a failure. */
-export function nextPause(every: number, failures: number): number {
+export function nextDelay(every: number, failures: number): number {
   if (failures === 0) return every;
-  return Math.max(every, Math.min(maxPause, (every || 1000) * 2 ** Math.min(failures, 10)));
+  return Math.max(every, Math.min(maxBackoff, (every || 1000) * 2 ** Math.min(failures, 10)));
 }
 
 const sources = new Map<string, Source<unknown>>();
@@ -113,7 +113,7 @@ export function useData<T>(key: string, load: () => Promise<T>, every = 0): Fetc
 }
 
 /** Fetches or polls a read operation: useCall("GET /v1/overview", {}, 5000). */
-export function useCall<K extends Operation>(op: K, params: Params<K>, every = 0): Fetched<Answer<K>> {
+export function useCall<K extends Operation>(op: K, params: Params<K>, every = 0): Fetched<ApiResponse<K>> {
   return useData(`${op} ${JSON.stringify(params)}`, () => call(op, params, { signal: AbortSignal.timeout(requestTimeout) }), every);
 }
 
@@ -122,17 +122,17 @@ type Paged = { [K in Operation]: "limit" | "search" | "sort" extends Operations[
 
 /**
  * Fetches a paginated operation for <Table remote={p.remote} more={p.more}
- * total={p.of.data?.total}>. The previous data stays visible until the next page arrives.
+ * total={p.resource.data?.total}>. The previous data stays visible until the next page arrives.
  */
 export function usePaged<K extends Paged>(op: K, params: Params<K>, every: number, sort = "") {
-  const [q, ask] = useState({ search: "", sort, limit: 100 });
-  const of = useCall(op, { ...params, ...q } as Params<K>, every);
-  const last = useRef(of);
-  if (of.data !== undefined || of.error) last.current = of;
+  const [q, setPaging] = useState({ search: "", sort, limit: 100 });
+  const resource = useCall(op, { ...params, ...q } as Params<K>, every);
+  const last = useRef(resource);
+  if (resource.data !== undefined || resource.error) last.current = resource;
   return {
-    of: last.current,
-    remote: { search: q.search, sort: q.sort, ask: (n: { search?: string; sort?: string }) => ask({ ...q, ...n, limit: 100 }) },
-    more: () => ask({ ...q, limit: q.limit * 2 }),
+    resource: last.current,
+    remote: { search: q.search, sort: q.sort, onChange: (n: { search?: string; sort?: string }) => setPaging({ ...q, ...n, limit: 100 }) },
+    more: () => setPaging({ ...q, limit: q.limit * 2 }),
   };
 }
 
@@ -152,6 +152,6 @@ export function useNow(): number {
 }
 
 /** Reports whether polled or failed data is older than both three poll intervals and 5 s. */
-export function isStale(of: Fetched<unknown>, now: number): boolean {
-  return of.at > 0 && (of.error !== undefined || of.every > 0) && now - of.at > Math.max(3 * of.every, 5000);
+export function isStale(resource: Fetched<unknown>, now: number): boolean {
+  return resource.at > 0 && (resource.error !== undefined || resource.every > 0) && now - resource.at > Math.max(3 * resource.every, 5000);
 }

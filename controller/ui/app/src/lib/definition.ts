@@ -5,18 +5,18 @@ import { plural } from "./format";
 
 /** Fetches the definition as written, including both configs of a hybrid table. */
 export async function definitionOf(table: string): Promise<Combined> {
-  const [whole, halves] = await Promise.all([call("GET /tableConfigs/{table}", { table }), call("GET /tables/{table}", { table })]);
+  const [combined, configsByType] = await Promise.all([call("GET /tableConfigs/{table}", { table }), call("GET /tables/{table}", { table })]);
   return {
-    tableName: whole.tableName,
-    schema: whole.schema,
-    ...(halves.REALTIME ? { realtime: halves.REALTIME } : {}),
-    ...(halves.OFFLINE ? { offline: halves.OFFLINE } : {}),
+    tableName: combined.tableName,
+    schema: combined.schema,
+    ...(configsByType.REALTIME ? { realtime: configsByType.REALTIME } : {}),
+    ...(configsByType.OFFLINE ? { offline: configsByType.OFFLINE } : {}),
   };
 }
 
 /** Updates a live table, or previews the change if dryRun is set. */
-export function redefine(table: string, doc: Combined | string, how: { dryRun?: boolean; force?: boolean } = {}): Promise<VersionDiff> {
-  return call("PUT /tableConfigs/{table}", { table, dryRun: how.dryRun, force: how.force } as { table: string }, { body: doc });
+export function updateDefinition(table: string, doc: Combined | string, options: { dryRun?: boolean; force?: boolean } = {}): Promise<VersionDiff> {
+  return call("PUT /tableConfigs/{table}", { table, dryRun: options.dryRun, force: options.force } as { table: string }, { body: doc });
 }
 
 export interface Column {
@@ -25,8 +25,8 @@ export interface Column {
 }
 
 export function columnsOf(schema: SchemaDoc): Column[] {
-  const of = (kind: Column["kind"], list: FieldDoc[] | undefined) => (list ?? []).map((field) => ({ field, kind }));
-  return [...of("time", schema.dateTimeFieldSpecs), ...of("dimension", schema.dimensionFieldSpecs), ...of("metric", schema.metricFieldSpecs)];
+  const withKind = (kind: Column["kind"], list: FieldDoc[] | undefined) => (list ?? []).map((field) => ({ field, kind }));
+  return [...withKind("time", schema.dateTimeFieldSpecs), ...withKind("dimension", schema.dimensionFieldSpecs), ...withKind("metric", schema.metricFieldSpecs)];
 }
 
 type Config = { tableIndexConfig?: Record<string, unknown>; fieldConfigList?: { name: string; indexTypes?: string[] }[] };
@@ -54,7 +54,7 @@ export function withIndex(doc: Combined, column: string, kind: IndexKind, on: bo
 }
 
 /** Returns the configured indexes by column. */
-export function wantedIndexes(doc: Combined): Record<string, IndexKind[]> {
+export function configuredIndexes(doc: Combined): Record<string, IndexKind[]> {
   const out: Record<string, IndexKind[]> = {};
   for (const config of [doc.realtime, doc.offline] as (Config | undefined)[]) {
     for (const [kind, k] of Object.entries(indexKinds) as [IndexKind, { list: string }][]) {

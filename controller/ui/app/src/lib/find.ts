@@ -81,7 +81,7 @@ export function compareRecord(logged: string, record: Record<string, unknown>): 
 }
 
 /** Searches for the record in `input`, and reports each finding as soon as it is known. */
-export async function lookFor(table: string, input: string, doc: Combined, report: Report) {
+export async function findRecord(table: string, input: string, doc: Combined, report: Report) {
   const record = parseRecord(input);
   if (Object.keys(record).length === 0) throw new Error("Enter at least one field.");
   const preview = isJson(input) && doc.realtime ? await previewRecord(table, input, report) : undefined;

@@ -14,7 +14,7 @@ export function number(n: number): string {
 }
 
 /** Formats a number or a decimal string with thousands separators, without rounding it. */
-export function exactly(n: number | string): string {
+export function formatExact(n: number | string): string {
   // Rounding to 15 significant digits removes only floating-point noise, as in 0.30000000000000004.
   const text = String(typeof n === "number" && !Number.isInteger(n) ? Number(n.toPrecision(15)) : n);
   return text.replace(/^-?\d+/, (digits) => digits.replace(/\B(?=(\d{3})+$)/g, ","));
@@ -26,14 +26,14 @@ export function tick(n: number): string {
 }
 
 /** Formats a value with a panel's unit. Sizes and durations are scaled; other units use `format`. */
-export function withUnit<T extends number | string>(value: T, unit: string | undefined, format: (v: T) => string = exactly): string {
+export function withUnit<T extends number | string>(value: T, unit: string | undefined, format: (v: T) => string = formatExact): string {
   const n = Number(value);
   if (!unit || !Number.isFinite(n)) return format(value);
   const sign = n < 0 ? "-" : "";
   if (unit === "bytes") return sign + bytes(Math.abs(n));
   if (unit === "ms" || unit === "s") {
     const ms = Math.abs(n) * (unit === "s" ? 1000 : 1);
-    return sign + (ms < 1000 ? `${exactly(ms)} ms` : duration(ms));
+    return sign + (ms < 1000 ? `${formatExact(ms)} ms` : duration(ms));
   }
   if (/^[$€£¥]$/.test(unit)) return sign + unit + format(value).replace("-", "");
   return unit === "%" ? `${format(value)}%` : `${format(value)} ${unit}`;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { draw, secondsOf, shared, type View, viewsOf } from "./graph";
+import { draw, secondsOf, shareScales, type View, viewsOf } from "./graph";
 
 const days = [["2026-01-02 00:00:00.0", 2], ["2026-01-01 00:00:00.0", 1]];
 
@@ -62,7 +62,7 @@ test("nothing to draw", () => {
 
 test("lines of another size get a scale of their own", () => {
   const line = (name: string, ...values: number[]) => ({ name, values });
-  expect(shared([line("p50", 10), line("revenue", 90000), line("p99", 60)]).map((l) => l.unit)).toEqual(["p50", "revenue", "p50"]);
+  expect(shareScales([line("p50", 10), line("revenue", 90000), line("p99", 60)]).map((l) => l.unit)).toEqual(["p50", "revenue", "p50"]);
 });
 
 test("every omission has a note", () => {

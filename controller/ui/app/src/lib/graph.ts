@@ -22,14 +22,14 @@ export type Drawing = { notes: string[] } & (
 /** The display options of a dashboard panel. Columns that are not named are chosen by type. */
 export type ChartOptions = Pick<Panel, "x" | "y" | "series" | "stacked" | "unit" | "height">;
 
-interface Given {
+interface ChartInput {
   names: string[];
   types: string[];
   sqlTypes?: string[] | undefined;
   rows: unknown[][];
 }
 
-export function hasTimeZone(g: Given, column: number): boolean {
+export function hasTimeZone(g: ChartInput, column: number): boolean {
   return g.sqlTypes?.[column] === "timestamp with time zone";
 }
 
@@ -67,7 +67,7 @@ function areMillis(name: string, values: unknown[]): boolean {
   return values.length > 0 && values.every((v) => typeof v === "number" && v > 9.4e11 && v < 4.1e12 && (named || v % 1000 === 0));
 }
 
-function kindsOf(g: Given): Kind[] {
+function kindsOf(g: ChartInput): Kind[] {
   return g.types.map((t, i) => {
     if (t === "TIMESTAMP") return "time";
     const some = g.rows.slice(0, 50).map((r) => r[i]).filter((v) => v !== null && v !== undefined);
@@ -78,7 +78,7 @@ function kindsOf(g: Given): Kind[] {
 }
 
 /** Returns the views that suit a result, best first. Always includes the table view. */
-export function viewsOf(g: Given): View[] {
+export function viewsOf(g: ChartInput): View[] {
   const kinds = kindsOf(g);
   const count = (k: Kind) => kinds.filter((x) => x === k).length;
   if (g.rows.length === 1 && g.names.length === 1) return ["number", "table"];
@@ -92,12 +92,12 @@ export function viewsOf(g: Given): View[] {
   return ["table"];
 }
 
-function distinct(g: Given, column: number): boolean {
+function distinct(g: ChartInput, column: number): boolean {
   return new Set(g.rows.map((r) => String(r[column]))).size === g.rows.length;
 }
 
 /** Prepares a result for a view, and falls back to a table if the view cannot show it. */
-export function draw(g: Given, view: View, o: ChartOptions = {}): Drawing {
+export function draw(g: ChartInput, view: View, o: ChartOptions = {}): Drawing {
   const table = (...notes: string[]): Drawing => ({ view: "table", notes });
   if (view === "table" || g.rows.length === 0) return table();
   const missing = [o.x, o.series, ...(o.y ?? [])].filter((name) => name && !g.names.includes(name));
@@ -149,7 +149,7 @@ export function draw(g: Given, view: View, o: ChartOptions = {}): Drawing {
   if (o.stacked && !stackable) notes.push("The series are not stacked. Stacking needs a line, area or bar chart without negative values.");
   const stacked = !!o.stacked && stackable;
   if (stacked || o.unit) lines = lines.map((l) => ({ ...l, unit: "" }));
-  else if (view !== "bar" && !labels) lines = shared(lines);
+  else if (view !== "bar" && !labels) lines = shareScales(lines);
   const utc = isTime && (hasTimeZone(g, x) || g.types[x] === "LONG");
   return { view, notes, chart: { kind: labels ? "bar" : view, time: isTime, utc, stacked, x: axis, lines, ...(labels ? { labels } : {}) } };
 }
@@ -159,7 +159,7 @@ function labelOf(v: unknown): string {
 }
 
 /** Returns one line for each value of the series column, up to maxLines. */
-function pivoted(g: Given, at: number[], series: number, y: number, notes: string[]): [number[], Line[]] {
+function pivoted(g: ChartInput, at: number[], series: number, y: number, notes: string[]): [number[], Line[]] {
   const x = [...new Set(at.filter(Number.isFinite))].sort((a, b) => a - b);
   const place = new Map(x.map((v, i) => [v, i]));
   const groups = new Map<string, { sum: number; values: Map<number, number> }>();
@@ -184,7 +184,7 @@ function pivoted(g: Given, at: number[], series: number, y: number, notes: strin
   return [x, lines];
 }
 
-function plain(g: Given, at: number[], ys: number[]): [number[], Line[]] {
+function plain(g: ChartInput, at: number[], ys: number[]): [number[], Line[]] {
   const order = at.map((_, i) => i).filter((i) => Number.isFinite(at[i]!));
   order.sort((a, b) => at[a]! - at[b]!);
   const lines = ys.map((y) => ({ name: g.names[y]!, values: order.map((i) => numberOf(g.rows[i]![y])) }));
@@ -192,7 +192,7 @@ function plain(g: Given, at: number[], ys: number[]): [number[], Line[]] {
 }
 
 /** Gives series of similar magnitude, such as percentiles, a shared scale. */
-export function shared(lines: Line[]): Line[] {
+export function shareScales(lines: Line[]): Line[] {
   const groups: { largest: number; unit: string }[] = [];
   return lines.map((l) => {
     if (l.unit) return l;
@@ -203,7 +203,7 @@ export function shared(lines: Line[]): Line[] {
   });
 }
 
-function slicesOf(g: Given, text: number, y: number): Slice[] | undefined {
+function slicesOf(g: ChartInput, text: number, y: number): Slice[] | undefined {
   const slices = g.rows.map((r) => ({ name: labelOf(r[text]), value: numberOf(r[y]) ?? 0 }));
   if (slices.some((s) => s.value < 0) || !slices.some((s) => s.value > 0)) return undefined;
   slices.sort((a, b) => b.value - a.value);

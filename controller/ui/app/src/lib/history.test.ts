@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { axesOf, piecesOf } from "./history";
+import { axesOf, rowVersionsOf } from "./history";
 
 const rows = {
   names: ["bond", "rate", "vf", "vt", "sys_from", "sys_to", "asserted_at", "author", "message"],
@@ -11,7 +11,7 @@ const rows = {
 };
 
 test("pieces of knowledge have a place on both axes", () => {
-  const pieces = piecesOf(rows, { keyColumns: ["BOND"], mode: "PERIOD", validFrom: "vf", validTo: "vt" });
+  const pieces = rowVersionsOf(rows, { keyColumns: ["BOND"], mode: "PERIOD", validFrom: "vf", validTo: "vt" });
   expect(pieces.map((p) => [p.text, p.y0, p.y1, p.x1])).toEqual([["4.00", 1, 3, Date.UTC(2024, 0, 11) / 1000], ["4.25", 3, Infinity, Infinity]]);
   const a = axesOf(pieces);
   expect(a.ys).toEqual([1, 3]);

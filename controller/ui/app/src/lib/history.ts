@@ -12,7 +12,7 @@ export interface Temporal {
 }
 
 /** A row version, valid from x0 to x1 and current from commit y0 until y1. */
-export interface Piece {
+export interface RowVersion {
   text: string;
   /** The valid-time bounds in epoch seconds; infinite if unbounded. */
   x0: number;
@@ -25,7 +25,7 @@ export interface Piece {
 
 const about = new Set(["sys_from", "sys_to", "asserted_at", "author", "message", "valid_to"]);
 
-export function piecesOf(r: Rows, t: Temporal): Piece[] {
+export function rowVersionsOf(r: Rows, t: Temporal): RowVersion[] {
   const at = (name: string) => r.names.findIndex((n) => n.toLowerCase() === name.toLowerCase());
   const [from, to, known, gone] = [at(t.validFrom ?? ""), at(t.validTo ?? "valid_to"), at("sys_from"), at("sys_to")];
   const times = [t.validFrom ?? "", t.validTo ?? "valid_to", ...t.keyColumns].map((n) => n.toLowerCase());
@@ -54,14 +54,14 @@ export interface Axes {
  * Lays out versions in a unit square. Valid time is to scale, with a margin for unbounded periods.
  * Commits are evenly spaced, because they may be years or milliseconds apart.
  */
-export function axesOf(pieces: Piece[]): Axes {
+export function axesOf(versions: RowVersion[]): Axes {
   const unique = (list: number[]) => [...new Set(list.filter(Number.isFinite))].sort((a, b) => a - b);
-  const xs = unique(pieces.flatMap((p) => [p.x0, p.x1]));
-  const ys = unique(pieces.flatMap((p) => [p.y0, p.y1]));
+  const xs = unique(versions.flatMap((p) => [p.x0, p.x1]));
+  const ys = unique(versions.flatMap((p) => [p.y0, p.y1]));
   const [first, last] = [xs[0] ?? 0, xs[xs.length - 1] ?? 1];
   const span = last - first || 86_400;
-  const before = pieces.some((p) => p.x0 === -Infinity) ? 0.08 : 0;
-  const after = pieces.some((p) => p.x1 === Infinity) ? 0.08 : 0;
+  const before = versions.some((p) => p.x0 === -Infinity) ? 0.08 : 0;
+  const after = versions.some((p) => p.x1 === Infinity) ? 0.08 : 0;
   return {
     xs,
     ys,

@@ -19,7 +19,7 @@ export interface JsonPath {
 /** Fetches the JSON paths of a table. Pass schema.table for a table outside the public schema. */
 export async function fetchPaths(table: string): Promise<JsonPath[]> {
   const sql = "SELECT column_name, path, type, rows, extract(epoch FROM first_seen) * 1000 FROM system.json_paths WHERE table_name IN ($1, $2) ORDER BY rows DESC, path";
-  return mergePaths((await query("/sql", { body: { sql, parameters: [`${table}_OFFLINE`, `${table}_REALTIME`] }, most: 50_000 })).rows);
+  return mergePaths((await query("/sql", { body: { sql, parameters: [`${table}_OFFLINE`, `${table}_REALTIME`] }, maxRows: 50_000 })).rows);
 }
 
 /**

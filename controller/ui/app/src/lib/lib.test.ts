@@ -1,20 +1,20 @@
 import { expect, test, vi } from "vitest";
-import { address, advice, ApiError, errorText } from "../api/client";
-import { found } from "../app/palette";
+import { buildUrl, advice, ApiError, errorText } from "../api/client";
+import { searchTargets } from "../app/palette";
 import { match } from "../app/routes";
 import { fieldOf } from "../ui/form";
 import { filtered, sorted, widths, windowOf } from "../ui/rows";
-import { isStale, nextPause, Source } from "./data";
+import { isStale, nextDelay, Source } from "./data";
 import { bytes, duration, number } from "./format";
-import { place, url } from "./router";
+import { parseLocation, url } from "./router";
 import { rangeLabel, timeParameters } from "./timerange";
 
 test("addresses hold any name, and are read back", () => {
   const at = url("tables", "a/b <c>?", "segments");
   expect(at).toBe("/ui/tables/a%2Fb%20%3Cc%3E%3F/segments");
-  expect(place({ pathname: at, search: "?q=1" }).parts).toEqual(["tables", "a/b <c>?", "segments"]);
-  expect(place({ pathname: "/", search: "" }).parts).toEqual([]);
-  expect(place({ pathname: "/ui/tables/100%", search: "" }).parts).toEqual(["tables", "100%"]);
+  expect(parseLocation({ pathname: at, search: "?q=1" }).parts).toEqual(["tables", "a/b <c>?", "segments"]);
+  expect(parseLocation({ pathname: "/", search: "" }).parts).toEqual([]);
+  expect(parseLocation({ pathname: "/ui/tables/100%", search: "" }).parts).toEqual(["tables", "100%"]);
 });
 
 test("routes", () => {
@@ -28,7 +28,7 @@ test("routes", () => {
 });
 
 test("parameters fill the path first and then the query", () => {
-  expect(address("/v1/tables/{table}/segments", { table: "a b", type: "realtime", limit: undefined })).toBe("/v1/tables/a%20b/segments?type=realtime");
+  expect(buildUrl("/v1/tables/{table}/segments", { table: "a b", type: "realtime", limit: undefined })).toBe("/v1/tables/a%20b/segments?type=realtime");
 });
 
 test("errors keep the server's words and say what to do", () => {
@@ -68,11 +68,11 @@ test("of a long table only what is seen is drawn", () => {
 });
 
 test("pauses grow while the server does not answer", () => {
-  expect(nextPause(2000, 0)).toBe(2000);
-  expect(nextPause(2000, 2)).toBe(8000);
-  expect(nextPause(2000, 50)).toBe(30_000);
-  expect(nextPause(0, 0)).toBe(0);
-  expect(nextPause(0, 1)).toBe(2000);
+  expect(nextDelay(2000, 0)).toBe(2000);
+  expect(nextDelay(2000, 2)).toBe(8000);
+  expect(nextDelay(2000, 50)).toBe(30_000);
+  expect(nextDelay(0, 0)).toBe(0);
+  expect(nextDelay(0, 1)).toBe(2000);
 });
 
 test("data stays beside an error and becomes stale", async () => {
@@ -101,7 +101,7 @@ test("data stays beside an error and becomes stale", async () => {
 
 test("the palette finds by any word, beginnings first", () => {
   const t = (text: string) => ({ text, kind: "table", icon: "tables" as const, href: text });
-  expect(found([t("old_events"), t("events"), t("users")], "ev").map((x) => x.text)).toEqual(["events", "old_events"]);
+  expect(searchTargets([t("old_events"), t("events"), t("users")], "ev").map((x) => x.text)).toEqual(["events", "old_events"]);
 });
 
 test("numbers are readable", () => {

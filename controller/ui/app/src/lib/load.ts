@@ -1,19 +1,19 @@
 import type { ActivitySample } from "../api/schema";
-import type { ChartData, Writes } from "../ui/chart";
+import type { ChartData, Formatter } from "../ui/chart";
 import { bytes, duration, number } from "./format";
 
 export interface LoadChart {
   title: string;
   data: ChartData;
-  write: Writes;
+  write: Formatter;
 }
 
-const percent: Writes = (n) => `${Math.round(100 * n)}%`;
+const percent: Formatter = (n) => `${Math.round(100 * n)}%`;
 
 /** Builds one load chart per metric. Unknown values appear as gaps. */
 export function loadCharts(samples: ActivitySample[]): LoadChart[] {
   const x = samples.map((s) => s.timeMillis / 1000);
-  const chart = (title: string, write: Writes, lines: [string, (s: ActivitySample) => number][]): LoadChart => ({
+  const chart = (title: string, write: Formatter, lines: [string, (s: ActivitySample) => number][]): LoadChart => ({
     title,
     write,
     data: { kind: lines.length === 1 ? "area" : "line", time: true, utc: true, x, lines: lines.map(([name, f]) => ({ name, unit: "", values: samples.map((s) => (f(s) < 0 ? null : f(s))) })) },

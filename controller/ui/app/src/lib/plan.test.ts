@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { explaining, readPlan } from "./plan";
+import { explainPrefix, readPlan } from "./plan";
 
 const plan = JSON.stringify([{
   Plan: {
@@ -28,8 +28,8 @@ test("a plan has operators, servers and segments", () => {
 });
 
 test("only what reads is run for its plan", () => {
-  expect(explaining("SELECT 'delete'")).toContain("ANALYZE");
-  expect(explaining("-- all\nWITH x AS (SELECT 1) TABLE x")).toContain("ANALYZE");
-  expect(explaining("DELETE FROM t")).not.toContain("ANALYZE");
-  expect(explaining("WITH x AS (DELETE FROM t RETURNING *) SELECT * FROM x")).not.toContain("ANALYZE");
+  expect(explainPrefix("SELECT 'delete'")).toContain("ANALYZE");
+  expect(explainPrefix("-- all\nWITH x AS (SELECT 1) TABLE x")).toContain("ANALYZE");
+  expect(explainPrefix("DELETE FROM t")).not.toContain("ANALYZE");
+  expect(explainPrefix("WITH x AS (DELETE FROM t RETURNING *) SELECT * FROM x")).not.toContain("ANALYZE");
 });

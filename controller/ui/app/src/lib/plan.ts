@@ -45,7 +45,7 @@ export interface Plan {
 
 type Node = Record<string, unknown> & { Plans?: Node[] };
 
-const known = new Set(["Node Type", "Relation Name", "Plans", "Details", "Startup Cost", "Total Cost", "Plan Rows", "Plan Width", "Actual Startup Time", "Actual Total Time", "Actual Rows", "Actual Loops"]);
+const knownKeys = new Set(["Node Type", "Relation Name", "Plans", "Details", "Startup Cost", "Total Cost", "Plan Rows", "Plan Width", "Actual Startup Time", "Actual Total Time", "Actual Rows", "Actual Loops"]);
 
 export function readPlan(json: string): Plan {
   const top = (JSON.parse(json) as Record<string, unknown>[])[0]!;
@@ -59,7 +59,7 @@ export function readPlan(json: string): Plan {
 function visit(n: Node, depth: number, out: Plan) {
   const below = n.Plans ?? [];
   const time = (x: Node) => Number(x["Actual Total Time"] ?? 0) * Number(x["Actual Loops"] ?? 1);
-  const facts: [string, string][] = Object.entries(n).flatMap(([k, v]) => (known.has(k) ? [] : [[k, k === "Memory" ? `${textOf(v)} kB` : textOf(v)]]));
+  const facts: [string, string][] = Object.entries(n).flatMap(([k, v]) => (knownKeys.has(k) ? [] : [[k, k === "Memory" ? `${textOf(v)} kB` : textOf(v)]]));
   for (const line of (n["Details"] as string[] | undefined) ?? []) if (!detail(line, out)) facts.push(["", line]);
   out.steps.push({
     name: String(n["Node Type"]),
@@ -78,7 +78,7 @@ function textOf(v: unknown): string {
 
 const server = /^(\S+): (\d+) segments, (\d+) pruned, (\d+) matched, (\d+) of (\d+) rows scanned(?:[,;] )?(.*)$/;
 const segment = /^(\S+): (\d+) of (\d+) rows, (.*?), ([\d.]+) ms(?:; (.*))?$/;
-const left = /^(\S+): (.*) \((\d+) rows\)$/;
+const skippedSegment = /^(\S+): (.*) \((\d+) rows\)$/;
 
 /** Parses a server or segment line into `out`. Returns false for other lines. */
 function detail(line: string, out: Plan): boolean {
@@ -93,14 +93,14 @@ function detail(line: string, out: Plan): boolean {
     out.segments.push({ server: at, segment: m[1]!, matched: Number(m[2]), rows: Number(m[3]), time: Number(m[5]), how: [m[4], m[6]].filter(Boolean).join("; ") });
     return true;
   }
-  m = left.exec(line);
+  m = skippedSegment.exec(line);
   if (m) out.segments.push({ server: at, segment: m[1]!, matched: -1, rows: Number(m[3]), time: 0, how: m[2]! });
   return m !== null;
 }
 
 /** Builds an EXPLAIN statement, with ANALYZE only for read-only queries. */
-export function explaining(sql: string): string {
+export function explainPrefix(sql: string): string {
   const text = sql.replace(/--[^\n]*|'(?:[^']|'')*'/g, " ");
-  const reads = /^[\s(]*(select|with|values|table)\b/i.test(text) && !/\b(insert|update|delete|merge|into|erase|put)\b/i.test(text);
-  return reads ? "EXPLAIN (ANALYZE, FORMAT JSON) " : "EXPLAIN (FORMAT JSON) ";
+  const readOnly = /^[\s(]*(select|with|values|table)\b/i.test(text) && !/\b(insert|update|delete|merge|into|erase|put)\b/i.test(text);
+  return readOnly ? "EXPLAIN (ANALYZE, FORMAT JSON) " : "EXPLAIN (FORMAT JSON) ";
 }

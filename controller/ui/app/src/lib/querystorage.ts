@@ -1,6 +1,6 @@
 // Persists the editor text and the query history in localStorage.
 
-export interface Past {
+export interface HistoryEntry {
   sql: string;
   /** When the query ran, in epoch ms. */
   at: number;
@@ -9,17 +9,17 @@ export interface Past {
   rows: number;
 }
 
-const pastKey = "alluvium.history";
+const historyKey = "alluvium.history";
 const textKey = "alluvium.query";
-const most = 200;
+const maxEntries = 200;
 /** Longer statements are not saved, because localStorage holds only a few MB. */
-const longest = 20_000;
+const maxSqlLength = 20_000;
 
-function read<T>(key: string, otherwise: T): T {
+function read<T>(key: string, fallback: T): T {
   try {
-    return (JSON.parse(localStorage.getItem(key) ?? "null") as T | null) ?? otherwise;
+    return (JSON.parse(localStorage.getItem(key) ?? "null") as T | null) ?? fallback;
   } catch {
-    return otherwise;
+    return fallback;
   }
 }
 
@@ -31,24 +31,24 @@ function write(key: string, value: unknown) {
   }
 }
 
-export const past = (): Past[] => read<Past[]>(pastKey, []);
+export const loadHistory = (): HistoryEntry[] => read<HistoryEntry[]>(historyKey, []);
 
 /** Adds a query to the front of the history, replacing any earlier entry with the same SQL. */
-export function added(list: Past[], run: Past): Past[] {
-  if (run.sql.length > longest) return list;
-  return [run, ...list.filter((p) => p.sql !== run.sql)].slice(0, most);
+export function withEntry(list: HistoryEntry[], run: HistoryEntry): HistoryEntry[] {
+  if (run.sql.length > maxSqlLength) return list;
+  return [run, ...list.filter((p) => p.sql !== run.sql)].slice(0, maxEntries);
 }
 
-export function remember(run: Past): Past[] {
-  const list = added(past(), run);
-  write(pastKey, list);
+export function addToHistory(run: HistoryEntry): HistoryEntry[] {
+  const list = withEntry(loadHistory(), run);
+  write(historyKey, list);
   return list;
 }
 
-export function forgetPast(): Past[] {
-  write(pastKey, []);
+export function clearHistory(): HistoryEntry[] {
+  write(historyKey, []);
   return [];
 }
 
-export const keptText = (): string | undefined => read<string | undefined>(textKey, undefined);
-export const keepText = (sql: string) => write(textKey, sql);
+export const loadEditorText = (): string | undefined => read<string | undefined>(textKey, undefined);
+export const saveEditorText = (sql: string) => write(textKey, sql);

@@ -9,13 +9,13 @@ export function url(...parts: (string | number)[]): string {
   return [base, ...parts.map((p) => encodeURIComponent(p))].join("/") + (parts.length === 0 ? "/" : "");
 }
 
-export interface Place {
+export interface RouteLocation {
   /** The parts of the path below /ui/, decoded. */
   parts: string[];
   query: URLSearchParams;
 }
 
-export function place(at: { pathname: string; search: string }): Place {
+export function parseLocation(at: { pathname: string; search: string }): RouteLocation {
   const path = at.pathname.startsWith(base) ? at.pathname.slice(base.length) : at.pathname;
   return { parts: path.split("/").filter(Boolean).map(decoded), query: new URLSearchParams(at.search) };
 }
@@ -28,13 +28,13 @@ function decoded(part: string): string {
   }
 }
 
-const changed = "alluvium:place";
+const changeEvent = "alluvium:place";
 
-export function navigate(to: string, how: { replace?: boolean } = {}) {
-  if (how.replace) history.replaceState(null, "", to);
+export function navigate(to: string, options: { replace?: boolean } = {}) {
+  if (options.replace) history.replaceState(null, "", to);
   else history.pushState(null, "", to);
-  dispatchEvent(new Event(changed));
-  if (!how.replace) scrollTo(0, 0);
+  dispatchEvent(new Event(changeEvent));
+  if (!options.replace) scrollTo(0, 0);
 }
 
 /** Sets a query parameter of the current URL without adding a history entry. */
@@ -45,15 +45,15 @@ export function setQuery(name: string, value: string) {
   navigate(at.pathname + at.search, { replace: true });
 }
 
-export function usePlace(): Place {
-  const [now, set] = useState(() => place(location));
+export function useLocation(): RouteLocation {
+  const [now, set] = useState(() => parseLocation(location));
   // Subscribe before the first frame, so that no navigation is missed.
   useLayoutEffect(() => {
-    const on = () => set(place(location));
-    addEventListener(changed, on);
+    const on = () => set(parseLocation(location));
+    addEventListener(changeEvent, on);
     addEventListener("popstate", on);
     return () => {
-      removeEventListener(changed, on);
+      removeEventListener(changeEvent, on);
       removeEventListener("popstate", on);
     };
   }, []);

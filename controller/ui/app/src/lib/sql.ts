@@ -46,7 +46,7 @@ export function runWhenOpened(text: string) {
 }
 
 /** Reports whether runWhenOpened marked this SQL, and clears the mark. */
-export function isToRun(text: string): boolean {
+export function consumeAutoRun(text: string): boolean {
   const is = pending === text;
   pending = undefined;
   return is;

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { Combined } from "../api/schema";
 import { scheduleText } from "../pages/cluster/scaling";
 import { tenantsOf } from "../pages/cluster/tenants";
-import { configsOf, retentionOf, retentionText, wantedIndexes, withIndex, withRetention } from "./definition";
+import { configsOf, retentionOf, retentionText, configuredIndexes, withIndex, withRetention } from "./definition";
 import { compareRecord, condition, matchColumns, parseRecord } from "./find";
 import { documentOf, nameOf, sampleOf, streamConfigs } from "./newtable";
 import { recordText } from "./records";
@@ -48,7 +48,7 @@ test("an index is added to both halves, once, and taken away", () => {
   const doc = { tableName: "t", schema: {}, realtime: { a: 1 }, offline: { tableIndexConfig: { invertedIndexColumns: ["x"], loadMode: "MMAP" } } };
   const more = withIndex(withIndex(doc, "y", "inverted_index", true), "y", "inverted_index", true);
   expect(more.offline).toEqual({ tableIndexConfig: { invertedIndexColumns: ["x", "y"], loadMode: "MMAP" } });
-  expect(wantedIndexes(more)).toEqual({ x: ["inverted_index"], y: ["inverted_index"] });
+  expect(configuredIndexes(more)).toEqual({ x: ["inverted_index"], y: ["inverted_index"] });
   expect(withIndex(more, "x", "inverted_index", false).realtime).toEqual({ a: 1, tableIndexConfig: { invertedIndexColumns: ["y"] } });
 });
 

@@ -3,13 +3,13 @@ import { call } from "../api/client";
 import { useCall, useData } from "../lib/data";
 import { bytes, count } from "../lib/format";
 import { literal, queryLink, type Row, rowsOf } from "../lib/sql";
-import { Choice } from "../query/answer";
+import { SegmentedControl } from "../query/result";
 import { act, Dialog, openDialog } from "../ui/dialog";
-import { Age, Fault, FetchFault } from "../ui/fault";
+import { Age, ErrorAlert, FetchError } from "../ui/error";
 import { Card, Empty, Facts, Figure, Grid, Loading, State, type Tone } from "../ui/page";
 import { Table } from "../ui/table";
 
-const shown = 500;
+const maxEntries = 500;
 
 const views: [string, string][] = [["all", "All"], ["changes", "Changes"], ["refused", "Denied"], ["login", "Logins"], ["query", "Queries"]];
 const conditions: Record<string, string> = {
@@ -25,26 +25,26 @@ const tones: Record<string, Tone> = { ok: "good", begun: "plain", abandoned: "wa
 /** system.audit already returns the newest rows first. An ORDER BY would force a full scan. */
 function entriesSql(view: string, within: string): string {
   return `SELECT seq, to_char(at, 'YYYY-MM-DD HH24:MI:SS') AS time, user_name, kind, action, outcome, statement, detail, rows, line FROM system.audit
-WHERE at > now() - interval ${literal(within)} AND ${conditions[view]} LIMIT ${shown}`;
+WHERE at > now() - interval ${literal(within)} AND ${conditions[view]} LIMIT ${maxEntries}`;
 }
 
 /** The audit log view. */
 export function AuditLog() {
-  const of = useCall("GET /v1/audit", {}, 5000);
-  const s = of.data;
+  const resource = useCall("GET /v1/audit", {}, 5000);
+  const s = resource.data;
   return (
     <>
       <div class="table-tools result-tools">
         <div class="actions">
-          <Age of={of} />
+          <Age resource={resource} />
           {s && <button type="button" onClick={() => configure(s.events.join(", "), s.mode)}>Configure…</button>}
         </div>
       </div>
-      <FetchFault of={of} />
-      {!s && !of.error && <Loading />}
+      <FetchError resource={resource} />
+      {!s && !resource.error && <Loading />}
       {s && (
         <>
-          <Fault error={s.fault} what="The audit log could not be archived to the deep store." />
+          <ErrorAlert error={s.fault} what="The audit log could not be archived to the deep store." />
           <Grid small>
             <Figure id="recorded" name="Mode" value={s.events.length > 0 ? s.mode : "off"} note={s.events.join(", ")} />
             <Figure name="Entries" value={count(s.first > 0 ? s.last - s.first + 1 : 0)} note={s.last > 0 && `latest hash: ${s.hash.slice(0, 12)}…`} />
@@ -72,24 +72,24 @@ export function AuditLog() {
 function Entries() {
   const [view, setView] = useState("all");
   const [within, setWithin] = useState("1 day");
-  const [asked, setAsked] = useState(0);
+  const [refreshCount, setRefreshCount] = useState(0);
   const sql = entriesSql(view, within);
-  const of = useData(`${asked} ${sql}`, () => rowsOf(sql, "dialect=postgres"));
+  const resource = useData(`${refreshCount} ${sql}`, () => rowsOf(sql, "dialect=postgres"));
   const text = (name: string) => (r: Row) => String(r[name] ?? "");
   const what = (r: Row) => String(r["statement"] ?? r["detail"] ?? "");
   const actions = (
     <>
-      <Choice label="Event type" of={views} at={view} change={setView} />
-      <Choice label="Time range" of={times} at={within} change={setWithin} />
-      <button type="button" onClick={() => setAsked(asked + 1)}>Refresh</button>
+      <SegmentedControl label="Event type" options={views} value={view} change={setView} />
+      <SegmentedControl label="Time range" options={times} value={within} change={setWithin} />
+      <button type="button" onClick={() => setRefreshCount(refreshCount + 1)}>Refresh</button>
       <a href={queryLink(sql)}>View SQL</a>
     </>
   );
   return (
-    <Card title="Entries" hint={`Latest ${shown} entries in system.audit`} of={of} actions={actions}>
-      {!of.data && !of.error && <Loading />}
-      {of.data && (
-        <Table label="entries" rows={of.data} rowKey={text("seq")} sort="-seq" empty={<Empty title="No matching entries in this time range" />}
+    <Card title="Entries" hint={`Latest ${maxEntries} entries in system.audit`} resource={resource} actions={actions}>
+      {!resource.data && !resource.error && <Loading />}
+      {resource.data && (
+        <Table label="entries" rows={resource.data} rowKey={text("seq")} sort="-seq" empty={<Empty title="No matching entries in this time range" />}
           columns={[
             { id: "seq", head: "Entry", right: true, value: (r) => Number(r["seq"]), cell: (r) => <button type="button" class="small" onClick={() => show(r)}>{text("seq")(r)}</button> },
             { id: "time", head: "Time (UTC)", value: text("time") },

@@ -14,12 +14,12 @@ function hrefOf(e: EventInfo): string {
 
 /** Lists cluster events and their initiators. */
 export function Events(p: { table?: string; limit: number }) {
-  const of = useCall("GET /v1/events", { table: p.table, limit: p.limit }, 10000);
+  const resource = useCall("GET /v1/events", { table: p.table, limit: p.limit }, 10000);
   return (
-    <Card title="Events" of={of}>
-      {of.data?.events.length === 0 && <Empty title="No events yet" />}
+    <Card title="Events" resource={resource}>
+      {resource.data?.events.length === 0 && <Empty title="No events yet" />}
       <ul class="list">
-        {(of.data?.events ?? []).map((e, i) => (
+        {(resource.data?.events ?? []).map((e, i) => (
           <li key={i}>
             <span class={e.failed ? "bad" : "muted"}>
               <Icon name={icons[e.kind] ?? "info"} />

@@ -1,17 +1,17 @@
 import { useState } from "preact/hooks";
-import { address, call, send } from "../api/client";
+import { buildUrl, call, send } from "../api/client";
 import type { Combined, Suggestion } from "../api/schema";
 import { refreshAll } from "../lib/data";
 import { bytes } from "../lib/format";
 import { documentOf, firstLines, nameOf, sampleOf, settingsOf, streamConfigs, type Stream } from "../lib/newtable";
 import { navigate, url } from "../lib/router";
 import { Editor } from "../ui/editor";
-import { Fault } from "../ui/fault";
+import { ErrorAlert } from "../ui/error";
 import { Form } from "../ui/form";
 import { Icon } from "../ui/icon";
 import { Card, Page } from "../ui/page";
 import { toast } from "../ui/toast";
-import { Proposed } from "./proposed";
+import { SuggestedColumns } from "./suggestedcolumns";
 
 interface Proposal {
   table: string;
@@ -48,7 +48,7 @@ function Source(p: { done: (x: Proposal) => void }) {
   const [from, setFrom] = useState<keyof typeof sources>("file");
   const From = sources[from].view;
   return (
-    <Page title="New table" docs={{ file: "ingestion/files", stream: "ingestion/kafka", bucket: "ingestion/s3" }[from]} above={{ text: "Tables", href: url("tables") }}>
+    <Page title="New table" docs={{ file: "ingestion/files", stream: "ingestion/kafka", bucket: "ingestion/s3" }[from]} breadcrumb={{ text: "Tables", href: url("tables") }}>
       <div class="choice" role="group" aria-label="Data source">
         {(Object.keys(sources) as (keyof typeof sources)[]).map((k) => (
           <button key={k} type="button" aria-pressed={from === k} onClick={() => setFrom(k)}>
@@ -63,8 +63,8 @@ function Source(p: { done: (x: Proposal) => void }) {
 }
 
 /** Requests a table definition inferred from the rows. */
-async function suggest(table: string, of: { file: string; body: Blob } | { uri: string }): Promise<Suggestion> {
-  const res = "uri" in of ? await send("POST", address("/v1/suggest", { table, uri: of.uri })) : await send("POST", address("/v1/suggest", { table, file: of.file }), { file: of.body });
+async function suggest(table: string, source: { file: string; body: Blob } | { uri: string }): Promise<Suggestion> {
+  const res = "uri" in source ? await send("POST", buildUrl("/v1/suggest", { table, uri: source.uri })) : await send("POST", buildUrl("/v1/suggest", { table, file: source.file }), { file: source.body });
   return (await res.json()) as Suggestion;
 }
 
@@ -102,7 +102,7 @@ function FromFile(p: { done: (x: Proposal) => void }) {
             e.currentTarget.value = ""; // reset the input so that the same file can be selected again
           }} />
       </label>
-      <Fault error={error} what="Could not infer a schema from this file." />
+      <ErrorAlert error={error} what="Could not infer a schema from this file." />
     </Card>
   );
 }
@@ -167,45 +167,45 @@ function Review(p: { proposal: Proposal; back: () => void }) {
   const create = async () => {
     setError(undefined);
     setBusy("Creating the table…");
-    let made = "";
+    let created = "";
     try {
       const doc = JSON.parse(text) as Combined;
       await call("POST /tableConfigs", {}, { body: doc });
-      made = doc.tableName;
+      created = doc.tableName;
       if (file) {
         setBusy(`Loading ${file.name} (${bytes(file.size)})…`);
-        await upload(made, file);
+        await upload(created, file);
       } else if (uri) {
         setBusy(`Loading ${uri}…`);
-        await call("POST /ingestFromURI", { tableNameWithType: `${made}_OFFLINE`, sourceURIStr: uri });
+        await call("POST /ingestFromURI", { tableNameWithType: `${created}_OFFLINE`, sourceURIStr: uri });
       }
-      toast(what ? `Loaded ${what} into ${made}.` : `Created ${made}. Ingestion is starting.`);
+      toast(what ? `Loaded ${what} into ${created}.` : `Created ${created}. Ingestion is starting.`);
     } catch (e) {
-      if (!made) setError(e as Error);
-      else toast(`Created ${made}, but the load failed: ${(e as Error).message}`, true);
+      if (!created) setError(e as Error);
+      else toast(`Created ${created}, but the load failed: ${(e as Error).message}`, true);
     } finally {
       setBusy("");
     }
-    if (!made) return;
+    if (!created) return;
     refreshAll();
-    navigate(url("tables", made));
+    navigate(url("tables", created));
   };
 
   return (
-    <Page title={`New table: ${p.proposal.table}`} above={{ text: "Tables", href: url("tables") }}
+    <Page title={`New table: ${p.proposal.table}`} breadcrumb={{ text: "Tables", href: url("tables") }}
       actions={
         <>
           <button type="button" onClick={p.back}>Back</button>
           <button type="button" class="primary" id="create" disabled={busy !== ""} onClick={() => void create()}>{busy || (what ? "Create and load" : "Create")}</button>
         </>
       }>
-      <Fault error={error} what="Could not create the table." />
+      <ErrorAlert error={error} what="Could not create the table." />
       {notes.length > 0 && (
         <Card title="Schema inference notes">
           <ul class="notes">{notes.map((n) => <li key={n}>{n}</li>)}</ul>
         </Card>
       )}
-      <Proposed text={text} change={setText} />
+      <SuggestedColumns text={text} change={setText} />
       {sample.length > 0 && (
         <Card title="Sample records">
           <pre tabIndex={0} data-sample>{sample.join("\n")}</pre>
@@ -221,5 +221,5 @@ function Review(p: { proposal: Proposal; back: () => void }) {
 async function upload(table: string, file: File) {
   const form = new FormData();
   form.append("file", file, file.name);
-  await send("POST", address("/ingestFromFile", { tableNameWithType: `${table}_OFFLINE` }), { file: form });
+  await send("POST", buildUrl("/ingestFromFile", { tableNameWithType: `${table}_OFFLINE` }), { file: form });
 }

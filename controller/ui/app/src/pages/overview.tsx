@@ -5,7 +5,7 @@ import { bytes, count, duration, number, unknownOr } from "../lib/format";
 import { loadCharts } from "../lib/load";
 import { url } from "../lib/router";
 import { Chart } from "../ui/chart";
-import { Age } from "../ui/fault";
+import { Age } from "../ui/error";
 import { Icon } from "../ui/icon";
 import { Card, Figure, Grid, Loading, Page } from "../ui/page";
 import { Events } from "./events";
@@ -15,9 +15,9 @@ export default function OverviewPage() {
   const load = useCall("GET /v1/activity", {}, 5000);
   const now = useNow();
   const s = status.data;
-  if (!s) return <Page title="Overview" docs="operations/monitoring" of={status}>{!status.error && <Loading />}</Page>;
+  if (!s) return <Page title="Overview" docs="operations/monitoring" resource={status}>{!status.error && <Loading />}</Page>;
   return (
-    <Page title="Overview" docs="operations/monitoring" of={status}>
+    <Page title="Overview" docs="operations/monitoring" resource={status}>
       <Health status={s} known={!status.error && !isStale(status, now)} />
       <Grid small>
         {s.roles.map((r) => (
@@ -27,20 +27,20 @@ export default function OverviewPage() {
         <Figure id="tenants" name="Tenants" value={count(s.tenants)} href={url("cluster", "tenants")} />
         <Figure id="tables" name="Tables" value={count(s.tables)} href={url("tables")} />
       </Grid>
-      <Work status={s} latest={load.error || isStale(load, now) ? undefined : load.data?.samples.at(-1)} />
-      <Charts of={load} />
+      <ClusterFigures status={s} latest={load.error || isStale(load, now) ? undefined : load.data?.samples.at(-1)} />
+      <Charts resource={load} />
       <Events limit={12} />
     </Page>
   );
 }
 
 /** Charts the last hour. Only the leader has this data, so it may be stale while the rest is current. */
-function Charts(p: { of: Fetched<ActivityList> }) {
-  const charts = useMemo(() => ((p.of.data?.samples.length ?? 0) > 1 ? loadCharts(p.of.data!.samples).slice(0, 4) : []), [p.of.data]);
+function Charts(p: { resource: Fetched<ActivityList> }) {
+  const charts = useMemo(() => ((p.resource.data?.samples.length ?? 0) > 1 ? loadCharts(p.resource.data!.samples).slice(0, 4) : []), [p.resource.data]);
   return (
     <Grid>
       {charts.map((c) => (
-        <Card key={c.title} title={c.title} actions={<Age of={p.of} />}>
+        <Card key={c.title} title={c.title} actions={<Age resource={p.resource} />}>
           <Chart data={c.data} label={c.title} height={130} write={c.write} />
         </Card>
       ))}
@@ -49,7 +49,7 @@ function Charts(p: { of: Fetched<ActivityList> }) {
 }
 
 /** Shows the cluster's size and throughput. */
-function Work(p: { status: ClusterStatus; latest: ActivitySample | undefined }) {
+function ClusterFigures(p: { status: ClusterStatus; latest: ActivitySample | undefined }) {
   const { sums, diskTotal, diskUsed } = { ...p.status, diskTotal: p.status.diskTotalBytes, diskUsed: p.status.diskUsedBytes };
   const l = p.latest;
   return (

@@ -1,22 +1,22 @@
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { ApiError, call } from "../api/client";
-import { download, query, written } from "../api/rows";
+import { download, query, userQueryOptions } from "../api/rows";
 import type { PageProps } from "../app/routes";
-import { forgetTables } from "../lib/catalog";
+import { invalidateTables } from "../lib/catalog";
 import { refreshAll, useNow } from "../lib/data";
 import { age, count, duration } from "../lib/format";
-import { forgetPast, keepText, keptText, past, remember } from "../lib/kept";
-import { explaining, type Plan, readPlan } from "../lib/plan";
+import { clearHistory, saveEditorText, loadEditorText, loadHistory, addToHistory } from "../lib/querystorage";
+import { explainPrefix, type Plan, readPlan } from "../lib/plan";
 import { navigate, url } from "../lib/router";
-import { isToRun, queryLink } from "../lib/sql";
-import { Answer, Notices, Told } from "../query/answer";
-import { SqlFault } from "../query/fault";
-import { addToDashboard, saveQuery } from "../query/keep";
+import { consumeAutoRun, queryLink } from "../lib/sql";
+import { ResultView, Notices, ExecutionSummary } from "../query/result";
+import { SqlError } from "../query/sqlerror";
+import { addToDashboard, saveQuery } from "../query/save";
 import { PlanView } from "../query/planview";
-import { mostRows, type Shown, useRuns } from "../query/runs";
-import { copyLink, Side } from "../query/side";
-import { type Handle, type Mark, placeIn, SqlEditor } from "../query/sqleditor";
-import { askTravel, optionsOf, type Travel, TravelBar } from "../query/travel";
+import { maxRows, type QueryRun, useRuns } from "../query/runs";
+import { copyLink, Sidebar } from "../query/sidebar";
+import { type Handle, type Mark, toUtf16Offset, SqlEditor } from "../query/sqleditor";
+import { openTimeTravelDialog, optionsOf, type TimeTravel, TimeTravelBar } from "../query/timetravel";
 import { Card, Empty, Loading, Note, Page } from "../ui/page";
 import { toast } from "../ui/toast";
 
@@ -26,9 +26,9 @@ WHERE table_schema = 'public'`;
 
 /** The SQL console. The editor text survives errors and reloads. */
 export default function QueryPage(p: PageProps) {
-  const [text, setText] = useState(() => p.query.get("sql") ?? keptText() ?? example);
-  const [history, setHistory] = useState(past);
-  const [travel, setTravel] = useState<Travel>({});
+  const [text, setText] = useState(() => p.query.get("sql") ?? loadEditorText() ?? example);
+  const [history, setHistory] = useState(loadHistory);
+  const [travel, setTravel] = useState<TimeTravel>({});
   const [every, setEvery] = useState(0);
   const [mark, setMark] = useState<Mark>();
   const [plan, setPlan] = useState<{ plan?: Plan; error?: Error }>();
@@ -39,22 +39,22 @@ export default function QueryPage(p: PageProps) {
 
   const change = (next: string) => {
     setText(next);
-    keepText(next);
+    saveEditorText(next);
     setMark(undefined);
   };
-  useLinked(p.query, (sql) => {
+  useLinkedQuery(p.query, (sql) => {
     change(sql);
-    if (isToRun(sql)) void runs.run(sql, {});
+    if (consumeAutoRun(sql)) void runs.run(sql, {});
   });
 
   /** Returns the SQL to run: the selection, or else the whole text. */
-  const wanted = () => editor.current?.selected() ?? { text, from: 0 };
+  const textToRun = () => editor.current?.selected() ?? { text, from: 0 };
   const point = (error: Error | undefined, sql: string, from: number, before = 0) => {
-    const at = error instanceof ApiError && error.position > before ? from + placeIn(sql, error.position - before) : -1;
+    const at = error instanceof ApiError && error.position > before ? from + toUtf16Offset(sql, error.position - before) : -1;
     setMark(at < 0 ? undefined : { at, message: error!.message.split("\n")[0]! });
   };
   const run = async () => {
-    const { text: sql, from } = wanted();
+    const { text: sql, from } = textToRun();
     if (!sql.trim()) return;
     setPlan(undefined);
     setMark(undefined);
@@ -62,20 +62,20 @@ export default function QueryPage(p: PageProps) {
     if (!done) return;
     point(done.error, sql, from);
     if (/\b(create|drop|alter)\b/i.test(sql)) {
-      forgetTables();
+      invalidateTables();
       refreshAll();
     }
-    setHistory(remember({ sql, at: done.began, ms: done.at - done.began, rows: done.error ? -1 : (done.rows?.rows.length ?? 0) }));
+    setHistory(addToHistory({ sql, at: done.began, ms: done.at - done.began, rows: done.error ? -1 : (done.rows?.rows.length ?? 0) }));
   };
   const explain = async () => {
-    const { text: sql, from } = wanted();
+    const { text: sql, from } = textToRun();
     runs.clear();
     setMark(undefined);
     setPlan({});
-    const prefix = explaining(sql);
+    const prefix = explainPrefix(sql);
     try {
-      const answer = await query("/sql", { body: { sql: prefix + sql, queryOptions: { ...written, ...optionsOf(travel) } }, most: 10 });
-      const json = String(answer.rows[0]?.[0]);
+      const response = await query("/sql", { body: { sql: prefix + sql, queryOptions: { ...userQueryOptions, ...optionsOf(travel) } }, maxRows: 10 });
+      const json = String(response.rows[0]?.[0]);
       if (!json.startsWith("[")) throw new ApiError(400, "Select a single statement to explain.");
       setPlan({ plan: readPlan(json) });
     } catch (e) {
@@ -84,8 +84,8 @@ export default function QueryPage(p: PageProps) {
     }
   };
   useEffect(() => {
-    const passing = !(shown?.error instanceof ApiError) || shown.error.status === 0 || shown.error.status >= 500;
-    if (every === 0 || !shown || shown.at === 0 || shown.rows?.end?.writes || !passing) return;
+    const transient = !(shown?.error instanceof ApiError) || shown.error.status === 0 || shown.error.status >= 500;
+    if (every === 0 || !shown || shown.at === 0 || shown.rows?.end?.writes || !transient) return;
     const id = setInterval(() => document.hidden || void runs.run(shown.sql, optionsOf(travel), true), every);
     return () => clearInterval(id);
   }, [every, shown]);
@@ -94,13 +94,13 @@ export default function QueryPage(p: PageProps) {
   return (
     <Page title="Query" docs="reference/sql-statements">
       <div class="console">
-        <Side insert={(t) => (editor.current ? editor.current.insert(t) : change(`${text} ${t}`))} open={change} past={history} forget={() => setHistory(forgetPast())} />
+        <Sidebar insert={(t) => (editor.current ? editor.current.insert(t) : change(`${text} ${t}`))} open={change} history={history} clearHistory={() => setHistory(clearHistory())} />
         <div class="console-main">
           <Card>
             <div onKeyUp={() => setSelecting(!!editor.current?.selected())} onPointerUp={() => setSelecting(!!editor.current?.selected())}>
               <SqlEditor value={text} change={change} run={() => void run()} mark={mark} handle={(h) => (editor.current = h)} />
             </div>
-            <TravelBar travel={travel} change={setTravel} />
+            <TimeTravelBar travel={travel} change={setTravel} />
             <div class="table-tools">
               {running ? (
                 <button type="button" class="primary" id="cancel" onClick={runs.cancel}>Cancel</button>
@@ -108,7 +108,7 @@ export default function QueryPage(p: PageProps) {
                 <button type="button" class="primary" id="run" title="Ctrl+Enter" onClick={() => void run()}>{selecting ? "Run selection" : "Run"}</button>
               )}
               <button type="button" id="explain" title="Show the query plan and execution times" onClick={() => void explain()}>Explain</button>
-              <button type="button" title="Query a snapshot or an earlier version" onClick={() => askTravel(travel, latest, setTravel)}>Time travel…</button>
+              <button type="button" title="Query a snapshot or an earlier version" onClick={() => openTimeTravelDialog(travel, latest, setTravel)}>Time travel…</button>
               {running > 0 && <Running since={running} />}
               <div class="actions">
                 <button type="button" onClick={() => saveQuery(text)}>Save…</button>
@@ -116,8 +116,8 @@ export default function QueryPage(p: PageProps) {
               </div>
             </div>
           </Card>
-          {plan && (plan.error ? <SqlFault error={plan.error} /> : plan.plan ? <PlanView plan={plan.plan} /> : <Loading />)}
-          {shown && <Result of={shown} every={every} refresh={setEvery} options={optionsOf(travel)} />}
+          {plan && (plan.error ? <SqlError error={plan.error} /> : plan.plan ? <PlanView plan={plan.plan} /> : <Loading />)}
+          {shown && <Result run={shown} every={every} refresh={setEvery} options={optionsOf(travel)} />}
           {!shown && !plan && !running && (
             <Empty icon="query" title="No results yet">
               Press <kbd>Ctrl Enter</kbd> to run the query or the selected text.
@@ -135,7 +135,7 @@ function withoutPrefix(e: Error, prefix: string): Error {
 }
 
 /** Opens the query from the URL without running it, because following a link must have no side effects. */
-function useLinked(at: URLSearchParams, open: (sql: string) => void) {
+function useLinkedQuery(at: URLSearchParams, open: (sql: string) => void) {
   const name = at.get("saved");
   const sql = at.get("sql");
   useEffect(() => {
@@ -162,17 +162,17 @@ function Running(p: { since: number }) {
   return <span class="muted" role="status">Running{now - p.since > 1500 ? ` for ${duration(Math.floor((now - p.since) / 1000) * 1000)}` : "…"}</span>;
 }
 
-function Result(p: { of: Shown; every: number; refresh: (ms: number) => void; options: Record<string, string> }) {
-  const { of } = p;
-  const answer = useMemo(() => of.rows && of.rows.names.length > 0 && <Answer of={of.rows} />, [of.rows]);
-  if (of.error) return <SqlFault error={of.error} />;
-  if (!of.rows) return null;
+function Result(p: { run: QueryRun; every: number; refresh: (ms: number) => void; options: Record<string, string> }) {
+  const { run: resource } = p;
+  const response = useMemo(() => resource.rows && resource.rows.names.length > 0 && <ResultView result={resource.rows} />, [resource.rows]);
+  if (resource.error) return <SqlError error={resource.error} />;
+  if (!resource.rows) return null;
   return (
     <section aria-label="Query result">
       <div class="table-tools result-tools">
-        <Told of={of.rows} />
-        {of.at > 0 && <Taken at={of.at} every={of.rows.end?.writes ? 0 : p.every} />}
-        {!of.rows.end?.writes && (
+        <ExecutionSummary result={resource.rows} />
+        {resource.at > 0 && <ResultAge at={resource.at} every={resource.rows.end?.writes ? 0 : p.every} />}
+        {!resource.rows.end?.writes && (
           <div class="actions">
             <label>
               Auto-refresh{" "}
@@ -180,23 +180,23 @@ function Result(p: { of: Shown; every: number; refresh: (ms: number) => void; op
                 {[[0, "Off"], [1000, "1 s"], [5000, "5 s"], [30_000, "30 s"]].map(([ms, name]) => <option key={ms} value={ms}>{name}</option>)}
               </select>
             </label>
-            <SaveAs sql={of.sql} options={p.options} />
-            <button type="button" onClick={() => addToDashboard(of.sql)}>Add to dashboard…</button>
+            <SaveAs sql={resource.sql} options={p.options} />
+            <button type="button" onClick={() => addToDashboard(resource.sql)}>Add to dashboard…</button>
           </div>
         )}
       </div>
-      <Notices of={of.rows} />
-      {of.rows.end?.moreRows && <Note text={`Showing the first ${count(mostRows)} rows.${of.rows.end.writes ? "" : " Download the result to get all rows."}`} />}
-      {answer}
+      <Notices result={resource.rows} />
+      {resource.rows.end?.moreRows && <Note text={`Showing the first ${count(maxRows)} rows.${resource.rows.end.writes ? "" : " Download the result to get all rows."}`} />}
+      {response}
     </section>
   );
 }
 
 /** Shows the age of the result, highlighted if stale. */
-function Taken(p: { at: number; every: number }) {
-  const old = Math.max(0, useNow() - p.at);
-  const stale = p.every > 0 && old > Math.max(3 * p.every, 5000);
-  return <span class={stale ? "age stale" : "age"}>{age(old)}</span>;
+function ResultAge(p: { at: number; every: number }) {
+  const ageMillis = Math.max(0, useNow() - p.at);
+  const stale = p.every > 0 && ageMillis > Math.max(3 * p.every, 5000);
+  return <span class={stale ? "age stale" : "age"}>{age(ageMillis)}</span>;
 }
 
 const files = { csv: "text/csv", parquet: "application/vnd.apache.parquet" };
@@ -207,7 +207,7 @@ function SaveAs(p: { sql: string; options: Record<string, string> }) {
     setBusy(true);
     try {
       const a = document.createElement("a");
-      a.href = URL.createObjectURL(await download({ sql: p.sql, queryOptions: { ...written, ...p.options } }, files[kind]));
+      a.href = URL.createObjectURL(await download({ sql: p.sql, queryOptions: { ...userQueryOptions, ...p.options } }, files[kind]));
       a.download = `query.${kind}`;
       a.click();
       setTimeout(() => URL.revokeObjectURL(a.href), 60_000);

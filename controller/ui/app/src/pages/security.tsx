@@ -1,7 +1,7 @@
 import type { ComponentType } from "preact";
 import type { PageProps } from "../app/routes";
 import { url } from "../lib/router";
-import { Fault } from "../ui/fault";
+import { ErrorAlert } from "../ui/error";
 import { Page, Tabs } from "../ui/page";
 import { AuditLog } from "./audit";
 import { Keys } from "./cluster/keys";
@@ -23,7 +23,7 @@ export default function SecurityPage(p: PageProps) {
   return (
     <Page title="Security" docs={tabs[tab]?.docs}>
       <Tabs label="Security" at={tab} tabs={Object.entries(tabs).map(([id, t]) => ({ id, text: t.text, href: url("security", id) }))} />
-      {View ? <View key={tab} /> : <Fault error={`Page “${tab}” not found.`} />}
+      {View ? <View key={tab} /> : <ErrorAlert error={`Page “${tab}” not found.`} />}
     </Page>
   );
 }

@@ -1,17 +1,17 @@
 import type { Combined, SchemaDoc } from "../api/schema";
-import { type Column, columnsOf, indexKinds, sqlTypes, wantedIndexes } from "../lib/definition";
+import { type Column, columnsOf, indexKinds, sqlTypes, configuredIndexes } from "../lib/definition";
 import { Card } from "../ui/page";
 import { Table } from "../ui/table";
 
 type Config = { segmentsConfig?: { timeColumnName?: string }; tableIndexConfig?: { sortedColumn?: string[] } };
 
 /** Shows the columns of a draft table definition, unless the draft is invalid. */
-export function Proposed(p: { text: string; change: (text: string) => void }) {
-  let doc: Combined, columns: Column[], indexes: ReturnType<typeof wantedIndexes>;
+export function SuggestedColumns(p: { text: string; change: (text: string) => void }) {
+  let doc: Combined, columns: Column[], indexes: ReturnType<typeof configuredIndexes>;
   try {
     doc = JSON.parse(p.text) as Combined;
     columns = columnsOf(doc.schema as SchemaDoc).filter((c) => typeof c.field.name === "string");
-    indexes = wantedIndexes(doc);
+    indexes = configuredIndexes(doc);
   } catch {
     return null;
   }
@@ -27,7 +27,7 @@ export function Proposed(p: { text: string; change: (text: string) => void }) {
       <Table label="columns" rows={columns} rowKey={(_, i) => i} empty={null}
         columns={[
           { id: "name", head: "Column", value: (c) => c.field.name },
-          { id: "type", head: "Type", value: (c) => c.field.dataType, cell: (c) => (c.kind === "time" ? (sqlTypes[c.field.dataType] ?? c.field.dataType) : <Type of={c} change={retype} />) },
+          { id: "type", head: "Type", value: (c) => c.field.dataType, cell: (c) => (c.kind === "time" ? (sqlTypes[c.field.dataType] ?? c.field.dataType) : <TypeSelect column={c} change={retype} />) },
           { id: "use", head: "Notes", value: use },
           { id: "indexes", head: "Indexes", value: (c) => indexesOf(c.field.name) },
         ]} />
@@ -35,10 +35,10 @@ export function Proposed(p: { text: string; change: (text: string) => void }) {
   );
 }
 
-function Type(p: { of: Column; change: (c: Column, type: string) => void }) {
-  const { name, dataType } = p.of.field;
+function TypeSelect(p: { column: Column; change: (c: Column, type: string) => void }) {
+  const { name, dataType } = p.column.field;
   return (
-    <select class="small" aria-label={`Type of ${name}`} value={dataType} onChange={(e) => p.change(p.of, e.currentTarget.value)}>
+    <select class="small" aria-label={`Type of ${name}`} value={dataType} onChange={(e) => p.change(p.column, e.currentTarget.value)}>
       {Object.entries({ [dataType]: dataType, ...sqlTypes }).map(([value, text]) => <option key={value} value={value}>{text}</option>)}
     </select>
   );

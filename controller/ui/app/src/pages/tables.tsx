@@ -5,17 +5,17 @@ import { Empty, Loading, Page } from "../ui/page";
 import { Table } from "../ui/table";
 
 export default function TablesPage() {
-  const { of, remote, more } = usePaged("GET /v1/tables", {}, 3000, "name");
+  const { resource, remote, more } = usePaged("GET /v1/tables", {}, 3000, "name");
   const create = <a class="button primary" href={url("new-table")}>New table</a>;
   return (
-    <Page title="Tables" docs="concepts/tables-and-segments" of={of} actions={create}>
-      {of.data ? (
+    <Page title="Tables" docs="concepts/tables-and-segments" resource={resource} actions={create}>
+      {resource.data ? (
         <Table
           label="tables"
-          rows={of.data.tables}
+          rows={resource.data.tables}
           rowKey={(t) => `${t.name} ${t.type}`}
           remote={remote}
-          total={of.data.total}
+          total={resource.data.total}
           more={more}
           height={700}
           empty={<Empty icon="tables" title="No tables yet">Create a table from a file, a stream or an S3 bucket. {create}</Empty>}
@@ -30,7 +30,7 @@ export default function TablesPage() {
             { id: "problem", head: "Problem", unsorted: true, value: (t) => t.problem, cell: (t) => t.problem && <span class="bad" title={t.problem}>{t.problem}</span> },
           ]}
         />
-      ) : !of.error && <Loading />}
+      ) : !resource.error && <Loading />}
     </Page>
   );
 }

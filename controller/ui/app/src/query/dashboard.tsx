@@ -2,20 +2,20 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { Filter, Panel, Selection } from "../api/schema";
 import { query, type Rows } from "../api/rows";
-import { filled } from "../lib/catalog";
+import { substituteFilters } from "../lib/catalog";
 import { useNow } from "../lib/data";
 import { age, count, duration } from "../lib/format";
 import { type View, viewsOf } from "../lib/graph";
-import { setQuery, usePlace } from "../lib/router";
+import { setQuery, useLocation } from "../lib/router";
 import { queryLink } from "../lib/sql";
 import { timeParameters } from "../lib/timerange";
 import { Icon } from "../ui/icon";
 import { Loading, Note } from "../ui/page";
-import { Drawn, Notices } from "./answer";
-import { SqlFault } from "./fault";
+import { Visualization, Notices } from "./result";
+import { SqlError } from "./sqlerror";
 import { TimePicker } from "./timepicker";
 
-export interface Shape {
+export interface DashboardSpec {
   title: string;
   refreshSeconds?: number;
   timeRange?: string;
@@ -24,22 +24,22 @@ export interface Shape {
 }
 
 /** The row limit of a panel. */
-const mostRows = 20_000;
+const maxRows = 20_000;
 
 /** Prefix of the URL parameters that hold filter values, so that links reproduce the view. */
 const prefix = "f.";
 
-export function chosenIn(at: URLSearchParams, filters: Filter[]): Record<string, string> {
+export function filterValues(at: URLSearchParams, filters: Filter[]): Record<string, string> {
   return Object.fromEntries(filters.flatMap((f) => (at.has(prefix + f.name) ? [[f.name, at.get(prefix + f.name)!]] : [])));
 }
 
-export function Board(p: { of: Shape; path: (panel: number) => string }) {
-  const { query: at } = usePlace();
-  const chosen = chosenIn(at, p.of.filters);
-  const range = p.of.timeRange && (at.get("range") ?? p.of.timeRange);
-  const [turn, setTurn] = useState({ n: 0, at: Date.now() });
-  const next = () => setTurn((t) => ({ n: t.n + 1, at: Date.now() }));
-  const every = (p.of.refreshSeconds ?? 0) * 1000;
+export function DashboardView(p: { dashboard: DashboardSpec; path: (panel: number) => string }) {
+  const { query: at } = useLocation();
+  const chosen = filterValues(at, p.dashboard.filters);
+  const range = p.dashboard.timeRange && (at.get("range") ?? p.dashboard.timeRange);
+  const [refresh, setRefresh] = useState({ n: 0, at: Date.now() });
+  const next = () => setRefresh((t) => ({ n: t.n + 1, at: Date.now() }));
+  const every = (p.dashboard.refreshSeconds ?? 0) * 1000;
   useEffect(() => {
     if (every === 0) return;
     const id = setInterval(() => document.hidden || next(), every);
@@ -49,33 +49,33 @@ export function Board(p: { of: Shape; path: (panel: number) => string }) {
     <>
       <div class="table-tools board-tools">
         {range && <TimePicker range={range} change={(r) => setQuery("range", r)} />}
-        {p.of.filters.map((f) => (
-          <Choose key={f.name} filter={f} value={chosen[f.name] ?? f.value ?? ""} change={(v) => setQuery(prefix + f.name, v)} />
+        {p.dashboard.filters.map((f) => (
+          <FilterInput key={f.name} filter={f} value={chosen[f.name] ?? f.value ?? ""} change={(v) => setQuery(prefix + f.name, v)} />
         ))}
         <div class="actions">
-          <Refreshed at={turn.at} every={every} next={next} />
+          <RefreshButton at={refresh.at} every={every} next={next} />
         </div>
       </div>
       <div class="board">
-        {p.of.panels.map((panel, i) => (
+        {p.dashboard.panels.map((panel, i) => (
           <PanelCard key={`${i} ${panel.title}`} panel={panel} path={p.path(i)} selection={{ filters: chosen, ...(range ? { timeRange: range } : {}) }}
-            values={{ ...timeParameters(range), ...Object.fromEntries(p.of.filters.map((f) => [f.name, f.value ?? ""])), ...chosen }} turn={turn.n} />
+            values={{ ...timeParameters(range), ...Object.fromEntries(p.dashboard.filters.map((f) => [f.name, f.value ?? ""])), ...chosen }} turn={refresh.n} />
         ))}
       </div>
     </>
   );
 }
 
-function Refreshed(p: { at: number; every: number; next: () => void }) {
-  const old = Math.max(0, useNow() - p.at);
+function RefreshButton(p: { at: number; every: number; next: () => void }) {
+  const ageMillis = Math.max(0, useNow() - p.at);
   return (
     <button type="button" class="age" title={p.every ? `Refreshes every ${duration(p.every)}` : "Refresh"} onClick={p.next}>
-      <Icon name="refresh" /> {age(old)}
+      <Icon name="refresh" /> {age(ageMillis)}
     </button>
   );
 }
 
-function Choose(p: { filter: Filter; value: string; change: (v: string) => void }) {
+function FilterInput(p: { filter: Filter; value: string; change: (v: string) => void }) {
   const { filter: f } = p;
   const [text, setText] = useState(p.value);
   const label = f.label || f.name;
@@ -109,7 +109,7 @@ function Choose(p: { filter: Filter; value: string; change: (v: string) => void 
  * A panel. During a refresh it shows the previous result with a highlighted border. An error clears
  * the result.
  */
-function PanelCard(p: { panel: Shape["panels"][number]; path: string; selection: Selection; values: Record<string, string>; turn: number }) {
+function PanelCard(p: { panel: DashboardSpec["panels"][number]; path: string; selection: Selection; values: Record<string, string>; turn: number }) {
   const [state, setState] = useState<{ rows?: Rows; error?: Error; busy: boolean }>({ busy: true });
   const running = useRef<AbortController>(undefined);
   const load = () => {
@@ -123,7 +123,7 @@ function PanelCard(p: { panel: Shape["panels"][number]; path: string; selection:
       setState({ ...outcome, busy: false });
     };
     setState((s) => ({ ...s, busy: true }));
-    query(p.path, { body: p.selection, most: mostRows, signal: abort.signal }).then((rows) => finish({ rows }), (error: Error) => finish({ error }));
+    query(p.path, { body: p.selection, maxRows, signal: abort.signal }).then((rows) => finish({ rows }), (error: Error) => finish({ error }));
   };
   useEffect(() => {
     setState({ busy: true });
@@ -142,13 +142,13 @@ function PanelCard(p: { panel: Shape["panels"][number]; path: string; selection:
         <h2>{panel.title}</h2>
         {panel.sql && (
           <div class="actions">
-            <a class="open-query" href={queryLink(filled(panel.sql, p.values))} title="Open in the query editor">SQL</a>
+            <a class="open-query" href={queryLink(substituteFilters(panel.sql, p.values))} title="Open in the query editor">SQL</a>
           </div>
         )}
       </header>
-      {error ? <SqlFault error={error} /> : rows ? <Drawn of={rows} view={(panel.view as View) || viewsOf(rows)[0]!} label={panel.title} options={panel} /> : <Loading />}
-      {rows && <Notices of={rows} />}
-      {rows?.end?.moreRows && <Note text={`Showing only the first ${count(mostRows)} rows.`} />}
+      {error ? <SqlError error={error} /> : rows ? <Visualization result={rows} view={(panel.view as View) || viewsOf(rows)[0]!} label={panel.title} options={panel} /> : <Loading />}
+      {rows && <Notices result={rows} />}
+      {rows?.end?.moreRows && <Note text={`Showing only the first ${count(maxRows)} rows.`} />}
     </section>
   );
 }

@@ -4,7 +4,7 @@ import { PostgreSQL, sql } from "@codemirror/lang-sql";
 import { type Diagnostic, setDiagnostics } from "@codemirror/lint";
 import type { Extension } from "@codemirror/state";
 import type { EditorView } from "@codemirror/view";
-import { loadColumns, loadFunctions, loadTables, quoted, tablesIn, written } from "../lib/catalog";
+import { loadColumns, loadFunctions, loadTables, quoted, tablesIn, qualifiedName } from "../lib/catalog";
 import { keyText, loadPaths, nextPaths, type PartialPath, partialPathAt } from "../lib/jsonpaths";
 
 export { closeCompletion };
@@ -32,7 +32,7 @@ async function complete(at: CompletionContext): Promise<CompletionResult | null>
   }
   const options: Completion[] = [
     ...(await columnsOf(used)),
-    ...tables.map((t) => ({ label: t.schema === "public" ? t.name : `${t.schema}.${t.name}`, apply: written(t), type: "class", detail: t.view ? "view" : "table", boost: t.schema === "system" ? 0 : 2 })),
+    ...tables.map((t) => ({ label: t.schema === "public" ? t.name : `${t.schema}.${t.name}`, apply: qualifiedName(t), type: "class", detail: t.view ? "view" : "table", boost: t.schema === "system" ? 0 : 2 })),
     ...functions.map((f) => ({ label: f, apply: called(f), type: "function", boost: -1 })),
   ];
   return { from: word?.from ?? at.pos, options, validFor: /^["\w\u0080-\uffff]*$/ };

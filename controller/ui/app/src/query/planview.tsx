@@ -8,19 +8,19 @@ const ms = (t: number) => `${t >= 100 ? count(t) : t.toFixed(t >= 10 ? 1 : 2)} m
 /** Shows a query plan by operator, server and segment. */
 export function PlanView(p: { plan: Plan }) {
   const { plan } = p;
-  const most = Math.max(...plan.steps.map((s) => s.time), 0.001);
+  const maxTime = Math.max(...plan.steps.map((s) => s.time), 0.001);
   return (
     <>
       <Card title={plan.ran ? `Query plan (executed in ${ms(plan.total)})` : "Query plan (not executed)"} hint={plan.ran ? "Operator times exclude child operators" : "Row counts are estimates"}>
         <ol class="plan">
           {plan.steps.map((s, i) => (
-            <Operator key={i} step={s} share={s.time / most} ran={plan.ran} />
+            <Operator key={i} step={s} share={s.time / maxTime} ran={plan.ran} />
           ))}
         </ol>
         {plan.summary.length > 0 && <Facts items={plan.summary} />}
       </Card>
-      {plan.ran && plan.servers.length > 0 && <Servers of={plan.servers} segments={plan.segments} />}
-      {plan.ran && plan.segments.length > 0 && <Segments of={plan.segments} />}
+      {plan.ran && plan.servers.length > 0 && <Servers servers={plan.servers} segments={plan.segments} />}
+      {plan.ran && plan.segments.length > 0 && <Segments segments={plan.segments} />}
     </>
   );
 }
@@ -54,11 +54,11 @@ function Operator(p: { step: Step; share: number; ran: boolean }) {
   );
 }
 
-function Servers(p: { of: ServerWork[]; segments: SegmentWork[] }) {
+function Servers(p: { servers: ServerWork[]; segments: SegmentWork[] }) {
   const time = (s: ServerWork) => p.segments.reduce((sum, g) => sum + (g.server === s.server ? g.time : 0), 0);
   return (
     <Card title="Servers">
-      <Table label="servers" rows={p.of} rowKey={(_, i) => i} empty={<Empty title="No servers were queried" />}
+      <Table label="servers" rows={p.servers} rowKey={(_, i) => i} empty={<Empty title="No servers were queried" />}
         columns={[
           { id: "server", head: "Server", value: (s) => s.server },
           { id: "time", head: "Time", right: true, value: time, cell: (s) => ms(time(s)), hint: "Total across segments, which are scanned in parallel" },
@@ -72,11 +72,11 @@ function Servers(p: { of: ServerWork[]; segments: SegmentWork[] }) {
   );
 }
 
-function Segments(p: { of: SegmentWork[] }) {
-  const several = new Set(p.of.map((s) => s.server)).size > 1;
+function Segments(p: { segments: SegmentWork[] }) {
+  const several = new Set(p.segments.map((s) => s.server)).size > 1;
   return (
     <Card title="Segments">
-      <Table label="segments" rows={p.of} rowKey={(_, i) => i} sort="-time" empty={<Empty title="No segments were scanned" />}
+      <Table label="segments" rows={p.segments} rowKey={(_, i) => i} sort="-time" empty={<Empty title="No segments were scanned" />}
         columns={[
           { id: "segment", head: "Segment", value: (s) => s.segment },
           ...(several ? [{ id: "server", head: "Server", value: (s: SegmentWork) => s.server, facet: true }] : []),

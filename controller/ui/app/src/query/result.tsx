@@ -11,40 +11,40 @@ import { type Column, Table } from "../ui/table";
 const numeric = new Set(["INT", "LONG", "FLOAT", "DOUBLE", "BIG_DECIMAL"]);
 
 /** Formats a result value. Brokers send timestamptz values in UTC, without an offset. */
-function cellText(of: Rows, column: number, value: unknown): string {
-  return hasTimeZone(of, column) && /^\d/.test(String(value)) ? `${cell(value)} UTC` : cell(value);
+function cellText(result: Rows, column: number, value: unknown): string {
+  return hasTimeZone(result, column) && /^\d/.test(String(value)) ? `${cell(value)} UTC` : cell(value);
 }
 
 /** Shows any result as a table. */
-export function RowsTable(p: { of: Rows; height?: number; plain?: boolean }) {
-  const { names, types, sqlTypes, rows } = p.of;
+export function RowsTable(p: { result: Rows; height?: number; plain?: boolean }) {
+  const { names, types, sqlTypes, rows } = p.result;
   const columns: Column<unknown[]>[] = names.map((n, i) => ({
     id: String(i),
     head: n,
     hint: sqlTypes?.[i] ?? (types[i] ?? "").toLowerCase(),
     right: numeric.has(types[i] ?? ""),
-    value: (r) => (r[i] === null || typeof r[i] === "number" ? (r[i] as number | null) : cellText(p.of, i, r[i])),
-    cell: (r) => (r[i] === null ? <span class="muted">NULL</span> : <span title={String(r[i]).length > 40 ? cell(r[i]) : undefined}>{cellText(p.of, i, r[i])}</span>),
+    value: (r) => (r[i] === null || typeof r[i] === "number" ? (r[i] as number | null) : cellText(p.result, i, r[i])),
+    cell: (r) => (r[i] === null ? <span class="muted">NULL</span> : <span title={String(r[i]).length > 40 ? cell(r[i]) : undefined}>{cellText(p.result, i, r[i])}</span>),
   }));
   return (
-    <Table label="rows" rows={rows} columns={columns} rowKey={(_, i) => i} empty={<Empty title={p.of.end ? "The query returned no rows" : "No rows yet"} />}
+    <Table label="rows" rows={rows} columns={columns} rowKey={(_, i) => i} empty={<Empty title={p.result.end ? "The query returned no rows" : "No rows yet"} />}
       plain={p.plain ?? false} {...(p.height ? { height: p.height } : {})} />
   );
 }
 
 /** Shows a result in one view, with a note for anything that the view omits. Falls back to a table. */
-export function Drawn(p: { of: Rows; view: View; label: string; options?: ChartOptions }) {
+export function Visualization(p: { result: Rows; view: View; label: string; options?: ChartOptions }) {
   const options = p.options ?? {};
-  const drawing = useMemo(() => draw(p.of, p.view, options), [p.of, p.view, JSON.stringify(options)]);
+  const drawing = useMemo(() => draw(p.result, p.view, options), [p.result, p.view, JSON.stringify(options)]);
   const { unit, height } = options;
   return (
     <>
       {drawing.view === "table" ? (
-        <RowsTable of={p.of} plain height={height || 320} />
+        <RowsTable result={p.result} plain height={height || 320} />
       ) : drawing.view === "pie" ? (
         <Pie slices={drawing.slices} label={p.label} size={height || 200} format={(n) => withUnit(n, unit)} />
       ) : drawing.view === "number" ? (
-        <BigNumber of={p.of} column={drawing.column} unit={unit} label={p.label} />
+        <BigNumber result={p.result} column={drawing.column} unit={unit} label={p.label} />
       ) : (
         <Chart key={`${drawing.view} ${unit} ${height}`} data={drawing.chart} label={p.label} height={height || 220} write={(n) => withUnit(n, unit)} writeTick={(n) => withUnit(n, unit, tick)} />
       )}
@@ -53,20 +53,20 @@ export function Drawn(p: { of: Rows; view: View; label: string; options?: ChartO
   );
 }
 
-function BigNumber(p: { of: Rows; column: number; unit: string | undefined; label: string }) {
-  const value = p.of.rows[0]![p.column];
-  const isNumber = numeric.has(p.of.types[p.column]!) && (typeof value === "number" || typeof value === "string");
+function BigNumber(p: { result: Rows; column: number; unit: string | undefined; label: string }) {
+  const value = p.result.rows[0]![p.column];
+  const isNumber = numeric.has(p.result.types[p.column]!) && (typeof value === "number" || typeof value === "string");
   return (
     <p class="big-number">
-      <b title={`${p.of.names[p.column]}: ${cell(value)}`}>{isNumber ? withUnit(value, p.unit) : cellText(p.of, p.column, value)}</b>
-      {!p.label && <span class="muted">{p.of.names[p.column]}</span>}
+      <b title={`${p.result.names[p.column]}: ${cell(value)}`}>{isNumber ? withUnit(value, p.unit) : cellText(p.result, p.column, value)}</b>
+      {!p.label && <span class="muted">{p.result.names[p.column]}</span>}
     </p>
   );
 }
 
 /** Shows the warnings and notices of a statement, and whether its result is incomplete. */
-export function Notices(p: { of: Rows }) {
-  const { end } = p.of;
+export function Notices(p: { result: Rows }) {
+  const { end } = p.result;
   return (
     <>
       {end?.partialResult && <Note bad text={`The result is incomplete: ${end.exceptions.map((e) => e.message).join("; ")}`} />}
@@ -76,11 +76,11 @@ export function Notices(p: { of: Rows }) {
 }
 
 /** A segmented control. */
-export function Choice<T extends string>(p: { label: string; of: [T, string][]; at: T; change: (v: T) => void }) {
+export function SegmentedControl<T extends string>(p: { label: string; options: [T, string][]; value: T; change: (v: T) => void }) {
   return (
     <div class="segmented" role="group" aria-label={p.label}>
-      {p.of.map(([value, text]) => (
-        <button key={value} type="button" aria-pressed={value === p.at} onClick={() => p.change(value)}>
+      {p.options.map(([value, text]) => (
+        <button key={value} type="button" aria-pressed={value === p.value} onClick={() => p.change(value)}>
           {text}
         </button>
       ))}
@@ -91,32 +91,32 @@ export function Choice<T extends string>(p: { label: string; of: [T, string][]; 
 const viewNames: Record<View, string> = { table: "No chart", number: "Number", line: "Line", area: "Area", bar: "Bar", scatter: "Scatter", pie: "Pie" };
 
 /** Shows a result's rows below the most suitable chart. */
-export function Answer(p: { of: Rows }) {
-  const views = useMemo(() => viewsOf(p.of), [p.of]);
+export function ResultView(p: { result: Rows }) {
+  const views = useMemo(() => viewsOf(p.result), [p.result]);
   const [chosen, choose] = useState<View>();
   const view = chosen && views.includes(chosen) ? chosen : views[0]!;
   return (
     <>
       {views.length > 1 && view !== "number" && (
-        <Card actions={<Choice label="Chart" of={views.map((v) => [v, viewNames[v]])} at={view} change={choose} />}>
-          {view !== "table" && <Drawn of={p.of} view={view} label="chart of the result" />}
+        <Card actions={<SegmentedControl label="Chart" options={views.map((v) => [v, viewNames[v]])} value={view} change={choose} />}>
+          {view !== "table" && <Visualization result={p.result} view={view} label="chart of the result" />}
         </Card>
       )}
-      <RowsTable of={p.of} />
+      <RowsTable result={p.result} />
     </>
   );
 }
 
 /** Shows a one-line execution summary. */
-export function Told(p: { of: Rows }) {
-  const { end, rows } = p.of;
+export function ExecutionSummary(p: { result: Rows }) {
+  const { end, rows } = p.result;
   if (!end) return <span role="status">{count(rows.length)} rows so far…</span>;
-  const left = end.numSegmentsPrunedByBroker + end.numSegmentsPrunedByServer;
+  const pruned = end.numSegmentsPrunedByBroker + end.numSegmentsPrunedByServer;
   return (
     <span id="stats" role="status">
-      <b>{p.of.names.length === 0 ? (end.command ?? "Done") : `${count(rows.length)} ${rows.length === 1 ? "row" : "rows"}`}</b> in {count(end.timeUsedMs)} ms
+      <b>{p.result.names.length === 0 ? (end.command ?? "Done") : `${count(rows.length)} ${rows.length === 1 ? "row" : "rows"}`}</b> in {count(end.timeUsedMs)} ms
       {end.totalDocs > 0 && `, ${end.numDocsScanned < end.totalDocs ? `${count(end.numDocsScanned)} of ` : ""}${count(end.totalDocs)} rows scanned`}
-      {left > 0 && `, ${plural(left, "segment")} pruned`}
+      {pruned > 0 && `, ${plural(pruned, "segment")} pruned`}
     </span>
   );
 }

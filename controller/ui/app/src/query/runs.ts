@@ -1,12 +1,12 @@
 // Runs a page's statements one at a time, with streaming results and cancellation.
 import { useEffect, useRef, useState } from "preact/hooks";
 import { ApiError, call } from "../api/client";
-import { query, type Rows, written } from "../api/rows";
+import { query, type Rows, userQueryOptions } from "../api/rows";
 
 /** The row limit for display. Downloads include all rows. */
-export const mostRows = 100_000;
+export const maxRows = 100_000;
 
-export interface Shown {
+export interface QueryRun {
   sql: string;
   /** When the statement started, in epoch ms. */
   began: number;
@@ -17,21 +17,21 @@ export interface Shown {
 }
 
 export interface Runs {
-  shown: Shown | undefined;
+  shown: QueryRun | undefined;
   /** When the running statement started, or 0 if none is running. */
   running: number;
   /**
    * Runs a statement. If `quiet` is set, it refreshes the displayed result and is not allowed to
    * write.
    */
-  run: (sql: string, options: Record<string, string>, quiet?: boolean) => Promise<Shown | undefined>;
+  run: (sql: string, options: Record<string, string>, quiet?: boolean) => Promise<QueryRun | undefined>;
   cancel: () => void;
   /** Cancels the running statement and clears the result. */
   clear: () => void;
 }
 
 export function useRuns(): Runs {
-  const [shown, show] = useState<Shown>();
+  const [shown, show] = useState<QueryRun>();
   const [running, setRunning] = useState(0);
   const now = useRef<{ id: string; abort: AbortController }>(undefined);
 
@@ -58,16 +58,16 @@ export function useRuns(): Runs {
       setRunning(began);
       show(undefined); // the old result could be mistaken for the new one
     }
-    const latest = (s: Shown) => {
+    const latest = (s: QueryRun) => {
       if (now.current !== one) return undefined;
       show(s);
       return s;
     };
     try {
-      const body = { sql, queryOptions: { ...written, ...options, clientQueryId: one.id } };
+      const body = { sql, queryOptions: { ...userQueryOptions, ...options, clientQueryId: one.id } };
       const rows = await query("/sql", {
-        body, most: mostRows, signal: one.abort.signal, readOnly: quiet,
-        ...(quiet ? {} : { show: (part: Rows) => latest({ sql, began, at: 0, rows: part }) }),
+        body, maxRows, signal: one.abort.signal, readOnly: quiet,
+        ...(quiet ? {} : { onProgress: (part: Rows) => latest({ sql, began, at: 0, rows: part }) }),
       });
       return latest({ sql, began, at: Date.now(), rows });
     } catch (e) {

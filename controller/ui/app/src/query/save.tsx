@@ -23,12 +23,12 @@ export function nameOf(title: string): string {
   return title.toLowerCase().normalize("NFKD").replace(/[^\p{L}\p{N}]+/gu, "-").replace(/^-+|-+$/g, "").slice(0, 80) || "dashboard";
 }
 
-const another = " new";
+const newDashboard = " new";
 
 export async function addToDashboard(sql: string) {
-  let mine: { name: string; title: string }[];
+  let ownDashboards: { name: string; title: string }[];
   try {
-    mine = (await call("GET /v1/dashboards", {})).dashboards.filter((d) => d.mine);
+    ownDashboards = (await call("GET /v1/dashboards", {})).dashboards.filter((d) => d.mine);
   } catch (e) {
     toast((e as Error).message, true);
     return;
@@ -37,12 +37,12 @@ export async function addToDashboard(sql: string) {
     title: "Add to dashboard",
     fields: [
       { name: "title", label: "Panel title", required: true },
-      { name: "dashboard", label: "Dashboard", kind: "select", options: [...mine.map((d): [string, string] => [d.name, d.title || d.name]), [another, "New dashboard"]] },
-      { name: "name", label: "Dashboard title", when: (v) => v["dashboard"] === another },
+      { name: "dashboard", label: "Dashboard", kind: "select", options: [...ownDashboards.map((d): [string, string] => [d.name, d.title || d.name]), [newDashboard, "New dashboard"]] },
+      { name: "name", label: "Dashboard title", when: (v) => v["dashboard"] === newDashboard },
     ],
     verb: "Add",
     run: async (v) => {
-      const fresh = v["dashboard"] === another;
+      const fresh = v["dashboard"] === newDashboard;
       const title = v["name"]?.trim() || "My dashboard";
       const name = fresh ? nameOf(title) : v["dashboard"]!;
       const { version, ...old } = fresh ? { version: 0, title, filters: [], panels: [] as Panel[] } : await call("GET /v1/dashboards/{dashboard}", { dashboard: name });

@@ -2,30 +2,30 @@
 import { useEffect, useState } from "preact/hooks";
 import { call } from "../api/client";
 import type { SavedQuery } from "../api/schema";
-import { type ColumnName, loadColumns, loadTables, quoted, type TableName, written } from "../lib/catalog";
+import { type ColumnName, loadColumns, loadTables, quoted, type TableName, qualifiedName } from "../lib/catalog";
 import { useCall, useData } from "../lib/data";
 import { ago, count, duration } from "../lib/format";
-import type { Past } from "../lib/kept";
+import type { HistoryEntry } from "../lib/querystorage";
 import { url } from "../lib/router";
 import { act } from "../ui/dialog";
-import { FetchFault } from "../ui/fault";
+import { FetchError } from "../ui/error";
 import { Icon } from "../ui/icon";
 import { Empty } from "../ui/page";
 import { toast } from "../ui/toast";
-import { Choice } from "./answer";
+import { SegmentedControl } from "./result";
 
-export interface SideProps {
+export interface SidebarProps {
   insert: (text: string) => void;
   /** Puts a whole statement into the editor. */
   open: (sql: string) => void;
-  past: Past[];
-  forget: () => void;
+  history: HistoryEntry[];
+  clearHistory: () => void;
 }
 
-type Part = "tables" | "saved" | "history";
+type SidebarTab = "tables" | "saved" | "history";
 
-export function Side(p: SideProps) {
-  const [part, setPart] = useState<Part>("tables");
+export function Sidebar(p: SidebarProps) {
+  const [part, setPart] = useState<SidebarTab>("tables");
   const [open, setOpen] = useState(false);
   return (
     <section class={open ? "console-side open" : "console-side"} aria-label="Tables and queries">
@@ -33,7 +33,7 @@ export function Side(p: SideProps) {
         <Icon name={open ? "down" : "next"} /> Tables, saved queries and history
       </button>
       <div>
-        <Choice<Part> label="Sidebar" at={part} change={setPart} of={[["tables", "Tables"], ["saved", "Saved"], ["history", "History"]]} />
+        <SegmentedControl<SidebarTab> label="Sidebar" value={part} change={setPart} options={[["tables", "Tables"], ["saved", "Saved"], ["history", "History"]]} />
         {part === "tables" ? <Tree {...p} /> : part === "saved" ? <Saved {...p} /> : <History {...p} />}
       </div>
     </section>
@@ -41,33 +41,33 @@ export function Side(p: SideProps) {
 }
 
 /** The maximum number of tables listed. Search finds the rest. */
-const listed = 200;
+const maxTables = 200;
 
-function Tree(p: SideProps) {
+function Tree(p: SidebarProps) {
   const tables = useData("catalog", loadTables);
   const [text, setText] = useState("");
-  const wanted = text.toLowerCase();
+  const needle = text.toLowerCase();
   const all = tables.data ?? [];
-  const matching = all.filter((t) => `${t.schema}.${t.name}`.toLowerCase().includes(wanted));
+  const matching = all.filter((t) => `${t.schema}.${t.name}`.toLowerCase().includes(needle));
   const found = matching.filter((t) => t.schema !== "system");
   const system = matching.filter((t) => t.schema === "system");
   return (
     <>
       {all.length > 7 && <input type="search" placeholder={"Filter tables"} aria-label="Filter tables" value={text} onInput={(e) => setText(e.currentTarget.value)} />}
-      <FetchFault of={tables} />
+      <FetchError resource={tables} />
       {tables.data && all.every((t) => t.schema === "system") && (
         <p class="muted">No tables yet. <a href={url("new-table")}>Create a table</a></p>
       )}
       <ul class="tree" aria-label="Tables">
-        {found.slice(0, listed).map((t) => (
-          <TableNode key={written(t)} table={t} {...p} />
+        {found.slice(0, maxTables).map((t) => (
+          <TableNode key={qualifiedName(t)} table={t} {...p} />
         ))}
-        {found.length > listed && <li class="muted">{count(found.length - listed)} more. Use the filter to find them.</li>}
+        {found.length > maxTables && <li class="muted">{count(found.length - maxTables)} more. Use the filter to find them.</li>}
         {system.length > 0 && (
           <li>
             <details open={text !== ""}>
               <summary class="muted">System tables ({system.length})</summary>
-              <ul class="system-tables">{system.map((t) => <TableNode key={written(t)} table={t} {...p} />)}</ul>
+              <ul class="system-tables">{system.map((t) => <TableNode key={qualifiedName(t)} table={t} {...p} />)}</ul>
             </details>
           </li>
         )}
@@ -76,7 +76,7 @@ function Tree(p: SideProps) {
   );
 }
 
-function TableNode(p: { table: TableName } & SideProps) {
+function TableNode(p: { table: TableName } & SidebarProps) {
   const t = p.table;
   const [columns, setColumns] = useState<ColumnName[]>();
   const [open, setOpen] = useState(false);
@@ -92,11 +92,11 @@ function TableNode(p: { table: TableName } & SideProps) {
         <button type="button" class="plain" aria-expanded={open} aria-label={`Columns of ${t.name}`} onClick={() => setOpen(!open)}>
           <Icon name={open ? "down" : "next"} />
         </button>
-        <button type="button" class="tree-name" title="Insert name" onClick={() => p.insert(written(t))}>
+        <button type="button" class="tree-name" title="Insert name" onClick={() => p.insert(qualifiedName(t))}>
           {t.schema !== "public" && <span class="muted">{t.schema}.</span>}
           {t.name}
         </button>
-        <button type="button" class="plain tree-more" title="Preview rows" aria-label={`Preview rows of ${t.name}`} onClick={() => p.open(`SELECT *\nFROM ${written(t)}\nLIMIT 100`)}>
+        <button type="button" class="plain tree-more" title="Preview rows" aria-label={`Preview rows of ${t.name}`} onClick={() => p.open(`SELECT *\nFROM ${qualifiedName(t)}\nLIMIT 100`)}>
           <Icon name="search" />
         </button>
       </div>
@@ -116,7 +116,7 @@ function TableNode(p: { table: TableName } & SideProps) {
   );
 }
 
-function Saved(p: SideProps) {
+function Saved(p: SidebarProps) {
   const saved = useCall("GET /v1/savedQueries", {});
   const remove = (q: SavedQuery) =>
     act({
@@ -128,7 +128,7 @@ function Saved(p: SideProps) {
     });
   return (
     <>
-      <FetchFault of={saved} />
+      <FetchError resource={saved} />
       {saved.data?.queries.length === 0 && <Empty title="No saved queries">Choose Save below the editor to add one.</Empty>}
       <ul class="tree" aria-label="Saved queries">
         {saved.data?.queries.map((q) => (
@@ -151,13 +151,13 @@ function Saved(p: SideProps) {
   );
 }
 
-function History(p: SideProps) {
+function History(p: SidebarProps) {
   const now = Date.now();
-  if (p.past.length === 0) return <Empty title="No query history">Queries that you run in this browser appear here.</Empty>;
+  if (p.history.length === 0) return <Empty title="No query history">Queries that you run in this browser appear here.</Empty>;
   return (
     <>
       <ul class="tree" aria-label="Query history">
-        {p.past.map((q) => (
+        {p.history.map((q) => (
           <li key={q.at}>
             <button type="button" class="tree-name past" title={q.sql} onClick={() => p.open(q.sql)}>
               <code>{q.sql.replace(/\s+/g, " ").slice(0, 120)}</code>
@@ -168,7 +168,7 @@ function History(p: SideProps) {
           </li>
         ))}
       </ul>
-      <button type="button" class="small" onClick={p.forget}>Clear history</button>
+      <button type="button" class="small" onClick={p.clearHistory}>Clear history</button>
     </>
   );
 }

@@ -1,5 +1,5 @@
 import { useEffect, useRef } from "preact/hooks";
-import type { Mounted } from "../ui/codemirror";
+import type { MountedEditor } from "../ui/codemirror";
 import { Editor } from "../ui/editor";
 
 /** The editor operations available to a page. */
@@ -17,19 +17,19 @@ export interface Mark {
 }
 
 /** Converts a broker's 1-based character position to a UTF-16 offset. */
-export function placeIn(text: string, position: number): number {
+export function toUtf16Offset(text: string, position: number): number {
   return [...text].slice(0, position - 1).join("").length;
 }
 
 /** An SQL editor. Ctrl+Enter runs the query. Falls back to a text area without CodeMirror. */
 export function SqlEditor(p: { value: string; change: (text: string) => void; run: () => void; mark?: Mark | undefined; handle?: (h: Handle) => void; label?: string; small?: boolean }) {
-  const made = useRef<{ m: Mounted; mark: typeof import("./language").mark; close: typeof import("./language").closeCompletion }>(undefined);
+  const editorRef = useRef<{ m: MountedEditor; mark: typeof import("./language").mark; close: typeof import("./language").closeCompletion }>(undefined);
   const latest = useRef(p);
   latest.current = p;
-  const mounted = (m: Mounted) => {
+  const mounted = (m: MountedEditor) => {
     void import("./language").then(({ language, mark, closeCompletion }) => {
       m.extend(language());
-      made.current = { m, mark, close: closeCompletion };
+      editorRef.current = { m, mark, close: closeCompletion };
       if (latest.current.mark) mark(m.view, latest.current.mark);
     });
     p.handle?.({
@@ -43,7 +43,7 @@ export function SqlEditor(p: { value: string; change: (text: string) => void; ru
       },
     });
   };
-  useEffect(() => made.current?.mark(made.current.m.view, p.mark), [p.mark]);
+  useEffect(() => editorRef.current?.mark(editorRef.current.m.view, p.mark), [p.mark]);
   return (
     <div
       class={p.small ? "sql-editor small" : "sql-editor"}
@@ -51,7 +51,7 @@ export function SqlEditor(p: { value: string; change: (text: string) => void; ru
         if (e.key !== "Enter" || !(e.ctrlKey || e.metaKey)) return;
         e.preventDefault();
         e.stopPropagation();
-        made.current?.close(made.current.m.view);
+        editorRef.current?.close(editorRef.current.m.view);
         p.run();
       }}
     >

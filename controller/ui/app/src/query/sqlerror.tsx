@@ -2,7 +2,7 @@ import { advice, ApiError } from "../api/client";
 import { Icon } from "../ui/icon";
 
 /** A broker's error message, split into its parts. */
-export interface Parts {
+export interface ErrorParts {
   text: string;
   /**
    * The statement line that contains the error. `caret` is the line that marks the position with ^.
@@ -13,8 +13,8 @@ export interface Parts {
   code: string;
 }
 
-export function partsOf(message: string): Parts {
-  const out: Parts = { text: "", line: "", caret: "", hint: "", code: "" };
+export function parseError(message: string): ErrorParts {
+  const out: ErrorParts = { text: "", line: "", caret: "", hint: "", code: "" };
   const lines = message.split("\n");
   const at = lines.findIndex((l, i) => i > 1 && /^ *\^$/.test(l));
   if (at > 0) [out.line, out.caret] = lines.splice(at - 1, 2) as [string, string];
@@ -27,8 +27,8 @@ export function partsOf(message: string): Parts {
 }
 
 /** Shows an SQL error with its position and hint. */
-export function SqlFault(p: { error: Error }) {
-  const { text, line, caret, hint, code } = partsOf(p.error.message);
+export function SqlError(p: { error: Error }) {
+  const { text, line, caret, hint, code } = parseError(p.error.message);
   const reached = p.error instanceof ApiError && p.error.status > 0 && p.error.status < 500;
   return (
     <div class="fault" role="alert">

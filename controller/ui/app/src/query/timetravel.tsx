@@ -4,7 +4,7 @@ import { act } from "../ui/dialog";
 import { Icon } from "../ui/icon";
 
 /** Time travel query options. If none is set, queries read current data. */
-export interface Travel {
+export interface TimeTravel {
   snapshot?: string;
   /** When the snapshot was read, epoch ms. */
   at?: number;
@@ -12,13 +12,13 @@ export interface Travel {
   valid_time?: string;
 }
 
-export function optionsOf(t: Travel): Record<string, string> {
+export function optionsOf(t: TimeTravel): Record<string, string> {
   const { at: _, ...options } = t;
   return Object.fromEntries(Object.entries(options).filter(([, v]) => v)) as Record<string, string>;
 }
 
 /** Shows the active time travel settings and lets the user reset them. */
-export function TravelBar(p: { travel: Travel; change: (t: Travel) => void }) {
+export function TimeTravelBar(p: { travel: TimeTravel; change: (t: TimeTravel) => void }) {
   const { snapshot, at, system_time, valid_time } = p.travel;
   if (!snapshot && !system_time && !valid_time) return null;
   return (
@@ -36,7 +36,7 @@ export function TravelBar(p: { travel: Travel; change: (t: Travel) => void }) {
 }
 
 /** Opens a dialog in which the user chooses the snapshot or point in time to query. */
-export function askTravel(now: Travel, latest: { snapshot: string; at: number } | undefined, change: (t: Travel) => void) {
+export function openTimeTravelDialog(now: TimeTravel, latest: { snapshot: string; at: number } | undefined, change: (t: TimeTravel) => void) {
   act({
     title: "Time travel",
     text: "Queries on this page read data as of the time below until you return to the present. Leave a field empty to use the current time.",

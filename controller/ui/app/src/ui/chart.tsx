@@ -21,7 +21,7 @@ export interface ChartData {
 }
 
 /** Formats a y-axis value. */
-export type Writes = (n: number) => string;
+export type Formatter = (n: number) => string;
 
 /** Groups series by unit. Each group has its own scale. */
 export function byUnit(lines: Line[]): Line[][] {
@@ -33,25 +33,25 @@ export function byUnit(lines: Line[]): Line[][] {
   return [...groups.values()];
 }
 
-export function Chart(p: { data: ChartData; label: string; height?: number; write?: Writes; writeTick?: Writes }) {
+export function Chart(p: { data: ChartData; label: string; height?: number; write?: Formatter; writeTick?: Formatter }) {
   const box = useRef<HTMLDivElement>(null);
   const [error, setError] = useState("");
   const draw = useRef<(d: ChartData) => void>(undefined);
   useEffect(() => {
-    let gone = false;
+    let unmounted = false;
     let end: (() => void) | undefined;
     import("./plot").then(
       ({ plot }) => {
-        if (gone) return;
-        const made = plot(box.current!, { height: p.height ?? 200, write: p.write, writeTick: p.writeTick });
-        draw.current = made.draw;
-        end = made.end;
-        made.draw(latest.current);
+        if (unmounted) return;
+        const instance = plot(box.current!, { height: p.height ?? 200, write: p.write, writeTick: p.writeTick });
+        draw.current = instance.draw;
+        end = instance.end;
+        instance.draw(latest.current);
       },
       () => setError("Could not load the chart. Reload the page."),
     );
     return () => {
-      gone = true;
+      unmounted = true;
       end?.();
     };
   }, []);

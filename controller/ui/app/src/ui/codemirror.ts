@@ -10,7 +10,7 @@ import { Compartment, EditorState, type Extension } from "@codemirror/state";
 import { drawSelection, EditorView, highlightActiveLine, keymap, lineNumbers, placeholder } from "@codemirror/view";
 import { tags } from "@lezer/highlight";
 
-const look = EditorView.theme({
+const editorTheme = EditorView.theme({
   "&": { backgroundColor: "var(--paper)", color: "var(--ink)", fontSize: "13px", maxHeight: "var(--editor-height, 480px)" },
   "&.cm-focused": { outline: "none" },
   ".cm-content": { fontFamily: "var(--mono)", caretColor: "var(--accent)" },
@@ -32,7 +32,7 @@ const colours = HighlightStyle.define([
   { tag: [tags.comment], color: "var(--muted)", fontStyle: "italic" },
 ]);
 
-export interface Mounted {
+export interface MountedEditor {
   view: EditorView;
   /** Replaces the text if it differs. */
   set: (text: string) => void;
@@ -41,7 +41,7 @@ export interface Mounted {
   end: () => void;
 }
 
-export interface Given {
+export interface EditorOptions {
   value: string;
   label: string;
   change: (text: string) => void;
@@ -52,7 +52,7 @@ export interface Given {
   extensions?: Extension;
 }
 
-export function mount(host: HTMLElement, g: Given): Mounted {
+export function mount(host: HTMLElement, g: EditorOptions): MountedEditor {
   const root = host.shadowRoot ?? host.attachShadow({ mode: "open" });
   const extra = new Compartment();
   const view = new EditorView({
@@ -64,7 +64,7 @@ export function mount(host: HTMLElement, g: Given): Mounted {
         extra.of(g.extensions ?? []),
         lineNumbers(), history(), drawSelection(), indentOnInput(), bracketMatching(), closeBrackets(), highlightActiveLine(),
         keymap.of([...closeBracketsKeymap, ...defaultKeymap, ...searchKeymap, ...historyKeymap, ...completionKeymap, ...lintKeymap]),
-        syntaxHighlighting(colours), look, EditorView.lineWrapping,
+        syntaxHighlighting(colours), editorTheme, EditorView.lineWrapping,
         EditorView.contentAttributes.of({ "aria-label": g.label, tabindex: "0" }),
         EditorState.readOnly.of(!!g.readOnly),
         g.hint ? placeholder(g.hint) : [],

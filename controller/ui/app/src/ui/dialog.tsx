@@ -2,27 +2,27 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { refreshAll } from "../lib/data";
-import { Fault } from "./fault";
+import { ErrorAlert } from "./error";
 import { type Field, Fields, fieldOf, initialValues, type Values } from "./form";
 import { Icon } from "./icon";
 import { Loading } from "./page";
 import { toast } from "./toast";
 
-type Draw = (close: () => void) => ComponentChildren;
+type DialogRenderer = (close: () => void) => ComponentChildren;
 
-let open: { id: number; draw: Draw }[] = [];
+let open: { id: number; draw: DialogRenderer }[] = [];
 let next = 1;
-const changed = "alluvium:dialog";
+const changeEvent = "alluvium:dialog";
 
 /** Opens a dialog. */
-export function openDialog(draw: Draw) {
+export function openDialog(draw: DialogRenderer) {
   open = [...open, { id: next++, draw }];
-  dispatchEvent(new Event(changed));
+  dispatchEvent(new Event(changeEvent));
 }
 
 function close(id: number) {
   open = open.filter((d) => d.id !== id);
-  dispatchEvent(new Event(changed));
+  dispatchEvent(new Event(changeEvent));
 }
 
 /** Renders the open dialogs. */
@@ -30,8 +30,8 @@ export function Dialogs() {
   const [list, set] = useState(open);
   useLayoutEffect(() => {
     const on = () => set(open);
-    addEventListener(changed, on);
-    return () => removeEventListener(changed, on);
+    addEventListener(changeEvent, on);
+    return () => removeEventListener(changeEvent, on);
   }, []);
   return <>{list.map((d) => <div key={d.id}>{d.draw(() => close(d.id))}</div>)}</>;
 }
@@ -109,16 +109,16 @@ function ActionDialog(p: { a: Action; close: () => void }) {
       setBusy(false);
     }
   };
-  const look = () => attempt(async () => setPlan((await a.preview!(values)) ?? null));
-  const go = () =>
+  const runPreview = () => attempt(async () => setPlan((await a.preview!(values)) ?? null));
+  const runAction = () =>
     attempt(async () => {
-      const said = await a.run(values);
+      const message = await a.run(values);
       p.close();
-      if (said) toast(said);
+      if (message) toast(message);
       refreshAll();
     });
   useEffect(() => {
-    if (previewsOnOpen) void look();
+    if (previewsOnOpen) void runPreview();
   }, []);
 
   return (
@@ -126,7 +126,7 @@ function ActionDialog(p: { a: Action; close: () => void }) {
       <form
         onSubmit={(e) => {
           e.preventDefault();
-          void (planned ? go() : look());
+          void (planned ? runAction() : runPreview());
         }}
       >
         {a.text && <p>{a.text}</p>}
@@ -137,7 +137,7 @@ function ActionDialog(p: { a: Action; close: () => void }) {
           }} />
         {plan}
         {busy && !planned && <Loading />}
-        {error && fieldOf(error.message, fields) === undefined && <Fault error={error} />}
+        {error && fieldOf(error.message, fields) === undefined && <ErrorAlert error={error} />}
         <div class="actions">
           <button type="button" onClick={p.close}>Cancel</button>
           <button type="submit" class={a.danger && planned ? "danger" : "primary"} disabled={busy || (planned && a.sure !== undefined && values["sure"] !== a.sure)}>

@@ -1,6 +1,6 @@
 import type { Difference } from "../api/schema";
 
-function shown(v: unknown): string {
+function formatValue(v: unknown): string {
   return typeof v === "string" ? v : JSON.stringify(v, null, 2);
 }
 
@@ -12,8 +12,8 @@ export function Diff(p: { differences: Difference[]; warnings?: string[] }) {
       {p.differences.map((d) => (
         <div key={d.path}>
           <div class="path">{d.path}</div>
-          {d.from !== undefined && <del aria-label="before">− {shown(d.from)}</del>}
-          {d.to !== undefined && <ins aria-label="after">+ {shown(d.to)}</ins>}
+          {d.from !== undefined && <del aria-label="before">− {formatValue(d.from)}</del>}
+          {d.to !== undefined && <ins aria-label="after">+ {formatValue(d.to)}</ins>}
         </div>
       ))}
       {p.warnings?.map((w) => <p key={w} class="warn">{w}</p>)}

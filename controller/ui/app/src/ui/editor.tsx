@@ -1,33 +1,33 @@
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import type { Given, Mounted } from "./codemirror";
+import type { EditorOptions, MountedEditor } from "./codemirror";
 
 /** An editor for JSON and other text. Falls back to a text area until CodeMirror has loaded. */
-export function Editor(p: Given & { mounted?: (m: Mounted) => void }) {
+export function Editor(p: EditorOptions & { mounted?: (m: MountedEditor) => void }) {
   const host = useRef<HTMLDivElement>(null);
-  const made = useRef<Mounted>(undefined);
+  const editorRef = useRef<MountedEditor>(undefined);
   const latest = useRef(p);
   latest.current = p;
   const [ready, setReady] = useState(false);
   useEffect(() => {
-    let gone = false;
+    let unmounted = false;
     import("./codemirror").then(
       ({ mount }) => {
-        if (gone) return;
+        if (unmounted) return;
         const now = latest.current;
-        made.current = mount(host.current!, { ...now, change: (text) => latest.current.change(text) });
+        editorRef.current = mount(host.current!, { ...now, change: (text) => latest.current.change(text) });
         setReady(true);
-        now.mounted?.(made.current);
+        now.mounted?.(editorRef.current);
       },
       () => {}, // if CodeMirror fails to load, keep the plain text area
     );
     return () => {
-      gone = true;
-      made.current?.end();
-      made.current = undefined;
+      unmounted = true;
+      editorRef.current?.end();
+      editorRef.current = undefined;
     };
   }, []);
   // useEffect would run a frame later, when p.value could be stale and overwrite newly typed text.
-  useLayoutEffect(() => made.current?.set(p.value), [p.value]);
+  useLayoutEffect(() => editorRef.current?.set(p.value), [p.value]);
   return (
     <div class="editor">
       <div ref={host} />

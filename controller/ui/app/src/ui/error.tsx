@@ -4,7 +4,7 @@ import { age, duration, millis } from "../lib/format";
 import { Icon } from "./icon";
 
 /** Shows an error and how to resolve it. */
-export function Fault(p: { error: Error | string | undefined; what?: string; retry?: () => unknown; mild?: boolean }) {
+export function ErrorAlert(p: { error: Error | string | undefined; what?: string; retry?: () => unknown; mild?: boolean }) {
   if (!p.error) return null;
   const text = typeof p.error === "string" ? p.error : p.error.message;
   const help = advice(p.error);
@@ -26,23 +26,23 @@ export function Fault(p: { error: Error | string | undefined; what?: string; ret
 }
 
 /** Shows the age of data, highlighted if stale. */
-export function Age(p: { of: Fetched<unknown> }) {
+export function Age(p: { resource: Fetched<unknown> }) {
   const now = useNow();
-  if (p.of.at === 0) return <span class="age">{p.of.error ? "no data" : "loading…"}</span>;
-  const stale = isStale(p.of, now);
-  const old = Math.max(0, now - p.of.at);
+  if (p.resource.at === 0) return <span class="age">{p.resource.error ? "no data" : "loading…"}</span>;
+  const stale = isStale(p.resource, now);
+  const ageMillis = Math.max(0, now - p.resource.at);
   return (
-    <button type="button" class={stale ? "age stale" : "age"} title="Refresh" onClick={() => void p.of.refresh()}>
+    <button type="button" class={stale ? "age stale" : "age"} title="Refresh" onClick={() => void p.resource.refresh()}>
       {stale && <Icon name="warning" />}
-      {stale ? `stale: ${duration(old)} old` : age(old)}
+      {stale ? `stale: ${duration(ageMillis)} old` : age(ageMillis)}
     </button>
   );
 }
 
 /** Shows the latest fetch error, if any, and the age of the displayed data. */
-export function FetchFault(p: { of: Fetched<unknown>; what?: string }) {
-  const { of } = p;
-  if (!of.error) return null;
-  const what = p.what ?? (of.at > 0 ? `Refresh failed. Showing data from ${millis(of.at)}.` : "Could not load data.");
-  return <Fault error={of.error} what={what} retry={of.refresh} />;
+export function FetchError(p: { resource: Fetched<unknown>; what?: string }) {
+  const { resource } = p;
+  if (!resource.error) return null;
+  const what = p.what ?? (resource.at > 0 ? `Refresh failed. Showing data from ${millis(resource.at)}.` : "Could not load data.");
+  return <ErrorAlert error={resource.error} what={what} retry={resource.refresh} />;
 }

@@ -2,7 +2,7 @@
 // until it is accepted.
 import type { ComponentChildren } from "preact";
 import { useId, useState } from "preact/hooks";
-import { Fault } from "./fault";
+import { ErrorAlert } from "./error";
 
 export interface Field {
   name: string;
@@ -114,7 +114,7 @@ export function Form(p: { fields: Field[]; submit: string; run: (v: Values) => P
   return (
     <form onSubmit={submit}>
       <Fields fields={p.fields} values={values} change={change} error={error?.message} />
-      {error && fieldOf(error.message, p.fields) === undefined && <Fault error={error} />}
+      {error && fieldOf(error.message, p.fields) === undefined && <ErrorAlert error={error} />}
       <div class="actions">
         {p.children}
         <button type="submit" class={p.danger ? "danger" : "primary"} disabled={busy}>

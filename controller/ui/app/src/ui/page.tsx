@@ -3,7 +3,7 @@ import type { ComponentChildren } from "preact";
 import { useEffect } from "preact/hooks";
 import type { Fetched } from "../lib/data";
 import { docsUrl } from "../lib/docs";
-import { Age, FetchFault } from "./fault";
+import { Age, FetchError } from "./error";
 import { Icon, type IconName } from "./icon";
 
 export interface Crumb {
@@ -12,7 +12,7 @@ export interface Crumb {
 }
 
 /** A page with a title, actions and the age of its data. */
-export function Page(p: { title: string; above?: Crumb; docs?: string | undefined; note?: ComponentChildren; of?: Fetched<unknown>; actions?: ComponentChildren; children?: ComponentChildren }) {
+export function Page(p: { title: string; breadcrumb?: Crumb; docs?: string | undefined; note?: ComponentChildren; resource?: Fetched<unknown>; actions?: ComponentChildren; children?: ComponentChildren }) {
   useEffect(() => {
     document.title = `${p.title} · Alluvium`;
   }, [p.title]);
@@ -20,9 +20,9 @@ export function Page(p: { title: string; above?: Crumb; docs?: string | undefine
     <>
       <header class="page-head">
         <div>
-          {p.above && (
-            <a class="crumb" href={p.above.href}>
-              {p.above.text}
+          {p.breadcrumb && (
+            <a class="crumb" href={p.breadcrumb.href}>
+              {p.breadcrumb.text}
             </a>
           )}
           <h1>
@@ -30,19 +30,19 @@ export function Page(p: { title: string; above?: Crumb; docs?: string | undefine
           </h1>
         </div>
         <div class="actions">
-          {p.of && <Age of={p.of} />}
+          {p.resource && <Age resource={p.resource} />}
           {p.docs && <a class="docs-link" href={docsUrl(p.docs)} target="_blank" rel="noreferrer"><Icon name="docs" /> Docs</a>}
           {p.actions}
         </div>
       </header>
-      {p.of && <FetchFault of={p.of} />}
+      {p.resource && <FetchError resource={p.resource} />}
       {p.children}
     </>
   );
 }
 
 /** A titled section. A Grid places cards side by side. */
-export function Card(p: { title?: string; hint?: string; of?: Fetched<unknown>; actions?: ComponentChildren; wide?: boolean; children?: ComponentChildren }) {
+export function Card(p: { title?: string; hint?: string; resource?: Fetched<unknown>; actions?: ComponentChildren; wide?: boolean; children?: ComponentChildren }) {
   return (
     <section class={p.wide ? "card wide" : "card"}>
       {(p.title || p.actions) && (
@@ -50,12 +50,12 @@ export function Card(p: { title?: string; hint?: string; of?: Fetched<unknown>; 
           <h2>{p.title}</h2>
           {p.hint && <p class="muted">{p.hint}</p>}
           <div class="actions">
-            {p.of && <Age of={p.of} />}
+            {p.resource && <Age resource={p.resource} />}
             {p.actions}
           </div>
         </header>
       )}
-      {p.of && <FetchFault of={p.of} />}
+      {p.resource && <FetchError resource={p.resource} />}
       {p.children}
     </section>
   );

@@ -2,16 +2,16 @@
 // scale. The plots' cursors are synchronized.
 import uPlot from "uplot";
 import "uplot/dist/uPlot.min.css";
-import { exactly, micros, tick } from "../lib/format";
-import { byUnit, type ChartData, type Line, type Writes } from "./chart";
+import { formatExact, micros, tick } from "../lib/format";
+import { byUnit, type ChartData, type Line, type Formatter } from "./chart";
 
 const colours = Array.from({ length: 12 }, (_, i) => `--chart-${i + 1}`);
 
 interface PlotOptions {
   height: number;
   /** Formats the values in the legend, and the ticks unless writeTick is set. */
-  write?: Writes | undefined;
-  writeTick?: Writes | undefined;
+  write?: Formatter | undefined;
+  writeTick?: Formatter | undefined;
 }
 
 export function plot(box: HTMLElement, o: PlotOptions) {
@@ -82,7 +82,7 @@ function options(d: ChartData, lines: Line[], first: number, box: HTMLElement, o
     probe.remove();
     return value;
   };
-  const write = o.write ?? exactly;
+  const write = o.write ?? formatExact;
   const grid = { stroke: colour("--line"), width: 1 };
   const axis = { stroke: colour("--muted"), grid, ticks: grid, font: `11px ${style.fontFamily}` };
   const labels = d.labels;
@@ -137,8 +137,8 @@ function scale(min: number, max: number, kind: ChartData["kind"]): [number, numb
   if (min === null || max === null) return [0, 1];
   if (kind !== "scatter") [min, max] = [Math.min(0, min), Math.max(0, max)];
   if (min === max) return min === 0 ? [0, 1] : [min - 1, max + 1];
-  const room = (max - min) * 0.08;
-  return [min < 0 ? min - room : min, max + room];
+  const padding = (max - min) * 0.08;
+  return [min < 0 ? min - padding : min, max + padding];
 }
 
 function shortened(texts: string[], width: number): string[] {
@@ -148,7 +148,7 @@ function shortened(texts: string[], width: number): string[] {
 }
 
 /** Returns the indexes of isolated points, which a line would not show. */
-function alone(u: uPlot, series: number): number[] {
+function isolatedPoints(u: uPlot, series: number): number[] {
   const v = u.data[series]!;
   const none = (i: number) => v[i] === null || v[i] === undefined;
   return [...v.keys()].filter((i) => !none(i) && none(i - 1) && none(i + 1));
@@ -182,5 +182,5 @@ function lineOf(l: Line, d: ChartData, colour: string, [slot, slots]: [number, n
   const pale = colour.replace("rgb(", "rgba(").replace(")", d.stacked ? ", 0.45)" : ", 0.15)");
   if (d.kind === "bar") return { ...base, fill: colour, width: 0, paths: bars(slot, slots), points: { show: false } };
   if (d.kind === "scatter") return { ...base, paths: () => null, points: { show: true, size: 5, fill: colour } };
-  return { ...base, points: { show: true, size: 4, fill: colour, filter: alone }, ...(d.kind === "area" ? { fill: pale } : {}) };
+  return { ...base, points: { show: true, size: 4, fill: colour, filter: isolatedPoints }, ...(d.kind === "area" ? { fill: pale } : {}) };
 }

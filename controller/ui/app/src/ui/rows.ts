@@ -43,9 +43,9 @@ export function filtered<T>(rows: T[], values: ((row: T) => Scalar)[], text: str
 
 /** Returns the range of rows to render: the visible rows plus a margin. */
 export function windowOf(count: number, scrolled: number, height: number, row: number): { first: number; last: number } {
-  const around = 12;
-  const first = Math.max(0, Math.floor(scrolled / row) - around);
-  return { first: Math.min(first, count), last: Math.min(count, Math.ceil((scrolled + height) / row) + around) };
+  const overscan = 12;
+  const first = Math.max(0, Math.floor(scrolled / row) - overscan);
+  return { first: Math.min(first, count), last: Math.min(count, Math.ceil((scrolled + height) / row) + overscan) };
 }
 
 /**
@@ -56,8 +56,8 @@ export function widths<T>(rows: T[], columns: { head: string; width?: number | u
   const step = Math.max(1, Math.floor(rows.length / 200));
   return columns.map((c) => {
     if (c.width) return c.width;
-    let most = c.head.length + 3;
-    for (let i = 0; i < rows.length; i += step) most = Math.max(most, String(c.value(rows[i]!) ?? "").length + 2);
-    return Math.min(most, 48);
+    let maxLength = c.head.length + 3;
+    for (let i = 0; i < rows.length; i += step) maxLength = Math.max(maxLength, String(c.value(rows[i]!) ?? "").length + 2);
+    return Math.min(maxLength, 48);
   });
 }

@@ -1,5 +1,5 @@
-import { query, written } from "../api/rows";
-import { forgetTables } from "../lib/catalog";
+import { query, userQueryOptions } from "../api/rows";
+import { invalidateTables } from "../lib/catalog";
 import { act, type Action } from "./dialog";
 import type { Values } from "./form";
 
@@ -11,10 +11,10 @@ export function actBySql(action: Omit<Action, "preview" | "run">, statements: (v
     run: async (v) => {
       const notices: string[] = [];
       for (const sql of statements(v)) {
-        const result = await query("/sql", { body: { sql, queryOptions: written }, most: 1 });
+        const result = await query("/sql", { body: { sql, queryOptions: userQueryOptions }, maxRows: 1 });
         notices.push(...(result.end?.warnings ?? []));
       }
-      forgetTables();
+      invalidateTables();
       return notices.join("\n");
     },
   });

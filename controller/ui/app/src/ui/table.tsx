@@ -52,13 +52,13 @@ interface Props<T> {
 export interface Remote {
   search: string;
   sort: string;
-  ask: (q: { search?: string; sort?: string }) => void;
+  onChange: (q: { search?: string; sort?: string }) => void;
 }
 
 const rowHeight = 32; // in pixels; must match style.css
-const drawnWhole = 150;
+const virtualScrollThreshold = 150;
 /** Tables with at most this many rows are shown without a filter. */
-const glance = 7;
+const filterThreshold = 7;
 
 export function Table<T>(p: Props<T>) {
   const { remote } = p;
@@ -67,7 +67,7 @@ export function Table<T>(p: Props<T>) {
   const [text, setText] = useState(remote?.search ?? "");
   useEffect(() => {
     if (!remote || text === remote.search) return;
-    const id = setTimeout(() => remote.ask({ search: text }), 250); // debounce typing
+    const id = setTimeout(() => remote.onChange({ search: text }), 250); // debounce typing
     return () => clearTimeout(id);
   }, [text]);
   const [facets, setFacets] = useState<Record<string, string>>({});
@@ -83,11 +83,11 @@ export function Table<T>(p: Props<T>) {
   if (p.rows.length === 0 && !remote?.search) return <>{p.empty}</>;
   const sortBy = (c: Column<T>) => {
     const down = order?.column === c.id ? !order.down : !!c.right;
-    if (remote) remote.ask({ sort: (down ? "-" : "") + c.id });
+    if (remote) remote.onChange({ sort: (down ? "-" : "") + c.id });
     else setOrder({ column: c.id, down });
   };
-  const narrowed = rows.length < p.rows.length;
-  const plain = p.plain || (p.rows.length <= glance && (p.total ?? 0) <= glance && !text && !Object.values(facets).some(Boolean));
+  const isFiltered = rows.length < p.rows.length;
+  const plain = p.plain || (p.rows.length <= filterThreshold && (p.total ?? 0) <= filterThreshold && !text && !Object.values(facets).some(Boolean));
   return (
     <div class="table">
       {(!plain || p.tools) && (
@@ -99,7 +99,7 @@ export function Table<T>(p: Props<T>) {
                 <Facet key={c.id} head={c.head} values={p.rows.map(c.value)} value={facets[c.id] ?? ""} change={(v) => setFacets({ ...facets, [c.id]: v })} />
               ))}
               <span class="muted" role="status">
-                {narrowed ? `${count(rows.length)} of ${count(p.rows.length)}` : count(p.total ?? p.rows.length)} {p.label}
+                {isFiltered ? `${count(rows.length)} of ${count(p.rows.length)}` : count(p.total ?? p.rows.length)} {p.label}
               </span>
             </>
           )}
@@ -118,12 +118,12 @@ export function Table<T>(p: Props<T>) {
 }
 
 function Facet(p: { head: string; values: Scalar[]; value: string; change: (v: string) => void }) {
-  const known = [...new Set(p.values.map((v) => String(v ?? "")).filter(Boolean))].sort();
-  if (known.length < 2 && !p.value) return null;
+  const choices = [...new Set(p.values.map((v) => String(v ?? "")).filter(Boolean))].sort();
+  if (choices.length < 2 && !p.value) return null;
   return (
     <select aria-label={p.head} value={p.value} onChange={(e) => p.change(e.currentTarget.value)}>
       <option value="">{p.head}: all</option>
-      {known.slice(0, 100).map((v) => (
+      {choices.slice(0, 100).map((v) => (
         <option key={v} value={v}>{v}</option>
       ))}
     </select>
@@ -133,11 +133,11 @@ function Facet(p: { head: string; values: Scalar[]; value: string; change: (v: s
 function Body<T>(p: Props<T> & { order: { column: string; down: boolean } | undefined; sortBy: (c: Column<T>) => void }) {
   const box = useRef<HTMLDivElement>(null);
   const [at, setAt] = useState(0);
-  const whole = p.rows.length <= drawnWhole;
+  const renderAll = p.rows.length <= virtualScrollThreshold;
   const height = p.height ?? 560;
-  const { first, last } = whole ? { first: 0, last: p.rows.length } : windowOf(p.rows.length, at, height, rowHeight);
+  const { first, last } = renderAll ? { first: 0, last: p.rows.length } : windowOf(p.rows.length, at, height, rowHeight);
   const ids = p.columns.map((c) => c.id).join();
-  const fixed = useMemo(() => (whole ? undefined : widths(p.rows, p.columns)), [whole, ids, Math.round(Math.log2(p.rows.length + 1))]);
+  const fixed = useMemo(() => (renderAll ? undefined : widths(p.rows, p.columns)), [renderAll, ids, Math.round(Math.log2(p.rows.length + 1))]);
   useEffect(() => {
     if (!box.current) return;
     box.current.scrollTop = 0;
@@ -157,8 +157,8 @@ function Body<T>(p: Props<T> & { order: { column: string; down: boolean } | unde
 
   return (
     <div class="table-box" ref={box} tabIndex={0} role="region" aria-label={p.label} onKeyDown={keys}
-      style={whole ? undefined : { maxHeight: `${height}px` }}
-      onScroll={whole ? undefined : (e) => setAt(e.currentTarget.scrollTop)}>
+      style={renderAll ? undefined : { maxHeight: `${height}px` }}
+      onScroll={renderAll ? undefined : (e) => setAt(e.currentTarget.scrollTop)}>
       <table aria-label={p.label} aria-rowcount={p.rows.length + 1} class={fixed ? "fixed" : ""} style={fixed ? { minWidth: `${fixed.reduce((a, b) => a + b, 0)}ch` } : undefined}>
         {fixed && <colgroup>{fixed.map((w, i) => <col key={i} style={{ width: `${w}ch` }} />)}</colgroup>}
         <thead>
@@ -197,9 +197,9 @@ function Gap(p: { height: number; columns: number }) {
 
 function Head<T>(p: { column: Column<T>; order: { column: string; down: boolean } | undefined; sortBy: (c: Column<T>) => void }) {
   const c = p.column;
-  const mine = p.order?.column === c.id;
+  const isSorted = p.order?.column === c.id;
   return (
-    <th scope="col" class={c.right ? "right" : undefined} aria-sort={mine ? (p.order!.down ? "descending" : "ascending") : undefined}>
+    <th scope="col" class={c.right ? "right" : undefined} aria-sort={isSorted ? (p.order!.down ? "descending" : "ascending") : undefined}>
       {c.head === "" ? (
         <span class="hidden">Actions</span>
       ) : c.unsorted ? (
@@ -207,7 +207,7 @@ function Head<T>(p: { column: Column<T>; order: { column: string; down: boolean 
       ) : (
         <button type="button" title={c.hint} onClick={() => p.sortBy(c)}>
           {c.head}
-          {mine && <Icon name={p.order!.down ? "down" : "up"} />}
+          {isSorted && <Icon name={p.order!.down ? "down" : "up"} />}
         </button>
       )}
     </th>

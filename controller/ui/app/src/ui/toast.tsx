@@ -9,27 +9,27 @@ interface Toast {
 
 let toasts: Toast[] = [];
 let next = 1;
-const changed = "alluvium:toast";
+const changeEvent = "alluvium:toast";
 
 /** Briefly shows a confirmation or a background error. */
 export function toast(text: string, bad = false) {
   const one = { id: next++, text, bad };
   toasts = [...toasts.slice(-3), one];
-  dispatchEvent(new Event(changed));
+  dispatchEvent(new Event(changeEvent));
   setTimeout(() => drop(one.id), bad ? 15_000 : 6000);
 }
 
 function drop(id: number) {
   toasts = toasts.filter((t) => t.id !== id);
-  dispatchEvent(new Event(changed));
+  dispatchEvent(new Event(changeEvent));
 }
 
 export function Toasts() {
   const [list, set] = useState(toasts);
   useEffect(() => {
     const on = () => set(toasts);
-    addEventListener(changed, on);
-    return () => removeEventListener(changed, on);
+    addEventListener(changeEvent, on);
+    return () => removeEventListener(changeEvent, on);
   }, []);
   return (
     <div class="toasts" role="status" aria-live="polite">

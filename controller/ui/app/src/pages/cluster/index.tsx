@@ -1,7 +1,7 @@
 import type { ComponentType } from "preact";
 import type { PageProps } from "../../app/routes";
 import { url } from "../../lib/router";
-import { Fault } from "../../ui/fault";
+import { ErrorAlert } from "../../ui/error";
 import { Page, Tabs } from "../../ui/page";
 import { Instances } from "./instances";
 import { Jobs } from "./jobs";
@@ -29,7 +29,7 @@ export default function ClusterPage(p: PageProps) {
   return (
     <Page title="Cluster" docs={tabs[tab]?.docs}>
       <Tabs label="Cluster" at={tab} tabs={Object.entries(tabs).map(([id, t]) => ({ id, text: t.text, href: url("cluster", id) }))} />
-      {View ? <View key={tab} {...p} /> : <Fault error={`Page “${tab}” not found.`} />}
+      {View ? <View key={tab} {...p} /> : <ErrorAlert error={`Page “${tab}” not found.`} />}
     </Page>
   );
 }

@@ -2,22 +2,22 @@ import { call } from "../../api/client";
 import type { DrainPreview, InstanceInfo } from "../../api/schema";
 import type { Fetched } from "../../lib/data";
 import { bytes, count, duration, plural } from "../../lib/format";
-import { faultOf } from "../../lib/instances";
+import { problemOf } from "../../lib/instances";
 import { navigate, url } from "../../lib/router";
 import { act } from "../../ui/dialog";
-import { Fault } from "../../ui/fault";
+import { ErrorAlert } from "../../ui/error";
 import { Card, Facts, State } from "../../ui/page";
 
-export function Instance(p: { id: string; info: InstanceInfo | undefined; of: Fetched<unknown> }) {
+export function Instance(p: { id: string; info: InstanceInfo | undefined; resource: Fetched<unknown> }) {
   const i = p.info;
   const all = <a href={url("cluster", "instances")}>All instances</a>;
-  if (!i) return <Card title={p.id} actions={all}><Fault error="Instance not found. It may have been removed." /></Card>;
+  if (!i) return <Card title={p.id} actions={all}><ErrorAlert error="Instance not found. It may have been removed." /></Card>;
   return (
-    <Card title={i.id} of={p.of} actions={all}>
-      <Fault error={faultOf(i) || undefined} what="This instance is unhealthy." />
+    <Card title={i.id} resource={p.resource} actions={all}>
+      <ErrorAlert error={problemOf(i) || undefined} what="This instance is unhealthy." />
       <Facts
         items={[
-          ["State", <InstanceState of={i} />],
+          ["State", <InstanceState instance={i} />],
           ["Component", `${i.role.toLowerCase()}${i.leader ? " (leader)" : ""}`],
           ["Address", `${i.host}:${i.port}`],
           ["Version", i.build || "unknown"],
@@ -37,8 +37,8 @@ export function Instance(p: { id: string; info: InstanceInfo | undefined; of: Fe
   );
 }
 
-export function InstanceState(p: { of: InstanceInfo }) {
-  return <><State value={p.of.state} /> {p.of.drained && <State value="drained" tone="warn" title="No segments are assigned to this server until it is undrained" />}</>;
+export function InstanceState(p: { instance: InstanceInfo }) {
+  return <><State value={p.instance.state} /> {p.instance.drained && <State value="drained" tone="warn" title="No segments are assigned to this server until it is undrained" />}</>;
 }
 
 function retag(i: InstanceInfo) {
@@ -62,12 +62,12 @@ function Issues(p: { none: string; issues: string[] }) {
 }
 
 /** Shows the segments of a server and the impact of losing it. */
-function Held(p: { of: DrainPreview }) {
-  const { segments, alone, aloneIn, fromStream, written, obstacles } = p.of;
+function HostedSegments(p: { preview: DrainPreview }) {
+  const { segments, alone, aloneIn, fromStream, written, obstacles } = p.preview;
   const tables = aloneIn.slice(0, 10).join(", ") + (aloneIn.length > 10 ? ` and ${count(aloneIn.length - 10)} more` : "");
   return (
     <>
-      <Issues none={`This server can be drained safely. ${plural(segments, "segment")} (${bytes(p.of.bytes)}) will move.`} issues={obstacles} />
+      <Issues none={`This server can be drained safely. ${plural(segments, "segment")} (${bytes(p.preview.bytes)}) will move.`} issues={obstacles} />
       <h3>Impact if this server fails before it is drained</h3>
       <ul class="notes">
         {alone === 0 && <li>None. All of its segments have replicas on other servers.</li>}
@@ -83,7 +83,7 @@ export function drain(id: string) {
   act({
     title: `Drain ${id}`,
     text: "Draining moves all segments to other servers without interrupting queries, and stops new assignments. It is rejected if a segment has no eligible server. You can stop the process when the job completes.",
-    preview: async () => <Held of={await call("GET /v1/instances/{instance}/drain", { instance: id })} />,
+    preview: async () => <HostedSegments preview={await call("GET /v1/instances/{instance}/drain", { instance: id })} />,
     verb: "Drain",
     run: async () => {
       const job = await call("POST /v1/instances/{instance}/drain", { instance: id });

@@ -2,21 +2,21 @@ import type { PageProps } from "../../app/routes";
 import type { InstanceInfo } from "../../api/schema";
 import { useCall } from "../../lib/data";
 import { bytes, duration } from "../../lib/format";
-import { faultOf } from "../../lib/instances";
+import { problemOf } from "../../lib/instances";
 import { url } from "../../lib/router";
 import { Card, Empty, Loading, State } from "../../ui/page";
 import { Table } from "../../ui/table";
 import { Instance, InstanceState } from "./instance";
 
 export function Instances(p: PageProps) {
-  const of = useCall("GET /v1/instances", {}, 3000);
+  const resource = useCall("GET /v1/instances", {}, 3000);
   const role = p.query.get("role");
   const one = p.at["id"];
-  if (!of.data) return <Card title="Instances" of={of}>{!of.error && <Loading />}</Card>;
-  if (one) return <Instance id={one} info={of.data.instances.find((i) => i.id === one)} of={of} />;
-  const rows = of.data.instances.filter((i) => !role || i.role === role);
+  if (!resource.data) return <Card title="Instances" resource={resource}>{!resource.error && <Loading />}</Card>;
+  if (one) return <Instance id={one} info={resource.data.instances.find((i) => i.id === one)} resource={resource} />;
+  const rows = resource.data.instances.filter((i) => !role || i.role === role);
   return (
-    <Card title={role ? `${role[0]}${role.slice(1).toLowerCase()}s` : "Instances"} of={of} actions={role && <a href={url("cluster", "instances")}>Show all instances</a>}>
+    <Card title={role ? `${role[0]}${role.slice(1).toLowerCase()}s` : "Instances"} resource={resource} actions={role && <a href={url("cluster", "instances")}>Show all instances</a>}>
       <Table
         label="instances"
         rows={rows}
@@ -26,11 +26,11 @@ export function Instances(p: PageProps) {
         columns={[
           { id: "id", head: "Instance", value: (i) => i.id, cell: (i) => <a href={url("cluster", "instances", i.id)}>{i.id}</a> },
           { id: "role", head: "Component", value: (i) => i.role.toLowerCase(), facet: true, cell: (i) => <>{i.role.toLowerCase()} {i.leader && <State value="leader" tone="plain" />}</> },
-          { id: "state", head: "State", value: (i) => i.state, cell: (i) => <InstanceState of={i} />, facet: true },
-          { id: "fault", head: "Health", value: (i) => faultOf(i) || "ok", cell: (i) => (faultOf(i) ? <span class="bad">{faultOf(i)}</span> : "ok") },
-          { id: "cpu", head: "CPU", right: true, value: (i) => i.cpu, cell: (i) => known(i, i.cpu >= 0, () => `${Math.round(100 * i.cpu)}%`) },
-          { id: "memory", head: "Memory", right: true, value: (i) => i.residentBytes, cell: (i) => known(i, i.residentBytes > 0, () => bytes(i.residentBytes)) },
-          { id: "disk", head: "Disk", right: true, value: (i) => i.diskUsedBytes / (i.diskTotalBytes || 1), cell: (i) => known(i, i.diskTotalBytes > 0, () => `${Math.round((100 * i.diskUsedBytes) / i.diskTotalBytes)}%`) },
+          { id: "state", head: "State", value: (i) => i.state, cell: (i) => <InstanceState instance={i} />, facet: true },
+          { id: "fault", head: "Health", value: (i) => problemOf(i) || "ok", cell: (i) => (problemOf(i) ? <span class="bad">{problemOf(i)}</span> : "ok") },
+          { id: "cpu", head: "CPU", right: true, value: (i) => i.cpu, cell: (i) => formatIfKnown(i, i.cpu >= 0, () => `${Math.round(100 * i.cpu)}%`) },
+          { id: "memory", head: "Memory", right: true, value: (i) => i.residentBytes, cell: (i) => formatIfKnown(i, i.residentBytes > 0, () => bytes(i.residentBytes)) },
+          { id: "disk", head: "Disk", right: true, value: (i) => i.diskUsedBytes / (i.diskTotalBytes || 1), cell: (i) => formatIfKnown(i, i.diskTotalBytes > 0, () => `${Math.round((100 * i.diskUsedBytes) / i.diskTotalBytes)}%`) },
           { id: "heard", head: "Last heartbeat", right: true, value: (i) => i.lastHeartbeatMillis, cell: (i) => (i.lastHeartbeatMillis < 0 ? "never" : `${duration(i.lastHeartbeatMillis)} ago`) },
           { id: "tags", head: "Tags", value: (i) => i.tags.join(", ") },
         ]}
@@ -40,7 +40,7 @@ export function Instances(p: PageProps) {
 }
 
 /** Returns "unknown" for an unresponsive instance, whose last report is stale. */
-function known(i: InstanceInfo, is: boolean, f: () => string): string {
+function formatIfKnown(i: InstanceInfo, is: boolean, f: () => string): string {
   if (!i.alive) return "unknown";
   return is ? f() : "";
 }

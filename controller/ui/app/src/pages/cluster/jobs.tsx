@@ -11,7 +11,7 @@ import { drain } from "./instance";
 const open = (j: JobInfo) => j.status === "RUNNING" || j.status === "PAUSED";
 
 export function Jobs() {
-  const of = useCall("GET /v1/jobs", {}, 2000);
+  const resource = useCall("GET /v1/jobs", {}, 2000);
   const types = useCall("GET /tasks/tasktypes", {});
   const tables = useCall("GET /tables", {});
   const names = tables.data?.tables ?? [];
@@ -22,12 +22,12 @@ export function Jobs() {
     </>
   );
   return (
-    <Card title="Jobs" hint="Rebalances, drains and background tasks, newest first" of={of} actions={actions}>
-      {!of.data && !of.error && <Loading />}
-      {of.data && (
+    <Card title="Jobs" hint="Rebalances, drains and background tasks, newest first" resource={resource} actions={actions}>
+      {!resource.data && !resource.error && <Loading />}
+      {resource.data && (
         <Table
           label="jobs"
-          rows={of.data.jobs}
+          rows={resource.data.jobs}
           rowKey={(j) => j.id}
           empty={<Empty icon="jobs" title="No jobs yet">The cluster starts rebalances and tasks automatically when they are needed.</Empty>}
           columns={[
@@ -38,7 +38,7 @@ export function Jobs() {
             { id: "changed", head: "Updated", value: (j) => -j.changedMillis, cell: (j) => ago(j.changedMillis) },
             { id: "owner", head: "Owner", value: (j) => j.owner || "system" },
             { id: "error", head: "Error", wrap: true, value: (j) => j.error ?? "" },
-            { id: "do", head: "", value: () => "", cell: (j) => (open(j) ? <Steer job={j} /> : <Retry job={j} types={types.data ?? []} />) },
+            { id: "do", head: "", value: () => "", cell: (j) => (open(j) ? <JobControls job={j} /> : <Retry job={j} types={types.data ?? []} />) },
           ]}
         />
       )}
@@ -46,9 +46,9 @@ export function Jobs() {
   );
 }
 
-function Steer(p: { job: JobInfo }) {
+function JobControls(p: { job: JobInfo }) {
   const { id, status } = p.job;
-  const steer = async (op: "POST /v1/jobs/{job}/pause" | "POST /v1/jobs/{job}/resume") => {
+  const control = async (op: "POST /v1/jobs/{job}/pause" | "POST /v1/jobs/{job}/resume") => {
     try {
       await call(op, { job: id });
     } catch (e) {
@@ -69,7 +69,7 @@ function Steer(p: { job: JobInfo }) {
     });
   return (
     <>
-      {status === "PAUSED" ? <button type="button" class="small" onClick={() => void steer("POST /v1/jobs/{job}/resume")}>Resume</button> : <button type="button" class="small" onClick={() => void steer("POST /v1/jobs/{job}/pause")}>Pause</button>}{" "}
+      {status === "PAUSED" ? <button type="button" class="small" onClick={() => void control("POST /v1/jobs/{job}/resume")}>Resume</button> : <button type="button" class="small" onClick={() => void control("POST /v1/jobs/{job}/pause")}>Pause</button>}{" "}
       <button type="button" class="small" onClick={stop}>Cancel…</button>
     </>
   );
@@ -79,8 +79,8 @@ function Steer(p: { job: JobInfo }) {
 function Retry(p: { job: JobInfo; types: string[] }) {
   const { kind, subject, status } = p.job;
   if (status === "DONE") return null;
-  const again = kind === "rebalance" ? () => rebalance([subject]) : kind === "drain" ? () => drain(subject) : p.types.includes(kind) ? () => task([kind], subject ? [subject] : [], subject) : undefined;
-  return again ? <button type="button" class="small" onClick={again}>Retry…</button> : null;
+  const retry = kind === "rebalance" ? () => rebalance([subject]) : kind === "drain" ? () => drain(subject) : p.types.includes(kind) ? () => task([kind], subject ? [subject] : [], subject) : undefined;
+  return retry ? <button type="button" class="small" onClick={retry}>Retry…</button> : null;
 }
 
 function show(j: JobInfo) {
@@ -139,7 +139,7 @@ function task(types: string[], tables: string[], table = tables[0] ?? "") {
       { name: "type", label: "Task", kind: "select", options: types },
       { name: "table", label: "Table", kind: "select", initial: table, options: [["", "None (cluster-wide task)"], ...tables.map((t) => [t, t] as [string, string])] },
     ],
-    preview: async (v) => <Pieces plan={await call("POST /v1/tasks", {}, { body: body(v, true) })} />,
+    preview: async (v) => <Subtasks plan={await call("POST /v1/tasks", {}, { body: body(v, true) })} />,
     verb: "Run",
     run: async (v) => {
       const done = await call("POST /v1/tasks", {}, { body: body(v, false) });
@@ -148,7 +148,7 @@ function task(types: string[], tables: string[], table = tables[0] ?? "") {
   });
 }
 
-function Pieces(p: { plan: TaskPlan }) {
+function Subtasks(p: { plan: TaskPlan }) {
   const sum = (f: (x: TaskPlan["pieces"][number]) => number) => p.plan.pieces.reduce((a, x) => a + f(x), 0);
   if (p.plan.pieces.length === 0) return <p>The task has no work to do.</p>;
   return <p>{plural(p.plan.pieces.length, "subtask")} will process about {count(sum((x) => x.rows))} rows ({bytes(sum((x) => x.bytes))}).</p>;

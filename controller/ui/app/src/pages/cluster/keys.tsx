@@ -8,7 +8,7 @@ import { Card, Empty, Loading, Progress, State, type Tone } from "../../ui/page"
 import { Table } from "../../ui/table";
 
 /** A table paired with one of the encryption keys that it uses. */
-interface Use extends KeyTableInfo {
+interface TableKeyUsage extends KeyTableInfo {
   key: string;
   /** Segment counts: all segments (total), and segments that use a current key (done). */
   total: number;
@@ -21,7 +21,7 @@ const ofS3 = (key: string) => key.startsWith("sse-kms:");
  * Lists key usage by table. S3 SSE-KMS keys are counted separately, because a segment may have one
  * key of each kind.
  */
-export function usesOf(keys: Pick<KeyInfo, "key" | "tables">[]): Use[] {
+export function usesOf(keys: Pick<KeyInfo, "key" | "tables">[]): TableKeyUsage[] {
   const all = keys.flatMap((k) => k.tables.map((t) => ({ ...t, key: k.key })));
   const sums = new Map<string, { total: number; done: number }>();
   const kind = (u: { table: string; key: string }) => `${ofS3(u.key)} ${u.table}`;
@@ -33,21 +33,21 @@ export function usesOf(keys: Pick<KeyInfo, "key" | "tables">[]): Use[] {
 }
 
 const tones: Record<string, Tone> = { USABLE: "good", UNREACHABLE: "warn", UNKNOWN: "plain" };
-const named = (key: string) => key || "(unencrypted)";
+const keyLabel = (key: string) => key || "(unencrypted)";
 
 export function Keys() {
-  const of = useCall("GET /v1/keys", {}, 5000);
-  const list = of.data;
+  const resource = useCall("GET /v1/keys", {}, 5000);
+  const list = resource.data;
   const uses = usesOf(list?.keys ?? []);
   return (
     <>
       <Card
         title="Encryption keys"
         hint="If a key becomes unavailable, its tables are locked until access is restored"
-        of={of}
+        resource={resource}
         actions={list && list.keys.length > 0 && <button type="button" onClick={check}>Check now…</button>}
       >
-        {!list && !of.error && <Loading />}
+        {!list && !resource.error && <Loading />}
         {list && (
           <Table
             label="keys"
@@ -56,7 +56,7 @@ export function Keys() {
             sort="key"
             empty={<Empty title="No customer-managed keys">Start all processes with --cluster-key, or set a table's kms_key option for S3 server-side encryption.</Empty>}
             columns={[
-              { id: "key", head: "Key", value: (k) => named(k.key), cell: (k) => <>{named(k.key)} {k.key !== "" && k.key === list.clusterKey && <span class="muted">(cluster key)</span>}</> },
+              { id: "key", head: "Key", value: (k) => keyLabel(k.key), cell: (k) => <>{keyLabel(k.key)} {k.key !== "" && k.key === list.clusterKey && <span class="muted">(cluster key)</span>}</> },
               { id: "state", head: "State", value: (k) => k.state, cell: (k) => k.key !== "" && <State value={k.state} tone={tones[k.state] ?? "bad"} /> },
               { id: "checked", head: "Last checked", value: (k) => k.checkedMillis ?? 0, cell: (k) => (k.checkedMillis ? ago(k.checkedMillis) : "") },
               { id: "tables", head: "Tables", value: (k) => k.tables.length },
@@ -66,7 +66,7 @@ export function Keys() {
         )}
       </Card>
       {uses.length > 0 && (
-        <Card title="Tables" hint="Delete an old key only when no segment, retired segment or backup uses it" of={of}>
+        <Card title="Tables" hint="Delete an old key only when no segment, retired segment or backup uses it" resource={resource}>
           <Table
             label="table keys"
             rows={uses}
@@ -75,7 +75,7 @@ export function Keys() {
             empty={<Empty title="No encrypted tables" />}
             columns={[
               { id: "table", head: "Table", value: (u) => u.table, cell: (u) => <><a href={url("tables", u.table)}>{u.table}</a> {u.locked && <State value="LOCKED" />}</> },
-              { id: "key", head: "Key", value: (u) => named(u.key) },
+              { id: "key", head: "Key", value: (u) => keyLabel(u.key) },
               { id: "use", head: "Current key", value: (u) => (u.current ? "yes" : "no") },
               { id: "segments", head: "Segments", value: (u) => u.segments, cell: (u) => count(u.segments) },
               { id: "bytes", head: "Size", value: (u) => u.bytes, cell: (u) => bytes(u.bytes) },
@@ -105,7 +105,7 @@ function check() {
   });
 }
 
-function change(u: Use) {
+function change(u: TableKeyUsage) {
   const s3 = ofS3(u.key);
   act({
     title: `Rotate the key of ${u.table}`,

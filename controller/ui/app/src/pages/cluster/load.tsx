@@ -4,14 +4,14 @@ import { Chart } from "../../ui/chart";
 import { Card, Empty, Grid, Loading } from "../../ui/page";
 
 export function Load() {
-  const of = useCall("GET /v1/activity", {}, 5000);
-  const samples = of.data?.samples ?? [];
-  if (!of.data) return <Card title="Metrics" of={of}>{!of.error && <Loading />}</Card>;
+  const resource = useCall("GET /v1/activity", {}, 5000);
+  const samples = resource.data?.samples ?? [];
+  if (!resource.data) return <Card title="Metrics" resource={resource}>{!resource.error && <Loading />}</Card>;
   if (samples.length < 2) return <Empty icon="activity" title="No metrics yet">The leader collects a sample every few seconds.</Empty>;
   return (
     <Grid>
       {loadCharts(samples).map((c) => (
-        <Card key={c.title} title={c.title} of={of}>
+        <Card key={c.title} title={c.title} resource={resource}>
           <Chart data={c.data} label={c.title} height={190} write={c.write} />
         </Card>
       ))}

@@ -4,28 +4,28 @@ import type { Field } from "../../ui/form";
 import { Card, Empty, Loading, State } from "../../ui/page";
 import { actBySql } from "../../ui/sqlaction";
 import { Table } from "../../ui/table";
-import { listed } from "./roles";
+import { splitList } from "./roles";
 
 const name = (text = "") => `"${text.replaceAll('"', '""')}"`;
 const table = (raw = "") => raw.split(".").map(name).join(".");
-const roles = (text = "") => listed(text).map((role) => (role.toLowerCase() === "public" ? "PUBLIC" : name(role))).join(", ") || "PUBLIC";
+const roles = (text = "") => splitList(text).map((role) => (role.toLowerCase() === "public" ? "PUBLIC" : name(role))).join(", ") || "PUBLIC";
 
-function says(p: PolicyDoc): string {
+function describePolicy(p: PolicyDoc): string {
   if (p.mask) return `${p.column ?? "(dropped column)"} AS ${p.mask}`;
   return [p.restrictive && "RESTRICTIVE", p.commands?.length === 1 && `FOR ${p.commands[0]}`, p.using && `USING (${p.using})`, p.check && `WITH CHECK (${p.check})`].filter(Boolean).join(" ");
 }
 
 export function Policies() {
-  const of = useCall("GET /v1/policies", {}, 15000);
-  const shut = of.data?.rowSecurity.filter((t) => !of.data?.policies.some((p) => p.table === t && !p.mask)) ?? [];
+  const resource = useCall("GET /v1/policies", {}, 15000);
+  const deniedTables = resource.data?.rowSecurity.filter((t) => !resource.data?.policies.some((p) => p.table === t && !p.mask)) ?? [];
   return (
-    <Card title="Row policies and column masks" of={of} actions={<><button type="button" onClick={newPolicy}>New row policy…</button> <button type="button" onClick={newMask}>New column mask…</button></>}>
-      {!of.data && !of.error && <Loading />}
-      {shut.length > 0 && <p>These tables have row-level security enabled but no policy, so only administrators and owners can see their rows: {shut.join(", ")}.</p>}
-      {of.data && (
+    <Card title="Row policies and column masks" resource={resource} actions={<><button type="button" onClick={newPolicy}>New row policy…</button> <button type="button" onClick={newMask}>New column mask…</button></>}>
+      {!resource.data && !resource.error && <Loading />}
+      {deniedTables.length > 0 && <p>These tables have row-level security enabled but no policy, so only administrators and owners can see their rows: {deniedTables.join(", ")}.</p>}
+      {resource.data && (
         <Table
           label="policies"
-          rows={of.data.policies}
+          rows={resource.data.policies}
           rowKey={(p) => `${p.table} ${p.name}`}
           sort="table"
           empty={<Empty icon="users" title="No policies">Users who can read a table see all of its rows and values.</Empty>}
@@ -34,7 +34,7 @@ export function Policies() {
             { id: "name", head: "Name", value: (p) => p.name, cell: (p) => <>{p.name} {!p.active && <State value="row-level security disabled" tone="plain" />}</> },
             { id: "kind", head: "Type", value: (p) => (p.mask ? "column mask" : "row policy"), facet: true },
             { id: "roles", head: "Roles", value: (p) => p.roles.join(", ") + (p.except ? ` except ${p.except.join(", ")}` : "") },
-            { id: "says", head: "Definition", value: says, cell: (p) => <code>{says(p)}</code> },
+            { id: "says", head: "Definition", value: describePolicy, cell: (p) => <code>{describePolicy(p)}</code> },
             { id: "do", head: "", value: () => "", cell: (p) => <button type="button" class="small" onClick={() => remove(p)}>Drop…</button> },
           ]}
         />

@@ -7,13 +7,13 @@ import { Card, Empty, Loading } from "../../ui/page";
 import { Table } from "../../ui/table";
 
 export function Queries() {
-  const of = useCall("GET /queries", {}, 2000);
-  const rows = Object.entries(of.data ?? {}).flatMap(([broker, queries]) => Object.entries(queries).map(([id, text]) => ({ broker, id, text })));
+  const resource = useCall("GET /queries", {}, 2000);
+  const rows = Object.entries(resource.data ?? {}).flatMap(([broker, queries]) => Object.entries(queries).map(([id, text]) => ({ broker, id, text })));
   return (
     <>
-      <Card title="Running queries" of={of}>
-        {!of.data && !of.error && <Loading />}
-        {of.data && (
+      <Card title="Running queries" resource={resource}>
+        {!resource.data && !resource.error && <Loading />}
+        {resource.data && (
           <Table
             label="queries"
             rows={rows}
@@ -47,14 +47,14 @@ const expensive = "SELECT query, calls, errors, rows, total_ms, p50_ms, p99_ms, 
 
 /** Shows the most expensive statements on the responding broker. */
 function Statements() {
-  const of = useData("query stats", () => rowsOf(expensive), 10000);
+  const resource = useData("query stats", () => rowsOf(expensive), 10000);
   const n = (name: string) => (r: Record<string, unknown>) => Number(r[name]);
   return (
-    <Card title="Top queries by total time" hint="From one broker since its last restart, with constants replaced by placeholders" of={of}>
-      {of.data && (
+    <Card title="Top queries by total time" hint="From one broker since its last restart, with constants replaced by placeholders" resource={resource}>
+      {resource.data && (
         <Table
           label="statements"
-          rows={of.data}
+          rows={resource.data}
           rowKey={(r, i) => `${String(r["query"])} ${i}`}
           sort="-total"
           empty={<Empty title="No queries have run yet" />}

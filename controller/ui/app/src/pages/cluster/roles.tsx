@@ -6,7 +6,7 @@ import { Card, Empty, Loading } from "../../ui/page";
 import { Table } from "../../ui/table";
 
 /** Splits a comma-separated list. */
-export function listed(text = ""): string[] {
+export function splitList(text = ""): string[] {
   return text.split(",").map((item) => item.trim()).filter(Boolean);
 }
 
@@ -19,15 +19,15 @@ const kind = (r: RoleDoc) => (r.admin ? "administrator" : r.login ? "user" : "ro
 const attributes = (r: RoleDoc) => Object.entries(r.attributes ?? {}).map(([name, value]) => `${name}=${value}`).join(", ");
 
 export function Roles() {
-  const of = useCall("GET /v1/roles", {}, 15000);
-  const known = [...(of.data?.predefined ?? []), ...(of.data?.roles ?? []).filter((r) => !r.login).map((r) => r.roleName)];
+  const resource = useCall("GET /v1/roles", {}, 15000);
+  const roleNames = [...(resource.data?.predefined ?? []), ...(resource.data?.roles ?? []).filter((r) => !r.login).map((r) => r.roleName)];
   return (
-    <Card title="Roles" of={of} actions={<button type="button" onClick={() => edit(undefined, known)}>New role…</button>}>
-      {!of.data && !of.error && <Loading />}
-      {of.data && (
+    <Card title="Roles" resource={resource} actions={<button type="button" onClick={() => edit(undefined, roleNames)}>New role…</button>}>
+      {!resource.data && !resource.error && <Loading />}
+      {resource.data && (
         <Table
           label="roles"
-          rows={of.data.roles}
+          rows={resource.data.roles}
           rowKey={(r) => r.roleName}
           sort="name"
           empty={<Empty icon="users" title="No roles">Grant privileges to a role, then add users as its members.</Empty>}
@@ -41,7 +41,7 @@ export function Roles() {
               id: "do", head: "", value: () => "",
               cell: (r) => (
                 <>
-                  <button type="button" class="small" onClick={() => edit(r, known)}>Edit…</button> <button type="button" class="small" onClick={() => grant(r)}>Grant…</button>{" "}
+                  <button type="button" class="small" onClick={() => edit(r, roleNames)}>Edit…</button> <button type="button" class="small" onClick={() => grant(r)}>Grant…</button>{" "}
                   {r.grants && <button type="button" class="small" onClick={() => revoke(r)}>Revoke…</button>} <button type="button" class="small" onClick={() => remove(r)}>Drop…</button>
                 </>
               ),
@@ -59,20 +59,20 @@ async function change(role: string, how: (r: RoleDoc) => Partial<RoleDoc>): Prom
   return (await call("PUT /v1/roles/{role}", { role }, { body: { ...now, ...how(now) } })).status;
 }
 
-function edit(r: RoleDoc | undefined, known: string[]) {
+function edit(r: RoleDoc | undefined, roleNames: string[]) {
   act({
     title: r ? `Edit role ${r.roleName}` : "New role",
     fields: [
       ...(r ? [] : [{ name: "roleName", label: "Name", required: true }]),
       { name: "login", label: "Can log in", kind: "switch", initial: r?.login ? "true" : "" },
       { name: "password", label: "Password", kind: "password", when: (v) => !!v["login"], hint: r?.password && "Leave empty to keep the current password." },
-      { name: "memberOf", label: "Member of", initial: (r?.memberOf ?? []).join(", "), hint: `Comma-separated. Available roles: ${known.join(", ")}` },
+      { name: "memberOf", label: "Member of", initial: (r?.memberOf ?? []).join(", "), hint: `Comma-separated. Available roles: ${roleNames.join(", ")}` },
       { name: "attributes", label: "Attributes", initial: r ? attributes(r) : "", placeholder: "region=eu", hint: "Comma-separated name=value pairs. Policies read them with user_attribute('region')." },
     ],
     verb: r ? "Save" : "Create",
     run: async (v) => {
-      const pairs = listed(v["attributes"]).map((pair) => [pair.split("=")[0] ?? "", pair.split("=").slice(1).join("=")]);
-      const doc = { login: !!v["login"], password: v["password"] ?? "", memberOf: listed(v["memberOf"]) };
+      const pairs = splitList(v["attributes"]).map((pair) => [pair.split("=")[0] ?? "", pair.split("=").slice(1).join("=")]);
+      const doc = { login: !!v["login"], password: v["password"] ?? "", memberOf: splitList(v["memberOf"]) };
       // Commas in values are ambiguous in this field, so attributes are parsed only if they were edited.
       if (r) return change(r.roleName, () => (v["attributes"] === attributes(r) ? doc : { ...doc, attributes: Object.fromEntries(pairs) }));
       const role = v["roleName"] ?? "";
@@ -93,7 +93,7 @@ function grant(r: RoleDoc) {
     ],
     verb: "Grant",
     run: (v) => {
-      const g: GrantDoc = { on: v["on"] as GrantDoc["on"], name: v["name"] ?? "", privileges: listed(v["privileges"]), columns: v["on"] === "table" ? listed(v["columns"]) : [] };
+      const g: GrantDoc = { on: v["on"] as GrantDoc["on"], name: v["name"] ?? "", privileges: splitList(v["privileges"]), columns: v["on"] === "table" ? splitList(v["columns"]) : [] };
       return change(r.roleName, (now) => ({ grants: [...(now.grants ?? []), g] }));
     },
   });

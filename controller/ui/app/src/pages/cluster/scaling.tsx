@@ -19,15 +19,15 @@ export function scheduleValues(text: string): Record<string, string> {
 }
 
 export function Scaling() {
-  const of = useCall("GET /v1/scale", {}, 10000);
+  const resource = useCall("GET /v1/scale", {}, 10000);
   return (
     <>
-      <Card title="Scaling recommendations" hint="Autoscalers can read these from /v1/scale" of={of}>
-        {!of.data && !of.error && <Loading />}
-        {of.data && (
+      <Card title="Scaling recommendations" hint="Autoscalers can read these from /v1/scale" resource={resource}>
+        {!resource.data && !resource.error && <Loading />}
+        {resource.data && (
           <Table
             label="groups"
-            rows={of.data.groups}
+            rows={resource.data.groups}
             rowKey={(g) => `${g.role} ${g.tenant}`}
             empty={<Empty title="No instance groups yet" />}
             columns={[
@@ -46,11 +46,11 @@ export function Scaling() {
 }
 
 function Schedules() {
-  const of = useCall("GET /cluster/configs", {}, 15000);
-  const rows = Object.entries(of.data ?? {}).filter(([k]) => k.startsWith(prefix));
+  const resource = useCall("GET /cluster/configs", {}, 15000);
+  const rows = Object.entries(resource.data ?? {}).filter(([k]) => k.startsWith(prefix));
   return (
-    <Card title="Schedules" hint="Scale out ahead of predictable peaks" of={of} actions={<button type="button" onClick={() => edit()}>Add schedule…</button>}>
-      {of.data && (
+    <Card title="Schedules" hint="Scale out ahead of predictable peaks" resource={resource} actions={<button type="button" onClick={() => edit()}>Add schedule…</button>}>
+      {resource.data && (
         <Table
           label="schedules"
           rows={rows}

@@ -5,14 +5,14 @@ import { Card, Empty, Loading } from "../../ui/page";
 import { Table } from "../../ui/table";
 
 export function Settings() {
-  const of = useCall("GET /cluster/configs", {}, 15000);
+  const resource = useCall("GET /cluster/configs", {}, 15000);
   return (
-    <Card title="Cluster settings" of={of} actions={<button type="button" onClick={() => change("", "")}>Add setting…</button>}>
-      {!of.data && !of.error && <Loading />}
-      {of.data && (
+    <Card title="Cluster settings" resource={resource} actions={<button type="button" onClick={() => change("", "")}>Add setting…</button>}>
+      {!resource.data && !resource.error && <Loading />}
+      {resource.data && (
         <Table
           label="settings"
-          rows={Object.entries(of.data)}
+          rows={Object.entries(resource.data)}
           rowKey={([k]) => k}
           sort="name"
           empty={<Empty title="All settings have their default values" />}

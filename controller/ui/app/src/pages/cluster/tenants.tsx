@@ -30,15 +30,15 @@ export function tenantsOf(instances: Pick<InstanceInfo, "id" | "role" | "tags">[
 }
 
 export function Tenants() {
-  const of = useCall("GET /v1/instances", {}, 5000);
+  const resource = useCall("GET /v1/instances", {}, 5000);
   const links = (ids: string[]) => ids.map((id) => <span key={id}><a href={url("cluster", "instances", id)}>{id}</a> </span>);
   return (
-    <Card title="Tenants" hint="Each tenant's queries run only on its own instances, which are assigned by tags" of={of}>
-      {!of.data && !of.error && <Loading />}
-      {of.data && (
+    <Card title="Tenants" hint="Each tenant's queries run only on its own instances, which are assigned by tags" resource={resource}>
+      {!resource.data && !resource.error && <Loading />}
+      {resource.data && (
         <Table
           label="tenants"
-          rows={tenantsOf(of.data.instances)}
+          rows={tenantsOf(resource.data.instances)}
           rowKey={(t) => t.name}
           sort="name"
           empty={<Empty title="No tenants">Tag servers and brokers to create a tenant.</Empty>}

@@ -3,7 +3,7 @@ import { call } from "../../api/client";
 import { useCall, useData } from "../../lib/data";
 import { bytes, count, duration } from "../../lib/format";
 import { queryLink, type Row, rowsOf } from "../../lib/sql";
-import { Choice } from "../../query/answer";
+import { SegmentedControl } from "../../query/result";
 import { act } from "../../ui/dialog";
 import { Card, Empty, Loading, Progress } from "../../ui/page";
 import { type Column, Table } from "../../ui/table";
@@ -32,30 +32,30 @@ function figure(id: string, head: string, write: (n: number) => string, hint: st
 export function Usage() {
   return (
     <>
-      <Used />
+      <UsageTable />
       <Quotas />
     </>
   );
 }
 
-function Used() {
+function UsageTable() {
   const [by, setBy] = useState("table_name");
   const [days, setDays] = useState("1");
   const sql = usageSql(by, days);
-  const of = useData(sql, () => rowsOf(sql, "dialect=postgres"), 10_000);
+  const resource = useData(sql, () => rowsOf(sql, "dialect=postgres"), 10_000);
   const seconds = (s: number) => duration(1000 * s);
   const actions = (
     <>
-      <Choice label="Group by" of={accounts} at={by} change={setBy} />
-      <Choice label="Time range" of={times} at={days} change={setDays} />
+      <SegmentedControl label="Group by" options={accounts} value={by} change={setBy} />
+      <SegmentedControl label="Time range" options={times} value={days} change={setDays} />
       <a href={queryLink(sql)}>View SQL</a>
     </>
   );
   return (
-    <Card title="Usage" hint="From system.usage, delayed by up to one minute" of={of} actions={actions}>
-      {!of.data && !of.error && <Loading />}
-      {of.data && (
-        <Table label={accounts.find(([column]) => column === by)![1].toLowerCase()} rows={of.data} rowKey={(r) => String(r["name"])}
+    <Card title="Usage" hint="From system.usage, delayed by up to one minute" resource={resource} actions={actions}>
+      {!resource.data && !resource.error && <Loading />}
+      {resource.data && (
+        <Table label={accounts.find(([column]) => column === by)![1].toLowerCase()} rows={resource.data} rowKey={(r) => String(r["name"])}
           empty={<Empty icon="activity" title="No usage recorded yet">Servers and brokers report usage once a minute.</Empty>}
           columns={[
             { id: "name", head: heads[by] ?? by, value: (r) => String(r["name"]) },
@@ -75,17 +75,17 @@ function Used() {
 }
 
 const quotaPrefix = "alluvium.quota.";
-const standings = "SELECT quota, holder, measure, allowed, remaining, refused FROM system.quotas";
+const quotaStatusSql = "SELECT quota, holder, measure, allowed, remaining, refused FROM system.quotas";
 
 function Quotas() {
-  const of = useCall("GET /cluster/configs", {}, 15_000);
-  const left = useData(standings, () => rowsOf(standings, "dialect=postgres"), 5000);
-  const quotas = Object.entries(of.data ?? {}).filter(([key]) => key.startsWith(quotaPrefix)).map(([key, rule]) => ({ name: key.slice(quotaPrefix.length), rule }));
+  const resource = useCall("GET /cluster/configs", {}, 15_000);
+  const quotaStatus = useData(quotaStatusSql, () => rowsOf(quotaStatusSql, "dialect=postgres"), 5000);
+  const quotas = Object.entries(resource.data ?? {}).filter(([key]) => key.startsWith(quotaPrefix)).map(([key, rule]) => ({ name: key.slice(quotaPrefix.length), rule }));
   const used = (r: Row) => 1 - Number(r["remaining"]) / Number(r["allowed"]);
-  const fullest = (name: string) => (left.data ?? []).filter((r) => r["quota"] === name).sort((a, b) => used(b) - used(a))[0] ?? { allowed: 1, remaining: 1 };
+  const fullest = (name: string) => (quotaStatus.data ?? []).filter((r) => r["quota"] === name).sort((a, b) => used(b) - used(a))[0] ?? { allowed: 1, remaining: 1 };
   return (
-    <Card title="Quotas" hint="Usage as reported by one broker in system.quotas" of={of} actions={<button type="button" onClick={() => setQuota("", "")}>New quota…</button>}>
-      {of.data && (
+    <Card title="Quotas" hint="Usage as reported by one broker in system.quotas" resource={resource} actions={<button type="button" onClick={() => setQuota("", "")}>New quota…</button>}>
+      {resource.data && (
         <Table label="quotas" rows={quotas} rowKey={(q) => q.name}
           empty={<Empty icon="scale" title="No quotas">A quota limits the queries, CPU time, bytes, memory or storage of a user, role, table or tenant.</Empty>}
           columns={[

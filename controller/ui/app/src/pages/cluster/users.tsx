@@ -8,15 +8,15 @@ import { Table } from "../../ui/table";
 const role = { name: "role", label: "Role", kind: "select" as const, options: [["USER", "User (query and view)"], ["ADMIN", "Administrator (full access)"]] as [string, string][] };
 
 export function Users() {
-  const of = useCall("GET /users", {}, 15000);
+  const resource = useCall("GET /users", {}, 15000);
   const me = useCall("GET /v1/session", {});
   return (
-    <Card title="Users" of={of} actions={<button type="button" onClick={add}>Add user…</button>}>
-      {!of.data && !of.error && <Loading />}
-      {of.data && (
+    <Card title="Users" resource={resource} actions={<button type="button" onClick={add}>Add user…</button>}>
+      {!resource.data && !resource.error && <Loading />}
+      {resource.data && (
         <Table
           label="users"
-          rows={Object.values(of.data.users)}
+          rows={Object.values(resource.data.users)}
           rowKey={(u) => u.username}
           sort="name"
           empty={<Empty icon="users" title="No users">Authentication is off: local connections have full access, and remote connections are denied. Create an administrator to turn it on.</Empty>}

@@ -1,25 +1,25 @@
-import { address, call } from "../../api/client";
+import { buildUrl, call } from "../../api/client";
 import type { KeptDashboard } from "../../api/schema";
 import type { PageProps } from "../../app/routes";
 import { useCall } from "../../lib/data";
 import { navigate, url } from "../../lib/router";
-import { Board } from "../../query/board";
-import { copyLink } from "../../query/side";
+import { DashboardView } from "../../query/dashboard";
+import { copyLink } from "../../query/sidebar";
 import { act } from "../../ui/dialog";
 import { Empty, Loading, Page } from "../../ui/page";
 import { EditDashboard } from "./edit";
 
-const above = { text: "Dashboards", href: url("dashboards") };
+const breadcrumb = { text: "Dashboards", href: url("dashboards") };
 
 export default function DashboardPage(p: PageProps) {
   const dashboard = p.at["dashboard"]!;
-  const got = useCall("GET /v1/dashboards/{dashboard}", { dashboard });
-  const d = got.data;
-  if (!d) return <Page title={dashboard} above={above} of={got}>{!got.error && <Loading />}</Page>;
-  if (p.at["mode"] === "edit") return <EditDashboard of={d} />;
+  const resource = useCall("GET /v1/dashboards/{dashboard}", { dashboard });
+  const d = resource.data;
+  if (!d) return <Page title={dashboard} breadcrumb={breadcrumb} resource={resource}>{!resource.error && <Loading />}</Page>;
+  if (p.at["mode"] === "edit") return <EditDashboard dashboard={d} />;
   const edit = url("dashboards", dashboard, "edit");
   return (
-    <Page title={d.title || d.name} above={above} docs="querying/dashboards"
+    <Page title={d.title || d.name} breadcrumb={breadcrumb} docs="querying/dashboards"
       actions={d.mine && (
         <>
           <a class="button" href={edit}>Edit</a>
@@ -30,7 +30,7 @@ export default function DashboardPage(p: PageProps) {
       {d.panels.length === 0 ? (
         <Empty icon="dashboard" title="This dashboard has no panels">{d.mine && <a href={edit}>Add panel</a>}</Empty>
       ) : (
-        <Board of={d} path={(panel) => address("/v1/dashboards/{dashboard}/panels/{panel}", { dashboard, panel })} />
+        <DashboardView dashboard={d} path={(panel) => buildUrl("/v1/dashboards/{dashboard}/panels/{panel}", { dashboard, panel })} />
       )}
     </Page>
   );

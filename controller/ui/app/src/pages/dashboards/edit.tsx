@@ -1,18 +1,18 @@
 import { useEffect, useState } from "preact/hooks";
 import { call } from "../../api/client";
-import { query, type Rows, written } from "../../api/rows";
+import { query, type Rows, userQueryOptions } from "../../api/rows";
 import type { Dashboard, Filter, KeptDashboard, Panel } from "../../api/schema";
-import { filled } from "../../lib/catalog";
+import { substituteFilters } from "../../lib/catalog";
 import { refreshAll } from "../../lib/data";
 import { count } from "../../lib/format";
 import { viewsOf } from "../../lib/graph";
 import { navigate, url } from "../../lib/router";
 import { presets, rangeLabel, timeParameters } from "../../lib/timerange";
-import { Drawn, Notices } from "../../query/answer";
-import { widthOf } from "../../query/board";
-import { SqlFault } from "../../query/fault";
+import { Visualization, Notices } from "../../query/result";
+import { widthOf } from "../../query/dashboard";
+import { SqlError } from "../../query/sqlerror";
 import { SqlEditor } from "../../query/sqleditor";
-import { Fault } from "../../ui/fault";
+import { ErrorAlert } from "../../ui/error";
 import { type Field, Fields, type Values } from "../../ui/form";
 import { Icon } from "../../ui/icon";
 import { Card, Loading, Note, Page } from "../../ui/page";
@@ -25,7 +25,7 @@ const heights: Options = [["0", "Default"], ["150", "Small"], ["320", "Large"], 
 const refreshes: Options = [["0", "Manual"], ["5", "Every 5 s"], ["30", "Every 30 s"], ["300", "Every 5 min"]];
 
 /** Adds the current value to the options, because the API accepts values that the form does not offer. */
-function including(options: Options, value: string, label: string): Options {
+function withOption(options: Options, value: string, label: string): Options {
   return options.some(([v]) => v === value) ? options : [...options, [value, label]];
 }
 
@@ -33,8 +33,8 @@ function pageFields(d: Dashboard): Field[] {
   const ranges: Options = [["", "None"], ...presets.map((r): [string, string] => [r, rangeLabel(r)])];
   return [
     { name: "title", label: "Title" },
-    { name: "refresh", label: "Refresh", kind: "select", options: including(refreshes, String(d.refreshSeconds ?? 0), `Every ${d.refreshSeconds} s`) },
-    { name: "timeRange", label: "Default time range", kind: "select", options: including(ranges, d.timeRange ?? "", rangeLabel(d.timeRange ?? "")), hint: "Adds a time range picker. Use {from}, {to} and {interval} in queries." },
+    { name: "refresh", label: "Refresh", kind: "select", options: withOption(refreshes, String(d.refreshSeconds ?? 0), `Every ${d.refreshSeconds} s`) },
+    { name: "timeRange", label: "Default time range", kind: "select", options: withOption(ranges, d.timeRange ?? "", rangeLabel(d.timeRange ?? "")), hint: "Adds a time range picker. Use {from}, {to} and {interval} in queries." },
   ];
 }
 
@@ -51,8 +51,8 @@ function panelFields(panel: Panel): Field[] {
   return [
     { name: "title", label: "Title" },
     { name: "view", label: "Visualization", kind: "select", options: views },
-    { name: "width", label: "Width", kind: "select", options: including(widths, String(widthOf(panel)), `${panel.width} of 12 columns`) },
-    { name: "height", label: "Height", kind: "select", options: including(heights, String(panel.height ?? 0), `${panel.height} px`), when: (v) => v["view"] !== "number" },
+    { name: "width", label: "Width", kind: "select", options: withOption(widths, String(widthOf(panel)), `${panel.width} of 12 columns`) },
+    { name: "height", label: "Height", kind: "select", options: withOption(heights, String(panel.height ?? 0), `${panel.height} px`), when: (v) => v["view"] !== "number" },
     { name: "unit", label: "Unit", placeholder: "%, $, bytes, ms, …", when: (v) => v["view"] !== "table" },
     { name: "x", label: "X axis column", placeholder: "Auto", when: hasAxes },
     { name: "y", label: "Value columns", placeholder: "Auto, or comma-separated", when: (v) => v["view"] !== "table" },
@@ -66,30 +66,30 @@ function listOf(text: string): string[] {
 }
 
 /** Returns the list with item i replaced, or removed if `to` is null. */
-function changed<T>(list: T[], i: number, to: T | null): T[] {
+function replaceItem<T>(list: T[], i: number, to: T | null): T[] {
   return list.flatMap((x, k) => (k !== i ? [x] : to === null ? [] : [to]));
 }
 
-function moved<T>(list: T[], i: number, by: number): T[] {
+function moveItem<T>(list: T[], i: number, by: number): T[] {
   const out = [...list];
   out.splice(i + by, 0, ...out.splice(i, 1));
   return out;
 }
 
 /** The dashboard editor. Edits are preserved until the server accepts them. */
-export function EditDashboard(p: { of: KeptDashboard }) {
+export function EditDashboard(p: { dashboard: KeptDashboard }) {
   const [d, change] = useState<Dashboard>(() => {
-    const { title, refreshSeconds = 0, timeRange = "", filters, panels } = p.of;
+    const { title, refreshSeconds = 0, timeRange = "", filters, panels } = p.dashboard;
     return { title, refreshSeconds, timeRange, filters, panels };
   });
   const [error, setError] = useState<Error>();
   const [busy, setBusy] = useState(false);
-  const back = url("dashboards", p.of.name);
+  const back = url("dashboards", p.dashboard.name);
   const save = async () => {
     setBusy(true);
     setError(undefined);
     try {
-      await call("PUT /v1/dashboards/{dashboard}", { dashboard: p.of.name, version: p.of.version }, { body: d });
+      await call("PUT /v1/dashboards/{dashboard}", { dashboard: p.dashboard.name, version: p.dashboard.version }, { body: d });
       refreshAll();
       navigate(back);
     } catch (e) {
@@ -99,14 +99,14 @@ export function EditDashboard(p: { of: KeptDashboard }) {
     }
   };
   return (
-    <Page title={`Edit ${p.of.title || p.of.name}`} docs="querying/dashboards" above={{ text: p.of.title || p.of.name, href: back }}
+    <Page title={`Edit ${p.dashboard.title || p.dashboard.name}`} docs="querying/dashboards" breadcrumb={{ text: p.dashboard.title || p.dashboard.name, href: back }}
       actions={
         <>
           <a class="button" href={back}>Cancel</a>
           <button type="button" class="primary" disabled={busy} onClick={() => void save()}>{busy ? "Saving…" : "Save"}</button>
         </>
       }>
-      <Fault error={error} what="Could not save the dashboard." />
+      <ErrorAlert error={error} what="Could not save the dashboard." />
       <Card>
         <div class="inline-fields">
           <Fields fields={pageFields(d)} values={{ title: d.title, timeRange: d.timeRange ?? "", refresh: String(d.refreshSeconds ?? 0) }}
@@ -116,11 +116,11 @@ export function EditDashboard(p: { of: KeptDashboard }) {
       <Card title="Filters" actions={<button type="button" onClick={() => change({ ...d, filters: [...d.filters, { name: `filter${d.filters.length + 1}` }] })}>Add filter</button>}>
         {d.filters.length === 0 && <p class="muted">Filters appear above the panels. To use one in a query, write: <code>WHERE {"{region}"} IS NULL OR region = {"{region}"}</code></p>}
         {d.filters.map((f, i) => (
-          <FilterRow key={i} of={f} change={(to) => change({ ...d, filters: changed(d.filters, i, to) })} />
+          <FilterRow key={i} filter={f} change={(to) => change({ ...d, filters: replaceItem(d.filters, i, to) })} />
         ))}
       </Card>
       {d.panels.map((panel, i) => (
-        <PanelRow key={i} dashboard={d} of={panel} at={i} last={i === d.panels.length - 1} change={(to) => change({ ...d, panels: changed(d.panels, i, to) })} move={(by) => change({ ...d, panels: moved(d.panels, i, by) })} />
+        <PanelRow key={i} dashboard={d} panel={panel} at={i} last={i === d.panels.length - 1} change={(to) => change({ ...d, panels: replaceItem(d.panels, i, to) })} move={(by) => change({ ...d, panels: moveItem(d.panels, i, by) })} />
       ))}
       <button type="button" onClick={() => change({ ...d, panels: [...d.panels, { title: "", sql: "" }] })}>
         <Icon name="plus" /> Add panel
@@ -129,8 +129,8 @@ export function EditDashboard(p: { of: KeptDashboard }) {
   );
 }
 
-function FilterRow(p: { of: Filter; change: (to: Filter | null) => void }) {
-  const { name, label = "", value = "", options = [] } = p.of;
+function FilterRow(p: { filter: Filter; change: (to: Filter | null) => void }) {
+  const { name, label = "", value = "", options = [] } = p.filter;
   const [typed, setTyped] = useState(options.join(", ")); // preserves a trailing comma while typing
   return (
     <div class="inline-fields">
@@ -149,62 +149,62 @@ function FilterRow(p: { of: Filter; change: (to: Filter | null) => void }) {
 const previewRows = 5000;
 
 /** Previews a panel with the default filter values. */
-function Try(p: { panel: Panel; dashboard: Dashboard; turn: number }) {
+function PanelPreview(p: { panel: Panel; dashboard: Dashboard; runCount: number }) {
   const [state, set] = useState<{ rows?: Rows; error?: Error }>({});
   useEffect(() => {
-    if (p.turn === 0) return;
+    if (p.runCount === 0) return;
     const abort = new AbortController();
     set({});
-    const sql = filled(p.panel.sql, { ...timeParameters(p.dashboard.timeRange), ...Object.fromEntries(p.dashboard.filters.map((f) => [f.name, f.value ?? ""])) });
-    query("/sql", { body: { sql, queryOptions: written }, most: previewRows, readOnly: true, signal: abort.signal }).then(
+    const sql = substituteFilters(p.panel.sql, { ...timeParameters(p.dashboard.timeRange), ...Object.fromEntries(p.dashboard.filters.map((f) => [f.name, f.value ?? ""])) });
+    query("/sql", { body: { sql, queryOptions: userQueryOptions }, maxRows: previewRows, readOnly: true, signal: abort.signal }).then(
       (rows) => abort.signal.aborted || set({ rows }),
       (error: Error) => abort.signal.aborted || set({ error }),
     );
     return () => abort.abort();
-  }, [p.turn]);
-  if (p.turn === 0) return null;
-  if (state.error) return <SqlFault error={state.error} />;
+  }, [p.runCount]);
+  if (p.runCount === 0) return null;
+  if (state.error) return <SqlError error={state.error} />;
   if (!state.rows) return <Loading />;
   return (
     <div class="panel-preview">
-      <Drawn of={state.rows} view={p.panel.view || viewsOf(state.rows)[0]!} label={p.panel.title} options={p.panel} />
-      <Notices of={state.rows} />
+      <Visualization result={state.rows} view={p.panel.view || viewsOf(state.rows)[0]!} label={p.panel.title} options={p.panel} />
+      <Notices result={state.rows} />
       {state.rows.end?.moreRows && <Note text={`The preview shows only the first ${count(previewRows)} rows.`} />}
     </div>
   );
 }
 
-function PanelRow(p: { dashboard: Dashboard; of: Panel; at: number; last: boolean; change: (to: Panel | null) => void; move: (by: number) => void }) {
-  const { of } = p;
-  const [turn, setTurn] = useState(0);
+function PanelRow(p: { dashboard: Dashboard; panel: Panel; at: number; last: boolean; change: (to: Panel | null) => void; move: (by: number) => void }) {
+  const { panel } = p;
+  const [runCount, setRunCount] = useState(0);
   const [typedY, setTypedY] = useState(""); // preserves a trailing comma while typing
-  const again = () => setTurn(turn + 1);
+  const rerun = () => setRunCount(runCount + 1);
   return (
     <Card title={`Panel ${p.at + 1}`}
       actions={
         <>
-          <button type="button" title="Ctrl+Enter" disabled={!of.sql.trim()} onClick={again}>Preview</button>
+          <button type="button" title="Ctrl+Enter" disabled={!panel.sql.trim()} onClick={rerun}>Preview</button>
           <button type="button" class="plain" aria-label="Move up" disabled={p.at === 0} onClick={() => p.move(-1)}><Icon name="up" /></button>
           <button type="button" class="plain" aria-label="Move down" disabled={p.last} onClick={() => p.move(1)}><Icon name="down" /></button>
           <button type="button" class="plain" aria-label={`Remove panel ${p.at + 1}`} onClick={() => p.change(null)}><Icon name="close" /></button>
         </>
       }>
       <div class="inline-fields">
-        <Fields fields={panelFields(of)}
+        <Fields fields={panelFields(panel)}
           values={{
-            title: of.title, view: of.view ?? "", width: String(widthOf(of)), height: String(of.height ?? 0), unit: of.unit ?? "",
-            x: of.x ?? "", y: of.y?.join(",") === listOf(typedY).join(",") ? typedY : (of.y ?? []).join(", "), series: of.series ?? "", stacked: of.stacked ? "true" : "",
+            title: panel.title, view: panel.view ?? "", width: String(widthOf(panel)), height: String(panel.height ?? 0), unit: panel.unit ?? "",
+            x: panel.x ?? "", y: panel.y?.join(",") === listOf(typedY).join(",") ? typedY : (panel.y ?? []).join(", "), series: panel.series ?? "", stacked: panel.stacked ? "true" : "",
           }}
           change={(v) => {
             setTypedY(v["y"]!);
             p.change({
-              sql: of.sql, title: v["title"]!, view: v["view"] as NonNullable<Panel["view"]>, width: Number(v["width"]), height: Number(v["height"]), unit: v["unit"]!,
+              sql: panel.sql, title: v["title"]!, view: v["view"] as NonNullable<Panel["view"]>, width: Number(v["width"]), height: Number(v["height"]), unit: v["unit"]!,
               x: v["x"]!, y: listOf(v["y"]!), series: v["series"]!, stacked: v["stacked"] === "true" && v["view"] !== "scatter",
             });
           }} />
       </div>
-      <SqlEditor small label={`SQL of panel ${p.at + 1}`} value={of.sql} change={(sql) => p.change({ ...of, sql })} run={again} />
-      <Try panel={of} dashboard={p.dashboard} turn={turn} />
+      <SqlEditor small label={`SQL of panel ${p.at + 1}`} value={panel.sql} change={(sql) => p.change({ ...panel, sql })} run={rerun} />
+      <PanelPreview panel={panel} dashboard={p.dashboard} runCount={runCount} />
     </Card>
   );
 }

@@ -1,7 +1,7 @@
 import { call } from "../../api/client";
 import { useCall } from "../../lib/data";
 import { navigate, url } from "../../lib/router";
-import { nameOf } from "../../query/keep";
+import { nameOf } from "../../query/save";
 import { act } from "../../ui/dialog";
 import { Card, Empty, Loading, Page } from "../../ui/page";
 import { Table } from "../../ui/table";
@@ -21,7 +21,7 @@ const make = () =>
 export default function DashboardsPage() {
   const list = useCall("GET /v1/dashboards", {}, 30_000);
   return (
-    <Page title="Dashboards" docs="querying/dashboards" of={list} actions={<button type="button" class="primary" onClick={make}>New dashboard</button>}>
+    <Page title="Dashboards" docs="querying/dashboards" resource={list} actions={<button type="button" class="primary" onClick={make}>New dashboard</button>}>
       {!list.data ? !list.error && <Loading /> : (
         <Card>
           <Table label="dashboards" rows={list.data.dashboards} rowKey={(d) => d.name} sort="title"

@@ -1,4 +1,4 @@
-import { axesOf, type Piece } from "../../lib/history";
+import { axesOf, type RowVersion } from "../../lib/history";
 
 const [width, row, left, top] = [1000, 42, 74, 24];
 
@@ -9,12 +9,12 @@ function day(seconds: number): string {
 }
 
 /** Draws each version of a key as a rectangle: valid time horizontally, system time vertically. */
-export function TwoTimes(p: { pieces: Piece[]; label: string }) {
-  const { xs, ys, x, y } = axesOf(p.pieces);
+export function BitemporalChart(p: { versions: RowVersion[]; label: string }) {
+  const { xs, ys, x, y } = axesOf(p.versions);
   const height = ys.length * row;
   const px = (v: number) => left + x(v) * (width - left - 4);
   const py = (v: number) => top + y(v) * height;
-  const texts = [...new Set(p.pieces.map((q) => q.text))];
+  const texts = [...new Set(p.versions.map((q) => q.text))];
   const colour = (text: string) => `var(--chart-${(texts.indexOf(text) % 6) + 1})`;
   let free = -Infinity;
   return (
@@ -32,7 +32,7 @@ export function TwoTimes(p: { pieces: Piece[]; label: string }) {
           );
         })}
         {ys.map((v) => <text key={v} x={0} y={py(v) + 16}>version {v}</text>)}
-        {p.pieces.map((q, i) => {
+        {p.versions.map((q, i) => {
           const [x0, x1, y0, y1] = [px(q.x0), px(q.x1), py(q.y0), py(q.y1)];
           const fits = Math.floor((x1 - x0 - 10) / 7);
           return (

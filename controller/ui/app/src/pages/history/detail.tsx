@@ -5,13 +5,13 @@ import type { PageProps } from "../../app/routes";
 import { quoted } from "../../lib/catalog";
 import { useData } from "../../lib/data";
 import { count } from "../../lib/format";
-import { type Piece, piecesOf, type Temporal } from "../../lib/history";
+import { type RowVersion, rowVersionsOf, type Temporal } from "../../lib/history";
 import { setQuery, url } from "../../lib/router";
-import { RowsTable } from "../../query/answer";
-import { SqlFault } from "../../query/fault";
+import { RowsTable } from "../../query/result";
+import { SqlError } from "../../query/sqlerror";
 import { Card, Empty, Loading, Page } from "../../ui/page";
 import { Table } from "../../ui/table";
-import { TwoTimes } from "./twotimes";
+import { BitemporalChart } from "./bitemporalchart";
 
 interface Commit {
   number: number;
@@ -23,13 +23,13 @@ interface Commit {
 }
 
 /** The maximum number of commits listed. */
-const most = 5000;
+const maxRows = 5000;
 
 async function commitsOf(table: string): Promise<Commit[]> {
-  const ask = (sql: string) => query("/sql", { body: { sql, parameters: [table] }, most });
+  const runQuery = (sql: string) => query("/sql", { body: { sql, parameters: [table] }, maxRows });
   const [commits, tags] = await Promise.all([
-    ask("SELECT commit, committed_at, author, coalesce(message, token, ''), rows, rollback_to FROM system.commits WHERE $1 = ANY(tables) ORDER BY commit DESC"),
-    ask("SELECT tag, commit FROM system.tags WHERE table_name = $1 OR table_name IS NULL"),
+    runQuery("SELECT commit, committed_at, author, coalesce(message, token, ''), rows, rollback_to FROM system.commits WHERE $1 = ANY(tables) ORDER BY commit DESC"),
+    runQuery("SELECT tag, commit FROM system.tags WHERE table_name = $1 OR table_name IS NULL"),
   ]);
   return commits.rows.map(([number, at, author, message, rows, back], i) => ({
     number: Number(number),
@@ -44,8 +44,8 @@ async function commitsOf(table: string): Promise<Commit[]> {
 
 async function temporalOf(table: string): Promise<Temporal> {
   const res = await send("GET", `/tables/${encodeURIComponent(table)}`);
-  const halves = Object.values((await res.json()) as Record<string, { temporalConfig?: Temporal }>);
-  const config = halves.find((h) => h.temporalConfig)?.temporalConfig;
+  const configs = Object.values((await res.json()) as Record<string, { temporalConfig?: Temporal }>);
+  const config = configs.find((h) => h.temporalConfig)?.temporalConfig;
   if (!config) throw new Error(`${table} is not a bitemporal table, so it has no history.`);
   return config;
 }
@@ -57,12 +57,12 @@ export default function TableHistoryPage(p: PageProps) {
   const temporal = useData(`temporal ${table}`, () => temporalOf(table));
   const list = commits.data;
   return (
-    <Page title={table} docs="querying/bitemporal" above={{ text: "Time travel", href: url("history") }} of={temporal.error ? temporal : commits}>
+    <Page title={table} docs="querying/bitemporal" breadcrumb={{ text: "Time travel", href: url("history") }} resource={temporal.error ? temporal : commits}>
       {!list || !temporal.data ? !commits.error && !temporal.error && <Loading /> : (
         <>
-          <KeyHistory table={table} temporal={temporal.data} latest={list[0]?.number ?? 0} place={p.query} />
-          <Difference table={table} commits={list} place={p.query} />
-          <Commits of={list} />
+          <KeyHistory table={table} temporal={temporal.data} latest={list[0]?.number ?? 0} searchParams={p.query} />
+          <Difference table={table} commits={list} searchParams={p.query} />
+          <Commits commits={list} />
           <Holds table={table} />
         </>
       )}
@@ -70,10 +70,10 @@ export default function TableHistoryPage(p: PageProps) {
   );
 }
 
-function Commits(p: { of: Commit[] }) {
+function Commits(p: { commits: Commit[] }) {
   return (
     <Card title="Commits">
-      <Table label="commits" rows={p.of} rowKey={(c) => c.number} sort="-number" empty={<Empty title="No commits yet" />}
+      <Table label="commits" rows={p.commits} rowKey={(c) => c.number} sort="-number" empty={<Empty title="No commits yet" />}
         columns={[
           { id: "number", head: "Version", right: true, value: (c) => c.number },
           { id: "at", head: "Time (UTC)", value: (c) => c.at },
@@ -90,9 +90,9 @@ function Commits(p: { of: Commit[] }) {
 function Holds(p: { table: string }) {
   const sql = `SELECT hold, coalesce(condition, ''), coalesce(valid_time::text, ''), reason, created_by, created_at
     FROM system.holds WHERE table_name = $1 ORDER BY created_at DESC`;
-  const holds = useData(`holds ${p.table}`, () => query("/sql", { body: { sql, parameters: [p.table] }, most }), 30_000);
+  const holds = useData(`holds ${p.table}`, () => query("/sql", { body: { sql, parameters: [p.table] }, maxRows }), 30_000);
   return (
-    <Card title="Legal holds" hint="Rows under a hold are exempt from RETAIN and ERASE" of={holds}>
+    <Card title="Legal holds" hint="Rows under a hold are exempt from RETAIN and ERASE" resource={holds}>
       {holds.data ? (
         <Table label="holds" rows={holds.data.rows.map((r) => r.map((v) => String(v ?? "")))} rowKey={(r) => r[0]!}
           empty={<Empty title="No legal holds">Use CREATE HOLD to protect the rows of selected keys from deletion.</Empty>}
@@ -105,13 +105,13 @@ function Holds(p: { table: string }) {
 }
 
 /** Runs a query whenever it changes. An error clears the previous result. */
-function useAnswer(sql: string, parameters: string[]): { rows?: Rows; error?: Error } {
+function useQueryResult(sql: string, parameters: string[]): { rows?: Rows; error?: Error } {
   const [state, set] = useState<{ rows?: Rows; error?: Error }>({});
   const key = JSON.stringify([sql, parameters]);
   useEffect(() => {
     if (!sql) return set({});
     const abort = new AbortController();
-    query("/sql", { body: { sql, parameters }, most: 2000, signal: abort.signal }).then(
+    query("/sql", { body: { sql, parameters }, maxRows: 2000, signal: abort.signal }).then(
       (rows) => abort.signal.aborted || set({ rows }),
       (error: Error) => abort.signal.aborted || set({ error }),
     );
@@ -120,27 +120,27 @@ function useAnswer(sql: string, parameters: string[]): { rows?: Rows; error?: Er
   return state;
 }
 
-function KeyHistory(p: { table: string; temporal: Temporal; latest: number; place: URLSearchParams }) {
+function KeyHistory(p: { table: string; temporal: Temporal; latest: number; searchParams: URLSearchParams }) {
   const keys = p.temporal.keyColumns;
-  const first = useAnswer(`SELECT ${keys.map((k) => `${quoted(k)}::text`).join(", ")} FROM HISTORY(${quoted(p.table)}) ORDER BY sys_from DESC LIMIT 1`, []);
-  const given = p.place.getAll("key").length > 0 ? (JSON.parse(p.place.get("key")!) as string[]) : undefined;
+  const first = useQueryResult(`SELECT ${keys.map((k) => `${quoted(k)}::text`).join(", ")} FROM HISTORY(${quoted(p.table)}) ORDER BY sys_from DESC LIMIT 1`, []);
+  const given = p.searchParams.getAll("key").length > 0 ? (JSON.parse(p.searchParams.get("key")!) as string[]) : undefined;
   const key = given ?? first.rows?.rows[0]?.map(String);
   const where = keys.map((k, i) => `${quoted(k)}::text = $${i + 1}`).join(" AND ");
-  const answer = useAnswer(key ? `SELECT * FROM HISTORY(${quoted(p.table)}) WHERE ${where} AND sys_from <= ${p.latest} ORDER BY sys_from, ${quoted(p.temporal.validFrom ?? "sys_to")}` : "", key ?? []);
-  const pieces = useMemo<Piece[]>(() => (answer.rows ? piecesOf(answer.rows, p.temporal) : []), [answer.rows]);
-  const error = first.error ?? answer.error;
+  const result = useQueryResult(key ? `SELECT * FROM HISTORY(${quoted(p.table)}) WHERE ${where} AND sys_from <= ${p.latest} ORDER BY sys_from, ${quoted(p.temporal.validFrom ?? "sys_to")}` : "", key ?? []);
+  const rowVersions = useMemo<RowVersion[]>(() => (result.rows ? rowVersionsOf(result.rows, p.temporal) : []), [result.rows]);
+  const error = first.error ?? result.error;
   return (
     <Card title="Key timeline" hint="Valid time runs left to right, and system time (versions) top to bottom">
       {key && <KeyForm key={key.join()} names={keys} values={key} />}
-      {error ? <SqlFault error={error} /> : pieces.length > 0 ? (
+      {error ? <SqlError error={error} /> : rowVersions.length > 0 ? (
         <>
-          <TwoTimes pieces={pieces} label={`Timeline of ${key?.join(", ")}`} />
+          <BitemporalChart versions={rowVersions} label={`Timeline of ${key?.join(", ")}`} />
           <details>
             <summary>Show as table</summary>
-            <RowsTable of={answer.rows!} plain />
+            <RowsTable result={result.rows!} plain />
           </details>
         </>
-      ) : answer.rows || first.rows?.rows.length === 0 ? <Empty title="No history for this key" /> : <Loading />}
+      ) : result.rows || first.rows?.rows.length === 0 ? <Empty title="No history for this key" /> : <Loading />}
     </Card>
   );
 }
@@ -165,12 +165,12 @@ function KeyForm(p: { names: string[]; values: string[] }) {
   );
 }
 
-function Difference(p: { table: string; commits: Commit[]; place: URLSearchParams }) {
+function Difference(p: { table: string; commits: Commit[]; searchParams: URLSearchParams }) {
   const versions = p.commits.map((c) => c.number);
-  const number = (name: string, otherwise: number) => Number(p.place.get(name)) || otherwise;
+  const number = (name: string, fallback: number) => Number(p.searchParams.get(name)) || fallback;
   const b = number("to", versions[0] ?? 0);
   const a = number("from", versions.find((v) => v < b) ?? b);
-  const answer = useAnswer(a > 0 && a !== b ? `SELECT * FROM DIFF(${quoted(p.table)}, VERSION ${Math.trunc(a)}, VERSION ${Math.trunc(b)})` : "", []);
+  const result = useQueryResult(a > 0 && a !== b ? `SELECT * FROM DIFF(${quoted(p.table)}, VERSION ${Math.trunc(a)}, VERSION ${Math.trunc(b)})` : "", []);
   const choose = (name: string, label: string, value: number) => (
     <label>
       {label}{" "}
@@ -188,8 +188,8 @@ function Difference(p: { table: string; commits: Commit[]; place: URLSearchParam
         {choose("from", "From", a)}
         {choose("to", "To", b)}
       </div>
-      {answer.error ? <SqlFault error={answer.error} /> : a === b ? <Empty title="Select two different versions" /> : answer.rows ? (
-        answer.rows.rows.length === 0 ? <Empty title="No differences" /> : <RowsTable of={answer.rows} />
+      {result.error ? <SqlError error={result.error} /> : a === b ? <Empty title="Select two different versions" /> : result.rows ? (
+        result.rows.rows.length === 0 ? <Empty title="No differences" /> : <RowsTable result={result.rows} />
       ) : <Loading />}
     </Card>
   );

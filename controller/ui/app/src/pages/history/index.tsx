@@ -4,22 +4,22 @@ import { url } from "../../lib/router";
 import { Card, Empty, Loading, Page } from "../../ui/page";
 import { Table } from "../../ui/table";
 
-interface Known {
+interface TemporalTable {
   table: string;
   commits: number;
   last: string;
 }
 
-async function temporalTables(): Promise<Known[]> {
+async function temporalTables(): Promise<TemporalTable[]> {
   const sql = "SELECT t, count(*), max(committed_at) FROM (SELECT unnest(tables) AS t, committed_at FROM system.commits) c GROUP BY t ORDER BY t";
-  return (await query("/sql", { body: { sql }, most: 10_000 })).rows.map(([table, commits, last]) => ({ table: String(table), commits: Number(commits), last: String(last) }));
+  return (await query("/sql", { body: { sql }, maxRows: 10_000 })).rows.map(([table, commits, last]) => ({ table: String(table), commits: Number(commits), last: String(last) }));
 }
 
 /** Lists the temporal tables. */
 export default function HistoryPage() {
   const tables = useData("temporal tables", temporalTables, 30_000);
   return (
-    <Page title="Time travel" docs="querying/bitemporal" of={tables}>
+    <Page title="Time travel" docs="querying/bitemporal" resource={tables}>
       {!tables.data ? !tables.error && <Loading /> : (
         <Card>
           <Table label="tables" rows={tables.data} rowKey={(t) => t.table} sort="table"

@@ -28,7 +28,7 @@ export async function chart(table: string) {
     ],
     verb: "Run",
     run: async (v) => {
-      const sql = chartSql({ table, measure: v["measure"]!, of: v["of"], by: by(v), per: v["per"]! });
+      const sql = chartSql({ table, measure: v["measure"]!, measureColumn: v["of"], by: by(v), per: v["per"]! });
       runWhenOpened(sql);
       navigate(queryLink(sql));
     },

@@ -1,6 +1,6 @@
 import type { Combined, SchemaDoc } from "../../api/schema";
 import { useCall, useData } from "../../lib/data";
-import { columnsOf, definitionOf, type IndexKind, indexKinds, redefine, sqlTypeOf, wantedIndexes, withIndex } from "../../lib/definition";
+import { columnsOf, definitionOf, type IndexKind, indexKinds, updateDefinition, sqlTypeOf, configuredIndexes, withIndex } from "../../lib/definition";
 import { Diff } from "../../ui/diff";
 import { act } from "../../ui/dialog";
 import { Card, Empty, Loading, Progress } from "../../ui/page";
@@ -12,13 +12,13 @@ export function Columns(p: { name: string }) {
   const definition = useData(`definition ${p.name}`, () => definitionOf(p.name));
   const built = useCall("GET /tables/{table}/indexes", { table: p.name }, 5000);
   const doc = definition.data;
-  if (!doc) return <Card title="Columns" of={definition}>{!definition.error && <Loading />}</Card>;
-  const wanted = wantedIndexes(doc);
+  if (!doc) return <Card title="Columns" resource={definition}>{!definition.error && <Loading />}</Card>;
+  const configured = configuredIndexes(doc);
   const counts = built.data?.columnToIndexesCount ?? {};
   const all = built.data?.totalOnlineSegments ?? 0;
   const hasJson = columnsOf(doc.schema as SchemaDoc).some((c) => /^jsonb?$/i.test(sqlTypeOf(c.field)));
   const columns = (
-    <Card title="Columns and indexes" hint="New indexes are built in the background" of={built} actions={<button type="button" onClick={() => addColumn(p.name)}>Add column…</button>}>
+    <Card title="Columns and indexes" hint="New indexes are built in the background" resource={built} actions={<button type="button" onClick={() => addColumn(p.name)}>Add column…</button>}>
       <Table
         label="columns"
         rows={columnsOf(doc.schema as SchemaDoc)}
@@ -29,14 +29,14 @@ export function Columns(p: { name: string }) {
           { id: "type", head: "Type", value: (c) => sqlTypeOf(c.field) },
           { id: "kind", head: "Role", value: (c) => c.kind, facet: true },
           {
-            id: "indexes", head: "Indexes", value: (c) => (wanted[c.field.name] ?? []).join(" "),
-            cell: (c) => (wanted[c.field.name] ?? []).map((k) => <Index key={k} table={p.name} doc={doc} column={c.field.name} kind={k} done={counts[c.field.name]?.[k] ?? 0} all={all} />),
+            id: "indexes", head: "Indexes", value: (c) => (configured[c.field.name] ?? []).join(" "),
+            cell: (c) => (configured[c.field.name] ?? []).map((k) => <Index key={k} table={p.name} doc={doc} column={c.field.name} kind={k} done={counts[c.field.name]?.[k] ?? 0} all={all} />),
           },
           {
             id: "actions", head: "", right: true, value: () => "",
             cell: (c) => (
               <>
-                <button type="button" class="small" onClick={() => add(p.name, doc, c.field.name, wanted[c.field.name] ?? [])}>Add index…</button>{" "}
+                <button type="button" class="small" onClick={() => add(p.name, doc, c.field.name, configured[c.field.name] ?? [])}>Add index…</button>{" "}
                 <button type="button" class="small" onClick={() => editColumn(p.name, c.field)}>Edit…</button>{" "}
                 <button type="button" class="small" onClick={() => dropColumn(p.name, c.field.name)}>Drop…</button>
               </>
@@ -67,14 +67,14 @@ function add(table: string, doc: Combined, column: string, has: IndexKind[]) {
     preview: async (v) => preview(table, withIndex(doc, column, v["kind"] as IndexKind, true)),
     verb: "Add",
     run: async (v) => {
-      await redefine(table, withIndex(await definitionOf(table), column, v["kind"] as IndexKind, true));
+      await updateDefinition(table, withIndex(await definitionOf(table), column, v["kind"] as IndexKind, true));
       return `Building the index on ${column}.`;
     },
   });
 }
 
 async function preview(table: string, doc: Combined) {
-  const plan = await redefine(table, doc, { dryRun: true });
+  const plan = await updateDefinition(table, doc, { dryRun: true });
   return <Diff differences={plan.differences} warnings={plan.warnings} />;
 }
 
@@ -85,7 +85,7 @@ function change(table: string, doc: Combined, column: string, kind: IndexKind, o
     preview: () => preview(table, withIndex(doc, column, kind, on)),
     verb: "Drop",
     run: async () => {
-      await redefine(table, withIndex(await definitionOf(table), column, kind, on));
+      await updateDefinition(table, withIndex(await definitionOf(table), column, kind, on));
       return "Index dropped.";
     },
   });

@@ -1,13 +1,13 @@
 import { useState } from "preact/hooks";
 import { call } from "../../api/client";
 import { refreshAll, useCall, useData } from "../../lib/data";
-import { definitionOf, redefine } from "../../lib/definition";
+import { definitionOf, updateDefinition } from "../../lib/definition";
 import { millis } from "../../lib/format";
 import { navigate, url } from "../../lib/router";
 import { Diff } from "../../ui/diff";
 import { act } from "../../ui/dialog";
 import { Editor } from "../../ui/editor";
-import { Fault } from "../../ui/fault";
+import { ErrorAlert } from "../../ui/error";
 import { Card, Empty, Loading } from "../../ui/page";
 import { Table } from "../../ui/table";
 import { RetentionCard } from "./retention";
@@ -29,17 +29,17 @@ export function Config(p: { name: string }) {
 
 /** The definition editor. The draft survives errors, navigation and reloads. */
 function Definition(p: { name: string }) {
-  const of = useData(`definition ${p.name}`, () => definitionOf(p.name));
+  const resource = useData(`definition ${p.name}`, () => definitionOf(p.name));
   const key = `alluvium.draft.${p.name}`;
   const [draft, setDraft] = useState(() => sessionStorage.getItem(key));
   const [error, setError] = useState<Error>();
-  const now = of.data && JSON.stringify(of.data, null, 2);
+  const now = resource.data && JSON.stringify(resource.data, null, 2);
   // Save synchronously, because the user may leave before the next frame.
-  const keep = (text: string | null) => {
+  const saveDraft = (text: string | null) => {
     text === null ? sessionStorage.removeItem(key) : sessionStorage.setItem(key, text);
     setDraft(text);
   };
-  if (!now) return <Card title="Schema and config" of={of}>{!of.error && <Loading />}</Card>;
+  if (!now) return <Card title="Schema and config" resource={resource}>{!resource.error && <Loading />}</Card>;
   const text = draft ?? now;
   const changed = draft !== null && draft !== now;
 
@@ -47,15 +47,15 @@ function Definition(p: { name: string }) {
     setError(undefined);
     try {
       JSON.parse(text);
-      const plan = await redefine(p.name, text, { dryRun: true, force: true });
+      const plan = await updateDefinition(p.name, text, { dryRun: true, force: true });
       act({
         title: `Review changes to ${p.name}`,
         text: "The table stays online. Changes apply to new segments immediately, and indexes on existing segments are rebuilt in the background.",
         preview: async () => <Diff differences={plan.differences} warnings={plan.warnings} />,
         verb: "Apply",
         run: async () => {
-          const done = await redefine(p.name, text, { force: true });
-          keep(null);
+          const done = await updateDefinition(p.name, text, { force: true });
+          saveDraft(null);
           return `Updated ${p.name} to version ${done.to}.`;
         },
       });
@@ -68,29 +68,29 @@ function Definition(p: { name: string }) {
     <Card
       title="Schema and config"
       hint={changed ? "Unsaved changes" : "Edit the JSON, then review and apply your changes"}
-      of={of}
+      resource={resource}
       actions={
         <>
-          {changed && <button type="button" onClick={() => { keep(null); setError(undefined); }}>Discard</button>}
+          {changed && <button type="button" onClick={() => { saveDraft(null); setError(undefined); }}>Discard</button>}
           <button type="button" class="primary" disabled={!changed} onClick={() => void check()}>Review changes</button>
         </>
       }
     >
-      <Fault error={error} what="The table definition was rejected." />
-      <Editor label="Schema and config" language="json" value={text} change={(v) => keep(v === now ? null : v)} />
+      <ErrorAlert error={error} what="The table definition was rejected." />
+      <Editor label="Schema and config" language="json" value={text} change={(v) => saveDraft(v === now ? null : v)} />
     </Card>
   );
 }
 
 function Versions(p: { name: string }) {
-  const of = useCall("GET /v1/tables/{table}/versions", { table: p.name }, 15000);
-  const current = of.data?.current;
+  const resource = useCall("GET /v1/tables/{table}/versions", { table: p.name }, 15000);
+  const current = resource.data?.current;
   return (
-    <Card title="Versions" of={of}>
-      {of.data && (
+    <Card title="Versions" resource={resource}>
+      {resource.data && (
         <Table
           label="versions"
-          rows={of.data.versions}
+          rows={resource.data.versions}
           rowKey={(v) => v.version}
           sort="-version"
           empty={<Empty title="No versions" />}

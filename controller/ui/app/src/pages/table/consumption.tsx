@@ -7,7 +7,7 @@ import { Card, Empty, Loading, State } from "../../ui/page";
 import { Table } from "../../ui/table";
 
 export function Consumption(p: { name: string }) {
-  const of = useCall("GET /v1/tables/{table}/consuming", { table: p.name }, 2000);
+  const resource = useCall("GET /v1/tables/{table}/consuming", { table: p.name }, 2000);
   const pause = useCall("GET /tables/{table}/pauseStatus", { table: p.name }, 5000);
   const paused = pause.data?.pauseFlag;
   const actions = (
@@ -19,8 +19,8 @@ export function Consumption(p: { name: string }) {
   );
   return (
     <>
-      <Card title="Partitions" of={of} actions={actions}>
-        {of.data ? <Partitions rows={of.data.partitions} /> : !of.error && <Loading />}
+      <Card title="Partitions" resource={resource} actions={actions}>
+        {resource.data ? <Partitions rows={resource.data.partitions} /> : !resource.error && <Loading />}
       </Card>
       <Gaps name={p.name} />
     </>
@@ -65,11 +65,11 @@ function Partitions(p: { rows: ConsumerInfoV1[] }) {
 }
 
 function Gaps(p: { name: string }) {
-  const of = useCall("GET /v1/gaps", {}, 10000);
-  const lost = (of.data?.gaps ?? []).filter((g) => g.table === p.name);
+  const resource = useCall("GET /v1/gaps", {}, 10000);
+  const lost = (resource.data?.gaps ?? []).filter((g) => g.table === p.name);
   if (lost.length === 0) return null;
   return (
-    <Card title="Gaps" hint="Offset ranges that were never ingested" of={of}>
+    <Card title="Gaps" hint="Offset ranges that were never ingested" resource={resource}>
       <Table
         label="gaps"
         rows={lost}

@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
 import { definitionOf } from "../../lib/definition";
-import { type Finding, lookFor } from "../../lib/find";
+import { type Finding, findRecord } from "../../lib/find";
 import { cell } from "../../lib/format";
 import { Form } from "../../ui/form";
 import { Icon } from "../../ui/icon";
@@ -13,7 +13,7 @@ export function FindRow(p: { name: string }) {
   const run = async (v: Record<string, string>) => {
     const all: Finding[] = [];
     setFound(all);
-    await lookFor(p.name, v["record"] ?? "", await definitionOf(p.name), (f) => {
+    await findRecord(p.name, v["record"] ?? "", await definitionOf(p.name), (f) => {
       all.push(f);
       setFound([...all]);
     });

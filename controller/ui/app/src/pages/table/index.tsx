@@ -4,7 +4,7 @@ import { useCall } from "../../lib/data";
 import { bytes, count, duration, number, tableType } from "../../lib/format";
 import { url } from "../../lib/router";
 import { queryLink, tableIdentifier } from "../../lib/sql";
-import { Fault } from "../../ui/fault";
+import { ErrorAlert } from "../../ui/error";
 import { Figure, Grid, Loading, Page, Tabs } from "../../ui/page";
 import { Events } from "../events";
 import { chart } from "./chart";
@@ -36,47 +36,47 @@ const tabs: Record<string, Tab> = {
 
 export default function TablePage(p: PageProps) {
   const name = p.at["table"]!;
-  const of = useCall("GET /v1/tables", { name }, 3000);
-  const halves = of.data?.tables ?? [];
-  const streams = halves.some((t) => t.type === "REALTIME");
+  const resource = useCall("GET /v1/tables", { name }, 3000);
+  const physicalTables = resource.data?.tables ?? [];
+  const streams = physicalTables.some((t) => t.type === "REALTIME");
   const shown = Object.entries(tabs).filter(([, t]) => streams || !t.stream);
   const tab = p.at["tab"] ?? shown[0]![0];
   const View = tabs[tab]?.view;
-  if (of.data && halves.length === 0) {
+  if (resource.data && physicalTables.length === 0) {
     return (
-      <Page title={name} above={{ text: "Tables", href: url("tables") }}>
-        <Fault error={`Table “${name}” does not exist.`} />
+      <Page title={name} breadcrumb={{ text: "Tables", href: url("tables") }}>
+        <ErrorAlert error={`Table “${name}” does not exist.`} />
       </Page>
     );
   }
-  const sum = (f: (t: (typeof halves)[number]) => number) => halves.reduce((a, t) => a + f(t), 0);
+  const sum = (f: (t: (typeof physicalTables)[number]) => number) => physicalTables.reduce((a, t) => a + f(t), 0);
   // SQL writes also create consuming segments, but only a stream has a lag.
-  const stream = halves.find((t) => t.consuming > 0 && t.type === "REALTIME");
-  const live = stream ?? halves.find((t) => t.consuming > 0);
-  const problem = halves.map((t) => t.problem).find(Boolean);
+  const stream = physicalTables.find((t) => t.consuming > 0 && t.type === "REALTIME");
+  const live = stream ?? physicalTables.find((t) => t.consuming > 0);
+  const problem = physicalTables.map((t) => t.problem).find(Boolean);
   return (
-    <Page title={name} above={{ text: "Tables", href: url("tables") }} docs={tabs[tab]?.docs} of={of} note={halves.map((t) => <span key={t.type} class="state plain" title="Table type">{tableType(t.type)}</span>)}
+    <Page title={name} breadcrumb={{ text: "Tables", href: url("tables") }} docs={tabs[tab]?.docs} resource={resource} note={physicalTables.map((t) => <span key={t.type} class="state plain" title="Table type">{tableType(t.type)}</span>)}
       actions={
         <>
           <a class="button" href={queryLink(`SELECT * FROM ${tableIdentifier(name)} LIMIT 100`)}>Query</a>
           <button type="button" onClick={() => void chart(name)}>Chart…</button>
         </>
       }>
-      <Fault error={problem} mild={/\b(paused|disabled)\b/.test(problem ?? "")} />
-      {!of.data && !of.error && <Loading />}
-      {of.data && (
+      <ErrorAlert error={problem} mild={/\b(paused|disabled)\b/.test(problem ?? "")} />
+      {!resource.data && !resource.error && <Loading />}
+      {resource.data && (
         <>
           <Grid small>
             <Figure name="Rows" id="rows" value={`${sum((t) => t.uncounted) ? "≥ " : ""}${count(sum((t) => t.rows))}`} note={live ? `${number(live.rowsPerSecond)} rows/s` : undefined} />
             <Figure name="Size" value={bytes(sum((t) => t.bytes))} />
             <Figure name="Segments" value={count(sum((t) => t.segments))} note={live ? `${live.consuming} consuming` : undefined} />
             {stream && <Figure name="Freshness lag" value={duration(stream.freshnessMillis)} note="max across partitions" />}
-            {halves.length > 1 && <Boundary name={name} />}
+            {physicalTables.length > 1 && <Boundary name={name} />}
             {stream && <Figure name="Consumer lag" value={duration(stream.lagMillis)} note="max across partitions" />}
           </Grid>
           {streams && <Mismatches name={name} />}
           <Tabs label={name} at={tab} tabs={shown.map(([id, t]) => ({ id, text: t.text, href: url("tables", name, id) }))} />
-          {View ? <View key={name} name={name} /> : <Fault error={`Page “${tab}” not found.`} />}
+          {View ? <View key={name} name={name} /> : <ErrorAlert error={`Page “${tab}” not found.`} />}
         </>
       )}
     </Page>

@@ -10,7 +10,7 @@ export function JsonPaths(p: { name: string }) {
   const paths = useData(`JSON paths ${p.name}`, () => fetchPaths(p.name), 60_000);
   const topValues = (path: JsonPath) => queryLink(`SELECT ${pathExpression(path)} AS value, count(*) FROM ${tableIdentifier(p.name)} GROUP BY 1 ORDER BY 2 DESC LIMIT 100`);
   return (
-    <Card title="JSON paths" hint="Select a path to query its most common values" of={paths}>
+    <Card title="JSON paths" hint="Select a path to query its most common values" resource={paths}>
       {!paths.data && !paths.error && <Loading />}
       {paths.data && (
         <Table

@@ -8,12 +8,12 @@ import { Table } from "../../ui/table";
 /** Lists rejected records with their reasons. */
 export function Rejected(p: { name: string }) {
   const text = `SELECT partition, offset_text, occurred_at, reason, record FROM system.ingestion_errors WHERE table_name = ${literal(p.name)} ORDER BY occurred_at DESC LIMIT 1000`;
-  const of = useData(text, () => rowsOf(text), 10000);
-  const rows = (of.data ?? []).map((r) => ({ ...r, text: recordText(r["record"]) }) as Record<string, unknown> & { text: string });
+  const resource = useData(text, () => rowsOf(text), 10000);
+  const rows = (resource.data ?? []).map((r) => ({ ...r, text: recordText(r["record"]) }) as Record<string, unknown> & { text: string });
   return (
-    <Card title="Rejected records" hint="Shows the latest 1,000. Rejected records do not block ingestion" of={of}>
-      {!of.data && !of.error && <Loading />}
-      {of.data && (
+    <Card title="Rejected records" hint="Shows the latest 1,000. Rejected records do not block ingestion" resource={resource}>
+      {!resource.data && !resource.error && <Loading />}
+      {resource.data && (
         <Table
           label="records"
           rows={rows}

@@ -1,5 +1,5 @@
 import { useData } from "../../lib/data";
-import { configsOf, definitionOf, redefine, type Retention, retentionOf, retentionText, type TableType, timeColumnOf, withRetention } from "../../lib/definition";
+import { configsOf, definitionOf, updateDefinition, type Retention, retentionOf, retentionText, type TableType, timeColumnOf, withRetention } from "../../lib/definition";
 import { act } from "../../ui/dialog";
 import { Diff } from "../../ui/diff";
 import type { Values } from "../../ui/form";
@@ -43,12 +43,12 @@ function editRetention(table: string, type: TableType, current: Retention | unde
       { name: "unit", label: "Unit", kind: "select", options: units.map((u) => [u, u.toLowerCase()]), initial: current?.unit ?? "DAYS", when: (v) => !!v["expire"] },
     ],
     preview: async (v) => {
-      const plan = await redefine(table, await changed(v), { dryRun: true });
+      const plan = await updateDefinition(table, await changed(v), { dryRun: true });
       return <Diff differences={plan.differences} warnings={plan.warnings} />;
     },
     verb: "Apply",
     run: async (v) => {
-      await redefine(table, await changed(v));
+      await updateDefinition(table, await changed(v));
       return "Retention updated.";
     },
   });

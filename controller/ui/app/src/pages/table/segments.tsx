@@ -9,7 +9,7 @@ import { Table } from "../../ui/table";
 
 export function Segments(p: { name: string }) {
   const [faulty, setFaulty] = useState(false);
-  const { of, remote, more } = usePaged("GET /v1/tables/{table}/segments", { table: p.name, faulty: faulty || undefined }, 3000, "-created");
+  const { resource, remote, more } = usePaged("GET /v1/tables/{table}/segments", { table: p.name, faulty: faulty || undefined }, 3000, "-created");
   const tools = (
     <>
       <label class="with-icon">
@@ -19,15 +19,15 @@ export function Segments(p: { name: string }) {
     </>
   );
   return (
-    <Card title="Segments" hint="Status in the cluster metadata, and the state of each replica" of={of} actions={tools}>
-      {!of.data && !of.error && <Loading />}
-      {of.data && (
+    <Card title="Segments" hint="Status in the cluster metadata, and the state of each replica" resource={resource} actions={tools}>
+      {!resource.data && !resource.error && <Loading />}
+      {resource.data && (
         <Table
           label="segments"
-          rows={of.data.segments}
+          rows={resource.data.segments}
           rowKey={(r) => r.name}
           remote={remote}
-          total={of.data.total}
+          total={resource.data.total}
           more={more}
           empty={faulty ? <Empty icon="good" title="No segments have errors" /> : <Empty title="No segments yet">Segments are created when the table receives rows.</Empty>}
           columns={[

@@ -42,6 +42,7 @@ var rules = []rule{
 	{"internal/sqlerr", nil},
 	{"internal/crc32c", nil},
 	{"internal/editdist", nil},
+	{"internal/plural", nil},
 	{"internal/retry", nil},
 	{"internal/sqlquote", nil},
 	{"internal/safego", []string{"internal/sqlerr"}},

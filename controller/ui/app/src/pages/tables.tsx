@@ -1,36 +1,36 @@
 import { usePaged } from "../lib/data";
-import { bytes, count, duration } from "../lib/format";
+import { bytes, count, duration, tableType } from "../lib/format";
 import { url } from "../lib/router";
 import { Empty, Loading, Page } from "../ui/page";
 import { Table } from "../ui/table";
 
 export default function TablesPage() {
-  const { of, remote, more } = usePaged("GET /v1/tables", {}, 3000, "name");
+  const { resource, remote, more } = usePaged("GET /v1/tables", {}, 3000, "name");
   const create = <a class="button primary" href={url("new-table")}>New table</a>;
   return (
-    <Page title="Tables" docs="concepts/tables-and-segments" of={of} actions={create}>
-      {of.data ? (
+    <Page title="Tables" docs="concepts/tables-and-segments" resource={resource} actions={create}>
+      {resource.data ? (
         <Table
           label="tables"
-          rows={of.data.tables}
+          rows={resource.data.tables}
           rowKey={(t) => `${t.name} ${t.type}`}
           remote={remote}
-          total={of.data.total}
+          total={resource.data.total}
           more={more}
           height={700}
           empty={<Empty icon="tables" title="No tables yet">Create a table from a file, a stream or an S3 bucket. {create}</Empty>}
           columns={[
             { id: "name", head: "Table", value: (t) => t.name, cell: (t) => <a href={url("tables", t.name)}>{t.name}</a> },
-            { id: "type", head: "Type", value: (t) => t.type.toLowerCase() },
+            { id: "type", head: "Type", value: (t) => tableType(t.type) },
             { id: "rows", head: "Rows", right: true, value: (t) => t.rows, cell: (t) => <span data-rows={t.name}>{t.uncounted ? "≥ " : ""}{count(t.rows)}</span> },
             { id: "bytes", head: "Size", right: true, value: (t) => t.bytes, cell: (t) => bytes(t.bytes) },
             { id: "segments", head: "Segments", right: true, value: (t) => t.segments, cell: (t) => count(t.segments) },
             { id: "rate", head: "Rows/s", right: true, unsorted: true, value: (t) => t.rowsPerSecond, cell: (t) => (t.consuming ? count(t.rowsPerSecond) : "") },
-            { id: "lag", head: "Consumer lag", right: true, hint: "Maximum across partitions", value: (t) => t.lagMillis, cell: (t) => (t.consuming ? duration(t.lagMillis) : "") },
+            { id: "lag", head: "Consumer lag", right: true, hint: "Maximum across partitions", value: (t) => t.lagMillis, cell: (t) => (t.consuming && t.type === "REALTIME" ? duration(t.lagMillis) : "") },
             { id: "problem", head: "Problem", unsorted: true, value: (t) => t.problem, cell: (t) => t.problem && <span class="bad" title={t.problem}>{t.problem}</span> },
           ]}
         />
-      ) : !of.error && <Loading />}
+      ) : !resource.error && <Loading />}
     </Page>
   );
 }

@@ -1,7 +1,7 @@
 import type { ComponentType } from "preact";
 import type { PageProps } from "../../app/routes";
 import { url } from "../../lib/router";
-import { Fault } from "../../ui/fault";
+import { ErrorAlert } from "../../ui/error";
 import { Page, Tabs } from "../../ui/page";
 import { Instances } from "./instances";
 import { Jobs } from "./jobs";
@@ -20,7 +20,7 @@ const tabs: Record<string, { text: string; docs: string; view: ComponentType<Pag
   load: { text: "Metrics", docs: "operations/monitoring", view: Load },
   usage: { text: "Usage", docs: "operations/usage-and-cost", view: Usage },
   scaling: { text: "Autoscaling", docs: "operations/scaling-and-rebalancing", view: Scaling },
-  settings: { text: "Settings", docs: "operations/deploy", view: Settings },
+  settings: { text: "Settings", docs: "reference/cluster-settings", view: Settings },
 };
 
 export default function ClusterPage(p: PageProps) {
@@ -29,7 +29,7 @@ export default function ClusterPage(p: PageProps) {
   return (
     <Page title="Cluster" docs={tabs[tab]?.docs}>
       <Tabs label="Cluster" at={tab} tabs={Object.entries(tabs).map(([id, t]) => ({ id, text: t.text, href: url("cluster", id) }))} />
-      {View ? <View key={tab} {...p} /> : <Fault error={`Page “${tab}” not found.`} />}
+      {View ? <View key={tab} {...p} /> : <ErrorAlert error={`Page “${tab}” not found.`} />}
     </Page>
   );
 }

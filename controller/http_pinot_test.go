@@ -265,7 +265,7 @@ func testZooKeeperView(t *testing.T) {
 		{"GET", "/zk/lsl?path=/alluvium/IDEALSTATES", "", 200, `{"events_REALTIME":{"dataLength":`},
 		{"GET", "/zk/stat?path=/alluvium/IDEALSTATES", "", 200, `{"dataLength":0,"numChildren":1}`},
 		{"GET", "/zk/get?path=/alluvium/IDEALSTATES/cat", "", 404, "/alluvium/IDEALSTATES/cat"},
-		{"GET", "/zk/get?path=alluvium", "", 400, "must begin with /"},
+		{"GET", "/zk/get?path=alluvium", "", 400, "must begin with a slash"},
 		{"PUT", "/zk/put?path=/alluvium", "", 501, "/cluster/configs"},
 	})
 }

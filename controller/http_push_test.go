@@ -179,7 +179,7 @@ func testPushByAddress(t *testing.T) {
 		t.Fatal(body)
 	}
 	list := func(lines string) string { return tarGz("all/all_segments_metadata", lines) }
-	p.push("/segments/batchUpload?tableName=events", list("b\n"), 400, "a name line")
+	p.push("/segments/batchUpload?tableName=events", list("b\n"), 400, "two lines per segment")
 	p.push("/segments/batchUpload?tableName=events", list("b\ns3://x/b\nc\ns3://x/none\n"), 400, "segment c (1 earlier segments were added)")
 	p.push("/segments/batchUpload?tableName=events", list("b\ns3://x/b\nc\ns3://x/c\n"), 200, "segments: [b, c] of")
 	p.checkSegments("a:1")

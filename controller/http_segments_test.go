@@ -45,7 +45,7 @@ func testSegmentsByTime(t *testing.T) {
 			t.Errorf("%s: %d %s, want %d %s", query, got, body, status, want)
 		}
 	}
-	f("", 400, "is missing")
+	f("", 400, "is required")
 	f("endTimestamp=25000&excludeOverlapping=false", 400, "outside the range")
 	f("endTimestamp=25000", 200, "Deleted 1 segments")
 	count("", 2)

@@ -295,7 +295,7 @@ func testBeginLoadErrors(t *testing.T) {
 		}
 	}
 	f(`{"key":"k","mode":"upsert"}`, 400, "append, replace or replace-range")
-	f(`{"mode":"append"}`, 400, "no key")
+	f(`{"mode":"append"}`, 400, "no idempotency key")
 	f(`{"key":"k","mode":"append","from":"2024-01-01","to":"2024-01-02"}`, 400, "are not allowed with other modes")
 	f(`{"key":"k","mode":"replace-range","from":"2024-01-01"}`, 400, "both")
 	f(`{"key":"k","mode":"replace-range","from":"2024-01-01","to":"soon"}`, 400, `\"soon\" must be a date or timestamp`)

@@ -113,7 +113,7 @@ func testSuggest(t *testing.T) {
 			t.Errorf("%s: %d %s, want %d with %q", query, got, text, status, want)
 		}
 	}
-	f("table=x&file=a.json", "{}", 422, "cannot read files")
+	f("table=x&file=a.json", "{}", 422, "schema inference is not configured")
 	n.Controller.cfg.Suggest = func(_ context.Context, table, path string, _ map[string]string) (*tableapi.Suggestion, error) {
 		text, err := os.ReadFile(path)
 		return &tableapi.Suggestion{Schema: text, Config: []byte(`{}`), Notes: []string{table, filepath.Base(path)}}, err

@@ -68,7 +68,7 @@ func (g *Guard) Delete(ctx context.Context, key string) error {
 	user, err := g.otherUser(ctx, key)
 	switch {
 	case err != nil:
-		return fmt.Errorf("could not check whether another cluster needs %s: %w", g.URI(key), err)
+		return fmt.Errorf("could not check whether another cluster still uses deep store file %s: %w", g.URI(key), err)
 	case user != "":
 		g.log.Info("keeping a deep store object that another cluster needs", "key", key, "cluster", user)
 		return nil

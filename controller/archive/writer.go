@@ -20,7 +20,7 @@ import (
 )
 
 // ErrCompacted is returned by a Log that no longer has the requested commands.
-var ErrCompacted = errors.New("the requested entries are no longer in the log")
+var ErrCompacted = errors.New("the requested entries are no longer in the Raft log")
 
 // Log is the Writer's view of the Raft log. Commands visits the commands in (after, to] in order.
 type Log interface {

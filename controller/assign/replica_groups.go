@@ -30,8 +30,8 @@ func PartitionInstances(c *Cluster, class *Class, old *pb.InstancePartitions) (*
 	}
 	for i, g := range d.groups {
 		if len(g) == 0 || len(g) < size || len(g) < class.Groups.PerPartition {
-			return nil, fmt.Errorf("%s: not enough servers: replica group %d of %d would have %d servers but needs %d with tag %s%s",
-				class.Name, i, d.n, len(g), max(size, class.Groups.PerPartition, 1), class.Tag, d.inPools(i))
+			return nil, fmt.Errorf("%s: not enough servers with tag %s%s: replica group %d of %d needs %d servers but would have %d",
+				class.Name, class.Tag, d.inPools(i), i, d.n, max(size, class.Groups.PerPartition, 1), len(g))
 		}
 	}
 	return d.result(), nil

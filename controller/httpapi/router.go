@@ -166,7 +166,7 @@ func (rt *Route) handler(log *slog.Logger) http.HandlerFunc {
 			return
 		}
 		if _, raw := v.(json.RawMessage); invariants.Enabled && !raw && rt.Out != nil && reflect.TypeOf(v) != reflect.TypeOf(rt.Out) {
-			WriteError(w, fmt.Errorf("%s %s returned %T but is documented to return %T", rt.Method, rt.Path, v, rt.Out))
+			WriteError(w, fmt.Errorf("the handler of %s %s returned type %T, but the API specification declares %T", rt.Method, rt.Path, v, rt.Out))
 			return
 		}
 		WriteJSON(w, http.StatusOK, v, log)

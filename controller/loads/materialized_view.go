@@ -114,7 +114,7 @@ func (mgr *Manager) queryView(ctx context.Context, def *schema.Table, text strin
 		return errors.New("no broker is available to query the materialized view's source tables")
 	}
 	if mgr.WithDefaultLimit == nil {
-		return errors.New("this controller cannot parse SQL")
+		return errors.New("cannot refresh the materialized view: no SQL parser is configured on this controller")
 	}
 	// Like Pinot's task, override the broker's default limit of ten rows.
 	text = mgr.WithDefaultLimit(text, math.MaxInt32)

@@ -88,7 +88,7 @@ func (adv *ScaleAdvisor) Scale(ctx context.Context) (*pb.ScaleResponse, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.advice.AsOf.IsZero() {
-		return nil, api.Errorf(http.StatusServiceUnavailable, "the leader was just elected and has not measured the load yet")
+		return nil, api.Errorf(http.StatusServiceUnavailable, "scaling advice is not available yet because the leader was just elected: try again shortly")
 	}
 	raw, err := json.Marshal(s.advice)
 	return &pb.ScaleResponse{Advice: raw}, err

@@ -114,7 +114,7 @@ func moveAside(dir, aside string) error {
 	}
 	for _, name := range []string{logDir, markFile, snapshotDir} {
 		if err := os.Rename(filepath.Join(dir, name), filepath.Join(aside, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("could not move the damaged log aside: %w", err)
+			return fmt.Errorf("could not move the damaged Raft log aside: %w", err)
 		}
 	}
 	return syncDir(dir)

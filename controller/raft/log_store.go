@@ -143,23 +143,23 @@ func (s *logStore) read(index uint64, out *raft.Log) (err error) {
 		// The WAL library does not validate the lengths in its files, so corruption can make it
 		// panic.
 		if p := recover(); p != nil {
-			err = fmt.Errorf("entry %d of the log is %w: %v", index, ErrDamaged, p)
+			err = fmt.Errorf("Raft log entry %d is %w: %v", index, ErrDamaged, p)
 		}
 	}()
 	if err := s.LogStore.GetLog(index, out); err != nil {
 		if errors.Is(err, raft.ErrLogNotFound) {
 			return err
 		}
-		return fmt.Errorf("entry %d of the log is %w: %w", index, ErrDamaged, err)
+		return fmt.Errorf("Raft log entry %d is %w: %w", index, ErrDamaged, err)
 	}
 	if err := s.checkEntry(index, out); err != nil || out.Type != raft.LogCommand {
 		return err
 	}
 	switch out.Data, err = s.box.Decrypt(out.Data, associatedData(out)); {
 	case errors.Is(err, vfs.ErrLocked):
-		return fmt.Errorf("entry %d of the log: %w", index, err)
+		return fmt.Errorf("could not decrypt Raft log entry %d: %w", index, err)
 	case err != nil:
-		return fmt.Errorf("entry %d of the log is %w: %w", index, ErrDamaged, err)
+		return fmt.Errorf("Raft log entry %d is %w: %w", index, ErrDamaged, err)
 	}
 	return nil
 }
@@ -173,11 +173,11 @@ func associatedData(l *raft.Log) []byte {
 func (s *logStore) checkEntry(index uint64, l *raft.Log) error {
 	switch {
 	case l.Index != index:
-		return fmt.Errorf("entry %d of the log is %w: the stored entry has the wrong index %d", index, ErrDamaged, l.Index)
+		return fmt.Errorf("Raft log entry %d is %w: the stored entry has the wrong index %d", index, ErrDamaged, l.Index)
 	case len(l.Extensions) == 0 && !s.summed.covers(l.Term, index):
 		return nil // written by an older release, without a checksum
 	case !bytes.Equal(l.Extensions, entrySum(l)):
-		return fmt.Errorf("entry %d of the log is %w: checksum mismatch", index, ErrDamaged)
+		return fmt.Errorf("Raft log entry %d is %w: checksum mismatch", index, ErrDamaged)
 	}
 	l.Extensions = nil
 	s.summed.add(l.Term, index)
@@ -269,7 +269,7 @@ func (s *logStore) verify(snapshot uint64) (good uint64, err error) {
 		return snapshot, err
 	}
 	if last > snapshot && first > snapshot+1 {
-		return snapshot, fmt.Errorf("the log is %w: it begins at entry %d, but the snapshot ends at entry %d", ErrDamaged, first, snapshot)
+		return snapshot, fmt.Errorf("the Raft log is %w: it begins at entry %d, but the snapshot ends at entry %d", ErrDamaged, first, snapshot)
 	}
 	var l raft.Log
 	for i := max(snapshot+1, first); last > 0 && i <= last; i++ {
@@ -278,7 +278,7 @@ func (s *logStore) verify(snapshot uint64) (good uint64, err error) {
 		}
 	}
 	if marked := s.marked(); marked > max(last, snapshot) {
-		return max(last, snapshot), fmt.Errorf("the log is %w: it ends at entry %d, expected %d", ErrDamaged, last, marked)
+		return max(last, snapshot), fmt.Errorf("the Raft log is %w: it ends at entry %d, expected %d", ErrDamaged, last, marked)
 	}
 	return max(last, snapshot), nil
 }

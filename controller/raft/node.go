@@ -36,7 +36,7 @@ var (
 	ErrNotLeader = errors.New("this controller is not the leader")
 	// ErrUncertain means that the command may or may not be applied: it timed out or leadership was
 	// lost.
-	ErrUncertain = errors.New("it is not known whether the command was applied")
+	ErrUncertain = errors.New("the outcome of the Raft command is unknown: it may have been applied")
 	// ErrClosed is returned after Close.
 	ErrClosed = errors.New("the controller has shut down")
 )

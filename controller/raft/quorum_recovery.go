@@ -33,7 +33,7 @@ func ReadSurvivor(dir string, box *crypt.LogCipher, log *slog.Logger) (survivor 
 		return Survivor{}, nil
 	}
 	if _, err := os.Stat(filepath.Join(dir, seedFile)); err == nil {
-		return Survivor{}, fmt.Errorf("%s already holds a recovered or restored cluster that has not been started", dir)
+		return Survivor{}, fmt.Errorf("data directory %s has already been recovered or restored: start the controller to use it", dir)
 	}
 	s, err := openLog(dir, box, newLogger(log))
 	if err != nil {

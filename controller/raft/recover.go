@@ -38,7 +38,7 @@ type LostEntry struct {
 // Errors of Recover.
 var (
 	// ErrNothingDamaged is returned for an intact directory.
-	ErrNothingDamaged = errors.New("the log and snapshots are intact: there is nothing to recover")
+	ErrNothingDamaged = errors.New("the Raft log and snapshots are intact: there is nothing to recover")
 	// ErrHasPeers is returned if the cluster has other members.
 	ErrHasPeers = errors.New("recovery applies only to a single-controller cluster, but this data directory belongs to a cluster with several controllers: start the controller normally, and it will replicate the log from its peers")
 )
@@ -121,7 +121,7 @@ func (s *stores) lastGood(rec *Recovery, log *slog.Logger) (*goodState, error) {
 	case whole:
 		return nil, ErrNothingDamaged
 	case g.index == 0 || g.fsm.state().ClusterID == "":
-		return nil, fmt.Errorf("cannot recover from %s: neither a snapshot nor the start of the log is intact", rec.Aside)
+		return nil, fmt.Errorf("cannot recover from %s: there is no intact snapshot, and the start of the Raft log is missing or damaged", rec.Aside)
 	}
 	rec.Index = g.index
 	return g, nil

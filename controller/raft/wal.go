@@ -68,7 +68,7 @@ func (w *rotatingWAL) StoreLogs(logs []*raft.Log) error {
 		return err
 	}
 	if err := w.finishRotation(); err != nil {
-		return fmt.Errorf("could not start the next log file: %w", err)
+		return fmt.Errorf("could not create the next Raft log file: %w", err)
 	}
 	return w.log.StoreLogs(logs)
 }

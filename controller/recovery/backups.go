@@ -231,7 +231,7 @@ func (mgr *Backups) definitionOf(ctx context.Context, m *pb.Manifest, name strin
 		}
 	}
 	if _, err := redact.RestoreSecrets(config, secrets); err != nil {
-		return nil, apierr.Invalid("the stream credentials must be supplied in tableConfig (--table-config) because backups do not contain stream secrets: %v", apierr.OneLine(err))
+		return nil, apierr.Invalid("backups do not contain stream secrets: supply the stream credentials in tableConfig (--table-config): %v", apierr.OneLine(err))
 	}
 	d, err := mgr.Tables.ParseWithSecrets(secrets, config, schemaJSON)
 	if err != nil {
@@ -241,7 +241,7 @@ func (mgr *Backups) definitionOf(ctx context.Context, m *pb.Manifest, name strin
 		return nil, apierr.Invalid("table config: table type %s does not match the source table's type %s", d.Type, was.Type)
 	}
 	if (d.Config.Model() == schema.ModelTemporal) != m.Table.Temporal {
-		return nil, apierr.Invalid("table config: temporalConfig must be set if the source table is temporal, and omitted otherwise")
+		return nil, apierr.Invalid("table config: temporalConfig cannot be added or removed when restoring or cloning a table")
 	}
 	return d, errors.Join(mgr.Tables.CheckConfig(ctx, was, d.Config), mgr.Tables.CheckPlacement(ctx, d.Type, d.Config), tables.CheckViewAuthor(ctx, &schema.TableConfig{}, d.Config))
 }

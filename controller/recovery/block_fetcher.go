@@ -77,7 +77,7 @@ func (f *blockFetcher) readInlineBlocks(after, to uint64) map[string][]byte {
 			collect(cmd)
 		}
 		if size > maxLoggedBlockBytes {
-			return errors.New("could not read row blocks from the Raft log: their total size exceeds the memory limit")
+			return fmt.Errorf("could not read row blocks from the Raft log: their total size exceeds the limit of %d MiB", maxLoggedBlockBytes>>20)
 		}
 		return nil
 	})
@@ -105,7 +105,7 @@ func (f *blockFetcher) fetch(ctx context.Context, st *state.State, b *pb.WriteBl
 		errs = append(errs, fmt.Errorf("server %s: %w", id, err))
 	}
 	if len(errs) == 0 {
-		errs = append(errs, errors.New("none of the servers that store the rows is registered in the cluster"))
+		errs = append(errs, errors.New("the rows are stored only on servers that are no longer registered in the cluster"))
 	}
 	return nil, fmt.Errorf("%w of table %q: %w", errBlockUnavailable, st.Table(b.TableId).GetName(), errors.Join(errs...))
 }

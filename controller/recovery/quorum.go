@@ -116,7 +116,7 @@ func (rec *QuorumRecovery) NewestState(ctx context.Context, cfg QuorumRecoveryCo
 	}
 	if cfg.DeepStore == nil {
 		if survivor == nil {
-			return nil, errors.New("data directory holds no cluster state, and no deep store was specified")
+			return nil, errors.New("no cluster state to recover from: the data directory holds none; specify a deep store with --deep-store")
 		}
 		return survivor, nil
 	}

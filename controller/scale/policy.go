@@ -38,8 +38,11 @@ func terms(text string) (map[string]string, error) {
 		}
 		k, v, ok := strings.Cut(term, "=")
 		k, v = strings.TrimSpace(k), strings.TrimSpace(v)
-		if _, again := out[k]; again || !ok || v == "" {
-			return nil, fmt.Errorf("%q is not a name=value pair, or is a duplicate", term)
+		if !ok || v == "" {
+			return nil, fmt.Errorf("%q is not a name=value pair", term)
+		}
+		if _, duplicate := out[k]; duplicate {
+			return nil, fmt.Errorf("key %q is specified more than once", k)
 		}
 		out[k] = v
 	}
@@ -128,14 +131,14 @@ func ParsePolicy(name, value string) (Policy, error) {
 	p := DefaultPolicy
 	role, _, _ := strings.Cut(strings.TrimPrefix(name, PolicyPrefix), ".")
 	if roleOf(role) == "" {
-		return p, fmt.Errorf("does not name a role: use %sserver or %sserver.TENANT", PolicyPrefix, PolicyPrefix)
+		return p, fmt.Errorf("must include a role in the setting name, as in %sserver or %sserver.TENANT", PolicyPrefix, PolicyPrefix)
 	}
 	err := parseFields(value, map[string]field{
 		"min": number(&p.Min), "max": number(&p.Max), "cpu": fraction(&p.CPU), "queue": positive(&p.Queue),
 		"lag": duration(&p.Lag), "disk": duration(&p.Disk), "hold": duration(&p.Hold),
 	})
 	if err == nil && p.Max > 0 && p.Min > p.Max {
-		err = fmt.Errorf("has a minimum that is greater than its maximum")
+		err = fmt.Errorf("must not set min higher than max")
 	}
 	return p, err
 }

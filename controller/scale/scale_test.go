@@ -124,16 +124,16 @@ func TestSettings(t *testing.T) {
 	for _, c := range []struct{ name, value, want string }{
 		{PolicyPrefix + "server", "min=2; max=5; cpu=70%", ""},
 		{PolicyPrefix + "server.a.b", "hold=1m", ""},
-		{PolicyPrefix + "tenant", "min=2", "does not name a role"},
-		{PolicyPrefix + "broker", "min=5; max=2", "greater than its maximum"},
+		{PolicyPrefix + "tenant", "min=2", "must include a role"},
+		{PolicyPrefix + "broker", "min=5; max=2", "min higher than max"},
 		{PolicyPrefix + "broker", "cpu=170%", "cpu must be a percentage"},
-		{PolicyPrefix + "broker", "min=2; min=3", "duplicate"},
+		{PolicyPrefix + "broker", "min=2; min=3", "more than once"},
 		{PolicyPrefix + "broker", "size=2", `unknown key "size"`},
 		{SchedulePrefix + "x", "role=server; replicas=4; cron=0 8 * * *; for=1h", ""},
 		{SchedulePrefix + "x", "role=server; replicas=4; cron=0 88 * * *; for=1h", "cron"},
 		{SchedulePrefix + "x", "role=server; replicas=4; cron=0 8 * * *; for=1h; zone=Mars", "zone"},
 		{SchedulePrefix + "x", "role=server; cron=0 8 * * *; for=1h", "specify replicas"},
-		{SchedulePrefix, "role=server; replicas=4; cron=0 8 * * *; for=1h", "no name"},
+		{SchedulePrefix, "role=server; replicas=4; cron=0 8 * * *; for=1h", "a schedule name"},
 	} {
 		if err := Check(c.name, c.value); (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s %q: %v, want %q", c.name, c.value, err, c.want)

@@ -38,7 +38,7 @@ func ParseSchedule(name, value string) (Schedule, error) {
 	case err != nil:
 		return s, err
 	case s.Name == "":
-		return s, errors.New("has no name: use " + SchedulePrefix + "NAME")
+		return s, errors.New("must be followed by a schedule name, as in " + SchedulePrefix + "NAME")
 	case s.Role == "":
 		return s, errors.New("must name a role, such as role=broker")
 	case s.Replicas == 0 || s.For == 0 || when == "":

@@ -26,7 +26,7 @@ func (t *tx) bootstrap(c *pb.Bootstrap) (proto.Message, error) {
 func (t *tx) putInstance(c *pb.PutInstance) (proto.Message, error) {
 	in := c.Instance
 	if in.GetId() == "" || in.Role == pb.Role_ROLE_UNSPECIFIED {
-		return nil, apierr.Invalid("cannot register the instance: it has no id or no role")
+		return nil, apierr.Invalid("cannot register the instance: both an id and a role are required")
 	}
 	old := t.Instance(in.Id)
 	next := clone(in)

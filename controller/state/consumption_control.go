@@ -22,7 +22,7 @@ func (t *tx) realtimeTable(id uint32) (*pb.Table, error) {
 	case tab == nil:
 		return nil, apierr.NotFound("table with id %d does not exist", id)
 	case tab.Type != "REALTIME":
-		return nil, apierr.Invalid("table %q is %s and has no stream", tab.Name, tab.Type)
+		return nil, apierr.Invalid("table %q does not ingest from a stream because its type is %s", tab.Name, tab.Type)
 	}
 	return tab, nil
 }

@@ -101,7 +101,7 @@ func Import(r io.Reader) (*State, error) {
 		}
 		if err != nil {
 			if n == 1 && len(line) == 0 {
-				return nil, errors.New("the file is empty")
+				return nil, errors.New("the cluster state export file is empty")
 			}
 			s.buildIndexes()
 			return s, nil

@@ -66,7 +66,7 @@ func (t *tx) recordRemoval(l *pb.Load, made, replaced []*pb.Segment) error {
 	}
 	var told clusterstate.Removed
 	if err := json.Unmarshal([]byte(l.Result), &told); err != nil || told.Rows != gone || len(told.Digest) == 0 {
-		return apierr.Invalid("cannot commit load %d: it removes %d rows from table %q, but the task result has no digest or a different row count (%d)", l.Id, gone, tab.Name, told.Rows)
+		return apierr.Invalid("cannot commit load %d: the task result must include a digest of all %d rows removed from table %q (it reports %d rows)", l.Id, gone, tab.Name, told.Rows)
 	}
 	_, erases := t.removesHistory(l)
 	job := t.JobByNumber(l.Job)

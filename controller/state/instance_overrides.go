@@ -64,7 +64,7 @@ func (t *tx) setInstancePartitions(c *pb.DivideInstances) (proto.Message, error)
 	tab := clone(old)
 	for _, p := range c.Partitions {
 		if p.Class == "" || len(p.Groups) != int(p.Partitions*p.ReplicaGroups) {
-			return nil, apierr.Invalid("instance partitions of %q have %d server groups, but need one for each combination of %d partitions and %d replica groups",
+			return nil, apierr.Invalid("invalid instance partitions for %q: got %d server lists, expected one per partition and replica group (%d x %d)",
 				p.Class, len(p.Groups), p.Partitions, p.ReplicaGroups)
 		}
 		tab.InstancePartitions = slices.DeleteFunc(tab.InstancePartitions, func(o *pb.InstancePartitions) bool { return o.Class == p.Class })

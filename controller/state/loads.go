@@ -48,7 +48,7 @@ func (t *tx) beginLoad(c *pb.BeginLoad) (proto.Message, error) {
 	case tab.Temporal:
 		return nil, apierr.Conflict("table %q is temporal and accepts rows only through SQL, such as COPY", tab.Name)
 	case c.Key == "":
-		return nil, apierr.Invalid("cannot start the load: the request has no key")
+		return nil, apierr.Invalid("cannot start the load: the request has no idempotency key")
 	case c.Mode == pb.LoadMode_LOAD_MODE_UNSPECIFIED:
 		return nil, apierr.Invalid("cannot start the load: the request has no mode (append, replace or replace-range)")
 	case c.Mode == pb.LoadMode_LOAD_REPLACE_RANGE && c.FromTime >= c.ToTime:
@@ -130,7 +130,7 @@ func (t *tx) openLoad(id uint64) (*pb.Load, error) {
 func (t *tx) stageSegment(c *pb.StageSegment) (proto.Message, error) {
 	in := c.Segment
 	if in.GetName() == "" || in.GetUri() == "" {
-		return nil, apierr.Invalid("the staged segment has no name or no deep store location")
+		return nil, apierr.Invalid("cannot stage the segment: both a name and a deep store location are required")
 	}
 	l, err := t.openLoad(c.Load)
 	if err != nil {

@@ -207,7 +207,7 @@ func TestLoadErrors(t *testing.T) {
 	m.must(createTable("rt", "a"))
 	m.rejected(api.ErrConflict, "not OFFLINE", begin(m.st.TableByName("rt").Id, "k", pb.LoadMode_LOAD_APPEND))
 	m.rejected(api.ErrNotFound, "table with id 99 does not exist", begin(99, "k", pb.LoadMode_LOAD_APPEND))
-	m.rejected(api.ErrInvalid, "no key", begin(tab, "", pb.LoadMode_LOAD_APPEND))
+	m.rejected(api.ErrInvalid, "no idempotency key", begin(tab, "", pb.LoadMode_LOAD_APPEND))
 	m.rejected(api.ErrInvalid, "no mode", begin(tab, "k", 0))
 	m.rejected(api.ErrNotFound, "load 77 does not exist", stage(77, "a", 1))
 }

@@ -167,11 +167,11 @@ func checkEnd(seg *pb.Segment, r *pb.EndSegmentRequest) error {
 	case order == 0 && (r.Rows > 0 || r.Records > 0):
 		return apierr.Invalid("segment %s has %d records, but its offset range is empty", seg.Name, r.Records)
 	case r.Gap != nil && r.PartitionDone:
-		return apierr.Invalid("segment %s: an offset gap cannot follow the last segment of a closed partition", seg.Name)
+		return apierr.Invalid("cannot commit segment %s: the request both closes the partition and skips to a later offset", seg.Name)
 	case r.NewGeneration && r.Gap == nil:
 		return apierr.Invalid("segment %s: the stream was recreated, but the request has no start offset for the new stream", seg.Name)
 	case r.Gap != nil && !r.NewGeneration && bytes.Compare(r.Gap.ToOffset, r.EndOffset) < 0:
-		return apierr.Invalid("segment %s: the offset gap ends before the segment's end offset", seg.Name)
+		return apierr.Invalid("cannot commit segment %s: the offset to skip to is before the segment's end offset", seg.Name)
 	}
 	return nil
 }

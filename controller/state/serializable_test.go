@@ -16,7 +16,7 @@ func TestValidateReadsRejectsStreamTables(t *testing.T) {
 		reads := &pb.ValidateReads{Tables: []*pb.TableRead{{TableId: table, Index: m.index}}}
 		return &pb.Command{Version: cmdversion.WithLocks, Body: &pb.Command_ValidateReads{ValidateReads: reads}}
 	}
-	m.rejected(api.ErrUnsupported, "stream table", validate(1))
+	m.rejected(api.ErrUnsupported, "populated from a stream", validate(1))
 	m.rejected(api.ErrConflict, "dropped", validate(2))
 }
 

@@ -86,7 +86,7 @@ func (s *State) Backups() iter.Seq[*pb.Backup] { return sortedmap.Values(s.backu
 func (t *tx) putBackup(c *pb.PutBackup) error {
 	switch {
 	case c.Backup.GetName() == "" || c.Backup.Uri == "":
-		return apierr.Invalid("the backup has no name or no manifest")
+		return apierr.Invalid("cannot register the backup: both a name and a manifest location are required")
 	case t.Backup(c.Backup.Name) != nil:
 		return apierr.Conflict("backup %q already exists", c.Backup.Name)
 	}

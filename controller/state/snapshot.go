@@ -185,7 +185,7 @@ func (s *State) restore(rec *pb.SnapshotRecord) error {
 	case *pb.SnapshotRecord_Answer:
 		s.results.Restore(b.Answer)
 	default:
-		return fmt.Errorf("%w: a record of unknown kind", recordio.ErrSnapshot)
+		return fmt.Errorf("%w: unknown record type", recordio.ErrSnapshot)
 	}
 	return nil
 }
@@ -222,7 +222,7 @@ func (s *State) restoreEntity(c *pb.Change) error {
 	case *pb.Change_CommitRun:
 		s.commits.AddRun(e.CommitRun)
 	default:
-		return fmt.Errorf("%w: an entity of unknown kind", recordio.ErrSnapshot)
+		return fmt.Errorf("%w: unknown entity type", recordio.ErrSnapshot)
 	}
 	return nil
 }

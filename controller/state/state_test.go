@@ -214,7 +214,7 @@ func TestSchemaGuards(t *testing.T) {
 	m.rejected(api.ErrConflict, "already exists", create)
 	stale.GetPutSchema().ExpectedVersion = 7
 	m.rejected(api.ErrConflict, "modified concurrently", stale)
-	m.rejected(api.ErrInvalid, "no columns", putSchema("t"))
+	m.rejected(api.ErrInvalid, "at least one column", putSchema("t"))
 	m.rejected(api.ErrConflict, "modified concurrently", createTable("t", "z"))
 }
 
@@ -263,7 +263,7 @@ func TestInstances(t *testing.T) {
 	if res := m.must(putServer("s")); len(res.Changes) != 0 {
 		t.Errorf("registering again changes %v", res.Changes)
 	}
-	m.rejected(api.ErrInvalid, "no role", &pb.Command{Body: &pb.Command_PutInstance{PutInstance: &pb.PutInstance{Instance: &pb.Instance{Id: "x"}}}})
+	m.rejected(api.ErrInvalid, "a role are required", &pb.Command{Body: &pb.Command_PutInstance{PutInstance: &pb.PutInstance{Instance: &pb.Instance{Id: "x"}}}})
 	remove := &pb.Command{Body: &pb.Command_RemoveInstance{RemoveInstance: &pb.RemoveInstance{Id: "s"}}}
 	m.rejected(api.ErrConflict, m.last(id, 0).Name, remove)
 	m.must(deleteTable("t"))

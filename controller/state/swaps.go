@@ -34,7 +34,7 @@ func (t *tx) beginSwap(c *pb.BeginSwap) (proto.Message, error) {
 	case job.GetStatus() != pb.JobStatus_JOB_RUNNING:
 		return nil, apierr.Conflict("job %d is not running", c.Job)
 	case c.Worker == "":
-		return nil, apierr.Invalid("the subtask attempt does not name a worker")
+		return nil, apierr.Invalid("cannot start the subtask: the request does not specify a worker")
 	case c.TableId != 0 && t.Table(c.TableId) == nil:
 		return nil, apierr.NotFound("table with id %d does not exist", c.TableId)
 	}
@@ -114,7 +114,7 @@ func (t *tx) stageSwap(c *pb.StageSwap) (proto.Message, error) {
 	for _, in := range c.Segments {
 		switch {
 		case in.GetName() == "" || in.GetUri() == "":
-			return nil, apierr.Invalid("a new segment has no name or no deep store location")
+			return nil, apierr.Invalid("cannot stage a replacement segment: both a name and a deep store location are required")
 		case l.TableId == 0:
 			return nil, apierr.Invalid("cannot stage segment %s: the task is not associated with a table", in.Name)
 		case t.Segment(in.Name) != nil:
@@ -180,7 +180,7 @@ func checkRowsPreserved(tab *pb.Table, forgets bool, old, made []*pb.Segment) er
 	}
 	switch {
 	case dropped != 0 && tab.GetTemporal() && !forgets:
-		return apierr.Invalid("table %q is temporal, so its new segments must contain all rows of the segments that they replace", tab.Name)
+		return apierr.Invalid("cannot replace segments of temporal table %q: the replacement would drop rows", tab.Name)
 	case was != is:
 		return apierr.Invalid("cannot replace segments: the new segments cover %d rows, but the old ones cover %d", is, was)
 	case dropped == 0 && known && len(versions) == 1 && wasSum != isSum:
@@ -200,12 +200,12 @@ func checkRangesPreserved(old, made []*pb.Segment) error {
 			return clusterstate.LastSequence(o) == clusterstate.LastSequence(s) && o.Partition == s.Partition
 		})
 		if n < 0 {
-			return apierr.Invalid("cannot replace segments: new segment %s does not end at the same sequence number as any old segment in its partition", s.Name)
+			return apierr.Invalid("cannot replace segments: the end of new segment %s is not aligned with the end of an old segment", s.Name)
 		}
 		first, last := old[0], old[n]
 		if s.Partition != first.Partition || s.Sequence != first.Sequence || s.FirstSeq != first.FirstSeq || s.Generation != first.Generation ||
 			!bytes.Equal(s.StartOffset, first.StartOffset) || !bytes.Equal(s.EndOffset, last.EndOffset) {
-			return apierr.Invalid("segment %s does not cover the same offsets and rows as segments %s to %s, which it replaces", s.Name, first.Name, last.Name)
+			return apierr.Invalid("segment %s cannot replace segments %s to %s: it does not cover the same offsets and rows", s.Name, first.Name, last.Name)
 		}
 		for i, o := range old[:n] {
 			if next := old[i+1]; !Contiguous(o, next) {

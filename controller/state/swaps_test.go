@@ -98,11 +98,11 @@ func TestSwapMergesSegmentsOfAStream(t *testing.T) {
 	m.rejected(api.ErrConflict, "assigned to w", beginSwap(job.Number, 0, "x", tab, names[:3]...))
 	good := merged(m, "m", names[:3]...)
 	for what, change := range map[string]func(*pb.Segment){
-		"cover 29 rows":  func(s *pb.Segment) { s.Rows-- },
-		"checksum":       func(s *pb.Segment) { s.RowSum++ },
-		"does not cover": func(s *pb.Segment) { s.EndOffset = offset(29) },
-		"does not end at the same sequence number": func(s *pb.Segment) { s.LastSequence = 7 },
-		"has no name or no ":                       func(s *pb.Segment) { s.Uri = "" },
+		"cover 29 rows":                      func(s *pb.Segment) { s.Rows-- },
+		"checksum":                           func(s *pb.Segment) { s.RowSum++ },
+		"does not cover":                     func(s *pb.Segment) { s.EndOffset = offset(29) },
+		"is not aligned":                     func(s *pb.Segment) { s.LastSequence = 7 },
+		"a deep store location are required": func(s *pb.Segment) { s.Uri = "" },
 	} {
 		bad := clone(good)
 		change(bad)

@@ -19,7 +19,7 @@ import (
 func (t *tx) putSchema(c *pb.PutSchema) (proto.Message, error) {
 	in := c.Schema
 	if in.GetName() == "" || len(c.Columns) == 0 {
-		return nil, apierr.Invalid("the schema has no name or no columns")
+		return nil, apierr.Invalid("a schema must have a name and at least one column")
 	}
 	old := t.Schema(in.Name)
 	switch {
@@ -98,7 +98,7 @@ func (t *tx) deleteSchema(c *pb.DeleteSchema) (proto.Message, error) {
 func (t *tx) createTable(c *pb.CreateTable) (proto.Message, error) {
 	in := c.Table
 	if in.GetName() == "" || len(c.Columns) == 0 {
-		return nil, apierr.Invalid("the table has no name or no columns")
+		return nil, apierr.Invalid("a table must have a name and at least one column")
 	}
 	if t.cmd.Owner != "" && !t.roles.Exists(t.cmd.Owner) {
 		return nil, apierr.NotFound("role %q does not exist", t.cmd.Owner)

@@ -94,7 +94,7 @@ func (a *Accountant) CheckQuota(tab *pb.Table, size int64) error {
 		return api.Errorf(http.StatusForbidden, "storage quota exceeded: table %q uses %d bytes and cannot grow by %d bytes, because quota.storage is %d bytes", tab.Name, used, size, quota)
 	}
 	if why := a.overQuota(a.Cluster.State(), tab.Id, size)[tab.Id]; why != "" {
-		return api.Errorf(http.StatusForbidden, "storage quota exceeded: table %q cannot grow by %d bytes; including this load, %s", tab.Name, size, why)
+		return api.Errorf(http.StatusForbidden, "storage quota exceeded: table %q cannot grow by %d bytes: %s (including this load)", tab.Name, size, why)
 	}
 	return nil
 }

@@ -22,7 +22,7 @@ import (
 func (mgr *Manager) checkBrokers(cfg *schema.TableConfig) error {
 	tag := assign.BrokerTag(cfg.BrokerTenant)
 	if assign.TenantOf(tag) != schema.DefaultTenant && len(lookup.InstancesWithTag(mgr.Cluster.State(), pb.Role_ROLE_BROKER, tag)) == 0 {
-		return api.Errorf(http.StatusUnprocessableEntity, "table config: no broker has tag %s, so no broker could serve queries on the table", tag)
+		return api.Errorf(http.StatusUnprocessableEntity, "table config: no broker has tag %s; add the tag to a broker or change tenants.broker", tag)
 	}
 	return nil
 }
@@ -59,8 +59,10 @@ func (mgr *Manager) checkViewQuery(t *schema.Table) error {
 	names, err := mgr.TableNames(text)
 	switch own, _ := schema.SplitTableName(t.Name); {
 	case err != nil:
-	case !mgr.ReadsOnly(text) || len(names) == 0:
-		err = errors.New("the query must be read-only and must read from tables")
+	case !mgr.ReadsOnly(text):
+		err = errors.New("a materialized view's query must be read-only")
+	case len(names) == 0:
+		err = errors.New("a materialized view's query must read from at least one table")
 	case slices.ContainsFunc(names, func(n string) bool { return strings.EqualFold(n, own) }):
 		err = errors.New("a materialized view's query cannot refer to the view itself")
 	default:

@@ -161,7 +161,7 @@ func (mgr *Manager) parseUnredacted(configJSON, schemaJSON []byte) (*Definition,
 	}
 	faults = errors.Join(faults, pinotconf.Validate(cfg, d.Schema), mgr.checkExpressions(schema.NewTable(0, 0, name, typ, d.Schema, cfg)))
 	if cfg.Encryption.SSE != "" && mgr.DeepStore != nil && !strings.HasPrefix(mgr.DeepStore.URI(""), "s3:") {
-		faults = errors.Join(faults, errors.New("encryptionConfig requires an S3 deep store, but the deep store is a directory"))
+		faults = errors.Join(faults, errors.New("encryptionConfig requires an S3 deep store, but this cluster uses a local directory as its deep store"))
 	}
 	if faults != nil {
 		return nil, apierr.Invalid("table config: %v", apierr.OneLine(errors.Join(faults, mgr.placementError(name, typ, cfg))))

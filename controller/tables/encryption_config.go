@@ -21,7 +21,7 @@ func (mgr *Manager) checkKeyName(key string) error {
 	case key == "":
 		return nil
 	case mgr.Keys == nil:
-		return apierr.Invalid("table config: encryptionConfig.key requires a cluster started with --cluster-key, because rows and min/max values are written to the controller log")
+		return apierr.Invalid("table config: encryptionConfig.key requires a cluster started with --cluster-key; otherwise table data would be stored unencrypted in the Raft log")
 	}
 	if err := mgr.Keys.CheckName(key); err != nil {
 		return apierr.Invalid("table config: encryptionConfig.key: %v", err)

@@ -54,7 +54,7 @@ func checkHybridPair(s *schema.Schema, a, b *schema.TableConfig) error {
 	case a.Temporal != nil || b.Temporal != nil:
 		return apierr.Invalid("temporalConfig: %s cannot be both temporal and hybrid", s.Name)
 	case a.Model().Versioned() || b.Model().Versioned():
-		return apierr.Invalid("upsertConfig and dedupConfig: %s cannot be a hybrid table, because rows cannot replace each other across the REALTIME and OFFLINE tables", s.Name)
+		return apierr.Invalid("%s cannot be a hybrid table: upsertConfig and dedupConfig are not supported on hybrid tables", s.Name)
 	case at >= 0 && !s.Fields[at].IsTimeOrdered():
 		return apierr.Invalid("segmentsConfig.timeColumnName: values of %q do not sort chronologically, so they cannot define the time boundary of hybrid table %q",
 			a.TimeColumn, s.Name)

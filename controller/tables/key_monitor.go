@@ -212,7 +212,7 @@ func (mon *KeyMonitor) Run(ctx context.Context) {
 // materialized views.
 func (mon *KeyMonitor) Reconcile(ctx context.Context) (err error) {
 	if mon.LacksKey() {
-		return api.Errorf(http.StatusServiceUnavailable, "controller %s has no --cluster-key", mon.ID)
+		return api.Errorf(http.StatusServiceUnavailable, "cannot check table encryption keys: controller %s was started without --cluster-key", mon.ID)
 	}
 	st, tables := mon.Survey(ctx, 0)
 	if len(tables) == 0 {

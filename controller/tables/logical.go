@@ -189,7 +189,7 @@ func (u *tableUnion) resolve(name string) {
 		return
 	}
 	if want := u.view.Config.BrokerTenant; want != "" && want != clusterstate.BrokerTenant(tab) {
-		u.fail("brokerTenant: %s is served by broker tenant %s, not %s", name, clusterstate.BrokerTenant(tab), want)
+		u.fail("brokerTenant: %s is served by broker tenant %s, but the logical table specifies %s", name, clusterstate.BrokerTenant(tab), want)
 	}
 	for _, f := range u.schema.Fields {
 		if at := def.Schema.Index(f.Name); at < 0 {

@@ -104,7 +104,7 @@ func (l *ledger) entry(ctx context.Context, number uint64) (*entry, error) {
 		return nil, err
 	}
 	if e = new(entry); json.Unmarshal(raw, e) != nil || len(e.Files) == 0 {
-		return nil, fmt.Errorf("file ledger: %s is damaged", l.store.URI(l.key(number)))
+		return nil, fmt.Errorf("the list of ingested files in %s is damaged", l.store.URI(l.key(number)))
 	}
 	return e, nil
 }

@@ -391,7 +391,7 @@ func TestNewRejects(t *testing.T) {
 			t.Errorf("error %v, want %s", err, want)
 		}
 	}
-	f(`field "i": type record cannot be read from JSON`, Options{}, schema.Field{Name: "i", Type: schema.Type{ID: schema.TypeRecord}})
+	f(`field "i": JSON input is not supported for columns of type record`, Options{}, schema.Field{Name: "i", Type: schema.Type{ID: schema.TypeRecord}})
 	f(`field "i": path "a[0]": array positions and wildcards are not supported`, Options{}, schema.Field{Name: "i", Type: schema.Text, Path: "a[0]"})
 	f(`field "i": path "a..b": empty key`, Options{}, schema.Field{Name: "i", Type: schema.Text, Path: "a..b"})
 	f(`field "i": path "a.*": array positions and wildcards are not supported`, Options{}, schema.Field{Name: "i", Type: schema.Text, Path: "a.*"})

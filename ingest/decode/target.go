@@ -200,7 +200,7 @@ func newScalarTarget(f *schema.Field, typ schema.Type, opt Options) (*target, er
 		t.op = opUUID
 	default:
 		if !typ.OnlySQL() {
-			return nil, fmt.Errorf("type %s cannot be read from JSON", typ)
+			return nil, fmt.Errorf("JSON input is not supported for columns of type %s", typ)
 		}
 		t.op, t.parseSQL = opSQL, opt.ParseSQL
 	}

@@ -34,7 +34,7 @@ type level struct {
 	unknown       []byte
 }
 
-var errTwoArrays = errors.New("cannot unnest two different arrays ([*]) unless one is nested in the other")
+var errTwoArrays = errors.New("cannot unnest two independent arrays: all [*] paths must refer to the same array or to arrays nested in it")
 
 // items returns the element node of the array at n, adding a level if necessary.
 func (d *jsonDecoder) items(n *node) (*node, error) {

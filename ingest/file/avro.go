@@ -207,7 +207,7 @@ func (r *avroReader) makePlan() error {
 
 // errPathIntoMap is returned by openAvro if a field's path points into an Avro map. Such a file
 // must be read with the slower recordReader.
-var errPathIntoMap = errors.New("a field path points into an Avro map")
+var errPathIntoMap = errors.New("field paths into Avro maps are not supported by the columnar reader")
 
 // avroPlanner walks an Avro schema and lists, by dotted name, the values that a table field can
 // read.

@@ -70,7 +70,7 @@ func (s *stream) decompress() error {
 		}
 	}
 	if _, c := splitName(s.in.Path); c != plain && s.in.Bytes > 0 && !looksLikeText(head) {
-		return fileerr.Corruptf("the file extension indicates compression, but the content is neither compressed nor text")
+		return fileerr.Corruptf("unrecognized file content: it does not match the compression format of the file extension")
 	}
 	s.compressed = false
 	return nil

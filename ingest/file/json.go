@@ -148,7 +148,7 @@ func (r *jsonReader) errorOf(x ingest.Rejected) *Error {
 }
 
 // errBufferPinned reports that the buffer needs a refill while the current batch still points into it.
-var errBufferPinned = errors.New("the read buffer is full")
+var errBufferPinned = errors.New("cannot refill the JSON read buffer while the current batch is using it")
 
 // jsonState is the token that the reader expects next.
 type jsonState uint8

@@ -92,7 +92,7 @@ func (p *ParquetFile) readFittingRows(ctx context.Context, memory *filemem.Reser
 	}
 }
 
-var errBatchTooLarge = errors.New("batch too large")
+var errBatchTooLarge = errors.New("a batch of Parquet rows exceeds the memory limit")
 
 // expandedBytes estimates the size of e after replacing its dictionary IDs with values.
 func expandedBytes(e *column.Encoded) int {

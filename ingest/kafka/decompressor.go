@@ -30,7 +30,7 @@ const (
 
 // errFetchFull ends the processing of a fetch response. The client keeps the batches that it has
 // decompressed and fetches the others again.
-var errFetchFull = errors.New("the fetch has reached its decompressed size limit")
+var errFetchFull = errors.New("the Kafka fetch response exceeds the size limit when decompressed")
 
 // decompressedLimit returns how large one batch, and roughly one fetch, may be after decompression.
 func decompressedLimit(fetchBytes int32) int {
@@ -90,7 +90,7 @@ func newBatchDecompressor(limit int) (kgo.Decompressor, error) {
 	defer cl.Close()
 	batches, ok := cl.OptValue(kgo.WithDecompressor).(kgo.Decompressor)
 	if !ok {
-		return nil, errors.New("the client has no decompressor")
+		return nil, errors.New("could not get the default decompressor from the Kafka client library")
 	}
 	return batches, nil
 }

@@ -48,7 +48,7 @@ func readStore(p *properties, name, inline string) (*store, error) {
 	case text != "" && file != "":
 		return nil, fmt.Errorf("kafka: %s and ssl.%s.location are mutually exclusive", inline, name)
 	case text != "" && kind != "PEM":
-		return nil, fmt.Errorf("kafka: %s needs ssl.%s.type PEM", inline, name)
+		return nil, fmt.Errorf("kafka: %s requires ssl.%s.type=PEM", inline, name)
 	case text != "":
 		return &store{content: []byte(text), isPEM: true}, nil
 	}

@@ -49,7 +49,7 @@ func TestInvalidOptions(t *testing.T) {
 	f("ScramLoginModule", "security.protocol", "SASL_SSL", "sasl.mechanism", "PLAIN", "sasl.jaas.config", scramJaas)
 	f("BCFKS", "security.protocol", "SSL", "ssl.truststore.location", "/x", "ssl.truststore.type", "BCFKS")
 	f("exceeds the size limit", "security.protocol", "SSL", "ssl.truststore.location", "/dev/zero")
-	f("type PEM", "security.protocol", "SSL", "ssl.truststore.certificates", "x")
+	f("type=PEM", "security.protocol", "SSL", "ssl.truststore.certificates", "x")
 	f("sasl.username needs", "stream.sasl_username", "u")
 	f("must be set together", "security.protocol", "SASL_SSL", "sasl.mechanism", "PLAIN", "sasl.password", "p")
 	f("awsProfileName", "security.protocol", "SASL_SSL", "sasl.mechanism", "AWS_MSK_IAM", "sasl.jaas.config", `x.IAMLoginModule required awsProfileName="p";`)

@@ -124,8 +124,10 @@ func userOf(p *properties, module string) (user, pass string, err error) {
 	switch {
 	case user == "" && pass == "":
 		return credentials(jaas, module)
-	case jaas != "" || user == "":
-		return "", "", fmt.Errorf("kafka: sasl.username and sasl.password must be set together, and cannot be combined with sasl.jaas.config")
+	case user == "":
+		return "", "", fmt.Errorf("kafka: sasl.username and sasl.password must be set together")
+	case jaas != "":
+		return "kafka: sasl.username and sasl.password cannot be combined with sasl.jaas.config", "", fmt.Errorf("kafka: sasl.username and sasl.password must be set together, and cannot be combined with sasl.jaas.config")
 	}
 	return user, pass, nil
 }

@@ -4,15 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"github.com/alluviumdb/alluvium/internal/awsconf"
-	"github.com/alluviumdb/alluvium/internal/safego"
+	"math/rand/v2"
+	"sync"
+	"time"
+
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/kinesis"
 	"github.com/aws/aws-sdk-go-v2/service/kinesis/types"
 	"github.com/aws/smithy-go"
-	"math/rand/v2"
-	"sync"
-	"time"
+
+	"github.com/alluviumdb/alluvium/internal/awsconf"
+	"github.com/alluviumdb/alluvium/internal/safego"
 )
 
 // fanOut manages this process's enhanced fan-out subscription for one consumer and shard: when to
@@ -50,7 +52,7 @@ const (
 )
 
 var (
-	errTakenOver = errors.New("another server holds this consumer's subscription to the shard")
+	errTakenOver = errors.New("another server is already subscribed to the shard with the same enhanced fan-out consumer")
 	errEnded     = errors.New("the subscription ended prematurely")
 )
 

@@ -147,7 +147,7 @@ func TestServersDoNotFightForASubscription(t *testing.T) {
 		}
 		expect(t, "consumers", b.fake.Consumers(b.stream), "[alluvium-c1]")
 		expect(t, "pushed", b.usage().PushedShards+other.usage().PushedShards, 1)
-		contains(t, b.usage().Note+other.usage().Note, "another server holds this consumer's subscription")
+		contains(t, b.usage().Note+other.usage().Note, "another server is already subscribed")
 		expect(t, "fault", b.events.takeError(), nil)
 	})
 }

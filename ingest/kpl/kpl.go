@@ -94,7 +94,7 @@ func (t *tables) record(message []byte) (Record, error) {
 		return err
 	})
 	if err == nil && (r.Key == nil || r.Data == nil) {
-		err = errors.New("a subrecord has no partition key or no data")
+		err = errors.New("a KPL subrecord is missing its partition key or its data")
 	}
 	return r, err
 }

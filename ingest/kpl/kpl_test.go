@@ -42,7 +42,7 @@ func TestUnpack(t *testing.T) {
 	f(sealed("\x0a\x05k"), "not a valid Protobuf message")
 	f(sealed("\x0a\x01k\x1a\x05\x08\x01\x1a\x01x"), "key index 1 is out of range")
 	f(sealed("\x0a\x01k\x1a\x07\x08\x00\x10\x00\x1a\x01x"), "key index 0 is out of range")
-	f(sealed("\x0a\x01k\x1a\x02\x08\x00"), "has no partition key or no data")
+	f(sealed("\x0a\x01k\x1a\x02\x08\x00"), "is missing its partition key or its data")
 }
 
 func FuzzUnpack(f *testing.F) {

@@ -122,7 +122,7 @@ func New(properties map[string]string) (*Client, error) {
 	err := errors.Join(c.configureAuth(take), configureTLS(transport, take))
 	for _, key := range slices.Sorted(maps.Keys(properties)) {
 		if strings.HasPrefix(key, "schema.registry.ssl.") && strings.HasSuffix(key, ".location") {
-			err = errors.Join(err, fmt.Errorf("%s is not supported: supply PEM in schema.registry.ssl.truststore.certificates, …keystore.certificate.chain and …keystore.key, which accept ${file:/path}", key))
+			err = errors.Join(err, fmt.Errorf("%s is not supported: supply PEM text or a ${file:/path} reference in schema.registry.ssl.truststore.certificates, schema.registry.ssl.keystore.certificate.chain or schema.registry.ssl.keystore.key", key))
 		}
 	}
 	return c, err
@@ -156,7 +156,7 @@ func configureTLS(t *http.Transport, take func(string) string) error {
 	if chain, key := take("ssl.keystore.certificate.chain"), take("ssl.keystore.key"); chain+key != "" {
 		own, err := tls.X509KeyPair([]byte(chain), []byte(key))
 		if err != nil {
-			return fmt.Errorf("schema.registry.ssl.keystore.certificate.chain and .key: %w", err)
+			return fmt.Errorf("invalid client certificate or key in schema.registry.ssl.keystore.certificate.chain and schema.registry.ssl.keystore.key: %w", err)
 		}
 		t.TLSClientConfig.Certificates = []tls.Certificate{own}
 	}

@@ -198,7 +198,7 @@ func (r *References) checkFiles(cfg *schema.StreamConfig) error {
 func (r *References) CheckPrivacyKeys(cfg *schema.TableConfig) error {
 	for _, rule := range cfg.Ingestion.Privacy {
 		if _, path, _ := schema.ParseKeyReference(rule.Key); path != "" && !r.inDirs(path) {
-			return fmt.Errorf("privacyConfigs: the key of column %q must be a file directly in %s (controller flag --secret-dirs)",
+			return fmt.Errorf("privacyConfigs: the key file for column %q must be located directly in %s (controller flag --secret-dirs)",
 				rule.Column, strings.Join(r.Dirs, ", "))
 		}
 	}
@@ -212,15 +212,15 @@ func (r *References) file(path string) (string, error) {
 	st, err := os.Stat(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return "", errors.New("the file does not exist on the server")
+		return "the secret file does not exist on the server", errors.New("the file does not exist on the server")
 	case err != nil:
-		return "", errors.New("the server cannot read the file")
+		return "the server cannot read the secret file", errors.New("the server cannot read the file")
 	case !st.Mode().IsRegular() || st.Size() > maxSecretBytes:
 		return "", fmt.Errorf("the secret file must be a regular file of at most %d bytes", maxSecretBytes)
 	}
 	f, err := os.Open(path)
 	if err != nil {
-		return "", errors.New("the server cannot read the file")
+		return "the server cannot read the secret file", errors.New("the server cannot read the file")
 	}
 	defer f.Close()
 	b, err := io.ReadAll(io.LimitReader(f, maxSecretBytes))

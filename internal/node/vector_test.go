@@ -83,7 +83,7 @@ func TestMaterializedViewOfPinot(t *testing.T) {
 		return fmt.Appendf(nil, `{"tableName":"daily_OFFLINE","isMaterializedView":true,
 			"task":{"taskTypeConfigsMap":{"MaterializedViewTask":{"definedSQL":%q,"schedule":"* * * * * ?"}}}}`, query)
 	}
-	for query, reason := range map[string]string{"DELETE FROM flights": "read from tables", "SELECT * FROM daily": "the view itself", "SELEC": "syntax error"} {
+	for query, reason := range map[string]string{"DELETE FROM flights": "must be read-only", "SELECT * FROM daily": "the view itself", "SELEC": "syntax error"} {
 		if status, raw := c.try("POST", "/tables", config(query)); status != 400 || !strings.Contains(string(raw), reason) {
 			t.Errorf("%s: %d %s", query, status, raw)
 		}

@@ -76,7 +76,7 @@ func (x *filter) MayContain(v column.Value) bool { return x.mayContainHash(segme
 func (x *filter) Verify(values *column.Vector) error {
 	for _, h := range nonNullHashes(values) {
 		if !x.mayContainHash(h) {
-			return segment.Corruptf("bloom filter is missing a value")
+			return segment.Corruptf("bloom filter is missing a value that occurs in its column")
 		}
 	}
 	return nil

@@ -125,7 +125,7 @@ func newAccumulator(p *plan) *accumulator {
 
 func (a *accumulator) add(v *column.Vector) error {
 	if v.Wide() || v.Kind() == schema.KindList && v.Elems.Wide() {
-		return segment.Unsupportedf("a numeric of more than 38 digits")
+		return segment.Unsupportedf("cannot store a numeric value with more than 38 digits")
 	}
 	d := &a.data
 	d.addNulls(v, d.n)

@@ -113,7 +113,7 @@ func planColumn(f *schema.Field, ix *schema.IndexingConfig) (plan, error) {
 	}
 	if p.granularities = ix.Timestamps[f.Name]; len(p.granularities) > 0 {
 		if err := schema.CheckTimestampIndex(f.Type); err != nil {
-			return p, segment.Unsupportedf("timestamp index of column %q: %v", f.Name, err)
+			return p, segment.Unsupportedf("cannot build a timestamp index on column %q: %v", f.Name, err)
 		}
 	}
 	for _, t := range indextype.Pruning {

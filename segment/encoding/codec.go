@@ -46,7 +46,7 @@ func ParseCodec(name string) (Codec, error) {
 	case "ZSTANDARD", "ZSTD", "GZIP":
 		return CodecZSTD, nil
 	}
-	return 0, segment.Unsupportedf("compression codec %q", name)
+	return 0, segment.Unsupportedf("unknown compression codec %q", name)
 }
 
 // maxChunkBytes bounds a decompressed chunk, and so the longest value.

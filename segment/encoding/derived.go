@@ -77,7 +77,7 @@ func newDerived[T tableEntry](body []byte, base IDs, baseCard, card int) (IDs, e
 	d := &DerivedIDs[T]{base, View[T](body)}
 	for _, id := range d.table {
 		if uint64(id) >= uint64(card) {
-			return nil, segment.Corruptf("id is out of range for a dictionary of %d values", card)
+			return nil, segment.Corruptf("a dictionary id is out of range: the dictionary has %d values", card)
 		}
 	}
 	return d, nil

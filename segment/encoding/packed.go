@@ -38,7 +38,7 @@ func NewPacked(buf []byte, n int, w uint, cardinality int) (*Packed, error) {
 		return nil, segment.Corruptf("the column has dictionary ids but no dictionary")
 	}
 	if uint64(lowMask(w)) >= uint64(cardinality) && p.anyAtLeast(blocks(n), uint32(cardinality)) {
-		return nil, segment.Corruptf("id is out of range for a dictionary of %d values", cardinality)
+		return nil, segment.Corruptf("a dictionary id is out of range: the dictionary has %d values", cardinality)
 	}
 	return p, nil
 }

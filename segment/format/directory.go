@@ -284,7 +284,7 @@ func (c *Column) readExtension(r *reader, limit uint64) {
 		return
 	}
 	if r.err = e.err; r.err == nil && len(e.b) != 0 {
-		r.fail("trailing bytes after an extension")
+		r.fail("trailing bytes after a column metadata extension")
 	}
 	if r.err != nil {
 		r.b = nil
@@ -293,7 +293,7 @@ func (c *Column) readExtension(r *reader, limit uint64) {
 
 func (c *Column) readChild(r *reader, limit uint64) {
 	if c.isChild || c.Meta.Type.Kind() != schema.KindList || c.Child != nil {
-		r.fail("a non-list column has list elements")
+		r.fail("unexpected list element metadata in a column entry")
 		return
 	}
 	c.ChildRows = r.uint32v()

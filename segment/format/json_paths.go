@@ -41,7 +41,7 @@ func readJSONPaths(r *reader, c *segment.ColumnMeta) *shred.Directory {
 	for range n {
 		p := d.Add(int(r.byte()), r.string())
 		if p == nil {
-			r.fail("a JSON path has no parent")
+			r.fail("the parent of a JSON path is missing from the path list")
 			break
 		}
 		for t := range segment.NumJSONTypes {

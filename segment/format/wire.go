@@ -80,7 +80,7 @@ func (r *reader) varint() int64 {
 func (r *reader) uint32v() uint32 {
 	x := r.uvarint()
 	if x > math.MaxUint32 {
-		r.fail("number too large")
+		r.fail("an integer field exceeds 32 bits")
 		return 0
 	}
 	return uint32(x)

@@ -96,7 +96,7 @@ func (r *Reader) Int() int64 {
 func (r *Reader) Count() int {
 	n := r.Uint()
 	if n > uint64(len(r.dir)) {
-		r.fail("element count exceeds the remaining size of the directory")
+		r.fail("element count exceeds the remaining size of the frame directory")
 		return 0
 	}
 	return int(n)
@@ -106,7 +106,7 @@ func (r *Reader) Count() int {
 func (r *Reader) Text() string {
 	n := r.Uint()
 	if n > uint64(len(r.dir)) {
-		r.fail("string extends beyond the directory")
+		r.fail("a string extends beyond the end of the frame directory")
 		return ""
 	}
 	s := string(r.dir[:n])

@@ -34,7 +34,7 @@ func Open(buf []byte, docs uint32) (*Graph, error) {
 	}
 	head := encoding.View[uint32](buf[:headBytes])
 	if head[headVersion] < 1 || head[headVersion] > version {
-		return nil, segment.Unsupportedf("vector index version %d", head[headVersion])
+		return nil, segment.Unsupportedf("unknown vector index version %d", head[headVersion])
 	}
 	within := func(word int, lo, hi uint32) bool { return lo <= head[word] && head[word] <= hi }
 	if !within(headDistance, uint32(schema.DistanceL2), uint32(schema.DistanceInnerProduct)) ||
@@ -86,7 +86,7 @@ func (g *Graph) openRows() error {
 			g.unindexed = append(g.unindexed, doc)
 		}
 		if twin := r[rowDuplicate]; twin != none && (twin <= doc || twin >= g.Docs()) {
-			return segment.Corruptf("vector index: document %d has an invalid reference to duplicate document %d", doc, twin)
+			return segment.Corruptf("vector index: document %d has an invalid link to its duplicate (document %d)", doc, twin)
 		}
 		if r[rowUpper] == none {
 			continue
@@ -97,7 +97,7 @@ func (g *Graph) openRows() error {
 		next += 1 + int(g.upper[next])*g.links
 	}
 	if next != len(g.upper) {
-		return segment.Corruptf("vector index: the size of the upper layers (%d words) does not match the size of their neighbor lists (%d words)", len(g.upper), next)
+		return segment.Corruptf("vector index: the upper layer array has length %d, expected %d", len(g.upper), next)
 	}
 	return nil
 }

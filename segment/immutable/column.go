@@ -74,7 +74,7 @@ func (c *Column) openNulls() error {
 		return err
 	}
 	if c.nulls.GetCardinality() != uint64(c.meta.Nulls) {
-		return segment.Corruptf("NULL count does not match the footer")
+		return segment.Corruptf("a column's NULL bitmap does not match the NULL count in the segment footer")
 	}
 	return nil
 }

@@ -37,7 +37,7 @@ func (c *Column) baseOf(raw []byte, f *format.Footer, byID map[uint32]int) (int,
 	}
 	m := f.Columns[i].Meta
 	if m.Encoding != segment.EncodingDict && m.Encoding != segment.EncodingRLE || m.Nulls != 0 {
-		return 0, segment.Corruptf("cannot derive dictionary ids from column %q because it contains NULLs or does not store its own ids", m.Name)
+		return 0, segment.Corruptf("dictionary ids are derived from column %q, which must be dictionary-encoded and free of NULLs", m.Name)
 	}
 	return i, nil
 }

@@ -123,7 +123,7 @@ func (t *starTree) metadata() *segment.Metadata {
 // the dictionary of col, the corresponding segment column.
 func (t *starTree) openDimension(e *format.Column, col *Column) (*Column, error) {
 	if col == nil {
-		return nil, segment.Corruptf("the segment has no such column")
+		return nil, segment.Corruptf("the star-tree dimension refers to a column that is not in the segment")
 	}
 	card := uint32(0)
 	if col.dict != nil {

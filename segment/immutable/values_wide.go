@@ -143,7 +143,7 @@ func (c *Column) openList() error {
 		return err
 	}
 	if !validListOffsets(starts, int(c.rows)+1, int64(c.entry.ChildRows)) {
-		return segment.Corruptf("list offsets extend beyond the elements")
+		return segment.Corruptf("the offsets of a list column point past its last element")
 	}
 	child, err := c.seg.openColumn(c.entry.Child, c.entry.ChildRows)
 	if err != nil {

@@ -44,7 +44,7 @@ func NewDictionary(values *column.Vector) *Dictionary {
 // OpenPackedDictionary opens a dictionary of n packed strings of type t.
 func OpenPackedDictionary(buf []byte, n int, t schema.Type) (*Dictionary, error) {
 	if t.Kind() != schema.KindBytes {
-		return nil, segment.Corruptf("a column of non-string type %v has a dictionary of packed strings", t)
+		return nil, segment.Corruptf("dictionary uses a string encoding, but the column has type %v", t)
 	}
 	x, err := encoding.NewPackedStrings(buf, n, t)
 	if err != nil {

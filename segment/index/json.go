@@ -70,7 +70,7 @@ func OpenJSON(buf []byte, docs uint32) (*JSON, error) {
 		return nil, err
 	}
 	if docs == 0 && x.total != 0 {
-		return nil, segment.Corruptf("a JSON index has no rows, but its count of flattened documents is not zero")
+		return nil, segment.Corruptf("the JSON index of an empty segment has %d flattened documents, expected 0", x.total)
 	}
 	if x.records, err = encoding.NewFOR[int64](s[6], int(docs)+1); err != nil {
 		return nil, err
@@ -107,7 +107,7 @@ func (x *JSON) readFirst(b []byte, paths, terms int) error {
 	x.first = make([]int64, paths+1)
 	f.Read(0, x.first)
 	if x.first[0] != 0 || x.first[paths] != int64(terms) || !sort.SliceIsSorted(x.first, func(i, j int) bool { return x.first[i] < x.first[j] }) {
-		return segment.Corruptf("JSON index terms do not match its paths")
+		return segment.Corruptf("the term list of a JSON index is inconsistent with its path list")
 	}
 	return nil
 }

@@ -17,7 +17,7 @@ import (
 )
 
 // ErrIndexTooLarge is returned when an index would exceed the limits of its format.
-var ErrIndexTooLarge = errors.New("index too large")
+var ErrIndexTooLarge = errors.New("the index exceeds the size limit of the segment format")
 
 // maxJSONDepth is the maximum nesting depth that is indexed.
 const maxJSONDepth = 128

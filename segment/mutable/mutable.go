@@ -121,7 +121,7 @@ type Segment struct {
 // could not be sealed.
 func New(cfg Config) (*Segment, error) {
 	if cfg.Table == nil || cfg.Table.Schema == nil {
-		return nil, errors.New("consuming segment needs a table with a schema")
+		return nil, errors.New("cannot create a consuming segment: the table schema is missing")
 	}
 	s := &Segment{cfg: cfg, growth: new(segment.Identity), vectors: map[int]*growingVectors{}}
 	if s.cfg.TimeColumn == 0 {

@@ -91,7 +91,7 @@ func (w *columnWriter) restoreDictionary(p *part, fresh *column.Vector, scratch 
 		}
 	}
 	if w.dict.size() != p.dictSize || p.ids != nil && int(p.hi) >= max(p.dictSize, 1) {
-		return segment.Corruptf("block does not match its dictionary: the highest id is %d and the dictionary has %d values, expected %d", p.hi, w.dict.size(), p.dictSize)
+		return segment.Corruptf("block does not match its dictionary: the dictionary has %d values, but the block expects %d and uses ids up to %d", w.dict.size(), p.dictSize, p.hi)
 	}
 	return nil
 }

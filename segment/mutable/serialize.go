@@ -130,7 +130,7 @@ func ReadBlock(r *frame.Reader, s *schema.Schema, file any, fresh bool) (*Block,
 func readPart(r *frame.Reader, t schema.Type, fresh bool) (*part, error) {
 	p := &part{closed: true, packed: int64(r.Uint() & math.MaxInt64), nulls: encoding.View[uint64](r.Array())}
 	if len(p.nulls) != 0 && len(p.nulls) != nullWords {
-		return nil, segment.Corruptf("invalid NULL bitmap of %d words in a block", len(p.nulls))
+		return nil, segment.Corruptf("a block's NULL bitmap has an invalid length of %d", len(p.nulls))
 	}
 	var err error
 	if r.Uint() == 0 {

@@ -108,7 +108,7 @@ func (t *Nodes) checkChildren(i uint32, n node, d *Reader) error {
 			return segment.Corruptf("the children of star-tree node %d have invalid dimension values", i)
 		case k.value == starValue:
 			if c == 0 {
-				return segment.Corruptf("star-tree node %d has a star node as its first child, expected a regular node", i)
+				return segment.Corruptf("the first child of star-tree node %d must not be a star (wildcard) node", i)
 			}
 			continue
 		case k.start != at:

@@ -38,7 +38,7 @@ const (
 // Errors of Resolve, checked with errors.Is.
 var (
 	// ErrPartitions is returned for rows of several partitions, which have no common order.
-	ErrPartitions = errors.New("cannot resolve row versions across several partitions of a bitemporal table")
+	ErrPartitions = errors.New("cannot resolve row versions of a bitemporal table: the input segments must all belong to one partition")
 )
 
 // Columns holds the IDs of a table's temporal columns.

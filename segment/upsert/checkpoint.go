@@ -57,7 +57,7 @@ const (
 
 // ErrMoved is returned by Save if the state at the requested row can no longer be reconstructed. A
 // later row may succeed.
-var ErrMoved = errors.New("cannot checkpoint the primary key index because it has advanced too far past the requested row")
+var ErrMoved = errors.New("cannot checkpoint the primary key index: its state at the requested row is no longer available")
 
 // mark captures the state at a segment's first row that the undo log cannot reconstruct.
 type mark struct {

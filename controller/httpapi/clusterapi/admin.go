@@ -87,7 +87,7 @@ func (h *Handlers) queryTables(r *http.Request) (any, error) {
 		return nil, err
 	}
 	if h.TableNames == nil {
-		return nil, api.Errorf(http.StatusUnprocessableEntity, "this controller cannot parse SQL")
+		return nil, api.Errorf(http.StatusUnprocessableEntity, "cannot extract table names from the query: no SQL parser is configured on this controller")
 	}
 	names, err := h.TableNames(req.SQL)
 	if err != nil {

@@ -118,7 +118,7 @@ func (h *handlers) linkDashboard(r *http.Request) (any, error) {
 	case auth.PrincipalOf(r.Context()).Token:
 		return nil, api.Errorf(http.StatusForbidden, "cannot create a link when authenticated with a token, because the link could outlive the token")
 	case (!known || auth.LoginOf(r.Context()).Method == auth.ByEmergency) && !h.Authz.IsOpen():
-		return nil, apierr.Invalid("only users defined in the cluster can create dashboard links: log in as such a user, or create a token for the dashboard")
+		return nil, apierr.Invalid("cannot create a dashboard link with an external or emergency login: log in as a user defined in the cluster, or create a token for the dashboard")
 	}
 	until := h.Now().Add(time.Duration(req.Hours) * time.Hour).Truncate(time.Second).UTC()
 	token := h.grants().token(grant{user: user, what: grantOf(o, d), until: until})

@@ -179,7 +179,7 @@ func (h *Handlers) resumeStopped(ctx context.Context, tab *pb.Table, from string
 
 func (h *Handlers) resumeTable(ctx context.Context, tab *pb.Table, from string, wanted []uint32) (any, error) {
 	if len(wanted) > 0 {
-		return nil, apierr.Invalid("parameter partitions: table %q is paused, and its partitions cannot be resumed individually", tab.Name)
+		return nil, apierr.Invalid("cannot resume individual partitions while the whole table %q is paused: omit the partitions parameter", tab.Name)
 	}
 	note := ""
 	if from != pinotconf.ResumeLast {
@@ -276,7 +276,7 @@ func (h *Handlers) positions(tab *pb.Table, req *moveRequest) (map[uint32]string
 		case err != nil:
 			return apierr.Invalid("partition %d: %v", id, err)
 		case at == pinotconf.ResumeLast:
-			return apierr.Invalid("partition %d: cannot move the offset to lastConsumed; specify another position", id)
+			return apierr.Invalid("partition %d: lastConsumed is not a valid target when moving an offset; specify another position", id)
 		case h.Offsets.TransactionalPartitions(tab)[id] == nil && h.Cluster.State().Partition(tab.Id, id) == nil:
 			return apierr.NotFound("table %q has no partition %d", tab.Name, id)
 		}

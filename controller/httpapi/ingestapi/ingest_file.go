@@ -36,7 +36,7 @@ func (h *Handlers) ingestRoutes() []httpapi.Route {
 // fileLoadOf parses the target table and the load options from a request.
 func (h *Handlers) fileLoadOf(r *http.Request) (*pb.Table, *loads.FileLoad, error) {
 	if h.Loads.BuildFile == nil {
-		return nil, nil, api.Errorf(http.StatusUnprocessableEntity, "this controller cannot build segments: use alluvium ingest")
+		return nil, nil, api.Errorf(http.StatusUnprocessableEntity, "file ingestion is not configured on this controller: load the file with the alluvium ingest command")
 	}
 	q := r.URL.Query()
 	tab, err := lookup.OfflineTable(h.Cluster.State(), q.Get("tableNameWithType"))

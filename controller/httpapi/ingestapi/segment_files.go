@@ -154,7 +154,7 @@ func (h *Handlers) postSegmentList(r *http.Request) (any, error) {
 	}
 	lines := strings.Split(strings.TrimSpace(string(list)), "\n")
 	if len(lines)%2 != 0 {
-		return nil, apierr.Invalid("all_segments_metadata must have a name line and a URI line for each segment")
+		return nil, apierr.Invalid("file all_segments_metadata must have two lines per segment: the segment name, then its URI")
 	}
 	var tab *pb.Table
 	var names []string

@@ -72,7 +72,7 @@ func (h *Handlers) previewDrain(r *http.Request) (any, error) {
 func (h *Handlers) server(r *http.Request) (*pb.Instance, error) {
 	in, err := h.instance(r)
 	if err == nil && in.Role != pb.Role_ROLE_SERVER {
-		return nil, apierr.Invalid("instance %s is not a server and holds no segments", in.Id)
+		return nil, apierr.Invalid("instance %s is not a server: only servers can be drained", in.Id)
 	}
 	return in, err
 }

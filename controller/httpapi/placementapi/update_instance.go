@@ -138,7 +138,7 @@ func onePool(pool *string, pools map[string]json.RawMessage) (*string, error) {
 	for _, raw := range pools {
 		name := strings.Trim(string(raw), `"`)
 		if pool != nil && *pool != name {
-			return nil, apierr.Invalid("pools: an instance must be in the same pool for all its tags")
+			return nil, apierr.Invalid("pools: assigning an instance to several pools is not supported; use the same pool for every tag")
 		}
 		pool = &name
 	}

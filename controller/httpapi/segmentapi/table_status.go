@@ -257,7 +257,7 @@ func (h *Handlers) deleteByTime(r *http.Request) (any, error) {
 		return nil, apierr.Invalid("startTimestamp or endTimestamp is missing")
 	}
 	if v, err := httpapi.BoolParam(r, "excludeOverlapping", true); err != nil || !v {
-		return nil, apierr.Invalid("excludeOverlapping must be true: otherwise rows outside the range would be deleted")
+		return nil, apierr.Invalid("at least one of the parameters startTimestamp and endTimestamp is required")
 	}
 	tab, list, err := h.segmentsInRange(r, true)
 	if err != nil {

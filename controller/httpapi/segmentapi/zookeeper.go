@@ -114,7 +114,7 @@ func (h *Handlers) atPath(f func(*zkNode) (any, error)) func(*http.Request) (any
 	return func(r *http.Request) (any, error) {
 		path := cmp.Or(strings.TrimSpace(r.URL.Query().Get("path")), "/")
 		if !strings.HasPrefix(path, "/") || path != "/" && strings.HasSuffix(path, "/") {
-			return nil, apierr.Invalid("parameter path: %q must begin with / and not end with it", path)
+			return nil, apierr.Invalid("parameter path: %q must begin with a slash and have no trailing slash", path)
 		}
 		node := zkDir(map[string]*zkNode{httpapi.ClusterName: h.zkCluster(r)})
 		for _, name := range strings.FieldsFunc(path, func(r rune) bool { return r == '/' }) {

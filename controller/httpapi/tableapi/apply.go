@@ -94,7 +94,7 @@ func (d *documentSet) add(doc rest.ApplyDocument) error {
 		d.any.schemas = true
 		return addUnique(d.schemas, *head.SchemaName, doc)
 	case head.TableName == nil:
-		return errors.New("is not a schema (schemaName), table config (tableName), tenant (tenantName), role (roleName) or clusterConfigs document")
+		return errors.New("unrecognized document type: expected a top-level field schemaName, tableName, tenantName, roleName or clusterConfigs")
 	}
 	d.any.tables = true
 	name, typ := schema.SplitTableName(*head.TableName)
@@ -127,7 +127,7 @@ func (d *documentSet) tableNames() []string {
 
 func addUnique(m map[string]rest.ApplyDocument, name string, doc rest.ApplyDocument) error {
 	if old, twice := m[name]; twice {
-		return fmt.Errorf("%s is also defined in %s", name, old.Source)
+		return fmt.Errorf("duplicate definition: %s is also defined in %s", name, old.Source)
 	}
 	m[name] = doc
 	return nil

@@ -138,7 +138,7 @@ func (h *Handlers) suggestFor(ctx context.Context, table, file string, sample io
 
 func (h *Handlers) suggestFrom(ctx context.Context, table, path string, stream map[string]string) (Suggestion, error) {
 	if h.Suggest == nil {
-		return Suggestion{}, api.Errorf(http.StatusUnprocessableEntity, "this controller cannot read files")
+		return Suggestion{}, api.Errorf(http.StatusUnprocessableEntity, "cannot suggest a schema: schema inference is not configured on this controller")
 	}
 	out, err := h.Suggest(ctx, table, path, stream)
 	if err != nil {

@@ -177,7 +177,7 @@ func (h *Handlers) combinedOf(r *http.Request) ([]*tables.Definition, error) {
 	}
 	var doc combined
 	if err := json.Unmarshal(b, &doc); err != nil {
-		return nil, apierr.Invalid("request body must be JSON with tableName, schema, and realtime or offline: %s", jsontext.Explain(err))
+		return nil, apierr.Invalid("request body must be a JSON object with the fields tableName, schema and at least one table config (realtime, offline): %s", jsontext.Explain(err))
 	}
 	switch {
 	case jsondoc.NonNull(doc.Realtime) == nil && jsondoc.NonNull(doc.Offline) == nil:

@@ -71,7 +71,7 @@ func (u *Usage) Reported(source string) uint64 {
 // no change to watchers.
 func (u *Usage) Record(e logentry.Entry, c *pb.RecordUsage) error {
 	if c.Source == "" {
-		return apierr.Invalid("the usage report does not name its source")
+		return apierr.Invalid("invalid usage report: the source field is empty")
 	}
 	if c.Number <= u.Reported(c.Source) {
 		return nil

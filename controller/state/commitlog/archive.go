@@ -132,7 +132,7 @@ func (l *Log) Archive(e logentry.Entry, c *pb.ArchiveCommits) (proto.Message, er
 	case last.Number == l.head:
 		return nil, apierr.Conflict("cannot archive commit %d because it is the latest commit", last.Number)
 	case r.Object == "" && len(c.Records) == 0:
-		return nil, apierr.Invalid("cannot archive commits %d to %d: the command has neither their records nor a deep store location", r.First, r.Last)
+		return nil, apierr.Invalid("cannot archive commits %d to %d: the request must include either the commit records or their deep store location", r.First, r.Last)
 	}
 	for n := r.First; n <= r.Last; n++ {
 		l.commits.Delete(sortedmap.Key64(n))

@@ -28,7 +28,7 @@ func partKey(key string, number uint32) string { return key + "/" + sortedmap.Ke
 // Put stores a part and drops abandoned parts.
 func (ps *Parts) Put(e logentry.Entry, c *pb.CommandPart) error {
 	if c.Key == "" {
-		return apierr.Invalid("invalid multipart command: a part is missing the command key")
+		return apierr.Invalid("a part of a multipart Raft command does not identify the command that it belongs to")
 	}
 	ps.drop(func(p *pb.CommandPart) bool { return e.Command.TimeMicros-p.TimeMicros > partTTL.Microseconds() })
 	ps.byKey.Set(partKey(c.Key, c.Number), &pb.CommandPart{Key: c.Key, Number: c.Number, Data: c.Data, TimeMicros: e.Command.TimeMicros})

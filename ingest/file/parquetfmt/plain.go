@@ -55,7 +55,7 @@ func appendPlain(v *column.Vector, b []byte, n int, t parquet.Type, length int) 
 	}
 	width := fixedWidth(t, length)
 	if width <= 0 || n > len(b)/width {
-		return fileerr.Corruptf("page data is too short: %d values of %d bytes cannot fit in %d bytes", n, width, len(b))
+		return fileerr.Corruptf("page data is too short for %d values of %d bytes each: got %d bytes", n, width, len(b))
 	}
 	b = b[:n*width]
 	switch v.Kind() {

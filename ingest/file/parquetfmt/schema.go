@@ -310,7 +310,7 @@ func (b *schemaBuilder) scalar(e *schemaElement, at position) *Node {
 	case l.Logical.Kind == logicalUnknown:
 		l.Logical = physicalLogical(e.physical)
 	case !l.Logical.annotates(e.physical, e.length):
-		n.Unsupported = fmt.Errorf("%w: the column's logical type cannot annotate Parquet physical type %v", fileerr.ErrUnsupported, e.physical)
+		n.Unsupported = fmt.Errorf("%w: the column's logical type is incompatible with its Parquet physical type %v", fileerr.ErrUnsupported, e.physical)
 	}
 	return n
 }

@@ -183,7 +183,7 @@ func (d *dictionary) grow() error {
 		return err
 	}
 	if d.width == 32 {
-		return errors.New("temporal table has too many distinct keys")
+		return errors.New("temporal table has too many distinct keys: the key dictionary is limited to 2^32 slots")
 	}
 	slots, err := offheap.NewArray[uint32](d.alloc, max(minSlots, 2*len(d.slots.Items)))
 	if err != nil {

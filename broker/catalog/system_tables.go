@@ -3,6 +3,7 @@ package catalog
 import (
 	"cmp"
 	"time"
+
 	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"

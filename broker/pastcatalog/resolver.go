@@ -3,6 +3,10 @@ package pastcatalog
 import (
 	"cmp"
 	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
@@ -13,9 +17,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/sql"
-	"maps"
-	"slices"
-	"strings"
 )
 
 // Resolver supplies past definitions while one statement is planned.

@@ -4,7 +4,9 @@ import (
 	"iter"
 	"slices"
 	"time"
+
 	"github.com/RoaringBitmap/roaring/v2"
+
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"

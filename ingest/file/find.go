@@ -12,7 +12,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
 	"github.com/bmatcuk/doublestar/v4"
+
 	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
 	"github.com/alluviumdb/alluvium/ingest/pinotseg"
 	"github.com/alluviumdb/alluvium/internal/hive"

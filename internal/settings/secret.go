@@ -3,9 +3,10 @@ package settings
 import (
 	"errors"
 	"fmt"
-	"github.com/spf13/pflag"
 	"os"
 	"strings"
+
+	"github.com/spf13/pflag"
 )
 
 // secretKey marks the flags whose values are secrets.

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 	"time"
+
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 

@@ -170,7 +170,7 @@ func (h *Handlers) cloneHandler(kind string, consume bool) func(*http.Request, *
 		if err != nil {
 			return nil, err
 		}
-		return h.copyTable(r, m, rest.RestoreRequest{req.Name, req.TableConfig, !consume, req.WaitSeconds}, "a "+kind+" of "+tab.Name)
+		return h.copyTable(r, m, rest.RestoreRequest{Name: req.Name, TableConfig: req.TableConfig, Paused: !consume, WaitSeconds: req.WaitSeconds}, "a "+kind+" of "+tab.Name)
 	}
 }
 

@@ -143,14 +143,14 @@ func (s *logStore) read(index uint64, out *raft.Log) (err error) {
 		// The WAL library does not validate the lengths in its files, so corruption can make it
 		// panic.
 		if p := recover(); p != nil {
-			err = fmt.Errorf("Raft log entry %d is %w: %v", index, ErrDamaged, p)
+			err = fmt.Errorf("entry %d of the Raft log is %w: %v", index, ErrDamaged, p)
 		}
 	}()
 	if err := s.LogStore.GetLog(index, out); err != nil {
 		if errors.Is(err, raft.ErrLogNotFound) {
 			return err
 		}
-		return fmt.Errorf("Raft log entry %d is %w: %w", index, ErrDamaged, err)
+		return fmt.Errorf("entry %d of the Raft log is %w: %w", index, ErrDamaged, err)
 	}
 	if err := s.checkEntry(index, out); err != nil || out.Type != raft.LogCommand {
 		return err
@@ -159,7 +159,7 @@ func (s *logStore) read(index uint64, out *raft.Log) (err error) {
 	case errors.Is(err, vfs.ErrLocked):
 		return fmt.Errorf("could not decrypt Raft log entry %d: %w", index, err)
 	case err != nil:
-		return fmt.Errorf("Raft log entry %d is %w: %w", index, ErrDamaged, err)
+		return fmt.Errorf("entry %d of the Raft log is %w: %w", index, ErrDamaged, err)
 	}
 	return nil
 }
@@ -173,11 +173,11 @@ func associatedData(l *raft.Log) []byte {
 func (s *logStore) checkEntry(index uint64, l *raft.Log) error {
 	switch {
 	case l.Index != index:
-		return fmt.Errorf("Raft log entry %d is %w: the stored entry has the wrong index %d", index, ErrDamaged, l.Index)
+		return fmt.Errorf("entry %d of the Raft log is %w: the stored entry has the wrong index %d", index, ErrDamaged, l.Index)
 	case len(l.Extensions) == 0 && !s.summed.covers(l.Term, index):
 		return nil // written by an older release, without a checksum
 	case !bytes.Equal(l.Extensions, entrySum(l)):
-		return fmt.Errorf("Raft log entry %d is %w: checksum mismatch", index, ErrDamaged)
+		return fmt.Errorf("entry %d of the Raft log is %w: checksum mismatch", index, ErrDamaged)
 	}
 	l.Extensions = nil
 	s.summed.add(l.Term, index)

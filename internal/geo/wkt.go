@@ -111,7 +111,7 @@ func normalizeWKT(text string) (string, error) {
 			n = len(text) - len(strings.TrimLeftFunc(text, isLetter))
 			word := strings.ToUpper(text[:n])
 			if word == "Z" || word == "M" || word == "ZM" {
-				return "", errors.New("Z and M coordinates are not supported")
+				return "", errors.New("geometries with Z or M coordinates are not supported")
 			}
 			out = append(out, word...)
 		default:

@@ -10,8 +10,8 @@ type IndexingConfig struct {
 	SortedColumn string
 	Inverted     []string
 	NoDictionary []string
-	Dictionary []string // columns that must be dictionary-encoded
-	Range []string // range indexes
+	Dictionary   []string // columns that must be dictionary-encoded
+	Range        []string // range indexes
 	JSON         map[string]JSONIndexConfig
 	JSONPaths    map[string][]string          `json:",omitempty"` // indexed paths such as $.a.b, by jsonb column
 	Text         []string                     `json:",omitempty"` // full-text indexes

@@ -171,7 +171,7 @@ func (t *tableImport) planCopy(ctx context.Context, typ string, started offsets)
 	}
 	if len(segments) > 0 {
 		t.copies = append(t.copies, segmentCopy{t.name + "_" + typ, segments})
-		t.note("copies %s in %s, %s", cli.CountOf(rows, "row"), plural.Count(len(segments), string(typ)+" segment"), cli.FormatBytes(bytes))
+		t.note("copies %s in %s, %s", cli.CountOf(rows, "row"), plural.Count(len(segments), typ+" segment"), cli.FormatBytes(bytes))
 	}
 	return at, nil
 }

@@ -142,7 +142,7 @@ func New(cfg Config) *Broker {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	b := &Broker{cfg: cfg, ctx: ctx, cancel: cancel, started: time.Now(), heartbeatNow: make(chan struct{}, 1), view: clusterview.New(cfg.Instance.Id, cfg.Logger),
-		heartbeatErr: errors.New("not yet connected"), latest: newLatestIndexFetcher()}
+		heartbeatErr: errors.New("not yet connected to a controller"), latest: newLatestIndexFetcher()}
 	b.view.WantServedTables(cfg.Instance)
 	b.scatter = scatter.New(b.view, cfg.Servers, cfg.Registerer)
 	if cfg.DisableHedging {

@@ -21,7 +21,7 @@ import (
 // server.
 func (s *Server) sendCopy(ctx context.Context, r *pb.CopySegmentRequest, send func(*pb.CopySegmentChunk) error) error {
 	if r.Feeds && s.consumers.CannotFeed(r.TableId) {
-		return api.Errorf(http.StatusServiceUnavailable, "this server cannot read the stream")
+		return api.Errorf(http.StatusServiceUnavailable, "this server cannot ingest the table because it cannot read the table's stream")
 	}
 	seg := s.env.View.State().Segment(r.TableId, r.Segment)
 	if seg == nil {
@@ -46,7 +46,7 @@ func (s *Server) sendCopy(ctx context.Context, r *pb.CopySegmentRequest, send fu
 	dir := s.env.JournalDir(seg.TableId, seg.Name)
 	names, err := s.env.FS.List(dir)
 	if err != nil {
-		return api.Errorf(http.StatusNotFound, "segment %s has no journaled rows on this server: %v", seg.Name, err)
+		return api.Errorf(http.StatusNotFound, "could not list the journal files of segment %s on this server: %v", seg.Name, err)
 	}
 	// Send the newest file first, because the running consumer may soon rotate and delete it.
 	slices.SortFunc(names, func(a, b string) int { return strings.Compare(b, a) })

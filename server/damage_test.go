@@ -162,7 +162,7 @@ func testScrubReports(t *testing.T) {
 		h, _ := c.srv.Health()
 		return strings.Contains(h["segments"], "the object is damaged") && slices.ContainsFunc(c.srv.heartbeat().Segments,
 			func(r *pb.SegmentReport) bool {
-				return r.Name == seg.Name && strings.Contains(r.Error, "the file is missing")
+				return r.Name == seg.Name && strings.Contains(r.Error, "the segment file is missing")
 			})
 	})
 	whole, err := os.ReadFile(c.srv.env.SegmentPath(seg.TableId, seg.Name))

@@ -120,7 +120,7 @@ func (s *Server) persistClusterID(st *clusterview.State) error {
 	}
 	if s.clusterID != "" {
 		if err := s.rollBack(st); err != nil {
-			return fmt.Errorf("could not join the recovered cluster: %w", err)
+			return fmt.Errorf("could not roll back local data to match the recovered cluster: %w", err)
 		}
 	} else if _, consuming := s.pendingAtStartup(st); consuming > 0 {
 		if err := vfs.WriteFile(s.env.FS, filepath.Join(s.env.DataDir, refillFile), nil); err != nil {

@@ -200,10 +200,10 @@ func (g grpcServer) FetchBlock(_ context.Context, r *pb.FetchBlockRequest) (*pb.
 	data, err := g.s.writes.Blocks.Get(r.Id)
 	switch {
 	case errors.Is(err, blocks.ErrNotFound):
-		return nil, api.ToStatus(api.Errorf(http.StatusNotFound, "block %s: %v", r.Id, err))
+		return nil, api.ToStatus(api.Errorf(http.StatusNotFound, "could not read block %s: %v", r.Id, err))
 	case err != nil:
 		// Do not report "not found": the read failed, but the block may still exist.
-		return nil, api.ToStatus(api.Errorf(http.StatusInternalServerError, "block %s: %v", r.Id, err))
+		return nil, api.ToStatus(api.Errorf(http.StatusInternalServerError, "could not read block %s: %v", r.Id, err))
 	}
 	return &pb.FetchBlockResponse{Data: data}, nil
 }

@@ -224,7 +224,7 @@ func testObjectPutBack(t *testing.T) {
 	for _, c := range r {
 		c.scrub = 20 * time.Millisecond
 		c.restart()
-		c.awaitCopyHealth("the file is missing")
+		c.awaitCopyHealth("the segment file is missing")
 	}
 	if err := os.Rename(filepath.Join(r[0].dir, "aside"), object); err != nil {
 		t.Fatal(err)

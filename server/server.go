@@ -159,7 +159,7 @@ func (s *Server) Start() error {
 		return err
 	}
 	if err := s.writes.Open(); err != nil {
-		return fmt.Errorf("could not open the files of unsealed SQL writes: %w", err)
+		return fmt.Errorf("could not open the local storage for SQL writes: %w", err)
 	}
 	s.sealed.Init()
 	if err := s.loadDirIdentity(); err != nil {

@@ -27,7 +27,7 @@ func (s *Server) SystemTable(ctx context.Context, name string) (*column.Batch, e
 	case clusterstate.SystemRemoteReads:
 		return s.sealed.RemoteRows(), nil
 	}
-	return nil, fmt.Errorf("system table %q does not exist on servers", name)
+	return nil, fmt.Errorf("this server does not provide system table %q", name)
 }
 
 // streamReads returns this server's rows of clusterstate.SystemStreamReads.

@@ -235,7 +235,7 @@ func testFilesWaitForDiskSpace(t *testing.T) {
 	for range 2 {
 		eventually(t, "the reason why there are no files", func() bool {
 			health, ready := c.srv.Health()
-			return ready && strings.Contains(health["segments"], "not enough disk space for the segment")
+			return ready && strings.Contains(health["segments"], "not enough disk space to store the segment")
 		})
 		c.awaitTier(true)
 		c.awaitEvents(1000)
@@ -254,7 +254,7 @@ func testRemoteFailures(t *testing.T) {
 	time.Sleep(coldAge)
 	eventually(t, "the reason why files stay", func() bool {
 		health, ready := c.srv.Health()
-		return ready && strings.Contains(health["segments"], "keeping the local file")
+		return ready && strings.Contains(health["segments"], "cannot remove the local segment file")
 	})
 	c.awaitEvents(1000)
 	c.deep.failReads.Store(false)

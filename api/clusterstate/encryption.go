@@ -30,7 +30,7 @@ func CheckEncrypts(cluster bool, id string, instance bool) error {
 	case cluster && !instance:
 		return fmt.Errorf("the cluster is encrypted, but %s was started without --cluster-key", id)
 	case instance && !cluster:
-		return fmt.Errorf("%s has a --cluster-key but the controllers do not: set it on the controllers first", id)
+		return fmt.Errorf("%s was started with --cluster-key, but the cluster is not encrypted; set --cluster-key on the controllers first", id)
 	}
 	return nil
 }
@@ -53,7 +53,7 @@ func ClusterKey(all iter.Seq[*pb.Instance]) (key string, err error) {
 	})
 	for _, i := range writers {
 		if i.ClusterKey != last.ClusterKey {
-			return last.ClusterKey, fmt.Errorf("%s uses cluster key %q but %s uses %q: restart the second instance with the same key as the first, or remove it from the cluster", last.Id, last.ClusterKey, i.Id, i.ClusterKey)
+			return last.ClusterKey, fmt.Errorf("%s uses cluster key %q but %s uses %q: restart %s with key %q, or remove it from the cluster", last.Id, last.ClusterKey, i.Id, i.ClusterKey, i.Id, last.ClusterKey)
 		}
 	}
 	return last.ClusterKey, nil

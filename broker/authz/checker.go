@@ -132,7 +132,7 @@ func (az *Checker) Require(a access.Action) error {
 	if az.Rights().Can(a) {
 		return nil
 	}
-	err := sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for %s", az.Identity().User)
+	err := sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for user %s", az.Identity().User)
 	if a == access.Administer {
 		return err.WithHint("Only administrators can perform this operation.")
 	}

@@ -124,7 +124,7 @@ func (g *guard) Relation(r *plan.Relation, use plan.Use) (*plan.Restriction, err
 	case err != nil:
 		return nil, err
 	case hidesTimeBoundary(r, use, x):
-		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "cannot query the logical table because its time boundary depends on data that a policy hides").
+		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "cannot query the logical table: a security policy hides data that is needed to compute its time boundary").
 			WithDetail("The time boundary is computed from table %q, in which a policy hides rows or masks the time column.", o.Name)
 	case hides && g.az.Explaining == ExplainedAndRun:
 		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for EXPLAIN ANALYZE of table %s", o.Name).
@@ -257,7 +257,7 @@ func (g *guard) addTokenFilters(x *plan.Restriction, o access.Object, t *schema.
 func (g *guard) checkFilterColumns(x *plan.Restriction, o access.Object, rule *plan.RowRule) error {
 	for _, id := range slices.Sorted(maps.Keys(rule.Reads)) {
 		if x.Masks[id] != nil || !g.az.Rights().On(o, id).Has(access.Select) {
-			return fmt.Errorf("the token's creator cannot read unmasked values of column %s", rule.Reads[id])
+			return fmt.Errorf("the filter uses column %s, which is masked or not readable for the token's creator", rule.Reads[id])
 		}
 	}
 	return nil

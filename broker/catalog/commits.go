@@ -104,7 +104,7 @@ func systemHolds(c *Catalog, _ *fn.Context, d *vtable.Def) (*column.Batch, error
 	for _, o := range objects {
 		_, h := clusterstate.ParseTagOrHold(o)
 		if h == nil {
-			return nil, fmt.Errorf("could not read hold %q", o.Name)
+			return nil, fmt.Errorf("could not read legal hold %q", o.Name)
 		}
 		to := any(nil)
 		if h.To > 0 {

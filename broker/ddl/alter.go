@@ -305,17 +305,21 @@ func (t *Table) alterType(c *pg.AlterTableCmd) error {
 		if t.config["temporalConfig"] != nil {
 			// A rewrite stores the converted values in a new column, so queries as of earlier
 			// commits would see NULL.
-			return sqlerr.New(sqlerr.FeatureNotSupported, "cannot change the column type: a temporal table cannot be rewritten").
+			return sqlerr.New(sqlerr.FeatureNotSupported, "cannot change the column type: rewriting a temporal table is not supported").
 				WithDetail("The history of column %q cannot be converted.", f.Name).
 				WithHint("Add a column of the new type and fill it with UPDATE.")
 		}
 		if t.Type == schema.Realtime || t.section("segmentsConfig")["timeColumnName"] == f.Name {
-			return sqlerr.New(sqlerr.FeatureNotSupported, "cannot change the column type: time columns and columns of stream tables cannot be rewritten").
+			what := "the table's time column"
+			if t.Type == schema.Realtime {
+				what = "a stream table"
+			}
+			return sqlerr.New(sqlerr.FeatureNotSupported, "cannot change the column type: rewriting %s is not supported", what).
 				WithDetail("The values of column %q would have to be converted to type %s.", f.Name, next.Type).
 				WithHint("Create a new table from a query that casts the column, then rename the new table.")
 		}
 		if t.isKeyColumn(f.Name) {
-			return sqlerr.New(sqlerr.FeatureNotSupported, "cannot change the column type: a key column cannot be rewritten").
+			return sqlerr.New(sqlerr.FeatureNotSupported, "cannot change the column type: the column is used by a key or a unique index").
 				WithHint("Drop the constraint first, and add it again afterwards.")
 		}
 		return t.rewrite(f, &next, def.RawDefault)

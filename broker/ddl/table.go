@@ -294,7 +294,7 @@ func (t *Table) setType(f *schema.Field, c *pg.ColumnDef) (err error) {
 	case len(c.TypeName.Typmods) > 1 || digits == nil || digits.Ival < 0:
 		return sqlerr.New(sqlerr.InvalidParameter, "invalid type modifier").At(loc)
 	case !f.Type.SupportsTimePrecision():
-		return sqlerr.Unsupported("a time precision on a multidimensional array").At(loc)
+		return sqlerr.Unsupported("specifying a precision for a multidimensional array of times or timestamps").At(loc)
 	case digits.Ival > schema.MaxTimePrecision:
 		t.notice(fmt.Sprintf("precision of column %s reduced to maximum allowed, %d", f.Name, schema.MaxTimePrecision))
 	}
@@ -343,7 +343,7 @@ func (t *Table) nested(column string, typ schema.Type, loc int) (schema.Type, er
 	case err != nil:
 		return typ, err
 	case typ.ID == schema.TypeNumeric && typ.Precision > 0:
-		return typ, sqlerr.Unsupported("a numeric precision on a multidimensional array").At(loc)
+		return typ, sqlerr.Unsupported("specifying a precision for a multidimensional numeric array").At(loc)
 	case typ.Length > 0:
 		t.notice("the length limit of column " + column + " is not enforced for array elements")
 	}
@@ -403,7 +403,7 @@ func (t *Table) storageType(column string, typ schema.Type, loc int) (schema.Typ
 func (t *Table) constraint(c *pg.Constraint, f *schema.Field) error {
 	loc := int(c.Location)
 	if c.WithoutOverlaps && (t.Versioning == nil || c.Contype != pg.ConstrType_CONSTR_PRIMARY) {
-		return sqlerr.New(sqlerr.FeatureNotSupported, "WITHOUT OVERLAPS is supported only in the PRIMARY KEY of a CREATE TABLE that has a PERIOD FOR clause").At(loc)
+		return sqlerr.New(sqlerr.FeatureNotSupported, "WITHOUT OVERLAPS is supported only in a PRIMARY KEY, and only when creating a table with PERIOD FOR").At(loc)
 	}
 	switch c.Contype {
 	case pg.ConstrType_CONSTR_NULL:

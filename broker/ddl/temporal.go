@@ -70,7 +70,7 @@ func (t *Table) makeTemporal() error {
 			return err
 		}
 		if slices.Contains(t.unpadded, found) {
-			return sqlerr.New(sqlerr.FeatureNotSupported, "a key column of a temporal table cannot have type bpchar without a length").
+			return sqlerr.New(sqlerr.FeatureNotSupported, "type bpchar requires a length when used in the key of a temporal table").
 				WithDetail("Column %q would be stored as varchar, in which trailing spaces are significant.", found).WithHint("Use char(n) or text.")
 		}
 		key = append(key, found)
@@ -153,7 +153,7 @@ func (t *Table) checkComputedOnRead() error {
 		if sqlerr.Code(err) == sqlerr.UndefinedFunction {
 			// The expression was bound without user-defined functions, so it calls one or an
 			// unknown function. The session reports all other binding errors later.
-			return sqlerr.New(sqlerr.FeatureNotSupported, "generated column %q depends on valid time, so it can use only built-in functions and operators", f.Name)
+			return sqlerr.New(sqlerr.FeatureNotSupported, "generated column %q cannot call user-defined or unknown functions because it depends on valid time", f.Name)
 		}
 	}
 	return nil

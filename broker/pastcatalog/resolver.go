@@ -128,7 +128,7 @@ func (r *Resolver) atTag(ctx *fn.Context, ref plan.RelationRef) (*plan.Relation,
 	if !ok && r.pinned != nil {
 		// A receipt's query must remain runnable. With a non-constant tag, checkNeverChanged would
 		// reject it after a later change of a definition.
-		return nil, sqlerr.New(sqlerr.ObjectNotInState, "cannot issue a receipt: the tag name used to read %q must be a constant", ref.Name)
+		return nil, sqlerr.New(sqlerr.ObjectNotInState, "cannot issue a receipt: the TAG clause on relation %q must use a constant", ref.Name)
 	}
 	if !ok {
 		return ref.Current, r.checkNeverChanged(ref)
@@ -170,7 +170,7 @@ func (r *Resolver) atTag(ctx *fn.Context, ref plan.RelationRef) (*plan.Relation,
 		found.Name = base
 	}
 	if err == nil && found == nil {
-		err = sqlerr.New(sqlerr.UndefinedTable, "the table that was named %q at tag %q has been dropped", d.Name, tag)
+		err = sqlerr.New(sqlerr.UndefinedTable, "cannot read table %q as of tag %q: the table has since been dropped", d.Name, tag)
 	}
 	return found, err
 }
@@ -216,7 +216,7 @@ func (r *Resolver) checkNeverChanged(ref plan.RelationRef) error {
 	if reused || now.anyDependency(id, map[uint32]bool{}, func(d *pb.Definition) bool {
 		return slices.ContainsFunc(history, func(old *pb.Definition) bool { return old.Id == d.Id && string(old.Body) != string(d.Body) })
 	}) {
-		return sqlerr.New(sqlerr.FeatureNotSupported, "the tag name used to read %q must be a constant because the relation's definition has changed over time", ref.Name).WithHint("Write the name of the tag as a literal.")
+		return sqlerr.New(sqlerr.FeatureNotSupported, "the TAG clause on relation %q must use a constant because the relation's definition has changed over time", ref.Name).WithHint("Write the name of the tag as a literal.")
 	}
 	return nil
 }
@@ -233,7 +233,7 @@ func (r *Resolver) recorded(id uint32) bool {
 
 func (r *Resolver) checkCovered(found *plan.Relation, ref plan.RelationRef) error {
 	if found.Virtual != nil || !r.recorded(idOf(found)) {
-		return sqlerr.New(sqlerr.ObjectNotInState, "cannot issue a receipt: relation %q is not recorded in the hash chain as of commit %d", ref.Name, r.pinned.commit).
+		return sqlerr.New(sqlerr.ObjectNotInState, "cannot issue a receipt: relation %q has no verifiable history as of commit %d", ref.Name, r.pinned.commit).
 			WithHint("The query can read only temporal tables and views of temporal tables.")
 	}
 	if found.Table != nil && !slices.Contains(r.Tables, found.Table.ID) {
@@ -315,7 +315,7 @@ func (g guard) SideEffect(call *plan.Call, within []uint32) error {
 		return false
 	}
 	if g.r.pinned != nil || slices.ContainsFunc(within, past) {
-		return sqlerr.New(sqlerr.InsufficientPrivilege, "function %s has side effects and cannot be called from a historical version of a view or function, or in a RECEIPT query", call.Fn.Name)
+		return sqlerr.New(sqlerr.InsufficientPrivilege, "function %s has side effects, which are not allowed in RECEIPT queries or in past versions of views and functions", call.Fn.Name)
 	}
 	return g.Guard.SideEffect(call, within)
 }

@@ -172,7 +172,7 @@ func (r *remote) receive(ctx context.Context, req *pb.QueryRequest, emit func(*c
 	for {
 		chunk, err := stream.Recv()
 		if errors.Is(err, io.EOF) {
-			return st, errors.New("the response ended unexpectedly")
+			return st, errors.New("the server's response ended unexpectedly")
 		}
 		if err != nil {
 			return st, r.classifyError(err)

@@ -106,7 +106,7 @@ func (l *leafRun) route(ctx *fn.Context, st *clusterview.State) (*routing.Route,
 	case l.positions:
 		return l.routeConsuming(st)
 	case l.r.opt.ForReceipt && (l.leaf.Temporal == nil || readsExpiredEvents(l.leaf.Temporal)):
-		return nil, sqlerr.New(sqlerr.ObjectNotInState, "cannot issue a receipt: the raw events of table %q cannot be read as of a commit", l.leaf.Table.Name)
+		return nil, sqlerr.New(sqlerr.ObjectNotInState, "cannot issue a receipt: the query reads raw events of table %q, so its result is not reproducible", l.leaf.Table.Name)
 	case l.leaf.Temporal != nil:
 		return l.routeTemporal(ctx, st)
 	}

@@ -116,7 +116,7 @@ func CheckRequest(stmts []sql.Statement) error {
 			open = true
 		case pg.TransactionStmtKind_TRANS_STMT_COMMIT, pg.TransactionStmtKind_TRANS_STMT_ROLLBACK:
 			if !open {
-				return sqlerr.Unsupported("ending a transaction that did not begin in the same request").At(stmts[i].Offset).WithHint(hint)
+				return sqlerr.Unsupported("COMMIT or ROLLBACK without a BEGIN in the same request").At(stmts[i].Offset).WithHint(hint)
 			}
 			open = t.Chain
 		}
@@ -132,7 +132,7 @@ func CheckRequest(stmts []sql.Statement) error {
 	}
 	switch last.Node.Node.(type) {
 	case *pg.Node_VariableSetStmt, *pg.Node_PrepareStmt, *pg.Node_DeclareCursorStmt, *pg.Node_ListenStmt:
-		return sqlerr.Unsupported("ending a request with SET, PREPARE, DECLARE or LISTEN").At(last.Offset).WithHint(hint)
+		return sqlerr.Unsupported("SET, PREPARE, DECLARE or LISTEN as the last statement of a request").At(last.Offset).WithHint(hint)
 	}
 	return nil
 }

@@ -197,7 +197,7 @@ func (env *Env) OpenRunnerAt(r *Execution, trace bool, name string, reading *sna
 func (env *Env) watchPrivileges(r *Execution, q *compiler.Query) error {
 	k := env.Settings.Parsed()
 	if q.PolicyReads && (k.Snapshot != "" || k.SystemTime != nil || k.ValidTime != nil) {
-		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: cannot apply a policy that reads other tables while snapshot, system_time or valid_time is set").
+		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: the settings snapshot, system_time and valid_time cannot be used with a security policy that reads other tables").
 			WithHint("Reset the setting, and put AS OF SNAPSHOT or FOR SYSTEM_TIME after the table names in the statement instead.")
 	}
 	r.HasHiddenData = r.HasHiddenData || q.Hides

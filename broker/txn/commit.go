@@ -49,7 +49,7 @@ func (tx *Txn) addCommitInfo(t *WriteSet, cmds []*pb.Command) error {
 		}
 	}
 	if c := tx.CommitClause; !found && c != nil {
-		return sqlerr.New(sqlerr.ObjectNotInState, "COMMIT with MESSAGE, TOKEN or IF HEAD requires a transaction that has written to a temporal table").
+		return sqlerr.New(sqlerr.ObjectNotInState, "the COMMIT options MESSAGE, TOKEN and IF HEAD cannot be used because the transaction did not write to a temporal table").
 			WithHint("Use a plain COMMIT instead.")
 	}
 	return nil

@@ -9,7 +9,7 @@ import (
 )
 
 // ErrDuplicateRequest reports that nothing was written because the same request is already committed.
-var ErrDuplicateRequest = errors.New("the request is already committed")
+var ErrDuplicateRequest = errors.New("duplicate request: an earlier attempt is already committed")
 
 // CommitOnce runs write and commits its changes to a table together with an idempotency key. digest
 // is a hash of the request. If the key has already been committed, CommitOnce returns

@@ -79,7 +79,7 @@ func TestFromPinot(t *testing.T) {
 	same("SELECT id, country, tags, amount, cents, ts FROM orders LIMIT 100", "SELECT id FROM regions LIMIT 100", "SELECT id, ts FROM visits LIMIT 100")
 
 	f(imports+"--table recent --start pinot --yes", "recent: created", "ingests kafka us from offset:0=5,10000=3")
-	f(imports+"--table recent --segments --yes", "FAILED: ", "is inside Pinot segment")
+	f(imports+"--table recent --segments --yes", "FAILED: ", "is in the middle of Pinot segment")
 	f(imports+"--table everything --yes", "everything: created")
 	f(imports+"--table everything --segments --yes", "FAILED: ", "would duplicate rows")
 	pinot.produce("eu", 0, 50)

@@ -74,7 +74,7 @@ func (f *verifyFlags) run(ctx context.Context) (_ *verify.Report, err error) {
 	case f.cfg.DeepStore == "" || len(f.keys) == 0:
 		return nil, errors.New("--deep-store and --public-key are required")
 	case f.receipt != "" && len(f.opt.Tables) > 0:
-		return nil, errors.New("specify either tables or --receipt")
+		return nil, errors.New("specify either table names or --receipt, not both")
 	}
 	f.opt.Keys = attestation.PublicKeys{}
 	for _, path := range f.keys {

@@ -169,7 +169,7 @@ func (a *appender) truncate(end *pb.Segment) (*mutable.View, error) {
 	at := all.Position()
 	if at.NextOffset == string(end.EndOffset) {
 		if uint64(at.Rows) != end.Rows {
-			return nil, fmt.Errorf("this replica consumed %d rows up to the segment's end offset, expected %d", at.Rows, end.Rows)
+			return nil, fmt.Errorf("row count mismatch at the end of the segment: this replica consumed %d rows, expected %d", at.Rows, end.Rows)
 		}
 		return all, nil
 	}

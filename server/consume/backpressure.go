@@ -47,7 +47,7 @@ func (c *Consumer) withCPUSlot(b *ingest.RawBatch, f func() error) error {
 	return c.rt.WithCPUSlot(f)
 }
 
-var errMemory = errors.New("consuming segments have reached their memory limit: waiting for segments to be sealed and built")
+var errMemory = errors.New("ingestion is paused because the memory limit for consuming segments has been reached; it resumes when segments have been written to disk")
 
 // waitForMemory pauses the consumer briefly if consuming segments exceed the hard memory limit, and
 // reports whether it did. The consumer of an empty segment does not pause unless a segment build is

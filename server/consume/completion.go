@@ -49,7 +49,7 @@ func (c *Consumer) applyEnd(res *pb.EndSegmentResponse, reason string) bool {
 	case endCatchUp:
 		return false
 	case endDownload:
-		c.abandon(end, fmt.Errorf("other replicas are ahead by %d rows", int64(end.Rows)-int64(c.live.Rows())))
+		c.abandon(end, fmt.Errorf("this replica is %d rows behind the replica that completed the segment", int64(end.Rows)-int64(c.live.Rows())))
 	case endSeal:
 		c.sealAt(end, res.Next, reason)
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 // errStopped means that a stopped partition has waited and should retry.
-var errStopped = errors.New("ingestion stopped at an offset gap")
+var errStopped = errors.New("ingestion stopped because of a gap in the stream's offsets")
 
 // handleOutOfRange handles an offset that the stream does not have. Depending on the table's
 // policy, the partition stops or records the gap and skips it. An offset past the end of a

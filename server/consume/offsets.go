@@ -16,7 +16,7 @@ import (
 func (s *Service) StreamOffsets(ctx context.Context, r *pb.StreamOffsetsRequest) (*pb.StreamOffsetsResponse, error) {
 	rt := s.runtime(r.TableId)
 	if rt == nil {
-		return nil, api.Errorf(http.StatusNotFound, "table with id %d does not consume a stream on this server", r.TableId)
+		return nil, api.Errorf(http.StatusNotFound, "cannot look up stream offsets: this server is not ingesting the table with ID %d", r.TableId)
 	}
 	ctx, cancel := context.WithTimeout(ctx, streams.CheckTimeout)
 	defer cancel()

@@ -92,7 +92,7 @@ func (c *Consumer) confirmGap(ctx context.Context) error {
 		}
 		err := s.peers.CopyFrom(ctx, replica, probe, func(r *peer.CopyReader) error { return r.RequireRows(c.live.Rows() + 1) })
 		if !errors.Is(err, peer.ErrFewerRows) && !errors.Is(api.FromStatus(err), api.ErrNotFound) {
-			return fmt.Errorf("records have expired from the stream; waiting to copy their rows from server %s", id)
+			return fmt.Errorf("the next records have expired from the stream; waiting to copy the missing rows from server %s", id)
 		}
 	}
 	return nil
@@ -167,7 +167,7 @@ func (c *Consumer) checkJournalAhead(dir string) error {
 	}
 	j.Close()
 	if at := live.Snapshot().Position(); ingest.Offset(at.NextOffset) <= c.next {
-		return fmt.Errorf("the other server's copy (%d rows) is not ahead of the local copy (%d rows)", at.Rows, c.live.Rows())
+		return fmt.Errorf("cannot catch up from the other server: its copy of the segment (%d rows) is not ahead of the local copy (%d rows)", at.Rows, c.live.Rows())
 	}
 	return nil
 }

@@ -53,7 +53,7 @@ func (c *Consumer) switchStream(ctx context.Context, e *ingest.ReplacedError) (d
 	start := e.Start
 	if last := c.lastSegmentOf(e.Is); last != nil {
 		if !c.switchTimer.Confirm(e.Is) {
-			return false, fmt.Errorf("%w; the source now points to a stream that the table consumed earlier; ingestion will switch back to that stream if this persists", e)
+			return false, fmt.Errorf("%w; the table has consumed this stream before, and will resume from its previous position if the change persists", e)
 		}
 		start = ingest.Offset(last.EndOffset)
 	}

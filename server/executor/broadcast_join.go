@@ -17,7 +17,7 @@ func buildJoinTables(ctx *fn.Context, leaf *plan.Leaf, sides [][]byte) error {
 		return nil // an in-process broker passes built hash tables
 	}
 	if len(sides) != len(leaf.Joins) {
-		return sqlerr.New(sqlerr.InternalError, "the fragment has %d joins but %d build sides", len(leaf.Joins), len(sides))
+		return sqlerr.New(sqlerr.InternalError, "invalid query fragment: it has %d joins but %d build sides", len(leaf.Joins), len(sides))
 	}
 	leaf.Joins = slices.Clone(leaf.Joins)
 	for i, raw := range sides {

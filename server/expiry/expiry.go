@@ -133,7 +133,7 @@ func HeldRows(ctx context.Context, t *clusterview.Table, h *clusterstate.Hold, s
 	}
 	cond, err := match.Compile(def, where, 0)
 	if err != nil {
-		return nil, fmt.Errorf("legal hold predicate: %w", err)
+		return nil, fmt.Errorf("could not compile the WHERE condition of a legal hold: %w", err)
 	}
 	return docs(ctx, cond, segs)
 }

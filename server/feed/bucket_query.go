@@ -51,7 +51,7 @@ func (f *feeder) query(leaf *plan.Leaf, bucket schema.Bucket, commit uint64, emi
 		}
 	}
 	f.feed.status.recordCommitFailure(begun, f.svc.FailoverAfter)
-	return fmt.Errorf("could not look up the column values omitted from change events: %w", err)
+	return fmt.Errorf("could not look up the current values of columns that the CDC events omit: %w", err)
 }
 
 func (f *feeder) queryPeer(server string, leaf *plan.Leaf, bucket schema.Bucket, commit uint64, emit func(*column.Batch) error) error {

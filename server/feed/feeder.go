@@ -34,7 +34,7 @@ const (
 )
 
 // errSessionObsolete ends a session that must restart with new settings or move to another server.
-var errSessionObsolete = errors.New("the table's ingestion settings changed")
+var errSessionObsolete = errors.New("ingestion must restart because the table's ingestion settings changed")
 
 // Run ingests the table's stream whenever this server is chosen to do so (see isFeeder). It returns
 // when the table's context is canceled.

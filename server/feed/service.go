@@ -67,7 +67,7 @@ func New(env *instance.Env, pool *peer.Pool, writes *writelog.Store, discoveryIn
 func (s *Service) client(server string) (pb.ServerClient, error) {
 	addr := s.env.View.State().Instances[server].GetGrpcAddr()
 	if addr == "" {
-		return nil, errors.New("the server's address is unknown")
+		return nil, errors.New("cannot connect to the other server: its address is unknown")
 	}
 	return s.peers.Client(addr)
 }

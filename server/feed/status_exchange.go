@@ -90,7 +90,7 @@ func (fd *Feed) exchangeWith(server string, own *pb.FeederStatus) error {
 		return err
 	}
 	if peer.Server != server {
-		return fmt.Errorf("reached server %s instead of server %s, whose address has been reused", peer.Server, server)
+		return fmt.Errorf("connected to the wrong server: %s is listening at the address registered for %s", peer.Server, server)
 	}
 	fd.leases.observe(peer)
 	return nil

@@ -43,7 +43,7 @@ func (s *Service) build(ctx context.Context, t *clusterview.Table, seg *pb.Segme
 	start := time.Now()
 	src, ok := h.Acquire()
 	if !ok {
-		return errors.New("the segment has no rows on this server")
+		return errors.New("cannot build the segment file: the segment is not loaded on this server")
 	}
 	defer src.Release()
 	path := s.env.SegmentPath(seg.TableId, seg.Name)

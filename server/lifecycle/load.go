@@ -244,7 +244,7 @@ func (s *Service) openBuilt(seg *pb.Segment) (*immutable.Segment, error) {
 	m := file.Metadata()
 	if m.Name != seg.Name || m.EndOffset != string(seg.EndOffset) || uint64(m.NumDocs) != seg.Rows || m.SealedMicros != seg.EndedMicros {
 		file.Release()
-		return nil, fmt.Errorf("file does not match the committed name, end offset, row count or seal time of segment %s", seg.Name)
+		return nil, fmt.Errorf("the file of segment %s does not match the cluster metadata: its name, end offset, row count or seal time differs", seg.Name)
 	}
 	return file, nil
 }
@@ -254,7 +254,7 @@ func (s *Service) openBuilt(seg *pb.Segment) (*immutable.Segment, error) {
 func (s *Service) rebuild(ctx context.Context, t *clusterview.Table, seg *pb.Segment) error {
 	replay := s.consumers.Replayer(t)
 	if replay == nil {
-		return instance.StepFailed(metrics.StepRebuild, fmt.Errorf("table %q has no stream to read segment %s from", t.Name, seg.Name))
+		return instance.StepFailed(metrics.StepRebuild, fmt.Errorf("table %q has no stream source, so segment %s cannot be rebuilt", t.Name, seg.Name))
 	}
 	release, err := instance.AcquireSlot(ctx, s.rebuildSlots)
 	if err != nil {

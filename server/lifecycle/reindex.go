@@ -57,7 +57,7 @@ func (s *Service) reindex(ctx context.Context, t *clusterview.Table, seg *pb.Seg
 func (s *Service) derive(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *segstore.Handle) (*immutable.Segment, error) {
 	src, ok := h.Acquire()
 	if !ok {
-		return nil, errors.New("the segment has no rows on this server")
+		return nil, errors.New("cannot reindex the segment: it is not loaded on this server")
 	}
 	defer src.Release()
 	def, err := segstore.DesiredLayout(t, src.Metadata())
@@ -94,7 +94,7 @@ func (s *Service) openDerived(def *schema.Table, seg *pb.Segment) (*immutable.Se
 		return file, nil
 	}
 	file.Release()
-	return nil, errors.New("the reindexed file does not match the segment's rows or the table config")
+	return nil, errors.New("the reindexed segment file failed validation: it has the wrong name, row count, checksum or index layout")
 }
 
 // preferDerived returns the file to serve. If file has an outdated index layout and an up-to-date

@@ -79,7 +79,7 @@ func (s *Service) OpenRemote(ctx context.Context, seg *pb.Segment) (*immutable.R
 		return nil, fmt.Errorf("%s: %w", seg.Uri, err)
 	}
 	if m := r.Metadata(); seg.RowSum != 0 && m.RowSum != seg.RowSum {
-		err = segment.Corruptf("the row checksum of %s does not match the committed rows", seg.Uri)
+		err = segment.Corruptf("segment file %s has a different row checksum than the one recorded at commit", seg.Uri)
 	} else {
 		err = checkIdentity(m, seg)
 	}

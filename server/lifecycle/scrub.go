@@ -113,9 +113,9 @@ func (b *scrubber) pass(ctx context.Context, st *clusterview.State) {
 func (c *scrubTarget) metadataError() error {
 	switch {
 	case c.missing:
-		return errors.New("the file is missing")
+		return errors.New("the segment file is missing")
 	case uint64(c.size) != c.seg.Bytes:
-		return fmt.Errorf("the file has %d bytes, expected %d", c.size, c.seg.Bytes)
+		return fmt.Errorf("the segment file has %d bytes, expected %d", c.size, c.seg.Bytes)
 	}
 	return nil
 }
@@ -339,7 +339,7 @@ func (s *Service) restoreMapped(seg *pb.Segment) error {
 	}
 	held, ok := h.Acquire()
 	if !ok {
-		return errors.New("the segment has no rows on this server")
+		return errors.New("the segment is not loaded on this server")
 	}
 	defer held.Release()
 	mapped, ok := held.(*immutable.Segment)

@@ -111,7 +111,7 @@ func (s *Service) toRemote(ctx context.Context, t *clusterview.Table, seg *pb.Se
 	}
 	s.env.RecordDeepStoreResult(ctx, err)
 	if err != nil {
-		return fmt.Errorf("keeping the local file because the deep store has no intact copy: %w", err)
+		return fmt.Errorf("cannot remove the local segment file because the deep store has no intact copy: %w", err)
 	}
 	r, err := s.OpenRemote(ctx, seg)
 	if err != nil || !h.SetRemote(r) {
@@ -149,7 +149,7 @@ const diskReserve = 4 << 30
 func (s *Service) checkDiskSpace(seg *pb.Segment) error {
 	used, total := s.cfg.DiskBytes(s.env.DataDir)
 	if reserve := min(total/10, diskReserve); total > 0 && used+seg.Bytes+reserve > total {
-		return fmt.Errorf("not enough disk space for the segment (%d MiB must stay free), so it is read from the deep store instead; add servers or disk space, or give the table an S3 tier", reserve>>20)
+		return fmt.Errorf("not enough disk space to store the segment locally (%d MiB must stay free); queries read it from the deep store until you add disk space or servers, or configure an S3 tier", reserve>>20)
 	}
 	return nil
 }
@@ -171,7 +171,7 @@ func (s *Service) setClass(ctx context.Context, seg *pb.Segment, h *segstore.Han
 		return err
 	}
 	if err := s.env.DeepStore.Rewrite(ctx, key, objstore.InClass(class)); err != nil {
-		return fmt.Errorf("storage class %s: %w", class, err)
+		return fmt.Errorf("could not move the segment to storage class %s: %w", class, err)
 	}
 	h.SetStorageClass(class)
 	return nil

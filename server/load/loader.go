@@ -47,7 +47,7 @@ func run(ctx context.Context, opt Options, inputs []file.Input, emit func(contex
 		return Summary{}, err
 	}
 	if opt.Name != "" && len(inputs) != 1 {
-		return Summary{}, fmt.Errorf("load: got %d inputs, but exactly one is required to build segment %s", len(inputs), opt.Name)
+		return Summary{}, fmt.Errorf("got %d input files, but segment %s must be built from exactly one", len(inputs), opt.Name)
 	}
 	if opt.FS == nil {
 		opt.FS = vfs.OS

@@ -48,7 +48,7 @@ func RowsPerSegment(cfg *schema.TableConfig) (int, error) {
 		} `json:"task"`
 	}
 	if err := json.Unmarshal(cfg.Raw, &doc); err != nil {
-		return 0, fmt.Errorf("table config: %w", err)
+		return 0, fmt.Errorf("invalid table config: %w", err)
 	}
 	const key = "maxNumRecordsPerSegment"
 	for _, name := range []string{"SegmentGenerationAndPushTask", "MergeRollupTask"} {
@@ -282,10 +282,10 @@ func (u *unit) inputs(all []file.Input) []file.Input {
 // check validates the options and applies defaults.
 func (o *Options) check() error {
 	if o.Table == nil || o.Table.Schema == nil {
-		return errors.New("load: no table specified")
+		return errors.New("cannot start the load: no table was specified")
 	}
 	if o.Dir == "" {
-		return errors.New("load: no segment directory specified")
+		return errors.New("cannot start the load: no segment directory was specified")
 	}
 	if o.Name != "" {
 		o.RowsPerSegment = math.MaxInt32
@@ -301,7 +301,7 @@ func (o *Options) check() error {
 		o.RowsPerSegment = DefaultRowsPerSegment
 	}
 	if o.RowsPerSegment < 0 {
-		return fmt.Errorf("load: invalid number of rows per segment: %d", o.RowsPerSegment)
+		return fmt.Errorf("invalid number of rows per segment: %d", o.RowsPerSegment)
 	}
 	o.File.Decode.FillDefault = o.Table.FillsDefault
 	if o.Table.Config != nil && o.File.Decode.TimeColumn == "" {

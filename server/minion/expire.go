@@ -94,7 +94,7 @@ func (w *Work) current(ctx context.Context) (*clusterview.State, *clusterview.Ta
 	defer cancel()
 	st, err := w.m.view.WaitFor(ctx, func(st *clusterview.State) bool { return st.Index >= w.Unit.Load })
 	if err != nil {
-		return nil, nil, fmt.Errorf("this minion has not received cluster state log entry %d yet: %w", w.Unit.Load, err)
+		return nil, nil, fmt.Errorf("this minion could not catch up with the cluster state (log index %d): %w", w.Unit.Load, err)
 	}
 	t := st.Tables[w.Unit.Table.Id]
 	if t == nil || t.Def == nil {

@@ -76,7 +76,7 @@ func (w *Work) rollUp(ctx context.Context, path string, pieces []build.MergeInpu
 	how := build.Rollup{Metrics: map[string]build.Aggregate{}, Round: round}
 	for column, sum := range sums {
 		if i := def.Schema.Index(column); i < 0 || def.Schema.Fields[i].Role != schema.Metric {
-			return build.Result{}, fmt.Errorf("the table has no metric %q to aggregate", column)
+			return build.Result{}, fmt.Errorf("cannot aggregate %q in a rollup: it is not a metric column of the table", column)
 		}
 		how.Metrics[column] = build.Aggregate(sum)
 	}
@@ -110,7 +110,7 @@ func (w *Work) openMergeInput(ctx context.Context, seg *pb.Segment) (p build.Mer
 	}
 	if err != nil {
 		file.Release()
-		return p, fmt.Errorf("segment %s: deleted rows: %w", seg.Name, err)
+		return p, fmt.Errorf("could not read the delete bitmap of segment %s: %w", seg.Name, err)
 	}
 	return build.MergeInput{Segment: file, Drop: rows}, nil
 }
@@ -138,7 +138,7 @@ func (w *Work) dropReplaced(pieces []build.MergeInput) error {
 	}
 	gone, err := upsert.Replaced(*rule, segs, late)
 	if err != nil {
-		return fmt.Errorf("could not determine the superseded rows: %w", err)
+		return fmt.Errorf("could not determine which rows were replaced by upserts: %w", err)
 	}
 	for i, docs := range gone {
 		if pieces[i].Drop == nil {

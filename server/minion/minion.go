@@ -83,7 +83,7 @@ type Minion struct {
 // New returns a minion that does nothing until Start.
 func New(cfg Config) (*Minion, error) {
 	if cfg.Instance == nil || cfg.Controller == nil || cfg.DeepStore == nil || cfg.Dir == "" || cfg.Logger == nil {
-		return nil, errors.New("minion: the instance, controllers, deep store, directory and logger are required")
+		return nil, errors.New("cannot create the minion: its configuration must include an instance, a controller client, a deep store, a directory and a logger")
 	}
 	cfg.Units = max(cfg.Units, 1)
 	if cfg.Poll == 0 {
@@ -93,7 +93,7 @@ func New(cfg Config) (*Minion, error) {
 	m := &Minion{
 		cfg: cfg, log: cfg.Logger.With("instance", cfg.Instance.Id), view: clusterview.New(cfg.Instance.Id, cfg.Logger),
 		metrics: newMetrics(cfg.Registerer), ctx: ctx, cancel: cancel, wake: make(chan struct{}, 1),
-		fs: crypt.Temporary(cfg.Keys, vfs.OS, crypt.WriteOnce), working: map[uint64]*Work{}, leaseErr: errors.New("not yet connected"),
+		fs: crypt.Temporary(cfg.Keys, vfs.OS, crypt.WriteOnce), working: map[uint64]*Work{}, leaseErr: errors.New("not yet connected to a controller"),
 	}
 	m.view.WantOwn() // watch users and tables, but not the segments assigned to servers
 	m.gate = auth.NewGate(m.view, cfg.Secret, func() bool { return cfg.Demo && m.view.NoUsers() })

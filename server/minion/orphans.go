@@ -110,7 +110,7 @@ func (o *orphanScanner) flush(ctx context.Context) error {
 func (w *Work) checkSoleCluster(ctx context.Context) error {
 	own := w.m.view.State().ClusterID
 	if own == "" {
-		return fmt.Errorf("the ID of this cluster is not known yet")
+		return fmt.Errorf("cannot delete orphaned files: the ID of this cluster is not known yet")
 	}
 	return w.m.cfg.DeepStore.List(ctx, "state/", func(i objstore.Info) error {
 		id, _, _ := strings.Cut(strings.TrimPrefix(i.Key, "state/"), "/")

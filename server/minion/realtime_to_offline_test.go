@@ -78,7 +78,7 @@ func TestRoundingPreservesMaxTime(t *testing.T) {
 	plain := run("a move as it is", &pb.TaskUnit{Load: 5, Kind: schema.TaskRealtimeToOffline, Source: realtime, Reads: first.outputs},
 		moveSettings{From: "0", To: "48", Newest: 47, Rows: 100}, 30, 40)
 	w := newWork(m, &pb.TaskUnit{Load: 7, Kind: schema.TaskMerge, Table: offline, Replaces: plain, Settings: []byte(`{"rollUp":true,"aggregations":{"price":"max"}}`)})
-	if err := w.execute(t.Context()); err == nil || !strings.Contains(err.Error(), `no metric "price"`) {
+	if err := w.execute(t.Context()); err == nil || !strings.Contains(err.Error(), `cannot aggregate "price"`) {
 		t.Errorf("an aggregation of a column that is not there: %v", err)
 	}
 	run("a merge that rounds", &pb.TaskUnit{Load: 6, Kind: schema.TaskMerge, Replaces: plain}, moveSettings{RollUp: true, Round: round}, 24, 40)

@@ -138,13 +138,13 @@ func (p *Pool) FetchJournal(ctx context.Context, seg *pb.Segment, dir string) er
 			name, err := r.Next()
 			switch {
 			case errors.Is(err, io.EOF) && n == 0:
-				return errors.New("the other server sent no rows for the segment")
+				return errors.New("could not copy the segment: the other server sent no rows")
 			case errors.Is(err, io.EOF):
 				return p.env.FS.SyncDir(dir)
 			case err != nil:
 				return err
 			case !journal.IsFile(name):
-				return fmt.Errorf("received unexpected file name %q", name)
+				return fmt.Errorf("could not copy the segment: received unexpected file name %q", name)
 			}
 			if err := p.writeJournalFile(filepath.Join(dir, name), r); err != nil {
 				return err

@@ -108,7 +108,7 @@ func (k *Partition) loadCheckpoint() {
 	x, err := k.readCheckpoint()
 	if err == nil && x.First() > k.begin {
 		x.Close()
-		err = errors.New("the primary key checkpoint does not cover the first rows of the partition")
+		err = errors.New("cannot use the checkpoint of the primary key index: it is missing the first rows of the partition")
 	}
 	if err != nil {
 		k.env.Log.Warn("rebuilding primary key index from all rows", "table", k.def.Name, "partition", k.id.partition, "err", err)

@@ -27,11 +27,12 @@ const maxArrowText, maxArrowExpansion = 1 << 30, 1024
 // source does for Parquet. Paths, unnesting and unknown fields therefore work as in other formats.
 func (b *batcher) addArrow(body []byte) error {
 	rows := arrowRows{body: body}
-	budget := min(maxArrowText, maxArrowExpansion*len(body))
+	limit := min(maxArrowText, maxArrowExpansion*len(body))
+	budget := limit
 	for line := int32(1); ; line++ {
 		text, err := rows.next()
 		if errors.Is(err, batchcodec.ErrMalformed) {
-			return invalidBody("the Arrow IPC stream is corrupt, or uses dictionaries, unions, view types or buffer compression: %w", err)
+			return invalidBody("the Arrow IPC stream is corrupt or uses an unsupported feature (dictionaries, unions, view types or buffer compression): %w", err)
 		} else if err != nil {
 			return invalidBody("invalid Arrow IPC stream: %w", err)
 		}
@@ -39,7 +40,7 @@ func (b *batcher) addArrow(body []byte) error {
 			return nil
 		}
 		if budget -= len(text); budget < 0 {
-			return invalidBody("the Arrow IPC stream expands to too much data when decoded; split it into smaller requests")
+			return invalidBody("the Arrow IPC stream exceeds the limit of %d bytes when decoded; split it into smaller requests", limit)
 		}
 		b.types = &rows.types
 		if err := b.add(bytes.Clone(text), line); err != nil {

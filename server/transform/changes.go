@@ -132,7 +132,7 @@ func (r *changeRules) begin(p *pipeline, changes []ingest.Change) {
 	for _, record := range p.origin {
 		switch op := changes[record].Op; {
 		case op == ingest.ChangeTruncate && !r.truncates:
-			p.reject(record, "TRUNCATE events require an upsert table with a deleted_by column and a NOT NULL key; the table must not accept SQL writes")
+			p.reject(record, "cannot apply a TRUNCATE event: this requires a stream-only upsert table with a deleted_by column and a NOT NULL key")
 		case op == ingest.ChangeDelete && r.ignoresDeletes:
 			p.reject(record, "delete events require the table option deleted_by, which names a boolean column")
 		}

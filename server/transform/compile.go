@@ -88,7 +88,7 @@ func compile(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options, stre
 	}
 	for _, r := range c.rules {
 		if !r.emitted {
-			c.p.ineffective = append(c.p.ineffective, fmt.Errorf("%s: column %q does not exist in the schema, and no other expression uses it", r.where, r.name))
+			c.p.ineffective = append(c.p.ineffective, fmt.Errorf("%s: the result is unused because column %q does not exist in the schema", r.where, r.name))
 		}
 	}
 	return c.p, errors.Join(c.errs...)

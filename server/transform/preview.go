@@ -30,7 +30,7 @@ func Preview(t *schema.Table, record []byte) (rows []map[string]string, rejectio
 		return nil, "", errors.New("records can be previewed only for non-temporal tables that ingest JSON from a stream")
 	}
 	if t.Config.Stream.Metadata {
-		return nil, "", errors.New("records cannot be previewed because the table reads record headers and offsets (metadata.populate)")
+		return nil, "", errors.New("record preview is not supported for tables that ingest record headers and offsets (metadata.populate)")
 	}
 	if len(record) > maxPreviewBytes {
 		return nil, "", fmt.Errorf("records larger than %d kB cannot be previewed", maxPreviewBytes>>10)
@@ -84,7 +84,7 @@ func Preview(t *schema.Table, record []byte) (rows []map[string]string, rejectio
 		return nil, "", err
 	}
 	if len(other) != len(rows) || otherRejection != rejection {
-		return nil, "", errors.New("the record cannot be previewed because the outcome depends on the record's key or timestamp")
+		return nil, "", errors.New("cannot preview the record: the table's transforms depend on the record's key or timestamp, which a preview does not have")
 	}
 	for i, row := range rows {
 		maps.DeleteFunc(row, func(name, value string) bool { return other[i][name] != value })

@@ -121,7 +121,7 @@ func deletedInNeighbors(t *clusterview.Table, seg segment.Segment, index uint64)
 		}
 		rows, err := clusterstate.UnionDeleteBitmaps(sets)
 		if err != nil {
-			return nil, fmt.Errorf("deleted rows of segment %s: %w", other.Name, err)
+			return nil, fmt.Errorf("could not read the delete bitmap of segment %s: %w", other.Name, err)
 		}
 		dead.Or(roaring.AddOffset64(rows, int64(other.FirstSeq)-int64(m.FirstSeq)))
 		next = otherEnd

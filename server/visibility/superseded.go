@@ -66,7 +66,7 @@ func (s *supersededFilter) maskSuperseded(ctx context.Context, f *plan.Fragment,
 			// superseded.
 			return nil, &segstore.MissingError{Segments: []string{m.Name}}
 		case errors.Is(err, upsert.ErrSnapshotTooOld):
-			return nil, sqlerr.New(sqlerr.SnapshotTooOld, "snapshot too old: its row visibility information for table %q is no longer available", t.Name)
+			return nil, sqlerr.New(sqlerr.SnapshotTooOld, "snapshot too old: the row versions of table %q at that snapshot are no longer available", t.Name)
 		case errors.Is(err, upsert.ErrClosed):
 			return nil, k.NotReadyError(f.Segments)
 		case err != nil:

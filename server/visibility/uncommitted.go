@@ -124,7 +124,7 @@ func (s *Uncommitted) buildSegment(ctx context.Context, table uint32, bucket sch
 	if r.live == nil || !known { // first use, or ROLLBACK TO discarded cached blocks
 		t := s.env.View.State().Tables[table]
 		if t == nil || t.Def == nil {
-			return nil, sqlerr.New(sqlerr.UndefinedTable, "the table is not known to this server")
+			return nil, sqlerr.New(sqlerr.UndefinedTable, "could not read the transaction's uncommitted rows: the table is not known to this server")
 		}
 		def, err := uncommittedTable(t, &blocks[0])
 		if err != nil {
@@ -169,7 +169,7 @@ func uncommittedTable(t *clusterview.Table, b *plan.PrivateBlock) (*schema.Table
 	}
 	own := &schema.Schema{}
 	if err := json.Unmarshal(b.Schema, own); err != nil {
-		return nil, fmt.Errorf("invalid uncommitted schema of table %q: %w", t.Name, err)
+		return nil, fmt.Errorf("could not decode the schema of table %q as altered by this transaction: %w", t.Name, err)
 	}
 	cfg := *t.Def.Config
 	cfg.Indexing = cfg.Indexing.For(own)

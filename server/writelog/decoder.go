@@ -56,7 +56,7 @@ func (d *Decoder) DecodeBlock(data []byte) ([]column.Encoded, int, error) {
 		return nil, 0, err
 	}
 	if len(runs) != len(d.Fields) {
-		return nil, 0, fmt.Errorf("the block has %d columns, but the segment has %d", len(runs), len(d.Fields))
+		return nil, 0, fmt.Errorf("cannot append a block of written rows: the block has %d columns, but the segment has %d", len(runs), len(d.Fields))
 	}
 	for i := range runs {
 		if f, t := &d.Fields[i], runs[i].Values.Type; t != f.Type {

@@ -293,7 +293,7 @@ func (k *copyToIceberg) commit(env *stmt.Env, r *stmt.Execution) (*iceberg.Snaps
 	}
 	switch {
 	case state.ID == 0 && k.asOf.Node != nil:
-		return nil, nil, sqlerr.New(sqlerr.UnknownCommit, "table %q has no commit at or before commit %d", catalog.BaseName(k.table.Name), to)
+		return nil, nil, sqlerr.New(sqlerr.UnknownCommit, "nothing to copy: table %q had not been written to as of commit %d", catalog.BaseName(k.table.Name), to)
 	case state.ID == 0:
 		return state, k.table, nil
 	}

@@ -77,7 +77,8 @@ func resolveForeignKeys(ctx context.Context, env *stmt.Env, t *ddl.Table, raw st
 		case k == nil:
 			return sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", ref.To.Relname).At(loc)
 		case k.Temporary || k.Table == nil || k.Offline != nil || k.Table.Source().HasStream():
-			return sqlerr.New(sqlerr.WrongObjectType, "a foreign key cannot reference relation %q because keys are not enforced on it", ref.To.Relname).At(loc)
+			return sqlerr.New(sqlerr.WrongObjectType, "a foreign key cannot reference relation %q because it is not a regular table", ref.To.Relname).At(loc).
+				WithDetail("Views, temporary tables and tables that ingest from a stream cannot be referenced.")
 		default:
 			f.Table, keys, other = k.Raw, k.Table.Keys(), k.Table.Schema
 		}

@@ -138,8 +138,11 @@ func alterTemporary(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *ca
 	fields := t.Schema.Fields
 	// Defaults must be constants, because reshape does not evaluate expressions.
 	computed := slices.ContainsFunc(fields, func(f schema.Field) bool { return f.Computed != "" && slices.Contains(t.Backfill, f.Name) })
-	if len(x.Blocks) > 0 && (computed || len(t.Rechecks()) > 0) {
-		return sqlerr.New(sqlerr.FeatureNotSupported, "in a non-empty temporary table, a new column cannot have a non-constant default, and a new or retyped column cannot have a CHECK constraint")
+	if len(x.Blocks) > 0 && len(t.Rechecks()) > 0 {
+		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot add or alter a column with a CHECK constraint in a temporary table that contains rows")
+	}
+	if len(x.Blocks) > 0 && computed {
+		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot add a column with a non-constant default to a temporary table that contains rows")
 	}
 	if err := bindDefinition(ctx, env, t, x.Table); err != nil {
 		return err

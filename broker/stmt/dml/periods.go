@@ -54,7 +54,7 @@ func normalizePeriods(ctx *fn.Context, t *schema.Table, rows *column.Batch) erro
 	}
 	to := rows.Cols[at]
 	if row := firstEmpty(from.Flatten(), to.Flatten()); row >= 0 {
-		return sqlerr.New(sqlerr.InvalidPeriod, "invalid valid time period for table %q: end %s is not after start %s", catalog.BaseName(t.Name),
+		return sqlerr.New(sqlerr.InvalidPeriod, "invalid period in a row of table %q: end %s is not after start %s", catalog.BaseName(t.Name),
 			textio.FormatValue(ctx, to.Value(row)), textio.FormatValue(ctx, from.Value(row))).WithHint("The end of a period is exclusive. A row without an end is valid until another row supersedes it.")
 	}
 	return nil

@@ -143,7 +143,7 @@ func (x *updatePlan) assign(parsed *sql.Statement, set []*pg.Node) (values []*pg
 		}
 	}
 	if name := x.movedColumn(); name != "" && !x.mayMove {
-		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "FOR PORTION OF, MERGE and ON CONFLICT cannot change column %s because it is part of the key or valid time", name).
+		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "column %s is part of the key or valid time, so it cannot be changed by FOR PORTION OF, MERGE or ON CONFLICT", name).
 			WithHint("Use a plain UPDATE instead.")
 	}
 	return values, nil

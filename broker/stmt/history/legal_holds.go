@@ -29,7 +29,7 @@ func createHold(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 		h.From = now.GetCommit()
 	}
 	if h.To > 0 && h.To < h.From {
-		return sqlerr.New(sqlerr.InvalidPeriod, "the legal hold cannot end at commit %d because it starts at a later commit", h.To)
+		return sqlerr.New(sqlerr.InvalidPeriod, "the legal hold's end (commit %d) is before its start (commit %d)", h.To, h.From)
 	}
 	if h.Where != "" {
 		if err := checkKeyCondition(env, r, t, h.Where); err != nil {
@@ -60,7 +60,7 @@ func setHoldPeriod(env *stmt.Env, r *stmt.Execution, c *sql.Command, t *schema.T
 			return err
 		}
 		if v.Null {
-			return sqlerr.New(sqlerr.InvalidParameter, "the valid time of a hold must not be null")
+			return sqlerr.New(sqlerr.InvalidParameter, "the start and end times of a legal hold must not be null")
 		}
 		ends[i] = v.I
 		if i > 0 {
@@ -73,7 +73,7 @@ func setHoldPeriod(env *stmt.Env, r *stmt.Execution, c *sql.Command, t *schema.T
 		h.Valid += text
 	}
 	if ends[0] >= ends[1] {
-		return sqlerr.New(sqlerr.InvalidPeriod, "the valid time range of the hold is empty: %s", h.Valid)
+		return sqlerr.New(sqlerr.InvalidPeriod, "the legal hold covers an empty range of valid time: %s", h.Valid)
 	}
 	h.ValidFrom, h.ValidTo = &ends[0], &ends[1]
 	return nil

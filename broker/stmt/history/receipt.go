@@ -59,8 +59,10 @@ func issueReceipt(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 		return err
 	case p.Query.Hides || p.Query.PolicyReads:
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "cannot issue a receipt: a policy hides rows or values from you, so a verifier would compute a different result")
-	case len(tables) == 0 || len(p.Query.ParamTypes) > 0:
-		return sqlerr.New(sqlerr.ObjectNotInState, "cannot issue a receipt: the query must read a temporal table and must not have parameters")
+	case len(p.Query.ParamTypes) > 0:
+		return sqlerr.New(sqlerr.ObjectNotInState, "cannot issue a receipt: the query must not have parameters")
+	case len(tables) == 0:
+		return sqlerr.New(sqlerr.ObjectNotInState, "cannot issue a receipt: the query must read a temporal table")
 	}
 	result, err := runTwice(env, r, p, receipt.Snapshot)
 	if err != nil {

@@ -132,7 +132,7 @@ func verifyAuditLog(cmd *cobra.Command, c *rest.Client, files []string, v *audit
 		return err
 	}
 	if v.First.Seq > 1 && !x.prefixExpired {
-		return fmt.Errorf("%w: the log starts at entry %d, and no retention event accounts for the missing earlier entries", audit.ErrBroken, v.First.Seq)
+		return fmt.Errorf("%w: the entries before entry %d are missing, and their deletion was not recorded", audit.ErrBroken, v.First.Seq)
 	}
 	return nil
 }

@@ -47,7 +47,7 @@ func TestAuditVerify(t *testing.T) {
 	}
 	f(1, 5, "", "Entries 1 to 5 are intact.\nLast link: "+last.String(), "verify", "--expect", second.String())
 	f(3, 5, "", "Entries 3 to 5 are intact", "verify", "--expect", second.String())
-	f(4, 5, "", "no retention event accounts for the missing earlier entries", "verify")
+	f(4, 5, "", "their deletion was not recorded", "verify")
 	f(1, 4, "", "entries 5 to 5 are missing", "verify")
 	f(1, 5, "", "entries 1 to 5 do not include the entry specified with --expect (2:ab)", "verify", "--expect", "2:ab")
 	f(1, 5, "", lines[3]+lines[4], "export", "--from", "4")

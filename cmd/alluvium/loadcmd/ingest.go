@@ -152,7 +152,7 @@ func (o *ingestOptions) request() (rest.BeginRequest, error) {
 	}
 	from, to, ok := strings.Cut(o.replace, "..")
 	if !ok || from == "" || to == "" {
-		return rest.BeginRequest{}, fmt.Errorf("--replace must be all or FROM..TO, such as 2024-01-01..2024-02-01, not %q", o.replace)
+		return rest.BeginRequest{}, fmt.Errorf("--replace must be \"all\" or a range FROM..TO, such as 2024-01-01..2024-02-01, not %q", o.replace)
 	}
 	return rest.BeginRequest{Mode: "replace-range", From: from, To: to}, nil
 }

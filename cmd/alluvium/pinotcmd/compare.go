@@ -122,8 +122,11 @@ func (s *queryRuns) stats() (millis, scanned any) {
 }
 
 func (c *comparer) run(cmd *cobra.Command, queries []string) error {
-	if len(queries) == 0 || c.runs < 1 {
-		return errors.New("nothing to compare: the file must contain a query and --runs must be at least 1")
+	if c.runs < 1 {
+		return errors.New("--runs must be at least 1")
+	}
+	if len(queries) == 0 {
+		return errors.New("nothing to compare: the file contains no queries")
 	}
 	var details strings.Builder
 	differing := 0

@@ -138,7 +138,7 @@ func sealedBefore(segments []pinotSegment, at offsets) (out []pinotSegment, err 
 		case !s.streamed, !s.consuming && begun && s.end <= limit:
 			out = append(out, s)
 		case begun && s.start < limit:
-			return nil, fmt.Errorf("cannot copy Pinot's segments: ingestion of partition %d starts at offset %d, which is inside Pinot segment %s", s.partition, limit, s.name)
+			return nil, fmt.Errorf("cannot copy Pinot's segments: Alluvium ingests partition %d from offset %d, which is in the middle of Pinot segment %s", s.partition, limit, s.name)
 		}
 	}
 	return out, nil
@@ -214,7 +214,7 @@ func (t *tableImport) resumeType(ctx context.Context, typ string, streams []map[
 	if len(streams) > 0 {
 		start := fmt.Sprint(streams[0][startKey(streams[0])])
 		if begun = parseOffsets(start); begun == nil {
-			return fmt.Errorf("the table already exists with the stream start position %q, so copying Pinot's segments would duplicate rows; drop it in Alluvium and run this command again", start)
+			return fmt.Errorf("copying Pinot's segments would duplicate rows, because the table already exists in Alluvium and ingests from position %q; drop it in Alluvium and run this command again", start)
 		}
 	}
 	_, err := t.planCopy(ctx, typ, begun)

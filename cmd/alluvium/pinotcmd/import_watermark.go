@@ -90,7 +90,7 @@ func (t *tableImport) beforeWatermark(segments []pinotSegment) (out []pinotSegme
 		case s.millis("segment.start.time") >= t.suspended.watermark:
 			t.note("segment %s is not copied: it starts after the watermark, so its rows come from the REALTIME table", s.name)
 		case s.millis("segment.end.time") >= t.suspended.watermark && t.suspended.earlier:
-			return nil, fmt.Errorf("cannot copy segment %s: its time range crosses the OFFLINE/REALTIME watermark set by an earlier import; drop the table in Alluvium and import it again", s.name)
+			return nil, fmt.Errorf("cannot copy segment %s: an earlier import split the table into OFFLINE and REALTIME data at a time within this segment; drop the table in Alluvium and import it again", s.name)
 		default:
 			out = append(out, s)
 		}

@@ -86,7 +86,7 @@ func privacyErase(c *rest.Client) *cobra.Command {
 			if err := e.Encode(r); err != nil || len(r.Left) == 0 {
 				return err
 			}
-			return errors.New("the erasure may be incomplete: some rows might remain; see the field \"left\" in the receipt")
+			return errors.New("the erasure may be incomplete: the receipt's \"left\" field lists where rows might remain")
 		},
 	}
 	cmd.Flags().BoolVar(&deleteBackups, "delete-backups", false, "delete all backups of tables that have any of the specified columns")

@@ -115,7 +115,7 @@ func (s *Shell) setFormat(f string) error {
 		s.Format = f
 		return nil
 	}
-	return s.fail("\\format requires table, csv, tsv or json")
+	return s.fail("the argument of \\format must be table, csv, tsv or json")
 }
 
 // chartCommand implements \chart. It sets the chart mode or, without an argument, reruns the last
@@ -133,7 +133,7 @@ func (s *Shell) chartCommand(ctx context.Context, arg string) error {
 		s.chart = "auto"
 		return s.query(ctx, s.last)
 	default:
-		return s.fail("\\chart requires bars, columns or off")
+		return s.fail("the argument of \\chart must be \"bars\", \"columns\" or \"off\"")
 	}
 	return nil
 }

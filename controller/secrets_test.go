@@ -72,7 +72,7 @@ func testSecretsOfTables(t *testing.T) {
 		t.Error("the secret is kept in the config")
 	}
 	other := strings.ReplaceAll(strings.ReplaceAll(changed, `"events"`, `"other"`), "sasl.jaas.config", "ssl.key.password")
-	if status, body := n.call(t, "POST", "/tables", other); status != 400 || !strings.Contains(body, "supply the actual value") {
+	if status, body := n.call(t, "POST", "/tables", other); status != 400 || !strings.Contains(body, "with the actual value") {
 		t.Errorf("placeholder without a stored secret: %d %s", status, body)
 	}
 	if strings.Contains(log.String(), "hunter2") {

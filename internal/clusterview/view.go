@@ -249,7 +249,7 @@ func (v *View) checkCluster(id string) error {
 	case want == "" || want == id:
 		return nil
 	case id == "":
-		return fmt.Errorf("%w: it has no state yet", ErrBehind)
+		return fmt.Errorf("%w: the controller has not loaded the cluster state yet", ErrBehind)
 	}
 	return fmt.Errorf("%w: this instance belongs to cluster %s, but the controller belongs to cluster %s", ErrOtherCluster, want, id)
 }

@@ -21,7 +21,7 @@ const (
 // that has only excluded clauses matches nothing.
 func Parse(s string) (*Query, error) {
 	if len(s) > maxQueryBytes {
-		return nil, fmt.Errorf("the query is longer than %d bytes", maxQueryBytes)
+		return nil, fmt.Errorf("the full-text query is longer than %d bytes", maxQueryBytes)
 	}
 	p := parser{s: s}
 	q, err := p.clauses(0)
@@ -62,7 +62,7 @@ func (p *parser) operator(names ...string) bool {
 // clauses reads clauses up to the end or a closing parenthesis.
 func (p *parser) clauses(depth int) (*Query, error) {
 	if depth > maxNesting {
-		return nil, errors.New("the query is nested too deeply")
+		return nil, errors.New("the full-text query is nested too deeply")
 	}
 	q := &Query{}
 	for {

@@ -70,7 +70,7 @@ func rejectOtherClusters(own func() string) grpc.UnaryServerInterceptor {
 		if ids := metadata.ValueFromIncomingContext(ctx, clusterIDHeader); len(ids) > 0 {
 			if id := own(); id != "" && id != ids[0] {
 				return nil, api.ToStatus(api.Errorf(http.StatusServiceUnavailable,
-					"this process belongs to cluster %s, but the controller belongs to cluster %s; restart the process if its cluster was recovered", ids[0], id))
+					"cluster ID mismatch: this process belongs to cluster %s, but the controller belongs to cluster %s; after a cluster recovery, restart this process", ids[0], id))
 			}
 		}
 		return handle(ctx, req)

@@ -69,7 +69,7 @@ func (n *Node) awaitServerRegistration(ctx context.Context, s *server.Server) {
 // exists. It waits until the controller is ready, and fails on a node without a controller.
 func (n *Node) EnsureTable(ctx context.Context, schemaJSON, tableJSON []byte) (created bool, err error) {
 	if n.controller == nil {
-		return false, errors.New("this process does not run a controller")
+		return false, errors.New("cannot create the table: this process does not run a controller")
 	}
 	return n.controller.EnsureTable(ctx, schemaJSON, tableJSON)
 }

@@ -105,7 +105,7 @@ func (f *dirStore) put(ctx context.Context, key string, r io.ReadSeeker, size in
 func (f *dirStore) check(opts []PutOption) error {
 	s, err := Storage{}.with(opts)
 	if err == nil && s.SSE != "" {
-		return fmt.Errorf("%w: %s is a directory, but encryption mode %s requires S3", ErrRefused, f.base(), s.SSE)
+		return fmt.Errorf("%w: local directory %s does not support server-side encryption (%s); use an S3 deep store", ErrRefused, f.base(), s.SSE)
 	}
 	return err
 }

@@ -129,7 +129,7 @@ func (o *Options) setQuery(query string) error {
 	for name := range values {
 		switch value := values.Get(name); name {
 		case "accessKey", "secretKey":
-			return errors.New("credentials are not allowed in the URI, which is displayed and logged: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
+			return errors.New("credentials are not allowed in the URI because it appears in logs; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY instead")
 		case "sse":
 			o.Storage.SSE = value
 		case "kmsKey":

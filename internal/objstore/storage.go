@@ -37,7 +37,7 @@ func (s Storage) Validate() error {
 	case s.EncryptedBy != "":
 		return fmt.Errorf("cannot encrypt with key %s: encryption is not enabled in this process (--cluster-key)", s.EncryptedBy)
 	case s.Class != "" && !slices.Contains(classes, s.Class):
-		return fmt.Errorf("storage class %q is not supported (supported classes with immediate access: %s)", s.Class, strings.Join(classes, ", "))
+		return fmt.Errorf("storage class %q is not supported; use one of %s", s.Class, strings.Join(classes, ", "))
 	case s.SSE != "" && s.SSE != SSES3 && s.SSE != SSEKMS:
 		return fmt.Errorf("encryption mode %q is not supported; use %s or %s", s.SSE, SSES3, SSEKMS)
 	case s.KMSKey != "" && s.SSE != SSEKMS:

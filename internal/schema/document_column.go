@@ -25,7 +25,7 @@ func (s *Schema) DocumentColumn() *Field {
 func (s *Schema) CheckCSV() error {
 	for i := range s.Fields {
 		if f := &s.Fields[i]; f.Path == WholeRecordPath {
-			return fmt.Errorf("cannot read CSV input: column %q stores whole JSON records and would always be NULL", f.Name)
+			return fmt.Errorf("cannot load CSV into this table: column %q stores whole JSON records, so it requires JSON input", f.Name)
 		}
 	}
 	return nil

@@ -97,7 +97,7 @@ func epochFormat(text, unit, size string) (TimeFormat, error) {
 	}
 	n, err := strconv.ParseInt(size, 10, 64)
 	if err != nil || n < 1 || n > 1<<31 {
-		return TimeFormat{}, fmt.Errorf("format %q: the size %q is not a number of at least 1", text, size)
+		return TimeFormat{}, fmt.Errorf("format %q: the size must be a positive integer, not %q", text, size)
 	}
 	return TimeFormat{Kind: FormatEpoch, Unit: u.unit, Size: n}, nil
 }

@@ -115,7 +115,7 @@ func (p *Pattern) addPart(pattern string, i int) (int, error) {
 	case strings.IndexByte("GaEzZX", c) < 0:
 		return 0, fmt.Errorf("letter %q is not supported", c)
 	case c == 'z' && count > 3, c == 'X' && count > 3:
-		return 0, fmt.Errorf("%d consecutive %q letters are not supported", count, c)
+		return 0, fmt.Errorf("pattern letter %q is not supported with %d repetitions", c, count)
 	}
 	p.ops = append(p.ops, op)
 	return n, nil

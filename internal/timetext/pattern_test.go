@@ -103,7 +103,7 @@ func TestCompilePatternErrors(t *testing.T) {
 	}
 	f("", "", `time pattern "": the pattern is empty`)
 	f("yyyy-WW", "", `time pattern "yyyy-WW": letter 'W' is not supported`)
-	f("yyyy-MM-dd zzzz", "", `time pattern "yyyy-MM-dd zzzz": 4 consecutive 'z' letters are not supported`)
+	f("yyyy-MM-dd zzzz", "", `time pattern "yyyy-MM-dd zzzz": pattern letter 'z' is not supported with 4 repetitions`)
 	f("ww-dd", "", `time pattern "ww-dd": week-based and month-based pattern letters cannot be combined`)
 	f("yyyy 'at", "", `time pattern "yyyy 'at": unterminated quoted text`)
 	f("yyyyyyyyyy", "", `time pattern "yyyyyyyyyy": too many (10) consecutive 'y' letters`)

@@ -234,7 +234,7 @@ func (t *bucketCheck) addSegment(ctx context.Context, seg *pb.Segment) error {
 		return damaged(err)
 	}
 	if meta.FirstSeq != seg.FirstSeq || schema.BucketOfPartition(meta.Partition) != t.rows.Bucket {
-		return damaged(errors.New("the file's first row number or bucket does not match the cluster state"))
+		return damaged(errors.New("the segment file and the cluster state disagree on the segment's bucket or first row number"))
 	}
 	local.Uri, t.sealed = "file://"+filepath.ToSlash(path), append(t.sealed, seg)
 	return nil

@@ -28,10 +28,10 @@ import (
 // Verification can fail with these errors, a *ForgeryError, attestation.ErrWrongKey or
 // attestation.ErrBadSignature.
 var (
-	ErrTruncated      = errors.New("the hash chain ends too early")
+	ErrTruncated      = errors.New("the commit hash chain is truncated")
 	ErrUnsigned       = errors.New("commits are not signed")
-	ErrExpired        = errors.New("the data that the receipt covers has expired")
-	ErrErased         = errors.New("the data that the receipt covers has been erased")
+	ErrExpired        = errors.New("the data for this receipt has expired")
+	ErrErased         = errors.New("the data for this receipt has been erased")
 	ErrResultMismatch = errors.New("the result does not match the receipt")
 )
 

@@ -153,7 +153,7 @@ func (a *argExtreme) Merge(groups []uint32, n int, states []*column.Vector) erro
 	}
 	for i := range n {
 		if states[0].IsNull(i) != states[1].IsNull(i) {
-			return fmt.Errorf("%w: only one of the two state columns of %s is NULL", accum.ErrCorruptState, a.spec.Name)
+			return fmt.Errorf("%w: the two state columns of %s must be both NULL or both non-NULL", accum.ErrCorruptState, a.spec.Name)
 		}
 	}
 	return a.Update(groups, n, states)

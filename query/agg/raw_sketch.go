@@ -276,7 +276,7 @@ func (a *rawSketches) Merge(groups []uint32, n int, states []*column.Vector) err
 // growthSlackBytes plus maxExpansion times its input size.
 const growthSlackBytes, maxExpansion = 256 << 20, 128
 
-var errTooLarge = errors.New("the input sketches are too large for the parameters of the aggregate")
+var errTooLarge = errors.New("merging the input sketches needs too much memory; reduce the sketch size parameter of the aggregate")
 
 func (a *rawSketches) fold(groups []uint32, n int, v *column.Vector, encoded bool) error {
 	most := int64(math.MaxInt64)

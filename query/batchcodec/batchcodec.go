@@ -68,7 +68,7 @@ func Encode(b *column.Batch) ([]byte, error) {
 		}
 		cols = append(cols, array.MakeFromData(data))
 		if d := digitsOf(v); len(d) > math.MaxInt32 {
-			return nil, fmt.Errorf("%w: the values of a decimal column take %d bytes", ErrTooLarge, len(d))
+			return nil, fmt.Errorf("%w: a decimal column of %d bytes exceeds the limit of 2 GiB", ErrTooLarge, len(d))
 		} else if len(d) > 0 && b.N > 0 {
 			meta := arrow.NewMetadata([]string{typeKey}, []string{digitsType})
 			fields = append(fields, arrow.Field{Name: strconv.Itoa(i), Type: arrow.BinaryTypes.Binary, Metadata: meta})

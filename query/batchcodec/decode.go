@@ -141,7 +141,7 @@ func decodeRecord(rec arrow.Record, size int) (*column.Batch, error) {
 			v = v.Elems
 		}
 		if !v.CheckWide() {
-			return nil, fmt.Errorf("%w: column %d is missing the digit buffer for its large numeric values", ErrMalformed, i)
+			return nil, fmt.Errorf("%w: column %d is missing the overflow buffer for its large numeric values", ErrMalformed, i)
 		}
 	}
 	return b, nil
@@ -151,7 +151,7 @@ func decodeRecord(rec arrow.Record, size int) (*column.Batch, error) {
 // attaches it to the last column of b.
 func decodeDigits(d arrow.ArrayData, f arrow.Field, b *column.Batch) error {
 	if !arrow.TypeEqual(f.Type, arrow.BinaryTypes.Binary) || len(b.Cols) == 0 {
-		return fmt.Errorf("%w: a numeric digit buffer does not belong to any column", ErrMalformed)
+		return fmt.Errorf("%w: invalid or misplaced overflow buffer for large numeric values", ErrMalformed)
 	}
 	digits, err := decodeVector(d, schema.Bytea)
 	if err != nil {
@@ -162,7 +162,7 @@ func decodeDigits(d arrow.ArrayData, f arrow.Field, b *column.Batch) error {
 		v = v.Elems
 	}
 	if v.Kind() != schema.KindDecimal {
-		return fmt.Errorf("%w: unexpected numeric digit buffer after a column of non-numeric type %s", ErrMalformed, v.Type)
+		return fmt.Errorf("%w: a column of type %s has an overflow buffer, which is valid only for type numeric", ErrMalformed, v.Type)
 	}
 	v.Data = digits.Data
 	return nil

@@ -19,7 +19,7 @@ import (
 
 var (
 	errNotCondition = errors.New("the condition must be a single predicate on the table's columns")
-	errAllRows      = errors.New("a condition that is true for every row is not allowed")
+	errAllRows      = errors.New("the condition matches every row; specify a more selective condition")
 )
 
 // Condition is a predicate bound to a table's schema and a fixed value of now(). It is not safe for

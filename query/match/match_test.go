@@ -20,7 +20,7 @@ func TestCheck(t *testing.T) {
 	f("a = 5", "")
 	f("a IN (5, 6) OR a IS NULL -- both", "")
 	f("b = 5", `"b" does not exist`)
-	f("true", "true for every row")
+	f("true", "matches every row")
 	f("a = 5) LIMIT (3", "must be a single predicate")
 	f("a = 5) GROUP BY (a", "GROUP BY")
 	f("a = 5) UNION ALL SELECT a FROM t WHERE (a = 7", "must be a single predicate")

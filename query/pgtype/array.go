@@ -74,6 +74,6 @@ func ErrMixedDimensions() error {
 // ErrDimensions returns the error for an array whose number of dimensions differs from its
 // column's.
 func ErrDimensions() error {
-	return sqlerr.Unsupported("an array whose number of dimensions differs from that of the column").
+	return sqlerr.Unsupported("storing an array in a column with a different number of dimensions").
 		WithHint("To store two-dimensional arrays, change the column type, for example with ALTER TABLE … ALTER COLUMN … TYPE integer[][].")
 }

@@ -99,7 +99,7 @@ type Fence struct {
 
 // ErrFenced is wrapped by the error of a server that cannot satisfy a Fence. The fragment can be
 // retried on another replica, or later.
-var ErrFenced = errors.New("the server does not have the cluster state that the query was planned with")
+var ErrFenced = errors.New("the server's cluster state is out of sync with the query plan")
 
 // SnapshotMark ends a partition at a row sequence number: rows with _seq >= Seq
 // are not visible.

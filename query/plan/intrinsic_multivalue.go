@@ -99,7 +99,7 @@ func ElementOf(list Expr) Expr {
 	return &Call{Args: []Expr{list}, Typ: t.Elem(), Fn: &fn.Func{
 		Name: elementName, Args: []schema.Type{t}, Ret: t.Elem(), Volatility: fn.Volatile,
 		Eval: func(*fn.Context, []*column.Vector, int, column.Bitmap, *column.Vector) error {
-			return sqlerr.Unsupported("using an element of a multi-value column outside the query that groups by the column")
+			return sqlerr.Unsupported("referencing a multi-value GROUP BY column from another query level")
 		},
 	}}
 }

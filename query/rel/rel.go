@@ -47,7 +47,7 @@ type Leaves interface {
 type NoServers struct{}
 
 func errNoServers() error {
-	return sqlerr.New(sqlerr.InternalError, "the plan requires servers, but none is available")
+	return sqlerr.New(sqlerr.InternalError, "no server is available to execute the query plan")
 }
 
 // RunLeaf implements Leaves.

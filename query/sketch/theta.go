@@ -93,7 +93,7 @@ func readTheta(b []byte) (theta uint64, hashes []byte, err error) {
 		return noThreshold, nil, nil
 	}
 	if len(b) < 8 || b[1] != thetaVersion || b[2] != thetaFamily {
-		return 0, nil, fmt.Errorf("%w: a value of %d bytes is not a valid compact theta sketch of version %d", ErrMalformed, len(b), thetaVersion)
+		return 0, nil, fmt.Errorf("%w: the value (%d bytes) is not a compact theta sketch in format version %d", ErrMalformed, len(b), thetaVersion)
 	}
 	return readEntries(b, 8)
 }

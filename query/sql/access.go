@@ -37,7 +37,7 @@ func readDropMask(s *source, toks []token, i int, c *Command) (int, error) {
 func (s *source) maskName(toks []token, i int, c *Command) (int, error) {
 	names, next := s.dotted(toks, i)
 	if len(names) != 1 || !s.is(toks, next, "on") {
-		return i, sqlerr.New(sqlerr.SyntaxError, "%s requires a name, ON and a table name", c.Name).At(s.offsetOf(toks, i))
+		return i, sqlerr.New(sqlerr.SyntaxError, "%s must be followed by <name> ON <table>", c.Name).At(s.offsetOf(toks, i))
 	}
 	c.Mask.Name = names[0]
 	return s.tableName(toks, next+1, c)

@@ -91,7 +91,7 @@ func (b *Builder) Statement(root *pg.Node) *Statement {
 func (b *Builder) PrintedStatement(root *pg.Node) (*Statement, error) {
 	text, err := pg.Deparse(&pg.ParseResult{Stmts: []*pg.RawStmt{{Stmt: root}}})
 	if err != nil {
-		return nil, sqlerr.New(sqlerr.InternalError, "could not print an internal statement: %w", err)
+		return nil, sqlerr.New(sqlerr.InternalError, "could not deparse an internally generated statement: %w", err)
 	}
 	stmt := b.Statement(root)
 	stmt.Text, stmt.End = text, len(text)

@@ -247,7 +247,7 @@ func readReceipt(s *source, toks []token, i int, c *Command) (_ int, err error) 
 		}
 	}
 	if !s.is(toks, i, "for") || s.ends(toks, i+1) {
-		return i, sqlerr.New(sqlerr.SyntaxError, "RECEIPT requires FOR and a query").At(s.offsetOf(toks, i))
+		return i, sqlerr.New(sqlerr.SyntaxError, "RECEIPT requires a query, as in RECEIPT FOR SELECT …").At(s.offsetOf(toks, i))
 	}
 	end := i + 1
 	for !s.ends(toks, end) {

@@ -33,7 +33,7 @@ func readCreateHold(s *source, toks []token, i int, c *Command) (int, error) {
 		return i, err
 	}
 	if !s.is(toks, i, "on") {
-		return i, sqlerr.New(sqlerr.SyntaxError, "CREATE HOLD requires ON and a table name").At(s.offsetOf(toks, i))
+		return i, sqlerr.New(sqlerr.SyntaxError, "CREATE HOLD must be followed by <name> ON <table>").At(s.offsetOf(toks, i))
 	}
 	if i, err = s.tableName(toks, i+1, c); err != nil {
 		return i, err

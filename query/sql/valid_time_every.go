@@ -153,7 +153,8 @@ func (s *source) expandEvery(sel *pg.SelectStmt, e everyClause) error {
 		}
 	}
 	if len(starts) == 0 {
-		return sqlerr.New(invalidRange, "VALID_TIME EVERY requires a table that is read with FOR VALID_TIME FROM a TO b, where both bounds are finite").At(e.at)
+		return sqlerr.New(invalidRange, "VALID_TIME EVERY requires a finite valid-time range").At(e.at).
+			WithHint("Add FOR VALID_TIME FROM <start> TO <end> after the table name.")
 	}
 	// Compute sample n as start + (n-1) * width, and use generate_series only for the numbers n.
 	// Its own values drift, because it adds the width repeatedly: a monthly series from January 31

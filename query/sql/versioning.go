@@ -76,7 +76,8 @@ func versioning(s *source, toks []token, i int) (int, error) {
 	}
 	switch rowTimes := v.RowStart+v.RowEnd != "" || v.SystemPeriod != nil; {
 	case rowTimes && (!system || !slices.Equal(v.SystemPeriod, []string{v.RowStart, v.RowEnd})):
-		return 0, sqlerr.New(sqlerr.SyntaxError, "ROW START and ROW END columns, PERIOD FOR SYSTEM_TIME (start, end) and WITH SYSTEM VERSIONING must be used together").At(toks[i].start)
+		return 0, sqlerr.New(sqlerr.SyntaxError, "the system-time definition is incomplete or inconsistent").At(toks[i].start).
+			WithHint("Declare a ROW START and a ROW END column, list both in PERIOD FOR SYSTEM_TIME, and add WITH SYSTEM VERSIONING.")
 	case v.At < 0 && !system:
 		return 0, nil
 	case !system && v.Period == "":
@@ -160,7 +161,7 @@ func (s *source) versionedPart(toks []token, i int, v *Versioning) (bool, error)
 	v.At = toks[at].start
 	names, err := s.nameList(toks, i)
 	if err == nil && len(names) != len(dst) {
-		err = sqlerr.New(sqlerr.SyntaxError, "PERIOD FOR VALID_TIME requires two columns, and VALID_TIME FORWARD requires one").At(v.At)
+		err = sqlerr.New(sqlerr.SyntaxError, "wrong number of valid-time columns: expected %d, got %d", len(dst), len(names)).At(v.At)
 	}
 	for k := range dst {
 		if err == nil {
@@ -240,7 +241,8 @@ func (s *source) partitionBy(toks []token, i int, terms *[]PartitionTerm) (int, 
 		return int(toks[at].kind)
 	}
 	wrong := func(at int) (int, error) {
-		return at, sqlerr.New(sqlerr.SyntaxError, "PARTITION BY of a temporal table accepts only key columns and a time unit of its valid time, as in PARTITION BY (field, month(vf))").At(s.offsetOf(toks, at))
+		return at, sqlerr.New(sqlerr.SyntaxError, "invalid PARTITION BY clause for a temporal table").At(s.offsetOf(toks, at)).
+			WithHint("Use key columns or a time unit of the valid-time start column, as in PARTITION BY (id, month(valid_from)).")
 	}
 	if i += 2; kind(i) != '(' {
 		return wrong(i)

@@ -84,8 +84,8 @@ func compile(t *schema.Table, m *schema.StarTreeMetric) (*metric, error) {
 }
 
 var (
-	errNotOne   = errors.New("it is not a single aggregate over the table's rows")
-	errNoStates = errors.New("its result depends on the order of the rows, so partial results cannot be merged")
+	errNotOne   = errors.New("the expression must be a single aggregate function call")
+	errNoStates = errors.New("the aggregate depends on the order of the rows, so its partial results cannot be merged")
 	errNoKey    = errors.New("a star-tree supports only columns, constants, numeric casts and immutable functions")
 )
 

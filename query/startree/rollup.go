@@ -18,11 +18,15 @@ func Rollup(ctx *fn.Context, root plan.Node) (*schema.Table, *schema.StarTreeCon
 	leaf := plan.OnlyLeaf(root)
 	switch {
 	case leaf == nil:
-		return nil, nil, errors.New("it does not read exactly one table")
+		return nil, nil, errors.New("the view's query does not read exactly one table")
 	case len(leaf.Joins) > 0:
-		return nil, nil, errors.New("it joins tables")
-	case !leaf.Aggregate || leaf.Sample != nil || leaf.Temporal != nil:
-		return nil, nil, errors.New("it uses TABLESAMPLE, reads a temporal table, or is not an aggregate query")
+		return nil, nil, errors.New("the view's query joins tables")
+	case !leaf.Aggregate:
+		return nil, nil, errors.New("the view's query is not an aggregate query")
+	case leaf.Sample != nil:
+		return nil, nil, errors.New("the view's query uses TABLESAMPLE")
+	case leaf.Temporal != nil:
+		return nil, nil, errors.New("the view's query reads a temporal table")
 	}
 	r := rollup{ctx: ctx, leaf: leaf, table: leaf.Table}
 	r.filter(leaf.Filter)
@@ -38,9 +42,9 @@ func Rollup(ctx *fn.Context, root plan.Node) (*schema.Table, *schema.StarTreeCon
 	case r.err != nil:
 		return nil, nil, r.err
 	case n == 0:
-		return nil, nil, errors.New("it has no GROUP BY clause")
+		return nil, nil, errors.New("the view's query has no GROUP BY clause")
 	case n > schema.MaxStarTreeDimensions:
-		return nil, nil, fmt.Errorf("it groups or filters by more than %d columns", schema.MaxStarTreeDimensions)
+		return nil, nil, fmt.Errorf("the view's query groups or filters by more than %d columns", schema.MaxStarTreeDimensions)
 	}
 	return r.table, &r.tree, nil
 }
@@ -116,7 +120,7 @@ func (r *rollup) key(e plan.Expr) {
 		i := r.table.Schema.IndexID(lc.ID)
 		switch {
 		case lc.Pseudo != "" || i < 0:
-			r.fail("it uses %s, which is not a column of the table", lc.Name)
+			r.fail("the view's query uses %s, which is not a column of the table", lc.Name)
 			return
 		case c.unit != 0:
 			r.add(&r.times, segment.TruncatedColumnName(r.table.Schema.Fields[i].Name, c.unit))
@@ -127,7 +131,7 @@ func (r *rollup) key(e plan.Expr) {
 		case isTime(f.Type):
 			r.fail("time column %s must be truncated with date_trunc in UTC", f.Name)
 		case !schema.CanSplitStarTree(f.Type) || r.table.Config != nil && slices.Contains(r.table.Config.Indexing.NoDictionary, f.Name):
-			r.fail("it uses column %s, which has no dictionary", f.Name)
+			r.fail("the view's query uses column %s, which has no dictionary", f.Name)
 		}
 		r.add(&r.tree.Dimensions, f.Name)
 	}

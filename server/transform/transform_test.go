@@ -314,7 +314,7 @@ func TestCheck(t *testing.T) {
 	f("a:LONG b:LONG c:LONG d:LONG e:LONG", transforms("a", "now()", "b", "nothing(x)", "c", "1 +", "d", "sum(x)", "e", "(SELECT 1)")+","+filter("random() < 0.5"),
 		`of "a": cannot use now() because its result can differ`, `of "b": function nothing`, `of "c": syntax error`, `of "d"`, `of "e"`, "filterFunction: cannot use random()")
 	f("a:LONG b:LONG", transforms("a", "b + 1", "b", "a + 1"), "has a circular dependency on itself")
-	f("a:LONG", transforms("a", "1) FROM t WHERE (true"), "expected a single row-level expression")
+	f("a:LONG", transforms("a", "1) FROM t WHERE (true"), "expected a single scalar expression")
 	f("a:LONG", transforms("b", "1"), `column "b" does not exist`)
 	f("a:LONG", filter("a + 1"), "must be type boolean")
 	f("__metadata$color:STRING", "", "unknown record metadata")

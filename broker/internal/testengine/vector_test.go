@@ -55,8 +55,8 @@ func TestVectorSimilarity(t *testing.T) {
 			w.expect(t, dialect, "SELECT count(*) FROM "+table+" WHERE VECTOR_SIMILARITY(v, ARRAY[0, 0], 3)", "[3]")
 			w.expect(t, dialect, "SELECT id FROM "+table+" WHERE VECTOR_SIMILARITY(v, ARRAY[0, 0], 0)", "must be at least 1")
 			w.expect(t, dialect, "SELECT id FROM "+table+" WHERE VECTOR_SIMILARITY(v, ARRAY[0, 0, 0], 1)", "different vector dimensions 2 and 3")
-			w.expect(t, dialect, "SELECT id FROM "+table+" WHERE VECTOR_SIMILARITY(v, v, 1)", "a constant vector")
-			w.expect(t, dialect, "SELECT VECTOR_SIMILARITY(v, ARRAY[0, 0], 1) FROM "+table, "can only be used in a WHERE clause")
+			w.expect(t, dialect, "SELECT id FROM "+table+" WHERE VECTOR_SIMILARITY(v, v, 1)", "can only be used in the form")
+			w.expect(t, dialect, "SELECT VECTOR_SIMILARITY(v, ARRAY[0, 0], 1) FROM "+table, "can only be used in the form WHERE")
 		}
 	}
 	// The configured distance function applies even if the index is disabled.

@@ -22,7 +22,7 @@ var (
 	ErrSurrogate   = errors.New("jsonb cannot store an unpaired Unicode surrogate")
 	ErrNumberRange = errors.New("a number is out of range for jsonb")
 	ErrExponent    = fmt.Errorf("a number in exponent notation expands to more than %d digits", maxDigits)
-	ErrGrowth      = fmt.Errorf("the jsonb value is too large: its numbers in exponent notation expand to more than %d MiB", MaxGrowth>>20)
+	ErrGrowth      = fmt.Errorf("the jsonb value is too large: expanding its numbers from exponent notation would take more than %d MiB", MaxGrowth>>20)
 )
 
 // Check returns one of the errors above if a JSON document is not acceptable as new jsonb input. It

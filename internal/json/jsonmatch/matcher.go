@@ -1,7 +1,7 @@
 package jsonmatch
 
 import (
-	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/json/jsontext"
@@ -9,7 +9,7 @@ import (
 
 // ErrTooManyForms is returned when a document has too many distinct flattened forms. A flattened
 // form is the document with one element chosen from each array.
-var ErrTooManyForms = errors.New("cannot evaluate the condition: the document has too many combinations of array elements")
+var ErrTooManyForms = fmt.Errorf("the JSON document exceeds the limit of %d combinations of array elements; reference fewer arrays in the condition", maxForms)
 
 // maxForms bounds the distinct sets of test results per document.
 const maxForms = 1 << 14

@@ -43,8 +43,11 @@ func parseNested(base string, dimensions int) (schema.Type, error) {
 	if err != nil {
 		return t, err
 	}
-	if dimensions < 2 || dimensions > schema.MaxDimensions || t != (schema.Type{ID: t.ID}) {
-		return t, fmt.Errorf("multidimensional arrays of %s must have 2 to %d dimensions and no type modifiers", base, schema.MaxDimensions)
+	if dimensions < 2 || dimensions > schema.MaxDimensions {
+		return t, fmt.Errorf("a multidimensional array of %s must have 2 to %d dimensions", base, schema.MaxDimensions)
+	}
+	if t != (schema.Type{ID: t.ID}) {
+		return t, fmt.Errorf("invalid element type %s: a multidimensional array does not accept type modifiers", base)
 	}
 	t.List, t.More = true, uint8(dimensions-1)
 	return schema.NestedOf(t), nil
@@ -70,7 +73,7 @@ func withModifiers(typ schema.Type, name, text, args string) (schema.Type, error
 		typ.Length = int32(nums[0])
 		return typ, nil
 	case name == "VARCHAR" || name == "CHAR" || typ.IsBits():
-		return typ, fmt.Errorf("type %q: the length must be one number between 1 and 10485760", text)
+		return typ, fmt.Errorf("type %q: the length must be an integer between 1 and 10485760", text)
 	}
 	return typ, fmt.Errorf("type %q takes no modifiers", text)
 }
@@ -80,8 +83,11 @@ func numericType(text string, nums []int) (schema.Type, error) {
 	if len(nums) == 2 {
 		scale = nums[1]
 	}
-	if nums[0] < 1 || nums[0] > schema.MaxPrecision || scale > nums[0] {
-		return typ, fmt.Errorf("type %q: the precision must be between 1 and %d, and the scale must not exceed the precision", text, schema.MaxPrecision)
+	if nums[0] < 1 || nums[0] > schema.MaxPrecision {
+		return typ, fmt.Errorf("type %q: the precision must be between 1 and %d", text, schema.MaxPrecision)
+	}
+	if scale > nums[0] {
+		return typ, fmt.Errorf("type %q: the scale must not exceed the precision", text)
 	}
 	typ.Precision, typ.Scale = uint8(nums[0]), uint8(scale)
 	return typ, nil

@@ -80,7 +80,7 @@ func readPayloadFormat(o *object, s *schema.StreamConfig) {
 		f.Compression = "auto"
 	}
 	if f.Registry && f.Compression != "" {
-		o.fail(key, "cannot be combined with a schema registry; records compressed by the Glue serializer are decompressed automatically")
+		o.fail(key, "compression cannot be configured together with a schema registry (Glue records are decompressed automatically)")
 	}
 }
 
@@ -138,7 +138,7 @@ func (r *tableReader) readOthers(root *object) {
 		s := own.cfg.Stream
 		differs := func(is bool, what string) {
 			if is {
-				o.doc.fail(o.path, "%s must be the same as in the first stream", what)
+				o.doc.fail(o.path, "%s must be the same for all streams of the table", what)
 			}
 		}
 		if s.Kind == "s3" {

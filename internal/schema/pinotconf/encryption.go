@@ -27,7 +27,7 @@ func (r *tableReader) readEncryption(o *object) {
 		if !o.taken[key] {
 			// Unknown keys are errors here, not warnings, because a typo would silently select the
 			// wrong encryption key.
-			o.fail(key, "unknown key; use key, mode or kmsKeyId")
+			o.fail(key, "unknown setting; the valid settings are \"key\", \"mode\" and \"kmsKeyId\"")
 		}
 	}
 }

@@ -257,8 +257,10 @@ func (v *validator) ingestion(cfg *schema.TableConfig) {
 			v.fail("%s: metric %q has non-numeric type %s", path, f.Name, schema.DataTypeName(f.Type))
 		}
 	}
-	if cfg.Tasks[schema.TaskLoadFiles] != nil && (cfg.Batch == nil || cfg.Stream != nil || cfg.UniqueKey) {
-		v.fail("task.taskTypeConfigsMap.%s: requires an OFFLINE table that has batchIngestionConfig.batchConfigMaps and does not set uniqueKey, upsertConfig or dedupConfig", schema.TaskLoadFiles)
+	if cfg.Tasks[schema.TaskLoadFiles] != nil && (cfg.Batch == nil || cfg.Stream != nil) {
+		v.fail("task.taskTypeConfigsMap.%s: requires an OFFLINE table with batchIngestionConfig.batchConfigMaps", schema.TaskLoadFiles)
+	} else if cfg.Tasks[schema.TaskLoadFiles] != nil && cfg.UniqueKey {
+		v.fail("task.taskTypeConfigsMap.%s: cannot be combined with uniqueKey, upsertConfig or dedupConfig", schema.TaskLoadFiles)
 	}
 	v.unknownFields(cfg)
 	if cfg.Dimension {

@@ -169,7 +169,7 @@ func (r *tableReader) readGroups(m *object) {
 		if up := strings.ToUpper(key); up == schema.GroupsConsuming || up == schema.GroupsCompleted || up == schema.GroupsOffline {
 			name = up
 		} else if !slices.ContainsFunc(r.cfg.Placement.Tiers, func(t schema.TierConfig) bool { return t.Name == key && t.Tag != "" }) {
-			m.fail(key, "must be CONSUMING, COMPLETED, OFFLINE or a tier with a serverTag")
+			m.fail(key, "must be CONSUMING, COMPLETED, OFFLINE or the name of a tier that has a serverTag")
 		}
 		if (name == schema.GroupsOffline) == (r.typ == schema.Realtime) && (name == schema.GroupsOffline || name == schema.GroupsConsuming || name == schema.GroupsCompleted) {
 			m.fail(key, "does not apply to a table of type %s", r.typ)

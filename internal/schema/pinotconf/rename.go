@@ -32,8 +32,11 @@ func RenameField(doc []byte, old, now string, rename schema.ExpressionRenamer) (
 		return nil, err
 	}
 	at := s.Index(old)
-	if at < 0 || s.Index(now) >= 0 {
-		return nil, fmt.Errorf("schema %q: cannot rename column %q to %q: the column does not exist, or the new name is already in use", s.Name, old, now)
+	if at < 0 {
+		return nil, fmt.Errorf("schema %q: cannot rename column %q to %q: the column does not exist", s.Name, old, now)
+	}
+	if s.Index(now) >= 0 {
+		return nil, fmt.Errorf("schema %q: cannot rename column %q to %q: the new name is already in use", s.Name, old, now)
 	}
 	if err := RenameColumn(s, at, now, rename); err != nil {
 		return nil, err
@@ -208,7 +211,7 @@ func (r *renamer) expression(text string, kind schema.ExpressionKind) string {
 		return text
 	}
 	if r.rename == nil {
-		r.err = errors.New("cannot rename a column in an expression: no SQL parser is available")
+		r.err = errors.New("cannot rename a column that is used in an expression: this process was started without a SQL parser")
 		return text
 	}
 	out, err := r.rename(text, kind, map[string]string{r.old: r.now})

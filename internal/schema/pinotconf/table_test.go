@@ -110,7 +110,7 @@ func TestTableErrors(t *testing.T) {
 		{`,"tierConfigs":[{"name":"x","serverTag":"a","segmentSelectorType":"time","segmentAge":"old"}]`, `tierConfigs[0].segmentAge: "old" is not a period`},
 		{`,"tierConfigs":[{"name":"OFFLINE","serverTag":"a","segmentSelectorType":"fixed"}]`, "reserved"},
 		{`,"instanceAssignmentConfigMap":{"OFFLINE":{}}`, "does not apply to a table of type REALTIME"},
-		{`,"instanceAssignmentConfigMap":{"cold":{}}`, "must be CONSUMING, COMPLETED, OFFLINE or a tier"},
+		{`,"instanceAssignmentConfigMap":{"cold":{}}`, "must be CONSUMING, COMPLETED, OFFLINE or the name of a tier"},
 		{`,"instanceAssignmentConfigMap":{"CONSUMING":{"replicaGroupPartitionConfig":{"replicaGroupBased":true}}}`, "numReplicaGroups: is missing"},
 		{`,"instanceAssignmentConfigMap":{"CONSUMING":{"constraintConfig":{"constraints":["a"]}}}`, "constraintConfig: is not supported yet"},
 		{`,"metadata":{"customConfigs":{"alluvium.rebalance":"maybe"}}`, "must be on or off"},

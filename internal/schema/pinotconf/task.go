@@ -55,7 +55,7 @@ func (r *tableReader) readTasks(o *object) {
 		check, known := taskTypes[name]
 		switch cfg := types.child(name); {
 		case name == schema.TaskPurge:
-			types.fail(name, "cannot be configured as a task; rows are purged on demand: POST /v1/tables/%s/purge", r.name)
+			types.fail(name, "cannot be scheduled as a task; to purge rows, call POST /v1/tables/%s/purge", r.name)
 		case !known:
 			types.fail(name, "is not a task type; valid types: %s", strings.Join(TaskTypes(), ", "))
 		case check == nil:

@@ -60,7 +60,7 @@ func (v *validator) temporal(cfg *schema.TableConfig) {
 		switch s := cfg.Stream; {
 		case s == nil:
 		case s.Writable && cfg.Upsert == nil:
-			v.fail("tableIndexConfig.streamConfigs: %s requires an upsertConfig, because a stream table without one cannot be written with SQL", keyWritable)
+			v.fail("tableIndexConfig.streamConfigs: %s requires an upsertConfig; add one to allow SQL writes to this table", keyWritable)
 		case s.Commits != (schema.StreamCommits{}) && (!s.Writable || s.Commits.Op != ""):
 			v.fail("tableIndexConfig.streamConfigs: alluvium.commit.* and alluvium.op apply only to temporal tables (temporalConfig)")
 		}
@@ -69,7 +69,7 @@ func (v *validator) temporal(cfg *schema.TableConfig) {
 	valid, system := withoutEmpty(t.ValidFrom, t.ValidTo), withoutEmpty(t.RowStart, t.RowEnd)
 	v.systemTimeColumns(system)
 	if t.Forward && !t.RetainValid.Forever() {
-		v.fail("temporalConfig.retainValidTime requires mode PERIOD: a FORWARD table must keep old rows, which become valid again when a newer row is deleted")
+		v.fail("temporalConfig.retainValidTime requires mode PERIOD; rows cannot expire in mode FORWARD")
 	}
 	v.columns("temporalConfig.keyColumns", t.Key)
 	v.columns("temporalConfig", valid)
@@ -198,7 +198,7 @@ func (v *validator) temporalChanges(cfg *schema.TableConfig) {
 	if i := v.schema.Index(cfg.Temporal.ValidFrom); i >= 0 {
 		f := &v.schema.Fields[i]
 		if cfg.Temporal.Forward || f.Type.ID == schema.TypeDate || strings.TrimPrefix(cmp.Or(f.Path, f.Name), "$.") != sourceTime {
-			v.fail(prefix+"valid time must be omitted, or must be a timestamp period whose start column is populated from %s", sourceTime)
+			v.fail(prefix+"valid time must be a timestamp period that starts at %s; change or remove the valid-time columns", sourceTime)
 		}
 	}
 	if c := cfg.Stream.Commits; c.Op != "" || c.Marker != "" {

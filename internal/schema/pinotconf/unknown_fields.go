@@ -29,10 +29,10 @@ func (v *validator) unknownFields(cfg *schema.TableConfig) {
 	case cfg.AutoColumns < 0 || cfg.AutoColumns > maxAutoColumns:
 		v.fail("%s: must be between 0 and %d", path, maxAutoColumns)
 	case first < 0:
-		v.fail("%s: requires a column that stores unknown fields; name one with the option unknown_fields", path)
+		v.fail("%s: requires a column for unknown fields; set the unknown_fields option to the name of a JSON column", path)
 	case cfg.Source() != schema.SourceStream:
 		v.fail("%s: requires a table that is populated only from a stream", path)
 	case slices.ContainsFunc(cfg.Ingestion.Privacy, func(p schema.Protection) bool { return p.Treatment != "" }):
-		v.fail("%s: cannot be combined with privacy treatments, because automatically added columns would not be protected", path)
+		v.fail("%s: cannot be combined with column privacy rules, because automatically added columns would be unprotected", path)
 	}
 }

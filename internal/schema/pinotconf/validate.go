@@ -77,7 +77,7 @@ func (v *validator) buckets(cfg *schema.TableConfig) {
 // uniqueKey validates key constraints.
 func (v *validator) uniqueKey(cfg *schema.TableConfig) {
 	if cfg.Stream != nil && len(v.schema.Uniques)+len(v.schema.ForeignKeys)+len(v.schema.UniqueIndexes) > 0 {
-		v.fail("unique constraints and foreign keys are supported only for tables without a stream")
+		v.fail("unique constraints and foreign keys are not supported on tables that ingest from a stream")
 	}
 	if !cfg.UniqueKey {
 		return

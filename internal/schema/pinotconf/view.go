@@ -19,6 +19,6 @@ func (r *tableReader) readView(o *object) {
 		o.doc.fail(path+"."+schema.ViewQuery, "is required: specify the query of the materialized view")
 	}
 	if task != nil && (r.typ != schema.Offline || r.cfg.UniqueKey || r.cfg.Temporal != nil || r.cfg.Tasks[schema.TaskLoadFiles] != nil) {
-		o.doc.fail(path, "requires an OFFLINE table that has no keys, is not temporal and does not load files")
+		o.doc.fail(path, "a materialized view requires a plain OFFLINE table (no unique key, temporalConfig or file ingestion task)")
 	}
 }

@@ -52,7 +52,7 @@ func ParsePrivateKey(data []byte) (LocalSigner, error) {
 			return LocalSigner{key}, nil
 		}
 	}
-	return LocalSigner{}, errors.New("not an unencrypted ECDSA P-256 private key in PEM format")
+	return LocalSigner{}, errors.New("invalid signing key: expected an unencrypted ECDSA P-256 private key in PEM format")
 }
 
 // PublicKeys holds the trusted keys by fingerprint.
@@ -66,7 +66,7 @@ func (k PublicKeys) Add(data []byte) error {
 	parsed, err := x509.ParsePKIXPublicKey(data)
 	key, ok := parsed.(*ecdsa.PublicKey)
 	if err != nil || !ok || key.Curve != elliptic.P256() {
-		return errors.New("not an ECDSA P-256 public key in PEM or DER format")
+		return errors.New("invalid public key: expected an ECDSA P-256 public key in PEM or DER format")
 	}
 	k[fingerprint(data)] = key
 	return nil

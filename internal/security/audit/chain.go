@@ -144,7 +144,7 @@ func (v *Verifier) Add(text []byte) (*Line, error) {
 		return nil, fmt.Errorf("%w after entry %d: %w", ErrBroken, v.Last.Seq, err)
 	case v.recent == nil:
 		if l.Seq == 1 && l.Prev != Origin {
-			return nil, fmt.Errorf("%w: entry 1 must start the chain, but refers to a previous entry", ErrBroken)
+			return nil, fmt.Errorf("%w: the first entry unexpectedly refers to a previous entry", ErrBroken)
 		}
 		v.First, v.recent = Link{l.Seq, l.Hash}, make([]string, duplicateWindow)
 	case l.Seq <= v.Last.Seq:

@@ -62,7 +62,7 @@ func (g *Gate) Mint(by *Login, req TokenRequest) (token string, l *Login, err er
 	p := *maker
 	switch {
 	case maker.Token || by.Method == ByEmergency:
-		return "", nil, fmt.Errorf("%w: a user who logged in with a token or an emergency password cannot create tokens, because a new token could outlive that login", ErrNotAllowed)
+		return "%w: cannot create tokens while logged in with a token or an emergency password", nil, fmt.Errorf("%w: a user who logged in with a token or an emergency password cannot create tokens, because a new token could outlive that login", ErrNotAllowed)
 	case l.customRoles && !g.accounts.Superuser(maker):
 		return "", nil, fmt.Errorf("%w: only administrators can set roles and attributes on a token; other users can only add filters", ErrNotAllowed)
 	case l.customRoles:
@@ -85,7 +85,7 @@ func (req *TokenRequest) check() error {
 	case req.Life < time.Second || req.Life > MaxTokenTime:
 		return fmt.Errorf("token lifetime must be between 1 and %.0f seconds", MaxTokenTime.Seconds())
 	case len(req.Roles) == 0 && (req.Subject != "" || len(req.Attributes) > 0):
-		return errors.New("a token with a subject or attributes must also specify roles; otherwise it would have its creator's identity")
+		return errors.New("a token that specifies a subject or attributes must also specify roles")
 	case len(req.Subject) > maxSubjectBytes || strings.ContainsFunc(req.Subject, unicode.IsControl):
 		return fmt.Errorf("the token subject must be a single line of at most %d bytes", maxSubjectBytes)
 	}

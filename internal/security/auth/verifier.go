@@ -76,7 +76,7 @@ func verifierOf(password string, salt []byte, iterations int) (string, error) {
 func deriveKeys(password string, salt []byte, iterations int) (stored, server []byte, err error) {
 	salted, err := pbkdf2.Key(sha256.New, prepare(password), salt, iterations, sha256.Size)
 	if err != nil {
-		return nil, nil, fmt.Errorf("could not derive keys: %w", err)
+		return nil, nil, fmt.Errorf("could not derive SCRAM keys from the password: %w", err)
 	}
 	client := mac(salted, "Client Key")
 	sum := sha256.Sum256(client)

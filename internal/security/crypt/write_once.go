@@ -114,7 +114,7 @@ type writer struct {
 	err    error // sticky, because retrying a failed write could reuse a nonce
 }
 
-var errFinished = errors.New("cannot append to a finished encrypted file")
+var errFinished = errors.New("cannot append to an encrypted file after it has been finalized")
 
 // Write implements io.Writer.
 func (w *writer) Write(p []byte) (int, error) {

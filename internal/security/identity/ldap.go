@@ -82,7 +82,7 @@ func NewLDAP(cfg LDAPConfig, log *slog.Logger) (*LDAP, error) {
 func (d *LDAP) check() (err error) {
 	switch {
 	case d.cfg.UserBase == "":
-		return errors.New("userBase is missing")
+		return errors.New("the userBase setting is required")
 	case (d.cfg.BindDN == "") != (d.password == ""):
 		return errors.New("bindDn and bindPasswordFile must be set together")
 	}
@@ -213,7 +213,7 @@ func (d *LDAP) connect(ctx context.Context, f func(*ldap.Conn) error) error {
 // bindSelf binds as the service account, so that Bind and Lookup see the same groups.
 func (d *LDAP) bindSelf(c *ldap.Conn) error {
 	if _, err := c.SimpleBind(&ldap.SimpleBindRequest{Username: d.cfg.BindDN, Password: d.password, AllowEmptyPassword: true}); err != nil {
-		return fmt.Errorf("could not bind as bindDn: %w", err)
+		return fmt.Errorf("could not bind to the LDAP server as the service account (bindDn): %w", err)
 	}
 	return nil
 }

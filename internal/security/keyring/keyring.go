@@ -154,7 +154,7 @@ func (r *Ring) CheckName(name string) error {
 	case k == nil || id == "":
 		return fmt.Errorf("invalid key %q: use aws-kms:<id, ARN or alias/name>, vault:<mount>/<name> or file:<name>", name)
 	case len(name) > MaxName:
-		return fmt.Errorf("a key name must be at most %d bytes long", MaxName)
+		return fmt.Errorf("an encryption key name must be at most %d bytes long", MaxName)
 	}
 	if err := k.checkID(id); err != nil {
 		return fmt.Errorf("invalid key %q: %w", name, err)

@@ -91,7 +91,7 @@ func readKey(reference string) (key []byte, err error) {
 	variable, file, _ := schema.ParseKeyReference(reference)
 	if key = []byte(os.Getenv(variable)); file != "" {
 		if st, err := os.Stat(file); err != nil || !st.Mode().IsRegular() {
-			return nil, errors.New("the file does not exist on this machine")
+			return nil, errors.New("the key file does not exist on this machine")
 		}
 		f, err := os.Open(file)
 		if err != nil {
@@ -102,8 +102,11 @@ func readKey(reference string) (key []byte, err error) {
 			return nil, err
 		}
 	}
-	if key = bytes.TrimRight(key, "\r\n"); len(key) < minKeyBytes || len(key) > maxKeyBytes {
-		return nil, fmt.Errorf("the key is missing on this machine or is not %d to %d bytes long", minKeyBytes, maxKeyBytes)
+	if key = bytes.TrimRight(key, "\r\n"); len(key) == 0 {
+		return nil, errors.New("the key is missing on this machine")
+	}
+	if len(key) < minKeyBytes || len(key) > maxKeyBytes {
+		return nil, fmt.Errorf("the key must be %d to %d bytes long", minKeyBytes, maxKeyBytes)
 	}
 	return key, nil
 }

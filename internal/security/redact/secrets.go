@@ -50,7 +50,7 @@ func RestoreSecrets(doc []byte, kept Secrets) ([]byte, error) {
 		if v, ok := kept.find(place); ok {
 			return v, nil
 		}
-		errs = append(errs, fmt.Errorf("%s: %s is a placeholder for a stored secret, but no secret is stored for this setting: supply the actual value", place, HiddenSecret))
+		errs = append(errs, fmt.Errorf("%s: replace the placeholder %s with the actual value; no secret is stored for this setting", place, HiddenSecret))
 		return value, nil
 	})
 	return out, errors.Join(append(errs, err)...)

@@ -85,7 +85,7 @@ func TestRestoreSecrets(t *testing.T) {
 		t.Helper()
 		got, err := RestoreSecrets([]byte(doc), kept)
 		if want == "" {
-			if err == nil || !strings.Contains(err.Error(), "is a placeholder for a stored secret") {
+			if err == nil || !strings.Contains(err.Error(), "replace the placeholder") {
 				t.Errorf("%s: %s, %v", doc, got, err)
 			}
 			return

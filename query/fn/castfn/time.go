@@ -63,7 +63,7 @@ func castZoned(shift func(*time.Location, int64) int64) converter {
 				// The result is before the earliest timestamp. Report that as unsupported rather
 				// than out of range, because PostgreSQL can compare such a timestamp with a
 				// timestamptz without converting it.
-				return 0, sqlerr.Unsupported("converting the time zone of a timestamp on November 24, 4714 BC")
+				return 0, sqlerr.Unsupported("a time zone conversion to a date before November 24, 4714 BC")
 			}
 			return pgtime.CheckTimestamp(shifted)
 		})

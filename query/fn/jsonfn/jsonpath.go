@@ -174,7 +174,7 @@ func pathError(c *fn.Call, err error) error {
 		return canceled
 	}
 	if shortZoneOffset.MatchString(err.Error()) {
-		return sqlerr.Unsupported("a zone offset with a one-digit hour in the jsonpath method .datetime()")
+		return sqlerr.New(sqlerr.FeatureNotSupported, "time zone offsets with a one-digit hour are not supported in the jsonpath method .datetime()")
 	}
 	for _, e := range pathErrorCodes {
 		if strings.Contains(err.Error(), e.part) {

@@ -78,8 +78,11 @@ type funnel struct {
 
 func newFunnel(c *fn.Call, i int) (*funnel, error) {
 	f := &funnel{ctx: c.Ctx, length: c.Int64(1, i), steps: c.Int32(2, i)}
-	if c.IsNull(1, i) || f.length <= 0 || c.IsNull(2, i) || f.steps < 1 || f.steps > MaxFunnelSteps {
-		return nil, sqlerr.New(sqlerr.InvalidParameter, "the funnel window must be greater than 0, and the number of steps must be between 1 and %d", MaxFunnelSteps)
+	if c.IsNull(1, i) || f.length <= 0 {
+		return nil, sqlerr.New(sqlerr.InvalidParameter, "the funnel window must be greater than 0")
+	}
+	if c.IsNull(2, i) || f.steps < 1 || f.steps > MaxFunnelSteps {
+		return nil, sqlerr.New(sqlerr.InvalidParameter, "the number of funnel steps must be between 1 and %d", MaxFunnelSteps)
 	}
 	for k := 3; k < len(c.Args); k++ {
 		if err := f.setOption(c.Str(k, i)); err != nil {

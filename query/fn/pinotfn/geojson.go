@@ -36,7 +36,7 @@ func (g *geoJSON) appendWKT(dst []byte) (_ []byte, err error) {
 	case g.Type == "Feature" && g.Geometry != nil:
 		return g.Geometry.appendWKT(dst)
 	case g.Type == "" || strings.ContainsAny(g.Type, " (;"):
-		return nil, errors.New("type is missing")
+		return nil, errors.New("the \"type\" field is missing")
 	}
 	dst = append(dst, g.Type...)
 	for i := range g.Geometries {

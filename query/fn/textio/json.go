@@ -130,7 +130,7 @@ func CompileJSONPath(s string) (_ *path.Path, err error) {
 
 // ErrPathNumberRange returns the error for a number that the jsonpath library cannot represent.
 func ErrPathNumberRange() error {
-	return sqlerr.Unsupported("a number in a jsonpath that exceeds the range of bigint or double precision")
+	return sqlerr.New(sqlerr.FeatureNotSupported, "jsonpath numbers outside the range of bigint or double precision are not supported")
 }
 
 // RecoverNumberRange turns the library's panic for a number beyond int64 or float64 into an error.

@@ -59,7 +59,8 @@ func Register(r *fn.Registry) {
 // MisplacedSimilarity returns the error for a VECTOR_SIMILARITY call that would have to be
 // evaluated row by row.
 func MisplacedSimilarity() error {
-	return sqlerr.New(sqlerr.FeatureNotSupported, "VECTOR_SIMILARITY can only be used in a WHERE clause, and its arguments must be a real[] table column, a constant vector and a constant row count").
+	return sqlerr.New(sqlerr.FeatureNotSupported, "VECTOR_SIMILARITY can only be used in the form WHERE VECTOR_SIMILARITY(column, vector, k)").
+		WithDetail("The column must be a table column of type real[]. The vector and k must be constants.").
 		WithHint("Use ORDER BY l2_distance(…) LIMIT k to find the nearest neighbors in other cases.")
 }
 

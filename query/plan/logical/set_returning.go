@@ -44,7 +44,7 @@ func (s *SetFunctions) Place(aggregated bool) error {
 	grouped := aggregated || s.Body.Grouped
 	calls := s.innermostSets()
 	if n := len(calls) + len(s.rels); n > 1 && len(s.rels) > 0 || grouped && len(s.rels) > 0 {
-		return sqlerr.Unsupported("combining this set-returning function with aggregates or other set-returning functions in a select list")
+		return sqlerr.New(sqlerr.FeatureNotSupported, "this set-returning function is not supported in a select list that has aggregates or other set-returning functions")
 	}
 	if len(s.Body.DistinctOn) > 0 && len(calls)+len(s.rels) > 0 && !s.sortsBySet() {
 		// PostgreSQL expands the functions after DISTINCT ON in this case, which this planner

@@ -25,11 +25,11 @@ func (p *planner) aggregateElements(n plan.Node, keys []plan.Expr, calls []plan.
 			cols[i].Type = lists[i].Type()
 		}
 		if plan.Contains(lists[i], plan.IsElement) {
-			return nil, sqlerr.Unsupported("grouping by both a multi-value column and an expression over it")
+			return nil, sqlerr.Unsupported("using a multi-value column in GROUP BY both directly and in an expression")
 		}
 	}
 	if slices.ContainsFunc(calls, func(c plan.AggCall) bool { return len(c.OrderBy) > 0 }) {
-		return nil, sqlerr.Unsupported("an aggregate with ORDER BY when grouping by a multi-value column")
+		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "ORDER BY inside an aggregate is not supported when grouping by a multi-value column")
 	}
 	partial := plan.Node(&plan.Aggregate{Input: n, GroupBy: lists, Aggs: calls, Partial: true, Out: cols})
 	grouped := lists

@@ -38,7 +38,7 @@ func Parse(text string, d fn.Dialect) (*Expr, error) {
 	}
 	sel := stmts[0].Node.GetSelectStmt()
 	if len(stmts) != 1 || sel == nil || sqltree.LoneExpr(sel) == nil || !sql.Balanced(text) {
-		return nil, sqlerr.New(sqlerr.SyntaxError, "expected a single row-level expression")
+		return nil, sqlerr.New(sqlerr.SyntaxError, "expected a single scalar expression")
 	}
 	e := &Expr{dialect: d, stmt: &stmts[0], root: sqltree.LoneExpr(sel)}
 	src, words := sqltree.Source{Stmt: e.stmt, Pinot: d == fn.Pinot}, map[*pg.Node]bool{}
@@ -46,7 +46,7 @@ func Parse(text string, d fn.Dialect) (*Expr, error) {
 		n, _ := m.Interface().(*pg.Node)
 		switch f, c := n.GetFuncCall(), n.GetColumnRef(); {
 		case n.GetSubLink() != nil || n.GetParamRef() != nil || strings.EqualFold(strings.Join(sqltree.NameParts(f.GetFuncname()), ""), "lookup"):
-			err = sqlerr.Unsupported("a subquery, lookup or parameter in a row-level expression")
+			err = sqlerr.New(sqlerr.FeatureNotSupported, "subqueries, parameters and lookup() are not supported in this expression")
 		case sqltree.UnitArgument(f) != nil:
 			words[f.Args[0]] = true
 		case c != nil && !words[n]:

@@ -315,7 +315,7 @@ func (x *exprBinder) hypothetical(f *pg.FuncCall, name string) (plan.Expr, error
 		return nil, sqlerr.New(sqlerr.UndefinedFunction, "%s requires as many arguments as there are ORDER BY expressions", name).At(int(f.Location))
 	}
 	if x.sel != nil && x.sel.hasGroupingSets() && slices.ContainsFunc(f.Args, sqltree.HasColumnRef) {
-		return nil, sqlerr.Unsupported("a column reference in a direct argument of " + name + " in a query with grouping sets").At(int(f.Location))
+		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "column references are not supported as direct arguments of %s when the query uses grouping sets", name).At(int(f.Location))
 	}
 	return x.expr(desugar.HypotheticalAggregate(f, name))
 }

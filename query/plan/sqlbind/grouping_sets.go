@@ -33,7 +33,7 @@ func (x *exprBinder) grouping(g *pg.GroupingFunc) (plan.Expr, error) {
 		return nil, err
 	}
 	if !slices.ContainsFunc(args, func(a plan.Expr) bool { return x.owningSelect(a) == x.sel }) {
-		return nil, sqlerr.Unsupported("GROUPING of an outer query's columns in a subquery").At(loc)
+		return nil, sqlerr.Unsupported("calling GROUPING() on columns of an outer query").At(loc)
 	}
 	x.sel.hasGrouping = true
 	return &logical.GroupingExpr{Args: args, Loc: loc}, nil

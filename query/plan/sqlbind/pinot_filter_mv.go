@@ -51,7 +51,7 @@ func FilterMVFunc(name string, list schema.Type) (*fn.Func, error) {
 		return nil, err
 	}
 	if len(b.Params) > 0 || !norm.LeafSafe(cond, fn.Pinot) || plan.Contains(cond, func(e plan.Expr) bool { c, ok := e.(*plan.Call); return ok && c.Fn.Volatility != fn.Immutable }) {
-		return nil, sqlerr.Unsupported("a filterMv predicate that depends on anything other than the array element")
+		return nil, sqlerr.Unsupported("this filterMv predicate").WithHint("Use only the array element, constants and immutable functions.")
 	}
 	return &fn.Func{
 		Name: name, Args: []schema.Type{list}, Ret: list,

@@ -43,7 +43,7 @@ func (x *exprBinder) windowFunnel(f *pg.FuncCall, name string) (plan.Expr, error
 	for _, m := range modes {
 		text := m.GetAConst().GetSval()
 		if text == nil {
-			return nil, sqlerr.New(sqlerr.InvalidParameter, "the mode arguments of %s, which follow its %d step predicates, must be string constants", name, n).At(sql.NodeLoc(m))
+			return nil, sqlerr.New(sqlerr.InvalidParameter, "the arguments of %s after the %d step predicates must be string constants that name funnel modes", name, n).At(sql.NodeLoc(m))
 		}
 		all = all || strings.Contains(strings.ToUpper(text.Sval), "KEEP_ALL")
 	}

@@ -55,7 +55,7 @@ func (sb *selectBinder) groupByElements() error {
 	case sb.elements == nil:
 		return nil
 	case sb.body.GroupingSets != nil || sb.setFuncs.HasCalls || sb.body.PinotGaps != nil || sb.body.AggOwner != nil:
-		return sqlerr.Unsupported("grouping by a multi-value column together with grouping sets, GAPFILL or set-returning functions")
+		return sqlerr.New(sqlerr.FeatureNotSupported, "grouping by a multi-value column is not supported in a query that uses grouping sets, GAPFILL or set-returning functions")
 	}
 	sb.body.Targets, sb.cols, sb.nodes, sb.body.GroupBy, sb.groups = nil, nil, nil, nil, logical.ExprIndex{}
 	if err := sb.targets(); err != nil {

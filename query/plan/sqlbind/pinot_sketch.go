@@ -23,7 +23,7 @@ func (x *exprBinder) quotedExpr(arg *pg.Node, bind func(n *pg.Node) (plan.Expr, 
 	// The check of whether a statement is read-only does not look inside string literals, so the
 	// expression must have no side effects.
 	if !sqltree.ReadsOnly("SELECT " + text) {
-		return nil, sqlerr.Unsupported("an expression with side effects in a string argument").At(sql.NodeLoc(arg))
+		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "side effects are not supported in an expression that is passed as a string").At(sql.NodeLoc(arg))
 	}
 	rules := x.PinotRules
 	err = x.within(&stmts[0], x.opt.Catalog, "'"+text+"'", func(sel *pg.SelectStmt) (err error) {
@@ -41,7 +41,7 @@ func (x *exprBinder) quotedExpr(arg *pg.Node, bind func(n *pg.Node) (plan.Expr, 
 func (x *exprBinder) thetaOfSets(f *pg.FuncCall, raw bool) (plan.Expr, error) {
 	loc, last := int(f.Location), len(f.Args)-1
 	if f.Over != nil {
-		return nil, sqlerr.Unsupported("a theta sketch with predicates as a window function").At(loc)
+		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "OVER is not supported for a theta sketch aggregate that has predicates").At(loc)
 	}
 	own := f.Args[:2]
 	if own[1].GetAConst().GetSval().GetSval() == "" {

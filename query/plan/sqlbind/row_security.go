@@ -226,7 +226,8 @@ func (b *binder) rowCondition(rel *logical.Relation, rows [][]*plan.RowRule) (pl
 	// could reveal hidden rows, so it is safe only if the table's policies are certain to run
 	// first, in the scan's filter (see rls.Analysis.PlainPolicy).
 	if len(own) > 0 && !rls.Leakproof(plan.FoldLogic(own, false), norm.FoldsAtBind) && !b.leaks.PlainPolicy(b.Dialect, plan.FoldLogic(slices.Clone(all), false)) {
-		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: table %s has row-level security policies, so a token's row filter can only compare columns with constants", rel.Table.Qualifier())
+		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: the access token's row filter is too complex for table %s", rel.Table.Qualifier()).
+			WithDetail("On a table with row-level security policies, the filter can only compare columns with constants.")
 	}
 	return plan.FoldLogic(append(all, own...), false), nil
 }

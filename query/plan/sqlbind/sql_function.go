@@ -61,7 +61,7 @@ func (x *exprBinder) functionArgs(list []*plan.Function, f *pg.FuncCall) (*plan.
 			return nil, nil, err
 		}
 		if logical.HasVolatile(args[i]) {
-			return nil, nil, sqlerr.Unsupported("passing a volatile argument to a SQL function that would evaluate it more than once").At(loc)
+			return nil, nil, sqlerr.New(sqlerr.FeatureNotSupported, "a volatile argument is not supported here because the SQL function would evaluate it more than once").At(loc)
 		}
 	}
 	return fun, args, nil

@@ -56,7 +56,8 @@ func (x *exprBinder) asOuterValues(fields []plan.Expr, loc int) ([]plan.Expr, er
 	out := make([]plan.Expr, len(fields))
 	for i, f := range fields {
 		if plan.Contains(f, immovable) || logical.HasVolatile(f) {
-			return nil, sqlerr.Unsupported("using a volatile, set-returning, grouping or window function in a row comparison with a subquery").At(loc)
+			return nil, sqlerr.Unsupported("comparing this row with a subquery").At(loc).
+				WithDetail("The row contains a volatile, set-returning, grouping or window function.")
 		}
 		out[i] = plan.Rewrite(f, func(e plan.Expr) plan.Expr {
 			if a, ok := e.(*logical.AggExpr); ok {

@@ -196,15 +196,15 @@ func (x *exprBinder) validAtSample(f *pg.FuncCall) (plan.Expr, error) {
 	case code == sqlerr.UndefinedColumn && !x.hidesValidTime(validFrom):
 		return &plan.Const{Value: column.BoolValue(true)}, nil
 	case code == sqlerr.UndefinedColumn:
-		return nil, sqlerr.Unsupported("VALID_TIME EVERY over a view or subquery that omits the valid-time columns of a temporal table").
+		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "VALID_TIME EVERY is not supported on a view or subquery that omits the valid-time columns").
 			WithHint("Include _valid_from and _valid_to in its select list, or read the table with FOR VALID_TIME AS OF.")
 	case code == sqlerr.UndefinedTable:
-		return nil, sqlerr.Unsupported("VALID_TIME EVERY over a table whose name is hidden by a join alias")
+		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "VALID_TIME EVERY is not supported on a join that has an alias")
 	default:
 		return nil, err
 	}
 	if nullable {
-		return nil, sqlerr.Unsupported("VALID_TIME EVERY with a temporal table on the nullable side of an outer join")
+		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "VALID_TIME EVERY is not supported when a temporal table is on the nullable side of an outer join")
 	}
 	if v, ok := e.(*logical.ColumnVar); ok && v.Rel.Temporal != nil && v.Rel.Temporal.Clauses.Valid == nil {
 		v.Rel.Temporal.Clauses.Valid = &plan.TimeClause{Kind: sql.TimeAll} // so that the session's SET VALID_TIME does not apply

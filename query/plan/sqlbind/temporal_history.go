@@ -143,7 +143,7 @@ func (b *binder) diffQuery(t *schema.Table, space, name string, f *pg.FuncCall, 
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "the KEY clause of DIFF is allowed only for a view")
 	}
 	if d.ValidFromKind != sql.PointTime || d.ValidToKind != sql.PointTime {
-		return nil, sqlerr.Unsupported("using TAG or VERSION as a VALID_TIME bound in DIFF of a table")
+		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "TAG and VERSION are not supported as VALID_TIME bounds when DIFF reads a table")
 	}
 	if d.Keys != "" {
 		if err := b.checkKeysPredicate(d.Keys, t.Temporal().Key, sql.Table(space, name, ""), sc); err != nil {

@@ -63,7 +63,7 @@ func expandJoin(q *logical.Query, slot *logical.FromItem, join *logical.JoinItem
 	// logical.Substitute cannot rewrite the columns of an aggregate that belongs to q but is
 	// written inside a subquery.
 	if q.Body.(*logical.SelectBody).AggOwner != nil {
-		return sqlerr.Unsupported("SEQUENCED LEFT JOIN in a query whose aggregates are inside subqueries")
+		return sqlerr.New(sqlerr.FeatureNotSupported, "SEQUENCED LEFT JOIN is not supported when a subquery aggregates columns of the outer query")
 	}
 	left, numbered := join.Left, &logical.Relation{}
 	id := &logical.WindowExpr{WindowCall: plan.WindowCall{Func: "row_number", Frame: plan.DefaultFrame, Typ: schema.Int64}}

@@ -66,13 +66,13 @@ func (tc *Checker) WithTies(q *logical.Query) error {
 	case isSelect && len(body.Order) == 0, !isSelect && len(q.Order) == 0:
 		return sqlerr.New(sqlerr.SyntaxError, "WITH TIES cannot be specified without ORDER BY clause")
 	case !isSelect || body.Distinct || body.DistinctOn != nil || body.GroupingSets != nil:
-		return sqlerr.Unsupported("WITH TIES together with DISTINCT, grouping sets, VALUES or set operations").WithHint("Move the query into a subquery in FROM.")
+		return sqlerr.New(sqlerr.FeatureNotSupported, "WITH TIES is not supported in a query that uses DISTINCT, grouping sets, VALUES or set operations").WithHint("Move the query into a subquery in FROM.")
 	case q.Limit == nil:
 		return nil
 	case body.Qualify != nil || body.Clauses()&logical.ClauseSetFunction != 0 || slices.ContainsFunc(body.Order, sortsByWindow):
 		// The rank must be computed after these constructs, but the rewrite would compute it before
 		// them.
-		return sqlerr.Unsupported("WITH TIES together with QUALIFY, several set-returning functions or a window function in ORDER BY").
+		return sqlerr.New(sqlerr.FeatureNotSupported, "WITH TIES is not supported in a query that uses QUALIFY, has multiple set-returning functions or sorts by a window function").
 			WithHint("Move the query into a subquery in FROM.")
 	case logical.HasVolatile(q.Limit) || logical.HasVolatile(q.Offset):
 		return sqlerr.Unsupported("a volatile row count in FETCH FIRST … WITH TIES")

@@ -27,7 +27,7 @@ func (tc *Checker) TypeName(tn *pg.TypeName) (schema.Type, error) {
 		return schema.Type{}, sqlerr.New(sqlerr.UndefinedObject, "type %q does not exist", strings.Join(parts, ".")).At(loc)
 	}
 	if q := IntervalQualifierOf(tn); q.ChangesValues() {
-		return schema.Type{}, sqlerr.Unsupported("an interval type with a field qualifier or precision outside of a cast").At(loc)
+		return schema.Type{}, sqlerr.New(sqlerr.FeatureNotSupported, "interval field qualifiers and precision are not supported outside a cast").At(loc)
 	}
 	if name == "char" {
 		name = `"char"`

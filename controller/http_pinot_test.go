@@ -91,8 +91,8 @@ These differences apply to all operations:
 - Every call requires authentication, and most require a [privilege](../security/authorization.md#privileges).
 - A response includes ` + "`warnings`" + ` if a parameter or key has no effect.
 - Errors have the form ` + "`{\"code\":…,\"error\":…}`" + `.
-- The cluster reloads segments, updates brokers after tag changes and retries failed uploads
-  automatically. You can still request these actions, and the response reports their progress.
+- Three actions are automatic: reloading segments, updating brokers after tag changes, and retrying
+  failed uploads. The endpoints for these actions still work, and report their progress.
 
 ## Supported operations
 

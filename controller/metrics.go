@@ -34,7 +34,7 @@ func newMetrics() *metrics {
 		requestSeconds: histogramVec("http_request_seconds", "HTTP request latency in seconds.", "route"),
 		watchers: prometheus.NewGauge(prometheus.GaugeOpts{Namespace: "alluvium", Subsystem: "controller",
 			Name: "watch_clients", Help: "Number of clients watching the cluster state."}),
-		conflicts:         counter("segment_conflicts_total", "Total number of segments whose replicas built different files."),
+		conflicts:         counter("segment_conflicts_total", "Total number of segments for which replicas built files that should have been identical but differed."),
 		reassigned:        counter("segments_reassigned_total", "Total number of segments reassigned because their server was lost."),
 		expired:           counter("segments_expired_total", "Total number of segments dropped by retention."),
 		leadershipChanges: counter("leadership_changes_total", "Total number of times this controller gained or lost leadership."),
@@ -57,7 +57,7 @@ func (c *Controller) registerMetrics() {
 		func() float64 { return boolFloat(c.cluster.IsLeader()) })
 	gauge("state_index", "Raft log index that this controller's copy of the cluster state has reached.",
 		func() float64 { return float64(c.State().Index) })
-	gauge("segments_moving", "Number of segments that are being moved, are being replicated or have no replica.",
+	gauge("segments_moving", "Number of segments that are being moved or replicated, plus segments that have no replica.",
 		func() float64 { return float64(c.State().NumUnsettled()) })
 	gauge("segments_doubtful", "Number of segments that retention cannot expire, for example because their timestamps are implausible.",
 		func() float64 { return float64(c.gc.NumUnexpirable()) })

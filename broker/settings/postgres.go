@@ -33,7 +33,7 @@ func compatSettings() []setting {
 			d.enum = strings.Split(f[6], ",")
 		}
 		if d.settable() {
-			d.doc = "Accepted for compatibility and has no effect."
+			d.doc = "This setting exists for compatibility and has no effect."
 		}
 		if d.supportedValues = onlyValues[d.name]; d.supportedValues != nil {
 			d.doc = "Accepted for compatibility. Values that would change behavior are rejected."

@@ -183,8 +183,8 @@ func writeSessionSettingsPage(pages pageSet) {
 		p.row(inlineCode(s.Name), typ, def, description)
 	}
 	p.paragraph("## PostgreSQL compatibility settings")
-	p.paragraph("These settings exist for compatibility and have no effect. Clients can read all of them, and can set the ones that PostgreSQL lets a session change. " +
-		"A few accept only the values that match how Alluvium behaves: for example, `exit_on_error` accepts only `off`.")
+	p.paragraph("These settings exist for compatibility and have no effect. You can read any of them. You can change a setting if PostgreSQL allows changing it in a session. " +
+		"A few settings reject values that Alluvium does not implement. For example, `exit_on_error` accepts only `off`.")
 	p.paragraph(inlineCodeList(compatibility))
 }
 

@@ -13,7 +13,7 @@ var Unsupported = []struct {
 		"GET /timeseries/api/v1/query_range", "POST /query/timeseries"}},
 	{"Groovy is not supported, so there is no static analyzer to configure.", []string{
 		"GET /cluster/configs/groovy/staticAnalyzerConfig", "POST /cluster/configs/groovy/staticAnalyzerConfig", "GET /cluster/configs/groovy/staticAnalyzerConfig/default"}},
-	{"Each primary key of an upsert table uses about 20 bytes. See the alluvium_server_keys… metrics for actual usage.", []string{"POST /upsert/estimateHeapUsage", "GET /tables/{table}/validDocIdsMetadata"}},
+	{"An upsert table uses about 20 bytes of memory per primary key. For actual memory usage, see the metric alluvium_server_keys_bytes.", []string{"POST /upsert/estimateHeapUsage", "GET /tables/{table}/validDocIdsMetadata"}},
 	{"Copying a table from another cluster is not supported. Instead, read the config from the source cluster with GET /tableConfigs/{table}, and send it to POST /tableConfigs on this cluster. Then read the source cluster's offsets with GET /tables/{table}/consumerWatermarks, and set them here with POST /v1/tables/{table}/offsets.",
 		[]string{"POST /tables/{table}/copy"}},
 	{"The config recommender is not supported. Use system.query_stats and EXPLAIN ANALYZE to see what queries read. To derive a table config from files, use alluvium ingest --create.",
@@ -25,7 +25,7 @@ var Unsupported = []struct {
 	{`To limit an application, use workload queues (lanes). Each queue is defined by a cluster setting, for example: POST /cluster/configs {"alluvium.query.lane.NAME":"application=APP; slots=4; queue=100"}.`, []string{
 		"GET /applicationQuotas", "GET /applicationQuotas/{application}", "POST /applicationQuotas/{application}"}},
 	{"Query rate limits apply per table, not per database. Set quota.maxQueriesPerSecond in the table config.", []string{"GET /databases/{database}/quotas", "POST /databases/{database}/quotas"}},
-	{"A table's quota is shared by all brokers and cannot be disabled on one of them. Change quota.maxQueriesPerSecond in the table config.",
+	{"A table's query quota is shared by all brokers, so it cannot be disabled for a single broker. Change quota.maxQueriesPerSecond in the table config.",
 		[]string{"POST /brokers/instances/{instance}/qps"}},
 	{"Processes log to standard error and have no log files to list or download. Use journalctl or kubectl logs.", []string{
 		"GET /loggers/files", "GET /loggers/download", "GET /loggers/instances", "GET /loggers/instances/{instance}", "GET /loggers/instances/{instance}/download"}},

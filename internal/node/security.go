@@ -36,7 +36,7 @@ func (n *Node) initSecurity() (err error) {
 		return err
 	}
 	n.logins = prometheus.NewCounterVec(prometheus.CounterOpts{Name: "alluvium_logins_total",
-		Help: "Total number of credential checks, by method and result. The result is accepted, refused or ended. Ended means that the check terminated an open session."}, []string{"method", "result"})
+		Help: "Total number of credential checks, by method and result. The result label is 'accepted', 'refused' or 'ended'. The value 'ended' counts open sessions that were terminated because their credentials were no longer valid."}, []string{"method", "result"})
 	n.registry.MustRegister(n.logins)
 	n.watchExpiries()
 	return nil

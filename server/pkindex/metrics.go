@@ -18,8 +18,8 @@ func NewCollector(s *Set) prometheus.Collector {
 		return prometheus.NewDesc("alluvium_server_keys"+name, help, []string{"table"}, nil)
 	}
 	return &keyMetrics{s: s, keys: desc("", "Number of keys in the primary key index."),
-		bytes: desc("_map_bytes", "Off-heap memory used by the primary key map, in bytes."),
-		total: desc("_bytes", "Total memory used by the primary key index, in bytes. Includes the memory that tracks which rows have been replaced.")}
+		bytes: desc("_map_bytes", "Off-heap memory used by the hash map of the primary key index, in bytes."),
+		total: desc("_bytes", "Total memory used by the primary key index, in bytes. This includes the memory used to track rows that upserts have replaced.")}
 }
 
 // Describe implements prometheus.Collector.

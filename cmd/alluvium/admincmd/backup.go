@@ -82,7 +82,7 @@ the table is dropped.`,
 	m := &manifestFlags{}
 	cli.AddClientFlags(cmd, &m.client)
 	cmd.AddCommand(backupCreate(m), cli.WithOutput(backupList(&m.client)), backupRestore(m), cli.Destructive("permanently delete backup $1", &cobra.Command{
-		Use: "delete BACKUP", Short: "Delete a backup, including any of its files that nothing else uses", Args: cobra.ExactArgs(1),
+		Use: "delete BACKUP", Short: "Delete a backup and its files, except files that are still in use", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return sendAndPrint(cmd, &m.client, "DELETE", "/v1/backups/"+url.PathEscape(args[0]), nil)
 		},

@@ -30,7 +30,7 @@ func (h *Handlers) backupRoutes() []httpapi.Route {
 	return []httpapi.Route{
 		{Method: "GET", Path: "/v1/backups", Summary: "List table backups", Out: backupList{}, Handle: h.listBackups},
 		{Method: "POST", Path: "/v1/tables/{table}/backup", Summary: "Back up a table", In: rest.BackupRequest{}, Out: rest.BackupInfo{}, Handle: h.Resolve.ForTable(h.postBackup)},
-		{Method: "DELETE", Path: one, Summary: "Delete a backup, including any of its files that nothing else uses", Out: rest.Change{}, Handle: h.deleteBackup},
+		{Method: "DELETE", Path: one, Summary: "Delete a backup and its files, except files that are still in use", Out: rest.Change{}, Handle: h.deleteBackup},
 		{Method: "POST", Path: one + "/restore", Summary: "Restore a backup to a new table", In: rest.RestoreRequest{}, Out: rest.CopyInfo{}, Handle: h.restoreBackup},
 		{Method: "POST", Path: "/v1/tables/{table}/clone", Summary: "Clone a table's current rows; the clone does not consume the stream",
 			In: rest.CloneRequest{}, Out: rest.CopyInfo{}, Handle: h.Resolve.ForTable(h.cloneHandler("clone", false))},

@@ -45,7 +45,7 @@ func (h *Handlers) pinotTaskRoutes() []httpapi.Route {
 		{Method: "GET", Path: byTable + "/state", Summary: "Get the states of a table's tasks of the given type", Out: map[string]string{}, Handle: h.taskStates},
 		{Method: "GET", Path: byTable + "/debug", Summary: "List a table's tasks of the given type, with their subtasks", Params: verbosity, Out: map[string]taskDebug{}, Handle: h.tasksDebug},
 		{Method: "GET", Path: byTable + "/metadata", Summary: "Get a table's watermark (progress marker) for the given task type", Out: taskNode{}, Handle: h.taskMetadata},
-		{Method: "PUT", Path: byTable + "/metadata", Summary: "Set the initial watermark of RealtimeToOfflineSegmentsTask. The task assumes that rows older than the watermark are already in the OFFLINE table",
+		{Method: "PUT", Path: byTable + "/metadata", Summary: "Set the time (watermark) from which RealtimeToOfflineSegmentsTask starts moving rows. The task assumes that rows older than the watermark are already in the OFFLINE table",
 			In: tasks.MoveMark{}, Out: rest.Change{}, Handle: h.putWatermark},
 		{Method: "DELETE", Path: byTable + "/metadata", Summary: "Reset a table's watermark (progress marker) for the given task type", Out: rest.Change{}, Handle: h.deleteTaskMetadata},
 		{Method: "GET", Path: "/tasks/generator/{table}/{taskType}/debug", Summary: "Get the results of recent task generation runs", Out: []taskGenerator{}, Handle: h.taskGeneration},

@@ -1919,7 +1919,7 @@ export interface Operations {
   "DELETE /tasks/{taskType}/{table}/metadata": { path: "taskType" | "table"; query: never; in: undefined; out: Change };
   /** Get a table's watermark (progress marker) for the given task type */
   "GET /tasks/{taskType}/{table}/metadata": { path: "taskType" | "table"; query: never; in: undefined; out: TaskNode };
-  /** Set the initial watermark of RealtimeToOfflineSegmentsTask. The task assumes that rows older than the watermark are already in the OFFLINE table */
+  /** Set the time (watermark) from which RealtimeToOfflineSegmentsTask starts moving rows. The task assumes that rows older than the watermark are already in the OFFLINE table */
   "PUT /tasks/{taskType}/{table}/metadata": { path: "taskType" | "table"; query: never; in: MoveMark; out: Change };
   /** Get the states of a table's tasks of the given type */
   "GET /tasks/{taskType}/{table}/state": { path: "taskType" | "table"; query: never; in: undefined; out: Record<string, string> };
@@ -1977,7 +1977,7 @@ export interface Operations {
   "GET /v1/audit/entries": { path: never; query: "from"; in: undefined; out: string };
   /** List table backups */
   "GET /v1/backups": { path: never; query: never; in: undefined; out: BackupList };
-  /** Delete a backup, including any of its files that nothing else uses */
+  /** Delete a backup and its files, except files that are still in use */
   "DELETE /v1/backups/{backup}": { path: "backup"; query: never; in: undefined; out: Change };
   /** Restore a backup to a new table */
   "POST /v1/backups/{backup}/restore": { path: "backup"; query: never; in: RestoreRequest; out: CopyInfo };

@@ -49,7 +49,7 @@ func TestWKT(t *testing.T) {
 	f("POINT(nan 1)", "invalid WKT: invalid numeric literal: NAN")
 	f("POINT(1 inf)", "invalid WKT: invalid numeric literal: INF")
 	f("POINT(1 2 3)", "invalid WKT: unexpected token: '3' (expected ')')")
-	f("POINT Z (1 2 3)", "invalid WKT: Z and M coordinates are not supported")
+	f("POINT Z (1 2 3)", "invalid WKT: geometries with Z or M coordinates are not supported")
 	f("POINT(1 2) x", "invalid WKT: unexpected token: 'X' (expected EOF)")
 	f("CIRCLE(1 2)", "invalid WKT: unexpected token: 'CIRCLE' (expected geometry tag)")
 	f("", "invalid WKT: unexpected EOF")

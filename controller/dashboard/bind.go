@@ -22,7 +22,7 @@ func Bind(sql string) (string, []string, error) {
 		}
 		switch {
 		case sql[i] == '$' && i+1 < len(sql) && isDigit(sql[i+1]) && (i == 0 || !isWord(sql[i-1])):
-			return "positional parameters such as $1 are not supported in dashboard queries: use {name} to refer to a filter", nil, errors.New("use {name} to refer to a filter; $1 is not supported")
+			return "", nil, errors.New("positional parameters such as $1 are not supported in dashboard queries: use {name} to refer to a filter")
 		case sql[i] != '{':
 			out.WriteByte(sql[i])
 			i++

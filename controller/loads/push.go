@@ -62,7 +62,7 @@ func (mgr *Manager) PushFromURI(ctx context.Context, p *Push, uri string) (*pb.T
 	case uri == "":
 		return nil, "", apierr.Invalid("header DOWNLOAD_URI is missing")
 	case mgr.OpenFile == nil:
-		return nil, "segment download from a URI is not configured on this controller: upload the file instead", api.Errorf(http.StatusUnprocessableEntity, "this controller cannot download segments: upload the file instead")
+		return nil, "", api.Errorf(http.StatusUnprocessableEntity, "segment download from a URI is not configured on this controller: upload the file instead")
 	}
 	file, err := mgr.OpenFile(ctx, uri)
 	if err != nil {
@@ -107,7 +107,7 @@ func (mgr *Manager) pushTarget(ctx context.Context, p *Push, table, name string)
 // pushPinotArchive converts and loads a Pinot segment.
 func (mgr *Manager) pushPinotArchive(ctx context.Context, p *Push, f *Upload) (tab *pb.Table, name string, err error) {
 	if mgr.BuildFile == nil {
-		return nil, "Pinot segment conversion is not configured on this controller: load the segment with the alluvium ingest command", api.Errorf(http.StatusUnprocessableEntity, "this controller cannot build segments: use alluvium ingest")
+		return nil, "", api.Errorf(http.StatusUnprocessableEntity, "Pinot segment conversion is not configured on this controller: load the segment with the alluvium ingest command")
 	}
 	meta, err := ExtractFile(io.NewSectionReader(f.file, 0, f.Size), "metadata.properties")
 	if err != nil {

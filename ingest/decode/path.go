@@ -91,7 +91,7 @@ func cutKey(path string) (key, rest string, err error) {
 		quote := path[1:2]
 		key, rest, ok := strings.Cut(path[2:], quote+"]")
 		if !ok {
-			return "unterminated quoted key: %q is missing its closing %q", "", fmt.Errorf("unterminated quoted key: [%s has no closing %s]", path, quote+"]")
+			return "", "", fmt.Errorf("unterminated quoted key: %q is missing its closing %q", path, quote+"]")
 		}
 		return key, rest, nil
 	}

@@ -127,7 +127,7 @@ func userOf(p *properties, module string) (user, pass string, err error) {
 	case user == "":
 		return "", "", fmt.Errorf("kafka: sasl.username and sasl.password must be set together")
 	case jaas != "":
-		return "kafka: sasl.username and sasl.password cannot be combined with sasl.jaas.config", "", fmt.Errorf("kafka: sasl.username and sasl.password must be set together, and cannot be combined with sasl.jaas.config")
+		return "", "", fmt.Errorf("kafka: sasl.username and sasl.password cannot be combined with sasl.jaas.config")
 	}
 	return user, pass, nil
 }

@@ -108,7 +108,7 @@ func (c *consumer) search(ctx context.Context, identity string) (string, error) 
 	case err != nil:
 		return "", err
 	case stream.identity != identity:
-		return "the Kinesis stream was recreated during the lookup of its enhanced fan-out consumer", errors.New("the stream was recreated")
+		return "", errors.New("the Kinesis stream was recreated during the lookup of its enhanced fan-out consumer")
 	case !strings.HasPrefix(found, stream.arn+"/consumer/"):
 		return "", fmt.Errorf("%s is not a consumer of stream %s", found, stream.arn)
 	}

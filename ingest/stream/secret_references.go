@@ -212,15 +212,15 @@ func (r *References) file(path string) (string, error) {
 	st, err := os.Stat(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return "the secret file does not exist on the server", errors.New("the file does not exist on the server")
+		return "", errors.New("the secret file does not exist on the server")
 	case err != nil:
-		return "the server cannot read the secret file", errors.New("the server cannot read the file")
+		return "", errors.New("the server cannot read the secret file")
 	case !st.Mode().IsRegular() || st.Size() > maxSecretBytes:
 		return "", fmt.Errorf("the secret file must be a regular file of at most %d bytes", maxSecretBytes)
 	}
 	f, err := os.Open(path)
 	if err != nil {
-		return "the server cannot read the secret file", errors.New("the server cannot read the file")
+		return "", errors.New("the server cannot read the secret file")
 	}
 	defer f.Close()
 	b, err := io.ReadAll(io.LimitReader(f, maxSecretBytes))

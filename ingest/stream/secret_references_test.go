@@ -43,7 +43,7 @@ func TestReferences(t *testing.T) {
 	f("${env:KAFKA_NONE}", "", "the environment variable is not set on the server")
 	f("${env:ALLUVIUM_ADMIN_PASSWORD}", "", "--secret-env")
 	f("${env:}", "", "--secret-env")
-	f("${file:"+dir+"/none}", "", "the file does not exist on the server")
+	f("${file:"+dir+"/none}", "", "the secret file does not exist on the server")
 	f("${file:"+dir+"}", "", "--secret-dirs")
 	f("${file:"+below+"}", "", "--secret-dirs")
 	f("${file:"+dir+"/sub/../good}", "", "--secret-dirs")

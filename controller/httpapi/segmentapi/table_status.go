@@ -254,10 +254,10 @@ func (h *Handlers) selectSegments(r *http.Request) (any, error) {
 func (h *Handlers) deleteByTime(r *http.Request) (any, error) {
 	q := r.URL.Query()
 	if q.Get("startTimestamp") == "" && q.Get("endTimestamp") == "" {
-		return nil, apierr.Invalid("startTimestamp or endTimestamp is missing")
+		return nil, apierr.Invalid("at least one of the parameters startTimestamp and endTimestamp is required")
 	}
 	if v, err := httpapi.BoolParam(r, "excludeOverlapping", true); err != nil || !v {
-		return nil, apierr.Invalid("at least one of the parameters startTimestamp and endTimestamp is required")
+		return nil, apierr.Invalid("excludeOverlapping must be true: otherwise rows outside the range would be deleted")
 	}
 	tab, list, err := h.segmentsInRange(r, true)
 	if err != nil {

@@ -62,7 +62,7 @@ func (g *Gate) Mint(by *Login, req TokenRequest) (token string, l *Login, err er
 	p := *maker
 	switch {
 	case maker.Token || by.Method == ByEmergency:
-		return "%w: cannot create tokens while logged in with a token or an emergency password", nil, fmt.Errorf("%w: a user who logged in with a token or an emergency password cannot create tokens, because a new token could outlive that login", ErrNotAllowed)
+		return "", nil, fmt.Errorf("%w: cannot create tokens while logged in with a token or an emergency password", ErrNotAllowed)
 	case l.customRoles && !g.accounts.Superuser(maker):
 		return "", nil, fmt.Errorf("%w: only administrators can set roles and attributes on a token; other users can only add filters", ErrNotAllowed)
 	case l.customRoles:

@@ -25,7 +25,7 @@ func (s *Schema) DocumentColumn() *Field {
 func (s *Schema) CheckCSV() error {
 	for i := range s.Fields {
 		if f := &s.Fields[i]; f.Path == WholeRecordPath {
-			return fmt.Errorf("cannot load CSV into this table: column %q stores whole JSON records, so it requires JSON input", f.Name)
+			return fmt.Errorf("cannot load CSV into this table: column %q stores each whole record as JSON, which is not supported for CSV", f.Name)
 		}
 	}
 	return nil

@@ -116,7 +116,7 @@ func (c *compiler) levelOf(name string) int {
 		l.array = c.locate(own, name)
 	}
 	if t := l.array.typ; t.List || t.Kind() != schema.KindBytes {
-		c.fail("ingestionConfig.complexTypeConfig.fieldsToUnnest", fmt.Errorf("cannot unnest column %q: its type must be JSON or STRING, not %s", name, t))
+		c.fail("ingestionConfig.complexTypeConfig.fieldsToUnnest", fmt.Errorf("cannot unnest column %q: its type must be JSON or STRING, not %s, because other columns read fields of its elements", name, t))
 	}
 	c.p.levels = append(c.p.levels, l)
 	return len(c.p.levels) - 1

@@ -85,3 +85,5 @@ func TestStale(t *testing.T) {
 		t.Errorf("a plan that does not depend on statistics can become stale: %v", err)
 	}
 }
+
+func TestGoldenPlans(t *testing.T) { plantest.RunGoldenPlans(t) }

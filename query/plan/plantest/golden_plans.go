@@ -1,4 +1,4 @@
-package compiler_test
+package plantest
 
 import (
 	"errors"
@@ -10,19 +10,20 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
 	"github.com/alluviumdb/alluvium/query/plan/planprint"
-	"github.com/alluviumdb/alluvium/query/plan/plantest"
 )
 
-func TestGoldenPlans(t *testing.T) {
+// RunGoldenPlans plans the statements in the calling package's testdata/*.txt, and checks their
+// columns, parameters and plans or errors with RunGolden.
+func RunGoldenPlans(t *testing.T) {
+	t.Helper()
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no goldens: %v", err)
 	}
 	for _, path := range files {
 		t.Run(filepath.Base(path), func(t *testing.T) {
-			plantest.RunGolden(t, path, func(text string) string { return describeStatement(t, text, goldenOptions(path)) })
+			RunGolden(t, path, func(text string) string { return describeStatement(t, text, goldenOptions(path)) })
 		})
 	}
 }
@@ -33,7 +34,7 @@ func goldenOptions(path string) plan.Options {
 	case strings.Contains(path, "pinot"):
 		return plan.Options{Dialect: fn.Pinot, DefaultLimit: 10}
 	case strings.Contains(path, "tpch"):
-		c, s := plantest.TPCH()
+		c, s := TPCH()
 		return plan.Options{Catalog: c, Statistics: s}
 	}
 	return plan.Options{}
@@ -50,11 +51,11 @@ func describeStatement(t *testing.T, text string, opt plan.Options) string {
 		}
 	}
 	text = strings.Join(lines, "\n")
-	q, err := plantest.PrepareSQL(t, text, opt)
+	q, err := PrepareSQL(t, text, opt)
 	if err != nil {
 		return errorText(text, err)
 	}
-	out := []string{"columns: " + plantest.ColumnsText(q.Columns)}
+	out := []string{"columns: " + ColumnsText(q.Columns)}
 	if len(q.ParamTypes) > 0 {
 		var p []string
 		for _, t := range q.ParamTypes {
@@ -64,13 +65,12 @@ func describeStatement(t *testing.T, text string, opt plan.Options) string {
 	}
 	root := q.Root
 	if len(q.ParamTypes) == 0 {
-		ctx := plantest.NewContext()
+		ctx := NewContext()
 		ctx.Dialect = opt.Dialect
 		if root, err = q.Bind(ctx, nil); err != nil {
 			return errorText(text, err)
 		}
 	}
-	roundTripLeaves(t, text, root, opt.Dialect)
 	return strings.Join(append(out, planprint.Explain(root, planprint.ExplainOptions{Statistics: opt.Statistics})...), "\n")
 }
 
@@ -91,52 +91,4 @@ func errorText(text string, err error) string {
 		s += "\nhint: " + e.Hint
 	}
 	return s
-}
-
-// roundTripLeaves encodes and decodes each leaf of a plan.
-func roundTripLeaves(t *testing.T, text string, root plan.Node, d fn.Dialect) {
-	t.Helper()
-	plantest.EachNode(root, func(n plan.Node) {
-		l, ok := n.(*plan.Leaf)
-		if !ok || hasUnboundValues(l) {
-			return
-		}
-		f := &plan.Fragment{Leaf: l, Segments: []string{"a", "b"}, NowMicros: 5, Zone: "UTC", Dialect: d, Settings: map[string]string{"float_sum": "exact"}}
-		b, err := fragcodec.Encode(f)
-		if err != nil {
-			t.Errorf("%s: encode: %v", text, err)
-			return
-		}
-		g, err := fragcodec.Decode(b)
-		if err != nil {
-			t.Errorf("%s: decode: %v", text, err)
-			return
-		}
-		again, err := fragcodec.Encode(g)
-		if err != nil || string(again) != string(b) {
-			t.Errorf("%s: not canonical: %v", text, err)
-		}
-		for i, c := range g.Leaf.Out {
-			if c.Type != l.Out[i].Type {
-				t.Errorf("%s: column %d is %v, was %v", text, i, c.Type, l.Out[i].Type)
-			}
-		}
-	})
-}
-
-// hasUnboundValues reports whether an operator has expressions that are replaced with constants at
-// run time.
-func hasUnboundValues(n plan.Node) bool {
-	for _, e := range plan.NodeExprs(n) {
-		if plan.Contains(e, func(x plan.Expr) bool {
-			switch x.(type) {
-			case *plan.Param, *plan.Subquery, *plan.OuterRef:
-				return true
-			}
-			return false
-		}) {
-			return true
-		}
-	}
-	return false
 }

@@ -1,0 +1,9 @@
+package typecheck_test
+
+import (
+	"testing"
+
+	"github.com/alluviumdb/alluvium/query/plan/plantest"
+)
+
+func TestGoldenPlans(t *testing.T) { plantest.RunGoldenPlans(t) }

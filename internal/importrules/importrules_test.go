@@ -118,7 +118,7 @@ var rules = []rule{
 	{"broker", []string{"broker/...", "api/...", "segment", "segment/indextype", "query/...", "internal/..."}},
 	// This test-only package provides in-memory tables for the broker's tests, so it may import the
 	// storage packages.
-	{testTables, []string{"broker/...", "api/...", "segment", "segment/build", "segment/immutable", "segment/mutable", "query/...", "internal/..."}},
+	{testTables, []string{"broker/...", "api/...", "segment", "segment/build", "segment/immutable", "segment/mutable", "segment/temporal", "query/...", "internal/..."}},
 }
 
 // universal lists the small libraries that every package may import.

@@ -2,140 +2,52 @@ package testengine
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"log/slog"
-	"slices"
 	"strings"
 	"testing"
 
-	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/broker/stmt/bulk"
-	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
-	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/segment"
 )
 
-// ddlCluster extends a Cluster with SQL objects (such as views and sequences) and roles, and
-// applies DDL to them in autocommit mode. It cannot change permanent tables, so scripts write to
-// temporary tables. It is not safe for concurrent use.
-type ddlCluster struct {
-	*Cluster
-	objects  []*pb.SQLObject
-	users    []*pb.User
-	lastID   uint32
-	changes  uint64
-	overlays uint64
-}
+// lastFixtureID is an upper bound for the IDs of the tables that New creates.
+const lastFixtureID = 100
 
-func (c *ddlCluster) Tables() ([]*schema.Table, uint64) {
-	tables, version := c.Cluster.Tables()
-	return tables, version + c.changes
-}
-
-func (c *ddlCluster) Objects() ([]*pb.SQLObject, []*plan.Virtual) {
-	return slices.Clone(c.objects), nil
-}
-func (c *ddlCluster) Users() []*pb.User { return slices.Clone(c.users) }
-func (c *ddlCluster) Abandon(string)    {}
-
-func (c *ddlCluster) Define(_ context.Context, r *pb.DefineRequest) (*pb.DefineResponse, error) {
-	if r.Check {
-		return nil, errors.New("testengine: DDL in a transaction is not supported")
-	}
-	drop := func(id uint32) {
-		c.objects = slices.DeleteFunc(c.objects, func(o *pb.SQLObject) bool { return o.Id == id })
-	}
-	c.changes++
-	for _, cmd := range r.Commands {
-		switch body := cmd.Body.(type) {
-		case *pb.Command_PutObject:
-			o := body.PutObject.Object
-			if o.Id == 0 {
-				c.lastID++
-				o.Id = c.lastID
-			}
-			drop(o.Id)
-			o.Version, o.Drawn = body.PutObject.ExpectedVersion+1, 0
-			c.objects = append(c.objects, o)
-		case *pb.Command_DeleteObject:
-			drop(body.DeleteObject.Id)
-		case *pb.Command_PutUser:
-			c.users = slices.DeleteFunc(c.users, func(u *pb.User) bool { return u.Name == body.PutUser.User.Name })
-			if !body.PutUser.Deleted {
-				c.users = append(c.users, body.PutUser.User)
-			}
-		default:
-			return nil, fmt.Errorf("testengine: %T is not supported", body)
-		}
-	}
-	return &pb.DefineResponse{}, nil
-}
-
-func (c *ddlCluster) AllocateSequence(_ context.Context, id uint32, count uint64) (*pb.SQLObject, error) {
-	for _, o := range c.objects {
-		if o.Id == id {
-			o.Drawn += count
-			return o, nil
-		}
-	}
-	return nil, api.ErrNotFound
-}
-
-func (c *ddlCluster) With(changes []*pb.Change, temps []*plan.Virtual) catalog.Reader {
-	c.overlays++
-	return catalog.New(&overlay{c, changes, temps, c.overlays})
-}
-
-// overlay is a ddlCluster with the temporary objects of a session.
-type overlay struct {
-	*ddlCluster
-	views []*pb.Change
-	temps []*plan.Virtual
-	id    uint64
-}
-
-func (o *overlay) Tables() ([]*schema.Table, uint64) {
-	tables, version := o.ddlCluster.Tables()
-	return tables, o.id<<32 | version
-}
-
-func (o *overlay) Objects() ([]*pb.SQLObject, []*plan.Virtual) {
-	objects := slices.Clone(o.objects)
-	for _, c := range o.views {
-		objects = append(objects, c.GetObject())
-	}
-	return objects, o.temps
-}
-
-// tempWriter implements only the txn.Writer methods that writes to temporary tables need.
-type tempWriter struct{ txn.Writer }
-
-func (tempWriter) Written(uint32) uint64   { return 0 }
-func (tempWriter) AppliedDDLIndex() uint64 { return 0 }
-func (tempWriter) Head() uint64            { return 0 }
-
-// RunScript runs one statement per line in an administrator's session on a new cluster. The session
-// can create temporary tables, roles, and objects other than permanent tables.
+// RunScript runs one statement per line in an administrator's session on a new cluster. The
+// controller and the write path are fakes: tables can be created, altered and written, but there
+// are no streams, past commits or concurrent sessions. Blank lines and "--" comments are skipped.
 //
 // A line can end with "=> outcome": the rows (cells separated by |, rows by a space), the command
 // tag or the SQLSTATE. Any other line must succeed. COPY FROM STDIN is followed by "<< input", with
 // semicolons for newlines.
 func RunScript(t *testing.T, script string) {
 	t.Helper()
-	c := &ddlCluster{Cluster: New(t), lastID: 100}
-	e := session.New(session.Config{Catalog: catalog.New(c), NewRunner: c.newRunner, Definer: c, Writer: tempWriter{}, Logger: slog.New(slog.DiscardHandler)})
+	RunScriptWith(t, session.Config{}, script)
+}
+
+// RunScriptWith is like RunScript, but takes optional services, such as Files, from cfg.
+func RunScriptWith(t *testing.T, cfg session.Config, script string) {
+	t.Helper()
+	c := &ddlCluster{Cluster: New(t), decoded: map[*pb.Table]*schema.Table{}, lastID: lastFixtureID}
+	store := &rowStore{cluster: c, staged: map[string][]segment.Segment{}, rows: map[uint32][]segment.Segment{}}
+	cfg.Catalog, cfg.Definer = catalog.New(&overlay{ddlCluster: c}), c
+	cfg.NewRunner, cfg.Writer, cfg.Logger = store.newRunner, store, slog.New(slog.DiscardHandler)
+	e := session.New(cfg)
 	s, err := e.Open(session.Options{User: "admin", Database: Database})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer s.Close()
 	for line := range strings.Lines(strings.TrimSpace(script)) {
+		if line = strings.TrimSpace(line); line == "" || strings.HasPrefix(line, "--") {
+			continue
+		}
 		text, want, checked := strings.Cut(line, "=>")
 		text, input, _ := strings.Cut(strings.TrimSpace(text), " << ")
 		got, err := runLine(t.Context(), s, text, strings.ReplaceAll(input, ";", "\n"))

@@ -1,8 +1,10 @@
 package constraint
 
 import (
+	"bytes"
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -63,7 +65,7 @@ type KeyRows struct {
 // DistinctKeys returns the distinct keys in cols that contain no NULL. It casts them to the types
 // of the named columns in the referenced table.
 func DistinctKeys(ctx *fn.Context, cols []*column.Vector, n int, to *schema.Table, names []string) (*KeyRows, error) {
-	as, err := CastTo(ctx, cols, to, names)
+	as, err := CastKeys(ctx, cols, to, names)
 	if err != nil {
 		return nil, err
 	}
@@ -74,7 +76,7 @@ func DistinctKeys(ctx *fn.Context, cols []*column.Vector, n int, to *schema.Tabl
 	seen := map[string]bool{}
 	var buf []byte
 	for row := range n {
-		if slices.ContainsFunc(as, func(v *column.Vector) bool { return v.IsNull(row) }) {
+		if slices.ContainsFunc(cols, func(v *column.Vector) bool { return v.IsNull(row) }) {
 			continue
 		}
 		if buf = rel.AppendRowKey(buf[:0], as, row); seen[string(buf)] {
@@ -90,26 +92,62 @@ func DistinctKeys(ctx *fn.Context, cols []*column.Vector, n int, to *schema.Tabl
 	return out, nil
 }
 
-// CastTo casts vectors to the types of the named columns of t.
-func CastTo(ctx *fn.Context, cols []*column.Vector, t *schema.Table, names []string) ([]*column.Vector, error) {
+// CastKeys casts key values to the types of the named columns of t. A value that the column cannot
+// hold exactly becomes NULL, so that it matches no row.
+func CastKeys(ctx *fn.Context, cols []*column.Vector, t *schema.Table, names []string) ([]*column.Vector, error) {
 	out := slices.Clone(cols)
 	for i, v := range cols {
 		to := t.Schema.Fields[t.Schema.Index(names[i])].Type
 		if v.Type == to {
 			continue
 		}
-		out[i] = &column.Vector{}
-		if err := castfn.Cast(ctx, v, to, nil, out[i]); err != nil {
+		out[i] = column.New(to, v.N)
+		if err := appendExact(ctx, out[i], v); err != nil {
 			return nil, err
 		}
 	}
 	return out, nil
 }
 
+// appendExact appends the values of v to out, and NULL for each value that the cast to the type of
+// out would reject, round or truncate.
+func appendExact(ctx *fn.Context, out, v *column.Vector) error {
+	var cast, back column.Vector
+	err := castfn.Cast(ctx, v, out.Type, nil, &cast)
+	if err == nil {
+		err = castfn.Cast(ctx, &cast, v.Type, nil, &back)
+	}
+	switch {
+	case err == nil:
+		var before, after []byte
+		original, restored := []*column.Vector{v}, []*column.Vector{&back}
+		for row := range v.N {
+			before, after = rel.AppendRowKey(before[:0], original, row), rel.AppendRowKey(after[:0], restored, row)
+			if bytes.Equal(before, after) {
+				out.AppendFrom(&cast, row)
+			} else {
+				out.AppendNull()
+			}
+		}
+	case !strings.HasPrefix(sqlerr.Code(err), "22"): // not a data exception
+		return err
+	case v.N == 1:
+		out.AppendNull()
+	default:
+		for row := range v.N {
+			if err := appendExact(ctx, out, v.Gather([]int{row})); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
 // Check rejects new rows whose referenced row does not exist. It returns the key hashes and the
 // referenced rows, which the commit validates. own holds the unique keys of the new rows, because
-// in a self-referencing table they may reference each other. k and own may be nil.
-func (k *ForeignKeyChecker) Check(env *stmt.Env, r *stmt.Execution, own *KeyChecker) (*pb.KeyWrites, txn.ReadSet, error) {
+// in a self-referencing table they may reference each other. deleted holds the rows that the
+// statement replaces. k, own and deleted may be nil.
+func (k *ForeignKeyChecker) Check(env *stmt.Env, r *stmt.Execution, own *KeyChecker, deleted *txn.RowSet) (*pb.KeyWrites, txn.ReadSet, error) {
 	if k == nil || k.rows.N == 0 {
 		return nil, nil, nil
 	}
@@ -128,7 +166,14 @@ func (k *ForeignKeyChecker) Check(env *stmt.Env, r *stmt.Execution, own *KeyChec
 		}
 		found := make([]bool, values.N)
 		markPendingKeys(env, to, f.Keys, values, found, own)
+		// If the statement assigns the referenced key, the rows that it replaces no longer provide
+		// their old values. markPendingKeys has covered their new values.
+		assigned := own != nil && own.table.ID == to.ID &&
+			slices.ContainsFunc(own.Keys, func(u UniqueKey) bool { return u.prefix == KeyPrefixOf(to, f.Keys) })
 		err = env.LookUpKeys(r, to, f.Keys, values.Cols, values.N, func(segment []byte, row int64, place int) error {
+			if assigned && deleted.Has(segment, row) {
+				return nil
+			}
 			found[place] = true
 			held.AddRow(to.ID, segment, row)
 			return nil

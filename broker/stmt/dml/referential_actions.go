@@ -180,7 +180,8 @@ func (f *freedKeys) enforce(env *stmt.Env, r *stmt.Execution, x *updatePlan, del
 			// this statement deletes.
 			f.deferred = append(f.deferred, func() error { return runAction(env, r, ref, action, values, nil, nil) })
 		default:
-			if err := runAction(env, r, ref, action, values, nil, deleted); err != nil {
+			// Skip the rows of all enclosing statements, or a cycle of references would never end.
+			if err := runAction(env, r, ref, action, values, nil, append(x.except, deleted)); err != nil {
 				return nil, err
 			}
 		}
@@ -209,9 +210,9 @@ func findReferencedKey(env *stmt.Env, r *stmt.Execution, ref *freedKey, values *
 	if err := env.Txn.FlushWrites(r.Ctx); err != nil {
 		return -1, err
 	}
-	cols, err := constraint.CastTo(r.FnCtx, values.Cols, ref.Table, ref.Key.Columns)
+	cols, err := constraint.CastKeys(r.FnCtx, values.Cols, ref.Table, ref.Key.Columns)
 	if err != nil {
-		return -1, nil // the referencing column cannot hold the value
+		return -1, err
 	}
 	found = -1
 	return found, env.LookUpKeys(r, ref.Table, ref.Key.Columns, cols, values.N, func(segment []byte, row int64, place int) error {
@@ -245,8 +246,8 @@ func (x *updatePlan) action(ref *freedKey) string {
 
 // runAction executes a referential action as a nested UPDATE or DELETE. next are the new key
 // values, or nil if the keys are deleted. It skips the rows in deleted.
-func runAction(env *stmt.Env, r *stmt.Execution, ref *freedKey, action string, values *constraint.KeyRows, next []*column.Vector, deleted *txn.RowSet) error {
-	cols, err := constraint.CastTo(r.FnCtx, values.Cols, ref.Table, ref.Key.Columns)
+func runAction(env *stmt.Env, r *stmt.Execution, ref *freedKey, action string, values *constraint.KeyRows, next []*column.Vector, deleted []*txn.RowSet) error {
+	cols, err := constraint.CastKeys(r.FnCtx, values.Cols, ref.Table, ref.Key.Columns)
 	if err != nil {
 		return err
 	}
@@ -254,9 +255,6 @@ func runAction(env *stmt.Env, r *stmt.Execution, ref *freedKey, action string, v
 	var b sql.Builder
 	table := b.Alias("table")
 	v, where := stmt.KeyRelation(&b, ref.Table, table, ref.Key.Columns, &keys)
-	if next, err = constraint.CastTo(r.FnCtx, next, ref.Table, ref.Key.Columns); err != nil {
-		return err
-	}
 	var set []*pg.Node
 	for i, c := range ref.Key.Columns {
 		to := sql.Null()

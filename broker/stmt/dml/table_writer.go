@@ -319,7 +319,7 @@ func (k *tableWriter) checkKeys(r *stmt.Execution) error {
 	if err != nil {
 		return err
 	}
-	refs, held, err := k.refs.Check(k.env, r, k.keys)
+	refs, held, err := k.refs.Check(k.env, r, k.keys, k.deleted)
 	if err != nil {
 		return err
 	}

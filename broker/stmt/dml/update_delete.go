@@ -71,7 +71,7 @@ type updatePlan struct {
 	set       []string      // the columns that an UPDATE sets
 	extra     *plan.Virtual // an additional relation in scope, such as EXCLUDED, or nil
 	frees     []freedKey    // foreign keys that reference the table
-	except    *txn.RowSet   // rows that the enclosing statement deletes, or nil
+	except    []*txn.RowSet // rows that the enclosing statements delete
 	// over, if not nil, transforms and filters the query's rows.
 	transform    func(found *column.Batch) *column.Batch
 	catalogIndex uint64 // Txn.CatalogIndex at prepare time

@@ -136,3 +136,20 @@ INSERT INTO staff (badge, manager) VALUES (1, 2);
 > ERROR 23503
 DROP TABLE staff;
 > DROP TABLE
+-- A cascade ends at a cycle of committed and uncommitted rows.
+CREATE TABLE ring (k bigint PRIMARY KEY, parent int REFERENCES ring ON DELETE CASCADE)
+> CREATE TABLE
+INSERT INTO ring VALUES (1, 2), (2, 3), (3, NULL), (4, 4), (4294967296, 1)
+> INSERT 0 5
+UPDATE ring SET k = 5, parent = 4 WHERE k = 4
+> ERROR 23503
+BEGIN
+> BEGIN
+UPDATE ring SET parent = 1 WHERE k = 3
+> UPDATE 1
+DELETE FROM ring WHERE k = 1
+> DELETE 1
+COMMIT
+> COMMIT
+SELECT k FROM ring
+> 4

@@ -136,6 +136,8 @@ func arbiters(t *schema.Table, c *pg.OnConflictClause) ([]schema.Unique, *schema
 		}
 		if i, err := t.Schema.Lookup(n.GetIndexElem().GetName(), false); err == nil && i >= 0 {
 			named[t.Schema.Fields[i].Name] = true
+		} else if name := n.GetIndexElem().GetName(); t.Schema.Index(name) < 0 {
+			return nil, nil, sqlerr.New(sqlerr.UndefinedColumn, "column %q does not exist", name).At(loc)
 		}
 	}
 	for _, u := range t.Keys() {

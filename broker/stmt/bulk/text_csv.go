@@ -80,8 +80,8 @@ func (c *CopyIn) takeLine(line []byte, csv bool) error {
 			return c.inputError("22P04", "unterminated CSV quoted field")
 		}
 		c.parts = c.csv.Fields
-	} else {
-		c.splitText(line)
+	} else if err := c.splitText(line); err != nil {
+		return err
 	}
 	if !c.begun {
 		c.begun = true
@@ -131,10 +131,10 @@ func (c *CopyIn) checkHeader() error {
 }
 
 // splitText splits a line of the text format into c.parts, and marks NULL fields as quoted.
-func (c *CopyIn) splitText(line []byte) {
+func (c *CopyIn) splitText(line []byte) error {
 	if len(c.fields) == 0 && len(line) == 0 {
 		c.parts = c.parts[:0]
-		return
+		return nil
 	}
 	c.parts = csvtext.AppendUnquoted(c.parts[:0], line, c.opt.Delimiter)
 	escaped := bytes.IndexByte(line, '\\') >= 0
@@ -144,9 +144,13 @@ func (c *CopyIn) splitText(line []byte) {
 	for i := range c.parts {
 		p := &c.parts[i]
 		if p.Quoted = string(p.Text) == c.opt.Null; escaped && !p.Quoted {
-			p.Text = unescape(p.Text)
+			// Octal and hexadecimal escapes can produce any byte.
+			if p.Text = unescape(p.Text); !utf8.Valid(p.Text) {
+				return c.inputError("22021", "invalid byte sequence for encoding \"UTF8\"")
+			}
 		}
 	}
+	return nil
 }
 
 // joinEscaped rejoins fields that were split at an escaped delimiter.

@@ -28,6 +28,14 @@ func dropObjects(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.
 	what := syntax.ObjectTypeName(d.RemoveType)
 	tag := "DROP " + what
 	x := dropPlan{env: env, r: r, cascade: d.Behavior == pg.DropBehavior_DROP_CASCADE, missingOk: d.MissingOk, seen: map[uint32]bool{}}
+	if relationKinds[d.RemoveType] != "" {
+		for _, n := range d.Objects {
+			// The loop below reports lookup errors.
+			if k, err := object.FindRelation(ctx, env, syntax.RangeVarOf(syntax.NameParts(n))); err == nil && k != nil {
+				x.named = append(x.named, k.ID)
+			}
+		}
+	}
 	for _, n := range d.Objects {
 		var err error
 		switch d.RemoveType {
@@ -85,6 +93,7 @@ type dropPlan struct {
 	cmds               []*pb.Command
 	tables             []string // the dropped tables, as named in the cluster state
 	temporary          []string
+	named              []uint32 // the relations that the statement lists, which need no CASCADE
 	seen               map[uint32]bool
 	rollups            []*catalog.ViewDefinition // dropped materialized views whose star-tree indexes must be removed
 }
@@ -160,6 +169,12 @@ func (x *dropPlan) dependents(id uint32, what string) ([]*pb.SQLObject, error) {
 			list = append(list, d)
 			x.seen[d.Id] = true
 		}
+	}
+	if !slices.ContainsFunc(list, func(d *pb.SQLObject) bool { return !slices.Contains(x.named, d.Id) }) {
+		for _, d := range list {
+			x.cmds = append(x.cmds, dropView(x.env, d)...)
+		}
+		return list, nil
 	}
 	cmds, err := dropDependents(x.env, x.r, what, list, x.cascade)
 	x.cmds = append(x.cmds, cmds...)

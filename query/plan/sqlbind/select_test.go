@@ -1,0 +1,62 @@
+package sqlbind_test
+
+import (
+	"testing"
+
+	"github.com/alluviumdb/alluvium/query/plan/plantest"
+)
+
+func TestFromClause(t *testing.T) {
+	plantest.Cases{Property: plantest.ColumnTypes}.Run(t, `
+		select * from (select true b, 1 k) a full join (select 1::bigint k, 'x' c) b using (k) => bigint, boolean, text
+		select * from (select true b, 1 k) a natural join (select 1 k) b => integer, boolean
+		select u.* from events, unnest(tags) with ordinality u => text, bigint
+		select s.* from users, lateral (select born) s => date
+		select * from json_to_record('{}') r (a int, b date) => integer, date
+		select (u).born, to_jsonb(u) from users u => date, jsonb
+		select (u).missing from users u => 42703
+		select 1 from users u, (select u.id) s => 42P01
+		select 1 from users u, events a join events b on u.id = a.id => 42P01
+		select 1 from users join events using (name) => 42703
+		select 1 from users u (a, b, c, d, e) => 42P10
+		select id from users tablesample system (10) repeatable (1) => bigint
+		select id from users tablesample missing (10) => 42704
+	`)
+}
+
+func TestSetOperationsAndSubqueries(t *testing.T) {
+	plantest.Cases{Property: plantest.ColumnTypes}.Run(t, `
+		select 1, null union select 1.5, current_date => numeric, date
+		values (1, null), (2.5, 'x') => numeric, text
+		select 1 except select true => 42804
+		select 1 intersect select 1, 2 => 42601
+		select 1 a union select 2 order by a + 1 => 0A000
+		select array(select born from users), (1, 'a') in (select id, name from users) => date[], boolean
+		select (select 1, 2) => 42601
+		select 1 in (select 1, 2) => 42601
+		select 1 > all (select name from users) => 42883
+	`)
+}
+
+func TestOrderAndLimit(t *testing.T) {
+	plantest.Cases{Property: plantest.ColumnTypes}.Run(t, `
+		select id a, name a from users order by a => 42702
+		select id a, id a from users order by a => bigint, bigint
+		select id a from users order by a + 1 => 42703
+		select distinct id from users order by name => 42P10
+		select distinct on (id) name from users order by name => 42P10
+		select id from users order by born fetch first 2 rows with ties => bigint
+	`)
+}
+
+func TestCTEs(t *testing.T) {
+	plantest.Cases{Property: plantest.ColumnTypes}.Run(t, `
+		with users as (select born from users) select * from users => date
+		with users as (select true id) select id from public.users => bigint
+		with a as (select * from b), b as (select 1) select * from a => 42P01
+		with a as (select 1), a as (select 2) select 1 => 42712
+		with a (x, y) as (select 1) select * from a => 42P10
+		with recursive r (n) as (select 1 union select n + 1 from r) select * from r => integer
+		with recursive r (n) as (select 1 union select n + 0.5 from r) select * from r => 42804
+	`)
+}

@@ -101,6 +101,7 @@ func checkPartitionTopN(t *testing.T, name string, f *plan.PartitionTopN, sorted
 // partitions. The rows are roughly ordered by time and have ties. Two partition keys, one of them
 // NULL, occur only once.
 func TestPartitionTopNSkipsBlocks(t *testing.T) {
+	testutil.SlowUnlessRace(t)
 	const n = 2*segment.BlockRows + 5000
 	r := rand.New(rand.NewPCG(1, 1))
 	cols := leafCols()
@@ -180,6 +181,7 @@ func TestPartitionTopNWithManyTies(t *testing.T) {
 // TestPartitionTopNWithManyKeys covers the cutoffFilter, with ties and with NULLs, whose abbreviated
 // key equals that of the largest value.
 func TestPartitionTopNWithManyKeys(t *testing.T) {
+	testutil.SlowUnlessRace(t)
 	const n, partitions, null = 400_000, 15_000, math.MaxUint64
 	r := rand.New(rand.NewPCG(1, 2))
 	keys, times := column.New(schema.Int32, n), column.New(schema.Timestamp, n)

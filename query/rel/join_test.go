@@ -289,6 +289,7 @@ func naiveAsof(kind plan.JoinKind, l, r *column.Batch, keys []pairCond, near pai
 // TestRangeJoinComparesFewPairs checks that inequality joins do not compare all row pairs. Its
 // inputs are too large for a nested loop to finish.
 func TestRangeJoinComparesFewPairs(t *testing.T) {
+	testutil.Slow(t)
 	f := func(text, want string) {
 		t.Helper()
 		if got := result(testContext(), text, Env{}); got != want {

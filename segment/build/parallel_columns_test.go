@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -15,6 +16,7 @@ import (
 // includes functionally dependent columns, whose encoding depends on the columns written before
 // them.
 func TestParallelBuildIsIdentical(t *testing.T) {
+	testutil.SlowUnlessRace(t)
 	const rows = 4000
 	rng, derived := rand.New(rand.NewPCG(1, 2)), 0
 	for range 20 {

@@ -2,7 +2,6 @@ package testengine
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"iter"
 	"math"
@@ -129,6 +128,10 @@ func (r *storeRunner) RunLeaf(ctx *fn.Context, l *plan.Leaf, emit func(*column.B
 	}
 	rows := r.store.rowsAfter(l.Table.ID, r.opt.Writes.Of(l.Table.ID))
 	if l.Temporal != nil {
+		// There are no past commits, so every system time other than PENDING reads the latest one.
+		if system := l.Temporal.Clauses.System; system != nil && system.From.Kind != sql.PointPending {
+			rows = r.store.rows[l.Table.ID]
+		}
 		if l, rows, err = currentVersions(l, rows); err != nil {
 			return err
 		}
@@ -153,8 +156,6 @@ func currentVersions(l *plan.Leaf, events []segment.Segment) (*plan.Leaf, []segm
 	out.Temporal, out.Cols = nil, slices.Clone(l.Cols)
 	if system := l.Temporal.Clauses.System; system != nil && system.Kind == sql.TimeEvents || len(events) == 0 {
 		return &out, events, nil
-	} else if system != nil && system.From.Kind != sql.PointPending {
-		return nil, nil, errors.New("testengine: reading past commits is not supported")
 	}
 	q := temporal.Query{Seen: []temporal.Rows{{To: math.MaxInt64}}, Valid: temporal.Always, Clip: true}
 	if valid := l.Temporal.Clauses.Valid; valid != nil && valid.From.Expr != nil {

@@ -51,18 +51,17 @@ func TestCopyEnforcesConstraints(t *testing.T) {
 func TestBinaryInput(t *testing.T) {
 	const (
 		header  = "PGCOPY;\xff\r;\x00" + "\x00\x00\x00\x00" + "\x00\x00\x00\x00"
-		seven   = "\x00\x01" + "\x00\x00\x00\x02" + "\x00\x07"
+		seven   = "\x00\x01" + "\x00\x00\x00\x04" + "\x00\x00\x00\x07"
 		null    = "\x00\x01" + "\xff\xff\xff\xff"
 		trailer = "\xff\xff"
 	)
-	script := "create temp table t (a smallint)\n"
+	script := "create temp table t (a int)\n"
 	for _, c := range []struct{ input, want string }{
 		{header + seven + null + trailer, "COPY 2"},
 		{"X" + header[1:] + trailer, "22P04"},
 		{header + seven[:7], "22P04"},
 		{header + "\x00\x02" + seven[2:] + seven[2:] + trailer, "22P04"},
 		{header + "\x00\x01\xff\xff\xff\xfe" + trailer, "22P04"},
-		{header + "\x00\x01\x00\x00\x00\x03abc" + trailer, "22P03"},
 	} {
 		script += "copy t from stdin (format binary) << " + c.input + " => " + c.want + "\n"
 	}

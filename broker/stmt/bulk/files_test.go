@@ -2,6 +2,7 @@ package bulk_test
 
 import (
 	"context"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -42,4 +43,25 @@ func TestFilesRoundTrip(t *testing.T) {
 		set role u
 		copy (select 1) to 's3://b/other/' (format csv) => 42501
 	`)
+}
+
+func TestColumnarExports(t *testing.T) {
+	dir := t.TempDir()
+	testengine.RunScriptWith(t, session.Config{Files: localBucket{dir: dir}}, `
+		copy (select id, id % 2 odd from events) to 's3://b/parquet/' (format parquet, partition_by (odd)) => COPY 3
+		copy (select id, product from events) to 's3://b/iceberg/' (format iceberg) => COPY 3
+		copy (select 1 / (id - 3) x from events) to 's3://b/failed/' (format parquet) => 22012
+		copy events to 's3://b/failed/' (format parquet, partition_by (missing)) => 42703
+	`)
+	for pattern, want := range map[string]int{
+		"parquet/odd=[01]/*.parquet":       2,
+		"parquet/_SUCCESS":                 1,
+		"iceberg/data/*.parquet":           1,
+		"iceberg/metadata/*.metadata.json": 1,
+		"failed/*":                         0,
+	} {
+		if got, err := filepath.Glob(filepath.Join(dir, pattern)); err != nil || len(got) != want {
+			t.Errorf("%s: got %v (%v), want %d files", pattern, got, err, want)
+		}
+	}
 }

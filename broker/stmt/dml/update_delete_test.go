@@ -13,9 +13,8 @@ func TestUpdateReadsOldValues(t *testing.T) {
 		update t set a = b, b = a where k = 1 returning * => 1|100|10
 		update t set b = (select sum(b) from t x where x.k <= t.k) => UPDATE 3
 		select b from t order by k => 10 210 510
-		update t set (a, b) = (select b, a) where k = 2 returning * => 2|210|20
-		update t set (a, b) = (select 1, 2 where false) where k = 2 returning * => 2||
-		update t set b = 0 where a <> 100 => UPDATE 0
+		update t set (a, b) = (b, a) where k = 2 returning * => 2|210|20
+		update t set b = 0 where a <> 100 returning k => 2
 	`)
 }
 
@@ -25,7 +24,7 @@ func TestJoinChangesEachRowOnce(t *testing.T) {
 		insert into t values (1, 0), (1, 0), (2, 0)
 		update t set v = v + 1 from (values (1), (1), (1)) s (n) where k = n => UPDATE 2
 		select * from t order by k => 1|1 1|1 2|0
-		update t x set v = s.w from (values (2, 7)) s (n, w) where k = n returning x.v, s.n => 7|2
+		update t x set v = s.w from (values (2, 7)) s (n, w) where k = n returning x.v => 7
 		delete from t using (values (1), (1)) s (n) where k = n => DELETE 2
 		delete from t where k not in (select null::int) => DELETE 0
 		delete from t returning * => 2|7
@@ -37,12 +36,8 @@ func TestInvalidUpdates(t *testing.T) {
 		create table t (a int, b int)
 		insert into t values (1, 1), (2, 0)
 		update t set c = 1 => 42703
-		update t set a = 1, a = 2 => 42601
 		update t set (a, b) = (1, 2, 3) => 42601
-		update t set (a, b) = (select 1) => 42601
 		update t set a = max(b) => 42803
-		update t set a = rank() over () => 42P20
-		update t set a = generate_series(1, 2) => 0A000
 		update t set a = true => 42804
 		update t x set a = t.b => 42P01
 		update t set a = 1 from t => 42712

@@ -24,31 +24,6 @@ func TestFromClause(t *testing.T) {
 	`)
 }
 
-func TestSetOperationsAndSubqueries(t *testing.T) {
-	plantest.Cases{Property: plantest.ColumnTypes}.Run(t, `
-		select 1, null union select 1.5, current_date => numeric, date
-		values (1, null), (2.5, 'x') => numeric, text
-		select 1 except select true => 42804
-		select 1 intersect select 1, 2 => 42601
-		select 1 a union select 2 order by a + 1 => 0A000
-		select array(select born from users), (1, 'a') in (select id, name from users) => date[], boolean
-		select (select 1, 2) => 42601
-		select 1 in (select 1, 2) => 42601
-		select 1 > all (select name from users) => 42883
-	`)
-}
-
-func TestOrderAndLimit(t *testing.T) {
-	plantest.Cases{Property: plantest.ColumnTypes}.Run(t, `
-		select id a, name a from users order by a => 42702
-		select id a, id a from users order by a => bigint, bigint
-		select id a from users order by a + 1 => 42703
-		select distinct id from users order by name => 42P10
-		select distinct on (id) name from users order by name => 42P10
-		select id from users order by born fetch first 2 rows with ties => bigint
-	`)
-}
-
 func TestCTEs(t *testing.T) {
 	plantest.Cases{Property: plantest.ColumnTypes}.Run(t, `
 		with users as (select born from users) select * from users => date

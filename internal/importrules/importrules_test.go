@@ -42,6 +42,7 @@ var rules = []rule{
 	{"internal/sqlerr", nil},
 	{"internal/crc32c", nil},
 	{"internal/editdist", nil},
+	{"internal/plural", nil},
 	{"internal/retry", nil},
 	{"internal/sqlquote", nil},
 	{"internal/safego", []string{"internal/sqlerr"}},
@@ -122,7 +123,7 @@ var rules = []rule{
 }
 
 // universal lists the small libraries that every package may import.
-var universal = []string{"internal/crc32c", "internal/editdist", "internal/retry", "internal/safego", "internal/sqlquote"}
+var universal = []string{"internal/crc32c", "internal/editdist", "internal/plural", "internal/retry", "internal/safego", "internal/sqlquote"}
 
 // exempt lists the directory trees that may import any package, because they wire together or test
 // the whole system.

@@ -45,7 +45,7 @@ func levelsOf(v *column.Vector) (l levels, values *column.Vector) {
 			continue
 		}
 		for k := from; k < to; k++ {
-			l.rep = append(l.rep, min(int16(k-from), 1))
+			l.rep = append(l.rep, int16(min(k-from, 1)))
 			if v.Elems.IsNull(k) || isInfinite(v.Elems, k) {
 				l.def = append(l.def, noElement)
 				continue

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"strconv"
 
 	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
@@ -17,12 +18,17 @@ func catalogNameRows(c *Catalog, _ *snapshot, d *vtable.Def) *column.Batch {
 }
 
 func schemataRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
-	owner, _ := c.RoleName(oidOwner)
-	r := vtable.NewRowset(d, "schema_name")
-	for _, s := range s.namespaces {
-		r.Add(s.name)
+	roles := s.roleSet()
+	r := vtable.NewRowset(d, "schema_name", "schema_owner")
+	for _, x := range s.namespaces {
+		acl, _ := roles.model.ACL(roles.model.Schema(x.name))
+		defaultOwner := roles.admin
+		if x.oid == oidPublic {
+			defaultOwner = databaseOwner // as in pg_namespace
+		}
+		r.Add(x.name, cmp.Or(acl.Owner, defaultOwner))
 	}
-	return r.Done(map[string]any{"catalog_name": c.src.Database(), "schema_owner": owner})
+	return r.Done(map[string]any{"catalog_name": c.src.Database()})
 }
 
 // eachRelation calls f for built-in relations, tables and views. It skips materialized views, which

@@ -379,29 +379,27 @@ func pgIndexesRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 	return r.Done(nil)
 }
 
-func pgViewsRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
-	owner, _ := c.RoleName(oidOwner)
-	r := vtable.NewRowset(d, "schemaname", "viewname", "definition")
+func pgViewsRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
+	r := vtable.NewRowset(d, "schemaname", "viewname", "viewowner", "definition")
 	for _, v := range s.defs {
 		if v.Kind == "v" {
-			r.Add(v.Schema, v.Name, "")
+			r.Add(v.Schema, v.Name, s.roleSet().admin, "")
 		}
 	}
 	for _, e := range s.entries {
 		if e.kind() == "v" {
-			r.Add(e.namespace, e.name, s.viewText(e, []string{schema.PublicSchema}))
+			r.Add(e.namespace, e.name, s.ownerName(e), s.viewText(e, []string{schema.PublicSchema}))
 		}
 	}
-	return r.Done(map[string]any{"viewowner": owner})
+	return r.Done(nil)
 }
 
-func pgMatviewsRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
-	owner, _ := c.RoleName(oidOwner)
-	r := vtable.NewRowset(d, "schemaname", "matviewname", "ispopulated", "definition")
+func pgMatviewsRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
+	r := vtable.NewRowset(d, "schemaname", "matviewname", "matviewowner", "ispopulated", "definition")
 	for _, e := range s.entries {
 		if e.materialized() {
-			r.Add(e.namespace, e.name, !e.view.Empty, s.viewText(e, []string{schema.PublicSchema}))
+			r.Add(e.namespace, e.name, s.ownerName(e), !e.view.Empty, s.viewText(e, []string{schema.PublicSchema}))
 		}
 	}
-	return r.Done(map[string]any{"matviewowner": owner, "hasindexes": false})
+	return r.Done(map[string]any{"hasindexes": false})
 }

@@ -89,6 +89,9 @@ func (s *snapshot) aclItems(acl *access.ACL, kind access.Kind, column uint32) an
 
 func (s *snapshot) ownerOID(acl *access.ACL) uint32 { return cmp.Or(s.roleOID(acl.Owner), oidOwner) }
 
+// ownerName returns the name of the role that owns a relation.
+func (s *snapshot) ownerName(e *entry) string { return cmp.Or(s.aclOf(e).Owner, s.roleSet().admin) }
+
 // eachGrant calls f for each privilege that is granted on the relation or on the given column,
 // restricted to the privileges in the mask some. A nil e stands for a built-in relation, which
 // PUBLIC may read.

@@ -175,8 +175,11 @@ func ifKnown[T any](known bool, v T) any {
 
 func statTableRows(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
 	stats := c.stats(ctx)
-	r := vtable.NewRowset(d, "relid", "relname", "n_live_tup", "n_tup_ins")
+	r := vtable.NewRowset(d, "relid", "schemaname", "relname", "n_live_tup", "n_tup_ins")
 	for _, e := range c.snapshot().entries {
+		if kind := e.kind(); kind != "r" && kind != "m" {
+			continue
+		}
 		rows := int64(0)
 		for _, half := range []*schema.Table{e.realtime, e.offline} {
 			if half != nil && stats[half.NameWithType()] != nil {
@@ -186,10 +189,10 @@ func statTableRows(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, e
 		if !c.CanViewSize(rightsOf(ctx), e.oid) {
 			rows = 0
 		}
-		r.Add(e.oid, e.name, rows, rows)
+		r.Add(e.oid, e.namespace, e.name, rows, rows)
 	}
 	return r.Done(map[string]any{
-		"schemaname": "public", "seq_scan": 0, "seq_tup_read": 0, "idx_scan": 0, "idx_tup_fetch": 0, "n_tup_upd": 0,
+		"seq_scan": 0, "seq_tup_read": 0, "idx_scan": 0, "idx_tup_fetch": 0, "n_tup_upd": 0,
 		"n_tup_del": 0, "n_tup_hot_upd": 0, "n_dead_tup": 0, "n_mod_since_analyze": 0, "n_ins_since_vacuum": 0,
 		"vacuum_count": 0, "autovacuum_count": 0, "analyze_count": 0, "autoanalyze_count": 0,
 	}), nil

@@ -142,9 +142,9 @@ func pgSequenceRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 }
 
 func pgSequencesRows(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
-	owner, _ := c.RoleName(oidOwner)
-	r := vtable.NewRowset(d, "schemaname", "sequencename", "data_type", "start_value", "min_value", "max_value", "increment_by", "cycle", "cache_size", "last_value")
-	for _, e := range c.snapshot().entries {
+	s := c.snapshot()
+	r := vtable.NewRowset(d, "schemaname", "sequencename", "sequenceowner", "data_type", "start_value", "min_value", "max_value", "increment_by", "cycle", "cache_size", "last_value")
+	for _, e := range s.entries {
 		q := e.sequence()
 		if q == nil {
 			continue
@@ -157,9 +157,9 @@ func pgSequencesRows(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch,
 		if called {
 			shown = last
 		}
-		r.Add(e.namespace, e.name, columnOf(Column{Type: q.Type}).Type.OID(), q.Start, q.Min, q.Max, q.Increment, q.Cycle, q.Cache, shown)
+		r.Add(e.namespace, e.name, s.ownerName(e), columnOf(Column{Type: q.Type}).Type.OID(), q.Start, q.Min, q.Max, q.Increment, q.Cycle, q.Cache, shown)
 	}
-	return r.Done(map[string]any{"sequenceowner": owner}), nil
+	return r.Done(nil), nil
 }
 
 func infoSequencesRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {

@@ -1,8 +1,10 @@
 package constraint
 
 import (
+	"bytes"
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -15,6 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/castfn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/rel"
 )
 
@@ -90,6 +93,91 @@ func DistinctKeys(ctx *fn.Context, cols []*column.Vector, n int, to *schema.Tabl
 	return out, nil
 }
 
+// Representable returns the keys that the named columns of t can hold exactly. No row of t can
+// reference any other key.
+func (k *KeyRows) Representable(ctx *fn.Context, t *schema.Table, names []string) (*KeyRows, error) {
+	for i, name := range names {
+		lossy, err := lossyCasts(ctx, k.Cols[i], t.Schema.Fields[t.Schema.Index(name)].Type)
+		if err != nil {
+			return nil, err
+		}
+		if slices.Contains(lossy, true) {
+			k = k.Where(func(row int) bool { return !lossy[row] })
+		}
+	}
+	return k, nil
+}
+
+// firstUnrepresentable returns a row of cols whose key has no NULL and cannot be held by the named
+// columns of the referenced table t, or -1.
+func firstUnrepresentable(ctx *fn.Context, cols []*column.Vector, t *schema.Table, names []string) (int, error) {
+	for i, name := range names {
+		v, to := cols[i], t.Schema.Fields[t.Schema.Index(name)].Type
+		if v.Type != to && to.IsText() {
+			// Trailing spaces are not a loss for char(n). A cast through bpchar to text removes them.
+			for _, via := range []schema.Type{pgtype.Unmodified(to), schema.Text} {
+				next := &column.Vector{}
+				if err := castfn.Cast(ctx, v, via, nil, next); err != nil {
+					return -1, err
+				}
+				v = next
+			}
+		}
+		lossy, err := lossyCasts(ctx, v, to)
+		if err != nil {
+			return -1, err
+		}
+		for row := range lossy {
+			if lossy[row] && !slices.ContainsFunc(cols, func(c *column.Vector) bool { return c.IsNull(row) }) {
+				return row, nil
+			}
+		}
+	}
+	return -1, nil
+}
+
+// lossyCasts reports, for each row of v, whether a cast to the given type overflows, rounds or
+// truncates. It returns nil if v already has that type.
+func lossyCasts(ctx *fn.Context, v *column.Vector, to schema.Type) ([]bool, error) {
+	if v.Type == to {
+		return nil, nil
+	}
+	lossy := make([]bool, v.N)
+	var cast, back column.Vector
+	var before, after []byte
+	roundTrip := func(from, end int) error {
+		if err := castfn.Cast(ctx, v.Slice(from, end), to, nil, &cast); err != nil {
+			return err
+		}
+		if err := castfn.Cast(ctx, &cast, v.Type, nil, &back); err != nil {
+			return err
+		}
+		for row := from; row < end; row++ {
+			before, after = rel.AppendRowKey(before[:0], []*column.Vector{v}, row), rel.AppendRowKey(after[:0], []*column.Vector{&back}, row-from)
+			lossy[row] = !bytes.Equal(before, after)
+		}
+		return nil
+	}
+	if err := roundTrip(0, v.N); !isValueError(err) {
+		return lossy, err
+	}
+	for row := range v.N {
+		if err := roundTrip(row, row+1); isValueError(err) {
+			lossy[row] = true
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	return lossy, nil
+}
+
+// isValueError reports whether a cast rejected its input. That is a data exception (class 22), or
+// 0A000 for a numeric NaN or infinity.
+func isValueError(err error) bool {
+	code := sqlerr.Code(err)
+	return strings.HasPrefix(code, "22") || code == sqlerr.FeatureNotSupported
+}
+
 // CastTo casts vectors to the types of the named columns of t.
 func CastTo(ctx *fn.Context, cols []*column.Vector, t *schema.Table, names []string) ([]*column.Vector, error) {
 	out := slices.Clone(cols)
@@ -122,6 +210,11 @@ func (k *ForeignKeyChecker) Check(env *stmt.Env, r *stmt.Execution, own *KeyChec
 		if err != nil {
 			return nil, nil, err
 		}
+		if row, err := firstUnrepresentable(r.FnCtx, k.Keys[i].cols, to, f.Keys); err != nil {
+			return nil, nil, err
+		} else if row >= 0 {
+			return nil, nil, k.missingKeyError(r.FnCtx, i, row, to)
+		}
 		values, err := DistinctKeys(r.FnCtx, k.Keys[i].cols, k.rows.N, to, f.Keys)
 		if err != nil {
 			return nil, nil, err
@@ -137,8 +230,7 @@ func (k *ForeignKeyChecker) Check(env *stmt.Env, r *stmt.Execution, own *KeyChec
 			return nil, nil, err
 		}
 		if at := slices.Index(found, false); at >= 0 {
-			return nil, nil, sqlerr.New(ForeignKeyViolation, "insert or update on table %q violates foreign key constraint %q", catalog.BaseName(k.table.Name), f.Name).
-				WithDetail("%s is not present in table %q.", DescribeKey(r.FnCtx, f.Columns, k.Keys[i].cols, values.First[at]), catalog.BaseName(to.Name)).On(ErrorFields(k.table, "", f.Name))
+			return nil, nil, k.missingKeyError(r.FnCtx, i, values.First[at], to)
 		}
 		for _, text := range values.Encoded {
 			hashes = append(hashes, ReferenceHash(f, text))
@@ -149,6 +241,13 @@ func (k *ForeignKeyChecker) Check(env *stmt.Env, r *stmt.Execution, own *KeyChec
 		claim.Refers = txn.SortedHashes(hashes)
 	}
 	return claim, held, nil
+}
+
+// missingKeyError reports that a new row violates foreign key i, which references the table to.
+func (k *ForeignKeyChecker) missingKeyError(ctx *fn.Context, i, row int, to *schema.Table) error {
+	f := &k.of[i]
+	return sqlerr.New(ForeignKeyViolation, "insert or update on table %q violates foreign key constraint %q", catalog.BaseName(k.table.Name), f.Name).
+		WithDetail("%s is not present in table %q.", DescribeKey(ctx, f.Columns, k.Keys[i].cols, row), catalog.BaseName(to.Name)).On(ErrorFields(k.table, "", f.Name))
 }
 
 // ReferenceHash hashes an encoded value of the foreign key f. The controllers compare these hashes

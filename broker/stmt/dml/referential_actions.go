@@ -146,6 +146,9 @@ func (f *freedKeys) enforce(env *stmt.Env, r *stmt.Execution, x *updatePlan, del
 		if err != nil {
 			return nil, err
 		}
+		if values, err = values.Representable(r.FnCtx, ref.Table, ref.Key.Columns); err != nil {
+			return nil, err
+		}
 		action, prefix := x.action(ref), constraint.KeyPrefixOf(x.table, ref.Key.Keys)
 		ended := values.Where(func(k int) bool { _, stays := stay[prefix+values.Encoded[k]]; return !stays })
 		if x.verb != "UPDATE" || action == "" {
@@ -211,7 +214,7 @@ func findReferencedKey(env *stmt.Env, r *stmt.Execution, ref *freedKey, values *
 	}
 	cols, err := constraint.CastTo(r.FnCtx, values.Cols, ref.Table, ref.Key.Columns)
 	if err != nil {
-		return -1, nil // the referencing column cannot hold the value
+		return -1, err
 	}
 	found = -1
 	return found, env.LookUpKeys(r, ref.Table, ref.Key.Columns, cols, values.N, func(segment []byte, row int64, place int) error {
@@ -254,9 +257,6 @@ func runAction(env *stmt.Env, r *stmt.Execution, ref *freedKey, action string, v
 	var b sql.Builder
 	table := b.Alias("table")
 	v, where := stmt.KeyRelation(&b, ref.Table, table, ref.Key.Columns, &keys)
-	if next, err = constraint.CastTo(r.FnCtx, next, ref.Table, ref.Key.Columns); err != nil {
-		return err
-	}
 	var set []*pg.Node
 	for i, c := range ref.Key.Columns {
 		to := sql.Null()

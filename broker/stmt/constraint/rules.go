@@ -64,6 +64,11 @@ type RowExpr struct {
 // eval evaluates the expression for a batch that contains all of the table's columns, in schema
 // order.
 func (x *RowExpr) eval(ctx *fn.Context, rows *column.Batch) (*column.Vector, error) {
+	return x.evalSelected(ctx, rows, nil)
+}
+
+// evalSelected is like eval, but rows outside a non-nil sel are undefined and raise no errors.
+func (x *RowExpr) evalSelected(ctx *fn.Context, rows *column.Batch, sel column.Bitmap) (*column.Vector, error) {
 	in := &column.Batch{N: rows.N, Cols: make([]*column.Vector, len(x.Fields))}
 	for k, f := range x.Fields {
 		in.Cols[k] = rows.Cols[f]
@@ -72,7 +77,7 @@ func (x *RowExpr) eval(ctx *fn.Context, rows *column.Batch) (*column.Vector, err
 	if err != nil {
 		return nil, err
 	}
-	return p.Eval(ctx, in, nil)
+	return p.Eval(ctx, in, sel)
 }
 
 // RulesOf returns the cached or newly compiled rules of a table, or nil if it has none.

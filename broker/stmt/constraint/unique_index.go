@@ -57,20 +57,27 @@ func CompileIndexKey(ctx context.Context, env *stmt.Env, t *schema.Table, x *sch
 
 // values appends the key of each row to dst.
 func (k *IndexKey) values(ctx *fn.Context, rows *column.Batch, dst []*column.Vector) error {
-	var within *column.Vector
+	var indexed column.Bitmap // nil selects all rows
 	if k.where != nil {
-		var err error
-		if within, err = k.where.eval(ctx, rows); err != nil {
+		within, err := k.where.eval(ctx, rows)
+		if err != nil {
 			return err
+		}
+		// Key expressions may fail for rows outside the predicate, as in (10 / x) WHERE x <> 0.
+		indexed = column.NewBitmap(rows.N)
+		for row := range rows.N {
+			if !within.IsNull(row) && within.Value(row).I != 0 {
+				indexed.Set(row)
+			}
 		}
 	}
 	for i := range k.parts {
-		v, err := k.parts[i].eval(ctx, rows)
+		v, err := k.parts[i].evalSelected(ctx, rows, indexed)
 		if err != nil {
 			return err
 		}
 		for row := range rows.N {
-			if within == nil || !within.IsNull(row) && within.Value(row).I != 0 {
+			if indexed == nil || indexed.Get(row) {
 				dst[i].AppendFrom(v, row)
 			} else {
 				dst[i].AppendNull()

@@ -55,3 +55,23 @@ INSERT INTO people VALUES (8, 'B@x', true, 9)
 > INSERT 0 1
 DROP TABLE people
 > DROP TABLE
+
+-- Key expressions are not evaluated for rows outside the predicate.
+CREATE TABLE divisors (x int)
+> CREATE TABLE
+INSERT INTO divisors VALUES (0)
+> INSERT 0 1
+CREATE UNIQUE INDEX ON divisors ((10 / x)) WHERE x <> 0
+> CREATE INDEX
+INSERT INTO divisors VALUES (0)
+> INSERT 0 1
+INSERT INTO divisors VALUES (0), (4)
+> INSERT 0 2
+INSERT INTO divisors VALUES (0), (5)
+> ERROR 23505
+INSERT INTO divisors VALUES (0), (5) ON CONFLICT DO NOTHING
+> INSERT 0 1
+INSERT INTO divisors VALUES (0), (5) ON CONFLICT ((10 / x)) WHERE x <> 0 DO UPDATE SET x = 0
+> INSERT 0 2
+DROP TABLE divisors
+> DROP TABLE

@@ -152,10 +152,20 @@ func (env *Env) Retry(r *Execution, p *Prepared, times int, once func(Statement)
 	}
 }
 
-// ReprepareIfStale prepares a statement again if the committed catalog, the role or system_time has
-// changed. Its table may have new columns or foreign keys.
+// RecordVersions stores in p the state that ReprepareIfStale compares. Call it before checking
+// privileges or resolving names, so that a concurrent change makes p stale.
+func (env *Env) RecordVersions(p *Prepared) {
+	p.SharedVersion, p.CatalogVersion = env.Txn.SharedVersion(), env.Txn.CatalogVersion()
+	p.SystemTime = env.Settings.Parsed().SystemTimeText
+}
+
+// ReprepareIfStale prepares a statement again if the catalog, the role or system_time has changed.
+// Its table may have new columns or foreign keys. A Statement that checks privileges while it is
+// prepared must call ReprepareIfStale before each execution, and then use the new p.Statement.
 func (env *Env) ReprepareIfStale(ctx context.Context, p *Prepared) error {
-	if p.SharedVersion == env.Txn.SharedVersion() && p.SystemTime == env.Settings.Parsed().SystemTimeText {
+	// Only a stored statement can be older than the transaction's own DDL.
+	missesDDL := !p.StoredAt.IsZero() && p.CatalogVersion != env.Txn.CatalogVersion()
+	if !missesDDL && p.SharedVersion == env.Txn.SharedVersion() && p.SystemTime == env.Settings.Parsed().SystemTimeText {
 		return nil
 	}
 	return env.Reprepare(ctx, p)
@@ -171,6 +181,7 @@ func (env *Env) Reprepare(ctx context.Context, p *Prepared) error {
 	if !SameShape(p, next) {
 		return sqlerr.New(sqlerr.FeatureNotSupported, "cached plan must not change result type")
 	}
+	next.StoredAt, next.FromSQL = p.StoredAt, p.FromSQL
 	*p = *next
 	return nil
 }

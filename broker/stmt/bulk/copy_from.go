@@ -104,6 +104,10 @@ func (k *copyFromPlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execu
 	if err := env.Txn.CheckWritable(); err != nil {
 		return err
 	}
+	if err := env.ReprepareIfStale(ctx, p); err != nil {
+		return err
+	}
+	k = p.Statement.(*copyFromPlan)
 	env.BeginWithRunner(ctx, r, p.Text(), false)
 	in := &CopyIn{copyFromPlan: k, r: r, txn: env.Txn, writer: k.loader.Begin(env, r)}
 	if k.address != "" {

@@ -21,6 +21,9 @@ import (
 
 // PrepareCopyTo prepares COPY TO, for the client or for files.
 func PrepareCopyTo(ctx context.Context, env *stmt.Env, p *stmt.Prepared, c *pg.CopyStmt) (err error) {
+	if env.Files != nil { // only COPY to files has privileges beyond those of its query
+		env.RecordVersions(p)
+	}
 	switch {
 	case c.IsProgram:
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "COPY to a program is not allowed").

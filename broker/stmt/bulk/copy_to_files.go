@@ -58,7 +58,11 @@ func newCopyToFiles(address string, o *Options, query *stmt.Prepared) (*copyToFi
 }
 
 // Execute implements stmt.Statement.
-func (k *copyToFiles) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, _ *stmt.Prepared, params []column.Value) error {
+func (k *copyToFiles) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, params []column.Value) error {
+	if err := env.ReprepareIfStale(ctx, p); err != nil {
+		return err
+	}
+	k = p.Statement.(*copyToFiles)
 	if err := env.RunQuery(ctx, r, k.query, params); err != nil {
 		return err
 	}

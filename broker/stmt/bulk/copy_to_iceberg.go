@@ -145,6 +145,10 @@ func copiedCommit(env *stmt.Env, parsed *sql.Statement, r *pg.RangeVar) (sql.Tim
 
 // Execute implements stmt.Statement.
 func (k *copyToIceberg) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, params []column.Value) error {
+	if err := env.ReprepareIfStale(ctx, p); err != nil {
+		return err
+	}
+	k = p.Statement.(*copyToIceberg)
 	if err := env.Replan(ctx, k.query); err != nil {
 		return err
 	}

@@ -47,7 +47,7 @@ func partName(i int) string { return sql.HiddenName(partPrefix + strconv.Itoa(i)
 
 // PrepareWithCTEs prepares a statement that has data-modifying CTEs or locking subqueries.
 func PrepareWithCTEs(ctx context.Context, env *stmt.Env, p *stmt.Prepared) (err error) {
-	p.SharedVersion, p.CatalogVersion = env.Txn.SharedVersion(), env.Txn.CatalogVersion()
+	env.RecordVersions(p)
 	if p.Parsed, err = env.Reparse(p.Parsed); err != nil {
 		return err
 	}

@@ -24,8 +24,7 @@ func ResolveTarget(ctx context.Context, env *stmt.Env, p *stmt.Prepared, r *pg.R
 	if env.Txn.Writer == nil {
 		return nil, sqlerr.Unsupported("writing to this server").At(int(r.Location))
 	}
-	p.SharedVersion = env.Txn.SharedVersion()
-	p.CatalogVersion, p.SystemTime = env.Txn.CatalogVersion(), env.Settings.Parsed().SystemTimeText
+	env.RecordVersions(p)
 	own := *p.Parsed // copy, because sessions share parsed statements
 	own.Target, own.TargetFor, p.Parsed = r, uint32(need), &own
 	id, schemaName := sql.Ident{Name: r.Relname, Quoted: true}, r.Schemaname

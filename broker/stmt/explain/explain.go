@@ -58,6 +58,9 @@ func Prepare(ctx context.Context, env *stmt.Env, p *stmt.Prepared, e *pg.Explain
 		if err != nil {
 			return err
 		}
+		if named.Parsed == nil {
+			return sqlerr.Unsupported("EXPLAIN of an empty statement")
+		}
 		if opt.args = args; args != nil {
 			p.DeclaredTypes = named.ParamTypes
 		}

@@ -11,8 +11,9 @@ import (
 // PostgreSQL 15.
 func TestSettingsOfPostgreSQL(t *testing.T) {
 	e := testengine.New(t).Engine(session.Config{})
-	s := openSession(t, e, session.Options{Params: map[string]string{"options": "-c jit=off -c work_mem=64MB", "post_auth_delay": "0"}})
+	s := openSession(t, e, session.Options{Params: map[string]string{"options": "-c jit=off -c work_mem=64MB --extra-float-digits=-1", "post_auth_delay": "0"}})
 	play(t, s, `
+		show extra_float_digits                          => -1
 		show jit                                         => off
 		show work_mem                                    => 64MB
 		set work_mem = '10kB'                            => 22023

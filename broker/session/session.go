@@ -156,10 +156,8 @@ func (s *Session) applySwitches(text string) error {
 		case w == "-c" && i+1 < len(words):
 			i++
 			w = words[i]
-		case strings.HasPrefix(w, "-c"):
+		case strings.HasPrefix(w, "-c"), strings.HasPrefix(w, "--"):
 			w = w[2:]
-		case strings.HasPrefix(w, "--"):
-			w = strings.ReplaceAll(w[2:], "-", "_")
 		default:
 			return sqlerr.New(sqlerr.InvalidParameter, "invalid command-line argument for server process: %s", w)
 		}
@@ -167,7 +165,7 @@ func (s *Session) applySwitches(text string) error {
 		if !ok {
 			return sqlerr.New(sqlerr.InvalidParameter, "-c %s requires a value", w)
 		}
-		if err := s.settings.Set(strings.TrimSpace(name), value, "client"); err != nil {
+		if err := s.settings.Set(strings.ReplaceAll(strings.TrimSpace(name), "-", "_"), value, "client"); err != nil {
 			return err
 		}
 	}

@@ -119,6 +119,15 @@ func (t *Table) hasConstraint(name string) bool {
 		slices.ContainsFunc(t.Schema.ForeignKeys, func(f schema.ForeignKey) bool { return f.Name == name })
 }
 
+// namesPrimaryKey reports whether name is the name of the table's primary key. It also accepts
+// PostgreSQL's form, which shortens the table name so that the result fits in an identifier.
+func namesPrimaryKey(name, table string) bool {
+	const maxPrefix = 63 - len("_pkey")
+	_, base := schema.SplitSchema(table)
+	short := strings.ToValidUTF8(base[:min(len(base), maxPrefix)], "")
+	return strings.EqualFold(name, schema.PrimaryKeyName(table)) || strings.EqualFold(name, short+"_pkey")
+}
+
 // dropConstraint drops a constraint and reports whether it existed.
 func (t *Table) dropConstraint(name string) (ok bool) {
 	s := t.Schema
@@ -129,7 +138,7 @@ func (t *Table) dropConstraint(name string) (ok bool) {
 	if n > len(s.Checks)+len(s.Uniques)+len(s.ForeignKeys) {
 		return true
 	}
-	if len(s.PrimaryKey) > 0 && strings.HasSuffix(name, "_pkey") {
+	if len(s.PrimaryKey) > 0 && namesPrimaryKey(name, s.Name) {
 		s.PrimaryKey = nil
 		delete(t.config, "uniqueKey")
 		return true

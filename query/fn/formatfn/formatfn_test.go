@@ -34,6 +34,8 @@ func TestFunctions(t *testing.T) {
 		to_char(timestamp,text) 2021-01-01; IYYY-IW-ID DDD Q => 2020-53-5 001 1
 		to_char(numeric,text) -1234.5; FM9,999.00 => -1,234.50
 		to_char(int4,text) -485; 999PR => <485>
+		to_char(int4,text) 1; FM9"0" => 10
+		to_char(int4,text) 5; FM9"L" => 5L
 		to_char(int4,text) 485; FMRN => CDLXXXV
 		to_number(text,text) 12,454.8-; 99G999D9S => -12454.8
 		to_date(text,text) Tuesday 05 Dec 2000; Day DD Mon YYYY => 2000-12-05

@@ -73,7 +73,7 @@ func parseNumFormat(s string) (*numFormat, error) {
 		}
 		if s[0] == '"' {
 			text, rest := quotedText(s[1:])
-			f.tokens = append(f.tokens, text)
+			f.tokens = append(f.tokens, "\x00"+text)
 			s = rest
 			continue
 		}

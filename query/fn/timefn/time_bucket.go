@@ -1,6 +1,8 @@
 package timefn
 
 import (
+	"math"
+
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -62,7 +64,7 @@ func NewBuckets(width column.Value, t schema.Type) (Buckets, error) {
 
 // Start returns the start of the bucket that contains x.
 func (b *Buckets) Start(x int64) int64 {
-	if b.unit != 0 && !pgtime.Finite(x) {
+	if b.unit != 0 && !pgtime.Finite(x) || b.unit == 1 && (x == int64(pgtime.DateInfinity) || x == int64(pgtime.DateNegInfinity)) {
 		return x
 	}
 	if b.months == 0 {
@@ -104,10 +106,17 @@ func timeBucket(t schema.Type) fn.EvalFunc {
 				}
 				have = i
 			}
+			var wrapped bool
 			if v.Kind() == schema.KindInt32 {
-				out.Int32s[i] = int32(b.Start(int64(v.Int32s[fn.RowIndex(v, i)])))
+				start := b.Start(int64(v.Int32s[fn.RowIndex(v, i)]))
+				out.Int32s[i], wrapped = int32(start), start < math.MinInt32
 			} else {
-				out.Int64s[i] = b.Start(v.Int64s[fn.RowIndex(v, i)])
+				x := v.Int64s[fn.RowIndex(v, i)]
+				out.Int64s[i] = b.Start(x)
+				wrapped = out.Int64s[i] > x
+			}
+			if wrapped {
+				return sqlerr.New(sqlerr.DatetimeOverflow, "the start of the time bucket is out of range for type %s", t)
 			}
 		}
 		return nil

@@ -64,6 +64,10 @@ func TestFunctions(t *testing.T) {
 		justify_days(interval) 2147483647 months 30 days => ERROR 22008
 		date_trunc(text,timestamp) week; 2024-06-15 12:00 => 2024-06-10 00:00:00
 		date_bin(interval,timestamp,timestamp) 15 min; 2020-02-11 15:44; 2001-01-01 => 2020-02-11 15:30:00
+		time_bucket(interval,date) 1 week; infinity => infinity
+		time_bucket(interval,date) 1 month; -infinity => -infinity
+		time_bucket(int4,int4) 10; -2147483648 => ERROR 22008
+		time_bucket(int8,int8) 10; -9223372036854775808 => ERROR 22008
 		time_bucket(interval,date) 3 months; 2024-05-20 => 2024-04-01
 		extract(text,date) isoyear; 2021-01-01 => 2020
 		extract(text,timestamp) hour; infinity => NULL

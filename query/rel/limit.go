@@ -83,7 +83,7 @@ func (l *limiter) Next() (*column.Batch, error) {
 		l.skip -= int64(from)
 		to := b.N
 		if l.left >= 0 {
-			to = int(min(int64(to), int64(from)+l.left))
+			to = from + int(min(int64(to-from), l.left))
 			l.left -= int64(to - from)
 		}
 		if from < to {

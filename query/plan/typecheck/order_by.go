@@ -1,6 +1,7 @@
 package typecheck
 
 import (
+	"math"
 	"slices"
 
 	pg "github.com/sqlc-dev/oliphant"
@@ -58,6 +59,21 @@ func (tc *Checker) SortKeys(s *pg.SortBy, find func(*pg.Node) (plan.Expr, error)
 	return keys, nil
 }
 
+// addRowCounts returns a + b. To avoid overflow, it first clamps both to a row count that no query
+// can reach.
+func (tc *Checker) addRowCounts(a, b plan.Expr) (plan.Expr, error) {
+	bound := &plan.Const{Value: column.IntValue(schema.Int64, math.MaxInt64/2)}
+	args := []plan.Expr{a, b}
+	for i, count := range args {
+		exceeds, err := tc.Call(">", []plan.Expr{count, bound}, -1)
+		if err != nil {
+			return nil, err
+		}
+		args[i] = &plan.Case{Whens: []plan.When{{Cond: exceeds, Then: bound}}, Else: count, Typ: schema.Int64}
+	}
+	return tc.Call("+", args, -1)
+}
+
 // WithTies rewrites FETCH FIRST n ROWS WITH TIES to QUALIFY rank() <= n + offset, over the query's
 // sort order.
 func (tc *Checker) WithTies(q *logical.Query) error {
@@ -80,7 +96,7 @@ func (tc *Checker) WithTies(q *logical.Query) error {
 	last := q.Limit
 	if q.Offset != nil {
 		var err error
-		if last, err = tc.Call("+", []plan.Expr{last, logical.CoalesceOf([]plan.Expr{q.Offset, &plan.Const{Value: column.IntValue(schema.Int64, 0)}}, schema.Int64)}, -1); err != nil {
+		if last, err = tc.addRowCounts(last, logical.CoalesceOf([]plan.Expr{q.Offset, &plan.Const{Value: column.IntValue(schema.Int64, 0)}}, schema.Int64)); err != nil {
 			return err
 		}
 	}

@@ -1,0 +1,7 @@
+-- LIMIT plus OFFSET does not overflow.
+SELECT g FROM generate_series(1, 2) g LIMIT 9223372036854775807 OFFSET 1
+> 2
+SELECT g FROM generate_series(1, 2) g ORDER BY g OFFSET 1 FETCH FIRST 9223372036854775807 ROWS WITH TIES
+> 2
+SELECT g FROM generate_series(1, 3) g ORDER BY g OFFSET (SELECT 1) FETCH FIRST (SELECT min(n) FROM generate_series(1, 2) n) ROWS WITH TIES
+> 2

@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/exec/internal/testseg"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -151,6 +152,25 @@ func TestPartitionTopNSkipsBlocks(t *testing.T) {
 			if serial := i == 0; serial && st.DocsScanned > 3*n {
 				t.Errorf("variant %d: scanned %d of %d rows", variant, st.DocsScanned, 4*n)
 			}
+		}
+	}
+
+	// A remote server skips blocks only if the leaf has no row policy.
+	for _, hasPolicy := range []bool{false, true} {
+		raw, err := fragcodec.Encode(&plan.Fragment{Leaf: &plan.Leaf{
+			Table: &schema.Table{Name: "t"}, Cols: cols, Limit: -1, Output: []plan.Expr{ref(colInt)}, HasPolicy: hasPolicy,
+			First: &plan.PartitionTopN{Rows: 1, PartitionBy: []plan.Expr{ref(colInt)}, OrderBy: []plan.SortKey{{Expr: ref(colTime)}}},
+		}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		remote, err := fragcodec.Decode(raw)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, st, err := runLeaf(t, joinEngines()[0], remote.Leaf, segs, Options{})
+		if err != nil || (st.DocsScanned == 4*n) != hasPolicy {
+			t.Errorf("policy %t: scanned %d of %d rows: %v", hasPolicy, st.DocsScanned, 4*n, err)
 		}
 	}
 }

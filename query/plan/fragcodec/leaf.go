@@ -114,11 +114,18 @@ func (d *decoder) pushdown(l *plan.Leaf) *plan.GroupPushdown {
 }
 
 // first appends the per-partition top-N.
-func (w *encoder) first(f *plan.PartitionTopN) {
+func (w *encoder) first(f *plan.PartitionTopN, hasPolicy bool) {
 	if w.bool(f != nil); f == nil {
 		return
 	}
-	w.exprs(f.PartitionBy)
+	keys := f.PartitionBy
+	if hasPolicy && len(keys) == 1 {
+		// With a single key, a server skips blocks based on the key's dictionary, which includes hidden
+		// rows. The wire format has no field for Leaf.HasPolicy. Repeating the key yields the same
+		// partitions and disables the skipping on servers of every version.
+		keys = []plan.Expr{keys[0], keys[0]}
+	}
+	w.exprs(keys)
 	w.keys(f.OrderBy)
 	w.varint(f.Rows)
 	w.bool(f.Ties)
@@ -162,7 +169,7 @@ func appendLeaf(dst []byte, l *plan.Leaf, version uint32) ([]byte, error) {
 	} else {
 		w.exprs(l.Output)
 		w.keys(l.OrderBy)
-		w.first(l.First)
+		w.first(l.First, l.HasPolicy)
 	}
 	w.varint(l.Limit)
 	w.temporal(l.Temporal)

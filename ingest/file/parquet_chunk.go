@@ -25,7 +25,7 @@ type chunkReader struct {
 	reject   rejectFunc
 
 	dict          *column.Vector // the column chunk's dictionary in the field's type; nil until a page uses it
-	badDictValues []badValue
+	badDictValues column.Bitmap
 }
 
 func (p *ParquetFile) chunkReader(field int) (*chunkReader, error) {
@@ -72,7 +72,7 @@ func (r *chunkReader) nextPage(ctx context.Context, skip int64) (bool, error) {
 
 // values returns the current page's values converted to the field's type. For a dictionary-encoded
 // page, it returns the converted dictionary instead.
-func (r *chunkReader) values() (_ *column.Vector, _ []badValue, err error) {
+func (r *chunkReader) values() (_ *column.Vector, _ column.Bitmap, err error) {
 	if !r.pages.ByID {
 		return r.conv.convert(&r.pages.Native)
 	}
@@ -93,7 +93,7 @@ func (r *chunkReader) flat() error {
 	if lo >= hi {
 		return nil
 	}
-	values, faults, err := r.values()
+	values, bad, err := r.values()
 	if err != nil {
 		return err
 	}
@@ -108,7 +108,7 @@ func (r *chunkReader) flat() error {
 	if err := r.checkNulls(e.Nulls, int(lo), int(hi), first); err != nil {
 		return err
 	}
-	if err := r.checkValues(&e, faults, int(lo), int(hi), first); err != nil {
+	if err := r.checkValues(&e, bad, int(lo), int(hi), first); err != nil {
 		return err
 	}
 	return r.emit(sliceRun(&e, int(lo), int(hi)))
@@ -153,18 +153,17 @@ func sliceRun(e *column.Encoded, lo, hi int) *column.Encoded {
 }
 
 // checkValues rejects the rows in [lo, hi) whose values could not be converted.
-func (r *chunkReader) checkValues(e *column.Encoded, faults []badValue, lo, hi int, first int64) error {
-	if len(faults) == 0 {
+func (r *chunkReader) checkValues(e *column.Encoded, bad column.Bitmap, lo, hi int, first int64) error {
+	if bad == nil {
 		return nil
 	}
-	reasons := reasonsOf(faults)
 	for i := lo; i < hi; i++ {
 		id := uint32(i)
 		if e.IDs != nil {
 			id = e.IDs[i]
 		}
-		if reason, bad := reasons[id]; bad && !e.Nulls.Get(i) {
-			if err := r.reject(first+int64(i), reason); err != nil {
+		if !e.Nulls.Get(i) && bad.Get(int(id)) {
+			if err := r.reject(first+int64(i), r.reason(id)); err != nil {
 				return err
 			}
 		}
@@ -172,11 +171,14 @@ func (r *chunkReader) checkValues(e *column.Encoded, faults []badValue, lo, hi i
 	return nil
 }
 
-// reasonsOf indexes rejection reasons by value position.
-func reasonsOf(faults []badValue) map[uint32]string {
-	reasons := make(map[uint32]string, len(faults))
-	for _, f := range faults {
-		reasons[uint32(f.at)] = f.reason
+// reason explains why value i of the current page or its dictionary could not be converted. It
+// repeats the conversion, because storing a reason for each value could take far more memory than
+// the page.
+func (r *chunkReader) reason(i uint32) string {
+	v := &r.pages.Native
+	if r.pages.ByID {
+		v = r.pages.Dict
 	}
-	return reasons
+	r.conv.filler.Reset()
+	return r.conv.fill(v, int(i))
 }

@@ -10,17 +10,10 @@ import (
 	"github.com/apache/arrow/go/v17/parquet"
 
 	"github.com/alluviumdb/alluvium/ingest/decode"
-	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
 	"github.com/alluviumdb/alluvium/ingest/file/parquetfmt"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
-
-// badValue is a value that could not be converted.
-type badValue struct {
-	at     int
-	reason string
-}
 
 // converter converts physical Parquet values to a field's type. A dictionary is converted once
 // instead of once per row.
@@ -54,24 +47,23 @@ func (c *converter) init(l *parquetfmt.Leaf, f *schema.Field, opt Options) error
 }
 
 // convert converts v to the field's element type. The result may alias v, but does not overwrite
-// earlier results.
-func (c *converter) convert(v *column.Vector) (*column.Vector, []badValue, error) {
+// earlier results. The bitmap marks the values that could not be converted, and is nil if there are
+// none.
+func (c *converter) convert(v *column.Vector) (*column.Vector, column.Bitmap, error) {
 	if c.fast != nil {
 		if out, ok := c.fast(v); ok {
 			return out, nil, nil
 		}
 	}
 	c.filler.Reset()
-	var faults []badValue
+	var bad column.Bitmap
 	for i := range v.N {
-		if reason := c.fill(v, i); reason != "" {
-			faults = append(faults, badValue{i, reason})
-			c.filler.Truncate(i)
-			if len(faults) > 1 && len(faults) > v.N/2 && v.N > 1<<16 {
-				// Most values cannot be converted, so fail the read instead of collecting a reason
-				// for each.
-				return nil, nil, fmt.Errorf("%w: %s", fileerr.ErrMismatch, reason)
+		if c.fill(v, i) != "" {
+			if bad == nil {
+				bad = column.NewBitmap(v.N)
 			}
+			bad.Set(i)
+			c.filler.Truncate(i)
 			appendZero(c.filler)
 		}
 	}
@@ -82,7 +74,7 @@ func (c *converter) convert(v *column.Vector) (*column.Vector, []badValue, error
 	if err := c.resetFiller(); err != nil {
 		return nil, nil, err
 	}
-	return &out, faults, nil
+	return &out, bad, nil
 }
 
 // appendZero appends a placeholder for a rejected value.

@@ -41,11 +41,10 @@ func (r *chunkReader) readLists(ctx context.Context) error {
 		} else if !ok {
 			break
 		}
-		values, faults, err := r.values()
+		values, bad, err := r.values()
 		if err != nil {
 			return err
 		}
-		reasons := reasonsOf(faults)
 		present := 0
 		for i, rep := range d.Reps {
 			def := int(d.Defs[i])
@@ -71,8 +70,8 @@ func (r *chunkReader) readLists(ctx context.Context) error {
 			switch {
 			case row < r.from:
 			case def == d.Leaf.MaxDef:
-				if reason, bad := reasons[at]; bad {
-					if err := r.reject(row, reason); err != nil {
+				if bad.Get(int(at)) {
+					if err := r.reject(row, r.reason(at)); err != nil {
 						return err
 					}
 				}

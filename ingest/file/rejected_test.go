@@ -88,3 +88,18 @@ func TestInvalidJSONStrings(t *testing.T) {
 	f(`"a" "b"`, 0)
 	f("\"a}\n{\"", 0)
 }
+
+func TestMostlyRejectedParquetPage(t *testing.T) {
+	values := slices.Repeat([]int32{1 << 20}, 66_000)
+	values[7] = 1
+	path := writeTemp(t, "a.parquet", buildParquet(len(values), idElements, int32Chunk("", "", values...)))
+	s := &schema.Schema{Fields: []schema.Field{{Name: "id", Type: schema.Int16}}}
+	rejected := 0
+	b, err := readAll(path, s, Options{Rejected: func(*Error) { rejected++ }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if b.N != 1 || rejected != len(values)-1 {
+		t.Errorf("read %d rows and rejected %d, want 1 and %d", b.N, rejected, len(values)-1)
+	}
+}

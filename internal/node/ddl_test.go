@@ -10,6 +10,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // answer returns a statement's rows with | between the values, or its SQLSTATE.
@@ -93,4 +95,32 @@ func runScript(t *testing.T, conn *pgx.Conn, text string) {
 		}
 	}
 	flush()
+}
+
+func TestDropOwnedRemovesStarTree(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
+	conn := connect(t, startSecuredNode(t, nil))
+	run(t, conn, "CREATE TABLE t (a int)", "CREATE ROLE ann", "GRANT SELECT ON t TO ann",
+		"CREATE MATERIALIZED VIEW m WITH (refresh = live) AS SELECT a, count(*) FROM t GROUP BY a", "ALTER MATERIALIZED VIEW m OWNER TO ann", "DROP OWNED BY ann")
+	if got := answer(conn, "SHOW CREATE TABLE t"); strings.Contains(got, "starTree") {
+		t.Errorf("the table still has the view's index: %s", got)
+	}
+}
+
+func TestDropWarnsAboutRemainingStarTree(t *testing.T) {
+	cfg := connect(t, sharedNode(t)).Config()
+	var notices string
+	cfg.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { notices += n.Message }
+	conn, err := pgx.ConnectConfig(t.Context(), cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close(t.Context())
+	run(t, conn, "CREATE TABLE us_dates (a int, d date)",
+		"CREATE MATERIALIZED VIEW us_counts AS SELECT a, count(*) FROM us_dates WHERE d > '12/31/2020' GROUP BY a",
+		"SET DateStyle = 'ISO, DMY'", "DROP MATERIALIZED VIEW us_counts")
+	if !strings.Contains(notices, "was not removed") {
+		t.Errorf("notices: %q", notices)
+	}
 }

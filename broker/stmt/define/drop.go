@@ -67,10 +67,7 @@ func dropObjects(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.
 	for _, name := range x.temporary {
 		env.Txn.Temps.Drop(name)
 	}
-	// A view's star-tree index need not be removed if the table that has the index is being dropped
-	// too.
-	x.rollups = slices.DeleteFunc(x.rollups, func(d *catalog.ViewDefinition) bool { return x.seen[d.Rollup] })
-	trees, err := rollupCommands(ctx, env, r, false, x.rollups...)
+	trees, err := x.starTreeCommands(ctx)
 	if err != nil {
 		return tag, err
 	}
@@ -146,6 +143,13 @@ func (x *dropPlan) table(id uint32, raw string, o *pb.SQLObject) error {
 	}
 	x.cmds, x.tables = append(x.cmds, ddl.DropTable(raw)...), append(x.tables, raw)
 	return nil
+}
+
+// starTreeCommands returns the commands that remove the star-tree indexes of the dropped
+// materialized views, except from tables that are being dropped too.
+func (x *dropPlan) starTreeCommands(ctx context.Context) ([]*pb.Command, error) {
+	x.rollups = slices.DeleteFunc(x.rollups, func(d *catalog.ViewDefinition) bool { return x.seen[d.Rollup] })
+	return rollupCommands(ctx, x.env, x.r, false, x.rollups...)
 }
 
 // dependents adds the commands that drop an object's dependents, and returns the dependents. It
@@ -304,7 +308,11 @@ func dropOwned(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Pr
 	if err != nil {
 		return tag, err
 	}
-	return tag, edits.Apply(ctx, r, append(cmds, x.cmds...)...)
+	trees, err := x.starTreeCommands(ctx)
+	if err != nil {
+		return tag, err
+	}
+	return tag, edits.Apply(ctx, r, slices.Concat(cmds, x.cmds, trees)...)
 }
 
 // object adds the commands that drop the object with the given ID. It skips a sequence that is

@@ -2,6 +2,7 @@ package define
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -99,7 +100,7 @@ func createRollup(ctx context.Context, env *stmt.Env, r *stmt.Execution, at obje
 func editRollups(env *stmt.Env, r *stmt.Execution, table uint32, change func(*ddl.Table) error) ([]*pb.Command, error) {
 	k := env.Catalog().ByID(table)
 	if k == nil {
-		return nil, sqlerr.New(sqlerr.UndefinedTable, "the storage table of the materialized view does not exist")
+		return nil, sqlerr.New(sqlerr.UndefinedTable, "the base table of the materialized view does not exist")
 	}
 	return editHybrid(env, r, k, change)
 }
@@ -252,9 +253,12 @@ func rollupCommands(ctx context.Context, env *stmt.Env, r *stmt.Execution, keep 
 			switch {
 			case err == nil:
 				trees = append(trees, tree)
-			case keep:
+			case keep || ctx.Err() != nil:
 				return nil, err
-			} // On removal, an error means that the tree was already dropped together with a column.
+			default:
+				// A view must remain droppable even if its query can no longer be planned.
+				r.Notice("WARNING", "01000", fmt.Sprintf("the star-tree index of materialized view %q was not removed: %v", d.Name, err))
+			}
 		}
 		views = slices.DeleteFunc(slices.Clone(views), func(d *catalog.ViewDefinition) bool { return d.Rollup == table })
 		some, err := editRollups(env, r, table, func(t *ddl.Table) error {

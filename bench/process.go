@@ -188,3 +188,24 @@ func cpuSeconds(pid int) (float64, error) {
 	}
 	return (user + sys) / 100, nil
 }
+
+// recoveryTimeout limits how long a restarted process may take to serve all of its data.
+const recoveryTimeout = 10 * time.Minute
+
+// awaitRecovery polls a query until it returns want. It retries errors, because queries can fail
+// while a restarted process loads its segments.
+func awaitRecovery(ctx context.Context, conn *pgx.Conn, sql string, want int) error {
+	for start := time.Now(); ; time.Sleep(5 * time.Millisecond) {
+		var got int
+		err := conn.QueryRow(ctx, sql).Scan(&got)
+		if err == nil {
+			if got == want {
+				return nil
+			}
+			err = fmt.Errorf("got %d, want %d", got, want)
+		}
+		if ctx.Err() != nil || conn.IsClosed() || time.Since(start) > recoveryTimeout {
+			return fmt.Errorf("waiting for recovery after a restart: %s: %w", sql, err)
+		}
+	}
+}

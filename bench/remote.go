@@ -147,10 +147,8 @@ func (r *remoteRun) restartCold(ctx context.Context, a *alluvium) (err error) {
 	if a.conn, err = a.connect(ctx); err != nil {
 		return err
 	}
-	for n, end := 0, time.Now().Add(time.Minute); n < r.data.days; time.Sleep(10 * time.Millisecond) {
-		if err = a.conn.QueryRow(ctx, "SELECT coalesce(sum(segments), 0)::int FROM system.remote_reads").Scan(&n); time.Now().After(end) {
-			return fmt.Errorf("only %d of %d remote segments were available after one minute: %w", n, r.data.days, err)
-		}
+	if err := awaitRecovery(ctx, a.conn, fmt.Sprintf("SELECT least(coalesce(sum(segments), 0), %d)::int FROM system.remote_reads", r.data.days), r.data.days); err != nil {
+		return err
 	}
 	r.proxy.latency.Store(int64(r.o.Latency))
 	return a.set(ctx, "result_cache", "off")

@@ -230,10 +230,8 @@ func (s *store) restartOrders(ctx context.Context, w io.Writer, o UpsertOptions,
 		return err
 	}
 	defer conn.Close(ctx)
-	for n := 0; n != min(o.Keys, o.Rows); time.Sleep(5 * time.Millisecond) {
-		if err := conn.QueryRow(ctx, "SELECT count(*) FROM upsert_0").Scan(&n); err != nil && ctx.Err() != nil {
-			return err
-		}
+	if err := awaitRecovery(ctx, conn, "SELECT count(*) FROM upsert_0", min(o.Keys, o.Rows)); err != nil {
+		return err
 	}
 	cpu, err := cpuSeconds(s.cmd.Process.Pid)
 	if err != nil {

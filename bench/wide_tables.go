@@ -3,7 +3,6 @@ package bench
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -93,14 +92,8 @@ func (a *alluvium) reopen(ctx context.Context, d *dataset) (time.Duration, error
 	if a.conn, err = a.store.connect(ctx); err != nil {
 		return 0, err
 	}
-	for rows := 0; ; time.Sleep(5 * time.Millisecond) {
-		err = a.conn.QueryRow(ctx, "SELECT count(*) FROM "+d.Schema.Name).Scan(&rows)
-		if took := time.Since(start); err == nil && rows == d.Rows {
-			return took, nil
-		} else if took > time.Minute {
-			return 0, fmt.Errorf("the table is still incomplete one minute after the restart (%d rows): %w", rows, errors.Join(err, ctx.Err()))
-		}
-	}
+	err = awaitRecovery(ctx, a.conn, "SELECT count(*) FROM "+d.Schema.Name, d.Rows)
+	return time.Since(start), err
 }
 
 func (a *alluvium) measureWideQuery(ctx context.Context, w io.Writer, q wide.Query, runs int) error {

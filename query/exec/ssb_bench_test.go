@@ -200,8 +200,7 @@ func benchmarkQueries(b *testing.B, e *Engine, segs []segment.Segment, queries [
 		b.Run(q.Name, func(b *testing.B) {
 			leaf, want, err := leafOf(q.SQL)
 			if err != nil {
-				b.Logf("not planned: %v", err) // for example, the query uses an unsupported aggregate
-				return
+				b.Fatal(err)
 			}
 			for range warm {
 				if _, err := runQuery(e, ctx, leaf, want, segs); err != nil {

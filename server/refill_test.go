@@ -153,6 +153,7 @@ func TestReadyOnlyAfterRefill(t *testing.T) {
 // A new replica copies committed rows from any current replica, not only from the servers that
 // originally received the write.
 func TestRefillAfterBothReplicasWereReplaced(t *testing.T) {
+	testutil.SlowUnlessRace(t)
 	testutil.VirtualTime(t, func(t *testing.T) {
 		w := newReplicatedWrites(t, 4)
 		for _, c := range w.replicas() {
@@ -223,6 +224,7 @@ func TestMonotonicReadsAfterDiskLoss(t *testing.T) {
 // A replica has lost its disk, and the stream has expired the records. It must not treat them as
 // lost while the replica that still has the rows is unreachable, but wait and copy them.
 func TestExpiredRowsAreRefilledFromAPeer(t *testing.T) {
+	testutil.SlowUnlessRace(t)
 	for _, policy := range []string{"stop", "resume"} {
 		t.Run(policy, func(t *testing.T) {
 			testutil.VirtualTime(t, func(t *testing.T) {

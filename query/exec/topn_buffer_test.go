@@ -19,6 +19,7 @@ import (
 // smallest and largest int64, which have the same 64-bit abbreviated key as NULL. The second key is
 // unique.
 func TestTopBuffer(t *testing.T) {
+	testutil.SlowUnlessRace(t)
 	const n = 3 * bufferedTopN
 	cols := leafCols()
 	for seed := uint64(0); seed < 16; seed += testutil.Scale[uint64](3, 1) {

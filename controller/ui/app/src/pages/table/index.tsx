@@ -1,11 +1,11 @@
 import type { ComponentType } from "preact";
 import type { PageProps } from "../../app/routes";
 import { useCall } from "../../lib/data";
-import { bytes, count, duration, number } from "../../lib/format";
+import { bytes, count, duration, number, tableType } from "../../lib/format";
 import { url } from "../../lib/router";
 import { queryLink, tableIdentifier } from "../../lib/sql";
-import { Fault } from "../../ui/fault";
-import { Figure, Grid, Loading, Page, State, Tabs } from "../../ui/page";
+import { ErrorAlert } from "../../ui/error";
+import { Figure, Grid, Loading, Page, Tabs } from "../../ui/page";
 import { Events } from "../events";
 import { chart } from "./chart";
 import { Columns } from "./columns";
@@ -36,45 +36,47 @@ const tabs: Record<string, Tab> = {
 
 export default function TablePage(p: PageProps) {
   const name = p.at["table"]!;
-  const of = useCall("GET /v1/tables", { name }, 3000);
-  const halves = of.data?.tables ?? [];
-  const streams = halves.some((t) => t.type === "REALTIME");
+  const resource = useCall("GET /v1/tables", { name }, 3000);
+  const physicalTables = resource.data?.tables ?? [];
+  const streams = physicalTables.some((t) => t.type === "REALTIME");
   const shown = Object.entries(tabs).filter(([, t]) => streams || !t.stream);
   const tab = p.at["tab"] ?? shown[0]![0];
   const View = tabs[tab]?.view;
-  if (of.data && halves.length === 0) {
+  if (resource.data && physicalTables.length === 0) {
     return (
-      <Page title={name} above={{ text: "Tables", href: url("tables") }}>
-        <Fault error={`Table “${name}” does not exist.`} />
+      <Page title={name} breadcrumb={{ text: "Tables", href: url("tables") }}>
+        <ErrorAlert error={`Table “${name}” does not exist.`} />
       </Page>
     );
   }
-  const sum = (f: (t: (typeof halves)[number]) => number) => halves.reduce((a, t) => a + f(t), 0);
-  const live = halves.find((t) => t.consuming > 0);
-  const problem = halves.map((t) => t.problem).find(Boolean);
+  const sum = (f: (t: (typeof physicalTables)[number]) => number) => physicalTables.reduce((a, t) => a + f(t), 0);
+  // SQL writes also create consuming segments, but only a stream has a lag.
+  const stream = physicalTables.find((t) => t.consuming > 0 && t.type === "REALTIME");
+  const live = stream ?? physicalTables.find((t) => t.consuming > 0);
+  const problem = physicalTables.map((t) => t.problem).find(Boolean);
   return (
-    <Page title={name} above={{ text: "Tables", href: url("tables") }} docs={tabs[tab]?.docs} of={of} note={halves.map((t) => <State key={t.type} value={t.type} tone="plain" />)}
+    <Page title={name} breadcrumb={{ text: "Tables", href: url("tables") }} docs={tabs[tab]?.docs} resource={resource} note={physicalTables.map((t) => <span key={t.type} class="state plain" title="Table type">{tableType(t.type)}</span>)}
       actions={
         <>
           <a class="button" href={queryLink(`SELECT * FROM ${tableIdentifier(name)} LIMIT 100`)}>Query</a>
           <button type="button" onClick={() => void chart(name)}>Chart…</button>
         </>
       }>
-      <Fault error={problem} mild={/\b(paused|disabled)\b/.test(problem ?? "")} />
-      {!of.data && !of.error && <Loading />}
-      {of.data && (
+      <ErrorAlert error={problem} mild={/\b(paused|disabled)\b/.test(problem ?? "")} />
+      {!resource.data && !resource.error && <Loading />}
+      {resource.data && (
         <>
           <Grid small>
             <Figure name="Rows" id="rows" value={`${sum((t) => t.uncounted) ? "≥ " : ""}${count(sum((t) => t.rows))}`} note={live ? `${number(live.rowsPerSecond)} rows/s` : undefined} />
             <Figure name="Size" value={bytes(sum((t) => t.bytes))} />
             <Figure name="Segments" value={count(sum((t) => t.segments))} note={live ? `${live.consuming} consuming` : undefined} />
-            {live && <Figure name="Freshness lag" value={duration(live.freshnessMillis)} note="max across partitions" />}
-            {halves.length > 1 && <Boundary name={name} />}
-            {live && <Figure name="Consumer lag" value={duration(live.lagMillis)} note="max across partitions" />}
+            {stream && <Figure name="Freshness lag" value={duration(stream.freshnessMillis)} note="max across partitions" />}
+            {physicalTables.length > 1 && <Boundary name={name} />}
+            {stream && <Figure name="Consumer lag" value={duration(stream.lagMillis)} note="max across partitions" />}
           </Grid>
           {streams && <Mismatches name={name} />}
           <Tabs label={name} at={tab} tabs={shown.map(([id, t]) => ({ id, text: t.text, href: url("tables", name, id) }))} />
-          {View ? <View key={name} name={name} /> : <Fault error={`Page “${tab}” not found.`} />}
+          {View ? <View key={name} name={name} /> : <ErrorAlert error={`Page “${tab}” not found.`} />}
         </>
       )}
     </Page>

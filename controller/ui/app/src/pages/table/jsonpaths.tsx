@@ -10,14 +10,14 @@ export function JsonPaths(p: { name: string }) {
   const paths = useData(`JSON paths ${p.name}`, () => fetchPaths(p.name), 60_000);
   const topValues = (path: JsonPath) => queryLink(`SELECT ${pathExpression(path)} AS value, count(*) FROM ${tableIdentifier(p.name)} GROUP BY 1 ORDER BY 2 DESC LIMIT 100`);
   return (
-    <Card title="JSON paths" hint="Select a path to query its most common values" of={paths}>
+    <Card title="JSON paths" hint="Select a path to query its most common values" resource={paths}>
       {!paths.data && !paths.error && <Loading />}
       {paths.data && (
         <Table
           label="JSON paths"
           rows={paths.data}
           rowKey={(r) => JSON.stringify([r.column, r.path])}
-          empty={<Empty title="The table has no paths, or you may not read all of its data" />}
+          empty={<Empty title="No JSON paths were found, or you lack permission to read the whole table" />}
           columns={[
             { id: "column", head: "Column", value: (r) => r.column, facet: true },
             { id: "path", head: "Path", value: (r) => r.path, cell: (r) => <a href={topValues(r)}>{r.path}</a> },

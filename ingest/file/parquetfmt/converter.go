@@ -10,16 +10,9 @@ import (
 	"github.com/apache/arrow/go/v17/parquet"
 
 	"github.com/alluviumdb/alluvium/ingest/decode"
-	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
-
-// BadValue is a value that could not be converted.
-type BadValue struct {
-	At     int
-	Reason string
-}
 
 // Converter converts physical Parquet values to a field's type. A dictionary is converted once
 // instead of once per row.
@@ -55,24 +48,23 @@ func (c *Converter) Init(l *Leaf, f *schema.Field, opt decode.Options) error {
 }
 
 // Convert converts v to the field's element type. The result may alias v, but does not overwrite
-// earlier results.
-func (c *Converter) Convert(v *column.Vector) (*column.Vector, []BadValue, error) {
+// earlier results. The bitmap marks the values that could not be converted, and is nil if there are
+// none.
+func (c *Converter) Convert(v *column.Vector) (*column.Vector, column.Bitmap, error) {
 	if c.fast != nil {
 		if out, ok := c.fast(v); ok {
 			return out, nil, nil
 		}
 	}
 	c.filler.Reset()
-	var faults []BadValue
+	var bad column.Bitmap
 	for i := range v.N {
-		if reason := c.fill(v, i); reason != "" {
-			faults = append(faults, BadValue{i, reason})
-			c.filler.Truncate(i)
-			if len(faults) > 1 && len(faults) > v.N/2 && v.N > 1<<16 {
-				// Most values cannot be converted, so fail the read instead of collecting a reason
-				// for each.
-				return nil, nil, fmt.Errorf("%w: %s", fileerr.ErrMismatch, reason)
+		if c.fill(v, i) != "" {
+			if bad == nil {
+				bad = column.NewBitmap(v.N)
 			}
+			bad.Set(i)
+			c.filler.Truncate(i)
 			appendZero(c.filler)
 		}
 	}
@@ -83,7 +75,14 @@ func (c *Converter) Convert(v *column.Vector) (*column.Vector, []BadValue, error
 	if err := c.resetFiller(); err != nil {
 		return nil, nil, err
 	}
-	return &out, faults, nil
+	return &out, bad, nil
+}
+
+// Reason explains why Convert rejected value i of v. It repeats the conversion, because storing a
+// reason for each value could take far more memory than the page.
+func (c *Converter) Reason(v *column.Vector, i int) string {
+	c.filler.Reset()
+	return c.fill(v, i)
 }
 
 // appendZero appends a placeholder for a rejected value.

@@ -34,15 +34,18 @@ const maxLookups = 64
 
 // lookupBy returns the KeyLookup that searches a table by the given columns, and prepares the
 // lookup if it is not cached.
-func (env *Env) lookupBy(r *Execution, t *schema.Table, columns []string) (*KeyLookup, error) {
+func (env *Env) lookupBy(r *Execution, t *schema.Table, columns, trimmed []string) (*KeyLookup, error) {
 	id := strings.Join(columns, "\x00")
+	if len(trimmed) > 0 {
+		id += "\x00\x00" + strings.Join(trimmed, "\x00")
+	}
 	if l := env.CachedLookup(t, id); l != nil {
 		return l, nil
 	}
 	l := &KeyLookup{}
 	var b sql.Builder
 	table := b.Alias("table")
-	v, where := KeyRelation(&b, t, table, columns, &l.Keys)
+	v, where := KeyRelation(&b, t, table, columns, &l.Keys, trimmed...)
 	q := sql.Select{
 		Columns: []*pg.Node{syntax.InternalColumn(table, "_segment"), syntax.InternalColumn(table, "_row"), AddColumn(&b, v, schema.Int64)},
 		From:    sql.From(env.TableRef(t, table), VirtualRef(v.Name)),
@@ -80,11 +83,15 @@ func (env *Env) PrepareLookup(r *Execution, t *schema.Table, id string, l *KeyLo
 
 // KeyRelation exposes the batch *keys as a virtual relation, with one column for each of the given
 // columns of t. It also returns the equality conditions that join the relation to t, which the
-// query must name as alias.
-func KeyRelation(b *sql.Builder, t *schema.Table, alias string, columns []string, keys **column.Batch) (*plan.Virtual, []*pg.Node) {
+// query must name as alias. The conditions ignore trailing spaces in the columns in trimmed.
+func KeyRelation(b *sql.Builder, t *schema.Table, alias string, columns []string, keys **column.Batch, trimmed ...string) (*plan.Virtual, []*pg.Node) {
 	v, where := BatchRelation(b, keys), make([]*pg.Node, len(columns))
 	for i, c := range columns {
-		where[i] = sql.Equal(syntax.InternalColumn(alias, c), AddColumn(b, v, t.Schema.Fields[t.Schema.Index(c)].Type))
+		stored := syntax.InternalColumn(alias, c)
+		if slices.Contains(trimmed, c) {
+			stored = sql.CallNamed([]string{"pg_catalog", "rtrim"}, stored)
+		}
+		where[i] = sql.Equal(stored, AddColumn(b, v, t.Schema.Fields[t.Schema.Index(c)].Type))
 	}
 	return v, where
 }
@@ -116,9 +123,9 @@ func OneBatch(b **column.Batch) func(*fn.Context, []int) func() (*column.Batch, 
 }
 
 // LookUpKeys calls f for each stored row whose columns equal one of the n keys in values. place is
-// the index of that key. The write buffer is not searched.
-func (env *Env) LookUpKeys(r *Execution, t *schema.Table, columns []string, values []*column.Vector, n int, f func(segment []byte, row int64, place int) error) error {
-	l, err := env.lookupBy(r, t, columns)
+// the index of that key. The write buffer is not searched. See KeyRelation for trimmed.
+func (env *Env) LookUpKeys(r *Execution, t *schema.Table, columns []string, values []*column.Vector, n int, f func(segment []byte, row int64, place int) error, trimmed ...string) error {
+	l, err := env.lookupBy(r, t, columns, trimmed)
 	if err != nil {
 		return err
 	}

@@ -65,6 +65,12 @@ type KeyRows struct {
 // DistinctKeys returns the distinct keys in cols that contain no NULL. It casts them to the types
 // of the named columns in the referenced table.
 func DistinctKeys(ctx *fn.Context, cols []*column.Vector, n int, to *schema.Table, names []string) (*KeyRows, error) {
+	cols = slices.Clone(cols)
+	for i, v := range cols {
+		if IgnoresPadding(v.Type, to.Schema.Fields[to.Schema.Index(names[i])].Type) {
+			cols[i] = trimPadding(v)
+		}
+	}
 	as, err := CastKeys(ctx, cols, to, names)
 	if err != nil {
 		return nil, err
@@ -90,6 +96,22 @@ func DistinctKeys(ctx *fn.Context, cols []*column.Vector, n int, to *schema.Tabl
 		out.First, out.Encoded = append(out.First, row), append(out.Encoded, string(buf))
 	}
 	return out, nil
+}
+
+// IgnoresPadding reports whether a foreign key must trim trailing spaces from the referencing
+// values. As in PostgreSQL, the text 'a ' references the char(3) value 'a'.
+func IgnoresPadding(referencing, referenced schema.Type) bool {
+	return referenced.ID == schema.TypeChar && referencing.ID != schema.TypeChar
+}
+
+func trimPadding(v *column.Vector) *column.Vector {
+	out := column.New(v.Type, v.N)
+	for row := range v.N {
+		value := v.Value(row)
+		value.B = bytes.TrimRight(value.B, " ")
+		out.Append(value)
+	}
+	return out
 }
 
 // CastKeys casts key values to the types of the named columns of t. A value that the column cannot
@@ -129,7 +151,7 @@ func appendExact(ctx *fn.Context, out, v *column.Vector) error {
 				out.AppendNull()
 			}
 		}
-	case !strings.HasPrefix(sqlerr.Code(err), "22"): // not a data exception
+	case !isValueError(err):
 		return err
 	case v.N == 1:
 		out.AppendNull()
@@ -141,6 +163,34 @@ func appendExact(ctx *fn.Context, out, v *column.Vector) error {
 		}
 	}
 	return nil
+}
+
+// isValueError reports whether a cast rejected its input. That is a data exception (class 22), or
+// 0A000 for a numeric NaN or infinity.
+func isValueError(err error) bool {
+	code := sqlerr.Code(err)
+	return strings.HasPrefix(code, "22") || code == sqlerr.FeatureNotSupported
+}
+
+// ReferencesAny reports whether a new row references one of keys through the self-referencing
+// foreign key with the given name. k may be nil.
+func (k *ForeignKeyChecker) ReferencesAny(ctx *fn.Context, name string, keys *KeyRows) (bool, error) {
+	if k == nil {
+		return false, nil
+	}
+	i := slices.IndexFunc(k.of, func(f schema.ForeignKey) bool { return f.Name == name })
+	if i < 0 {
+		return false, nil
+	}
+	values, err := DistinctKeys(ctx, k.Keys[i].cols, k.rows.N, k.table, k.of[i].Keys)
+	if err != nil {
+		return false, err
+	}
+	referenced := make(map[string]bool, values.N)
+	for _, key := range values.Encoded {
+		referenced[key] = true
+	}
+	return slices.ContainsFunc(keys.Encoded, func(key string) bool { return referenced[key] }), nil
 }
 
 // Check rejects new rows whose referenced row does not exist. It returns the key hashes and the
@@ -167,11 +217,13 @@ func (k *ForeignKeyChecker) Check(env *stmt.Env, r *stmt.Execution, own *KeyChec
 		found := make([]bool, values.N)
 		markPendingKeys(env, to, f.Keys, values, found, own)
 		// If the statement assigns the referenced key, the rows that it replaces no longer provide
-		// their old values. markPendingKeys has covered their new values.
+		// their old values. markPendingKeys has covered their new values. A reference to an old value
+		// is still valid if an ON UPDATE action will replace it.
 		assigned := own != nil && own.table.ID == to.ID &&
 			slices.ContainsFunc(own.Keys, func(u UniqueKey) bool { return u.prefix == KeyPrefixOf(to, f.Keys) })
 		err = env.LookUpKeys(r, to, f.Keys, values.Cols, values.N, func(segment []byte, row int64, place int) error {
 			if assigned && deleted.Has(segment, row) {
+				found[place] = found[place] || f.OnUpdate != ""
 				return nil
 			}
 			found[place] = true

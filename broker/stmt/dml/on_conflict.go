@@ -275,7 +275,7 @@ func (c *onConflict) replace(env *stmt.Env, r *stmt.Execution, k *tableWriter, p
 	if err != nil {
 		return err
 	}
-	if k.more, err = frees.enforce(env, r, c.update, k.deleted, k.keys); err == nil && frees != nil && len(frees.deferred) > 0 {
+	if k.more, err = frees.enforce(env, r, c.update, k); err == nil && frees != nil && len(frees.deferred) > 0 {
 		err = sqlerr.New(sqlerr.FeatureNotSupported, "ON CONFLICT DO UPDATE cannot change a referenced key if the foreign key has an ON UPDATE action").WithHint("Use UPDATE instead.")
 	}
 	return err

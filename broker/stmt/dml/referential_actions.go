@@ -22,7 +22,8 @@ import (
 // referenced values the statement may remove.
 type freedKey struct {
 	catalog.Referrer
-	from int // index of the key's first column in the query's output
+	from    int      // index of the key's first column in the query's output
+	trimmed []string // referencing columns whose trailing spaces are ignored
 }
 
 // freedKeys collects the referenced key values that one execution removes. The slices of keys and
@@ -38,6 +39,23 @@ type freedKeys struct {
 	deferred []func() error
 }
 
+// pendingDeletes is an immutable stack with one entry for each statement of a cascade. An entry
+// holds the rows that its statement is about to delete, which queries still see. nil is empty.
+type pendingDeletes struct {
+	table uint32
+	rows  *txn.RowSet
+	outer *pendingDeletes
+}
+
+func (d *pendingDeletes) has(table uint32, segment []byte, row int64) bool {
+	for ; d != nil; d = d.outer {
+		if d.table == table && d.rows.Has(segment, row) {
+			return true
+		}
+	}
+	return false
+}
+
 // selectReferencedKeys adds the columns that foreign keys reference to the query's output. name is
 // the table's alias.
 func (x *updatePlan) selectReferencedKeys(env *stmt.Env, name string, sel *pg.SelectStmt) {
@@ -48,10 +66,15 @@ func (x *updatePlan) selectReferencedKeys(env *stmt.Env, name string, sel *pg.Se
 		if x.verb == "UPDATE" && !slices.ContainsFunc(ref.Key.Keys, func(c string) bool { return slices.Contains(x.set, c) }) {
 			continue
 		}
-		x.frees = append(x.frees, freedKey{ref, len(sel.TargetList) + 2})
-		for _, c := range ref.Key.Keys {
+		key := freedKey{Referrer: ref, from: len(sel.TargetList) + 2}
+		child, parent := ref.Table.Schema, x.table.Schema
+		for i, c := range ref.Key.Keys {
 			sel.TargetList = append(sel.TargetList, syntax.ResTarget(syntax.InternalColumn(name, c)))
+			if f := &child.Fields[child.Index(ref.Key.Columns[i])]; constraint.IgnoresPadding(f.Type, parent.Fields[parent.Index(c)].Type) {
+				key.trimmed = append(key.trimmed, f.Name)
+			}
 		}
+		x.frees = append(x.frees, key)
 	}
 }
 
@@ -133,13 +156,14 @@ func (f *freedKeys) runDeferred() error {
 
 // enforce applies the referential action, such as CASCADE, for each removed key that is still
 // referenced, or fails if there is no action. It returns the key hashes that the commit validates.
-// again holds the keys of the statement's new rows, which may bring a removed key back.
-func (f *freedKeys) enforce(env *stmt.Env, r *stmt.Execution, x *updatePlan, deleted *txn.RowSet, again *constraint.KeyChecker) (changes []txn.Change, err error) {
+// w holds the statement's new rows, which may bring a removed key back.
+func (f *freedKeys) enforce(env *stmt.Env, r *stmt.Execution, x *updatePlan, w *tableWriter) (changes []txn.Change, err error) {
 	if f == nil {
 		return nil, nil
 	}
+	deleted := &pendingDeletes{x.table.ID, w.deleted, x.except}
 	stay := map[string]struct{}{}
-	again.EachEncoded(func(text []byte) { stay[string(text)] = struct{}{} })
+	w.keys.EachEncoded(func(text []byte) { stay[string(text)] = struct{}{} })
 	for i := range f.of {
 		ref := &f.of[i]
 		values, err := constraint.DistinctKeys(r.FnCtx, f.rows[i].Cols, f.rows[i].N, x.table, ref.Key.Keys)
@@ -162,14 +186,21 @@ func (f *freedKeys) enforce(env *stmt.Env, r *stmt.Execution, x *updatePlan, del
 		if x.verb == "UPDATE" && !slices.ContainsFunc(ref.Key.Columns, func(c string) bool { return slices.Contains(x.set, c) }) {
 			// The UPDATE does not change the referencing columns. In a self-referencing table, the
 			// updated rows therefore still count as references.
-			others = nil
+			others = x.except
 		}
-		found, err := findReferencedKey(env, r, ref, values, x.table, others)
+		found, err := findReferencedKey(env, r, ref, values, others)
 		if err != nil {
 			return nil, err
 		}
+		referenced := found >= 0
+		if !referenced && action != "" && ref.Table.ID == x.table.ID {
+			// The action also applies to the statement's new rows, which the lookup cannot see.
+			if referenced, err = w.refs.ReferencesAny(r.FnCtx, ref.Key.Name, ended); err != nil {
+				return nil, err
+			}
+		}
 		switch {
-		case found < 0:
+		case !referenced:
 		case action == "":
 			return nil, f.stillReferencedError(r, x.table, ref, values, found)
 		case x.verb == "UPDATE":
@@ -181,7 +212,7 @@ func (f *freedKeys) enforce(env *stmt.Env, r *stmt.Execution, x *updatePlan, del
 			f.deferred = append(f.deferred, func() error { return runAction(env, r, ref, action, values, nil, nil) })
 		default:
 			// Skip the rows of all enclosing statements, or a cycle of references would never end.
-			if err := runAction(env, r, ref, action, values, nil, append(x.except, deleted)); err != nil {
+			if err := runAction(env, r, ref, action, values, nil, deleted); err != nil {
 				return nil, err
 			}
 		}
@@ -203,9 +234,9 @@ func (f *freedKeys) changes(i, row int) bool {
 	return string(rel.AppendRowKey(nil, f.rows[i].Cols, row)) != string(rel.AppendRowKey(nil, f.next[i].Cols, row))
 }
 
-// findReferencedKey returns the index of a key that some row references, or -1. In a
-// self-referencing table it ignores the rows in deleted, which may be nil.
-func findReferencedKey(env *stmt.Env, r *stmt.Execution, ref *freedKey, values *constraint.KeyRows, t *schema.Table, deleted *txn.RowSet) (found int, err error) {
+// findReferencedKey returns the index of a key that some row references, or -1. It ignores the rows
+// in deleted.
+func findReferencedKey(env *stmt.Env, r *stmt.Execution, ref *freedKey, values *constraint.KeyRows, deleted *pendingDeletes) (found int, err error) {
 	defer env.ReadLatest(r)()
 	if err := env.Txn.FlushWrites(r.Ctx); err != nil {
 		return -1, err
@@ -215,12 +246,13 @@ func findReferencedKey(env *stmt.Env, r *stmt.Execution, ref *freedKey, values *
 		return -1, err
 	}
 	found = -1
-	return found, env.LookUpKeys(r, ref.Table, ref.Key.Columns, cols, values.N, func(segment []byte, row int64, place int) error {
-		if ref.Table.ID != t.ID || deleted == nil || !deleted.Has(segment, row) {
+	err = env.LookUpKeys(r, ref.Table, ref.Key.Columns, cols, values.N, func(segment []byte, row int64, place int) error {
+		if !deleted.has(ref.Table.ID, segment, row) {
 			found = place
 		}
 		return nil
-	})
+	}, ref.trimmed...)
+	return found, err
 }
 
 func (f *freedKeys) stillReferencedError(r *stmt.Execution, t *schema.Table, ref *freedKey, values *constraint.KeyRows, at int) error {
@@ -246,7 +278,7 @@ func (x *updatePlan) action(ref *freedKey) string {
 
 // runAction executes a referential action as a nested UPDATE or DELETE. next are the new key
 // values, or nil if the keys are deleted. It skips the rows in deleted.
-func runAction(env *stmt.Env, r *stmt.Execution, ref *freedKey, action string, values *constraint.KeyRows, next []*column.Vector, deleted []*txn.RowSet) error {
+func runAction(env *stmt.Env, r *stmt.Execution, ref *freedKey, action string, values *constraint.KeyRows, next []*column.Vector, deleted *pendingDeletes) error {
 	cols, err := constraint.CastKeys(r.FnCtx, values.Cols, ref.Table, ref.Key.Columns)
 	if err != nil {
 		return err
@@ -254,7 +286,7 @@ func runAction(env *stmt.Env, r *stmt.Execution, ref *freedKey, action string, v
 	keys := &column.Batch{N: values.N, Cols: cols}
 	var b sql.Builder
 	table := b.Alias("table")
-	v, where := stmt.KeyRelation(&b, ref.Table, table, ref.Key.Columns, &keys)
+	v, where := stmt.KeyRelation(&b, ref.Table, table, ref.Key.Columns, &keys, ref.trimmed...)
 	var set []*pg.Node
 	for i, c := range ref.Key.Columns {
 		to := sql.Null()

@@ -97,3 +97,42 @@ func TestNarrowReferencingColumn(t *testing.T) {
 		update names set k = 'xyz' => 22001
 	`)
 }
+
+func TestUpdateCascadesToItsOwnRows(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (k int primary key, parent int references t on update cascade)
+		insert into t values (1, 1), (2, 1), (3, null)
+		update t set k = 10, parent = 1 where k = 1 => UPDATE 1
+		update t set k = 30, parent = 3 where k = 3 => UPDATE 1
+		update t set k = k + 100, parent = parent => UPDATE 3
+		update t set k = 5, parent = 6 where k = 130 => 23503
+		insert into t values (130) on conflict (k) do update set k = 5, parent = 130 => 0A000
+		select * from t order by k => 102|110 110|110 130|130
+	`)
+}
+
+func TestReferenceToCharIgnoresTrailingSpaces(t *testing.T) {
+	testengine.RunScript(t, `
+		create table p (k char(3) primary key)
+		create table c (k text references p on update cascade)
+		insert into p values ('a')
+		insert into c values ('a '), ('a     ') => INSERT 0 2
+		insert into c values ('a  b') => 23503
+		delete from p => 23503
+		update p set k = 'b'
+		select k from c => b b
+	`)
+}
+
+func TestCascadeIgnoresReferencesFromDeletedRows(t *testing.T) {
+	testengine.RunScript(t, `
+		create table teams (k int primary key, captain int)
+		create table players (k int primary key, team int references teams on delete cascade)
+		insert into teams values (1, 1), (2, 2), (3, 2)
+		insert into players values (1, 1), (2, 2)
+		alter table teams add foreign key (captain) references players
+		delete from teams where k = 1 => DELETE 1
+		delete from teams where k = 2 => 23503
+		select k from players => 2
+	`)
+}

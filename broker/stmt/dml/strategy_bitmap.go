@@ -2,7 +2,6 @@ package dml
 
 import (
 	"context"
-	"slices"
 
 	pg "github.com/sqlc-dev/oliphant"
 
@@ -69,10 +68,7 @@ func (a bitmapApplier) begin(verb string, set []string) {
 
 func (a bitmapApplier) retire(x *updatePlan, b *column.Batch) *column.Batch {
 	if x.except != nil {
-		b = b.Where(func(i int) bool {
-			segment, row := b.Cols[0].Value(i).B, b.Cols[1].Value(i).I
-			return !slices.ContainsFunc(x.except, func(s *txn.RowSet) bool { return s.Has(segment, row) })
-		})
+		b = b.Where(func(i int) bool { return !x.except.has(x.table.ID, b.Cols[0].Value(i).B, b.Cols[1].Value(i).I) })
 	}
 	b = a.k.env.Txn.View.ClaimRows(x.table, b)
 	if x.transform != nil {

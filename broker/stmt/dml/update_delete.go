@@ -11,7 +11,6 @@ import (
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
-	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/access"
@@ -68,10 +67,10 @@ type updatePlan struct {
 	mayMove   bool
 	joined    bool // FROM or USING can make the query return a row more than once
 	returning *returning
-	set       []string      // the columns that an UPDATE sets
-	extra     *plan.Virtual // an additional relation in scope, such as EXCLUDED, or nil
-	frees     []freedKey    // foreign keys that reference the table
-	except    []*txn.RowSet // rows that the enclosing statements delete
+	set       []string        // the columns that an UPDATE sets
+	extra     *plan.Virtual   // an additional relation in scope, such as EXCLUDED, or nil
+	frees     []freedKey      // foreign keys that reference the table
+	except    *pendingDeletes // rows that the enclosing statements delete
 	// over, if not nil, transforms and filters the query's rows.
 	transform    func(found *column.Batch) *column.Batch
 	catalogIndex uint64 // Txn.CatalogIndex at prepare time
@@ -249,7 +248,7 @@ func (x *updatePlan) once(env *stmt.Env, r *stmt.Execution, params []column.Valu
 	if err != nil {
 		return err
 	}
-	changes, err := frees.enforce(env, r, x, k.deleted, k.keys)
+	changes, err := frees.enforce(env, r, x, k)
 	if err != nil {
 		return err
 	}

@@ -54,6 +54,9 @@ type Statement struct {
 	Target    *pg.RangeVar
 	TargetFor uint32
 	Unguarded bool
+	// ScalarClause is set by the caller if the select list of Node stands for a clause that allows
+	// no aggregate, window or set-returning functions, such as RETURNING. It names that clause.
+	ScalarClause string
 	// Built is true if a Builder made the tree. Text then does not identify the statement, and
 	// locations do not refer to it.
 	Built bool

@@ -93,6 +93,7 @@ func (ins *insertPlan) prepareValues(ctx context.Context, env *stmt.Env, p *stmt
 	}
 	parsed := *p.Parsed
 	parsed.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: &pg.SelectStmt{TargetList: x.exprs}}}
+	parsed.ScalarClause = "VALUES"
 	q, err := env.Plan(ctx, &parsed, x.types, false)
 	if err != nil {
 		return 0, err

@@ -60,8 +60,13 @@ func PrepareMerge(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.Me
 	types := slices.Clone(p.DeclaredTypes)
 	var which []*pg.Node
 	var values [][]*pg.Node
+	exhausted := map[pg.MergeMatchKind]bool{}
 	for i, w := range n.MergeWhenClauses {
 		c := qualifyWithSource(w.GetMergeWhenClause(), n.SourceRelation, t.Schema)
+		if exhausted[c.MatchKind] {
+			return sqlerr.New(sqlerr.SyntaxError, "unreachable WHEN clause specified after unconditional WHEN clause")
+		}
+		exhausted[c.MatchKind] = c.Condition == nil
 		cond, err := whenCondition(c, syntax.InternalColumn(name, m.presenceColumn()))
 		if err != nil {
 			return err

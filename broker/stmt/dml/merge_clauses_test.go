@@ -21,6 +21,7 @@ func TestMergeAppliesFirstMatchingClause(t *testing.T) {
 		merge into t using s on k = n when not matched then insert values (1) => 23505
 		merge into t using s on k = n when not matched then insert values (1, 2, 3) => 42601
 		merge into t using s on k = n when matched then update set v = sum(w) => 42803
+		merge into t using s on k = n when matched then delete when matched and w > 0 then delete => 42601
 		select * from t order by k => 1|9 2|20 3|9
 	`)
 }

@@ -46,6 +46,7 @@ func prepareReturning(ctx context.Context, env *stmt.Env, p *stmt.Prepared, t *s
 		parsed.Target = from
 	}
 	parsed.Node = sql.Select{Columns: exprs, From: sql.From(from)}.Node()
+	parsed.ScalarClause = "RETURNING"
 	names := plan.Overlay{Base: env.PlanCatalog(), Relations: map[string]*plan.Relation{writtenRows: {Virtual: v, OID: table.OID, Of: t}}}
 	q, err := env.PlanIn(ctx, &parsed, p.ParamTypes, env.Settings.Parsed().KeepSubqueries, names)
 	if err != nil {

@@ -77,3 +77,17 @@ func TestExplainWritesOnlyWithAnalyze(t *testing.T) {
 		select a from t => 4
 	`)
 }
+
+func TestWritesAcceptOnlyScalarExpressions(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (a int)
+		insert into t values (count(*)) => 42803
+		insert into t values (1) returning sum(a) => 42803
+		insert into t values (1) returning rank() over () => 42P20
+		update t set a = rank() over () => 42P20
+		update t set a = generate_series(1, 2) => 0A000
+		update t set a = 1, a = 2 => 42701
+		insert into t select count(*) from t returning a => 0
+		update t set a = (select max(n) from generate_series(1, 2) n) returning a => 2
+	`)
+}

@@ -205,7 +205,11 @@ func (sb *selectBinder) targets() error {
 			continue
 		}
 		x := sb.exprs("the select list")
-		x.aggs, x.windows, x.sets = true, true, true
+		if top := sb.binder.stmt; top.ScalarClause != "" && sb.stmt == top.Node.GetSelectStmt() {
+			x.clause = top.ScalarClause
+		} else {
+			x.aggs, x.windows, x.sets = true, true, true
+		}
 		e, err := x.expr(rt.Val)
 		if err != nil {
 			return err

@@ -84,6 +84,11 @@ func (t *Table) Alter(c *pg.AlterTableCmd) error {
 			t.notice(`constraint "` + c.Name + `" of relation "` + t.Schema.Name + `" does not exist, skipping`)
 			return nil
 		}
+		// Without IF EXISTS, the client expects the constraint to exist, so it may use a former name.
+		if key := schema.PrimaryKeyName(t.Schema.Name); len(t.Schema.PrimaryKey) > 0 && t.mayNamePrimaryKey(c.Name) && t.dropConstraint(key) {
+			t.notice(`assuming that "` + c.Name + `" refers to primary key "` + key + `"`)
+			return nil
+		}
 		return sqlerr.New(sqlerr.UndefinedObject, "constraint %q of relation %q does not exist", c.Name, t.Schema.Name)
 	case pg.AlterTableType_AT_ChangeOwner, pg.AlterTableType_AT_EnableRowSecurity, pg.AlterTableType_AT_DisableRowSecurity,
 		pg.AlterTableType_AT_ForceRowSecurity, pg.AlterTableType_AT_NoForceRowSecurity:

@@ -128,6 +128,13 @@ func namesPrimaryKey(name, table string) bool {
 	return strings.EqualFold(name, schema.PrimaryKeyName(table)) || strings.EqualFold(name, short+"_pkey")
 }
 
+// mayNamePrimaryKey reports whether name could be the primary key's name in PostgreSQL, which keeps
+// a declared name and does not rename the key with its table. Alluvium does not store the name.
+func (t *Table) mayNamePrimaryKey(name string) bool {
+	table, ok := strings.CutSuffix(name, "_pkey")
+	return ok && !t.hasConstraint(name) && (t.TableExists == nil || !t.TableExists(table))
+}
+
 // dropConstraint drops a constraint and reports whether it existed.
 func (t *Table) dropConstraint(name string) (ok bool) {
 	s := t.Schema

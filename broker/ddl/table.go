@@ -37,6 +37,8 @@ type Table struct {
 	Versioning *sql.Versioning
 	// PathIndexes is true if all nodes support indexes on the paths of jsonb columns.
 	PathIndexes bool
+	// TableExists, if not nil, reports whether the same SQL schema has a table with the given name.
+	TableExists func(name string) bool
 	// Backfill lists new columns whose default must be written to existing rows.
 	Backfill []string
 	// Rewrites lists type changes that must convert existing rows.

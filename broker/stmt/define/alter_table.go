@@ -56,16 +56,20 @@ func alterTableOnce(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *st
 	var lost, offline []*pb.Command
 	cmd, err := object.EditCommand(env, r, k, func(next *ddl.Table) error {
 		t = next
+		space, name := schema.SplitSchema(k.Raw)
+		if space == "" {
+			space = schema.PublicSchema
+		}
+		t.TableExists = func(name string) bool {
+			other, err := env.Catalog().Find(ctx, nil, space, name)
+			return err != nil || other != nil && other.Table != nil
+		}
 		for _, n := range a.Cmds {
 			if err := t.Alter(n.GetAlterTableCmd()); err != nil {
 				return err
 			}
 		}
 		lost = dropOrphanedIndexes(env, k, t)
-		space, name := schema.SplitSchema(k.Raw)
-		if space == "" {
-			space = schema.PublicSchema
-		}
 		if err := nameSequences(ctx, env, t, object.Name{Raw: k.Raw, Schema: space, Base: name}); err != nil {
 			return err
 		}

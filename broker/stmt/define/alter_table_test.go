@@ -80,3 +80,18 @@ func TestComments(t *testing.T) {
 		select obj_description('t'::regclass), col_description('t'::regclass, 2) => |column
 	`)
 }
+
+func TestDropPrimaryKeyByFormerName(t *testing.T) {
+	testengine.RunScript(t, `
+		create table other (a int primary key)
+		create table old (a int primary key)
+		alter table old rename to t
+		alter table t drop constraint other_pkey => 42704
+		alter table t drop constraint if exists missing_pkey
+		insert into t values (1), (1) => 23505
+		alter table t drop constraint old_pkey
+		alter table t add constraint declared_pkey primary key (a)
+		alter table t drop constraint declared_pkey
+		insert into t values (1), (1) => INSERT 0 2
+	`)
+}

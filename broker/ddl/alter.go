@@ -52,6 +52,9 @@ func (t *Table) Alter(c *pg.AlterTableCmd) error {
 			if f.Identity != "" && !Generated(f) {
 				return sqlerr.New(sqlerr.SyntaxError, "column %q of relation %q is an identity column", f.Name, t.Schema.Name)
 			}
+			if t.UniqueKey() && slices.Contains(t.Schema.PrimaryKey, f.Name) {
+				return sqlerr.New(invalidDefinition, "column %q is in a primary key", f.Name)
+			}
 			f.NotNull = false
 			return nil
 		})

@@ -246,6 +246,9 @@ func (t *Table) like(l *pg.TableLikeClause, find func(*pg.RangeVar) (*schema.Tab
 // Add appends a column.
 func (t *Table) Add(c *pg.ColumnDef) error {
 	loc := int(c.Location)
+	if err := t.checkColumnClauses(c); err != nil {
+		return err
+	}
 	field := schema.Field{Name: c.Colname, NotNull: c.IsNotNull}
 	if err := t.setType(&field, c); err != nil {
 		return err
@@ -272,6 +275,24 @@ func (t *Table) Add(c *pg.ColumnDef) error {
 	}
 	if c.RawDefault != nil {
 		return t.setDefault(f, c.RawDefault)
+	}
+	return nil
+}
+
+// checkColumnClauses rejects a column definition in which one clause would override another.
+func (t *Table) checkColumnClauses(c *pg.ColumnDef) error {
+	count := map[pg.ConstrType]int{}
+	if isSerial(c.TypeName) {
+		count[pg.ConstrType_CONSTR_DEFAULT]++
+	}
+	for _, n := range c.Constraints {
+		count[n.GetConstraint().GetContype()]++
+	}
+	switch loc := int(c.Location); {
+	case count[pg.ConstrType_CONSTR_DEFAULT] > 1:
+		return sqlerr.New(sqlerr.SyntaxError, "multiple default values specified for column %q of table %q", c.Colname, t.Schema.Name).At(loc)
+	case count[pg.ConstrType_CONSTR_NULL] > 0 && count[pg.ConstrType_CONSTR_NOTNULL] > 0:
+		return sqlerr.New(sqlerr.SyntaxError, "conflicting NULL/NOT NULL declarations for column %q of table %q", c.Colname, t.Schema.Name).At(loc)
 	}
 	return nil
 }

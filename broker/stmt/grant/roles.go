@@ -209,8 +209,13 @@ func AlterRole(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Pr
 // options applies the options of CREATE ROLE or ALTER ROLE. add is false for ALTER GROUP … DROP
 // USER.
 func (e *roleEdits) options(ctx context.Context, u *pb.User, options []*pg.Node, add bool) (err error) {
+	seen := map[string]bool{}
 	for _, n := range options {
 		d := n.GetDefElem()
+		if seen[d.Defname] {
+			return sqlerr.New(sqlerr.SyntaxError, "conflicting or redundant options").At(int(d.Location))
+		}
+		seen[d.Defname] = true
 		switch on := d.Arg.GetBoolean().GetBoolval(); d.Defname {
 		case "superuser":
 			u.Admin = on

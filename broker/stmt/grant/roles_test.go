@@ -65,3 +65,9 @@ func TestOwnedObjects(t *testing.T) {
 		select to_regclass('t') is null, has_table_privilege('b', 'numbers', 'select') => t|f
 	`)
 }
+
+func TestConflictingRoleOptions(t *testing.T) {
+	testengine.RunScript(t, `
+		create role x login nologin => 42601
+	`)
+}

@@ -2,6 +2,8 @@ package define
 
 import (
 	"context"
+	"encoding/json"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -62,9 +64,36 @@ func createFunction(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *st
 	if old != nil && slices.Contains(object.Uses(rec.Refs), old.Id) {
 		return tag, sqlerr.Unsupported("a recursive function")
 	}
+	if old != nil {
+		if err := checkSameResult(old, def); err != nil {
+			return tag, err
+		}
+	}
 	next := &pb.SQLObject{Id: old.GetId(), Version: old.GetVersion(), Kind: catalog.KindFunction, Name: at.Raw, Uses: object.Uses(rec.Refs), Owner: env.Authz.User}
 	return tag, object.Put(ctx, env, r, next, def, ddl.DuplicateFunction)
 }
+
+// checkSameResult rejects a replacement with another result type, which would change or break the
+// views that call the function.
+func checkSameResult(old *pb.SQLObject, def *catalog.Definition) error {
+	var before catalog.Definition
+	if err := json.Unmarshal(old.Definition, &before); err != nil {
+		return err
+	}
+	// As in PostgreSQL, type modifiers and the name of a single column are not part of the type.
+	sameType := func(a, b string) bool {
+		return typeModifier.ReplaceAllString(a, "") == typeModifier.ReplaceAllString(b, "")
+	}
+	sameColumn := func(a, b catalog.Column) bool {
+		return sameType(a.Type, b.Type) && (a.Name == b.Name || len(def.Columns) == 1)
+	}
+	if before.Set != def.Set || !sameType(before.Returns, def.Returns) || !slices.EqualFunc(before.Columns, def.Columns, sameColumn) {
+		return sqlerr.New(ddl.InvalidFunction, "cannot change return type of existing function").WithHint("Use DROP FUNCTION first.")
+	}
+	return nil
+}
+
+var typeModifier = regexp.MustCompile(`\(.*\)`)
 
 func functionDefinition(env *stmt.Env, c *pg.CreateFunctionStmt) (*catalog.Definition, error) {
 	def := &catalog.Definition{Language: "sql"}
@@ -80,6 +109,9 @@ func functionDefinition(env *stmt.Env, c *pg.CreateFunctionStmt) (*catalog.Defin
 		col := catalog.Column{Name: a.Name, Type: typ.String()}
 		switch a.Mode {
 		case pg.FunctionParameterMode_FUNC_PARAM_IN, pg.FunctionParameterMode_FUNC_PARAM_DEFAULT:
+			if a.Name != "" && slices.ContainsFunc(def.Args, func(c catalog.Column) bool { return c.Name == a.Name }) {
+				return nil, sqlerr.New(ddl.InvalidFunction, "parameter name %q used more than once", a.Name).At(int(a.Location))
+			}
 			if a.Defexpr == nil && len(def.Args) > 0 && def.Args[len(def.Args)-1].Default != "" {
 				return nil, sqlerr.New(ddl.InvalidFunction, "input parameters after one with a default value must also have defaults").At(int(a.Location))
 			}
@@ -148,22 +180,26 @@ func functionOptions(c *pg.CreateFunctionStmt, def *catalog.Definition) error {
 func validateFunction(ctx context.Context, env *stmt.Env, f *plan.Function) error {
 	needed := slices.IndexFunc(f.Args, func(a plan.FunctionArg) bool { return a.Default != nil })
 	if needed >= 0 {
-		if err := planCall(ctx, env, f, needed); err != nil {
+		if err := planCall(ctx, env, f, needed, f.Set); err != nil {
 			return err
 		}
 	}
-	return planCall(ctx, env, f, len(f.Args))
+	// Only a call in FROM checks the number of result columns.
+	if err := planCall(ctx, env, f, len(f.Args), true); f.Set || sqlerr.Code(err) == ddl.InvalidFunction {
+		return err
+	}
+	return planCall(ctx, env, f, len(f.Args), false)
 }
 
 // planCall plans a call of f that passes typed NULLs for the first n arguments.
-func planCall(ctx context.Context, env *stmt.Env, f *plan.Function, n int) error {
+func planCall(ctx context.Context, env *stmt.Env, f *plan.Function, n int, inFrom bool) error {
 	args := make([]*pg.Node, n)
 	for i, a := range f.Args[:n] {
 		args[i] = syntax.CastNode(sql.Null(), a.Type)
 	}
 	call := sql.CallNamed([]string{f.Name}, args...)
 	q := sql.Select{Columns: []*pg.Node{call}}
-	if f.Set {
+	if inFrom {
 		q = sql.Select{Columns: []*pg.Node{sql.Star()}, From: sql.FromCall(call)}
 	}
 	_, err := env.AnalyzeQuery(ctx, new(sql.Builder).Statement(q.Node()), &oneFunction{env.Catalog().In(nil), f})

@@ -19,6 +19,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/window"
 )
 
+const codeInvalidFunction = "42P13"
+
 // userFunctions returns the user-defined candidates for a call, or nil if the name is built in.
 func (x *exprBinder) userFunctions(f *pg.FuncCall) []*plan.Function {
 	c := x.opt.Catalog
@@ -122,6 +124,10 @@ func (x *exprBinder) inline(list []*plan.Function, call *pg.FuncCall) (plan.Expr
 			if err := x.ResolveUnknownColumns(q, -1); err != nil {
 				return err
 			}
+			// CREATE FUNCTION rejects extra columns, but an older stored function may have them.
+			if len(q.VisibleCols()) == 0 {
+				return sqlerr.New(codeInvalidFunction, "the body returns no columns")
+			}
 			out = &logical.SubqueryExpr{Kind: plan.SubqueryScalar, Query: q, Typ: q.VisibleCols()[0].Typ}
 		}
 		if out, err = x.Coerce(out, f.Returns, true, -1); err != nil {
@@ -159,7 +165,7 @@ func (x *exprBinder) userRelation(list []*plan.Function, call *pg.FuncCall) (*lo
 		}
 	}
 	if len(types) != len(q.VisibleCols()) {
-		return nil, sqlerr.New(sqlerr.DatatypeMismatch, "the body of function %s returns %d columns, but its return type declares %d", f.Name, len(q.VisibleCols()), len(types))
+		return nil, sqlerr.New(codeInvalidFunction, "the body of function %s returns %d columns, but its return type declares %d", f.Name, len(q.VisibleCols()), len(types))
 	}
 	if err := x.CastColumns(q, types, -1); err != nil {
 		return nil, err

@@ -4,9 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
-
 	pg "github.com/sqlc-dev/oliphant"
-
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
@@ -276,7 +274,7 @@ func (c *onConflict) replace(env *stmt.Env, r *stmt.Execution, k *tableWriter, p
 		return err
 	}
 	if k.more, err = frees.enforce(env, r, c.update, k); err == nil && frees != nil && len(frees.deferred) > 0 {
-		err = sqlerr.New(sqlerr.FeatureNotSupported, "ON CONFLICT DO UPDATE cannot change a referenced key if the foreign key has an ON UPDATE action").WithHint("Use UPDATE instead.")
+		err = sqlerr.New(sqlerr.FeatureNotSupported, "ON CONFLICT DO UPDATE cannot change a column that is referenced by a foreign key with an ON UPDATE action").WithHint("Use UPDATE instead.")
 	}
 	return err
 }

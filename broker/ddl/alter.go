@@ -52,6 +52,9 @@ func (t *Table) Alter(c *pg.AlterTableCmd) error {
 			if f.Identity != "" && !Generated(f) {
 				return sqlerr.New(sqlerr.SyntaxError, "column %q of relation %q is an identity column", f.Name, t.Schema.Name)
 			}
+			if t.UniqueKey() && slices.Contains(t.Schema.PrimaryKey, f.Name) {
+				return sqlerr.New(invalidDefinition, "column %q is in a primary key", f.Name)
+			}
 			f.NotNull = false
 			return nil
 		})
@@ -82,6 +85,11 @@ func (t *Table) Alter(c *pg.AlterTableCmd) error {
 		}
 		if c.MissingOk {
 			t.notice(`constraint "` + c.Name + `" of relation "` + t.Schema.Name + `" does not exist, skipping`)
+			return nil
+		}
+		// Without IF EXISTS, the client expects the constraint to exist, so it may use a former name.
+		if key := schema.PrimaryKeyName(t.Schema.Name); len(t.Schema.PrimaryKey) > 0 && t.mayNamePrimaryKey(c.Name) && t.dropConstraint(key) {
+			t.notice(`assuming that "` + c.Name + `" refers to primary key "` + key + `"`)
 			return nil
 		}
 		return sqlerr.New(sqlerr.UndefinedObject, "constraint %q of relation %q does not exist", c.Name, t.Schema.Name)

@@ -119,6 +119,22 @@ func (t *Table) hasConstraint(name string) bool {
 		slices.ContainsFunc(t.Schema.ForeignKeys, func(f schema.ForeignKey) bool { return f.Name == name })
 }
 
+// namesPrimaryKey reports whether name is the name of the table's primary key. It also accepts
+// PostgreSQL's form, which shortens the table name so that the result fits in an identifier.
+func namesPrimaryKey(name, table string) bool {
+	const maxPrefix = 63 - len("_pkey")
+	_, base := schema.SplitSchema(table)
+	short := strings.ToValidUTF8(base[:min(len(base), maxPrefix)], "")
+	return strings.EqualFold(name, schema.PrimaryKeyName(table)) || strings.EqualFold(name, short+"_pkey")
+}
+
+// mayNamePrimaryKey reports whether name could be the primary key's name in PostgreSQL, which keeps
+// a declared name and does not rename the key with its table. Alluvium does not store the name.
+func (t *Table) mayNamePrimaryKey(name string) bool {
+	table, ok := strings.CutSuffix(name, "_pkey")
+	return ok && !t.hasConstraint(name) && (t.TableExists == nil || !t.TableExists(table))
+}
+
 // dropConstraint drops a constraint and reports whether it existed.
 func (t *Table) dropConstraint(name string) (ok bool) {
 	s := t.Schema
@@ -129,7 +145,7 @@ func (t *Table) dropConstraint(name string) (ok bool) {
 	if n > len(s.Checks)+len(s.Uniques)+len(s.ForeignKeys) {
 		return true
 	}
-	if len(s.PrimaryKey) > 0 && strings.HasSuffix(name, "_pkey") {
+	if len(s.PrimaryKey) > 0 && namesPrimaryKey(name, s.Name) {
 		s.PrimaryKey = nil
 		delete(t.config, "uniqueKey")
 		return true

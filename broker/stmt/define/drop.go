@@ -28,6 +28,14 @@ func dropObjects(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.
 	what := syntax.ObjectTypeName(d.RemoveType)
 	tag := "DROP " + what
 	x := dropPlan{env: env, r: r, cascade: d.Behavior == pg.DropBehavior_DROP_CASCADE, missingOk: d.MissingOk, seen: map[uint32]bool{}}
+	if relationKinds[d.RemoveType] != "" {
+		for _, n := range d.Objects {
+			// The loop below reports lookup errors.
+			if k, err := object.FindRelation(ctx, env, syntax.RangeVarOf(syntax.NameParts(n))); err == nil && k != nil {
+				x.named = append(x.named, k.ID)
+			}
+		}
+	}
 	for _, n := range d.Objects {
 		var err error
 		switch d.RemoveType {
@@ -67,10 +75,7 @@ func dropObjects(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.
 	for _, name := range x.temporary {
 		env.Txn.Temps.Drop(name)
 	}
-	// A view's star-tree index need not be removed if the table that has the index is being dropped
-	// too.
-	x.rollups = slices.DeleteFunc(x.rollups, func(d *catalog.ViewDefinition) bool { return x.seen[d.Rollup] })
-	trees, err := rollupCommands(ctx, env, r, false, x.rollups...)
+	trees, err := x.starTreeCommands(ctx)
 	if err != nil {
 		return tag, err
 	}
@@ -85,6 +90,7 @@ type dropPlan struct {
 	cmds               []*pb.Command
 	tables             []string // the dropped tables, as named in the cluster state
 	temporary          []string
+	named              []uint32 // the relations that the statement lists, which need no CASCADE
 	seen               map[uint32]bool
 	rollups            []*catalog.ViewDefinition // dropped materialized views whose star-tree indexes must be removed
 }
@@ -148,6 +154,13 @@ func (x *dropPlan) table(id uint32, raw string, o *pb.SQLObject) error {
 	return nil
 }
 
+// starTreeCommands returns the commands that remove the star-tree indexes of the dropped
+// materialized views, except from tables that are being dropped too.
+func (x *dropPlan) starTreeCommands(ctx context.Context) ([]*pb.Command, error) {
+	x.rollups = slices.DeleteFunc(x.rollups, func(d *catalog.ViewDefinition) bool { return x.seen[d.Rollup] })
+	return rollupCommands(ctx, x.env, x.r, false, x.rollups...)
+}
+
 // dependents adds the commands that drop an object's dependents, and returns the dependents. It
 // fails if there are dependents but no CASCADE, or if the object is under a legal hold.
 func (x *dropPlan) dependents(id uint32, what string) ([]*pb.SQLObject, error) {
@@ -160,6 +173,12 @@ func (x *dropPlan) dependents(id uint32, what string) ([]*pb.SQLObject, error) {
 			list = append(list, d)
 			x.seen[d.Id] = true
 		}
+	}
+	if !slices.ContainsFunc(list, func(d *pb.SQLObject) bool { return !slices.Contains(x.named, d.Id) }) {
+		for _, d := range list {
+			x.cmds = append(x.cmds, dropView(x.env, d)...)
+		}
+		return list, nil
 	}
 	cmds, err := dropDependents(x.env, x.r, what, list, x.cascade)
 	x.cmds = append(x.cmds, cmds...)
@@ -304,7 +323,11 @@ func dropOwned(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Pr
 	if err != nil {
 		return tag, err
 	}
-	return tag, edits.Apply(ctx, r, append(cmds, x.cmds...)...)
+	trees, err := x.starTreeCommands(ctx)
+	if err != nil {
+		return tag, err
+	}
+	return tag, edits.Apply(ctx, r, slices.Concat(cmds, x.cmds, trees)...)
 }
 
 // object adds the commands that drop the object with the given ID. It skips a sequence that is

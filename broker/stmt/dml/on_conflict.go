@@ -4,9 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
-
 	pg "github.com/sqlc-dev/oliphant"
-
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
@@ -136,6 +134,8 @@ func arbiters(t *schema.Table, c *pg.OnConflictClause) ([]schema.Unique, *schema
 		}
 		if i, err := t.Schema.Lookup(n.GetIndexElem().GetName(), false); err == nil && i >= 0 {
 			named[t.Schema.Fields[i].Name] = true
+		} else if name := n.GetIndexElem().GetName(); t.Schema.Index(name) < 0 {
+			return nil, nil, sqlerr.New(sqlerr.UndefinedColumn, "column %q does not exist", name).At(loc)
 		}
 	}
 	for _, u := range t.Keys() {
@@ -273,7 +273,7 @@ func (c *onConflict) replace(env *stmt.Env, r *stmt.Execution, k *tableWriter, p
 	if err != nil {
 		return err
 	}
-	if k.more, err = frees.enforce(env, r, c.update, k.deleted, k.keys); err == nil && frees != nil && len(frees.deferred) > 0 {
+	if k.more, err = frees.enforce(env, r, c.update, k); err == nil && frees != nil && len(frees.deferred) > 0 {
 		err = sqlerr.New(sqlerr.FeatureNotSupported, "ON CONFLICT DO UPDATE cannot change a column that is referenced by a foreign key with an ON UPDATE action").WithHint("Use UPDATE instead.")
 	}
 	return err

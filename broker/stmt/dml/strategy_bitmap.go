@@ -68,7 +68,7 @@ func (a bitmapApplier) begin(verb string, set []string) {
 
 func (a bitmapApplier) retire(x *updatePlan, b *column.Batch) *column.Batch {
 	if x.except != nil {
-		b = b.Where(func(i int) bool { return !x.except.Has(b.Cols[0].Value(i).B, b.Cols[1].Value(i).I) })
+		b = b.Where(func(i int) bool { return !x.except.has(x.table.ID, b.Cols[0].Value(i).B, b.Cols[1].Value(i).I) })
 	}
 	b = a.k.env.Txn.View.ClaimRows(x.table, b)
 	if x.transform != nil {

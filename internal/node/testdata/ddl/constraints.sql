@@ -136,3 +136,42 @@ INSERT INTO staff (badge, manager) VALUES (1, 2);
 > ERROR 23503
 DROP TABLE staff;
 > DROP TABLE
+-- A cascade ends at a cycle of committed and uncommitted rows.
+CREATE TABLE ring (k bigint PRIMARY KEY, parent int REFERENCES ring ON DELETE CASCADE)
+> CREATE TABLE
+INSERT INTO ring VALUES (1, 2), (2, 3), (3, NULL), (4, 4), (4294967296, 1)
+> INSERT 0 5
+UPDATE ring SET k = 5, parent = 4 WHERE k = 4
+> ERROR 23503
+BEGIN
+> BEGIN
+UPDATE ring SET parent = 1 WHERE k = 3
+> UPDATE 1
+DELETE FROM ring WHERE k = 1
+> DELETE 1
+COMMIT
+> COMMIT
+SELECT k FROM ring
+> 4
+
+-- The name of another table's primary key does not drop this one.
+CREATE TABLE keeps_key (a int PRIMARY KEY)
+> CREATE TABLE
+ALTER TABLE keeps_key DROP CONSTRAINT IF EXISTS other_pkey
+> ALTER TABLE
+INSERT INTO keeps_key VALUES (1), (1)
+> ERROR 23505
+ALTER TABLE keeps_key RENAME TO drops_key
+> ALTER TABLE
+ALTER TABLE drops_key DROP CONSTRAINT drops_key_pkey
+> ALTER TABLE
+DROP TABLE drops_key
+> DROP TABLE
+
+-- As in PostgreSQL, a long table name is shortened so that the key's name fits in 63 bytes.
+CREATE TABLE kkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkk (a int PRIMARY KEY)
+> CREATE TABLE
+ALTER TABLE kkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkk DROP CONSTRAINT kkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkk_pkey
+> ALTER TABLE
+DROP TABLE kkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkk
+> DROP TABLE

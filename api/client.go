@@ -28,16 +28,17 @@ import (
 const (
 	// callTimeout bounds a call whose context has no deadline.
 	callTimeout = 15 * time.Second
-	// watchGrace is how long a watch may stay silent beyond the interval that the controller
-	// promised in WatchEvent.WithinMillis before it counts as dead. The sum of both must stay below
-	// the three seconds that a query waits for a lagging server. Otherwise reads fail when all
-	// replicas watch a controller that has become unreachable.
+	// watchGrace is how late an event on a cluster state watch may be before the client abandons
+	// the watch. Each event promises the next one within WatchEvent.WithinMillis. That interval
+	// plus watchGrace must stay below the three seconds that a query waits for a server with a
+	// stale cluster state. Otherwise queries fail when all replicas watch a controller that has
+	// become unreachable.
 	watchGrace = 1250 * time.Millisecond
 	// attemptTimeout bounds one attempt at one controller.
 	attemptTimeout = 5 * time.Second
 	minBackoff     = 20 * time.Millisecond
 	maxBackoff     = time.Second
-	// MaxMessageBytes bounds one message between roles.
+	// MaxMessageBytes limits the size of one gRPC message between the processes of a cluster.
 	MaxMessageBytes = 64 << 20
 )
 
@@ -48,7 +49,9 @@ type Client struct {
 	addrs   []string
 	conns   []*grpc.ClientConn
 	current atomic.Uint32 // counts failovers; calls go to conns[current%len(conns)]
-	working atomic.Uint32 // the highest value of current at which a call has succeeded
+	// working is the highest failover count (see current) at which a call has succeeded. Watch uses
+	// it to detect that calls have moved to another controller.
+	working atomic.Uint32
 }
 
 var (
@@ -347,9 +350,10 @@ func (c *Client) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.Watch
 		}
 		return FromStatus(err)
 	}
-	// The first event has no deadline, because a healthy controller may have to catch up first. To
-	// detect a hung controller in the meantime, abandon the watch as soon as the client's other
-	// calls have failed over and succeeded at another controller.
+	// The watch's first event has no deadline, because even a healthy controller may need time to
+	// catch up with the Raft log. To detect a hung controller until then, poll whether this
+	// client's other RPCs have failed over and succeeded at another controller, and abandon the
+	// watch if so.
 	safego.Daemon(&wg, func() {
 		for retry.Sleep(ctx, watchGrace) && !started.Load() {
 			if c.failedOverFrom(n) {
@@ -374,11 +378,11 @@ func (c *Client) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.Watch
 		if err := f(ev); err != nil {
 			return err
 		}
-		// End the watch if other calls have failed over, so that it follows them to the new
-		// controller. A controller that is cut off from the leader still sends keepalives, but no
-		// changes. Switching helps even if the old controller is healthy: only the controller that
-		// served LatestIndex knows that the caller is waiting for that index, and sends it without
-		// delay.
+		// If this client's other RPCs have failed over, end the watch so that the caller reopens it
+		// at the new controller. The old controller may be cut off from the leader, in which case
+		// it sends keepalives but no changes. Even if it is healthy, it can be slower: after a
+		// LatestIndex call, only the controller that served the call knows to send that log index
+		// on the watch immediately.
 		if !ev.Snapshot && c.failedOverFrom(n) {
 			return Errorf(http.StatusServiceUnavailable, "the cluster state watch was closed because the client failed over to another controller")
 		}

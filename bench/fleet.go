@@ -19,9 +19,9 @@ import (
 // fleet is a multi-process cluster of a controller, a broker and servers. Each server is limited to
 // a fraction of a core, so that a small machine can measure scale-out.
 type fleet struct {
-	store      // addresses of the controller and broker; cmd is nil
+	store      // used only to call the controller and broker; has no process of its own
 	exe        string
-	controller string // gRPC address
+	controller string // the controller's gRPC address
 	cores      float64
 	servers    []*exec.Cmd
 	others     []*exec.Cmd

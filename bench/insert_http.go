@@ -74,7 +74,9 @@ func (s *store) postNDJSON(ctx context.Context, client *http.Client, body []byte
 func ndjsonChunk(rows int) (out []byte) {
 	for line := range strings.Lines(string(copyChunk(rows))) {
 		f := strings.Split(strings.TrimSpace(line), "\t")
-		f[7] = f[7][:11] + "10" + f[7][13:] // The schema's time format has a 12-hour clock.
+		// Set the hour of creationTimestamp to 10, because the schema's time format has a 12-hour
+		// clock.
+		f[7] = f[7][:11] + "10" + f[7][13:]
 		out = fmt.Appendf(out, `{"userID":%q,"productName":%q,"color":%q,"department":%q,"product":%q,"campaign":%q,"price":%s,"creationTimestamp":%q}`+"\n",
 			f[0], f[1], f[2], f[3], f[4], f[5], f[6], f[7])
 	}

@@ -16,7 +16,7 @@ import (
 type latencyProxy struct {
 	addr            string
 	server          *http.Server
-	latency         atomic.Int64 // a time.Duration
+	latency         atomic.Int64 // delay added to each request, as a time.Duration
 	requests, bytes atomic.Int64
 }
 

@@ -159,7 +159,7 @@ type temporalParams struct {
 	Instrument   int
 	Day          string
 	Commit       int
-	Before, Last int // the last two commits
+	Before, Last int // numbers of the second-to-last and the last commit
 }
 
 func (t *temporalRun) randomParams(r *data.Rand) *temporalParams {

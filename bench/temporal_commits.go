@@ -13,8 +13,9 @@ import (
 )
 
 const (
-	// The first fewCommits commits write the keys that commitQueries read; there are queriedKeys
-	// such keys. All later commits write other keys of the same table.
+	// fewCommits is the number of commits in the baseline measurement. These commits write the
+	// queriedKeys row keys that commitQueries read. All later commits write other keys, so the
+	// table's history grows while the queried data stays the same.
 	fewCommits, queriedKeys = 100, 20
 	commitWriters           = 32
 )
@@ -38,7 +39,8 @@ func measureCommitGrowth(ctx context.Context, w io.Writer, o *TemporalOptions) e
 	if err := h.begin(ctx); err != nil {
 		return err
 	}
-	// The queries take a fraction of a millisecond, so they need more runs than the others.
+	// commitQueries take a fraction of a millisecond, so time them 25 times as often as the other
+	// temporal queries.
 	run := temporalRun{o: &TemporalOptions{Instruments: queriedKeys, Periods: fewCommits / 2, Runs: 25 * o.Runs}}
 	var millis [2][]float64
 	for phase, commits := range [][2]int{{0, fewCommits}, {fewCommits, o.Commits}} {

@@ -140,7 +140,9 @@ func fillOrders(ctx context.Context, broker, topic string, o UpsertOptions) erro
 	return cl.Flush(ctx)
 }
 
-// drainOrders creates a table and waits until all rows, or all keys, are visible.
+// drainOrders creates a table and waits until it has ingested the backlog of order updates. It
+// returns the wall time and CPU seconds of the ingestion. If latest is true, the table is expected
+// to show only one row per primary key.
 func (s *store) drainOrders(ctx context.Context, name string, config []byte, o UpsertOptions, latest bool) (time.Duration, float64, error) {
 	conn, err := s.connect(ctx)
 	if err != nil {

@@ -128,7 +128,7 @@ type Broker struct {
 
 	brokers          atomic.Uint32 // live brokers according to the leader; 0 if unknown
 	latest           *latestIndexFetcher
-	skipCatchUpUntil atomic.Int64 // Unix ns until which statements skip optional syncs with the controllers
+	skipCatchUpUntil atomic.Int64 // Unix ns until which statements skip the optional wait for the latest cluster state; see catchUpBackoff
 
 	mu           sync.Mutex // guards the fields below
 	heartbeatErr error      // result of the last heartbeat

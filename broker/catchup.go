@@ -66,7 +66,9 @@ func (b *Broker) catchUp(mode stmt.CatchUpMode) error {
 	return nil
 }
 
-// closeTime waits until this broker knows every commit that will ever have a timestamp up to micros.
+// closeTime makes reads as of the system time micros (Unix microseconds) repeatable. It has the
+// controllers guarantee that all future commits get later timestamps, and then waits until this
+// broker has received all earlier commits.
 func (b *Broker) closeTime(ctx context.Context, micros int64) error {
 	wait, cancel := context.WithTimeout(ctx, strictCatchUpTimeout)
 	defer cancel()

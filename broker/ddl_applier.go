@@ -37,7 +37,7 @@ func callController[Req, Res any](ctx context.Context, call func(context.Context
 // ddlApplier sends the DDL of sessions to the controllers.
 type ddlApplier struct {
 	src      *source
-	catalogs atomic.Uint64 // number of session catalogs created
+	catalogs atomic.Uint64 // counter that gives each sessionSource a unique ID
 }
 
 var _ txn.DDLApplier = (*ddlApplier)(nil)
@@ -97,7 +97,8 @@ type sessionSource struct {
 	own     atomic.Pointer[tableList] // cached result of Tables
 }
 
-// Tables implements sysinfo.Source. The version is unique to this catalog.
+// Tables implements sysinfo.Source. The result includes the session's uncommitted DDL, so the
+// version embeds p.id to differ from the versions of the shared catalog and of other sessions.
 func (p *sessionSource) Tables() ([]*schema.Table, uint64) {
 	const bits = 36
 	st := p.b.view.State()

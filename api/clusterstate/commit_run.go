@@ -75,7 +75,7 @@ func addToRun(r *pb.CommitRun, number uint64, c *pb.TableCommit) {
 		at = len(r.Tables)
 		r.Tables = append(r.Tables, &pb.TableRun{TableId: c.TableId, First: number, Last: number, FirstSeq: c.FirstSeq, EndSeq: c.FirstSeq})
 	} else {
-		marks := r.Tables[at].Marks // never empty: a table's first commit adds a mark
+		marks := r.Tables[at].Marks // never empty, because the table's first commit in r always gets a pb.CommitMark below
 		version = marks[len(marks)-1].SchemaVersion
 	}
 	t := r.Tables[at]
@@ -132,8 +132,9 @@ func AllCommits(runs []*pb.CommitRun, recent iter.Seq[*pb.Commit], read func(*pb
 	}
 }
 
-// UnpackCommits decodes archived commit records and verifies their hash chain against the
-// pb.CommitRun that summarizes them.
+// UnpackCommits is the inverse of PackCommits. It decodes the compressed commit records, recomputes
+// their hash chain, and checks the commit numbers and the final hash against the archive's summary
+// r.
 func UnpackCommits(r *pb.CommitRun, records []byte) ([]*pb.Commit, error) {
 	packed, err := DecodeCommits(records)
 	if err != nil {
@@ -150,8 +151,9 @@ func UnpackCommits(r *pb.CommitRun, records []byte) ([]*pb.Commit, error) {
 	return packed.Commits, nil
 }
 
-// CommitContent hashes a commit's changes to temporal tables, in order to recognize retries. The
-// same statements with the same rows yield the same blocks and hash.
+// CommitContent hashes a commit's changes to temporal tables, so that a retry of the commit can be
+// recognized. A retry runs the same statements on the same rows, so its row blocks have the same
+// digests and the hash is the same.
 func CommitContent(tables []*pb.TableCommit) []byte {
 	tables = slices.Clone(tables)
 	slices.SortStableFunc(tables, func(a, b *pb.TableCommit) int {
@@ -187,7 +189,8 @@ func PastCommits(r *pb.CommitRun) iter.Seq[PastCommit] {
 // PastRows is the range of rows [FirstSeq, EndSeq) that a commit added to a table.
 type PastRows struct{ Number, FirstSeq, EndSeq uint64 }
 
-// PastRowsOf iterates over the row ranges that a run of archived commits added to one table.
+// PastRowsOf iterates over one table's archived commits in t. For each commit, it yields the range
+// of row sequence numbers that the commit added.
 func PastRowsOf(t *pb.TableRun) iter.Seq[PastRows] {
 	return func(yield func(PastRows) bool) {
 		for c := newRowCursor(t); c.advance() && yield(c.PastRows); {

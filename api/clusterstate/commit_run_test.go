@@ -32,8 +32,8 @@ func manyCommits(n int) (before []byte, list []*pb.Commit) {
 	return []byte("before"), list
 }
 
-// TestPackCommits checks the summary that PackCommits builds, and that the packed commit records
-// survive a round trip.
+// TestPackCommits archives commits with PackCommits. It checks that the resulting pb.CommitRun
+// describes them correctly, and that UnpackCommits restores them.
 func TestPackCommits(t *testing.T) {
 	before, list := manyCommits(50)
 	r, records, err := PackCommits(before, list)

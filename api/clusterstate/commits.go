@@ -20,16 +20,20 @@ const (
 	// CodeHeadMoved means that a conditional commit (IF HEAD) failed because there is a newer
 	// commit than the client expected.
 	CodeHeadMoved = http.StatusPreconditionRequired
-	// CodeKeysMayConflict means that key hashes could not rule out a conflict on a temporal table.
-	// The proposer can compare the keys themselves, and propose again with a later base commit.
+	// CodeKeysMayConflict means that a transaction on a temporal table may conflict with a
+	// concurrent commit. The controller compares only hashes of the row keys, so it cannot be sure.
+	// The caller can compare the actual keys and, if there is no conflict, retry based on the newer
+	// commit.
 	CodeKeysMayConflict = http.StatusTooEarly
-	// CodeTokenReused means that a different commit has the same idempotency token.
+	// CodeTokenReused means that the commit's idempotency token was already used for a commit with
+	// different changes.
 	CodeTokenReused = http.StatusLocked
 	// CodeDuplicateRequest means that a request with the same pb.RequestKey is already committed.
 	CodeDuplicateRequest = http.StatusAlreadyReported
 )
 
-// MaxCommitKeys is the maximum number of hashes in a pb.CommitKeys.
+// MaxCommitKeys limits the number of row key hashes in a pb.CommitKeys, which are used to detect
+// conflicts between transactions.
 const MaxCommitKeys = 4096
 
 // RollbackToEmpty is a special commit number: rolling a table back to it restores the empty state
@@ -64,9 +68,9 @@ func (h *HashInput) Sum() []byte {
 // first commit. The latest hash therefore authenticates the whole history. A chain can mix the two
 // formats that docs/security/hash-format.md specifies.
 func CommitHash(before []byte, c *pb.Commit) []byte {
-	// Hash format 1 does not cover Definitions or Remainders. A commit that has either field is
-	// always hashed in the extended format, so that adding the field to an old commit changes its
-	// hash.
+	// The original hash format (1) ignores the fields Definitions and Remainders. Use the extended
+	// format whenever either field is set, regardless of HashFormat. Otherwise the fields could be
+	// added to an old commit without changing its hash.
 	extended := c.GetHashFormat() != 0 || len(c.GetDefinitions()) > 0 ||
 		slices.ContainsFunc(c.GetTables(), func(t *pb.TableCommit) bool { return len(t.GetRemoval().GetRemainders()) > 0 })
 	var h HashInput

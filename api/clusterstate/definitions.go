@@ -60,12 +60,13 @@ type Catalog interface {
 	Objects() iter.Seq[*pb.SQLObject]
 }
 
-// CoveredDefinitions returns the definitions in c that the hash chain must record: temporal tables,
-// tags, legal holds, functions, the views that read a temporal table, the views that any of these
-// use, and everything in recorded. Other views are left out because the chain keeps every version
-// forever.
+// CoveredDefinitions returns the definitions in c that the tamper-evident hash chain of commits
+// must record: temporal tables, tags, legal holds, functions, the views that read a temporal table,
+// the views that any of these use, and the views that the chain already has (recorded). Other views
+// are left out because the chain keeps every version forever.
 //
-// The Raft state machine calls this function, so a change of its result needs a command version.
+// The Raft state machine calls this function, and all controllers must compute the same result.
+// Changing the result therefore requires a new command version.
 func CoveredDefinitions(c Catalog, recorded Definitions) Definitions {
 	out := Definitions{}
 	readsTemporal := map[uint32]bool{}
@@ -107,9 +108,9 @@ func objectBody(o *pb.SQLObject) []byte {
 	return hex.AppendEncode(nil, sum[:])
 }
 
-// tableBody returns the definition of a temporal table in the form that the hash chain records. It
-// includes what is needed to interpret the rows, such as the schema, but not the retention or
-// partitioning settings.
+// tableBody serializes the definition of a temporal table for the tamper-evident hash chain of
+// commits. It includes what is needed to interpret the rows, such as the schema, but not the
+// retention or partitioning settings.
 func tableBody(t *pb.Table) []byte {
 	var config struct {
 		Name     string         `json:"tableName"`

@@ -64,14 +64,16 @@ const S3Key = "sse-kms:"
 
 // KeyUse describes a table's use of one encryption key.
 type KeyUse struct {
-	// Key is "" for plaintext segments in an encrypted cluster.
+	// Key names the encryption key. In a cluster that uses encryption, the entry with an empty Key
+	// counts the table's unencrypted segments.
 	Key string
 	// Current is true if new segments use the key.
 	Current bool
-	// Segments and Bytes count visible and staged durable segments. Retired counts the segments
-	// kept only for snapshots.
+	// Segments and Bytes are the number and size of the durable segments that use the key and are
+	// either visible or staged (not yet visible). Retired counts the segments that use the key but
+	// are retained only for snapshot reads.
 	Segments, Bytes, Retired uint64
-	// Newest is the most recently committed segment that Segments counts, or nil.
+	// Newest is the most recently committed of the segments counted in the Segments field, or nil.
 	Newest *pb.Segment
 }
 
@@ -104,8 +106,8 @@ func KeyUses(e schema.Encryption, clusterKey string, segments iter.Seq[*pb.Segme
 	switch i := slices.IndexFunc(uses, func(u KeyUse) bool { return strings.HasPrefix(u.Key, S3Key) && strings.HasSuffix(u.Key, e.KMSKey) }); {
 	case e.SSE != "aws:kms":
 	case !NamesKMSKey(e) && newest != nil:
-		// Only S3 can resolve an alias or the default key, so assume that the key of the newest
-		// segment is the current one.
+		// The config names a KMS alias or relies on S3's default key. Only S3 can resolve either to
+		// a key ARN, so assume that new segments get the same KMS key as the newest segment.
 		of(S3Key + newest.KmsKey).Current = true
 	case i >= 0:
 		uses[i].Current = true

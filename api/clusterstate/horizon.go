@@ -26,10 +26,11 @@ const (
 // CodeHistoryExpired is the Error.Code for a commit before a temporal table's horizon.
 const CodeHistoryExpired = http.StatusGone
 
-// Tag is the definition of an object of KindTag: a name for a state of temporal tables.
+// Tag is a named snapshot of one or all temporal tables as of a commit. It is the definition of an
+// SQL object of KindTag.
 type Tag struct {
 	Commit uint64 `json:"commit"`
-	Valid  string `json:"valid,omitempty"` // valid time, "" for all
+	Valid  string `json:"valid,omitempty"` // valid time to which the tag is restricted; "" for no restriction
 	Table  uint32 `json:"table,omitempty"` // ID of the tagged table, 0 for all tables
 	Note   string `json:"note,omitempty"`
 }
@@ -37,8 +38,9 @@ type Tag struct {
 // Hold defines a legal hold, which protects rows of a temporal table from expiry and erasure.
 type Hold struct {
 	Table uint32 `json:"table"`
-	// Where is a predicate on the key columns; "" matches all keys. It uses the names that the
-	// columns had at the commit whose number is in Made.
+	// Where is an SQL predicate on the table's key columns that selects the protected rows; ""
+	// selects all rows. Columns can be renamed later, so the names in Where are resolved as of
+	// commit number Made.
 	Where string `json:"where,omitempty"`
 	Made  uint64 `json:"made"`
 	// From and To are the inclusive range of protected commits. To is 0 for no end.
@@ -76,12 +78,14 @@ type CommitTimes interface {
 	CommitMicros(commit uint64) int64
 }
 
-// maxCommitGap caps how much a period without commits counts toward retention. A clock that jumps
-// years ahead therefore expires history at most this much too early.
+// maxCommitGap protects the history of temporal tables against clock jumps. When the age of history
+// is computed for retention, a gap between two commits counts as at most maxCommitGap. A clock that
+// jumps years ahead therefore expires history at most this much too early.
 const maxCommitGap = 92 * 24 * time.Hour
 
-// DueHorizon returns the oldest commit and valid time that the table's RETAIN clause requires it to
-// keep as of now, or nil if the table retains everything.
+// DueHorizon returns the point to which a temporal table's retention horizon may advance at time
+// now: the oldest commit and the oldest valid time that its RETAIN clause still requires. It
+// returns nil if the table retains all history.
 func DueHorizon(t *schema.Table, now time.Time, past CommitTimes) *pb.Horizon {
 	x := t.Temporal()
 	if x == nil || x.RetainSystem.Forever() && x.RetainValid.Forever() {
@@ -105,8 +109,10 @@ func DueHorizon(t *schema.Table, now time.Time, past CommitTimes) *pb.Horizon {
 // as at most maxCommitGap.
 func retainedSince(p schema.Period, now time.Time, past CommitTimes) time.Time {
 	for end := now.UnixMicro(); ; {
-		// Walk backward, looking for long gaps between commits. All commits between n and end are
-		// within maxCommitGap of end, so only the gap directly after n can be too long.
+		// Walk backward through the history, looking for gaps between commits that exceed
+		// maxCommitGap. n is the last commit that is at least maxCommitGap older than end. The
+		// commits after n are closer to end than that, so only the gap between commits n and n+1
+		// needs checking.
 		n := past.CommitAt(end - maxCommitGap.Microseconds())
 		at, next := past.CommitMicros(n), past.CommitMicros(n+1)
 		if n == 0 {
@@ -175,7 +181,9 @@ func pinOf(o *pb.SQLObject, table uint32) *pb.Pin {
 	return nil
 }
 
-// covered reports whether the horizon h already retains all history that the pin p would protect.
+// covered reports whether p, a range of commits that a tag or legal hold protects from expiry, is
+// redundant. That is the case if the retention horizon h, or one of the ranges already in h.Pins,
+// retains all of that history.
 func covered(h *pb.Horizon, p *pb.Pin) bool {
 	reaches := func(hasValid bool, valid int64) bool { return !hasValid || p.HasValid && valid <= p.Valid }
 	if p.From >= h.Commit && reaches(h.HasValid, h.Valid) {
@@ -190,8 +198,9 @@ func samePin(a, b *pb.Pin) bool {
 	return a.From == b.From && a.To == b.To && a.HasValid == b.HasValid && a.Valid == b.Valid && a.Hold == b.Hold
 }
 
-// Retains reports whether a commit is readable under h, and the earliest retained valid time, which
-// is math.MinInt64 if unbounded.
+// Retains reports in ok whether a table with the retention horizon h can still be queried as of a
+// commit. If so, valid is the earliest valid time retained for that commit, or math.MinInt64 if
+// there is no limit.
 func Retains(h *pb.Horizon, commit uint64) (valid int64, ok bool) {
 	valid = math.MaxInt64
 	note := func(hasValid bool, from int64) {
@@ -211,17 +220,20 @@ func Retains(h *pb.Horizon, commit uint64) (valid int64, ok bool) {
 	return valid, ok
 }
 
-// RemovalRejected is the prefix of the error that a row removal task reports if the stored rows do
-// not match their commit. Such a task is not retried.
+// RemovalRejected is the prefix of the error that a task reports if it is about to remove rows from
+// a temporal table, but the stored rows fail verification against the commit that wrote them. Such
+// a task is not retried.
 const RemovalRejected = "no rows were removed because verification failed"
 
-// BucketEnds holds the next sequence number of each bucket of a table at one time.
+// BucketEnds records how far a table had been written at one point in time. For each hash bucket of
+// the table, it holds the sequence number of the next row.
 type BucketEnds struct {
-	First   uint64   `json:"written,omitempty"` // next sequence number of bucket 0
+	First   uint64   `json:"written,omitempty"` // for bucket 0; Further holds buckets 1 and up
 	Further []uint64 `json:"furtherWritten,omitempty"`
 }
 
-// Of returns the next sequence number of a bucket, or 0 if the table has no such bucket.
+// Of returns the sequence number of the next row in hash bucket b, or 0 if the table has no such
+// bucket.
 func (e BucketEnds) Of(b schema.Bucket) uint64 {
 	switch {
 	case b == 0:
@@ -232,17 +244,18 @@ func (e BucketEnds) Of(b schema.Bucket) uint64 {
 	return e.Further[b-1]
 }
 
-// Removed is a task's report on the rows that it physically removed from a temporal table. Digest
-// is the hash of the removed rows, and Rest is the hash of the rows that remain in the affected
-// blocks.
+// Removed is the report of a background task that physically removed rows from a temporal table.
+// Digest is the hash of the removed rows. Rest is the hash of the surviving rows in the row blocks
+// from which rows were removed.
 type Removed struct {
 	Rows   uint64 `json:"rows"`
 	Digest []byte `json:"digest"`
 	Rest   []byte `json:"rest"`
-	// Remainders hashes the same rows as Rest, but broken down by commit.
+	// Remainders holds separate hashes of the surviving rows for each commit that wrote them.
 	Remainders []*pb.Remainder `json:"remainders,omitempty"`
-	// End is one past the last sequence number examined.
+	// End is one past the sequence number of the last row that the task examined.
 	End uint64 `json:"end"`
-	// Holds lists the IDs of the legal holds against which an erasure was checked.
+	// Holds lists the IDs of the legal holds that were checked to ensure that ERASE removes no
+	// protected row.
 	Holds []uint32 `json:"holds,omitempty"`
 }

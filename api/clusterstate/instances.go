@@ -8,7 +8,7 @@ import (
 const (
 	InstanceAlive    = "ALIVE"
 	InstanceDraining = "DRAINING" // alive, and about to stop
-	InstanceSilent   = "SILENT"   // its lease has expired
+	InstanceSilent   = "SILENT"   // no heartbeat for a whole lease period
 	InstanceUnknown  = "UNKNOWN"  // no leader, or no heartbeat since the election
 )
 

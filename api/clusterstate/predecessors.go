@@ -14,7 +14,8 @@ func Predecessors(setting string) []string {
 	return strings.Fields(strings.ReplaceAll(setting, ",", " "))
 }
 
-// AppendPredecessor returns a value of either setting with one more cluster ID.
+// AppendPredecessor appends clusterID to setting, which is the value of SettingRestoredFrom or
+// SettingRecoveredFrom, and returns the new value.
 func AppendPredecessor(setting, clusterID string) string {
 	return strings.Join(append(Predecessors(setting), clusterID), " ")
 }

@@ -5,6 +5,7 @@ package clusterstate
 // directories. Only the recovery writes this setting.
 const SettingRecoveredFrom = "alluvium.recovered.from"
 
-// RecoveryEndReason returns the reason that a recovery records when it ends the consuming segments
-// of write partitions. clusterID identifies the cluster that lost its quorum.
+// RecoveryEndReason returns the pb.Segment.EndReason that marks segments closed by a recovery from
+// the loss of the controller quorum. The recovery closes all segments that were receiving SQL
+// writes. clusterID identifies the cluster that lost its quorum.
 func RecoveryEndReason(clusterID string) string { return "recovery of cluster " + clusterID }

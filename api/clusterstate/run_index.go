@@ -22,7 +22,8 @@ func buildIndex[C any](cursor C, advance func(*C) bool) []C {
 	return index
 }
 
-// TimeCursor is a position among the archived commits of a pb.CommitRun.
+// TimeCursor decodes the delta-encoded commits of an archive (pb.CommitRun) one at a time. It holds
+// the current commit and the bytes that remain to be decoded.
 type TimeCursor struct {
 	PastCommit
 	rest []byte
@@ -45,12 +46,14 @@ func (c *TimeCursor) advance() bool {
 // TimeIndex is a sparse index of the archived commits of a pb.CommitRun.
 type TimeIndex []TimeCursor
 
-// IndexTimes builds the sparse index of the commits of a pb.CommitRun.
+// IndexTimes builds a sparse index for finding the archived commits in r without decoding r from
+// the start.
 func IndexTimes(r *pb.CommitRun) TimeIndex {
 	return buildIndex(newTimeCursor(r), (*TimeCursor).advance)
 }
 
-// Search returns the first commit that satisfies a monotonic predicate, or zero.
+// Search returns the first commit for which reached is true, or the zero value if there is none. As
+// with sort.Search, reached must also be true for all later commits.
 func (x TimeIndex) Search(reached func(PastCommit) bool) PastCommit {
 	for c := x[sort.Search(len(x)-1, func(i int) bool { return reached(x[i+1].PastCommit) })]; c.advance(); {
 		if reached(c.PastCommit) {
@@ -60,7 +63,8 @@ func (x TimeIndex) Search(reached func(PastCommit) bool) PastCommit {
 	return PastCommit{}
 }
 
-// Seek moves c forward to a commit of the run, and returns its time in µs. c may be zero.
+// Seek advances c to the commit with the given number, and returns that commit's timestamp in Unix
+// microseconds. c may point to a zero TimeCursor.
 func (x TimeIndex) Seek(c *TimeCursor, number uint64) int64 {
 	if start := x[min((number-x[0].Number)/indexInterval, uint64(len(x)-1))]; c.Number <= start.Number {
 		*c = start
@@ -93,13 +97,15 @@ func (c *rowCursor) advance() bool {
 	return true
 }
 
-// RowIndex is a sparse index of one table's archived commits in a pb.CommitRun.
+// RowIndex is a sparse index of the row ranges that the commits of an archive (pb.CommitRun) added
+// to one table.
 type RowIndex []rowCursor
 
 // IndexRows builds the sparse index of one table's commits in a pb.CommitRun.
 func IndexRows(t *pb.TableRun) RowIndex { return buildIndex(newRowCursor(t), (*rowCursor).advance) }
 
-// From iterates over the commits, starting at the first that satisfies a monotonic predicate.
+// From iterates over the row range of each commit, starting at the first for which reached is true.
+// As with sort.Search, reached must also be true for all later commits.
 func (x RowIndex) From(reached func(PastRows) bool) iter.Seq[PastRows] {
 	return func(yield func(PastRows) bool) {
 		for c := x[sort.Search(len(x)-1, func(i int) bool { return reached(x[i+1].PastRows) })]; c.advance(); {

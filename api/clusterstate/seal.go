@@ -5,8 +5,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// NextSegments returns, for each bucket of a table, the segment that receives the rows written
-// after the point-in-time snapshot that seal describes.
+// NextSegments returns the segments, one per hash bucket, that receive the rows written to a table
+// after seal. A pb.Seal marks the point in time at which a table is captured for a backup or copy.
 func NextSegments(seal *pb.Seal) []*pb.Segment {
 	if seal.Next == nil {
 		return seal.FurtherNext
@@ -14,9 +14,10 @@ func NextSegments(seal *pb.Seal) []*pb.Segment {
 	return append([]*pb.Segment{seal.Next}, seal.FurtherNext...)
 }
 
-// SealedPartitions returns the initial write partitions for a copy of the table that seal
-// describes. They continue at the source table's positions, but do not inherit its inline blocks or
-// key hashes.
+// SealedPartitions returns the partitions that receive SQL writes in a new copy of a table, one per
+// hash bucket. seal marks the point in time at which the source table was captured. The copy
+// continues the source's row sequence numbers. It inherits neither the row blocks stored inline in
+// the cluster state nor the key hashes used to detect write conflicts.
 func SealedPartitions(seal *pb.Seal) (out []*pb.Partition) {
 	if seal.Written == nil {
 		return nil

@@ -8,5 +8,6 @@ import (
 // those of all its inputs.
 func LastSequence(seg *pb.Segment) uint64 { return max(seg.GetSequence(), seg.GetLastSequence()) }
 
-// SeqCount returns how many row sequence numbers seg covers, including purged and rolled-up rows.
+// SeqCount returns the length of the range of row sequence numbers that seg covers. The range can
+// exceed the row count, because it still includes the rows that a purge or a rollup has removed.
 func SeqCount(seg *pb.Segment) uint64 { return seg.GetRows() + seg.GetPurged() + seg.GetRolledUp() }

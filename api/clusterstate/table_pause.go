@@ -17,7 +17,8 @@ const TableDisabled = "DISABLED"
 // unusable. The table stays disabled until the key can be used again.
 const TableLocked = "KEY_UNUSABLE"
 
-// Locked returns a message that explains why a table is locked, or "".
+// Locked returns an error message if p says that the table is disabled because one of its
+// encryption keys is unusable, and "" otherwise.
 func Locked(table string, p *pb.TablePause) string {
 	if p.GetCode() != TableLocked {
 		return ""

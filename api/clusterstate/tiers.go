@@ -8,8 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// LayoutKept is the layout reported for a remote segment whose indexes differ from the table config
-// and will not be rebuilt.
+// LayoutKept is reported in place of a segment's index layout if the segment is read directly from
+// the deep store and keeps its old indexes, although the table config now specifies different ones.
 const LayoutKept = "kept"
 
 // InTier reports whether seg matches a tier by age or name at now (Unix microseconds).

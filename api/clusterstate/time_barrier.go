@@ -11,7 +11,8 @@ func TimeBarrier(micros int64) *pb.Command {
 	return &pb.Command{TimeMicros: micros, Body: &pb.Command_Batch{Batch: &pb.Batch{}}}
 }
 
-// IsTimeBarrier reports whether cmd was created by TimeBarrier.
+// IsTimeBarrier reports whether cmd is the no-op command that forces all later commits to have
+// timestamps after a given time (see TimeBarrier).
 func IsTimeBarrier(cmd *pb.Command) bool {
 	return cmd.GetBatch() != nil && len(cmd.GetBatch().Commands) == 0
 }

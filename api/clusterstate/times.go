@@ -54,7 +54,8 @@ var (
 // indicate a wrong time unit: for example, epoch days interpreted as hours fall in 1972.
 const maxBackfillAge = 10 * 365 * 24 * time.Hour
 
-// ArrivalTime returns when seg ended, or else when it was created, in Unix microseconds.
+// ArrivalTime approximates when seg's rows were ingested, in Unix microseconds. It returns the time
+// at which seg stopped receiving rows or, if none is recorded, its creation time.
 func ArrivalTime(seg *pb.Segment) int64 {
 	if seg.EndedMicros > 0 {
 		return seg.EndedMicros
@@ -90,9 +91,10 @@ const (
 	farFuture  = 365 * 24 * time.Hour
 )
 
-// RetentionObstacle returns why retention cannot expire a sealed segment in due time although its
-// times are plausible, or "" if nothing prevents that. now is in µs. Unlike ImplausibleTimes, the
-// result is only reported and never decides whether a segment is deleted.
+// RetentionObstacle returns a warning if a sealed segment will outlive the table's retention
+// period, because the table has no time column or the segment has rows dated in the future.
+// Otherwise it returns "". now is in Unix microseconds. Unlike that of ImplausibleTimes, the result
+// never affects whether a segment is deleted.
 func RetentionObstacle(def *schema.Table, seg *pb.Segment, now int64) string {
 	if def.Config.Retention == 0 || !Visible(seg) || seg.Status != pb.SegmentStatus_SEGMENT_COMMITTED && seg.Status != pb.SegmentStatus_SEGMENT_DURABLE {
 		return ""

@@ -12,12 +12,14 @@ import (
 const (
 	// JobPurge removes rows from a table's segments.
 	JobPurge = "purge"
-	// JobWipe erases the remains of purged rows from files shared by all tables. Each server and
-	// controller wipes its own files and reports completion in its heartbeat.
+	// JobWipe erases the copies of purged rows that remain outside the table's segments, in files
+	// that hold data of all tables. Each server and controller wipes its own files and reports
+	// completion in its heartbeat.
 	JobWipe = "wipe"
 )
 
-// RunningWipeJob returns the newest running wipe job, which subsumes older ones, or nil.
+// RunningWipeJob returns the newest running job of kind JobWipe, or nil. Older jobs can be ignored,
+// because the newest one also does their work.
 func RunningWipeJob(jobs iter.Seq[*pb.Job]) (newest *pb.Job) {
 	for j := range jobs {
 		if j.Kind == JobWipe && j.Status == pb.JobStatus_JOB_RUNNING && j.Number > newest.GetNumber() {
@@ -27,8 +29,8 @@ func RunningWipeJob(jobs iter.Seq[*pb.Job]) (newest *pb.Job) {
 	return newest
 }
 
-// BlockID returns the ID of a writer's nth block. It embeds the table ID, which block files do not
-// otherwise record.
+// BlockID returns the ID of the nth block of rows that the process named writer has written. The ID
+// embeds the table ID, because the file that stores a block does not otherwise record its table.
 func BlockID(writer string, n uint64, table uint32) string {
 	return writer + "-" + strconv.FormatUint(n, 36) + "#" + strconv.FormatUint(uint64(table), 10)
 }

@@ -9,8 +9,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// WritePartition is the partition that holds the rows written directly to bucket 0 of a table, as
-// opposed to rows consumed from a stream. See schema.WritePartition.
+// WritePartition is the partition ID for rows that are written through SQL or HTTP, as opposed to
+// consumed from a stream. A table with several hash buckets has one such partition per bucket, and
+// this is the first. See schema.WritePartition.
 const WritePartition = schema.WritePartition
 
 // StagedWriteTTL is how long after its first write a transaction can still be committed. Servers keep
@@ -18,13 +19,15 @@ const WritePartition = schema.WritePartition
 // to a block that has been deleted.
 const StagedWriteTTL = 6 * time.Hour
 
-// BlockCopies is how many servers must persist a block, if the table has that many replicas.
+// BlockCopies is how many servers must persist each block of rows written through SQL or HTTP. A
+// table with fewer replicas needs only one copy per replica.
 const BlockCopies = 2
 
 // A small block of written rows is inlined in its Raft commit command (WriteBlock.data) instead of
 // being uploaded to servers first.
 const (
-	// MaxInlineBlockBytes is the maximum size of an inline block.
+	// MaxInlineBlockBytes is the size up to which a block of written rows may be embedded in the
+	// Raft command.
 	MaxInlineBlockBytes = 16 << 10
 	// Brokers stop inlining row blocks in commits when the inline blocks in the cluster state reach
 	// MaxInlineTableBytes for one table or MaxInlineTotalBytes overall.
@@ -48,24 +51,25 @@ func ParseWriteOffset(offset string) uint64 {
 	return binary.BigEndian.Uint64([]byte(offset))
 }
 
-// WriteOffsetText prints the offset of a row in the write partition.
+// WriteOffsetText is the display form of WriteOffset: the row's sequence number in decimal.
 func WriteOffsetText(seq uint64) string { return strconv.FormatUint(seq, 10) }
 
-// LoadPartition holds the batch-loaded segments of a stream table, separate from the stream's
-// partitions.
+// LoadPartition is the partition ID of segments that are batch-loaded into a table that also
+// consumes a stream. It keeps them apart from the segments of the stream's partitions.
 const LoadPartition = WritePartition + 1
 
-// CoversOffsetRange reports whether seg covers an offset range of a stream partition or the write partition.
-// Batch segments do not.
+// CoversOffsetRange reports whether seg's rows correspond to a range of offsets. That is true for
+// rows consumed from a stream or written through SQL or HTTP, and false for batch-loaded segments.
 func CoversOffsetRange(tableType string, seg *pb.Segment) bool {
 	return tableType == "REALTIME" && seg.GetPartition() != LoadPartition || schema.IsWritePartition(seg.GetPartition())
 }
 
-// Buckets returns the number of a table's buckets, which is at least 1.
+// Buckets returns the number of hash buckets over which a table's rows are distributed by key. It
+// is at least 1.
 func Buckets(tab *pb.Table) schema.Bucket { return schema.Bucket(tab.GetLastBucket()) + 1 }
 
-// WritePartitions returns the partitions that must be created before a table's first direct write,
-// one per hash bucket.
+// WritePartitions returns the initial state of the partitions that receive rows written through SQL
+// or HTTP, one per hash bucket. They must be created before the table's first such write.
 func WritePartitions(buckets schema.Bucket) []*pb.Partition {
 	out := make([]*pb.Partition, buckets)
 	for b := range buckets {
@@ -77,6 +81,6 @@ func WritePartitions(buckets schema.Bucket) []*pb.Partition {
 	return out
 }
 
-// NextSeq returns the sequence number of a bucket's next row. p is the bucket's partition, which is
-// nil before the table's first write.
+// NextSeq returns the sequence number for the next row written to hash bucket b. p is the bucket's
+// record in the cluster state, which is nil before the table's first write.
 func NextSeq(b schema.Bucket, p *pb.Partition) uint64 { return max(p.GetWritten(), b.FirstSeq()) }

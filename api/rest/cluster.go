@@ -84,14 +84,14 @@ type InstanceInfo struct {
 	Alive         bool              `json:"alive"`
 	State         string            `json:"state"`
 	Leader        bool              `json:"leader"`
-	LastHeartbeat int64             `json:"lastHeartbeatMillis"` // -1 if the current leader has received none
+	LastHeartbeat int64             `json:"lastHeartbeatMillis"` // age of the last heartbeat; -1 if the lead controller has received none
 	Health        map[string]string `json:"health"`
 	ResidentBytes uint64            `json:"residentBytes"`
 	Draining      bool              `json:"draining"` // its process is stopping
 	Drained       bool              `json:"drained"`  // an operator is moving its segments away
 	CPU           float64           `json:"cpu"`      // utilization from 0 to 1; -1 if unknown
 	DiskUsed      uint64            `json:"diskUsedBytes"`
-	DiskTotal     uint64            `json:"diskTotalBytes"` // 0 if unknown
+	DiskTotal     uint64            `json:"diskTotalBytes"` // disk capacity; 0 if unknown
 	Pool          string            `json:"pool"`
 }
 

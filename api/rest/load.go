@@ -200,7 +200,7 @@ type LoadInfo struct {
 	Table      string          `json:"table"`
 	Key        string          `json:"key"`
 	Mode       string          `json:"mode"`
-	From       *int64          `json:"from,omitempty"` // in the time column's own unit
+	From       *int64          `json:"from,omitempty"` // start of the time range to replace, in the unit of the time column
 	To         *int64          `json:"to,omitempty"`
 	Status     string          `json:"status"`
 	Segments   uint64          `json:"segments"`

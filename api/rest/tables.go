@@ -46,8 +46,8 @@ type PartitionMove struct {
 	Action    string `json:"action" enum:"skip,reread,again,none"`
 	From      string `json:"from"` // current position
 	To        string `json:"to"`   // new position, or start of the range to re-ingest
-	// Records counts the skipped or re-ingested records (-1 if unknown), and Rows the replaced
-	// rows.
+	// Records is the number of stream records that the move skips or re-ingests, or -1 if unknown.
+	// Rows is the number of existing table rows that re-ingestion replaces.
 	Records  int64    `json:"records"`
 	Rows     uint64   `json:"rows"`
 	Segments []string `json:"segments"`
@@ -91,7 +91,7 @@ type CopyInfo struct {
 // run, the number of matching rows.
 type PurgeAnswer struct {
 	Job      *JobInfo          `json:"job"`
-	Rows     uint64            `json:"rows"`     // dry run only; includes consuming segments
+	Rows     uint64            `json:"rows"`     // matching rows, including those in consuming segments; dry run only
 	Segments map[string]uint64 `json:"segments"` // matching rows by segment
 	// HeldBy lists the backups, clones, branches and other clusters that may still have the rows. A
 	// purge does not change them.

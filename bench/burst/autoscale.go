@@ -106,7 +106,8 @@ type queryStats struct {
 }
 
 // run repeats a query until ctx ends and records its latency and failures. The query counts the
-// rows of the first day, which are spread over all buckets, so it involves every server.
+// rows that are valid on the first day of the data. Every hash bucket of the table has such rows,
+// so the query involves every server.
 func (q *queryStats) run(ctx context.Context, c *Cluster, want int) error {
 	conn, err := c.Connect(ctx)
 	if err != nil {
@@ -137,7 +138,8 @@ type autoscaler struct {
 
 func (a *autoscaler) run(ctx context.Context, peak int) error {
 	now := time.Now().UTC()
-	// The policy's thresholds are out of reach, so only the schedule changes the recommendation.
+	// Set the autoscaling policy's load thresholds so high that they never trigger. Only the
+	// schedule then changes the recommended number of servers.
 	settings := fmt.Appendf(nil, `{"alluvium.rebalance.delay": "3s",
 		"alluvium.scale.policy.server": "min=1; max=%d; cpu=100%%; queue=1000; lag=1h; disk=0s; hold=0s",
 		"alluvium.scale.schedule.burst": "role=server; replicas=%[1]d; cron=%d %d * * *; for=%s"}`,

@@ -46,7 +46,8 @@ type Cluster struct {
 // Options configures the benchmarks.
 type Options struct {
 	Records int
-	// Indices is the number of financial indices. Each has ten keys and one record per day.
+	// Indices is the number of bond market indices in the generated data. Each index has one stream
+	// record per day, which yields a row for each of its ten bonds.
 	Indices    int
 	Servers    []int
 	Partitions int
@@ -75,11 +76,13 @@ const runs = 7
 var queries = [...]string{
 	// Aggregate every row as of the latest commit. The servers cache which rows are visible.
 	`SELECT weight, count(*), sum(weight * (rate + RUN)) FROM constituents FOR SYSTEM_TIME AS OF 'infinity' GROUP BY weight`,
-	// Aggregate every key's value on one day. If the data covers enough days, each execution reads
-	// a new day, for which the servers have not yet resolved the valid versions.
+	// Aggregate the rows that are valid on one day. If the data covers enough days, each execution
+	// reads a different day, so the servers cannot reuse their cache of which row versions are
+	// valid.
 	`SELECT weight, count(*), sum(weight * (rate + RUN)) FROM constituents FOR VALID_TIME AS OF 'DAY' GROUP BY weight`,
-	// Compute the level of every financial index on the same days. The bonds of an index are spread
-	// over many buckets, so every server produces partial results for most groups.
+	// Compute the weighted average rate of each bond market index, on the same days as the previous
+	// query. The bonds of an index are spread over many hash buckets, so every server produces
+	// partial results for most groups.
 	`SELECT index_id, (sum(weight * (rate + RUN)) / sum(weight))::numeric(8,4) AS level FROM constituents
 		FOR VALID_TIME AS OF 'DAY' GROUP BY index_id ORDER BY level DESC, index_id LIMIT 10`,
 }
@@ -90,8 +93,8 @@ type result struct {
 	seconds                   float64               // from CREATE TABLE until a query had counted the last row
 	cpu                       []float64             // CPU seconds that each server used during ingestion
 	peakBytes, anonymousBytes int64                 // sums of the servers' peak resident memory, with and without mapped files
-	queries                   [len(queries)]float64 // medians, in ms
-	freshness                 float64               // median, in ms
+	queries                   [len(queries)]float64 // median latency of each query, in ms
+	freshness                 float64               // median time until a new record is queryable, in ms
 }
 
 // Run measures, for each cluster size, how long a backlog takes to become queryable. It then times

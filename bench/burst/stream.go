@@ -21,14 +21,14 @@ import (
 type stream struct {
 	name    string // shown in reports
 	options string // CREATE TABLE options that connect a table to the stream
-	// put appends a record to the stream partition of the given financial index. flush waits until
-	// all records are stored.
+	// put appends a record to the stream. index is the number of the bond market index that the
+	// record describes, and selects the stream partition. flush waits until all records are stored.
 	put   func(index int, record []byte) error
 	flush func() error
 	close func()
 
 	rng           data.Rand
-	records, rows int // produced so far; records excludes the freshness probes
+	records, rows int // stream records and table rows produced so far; freshness probes count only as rows
 }
 
 func openStream(ctx context.Context, env Env, kind string, partitions int) (*stream, error) {
@@ -133,8 +133,8 @@ func dayOf(day int) string {
 	return time.Date(2024, 1, 1+day, 0, 0, 0, 0, time.UTC).Format(time.DateOnly)
 }
 
-// indexRecord returns the record of a financial index for one day, which lists each bond's weight
-// and rate.
+// indexRecord generates the JSON stream record for one bond market index on one day. The record
+// lists the weight and rate of each bond in the index.
 func indexRecord(rng *data.Rand, index, day int) []byte {
 	period := `,"from":"` + dayOf(day) + `","to":"` + dayOf(day+1) + `"},`
 	b := append(make([]byte, 0, 1<<10), `{"index":"IDX-`...)

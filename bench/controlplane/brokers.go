@@ -24,7 +24,7 @@ func brokerTenant(i int) string {
 type BrokerMemory struct {
 	Tenant   string
 	Tables   int
-	Resident uint64 // bytes
+	Resident uint64 // resident set size in bytes
 }
 
 // brokers starts a broker for each tenant in turn, and measures its memory once it has loaded the
@@ -39,7 +39,7 @@ func (b *controllersBench) brokers(ctx context.Context) ([]BrokerMemory, error) 
 		}
 	}
 	if b.o.Program == "" {
-		return nil, nil // memory cannot be measured per role if all roles share a process
+		return nil, nil // a broker's memory can be measured only if it runs in its own process
 	}
 	for k := range out {
 		var err error

@@ -324,7 +324,7 @@ func (s *benchServer) follow(ctx context.Context, id string) {
 				once.Do(func() { close(s.synced) })
 			}
 			return nil
-		}) // reconnect if the controller fails
+		}) // the error is ignored, because the loop reopens the watch
 		time.Sleep(50 * time.Millisecond)
 	}
 }

@@ -35,7 +35,7 @@ type writer func(w *data.Writer, i int)
 type table struct {
 	name   string
 	rows   int
-	files  int // zero means the default of data.Table.Files
+	files  int // number of input files to generate; 0 means the default of data.Table.Files
 	fields func(*schema.Schema)
 	write  func() writer
 	// foreign lists the foreign keys, which get inverted indexes, and low the low-cardinality text

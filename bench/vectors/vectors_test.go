@@ -46,17 +46,18 @@ const (
 	queries, checked = 1000, 100
 )
 
-// filters lists the predicates to benchmark. Every row belongs to one of 100 groups, called lots. A
-// filter selects a number of lots within the first 1/parts of the segment. Which lots it selects
-// varies by query, so that the matching rows do not stay in the CPU caches.
+// filters lists the predicates to benchmark, as {lots, parts}. Every row has a lot number from 0 to
+// 99. For example, {5, 1} selects 5 lots (5% of the rows), and {1, 10} selects 1 lot within the
+// first tenth of the segment. The lot numbers vary by query, so that the matching rows do not stay
+// in the CPU caches.
 var filters = []filter{{100, 1}, {50, 1}, {20, 1}, {10, 1}, {5, 1}, {4, 1}, {3, 1}, {2, 1}, {1, 1}, {1, 10}}
 
 type filter struct{ lots, parts int32 }
 
 func (f filter) String() string { return fmt.Sprintf("passing=%v%%", float64(f.lots)/float64(f.parts)) }
 
-// first returns the start of the range of lots (row groups) that the filter selects for a query. It
-// is 0 for the queries whose recall is measured.
+// first returns the lowest of the consecutive lot numbers (see filters) that f selects for the
+// given query number. The queries on which recall is measured always start at lot 0.
 func (f filter) first(query int) int32 {
 	if query < checked {
 		return 0

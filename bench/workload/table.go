@@ -21,9 +21,9 @@ const span = 30 * 24 * time.Hour
 type role int
 
 const (
-	category   role = iota // few distinct values
-	identifier             // many distinct values
-	measure                // a non-negative number
+	category   role = iota // a column with few distinct values
+	identifier             // a column with many distinct values
+	measure                // a numeric column without negative values
 	eventTime
 	freeText
 )

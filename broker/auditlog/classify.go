@@ -41,7 +41,9 @@ func kindOfNode(n *pg.Node) audit.Kind {
 			return audit.Query
 		}
 	case *pg.Node_ExplainStmt:
-		if v.ExplainStmt.Query.GetExecuteStmt() != nil { // the prepared statement may write
+		if v.ExplainStmt.Query.GetExecuteStmt() != nil {
+			// EXPLAIN EXECUTE names a prepared statement whose kind is unknown here, so assume that
+			// it writes.
 			return audit.Write
 		}
 		return kindOfNode(v.ExplainStmt.Query)
@@ -71,7 +73,7 @@ func kindOfNode(n *pg.Node) audit.Kind {
 		}
 		return ""
 	case *pg.Node_VariableShowStmt, *pg.Node_TransactionStmt, *pg.Node_DiscardStmt, *pg.Node_PrepareStmt, *pg.Node_DeallocateStmt,
-		*pg.Node_ExecuteStmt, *pg.Node_DeclareCursorStmt, *pg.Node_FetchStmt, *pg.Node_ClosePortalStmt, // the statement that these run is audited separately
+		*pg.Node_ExecuteStmt, *pg.Node_DeclareCursorStmt, *pg.Node_FetchStmt, *pg.Node_ClosePortalStmt, // the underlying prepared statement or cursor query gets its own audit entry
 		*pg.Node_ListenStmt, *pg.Node_UnlistenStmt, *pg.Node_NotifyStmt, *pg.Node_LockStmt, *pg.Node_ConstraintsSetStmt,
 		*pg.Node_VacuumStmt, *pg.Node_ReindexStmt, *pg.Node_ClusterStmt, *pg.Node_CheckPointStmt:
 		return ""
@@ -141,8 +143,8 @@ func tablesNamed(parsed *sql.Statement) (names []string) {
 			add(n.Schemaname, n.Relname)
 		case *pg.SelectStmt:
 			if len(n.ValuesLists) > 0 {
-				// Skip VALUES lists, which can be huge. If they read any tables, the query's
-				// execution statistics report them.
+				// Do not search VALUES lists, which can be huge. Tables that their subqueries read
+				// are still reported by the query's execution statistics.
 				return
 			}
 		case *pg.DropStmt:

@@ -71,7 +71,9 @@ func (l *Logger) Begin(r *stmt.Execution, p *stmt.Prepared, params []column.Valu
 		return nil, nil
 	}
 	kind := KindOf(p.Parsed)
-	if syntax.EndsFailedBlock(p.Parsed.Node) { // COMMIT and ROLLBACK take the kind of the transaction's changes
+	if syntax.EndsFailedBlock(p.Parsed.Node) {
+		// Log COMMIT and ROLLBACK under the same audit kind as the changes that the transaction
+		// made.
 		kind = l.TxnKind
 	}
 	if kind == "" || !policy.Records(kind, l.env.Authz.User) {
@@ -125,8 +127,8 @@ func (l *Logger) addContext(e *audit.Entry, p *stmt.Prepared, params []column.Va
 		x := audit.Parameter{Type: v.Type.String()}
 		if !v.Null {
 			if fn.TextBytes(column.NewConst(v, 1), 0, 1) > stmt.OutputBatchBytes {
-				// Record no context. The value far exceeds audit.MaxText, and is too large to
-				// format without reserving memory.
+				// Leave e.Context unset. This parameter is far longer than audit.MaxText allows,
+				// and even converting it to text would require a memory reservation.
 				return
 			}
 			text := textio.FormatValue(nil, v)
@@ -182,7 +184,9 @@ func (w *Auditor) Succeeded() {
 			e.Rows = &n
 		}
 	}
-	if r.Tag == "ROLLBACK" { // includes COMMIT of a failed transaction
+	if r.Tag == "ROLLBACK" {
+		// COMMIT of a failed transaction also has this command tag, and is logged as the rollback
+		// that it is.
 		e.Action = r.Tag
 	}
 	if err := w.record(e); err != nil {

@@ -79,8 +79,9 @@ func (w *auditedRows) pull() (*column.Batch, error) {
 	e := of.outcome(audit.OK)
 	e.Rows, e.AnswerHash = &w.digest.Rows, w.digest.String()
 	if !of.synchronous || e.ID != "" {
-		// The client may already have received rows, because auditing is asynchronous or the start
-		// of the query was logged (which sets e.ID).
+		// The result is not being held back for this entry, so the client may already have rows.
+		// Either auditing is asynchronous, or an entry for the start of the query is already
+		// durable (e.ID is then set).
 		return nil, auditFailureError(of.record(e))
 	}
 	err = of.rec.Require(e)

@@ -18,9 +18,9 @@ import (
 // INVARIANT: such SQL reads only what its author may read, and has no side effect other than
 // nextval on a sequence that its author may use. Administrators and the current user are trusted.
 
-// authorsOf returns the privileges of the untrusted users who wrote SQL that is about to run: the
-// author of the session's statement, and the owners of the given objects, such as views and
-// functions.
+// authorsOf returns the privileges of the other users whose SQL the session is about to run: the
+// statement's author, if any, and the owners of the given objects, such as views and functions. It
+// omits trusted owners, which are administrators and the current user.
 func (az *Checker) authorsOf(objects []uint32) (authors []*access.Rights) {
 	rights := az.Rights()
 	if author := rights.Author(); author != nil {
@@ -28,7 +28,7 @@ func (az *Checker) authorsOf(objects []uint32) (authors []*access.Rights) {
 	}
 	for _, oid := range objects {
 		o, ok := az.catalog().Protected(oid)
-		if !ok { // a temporary object, which this session created
+		if !ok { // skip temporary objects, whose author is this session
 			continue
 		}
 		m := rights.Model()
@@ -39,11 +39,12 @@ func (az *Checker) authorsOf(objects []uint32) (authors []*access.Rights) {
 	return authors
 }
 
-// limitToAuthor adds to x the restrictions of the user who wrote the SQL that reads o, so that only
-// columns which this author may read are accessible. Inside a view, the view owner's privileges
-// apply, so only the author's policies and masks are checked.
+// limitToAuthor handles a read of table o by SQL that another user (author) wrote. It tightens x so
+// that the SQL can access only the columns that the author may read. If inView is true, the view
+// owner's grants apply instead of the author's, so only the author's policies and masks are
+// checked.
 //
-// If a row policy applies to the author, the whole table is rejected. Such a policy can depend on
+// If a row policy applies to the author, access to the table is denied. Such a policy can depend on
 // the identity and attributes of a session, so it cannot be evaluated for a user who is not logged
 // in.
 func (g *guard) limitToAuthor(x *plan.Restriction, o access.Object, author *access.Rights, inView bool) error {
@@ -52,7 +53,8 @@ func (g *guard) limitToAuthor(x *plan.Restriction, o access.Object, author *acce
 		return rejected
 	}
 	var masks map[uint32]*access.Policy
-	// The table's owner is exempt, because an owner could turn off FORCE ROW LEVEL SECURITY anyway.
+	// Skip policies and masks if the author owns the table. An owner could bypass them anyway, by
+	// turning off FORCE ROW LEVEL SECURITY.
 	if !author.Owns(o) {
 		from, _, err := g.az.catalog().MaterializedSources(catalog.OID(o.ID))
 		if err != nil {

@@ -56,14 +56,15 @@ type Identity struct {
 	Model *access.Model
 	// authorization and role are the settings session_authorization and role.
 	authorization, role string
-	authorRole          string // role that wrote the running SQL; set by Checker.LimitToOwner
+	authorRole          string // role whose privileges further limit reads because it wrote the SQL; see Checker.LimitToOwner
 
 	// Session has the privileges of session_user, and Current those of current_user.
 	Session, Current  *access.Rights
 	SessionUser, User string
 }
 
-// noRoles is the model of an engine without a catalog.
+// noRoles is an access control model without users or grants. A Checker uses it if it has no
+// catalog.
 var noRoles = access.New(slices.Values([]*pb.User{}), slices.Values([]*pb.SQLObject{}), nil)
 
 // Identity returns the session's effective identity. It is recomputed whenever the access model or

@@ -184,7 +184,7 @@ func (az *Checker) checkModify(o *pb.SQLObject) error {
 	switch o.GetKind() {
 	case "":
 		return sqlerr.New(sqlerr.SerializationFailure, "the object to be modified was concurrently dropped")
-	case access.KindACL, catalog.KindSettings: // package grant authorizes changes to ACLs and stored settings
+	case access.KindACL, catalog.KindSettings: // already authorized by the Go package "grant"
 		return nil
 	case catalog.KindTag, catalog.KindHold:
 		return az.Require(access.Operate)
@@ -218,9 +218,10 @@ func (az *Checker) CheckAlter(ctx context.Context, n *pg.Node) error {
 	return nil
 }
 
-// CheckRefresh rejects REFRESH MATERIALIZED VIEW by another user if policies hide source data from
-// the view's owner. The refresh runs under the caller's policies, so it would store the hidden
-// rows. The owner could then obtain them by redefining a view that the materialized view reads.
+// CheckRefresh allows only its owner to refresh a materialized view if policies hide some of the
+// source data from that owner. A refresh runs under the caller's policies, so a more privileged
+// caller would store the hidden rows. The owner could then obtain them by redefining a view that
+// the materialized view reads.
 func (az *Checker) CheckRefresh(d *catalog.ViewDefinition) error {
 	m := az.Rights().Model()
 	owner := m.Owner(d.ID)
@@ -276,7 +277,7 @@ func (az *Checker) CheckDDL(cmds ...*pb.Command) error {
 // privilege on the relation or on one of its columns.
 func (az *Checker) CheckInspect(oid uint32) error {
 	o, protected := az.catalog().Protected(oid)
-	if !protected { // a system relation or a temporary table
+	if !protected { // system relations and temporary tables have no ACL to check
 		return nil
 	}
 	rights := az.Rights()

@@ -167,12 +167,13 @@ func (g *guard) substituteQuery(oid uint32, x *plan.Restriction) (*plan.Relation
 	return nil, nil
 }
 
-// coversRestriction reports whether the policies on a materialized view are an adequate substitute
-// for the policies on its source table:
+// coversRestriction reports whether a materialized view has policies of its own that can replace
+// the policies on its source table. filtered is true if the session's login token has a row filter
+// on the table.
 //   - If the table has a row policy, the view needs a row predicate.
-//   - If the table has a mask, the view needs a row predicate or a mask.
-//   - A row filter that users put into their own login token substitutes only for another token
-//     filter.
+//   - If the table has a column mask, the view needs a row predicate or a mask.
+//   - A filter on the view that the user put into their own token can replace only a token filter
+//     on the table, never a policy or mask.
 func (g *guard) coversRestriction(view *plan.Restriction, table access.Object, filtered bool) bool {
 	given := slices.ContainsFunc(view.Rows, func(rules []*plan.RowRule) bool { return len(rules) != 1 || !rules[0].Own })
 	switch rights := g.az.Rights(); {
@@ -185,9 +186,10 @@ func (g *guard) coversRestriction(view *plan.Restriction, table access.Object, f
 	}
 }
 
-// hidesTimeBoundary reports whether r is read to compute the time boundary of a logical table, and
-// x hides some of its rows or masks its time column. The boundary would then be wrong, and the
-// query would miss rows.
+// hidesTimeBoundary reports whether the restriction x would falsify the time boundary of a logical
+// table, which is the time that splits a query between its OFFLINE and REALTIME tables. That
+// happens if the boundary is being computed from r, and x filters r's rows or masks its time
+// column. The query would then miss rows.
 func hidesTimeBoundary(r *plan.Relation, use plan.Use, x *plan.Restriction) bool {
 	if r.Table == nil || use.Name.GetAlias().GetAliasname() != schema.BoundaryAlias {
 		return false
@@ -196,8 +198,9 @@ func hidesTimeBoundary(r *plan.Relation, use plan.Use, x *plan.Restriction) bool
 	return len(x.Rows) > 0 || at >= 0 && x.Masks[r.Table.Schema.Fields[at].ID] != nil
 }
 
-// addPolicies adds a table's row predicates and column masks to x. written is true for the rows of a
-// RETURNING clause, which are masked but not filtered.
+// addPolicies adds a table's row-level security predicates and column masks to x. written is true
+// if the statement reads the rows that it has just written, for a RETURNING clause. Only the masks
+// apply to such rows.
 func (g *guard) addPolicies(x *plan.Restriction, o access.Object, t *schema.Table, target, written bool) error {
 	rights := g.az.Rights()
 	for id, p := range rights.Masks(o) {
@@ -287,8 +290,9 @@ func (az *Checker) RowRules(policies *access.RowPolicies, t *schema.Table, text 
 	return out, nil
 }
 
-// ViewGuard returns the guard for the query of the materialized view with the given OID, which
-// reads with its owner's privileges. With OID 0, the query has the session's privileges.
+// ViewGuard returns the plan.Guard that enforces access control on the defining query of the
+// materialized view with the OID view. The query reads with the privileges of the view's owner or,
+// if view is 0, of the session.
 func (az *Checker) ViewGuard(ctx context.Context, parsed *sql.Statement, view uint32) plan.Guard {
 	return &guard{az, ctx, parsed, view}
 }

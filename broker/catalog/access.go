@@ -146,9 +146,10 @@ func (c *Catalog) TableID(raw string) uint32 {
 	return 0
 }
 
-// MaterializedSources returns the source relations and the query of a materialized view that stores
-// its own rows, or nil for any other relation. Sessions cannot run the query of a Pinot
-// materialized view, so in that case query.ReadErr is a permission error.
+// MaterializedSources returns the source relations and the defining query of a materialized view
+// that stores its rows in a separate table, or nil for any other relation. If the view is defined
+// the Pinot way instead of by CREATE MATERIALIZED VIEW, sessions cannot run its query, so query
+// holds only a permission error in ReadErr.
 func (c *Catalog) MaterializedSources(oid uint32) (from []access.Object, query *plan.Relation, err error) {
 	s := c.snapshot()
 	e := s.byOID[oid]
@@ -176,9 +177,9 @@ func (e *entry) pinotQuery() string {
 	return e.table.Config.Tasks[schema.TaskMaterializedView][schema.ViewQuery]
 }
 
-// withSources returns id and its transitive dependencies. Unlike withDependencies, it also follows the
-// table names in the queries of Pinot materialized views. Such a name matches tables in every
-// schema.
+// withSources returns id and the IDs of its transitive dependencies. Unlike withDependencies, it
+// also includes the source tables of Pinot materialized views, which it finds by parsing their SQL.
+// A table name in that SQL matches the tables of that name in every schema.
 func (s *snapshot) withSources(id uint32) []uint32 {
 	ids := s.withDependencies([]uint32{id})
 	for i := 0; i < len(ids); i++ {
@@ -263,8 +264,8 @@ func (c *Catalog) ProtectedIn(space string, kind access.Kind) (out []access.Obje
 	return out
 }
 
-// builtinPrivileges lists PUBLIC's privileges on built-in objects, by the object kind of
-// has_*_privilege.
+// builtinPrivileges lists the privileges that every user has on built-in objects. The key names the
+// SQL function that asks, for example "table" for has_table_privilege.
 var builtinPrivileges = map[string]access.Privileges{
 	"table": access.Select, "any_column": access.Select, "column": access.Select, "function": access.Execute,
 	"schema": access.Usage, "type": access.Usage, "language": access.Usage,

@@ -52,8 +52,8 @@ type auditReader struct {
 	ctx    context.Context
 	src    sysinfo.Source
 	def    *vtable.Def
-	bounds *pb.AuditRequest // range that remains to be read
-	blocks []*pb.AuditBlock // fetched but not yet decoded
+	bounds *pb.AuditRequest // range of the audit log that remains to be fetched
+	blocks []*pb.AuditBlock // blocks of audit entries that were fetched but not yet decoded
 	lines  [][]byte         // decoded but not yet returned, newest last
 }
 

@@ -25,7 +25,7 @@ import (
 // query. It is safe for concurrent use.
 type Catalog struct {
 	src     sysinfo.Source
-	virtual map[string]map[string]*plan.Virtual // by schema and name
+	virtual map[string]map[string]*plan.Virtual // built-in relations, by schema and then name
 	defs    map[uint32]*vtable.Def
 	current atomic.Pointer[snapshot]
 	// model is the most recently built access model. Building the next model reuses the parts that

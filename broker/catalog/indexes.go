@@ -23,10 +23,10 @@ type index struct {
 	method    string
 	columns   []int16             // attribute numbers; 0 for an expression
 	include   []int16             // attribute numbers of the INCLUDE columns
-	exprIndex *schema.UniqueIndex // set for an expression or partial index
+	exprIndex *schema.UniqueIndex // key expressions and predicate; nil unless it is an expression or partial index
 	primary   bool
 	unique    bool       // UNIQUE constraint or CREATE UNIQUE INDEX
-	def       *ddl.Index // from CREATE INDEX; nil for a constraint's index
+	def       *ddl.Index // stored CREATE INDEX definition; nil if the index backs a constraint
 }
 
 type accessMethod struct {

@@ -23,7 +23,9 @@ func TestRelationSizes(t *testing.T) {
 	check("reltuples > 0", "1012|16")
 	check("relname = 'WebLog'", "0|0")
 	check("relname = 'events_pkey'", "-1|0")
-	src.silent = true // no heartbeats, but the server itself reports 10 consuming rows
+	// Without heartbeats, the 10 rows of the consuming segment are still counted, because the
+	// server is queried directly.
+	src.silent = true
 	check("relname = 'events'", "1010|16")
 }
 
@@ -86,7 +88,8 @@ func TestNpgsqlLoadsTypes(t *testing.T) {
 			t.Errorf("type %s was not loaded", name)
 		}
 	}
-	for _, query := range queries[1:] { // There are no composite types or enums.
+	// Npgsql's remaining queries list composite types and enums, and must find none.
+	for _, query := range queries[1:] {
 		if rows := mustQuery(t, c, query); len(rows) > 0 {
 			t.Errorf("%s: %q", query, rows)
 		}

@@ -93,7 +93,7 @@ type constraint struct {
 	columns, keys     []int16
 	onDelete          string // a pg_constraint action code; see actionCodes
 	onUpdate          string
-	definition        string // text before the referenced table's name
+	definition        string // the constraint's SQL; for a foreign key, only the part before the referenced table's name
 	to                *entry // referenced table, or nil
 	rest              string // text after the referenced table's name
 }

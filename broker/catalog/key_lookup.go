@@ -42,8 +42,9 @@ func (c *Catalog) find(d *vtable.Def, col int, keys *column.Vector) *column.Batc
 		case keys.Kind() == schema.KindBytes:
 			few.addNamed(s, string(keys.Bytes(i)))
 		case keys.Value(i).I == 0 && (d.Cols[col].Name == "reltype" || d.Cols[col].Name == "confrelid"):
-			// The key 0 needs a full scan: reltype is 0 for every index, and confrelid is 0 for
-			// every constraint other than a foreign key.
+			// A lookup of OID 0 in these columns matches rows of many tables, so fall back to a
+			// full scan. pg_class.reltype is 0 for every index, and pg_constraint.confrelid is 0
+			// for every constraint other than a foreign key.
 			return nil
 		case d.Cols[col].Name == "confrelid":
 			few.addReferring(s, uint32(keys.Value(i).I))
@@ -132,7 +133,8 @@ func (c *Catalog) findRows(d *vtable.Def) func(*fn.Context, []int, int, *column.
 	}
 }
 
-// keysOf implements plan.Virtual.Keys for the name columns that support lookups.
+// keysOf implements plan.Virtual.Keys. For a column of d by which rows can be looked up by relation
+// name, the returned function lists all relation and index names. For other columns it returns nil.
 func (c *Catalog) keysOf(d *vtable.Def) func(int) *column.Vector {
 	return func(col int) *column.Vector {
 		if t := d.Cols[col].Type; isKeyColumn(d, col) && t.Kind() == schema.KindBytes {

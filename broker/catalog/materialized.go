@@ -31,7 +31,8 @@ func (c *Catalog) ViewDefinition(id uint32) (*ViewDefinition, error) {
 	return &ViewDefinition{Definition: o.Definition, ID: id, Name: o.SQLObject.Name, Stmt: stmt, Catalog: &boundCatalog{c, o.Refs}}, nil
 }
 
-// Rollups returns the populated materialized views that are pre-aggregated in a table's segments.
+// Rollups returns the populated materialized views on a table that are stored as pre-aggregates
+// inside the table's own segments instead of in a backing table.
 func (c *Catalog) Rollups(table uint32) (out []*ViewDefinition) {
 	for id, o := range c.snapshot().objects {
 		if o.Kind != KindMaterialized || o.Rollup != table || o.Empty {

@@ -98,7 +98,7 @@ type Column struct {
 
 // Ref binds a name in a definition to the object that it resolved to at creation.
 type Ref struct {
-	Schema string `json:"schema,omitempty"` // "" if unqualified
+	Schema string `json:"schema,omitempty"` // schema qualifier as written in the SQL, or ""
 	Name   string `json:"name"`
 	// ID identifies the table or object. It is 0 for a built-in relation.
 	ID uint32 `json:"id,omitempty"`
@@ -127,7 +127,7 @@ type object struct {
 	stmt     *sql.Statement
 	parseErr error
 
-	rules sync.Map // for a policy, caches *plan.RowRule by expression text
+	rules sync.Map // parsed expressions of a policy: SQL text → *plan.RowRule
 }
 
 func readObject(o *pb.SQLObject) *object {
@@ -136,7 +136,7 @@ func readObject(o *pb.SQLObject) *object {
 	if out.namespace == "" {
 		out.namespace = schema.PublicSchema
 	}
-	if o.Kind == KindFunction { // the stored name includes the parameter types
+	if o.Kind == KindFunction { // functions are stored as "name(parameter types)"
 		out.name, _, _ = strings.Cut(out.name, "(")
 	}
 	if o.Kind == access.KindACL { // package access decodes ACL definitions itself
@@ -218,8 +218,8 @@ func (s *snapshot) addObjects(objects []*pb.SQLObject, temps []*plan.Virtual) {
 	s.entries = slices.DeleteFunc(s.entries, func(e *entry) bool { return e.table == nil })
 }
 
-// takeStore removes the backing table of a materialized view from the entries, so that SQL cannot
-// name it, and returns it.
+// takeStore returns the table with the given ID, which stores the rows of a materialized view. It
+// also removes that table from the snapshot's relations, so that SQL cannot refer to it directly.
 func (s *snapshot) takeStore(id uint32) *schema.Table {
 	i := slices.IndexFunc(s.entries, func(e *entry) bool { return e.oid == tableOID(id) })
 	if i < 0 {
@@ -237,7 +237,7 @@ type commentKey struct{ id, column uint32 }
 type namespace struct {
 	name string
 	oid  uint32
-	id   uint32 // object ID; 0 unless the schema was created with CREATE SCHEMA
+	id   uint32 // ID of the SQL object that CREATE SCHEMA created; 0 for other schemas
 }
 
 func (s *snapshot) addNamespace(x namespace) {

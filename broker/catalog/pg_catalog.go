@@ -95,7 +95,7 @@ type classRow struct {
 	hasIndex           bool
 	options            any // reloptions, the options of the WITH clause; nil for none
 	checks             int
-	empty              bool // unpopulated materialized view
+	empty              bool // true for a materialized view that has not been populated
 	rules, triggers    bool
 	acl                access.ACL
 }

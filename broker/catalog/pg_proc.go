@@ -86,7 +86,8 @@ var procs = sync.OnceValue(func() *procTable {
 func (p *procTable) addDocumented(name, kind string) {
 	e := reference.Function(name)
 	if e == nil {
-		return // TestReferenceIsComplete reports the missing entry.
+		// Skip an undocumented function. TestReferenceIsComplete fails if there is one.
+		return
 	}
 	for _, sig := range e.Signatures("signature") {
 		var args []schema.Type

@@ -243,17 +243,18 @@ func (c *Catalog) CanViewSize(rights *access.Rights, oid uint32) bool {
 	return !ok || rights == nil || rights.CanViewStats(o) && !c.hasHiddenSource(rights, oid)
 }
 
-// hasHiddenSource reports whether a relation is a materialized view whose size would leak
-// information about hidden rows.
+// hasHiddenSource reports whether a relation is a materialized view over a table that policies
+// restrict for the user and whose statistics the user may not see. The size of such a view would
+// leak information about the table's hidden rows.
 func (c *Catalog) hasHiddenSource(rights *access.Rights, oid uint32) bool {
-	// The error only means that the view's query cannot be parsed. The list of source tables is
-	// still valid.
+	// Ignore the error. MaterializedSources fails only if the view's query cannot be parsed, and
+	// returns the source tables even then.
 	from, _, _ := c.MaterializedSources(oid)
 	return slices.ContainsFunc(from, func(o access.Object) bool { return rights.Restricted(o) && !rights.CanViewStats(o) })
 }
 
-// storesHiddenRows is like hasHiddenSource, but takes the name of the table that stores a
-// materialized view's rows.
+// storesHiddenRows reports whether raw names the backing table of a materialized view whose size
+// the user must not see (see hasHiddenSource).
 func (c *Catalog) storesHiddenRows(rights *access.Rights, raw string) bool {
 	return slices.ContainsFunc(c.snapshot().entries, func(e *entry) bool { return e.store != nil && e.store.Name == raw && c.hasHiddenSource(rights, e.oid) })
 }

@@ -16,7 +16,7 @@ type ResolvedRelation struct {
 	Raw     string // name in the cluster state; qualified unless the schema is public
 	Table   *schema.Table
 	Offline *schema.Table // OFFLINE table of a hybrid table
-	Object  *pb.SQLObject // set for a view or sequence
+	Object  *pb.SQLObject // stored definition of a view or sequence; otherwise nil
 	Store   *schema.Table // backing table of a materialized view, or nil
 	// Temporary marks a temporary table, and System a read-only built-in relation.
 	Temporary, System bool

@@ -17,8 +17,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// Sequence is the JSON form of a sequence in the cluster state. Brokers reserve ranges of offsets
-// that count from Last, and Value converts an offset to a sequence value.
+// Sequence is the JSON form of an SQL sequence in the cluster state. Brokers do not reserve values
+// directly, but ranges of offsets, which count increments from the field Last. The method Value
+// converts an offset to a sequence value.
 type Sequence struct {
 	Type      string `json:"type"`
 	Start     int64  `json:"start"`
@@ -71,7 +72,8 @@ func (q *Sequence) steps(from int64) uint64 {
 	return (uint64(from) - uint64(q.Min)) / uint64(-q.Increment)
 }
 
-// MaxPrefetch returns how many values a broker may preallocate without exhausting a short sequence.
+// MaxPrefetch returns how many values a broker may reserve in advance. The limit is about 1/1024 of
+// the values after Last, so that unused reservations do not exhaust a sequence with a small range.
 func (q *Sequence) MaxPrefetch() uint64 { return q.steps(q.Last)/1024 + 1 }
 
 // LastOf returns last_value and is_called after n values have been allocated.
@@ -150,7 +152,8 @@ func pgSequencesRows(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch,
 			continue
 		}
 		last, called, err := sysfn.SequenceState(ctx, e.oid)
-		if err != nil && sqlerr.Code(err) != sqlerr.InsufficientPrivilege { // last_value is NULL without the privilege
+		// If the user may not read the sequence, show last_value as NULL instead of failing.
+		if err != nil && sqlerr.Code(err) != sqlerr.InsufficientPrivilege {
 			return nil, err
 		}
 		var shown any

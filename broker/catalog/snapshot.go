@@ -16,16 +16,16 @@ import (
 // entry is a user relation. The OFFLINE and REALTIME tables of a hybrid table share one entry.
 type entry struct {
 	namespace string        // schema name
-	name      string        // unqualified
+	name      string        // relation name without the schema
 	view      *object       // set for a view; the table field then holds the view's columns
 	temp      *plan.Virtual // set for a temporary table; the table field then holds its columns
-	seq       *object       // set for a sequence
+	seq       *object       // the sequence's SQL object; nil for other relations
 	store     *schema.Table // backing table of a materialized view, or nil
-	table     *schema.Table // defines the columns
+	table     *schema.Table // table definition that supplies the relation's columns
 	realtime  *schema.Table // the REALTIME part of a table, or nil
 	offline   *schema.Table
 	oid       uint32
-	indexes   []*index // sorted by OID
+	indexes   []*index // the table's indexes, sorted by OID
 }
 
 // oidsPerTable is the number of OIDs reserved per table. In order, they identify the table, its
@@ -37,8 +37,11 @@ func tableOID(id uint32) uint32 { return firstUserOID + id*oidsPerTable }
 func (e *entry) indexOID() uint32      { return e.oid + 1 }
 func (e *entry) constraintOID() uint32 { return e.oid + 2 }
 func (e *entry) rowTypeOID() uint32    { return e.oid + 3 }
-func (e *entry) arrayTypeOID() uint32  { return e.rowTypeOID() + 1 } // must match the OID that schema.RowOf assumes
-func (e *entry) ruleOID() uint32       { return e.oid + 5 }
+
+// arrayTypeOID returns the OID of the array type of the relation's row type. It must be the row
+// type's OID plus one, because schema.RowOf assumes that.
+func (e *entry) arrayTypeOID() uint32 { return e.rowTypeOID() + 1 }
+func (e *entry) ruleOID() uint32      { return e.oid + 5 }
 
 // hasPrimaryKey reports whether the table has an enforced primary key.
 func (e *entry) hasPrimaryKey() bool {
@@ -59,15 +62,15 @@ type snapshot struct {
 	version uint64
 	entries []*entry // sorted by name
 	exact   map[string]*entry
-	folded  map[string][]*entry   // by lower-case name
-	byOID   map[uint32]*entry     // by the OIDs of the table, its primary key and that key's index
-	byHalf  map[uint32]*entry     // hybrid tables by OFFLINE and REALTIME table ID
+	folded  map[string][]*entry   // relations by lower-case name, for case-insensitive lookups
+	byOID   map[uint32]*entry     // relations by their own OID and by the OIDs of their primary key and its index
+	byHalf  map[uint32]*entry     // hybrid tables, by the table IDs of both their OFFLINE and REALTIME parts
 	indexed map[uint32]*entry     // tables by the OIDs of their indexes other than the primary key's
 	refers  map[string][]Referrer // foreign keys by referenced table
 
 	namespaces []namespace
 	objects    map[uint32]*object
-	functions  map[string][]*object // by lower-case name
+	functions  map[string][]*object // overloads of each user-defined function, by lower-case name
 	comments   map[commentKey]string
 	settings   map[string]*object // session defaults, keyed by "role@database"
 
@@ -77,7 +80,7 @@ type snapshot struct {
 
 	mu   sync.Mutex // guards the fields below
 	rows map[*vtable.Def]*column.Batch
-	keys map[schema.Type]*column.Vector // cache for allNames
+	keys map[schema.Type]*column.Vector // cached results of allNames, by vector type
 }
 
 func newSnapshot(tables []*schema.Table, version uint64, objects []*pb.SQLObject, temps []*plan.Virtual) *snapshot {

@@ -100,8 +100,9 @@ func (l Log) records(ctx context.Context, r *pb.CommitRun) ([]*pb.Commit, error)
 	return list, nil
 }
 
-// runSummary holds the dictionary-encoded Summary of each commit in a pb.CommitRun. All commits
-// from one stream have the same Summary, so millions of them fit in the cache.
+// runSummary holds the Summary (author, message and tables) of each commit in an archive
+// (pb.CommitRun), dictionary-encoded. All commits that ingest from one stream have the same
+// Summary, so millions of commits fit in the cache.
 type runSummary struct {
 	codes    []uint32
 	distinct []Summary

@@ -19,7 +19,8 @@ import (
 // Log reads the commits of one cluster state. Callers must not modify the records.
 type Log struct {
 	State *clusterview.State
-	// Controller and Cache are needed only if State has archived commits.
+	// Controller fetches the records of old commits that were archived out of State, and Cache
+	// caches them. Both may be nil if no commits are archived.
 	Controller api.Controller
 	Cache      *Cache
 }

@@ -16,7 +16,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// fakeController serves archives by their first commit and counts the requests.
+// fakeController serves archived commit records and counts the requests. Each archive is keyed by
+// the number of its first commit.
 type fakeController struct {
 	api.Controller
 	archives map[uint64][]byte

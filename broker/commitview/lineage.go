@@ -15,7 +15,7 @@ import (
 // totals sums up a commit's changes across all its tables.
 type totals struct {
 	rows, removed     uint64
-	rollback, horizon uint64 // commit numbers, or 0
+	rollback, horizon uint64 // commit rolled back to, and oldest commit retained from now on; 0 if not applicable
 	erased            bool
 }
 
@@ -29,7 +29,8 @@ func totalsOf(c *pb.Commit) (x totals) {
 	return x
 }
 
-// Lineage returns the rows of system.lineage that describe commits.
+// Lineage returns the rows of system.lineage for the commits that rolled back, erased or expired
+// the history of temporal tables.
 func Lineage(ctx context.Context, log commitlog.Log) (list []sysinfo.LineageEntry, _ error) {
 	commits, err := log.Removals(ctx)
 	for _, c := range commits {

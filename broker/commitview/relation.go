@@ -22,10 +22,11 @@ type Access uint8
 // The levels of access to a commit. Each level also reveals everything that the lower levels do.
 const (
 	Nothing   Access = iota
-	Existence        // the commit's number, time, tables and rollback target
-	Counts           // the numbers of rows that the commit added and removed
-	// Everything also reveals the author, message, idempotency token and hash. The message and
-	// token can contain row values, and the hash can confirm a guess about the rows.
+	Existence        // reveals the commit's number, time, tables and, for a rollback, the commit rolled back to
+	Counts           // also reveals how many rows the commit added and removed
+	// Everything also reveals the commit's author, message, idempotency token and hash. They are
+	// sensitive because the message and token can contain row values, and a user could verify
+	// guessed rows against the hash.
 	Everything
 )
 
@@ -169,8 +170,9 @@ func (r relation) rows(ctx *fn.Context, log commitlog.Log, need []int, numbers [
 		return slices.ContainsFunc(names, func(name string) bool { return slices.Contains(need, r.def.Index[name]) })
 	}
 	needsTime, needsRecord := needs("committed_at"), needs("token", "rows", "rollback_to", "hash", "removed_rows")
-	// The summary is also needed for authorization, because it lists the commit's tables. The
-	// exception is a session that may see commits regardless of their tables.
+	// A commit's summary lists its tables, which determine whether the session may see the commit.
+	// Read the summary even if no requested column needs it, unless the session may see all
+	// commits.
 	needsSummary := needs("author", "message", "tables") || r.access(ctx, nil) == Nothing
 	out := vtable.NewRowset(r.def.Only(need), "commit", "committed_at", "parent", "author", "message", "token", "tables", "rows", "rollback_to", "hash", "removed_rows")
 	for _, n := range numbers {

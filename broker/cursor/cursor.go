@@ -41,7 +41,7 @@ type Cursor struct {
 	Columns []plan.OutCol
 	// start runs a portal's query at the first fetch, and is nil afterwards.
 	start func() (Source, *authz.Watch, error)
-	// query is nil once all rows have been read.
+	// query is the running query that supplies the rows. It is nil once all rows have been read.
 	query Source
 	// watch rechecks privileges before spooled rows are returned.
 	watch *authz.Watch
@@ -118,7 +118,8 @@ func (c *Cursor) spoolRest(spill *resource.Spill) error {
 	return c.spool.add(c.batch.Slice(int(from-c.first), c.batch.N), from)
 }
 
-// Begin starts a fetch, and invalidates earlier fetches.
+// Begin prepares the cursor for a fetch: it rechecks privileges and starts or resumes the query.
+// The result of an earlier fetch can no longer be read afterward.
 func (c *Cursor) Begin() (err error) {
 	if c.broken {
 		return c.unusable()
@@ -185,7 +186,9 @@ func (c *Cursor) pull() error {
 			c.close()
 			return err
 		}
-		c.spool = nil // the cursor is now forward-only
+		// The rows no longer fit in memory. Continue without retaining them, which means that the
+		// cursor can only move forward.
+		c.spool = nil
 	}
 	c.batch, c.first = b, first
 	return nil

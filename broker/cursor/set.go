@@ -26,7 +26,7 @@ func NewSet(spill *resource.Spill, now func() time.Time) *Set {
 type Spec struct {
 	Name, Text string
 	Columns    []plan.OutCol
-	Savepoints int // number of savepoints in the transaction
+	Savepoints int // savepoints open at declaration; determines whether ROLLBACK TO closes the cursor
 	// Start runs the query. After an error, the Source must be nil.
 	Start func() (Source, *authz.Watch, error)
 }

@@ -29,7 +29,7 @@ type spool struct {
 type spoolBlock struct {
 	first int64 // number of its first row
 	rows  int
-	data  []byte // nil for a block in the file
+	data  []byte // encoded rows; nil if they were spilled to the file
 	at    int64  // offset in the file
 	size  int
 }

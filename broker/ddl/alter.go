@@ -72,7 +72,7 @@ func (t *Table) Alter(c *pg.AlterTableCmd) error {
 				return nil
 			}
 		}
-		if t.Foreign(c.Name) != nil { // foreign keys are always validated when they are added
+		if t.Foreign(c.Name) != nil { // nothing to do, because foreign keys are always validated when they are added
 			return nil
 		}
 		return sqlerr.New(sqlerr.UndefinedObject, "constraint %q of relation %q does not exist", c.Name, t.Schema.Name)
@@ -303,8 +303,9 @@ func (t *Table) alterType(c *pg.AlterTableCmd) error {
 			return nil
 		}
 		if t.config["temporalConfig"] != nil {
-			// A rewrite stores the converted values in a new column, so queries as of earlier
-			// commits would see NULL.
+			// This type change requires converting the values into a new column. The earlier row
+			// versions of a temporal table would lack that column, so time travel queries would see
+			// NULL.
 			return sqlerr.New(sqlerr.FeatureNotSupported, "cannot change the column type: rewriting a temporal table is not supported").
 				WithDetail("The history of column %q cannot be converted.", f.Name).
 				WithHint("Add a column of the new type and fill it with UPDATE.")

@@ -176,8 +176,8 @@ func (t *Table) indexColumn(x *Index, name string) error {
 	return nil
 }
 
-// noticeScanned notifies the client that CREATE INDEX was accepted although segments cannot index
-// the column.
+// noticeScanned tells the client that CREATE INDEX succeeds but builds no index on f, because f's
+// type cannot be indexed.
 func (t *Table) noticeScanned(f *schema.Field) {
 	t.notice("queries will scan column " + f.Name + " because values of type " + f.Type.String() + " cannot be indexed")
 }
@@ -189,7 +189,7 @@ func unknownMethodError(name string) error {
 			methods = append(methods, t.Name)
 		}
 		if t == indextype.JSON {
-			methods = append(methods, "gin") // PostgreSQL's name for it
+			methods = append(methods, "gin") // PostgreSQL's name for the JSON index method
 		}
 	}
 	last := len(methods) - 1

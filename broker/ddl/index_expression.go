@@ -70,8 +70,8 @@ func (x *Index) ExpressionIndex(s *schema.Schema, name string) *schema.UniqueInd
 		if renamed, err := storedexpr.RenameColumns(text, schema.ColumnExpression, names); err == nil {
 			return renamed
 		}
-		// Only an empty predicate fails to parse. All other expressions were parsed before they
-		// were stored.
+		// Renaming fails only for the empty Where of an index that is not partial. All other
+		// expressions were parsed successfully before they were stored.
 		return text
 	}
 	out := &schema.UniqueIndex{Name: name, Where: rename(x.Where)}
@@ -123,7 +123,9 @@ func (t *Table) indexExpression(x *Index, part string, expr *pg.Node) error {
 		t.notice("queries will evaluate " + part + " for each row because an expression over multiple columns cannot be indexed")
 	}
 	if len(fields) != 1 {
-		return nil // The session rejects an expression without columns when it binds the expression.
+		// There is no single column to index. An expression without any column is rejected later,
+		// when the session binds it.
+		return nil
 	}
 	if columnsKey(x.Method, schema.Text) == "" {
 		return unknownMethodError(x.Method)

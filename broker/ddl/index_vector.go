@@ -70,7 +70,8 @@ func vectorSettings(x *Index, class, options []*pg.Node) (map[string]any, error)
 		if vectorOptions[name] == "" {
 			return nil, sqlerr.New(sqlerr.InvalidParameter, "unrecognized parameter %q", d.Defname).WithHint("Valid parameters are m, ef_construction and dimensions.")
 		}
-		out[vectorOptions[name]], x.With = value, append(x.With, name+"='"+value+"'") // needs no escaping: only numbers are valid
+		// value is quoted without escaping, because only numbers are valid for these options.
+		out[vectorOptions[name]], x.With = value, append(x.With, name+"='"+value+"'")
 	}
 	return out, nil
 }

@@ -35,8 +35,8 @@ func (t *Table) keyFields(names []*pg.Node, f *schema.Field, what string, loc in
 		}
 		switch f := &t.Schema.Fields[t.Schema.Index(name)]; {
 		case !f.Type.Keyable() && f.Type.ID != schema.TypeJSON:
-			// The type json gets the error below instead, because PostgreSQL does not allow it in a
-			// key either.
+			// Report the type as an Alluvium limitation. json is excluded because PostgreSQL does
+			// not allow it in a key either, so the next case reports it as a user error.
 			return nil, sqlerr.Unsupported("a key column of type " + f.Type.String()).At(loc)
 		case !f.Type.Keyable():
 			return nil, sqlerr.New(sqlerr.UndefinedObject, "column %q of type %s cannot be part of %s", f.Name, f.Type, what).At(loc)

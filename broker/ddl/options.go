@@ -232,7 +232,8 @@ func (t *Table) CheckStreamOptions(known func(cfg *schema.StreamConfig, key stri
 		return nil //nolint:nilerr // The controller rejects the config and reports all of its errors.
 	}
 	for _, key := range slices.Sorted(maps.Keys(t.streamOptions)) {
-		// Properties holds the keys that the config parser has not consumed itself.
+		// The config parser leaves the keys that it does not recognize in Properties. Reject such a
+		// key unless the stream source reads it.
 		if _, left := cfg.Stream.Properties[key]; left && !known(cfg.Stream, key) {
 			return unrecognized(t.streamOptions[key]).WithDetail("Streams of type %s do not have this option.", cfg.Stream.Kind)
 		}

@@ -30,8 +30,9 @@ type Table struct {
 	Renamed map[string]string
 	// Notices lists messages for the client about clauses that were ignored or adapted.
 	Notices []string
-	// LooseKeys is true if enforce_constraints is off. Foreign keys are then omitted, and
-	// constraints that the table cannot enforce are ignored instead of rejected.
+	// LooseKeys is true if the setting enforce_constraints is off. FOREIGN KEY clauses are then
+	// ignored. Other constraints that the table cannot enforce are ignored too, instead of failing
+	// the statement.
 	LooseKeys bool
 	// Versioning holds the temporal clauses of CREATE TABLE, or nil. It must be set before Create.
 	Versioning *sql.Versioning
@@ -51,11 +52,13 @@ type Table struct {
 	config map[string]any
 	// temporalKey is the PRIMARY KEY of a new temporal table, without its period.
 	temporalKey []string
-	exists      bool // false during CREATE TABLE
+	exists      bool // the table already exists; false during CREATE TABLE
 	// changed names the columns that are new, and those whose type change affects their values or
 	// the behavior of operators.
 	changed []string
-	// unpadded names the new columns of type bpchar without a length, which are stored as varchar.
+	// unpadded names the new columns that were declared as bpchar (blank-padded char) without a
+	// length. They are stored as varchar, in which trailing spaces are significant, so they are
+	// rejected in the key of a temporal table.
 	unpadded []string
 	// streamOptions maps each key of streamConfigs that the statement has set to the name of the
 	// SQL option that set it.

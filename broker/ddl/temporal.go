@@ -151,8 +151,9 @@ func (t *Table) checkComputedOnRead() error {
 		opt := plan.Options{Catalog: plan.OneTable{Table: &schema.Table{Schema: t.Schema}}, Dialect: fn.Postgres}
 		_, err = sqlbind.Statement(&fn.Context{Context: context.Background(), Dialect: fn.Postgres}, tree.Statement(q.Node()), opt)
 		if sqlerr.Code(err) == sqlerr.UndefinedFunction {
-			// The expression was bound without user-defined functions, so it calls one or an
-			// unknown function. The session reports all other binding errors later.
+			// The catalog used above has no user-defined functions, so this error means that the
+			// expression calls a function that is not built in. Other binding errors are ignored
+			// here, because the session reports them later.
 			return sqlerr.New(sqlerr.FeatureNotSupported, "generated column %q cannot call user-defined or unknown functions because it depends on valid time", f.Name)
 		}
 	}

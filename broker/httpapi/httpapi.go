@@ -277,8 +277,8 @@ func (h *Handler) openInDialect(r *http.Request, dialect fn.Dialect, limit int64
 	var author *auth.Principal
 	header := r.Header.Get(api.ReadsOnlyHeader)
 	if strings.HasPrefix(header, "{") {
-		// A JSON object identifies the principal who wrote the SQL. Any other header value means
-		// that the caller wrote it.
+		// The header holds the principal who wrote the SQL, as JSON. A value that is not JSON, such
+		// as "1", makes the session read-only without naming a separate author.
 		if err := json.Unmarshal([]byte(header), &author); err != nil {
 			return nil, sqlerr.New(sqlerr.InvalidParameter, "invalid header %s: %w", api.ReadsOnlyHeader, err)
 		}
@@ -322,7 +322,8 @@ func (h *Handler) statements(ctx context.Context, r *http.Request, s *session.Se
 	return resp, s.CommitImplicit(ctx)
 }
 
-// scopeOf returns the scope of a request's implicit transaction.
+// scopeOf returns whether a request's implicit transaction covers a single statement or a script of
+// several.
 func scopeOf(stmts []sql.Statement) txn.Scope {
 	if len(stmts) > 1 {
 		return txn.ScriptScope
@@ -384,8 +385,8 @@ func (h *Handler) list(w http.ResponseWriter, r *http.Request) {
 func (h *Handler) reader(r *http.Request) bool { return h.cfg.Reader != nil && h.cfg.Reader(r) }
 
 // owner returns the user whose statements a non-administrator may list and cancel. For an API token
-// with row filters, it returns a name that matches no user. Such a token shares its user name with
-// its creator's other tokens, whose statements it must not see.
+// with row filters, it returns a name that matches no user. All tokens of one user run under the
+// same user name, so a filtered token could otherwise see the statements of the others.
 func (h *Handler) owner(r *http.Request) string {
 	if p := auth.PrincipalOf(r.Context()); p != nil && len(p.Filters) > 0 {
 		return h.identity(r)

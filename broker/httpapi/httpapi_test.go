@@ -293,7 +293,8 @@ func TestPartialResult(t *testing.T) {
 	}
 }
 
-// The warning about a stopped partition is appended to the warnings about ignored query options.
+// A query on a table whose ingestion has stopped succeeds with a warning. That warning must not
+// replace the one about the ignored "trace" option.
 func TestStoppedTableWarns(t *testing.T) {
 	c := testengine.New(t)
 	c.Stop("a partition is stopped")

@@ -193,8 +193,9 @@ func (q *ingestRequest) run() (report bulk.RecordsReport, _ error) {
 }
 
 // readBody reads the whole request body and returns it decompressed. There are two reasons not to
-// stream it: the idempotency digest must be known even if the rows are rejected, and a slow client
-// must not keep uncommitted blocks on the servers.
+// stream the body into the table. The hash of the whole body, which identifies retries, is needed
+// even if the rows are rejected. And a slow client must not make servers hold uncommitted rows for
+// a long time.
 func (q *ingestRequest) readBody(in *bulk.CopyIn) ([]byte, error) {
 	if q.r.ContentLength > maxIngestBody {
 		return nil, errBodyTooLarge

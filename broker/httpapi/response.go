@@ -52,7 +52,7 @@ type response struct {
 	Command                       string      `json:"command,omitempty"`  // PostgreSQL's command tag, e.g. "INSERT 0 3"
 	MoreRows                      bool        `json:"moreRows,omitempty"` // the row limit truncated the result
 	Writes                        bool        `json:"writes,omitempty"`   // the request may have changed something
-	*cursorPage                               // paging metadata; set only for getCursor=true
+	*cursorPage                               // paging fields; nil unless the client requested a paged result with getCursor=true
 }
 
 type resultTable struct {

@@ -14,7 +14,7 @@ import (
 // grows.
 type rowBlocks struct {
 	blocks [][]byte
-	limit  int64 // in bytes; 0 means no limit
+	limit  int64 // maximum size of the buffered result in bytes; 0 means no limit
 	held   int64
 }
 
@@ -43,7 +43,8 @@ func (r *rowBlocks) add(ctx *fn.Context, b *column.Batch) error {
 	return r.check()
 }
 
-// begin starts a block. The first block is small, because most results are.
+// begin allocates the next buffer for encoded rows. The first buffer is small, because most query
+// results are small.
 func (r *rowBlocks) begin() error {
 	room := rowBlockBytes
 	if len(r.blocks) == 0 {

@@ -33,7 +33,7 @@ type rowLines struct {
 	ctx     *fn.Context
 	buf     []byte
 	rows    int64
-	maxRows int64 // 0 means no limit
+	maxRows int64 // maximum number of rows to send; 0 means no limit
 }
 
 func (l *rowLines) begin(res *session.Result) error {
@@ -104,7 +104,8 @@ func (h *Handler) sendLines(out *streamWriter, res *session.Result, a *requestOp
 	resp.Writes = writes
 	resp.addStats(res.Stats())
 	for _, n := range res.Notices() {
-		// addStats has already reported the notices that are derived from the statistics.
+		// Avoid duplicates: skip the warnings and the partial result notice that addStats has
+		// already put into resp.
 		if !slices.Contains(resp.Warnings, n.Message) && n.Code != sqlerr.PartialResult {
 			a.addNotice(n)
 		}

@@ -315,8 +315,9 @@ func drain(res *session.Result) error {
 	}
 }
 
-// send streams a result. It reads the first batch before writing, so that early errors get a status
-// code. It completes the response only if commit succeeds.
+// send streams a result. It reads the first batch before writing anything, so that an early error
+// can still set the HTTP status. After the last row it calls commit to commit the transaction, and
+// completes the response only if that succeeds.
 func (f *rowFormat) send(out *streamWriter, res *session.Result, warnings []string, commit func() error) error {
 	first, err := res.Next()
 	if err != nil {
@@ -350,7 +351,8 @@ func (f *rowFormat) send(out *streamWriter, res *session.Result, warnings []stri
 			WithHint("Streaming formats cannot return partial results. Request application/json instead.")
 	}
 	if st := res.Stats(); st.Snapshot != nil {
-		// The snapshot is known only after the last row, so it is sent as an HTTP trailer.
+		// The snapshot that the query read is known only after the last row, when the headers have
+		// already been sent, so it goes into an HTTP trailer.
 		h.Set(http.TrailerPrefix+"Alluvium-Snapshot", st.Snapshot.String())
 	}
 	if err := commit(); err != nil {

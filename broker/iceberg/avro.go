@@ -67,7 +67,8 @@ func avroFile[T any](schema string, codec *avro.Schema, meta []headerEntry, reco
 	if data, err = headerCodec().AppendEncode([]byte(avroMagic), &header); err != nil {
 		return nil, err
 	}
-	// The sync marker, which ends the header, is a hash of the content.
+	// An Avro header ends with a sync marker, which is usually random. Derive it from a hash of the
+	// content instead, so that the file is deterministic.
 	data = data[:len(data)-len(header.Sync)]
 	sum := sha256.Sum256(slices.Concat(data, block.Data))
 	copy(block.Sync[:], sum[:])

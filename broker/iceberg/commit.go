@@ -20,8 +20,9 @@ type Snapshot struct {
 	// ID must increase with the version of the source data. 0 picks the next free ID, and skips the
 	// snapshot if the rows are unchanged.
 	ID int64
-	// Mark identifies the commit history that the source data belongs to. Two snapshots are the
-	// same only if both ID and Mark match.
+	// Mark tells apart different source data with the same ID. An export of a temporal table uses
+	// the commit number as ID and the commit hash as Mark. Two snapshots are the same only if both
+	// match.
 	Mark string
 	At   time.Time // timestamp of the exported version of the data
 	// Summary holds additional snapshot summary entries.
@@ -36,8 +37,8 @@ const (
 	propertySpec = "alluvium.partition-spec"
 )
 
-// Has reports whether the snapshot already exists. If so, it returns the row count and applies
-// s.Tags.
+// Has reports whether the Iceberg table already has snapshot s. If so, it returns the snapshot's
+// row count, and creates or moves the tags in s.Tags.
 func (w *Writer) Has(ctx context.Context, s *Snapshot) (rows int64, ok bool, err error) {
 	t := w.table
 	old, err := t.meta.has(s)
@@ -101,15 +102,16 @@ func (w *Writer) Commit(ctx context.Context, s *Snapshot) error {
 // tableDefaults identifies a table's current schema, partition spec and sort order.
 type tableDefaults struct {
 	schema, spec, sort int32
-	columns            string // value of the table property propertyColumns
+	columns            string // encoded mapping from source columns to Iceberg field IDs; see propertyColumns
 }
 
 func (m *metadata) defaults() tableDefaults {
 	return tableDefaults{m.SchemaID, m.SpecID, m.SortID, m.Properties[propertyColumns]}
 }
 
-// snapshot writes a snapshot's manifests and adds the snapshot to m. If it is older than the
-// current snapshot, the table's default schema, partition spec and sort order are reset to before.
+// snapshot writes the manifests for s and adds s to m. Exporting a snapshot that is older than the
+// current one must not change the table's default schema, partition spec and sort order, so in that
+// case they are restored from the argument before.
 func (w *Writer) snapshot(ctx context.Context, m *metadata, s *Snapshot, before tableDefaults) (list string, changed bool, err error) {
 	parent, current, err := m.chooseParent(s.ID)
 	if err != nil {
@@ -183,8 +185,10 @@ type counts struct {
 	addedBytes, removedBytes, totalBytes int64
 }
 
-// compare diffs the writer's files against the parent's files in old. It fails rather than re-add a
-// file that was concurrently removed, because snapshot expiry deletes removed files.
+// compare builds the manifest entries of snapshot id by comparing the writer's data files with old,
+// the files of the parent snapshot. It fails if the writer reuses a file that a concurrent commit
+// has since removed. Adding that file again would be unsafe, because Iceberg's snapshot expiry
+// deletes removed files.
 func (w *Writer) compare(old map[string]*entry, id int64) (all []*entry, c counts, err error) {
 	kept := map[string]bool{}
 	for _, f := range w.files {

@@ -40,7 +40,7 @@ type layout struct {
 	Spec       partitionSpec
 	Sort       int32
 	Partitions []Partition
-	types      []typeMapping // one per column
+	types      []typeMapping // Iceberg and Parquet type of each column
 }
 
 // firstPartitionField is the lowest partition field ID.

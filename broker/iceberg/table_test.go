@@ -120,7 +120,7 @@ func TestSnapshots(t *testing.T) {
 	f(3, "x", march, three+", current 4", "") // an older snapshot does not become current
 	const five = three + ", 5: 0 rows 0 files +0 -2"
 	f(5, "x", nil, five+", current 5", "")
-	f(0, "", nil, five+", current 5", "") // without an ID, unchanged rows add no snapshot
+	f(0, "", nil, five+", current 5", "") // with ID 0 (auto-assign), no snapshot is added if the rows are unchanged
 	f(0, "", january, five+", 6: 2 rows 1 files +1 -0, current 6", "")
 
 	tab, err := Open(context.Background(), store, "lake/t/")

@@ -29,7 +29,7 @@ type Writer struct {
 	layout *layout
 	old    map[string]string // URIs of the parent snapshot's files, by content hash (see stemOf)
 	prefix string            // name prefix for new files
-	open   map[string]*part  // keyed by the encoded partition values
+	open   map[string]*part  // Iceberg partitions being written, by their encoded partition values
 	size   int64             // approximate bytes of buffered rows and open files
 	files  []*dataFile
 	ended  map[string]bool // content hashes of the finished files (see stemOf)
@@ -42,7 +42,7 @@ type part struct {
 	rows   *column.Batch // buffered rows that are not yet written to the file
 	file   *rowFile
 	size   int64 // uncompressed bytes in file
-	held   int64 // contribution to Writer.size
+	held   int64 // bytes of memory counted for this partition in Writer.size
 }
 
 // Writer returns a writer for snapshot x, whose rows have shape s.

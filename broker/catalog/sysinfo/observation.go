@@ -23,7 +23,9 @@ func (o Observation) Size(s *Segment) (rows, bytes int64, ok bool) {
 func (o Observation) LiveRows(s *Segment, stored int64) int64 {
 	hidden := s.Deleted
 	for _, id := range s.Servers {
-		// A dead server never corrects its provisional count for an unsealed segment.
+		// Use a replica's count of superseded rows only if its server is alive or the segment is
+		// sealed (ONLINE). The count for a consuming segment is provisional, and a dead server
+		// would never correct it.
 		in := o[id]
 		if r := in.Segments[s.Name]; in.responsive() || r.State == "ONLINE" {
 			hidden = max(hidden, r.Superseded)
@@ -58,7 +60,7 @@ type Observation map[string]InstanceReport
 type InstanceReport struct {
 	// State is ALIVE, DRAINING, SILENT (no heartbeat for a lease period), or UNKNOWN or "".
 	State string
-	Seen  time.Time // zero means unknown
+	Seen  time.Time // time of the last heartbeat; zero if unknown
 	// Segments holds a server's replicas by segment name.
 	Segments map[string]SegmentReport
 }

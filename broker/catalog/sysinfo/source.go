@@ -89,7 +89,7 @@ type Source interface {
 
 // Instance is a process of the cluster.
 type Instance struct {
-	ID       string // Server_<host>_<port>
+	ID       string // instance ID, for example Server_<host>_<port>
 	Role     string // controller, broker, server, minion
 	Host     string
 	Port     int
@@ -97,7 +97,7 @@ type Instance struct {
 	HTTPPort int
 	Tags     []string
 	Version  string
-	Started  time.Time // zero means unknown
+	Started  time.Time // start time of the process; zero if unknown
 	// Processor is the CPU model and Kernels the SIMD instruction set in use; "" means unknown.
 	Processor, Kernels string
 	// SegmentFormat is the newest segment format that the instance knows; 0 if it reports none.
@@ -119,7 +119,7 @@ type Segment struct {
 	Name      string
 	Partition int32
 	State     string // CONSUMING, COMMITTED, DURABLE, …; STAGED and RETIRED are invisible to queries
-	Rows      int64  // stored, including deleted rows
+	Rows      int64  // number of stored rows, including deleted rows
 	Deleted   int64  // rows that a DELETE or UPDATE has removed
 	Bytes     int64
 	MinTime   time.Time
@@ -133,14 +133,14 @@ type Segment struct {
 	Encryption, KMSKey string
 	Warnings           []string // problems with row timestamps
 	Servers            []string // assigned replicas
-	Tier               string   // "" if none
+	Tier               string   // name of the segment's storage tier, or ""
 	Remote             bool     // queries read it from the deep store
 }
 
 // RemoteReads holds one server's statistics, since startup, on the segments of a table that it
 // reads from the deep store.
 type RemoteReads struct {
-	Table, Instance string // Table includes the type suffix
+	Table, Instance string // table name with its _OFFLINE or _REALTIME suffix, and server ID
 	Segments, Bytes int64
 	// InMemory and OnDisk are the bytes in the block cache.
 	InMemory, OnDisk   int64
@@ -167,17 +167,17 @@ type StreamRead struct {
 // Consumer is a partition that a server consumes.
 type Consumer struct {
 	Table     string
-	Partition int32 // -1 for a table whose stream was never read
+	Partition int32 // stream partition; -1 in the placeholder for a table whose stream was never read
 	Instance  string
 	Segment   string
 	State     string
 	Offset    string
 	Latest    string
-	LagRows   int64 // -1 means unknown
-	LagMillis int64 // -1 means unknown
+	LagRows   int64 // stream records not yet consumed; -1 if unknown
+	LagMillis int64 // how far the consumer is behind the stream; -1 if unknown
 	Rows      int64
 	Error     string
-	Since     time.Time // zero means unknown
+	Since     time.Time // when the consumer entered its current state; zero if unknown
 	Heard     time.Time // last response from the stream; zero if unknown
 }
 
@@ -186,7 +186,7 @@ type Gap struct {
 	Table     string
 	Partition int32
 	From, To  string
-	Count     int64 // -1 means unknown
+	Count     int64 // number of lost records; -1 if unknown
 	At        time.Time
 	Reason    string
 }
@@ -272,20 +272,22 @@ func (s *Setting) BaseValue(shown string) string {
 // commit that rolled back or removed rows.
 type LineageEntry struct {
 	Table, Kind, Name string
-	From, To          uint64 // range of commits covered, or the target of a rollback
+	From, To          uint64 // inclusive range of commit numbers; for a rollback, both are the commit rolled back to
 	Rows, Removed     uint64
-	Parts             uint64 // number of source segments; 1 if not merged
+	Parts             uint64 // number of segments that were merged into this one; 1 if there was no merge
 	At                time.Time
 }
 
 // Key describes one table's use of one encryption key.
 type Key struct {
-	// Key is "" for unencrypted segments. Current is true if new segments use the key.
+	// Key names the encryption key, and is "" in the row that counts unencrypted segments. Current
+	// is true if the table's new segments use the key.
 	Key, Table               string
 	Current                  bool
 	Segments, Bytes, Retired int64
-	// State is IN_USE or RETIRED. If the key is unusable and has therefore locked the table, State
-	// and Error give the reason. LockedSince is set if any key has locked the table.
+	// State is normally IN_USE or RETIRED. A table is locked (disabled) while one of its encryption
+	// keys is unusable. For that key, State and Error describe the problem. LockedSince is the time
+	// of the lock, and is set for all keys of a locked table.
 	State, Error string
 	LockedSince  time.Time
 }
@@ -306,7 +308,7 @@ type Job struct {
 // Route is a broker's view of one server's health and latency.
 type Route struct {
 	Server string
-	State  string    // GOOD, LEAVING, SLOW, STARTING, SILENT
+	State  string    // the server's routing.HealthRank: GOOD, LEAVING, SLOW, STARTING or SILENT
 	Since  time.Time // last state change, or zero
 	// Running is the number of requests in flight, and Asked the number of completed requests.
 	// Failed counts errors. Outrun counts the requests for which a hedged request to another

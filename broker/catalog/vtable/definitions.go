@@ -41,11 +41,11 @@ type Def struct {
 	RowType uint32 // OID of the row type; its array type is RowType+1, as in schema.RowOf
 	Kind    string // relkind: r (table) or v (view)
 	Cols    []plan.OutCol
-	Index   map[string]int // column by name
+	Index   map[string]int // position in Cols, by column name
 	skip    []bool         // columns that the query does not read; may be nil
 }
 
-// Only returns a copy of d that skips all columns except need.
+// Only returns a copy of d for which a Rowset builds only the columns whose positions are in need.
 func (d *Def) Only(need []int) *Def {
 	part := *d
 	part.skip = make([]bool, len(d.Cols))
@@ -111,7 +111,9 @@ func columnType(name string) schema.Type {
 	if _, ok := pgtype.NamedType(name); !ok && name != "_pg_statistic" {
 		panic("catalog: unknown column type " + name)
 	}
-	return schema.Text // unsupported types occur only in empty relations
+	// Use text for PostgreSQL types that Alluvium lacks. Such columns occur only in relations that
+	// have no rows.
+	return schema.Text
 }
 
 // Description returns the built-in comment on a system table, or on its column sub (from 1). It

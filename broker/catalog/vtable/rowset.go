@@ -15,7 +15,8 @@ type Rowset struct {
 	vary  []*column.Vector // vectors of the named columns; nil if the query does not read the column
 }
 
-// NewRowset returns an empty rowset in which the named columns get a value per row.
+// NewRowset returns an empty Rowset for def. names lists the columns whose values are passed to
+// Add, in that order. Done fills in the other columns.
 func NewRowset(def *Def, names ...string) *Rowset {
 	r := &Rowset{def: def}
 	r.batch.Cols = make([]*column.Vector, len(def.Cols))

@@ -62,13 +62,15 @@ func TestReplanAfterLargeBuildSide(t *testing.T) {
 		}
 	}
 	run(prepare(join), "240000", true)
-	run(prepare(join), "240000", false) // the plan cache now has the corrected plan
+	run(prepare(join), "240000", false) // no re-planning, because the first run cached the corrected plan
 	run(prepare(join+" HAVING random() < 2"), "240000", false)
-	run(prepare("SELECT 1 UNION ALL "+join), "240000", false) // too late to re-plan once a row has been returned
+	// The first branch of the UNION returns a row before the join starts, so the query can no
+	// longer be re-planned.
+	run(prepare("SELECT 1 UNION ALL "+join), "240000", false)
 
 	// Re-planning must use the settings under which the statement was prepared, not the current
 	// ones.
-	p := prepare(join + " HAVING 7 / 2 = 3") // false in Pinot's dialect, where 7 / 2 is 3.5
+	p := prepare(join + " HAVING 7 / 2 = 3") // true now, but false after the switch to Pinot's dialect, where 7 / 2 is 3.5
 	run(prepare("SET dialect = 'pinot'"), "", false)
 	run(p, "240000", true)
 }

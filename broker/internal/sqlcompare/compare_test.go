@@ -89,8 +89,9 @@ const (
 func compareRecord(t *testing.T, ours engine, r *Record) {
 	t.Helper()
 	got := normalize(r.SQL, ours.query(r.SQL))
-	// The recorded statements call every PostgreSQL function. Where PostgreSQL fails, an
-	// unimplemented function may fail with "not supported" instead.
+	// The recorded statements call every PostgreSQL function, including some that Alluvium lacks.
+	// If the call failed in PostgreSQL too, accept Alluvium's "not supported" error (0A000) in
+	// place of the recorded error.
 	missing := got.Error == "0A000" && strings.HasPrefix(got.Text, "the function ") && r.Result.Error != ""
 	if !missing && !Same(got, &r.Result) {
 		t.Error(Difference(r.SQL, got, &r.Result))

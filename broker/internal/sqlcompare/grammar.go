@@ -261,7 +261,8 @@ func (g *grammar) selectQuery(s scope, kinds []kind) *Syntax {
 	list := selectList(exprs)
 
 	qualifies := len(in.inputs) > 0 && !g.standard && g.oneIn(2) && g.uses(featureWindow)
-	head, tail := seq("SELECT "), g.tail(len(kinds), !windows && !qualifies) // no WITH TIES together with window functions or QUALIFY
+	// Allow FETCH FIRST … WITH TIES only in a query without window functions and QUALIFY.
+	head, tail := seq("SELECT "), g.tail(len(kinds), !windows && !qualifies)
 	switch g.r.IntN(12) {
 	case 0, 1:
 		head, tail = seq("SELECT ", optional("DISTINCT ")), g.tail(len(kinds), false)
@@ -301,8 +302,9 @@ func (g *grammar) groupBy(in scope) (*Syntax, []groupKey, scope) {
 		case c.kind == kCoin:
 			continue
 		case g.oneIn(6):
-			// Generate only standard SQL here. If the select list repeats a group key whose
-			// subquery has QUALIFY, the two are not recognized as the same expression.
+			// Keep QUALIFY out of this GROUP BY expression by generating only standard SQL. The
+			// select list may repeat the expression, and Alluvium does not recognize two copies of
+			// a subquery with QUALIFY as equal.
 			restore := g.standard
 			g.standard = true
 			if g.spend(featureSubquery) {
@@ -318,7 +320,7 @@ func (g *grammar) groupBy(in scope) (*Syntax, []groupKey, scope) {
 	}
 	out := in.empty().with(visible)
 	if out.rows = &in; g.oneIn(2) {
-		// Restrict aggregate arguments to the last relation in FROM.
+		// In half of the queries, aggregate only columns of the last relation in FROM.
 		in.inputs = in.inputs[len(in.inputs)-1:]
 	}
 	switch {
@@ -458,7 +460,8 @@ func (g *grammar) source(s scope, lateral bool) (*Syntax, []col) {
 }
 
 // derived generates a query for FROM or WITH and returns it with its output types. It sometimes
-// adds a volatile column of type kCoin after the requested ones.
+// appends a column that is randomly 0 or 1, to detect optimizer rules that duplicate volatile
+// expressions (see kCoin).
 func (g *grammar) derived(s scope, kinds []kind) (*Syntax, []kind) {
 	if !g.oneIn(4) || !g.uses(featureVolatile) {
 		return g.query(s, kinds), kinds

@@ -21,12 +21,12 @@ type offlineCoverage struct {
 	steps    []coverageStep // sorted in ascending order of both time and committedMicros
 }
 
-// coverageStep records that a commit at committedMicros extended the OFFLINE table to rows with
-// timestamps up to the time field.
+// coverageStep describes one extension of an OFFLINE table: time is the newest row timestamp that
+// the table then covered, and committedMicros is when that data was committed.
 type coverageStep struct{ time, committedMicros int64 }
 
-// coverageOf returns the coverage of the OFFLINE counterpart of the REALTIME table t, if it has
-// one.
+// coverageOf returns which row timestamps the OFFLINE counterpart of the REALTIME table t covers,
+// and since when. It returns the zero value if t is not part of a hybrid table.
 func coverageOf(st *clusterview.State, t *clusterview.Table) offlineCoverage {
 	for _, offline := range st.Tables {
 		if t.Def.Type == schema.Realtime && offline.Name == t.Name && offline != t && offline.Boundary() != nil {

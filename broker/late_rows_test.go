@@ -7,8 +7,8 @@ import (
 )
 
 func TestSegmentsWithLateRows(t *testing.T) {
-	// The OFFLINE table covers row times up to 100 since commit time 10, and up to 200 since commit
-	// time 20.
+	// The hybrid table's time boundary is 150. One OFFLINE segment, committed at time 10, has rows
+	// with timestamps up to 100. Another, committed at time 20, has timestamps up to 200.
 	c := newCoverage(150, []*pb.Segment{{HasTime: true, MaxTime: 200, CommittedMicros: 20}, {HasTime: true, MaxTime: 100, CommittedMicros: 10}})
 	for _, tc := range []struct {
 		oldest, sealed int64

@@ -29,8 +29,9 @@ type Options struct {
 	Trace       bool
 	// Writes are the uncommitted writes that the query must see.
 	Writes *txn.WriteSet
-	// CheckConflicts, if not nil, must be called before the uncommitted Writes are read on top of
-	// version v of a table. It returns an error if they conflict with that version.
+	// CheckConflicts returns an error if the transaction's uncommitted Writes conflict with the
+	// committed version v of a table. Unless it is nil, it must be called before a scan combines
+	// the two.
 	CheckConflicts func(ctx context.Context, table uint32, v txn.WriteVersion) error
 	// Settings holds the session settings that affect query results. They are sent to the servers.
 	Settings map[string]string
@@ -62,7 +63,8 @@ type Runner interface {
 	SetRepeatedTables(tables []uint32)
 	// Rows estimates how many rows a leaf scans: those of the segments that remain after pruning.
 	Rows(leaf *plan.Leaf) int64
-	// Explain describes how the time boundary of a hybrid table divides a leaf.
+	// Explain returns the EXPLAIN lines that show how a scan of a hybrid table is split at the time
+	// boundary into OFFLINE and REALTIME scans.
 	Explain(leaf *plan.Leaf) []string
 }
 
@@ -106,7 +108,8 @@ type Exchanger interface {
 	Exchanging(tables []uint32) int
 	// ServersRunWindows reports whether every server is new enough to evaluate window functions.
 	ServersRunWindows() bool
-	// Finished reports whether servers can finalize most groups of a leaf without an exchange.
+	// Finished reports whether most GROUP BY groups of the scan l have all their rows on one
+	// server, so that servers can compute the final aggregates without an exchange.
 	Finished(l *plan.Leaf) bool
 	// ExplainGather returns the EXPLAIN lines that describe where the operators below a Gather run.
 	ExplainGather(g *plan.Gather) []string

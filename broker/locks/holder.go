@@ -56,7 +56,7 @@ type Rows struct {
 	Table   uint32
 	Segment string
 	Mode    RowMode
-	Numbers *roaring.Bitmap // nil for a whole table
+	Numbers *roaring.Bitmap // row numbers within Segment; nil for a whole table
 }
 
 func (r Rows) message() *pb.Lock {
@@ -88,11 +88,13 @@ type Holder struct {
 	// is atomic so that Check does not need mu.
 	granted atomic.Pointer[lease]
 
-	mu          sync.Mutex // guards the fields below, and orders the session's commands
-	lease       *lease     // nil while the session neither holds nor requests a lock
+	mu sync.Mutex // guards the fields below, and orders the session's commands
+	// lease is the broker lease under which the session holds or requests locks. It is nil while
+	// the session does neither.
+	lease       *lease
 	id          uint64
 	session     map[Advisory]int // number of times that each session-level lock was acquired
-	transaction []Advisory       // in order of acquisition
+	transaction []Advisory       // transaction-level locks, in order of acquisition
 	rows        []Rows
 	retrying    bool // a goroutine is retrying a release
 }

@@ -148,7 +148,9 @@ func TestFailedCommandsLeakNoLocks(t *testing.T) {
 
 		tryLock(t, a, 2, true)
 		tryLock(t, a, 3, true)
-		for _, key := range []int64{2, 3} { // the first unlock leaves another lock held; the second leaves none
+		// A release that fails during a network partition must still take effect later, whether the
+		// session holds another lock (key 2) or not (key 3).
+		for _, key := range []int64{2, 3} {
 			one.partitioned.Store(true)
 			a.Unlock(Advisory{Key: key})
 			one.partitioned.Store(false)

@@ -55,8 +55,8 @@ type Manager struct {
 
 	// mu guards the fields below and the fields of every lease. It is acquired after Holder.mu.
 	mu       sync.Mutex
-	lease    *lease        // nil while no session uses locks
-	sequence uint64        // last number given to a command or a session
+	lease    *lease        // the lease that covers all sessions' locks; nil while no session uses locks
+	sequence uint64        // counter that numbers both lock commands and sessions
 	released chan struct{} // closed and replaced when a session of this broker releases locks
 }
 
@@ -101,7 +101,8 @@ func (m *Manager) spawn(f func()) {
 	}
 }
 
-// attach adds a holder to the current lease under a new session number.
+// attach registers a session's Holder with the broker's lease, starting a new lease if there is no
+// valid one. It returns the lease and the number that identifies the session within it.
 func (m *Manager) attach(h *Holder) (*lease, uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -37,9 +37,9 @@ type Source struct {
 type version struct {
 	st   *clusterview.State
 	defs clusterstate.Definitions
-	// commit is the commit whose definitions apply. latest is the commit at which the tag was
-	// created, or equals commit if there is no tag. A table has its columns as of latest, unless a
-	// column was dropped between the two commits, in which case it has its columns as of commit.
+	// commit is the commit whose definitions apply. A tag can be created later than the commit that
+	// it names: latest is the commit that created the tag, or equals commit if there is no tag.
+	// Tables use their columns as of latest, or as of commit if a column was dropped in between.
 	commit, latest uint64
 	built          *catalog.Catalog // built lazily by the catalog method
 }
@@ -125,9 +125,9 @@ func (v *version) superseded(id uint32) bool {
 	})
 }
 
-// readsSupersededView reports whether the current definition of an object depends on a view that
-// has changed since this version. The past definition of that view could select rows that the
-// object's owner never exposed.
+// readsSupersededView reports whether the object with the given ID currently depends on a view that
+// has changed since catalog version v. Such an object must not run with its owner's privileges,
+// because the view's past definition could select rows that the owner never exposed.
 func (v *version) readsSupersededView(id uint32, seen map[uint32]bool) bool {
 	if seen[id] {
 		return false

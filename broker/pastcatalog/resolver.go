@@ -126,8 +126,9 @@ func idOf(rel *plan.Relation) uint32 {
 func (r *Resolver) atTag(ctx *fn.Context, ref plan.RelationRef) (*plan.Relation, error) {
 	name, ok := ref.Tag.(*plan.Const)
 	if !ok && r.pinned != nil {
-		// A receipt's query must remain runnable. With a non-constant tag, checkNeverChanged would
-		// reject it after a later change of a definition.
+		// A receipt (a signed query result) can be verified only while its query still runs. With a
+		// non-constant tag name, checkNeverChanged would reject the query once the relation's
+		// definition changes.
 		return nil, sqlerr.New(sqlerr.ObjectNotInState, "cannot issue a receipt: the TAG clause on relation %q must use a constant", ref.Name)
 	}
 	if !ok {
@@ -139,8 +140,8 @@ func (r *Resolver) atTag(ctx *fn.Context, ref plan.RelationRef) (*plan.Relation,
 		return nil, sqlerr.New(sqlerr.UnknownCommit, "tag %q does not exist at commit %d", tag, r.pinned.commit)
 	}
 	if v == nil {
-		// Either the tag was created before the hash chain recorded definitions, or it does not
-		// exist, which execution reports.
+		// The tag has no recorded definitions, so use the current one. Either the tag predates the
+		// recording of definitions, or it does not exist and execution will report an error.
 		return ref.Current, nil
 	}
 	d := v.defs[id]
@@ -157,7 +158,8 @@ func (r *Resolver) atTag(ctx *fn.Context, ref plan.RelationRef) (*plan.Relation,
 		}
 		return ref.Current, nil
 	case d.Kind == clusterstate.KindView:
-	case v.st.Tables[id] != nil && v.st.Tables[id].OwnCommit(d.Id, v.commit): // the same table, or a restored copy
+	case v.st.Tables[id] != nil && v.st.Tables[id].OwnCommit(d.Id, v.commit):
+		// The name still refers to the tagged table, or to a restored copy of it.
 		return ref.Current, nil
 	}
 	c, err := v.catalog(r.src.Catalog)
@@ -182,9 +184,9 @@ func asInvoker(rel *plan.Relation) *plan.Relation {
 	return &out
 }
 
-// schemasOf returns the schemas in which a name is looked up in a past catalog. It cuts the search
-// path after the schema in which the name resolves today. Otherwise, if the hash chain does not
-// record today's relation, a relation of the same name later in the path would replace it.
+// schemasOf returns the schemas in which a name is looked up in a past catalog. It truncates the
+// search path after the schema in which the name currently resolves. Otherwise, if the past catalog
+// lacks the current relation, the name could resolve to an unrelated relation in a later schema.
 func (r *Resolver) schemasOf(ref plan.RelationRef) []string {
 	if ref.Schema != "" {
 		return []string{ref.Schema}

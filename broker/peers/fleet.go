@@ -59,7 +59,7 @@ type Fleet struct {
 	ranks  map[string]routing.HealthRank
 	closed bool
 
-	hedgingDisabled bool // constant after the first query
+	hedgingDisabled bool // set only before the first query, so reading it needs no lock
 }
 
 // New returns a Fleet that probes servers with ping. reg may be nil.

@@ -23,12 +23,12 @@ type history struct {
 	mu      sync.Mutex
 	n       uint32
 	buckets [historyBuckets]uint32
-	fresh   int // samples added since cached was computed
+	fresh   int // samples added since the cached percentiles were computed
 	cached  percentiles
 }
 
 type percentiles struct {
-	n             uint32 // sample count
+	n             uint32 // number of latency samples behind the percentiles
 	p25, p50, p99 time.Duration
 }
 

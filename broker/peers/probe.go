@@ -12,7 +12,7 @@ import (
 // probe is a ping shared by concurrent callers.
 type probe struct {
 	done  chan struct{}
-	alive bool // set before done is closed
+	alive bool // whether the server responded; set before done is closed
 }
 
 // Alive pings the server and reports whether it responded. It returns true if ctx is done first.

@@ -78,7 +78,8 @@ func listCipher(clusterSecret string) cipher.AEAD {
 // each.
 const maxForwardedResponse = 4 << 20
 
-// forward sends r to the broker at addr. ok is true if the response begins with 1.
+// forward sends r to the broker at addr. It returns the response without its leading status byte,
+// and whether that byte is 1 (success).
 func (p Peers) forward(ctx context.Context, addr string, r session.CancelRequest) (answer []byte, ok bool) {
 	ctx, cancel := context.WithTimeout(ctx, forwardTimeout)
 	defer cancel()

@@ -66,7 +66,7 @@ func (c *conn) copyOutResponse(cols int, binary bool) {
 // copyEncoder writes rows as CopyData messages, one for each row as PostgreSQL does.
 type copyEncoder struct {
 	encoder
-	lines *bulk.CopyWriter // nil for the binary format
+	lines *bulk.CopyWriter // formats text and CSV rows; nil for the binary format
 	// head is the pending file header. Clients expect it at the start of the first message, as
 	// PostgreSQL sends it.
 	head  string

@@ -34,7 +34,9 @@ type blockColumn struct {
 // newBlocks groups sealed segments into blocks that do not span partitions. It reuses the unchanged
 // blocks of old.
 func newBlocks(segs []listedSegment, old *listing) (out []*block) {
-	known := map[*segment.Stats]*block{} // keyed by the first segment's statistics
+	// Index the previous listing's blocks by their first segment, so that unchanged blocks can be
+	// reused.
+	known := map[*segment.Stats]*block{}
 	if old != nil {
 		for _, b := range old.blocks {
 			known[b.segs[0].stats] = b

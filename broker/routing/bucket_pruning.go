@@ -139,8 +139,9 @@ func (k *BucketKey) allExcept(buckets []schema.Bucket) BucketSet {
 	return all.Without(listed)
 }
 
-// excludedBy returns the buckets in which cond is never true. values holds the possible values of each
-// key column according to the enclosing predicates, or nil for any value.
+// excludedBy returns the buckets (hash partitions) in which no row can satisfy cond. values[i]
+// lists the values that the enclosing predicates allow for column i of the bucket key, and is nil
+// if they allow any value.
 func (k *BucketKey) excludedBy(leaf *plan.Leaf, cond plan.Expr, values [][]column.Value) (out BucketSet) {
 	conds, values := plan.Conjuncts(cond), slices.Clone(values)
 	for _, c := range conds {

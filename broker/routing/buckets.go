@@ -58,13 +58,15 @@ func (r *Router) PlaceBuckets(st *clusterview.State, leaf *plan.Leaf, buckets Bu
 			current.add(x.table, seg, seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING)
 		}
 	})
-	parts, unserved, _ = r.Place(st, leaf.Table.ID, current, avoid) // gone is always false, because the segments come from st
+	// The segments were just listed from st, so Place cannot report any of them as gone.
+	parts, unserved, _ = r.Place(st, leaf.Table.ID, current, avoid)
 	return parts, unserved
 }
 
-// Colocate restricts the assignments in parts to the given buckets. It reassigns a bucket to
-// instance if that server has the whole bucket and is as healthy as the bucket's current server.
-// parts must have been routed in st, and must not read uncommitted blocks.
+// Colocate returns assignments for only the given buckets (hash partitions) of parts, placed on the
+// server instance where possible. A bucket moves to that server if the server has all of its
+// segments and is at least as healthy as the bucket's current server. parts must have been routed
+// in st, and must not read uncommitted blocks.
 func (r *Router) Colocate(st *clusterview.State, tableID uint32, parts []Assignment, buckets BucketSet, instance string) (out []Assignment) {
 	t, h := st.Tables[tableID], r.health()
 	var incomplete BucketSet

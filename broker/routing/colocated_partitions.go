@@ -9,9 +9,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 )
 
-// If rows can supersede rows in other segments, as in upsert tables, only a server with all
-// segments of a partition can determine visibility. Such a colocated partition is read on one
-// complete replica or not at all.
+// In an upsert table, for example, a row can supersede a row in another segment of the same
+// partition. Only a server with all segments of the partition can determine which rows are visible.
+// Such a partition is called colocated: it is read entirely on one server, and is unavailable if no
+// server has all of its segments.
 
 // isColocated reports whether each partition of t must be read on a single server.
 func isColocated(t *clusterview.Table) bool {

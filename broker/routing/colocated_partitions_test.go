@@ -10,8 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// colocatedState returns a state with an upsert table. place returns the servers of segment i,
-// which belongs to partition i%2.
+// colocatedState returns a cluster state with an upsert table of n segments, which alternate
+// between partitions 0 and 1. place(i) returns the servers that hold segment i.
 func colocatedState(servers []string, n int, place func(i int) []string) *clusterview.State {
 	segs := replicated(n, place)
 	for i, s := range segs {
@@ -69,7 +69,9 @@ func TestPartitionsAreReadWhole(t *testing.T) {
 		return []string{"a", "b"}
 	}
 	f(nil, moving, "0:a", "1:a", "1:b")
-	f(silent("a"), moving, "0:a", "1:b") // an unresponsive server with all segments beats a healthy one without
+	// Partition 0 stays on the unresponsive server a, because the healthy server b lacks one of its
+	// segments.
+	f(silent("a"), moving, "0:a", "1:b")
 	st := colocatedState(servers, 20, func(i int) []string { return servers[i/2%2 : i/2%2+1] })
 	if r := route(t, &Router{}, st, leafOf(nil)); len(r.Parts) != 0 || len(r.Unserved) != 20 {
 		t.Errorf("partitions without a complete replica were routed: %s", show(r))

@@ -52,7 +52,7 @@ func (h *Health) Of(inst *pb.Instance) HealthRank {
 	g := h.Rank(inst.Id)
 	switch {
 	case inst.Starting:
-		// A server that is about to stop also reports Starting.
+		// A server sets this flag both while it loads its segments and when it is about to stop.
 		g = min(g, Starting)
 	case inst.Draining || inst.Removed:
 		g = min(g, Leaving)

@@ -28,7 +28,9 @@ type routingTables struct {
 // table's listing.
 type routingTable struct {
 	servers []string // instance IDs, sorted
-	at      []int32  // per segment, an index into servers, or -1 if unserved
+	// at holds the server chosen for each segment as an index into servers, or -1 if no server has
+	// the segment.
+	at []int32
 	// unpruned is the shared, read-only route over all segments.
 	unpruned *Route
 }
@@ -123,8 +125,8 @@ type replicaSelector struct {
 	// eligible lists, for each segment, its healthiest replicas as indexes into servers, ordered by
 	// descending rendezvous hash score.
 	eligible    [][]int32
-	maxReplicas int // longest list in eligible, capped at maxRoutingTables
-	busy        int // number of servers that appear in eligible
+	maxReplicas int // most eligible replicas of any segment, capped at maxRoutingTables
+	busy        int // number of servers that are eligible for at least one segment
 	uses        []int
 }
 

@@ -72,7 +72,7 @@ type Router struct {
 	// Load returns an instance's relative load; lower is preferred. If nil, all loads are equal.
 	Load func(instance string) float64
 
-	stats    *statsCache // created on first use
+	stats    *statsCache // decoded segment statistics; created on first use
 	once     sync.Once
 	listings listings
 	tables   routingCache
@@ -246,7 +246,8 @@ func (p *Assignment) add(t *clusterview.Table, seg *pb.Segment, consuming bool) 
 // partition, or "". A newly added replica may serve only some of them. Finding a suitable replica
 // here avoids rerouting the whole scan, which is impossible once it has returned rows.
 func pickWithSuccessors(st *clusterview.State, t *clusterview.Table, seg *pb.Segment, h *Health, avoid []string) string {
-	if isColocated(t) { // one server must read the whole partition
+	if isColocated(t) {
+		// All segments of the partition must be read on one server, so seg cannot move on its own.
 		return ""
 	}
 	for _, inst := range clusterstate.Serving(seg) {

@@ -246,7 +246,8 @@ func TestPlaceRemembersConsuming(t *testing.T) {
 	}
 }
 
-// During re-replication, only one of the replicas of an ended segment may serve its successor.
+// While a partition is being copied to new replicas, some replicas of a sealed segment may not
+// serve the partition's next segment yet. A retry must pick a replica that serves both segments.
 func TestPlacePrefersReplicaWithSuccessors(t *testing.T) {
 	replicas := []string{"b", "c"}
 	for _, complete := range replicas {

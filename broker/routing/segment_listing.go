@@ -19,7 +19,7 @@ import (
 // come first, sorted by partition and time, then those without, and consuming segments last.
 type listing struct {
 	table *clusterview.Table
-	key   *BucketKey // nil unless buckets can be pruned
+	key   *BucketKey // how rows are hashed into buckets; nil if the table is not bucketed by a key
 	segs  []listedSegment
 	// blocks groups the segments that have statistics, so that a whole group can be pruned at once.
 	blocks []*block

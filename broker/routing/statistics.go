@@ -133,10 +133,12 @@ func widen(out *plan.ColumnStatistics, c *segment.ColumnStats) {
 // counts add up. If the ranges coincide, the segments are treated as samples of one population.
 // Partial overlap interpolates between the two.
 type valueSample struct {
-	sum, known  float64 // sum of distinct counts; number of segments
+	// sum is the total of the segments' distinct counts, and known is the number of segments in
+	// that total.
+	sum, known  float64
 	rows, most  float64 // rows and distinct values of the largest segment
 	ranges      [][2]float64
-	width       float64 // sum of the ranges' widths
+	width       float64 // total width of the segments' min/max ranges
 	unrangeable bool
 }
 

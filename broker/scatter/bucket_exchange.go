@@ -28,9 +28,9 @@ func (s *scan) keyPositions(keys []plan.Expr) []int {
 	return s.run.bucketKey().Positions(len(keys), func(i int) *plan.LeafCol { return s.run.leaf.ColumnOf(keys[i]) })
 }
 
-// sendByBucket splits the scan's server assignments so that each one sends all its rows to a single
-// receiver. The argument to lists each receiver's instance and buckets. Buckets without a receiver
-// are not read.
+// sendByBucket splits the scan's requests by bucket (hash partition), so that each request sends
+// all its rows to a single exchange receiver. to[i] holds the server of receiver i and the buckets
+// that it needs. Buckets that no receiver needs are not read.
 func (s *scan) sendByBucket(to []routing.Assignment) {
 	src, routed := &s.run.src, s.parts
 	s.parts = nil
@@ -41,8 +41,10 @@ func (s *scan) sendByBucket(to []routing.Assignment) {
 	}
 }
 
-// partitionByBucket assigns whole buckets to the servers of a stage, if all its inputs are scans that
-// are redistributed by matching bucket keys. It reports whether it did.
+// partitionByBucket assigns whole buckets (hash partitions of a table) to the servers that run the
+// exchange stage st, so that rows need not be hashed individually. This requires every input to be
+// a table scan that is shuffled by its table's bucket key, and all tables to be bucketed alike. It
+// reports whether it assigned the buckets.
 func (x *gatherRun) partitionByBucket(st *stage) bool {
 	var inputs []*scan
 	for _, port := range plan.Ports(st.root) {
@@ -92,8 +94,9 @@ func (s *scan) followProbeSide() {
 	}
 	probe := s.to.scans[0]
 	if len(probe.parts) == 0 {
-		// The probe side has nothing left to scan, because it is the build side of another join
-		// that needs none of its buckets. This scan is then unnecessary too.
+		// The probe side reads no segments, so its build side s need not be read either. This
+		// happens if the probe side is itself the build side of another join that needs none of its
+		// buckets.
 		s.parts = nil
 		return
 	}

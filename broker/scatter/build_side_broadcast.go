@@ -17,9 +17,11 @@ import (
 
 // encodedBuildSides caches each join's full build side for broadcast to servers.
 type encodedBuildSides struct {
-	mu      sync.Mutex
-	raw     [][]byte
-	buckets map[int][]schema.Bucket // results of BucketKey.BuildBuckets, by join
+	mu  sync.Mutex
+	raw [][]byte
+	// buckets caches, by join index, the bucket (hash partition) of the scanned table in which each
+	// build row can find a match.
+	buckets map[int][]schema.Bucket
 }
 
 // buildBuckets returns, for each build row of join i, the only bucket of the scanned table in which

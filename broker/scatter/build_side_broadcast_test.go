@@ -31,7 +31,7 @@ func TestFilterBuildRows(t *testing.T) {
 	for _, c := range []struct {
 		what  string
 		spans [][]plan.Interval
-		want  []uint32 // nil means that all rows are sent
+		want  []uint32 // indexes of the build rows to send; nil means all rows
 	}{
 		{"nothing is known", nil, nil},
 		{"neither column is known", [][]plan.Interval{nil, nil}, nil},
@@ -48,8 +48,9 @@ func TestFilterBuildRows(t *testing.T) {
 	}
 }
 
-// TestSpansOfKeys checks that the segments' min/max statistics are used to filter a build side only
-// if they cover all probe rows.
+// TestSpansOfKeys checks when the min/max statistics of a server's segments are used to filter the
+// join build rows sent to that server. They must not be used if the server scans rows that they do
+// not describe, such as unsealed or uncommitted rows, or for NOT IN.
 func TestSpansOfKeys(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		g := newRig(t, "a")

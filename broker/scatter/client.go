@@ -274,7 +274,7 @@ func (r *remote) SystemTable(ctx context.Context, name string) (*column.Batch, e
 // Local implements Servers for a standalone process. It calls the server in the same process
 // directly, and dials any other server that has joined the cluster.
 type Local struct {
-	ID     string // instance ID of S
+	ID     string // instance ID of the in-process server S
 	S      Server
 	Others *Dialer
 }

@@ -18,9 +18,9 @@ type closedTime struct {
 	micros atomic.Int64
 }
 
-// CloseTimeWith sets the function that closes a timestamp. f must block until the broker knows all
-// commits with a timestamp up to micros and no further such commit can appear. CloseTimeWith must
-// be called before the first query.
+// CloseTimeWith sets the function that makes reads at a past timestamp repeatable (see closedTime).
+// f must block until the broker knows all commits with a timestamp up to micros and no further such
+// commit can appear. CloseTimeWith must be called before the first query.
 func (s *Scatter) CloseTimeWith(f func(ctx context.Context, micros int64) error) {
 	s.closedTime.close = f
 }
@@ -41,8 +41,8 @@ func (c *closedTime) await(ctx context.Context, at, now int64) error {
 }
 
 // includePastCommits makes reads at a past timestamp repeatable. It waits until the broker knows
-// all commits up to the timestamps in c. If the statement's pinned state lacks some of these
-// commits, it advances m to a newer state and returns true.
+// all commits up to the timestamps in the time clause c. If the cluster state that the statement
+// started with lacks some of these commits, it switches m to a newer state and returns true.
 func (s *Scatter) includePastCommits(m *timeResolver, c *plan.TimeClause) (advanced bool, err error) {
 	now := time.Now().UnixMicro()
 	at, err := m.latestTimestamp(c, now)

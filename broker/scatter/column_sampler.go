@@ -47,7 +47,7 @@ type columnSampler struct {
 
 	mu      sync.Mutex // guards the fields below
 	samples map[sampledColumn]columnSample
-	queue   []sampleRequest // the first request is running
+	queue   []sampleRequest // pending samples; queue[0] is being taken
 	closed  bool
 }
 
@@ -60,7 +60,7 @@ type sampleRequest struct {
 type sampledColumn struct{ table, column uint32 }
 
 type columnSample struct {
-	distribution *plan.Distribution // nil if sampling failed
+	distribution *plan.Distribution // the column's value distribution; nil if sampling failed
 	tableRows    float64
 	taken        time.Time
 }

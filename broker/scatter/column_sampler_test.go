@@ -38,7 +38,7 @@ func TestColumnSampler(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		request(1, 110, false, 1) // 10% more rows: the cached sample is still fresh
 		request(1, 200, false, 2) // twice the rows: resampled without blocking the caller
-		request(2, 200, true, 2)  // another column waits for the running sample
+		request(2, 200, true, 2)  // a second column is queued behind the running sample
 		if c.cached(sampledColumn{1, 1}) == nil {
 			t.Error("the stale sample is unavailable during its refresh")
 		}
@@ -50,7 +50,7 @@ func TestColumnSampler(t *testing.T) {
 		if c.cached(sampledColumn{1, 2}) != nil {
 			t.Error("an expired sample is in use")
 		}
-		request(3, 200, true, 4) // still running when the sampler is closed
+		request(3, 200, true, 4) // this sample is still running when the test closes the sampler
 		request(4, 200, true, 4)
 	})
 }

@@ -34,7 +34,9 @@ type gatherRun struct {
 	// done, if not nil, receives each operator's statistics over all servers.
 	done func(n plan.Node, s rel.Stats)
 
-	stages  []*stage // stages[0] produces the result; without stages, the first leaf does
+	// stages lists the exchange stages. stages[0] sends the result to the broker. If there are no
+	// stages, the top table scan does.
+	stages  []*stage
 	scans   []*scan
 	servers []string
 
@@ -57,11 +59,11 @@ type gatherRun struct {
 // stage is the part of a plan between exchanges.
 type stage struct {
 	root  plan.Node
-	to    *stage             // nil if the output goes to the broker
+	to    *stage             // the parent stage, which receives the output; nil if the broker does
 	by    *plan.Redistribute // how rows are distributed to the parent stage
 	at    []plan.Receiver
 	split *plan.Split      // key ranges for range partitioning; nil for hash partitioning
-	stats []stats.Operator // merged over all servers
+	stats []stats.Operator // per-operator statistics, merged over all servers
 }
 
 // run executes the prepared stages and scans.
@@ -81,8 +83,8 @@ func (x *gatherRun) run(ctx *fn.Context) error {
 		}
 	}
 	for _, s := range x.scans {
-		// x.scans lists each probe side before its build sides, so the probe side's assignments are
-		// final when its build sides are routed to match.
+		// Route each scan that produces a join's build side to match the servers of the probe side.
+		// x.scans lists probe sides first, so their assignments are already final.
 		if s.to != nil && s.to.stage == nil {
 			s.followProbeSide()
 		}
@@ -163,7 +165,8 @@ func (x *gatherRun) begin() {
 	})
 }
 
-// launches lists the fragments of all stages and leaves.
+// launches lists the plan fragments to start: one per server for each exchange stage, and one per
+// assignment for each table scan.
 func (x *gatherRun) launches() (list []launch) {
 	for i, s := range x.stages {
 		for k, at := range s.at {

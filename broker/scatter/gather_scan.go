@@ -19,19 +19,21 @@ type scan struct {
 	parts []routing.Assignment
 	// want lets servers finalize groups. It is nil unless all rows of each group are on one server.
 	want *plan.GroupPushdown
-	to   *target // nil if the rows go to the broker
-	// receivers holds, for each element of parts, the index of the only receiver that it sends to.
-	// If receivers is nil, every element sends to all receivers.
+	to   *target // where the servers send the rows; nil if they go to the broker
+	// receivers[i] is the index of the only exchange receiver that gets the rows of parts[i]. If
+	// receivers is nil, the rows of any assignment can go to any receiver.
 	receivers []int
-	// inputs lists the join build sides that this scan receives from other servers, indexed by
-	// input port. id is the prefix of the IDs under which the scan's fragments receive them.
+	// inputs lists the join build sides that this scan receives from other servers. A sender
+	// addresses a build side by its index in this list (plan.Send.Port). id identifies the scan,
+	// and inputsOf derives the address of each receiving fragment from it.
 	inputs []plan.Input
 	id     string
 	rows   int64
 }
 
-// target is the destination of a leaf's rows: either an input of a stage, or the build side of a
-// join in another leaf's scans.
+// target is the destination to which servers send the rows of a table scan. It is either an input
+// of an exchange stage (stage and by), or the build side of a join that other scans execute (scans
+// and port).
 type target struct {
 	stage *stage
 	by    *plan.Redistribute
@@ -39,10 +41,11 @@ type target struct {
 	scans []*scan
 	port  int
 	once  sync.Once
-	sides *plan.Send // cached result of send if the target is a build-side port
+	sides *plan.Send // caches the result of send if the target is a join's build side
 }
 
-// leaf routes a leaf and the leaves of its build sides.
+// leaf assigns the segments of a plan leaf (a table scan) to servers and adds the resulting scans
+// to x. It recurses into the leaves that produce the build sides of the leaf's joins.
 func (x *gatherRun) leaf(ctx *fn.Context, of *plan.Leaf, want *plan.GroupPushdown, to *target) error {
 	halves, err := x.r.splitHybrid(of)
 	if err != nil {
@@ -71,7 +74,7 @@ func (x *gatherRun) leaf(ctx *fn.Context, of *plan.Leaf, want *plan.GroupPushdow
 		}
 	}
 	if len(reading) == 0 {
-		return nil // no scan needs the build sides
+		return nil // the probe side has no segments to scan, so skip the joins' build sides
 	}
 	port := 0
 	for i := range of.Joins {
@@ -155,8 +158,8 @@ func (t *target) send() *plan.Send {
 	return t.sides
 }
 
-// inputsOf returns the cluster-wide ID under which one of the scan's fragments receives its build
-// sides.
+// inputsOf returns the receiver ID to which other servers send the join build sides for the request
+// s.parts[part].
 func (s *scan) inputsOf(part int) string { return fmt.Sprintf("%s.%d", s.id, part) }
 
 // buildFilter returns the key ranges of the build rows that can match in one server's assigned

@@ -48,7 +48,7 @@ func (l *leafRun) sendHedged(ctx *fn.Context, st *clusterview.State, p *routing.
 	parent := ctx.Context
 	timer := time.AfterFunc(min(hedgeDelay, peers.PingAfter), func() {
 		defer close(r.done)
-		hedgeCtx := *fctx // the caller may have changed *ctx by now
+		hedgeCtx := *fctx // copy fctx, because the caller may have modified *ctx before the timer fires
 		hedgeCtx.Context = parent
 		err := safego.Call(func() error {
 			l.runHedge(&hedgeCtx, p, want, tried, r, hedgeDelay)
@@ -187,7 +187,7 @@ func (l *leafRun) try(ctx *fn.Context, st *clusterview.State, p *routing.Assignm
 	defer l.end(p.Instance)
 	peer := l.r.s.fleet.Peer(p.Instance)
 	start := peer.Begin()
-	var emitErr error // returned by the consumer of the rows
+	var emitErr error // an error from the consumer of the rows, as opposed to the server
 	srv, err := l.r.s.servers.Server(st, p.Instance)
 	f := l.fragment(ctx, st, p, want)
 	if o.why == "" {

@@ -31,9 +31,9 @@ func (r *runner) applyHorizon(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.
 	}
 	t := *leaf.Temporal
 	if c := t.Clauses.System; c != nil && c.PerRow {
-		// Each probe row has its own system time, which the plan checks against the retention
-		// horizon as of the start of the statement. That check is valid only if the horizon has not
-		// advanced since.
+		// In this as-of join, each probe row supplies its own system time. The plan checks these
+		// times against the oldest commit that was retained when the statement started. That check
+		// is insufficient if more history has expired since.
 		if then, ok := c.To.Expr.(*plan.Const); !ok || uint64(then.Value.I) < h.Commit {
 			return nil, sqlerr.New(sqlerr.PastForgotten, "the history of table %q before commit %d expired during the query", leaf.Table.Name, h.Commit).
 				WithHint("Run the statement again.")
@@ -82,11 +82,13 @@ func retainedValidTime(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.State, 
 	known := plan.Always
 	if !asked.AsOf {
 		if _, kept := clusterstate.Retains(h, uint64(asked.From)); kept && asked.Changes && !leaf.Temporal.Clauses.System.Current && uint64(asked.From) < h.Commit {
-			// This is a DIFF from a commit that a tag retains. The changes between that commit and
-			// the retention horizon have expired, so start at the horizon.
+			// This is a DIFF whose start commit is older than the retention horizon, but is kept
+			// readable by a tag. The individual changes between that commit and the horizon have
+			// expired, so start at the horizon.
 			//
-			// This does not apply if the plan reads the changes in place of table states (Current).
-			// In that case the changes expired during the query, and the check below fails.
+			// This does not apply if the plan computes its result from the changes instead of from
+			// the table's contents at the two commits (System.Current). Such a plan needs changes
+			// that have expired during the query, so the check below fails.
 			asked.From = min(int64(h.Commit), asked.To-1)
 			return known, nil
 		}
@@ -127,7 +129,8 @@ func expiredError(leaf *plan.Leaf, st *clusterview.State, h *pb.Horizon, commit 
 }
 
 // heldAt returns the range of valid time that a legal hold retains at an otherwise expired commit.
-// The leaf's filter must include the hold's predicate, because other keys are not retained.
+// A hold with a WHERE condition retains only the matching keys, so it counts only if the scan's
+// filter implies that condition.
 func heldAt(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.State, h *pb.Horizon, commit uint64) (plan.TimeSpan, bool) {
 	for _, p := range h.Pins {
 		_, hold := clusterstate.ParseTagOrHold(st.Objects[p.Hold])

@@ -97,9 +97,10 @@ func (r *runner) recordOffline(leaf, half *plan.Leaf) {
 	}
 }
 
-// coversPinnedBoundary reports whether the OFFLINE or REALTIME part of a hybrid table still has, in
-// the newer state now, all rows on its side of the query's time boundary. After the boundary moves,
-// segments that the other part covers may be deleted.
+// coversPinnedBoundary reports whether the scan of the OFFLINE or REALTIME part of a hybrid table
+// can be retried in the newer cluster state now. The query keeps the time boundary that it started
+// with. If the boundary has moved since then, segments that the query still needs from this part
+// may have been deleted, because the other part now covers their rows.
 func (r *runner) coversPinnedBoundary(half *plan.Leaf, now *clusterview.State) bool {
 	if half.AsOf != "" || r.opt.Snapshot != "" || r.reading.PinBeforeRead {
 		return true // a snapshot read still sees segments that were removed later

@@ -104,11 +104,14 @@ func TestHybridLeavesShareBoundary(t *testing.T) {
 		}
 		f(g.sc.NewRunner(leaf.Options{}), "o1 r1", "OFFLINE (at <= 80)", "REALTIME ((at > 80) OR (at IS NULL))")
 		g.change(&pb.Change{Deleted: true, Entity: &pb.Change_Table{Table: &pb.Table{Id: 1, Name: "t"}}})
-		f(g.sc.NewRunner(leaf.Options{}), "o1", "OFFLINE") // the plan predates the drop of the REALTIME table
+		// The plan still refers to the dropped REALTIME table, but only the OFFLINE table is read.
+		f(g.sc.NewRunner(leaf.Options{}), "o1", "OFFLINE")
 	})
 }
 
-// After the time boundary moves, a leaf is rerouted only if its table has lost no segments.
+// If a hybrid table's time boundary moves during a query, a failed scan is retried only if no
+// segment has been deleted from its table. Otherwise the result could lack rows, so the query
+// fails.
 func TestBoundaryMovesUnderAQuery(t *testing.T) {
 	f := func(name, want string, meanwhile ...*pb.Change) {
 		t.Run(name, func(t *testing.T) {

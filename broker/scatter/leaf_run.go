@@ -25,16 +25,18 @@ import (
 // with one request (a part) per server. A failed part is retried on the current replicas without
 // affecting other parts, unless it has already emitted rows or the retry deadline has passed.
 type leafRun struct {
-	r        *runner
-	leaf     *plan.Leaf
-	want     *plan.GroupPushdown // nil if servers should return partial aggregates
+	r    *runner
+	leaf *plan.Leaf
+	// want lets servers finalize their GROUP BY groups. If it is nil, they return partial
+	// aggregates.
+	want     *plan.GroupPushdown
 	emit     func(b *column.Batch, finished bool) error
 	until    time.Time    // retry deadline
 	buffered atomic.Int64 // total bytes buffered from all servers' responses
 	// positions is true if the run returns no rows and only fetches how far each consuming
 	// partition has been ingested, in order to take a snapshot.
 	positions bool
-	src       tableSource // set once the leaf is routed
+	src       tableSource // the table version to read; set during routing
 	// positionsUnknown is set if a server did not report its read positions, so no snapshot can be
 	// recorded.
 	positionsUnknown atomic.Bool
@@ -113,7 +115,8 @@ func (l *leafRun) route(ctx *fn.Context, st *clusterview.State) (*routing.Route,
 	return l.routeRows(ctx, st)
 }
 
-// routeRows routes a leaf that reads stored rows, including its transaction's uncommitted writes.
+// routeRows assigns the segments of a table scan to servers, and adds the transaction's uncommitted
+// writes to the route.
 func (l *leafRun) routeRows(ctx *fn.Context, st *clusterview.State) (*routing.Route, error) {
 	src, err := l.r.source(ctx, l.leaf, st)
 	if err != nil {
@@ -153,8 +156,9 @@ func (l *leafRun) routeConsuming(st *clusterview.State) (*routing.Route, error) 
 	return out, nil
 }
 
-// parts runs the server assignments of a route concurrently. want, which lets servers finalize
-// groups, must be nil unless all rows of each group are in one assignment.
+// parts concurrently sends a request for each server's assigned segments. A non-nil want lets the
+// servers finalize GROUP BY groups, which is correct only if no group has rows in more than one
+// assignment.
 func (l *leafRun) parts(ctx *fn.Context, st *clusterview.State, parts []routing.Assignment, want *plan.GroupPushdown, tried ...string) error {
 	return parallel(ctx, len(parts), func(ctx *fn.Context, i int) error { return l.part(ctx, st, parts[i], want, tried...) })
 }
@@ -372,8 +376,9 @@ func (l *leafRun) recordReply(a *reply) {
 	}
 	for i, shown := range a.stats.Shown {
 		if i < len(a.marks) && schema.IsWritePartition(shown.Partition) {
-			// In a partition that is written by SQL rather than from a stream, the server stops at
-			// the requested position even if it has more rows.
+			// Record the requested row position instead of the reported one. In a partition that is
+			// written by SQL rather than from a stream, the server stops reading at the requested
+			// position even if it has more rows.
 			shown.Rows = a.marks[i].Seq
 		}
 		l.recordReadPosition(shown.Partition, shown.Rows)

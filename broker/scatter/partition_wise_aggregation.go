@@ -43,7 +43,8 @@ func (r *runner) Finished(leaf *plan.Leaf) bool {
 	return err == nil && (len(route.Parts) == 1 || r.s.groupPartitioning(&src, halves[0], route.Parts) != nil)
 }
 
-// groupPartitioning returns nil if partition-wise aggregation does not apply to the route.
+// groupPartitioning determines how the GROUP BY groups are distributed over the route's servers. It
+// returns nil if partition-wise aggregation does not apply.
 func (l *leafRun) groupPartitioning(route *routing.Route) *groupPartitioning {
 	if l.want == nil || len(route.Parts) < 2 || len(route.Unserved) > 0 {
 		return nil
@@ -62,8 +63,8 @@ func (s *Scatter) groupPartitioning(src *tableSource, leaf *plan.Leaf, parts []r
 	case grouped != nil && readsWholeBuckets(parts):
 		return &groupPartitioning{col: leaf.GroupColumn(grouped[0])}
 	case leaf.Temporal != nil:
-		// The segments' min/max statistics do not apply to a temporal table, whose periods are
-		// computed at query time.
+		// The analysis below relies on the segments' min/max statistics. They do not describe the
+		// rows of a temporal table, whose valid-time periods are computed at query time.
 		return nil
 	}
 	rows := int64(0)
@@ -111,7 +112,7 @@ func sharedValues(spans []routing.Span, eager bool) (shared []plan.Interval, ok 
 		return nil, false
 	}
 	slices.SortFunc(spans, func(a, b routing.Span) int { return cmp.Compare(a.Min, b.Min) })
-	reach := map[string]int64{} // largest Max so far, per server
+	reach := map[string]int64{} // for each server, the largest key value in its spans so far
 	var both []routing.Span
 	width, common := 0.0, 0.0
 	for _, s := range spans {
@@ -175,13 +176,16 @@ func (l *leafRun) splitShared(a *groupPartitioning) (*leafRun, []routing.Assignm
 	}
 	parts := slices.Clone(route.Parts)
 	for i := range parts {
-		parts[i].Rows = 0 // so that latency tracking treats it as a small request
+		// Latency statistics group requests by row count. This request reads only the few groups
+		// that span servers, so classify it as small.
+		parts[i].Rows = 0
 	}
 	return rest, parts, nil
 }
 
-// withoutSegmentCounts returns the statistics of a leaf whose segments another leaf has already
-// counted.
+// withoutSegmentCounts returns the statistics with the segment counts and the total row count set
+// to zero. A partition-wise aggregation scans the same segments twice, and must count them only
+// once.
 func (t *tally) withoutSegmentCounts() *stats.Leaf {
 	s := t.stats
 	s.TotalDocs, s.SegmentsQueried, s.SegmentsProcessed, s.SegmentsMatched, s.SegmentsPruned = 0, 0, 0, 0, 0

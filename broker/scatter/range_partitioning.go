@@ -35,8 +35,8 @@ func isIntegerType(t schema.Type) bool {
 	return t.ID != schema.TypeNumeric && (t.Kind() == schema.KindInt32 || t.Kind() == schema.KindInt64)
 }
 
-// spans returns the sorted per-segment min/max ranges of one partitioning key of exchange p. It
-// returns nil unless the ranges are nearly disjoint.
+// spans returns the sorted min/max ranges of the column p.Keys[key] in the segments that feed the
+// exchange p. It returns nil unless the ranges are nearly disjoint.
 func (x *gatherRun) spans(p *plan.Redistribute, key int) (out []routing.Span) {
 	for _, scan := range x.scans {
 		if scan.to == nil || scan.to.by != p {
@@ -74,8 +74,9 @@ func nearlyDisjoint(spans []routing.Span) bool {
 	return common <= width/20
 }
 
-// splitOf assigns each server the key ranges of its spans. It returns nil if a server would get
-// more than 1.5 times the mean row count.
+// splitOf builds a range partitioning that assigns each segment's min/max range in spans to the
+// server that scans the segment. It returns nil if a server would get more than 1.5 times the mean
+// row count.
 func splitOf(key int, spans []routing.Span, servers []string) *plan.Split {
 	if len(spans) == 0 {
 		return nil

@@ -23,8 +23,9 @@ type readWatermarks struct {
 type partitionKey struct{ table, partition uint32 }
 
 // marks returns the row position that the server must have ingested in each consuming partition of
-// p before it reads. The partitions in out[:shared] are tracked for monotonic reads (see
-// readWatermarks), so the response updates their watermarks.
+// p before it reads. The result shared is the number of leading entries whose partitions are
+// tracked for monotonic reads (see readWatermarks). The server's response updates the watermarks of
+// these partitions.
 func (l *leafRun) marks(st *clusterview.State, p *routing.Assignment) (out []plan.SnapshotMark, shared int) {
 	if l.leaf.Temporal != nil {
 		return l.bucketMarks(st, p), 0
@@ -42,8 +43,9 @@ func (l *leafRun) marks(st *clusterview.State, p *routing.Assignment) (out []pla
 }
 
 // marks returns the row position that a server must have ingested in each of p's consuming
-// partitions before it reads them. out[:shared] holds the partitions whose watermark is tracked.
-// The position is 0 for a stream partition that was never replicated.
+// partitions before it reads them. The partitions that are tracked for monotonic reads come first,
+// and shared is their number. A stream partition that was never replicated is not tracked, and its
+// position is 0.
 func (s *readWatermarks) marks(st *clusterview.State, table uint32, p *routing.Assignment) (out []plan.SnapshotMark, shared int) {
 	var rest []plan.SnapshotMark
 	for _, name := range p.Consuming {
@@ -71,8 +73,9 @@ func (s *readWatermarks) marks(st *clusterview.State, table uint32, p *routing.A
 	return append(out, rest...), len(out)
 }
 
-// note advances the watermarks from a response. A position below the requested one means that the
-// stream has lost rows, so the watermark is lowered.
+// note advances the watermarks to the row positions that a server has reported (shown). A position
+// below the one that the request required (asked) means that the stream has lost rows, so the
+// watermark is lowered.
 func (s *readWatermarks) note(st *clusterview.State, table uint32, asked []plan.SnapshotMark, shown []stats.Shown) {
 	if len(shown) == 0 {
 		return

@@ -25,14 +25,14 @@ var errLostRace = errors.New("another replica responded first")
 // starts streaming and can no longer be retried.
 type responseBuffer struct {
 	l    *leafRun
-	race *hedgeRace // nil if the request cannot be hedged
+	race *hedgeRace // picks the winning attempt; nil if the request cannot be hedged
 	// why is the reason for a hedge, or "" for the first attempt.
 	why string
 
 	mu        sync.Mutex // an attempt may be spread over several servers; guards the fields below
 	buffered  []bufferedBatch
 	bytes     int64
-	streaming bool // output has started
+	streaming bool // rows have been emitted, so the attempt cannot be retried
 	done      []reply
 }
 
@@ -45,9 +45,11 @@ type bufferedBatch struct {
 type reply struct {
 	instance string
 	stats    stats.Leaf
-	marks    []plan.SnapshotMark // read positions that the request required (Fragment.Seen)
-	shared   int                 // length of the prefix of marks that readWatermarks tracks
-	choice   string              // why this server was chosen, for EXPLAIN ANALYZE
+	// marks holds the row position that the server had to reach in each consuming partition before
+	// reading it (Fragment.Seen).
+	marks  []plan.SnapshotMark
+	shared int    // marks[:shared] are the partitions tracked for monotonic reads
+	choice string // why this server was chosen, for EXPLAIN ANALYZE
 }
 
 func (o *responseBuffer) put(b *column.Batch, finished bool) error {
@@ -144,8 +146,8 @@ type hedgeRace struct {
 	mu     sync.Mutex // guards the fields below
 	winner *responseBuffer
 	first  context.CancelFunc
-	second context.CancelFunc // nil until the hedge timer fires
-	both   bool               // the hedge was sent
+	second context.CancelFunc // cancels the hedged request; nil until the hedge timer fires
+	both   bool               // the hedged request was sent in addition to the first attempt
 	over   bool               // the first attempt ended
 	closed bool               // the race ended without a winner, and no attempt may win any more
 }
@@ -182,8 +184,9 @@ func (r *hedgeRace) enter() bool {
 	return r.both
 }
 
-// leave ends the first attempt. It returns true if the hedge determines the outcome, because it has
-// won or because the first attempt failed.
+// leave records that the first attempt has ended. It returns true if the caller must use the
+// outcome of the hedged request instead, because that request has won or the first attempt has
+// failed. Otherwise it cancels the hedged request.
 func (r *hedgeRace) leave(first *responseBuffer, failed bool) (second bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

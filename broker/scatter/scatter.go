@@ -165,11 +165,11 @@ type runner struct {
 	missing   []string
 	stopped   []string
 	erased    []string                // warnings about reads that predate an ERASE
-	clamped   []uint32                // see leaf.Stats.ClampedTables
+	clamped   []uint32                // IDs of tables whose history retention may have limited the result
 	lines     map[*plan.Leaf][]string // EXPLAIN ANALYZE output by leaf; nil unless tracing
 
-	charged         []string  // tables that were charged for this query
-	chargedBuf      [2]string // inline storage for charged
+	charged         []string  // names of the tables for which quotas have already counted this query
+	chargedBuf      [2]string // initial backing array of charged, which saves an allocation
 	commit          uint64    // commit at which temporal tables were read
 	readNonTemporal bool      // the query read a non-temporal table
 }
@@ -208,7 +208,7 @@ func (r *runner) Stats() leaf.Stats {
 func (r *runner) Rows(leaf *plan.Leaf) (rows int64) {
 	halves, err := r.splitHybrid(leaf)
 	if err != nil {
-		return 0 // running the leaf reports the error
+		return 0 // this is only an estimate; executing the scan reports the error
 	}
 	for _, half := range halves {
 		rows += r.s.router.Rows(r.pinned(), half)

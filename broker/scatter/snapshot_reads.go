@@ -22,10 +22,10 @@ import (
 // tableSource is the table version that a leaf reads: the current one or a snapshot. Retries of its
 // parts read the same version.
 type tableSource struct {
-	st     *clusterview.State // for a snapshot, contains only this table
+	st     *clusterview.State // cluster state for routing; for a snapshot, it has only this table
 	router *routing.Router
 	index  uint64 // Raft log index of this version; later deletes are not visible
-	dead   uint64 // log index of the last visible delete
+	dead   uint64 // Raft log index of the latest row deletion in this version
 	// at is the snapshot to read, or nil for the latest rows. cut holds the position at which to
 	// stop reading each partition that may have grown since the snapshot.
 	at  *snapshot.Table
@@ -105,10 +105,11 @@ func (r *runner) tableSnapshot(ctx *fn.Context, leaf *plan.Leaf, st *clusterview
 	return at, false, err
 }
 
-// writtenSincePinned reports whether a retry in the newer state st must read from a snapshot to
-// stay consistent with the statement's other leaves. That is the case if the table has been written
-// since the statement pinned its state, and a snapshot can exclude those writes. A temporal leaf
-// needs no snapshot, because it reads as of a commit number.
+// writtenSincePinned reports whether a table scan that is retried in the newer cluster state st
+// must read from a snapshot, in order to see the same rows as the statement's other scans. That is
+// the case if the table has been written since the statement's first read, and a snapshot can
+// exclude those writes. A temporal table needs no snapshot, because it is read as of a commit
+// number.
 func (r *runner) writtenSincePinned(leaf *plan.Leaf, st *clusterview.State) bool {
 	pinned := r.pinned()
 	then, now := pinned.Tables[leaf.Table.ID], st.Tables[leaf.Table.ID]
@@ -145,8 +146,9 @@ func tableOf(snap *snapshot.Snapshot, st *clusterview.State, t *schema.Table) (*
 		WithHint("Use a snapshot from a statement or REPEATABLE READ transaction that read all of the required tables.")
 }
 
-// positions takes a snapshot of a table. It uses the state of the transaction's first statement,
-// except for stream partitions, whose current positions it fetches from the servers.
+// positions takes a snapshot of a table by determining the end position of each partition. For
+// partitions written by SQL, it uses the cluster state as of the transaction's first statement. For
+// stream partitions, it fetches the current positions from the servers.
 func (r *runner) positions(ctx *fn.Context, t *schema.Table) (*snapshot.Table, error) {
 	base, st := r.pinned(), r.s.view.State()
 	if base.Tables[t.ID] == nil {
@@ -181,7 +183,8 @@ func (l *leafRun) recordReadPosition(partition uint32, seq uint64) {
 	l.ends[partition] = max(l.ends[partition], seq)
 }
 
-// buildSnapshot returns the snapshot formed by a log index and the run's read positions.
+// buildSnapshot returns a table's snapshot entry, which consists of the given Raft log index and
+// the row position up to which this scan has read each partition.
 func (l *leafRun) buildSnapshot(table uint32, index uint64) *snapshot.Table {
 	out := &snapshot.Table{ID: table, Index: index}
 	for _, partition := range slices.Sorted(maps.Keys(l.ends)) {
@@ -190,14 +193,14 @@ func (l *leafRun) buildSnapshot(table uint32, index uint64) *snapshot.Table {
 	return out
 }
 
-// recordSnapshot adds the table version that a completed run has read to the query's snapshot.
+// recordSnapshot adds the table version that the completed scan l has read to the query's snapshot.
 func (r *runner) recordSnapshot(of *plan.Leaf, l *leafRun) {
 	if l.src.at != nil || l.positionsUnknown.Load() {
 		return
 	}
 	for b := range l.src.st.Tables[l.leaf.Table.ID].Buckets() {
-		// Take the bucket positions from the cluster state, because no server reports a bucket that
-		// was pruned.
+		// Take the end position of each bucket (hash partition) from the cluster state. The
+		// servers' responses are not enough, because they omit the buckets that were pruned.
 		if p := b.Partition(); p != nil {
 			l.recordReadPosition(p.Id, b.NextSeq())
 		}
@@ -298,15 +301,16 @@ func snapshotTooOldError(st *clusterview.State, t *schema.Table, at *snapshot.Ta
 	err := sqlerr.New(sqlerr.SnapshotTooOld, "snapshot too old: versions of table %q before %s are no longer retained", t.Name, since).
 		WithHint("Query the current data. To retain future snapshots longer, raise the table option snapshot_retention.")
 	if t.Buckets() > 1 {
-		// The oldest snapshot cannot be reconstructed, because the history records only the total
-		// row count, not the end of each bucket.
+		// Do not suggest the oldest readable snapshot. Its ID would need the end position of each
+		// bucket (hash partition), but the table's history records only the total row count.
 		return err
 	}
 	return err.WithDetail("The oldest readable snapshot of the table is %s", snapshot.New(st.ClusterID, oldestOf(st.Tables[t.ID], h, at)))
 }
 
-// oldestOf returns the oldest retained snapshot of a table. Each stream partition ends at the start
-// of the segment that was consuming then, because the exact position was not recorded.
+// oldestOf returns the oldest retained snapshot of a table. How far each stream partition had been
+// ingested at that time was not recorded, so the snapshot uses the start of the segment that was
+// consuming then.
 func oldestOf(t *clusterview.Table, h *pb.TableHistory, at *snapshot.Table) snapshot.Table {
 	out := snapshot.Table{ID: at.ID, Index: h.FromIndex, Boundary: at.Boundary}
 	for _, id := range slices.Sorted(maps.Keys(t.Partitions)) {

@@ -25,7 +25,7 @@ import (
 type timeResolver struct {
 	ctx *fn.Context
 	st  *clusterview.State
-	now uint64 // current commit
+	now uint64 // number of the commit that the statement treats as the latest
 }
 
 // TableAt returns a temporal table's definition as of a system time. For an invalid time it returns
@@ -47,8 +47,8 @@ func (s *Scatter) TableAt(ctx *fn.Context, def *schema.Table, at plan.TimePoint)
 		return nil, sqlerr.New(sqlerr.InternalError, "could not determine the columns of %s as of commit %d: %w", def.Name, commit, err)
 	}
 	if then == t.Def {
-		// The committed definition has not changed since then. Return def, which may also include
-		// the transaction's uncommitted DDL.
+		// The table's committed definition is the same as at the requested commit. Return def,
+		// which may also include the transaction's uncommitted DDL.
 		return def, nil
 	}
 	return then.Visible(), nil
@@ -96,7 +96,8 @@ func (r *runner) resolveTimes(m *timeResolver, leaf *plan.Leaf) (*plan.Leaf, err
 		asked.System = r.opt.SystemTime
 	}
 	if asked.System == nil && r.opt.Present > 0 {
-		// Read explicitly as of that commit, because it may no longer be the latest.
+		// The query must treat commit r.opt.Present as the latest although newer commits may exist,
+		// so give it an explicit AS OF clause.
 		at := &plan.Const{Value: column.IntValue(schema.Int64, int64(m.now))}
 		asked.System = &plan.TimeClause{Kind: sql.TimeAsOf, From: plan.TimePoint{Kind: sql.PointVersion, Expr: at}, Current: true}
 	}
@@ -186,7 +187,7 @@ func (m *timeResolver) system(c *plan.TimeClause) (r plan.TimeSpan, err error) {
 		if r.From, err = m.commit(c.From, 0); err == nil {
 			r.To, err = m.commit(c.To, 0)
 		}
-		r.To++ // exclusive bound; resolveTimes handles From > To
+		r.To++ // make the bound exclusive; resolveTimes handles a reversed range
 		return r, err
 	case sql.TimeAsOf:
 		r.AsOf = true
@@ -244,8 +245,8 @@ func emptyRange(c *plan.TimeClause) error {
 	return sqlerr.New(sqlerr.InvalidPeriod, "the time range is empty: %s", c)
 }
 
-// commit resolves a time point to the commit that was current then. It first moves the point back
-// by before, which is a number of commits for a version or tag, and microseconds for a timestamp.
+// commit returns the number of the latest commit at the time point p minus the offset before. The
+// offset counts commits if p is a version or tag, and microseconds if p is a timestamp.
 func (m *timeResolver) commit(p plan.TimePoint, before int64) (int64, error) {
 	switch p.Kind {
 	case sql.PointVersion:

@@ -40,8 +40,9 @@ func (l *leafRun) routeTemporal(ctx *fn.Context, st *clusterview.State) (*routin
 	}
 	route, err := src.router.Route(src.st, l.leaf.ForPruning())
 	if now := l.r.s.view.State(); err == nil && len(route.Unserved) > 0 && l.sameHistory(now) {
-		// A snapshot can list segments that have since been replaced, and a bucket may have moved
-		// to another server without them. Read the current segments, which hold the same history.
+		// Some segments have no server. A snapshot can list segments that have since been replaced,
+		// and replaced segments do not follow their bucket to another server. Read the current
+		// segments instead, which hold the same history.
 		l.src.st, l.src.router = now, l.r.s.router
 		route, err = l.src.router.Route(now, l.leaf.ForPruning())
 	}
@@ -51,7 +52,8 @@ func (l *leafRun) routeTemporal(ctx *fn.Context, st *clusterview.State) (*routin
 	return l.withOwnBuckets(route), nil
 }
 
-// sameHistory reports whether no events have expired or been erased between the leaf's state and st.
+// sameHistory reports whether the temporal table still has, in the newer cluster state st, all the
+// history that it had when the scan was routed: nothing has expired or been erased since.
 func (l *leafRun) sameHistory(st *clusterview.State) bool {
 	then, now := l.src.st.Tables[l.leaf.Table.ID], st.Tables[l.leaf.Table.ID]
 	return now != nil && proto.Equal(then.Horizon(), now.Horizon()) && len(now.Erasures(l.src.st.Head())) == 0
@@ -92,15 +94,17 @@ func (l *leafRun) place(st *clusterview.State, p routing.Assignment, avoid []str
 		parts, unserved, gone = l.r.s.router.Place(st, l.leaf.Table.ID, p, avoid)
 	}
 	for i := range parts {
-		// Only the assignments of a temporal leaf combine segments with uncommitted blocks.
+		// In a temporal table, one request reads both segments and the transaction's uncommitted
+		// rows, so the reassigned requests must keep this flag.
 		parts[i].Uncommitted = p.Uncommitted
 	}
 	return parts, unserved, gone
 }
 
-// bucketMarks returns the position that a server must reach in each consuming bucket of p before it
-// reads a temporal table. st is the state in which p was assigned. Its consuming segments may be
-// newer than those in the leaf's state.
+// bucketMarks returns the row position that a server must reach in each bucket (hash partition)
+// with a consuming segment in p before it reads a temporal table. st is the cluster state in which
+// p was assigned. It is needed because p may name segments that were created after the scan was
+// first routed.
 func (l *leafRun) bucketMarks(st *clusterview.State, p *routing.Assignment) (out []plan.SnapshotMark) {
 	id := l.leaf.Table.ID
 	for _, name := range p.Consuming {

@@ -48,7 +48,8 @@ func (l *leafRun) withOwnWrites(route *routing.Route) *routing.Route {
 // uncommitted blocks in the given buckets. An empty set means all buckets.
 func (l *leafRun) uncommittedPart(buckets routing.BucketSet) routing.Assignment {
 	p := routing.Assignment{Buckets: buckets, Uncommitted: true}
-	// If there is no server, Instance stays empty and the request fails with an unknown instance.
+	// If no server can read the uncommitted blocks, p.Instance stays empty. The request then fails
+	// later with an unknown-instance error.
 	if servers := l.ownServers(l.blocksOf(&p)); len(servers) > 0 {
 		p.Instance = servers[0]
 	}
@@ -116,7 +117,8 @@ func ownBlocks(blocks []*pb.WriteBlock) (out []plan.PrivateBlock) {
 	return out
 }
 
-// failoverOwnWrites picks an untried server for the uncommitted blocks.
+// failoverOwnWrites reassigns a failed read of the transaction's uncommitted rows to a server that
+// has not been tried yet.
 func (l *leafRun) failoverOwnWrites(st *clusterview.State, p routing.Assignment, tried []string, cause error) ([]routing.Assignment, *clusterview.State, error) {
 	for _, s := range l.ownServers(l.blocksOf(&p)) {
 		if !slices.Contains(tried, s) {

@@ -31,8 +31,8 @@ type Cache struct {
 
 // cachedRange is a range of allocated values that have not been returned yet.
 type cachedRange struct {
-	mu      sync.Mutex // held during allocation
-	version uint32     // version of the sequence object
+	mu      sync.Mutex // guards the fields below; stays locked while a new range is allocated
+	version uint32     // catalog version of the sequence for which the range is valid
 	def     *catalog.Sequence
 	// next and end delimit the unused part of the range. Both count values from the start of the
 	// sequence, and catalog.Sequence.Value converts such a count to the value itself.
@@ -255,7 +255,9 @@ func (s *Sequences) SequenceState(ctx *fn.Context, oid uint32) (last int64, call
 		return 0, false, err
 	}
 	drawn := o.Drawn
-	if d := s.cache.get(q.Object.Id); o.Id != 0 { // exclude values that are still in this broker's cache
+	// Values that this broker has preallocated but nextval has not returned yet do not count as
+	// used.
+	if d := s.cache.get(q.Object.Id); o.Id != 0 {
 		d.mu.Lock()
 		if d.end == drawn && d.version == o.Version {
 			drawn = d.next

@@ -11,7 +11,7 @@ import (
 
 // idleState is what pg_stat_activity shows for a session between statements.
 type idleState struct {
-	since  atomic.Int64  // Unix µs; 0 before the first response
+	since  atomic.Int64  // when the session became idle, in Unix µs; 0 before the first response
 	status atomic.Uint32 // a value of TxStatus
 	// The remaining fields describe the last statement. Engine.mu guards them.
 	query, app string

@@ -285,8 +285,8 @@ type aggCase struct {
 	call  string
 	want  naive
 	near  float64
-	pinot bool // only in Pinot's dialect
-	pg    bool // only in PostgreSQL's dialect
+	pinot bool // the case runs only in Pinot's dialect
+	pg    bool // the case runs only in PostgreSQL's dialect
 }
 
 func same(f func(v []float64) float64) func([]float64) any {

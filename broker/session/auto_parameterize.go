@@ -30,7 +30,7 @@ func (s *Session) parameterized(key textKey) []sql.Statement {
 	key.text = p.Text
 	known := s.eng.texts.get(key)
 	if known == nil {
-		known = []sql.Statement{} // an empty entry marks a pattern that cannot be shared
+		known = []sql.Statement{} // an empty list caches the fact that the query cannot be parameterized
 		if st, ok := sql.ParsePattern(text, key.pinot, &p); ok {
 			st.Shape = syntax.ShapeOf(text)
 			known = append(known, st)

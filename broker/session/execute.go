@@ -91,7 +91,8 @@ func (s *Session) run(ctx context.Context, r *Result, p *stmt.Prepared, params [
 	if err != nil {
 		return err
 	}
-	if s.opt.ReadsOnly && (p.IsWrite() || p.Kind == stmt.KindDDL) { // regardless of the user's privileges
+	// A read-only session rejects writes and DDL even if the user has the privileges for them.
+	if s.opt.ReadsOnly && (p.IsWrite() || p.Kind == stmt.KindDDL) {
 		return txn.ErrReadOnlyRequest
 	}
 	if p.IsWrite() {

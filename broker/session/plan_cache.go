@@ -18,7 +18,7 @@ import (
 // planKey is everything that a plan depends on.
 type planKey struct {
 	text       string
-	types      string // parameter types, packed
+	types      string // parameter types, encoded by packTypes so that the key is comparable
 	dialect    fn.Dialect
 	searchPath string
 	zone       string

@@ -23,7 +23,7 @@ import (
 type Result struct {
 	exec    stmt.Execution
 	session *Session
-	auditor *auditlog.Auditor // nil if the statement is not audited
+	auditor *auditlog.Auditor // writes the audit log entries; nil if the statement is not audited
 	cursor  *cursor.Cursor    // the cursor that a FETCH reads
 	empty   bool
 	closed  bool
@@ -111,7 +111,7 @@ func (r *Result) Finish() error {
 	if r.CopyIn() != nil {
 		r.auditor.Succeeded()
 	}
-	if r.exec.Runner == nil { // a FETCH has no runner of its own
+	if r.exec.Runner == nil { // no scan statistics to collect, as for a FETCH from a cursor
 		return nil
 	}
 	st := r.exec.Runner.Stats()

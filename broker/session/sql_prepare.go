@@ -37,7 +37,8 @@ func (s *Session) storeNamed(ctx context.Context, p *stmt.Prepared, n *pg.Prepar
 func (s *Session) lookupExecuteTarget(e *pg.ExecuteStmt) (*stmt.Prepared, error) {
 	p, err := s.Stored(e.Name)
 	if err == nil && p.Parsed != nil && p.Parsed.Node.GetExecuteStmt() != nil {
-		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "cannot execute a prepared statement that is itself an EXECUTE statement") // could recurse forever
+		// A prepared EXECUTE could name itself and recurse forever.
+		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "cannot execute a prepared statement that is itself an EXECUTE statement")
 	}
 	return p, err
 }

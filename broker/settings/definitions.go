@@ -32,7 +32,7 @@ const (
 	settingNumber
 	settingReal
 	settingSnapshot  // a snapshot ID, or empty
-	settingTimePoint // see parseTimePoint
+	settingTimePoint // a commit number, tag, date or timestamp; see parseTimePoint
 	settingRules     // a list of planner rules
 )
 

@@ -21,10 +21,10 @@ type Parsed struct {
 	MemoryLimit                   int64         // memory_limit; 0 means none
 	AllowPartial, LeafJoins       bool
 	ReadOnly                      bool // transaction_read_only
-	Serializable                  bool // transaction_isolation
+	Serializable                  bool // transaction_isolation is "serializable"
 	KeepSubqueries                bool
 	DisabledRules                 optrule.Set
-	Exchange                      string // auto, on or off
+	Exchange                      string // whether servers shuffle rows among themselves: auto, on or off
 	Consistency                   string // read_consistency
 	Snapshot, SystemTimeText      string // the unparsed values of snapshot and system_time
 	// SystemTime and ValidTime are the parsed settings of the same names. A nil SystemTime reads
@@ -55,7 +55,7 @@ func (s *Values) Parsed() *Parsed {
 		level, _ := s.Get("transaction_isolation")
 		k.Serializable = level == "serializable"
 		rules, _ := s.Get("disabled_planner_rules")
-		k.DisabledRules, _ = optrule.Parse(rules) // validated when it was set
+		k.DisabledRules, _ = optrule.Parse(rules) // cannot fail, because the value was validated when it was set
 		k.Zone, _ = s.Get("timezone")
 		k.Exchange, _ = s.Get("exchange")
 		k.Consistency, _ = s.Get("read_consistency")

@@ -84,7 +84,7 @@ func (u *units) format(n int64) string {
 // Duration returns the value of a duration setting.
 func (s *Values) Duration(name string) time.Duration {
 	v, _ := s.Get(name)
-	n, _ := timeUnits.parse(v) // checked when it was set
+	n, _ := timeUnits.parse(v) // cannot fail, because the value was validated when it was set
 	return time.Duration(n) * time.Microsecond
 }
 

@@ -20,7 +20,7 @@ type Values struct {
 	source map[string]string
 	// base holds what RESET returns to: the values given at login.
 	base  map[string]string
-	cache *Parsed // nil after a change
+	cache *Parsed // cached result of Parsed; reset to nil when a setting changes
 	// LastSnapshot is the value of last_snapshot, or nil.
 	LastSnapshot *snapshot.Snapshot
 	// LastCommit is the value of last_commit, or 0.
@@ -118,12 +118,13 @@ func (s *Values) style(d *setting, value string) (string, error) {
 	return strings.TrimSpace(value), nil
 }
 
-// styles returns the input and output styles.
+// styles returns the settings that control the text format of values, such as DateStyle and
+// bytea_output.
 func (s *Values) styles() pgtype.Styles {
 	var st pgtype.Styles
 	for _, name := range pgtype.StyleSettings {
 		if v, _ := s.Get(name); v != settingByName[name].def {
-			st.Set(name, v) // checked when it was set
+			st.Set(name, v) // cannot fail, because the value was validated when it was set
 		}
 	}
 	return st

@@ -21,7 +21,7 @@ import (
 type Snapshot struct {
 	Tables []Table // sorted by ID
 
-	key uint64 // hash of the cluster ID
+	key uint64 // hash of the cluster ID, to reject snapshots from another cluster
 }
 
 // New returns a snapshot of tables, which must be sorted by ID.
@@ -41,7 +41,7 @@ func (s *Snapshot) Index() (index uint64) {
 // separate entries.
 type Table struct {
 	ID    uint32
-	Index uint64 // cluster log index
+	Index uint64 // Raft log index of the cluster state in which the table was read
 	Ends  []End  // sorted by partition
 	// Boundary is the time boundary of a hybrid table, or nil.
 	Boundary *int64

@@ -11,16 +11,17 @@ import (
 // Tracker builds the snapshot of a statement or transaction. It pins each table at its first read,
 // so that later reads see the same rows. It is safe for concurrent use.
 type Tracker struct {
-	// PinBeforeRead pins each table before it is read rather than afterward, so that partial and
-	// concurrent reads are also repeatable.
+	// PinBeforeRead takes each table's snapshot before the first scan, instead of deriving it from
+	// what that scan has read. Reads are then repeatable even if the scan stops early or runs
+	// concurrently with another scan.
 	PinBeforeRead bool
 
 	mu         sync.Mutex // guards the fields below
 	state      *clusterview.State
-	catchUpErr error // why state may be stale
+	catchUpErr error // failure to catch up with the controllers, so state may be stale
 	tables     map[uint32]*Table
 	pinning    map[uint32]*sync.Mutex
-	names      map[uint32]string // table names at first read
+	names      map[uint32]string // table ID to the name that the table had when it was first read
 }
 
 // State returns the pinned cluster state. The first call obtains the state from the callback now.
@@ -68,7 +69,8 @@ func (r *Tracker) Table(id uint32) *Table {
 	return r.tables[id]
 }
 
-// Note pins a table at t, unless it is already pinned.
+// Note records t as the version of its table that later reads must see, unless a version has
+// already been recorded.
 func (r *Tracker) Note(t *Table) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -59,7 +59,7 @@ type adaptiveRows struct {
 	restart func(*plan.LeafJoin) (rel.Rows, error)
 
 	mu        sync.Mutex     // guards the fields below, because build sides run concurrently
-	committed bool           // it is too late for a restart
+	committed bool           // the plan is final and can no longer be aborted for re-planning
 	large     *plan.LeafJoin // the join that aborted the plan, or nil
 }
 

@@ -21,11 +21,13 @@ const (
 	// CatchUpWrites, but fails if no controller responds. Otherwise a DELETE that finds no row in a
 	// stale state would have nothing to commit, and would wrongly report success.
 	CatchUpBeforeWrite
-	// CatchUpStrict covers every change, and fails if no controller responds.
+	// CatchUpStrict waits for every committed change, as linearizable reads require. It fails if no
+	// controller responds.
 	CatchUpStrict
 )
 
-// CatchUpFunc returns leaf.Options.CatchUp for a statement, or nil if the statement need not wait.
+// CatchUpFunc returns the function with which a statement waits for changes committed through other
+// brokers, as read_consistency requires. It returns nil if the statement need not wait.
 func (env *Env) CatchUpFunc(r *Execution) func() error {
 	if env.CatchUp == nil || r.caughtUp {
 		return nil

@@ -44,8 +44,10 @@ type Env struct {
 	Authz    *authz.Checker
 
 	LoginDialect fn.Dialect
-	LoginLimit   int64           // LIMIT of queries that have none; 0 means no limit
-	Pinot        plan.PinotRules // Pinot's options for the current statement
+	// LoginLimit is the row limit, set at login, for queries without a LIMIT clause. 0 means no
+	// limit.
+	LoginLimit int64
+	Pinot      plan.PinotRules // Pinot's options for the current statement
 	// Present, if not 0, is the commit that queries on temporal tables treat as the latest. REPEAT
 	// AUDIT sets it to rerun a past query.
 	Present uint64
@@ -79,7 +81,8 @@ type Host interface {
 	Begin(ctx context.Context, r *Execution, text string)
 	// BeginPlanning makes planning subject to cancellation and limits, until done is called.
 	BeginPlanning(ctx context.Context, text string) (_ context.Context, done func(), err error)
-	// AcquireLock calls request with the session's lock holder, and with a Wait if wait is true.
+	// AcquireLock acquires a lock for the session by calling request. If wait is false, request
+	// receives a nil *locks.Wait, so it does not block on a busy lock.
 	AcquireLock(wait bool, request func(*locks.Holder, *locks.Wait) (bool, error)) (bool, error)
 	// FnContext returns the context in which expressions are evaluated.
 	FnContext(ctx context.Context) *fn.Context
@@ -145,7 +148,8 @@ type ReusableBatch struct {
 	rows  *column.Batch
 }
 
-// Take removes and returns the batch if ins stored it, and otherwise returns nil.
+// Take removes and returns the saved batch if the same prepared statement saved it with Put.
+// Otherwise it returns nil.
 func (s *ReusableBatch) Take(ins Statement) *column.Batch {
 	if s.owner != ins {
 		return nil
@@ -155,7 +159,7 @@ func (s *ReusableBatch) Take(ins Statement) *column.Batch {
 	return rows
 }
 
-// Put keeps rows for the next run of a statement.
+// Put saves a batch, so that the next execution of the statement ins can reuse its memory.
 func (s *ReusableBatch) Put(ins Statement, rows *column.Batch) { *s = ReusableBatch{ins, rows} }
 
 // Files opens the locations that COPY can read and write: S3 prefixes, and a local directory if one

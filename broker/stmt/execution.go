@@ -60,7 +60,7 @@ type Execution struct {
 	workloadClass *resource.Rule
 	releaseSlot   func() // releases the admission slot; nil without one
 	caughtUp      bool   // the broker has already waited for recent commits on behalf of this statement
-	snapshotSaved bool   // last_snapshot has been set
+	snapshotSaved bool   // this statement has already updated the last_snapshot setting
 }
 
 // NewExecution returns the initial state of a run of p.

@@ -152,7 +152,8 @@ func (g *grammar) leaf(s scope, k kind) *Syntax {
 	return e.or(g.literal(k))
 }
 
-// volatile returns an expression that is randomly 0 or 1 (see kCoin).
+// volatile returns an expression that is randomly 0 or 1, which exposes optimizer rules that
+// evaluate an expression twice (see kCoin).
 func (g *grammar) volatile(s scope) *Syntax {
 	const toss = "floor(random() * 2)::int"
 	if c := pickKind(g.r, s.local(), kInt); c != "" && g.oneIn(3) {

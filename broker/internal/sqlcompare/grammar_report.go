@@ -56,8 +56,8 @@ func (g *grammar) report() *Syntax {
 		}
 		from = seq(from, oneOf(g.r, " ", " ", " LEFT ", " LEFT ", " LEFT ", " RIGHT ", " FULL "), "JOIN ", input, " ON ", on)
 		if !g.oneIn(3) {
-			// Usually add the input's columns to the scope. If they are left out, only the input's
-			// own join condition and filter read them.
+			// Two times out of three, let the rest of the query use the joined relation's columns.
+			// Otherwise they appear only in that relation's join condition and filter.
 			in = in.with(cols)
 		}
 	}

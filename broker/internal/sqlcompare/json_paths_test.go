@@ -34,7 +34,7 @@ var (
 // documentShape describes the typical value at a JSON path. It is either an object with the given
 // members or one of the given values.
 type documentShape struct {
-	members []*documentShape // one per element of documentKeys
+	members []*documentShape // members[i] is the shape of the object member named documentKeys[i]
 	values  []string
 	// The probabilities that the path is missing, JSON null, or has any other value.
 	missing, null, stray float64

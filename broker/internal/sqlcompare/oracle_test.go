@@ -82,14 +82,16 @@ func TestOracleStatements(t *testing.T) {
 		mustRun(t, ours, "CREATE SCHEMA "+space, "SET search_path = "+space)
 		for i, table := range d.Tables {
 			mustRun(t, ours, table.statements()...)
-			if seed>>i&1 == 1 && len(table.Rows) > 0 { // only sealed segments have statistics
+			// Seal about half of the tables, because the planner gets statistics only from sealed
+			// segments.
+			if seed>>i&1 == 1 && len(table.Rows) > 0 {
 				seal(t, n, space+"."+table.Name)
 			}
 		}
 		for _, v := range d.Views {
 			if a := ours.query("CREATE VIEW " + v.Name + " AS " + v.Query.String()); a.Error != "" {
 				d.Views = d.Views[:slices.IndexFunc(d.Views, func(x View) bool { return x.Name == v.Name })]
-				break // later views may depend on this one
+				break // omit the remaining views too, because they may depend on the rejected one
 			}
 		}
 		o.load(t, ours, d)
@@ -147,7 +149,7 @@ func runOracle(t *testing.T, rounds uint64, round func(t *testing.T, o *oracle, 
 // enabled, with a random subset, and on PostgreSQL.
 type oracle struct {
 	ours    engine
-	theirs  engine // nil without -postgres
+	theirs  engine // the reference PostgreSQL server; nil without the -postgres flag
 	dataset *Dataset
 
 	statements, ran, nonEmpty, compared, findings int

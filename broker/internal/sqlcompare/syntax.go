@@ -6,7 +6,7 @@ import "strings"
 // Shrink can replace it with. Unlike Reduce, which deletes tokens, such a replacement never makes
 // the result depend on the order in which rows are read.
 type Syntax struct {
-	parts []any // strings and *Syntax
+	parts []any // the node's content in order: SQL text (string) and child nodes (*Syntax)
 	// postgres is rendered instead of parts for PostgreSQL if the node uses syntax that PostgreSQL
 	// lacks. Both lists must share their child nodes, so that shrinking a child changes both.
 	postgres []any

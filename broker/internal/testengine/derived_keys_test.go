@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// TestDerivedKeysOfMissingGroups groups by expressions that would fail for value combinations which
-// are absent or filtered out.
+// TestDerivedKeysOfMissingGroups checks that a GROUP BY expression raises no error for values that
+// occur in no selected row. For example, 60 / (a - b) must not fail if no row has a = b.
 func TestDerivedKeysOfMissingGroups(t *testing.T) {
 	c := New(t)
 	fields := []schema.Field{{ID: 1, Name: "a", Type: schema.Int32}, {ID: 2, Name: "b", Type: schema.Int32}, {ID: 3, Name: "big", Type: schema.Int64}}

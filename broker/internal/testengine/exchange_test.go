@@ -88,7 +88,7 @@ func TestExchangesMatchSingleServer(t *testing.T) {
 				got, err := run(s, sql)
 				slices.Sort(got)
 				if limit != "0" && sqlerr.Code(err) == sqlerr.OutOfMemory {
-					refused++ // expected: the operators inside a leaf cannot spill to disk
+					refused++ // expected: operators that are pushed down into a table scan cannot spill
 					continue
 				}
 				if err != nil {

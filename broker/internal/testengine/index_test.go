@@ -18,7 +18,7 @@ import (
 // variants holds the same rows in three tables: consuming, sealed without indexes, and sealed with
 // indexes.
 type variants struct {
-	sessions map[string]*session.Session // by dialect
+	sessions map[string]*session.Session // one session per SQL dialect, keyed by the dialect's name
 }
 
 var variantNames = []string{"consuming", "plain", "indexed"}

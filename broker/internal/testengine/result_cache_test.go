@@ -51,7 +51,7 @@ func TestResultCacheBySQL(t *testing.T) {
 	f(true, "SELECT day, min(price) FROM sales GROUP BY 1 HAVING count(*) > 10 ORDER BY 2, 1 LIMIT 5")
 	f(true, "SELECT country, product, sum(qty) FROM sales GROUP BY ROLLUP (1, 2) ORDER BY 1, 2")
 	f(true, "SELECT count(*) FROM sales WHERE qty > 3 AND day > current_date - 10000")
-	for day := 1; day < 6; day++ { // each statement has a different time bound
+	for day := 1; day < 6; day++ { // simulate a sliding time window
 		sql := fmt.Sprintf("SELECT country, avg(qty) FROM sales WHERE day > '2025-12-%02d' GROUP BY 1 ORDER BY 1", day)
 		want := ask(strings.ReplaceAll(sql, "sales", "plain"))
 		ask("SET result_cache = on")

@@ -161,8 +161,8 @@ func TestDisabledPlannerRules(t *testing.T) {
 		}
 		return strings.Join(rows, "\n")
 	}
-	// The subquery divides by zero only in the unoptimized plan, so the outcome reveals whether a
-	// stale cached plan was used.
+	// This query divides by zero only if the optimizer rules are disabled. Its outcome therefore
+	// shows whether a plan that was cached under the previous setting is wrongly reused.
 	const sql = "SELECT id FROM (SELECT id, 1 / (id - 1) AS x FROM shoppers) d WHERE id = 2"
 	for _, step := range []struct{ disabled, want string }{{"", "2"}, {"all", "22012"}, {"", "2"}} {
 		ask("SET disabled_planner_rules = '" + step.disabled + "'")

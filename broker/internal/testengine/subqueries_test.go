@@ -124,7 +124,7 @@ func TestSubqueriesAsJoins(t *testing.T) {
 			answers++
 			switch failed := strings.HasPrefix(want, "error"); {
 			case failed && !strings.HasPrefix(got, "error"):
-				spared++ // the decorrelated plan filtered out the row that fails
+				spared++ // allowed: the decorrelated plan never evaluated the row that causes the error
 			case failed:
 				errs++
 			case got != want:

@@ -51,7 +51,7 @@ type Cluster struct {
 	// If smallMessages is set, joins that are pushed down to servers fail with
 	// plan.ErrSideTooLarge.
 	smallMessages atomic.Bool
-	servers       int // set by Spread; 0 disables exchanges
+	servers       int // number of simulated servers (see Spread); 0 disables exchanges
 	spill         *resource.Spill
 	exchanged     atomic.Int64
 }

@@ -124,7 +124,7 @@ type CopyIn struct {
 	// Binary decodes a value. The caller must set it if IsBinary returns true.
 	Binary func(raw []byte, t schema.Type) (column.Value, error)
 
-	fields []copyField // one per input column
+	fields []copyField // parses and buffers the values of each input column
 	rest   []byte      // input after the last complete row
 	// need is the length that rest must reach before it is searched again for a complete row.
 	need  int

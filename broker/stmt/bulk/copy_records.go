@@ -16,8 +16,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// RecordDecoder decodes body with the decoders and transforms of stream ingestion, which the broker
-// does not import. See pushed.Decode in the server tree for the contract.
+// RecordDecoder converts a request body to rows, using the decoders and transforms of stream
+// ingestion. It is injected because the broker does not import the server's packages. The
+// implementation, pushed.Decode, documents the arguments.
 type RecordDecoder func(t *schema.Table, input *schema.Schema, probed []int, format string, body []byte,
 	accept func(rows *column.Batch, nulls []*column.Vector, lines []int32) error, reject func(line int32, reason string)) (ignored []string, err error)
 

@@ -97,7 +97,7 @@ type fileSetWriter struct {
 	fn      *fn.Context
 	store   objstore.Store
 	prefix  string
-	open    map[string]*outputFile // by directory
+	open    map[string]*outputFile // the file being written in each partition directory
 	size    int64                  // bytes of the rows in all open files
 	memory  resource.Reservation
 	written []string // keys of the uploaded objects

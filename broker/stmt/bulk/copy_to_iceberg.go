@@ -28,7 +28,7 @@ import (
 type copyToIceberg struct {
 	address string
 	query   *stmt.Prepared
-	by      []string      // partition_by
+	by      []string      // the entries of the partition_by option
 	table   *schema.Table // the exported table; nil when a query is exported
 	columns []string      // explicit column list, or nil
 	asOf    sql.TimePoint // FOR SYSTEM_TIME AS OF; Node is nil for the latest commit

@@ -42,7 +42,7 @@ type optionParser struct {
 	from  bool
 	files bool // the COPY names a URL instead of STDIN or STDOUT
 	seen  map[string]string
-	lists [4][]string // indexed like listOptions
+	lists [4][]string // lists[i] holds the column names given to the option listOptions[i]
 }
 
 var listOptions = []string{"force_quote", "force_not_null", "force_null", "partition_by"}

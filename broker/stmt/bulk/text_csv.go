@@ -104,7 +104,7 @@ func (c *CopyIn) takeLine(line []byte, csv bool) error {
 		if csv {
 			null = null && (!p.Quoted || f.forceNull) && !f.forceNotNull
 		} else {
-			null = p.Quoted // splitText marks NULL this way
+			null = p.Quoted // in the text format, splitText sets Quoted to mark NULL
 		}
 		if null {
 			f.v.AppendNull()
@@ -130,7 +130,8 @@ func (c *CopyIn) checkHeader() error {
 	return nil
 }
 
-// splitText splits a line of the text format into c.parts, and marks NULL fields as quoted.
+// splitText splits a line of COPY's text format into c.parts. That format has no quoting, so the
+// Quoted flag is reused to mark NULL fields.
 func (c *CopyIn) splitText(line []byte) {
 	if len(c.fields) == 0 && len(line) == 0 {
 		c.parts = c.parts[:0]
@@ -152,7 +153,7 @@ func (c *CopyIn) splitText(line []byte) {
 // joinEscaped rejoins fields that were split at an escaped delimiter.
 func (c *CopyIn) joinEscaped() {
 	out := c.parts[:0]
-	open := false // the previous field continues
+	open := false // the previous field ended at an escaped delimiter
 	for _, p := range c.parts {
 		if open {
 			last := &out[len(out)-1]

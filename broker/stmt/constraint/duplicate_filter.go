@@ -33,7 +33,7 @@ func (k *KeyChecker) uniqueRows() column.Bitmap {
 			if buf, ok = k.encode(buf[:0], &k.Keys[i], row); ok {
 				hashes[row] = xxhash.Sum64(buf)
 			} else {
-				hashes[row] = 0 // the exact comparison ignores keys with a NULL
+				hashes[row] = 0 // any hash will do, because a key with a NULL is never a duplicate
 			}
 		}
 		for _, h := range hashes {

@@ -56,7 +56,7 @@ func NewForeignKeyChecker(env *stmt.Env, r *stmt.Execution, t *schema.Table, set
 type KeyRows struct {
 	Cols    []*column.Vector // the key columns, cast to the types of the referenced columns
 	N       int
-	First   []int    // the first row with each value
+	First   []int    // for each distinct key, the index of the first input row that has it
 	Encoded []string // the comparable encoding of each value
 }
 

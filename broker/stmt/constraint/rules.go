@@ -334,7 +334,7 @@ func rowText(ctx *fn.Context, rows *column.Batch, row int) string {
 		case c.IsNull(row):
 			parts[i] = "null"
 		case c.Elems != nil && fn.TextBytes(c, row, row+1) > stmt.OutputBatchBytes:
-			parts[i] = "{...}" // too large to format without reserving memory
+			parts[i] = "{...}" // elide an array that is too large to format without reserving memory
 		default:
 			parts[i] = syntax.Clip(textio.FormatValue(ctx, c.Value(row)))
 		}

@@ -58,8 +58,9 @@ func CheckSplitColumns(env *stmt.Env, r *stmt.Execution, t *schema.Table, fields
 			q.Columns = append(q.Columns, sql.Column(t.Schema.Fields[input].Name))
 		}
 		if !storedexpr.ReferencesColumn(t.Temporal().ValidFrom, t.Schema.Fields[field].Computed) {
-			// The expression does not use the start of the period, so rows without an end keep
-			// their stored value. Skip them.
+			// The generated column does not depend on the start of the valid-time period. A row
+			// whose period still ends at infinity therefore keeps its stored value and needs no
+			// check.
 			q.Where = append(q.Where, sql.Op(sql.Column(t.Temporal().ValidTo), "<", sql.String("infinity")))
 		}
 		var invalid error

@@ -43,7 +43,8 @@ func openEndAsNull(t *schema.Table, x *RowExpr, rows *column.Batch) *column.Batc
 	return out
 }
 
-// SplitChecks returns the CHECK constraints of t that a row can violate when its period is shortened.
+// SplitChecks returns the CHECK constraints of the temporal table t that a stored row can come to
+// violate when an overlapping write shortens its valid-time period.
 func SplitChecks(t *schema.Table) (checks []schema.Check) {
 	x := t.Temporal()
 	if x == nil || x.ValidTo == "" {
@@ -65,7 +66,7 @@ func SplitChecks(t *schema.Table) (checks []schema.Check) {
 }
 
 func comparesColumns(expression string) bool {
-	n, _ := new(sql.Builder).Expression(expression) // CompileCheck reports the error
+	n, _ := new(sql.Builder).Expression(expression) // a syntax error is reported by CompileCheck
 	return n.GetAExpr().GetLexpr().GetColumnRef() != nil && n.GetAExpr().GetRexpr().GetColumnRef() != nil
 }
 
@@ -75,8 +76,8 @@ func CheckSplitRows(env *stmt.Env, r *stmt.Execution, t *schema.Table, checks []
 	if _, err := RulesOf(r.Ctx, env, t); err != nil { // authorizes the side effects of the checks
 		return err
 	}
-	// Most tables have no violations at all, so try a single scan before excluding the committed
-	// rows.
+	// Most tables have no violations at all, so try a plain scan first. Only if it finds a
+	// violation, run the more expensive query that ignores violations which were already committed.
 	if err := findViolation(env, r, t, checks, false); sqlerr.Code(err) != sqlerr.CheckViolation {
 		return err
 	}

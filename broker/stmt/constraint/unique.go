@@ -28,7 +28,7 @@ type KeyChecker struct {
 	table *schema.Table
 	Keys  []UniqueKey
 	cols  []int         // fields that are part of some key
-	rows  *column.Batch // the values of cols
+	rows  *column.Batch // the new rows, reduced to the key columns listed in cols
 	// env and ctx evaluate index expressions.
 	env *stmt.Env
 	ctx *fn.Context
@@ -36,8 +36,9 @@ type KeyChecker struct {
 	// first read. The statement's key lookups see at least these rows, so the commit only needs to
 	// be validated against later ones.
 	Written uint64
-	// Checked names the unique keys that ON CONFLICT has already looked up. Fresh is the number of
-	// leading rows that have new values for these keys. The remaining rows keep the key of the
+	// Checked names the unique constraints that ON CONFLICT has already checked against stored
+	// rows, so that Check need not do so again. The first Fresh rows are inserts, which add new
+	// values for these constraints. The remaining rows are updates, which keep the key of the
 	// stored row that they replace.
 	Checked  []string
 	Fresh    int
@@ -49,8 +50,8 @@ type KeyChecker struct {
 type UniqueKey struct {
 	schema.Unique
 	cols   []*column.Vector
-	prefix string              // distinguishes its encoded values from those of other keys
-	index  *schema.UniqueIndex // nil for a key on plain columns
+	prefix string              // prepended to encoded values, so that different constraints do not collide
+	index  *schema.UniqueIndex // the expression index or partial index; nil for a key on plain columns
 }
 
 // NewKeyChecker returns a checker for the unique keys that involve a column in set, or for all if
@@ -267,8 +268,9 @@ func (k *KeyChecker) duplicateError(ctx *fn.Context, key *UniqueKey, row int) er
 		WithDetail("%s already exists.", DescribeKey(ctx, key.Columns, key.cols, row)).On(ErrorFields(k.table, "", key.Name))
 }
 
-// Check rejects duplicate keys, among the new rows or with stored rows that are not in deleted. It
-// returns the hashes for the commit to validate. k may be nil.
+// Check fails if a new row has the same unique key as another new row or as a stored row. It
+// ignores the stored rows listed in deleted. It returns the hashes of the new keys, with which the
+// commit detects concurrent inserts of the same keys. k may be nil.
 func (k *KeyChecker) Check(env *stmt.Env, r *stmt.Execution, deleted *txn.RowSet) (*pb.KeyWrites, error) {
 	if k == nil || k.rows.N == 0 {
 		return nil, nil

@@ -16,9 +16,10 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// A unique expression index or partial index is a unique key with computed values. The broker
-// computes them for new rows, and the lookup query computes them for stored rows. A row outside the
-// index predicate has a NULL key, so it never conflicts.
+// A unique expression index or partial index is enforced like a unique key whose values are
+// computed. The broker evaluates the index expressions for new rows, and the query that searches
+// for duplicates evaluates them for stored rows. A row that does not satisfy the index predicate
+// gets a NULL key, so it never conflicts.
 
 // IndexKey holds the compiled expressions of a unique index.
 type IndexKey struct {

@@ -26,8 +26,9 @@ func ValidateUniqueIndex(env *stmt.Env, r *stmt.Execution, t *schema.Table, x *s
 }
 
 // ValidateForeignKey fails if an existing row violates a new foreign key. It adds the referenced
-// rows to the read set held, so that the commit fails if they are deleted concurrently. A key on a
-// column that is being added is skipped here and checked during the column's backfill.
+// rows to a read set (the argument held), so that the commit fails if they are deleted
+// concurrently. A foreign key on a column that is being added is skipped here and checked during
+// the column's backfill.
 func ValidateForeignKey(env *stmt.Env, r *stmt.Execution, t *schema.Table, f *schema.ForeignKey, held *txn.ReadSet) error {
 	to := cmp.Or(f.Table, t.Name)
 	var b sql.Builder

@@ -66,9 +66,9 @@ func addTable(ctx context.Context, env *stmt.Env, r *stmt.Execution, t *ddl.Tabl
 	return object.Apply(ctx, env, r, sqlerr.DuplicateTable, ddl.CreateTableCommand(tab))
 }
 
-// addPendingTable creates a table inside a transaction, under a hidden name until the commit. If
-// keyed is not nil, the new table inherits that table's encryption key unless it specifies its own.
-// Inheriting a key needs no privilege.
+// addPendingTable creates a table inside a transaction, under a hidden name until the commit.
+// Unless the new table specifies an encryption key, it inherits the key of the table passed as
+// keyed, which may be nil. Inheriting a key needs no privilege.
 func addPendingTable(ctx context.Context, env *stmt.Env, r *stmt.Execution, t *ddl.Table, at object.Name, keyed *schema.Table) error {
 	object.ReportNotices(r, t)
 	hidden := at.Raw + "~" + txn.RandomText()

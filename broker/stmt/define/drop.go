@@ -120,8 +120,8 @@ func (x *dropPlan) relation(ctx context.Context, name []string, typ pg.ObjectTyp
 	return x.table(k.ID, k.Raw, k.Object)
 }
 
-// table adds the commands that drop a table, or the object o if it is not nil, along with all
-// dependent objects.
+// table adds the commands that drop a relation and all objects that depend on it. o is the
+// relation's catalog object, such as a view, or nil for a table.
 func (x *dropPlan) table(id uint32, raw string, o *pb.SQLObject) error {
 	if x.seen[id] {
 		return nil
@@ -323,8 +323,8 @@ func (x *dropPlan) object(id uint32) error {
 	return nil
 }
 
-// dropDependents returns the commands that drop dependent objects. The parameter yes is true if the
-// statement has CASCADE. Without CASCADE, any dependent object is an error.
+// dropDependents returns the commands that drop the given dependent objects. If the statement has
+// no CASCADE (the argument yes is false), any dependent object is an error.
 func dropDependents(env *stmt.Env, r *stmt.Execution, what string, dependents []*pb.SQLObject, yes bool) ([]*pb.Command, error) {
 	var cmds []*pb.Command
 	var names string

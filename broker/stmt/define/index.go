@@ -39,7 +39,8 @@ func indexesOf(env *stmt.Env, table uint32) iter.Seq2[*pb.SQLObject, *ddl.Index]
 func dropOrphanedIndexes(env *stmt.Env, k *catalog.ResolvedRelation, t *ddl.Table) (cmds []*pb.Command) {
 	all := maps.Collect(indexesOf(env, k.ID))
 	for o, x := range all {
-		if !x.UsesDroppedColumn(t.Schema) || x.UsesDroppedColumn(k.Table.Schema) { // ignore columns that were dropped earlier
+		// Drop only the indexes that lose a column in this statement and had not lost one before.
+		if !x.UsesDroppedColumn(t.Schema) || x.UsesDroppedColumn(k.Table.Schema) {
 			continue
 		}
 		delete(all, o)

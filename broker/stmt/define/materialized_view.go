@@ -254,7 +254,7 @@ func rollupCommands(ctx context.Context, env *stmt.Env, r *stmt.Execution, keep 
 				trees = append(trees, tree)
 			case keep:
 				return nil, err
-			} // On removal, an error means that the tree was already dropped together with a column.
+			} // When removing, ignore the error: the star-tree was already dropped with a column.
 		}
 		views = slices.DeleteFunc(slices.Clone(views), func(d *catalog.ViewDefinition) bool { return d.Rollup == table })
 		some, err := editRollups(env, r, table, func(t *ddl.Table) error {

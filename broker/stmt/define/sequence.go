@@ -89,8 +89,8 @@ func changedSequence(ctx context.Context, env *stmt.Env, o *pb.SQLObject, option
 		if now.Version != o.Version {
 			return nil, txn.DDLError(api.ErrConflict, sqlerr.SerializationFailure)
 		}
-		// Record the allocation counter, so that the command fails if more values are allocated in
-		// the meantime.
+		// Record how many sequence values have been allocated, so that the command fails if a
+		// concurrent nextval allocates more.
 		next.Drawn = now.Drawn
 		if now.Drawn > 1 || def.Called {
 			def.Last, def.Called = def.LastOf(now.Drawn - 1)
@@ -101,8 +101,8 @@ func changedSequence(ctx context.Context, env *stmt.Env, o *pb.SQLObject, option
 		return nil, err
 	}
 	if *def == before {
-		// Make the definition differ from the stored one, because the allocation counter is reset
-		// only when the definition changes.
+		// The count of allocated values must be reset, which happens only when the stored
+		// definition changes. The options changed nothing, so force a difference.
 		def.Set++
 	}
 	next.Uses = ownerOf(def)

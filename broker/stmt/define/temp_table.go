@@ -136,7 +136,8 @@ func alterTemporary(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *ca
 		return sqlerr.Unsupported("adding a key or a sequence to a temporary table").WithHint("Declare keys in CREATE TEMPORARY TABLE.")
 	}
 	fields := t.Schema.Fields
-	// Defaults must be constants, because reshape does not evaluate expressions.
+	// A new column of a non-empty table needs a constant default, because reshape, which converts
+	// the existing rows, does not evaluate expressions.
 	computed := slices.ContainsFunc(fields, func(f schema.Field) bool { return f.Computed != "" && slices.Contains(t.Backfill, f.Name) })
 	if len(x.Blocks) > 0 && len(t.Rechecks()) > 0 {
 		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot add or alter a column with a CHECK constraint in a temporary table that contains rows")

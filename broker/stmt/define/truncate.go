@@ -21,8 +21,10 @@ import (
 
 // truncatePlan is a prepared TRUNCATE.
 type truncatePlan struct {
-	tables       []*schema.Table
-	catalogIndex uint64 // Txn.CatalogIndex at prepare time
+	tables []*schema.Table
+	// catalogIndex is the Raft log index of the catalog at planning time. The commit uses it to
+	// detect a foreign key that was added later.
+	catalogIndex uint64
 	// restart is true if the statement has RESTART IDENTITY.
 	restart bool
 }

@@ -15,7 +15,7 @@ import (
 // implicitUpsert is the conflict action of a table in upsert or partial_upsert mode that has no
 // stream. An INSERT without ON CONFLICT merges rows as stream ingestion would.
 type implicitUpsert struct {
-	strategies []schema.Strategy // merge strategy by field; "" overwrites
+	strategies []schema.Strategy // how each column combines old and new values; "" overwrites
 	keys       []int
 	// compare lists the comparison columns, which decide which of two rows is newer. If there are
 	// none, the last row wins.
@@ -136,10 +136,10 @@ func (o *implicitUpsert) merged(c int, old, fresh column.Value) column.Value {
 	return segment.MergeValues(o.strategies[c], old, fresh)
 }
 
-// mergeIntoStored merges the incoming rows into the stored rows in found. It implements updatePlan.over. found
-// has each stored row's segment, row number and columns. Incoming rows are applied one by one
-// instead of combined, because a row older than the stored row must not contribute any value. A
-// stored row is omitted if all incoming rows with its key are older.
+// mergeIntoStored merges the incoming rows into the stored rows in found. It implements
+// updatePlan.transform. found has each stored row's segment, row number and columns. Incoming rows
+// are applied one by one instead of combined, because a row older than the stored row must not
+// contribute any value. A stored row is omitted if all incoming rows with its key are older.
 func (o *implicitUpsert) mergeIntoStored(found *column.Batch) *column.Batch {
 	old := &column.Batch{N: found.N, Cols: found.Cols[2:]}
 	newer := make([][]int, found.N)

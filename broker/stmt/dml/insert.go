@@ -43,9 +43,9 @@ type insertPlan struct {
 	rules     *constraint.Rules // defaults and constraints; nil if the table has none
 	values    *valueRows        // the source, for VALUES
 	query     *stmt.Prepared    // the source, for INSERT … SELECT
-	returning *returning        // nil without RETURNING
+	returning *returning        // the plan of the RETURNING clause, or nil
 	conflict  conflictHandler
-	action    conflictAction // used only for append-only (temporal or upsert) tables
+	action    conflictAction // how an append-only (temporal or upsert) table handles conflicting rows
 }
 
 // PrepareInsert prepares INSERT or PUT INTO.
@@ -119,8 +119,9 @@ func PrepareInsert(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg.I
 	return err
 }
 
-// identity applies OVERRIDING to field i, and rejects explicit values for a GENERATED ALWAYS
-// column.
+// identity applies the INSERT's OVERRIDING SYSTEM VALUE or OVERRIDING USER VALUE clause to column
+// i, if that is an identity column. It rejects explicit values for a GENERATED ALWAYS column unless
+// the clause permits them.
 func (ins *insertPlan) identity(i int, override pg.OverridingKind) error {
 	f, at := &ins.table.Schema.Fields[i], ins.from[i]
 	if f.Identity == "" || at < 0 {
@@ -187,7 +188,7 @@ func (ins *insertPlan) prepareQuery(ctx context.Context, env *stmt.Env, p *stmt.
 // target column.
 func (ins *insertPlan) typeTargets(sel *pg.SelectStmt, cols []int, types *[]schema.Type) {
 	if len(sel.TargetList) > len(cols) {
-		return // the caller reports the mismatch
+		return // more values than target columns; the caller reports the error
 	}
 	list := slices.Clone(sel.TargetList)
 	for i, n := range list {

@@ -31,7 +31,7 @@ type valueRows struct {
 type cell struct {
 	kind  cellKind
 	value column.Value // the constant, if the kind is cellValue
-	n     int          // index of the parameter or expression
+	n     int          // index of the parameter (cellParam) or of the expression (cellExpr)
 }
 
 type cellKind uint8
@@ -125,7 +125,7 @@ func defaultParamTypes(types []schema.Type) []schema.Type {
 // expression, and infers the types of parameters.
 type valueBinder struct {
 	ctx    *fn.Context
-	types  []schema.Type // parameter types
+	types  []schema.Type // declared or inferred types of $1, $2, ...
 	exprs  []*pg.Node    // expressions that need the planner
 	fields []*schema.Field
 }

@@ -22,10 +22,14 @@ import (
 // mergePlan is a prepared MERGE. One query left-joins the source to the target, and computes the
 // matching WHEN clause and its values for each row.
 type mergePlan struct {
-	table        *schema.Table
-	catalogIndex uint64         // Txn.CatalogIndex at prepare time
-	query        *stmt.Prepared // returns _segment, _row, the clause number, and the values of every clause
-	clauses      []mergeClause
+	table *schema.Table
+	// catalogIndex is the Raft log index of the catalog at planning time. The commit uses it to
+	// detect a foreign key that was added later.
+	catalogIndex uint64
+	// query joins the source to the target. It returns the target row's position (_segment, _row),
+	// the number of the WHEN clause that applies, and the column values of every clause.
+	query   *stmt.Prepared
+	clauses []mergeClause
 }
 
 // mergeClause is the action of a WHEN clause.

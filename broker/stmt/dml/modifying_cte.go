@@ -35,11 +35,11 @@ type ctePlan struct{ parts []*ctePart }
 type ctePart struct {
 	*stmt.Prepared
 	name string        // the CTE's name; "" for the main statement
-	rows *column.Batch // result in the current execution
+	rows *column.Batch // the rows that this step returned in the current execution
 }
 
-// partPrefix is the pseudo-schema of the relations that hold the results of separately executed
-// CTEs. EXPLAIN recognizes these relations by it.
+// partPrefix is the internal schema name of the virtual relations that hold the results of
+// separately executed CTEs. EXPLAIN uses the name to recognize scans of these results.
 const partPrefix = "~with"
 
 // partName returns the name of the relation that holds the result of step i of a ctePlan.
@@ -57,7 +57,7 @@ func PrepareWithCTEs(ctx context.Context, env *stmt.Env, p *stmt.Prepared) (err 
 	*syntax.WithOf(last) = nil
 	with.Ctes = hoistLockingSubqueries(with.Ctes, last)
 	types := slices.Clone(p.DeclaredTypes)
-	var known []*pg.Node // the CTEs in scope for the next part
+	var known []*pg.Node // the earlier CTEs, which the next CTE or the main statement may reference
 	for i, n := range with.Ctes {
 		cte := n.GetCommonTableExpr()
 		if slices.ContainsFunc(with.Ctes[:i], func(o *pg.Node) bool { return o.GetCommonTableExpr().Ctename == cte.Ctename }) {
@@ -186,9 +186,9 @@ func writtenTable(p *stmt.Prepared) *schema.Table {
 	return nil
 }
 
-// checkTarget rejects a write to t if later steps of the same statement could not see the table as
-// it was before the statement. That applies to temporary tables, and to a second write to a
-// temporal table.
+// checkTarget rejects a write to t that would break the rule that all CTEs and the main statement
+// see the data as it was before the statement. The rule cannot be upheld for a write to a temporary
+// table, or for a second write to the same temporal table.
 func (c *ctePlan) checkTarget(env *stmt.Env, t *schema.Table) error {
 	if env.Txn.Temps.Of(t) != nil {
 		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot combine a write to temporary table %s with other data-modifying statements", t.Name)
@@ -288,7 +288,8 @@ func (x *ctePart) run(env *stmt.Env, r *stmt.Execution, params []column.Value) e
 	}
 	r.Tag = "SELECT"
 	return env.ForEachBatch(r, x.Prepared, params, func(b *column.Batch) error {
-		if err := r.FnCtx.Memory.Reserve(2 * txn.BatchSize(b)); err != nil { // released when the result is closed
+		// The memory stays reserved until the statement's result is closed.
+		if err := r.FnCtx.Memory.Reserve(2 * txn.BatchSize(b)); err != nil {
 			return err
 		}
 		r.Batches = append(r.Batches, b.CloneFlat())

@@ -23,9 +23,10 @@ import (
 type onConflict struct {
 	// keys are the arbiters: the unique keys whose conflicts the clause handles. A conflict on any
 	// other key is an error.
-	keys   []schema.Unique
-	index  *schema.UniqueIndex // set if the sole arbiter is an expression or partial index
-	update *updatePlan         // nil for DO NOTHING
+	keys []schema.Unique
+	// index is the unique expression index or partial index that the conflict target names, or nil.
+	index  *schema.UniqueIndex
+	update *updatePlan // the plan of DO UPDATE; nil for DO NOTHING
 	// excluded are the conflicting new rows of the current execution.
 	excluded *column.Batch
 	// implicit is set if the action comes from the table's upsert mode instead of the statement.
@@ -131,7 +132,7 @@ func arbiters(t *schema.Table, c *pg.OnConflictClause) ([]schema.Unique, *schema
 	named := map[string]bool{}
 	for _, n := range c.Infer.IndexElems {
 		if n.GetIndexElem().GetExpr() != nil {
-			clear(named) // only an expression index can match
+			clear(named) // the conflict target has an expression, so no key on plain columns can match
 			break
 		}
 		if i, err := t.Schema.Lookup(n.GetIndexElem().GetName(), false); err == nil && i >= 0 {
@@ -264,9 +265,9 @@ func (c *onConflict) replace(env *stmt.Env, r *stmt.Execution, k *tableWriter, p
 	}
 	frees := c.update.newFreed(env)
 	if frees != nil {
-		// Take a new snapshot. newFreed has just recorded how many rows each referencing table has
-		// committed. The commit checks only later rows for new references, so the statement's own
-		// search must see all rows up to that count.
+		// The update may change keys that foreign keys reference, so take a new snapshot. newFreed
+		// has just recorded the committed row count of each referencing table. The commit checks
+		// only later rows for references, so this statement must see all rows up to that count.
 		r.Runner = env.OpenRunner(r, false)
 	}
 	_, err := c.update.collect(r, strategyOf(k.table).newApplier(r, k), k, params, frees)

@@ -60,10 +60,11 @@ func normalizePeriods(ctx *fn.Context, t *schema.Table, rows *column.Batch) erro
 	return nil
 }
 
-// withSplitChecks calls apply, which adds the rows of k to the transaction. It then validates the
-// generated columns and CHECK constraints of the stored rows whose periods the new rows have split.
-// Because of this validation, even a blind PUT depends on stored rows, so conflict detection is
-// enabled for it (see setBase).
+// withSplitChecks calls apply, which adds the rows of k to the transaction. In a temporal table, a
+// new row shortens or splits the valid-time period of any stored row that it partly overlaps, so
+// withSplitChecks then validates the generated columns and CHECK constraints of the remaining
+// pieces. This makes even a PUT, which otherwise reads nothing, depend on stored rows, so conflict
+// detection is enabled for it (see setBase).
 func (k *tableWriter) withSplitChecks(r *stmt.Execution, apply func() error) error {
 	checks, generated := constraint.SplitChecks(k.table), constraint.SplitColumns(k.table)
 	if len(checks)+len(generated) == 0 {
@@ -209,7 +210,8 @@ func (s *spans) add(from, to int64) {
 // periodIndex detects rows of one statement that have the same key and overlapping valid time.
 type periodIndex struct {
 	keys []*column.Vector
-	// from is nil for a table without valid time. to is nil if a row's period is a single instant.
+	// from and to hold the start and end of each row's valid-time period. from is nil for a table
+	// without valid time, and to is nil if each period is a single instant.
 	from, to *column.Vector
 	added    map[string]*spans
 	buf      []byte

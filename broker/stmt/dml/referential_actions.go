@@ -18,22 +18,24 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// freedKey is a foreign key that references the target table of a DELETE or UPDATE, and whose
-// referenced values the statement may remove.
+// freedKey is a foreign key that references the table being changed by a DELETE or UPDATE. The
+// statement may remove ("free") key values that rows of the referencing table still use.
 type freedKey struct {
 	catalog.Referrer
 	from int // index of the key's first column in the query's output
 }
 
-// freedKeys collects the referenced key values that one execution removes. The slices of keys and
-// row counts have one element per foreign key.
+// freedKeys collects the key values that one execution of a DELETE or UPDATE removes and that
+// foreign keys may still reference. The slices rows, written and next have one element per foreign
+// key.
 type freedKeys struct {
 	of   []freedKey
-	rows []*column.Batch // old key values
-	// written is the committed row count of each referencing table before the search for
-	// references. The commit checks the rows that were added after that.
+	rows []*column.Batch // for each foreign key, the referenced values before the change
+	// written is the committed row count of each referencing table, recorded before the statement
+	// searches that table for references to the removed keys. The commit checks the rows that were
+	// added later.
 	written []uint64
-	next    []*column.Batch // new key values, for an UPDATE
+	next    []*column.Batch // for each foreign key, the referenced values after an UPDATE
 	// deferred are the referential actions that must run after the statement's own change.
 	deferred []func() error
 }
@@ -151,8 +153,8 @@ func (f *freedKeys) enforce(env *stmt.Env, r *stmt.Execution, x *updatePlan, del
 		if x.verb != "UPDATE" || action == "" {
 			values = ended
 		} else {
-			// The ON UPDATE action applies to every changed key, even if another row takes over the
-			// old value.
+			// An ON UPDATE action such as CASCADE applies to every referenced key that changed,
+			// even if the same UPDATE gives the old key value to another row.
 			values = values.Where(func(k int) bool { return f.changes(i, values.First[k]) })
 		}
 		if values.N == 0 {
@@ -160,8 +162,9 @@ func (f *freedKeys) enforce(env *stmt.Env, r *stmt.Execution, x *updatePlan, del
 		}
 		others := deleted
 		if x.verb == "UPDATE" && !slices.ContainsFunc(ref.Key.Columns, func(c string) bool { return slices.Contains(x.set, c) }) {
-			// The UPDATE does not change the referencing columns. In a self-referencing table, the
-			// updated rows therefore still count as references.
+			// The UPDATE does not change the foreign key's own columns. If the table references
+			// itself, the updated rows keep their references, so the search must not skip them as
+			// deleted.
 			others = nil
 		}
 		found, err := findReferencedKey(env, r, ref, values, x.table, others)
@@ -211,7 +214,7 @@ func findReferencedKey(env *stmt.Env, r *stmt.Execution, ref *freedKey, values *
 	}
 	cols, err := constraint.CastTo(r.FnCtx, values.Cols, ref.Table, ref.Key.Columns)
 	if err != nil {
-		return -1, nil // the referencing column cannot hold the value
+		return -1, nil // a key does not fit the referencing column's type; report no reference
 	}
 	found = -1
 	return found, env.LookUpKeys(r, ref.Table, ref.Key.Columns, cols, values.N, func(segment []byte, row int64, place int) error {
@@ -275,8 +278,8 @@ func runAction(env *stmt.Env, r *stmt.Execution, ref *freedKey, action string, v
 	}
 	old := r.Runner
 	defer func() { r.Runner = old }()
-	// Take a new snapshot, so that the action sees all rows that had been committed when conflict
-	// detection started (see freedKeys.written).
+	// Take a new snapshot. The commit looks for new references only in rows added after the counts
+	// in freedKeys.written were recorded, so the action must see all earlier rows.
 	r.Runner = env.OpenRunnerAt(r, false, "", nil)
 	own := &stmt.Prepared{Parsed: syntax.Unguarded(b.Statement(query)), CatalogVersion: env.Txn.CatalogVersion()}
 	if err := x.prepare(r.Ctx, env, own, updateClauses{verb, env.TableRef(ref.Table, table), query.GetSelectStmt(), set, nil}); err != nil {

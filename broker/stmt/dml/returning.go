@@ -18,7 +18,7 @@ import (
 // returning is a RETURNING clause, planned as a query over a virtual relation of the written rows.
 type returning struct {
 	query *stmt.Prepared
-	rows  *column.Batch // input of the current execution
+	rows  *column.Batch // the written rows, which query reads during the current execution
 }
 
 // writtenRows is the internal name of the relation that a RETURNING clause reads. It differs from

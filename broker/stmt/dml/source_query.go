@@ -40,9 +40,9 @@ func planSource(ctx context.Context, env *stmt.Env, p *stmt.Prepared, sel *pg.Se
 	return &stmt.Prepared{Parsed: &parsed, Query: q, Columns: q.Columns, ParamTypes: q.ParamTypes, DeclaredTypes: types, CatalogVersion: p.CatalogVersion}, nil
 }
 
-// selectRow appends an output to sel for each field of t that is not set to DEFAULT: values[i], or
-// the stored value if that is nil. name is the table's alias. The returned plan builds table rows
-// from these outputs.
+// selectRow appends the columns of a new row of t to sel's select list. Column i gets the
+// expression values[i], or its stored value if values[i] is nil. Columns set to DEFAULT are left
+// out. name is the table's alias. The returned plan builds table rows from the query's output.
 func selectRow(t *schema.Table, name string, sel *pg.SelectStmt, values []*pg.Node) *insertPlan {
 	ins := &insertPlan{table: t, from: make([]int, len(values))}
 	for i, v := range values {
@@ -62,9 +62,10 @@ func selectRow(t *schema.Table, name string, sel *pg.SelectStmt, values []*pg.No
 	return ins
 }
 
-// placeOutputs gives the untyped outputs of sel the types of their table columns. The outputs must
-// be in table column order. offset is the number of other outputs that will be placed before them,
-// and ins.from is shifted accordingly.
+// placeOutputs gives the untyped entries of sel's select list, such as parameters, the types of the
+// table columns that they are assigned to. The entries must be in table column order. The caller
+// will prepend offset other entries to the list, so the column mapping ins.from is shifted by
+// offset.
 func (ins *insertPlan) placeOutputs(sel *pg.SelectStmt, offset int, types *[]schema.Type) {
 	var cols []int
 	for i, from := range ins.from {

@@ -39,8 +39,8 @@ type strategy interface {
 // rows, calls validate and commit, and always calls close. ON CONFLICT DO UPDATE calls only retire,
 // because the enclosing INSERT validates and commits.
 type applier interface {
-	// begin starts conflict detection, so it must precede the statement's query. set lists the columns
-	// that an UPDATE changes.
+	// begin starts the detection of concurrent writes, so it must be called before the statement
+	// reads the table. set lists the columns that an UPDATE changes.
 	begin(verb string, set []string)
 	// retire handles the old rows that the query of an UPDATE or DELETE has found, for example by
 	// marking them as deleted. It returns the rows that x must change.

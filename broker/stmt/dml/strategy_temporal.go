@@ -51,8 +51,9 @@ func (x *updatePlan) clip(period *sql.TimeClause, name string, values []*pg.Node
 }
 
 // planResumed plans the rows that restore the old values at the end of the FOR PORTION OF period.
-// Only a FORWARD table needs them, because its rows have no explicit end and stay valid until the
-// next version. found is the query that finds the rows for x.
+// Only a FORWARD temporal table needs them: its rows have no explicit end and stay valid until the
+// next version of their key, so the change would otherwise outlast the period. found is the query
+// that selects the rows to update or delete.
 func (x *updatePlan) planResumed(ctx context.Context, env *stmt.Env, p *stmt.Prepared, period *sql.TimeClause, name string, found *pg.SelectStmt) (err error) {
 	valid := x.table.Temporal()
 	if !valid.Forward {

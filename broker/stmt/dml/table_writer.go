@@ -70,7 +70,9 @@ type stagedBlock struct {
 
 func newTableWriter(ctx context.Context, env *stmt.Env, t *schema.Table) *tableWriter {
 	k := &tableWriter{env: env, ctx: ctx, table: t}
-	if x := env.Txn.Temps.Of(t); x != nil { // write to a copy, so that the rows are invisible until finish
+	if x := env.Txn.Temps.Of(t); x != nil {
+		// Write to a copy of the temporary table, so that the new rows stay invisible until finish
+		// is called.
 		own := *x
 		k.temp = &own
 	}
@@ -102,8 +104,8 @@ func (k *tableWriter) add(b *column.Batch) error {
 	}
 	k.rows.Extend(b)
 	k.read.AddRows(b)
-	// If the keys serve only for conflict detection, stop collecting them at MaxListedKeys. A
-	// larger commit does not list its keys.
+	// If the keys are needed only for conflict detection and not for a uniqueness check, stop
+	// collecting them above MaxListedKeys, because a commit with more keys does not list them.
 	if k.keys != nil && !(k.keysUnchecked && k.keys.Len() > txn.MaxListedKeys) {
 		if err := k.keys.Add(b); err != nil {
 			return err

@@ -71,10 +71,15 @@ type updatePlan struct {
 	set       []string      // the columns that an UPDATE sets
 	extra     *plan.Virtual // an additional relation in scope, such as EXCLUDED, or nil
 	frees     []freedKey    // foreign keys that reference the table
-	except    *txn.RowSet   // rows that the enclosing statement deletes, or nil
-	// over, if not nil, transforms and filters the query's rows.
-	transform    func(found *column.Batch) *column.Batch
-	catalogIndex uint64 // Txn.CatalogIndex at prepare time
+	// except holds the rows that a referential action must skip, because the statement that
+	// triggered it already deletes them. It may be nil.
+	except *txn.RowSet
+	// transform, if not nil, rewrites and filters the rows that the query has found before they are
+	// written. An implicit upsert uses it to merge incoming rows into stored rows.
+	transform func(found *column.Batch) *column.Batch
+	// catalogIndex is the Raft log index of the catalog at planning time. The commit uses it to
+	// detect a foreign key that was added later.
+	catalogIndex uint64
 }
 
 // maxConflictAttempts bounds the attempts of an autocommit statement that loses write conflicts.
@@ -122,7 +127,8 @@ func (x *updatePlan) prepare(ctx context.Context, env *stmt.Env, p *stmt.Prepare
 }
 
 // assign returns the expression for each column of the row to write: the updated row for an UPDATE,
-// or the tombstone for a DELETE. It also sets x.set or x.op, respectively.
+// or the tombstone for a DELETE. It also records the columns that an UPDATE changes in x.set, or
+// the operation of the tombstone in x.op.
 func (x *updatePlan) assign(parsed *sql.Statement, set []*pg.Node) (values []*pg.Node, err error) {
 	if x.verb == "DELETE" {
 		values, x.op, err = strategyOf(x.table).tombstone()
@@ -302,11 +308,13 @@ func (x *updatePlan) collect(r *stmt.Execution, a applier, k *tableWriter, param
 	return n, err
 }
 
-// forEachTarget runs query and passes its batches to f. With FROM or USING, the query can return a
-// target row several times. For an append-only table, forEachTarget keeps only the first occurrence
-// of each version, which it identifies by key and valid time. rows must map these columns to the
-// query outputs that hold their stored values. For other tables, applier.retire removes the
-// duplicates by row position.
+// forEachTarget runs the query that finds the rows to update or delete, and passes its batches to
+// f.
+//
+// With FROM or USING, the join can return a target row several times. For an append-only table,
+// forEachTarget removes these duplicates by key and valid time, so rows.from must point to the
+// query outputs with the stored values of those columns. For other tables, applier.retire later
+// removes the duplicates by row position.
 func (x *updatePlan) forEachTarget(env *stmt.Env, r *stmt.Execution, query *stmt.Prepared, rows *insertPlan, params []column.Value, f func(*column.Batch) error) error {
 	params = params[:min(len(params), len(query.ParamTypes))]
 	if !x.joined || !x.table.Model().Versioned() {

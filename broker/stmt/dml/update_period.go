@@ -28,7 +28,7 @@ func (x *updatePlan) collectMoved(r *stmt.Execution, k *tableWriter, params []co
 	returned := k.retained
 	k.op, k.retained = schema.OpDelete, nil
 	err := x.forEachTarget(k.env, r, x.query, x.moved, params, func(b *column.Batch) error {
-		const indexBytes = 256 // per row, for the two period indexes of checkMoved
+		const indexBytes = 256 // estimated memory per row for the overlap check in checkMoved
 		size := 2*txn.BatchSize(b) + indexBytes*int64(b.N)
 		if err := r.FnCtx.Memory.Reserve(size); err != nil {
 			return err

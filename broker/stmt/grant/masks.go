@@ -84,7 +84,8 @@ func newSalt(env *stmt.Env) string {
 	return txn.RandomText() + txn.RandomText()
 }
 
-// sharedSalt is the prefix of the salt that administrators' masks share.
+// sharedSalt is the prefix by which newSalt recognizes the salt that is shared by all hash masks
+// that administrators create.
 const sharedSalt = "all"
 
 // checkMaskable rejects a kind of mask that does not suit the column.

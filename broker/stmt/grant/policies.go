@@ -119,7 +119,8 @@ func RenamePolicy(ctx context.Context, env *stmt.Env, r *stmt.Execution, n *pg.R
 	return putPolicy(ctx, env, r, t, old, def)
 }
 
-// putPolicy creates a policy, or replaces old. texts are the new expressions to validate.
+// putPolicy stores the policy def, replacing the catalog object old unless that is nil. texts holds
+// the SQL of the new or changed expressions, which are validated first.
 func putPolicy(ctx context.Context, env *stmt.Env, r *stmt.Execution, t policyTable, old *pb.SQLObject, def *catalog.PolicyDefinition, texts ...string) error {
 	switch other := policyNamed(env, t, def.Name); {
 	case other != nil && other.ID != old.GetId():

@@ -169,7 +169,7 @@ func privilegesOf(env *stmt.Env, list []*pg.Node, o access.Object) ([]access.Gra
 		a := n.GetAccessPriv()
 		p, known := access.Named(a.PrivName)
 		switch {
-		case a.PrivName == "": // ALL (columns)
+		case a.PrivName == "": // the parser's representation of ALL (column, ...)
 			p = access.OnColumns
 		case !known:
 			return nil, sqlerr.New(sqlerr.SyntaxError, "unrecognized privilege type %q", a.PrivName)
@@ -265,7 +265,9 @@ func changeACL(env *stmt.Env, acl *access.ACL, parsed *pg.GrantStmt, list []acce
 	}
 	for _, role := range roles {
 		if env.Authz.Rights().Model().Role(role).GetAdmin() && acl.Owner == "" || role != access.Public && !env.Authz.Rights().Model().Exists(role) {
-			continue // administrators already have all privileges on their objects
+			// An object without an owner belongs to the administrators, so they need no ACL entry.
+			// Roles that do not exist get no entry either.
+			continue
 		}
 		for _, g := range list {
 			if g.Role = role; parsed.GrantOption {

@@ -342,8 +342,8 @@ func DropRole(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Pre
 			}
 		}
 		drop := access.PutRole(u, nil)
-		// Do not require the role to be unchanged, because dropping an earlier role in the list can
-		// change this role's memberships.
+		// Disable the check for concurrent changes to the role. In DROP ROLE a, b, dropping a can
+		// change the memberships of b, which would fail that check.
 		drop.GetPutUser().Checked = false
 		cmds = append(cmds, drop)
 	}

@@ -4,9 +4,7 @@ import (
 	"context"
 	"slices"
 	"strconv"
-
 	pg "github.com/sqlc-dev/oliphant"
-
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 	"github.com/alluviumdb/alluvium/broker/stmt"
@@ -18,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/rel"
 	"github.com/alluviumdb/alluvium/query/sql"
+	"github.com/alluviumdb/alluvium/broker/txn"
 )
 
 // updateClauses are the parts of an UPDATE or DELETE.
@@ -121,7 +120,8 @@ func (x *updatePlan) prepare(ctx context.Context, env *stmt.Env, p *stmt.Prepare
 }
 
 // assign returns the expression for each column of the row to write: the updated row for an UPDATE,
-// or the tombstone for a DELETE. It also sets x.set or x.op, respectively.
+// or the tombstone for a DELETE. It also records the columns that an UPDATE changes in x.set, or
+// the operation of the tombstone in x.op.
 func (x *updatePlan) assign(parsed *sql.Statement, set []*pg.Node) (values []*pg.Node, err error) {
 	if x.verb == "DELETE" {
 		values, x.op, err = strategyOf(x.table).tombstone()
@@ -301,11 +301,13 @@ func (x *updatePlan) collect(r *stmt.Execution, a applier, k *tableWriter, param
 	return n, err
 }
 
-// forEachTarget runs query and passes its batches to f. With FROM or USING, the query can return a
-// target row several times. For an append-only table, forEachTarget keeps only the first occurrence
-// of each version, which it identifies by key and valid time. rows must map these columns to the
-// query outputs that hold their stored values. For other tables, applier.retire removes the
-// duplicates by row position.
+// forEachTarget runs the query that finds the rows to update or delete, and passes its batches to
+// f.
+//
+// With FROM or USING, the join can return a target row several times. For an append-only table,
+// forEachTarget removes these duplicates by key and valid time, so rows.from must point to the
+// query outputs with the stored values of those columns. For other tables, applier.retire later
+// removes the duplicates by row position.
 func (x *updatePlan) forEachTarget(env *stmt.Env, r *stmt.Execution, query *stmt.Prepared, rows *insertPlan, params []column.Value, f func(*column.Batch) error) error {
 	params = params[:min(len(params), len(query.ParamTypes))]
 	if !x.joined || !x.table.Model().Versioned() {

@@ -24,8 +24,8 @@ const missingWait = time.Second
 // index therefore covers everything that was committed before the call.
 type latestIndexFetcher struct {
 	lock  chan struct{} // cancelable mutex that guards the fields below
-	began time.Time     // start of the last request
-	index uint64        // 0 if the request failed
+	began time.Time     // when the most recent LatestIndex RPC started
+	index uint64        // Raft log index returned by the most recent RPC; 0 if it failed
 }
 
 func newLatestIndexFetcher() *latestIndexFetcher {
@@ -51,7 +51,9 @@ func (l *latestIndexFetcher) get(ctx context.Context, c api.Controller) uint64 {
 		index = 0
 	}
 	if ctx.Err() != nil {
-		l.began = time.Time{} // waiters must not share a canceled request
+		// This caller's context ended during the RPC. Make the waiting callers send their own RPC
+		// instead of reusing this result.
+		l.began = time.Time{}
 	}
 	l.index = index
 	return index

@@ -109,8 +109,9 @@ func (c *Controller) takeOver(ctx context.Context) error {
 		return err
 	}
 	if err := c.cluster.Node.Halted(); err != nil {
-		// This node has stopped applying the log. Its state counts as current only if it is the
-		// sole voter, because then no other node can be ahead of it.
+		// This controller has stopped applying Raft entries, so it gives up leadership. It may
+		// treat its cluster state as up to date only if it is the sole voter, because then no other
+		// controller can be ahead.
 		c.cluster.CaughtUp.Store(len(c.cluster.Node.Voters()) == 1)
 		return errors.Join(err, c.cluster.Node.TransferLeadership())
 	}
@@ -293,9 +294,9 @@ func (c *Controller) admit(cmd *pb.Command) *pb.ApplyResponse {
 		return &pb.ApplyResponse{Code: http.StatusConflict, Error: err.Error()}
 	}
 	if state.Restricts(cmd) {
-		// Reject a command that restricts access while a broker runs an unsupported release. Such a
-		// broker receives no state updates, so it would not enforce the restriction, but clients
-		// may still reach it.
+		// While any broker runs an unsupported release, reject commands that restrict access to
+		// data. Such a broker receives no cluster state updates, so it would keep serving clients
+		// without the restriction.
 		for in := range c.State().Instances() {
 			if err := proposer.CheckRelease(in); err != nil && in.Role == pb.Role_ROLE_BROKER && !in.Removed {
 				return &pb.ApplyResponse{Code: http.StatusServiceUnavailable, Error: err.Error()}

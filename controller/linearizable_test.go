@@ -84,7 +84,7 @@ func (c gatedConn) Write(p []byte) (int, error) {
 // registerOp is a read or write of a register, which the test implements as a cluster setting.
 type registerOp struct {
 	key   string
-	write string // "" for a read
+	write string // the value to write; "" for a read
 }
 
 var registerModel = porcupine.Model{

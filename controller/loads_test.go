@@ -35,7 +35,7 @@ type loader struct {
 	*testNode
 	t     *testing.T
 	deep  objstore.Store
-	store *relocatableStore // wraps deep; this is the store that the controller uses
+	store *relocatableStore // the wrapper around the deep store that the controller uses
 	dir   string
 	now   atomic.Int64 // fake clock in Unix µs, shared with the controller
 }
@@ -341,7 +341,8 @@ func testReplacedSegmentsAreKeptAWhile(t *testing.T) {
 		}
 	}
 	f(DefaultRetiredKeep-time.Second, true)
-	f(2*time.Second, true) // retained because the archived state still refers to the segment
+	// The retention period has passed, but the archived cluster state still needs the segment.
+	f(2*time.Second, true)
 	l.awaitArchived(t)
 	f(0, false)
 	if l.visible() != 1 {

@@ -25,7 +25,8 @@ type apiDocument struct {
 	Components struct{ Schemas map[string]map[string]any }
 }
 
-// check describes where a value violates a schema, or returns "".
+// check validates the JSON value v, located at the path at, against an OpenAPI schema. It describes
+// the first violation, or returns "".
 func (d *apiDocument) check(at string, schema map[string]any, v any) string {
 	if ref, ok := schema["$ref"].(string); ok {
 		return d.check(at, d.Components.Schemas[strings.TrimPrefix(ref, "#/components/schemas/")], v)
@@ -134,7 +135,7 @@ func testResponsesMatchOpenAPI(t *testing.T) {
 			}
 			status, body := n.call(t, "GET", at, "", login)
 			if status == http.StatusServiceUnavailable {
-				continue // the leader has no data yet
+				continue // the leader has no data for this route yet, so there is no response to validate
 			}
 			if status != 200 {
 				t.Errorf("GET %s: %d %s", at, status, body)

@@ -96,7 +96,8 @@ func BatchRelation(b *sql.Builder, rows **column.Batch) *plan.Virtual {
 	return &plan.Virtual{Schema: catalog.TempSchema, Name: b.Alias("rows"), Batches: OneBatch(rows)}
 }
 
-// AddColumn declares the next column of a BatchRelation and returns a reference to it.
+// AddColumn appends a column of type typ to v, a virtual relation created by BatchRelation. It
+// returns a syntax node that refers to the column.
 func AddColumn(b *sql.Builder, v *plan.Virtual, typ schema.Type) *pg.Node {
 	name := b.Alias("column")
 	v.Cols = append(v.Cols, plan.OutCol{Name: name, Type: typ})

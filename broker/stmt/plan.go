@@ -128,7 +128,8 @@ func (env *Env) AnalyzeQuery(ctx context.Context, parsed *sql.Statement, c plan.
 	return env.Compile(ctx, parsed, plan.Options{Catalog: c, Dialect: fn.Postgres})
 }
 
-// constantTypes returns the types of integer constants. The planner infers the types of strings.
+// constantTypes returns the parameter types for the literals of an auto-parameterized query. Only
+// integers get a type; the types of string literals are left for the planner to infer.
 func constantTypes(list []sql.Constant) []schema.Type {
 	types := make([]schema.Type, len(list))
 	for i := range list {

@@ -45,18 +45,24 @@ const (
 type Prepared struct {
 	Parsed *sql.Statement
 	// Columns describes the rows; nil for statements that return none.
-	Columns        []plan.OutCol
-	ParamTypes     []schema.Type
-	Query          *compiler.Query // the plan of a SELECT or EXPLAIN
-	Names          plan.Catalog    // the catalog that Query was planned against; nil means the session's catalog
-	CatalogVersion uint64          // Txn.CatalogVersion at plan time
-	SharedVersion  uint64          // Txn.SharedVersion at plan time; set for writes
-	SystemTime     string          // system_time at plan time
-	DeclaredTypes  []schema.Type
+	Columns    []plan.OutCol
+	ParamTypes []schema.Type
+	Query      *compiler.Query // the plan of a SELECT or EXPLAIN
+	Names      plan.Catalog    // the catalog that Query was planned against; nil means the session's catalog
+	// CatalogVersion is the value of Txn.CatalogVersion when the statement was planned. If the two
+	// differ, DDL or a change of role may have made the plan stale.
+	CatalogVersion uint64
+	// SharedVersion is like CatalogVersion, but ignores uncommitted DDL and temporary objects (see
+	// Txn.SharedVersion). It is set for statements that write.
+	SharedVersion uint64
+	// SystemTime is the value of the time travel setting system_time when the statement was
+	// planned.
+	SystemTime    string
+	DeclaredTypes []schema.Type
 	// Constants are the parameter values of an auto-parameterized query.
 	Constants []column.Value
-	locking   *lockingPlan // nil unless the query has FOR UPDATE or FOR SHARE
-	shape     string       // caches Shape
+	locking   *lockingPlan // the locks that FOR UPDATE or FOR SHARE requires; nil without such a clause
+	shape     string       // cached result of Shape: the SQL text without constants
 	// Statement executes the statement. It is nil for a query, and for a utility statement that the
 	// session executes itself.
 	Statement Statement

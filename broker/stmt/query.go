@@ -177,9 +177,9 @@ func (env *Env) OpenRunner(r *Execution, trace bool) leaf.Runner {
 	return env.OpenRunnerAt(r, trace, env.Settings.Parsed().Snapshot, env.Txn.ReadSnapshot(r.Paused))
 }
 
-// OpenRunnerAt is like OpenRunner, but takes the snapshot to read: either a snapshot ID in name, or
-// a tracker that several statements share in reading. With neither, the runner reads the latest
-// data.
+// OpenRunnerAt is like OpenRunner, but reads a given snapshot. The parameter name is a snapshot ID,
+// and reading tracks a snapshot that several statements share. If neither is set, the runner reads
+// the latest data.
 func (env *Env) OpenRunnerAt(r *Execution, trace bool, name string, reading *snapshot.Tracker) leaf.Runner {
 	k, writes := env.Settings.Parsed(), env.Txn.VisibleWrites(reading)
 	return env.NewRunner(leaf.Options{
@@ -191,9 +191,11 @@ func (env *Env) OpenRunnerAt(r *Execution, trace bool, name string, reading *sna
 	})
 }
 
-// watchPrivileges arranges for a running query to fail if the user's access to the relations that
-// it reads changes. It returns an error if snapshot, system_time or valid_time is set and the query
-// is subject to a security policy that reads other tables.
+// watchPrivileges makes a running query fail if the user's access to the relations that it reads
+// changes.
+//
+// It also rejects the query if a time travel setting (snapshot, system_time or valid_time) is in
+// effect and a security policy of the query reads other tables.
 func (env *Env) watchPrivileges(r *Execution, q *compiler.Query) error {
 	k := env.Settings.Parsed()
 	if q.PolicyReads && (k.Snapshot != "" || k.SystemTime != nil || k.ValidTime != nil) {

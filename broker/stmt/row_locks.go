@@ -47,8 +47,8 @@ type lockedTable struct {
 	*schema.Table
 	mode   locks.RowMode
 	policy pg.LockWaitPolicy
-	// keyColumns is the number of output columns with the key of a temporal table. It is 0 if the
-	// query cannot return the stored keys.
+	// keyColumns is the number of hidden columns added to the query to return a temporal table's
+	// key. It is 0 if the key columns may be masked, unreadable for the user, or renamed.
 	keyColumns int
 }
 
@@ -257,7 +257,7 @@ type lockingRows struct {
 	rel.Rows
 	r     *Execution
 	of    *lockingPlan
-	reads []*txn.TemporalRead // one per locked temporal table; see lockTemporal
+	reads []*txn.TemporalRead // for each locked temporal table, the keys returned so far; see lockTemporal
 }
 
 // Next implements rel.Rows.
@@ -301,10 +301,10 @@ func (h *lockingRows) lock(t lockedTable, segments, numbers *column.Vector) erro
 	if len(rows) == 0 {
 		return nil
 	}
-	// An autocommit statement with SKIP LOCKED takes no locks and relies on the read set: its
-	// commit fails, and is retried, if the rows have changed or another session has locked them FOR
-	// UPDATE. If it took locks, workers competing for a queue table would use up their retries
-	// while the lock holder commits.
+	// An autocommit statement with SKIP LOCKED uses optimistic concurrency control instead of
+	// locks: its commit fails, and is retried, if the rows have changed or another session has
+	// locked them FOR UPDATE. With locks, clients that use a table as a work queue would exhaust
+	// their retries while the lock holder is still committing.
 	if env.Txn.IsOpen() || t.policy != pg.LockWaitPolicy_LockWaitSkip {
 		if err := env.lockRows(h.r, t, rows); err != nil {
 			return err

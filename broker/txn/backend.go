@@ -38,7 +38,8 @@ type Writer interface {
 	// Publish commits commands atomically. When it returns, this broker sees them. After an error
 	// with the code TransactionUnknown, they may or may not have committed.
 	Publish(ctx context.Context, cmds []*pb.Command) error
-	// Written returns the number of committed rows of a table that this broker sees.
+	// Written returns how many rows committed writes have added to a table, according to this
+	// broker's cluster state.
 	Written(table uint32) uint64
 	// AppliedDDLIndex returns the log index up to which this broker has applied all DDL.
 	AppliedDDLIndex() uint64
@@ -61,8 +62,9 @@ type CommitLog interface {
 	// AwaitCommit waits, with a timeout, until this broker's cluster state includes the commit with
 	// the given number.
 	AwaitCommit(ctx context.Context, number uint64) (*clusterview.State, error)
-	// OwnCommits returns a predicate that reports whether a commit to table id belongs to the
-	// history of table. The IDs can differ if table is a clone.
+	// OwnCommits returns a predicate that reports whether a commit, made to the table with ID id,
+	// is part of the given table's history. The two IDs can differ, because a clone inherits the
+	// earlier commits of its source table.
 	OwnCommits(table uint32) func(id uint32, commit uint64) bool
 	// TableAtCommit returns a temporal table with the columns that it had at a commit.
 	TableAtCommit(id uint32, commit uint64) (*schema.Table, error)
@@ -95,8 +97,8 @@ type DDLApplier interface {
 	// Define validates commands and, unless r.Check is set, executes them. When it returns, this
 	// broker sees the change.
 	Define(ctx context.Context, r *pb.DefineRequest) (*pb.DefineResponse, error)
-	// AllocateSequence allocates count values of a sequence and returns the updated sequence. For sequence 0,
-	// it reserves an object ID.
+	// AllocateSequence allocates count values of the SQL sequence with the given ID, and returns
+	// the updated sequence. If the ID is 0, it instead reserves an ID for a new catalog object.
 	AllocateSequence(ctx context.Context, sequence uint32, count uint64) (*pb.SQLObject, error)
 	// Abandon asynchronously drops a table that was created under a hidden name by a transaction
 	// that has rolled back.

@@ -13,7 +13,7 @@ import (
 // temporary objects. It also records those inputs, to detect when the cache is stale.
 type localCatalog struct {
 	catalog catalog.Reader
-	last    *pb.Command // the transaction's last DDL command
+	last    *pb.Command // the transaction's last DDL command when catalog was built
 	temps   int         // version of the temporary tables and views
 }
 

@@ -38,8 +38,8 @@ func (tx *Txn) addCommitInfo(t *WriteSet, cmds []*pb.Command) error {
 		case writesTemporal(w):
 			w.Info, found = info, true
 			if slices.ContainsFunc(w.Tables, func(t *pb.TableWrites) bool { return t.Horizon != nil }) {
-				// This commit comes from EXPIRE. Keep only the author and the message, because the
-				// idempotency token applies only to row writes.
+				// Only EXPIRE sets a retention horizon. Its commit records just the author and the
+				// message, because the client's idempotency token applies only to row writes.
 				w.Info = &pb.CommitInfo{Author: info.Author, Message: info.Message}
 			}
 		// The transaction writes no temporal table but has read one, so the commit must still
@@ -114,8 +114,9 @@ func (tx *Txn) CheckNoPendingCommit(ctx context.Context) error {
 	return nil
 }
 
-// sendCommit sends a write set to the controllers. A transaction with only DDL goes through Define,
-// which validates it again.
+// sendCommit asks the controllers to commit a write set. A transaction that consists only of DDL is
+// sent with DDLApplier.Define, which revalidates the commands. Any other is sent with
+// Writer.Publish.
 func (tx *Txn) sendCommit(ctx context.Context, t *WriteSet) error {
 	cmds := t.commands()
 	if len(cmds) == 0 {

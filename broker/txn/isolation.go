@@ -43,7 +43,8 @@ func (tx *Txn) Repeatable() bool {
 // Serializable reports whether the open transaction must validate its reads when it commits.
 func (tx *Txn) Serializable() bool { return tx.open && tx.settings.Parsed().Serializable }
 
-// TableVersion returns the current version of a table, for a read that bypasses the snapshot.
+// TableVersion returns the latest version of a table that this broker knows, regardless of the
+// transaction's snapshot. A commit can use it to check that the table has not changed since.
 func (tx *Txn) TableVersion(table uint32) *pb.TableRead {
 	return &pb.TableRead{TableId: table, Index: tx.CatalogIndex(), Written: tx.CommittedRows(table), Commit: tx.Head()}
 }
@@ -120,7 +121,7 @@ func (tx *Txn) VisibleWrites(reading *snapshot.Tracker) *WriteSet {
 type statementView struct {
 	writes   WriteSet // the transaction's writes before the statement
 	reading  *snapshot.Tracker
-	head     uint64 // the snapshot includes at least this commit of the temporal tables
+	head     uint64 // the snapshot includes all commits to temporal tables up to this number
 	modified map[uint32]*RowSet
 }
 
@@ -149,9 +150,10 @@ func (v *statementView) ClaimRows(t *schema.Table, b *column.Batch) *column.Batc
 	return v.modified[t.ID].Add(b)
 }
 
-// RequireUnchanged returns a change that makes the commit fail if rows are added to the table that
-// the session's next query may not see. DDL that validates every row depends on this. Under
-// REPEATABLE READ, any row committed after the transaction's snapshot causes the failure.
+// RequireUnchanged protects DDL that validates every row of t against concurrent inserts. Call it
+// before the validating query. It returns a change that makes the commit fail if t has gained rows
+// that the query may have missed. Under REPEATABLE READ, that means any row committed after the
+// transaction's snapshot.
 func (tx *Txn) RequireUnchanged(t *schema.Table) Change {
 	read := tx.TableVersion(t.ID)
 	if tx.Snapshot != nil {
@@ -160,8 +162,8 @@ func (tx *Txn) RequireUnchanged(t *schema.Table) Change {
 		}
 	}
 	c := Change{Table: t.ID, Keys: &pb.KeyWrites{Written: read.Written, Still: true}}
-	// The Written row count excludes rows loaded from files, so for a table that accepts file
-	// loads, the commit must also check the table version.
+	// c.Keys detects new rows through the table's count of written rows, which excludes rows loaded
+	// from files. If the table accepts file loads, the commit must also check the table version.
 	if t.Type == schema.Offline && t.Model() != schema.ModelTemporal {
 		c.Read = read
 	}

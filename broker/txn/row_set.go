@@ -19,8 +19,9 @@ import (
 type RowSet struct {
 	N         int64
 	BySegment map[string]*roaring.Bitmap
-	last      string // the most recently used segment; rows is its bitmap
-	rows      *roaring.Bitmap
+	// last and rows cache the most recently used entry of BySegment, to save a map lookup per row.
+	last string
+	rows *roaring.Bitmap
 }
 
 // Add adds the rows whose segment and row number are the first two columns of b, and counts them in
@@ -45,7 +46,8 @@ func (g *RowSet) Add(b *column.Batch) *column.Batch {
 	})
 }
 
-// AddRow adds a row and reports whether it was new. It does not update N.
+// AddRow adds a row and reports whether it was new. Unlike Add, it does not update the row count
+// g.N.
 func (g *RowSet) AddRow(segment []byte, row int64) bool {
 	if g.rows == nil || string(segment) != g.last {
 		g.last = string(segment)
@@ -152,8 +154,9 @@ func (h *ReadSet) Merge(others ReadSet) {
 	}
 }
 
-// Changes converts the set to changes that the commit validates. It omits the transaction's own
-// rows.
+// Changes returns one Change per table, which makes the commit fail if another transaction has
+// modified a row in the read set. It omits the transaction's own uncommitted rows, which no other
+// transaction can modify.
 func (h ReadSet) Changes() (out []Change, err error) {
 	for _, table := range slices.Sorted(maps.Keys(h)) {
 		var held []*pb.DeadRows

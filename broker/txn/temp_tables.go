@@ -20,10 +20,10 @@ import (
 // memory or in a spill file.
 type TempSpace struct {
 	tables      []*TempTable
-	views       []*pb.SQLObject // copy-on-write, both the list and its elements
-	version     int             // incremented by every DDL change
+	views       []*pb.SQLObject // temporary views; the slice and its elements are copy-on-write
+	version     int             // incremented by DDL on temporary objects, to invalidate the cached catalog
 	made        uint32
-	memoryBytes int64 // total of all tables
+	memoryBytes int64 // size of the in-memory rows of all temporary tables
 	file        *resource.SpillFile
 }
 
@@ -41,7 +41,7 @@ type TempTable struct {
 
 // TempBlock is a batch of rows in memory or in the session's spill file.
 type TempBlock struct {
-	rows     *column.Batch // nil if spilled
+	rows     *column.Batch // nil if the rows were moved to the spill file
 	n        int
 	at, size int64
 }

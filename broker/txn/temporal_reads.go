@@ -35,26 +35,30 @@ const (
 	maxRebases = 32
 )
 
-// ErrKeysMayConflict is returned by Writer.Publish if the controllers cannot rule out a conflict
-// from key hashes alone. The broker then searches the table for the keys (see rebase).
+// ErrKeysMayConflict is returned by Writer.Publish if the controllers, which have only key hashes,
+// cannot rule out a concurrent write to a key that the transaction read from a temporal table. The
+// broker then searches the table itself for such writes (see rebase).
 var ErrKeysMayConflict = sqlerr.New(sqlerr.SerializationFailure, "could not serialize access: a temporal table was modified concurrently").
 	WithHint("The transaction might succeed if retried.")
 
-// KeySearch reports whether temporal table t stores a row with one of the given keys within the
-// sequence number range rows. keys holds the key columns, followed by a column with the lowest
-// sequence number to consider for each key.
+// KeySearch looks for concurrent writes. It reports whether temporal table t has a row that has one
+// of the given keys and a sequence number in the range given by rows. The batch keys holds the
+// table's key columns, followed by a column with the lowest sequence number to consider for each
+// key.
 type KeySearch func(ctx context.Context, t *schema.Table, keys *column.Batch, rows clusterview.SeqRange) (bool, error)
 
 // TemporalRead records which keys of a temporal table a statement has read, so that the commit can
 // detect concurrent writes to them.
 type TemporalRead struct {
 	table *schema.Table
-	base  uint64        // the keys were read at this commit or a later one
-	keys  *column.Batch // nil if the statement depends on the whole table
-	bytes *int64        // total key size, shared by all reads of the transaction
+	base  uint64        // number of a commit that the read saw; only later commits can conflict
+	keys  *column.Batch // key values that were read; nil if the read covers the whole table
+	bytes *int64        // memory used for the keys of all the transaction's TemporalReads
 }
 
-// NewTemporalRead returns a read without keys. Call it before the statement queries the table.
+// NewTemporalRead starts recording which keys a statement reads from temporal table t. Call it
+// before the statement queries the table, because only commits after this call's BaseCommit are
+// checked for conflicts.
 func (tx *Txn) NewTemporalRead(t *schema.Table) *TemporalRead {
 	r := &TemporalRead{table: t, base: tx.BaseCommit(), keys: &column.Batch{}, bytes: new(int64)}
 	if tx.open {
@@ -74,7 +78,9 @@ func (r *TemporalRead) AddRows(rows *column.Batch) {
 	}
 }
 
-// AddKeys adds a batch of the key columns.
+// AddKeys records that the statement has read the given keys. The batch must consist of the table's
+// key columns. If the transaction's recorded keys exceed maxReadKeyBytes, r covers the whole table
+// instead.
 func (r *TemporalRead) AddKeys(keys *column.Batch) {
 	if r.keys == nil {
 		return
@@ -138,7 +144,8 @@ func (tx *Txn) keysOf(reads tableReads) *column.Batch {
 	return keys
 }
 
-// addTemporalReads sets the read set of a commit.
+// addTemporalReads lists in info the temporal tables and the key hashes that the transaction has
+// read, so that the controllers can check them for concurrent writes.
 func (tx *Txn) addTemporalReads(t *WriteSet, info *pb.CommitInfo) {
 	for i, reads := range tx.temporalReads(t) {
 		id, base := reads[0].table.ID, reads.base()
@@ -172,8 +179,9 @@ func (tx *Txn) sendCommitWithRebases(ctx context.Context, t *WriteSet) error {
 	}
 }
 
-// rebase checks that none of the keys in reads has been written since it was read, and then marks
-// the reads as valid at the latest commit of st. Otherwise it returns a serialization failure.
+// rebase revalidates a transaction's reads of one temporal table. If no other commit has written
+// the keys since they were read, it marks the reads as valid at the latest commit in st. Otherwise
+// it returns a serialization failure.
 func (tx *Txn) rebase(ctx context.Context, st *clusterview.State, reads tableReads) error {
 	def, base, keys := reads[0].table, reads.base(), tx.keysOf(reads)
 	t := st.Tables[def.ID]
@@ -195,8 +203,8 @@ func (tx *Txn) rebase(ctx context.Context, st *clusterview.State, reads tableRea
 		if err != nil {
 			return err
 		}
-		// Check again that no rows were removed. The search reads the latest state, so it could
-		// have missed a conflicting row that expired in the meantime.
+		// Repeat the OnlyAppendedSince check. SearchKeys reads the latest data, so it would miss a
+		// conflicting row that has expired since the first check.
 		if now := tx.Writer.Log().State.Tables[def.ID]; found || now == nil || !now.OnlyAppendedSince(base) {
 			return concurrentUpdateError(def)
 		}
@@ -207,8 +215,9 @@ func (tx *Txn) rebase(ctx context.Context, st *clusterview.State, reads tableRea
 	return nil
 }
 
-// splitKeys groups keys, the result of keysOf, by hash bucket. It adds the column that KeySearch
-// expects: for each key, the first sequence number that the read did not see.
+// splitKeys groups the keys that the transaction has read (the result of keysOf) by hash bucket. It
+// adds the column that KeySearch expects: for each key, the sequence number of the first row that
+// may have been written to the bucket after the read.
 func (reads tableReads) splitKeys(t *clusterview.Table, keys *column.Batch) map[schema.Bucket]*column.Batch {
 	if keys == nil {
 		return nil

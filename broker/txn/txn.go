@@ -23,10 +23,10 @@ import (
 
 // Config connects a Txn to the cluster.
 type Config struct {
-	Writer    Writer          // nil if the broker accepts no writes
-	Definer   DDLApplier      // nil if the broker accepts no DDL
+	Writer    Writer          // stages and commits rows; nil if the broker accepts no writes
+	Definer   DDLApplier      // sends DDL to the controllers; nil if the broker accepts no DDL
 	Shared    catalog.Reader  // the committed catalog
-	Spill     *resource.Spill // for temporary tables; nil keeps them in memory
+	Spill     *resource.Spill // spills temporary tables to disk; nil keeps them in memory
 	User      string          // the author of commits
 	ReadsOnly bool            // reject all writes
 	NewID     func() string   // returns an ID that is unique on this broker
@@ -41,11 +41,13 @@ type Txn struct {
 	settings *settings.Values
 	Temps    TempSpace
 	local    localCatalog
-	// WriteIndex is a Raft log index up to which the current data-modifying statement is known to
-	// see all changes. It is only a lower bound: DML inside EXPLAIN ANALYZE or COPY keeps an older
-	// value, which at worst causes a redundant conflict check.
+	// WriteIndex is a Raft log index up to which the current data-modifying statement sees all
+	// changes, so write conflict checks can start there. It is only a lower bound: it is not
+	// updated for DML inside EXPLAIN ANALYZE or COPY, which at worst causes a redundant conflict
+	// check.
 	WriteIndex uint64
-	// SearchKeys must be set before the first write to a temporal table.
+	// SearchKeys finds concurrent writes to the keys that the transaction has read from a temporal
+	// table. It must be set before the first write to a temporal table.
 	SearchKeys KeySearch
 	// Locks is nil until the session requests a lock. It is atomic because SQL functions can
 	// request locks from other goroutines.
@@ -54,23 +56,29 @@ type Txn struct {
 
 // current is the per-transaction part of Txn. It is reset when the transaction ends.
 type current struct {
-	open    bool
-	Scope   Scope
-	Writes  WriteSet
-	buffers []*writeBuffer // one per table; buffered rows are newer than all changes in Writes
+	open   bool
+	Scope  Scope
+	Writes WriteSet
+	// buffers holds, for each table, the written rows that have not been staged on servers yet.
+	// Buffered rows are newer than all changes in Writes.
+	buffers []*writeBuffer
 	ReadSet ReadSet
 	// TemporalReads are the keys of temporal tables that were read FOR UPDATE.
 	TemporalReads []*TemporalRead
 	readKeyBytes  int64 // total size of the recorded temporal keys, limited by maxReadKeyBytes
 	// inAtomic is true while Atomically runs outside a transaction.
 	inAtomic bool
-	// Snapshot is shared by the statements of a REPEATABLE READ or SERIALIZABLE transaction, and is
-	// otherwise nil. snapshotHead is the latest temporal commit when it was taken.
+	// Snapshot is the snapshot that all statements of a REPEATABLE READ or SERIALIZABLE transaction
+	// read, and is otherwise nil. snapshotHead is the number of the latest commit to a temporal
+	// table when the snapshot was taken.
 	Snapshot     *snapshot.Tracker
 	snapshotHead uint64
-	// keyReads are the tables in which a serializable transaction has found a unique key.
-	keyReads     []*pb.TableRead
-	View         *statementView    // set while a statement with data-modifying CTEs runs
+	// keyReads lists the tables in which a SERIALIZABLE transaction has looked up a unique key and
+	// found a row. These lookups count as reads when the commit is validated.
+	keyReads []*pb.TableRead
+	// View is the snapshot shared by the data-modifying CTEs of the running statement, or nil if
+	// the statement has none.
+	View         *statementView
 	CommitClause *sql.CommitClause // metadata for the next commit, or nil
 }
 
@@ -110,7 +118,8 @@ func (tx *Txn) RollbackTo(savepoint int) {
 	tx.buffers = nil
 }
 
-// OnRollback sets the undo action of the first change after a savepoint.
+// OnRollback arranges for undo to be called if the first change made after savepoint is rolled
+// back. savepoint is a result of Savepoint, and that change must already exist.
 func (tx *Txn) OnRollback(savepoint int, undo func()) { tx.Writes.changes[savepoint].Undo = undo }
 
 // Discard releases the staged blocks of changes that were never added to the transaction.

@@ -17,8 +17,9 @@ import (
 type writeBuffer struct {
 	table *schema.Table
 	rows  *column.Batch
-	// keys holds the encoded unique keys of the buffered rows. claims holds the key hashes that the
-	// commit sends for conflict detection.
+	// keys holds the encoded unique key values of the buffered rows, to detect duplicates within
+	// the transaction. claims holds the key hashes that the commit sends to detect conflicts with
+	// other transactions.
 	keys   map[string]struct{}
 	claims []*pb.KeyWrites
 }
@@ -43,8 +44,8 @@ func (tx *Txn) BufferRows(ctx context.Context, t *schema.Table, rows *column.Bat
 		tx.buffers[at].rows.Extend(rows)
 	}
 	l := tx.buffers[at]
-	// Keep the key hashes even if the table has no unique keys, because they also cover foreign key
-	// references.
+	// claim holds the hashes for conflict detection at commit. It is needed even if the table has
+	// no unique keys, because it also covers the rows' foreign key references.
 	if claim != nil {
 		l.claims = append(l.claims, claim)
 	}

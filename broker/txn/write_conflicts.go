@@ -17,11 +17,13 @@ import (
 // therefore asks a controller to run the conflict checks of COMMIT early. Brokers cannot run these
 // checks themselves, because they receive neither delete bitmaps nor key hashes.
 
-// WriteVersion identifies the committed writes to a table that a statement sees.
+// WriteVersion records how many of a table's committed deletes and inserts a statement sees. The
+// transaction's own writes are checked for conflicts up to this point.
 type WriteVersion struct {
 	// DeadIndex is a Raft log index up to which the statement sees all deletes.
 	DeadIndex uint64
-	// Written is the number of committed rows.
+	// Written is the number of rows that the commits visible to the statement have added to the
+	// table.
 	Written uint64
 }
 
@@ -29,8 +31,8 @@ type WriteVersion struct {
 // scans of a query update it concurrently. A lost update only causes a redundant check.
 type checkedVersion struct{ deadIndex, written atomic.Uint64 }
 
-// add appends a statement's changes to the write set. index is the log index up to which the
-// statement saw all deletes; later conflict checks start from there.
+// add appends a statement's changes to the write set. The statement saw all rows that other
+// transactions had deleted up to the given Raft log index, so only later deletes can conflict.
 func (t *WriteSet) add(index uint64, changes ...Change) {
 	for _, c := range changes {
 		if len(c.Dead) > 0 || c.Keys != nil {
@@ -79,8 +81,8 @@ func (t *WriteSet) checkConflicts(ctx context.Context, controller DDLApplier, ta
 	if w.Keys = MergeKeys(keys...); w.Keys == nil && len(w.Dead) == 0 {
 		return nil
 	}
-	// The controller's state is at least as new as v, so a successful check also rules out
-	// conflicts with v.
+	// The controller checks against its own cluster state, which includes every commit in table
+	// version v. A successful check therefore rules out conflicts with v.
 	if _, err := controller.Define(ctx, &pb.DefineRequest{Check: true, Uncommitted: []*pb.TableWrites{w}}); err != nil {
 		return DDLError(err, sqlerr.SerializationFailure)
 	}

@@ -10,37 +10,45 @@ import (
 type Change struct {
 	Command *pb.Command
 
-	Table    uint32 // the table that the following fields apply to
+	Table    uint32 // ID of the table that a non-DDL change applies to
 	Truncate bool
 	Dead     []*pb.DeadRows
-	// CatalogIndex accompanies Truncate or Dead. It is the value of Txn.CatalogIndex before the
-	// statement resolved foreign keys, and lets the commit detect a foreign key added since.
+	// CatalogIndex is set if the change truncates the table or deletes rows (Dead). It is the value
+	// of Txn.CatalogIndex before the statement looked up foreign keys, and lets the commit detect a
+	// foreign key that was added since.
 	CatalogIndex uint64
 	ReadRows     []*pb.DeadRows // rows that must be unchanged at commit
 	Block        *pb.WriteBlock
-	// Keys holds the key hashes of the whole statement. It is set on the change with the
-	// statement's first Block, or on a separate change.
+	// Keys holds the hashes of the unique and foreign key values of the whole statement, for
+	// conflict detection at commit. It is set on the change with the statement's first Block, or on
+	// a separate change.
 	Keys *pb.KeyWrites
-	// Read may accompany Keys. The commit fails if the table has changed since this version.
+	// Read, if not nil, is the version of the table that the statement read. The commit fails if
+	// the table has changed since. Read is set only together with Keys.
 	Read *pb.TableRead
 
-	// DependsOn, if not nil, is the read of a temporal table from which the change derives.
+	// DependsOn, if not nil, records the keys that the statement read from a temporal table to
+	// compute this change. The commit fails if another transaction has written one of them since.
 	DependsOn *TemporalRead
 	// Rollback is the commit number that ROLLBACK TABLE restores. If Truncate is set, it may
 	// instead be clusterstate.RollbackToEmpty.
 	Rollback uint64
-	// Horizon is the table's new retention horizon.
+	// Horizon, if not nil, is a temporal table's new retention horizon, the point before which its
+	// history is dropped.
 	Horizon *pb.Horizon
 	// Request is the idempotency key of the commit.
 	Request *pb.RequestKey
 
-	// Effects are the catalog changes of a group of DDL commands, stored with the last of them.
+	// Effects are the catalog changes that make uncommitted DDL visible to the transaction itself.
+	// If several commands are added together, the last one carries the effects of all.
 	Effects []*pb.Change
 
 	// Undo, if not nil, is called when the change is rolled back. It must not block.
 	Undo func()
 
-	checked *checkedVersion // version up to which Dead and Keys are known not to conflict
+	// checked is the table version up to which this change's deletes (Dead) and key hashes (Keys)
+	// are known not to conflict with other transactions' commits.
+	checked *checkedVersion
 }
 
 // WriteSet is the ordered list of a transaction's changes. Only the transaction's own statements
@@ -114,7 +122,8 @@ func (t *WriteSet) commands() (out []*pb.Command) {
 			out = append(out, c.Command)
 			continue
 		}
-		// A change without a table only carries an undo action for temporary objects.
+		// A change with neither a command nor a table has nothing to commit. It exists only to
+		// restore temporary objects on rollback.
 		if c.Table == 0 {
 			continue
 		}
@@ -134,8 +143,8 @@ func (t *WriteSet) commands() (out []*pb.Command) {
 	return out
 }
 
-// removeWrites removes the earlier writes to a truncated temporal table, so that they do not enter
-// its history.
+// removeWrites drops from cmds the rows that a transaction wrote to a temporal table before
+// truncating it, so that those rows never appear in the table's history.
 func removeWrites(cmds []*pb.Command, table uint32) {
 	for _, cmd := range cmds {
 		for _, w := range cmd.GetCommitWrites().GetTables() {

@@ -35,8 +35,8 @@ type groupCommitter struct {
 
 	mu          sync.Mutex // guards the fields below
 	inFlight    int
-	outstanding int    // statements in next and in the groups in flight
-	next        *group // group that accepts statements, or nil
+	outstanding int    // number of inserts that are waiting or being committed
+	next        *group // the commit group that new inserts join; nil if no insert is waiting
 }
 
 // group is a set of inserts that commit together.
@@ -44,10 +44,11 @@ type group struct {
 	parts      []*part
 	statements int
 	begun      time.Time
-	done       chan struct{} // closed when all parts have their outcome
+	done       chan struct{} // closed when every insert in the group has committed or failed
 }
 
-// part holds a group's rows for one version of one table.
+// part holds the rows that the inserts of one group commit write to the same table, under the same
+// version of its definition.
 type part struct {
 	table  *schema.Table
 	rows   column.Batch
@@ -69,7 +70,8 @@ func (w *Writer) Insert(ctx context.Context, t *schema.Table, rows *column.Batch
 	return p.err
 }
 
-// join adds rows to the open group, and starts the group if it is ready.
+// join adds an insert's rows to the pending group commit, and starts that commit if it is due. It
+// returns the group, and the part of it that will hold the insert's outcome.
 func (s *groupCommitter) join(t *schema.Table, rows *column.Batch) (*group, *part) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -102,7 +104,8 @@ func (s *groupCommitter) startOverdue() {
 	}
 }
 
-// ready detaches and returns the open group if it should start now. The caller holds mu.
+// ready returns the pending group of inserts and counts it as in flight, if its commit should start
+// now. Otherwise it returns nil. The caller holds mu.
 func (s *groupCommitter) ready() *group {
 	g := s.next
 	if g == nil || s.inFlight == maxInFlight {
@@ -117,7 +120,8 @@ func (s *groupCommitter) ready() *group {
 	return g
 }
 
-// runGroups runs g, and then any groups that have become ready.
+// runGroups stages and commits the inserts in g. It then continues with the pending group of
+// inserts, for as long as there is one that is due.
 func (s *groupCommitter) runGroups(g *group) {
 	for g != nil {
 		s.run(g)
@@ -175,7 +179,8 @@ func (w *Writer) run(g *group) {
 	}
 }
 
-// commitParts commits the parts' blocks atomically and stores the outcome in each part.
+// commitParts atomically commits the staged rows of the given tables in a group commit, and stores
+// the outcome in each part's err.
 func (w *Writer) commitParts(parts []*part) error {
 	c := &pb.CommitWrites{}
 	for _, p := range parts {

@@ -14,7 +14,7 @@ import (
 type inlineBudget struct {
 	mu        sync.Mutex // guards the fields below
 	checkedAt time.Time
-	full      bool // the cluster-wide limit is reached
+	full      bool // the rows embedded in the cluster state have reached clusterstate.MaxInlineTotalBytes
 }
 
 // inlineCheckInterval is how often the total size of the rows stored inline in the cluster state is

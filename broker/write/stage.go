@@ -18,11 +18,12 @@ import (
 // to an additional server.
 const stageHedgeDelay = 2 * time.Second
 
-// send stages a block on as many servers as the table needs, and records them in b.Servers.
+// send stages a block of uncommitted rows on as many servers as the table's replication requires,
+// up to clusterstate.BlockCopies, and records those servers in b.Servers.
 //
-// When a replica is unavailable, another server of the same tenant keeps the second copy. Such a
-// substitute is not told about the commit and drops its copy after clusterstate.StagedWriteTTL, so at least one
-// copy must be on a replica. The other replicas fetch the block from there.
+// When a replica is unavailable, another server of the same tenant stores the second copy. Such a
+// substitute is not notified of the commit and drops its copy after clusterstate.StagedWriteTTL, so
+// at least one copy must be on a replica. The other replicas fetch the block from that replica.
 func (w *Writer) send(ctx context.Context, t *schema.Table, b *pb.WriteBlock, data []byte, replicas []string) error {
 	need := min(clusterstate.BlockCopies, max(t.Config.Replication, 1), len(replicas))
 	stage := func(ctx context.Context, server string) error { return w.stageOn(ctx, server, b, data) }
@@ -52,7 +53,8 @@ func stageCopies(ctx context.Context, need int, replicas []string, substitutes f
 	}
 	outcomes := make(chan outcome)
 	candidates, pending := replicas, 0
-	// If only one copy is needed, it must be on a replica, so substitute servers are never tried.
+	// substituted is true once there is no further list of servers to fall back on. It starts as
+	// true if only one copy is needed, because that copy must be on one of the replicas.
 	substituted := need == 1
 	tryNext := func() {
 		if len(candidates) == 0 && !substituted {

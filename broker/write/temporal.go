@@ -96,8 +96,9 @@ func (w *Writer) Erasures(table uint32, after uint64) (all []uint64) {
 // Objects implements txn.HistoryPruner.
 func (w *Writer) Objects() iter.Seq[*pb.SQLObject] { return maps.Values(w.view.State().Objects) }
 
-// AwaitErasure implements txn.HistoryPruner. It does not wait for a paused purge job; starting
-// another job then fails with an error that names the paused one.
+// AwaitErasure implements txn.HistoryPruner. It waits until the table has no running purge job. It
+// does not wait for a paused job: the caller's attempt to start a new purge then fails with an
+// error that names the paused job.
 func (w *Writer) AwaitErasure(ctx context.Context, table uint32) error {
 	_, err := w.view.WaitFor(ctx, func(st *clusterview.State) bool {
 		for _, j := range st.Jobs {

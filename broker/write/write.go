@@ -65,7 +65,7 @@ type Writer struct {
 	groups groupCommitter
 
 	mu     sync.Mutex // guards the fields below
-	blocks uint64     // last block number
+	blocks uint64     // counter from which the IDs of staged blocks are derived
 	number uint64     // last sequence number given to a commit request of this Writer
 	open   []uint64   // sequence numbers of the commit requests in flight, ascending
 
@@ -251,7 +251,8 @@ func (w *Writer) Publish(_ context.Context, cmds []*pb.Command) error {
 	return nil
 }
 
-// commit proposes c with a sequence number, which lets the log deduplicate retries.
+// commit sends c to the controllers. It adds this Writer's ID and a sequence number, so that the
+// controllers apply a retried commit only once.
 func (w *Writer) commit(c *pb.CommitWrites) error {
 	w.mu.Lock()
 	w.number++

@@ -49,8 +49,8 @@ var ErrArchiveAhead = errors.New("the deep store has a newer cluster state than 
 type object struct {
 	key       string
 	after, to uint64    // covers the log indexes in (after, to]; after is 0 for a snapshot
-	term      uint64    // 0 if unknown
-	time      time.Time // zero if unknown
+	term      uint64    // Raft term of the last log entry covered; 0 if unknown
+	time      time.Time // recovery point (see TimeOf); zero if unknown
 	snapshot  bool
 	bytes     int64
 }

@@ -195,8 +195,8 @@ func TestWipe(t *testing.T) {
 		if got, err := Read(ctx, store, "", "k"); err != nil || text(t, got) != text(t, h.st) {
 			t.Fatalf("the restored state differs (error: %v)", err)
 		}
-		// In this round, the state is ahead of the archive when it is wiped. In the other rounds,
-		// it is already archived.
+		// Cover both cases: in round 1, Wipe gets a cluster state with changes that are not
+		// archived yet. In the other rounds, the archive is up to date.
 		if round == 1 {
 			h.random(t, rng)
 		}

@@ -47,7 +47,7 @@ type Guard struct {
 	lock       chan struct{}
 	refreshed  time.Time
 	refreshErr error                  // cached, so that pending deletions do not each repeat a failing read
-	others     map[string]cachedState // by cluster ID
+	others     map[string]cachedState // archived states of the other clusters in the deep store, by cluster ID
 }
 
 type cachedState struct {

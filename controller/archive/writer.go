@@ -48,13 +48,13 @@ type Writer struct {
 	seal    func(string) string
 	open    func(string) string
 	fs      vfs.FS
-	dir     string // for temporary files
+	dir     string // directory for temporary files
 
 	loaded                      bool
 	reached                     uint64    // last archived log index
-	time                        time.Time // recovery point of the last archived state
+	time                        time.Time // all commits acknowledged before this time are archived
 	snapshotBytes, journalBytes int64     // size of the last snapshot, and of the journals since
-	count                       int       // journals since the last snapshot
+	count                       int       // number of journal objects written since the last snapshot
 	// uncheckedSnapshot is the key of the last snapshot if another writer may have written it with
 	// a different cluster secret, and "" otherwise.
 	uncheckedSnapshot string
@@ -140,8 +140,9 @@ func (w *Writer) loadPosition(ctx context.Context, index uint64) error {
 	}
 	if key := w.store.ClusterKey(); key != "" && len(links) > 0 {
 		if info, err := w.store.Head(ctx, links[0].key); err != nil || info.EncryptedBy != key {
-			// The archived snapshot may not be encrypted with the current cluster key. Force a new
-			// snapshot, so that a restore needs neither an old key nor a plaintext object.
+			// The archived snapshot may be in plaintext or use an old encryption key. Setting its
+			// size to 0 forces a new snapshot, so that a restore reads only objects encrypted with
+			// the current cluster key.
 			w.snapshotBytes = 0
 		}
 	}
@@ -229,7 +230,9 @@ func (w *Writer) prune(ctx context.Context, kept int) error {
 		return err
 	}
 	if n := len(objects); n > 0 && objects[n-1].to > w.reached {
-		w.loaded = false // another writer is ahead: reload the position
+		// Another Writer has archived later log entries. Make the next write look up the last
+		// archived index again.
+		w.loaded = false
 	}
 	snapshots, keep := 0, uint64(0)
 	for i := len(objects) - 1; i >= 0 && snapshots < kept; i-- {

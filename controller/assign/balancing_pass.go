@@ -75,7 +75,9 @@ func (e *balancingPass) resort(server int32) {
 	}
 }
 
-// improves reports whether moving a replica of the given weight improves the balance.
+// improves reports whether moving a replica between two servers evens out their replica counts or,
+// if the counts differ by one, their total load. weight is the load that the replica adds to a
+// server.
 func (e *balancingPass) improves(from, to int32, weight int64) bool {
 	switch d := e.count[from] - e.count[to]; {
 	case d >= 2:

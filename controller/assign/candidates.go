@@ -10,10 +10,10 @@ import (
 // groups). A domain holds at most maxPerDomain replicas of a segment.
 type candidates struct {
 	domain       []int32 // failure domain of each server; -1 if the server is ineligible
-	members      []int32 // eligible servers, sorted
+	members      []int32 // indexes in Cluster.servers of the eligible servers, ascending
 	domains      int
 	maxPerDomain int
-	strict       bool // enforce maxPerDomain even if a replica stays unplaced
+	strict       bool // leave a segment under-replicated rather than exceed maxPerDomain
 }
 
 // candidatesFor returns the servers that may host a partition's segments of the given class, such
@@ -25,7 +25,9 @@ func (c *Cluster) candidatesFor(class *Class, replication int, partition uint32)
 	}
 	parts := class.parts
 	if parts == nil && class.HasReplicaGroups() {
-		parts, _ = PartitionInstances(c, class, nil) // Rules.Check reports a shortage of servers to the user
+		// An error means that there are too few servers for the replica groups. Fall back to
+		// placement by pool; Rules.Check reports the shortage to the user.
+		parts, _ = PartitionInstances(c, class, nil)
 	}
 	if parts != nil {
 		s.byGroups(c, parts, partition)

@@ -33,8 +33,9 @@ type Health struct {
 	Gone func(id string) bool
 	// Free returns a server's available disk space in bytes, or -1 if it is unknown.
 	Free func(id string) int64
-	// Reports returns true if a server has reported the segment as ready. It is used only for
-	// segments whose Serving list is empty.
+	// Reports returns true if the server with the given ID has reported its replica of the segment
+	// as ready. It is the fallback for segments that have no servers recorded in
+	// pb.Segment.Serving.
 	Reports func(id, segment string) bool
 }
 

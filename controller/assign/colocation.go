@@ -64,9 +64,9 @@ func (g *group) anchorPlacement(r *Rules) [][]int32 {
 	for _, s := range g.members {
 		least, most = min(least, count[s]), max(most, count[s])
 	}
-	// If the buckets do not divide evenly among the servers, all colocated tables put the remainder
-	// on the same servers. Accept that imbalance only if no server gets twice as many buckets as
-	// another.
+	// If the hash buckets do not divide evenly among the servers, every table that copies this
+	// placement puts its extra buckets on the same servers. Accept that only if the bucket counts
+	// differ by at most one, and no server has twice as many buckets as another.
 	if most > least+1 || most >= 2*least {
 		return nil
 	}

@@ -149,15 +149,17 @@ func (c *Cluster) PlaceNew(r *Rules, segments []*pb.Segment, now int64) [][]stri
 	return out
 }
 
-// newCountedGroup returns a placement group that has no segments yet, but whose per-server counts
-// include the table's existing replicas.
+// newCountedGroup returns an empty group in which to place a table's new segments. Its per-server
+// replica counts start at the table's existing replicas, so that new segments go to the servers
+// with the fewest.
 func (c *Cluster) newCountedGroup(r *Rules, key groupKey) *group {
 	g := &group{candidates: c.candidatesFor(&r.Classes[key.class], r.Replication, key.part), c: c, consuming: key.consuming,
 		replication: r.Replication, count: make([]int32, len(c.servers))}
 	for i := range c.servers {
 		held := c.st.Held(r.TableID, c.servers[i].id)
-		// With r.Together, whole partitions are placed. Each has one consuming segment, so counting
-		// consuming segments counts partitions.
+		// If a partition's segments must share their servers (r.Together), balance the number of
+		// partitions per server. That equals the number of consuming segments, because each
+		// partition has one.
 		if g.count[i] = int32(held.Sealed); g.consuming || r.Together {
 			g.count[i] = int32(held.Consuming)
 		}

@@ -74,11 +74,11 @@ type item struct {
 	scattered bool // the segments belong together but are on different servers
 	servers   []int32
 	weight    int64
-	// remoteWeight is the part of weight that needs no disk space, because those segments are read
-	// directly from the deep store.
+	// remoteWeight is the share of weight, the load that one replica puts on a server, that comes
+	// from segments read directly from the deep store. That share needs no disk space.
 	remoteWeight int64
-	remote       bool // needs no local disk space
-	fixed        bool // excluded from balancing
+	remote       bool // the segment is read from the deep store and needs no local disk space
+	fixed        bool // the segment must not be moved to balance the load
 	// postponed is true if the item cannot move yet only because a segment file is still being
 	// built.
 	postponed bool
@@ -102,7 +102,7 @@ type group struct {
 	consuming   bool
 	replication int // replication factor
 	items       []item
-	count       []int32 // replicas per server
+	count       []int32 // number of replicas on each server, indexed like Cluster.servers
 	short       int
 	stuck       int
 	later       int
@@ -146,7 +146,8 @@ func (r *Rules) keyOf(seg *pb.Segment, now int64) groupKey {
 	key := groupKey{class: r.classOf(seg, now), consuming: !r.Together && seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING}
 	if n := max(r.Classes[key.class].parts.GetPartitions(), uint32(r.Classes[key.class].Groups.Partitions)); n > 1 {
 		key.part = seg.Partition % n
-		// The partition IDs of hash buckets are not consecutive, so use the bucket number instead.
+		// In a table with several hash buckets, the partitions that hold SQL writes do not have
+		// consecutive IDs. Use the bucket number instead, so that the modulo spreads them evenly.
 		if r.def.Buckets() > 1 && schema.IsWritePartition(seg.Partition) {
 			key.part = uint32(schema.BucketOfPartition(seg.Partition)) % n
 		}
@@ -160,7 +161,7 @@ func (g *group) add(seg *pb.Segment, unit []*pb.Segment, isRemote func(*pb.Segme
 	remote := unit == nil && isRemote(seg)
 	it := item{seg: seg, segs: 1, bytes: int64(seg.Bytes), weight: weight(seg), remote: remote, servers: make([]int32, 0, g.replication)}
 	if remote {
-		it.bytes = 0 // a remote-tier segment stays in the deep store, so a move copies nothing
+		it.bytes = 0 // the segment is read directly from the deep store, so a move copies nothing
 	}
 	building := seg.Status == pb.SegmentStatus_SEGMENT_ENDED
 	if g.consuming {
@@ -175,8 +176,8 @@ func (g *group) add(seg *pb.Segment, unit []*pb.Segment, isRemote func(*pb.Segme
 				it.bytes += int64(s.Bytes)
 			}
 			if s.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
-				// Consuming segments are excluded, because Survey also excludes them from a
-				// server's load in bytes.
+				// Consuming segments add no weight. This matches the function Survey, which leaves
+				// them out when it computes each server's load in bytes.
 				it.weight += weight(s)
 			}
 			building = building || s.Status == pb.SegmentStatus_SEGMENT_ENDED
@@ -263,8 +264,8 @@ func (g *group) load(server int32, it *item) {
 	}
 }
 
-// unload subtracts a replica from a server's load. It frees no disk space, because the replica is
-// deleted only when the move ends.
+// unload subtracts one replica of the item from a server's planned load. It does not raise the
+// server's free disk space, because the replica stays on disk until the move has finished.
 func (g *group) unload(server int32, it *item) {
 	if g.consuming {
 		g.c.servers[server].load.consuming--
@@ -283,8 +284,8 @@ func (g *group) canAccept(server int32, it *item) bool {
 func (g *group) complete() {
 	for i := range g.items {
 		it := &g.items[i]
-		// The segment cannot move now but still has a replica, so leave its missing replicas to a
-		// later plan.
+		// The segment cannot move now, for example because its file is being built. It still has a
+		// replica, so adding the missing replicas can wait for a later plan.
 		if it.fixed && !g.scope.RepairOnly && len(it.servers) > 0 {
 			continue
 		}
@@ -305,8 +306,8 @@ func (g *group) put(it *item, server int32) {
 	g.load(server, it)
 }
 
-// choose picks a server for one more replica, or returns -1. It prefers a server that already has
-// the data, then the least loaded one.
+// choose returns the index of the server that should get the item's next replica, or -1 if none
+// qualifies. It prefers a server that already has the segment, and then the least loaded one.
 func (g *group) choose(it *item) int32 {
 	best := int32(-1)
 	for _, relaxed := range []bool{false, true} {
@@ -332,7 +333,8 @@ func (g *group) choose(it *item) int32 {
 	return best
 }
 
-// less orders servers by replica count in the group, then by total load.
+// less reports whether server a is less loaded than server b. It compares their replica counts for
+// g's segments first, and then their load over all tables.
 func (g *group) less(a, b int32) bool {
 	if g.count[a] != g.count[b] {
 		return g.count[a] < g.count[b]
@@ -349,7 +351,8 @@ func (g *group) less(a, b int32) bool {
 	return a < b
 }
 
-// fallBack leaves misplaced replicas in place if no other server can take them.
+// fallBack handles a segment for which there are too few eligible servers. It keeps existing
+// replicas on servers that they should have left, so that the segment does not lose replicas.
 func (g *group) fallBack(it *item) {
 	if len(it.servers) >= g.replication {
 		return
@@ -368,7 +371,8 @@ func (g *group) fallBack(it *item) {
 	}
 }
 
-// add includes an item in the plan's statistics, and records a Move if its servers change.
+// add adds the planned placement of a segment to the plan's per-server counts, and records a Move
+// if it differs from the current placement. want is the replication factor.
 func (p *Plan) add(c *Cluster, it *item, want int) {
 	m := Move{Segment: it.seg, Bytes: it.bytes}
 	for _, id := range it.seg.Replicas {

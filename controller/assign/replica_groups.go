@@ -49,7 +49,8 @@ func (r *Rules) ChangedPartitions(c *Cluster) []*pb.InstancePartitions {
 			if next, err := PartitionInstances(c, class, class.parts); err == nil && !proto.Equal(next, class.parts) {
 				out = append(out, next)
 			}
-		case class.parts != nil && !class.parts.Fixed: // the config no longer has replica groups
+		case class.parts != nil && !class.parts.Fixed:
+			// The table config no longer asks for replica groups, so clear the stored assignment.
 			out = append(out, &pb.InstancePartitions{Class: class.Name})
 		}
 	}

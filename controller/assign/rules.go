@@ -37,7 +37,7 @@ type Rules struct {
 	Classes []Class
 
 	def       *schema.Table
-	sealed    int                 // index in Classes for sealed segments
+	sealed    int                 // Classes[sealed] determines the servers of sealed segments
 	tiers     []schema.TierConfig // storage tiers that have their own servers
 	firstTier int                 // index in Classes of the first storage tier
 }

@@ -74,7 +74,8 @@ func leadOf(segs []*pb.Segment) *pb.Segment {
 	return segs[len(segs)-1]
 }
 
-// Key identifies the unit: by segment name if it has one segment, otherwise by partition.
+// Key returns a map key for this set of segments: the segment's name if there is only one, and
+// otherwise "<table ID>/<partition>".
 func (u *Unit) Key() string {
 	if len(u.all) == 1 {
 		return u.lead.Name
@@ -102,8 +103,8 @@ func (u *Unit) dispensable(id string) bool {
 	return !slices.ContainsFunc(u.all, func(seg *pb.Segment) bool { return !u.c.dispensable(seg, id) })
 }
 
-// propagate takes a new server assignment for u's lead segment and extends it to all segments that
-// must move with that segment.
+// propagate returns a, which assigns servers to the segment u.lead, followed by assignments that
+// put all other segments of u on the same servers. It returns nil if a is nil.
 func (u *Unit) propagate(a *pb.Assignment) []*pb.Assignment {
 	if a == nil {
 		return nil

@@ -40,7 +40,7 @@ type Manager struct {
 	Log        *slog.Logger
 	Recorder   *audit.Recorder
 	Lease      time.Duration
-	DeepStore  objstore.Store // may be nil
+	DeepStore  objstore.Store // nil if no deep store is configured
 	AuditSinks sink.Options
 	Now        func() time.Time
 
@@ -124,8 +124,9 @@ func (mgr *Manager) proposeProgress(ctx context.Context, t *pb.TendAudit) error 
 
 func auditPrefix(cluster string) string { return "audit/" + cluster + "/" }
 
-// Archive moves the blocks that are due to the deep store. Each object is uploaded before the
-// state refers to it.
+// Archive moves blocks of audit entries from the cluster state to the deep store, once they total
+// runBytes or the oldest reaches auditRunAge. Each object is uploaded before the cluster state
+// refers to it.
 func (mgr *Manager) Archive(ctx context.Context, runBytes uint64) error {
 	for {
 		st := mgr.Cluster.State()

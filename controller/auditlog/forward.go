@@ -58,7 +58,9 @@ func (mgr *Manager) reconcileSenders(ctx context.Context, senders auditSenders) 
 	}
 	for name := range st.AuditLog().Head().GetSent() {
 		if wanted[name] == "" {
-			_ = mgr.proposeProgress(ctx, &pb.TendAudit{Receiver: name}) // retried on the next pass
+			// Delete the stored position of a receiver that is no longer configured. A failure is
+			// retried on the next pass.
+			_ = mgr.proposeProgress(ctx, &pb.TendAudit{Receiver: name})
 		}
 	}
 	for name, address := range wanted {

@@ -67,7 +67,8 @@ type tableState struct {
 	checked, short bool
 	health         uint64 // hash of the servers' status at the last check for missing replicas
 	tried          time.Time
-	// balanced is true if placement has been checked since the servers last changed.
+	// balanced is true if autoRebalance has examined the table since the set of servers last
+	// changed, and so can skip it.
 	balanced bool
 	aged     time.Time
 }
@@ -162,7 +163,8 @@ func (k *Balancer) finishMoves(st *state.State, c *assign.Cluster, now time.Time
 	return out
 }
 
-// rulesOf returns the rules of a segment's table, nil when they cannot be read.
+// rulesOf returns the placement rules of a segment's table, or nil if the table's config cannot be
+// parsed.
 func (k *Balancer) rulesOf(st *state.State, seg *pb.Segment) *assign.Rules {
 	if w := k.tableStateOf(st.Table(seg.TableId)); w != nil {
 		return w.rules
@@ -227,8 +229,9 @@ func (k *Balancer) repair(st *state.State, c *assign.Cluster, now time.Time, bud
 		if lost && (w.health != health || now.Sub(w.tried) >= retryInterval) {
 			urgent = append(urgent, tab)
 		} else if !w.checked || w.health != health {
-			// Recheck the table, because segments that were placed while servers were unresponsive
-			// can have too few replicas.
+			// The table was never checked, or a server's status has changed since. Look for missing
+			// replicas, because a segment that was created while servers were unresponsive can have
+			// too few.
 			unseen = append(unseen, tab)
 		}
 	}
@@ -242,12 +245,15 @@ func (k *Balancer) repair(st *state.State, c *assign.Cluster, now time.Time, bud
 			break
 		}
 		w := k.tableStateOf(tab)
-		// Recompute replica groups only for tables that have lost replicas or were never checked.
-		// For other tables, leave that to autoRebalance, which waits until the cluster is stable.
+		// Reassign servers to replica groups only for tables that have lost replicas or were never
+		// checked for missing replicas. For other tables, autoRebalance does so once the set of
+		// servers is stable.
 		if n < len(urgent) || !w.checked {
 			if cmd := repartition(c, tab, w.rules); cmd != nil {
 				cmds = append(cmds, cmd)
-				continue // plan in a later pass, once the new replica groups are applied
+				// Moves depend on the new replica groups, so plan them in a later pass, after cmd
+				// is applied.
+				continue
 			}
 		}
 		p := c.PlanTable(w.rules, assign.Scope{RepairOnly: true}, now.UnixMicro())
@@ -293,13 +299,16 @@ func (k *Balancer) autoRebalance(st *state.State, c *assign.Cluster, now time.Ti
 			continue
 		}
 		if anchor := c.Anchor(w.rules); anchor != 0 && (busy[anchor] || !k.tables[anchor].balanced) {
-			// This table copies the placement of its anchor table. Wait until the anchor is
-			// balanced, so that no bucket moves twice.
+			// This table is colocated with another table, the anchor, and copies its placement.
+			// Wait until the anchor is balanced, so that this table's hash buckets do not move
+			// twice.
 			continue
 		}
 		if cmd := repartition(c, tab, w.rules); cmd != nil {
 			out = append(out, cmd)
-			continue // plan in a later pass, once the new replica groups are applied
+			// Moves depend on the new replica groups, so plan them in a later pass, after cmd is
+			// applied.
+			continue
 		}
 		w.balanced, w.aged = true, now
 		if on := w.rules.Rebalance; on == "off" || on == "" && !k.limits.Auto {

@@ -65,25 +65,31 @@ const maxRounds = 30
 type mover struct {
 	params Params
 	plan   []assign.Move
-	moving map[string]activeMove // by segment name
-	tries  map[string]int        // timeouts per segment
+	moving map[string]activeMove // moves in progress, by segment name
+	tries  map[string]int        // number of timed-out moves, by segment name
 	failed []string
 	done   uint64
 	bytes  int64
 	rounds int
-	idle   time.Time // when the job began waiting for segment builds
+	// idle is when the job began waiting for segments that cannot move until their files are built.
+	idle time.Time
 }
 
 // activeMove is a segment move in progress.
 type activeMove struct {
 	bytes int64
-	added []string // new servers; nil if a previous leader began the move
-	to    []string // all target servers; nil if a previous leader began the move
+	// added lists the servers that receive a new replica. It is nil if a previous leader began the
+	// move.
+	added []string
+	// to lists all servers that will hold a replica after the move. It is nil if a previous leader
+	// began the move.
+	to []string
 	// timedOut is true if the move was aborted because its new replicas did not serve in time.
 	timedOut bool
 }
 
-// markTimedOut records aborted moves in the jobs that own them.
+// markTimedOut flags the moves of the listed segments as timed out, so that the jobs that started
+// the moves count them as failed attempts.
 func (k *Balancer) markTimedOut(list []*pb.Assignment) {
 	for _, m := range k.movers {
 		for _, a := range list {
@@ -160,7 +166,7 @@ func (m *mover) refresh(st *state.State, job *pb.Job) {
 				m.failed = append(m.failed, name)
 			}
 			// The move did not complete, because it timed out or another job reassigned the
-			// segment. The next round plans it again unless it has failed for good.
+			// segment. The job plans the move again, unless it has timed out maxTries times.
 			continue
 		}
 		m.done++
@@ -333,7 +339,9 @@ func (k *Balancer) start(st *state.State, c *assign.Cluster, m *mover) []*pb.Ass
 		}
 		seg := st.Segment(mv.Segment.Name)
 		if seg == nil || !slices.Equal(seg.Replicas, mv.Segment.Replicas) || !slices.Equal(seg.Leaving, mv.Segment.Leaving) {
-			continue // the move is stale and will be planned again in the next round
+			// The segment was deleted or reassigned after the move was planned. The job's next plan
+			// includes the move again if it is still needed.
+			continue
 		}
 		mv.Segment = seg
 		for _, a := range c.Begin(k.rulesOf(st, seg), &mv) {

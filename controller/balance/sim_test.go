@@ -61,7 +61,7 @@ type sim struct {
 	offset      int
 	calm        bool // random events have stopped
 	moves       int
-	rules       map[[2]uint32]*assign.Rules // by table and version
+	rules       map[[2]uint32]*assign.Rules // cached placement rules, by table ID and table version
 }
 
 const tick = 5 * time.Second
@@ -270,8 +270,8 @@ func (s *sim) seal(tab *pb.Table) {
 		if on := s.holder(seg); on != "" {
 			s.apply(&pb.Command{Body: &pb.Command_EndSegment{EndSegment: &pb.EndSegment{Request: &pb.EndSegmentRequest{
 				InstanceId: on, Segment: seg.Name, EndOffset: fmt.Appendf(nil, "%09d", s.offset), Rows: 1, Records: 1}}}})
-			// A server that had caught up on the ended segment is immediately ready to serve its
-			// successor.
+			// A server whose replica of the ended segment was ready can serve the partition's next
+			// consuming segment immediately.
 			for in, srv := range s.servers {
 				if next := s.following(seg); next != nil && s.ready(in, seg) {
 					srv.copies[next.Name] = s.now
@@ -345,8 +345,8 @@ func (s *sim) serverWork(seg *pb.Segment) {
 			}
 		}
 		if !s.ready(id, seg) {
-			// A partition's first segment is marked as served when it is created, so withdraw the
-			// mark while the copy is not ready.
+			// A partition's first segment lists its servers in Serving as soon as it is created.
+			// Remove this server from that list until its replica is ready.
 			if srv.up && slices.Contains(seg.Serving, id) {
 				s.apply(&pb.Command{Body: &pb.Command_ServeSegments{ServeSegments: &pb.ServeSegments{InstanceId: id, Off: []string{seg.Name}}}})
 			}
@@ -405,8 +405,9 @@ func (s *sim) decide(cmd *pb.Command) {
 	}
 }
 
-// checkWhole fails the test if some live server served all segments of a partition in the state
-// before, and none does now.
+// checkWhole checks that partitions stay queryable on a single server. It fails the test if one
+// live server served all segments of a partition in the earlier state, before, and no server does
+// now.
 func (s *sim) checkWhole(before *state.State, tab *pb.Table) {
 	whole := func(st *state.State, partition uint32) bool {
 		var on []string

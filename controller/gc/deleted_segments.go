@@ -23,7 +23,8 @@ func (c *Collector) PruneDeleted(ctx context.Context, before *state.State) (*sta
 	names, left := acknowledgedDeletions(before, st, observed, c.Placement.HealthOf(st, observed).Gone)
 	for _, seg := range left {
 		if c.DeepStore == nil {
-			// Keep the tombstones, so that a later leader with a deep store can delete the files.
+			// This controller has no deep store configured. Keep the records of the deleted
+			// segments, so that a later leader that has one can delete their files.
 			break
 		}
 		if err := c.deleteObject(ctx, seg); err != nil {
@@ -41,10 +42,11 @@ func (c *Collector) PruneDeleted(ctx context.Context, before *state.State) (*sta
 	return st, nil
 }
 
-// acknowledgedDeletions returns the deleted segments whose deletion all of their remaining servers
-// have processed. It considers only segments that were already deleted in before, an earlier state.
-// A segment that has no server or has lost one is returned in left instead of names, because its
-// deep store object may still have to be deleted.
+// acknowledgedDeletions returns the segments that were already deleted in before, an earlier
+// cluster state, and whose remaining servers have all applied that state.
+//
+// Servers normally delete a segment's file from the deep store. A segment that has no server, or
+// has lost one, is returned in left instead of names, so that the caller deletes the file.
 func acknowledgedDeletions(before, now *state.State, observed map[string]members.Observation, gone func(id string) bool) (names []string, left []*pb.Segment) {
 	stillThere := map[string]bool{}
 	for seg := range now.Deleted() {
@@ -71,7 +73,8 @@ func acknowledgedDeletions(before, now *state.State, observed map[string]members
 	return names, left
 }
 
-// deleteObject deletes a segment's file from the deep store on behalf of a lost server.
+// deleteObject deletes a segment's file from the deep store. The segment's servers normally do
+// that, so it is needed only if a server is lost or none is assigned.
 func (c *Collector) deleteObject(ctx context.Context, seg *pb.Segment) error {
 	key, err := c.DeepStore.Key(seg.Uri)
 	if err != nil {
@@ -100,7 +103,9 @@ const purgedRetention = time.Minute
 // than the table's snapshot retention period.
 func (c *Collector) DropRetired(ctx context.Context) error {
 	st := c.Cluster.State()
-	oldest := map[uint32]int64{} // by table ID: retention cutoff in Unix microseconds
+	// oldest maps a table ID to a cutoff in Unix microseconds. Segments that were retired up to
+	// that time are past the table's snapshot retention.
+	oldest := map[uint32]int64{}
 	byTable := map[uint32][]string{}
 	for seg := range st.RetiredSegments() {
 		if _, known := oldest[seg.TableId]; !known {

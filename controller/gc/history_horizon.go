@@ -60,7 +60,9 @@ func dueHorizon(st *state.State, tab *pb.Table, now time.Time) (*pb.Horizon, err
 		return nil, nil
 	case old != nil && now.Sub(time.UnixMicro(st.CommitLog().PastCommit(old.Number).Micros)) < min(horizonStep, shortestRetention(def.Temporal())/20):
 		return nil, nil
-	case !to.HasValid && keepsPins(old, next) && !st.CommitLog().Changed(tab, old.GetCommit(), to.Commit): // nothing would expire
+	case !to.HasValid && keepsPins(old, next) && !st.CommitLog().Changed(tab, old.GetCommit(), to.Commit):
+		// Nothing would expire: there is no valid-time cutoff, no tag or legal hold was released,
+		// and the table did not change between the old and the new horizon.
 		return nil, nil
 	}
 	return to, nil

@@ -26,8 +26,8 @@ const KindPurge = clusterstate.JobPurge
 type PurgeParameters struct {
 	Where string `json:"where"`
 	Now   int64  `json:"nowMicros"`
-	// BucketEnds holds the end sequence number of each bucket of a temporal table at the time of
-	// ERASE. Rows written later are not erased.
+	// BucketEnds holds, for each hash bucket of a temporal table, the row sequence number that the
+	// bucket had reached when ERASE ran. Rows written later are not erased.
 	clusterstate.BucketEnds
 	// Erasure makes the purge also discard the stored contents of records that ingestion rejected.
 	// They may hold personal data, but the predicate cannot match them because they never became
@@ -105,8 +105,8 @@ func (c *Collector) HoldersOf(ctx context.Context, st *state.State, tab *pb.Tabl
 	return holders
 }
 
-// isPurging reports whether a table has an open purge job. A purge invalidates older snapshots, so
-// only running queries need the retired files.
+// isPurging reports whether a table has an unfinished purge job. A purge invalidates older
+// snapshots, so the files of replaced segments then need to be retained only for running queries.
 func isPurging(st *state.State, table uint32) bool {
 	for job := range st.Jobs() {
 		if job.Kind == KindPurge && job.TableId == table && jobstate.JobOpen(job) {
@@ -139,8 +139,10 @@ func (c *Collector) PurgeStep(ctx context.Context, st *state.State, job *pb.Job)
 		}
 		for i := range units {
 			var found struct {
-				Rows   uint64 `json:"rowsPurged"`
-				Erased uint64 `json:"rows"` // the row count as reported by ERASE subtasks (clusterstate.Removed)
+				Rows uint64 `json:"rowsPurged"`
+				// Erased is the equivalent of Rows for the subtasks of ERASE, whose result
+				// (clusterstate.Removed) uses a different JSON key.
+				Erased uint64 `json:"rows"`
 			}
 			if json.Unmarshal(units[i].Result, &found) == nil {
 				p.Rows += found.Rows + found.Erased
@@ -169,7 +171,9 @@ func (c *Collector) PurgeStep(ctx context.Context, st *state.State, job *pb.Job)
 		if err != nil {
 			return nil, err
 		}
-		part.Parent, part.Locks = job.Number, []string{fmt.Sprintf("part/%d", job.Number)} // the parent purge job already holds the table lock
+		// The rewrite runs as a child job. It takes a lock of its own, because the parent purge job
+		// already holds the table lock.
+		part.Parent, part.Locks = job.Number, []string{fmt.Sprintf("part/%d", job.Number)}
 		if _, err := c.Jobs.Begin(ctx, part); err != nil {
 			return nil, err
 		}
@@ -207,7 +211,8 @@ func purgeTask(tab *pb.Table, job *pb.Job, segs []*pb.Segment) (*pb.Job, error) 
 	return tasks.Job(kind, tab, job.Owner, plan)
 }
 
-// purgeUpdate returns the job update for p, or nil if nothing changed.
+// purgeUpdate returns the command that records a purge job's progress and status. It returns nil if
+// the job is still running and its progress is unchanged.
 func purgeUpdate(job *pb.Job, p purgeProgress, status pb.JobStatus) *pb.AdvanceJob {
 	raw, err := json.Marshal(p)
 	if err != nil || status == pb.JobStatus_JOB_RUNNING && string(raw) == string(job.Progress) {
@@ -241,8 +246,8 @@ func (c *Collector) SegmentsToRewrite(ctx context.Context, st *state.State, job 
 			ends = ends || !slices.ContainsFunc(seg.CommitJobs, func(asked uint64) bool { return asked > job.Number })
 		case seg.Status != pb.SegmentStatus_SEGMENT_DURABLE:
 			waits = "segment " + seg.Name + " is being uploaded to the deep store"
-		// A temporal segment is included even if all of its rows are gone, because the task's
-		// result must also account for rows that were removed earlier.
+		// A temporal table's segment is included even if earlier removals have emptied it, because
+		// the result of the rewrite must also account for the rows that were removed earlier.
 		case seg.Rows > 0 || how.Erasure && seg.Rejected > 0 || temporal && clusterstate.SeqCount(seg) > 0:
 			todo = append(todo, seg)
 		}

@@ -54,7 +54,7 @@ type Collector struct {
 	ExpiredSegments prometheus.Counter
 	ID              string
 	Lease           time.Duration
-	DeepStore       objstore.Store // may be nil
+	DeepStore       objstore.Store // nil if no deep store is configured
 	RetiredKeep     time.Duration
 	WholeCommits    int
 	Now             func() time.Time
@@ -93,7 +93,7 @@ func (c *Collector) Expire(ctx context.Context) error {
 // unexpirable summarizes the segments that the last retention pass could not expire.
 type unexpirable struct {
 	segments int
-	first    string // table and reason for the first such segment
+	first    string // table of the first segment that could not expire, and the reason
 }
 
 func (d *unexpirable) add(table string, kept []string) {
@@ -126,7 +126,7 @@ func Expired(st *state.State, def *schema.Table, now time.Time, doubtful string)
 	// If rows can supersede each other, as in upsert tables, a partition's segments must expire
 	// oldest first. Otherwise superseded rows could reappear.
 	together, stays := def.Model().Versioned(), map[uint32]bool{}
-	blocked := map[uint32]bool{} // partitions in which an older segment was reported as unable to expire
+	blocked := map[uint32]bool{} // partitions in which an older segment cannot expire and is listed in kept
 	for seg := range st.TableSegments(def.ID) {
 		if seg.Status != pb.SegmentStatus_SEGMENT_COMMITTED && seg.Status != pb.SegmentStatus_SEGMENT_DURABLE {
 			continue

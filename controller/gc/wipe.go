@@ -116,8 +116,8 @@ func IsErasing(st *state.State) bool {
 }
 
 // RunLogWiper deletes the old entries of the local Raft log whenever a wipe job runs, because they
-// may contain purged rows. It first seals the log and deletes the entries one jobs.Period later,
-// which gives followers time to replicate them. It returns at shutdown.
+// may contain purged rows. It first rotates the log to a new file, and deletes the old files one
+// jobs.Period later, which gives followers time to replicate their entries. It returns at shutdown.
 func (c *Collector) RunLogWiper() {
 	var sealed struct{ job, index uint64 }
 	for c.Cluster.Sleep(c.Ctx, jobs.Period) {

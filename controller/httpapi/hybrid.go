@@ -18,7 +18,7 @@ type hybridRule uint8
 const (
 	useRealtime hybridRule = iota // use the REALTIME table
 	useOffline                    // use the OFFLINE table
-	mergeBoth                     // call the handler for both and merge the responses
+	mergeBoth                     // run the handler on both tables and merge the responses
 	requireType                   // reject the request, because a wrong guess could destroy data
 )
 

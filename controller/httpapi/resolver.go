@@ -26,8 +26,9 @@ type Resolver struct {
 	Authz    *authz.Authorizer
 }
 
-// CheckAccess returns an error if a non-administrator may not call a route. A nonzero need overrides
-// the default privilege.
+// CheckAccess returns an error if the caller, who is not an administrator, lacks the privilege that
+// route rt requires. If the parameter need is nonzero, that privilege is required instead of the
+// route's default.
 func (rs *Resolver) CheckAccess(r *http.Request, rt *Route, need access.Action) error {
 	rights := rs.Authz.Privileges(r.Context())
 	table, ofTable := authz.TableObject(rs.Cluster.State(), r.PathValue("table"))

@@ -35,8 +35,8 @@ type Server struct {
 	Log            *slog.Logger
 	Gate           *auth.Gate
 	Recorder       *audit.Recorder
-	Requests       *prometheus.CounterVec   // by route and status
-	RequestSeconds *prometheus.HistogramVec // by route
+	Requests       *prometheus.CounterVec   // request counts by route and HTTP status
+	RequestSeconds *prometheus.HistogramVec // request latency by route
 
 }
 
@@ -88,8 +88,10 @@ func (rt *Route) mutates() bool {
 
 // router dispatches requests to routes.
 type router struct {
-	srv           *Server
-	mux, literals *http.ServeMux // the second mux has the Literal routes
+	srv *Server
+	// literals has the routes whose patterns would conflict with a wildcard pattern (see
+	// Route.Literal). mux has all other routes.
+	mux, literals *http.ServeMux
 }
 
 // Mount returns a handler for routes and the console. It takes ownership of routes.

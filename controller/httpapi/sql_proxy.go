@@ -92,7 +92,7 @@ func copyResponse(w http.ResponseWriter, res *http.Response) {
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(res.StatusCode)
 	var to io.Writer = w
-	if res.ContentLength < 0 { // a streamed result
+	if res.ContentLength < 0 { // the broker is streaming the result, so flush each write to the client
 		to = &flushWriter{w, http.NewResponseController(w)}
 	}
 	if _, err := io.Copy(to, res.Body); err != nil {

@@ -70,8 +70,8 @@ func Check(segments []*pb.Segment, gaps []*pb.Gap) []Partition {
 	}
 	for _, g := range gaps {
 		if _, ok := byPart[g.Partition]; !ok {
-			// Report the gap even though the partition has no segments. Its rows have either
-			// expired or are stored together with the table's SQL writes.
+			// Report the offset gap even though the stream partition has no segments. Its rows have
+			// either expired or are stored in the partitions that hold the table's SQL writes.
 			byPart[g.Partition] = nil
 		}
 	}
@@ -116,8 +116,9 @@ func (p *Partition) fault(format string, args ...any) {
 	p.Faults = append(p.Faults, fmt.Sprintf(format, args...))
 }
 
-// enterGeneration starts a new generation if s is its first segment, and checks that s does not
-// repeat consumed offsets of the same stream.
+// enterGeneration starts a new Generation, a sequence of segments from the same stream, unless s
+// belongs to the current one. If the table has read that stream before, it checks that s does not
+// start at an offset that was already consumed.
 func (p *Partition) enterGeneration(s *pb.Segment) {
 	n := len(p.Generations)
 	if n > 0 && p.Generations[n-1].Number == s.Generation {

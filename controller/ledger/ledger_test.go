@@ -37,7 +37,8 @@ func TestCheck(t *testing.T) {
 	f("consuming in the middle", 1, nil, seg(0, "00", "", 0, 0, consuming), seg(1, "10", "20", 0, 5, durable))
 }
 
-// of sets the generation and stream identity of s.
+// of marks segment s as read from the given stream, within the Generation of the given number, and
+// returns s.
 func of(generation uint32, stream string, s *pb.Segment) *pb.Segment {
 	s.Generation, s.Stream = generation, stream
 	return s

@@ -62,7 +62,8 @@ func (l *FileLoad) SetOptions(values map[string]string) error {
 		}
 		take(values[key])
 	}
-	if len(l.Header) == 1 { // the header uses the file's delimiter
+	// The CSV header option is a single string. Split it into column names at the file's delimiter.
+	if len(l.Header) == 1 {
 		delimiter := l.Delimiter
 		if delimiter == "" {
 			delimiter = ","

@@ -46,7 +46,7 @@ type Config struct {
 	Log              *slog.Logger
 	UploadDir        string
 	Secret           string
-	DeepStore        objstore.Store // may be nil
+	DeepStore        objstore.Store // nil if no deep store is configured
 	TempFS           vfs.FS
 	LoadExpiry       time.Duration
 	Now              func() time.Time
@@ -287,7 +287,9 @@ func (mgr *Manager) deleteLoadLeftovers(ctx context.Context, st *state.State, l 
 	}
 	for seg := range st.Deleted() {
 		if len(seg.Replicas) > 0 && seg.Uri != "" {
-			errs = append(errs, know(seg)) // not a leftover: the segment's servers delete this file
+			// Do not treat a deleted segment's file as an orphan, because the segment's servers
+			// will delete it.
+			errs = append(errs, know(seg))
 		}
 	}
 	if err := errors.Join(errs...); err != nil {

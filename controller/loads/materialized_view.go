@@ -77,7 +77,9 @@ func (mgr *Manager) sourceFingerprint(view *pb.Table, text string) []uint64 {
 		name, _ = schema.SplitTableName(name)
 		known := false
 		for tab := range st.Tables() {
-			if _, own := schema.SplitSchema(tab.Name); !strings.EqualFold(own, name) { // the names are unqualified, so match every schema
+			// The table names extracted from the query have no SQL schema, so match tables in any
+			// schema.
+			if _, own := schema.SplitSchema(tab.Name); !strings.EqualFold(own, name) {
 				continue
 			}
 			if known = true; !describeRows(sum, st, tab) {

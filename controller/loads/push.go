@@ -35,7 +35,7 @@ import (
 
 // Push holds the options and warnings of a segment upload.
 type Push struct {
-	Table string // "" uses the table in the segment's metadata
+	Table string // name of the target table; "" takes it from the segment's metadata
 	// AllowRefresh permits replacing a segment with the same name, and RefreshOnly requires it.
 	AllowRefresh, RefreshOnly bool
 	Warnings                  []string
@@ -279,7 +279,8 @@ func (mgr *Manager) pushNative(ctx context.Context, p *Push, f *Upload) (tab *pb
 	}
 	old := mgr.Cluster.State().Segment(name)
 	there := old != nil && old.TableId == tab.Id && clusterstate.Visible(old)
-	if err := p.checkRefresh(name, there); err != nil || there && old.Crc == f.CRC { // the same file is already loaded
+	// The push is a no-op if the table already has a segment with this name and checksum.
+	if err := p.checkRefresh(name, there); err != nil || there && old.Crc == f.CRC {
 		return tab, name, err
 	}
 	if err := mgr.clearName(ctx, tab, name); err != nil {

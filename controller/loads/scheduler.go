@@ -23,7 +23,8 @@ import (
 // BatchFile is an input file of a table's batch ingestion config.
 type BatchFile struct {
 	Source schema.BatchSource
-	// Path, Format, Version and Bytes come from listing the source.
+	// Path, Format, Version and Bytes describe the file as it was when the files of Source were
+	// listed.
 	Path, Format, Version string
 	Bytes                 int64
 	// Marks identifies the file by two hashes: of its location, and of its location and content.
@@ -44,7 +45,7 @@ const (
 // batchTable is the scheduler's state for one table.
 type batchTable struct {
 	msg       *pb.Table
-	def       *schema.Table // nil if the table has no scheduled load
+	def       *schema.Table // the table's definition; nil if the table has no scheduled load
 	next      time.Time
 	running   atomic.Bool
 	lastError string // error of the last run; owned by the running goroutine
@@ -185,8 +186,8 @@ func isCurrentLoad(st *state.State, files []state.LoadedFile) bool {
 	if len(l.GetFiles()) != 2*len(files) || slices.ContainsFunc(files, func(f state.LoadedFile) bool { return f.State != state.FileLoaded || f.Load != l.Id }) {
 		return false
 	}
-	// Check explicitly for a later load that replaced all rows, because empty files are still
-	// reported as loaded after such a load.
+	// The file states alone are not enough: a file without rows keeps the state FileLoaded even
+	// after a later load has replaced all rows of the table. Look for such a load.
 	for later := range st.TableLoads(l.TableId) {
 		if later.Id > l.Id && later.Status == pb.LoadStatus_LOAD_COMMITTED && later.Mode == pb.LoadMode_LOAD_REPLACE_ALL {
 			return false

@@ -115,8 +115,9 @@ func (mgr *Manager) partitionsOf(def *schema.Table, name string, f *Upload) map[
 	return found
 }
 
-// proposeStaged records a staged segment. If the command is rejected, it deletes the object unless
-// something else refers to it.
+// proposeStaged adds an uploaded segment to the uncommitted load l in the cluster state. If the
+// command is rejected, it deletes the uploaded file at key from the deep store, unless the cluster
+// state refers to that file.
 func (mgr *Manager) proposeStaged(ctx context.Context, l *pb.Load, seg *pb.Segment, key string) (*pb.Segment, error) {
 	res, err := mgr.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_StageSegment{StageSegment: &pb.StageSegment{Load: l.Id, Segment: seg}}})
 	if err == nil {

@@ -23,8 +23,8 @@ func HasFile(s *pb.Segment) bool {
 	return s.Status == pb.SegmentStatus_SEGMENT_COMMITTED || s.Status == pb.SegmentStatus_SEGMENT_DURABLE
 }
 
-// LayoutsOf returns a memoized function that maps a schema version to the index layout that
-// segments with that version should have.
+// LayoutsOf returns a memoized function that maps a schema version to the hash of the index config
+// (schema.Table.Layout) with which segments of that version should be built.
 func LayoutsOf(tab *pb.Table) func(version uint32) string {
 	known := map[uint32]string{}
 	return func(version uint32) string {

@@ -28,7 +28,8 @@ type dirClaim struct {
 	since time.Time
 }
 
-// evict drops expired claims. The caller holds mu.
+// evict drops the entries of data directories for which no heartbeat has arrived within
+// dirClaimExpiry. The caller holds mu.
 func (f *dataDirs) evict(now time.Time) {
 	for name, u := range f.m {
 		if now.Sub(u.heard) > dirClaimExpiry {

@@ -109,8 +109,8 @@ func (l *Leases) TermAge() time.Duration {
 
 // Observation is the leader's view of one instance. The zero value means unknown.
 type Observation struct {
-	Heartbeat *pb.HeartbeatRequest // nil before the first heartbeat
-	Age       time.Duration        // since the last heartbeat or the start of the term
+	Heartbeat *pb.HeartbeatRequest // the instance's latest heartbeat; nil before the first
+	Age       time.Duration        // time since the last heartbeat, or else since the leader was elected
 	Alive     bool
 	State     string // liveness as classified by clusterstate.InstanceState
 }

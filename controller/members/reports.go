@@ -82,9 +82,10 @@ func ConsumersOf(observed map[string]Observation, tableID uint32) []Consumer {
 	return out
 }
 
-// IsFeederReport reports whether r describes a stream partition that a feeder reads. Such a
-// partition has no segment and no pb.Partition. The feeder commits its rows to the table's write
-// partitions, whose consumers report the same rows again.
+// IsFeederReport reports whether r comes from a feeder, which reads a stream partition and commits
+// its records as transactions. Such a stream partition has no segment and no pb.Partition. Its rows
+// go to the partitions that hold the table's SQL writes, so they also appear in the reports on
+// those partitions.
 func IsFeederReport(r *pb.ConsumerReport) bool { return r.Segment == "" }
 
 // Consumer is one server's report on a consuming partition.

@@ -29,7 +29,8 @@ type Config struct {
 // It is safe for concurrent use.
 type Tracker struct {
 	Config
-	// Leases is meaningful only on the leader.
+	// Leases holds the last heartbeat of each instance. It is meaningful only on the leader,
+	// because followers forward heartbeats.
 	Leases   *Leases
 	dataDirs dataDirs
 }

@@ -62,7 +62,7 @@ func (mgr *Manager) serversFor(st *state.State, tab *pb.Table, segments []*pb.Se
 	return mgr.Survey(mgr.Ctx, st).PlaceNew(rules, segments, mgr.Now().UnixMicro())
 }
 
-// placeStaged chooses the servers of a staged segment.
+// placeStaged chooses servers for a segment that is being added to an uncommitted batch load.
 func (mgr *Manager) placeStaged(st *state.State, s *pb.StageSegment) {
 	seg, l := s.GetSegment(), st.Load(s.GetLoad())
 	if seg == nil || l == nil || len(seg.Replicas) > 0 {
@@ -75,13 +75,16 @@ func (mgr *Manager) placeStaged(st *state.State, s *pb.StageSegment) {
 	}
 }
 
-// asStaged returns a segment as it will be once staged, so that servers can be chosen in advance.
+// asStaged returns the fields of seg that placement needs, with the status DURABLE that seg will
+// have once it is added to its load. This lets servers be chosen before the segment is in the
+// cluster state.
 func asStaged(seg *pb.Segment) *pb.Segment {
 	return &pb.Segment{Name: seg.Name, Partition: seg.Partition, Status: pb.SegmentStatus_SEGMENT_DURABLE, Bytes: seg.Bytes,
 		HasTime: seg.HasTime, MinTime: seg.MinTime, MaxTime: seg.MaxTime}
 }
 
-// placeSwapped chooses servers for the output segments of a background task.
+// placeSwapped chooses servers for the segments that a background task has built to replace its
+// input segments.
 func (mgr *Manager) placeSwapped(st *state.State, s *pb.StageSwap) {
 	l := st.Load(s.GetLoad())
 	tab := st.Table(l.GetTableId())

@@ -39,7 +39,7 @@ type Manager struct {
 	ReassignGrace      time.Duration
 	Now                func() time.Time
 
-	balancer *balance.Balancer // owned by the leader loop
+	balancer *balance.Balancer // needs no lock: only the leader's reconcile loop uses it
 	stuck    stuckMoves
 }
 

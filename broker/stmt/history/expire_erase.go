@@ -264,8 +264,8 @@ func bucketEnds(st *clusterview.State, t *schema.Table) clusterstate.BucketEnds 
 func checkLegalHold(env *stmt.Env, r *stmt.Execution, t *schema.Table, where string, o *pb.SQLObject, hold *clusterstate.Hold) error {
 	var b sql.Builder
 	// events builds a query for the sequence numbers of all stored row versions that satisfy
-	// condition. Columns can be renamed, so the argument names selects the commit whose column
-	// names the condition uses.
+	// condition. Columns may have been renamed since condition was written, so its column names are
+	// resolved as of the point in time given by the second argument.
 	events := func(condition string, names sql.TimePoint) (sql.Select, error) {
 		x, err := b.Expression(condition)
 		table := b.WithTimes(env.TableRef(t, ""), sql.Times{System: &sql.TimeClause{Kind: sql.TimeEvents, From: names}})

@@ -29,7 +29,9 @@ func showSnapshot(env *stmt.Env, r *stmt.Execution, _ *sql.Command) error {
 	text(0, "snapshot")
 	text(3, "valid_time")
 	commit, at := column.NullValue(schema.Int64), column.NullValue(schema.TimestampTZ)
-	if k := env.Settings.Parsed(); k.Snapshot == "" { // a named snapshot has no commit number
+	// The commit number and time stay NULL if the snapshot setting is in use, because a snapshot ID
+	// has no commit number.
+	if k := env.Settings.Parsed(); k.Snapshot == "" {
 		n := env.Txn.BaseCommit()
 		if t := k.SystemTime; t != nil {
 			var err error

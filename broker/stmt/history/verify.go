@@ -174,19 +174,20 @@ type verification struct {
 	first   uint64
 	rows    *column.Batch // rows of the current block so far
 	wrong   bool          // some block of the current commit does not match its digest
-	removed uint64        // rows of the current commit that were removed
+	removed uint64        // number of the current commit's rows that were expired or erased
 	results []commitResult
 
-	// removal is the latest commit log record of physically removed rows, or nil. left is the
-	// digest of the current commit's surviving rows. rest combines the left digests of all commits
-	// that lost rows.
+	// Expiry and ERASE physically remove rows, after which a commit's original digests no longer
+	// match. removal is the latest commit log record of such a removal, or nil. left is the digest
+	// of the current commit's remaining rows. rest combines those digests over all commits that
+	// lost rows, for comparison with the digest in removal.
 	removal *pb.Removal
-	// removedEnd is an exclusive upper bound on the sequence numbers of removed rows. after counts
-	// the rows of the current block with a sequence number of at least removedEnd.
+	// Only rows with a sequence number below removedEnd can have been expired or erased. after
+	// counts the current block's rows at or above removedEnd, none of which may be missing.
 	removedEnd, after uint64
 	left              rowblock.RemainderDigest
 	rest              []byte
-	proven            bool // the surviving rows match the digest recorded in removal
+	proven            bool // the rows left after expiry or ERASE match the digest in v.removal
 	missing           bool // some rows are missing although no removal was recorded for them
 }
 
@@ -298,9 +299,10 @@ func (v *verification) compare(b *pb.CommitBlock) {
 	}
 }
 
-// checkSurvivingRows verifies the commits from which some rows were removed. It compares their surviving
-// rows with the digest recorded at removal time. That digest spans commits, so the comparison is
-// possible only if whole is true, meaning that all commits were read.
+// checkSurvivingRows verifies the commits that lost rows to expiry or ERASE. It compares their
+// remaining rows with the digest that was recorded when the rows were removed. One digest covers
+// all such commits, so the comparison is possible only if whole is true, meaning that all commits
+// were read.
 func (v *verification) checkSurvivingRows(whole bool) {
 	v.proven = !whole || bytes.Equal(v.rest, v.removal.GetRest())
 	for i := range v.results {

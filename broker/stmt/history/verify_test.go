@@ -57,8 +57,8 @@ func TestVerificationNamesTheCommit(t *testing.T) {
 	other.Cols[0].Int64s[7]++
 	f(other, verified, digestMismatch, verified)
 	f(rows(), digestMismatch, digestMismatch, digestMismatch)
-	// With a recorded removal, rows below sequence number 5 may be missing. Whether the right rows
-	// were removed is left to checkSurvivingRows.
+	// Record that rows with sequence numbers below 5 were deliberately removed, so that their
+	// absence is not a mismatch. checkSurvivingRows separately verifies that the right rows remain.
 	removal = &pb.Removal{Rows: 2, End: 5}
 	f(rows(0, 1, 4, 5, 6, 7, 8, 9, 10, 11), verified, verified, verified)
 	f(rows(0, 1, 5, 6, 7, 8, 9), verified, verified, digestMismatch)

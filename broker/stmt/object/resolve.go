@@ -31,7 +31,7 @@ func FieldNamed(t *schema.Table, name string) (*schema.Field, error) {
 
 // Name is the resolved name of an object that is about to be created.
 type Name struct {
-	Raw    string // as stored in the cluster state; see schema.JoinSchema
+	Raw    string // Schema and Base combined, as stored in the cluster state; see schema.JoinSchema
 	Base   string
 	Schema string
 }

@@ -75,7 +75,7 @@ func readAuditLog(cmd *cobra.Command, c *rest.Client, from uint64, v *audit.Veri
 type findings struct {
 	expect        string // a hash chain link that the log must contain, or ""
 	foundExpected bool
-	from          string // the hash chain link that precedes the first entry read
+	from          string // sequence number and hash of the entry before the first one read
 	prefixExpired bool   // the log records that retention deleted all earlier entries
 	dropped       int64
 }

@@ -42,7 +42,7 @@ var queryKinds = map[string]struct {
 const (
 	diskFill      = 0.7   // target disk utilization; leaves headroom for merges and rebalancing
 	brokerQueryMs = 0.176 // upper bound: attributes a lookup query's entire CPU time to the broker
-	memoryPerCore = 4     // GB
+	memoryPerCore = 4     // GB of server memory per CPU core
 )
 
 // workload holds the flags of alluvium size.

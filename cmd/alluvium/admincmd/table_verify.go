@@ -54,7 +54,7 @@ const (
 	verifyRetryDelay = time.Second
 )
 
-// unchecked describes what the command does not verify.
+// unchecked returns the line of output that lists what `alluvium table verify` did not check.
 func unchecked(parts []ledger.Partition, counted map[uint32]uint64, hidesRows bool) string {
 	if hidesRows {
 		return "not checked: row counts (queries exclude superseded rows), consuming segments, " +

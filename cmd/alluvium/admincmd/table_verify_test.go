@@ -24,8 +24,8 @@ func TestVerifyAllowsSupersededRows(t *testing.T) {
 
 func TestVerifyReportsGaps(t *testing.T) {
 	segments := []*pb.Segment{{Partition: 0, Status: pb.SegmentStatus_SEGMENT_CONSUMING}}
-	// Partition 1 has no segments, like the stream partitions of a table that also accepts SQL
-	// writes.
+	// A gap must be reported even for partition 1, which has no segments. That occurs in tables
+	// that also accept SQL writes, whose stream partitions have no segments of their own.
 	for _, partition := range []uint32{0, 1} {
 		var out strings.Builder
 		cmd := &cobra.Command{}

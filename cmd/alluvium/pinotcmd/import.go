@@ -219,7 +219,7 @@ type tableImport struct {
 	name      string
 	notes     []string
 	copies    []segmentCopy
-	suspended *suspendedTask // nil unless a task is disabled until the segments are copied
+	suspended *suspendedTask // the RealtimeToOfflineSegmentsTask to re-enable after the copy, or nil
 }
 
 // create validates the table and, with --yes, creates it and its tenants.

@@ -201,9 +201,10 @@ func (t *tableImport) resumeType(ctx context.Context, typ string, streams []map[
 	if err := t.ours.Do(ctx, http.MethodGet, rest.TablePath(t.name+"_"+typ)+"/loads", nil, &known); err != nil {
 		return err
 	}
-	// Skip the copy if a committed load may already have added rows. Segment merges are also
-	// recorded as loads but add no rows, so for a REALTIME table only append loads count. For an
-	// OFFLINE table every load counts, because a task may have moved rows into the table.
+	// To avoid duplicate rows, do not copy Pinot's segments if a committed batch load may already
+	// have added rows. For a REALTIME table, only loads in append mode count, because segment
+	// merges are also recorded as loads but add no rows. For an OFFLINE table every load counts,
+	// because a background task may have moved rows into the table.
 	if slices.ContainsFunc(known.Loads, func(l rest.LoadInfo) bool {
 		return l.Status == "COMMITTED" && (l.Mode == "append" || len(streams) == 0)
 	}) {

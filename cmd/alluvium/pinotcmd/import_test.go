@@ -29,7 +29,7 @@ func TestSealedBefore(t *testing.T) {
 		}
 	}
 	f("offset:0=9,1=7 0:0 0:4", sealed(0, 0, 4), sealed(0, 4, 9), open(0, 9), open(1, 7))
-	f("offset:0=4 0:0", sealed(0, 0, 4))                                            // paused: no consuming segment
+	f("offset:0=4 0:0", sealed(0, 0, 4))                                            // a paused table has no consuming segment
 	f("offset:0=4 0:0", sealed(0, 0, 4), open(0, 4), sealed(0, 9, 12), open(0, 12)) // the segment at offset 4 is still being committed
 	f("offset:0=9 merged", pinotSegment{name: "merged"}, open(0, 9))
 }

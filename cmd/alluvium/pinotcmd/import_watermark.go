@@ -22,7 +22,7 @@ import (
 // suspendedTask is a RealtimeToOfflineSegmentsTask that is disabled while segments are copied.
 type suspendedTask struct {
 	watermark int64 // Unix milliseconds; 0 if Pinot has moved no rows
-	earlier   bool  // the watermark was recorded by an earlier run
+	earlier   bool  // an earlier run of the import saved the watermark in the table config
 }
 
 func moveTaskOf(config map[string]any) map[string]any {

@@ -44,9 +44,10 @@ type target struct {
 	// where is the predicate that selects the person's rows. digests maps each identifying column
 	// to the digest of its stored value.
 	where string
-	// hashed is equivalent to where, but compares SHA-256 hashes instead of the person's values.
-	// query is in Pinot's SQL dialect, and job in PostgreSQL's. Only the hashed predicates are sent
-	// to the cluster, because the audit log, the job list and the server log retain predicates.
+	// hashed holds two predicates that select the same rows as the field where, but compare SHA-256
+	// hashes instead of the person's values. hashed.query is in Pinot's SQL dialect, and hashed.job
+	// in PostgreSQL's. Only these predicates are sent to the cluster, because the audit log, the
+	// job list and the server log would otherwise retain the values.
 	hashed  struct{ query, job string }
 	digests map[string]string
 }

@@ -17,7 +17,7 @@ func (r *rows) chart(b *strings.Builder, kind string, width int) bool {
 	value := -1
 	for i, n := range r.numeric {
 		if n && (i > 0 || len(r.names) == 1) {
-			value = i // use the last numeric column; earlier ones may be keys
+			value = i // chart the last numeric column; earlier ones may be GROUP BY keys
 		}
 	}
 	if value < 0 || len(r.cells) == 0 {
@@ -25,7 +25,7 @@ func (r *rows) chart(b *strings.Builder, kind string, width int) bool {
 	}
 	numbers := make([]float64, len(r.cells))
 	for i, row := range r.cells {
-		numbers[i], _ = strconv.ParseFloat(cell(row[value]), 64) // NULL is 0
+		numbers[i], _ = strconv.ParseFloat(cell(row[value]), 64) // NULL fails to parse and is drawn as 0
 		if math.IsInf(numbers[i], 0) || math.IsNaN(numbers[i]) {
 			numbers[i] = 0
 		}

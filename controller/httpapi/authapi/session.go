@@ -26,7 +26,7 @@ func (h *Handlers) sessionRoutes() []httpapi.Route {
 
 // sessionInfo identifies the caller.
 type sessionInfo struct {
-	User  string `json:"user"` // "" if not logged in
+	User  string `json:"user"` // the caller's user name; "" if not logged in
 	Admin bool   `json:"admin"`
 	// Password is false if the request has no credentials, as with passwordless access from
 	// localhost.

@@ -25,7 +25,7 @@ func (h *Handlers) auditRoutes() []httpapi.Route {
 }
 
 type auditStatus struct {
-	Events []string `json:"events"` // empty if auditing is off
+	Events []string `json:"events"` // kinds of events that are audited; empty if auditing is off
 	Mode   string   `json:"mode"`
 	// First and Last are the entry numbers at both ends of the audit log, or 0 if it is empty. Hash
 	// is the hash of the last entry.

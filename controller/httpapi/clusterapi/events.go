@@ -26,7 +26,7 @@ type eventInfo struct {
 	Kind    string `json:"kind" enum:"table,job,load,loss,instance"`
 	Subject string `json:"subject"` // name of a table or instance, or id of a job
 	Text    string `json:"text"`
-	User    string `json:"user"` // "" if the event was automatic or the user is unknown
+	User    string `json:"user"` // who caused the event; "" if it was automatic or the user is unknown
 	Failed  bool   `json:"failed"`
 }
 

@@ -23,13 +23,13 @@ type ClusterStatus struct {
 	AsOf      int64        `json:"asOfMillis"`
 	ClusterID string       `json:"clusterId"`
 	Version   string       `json:"version"`
-	Leader    string       `json:"leader"` // "" while there is none
+	Leader    string       `json:"leader"` // ID of the leading controller; "" while there is none
 	Roles     []roleStatus `json:"roles"`
 	Tenants   int          `json:"tenants"`
 	Tables    int          `json:"tables"`
 	// Sums holds totals over all tables, except for lag and freshness, which hold the maximum.
 	Sums      rest.TableInfo `json:"sums"`
-	DiskUsed  uint64         `json:"diskUsedBytes"` // total over servers; 0 if unknown
+	DiskUsed  uint64         `json:"diskUsedBytes"` // disk usage of all servers; 0 if unknown
 	DiskTotal uint64         `json:"diskTotalBytes"`
 	// Problems lists up to maxProblems entries, severe ones first. ProblemCount is the total.
 	Problems     []problemInfo `json:"problems"`

@@ -223,7 +223,7 @@ func (h *handlers) credentialsOf(g grant) string {
 	}
 	token := h.Gate.Session(g.user, time.Now().Add(time.Minute))
 	if token == "" && h.Authz.IsOpen() {
-		token = h.Secret // authentication is off
+		token = h.Secret // authentication is off and there is no session token, so use the cluster secret
 	}
 	return "Bearer " + token
 }

@@ -111,8 +111,9 @@ func (h *Handlers) pauseStatusOf(ctx context.Context, tableID uint32) pauseStatu
 	}
 	reads := func(seg *pb.Segment) bool { // whether a replica may still append rows
 		if schema.IsWritePartition(seg.Partition) && out.PauseFlag && tab.Disabled == nil {
-			// This segment also receives SQL writes, which a pause does not stop. It counts as
-			// consuming only while stream records are still being committed.
+			// This segment receives both stream records and SQL writes, and stays open because a
+			// pause does not stop SQL writes. Report it as consuming only while a server is still
+			// committing stream records.
 			return committingStream
 		}
 		return !out.PauseFlag || slices.ContainsFunc(seg.Replicas, func(id string) bool { return !replicaStopped[seg.Name+" "+id] && observed[id].Alive })
@@ -164,8 +165,9 @@ func (h *Handlers) resumeConsumption(r *http.Request) (any, error) {
 func (h *Handlers) resumeStopped(ctx context.Context, tab *pb.Table, from string, wanted []uint32) (names []string, err error) {
 	cmd := &pb.ResumePartitions{TableId: tab.Id, From: from}
 	for p := range h.Cluster.State().TablePartitions(tab.Id) {
-		// Skip partitions that hold SQL writes. Resuming one would discard lost writes, which the
-		// operator must confirm by deleting the segment with lost=true.
+		// Skip partitions that hold SQL writes. Such a partition stops when its servers have lost
+		// writes, and resuming it makes the loss permanent. The operator must confirm that by
+		// deleting the segment with lost=true.
 		if p.Stop != nil && !schema.IsWritePartition(p.Id) && (len(wanted) == 0 || slices.Contains(wanted, p.Id)) {
 			names, cmd.Partitions = append(names, p.Name), append(cmd.Partitions, p.Id)
 		}
@@ -238,7 +240,7 @@ func partitionNumbers(list string) ([]uint32, error) {
 type moveRequest struct {
 	// To is smallest, largest, a timestamp or offset:<position>.
 	To         string   `json:"to,omitempty"`
-	Partitions []uint32 `json:"partitions,omitempty"` // default: all
+	Partitions []uint32 `json:"partitions,omitempty"` // partitions whose offsets move; default: all
 	// Offsets maps partition numbers to stream positions, overriding To for those partitions.
 	Offsets map[string]string `json:"offsets,omitempty"`
 }

@@ -29,7 +29,7 @@ type Handlers struct {
 	Resolve  *httpapi.Resolver
 
 	Log       *slog.Logger
-	DeepStore objstore.Store // may be nil
+	DeepStore objstore.Store // nil if no deep store is configured
 	Now       func() time.Time
 }
 

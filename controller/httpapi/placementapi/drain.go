@@ -26,7 +26,7 @@ import (
 // DrainPreview describes a server's segments and the effect of losing or draining the server.
 type DrainPreview struct {
 	Segments int    `json:"segments"`
-	Bytes    uint64 `json:"bytes"` // sealed segments only
+	Bytes    uint64 `json:"bytes"` // total size of the server's sealed segments
 	// Alone counts the segments without another live replica. Losing the server would make queries
 	// on the tables in AloneIn fail.
 	Alone   int      `json:"alone"`

@@ -25,8 +25,9 @@ type announced struct {
 	Port  uint32                     `json:"port"`
 	Type  string                     `json:"type" enum:"SERVER,BROKER,MINION"`
 	Tags  []string                   `json:"tags,omitempty"`
-	Pools map[string]json.RawMessage `json:"pools,omitempty"` // maps each tag to a pool
-	// The other ports are ignored; the instance reports them at startup.
+	Pools map[string]json.RawMessage `json:"pools,omitempty"` // the instance's pool (failure domain) for each tag
+	// The following ports are accepted for compatibility with Pinot but ignored, because the
+	// instance reports its ports at startup.
 	GRPCPort         int  `json:"grpcPort,omitempty"`
 	AdminPort        int  `json:"adminPort,omitempty"`
 	QueryServicePort int  `json:"queryServicePort,omitempty"`

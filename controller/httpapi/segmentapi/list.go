@@ -28,12 +28,14 @@ type segmentInfo struct {
 	Status    string `json:"status"`
 	// Counted is false if Rows is unknown, because the segment is consuming and no server has
 	// reported it.
-	Counted    bool          `json:"counted"`
-	Rows       uint64        `json:"rows"`
-	Rejected   uint64        `json:"rejected"`
-	Bytes      uint64        `json:"bytes"`
-	FirstSeq   uint64        `json:"firstSeq"`
-	MinTime    *int64        `json:"minTime,omitempty"` // µs, or the time column's own unit
+	Counted  bool   `json:"counted"`
+	Rows     uint64 `json:"rows"`
+	Rejected uint64 `json:"rejected"`
+	Bytes    uint64 `json:"bytes"`
+	FirstSeq uint64 `json:"firstSeq"`
+	// MinTime and MaxTime are the segment's range of the time column, in microseconds or in the
+	// column's own unit.
+	MinTime    *int64        `json:"minTime,omitempty"`
 	MaxTime    *int64        `json:"maxTime,omitempty"`
 	Start      string        `json:"startOffset"`
 	End        string        `json:"endOffset"`

@@ -40,7 +40,7 @@ func (h *Handlers) reloadRoutes() []httpapi.Route {
 type reloadJob struct {
 	table   uint32
 	millis  int64 // submission time
-	pending int   // number of outdated replicas at submission
+	pending int   // number of replicas with outdated indexes when the reload was requested
 	segment string
 }
 
@@ -106,7 +106,8 @@ func (h *Handlers) reloadProgressOf(r *http.Request, tab *pb.Table, segment stri
 	return p
 }
 
-// add counts one replica; rep is nil when its server does not report it.
+// add counts one replica towards the progress of a reload. rep is the server's report on the
+// replica, or nil if there is none. layout identifies the indexes that the replica should have.
 func (p *reloadProgress) add(server, segment string, rep *pb.SegmentReport, layout string) {
 	done := rep.GetState() == "ONLINE" && hasLayout(rep, layout)
 	if all, known := p.servers[server]; !known || all {
@@ -124,8 +125,9 @@ func (p *reloadProgress) add(server, segment string, rep *pb.SegmentReport, layo
 	}
 }
 
-// hasLayout reports whether a replica is up to date with an index layout: either it has that
-// layout, or its server keeps the file unchanged (LayoutKept).
+// hasLayout reports whether a replica needs no index rebuild. Either it was built with layout, the
+// hash of the table's index config, or it is a remote segment that will not be rebuilt
+// (LayoutKept).
 func hasLayout(rep *pb.SegmentReport, layout string) bool {
 	return rep.Layout == layout || rep.Layout == clusterstate.LayoutKept
 }
@@ -175,7 +177,7 @@ func (h *Handlers) reloadSegment(r *http.Request) (any, error) {
 // ReloadState is Pinot's reload status plus error messages.
 type ReloadState struct {
 	Elapsed       float64           `json:"timeElapsedInMinutes"`
-	Remaining     float64           `json:"estimatedTimeRemainingInMinutes"` // -1: unknown
+	Remaining     float64           `json:"estimatedTimeRemainingInMinutes"` // -1 means that there is no estimate
 	Total         int               `json:"totalSegmentCount"`
 	Done          int               `json:"successCount"`
 	Failed        int               `json:"failureCount"`

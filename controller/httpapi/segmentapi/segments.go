@@ -194,7 +194,9 @@ func (h *Handlers) consumingInfo(r *http.Request, tab *pb.Table) (any, error) {
 	for _, con := range members.ConsumersOf(observed, tab.Id) {
 		name := con.Report.Segment
 		if members.IsFeederReport(con.Report) {
-			// A feeder has no segment. Its key starts like a segment name: table, then partition.
+			// A feeder commits stream records as transactions and has no consuming segment. The
+			// response is keyed by segment name, so make up a name with the usual table__partition
+			// prefix.
 			name = fmt.Sprintf("%s__%d__feeder", tab.Name, con.Report.Partition)
 		}
 		info[name] = append(info[name], consumerInfoOfPinot(con))

@@ -62,7 +62,7 @@ type zkStat struct {
 type zkNode struct {
 	name   string
 	list   func() []string
-	open   func(name string) *zkNode // returns nil for a missing child
+	open   func(name string) *zkNode // returns the named child znode, or nil if it does not exist
 	record func(out *zkRecord)
 }
 

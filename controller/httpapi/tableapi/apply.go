@@ -140,7 +140,8 @@ type applyPlan struct {
 	things []rest.AppliedThing
 	cmds   []*pb.Command
 	errs   []error
-	// roleDocs are applied after cmds.
+	// roleDocs are the submitted role definitions. They are applied after cmds, because grants need
+	// the IDs of the tables that cmds create.
 	roleDocs     []*authz.RoleDoc
 	changesRoles bool
 }

@@ -33,13 +33,13 @@ func (h *Handlers) keyRoutes() []httpapi.Route {
 }
 
 type keyList struct {
-	// ClusterKey is "" if cluster encryption is off.
+	// ClusterKey identifies the cluster-wide encryption key. It is "" if cluster encryption is off.
 	ClusterKey string    `json:"clusterKey"`
 	Keys       []keyInfo `json:"keys"`
 }
 
 type keyInfo struct {
-	// Key is "" for unencrypted data.
+	// Key identifies the encryption key. It is "" in the entry that describes unencrypted data.
 	Key string `json:"key"`
 	// State is UNKNOWN for unused keys, including S3 keys that no segment uses yet.
 	State   string         `json:"state" enum:"USABLE,DISABLED,DELETED,DENIED,REPLACED,UNREACHABLE,UNKNOWN"`

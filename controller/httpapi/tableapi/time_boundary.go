@@ -26,7 +26,7 @@ func (h *Handlers) boundaryRoutes() []httpapi.Route {
 
 type boundaryInfo struct {
 	Column string `json:"timeColumn"`
-	Value  string `json:"timeValue"` // inclusive end of the OFFLINE range; "" if unset
+	Value  string `json:"timeValue"` // latest time that is read from the OFFLINE table; "" if unset
 	Fixed  bool   `json:"fixed"`     // an operator has pinned the boundary
 	Moved  int64  `json:"movedMillis"`
 }

@@ -39,7 +39,7 @@ type versionInfo struct {
 	Version       uint32 `json:"version"`
 	SchemaVersion uint32 `json:"schemaVersion"`
 	Time          int64  `json:"timeMillis"`
-	User          string `json:"user"` // "" if the change was automatic or the user is unknown
+	User          string `json:"user"` // who made the change; "" if it was automatic or the user is unknown
 	Change        string `json:"change"`
 }
 
@@ -60,7 +60,7 @@ type versionDiff struct {
 	Status      string            `json:"status"`
 	Table       string            `json:"table"`
 	From        uint32            `json:"from"`
-	To          uint32            `json:"to"` // 0 in a dry run
+	To          uint32            `json:"to"` // table version after the change; 0 in a dry run
 	DryRun      bool              `json:"dryRun"`
 	Differences []rest.Difference `json:"differences"`
 	Warnings    []string          `json:"warnings"`

@@ -126,8 +126,9 @@ func (h *Handlers) releaseTaskLock(r *http.Request) (any, error) {
 	return httpapi.Changed("Successfully released the lock on table "+lookup.TypedName(tab)+" for task type: "+kind, nil), nil
 }
 
-// putWatermark sets the RealtimeToOfflineSegmentsTask watermark after a migration from another
-// cluster.
+// putWatermark sets the time up to which RealtimeToOfflineSegmentsTask considers rows to be in the
+// OFFLINE table already. After a migration, this lets the task continue where the old cluster
+// stopped.
 func (h *Handlers) putWatermark(r *http.Request) (any, error) {
 	if kind := r.PathValue("taskType"); kind != schema.TaskRealtimeToOffline {
 		return nil, apierr.Invalid("a watermark can be set only for %s, not for %s", schema.TaskRealtimeToOffline, kind)

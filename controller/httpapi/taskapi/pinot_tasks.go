@@ -557,7 +557,7 @@ type taskGenerator struct {
 	Table  string            `json:"tableNameWithType"`
 	Type   string            `json:"taskType"`
 	Runs   []string          `json:"mostRecentSuccessRunTS"`
-	Errors map[string]string `json:"mostRecentErrorRunMessages"` // keyed by the time of the run
+	Errors map[string]string `json:"mostRecentErrorRunMessages"` // error messages, keyed by the time of the failed run
 }
 
 func (h *Handlers) taskGeneration(r *http.Request) (any, error) {
@@ -572,7 +572,7 @@ func (h *Handlers) taskGeneration(r *http.Request) (any, error) {
 	g := taskGenerator{Table: lookup.TypedName(tab), Type: kind, Runs: []string{}, Errors: map[string]string{}}
 	last := h.Subtasks.Planner.LastCheck(kind, tab.Id)
 	switch {
-	case last.At.IsZero(): // this controller has not planned the task
+	case last.At.IsZero(): // this controller has not yet looked for work of this type in the table
 	case last.Error != "":
 		g.Errors[pinotTime(last.At.UnixMilli())] = last.Error
 	default:
@@ -675,7 +675,9 @@ func (h *Handlers) scheduleType(r *http.Request, kind, table string, named bool)
 	tables := []string{table}
 	switch {
 	case t.Cluster && (!named || table != ""):
-		return nil, nil // cluster-wide tasks must be requested by name
+		// A cluster-wide task runs only if the request names its type explicitly and names no
+		// table.
+		return nil, nil
 	case table == "" && !t.Cluster:
 		tables = nil
 		for tab := range h.Cluster.State().Tables() {

@@ -28,7 +28,7 @@ func (h *Handlers) taskRoutes() []httpapi.Route {
 
 type taskRequest struct {
 	Type  string `json:"type"`
-	Table string `json:"table,omitempty"` // empty for cluster-wide tasks
+	Table string `json:"table,omitempty"` // the table to run the task on; empty for cluster-wide tasks
 	// Settings overrides the table's task config.
 	Settings map[string]string `json:"settings,omitempty"`
 	DryRun   bool              `json:"dryRun,omitempty"`
@@ -42,7 +42,7 @@ type taskPlan struct {
 
 // taskPiece describes a subtask.
 type taskPiece struct {
-	Replaces []string         `json:"replaces"` // segment names
+	Replaces []string         `json:"replaces"` // names of the segments that the subtask replaces
 	Reads    []string         `json:"reads"`
 	Rows     uint64           `json:"rows"`
 	Bytes    uint64           `json:"bytes"`

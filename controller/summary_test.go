@@ -131,8 +131,9 @@ func testSuggest(t *testing.T) {
 	}
 }
 
-// A feeder and the consumer of the write partition report the same rows. The rows count once, and
-// the feeder's lag is visible.
+// With transactional stream ingestion, a server reports each row twice: for the stream partition
+// that it reads, and for the write partition that it commits to. Monitoring must count the rows
+// once and show the stream partition's lag.
 func TestFeederReportsInMonitoring(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		n := startSingleNode(t, nil)

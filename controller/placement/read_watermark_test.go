@@ -7,8 +7,9 @@ import (
 	"github.com/alluviumdb/alluvium/controller/members"
 )
 
-// When a consuming segment moves, the number of rows already exposed to queries is taken only from
-// the replicas that are being removed.
+// When a consuming segment moves to other servers, its read watermark (the number of rows that
+// queries may have seen) must be the maximum over the replicas being removed. Replicas that stay do
+// not count.
 func TestReadWatermark(t *testing.T) {
 	beat := func(segment string, rows uint64) members.Observation {
 		return members.Observation{Heartbeat: &pb.HeartbeatRequest{Consumers: []*pb.ConsumerReport{{Segment: "x", ShownRows: 9}, {Segment: segment, ShownRows: rows}}}}

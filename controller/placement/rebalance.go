@@ -49,8 +49,8 @@ func (mgr *Manager) TenantStep(ctx context.Context, st *state.State, job *pb.Job
 			if _, err := mgr.StartRebalance(ctx, one); err != nil && !errors.Is(err, api.ErrConflict) {
 				return nil, err
 			}
-			// Count the table even after a conflict. Another job then holds the table's lock, and a
-			// later step retries the rebalance.
+			// Count the table toward the concurrency limit even if its rebalance could not start
+			// because another job holds the table's lock. A later step retries it.
 			open++
 		case tab == nil || part != nil && !jobstate.JobOpen(part):
 			next.Done++

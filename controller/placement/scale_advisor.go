@@ -44,7 +44,7 @@ type scaling struct {
 	mu      sync.Mutex // guards the fields below
 	history *scale.History
 	advice  ScaleAdvice
-	tables  map[uint32]tableDemand // by table ID
+	tables  map[uint32]tableDemand // cached autoscaling inputs from table configs, by table ID
 }
 
 // tableDemand caches the scaling inputs of a table's config, which is expensive to parse.

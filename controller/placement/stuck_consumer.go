@@ -60,8 +60,9 @@ func (mgr *Manager) MoveStuck(ctx context.Context) error {
 			}
 			replicas := slices.Clone(seg.Replicas)
 			replicas[slices.Index(replicas, id)] = next
-			// All segments of this partition must move together. Use a regular move, so that the
-			// old server keeps serving them until the new server has loaded them.
+			// If the placement rules keep a partition's segments on the same servers, move them
+			// all, as a rebalance would. The old server then serves them until the new server has
+			// loaded them.
 			if rules.Together {
 				moves = append(moves, cluster.Begin(rules, &assign.Move{Segment: seg, To: replicas})...)
 			} else {

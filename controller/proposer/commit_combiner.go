@@ -35,13 +35,13 @@ type commitCombiner struct {
 // proposals.
 type feederSet struct {
 	activeUntil map[string]time.Time // when each server stops counting as active
-	round       *combineRound        // nil if no proposal is waiting
+	round       *combineRound        // proposals being collected for the next commit; nil if none
 }
 
 type combineRound struct {
 	proposals []*feederProposal
 	awaited   map[string]time.Time // active servers that have not proposed in this round
-	complete  chan struct{}        // closed when awaited is empty
+	complete  chan struct{}        // closed when all active servers have proposed
 	applied   chan struct{}        // closed when the proposals have their results
 }
 
@@ -108,8 +108,8 @@ func (c *commitCombiner) join(p *feederProposal, feeder string, interval time.Du
 	if first = set.round == nil; first {
 		set.round = &combineRound{awaited: maps.Clone(set.activeUntil), complete: make(chan struct{}), applied: make(chan struct{})}
 	}
-	// A server counts as active for 1.5 commit intervals, so once it misses a round, later rounds
-	// do not wait for it.
+	// Combined commits wait for this server's proposal during the next 1.5 commit intervals. Once
+	// the server misses an interval, later commits no longer wait for it.
 	set.activeUntil[feeder] = now.Add(interval * 3 / 2)
 	round = set.round
 	round.proposals = append(round.proposals, p)

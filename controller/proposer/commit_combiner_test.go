@@ -92,7 +92,9 @@ func TestCombinerPanicFailsEveryCaller(t *testing.T) {
 			}
 		}
 		propose("a", false)
-		var round sync.WaitGroup // b and c share a round, because both wait for a
+		// The proposals of servers "b" and "c" are combined into one commit, because both wait for
+		// the recently active server "a" to propose.
+		var round sync.WaitGroup
 		round.Go(func() { propose("b", true) })
 		round.Go(func() { propose("c", true) })
 		round.Wait()

@@ -29,7 +29,9 @@ func (p *Proposer) Synced() bool {
 		return true
 	}
 	if p.Node == nil || p.Node.IsLeader() || p.Node.Leader() == "" || p.State().ClusterID == "" {
-		return false // a leader sets CaughtUp when it takes over
+		// The check below is for followers of a bootstrapped cluster. A leader sets CaughtUp itself
+		// when it takes over.
+		return false
 	}
 	if s := p.Node.Stats(); s.CommitIndex > 0 && s.AppliedIndex >= s.CommitIndex {
 		p.CaughtUp.Store(true)

@@ -60,7 +60,8 @@ func (r *catchUp) begin() error {
 	return r.save(notAdmitted)
 }
 
-// guard disables voting until Admit sets a target index and the node reaches it.
+// guard disables voting until a leader has admitted this node to the cluster and the node has
+// applied the log up to its admission (see Node.Admit).
 func (r *catchUp) guard() {
 	r.bootstrapped.Store(false)
 	r.until.Store(notAdmitted)

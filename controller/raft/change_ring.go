@@ -29,7 +29,7 @@ type entry struct {
 type changeRing struct {
 	floor   uint64
 	entries []entry
-	changes int // total weight of entries
+	changes int // buffer size in changes: the sum of weight over all entries
 }
 
 // add appends a command's changes and evicts the oldest entries that exceed the limits. The newest

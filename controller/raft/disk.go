@@ -29,7 +29,7 @@ func isDiskFull(err error) bool {
 type diskGuard struct {
 	raft.LogStore
 	raft.StableStore
-	check    func() error // Config.CheckDisk
+	check    func() error // fails while the disk is too full to write to; see Config.CheckDisk
 	onChange func(error)  // called when the disk fails, and with nil when it recovers
 
 	failure atomic.Pointer[error]
@@ -70,7 +70,9 @@ func (d *diskGuard) SetUint64(key []byte, value uint64) error {
 		return d.write(func() error { return d.StableStore.SetUint64(key, value) })
 	}
 	d.unsavedTerm = value
-	_ = d.write(func() error { return nil }) // every later write retries the term first
+	// write first tries to save unsavedTerm. A failure can be ignored, because every later write
+	// tries again.
+	_ = d.write(func() error { return nil })
 	return nil
 }
 

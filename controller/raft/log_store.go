@@ -38,10 +38,10 @@ type logStore struct {
 	box    *crypt.LogCipher
 	mark   *os.File
 	summed termIndex
-	// writing serializes appends, deletions and the forced file rotation in seal.
+	// writing serializes appends, deletions and forced log file rotations.
 	writing sync.Mutex
-	// filled is true while the padding entry that seal appends may still be in the log. It is
-	// guarded by writing.
+	// filled is true while the dummy entry that forces a file rotation (see logStore.seal) may
+	// still be in the log. The writing mutex guards it.
 	filled bool
 }
 

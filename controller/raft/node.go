@@ -93,15 +93,15 @@ type Node struct {
 	transport        *raft.NetworkTransport
 	votes            *guardedTransport
 	catchUp          *catchUp
-	loadedMembership membership // loaded at startup
-	savedMembership  membership // last written by SaveMembership
+	loadedMembership membership // cluster ID and voter count read from disk at startup
+	savedMembership  membership // cluster ID and voter count last written to disk
 	closers          []io.Closer
 	disk             *diskGuard
 	logs             raft.LogStore
 	snaps            raft.SnapshotStore
 	watchers         atomic.Int64
-	announced        atomic.Uint64 // highest index passed to AnnounceCommit
-	expected         atomic.Uint64 // highest index passed to Expect
+	announced        atomic.Uint64 // highest log index to announce to followers as committed
+	expected         atomic.Uint64 // highest log index that a broker waits for; see Expect
 	lead             chan bool
 	pending          pending
 
@@ -304,7 +304,9 @@ func (n *Node) LatestIndex(ctx context.Context) (uint64, error) {
 	var l raft.Log
 	if err := n.logs.GetLog(commit, &l); err != nil || l.Term != n.raft.CurrentTerm() {
 		err := n.Barrier(ctx)
-		return n.State().Index, err // the commit index may be stale until this term commits an entry
+		// A new leader's commit index may be stale until it commits an entry in its own term, so
+		// return the index applied after the barrier.
+		return n.State().Index, err
 	}
 	if !n.pending.begin() {
 		return 0, ErrClosed
@@ -314,7 +316,8 @@ func (n *Node) LatestIndex(ctx context.Context) (uint64, error) {
 	}
 	for i := commit; i > 0; i-- {
 		if err := n.logs.GetLog(i, &l); err != nil {
-			return n.State().Index, nil // earlier entries are in a snapshot, so already applied
+			// The entries up to i were compacted into a snapshot, so the state includes them.
+			return n.State().Index, nil
 		}
 		if l.Type == raft.LogCommand {
 			return i, nil

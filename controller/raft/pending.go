@@ -11,7 +11,7 @@ type pending struct {
 	mu     sync.Mutex
 	n      int
 	closed bool
-	idle   chan struct{} // closed when n is 0 after close
+	idle   chan struct{} // closed once shutdown has begun and no proposal is in flight
 }
 
 // begin registers a proposal. It returns false after close.

@@ -17,7 +17,7 @@ import (
 // Survivor is the state read from the data directory of a stopped controller, for recovery from a
 // loss of quorum.
 type Survivor struct {
-	// State is nil if the directory contains no cluster state.
+	// State is the cluster state read from the directory, or nil if it contains none.
 	State *state.State
 	// Term is the term of the last log entry.
 	Term uint64

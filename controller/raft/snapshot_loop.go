@@ -18,7 +18,7 @@ import (
 type snapshotLoopDetector struct {
 	*guardedTransport
 	ends sync.Map    // last log index that each follower reported when it rejected entries
-	past chan uint64 // an index that the next snapshot must exceed
+	past chan uint64 // requests a new snapshot beyond a stuck follower's last log index
 }
 
 // AppendEntries implements raft.Transport.
@@ -36,8 +36,8 @@ func (o *snapshotLoopDetector) InstallSnapshot(id raft.ServerID, to raft.ServerA
 		select {
 		case o.past <- end.(uint64):
 		default:
-			// Dropping the index is safe: the loop is detected again when the next snapshot is
-			// sent.
+			// The channel is full, so skip this request for a newer snapshot. If the follower stays
+			// stuck, the next InstallSnapshot call repeats the request.
 		}
 	}
 	return o.guardedTransport.InstallSnapshot(id, to, req, res, data)

@@ -123,7 +123,7 @@ func (s *snapshotStore) readSnapshot(id string) error {
 	_, r, err := s.Open(id)
 	var file *fs.PathError
 	if errors.Is(err, vfs.ErrLocked) || errors.As(err, &file) && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.EIO) {
-		return err // unavailable, but not necessarily corrupt
+		return err // the snapshot cannot be accessed right now, which does not mean it is corrupt
 	}
 	if err != nil {
 		return fmt.Errorf("snapshot %s is %w: %w", id, ErrDamaged, err)

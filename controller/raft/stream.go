@@ -124,7 +124,7 @@ type acceptedConn struct {
 func (c *acceptedConn) Read(p []byte) (int, error) {
 	c.once.Do(func() {
 		if withDeadline(c.Conn, c.layer.acceptHandshake) != nil {
-			c.err = io.EOF // hashicorp/raft would log any other error
+			c.err = io.EOF // report a failed handshake as EOF, which hashicorp/raft does not log
 		}
 		c.preAuthSlot.Release()
 	})

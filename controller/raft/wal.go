@@ -24,7 +24,7 @@ type rotatingWAL struct {
 	logger hclog.Logger
 	meta   *metadb.BoltMetaDB
 
-	mu  sync.RWMutex // held exclusively to replace log
+	mu  sync.RWMutex // guards the log pointer; write-locked while the WAL is reopened
 	log *wal.WAL
 }
 

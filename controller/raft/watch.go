@@ -89,7 +89,9 @@ func (w *watcher) catchUp(first bool) (<-chan struct{}, error) {
 	case first && w.at == 0 || !ok:
 		w.at, w.sent = st.Index, st.Index
 		return changed, sendSnapshot(st, w.of, w.send)
-	case first && len(news) == 0: // confirm that the watch has resumed
+	case first && len(news) == 0:
+		// The client has missed no changes. Send an empty event to confirm that its watch has
+		// resumed.
 		if err := w.send(&pb.WatchEvent{Index: w.at, ClusterId: st.ClusterID, WithinMillis: withinMillis}); err != nil {
 			return nil, err
 		}
@@ -107,7 +109,7 @@ func (w *watcher) catchUp(first bool) (<-chan struct{}, error) {
 		}
 		w.at = e.index
 	}
-	w.at = max(w.at, st.Index) // commands that changed nothing have no entry
+	w.at = max(w.at, st.Index) // advance past commands that produced no changes
 	if w.of.Broker != nil {
 		return changed, w.sendToBroker(st, changes)
 	}

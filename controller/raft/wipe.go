@@ -20,7 +20,7 @@ var ErrNotYet = errors.New("cannot erase old Raft log files: some entries have n
 
 // Seal rotates the log to a new file and returns the last index in the old files.
 func (n *Node) Seal() (uint64, error) {
-	last := n.raft.LastIndex() // the snapshot's index if the log is empty
+	last := n.raft.LastIndex() // falls back to the latest snapshot's index if the log is empty
 	logs, onDisk := n.logs.(*logStore)
 	if !onDisk {
 		return last, nil
@@ -56,13 +56,13 @@ func (n *Node) Wipe(index uint64) error {
 	return logs.DeleteRange(1, index)
 }
 
-// filler marks the temporary log entry that seal appends to force a file rotation. The entry is
-// local and is not part of the replicated log.
+// filler is the Extensions value of the dummy entry that logStore.seal appends and then truncates
+// to make the WAL start a new file. The entry is never replicated.
 var filler = []byte("filler")
 
-// seal rotates the log file and returns the last index. The WAL library has no API for rotation,
-// but it starts a new file when the tail is truncated, so seal appends a dummy (filler) entry and
-// then truncates it.
+// seal makes the write-ahead log (WAL) start a new file, and returns the last log index in the old
+// files. The WAL library has no API for rotation, but it starts a new file when the end of the log
+// is truncated. seal therefore appends a dummy entry and then truncates it.
 func (s *logStore) seal() (last uint64, err error) {
 	s.writing.Lock()
 	defer s.writing.Unlock()
@@ -79,8 +79,8 @@ func (s *logStore) seal() (last uint64, err error) {
 	return last, s.unfill()
 }
 
-// unfill removes the dummy entry that seal appended, if it is still in the log. The caller must
-// hold s.writing.
+// unfill removes the dummy entry that was appended to force a log file rotation (see
+// logStore.seal), if it is still in the log. The caller must hold s.writing.
 func (s *logStore) unfill() error {
 	if !s.filled {
 		return nil
@@ -92,8 +92,9 @@ func (s *logStore) unfill() error {
 	return nil
 }
 
-// dropFiller removes the last log entry if it is a dummy entry appended by seal, which a crash may
-// have left behind. Corrupt entries are left in place for verify to report.
+// dropFiller removes the last log entry if it is the dummy entry that forces a file rotation (see
+// logStore.seal). A crash can leave that entry behind. Corrupt entries stay in place, so that log
+// verification reports them.
 func (s *logStore) dropFiller() error {
 	last, err := s.LastIndex()
 	if err != nil || last == 0 {

@@ -69,8 +69,8 @@ func testWipe(t *testing.T) {
 	}
 }
 
-// A node must restart after a crash during Seal or Wipe, which can leave a dummy log entry and a
-// partial snapshot behind.
+// A node must be able to restart after it crashes while erasing old Raft log files. Such a crash
+// can leave behind a partial snapshot, and the dummy entry that forces a log file rotation.
 func TestCrashWithinWipe(t *testing.T) { testutil.VirtualTime(t, testCrashWithinWipe) }
 
 func testCrashWithinWipe(t *testing.T) {
@@ -142,8 +142,8 @@ type fullDisk struct{ raft.LogStore }
 
 func (fullDisk) DeleteRange(_, _ uint64) error { return syscall.ENOSPC }
 
-// If seal cannot remove the dummy entry that it appended, the next append must still succeed once
-// the disk has space.
+// Rotating the log file appends a dummy entry and then truncates it. If the truncation fails
+// because the disk is full, the next append must still succeed once the disk has space.
 func TestSealThatFails(t *testing.T) { testutil.VirtualTime(t, testSealThatFails) }
 
 func testSealThatFails(t *testing.T) {

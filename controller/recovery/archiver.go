@@ -40,8 +40,8 @@ type Archive struct {
 	Log       *slog.Logger
 	UploadDir string
 	Secret    string
-	DeepStore objstore.Store     // may be nil
-	Signer    attestation.Signer // may be nil
+	DeepStore objstore.Store     // receives the archive; nil if no deep store is configured
+	Signer    attestation.Signer // signs the commit hash chain; nil disables signing
 	TempFS    vfs.FS
 	Now       func() time.Time
 
@@ -52,9 +52,9 @@ type Archive struct {
 const (
 	// Period is the interval between archiving rounds.
 	Period = 2 * time.Second
-	// relistPeriod is how often the leader lists the packs (archive files of write blocks) in the
-	// deep store again, to find packs that other processes wrote at shutdown. The leader skips the
-	// listing if it has changed no pack since the previous one.
+	// relistPeriod is how often the leader refreshes its list of the deep store files that archive
+	// SQL writes, to find files that other processes uploaded at shutdown. The leader skips the
+	// refresh if it has not changed any such file since the previous one.
 	relistPeriod = 10 * time.Minute
 	// packDeletesPerRound limits how many unused block archive files one archiving round deletes,
 	// so that garbage collection does not delay the next round.
@@ -75,10 +75,12 @@ const (
 type archiver struct {
 	arc    *Archive
 	states *archive.Writer
-	blocks *blockarchive.Writer // nil until the archived block files have been listed
+	// blocks uploads blocks of SQL writes to the deep store. If it is nil, uploadBlocks opens it,
+	// which lists the files that are already archived.
+	blocks *blockarchive.Writer
 	listed time.Time
-	// uploaded is the log index of the latest state whose blocks are all in the deep store. It is
-	// reset to 0 whenever the packs are listed again.
+	// uploaded is the log index of the latest state whose blocks of SQL writes are all in the deep
+	// store. It is reset to 0 whenever the archive's files are listed again.
 	uploaded uint64
 	fetcher  blockFetcher
 	archived chan *state.State // passes archived states to the headSigner; nil if signing is off
@@ -139,7 +141,8 @@ func (a *archiver) runRound(ctx context.Context) error {
 	select {
 	case a.archived <- st:
 	default:
-		// The signer is busy. It will sign the state of a later round instead.
+		// The goroutine that signs the commit hash chain is busy. It will sign a later archived
+		// state instead.
 	}
 
 	if wiping {
@@ -170,7 +173,9 @@ func (a *archiver) uploadBlocks(ctx context.Context) (*state.State, error) {
 			return nil, err
 		}
 		a.listed, a.uploaded = time.Now(), 0
-		st = arc.Cluster.State() // reload: the state must not be older than the file listing
+		// Reload the cluster state, so that it is at least as recent as the list of archive files
+		// that OpenWriter has just read.
+		st = arc.Cluster.State()
 	}
 	if st.Index == a.uploaded {
 		return st, nil

@@ -39,7 +39,7 @@ type Backups struct {
 	Tables  *tables.Manager
 
 	Log       *slog.Logger
-	DeepStore objstore.Store // may be nil
+	DeepStore objstore.Store // stores the manifests; nil if no deep store is configured
 	Now       func() time.Time
 }
 

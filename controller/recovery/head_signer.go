@@ -21,8 +21,9 @@ const (
 	// signPeriod is the minimum interval at which a running leader signs the head of the commit
 	// hash chain.
 	signPeriod = 10 * time.Second
-	// maxPrefixes limits the number of commit hash prefixes in one signed head. It matters when a
-	// long chain is signed for the first time.
+	// maxPrefixes limits how many commits have a truncated hash listed in one signed document (see
+	// attestation.Head.Prefixes). The limit matters when a long commit hash chain is signed for the
+	// first time.
 	maxPrefixes = 1 << 20
 )
 
@@ -33,7 +34,7 @@ const (
 // evidence that the chain was truncated.
 type headSigner struct {
 	arc  *Archive
-	last *attestation.Head // nil until the deep store has been listed
+	last *attestation.Head // most recently signed head; nil until it is read from the deep store
 }
 
 // run signs the commit hash chain of each state that the archiver sends. It has its own goroutine,

@@ -127,7 +127,8 @@ func dropMissing(st *state.State, tab *pb.Table, names []string) (*state.State, 
 	for _, name := range names {
 		seg := st.Segment(name)
 		if seg == nil {
-			// The segment was dropped when another missing segment caused their load to be aborted.
+			// An earlier iteration aborted the batch load that this segment belonged to, which
+			// already removed the segment.
 			continue
 		}
 		cmd := &pb.Command{Body: &pb.Command_AbortLoad{AbortLoad: &pb.AbortLoad{Load: seg.Load, Reason: reason}}}

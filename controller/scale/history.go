@@ -23,7 +23,7 @@ type key struct{ role, tenant string }
 
 type groupHistory struct {
 	began   time.Time
-	disks   []point // oldest first
+	disks   []point // mean segment bytes per instance over time, oldest first
 	desired []point
 	actual  []point // number of live instances over time
 }
@@ -79,8 +79,8 @@ func (h *History) Hold(g Group, a *Advice, p Policy, now time.Time) {
 	if now.Sub(past.began) < p.Hold {
 		highest = max(highest, a.Current) // too little history to justify a scale-down
 	}
-	// Cap the recommendation at the recent peak instance count rather than the current count, so
-	// that failed instances are replaced.
+	// While a scale-down is delayed, recommend no more instances than were recently alive. The cap
+	// is the recent peak instead of the current count, so that failed instances are replaced.
 	if highest = min(highest, largest(past.actual)); a.Desired < highest {
 		a.Desired = highest
 		a.first(Reason{signalHold, highest, "scale-down is delayed until load has stayed low for " + p.Hold.String()})

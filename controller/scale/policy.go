@@ -18,7 +18,7 @@ const (
 
 // Policy holds the autoscaling limits and targets of a group.
 type Policy struct {
-	Min, Max int // 0: no bound
+	Min, Max int // bounds on the recommended number of instances; 0 means no bound
 	// CPU is the target utilization, from 0 to 1. Queue is the limit on queued queries per core.
 	CPU, Queue float64
 	// Lag is the limit on ingestion lag, Disk the horizon for projecting disk usage, and Hold the

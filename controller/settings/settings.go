@@ -146,9 +146,9 @@ func checkCount(v string) error {
 
 // The values of alluvium.retention.doubtful, the policy for segments with implausible timestamps.
 const (
-	DoubtfulKeep    = "keep"    // never expire such segments
-	DoubtfulArrival = "arrival" // expire such segments by arrival time
-	DoubtfulDelete  = "delete"  // expire such segments by their timestamps anyway
+	DoubtfulKeep    = "keep"    // never expire segments with implausible timestamps
+	DoubtfulArrival = "arrival" // expire by arrival time instead of the implausible timestamps
+	DoubtfulDelete  = "delete"  // expire by row timestamps even if they are implausible
 )
 
 func checkDoubtful(v string) error {

@@ -105,7 +105,7 @@ type tx struct {
 	changes   []*pb.Change
 	before    []*pb.Segment
 	newCommit *pb.Commit        // temporal commit being built, or nil
-	own       map[uint32]uint64 // rows that the command has written, by table
+	own       map[uint32]uint64 // number of rows that this command has inserted, by table ID
 	refers    []string          // tables referenced by foreign keys that the command defines
 	lost      []string          // tables whose unique keys were changed or dropped
 }

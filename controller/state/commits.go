@@ -20,8 +20,8 @@ func (t *tx) record(c *pb.TableCommit) {
 		if old.TableId != c.TableId || schema.BucketOfSeq(old.FirstSeq) != schema.BucketOfSeq(c.FirstSeq) {
 			continue
 		}
-		// If DDL split a transaction's writes to a table into several commands, merge them into one
-		// row range.
+		// The commit already has a change for this table and bucket, as happens when DDL splits a
+		// transaction's writes into several commands. Extend that change's row range.
 		old.EndSeq, old.SchemaVersion, old.Blocks = c.EndSeq, c.SchemaVersion, append(old.Blocks, c.Blocks...)
 		if c.Rollback != 0 {
 			old.Rollback, old.FirstSeq, old.Blocks = c.Rollback, c.FirstSeq, c.Blocks
@@ -41,8 +41,9 @@ func (s *State) emptyChange(tab *pb.Table, b schema.Bucket) *pb.TableCommit {
 	return &pb.TableCommit{TableId: tab.Id, FirstSeq: next, EndSeq: next, SchemaVersion: tab.SchemaVersion}
 }
 
-// recordTableChange adds a table-wide change that inserts no rows to the commit being built, with
-// one record per bucket (write partition). removal may be nil.
+// recordTableChange adds a change that affects a whole temporal table but inserts no rows to the
+// commit being built. It adds one record per bucket (partition of SQL writes). removal describes
+// expired or erased history, and may be nil.
 func (t *tx) recordTableChange(tab *pb.Table, removal *pb.Removal) {
 	for b := range clusterstate.Buckets(tab) {
 		c := t.emptyChange(tab, b)
@@ -95,7 +96,8 @@ func (t *tx) beginCommit(c *pb.CommitWrites) (done bool, err error) {
 	if t.newCommit == nil {
 		t.newCommit = &pb.Commit{}
 	} else if t.newCommit.Token != "" {
-		// An earlier command of the same transaction has already passed these checks.
+		// The idempotency token is set, so an earlier command of the same transaction has already
+		// checked the commit's preconditions.
 		return false, nil
 	}
 	if old, ok := t.commits.ByToken(info.Token); ok && !fromStream(c) {

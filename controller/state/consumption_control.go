@@ -89,8 +89,9 @@ func (t *tx) commitSegments(c *pb.CommitSegments) (proto.Message, error) {
 // down.
 const maxCommitJobs = 16
 
-// requestSeal records a request to seal seg. reread is the ID of the load that will re-ingest it,
-// or 0.
+// requestSeal records a request that servers seal the consuming segment seg. If seg is to be
+// re-ingested from the stream afterwards, reread is the ID of the load that does so. Otherwise it
+// is 0.
 func (t *tx) requestSeal(seg *pb.Segment, reread uint64) {
 	seg = clone(seg)
 	if n := len(seg.CommitJobs); n >= maxCommitJobs {

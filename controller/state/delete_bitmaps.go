@@ -62,9 +62,10 @@ func (s *State) chosenSegment(tab *pb.Table, d *pb.DeadRows) (*pb.Segment, error
 	return seg, nil
 }
 
-// recordsLateRows reports whether w consists only of deletes in a table that is fed solely by a
-// stream. Such writes come from servers, never from SQL. In an upsert or dedup table, a server
-// marks a row as deleted if the row that superseded it is in a segment that gets deleted.
+// recordsLateRows reports whether w only deletes rows from a table that ingests a stream and
+// accepts no SQL writes. Such deletes come from servers. In an upsert or dedup table, one row can
+// hide another row with the same key. When the segment of the winning row is deleted, a server
+// marks the hidden row as deleted so that it does not reappear.
 func (t *tx) recordsLateRows(tab *pb.Table, w *pb.TableWrites) bool {
 	return t.cmd.Version >= cmdversion.WithLateRows && len(w.Dead) > 0 && len(w.Blocks) == 0 && !w.Truncate &&
 		tab.Type != "OFFLINE" && !tab.Temporal && !t.hasWritePartition(tab) && t.OtherHalf(tab) == nil
@@ -105,7 +106,7 @@ func (t *tx) resolveBlockDeletes(tab *pb.Table, dead []*pb.DeadRows) []*pb.DeadR
 			rows, err := clusterstate.ParseDeleteBitmap(d.Rows)
 			seg := segmentAt(t.PartitionSegments(tab.Id, schema.Bucket(b.Bucket).Partition()), b.FirstSeq)
 			if err != nil || seg == nil {
-				break // leave the entry unresolved; markDeleted rejects it
+				break // keep the block ID as the segment name, which markDeleted then rejects
 			}
 			raw, _ := roaring.AddOffset64(rows, int64(b.FirstSeq-seg.FirstSeq)).ToBytes() // cannot fail: serializes to memory
 			out[i] = &pb.DeadRows{Segment: seg.Name, Rows: raw, Version: t.Index}
@@ -138,8 +139,8 @@ func (t *tx) deleteNewRows(tab *pb.Table, dead []*blockDeletes) error {
 	return nil
 }
 
-// checkLive parses the bitmap in d, and returns a conflict if any of its rows was deleted after
-// d.Version.
+// checkLive parses the bitmap of row numbers in d. It returns a conflict if any of those rows was
+// deleted after the transaction's snapshot, whose log index is d.Version.
 func checkLive(seg *pb.Segment, d *pb.DeadRows) (*roaring.Bitmap, error) {
 	rows, err := clusterstate.ParseDeleteBitmap(d.Rows)
 	switch {
@@ -149,8 +150,8 @@ func checkLive(seg *pb.Segment, d *pb.DeadRows) (*roaring.Bitmap, error) {
 		return rows, nil
 	case seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING || uint64(rows.Maximum()) < clusterstate.SeqCount(seg):
 	case schema.IsWritePartition(seg.Partition):
-		// The transaction read the row from a replica that did not yet know where the segment
-		// ended.
+		// The row number is past the end of the sealed segment. The transaction read the row from a
+		// replica that had not yet learned that the segment was sealed.
 		return nil, apierr.Conflict("cannot delete rows: segment %s was sealed concurrently, and row %d is now in the next segment", seg.Name, rows.Maximum())
 	default:
 		return nil, apierr.Invalid("invalid delete bitmap: segment %s has no row %d", seg.Name, rows.Maximum())
@@ -243,7 +244,9 @@ func (t *tx) carryDeletes(ended, next *pb.Segment) {
 	}
 	first := ended.Rows // position of next's first row, relative to the start of ended
 	if schema.IsWritePartition(ended.Partition) {
-		first = next.FirstSeq - ended.FirstSeq // exceeds ended.Rows if rows were lost
+		// Use sequence numbers instead of the row count, because lost writes can leave a gap
+		// between the two segments.
+		first = next.FirstSeq - ended.FirstSeq
 	}
 	var stay, pass []*pb.DeadSet
 	moved := false

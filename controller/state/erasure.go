@@ -6,7 +6,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 )
 
-// notePurged records the log index of a purge in each partition whose segments the purge replaced.
+// notePurged records the current log index in each partition whose segments were rewritten to purge
+// rows. Primary-key indexes built before that log index must be rebuilt.
 func (t *tx) notePurged(replaced []*pb.Segment) {
 	if t.cmd.Version < cmdversion.WithErasure {
 		return

@@ -25,11 +25,13 @@ func TestWipeFencesStagedBlocks(t *testing.T) {
 	}
 	purge := m.job(begin(clusterstate.JobPurge, tab))
 	m.must(begin(clusterstate.JobWipe, 0))
-	m.must(write(purge.CreatedMicros - 10)) // accepted, because the purge has not finished
+	// A block staged before the purge can still be committed while the purge is running.
+	m.must(write(purge.CreatedMicros - 10))
 	m.must(&pb.Command{Body: &pb.Command_AdvanceJob{AdvanceJob: &pb.AdvanceJob{Id: purge.Id, ExpectedVersion: purge.Version, Status: pb.JobStatus_JOB_DONE}}})
 	m.must(begin(clusterstate.JobWipe, 0))
 	m.rejected(api.ErrConflict, "were erased after", write(purge.CreatedMicros-11))
-	held := write(purge.CreatedMicros - 11) // the cutoff also applies to inline blocks
+	// A block staged too early is rejected even if its rows are stored inline in the commit.
+	held := write(purge.CreatedMicros - 11)
 	held.GetCommitWrites().Tables[0].Blocks[0].Data = []byte("rows")
 	m.rejected(api.ErrConflict, "were erased after", held)
 	m.must(write(purge.CreatedMicros - 10))

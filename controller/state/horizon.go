@@ -40,8 +40,8 @@ func (t *tx) moveHorizon(tab *pb.Table, to *pb.Horizon) error {
 	return nil
 }
 
-// removesHistory reports whether the load's task may remove rows of a temporal table, and whether
-// it is an erasure.
+// removesHistory reports whether l belongs to a task that may remove rows from a temporal table,
+// which is true of history expiry and ERASE. erases is true only for ERASE.
 func (s *State) removesHistory(l *pb.Load) (may, erases bool) {
 	kind := s.JobByNumber(l.GetJob()).GetKind()
 	return kind == schema.TaskForget || kind == schema.TaskErase, kind == schema.TaskErase

@@ -62,7 +62,7 @@ func TestNextHorizon(t *testing.T) {
 	known(b, 4, -1)
 	known(b, 5, 100)
 	known(b, 6, 100)
-	known(b, 7, -1) // unreadable: the legal hold covers only some keys
+	known(b, 7, -1) // commit 7 is unreadable, because its legal hold covers only rows with k = 1
 	known(b, 9, 200)
 	objects = nil
 	c := next(b, &pb.Horizon{Commit: 9})

@@ -78,8 +78,9 @@ func retainReportsOf(p *pb.Partition, replicas []string) {
 	p.Kept = slices.DeleteFunc(p.Kept, func(k *pb.KeptWrites) bool { return !slices.Contains(replicas, k.Server) })
 }
 
-// prunePersisted forgets which inline writes a segment's former replicas had persisted. A former
-// replica deletes its blocks, so its old report would be wrong if it became a replica again.
+// prunePersisted discards the reports of servers that are no longer replicas of seg. Each report
+// states which SQL writes stored inline in the cluster state the server has saved to disk. A former
+// replica deletes that data, so its report would be wrong if it became a replica again.
 func (t *tx) prunePersisted(seg *pb.Segment) {
 	if !schema.IsWritePartition(seg.Partition) || seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
 		return

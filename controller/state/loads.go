@@ -266,8 +266,9 @@ func (s *State) replacedBy(l *pb.Load) ([]*pb.Segment, error) {
 	return out, nil
 }
 
-// supersede marks the loads that contributed rows to seg as superseded, so that repeating such a
-// load is no longer a no-op.
+// supersede sets the Superseded flag of the batch loads that contributed rows to seg, which is
+// being removed. Submitting such a load again then loads its data instead of being ignored as a
+// duplicate.
 func (t *tx) supersede(seg *pb.Segment) {
 	for _, id := range originsOf(seg) {
 		if l := t.Load(id); l != nil && !l.Superseded {
@@ -319,7 +320,9 @@ func (t *tx) tidyLoads(c *pb.TidyLoads) (proto.Message, error) {
 	for _, id := range c.Loads {
 		if l := t.Load(id); l != nil && l.Status != pb.LoadStatus_LOAD_OPEN && !l.Tidied {
 			if l.Mode == pb.LoadMode_LOAD_SWAP && !jobstate.JobOpen(t.JobByNumber(l.Job)) {
-				t.work.DropLoad(l) // the finished job already records the attempt's outcome
+				// The load represents a subtask attempt of a finished job. The job records the
+				// outcome, so the load is no longer needed.
+				t.work.DropLoad(l)
 				continue
 			}
 			l = clone(l)

@@ -82,8 +82,9 @@ func (s *State) sealPoint(tab *pb.Table) *pb.Seal {
 	return out
 }
 
-// Awaited returns a segment that must still reach the deep store before the manifest for seal can
-// be built, or nil.
+// Awaited returns a segment that must still be uploaded to the deep store before a backup or clone
+// can proceed, or nil if there is none. seal is the result of the SealTable command that started
+// the backup or clone.
 func (s *State) Awaited(seal *pb.Seal) *pb.Segment {
 	for _, name := range seal.Awaited {
 		if seg := s.Segment(name); seg != nil && seg.Status != pb.SegmentStatus_SEGMENT_DURABLE {
@@ -105,8 +106,9 @@ func (s *State) Manifest(seal *pb.Seal) (*pb.Manifest, error) {
 		if tab.Type != "REALTIME" {
 			return nil, apierr.Conflict("table %q became a hybrid table concurrently: retry the request", tab.Name)
 		}
-		// Tasks move rows from the REALTIME to the OFFLINE table, so both manifests must be taken
-		// from the current state. That is consistent because a hybrid table accepts no SQL writes.
+		// Background tasks move rows from the REALTIME to the OFFLINE table, so the segments of
+		// both tables must be listed from the same, current state. A hybrid table accepts no SQL
+		// writes, so using a state later than the SealTable command cannot split a transaction.
 		if m.Offline, err = s.halfManifest(offline, s.sealPoint(offline)); err == nil {
 			m.Table.TaskMarks, m.Offline.Table.TaskMarks, m.Offline.Table.Boundary = tab.TaskMarks, offline.TaskMarks, offline.Boundary
 		}
@@ -156,8 +158,9 @@ func (s *State) halfManifest(tab *pb.Table, seal *pb.Seal) (*pb.Manifest, error)
 	return m, nil
 }
 
-// withoutHolds returns the retention horizon h without the exemptions for legal holds on specific
-// keys. A copy of a table does not inherit such holds.
+// withoutHolds returns a copy of h, the start of a temporal table's retained history, without the
+// entries that preserve older history for legal holds on specific row keys. A copy of a table does
+// not inherit such holds.
 func withoutHolds(h *pb.Horizon) *pb.Horizon {
 	if h == nil {
 		return nil
@@ -200,8 +203,9 @@ func (s *State) addStreamed(m *pb.Manifest, p *pb.Partition) {
 	}
 }
 
-// addWritten adds the segments of a table that SQL writes to, exactly as of the log index of the
-// SealTable command. A later point could include an UPDATE's deletes without its inserts.
+// addWritten adds to the manifest the segments of a table that accepts SQL writes, exactly as of
+// the SealTable command that started the backup or clone. A later state could include an UPDATE's
+// deletes without its inserts.
 func (s *State) addWritten(m *pb.Manifest, seal *pb.Seal) error {
 	if s.History(seal.TableId).GetFromIndex() > seal.Index {
 		return apierr.Conflict("the snapshot of table %q expired before its manifest could be created: retry the request", m.Table.Name)
@@ -268,8 +272,8 @@ func (t *tx) adoptManifest(c *pb.AdoptManifest) error {
 		}
 		t.adoptDefinition(tab, m, c)
 		load := t.Index
-		// This is the REALTIME table of a hybrid table. It cannot use the log index as its load ID,
-		// because the OFFLINE table does.
+		// The restored segments normally count as one batch load whose ID is the log index. In a
+		// hybrid table, the OFFLINE table takes that ID, so the REALTIME table gets a placeholder.
 		if m.Offline != nil {
 			load = noLoad
 		}
@@ -300,7 +304,9 @@ func (t *tx) adoptDefinition(tab *pb.Table, m *pb.Manifest, c *pb.AdoptManifest)
 		tab.Pause = &pb.TablePause{Reason: c.Pause, User: t.cmd.User, TimeMicros: t.cmd.TimeMicros, Code: PauseByHand}
 	}
 	t.define(tab, c.Change)
-	t.dropVersion(made) // the initial definition has column IDs that differ from the manifest's
+	// Remove the table's first definition from its version history, because its column IDs differ
+	// from those just copied from the manifest.
+	t.dropVersion(made)
 	if tab.Temporal {
 		t.recordTableChange(tab, nil)
 		t.newCommit.Message = c.Change

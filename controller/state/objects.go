@@ -79,7 +79,9 @@ func (t *tx) putObject(c *pb.PutObject) (proto.Message, error) {
 
 // allocateSequenceValues allocates sequence values. Watchers are not notified.
 func (t *tx) allocateSequenceValues(c *pb.DrawNumbers) (proto.Message, error) {
-	if c.ObjectId == 0 { // reserve an object ID for an open transaction
+	// Without a sequence ID, the command instead reserves an ID for a catalog object that an open
+	// transaction creates.
+	if c.ObjectId == 0 {
 		t.nextTableID++
 		return &pb.SQLObject{Id: t.nextTableID - 1}, nil
 	}

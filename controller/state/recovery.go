@@ -8,12 +8,12 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// Recovered returns the state as the first state of a cluster that replaces this one after a loss
-// of quorum. Unlike with ForNewCluster, servers keep their segments.
+// Recovered returns the initial state of a cluster that replaces this one after a loss of Raft
+// quorum. Unlike with ForNewCluster, servers keep their segments.
 //
-// Servers may have applied commits that this state lacks, and the new cluster assigns the same row
-// numbers to other rows. Every consuming write segment therefore ends here, so that a segment name
-// never stands for two different sequences of rows.
+// Servers may have applied commits that s lacks, and the new cluster will assign the same row
+// numbers to different rows. Recovered therefore ends every segment that is receiving SQL writes,
+// so that one segment name never refers to two different sets of rows.
 func (s *State) Recovered(clusterID string, now time.Time) *State {
 	t := newTx(s, s.Index+1, &pb.Command{Version: max(s.version, 1), Release: s.release, TimeMicros: now.UnixMicro()})
 	t.renameCluster(clusterID)
@@ -26,8 +26,8 @@ func (s *State) Recovered(clusterID string, now time.Time) *State {
 	for _, tab := range slices.Collect(s.Tables()) {
 		for _, seg := range s.writeSegments(tab) {
 			t.endWritten(tab, seg, clusterstate.RecoveryEndReason(s.ClusterID))
-			// Clear Serving. Otherwise the other replicas would wait for the segment file from a
-			// server that is listed there.
+			// Clear the list of servers that serve the segment. Otherwise the other replicas would
+			// wait to get the segment file from a listed server.
 			ended := clone(t.Segment(seg.Name))
 			ended.Serving = nil
 			t.setSegment(ended)

@@ -93,8 +93,9 @@ func (t *tx) revertLoad(c *pb.RevertLoad) (proto.Message, error) {
 	return l, nil
 }
 
-// unsupersede clears the superseded mark of the loads whose segments have been restored, so that
-// repeating such a load is a no-op again. Segments merged from several loads are not counted.
+// unsupersede undoes supersede after the segments in back have become visible again. If all rows of
+// a batch load are visible, it clears the load's Superseded flag, so that submitting the same load
+// again is a no-op. Rows in segments merged from several loads are not counted.
 func (t *tx) unsupersede(tableID uint32, back []*pb.Segment) {
 	rows := map[uint64]uint64{} // number of visible rows per load ID
 	for seg := range t.TableSegments(tableID) {

@@ -64,9 +64,9 @@ func rangeOf(l *pb.Load, partition uint32) *pb.RereadRange {
 	return nil
 }
 
-// stageReplacements creates the empty staged segments that a re-ingestion fills, once the last
-// segment of the range has ended. It returns how many row sequence numbers they reserve after that
-// segment.
+// stageReplacements creates an empty, invisible replacement for each segment that is to be
+// re-ingested from the stream. ended is the last of those segments and has just stopped consuming.
+// The result is the number of row sequence numbers after ended that the replacements reserve.
 func (t *tx) stageReplacements(tab *pb.Table, ended *pb.Segment) (numbers uint64) {
 	l := t.Load(ended.Reread)
 	r := rangeOf(l, ended.Partition)
@@ -109,8 +109,8 @@ func (t *tx) reservedSeqs(seg *pb.Segment) uint64 {
 	return rows + (seg.Rejected+skipped)*(rows/max(seg.Records, 1)+1)
 }
 
-// checkReservedSeqs rejects a re-ingestion that produced more rows than it reserved sequence
-// numbers for, because its numbers would overlap those of later segments.
+// checkReservedSeqs rejects a stream re-ingestion if a replacement segment has more rows than the
+// row sequence numbers reserved for it. The extra rows would reuse the numbers of later segments.
 func (t *tx) checkReservedSeqs(l *pb.Load) error {
 	if l.Mode != pb.LoadMode_LOAD_REREAD || t.cmd.Version < cmdversion.WithUnnestedRereads {
 		return nil

@@ -359,8 +359,9 @@ func (t *tx) deleteSegments(c *pb.DeleteSegments) (proto.Message, error) {
 				FromText: seg.StartOffsetText, ToText: seg.EndOffsetText, Missing: int64(seg.Records), Reason: c.Reason,
 			})
 		}
-		// Mark the loads that produced the segment as superseded. For a retired segment, that was
-		// already handled when it was retired.
+		// Allow the batch loads that produced this segment to run again, since their rows are being
+		// deleted. For a retired segment (one kept only for snapshot reads), that was handled at
+		// retirement.
 		if seg.RetiredMicros == 0 {
 			t.supersede(seg)
 		}

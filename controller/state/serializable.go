@@ -14,9 +14,9 @@ import (
 // transaction's writes follow in the same log entry, so the transaction is equivalent to one that
 // ran entirely at that entry. Comparing whole tables also detects phantoms.
 func (t *tx) validateReads(c *pb.ValidateReads) error {
-	// A leader on the previous release appends a batch with this command to the log, but rejects
-	// the batch when it applies it. Upgraded controllers must reject it too, or their states would
-	// diverge.
+	// During a rolling upgrade, a leader on the previous release can log a batch that contains
+	// ValidateReads, and then reject the batch when applying it. Upgraded controllers must reject
+	// that log entry too, or their states would diverge.
 	if t.cmd.Version < cmdversion.WithLocks {
 		return api.Errorf(http.StatusUnprocessableEntity, "the transaction cannot commit until all controllers have been upgraded")
 	}
@@ -45,8 +45,8 @@ func (s *State) changedSince(read *pb.TableRead) bool {
 		return true
 	}
 	for seg := range s.TableSegments(read.TableId) {
-		// SQL inserts are detected by the row count above, so a new segment in a write partition is
-		// not by itself a change.
+		// SQL inserts were already detected by comparing read.Written. A new segment therefore
+		// counts as a change only if it comes from a load or a stream.
 		loaded := seg.Load != 0 || !schema.IsWritePartition(seg.Partition)
 		added := loaded && !seg.Staged && seg.VisibleIndex > read.Index
 		deleted := len(seg.Dead) > 0 && seg.Dead[len(seg.Dead)-1].Index > read.Index

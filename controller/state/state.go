@@ -29,23 +29,23 @@ type State struct {
 	ClusterID string
 
 	version     uint32 // highest applied command version
-	release     string // release that proposed that command
+	release     string // Alluvium release that proposed the command with that version
 	nextTableID uint32
 
 	// Tables and their contents. Most commands change several of these together.
-	schemas    sortedmap.Map[*pb.Schema]       // by name
-	tables     sortedmap.Map[*pb.Table]        // by ID
-	tableNames sortedmap.Map[uint32]           // by nameKey
-	versions   sortedmap.Map[*pb.TableVersion] // by versionKey
-	histories  sortedmap.Map[*pb.TableHistory] // by table ID
-	partitions sortedmap.Map[*pb.Partition]    // by partitionKey
-	gaps       sortedmap.Map[*pb.Gap]          // by gapKey
-	blocks     sortedmap.Map[*pb.WriteBlock]   // committed blocks, by blockKey
+	schemas    sortedmap.Map[*pb.Schema]       // table schemas, by name
+	tables     sortedmap.Map[*pb.Table]        // current table definitions, by ID
+	tableNames sortedmap.Map[uint32]           // table IDs, by lower-case name and type
+	versions   sortedmap.Map[*pb.TableVersion] // definition history, by table and version
+	histories  sortedmap.Map[*pb.TableHistory] // oldest readable snapshot, by table ID
+	partitions sortedmap.Map[*pb.Partition]    // partition metadata, by table and number
+	gaps       sortedmap.Map[*pb.Gap]          // stream offset ranges missing from tables
+	blocks     sortedmap.Map[*pb.WriteBlock]   // committed SQL writes, by table and first row
 	deleted    sortedmap.Map[*pb.Segment]      // deep store files still to be deleted, by name
-	backups    sortedmap.Map[*pb.Backup]       // by name
-	fileRefs   sortedmap.Map[int]              // references from clones and backups, by fileID
+	backups    sortedmap.Map[*pb.Backup]       // table backups, by name
+	fileRefs   sortedmap.Map[int]              // clone and backup references per deep store file
 
-	instances sortedmap.Map[*pb.Instance] // by ID
+	instances sortedmap.Map[*pb.Instance] // registered cluster nodes, by ID
 	settings  sortedmap.Map[string]
 
 	// Subcomponents of the state. Each is a persistent (copy-on-write) data structure whose zero
@@ -193,8 +193,8 @@ func (s *State) Held(tableID uint32, instance string) segindex.Held {
 	return s.totals.Held(tableID, instance)
 }
 
-// Holds iterates, in ID order, over the instances that hold segments of a table, with the totals of
-// those segments.
+// Holds iterates, in ID order, over the instances that are assigned segments of a table. It yields
+// each instance's ID with the number and size of its segments of that table.
 func (s *State) Holds(tableID uint32) iter.Seq2[string, segindex.Held] {
 	return s.totals.Holds(tableID)
 }

@@ -23,7 +23,8 @@ import (
 //
 // A subtask is reassigned only after its attempt is aborted, which fences the old worker.
 
-// JobLoads iterates over a job's subtask attempts, oldest first.
+// JobLoads iterates, oldest first, over the loads of a background job. Each load records one
+// attempt to run one of the job's subtasks.
 func (s *State) JobLoads(job uint64) iter.Seq[*pb.Load] { return s.work.JobLoads(job) }
 
 // beginSwap starts a worker's attempt at a subtask, by opening a load that will swap in the

@@ -216,7 +216,9 @@ func (t *tx) deleteTable(c *pb.DeleteTable) (proto.Message, error) {
 	}
 	if other := t.OtherHalf(list[0]); other.GetBoundary() != nil {
 		t.setBoundary(other, nil)
-	} else if len(other.GetTaskMarks()) > 0 { // the watermarks refer to rows in the dropped table
+	} else if len(other.GetTaskMarks()) > 0 {
+		// Reset the task progress watermarks of the hybrid table's remaining table, because they
+		// refer to rows in the dropped table.
 		other = clone(other)
 		other.TaskMarks = nil
 		t.setTable(other)

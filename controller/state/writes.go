@@ -33,8 +33,8 @@ func (s *State) TableBlocks(tableID uint32) iter.Seq[*pb.WriteBlock] {
 	return sortedmap.Values(s.blocks, sortedmap.Key32(tableID))
 }
 
-// BucketBlocks is like TableBlocks, but covers a single bucket. The sequence number from selects
-// both the bucket and the starting row.
+// BucketBlocks is like TableBlocks, but covers one bucket (partition of SQL writes), starting at
+// the row sequence number from. A sequence number encodes its bucket.
 func (s *State) BucketBlocks(tableID uint32, from uint64) iter.Seq[*pb.WriteBlock] {
 	return func(yield func(*pb.WriteBlock) bool) {
 		for _, b := range sortedmap.From(s.blocks, blockKey(tableID, from)) {
@@ -127,9 +127,9 @@ func (t *tx) write(w *pb.TableWrites) error {
 	return t.deleteNewRows(tab, fresh)
 }
 
-// appendBlocks assigns sequence numbers to the rows of new blocks, and records their keys and
-// stream offsets. It also sets firstSeq in the elements of fresh, which hold deletes within the new
-// blocks.
+// appendBlocks adds the row blocks in w to a table. It assigns their row sequence numbers, and
+// records their key hashes and stream offsets. fresh lists the rows that the same transaction
+// deleted from these blocks; appendBlocks sets each element's firstSeq.
 func (t *tx) appendBlocks(tab *pb.Table, w *pb.TableWrites, fresh []*blockDeletes) error {
 	first := t.Partition(tab.Id, clusterstate.WritePartition)
 	if !first.GetOpened() {
@@ -153,7 +153,7 @@ func (t *tx) appendBlocks(tab *pb.Table, w *pb.TableWrites, fresh []*blockDelete
 		p, b := changed[bucket], clone(in)
 		b.TableId, b.FirstSeq, b.TimeMicros = tab.Id, clusterstate.NextSeq(bucket, p), t.cmd.TimeMicros
 		if t.cmd.Version >= cmdversion.WithCommitKeys {
-			b.KeyHashes = nil // the commit log stores the hashes separately
+			b.KeyHashes = nil // the commit log keeps its own copy for conflict detection
 		}
 		if p.Written = b.FirstSeq + b.Rows; schema.BucketOfSeq(p.Written) != bucket {
 			return apierr.Invalid("bucket %d of table %q has run out of row numbers", bucket, tab.Name)
@@ -189,7 +189,9 @@ func (t *tx) checkBlock(tab *pb.Table, b *pb.WriteBlock, fence int64) error {
 		return apierr.Conflict("the columns of table %q were modified concurrently", tab.Name)
 	case len(b.Data) == 0 && t.cmd.TimeMicros-b.StagedMicros > clusterstate.StagedWriteTTL.Microseconds():
 		return fenced("cannot commit because the transaction's writes to table %q have expired: they are more than %v old", tab.Name, clusterstate.StagedWriteTTL)
-	case b.StagedMicros < fence: // applies to inline blocks too, because servers later write them to files
+	case b.StagedMicros < fence:
+		// The block was staged before rows of the table were erased. This check also covers blocks
+		// stored inline in the commit, because servers later write them to files.
 		return apierr.Conflict("cannot commit: rows of table %q were erased after the transaction wrote to it", tab.Name)
 	}
 	return nil
@@ -236,7 +238,8 @@ func (t *tx) streamOnly(tab *pb.Table) bool {
 	return tab.Type != "OFFLINE" && !tab.Temporal && !t.hasWritePartition(tab) || t.OtherHalf(tab) != nil
 }
 
-// hasWritePartition reports whether a table accepts SQL writes even if it has a stream.
+// hasWritePartition reports whether a table has a partition for SQL writes. Such a table accepts
+// SQL writes even if it also ingests a stream.
 func (t *tx) hasWritePartition(tab *pb.Table) bool {
 	return t.cmd.Version >= cmdversion.WithHorizons && t.Partition(tab.Id, clusterstate.WritePartition) != nil
 }

@@ -251,7 +251,7 @@ func (t queryTotals) maxExcess() float64 {
 	for i := 1; i < len(t.buckets); i++ {
 		excess -= t.buckets[i-1].le * (t.buckets[i].count - t.buckets[i-1].count)
 	}
-	if excess <= 0 { // the total duration is missing
+	if excess <= 0 { // the metrics lack the sum of query durations, so there is no bound
 		return math.Inf(1)
 	}
 	return excess

@@ -40,7 +40,7 @@ type Reporter struct {
 // Summary holds the size and health of all tables. It is shared and must not be modified.
 type Summary struct {
 	At     time.Time
-	Tables []rest.TableInfo // by name
+	Tables []rest.TableInfo // one summary per table, sorted by name and type
 	Sum    rest.TableInfo
 }
 
@@ -100,7 +100,8 @@ func supersededRows(st *state.State, observed map[string]members.Observation) ma
 	bySegment := map[string]uint64{}
 	for _, o := range observed {
 		for _, s := range o.Heartbeat.GetSegments() {
-			// A dead server never corrects its provisional count for an unsealed segment.
+			// Trust a dead server's count only for sealed (ONLINE) segments. The count for an
+			// unsealed segment is provisional, and a dead server will never correct it.
 			if (o.Alive || s.State == "ONLINE") && s.SupersededRows > bySegment[s.Name] {
 				bySegment[s.Name] = s.SupersededRows
 			}

@@ -22,9 +22,11 @@ type tableSums struct {
 
 // segmentSums totals a table's visible segments.
 type segmentSums struct {
-	segments  int
-	sealed    rowsAndBytes
-	consuming map[string]rowsAndBytes // by segment name; the counts may lag those on the servers
+	segments int
+	sealed   rowsAndBytes
+	// consuming holds the size of each consuming segment, by name. The sizes come from the cluster
+	// state, so they may lag behind the servers.
+	consuming map[string]rowsAndBytes
 }
 
 // rowsAndBytes is the size of segments. rows includes the deleted rows.
@@ -55,7 +57,8 @@ func (t *tableSums) table(st *state.State, id uint32) segmentSums {
 	return out
 }
 
-// update brings the totals to st, which may be an older state. The caller holds t.mu.
+// update adjusts the per-table totals by the segments that differ between the last state seen and
+// st. st may be the older of the two. The caller holds t.mu.
 func (t *tableSums) update(st *state.State) {
 	if t.seen == st {
 		return

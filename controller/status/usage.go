@@ -20,7 +20,7 @@ type Accountant struct {
 	Reporter *Reporter
 
 	Log   *slog.Logger
-	Meter *metering.Meter // may be nil
+	Meter *metering.Meter // records this controller's deep store usage; may be nil
 	Now   func() time.Time
 }
 

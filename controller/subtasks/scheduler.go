@@ -36,8 +36,8 @@ type Config struct {
 	GC       *gc.Collector
 
 	Log              *slog.Logger
-	Attempts         *prometheus.CounterVec // by task type and result
-	ReplacedSegments *prometheus.CounterVec // by task type
+	Attempts         *prometheus.CounterVec // counts subtask attempts, by task type and result
+	ReplacedSegments *prometheus.CounterVec // counts segments that tasks replaced, by task type
 	Lease            time.Duration
 	TasksPeriod      time.Duration
 	Now              func() time.Time
@@ -80,8 +80,9 @@ func (s *Scheduler) LeaseUnits(ctx context.Context, r *pb.LeaseUnitsRequest) (*p
 		}
 		unit, err := s.grantSubtask(ctx, begin)
 		if err != nil && len(out.Units) > 0 {
-			// Return the subtasks granted so far instead of the error. Each grant counts toward
-			// tasks.MaxGrants, even if the worker never receives it.
+			// Return the subtasks leased so far instead of the error. Otherwise the worker would
+			// never receive them, but they would still count toward their delivery limit
+			// (tasks.MaxGrants).
 			break
 		}
 		if err != nil {
@@ -107,7 +108,7 @@ func (s *Scheduler) grantSubtask(ctx context.Context, begin *pb.BeginSwap) (*pb.
 	}
 	unit, err := s.unitOf(s.Cluster.State(), l)
 	if errors.Is(err, api.ErrConflict) {
-		return nil, nil // the attempt is aborted when its lease expires
+		return nil, nil // skip the subtask; the attempt just begun is aborted when its lease expires
 	}
 	if err != nil {
 		return nil, err

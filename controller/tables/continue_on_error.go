@@ -11,9 +11,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
-// An earlier release accepted continueOnError but ignored it. All replicas must derive the same
-// rows from a segment's records, so the option takes effect with a new schema version
-// (Table.lenient_from).
+// An earlier release accepted the ingestion option continueOnError but ignored it. All replicas
+// must derive the same rows from a segment's records, so an upgraded server cannot simply start to
+// honor the option. Instead, the controller creates a new schema version (Table.lenient_from), and
+// the option applies from that version on.
 
 func continuesOnError(cfg *schema.TableConfig) bool {
 	return cfg.Source() == schema.SourceStream && cfg.Ingestion.Lenient

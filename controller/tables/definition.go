@@ -47,8 +47,8 @@ type Manager struct {
 
 	Log           *slog.Logger
 	Ctx           context.Context // cancelled at shutdown
-	DeepStore     objstore.Store  // may be nil
-	Keys          *keyring.Ring   // may be nil
+	DeepStore     objstore.Store  // nil if no deep store is configured
+	Keys          *keyring.Ring   // encryption keys; nil if this controller has none
 	Now           func() time.Time
 	CheckTable    func(*schema.Table) error
 	TableNames    func(sql string) ([]string, error)
@@ -63,11 +63,13 @@ type Definition struct {
 	Config     *schema.TableConfig
 	Name       string
 	Type       schema.TableType
-	ConfigJSON []byte // without its secrets
+	ConfigJSON []byte // the table config, with its secrets removed
 	secrets    redact.Secrets
 	Warnings   []string
 
-	verbatimJSON bool // for pb.Table.VerbatimJson, if the definition creates a table
+	// verbatimJSON is true if a table created from this definition keeps the whitespace in json
+	// values that it ingests from a stream. See pb.Table.VerbatimJson.
+	verbatimJSON bool
 }
 
 // TypedName returns the table name with its type suffix.

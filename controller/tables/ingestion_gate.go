@@ -25,7 +25,7 @@ func (mgr *Manager) checkIngestionSupport(t *schema.Table) error {
 
 // supportsVerbatimJSON reports whether every node honors pb.Table.VerbatimJson.
 func (mgr *Manager) supportsVerbatimJSON() bool {
-	if mgr.Cluster.Node == nil { // definitions can be parsed without Raft
+	if mgr.Cluster.Node == nil { // a table definition may be parsed before the Raft node has started
 		return false
 	}
 	st := mgr.Cluster.State()

@@ -34,8 +34,8 @@ type KeyMonitor struct {
 
 	Log        *slog.Logger
 	ID         string
-	DeepStore  objstore.Store // may be nil
-	Keys       *keyring.Ring  // may be nil
+	DeepStore  objstore.Store // used to probe S3-managed keys; may be nil
+	Keys       *keyring.Ring  // encryption keys; nil if this controller has none
 	KeyCheck   time.Duration
 	TableNames func(sql string) ([]string, error)
 
@@ -60,7 +60,7 @@ type keyCache struct {
 	of     *state.State // the cluster state from which the tables map was computed
 	tables map[uint32]*tableKeys
 
-	statuses sync.Map // keyring.Status by key
+	statuses sync.Map // encryption key name -> keyring.Status of its latest check
 }
 
 // tableKeys lists the keys that one table uses.
@@ -74,7 +74,8 @@ type tableKeys struct {
 
 // requiredKeys returns the keys that the table requires for queries and ingestion.
 func (t *tableKeys) requiredKeys(clusterKey string) (keys []string) {
-	// Every table needs the cluster key, which encrypts SQL writes until they are sealed.
+	// Every table needs the cluster-wide encryption key, because rows written with SQL are
+	// encrypted with it until they are in a sealed segment.
 	if clusterKey != "" {
 		keys = append(keys, clusterKey)
 	}
@@ -88,7 +89,8 @@ func (t *tableKeys) requiredKeys(clusterKey string) (keys []string) {
 
 // update brings the cache up to st. It scans only the segments of changed, encrypted tables.
 func (s *keyCache) update(st *state.State, clusterKey string) {
-	before, filled := s.of, map[uint32]bool{} // tables whose segments have changed
+	// filled collects the IDs of the tables whose segments changed since the last update.
+	before, filled := s.of, map[uint32]bool{}
 	if before == nil {
 		before, s.tables = state.New(), map[uint32]*tableKeys{}
 	}

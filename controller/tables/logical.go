@@ -129,7 +129,7 @@ func (mgr *Manager) DefineLogical(ctx context.Context, config *schema.LogicalTab
 type tableUnion struct {
 	st     *state.State
 	schema *schema.Schema
-	tables map[string]*schema.Table // keyed by table name, including the type suffix
+	tables map[string]*schema.Table // physical tables, by name including the type suffix
 	view   LogicalView
 	uses   []uint32
 	errs   []error
@@ -157,7 +157,8 @@ func (u *tableUnion) define() {
 		parts = append(parts, "SELECT "+strings.Join(names, ", ")+" FROM "+u.refer(name, t)+where)
 	}
 	var older, later string
-	// Read each pair as a hybrid table, which applies its own time boundary.
+	// If the physical tables are all matching OFFLINE and REALTIME pairs, query each pair as one
+	// hybrid table. It applies its own time boundary, so the view needs no time predicates.
 	if u.paired() {
 		for _, name := range offline {
 			read(u.tables[name].Name, u.tables[name], "")

@@ -34,7 +34,7 @@ type Boundaries struct {
 	Ctx context.Context // cancelled at shutdown
 	Now func() time.Time
 
-	lastPass passState // owned by the leader loop
+	lastPass passState // what the previous Reconcile saw; only the leader loop accesses it
 }
 
 // boundaryPeriod is how often the time boundaries of all hybrid tables are rechecked. A table whose
@@ -90,8 +90,8 @@ func (mgr *Boundaries) UpdateBoundary(ctx context.Context, st *state.State, offl
 	}
 	to, ok := boundaryOf(def, facts)
 	if offline.Boundary != nil && isFuture(def, offline.Boundary.Time, mgr.Now()) {
-		// A bad timestamp in a file put the boundary in the future, where it hides all streamed
-		// rows.
+		// A wrong timestamp in a loaded file put the time boundary in the future, so queries skip
+		// all rows of the REALTIME table. Move the boundary back.
 		if !ok && facts.oldest.known && !facts.oldest.none {
 			to, ok = facts.oldest.at-1, true
 		}
@@ -136,19 +136,20 @@ func (mgr *Boundaries) Move(ctx context.Context, offline *pb.Table, to *pb.TimeB
 // rowTime is a timestamp in the time column's unit.
 type rowTime struct {
 	at    int64
-	none  bool // there is no row
+	none  bool // the table has no row with a timestamp
 	known bool
 }
 
 // boundaryInputs holds the inputs of boundaryOf.
 type boundaryInputs struct {
-	newest rowTime // in the OFFLINE table
-	oldest rowTime // in the REALTIME table
+	newest rowTime // timestamp of the OFFLINE table's newest row
+	oldest rowTime // timestamp of the REALTIME table's oldest row
 	set    bool    // the table already has a time boundary
 	// exact is true if RealtimeToOfflineSegmentsTask fills the OFFLINE table. The task moves whole
 	// time buckets, so no safety margin is needed.
 	exact bool
-	// moved is the latest time up to which that task has moved all rows.
+	// moved is the latest time up to which RealtimeToOfflineSegmentsTask has copied all rows to the
+	// OFFLINE table.
 	moved int64
 }
 
@@ -245,8 +246,8 @@ func oldestRow(st *state.State, tab *pb.Table, observed map[string]members.Obser
 		}
 	}
 	if !out.none {
-		// One known timestamp is enough. Any older rows in unreported segments would only permit an
-		// earlier boundary.
+		// The result is usable even if some consuming segments have not been reported yet. Older
+		// rows in those segments would only permit an earlier time boundary.
 		out.known = true
 	} else if !out.known {
 		out.none = false
@@ -275,8 +276,9 @@ func (mgr *Boundaries) SealedBefore(tab *pb.Table, before, late int64) bool {
 		return false
 	}
 	told := consumerReports(tab, mgr.Liveness.Observe(mgr.Ctx))
-	// passed marks the partitions that have sealed a row at or after late. The loop visits a
-	// partition's sealed segments before its consuming segment.
+	// passed marks the partitions that have a sealed segment with a row timestamp >= late. The loop
+	// visits a partition's sealed segments first, so the mark is final when it reaches the
+	// consuming segment.
 	passed := map[uint32]bool{}
 	for seg := range mgr.Cluster.State().TableSegments(tab.Id) {
 		if !clusterstate.Visible(seg) {

@@ -70,7 +70,8 @@ func keySource(st *state.State, view *pb.Table, sources []*pb.Table) (first *pb.
 	return view
 }
 
-// propagateKeys calls InheritKey for each unlocked view.
+// propagateKeys makes each materialized view inherit the encryption key of its source tables. It
+// skips views that are disabled because a key is unavailable.
 func (mon *KeyMonitor) propagateKeys(ctx context.Context, views map[uint32][]*pb.Table) (err error) {
 	for _, id := range slices.Sorted(maps.Keys(views)) {
 		if view := mon.Cluster.State().Table(id); view != nil && view.Disabled.GetCode() != clusterstate.TableLocked {

@@ -50,8 +50,8 @@ func PendingExpiry(st *state.State, tab *pb.Table) (ready []Subtask, awaited []*
 	return ready, awaited
 }
 
-// expiryMark returns the key in Table.TaskMarks that records how far a bucket's expired history has
-// been removed.
+// expiryMark returns the key in Table.TaskMarks under which the history expiry task records its
+// progress for one bucket (hash partition) of a temporal table.
 func expiryMark(b schema.Bucket) string {
 	if b == 0 {
 		return schema.TaskForget
@@ -59,13 +59,13 @@ func expiryMark(b schema.Bucket) string {
 	return schema.TaskForget + "." + strconv.Itoa(int(b))
 }
 
-// durablePrefix returns a bucket's segments up to the first one that is not in the deep store. If
-// they do not cover all row sequence numbers below written, it instead returns only the segment
-// whose upload the caller must wait for.
+// durablePrefix returns the segments of a bucket (hash partition of a temporal table), up to the
+// first one that is not in the deep store. The result must cover all row sequence numbers below
+// written. If it would not, durablePrefix returns only waits, the segment whose upload the caller
+// must wait for.
 //
-// Durable segments beyond written are included too. Each removal of rows records a digest of all
-// rows below some sequence number, and that number must never decrease from one removal to the
-// next.
+// Uploaded segments beyond written are included too. Whenever history is removed, the commit log
+// records a digest of all rows below some sequence number, and that number must never decrease.
 func durablePrefix(st *state.State, table uint32, b schema.Bucket, written uint64) (segs []*pb.Segment, waits *pb.Segment) {
 	for seg := range st.PartitionSegments(table, b.Partition()) {
 		switch {

@@ -33,14 +33,16 @@ type Report struct {
 type Leases struct {
 	mu       sync.Mutex // guards the fields below
 	since    time.Time
-	attempts map[uint64]*attemptState // keyed by the ID of the pb.Load that records the attempt
+	attempts map[uint64]*attemptState // state of each subtask attempt, by the ID of its pb.Load
 }
 
 // attemptState is what the leader tracks in memory about one attempt at a subtask.
 type attemptState struct {
-	report       Report
-	grants       int
-	failingSince time.Time // zero unless a server currently fails to load the output
+	report Report
+	grants int
+	// failingSince is when servers began failing to load the attempt's output segments. It is zero
+	// if no server is failing.
+	failingSince time.Time
 }
 
 // Begin resets all leases when a controller becomes the leader.

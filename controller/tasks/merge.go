@@ -117,8 +117,8 @@ func (p *merger) add(segs []*pb.Segment, how mergeSettings) {
 	p.units = append(p.units, u)
 }
 
-// aggregatedLevel marks a segment rolled up by the table's ingestion rules rather than by a
-// configured level.
+// aggregatedLevel is the merge level recorded for a segment that was rolled up by the table's
+// ingestion-time aggregation rules, instead of by a level in its MergeRollupTask config.
 const aggregatedLevel = "aggregated"
 
 // aggregate adds a rollup subtask for each eligible segment that is not part of a merge. Such a
@@ -160,11 +160,11 @@ func (p *merger) runs() func(yield func([]*pb.Segment) bool) {
 		for seg := range p.s.State.TableSegments(p.s.Table.Id) {
 			ready := clusterstate.Visible(seg) && seg.Status == pb.SegmentStatus_SEGMENT_DURABLE && seg.EndedMicros <= oldest && !p.taken[seg.Name]
 			if !clusterstate.Visible(seg) {
-				continue // an invisible segment does not separate its neighbors
+				continue // queries do not see this segment, so its neighbors can still be merged
 			}
 			if n := len(run); n > 0 && seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING && run[n-1].Partition == seg.Partition {
-				// Do not merge the segment that directly precedes the consuming segment, because a
-				// consumer needs it at startup.
+				// Exclude the partition's last sealed segment from merging. The stream consumer of
+				// the following segment needs it at startup.
 				run = run[:n-1]
 			}
 			if len(run) > 0 && !(ready && p.canMerge(run[len(run)-1], seg)) && !flush() {
@@ -228,15 +228,16 @@ func (p *merger) planAutomaticMerges(run []*pb.Segment) {
 type window struct {
 	span           time.Duration
 	def            *schema.Table
-	n, at          int // at is the index of the largest segment
+	n, at          int // number of segments in the window, and index of the largest one
 	rows, bytes    uint64
 	largest        uint64
 	oldest, newest int64
-	exceedsSpan    bool // the next segment would exceed span
+	exceedsSpan    bool // adding the next segment would exceed the time range limit
 }
 
-// maxBytes limits the size of the input files. A merge holds a jsonb column as text, which is many
-// times larger than its sub-columns.
+// maxBytes returns the limit on the total size of a merge's input files. The limit is lower for
+// tables with a jsonb column, because a merge holds jsonb values as text, which is many times
+// larger than their columnar form on disk.
 func (w *window) maxBytes() uint64 {
 	if hasJSONB(w.def) {
 		return mergeBytes / 4
@@ -329,8 +330,8 @@ func (p *merger) level(levels []mergeLevel, at int) {
 		for _, seg := range run {
 			b, ok := p.bucketOf(seg, l)
 			fits := ok && rank(seg) <= at && seg.Rows <= l.rows
-			// Stream and SQL segments can be merged only if they are consecutive, so a segment that
-			// is left out ends the current group.
+			// Segments from a stream or from SQL writes can be merged only if they are consecutive.
+			// An ineligible segment therefore ends the list of segments to merge.
 			between := !fits && p.inPlace(seg)
 			if len(list) > 0 && (!ok || between || b != bucket || rows+seg.Rows > l.rows || len(list) == maxMergeInputs) {
 				flush(list)

@@ -25,9 +25,9 @@ type Planner struct {
 
 	mu          sync.Mutex
 	last        *state.State          // cluster state at the previous call of Due
-	checked     map[uint32]time.Time  // last check, by table
+	checked     map[uint32]time.Time  // when each table was last checked for due tasks
 	lastStarted map[uint32]string     // by table: the task type that was started last, for round-robin
-	runs        map[subject]time.Time // when each schedule was last evaluated
+	runs        map[subject]time.Time // when each task's cron schedule was last evaluated
 	notes       map[subject]Note
 	defs        map[uint32]*definition // parsed definitions by table ID
 }
@@ -93,7 +93,8 @@ func (p *Planner) Due(st *state.State, now time.Time) (out []*pb.Job) {
 	encrypts, _ := clusterstate.Encrypts(st.Instances())
 	for tab := range st.Tables() {
 		if d := p.defs[tab.Id]; encrypts && d != nil && d.msg != tab {
-			// The table was modified, so its encryption key may have changed or become available.
+			// The table's metadata changed, so its encryption key may have been replaced or become
+			// available. Check the table for due tasks now.
 			changed[tab.Id] = true
 		}
 		idle := !changed[tab.Id] && now.Sub(p.checked[tab.Id]) < idleCheckInterval
@@ -155,7 +156,7 @@ func (p *Planner) nextJob(st *state.State, tab *pb.Table, now time.Time, idle bo
 func (p *Planner) define(tab *pb.Table) *schema.Table {
 	d := p.defs[tab.Id]
 	if d == nil || d.msg != tab {
-		def, _ := clusterstate.DecodeTable(tab) // nil if this release cannot parse it
+		def, _ := clusterstate.DecodeTable(tab) // def is nil if this release cannot parse the table
 		d = &definition{tab, def}
 		p.defs[tab.Id] = d
 	}

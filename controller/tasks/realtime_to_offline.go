@@ -34,7 +34,7 @@ type MoveSettings struct {
 	// From (inclusive) and To (exclusive) are literals of the time column.
 	From   string            `json:"from"`
 	To     string            `json:"to"`
-	Newest int64             `json:"newest"` // last time before To, in the unit of Segment.MaxTime
+	Newest int64             `json:"newest"` // inclusive end of the range, in the unit of Segment.MaxTime
 	Rows   int               `json:"rows"`   // maximum number of rows per new segment
 	RollUp bool              `json:"rollUp,omitempty"`
 	Sums   map[string]string `json:"aggregations,omitempty"`
@@ -90,8 +90,9 @@ func planOffline(s *Scope) ([]Subtask, error) {
 	return m.unit(offline, from, to)
 }
 
-// hasOpenBackfill reports whether a batch load is open on the REALTIME table. Its rows would never
-// be moved if the watermark passed them.
+// hasOpenBackfill reports whether a batch load into the REALTIME table is in progress. If the task
+// advanced its watermark past the timestamps of that load's rows, it would never copy them to the
+// OFFLINE table.
 func hasOpenBackfill(s *Scope) bool {
 	for l := range s.State.TableLoads(s.Table.Id) {
 		if l.Status == pb.LoadStatus_LOAD_OPEN && l.Mode == pb.LoadMode_LOAD_APPEND {

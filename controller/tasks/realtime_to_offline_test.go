@@ -181,7 +181,8 @@ func TestBucketsHoldWholeTicks(t *testing.T) {
 	}
 }
 
-// TestLevelsMergeNeighbours checks that a level does not merge across a segment of a higher level.
+// TestLevelsMergeNeighbours checks that the 1-day merge level does not merge segments "a" and "c"
+// while skipping "b", which lies between them and was already merged at the 2-day level.
 func TestLevelsMergeNeighbours(t *testing.T) {
 	h := newHybridFixture(t)
 	for i, name := range []string{"a", "b", "c"} {

@@ -67,9 +67,9 @@ func sharedFileHasOtherKey(seg *pb.Segment, e schema.Encryption) bool {
 	return seg.FileOf != "" && e.SSE != "" && (seg.Encryption != e.SSE || !strings.HasSuffix(seg.KmsKey, e.KMSKey))
 }
 
-// Rewrite returns subtasks that rewrite each segment individually. Batch, stream and SQL segments
-// go to separate subtasks, because the state machine rejects a swap that mixes batch segments with
-// others.
+// Rewrite returns subtasks that rewrite each segment without merging it with others. Segments from
+// batch loads, streams and SQL writes go to separate subtasks, because the state machine does not
+// let one subtask replace batch-loaded segments together with other kinds.
 func Rewrite(table uint32, segs []*pb.Segment, settings json.RawMessage) (out []Subtask) {
 	for i, seg := range segs {
 		n := len(out)

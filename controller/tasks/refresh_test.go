@@ -22,10 +22,11 @@ func TestBorrowedKey(t *testing.T) {
 	f("s", "AES256", "", true)
 	f("s", "aws:kms", "one", false)
 	f("s", "", "", false)
-	f("", "aws:kms", "alias/one", false) // the segment does not share another table's file
+	f("", "aws:kms", "alias/one", false) // a segment that owns its file is never reported
 }
 
-// The state machine rejects a swap that mixes batch segments with stream or SQL segments.
+// Segments from batch loads must be rewritten in their own subtasks. The state machine does not let
+// one subtask replace them together with segments from a stream or from SQL writes.
 func TestRewriteKeepsSourcesApart(t *testing.T) {
 	units := Rewrite(1, []*pb.Segment{{Partition: 0}, {Partition: 1}, {Partition: clusterstate.WritePartition}, {Partition: clusterstate.LoadPartition}, {Partition: clusterstate.LoadPartition}}, nil)
 	if len(units) != 3 || len(units[0].Replaces) != 2 || len(units[2].Replaces) != 2 {

@@ -43,8 +43,8 @@ type Mark struct {
 	Table uint32 `json:"table"`
 	Type  string `json:"type"`
 	Value string `json:"value"`
-	// Was is the watermark at planning time. If it changes before the subtask starts, the subtask
-	// is obsolete.
+	// Was is the watermark's value when the subtask was planned. If the watermark has a different
+	// value by the time the subtask would start, the subtask is obsolete.
 	Was string `json:"was,omitempty"`
 }
 
@@ -59,7 +59,7 @@ type Plan struct {
 type Scope struct {
 	State *state.State
 	Now   time.Time
-	// Table is nil for cluster-wide tasks.
+	// Table is the table to plan the task for. It is nil for cluster-wide tasks.
 	Table *pb.Table
 	Def   *schema.Table
 	// Settings is the table's task config, with any overrides from a manual request.

@@ -102,7 +102,8 @@ type Defaulter struct {
 	err   error
 }
 
-// maxResolvedBytes limits a value with its defaults.
+// maxResolvedBytes limits the encoded size of an Avro value after the reader schema's defaults have
+// been inserted.
 const maxResolvedBytes = 64 << 20
 
 var errTruncated = errors.New("a value is truncated")

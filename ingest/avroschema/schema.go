@@ -45,7 +45,7 @@ type Type struct {
 	Items            *Type   // element type of an array, or value type of a map
 	Options          []*Type // branches of a union
 	Logical          string
-	Scale, Precision int      // set for a decimal
+	Scale, Precision int      // fractional and total digits of a decimal logical type
 	ConnectName      string   // the name of the Kafka Connect logical type
 	Symbols          []string // symbols of an enum
 	Size             int      // byte length of a fixed type

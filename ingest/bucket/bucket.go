@@ -32,7 +32,7 @@ type Source struct {
 	store  objstore.Store // rooted at the S3 bucket, not at the prefix
 	queue  *queue         // SQS queue of S3 event notifications; nil if none is configured
 	ledger *ledger
-	events ingest.Events // may be nil
+	events ingest.Events // notified of read retries; may be nil
 
 	mu        sync.Mutex // guards the fields below
 	nextList  time.Time

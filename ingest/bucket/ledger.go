@@ -54,11 +54,11 @@ const (
 // INVARIANT: a file appears in at most one entry, despite concurrent writers and crashes. A writer
 // creates entry n with PutIfAbsent, and only after it has applied all earlier entries.
 type ledger struct {
-	store  objstore.Store // nil for an in-memory ledger
+	store  objstore.Store // persists the entries; nil keeps them in memory only
 	prefix string
 	// ioLock serializes catch-up and appends. It is a channel so that waiting can be canceled.
 	ioLock      chan struct{}
-	summaryRead bool // guarded by ioLock
+	summaryRead bool // true once readSummary has run; guarded by ioLock
 
 	mu      sync.Mutex // guards the fields below
 	entries uint64

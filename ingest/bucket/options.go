@@ -19,7 +19,7 @@ import (
 // options are the properties of a stream that this source understands.
 type options struct {
 	bucket, prefix string
-	glob           string // matched against the whole key; optional
+	glob           string // pattern that the whole S3 object key must match; "" matches all
 	s3             objstore.Options
 	files          file.Options
 	poll           time.Duration // listing interval
@@ -48,7 +48,9 @@ func propertyOf(key string) string {
 
 // KnowsProperty reports whether the source reads the stream property with this key.
 func KnowsProperty(key string) bool {
-	known, _ := new(options).set(propertyOf(key), "") // Only the name matters here.
+	// Set the property on throwaway options to find out whether its name is recognized. An error
+	// about the empty value is irrelevant.
+	known, _ := new(options).set(propertyOf(key), "")
 	return known
 }
 

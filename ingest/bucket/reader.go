@@ -33,7 +33,7 @@ type reader struct {
 	batches      chan *ingest.RawBatch // closed when run has ended
 	err          error                 // result of run; valid once batches is closed
 	stop         context.CancelFunc
-	lastResponse atomic.Int64 // ns since 1970, 0 for never
+	lastResponse atomic.Int64 // time of the last successful read or poll, in Unix ns; 0 if none
 
 	// Owned by the run goroutine.
 	at      position

@@ -15,16 +15,17 @@ type avroRows struct {
 	d    *jsonDecoder
 	in   AvroReader
 	root avroStep
-	// envelope is set for Debezium change events.
+	// envelope is the plan for decoding Debezium change events, or nil for plain rows.
 	envelope *avroEnvelope
-	// defaults is set if the reader schema adds fields to the records.
+	// defaults inserts the default values of fields that only the reader schema has. It is nil if
+	// there are no such fields.
 	defaults *avroschema.Defaulter
 }
 
 // avroStep is the decoding plan for one position in the schema.
 type avroStep struct {
 	typ  *avroschema.Type
-	node *node // nil if the value is skipped
+	node *node // path trie node whose columns receive the value; nil skips the value
 	// children are the plans for record fields or union branches.
 	children []avroStep
 }

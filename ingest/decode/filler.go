@@ -21,7 +21,7 @@ import (
 // list becomes a one-element list. A Filler is not safe for concurrent use.
 type Filler struct {
 	t      *target // builds the field's column
-	e      *target // receives scalars: t, or t.elem for a list
+	e      *target // appends single values: t itself, or t.elem if the column is a list
 	ticks  *timeParser
 	inList bool
 	buf    []byte

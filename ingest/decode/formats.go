@@ -127,8 +127,8 @@ func (t *target) rejection(reason string) string {
 
 // endRow finishes a row whose values were appended through Fillers.
 func (d *jsonDecoder) endRow() string {
-	// Fillers do not count the filled columns. Reset the count, so that end checks every column for
-	// a missing value.
+	// Values appended through a Filler do not update the row's count of filled columns. Zero the
+	// count, so that d.end checks every column for a missing value.
 	d.root.at.filled = 0
 	if !d.end(d.root.at) {
 		return d.reason()

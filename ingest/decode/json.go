@@ -50,19 +50,19 @@ type jsonDecoder struct {
 	value   []byte
 	rowsPer []uint32
 	filled  []bool
-	runs    []column.Encoded // nil unless Options.Runs is set
+	runs    []column.Encoded // output columns for Decoded.Runs; nil unless Options.Runs is set
 
-	// plain decodes values without a registry schema and is nil for JSON. readers caches one reader
-	// per registry schema.
+	// plain decodes records that carry no schema registry ID. It is nil if those records are JSON.
+	// readers caches a reader for each schema from the registry.
 	plain   valueReader
 	readers map[*ingest.WriterSchema]valueReader
-	// changes is nil unless the records are Debezium's change events.
+	// changes decodes Debezium change events. It is nil for other record formats.
 	changes *debezium
 	avro    schema.AvroResolution
 
 	file   fileBinding  // describes the file that the current record comes from
-	parser jsonb.Parser // reset for each record
-	typed  Filler       // reused by fromTyped
+	parser jsonb.Parser // converts jsonb values; its growth limit is reset for each record
+	typed  Filler       // scratch Filler that converts typed values read from files
 }
 
 // NewJSON returns a JSON decoder for a schema. It fails on unsupported column types and paths.
@@ -245,7 +245,8 @@ func (d *jsonDecoder) decodeRecord(r *ingest.Record) string {
 	}
 	d.record, d.failed, d.parser = r, nil, jsonb.Parser{}
 	switch {
-	case r.Schema != nil && r.Schema.GlueID != "": // package payload has removed the header
+	case r.Schema != nil && r.Schema.GlueID != "":
+		// Package payload has already stripped the AWS Glue Schema Registry header.
 		return d.readerOf(r.Schema).read(b)
 	case r.Schema != nil:
 		return d.readerOf(r.Schema).read(b[ingest.FrameBytes:])

@@ -2,7 +2,8 @@ package decode
 
 import "github.com/alluviumdb/alluvium/internal/schema"
 
-// nullProbePrefix marks the name of a null probe. No column name contains NUL.
+// nullProbePrefix starts the name of each synthetic field that NullProbe creates. Column names
+// cannot contain NUL, so the names never collide.
 const nullProbePrefix = "\x00"
 
 // NullProbe returns a boolean field that reads the same part of a JSON or CSV record as f. The probe

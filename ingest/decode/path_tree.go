@@ -26,8 +26,8 @@ type node struct {
 	// unnested array. unnests is true if the subtree contains such an array.
 	leaves  []*target
 	unnests bool
-	// row is the serial number (level.stamp) of the row in which this key was last seen. It detects
-	// duplicate keys.
+	// row identifies the last row (by its level.stamp) that contained this JSON key. If it is the
+	// current row when the key is read, the key is a duplicate.
 	row uint64
 
 	next, first *node

@@ -40,7 +40,8 @@ type protobufRows struct {
 	// last caches the latest record's message type, and lastIndex its encoded message index.
 	last      *protoMessage
 	lastIndex []byte
-	// glue is true if the message index is a position in byName, as Glue's serializer writes it.
+	// glue is true for records from the AWS Glue serializer. Such a record selects its message type
+	// by an index into byName, which lists all message types sorted by full name.
 	glue   bool
 	byName []protoreflect.MessageDescriptor
 }
@@ -62,7 +63,7 @@ type wantedField struct {
 }
 
 type protoField struct {
-	name, key              []byte // key is the name as JSON, with the colon
+	name, key              []byte // the field's name, and its JSON form "name":
 	number                 protowire.Number
 	kind                   protoreflect.Kind
 	wire                   protowire.Type
@@ -361,7 +362,7 @@ func (r *protobufRows) readMessageIndex(b []byte) (m *protoMessage, rest []byte,
 	}
 	in, steps := r.file.Messages(), next()
 	for k := int64(0); k < max(steps, 1); k++ {
-		at := steps // an empty path selects the first message
+		at := steps // with zero indexes in the prefix, select the file's first message type
 		if steps > 0 {
 			at = next()
 		}

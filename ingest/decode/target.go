@@ -27,7 +27,7 @@ const (
 	opText
 	opJSON
 	opBytes
-	opUUID         // 16 bytes
+	opUUID         // UUID as 16 raw bytes
 	opRowOperation // PUT, DELETE or CLOSE: the operation column of a temporal table
 	opSQL          // a type without a JSON form; see Options.ParseSQL
 )
@@ -75,8 +75,9 @@ type target struct {
 
 	verbatim  bool // json column that keeps its whitespace (Options.VerbatimJSON)
 	unchecked bool // jsonb column that is exempt from jsonb.Check (Options.UncheckedJSONB)
-	// parser is shared by all jsonb values of a record. It is nil if the column is unchecked or
-	// belongs to a standalone Filler.
+	// parser converts JSON text to jsonb. All jsonb values of a record share it, so that
+	// jsonb.MaxGrowth applies to the whole record. It is nil if the column is exempt from
+	// jsonb.Check or is filled without a decoder (see NewFiller).
 	parser *jsonb.Parser
 }
 

@@ -32,9 +32,9 @@ const (
 // AuditLog is the hash chain of audit entries. Recent blocks are stored inline, and archived blocks
 // refer to the deep store.
 type AuditLog struct {
-	blocks sortedmap.Map[*pb.AuditBlock] // keyed by the number of the block's last entry
+	blocks sortedmap.Map[*pb.AuditBlock] // batches of audit entries, by last entry number
 	marks  sortedmap.Map[*pb.UsageMark]  // latest report of each source process, for deduplication
-	head   *pb.AuditHead                 // nil before the first entry
+	head   *pb.AuditHead                 // current end of the hash chain; nil while the log is empty
 }
 
 // Head returns the head of the audit log, or nil if the log is empty.

@@ -44,8 +44,9 @@ func usageKey(r *pb.UsageRow) string {
 
 // Usage totals resource consumption by period, table, tenant and user.
 type Usage struct {
-	rows  [usageSpans]sortedmap.Map[*pb.UsageRow] // by span and usageKey
-	marks sortedmap.Map[*pb.UsageMark]            // latest report of each source process, for deduplication
+	// rows holds the hourly, daily and monthly totals, by period start, table, tenant and user.
+	rows  [usageSpans]sortedmap.Map[*pb.UsageRow]
+	marks sortedmap.Map[*pb.UsageMark] // latest report of each source process, for deduplication
 }
 
 // Rows iterates over the monthly, daily and hourly usage rows, each oldest first.

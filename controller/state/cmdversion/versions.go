@@ -42,8 +42,8 @@ const WithBackups = 5
 // unavailable.
 const WithEncryption = 6
 
-// WithAncestors is the version that adds manifests of temporal and hybrid tables, and multipart
-// commands.
+// WithAncestors is the command version that allows backups and clones of temporal and hybrid tables
+// (see Table.Ancestors), and commands that span several log entries.
 const WithAncestors = 6
 
 // WithAudit is the version that adds the audit log and per-user usage.
@@ -59,8 +59,11 @@ const WithBackfill = 6
 // WithPrivileges is the version in which users are roles, and objects have owners, grants and policies.
 const WithPrivileges = 6
 
-// WithErasure is the version that adds purges of upsert tables, wiping of shared files and logical
-// tables, and requires the last administrator to keep a password.
+// WithErasure is the command version that adds:
+//   - purging rows from upsert tables;
+//   - wipe jobs, which erase leftover copies of purged rows from shared files;
+//   - logical tables;
+//   - the rule that the last administrator must keep a password.
 const WithErasure = 7
 
 // WithLateRows is the version in which servers can mark superseded rows of upsert and dedup tables
@@ -71,7 +74,8 @@ const WithLateRows = 8
 // catalog definitions.
 const WithDefinitions = 8
 
-// WithBuckets is the version that adds tables with several write partitions.
+// WithBuckets is the command version that lets a table spread its SQL writes over several
+// partitions, called buckets.
 const WithBuckets = 8
 
 // WithSealedHybrids is the version in which a table with unsealed SQL writes cannot become hybrid.
@@ -340,8 +344,8 @@ var fields = map[protoreflect.FullName]uint32{
 	"alluvium.v1.Partition.purged_index":       WithErasure,
 	"alluvium.v1.Partition.staged_from_micros": WithErasure,
 
-	// Proposers may always set these two fields, because commit_writes ignores them unless the
-	// command has version WithCommitKeys.
+	// key_hashes and read_keys need no minimum version, because the commit_writes command ignores
+	// them unless its version is at least WithCommitKeys.
 	"alluvium.v1.WriteBlock.key_hashes":      0,
 	"alluvium.v1.CommitInfo.read_keys":       0,
 	"alluvium.v1.SnapshotRecord.commit_keys": WithCommitKeys,
@@ -431,7 +435,8 @@ func versionForValues(cmd *pb.Command) uint32 {
 		return WithPrivileges
 	}
 	if slices.ContainsFunc(cmd.GetResumePartitions().GetPartitions(), schema.IsWritePartition) {
-		// Resuming a partition that receives SQL writes abandons rows that were written to it.
+		// Resuming a stopped partition that receives SQL writes discards committed rows. Older
+		// command versions support resuming only stream partitions.
 		return WithHorizons
 	}
 	for _, w := range cmd.GetCommitWrites().GetTables() {

@@ -42,7 +42,8 @@ func (l *Log) Entities(yield func(*pb.Change) bool) bool {
 // it changed.
 func (l *Log) AddRun(r *pb.CommitRun) {
 	l.runs.Set(sortedmap.Key64(r.GetLast()), r)
-	// If the log already had the run's commits, their definitions were added with them.
+	// Apply the catalog definitions in r only if its commits are new to this log. Otherwise they
+	// were applied when the individual commits were added.
 	if r.GetLast() > l.head {
 		l.addDefinitions(r.Definitions)
 	}

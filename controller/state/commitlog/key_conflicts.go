@@ -23,11 +23,11 @@ func keysID(commit uint64, table uint32) string {
 // AddKeys stores the key hashes of a commit.
 func (l *Log) AddKeys(k *pb.CommitKeys) { l.keys.Set(keysID(k.GetCommit(), k.GetTableId()), k) }
 
-// recordKeys stores the key hashes of a new commit, and drops hashes that are keyWindow commits
-// old.
+// recordKeys stores the hashes of the row keys that a new commit wrote, for conflict detection, and
+// drops hashes that are keyWindow commits old.
 //
-// INVARIANT: hashes are stored only if the commit did nothing to the table but add rows with these
-// keys. A batch command may contain DDL, so no hashes are stored for its commit.
+// INVARIANT: a table's hashes are stored only if the commit did nothing to the table but add rows
+// with these keys. A batch command may contain DDL, so no hashes are stored for its commit.
 func (l *Log) recordKeys(e logentry.Entry, c *pb.Commit) {
 	if c.Number > keyWindow {
 		for _, k := range slices.Collect(sortedmap.Values(l.keys, sortedmap.Key64(c.Number-keyWindow))) {
@@ -42,8 +42,8 @@ func (l *Log) recordKeys(e logentry.Entry, c *pb.Commit) {
 			continue
 		}
 		if i > 0 && c.Tables[i-1].TableId == t.TableId {
-			// c.Tables has one entry per bucket, but the hashes stored for the first entry cover
-			// the whole table.
+			// c.Tables lists a table once per bucket (hash partition). The key hashes of the whole
+			// table were already stored for its first entry.
 			continue
 		}
 		if hashes := writtenKeys(e.Command.GetCommitWrites(), t.TableId); len(hashes) > 0 {

@@ -19,17 +19,25 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Log holds the recent commits in full and older commits as archived runs.
+// Log is the commit history of the temporal tables. It holds recent commits in full. Older commits
+// are archived as runs, each a compact summary of consecutive commits.
 type Log struct {
-	commits    sortedmap.Map[*pb.Commit]        // unarchived commits, by number
-	runs       sortedmap.Map[*pb.CommitRun]     // archived commits, by last number
-	packed     sortedmap.Map[*pb.CommitRecords] // compressed commits of runs, by first commit number
-	keys       sortedmap.Map[*pb.CommitKeys]    // key hashes of recent commits, by number and table
-	tokens     sortedmap.Map[uint64]            // commit numbers by idempotency token
-	lastChange sortedmap.Map[uint64]            // latest commit by table ID
+	commits sortedmap.Map[*pb.Commit] // unarchived commits, by number
+	// runs holds the summaries of archived commit ranges, by last commit number.
+	runs sortedmap.Map[*pb.CommitRun]
+	// packed holds the compressed records of archived commits that are not stored in the deep
+	// store, by first commit number.
+	packed sortedmap.Map[*pb.CommitRecords]
+	// keys holds the hashes of the row keys that recent commits wrote, by commit number and table.
+	// They are used to detect conflicts.
+	keys       sortedmap.Map[*pb.CommitKeys]
+	tokens     sortedmap.Map[uint64] // commit numbers by idempotency token
+	lastChange sortedmap.Map[uint64] // number of each table's latest commit, by table ID
 	head       uint64
 
-	definitions clusterstate.Definitions // as of head; never modified in place
+	// definitions holds the catalog definitions as of the latest commit. Earlier states share the
+	// map, so it is never modified in place.
+	definitions clusterstate.Definitions
 }
 
 // Head returns the number of the latest commit, or 0.
@@ -128,7 +136,8 @@ func adoptLegacyDigests(was, is []*pb.TableCommit) {
 	}
 }
 
-// contentOf returns the clusterstate.CommitContent of a commit. It covers temporal tables only.
+// contentOf returns the hash of a commit's changes to temporal tables, which is used to recognize a
+// retry of the commit. It returns nil if the hash is unknown.
 func (l *Log) contentOf(number uint64) []byte {
 	if c := l.Commit(number); c != nil {
 		return clusterstate.CommitContent(c.Tables)

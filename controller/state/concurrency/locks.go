@@ -23,7 +23,7 @@ import (
 // A command carries all locks that its session holds rather than a difference, and commands are
 // numbered. A command that is repeated or arrives late therefore cannot undo a later one.
 type Locks struct {
-	leases sortedmap.Map[*pb.LockLease] // by ID
+	leases sortedmap.Map[*pb.LockLease] // each broker's lease and its sessions' locks, by lease ID
 }
 
 // lockOwner identifies a session.

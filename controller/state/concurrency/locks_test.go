@@ -32,7 +32,7 @@ func TestLateLockCommands(t *testing.T) {
 	update(3, nil, pb.LockOutcome_LOCK_GRANTED)
 	update(1, request, pb.LockOutcome_LOCK_STALE)
 	update(5, &pb.SessionLocks{Session: 2, Wanted: lock}, pb.LockOutcome_LOCK_GRANTED)
-	update(4, nil, pb.LockOutcome_LOCK_GRANTED) // a renewal from before session 2 existed
+	update(4, nil, pb.LockOutcome_LOCK_GRANTED) // a delayed lease renewal must not drop session 2's lock
 	update(6, &pb.SessionLocks{Session: 3, Wanted: lock}, pb.LockOutcome_LOCK_BUSY)
 
 	e.Command.TimeMicros = 1e9

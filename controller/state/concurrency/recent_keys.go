@@ -8,19 +8,20 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
 )
 
-// RecentKeys enforces unique and foreign keys optimistically. A broker checks keys against its
-// snapshot, and RecentKeys against the commits since. The state has no rows, so it keeps hashes of
-// recently written keys. A hash collision causes only a retry.
+// RecentKeys enforces unique and foreign key constraints with optimistic concurrency control. A
+// broker checks a transaction's keys against the rows in its snapshot. At commit, RecentKeys checks
+// them against the writes committed after that snapshot. The cluster state contains no rows, so
+// RecentKeys stores hashes of recently written keys. A hash collision causes only a retry.
 type RecentKeys struct {
-	keys sortedmap.Map[*pb.WrittenKeys] // by commitKey
+	keys sortedmap.Map[*pb.WrittenKeys] // key hashes of each recent write, by table and first row
 }
 
 func commitKey(tableID uint32, firstSeq uint64) string {
 	return sortedmap.Key32(tableID) + sortedmap.Key64(firstSeq)
 }
 
-// MaxRecentKeys limits the hashes kept per table. A transaction whose snapshot predates them must
-// retry.
+// MaxRecentKeys limits the number of key hashes retained per table. A transaction whose snapshot is
+// older than the retained hashes cannot be checked for conflicts and must retry.
 const MaxRecentKeys = 1 << 17
 
 // Check returns a conflict if a concurrent commit may have inserted one of the new keys or
@@ -52,8 +53,9 @@ func (r *RecentKeys) Check(tab *pb.Table, p *pb.Partition, w *pb.KeyWrites, writ
 	return nil
 }
 
-// Record records the keys of new rows for later conflict checks. It updates the counters in p. p and
-// written are as in Check.
+// Record stores the key hashes of new rows for later conflict checks. p is the table's first write
+// partition (bucket 0), whose counters Record updates. written is the number of rows ever written
+// to the table.
 func (r *RecentKeys) Record(tab *pb.Table, p *pb.Partition, w *pb.KeyWrites, written uint64) {
 	if w != nil {
 		r.add(p, &pb.WrittenKeys{TableId: tab.Id, FirstSeq: written, Hashes: w.Hashes, Any: w.Any, Refers: w.Refers})

@@ -17,7 +17,7 @@ import (
 // therefore split into parts that interleave with other entries, and a final small entry applies
 // them atomically.
 type Parts struct {
-	byKey sortedmap.Map[*pb.CommandPart] // by partKey
+	byKey sortedmap.Map[*pb.CommandPart] // parts received so far, by command key and part number
 }
 
 // partTTL is the age at which the parts of an unfinished command count as abandoned.

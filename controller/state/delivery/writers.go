@@ -20,7 +20,7 @@ type Writers struct {
 // Deduplicate reports whether c was already applied, and otherwise records it.
 func (ws *Writers) Deduplicate(e logentry.Entry, c *pb.CommitWrites) bool {
 	if c.Writer == "" {
-		return false // deduplicated by Command.Key instead
+		return false // a commit without a writer ID is deduplicated by its idempotency key
 	}
 	old, _ := ws.byID.Get(c.Writer)
 	if old == nil {

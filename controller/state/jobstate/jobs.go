@@ -36,8 +36,8 @@ func JobStatusName(s pb.JobStatus) string { return strings.TrimPrefix(s.String()
 
 // Tracker holds the jobs and loads.
 type Tracker struct {
-	jobs     sortedmap.Map[*pb.Job]  // by number
-	loads    sortedmap.Map[*pb.Load] // by ID
+	jobs     sortedmap.Map[*pb.Job]  // open and recently finished jobs, by job number
+	loads    sortedmap.Map[*pb.Load] // batch loads and subtask attempts, by load ID
 	loadKeys sortedmap.Map[uint64]   // ID of the latest load, by loadKey
 }
 

@@ -20,7 +20,8 @@ func (w *Tracker) Load(id uint64) *pb.Load {
 // Loads iterates over the loads, oldest first.
 func (w *Tracker) Loads() iter.Seq[*pb.Load] { return sortedmap.Values(w.loads, "") }
 
-// JobLoads iterates over a job's subtask attempts, oldest first.
+// JobLoads iterates, oldest first, over the loads of a background job. Each load records one
+// attempt to run one of the job's subtasks.
 func (w *Tracker) JobLoads(job uint64) iter.Seq[*pb.Load] {
 	return func(yield func(*pb.Load) bool) {
 		for _, l := range sortedmap.From(w.loads, sortedmap.Key64(job)) {

@@ -32,7 +32,8 @@ type Map struct {
 	// pending indexes the segments that are not in the deep store yet. retired indexes the segments
 	// that were replaced or deleted, but are retained for snapshot reads.
 	pending, retired treemap.Map[segmentKey, struct{}]
-	// loading is set between Load and FinishLoad.
+	// loading collects the segments of a snapshot for bulk indexing. It is nil except between Load
+	// and FinishLoad.
 	loading *segmentLoad
 }
 
@@ -162,7 +163,7 @@ func (m *Map) Set(seg *pb.Segment) {
 	at := segmentKey{positionOf(seg), seg.Name}
 	e := m.entryOf(seg, m.Len())
 	if old == nil {
-		at.name = strings.Clone(seg.Name) // do not retain the message's memory
+		at.name = strings.Clone(seg.Name) // copy, so that the index does not keep seg's memory alive
 		m.byName = treemap.Set(m.byName, sortedmap.Key(at.name), at.position)
 	}
 	m.byKey = treemap.Set(m.byKey, at, e)

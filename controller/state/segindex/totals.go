@@ -11,8 +11,12 @@ import (
 // Totals counts the segments and bytes assigned to each server. It is derived from the segments, so
 // snapshots do not store it.
 type Totals struct {
-	held      sortedmap.Map[Held]     // by table ID and instance; table 0 stands for all tables
-	unsettled sortedmap.Map[struct{}] // by segment name
+	// held is the number and size of the segments assigned to each instance, by table ID and
+	// instance. Table ID 0 holds the sum over all tables.
+	held sortedmap.Map[Held]
+	// unsettled is the set of names of the segments that are moving, have no replica, or are served
+	// by only some of their replicas.
+	unsettled sortedmap.Map[struct{}]
 }
 
 // Held totals the segments assigned to an instance.

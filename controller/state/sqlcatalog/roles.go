@@ -22,7 +22,7 @@ import (
 // could break: an administrator remains, membership has no cycles, and no grant names a dropped
 // role, whose privileges a new role of that name would inherit.
 type Roles struct {
-	users sortedmap.Map[*pb.User] // by name
+	users sortedmap.Map[*pb.User] // users and roles, by name
 }
 
 // Get returns the user with that name, nil if there is none.
@@ -58,8 +58,8 @@ func (r *Roles) Put(e logentry.Entry, c *pb.PutUser, objects *Objects) (proto.Me
 		return nil, apierr.Conflict("role %q was modified concurrently", name)
 	case c.Deleted && !access.RequiresAuth(old):
 		return nil, r.drop(e, old, objects)
-	// A role that does not turn on authentication may be stored even if there is no administrator,
-	// as in a demo cluster.
+	// Skip the check that an administrator remains if the role does not make the cluster require
+	// authentication (see access.RequiresAuth). A demo cluster, for example, has no administrator.
 	case !c.Deleted && !access.RequiresAuth(c.User) && !old.GetAdmin():
 	case e.Command.Version >= 2 && (c.Deleted || !permanentAdmin(e, c.User)) && !r.otherAdmin(e, name):
 		if c.Deleted {

@@ -20,7 +20,7 @@ import (
 // brokers. A broker that serves either table of a hybrid table gets both.
 type BrokerFilter struct {
 	self *pb.Instance    // the watching broker; used until it is registered in the state
-	has  map[uint32]bool // tables that the broker has
+	has  map[uint32]bool // IDs of the tables whose full metadata the broker has received
 	// lingering maps each table that the broker keeps only for a grace period to the time at which
 	// it was unassigned.
 	lingering map[uint32]time.Time
@@ -67,7 +67,7 @@ func (f *BrokerFilter) pass(c *pb.Change) bool {
 	case *pb.Change_History:
 		return f.has[e.History.TableId]
 	case *pb.Change_Schema, *pb.Change_WriteBlock:
-		return false // tables embed their schema, and only servers read blocks
+		return false // brokers get schemas as part of tables, and never read write blocks
 	case *pb.Change_Instance:
 		f.all = f.all || e.Instance.Id == f.self.Id
 	}

@@ -63,10 +63,10 @@ func (i Interest) Filter(s State, c *pb.Change, before *pb.Segment) []*pb.Change
 	return nil
 }
 
-// backlog returns the blocks and earlier segments that a server needs when it starts to consume
-// seg's partition. It returns nil if seg was just opened and the server holds the preceding
-// segment, because the server then has them already. That shortcut does not apply if seg was
-// reassigned to the server.
+// backlog returns the changes that tell a server about the SQL write blocks and earlier segments of
+// seg's partition, for when the server starts to consume that partition. opened is true if seg is
+// new, as opposed to reassigned. If seg is new and the server holds the preceding segment, the
+// server is up to date and backlog returns nil.
 func (i Interest) backlog(s State, seg *pb.Segment, opened bool) (out []*pb.Change) {
 	for last := range s.SegmentIndex().At(seg.TableId, seg.Partition, seg.Sequence-1) {
 		if opened && segindex.Holds(last, i.Server) {
@@ -86,7 +86,8 @@ func (i Interest) backlog(s State, seg *pb.Segment, opened bool) (out []*pb.Chan
 	return out
 }
 
-// Entities yields the watcher's snapshot. It does not scan unrelated durable segments.
+// Entities yields the part of the cluster state that the watcher receives at the start of a watch.
+// For a server, it uses indexes to avoid scanning segments that the server does not need.
 func (i Interest) Entities(s State, yield func(*pb.Change) bool) {
 	if i.Broker != nil {
 		i.Broker.entities(s, yield)
@@ -108,10 +109,14 @@ func All(s State) iter.Seq[*pb.Change] {
 	return func(yield func(*pb.Change) bool) { Interest{}.Entities(s, yield) }
 }
 
-// others iterates over the segments that a server watches but does not hold.
+// others iterates over the segments that the watching server must know about although it is not one
+// of their replicas: all segments that are not in the deep store yet, and the earlier segments of
+// the partitions that it consumes.
 func (i Interest) others(s State) func(yield func(*pb.Segment) bool) {
 	return func(yield func(*pb.Segment) bool) {
-		var last [2]uint32 // table ID and partition+1 of the partition whose durable segments were sent last
+		// last prevents yielding a partition's segments twice. It holds the table ID and the
+		// partition number plus one, so that the zero value matches no partition.
+		var last [2]uint32
 		for seg := range s.SegmentIndex().Pending() {
 			if !segindex.Holds(seg, i.Server) {
 				if !yield(seg) {
@@ -157,7 +162,9 @@ func (i Interest) blocks(s State) iter.Seq[*pb.WriteBlock] {
 func deletedEntities(s State, yield func(*pb.Change) bool) bool {
 	gone := map[uint32]bool{}
 	for seg := range s.Deleted() {
-		if seg.TableId != 0 && s.Table(seg.TableId) == nil { // a deleted entry with table ID 0 is a backup file
+		// Collect the IDs of dropped tables. Table ID 0 marks a backup's file, which belongs to no
+		// table.
+		if seg.TableId != 0 && s.Table(seg.TableId) == nil {
 			gone[seg.TableId] = true
 		}
 		if !yield(&pb.Change{Deleted: true, Entity: &pb.Change_Segment{Segment: seg}}) {

@@ -30,7 +30,7 @@ const (
 	TimeValue                       // an ISO 8601 string
 	TimestampValue                  // an ISO 8601 string, in UTC if it has no offset
 	Float32Value                    // a number, or a string for NaN and the infinities
-	Float64Value                    // as Float32Value
+	Float64Value                    // a number, or a string for NaN and the infinities
 )
 
 // ValueType is the type of a value in a file. Types may be recursive.

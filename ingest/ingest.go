@@ -271,8 +271,8 @@ type Events interface {
 // schema's fields, plus the rejected records.
 type Decoded struct {
 	Rows column.Batch
-	// Runs, if not nil, replaces Rows.Cols with columns that may be dictionary-encoded. Rows.N
-	// remains valid.
+	// Runs, if not nil, holds the decoded columns, possibly dictionary-encoded, and the caller must
+	// read it instead of Rows.Cols. Rows.N is still the row count.
 	Runs []column.Encoded
 	// RecordRows[i] is the number of rows that record i produced (0 if rejected or filtered). It is
 	// nil if every record produced exactly one row.
@@ -299,7 +299,7 @@ const (
 	ChangeUpdate ChangeOp = iota
 	ChangeInsert
 	ChangeDelete
-	ChangeTruncate // decoded as one row without values
+	ChangeTruncate // the source table was truncated; decoded as one row without values
 )
 
 // Change holds the metadata of a change data capture (CDC) event.

@@ -15,8 +15,8 @@ import (
 // consecutive events often have the same timestamp.
 type timeParser struct {
 	kind    schema.TimeFormatKind
-	pattern *timetext.Pattern // FormatSimpleDate
-	loc     *time.Location    // FormatTimestamp: the default time zone
+	pattern *timetext.Pattern // date pattern, if kind is FormatSimpleDate
+	loc     *time.Location    // default time zone, if kind is FormatTimestamp
 	// nanos is the unit of numeric timestamps, in nanoseconds. The unit is a millisecond unless an
 	// EPOCH format specifies another.
 	nanos int64
@@ -93,7 +93,8 @@ func (r *timeParser) number(d jsonscan.Decimal) (micros int64, ok bool) {
 	return v, res != jsonscan.ScaleOverflow
 }
 
-// ticks converts a timestamp to the format's time unit, rounding down. It is the inverse of number.
+// ticks converts Unix microseconds to the format's time unit, rounding down. It reverses the
+// conversion that timeParser.number applies.
 func (r *timeParser) ticks(micros int64) int64 {
 	if r.nanos%1000 == 0 {
 		return floorDiv(micros, r.nanos/1000)

@@ -19,11 +19,13 @@ type level struct {
 	targets []*target
 	next    *level // the nested level, or nil
 
-	row    int    // index of the current element; each column has row or row+1 values
-	stamp  uint64 // serial number of the current element, never reused
+	// row is the index, within the batch, of the element being decoded. A column has row+1 values
+	// if the element has set it, and row values otherwise.
+	row    int
+	stamp  uint64 // unique serial number of the current element, to detect duplicate JSON keys
 	filled int    // number of columns that already have a value for the current element
-	mark   int    // value of row at the start of the current record
-	from   int    // value of row at the start of the current parent element
+	mark   int    // index of the first element of the current record
+	from   int    // index of the first element of the array being decoded
 	// counts[i] is the length of the nested array in element i.
 	counts     []uint32
 	elementIDs []uint32 // element index of each output row, used as dictionary IDs
@@ -36,7 +38,8 @@ type level struct {
 
 var errTwoArrays = errors.New("cannot unnest two independent arrays: all [*] paths must refer to the same array or to arrays nested in it")
 
-// items returns the element node of the array at n, adding a level if necessary.
+// items returns the path tree node for the step [*] below n. On first use it adds an unnesting
+// level, which fails if a sibling array is already being unnested.
 func (d *jsonDecoder) items(n *node) (*node, error) {
 	if n.items != nil {
 		return n.items, nil
@@ -83,8 +86,8 @@ func (l *level) drop() {
 	}
 }
 
-// unnest reads an array whose elements form a level. NULL counts as an empty array, and any other
-// non-array as one element.
+// unnest decodes the JSON array at b[i] into one row per element, and returns the position after
+// the array. NULL counts as an empty array, and any other non-array as one element.
 func (d *jsonDecoder) unnest(b []byte, i int, items *node, depth int) int {
 	switch {
 	case b[i] == 'n':
@@ -150,8 +153,8 @@ func (d *jsonDecoder) end(l *level) bool {
 	return true
 }
 
-// rowsIn returns the number of output rows of each element, starting at index from. below holds
-// these counts for the next level; nil means one row each.
+// rowsIn returns how many output rows each element of l, from index from on, expands to. below
+// holds the same counts for the elements of the nested arrays; nil means one row each.
 func (l *level) rowsIn(from int, below []uint32) []uint32 {
 	if below == nil {
 		return l.counts[from:]
@@ -166,8 +169,8 @@ func (l *level) rowsIn(from int, below []uint32) []uint32 {
 	return sums
 }
 
-// The values that unnesting repeats for one record may use at most repeatedBytesAllowance + maxRepeatFactor ×
-// (record size) bytes.
+// Unnesting an array copies the record's other values into every output row. For one record, these
+// copies may take at most repeatedBytesAllowance + maxRepeatFactor × (record size) bytes.
 const (
 	repeatedBytesAllowance = 16 << 20
 	maxRepeatFactor        = 16
@@ -209,7 +212,8 @@ func (d *jsonDecoder) repeatedBytes(latest bool) (size int) {
 	return size
 }
 
-// overflows reports whether the batch has become too large with the record that was just decoded.
+// overflows reports whether the batch exceeds its limit on decoded bytes or on values, now that
+// record r has been decoded.
 func (d *jsonDecoder) overflows(r *ingest.Record, rows int) bool {
 	size := 0
 	// Measure the decoded size only if it can far exceed the input size. A few bytes in a binary
@@ -243,7 +247,7 @@ func ValueBytes(v *column.Vector, i int) int {
 // per output row.
 func (d *jsonDecoder) repeatOuterValues() {
 	last := len(d.levels) - 1
-	var below []uint32 // output rows per element of the level
+	var below []uint32 // how many output rows each element of d.levels[i] expands to
 	for i := last - 1; i >= 0; i-- {
 		l := d.levels[i]
 		below = l.rowsIn(0, below)
@@ -262,8 +266,8 @@ func (d *jsonDecoder) repeatOuterValues() {
 	}
 }
 
-// rowElements returns, for each output row, the index of the element of this level that it came
-// from. below[i] is the number of output rows of element i.
+// rowElements maps each output row to the index of the element of l that produced it. below[i] is
+// the number of output rows of element i, so [2, 1] gives [0, 0, 1].
 func (l *level) rowElements(below []uint32) []uint32 {
 	if len(l.elementIDs) > 0 {
 		return l.elementIDs
@@ -280,7 +284,8 @@ func (l *level) rowElements(below []uint32) []uint32 {
 	return l.elementIDs
 }
 
-// repeatValues fills t.wide by repeating value i below[i] times.
+// repeatValues expands the column to one value per output row: it fills t.wide with below[i] copies
+// of each value i of t.vec.
 func (t *target) repeatValues(below []uint32) {
 	if t.wide == nil {
 		t.wide = &column.Vector{}

@@ -41,7 +41,7 @@ type avroReader struct {
 
 // avroNode maps one value of a possibly nested Avro record to the table fields that read it.
 type avroNode struct {
-	fields   []int                // indexes of the table fields that receive the value
+	fields   []int                // indexes of the table columns that this Avro value is stored in
 	children map[string]*avroNode // fields of a nested record
 }
 
@@ -413,7 +413,8 @@ func (r *avroReader) readRecord(t *avroschema.Type, n *avroNode, depth int) erro
 	for i := range t.Fields {
 		kid := n.children[t.Fields[i].Name]
 		if kid == nil {
-			// The plan covers a different record type of this union, so skip the field.
+			// Only the first record type of an Avro union is mapped to table fields. This field
+			// belongs to another record type, and an empty node skips it.
 			kid = &avroNode{}
 		}
 		if err := r.value(t.Fields[i].Type, kid, depth+1); err != nil {

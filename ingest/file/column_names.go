@@ -14,7 +14,8 @@ import (
 func fieldPath(f *schema.Field) string {
 	keys, err := decode.PathKeys(f)
 	if err != nil || len(keys) == 0 {
-		// The path has no dotted form. Return it unchanged, which normally matches no column.
+		// The JSON path is not a plain list of object keys, so it cannot be written as a.b.c.
+		// Return it unchanged, which normally matches no column.
 		return f.Path
 	}
 	return strings.Join(keys, ".")

@@ -35,7 +35,7 @@ func (in Input) partitionValue(f *schema.Field, opt decode.Options) (*column.Vec
 // keyCounts counts how often each top-level column name occurs in the sampled rows of one file.
 type keyCounts struct {
 	records int            // number of sampled JSON objects; 1 if the names come from a schema or CSV header
-	byName  map[string]int // keyed by lowercase name
+	byName  map[string]int // occurrences of each lowercase column name
 }
 
 func (k *keyCounts) add(name string) {
@@ -73,7 +73,8 @@ func (f *inferrer) samplePartitions(inputs []Input, sampled []keyCounts) {
 				f.column(p.Key).guess.partition(p.Value)
 				continue
 			}
-			// A file outside the sample is assumed to lack the column if a sampled one does.
+			// Ignore the directory's value if the file has the column itself. A file that was not
+			// sampled is assumed to lack the column if a sampled file lacks it.
 			if i < len(sampled) && !sampled[i].lacks(name) || i >= len(sampled) && !lacking[name] {
 				continue
 			}

@@ -57,7 +57,7 @@ const (
 // sourceColumn is a column discovered in the inputs.
 type sourceColumn struct {
 	name  string   // column name as spelled in the files
-	keys  []string // path within a record
+	keys  []string // object keys that lead to the column in a nested record
 	guess typeGuess
 	rows  int // number of sampled CSV and JSON rows in which the column has a value
 }

@@ -24,11 +24,11 @@ const (
 	// A column with at least minCorrelatedValues distinct values gets no index if it correlates
 	// with an indexed column, as a customer's name does with the customer key.
 	minCorrelatedValues = 100
-	// A column counts as scattered if its sample has at least minScatteredRuns runs of equal
-	// values.
+	// A column counts as scattered (expensive to index) if its sample consists of at least
+	// minScatteredRuns runs of adjacent equal values.
 	minScatteredRuns = 1000
-	// A scattered column with at most maxScannedValues distinct values gets no index, because a
-	// SIMD scan of one-byte dictionary IDs is nearly as fast.
+	// A scattered column (equal values are rarely adjacent) with at most maxScannedValues distinct
+	// values gets no index, because a SIMD scan of its one-byte dictionary IDs is nearly as fast.
 	maxScannedValues = 256
 	// columnsPerIndex limits inverted indexes on scattered columns to one per this many table
 	// columns, which keeps their size in proportion to the table's.
@@ -62,9 +62,9 @@ func (f *inferrer) inverted(s *schema.Schema, stats []columnStats, time int) []s
 	for _, c := range all {
 		name, st := s.Fields[c.field].Name, &stats[c.field]
 		other, same := by[st.firstRowsHash]
-		// A scattered column, whose equal values are rarely adjacent, is expensive to index. Ignore
-		// that for small files, where index size is irrelevant, and for streams, whose first
-		// records understate cardinalities.
+		// An inverted index is large if the column is scattered, that is, if equal values are
+		// rarely adjacent. No column counts as scattered in small files, where index size is
+		// irrelevant, or in streams, whose first records understate cardinalities.
 		scattered := st.runs >= minScatteredRuns && st.rows >= minLookupRows && f.opt.Stream == nil
 		switch {
 		case scattered && len(st.distinct) <= maxScannedValues:

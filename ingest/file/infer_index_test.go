@@ -24,7 +24,7 @@ func TestProposedIndexes(t *testing.T) {
 		name   string
 		typ    schema.TypeID
 		values int
-		firsts uint64 // equal for correlated columns
+		firsts uint64 // columnStats.firstRowsHash; columns with the same hash count as correlated
 	}
 	f := func(rows int, cols []col, want string, notes ...string) {
 		t.Helper()

@@ -32,7 +32,7 @@ const (
 type typeGuess struct {
 	shapes   shape
 	list     bool // some value was a list
-	single   bool // some value was not a list
+	single   bool // at least one sampled value was not a list
 	declared schema.Type
 	mixed    bool // files declare different types
 }

@@ -25,10 +25,12 @@ type jsonReader struct {
 	decoder ingest.Decoder
 	records []ingest.Record
 	todo    []ingest.Record // the part of the records slice that has not been decoded yet
-	fitted  int             // recent batch size for which the decoder did not report TooLarge
-	out     ingest.Decoded
-	state   jsonState
-	rows    int64 // records before the current batch
+	// fitted is a number of records that recently fit the decoder's size limit. The next batch
+	// tries at most twice as many.
+	fitted int
+	out    ingest.Decoded
+	state  jsonState
+	rows   int64 // records before the current batch
 
 	rejected func(*Error) // called for each skipped row (Options.Rejected); may be nil
 }
@@ -156,8 +158,8 @@ type jsonState uint8
 const (
 	jsonStart   jsonState = iota // start of the file: an object or an array of objects
 	jsonObjects                  // the next object in a sequence of top-level objects
-	jsonFirst                    // the array's first object or its end
-	jsonComma                    // a comma or the array's end
+	jsonFirst                    // after the opening bracket: an object or the closing bracket
+	jsonComma                    // after an array element: a comma or the closing bracket
 	jsonObject                   // an object, after a comma
 	jsonEnd                      // end of the file, after the top-level array has closed
 )

@@ -30,7 +30,7 @@ type ParquetFile struct {
 // parquetColumn locates a field's values in the file.
 type parquetColumn struct {
 	defaultValue *column.Vector   // one row that replaces NULLs, or nil
-	node         *parquetfmt.Node // nil if the field is not read from the file
+	node         *parquetfmt.Node // the field's node in the Parquet schema; nil if it is not read from the file
 	// leaf is set if the field is decoded directly from one column chunk. Otherwise the nested
 	// value at node is rebuilt as JSON, and mapKeys is the remainder of the field's path within
 	// that value.

@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// chunkReader converts the pages of one column of one row group to the type of a field. Its memory
-// is reused for other columns.
+// chunkReader decodes a Parquet column chunk (one column of one row group) and converts its values
+// to the type of a table field. Instances are pooled to reuse their buffers.
 type chunkReader struct {
 	p     *ParquetFile
 	field int

@@ -13,7 +13,9 @@ import (
 func (r *chunkReader) readLists(ctx context.Context) error {
 	d, list := &r.pages, r.col.node
 	out := column.New(r.p.schema.Fields[r.field].Type, 0)
-	row, first := int64(-1), r.from // the row being read, and the first row of out
+	// row is the number of the row being read, and first is the number of the first row buffered in
+	// out.
+	row, first := int64(-1), r.from
 	null := false
 	// endRow closes the list being read, and emits out when it is large or complete.
 	endRow := func() error {

@@ -19,7 +19,7 @@ type parquetRows struct {
 	group  int   // the row group to read next
 	next   int64 // first unread row of that row group
 	cols   []*column.Vector
-	at, n  int // cols holds n rows, of which Next has returned the first at
+	at, n  int // index in cols of the next row to return, and number of rows in cols
 	rows   int64
 	batch  column.Batch
 	memory *filemem.Reservation // the memory reserved for cols

@@ -270,8 +270,8 @@ func (r *pinotReader) read(c *pinotColumn) (size int, err error) {
 	f, reason := r.rows.fillers[c.field], ""
 	switch {
 	case null && f.Null() == "":
-		// NULL has been appended. A required field rejects NULL and instead receives, in the cases
-		// below, the default value that Pinot stored.
+		// f.Null has appended the NULL. For a NOT NULL field it fails, and the cases below append
+		// the default value that Pinot stored for the row instead.
 	case size > maxRecordBytes:
 		reason = fmt.Sprintf("value exceeds %d bytes", maxRecordBytes)
 	case c.List:

@@ -110,7 +110,8 @@ func (r *rowFiller) corrupt(format string, args ...any) error {
 	return &Error{Path: r.in.Path, Row: r.row, Err: fileerr.Corruptf(format, args...)}
 }
 
-// bind returns the fields that read each column of the file, and marks these fields as found.
+// bind matches the file's column names to the table's fields. Element i of the result lists the
+// indexes of the fields that read column names[i]. bind also sets r.found for these fields.
 func (r *rowFiller) bind(names []string) [][]int {
 	fields, columns := make([][]int, len(names)), newColumnIndex(names, r.schema)
 	for f := range r.schema.Fields {

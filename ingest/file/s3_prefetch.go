@@ -27,7 +27,7 @@ type Stores struct {
 
 	mu         sync.Mutex
 	open       map[string]objstore.Store
-	prefetched map[string]*fetch // by path
+	prefetched map[string]*fetch // running and completed prefetches, by object path
 }
 
 // fetch is one prefetch. done is closed when data or err is set, and taken when a reader has opened

@@ -44,9 +44,9 @@ func decompressedLimit(fetchBytes int32) int {
 // hold as well. Memory beyond that is leased from the decode pool. If the pool is exhausted, the
 // response ends early; only a first batch that exceeds the fetch size on its own waits for memory.
 type fetchDecompressor struct {
-	// The decompressed size of a batch is not known in advance, so there are two decompressors:
-	// small rejects batches larger than allowance, and large rejects batches larger than limit. The
-	// large decompressor runs only after its memory has been leased.
+	// The decompressed size of a record batch is not known in advance. Decompress first tries
+	// small, which produces at most allowance bytes. If that fails, it reserves memory from the
+	// decode pool and tries large, which produces at most limit bytes.
 	small, large     kgo.Decompressor
 	allowance, limit int64
 	pool             *resource.DecodePool
@@ -55,8 +55,9 @@ type fetchDecompressor struct {
 
 	mu      sync.Mutex
 	current *responseMemory
-	// The client fetches the next response while the caller may still use a batch of the previous
-	// one. While batchInUse is true, polled retains the memory leases of earlier responses.
+	// The Kafka client fetches the next response while the caller of Fetch may still use records of
+	// the previous one. While batchInUse is true, the memory leases of earlier responses are
+	// therefore collected in the polled slice instead of being released.
 	batchInUse bool
 	polled     []*resource.Lease
 }
@@ -107,7 +108,8 @@ func (d *fetchDecompressor) beginResponse() {
 	d.current = &responseMemory{lease: d.pool.NewLease()}
 }
 
-// setBatchInUse records whether the reader's caller holds a batch.
+// setBatchInUse records whether the caller of Fetch may still be using fetched records. Passing
+// false releases the memory of earlier responses.
 func (d *fetchDecompressor) setBatchInUse(inUse bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -133,7 +135,7 @@ func (d *fetchDecompressor) Decompress(src []byte, codec kgo.CompressionCodecTyp
 	d.mu.Unlock()
 	defer func() {
 		if m.lease.Shrink(max(m.used.Load()-d.allowance, 0)); !d.isCurrent(m) {
-			m.lease.Release() // The client has abandoned the response.
+			m.lease.Release() // the Kafka client abandoned this fetch response during decompression
 		}
 	}()
 	if m.used.Load() >= d.limit || !d.reserve(m, d.allowance) {

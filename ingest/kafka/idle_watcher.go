@@ -41,11 +41,13 @@ type watch struct {
 	maxBytes     int32
 	lastResponse *atomic.Pointer[time.Time]
 
-	// ended is done when the watcher or the reader has ended the watch. answered is done after the
-	// first response, or when the watch has ended.
+	// Both contexts serve as signals. ended is canceled when the idleWatcher or the reader stops
+	// watching the partition. answered is canceled at the broker's first response, or together with
+	// ended.
 	ended, answered context.Context
 	end, answer     context.CancelFunc
-	// records is set before the watch ends if the broker has returned records.
+	// records holds the new records that the broker returned for the partition, if any. It is set
+	// before the ended context is canceled.
 	records atomic.Pointer[kmsg.FetchResponseTopicPartition]
 }
 
@@ -64,7 +66,8 @@ func newIdleWatcher(client *kgo.Client, committed bool) *idleWatcher {
 	return &idleWatcher{client: client, committed: committed, watches: map[int32][]*watch{}}
 }
 
-// add includes w in the next request to its partition's leader.
+// add starts watching w's partition for new records, beginning with the next fetch request to the
+// broker that leads the partition.
 func (iw *idleWatcher) add(w *watch) {
 	w.ended, w.end = context.WithCancel(context.Background())
 	w.answered, w.answer = context.WithCancel(w.ended)
@@ -164,7 +167,8 @@ func (iw *idleWatcher) buildRequest(watches []*watch) *kmsg.FetchRequest {
 	return req
 }
 
-// deliver ends w unless the response shows that its partition is still idle.
+// deliver handles one partition of a fetch response. Unless the partition is still idle, it ends
+// the watch w, which hands the partition and any received records back to the reader.
 func (iw *idleWatcher) deliver(w *watch, p *kmsg.FetchResponseTopicPartition, at *time.Time) {
 	end := p.HighWatermark
 	if iw.committed && p.LastStableOffset >= 0 {

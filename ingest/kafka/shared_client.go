@@ -12,7 +12,7 @@ import (
 // same brokers, credentials and isolation level.
 type sharedClient struct {
 	key     clientKey
-	sources int // reference count; guarded by sharedClients.mu
+	sources int // number of Sources that use the client; guarded by sharedClients.mu
 	opts    []kgo.Opt
 	client  *kgo.Client
 	dials   *dialTracker // connection errors of client

@@ -20,7 +20,7 @@ import (
 type topicInfo struct {
 	// id is the formatted topic ID, or "" if the brokers do not support topic IDs.
 	id         string
-	partitions []int32 // ascending
+	partitions []int32 // partition IDs in ascending order
 	rawID      [16]byte
 	leaders    map[int32]partitionLeader
 }
@@ -87,8 +87,8 @@ func (r *reader) identify(ctx context.Context) error {
 	return nil
 }
 
-// replaced returns the ReplacedError for a recreated topic. If the new topic lacks the partition
-// (has is false), its start is offset 0.
+// replaced returns the ReplacedError for a topic that was recreated with the given ID. has reports
+// whether the new topic has the reader's partition. If not, the error's Start is offset 0.
 func (r *reader) replaced(ctx context.Context, id string, has bool) error {
 	e := &ingest.ReplacedError{Was: r.stream, Is: id, Start: encodeOffset(0)}
 	if has {
@@ -151,8 +151,8 @@ func (r *reader) checkMark(ctx context.Context) error {
 	same := false
 	switch {
 	case first == end:
-		// Treat an empty partition as recreated. Restarting from its beginning cannot duplicate
-		// records.
+		// The partition is empty, so there is no record to compare. Assume that the topic was
+		// recreated, which is safe because restarting an empty partition cannot duplicate records.
 	case m.offset < end:
 		rec, err := r.src.recordAt(ctx, r.partition, m.offset)
 		if err != nil {

@@ -41,7 +41,7 @@ const batchRecords = 16384
 // batcher splits a response into batches and deaggregates KPL records. It passes a corrupt
 // aggregate through unchanged for the decoder to reject.
 type batcher struct {
-	response          // the unconsumed records
+	response          // its records are those not yet returned in a batch
 	from     position // where reading starts; may point inside the first KPL aggregate
 	to       position // position after the response's last record
 	hashKeys *hashRange

@@ -82,7 +82,8 @@ func TestBatchesOfAggregatesAreBounded(t *testing.T) {
 
 func TestUserRecordsOfOtherShards(t *testing.T) {
 	inBubble(t, 2, func(b *fixture) {
-		// The MD5 of "a" begins with 0c, that of "b" with 92.
+		// The MD5 of the key "a" (0c...) is in the hash key range of shard 0, and that of "b"
+		// (92...) in the range of shard 1. An explicit HashKey overrides the MD5.
 		b.putOne(string(kpl.Pack([]kpl.Record{
 			{Key: []byte("a"), Data: []byte("0")}, {Key: []byte("b"), Data: []byte("1")},
 			{Key: []byte("b"), HashKey: []byte("7"), Data: []byte("2")}, {Key: []byte("a"), HashKey: []byte(strings.Repeat("2", 39)), Data: []byte("3")},

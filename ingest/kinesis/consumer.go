@@ -23,14 +23,14 @@ type consumer struct {
 	stream *stream
 	name   string // consumer name or ARN
 
-	lock     fifoMutex // guards the next four fields and serializes lookups
+	lock     fifoMutex // guards the next four fields and serializes lookups of the consumer's ARN
 	arn      string
 	identity string // identity of the stream that arn belongs to
 	err      error  // result of the last lookup
 	searched time.Time
 
 	mu      sync.Mutex
-	fanOuts map[string]*fanOut // by shard
+	fanOuts map[string]*fanOut // subscription state of each shard, by shard ID
 }
 
 // lookupRetryInterval is how long a failed consumer lookup is cached.
@@ -49,8 +49,8 @@ func (c *consumer) fanOut(sh *shard) *fanOut {
 	return c.fanOuts[sh.id]
 }
 
-// describe adds to u the number of shards that have a subscription and, if a shard has fallen back
-// to polling, the reason.
+// describe adds the shards that are read through enhanced fan-out to u.PushedShards. If a shard has
+// fallen back to polling, it stores the reason in u.Note.
 func (c *consumer) describe(u *ingest.Usage) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -29,7 +29,9 @@ func (p fastEventProtocol) DeserializeEventMessage(schema *smithy.Schema, known 
 	m, err := eventstream.NewDecoder().Decode(r, *room)
 	switch {
 	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF):
-		return nil, io.EOF // the next subscription resumes after the last complete event
+		// Treat a truncated event as the end of the event stream. No record is lost, because the
+		// next subscription resumes after the last complete event.
+		return nil, io.EOF
 	case err != nil:
 		return nil, err
 	case cap(m.Payload) > cap(*room):
@@ -75,7 +77,8 @@ func extractData(text []byte) (rest []byte, data [][]byte) {
 	}
 }
 
-// salt keeps real record data from being mistaken for a placeholder.
+// salt randomizes the placeholders that extractData substitutes for record data, so that real data
+// is not mistaken for one.
 var salt = rand.Uint64()
 
 func placeholder(i int) []byte { return binary.BigEndian.AppendUint64(nil, salt+uint64(i)) }

@@ -28,11 +28,11 @@ type fanOut struct {
 	shard    *shard
 
 	mu          sync.Mutex    // guards these fields, and those of its subscriptions
-	sub         *subscription // nil while there is none
+	sub         *subscription // the shard's current subscription, or nil
 	notBefore   time.Time     // earliest start of the next subscription
 	fallbackErr error         // why the last subscription ended; cleared by the next event
 	failures    int           // consecutive unexpected errors
-	short       int           // subscriptions in a row that Kinesis ended early
+	short       int           // consecutive subscriptions that lasted less than shortLife
 }
 
 const (
@@ -45,8 +45,9 @@ const (
 	yieldFor = 5 * time.Minute
 	// setUpTime is how long a reader waits for a subscription before it polls.
 	setUpTime = 2 * time.Second
-	// A table briefly has no reader when it starts a new segment. A subscription without readers is
-	// therefore not replaced until reservedFor has passed, and is closed only after lingerFor.
+	// A table closes and reopens its reader for each new segment, and the subscription should
+	// survive this gap. A subscription without readers may therefore be replaced by another only
+	// after reservedFor, and is otherwise closed after lingerFor.
 	reservedFor = time.Second
 	lingerFor   = 15 * time.Second
 )
@@ -95,7 +96,7 @@ func (t *fanOut) begin(identity string, at position) {
 	safego.Go(&st.running, func() error { return t.run(ctx, s, at.start()) }, func(err error) {
 		defer cancel()
 		if ctx.Err() != nil {
-			err = nil // canceled on purpose
+			err = nil // this process canceled the subscription, which is not a failure
 		}
 		t.end(s, err)
 	})
@@ -185,7 +186,8 @@ func (t *fanOut) receive(ctx context.Context, s *subscription, events *kinesis.S
 		}
 		event, ok := e.(*types.SubscribeToShardEventStreamMemberSubscribeToShardEvent)
 		if !ok {
-			return nil, fmt.Errorf("unexpected event type %T", e) // skipping the event could lose records
+			// Fail instead of skipping an unknown event, because it might carry records.
+			return nil, fmt.Errorf("unexpected event type %T", e)
 		}
 		v, now := &event.Value, time.Now()
 		meter.pushed(sizeOf(v.Records), now.Sub(counted))
@@ -194,7 +196,8 @@ func (t *fanOut) receive(ctx context.Context, s *subscription, events *kinesis.S
 		if a.last && len(v.ChildShards) == 0 {
 			return nil, errors.New("invalid SubscribeToShard event: it has neither a continuation sequence number nor child shards")
 		}
-		silence.Stop() // add may block on slow readers
+		// Pause the timer that detects dead connections, because s.add may block on slow readers.
+		silence.Stop()
 		if err := s.add(ctx, a); err != nil || a.last {
 			return nil, err
 		}

@@ -215,8 +215,9 @@ func TestSubscriptionErrors(t *testing.T) {
 				b.expectNoRecords(15*time.Second, r)
 				expect(t, "delay", b.delay("pushed", r), "0s")
 				if b.fake.FailAlways(operation, code); operation != "SubscribeToShard" {
-					// Only SubscribeToShard is called again after a success, so the other
-					// operations cannot fail a second time.
+					// Skip the second round of failures. Once fan-out works, the source calls only
+					// SubscribeToShard again, so an error in another operation would have no
+					// effect.
 					return
 				}
 			}

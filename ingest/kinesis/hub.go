@@ -143,13 +143,16 @@ func (h *Hub) unregister(s *Source) {
 type stream struct {
 	*client
 	summaries summaryCache
-	// Subscriptions outlive their readers, and end with ctx.
+	// ctx bounds the lifetime of enhanced fan-out subscriptions, which can outlive the reader that
+	// started them.
 	ctx     context.Context
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 
-	mu        sync.Mutex
-	users     map[*Source]float64 // each source's limit in reads per second; 0 if unset
+	mu sync.Mutex
+	// users maps each Source that reads the stream to its configured limit in reads per second, or
+	// 0 if it has none.
+	users     map[*Source]float64
 	shards    map[string]*shard
 	consumers map[string]*consumer
 }

@@ -28,7 +28,7 @@ func TestTrimmedRecordsAreReported(t *testing.T) {
 	values, _ := b.read(b.open(0, out.Earliest), 4)
 	expect(t, "values", values, numbers(6, 4))
 
-	// The error is sticky.
+	// Once a reader has reported the data loss, later fetches report it again.
 	gone := b.open(0, stood)
 	b.lost(gone)
 	b.lost(gone)
@@ -53,7 +53,9 @@ func TestIdleShardLosesNothing(t *testing.T) {
 	stood := last.Next
 	var at ingest.Offset
 	for range 3 {
-		b.clock.advance(20 * time.Hour) // the iterators and the last consumed record expire
+		// Each step expires the shard iterators. From the second step on, the last consumed record
+		// is also past the 24-hour retention.
+		b.clock.advance(20 * time.Hour)
 		b.fake.Trim(b.stream, b.clock.Now().Add(-24*time.Hour))
 		next := b.idle(r)
 		if next <= stood || next <= at {

@@ -41,8 +41,9 @@ const (
 	endMark     = 255 // stored instead of the length byte to encode the end of an expired shard
 )
 
-// Values of position.sub that mean "after the record". An aggregate needs its own value, which
-// sorts after its user records.
+// Values of position.sub for the position after a Kinesis record. subAfter is for a plain record.
+// subAfterAll is for a Kinesis Producer Library aggregate, and sorts after the positions of the
+// user records inside it.
 const (
 	subAfter    = 1
 	subAfterAll = math.MaxUint32
@@ -60,14 +61,14 @@ const (
 	atHorizon kind = iota // the trim horizon: the oldest retained record
 	atTime
 	atRecord
-	atEnd // the end of an expired shard
+	atEnd // the end of a closed shard whose records have expired
 )
 
 // position is a decoded offset.
 type position struct {
 	kind   kind
-	millis int64    // set if the kind is atTime
-	seq    *big.Int // set if the kind is atRecord
+	millis int64    // Unix time in milliseconds, if kind is atTime
+	seq    *big.Int // Kinesis sequence number, if kind is atRecord
 	sub    uint32
 	seen   uint32
 }
@@ -181,8 +182,8 @@ func decodeOffset(o ingest.Offset) (position, error) {
 	return p, err
 }
 
-// decodePlace decodes the first part of an offset, as written by place, from its leading number and
-// the remaining bytes.
+// decodePlace decodes the first part of an offset: the trim horizon, timestamp, sequence number or
+// shard end. n is the part's leading 24-byte number, and more holds its remaining bytes.
 func decodePlace(n *big.Int, more []byte) (position, error) {
 	switch {
 	case n.Cmp(smallMark) == 0 && len(more) == wordBytes:

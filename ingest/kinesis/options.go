@@ -62,8 +62,8 @@ const (
 	amazonBytes = 2 << 20
 )
 
-// properties lists the effective properties that accept alternative spellings. It omits
-// shardIteratorType, which works only in Pinot's spelling.
+// properties lists the stream properties that may also be written in SQL style, such as role_arn
+// for roleArn. It omits shardIteratorType, which works only in Pinot's spelling.
 var properties = []string{
 	"region", "endpoint", "accessKey", "secretKey", "roleArn", "externalId", "roleSessionName", "stsEndpoint", "iamRoleBasedAccessEnabled",
 	"maxRecordsToFetch", "requests_per_second_limit", "fanOut", "consumerName", "consumerArn", "checkHashKeys",

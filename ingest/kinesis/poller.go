@@ -44,21 +44,21 @@ type poller struct {
 	shard     *shard
 	identity  string // identity of the stream that the position belongs to
 	at        position
-	tail      *subscriber // nil unless subscribed to the tailer
+	tail      *subscriber // queue from the shard's shared polling loop; nil unless subscribed
 	iterator  *string
 	ended     bool
 	batches   batcher // holds the last response
 
-	fanOut   *fanOut // nil without fan-out
-	cursor   *cursor // nil while the poller polls
+	fanOut   *fanOut // manages the shard's subscription; nil unless enhanced fan-out is used
+	cursor   *cursor // read position in the fan-out subscription; nil while polling instead
 	failures int     // last reported value of fanOut.failures
-	// suspectAt is the time of the latest hint that the stream was recreated. Older cached
-	// summaries are not trusted.
+	// suspectAt is when the poller last saw a sign that the stream may have been recreated. The
+	// identity check ignores DescribeStreamSummary results that were cached before then.
 	suspectAt time.Time
 
-	// check is set while the iterator's first record must be verified. The record must have the
-	// sequence number expected, and is dropped if skip is set. If expected is nil, any record
-	// indicates possible loss.
+	// These fields detect that Kinesis silently skipped expired records. While check is true, the
+	// next record's sequence number must equal the expected field; otherwise, or if that field is
+	// nil, the poller reports possible data loss. skip drops the matching record.
 	check    bool
 	expected *big.Int
 	skip     bool
@@ -68,7 +68,7 @@ type poller struct {
 	responseAt   time.Time
 	lastResponse atomic.Pointer[time.Time]
 
-	reportedSeen uint32 // position.seen of the last reported position
+	reportedSeen uint32 // "fully read up to" time (position.seen) in the last offset returned
 	behind       bool   // the last batch was not at the shard's end
 	emptyReads   int    // consecutive empty responses from a closed shard
 }
@@ -146,7 +146,8 @@ func (p *poller) subscribe(ctx context.Context) error {
 	return nil
 }
 
-// receive waits for events from the subscription.
+// receive waits for records from the enhanced fan-out subscription. It leaves the subscription
+// after an error, or if the subscription has ended or has evicted unread events.
 func (p *poller) receive(ctx context.Context) (b *ingest.RawBatch, err error) {
 	a, ok, err := p.cursor.read(ctx)
 	if ok {
@@ -180,8 +181,9 @@ func (p *poller) checkEmulatorStream(ctx context.Context, out *kinesis.GetRecord
 	return p.checkStreamIdentity(ctx)
 }
 
-// read calls GetRecords under the shard's read lock. If the poller has then caught up, it
-// subscribes to the tailer, which polls once for all caught-up readers.
+// read calls GetRecords while holding the shard's readLock. If the response reaches the newest
+// record, the poller switches to the tailer, the polling loop that all caught-up readers of the
+// shard share.
 func (p *poller) read(ctx context.Context) (*ingest.RawBatch, error) {
 	if err := p.shard.await(ctx); err != nil {
 		return nil, err
@@ -301,8 +303,8 @@ func (p *poller) isOld() bool { return p.age() >= minRetention }
 func (p *poller) age() time.Duration {
 	known := p.at.readUntil()
 	if known == 0 && p.at.kind == atHorizon {
-		// A trim horizon without a timestamp means "whatever is retained", so it never becomes too
-		// old.
+		// This position requests the oldest record that Kinesis still retains, whichever that is,
+		// so expired records never count as lost.
 		return 0
 	}
 	return p.src.now().Sub(time.Unix(known, 0)) + clockSlack
@@ -389,8 +391,9 @@ func (p *poller) outOfRange(earliest position) error {
 	}
 }
 
-// verify performs the data loss check that seek set up. If a closed shard returns nothing, the
-// expected record has been trimmed too.
+// verify returns an OutOfRangeError if a data loss check is pending (p.check) and records does not
+// start with the expected sequence number. If the shard ends (last) without any record, the
+// expected record has expired too.
 func (p *poller) verify(records []types.Record, last bool) ([]types.Record, error) {
 	if !p.check || len(records) == 0 && !last {
 		return records, nil

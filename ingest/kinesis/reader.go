@@ -17,7 +17,7 @@ import (
 // Kinesis call can outlast the deadline of a Fetch and must not be restarted each time. A reader
 // holds two responses of up to 10 MiB each, plus its queue in the tailer or subscription.
 type reader struct {
-	lastResponse *atomic.Pointer[time.Time] // shared with the poller
+	lastResponse *atomic.Pointer[time.Time] // result of LastResponse; updated by the poller
 	results      chan result
 	cancel       context.CancelFunc
 	done         chan struct{}

@@ -16,7 +16,7 @@ type summary struct {
 	// It is "" if an emulator omits either.
 	identity  string
 	arn       string
-	retention time.Duration // -1 if unknown
+	retention time.Duration // how long the stream keeps records; -1 if unknown
 }
 
 // summaryCache caches a stream's summary, because every reader needs it and the API has a low rate

@@ -8,36 +8,36 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 )
 
-// subscription buffers a shard's recent fan-out events for all tables of the process. It is guarded
-// by fanOut.mu.
+// subscription buffers the recent events (record batches) that Kinesis enhanced fan-out has pushed
+// for one shard, so that all tables of the process can read them. It is guarded by fanOut.mu.
 //
-// INVARIANT: every record from base onward is buffered or still to arrive. Any reader at or after
-// base can therefore join without an API call, start at the first event and skip what it has
-// consumed.
+// INVARIANT: every record at or after the position in the base field is buffered or still to
+// arrive. A reader at or after that position can therefore join without an API call: it starts at
+// the first buffered event and skips the records that it has already consumed.
 //
-// The fastest reader sets the pace. A reader whose next event has been evicted polls until it has
-// caught up.
+// The buffer advances with the fastest reader. A reader whose next event has been evicted polls
+// with GetRecords until it has caught up.
 type subscription struct {
 	fanOut   *fanOut
-	identity string // see summary.identity
+	identity string // the stream's ARN and creation time, to detect a recreated stream
 	begun    time.Time
 	cancel   context.CancelFunc
 	linger   *time.Timer
-	changed  chan struct{} // closed at the next change
+	changed  chan struct{} // closed to wake waiters when the subscription's state changes
 
 	live, ended, failed bool
 
 	events []event
 	first  int   // index of events[0] among all events of the subscription
-	taken  int   // index of the first event that no reader has read
+	taken  int   // index of the first event that no reader has read; only earlier ones may be evicted
 	bytes  int64 // total size of events
 	base   position
 	oldest *big.Int // sequence number of the first record received
 	head   position // position after the last record received
-	near   bool     // the lag is at most nearMillis
+	near   bool     // the subscription lags the shard's newest record by at most nearMillis
 
 	readers   int
-	idleSince time.Time // when readers became 0
+	idleSince time.Time // when the last reader left
 }
 
 type event struct {
@@ -52,8 +52,8 @@ const (
 	keepFor = 3 * time.Second
 	// eventBytes is the estimated overhead per event and per record.
 	eventBytes = 128
-	// nearMillis is the largest lag at which a reader that is ahead of the subscription still joins
-	// it.
+	// A reader whose position the subscription has not reached yet has to wait for it. Such a
+	// reader joins only if the subscription lags the shard's newest record by at most nearMillis.
 	nearMillis = 1000
 )
 
@@ -69,7 +69,9 @@ func newSubscription(t *fanOut, identity string, at position, cancel context.Can
 	return s
 }
 
-// serves reports whether the subscription will deliver all records after at without much delay.
+// serves reports whether a reader at the given stream identity and position can use the
+// subscription. The subscription must cover all records from that position on, and must either have
+// reached the position or be nearly caught up.
 func (s *subscription) serves(identity string, at position) bool {
 	if identity != s.identity || !s.near && s.head.before(at.whole()) {
 		return false
@@ -80,7 +82,8 @@ func (s *subscription) serves(identity string, at position) bool {
 	return s.base.kind == atTime && at.kind == atRecord && s.oldest != nil && s.oldest.Cmp(at.seq) <= 0
 }
 
-// isUnused reports whether the subscription has had no readers for reservedFor.
+// isUnused reports whether the subscription is open but has had no readers for longer than the
+// grace period reservedFor, so that it may be replaced.
 func (s *subscription) isUnused() bool {
 	return s.live && s.readers == 0 && time.Since(s.idleSince) > reservedFor
 }
@@ -154,7 +157,7 @@ func (s *subscription) trim() {
 	for s.first < s.taken && (s.bytes > maxWaitingBytes || time.Since(s.events[0].received) > keepFor) {
 		e := &s.events[0]
 		if n := len(e.records); n > 0 {
-			at, _ := positionAfter(&e.records[n-1]) // validated by add
+			at, _ := positionAfter(&e.records[n-1]) // cannot fail: s.add validated the sequence number
 			s.base = at.whole()
 		}
 		s.bytes -= e.bytes
@@ -190,7 +193,8 @@ func (c *cursor) read(ctx context.Context) (a response, ok bool, err error) {
 	if s.taken = c.next; s.bytes > maxWaitingBytes {
 		s.signal()
 	}
-	// An empty event of an ended subscription is stale and must not signal "caught up".
+	// Return ok == false if the subscription has ended and only empty events remain. They are
+	// stale, and the reader would take them as proof that it has caught up.
 	return a, !s.ended || len(a.records) > 0 || a.last, nil
 }
 

@@ -25,14 +25,14 @@ type shard struct {
 	id     string
 
 	readLock  fifoMutex
-	next      time.Time // earliest time of the next read; guarded by readLock
+	next      time.Time // when the rate limit allows the next GetRecords; guarded by readLock
 	throttled int       // consecutive throttled reads; guarded by readLock
 
 	pollers atomic.Int64 // readers that are not using fan-out
 
 	mu     sync.Mutex
-	tailer *tailer // nil if no reader has caught up
-	parked *tailer // the last tailer, if it stopped for lack of subscribers
+	tailer *tailer // polling loop shared by the caught-up readers; nil if there are none
+	parked *tailer // loop that stopped when its last reader left, saved to reuse its iterator
 }
 
 // await acquires readLock and waits for the rate limit. On success the caller must unlock.
@@ -79,12 +79,12 @@ func (s *shard) read(ctx context.Context, iterator *string, limit int32) (*kines
 // later.
 type tailer struct {
 	shard    *shard
-	identity string // see summary.identity
+	identity string // the stream's ARN and creation time, to detect a recreated stream
 	iterator *string
 	limit    int32
 	cancel   context.CancelFunc
 	done     chan struct{}
-	// Guarded by shard.mu.
+	// subs holds the readers that receive each response. subs and last are guarded by shard.mu.
 	subs map[*subscriber]struct{}
 	last *big.Int // sequence number of the last record that was read, nil if unknown
 }
@@ -101,10 +101,13 @@ type subscriber struct {
 	poller    *poller
 	responses chan *kinesis.GetRecordsOutput
 	waiting   atomic.Int64 // queued bytes
-	failed    bool         // the tailer stopped; set before responses is closed
+	// failed is true if responses was closed because the tailer stopped, rather than because the
+	// queue overflowed. It is set before the channel is closed.
+	failed bool
 }
 
-// join subscribes a poller that has just reached the tip. The caller holds readLock.
+// join subscribes a poller that has just read the shard's newest record to the shared polling loop
+// (tailer), starting the loop if necessary. The caller holds readLock.
 func (s *shard) join(p *poller) *subscriber {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -114,8 +117,9 @@ func (s *shard) join(p *poller) *subscriber {
 	return s.subscribe(p)
 }
 
-// rejoin subscribes a poller that is exactly at the tailer's position, e.g. when a table starts its
-// next segment. Otherwise it returns nil.
+// rejoin subscribes p to the shard's shared polling loop (tailer) without an API call, if p is
+// positioned right after the last record that the loop read. Otherwise it returns nil. The typical
+// case is a table that reopens its reader for a new segment.
 func (s *shard) rejoin(p *poller) *subscriber {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -129,7 +133,7 @@ func (s *shard) rejoin(p *poller) *subscriber {
 	return s.subscribe(p)
 }
 
-// start starts a tailer. The caller holds mu.
+// start runs f in a new goroutine as the shard's shared polling loop. The caller holds s.mu.
 func (s *shard) start(f *tailer) {
 	ctx, cancel := context.WithCancel(context.Background())
 	f.shard, f.cancel, f.done, f.subs = s, cancel, make(chan struct{}), map[*subscriber]struct{}{}
@@ -151,7 +155,8 @@ func (s *shard) leave(sub *subscriber) {
 	}
 }
 
-// removeSubscriber removes sub and returns the tailer if it has no subscribers left.
+// removeSubscriber unsubscribes sub from the shard's shared polling loop. If sub was the last
+// subscriber, it returns the loop for the caller to stop, and otherwise nil.
 func (s *shard) removeSubscriber(sub *subscriber) *tailer {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -160,7 +165,7 @@ func (s *shard) removeSubscriber(sub *subscriber) *tailer {
 		return nil
 	}
 	if _, in := f.subs[sub]; !in {
-		return nil // already dropped, or subscribed to an earlier tailer
+		return nil // sub's queue overflowed, or sub belongs to a tailer that has stopped
 	}
 	delete(f.subs, sub)
 	if len(f.subs) > 0 {
@@ -170,8 +175,8 @@ func (s *shard) removeSubscriber(sub *subscriber) *tailer {
 	return f
 }
 
-// run polls until the shard ends, a read fails, or no subscribers remain. Subscribers then poll by
-// themselves and handle any persistent error.
+// run calls GetRecords for all subscribers until the shard ends, a call fails, or no subscribers
+// remain. Each remaining subscriber then polls the shard itself, and so sees any persistent error.
 func (f *tailer) run(ctx context.Context) {
 	defer close(f.done)
 	defer f.end()
@@ -188,8 +193,8 @@ func (f *tailer) run(ctx context.Context) {
 	}
 }
 
-// park saves the position of a tailer that has no subscribers left, so that rejoin can resume it
-// without requesting a new iterator.
+// park saves f in the shard after its last subscriber has left, so that shard.rejoin can resume
+// polling from f's shard iterator instead of requesting a new one.
 func (f *tailer) park() {
 	f.shard.mu.Lock()
 	defer f.shard.mu.Unlock()
@@ -207,8 +212,8 @@ func (f *tailer) read(ctx context.Context) (more bool) {
 		return true
 	}
 	if err != nil {
-		// If the tailer was canceled, return true so that run saves its position for a later
-		// rejoin.
+		// On cancellation, let the loop in run continue: its next iteration saves the shard
+		// iterator for reuse (see park) and exits.
 		return errors.Is(ctx.Err(), context.Canceled)
 	}
 	f.iterator = out.NextShardIterator
@@ -232,12 +237,12 @@ func (f *tailer) send(out *kinesis.GetRecordsOutput) bool {
 	defer f.shard.mu.Unlock()
 	if n := len(out.Records); n > 0 {
 		at, _ := sequencePosition(aws.ToString(out.Records[n-1].SequenceNumber))
-		f.last = at.seq // nil if malformed; subscribers report the error
+		f.last = at.seq // nil for an invalid sequence number, which each subscriber reports itself
 	}
 	nothing := len(out.Records) == 0 && out.NextShardIterator != nil
 	for sub := range f.subs {
 		if nothing && len(sub.responses) > 0 {
-			continue // an empty response is useless to a subscriber with a backlog
+			continue // do not queue an empty response behind unread responses
 		}
 		if len(sub.responses) == maxWaiting || len(sub.responses) > 0 && sub.waiting.Load()+size > maxWaitingBytes {
 			delete(f.subs, sub)
@@ -263,8 +268,8 @@ func (f *tailer) end() {
 	}
 }
 
-// next waits for a response. It returns nil, nil if the subscriber was dropped or the tailer
-// stopped.
+// next waits for the next GetRecords response from the shared polling loop. It returns nil, nil if
+// the subscriber's queue overflowed or the loop stopped.
 func (s *subscriber) next(ctx context.Context) (*kinesis.GetRecordsOutput, error) {
 	select {
 	case out := <-s.responses:

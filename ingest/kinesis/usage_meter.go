@@ -55,7 +55,8 @@ func (m *meter) polled(bytes int64) {
 	m.sum.Dollars += float64(bytes) / gigabyte * m.price().polledGB
 }
 
-// pushed records an event's bytes and the subscription time since the previous event.
+// pushed adds the usage and cost of one enhanced fan-out event. held is the time since the previous
+// event, because AWS bills a subscription by the hour as well as by the byte.
 func (m *meter) pushed(bytes int64, held time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -106,7 +106,8 @@ func entry(table [][]byte, i uint64) ([]byte, error) {
 	return table[i], nil
 }
 
-// field is a decoded Protobuf field. Its wire type selects number or bytes.
+// field is a decoded Protobuf field. Depending on the wire type typ, its value is in either the
+// number or the bytes member.
 type field struct {
 	id     protowire.Number
 	typ    protowire.Type

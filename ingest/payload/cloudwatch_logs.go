@@ -31,7 +31,7 @@ type logDecoder struct {
 // logEvents holds the events of a batch.
 type logEvents struct {
 	records []ingest.Record
-	origins []eventOrigin // parallel to records
+	origins []eventOrigin // origins[i] locates the event records[i] in the input batch
 	bytes   int
 }
 
@@ -56,7 +56,9 @@ func (d *logDecoder) Decode(records []ingest.Record, out *ingest.Decoded) {
 		}
 	}
 	if d.inner.Decode(events.records, out); out.TooLarge {
-		if len(records) == 1 { // the caller cannot split the batch further
+		// TooLarge asks the caller to split the batch. A single record cannot be split, so reject
+		// it.
+		if len(records) == 1 {
 			d.inner.Decode([]ingest.Record{{RejectReason: "the CloudWatch Logs record is too large when expanded into rows"}}, out)
 		}
 		return

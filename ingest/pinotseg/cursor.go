@@ -13,7 +13,7 @@ import (
 type Cursor struct {
 	col    Column
 	row    uint32
-	nulls  *roaring.Bitmap // nil for none
+	nulls  *roaring.Bitmap // the rows that are NULL; nil if there are none
 	values [][]byte
 	held   int // bytes allocated when the column was opened
 
@@ -135,7 +135,7 @@ type dictionary struct {
 	n       int
 	width   int
 	padded  bool
-	offsets []byte // nil for the fixed-width format
+	offsets []byte // boundaries of variable-length values; nil if all values have one width
 }
 
 const varLengthMagic = ".vl;\x00\x00\x00\x01"

@@ -87,7 +87,7 @@ func (p *packedIDs) next() ([]uint32, error) {
 type sortedIDs struct {
 	bounds   *bitReader
 	id       [1]uint32
-	ids      uint32 // number of ranges read
+	ids      uint32 // dictionary ID whose row range is read next
 	row, end int64
 }
 

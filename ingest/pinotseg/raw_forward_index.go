@@ -26,14 +26,14 @@ type chunkReader struct {
 	codec   codec
 	bySize  bool  // chunks have a target size instead of a fixed row count
 	step    int   // bytes per value; 0 for variable length
-	rows    int   // rows per chunk, unless bySize
+	rows    int   // rows per chunk; unused if bySize is true
 	bound   int64 // maximum decompressed chunk size
 	extents []chunkExtent
 	left    int // rows in the chunks not yet loaded
 
 	held int      // memory of the current chunk in bytes
 	data []byte   // the current chunk
-	ends []uint32 // boundaries of the unread values in data; nil if step > 0
+	ends []uint32 // offsets in data that delimit the unread values; nil for fixed-width values
 }
 
 // chunkExtent is the byte range of a chunk.

@@ -45,11 +45,11 @@ const (
 	Double     Type = "DOUBLE"      // 8 bytes
 	Boolean    Type = "BOOLEAN"     // an INT, 0 or 1
 	Timestamp  Type = "TIMESTAMP"   // a LONG of Unix milliseconds
-	BigDecimal Type = "BIG_DECIMAL" // see AppendDecimal
+	BigDecimal Type = "BIG_DECIMAL" // a scale and an unscaled integer; see AppendDecimal
 	String     Type = "STRING"      // UTF-8
-	JSON       Type = "JSON"        // a STRING
+	JSON       Type = "JSON"        // JSON text, stored like a STRING
 	Bytes      Type = "BYTES"
-	Map        Type = "MAP" // see Members
+	Map        Type = "MAP" // length-prefixed keys and JSON values; see Members
 )
 
 // widths holds the value size of each type in bytes, or 0 for variable length.
@@ -69,7 +69,7 @@ type Segment struct {
 
 	meta    properties
 	files   files
-	indexes properties // v3/index_map; nil for v1
+	indexes properties // offset and size of each index, from v3/index_map; nil for a v1 segment
 	close   func() error
 }
 
@@ -222,7 +222,8 @@ func read(r *io.SectionReader, start, size int64) ([]byte, error) {
 
 // readReserved is like read, but reserves the memory first.
 func readReserved(r *io.SectionReader, start, size int64, reserve func(int) error) ([]byte, error) {
-	if size > 0 && size <= min(r.Size(), maxBufferBytes) { // read rejects other sizes
+	// Reserve nothing for an invalid size, which the call to read below rejects.
+	if size > 0 && size <= min(r.Size(), maxBufferBytes) {
 		if err := reserve(int(size)); err != nil {
 			return nil, err
 		}

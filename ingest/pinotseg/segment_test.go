@@ -184,7 +184,8 @@ func FuzzSegment(f *testing.F) {
 func TestEmptyRuns(t *testing.T) {
 	meta := "segment.total.docs = 1\ncolumn.c.dataType = INT\ncolumn.c.cardinality = 1\n"
 	const marker = "\xde\xad\xbe\xef\xde\xaf\xbe\xad"
-	// Two containers: one without runs, and one of one value.
+	// A serialized Roaring bitmap with two containers: a run container with zero runs, and a
+	// container with a single value.
 	bitmap := "\x3b\x30\x01\x00\x01" + "\x00\x00\x00\x00" + "\x01\x00\x00\x00" + "\x00\x00" + "\x00\x00"
 	indexes := marker + "\x00\x00\x00\x07" + marker + "\x00\x00\x00\x08\x00\x00\x00\x19" + bitmap
 	places := "c.dictionary.startOffset = 0\nc.dictionary.size = 12\nc.inverted_index.startOffset = 12\nc.inverted_index.size = 33\n"

@@ -36,8 +36,9 @@ const (
 	// grace is how long a record waits for a schema that the registry reports as missing. Schemas
 	// are registered before use, but a registry node may lag.
 	grace = 10 * time.Second
-	// A "not found" result is cached for negativeTTL plus negativeTTLPerID for each unresolved ID
-	// in the batch, so that the first results are still valid when the last arrive.
+	// A "schema not found" response is cached for negativeTTL, plus negativeTTLPerID for each
+	// unresolved schema ID in the batch. Otherwise, in a batch with many IDs, the first responses
+	// would expire before the last ID has been looked up.
 	negativeTTL, negativeTTLPerID = time.Second, 20 * time.Millisecond
 	maxConcurrentRequests         = 16
 	// Limits on the caches and on responses.
@@ -185,7 +186,9 @@ func (c *Client) Resolve(ctx context.Context, records []ingest.Record) error {
 	if err := group.Wait(); err != nil {
 		return err
 	}
-	if wanted, pending = c.resolveCached(records, now); pending == nil && len(wanted) > 0 { // a fetched schema has already expired or been evicted
+	// All wanted schemas were just loaded. If one is wanted again, its cache entry has already
+	// expired or been evicted.
+	if wanted, pending = c.resolveCached(records, now); pending == nil && len(wanted) > 0 {
 		return fmt.Errorf("schema registry: schema %s is no longer cached and must be fetched again", wanted[0])
 	}
 	return pending
@@ -217,8 +220,8 @@ func (c *Client) resolveCached(records []ingest.Record, now time.Time) (wanted [
 	return wanted, pending
 }
 
-// resolveKnown sets schemas from the positive cache and returns the other records by ID. The caller
-// holds mu.
+// resolveKnown sets Schema on each record whose schema is cached. It returns the unresolved
+// records, grouped by schema ID. The caller holds c.mu.
 func (c *Client) resolveKnown(records []ingest.Record) (open map[schemaID][]*ingest.Record) {
 	var a *cacheEntry
 	for i := range records {

@@ -20,8 +20,8 @@ import (
 // other input.
 type enrichedSource struct {
 	ingest.Source
-	registry *registry.Client // nil for none
-	topic    string           // "" if metadata is disabled
+	registry *registry.Client // nil if the stream uses no schema registry
+	topic    string           // topic name for Record.Meta; "" if record metadata is disabled
 }
 
 // openEnriched opens one stream and wraps it in an enrichedSource if necessary.
@@ -84,7 +84,8 @@ type enrichedReader struct {
 	ingest.Reader
 	src       *enrichedSource
 	partition string
-	// Copies, because the underlying records may be shared between readers.
+	// Schemas and metadata are attached to these copies of the fetched batch, because other readers
+	// may share the original records.
 	batch   ingest.RawBatch
 	records []ingest.Record
 	meta    []ingest.Metadata

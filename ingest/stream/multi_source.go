@@ -54,7 +54,9 @@ func (t *multiSource) Partitions(ctx context.Context) (out []ingest.Partition, e
 			for _, id := range parents {
 				p.Parents = append(p.Parents, first+id)
 			}
-			if i > 0 { // the first stream's partitions are named as in a table with only one stream
+			// Prefix the partition name with the stream name. The first stream gets no prefix, so
+			// that its partitions have the same names as in a single-stream table.
+			if i > 0 {
 				p.Name = t.names[i] + "-" + p.Name
 			}
 			out = append(out, p)

@@ -91,7 +91,9 @@ func (r *References) Deregister(ctx context.Context, left *schema.StreamConfig, 
 	}
 	own, secrets, err := r.resolve(left)
 	if err != nil {
-		return nil // without its secrets, this server cannot have opened the stream
+		// This server cannot resolve the stream's secrets, so it cannot have opened the stream and
+		// has nothing to deregister.
+		return nil
 	}
 	for _, one := range own.All() {
 		err = errors.Join(err, hub.Deregister(ctx, one, stay))

@@ -21,7 +21,7 @@ var ErrNotArchived = errors.New("block is not in the deep store")
 type Reader struct {
 	store  objstore.Store
 	packs  []pack
-	cached map[string][]byte // by block ID
+	cached map[string][]byte // data of the blocks in the last pack read, by block ID
 }
 
 // OpenReader returns a reader for a table's archived blocks. It lists the pack objects written by

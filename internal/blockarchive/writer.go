@@ -22,11 +22,11 @@ const (
 	maxRequests    = 16
 	maxUploadBytes = 64 << 20
 
-	// A write partition with a steady trickle of writes gets a small pack from every Upload,
-	// thousands of them before its segment is sealed. To keep a restore fast, mergeFanIn
-	// consecutive packs smaller than smallPackBytes are merged into one. maxMerges bounds the time
-	// that this adds to an Upload. The bound grows with the number of new packs, so that merging
-	// keeps up with many partitions.
+	// Every Upload creates a small pack object for each write partition with a trickle of writes,
+	// which adds up to thousands before the partition's segment is sealed. To keep restores fast,
+	// Upload merges mergeFanIn consecutive packs smaller than smallPackBytes into one. maxMerges
+	// limits these merges, and thus the time that they add to an Upload. The limit is raised in
+	// proportion to the number of new packs, so that merging keeps up with many partitions.
 	smallPackBytes = 256 << 10
 	mergeFanIn     = 32
 	maxMerges      = 4
@@ -35,18 +35,21 @@ const (
 // Source returns the verified data of a committed block. It is called concurrently.
 type Source func(ctx context.Context, b *pb.WriteBlock) ([]byte, error)
 
-// Writer maintains the packs of a cluster. It is not safe for concurrent use.
+// Writer archives a cluster's committed write blocks in the deep store, grouped into objects called
+// packs. It is not safe for concurrent use.
 //
 // INVARIANT: after Upload has succeeded and Unused has dropped to zero, the cluster's packs hold
-// exactly the blocks that were passed to Upload. A pack that also holds a released block is replaced
-// rather than kept, so erased rows do not outlive their segment here.
+// exactly the blocks that were passed to Upload. A pack that also holds any other block is
+// replaced, so that erased rows do not survive in the archive.
 type Writer struct {
 	store   objstore.Store
 	cluster string
 
-	mu       sync.Mutex        // guards the fields below against the Writer's own goroutines
-	packs    map[uint32][]pack // by table ID; includes the packs of predecessor clusters
-	unused   map[pack]bool     // the cluster's own packs that the last Upload did not need
+	mu sync.Mutex // guards the fields below against the Writer's own goroutines
+	// packs lists the stored pack objects by table ID, including those of the clusters that this
+	// cluster was restored from.
+	packs    map[uint32][]pack
+	unused   map[pack]bool // the cluster's own packs that the last Upload did not need
 	modified bool
 }
 
@@ -67,7 +70,7 @@ func OpenWriter(ctx context.Context, store objstore.Store, cluster string, prede
 // object.
 type extent struct {
 	blocks []*pb.WriteBlock
-	pack   pack // pack.bytes is an upper bound until the pack is stored
+	pack   pack // describes the object; its size is only an upper bound until stored is true
 	stored bool
 }
 
@@ -117,8 +120,9 @@ func (w *Writer) Upload(ctx context.Context, tables iter.Seq[[]*pb.WriteBlock], 
 	return nil
 }
 
-// plan divides the blocks of a table into extents. Of several packs that begin at the same row it
-// picks the longest, so that all writers agree on which pack is redundant.
+// plan groups the blocks of a table into one extent per pack object, reusing stored packs where
+// possible. Of several stored packs that begin at the same row it picks the longest, so that all
+// writers agree on which pack is redundant.
 func (w *Writer) plan(blocks []*pb.WriteBlock) []extent {
 	byFirstRow := map[uint64][]pack{}
 	for _, p := range w.packs[blocks[0].TableId] {
@@ -153,7 +157,8 @@ func (w *Writer) plan(blocks []*pb.WriteBlock) []extent {
 	return extents
 }
 
-// blocksOf returns the prefix of blocks that is exactly the content of p, or nil if there is none.
+// blocksOf returns the leading elements of blocks that the pack object p stores. It returns nil
+// unless they match p's row range and fingerprint exactly.
 func (w *Writer) blocksOf(p pack, blocks []*pb.WriteBlock) []*pb.WriteBlock {
 	n := 1
 	for n < len(blocks) && blocks[n].FirstSeq < p.to && blocks[n].FirstSeq == endRow(blocks[n-1]) {
@@ -176,7 +181,8 @@ func (w *Writer) newExtent(blocks []*pb.WriteBlock) extent {
 	return extent{blocks: blocks, pack: p}
 }
 
-// mergeSmallRuns replaces some runs of small packs with one new extent each.
+// mergeSmallRuns replaces groups of mergeFanIn adjacent small extents with one extent each, so that
+// a restore reads fewer objects. The number of merges is limited (see maxMerges).
 func (w *Writer) mergeSmallRuns(extents []extent) []extent {
 	added := 0
 	for _, e := range extents {
@@ -246,7 +252,8 @@ func (w *Writer) put(ctx context.Context, e *extent, source Source) error {
 // Modified reports whether the Writer has written or deleted a pack.
 func (w *Writer) Modified() bool { return w.modified }
 
-// Unused returns the number of packs that the last Upload did not need, or 0 if it failed.
+// Unused returns the number of stored pack objects that the last Upload made obsolete and that
+// DeleteUnused can delete. It returns 0 if that Upload failed.
 func (w *Writer) Unused() int { return len(w.unused) }
 
 // DeleteUnused deletes up to limit unused packs. The caller must first archive the state that it

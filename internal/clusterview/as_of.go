@@ -10,14 +10,15 @@ import (
 // Past is a table as of an earlier log index, with the segments that were visible then.
 type Past struct {
 	*Table
-	// Cut maps each partition whose segments may contain later rows to the first sequence number to
-	// exclude.
+	// Cut maps a partition ID to the first row sequence number that a query must exclude. It lists
+	// only partitions whose visible segments may also contain rows added after the snapshot.
 	Cut map[uint32]uint64
 	// DeleteIndex is the log index of the last delete at or before the requested index, or 0.
 	DeleteIndex uint64
 }
 
-// History returns the oldest readable point of the table, or nil if nothing has expired.
+// History returns the oldest log index and time at which a snapshot of the table can still be read,
+// or nil if no snapshot has expired.
 func (t *Table) History() *pb.TableHistory {
 	if t == nil {
 		return nil
@@ -25,8 +26,9 @@ func (t *Table) History() *pb.TableHistory {
 	return t.history
 }
 
-// AsOf returns the table as of a log index. ends holds the exclusive end sequence number of each
-// ordered partition. The caller must check that History covers index.
+// AsOf returns a snapshot of the table as of a Raft log index. For partitions whose rows are
+// numbered in order, ends maps the partition ID to the first row sequence number after the
+// snapshot. The caller must check that index is not older than t.History().
 func (t *Table) AsOf(index uint64, ends map[uint32]uint64) *Past {
 	out := *t
 	p := &Past{Table: &out, Cut: map[uint32]uint64{}}
@@ -52,9 +54,10 @@ func (t *Table) AsOf(index uint64, ends map[uint32]uint64) *Past {
 	return p
 }
 
-// wasVisible reports whether seg was visible at the given log index. A segment of an ordered
-// partition (one in ends) is judged by its first row's sequence number instead, because a server
-// may have served its rows before the broker learned of the segment.
+// wasVisible reports whether seg belongs to the snapshot at the given log index. If ends has the
+// snapshot's end row for seg's partition, an ingested segment is visible if it starts before that
+// row. The log index would be wrong in this case, because a server may have served the segment's
+// rows before the broker learned of the segment.
 func wasVisible(seg *pb.Segment, index uint64, ends map[uint32]uint64) bool {
 	if seg.Staged || seg.RetiredMicros != 0 && seg.RetiredIndex <= index {
 		return false

@@ -45,7 +45,8 @@ func TestAsOf(t *testing.T) {
 	f(12, 120, "[a b x]", "map[1:120]", 0)
 	f(20, 150, "[a b x]", "map[]", 20)
 	f(26, 180, "[a b c x]", "map[1:180]", 25)
-	f(29, 230, "[a b c d x]", "map[1:230]", 25) // the server had rows of d before the broker saw d
+	// Segment d is included because a server had served its rows before the broker learned of it.
+	f(29, 230, "[a b c d x]", "map[1:230]", 25)
 	f(30, 210, "[ab c x]", "map[]", 0)
 	f(40, 230, "[ab c d y]", "map[1:230]", 0)
 	if n := table.NumSegments(); n != 8 {

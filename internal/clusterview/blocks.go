@@ -60,8 +60,8 @@ func (t *Table) HeldBytes() (n uint64) {
 	return n
 }
 
-// noteWrites updates t.writes, the consuming segment of each write bucket, after seg has changed
-// or, if gone is true, been deleted.
+// noteWrites keeps t.writes, the consuming segment of each partition that receives SQL writes, up
+// to date after a change to seg. gone is true if seg was deleted.
 func (t *Table) noteWrites(seg *pb.Segment, gone bool) {
 	if !schema.IsWritePartition(seg.Partition) {
 		return
@@ -75,8 +75,8 @@ func (t *Table) noteWrites(seg *pb.Segment, gone bool) {
 	}
 }
 
-// SameLayout reports whether two versions of a table have the same definition and segments. Their
-// written rows may differ.
+// SameLayout reports whether two versions of a table have the same definition and segments. It
+// ignores the blocks of rows that SQL statements have written in between.
 func (t *Table) SameLayout(o *Table) bool {
 	return t.Def == o.Def && t.msg == o.msg && t.segments == o.segments
 }

@@ -46,7 +46,7 @@ func ofBucket[T any](list []T, b schema.Bucket) (v T) {
 	return v
 }
 
-// withBucket returns a copy of list in which a bucket's element is v.
+// withBucket returns a copy of list with element b set to v, growing the copy if necessary.
 func withBucket[T any](list []T, b schema.Bucket, v T) []T {
 	out := make([]T, max(len(list), int(b)+1))
 	copy(out, list)
@@ -54,7 +54,8 @@ func withBucket[T any](list []T, b schema.Bucket, v T) []T {
 	return out
 }
 
-// Partition returns the bucket's partition, or nil before the table's first write.
+// Partition returns the cluster state's record of this write partition, or nil before the table's
+// first write.
 func (b Bucket) Partition() *pb.Partition {
 	if b.table == nil {
 		return nil
@@ -174,7 +175,8 @@ func (b Bucket) CommitRows(seq uint64) iter.Seq[CommitSpan] {
 	}
 }
 
-// Rollbacks returns the bucket's rollbacks in ascending order.
+// Rollbacks returns the commits that reverted the temporal table to an earlier commit, oldest
+// first.
 func (b Bucket) Rollbacks() []Rollback { return b.past().rollbacks }
 
 // LastErasure returns the latest ERASE commit that rewrote the bucket, or 0.

@@ -13,8 +13,10 @@ import (
 // commits are archived.
 type tableRun struct {
 	*pb.TableRun
-	rows  clusterstate.RowIndex
-	times clusterstate.TimeIndex // commit times of the whole CommitRun, not only of this table
+	rows clusterstate.RowIndex
+	// times maps commit numbers to commit times. It covers all commits of the enclosing
+	// pb.CommitRun, including those to other tables.
+	times clusterstate.TimeIndex
 }
 
 // addRun adds a run of archived commits to the index and removes the individual commits that the
@@ -46,7 +48,8 @@ func (b *builder) addRun(r *pb.CommitRun) {
 // OldCommits returns the runs of archived commits in ascending order.
 func (s *State) OldCommits() []*pb.CommitRun { return s.commits.runs }
 
-// searchRuns returns the first archived commit that satisfies a monotonic predicate, or zero.
+// searchRuns binary-searches the archived commits for the first one for which reached is true, and
+// returns the zero value if there is none. reached must also be true for all later commits.
 func (s *State) searchRuns(reached func(clusterstate.PastCommit) bool) clusterstate.PastCommit {
 	runs := s.commits.runs
 	i := sort.Search(len(runs), func(i int) bool {
@@ -70,7 +73,8 @@ func (c *tableCommits) firstRun(reaches func(*pb.TableRun) bool) int {
 	return sort.Search(len(c.runs), func(i int) bool { return reaches(c.runs[i].TableRun) })
 }
 
-// runFrom returns the first run that satisfies the monotonic predicate, or nil.
+// runFrom binary-searches the runs (ranges of archived commits) for the first one for which reaches
+// is true, and returns nil if there is none.
 func (c *tableCommits) runFrom(reaches func(*pb.TableRun) bool) *tableRun {
 	if i := c.firstRun(reaches); i < len(c.runs) {
 		return &c.runs[i]
@@ -78,7 +82,8 @@ func (c *tableCommits) runFrom(reaches func(*pb.TableRun) bool) *tableRun {
 	return nil
 }
 
-// spans yields the run's commits that wrote rows at or after seq. It returns false if yield does.
+// spans yields each archived commit in r that wrote a row with sequence number seq or higher,
+// together with its row range. It returns false if yield stopped the iteration.
 func (r *tableRun) spans(seq uint64, yield func(CommitSpan) bool) bool {
 	var cursor clusterstate.TimeCursor
 	for c := range r.rows.From(func(c clusterstate.PastRows) bool { return c.EndSeq > seq }) {

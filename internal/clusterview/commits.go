@@ -22,8 +22,8 @@ type SeqRange struct{ From, To uint64 }
 type commitKey struct {
 	number, index, end uint64
 	micros             int64
-	// from, if set, makes this a search key that sorts just before the first commit for which from
-	// is true.
+	// from is nil in stored keys. In a search key, it reports whether a stored commit is at or
+	// after the wanted position; the search key sorts just before the first such commit.
 	from func(commit, wanted commitKey) bool
 }
 
@@ -48,11 +48,11 @@ func byRow(c, wanted commitKey) bool    { return c.end >= wanted.end }
 // commits indexes commits globally and per table. Recent commits are stored individually. Older
 // commits are archived in a compact form, in runs of consecutive commits.
 type commits struct {
-	runs  []*pb.CommitRun          // ascending
-	times []clusterstate.TimeIndex // commit times, parallel to runs
+	runs  []*pb.CommitRun          // ranges of archived commits, oldest first
+	times []clusterstate.TimeIndex // times[i] indexes the commit times of runs[i]
 	all   treemap.Map[commitKey, *pb.Commit]
 	head  uint64                    // number of the latest commit, or 0
-	of    map[uint32][]tableCommits // by table and bucket
+	of    map[uint32][]tableCommits // commits by table ID, then by write partition
 	// inherited is the highest commit number that any cloned or restored table has inherited.
 	inherited uint64
 	// definitions lists every creation, change and drop of a temporal table or SQL object, oldest
@@ -62,8 +62,8 @@ type commits struct {
 
 // tableCommits holds the commits to one bucket (write partition) of a table.
 type tableCommits struct {
-	runs     []tableRun // ascending
-	archived int        // number of commits in runs
+	runs     []tableRun // ranges of archived commits, oldest first
+	archived int        // total number of archived commits
 	m        treemap.Map[commitKey, tableCommit]
 	commitEvents
 }
@@ -92,8 +92,8 @@ func keyOfCommit(c *pb.Commit) commitKey {
 	return commitKey{number: c.Number, index: c.Index, micros: c.TimeMicros}
 }
 
-// addCommit adds a commit to the index. If one of its tables has not been received yet, the table
-// is linked to the commit when it arrives.
+// addCommit adds a commit to the global and per-table commit indexes. The watch may deliver a
+// commit before its table, in which case the table picks up the commit when it arrives.
 func (b *builder) addCommit(c *pb.Commit) {
 	n := b.editCommits(c.Number)
 	n.addDefinitions(c.Definitions)
@@ -111,7 +111,7 @@ func (b *builder) addCommit(c *pb.Commit) {
 // commitsEdit is a copy-on-write version of the commit index.
 type commitsEdit struct {
 	commits
-	tables []uint32 // the tables whose buckets have been copied
+	tables []uint32 // IDs of the tables whose entry in commits.of is already a mutable copy
 }
 
 // editCommits returns a mutable copy of the commit index, with its latest commit number raised to
@@ -125,8 +125,8 @@ func (b *builder) editCommits(number uint64) commitsEdit {
 	return commitsEdit{commits: n}
 }
 
-// bucket returns the mutable commits of the bucket that contains a row. The result is valid until
-// the next call.
+// bucket returns a mutable copy of the commit list of the table's write partition that contains row
+// sequence number seq. The result is valid until the next call.
 func (n *commitsEdit) bucket(table uint32, seq uint64) *tableCommits {
 	if !slices.Contains(n.tables, table) {
 		n.tables, n.of[table] = append(n.tables, table), slices.Clone(n.of[table])
@@ -192,7 +192,8 @@ func (s *State) Commits(from uint64) iter.Seq[*pb.Commit] {
 	}
 }
 
-// before returns the number of the last commit that sorts before a search key.
+// before returns the number of the last commit for which the search predicate key.from is false, or
+// 0 if there is none.
 func (s *State) before(key commitKey) uint64 {
 	is := func(c clusterstate.PastCommit) bool {
 		return key.from(commitKey{number: c.Number, index: c.Index, micros: c.Micros}, key)
@@ -258,7 +259,8 @@ type CommitSpan struct {
 	Rows   SeqRange
 }
 
-// spans yields the commits that wrote rows at or after seq.
+// spans yields each commit that wrote a row with sequence number seq or higher, together with its
+// row range, oldest first.
 func (t *tableCommits) spans(seq uint64, yield func(CommitSpan) bool) {
 	for _, r := range t.runs[t.firstRun(func(r *pb.TableRun) bool { return r.EndSeq > seq }):] {
 		if !r.spans(seq, yield) {

@@ -51,7 +51,7 @@ func (v *View) probeUntil(ctx context.Context, c api.Controller, index uint64) {
 		period, cancel := context.WithTimeout(ctx, lagProbePeriod)
 		if !first {
 			if latest, err := c.LatestIndex(period); err == nil {
-				index = min(index, latest) // do not wait for an index that the log does not have
+				index = min(index, latest) // do not wait for an index beyond the end of the leader's log
 			}
 		}
 		_, err := v.WaitFor(period, reached)

@@ -32,7 +32,7 @@ type Table struct {
 	dead     uint64
 	history  *pb.TableHistory
 	blocks   blocks
-	writes   []*pb.Segment   // consuming segment of each bucket, or nil
+	writes   []*pb.Segment   // segment that receives each write partition's new rows, or nil
 	past     []commitHistory // commit history of each bucket; set only for temporal tables
 }
 
@@ -40,7 +40,8 @@ type Table struct {
 // clones, branches and backups.
 func (t *Table) Lineage() string { return clusterstate.Lineage(t.msg) }
 
-// DeadIndex returns the log index of the table's last delete, or 0.
+// DeadIndex returns the Raft log index at which rows of the table were last marked as deleted, or
+// 0.
 func (t *Table) DeadIndex() uint64 {
 	if t == nil {
 		return 0
@@ -67,7 +68,7 @@ func (t *Table) DefAtCommit(commit uint64) (*schema.Table, error) {
 	return clusterstate.DecodeTableAsOf(t.msg, version)
 }
 
-// describeStop recomputes t.Stopped.
+// describeStop recomputes t.Stopped, the message that explains why ingestion is stopped or paused.
 func (t *Table) describeStop() {
 	t.Stopped = clusterstate.Stopped(t.Name, maps.Values(t.Partitions))
 	if p := t.Pause(); p != nil && t.Stopped == "" {
@@ -92,18 +93,19 @@ type State struct {
 	Elsewhere map[uint32]*pb.Table
 	Instances map[string]*pb.Instance
 	Users     map[string]*pb.User
-	// Audit and Rules are derived from Settings. Audit is nil if auditing is off.
+	// Audit (the audit log policy) and Rules (the resource rules) are parsed from Settings. Audit
+	// is nil if auditing is off.
 	Audit    *audit.Policy
 	Rules    *resource.Rules
 	Settings map[string]string
 	Gaps     []*pb.Gap
-	Jobs     map[uint64]*pb.Job // by number
+	Jobs     map[uint64]*pb.Job // long-running operations of the controller, by job number
 	// Objects holds the SQL objects other than tables, by ID.
 	Objects map[uint32]*pb.SQLObject
 	// Synced is false until the first complete snapshot has been received.
 	Synced bool
-	// Steady is the log index of the last change other than a row write. Row writes are excluded
-	// because they are frequent and need no reconciliation.
+	// Steady is the Raft log index of the last change other than a SQL row write or commit. Servers
+	// compare it to skip reconciliation after row writes, which are frequent and need none.
 	Steady uint64
 
 	commits commits
@@ -144,7 +146,8 @@ func (s *State) TableByName(name string) *Table {
 	return fold
 }
 
-// HasPartialTables reports whether any table has been only partially received.
+// HasPartialTables reports whether the watch has delivered some of a table's contents, such as
+// segments, but not yet the table's definition.
 func (s *State) HasPartialTables() bool {
 	for _, t := range s.Tables {
 		if t.msg == nil {
@@ -193,10 +196,12 @@ func (s *State) apply(ev *pb.WatchEvent) *State {
 type builder struct {
 	*State
 	ownTables                          map[uint32]bool
-	ownParts                           map[*Table]bool // tables whose partition map has been copied
+	ownParts                           map[*Table]bool // tables whose Partitions map is already a mutable copy
 	ownTableMap, ownInstances, ownUser bool
 	ownGaps                            bool
-	unlinked                           bool // inherited commits may have changed, so relink must run
+	// unlinked is true if commits that a cloned or restored table inherits may have changed, so
+	// that relink must rebuild the commit histories.
+	unlinked bool
 }
 
 func (b *builder) change(c *pb.Change) {

@@ -36,7 +36,8 @@ type View struct {
 	staleAt  atomic.Pointer[time.Time] // when the watch broke, nil while it runs
 	mismatch atomic.Pointer[string]
 
-	committed atomic.Uint64 // the highest index from NoteCommitted that RunLagProbe has not taken yet
+	// committed is the highest log index passed to NoteCommitted since RunLagProbe last read it.
+	committed atomic.Uint64
 	lagging   chan struct{} // wakes RunLagProbe
 
 	// These are set before Run.
@@ -81,7 +82,9 @@ func (v *View) request() *pb.WatchRequest {
 	}
 	r.FromIndex = st.Index
 	for id, t := range st.Tables {
-		if v.broker != nil && t.msg != nil { // skip partially received tables
+		// List the tables that the broker already has. A table whose definition has not arrived yet
+		// is incomplete and does not count.
+		if v.broker != nil && t.msg != nil {
 			r.Tables = append(r.Tables, id)
 		}
 	}
@@ -166,7 +169,9 @@ const (
 func (v *View) Run(ctx context.Context, c api.Controller) {
 	backoff := retry.Backoff{Min: minBackoff, Max: maxBackoff}
 	for ctx.Err() == nil {
-		var in receiver // new for each watch, so an incomplete snapshot is discarded
+		// Each watch gets a new receiver, which discards any partial snapshot of the previous
+		// watch.
+		var in receiver
 		err := c.Watch(ctx, v.request(), func(ev *pb.WatchEvent) error {
 			if err := v.receive(&in, ev); err != nil {
 				return err

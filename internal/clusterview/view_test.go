@@ -177,8 +177,9 @@ func TestOnDeleted(t *testing.T) {
 	})
 }
 
-// TestGapsGoWithTheirTable checks that a broker drops a table's ingestion gaps when the table moves
-// to other brokers, and restores them when the table moves back.
+// TestGapsGoWithTheirTable checks that a broker drops a table's ingestion gaps (skipped ranges of
+// stream offsets) when the table is reassigned to other brokers, and has them again when the table
+// is assigned back.
 func TestGapsGoWithTheirTable(t *testing.T) {
 	gap := &pb.Change{Entity: &pb.Change_Gap{Gap: &pb.Gap{TableId: 1, FromOffset: []byte("a")}}}
 	other := &pb.Change{Entity: &pb.Change_Gap{Gap: &pb.Gap{TableId: 2, FromOffset: []byte("a")}}}
@@ -292,7 +293,9 @@ func TestTablesOfOtherBrokers(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		v, s := follow(t, func(v *View) { v.WantServedTables(&pb.Instance{Id: "Broker_1"}) },
 			[]*pb.WatchEvent{snapshot(5, "c1", true, segmentChange(1, "s0", 0, false), tableChange(1, "t", false), tableChange(2, "u", false))},
-			[]*pb.WatchEvent{step(6, hidden("x")), step(7, segmentChange(1, "s1", 1, false))}, // the table is only partially resent
+			// The table moves to other brokers. The watch then breaks after resending one of its
+			// segments but not its definition.
+			[]*pb.WatchEvent{step(6, hidden("x")), step(7, segmentChange(1, "s1", 1, false))},
 		)
 		if n := len(s.tables); n != 3 || len(s.tables[0]) != 0 || !slices.Equal(s.tables[1], []uint32{1, 2}) || !slices.Equal(s.tables[2], []uint32{2}) {
 			t.Errorf("known tables in the watch requests: %v", s.tables)

@@ -130,8 +130,9 @@ func (d Decimal) Sqrt(scale int) (Decimal, bool) {
 	if estimate >= 0x1p85 {
 		return Decimal{}, false
 	}
-	// The estimate has 50 correct bits, so the residual square - root² stays below 2^122. Computing it
-	// modulo 2^128 is therefore exact, although the square has up to 170 bits.
+	// Refine the float estimate of the root with integer arithmetic. The scaled operand (square)
+	// has up to 170 bits, but only the residual, square minus root², is needed. The estimate has 50
+	// correct bits, so the residual stays below 2^122 and computing it modulo 2^128 is exact.
 	square := d.Coef.abs().mulLow(powersOfTen128[up])
 	upper := int64(estimate * 0x1p-32)
 	root := uint128{lo: uint64(upper)}.shiftLeft(32).addInt64(int64(estimate - float64(upper)*0x1p32))
@@ -142,7 +143,8 @@ func (d Decimal) Sqrt(scale int) (Decimal, bool) {
 		if distance.less(root) || distance == root && !tooLarge {
 			return Decimal{Coef: root.signed(false), Scale: uint8(scale)}, true
 		}
-		step := max(int64(distance.approximate()/(2*estimate)+0.49), 1) // Newton's method
+		// Newton's method: move the root by residual / (2 × root), and by at least 1.
+		step := max(int64(distance.approximate()/(2*estimate)+0.49), 1)
 		if tooLarge {
 			step = -step
 		}

@@ -63,7 +63,9 @@ func (e *Encoded) appendTo(v *Vector, from, to int) {
 
 // gather appends values[ids] and reports whether a typed fast path applied.
 func (v *Vector) gather(values *Vector, ids []uint32) bool {
-	if values.Const || values.N == 0 || values.HasNulls() { // an empty dictionary means that all rows are NULL
+	// The fast paths need a plain dictionary that every ID can index. The dictionary may be empty
+	// if all rows are NULL.
+	if values.Const || values.N == 0 || values.HasNulls() {
 		return false
 	}
 	switch v.Kind() {

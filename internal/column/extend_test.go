@@ -22,7 +22,7 @@ func TestExtend(t *testing.T) {
 	}
 	for typ, list := range values {
 		src, want, got := New(typ, 0), New(typ, 0), New(typ, 0)
-		src.Append(list[0]) // skipped, to give the slice a nonzero offset
+		src.Append(list[0]) // padding, so that the slice below starts at a nonzero offset
 		for _, v := range list {
 			src.Append(v)
 		}

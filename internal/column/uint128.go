@@ -124,7 +124,9 @@ func div192(high uint128, low uint64, d uint128) (q uint64, r uint128) {
 	var carry uint64
 	r.lo, carry = bits.Sub64(low, product.lo, 0)
 	r.hi, carry = bits.Sub64(high.lo, product.hi, carry)
-	for top := high.hi - productHigh.lo - carry; top != 0; top += carry { // while r is negative
+	// While the remainder is negative (its top word is nonzero), q is too large: decrement q and
+	// add the divisor back.
+	for top := high.hi - productHigh.lo - carry; top != 0; top += carry {
 		q--
 		r.lo, carry = bits.Add64(r.lo, d.lo, 0)
 		r.hi, carry = bits.Add64(r.hi, d.hi, carry)

@@ -147,7 +147,7 @@ func (v *Vector) digits(i int) []byte {
 	at := v.Decimals[i].Coef
 	from, to := at.Hi, at.Hi+int64(at.Lo)
 	if from < 0 || to < from || to > int64(len(v.Data)) {
-		return nil // stale entry at a NULL position
+		return nil // a NULL row may hold a stale offset and length
 	}
 	return v.Data[from:to:to]
 }
@@ -174,8 +174,9 @@ func (v *Vector) appendDecimal(d Decimal, digits []byte) {
 	v.Decimals = append(v.Decimals, d)
 }
 
-// AdoptWide copies the out-of-line digits for v.Decimals[row:], which the caller copied from src.
-// Shared digits are copied once.
+// AdoptWide completes a raw copy of decimals from src into v.Decimals[row:]. Numbers too long for a
+// Decimal still refer to digits in src.Data, so AdoptWide copies the digits to v.Data and updates
+// the offsets. It never copies more than len(src.Data) bytes, even if many rows share digits.
 func (v *Vector) AdoptWide(src *Vector, row int) {
 	if !src.Wide() {
 		return
@@ -208,8 +209,8 @@ func (v *Vector) AdoptWide(src *Vector, row int) {
 	}
 }
 
-// CheckWide reports whether all numbers that are stored out of line are validly encoded. Decoders
-// call it on untrusted input.
+// CheckWide reports whether every number that is too long for a Decimal has validly encoded digits
+// in v.Data. Decoders call it on untrusted input.
 func (v *Vector) CheckWide() bool {
 	for i, d := range v.Decimals {
 		if !d.IsWide() || v.Nulls.Get(i) {

@@ -26,11 +26,12 @@ const (
 type Dialect struct {
 	Syntax           Syntax
 	Delimiter, Quote byte
-	// Escape precedes a literal Quote or Escape within quotes. File and Message always accept a
-	// doubled quote too, and take 0 to mean that there is no other escape.
+	// Escape is the byte that makes a following Quote or Escape literal inside a quoted field. In
+	// the File and Message syntaxes, a doubled quote is always a literal quote too, and 0 means
+	// that there is no escape byte.
 	Escape     byte
-	Terminator byte // File only: LF or CR
-	NoQuotes   bool // File only: Quote is an ordinary character
+	Terminator byte // File syntax only: the byte that ends a record, LF or CR
+	NoQuotes   bool // File syntax only: treat Quote as an ordinary character
 	MaxFields  int  // File syntax only: limit on the fields of a record; 0 means no limit
 }
 
@@ -58,10 +59,10 @@ type Tokenizer struct {
 	Dialect
 	// Fields is the result of Split. It may alias the input, and is valid until the next call.
 	Fields []Field
-	// BackslashQuote and BackslashPair are evidence for detecting the Escape of a File.
-	// BackslashQuote is true if the record's last closing quote followed a backslash. BackslashPair
-	// stays true once a quoted field, read without an Escape, has had two consecutive backslashes
-	// after its last doubled quote.
+	// BackslashQuote and BackslashPair help the caller detect whether a file uses backslash
+	// escapes. BackslashQuote is true if the record's last closing quote followed a backslash.
+	// BackslashPair becomes and stays true when, with no Escape set, a quoted field has two
+	// consecutive backslashes after its last doubled quote.
 	BackslashQuote, BackslashPair bool
 
 	scratch []byte    // fields that are not contiguous in the input

@@ -16,7 +16,7 @@ type Generator struct {
 	users    zipf
 	products zipf
 	second   int64  // the Unix second that clock was formatted for
-	clock    []byte // cached formatted timestamp
+	clock    []byte // timestamp text shared by all events of one second
 	// demand is the probability, for each department, that a randomly picked product is accepted
 	// during the current second.
 	demand [len(departments)]float64

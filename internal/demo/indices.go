@@ -19,7 +19,7 @@ import (
 // discusses. It is deterministic and not safe for concurrent use.
 type IndexFeed struct {
 	rng   Generator // used only as a random source
-	n     int       // bond indices of the initial burst that remain to be generated
+	n     int       // number of random bond indices still to generate at the start of the feed
 	index int
 	story []string
 }

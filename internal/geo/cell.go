@@ -68,13 +68,15 @@ type coverage struct {
 	sure, maybe []Span
 }
 
-// end returns the first position in [from, to) after all descendants of id, or to.
+// end returns the first index in [from, to) whose cell sorts after all descendants of the S2 cell
+// id. It returns to if there is none.
 func (v *coverage) end(id s2.CellID, from, to int) int {
 	last := uint64(id.RangeMax())
 	return from + sort.Search(to-from, func(i int) bool { return v.cells.At(from+i) > last })
 }
 
-// visit classifies cells [from, to), which are descendants of id.
+// visit classifies the cells at indexes [from, to) of v.cells, which all lie within the S2 cell id.
+// It adds cells inside the region to v.sure, and cells that may intersect the region to v.maybe.
 func (v *coverage) visit(id s2.CellID, from, to int) {
 	if from == to {
 		return

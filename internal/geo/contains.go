@@ -206,8 +206,9 @@ type cut struct {
 	run int
 }
 
-// eachPiece splits the edges of g at their intersections with a second geometry (by). It calls f
-// with each piece's midpoint and whether the piece overlaps an edge of the second geometry.
+// eachPiece splits the edges of g wherever they intersect an edge of the other geometry. For each
+// resulting line segment, it calls f with the midpoint and whether the segment runs along an edge
+// of the other geometry.
 func eachPiece(g, by *Geometry, f func(mid Point, along bool)) {
 	var cuts []cut
 	g.eachSimple(func(s *Geometry) {

@@ -155,7 +155,7 @@ func TestContains(t *testing.T) {
 	f(square, square, true)
 	f(square, holed, true)
 	f(holed, square, false)
-	f(holed, "POLYGON((1 1,3 1,3 3,1 3,1 1))", false) // fills the hole
+	f(holed, "POLYGON((1 1,3 1,3 3,1 3,1 1))", false) // this polygon is exactly the hole
 	f(square, "POLYGON((1 1,3 1,3 3,1 1))", true)
 	f("MULTIPOLYGON(((0 0,1 0,1 1,0 1,0 0)),((5 5,6 5,6 6,5 6,5 5)))", "POINT(5.5 5.5)", true)
 	f("POLYGON((0 0,4 0,4 4,3 4,3 1,1 1,1 4,0 4,0 0))", "POLYGON((0.5 0.5,3.5 0.5,3.5 3,0.5 3,0.5 0.5))", false)

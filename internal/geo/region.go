@@ -11,7 +11,7 @@ type Region struct {
 	// Geography selects geography rather than geometry points.
 	Geography bool
 
-	polygon *Geometry // nil for a distance predicate
+	polygon *Geometry // the containing polygon; nil if the region is defined by a distance
 	edges   int
 
 	from   Point
@@ -20,8 +20,8 @@ type Region struct {
 	beyond bool
 }
 
-// Near returns the region within radius of p, or outside it if beyond is set. The boundary is
-// unspecified. It returns nil for invalid arguments.
+// Near returns the region of points within radius of p or, if beyond is true, farther away. Points
+// at exactly that distance may fall on either side. Near returns nil for invalid arguments.
 func Near(p Point, geography bool, radius float64, beyond bool) *Region {
 	if math.IsNaN(radius) || geography && !OnEarth(p) {
 		return nil
@@ -54,7 +54,8 @@ const (
 	covered
 )
 
-// Margins that absorb rounding errors in cell assignment and distances.
+// Safety margins for classifying an S2 cell as inside or outside a region. They absorb rounding
+// errors in mapping points to cells and in computing distances.
 const (
 	marginMetres  = 2.0
 	marginDegrees = 1e-9

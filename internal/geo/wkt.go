@@ -69,7 +69,8 @@ func ParseWKT(text string) (*Geometry, error) {
 	parsed, err := geom.UnmarshalWKT(text, geom.NoValidate{})
 	if err != nil {
 		reason := strings.TrimPrefix(err.Error(), "invalid WKT syntax: ")
-		if strings.HasPrefix(reason, "strconv.") { // The library does not wrap the NumError.
+		// Match the message, because simplefeatures does not wrap the strconv.NumError.
+		if strings.HasPrefix(reason, "strconv.") {
 			reason = "number expected"
 		}
 		return nil, fmt.Errorf("%w: %.100s", ErrText, reason)

@@ -15,7 +15,7 @@ const (
 
 // oversizedTypes holds the limits of the types that exceed maxMethods.
 var oversizedTypes = map[string]int{
-	"controller/state.tx": 164, // see controller/state/DESIGN.md
+	"controller/state.tx": 164, // controller/state/DESIGN.md explains why tx needs so many methods
 }
 
 func TestPackageAndTypeSizes(t *testing.T) {

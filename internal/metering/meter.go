@@ -168,7 +168,8 @@ func (m *Meter) Run(ctx context.Context, propose Propose, log *slog.Logger) {
 	report(context.WithoutCancel(ctx), lastTimeout)
 }
 
-// StoredOf returns a table with its owner, in the form that storage quotas match against.
+// StoredOf describes a table for storage quota checks: its name and tenant, its size in bytes, and
+// its owner with the owner's roles.
 func StoredOf(t *schema.Table, m *access.Model, bytes int64) resource.Stored {
 	s := resource.Stored{TableRef: TableRefOf(t), Bytes: bytes}
 	if owner := m.Owner(t.ID); owner != "" {

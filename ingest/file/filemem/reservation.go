@@ -46,9 +46,9 @@ type Use int
 
 // The uses of memory.
 const (
-	Input Use = iota // column chunks, or the window of a decompressor
+	Input Use = iota // undecoded Parquet column chunks, or a decompressor's window
 	Page             // Parquet pages, an Avro block, or Pinot dictionaries and chunks
-	Row              // the row that is being parsed or assembled, and its copy
+	Row              // the buffer of the row being parsed or assembled, plus one copy of it
 	Batch            // decoded rows
 	numUses
 )

@@ -28,8 +28,8 @@ type Converter struct {
 	field    *schema.Field
 	elem     schema.Type
 	opt      decode.Options
-	filler   *decode.Filler // converts scalars, also for a list field
-	Required string         // the reason for rejecting a NULL, or "" if NULL is allowed
+	filler   *decode.Filler // converts and collects single values; for a list field, the elements
+	Required string         // error message for a NULL value, or "" if the field allows NULL
 	fast     func(*column.Vector) (*column.Vector, bool)
 }
 
@@ -76,8 +76,8 @@ func (c *Converter) Convert(v *column.Vector) (*column.Vector, []BadValue, error
 			appendZero(c.filler)
 		}
 	}
-	// The result shares the filler's memory and may be a dictionary that outlives this page, so
-	// later pages need a new filler.
+	// The result aliases the buffer of c.filler. A converted dictionary stays in use while later
+	// pages are converted, so they need a new buffer.
 	out := *c.filler.Finish()
 	out.Nulls = nil
 	if err := c.resetFiller(); err != nil {
@@ -88,10 +88,10 @@ func (c *Converter) Convert(v *column.Vector) (*column.Vector, []BadValue, error
 
 // appendZero appends a placeholder for a rejected value.
 func appendZero(f *decode.Filler) {
-	f.Null() // cannot fail: the filler is scalar and nullable
+	f.Null() // cannot fail: resetFiller makes f accept NULL
 }
 
-// resetFiller replaces the filler with a newly allocated one.
+// resetFiller allocates a new c.filler, which builds a nullable vector of the field's element type.
 func (c *Converter) resetFiller() error {
 	single := *c.field
 	single.Type, single.NotNull = c.elem, false

@@ -82,7 +82,7 @@ func formatUUID(b []byte) []byte {
 func julianMicros(b []byte) int64 {
 	const epoch = 2_440_588 // 1970-01-01
 	if len(b) != 12 {
-		return 0 // INT96 always has 12 bytes
+		return 0 // not a valid INT96
 	}
 	nanos := int64(binary.LittleEndian.Uint64(b))
 	days := int64(binary.LittleEndian.Uint32(b[8:])) - epoch

@@ -107,9 +107,11 @@ type PageDecoder struct {
 	dictBytes, pageBytes int // memory charged to Budget for the dictionary and for the current page
 	buf                  []byte
 
-	Dict *column.Vector // nil without a dictionary page
-	// The current page has N entries, of which Present have a value. The values are in Native or,
-	// if ByID is set, IDs into Dict. Levels are empty if their maximum is 0.
+	Dict *column.Vector // the column chunk's decoded dictionary page, or nil if it has none
+	// These fields hold the current page. N counts its entries including NULLs, and Present counts
+	// those with a value. Defs and Reps are the definition and repetition levels, each empty if its
+	// maximum level is 0. If ByID is true, IDs holds the values as indexes into Dict. Otherwise
+	// Native holds them in their physical type.
 	N, Present int
 	Defs, Reps []uint32
 	ByID       bool
@@ -168,7 +170,7 @@ func (d *PageDecoder) Next(skip int64) (bool, error) {
 	return false, nil
 }
 
-// reserve charges memory for the current page.
+// reserve takes n bytes from the memory budget and attributes them to the current page.
 func (d *PageDecoder) reserve(n int) error {
 	err := d.Budget.Reserve(n)
 	if err == nil {

@@ -194,8 +194,9 @@ const (
 type Node struct {
 	name string
 	Kind NodeKind
-	// Def is the lowest definition level at which the value is not NULL. A list or map has entries
-	// above that level, and rep is the repetition level of every entry but the first.
+	// Def is the lowest Parquet definition level at which the value is not NULL. For a list or map,
+	// a higher level means that it is not empty, and rep is the repetition level that marks its
+	// second and later entries.
 	Def, rep int
 	// Children are the fields of a struct, the element of a list, or the key and value of a map.
 	Children []*Node

@@ -92,8 +92,8 @@ func (s *Server) admit(operation string, r *http.Request) (account string, err e
 	return account, nil
 }
 
-// address checks that the account can see the requested stream, and adds StreamName to a request
-// that uses an ARN.
+// address resolves the stream that a request body names. Access by name requires that the caller's
+// account owns the stream. For access by ARN, address returns the body with StreamName added.
 func (s *Server) address(body json.RawMessage, account string) (json.RawMessage, error) {
 	var in struct{ StreamName, StreamARN, NextToken, ShardIterator string }
 	if err := json.Unmarshal(body, &in); err != nil {

@@ -29,7 +29,7 @@ type Server struct {
 	streams    map[string]*stream
 	faults     map[string][]string // error codes of the next calls, by operation
 	calls      map[string]int
-	generation int  // iterators of earlier generations have expired
+	generation int  // stamped on shard iterators; ExpireIterators increments it
 	pageSize   int  // shards on one page of ListShards, 0 for all
 	limited    bool // enforce AWS's read limits; see LimitReads
 	delay      time.Duration
@@ -37,12 +37,12 @@ type Server struct {
 	endless    bool // never signal the end of a closed shard; see HideEnds
 
 	failing       map[string]string  // error code with which every call fails, by operation
-	roles         map[string]string  // external ids, by ARN
-	sessions      map[string]session // by access key
+	roles         map[string]string  // external ID required to assume each IAM role, by role ARN
+	sessions      map[string]session // credentials issued by AssumeRole, by access key
 	skew          time.Duration
 	consumerDelay time.Duration
 	registered    int64
-	changed       chan struct{} // closed to wake the subscriptions
+	changed       chan struct{} // closed to make waiting SubscribeToShard calls recheck the state
 }
 
 // Start starts a server on a free port.

@@ -19,7 +19,7 @@ type stream struct {
 	base      *big.Int // added to all sequence numbers
 	account   string
 	onDemand  bool
-	consumers map[string]*consumer // by name
+	consumers map[string]*consumer // registered enhanced fan-out consumers, by name
 }
 
 // shard is a shard of a fake stream. Its records are sorted by counter value.
@@ -30,13 +30,13 @@ type shard struct {
 	lowest       *big.Int // lowest and highest are the inclusive hash key range
 	highest      *big.Int
 	base         *big.Int
-	first        uint64 // stream.counter when the shard was opened
-	last         uint64 // stream.counter when the shard was closed; 0 while it is open
+	first        uint64 // the stream's record counter when the shard was opened
+	last         uint64 // the stream's record counter when the shard was closed; 0 while open
 	records      []record
 	changed      chan struct{} // closed when a record arrives; nil if no subscription is waiting
 	reads        []time.Time
 	spent        time.Time // the throughput limit blocks reads until this time
-	pretendEmpty int       // remaining injected empty reads
+	pretendEmpty int       // number of upcoming reads that return no records; see ReadEmpty
 }
 
 type record struct {
@@ -161,7 +161,8 @@ func (sh *shard) sequence(counter uint64) string {
 	return n.Add(n, new(big.Int).SetUint64(sh.number)).String()
 }
 
-// counterOf extracts the record's counter value from a sequence number of this shard.
+// counterOf extracts the stream-wide record number (see stream.counter) from a Kinesis sequence
+// number. It returns false if the sequence number is invalid or belongs to another shard.
 func (sh *shard) counterOf(sequence string) (uint64, bool) {
 	n, ok := new(big.Int).SetString(sequence, 10)
 	if !ok {
@@ -173,7 +174,7 @@ func (sh *shard) counterOf(sequence string) (uint64, bool) {
 	return n.Uint64(), n.IsUint64() && number.Uint64() == sh.number
 }
 
-// from returns the retained records whose counter value is at least min.
+// from returns the retained records whose stream-wide number (see stream.counter) is at least min.
 func (sh *shard) from(min uint64) []record {
 	return sh.records[sort.Search(len(sh.records), func(i int) bool { return sh.records[i].counter >= min }):]
 }

@@ -24,7 +24,7 @@ type subscription struct {
 	consumer *consumer
 	shard    *shard
 	began    time.Time
-	next     uint64 // counter value of the first record not yet sent
+	next     uint64 // stream-wide number (see stream.counter) of the next record to send
 	cut      bool
 }
 
@@ -169,7 +169,8 @@ func (s *Server) event(sub *subscription) (*shardEvent, wakers, error) {
 		e.ChildShards = st.children(sh)
 		return e, wakers{}, nil
 	}
-	// As in AWS, the continuation need not be a record's sequence number.
+	// Once caught up, continue after the newest record of the whole stream. As in AWS,
+	// ContinuationSequenceNumber then need not belong to any record of this shard.
 	if sub.next = next; res.MillisBehindLatest == 0 {
 		sub.next = st.counter + 1
 	}

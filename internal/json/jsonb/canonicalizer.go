@@ -31,7 +31,8 @@ func AppendCanonical(dst, s []byte) ([]byte, error) {
 // reads share MaxGrowth. The zero value is ready to use.
 type Parser struct{ growth int }
 
-// Expanded reports whether exponent notation has made a document longer.
+// Expanded reports whether any document parsed so far grew because a number with an exponent was
+// written out in full, such as 1e6 as 1000000.
 func (p *Parser) Expanded() bool { return p.growth > 0 }
 
 // Append appends the canonical form of a JSON document. On error it returns dst unchanged.
@@ -300,7 +301,8 @@ func (c *canonicalizer) object(i, depth int) int {
 	return i + 1
 }
 
-// key copies a key and records the location of its decoded form in m.
+// key copies the object key at src[i] to the output, and records in m where to find the unescaped
+// key for sorting.
 func (c *canonicalizer) key(i int, m *memberSpan) int {
 	if end, ascii := SkipUnescaped(c.src, i+1); ascii && c.peek(end) == '"' {
 		m.keyAt, m.keyLen = i+1, end-i-1

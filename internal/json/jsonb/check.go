@@ -97,7 +97,7 @@ func codeUnit(s []byte, i int) rune {
 // checkNumber applies the range of PostgreSQL's numeric to an unsigned number without expanding the
 // number. It adds the digits that the expansion would add to growth.
 func checkNumber(text []byte, growth int) (int, error) {
-	const maxExponent = math.MaxInt32/2 - 1 // applies even if the mantissa is zero
+	const maxExponent = math.MaxInt32/2 - 1 // larger exponents are rejected even if the number is zero
 	mantissa, exponent := text, 0
 	if at := max(bytes.IndexByte(text, 'e'), bytes.IndexByte(text, 'E')); at >= 0 {
 		mantissa = text[:at]

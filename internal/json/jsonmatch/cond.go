@@ -15,7 +15,7 @@ const (
 	OpTest Op = iota // Path leads to a scalar that passes Test
 	OpAnd
 	OpOr
-	OpNot // no choice of array elements satisfies Args[0]
+	OpNot // true if Args[0] is false whichever array elements its paths select
 )
 
 // Cond is a condition over a JSON document. It is read-only once parsed and
@@ -145,8 +145,8 @@ func (c *Cond) Joins() bool {
 	return ok
 }
 
-// arrays returns the keys of the arrays that c depends on. ok is false if an AND combines unrelated
-// arrays.
+// arrays returns the encoded paths (Path.Key) of the JSON arrays whose elements c tests. ok is
+// false if an AND combines two arrays of which neither is nested in the other.
 func (c *Cond) arrays() (keys []string, ok bool) {
 	switch c.Op {
 	case OpTest:
@@ -154,7 +154,9 @@ func (c *Cond) arrays() (keys []string, ok bool) {
 			keys = append(keys, c.Path[:n].Key())
 		}
 		return keys, true
-	case OpNot: // NOT applies to the whole document, not to one array element
+	case OpNot:
+		// NOT is evaluated once for the whole document rather than per array element, so its
+		// operand's arrays do not count.
 		_, ok := c.Args[0].arrays()
 		return nil, ok
 	}
@@ -168,7 +170,8 @@ func (c *Cond) arrays() (keys []string, ok bool) {
 	return keys, true
 }
 
-// nested reports whether, for every pair of arrays from a and b, one contains the other.
+// nested reports whether, for every pair of encoded array paths from a and b, one is a prefix of
+// the other, like $.a[*] and $.a[*].b[*].
 func nested(a, b []string) bool {
 	for _, x := range a {
 		for _, y := range b {

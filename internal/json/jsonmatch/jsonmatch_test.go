@@ -60,7 +60,7 @@ func TestMatch(t *testing.T) {
 	f(`"$.addresses[*].tags[*]" = 'y' AND "$.addresses[*].country" = 'ca'`, true)
 	f(`"$.addresses[*].tags[*]" = 'y' AND "$.addresses[*].country" = 'us'`, false)
 	f(`"$.addresses[*].tags[*]" = 'y' AND "$.skills[*]" = 'go' AND "$.age" = 30`, true)
-	// NOT applies to all elements.
+	// NOT is true only if no array element matches, whereas <> needs just one element that differs.
 	f(`NOT "$.addresses[*].country" = 'us'`, false)
 	f(`NOT "$.addresses[*].country" = 'fr'`, true)
 	f(`"$.addresses[*].country" <> 'us'`, true)

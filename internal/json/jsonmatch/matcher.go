@@ -11,7 +11,8 @@ import (
 // form is the document with one element chosen from each array.
 var ErrTooManyForms = errors.New("cannot evaluate the condition: the document has too many combinations of array elements")
 
-// maxForms bounds the distinct sets of test results per document.
+// maxForms limits how many distinct combinations of passed predicates the array elements of one
+// document may produce (see ErrTooManyForms).
 const maxForms = 1 << 14
 
 // Matcher evaluates a condition against documents, visiting only the referenced paths. The number
@@ -140,8 +141,8 @@ func (n *pathNode) forms(value []byte) ([]uint64, error) {
 	return []uint64{passed}, nil
 }
 
-// objectForms returns the test results (see forms) for an object: the cross product of the results
-// of the members that the condition references.
+// objectForms is pathNode.forms for a JSON object. Each referenced member yields alternative bit
+// sets of passed predicates, and objectForms returns every union of one bit set per member.
 func (n *pathNode) objectForms(value []byte) (out []uint64, err error) {
 	out = nothing
 	for _, m := range n.members {
@@ -186,8 +187,8 @@ func distinct(forms []uint64) ([]uint64, error) {
 	return forms, nil
 }
 
-// arrayForms returns the test results (see forms) for an array. A flattened form of the document
-// picks one element, so these are the results of all elements together.
+// arrayForms is pathNode.forms for a JSON array. Flattening a document picks any one element of the
+// array, so the result collects the distinct bit sets of passed predicates of all elements.
 func (n *pathNode) arrayForms(value []byte) (out []uint64, err error) {
 	if len(n.elements) == 0 {
 		return nothing, nil

@@ -17,7 +17,8 @@ import (
 
 var orders = &schema.Table{Name: "orders", Config: &schema.TableConfig{ServerTenant: "shop"}}
 
-// log records reports as "number: hour table tenant queries", and fails while away is set.
+// log is a fake receiver of usage reports. It records each report as "number: hour table tenant
+// queries". Setting away makes reports fail, to simulate an outage.
 type log struct {
 	away bool
 	got  []string

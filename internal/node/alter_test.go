@@ -62,7 +62,8 @@ func TestDropColumnWithPartialUpsertStrategy(t *testing.T) {
 	conn := connect(t, sharedNode(t))
 	mustAnswer(t, conn, `CREATE TABLE strategies (id int PRIMARY KEY, a int, b int)
 		WITH (mode = partial_upsert, config = '{"upsertConfig":{"partialUpsertStrategies":{"a":"MAX","b":"MAX"}}}')`, "CREATE TABLE")
-	mustAnswer(t, conn, "ALTER TABLE strategies DROP a", "ERROR 0A000") // The upsert config cannot change.
+	// Dropping the column would remove its merge strategy, but the upsert config is immutable.
+	mustAnswer(t, conn, "ALTER TABLE strategies DROP a", "ERROR 0A000")
 }
 
 func TestRewriteOfTimeColumnIsUnsupported(t *testing.T) {
@@ -98,7 +99,8 @@ func TestUnknownStreamOptions(t *testing.T) {
 			t.Errorf("%s: got %v, want an unrecognized parameter", options, err)
 		}
 	}
-	// The config parser sees the rate limit, although Pinot's key for it has no "stream." prefix.
+	// This SQL option must be mapped to Pinot's topic.consumption.rate.limit, which has no
+	// "stream." prefix. The error about the invalid value proves that the option was recognized.
 	_, err := conn.Exec(t.Context(), "CREATE TABLE limited (a int) WITH ("+kafka+`"stream.topic.consumption.rate.limit" = 'fast')`)
 	if err == nil || !strings.Contains(err.Error(), "records per second") {
 		t.Errorf("got %v, want an invalid rate", err)

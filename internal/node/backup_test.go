@@ -177,8 +177,9 @@ func branchOfTemporal(t *testing.T) {
 	c.expectInt("SELECT sum(rows)::bigint FROM system.commits WHERE 'branch' = ANY(tables)", 1)
 }
 
-// For an upsert table that ingests from S3, a branch keeps ingesting, a clone does not, and a
-// restored backup catches up.
+// branchOfPrefix tests three ways to copy an upsert table that ingests from an S3 prefix. A branch
+// keeps ingesting new files, a clone does not until it is resumed, and a restored backup ingests
+// the files added since the backup.
 func branchOfPrefix(t *testing.T) {
 	c := newS3Cluster(t)
 	put := func(name string, n int) {

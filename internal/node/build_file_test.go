@@ -50,7 +50,8 @@ func TestServersBuildFileLoads(t *testing.T) {
 			if got := answer(conn, query); got != want {
 				return fmt.Errorf("%s: got %s, want %s", query, got, want)
 			}
-			// This succeeds only if a build has created the directory and has cleaned up.
+			// os.Remove fails on a missing or non-empty directory. Success therefore proves that
+			// the server has built the segments and deleted its temporary files.
 			return os.Remove(filepath.Join(server.cfg.DataDir, "segment-builds"))
 		})
 	}
@@ -60,7 +61,8 @@ func TestServersBuildFileLoads(t *testing.T) {
 	builtOnServer("SELECT sum(id) FROM t", "30")
 
 	s3.Put("in", "files/a.parquet", ordersParquet(t))
-	s3.Put("in", "files/b.json", `{"id":100}`+strings.Repeat("\n", 5<<20)) // too large to prefetch
+	// Pad the file beyond the size up to which input files are prefetched.
+	s3.Put("in", "files/b.json", `{"id":100}`+strings.Repeat("\n", 5<<20))
 	post("/ingestFromURI?tableNameWithType=t_OFFLINE&sourceURIStr=s3://in/files/", "")
 	builtOnServer("SELECT sum(id) FROM t", "131")
 

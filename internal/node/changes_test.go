@@ -27,8 +27,9 @@ func TestChangedRows(t *testing.T) {
 	c.commit(load, 1)
 	c.eventually("SELECT count(*) FROM sales", 98)
 	conn := c.connect()
-	// Readers must always see a total of 98. The other allowed values are the sums over the rows
-	// with the largest n, after each of the five transactions.
+	// Each transaction leaves sum(n) at 98, so a reader that sees another total has seen half a
+	// transaction. The other allowed values are for the second query of watch, which sums only the
+	// rows with the largest n. They are its results after each of the five transactions.
 	stop := c.watch(98, 84, 154, 224, 294, 364)
 	for range 5 {
 		script(t, conn, "BEGIN", "UPDATE sales SET n = n + 5 WHERE city = 'city 2'", "UPDATE sales SET n = n - 5 WHERE city = 'city 5'", "COMMIT")

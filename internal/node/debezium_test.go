@@ -105,7 +105,9 @@ func TestDebeziumChanges(t *testing.T) {
 	const columns = "id int PRIMARY KEY, at timestamp, body text NOT NULL, __deleted boolean"
 	script(t, conn, streamTableSQL("sales", columns, brokers, "notes", cdcOptions+", time_column = at"),
 		streamTableSQL("split", columns, brokers, "split", cdcOptions))
-	const source = `"source":{"ts_ms":1577836800000}` // the same day as the rows, so that segments merge
+	// Give delete and truncate events the same date as the rows (2020-01-01), so that all segments
+	// cover one day and can be merged.
+	const source = `"source":{"ts_ms":1577836800000}`
 	const omitted, truncate = "__debezium_unavailable_value", `{"op":"t",` + source + `}`
 	put := func(op string, id, hour int, body string) string {
 		return fmt.Sprintf(`{"op":%q,"after":{"id":%d,"at":"2020-01-01 %02d:00","body":%q}}`, op, id, hour, body)
@@ -169,7 +171,8 @@ var sourceColumns = []struct{ name, typ, random string }{
 	{"day", "date", "'1900-01-01'::date + (random() * 70000)::int"},
 	{"clock", "time", "'00:00'::time + random() * interval '23 hours'"},
 	{"price", "numeric(12,2)", "(random() - 0.5) * 1e9"},
-	{"amount", "numeric", "trim_scale(round(((random() - 0.5) * 1e6)::numeric, (random() * 8)::int))"}, // the connector drops trailing zeros too
+	// The Debezium connector drops trailing zeros, so trim_scale removes them from the source too.
+	{"amount", "numeric", "trim_scale(round(((random() - 0.5) * 1e6)::numeric, (random() * 8)::int))"},
 	// Whole seconds, because the connector computes the microseconds in floating point.
 	{"span", "interval", "justify_hours(((random() - 0.5) * 3e6)::int * interval '1 second')"},
 	{"ratio", "float8", "random()"},

@@ -22,7 +22,7 @@ const (
 // process reports a full disk too, and a hanging disk does not block health checks.
 type diskMonitor struct {
 	dir   string
-	probe *os.File // unlinked; truncated after each test write
+	probe *os.File // unlinked temporary file that tryWrite writes to test the disk
 	last  atomic.Pointer[error]
 }
 
@@ -70,7 +70,7 @@ func (m *diskMonitor) tryWrite() error {
 			return err
 		}
 		m.probe = probe
-		_ = os.Remove(probe.Name()) // at worst, an empty file remains
+		_ = os.Remove(probe.Name()) // if unlinking fails, only an empty file is left behind
 	}
 	_, err := m.probe.WriteAt(make([]byte, 4096), 0)
 	return errors.Join(err, m.probe.Truncate(0))

@@ -23,7 +23,8 @@ type Encryption struct {
 	keyring.Config
 	// AcceptClear allows reading unencrypted objects from the deep store.
 	AcceptClear bool
-	// DecryptedBytes is passed to server.Config.
+	// DecryptedBytes limits a server's memory for decrypted segment data; 0 means a quarter of the
+	// machine's memory.
 	DecryptedBytes int64
 }
 
@@ -91,8 +92,9 @@ func (n *Node) startKeys(ctx context.Context) (err error) {
 // keyRetryInterval is how often a starting process retries an unavailable cluster key.
 const keyRetryInterval = 2 * time.Second
 
-// awaitKey fetches the cluster key. It retries only if the data directory was last used with that
-// key, because any other key may be a configuration mistake.
+// awaitKey fetches the cluster's encryption key. If the data directory was last used with the same
+// key, a failure is treated as an outage and retried. Otherwise awaitKey fails at once, because the
+// key may be misconfigured.
 func (n *Node) awaitKey(ctx context.Context) error {
 	marked, _ := os.ReadFile(filepath.Join(n.cfg.DataDir, encryptedFile)) // an unreadable marker matches no key
 	for told := false; ; told = true {

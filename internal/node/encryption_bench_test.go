@@ -20,7 +20,7 @@ type timedNode struct {
 	*Node
 	b            *testing.B
 	conn         *pgx.Conn
-	seals, scans []float64 // seconds
+	seals, scans []float64 // duration of each segment seal and table scan, in seconds
 }
 
 const timedRows = 1_000_000

@@ -23,7 +23,7 @@ import (
 // process runs the real binary in standalone mode, behind the same test helpers as a Node.
 type process struct {
 	*s3Cluster
-	flags []string // excluding address and key flags
+	flags []string // command-line flags, except those for addresses and encryption keys
 	cmd   *exec.Cmd
 }
 
@@ -182,7 +182,8 @@ func TestEncryptedProcess(t *testing.T) {
 	check("after a restore")
 }
 
-// replacedLater matches the plaintext files that are eventually replaced instead of being re-encrypted.
+// replacedLater matches the files that may remain in plaintext for a while after encryption is
+// enabled. They are not re-encrypted, but are eventually replaced by new files.
 var replacedLater = regexp.MustCompile(`^(controller/|deep-store/state/|server/blocks/|server/hot-columns.json)`)
 
 // TestEncryptedProcessFromPlaintext enables encryption on a cluster with data, and then rotates the

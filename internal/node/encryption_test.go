@@ -29,12 +29,13 @@ const marker = "NOT-IN-CLEAR"
 // and the Raft log, whose entries are encrypted individually.
 var withoutRows = regexp.MustCompile(`^(LOCK|ENCRYPTED|cluster-secret|[^/]*\.pem|server/(CLUSTER|CLUSTER\.sum|FOLDER)|controller/raft/([^/]+|log/.*|snapshots/.*/meta\.(json|sum)))$`)
 
-// plaintextFiles returns the files below dir that contain the marker or are unencrypted. Compression could
-// hide the marker.
+// plaintextFiles returns the files below dir that contain the string marker or lack an encryption
+// header. Searching for marker alone would miss plaintext that is compressed.
 func plaintextFiles(t *testing.T, dir string) (found []string) {
 	t.Helper()
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, _ error) error {
-		if raw, err := os.ReadFile(path); err == nil && len(raw) > 0 { // otherwise a directory, or deleted concurrently
+		// A read error means that path is a directory or has just been deleted.
+		if raw, err := os.ReadFile(path); err == nil && len(raw) > 0 {
 			name := filepath.ToSlash(path[len(dir)+1:])
 			if bytes.Contains(raw, []byte(marker)) || !crypt.Encrypted(raw) && !withoutRows.MatchString(name) {
 				found = append(found, name)

@@ -54,7 +54,8 @@ func TestFileSourcesAgree(t *testing.T) {
 	c := newS3Cluster(t)
 	c.s3.Put("in", "id=9/Region=eu%2Fwest/paid=t/a.parquet", ordersParquet(t))
 	c.s3.Put("in", "id=9/Region=__HIVE_DEFAULT_PARTITION__/paid=f/a.parquet", ordersParquet(t))
-	// Only directories below the prefix count as partitions, so id=9 does not.
+	// Hive-style directories (column=value) supply column values only if they are below the prefix.
+	// id=9 is part of the prefix, so it does not set the column id.
 	const prefix = "s3://in/id=9/"
 	for i, tc := range []struct{ path, want string }{
 		{"$.attrs.color", "1|1700000000123|-|false|red 1|1700000000123|eu/west|true|red"},
@@ -124,7 +125,8 @@ func TestFileSourcesAgree(t *testing.T) {
 		t.Errorf("COPY with WHERE: %s", got)
 	}
 
-	// Without a header, the number of fields shows whether the file has the column.
+	// These CSV files have no header. The file with two fields supplies day itself, and the file
+	// with one field gets day from its directory name.
 	c.s3.Put("in", "bare/day=x/a.csv", "1,7\n")
 	c.s3.Put("in", "bare/day=05/a.csv", "2\n")
 	c.exec("CREATE TABLE bare (id int, day int)")

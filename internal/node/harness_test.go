@@ -43,7 +43,8 @@ func TestMain(m *testing.M) {
 		// Credentials for the S3 and KMS fakes are set here because parallel tests cannot call
 		// t.Setenv.
 		"AWS_ACCESS_KEY_ID": "test", "AWS_SECRET_ACCESS_KEY": "test",
-		// Without GOGC, StartController makes the whole process collect garbage every 15 % of growth.
+		// Unless GOGC is set, StartController lowers it to 15, which would slow down every test in
+		// this process.
 		"GOGC": "100",
 	} {
 		if os.Getenv(name) == "" {
@@ -201,7 +202,8 @@ func sharedNode(t *testing.T) *Node {
 // startDemo starts the demo stream and its table web_transactions, as `standalone --demo` does.
 func startDemo(t *testing.T, n *Node, eventsPerSecond int) {
 	t.Helper()
-	// The embedded broker prefers port 9092, which a concurrent test could take during a restart.
+	// Give the demo's embedded Kafka broker a reserved port. It would otherwise use 9092, which a
+	// concurrent test could take while this node restarts.
 	portFile := filepath.Join(n.cfg.DataDir, "demo-stream", "port")
 	if _, err := os.Stat(portFile); err != nil {
 		_, port, _ := net.SplitHostPort(testport.Reserve(t))

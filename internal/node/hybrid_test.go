@@ -40,8 +40,9 @@ func produceDays(t *testing.T, broker string, days ...int) {
 	}
 }
 
-// TestHybridTable loads files up to day 3, streams from day 2, and moves sealed segments to the
-// OFFLINE table. Queries must always see each row exactly once.
+// TestHybridTable tests a hybrid table whose halves overlap in time: the OFFLINE table has days 1
+// to 3, and the REALTIME table starts at day 2. Queries must see each row exactly once, also while
+// sealed segments move to the OFFLINE table.
 func TestHybridTable(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
@@ -100,7 +101,7 @@ func TestHybridTable(t *testing.T) {
 	if _, metrics := get(t, "http://"+c.Addr("server-http-addr")+"/metrics"); !strings.Contains(metrics, `alluvium_server_late_rows_total{table="sales"}`) {
 		t.Error("no metric counts the late rows")
 	}
-	c.do("DELETE", "/segments/sales?type=realtime", nil, nil) // as retention would
+	c.do("DELETE", "/segments/sales?type=realtime", nil, nil) // simulate retention deleting the REALTIME segments
 	c.eventually(`SELECT count(*) FROM "sales_REALTIME"`, 0)
 	stop()
 	if got := one[int64](t, conn, "SELECT count(*) FROM pg_class WHERE relname LIKE 'sales%'"); got != 1 {

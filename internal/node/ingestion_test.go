@@ -258,7 +258,8 @@ func TestDimensionTable(t *testing.T) {
 
 	write("few/a.csv", "id,wins\n1,1\n")
 	create("few", "few", "REFRESH")
-	for range 2 { // a file without rows empties the table each time
+	// Refreshing from a header-only file must empty the table, also the second time.
+	for range 2 {
 		write("few/a.csv", "id,wins\n1,1\n")
 		c.eventually("SELECT count(*) FROM few", 1)
 		write("few/a.csv", "id,wins\n")
@@ -269,7 +270,8 @@ func TestDimensionTable(t *testing.T) {
 func TestErasureDiscardsRejectedRecords(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
-	tables := map[string]string{ // name to definition
+	// tables maps a table name to the middle part of its CREATE TABLE statement.
+	tables := map[string]string{
 		"with_rows":    "(id int) WITH (",
 		"without_rows": "(id int) WITH (",
 		"upserted":     "(id int PRIMARY KEY) WITH (mode = upsert, ",

@@ -54,8 +54,8 @@ func (c *documentCluster) seal() {
 	c.eventually("SELECT sum(rows)::bigint FROM system.segments WHERE state = 'DURABLE' AND table_name LIKE 'docs%'", c.rows)
 }
 
-// compare checks queries on both JSON columns against the parsed text. Each comparison is one
-// statement, so both sides read the same rows.
+// compare checks that queries on the jsonb and json columns return the same results as on the text
+// column cast to that type. Each comparison is one statement, so both sides read the same rows.
 func (c *documentCluster) compare() {
 	c.t.Helper()
 	for _, query := range []string{
@@ -76,8 +76,9 @@ func (c *documentCluster) compare() {
 	}
 }
 
-// TestJSONSubColumnsOnReplicas follows documents on two servers through an upgrade, a refresh, a
-// merge, a purge and a move to the deep store.
+// TestJSONSubColumnsOnReplicas tests JSON paths that are stored as separate columns, on a table
+// with two replicas. Results must stay correct as segments are upgraded to a new format, refreshed,
+// merged, purged and moved to the deep store.
 func TestJSONSubColumnsOnReplicas(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()

@@ -70,7 +70,7 @@ type Config struct {
 	// CopyDir is the directory that file:// locations may access; "" disables them.
 	CopyDir string
 	Tags    []string
-	Pool    string // fault domain
+	Pool    string // the fault domain of this process, such as an availability zone
 	// Secret is the cluster secret. A single controller generates one if it is empty; all other
 	// processes require it.
 	Secret        string
@@ -159,8 +159,9 @@ type Node struct {
 	tls       *certs.TLS
 	providers auth.Providers
 	logins    *prometheus.CounterVec
-	// A standalone controller builds segments with builder, and a dedicated one reaches the builders
-	// of servers through buildClient.
+	// builder and buildClient build the segments of file loads. A controller in a standalone
+	// process builds them itself with builder. A controller in its own process sends the jobs to
+	// servers through buildClient.
 	builder     *load.JobRunner
 	buildClient *remotebuild.Client
 

@@ -20,8 +20,9 @@ const maxDryRunRetries = 2
 func Restore(ctx context.Context, cfg Config, cluster string, dry bool) (*recovery.Restored, error) {
 	read := func(deep objstore.Store) (*state.State, error) { return archive.Read(ctx, deep, cluster, cfg.Secret) }
 	f, err := bootstrapFromState(ctx, cfg, dry, read)
-	// A dry run may inspect a running cluster, which deletes files as soon as it has archived a state
-	// that does not need them. Rows are missing only if they are also missing from that later state.
+	// A dry run can race with a running cluster, which may archive a newer state and delete files
+	// that only the older state needs. If rows appear to be missing, retry as long as a newer
+	// archived state is found.
 	for retries := 0; dry && err == nil && f.MissingRows() > 0 && retries < maxDryRunRetries; retries++ {
 		index := f.Index
 		if f, err = bootstrapFromState(ctx, cfg, dry, read); err == nil && f.Index == index {

@@ -93,7 +93,7 @@ func TestTasksUnderQueries(t *testing.T) {
 	}
 	stop()
 	c.task("/v1/tasks", fmt.Sprintf(strings.ReplaceAll(merge, "1day", "2day"), "rollup", `,"2day.roundBucketTimePeriod":"1d"`))
-	c.eventually("SELECT count(*) FROM sales", 14) // seven cities on two days
+	c.eventually("SELECT count(*) FROM sales", 14) // the rollup leaves one row per city and day: 7 × 2
 
 	stop = c.watch(840, 720)
 	c.task("/v1/tables/sales/purge", `{"where":"city = 'city 3'"}`)

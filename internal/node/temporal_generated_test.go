@@ -8,7 +8,9 @@ import (
 func TestGeneratedColumnsOfSplitRows(t *testing.T) {
 	t.Parallel()
 	conn := connect(t, startSecuredNode(t, nil))
-	for column, state := range map[string]string{ // Each column is invalid for a period that ends on January 10.
+	// The statements below split rows at January 10. Each generated column fails with the given
+	// SQLSTATE when it is recomputed for the part that ends on that day.
+	for column, state := range map[string]string{
 		"varchar(2) GENERATED ALWAYS AS (repeat('x', extract(day FROM vt)::int)) STORED": "22001",
 		"int NOT NULL GENERATED ALWAYS AS (nullif(vt - vf, 9)) STORED":                   "23502",
 		"int GENERATED ALWAYS AS (v / (vt - vf - 9)) STORED":                             "22012",

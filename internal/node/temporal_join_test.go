@@ -25,9 +25,10 @@ CREATE TABLE looks (n int, k int, day date, known int);
 INSERT INTO looks SELECT i, CASE WHEN i % 9 > 0 THEN i % 55 END, DATE '2024-01-01' + i * 11 % 310, (SELECT max(commit) FROM system.commits) - i % 2 FROM generate_series(1, 400) AS g(i)`, ";\n") {
 		ask(sql)
 	}
-	// Once both tables are sealed, the join reads the larger table in place.
+	// Seal the segments of both tables, so that the join reads the larger table directly from its
+	// sealed segments.
 	for _, table := range []string{"ticks", "looks"} {
-		ask("SELECT count(*) FROM " + table) // waits until every bucket has consumed its rows
+		ask("SELECT count(*) FROM " + table) // the query blocks until the server has ingested all inserted rows
 		post(t, n, "/tables/"+table+"/forceCommit", "")
 	}
 	awaitAnswer(t, conn, "SELECT count(*) FROM system.segments WHERE (table_name LIKE 'ticks%' OR table_name LIKE 'looks%') AND uri IS NOT NULL", strconv.Itoa(buckets+1))

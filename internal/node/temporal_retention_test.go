@@ -80,7 +80,8 @@ func TestTemporalHistoryRetention(t *testing.T) {
 	w.exec("ALTER TABLE world RETAIN SYSTEM_TIME '1 second'", "")
 	awaitAnswer(t, w.conn, "SELECT max(committed_at) < now() - interval '1 second' FROM system.commits", "t")
 	w.exec("EXPIRE world", "")
-	// Extend the retention again, or the periodic expiry would remove more history during the test.
+	// Replace the one-second retention, so that the background expiry does not remove the history
+	// that the rest of the test writes.
 	w.exec("ALTER TABLE world RETAIN SYSTEM_TIME '10 years'", "")
 	w.horizon = int(one[int64](t, w.conn, "SELECT max(from_commit) FROM system.lineage WHERE kind = 'horizon' AND table_name = 'world'"))
 	w.catchUp()
@@ -108,8 +109,9 @@ func TestTemporalHistoryRetention(t *testing.T) {
 	check()
 }
 
-// checkTimesOfRows checks that a join with per-row system times is correct or fails, and that DIFF
-// works from a retained tag.
+// checkTimesOfRows tests as-of joins in which each probe row supplies its own system time. A join
+// must fail if it needs expired history, and otherwise match the model. It also checks that DIFF
+// works from a tagged commit, which is exempt from expiry.
 func (w *temporalModel) checkTimesOfRows(tagged int) {
 	w.t.Helper()
 	w.exec("CREATE TABLE probes (n int, k int, known bigint, at timestamptz)", "")
@@ -120,7 +122,8 @@ func (w *temporalModel) checkTimesOfRows(tagged int) {
 			if got, _ := answers(w.conn, "SELECT count(*) "+join); got != "ERROR TM006\n" {
 				w.t.Errorf("%s: %s", join, got)
 			}
-			// A key without rows may have expired history, so the join must fail.
+			// The join must also fail for a key that has no rows, because the key might have had
+			// rows in the expired history.
 			if got, _ := answers(w.conn, "SELECT count(*) "+join+" WHERE p.k = 5"); got != "ERROR TM006\n" {
 				w.t.Errorf("%s of a key without rows: %s", join, got)
 			}

@@ -32,7 +32,8 @@ func TestTemporalKeysSpill(t *testing.T) {
 			return err
 		})
 	}
-	// HISTORY exceeds the memory limit unless its predicate is pushed down to the key index.
+	// The HISTORY query below fits in the memory limit only if its WHERE clause is pushed down to
+	// the index of the temporal table's keys.
 	runScript(t, conn, `
 CREATE TABLE px (k bigint, f text, v int, vf date, vt date, KEY (k, f), PERIOD FOR VALID_TIME (vf, vt)) WITH SYSTEM VERSIONING
 > CREATE TABLE

@@ -142,7 +142,7 @@ func (w *temporalModel) step() {
 			w.exec(fmt.Sprintf("UPDATE %s SET v = v + 10 WHERE v <= %d", portion, below), "")
 		}
 		if !changed {
-			return // nothing was written
+			return // no row matched, so there is no commit to add to the model
 		}
 	case 6:
 		back := w.rng.IntN(len(w.commits))
@@ -278,8 +278,9 @@ func checkSnapshot(t *testing.T, n *Node) {
 	}
 }
 
-// checkCopies checks that COPY does not export the wrong version of a table, and writes one file
-// per partition in any time zone.
+// checkCopies tests COPY TO in Iceberg format. Exporting a table as of a version before its first
+// commit must fail. Partitioning by day must write one file per UTC day, whatever the session's
+// time zone.
 func checkCopies(t *testing.T, conn *pgx.Conn, dir string) {
 	const early = "COPY prices FOR SYSTEM_TIME AS OF VERSION 1 TO 'file://%s/prices' (FORMAT iceberg)"
 	if got, _ := answers(conn, fmt.Sprintf(early, dir)); got != "ERROR TM005\n" {
@@ -295,8 +296,9 @@ func checkCopies(t *testing.T, conn *pgx.Conn, dir string) {
 	}
 }
 
-// runIndices runs the benchmark-indices example, sealing the base data before the corrections. It
-// returns the section whose results must never change.
+// runIndices runs the SQL in the README of examples/benchmark-indices. It seals the segments with
+// the initial data before the example corrects that data. It returns the README's last section,
+// whose queries must give the same results whenever they are rerun.
 func runIndices(t *testing.T, n *Node) (auditor string) {
 	conn := connect(t, n)
 	parts := strings.Split(readPage(t, "../../examples/benchmark-indices/README.md"), "\n## ")

@@ -59,7 +59,8 @@ func TestTemporalRemoteModel(t *testing.T) {
 			c := newTieredCluster(t)
 			conn, buckets := c.connect(), [...]int{3, 1, 1, 2}[seed%4]
 			h := temporaltest.NewTable(t, conn, "cold", seed, nil, "tiers = '1 second: s3'", temporaltest.Buckets(buckets))
-			// A merge needs enough segments in one bucket.
+			// Write until one hash bucket has ten segments, so that the merge task below has work
+			// to do.
 			for one[int64](t, conn, "SELECT coalesce(max(n), 0) FROM (SELECT count(*) AS n"+durableSegmentsOf(h.Name)+" GROUP BY partition) p") < 10 {
 				h.Step(t)
 				c.sealEvents(conn, h.Name)

@@ -221,7 +221,8 @@ DELETE FROM queue WHERE id = (`+next+` SKIP LOCKED) -- 40001`)
 		script(t, a, "ROLLBACK")
 	}
 	expectAnswer(t, a, "UPDATE queue SET worker = 'a' WHERE id = ("+next+") RETURNING id", "1")
-	expectAnswer(t, b, "DELETE FROM queue WHERE id = 1", "DELETE 1") // The lock ended with the statement.
+	// Session a's UPDATE has autocommitted, so its row lock no longer affects session b.
+	expectAnswer(t, b, "DELETE FROM queue WHERE id = 1", "DELETE 1")
 	var id int
 	err := b.QueryRow(t.Context(), "UPDATE queue SET worker = $1 WHERE id IN (SELECT id FROM queue WHERE id > $2 ORDER BY id LIMIT $3 FOR UPDATE SKIP LOCKED) RETURNING id", "b", 2, 1).Scan(&id)
 	if id != 3 || err != nil {

@@ -60,7 +60,8 @@ func TestUpsertTable(t *testing.T) {
 		c.eventually("SELECT sum(n)::bigint FROM sales", int64(n*cities))
 		c.do("POST", "/tables/sales/forceCommit", nil, nil)
 		c.eventually("SELECT count(*) FROM system.segments WHERE state = 'DURABLE'", int64(n+1))
-		// Reading the table twice takes a snapshot, and the filter prunes the newest segment.
+		// The query scans the table twice, which makes it use a snapshot. Its filter prunes the
+		// newest segment, but the older rows that this segment supersedes must stay hidden.
 		twice := fmt.Sprintf("SELECT (SELECT count(*) FROM sales WHERE n < %d) + (SELECT count(*) FROM sales)", n)
 		if got := one[int64](t, conn, twice); got != cities {
 			t.Errorf("%s: got %d, want %d", twice, got, cities)

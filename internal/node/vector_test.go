@@ -91,7 +91,8 @@ func TestMaterializedViewOfPinot(t *testing.T) {
 	c.do("POST", "/tables", config(`SELECT "day" * 86400000 AS ts, SUM(delay) AS delays FROM flights GROUP BY "day" * 86400000`), nil)
 	c.eventually("SELECT count(*) FROM daily", 50)
 	c.eventually("SELECT delays FROM daily WHERE ts = '1970-01-02'", 1+51)
-	script(t, conn, "INSERT INTO flights VALUES (1, NULL)") // Pinot's dialect reads NULL as the default, MinInt32
+	// The view's query runs in Pinot's dialect, which reads a NULL integer as MinInt32.
+	script(t, conn, "INSERT INTO flights VALUES (1, NULL)")
 	c.eventually("SELECT delays FROM daily WHERE ts = '1970-01-02'", 1+51+math.MinInt32)
 	script(t, conn, "DELETE FROM flights WHERE day > 1")
 	c.eventually("SELECT count(*) FROM daily", 2)

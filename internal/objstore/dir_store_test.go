@@ -38,7 +38,8 @@ func TestStoresSharingDirectory(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			// The content of each object is its key.
+			// Each object has its own key as its content, which reveals any mix-up of the two
+			// uploads.
 			const outer, inner = "loads/t/7/merged.seg", "state/c/1.snapshot"
 			source := &interruptedReader{strings.NewReader(outer), func() {
 				if err := put(stores[1], ctx, inner, strings.NewReader(inner), int64(len(inner))); err != nil {

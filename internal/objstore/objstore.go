@@ -192,8 +192,9 @@ func cleanKey(key string) error {
 // segmentKey matches the key at the end of a segment or manifest URI.
 var segmentKey = regexp.MustCompile(`/(segments/[^/]+/[^/]+\.seg|backups/[^/]+\.manifest|loads/[^/]+/\d+/[^/]+\.seg)$`)
 
-// keyOf returns the key of uri below base, which has no trailing slash. It accepts segments under
-// another base, because the store may have been moved or copied.
+// keyOf converts an object's URI to its key. base is the store's URI, without a trailing slash. The
+// URI of a segment may start with a different base, because the store may have been moved or copied
+// since the URI was recorded.
 func keyOf(base, uri string) (string, error) {
 	key, ok := strings.CutPrefix(uri, base+"/")
 	if !ok {

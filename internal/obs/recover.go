@@ -14,7 +14,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// LogPanic logs a recovered panic and returns a client message that reveals only a log ID.
+// LogPanic logs a recovered panic and its stack under a random ID. It returns an error message for
+// the client that contains the ID but no details of the panic.
 func LogPanic(log *slog.Logger, where string, panicked any) string {
 	raw := make([]byte, 6)
 	rand.Read(raw) // crypto/rand.Read never fails
@@ -35,7 +36,8 @@ func Recover(next http.Handler, log *slog.Logger) http.Handler {
 				panic(p)
 			}
 			text := LogPanic(log, r.Method+" "+r.URL.Path, p)
-			w.Header().Set("Connection", "close") // the response may have started
+			// Do not reuse the connection, because the handler may have written a partial response.
+			w.Header().Set("Connection", "close")
 			writeJSON(w, http.StatusInternalServerError, map[string]any{"code": http.StatusInternalServerError, "error": text})
 		}()
 		next.ServeHTTP(w, r)

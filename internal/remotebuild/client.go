@@ -33,7 +33,7 @@ type Client struct {
 	// Wait is how long Build retries while no server accepts a job.
 	Wait time.Duration
 
-	running sync.Map // build ID → inputSet
+	running sync.Map // maps the ID of each running build to the inputSet that its server may read
 }
 
 // inputSet lists the only files that the server of a build may read.

@@ -23,7 +23,8 @@ import (
 // the wire format.
 type Job struct {
 	Inputs []file.Input
-	// Load, Name and Format are as in load.Options.
+	// Load is a load ID that is included in segment names. Name, if set, puts all rows in one
+	// segment of that name. Format is the newest segment format that the cluster can read.
 	Load, Name string
 	Format     uint32
 	// Delimiter, Null and Header are as in file.Options.
@@ -43,7 +44,8 @@ type Env struct {
 	Stores *file.Stores
 	FS     vfs.FS // file system for local inputs and Dir; nil means vfs.OS
 	Dir    string // a temporary directory, which the caller creates and removes
-	// Emit receives each segment file and removes it. Calls are serialized.
+	// Emit is called with each finished segment file, and is responsible for deleting it. Calls are
+	// never concurrent.
 	Emit func(ctx context.Context, name, path string, crc uint32) error
 }
 

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 )
 
-// cores is GOMAXPROCS before SpareProcessor raised it, or 0.
+// cores is the original value of GOMAXPROCS. It is 0 unless SpareProcessor has raised GOMAXPROCS.
 var cores atomic.Int32
 
 // Cores returns how many goroutines can compute at the same time.

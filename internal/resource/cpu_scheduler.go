@@ -40,10 +40,10 @@ type slotWaiter struct {
 	granted chan struct{} // closed when the slot is granted
 }
 
-// priority orders waiters.
+// priority determines which waiting goroutine gets the next free CPU slot.
 type priority struct {
 	backlog bool
-	used    time.Duration // CPU time of the query, or of the table's ingestion backlog
+	used    time.Duration // CPU time used so far by the query, or by a table's lagging stream consumers
 }
 
 // before reports whether a has a higher priority than b. If backlogs is true, stream consumers with
@@ -174,9 +174,10 @@ type CPUUsage struct {
 	// Backlog marks a stream consumer that is catching up. Unlike a query, it needs a CPU slot from
 	// the start.
 	Backlog bool
-	// Pacer pauses a query's workers when goroutines without a slot overload the cores.
+	// Pacer briefly pauses the query's workers when work that bypasses the Scheduler overloads the
+	// CPU.
 	Pacer Pacer
-	used  atomic.Int64 // ns
+	used  atomic.Int64 // accumulated work time in nanoseconds
 }
 
 // Worker holds the CPU slot and measures the work time of one goroutine of a query. It is not safe

@@ -24,7 +24,8 @@ func compute(e *CPUUsage, work time.Duration) {
 	}
 }
 
-// scans starts n queries that run until stop is called, and returns after one second.
+// scans starts n simulated long queries and lets them use the CPU for one second before it returns.
+// They keep running until stop is called.
 func scans(n int, t *CPUScheduler) (out []*CPUUsage, stop func()) {
 	done := make(chan struct{})
 	var wg sync.WaitGroup

@@ -27,8 +27,10 @@ type DecodePool struct {
 	mu         sync.Mutex
 	used       int64 // bytes leased, excluding leases that were allowed to exceed the pool
 	overdrafts int
-	waiters    []*leaseWaiter // oldest first
-	progress   time.Time      // when the oldest request began to wait or its predecessor was granted
+	waiters    []*leaseWaiter // requests that are waiting for memory, oldest first
+	// progress is the time from which stallTimeout is measured: when the oldest waiting request
+	// arrived, or when the request before it was granted.
+	progress time.Time
 }
 
 type leaseWaiter struct {
@@ -47,8 +49,8 @@ var Decoding = sync.OnceValue(func() *DecodePool { return NewDecodePool(Process(
 // while it holds another, because it could wait for itself.
 type Lease struct {
 	pool      *DecodePool
-	bytes     int64 // guarded by pool.mu
-	overdraws bool  // guarded by pool.mu
+	bytes     int64 // memory held by the lease; guarded by pool.mu
+	overdraws bool  // true if the lease may exceed the pool's size; guarded by pool.mu
 }
 
 // NewLease returns an empty lease.
@@ -117,7 +119,8 @@ func (l *Lease) Shrink(n int64) {
 // Release empties the lease, which can be grown again.
 func (l *Lease) Release() { l.Shrink(0) }
 
-// grant raises a lease to n bytes if it can. mu is held.
+// grant grows l to n bytes without waiting, and reports whether it succeeded. If mayOverdraw is
+// true, l may exceed the pool's size. The caller holds mu.
 func (p *DecodePool) grant(l *Lease, n int64, mayOverdraw bool) bool {
 	switch {
 	case n <= l.bytes:

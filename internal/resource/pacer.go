@@ -22,18 +22,21 @@ const (
 	// contentionWindow is how long pacing stays enabled after long work has overlapped with another
 	// statement. A pause can leave a core idle briefly, so a query that runs alone never pauses.
 	contentionWindow = 2 * time.Second
-	// A Pacer starts to pause after paceGrace of work. The time between two calls counts as at most
-	// maxPaceCharge, because the caller may have been waiting.
+	// Pacer.Yield does not pause until the work has run for paceGrace. It estimates the run time
+	// from the intervals between its calls. Each interval is capped at maxPaceCharge, because the
+	// caller may have been blocked instead of computing.
 	paceGrace, maxPaceCharge = 10 * time.Millisecond, 2 * time.Millisecond
 )
 
-// pacing is process-wide, like the Go scheduler. Times are values of uptime.
+// pacing holds the state that decides when long-running work pauses. It is process-wide, like the
+// Go scheduler. Its timestamps are nanoseconds as returned by uptime.
 var pacing struct {
 	allowed         atomic.Bool
 	latestStatement atomic.Int64
 	latestStart     atomic.Int64
 	contendedUntil  atomic.Int64
-	// busy caches the number of running and runnable goroutines, which takes a runtime lock to read.
+	// busy is the number of running and runnable goroutines at time sampledAt. It is cached because
+	// reading it takes a lock in the Go runtime.
 	busy, sampledAt atomic.Int64
 }
 
@@ -52,15 +55,17 @@ var processStart = time.Now()
 
 func uptime() time.Duration { return time.Since(processStart) }
 
-// Pacer provides preemption points for a part of a statement that may turn out to be short or long.
-// It is safe for concurrent use after Start.
+// Pacer makes query work of unknown duration share the CPU. The work calls Yield regularly, which
+// has no effect at first and may pause once the work has proved to be long. A Pacer is safe for
+// concurrent use after Start.
 type Pacer struct {
 	statement    int64
 	last, worked atomic.Int64 // time of the last call and total work so far, in ns
 }
 
-// Start marks the beginning of the work. statement is an ID that must be the same for all parts of
-// one statement. If two statements happen to share an ID, they merely do not pause for each other.
+// Start marks the beginning of the work. statement identifies the SQL statement, so that its Pacers
+// do not treat each other as competing work. An ID collision is harmless: the two statements then
+// do not yield the CPU to each other.
 func (p *Pacer) Start(statement int64) {
 	now := int64(uptime())
 	p.statement = statement
@@ -83,7 +88,8 @@ func (p *Pacer) Yield() {
 	yieldAt(now)
 }
 
-// noteContention enables pacing until contentionWindow after the start of the latest statement.
+// noteContention records that work is competing for the CPU. Long-running work may then pause until
+// contentionWindow has passed since the latest statement started.
 func noteContention() {
 	start := pacing.latestStart.Load()
 	if until := start + int64(contentionWindow); start > 0 && until > pacing.contendedUntil.Load() {

@@ -19,8 +19,10 @@ type Pool struct {
 
 	mu       sync.Mutex
 	accounts map[*Account]struct{}
-	freed    chan struct{} // closed and replaced on a release if there are waiters
-	waiting  atomic.Int32
+	// freed wakes the statements that wait for memory. If there are any when memory is released,
+	// the channel is closed and replaced.
+	freed   chan struct{}
+	waiting atomic.Int32
 	// reclaimTimeout is how long a statement waits for a canceled, larger statement to release its
 	// memory.
 	reclaimTimeout time.Duration

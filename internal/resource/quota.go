@@ -18,8 +18,8 @@ type Measure int
 // The measures, documented in docs/operations/usage-and-cost.md.
 const (
 	Queries       Measure = iota
-	CPU                   // seconds
-	Values                // values scanned by servers
+	CPU                   // CPU time in seconds
+	Values                // number of column values that servers scan
 	ResponseBytes         // bytes returned by servers
 	measures
 )
@@ -58,8 +58,10 @@ type TableRef struct{ Table, Tenant string }
 type Quota struct {
 	Name, Written             string
 	user, role, table, tenant string
-	each                      string // user, table, tenant or ""
-	Allowances                [measures]Allowance
+	// each is "user", "table" or "tenant" if every user, table or tenant gets a separate allowance.
+	// It is "" if all share one.
+	each       string
+	Allowances [measures]Allowance
 	// Memory limits a statement in each process, and Storage the segments of tables. Both are in
 	// bytes; 0 means unlimited.
 	Memory, Storage int64
@@ -169,7 +171,8 @@ func (q *Quota) holder(p Principal, at TableRef) string {
 // Stored is a table together with the total size of its segments, for checking storage quotas.
 type Stored struct {
 	TableRef
-	// Owner is zero for administrators' tables, to which user and role quotas do not apply.
+	// Owner is the table's owner. It is the zero value if administrators own the table, which
+	// exempts the table from user and role quotas.
 	Owner Principal
 	Bytes int64
 }

@@ -26,7 +26,9 @@ type QuotaLimiter struct {
 	sweepAt  int // full token buckets are evicted when balances reaches this size
 }
 
-// balanceKey identifies a bucket. It includes the quota's text, so editing a quota resets it.
+// balanceKey identifies a token bucket by the quota's name, its definition, and the user, table or
+// tenant that is charged. Because the definition is part of the key, editing a quota resets its
+// usage.
 type balanceKey struct{ name, written, holder string }
 
 type balance struct {
@@ -36,7 +38,8 @@ type balance struct {
 	refused int64
 }
 
-// share returns the fraction of each quota that this broker may use.
+// share returns the fraction of each quota that this broker may use. Quotas are divided equally
+// among the brokers.
 func (b *QuotaLimiter) share() float64 {
 	if b.Brokers == nil {
 		return 1
@@ -122,9 +125,9 @@ func (b *QuotaLimiter) Open(r *Rules, p Principal) *QuotaCharge {
 	return &QuotaCharge{b: b, payer: p, quotas: quotas}
 }
 
-// Memory returns the minimum of bound and the memory limits of the quotas that apply to the
-// statement. A quota for a specific table or tenant applies only after Admit has matched it. 0
-// means unlimited.
+// Memory returns the statement's memory limit in bytes: the smallest of bound and the limits of the
+// applicable quotas, where 0 means unlimited. A quota that names a table or tenant counts only
+// after Admit has been called for a matching table.
 func (t *QuotaCharge) Memory(bound int64) int64 {
 	if t == nil {
 		return bound
@@ -140,8 +143,8 @@ func (t *QuotaCharge) Memory(bound int64) int64 {
 	return bound
 }
 
-// Admit fails if a quota on the table is exhausted. A statement counts as one query per bucket,
-// however many tables it reads.
+// Admit checks the quotas that cover a table that the statement reads, and returns an error if one
+// is exhausted. It charges one query to each token bucket, at most once per statement.
 func (t *QuotaCharge) Admit(at TableRef) error {
 	if t == nil {
 		return nil

@@ -63,7 +63,9 @@ func TestQuotaLimiter(t *testing.T) {
 			t.Errorf("%s at %v: %v, want %q", who.User, places, err, want)
 		}
 	}
-	f(ann, Cost{CPU: 15}, "", plain) // exceeds this broker's share of 10 s
+	// Two brokers share the 20 s quota, so this query overdraws this broker's 10 s. It succeeds,
+	// but ann's next query is rejected.
+	f(ann, Cost{CPU: 15}, "", plain)
 	f(ann, Cost{}, "cpu=20s/1m Try again in 30.001s", plain)
 	f(bob, Cost{}, "", plain)
 	f(root, Cost{CPU: 1000}, "", plain)

@@ -45,8 +45,8 @@ const offHeapStep = 64 << 20
 // gcLimit is the state of AdjustGCLimit.
 var gcLimit struct {
 	sync.Mutex
-	from int64 // original limit; 0 until the first change
-	took int64 // off-heap bytes at the last change
+	from int64 // Go's memory limit before any adjustment; 0 until the first one
+	took int64 // off-heap memory in bytes when the limit was last adjusted
 }
 
 // AdjustGCLimit lowers Go's memory limit by the process's off-heap memory, by at most half, so that

@@ -60,7 +60,7 @@ func (s *Spill) Limit() int64 { return s.limit }
 type SpillFile struct {
 	s     *Spill
 	f     vfs.File
-	name  string // "" once unlinked
+	name  string // path that Close must delete; "" if the file is already unlinked
 	owner string
 	size  int64
 }

@@ -48,7 +48,9 @@ func SplitByKey(t *schema.Table, rows *column.Batch) []*column.Batch {
 		}
 		out[b] = &column.Batch{N: part.Len()}
 		for _, c := range part {
-			out[b].Cols = append(out[b].Cols, c.Values) // splitting never adds a dictionary
+			// The input is not dictionary-encoded, so neither is c, and Values has one value per
+			// row.
+			out[b].Cols = append(out[b].Cols, c.Values)
 		}
 	}
 	return out

@@ -82,7 +82,8 @@ func (d *dictionary) encode(c *column.Encoded, n int) (ids []uint32, values *col
 	return d.ids, &d.vals
 }
 
-// remap translates an input dictionary ID, caching the result.
+// remap returns the ID in d of the string at index at of the input dictionary v. It caches the ID,
+// so that each input entry is looked up only once.
 func (d *dictionary) remap(v *column.Vector, at uint32) uint32 {
 	if d.known[at] == 0 {
 		d.known[at] = d.id(v.Bytes(int(at))) + 1

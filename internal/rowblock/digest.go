@@ -29,7 +29,8 @@ func Digest(b *column.Batch) []byte {
 	return d.sum.Sum([]byte{packedDigest})
 }
 
-// HasDigest reports whether b matches a digest of any version.
+// HasDigest reports whether digest is the digest of b, in either the current or the version 1
+// format.
 func HasDigest(b *column.Batch, digest []byte) bool {
 	if len(digest) == sha256.Size {
 		return bytes.Equal(plainDigest(b), digest)
@@ -37,7 +38,8 @@ func HasDigest(b *column.Batch, digest []byte) bool {
 	return bytes.Equal(Digest(b), digest)
 }
 
-// digestRows is how many values are packed together.
+// digestRows is the number of integers that are frame-of-reference encoded as one block before they
+// are hashed.
 const digestRows = 4 << 10
 
 var digesters = sync.Pool{New: func() any { return &digester{sum: sha256.New()} }}

@@ -20,7 +20,8 @@ func plainDigest(b *column.Batch) []byte {
 	return d.sum.Sum(nil)
 }
 
-// plainBytes is how much is hashed at once.
+// plainBytes is the number of bytes that the version 1 digest passes to the hash function at a
+// time.
 const plainBytes = 8 << 10
 
 type plainDigester struct {

@@ -7,9 +7,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// Each commit records digests of its rows. Once some of those rows have been removed, the digests
-// no longer match. The task that removes rows therefore records a RemainderDigest of the surviving
-// rows, and verification recomputes that instead.
+// Each commit records digests of the rows that it wrote, so that the rows can be verified later.
+// Permanently removing some of the rows invalidates those digests. The task that removes them
+// therefore records a RemainderDigest, a hash of the surviving rows, and verification checks that
+// instead.
 
 // remainderPartRows is the size of the ranges of sequence numbers (parts) whose rows are hashed as
 // one batch.
@@ -17,14 +18,16 @@ const remainderPartRows = 1 << 16
 
 // RemainderDigest hashes a commit's surviving rows, added in sequence order.
 type RemainderDigest struct {
-	// First is the sequence number of the commit's first row, even if removed.
+	// First is the sequence number of the first row that the commit wrote, even if that row has
+	// since been removed.
 	First uint64
 	sum   []byte
 	part  uint64
-	rows  *column.Batch // buffered rows of the current part
+	rows  *column.Batch // unhashed rows of the current range of sequence numbers; see remainderPartRows
 }
 
-// Add adds rows with sequence numbers seq(i). b must have the columns originally written.
+// Add adds the rows of b to the digest. seq(i) returns the sequence number of row i. b must have
+// the columns that the commit originally wrote.
 func (l *RemainderDigest) Add(b *column.Batch, seq func(i int) uint64) {
 	for from := 0; from < b.N; {
 		part, to := (seq(from)-l.First)/remainderPartRows, from+1
@@ -50,13 +53,14 @@ func (l *RemainderDigest) flush() {
 	l.rows = nil
 }
 
-// Sum returns the digest, nil for no rows.
+// Sum returns the digest of the rows added so far, or nil if there are none.
 func (l *RemainderDigest) Sum() []byte {
 	l.flush()
 	return l.sum
 }
 
-// Join chains two digests. Either may be nil.
+// Join extends a hash chain: it returns the SHA-256 of before followed by next. before may be nil.
+// If next is nil, Join returns before unchanged.
 func Join(before, next []byte) []byte {
 	if next == nil {
 		return before

@@ -91,7 +91,8 @@ func (e *encoder) column(dst []byte, c *column.Encoded, n int) []byte {
 	return e.values(append(dst, 0), v, n)
 }
 
-// constant writes a constant column as a dictionary with zero-width IDs.
+// constant encodes a column whose n rows all have the same value. It writes a dictionary with at
+// most one entry, so the IDs take no bytes per row.
 func (e *encoder) constant(dst []byte, v *column.Vector, n int) []byte {
 	if !v.IsNull(0) {
 		return append(e.values(append(dst, 0, 2), v, 1), 0, 0)

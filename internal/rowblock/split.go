@@ -13,7 +13,7 @@ import (
 // Runs is a batch of rows whose columns may be dictionary-encoded. nil has no rows.
 type Runs []column.Encoded
 
-// RunsOf returns the rows of b without copying them.
+// RunsOf converts a batch to Runs. The result shares the column vectors of b.
 func RunsOf(b *column.Batch) Runs {
 	out := make(Runs, len(b.Cols))
 	for i, v := range b.Cols {
@@ -38,8 +38,8 @@ func (r Runs) MemoryBytes() (n int64) {
 	return n
 }
 
-// Concat copies the rows of one or more batches into one. A column stays dictionary-encoded if it
-// is in every batch.
+// Concat copies the rows of one or more batches into one. A result column is dictionary-encoded
+// only if that column is dictionary-encoded and free of NULLs in every input batch.
 func Concat(list ...Runs) Runs {
 	out := make(Runs, len(list[0]))
 	for col := range out {
@@ -75,9 +75,11 @@ func Concat(list ...Runs) Runs {
 type splitter struct {
 	keyHashes, valueHashes []uint64
 	input                  []byte
-	selected               [][]uint32 // row numbers by bucket
-	used                   []uint32   // dictionary entries of the current bucket
-	remapped               []uint32   // old dictionary ID to new ID + 1; all zero between calls
+	selected               [][]uint32 // for each hash bucket, the indexes of the input rows that belong to it
+	used                   []uint32   // scratch for take: the input dictionary IDs that the selected rows use
+	// remapped is scratch space for take. It maps an input dictionary ID to the output ID + 1, or
+	// to 0 if the entry is unused. take resets it to zeros before it returns.
+	remapped []uint32
 }
 
 // Split copies rows into one batch per bucket, preserving their order. key lists the indexes of the
@@ -181,8 +183,9 @@ func (s *splitter) take(c *column.Encoded, selected []uint32) column.Encoded {
 	return column.Encoded{N: len(ids), Values: gather(c.Values, used), IDs: ids}
 }
 
-// gather copies the selected values. It sets NULLs separately, so that the typed loops of
-// column.Encoded apply to nullable columns too.
+// gather copies the rows of v at the indexes in selected. It treats v as a dictionary and selected
+// as its IDs, to reuse the type-specialized decoding loops of column.Encoded. NULLs are moved to a
+// separate bitmap, so that those loops also handle nullable columns.
 func gather(v *column.Vector, selected []uint32) *column.Vector {
 	values := *v
 	values.Nulls = nil

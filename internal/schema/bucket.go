@@ -15,8 +15,9 @@ const MaxBuckets = 128
 // 2^53, so JSON clients read them exactly.
 const bucketShift = 46
 
-// WritePartition is the partition ID of bucket 0. That partition also stores table-wide state, such
-// as the committed stream offsets. No batch load uses it.
+// WritePartition is the ID of the partition that receives SQL writes to a table's first hash bucket
+// (see Bucket). That partition also stores table-wide state, such as the committed stream offsets.
+// Batch loads never use this ID.
 const WritePartition = 1_000_000
 
 // bucketPartitions is the base of the partition IDs of all buckets except bucket 0: bucket b has

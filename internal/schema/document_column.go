@@ -6,7 +6,8 @@ import "fmt"
 const WholeRecordPath = "$"
 
 // DocumentColumn returns the schema's only column, not counting generated columns, if its type is
-// jsonb. Otherwise it returns nil. Such a column stores whole records unless it has another path.
+// jsonb. Otherwise it returns nil. Ingestion stores each entire record in such a column, unless
+// Field.Path selects a part of the record.
 func (s *Schema) DocumentColumn() *Field {
 	var only *Field
 	for i := range s.Fields {

@@ -19,15 +19,20 @@ type IndexingConfig struct {
 	Geo          map[string]GeoIndexConfig    `json:",omitempty"`
 	Vector       map[string]VectorIndexConfig `json:",omitempty"`
 	Timestamps   map[string][]Granularity     `json:",omitempty"` // timestamp indexes, by column
-	Compression  map[string]string            // column -> codec of raw chunks
-	Partition    map[string]Partitioning      // by column: how rows are spread over partitions
-	StarTrees    []StarTreeConfig             `json:",omitempty"`
-	// Pruning holds the indexes that have a segment.PruningMethod, by the name of the index type.
+	// Compression maps a column without a dictionary to its compression codec.
+	Compression map[string]string
+	// Partition maps a column to the function that derives a row's stream partition from the
+	// column's value.
+	Partition map[string]Partitioning
+	StarTrees []StarTreeConfig `json:",omitempty"`
+	// Pruning configures the indexes that let queries skip data, such as Bloom filters. It maps the
+	// name of an index type to the indexed columns and their options. See segment.PruningMethod.
 	Pruning map[string]IndexOptions `json:",omitempty"`
 	// DefaultStarTree enables a star-tree index whose dimensions are chosen automatically for each
 	// segment.
 	DefaultStarTree bool `json:",omitempty"`
-	// KeepNulls is Pinot's nullHandlingEnabled: see Table.FillsDefault.
+	// KeepNulls stores a missing value as NULL instead of as the field's default. It is Pinot's
+	// nullHandlingEnabled; Table.FillsDefault has the exact rules.
 	KeepNulls bool `json:",omitempty"`
 }
 
@@ -148,5 +153,6 @@ func CheckRange(t Type, raw bool) error {
 }
 
 // AllowsDictionary reports whether values of the type, or its elements, can be dictionary-encoded.
-// Intervals cannot, because different intervals compare equal.
+// Intervals cannot, because values such as '1 month' and '30 days' compare equal but must remain
+// distinct.
 func (t Type) AllowsDictionary() bool { return t.ID != TypeInterval }

@@ -61,7 +61,8 @@ type ComplexTypes struct {
 // Aggregation is a metric that is rolled up over records with equal dimensions.
 type Aggregation struct {
 	Column string
-	// Combine is sum, min or max; Expression is what one record contributes.
+	// Expression is evaluated for each input record. Combine is the function that aggregates the
+	// results: sum, min or max.
 	Combine, Expression string
 }
 
@@ -88,8 +89,9 @@ func (n *Ingestion) Aggregation(column string) *Aggregation {
 // Equal reports whether the rules are identical.
 func (n *Ingestion) Equal(o *Ingestion) bool { return reflect.DeepEqual(n, o) }
 
-// Renamed returns a copy of the rules that uses new column names. names maps new names to old ones.
-// Expressions are not rewritten; they are resolved through ExpressionNames.
+// Renamed returns a copy of the ingestion rules with columns renamed. names maps new names to old
+// ones. The text of expressions keeps the old names, and ExpressionNames records their mapping to
+// the new ones.
 func (n Ingestion) Renamed(names map[string]string) Ingestion {
 	current := map[string]string{}
 	for now, was := range names {

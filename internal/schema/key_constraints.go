@@ -22,7 +22,7 @@ type UniqueIndex struct {
 	Where string   `json:"where,omitempty"` // predicate of a partial index; "" indexes all rows
 }
 
-// Expressions returns the parts of the index, followed by its predicate if it has one.
+// Expressions returns the indexed expressions, followed by the WHERE predicate of a partial index.
 func (x *UniqueIndex) Expressions() []string {
 	if x.Where == "" {
 		return x.Parts
@@ -52,8 +52,8 @@ func PrimaryKeyName(table string) string {
 // Keys returns the table's unique keys, starting with the primary key if it is enforced.
 func (t *Table) Keys() []Unique { return t.Schema.KeysOf(t.Name, t.Config.UniqueKey) }
 
-// KeysOf returns the unique keys of a table with the schema. primary reports whether the primary
-// key is enforced. The caller must not modify the result.
+// KeysOf returns the schema's UNIQUE constraints. If primary is true, the primary key comes first,
+// with a constraint name derived from table. The caller must not modify the result.
 func (s *Schema) KeysOf(table string, primary bool) []Unique {
 	if !primary {
 		return s.Uniques

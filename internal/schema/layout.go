@@ -15,9 +15,11 @@ func (t *Table) Layout() string {
 		return ""
 	}
 	ix := t.Config.Indexing
-	ix.Partition = nil // describes the stream, not the segment layout
-	// Segments record the hash, so the encoding must not change. It has Bloom filters in the sixth
-	// field. The five fields before it shadow those of IndexingConfig to keep that order.
+	ix.Partition = nil // stream partitioning does not affect how a segment is encoded
+	// Segments store this hash, so the JSON that is hashed must not change between releases. That
+	// JSON has a top-level Bloom field after Range, although IndexingConfig holds Bloom filters in
+	// Pruning. The struct below repeats the first five fields of IndexingConfig to put Bloom in
+	// that position.
 	bloom := ix.Pruning["bloom"]
 	ix.Pruning = maps.Clone(ix.Pruning)
 	maps.DeleteFunc(ix.Pruning, func(name string, columns IndexOptions) bool { return name == "bloom" || len(columns) == 0 })
@@ -43,8 +45,9 @@ func (ix *IndexingConfig) For(s *Schema) IndexingConfig {
 	if !has(ix.SortedColumn) {
 		out.SortedColumn = ""
 	}
-	// Validate rejects a dictionary that the type cannot have, but earlier releases stored such
-	// configs. Leaving the index out keeps those tables readable.
+	// Drop dictionaries and inverted indexes on columns whose type cannot be dictionary-encoded.
+	// Validate rejects such configs, but earlier releases accepted them, and those tables must stay
+	// readable.
 	encodable := func(name string) bool { return has(name) && s.Fields[s.Index(name)].Type.AllowsDictionary() }
 	out.Inverted, out.NoDictionary = filterNames(ix.Inverted, encodable), filterNames(ix.NoDictionary, has)
 	out.Dictionary, out.Range = filterNames(ix.Dictionary, encodable), filterNames(ix.Range, has)

@@ -33,7 +33,8 @@ func (t *LogicalTable) Of(typ TableType) []string {
 // Hybrid reports whether there are tables of both types.
 func (t *LogicalTable) Hybrid() bool { return len(t.Of(Offline)) > 0 && len(t.Of(Realtime)) > 0 }
 
-// Rename replaces the name of each physical table with now(name).
+// Rename updates every reference to a physical table. The callback now maps a table's old name to
+// its new name.
 func (t *LogicalTable) Rename(now func(name string) string) {
 	tables := map[string]struct{}{}
 	for name := range t.Tables {

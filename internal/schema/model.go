@@ -18,8 +18,9 @@ const (
 	ModelTemporal
 )
 
-// Versioned reports whether a row is changed by appending a new version of it. The visibility of a
-// row then depends on other segments, so a partition must be placed and read as a whole.
+// Versioned reports whether a row is changed by appending a new version of it. A row can then be
+// superseded by a row in another segment, so all segments of a table partition must be on the same
+// server and be read together.
 func (m Model) Versioned() bool { return m == ModelUpsert || m == ModelTemporal }
 
 // UniquePrimaryKey reports whether queries never see two rows with the same primary key.
@@ -32,7 +33,8 @@ type Source uint8
 
 // The table sources.
 const (
-	// SourceSQL has no stream. Consumers read committed writes from the write partition.
+	// SourceSQL means that the table has no stream and is written with SQL. Servers ingest the
+	// committed writes from the table's write partitions (see Bucket).
 	SourceSQL Source = iota
 	// SourceStream has one consumer for each stream partition, and rejects SQL writes.
 	SourceStream

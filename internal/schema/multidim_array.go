@@ -7,7 +7,8 @@ package schema
 // MaxDimensions is how many dimensions an array has at most, as in PostgreSQL.
 const MaxDimensions = 6
 
-// NestedOf returns the storage type for the multidimensional array type t.
+// NestedOf returns the type under which a column of the multidimensional array type t is stored. It
+// is a TypeNested whose Length encodes the element type and the number of dimensions.
 func NestedOf(t Type) Type {
 	return Type{ID: TypeNested, Length: int32(t.ID) | int32(t.More)<<8}
 }

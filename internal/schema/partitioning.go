@@ -12,7 +12,7 @@ const (
 	PartitionHashCode PartitionFunction = 3 // Java's String.hashCode
 )
 
-// MaxPartitions bounds the partitions of a column.
+// MaxPartitions is the largest number of partitions that a Partitioning may declare.
 const MaxPartitions = 100_000
 
 // Partitioning declares that a column's value determines a row's stream partition, and so its

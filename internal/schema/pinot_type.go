@@ -42,7 +42,8 @@ var pinotTypes = []struct {
 	{"VARBIT", Type{ID: TypeVarbit}},
 }
 
-// OnlySQL reports whether the type has no general representation in stream records or files.
+// OnlySQL reports whether columns of the type can normally be written only with SQL, because stream
+// records and files have no general representation of its values.
 func (t Type) OnlySQL() bool {
 	switch t.ID {
 	case TypeJSONB, TypeInterval, TypeMoney, TypeInet, TypeCIDR, TypeMacaddr, TypeMacaddr8, TypeTimeTZ, TypeBit, TypeVarbit, TypeNested:
@@ -51,7 +52,7 @@ func (t Type) OnlySQL() bool {
 	return false
 }
 
-// DataType is a data type of a field spec.
+// DataType describes one allowed value of a column's "dataType" in a Pinot schema document.
 type DataType struct {
 	Name string
 	Type Type

@@ -29,9 +29,10 @@ type TierConfig struct {
 	StorageClass string `json:",omitempty"`
 }
 
-// GroupConfig divides a tag's servers into replica groups. Zero counts are chosen automatically.
+// GroupConfig divides the servers that have a given tag into replica groups. Counts that are left
+// at 0 are chosen automatically.
 type GroupConfig struct {
-	Tag   string   `json:",omitempty"` // "" means the default tag for these segments
+	Tag   string   `json:",omitempty"` // tag that selects the servers; "" means the default tag
 	Pools []string `json:",omitempty"` // allowed pools; empty means all
 	// NumPools limits the number of server pools (fault domains) that are used; 0 means all.
 	NumPools int `json:",omitempty"`
@@ -41,7 +42,8 @@ type GroupConfig struct {
 	// Instances is how many servers are used; PerReplicaGroup how many of them are in a group.
 	Instances       int `json:",omitempty"`
 	PerReplicaGroup int `json:",omitempty"`
-	// Partitions subdivides a replica group. Each partition has PerPartition servers.
+	// Partitions is the number of server subsets in each replica group (Pinot's instance
+	// partitions). PerPartition is the number of servers in each subset; 0 means the whole group.
 	Partitions   int `json:",omitempty"`
 	PerPartition int `json:",omitempty"`
 }

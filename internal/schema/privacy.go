@@ -25,7 +25,9 @@ type Protection struct {
 	// TreatTruncate keeps Length characters of a string, or rounds a number down to a multiple of
 	// Step. Step is in milliseconds for timestamps and days for dates.
 	Length, Step int `json:",omitempty"`
-	// Erased holds digests of erased values. Matching rows from streams and files are dropped.
+	// Erased holds digests of the values of this column that have been erased. Rows from streams
+	// and files that have such a value are dropped, so that ingestion cannot bring erased data
+	// back.
 	Erased []string `json:",omitempty"`
 }
 

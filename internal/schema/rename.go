@@ -7,14 +7,14 @@ type ExpressionKind uint8
 
 // The kinds of stored expressions.
 const (
-	// ColumnExpression is a CHECK constraint, a generated column or a part of an index. It is in
-	// PostgreSQL's dialect and its names are columns.
+	// ColumnExpression is the expression of a CHECK constraint, a generated column or an index. It
+	// is in PostgreSQL's dialect, and its identifiers refer to table columns.
 	ColumnExpression ExpressionKind = iota
 	// RecordExpression is an ingestion transform, filter or aggregation. It is in Pinot's dialect.
 	// Its names are case-sensitive, and a dotted name is one name.
 	RecordExpression
-	// MetricExpression is the argument of a star-tree aggregation. It is in either dialect and its
-	// names are columns.
+	// MetricExpression is the argument of an aggregation in a star-tree index. It is in
+	// PostgreSQL's or Pinot's dialect, and its identifiers refer to table columns.
 	MetricExpression
 )
 

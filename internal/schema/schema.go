@@ -38,8 +38,8 @@ type TimeFormatKind uint8
 // The formats of a date-time field.
 const (
 	FormatTimestamp  TimeFormatKind = iota // ISO 8601 / SQL timestamp text, or epoch ms as a number
-	FormatEpoch                            // a number of Size × Unit since 1970
-	FormatSimpleDate                       // Pattern (Java SimpleDateFormat letters) in Zone
+	FormatEpoch                            // an integer that counts steps of TimeFormat.Size × Unit since 1970
+	FormatSimpleDate                       // formatted with the Java SimpleDateFormat in TimeFormat.Pattern
 )
 
 // TimeFormat is the parsed `format` of a date-time field spec. The zero value
@@ -47,7 +47,7 @@ const (
 type TimeFormat struct {
 	Kind    TimeFormatKind
 	Unit    TimeUnit
-	Size    int64  // units per tick; 0 means 1
+	Size    int64  // FormatEpoch: multiplier of Unit, e.g. 5 for five-minute steps; 0 means 1
 	Pattern string // FormatSimpleDate: the Java pattern
 	Zone    string // IANA name; empty means UTC
 }
@@ -83,7 +83,8 @@ type Field struct {
 	Format TimeFormat
 	// Path is the JSON path in the record, "" means the field's own name.
 	Path string
-	// Transform is an expression in Pinot's dialect that computes the field for records without it.
+	// Transform is an expression in Pinot's SQL dialect. It computes the column's value if an input
+	// record has no such field.
 	Transform string `json:",omitempty"`
 	// FromArrival fills the field with the record's timestamp in the stream. A server's clock is
 	// never used, because all replicas must store the same value.

@@ -19,7 +19,8 @@ type StreamConfig struct {
 	// Decoder is the format of records: json, avro, protobuf, csv or debezium.
 	Decoder string
 	Format  RecordFormat `json:",omitzero"`
-	// Metadata enables record headers and stream positions.
+	// Metadata makes each record's headers and its position in the stream available to ingestion.
+	// It is Pinot's metadata.populate.
 	Metadata bool `json:",omitempty"`
 	// Others are further streams of the table. They differ from this one in topic and properties.
 	Others []*StreamConfig `json:",omitempty"`
@@ -47,8 +48,9 @@ type StreamConfig struct {
 // StreamCommits configures how stream records are batched into commits. A record never spans
 // commits.
 type StreamCommits struct {
-	// Rows and Time end a commit, whichever is reached first; Time starts at the first record. Zero
-	// means the default, or no limit if Marker is set.
+	// Buffered records are committed when they amount to Rows rows, or when Time has passed since
+	// the first of them, whichever comes first. Zero means the default, or no limit if Marker is
+	// set.
 	Rows int
 	Time time.Duration
 	// Marker, if set, is the field that marks a commit record. Such a record yields no rows,
@@ -80,7 +82,7 @@ type RecordFormat struct {
 	Skip int
 	// Registry is true if records carry schema registry IDs.
 	Registry bool
-	// Glue is true if that registry is the AWS Glue Schema Registry.
+	// Glue is true if the schema IDs in records refer to the AWS Glue Schema Registry.
 	Glue bool `json:",omitempty"`
 	// Compression is the compression of each record's value: "gzip", "zstd", "auto" for either or
 	// none, or "" for none.

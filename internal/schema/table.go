@@ -26,7 +26,8 @@ type Table struct {
 	Type    TableType
 	Schema  *Schema
 	Config  *TableConfig
-	visible *Table // see Visible; nil if there are no hidden columns
+	// visible is this table without its hidden columns, or nil if it has none. See Visible.
+	visible *Table
 }
 
 // NameWithType is Pinot's physical table name, such as "events_REALTIME".
@@ -61,7 +62,8 @@ func (t *Table) replacesNull(f *Field) bool {
 	if t.Schema == nil || t.Schema.ColumnNulls || t.Config == nil || t.Temporal() != nil {
 		return false
 	}
-	// Where rows are merged, a default would corrupt the values of other records.
+	// Partial upserts, upsert comparison and ingestion aggregation combine this field across
+	// records. They would mistake a default for a real value.
 	if u := t.Config.Upsert; u != nil && (u.Partial || u.ComparedBy(f.Name)) || t.Config.Ingestion.Aggregation(f.Name) != nil {
 		return false
 	}
@@ -95,13 +97,13 @@ var pinotNullValues = map[TypeID]string{
 // document as the user wrote it.
 type TableConfig struct {
 	TimeColumn   string
-	Replication  int           // 0 means 1
-	Retention    time.Duration // 0 means forever
+	Replication  int           // number of replicas of each segment; 0 means 1
+	Retention    time.Duration // how long data is retained; 0 means forever
 	BrokerTenant string        // "" means DefaultTenant
 	ServerTenant string        // "" means DefaultTenant
 	Placement    PlacementConfig
 	Indexing     IndexingConfig
-	Stream       *StreamConfig // nil for OFFLINE
+	Stream       *StreamConfig // the stream to ingest from; nil for an OFFLINE table
 	OnGap        GapPolicy
 	// ArrivalColumns are filled with the record's timestamp in the stream.
 	ArrivalColumns []string

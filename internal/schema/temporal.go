@@ -28,18 +28,24 @@ type Temporal struct {
 // OpColumn is the hidden last column of a temporal table. It holds each row's Op.
 const OpColumn = "_op"
 
-// OpColumnID is the column ID of OpColumn. It is larger than any ID that the controller assigns,
-// and no other column is derived from it.
+// OpColumnID is the fixed column ID of OpColumn. It cannot collide with other IDs: the controller
+// assigns smaller ones, and the hidden columns that segments add start at 1<<31.
 const OpColumnID = 1 << 30
 
-// Op is the operation that a stored row of a temporal table represents: put, delete or close.
+// Op is the kind of write that a stored row of a temporal table records: OpPut, OpDelete or
+// OpClose.
 type Op = int32
 
 // The values of OpColumn.
 const (
-	OpPut    Op = 0 // asserts the row for its valid time
-	OpDelete Op = 1 // retracts the period, or in a Forward table the row that starts at this time
-	OpClose  Op = 2 // Forward only: the key has no value from this time until the next row
+	// OpPut sets the values of a key for the row's valid-time period.
+	OpPut Op = 0
+	// OpDelete removes the values of a key for the row's valid-time period. If Temporal.Forward is
+	// set, it removes the version that starts at the row's valid time.
+	OpDelete Op = 1
+	// OpClose leaves a key without a value from the row's valid time until the key's next version.
+	// It occurs only if Temporal.Forward is set.
+	OpClose Op = 2
 )
 
 // Visible returns the table without hidden columns. It always returns the same pointer.
@@ -61,8 +67,8 @@ func (t *Table) Temporal() *Temporal {
 // InKey reports whether a column is part of the key.
 func (t *Temporal) InKey(column string) bool { return slices.Contains(t.Key, column) }
 
-// SystemOnly reports whether the table is system-versioned without valid time. It then behaves like
-// a PERIOD table whose rows are all valid from -infinity to infinity. t may be nil.
+// SystemOnly reports whether the table tracks only system time and has no valid-time columns. All
+// of its rows are then treated as valid from -infinity to infinity. t may be nil.
 func (t *Temporal) SystemOnly() bool { return t != nil && t.ValidFrom == "" }
 
 // IsSystemTime reports whether a column is the ROW START or ROW END column.
@@ -108,7 +114,8 @@ func (t *Temporal) CheckHistory(old, next *Schema, renamed map[string]string) er
 	return nil
 }
 
-// sameKeys reports whether widening a to b preserves the key encoding.
+// sameKeys reports whether the values of a temporal table's key column keep their encoding when the
+// column's type is widened from a to b.
 func sameKeys(a, b Type) bool {
 	switch is := b.Kind(); a.Kind() {
 	case KindInt32:
@@ -116,7 +123,8 @@ func sameKeys(a, b Type) bool {
 	case KindFloat32:
 		return is == KindFloat32 || is == KindFloat64
 	default:
-		return is == a.Kind() && (a == b || a.ID != TypeChar) // char(n) is blank-padded
+		// Changing a char(n) column changes the blank padding of its values.
+		return is == a.Kind() && (a == b || a.ID != TypeChar)
 	}
 }
 
@@ -152,8 +160,9 @@ func (t *Temporal) Renamed(names map[string]string) *Temporal {
 	return &out
 }
 
-// ValidType returns the type of valid time: date, timestamp or timestamptz. It is date for a table
-// without valid time, because date converts implicitly to the other two.
+// ValidType returns the type of a temporal table's valid-time columns: date, timestamp or
+// timestamptz. If the table has no such columns, it returns date, which converts implicitly to the
+// other two types.
 func (t *Table) ValidType() Type {
 	if t.Config.Temporal.SystemOnly() {
 		return Date

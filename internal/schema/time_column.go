@@ -36,8 +36,9 @@ func sortsChronologically(pattern string) bool {
 	return at >= 0
 }
 
-// Earlier returns at minus d. Timestamps and dates are in µs. Other columns use their own unit,
-// and the result is at least one unit earlier.
+// Earlier subtracts d from at, a value of this time column. For timestamp and date columns, at and
+// the result are in Unix microseconds. For other columns they are in the column's own format, and
+// the result is less than at even if d is shorter than the format's resolution.
 func (f *Field) Earlier(at int64, d time.Duration) int64 {
 	switch {
 	case f.Type.IsTime():
@@ -63,8 +64,8 @@ func (f *Field) earlierDigits(at int64, d time.Duration) int64 {
 		return at - 1
 	}
 	const day = 24 * time.Hour
-	// With a pattern such as yyyyMM, subtracting d may not change the value, so also try a month
-	// and a year.
+	// The result must be less than at. With a coarse pattern such as yyyyMM, subtracting d may
+	// yield the same number, so fall back to subtracting a month and then a year.
 	for _, d := range []time.Duration{d, 31 * day, 366 * day} {
 		n, err := strconv.ParseInt(string(p.Append(nil, micros-d.Microseconds())), 10, 64)
 		if err == nil && n < at {
@@ -79,7 +80,8 @@ func (f *Field) IsEpochBased() bool {
 	return f.IsTimeOrdered() && (f.Type.IsTime() || f.Format.Kind != FormatSimpleDate)
 }
 
-// Tick returns the resolution of an epoch-based column.
+// Tick returns the smallest time step that the column can represent, such as one day for a date.
+// The column must satisfy IsEpochBased.
 func (f *Field) Tick() time.Duration {
 	switch {
 	case f.Type.ID == TypeDate:

@@ -64,7 +64,7 @@ const (
 	TypeJSONB
 	TypeBytea
 	TypeUUID
-	TypeName         // catalog identifiers
+	TypeName         // PostgreSQL's name, the type of identifiers in system catalogs
 	TypeOID          // catalog object ids
 	TypeInternalChar // PostgreSQL's "char"
 	TypeRegclass
@@ -86,16 +86,16 @@ const (
 	TypeCID
 	TypeXID8
 	TypePGLSN // a PostgreSQL log sequence number
-	TypeTID   // block and offset in 48 bits
+	TypeTID   // PostgreSQL's tuple ID: a block number and an offset, in 48 bits
 	TypeACLItem
-	TypePGNodeTree // an expression of the catalog, as its text
+	TypePGNodeTree // PostgreSQL's pg_node_tree, which here holds the text of an expression
 	TypeCString
 	TypeRefcursor
 	TypeJSONPath
 	TypeMoney    // stored as an int64 count of cents
 	TypeBit      // a '0' or '1' per bit; Length 0 means unlimited
 	TypeVarbit   // stored like TypeBit
-	TypeInet     // network and address
+	TypeInet     // an IP address with its netmask
 	TypeCIDR     // stored like TypeInet
 	TypeMacaddr  // 6 raw bytes
 	TypeMacaddr8 // 8 raw bytes
@@ -109,11 +109,13 @@ const TypeCount = int(typeEnd)
 
 // Type is a logical type with its modifiers. Types are comparable with ==.
 type Type struct {
-	ID        TypeID
-	Precision uint8 // NUMERIC(p,s): p; 0 means unconstrained; see also wideModifiers
+	ID TypeID
+	// Precision is p of NUMERIC(p,s), or 0 for an unconstrained NUMERIC. The value wideModifiers
+	// means that p and s are stored in Length instead.
+	Precision uint8
 	Scale     uint8 // NUMERIC(p,s): s
 	List      bool  // an array of this type (SQL) or a multi-value column (Pinot)
-	More      uint8 // array dimensions beyond the first; see NestedOf
+	More      uint8 // number of array dimensions beyond the first, e.g. 1 for int[][]
 	Length    int32 // n of VARCHAR(n) or CHAR(n), 0 if unlimited; the OID of a row type (see RowOf)
 }
 
@@ -151,13 +153,15 @@ func (t Type) Digits() (precision, scale int) {
 // MaxInt64Precision is the largest NUMERIC precision stored as a scaled int64.
 const MaxInt64Precision = 18
 
-// ScaledNumeric returns the type of int64 × 10^-scale intermediate results, which may use all 64
-// bits.
+// ScaledNumeric returns the NUMERIC type for intermediate results that are represented as int64 ×
+// 10^-scale. Such values may use the whole int64 range, although the type's precision is
+// MaxInt64Precision.
 func ScaledNumeric(scale uint8) Type {
 	return Type{ID: TypeNumeric, Precision: MaxInt64Precision, Scale: scale}
 }
 
-// IsScaled reports whether values of the type are numerics stored as integers of one scale.
+// IsScaled reports whether t is a NUMERIC stored as a fixed-point int64. For example, NUMERIC(10,2)
+// stores 1.50 as 150.
 func (t Type) IsScaled() bool { return t.ID == TypeNumeric && t.Kind() == KindInt64 }
 
 // Shorthands for the types without modifiers.
@@ -310,8 +314,9 @@ func (t Type) AsList() Type {
 	return t
 }
 
-// RowOf returns a table's row type with the given OID; its array type has OID + 1. OIDs that do not
-// fit an int32, as for temporary tables, yield a generic record.
+// RowOf returns the composite type of a table's rows. oid is the PostgreSQL OID of that type, and
+// oid + 1 is the OID of its array type. If oid is too large for an int32, as for temporary tables,
+// RowOf returns the anonymous record type.
 func RowOf(oid uint32) Type {
 	if oid >= math.MaxInt32 {
 		oid = 0
@@ -417,7 +422,7 @@ func (t Type) IsTime() bool {
 // IsBits reports whether the type is a string of bits.
 func (t Type) IsBits() bool { return !t.List && (t.ID == TypeBit || t.ID == TypeVarbit) }
 
-// IsOID reports whether the type is the object id of something in the catalog.
+// IsOID reports whether t is PostgreSQL's oid type or one of its aliases, such as regclass.
 func (t Type) IsOID() bool {
 	switch t.ID {
 	case TypeOID, TypeRegclass, TypeRegtype, TypeRegproc, TypeRegnamespace, TypeRegrole, TypeRegprocedure,

@@ -13,13 +13,16 @@ type UpsertConfig struct {
 	// Compare is the comparison column. A late row with a lower value is ignored. "" means arrival
 	// order.
 	Compare string `json:",omitempty"`
-	// Comparisons replaces Compare when several producers each have their own column. A row is
-	// compared on the columns it sets, and the others keep their values.
+	// Comparisons lists several comparison columns, and is used instead of Compare when each stream
+	// producer orders its updates by a different column. A new row is compared with the stored row
+	// only on the comparison columns that it sets. The other comparison columns keep their stored
+	// values.
 	Comparisons []string `json:",omitempty"`
 	// Deleted is a BOOLEAN column that marks tombstones.
 	Deleted string `json:",omitempty"`
-	// TTL is how far a key's Compare value may trail the maximum before the key is evicted from the
-	// index. DeletedTTL is the same for deleted keys. 0 means never.
+	// TTL bounds the size of the primary-key index. A key is evicted once its value in the
+	// comparison column is more than TTL below the largest value seen. DeletedTTL is the same for
+	// deleted keys. 0 disables eviction.
 	TTL        float64 `json:",omitempty"`
 	DeletedTTL float64 `json:",omitempty"`
 }
@@ -36,8 +39,9 @@ type DedupConfig struct {
 	TTL  float64 `json:",omitempty"`
 }
 
-// Overwrites reports whether a ModelKeyed table has an upsert or dedup config, so that an INSERT of an
-// existing key updates or skips the row instead of failing.
+// Overwrites reports whether the table has both an enforced primary key and an upsert or dedup
+// config. An INSERT of an existing key then updates the row (upsert) or is skipped (dedup) instead
+// of failing.
 func (c *TableConfig) Overwrites() bool { return (c.Upsert != nil || c.Dedup != nil) && c.UniqueKey }
 
 // ReadsChanges reports whether the records of the table's stream are change events of a database.
@@ -49,8 +53,9 @@ func (c *TableConfig) MergesChanges() bool {
 	return c.ReadsChanges() && c.Source() == SourceStream && c.Model() == ModelUpsert && c.Upsert != nil && len(c.Upsert.Comparisons) == 0
 }
 
-// AppliesTruncate reports whether a TRUNCATE event empties the table. The event is stored as a
-// delete marker whose key is NULL, so no other row may have such a key.
+// AppliesTruncate reports whether a TRUNCATE event in the table's CDC stream empties the table. The
+// event is stored as a tombstone with a NULL primary key. That requires a NOT NULL key column, so
+// that no ordinary row can be mistaken for it.
 func (t *Table) AppliesTruncate() bool {
 	return t.Config.MergesChanges() && t.Config.Upsert.Deleted != "" &&
 		slices.ContainsFunc(t.Schema.Fields, func(f Field) bool { return f.NotNull && slices.Contains(t.Schema.PrimaryKey, f.Name) })

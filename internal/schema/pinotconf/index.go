@@ -37,7 +37,8 @@ func (r *tableReader) readIndexing(o *object) {
 		r.addFST(o, "fstIndexColumns", column)
 	}
 	r.readPartitions(o.child("segmentPartitionConfig"))
-	if m := o.child("multiColumnTextIndexConfig"); m != nil { // equivalent to one index per column
+	// Pinot's multi-column text index is implemented as a separate text index on each column.
+	if m := o.child("multiColumnTextIndexConfig"); m != nil {
 		for _, column := range m.names("columns") {
 			addOnce(&ix.Text, column)
 		}

@@ -63,7 +63,8 @@ const deferredRollupWarning = "rows are aggregated a few minutes after their seg
 
 var groovy = regexp.MustCompile(`(?i)^groovy\s*\(`)
 
-// expression reads an expression, "" where there is none.
+// expression returns the expression stored under key, or "" if the key is absent. It rejects Groovy
+// scripts.
 func (o *object) expression(key string) string {
 	text, _ := o.str(key)
 	if text = strings.TrimSpace(text); groovy.MatchString(text) {

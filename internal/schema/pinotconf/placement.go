@@ -183,7 +183,9 @@ func (o *object) readGroup() schema.GroupConfig {
 	var g schema.GroupConfig
 	if p := o.child("tagPoolConfig"); p != nil {
 		g.Tag, _ = p.str("tag")
-		p.boolean("poolBased", true) // validated but ignored, because assignment always respects pools
+		// poolBased is validated but ignored, because segment assignment always takes server pools
+		// (fault domains) into account.
+		p.boolean("poolBased", true)
 		g.NumPools, _ = p.integer("numPools", 0)
 		for i, v := range p.list("pools") {
 			s, ok := scalarText(v)
@@ -225,6 +227,7 @@ func (o *object) readReplicaGroups(p *object, g *schema.GroupConfig) {
 		p.fail("numInstancesPerPartition", "%d exceeds numInstancesPerReplicaGroup (%d)", g.PerPartition, g.PerReplicaGroup)
 	}
 	p.silent("minimizeDataMovement")
-	p.ignore("partitionColumn") // assignment uses the partition ID of each segment instead
+	// Segments are assigned to servers by their partition ID, so the column name is not needed.
+	p.ignore("partitionColumn")
 	p.done()
 }

@@ -103,7 +103,7 @@ func isNumber(s string) bool {
 	return s != "" && strings.Trim(s, "0123456789.") == "" && strings.Count(s, ".") <= 1
 }
 
-// metricOf returns the metric of a function and a column, "*" for all rows.
+// metricOf returns the star-tree aggregation function(column). column is "*" for COUNT(*).
 func metricOf(function, column string) schema.StarTreeMetric {
 	m := schema.StarTreeMetric{Function: strings.ToUpper(function), Column: column}
 	if column == "*" {
@@ -149,7 +149,9 @@ func (v *validator) starTrees(ix *schema.IndexingConfig) {
 func (v *validator) starTreeDimension(path, name string, ix *schema.IndexingConfig) {
 	i := v.schema.Index(name)
 	if column, _, ok := schema.ParseTruncated(name); ok && i < 0 {
-		v.columns(path, []string{column}) // validator.timestamps checks the column's type
+		// For a truncated time such as $ts$DAY, check only that ts exists. validator.timestamps
+		// checks its type.
+		v.columns(path, []string{column})
 		return
 	}
 	switch {

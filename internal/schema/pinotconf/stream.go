@@ -162,8 +162,8 @@ func (r *tableReader) readFlush(o *object) {
 		"realtime.segment.serverUploadToDeepStore", "realtime.segment.pauseless.download.timeoutSeconds")
 }
 
-// readOldSize reads threshold.size, which counts rows in Pinot unless it has a
-// unit.
+// readOldSize reads Pinot's legacy flush setting threshold.size. Despite its name, a plain number
+// is a row count. A value with a unit, such as 200M, is a size in bytes.
 func (r *tableReader) readOldSize(o *object) {
 	key := flushPrefix + "threshold.size"
 	v, ok := o.str(key)

@@ -42,7 +42,7 @@ type tableReader struct {
 	typ  schema.TableType
 	// stream is the JSON object that holds the stream settings, or nil if the config has none.
 	stream *object
-	others []*object // additional streams
+	others []*object // settings of the second and later streams of the table
 	// refresh is true if segmentPushType is REFRESH (each load replaces all rows).
 	// batchIngestionConfig can override it.
 	refresh bool
@@ -128,7 +128,8 @@ func (r *tableReader) readSegments(o *object) {
 	o.ignoreFilled("replicaGroupStrategyConfig")
 	push, _ := o.keys["segmentPushType"].(string)
 	r.refresh = strings.EqualFold(push, "REFRESH")
-	if push != "" && r.cfg.TimeColumn == "" && r.cfg.Retention > 0 { // Pinot ignores retention in this case
+	// Pinot ignores the retention of a table that has a segmentPushType but no time column.
+	if push != "" && r.cfg.TimeColumn == "" && r.cfg.Retention > 0 {
 		r.cfg.Retention = 0
 		o.warn("retentionTimeValue", "has no effect without timeColumnName")
 	}

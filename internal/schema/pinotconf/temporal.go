@@ -172,8 +172,9 @@ func readPartitionBy(list []*object) (terms []schema.PartitionTerm) {
 	return terms
 }
 
-// partitionBy checks that PARTITION BY uses only key columns and the start of valid time. These
-// columns cannot be dropped, and they place a correction next to the row that it corrects.
+// partitionBy checks that a temporal table's PARTITION BY uses only key columns and the valid-time
+// start column. These columns cannot be dropped, and clustering by them stores a row next to later
+// corrections of that row.
 func (v *validator) partitionBy(t *schema.Temporal) {
 	const path = "temporalConfig.partitionBy"
 	for i, term := range t.PartitionBy {

@@ -41,8 +41,9 @@ func (r *tableReader) readKeys(o *object) {
 	r.checkColocation(o)
 }
 
-// configureSQLUpsert sets up upsert or dedup for a table without a stream. The writer resolves
-// conflicts, so TTLs and tombstones do not apply.
+// configureSQLUpsert sets up upsert or dedup for a table without a stream. Such a table resolves
+// duplicate primary keys when a SQL statement writes them, so key TTLs and deleteRecordColumn do
+// not apply.
 func (r *tableReader) configureSQLUpsert(o *object) {
 	r.cfg.UniqueKey = true
 	if u := r.cfg.Upsert; u != nil {

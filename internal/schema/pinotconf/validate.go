@@ -74,7 +74,8 @@ func (v *validator) buckets(cfg *schema.TableConfig) {
 	}
 }
 
-// uniqueKey validates key constraints.
+// uniqueKey rejects unique constraints and foreign keys on a table with a stream, and validates the
+// primary key if it is enforced.
 func (v *validator) uniqueKey(cfg *schema.TableConfig) {
 	if cfg.Stream != nil && len(v.schema.Uniques)+len(v.schema.ForeignKeys)+len(v.schema.UniqueIndexes) > 0 {
 		v.fail("unique constraints and foreign keys are not supported on tables that ingest from a stream")
@@ -102,7 +103,7 @@ func (v *validator) primaryKey(path string) {
 	}
 }
 
-// records rejects columns that the records of a stream cannot fill.
+// records rejects columns of a type that the decoder of the table's stream cannot produce.
 func (v *validator) records(cfg *schema.TableConfig) {
 	for i := range v.schema.Fields {
 		if f := &v.schema.Fields[i]; cfg.Stream != nil && f.Type.OnlySQL() && !decodesType(cfg.Stream.Decoder, f.Type) {

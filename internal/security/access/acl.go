@@ -49,8 +49,9 @@ func (o Object) key() string {
 	return string(o.Kind) + ":" + o.Name
 }
 
-// Defaults returns the pseudo-object whose ACL holds the default privileges for objects of a kind
-// that role creates. An empty schemaName means any schema.
+// Defaults returns the pseudo-object under which ALTER DEFAULT PRIVILEGES is stored. Its ACL
+// applies to objects of the given kind that role later creates in schemaName, or in any schema if
+// schemaName is empty.
 func Defaults(role, schemaName string, kind Kind) Object {
 	return Object{Kind: kind, Name: defaultsMark + strconv.Quote(role) + ":" + schemaName}
 }
@@ -90,7 +91,9 @@ type ACL struct {
 	// Defaults.
 	For string `json:"for,omitempty"`
 
-	dropped bool // the role named in For is being dropped
+	// dropped marks default privileges that must be deleted because their role (For) is being
+	// dropped.
+	dropped bool
 }
 
 // initial returns the ACL of an object on which nothing was granted or revoked.
@@ -282,10 +285,14 @@ func Initial(o Object, maker, owner string, find func(name string) *pb.SQLObject
 			continue
 		}
 		d, err := ReadACL(stored)
-		if err != nil || d.For != maker { // find ignores case, so it may return another role's defaults
+		// find is case-insensitive, so it may return the default privileges of a role whose name
+		// differs from maker only in case.
+		if err != nil || d.For != maker {
 			continue
 		}
-		if needed = true; in == "" { // per-schema defaults only add to the global ones
+		// Default privileges for all schemas replace the built-in grants. Those for one schema only
+		// add grants.
+		if needed = true; in == "" {
 			a.Grants = nil
 		}
 		for _, g := range d.Grants {

@@ -19,7 +19,7 @@ type Rights struct {
 	name   string
 	given  []string        // directly assigned roles
 	roles  []string        // direct and inherited roles, nearest first
-	has    map[string]bool // set of roles, plus Public
+	has    map[string]bool // the names in roles, plus Public, for membership tests
 	super  bool
 	bypass bool
 	// actions holds the cluster-wide privileges, and tables the privileges that apply to every
@@ -114,8 +114,9 @@ func (m *Model) compute(of rightsKey, more []string) *Rights {
 		r.actions |= Monitor
 	}
 	if slices.Sort(referenced); !r.super {
-		// The plan cache key must also distinguish a role from its members. They have the same
-		// privileges but own different views and functions.
+		// Logins with equal keys share cached plans. A role and its members can have the same
+		// privileges but own different views and functions, so the key also includes the login's
+		// own role name if an ACL or policy refers to it.
 		r.key = fmt.Sprintf("%t%q", r.bypass, referenced)
 		if m.named[of.name] {
 			r.key += strconv.Quote(of.name)
@@ -220,7 +221,9 @@ func (r *Rights) As(role string) *Rights {
 	return &own
 }
 
-// Attribute returns an attribute supplied at login, or else from the nearest role that has it.
+// Attribute returns the value of a user attribute, which policies can refer to. A value supplied at
+// login takes precedence. Otherwise the login's roles are searched, direct roles before inherited
+// ones.
 func (r *Rights) Attribute(name string) (value string, ok bool) {
 	if value, ok = r.attributes[name]; ok {
 		return value, true
@@ -271,7 +274,8 @@ func (r *Rights) eachGrant(o Object, f func(Grant)) {
 	}
 }
 
-// granted returns the union of the grants on a column (0 for the object).
+// granted returns the privileges and grant options that the login's roles hold on a column of o,
+// including grants on o as a whole. If column is 0, only grants on the whole object count.
 func (r *Rights) granted(o Object, column uint32) (sum Grant) {
 	r.eachGrant(o, func(g Grant) {
 		if g.Column == 0 || g.Column == column {
@@ -315,7 +319,9 @@ func (r *Rights) OnAnyColumn(o Object) Privileges {
 	return p
 }
 
-// Grantor returns the role to record in Grant.By and the subset of want that it can grant.
+// Grantor chooses the role on whose behalf the login grants the privileges in want: the role with
+// the most matching grant options, or "" for an owner or superuser. can is the subset of want that
+// this role may grant.
 func (r *Rights) Grantor(o Object, column uint32, want Privileges) (by string, can Privileges) {
 	switch {
 	case len(r.filters) > 0:

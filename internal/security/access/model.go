@@ -15,10 +15,10 @@ import (
 // concurrent use.
 type Model struct {
 	roles    map[string]*pb.User
-	acls     map[string]*entry // by Object.key
+	acls     map[string]*entry // the ACL of each object, indexed by Object.key
 	policies map[uint32][]*entry
-	schemas  map[string]uint32 // IDs of schemas created by SQL
-	named    map[string]bool   // roles that an ACL or a policy names
+	schemas  map[string]uint32 // schema name to object ID, for schemas created with SQL
+	named    map[string]bool   // set of roles that any ACL or policy refers to
 	read     map[*pb.SQLObject]*entry
 
 	mu     sync.Mutex // guards rights

@@ -109,8 +109,9 @@ func WithoutPassword(u *pb.User) *pb.User {
 	return out
 }
 
-// RequiresAuth reports whether the existence of u makes the cluster require passwords. A demo
-// cluster keeps allowing logins without a password as long as its roles are used only for SET ROLE.
+// RequiresAuth reports whether the existence of role u disables passwordless logins on a demo
+// cluster. That is the case if u has a password, is an administrator or may implicitly read all
+// tables. A role created only as a target for SET ROLE has no such effect.
 func RequiresAuth(u *pb.User) bool { return u.ScramVerifier != "" || u.Admin || !u.Limited }
 
 // PutRole returns a compare-and-swap command that replaces old (nil to create) with next (nil to

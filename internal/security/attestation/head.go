@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/objstore"
 )
 
-// PrefixBytes is the length of each entry in Head.Prefixes.
+// PrefixBytes is the number of leading bytes of each commit hash that Head.Prefixes stores.
 const PrefixBytes = 8
 
 // Head is a document, signed by the cluster, that records the hash of a commit. Commits form a hash
@@ -20,8 +20,9 @@ type Head struct {
 	Commit   uint64    `json:"commit"`
 	Hash     string    `json:"hash"` // hexadecimal
 	SignedAt time.Time `json:"signedAt"`
-	// Prefixes holds the first bytes of the hashes of the latest commits, ending with Commit. If a
-	// forger changes a commit and recomputes all later hashes, the prefixes identify that commit.
+	// Prefixes concatenates the first PrefixBytes bytes of the hash of each recent commit, up to
+	// and including Commit. It locates tampering: if an attacker alters a commit and recomputes the
+	// hash chain, the first prefix that differs identifies that commit.
 	Prefixes []byte `json:"prefixes"`
 }
 

@@ -38,9 +38,9 @@ func (*Receipt) documentType() string { return "alluvium receipt 1" }
 type SignedReceipt struct {
 	Envelope
 	Result *Result `json:"result,omitempty"`
-	// ClampedTables holds the IDs of the tables whose expired history may have limited the result.
-	// The field is not signed, so a verifier trusts it only in a receipt that it obtained by
-	// rerunning the query itself.
+	// ClampedTables holds the IDs of the tables whose history has partly expired, so that the
+	// result may lack rows. The signature does not cover this field. A verifier may therefore trust
+	// it only in a receipt that it obtained by rerunning the query itself.
 	ClampedTables []uint32 `json:"clampedTables,omitempty"`
 }
 
@@ -102,10 +102,11 @@ func (r *Result) Equivalent(other *Result) bool {
 	})
 }
 
-// splitRow separates the finite floating-point values of a row from all others.
+// splitRow is a result row prepared for approximate comparison. Finite floating-point values are
+// compared with a tolerance. All other values are encoded in exact and must be identical.
 type splitRow struct {
 	exact  string
-	floats []float64 // by column
+	floats []float64 // the value of each column, or 0 if it is not a finite float
 }
 
 // splitRows returns the rows in a canonical order.

@@ -128,7 +128,8 @@ type Verifier struct {
 	First, Last Link
 	// Duplicates counts repeated lines, which at-least-once delivery can produce.
 	Duplicates int
-	// recent is a ring buffer of hashes, indexed by sequence number.
+	// recent holds the hashes of the latest lines, for recognizing duplicates. It is a ring buffer
+	// indexed by sequence number.
 	recent []string
 }
 

@@ -29,7 +29,8 @@ const (
 // Outcome is the result of an audited operation.
 type Outcome string
 
-// The outcomes. Begun is followed by another entry of the same ID, unless the process died.
+// The outcomes of an audited operation. Begun is logged before the operation completes. A second
+// entry with the same ID gives the final outcome, unless the process dies first.
 const (
 	Begun     Outcome = "begun"
 	OK        Outcome = "ok"
@@ -120,8 +121,8 @@ func (e *Entry) truncate() {
 // IsSecret reports whether a property's name or value looks like a secret.
 func IsSecret(name, value string) bool {
 	if !strings.ContainsAny(value, ":=. ") {
-		// Fast path: the value cannot be a URL, key=value pair, private key or token, so only the
-		// name needs checking.
+		// Fast path: secrets that are recognized by their value (URLs, key=value pairs, private
+		// keys and tokens) all contain one of these characters. Check only the name.
 		value = ""
 	}
 	return len(redact.SecretValues(map[string]string{name: value})) > 0

@@ -29,7 +29,7 @@ const (
 type clientKey struct {
 	kind       Kind
 	user, host string
-	method     auth.Method // set for successful logins only
+	method     auth.Method // authentication method of a successful login; otherwise empty
 }
 
 func clientKeyOf(e *Entry) clientKey {
@@ -63,7 +63,7 @@ func (r *Recorder) recordRejection(e Entry, wait bool) {
 		r.Add(e)
 		return
 	}
-	_ = r.AddSync(e) // the client is rejected regardless
+	_ = r.AddSync(e) // the request is rejected whether or not its audit entry could be written
 }
 
 // logIndividually reports whether a rejection gets its own entry, and counts it otherwise.

@@ -156,7 +156,7 @@ func (p *Policy) Records(kind Kind, user string) bool {
 		return false
 	}
 	return kind != Query || !slices.ContainsFunc(p.Except, func(pattern string) bool {
-		ok, _ := path.Match(pattern, user) // the pattern was checked
+		ok, _ := path.Match(pattern, user) // patterns are validated when the setting is parsed
 		return ok
 	})
 }

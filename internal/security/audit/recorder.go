@@ -66,7 +66,7 @@ type Recorder struct {
 	queue   []*batch   // oldest first; queue[0] may be in flight
 	queued  int        // total size of the queued entries in bytes
 	dropped int64      // dropped entries not yet reported in the log
-	number  uint64     // sequence number of the latest batch
+	number  uint64     // sequence number of the latest batch, for deduplicating retries
 	lastErr error      // last error of the in-flight batch
 	since   time.Time  // when the in-flight batch was first sent, or zero
 }

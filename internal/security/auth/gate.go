@@ -13,7 +13,8 @@ import (
 
 // Account is a local user that may log in.
 type Account struct {
-	// ID distinguishes the account from earlier and later accounts of the same name.
+	// ID distinguishes accounts that have the same name, as when a user is dropped and created
+	// again.
 	ID string
 	// Verifier is the SCRAM-SHA-256 verifier, or "" for certificate-only users.
 	Verifier string

@@ -44,7 +44,7 @@ func (g *Gate) EnableLockout(l Lockout) {
 		if l.Disable(ctx, a.User) == nil {
 			f.reset(a.User)
 			a.Ended, a.Err = true, fmt.Errorf("the user is locked out after %d failed logins", limit)
-			_ = g.notify(a) // the lockout applies regardless
+			_ = g.notify(a) // the user stays locked out even if an observer fails
 		}
 		return nil
 	})

@@ -65,8 +65,8 @@ type Attempt struct {
 	// credentials name no user.
 	User   string
 	Method Method
-	// Repeated marks credentials that HTTP resends with each request: a cached password, a cookie
-	// or the cluster secret.
+	// Repeated is true if the attempt is not a fresh login but reuses credentials that HTTP clients
+	// send with every request: a recently verified password, a cookie or the cluster secret.
 	Repeated bool
 	// Ended is true if the event is not a login attempt but the termination of an open session. Err
 	// gives the reason.
@@ -113,12 +113,14 @@ func (g *Gate) Observe(f func(Attempt) error) {
 	g.observers.Store(&all)
 }
 
-// finishAttempt finishes every attempt: it validates the login and notifies observers.
+// finishAttempt is the last step of every authentication method. l and err are the result of
+// checking the credentials. It validates l and reports the attempt to the callbacks registered with
+// Observe.
 func (g *Gate) finishAttempt(a Attempt, l *Login, err error) (*Login, error) {
 	if err == nil {
 		a.User, a.Method = l.Principal.User, l.Method
 		if p := l.Principal; !p.Trusted && !p.External && p.AccountID == "" {
-			account, _ := g.accounts.Account(p.User) // validate rejects an unknown user
+			account, _ := g.accounts.Account(p.User) // if the user is unknown, g.validate fails below
 			p.AccountID = account.ID
 		}
 		err = g.validate(l)
@@ -225,7 +227,8 @@ func (g *Gate) bearer(ctx context.Context, c Client, token string) (*Login, erro
 // Dialogue is the protocol-specific part of a login. An error aborts the login without counting as
 // an attempt, because clients disconnect to prompt for a password.
 type Dialogue interface {
-	// Prove runs a SCRAM exchange without revealing the outcome to the client.
+	// Prove runs a SCRAM exchange and reports whether the client knows the password. It must not
+	// send the outcome to the client, because the login can still be rejected.
 	Prove(verifier string) (right bool, err error)
 	// Password requests a plaintext password.
 	Password() (string, error)

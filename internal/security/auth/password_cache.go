@@ -22,7 +22,7 @@ type Checker struct {
 	now func() time.Time
 
 	mu    sync.Mutex
-	known map[[sha256.Size]byte]time.Time // expiry times
+	known map[[sha256.Size]byte]time.Time // expiry time of each verified password, keyed by Checker.hash
 }
 
 // NewChecker returns a Checker; a nil clock means time.Now.

@@ -27,8 +27,8 @@ type PreAuthLimiter struct {
 	slots int
 
 	mu      sync.Mutex
-	pending list.List       // of *Slot, oldest first
-	from    map[string]*int // slot count by address
+	pending list.List       // the *Slot of each unauthenticated connection, oldest first
+	from    map[string]*int // number of unauthenticated connections per client address
 }
 
 // Slot is a connection's entry in a PreAuthLimiter.
@@ -39,8 +39,8 @@ type Slot struct {
 	timeout *time.Timer
 
 	// limiter.mu guards the fields below.
-	at     *list.Element // nil once released
-	peers  *int          // slot count of this address
+	at     *list.Element // position in limiter.pending; nil once the slot is released
+	peers  *int          // the counter in limiter.from for this client's address
 	active bool
 }
 

@@ -17,8 +17,8 @@ type Principal struct {
 	// External marks an identity from a provider or token. It inherits nothing from a stored role
 	// of the same name.
 	External bool `json:"external,omitempty"`
-	// Trusted marks a superuser without an account: cluster secret, emergency access or open
-	// loopback.
+	// Trusted marks a superuser that has no account. Such a client has presented the cluster secret
+	// or the emergency password, or has connected over loopback while no password is required.
 	Trusted bool `json:"trusted,omitempty"`
 	// Token is true for a login with a token from Gate.Mint. Such a login cannot change passwords
 	// or create shared links, because the effects would outlive the token.
@@ -32,8 +32,8 @@ type Principal struct {
 	Filters map[string]string `json:"filters,omitempty"`
 }
 
-// AdminIssued reports whether an administrator chose the token's roles and filters. Filters of
-// other tokens are written by the user they restrict.
+// AdminIssued reports whether p comes from a token whose roles and row filters an administrator
+// chose. The filters of any other token were written by the user that the token acts as.
 func (p *Principal) AdminIssued() bool {
 	return p.Token && p.External && strings.HasPrefix(p.User, tokenPrefix)
 }

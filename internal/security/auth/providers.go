@@ -69,8 +69,9 @@ func (g *Gate) certificate(c Client) (user string, l *Login, err error) {
 		o.Intermediates.AddCert(cert)
 	}
 	if o.CurrentTime.After(leaf.NotAfter) {
-		// Verify as of the expiry time, so that only a certificate from a trusted CA is reported as
-		// expired.
+		// The certificate has expired. Verify it as of its last valid instant to find out whether a
+		// trusted CA issued it. If so, the client gets the expiry error; otherwise the certificate
+		// is ignored.
 		o.CurrentTime = leaf.NotAfter
 		err = Rejectf("the client certificate of %q expired on %s: get a new one (alluvium certs user)", leaf.Subject.CommonName, leaf.NotAfter.UTC().Format(time.DateOnly))
 	}
@@ -81,8 +82,8 @@ func (g *Gate) certificate(c Client) (user string, l *Login, err error) {
 	return user, &Login{Principal: &Principal{User: user}, Method: ByCertificate, Until: leaf.NotAfter}, err
 }
 
-// directory verifies a password with LDAP. Successes are cached for CacheTime, which an outage does
-// not extend.
+// directory verifies a password with LDAP. A success is cached for CacheTime. An expired cache
+// entry is never used, even if the LDAP server is down.
 func (g *Gate) directory(ctx context.Context, c Client, user, password string) (*Login, error) {
 	a := Attempt{Client: c, User: user, Method: ByLDAP}
 	key := g.checker.hash(MockVerifier(g.secret, user), password)
@@ -99,7 +100,8 @@ func (g *Gate) directory(ctx context.Context, c Client, user, password string) (
 	return g.finishAttempt(a, l, err)
 }
 
-// bindings caches LDAP binds by a keyed hash of name and password.
+// bindings caches successful LDAP logins (binds). The cache key is a keyed hash of the user name
+// and password.
 type bindings struct {
 	mu    sync.Mutex
 	known map[[sha256.Size]byte]binding

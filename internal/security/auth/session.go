@@ -59,8 +59,9 @@ func (g *Gate) resume(token string) (*Login, error) {
 	return &Login{Principal: &Principal{User: string(user)}, Method: ByPassword, Until: time.Unix(until, 0)}, nil
 }
 
-// Cookies is middleware that copies a valid session cookie into a missing Authorization header.
-// Invalid cookies are ignored so that they do not block open access.
+// Cookies is middleware that turns a valid session cookie into a bearer token if the request has no
+// Authorization header. An invalid cookie is ignored instead of rejected, so that it does not fail
+// a request that needs no credentials.
 func (g *Gate) Cookies(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if c, err := r.Cookie(SessionCookie); err == nil && r.Header.Get("Authorization") == "" {

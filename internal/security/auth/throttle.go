@@ -36,8 +36,10 @@ type Throttle struct {
 	now  func() time.Time
 	seed maphash.Seed
 
-	mu     sync.Mutex
-	debt   map[throttleKey]time.Time // when each key's accumulated penalty will have elapsed
+	mu sync.Mutex
+	// debt holds, for each client address or pair of user and address, the time at which its
+	// penalty for wrong passwords runs out.
+	debt   map[throttleKey]time.Time
 	exempt map[throttleKey]time.Time // when each user's exemption from the per-address penalty expires
 }
 
@@ -108,7 +110,8 @@ func (p *Throttle) Wait(ctx context.Context, user, addr string) (done func(right
 	return done, retry.Wait(ctx, wait)
 }
 
-// add adjusts the accumulated penalty time of a key. The caller holds mu.
+// add extends the wrong-password penalty of k by d, or shortens it if d is negative. The caller
+// holds mu.
 func (p *Throttle) add(k throttleKey, d time.Duration) {
 	now := p.now()
 	pruneExpired(p.debt, now)

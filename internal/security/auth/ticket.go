@@ -29,7 +29,7 @@ type ticket struct {
 const (
 	useLogin     = "login"  // a login by a user or an external service
 	useForwarded = "passed" // a login forwarded from one cluster process to another
-	useOnly      = "only "  // a prefix, followed by the only resource that the ticket allows
+	useOnly      = "only "  // access to a single resource, whose name is appended to this string
 )
 
 const ticketPrefix = "alluvium1."

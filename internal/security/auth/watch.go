@@ -31,8 +31,9 @@ func (g *Gate) validate(l *Login) error {
 	return nil
 }
 
-// currentVerifier returns the verifier of the login's user, token creator or emergency file, or ""
-// if there is none.
+// currentVerifier returns the current SCRAM password verifier of the account that l depends on: its
+// user, the creator of its token, or the emergency user. It returns "" if there is no password, and
+// an error if the account may no longer log in.
 func (g *Gate) currentVerifier(l *Login) (verifier string, err error) {
 	if l.Method == ByEmergency && !l.forwarded {
 		e, ok := g.emergency()
@@ -43,7 +44,8 @@ func (g *Gate) currentVerifier(l *Login) (verifier string, err error) {
 	}
 	p := l.owner()
 	if l.creator != nil && p.Trusted && p.User == LoopbackUser && !g.open() {
-		return "", errUserDisabled // passwordless demo access has ended
+		// The token was created by a passwordless loopback login, which is no longer allowed.
+		return "", errUserDisabled
 	}
 	if _, name, _ := strings.Cut(p.User, ":"); p.External && g.accounts.Disabled(name) {
 		return "", errUserDisabled

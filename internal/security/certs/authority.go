@@ -32,7 +32,8 @@ const (
 type Authority struct {
 	cert *x509.Certificate
 	key  crypto.PrivateKey
-	// trusted is the content of CAFile, which may list more CAs after this one.
+	// trusted is the PEM bundle in CAFile: this CA's certificate, followed by any other trusted
+	// CAs. It is copied next to each issued certificate.
 	trusted []byte
 	now     time.Time
 }

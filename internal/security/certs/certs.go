@@ -31,7 +31,7 @@ const (
 // a rolling migration.
 type Mode string
 
-// The modes, in migration order.
+// The TLS modes, in the order in which a cluster passes through them to migrate from plaintext.
 const (
 	Allow   Mode = "allow"   // accept plaintext and TLS; dial in plaintext
 	Prefer  Mode = "prefer"  // accept plaintext and TLS; dial with TLS
@@ -42,7 +42,8 @@ const (
 type Config struct {
 	// Dir contains CAFile, CertFile and KeyFile; "" means plaintext between cluster processes.
 	Dir string
-	// Mode requires Dir; "" means Require.
+	// Mode selects whether TLS between cluster processes is optional or mandatory. It may be set
+	// only if Dir is, and defaults to Require.
 	Mode Mode
 	// Cert and Key override the certificate presented to clients.
 	Cert, Key string
@@ -272,7 +273,8 @@ type Expiry struct {
 	At   time.Time
 }
 
-// Expiries lists certificate expirations. For several CAs it reports the latest.
+// Expiries returns the expiry time of each certificate in use. If the CA file has several
+// certificates, only the latest of their expiry times is reported.
 func (t *TLS) Expiries() (all []Expiry) {
 	if t.role != nil {
 		all = append(all, Expiry{"role", t.role.paths[0], t.role.get().Leaf.NotAfter}, Expiry{"authority", t.ca.paths[0], t.ca.get().until})

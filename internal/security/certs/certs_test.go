@@ -150,7 +150,8 @@ func TestExpiryAndRenewal(t *testing.T) {
 		t.Errorf("%v after the renewal", e)
 	}
 
-	// A partial update or a foreign certificate does not replace the working one.
+	// The loaded certificate must stay in use if the files are replaced with unusable ones: first a
+	// certificate without its key, then a complete pair from another CA.
 	foreign := newWorld(t).issue("roles", 100*time.Hour)
 	for _, name := range []string{CertFile, KeyFile} {
 		if err := os.Rename(filepath.Join(foreign, name), filepath.Join(short.cfg.Dir, name)); err != nil {

@@ -28,7 +28,7 @@ type watched[T any] struct {
 
 	mu        sync.Mutex // guards the fields below
 	value     T
-	files     [][]byte // contents from which value was parsed
+	files     [][]byte // file contents that value was parsed from, for detecting changes
 	lastCheck time.Time
 	lastErr   string // last logged error
 }
@@ -88,7 +88,7 @@ func chainOf(cert *tls.Certificate) ([]*x509.Certificate, error) {
 // authorities is a parsed CA bundle.
 type authorities struct {
 	pool  *x509.CertPool
-	until time.Time // latest expiry
+	until time.Time // expiry time of the certificate in pool that expires last
 }
 
 func parseAuthorities(files [][]byte) (*authorities, error) {

@@ -119,8 +119,8 @@ func (g *appendableFile) Write(p []byte) (n int, err error) {
 		return 0, err
 	}
 	for batch := range slices.Chunk(p, batchChunks*chunkBytes) {
-		// Appending to this slice without the lock is safe, because readers still use the old
-		// length.
+		// Appending to starts without the lock is safe. Concurrent readers hold the shorter slice,
+		// so they never access the appended elements.
 		starts := g.records()
 		out := s.buffer(batchChunks * (chunkBytes + recordOverhead))[:0]
 		for record := range slices.Chunk(batch, chunkBytes) {

@@ -87,7 +87,7 @@ type keys interface {
 
 // header is the parsed header of an encrypted file or message.
 type header struct {
-	raw     []byte // without padding
+	raw     []byte // the encoded header, without the zero padding that follows it in a file
 	form    Form
 	key     string
 	wrapped []byte
@@ -146,7 +146,8 @@ func parsePadded(b []byte) (header, error) {
 	return h, err
 }
 
-// parseWriteOnce is parsePadded, but requires the WriteOnce form.
+// parseWriteOnce parses the encryption header of a file, and reports corruption unless the file has
+// the WriteOnce layout.
 func parseWriteOnce(b []byte) (header, error) {
 	h, err := parsePadded(b)
 	if err == nil && h.form != WriteOnce {

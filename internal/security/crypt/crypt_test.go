@@ -264,7 +264,9 @@ func TestStore(t *testing.T) {
 		defer r.Close()
 		return io.ReadAll(iotest.HalfReader(r))
 	}
-	for _, size := range sizes { // reuse the name so that b's header cache is stale
+	// Each iteration overwrites the same object through store a, so store b must detect that its
+	// cached encryption header is stale.
+	for _, size := range sizes {
 		want := random(size)
 		kept := must(objstore.PutEncrypted(ctx, a, "o", bytes.NewReader(want), int64(size), "", "", objstore.EncryptedBy("file:b")))
 		info := must(b.Head(ctx, "o"))

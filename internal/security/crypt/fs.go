@@ -37,7 +37,8 @@ func Temporary(ring *keyring.Ring, inner vfs.FS, form Form) vfs.FS {
 	return &fileSystem{inner, secret, func(string) (Form, string) { return form, "" }}
 }
 
-// ephemeralKey is an unwrapped, in-memory data key.
+// ephemeralKey is the encryption key of temporary files. It exists only in memory, so it is not
+// wrapped by a master key.
 type ephemeralKey []byte
 
 // Current implements keys.
@@ -255,7 +256,8 @@ func (f *writeOnceFile) ReadAt(p []byte, off int64) (int, error) {
 // Truncate implements vfs.File.
 func (f *writeOnceFile) Truncate(int64) error { return errors.ErrUnsupported }
 
-// Sync implements vfs.File, and finishes the file.
+// Sync implements vfs.File. It first writes the final encrypted chunk, so nothing can be appended
+// afterwards.
 func (f *writeOnceFile) Sync() error {
 	if err := f.w.Close(); err != nil {
 		return err

@@ -22,7 +22,7 @@ type LogCipher struct {
 	head    header
 	aead    cipher.AEAD
 	left    int                    // messages left until a new key is derived
-	ciphers map[string]cipher.AEAD // decryption cache, by header
+	ciphers map[string]cipher.AEAD // cached ciphers for decryption, keyed by a message's encoded header
 }
 
 // maxMessages is the number of messages that are encrypted with one derived key. It is far below
@@ -70,7 +70,8 @@ func (k *pinnedKeys) Open(ctx context.Context, name string, wrapped []byte) ([]b
 	return secret, err
 }
 
-// Encrypt encrypts a message. place is associated data that must also be passed to Decrypt.
+// Encrypt encrypts a message. place is the AEAD associated data: it is authenticated but not
+// stored, and Decrypt fails unless it is given the same bytes.
 func (b *LogCipher) Encrypt(plain, place []byte) ([]byte, error) {
 	if b == nil {
 		return plain, nil

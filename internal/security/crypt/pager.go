@@ -16,13 +16,13 @@ type pager struct {
 	chunkCipher
 	stored    *vfs.Mapping
 	memory    *vfs.Reserved
-	decrypted []atomic.Bool // by chunk; set under mu
+	decrypted []atomic.Bool // true for each chunk whose plaintext is in memory; written under mu
 	mu        sync.Mutex
 }
 
-// sparse wraps the mapping of an encrypted file in a mapping that decrypts on demand and takes
-// ownership of stored. It returns stored itself for a plaintext file, and nil for an empty or
-// Appendable file.
+// sparse returns a plaintext view of the memory-mapped file stored. The view decrypts chunks on
+// demand, and unmapping it also unmaps stored. If the file is not encrypted, sparse returns stored
+// itself. It returns nil for an empty or Appendable file, which cannot be mapped this way.
 func (s *fileSystem) sparse(stored *vfs.Mapping) (*vfs.Mapping, error) {
 	var head []byte
 	err := segment.Guard(func() error {
@@ -77,8 +77,8 @@ func (p *pager) Fill(off, n int64) error {
 	return nil
 }
 
-// fillFrom decrypts the run of missing chunks at first, up to end. Runs are kept short so that
-// other readers can take the lock.
+// fillFrom decrypts the chunks [first, end), and stops early at a chunk that is already decrypted.
+// It holds p.mu throughout, so the range should be short to avoid blocking other readers.
 func (p *pager) fillFrom(first, end int64) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()

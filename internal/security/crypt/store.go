@@ -14,9 +14,12 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Store returns a deep store that encrypts objects with the objstore.EncryptedBy key or the cluster
-// key. Plaintext objects count as corrupt, because anyone with bucket access could forge them.
-// acceptClear allows them for migration; List then reports stored sizes.
+// Store wraps inner with client-side encryption. Each object is encrypted with the key selected by
+// objstore.EncryptedBy, or else with the cluster key.
+//
+// Plaintext objects are treated as corrupt, because anyone with access to the bucket could forge
+// them. If acceptClear is true, they are readable, which allows migrating an unencrypted store.
+// List then reports sizes as stored, including any encryption overhead.
 func Store(ring *keyring.Ring, inner objstore.Store, acceptClear bool) objstore.Store {
 	if ring == nil {
 		return inner
@@ -88,7 +91,8 @@ func (s *store) put(ctx context.Context, put putFunc, key string, r io.ReadSeeke
 	return put(ctx, key, body, stored, append(slices.Clip(opts), objstore.EncryptedBy(""))...)
 }
 
-// headerOf parses an object's header. The form is Clear for accepted plaintext.
+// headerOf parses the encryption header at the start of an object. An unencrypted object is an
+// error, unless s.acceptClear is set; it then yields a header whose form is Clear.
 func (s *store) headerOf(b []byte) (header, error) {
 	if !Encrypted(b) {
 		if s.acceptClear {

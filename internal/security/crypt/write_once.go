@@ -76,7 +76,8 @@ func (w chunkCipher) readAt(stored io.ReaderAt, p []byte, off int64) (int, error
 	})
 }
 
-// readBatches implements io.ReaderAt semantics for size bytes on top of partial reads.
+// readBatches implements ReadAt for a file of size bytes. It calls read, which may return fewer
+// bytes than requested, until p is full. It returns io.EOF if the file ends first.
 func readBatches(p []byte, off, size int64, read func(part []byte, off int64) (int, error)) (n int, err error) {
 	if off < 0 {
 		return 0, errors.New("negative offset")
@@ -111,7 +112,7 @@ type writer struct {
 	open   []byte // plaintext that does not fill a chunk yet
 	chunks int64
 	size   int64
-	err    error // sticky, because retrying a failed write could reuse a nonce
+	err    error // first write error; later writes fail too, because a retry could reuse an AEAD nonce
 }
 
 var errFinished = errors.New("cannot append to an encrypted file after it has been finalized")

@@ -101,8 +101,9 @@ func validName(name string) bool {
 	return name != "" && len(name) <= maxNameBytes && utf8.ValidString(name) && !strings.ContainsFunc(name, unicode.IsControl)
 }
 
-// principal maps an external user, and rejects one that gets no role. member tests group membership
-// and values reads a claim.
+// principal builds the Principal for a user of an identity provider, by mapping groups to roles and
+// claims to attributes. It rejects a user who gets no role. member reports whether the user is in a
+// group, and values returns the user's values of a claim.
 func (m *Mapping) principal(prefix, name string, member func(group string) bool, values func(claim string) []string) (*auth.Principal, error) {
 	if !validName(name) {
 		return nil, auth.Rejectf("the identity provider did not return a usable user name")

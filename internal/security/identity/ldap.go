@@ -55,7 +55,7 @@ type LDAP struct {
 	startTLS bool
 	tls      *tls.Config
 	password string
-	groups   map[string]*ldap.DN // parsed group names of the Mapping
+	groups   map[string]*ldap.DN // the parsed distinguished name of each group in Mapping.Roles
 	slots    chan struct{}
 	log      *slog.Logger
 }

@@ -65,7 +65,7 @@ type OIDC struct {
 	client *http.Client
 	log    *slog.Logger
 	now    func() time.Time
-	cached atomic.Pointer[providerMetadata] // nil until the first successful fetch
+	cached atomic.Pointer[providerMetadata] // the provider's endpoints and signing keys; nil until fetched
 
 	mu        sync.Mutex // held during fetches; guards the fields below
 	lastFetch time.Time

@@ -30,7 +30,7 @@ type Directory struct {
 	Unavailable atomic.Bool
 
 	mu      sync.Mutex
-	entries map[string]Entry // by DN
+	entries map[string]Entry // LDAP entries by distinguished name
 }
 
 // NewDirectory starts a fake LDAP server that stops when the test ends.

@@ -38,7 +38,8 @@ func OnCommandLine(flags *pflag.FlagSet) []string {
 	return out
 }
 
-// sources is the set of flags given on the command line. A secret and its -file flag count as one.
+// sources is the set of flags given on the command line. A secret flag and its file variant, such
+// as --password and --password-file, count as one flag.
 type sources map[string]bool
 
 func givenBy(flags *pflag.FlagSet) sources {

@@ -76,7 +76,8 @@ var registry struct {
 func Register(kernels ...Kernel) {
 	limit, err := ParseLimit(os.Getenv("ALLUVIUM_SIMD"))
 	if err != nil {
-		limit = Plain // Choose reports the invalid setting later
+		// Use scalar code for now. Choose reports the invalid ALLUVIUM_SIMD value later.
+		limit = Plain
 	}
 	for _, k := range kernels {
 		k.Levels = slices.DeleteFunc(k.Levels, func(l Level) bool { return l > Highest() })

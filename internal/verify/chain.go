@@ -165,7 +165,8 @@ func (v *verifier) checkMetadata(context.Context) error {
 			return forged(commit, "%s %q is missing, but no commit dropped it", d.Kind, d.Name)
 		case commit > 0:
 			return forged(commit, "%s %q differs from what the commit recorded", d.Kind, d.Name)
-		// A new table is exempt, because the chain records a table only with its first commit.
+		// No commit has recorded this object. That is legitimate only for a new table, which enters
+		// the hash chain with the first commit that writes to it.
 		case d.Kind != clusterstate.KindTable || len(v.st.Table(d.Id).Ancestors) > 0:
 			unrecorded = &ForgeryError{First: 1, Last: v.report.Commits, Reason: fmt.Sprintf("%s %q exists, but no commit created it", d.Kind, d.Name)}
 		}

@@ -30,7 +30,7 @@ type cluster struct {
 	t         *testing.T
 	node      *node.Node
 	deep      string // deep store directory
-	publicKey []byte // PEM
+	publicKey []byte // public half of the signing key, PEM-encoded
 	keyFile   string
 	conn      *pgconn.PgConn
 	notices   []string

@@ -296,7 +296,8 @@ func (f *forger) rewriteSegment(seg *pb.Segment, edit func(rows *column.Batch, r
 	return commit
 }
 
-// draftSegment wraps a segment so that its ordinary column draftSeqID is read as the row sequence
+// draftSegment lets a forgery choose the sequence numbers of a segment's rows. The numbers are
+// stored in an ordinary column with ID draftSeqID, which this wrapper presents as the sequence
 // numbers.
 type draftSegment struct{ segment.Segment }
 

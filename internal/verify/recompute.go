@@ -40,7 +40,8 @@ func (v *verifier) checkResult(ctx context.Context, claimed *attestation.Result)
 	again, err := v.recompute(ctx)
 	var failed *pgconn.PgError
 	switch {
-	// Removed history can also cause a data exception (class 22). Both errors are diagnosed below.
+	// If rows were expired or erased since the receipt was issued, the query can fail with
+	// PastForgotten or a data exception (SQLSTATE class 22). Continue, to look for such a removal.
 	case errors.As(err, &failed) && (failed.Code == sqlerr.PastForgotten || strings.HasPrefix(failed.Code, "22")):
 	case err != nil:
 		return fmt.Errorf("could not recompute the result: %w", err)
@@ -50,9 +51,9 @@ func (v *verifier) checkResult(ctx context.Context, claimed *attestation.Result)
 		v.report.Rounded = true
 		return nil
 	}
-	// The result differs. That is legitimate if rows were expired or erased after the receipt was
-	// issued, and a signature covers that commit.
-	// A failed query does not report which tables hit their retention horizon, so assume all of
+	// The receipt's result could not be reproduced. That is legitimate if a later, signed commit
+	// expired or erased rows. Expiry matters only for the tables in which the query tried to read
+	// past the retained history. A failed query does not report those tables, so assume all of
 	// them.
 	clamped := r.Tables
 	if err == nil {
@@ -64,7 +65,8 @@ func (v *verifier) checkResult(ctx context.Context, claimed *attestation.Result)
 		return cmp.Or(v.checkSigned(expired), fmt.Errorf("%w: %s", ErrExpired, failed.Message))
 	case erased > 0:
 		return cmp.Or(v.checkSigned(erased), fmt.Errorf("%w: the result cannot be recomputed because commit %d erased rows", ErrErased, erased))
-	// HISTORY and open time ranges omit expired versions without an error.
+	// Expiry can also change a result without an error, because HISTORY queries and queries over an
+	// unbounded time range simply omit expired row versions.
 	case expired > 0:
 		return cmp.Or(v.checkSigned(expired), fmt.Errorf("%w: the result cannot be recomputed because commit %d removed expired history", ErrExpired, expired))
 	case err != nil:

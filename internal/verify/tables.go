@@ -80,7 +80,9 @@ func (t *tableCheck) checkBucketCount() error {
 		return err
 	}
 	if def.Buckets() != clusterstate.Buckets(t.table) {
-		commit := t.definedBy[t.table.Id] // 0 before the table's first commit
+		// Blame the commit that last defined the table. If there is none, report the range of all
+		// commits.
+		commit := t.definedBy[t.table.Id]
 		return &ForgeryError{First: cmp.Or(commit, 1), Last: cmp.Or(commit, t.report.Commits), Reason: fmt.Sprintf("the bucket count of table %q differs from what the commit recorded", t.table.Name)}
 	}
 	for number, tc := range t.ownCommits {
@@ -315,7 +317,8 @@ func (t *bucketCheck) addBlocks(ctx context.Context) error {
 	return t.addRun(ctx, run)
 }
 
-// blockRun holds the unsealed rows [first, end), which have one schema version.
+// blockRun holds consecutive blocks of rows that are not in a sealed segment yet and have the same
+// schema version. The rows have the sequence numbers [first, end).
 type blockRun struct {
 	first, end uint64
 	version    uint32
@@ -355,7 +358,9 @@ func (t *bucketCheck) addRun(ctx context.Context, run blockRun) error {
 	if err != nil {
 		return t.damaged(run.first, run.end-run.first, err)
 	}
-	plain := &schema.Table{ID: def.ID, Name: def.Name, Type: def.Type, Schema: def.Schema, Config: &schema.TableConfig{}} // unsorted, no indexes
+	// Use an empty table config, so that the segment builder neither sorts the rows nor builds
+	// indexes.
+	plain := &schema.Table{ID: def.ID, Name: def.Name, Type: def.Type, Schema: def.Schema, Config: &schema.TableConfig{}}
 	b, err := build.NewBuilder(build.Config{Table: plain, Meta: &segment.Metadata{Name: "unsealed", Streamed: true, FirstSeq: run.first}})
 	if err != nil {
 		return err

@@ -89,7 +89,7 @@ var growing = []accum.ID{
 	idRawKLL, idRawTDigest, idRawEst, idStoredKLL, idStoredTDigest, idStoredEst, idFrequentStrings, idRawCPC, idStoredCPC,
 	idArrayAgg, idStringAgg, idPercentileCont, idPercentileDisc, idPercentile, idMode,
 	idPercentileKLL, idPercentileEst, idApproxPercentile, idPercentileTDigest,
-	idRawTheta, idStoredTheta, // these buffer hashes and sort them whenever the buffer has doubled
+	idRawTheta, idStoredTheta, // theta sketches buffer hashes and sort them whenever the buffer has doubled
 	idExprMin, idExprMax, // retain all tied rows
 }
 

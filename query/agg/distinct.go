@@ -25,7 +25,8 @@ type distinct struct {
 	inner Spec
 	pairs groupWords
 	n     []uint32 // number of distinct values in each group
-	// fresh is true while incoming values are known not to be duplicates.
+	// fresh is true during UpdateFresh if the incoming values can be appended without checking for
+	// duplicates.
 	fresh bool
 	// intern assigns IDs to tuples and to values that do not fit in 64 bits. vals holds the values
 	// by ID, with one vector per argument.
@@ -91,8 +92,8 @@ func (a *distinct) Update(groups []uint32, n int, args []*column.Vector) error {
 	return nil
 }
 
-// Fresh is implemented by accumulators with a fast path for integers that the caller guarantees are
-// not yet in their groups.
+// Fresh is implemented by DISTINCT accumulators that can skip deduplication of integers.
+// UpdateFresh is like Update, but the caller guarantees that no value is already in its group.
 type Fresh interface {
 	UpdateFresh(groups []uint32, n int, args []*column.Vector) error
 }
@@ -171,7 +172,9 @@ func (a *distinct) updateWide(groups []uint32, n int, args []*column.Vector) {
 // updateDecimals adds the non-NULL values of a single numeric argument. Computed numerics such as
 // the results of extract repeat a lot, so a direct-mapped cache avoids most of the interning.
 func (a *distinct) updateDecimals(groups []uint32, n int, args []*column.Vector) {
-	var recent [64]struct{ row, id uint32 } // row is 1-based; 0 marks an empty entry
+	// Each cache entry holds 1 + the index of a recent row of this batch, or 0 if the entry is
+	// empty, and the interned ID of that row's value.
+	var recent [64]struct{ row, id uint32 }
 	v := args[0]
 	for i, d := range v.Decimals[:n] {
 		if v.Nulls.Get(i) {

@@ -5,19 +5,21 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// groupWords is a set of (group, word) pairs with lazy hashing. Words known to be unique, such as
-// the first state merged into a group, are appended to a list. They move to the hash set only when
-// a possible duplicate arrives.
+// groupWords holds the distinct values of all groups as a set of (group, word) pairs, where a word
+// is a value encoded as a uint64. To avoid hashing, pairs known to be unique, such as those of the
+// first partial state merged into a group, are appended to a plain list. They move to the hash set
+// only when a possible duplicate arrives.
 type groupWords struct {
 	hashed kernel.PairSet
 	// groups[i] is the group of words[i], or tombstone if that pair has moved to hashed.
 	groups []uint32
 	words  []uint64
-	left   int // entries of words that have not moved to hashed
-	// first is 1 + the start of each group's contiguous run in words, or 0 if it has none.
+	left   int // number of pairs still in the list (groups and words), excluding tombstones
+	// first[g] is 1 + the index in words at which the values of group g begin, or 0 if the group
+	// has no values there. A group's values are adjacent unless mixed is set.
 	first []uint32
-	// mixed is true if the words of different groups are interleaved instead of forming one
-	// contiguous run per group.
+	// mixed is true if the list holds pairs in arbitrary group order. Otherwise the values of each
+	// group are adjacent.
 	mixed bool
 }
 

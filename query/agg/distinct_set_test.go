@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// TestGroupWords checks single inserts, per-group runs and interleaved runs against a map.
+// TestGroupWords compares groupWords with a map for each way of adding values: Insert, appending
+// one group's values together, and appending in arbitrary group order.
 func TestGroupWords(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for round := range 300 {

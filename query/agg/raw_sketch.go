@@ -175,7 +175,8 @@ func withSettings(s *Spec, params []column.Value, size func(entries int) int) (o
 	return out, nil
 }
 
-// rawResult computes the final result from a sketch.
+// rawResult describes the result of a sketch aggregate: its SQL type, and the function that
+// computes it from a group's sketch.
 type rawResult struct {
 	typ schema.Type
 	of  func(s raw.Sketch, params []column.Value) column.Value
@@ -234,7 +235,7 @@ type rawSketches struct {
 	open      func([]column.Value) raw.Sketch
 	result    rawResult
 	st        []raw.Sketch
-	allocated int // non-nil entries in st
+	allocated int // number of groups that have a sketch in st
 	bytes     int64
 }
 

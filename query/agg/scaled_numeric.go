@@ -14,7 +14,7 @@ type numerics struct {
 	open   func(*Spec) accum.Accumulator // creates the accumulator for Decimal input
 	groups int
 	parts  []scaledPart
-	all    accum.Accumulator // Decimal accumulator, created lazily
+	all    accum.Accumulator // accumulates the input that arrives as Decimals; nil until needed
 }
 
 // scaledPart aggregates the NUMERIC inputs that arrive as int64 values with one particular decimal
@@ -198,8 +198,9 @@ func (p *scaledPart) foldInto(all accum.Accumulator, spec *Spec, n int) error {
 	return nil
 }
 
-// state appends states in the Decimal accumulator's format. Sum states already match; min and max
-// need conversion.
+// state appends the partial states of groups [from, to) to dst, in the format that the accumulator
+// for Decimal input uses. Sums already have that format, whereas min and max must be converted from
+// scaled integers.
 func (p *scaledPart) state(from, to int, dst []*column.Vector) error {
 	if p.spec.StateTypes()[0].Kind() == dst[0].Kind() {
 		return p.acc.State(from, to, dst)

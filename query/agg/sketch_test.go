@@ -24,7 +24,8 @@ func distinctOf(t *testing.T, s *Spec, n, parts int) int64 {
 	acc.Grow(1)
 	for p := range parts {
 		v := column.New(schema.Int64, 0)
-		for i := p * n / parts / 2; i < (p+1)*n/parts; i++ { // parts overlap
+		// The value ranges of the parts overlap, so merging must not count a value twice.
+		for i := p * n / parts / 2; i < (p+1)*n/parts; i++ {
 			v.Append(column.IntValue(schema.Int64, int64(i)*7919))
 		}
 		part := s.New()

@@ -89,7 +89,8 @@ func (a *intVariance) add(g uint32, s intSums) {
 	}
 }
 
-// carry moves the integer sums of a group to overflow and adds s there.
+// carry handles sums that do not fit in the fixed-width state a.st[g]. It adds both that state and
+// s to the group's entry in a.overflow, and resets a.st[g] to zero.
 func (a *intVariance) carry(g uint32, s exactSums) {
 	slot, ok := a.slots[g]
 	if !ok {

@@ -36,8 +36,8 @@ func fixedByArg(s *Spec) schema.Type { return s.Args[0] }
 // stringAgg is the accumulator of string_agg.
 type stringAgg struct {
 	spec  *Spec
-	text  [][]byte // per group; nil for an empty group
-	sep   []int64  // length of the leading separator
+	text  [][]byte // each group's concatenated values; nil for an empty group
+	sep   []int64  // per group: length of the separator at the start of text, which Final strips
 	bytes int64
 	// longest is the capacity of the largest per-group buffer in text.
 	longest int

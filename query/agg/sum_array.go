@@ -27,8 +27,8 @@ func sumArrayDef[T int64 | float64](id accum.ID, name string, elem schema.Type, 
 type arraySum[T int64 | float64] struct {
 	spec  *Spec
 	of    func(*column.Vector) *[]T
-	sums  [][]T // per group; nil for an empty group
-	total int64 // total capacity of sums
+	sums  [][]T // element-wise sums of each group; nil for an empty group
+	total int64 // combined capacity of the slices in sums, for memory accounting
 }
 
 func (a *arraySum[T]) Grow(n int)   { a.sums = accum.Extend(a.sums, n) }

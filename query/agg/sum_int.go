@@ -20,7 +20,8 @@ type intSum struct {
 	avg   bool
 	scale uint8 // decimal scale of the input
 	st    []kernel.SumCount
-	// bound is an upper bound on the absolute value of every sum in st.
+	// bound is an upper bound on the absolute value of every sum in st. While it is small enough, a
+	// batch can be added without overflow checks (see reserveHeadroom).
 	bound uint64
 	// overflow holds, per group, the part of the sum that no longer fit in 64 bits. The exact sum
 	// of group g is overflow[g] + st[g].Sum.
@@ -64,7 +65,9 @@ func (a *intSum) update32(groups []uint32, vals []int32, nulls column.Bitmap) {
 		sum, n := kernel.SumInt32Except(vals, nulls)
 		a.add(0, column.Int128From(sum), n)
 	case nulls == nil:
-		// A group has fewer than 2^32 rows here, so a sum of int32 values fits in an int64.
+		// No overflow check is needed: a group has fewer than 2^32 rows here, so a sum of int32
+		// values fits in an int64. The magnitude of the sums is not tracked, so assume the worst
+		// for bound.
 		a.bound = math.MaxInt64
 		kernel.SumGroupsInt32(a.st, groups[:len(vals)], vals)
 	default:

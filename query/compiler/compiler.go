@@ -71,14 +71,17 @@ type Query struct {
 	// instead.
 	Unchecked []plan.SideEffect
 
-	ahead    []plan.Expr // constants that Bind evaluates before any row is read; see package rls
-	dynamic  bool        // true if Bind must substitute parameters or fold expressions
-	joins    []uint32    // IDs of the tables whose scans have pushed-down joins
+	// ahead holds the constant expressions that row-level security (package rls) treats as
+	// leakproof. Bind evaluates them before any row is read, so that their errors cannot depend on
+	// hidden rows.
+	ahead    []plan.Expr
+	dynamic  bool     // true if Bind must substitute parameters or fold expressions
+	joins    []uint32 // IDs of the tables whose scans have pushed-down joins
 	sizes    costmodel.TableSizes
 	missing  costmodel.MissingSamples
 	rules    optrule.Config
 	settings bindSettings
-	restart  *restartState // nil unless Restartable
+	restart  *restartState // feedback for re-planning after a restart; nil unless Restartable
 }
 
 // JoinsInLeaves returns the IDs of the tables whose scans (plan leaves) have joins pushed down into

@@ -93,7 +93,8 @@ func errorText(text string, err error) string {
 	return s
 }
 
-// roundTripLeaves encodes and decodes each leaf of a plan.
+// roundTripLeaves checks that each table scan (plan.Leaf) of a plan round-trips through the
+// encoding in which it is sent to servers.
 func roundTripLeaves(t *testing.T, text string, root plan.Node, d fn.Dialect) {
 	t.Helper()
 	plantest.EachNode(root, func(n plan.Node) {

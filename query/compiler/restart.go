@@ -29,8 +29,10 @@ func (q *Query) CanReplace(old *Query) bool {
 // restartState records the tables whose filters passed far more rows than estimated and forced an
 // execution to restart. The next plan for the statement inherits this feedback.
 type restartState struct {
-	distrusted []uint32      // IDs of the tables whose filters the plan assumes to be unselective
-	cause      atomic.Uint32 // ID of another table that has caused a restart, or 0
+	distrusted []uint32 // IDs of the tables whose filters the plan assumes to be unselective
+	// cause is the ID of a table, not yet in distrusted, whose filter has forced an execution of
+	// this plan to restart. It is 0 if there is none.
+	cause atomic.Uint32
 }
 
 func newRestartState(of plan.StatisticsOf, tables costmodel.TableSizes) *restartState {
@@ -43,8 +45,10 @@ func newRestartState(of plan.StatisticsOf, tables costmodel.TableSizes) *restart
 	return s
 }
 
-// RecordRestart makes a Restartable query stale, because a filter on the table passed far more rows
-// than estimated. It has no effect on a query with parameters, whose plan may suit other values.
+// RecordRestart records that an execution of a Restartable query was abandoned because the filter
+// on the given table passed far more rows than estimated. Stale then returns true, so that the
+// statement is re-planned. RecordRestart has no effect on a query with parameters, whose plan may
+// suit other parameter values.
 func (q *Query) RecordRestart(table uint32) {
 	if len(q.ParamTypes) == 0 && !slices.Contains(q.restart.distrusted, table) {
 		q.restart.cause.Store(table)

@@ -104,8 +104,8 @@ func (x *call) apply(fr *frame, n int) error {
 	x.releaseResult()
 	among := sel
 	if x.fn.Volatility == fn.Volatile {
-		// evalSelected retries a failed call if it has a selection. Disable the retry, because it
-		// would repeat the side effects.
+		// Given a selection bitmap, evalSelected retries a failed call with only the selected rows.
+		// Pass nil to disable the retry, which would repeat a volatile function's side effects.
 		among = nil
 	}
 	if err := evalSelected(x.vecs, n, among, x.typ, &x.out, func(args []*column.Vector) error { return x.fn.Eval(fr.ctx, args, n, sel, &x.out) }); err != nil {

@@ -12,8 +12,12 @@ import (
 
 // scope is what an expression can refer to besides its input columns.
 type scope struct {
-	hooks     Hooks     // nil if there are no subqueries or outer rows
-	variables *variable // variable of the innermost plan.Let, or nil
+	// hooks evaluates subqueries and references to an enclosing query's row. It may be nil if the
+	// expression has neither.
+	hooks Hooks
+	// variables is a linked list of the values bound by the enclosing plan.Let expressions,
+	// innermost first. It is nil outside any Let.
+	variables *variable
 }
 
 func compile(e plan.Expr, h scope) (node, error) {
@@ -87,7 +91,8 @@ func (x *colRef) eval(fr *frame) (*column.Vector, error) {
 
 type constant struct {
 	v *column.Vector
-	// whole caches the scaled-integer form of v (see scaledConst).
+	// whole caches a numeric constant as an int64 with a decimal scale, for example 1.25 as 125
+	// with scale 2 (see scaledConst).
 	whole *column.Vector
 }
 
@@ -114,8 +119,8 @@ type folded struct {
 	*constant
 }
 
-// foldable wraps x in folded if its inputs are constant and it does not change
-// within a statement.
+// foldable applies lazy constant folding. If x is not volatile and all its inputs are constant,
+// foldable returns a node that evaluates x once per statement. Otherwise it returns x.
 func foldable(x node, vol fn.Volatility, inputs ...node) node {
 	if vol == fn.Volatile {
 		return x
@@ -144,9 +149,10 @@ func (x *folded) scaled(fr *frame) (*column.Vector, error) {
 	return x.constant.scaled(fr)
 }
 
-// compute evaluates and caches the constant on first use. It returns a nil vector if the cached
-// value is ready. If nothing is cached and no row is selected, it caches nothing and returns a
-// placeholder vector for the caller to use as the result.
+// compute evaluates the expression once per statement, caches the value in x.constant and returns a
+// nil vector. If nothing is cached and no row is selected, the expression must not raise an error
+// yet. compute then evaluates it for the empty selection and returns that vector without caching
+// it.
 func (x *folded) compute(fr *frame) (*column.Vector, error) {
 	if x.constant != nil && x.ctx == fr.ctx {
 		return nil, nil

@@ -18,9 +18,11 @@ type in struct {
 	negated bool
 	buf     []byte
 	list    *column.Vector
-	plain   column.Vector // buffer for converting a constant argument to a Decimal
-	// short caches the items of a short list (at most maxShortList items) as integers. They were
-	// converted for a left operand of type shortType.
+	// plain is a buffer for converting a constant left operand from a scaled integer to a Decimal.
+	plain column.Vector
+	// short caches the IN list as integers if it has at most maxShortList items. The conversion
+	// depends on the decimal scale of the left operand, so shortType records the operand type for
+	// which the cache is valid.
 	short     []int64
 	shortType schema.Type
 }

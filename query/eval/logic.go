@@ -10,7 +10,7 @@ import (
 type logic struct {
 	args           []node
 	t, null        column.Bitmap // TRUE and NULL rows, from which the result vector is built
-	t2, null2, sel column.Bitmap // scratch
+	t2, null2, sel column.Bitmap // for the current operand: its TRUE rows, NULL rows and rows to evaluate
 	out            column.Vector
 }
 

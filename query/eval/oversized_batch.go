@@ -12,7 +12,7 @@ import (
 // batchSlicer holds the state for evaluating a batch a few rows at a time. This is needed when a function
 // returns fn.ErrWide because its results for a full batch would be too large.
 type batchSlicer struct {
-	rows int // rows to evaluate at a time; 0 means the whole batch
+	rows int // number of rows to evaluate at a time; 0 means the whole batch
 	out  column.Vector
 	held resource.Reservation
 }

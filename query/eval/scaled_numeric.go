@@ -49,8 +49,8 @@ func scaledConst(v *column.Vector) *column.Vector {
 // scaledCast casts integers and NUMERIC(p,s) to numeric without converting them to Decimals.
 type scaledCast struct {
 	cast
-	// whole is the result for an int64 argument, and shares that argument's memory. wide is the
-	// result for an int32 argument, which must be copied.
+	// whole and wide are reusable output vectors. whole is used for an int64 argument and aliases
+	// its memory. wide holds the values of an int32 argument, widened to int64.
 	whole column.Vector
 	wide  column.Vector
 }

@@ -12,7 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// TestBuildSideBroadcast sends a build side to two leaves, one with a range filter.
+// TestBuildSideBroadcast broadcasts the build side of a hash join to two receivers. One of them
+// must get only the rows whose keys are in its ranges.
 func TestBuildSideBroadcast(t *testing.T) {
 	var h Hub
 	ctx := &fn.Context{Context: t.Context(), Memory: resource.NewAccount(0)}

@@ -32,7 +32,8 @@ type Hub struct {
 type Config struct {
 	// Senders is the number of senders for each input queue (Port) of the stage.
 	Senders []int
-	// Memory is the statement's account. A nil Spill disables spilling.
+	// Memory is the statement's memory account, to which buffered input rows are charged. Spill
+	// provides temporary files for rows that do not fit. If it is nil, nothing is spilled.
 	Memory *resource.Account
 	Spill  *resource.Spill
 }

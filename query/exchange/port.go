@@ -14,7 +14,7 @@ import (
 // Rows is a batch, either in memory or encoded by batchcodec.
 type Rows struct {
 	Batch   *column.Batch
-	Encoded []byte // set only if Batch is nil
+	Encoded []byte // the serialized batch; set only if Batch is nil
 }
 
 func (r *Rows) bytes() int64 {
@@ -51,7 +51,7 @@ type Port struct {
 	waiting []Rows
 	bytes   int64               // memory used by the batches in waiting
 	file    *resource.SpillFile // rows spilled before the first read, or nil
-	reading bool                // the first read has begun, after which nothing is written to file
+	reading bool                // true once the receiver has started reading; no rows are spilled after that
 	closed  bool
 	err     error // sender or buffering error, returned to the reader
 

@@ -19,7 +19,7 @@ type Dialer func(to plan.Receiver, port int) (Outlet, error)
 // Sink sends a fragment's output to the broker or partitions it among servers.
 type Sink struct {
 	emit        func(*column.Batch) error
-	partitioner *Partitioner // if not nil, used instead of emit
+	partitioner *Partitioner // sends the rows to other servers; if nil, they go to emit
 	rows        int64
 }
 

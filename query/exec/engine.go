@@ -33,22 +33,22 @@ type Config struct {
 	// Workers limits the helper goroutines of all queries, not counting the callers of RunLeaf.
 	// Zero means the number of cores minus one; negative means none.
 	Workers int
-	// Scheduler is the CPU scheduler for long-running leaves. If nil, the engine creates its own.
+	// Scheduler shares the cores among long-running queries. If nil, the engine creates its own.
 	Scheduler *resource.CPUScheduler
 	// CacheBytes is the shared budget for cached results, global dictionaries and predicate
 	// matches. Zero means cache.DefaultBytes; negative disables caching.
 	CacheBytes int64
 	// NoResults disables the result cache.
 	NoResults bool
-	// ResultCacheTime is the minimum run time of a leaf whose result is cached. Zero means 50 µs;
-	// negative caches regardless of cost.
+	// ResultCacheTime is how long a RunLeaf call must take for its result to be cached. Zero means
+	// 50 µs; negative caches regardless of cost.
 	ResultCacheTime time.Duration
 }
 
-// Options configures one execution of a leaf.
+// Options configures one call of Engine.RunLeaf.
 type Options struct {
-	// MemoryLimit limits the bytes used for groups, heaps and buffers. Exceeding it fails the leaf
-	// with SQLSTATE 53200. Zero means no limit.
+	// MemoryLimit limits the bytes used for GROUP BY state, top-N heaps and buffers. If it is
+	// exceeded, RunLeaf fails with SQLSTATE 53200 (out of memory). Zero means no limit.
 	MemoryLimit int64
 	// Trace enables per-segment statistics in stats.Leaf.Segments.
 	Trace bool
@@ -58,12 +58,14 @@ type Options struct {
 	// Pushdown, if not nil, declares that the segments are the entire input of the aggregation. The
 	// leaf then finalizes its groups and applies the pushed-down HAVING and top-N.
 	Pushdown *plan.GroupPushdown
-	// Codes, if not nil, allows the leaf to return string columns as dictionary codes.
+	// Codes, if not nil, allows RunLeaf to return string columns as int32 dictionary codes instead
+	// of decoding them.
 	Codes *plan.KeyCodes
 }
 
-// Engine executes leaves. It is safe for concurrent use, and all leaves share one limit on helper
-// goroutines. An idle Engine has no goroutines and need not be closed.
+// Engine executes plan leaves (plan.Leaf), the parts of query plans that a server runs on its
+// segments. It is safe for concurrent use, and all queries share one limit on helper goroutines. An
+// idle Engine has no goroutines and need not be closed.
 type Engine struct {
 	helpers   *pool.Helpers
 	scheduler *resource.CPUScheduler
@@ -76,10 +78,10 @@ type Engine struct {
 	// partitionThreshold is the group count at which workers switch to radix partitioning.
 	partitionThreshold int
 	buffers            pool.BufferPool
-	cache              *cache.Cache // shared by the caches below
+	cache              *cache.Cache // memory budget and eviction order shared by the three caches below
 	domains            *domain.Cache
-	results            *resultCache       // nil if disabled
-	matches            *filter.MatchCache // nil if disabled
+	results            *resultCache       // caches the results of RunLeaf; nil if disabled
+	matches            *filter.MatchCache // caches the values and rows that match predicates; nil if disabled
 	flights            flightGroup
 	seed               maphash.Seed // for hashing cache keys
 }
@@ -109,9 +111,10 @@ func New(cfg Config) *Engine {
 // CacheStats returns statistics for each kind of cache entry.
 func (e *Engine) CacheStats() []cache.Stats { return e.cache.Stats() }
 
-// RunTasks calls task for 0 to n-1, to prepare the input of a leaf. The tasks share the helper
-// goroutines and the CPU scheduler with all leaves, but are not preempted. work estimates their total
-// time. The first error, or the end of ctx, stops new tasks.
+// RunTasks calls task for 0 to n-1 in parallel. Callers use it to prepare the input of RunLeaf. The
+// tasks share the helper goroutines and the CPU scheduler with all queries, but are not preempted.
+// work estimates their total time, and determines the number of goroutines. No new task starts
+// after the first error or after ctx ends.
 func (e *Engine) RunTasks(ctx *fn.Context, n int, work time.Duration, task func(i int) error) error {
 	if n == 1 {
 		return task(0)

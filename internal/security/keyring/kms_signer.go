@@ -11,9 +11,11 @@ import (
 
 // KMSSigner signs with an ECC_NIST_P256 key in AWS KMS. It is safe for concurrent use.
 type KMSSigner struct {
-	kms        awsKMS
-	id         string
-	publicKeys sync.Map // cached by key ARN, because an alias can be moved to another key
+	kms awsKMS
+	id  string
+	// publicKeys caches the public keys fetched from KMS. It is keyed by key ARN, because id may be
+	// an alias that is later moved to another key.
+	publicKeys sync.Map
 }
 
 // NewKMSSigner returns a signer for a key ID, ARN or alias. endpoint is "" for AWS.

@@ -17,7 +17,7 @@ const (
 	Disabled    State = "DISABLED"
 	Deleted     State = "DELETED"     // deleted, pending deletion, or never created
 	Denied      State = "DENIED"      // this process lacks permission to use the key
-	Replaced    State = "REPLACED"    // different key material under the same name
+	Replaced    State = "REPLACED"    // the name now refers to a different master key
 	Unreachable State = "UNREACHABLE" // no conclusive response from the provider
 )
 
@@ -28,7 +28,7 @@ func (s State) Locks() bool { return s == Disabled || s == Deleted || s == Denie
 type Status struct {
 	Key   string
 	State State
-	Err   error // nil for Usable
+	Err   error // why the key cannot be used; nil if State is Usable
 	// Since is when the key entered this state, and Checked is when the state was last confirmed.
 	Since, Checked time.Time
 }

@@ -50,7 +50,7 @@ func Columns(cfg *schema.TableConfig, s *schema.Schema) (columns []*Column, err 
 	}
 	for _, rule := range cfg.Ingestion.Privacy {
 		c := newColumn(rule, s)
-		if c.Index < 0 { // the rule belongs to another schema version
+		if c.Index < 0 { // this version of the schema does not have the rule's column
 			continue
 		}
 		if rule.Treatment == schema.TreatHash {
@@ -81,7 +81,7 @@ func newColumn(rule schema.Protection, s *schema.Schema) *Column {
 	c := &Column{Index: s.Index(rule.Column), rule: rule, erased: map[[digestBytes]byte]bool{}}
 	for _, text := range rule.Erased {
 		var digest [digestBytes]byte
-		hex.Decode(digest[:], []byte(text)) // validated when the config was parsed
+		hex.Decode(digest[:], []byte(text)) // cannot fail: the digest was validated when the config was parsed
 		c.erased[digest] = true
 	}
 	return c

@@ -171,7 +171,7 @@ type secretEditor struct {
 type rules struct {
 	secret bool // every value is secret
 	names  bool // child keys are column names, so they do not mark secrets
-	code   bool // strings are expressions, so their contents are not scanned for secrets
+	code   bool // string values are SQL expressions, which are not scanned for embedded secrets
 }
 
 // maxDepth bounds the nesting of a document.

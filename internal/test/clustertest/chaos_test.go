@@ -79,8 +79,10 @@ func workloadConfig(t *testing.T, c *Cluster, seed uint64) workload.Config {
 // chaosCluster implements workload.Cluster.
 type chaosCluster struct {
 	*Cluster
-	t         *testing.T
-	producers map[string]*kgo.Client // by table name; read-only once Produce is called
+	t *testing.T
+	// producers holds the Kafka producer for each table's topic, by table name. The map is
+	// read-only once Produce has been called.
+	producers map[string]*kgo.Client
 }
 
 func newChaosCluster(t *testing.T, c *Cluster) *chaosCluster {

@@ -89,7 +89,9 @@ func TestErasure(t *testing.T) {
 	for _, p := range append(e.Role("controller"), e.Role("server")...) {
 		e.Kill(t, p.Name)
 	}
-	must(t, os.RemoveAll(filepath.Join(e.Dir, "server-0", "data", "segments"))) // the server must recover its replicas
+	// Delete one server's segment files, so that it must recover them. That must not bring the
+	// erased data back.
+	must(t, os.RemoveAll(filepath.Join(e.Dir, "server-0", "data", "segments")))
 	e.script(t, "start", "controller-0", "controller-1", "controller-2", "server-0", "server-1", "server-2")
 	e.reload(t)
 	e.expectAll(left)

@@ -140,7 +140,9 @@ func ecsPlatform(t *testing.T) platform {
 			surge:     !slices.ContainsFunc(container.Command, func(arg string) bool { return strings.HasPrefix(arg, "--advertise-host=") }),
 		}
 		for _, flag := range container.Command[1:] {
-			if !strings.ContainsAny(flag, "$/") { // scripts/services/cluster.sh sets addresses and directories
+			// Skip flags that contain a variable or a path. They configure addresses and
+			// directories, which scripts/services/cluster.sh chooses for the test cluster.
+			if !strings.ContainsAny(flag, "$/") {
 				s.flags = append(s.flags, flag)
 			}
 		}

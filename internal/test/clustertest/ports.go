@@ -6,7 +6,7 @@ import "testing"
 // first block belongs to the shared Kafka broker.
 const (
 	kafkaPort     = 25000
-	portsPerBlock = 200 // scripts/services/cluster.sh uses offsets up to 151
+	portsPerBlock = 200 // ports per cluster; scripts/services/cluster.sh uses up to the first port + 151
 	portBlocks    = 30
 )
 

@@ -44,7 +44,7 @@ type cloud struct {
 
 	mu       sync.Mutex // guards the fields below and the fields of each machine
 	machines map[string]*machine
-	attached map[string]*machine // keyed by network interface or volume ID
+	attached map[string]*machine // the machine to which each network interface or volume is attached, by ID
 	actions  []string            // results of lifecycle actions
 }
 

@@ -22,7 +22,9 @@ func (r *runner) alter(st step, plan func(columns []column) (action string, a *a
 		return nil
 	}
 	rejections := []string{sqlerr.FeatureNotSupported, dependentObjectsStillExist}
-	if a.rewrite != nil { // An index of the column may not support the new type.
+	if a.rewrite != nil {
+		// The node may also reject a type change if an index on the column does not support the new
+		// type.
 		rejections = append(rejections, sqlerr.InvalidParameter)
 	}
 	return r.write(st, session, statement{sql: "ALTER TABLE " + r.name + " " + action, change: change{alteration: a}, rejections: rejections})

@@ -236,8 +236,8 @@ func (g *generator) addAction(inTransaction bool) {
 		}
 		g.add(opEnd, false)
 	case op == opMerge && !g.hasTimeColumn:
-		// In a table without a time column, the merge task runs only if there are many consecutive
-		// segments, so create them first.
+		// In a table without a time column, the segment merge task runs only if there are many
+		// consecutive segments. Create them first: each insert followed by a seal yields a segment.
 		for range 9 {
 			g.add(opInsert, true)
 			g.add(opSeal, true)

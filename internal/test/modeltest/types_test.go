@@ -116,8 +116,8 @@ func enumerate(t columnType, ascending ...string) *columnType {
 	return &t
 }
 
-// array returns an array type with the given sample values. Its search predicates look for the only
-// element of the second value.
+// array returns an array type with the given sample values. ascending[1] must be a one-element
+// array. The type's &&, @> and ANY predicates search for that element.
 func array(name string, elementToJSON func(string) string, ascending ...string) *columnType {
 	elements := func(v string) []string {
 		return strings.FieldsFunc(v, func(r rune) bool { return strings.ContainsRune("{,}", r) })

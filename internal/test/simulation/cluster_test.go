@@ -46,8 +46,8 @@ var (
 type machine struct {
 	name, role string
 	ip         netip.Addr
-	disk       disk   // used only by servers
-	dataDir    string // used only by controllers
+	disk       disk   // a server's simulated in-memory disk; unused by other roles
+	dataDir    string // a controller's data directory on the real file system; unused by other roles
 	// join makes a controller with an empty data directory wait until it is added to the cluster.
 	join bool
 
@@ -123,7 +123,7 @@ func controllerID(m *machine) string { return fmt.Sprintf("Controller_%s_%d", m.
 
 func serverID(m *machine) string { return fmt.Sprintf("Server_%s_%d", m.ip, grpcPort) }
 
-// wipe gives a machine whose node is down an empty disk.
+// wipe replaces a machine's disk with an empty one. The machine's node must not be running.
 func (c *cluster) wipe(m *machine) {
 	m.disk.mem = vfs.NewMem()
 	if m.role == "controller" {
@@ -273,7 +273,8 @@ func (c *cluster) stream(table string) *servertest.Stream {
 
 func (c *cluster) CreateTopic(table string, partitions int) string {
 	s := servertest.NewStream(partitions)
-	s.RandomizeBatches(20) // replicas fetch different batches
+	// Randomize fetch sizes, so that the replicas of a partition see different batch boundaries.
+	s.RandomizeBatches(20)
 	c.streams.Store(table, s)
 	return fmt.Sprintf("stream = kafka, stream.brokers = 'stream:9092', stream.topic = '%s'", table)
 }

@@ -20,8 +20,8 @@ const (
 	deepStoreHost = "deep-store"
 )
 
-// randomLatency returns the latency of a healthy link. Few distinct values let one step of the
-// virtual clock deliver many messages.
+// randomLatency returns the latency of a healthy link: 0, 1 or 2 ms. With so few values, many
+// messages arrive at the same instant, so the virtual clock has to advance less often.
 func randomLatency() time.Duration { return time.Duration(rand.IntN(3)) * time.Millisecond }
 
 // network carries traffic between named hosts and applies the active link faults. As with TCP, a

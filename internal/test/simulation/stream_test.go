@@ -76,7 +76,7 @@ type remoteReader struct {
 }
 
 type fetchResponse struct {
-	batch *ingest.RawBatch // nil if there were no new records
+	batch *ingest.RawBatch // the fetched records; nil if there were no new ones
 	sent  time.Time
 }
 

@@ -151,8 +151,9 @@ func (m *modelConn) retryable(err error) bool {
 	if !errors.As(err, &failed) {
 		return true
 	}
-	// TokenReused is expected too. If the first attempt of a DELETE has committed, the retry
-	// matches different rows under the same idempotency token.
+	// Besides the transient SQLSTATE classes, accept TokenReused. If the first attempt of a DELETE
+	// has committed, the retry matches different rows, so it is rejected as a different write with
+	// the same idempotency token.
 	return failed.Code == sqlerr.TokenReused || slices.Contains([]string{"08", "40", "53", "55", "57", "58"}, failed.Code[:2])
 }
 

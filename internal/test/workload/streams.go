@@ -26,9 +26,10 @@ func (p *phase) maxBrokerSkew() time.Duration {
 		// The stalled server keeps serving stale rows until the other replica seals the segment.
 		return flushTime + replicaLag
 	case strings.HasPrefix(p.victim, "controller"):
-		// Without a controller leader, no segment can be committed. Each replica stops consuming
-		// after the batch that exceeds twice the flush threshold. Replicas fetch different batches,
-		// so they stop at different offsets.
+		// While the controllers have no leader, no segment can be committed, and each replica
+		// pauses ingestion once its consuming segment exceeds twice the flush threshold. Replicas
+		// fetch batches of different sizes, so they pause at different offsets until a leader is
+		// elected.
 		return writeRecoveryTime
 	}
 	return replicaLag
@@ -40,14 +41,14 @@ type topic struct {
 	table   string
 	options string
 	record  func(partition int, seq int64) string
-	// committed is true if records become visible through transaction commits, which a broker may
-	// apply with a delay.
+	// committed is true if the table ingests records through transaction commits. A broker may
+	// learn of a commit late, so the maxBrokerSkew check is skipped for such a table.
 	committed bool
 
 	mu       sync.Mutex
 	produced []int64 // number of records sent to each partition, including unacknowledged ones
-	// observed holds, for each partition, the positions that reads have returned. Both the times
-	// and the positions ascend.
+	// observed holds the read history of each stream partition: the last record number that a read
+	// returned, and when. Both the record numbers and the times ascend.
 	observed [][]observation
 }
 

@@ -16,8 +16,9 @@ func isAborted(err error) bool { return sqlState(err) == "40001" }
 // ledger is an append-only table. Each INSERT is present completely and exactly once if it was
 // acknowledged, absent if it was aborted, and does not disappear once a read has returned it.
 type ledger struct {
-	mu      sync.Mutex
-	batches []ledgerBatch // the index is the value of the column "batch"
+	mu sync.Mutex
+	// batches[i] tracks the INSERT whose rows have the value i in the column "batch".
+	batches []ledgerBatch
 }
 
 type ledgerBatch struct {
@@ -301,7 +302,7 @@ type prices struct {
 	lastPrice atomic.Int64
 
 	mu      sync.Mutex
-	commits []priceCommit // acknowledged, in the order of acknowledgement
+	commits []priceCommit // the acknowledged price updates, in order of acknowledgement
 }
 
 type priceCommit struct {

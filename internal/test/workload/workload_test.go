@@ -20,8 +20,9 @@ func (c *cannedCluster) Exec(context.Context, string) (Result, error) {
 	return Result{Rows: c.rows}, nil
 }
 
-// bankRows returns a correct result of the bank's query after change has modified it. The accounts
-// come first, in order, and the only row of the view is last.
+// bankRows builds a correct result for the query of the bank workload, lets change modify it, and
+// returns it. The result has one row per account, in order, followed by the materialized view's
+// only row.
 func bankRows(change func(rows [][]int64)) [][]int64 {
 	var rows [][]int64
 	for id := range int64(2 * accountsPerTable) {

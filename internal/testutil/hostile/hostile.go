@@ -150,7 +150,7 @@ func allocatedBytes() uint64 {
 type watchedContext struct {
 	context.Context
 	cancel context.CancelFunc
-	timed  bool // whether maxCPU applies
+	timed  bool // whether to cancel the test case once it has used maxCPU of CPU time
 
 	mu               sync.Mutex
 	checks           int

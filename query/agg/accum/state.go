@@ -117,7 +117,7 @@ func appendList(dst []byte, v *column.Vector, i int) []byte {
 // can check for an error once at the end.
 type Decoder struct {
 	Rest   []byte // unread input
-	Failed bool   // callers also set it when a decoded value is invalid
+	Failed bool   // true once a read has failed; callers also set it to reject a decoded value
 }
 
 // Take returns the next n bytes without copying. After a failure it returns up to 16 zeros, so

@@ -140,8 +140,10 @@ func exceptions(r uint64, at int) uint64 {
 	return (r &^ (0xff << at)) ^ below
 }
 
-// window returns the first of the eight matrix columns that are encoded verbatim. They are centered
-// near the least predictable column, in which half of the rows have a bit set.
+// window chooses the eight adjacent columns of the bit matrix that the dense encoding stores
+// verbatim, and returns the index of the first. Low columns are nearly all ones and high columns
+// nearly all zeros, so the window is centered on the transition, where about half of the bits are
+// set.
 func (s *cpcSketch) window() int {
 	return max(0, min(s.count()/len(s.rows)-cpcWindow/2, 64-cpcWindow))
 }

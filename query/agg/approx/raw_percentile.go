@@ -46,8 +46,9 @@ func (s *rawKLL) Merge(encoded []byte) error {
 		return errTooMany
 	}
 	if len(in.Levels) > 1 {
-		// minK determines the error bound. A single-level input has never been compacted and is
-		// exact, so its K does not count.
+		// The error bound of a merged sketch depends on minK, the smallest size parameter K of its
+		// inputs. An input with only one level has not discarded any values, so it adds no error
+		// and is ignored.
 		s.minK = min(s.minK, in.MinK)
 	}
 	s.absorb(&kllSketch{n: in.N, least: accum.OrderFloat(in.Least), greatest: accum.OrderFloat(in.Greatest), levels: mapLevels(in.Levels, accum.OrderFloat)}, s.k)

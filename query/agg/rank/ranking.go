@@ -16,7 +16,7 @@ type Ranking struct {
 	counts   []int64 // frequency of each word; nil if words lists duplicates individually
 	N        int64   // number of values, including duplicates
 	unsorted [][]uint64
-	desc     bool // rank the values of unsorted in descending order
+	desc     bool // if true, rank 0 is the largest value in unsorted instead of the smallest
 }
 
 // reversed returns the ranking in descending order.

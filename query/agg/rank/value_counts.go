@@ -46,7 +46,8 @@ type tally struct {
 	counts  []int64
 	pending []uint64
 	// uncounted is set once most values turn out to be distinct, so that a frequency table would
-	// save nothing. From then on, each pending buffer that fills up is appended to full as it is.
+	// save no memory. From then on, values are stored individually: whenever pending fills up, it
+	// moves to full, a list of unsorted buffers.
 	full      [][]uint64
 	uncounted bool
 }
@@ -80,9 +81,11 @@ type Config struct {
 	Type schema.Type
 	// Descending reverses the ranking.
 	Descending bool
-	// RanksOnly promises that Ranking.Mode is not called, so selection can replace sorting.
+	// RanksOnly promises that the caller only reads the k-th smallest values and never calls
+	// Ranking.Mode. A selection algorithm such as quickselect can then replace sorting.
 	RanksOnly bool
-	// ManyRanks indicates that many ranks of each group are read, which favors sorting.
+	// ManyRanks indicates that many percentiles of each group are read, so sorting once is faster
+	// than running quickselect for each.
 	ManyRanks bool
 }
 
@@ -191,7 +194,8 @@ func (a *valueCounts) addAll(groups []uint32, words []uint64) {
 	}
 }
 
-// orderedValue decodes w, which is an order-preserving encoding of a number or an interned ID.
+// orderedValue converts a stored uint64 back to its SQL value. For types wider than 64 bits, w is
+// an index into a.wide. Otherwise it is the order-preserving encoding of an integer or float.
 func (a *valueCounts) orderedValue(w uint64) column.Value {
 	t := a.cfg.Type
 	switch {
@@ -248,7 +252,8 @@ func (t *tally) size() int64 {
 	return int64(n) * 8
 }
 
-// fold sorts the buffered words and merges them into the frequency table.
+// fold sorts the values buffered in t.pending and t.full, counts their duplicates, and merges the
+// counts into the frequency table.
 func (t *tally) fold() {
 	for _, part := range t.full {
 		t.pending = append(t.pending, part...)
@@ -292,7 +297,9 @@ func (t *tally) mergeRuns(words []uint64, counts []int64) {
 	t.words, t.counts = outW, outC
 }
 
-// selection returns an unsorted Ranking of group g, which finds ranks by selection.
+// selection returns a Ranking of group g that finds the k-th smallest value with a selection
+// algorithm such as quickselect instead of sorting. It expands the group's frequency table back
+// into individual values.
 func (a *valueCounts) selection(g int) Ranking {
 	t := &a.st[g]
 	for i, w := range t.words {
@@ -324,7 +331,8 @@ func (a *valueCounts) rank(g int) Ranking {
 			rows += c
 		}
 		if rows <= int64(len(t.pending)+len(t.full)*fullWords) {
-			// Most values are not in the frequency table, so select instead of sorting them.
+			// At least about half of the values are still in unsorted buffers. Use a selection
+			// algorithm such as quickselect instead of sorting them into the frequency table.
 			return a.selection(g)
 		}
 	}

@@ -7,11 +7,14 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// maxHashedWords bounds the input of a wordCounter, so that its table stays in the CPU cache.
+// maxHashedWords is the maximum number of values that a wordCounter processes at once, so that its
+// hash table fits in the CPU cache.
 const maxHashedWords = 1 << 15
 
-// wordCounter counts words in a hash table, so that only new distinct words need to be sorted. All
-// groups of an accumulator share it.
+// wordCounter is a scratch hash table that counts the occurrences of words, which are values
+// encoded as uint64. With it, updating a group's sorted frequency table requires sorting only the
+// new distinct values instead of all buffered values. All groups of an accumulator share one
+// wordCounter.
 type wordCounter struct {
 	slots  []uint16 // 1 + the index into words, or 0 if empty
 	words  []uint64
@@ -34,8 +37,9 @@ func (c *wordCounter) index(w uint64) int {
 	return len(c.words) - 1
 }
 
-// fold moves t.pending into the frequency table. If that would add more than limit distinct words,
-// fold leaves t unchanged and returns false. t must have at most maxHashedWords words.
+// fold counts the values buffered in t.pending and adds them to t's frequency table. If that would
+// add more than limit new distinct values, fold leaves t unchanged and returns false. The table and
+// the buffer together must have at most maxHashedWords entries.
 func (c *wordCounter) fold(t *tally, limit int) bool {
 	size := 2 << bits.Len(uint(len(t.words)+len(t.pending)))
 	c.slots, c.words, c.counts = slices.Grow(c.slots[:0], size)[:size], c.words[:0], c.counts[:0]

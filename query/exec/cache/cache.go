@@ -12,11 +12,11 @@ type Kind uint8
 
 // The kinds of items.
 const (
-	Results        Kind = iota // full leaf results
+	Results        Kind = iota // complete results of Engine.RunLeaf
 	PartialResults             // partial aggregation results
 	Dictionaries               // global dictionaries
 	Matches                    // dictionary IDs or documents that match a predicate
-	Events                     // event keys and derived state of a temporal table
+	Events                     // in-memory indexes over the change events of temporal tables
 	kinds
 )
 

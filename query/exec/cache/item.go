@@ -5,9 +5,9 @@ type Item struct {
 	kind    Kind
 	size    int64
 	evicted func()
-	// removed prevents reinsertion.
+	// removed is true once the item has been evicted or removed. Put then ignores it.
 	removed    bool
-	list       *list // nil if not cached
+	list       *list // the LRU list that contains the item; nil if it is not cached
 	prev, next *Item
 }
 

@@ -18,25 +18,29 @@ type Dict struct {
 	// borrowed is true if Values has no hash index yet. The first call to Code copies and indexes
 	// it.
 	borrowed bool
-	// held is true if Bytes must count Values although borrowed is set, because no other structure
-	// accounts for them.
+	// held is true if this Dict owns the memory of Values even though borrowed is set. Bytes
+	// normally excludes borrowed values, but must then count them.
 	held bool
-	// Ascends is true if code order equals bytewise value order.
+	// Ascends is true if the codes were assigned in bytewise order of the values, so comparing two
+	// codes is equivalent to comparing their values.
 	Ascends bool
-	// merged is set if the values are not stored in Values but looked up in the segments' own
-	// dictionaries. The Dict is then read-only.
+	// merged, if not nil, decodes a code by looking the value up in one of the segment
+	// dictionaries, which avoids copying the values. Values is then empty and the Dict is
+	// read-only.
 	merged *dictUnion
-	slots  []uint32 // codes, 0 for a free slot
+	slots  []uint32 // open-addressing hash table; each slot holds a code, or 0 if it is free
 	mask   uint32
-	// Word is true if values are compared by kernel.WordKey, stored in words. Otherwise they are
-	// compared by their bytes in enc.
+	// Word is true if each value fits in a uint64 (kernel.WordKey). The hash table then compares
+	// these integers, which are stored in words. Otherwise it compares byte encodings of the
+	// values, which are stored in enc.
 	Word   bool
 	words  []uint64
 	enc    *column.Vector
-	hashes []uint32 // hashes of byte values, indexed by code-1
+	hashes []uint32 // hash of each entry of enc, indexed by code-1
 	seed   maphash.Seed
 	buf    []byte
-	// recent is a direct-mapped cache of the codes of numerics, indexed by their low bits.
+	// recent is a direct-mapped cache from a NUMERIC value to its code, indexed by the value's low
+	// bits. A hit avoids normalizing and hashing the value.
 	recent []uint32
 }
 
@@ -140,7 +144,8 @@ func (d *Dict) Code(v *column.Vector, i int) uint32 {
 // maxRecent bounds the length of Dict.recent.
 const maxRecent = 1 << 13
 
-// recentSize returns the length that recent should have, a power of two or 0.
+// recentSize returns the desired number of entries in the lookup cache d.recent: a power of two for
+// NUMERIC values, and 0 for other types, which do not use the cache.
 func (d *Dict) recentSize() int {
 	if d.Values.Kind() != schema.KindDecimal {
 		return 0
@@ -236,7 +241,9 @@ func (d *Dict) AppendValue(dst *column.Vector, code uint32) {
 func (d *Dict) Decode(codes []uint32, dst *column.Vector) {
 	if d.merged != nil || d.Values.N == 0 || d.Values.Const || d.Values.Type != dst.Type || dst.Type.List {
 		for i, code := range codes {
-			if i == len(codes)/8 { // extrapolate the size of strings, to avoid growing repeatedly
+			if i == len(codes)/8 {
+				// Preallocate the string buffer based on the size of the first eighth of the
+				// values, to avoid growing it repeatedly.
 				dst.Data = slices.Grow(dst.Data, min(8*len(dst.Data), 32*len(codes)))
 			}
 			d.AppendValue(dst, code)

@@ -16,11 +16,13 @@ import (
 // Codes start at 1. It is read-only.
 type dictUnion struct {
 	identities []*segment.Identity
-	vals       []*segment.Values // nil for a dictionary that the query does not read
+	vals       []*segment.Values // values of each segment dictionary; nil if the query does not read it
 	tables     []*Codes
 	starts     []uint32 // offset of each dictionary in their concatenation
-	at         []uint32 // indexed by code-1: the value's position in the concatenated dictionaries
-	bytes      int64    // total size of the values
+	// at[code-1] locates the value of a code, as a position in the concatenation of all segment
+	// dictionaries.
+	at    []uint32
+	bytes int64 // total size of the values
 	// ordered is true if all source dictionaries are sorted.
 	ordered bool
 }
@@ -72,7 +74,7 @@ func (m *dictUnion) view(dicts []Source) (*Dict, []*Codes) {
 	return v.dict(dicts[0].Values), tables
 }
 
-// dict wraps m as a Dict of v's type.
+// dict returns a read-only Dict that decodes its codes through m. v supplies only the value type.
 func (m *dictUnion) dict(v *segment.Values) *Dict {
 	return &Dict{Values: column.New(v.Type, 0), borrowed: true, Ascends: true, merged: m}
 }
@@ -91,11 +93,11 @@ func (m *dictUnion) values(like *segment.Values) *column.Vector {
 type valueStream struct {
 	vals   *segment.Values
 	order  []uint32 // IDs sorted by value; nil if the dictionary is sorted
-	codes  []uint32 // merged code of each ID
+	codes  []uint32 // output of the merge: the global code assigned to each dictionary ID
 	start  uint32
-	n      int // values read, the current one included
+	n      int // number of values read so far, including cur
 	id     uint32
-	prefix uint64 // the first bytes of cur
+	prefix uint64 // first eight bytes of the current value, for fast comparison
 	cur    []byte
 }
 
@@ -266,7 +268,8 @@ func (m *dictMerge) run() bool {
 	return true
 }
 
-// advance advances the stream at the top of the heap.
+// advance moves the dictionary with the smallest current value to its next value, removes it from
+// the heap if it is exhausted, and restores the heap order.
 func (m *dictMerge) advance() {
 	if !m.heap[0].next() {
 		last := len(m.heap) - 1

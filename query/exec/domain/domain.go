@@ -14,7 +14,8 @@ import (
 // Key identifies a column and the type as which it is read.
 type Key struct {
 	Table, Column uint32
-	// Path identifies a sub-column of a jsonb column, whose ID differs between segments.
+	// Path is set for a JSON path of a jsonb column that segments store as a separate sub-column.
+	// The key uses the path because the sub-column's ID differs between segments.
 	Path string
 	Type schema.Type
 }
@@ -34,17 +35,18 @@ func New(shared *cache.Cache) *Cache { return &Cache{shared: shared, byKey: map[
 // maxDomainBytes returns the maximum bytes of one global dictionary.
 func (ds *Cache) maxDomainBytes() int64 { return ds.shared.Capacity() / 4 }
 
-// domain is the global dictionary of one column. The dictionary is append-only, so snapshots of its
-// header stay valid.
+// domain is the global dictionary of one column: it gives each value an integer code that is the
+// same in all segments. Values are only appended, so a query can keep reading a shallow copy while
+// other queries add values.
 type domain struct {
 	mu     sync.Mutex
 	dict   *Dict
 	tables map[*segment.Identity]*Codes
 	shares uint64 // number of Share calls, used as a logical clock
-	sorted int    // length of the sorted prefix of values
-	// merged is an alternative to dict that references the segments' values instead of copying
-	// them. It is used when dict would take too much memory. tooLarge is the number of values at
-	// which dict last exceeded its memory limit, or 0.
+	sorted int    // number of leading values of dict that are known to be in ascending order
+	// merged is used instead of dict when dict would take too much memory. It points into the
+	// segment dictionaries instead of copying their values. tooLarge is the number of values at
+	// which dict last exceeded its memory limit, or 0 if it has not.
 	merged   *dictUnion
 	tooLarge int
 	item     *cache.Item
@@ -54,11 +56,12 @@ type domain struct {
 // read-only.
 type Codes struct {
 	ByID []uint32
-	// Ascends is true if every code equals its ID plus one.
+	// Ascends is true if the mapping is trivial: ByID[id] == id+1 for every dictionary ID.
 	Ascends bool
-	used    uint64 // logical time (domain.shares) of the last use
-	// open is true if the trailing NULL code is omitted, so that codes can be appended while
-	// readers use the prefix.
+	used    uint64 // value of domain.shares at the last use, for evicting unused mappings
+	// open is true if ByID lacks its usual last entry, the code of NULL. When the segment's
+	// dictionary grows, new codes can then be appended without overwriting an entry that running
+	// queries read.
 	open bool
 }
 
@@ -86,8 +89,8 @@ func NewCodes(codes []uint32) *Codes {
 type Source struct {
 	Identity *segment.Identity
 	Values   *segment.Values
-	Ordered  bool // values ascend with the id, bytewise
-	NoNulls  bool // no row is NULL, and the code of NULL may be left out
+	Ordered  bool // true if the dictionary is sorted in bytewise order
+	NoNulls  bool // true if the column has no NULLs, so its Codes need no entry for NULL
 }
 
 // Share returns a read-only global dictionary that contains all values of the segment dictionaries
@@ -169,7 +172,8 @@ func (ds *Cache) drop(key Key, d *domain) {
 	}
 }
 
-// Dictionaries returns the number of segment dictionaries with cached codes.
+// Dictionaries returns the number of segment dictionaries whose mapping from dictionary IDs to
+// global codes is cached.
 func (ds *Cache) Dictionaries() int {
 	ds.mu.Lock()
 	all := slices.Collect(maps.Values(ds.byKey))
@@ -232,7 +236,8 @@ func (d *domain) table(of *Source) *Codes {
 
 // lookUp extends codes, which covers a prefix of vals, with the codes of the remaining values.
 func (d *domain) lookUp(codes []uint32, vals *segment.Values) []uint32 {
-	_ = vals.Each(len(codes), vals.N, func(_ int, v *column.Vector) error { // never fails
+	// Each cannot fail here, because the callback always returns nil.
+	_ = vals.Each(len(codes), vals.N, func(_ int, v *column.Vector) error {
 		for i := range v.N {
 			codes = append(codes, d.dict.Code(v, i))
 		}
@@ -241,7 +246,9 @@ func (d *domain) lookUp(codes []uint32, vals *segment.Values) []uint32 {
 	return codes
 }
 
-// expire drops long-unused code tables once there are many more tables than queried segments.
+// expire evicts the ID-to-code mappings of segments that have not been queried for a long time. It
+// does nothing unless the number of mappings far exceeds inUse, the number of segments in the
+// current query.
 func (d *domain) expire(inUse int) {
 	n := len(d.tables)
 	if n <= 4*inUse+64 {

@@ -90,9 +90,11 @@ func (d *domain) bytes() int64 {
 	return held
 }
 
-// Merge builds a global dictionary of strings without copying the values. The result is cached if
-// all dicts are sorted and it fits, and is charged to mem otherwise. Merge returns nil for other
-// types, if mem is insufficient, or if stop returns true.
+// Merge builds a global dictionary that points into the segments' string dictionaries dicts instead
+// of copying their values. It also returns the ID-to-code mapping of each segment. The result is
+// cached if all dicts are sorted and it is within the size limit. Otherwise it stays charged to the
+// query's memory budget mem. Merge returns nil if the values are not strings, mem is exhausted, or
+// stop returns true.
 func (ds *Cache) Merge(mem *pool.Memory, key Key, dicts []Source, stop func() bool) (*Dict, []*Codes) {
 	if dicts[0].Values.Kind() != schema.KindBytes {
 		return nil, nil
@@ -117,7 +119,8 @@ func (ds *Cache) Merge(mem *pool.Memory, key Key, dicts []Source, stop func() bo
 	return m.dict(dicts[0].Values), m.tables
 }
 
-// mergeWithin calls mergeDictionaries and charges the memory to mem.
+// mergeWithin runs mergeDictionaries within the memory budget mem. It reserves the peak usage up
+// front and returns nil if that fails. Afterwards, only the size of the result stays reserved.
 func mergeWithin(mem *pool.Memory, dicts []Source, stop func() bool) *dictUnion {
 	need := mergeBytes(dicts)
 	if mem.Reserve(need) != nil {

@@ -22,16 +22,16 @@ type docsKey struct {
 	segment *segment.Identity
 	column  uint32
 	nulls   bool
-	joined  bool // hash covers join key values instead of IDs
+	joined  bool // true if hash is computed from a join's key values instead of dictionary IDs
 	hash    uint64
 }
 
 // cachedDocs is a cached bitmap of the rows whose dictionary ID is in a given set. It is read-only.
 type cachedDocs struct {
 	ids      column.Bitmap
-	joinKeys *scan.IntSet // replaces ids for a set of join key values
+	joinKeys *scan.IntSet // the join key values that the rows match; set instead of ids
 	docs     column.Bitmap
-	share    float64 // selectivity
+	share    float64 // fraction of the segment's rows that match
 	item     *cache.Item
 }
 
@@ -51,7 +51,8 @@ func (sp *Filter) docsKey(p *IDs) (key docsKey, ok bool) {
 	}
 	id := seg.Identity()
 	if id == nil {
-		// The segment has a row mask that is specific to this query.
+		// The segment hides rows with a mask that is specific to this query, so other queries
+		// cannot reuse the result.
 		return key, false
 	}
 	if p.joinKeys != nil {
@@ -64,14 +65,16 @@ func (sp *Filter) docsKey(p *IDs) (key docsKey, ok bool) {
 	return docsKey{segment: id, column: sp.Cols[p.Col].Meta.ID, nulls: p.Nulls, hash: h}, true
 }
 
-// findCachedDocs returns the cached documents of p, or nil. It sets p.key if p is cacheable.
+// findCachedDocs looks up the bitmap of the rows that match p in the MatchCache, and returns nil on
+// a miss. If p is cacheable, it saves the cache key in p.key.
 func (sp *Filter) findCachedDocs(p *IDs) *cachedDocs {
 	key, ok := sp.docsKey(p)
 	if !ok {
 		return nil
 	}
 	p.key = &key
-	if p.joinKeys != nil { // already looked up by JoinDocs
+	if p.joinKeys != nil {
+		// p is a runtime join filter, for which JoinDocs has already checked the cache.
 		return nil
 	}
 	return sp.matches.docs(key, p.set.bits)
@@ -115,9 +118,10 @@ func (c *MatchCache) docs(key docsKey, ids column.Bitmap) *cachedDocs {
 	return e
 }
 
-// spend adds cost to the cumulative evaluation cost of key, and reports whether the predicate is
-// now worth caching. That requires that key was seen before, and that its total has reached the
-// last argument, the cost of building the bitmap for the whole segment.
+// spend adds cost to the total spent on evaluating the predicate identified by key, and reports
+// whether its matching rows are now worth caching. They are if the predicate has been seen before
+// and the total is at least the parameter all, which is the cost of building the bitmap for the
+// whole segment.
 func (c *MatchCache) spend(key docsKey, cost, all float64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -23,8 +23,9 @@ func (sp *Filter) Listed(b scan.Block) ([]uint32, bool) {
 	return x.part(b), true
 }
 
-// Selected returns the read-only match bitmap of a full block if the filter reduces to a dense
-// bitmap.
+// Selected returns the matching rows of block b without evaluating anything, if the whole filter
+// was precomputed as one bitmap over the segment. The result is read-only. Selected returns false
+// for other filters and for a block that does not have exactly segment.BlockRows rows.
 func (sp *Filter) Selected(b scan.Block) (column.Bitmap, bool) {
 	x, ok := sp.filter.(*bitmapNode)
 	from, to := int(b.From>>6), int(b.From>>6)+segment.BlockRows/64
@@ -34,8 +35,9 @@ func (sp *Filter) Selected(b scan.Block) (column.Bitmap, bool) {
 	return x.dense[from:to], true
 }
 
-// ListedBlocks returns the blocks with matches if the filter reduces to a document list. If joined
-// is set, a short list yields one block that covers the whole segment.
+// ListedBlocks returns the row blocks that contain matches, if the whole filter was precomputed as
+// a list of matching rows. Otherwise it returns false. If joined is true and there are at most
+// scan.ChunkRows matches, the blocks are coalesced into one that spans the segment.
 func (sp *Filter) ListedBlocks(joined bool) ([]scan.Block, bool) {
 	x, ok := sp.listOf()
 	if !ok {
@@ -67,9 +69,10 @@ const (
 	workOfScan   = 0.3
 )
 
-// Work estimates the nanoseconds of applying the filter to the segment.
+// Work estimates the time, in nanoseconds, to apply the filter to the whole segment.
 func (sp *Filter) Work() float64 {
-	if sp.filter == nil && sp.pred != nil { // Build has not run yet, so assume a scan
+	if sp.filter == nil && sp.pred != nil {
+		// Build has not chosen between indexes and scans yet, so assume a full scan.
 		return workOfScan * float64(sp.Docs)
 	}
 	return nodeWork(sp.filter) * float64(sp.Docs)

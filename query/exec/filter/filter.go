@@ -29,9 +29,9 @@ type Run struct {
 	scratch []column.Bitmap
 	pos     []uint32
 	chunk   scan.Chunk
-	part    column.Bitmap // selected rows of the chunk; nil means all
+	part    column.Bitmap // rows of chunk on which to evaluate the predicate; nil means all
 	hit     column.Bitmap // matching rows of the current chunk
-	read    int64         // values scanned
+	read    int64         // number of column values read so far, reported by Entries
 }
 
 // NewRun returns the filter state for a worker.
@@ -214,8 +214,8 @@ func (b *filterBuilder) buildOr(parts predOr, rows float64) (filterNode, error) 
 	return x, nil
 }
 
-// cost estimates the time to apply p to the given number of rows, in nanoseconds divided by the
-// segment's row count.
+// cost estimates the time to evaluate p when the given number of rows is still selected. The unit
+// is nanoseconds per row of the whole segment, not per selected row.
 func (b *filterBuilder) cost(p predicate, rows float64) float64 {
 	share := rows / max(float64(b.sp.Docs), 1)
 	switch p := p.(type) {

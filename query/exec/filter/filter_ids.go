@@ -20,7 +20,7 @@ var errUnknownPredicate = errors.New("exec: unknown predicate")
 // filterBuilder chooses the access paths for the predicates of one segment.
 type filterBuilder struct {
 	sp    *Filter
-	exprs int // expression nodes so far
+	exprs int // number of exprNodes built so far, used to assign exprNode.index
 }
 
 // scanCost estimates the nanoseconds needed to test the dictionary IDs of the given number of rows,
@@ -155,7 +155,7 @@ type bitmapNode struct {
 	pred  *IDs
 	share float64
 	list  []uint32
-	dense column.Bitmap // nil when list is used
+	dense column.Bitmap // one bit per row of the segment; nil if the matches are in list instead
 }
 
 func newBitmapNode(p *IDs, share float64, docs *roaring.Bitmap, sp *Filter) *bitmapNode {
@@ -250,7 +250,7 @@ type idNode struct {
 // individually is faster than scanning it.
 const (
 	gatherBelow     = 32
-	gatherBelowWide = 8 // for ranges that are compared with SIMD
+	gatherBelowWide = 8 // lower threshold for ID range predicates, which SIMD scans faster
 )
 
 func (x *idNode) gatherBelow() int {
@@ -330,7 +330,9 @@ func (x *idNode) onlyNulls(c *scan.Column, b scan.Block, sel column.Bitmap, run 
 	kernel.And(sel, nulls)
 }
 
-// fixNulls overrides the result for NULL rows, whose IDs are arbitrary.
+// fixNulls sets or clears the bits of hit for NULL rows, depending on whether the predicate accepts
+// NULL. The dictionary ID stored for a NULL row is arbitrary, so comparing it gives no valid
+// result.
 func (x *idNode) fixNulls(nulls, hit column.Bitmap) {
 	if x.pred.Nulls {
 		kernel.Or(hit, nulls)

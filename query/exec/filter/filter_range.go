@@ -18,7 +18,7 @@ import (
 type rangeIndexNode struct {
 	col   int
 	r     segment.ValueRange
-	ids   bool // r is a range of dictionary ids
+	ids   bool // true if r is a range of dictionary IDs rather than of column values
 	nulls bool // NULL rows pass
 	index segment.RangeIndex
 	span  segment.RangeSpan

@@ -162,7 +162,8 @@ func (x *exprNode) apply(run *Run, b scan.Block, sel column.Bitmap) error {
 	return run.filterSparse(b, sel, test)
 }
 
-// open returns the worker's program, compiled at its first use.
+// open returns this worker's compiled copy of the expression, and compiles it on first use. Workers
+// cannot share a copy, because an eval.Program is not safe for concurrent use.
 func (x *exprNode) open(run *Run) (*exprFilterRun, error) {
 	for len(run.exprs) <= x.index {
 		run.exprs = append(run.exprs, exprFilterRun{hit: column.NewBitmap(scan.ChunkRows)})
@@ -179,7 +180,7 @@ func (x *exprNode) open(run *Run) (*exprFilterRun, error) {
 	return e, nil
 }
 
-// filter returns the rows of the chunk that pass.
+// filter evaluates the expression on the rows in run.chunk and returns a bitmap of the matches.
 func (x *exprNode) filter(run *Run, e *exprFilterRun) (column.Bitmap, error) {
 	c := &run.chunk
 	in, err := run.r.Input(x.pred.x.Cols, c)

@@ -16,7 +16,7 @@ import (
 // matchKey is the cache key of a predicate on the values of one dictionary.
 type matchKey struct {
 	dict *segment.Identity
-	typ  schema.Type // type as which the values are read
+	typ  schema.Type // SQL type that the query reads the dictionary's values as
 	// cond encodes the predicate in canonical form, together with the session settings that affect
 	// its result, such as the dialect and time zone.
 	cond string
@@ -86,8 +86,8 @@ func (c *MatchCache) put(key matchKey, m matches) {
 	}
 }
 
-// replace installs an entry for m, or returns nil if the existing one covers at least as many
-// values.
+// replace stores m under key and returns the new entry. If the existing entry was computed over at
+// least as many dictionary values as m, replace keeps it and returns nil.
 func (c *MatchCache) replace(key matchKey, m matches) *matchEntry {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -57,8 +57,8 @@ func textCondition(t *testing.T, op, pattern string) plan.Expr {
 	return &plan.Call{Fn: f, Args: []plan.Expr{&plan.ColRef{Typ: schema.Text}, &plan.Const{Value: column.TextValue(pattern)}}, Typ: schema.Bool}
 }
 
-// TestMatchesOfGrowingDictionaries compares cached and uncached matches on prefixes of one
-// dictionary.
+// TestMatchesOfGrowingDictionaries checks that the MatchCache does not change which values match a
+// pattern when queries see the same append-only dictionary at different sizes.
 func TestMatchesOfGrowingDictionaries(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
 	vals := randomTexts(r, 9000)

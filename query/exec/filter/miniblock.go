@@ -28,11 +28,13 @@ func anyInMiniblock(sel column.Bitmap, at int) bool {
 // isSparse reports whether the average number of selected rows per non-empty miniblock is less than
 // the given threshold.
 func isSparse(sel column.Bitmap, below int) bool {
-	spare := 0 // sum of (selected rows - below) over the non-empty miniblocks so far
+	// spare sums, over the non-empty miniblocks, how far the number of selected rows exceeds the
+	// threshold. It is negative exactly if the average is below the threshold.
+	spare := 0
 	for at := 0; at < len(sel); at += miniblockWords {
 		if n := sel[at:min(at+miniblockWords, len(sel))].Count(); n > 0 {
 			if spare += n - below; spare >= (len(sel)-at)/miniblockWords*below {
-				return false // the remaining miniblocks cannot change the result
+				return false // too few miniblocks remain to bring the average below the threshold
 			}
 		}
 	}

@@ -29,19 +29,20 @@ type (
 		Nulls bool
 		src   plan.Expr
 		neg   bool
-		// share caches the predicate's estimated selectivity. It is valid only for the Filter
-		// sharePlan.
+		// share caches the predicate's estimated selectivity, and sharePlan is the Filter that
+		// computed it. Any other Filter must recompute the estimate.
 		share     float64
 		sharePlan *Filter
-		// cached is the cached document bitmap, if any; key is set if the predicate is cacheable.
+		// cached is the MatchCache entry with the rows that match this predicate, or nil on a miss.
+		// key is the cache key, or nil if the predicate is not cacheable.
 		cached *cachedDocs
 		key    *docsKey
 		// joinKeys holds the build side's key values if the predicate is a runtime filter derived
 		// from a join.
 		joinKeys *scan.IntSet
 	}
-	// predRange is TRUE for the rows of a raw column with a value in r; never
-	// for NULL.
+	// predRange is a range predicate on a column without a dictionary. It is TRUE for the rows
+	// whose value is in r, and never for NULL.
 	predRange struct {
 		col int
 		r   segment.ValueRange
@@ -303,7 +304,8 @@ func mergeIDs(a, b *IDs, and bool) predicate {
 	return m
 }
 
-// mergedSource returns the source expression of a merged predicate, for the trace.
+// mergedSource returns the expression "a AND b" or "a OR b", which describes two merged predicates
+// in the query trace. an and bn negate a and b, respectively.
 func mergedSource(a plan.Expr, an bool, b plan.Expr, bn, and bool) plan.Expr {
 	switch { // runtime filters have no source expression
 	case a == nil:
@@ -346,8 +348,9 @@ func (sp *Filter) leafPredicate(ctx *fn.Context, e plan.Expr, neg bool) (predica
 	case sp.AllConst(x.Cols):
 		p, err := sp.constPredicate(ctx, x)
 		if err != nil && sp.SubColumns != nil {
-			// A JSON path that is absent from the segment is a constant. Evaluate per row instead,
-			// so that the error is raised only if a row reaches this condition.
+			// The condition may be constant only because this segment lacks a JSON path that it
+			// reads. Do not fail during planning. Evaluate it per row, so that the error is raised
+			// only if a row reaches this condition.
 			return &predExpr{x: x, src: e, neg: neg}, nil
 		}
 		return p, err

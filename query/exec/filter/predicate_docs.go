@@ -17,7 +17,7 @@ import (
 type predDocs struct {
 	docs   *roaring.Bitmap
 	method string // name of the index in the trace
-	about  string // trace text if src is nil
+	about  string // describes the predicate in the query trace if it has no source expression
 	src    plan.Expr
 	neg    bool
 }
@@ -28,7 +28,8 @@ type indexResult struct {
 	// exact is false if docs may contain false positives, so that the predicate must be
 	// re-evaluated on these rows.
 	exact bool
-	// maybe holds additional candidates that always need a recheck. It may be nil.
+	// maybe holds rows, in addition to docs, for which the index cannot decide the predicate. The
+	// predicate must be evaluated on them even if exact is true. It may be nil.
 	maybe  *roaring.Bitmap
 	method string
 }
@@ -98,7 +99,7 @@ func (sp *Filter) docsShare(p *predDocs) float64 {
 	return float64(p.docs.GetCardinality()) / max(float64(sp.Docs), 1)
 }
 
-// docsNode applies a predDocs.
+// docsNode is the filter node that keeps only the rows found by an index lookup (a predDocs).
 type docsNode struct {
 	bitmapNode
 	pred *predDocs

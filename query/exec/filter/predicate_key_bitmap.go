@@ -53,7 +53,8 @@ func (x *keyBitmapNode) apply(run *Run, b scan.Block, sel column.Bitmap) error {
 	return nil
 }
 
-// match returns the rows of the run's chunk that pass.
+// match returns a bitmap of the rows in run.chunk whose column value is one of the join's
+// build-side keys.
 func (x *keyBitmapNode) match(run *Run) (column.Bitmap, error) {
 	v, err := run.r.Cols[x.pred.col].Read(run.r.Ctx, &run.chunk)
 	if err != nil {

@@ -99,9 +99,9 @@ func (sp *Filter) matchPattern(ctx *fn.Context, c *scan.Column, i int, e plan.Ex
 	if lo >= hi {
 		return rangeSet(size, 0, 0), t.neg, 0, true
 	}
-	// Searching a whole packed dictionary for a substring is much faster per value than decoding
-	// the values row by row, so allow a larger dictionary. That does not apply with a LIMIT, where
-	// the scan may stop after a few rows.
+	// For a compressed dictionary, one substring search over all values is much faster per value
+	// than decoding the values row by row, so double the number of values that may be scanned. That
+	// does not apply with a LIMIT, where row-by-row evaluation may stop after a few rows.
 	if len(t.needle) > 0 && c.Values.Packed() && sp.Task.Leaf.Limit < 0 {
 		limit *= 2
 	}

@@ -90,7 +90,8 @@ func (s *listSearch) elementNulls() bool {
 	return n != nil && !n.IsEmpty()
 }
 
-// search resolves an ANY, ALL or && predicate.
+// search returns the rows whose array satisfies an ANY, ALL or && (overlap) predicate. It returns
+// nil if the caller must evaluate the predicate row by row instead.
 func (s *listSearch) search(ctx *fn.Context, call *plan.Call, col int) (*indexResult, error) {
 	all := strings.HasPrefix(call.Fn.Name, plan.AllPrefix)
 	quantified := call.Fn.Name != "&&"
@@ -114,8 +115,9 @@ func (s *listSearch) search(ctx *fn.Context, call *plan.Call, col int) (*indexRe
 			docs.AndNot(s.c.Source.Nulls())
 		}
 	}
-	// If lists have NULL elements, ANY can be NULL, so the complement of docs is not the result of
-	// NOT ANY. The matches must then be rechecked.
+	// ANY can be NULL for an array with NULL elements, so a row that is missing from docs does not
+	// necessarily satisfy NOT ANY. Mark the result as inexact in that case, so that the predicate
+	// is re-evaluated per row.
 	exact := !quantified || !s.elementNulls()
 	return &indexResult{docs: docs, exact: exact, method: method}, nil
 }
@@ -371,7 +373,9 @@ func (s *listSearch) scan(ids idSet) *roaring.Bitmap {
 		if column.Words(count) > len(hits) {
 			hits = column.NewBitmap(count)
 		}
-		hits[column.Words(count)-1] = 0 // MatchIDs does not clear bits past count
+		// hits is reused, and MatchIDs writes only the first count bits. Clear any stale bits in
+		// the rest of the last word.
+		hits[column.Words(count)-1] = 0
 		s.elem.MatchIDs(uint32(first), count, set, hits)
 		s.clearNulls(hits, first, count)
 		docs = appendLists(docs, part, hits[:column.Words(count)], from)

@@ -28,14 +28,16 @@ func monotonicRanges(ctx *fn.Context, c *scan.Column, e plan.Expr, neg bool) ([]
 	compare := func(x int64) int {
 		v, defined := function.At(x)
 		if !defined {
-			// Fall back to per-row evaluation, because no row may have the value that failed.
+			// The function failed for x, but x is only a probe of the binary search and might not
+			// occur in any row. Fall back to per-row evaluation instead of raising the error.
 			ok = false
 			return 0
 		}
 		return kernel.CompareRows(v, 0, constant, 0)
 	}
 	atLo, atHi := compare(lo), compare(hi)
-	// first returns the smallest value for which compare returns at least sign, or hi + 1.
+	// first returns the smallest x in [lo, hi] with f(x) >= k if sign is 0, or with f(x) > k if
+	// sign is 1. It returns hi + 1 if there is none.
 	first := func(sign int) int64 {
 		switch {
 		case atLo >= sign:

@@ -25,7 +25,9 @@ func scaledRanges(typ schema.Type, e plan.Expr, neg bool) ([]segment.ValueRange,
 	if !ok {
 		return nil, false
 	}
-	if !exact { // the scaled constant is strictly between least and least+1
+	if !exact {
+		// The constant has more decimal places than the column, so it is strictly between the
+		// stored integers least and least+1. Convert to an equivalent comparison with least.
 		switch op {
 		case "=":
 			return nil, true

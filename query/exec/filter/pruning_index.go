@@ -12,8 +12,9 @@ import (
 	"github.com/alluviumdb/alluvium/segment/indextype"
 )
 
-// PrunedBy returns the first index type whose indexes in seg prove that no row passes the leaf's
-// filter, or nil. It opens no columns.
+// PrunedBy checks whether a pruning index, such as a Bloom filter, proves that no row of seg passes
+// the scan's filter. It returns the type of the first such index, or nil if the segment cannot be
+// skipped. It opens no columns.
 func PrunedBy(t *scan.Task, seg segment.Segment) (*segment.IndexType, error) {
 	leaf := t.LeafFor(seg)
 	reader, ok := seg.(segment.PruningIndexed)
@@ -43,7 +44,7 @@ func PrunedBy(t *scan.Task, seg segment.Segment) (*segment.IndexType, error) {
 	return nil, nil
 }
 
-// hasIndex reports whether any column of the leaf has an index of type typ in the segment.
+// hasIndex reports whether the segment has an index of type typ on any column that the scan reads.
 func hasIndex(leaf *plan.Leaf, m *segment.Metadata, typ *segment.IndexType) bool {
 	return slices.ContainsFunc(leaf.Cols, func(c plan.LeafCol) bool {
 		meta := m.Column(c.ID)
@@ -51,7 +52,9 @@ func hasIndex(leaf *plan.Leaf, m *segment.Metadata, typ *segment.IndexType) bool
 	})
 }
 
-// indexRanges augments min/max ranges with the membership tests of pruning indexes.
+// indexRanges returns a function that describes which values a column of the segment may contain:
+// its min/max range and, if the column has a pruning index such as a Bloom filter, a membership
+// test.
 func indexRanges(leaf *plan.Leaf, m *segment.Metadata, indexes []segment.PruningIndex) pruning.RangeFunc {
 	ranges := pruning.MetadataRanges(m)
 	return func(c *plan.LeafCol) pruning.Range {

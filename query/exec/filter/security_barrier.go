@@ -34,7 +34,8 @@ func hasSimilarity(e plan.Expr) bool {
 // condition.
 func (sp *Filter) onlyIfPredicate(ctx *fn.Context, first, then plan.Expr) (predicate, error) {
 	given := sp.given
-	// Plan the guard in full, including conjuncts that the enclosing AND also checks.
+	// The WHEN condition guards the THEN branch against rows that it must not see. Plan all of the
+	// condition, even the parts that the enclosing AND (sp.given) also checks.
 	sp.given = nil
 	guard, err := sp.predicates(ctx, first, false)
 	sp.given = given
@@ -48,8 +49,8 @@ func (sp *Filter) onlyIfPredicate(ctx *fn.Context, first, then plan.Expr) (predi
 	for _, c := range plan.Conjuncts(then) {
 		p, err := sp.predicates(ctx, c, false)
 		if err != nil {
-			// Evaluate per row instead, so that the error is raised only for a row that passes the
-			// guard.
+			// Planning c failed. Evaluate it per row instead, so that the error is raised only for
+			// a row that satisfies the WHEN condition.
 			p = &predExpr{x: scan.NewExpr(c), src: c}
 		}
 		addGuard(p, guard)

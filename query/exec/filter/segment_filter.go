@@ -10,20 +10,22 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Filter is the filter of a leaf in one segment.
+// Filter is the WHERE condition of a table scan, planned for one segment.
 type Filter struct {
 	*scan.Segment
 	// matches caches predicate results across queries. It may be nil.
 	matches *MatchCache
-	// pred is nil if the filter is constant; None is set if no row matches.
+	// pred is the condition, specialized for this segment. It is nil if the outcome is known to be
+	// the same for all rows: no row matches if None is true, and otherwise every row does.
 	pred predicate
 	None bool
 	// filter is the executable form of pred, set by Build.
 	filter filterNode
-	// share is the estimated selectivity. rowsHint estimates the rows that pass the conjuncts
-	// planned so far.
+	// share is the estimated fraction of rows that pass the filter. rowsHint is a running estimate
+	// during planning: the number of rows that pass the AND operands planned so far.
 	share, rowsHint float64
-	// given holds the conjunction that encloses the condition being planned.
+	// given holds the operands of the AND that encloses the condition being planned. A security
+	// barrier uses it to avoid adding a condition that this AND already checks (see notGiven).
 	given   []plan.Expr
 	vectors *plan.Vectors
 	// applied holds the trace entries of the predicates that ran before a nearest-neighbor search.
@@ -38,14 +40,17 @@ func (sp *Filter) Rows() float64 {
 	return sp.share * float64(sp.Docs)
 }
 
-// Plan plans the leaf's filter and the runtime filters in joined for one segment. sp must be a zero
-// Filter; matches may be nil.
+// Plan initializes sp, which must be a zero Filter, for one segment. It combines the scan's WHERE
+// condition with joined, the runtime filters derived from the build sides of joins. matches may be
+// nil to disable caching.
 func (sp *Filter) Plan(view *scan.Segment, matches *MatchCache, joined []scan.RuntimeFilter, vectors *plan.Vectors) error {
 	sp.Segment, sp.matches, sp.share, sp.rowsHint = view, matches, 1, float64(view.Docs)
 	sp.vectors = vectors
 	rest, similar := splitSimilarity(sp.FilterExpr())
 	if len(similar) > 0 {
-		joined = nil // joins must not influence which rows are nearest
+		// Ignore runtime join filters. They would remove candidates before the VECTOR_SIMILARITY
+		// search and thereby change which rows are the nearest neighbors.
+		joined = nil
 	}
 	switch err := sp.plan(rest, joined); {
 	case err != nil || sp.None:
@@ -58,7 +63,8 @@ func (sp *Filter) Plan(view *scan.Segment, matches *MatchCache, joined []scan.Ru
 	return nil
 }
 
-// None returns a Filter without predicates whose row estimate is rows.
+// None returns a Filter that has no condition, so every row passes. rows is the estimated number of
+// rows to read, which Rows reports.
 func None(view *scan.Segment, rows int) *Filter {
 	return &Filter{Segment: view, share: float64(rows) / float64(max(view.Docs, 1)), rowsHint: float64(rows)}
 }
@@ -98,7 +104,8 @@ func (sp *Filter) Build() error {
 	return err
 }
 
-// BuildRest builds a filter from the residual predicates returned by Split.
+// BuildRest is like Build for a star-tree scan. It chooses access paths only for rest, the
+// predicates that Split could not assign to the tree's dimensions.
 func (sp *Filter) BuildRest(rest And) error {
 	if len(rest) == 0 {
 		return nil
@@ -112,8 +119,8 @@ func (sp *Filter) BuildRest(rest And) error {
 // Skips reports whether it is known that no row of a block passes.
 func (sp *Filter) Skips(b scan.Block) bool { return sp.filter != nil && sp.filter.skips(b) }
 
-// Apply clears the rows of a block that do not pass from sel. There must be a
-// filter.
+// Apply clears the bits of sel for the rows of block b that fail the filter. sp must have a
+// condition, and Build or BuildRest must have been called.
 func (sp *Filter) Apply(run *Run, b scan.Block, sel column.Bitmap) error {
 	return sp.filter.apply(run, b, sel)
 }
@@ -129,7 +136,8 @@ func (sp *Filter) Trace() []stats.Filter {
 	return sp.filter.trace(sp, slices.Clone(sp.applied))
 }
 
-// TraceSet describes a predicate that the caller applied with the given method.
+// TraceSet returns the query trace entry for a predicate that the caller has evaluated itself.
+// method names the access method, such as "star-tree".
 func (sp *Filter) TraceSet(p *IDs, method string) stats.Filter {
 	return stats.Filter{Predicate: describe(p.src, p.neg), Method: method, Selectivity: sp.selectivity(p)}
 }

@@ -187,7 +187,8 @@ func (sp *Filter) rangeShare(p *predRange) float64 {
 	case math.IsInf(hi-lo, 0): // interpolation would divide infinity by infinity
 		return unknownShare
 	}
-	whole := 1.0 // integer ranges include both bounds
+	// An inclusive integer range [a, b] holds b-a+1 values, whereas a float range has length b-a.
+	whole := 1.0
 	if c.Type.Kind() == schema.KindFloat32 || c.Type.Kind() == schema.KindFloat64 {
 		whole = 0
 	}

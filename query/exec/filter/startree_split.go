@@ -2,9 +2,10 @@ package filter
 
 import "slices"
 
-// Split splits the filter for a star-tree into one ID set per dimension and residual predicates. It
-// calls need with the columns that the residual reads. ok is false if need rejects them or a
-// predicate requires the original rows.
+// Split divides the filter's conjuncts for a scan of a star-tree index. sets holds at most one set
+// of matching dictionary IDs per tree dimension. rest holds the other conjuncts, which must be
+// evaluated on the tree's pre-aggregated rows. Split calls need with the columns that rest reads.
+// ok is false if need rejects them or a conjunct can only be evaluated on the original rows.
 func (sp *Filter) Split(isDim func(col int) bool, need func(cols []int) bool) (sets []*IDs, rest And, ok bool) {
 	parts := And{sp.pred}
 	switch p := sp.pred.(type) {
@@ -30,8 +31,9 @@ func hasSet(sets []*IDs, col int) bool {
 	return slices.ContainsFunc(sets, func(p *IDs) bool { return p.Col == col })
 }
 
-// readsOnly reports whether need accepts every column that p reads. It returns false for volatile
-// predicates and for predicates that it cannot analyze.
+// readsOnly reports whether p can be evaluated on the rows of a star-tree index: the callback need
+// must accept every column that p reads. It returns false for volatile predicates and for
+// predicates that it cannot analyze.
 func readsOnly(p predicate, need func(cols []int) bool) bool {
 	other := func(x predicate) bool { return !readsOnly(x, need) }
 	switch p := p.(type) {
@@ -44,5 +46,6 @@ func readsOnly(p predicate, need func(cols []int) bool) bool {
 	case predOr:
 		return !slices.ContainsFunc(p, other)
 	}
-	return false // for example, a range on a raw column
+	// Other predicates, such as a range on a column without a dictionary, need the original rows.
+	return false
 }

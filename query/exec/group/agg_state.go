@@ -16,29 +16,34 @@ import (
 type aggState struct {
 	q    *input
 	call *Call
-	// reserve reserves memory before an allocation.
+	// reserve charges an upcoming allocation to the query's memory budget, and fails if it does not
+	// fit.
 	reserve func(bytes int64) error
 	acc     accum.Accumulator
-	// retained is the number of groups for which acc kept its memory when it was reset.
+	// retained is the largest number of groups that acc held before a Reset. Reset keeps their
+	// memory, so growing back to that size needs no new reservation.
 	retained int
 	vecs     []*column.Vector
 	// distinct, if not nil, collects the current segment's dictionary IDs instead of values.
 	distinct *idCollector
 	spare    *idCollector
-	// tree describes the current segment's pre-aggregated states, or is nil. states are their read
-	// buffers.
+	// tree is set if the current segment stores pre-aggregated states for this aggregate, as a
+	// star-tree index does. It describes how to use them, and states holds the vectors into which
+	// they are read.
 	tree   *scan.Stored
 	states []*column.Vector
-	// codes, if not nil, collects the arguments as integer codes (see codeSpace) instead of passing
-	// values to acc. folded is true if acc nevertheless holds data, from pre-aggregated segments.
+	// codes, if not nil, collects each group's argument values as integer codes (see codeSpace),
+	// which reach acc only when drainCodes runs. Pre-aggregated segments bypass codes and update
+	// acc directly. folded is true once that has happened.
 	codes  *codeCollector
 	folded bool
-	// fromTable is true if the group table counts rows for this aggregate.
+	// fromTable is true if this aggregate is a row count that Sink.applyRowCounts takes from the
+	// group table's counters, so acc is not updated row by row.
 	fromTable bool
 	scaled    bool // the accumulator accepts NUMERIC values as scaled integers
 
-	// filtered is a separate reader for an aggregate with a FILTER clause. It reads the arguments
-	// only for rows that pass the filter.
+	// filtered reads the arguments of an aggregate with a FILTER (WHERE ...) clause. It is separate
+	// from the worker's shared reader because it reads only the rows that satisfy the clause.
 	filtered *scan.Reader
 	rows     scan.Rows
 	pos      []uint32
@@ -93,8 +98,10 @@ func (a *aggState) open(sp *scan.Segment, p *tablePlan) {
 	a.distinct.open(&a.q.Buf, sp.DictValues(a.call.Args[0]).N, p)
 }
 
-// collectsDistinct reports whether the aggregate should collect distinct IDs per group instead of
-// values. Numeric min and max are excluded because they are just as fast on values.
+// collectsDistinct reports whether the aggregate should first collect each group's distinct
+// dictionary IDs, and then decode each value only once. That is valid if neither duplicates nor row
+// order affect the result. Numeric min and max are excluded because they are just as fast on
+// decoded values.
 func (c *Call) collectsDistinct() bool {
 	spec := c.Call.Spec
 	if len(c.Args) != 1 || spec.OrderSensitive() || !spec.DistinctInput() {
@@ -139,7 +146,8 @@ func (a *aggState) merge(o *aggState, groups []uint32) error {
 	return agg.Fold(a.acc, o.acc, a.call.Call.Spec, groups)
 }
 
-// drainCodes folds the collected codes into acc. It must run before states are read.
+// drainCodes decodes the argument values that a.codes has collected as integer codes, and adds them
+// to the accumulator. It must run before the accumulator's states are read.
 func (a *aggState) drainCodes() error {
 	if a.codes == nil {
 		return nil
@@ -188,7 +196,8 @@ func (a *aggState) finalParallel(n int, dst *column.Vector) error {
 	return nil
 }
 
-// update aggregates a chunk.
+// update adds the rows of c that satisfy the aggregate's FILTER clause, if any, to their groups.
+// Row i belongs to groups[i].
 func (a *aggState) update(r *scan.Reader, groups []uint32, c *scan.Chunk) error {
 	if a.fromTable {
 		return nil
@@ -205,7 +214,8 @@ func (a *aggState) update(r *scan.Reader, groups []uint32, c *scan.Chunk) error 
 	return a.fold(a.filtered, groups, &a.sub)
 }
 
-// applyFilter sets a.sub to the rows that satisfy FILTER, to be read through a.filtered.
+// applyFilter evaluates the aggregate's FILTER (WHERE ...) clause on c. It stores the matching rows
+// in a.sub and positions the reader a.filtered on them.
 func (a *aggState) applyFilter(r *scan.Reader, groups []uint32, c *scan.Chunk) error {
 	v, err := r.Vector(a.call.Filter, c)
 	if err != nil {
@@ -219,7 +229,8 @@ func (a *aggState) applyFilter(r *scan.Reader, groups []uint32, c *scan.Chunk) e
 	return nil
 }
 
-// passing stores the positions and groups of the rows where v is TRUE.
+// passing finds the rows for which v, the result of the FILTER clause, is TRUE. It stores their
+// positions in a.pos and their group indexes in a.groups.
 func (a *aggState) passing(v *column.Vector, groups []uint32, n int) {
 	a.pos, a.groups = a.pos[:0], a.groups[:0]
 	for i := range n {
@@ -265,7 +276,8 @@ func (a *aggState) fold(r *scan.Reader, groups []uint32, c *scan.Chunk) error {
 	return a.acc.Update(groups, c.N, a.vecs)
 }
 
-// collect adds a chunk to the code collector.
+// collect records the argument of each row of c in a.codes, as an integer code, instead of passing
+// it to the accumulator.
 func (a *aggState) collect(r *scan.Reader, groups []uint32, c *scan.Chunk) error {
 	i := a.call.Args[0]
 	if a.codes.dict != nil {
@@ -283,7 +295,7 @@ func (a *aggState) collect(r *scan.Reader, groups []uint32, c *scan.Chunk) error
 // bitmap while groups × ids is small, else a hash set.
 type idCollector struct {
 	ids   int // dictionary size; an ID at or above it means NULL
-	width int // bits per group in the bitmap, or 0 if the hash set is used
+	width int // number of bits per group in dense, or 0 if the hash set pairs is used instead
 	dense column.Bitmap
 	pairs kernel.PairSet
 }
@@ -350,16 +362,16 @@ func (d *idCollector) drain(vals *segment.Values, a *aggState) error {
 type idFolder struct {
 	ids         int // dictionary size; an ID at or above it means NULL
 	vals        *segment.Values
-	dict        *domain.Dict // global dictionary; replaces vals if set
+	dict        *domain.Dict // if set, IDs are decoded with this cross-segment dictionary instead of vals
 	a           *aggState
-	fresh       bool // no (group, ID) pair occurs twice
+	fresh       bool // true if no (group, ID) pair occurs twice, so deduplication can be skipped
 	pos, groups []uint32
 	buf         column.Vector
 	err         error
 }
 
 func (f *idFolder) take(g, id uint32) {
-	if int(id) >= f.ids { // NULL
+	if int(id) >= f.ids { // an ID past the end of the dictionary means NULL, which is skipped
 		return
 	}
 	f.pos, f.groups = append(f.pos, id), append(f.groups, g)
@@ -377,8 +389,9 @@ func (f *idFolder) flush() error {
 	return f.err
 }
 
-// foldValues aggregates collected values. fresh declares that the (group, value) pairs are
-// distinct.
+// foldValues reserves memory and adds row i of v to group groups[i] of the accumulator. If fresh is
+// true, the caller guarantees that no (group, value) pair repeats, so a DISTINCT accumulator can
+// skip deduplication.
 func (a *aggState) foldValues(groups []uint32, v *column.Vector, fresh bool) error {
 	if err := a.reserve(accum.Growth(a.acc, 0, 0, v.N)); err != nil {
 		return err

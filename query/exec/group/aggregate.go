@@ -20,15 +20,18 @@ import (
 // that it scans, and the tables are merged at the end. Keys are encoded as codes that are valid
 // across segments, so there is no per-segment merge and only returned groups are decoded.
 type Operator struct {
-	q          *input
-	Found      int // number of groups before HAVING and top-N
-	Keys       []*Key
-	keyOf      map[int]int // column index to key index
-	sides      buildRowKeys
-	Outs       []Column
-	Calls      []Call
-	plan       *tablePlan
-	groupLimit int // LIMIT without ORDER BY, or 0
+	q     *input
+	Found int // number of groups before HAVING and top-N
+	Keys  []*Key
+	// keyOf maps the index of a column that is a GROUP BY key to its index in Keys.
+	keyOf map[int]int
+	sides buildRowKeys
+	Outs  []Column
+	Calls []Call
+	plan  *tablePlan
+	// groupLimit is the number of groups that a query with LIMIT but no ORDER BY needs, or 0 if it
+	// needs all groups.
+	groupLimit int
 	// partitionThreshold is the per-worker group count that triggers radix partitioning, if
 	// partitionable is set.
 	partitionThreshold int
@@ -43,10 +46,12 @@ type Operator struct {
 	emit   func(*column.Batch) error
 	emitMu sync.Mutex
 	sinks  atomic.Int64 // the number of workers that have started
-	// threshold is the top-N cutoff that radix partitions or streamed key ranges share. It may be
-	// nil.
+	// threshold tracks the Nth best sort key so far for ORDER BY ... LIMIT N. When subsets of the
+	// groups are finalized independently, it lets each subset drop groups that cannot be in the top
+	// N. It may be nil.
 	threshold *topNThreshold
-	// counts is the count(DISTINCT x) call that countGroups rewrote to GROUP BY x, or nil.
+	// counts is the query's count(DISTINCT x) call if the operator computes it by grouping on x and
+	// counting the groups (see countGroups). Otherwise it is nil.
 	counts *Call
 	// metadataStates holds the aggregate states that were computed from segment metadata without a scan, or
 	// nil.
@@ -56,28 +61,33 @@ type Operator struct {
 // input holds the segments that the operator reads and its execution context.
 type input struct {
 	*scan.Task
-	segs    []*filter.Filter
-	want    *plan.GroupPushdown // nil for partial aggregation
+	segs []*filter.Filter
+	// want holds the HAVING and top-N to apply to the finalized groups. If it is nil, the operator
+	// emits the partial aggregate states of all groups.
+	want    *plan.GroupPushdown
 	domains *domain.Cache
 	// force makes tests with little data take the paths meant for large inputs: global dictionaries
 	// for strings, and an array for single-key groups.
 	force bool
 }
 
-// Call is an aggregate call. Args and Filter index scan.Task.Exprs.
+// Call is an aggregate call. Args and Filter identify its arguments and its FILTER condition by
+// their positions in scan.Task.Exprs.
 type Call struct {
 	Call   *plan.AggCall
-	index  int // position among the leaf's aggregates
+	index  int // position of this call in Operator.Calls
 	Args   []int
-	Filter int // -1 without a FILTER clause
-	// space maps the argument's values to integer codes that are valid across segments. It is used
-	// for duplicate-insensitive aggregates, and is nil if there is no such mapping.
+	Filter int // index of the FILTER (WHERE ...) condition, or -1 if there is none
+	// space maps the argument's values to integer codes that are the same in all segments, so that
+	// an aggregate such as count(DISTINCT x) can collect codes instead of values. It is nil if
+	// duplicates affect the aggregate or there is no such mapping.
 	space *codeSpace
 }
 
-// New returns the aggregation operator of a leaf. A nil want requests the partial states of all
-// groups. Workers may switch to radix partitioning at partitionThreshold groups; 0 disables it.
-// emit receives the batches that are flushed or streamed before Finish.
+// New returns the aggregation operator for the table scan t. want holds the HAVING and top-N to
+// apply to finalized groups. If it is nil, the operator emits the partial states of all groups.
+// Workers may switch to radix-partitioned aggregation at partitionThreshold groups; 0 disables
+// that. emit receives the batches that are flushed or streamed before Finish.
 func New(t *scan.Task, want *plan.GroupPushdown, domains *domain.Cache, force bool, partitionThreshold int, emit func(*column.Batch) error) *Operator {
 	q := &input{Task: t, want: want, domains: domains, force: force}
 	op := &Operator{q: q, partitionThreshold: partitionThreshold, emit: emit}
@@ -143,7 +153,9 @@ func (op *Operator) Prepare(segs []*filter.Filter) error {
 	return op.aggregateFromMetadata()
 }
 
-// rowSource returns the index of an aggregate that already counts rows per group, or -1.
+// rowSource returns the index of an aggregate whose per-group input counts can also serve as
+// count(*), or -1. The aggregate must see every row, so it must have no FILTER clause and an
+// argument that is never NULL.
 func (op *Operator) rowSource() int {
 	for i := range op.Calls {
 		c := &op.Calls[i]
@@ -170,8 +182,9 @@ func (q *input) neverNull(i int) bool {
 	return true
 }
 
-// countable reports whether 32-bit counters can count the input rows. That requires that no join
-// duplicates rows, no segment is pre-aggregated, and the total number of documents fits.
+// countable reports whether a uint32 counter per group suffices to compute count(*). The total
+// number of documents must fit, and each document must stand for at most one row, which rules out
+// joins that duplicate rows and pre-aggregated segments.
 func (q *input) countable() bool {
 	if q.Multiplies() {
 		return false
@@ -246,7 +259,8 @@ func (op *Operator) Finish(sinks []scan.Sink, emit func(*column.Batch) error) er
 	return base.emit(emit)
 }
 
-// partitionedSinks converts sinks and reports whether any is partitioned.
+// partitionedSinks type-asserts each worker's sink to *Sink, and reports whether any worker has
+// switched to radix-partitioned aggregation.
 func partitionedSinks(sinks []scan.Sink) (all []*Sink, divided bool) {
 	for _, s := range sinks {
 		s := s.(*Sink)
@@ -263,16 +277,23 @@ type Sink struct {
 	aggs  []*aggState
 	mem   *pool.Share
 	sp    *scan.Segment
-	runs  *runCounter // counts the current segment without a scan; nil if impossible
-	grown int         // group capacity of the accumulators
-	// partitioner is nil until the sink switches to radix partitioning. The sink of a partition
-	// charges its memory to parent.
+	// runs computes count(*) from the runs of equal values in a sorted column, without reading
+	// rows. It is nil if the current segment does not allow that.
+	runs  *runCounter
+	grown int // number of groups for which the accumulators have allocated states
+	// partitioner splits the groups by key hash (radix partitioning). It is nil until the sink
+	// switches to that mode. parent is set in a sink that aggregates one such hash partition, and
+	// is the sink to which it charges its memory.
 	partitioner *partitioner
 	parent      *Sink
-	rows        int        // input rows added to the table
-	keyFilter   *keyFilter // nil until the table stops accepting new groups
-	helper      bool
-	turn        *resource.Worker // CPU scheduler handle; set during the scan
+	rows        int // input rows added to the table
+	// keyFilter is a Bloom filter that drops most rows whose group is not in table. It is nil until
+	// table has enough groups for the query's LIMIT and stops creating new ones.
+	keyFilter *keyFilter
+	helper    bool
+	// turn is this worker's handle for sharing cores with other queries through the CPU scheduler.
+	// It is set during the scan.
+	turn *resource.Worker
 }
 
 // Done implements scan.Sink.
@@ -383,7 +404,8 @@ func (s *Sink) grow() error {
 		n = max(2*n, firstGroups)
 	}
 	if s.grown == 0 && n > firstGroups {
-		// Allocate a few groups first, to measure the state size before the large allocation.
+		// Allocate a few groups first. The memory to reserve for all n groups is extrapolated from
+		// the size of their aggregate states.
 		s.growTo(firstGroups)
 	}
 	if err := s.reserve(s.groupGrowth(n)); err != nil {
@@ -406,7 +428,8 @@ func (s *Sink) growTo(n int) {
 	}
 }
 
-// applyRowCounts adds the table's per-group row counts to the count(*) aggregates.
+// applyRowCounts brings the count(*) accumulators up to date. They are not updated row by row if
+// the group table or another aggregate already counts the rows of each group.
 func (s *Sink) applyRowCounts() {
 	if from := s.op.plan.rowsFrom; from >= 0 {
 		s.aggs[from].acc.(agg.RowSource).Rows(s.table.rows)

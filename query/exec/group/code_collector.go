@@ -14,15 +14,19 @@ import (
 // codeSpace encodes an expression's values consistently across segments. Code 0 is NULL.
 type codeSpace struct {
 	size int // number of codes, including NULL
-	// dict and tables are the global dictionary. Without one, integer x has code x - base + 1.
+	// dict is the dictionary shared by all segments, and tables maps each segment's dictionary IDs
+	// to its codes. If dict is nil, the values are integers of at least base, and x has code x -
+	// base + 1.
 	dict   *domain.Dict
 	tables map[*scan.Segment]*domain.Codes
 	base   int64
 	typ    schema.Type
 }
 
-// codeSpace returns the encoding of expression i, or nil. build allows building a global
-// dictionary.
+// codeSpace returns a mapping from the values of expression i to integer codes that are the same in
+// all segments. It uses a global dictionary or, for integers in a small range, the offset from the
+// minimum. It returns nil if neither applies. A missing global dictionary is built only if build is
+// true.
 func (q *input) codeSpace(i int, build bool) *codeSpace {
 	if dict, tables := q.domain(i, build); dict != nil {
 		return &codeSpace{size: dict.Size(), dict: dict, tables: tables}
@@ -67,7 +71,8 @@ const (
 	collectBest
 )
 
-// newCodeCollector returns a collector for the groups of p.
+// newCodeCollector returns a collector for the argument of call. It chooses a representation, such
+// as a bitmap or a hash set, based on the number of groups that the group table layout p allows.
 func newCodeCollector(buf *pool.Buffers, space *codeSpace, call *Call, p *tablePlan) *codeCollector {
 	c := &codeCollector{codeSpace: space, mode: collectPairs}
 	switch {
@@ -103,7 +108,8 @@ func (c *codeCollector) open(buf *pool.Buffers, sp *scan.Segment) {
 	clear(c.ids)
 }
 
-// closeSegment translates the collected IDs to codes.
+// closeSegment is called at the end of a segment. If the collector has gathered segment-local
+// dictionary IDs in c.ids, closeSegment moves them to c.bits as global codes.
 func (c *codeCollector) closeSegment() {
 	if c.mode != collectSingle || c.dict == nil {
 		return
@@ -117,8 +123,8 @@ func (c *codeCollector) closeSegment() {
 	clear(c.ids)
 }
 
-// add records the dictionary ID of each row for the row's group. The last ID in c.table represents
-// NULL.
+// add records that group groups[i] contains the value with dictionary ID ids[i] in the current
+// segment. NULL rows have the highest ID, len(c.table)-1.
 func (c *codeCollector) add(groups, ids []uint32) {
 	switch c.mode {
 	case collectSingle:
@@ -139,7 +145,8 @@ func (c *codeCollector) add(groups, ids []uint32) {
 	}
 }
 
-// addValues adds n integers when there is no global dictionary.
+// addValues is like add for an integer argument without a global dictionary. It computes the codes
+// of the first n values of v from their offset from c.base.
 func (c *codeCollector) addValues(groups []uint32, n int, v *column.Vector) {
 	if v.HasNulls() || v.Const || c.mode == collectPairs {
 		c.addValuesSlow(groups, n, v)

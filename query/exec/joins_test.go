@@ -90,7 +90,7 @@ func (x *joinFixture) addJoin(t *testing.T) {
 		j.Keys = append(j.Keys, sideRef(x.randomVisibleInput(), c))
 		j.BuildKeys = append(j.BuildKeys, c)
 	}
-	if g.chance(0.4) { // unique keys
+	if g.chance(0.4) { // sometimes test a build side without duplicate keys
 		build = distinctBy(build, j.BuildKeys)
 	}
 	if j.Kind == plan.JoinAnti && len(j.Keys) == 1 && g.chance(0.5) {

@@ -88,8 +88,9 @@ func (q *query) planOutputCodes(segs []*filter.Filter, out []int) error {
 		}
 		var sorted []uint32
 		if !dict.Ascends {
-			// The codes are not in value order, for example because of a consuming segment, so sort
-			// them.
+			// The returned codes must sort like their strings. This dictionary is unsorted, for
+			// example because it includes a consuming segment, so sort it and renumber the codes if
+			// that is cheap enough.
 			if float64(dict.Size()) > estimatedRows(segs)/4 || !q.reserveOptional(codes.sortBytes(dict)) {
 				continue
 			}
@@ -106,7 +107,8 @@ func (q *query) planOutputCodes(segs []*filter.Filter, out []int) error {
 	return nil
 }
 
-// method names the algorithm for the trace.
+// method returns the name of the operator's algorithm for the query trace, noting whether strings
+// are returned as dictionary codes.
 func (q *query) method() string {
 	if len(q.coded) > 0 {
 		return q.op.Method() + " (dictionary codes)"
@@ -162,7 +164,8 @@ func (q *query) newOutput(out []int, capacity int) *column.Batch {
 	return b
 }
 
-// appendTo appends the zero-based codes of expression i for the rows of chunk.
+// appendTo appends to dst, for each row of chunk, the position of expression i's value in the
+// cross-segment dictionary (its code minus one), or NULL.
 func (c segmentCodes) appendTo(dst *column.Vector, r *scan.Reader, i int, chunk *scan.Chunk) {
 	byID, from := c[r.Segment], dst.N
 	dst.N += chunk.N

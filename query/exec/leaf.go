@@ -29,11 +29,11 @@ type query struct {
 	e        *Engine
 	opt      Options
 	op       operator
-	joins    *probe.Joins // nil without joins
+	joins    *probe.Joins // join pipeline shared by all workers; nil if there are no joins
 	vectors  plan.Vectors
 	remote   *remoteLeaf // nil: all segments are local
 	segs     []*segPlan
-	workers  []*worker // created lazily; may contain nil
+	workers  []*worker // indexed by worker number; an entry is nil until query.worker creates it
 	stats    stats.Leaf
 	cost     leafCost
 	cpuUsage resource.CPUUsage
@@ -368,7 +368,8 @@ func (q *query) sortKeys() []int {
 
 func (q *query) morsels(segs []*segPlan) ([]morsel, float64) {
 	var out []morsel
-	// A top-N skips individual blocks, so its blocks must not be coalesced.
+	// Adjacent blocks with few matches are normally merged. Keep them separate for a top-N, which
+	// decides for each block whether it can be skipped.
 	picks := len(q.sortKeys()) > 0
 	work := 0.0
 	for _, sp := range segs {

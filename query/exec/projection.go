@@ -51,7 +51,9 @@ func (op *rows) NewSink(r *scan.Reader) (scan.Sink, error) {
 // Finish emits the rows that the workers have buffered.
 func (op *rows) Finish(sinks []scan.Sink, _ func(*column.Batch) error) error {
 	for _, s := range sinks {
-		s.(*rowSink).helper, s.(*rowSink).cpu = false, nil // Finish runs on the calling goroutine
+		// The scan is over and this is the caller's goroutine, so flush has no helper token or CPU
+		// slot to release.
+		s.(*rowSink).helper, s.(*rowSink).cpu = false, nil
 		if err := s.(*rowSink).flush(); err != nil {
 			return err
 		}

@@ -27,7 +27,7 @@ type fetchGroup struct {
 	rows    []segment.Rows
 	morsels []morsel
 	// Guarded by readAhead.mu.
-	users   int // unfinished morsels
+	users   int // number of unfinished morsels that need this data
 	fetched segment.Prefetch
 }
 
@@ -78,8 +78,9 @@ type readAhead struct {
 	held, read int64
 }
 
-// begin returns the fetch of group i, starting it if needed. It also prefetches later groups within
-// the budget, except those for which useless returns true.
+// begin starts fetching the data of a.groups[i], unless that has already started, and returns a
+// handle to wait on. It also prefetches the following fetch groups within the budget, skipping any
+// for which the optional callback useless returns true.
 func (a *readAhead) begin(i int, useless func(*fetchGroup) bool) segment.Prefetch {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -200,7 +201,8 @@ func (q *query) remoteBlocks(sp *segPlan) []scan.Block {
 	return blocks
 }
 
-// addReads adds the ranges that blocks will certainly read to s and returns their estimated size.
+// addReads adds to fetch group s the column ranges that a scan of blocks is certain to read. It
+// returns their estimated size in bytes.
 func (sp *segPlan) addReads(s *fetchGroup, blocks []scan.Block) (bytes int64) {
 	var cols []int
 	for _, b := range blocks {

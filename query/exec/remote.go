@@ -35,11 +35,11 @@ type remoteLeaf struct {
 	costs map[segment.Segment]int64
 	// charged holds the bytes reserved for each planned segment.
 	charged map[*scan.Segment]int64
-	// These lists classify the leaf's columns by use:
+	// These lists hold column indexes, classified by how the query uses the column:
 	//   - opened: columns whose dictionaries are needed
-	//   - keys: join keys
-	//   - joined: columns that joins read
-	//   - ordered: inputs of the first sort key
+	//   - keys: inputs of the probe keys of joins
+	//   - joined: inputs of probe keys, residual join predicates and the post-join filter
+	//   - ordered: inputs of the first ORDER BY key
 	opened, keys, joined, ordered []int
 }
 

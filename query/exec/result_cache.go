@@ -58,15 +58,16 @@ type cachedLeaf struct {
 // cacheEntry is a cached result for a set of segments. It holds either mergeable aggregation states
 // (part, a partial result) or the emitted batches (a full result).
 type cacheEntry struct {
-	item *cache.Item // nil until the entry is in the cache
+	item *cache.Item // the entry's handle in the shared cache; nil until it is inserted
 	leaf *cachedLeaf
 	segs segmentSet
-	// pushdownKey is the canonical encoding of Options.Pushdown for a full result.
+	// pushdownKey encodes the pushed-down HAVING and top-N (Options.Pushdown) with which batches
+	// were computed. It applies only to a full result.
 	pushdownKey string
 	batches     []*column.Batch
 	part        *partialResult
 	scan        time.Duration // scan time that the partial result saves
-	base        stats.Leaf    // segment counts to report on a hit
+	base        stats.Leaf    // segment counts for the statistics of a query that hits this entry
 }
 
 // runHistory records the last uncached run of a leaf, for cache admission.
@@ -92,8 +93,8 @@ type leafCost struct {
 type coverage struct {
 	parts []*cacheEntry     // partial results with disjoint sets of segments
 	rest  []segment.Segment // segments that no partial result covers
-	// churned is set if a multi-segment partial result includes a segment that is no longer
-	// queried. known is set if the leaf has any entry.
+	// churned is set if a cached multi-segment partial result is unusable because the query no
+	// longer reads one of its segments. known is set if the cache has any entry for this leaf plan.
 	churned, known bool
 }
 

@@ -8,7 +8,7 @@ type capture struct {
 	bytes   int64
 	rows    int
 	batches []*column.Batch
-	failed  bool // limit exceeded
+	failed  bool // the result exceeded the size limit and was not captured
 }
 
 func (c *capture) take(b *column.Batch) {

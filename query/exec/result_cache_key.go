@@ -23,20 +23,20 @@ type cachedRun struct {
 	ctx  *fn.Context
 	leaf *plan.Leaf
 	opt  Options
-	// partLeaf is the leaf under which partial results are cached, normally the executed leaf
-	// itself. If windowed is set, partLeaf omits the predicates that hold for every row of
-	// r.sealed, such as the bounds of a sliding time window. full is then the hash of the original
-	// leaf.
+	// partLeaf is the plan that forms the cache key of partial results, normally the same as leaf.
+	// If windowed is set, partLeaf omits the predicates that hold for every row of the sealed
+	// segments, so that the key stays the same while a time window slides. The field full then
+	// holds the hash of the original plan.
 	partLeaf *plan.Leaf
 	windowed bool
 	// uncached bypasses the result cache. shared lets identical concurrent leaves share one
 	// execution.
 	uncached, shared bool
 	full             uint64
-	// key encodes partLeaf and the settings that affect it; wanted encodes Options.Pushdown. Both are
-	// valid only during the run.
+	// key is the cache key, which encodes partLeaf and the settings that affect its result.
+	// pushdownKey encodes Options.Pushdown. Both are valid only during the run.
 	key, pushdownKey []byte
-	hash             uint64 // hash of key
+	hash             uint64 // hash of the cache key; identifies the leaf's runHistory
 	sealed           []segment.Segment
 	segs             segmentSet // identities of the sealed segments, in the same order
 	tail             []segment.Segment

@@ -57,7 +57,8 @@ func newPartialResult(leaf *plan.Leaf, table uint32, batches []*column.Batch) *p
 
 func (p *partialResult) bytes() int64 { return p.size }
 
-// partColumn returns the column ID of group key i, or 0 for an expression.
+// partColumn returns the ID of the table column that GROUP BY item i refers to, or 0 if the item is
+// not a plain column.
 func partColumn(leaf *plan.Leaf, i int) uint32 {
 	if ref, ok := leaf.GroupBy[i].(*plan.ColRef); ok {
 		return leaf.Cols[ref.Index].ID
@@ -88,8 +89,8 @@ func newKeyColumn(v *column.Vector, id uint32) *memColumn {
 	c.vals, c.ids = dict.Values, ids
 	c.dict = &memDict{vals: dict.Values}
 	if id != 0 {
-		// Give the dictionary an identity, so that it can be mapped to the column's cross-segment
-		// dictionary like the dictionary of a real segment.
+		// A dictionary needs an Identity to be mapped into the column's cross-segment dictionary.
+		// Assign one, so that the cached groups are handled like a real segment.
 		c.dict.identity = new(segment.Identity)
 	}
 	c.meta.Cardinality = uint32(dict.Values.N)
@@ -105,7 +106,7 @@ func (e *cacheEntry) segPlan(q *query, op *group.Operator) *segPlan {
 	for range q.Width() - q.Extra {
 		sp.Cols = append(sp.Cols, null)
 	}
-	at := map[int]int{} // expression index to column index
+	at := map[int]int{} // maps a group key's index in Task.Exprs to its column in sp.Cols
 	for i := range op.Outs {
 		if op.Outs[i].Key < 0 {
 			// This GROUP BY expression is computed from the other keys, so its column is never
@@ -191,7 +192,7 @@ func addBase(s *stats.Leaf, b *stats.Leaf) {
 // memColumn is an in-memory segment.Column. It is dictionary-encoded if ids is set.
 type memColumn struct {
 	meta  segment.ColumnMeta
-	all   *column.Vector // all rows
+	all   *column.Vector // the decoded value of every row
 	vals  *column.Vector // dictionary values
 	ids   []uint32
 	dict  *memDict

@@ -196,11 +196,12 @@ func addBuilt(s *stats.Leaf, o *stats.Leaf) {
 // partialBuilder builds one partial result for all sealed segments of a run.
 type partialBuilder struct {
 	run   *cachedRun
-	each  bool       // also cache each segment separately
+	each  bool       // also cache a separate partial result for each scanned segment
 	stats stats.Leaf // statistics of the scanned segments
 }
 
-// build combines existing partial results with a scan of rest.
+// build scans the uncached segments in rest and merges them with the cached partial results in
+// parts into one new partial result.
 func (b *partialBuilder) build(parts []*cacheEntry, rest []segment.Segment) (*cacheEntry, error) {
 	if b.each && len(rest) > 1 {
 		for _, s := range rest {
@@ -215,7 +216,8 @@ func (b *partialBuilder) build(parts []*cacheEntry, rest []segment.Segment) (*ca
 	return b.part(parts, rest)
 }
 
-// part aggregates parts and segs into a partial result and tries to cache it.
+// part scans segs, merges in the cached partial results in parts, and tries to cache the combined
+// partial result.
 func (b *partialBuilder) part(parts []*cacheEntry, segs []segment.Segment) (*cacheEntry, error) {
 	r, cache := b.run, b.run.e.results
 	opt := r.opt

@@ -18,8 +18,9 @@ type segPlan struct {
 	*filter.Filter
 	// tree is set when the plan reads a star-tree of the segment.
 	tree  *treeScan
-	joins *probe.Segment // nil without joins
-	// part is set if the plan reads a cached partial result; tree is then set too.
+	joins *probe.Segment // this segment's join plan; nil if there are no joins
+	// part is the result cache entry whose aggregation states the plan reads instead of a real
+	// segment, or nil. The states are scanned like star-tree records, so tree is set too.
 	part *cacheEntry
 	// remote is set if rows must be fetched. The columns in early are prefetched; the columns in
 	// late are fetched after rows have matched.

@@ -71,8 +71,8 @@ func (g *gen) addFunctionalDependency(rows [][]column.Value) {
 	}
 }
 
-// missingEncodings returns the encodings that no segment used. Delta encoding of timestamps depends
-// on the sort column.
+// missingEncodings returns the expected column encodings that are not in seen. Delta encoding is
+// not expected, because whether timestamps get it depends on the sort column.
 func missingEncodings(seen map[segment.Encoding]bool) (missing []segment.Encoding) {
 	for _, e := range []segment.Encoding{
 		segment.EncodingDict, segment.EncodingSortedRuns, segment.EncodingRaw, segment.EncodingFOR,

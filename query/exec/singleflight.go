@@ -44,7 +44,7 @@ type flight struct {
 	waiters int
 	// done is closed once the fields below are set.
 	done    chan struct{}
-	batches []*column.Batch // read-only
+	batches []*column.Batch // the leader's result; waiters must not modify it
 	stats   stats.Leaf
 	end     flightOutcome
 }
@@ -182,7 +182,9 @@ func (r *cachedRun) lead(key string, f *flight, emit func(*column.Batch) error) 
 		f.complete(flightFailed)
 		return emitAll(f.batches, emit)
 	})
-	if !closed { // no batch was emitted, so waiters could still join
+	if !closed {
+		// The flight normally stops accepting waiters at the first batch. There was no batch, so
+		// close it now.
 		shared = r.e.flights.close(key, f)
 	}
 	switch {

@@ -33,8 +33,9 @@ func (s *gatedSegment) Column(id uint32) (segment.Column, error) {
 	return s.Segment.Column(id)
 }
 
-// sharedTable returns an engine that deduplicates even the smallest concurrent leaves, a
-// gatedSegment, and a leaf that reads it.
+// sharedTable sets up a singleflight test. It returns an engine on which identical concurrent
+// queries share one execution however few rows they read, a segment that blocks its readers, and a
+// plan that reads the segment.
 func sharedTable(t *testing.T) (*Engine, *gatedSegment, *plan.Leaf) {
 	g := newGen(7)
 	e := New(Config{Workers: -1})

@@ -24,8 +24,8 @@ type treeScan struct {
 	number int // index of the tree in its segment
 	raw    *segPlan
 	runs   []segment.DocRange
-	rows   int           // total number of records in runs
-	sets   []*filter.IDs // predicates applied during traversal
+	rows   int           // number of selected records, summed over the ranges in runs
+	sets   []*filter.IDs // dictionary ID predicates that the tree traversal has already applied
 }
 
 // The estimated costs of walking a tree, in nanoseconds.
@@ -84,7 +84,7 @@ type treeMatch struct {
 	// take a star node for them, because a star node aggregates over all values of its dimension.
 	needed []bool
 	calls  []startree.Derivation
-	rest   filter.And // residual predicates
+	rest   filter.And // predicates that the traversal cannot apply; evaluated on its records
 	sets   []*filter.IDs
 }
 
@@ -94,7 +94,8 @@ func (m *treeMatch) recordCost() float64 {
 
 // dimension returns the dimension index of leaf column c, or -1.
 func (m *treeMatch) dimension(c int) int {
-	if c >= len(m.q.Leaf.Cols) { // a hidden date_trunc column
+	if c >= len(m.q.Leaf.Cols) {
+		// Columns after Leaf.Cols hold the pre-truncated values of a timestamp index.
 		if hidden := m.raw.Cols[c].Meta; hidden != nil {
 			return slices.Index(m.meta.Dimensions, hidden.ID)
 		}
@@ -234,7 +235,8 @@ func (m *treeMatch) selection() segment.StarTreeSelection {
 	return sel
 }
 
-// segPlan plans the records of a tree as a segment.
+// segPlan returns a plan that scans the selected star-tree records as if they were the rows of a
+// segment.
 func (m *treeMatch) segPlan(recs segment.StarTreeRecords, t *treeScan) (*segPlan, error) {
 	view, err := scan.OpenRecords(m.raw.Segment, recs)
 	if err != nil {
@@ -304,7 +306,8 @@ func (t *treeScan) within(b scan.Block) []segment.DocRange {
 // smallTree is the largest number of star-tree records that is scanned without parallelism.
 const smallTree = 1 << 15
 
-// morselBlocks returns the number of blocks per morsel for the segment.
+// morselBlocks returns the number of blocks in each unit of parallel work (morsel). A small
+// star-tree scan is a single morsel.
 func (sp *segPlan) morselBlocks() int {
 	if sp.tree != nil && sp.tree.rows <= smallTree {
 		return scan.BlockCount(sp.Docs)

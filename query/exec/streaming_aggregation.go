@@ -55,7 +55,9 @@ func (q *query) spans(op *group.Operator, segs []*segPlan, workers int) ([]span,
 		for i := range part {
 			docs += int(part[i].to - part[i].from)
 		}
-		if docs > s.docs/workers && workers > 1 { // too skewed to parallelize
+		if docs > s.docs/workers && workers > 1 {
+			// One key range exceeds a worker's fair share of the rows and cannot be split, so do
+			// not use streaming aggregation.
 			return nil, s.err
 		}
 	}
@@ -65,14 +67,15 @@ func (q *query) spans(op *group.Operator, segs []*segPlan, workers int) ([]span,
 	return out, s.err
 }
 
-// spanner splits the range of the sort column into spans of about step documents each.
+// spanner divides the values of the sorted GROUP BY column into key ranges (spans) for streaming
+// aggregation. The field step is the target number of rows per range.
 type spanner struct {
 	segs   []sortedSegment
 	docs   int
 	step   int
 	bounds []column.Value // ascending lower bounds of all spans but the first
 	buf    column.Vector
-	err    error // read error
+	err    error // error from reading the sort column, checked by query.spans
 }
 
 // sortedSegment is a segment with the column that it is sorted by.

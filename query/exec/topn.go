@@ -47,7 +47,7 @@ const (
 	// heapRowCost is the cost of a row of a large top-N, relative to that of sending one value to
 	// the broker's sort.
 	heapRowCost = 32
-	// bufferRowBytes estimates the peak size of a topBuffer per unit of its limit.
+	// bufferRowBytes times the LIMIT estimates the peak memory of a topBuffer.
 	bufferRowBytes = 160
 )
 
@@ -158,7 +158,8 @@ func zone(sp *scan.Segment, i int, b scan.Block) (lo, hi int64, ok bool) {
 	case z != nil && b.Index < len(z.MinInt) && b.Index < len(z.MaxInt):
 		lo, hi = z.MinInt[b.Index], z.MaxInt[b.Index]
 	case c.Meta != nil && c.Meta.Encoding == segment.EncodingSortedRuns && segment.RemoteOf(sp.Source) == nil:
-		// Sorted runs have no zone map, but a block's first and last rows are its bounds.
+		// A sorted, run-length encoded column has no zone map, but a block's first and last rows
+		// hold its minimum and maximum.
 		var ids [2]uint32
 		c.Source.ReadIDs(b.From, ids[:1])
 		c.Source.ReadIDs(b.From+uint32(b.N)-1, ids[1:])
@@ -216,7 +217,7 @@ type topSink struct {
 	op      *topN
 	r       *scan.Reader
 	rows    []topRow
-	buffer  *topBuffer // if set, used instead of the heap in rows
+	buffer  *topBuffer // holds the candidates instead of rows for a large LIMIT; otherwise nil
 	mem     int64
 	key     []byte
 	pos     []uint32
@@ -504,7 +505,7 @@ func (op *topN) emitRows(r *scan.Reader, rows []topRow, emit func(*column.Batch)
 // rows.
 func (op *topN) fetch(r *scan.Reader, rows []topRow) (*column.Batch, error) {
 	found := op.q.newOutput(op.out, len(rows))
-	place := make([]uint32, len(rows)) // position of each row in found
+	place := make([]uint32, len(rows)) // rows[i] is read into row place[i] of found
 	next := uint32(0)
 	groups := bySegment(rows)
 	ahead := op.planFetch(rows, groups)

@@ -25,7 +25,8 @@ func usesTopBuffer(leaf *plan.Leaf) bool {
 // reads their output columns sequentially and leaves the ordering to the Sort above it.
 type topBuffer struct {
 	op *topN
-	// abbrevs, places and keys have one entry per row.
+	// For each candidate row, abbrevs holds its abbreviated sort key and places its location. keys
+	// holds the full sort keys, with one vector per ORDER BY item.
 	abbrevs []uint64
 	places  []rowPlace
 	keys    []*column.Vector
@@ -34,7 +35,7 @@ type topBuffer struct {
 	// larger key cannot be in the top N.
 	cutoff uint64
 	pos    []uint32
-	spare  []*column.Vector // scratch space, parallel to keys
+	spare  []*column.Vector // one reusable scratch vector for each vector in keys
 }
 
 // rowPlace locates a row. segment indexes topBuffer.segs.
@@ -136,7 +137,8 @@ func (b *topBuffer) breakTies() error {
 	return nil
 }
 
-// worst returns the first sort key of the Nth row, if it is known to be an integer other than NULL.
+// worst decodes b.cutoff into the first ORDER BY value of the Nth best row. It returns false if
+// there is no cutoff yet, or if the value is not an integer or may be NULL.
 func (b *topBuffer) worst() (int64, bool) {
 	k, word := &b.op.order[0], b.cutoff
 	if k.Desc {

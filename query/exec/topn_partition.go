@@ -22,9 +22,10 @@ import (
 // operators above it can spill.
 type partitionTopN struct {
 	*topN
-	partition []int // expression indexes
+	partition []int // partition keys, as indexes into Task.Exprs
 	rows      *rows
-	// codes is set for a single partition key with a global dictionary of codeCount codes.
+	// codes maps each segment's dictionary IDs to a cross-segment dictionary of codeCount codes. It
+	// is nil unless there is a single partition key that has such a dictionary.
 	codes     segmentCodes
 	codeCount int
 }
@@ -114,16 +115,18 @@ type partitionTopSink struct {
 	// the worst row on top. Any further rows are ties of that row.
 	parts [][]topRow
 	// cutoffs holds the abbreviated key of each partition's Nth row. It rejects most rows.
-	cutoffs     []uint64
-	segment     segmentCutoff
-	held        int // number of candidates
-	seen        int
-	mem         int64 // bytes of the candidates
-	budget      int64 // in bytes
-	key         []byte
-	abbrevs     []uint64
-	vecs        []*column.Vector // sort keys
-	filter      *cutoffFilter    // if set, replaces the heaps in parts, which then stop changing
+	cutoffs []uint64
+	segment segmentCutoff
+	held    int // number of candidate rows stored in parts
+	seen    int
+	mem     int64 // bytes of the candidates
+	budget  int64 // this worker's memory budget, in bytes
+	key     []byte
+	abbrevs []uint64
+	vecs    []*column.Vector // sort keys
+	// filter, if set, prunes new rows instead of the heaps in parts. The heaps keep their earlier
+	// candidates unchanged.
+	filter      *cutoffFilter
 	triedFilter bool
 	passThrough bool
 	rest        *rowSink

@@ -13,8 +13,8 @@ const (
 	maxFilterLimit = 16
 	// filterRows is the number of candidates above which a worker tries a cutoffFilter.
 	filterRows = 1 << 13
-	// maxFilterExcess is the ratio of rows that a cutoffFilter emits to rows that heaps would
-	// retain, above which heaps are cheaper.
+	// A worker switches from a cutoffFilter back to heaps once the filter has emitted more than
+	// maxFilterExcess times the N rows per partition that heaps would retain.
 	maxFilterExcess = 6
 	// filterTrialRows is the number of rows after which a worker may give up on an ineffective
 	// cutoffFilter and emit all remaining rows.
@@ -49,14 +49,16 @@ func (s *partitionTopSink) startFilter() {
 	}
 }
 
-// stopFilter returns to the heaps, which cope better with ties of abbreviated keys and with rows that
-// arrive worst first. The cutoffs remain valid, because the rows that set them have been emitted.
+// stopFilter switches from the cutoffFilter back to per-partition heaps, which cope better with
+// ties of abbreviated sort keys and with rows that arrive in reverse sort order. The cutoffs remain
+// valid, because the rows that set them have been emitted.
 func (s *partitionTopSink) stopFilter() {
 	s.parts = append(s.parts, make([][]topRow, len(s.cutoffs)-len(s.parts))...)
 	s.filter = nil
 }
 
-// growFilter adds entries for new partitions.
+// growFilter extends the arrays of cutoffs and best sort keys with noCutoff for newly seen
+// partitions.
 func (s *partitionTopSink) growFilter() {
 	extend := func(keys []uint64, n int) []uint64 {
 		if n > cap(keys) {
@@ -82,8 +84,9 @@ func (s *partitionTopSink) lowerCutoff(id uint32, abbrev uint64) {
 	s.cutoffs[id] = abbrev
 }
 
-// filterChunk emits the rows of c that may be in the top N. exact is true if equal abbreviated keys,
-// other than the two that can stand for NULL, imply equal sort keys.
+// filterChunk emits the rows of c that may be in the top N of their partition, given each row's
+// partition ID in ids. exact is true if equal abbreviated keys imply equal sort keys. The
+// abbreviations 0 and MaxUint64 are always ambiguous, because they can also stand for NULL.
 func (s *partitionTopSink) filterChunk(c *scan.Chunk, ids []uint32, exact bool) error {
 	s.growFilter()
 	f, keepTies := s.filter, !exact || s.op.q.Leaf.First.Ties

@@ -25,11 +25,13 @@ type partitionIDs struct {
 	// cached.
 	byCode  []uint32
 	strides []uint32
-	// If global is set, codes come from a global dictionary. byCode is then valid for all segments
-	// and replaces table, and assigned counts the partitions.
+	// global, if set, maps each segment's dictionary IDs to codes that are the same in all
+	// segments. byCode then stays valid across segments and the hash table is unused. assigned is
+	// the number of partition IDs handed out in this mode.
 	global   segmentCodes
 	assigned int
-	// If byValue is set, the key is one raw integer column, and a code is its value minus base.
+	// byValue is set if the partition key is one integer column without a dictionary. byCode is
+	// then indexed by the value minus base.
 	byValue    bool
 	base       int64
 	codes, ids []uint32
@@ -54,7 +56,8 @@ func (p *partitionIDs) bytes() int64 { return p.table.Bytes() + 4*int64(cap(p.by
 // count returns the number of partitions so far.
 func (p *partitionIDs) count() int { return p.table.Len() + p.assigned }
 
-// open resets the cache for the dictionaries of sp.
+// open clears the byCode cache and sizes it for segment sp. It does nothing if the codes come from
+// a cross-segment dictionary, because the cache then stays valid.
 func (p *partitionIDs) open(sp *scan.Segment) {
 	if p.global != nil {
 		return

@@ -5,9 +5,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// segmentCutoff saves the progress of SkipBlock through a segment's dictionary. The partitions of
-// dictionary IDs [0, checked) all have a cutoff <= worst. That stays true, because cutoffs only
-// decrease.
+// segmentCutoff lets SkipBlock resume its pass over the dictionary of the partition key instead of
+// restarting it for each block. For every dictionary ID below checked, the partition's top-N cutoff
+// is at most worst. That stays true, because cutoffs only decrease.
 type segmentCutoff struct {
 	checked int
 	worst   uint64
@@ -50,7 +50,9 @@ func (s *partitionTopSink) SkipBlock(sp *scan.Segment, b scan.Block) bool {
 	return !col.HasNulls() || s.worstCutoff(s.ids.findNull(col)) < best
 }
 
-// worstCutoff returns the largest cutoff of the partitions with the given IDs.
+// worstCutoff returns the largest, and thus least selective, top-N cutoff among the given
+// partitions. It returns noCutoff if an ID is kernel.NoRow, which stands for a partition without
+// any rows yet.
 func (s *partitionTopSink) worstCutoff(ids []uint32) uint64 {
 	var worst uint64
 	for _, id := range ids {

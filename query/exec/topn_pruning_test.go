@@ -126,7 +126,8 @@ func TestTopNSkipsBlocksOfSortedRuns(t *testing.T) {
 	}
 }
 
-// Nearly sorted rows make topSink.chunkBound reject most of a chunk, with ties at the bound.
+// In nearly sorted input, the per-chunk cutoff (topSink.chunkBound) rejects most rows of a chunk.
+// The top-N must stay correct when several rows tie at that cutoff.
 func TestTopNOfNearlySortedRows(t *testing.T) {
 	g := newGen(5)
 	rows := g.table(300)

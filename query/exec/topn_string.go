@@ -13,7 +13,8 @@ import (
 // so rows can be rejected without decoding.
 type stringBound struct {
 	worst []byte // first sort key of the heap's worst row; nil if unknown
-	// [from, to) is the range of the current segment's IDs that can enter the heap.
+	// Only rows whose dictionary ID in the current segment is in [from, to) can enter the top-N
+	// heap.
 	from, to uint32
 	known    bool
 	rows     scan.Rows
@@ -53,7 +54,8 @@ func (b *stringBound) update(s *topSink) {
 	}
 }
 
-// open translates the threshold to IDs of sp. Ties are rejected if there is only one sort key.
+// open converts the threshold string b.worst to the range of sp's dictionary IDs that can still
+// enter the heap. The range excludes b.worst itself unless a further sort key could break the tie.
 func (b *stringBound) open(s *topSink, sp *scan.Segment) {
 	b.known = false
 	if b.worst == nil {
@@ -99,7 +101,8 @@ func (b *stringBound) survivorChunk(s *topSink, c *scan.Chunk) *scan.Chunk {
 	return &b.sub
 }
 
-// survivors appends the rows whose ID is within the bound. NULL has the highest ID.
+// survivors appends to pos the positions of the dictionary IDs that are in [b.from, b.to), which
+// are the rows that may enter the top N. NULL has the highest ID.
 func (b *stringBound) survivors(ids, pos []uint32) []uint32 {
 	for i, id := range ids {
 		if id-b.from < b.to-b.from {

@@ -29,7 +29,8 @@ type reverser interface {
 type morsel struct {
 	sp     *segPlan
 	blocks []scan.Block
-	// Only documents from..to-1 are read; all if to is 0.
+	// from and to restrict the morsel to the documents in [from, to). If to is 0, the blocks are
+	// read in full.
 	from, to uint32
 	// ahead is the prefetcher of a remote segment's data, or nil for a local segment. fetchGroup is
 	// the index in ahead.groups of the data that this morsel reads.
@@ -50,7 +51,7 @@ type worker struct {
 	chunk   scan.Chunk
 	mem     pool.Share
 	passed  int64
-	joins   *probe.Run // nil without joins
+	joins   *probe.Run // this worker's join pipeline; nil if there are no joins
 	joining scan.Chunk // chunk being probed against the join hash tables
 	// late holds rows of a remote segment that were fetched for the last chunk.
 	late segment.Prefetch
@@ -126,7 +127,8 @@ func (w *worker) read(m *morsel) error {
 	return w.joins.Flush()
 }
 
-// within filters the part of b inside the morsel's document range.
+// within applies the filter to the rows of block b that are in the morsel's document range [m.from,
+// m.to), and forwards the matches.
 func (w *worker) within(m *morsel, b scan.Block) error {
 	from, to := max(m.from, b.From), min(m.to, b.From+uint32(b.N))
 	if m.to == 0 || int(to-from) == b.N {
@@ -151,7 +153,8 @@ func (w *worker) block(b scan.Block) error {
 	if s, ok := w.sink.(skipper); ok && s.SkipBlock(w.sp.Segment, b) {
 		return nil
 	}
-	// Buffered documents must ascend, but an operator may have reordered the blocks.
+	// The document IDs in w.docs must ascend, but an operator such as top-N may visit blocks out of
+	// order. Flush the buffer before going back to an earlier block.
 	if n := len(w.docs); n > 0 && w.docs[n-1] >= b.From {
 		if err := w.flush(); err != nil {
 			return err
@@ -231,8 +234,9 @@ func (w *worker) selectedInReverse(b scan.Block, sel column.Bitmap) error {
 	return nil
 }
 
-// part forwards the selected rows in [from, to) of a block: as a range if all are selected,
-// otherwise through the buffer.
+// part forwards the rows of block b in [from, to) whose bits are set in sel. If all are set, it
+// forwards them as one contiguous range. Otherwise it collects them in w.docs until a chunk is
+// full.
 func (w *worker) part(b scan.Block, sel column.Bitmap, from, to int) error {
 	words := sel[from>>6 : column.Words(to)]
 	n := words.Count()
@@ -322,7 +326,8 @@ func (w *worker) takeJoined(c *scan.Chunk) error {
 	return w.consume()
 }
 
-// consume passes the chunk to the sink, step rows at a time.
+// consume passes w.chunk to the sink in pieces of at most w.step rows, which bounds the size of the
+// strings computed at once.
 func (w *worker) consume() error {
 	for rest := w.chunk; rest.N > 0; {
 		if w.sink.Done() {
@@ -371,7 +376,8 @@ func (w *worker) adapt(n int) error {
 	return w.mem.Set(w.sink.Bytes())
 }
 
-// listed forwards an explicit document list.
+// listed appends docs, which have already passed the filter, to the worker's buffer and forwards
+// each full chunk.
 func (w *worker) listed(docs []uint32) error {
 	for len(docs) > 0 {
 		n := min(len(docs), 2*scan.ChunkRows-len(w.docs))

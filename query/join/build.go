@@ -55,7 +55,8 @@ func (b *builder) eachWord(put func(i int, w uint64)) {
 	}
 }
 
-// words builds the index that suits the density of the packed keys.
+// words builds the index for join keys that are packed into one uint64: an array for dense keys, a
+// bitmap for sparser keys, and otherwise a hash table.
 func (b *builder) words() packedIndex {
 	n := uint64(b.t.rows.N)
 	last := uint64(0) // upper bound on packed keys
@@ -65,7 +66,9 @@ func (b *builder) words() packedIndex {
 	switch {
 	case last < 8*n+256:
 		return b.direct(last)
-	case last/4 < 36*n+uint64(rankedBytes(b.t.rows.N)): // the bitmap takes 16 bytes per 64 keys
+	case last/4 < 36*n+uint64(rankedBytes(b.t.rows.N)):
+		// The keys are dense enough for a bitmapIndex, which takes 16 bytes per 64 possible keys,
+		// or last/4 bytes in total.
 		return b.ranked(last)
 	}
 	return b.hashed()

@@ -32,7 +32,7 @@ func (d directIndex) bytes() int64 { return int64(len(d)) * 4 }
 // bitmapIndex maps packed keys to build rows with a bitmap that has one bit per possible key. The
 // rank of a key's bit (the number of set bits before it) is the key's index in rows.
 type bitmapIndex struct {
-	bits []rank // ends with an empty sentinel for out-of-range keys
+	bits []rank // the bitmap in 64-key blocks; out-of-range keys map to an empty last block
 	// rows holds 1 + the first build row of each key, indexed by the rank of the key's bit. It is
 	// nil if the rank equals the row, as when the rows are sorted by a unique key.
 	rows []uint32
@@ -52,7 +52,8 @@ func (b *builder) ranked(last uint64) packedIndex {
 		r.bits[i].before = n
 		n += uint32(bits.OnesCount64(r.bits[i].set))
 	}
-	r.rows = make([]uint32, n+1) // a miss may read one entry past the end
+	// find reads rows[rank] even for an absent key, whose rank can be n, so add one entry.
+	r.rows = make([]uint32, n+1)
 	b.eachWord(func(i int, w uint64) {
 		row := &r.rows[r.bits[w>>6].rank(w)]
 		b.chain(i, *row)

@@ -15,7 +15,7 @@ type packing []packedColumn
 // packedColumn encodes one key column as (value - least) << shift.
 type packedColumn struct {
 	least int64
-	span  uint64 // maximum minus minimum
+	span  uint64 // the column's largest build-side value minus least
 	shift uint
 }
 

@@ -29,8 +29,8 @@ type Table struct {
 	keys []int // indexes of the key columns
 	cols []*column.Vector
 
-	packing packing     // unused if wide is set
-	words   packedIndex // nil if wide is set
+	packing packing     // encodes a key as one uint64; unused if keys need the wideIndex
+	words   packedIndex // maps packed keys to build rows; nil if keys need the wideIndex
 	wide    *wideIndex
 
 	next     []uint32 // next row with the same key; nil if keys are unique

@@ -5,8 +5,9 @@ import (
 )
 
 // countGroups rewrites a query whose only aggregate is count(DISTINCT x) to count the groups of
-// GROUP BY x, which can use radix partitioning. It applies only if x has no codeSpace, and reports
-// whether it did.
+// GROUP BY x, which can use radix partitioning. It reports whether it did so. The rewrite is
+// skipped if the values of x can be collected as cross-segment integer codes instead (see
+// codeSpace).
 func (op *Operator) countGroups(rows float64) bool {
 	q := op.q
 	if q.want == nil || len(op.Calls) != 1 || !q.countable() {

@@ -153,7 +153,9 @@ func (f *finalizer) exactTopN(rows []uint32, words []uint64) []uint32 {
 	limit := int(f.want.Limit)
 	if len(rows) > limit {
 		last := kernel.SelectUint64([][]uint64{words}, limit-1)
-		equal := limit // number of groups to keep that tie with the Nth sort key
+		// Groups that sort before the Nth key are all kept. equal counts the places that remain for
+		// groups that tie with it.
+		equal := limit
 		for _, w := range words {
 			if w < last {
 				equal--
@@ -283,7 +285,8 @@ func (f *finalizer) column(k int, rows []uint32) (*column.Vector, error) {
 	}
 	a := f.s.aggs[k-len(f.s.op.Outs)]
 	if a.codes != nil {
-		// A codeCollector can only be finalized for all groups at once.
+		// This aggregate collects distinct values in a codeCollector, which cannot finalize
+		// individual groups. Compute the column for all groups, then pick the requested ones.
 		if err := f.makeColumn(k); err != nil {
 			return nil, err
 		}

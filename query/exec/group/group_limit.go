@@ -38,7 +38,8 @@ func (s *Sink) Follow(base *Sink) error {
 	return err
 }
 
-// freeze stops group creation and allocates the overflow group.
+// freeze stops creating groups once there are enough for the LIMIT. It allocates one extra group,
+// which absorbs the rows with new keys and is never emitted.
 func (s *Sink) freeze() {
 	s.table.frozen = true
 	if n := s.table.n + 1; n > s.grown {

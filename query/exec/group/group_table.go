@@ -38,12 +38,13 @@ const maxDense = 1 << 20
 type tablePlan struct {
 	kind    tableKind
 	keys    []*Key
-	size    int      // tableDense: number of slots
-	strides []uint64 // tableDense: multiplier of each key's code
-	// packedSlots is the number of possible packed keys if planDirect applied, and otherwise 0.
+	size    int      // length of the slot array of a tableDense or tableSlots
+	strides []uint64 // a row's slot is the sum of each key's code times its stride
+	// packedSlots is the length of the array if packed keys are used directly as array indexes (see
+	// planDirect), and otherwise 0.
 	packedSlots int
-	// rowsFrom is the index of the aggregate that supplies per-group row counts for tableSlots, or
-	// -1 if the table counts rows itself.
+	// A tableSlots needs per-group row counts to detect empty groups. rowsFrom is the index of an
+	// aggregate that already counts the rows, or -1 if the table must count them itself.
 	rowsFrom int
 	// A packed key consists of width 64-bit words. For each GROUP BY key, fields holds the position
 	// of its code and marks holds the position of its NULL bit. order is the order in which the
@@ -53,8 +54,9 @@ type tablePlan struct {
 	order            []int
 }
 
-// planTable chooses tableSlots for at most maxSlots slots with at least rowsPerSlot expected rows
-// each. planLarge may choose it for larger tables.
+// planTable preallocates a group for every key combination (tableSlots) if there are at most
+// maxSlots combinations and at least rowsPerSlot expected rows for each. planLarge may also do so
+// for larger tables.
 const (
 	maxSlots    = 1 << 17
 	rowsPerSlot = 4
@@ -108,31 +110,33 @@ type groupTable struct {
 	keys []*keyReader
 	n    int // number of groups
 	gids []uint32
-	// frozen stops group creation; unknown keys map to the overflow group n.
+	// frozen is set once there are enough groups for the LIMIT. Rows with new keys then go to an
+	// extra group at index n, which is discarded.
 	frozen bool
 	// runs is true if each group's rows are consecutive, so no lookup is needed.
 	runs bool
 	// words holds the packed keys of all groups.
 	words []uint64
 
-	rows   []uint32 // for tableSlots: row count per group
+	rows   []uint32 // for tableSlots: row count per group, to detect empty groups
 	slots  []uint32 // for tableDense and tableDirect: 1 + group, or 0 if empty
-	index  []uint32 // for tableDense: scratch for slot indexes
+	index  []uint32 // reusable buffer for the slot index of each row of a chunk
 	hash   wordTable
 	wide   wideTable
-	packed []uint64    // scratch
-	hashes []uint64    // scratch
-	steps  []denseStep // for tableDense: each key's term of the slot index
+	packed []uint64    // reusable buffer for the packed keys of a chunk
+	hashes []uint64    // reusable buffer for the key hashes of a chunk
+	steps  []denseStep // one per key; they compute the slot index for tableDense and tableSlots
 }
 
-// denseStep maps one key's dictionary IDs to its term of the dense index. It uses a table of code
-// × stride, or arithmetic if every code is its ID plus one.
+// denseStep computes one GROUP BY key's contribution to a row's slot index in an array-based group
+// table: the key's code times its stride. It looks up that product by dictionary ID in table, or
+// multiplies directly (linear) if every code is its dictionary ID plus one.
 type denseStep struct {
 	table  []uint32
 	linear bool
 	stride uint32
-	// cold is true until the table is prefetched. touched keeps the prefetch loads from being
-	// optimized away.
+	// cold is true until apply has prefetched table into the CPU cache. touched receives the loaded
+	// values, so that the compiler cannot remove the loads.
 	cold    bool
 	touched uint32
 }
@@ -226,7 +230,8 @@ func (s *denseStep) apply(index, ids []uint32, first bool) {
 	}
 }
 
-// groups returns the group of each row of the chunk, nil for a single group.
+// groups returns the group index of each row of the chunk, creating groups as needed. It returns
+// nil if there is no GROUP BY, so that all rows belong to one group.
 func (t *groupTable) groups(c *scan.Chunk) ([]uint32, error) {
 	switch t.p.kind {
 	case tableSingle:
@@ -350,7 +355,9 @@ func (t *groupTable) translated(rows []uint64, maps [][]uint32) []uint64 {
 	return own
 }
 
-// translate maps the codes of o to those of kr. It returns nil if they share an encoding.
+// translate returns a mapping from the key codes of o to those of kr, for merging their group
+// tables. It returns nil unless the key is a keyLazy, because other encodings use the same codes in
+// all tables.
 func (kr *keyReader) translate(o *keyReader, reserve func(values int) error) ([]uint32, error) {
 	if kr.k.kind != keyLazy {
 		return nil, nil
@@ -384,7 +391,8 @@ func (t *groupTable) live() []uint32 {
 	return out
 }
 
-// onlyLive removes the empty groups from b, whose first row is group from.
+// onlyLive removes from the output batch b the preallocated groups that received no rows. Row i of
+// b holds group from+i.
 func (t *groupTable) onlyLive(b *column.Batch, from int) *column.Batch {
 	if t.p.kind != tableSlots {
 		return b

@@ -140,8 +140,9 @@ func (t *wideTable) probe(hashes []uint64, first []uint32) {
 	}
 }
 
-// find returns the group of row plus one, or 0 and the slot for inserting it. keys holds the keys
-// of all groups.
+// find looks up the packed key in row, whose hash is h, and returns its group index plus one. If
+// the key is absent, it returns 0 and the slot at which to insert it. keys holds the packed keys of
+// all groups.
 func (t *wideTable) find(row []uint64, h uint64, keys []uint64) (group uint32, at uint64) {
 	at = h >> 32 & t.mask
 	for ; t.slots[at] != 0; at = (at + 1) & t.mask {

@@ -15,8 +15,8 @@ type keyKind uint8
 const (
 	// keyShared uses a read-only global dictionary built before the scan.
 	keyShared keyKind = iota
-	// keyLazy uses a per-table dictionary filled during the scan, for variable-length or wide
-	// values.
+	// keyLazy assigns codes as values are first seen, in a dictionary that is private to one group
+	// table. It is used for variable-length or wide values.
 	keyLazy
 	// keyNumber encodes x in a known range as x - min + 1, and NULL as 0.
 	keyNumber
@@ -29,23 +29,27 @@ type Key struct {
 	Expr int
 	Type schema.Type
 	kind keyKind
-	// For keyShared, dict is the global dictionary, and tables maps each segment's dictionary IDs
-	// to global codes. The last entry of a table is the code of NULL.
+	// For keyShared, dict assigns each value a code that is the same in all segments, and tables
+	// maps each segment's dictionary IDs to these codes. The last entry of a table is the code of
+	// NULL.
 	dict   *domain.Dict
 	tables map[*scan.Segment]*domain.Codes
 	// side is the 1-based number of a join if rows are grouped by the index of their matching build
 	// row, and 0 if the key is an expression. sideRows is the row count of that build side.
 	side, sideRows int
-	// classes maps build rows to codes if several rows form one group, and is nil otherwise.
+	// classes maps each build row to its key code if several build rows belong to the same group.
+	// It is nil if each build row is a group of its own.
 	classes []uint32
-	// For keyNumber, numbers holds the range of the values and their decimal scale.
+	// numbers holds the value range and decimal scale of a key that is encoded as an offset from
+	// its minimum (keyNumber).
 	numbers numberRange
-	// nullable is set for a keyWord that needs a NULL bit.
+	// nullable is set if a keyWord key can be NULL. Its value takes all 64 bits, so NULL needs a
+	// separate bit in the packed key.
 	nullable bool
 }
 
-// mergedValues is the total dictionary size up to which dictionaries are merged per query instead
-// of cached.
+// mergedValues is a limit on the total number of values in a key's segment dictionaries. Up to it,
+// each query merges the dictionaries itself instead of using a cached cross-segment dictionary.
 const mergedValues = 1 << 12
 
 // identityCodesRatio is the maximum ratio of dictionary size to input rows at which the IDs of a
@@ -53,7 +57,7 @@ const mergedValues = 1 << 12
 // encoding reads no values and costs only eight bytes per dictionary entry.
 const identityCodesRatio = 32
 
-// plan chooses the kind of the key.
+// plan chooses how the key's values are encoded as integers (see keyKind).
 func (k *Key) plan(q *input) {
 	if k.side > 0 {
 		k.planSide()
@@ -91,7 +95,7 @@ func (k *Key) plan(q *input) {
 	}
 }
 
-// bits returns how many bits a code takes.
+// bits returns the number of bits that the key's integer code occupies in a packed key.
 func (k *Key) bits() int {
 	switch k.kind {
 	case keyShared:

@@ -17,7 +17,7 @@ import (
 // buildRowKeys tracks the build rows used as group keys and the columns that they determine.
 type buildRowKeys struct {
 	op    *Operator
-	keyOf map[int]int  // join index to key index
+	keyOf map[int]int  // maps a join to the index of the group key that holds its build row
 	known map[int]bool // joins whose build row is determined by the keys
 	// dependent holds the grouped build-side columns that findDependencies or combineStrings
 	// replaced with a build row index.
@@ -72,7 +72,8 @@ func (s *buildRowKeys) groups(groupBy []plan.Expr, is func(c int, col *plan.Leaf
 	return false
 }
 
-// determinesBuildRow reports whether the existing keys determine the build row of join j.
+// determinesBuildRow reports whether all rows of a group match the same build row in join j. That
+// holds if the build keys are unique and the group keys chosen so far determine every probe key.
 func (s *buildRowKeys) determinesBuildRow(j int) bool {
 	x := &s.op.q.Leaf.Joins[j]
 	if !x.HasColumns() || !x.Table.Unique() || x.Residual != nil {
@@ -86,7 +87,8 @@ func (s *buildRowKeys) determinesBuildRow(j int) bool {
 	return true
 }
 
-// has reports whether the build row keys determine leaf column c.
+// has reports whether the value of Leaf.Cols[c] can be read from a group's matching build row, so
+// that the column need not be a group key.
 func (s *buildRowKeys) has(c int) bool {
 	if col := &s.op.q.Leaf.Cols[c]; col.Join > 0 {
 		return s.known[int(col.Join)-1] || s.dependent[c]
@@ -95,7 +97,9 @@ func (s *buildRowKeys) has(c int) bool {
 	return ok
 }
 
-// equal returns the build column that an inner join equates with column c.
+// equal finds a build-side column that always has the same value as Leaf.Cols[c], because the two
+// are the keys of an inner join. It considers only joins whose build row is known for each group,
+// and returns the indexes of the join and the build column.
 func (s *buildRowKeys) equal(c int) (j, buildCol int, ok bool) {
 	joins := s.op.q.Leaf.Joins
 	for j := range joins {
@@ -139,7 +143,8 @@ func (s *buildRowKeys) column(t *groupTable, c int, groups []uint32) *column.Vec
 	return out
 }
 
-// bytes estimates the size of one value of column c and its row index.
+// bytes estimates the memory per group for reading column c from the build side: one value plus a
+// 4-byte build row index.
 func (s *buildRowKeys) bytes(c int) int64 {
 	col := &s.op.q.Leaf.Cols[c]
 	if col.Join == 0 {
@@ -168,7 +173,8 @@ func (s *buildRowKeys) buildRows(t *groupTable, j int, groups []uint32) []uint32
 	return out // unmatched groups get join.None, which is beyond the last build row
 }
 
-// planSide encodes the key as the build row index plus one.
+// planSide plans a key that groups rows by their matching row in a join's build side. The key's
+// code is the index of that build row plus one.
 func (k *Key) planSide() {
 	// The extra code is for rows without a match in an outer join.
 	k.kind, k.dict = keyShared, domain.Numbered(k.sideRows+1)

@@ -16,7 +16,7 @@ import (
 // only the branch index per row and encodes each dictionary value once, which avoids copying
 // strings.
 type caseKey struct {
-	branches []plan.Expr // *plan.ColRef or *plan.Const
+	branches []plan.Expr // result of each CASE branch: a *plan.ColRef or *plan.Const
 	number   *eval.Program
 	cols     []int // columns that the WHEN conditions read
 	// tables maps each branch's dictionary IDs to codes, with NULL last. A constant has one entry.
@@ -80,7 +80,8 @@ func (c *caseKey) open(sp *scan.Segment) {
 	c.resetCodes()
 }
 
-// codesOf returns the size of a branch's code table.
+// codesOf returns the number of values that a CASE branch can yield in sp: the dictionary size plus
+// one for NULL if it is a column, or 1 if it is a constant.
 func codesOf(sp *scan.Segment, branch plan.Expr) int {
 	if ref, ok := branch.(*plan.ColRef); ok {
 		return sp.Cols[ref.Index].Values.N + 1
@@ -96,7 +97,7 @@ func (c *caseKey) openBytes(sp *scan.Segment) (n int64) {
 	return n
 }
 
-// resetCodes marks all codes as unset.
+// resetCodes invalidates the cached mappings from dictionary IDs to key codes in all CASE branches.
 func (c *caseKey) resetCodes() {
 	for _, t := range c.tables {
 		for i := range t {
@@ -112,7 +113,8 @@ func (c *caseKey) bytes() (n int64) {
 	return n
 }
 
-// read fills codes for the chunk.
+// read evaluates which CASE branch each row of ch takes, and stores in codes the code that dict
+// assigns to the branch's value.
 func (c *caseKey) read(r *scan.Reader, ch *scan.Chunk, dict *domain.Dict, codes []uint64) error {
 	in, err := r.Input(c.cols, ch)
 	if err != nil {

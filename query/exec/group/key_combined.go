@@ -10,9 +10,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// minCombinedRows is the build side size above which combineStrings applies. The string columns of
-// such a build side are too large for a shared dictionary, so each worker would otherwise hash and
-// copy their values.
+// minCombinedRows is the number of build rows above which combineStrings replaces a join's grouped
+// string columns with a build row index. Such columns are too large for a shared dictionary, so
+// each worker would otherwise hash and copy the strings.
 const minCombinedRows = 16 * mergedValues
 
 // combineStrings replaces the grouped string columns of a large build side, such as first and last
@@ -64,7 +64,9 @@ func firstEqualRows(cols []*column.Vector, n int) []uint32 {
 	equal := func(a, b int) bool {
 		return hashes[a] == hashes[b] && !slices.ContainsFunc(cols, func(v *column.Vector) bool { return !kernel.SameKey(v, a, v, b) })
 	}
-	slots := make([]uint32, 2<<bits.Len(uint(n))) // 1 + row, or 0 if empty
+	// slots is a linear-probing hash table. Each slot holds a row index plus one, or 0 if it is
+	// empty.
+	slots := make([]uint32, 2<<bits.Len(uint(n)))
 	mask := uint64(len(slots) - 1)
 	for i, h := range hashes {
 		at := h >> 32 & mask

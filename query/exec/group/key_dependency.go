@@ -18,7 +18,7 @@ const maxDependencyRows = 1 << 18
 // by one key, the first build row with that ID, which avoids hashing strings.
 func (s *buildRowKeys) findDependencies(j int, groupBy []plan.Expr) {
 	t := s.op.q.Leaf.Joins[j].Table
-	var cols []int // indexes into Leaf.Cols
+	var cols []int // GROUP BY columns from this build side, as indexes into Leaf.Cols
 	for _, e := range groupBy {
 		if c, ok := e.(*plan.ColRef); ok && int(s.op.q.Leaf.Cols[c.Index].Join) == j+1 && kernel.EqualImpliesIdentical(c.Typ) {
 			cols = append(cols, c.Index)
@@ -72,7 +72,9 @@ func sameAsFirst(v *column.Vector, first []uint32) bool {
 	return true
 }
 
-// classesOf returns the code of each build row, followed by the code for unmatched rows.
+// classesOf builds Key.classes. first[i] is the first build row in the same group as row i, and
+// that index plus one becomes the key code of row i. An extra last entry is the code for probe rows
+// without a match.
 func classesOf(first []uint32) []uint32 {
 	out := make([]uint32, len(first)+1)
 	for i, r := range first {

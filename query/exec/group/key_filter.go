@@ -9,7 +9,7 @@ import (
 // groups because of a LIMIT. It drops most rows of other groups before their remaining keys are
 // read.
 type keyFilter struct {
-	key  int // the key with the widest codes
+	key  int // index of the filtered GROUP BY key, the one whose codes have the most bits
 	bits []uint64
 	mask uint64
 	pos  []uint32
@@ -17,11 +17,11 @@ type keyFilter struct {
 	sub  scan.Chunk
 }
 
-// keyFilterBits is the minimum number of bits per group.
+// keyFilterBits is the minimum size of a keyFilter's Bloom filter, in bits per group.
 const keyFilterBits = 64
 
-// newKeyFilter builds a keyFilter from the groups of a table. It returns nil if every key is a
-// keyLazy.
+// newKeyFilter builds a Bloom filter over one key of the sink's existing groups. It returns nil if
+// all keys use the keyLazy encoding, which the filter does not support.
 func (s *Sink) newKeyFilter() *keyFilter {
 	f := &keyFilter{key: -1}
 	for k, kr := range s.table.keys {

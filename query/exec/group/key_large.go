@@ -29,7 +29,8 @@ func (p *tablePlan) planLarge(rows, workers float64, force bool) {
 	}
 }
 
-// maxDirectBits bounds the packed keys that index an array, which then takes at most 1 MiB.
+// maxDirectBits is the maximum width of a bit-packed group key that is used as an array index
+// instead of being hashed. It limits the array to 1 MiB.
 const maxDirectBits = 18
 
 // planDirect replaces hashing with an array if the packed keys are short, as they are for time

@@ -97,8 +97,9 @@ func (k *Key) planNumber(q *input) bool {
 	return true
 }
 
-// keyBounds is like bounds, but also handles time buckets such as date_trunc('hour', ts). A bounded
-// bucket needs no NULL bit and usually shares a word with the other keys.
+// keyBounds returns the minimum and maximum of expression i, an integer column or a time bucket
+// such as date_trunc('hour', ts). With a known range, the key needs no separate NULL bit and
+// usually fits in one 64-bit word together with the other group keys.
 func (q *input) keyBounds(i int) (lo, hi int64, ok bool) {
 	x := q.Exprs[i]
 	if lo, hi, ok = q.bounds(i); ok || x.IsColumn() {
@@ -131,7 +132,8 @@ func (q *input) columnBounds(i int) ([2]int64, bool) {
 		if sp.None {
 			continue
 		}
-		// Pre-aggregated segments and timestamp indexes compute the key from other columns.
+		// Give up if this segment reads the key from pre-aggregated records or a timestamp index
+		// rather than computing it from the original column.
 		if sp.Stored != nil || sp.Exprs[i].Mode == scan.ModeColumn || sp.Computed(i) != x {
 			return ends, false
 		}
@@ -310,7 +312,8 @@ func (r numberRange) appendNumber(dst *column.Vector, code uint64) {
 	dst.Append(x)
 }
 
-// decode returns the number that a nonzero code stands for.
+// decode converts a group key code back to the original number. code must not be 0, which stands
+// for NULL.
 func (r numberRange) decode(code uint64) int64 {
 	return r.least + int64((code-1)*max(r.step, 1))
 }

@@ -12,7 +12,7 @@ import (
 // The codes of a group's keys are bit-packed into as few 64-bit words as possible, which keeps
 // tables and buffered rows small. Dense tables use the slot index instead.
 
-// field is the position of a code in a packed key.
+// field is the bit range that one GROUP BY key's code or NULL bit occupies in a packed key.
 type field struct {
 	word  int
 	shift uint
@@ -98,7 +98,8 @@ func (t *groupTable) packKeys(n int) []uint64 {
 	return rows
 }
 
-// mark sets the NULL bit f in the packed keys of the rows for which kr read a NULL.
+// mark sets the one-bit field f in the packed key of each row whose value in kr is NULL. rows holds
+// the packed keys, of width words each.
 func (f field) mark(rows []uint64, width int, kr *keyReader) {
 	if f.shift == 0 {
 		for at := f.word; at < len(rows); at += width {

@@ -13,15 +13,17 @@ import (
 // keyReader reads one GROUP BY key for one worker and encodes it as integer codes, one chunk at a
 // time.
 type keyReader struct {
-	k    *Key
-	r    *scan.Reader
-	dict *domain.Dict // global dictionary, or the group table's own for keyLazy
+	k *Key
+	r *scan.Reader
+	// dict maps the key's values to codes. For keyLazy it is private to one group table; otherwise
+	// all workers share it.
+	dict *domain.Dict
 	// table maps the current segment's dictionary IDs to codes. For keyLazy it is filled on demand,
 	// and IDs not yet seen map to domain.UnsetCode.
 	table  []uint32
-	ascend bool // true if each code is its dictionary ID plus one
+	ascend bool // table[id] is always id+1, so the lookup can be skipped
 	codes  []uint64
-	nulls  column.Bitmap // keyWord: NULL rows of the chunk, nil for none
+	nulls  column.Bitmap // NULL rows of the chunk, or nil; only for keyWord, which has no NULL code
 	// caseKey is a fast path for a key that is a CASE expression. useCase is true if it applies to
 	// the current segment.
 	caseKey *caseKey
@@ -34,7 +36,8 @@ func newKeyReader(k *Key, r *scan.Reader) *keyReader {
 	return kr
 }
 
-// resetCodes clears the dictionary of a lazy key.
+// resetCodes discards the codes that a keyLazy key has assigned during the scan. It does nothing
+// for other encodings, whose codes are fixed.
 func (kr *keyReader) resetCodes() {
 	if kr.k.kind != keyLazy {
 		return
@@ -103,8 +106,8 @@ func (kr *keyReader) isConst() bool {
 	return s.Mode == scan.ModeConst || s.Mode == scan.ModeColumn && kr.r.Segment.Cols[s.Col].Const != nil
 }
 
-// buffer returns the code buffer for n rows. It is allocated lazily because dense tables do not use
-// it.
+// buffer returns scratch space for the key codes of n rows. It is allocated on first use, because
+// dense group tables compute slots directly from dictionary IDs and never need it.
 func (kr *keyReader) buffer(n int) []uint64 {
 	if kr.codes == nil {
 		kr.codes = kr.r.Buf.Uint64s(scan.ChunkRows)
@@ -187,7 +190,8 @@ func (kr *keyReader) readLazy(c *scan.Chunk, codes []uint64) error {
 	return nil
 }
 
-// fill looks up the code of a dictionary id at its first appearance.
+// fill computes the key code for an ID of the segment's dictionary that has not been seen before,
+// and caches it in kr.table.
 func (kr *keyReader) fill(id uint32) uint32 {
 	v := kr.r.Segment.DictValues(kr.k.Expr)
 	code := uint32(0)

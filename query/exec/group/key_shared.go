@@ -46,8 +46,9 @@ func (k *Key) computed(q *input) bool {
 	return !slices.ContainsFunc(q.segs, func(sp *filter.Filter) bool { return !sp.None && sp.Exprs[k.Expr].Mode != scan.ModeDict })
 }
 
-// shareDomain uses the cached global dictionary, extending it if build is set. It reports whether
-// one is available.
+// shareDomain encodes the key with the column's cross-segment dictionary, which is cached across
+// queries. If build is set, the dictionary is extended as needed. It returns false if no such
+// dictionary is available.
 func (k *Key) shareDomain(q *input, build bool) bool {
 	dict, tables := q.domain(k.Expr, build)
 	if dict == nil {
@@ -113,8 +114,9 @@ func DictionarySources(segs []*filter.Filter, i int) (domain.Key, []domain.Sourc
 	return key, dicts
 }
 
-// ordered reports whether expression i reads a single sorted string dictionary, whose IDs can serve
-// as codes.
+// ordered reports whether only one segment can have matching rows, and expression i is a string
+// column with a sorted dictionary in it. The dictionary IDs can then serve directly as group key
+// codes.
 func (q *input) ordered(i int) bool {
 	var only *scan.Column
 	for _, sp := range q.segs {
@@ -161,9 +163,10 @@ func distinctValues(sp *scan.Segment, i int) bool {
 	return false
 }
 
-// codes returns the global code of each value of v, followed by the code of NULL. Computed values
-// already end with the result for NULL, so they do not use that last entry. codes returns nil if
-// the number of distinct values exceeds the given limit.
+// codes adds the values of v to the key's cross-segment dictionary and returns their codes,
+// followed by the code of NULL. That last entry is unused if v holds the results of an expression,
+// which already end with the result for NULL. codes returns nil if the dictionary grows beyond the
+// given number of values.
 func (k *Key) codes(v *column.Vector, most int) []uint32 {
 	n := v.N
 	if v.Const {

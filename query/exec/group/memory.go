@@ -151,7 +151,8 @@ func halfFull(keys, size int) int64 {
 	return int64(grown)
 }
 
-// pushGrowth returns an upper bound on the number of elements that push allocates.
+// pushGrowth bounds the number of elements that push allocates to append more elements to a slice
+// of the given length and capacity.
 func pushGrowth(length, capacity, more int) int64 {
 	if length+more <= capacity {
 		return 0
@@ -173,7 +174,8 @@ func (op *Operator) planBytes() int64 {
 	return n
 }
 
-// planBytes returns the initial memory of a collector.
+// planBytes returns the bytes that a codeCollector allocates up front for its bitmap of (group,
+// code) pairs, or 0 if the bitmap's size is unknown or too large.
 func (s *codeSpace) planBytes(p *tablePlan) int64 {
 	if p.kind == tableSingle {
 		return int64(s.size) / 8
@@ -217,7 +219,8 @@ func (s *Sink) resultBytes(a *aggState) int64 {
 	return n
 }
 
-// keyBytes estimates the size of decoded key i and the group indexes.
+// keyBytes estimates the memory needed to output GROUP BY key i: a decoded value and a 4-byte index
+// for each group.
 func (s *Sink) keyBytes(i int) int64 {
 	k := s.table.keys[i]
 	n := (kernel.ValueBytes(s.op.Keys[i].Type) + 4) * int64(s.table.n)

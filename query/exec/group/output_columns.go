@@ -16,7 +16,7 @@ import (
 type Column struct {
 	typ  schema.Type
 	Key  int       // index of the key, or -1 for a column derived from the keys
-	expr plan.Expr // computes a derived column from the leaf's columns
+	expr plan.Expr // the GROUP BY expression; evaluated per group if Key is -1
 	cols []int     // leaf columns that expr reads, in ascending order
 }
 
@@ -35,7 +35,8 @@ func (op *Operator) splitKeys(groupBy []plan.Expr) {
 		out := Column{typ: e.Type(), Key: -1, expr: e, cols: scan.ColumnsOf(e)}
 		c, isCol := e.(*plan.ColRef)
 		switch {
-		case isCol && op.sides.has(c.Index): // looked up later in the group's matching build row
+		case isCol && op.sides.has(c.Index):
+			// The column needs no key. Its value is read later from the group's matching build row.
 		case isCol && kernel.EqualImpliesIdentical(c.Typ):
 			out.Key = op.keyOf[c.Index]
 		case slices.ContainsFunc(out.cols, func(c int) bool { return !op.hasColumn(c) }) || len(out.cols) == 0:

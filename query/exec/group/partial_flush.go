@@ -51,8 +51,9 @@ func (s *Sink) outgrowsQuota(rows int) bool {
 	case quota == 0 || held < quota/16:
 		return false
 	case s.partitioner != nil:
-		// Partitions grow in small steps, so growth needs no prediction. However, a flush must
-		// first aggregate the buffered rows, so leave half of the quota for that.
+		// With radix partitioning, memory grows one small partition at a time, so checking the
+		// current usage suffices. A flush must first aggregate the buffered rows, so leave half of
+		// the quota for that.
 		return held > quota/2 && held-s.partitioner.bufferedBytes() > quota/8
 	}
 	need := held + s.table.growth(rows) + s.growth(rows)

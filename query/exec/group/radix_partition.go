@@ -6,7 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// The top partitionBits of the key hash select one of numPartitions partitions.
+// A row's radix partition is given by the highest partitionBits bits of the hash of its group key.
 const (
 	numPartitions = 1 << partitionBits
 	partitionBits = 6
@@ -38,17 +38,18 @@ type partitioner struct {
 	// expected estimates the buffered rows per partition.
 	expected int
 	cols     []bufferedColumn
-	// lazy lists the keyLazy keys. Their codes are local to one table, so their values are buffered
+	// lazy lists the GROUP BY keys with the keyLazy encoding. Their codes are valid only in one
+	// group table, and each partition has its own table, so the original values are buffered
 	// instead, in cols[values:].
 	lazy     []int
 	values   int
-	use      []aggColumns // indexed by aggregate
-	filtered []*aggState  // aggregates with computed arguments and a FILTER
+	use      []aggColumns // for each aggregate, the entries of cols that it reads
+	filtered []*aggState  // aggregates whose arguments are evaluated only on rows that pass FILTER
 
 	hashes []uint64
 	order  []uint32 // chunk rows in partition order
 	starts [numPartitions + 1]uint32
-	spread [numPartitions]uint32 // scratch
+	spread [numPartitions]uint32 // counting sort scratch: row counts, then write positions
 }
 
 // bufferedColumn is an expression whose values are buffered with each row.
@@ -67,11 +68,12 @@ type aggColumns struct {
 	filter int
 }
 
-// partition holds the groups of one hash range and n buffered rows.
+// partition is one radix partition of a worker: its aggregated groups, and n buffered rows that
+// have not been aggregated yet.
 type partition struct {
-	sink  *Sink // nil until there is a group
+	sink  *Sink // groups aggregated so far; nil until the first one
 	n     int
-	words []uint64 // packed keys, excluding keys buffered by value
+	words []uint64 // packed group keys of the buffered rows; keyLazy values are in cols instead
 	cols  []column.Vector
 }
 
@@ -165,7 +167,8 @@ func (op *Operator) bufferBudget() int64 {
 	return budget / int64(op.q.maxWorkers())
 }
 
-// column returns the index of c, reusing an identical column.
+// column adds c to the buffered columns, unless an identical column exists, and returns its index
+// in d.cols.
 func (d *partitioner) column(c bufferedColumn) int {
 	for i := range d.cols {
 		if o := &d.cols[i]; o.expr == c.expr && o.scaled == c.scaled && o.of == c.of {

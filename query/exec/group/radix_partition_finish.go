@@ -83,7 +83,9 @@ func (w *partitionWorker) gather(sinks []*Sink, i int) (*Sink, error) {
 		s.partitioner.parts[i] = partition{}
 		if p.sink != nil {
 			p.sink.parent = nil
-			if base.table.n == 0 && p.sink.table.n > rows/2 { // adopt a large table instead of copying it
+			if base.table.n == 0 && p.sink.table.n > rows/2 {
+				// base is still empty and this worker's table is large, so merge into that table
+				// instead of copying it.
 				p.sink.mem = &w.mem
 				p.sink.table.borrow(w.sink.table)
 				base = p.sink
@@ -120,7 +122,8 @@ func (w *partitionWorker) empty() *Sink {
 	return s
 }
 
-// reset resets the accumulators if all of them support it.
+// reset clears the sink's accumulators for reuse and reports whether it succeeded. Every aggregate
+// must have an accumulator that implements accum.Resetter.
 func (s *Sink) reset() bool {
 	for _, a := range s.aggs {
 		if _, ok := a.acc.(accum.Resetter); !ok {

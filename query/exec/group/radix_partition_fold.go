@@ -6,7 +6,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// open returns a sink for one partition.
+// open creates a sink with an empty group table and new accumulators, to aggregate one radix
+// partition.
 func (d *partitioner) open() *Sink {
 	s := &Sink{op: d.s.op, r: d.s.r, parent: d.s, table: d.s.table.cloneEmpty()}
 	for i := range d.s.op.Calls {
@@ -15,9 +16,9 @@ func (d *partitioner) open() *Sink {
 	return s
 }
 
-// foldAll aggregates the buffered rows of all partitions. Groups can take several times the memory
-// of their rows, so a worker that nears its quota flushes instead, which frees each partition after
-// aggregating it.
+// foldAll aggregates the buffered rows of all radix partitions. The resulting groups can take
+// several times the memory of the rows. A worker near its memory quota therefore calls flush
+// instead, which emits and frees each partition after aggregating it.
 func (d *partitioner) foldAll() error {
 	quota := d.s.op.workerQuota()
 	for i := range d.parts {
@@ -69,8 +70,9 @@ func (d *partitioner) foldInto(s *Sink, p *partition) error {
 	return nil
 }
 
-// findBuffered returns the groups of up to one chunk of buffered rows, given their packed keys and
-// the values of their lazy keys.
+// findBuffered finds or creates the group of each buffered row, for at most one chunk of rows.
+// words holds their packed keys. values holds the values of the keyLazy keys, which are encoded
+// here with the sink's own dictionaries.
 func (s *Sink) findBuffered(d *partitioner, words []uint64, values []*column.Vector) ([]uint32, error) {
 	t := s.table
 	n := len(words) / t.p.width
@@ -125,8 +127,8 @@ func (d *partitioner) takeGroups() error {
 		words := t.words[from*t.p.width : (from+n)*t.p.width]
 		for i, k := range d.lazy {
 			d.cols[d.values+i].vec = t.keyValues(k, groupRange(from, from+n))
-			// The codes of lazily encoded keys are local to this table, so they must not affect the
-			// partition.
+			// A group must hash to the same partition in every worker, but keyLazy codes differ
+			// between tables. Zero them before hashing.
 			t.p.fields[k].clear(words, t.p.width)
 		}
 		d.sort(words, n)
@@ -144,7 +146,8 @@ func (d *partitioner) takeGroups() error {
 	return s.updateMemory()
 }
 
-// mergeGroups merges the states of the given rows into p.
+// mergeGroups merges already aggregated groups into partition p. rows selects the groups from
+// words, their packed keys, and states, their aggregate states.
 func (d *partitioner) mergeGroups(p *partition, words []uint64, rows []uint32, states [][]*column.Vector) error {
 	if len(rows) == 0 {
 		return nil
@@ -164,7 +167,8 @@ func (d *partitioner) mergeGroups(p *partition, words []uint64, rows []uint32, s
 	return nil
 }
 
-// lazyValues returns the current chunk's values of the keys that are buffered by value.
+// lazyValues returns the current chunk's values for each GROUP BY key in d.lazy. These keys are
+// buffered as values rather than as codes.
 func (d *partitioner) lazyValues() []*column.Vector {
 	out := make([]*column.Vector, len(d.lazy))
 	for i := range out {

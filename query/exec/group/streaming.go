@@ -22,7 +22,8 @@ func (op *Operator) SpanRows() (expr, rows int) {
 	expr = -1
 	for _, k := range op.Keys {
 		if k.kind == keyLazy {
-			// The key's dictionary would have to be rebuilt for each key range.
+			// A keyLazy dictionary belongs to the group table, which streaming resets after each
+			// key range, so it would have to be rebuilt every time.
 			return 0, 0
 		}
 		if expr < 0 && k.side == 0 && op.q.sorted(k.Expr) {

@@ -16,10 +16,10 @@ import (
 // use.
 type topNThreshold struct {
 	limit int
-	last  atomic.Uint64 // groups with a greater key are dropped
+	last  atomic.Uint64 // the threshold: groups with a greater sort key are dropped
 
 	mu         sync.Mutex
-	first      []uint64 // smallest sort keys so far, in ascending order
+	first      []uint64 // the N best (smallest) sort keys so far, in ascending order
 	byEncoding map[kernel.PrefixEncoding]*topNThreshold
 }
 
@@ -36,8 +36,9 @@ func newTopNThreshold(want *plan.GroupPushdown) *topNThreshold {
 	return f
 }
 
-// forEncoding returns the threshold for prefixes in the given encoding, or nil if f is nil. Prefixes
-// in different encodings are not comparable, and the scale of avg, for example, varies by group.
+// forEncoding returns a separate threshold for the 64-bit sort key prefixes with encoding enc, or
+// nil if f is nil. Prefixes are comparable only within one encoding, and one query can have
+// several, for example because the decimal scale of avg varies by group.
 func (f *topNThreshold) forEncoding(enc kernel.PrefixEncoding) *topNThreshold {
 	if f == nil {
 		return nil
@@ -53,7 +54,8 @@ func (f *topNThreshold) forEncoding(enc kernel.PrefixEncoding) *topNThreshold {
 	return t
 }
 
-// filter retains, in place, the groups below the threshold, and ties if equal is set.
+// filter drops, in place, the groups that cannot be in the top N. rows holds group indexes and
+// numbers their 64-bit sort keys. Groups that tie with the threshold are kept only if equal is set.
 func (f *topNThreshold) filter(rows []uint32, numbers []uint64, equal bool) ([]uint32, []uint64) {
 	if f == nil {
 		return rows, numbers

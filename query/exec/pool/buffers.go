@@ -10,8 +10,8 @@ import (
 // BufferPool recycles buffers across queries in power-of-two size classes. It is safe for
 // concurrent use.
 type BufferPool struct {
-	words [32]sync.Pool // of *[]uint64
-	ids   [32]sync.Pool // of *[]uint32
+	words [32]sync.Pool // *[]uint64 buffers, indexed by size class
+	ids   [32]sync.Pool // *[]uint32 buffers, indexed by size class
 }
 
 // Buffers tracks the buffers that one leaf has borrowed. Emitted data must not alias them. The zero

@@ -26,11 +26,13 @@ const MinReserve = 64 << 10
 type Share struct {
 	m    *Memory
 	last int64
-	// taken is the amount charged to the account. It can be less than last after a failure.
+	// taken is the number of bytes reserved in m.Account. It can be less than last, the most
+	// recently reported usage, after Set has failed.
 	taken int64
 }
 
-// Share returns an empty reservation.
+// Share returns a handle through which one worker reports its memory usage to m, starting at zero
+// bytes.
 func (m *Memory) Share() Share { return Share{m: m} }
 
 // Used returns the total bytes in use.

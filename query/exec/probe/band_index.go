@@ -35,26 +35,31 @@ const (
 // 60". They restrict which build rows with the same key can match. A bandIndex finds a superset of
 // those rows by binary search, and the residual predicate is still evaluated on each of them.
 type band struct {
-	// The predicate implies lower.build >= lower.probe and upper.build <= upper.probe. One of the two
-	// may be nil.
+	// lower and upper bound a build-side expression from below and above: every matching pair of
+	// rows satisfies lower.build >= lower.probe and upper.build <= upper.probe. One of the two may
+	// be nil.
 	lower, upper *bandBound
 
 	once  sync.Once
-	index *bandIndex // nil if building it failed
+	index *bandIndex // built on first use; stays nil if that fails
 }
 
 // bandBound holds the operands of an inequality.
 type bandBound struct {
 	build plan.Expr // evaluated on the build rows
-	probe int       // index into Task.Exprs
+	probe int       // probe-side operand, as an index into Task.Exprs
 }
 
-// bandIndex lists the build rows by key, and within a key by one of the bounded expressions.
+// bandIndex finds the candidate build rows of a band join by binary search. It groups the build
+// rows by join key, and sorts each group by band.upper.build, or by band.lower.build if there is no
+// upper bound.
 type bandIndex struct {
-	rows  []uint32
-	spans [][2]uint32 // a key's range in rows, indexed by its first build row
-	// upper holds the values of band.upper.build, and reach the running maximum of band.lower.build.
-	// Both are parallel to rows and ascend within a key.
+	rows []uint32
+	// spans[r] is the range [from, to) of rows that holds the join key whose first build row is r.
+	spans [][2]uint32
+	// upper[i] is the value of band.upper.build for rows[i]. reach[i] is the maximum of
+	// band.lower.build over the rows of the same join key up to rows[i]. Both ascend within a join
+	// key, so a binary search finds each end of the candidate range.
 	upper, reach []int64
 }
 

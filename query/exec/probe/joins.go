@@ -21,7 +21,7 @@ type step struct {
 	*plan.LeafJoin
 	keys     []int // probe keys, as indexes into Task.Exprs
 	residual int   // residual predicate in Task.Exprs, or -1
-	band     *band // nil if the residual predicate has no usable inequality
+	band     *band // inequalities of the residual predicate that an index can serve, or nil
 	none     uint32
 	// repeats is true if this join or an earlier one can output a table row more than once.
 	repeats bool

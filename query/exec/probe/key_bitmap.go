@@ -45,7 +45,7 @@ func (st *step) keyBitmaps(sp *scan.Segment) []scan.IntSet {
 	return s.sets
 }
 
-// setNumbers sets the bits of a column's values.
+// setNumbers adds the non-NULL integers of v to set.
 func setNumbers(v *column.Vector, set *scan.IntSet) {
 	n := v.N
 	if v.Const {
@@ -106,7 +106,9 @@ func (st *step) bitmapIDFilter(sp *scan.Segment, k, at int) *scan.RuntimeFilter 
 	return &scan.RuntimeFilter{Col: at, IDs: ids}
 }
 
-// filterSuffices reports whether an exact runtime filter fully implements the join.
+// filterSuffices reports whether filtering the scan by the exact set of build keys yields the
+// join's result, so that the hash table need not be probed. That requires a semi join on a single
+// key.
 func (st *step) filterSuffices() bool {
 	return st.Kind == plan.JoinSemi && st.resolvable() && len(st.Keys) == 1
 }
@@ -143,8 +145,9 @@ func sampleSelectivity(s *scan.IntSet, sp *scan.Segment, col int) (float64, erro
 // table with every dictionary value before the scan.
 const largeDictionary = 1 << 12
 
-// resolveLarge replaces the probe stage of a join on a large integer dictionary, using the key
-// bitmap as a runtime filter. It returns false if that is not possible.
+// resolveLarge avoids the probe stage for a join whose probe key has a large integer dictionary. It
+// returns a runtime filter that drops unmatched rows using a bitmap of the build keys, or nil if
+// all rows match. It returns false if the join does not qualify.
 func (st *step) resolveLarge(sp *scan.Segment, i int, known DocsLookup) (*scan.RuntimeFilter, bool) {
 	if len(st.Keys) != 1 || !st.needsMatch() || !st.resolvable() || st.feedsLaterJoin {
 		return nil, false

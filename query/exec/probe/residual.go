@@ -19,7 +19,7 @@ type pairs struct {
 	next uint32
 	hit  bool
 
-	evaluated    int     // number of pairs so far
+	evaluated    int     // running total of pairs on which the residual predicate was evaluated
 	lower, upper []int64 // probe-side operands of the inequalities, by probe row
 }
 
@@ -101,7 +101,9 @@ func (p *Run) evalResidual(st *stage, c *scan.Chunk) error {
 		}
 		x.hit = true
 	}
-	return p.emitUnmatched(st, c, x.pos[n-1]) // the last row may have more pairs
+	// Stop before the last probe row, because the next batch of pairs may still contain a match for
+	// it.
+	return p.emitUnmatched(st, c, x.pos[n-1])
 }
 
 // emitUnmatched finishes the probe rows below the given index. For left and anti joins, it outputs

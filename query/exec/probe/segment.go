@@ -20,11 +20,15 @@ import (
 
 // Segment is the join plan for one segment. It is read-only.
 type Segment struct {
-	// first maps, per step, dictionary IDs to their first matching build row, followed by None for
-	// NULL. It is nil for steps that probe per row.
-	first    [][]uint32
-	resolved []bool // per step: a runtime filter or JoinIndex replaces the probe
-	all      bool   // no join needs a probe, and there is no post-join filter
+	// first[i][id] is the first build row of join i that matches dictionary ID id. An extra last
+	// entry holds join.None for NULL. first[i] is nil if join i probes its hash table for each row.
+	first [][]uint32
+	// resolved[i] is true if join i needs no per-row hash table probe, because a runtime filter or
+	// JoinIndex does its work.
+	resolved []bool
+	// all is true if every join is resolved and there is no post-join filter, so that rows bypass
+	// the join pipeline.
+	all bool
 }
 
 // Resolved reports whether filtered rows can bypass the join pipeline.
@@ -116,7 +120,8 @@ func (st *step) ownColumn(sp *scan.Segment, k int) int {
 // per row. That is not possible for NOT IN, which must distinguish NULL from unmatched values.
 func (st *step) byValue() bool { return len(st.Keys) == 1 && !st.NullAware }
 
-// resolvable reports whether the key alone decides a match and no row is duplicated.
+// resolvable reports whether a runtime filter or JoinIndex could replace the per-row probe. The
+// join key alone must decide a match, and each probe row must yield at most one output row.
 func (st *step) resolvable() bool {
 	return st.Residual == nil && (!st.HasColumns() || st.Table.Unique()) && (!st.NullAware || !st.Table.HasNull())
 }
@@ -190,8 +195,9 @@ func probeValues(t *join.Table, vals *segment.Values, out []uint32) {
 // needsMatch reports whether the join drops unmatched rows.
 func (st *step) needsMatch() bool { return st.Kind == plan.JoinInner || st.Kind == plan.JoinSemi }
 
-// resolve replaces the join with a join index and the returned filter, which is nil if all rows
-// pass.
+// resolve implements join i without per-row probes. first holds the build row for each dictionary
+// ID of column sp.Cols[at], and becomes the JoinIndex through which build columns are read. The
+// returned filter removes the rows that the join would drop; it is nil if all rows pass.
 func (st *step) resolve(sp *scan.Segment, i, at int, first []uint32) *scan.RuntimeFilter {
 	if st.HasColumns() {
 		sp.JoinIndexes[i] = scan.JoinIndex{Col: at, Rows: first}
@@ -263,8 +269,9 @@ func (st *step) compositeKeyFilter(sp *scan.Segment, k int, have []scan.RuntimeF
 	return st.idFilter(sp, at, first, maxFilterSelectivity), nil
 }
 
-// manyRows is the number of build rows per dictionary value above which a hash table of one key
-// column costs more than its filter is likely to save.
+// manyRows limits the ratio of build rows to probe-side dictionary values for compositeKeyFilter.
+// Above it, building an extra hash table on one column of the join key costs more than the
+// resulting runtime filter is likely to save.
 const manyRows = 8
 
 // rangeFilter returns a min/max filter for raw integer key k, or nil if the segment is entirely
@@ -285,25 +292,30 @@ func (st *step) rangeFilter(sp *scan.Segment, k int) *scan.RuntimeFilter {
 	return &scan.RuntimeFilter{Col: at, Lo: lo, Hi: hi}
 }
 
-// buildSummary holds structures derived lazily from a build side and shared by all segments. first
-// maps the rows of an earlier build side to their first match in this one.
+// buildSummary holds lookup structures that are derived lazily from a join's build side and shared
+// by all segments. If the probe key is a column of an earlier join's build side, the field first
+// maps each row of that side to its first match in this join.
 type buildSummary struct {
 	once  sync.Once
 	first []uint32
-	// keys holds one hash table per key column, for compositeKeyFilter.
+	// byKey guards the lazy construction of keys, which holds a separate hash table for each column
+	// of a multi-column join key. compositeKeyFilter derives runtime filters from them.
 	byKey sync.Once
 	keys  []*join.Table
 	err   error
-	// values holds the sorted distinct values per key column, for sortedFilter.
+	// sorting guards the lazy construction of values, which holds the sorted distinct values of
+	// each join key column, for sortedFilter.
 	sorting sync.Once
 	values  [][]int64
-	// sets holds the result of keyBitmaps.
+	// numbering guards the lazy construction of sets, which holds a bitmap of the integer values of
+	// each join key column (see keyBitmaps).
 	numbering sync.Once
 	sets      []scan.IntSet
 }
 
-// byBuildRow maps the rows of an earlier build side to their first match. It returns nil if the key
-// is not a build column or that build side is larger than the segment.
+// byBuildRow precomputes a join whose probe key is a column of an earlier join's build side. For
+// each row of that side, it returns the first matching build row of this join. It returns nil for
+// other keys, or if that side has more rows than the segment.
 func (st *step) byBuildRow(sp *scan.Segment) []uint32 {
 	c, ok := st.Keys[0].(*plan.ColRef)
 	if !ok || !st.byValue() || !sp.Cols[c.Index].IsBuildSide() || sp.Cols[c.Index].Values.N > int(sp.Docs) {
@@ -313,7 +325,7 @@ func (st *step) byBuildRow(sp *scan.Segment) []uint32 {
 	return st.side.first
 }
 
-// openStages switches a worker's stages to s.
+// openStages configures each of the worker's join stages from s, the join plan of the next segment.
 func (p *Run) openStages(s *Segment) {
 	for i := range p.joins.steps {
 		st := &p.stages[i]

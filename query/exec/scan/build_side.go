@@ -83,8 +83,9 @@ func (r *ColumnReader) missing(c *Chunk) column.Bitmap {
 	return out
 }
 
-// sidePlan returns one ExprPlan for all segments if x is precomputed on a build-side column,
-// because the build rows are the same for all segments. Otherwise it returns s.
+// sidePlan returns a plan shared by all segments if x is evaluated once per row of a join's build
+// side, because those results do not depend on the segment. Otherwise it returns the per-segment
+// plan s.
 func (x *Expr) sidePlan(sp *Segment, s *ExprPlan) *ExprPlan {
 	if s.Mode != ModeDict || !sp.Cols[s.Col].IsBuildSide() {
 		return s

@@ -24,7 +24,7 @@ type Chunk struct {
 	at    int
 	// gen is a generation number that invalidates the readers' cached vectors.
 	gen uint64
-	r   *Reader // the reader that started the chunk
+	r   *Reader // set by Reader.Next; looks up build rows through a JoinIndex
 }
 
 // First returns the first n rows and leaves the others in c.
@@ -53,7 +53,8 @@ func (c *Chunk) BuildRows(join int) []uint32 {
 func (c *Chunk) AppendBuildRows(dst []uint32, i int) []uint32 {
 	for _, s := range c.sides {
 		if s == nil {
-			// The join has no output columns, or its build rows are looked up through a JoinIndex.
+			// Append a placeholder. The chunk stores no build rows for a join that has no output
+			// columns, or whose build rows are looked up through a JoinIndex.
 			dst = append(dst, 0)
 			continue
 		}

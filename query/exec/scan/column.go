@@ -20,11 +20,11 @@ import (
 // was written, its dictionary is cast once, or its raw values are cast on each read.
 type Column struct {
 	Type       schema.Type
-	Source     segment.Column // nil for constants and _seq
+	Source     segment.Column // the stored data; nil for constant columns and _seq
 	Const      *column.Vector // the value of a constant column
-	first      int64          // offset added to the stored sequence number or document ID
+	first      int64          // added to the value in seqs, or to the document ID, to get _seq or _row
 	Seq        bool           // the column is _seq or _row; see openSeq
-	seqs       segment.Column // stored _seq column if the rows were reordered, else nil
+	seqs       segment.Column // stored row sequence numbers; nil unless the rows were reordered
 	Cast       bool           // values must be cast from StoredType
 	StoredType schema.Type    // type of the column in this segment
 	Meta       *segment.ColumnMeta
@@ -44,7 +44,7 @@ type Column struct {
 	assembled segment.JSONReader
 
 	once  sync.Once
-	nulls column.Bitmap // dense, nil without NULLs; built by NullBits
+	nulls column.Bitmap // one bit per document, set for NULL; built by NullBits, nil without NULLs
 }
 
 // The pseudo columns that a leaf can read.

@@ -16,7 +16,8 @@ import (
 // on one column of a small build side, as in v > mean * 1.5, is evaluated once per build row.
 type splitExpr struct {
 	parts []*Expr
-	// rest reads the leaf columns cols, and the result of parts[i] as column firstPart + i.
+	// rest is the expression that remains after parts are extracted. It reads the original columns
+	// listed in cols, and refers to the result of parts[i] as column firstPart + i.
 	rest      plan.Expr
 	cols      []int
 	firstPart int
@@ -141,8 +142,9 @@ func (r *Reader) partsReady(x *exprReader) bool {
 	return x.s.parts != nil
 }
 
-// prepareSplit is like prepare, but reads the precomputed results of the extracted subexpressions.
-// partsReady must have returned true.
+// prepareSplit returns the compiled remainder of a splitExpr and its input batch for c. The batch
+// includes the results of the extracted subexpressions, looked up by dictionary ID. partsReady must
+// have returned true.
 func (r *Reader) prepareSplit(x *exprReader, c *Chunk) (*eval.Program, *column.Batch, error) {
 	s := x.s.split
 	if x.split == nil || x.split.expr != s {

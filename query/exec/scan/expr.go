@@ -17,7 +17,8 @@ import (
 type Expr struct {
 	Expr plan.Expr
 	Cols []int // referenced columns, in ascending order
-	// col is the column index if Expr is a plain column reference, and -1 otherwise.
+	// col is the index of the referenced column if the expression is just a column reference, and
+	// -1 if it computes a value.
 	col      int
 	Volatile bool
 	side     atomic.Pointer[ExprPlan]
@@ -26,7 +27,7 @@ type Expr struct {
 	split     *splitExpr // Expr with its single-column subexpressions extracted, or nil
 }
 
-// NewExpr prepares an expression.
+// NewExpr wraps e and records which columns it reads and whether it is volatile.
 func NewExpr(e plan.Expr) *Expr {
 	if ref, ok := e.(*plan.ColRef); ok {
 		return &Expr{Expr: e, col: ref.Index, Cols: []int{ref.Index}}
@@ -42,7 +43,7 @@ type Mode uint8
 
 // The modes of an expression.
 const (
-	ModeEval   Mode = iota // evaluated per row
+	ModeEval   Mode = iota // the expression is evaluated for each row
 	ModeColumn             // a bare column reference
 	ModeDict               // reads one dictionary column; evaluated once per dictionary value
 	ModeConst              // the same for all rows of the segment
@@ -54,9 +55,9 @@ type ExprPlan struct {
 	Col  int // input column for ModeColumn and ModeDict
 	// x is the expression rewritten for this segment, or nil.
 	x *Expr
-	// split, if not nil, is the expression with its single-column subexpressions extracted, so that
-	// they can be evaluated per dictionary value (ModeEval only). It can differ between segments,
-	// like x. parts holds the plans of those subexpressions.
+	// split is set in ModeEval if some single-column subexpressions can be evaluated once per
+	// dictionary value (see splitExpr), and parts holds their plans. split is stored per segment
+	// because the rewritten expression x can differ between segments.
 	split *splitExpr
 	parts []*ExprPlan
 	// rewritten is true if x reads JSON sub-columns. The original columns may then not be open.
@@ -66,10 +67,12 @@ type ExprPlan struct {
 	// vals holds the result per dictionary ID followed by the result for NULL, or the single result
 	// for ModeConst. failed is set if evaluation raised an error; readers then evaluate per row,
 	// because the failing value may be filtered out.
-	vals       *column.Vector
-	shown      *segment.Values // vals wrapped as a segment.Values
-	failed     bool
-	scaledVals *column.Vector // vals as scaled integers if possible, else vals
+	vals   *column.Vector
+	shown  *segment.Values // vals in the form of dictionary values, returned by dictValues
+	failed bool
+	// scaledVals is vals with its numerics converted to scaled int64, or vals itself if they cannot
+	// be converted.
+	scaledVals *column.Vector
 }
 
 // choose selects the evaluation Mode of x in a segment, given the estimated number of rows to
@@ -104,7 +107,7 @@ func (x *Expr) prefersDict(values *segment.Values, rows float64) bool {
 	return float64(values.N) <= max(rows, 1024)
 }
 
-// AllConst reports whether the columns have one value in the segment.
+// AllConst reports whether each of the given columns is constant across the segment's rows.
 func (sp *Segment) AllConst(cols []int) bool {
 	for _, c := range cols {
 		if sp.Cols[c].Const == nil {
@@ -177,7 +180,7 @@ func (sp *Segment) evalDictReserved(ctx *fn.Context, e plan.Expr, col int) (*col
 		if now < held {
 			return nil
 		}
-		now += now / 4 // headroom, because append may reallocate
+		now += now / 4 // reserve 25% extra, because appending to dst may grow its capacity
 		if err := sp.Task.Mem.Reserve(now - held); err != nil {
 			return err
 		}

@@ -10,8 +10,9 @@ import (
 // probe stage.
 type JoinIndex struct {
 	Col int
-	// Rows holds the build row of each ID, with NULL last. For large dictionaries, Table is probed
-	// by value instead. If both are nil, chunks carry their build rows.
+	// Rows maps each dictionary ID of column Col to its matching build row, with an extra last
+	// entry for NULL. For large dictionaries, Table is probed by value instead. If both are nil,
+	// the join has no JoinIndex, and its probe stage stores the build rows in each Chunk.
 	Rows  []uint32
 	Table Finder
 }
@@ -25,7 +26,7 @@ type Finder interface {
 type buildRowReader struct {
 	gen  uint64
 	rows []uint32
-	key  [1]*column.Vector // reusable probe key for JoinIndex.Table
+	key  [1]*column.Vector // argument buffer for probing JoinIndex.Table without allocating
 }
 
 // hasJoinIndex reports whether the current segment has a JoinIndex for join.

@@ -19,7 +19,7 @@ type Reader struct {
 	Mem     *pool.Share // the worker's memory reservation, or nil
 	Segment *Segment
 	width   int            // number of columns
-	Cols    []ColumnReader // empty until a segment is opened
+	Cols    []ColumnReader // one reader per column; empty until a segment is opened
 	opened  bool
 	exprs   []exprReader
 	in      column.Batch
@@ -41,7 +41,8 @@ type exprReader struct {
 	gen uint64
 	vec *column.Vector
 	buf lookup
-	// number caches the result of Number for the chunk whose generation is numberGen.
+	// number caches the result of Reader.Number. It is valid while numberGen equals the current
+	// Chunk.gen.
 	number    *column.Vector
 	numberGen uint64
 	numberBuf lookup
@@ -93,7 +94,8 @@ func (r *Reader) makeCols() {
 	}
 }
 
-// OpenBare switches to sp without opening any columns.
+// OpenBare makes sp the current segment without opening its columns, for filters that read no
+// column values.
 func (r *Reader) OpenBare(sp *Segment) { r.Segment = sp }
 
 // Next makes c the current chunk, which invalidates the vectors cached for the previous chunk.

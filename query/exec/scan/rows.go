@@ -9,7 +9,7 @@ import (
 type Rows struct {
 	N     int
 	docs  []uint32
-	sides [][]uint32 // build rows by join; nil for joins without output columns
+	sides [][]uint32 // sides[j][i] is row i's build row in join j; nil for joins without output columns
 }
 
 // Init allocates capacity for ChunkRows rows. The argument sides is the number of leading joins
@@ -24,7 +24,8 @@ func (r *Rows) Init(t *Task, sides int) {
 	}
 }
 
-// InitPairs is like Init but always stores the last join's build rows, for its residual predicate.
+// InitPairs is like Init, but stores the build rows of the last join even if it has no output
+// columns, because its residual predicate reads them.
 func (r *Rows) InitPairs(t *Task, sides int) {
 	r.Init(t, sides)
 	if r.sides[sides-1] == nil {

@@ -22,18 +22,21 @@ type RuntimeFilter struct {
 	Lo, Hi int64
 	// Docs, if set, holds the matching documents.
 	Docs *roaring.Bitmap
-	// Keys, if set, holds the matching values. If IDs is also set, both describe the same rows.
+	// Keys, if set, holds the build side's integer join keys; a row passes if its value is one of
+	// them. If IDs is also set, both select the same rows.
 	Keys *IntSet
 	// CachedDocs, if set, is the cached bitmap of the documents that match Keys.
 	CachedDocs column.Bitmap
-	// Share is the selectivity of CachedDocs, or the estimate for Keys on a raw column.
+	// Share is the fraction of rows that pass. It is known for CachedDocs, and estimated for Keys
+	// on a column without a dictionary.
 	Share float64
 }
 
 // IntSet is a read-only bitmap set of integers.
 type IntSet struct {
 	Least int64
-	// Bit i of Bits represents Least + i. The last bit is never set.
+	// Bit i of Bits is set if the set contains Least + i. The last bit is a sentinel that is never
+	// set.
 	Bits column.Bitmap
 
 	hashing sync.Once

@@ -25,8 +25,8 @@ type Segment struct {
 	hasTruncs bool
 	// records is true if the documents are star-tree records, whose only columns are dimensions.
 	records     bool
-	Exprs       []*ExprPlan // parallel to Task.Exprs
-	JoinIndexes []JoinIndex // indexed by join; nil if there are none
+	Exprs       []*ExprPlan // how each of Task.Exprs is evaluated in this segment
+	JoinIndexes []JoinIndex // maps dictionary IDs to build rows for each join; nil without joins
 	// Stored has one entry per aggregate if the documents are pre-aggregated records, and is nil
 	// otherwise.
 	Stored []Stored

@@ -63,8 +63,8 @@ func (t *Task) SubColumns(seg segment.Segment) *subcolumn.Plan {
 	return t.subColumns[seg]
 }
 
-// LeafFor returns a leaf with the columns and the filter that apply to a segment. Its other fields
-// are undefined.
+// LeafFor returns the leaf plan as rewritten for the JSON sub-columns of seg, or t.Leaf if no
+// rewrite applies. Only the columns and the filter of the result are valid.
 func (t *Task) LeafFor(seg segment.Segment) *plan.Leaf {
 	if p := t.SubColumns(seg); p != nil {
 		return p.Leaf

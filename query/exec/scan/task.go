@@ -26,11 +26,12 @@ type Task struct {
 	// the maximum number of sub-columns read in any segment.
 	subColumns     map[segment.Segment]*subcolumn.Plan
 	subColumnSlots int
-	// Extra is the number of additional columns for cached partial results.
+	// Extra is the number of columns appended to each Segment.Cols so that the group keys of cached
+	// partial results can be read like columns. In real segments they are only padding.
 	Extra int
 
 	mu      sync.Mutex
-	readers []*Reader // recycled by Release
+	readers []*Reader // readers in use, which Release returns to readerPool
 }
 
 // NewTask returns a Task, which the caller must Release. memoryLimit is in bytes; 0 means no limit.

@@ -109,8 +109,9 @@ func coarsest(column uint32, unit schema.Granularity, has func(id uint32) bool) 
 	return 0, false
 }
 
-// TruncatedIn searches ids for a timestamp index column from which the date_trunc at index c of
-// Segment.Cols can be computed. It returns the position in ids, or -1.
+// TruncatedIn returns the position in ids, a list of column IDs, of a pre-truncated timestamp
+// column that can serve a date_trunc call, or -1. c identifies the call by the index of its hidden
+// column in Segment.Cols.
 func (q *Task) TruncatedIn(c int, ids []uint32) int {
 	s := q.Truncs[c-len(q.Leaf.Cols)]
 	lc := &q.Leaf.Cols[s.col]

@@ -47,7 +47,8 @@ func appendPacked(vals *segment.Values, ids []uint32, dst *column.Vector) {
 	for i, p := range parts[:len(ids)] {
 		values[i] = p.Bytes(rows[i])
 	}
-	// Go has no prefetch intrinsic, so load both ends of each value.
+	// Pull the values into the CPU cache before copying them. Go has no prefetch intrinsic, so read
+	// the first and last byte of each.
 	var loaded byte
 	for _, b := range values[:len(ids)] {
 		if len(b) > 0 {

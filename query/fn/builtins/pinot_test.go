@@ -107,7 +107,9 @@ func TestPinotBatchMatchesRowwise(t *testing.T) {
 				}
 			}
 			if err := def.Eval(ctx, args, rows, sel, &out); def.Name == "idsetof" && errors.Is(err, fn.ErrWide) {
-				return // each result is a Bloom filter of several megabytes
+				// The batch may be too large, because each result is a Bloom filter of several
+				// megabytes.
+				return
 			} else if err != nil || out.N != rows {
 				t.Fatalf("%s, round %d: %d rows, %v", signature(def.Name, types), round, out.N, err)
 			}

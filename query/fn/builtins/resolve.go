@@ -40,7 +40,7 @@ func Resolve(name string, args []schema.Type, d fn.Dialect) (f *fn.Func, castTo 
 // resolved caches the resolution of calls with one or two arguments, because generated SQL can
 // contain thousands of identical operators.
 var (
-	resolved      sync.Map // resolveKey -> *resolution
+	resolved      sync.Map // maps a call's resolveKey to its *resolution
 	resolvedCount atomic.Int32
 )
 
@@ -109,7 +109,7 @@ func isOperator(name string) bool {
 // candidate is an overload whose variadic parameter is expanded to the number of arguments.
 type candidate struct {
 	fn.Overload
-	params []schema.Type // one per argument
+	params []schema.Type // parameter type for each argument of the call
 }
 
 // candidates returns the overloads that could take the arguments by implicit

@@ -13,7 +13,7 @@ import (
 type timeFormatter struct {
 	tokens []tplToken
 	zone   *time.Location
-	unit   int64 // length of a period in microseconds
+	unit   int64 // length in microseconds of a period, within which all times have the same text
 	// cache is direct-mapped by period. Its length is a power of two.
 	cache []formattedPeriod
 }

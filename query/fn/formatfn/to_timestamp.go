@@ -356,7 +356,9 @@ func (r *templateReader) store(field string, n int64, used int) {
 			r.step = int64(pgtype.PowersOfTen['6'-field[2]])
 		}
 		if used > 6 {
-			n = pgtime.MicrosPerSecond // too many digits: make the range check in value fail
+			// There are too many fractional digits. Store an out-of-range number, which
+			// templateReader.value rejects.
+			n = pgtime.MicrosPerSecond
 		}
 		if field == "MS" {
 			r.ms = n

@@ -358,7 +358,7 @@ func appendLineBreak(dst []byte, depth int) []byte {
 // indentBytes returns the bytes of white space that appendPrettyJSON adds to a value.
 func indentBytes(v any, depth int) int {
 	line := 1 + (depth+1)*len(prettyIndent)
-	n := line // for the closing bracket
+	n := line // newline and indentation before the closing bracket
 	switch v := v.(type) {
 	case jsonb.Object:
 		for _, m := range v {

@@ -29,9 +29,11 @@ func registerTimeBucket(r *fn.Registry) {
 
 // Buckets divides timestamps, dates or integers into buckets of equal width.
 type Buckets struct {
-	size, origin int64 // in days for dates and in microseconds for timestamps
+	// size is the bucket width, and origin is the point to which buckets are aligned. Both are in
+	// days for dates and in microseconds for timestamps.
+	size, origin int64
 	months       int64 // width of calendar buckets, for which size is 0
-	unit         int64 // length of a day in the type's unit; 0 for integers
+	unit         int64 // one day: 1 for dates, MicrosPerDay for timestamps, 0 for integers
 }
 
 // NewBuckets returns buckets for values of type t. The width is an integer if t is an integer type,

@@ -97,9 +97,10 @@ const maxDividendRanges = 8
 type dividendRange struct {
 	lo, hi  uint64
 	in, out uint8 // scales of the dividend and the quotient
-	// whole and rest are the quotient and remainder of 10^k / y, where 10^k adjusts the scale. A
-	// dividend x thus gives the coefficient x·(whole + rest/y). For divisors such as 8 or 1000,
-	// rest is zero and no division is needed.
+	// whole and rest are the quotient and remainder of 10^k / y, where y is the divisor's
+	// coefficient and 10^k brings the result to scale out. For a dividend with coefficient x, the
+	// result's coefficient is x·whole + x·rest/y. For divisors such as 8 or 1000, rest is zero, so
+	// a multiplication suffices.
 	whole column.Int128
 	rest  uint64
 }

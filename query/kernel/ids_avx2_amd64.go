@@ -128,8 +128,9 @@ func addTableAVX2(dst, ids, table []uint32) int {
 	return n
 }
 
-// matchIDBitsAVX2 tests membership by shifting each ID's bit into the sign position. It returns 0
-// if the set does not fit in registers.
+// matchIDBitsAVX2 implements MatchIDBits with the bitmap set held in four registers. It tests an
+// ID's bit by shifting the bit into the lane's sign position. It returns the number of IDs
+// processed, which is 0 if set does not fit.
 func matchIDBitsAVX2(ids []uint32, set, dst column.Bitmap) int {
 	if len(set) > setTableWords {
 		return 0

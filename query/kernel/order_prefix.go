@@ -7,14 +7,15 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// PrefixEncoding identifies how OrderPrefixes computed its keys. A non-negative value is the common
-// scale of the numerics.
+// PrefixEncoding identifies the encoding of the abbreviated sort keys that OrderPrefixes returns.
+// Only keys with the same encoding are comparable. A value n >= 0 means that the keys encode
+// numerics with n fraction digits.
 type PrefixEncoding int
 
 const (
-	prefixUnscaled PrefixEncoding = -1 - iota // integers, floats, or numerics without a finite value
-	prefixOrderKey                            // the first bytes of AppendOrderKey
-	prefixConst                               // all keys are 0
+	prefixUnscaled PrefixEncoding = -1 - iota // keys encode integers, floats, or numerics of which none is finite
+	prefixOrderKey                            // keys are the leading bytes of the AppendOrderKey encoding
+	prefixConst                               // the vector is constant, so all keys are 0
 )
 
 // OrderPrefixes appends an abbreviated sort key for each of the given rows of v. A row with a
@@ -35,7 +36,8 @@ func OrderPrefixes(dst []uint64, v *column.Vector, rows []uint32, desc, nullsFir
 		keyPrefixes(out, v, rows, desc, nullsFirst)
 		return dst, enc
 	}
-	// The top two bits order NULLs, and the rest hold the value.
+	// The top two bits of a key are 01 for a value, and 00 or 11 for a NULL that sorts first or
+	// last. The other 62 bits hold the value's most significant bits.
 	null := uint64(3) << 62
 	if nullsFirst {
 		null = 0

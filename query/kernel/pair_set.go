@@ -19,10 +19,10 @@ type PairSet struct {
 	// blocks is the hash table of bitmaps. If it is not nil, it holds all pairs, and groups and
 	// words are unused.
 	blocks []pairBlock
-	used   int    // blocks in use
-	last   uint32 // most recently used block
-	retry  int    // set size at which to retry the switch to bitmaps
-	fixed  bool   // never switch between pairs and bitmaps again
+	used   int    // number of occupied slots in blocks
+	last   uint32 // index of the last slot looked up in blocks; the next insert tries it first
+	retry  int    // pair count at which to consider bitmaps again, after they proved too sparse
+	fixed  bool   // keep the current representation (pairs or bitmaps) permanently
 }
 
 // pairBlock is a bitmap of 256 consecutive values of one group. Bit i stands for the value
@@ -38,7 +38,8 @@ const (
 	pairBlockBytes = 48
 	// minPerBlock is the average number of pairs per block required to switch to blocks.
 	minPerBlock = 4
-	// minBlocked is the minimum set size for switching to blocks.
+	// minBlocked is the number of pairs that a PairSet must hold before it considers switching to
+	// bitmaps.
 	minBlocked = 512
 )
 
@@ -121,8 +122,8 @@ func (s *PairSet) trySwitchToBlocks() bool {
 // dense reports whether the bitmaps average at least minPerBlock pairs.
 func (s *PairSet) dense() bool { return s.n >= s.used*minPerBlock }
 
-// blocksOf returns a copy of the set in the bitmap representation. The copy is a sample that holds
-// one in every fraction bitmaps.
+// blocksOf builds the bitmap representation of s as a new set. It includes only about 1/fraction of
+// the bitmaps, chosen by hash, so a fraction of 1 gives a full copy.
 func (s *PairSet) blocksOf(fraction uint32) *PairSet {
 	b := &PairSet{blocks: make([]pairBlock, 64), mask: 63, fixed: true}
 	for i, g := range s.groups {
@@ -150,7 +151,9 @@ func (s *PairSet) insertBlock(g uint32, w uint64) bool {
 	return true
 }
 
-// block finds or inserts a block. It returns nil if the set switched back to pairs.
+// block returns the bitmap for a group and a value prefix, adding it if necessary. It returns nil
+// if the table was full and its bitmaps so sparse that the set reverted to storing individual
+// pairs.
 func (s *PairSet) block(group uint32, prefix uint64) *pairBlock {
 	if s.used*4 >= len(s.blocks)*3 && !s.growBlocks() {
 		return nil

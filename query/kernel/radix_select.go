@@ -46,7 +46,7 @@ func selectDigitOf(parts [][]uint64, lo uint64, shift uint, k int) ([][]uint64, 
 		k -= counts[digit]
 		digit++
 	}
-	out := make([]uint64, counts[digit]+1) // one extra element for the unconditional store
+	out := make([]uint64, counts[digit]+1) // one spare element, because the branch-free loop writes before it tests
 	n, from, span := 0, lo+uint64(digit)<<shift, uint64(1)<<shift
 	for _, v := range parts {
 		for _, x := range v {

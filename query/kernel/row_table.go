@@ -13,12 +13,12 @@ import (
 // NULLs compare equal. It is a vectorized open-addressing hash table: it hashes a batch and
 // verifies the candidate matches one column at a time. Create one with NewRowTable.
 type RowTable struct {
-	keys  []*column.Vector // indexed by ID
+	keys  []*column.Vector // the distinct rows, one vector per column; a row's position is its ID
 	kinds []schema.Kind    // storage kind of each key column
 	n     int
 	// slots holds hash<<32 | (ID + 1), or 0 if empty.
 	slots  []uint64
-	hashes []uint64 // indexed by ID
+	hashes []uint64 // hash of each stored row, indexed by row ID
 }
 
 // rowChunk is the number of rows that are looked up together.
@@ -58,8 +58,9 @@ func (t *RowTable) Growth(rows int) int64 {
 	return n
 }
 
-// Between these sizes the key arrays double. Go's append grows them by a quarter, which copies each
-// row about five times but wastes less memory.
+// While a RowTable has between minDoublingRows and maxDoublingRows rows, its arrays grow by
+// doubling, to reduce copying. Otherwise they grow through append, whose 25% steps copy each row
+// about five times but waste less memory.
 const minDoublingRows, maxDoublingRows = 1 << 14, 1 << 19
 
 // extraCapacity returns the additional capacity, in rows, to reserve before inserting the given number of
@@ -128,7 +129,8 @@ func (t *RowTable) homeSlot(hash uint64) uint64 {
 	return at
 }
 
-// homeSalt decorrelates slot positions from other uses of the hash.
+// homeSalt is mixed into a row's hash when choosing its slot, so that rows that arrive sorted or
+// partitioned by the same hash do not cluster.
 const homeSalt = 0x3C79AC492BA7B653
 
 func (t *RowTable) nextSlot(at uint64) uint64 { return (at + 1) & uint64(len(t.slots)-1) }
@@ -187,8 +189,8 @@ func (t *RowTable) prefetch(hashes []uint64) {
 	runtime.KeepAlive(loaded)
 }
 
-// candidates sets ids[i] to ID + 1 of the first entry that matches the low 32 bits of h[i], or to
-// 0.
+// candidates probes the table by hash only, without comparing rows. It sets ids[i] to 1 + the ID of
+// the first stored row whose hash has the same low 32 bits as h[i], or to 0 if there is none.
 func (t *RowTable) candidates(h []uint64, ids []uint32) {
 	t.prefetch(h)
 	for i, hash := range h {
@@ -293,8 +295,9 @@ func appendRow(kind schema.Kind, dst, src *column.Vector, i int) {
 	dst.N++
 }
 
-// Fresh appends the positions of the rows that RowTable.Number inserted. ids is the output of
-// Number, and before is the table's length before that call.
+// Fresh appends to dst the input positions of the rows that a call of RowTable.Number newly added
+// to the table. ids holds the IDs that the call assigned, and before is the table's length before
+// the call.
 func Fresh(ids []uint32, before int, dst []uint32) []uint32 {
 	next := uint32(before)
 	for i, id := range ids {

@@ -19,7 +19,7 @@ type sampleData struct {
 	codes       []uint32      // dictionary IDs in [0, 30)
 	out, ids    []uint32
 	table       []uint32
-	values      column.Vector // dictionary for codes
+	values      column.Vector // dictionary that the IDs in codes refer to
 	decoded     column.Vector
 }
 

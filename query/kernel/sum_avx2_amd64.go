@@ -51,7 +51,8 @@ func (c *splitConstants) add(h *splitSum, x archsimd.Int64x4) {
 	h.lo = h.lo.Add(x.And(c.low))
 }
 
-// total combines the sums of the high and low halves of n values, and removes the sign bias.
+// total returns the 128-bit sum of the n accumulated values. It subtracts the bias of 2^31 that was
+// added to the high 32 bits of each value.
 func (h *splitSum) total(n int) column.Int128 {
 	return halves128(total4(h.hi)-int64(n)<<31, uint64(total4(h.lo)))
 }

@@ -62,7 +62,8 @@ func SortChecked(n int, keys []Key, check func() error) (*Order, error) {
 	if s.err != nil {
 		return nil, s.err
 	}
-	// Return a copy, because a pointer into p would keep the packer's scratch space alive.
+	// Return a copy of p.o. Returning &p.o would keep the garbage collector from freeing the
+	// scratch buffers in p.
 	o := p.o
 	return &o, nil
 }
@@ -152,7 +153,8 @@ func (o *Order) Starts(k int) []uint32 {
 	return append(out, uint32(o.n))
 }
 
-// mark sets starts wherever vals>>shift changes in sorted order.
+// mark sets starts[i] if the rows at sorted positions i-1 and i have different entries in vals,
+// ignoring the lowest shift bits.
 func (o *Order) mark(starts []bool, vals []uint64, shift int) {
 	if shift > 63 {
 		return
@@ -179,7 +181,7 @@ func (o *Order) mark(starts []bool, vals []uint64, shift int) {
 type packer struct {
 	o      Order
 	sorter radixSorter
-	codes  []uint64 // scratch for one key
+	codes  []uint64 // reusable buffer for the integer encoding of one sort column
 }
 
 // key packs a NULL bit, if the column has NULLs, and then the value.
@@ -216,7 +218,8 @@ func (p *packer) end() bitPosition {
 	return bitPosition{i, p.o.words[i].bits}
 }
 
-// append packs codes of the given bit width.
+// append adds codes[i], which is width bits wide, to the end of the packed sort key of row i. It
+// starts a new 64-bit word if the codes do not fit in the last one.
 func (p *packer) append(codes []uint64, width int) {
 	if width == 0 {
 		return
@@ -241,7 +244,7 @@ func narrow(codes []uint64, nulls column.Bitmap, desc bool) int {
 			low, high = min(low, c), max(high, c)
 		}
 	}
-	if low > high { // all NULL
+	if low > high { // every row is NULL
 		clear(codes)
 		return 0
 	}

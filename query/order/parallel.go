@@ -47,7 +47,8 @@ type sortTask struct {
 	words []word
 }
 
-// split appends tasks of at most limit items that together sort t.
+// split radix-partitions the items of t into buckets of at most limit items that can be sorted
+// independently, and appends a task for each bucket to tasks.
 func (s *radixSorter) split(tasks []sortTask, t sortTask, limit int) []sortTask {
 	if len(t.items) <= limit || s.err != nil {
 		return append(tasks, t)

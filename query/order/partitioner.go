@@ -132,7 +132,8 @@ func (p *Partitioner) sortPeers(k Key) {
 	p.splitPeers()
 }
 
-// collectTies returns the rows of the peer groups with several rows, and resizes p.codes to match.
+// collectTies returns the rows that tie with another row on all keys sorted so far, and therefore
+// need the next sort key. It resizes p.codes to one entry per returned row.
 func (p *Partitioner) collectTies() []uint32 {
 	tied, from := resize(p.tied, len(p.rows))[:0], uint32(0)
 	for _, to := range p.peers[1:] {
@@ -145,7 +146,9 @@ func (p *Partitioner) collectTies() []uint32 {
 	return tied
 }
 
-// splitPeers sorts and splits the peer groups by p.codes, which has an entry per row of collectTies.
+// splitPeers breaks ties with the next sort key: it sorts each group of tied rows by that key, and
+// splits the group where the key changes. p.codes must hold the encoded key of each row that
+// collectTies returned.
 func (p *Partitioner) splitPeers() {
 	out, codes, from := resize(p.scratch, len(p.rows)+1)[:0], p.codes, uint32(0)
 	for _, to := range p.peers[1:] {
@@ -189,7 +192,9 @@ func (p *Partitioner) sortGroup(codes []uint64, rows []uint32) {
 	}
 }
 
-// pairTable is an open-addressing hash table that numbers pairs of an ID and a code.
+// pairTable is an open-addressing hash table that assigns a dense ID to each distinct pair of a
+// window partition ID and an encoded column value. It subdivides the partitions by one more
+// PARTITION BY column.
 type pairTable struct{ slots []pairSlot }
 
 type pairSlot struct {

@@ -28,13 +28,14 @@ type item struct {
 // a bucket that is already sorted, such as one key's rows of a time series, costs a single pass.
 type radixSorter struct {
 	scratch []item
-	counts  []uint32     // a stack with one histogram per recursion level
+	counts  []uint32     // bucket counters, stacked so that each recursion level has its own range
 	work    int          // items processed
-	check   func() error // may be nil
+	check   func() error // polled for cancellation during a long sort; may be nil
 	err     error        // set by a failed check, after which the order is undefined
 }
 
-// sortWords returns the sort permutation of n rows. words[0] is the most significant.
+// sortWords returns the indexes of n rows in sorted order. words holds the rows' sort keys in
+// 64-bit parts, most significant first.
 func (s *radixSorter) sortWords(words []word, n int) []uint32 {
 	items := make([]item, n)
 	for i := range items {
@@ -55,7 +56,8 @@ func (s *radixSorter) sortWords(words []word, n int) []uint32 {
 	return rows
 }
 
-// sortRows sorts by the first word, and then each run of ties by the remaining words.
+// sortRows sorts items by their packed sort keys. It sorts by words[0], the most significant 64
+// bits, and reads later words only to break ties.
 func (s *radixSorter) sortRows(items []item, words []word) {
 	loadWord(items, words[0])
 	s.sortLoaded(items, words)

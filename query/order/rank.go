@@ -42,11 +42,11 @@ func (s *radixSorter) rank(dst []uint64, v *column.Vector, workers int) {
 type ranker struct {
 	sorter *radixSorter
 	tables []*kernel.KeyTable
-	ranks  []uint32 // indexed by entry number
+	ranks  []uint32 // the result: the rank of each key, indexed by entry number
 }
 
-// keyRange is a range of strings that share their first depth bytes and are sorted by the next
-// shortText bytes.
+// keyRange is a bucket of the string radix sort. Its strings have a common prefix of depth bytes,
+// and are sorted by the following 7 (shortText) bytes.
 type keyRange struct {
 	items []item
 	depth int
@@ -75,8 +75,9 @@ func (r *ranker) assign(items []item) {
 	}
 }
 
-// sortByWord sorts entries by the shortText bytes from depth on, and then by their remaining length,
-// which is capped at shortText+1.
+// sortByWord sorts strings by the 7 (shortText) bytes that start at offset depth. Ties are ordered
+// by the remaining length, capped at 8, so that a string sorts before longer strings that start
+// with it.
 func (r *ranker) sortByWord(items []item, depth int) keyRange {
 	tables := uint32(len(r.tables))
 	for i, it := range items {

@@ -82,9 +82,11 @@ func TruncZoned(f Field, ts int64, loc *time.Location) int64 {
 // TruncCursor truncates mostly sequential timestamps. It caches the bounds of the last unit, so
 // that timestamps within it need no calendar arithmetic.
 type TruncCursor struct {
-	Unit   Field
-	Zone   ZoneCursor
-	lo, hi int64 // local bounds of the cached unit (a day or longer); initially empty
+	Unit Field
+	Zone ZoneCursor
+	// lo and hi are the local start and end of the last day, month or other long unit that a
+	// timestamp was truncated to. The range is initially empty.
+	lo, hi int64
 }
 
 // Trunc truncates ts like TruncZoned.

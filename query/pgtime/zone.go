@@ -67,7 +67,7 @@ func moscowStandardTime() (*time.Location, error) {
 	for _, n := range []uint32{transitions, types, nameBytes, march2011, october2014} {
 		data = binary.BigEndian.AppendUint32(data, n)
 	}
-	data = append(data, 1, 0) // index into the offsets below, for each transition
+	data = append(data, 1, 0) // the 2011 transition selects offset 1 (UTC+4), and 2014 offset 0 (UTC+3)
 	for _, east := range []uint32{3 * 3600, 4 * 3600} {
 		data = append(binary.BigEndian.AppendUint32(data, east), 0, 0)
 	}
@@ -224,8 +224,8 @@ func FromLocal(loc *time.Location, local int64) int64 {
 	}
 	ts := local - timetext.OffsetAtLocal(loc, FloorDiv(local, MicrosPerSecond))*MicrosPerSecond
 	if loc.String() == "MSK" {
-		// For a zone abbreviation, use the offset in effect at the resulting instant, even if the
-		// local time falls into the gap of a clock change.
+		// MSK is an abbreviation whose UTC offset has changed over time. Convert again with the
+		// offset in effect at ts, which differs for a local time that a clock change skipped.
 		return local - OffsetAt(loc, ts)*MicrosPerSecond
 	}
 	return ts

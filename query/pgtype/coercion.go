@@ -264,8 +264,9 @@ func otherContext(f, t schema.TypeID) castContext {
 	case IsStringType(f):
 		return castExplicit
 	case f == schema.TypeJSON && t == schema.TypeJSONB:
-		// PostgreSQL has only an assignment cast. Here the cast is implicit, because a column that
-		// was declared as jsonb can have type json.
+		// In PostgreSQL, json to jsonb is only an assignment cast. Here it is implicit, because a
+		// column declared as jsonb may have the internal type json and must still work with jsonb
+		// operators.
 		return castImplicit
 	case f == schema.TypeJSONB && t == schema.TypeJSON:
 		return castAssign

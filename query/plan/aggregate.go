@@ -29,9 +29,9 @@ func constValues(list []Expr) (vals []column.Value, known bool) {
 	return vals, known
 }
 
-// PartialAggs returns the aggregate calls of the Leaf or Aggregate, at or below n, that produces
-// n's partial states. Parameters are bound only in that operator's copy of the calls. If there is
-// no such operator, PartialAggs returns the fallback others.
+// PartialAggs finds the Leaf or Aggregate at or below n that computes partial aggregates, and
+// returns its aggregate calls. Unlike the copies in a MergeAgg, these calls have had parameters
+// such as $1 replaced with values. If there is no such operator, it returns the argument others.
 func PartialAggs(n Node, others []AggCall) []AggCall {
 	switch n := n.(type) {
 	case *Leaf:

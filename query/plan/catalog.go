@@ -60,15 +60,18 @@ type Virtual struct {
 	// Batches, if set, is used instead of Scan. It returns an iterator that yields nil at the end.
 	// If the iterator itself is nil, Scan is used.
 	Batches func(ctx *fn.Context, need []int) func() (*column.Batch, error)
-	// Where, if set, is used instead of Scan and Batches. It may skip rows that fail filter, which
-	// can be nil.
+	// Where, if set, is used instead of Scan and Batches. It returns a batch iterator like Batches,
+	// and also receives the scan's predicate, or nil. It may omit rows that do not satisfy the
+	// predicate, but need not.
 	Where func(ctx *fn.Context, need []int, filter Expr) (func() (*column.Batch, error), error)
 	// Ordered, if set, returns a variant of the table that produces its rows ordered by column col,
 	// or nil if that order would require a sort. The column must be unique and not NULL.
 	Ordered func(col int, descending bool) *Virtual
-	// Numbered adds the hidden columns _segment and _row after Cols.
+	// Numbered is true if the rows have the hidden columns _segment and _row after Cols, which
+	// identify each row. Temporary tables set it.
 	Numbered bool
-	// Replacing adds the hidden column xmax after Cols.
+	// Replacing is true if the rows have PostgreSQL's system column xmax as a hidden column after
+	// Cols. It is set for the written rows that a RETURNING clause reads.
 	Replacing bool
 	// Find, if set, returns a superset of the rows whose column col has one of the keys, or nil if
 	// it cannot look them up. need is as for Scan.
@@ -88,7 +91,7 @@ type Virtual struct {
 // Relation is a resolved name in FROM: a stored table, a virtual table or a view.
 type Relation struct {
 	Table   *schema.Table
-	Offline *schema.Table // see Leaf.Offline
+	Offline *schema.Table // OFFLINE part of a hybrid table whose REALTIME part is Table, or nil
 	OID     uint32
 	RowType uint32 // OID of the row type, or 0
 	Virtual *Virtual
@@ -98,10 +101,10 @@ type Relation struct {
 	// Columns, if set, restricts Table to the columns that a stored definition, such as a view,
 	// references. The columns keep the names that they had when the definition was created.
 	Columns []KnownColumn
-	// Name, if set, overrides the name of Table as the column qualifier.
+	// Name, if set, is used instead of the name of Table to qualify columns, as in name.column.
 	Name string
-	// Of is set if Virtual stands in for a stored table. It is that table's definition, and Virtual
-	// has the same column order.
+	// Of is the definition of the stored table whose rows Virtual holds, such as the written rows
+	// that a RETURNING clause reads, or nil. Virtual has the same column order as that table.
 	Of *schema.Table
 	// ReadErr, if set, is the error that any read of the relation currently fails with.
 	ReadErr error
@@ -194,5 +197,6 @@ func (c OneTable) Relation(context.Context, string, string, bool) (*Relation, er
 // RelationNames implements Catalog.
 func (OneTable) RelationNames() []string { return nil }
 
-// Functions implements Catalog. Servers plan with OneTable, and they have no user-defined functions.
+// Functions implements Catalog. It returns nil, because OneTable is used on servers, where
+// user-defined functions are not available.
 func (OneTable) Functions(string, string) []*Function { return nil }

@@ -12,7 +12,7 @@ type Gather struct{ Input Node }
 // Redistribute shuffles its input to the servers that run the stage above it, which extends to the
 // next Redistribute or Gather. The input is a Leaf or another stage.
 type Redistribute struct {
-	Input Node // nil on a server
+	Input Node // produces the rows to shuffle; nil in the plan sent to a receiving server
 	// Keys are the partitioning keys. Rows with equal keys reach the same server.
 	Keys []Expr
 	// Port is the zero-based index of this input in its stage.
@@ -112,7 +112,8 @@ func (l *Leaf) scannedColumn(e Expr) int {
 	}
 	j := &l.Joins[col.Join-1]
 	if j.Kind != JoinInner {
-		// The two key columns differ in unmatched rows, where the build side is NULL.
+		// Only an inner join guarantees that the build-side key equals the scanned table's key. In
+		// the unmatched rows of a left join, the build-side key is NULL.
 		return -1
 	}
 	for i, k := range j.Keys {

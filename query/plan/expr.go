@@ -19,8 +19,9 @@ type Expr interface {
 // an interface call would make the closures of every walk escape to the heap.
 type LogicalExpr interface {
 	Expr
-	// Children returns the operands, which the caller must not modify. outer is true if an enclosing
-	// query evaluates them. Rewrites visit such operands, but read-only walks do not.
+	// Children returns the operands, which the caller must not modify. outer is true if the
+	// operands belong to an enclosing query, like the arguments of an outer aggregate.
+	// RewriteChildren visits such operands, but EachChild skips them.
 	Children() (children []Expr, outer bool)
 	// WithChildren returns a copy with other operands. It is called only if there are operands.
 	WithChildren(children []Expr) Expr

@@ -39,7 +39,8 @@ type Fragment struct {
 	MemoryLimit int64
 	// TimeoutMicros is the time left when the fragment was sent; 0 means none.
 	TimeoutMicros int64
-	// Snapshot limits the visible rows per partition. Partitions without a mark are fully visible.
+	// Snapshot holds, per table partition, the row sequence number at which the scan stops. All
+	// rows of a partition without an entry are visible.
 	Snapshot []SnapshotMark
 	// Stage, if set, is executed instead of Leaf. Send, if set, directs the output to other servers
 	// instead of the broker. Both were added in wire version 6.
@@ -60,11 +61,13 @@ type Fragment struct {
 	// EncodeSides encodes, in at most limit bytes, the build rows that can match the fragment's
 	// segments. It is used only on the broker and may be nil.
 	EncodeSides func(limit int) ([][]byte, error)
-	// Fence identifies the cluster state used for planning. It is sent separately.
+	// Fence identifies the cluster state used for planning. It is sent in the request, outside the
+	// encoded fragment.
 	Fence Fence
-	// Private holds the transaction's uncommitted inserts into the table. It is sent separately.
+	// Private holds the transaction's uncommitted inserts into the table. It is sent outside the
+	// encoded fragment.
 	Private []PrivateBlock
-	// Dead holds the transaction's uncommitted deletes. It is sent separately.
+	// Dead holds the transaction's uncommitted deletes. It is sent outside the encoded fragment.
 	Dead []DeadRows
 }
 
@@ -90,10 +93,11 @@ type PrivateBlock struct {
 // Fence identifies the cluster state that a broker planned with. A server whose view of the table
 // is older waits, or fails with ErrFenced. A server of another cluster fails immediately.
 type Fence struct {
-	Cluster string // "" if unknown
-	Index   uint64 // 0 if unknown
-	// Dead is the index of the last log entry up to Index that deleted rows of the table, or 0. A
-	// server that has not applied it would return those rows.
+	Cluster string // ID of the broker's cluster, or "" if unknown
+	Index   uint64 // Raft log index of the broker's cluster state, or 0 if unknown
+	// Dead is the index of the last Raft log entry, at or before Index, that deleted rows of the
+	// table, or 0 if there is none. A server must apply that entry before it runs the fragment, or
+	// it would return deleted rows.
 	Dead uint64
 }
 
@@ -101,8 +105,8 @@ type Fence struct {
 // retried on another replica, or later.
 var ErrFenced = errors.New("the server's cluster state is out of sync with the query plan")
 
-// SnapshotMark ends a partition at a row sequence number: rows with _seq >= Seq
-// are not visible.
+// SnapshotMark is the read limit for one table partition: rows whose sequence number (_seq) is Seq
+// or higher are not visible.
 type SnapshotMark struct {
 	Partition uint32
 	Seq       uint64

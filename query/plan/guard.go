@@ -12,12 +12,14 @@ type Guard interface {
 	// Relation returns the restrictions on a relation, nil if there are none, or an error if access
 	// is denied.
 	Relation(r *Relation, use Use) (*Restriction, error)
-	// Function returns an error if the function must not be called. within is as in Use.
+	// Function returns an error if the statement may not call the user-defined function f. within
+	// holds the OIDs of the views and functions that enclose the call; see Use.Within.
 	Function(f *Function, within []uint32) error
 	// SideEffect returns an error if a built-in function with a side effect must not be called.
 	SideEffect(call *Call, within []uint32) error
-	// Barrier reports whether the rows that a security_barrier view omits must be hidden from the
-	// statement. It returns an error if the statement would reveal them.
+	// Barrier reports whether the security_barrier option of view v must be enforced for the
+	// current user. It returns an error if the statement would leak the rows that the view filters
+	// out, as the statistics of EXPLAIN ANALYZE would.
 	Barrier(v *View) (bool, error)
 }
 
@@ -40,7 +42,8 @@ type SideEffect struct {
 
 // Restriction holds the column privileges, row policies and masks that apply to a relation.
 type Restriction struct {
-	// Replacement, if set, replaces the relation.
+	// Replacement, if set, is the relation that the statement reads instead of the one that it
+	// names.
 	Replacement *Relation
 	// Column reports whether the statement may reference the column with the given ID, which is 0
 	// for pseudocolumns. A nil function allows all columns. Denied is the error for a forbidden

@@ -50,8 +50,9 @@ func (l *Leaf) SplitHybrid(at int64) ([]*Leaf, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Rows with a NULL time belong to the REALTIME table. If the filter restricts the time column,
-	// it rejects those rows anyway.
+	// The REALTIME table serves the rows whose time is NULL, so its predicate must accept them.
+	// That is unnecessary if the query's filter bounds the time column, because a bound rejects
+	// NULL.
 	if asked == unboundedSpan {
 		behind = &Or{Args: []Expr{behind, &IsNull{Arg: realtime.timeRef(i)}}}
 	}

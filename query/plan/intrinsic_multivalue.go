@@ -93,7 +93,9 @@ const FilterMVPrefix = "elements where "
 // evaluated, and is volatile so that no rule moves it.
 const elementName = "element of"
 
-// ElementOf returns the marker for an element of a multi-value column that is a group key.
+// ElementOf returns a placeholder expression that stands for one element of the array list. It
+// represents Pinot's GROUP BY on a multi-value column, which forms a group per element. The planner
+// replaces it; evaluating it is an error.
 func ElementOf(list Expr) Expr {
 	t := list.Type()
 	return &Call{Args: []Expr{list}, Typ: t.Elem(), Fn: &fn.Func{

@@ -13,9 +13,10 @@ import (
 // inner equi-join. It returns the column's index in Cols, or -1 if there is no such column.
 func (l *Leaf) GroupColumn(i int) int { return l.scannedColumn(l.GroupBy[i]) }
 
-// SplitByRanges splits the leaf for partition-wise aggregation. common reads the rows whose column
-// col is inside one of the ranges, and own reads the rest. col must be an integer column without
-// NULLs.
+// SplitByRanges returns two copies of the scan: common reads the rows whose column col is inside
+// one of the ranges, and own reads the rest. The broker uses it to separate the groups that span
+// several servers (common) from those that one server can aggregate alone (own). col must be an
+// integer column without NULLs.
 func (l *Leaf) SplitByRanges(col int, ranges []Interval) (own, common *Leaf, err error) {
 	c := comparer{ref: &ColRef{Index: col, Name: l.Cols[col].Name, Typ: l.Cols[col].Type}}
 	rest, within := l.Filter, []Expr(nil)

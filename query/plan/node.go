@@ -102,7 +102,8 @@ type Leaf struct {
 	Codes *KeyCodes
 }
 
-// Planned returns the leaf of the original plan: Of if it is set, otherwise l.
+// Planned returns the leaf that the planner created: l itself, or its original (l.Of) if l is a
+// copy made at run time.
 func (l *Leaf) Planned() *Leaf {
 	if l.Of != nil {
 		return l.Of
@@ -306,7 +307,8 @@ func (c *CTE) Identity() *CTE {
 type CTEScan struct {
 	CTE *CTE
 	Up  int
-	// WorkTable is true for a scan inside the CTE's own Step.
+	// WorkTable is true for the self-reference in the recursive term of a CTE, which reads the rows
+	// of the previous iteration.
 	WorkTable bool
 	Out       []OutCol
 }
@@ -338,7 +340,8 @@ func (s *Sample) String() string {
 // series columns and the time, and NULL elsewhere. The output is ordered by series and time.
 type GapFill struct {
 	Input Node
-	// Time is the column with the bucket start, and Width is the bucket width.
+	// Time is the index of the input column that holds the start of each time bucket. Width is the
+	// length of a bucket.
 	Time  int
 	Width Expr
 	// Series lists the columns that identify a series. If it is empty, there is one series.
@@ -355,7 +358,9 @@ func (n *GapFill) Columns() []OutCol { return n.Input.Columns() }
 // Inputs implements Node.
 func (n *GapFill) Inputs() []Node { return []Node{n.Input} }
 
-// BarrierOffset is the OFFSET 0 that keeps operators from being pushed into a security barrier.
+// BarrierOffset is the constant 0 of the OFFSET that the planner places above a security barrier
+// subquery. The OFFSET skips no rows, but keeps operators from being pushed into the subquery.
+// Pointer identity distinguishes it from a user's OFFSET 0.
 var BarrierOffset = &Const{Value: column.IntValue(schema.Int64, 0)}
 
 // ColumnRefs returns references to all output columns of n.

@@ -57,7 +57,8 @@ type Options struct {
 type RelationRef struct {
 	Schema, Name string
 	Quoted       bool
-	// Current is the result of the catalog lookup, or nil.
+	// Current is the relation that the name refers to in the current catalog, or nil if there is
+	// none.
 	Current *Relation
 	// Nested is true inside a view or function, whose references are bound by ID instead of by name.
 	Nested bool

@@ -38,7 +38,7 @@ type Send struct {
 // Owners[0] also receives NULLs.
 type Split struct {
 	Key    int
-	Bounds []int64 // ascending
+	Bounds []int64 // key values that separate the ranges, in ascending order
 	Owners []int
 }
 
@@ -54,20 +54,20 @@ func (s *Split) Owner(x int64) int {
 // Receiver is a server that runs a stage.
 type Receiver struct {
 	Instance string
-	Stage    string // Stage.ID
+	Stage    string // ID of the receiving stage on that server; see Stage.ID
 }
 
 // Inputs lists the build sides that a server receives from other servers. It builds their hash
 // tables before it runs the leaf.
 type Inputs struct {
-	ID    string  // identifies the receiver, like Stage.ID
-	Sides []Input // indexed by port number
+	ID    string  // ID to which the senders address their rows, like Stage.ID
+	Sides []Input // the expected build sides; a sender selects one with Send.Port
 }
 
-// Input is a build side that other servers send.
+// Input describes the build side of one hash join, whose rows arrive from other servers.
 type Input struct {
-	Join    int // index in Leaf.Joins
-	Senders int // number of sending fragments
+	Join    int // index in Leaf.Joins of the join that uses the rows
+	Senders int // number of fragments that send rows to this build side
 	Types   []schema.Type
 }
 

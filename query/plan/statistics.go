@@ -17,7 +17,7 @@ type Statistics interface {
 
 // ColumnStatistics describes the values of a column.
 type ColumnStatistics struct {
-	Distinct float64 // number of distinct values, 0 unknown
+	Distinct float64 // number of distinct values, or 0 if unknown
 	Nulls    float64 // fraction of rows that are NULL
 	// Min and Max bound the values if HasRange is set.
 	HasRange bool

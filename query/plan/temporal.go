@@ -15,12 +15,13 @@ type Temporal struct {
 	// days or microseconds, depending on the type of the valid-time column. The broker sets both
 	// when it sends the leaf.
 	System, Valid TimeSpan
-	// Clauses are the statement's time clauses, from which the broker computes the spans. Nil means
-	// the session's setting, or else the latest state over all valid time. They are not sent to
-	// servers.
+	// Clauses are the statement's FOR SYSTEM_TIME and FOR VALID_TIME clauses, from which the broker
+	// computes System and Valid. A nil clause defaults to the session's setting, or else to the
+	// latest commit and all valid time. Clauses is not sent to servers.
 	Clauses struct{ System, Valid *TimeClause }
-	// Known is the retained range of valid time, and Base the first commit at which a system-time
-	// range can start. Both are zero if no history has expired.
+	// Known and Base describe what history retention has left of the table. Known is the range of
+	// valid time that is still stored, and Base is the earliest commit at which a system-time range
+	// can start. Both are zero if no history has expired.
 	Known TimeSpan
 	Base  uint64
 	// Past is true if the statement or the session specifies a system time, which excludes the
@@ -108,9 +109,9 @@ func (t *Temporal) EachExpr(f func(*Expr)) {
 	})
 }
 
-// ForPruning returns the leaf with only the predicates that may prune segments. For a temporal
-// table, those are the predicates on the key: a row that fails another predicate can still
-// supersede a row that passes it.
+// ForPruning returns the leaf with only the predicates that are safe for segment pruning. For a
+// temporal table, only predicates on its key columns are safe. Pruning by another column could skip
+// the newer version of a row, so that the old version would appear current.
 func (l *Leaf) ForPruning() *Leaf {
 	t := l.Table.Temporal()
 	if t == nil || l.Filter == nil {

@@ -20,8 +20,8 @@ type Cardinality struct {
 
 // columnEstimate holds the estimated statistics of one column.
 type columnEstimate struct {
-	Distinct float64 // 0 if unknown
-	nulls    float64 // fraction of the rows
+	Distinct float64 // number of distinct values, or 0 if unknown
+	nulls    float64 // fraction of the rows that are NULL
 	ranged   bool    // lo and hi are valid; see numberOf for their units
 	lo, hi   float64
 	// keys is the column's distinct count before any filter if the column is a unique key of its
@@ -63,7 +63,7 @@ func (p *Cardinality) scale(share float64) {
 // concurrent use.
 type Estimator struct {
 	stats plan.StatisticsOf
-	z     *norm.Normalizer // nil if the predicates are already normalized
+	z     *norm.Normalizer // normalizes predicates before estimation; nil if they are already normalized
 	memo  map[plan.Node]*Cardinality
 	Sizes TableSizes // row counts of the tables consulted so far
 }
@@ -269,7 +269,8 @@ func (c *columnEstimate) merge(s plan.ColumnStatistics, rows, others float64) {
 		*c = half
 		return
 	}
-	// Drop the sample and the unique key count, because they describe only one of the two tables.
+	// The sampled distribution and the unique key count describe only the OFFLINE or the REALTIME
+	// part of a hybrid table, so they do not apply to the combined estimate.
 	c.sampled, c.keys = nil, 0
 	c.Distinct = max(c.Distinct, half.Distinct)
 	c.nulls = (c.nulls*others + half.nulls*rows) / (others + rows)
@@ -284,7 +285,8 @@ func (e *Estimator) merged(n *plan.MergeAgg) *Cardinality {
 		return &Cardinality{Rows: 1}
 	}
 	out := &Cardinality{Rows: in.Rows, Cols: append([]columnEstimate(nil), in.Cols[:min(n.Groups, len(in.Cols))]...)}
-	if _, ok := n.Input.(*plan.SetOp); ok { // a group can occur in several branches
+	if _, ok := n.Input.(*plan.SetOp); ok {
+		// Several UNION ALL branches can return the same group, so merging reduces the row count.
 		out.Rows = GroupCount(in, plan.ColumnRefs(n.Input)[:n.Groups])
 	}
 	if len(n.GroupingSets) > 0 {

@@ -28,7 +28,7 @@ const (
 // The zero value is ready to use.
 type DistributionBuilder struct {
 	rows    float64
-	counts  map[uint64]float64 // by fingerprint
+	counts  map[uint64]float64 // occurrences of each sampled value, keyed by its fingerprint
 	numbers []float64
 }
 

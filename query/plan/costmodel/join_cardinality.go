@@ -23,10 +23,10 @@ func (p *Cardinality) KeyDomain(i int) KeyDomain {
 	return KeyDomain{}
 }
 
-// KeysWithin estimates how many values of the unique key d fall between the minimum and the maximum
-// of a foreign key, ignoring filters. It returns 0 if that is unknown. Only those values can be
-// referenced, so their count is the denominator for the selectivity of a filter on the referenced
-// table.
+// KeysWithin estimates how many values of the unique key d lie between the minimum and the maximum
+// of a foreign key, ignoring filters, or returns 0 if that is unknown. For example, sales may cover
+// only 5 of the 200 years in a date dimension. A filter for one of those years then keeps 1/5 of
+// the sales, not 1/200.
 func (d KeyDomain) KeysWithin(foreign KeyDomain) float64 {
 	// Halving avoids an overflow of the differences.
 	overlap := min(d.hi, foreign.hi)/2 - max(d.lo, foreign.lo)/2

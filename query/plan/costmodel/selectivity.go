@@ -54,7 +54,8 @@ func restrictColumn(p *Cardinality, cond plan.Expr, share float64) {
 		return
 	}
 	c := &p.Cols[col]
-	// The subsequent call of scale assumes that rows are spread evenly over the remaining values.
+	// Assume that all values are equally frequent, as Cardinality.scale does. A predicate that
+	// keeps a fraction of the rows then keeps the same fraction of the column's distinct values.
 	c.Distinct = max(c.Distinct*share, 1)
 	if in, ok := cond.(*plan.In); ok && !in.Negated {
 		if _, isCol := in.Arg.(*plan.ColRef); isCol {

@@ -37,7 +37,7 @@ func WithMinRows(of plan.StatisticsOf, table uint32, rows float64) plan.Statisti
 
 // observedTable is a table whose filters turned out to be less selective than estimated.
 type observedTable struct {
-	known   plan.Statistics // may be nil
+	known   plan.Statistics // the table's original statistics, or nil if it has none
 	minRows float64
 }
 

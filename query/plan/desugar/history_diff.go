@@ -94,7 +94,7 @@ type diffBuilder struct {
 	sources      []*pg.Node // select list that renames the table's columns
 	keys, values []string   // internal names of the key and value columns
 	names        []string   // original names of the value columns
-	pairs        []string   // old_v and new_v for each v in values
+	pairs        []string   // names of the result columns with the old and the new value of each value column
 }
 
 func (d *diffBuilder) parse(expression string) *pg.Node {
@@ -116,22 +116,24 @@ func (d *diffBuilder) states() []*pg.Node {
 	}
 	state := func(at, other sql.TimePoint, bound string) *pg.Node {
 		if at.Kind == sql.PointPending || other.Kind == sql.PointPending {
-			// The CTE of changes covers only committed versions, so read the state directly from
-			// the table.
+			// One side of the DIFF includes uncommitted writes. The CTE "h" holds only committed
+			// row versions, so read the table AS OF this point instead.
 			return read(sql.TimeClause{Kind: sql.TimeAsOf, From: at, Current: true})
 		}
 		if d.expired {
-			// Part of the history has expired. The state may still be retained although later
-			// changes are not, so read it directly from the table.
+			// History retention may have kept the table's state at this point but deleted later
+			// changes. The CTE "h" may thus be incomplete, so read the table AS OF this point
+			// instead.
 			return read(sql.TimeClause{Kind: sql.TimeAsOf, From: at, To: other})
 		}
-		// The changes contain both states where they differ: rows of the old state have no
-		// _sys_from, and rows of the new state have no _sys_to.
+		// Select the state from the changed row versions in the CTE "h". There, _sys_from is NULL
+		// for a version that existed at the start of the DIFF range, and _sys_to is NULL for a
+		// version that exists at its end.
 		return sql.Select{Columns: append(d.key("", d.values...), columns("", "_from_", "_to_")...), From: fromCTE("h"), Where: []*pg.Node{sql.IsNull(sql.Column(bound))}}.Node()
 	}
 	from, to := sql.TimePoint{Kind: d.args.FromKind, Node: d.parse(d.args.From)}, sql.TimePoint{Kind: d.args.ToKind, Node: d.parse(d.args.To)}
-	// Setting Current tells the scan that DIFF reconstructs the old and the new state from these
-	// changes.
+	// In a TimeChanges clause, Current signals that the table's old and new state will be derived
+	// from the returned row versions. That is the case only if no history has expired.
 	changes := read(sql.TimeClause{Kind: sql.TimeChanges, From: from, To: to, Current: !d.expired}, "_sys_from", "_sys_to")
 	return []*pg.Node{hiddenCTE("h", changes), hiddenCTE("a", state(from, to, "_sys_from")), hiddenCTE("z", state(to, from, "_sys_to"))}
 }

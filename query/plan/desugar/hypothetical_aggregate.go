@@ -106,7 +106,9 @@ func (s nodeFactory) rankPredicates(f *pg.FuncCall) (before, equal *pg.Node) {
 		if sqltree.NullsFirst(k) {
 			null, value = value, null
 		}
-		// With NULLS LAST, a value precedes a NULL argument. With NULLS FIRST, NULL precedes a value.
+		// On this key, an input row sorts before the hypothetical row if op holds, or if exactly
+		// one of the two values is NULL: the hypothetical value under NULLS LAST, or the input
+		// value under NULLS FIRST.
 		first := s.or(s.op(op, k.Node, f.Args[i]), s.and(s.nullTest(null, pg.NullTestType_IS_NULL), s.nullTest(value, pg.NullTestType_IS_NOT_NULL)))
 		alternatives = append(alternatives, s.and(append(same[:len(same):len(same)], first)...))
 		same = append(same, sqltree.OperatorNode(pg.A_Expr_Kind_AEXPR_NOT_DISTINCT, "=", k.Node, f.Args[i], s.loc))

@@ -20,8 +20,9 @@ type Options struct {
 	Always bool
 	// BrokerWindows keeps window functions on the broker, for servers that cannot run them.
 	BrokerWindows bool
-	// Finished reports whether partition-wise aggregation can finalize most groups of a leaf
-	// without an exchange. Nil means that it cannot.
+	// Finished reports whether most groups of the aggregating scan l have all their rows on one
+	// server. Servers can then compute the final aggregates without a shuffle. A nil function
+	// counts as false.
 	Finished func(l *plan.Leaf) bool
 }
 
@@ -32,8 +33,8 @@ const (
 	exchangeGroups = 50_000
 )
 
-// The broker merges partial groups itself, without an exchange, as long as their number and total
-// size stay within these limits.
+// The broker merges the servers' partial GROUP BY results itself while their estimated group count
+// and size are below these limits. Larger results are worth shuffling between servers.
 const (
 	maxBrokerMergeGroups = 250_000
 	maxBrokerMergeBytes  = 6 << 20
@@ -175,8 +176,8 @@ func (d *distributor) partition(n plan.Node, keys []plan.Expr) *partitioned {
 	return nil
 }
 
-// input is like partition, but returns nil if the broker would still have to combine the
-// partitions, because no further operator can then run on the servers.
+// input returns the partitioned form of n for use as the input of another operator on the servers.
+// It returns nil if n must run on the broker, or needs a final step there (partitioned.after).
 func (d *distributor) input(n plan.Node, keys []plan.Expr) *partitioned {
 	if s := d.partition(n, keys); s != nil && s.after == nil {
 		return s
@@ -184,7 +185,9 @@ func (d *distributor) input(n plan.Node, keys []plan.Expr) *partitioned {
 	return nil
 }
 
-// over partitions a unary operator that works with any partitioning of its input.
+// over moves the unary operator n to the servers that run its input in, without a shuffle. n must
+// be correct however its input rows are divided among servers. It returns nil if the input needs
+// the broker.
 func (d *distributor) over(n, in plan.Node, keys []plan.Expr) *partitioned {
 	s := d.input(in, keys)
 	if s == nil {
@@ -272,7 +275,9 @@ func (d *distributor) aggregate(n *plan.Aggregate) *partitioned {
 	}
 	own := *n
 	own.Input = s.node
-	if n.Partial { // the MergeAgg above accepts any partitioning
+	if n.Partial {
+		// No shuffle is needed, because a later MergeAgg combines the partial results of a group
+		// that spans servers.
 		return &partitioned{node: &own, worthwhile: s.worthwhile}
 	}
 	all := firstColumns(len(n.GroupBy))

@@ -29,8 +29,9 @@ type joinSplitter struct {
 func (s *joinSplitter) node(n plan.Node) plan.Node {
 	if l, ok := n.(*plan.Leaf); ok && len(l.Joins) > s.keep(l) {
 		if l.Aggregate {
-			// The MergeAgg for this leaf is not its direct parent (it may be above a UNION ALL), so
-			// the replacement must also output partial states.
+			// The leaf outputs partial aggregate states for a MergeAgg further up, for example
+			// above a UNION ALL. The Aggregate that replaces the leaf must therefore output partial
+			// states too.
 			return s.groups(&plan.Aggregate{Partial: true, Out: l.Out}, l)
 		}
 		return s.rows(l)
@@ -96,8 +97,8 @@ func (s *joinSplitter) rows(l *plan.Leaf) plan.Node {
 	return p
 }
 
-// groups builds the replacement for the aggregating leaf l. It fills in a so that a aggregates the
-// rows of l's hoisted joins, and returns a.
+// groups moves the aggregation out of the leaf l, so that it runs after the joins that are moved
+// out of l. It sets the input, group keys and aggregate calls of a, and returns a.
 func (s *joinSplitter) groups(a *plan.Aggregate, l *plan.Leaf) plan.Node {
 	n, at := s.joined(l)
 	a.Input, a.GroupBy, a.Aggs = n, slices.Clone(l.GroupBy), plan.CopyAggs(l.Aggs)
@@ -126,8 +127,9 @@ func (s *joinSplitter) joined(l *plan.Leaf) (plan.Node, []int) {
 	return f, at
 }
 
-// firstJoins returns a leaf with only the first keep joins, and the output index of each column
-// that is still needed.
+// firstJoins returns a scan with the filter of l and only the joins l.Joins[:keep]. The scan
+// outputs the columns that the rest of l reads. The second result maps their indexes in l.Cols to
+// output positions.
 func firstJoins(l *plan.Leaf, keep int) (*plan.Leaf, []int) {
 	out := &plan.Leaf{Table: l.Table, Offline: l.Offline, TableOID: l.TableOID, AsOf: l.AsOf, Temporal: l.Temporal, Sample: l.Sample, Filter: l.Filter, Joins: slices.Clone(l.Joins[:keep]), Limit: -1}
 	read, place, at := columnsReadFrom(l, keep), make([]int, len(l.Cols)), make([]int, len(l.Cols))
@@ -173,8 +175,9 @@ func columnsReadFrom(l *plan.Leaf, join int) []bool {
 	return read
 }
 
-// join converts join i of a leaf to a Join over left, and records the indexes of its build columns
-// in at.
+// join converts l.Joins[i] to a standalone Join operator whose probe side is left. The slice at
+// maps indexes in l.Cols to output positions, and join adds the entries for the build side's
+// columns.
 func (s *joinSplitter) join(l *plan.Leaf, i int, left plan.Node, at []int) plan.Node {
 	lj := &l.Joins[i]
 	width := len(left.Columns())

@@ -150,5 +150,5 @@ func columnWidth(t schema.Type) float64 {
 	case schema.KindDecimal, schema.KindInterval:
 		return 17
 	}
-	return 24 // typical string
+	return 24 // assumed average size of a variable-length value, in bytes
 }

@@ -28,8 +28,9 @@ func (d *distributor) window(n *plan.Window) *partitioned {
 		rows = min(rows, partitions*float64(l.First.Rows))
 	}
 	shuffles := s.keyPositions(keys) == nil
-	// Keep the window on the broker if its input is small or has too few partitions. Returning nil
-	// also prevents a join above the window from moving it to the servers.
+	// Keep the window on the broker if its input is small, or has too few PARTITION BY values to
+	// spread over the servers. Return nil instead of a subplan that is not marked worthwhile,
+	// because a large join above would run such a subplan on the servers anyway.
 	if !d.opt.Always && (!s.worthwhile && rows < exchangeRows || shuffles && partitions < minWindowPartitions) {
 		return nil
 	}

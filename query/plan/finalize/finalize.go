@@ -153,7 +153,8 @@ func (f *finalizer) node(n plan.Node) (plan.Node, error) {
 	return out, nil
 }
 
-// conditions simplifies the predicates of an operator, for which FALSE and NULL are equivalent.
+// conditions simplifies the filter and join predicates of n, using the fact that FALSE and NULL
+// both reject a row.
 func (f *finalizer) conditions(n plan.Node) {
 	switch n := n.(type) {
 	case *plan.Filter:
@@ -217,8 +218,8 @@ func (f *finalizer) cte(c *plan.CTE) (*plan.CTE, error) {
 	return &out, nil
 }
 
-// bindParams resolves the direct arguments of an operator's aggregates after parameter
-// substitution.
+// bindParams stores the constant arguments of n's aggregates, such as the fraction in
+// percentile_cont($1), now that the statement's parameters have values.
 func (f *finalizer) bindParams(n plan.Node) error {
 	switch n := n.(type) {
 	case *plan.Leaf:

@@ -65,9 +65,11 @@ func isValidSimilarity(e plan.Expr) bool {
 	return err == nil
 }
 
-// cannotFail reports whether e raises no error for any row. It is the callback for rls.Leakproof
-// once parameters are bound. Subqueries qualify because they are constants by the time the filter
-// runs. A call of a function in failByConstants qualifies if it succeeds for a dummy column value.
+// cannotFail reports whether no column value can make e raise an error. It is the callback for
+// rls.Leakproof once parameters have values. It accepts:
+//   - a subquery, which is replaced with its result before the scan's filter runs;
+//   - a call of a function that can fail only because of its constant arguments (failByConstants),
+//     if a trial call with a dummy column value succeeds.
 func (f *finalizer) cannotFail(e plan.Expr) bool {
 	if _, ok := e.(*plan.Subquery); ok {
 		return true

@@ -82,8 +82,9 @@ func boundWork(e plan.Expr) workBound {
 	return workBound{size, work + size + largest*max(second, 1)}
 }
 
-// forcePerRow makes a potentially slow expression volatile. Servers never evaluate volatile
-// expressions on dictionaries, segment constants or star-trees.
+// forcePerRow wraps a potentially slow expression in CASE WHEN random() IS NOT NULL, which makes it
+// volatile. Servers then evaluate it row by row instead of on dictionaries, segment constants or
+// star-trees, where its run time could reveal the values of rows that a policy hides.
 func (f *finalizer) forcePerRow(e plan.Expr) plan.Expr {
 	if boundWork(e).work <= maxWorkPerValue || plan.Contains(e, plan.IsVolatileCall) || plan.Contains(e, plan.IsSimilarity) {
 		return e

@@ -18,7 +18,8 @@ func pushPartitionTopN(n *plan.Window, d fn.Dialect) {
 
 // pushDistinctOn lets the leaf below a DISTINCT ON return only the first row of each key.
 func pushDistinctOn(n *plan.Distinct, d fn.Dialect) {
-	// Without a sort, DISTINCT ON streams its rows, and a LIMIT can stop the scan early.
+	// Push down only if DISTINCT ON reads a full sort. Without a sort, rows are streamed and a
+	// LIMIT can stop the scan early, which a top-N in the scan would prevent.
 	s, ok := n.Input.(*plan.Sort)
 	if !ok || s.Limit >= 0 || len(n.On) == 0 {
 		return

@@ -73,8 +73,10 @@ func (w *encoder) sample(s *plan.Sample) {
 	if s != nil {
 		bits := math.Float64bits(s.Share)
 		if bits < 0x80 {
-			// These bits would encode as a single byte, which the decoder could mistake for the tag
-			// of the temporal section. Such a tiny fraction selects no rows, so encode 0 instead.
+			// A nonzero value below 0x80 encodes as a one-byte varint, which the decoder could
+			// mistake for the tag of the leaf's optional temporal section (see temporalMark). Such
+			// a bit pattern is a denormal sampling fraction that selects no rows, so encode 0
+			// instead.
 			bits = 0
 		}
 		w.uvarint(bits)

@@ -5,9 +5,10 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// Tags that start the optional temporal section of an encoded leaf. knownMark is a flag that is
-// ORed into the tag if the table has expired history. The tags must differ from the first byte of
-// the TABLESAMPLE section, which is at the same position if the temporal section is absent.
+// Tags that start the encoding of Leaf.Temporal. knownMark is ORed into the tag if part of the
+// table's history has expired. Leaf.Temporal and the Leaf.Sample that follows it are both optional,
+// and the decoder tells them apart by the first byte, so an encoded sample must never start with a
+// tag.
 const (
 	temporalMark = 1 + iota
 	changesMark

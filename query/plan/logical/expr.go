@@ -44,8 +44,9 @@ type SubqueryExpr struct {
 	// only compared.
 	Syntax *pg.SubLink
 	Scope  any
-	// Fetched marks a subquery that lists the values that a row-level security policy allows. Its
-	// result must become a constant in the leaf's filter; see package rls.
+	// Fetched is true for a subquery in a row-level security policy that returns the allowed
+	// values, such as tenant IDs, as an array. It must run before the table scan, so that its
+	// result is a constant in the scan's filter; see rls.WithSets.
 	Fetched bool
 }
 
@@ -145,7 +146,8 @@ func HasSubquery(e plan.Expr) bool {
 	return plan.Contains(e, func(x plan.Expr) bool { _, ok := x.(*SubqueryExpr); return ok })
 }
 
-// Immovable reports whether the node e must be evaluated at the query level where it is written.
+// Immovable reports whether moving the node e into or out of a subquery could change the result.
+// That applies to aggregates, window functions, GROUPING, and volatile or set-returning calls.
 func Immovable(e plan.Expr) bool {
 	switch e := e.(type) {
 	case *plan.Call:

@@ -40,7 +40,7 @@ func Flatten(items []FromItem, where []plan.Expr, rules optrule.Config) ([]FromI
 // canFlatten reports whether j is a plain inner join, which is equivalent to a cross product with a
 // filter.
 func (j JoinItem) canFlatten() bool {
-	j.KeepOuter = false // irrelevant for an inner join
+	j.KeepOuter = false // KeepOuter has no effect on an inner join, so hide it from Plain
 	return j.Kind == plan.JoinInner && j.Plain() && !slices.ContainsFunc(j.On, HasVolatile)
 }
 
@@ -51,7 +51,9 @@ func reduceJoin(j *JoinItem, conds []plan.Expr) plan.JoinKind {
 	if j.KeepOuter {
 		return j.Kind
 	}
-	left, right := false, false // a predicate rejects the NULL-extended rows of that side
+	// left and right record whether some predicate rejects the rows in which all columns of that
+	// join input are NULL.
+	left, right := false, false
 	l, r := RelsOf(j.Left), RelsOf(j.Right)
 	for _, c := range conds {
 		left = left || rejectsNulls(c, l)

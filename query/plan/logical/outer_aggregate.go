@@ -12,7 +12,8 @@ type OuterAgg struct {
 	Agg *AggExpr
 }
 
-// aggOwner identifies the SELECT that computes an OuterAgg.
+// aggOwner is a token, compared by pointer, that links an aggregate written in a subquery
+// (OuterAgg) to the enclosing SELECT that computes it.
 type aggOwner struct{ _ byte } // not empty, because pointers to zero-size values may compare equal
 
 // Type implements plan.Expr.

@@ -101,8 +101,9 @@ func typeDefault(ctx *fn.Context, t schema.Type, least bool) (column.Value, bool
 	return v, true
 }
 
-// ScanColumn returns the expression by which a leaf reads column col from index place of Leaf.Cols,
-// with Pinot's default if required.
+// ScanColumn returns the expression with which a table scan produces column col of r. place is the
+// index of the underlying stored column in Leaf.Cols. If Pinot's default values apply, the
+// expression substitutes the default for NULL.
 func (r *Relation) ScanColumn(ctx *fn.Context, col, place int) plan.Expr {
 	c := &r.Cols[col]
 	if c.Computed != nil {

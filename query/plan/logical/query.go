@@ -164,7 +164,7 @@ func SelectFrom(rel *Relation, cols []OutputColumn) *Query {
 // GapFill describes a GROUP BY time_bucket_gapfill(…), which adds output rows for empty time
 // buckets.
 type GapFill struct {
-	Group    int // index of the bucket among the group keys
+	Group    int // index of the time_bucket_gapfill call in the GROUP BY list
 	From, To plan.Expr
 	ToLast   bool
 }
@@ -177,7 +177,7 @@ type PinotGaps struct {
 	// the FILL_PREVIOUS_VALUE columns, in that order.
 	Exprs    []plan.Expr
 	Series   int
-	From, To plan.Expr // epoch milliseconds
+	From, To plan.Expr // time range to fill, in Unix milliseconds
 	Step     int64
 	// Back converts a bucket start in milliseconds, referenced as MillisColumn, back to the format
 	// of the time expression.
@@ -185,7 +185,8 @@ type PinotGaps struct {
 	Loc  int
 }
 
-// MillisColumn is a placeholder for the bucket start until its column index is known.
+// MillisColumn stands for the start of a time bucket, in milliseconds, inside PinotGaps.Back. It is
+// a placeholder because the index of the real column is not known until physical planning.
 var MillisColumn = &plan.ColRef{Typ: schema.Int64}
 
 // RewriteOutput applies f to all expressions above the aggregation, including HAVING.
@@ -246,7 +247,8 @@ func (b *SelectBody) EachOutput(f func(plan.Expr)) {
 	}
 }
 
-// WithCTE returns (WITH c SELECT e), or e if c is nil.
+// WithCTE wraps e in the scalar subquery (WITH c AS (…) SELECT e), so that e can read the CTE c. It
+// returns e unchanged if c is nil.
 func WithCTE(c *CTEDef, e plan.Expr) plan.Expr {
 	if c == nil {
 		return e

@@ -61,7 +61,7 @@ type relationColumn struct {
 	// record is set for a composite column, whose fields are hidden columns.
 	record   *recordInfo
 	Hidden   bool // not part of * and not found by name
-	Stored   bool // NULL is not replaced with Pinot's default value
+	Stored   bool // reads NULL as stored, without substituting Pinot's default value
 	Unmasked bool // bypasses the column mask; see plan.OwnLocation
 	// Computed, if set, is an expression that the table scan evaluates to produce this column. It
 	// reads only the column whose index is input.
@@ -164,11 +164,11 @@ func (r *Relation) Visible() []int {
 // MatchKind is the quality of a name match.
 type MatchKind uint8
 
-// The kinds of match. A later kind takes precedence over an earlier one.
+// The results of looking up a column name. A later one takes precedence over an earlier one.
 const (
 	NoMatch        MatchKind = iota
-	caseMatch                // differs by case only
-	ExactMatch               // exact, or lower case for an unquoted name
+	caseMatch                // the names are equal only if case is ignored
+	ExactMatch               // the names are equal, after lowercasing an unquoted identifier
 	AmbiguousMatch           // several columns match
 )
 
@@ -262,7 +262,8 @@ func (r *Relation) Rename(names []string) error {
 		r.Cols[vis[i]].Name = n
 	}
 	if r.fields != nil {
-		// The names now differ from the schema, so lookups must use the column list.
+		// The aliases replace the names in the table's schema. Clear fields, so that name lookups
+		// search r.Cols instead of the schema.
 		r.fields = nil
 	}
 	return nil

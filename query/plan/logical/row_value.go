@@ -30,7 +30,7 @@ func rowValue(r *RecordExpr) plan.Expr {
 	args[0] = &plan.Const{Value: column.Value{Type: types[0], List: names}}
 	f, _, err := builtins.Resolve(name, types, fn.Postgres)
 	if err != nil {
-		panic("plan: " + err.Error()) // the constructor accepts any types
+		panic("plan: " + err.Error()) // unreachable: the row constructor accepts arguments of any type
 	}
 	return &plan.Call{Fn: f, Args: args, Typ: r.Type()}
 }

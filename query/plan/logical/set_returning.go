@@ -13,8 +13,8 @@ import (
 // SetFunctions collects the set-returning functions of a select list while it is bound.
 type SetFunctions struct {
 	Body     *SelectBody
-	HasCalls bool        // a call with one result column occurs in an expression
-	rels     []*Relation // the calls that Place adds to FROM
+	HasCalls bool        // some expression calls a single-column set-returning function
+	rels     []*Relation // function relations that Place will append to the FROM clause
 }
 
 // Relation returns the relation for a set-returning function of the select list. Equal calls
@@ -47,8 +47,8 @@ func (s *SetFunctions) Place(aggregated bool) error {
 		return sqlerr.New(sqlerr.FeatureNotSupported, "this set-returning function is not supported in a select list that has aggregates or other set-returning functions")
 	}
 	if len(s.Body.DistinctOn) > 0 && len(calls)+len(s.rels) > 0 && !s.sortsBySet() {
-		// PostgreSQL expands the functions after DISTINCT ON in this case, which this planner
-		// cannot do.
+		// If no sort key uses the set-returning functions, PostgreSQL evaluates them after DISTINCT
+		// ON has removed duplicates. This planner does not support that order.
 		return sqlerr.Unsupported("a set-returning function in the select list of DISTINCT ON")
 	}
 	if !grouped && (len(calls) == 1 || s.checkSets() != nil) {

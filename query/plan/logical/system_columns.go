@@ -67,7 +67,7 @@ var pseudoColumns = map[string]schema.Type{
 	"_segment":   schema.Text,
 	"_partition": schema.Int32,
 	"_seq":       schema.Int64,
-	"_row":       schema.Int64, // _seq, or the position in the segment for batch-loaded rows
+	"_row":       schema.Int64, // row number: _seq, or the position within the segment for a batch-loaded row
 }
 
 // SystemColumn returns one of PostgreSQL's system columns, or nil. The transaction columns are

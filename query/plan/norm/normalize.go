@@ -116,7 +116,8 @@ func (z *Normalizer) notAll(args []plan.Expr) []plan.Expr {
 	return out
 }
 
-// operator builds a Boolean operator call without casts. It returns nil if no overload matches.
+// operator returns a call of the named binary operator, such as "<". It returns nil unless an
+// overload takes exactly the types of args and returns boolean.
 func (z *Normalizer) operator(name string, args []plan.Expr) plan.Expr {
 	if name == "" || len(args) != 2 {
 		return nil
@@ -203,7 +204,7 @@ func (z *Normalizer) mergeEquals(args []plan.Expr, op string, neg bool, whole pl
 	type entry struct {
 		arg    plan.Expr
 		values []column.Value
-		at     int // position in out
+		at     int // index in out where the merged IN list goes
 		n      int
 	}
 	var entries []*entry

@@ -71,11 +71,12 @@ const (
 	//
 	// Preconditions: only count, sum, min and max read the aggregated tables.
 	EagerKeyAggregation
-	// LateDimensionJoin is like EagerKeyAggregation for a query that does not group by the join
+	// LateDimensionJoin aggregates before the join with a dimension table that only supplies text
+	// group keys. Unlike EagerKeyAggregation, it applies if the query does not group by the join
 	// key, or also groups by columns of the aggregated tables.
 	//
-	// Preconditions: the table with the text columns is unfiltered, and the aggregation is
-	// estimated to remove most rows.
+	// Preconditions: the dimension table is unfiltered, and the aggregation is estimated to remove
+	// most rows.
 	LateDimensionJoin
 	// PivotAggregation aggregates one input of an inner join before the join, if several aggregates
 	// select their rows by CASE or FILTER.

@@ -48,8 +48,9 @@ func (p *planner) aggregateElements(n plan.Node, keys []plan.Expr, calls []plan.
 		if err != nil {
 			return nil, err
 		}
-		// Replace empty lists with Pinot's default if the key is a plain column with a default. For
-		// any other key, the default has already been applied.
+		// Pinot groups an empty multi-value list under the column's default value, whereas unnest
+		// would drop it. Substitute the default here if the key is a plain column. In a computed
+		// key, the default has already been substituted.
 		if _, with, ok := plan.DefaultedList(grouped[i]); ok {
 			apart.Exprs[i] = plan.UnlessEmpty(apart.Exprs[i], with)
 		}

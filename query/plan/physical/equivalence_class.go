@@ -15,7 +15,7 @@ import (
 // A member is called held while the class owns a use count on it, which prevents the column from
 // being pruned. Until the whole class is joined, each join subtree needs only one held member.
 type equivalenceClass struct {
-	eq   *plan.Call // one of the original predicates
+	eq   *plan.Call // one of the original equalities, whose = operator is reused for derived ones
 	vars []*logical.ColumnVar
 	held []bool
 }
@@ -120,9 +120,10 @@ func (j *joiner) propagateBounds(k *equivalenceClass) {
 	}
 }
 
-// joinPredicate returns the equality that joins two subtrees, or nil if either subtree has no
-// member of the class. The class's use counts on both columns pass to the predicate. If other
-// members remain to be joined, the left column gets a new use count so that it is not pruned.
+// joinPredicate returns an equality between a column of the class in left and one in right, or nil
+// if either side has none. The predicate takes over the reference counts that the class holds in
+// uses to keep the two columns from being pruned. If the class has columns in relations that are
+// not joined yet, it takes a new reference to the left column for those later joins.
 func (k *equivalenceClass) joinPredicate(left, right logical.RelSet, uses logical.UseCounts) plan.Expr {
 	l, r, others := -1, -1, false
 	for i, v := range k.vars {

@@ -94,7 +94,8 @@ func (j *joiner) deriveOrFilters() {
 	}
 }
 
-// onlyOf reports whether e reads at least one relation of r and no other relation of this join.
+// onlyOf reports whether e references at least one of the relations being joined, and all of those
+// that it references are in r.
 func (j *joiner) onlyOf(e plan.Expr, r logical.RelSet) bool {
 	used := j.local.Used(e)
 	return len(used) > 0 && r.ContainsAll(used)

@@ -19,9 +19,9 @@ type joiner struct {
 	deps  []logical.RelSet // for each item, the relations it references laterally
 	local logical.RelSet   // relations of all items
 
-	own     [][]plan.Expr // single-item predicates, by item
+	own     [][]plan.Expr // for each FROM item, the predicates that reference only that item
 	joins   []plan.Expr   // predicates on several items
-	tops    []plan.Expr   // predicates that reference no item, applied last
+	tops    []plan.Expr   // predicates that reference no FROM item; applied after all joins
 	semis   []*plannedSemi
 	classes []*equivalenceClass
 }
@@ -196,8 +196,9 @@ func (j *joiner) add(n plan.Node, l *layout, i int, have logical.RelSet, first b
 // join builds a Join and splits its predicates into keys and a residual.
 func (p *planner) join(kind plan.JoinKind, ln plan.Node, ll *layout, lrels logical.RelSet, rn plan.Node, rl *layout, rrels logical.RelSet, conds []plan.Expr) (*plan.Join, *layout, error) {
 	both := newLayout(slices.Concat(ll.exprs, rl.exprs), ll.outer)
-	// The right input of a lateral join is one level deeper, but its keys belong to the join. Like all
-	// expressions of an operator, they count outer references from the operator's own level.
+	// The right input of a lateral join is planned like a subquery, one nesting level below the
+	// join. The join itself evaluates the right keys, so their outer references must be resolved
+	// from the join's level, which is that of the left input.
 	if rl.outer != ll.outer {
 		rl = newLayout(rl.exprs, ll.outer)
 	}
@@ -353,7 +354,9 @@ func (p *planner) selectsUnmatched(cond plan.Expr, j *plan.Join, right *layout) 
 	})
 }
 
-// chooseSides selects the build side and the lookup side of a join that runs on the broker.
+// chooseSides decides how the broker runs j. If an input is to be fetched by key lookup, it sets
+// j.Lookup. Otherwise it builds the hash table on the left input if that is possible and the left
+// input has less than half the rows of the right.
 func (p *planner) chooseSides(j *plan.Join) *plan.Join {
 	j.Lookup = p.lookupSide(j)
 	j.BuildLeft = j.Lookup == plan.NoSide && !j.Lateral && !j.NullAware && j.Asof == nil && len(j.LeftKeys) > 0 && !hasSubquery(j.Residual) &&

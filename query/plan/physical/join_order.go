@@ -21,10 +21,10 @@ const (
 
 // Join costs. The unit is one probe of a small hash table.
 const (
-	costBuild   = 10.0 // producing, sending and inserting a build row
-	costRow     = 0.5  // an output row
-	costBroker  = 20.0 // a row that is joined at the broker rather than in a leaf
-	costPair    = 0.5  // a pair of rows in a nested loop
+	costBuild   = 10.0 // per build-side row: producing it, sending it and inserting it into the hash table
+	costRow     = 0.5  // per row that the join outputs
+	costBroker  = 20.0 // extra cost per row if the join runs on the broker instead of the servers
+	costPair    = 0.5  // per pair of rows that a nested-loop join compares
 	smallTable  = 50_000
 	mediumTable = 1_000_000
 	// costStage accounts for the added latency when a leaf must wait for a build side that itself
@@ -43,14 +43,18 @@ type joinTree struct {
 	set          itemSet
 	probe, build *joinTree
 	cost         float64
-	leaves       int // number of leaves that run the join; 0 if the broker does
+	// leaves is the number of table scans into which the join is pushed down: one, or one per
+	// branch if the probe side is a UNION ALL. It is 0 if the join runs on the broker.
+	leaves int
 }
 
 // joinEdge is an edge of the join graph. For an equality predicate, keys has one entry per operand.
 // For an equivalence class, it has one entry per FROM item in the class.
 type joinEdge struct {
-	set         itemSet
-	selectivity float64 // 0 for an equi-join, which is estimated from keys
+	set itemSet
+	// selectivity is the fraction of row pairs that satisfy the predicate. It is 0 for an
+	// equi-join, whose selectivity is derived from the distinct counts in keys.
+	selectivity float64
 	keys        []joinKey
 }
 
@@ -58,14 +62,14 @@ type joinKey struct {
 	set        itemSet
 	distinct   float64
 	domain     costmodel.KeyDomain
-	lookupRows float64 // rows per lookup key; 0 if lookups are unsupported
+	lookupRows float64 // estimated rows that a lookup of one key value returns; 0 if it needs a full scan
 }
 
 // orderer searches for the cheapest order of an inner join.
 type orderer struct {
 	rows   []float64 // output rows of each item
 	reads  []float64 // rows scanned for each item
-	leaves []int     // for each item, the number of leaves into which joins can be pushed
+	leaves []int     // per item, the number of table scans that can run a join; see probeLeaves
 	edges  []joinEdge
 	memo   map[itemSet]float64
 }
@@ -79,9 +83,10 @@ func (o *orderer) order() *joinTree {
 	return o.refine(o.greedy())
 }
 
-// refine replaces the largest subtrees that dynamic programming can handle with their best order
-// (Neumann and Radke, "Adaptive Optimization of Very Large Join Queries", 2018). The greedy search
-// runs a cheap join first even if it multiplies the rows that all later joins process.
+// refine improves a join tree from the greedy search, which picks a cheap join first even if that
+// multiplies the input of all later joins. It reorders each subtree of up to maxExhaustiveItems
+// inputs by dynamic programming (Neumann and Radke, "Adaptive Optimization of Very Large Join
+// Queries", 2018).
 func (o *orderer) refine(t *joinTree) *joinTree {
 	if bits.OnesCount64(uint64(t.set)) <= maxExhaustiveItems {
 		return o.enumerate(t.set)
@@ -109,7 +114,8 @@ func (o *orderer) enumerate(items itemSet) *joinTree {
 		if best[set] != nil {
 			continue
 		}
-		// On a tie, the first item stays on the probe side.
+		// Try each non-empty proper subset of set as the probe side. The first FROM item is tried
+		// first, so it stays on the probe side if costs are equal.
 		for probe := set & -set; probe != set; probe = (probe - set) & set {
 			if p, b := best[probe], best[set^probe]; best[set] == nil || p.cost+b.cost < best[set].cost {
 				o.try(&best[set], p, b)
@@ -159,7 +165,8 @@ func (o *orderer) greedy() *joinTree {
 	return left[0]
 }
 
-// cost returns the cost of a join, including its inputs, and the number of leaves that run it.
+// cost returns the cost of a join, including its inputs, and the number of table scans into which
+// the join is pushed down (0 if it runs on the broker).
 func (o *orderer) cost(probe, build *joinTree) (cost float64, leaves int) {
 	p, b, out := o.size(probe.set), o.size(build.set), o.size(probe.set|build.set)
 	cost = probe.cost + build.cost + b*costBuild + out*costRow
@@ -252,7 +259,8 @@ func (o *orderer) matches(a, b itemSet) (keys, share float64, keyed bool) {
 	return costmodel.JoinSelectivity(max(min(left, o.size(a)), domain), min(right, o.size(b))), share, keyed
 }
 
-// domain returns the number of values from which the keys of a foreign key join are drawn, or 0.
+// domain estimates, for a join of a foreign key with a unique key, how many values of the unique
+// key lie within the foreign key's range. It returns 0 for other joins, or if the count is unknown.
 func (e *joinEdge) domain() float64 {
 	if len(e.keys) != 2 {
 		return 0
@@ -261,7 +269,8 @@ func (e *joinEdge) domain() float64 {
 	return max(a.KeysWithin(b), b.KeysWithin(a))
 }
 
-// sides returns the distinct key count on each side of an equi-join edge.
+// sides returns the estimated number of distinct join key values in the item sets a and b. ok is
+// false unless the edge has a key in both sets.
 func (e *joinEdge) sides(a, b itemSet) (left, right float64, ok bool) {
 	for _, k := range e.keys {
 		switch {

@@ -11,10 +11,12 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/rls"
 )
 
-// fuse pushes a join into the leaf or the UNION ALL of leaves on its left, if servers can run it. l
-// is the join's layout. The returned layout omits the columns that are no longer used.
+// fuse pushes the join j down into the table scan, or UNION ALL of scans, that is its left input,
+// so that servers run the join. If that is not possible, j stays on the broker. l is the layout of
+// j. The layout of a pushed join omits the columns that are no longer used.
 //
-// A join with a correlated input is not pushed, so that the other input is read only once.
+// A join with a correlated input stays on the broker, so that its other input is read once instead
+// of once per outer row.
 func (p *planner) fuse(j *plan.Join, l *layout) (plan.Node, *layout) {
 	if p.rules.Enabled(optrule.SemiJoinReduction) {
 		p.reduceRightSide(j)
@@ -63,8 +65,9 @@ func (p *planner) leafJoin(left *plan.Leaf, j *plan.Join, build plan.Node, keys,
 		if e != nil && !norm.LeafSafe(e, p.dialect) {
 			return nil
 		}
-		// The leaf's After filter runs after all its joins. If this join moved into the leaf, e
-		// could raise an error for a row that After should have removed first.
+		// left.After is a filter that runs after all joins in the scan, so a newly pushed join
+		// would run before it. The join condition e could then raise an error for a row that the
+		// filter should have removed.
 		if left.After != nil && canFail(e) {
 			return nil
 		}
@@ -93,10 +96,10 @@ const (
 	swapProbeFactor    = 2
 )
 
-// setSwapRows sets j.SwapRows, the actual build-side row count at which the statement is re-planned
-// with the join sides swapped. j is a join in the leaf probe. The build side must be a filtered
-// scan: such a scan streams its rows, so a restart loses little work, and costmodel.WithMinRows can
-// correct its estimate.
+// setSwapRows enables adaptive re-planning for j, a join that is pushed into the scan probe. If the
+// build side reaches j.SwapRows rows at run time, the statement restarts with the join sides
+// swapped. This applies only if the build side is a filtered scan: a scan streams its rows, so a
+// restart loses little work, and costmodel.WithMinRows can correct its estimate.
 func (p *planner) setSwapRows(probe *plan.Leaf, j *plan.LeafJoin) {
 	if j.Kind != plan.JoinInner || !plan.IsPlainScan(j.Build) || !p.rules.Enabled(optrule.ReorderJoins) || !p.est.HasStatistics(probe) {
 		return
@@ -141,10 +144,10 @@ func (p *planner) buildSide(j *plan.Join) (plan.Node, []int) {
 
 // leafFuser rewrites expressions over a join's columns to expressions over the leaf's columns.
 type leafFuser struct {
-	leaf  *plan.Leaf // receives the referenced build columns
-	left  *plan.Leaf // the leaf before the join
+	leaf  *plan.Leaf // the new scan that runs the join; build-side columns are added to its Cols
+	left  *plan.Leaf // the original probe-side scan, without the join
 	build plan.Node
-	cols  map[int]int // build column to index in leaf.Cols
+	cols  map[int]int // maps an output column of build to its index in leaf.Cols
 }
 
 func (f *leafFuser) expr(e plan.Expr) plan.Expr {

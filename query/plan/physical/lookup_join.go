@@ -8,9 +8,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/costmodel"
 )
 
-// System catalog relations, such as pg_class, have rows for every table and support lookups by key.
-// Clients typically join a dozen of them to describe one table among thousands. A join without
-// stored tables is therefore planned as a left-deep chain of lookup joins.
+// Clients often join a dozen system catalog relations, such as pg_class, to describe one table
+// among thousands. Fetching the few matching rows by key is cheaper than generating each relation
+// in full. A join without stored tables is therefore planned as a left-deep chain of lookup joins.
 
 // maxLookupKeys is the largest number of keys for which a lookup join is used.
 const maxLookupKeys = 4096
@@ -146,7 +146,8 @@ func inCatalog(parts []subplan) bool {
 	return finds && !stored
 }
 
-// countCalls refines the row estimates of functions in FROM.
+// countCalls replaces the default row estimate of each function in FROM with the estimate of
+// rowsOfCall.
 func (o *orderer) countCalls(parts []subplan) {
 	for i, p := range parts {
 		if f, ok := p.node.(*plan.FunctionScan); ok {

@@ -51,12 +51,12 @@ type planner struct {
 	dialect fn.Dialect
 	uses    logical.UseCounts
 	est     *costmodel.Estimator
-	fused   bool // some leaf has joins
+	fused   bool // at least one join was pushed down into a table scan
 	// ctes holds the planning state of each CTE.
 	ctes       map[*logical.CTEDef]*cteState
 	subqueries map[subqueryKey]*plan.Subquery
 	keys       []*plan.CTE // CTEs that supply the join keys for semi-join reductions
-	keyBuilds  []plan.Node // scans of join build sides that are shared with a semi-join reduction
+	keyBuilds  []plan.Node // CTE scans of build sides that also supply the keys of a semi-join reduction
 	rules      optrule.Config
 	// eager is true if a subquery is precomputed although its value may not be needed.
 	eager bool
@@ -177,7 +177,9 @@ func (p *planner) selectPlan(q *logical.Query, b *logical.SelectBody, outer *out
 			return nil, err
 		}
 	}
-	if b.Having != nil { // not split into conjuncts: an AND may itself be a group key
+	if b.Having != nil {
+		// Do not split HAVING at its ANDs. With GROUP BY (a AND b), only the whole expression is
+		// available after the aggregation.
 		if n, err = p.filter(n, l, []plan.Expr{b.Having}); err != nil {
 			return nil, err
 		}
@@ -414,9 +416,10 @@ func dropColumns(n plan.Node, k int) plan.Node {
 // oneRow is the input of a SELECT without FROM.
 func oneRow() plan.Node { return &plan.Values{Rows: [][]plan.Expr{{}}} }
 
-// computeQualified adds a column for each volatile output or sort key that QUALIFY refers to, so that
-// the filter and the output see the same value. Expressions over window functions are left for a
-// second call after the window operator.
+// computeQualified precomputes, as extra columns, the volatile expressions that QUALIFY shares with
+// the select list or the sort keys. For example, SELECT random() AS r … QUALIFY r < 0.5 must filter
+// and return the same value. It is called before and after the window operator, and skips
+// expressions whose window functions have not been computed yet.
 func (p *planner) computeQualified(n plan.Node, l *layout, b *logical.SelectBody) (plan.Node, *layout, error) {
 	if b.Qualify == nil {
 		return n, l, nil
@@ -445,7 +448,9 @@ func (p *planner) computeQualified(n plan.Node, l *layout, b *logical.SelectBody
 func fitsOverLeaf(leaf *plan.Leaf, e plan.Expr) bool {
 	added := 0
 	return !plan.Contains(e, func(x plan.Expr) bool {
-		// If e is just a column reference, the leaf's expression replaces it and nothing grows.
+		// Count the nodes that inlining adds for each column reference inside e. If e is itself a
+		// column reference, it becomes an existing output expression, which does not count as
+		// growth.
 		if c, ok := x.(*plan.ColRef); ok && x != e {
 			added += logical.NodeCount(leaf.Output[c.Index]) - 1
 		}

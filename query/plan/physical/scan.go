@@ -196,8 +196,8 @@ func (p *planner) planCTE(c *logical.CTEDef) error {
 	defined := state.defined
 	state.node = &plan.CTE{Name: c.Name, Recursive: c.Recursive, All: c.All, Out: outCols(c.Cols)}
 	state.node.Original = state.node
-	// Plan the CTE with its own outerLink, so that the link's used flag shows whether the CTE
-	// itself has outer references.
+	// Detect whether the CTE is correlated. Resolving an outer reference sets outerLink.used, so
+	// plan the CTE with a fresh link that nothing else shares.
 	var probe *outerLink
 	if defined != nil {
 		probe = &outerLink{layout: defined.layout}
@@ -222,10 +222,10 @@ func (p *planner) planCTE(c *logical.CTEDef) error {
 
 // cteState is the planner's state for one CTE.
 type cteState struct {
-	defined *outerLink // the outer row of the query that defines the CTE
-	node    *plan.CTE  // nil until planned
+	defined *outerLink // resolves outer references at the place where the CTE is defined
+	node    *plan.CTE  // the CTE's physical plan; nil until planCTE runs
 	link    *outerLink // records whether the CTE has outer references
-	inStep  bool       // the recursive term is being planned
+	inStep  bool       // true while the recursive term is being planned
 }
 
 func (p *planner) cte(c *logical.CTEDef) *cteState {

@@ -11,7 +11,7 @@ import (
 // plannedSemi is a semi join with the plan of its subquery.
 type plannedSemi struct {
 	logical.SemiJoinSpec
-	node   plan.Node // nil until planSemi has run
+	node   plan.Node // plan of the subquery; nil until planSemi has run
 	layout *layout
 }
 

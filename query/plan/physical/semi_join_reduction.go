@@ -17,11 +17,11 @@ import (
 
 // Approximate costs in nanoseconds per row. Only their ratios matter.
 const (
-	scanNanos     = 2         // scanning a row
-	probeNanos    = 15        // probing in a leaf
-	rowNanos      = 40        // aggregating or returning a row
-	groupNanos    = 150       // merging a group or inserting it into a hash table
-	minSavedNanos = 1_000_000 // minimum total saving
+	scanNanos     = 2         // cost of scanning one row
+	probeNanos    = 15        // cost of one hash join probe during a scan
+	rowNanos      = 40        // cost of aggregating or returning one row
+	groupNanos    = 150       // cost of merging one group or inserting it into a hash table
+	minSavedNanos = 1_000_000 // estimated total saving below which a reduction is not applied
 )
 
 // reduceRightSide applies semi-join reduction if it is estimated to pay off.
@@ -329,9 +329,10 @@ func (p *planner) buildScan(j *plan.LeafJoin) *plan.Leaf {
 	return n.(*plan.Leaf)
 }
 
-// keyScan returns an operator that produces the rows of keys, the leaf that supplies the join keys
-// of j.Left for a semi-join reduction. If keys would repeat a small but expensive build side of
-// j.Left, keyScan replaces j.Left with a copy that shares one evaluation of that build side.
+// keyScan returns the operator that supplies the join key values for a semi-join reduction of j.
+// Normally it just runs the scan keys. If that scan is expensive, returns few rows, and already
+// occurs as a build side inside j.Left, keyScan rewrites j.Left so that both uses share one
+// execution.
 func (p *planner) keyScan(j *plan.Join, keys *plan.Leaf) plan.Node {
 	left := *j.Left.(*plan.Leaf)
 	rows := p.est.Cardinality(keys).Rows

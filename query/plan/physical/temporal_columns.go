@@ -74,11 +74,13 @@ func (p *planner) systemTimeColumn(t *schema.Table, f *schema.Field, perRow bool
 	return bound[0].Expr, nil
 }
 
-// periodColumn binds a generated column that depends on the valid-time period. An open-ended period
-// may be written with NULL or infinity as its end, but is always read with infinity, so recomputing
-// the column could change its value. While the period is open, an expression over the end alone
-// therefore keeps its stored value. An expression over both bounds, such as the period's length,
-// sees the open end as NULL, as in constraint.Rules.Generate.
+// periodColumn returns the expression that recomputes f, a generated column that depends on a row's
+// valid-time period, at read time.
+//
+// An open period may be written with NULL or infinity as its end, but is always read with infinity,
+// so plain recomputation could differ from the stored value. For an open period:
+//   - If f references only the end, the stored value is used.
+//   - If f also references the start, the end is treated as NULL, as in constraint.Rules.Generate.
 func (p *planner) periodColumn(t *schema.Table, f *schema.Field) (plan.Expr, error) {
 	var tree sql.Builder
 	value, err := tree.Expression(f.Computed)

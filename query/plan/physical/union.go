@@ -12,8 +12,9 @@ import (
 // Work above a UNION ALL of tables is pushed into each leaf, as for a single table. Servers then
 // send partial groups or top rows instead of all rows.
 
-// inLeaves applies f to a plain scan, or to each branch of a UNION ALL of plain scans. It returns
-// nil for other operators, or if f returns nil.
+// inLeaves returns n with each table scan replaced by the result of f. n must be a scan without
+// aggregation, ORDER BY or LIMIT, or a UNION ALL of such scans. Otherwise, or if f returns nil,
+// inLeaves returns nil.
 func (p *planner) inLeaves(n plan.Node, f func(*plan.Leaf) *plan.Leaf) plan.Node {
 	leaves := plan.UnionLeaves(n, p.rules)
 	if plan.IsPlainScan(n) {
@@ -33,8 +34,9 @@ func (p *planner) inLeaves(n plan.Node, f func(*plan.Leaf) *plan.Leaf) plan.Node
 	return out
 }
 
-// probeLeaves returns the number of leaves that would run a join whose left side is n, or 0 if the
-// join must run on the broker.
+// probeLeaves returns the number of table scans into which a join with probe side n can be pushed:
+// 1 for a plain scan, one per branch for a UNION ALL of plain scans, and 0 if the join must run on
+// the broker.
 func (p *planner) probeLeaves(n plan.Node) int {
 	switch {
 	case plan.IsPlainScan(n):
@@ -62,8 +64,9 @@ func sharedBuildSide(build plan.Node) plan.Node {
 	return &plan.CTEScan{CTE: c, Out: c.Out}
 }
 
-// filterUnion pushes a predicate into each branch of a UNION ALL of plain scans, or returns nil.
-// Servers reorder the predicates of a filter, so the predicate must be unable to fail.
+// filterUnion pushes cond into each scan of a UNION ALL of plain scans, or returns nil if it
+// cannot. A predicate that can raise an error is not pushed, because servers reorder predicates and
+// might evaluate it on rows that the scan's existing filter rejects.
 func (p *planner) filterUnion(n plan.Node, cond plan.Expr) plan.Node {
 	if plan.IsPlainScan(n) {
 		return nil

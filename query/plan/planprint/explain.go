@@ -27,7 +27,7 @@ type ExplainOptions struct {
 type Actual struct {
 	Rows      int64
 	Time      time.Duration
-	PeakBytes int64 // including the inputs
+	PeakBytes int64 // peak memory of the operator and the operators below it
 }
 
 // Explain prints a plan as indented text in the style of PostgreSQL's EXPLAIN.
@@ -62,7 +62,7 @@ func ExplainTree(root plan.Node, opt ExplainOptions) *Explained {
 type explainer struct {
 	opt    ExplainOptions
 	seen   map[*plan.CTE]bool
-	coster *costmodel.Coster // nil without statistics
+	coster *costmodel.Coster // estimates rows and costs; nil if there are no statistics
 }
 
 func (p *explainer) node(n plan.Node, part string) *Explained {

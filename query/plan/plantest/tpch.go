@@ -37,7 +37,7 @@ func TPCH() (*Catalog, plan.StatisticsOf) {
 			if t.IsInteger() {
 				s.HasRange, s.Min, s.Max = true, column.IntValue(t, 0), column.IntValue(t, int64(math.Abs(s.Distinct)))
 			}
-			s.Distinct = max(s.Distinct, 0) // a negative count means that only the bounds are known
+			s.Distinct = max(s.Distinct, 0) // -n in cols means the range [0, n] with an unknown distinct count
 			if t.ID == dateType.ID {
 				s.HasRange, s.Min, s.Max = true, column.IntValue(t, 8035), column.IntValue(t, 10561) // 1992 to 1998
 			}

@@ -199,7 +199,7 @@ func (m *matcher) in(e *plan.In) outcome {
 		miss = canNull
 	}
 	var out outcome
-	// all stays true while every equality with a list value can be false.
+	// all tracks whether a row can differ from every list value, so that IN can fail to match.
 	all := true
 	for i := range e.List.N {
 		o := m.compare("=", c, e.List.Value(i))

@@ -11,8 +11,8 @@ type correlation struct {
 	items    []logical.FromItem
 	own      []plan.Expr // uncorrelated predicates
 	keys     []keyPair
-	residual []plan.Expr // correlated predicates other than keys
-	groupBy  []plan.Expr // group keys that precede the join keys in the derived table
+	residual []plan.Expr // correlated predicates that cannot be hash join keys
+	groupBy  []plan.Expr // extra GROUP BY expressions for the generated derived table, placed before keys
 	// inside holds all relations of the subquery.
 	inside logical.RelSet
 }
@@ -79,7 +79,8 @@ func (c *correlation) sides(cmp *plan.Call) (in, out plan.Expr, ok bool) {
 	return nil, nil, false
 }
 
-// computedInPlace reports whether the node e cannot move into or out of a subquery.
+// computedInPlace reports whether decorrelation must not move the node e to another query level,
+// because e is a subquery or is logical.Immovable, like an aggregate or a volatile call.
 func computedInPlace(e plan.Expr) bool {
 	_, sub := e.(*logical.SubqueryExpr)
 	return sub || logical.Immovable(e)

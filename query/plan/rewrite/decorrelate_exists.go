@@ -113,7 +113,7 @@ func (j *subJoins) groupExists(s *logical.SubqueryExpr) {
 // both.
 type extremes struct {
 	cmp  *plan.Call
-	in   int // index of the inner operand of cmp
+	in   int // index in cmp.Args of the operand that comes from the subquery
 	aggs []plan.Expr
 }
 
@@ -214,7 +214,8 @@ func isTrueExpr(e plan.Expr) plan.Expr {
 // quantified decorrelates x op ANY (SELECT y … WHERE k = outer.k). ALL becomes NOT ANY with the
 // negated operator.
 func (j *subJoins) quantified(s *logical.SubqueryExpr) plan.Expr {
-	if logical.DefinedIn(s.Query).CoversQuery(s.Query) { // uncorrelated, so it runs once
+	if logical.DefinedIn(s.Query).CoversQuery(s.Query) {
+		// An uncorrelated subquery runs only once, so it needs no rewrite.
 		return s
 	}
 	j.wrapSubquery(s)
@@ -283,8 +284,10 @@ func countsOf(y plan.Expr, d fn.Dialect) ([]plan.Expr, error) {
 	return []plan.Expr{rows, values}, err
 }
 
-// anyOf builds the three-valued result of x op ANY (group). found is true if a row matches, rows is
-// NULL if the group is empty, and hasNull is true if the group contains NULL.
+// anyOf builds the TRUE, FALSE or NULL result of a decorrelated x op ANY (subquery). The other
+// arguments describe the subquery's result for the current outer row: found is true if a value
+// satisfies the comparison, rows is NULL if the result is empty, and hasNull is true if the result
+// contains NULL.
 func anyOf(found, x, rows, hasNull plan.Expr) plan.Expr {
 	unknown := &plan.Const{Value: column.NullValue(schema.Bool)}
 	return &plan.Case{Typ: schema.Bool, Else: plan.BoolConst(false), Whens: []plan.When{

@@ -11,11 +11,12 @@ import (
 
 // The costs that decide between a scan per outer row and one top-N per key, in nanoseconds.
 const (
-	rescanNanos   = 100_000 // dispatching a scan and finding the rows of one key
-	topNRowNanos  = 10      // checking one input row against the top N
-	topNKeptNanos = 1000    // retaining and joining a row
-	// minLateralRows is the minimum number of outer rows for decorrelation. A lookup of fewer keys
-	// always scans per row, so a wrong estimate for the inner table cannot change its plan.
+	rescanNanos   = 100_000 // cost of running the subquery's scan for one outer row
+	topNRowNanos  = 10      // cost of checking whether one scanned row is in its key's top N
+	topNKeptNanos = 1000    // cost of storing and joining one row that is in the top N
+	// minLateralRows is the minimum number of outer rows for decorrelation. With fewer rows, the
+	// subquery always runs once per row, so that a bad estimate for the inner table cannot turn a
+	// few lookups into a full scan.
 	minLateralRows = 32
 )
 

@@ -30,6 +30,6 @@ func TestEagerKeyAggregation(t *testing.T) {
 	f("SELECT c_name, c_phone, n_name, sum(l_quantity)"+from+" GROUP BY c_name, c_phone, n_name", false)            // the join key is not a group key
 	f("SELECT c_custkey, c_name, c_phone, n_name, avg(l_quantity)"+from+by, false)                                  // avg is not decomposed
 	f("SELECT c_custkey, c_name, c_phone, n_name, sum(l_quantity + c_acctbal)"+from+by, false)                      // the sum reads both sides of the join
-	f("SELECT c_custkey, c_name, c_phone, n_name, sum(l_quantity)"+from+" AND c_mktsegment = 'BUILDING'"+by, false) // most groups would be discarded
+	f("SELECT c_custkey, c_name, c_phone, n_name, sum(l_quantity)"+from+" AND c_mktsegment = 'BUILDING'"+by, false) // the filter on customer would discard most pre-aggregated groups
 	f("SELECT c_custkey, c_name, count(l_tax)"+from+" GROUP BY c_custkey, c_name", false)                           // too few string keys
 }

@@ -160,7 +160,9 @@ func cannotFail(e plan.Expr) bool {
 	return rls.Leakproof(e, func(x plan.Expr) bool {
 		if c, ok := x.(*plan.Call); ok && len(c.Args) == 2 {
 			switch c.Fn.Name {
-			case "date_trunc", "date_part", "extract": // only the unit can be invalid
+			case "date_trunc", "date_part", "extract":
+				// These functions fail only for an invalid unit, so with a constant unit no column
+				// value can cause an error.
 				return norm.FoldsAtBind(c.Args[0]) && cannotFail(c.Args[1])
 			}
 		}

@@ -31,8 +31,8 @@ func (u *unnester) joinDimensionLate(q *logical.Query, b *logical.SelectBody) {
 	if !ok {
 		return
 	}
-	// The derived table does not exist yet, so references to its group keys point to a placeholder
-	// relation, which is replaced at the end.
+	// The query must read the group keys from the pre-aggregated derived table, which has not been
+	// built yet. Point the references at a placeholder relation for now, and replace it at the end.
 	placeholder := &logical.Relation{}
 	var replaceKeys func(plan.Expr) plan.Expr
 	replaceKeys = func(e plan.Expr) plan.Expr {

@@ -51,7 +51,9 @@ func (u *unnester) aggregateBeforePivot(q *logical.Query, b *logical.SelectBody)
 		}
 	}
 	joined := u.joinRows(items, where)
-	if joined < minLateJoinRows || joined*float64(conditional) < factRows { // the joins remove most rows
+	if joined < minLateJoinRows || joined*float64(conditional) < factRows {
+		// Aggregating first does not pay off if the join result is small, or if the joins discard
+		// most rows of the fact table.
 		return
 	}
 	p := newPivot(u, items[fact].(*logical.RelItem))
@@ -97,7 +99,7 @@ func isSelfContainedJoin(q *logical.Query, items []logical.FromItem) bool {
 // pivot builds the derived table of aggregateBeforePivot.
 type pivot struct {
 	u      *unnester
-	fact   logical.RelSet      // the input that is aggregated early
+	fact   logical.RelSet      // the largest join input, which is aggregated before the join
 	groups *logical.Relation   // the derived table
 	body   *logical.SelectBody // the SELECT of the derived table
 	failed bool                // an expression cannot be computed from partial groups
@@ -126,7 +128,8 @@ func (p *pivot) column(e plan.Expr) plan.Expr {
 	return p.groups.Ref(i, -1)
 }
 
-// overGroups rewrites e, which may be nil, to read the derived table instead of the fact input.
+// overGroups rewrites e, which may be nil, to read the pre-aggregated derived table p.groups
+// instead of the fact table's rows.
 func (p *pivot) overGroups(e plan.Expr) plan.Expr {
 	switch e := e.(type) {
 	case nil:
@@ -160,8 +163,9 @@ func (p *pivot) merge(a *logical.AggExpr) plan.Expr {
 	return merger.merged(part, p.u)
 }
 
-// partial returns the result of a's function over args within one partial group. args is empty for
-// count(*). A CASE stays above the aggregation and chooses among the results for its branches.
+// partial returns an expression for the aggregate function of a, applied to args, within one group
+// of the derived table. args is empty for count(*). A CASE is moved out of the aggregate: sum(CASE
+// WHEN c THEN x END) becomes CASE WHEN c THEN sum(x) END.
 func (p *pivot) partial(a *logical.AggExpr, args ...plan.Expr) plan.Expr {
 	for _, arg := range args {
 		k, isConst := arg.(*plan.Const)
@@ -180,10 +184,10 @@ func (p *pivot) partial(a *logical.AggExpr, args ...plan.Expr) plan.Expr {
 	return p.column(&logical.AggExpr{Call: plan.AggCall{Spec: a.Call.Spec, Args: args}, Typ: a.Typ, Loc: a.Loc})
 }
 
-// canOverflow reports whether the cheap expression e can fail, not counting an overflow of type
-// numeric. A query may rely on CASE or FILTER to avoid such an error, so e must not be evaluated
-// for additional rows. Falling back to the original plan does not help once a row has been
-// returned.
+// canOverflow reports whether e can raise an error, other than an overflow of type numeric.
+// Pre-aggregation would evaluate e for rows that the query's CASE or FILTER excludes, and so could
+// raise a spurious error. Retrying with the unoptimized plan is not a remedy, because the client
+// may already have received rows.
 func canOverflow(e plan.Expr) bool {
 	return plan.Contains(e, func(x plan.Expr) bool { return x.Type() != schema.Numeric && !cannotFail(x) })
 }

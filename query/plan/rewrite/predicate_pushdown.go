@@ -102,8 +102,9 @@ func distinguishesEqualValues(e plan.Expr) bool {
 	return found
 }
 
-// pushableTarget reports whether an output is a function of each input row, or
-// of the group that the row belongs to.
+// pushableTarget reports whether a predicate on output column i of b can be evaluated in b's WHERE
+// clause. The output must contain no subquery or logical.Immovable node and, if b aggregates, must
+// be a group key.
 func pushableTarget(b *logical.SelectBody, i int) bool {
 	e := b.Targets[i].Expr
 	if plan.Contains(e, func(x plan.Expr) bool { _, sub := x.(*logical.SubqueryExpr); return sub || logical.Immovable(x) }) {

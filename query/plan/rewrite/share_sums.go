@@ -24,7 +24,7 @@ const ShareSumsClauses = logical.RewritableOutput | logical.ClauseGroupingSets |
 // shiftedSum is a sum of a column plus a constant.
 type shiftedSum struct {
 	col *logical.ColumnVar
-	add int64 // 0 for sum(a)
+	add int64 // the constant c in sum(col + c), or 0 for sum(col)
 }
 
 // ShareSums rewrites sum(a + c) to sum(a) + c * count(a) if several sums use the same column.

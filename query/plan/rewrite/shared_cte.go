@@ -70,8 +70,9 @@ func filterSharedCTE(q *logical.Query, c *logical.CTEDef) {
 			filtered++
 		}
 	})
-	// The CTE can be filtered only if every reference has a filter. c.Refs also counts references
-	// outside q, such as one in a recursive term.
+	// A reference without a filter needs all rows of the CTE. The same is assumed for references
+	// outside q, such as one in a recursive term, which c.Refs counts but the loop above does not
+	// visit.
 	if filtered != c.Refs {
 		return
 	}

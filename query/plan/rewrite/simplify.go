@@ -75,7 +75,8 @@ func inlineCTEs(it logical.FromItem) {
 	})
 }
 
-// emptyQuery stands in for a CTE that was inlined.
+// emptyQuery returns a query without rows. It replaces the definition of a CTE whose query has been
+// moved to its only reference.
 func emptyQuery() *logical.Query { return &logical.Query{Body: &logical.ValuesBody{}} }
 
 // simplifyExists drops the select list, DISTINCT, ORDER BY and LIMIT 1 of an EXISTS subquery.

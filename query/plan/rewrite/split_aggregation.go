@@ -50,7 +50,10 @@ func (u *unnester) splitAggregation(b *logical.SelectBody) {
 			switch x := x.(type) {
 			case *logical.AggExpr:
 				return rel.Ref(len(groups.GroupBy)+aggAt.Find(aggs, x), -1)
-			case *logical.SubqueryExpr: // replace only outer references: the subquery's own aggregates may look the same
+			case *logical.SubqueryExpr:
+				// Inside a subquery, redirect only the columns and aggregates that belong to b. An
+				// aggregate of the subquery itself, such as count(*), may equal one of b's but must
+				// not be replaced.
 				logical.Substitute(x.Query, column)
 			}
 			return x

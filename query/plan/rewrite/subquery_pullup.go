@@ -29,8 +29,8 @@ type subqueryPuller struct {
 	sizes map[*logical.Relation][]int
 	uses  logical.UseCounts // column use counts of parent; nil until needed
 	ctes  []*logical.CTEDef
-	// full stops further merges in this pass. It is set after merging a derived table that has a
-	// subquery in its select list.
+	// full is true if no more derived tables may be pulled up in this pass. It is set after pulling
+	// up one whose select list contains a subquery.
 	full bool
 }
 
@@ -67,8 +67,8 @@ func (p *subqueryPuller) replace(e plan.Expr) plan.Expr {
 	if b == nil {
 		return e
 	}
-	// Substitute recursively, because the output expression may reference another subquery that is
-	// merged in the same pass.
+	// Replace the column with the expression that defines it. Recurse, because that expression may
+	// read a column of another derived table that is pulled up in the same pass.
 	return logical.SubstituteExpr(logical.AtLocation(b.Targets[v.Col].Expr, v.Loc), p.replace)
 }
 
@@ -91,15 +91,16 @@ func (p *subqueryPuller) mergeable(rel *logical.Relation, nullable bool) *logica
 		v, isVar := t.Expr.(*logical.ColumnVar)
 		switch {
 		case nullable && !(isVar && own[v.Rel]):
-			// An outer join sets the subquery's outputs to NULL in unmatched rows. After the merge,
-			// that would still hold for plain columns, but not for constants or expressions.
+			// The subquery is on the nullable side of an outer join, so its outputs must be NULL in
+			// unmatched rows. A constant or expression that is pulled above the join might not be
+			// NULL.
 			return nil
 		case !isVar && pinned[i]:
 			return nil
 		case logical.HasSubquery(t.Expr) && (len(p.subst) > 0 || logical.CountUses(p.parent).Count(rel, i) > 1):
-			// An output that contains a subquery must have at most one reference, because rules
-			// modify subqueries in place and copies would interfere. The reference count is
-			// reliable only if no substitution is pending.
+			// Pull-up copies an output expression to each place that uses it. An expression with a
+			// subquery must not be duplicated, because rewrite rules modify subqueries in place.
+			// Its uses cannot be counted while earlier pull-ups are still pending in p.subst.
 			return nil
 		}
 	}
@@ -109,8 +110,9 @@ func (p *subqueryPuller) mergeable(rel *logical.Relation, nullable bool) *logica
 	return b
 }
 
-// fitsWhenCopied reports whether the outputs of rel are small enough to be copied to each of their
-// uses. If so, it records their sizes, because a LATERAL subquery may copy them again.
+// fitsWhenCopied reports whether each output expression of the derived table rel can be inlined at
+// all its uses without adding more than logical.MaxCopiedNodes nodes. If so, it records the
+// expressions' sizes in p.sizes, for checking a later LATERAL subquery that references them.
 func (p *subqueryPuller) fitsWhenCopied(rel *logical.Relation, b *logical.SelectBody) bool {
 	sizes := make([]int, len(b.Targets))
 	for i, t := range b.Targets {
@@ -134,8 +136,9 @@ func (p *subqueryPuller) fitsWhenCopied(rel *logical.Relation, b *logical.Select
 	return true
 }
 
-// pinnedColumns returns the columns of rel that subqueries read after the parent has aggregated. They
-// are looked up among the group keys as columns, so no expression can replace them.
+// pinnedColumns returns the columns of rel that correlated subqueries reference above the parent's
+// GROUP BY, for example in HAVING. Such a reference can match a group key only as a plain column,
+// so pull-up must not replace it with an expression.
 func (p *subqueryPuller) pinnedColumns(rel *logical.Relation) map[int]bool {
 	if !p.body.Grouped {
 		return nil

@@ -9,9 +9,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/norm"
 )
 
-// evaluatedAhead is the callback for Leakproof. It accepts a per-execution constant
-// and queues it for evaluation before any row is read, so that a failure does not depend on the
-// data.
+// evaluatedAhead is a callback for Leakproof. It reports whether e is constant within one
+// execution, like $1::int, and if so appends e to a.Ahead. Those expressions are evaluated before
+// any row is read, so their errors cannot reveal hidden rows.
 func (a *Analysis) evaluatedAhead(e plan.Expr) bool {
 	if !norm.FoldsAtBind(e) {
 		return false
@@ -31,8 +31,9 @@ func (a *Analysis) PlainPolicy(d fn.Dialect, cond plan.Expr) bool {
 	return norm.LeafSafe(cond, d) && !slices.ContainsFunc(plan.Conjuncts(cond), joinable) && Leakproof(cond, a.evaluatedAhead)
 }
 
-// LeakyConditions reports whether the statement has a non-leakproof expression outside its final
-// outputs. It also collects the constant subexpressions that it encounters in a.passing.
+// LeakyConditions reports whether q has an expression whose errors could leak rows that a policy
+// hides. It ignores the top-level select list, GROUP BY and ORDER BY, except for items with
+// subqueries. It also collects constant subexpressions in a.predicateConstants.
 func (a *Analysis) LeakyConditions(q *logical.Query) bool {
 	before := a.Ahead
 	defer func() { a.predicateConstants, a.Ahead = slices.Clone(a.Ahead[len(before):]), before }()
@@ -76,12 +77,15 @@ type Analysis struct {
 	// Ahead lists the constants that were accepted as leakproof. Each execution must evaluate them
 	// before it reads a row.
 	Ahead []plan.Expr
-	// predicateConstants holds the constant subexpressions of the statement's predicates. They need early
-	// evaluation only if the statement has a security barrier.
+	// predicateConstants holds the constant subexpressions of the statement's predicates that could
+	// fail. AddBarrier moves them to Ahead, because their errors can leak rows only if a predicate
+	// is pushed into a security barrier.
 	predicateConstants []plan.Expr
 }
 
-// AddBarrier records that the statement has a security barrier, into which its predicates may be pushed.
+// AddBarrier records that the statement has a security barrier. Predicates may be pushed into the
+// barrier, so it adds their constant subexpressions to Ahead, where an error cannot depend on a
+// hidden row.
 func (a *Analysis) AddBarrier() {
 	a.Ahead, a.predicateConstants = append(a.Ahead, a.predicateConstants...), nil
 }

@@ -32,8 +32,8 @@ var neverFail = map[string]bool{
 	"lower": true, "upper": true, "length": true, "char_length": true, "starts_with": true,
 }
 
-// Leakproof reports whether an expression cannot fail. For a node that is not known to be safe, the
-// result is given(node).
+// Leakproof reports whether e can never raise an error, and so cannot reveal a hidden row through
+// one. For a subexpression that is not known to be safe, the callback given decides.
 func Leakproof(e plan.Expr, given func(plan.Expr) bool) bool {
 	switch x := e.(type) {
 	case *plan.Const, *plan.Param, *plan.ColRef, *logical.ColumnVar, *plan.OuterRef, *plan.And, *plan.Or, *plan.Not, *plan.IsNull, *plan.In, *plan.Case:

@@ -70,7 +70,8 @@ func asSet(cond plan.Expr, rel *logical.Relation) plan.Expr {
 	return &plan.Call{Fn: anyOf, Args: args, Typ: schema.Bool}
 }
 
-// setTypes are the key types for which asSet applies.
+// setTypes are the types of x for which asSet rewrites x IN (SELECT …) to a comparison with a
+// precomputed array.
 var setTypes = []schema.TypeID{schema.TypeText, schema.TypeVarchar, schema.TypeInt16, schema.TypeInt32, schema.TypeInt64, schema.TypeUUID}
 
 // widened casts e to the given type if that cast cannot fail, and returns e unchanged otherwise.
@@ -81,8 +82,9 @@ func widened(e plan.Expr, to schema.Type) plan.Expr {
 	return &plan.Cast{Arg: e, Typ: to}
 }
 
-// WithoutSets replaces precomputed arrays with placeholder constants, which is the form that
-// servers see.
+// WithoutSets replaces the ARRAY(SELECT …) subqueries that WithSets created with NULL constants.
+// The result is only for analysis: it has the shape that cond will have on servers, after the
+// broker has evaluated the subqueries.
 func WithoutSets(cond plan.Expr) plan.Expr {
 	return plan.Rewrite(cond, func(e plan.Expr) plan.Expr {
 		if s, ok := e.(*logical.SubqueryExpr); ok && s.Fetched {

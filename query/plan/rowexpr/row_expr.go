@@ -105,14 +105,16 @@ func (e *Expr) Bind(types []schema.Type, as schema.Type) (out plan.Expr, err err
 // maxTries is the maximum number of field type combinations that Expr.search tries.
 const maxTries = 1000
 
-// search tries candidateTypes for the untyped fields, changing as few as possible.
+// search retries a failed binding with other types, taken from candidateTypes, for the untyped
+// fields listed in loose. It changes as few entries of types as possible, and returns nil if no
+// attempt succeeds.
 func (e *Expr) search(types []schema.Type, loose []int, as schema.Type) (found plan.Expr) {
 	tries := 0
 	var try func(among []int, changes int) bool
 	try = func(among []int, changes int) bool {
 		if changes == 0 {
 			tries++
-			found, _ = e.bind(types, as) // the caller reports the original error
+			found, _ = e.bind(types, as) // if every attempt fails, the caller reports its own bind error
 			return found != nil
 		}
 		for k, i := range among {
@@ -193,7 +195,7 @@ func (e *Expr) siblingType(types []schema.Type, loose []int, nodes []*pg.Node, n
 		switch t := other.Type(); {
 		case t.List:
 		case t.ID == schema.TypeNumeric && n.GetAConst() == nil, t == schema.Int64 && !numbers:
-			return schema.Numeric // a float would lose precision
+			return schema.Numeric // comparing a bigint or numeric as a float would lose precision
 		case t.IsNumeric():
 			return schema.Float64
 		case t == schema.Bool || t.IsTime():

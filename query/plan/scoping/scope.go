@@ -15,7 +15,8 @@ import (
 // Scope holds the names that are visible at one query level.
 type Scope struct {
 	Parent *Scope // the enclosing query
-	// Owner is the binder's state for the SELECT of this level, or nil.
+	// Owner is the sqlbind.selectBinder of the SELECT that this scope belongs to, or nil. Its type
+	// is any because this package cannot import sqlbind.
 	Owner any
 	Items []*Item
 	CTEs  []*logical.CTEDef
@@ -28,7 +29,7 @@ type Item struct {
 	Name   string
 	Schema string // the table's schema, for resolving qualified names
 	Rel    *logical.Relation
-	Cols   []Column // columns of a join; Rel is then nil
+	Cols   []Column // output columns if the item is a join result, in which case Rel is nil
 	// RelVisible allows qualified references, and ColsVisible allows unqualified ones.
 	RelVisible, ColsVisible bool
 }
@@ -76,7 +77,9 @@ var periodBounds = [...]struct {
 	{sql.PeriodStartPrefix, "_valid_from", false}, {sql.PeriodEndPrefix, "_valid_to", false},
 }
 
-// findPeriodBound resolves a name with one of the prefixes in periodBounds.
+// findPeriodBound resolves a parser-generated name for the start or end of a valid-time period to
+// the _valid_from or _valid_to column. Such a name is a prefix from periodBounds followed by the
+// period's name.
 func (it *Item) findPeriodBound(name string, loc int) (plan.Expr, logical.MatchKind) {
 	for _, bound := range periodBounds {
 		switch period, ok := strings.CutPrefix(name, bound.prefix); {

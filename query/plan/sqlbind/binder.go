@@ -27,24 +27,32 @@ const codeInvalidRecursion = "42P19"
 // binder resolves the names in one statement and builds its logical query.
 type binder struct {
 	*typecheck.Checker
-	opt  plan.Options // opt.Dialect and opt.Pinot are only initial values; read the Checker's instead
+	// opt holds the planning options. Use the Checker's Dialect and PinotRules instead of
+	// opt.Dialect and opt.Pinot, because they can change inside a view, function or policy.
+	opt  plan.Options
 	stmt *sql.Statement
 
-	// chained is the depth of the operator chains that the enclosing calls of Pinot's variadic ADD
-	// and MULT expand to.
+	// chained is the expression depth added by the enclosing calls of Pinot's ADD and MULT, which
+	// expand to nested operators: ADD(a, b, c) becomes a + b + c. It is limited to
+	// desugar.MaxChained.
 	chained int
-	// repeats is the number of times that the current expression is bound because enclosing
-	// aggregates expand to several copies of their arguments. 0 means once.
-	repeats        int
-	args           []plan.Expr                // arguments of the SQL function being inlined, or nil
-	nested         int                        // depth of enclosing views and functions
-	asOf           string                     // default snapshot for tables without AS OF SNAPSHOT
-	readsSnapshot  bool                       // some table is read as of a snapshot
-	timePredicates []plan.Expr                // predicates that a per-row FOR SYSTEM_TIME adds to the current join
-	horizonCheck   *temporaljoin.HorizonCheck // check on the left rows of the current join, or nil
-	uncacheable    bool                       // the plan must not be cached
-	periodScans    int                        // counts the scans of temporal tables that are not AS OF one valid time
-	times          *timeDefaults              // default time clauses for temporal tables, or nil
+	// repeats is the number of times that the current expression gets bound; 0 means once. Some
+	// Pinot aggregates expand to expressions that repeat their arguments, and nesting them
+	// multiplies the work, so maxRepeats limits this count.
+	repeats       int
+	args          []plan.Expr // arguments of the SQL function being inlined, or nil
+	nested        int         // depth of enclosing views and functions
+	asOf          string      // default snapshot for tables without AS OF SNAPSHOT
+	readsSnapshot bool        // some table is read as of a snapshot
+	// timePredicates holds extra conditions for the join being bound. They select the row versions
+	// of a table whose FOR SYSTEM_TIME AS OF refers to a column of the other join input.
+	timePredicates []plan.Expr
+	// horizonCheck, if not nil, makes the join being bound fail at run time when such a column
+	// refers to a time whose history has expired.
+	horizonCheck *temporaljoin.HorizonCheck
+	uncacheable  bool          // the plan must not be cached
+	periodScans  int           // counts the scans of temporal tables that are not AS OF one valid time
+	times        *timeDefaults // default time clauses for temporal tables, or nil
 	securityState
 
 	nestedLocking bool // a subquery, CTE or view has a locking clause

@@ -30,7 +30,7 @@ type exprBinder struct {
 	// Whether the clause allows aggregates, window functions and set-returning functions.
 	aggs, windows, sets bool
 	inAgg, inWindow     bool
-	// outputs is true if names may also refer to the select list.
+	// outputs is true if a name may also refer to an alias in the select list, as in QUALIFY.
 	outputs bool
 	// direct is true if only AND and OR separate the next expression from WHERE, so that FALSE and
 	// NULL are equivalent.

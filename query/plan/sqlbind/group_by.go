@@ -236,11 +236,12 @@ func (sb *selectBinder) checkGrouping() error {
 // repetition of the key after aggregation is therefore bound to the same expression.
 type sharedKey struct {
 	syntax *pg.Node
-	expr   plan.Expr // nil until the first occurrence is bound
+	expr   plan.Expr // bound expression that all occurrences share; nil until the first is bound
 }
 
 // findSharedKeys records the GROUP BY items that contain a volatile call, a subquery or a SQL
-// function; see sharedKey. It runs before the select list is bound.
+// function. It runs before the select list is bound, so that an occurrence of such an item there
+// binds to the same expression as the group key; see sharedKey.
 func (sb *selectBinder) findSharedKeys(items []*pg.Node) {
 	for _, n := range items {
 		switch item := n.Node.(type) {

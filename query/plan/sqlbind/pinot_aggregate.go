@@ -59,7 +59,9 @@ func (x *exprBinder) pinotAggregate(f *pg.FuncCall, name string) (plan.Expr, err
 		}
 	}
 	own := agg.ResolvePinotName(name)
-	if own == "" || strings.HasPrefix(own, "expr") || len(f.Args) > 1 && builtins.Exists(name, fn.Pinot) { // the scalar BITAND(a, b) is not the aggregate bit_and
+	// A call with several arguments prefers a scalar function of the same name. For example,
+	// BITAND(a, b) must not resolve to the aggregate bit_and.
+	if own == "" || strings.HasPrefix(own, "expr") || len(f.Args) > 1 && builtins.Exists(name, fn.Pinot) {
 		return nil, nil
 	}
 	return x.pinotAgg(f, own)

@@ -34,8 +34,9 @@ func (x *exprBinder) asGrouped(e plan.Expr) plan.Expr {
 	return plan.ElementOf(e)
 }
 
-// groupByElements rebinds the select list and GROUP BY if multi-value columns are group keys, so
-// that they denote elements. DISTINCT counts as grouping.
+// groupByElements implements Pinot's GROUP BY and DISTINCT on multi-value columns, which form one
+// group per array element. If a key is such a column, it binds the select list and GROUP BY again,
+// with the column's name standing for a single element.
 func (sb *selectBinder) groupByElements() error {
 	if !sb.Pinot() {
 		return nil

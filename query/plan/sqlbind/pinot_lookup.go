@@ -28,7 +28,7 @@ func (x *exprBinder) lookUp(f *pg.FuncCall) (plan.Expr, error) {
 	alias, value := b.Alias("lookup"), b.Alias("value")
 	for i, a := range f.Args {
 		switch name := a.GetAConst().GetSval().GetSval(); {
-		case i > 1 && i%2 == 1: // the value of the preceding key
+		case i > 1 && i%2 == 1: // the value in a ('key', value) pair, which need not be a string literal
 		case name == "":
 			return nil, bad
 		case i == 0:

@@ -34,16 +34,18 @@ type restrictedItem struct {
 
 // securityState is the binder's access control state.
 type securityState struct {
-	inView             uint32   // OID of the enclosing view; see plan.Use.View
-	definitions        []uint32 // OIDs of the enclosing views and functions; see plan.Use.Within
-	inPolicies         []uint32 // the tables whose policies are being bound
-	restricted         []restrictedItem
-	barriers           []*logical.Query // queries of security_barrier views
-	reads              []uint32
-	unchecked          []plan.SideEffect // calls with side effects that no Guard checked
-	storedReads        int               // number of references to stored tables
-	leaks              rls.Analysis
-	hides, policyReads bool // copied to Result
+	inView      uint32   // OID of the enclosing view; see plan.Use.View
+	definitions []uint32 // OIDs of the enclosing views and functions; see plan.Use.Within
+	inPolicies  []uint32 // the tables whose policies are being bound
+	restricted  []restrictedItem
+	barriers    []*logical.Query // queries of security_barrier views
+	reads       []uint32
+	unchecked   []plan.SideEffect // calls with side effects that no Guard checked
+	storedReads int               // number of references to stored tables
+	leaks       rls.Analysis
+	// hides is true if a row policy or column mask applies to the statement. policyReads is true if
+	// the expression of a policy or mask reads a stored table.
+	hides, policyReads bool
 }
 
 // allow checks the user's privileges on a relation. It returns the relation to read, and the row
@@ -222,9 +224,10 @@ func (b *binder) rowCondition(rel *logical.Relation, rows [][]*plan.RowRule) (pl
 			all = append(all, plan.FoldLogic(any, true))
 		}
 	}
-	// An access token's row filter (in own) is written by the user. If it can fail, its errors
-	// could reveal hidden rows, so it is safe only if the table's policies are certain to run
-	// first, in the scan's filter (see rls.Analysis.PlainPolicy).
+	// own holds the row filters of the user's access token, which are untrusted because the user
+	// wrote them. An error raised by such a filter could leak a row that the table's policies hide.
+	// The filters must therefore be leakproof, unless the policies are certain to run first, in the
+	// scan (see rls.Analysis.PlainPolicy).
 	if len(own) > 0 && !rls.Leakproof(plan.FoldLogic(own, false), norm.FoldsAtBind) && !b.leaks.PlainPolicy(b.Dialect, plan.FoldLogic(slices.Clone(all), false)) {
 		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: the access token's row filter is too complex for table %s", rel.Table.Qualifier()).
 			WithDetail("On a table with row-level security policies, the filter can only compare columns with constants.")

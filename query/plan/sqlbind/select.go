@@ -129,8 +129,10 @@ type selectBinder struct {
 
 	sharedKeys []sharedKey
 
-	fills          []fillCall  // locf and interpolate calls whose windows are not set yet
-	subqueryClause *exprBinder // binder of the clause that contains the current subquery
+	fills []fillCall // locf and interpolate calls whose windows are not set yet
+	// subqueryClause is set while a subquery of this SELECT is being bound. It is the binder of the
+	// clause, such as WHERE or HAVING, in which the subquery appears.
+	subqueryClause *exprBinder
 	// elements are the multi-value columns that are grouped by element. multiValues are the
 	// arguments of ARRAYTOMV.
 	elements, multiValues []plan.Expr

@@ -133,8 +133,8 @@ func (x *exprBinder) rowQuantified(s *pg.SubLink, r *logical.RecordExpr, name st
 		shared = &logical.CTEDef{Name: "subquery", Cols: q.Cols, Query: q, Materialized: true}
 		another = func() (*logical.Query, error) { return shared.SelectAll(), nil }
 		q = shared.SelectAll()
-		// WithCTE will wrap the whole comparison in a subquery, where the row's fields become outer
-		// references.
+		// To define the CTE, logical.WithCTE later wraps the whole comparison in another subquery.
+		// Prepare the fields of r to be evaluated inside that subquery.
 		fields, err := x.asOuterValues(r.Fields, loc)
 		if err != nil {
 			return nil, err
@@ -176,7 +176,9 @@ func (x *exprBinder) rowUnknown(r *logical.RecordExpr, name string, another func
 		}
 	}
 	return &plan.Or{Args: []plan.Expr{
-		&plan.And{Args: []plan.Expr{c[0].exist(logical.AnyNull(c[0].row)), c[1].exist(logical.AnyNull(c[1].row), &plan.IsNull{Arg: c[1].cmp})}}, // the first EXISTS is uncorrelated and runs once
+		// The first EXISTS only tests whether any subquery row has a NULL field. It runs once, and
+		// if it is false, the second EXISTS need not run for each outer row.
+		&plan.And{Args: []plan.Expr{c[0].exist(logical.AnyNull(c[0].row)), c[1].exist(logical.AnyNull(c[1].row), &plan.IsNull{Arg: c[1].cmp})}},
 		&plan.And{Args: []plan.Expr{logical.AnyNull(r), c[2].exist(&plan.IsNull{Arg: c[2].cmp})}},
 	}}, nil
 }

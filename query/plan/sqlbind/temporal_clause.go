@@ -116,7 +116,9 @@ func (b *binder) timeClause(c *sql.TimeClause, typ schema.Type, what string, sc 
 		if err == nil {
 			want := map[sql.PointKind]schema.Type{sql.PointTime: typ, sql.PointPending: typ, sql.PointVersion: schema.Int64, sql.PointTag: schema.Text}[p.from.Kind]
 			if want == schema.Unknown {
-				want = schema.Text // each table parses the string as its own valid-time type
+				// The type of the valid-time column is not known here. Keep an untyped literal as
+				// text, to be parsed later for each table that the clause applies to.
+				want = schema.Text
 				if e.Type().ID != schema.TypeUnknown {
 					want = e.Type()
 				}
@@ -126,8 +128,8 @@ func (b *binder) timeClause(c *sql.TimeClause, typ schema.Type, what string, sc 
 		if err != nil {
 			return nil, err
 		}
-		// FOR PORTION OF and GROUP BY VALID_TIME EVERY evaluate the expression more than once, so
-		// it must not be volatile.
+		// Reject volatile functions such as random(). FOR PORTION OF and GROUP BY VALID_TIME EVERY
+		// evaluate a valid-time bound several times, and need the same value each time.
 		if what == "FOR VALID_TIME" && logical.HasVolatile(e) {
 			return nil, sqlerr.Unsupported("a volatile function in " + what).At(loc)
 		}
@@ -207,13 +209,15 @@ func (x *exprBinder) validAtSample(f *pg.FuncCall) (plan.Expr, error) {
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "VALID_TIME EVERY is not supported when a temporal table is on the nullable side of an outer join")
 	}
 	if v, ok := e.(*logical.ColumnVar); ok && v.Rel.Temporal != nil && v.Rel.Temporal.Clauses.Valid == nil {
-		v.Rel.Temporal.Clauses.Valid = &plan.TimeClause{Kind: sql.TimeAll} // so that the session's SET VALID_TIME does not apply
+		// Scan all of valid time explicitly. Without a clause, the session's SET VALID_TIME would
+		// restrict the scan.
+		v.Rel.Temporal.Clauses.Valid = &plan.TimeClause{Kind: sql.TimeAll}
 	}
 	return x.expr(cond)
 }
 
-// hidesValidTime reports whether a qualified column belongs to a view, subquery or CTE that reads
-// a temporal table.
+// hidesValidTime reports whether the qualifier of col (t in t.c) names a view, subquery or CTE that
+// reads a temporal table over a range of valid time.
 func (x *exprBinder) hidesValidTime(col *pg.Node) bool {
 	fields := col.GetColumnRef().GetFields()
 	if len(fields) == 0 {

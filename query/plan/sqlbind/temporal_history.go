@@ -112,8 +112,8 @@ func (b *binder) bindGenerated(what string, stmt *sql.Statement, sc *scoping.Sco
 func (b *binder) viewHistory(function string, name *pg.RangeVar, f *pg.FuncCall, sc *scoping.Scope) (*logical.Relation, error) {
 	restricted, barriers := len(b.restricted), len(b.barriers)
 	view, err := viewhistory.Inspect(b.bindGenerated, name)
-	// The query that Inspect bound is never run, so discard the restrictions and barriers that it
-	// queued.
+	// Inspect binds the view only to analyze it, and that query never runs. Discard the row-level
+	// security work that binding it queued in b.restricted and b.barriers.
 	b.restricted, b.barriers = b.restricted[:restricted], b.barriers[:barriers]
 	switch {
 	case err != nil:

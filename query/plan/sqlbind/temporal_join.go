@@ -26,7 +26,7 @@ func (b *binder) bindPerRowTime(rel *logical.Relation, p plan.TimePoint) error {
 func (b *binder) addAsofBounds(item *logical.JoinItem) error {
 	left, at, op, err := temporaljoin.AsofInequality(item)
 	if left == nil || err != nil {
-		return err // the physical planner rejects a missing inequality
+		return err // an ASOF JOIN without an inequality is rejected later, by the physical planner
 	}
 	far, err := b.toleranceOf(item, temporaljoin.StripCasts(at))
 	if err != nil {

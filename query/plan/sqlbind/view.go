@@ -28,8 +28,8 @@ func (b *binder) within(stmt *sql.Statement, c plan.Catalog, what string, bind f
 	defer func() { b.Dialect, b.PinotRules = dialect, rules }()
 	b.asOf = cmp.Or(stmt.DefaultSnapshot(), b.asOf)
 	b.stmt, b.opt.Catalog, b.opt.SearchPath, b.args = stmt, c, nil, nil
-	// Stored definitions assume PostgreSQL's integer arithmetic, which Pinot's dialect uses only in
-	// multi-stage mode.
+	// The bodies of views and functions expect integer arithmetic to return integers, as in
+	// PostgreSQL. In Pinot's dialect, that requires the Multistage option.
 	b.PinotRules.Multistage = true
 	err := bind(stmt.Node.GetSelectStmt())
 	var e *sqlerr.Error
@@ -41,9 +41,9 @@ func (b *binder) within(stmt *sql.Statement, c plan.Catalog, what string, bind f
 	return err
 }
 
-// withinFunction calls bind for the body or a parameter default of a function. The function runs
-// with the caller's privileges, even inside a view. The guard limits them to the privileges of the
-// function's owner.
+// withinFunction calls bind for the body or a parameter default of the function f. Privileges are
+// checked as the calling user, even inside a view, and plan.Guard further limits them to those that
+// the function's owner also has.
 func (b *binder) withinFunction(f *plan.Function, stmt *sql.Statement, bind func(sel *pg.SelectStmt) error) error {
 	if b.opt.Guard != nil {
 		if err := b.opt.Guard.Function(f, b.definitions); err != nil {

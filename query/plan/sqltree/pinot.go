@@ -83,6 +83,6 @@ func (src Source) TruncatedName(c *pg.ColumnRef) (column string, g schema.Granul
 	if !src.Pinot || len(name) < 2 || name[0] != '$' && name[0] != '_' || !strings.Contains(name[1:], "$") {
 		return "", 0, false
 	}
-	ids := src.Idents(c) // as spelled in the query, not lowercased
+	ids := src.Idents(c) // recover the original case, because the parser lowercases unquoted names
 	return schema.ParseTruncated("$" + ids[len(ids)-1].Name[1:])
 }

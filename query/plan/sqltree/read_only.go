@@ -51,9 +51,9 @@ func StatementsReadOnly(statements []sql.Statement) bool {
 	return reads
 }
 
-// HasSideEffect reports whether a function changes the session or anything outside of it. currval
-// and lastval count too, because they check privileges at run time and a column default could store
-// their result.
+// HasSideEffect reports whether a function changes session state or other state. It is also true
+// for currval and lastval, although they only read: they use the caller's privileges at run time,
+// and a column default could write their result to a table.
 func HasSideEffect(f *fn.Func) bool {
 	if f.Volatility != fn.Volatile && !f.NeedsSession {
 		return false

@@ -13,7 +13,7 @@ import (
 type Source struct {
 	Stmt        *sql.Statement
 	Pinot       bool // Pinot's dialect
-	SingleStage bool // the naming rules of Pinot's single-stage engine
+	SingleStage bool // name output columns as Pinot's single-stage query engine does
 }
 
 // ConstructName names an unsupported syntax node by its first keyword, for error messages.

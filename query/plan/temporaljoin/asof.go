@@ -40,9 +40,9 @@ func AddBounds(tc *typecheck.Checker, item *logical.JoinItem, by plan.Inequality
 	to, _ := begins.Rel.PseudoColumn("_valid_to")
 	end := begins.Rel.Ref(to, -1)
 	if far == nil {
-		// At most one row per key is valid at any time, as of a given commit. If the join fixes
-		// both the whole key and the commit, there is no nearest row to choose, so an ordinary join
-		// replaces the ASOF join.
+		// As of one commit, a temporal table has at most one row per key that is valid at a given
+		// time. If the join equates all key columns and reads the table as of one commit, a left
+		// row has at most one match, so an ordinary join can replace the ASOF join.
 		asked := begins.Rel.Temporal.Clauses.System
 		known := asked == nil || asked.Kind == sql.TimeAsOf || perRow
 		item.Asof = len(logical.RelsOf(item.Right)) > 1 || !known || !castsAreInjective(at) || !bindsWholeKey(begins.Rel, item.On)

@@ -31,8 +31,8 @@ func PerRowClause(table *plan.Relation, system, valid *plan.TimeClause) (*plan.T
 	return nil, sqlerr.Unsupported(what).WithHint("Read the relation in a LATERAL subquery, which runs once for each row.")
 }
 
-// PerRowPredicates returns the join predicates that select the versions of rel that were current
-// at p.
+// PerRowPredicates returns the join predicates that implement FOR SYSTEM_TIME AS OF p, where p
+// comes from the other join input: _sys_from <= p AND (_sys_to IS NULL OR _sys_to > p).
 func PerRowPredicates(tc *typecheck.Checker, rel *logical.Relation, p plan.TimePoint) ([]plan.Expr, error) {
 	from, to := "_sys_from", "_sys_to"
 	if p.Kind == sql.PointTime {
@@ -73,12 +73,14 @@ func CheckHorizon(tc *typecheck.Checker, rel *logical.Relation, at plan.Expr) (*
 	return &HorizonCheck{known, &plan.IsNull{Arg: rel.Ref(f, -1), Negated: true}}, nil
 }
 
-// HorizonCheck makes a join fail if a left row asks for expired history. known is the expression
-// that raises the error, and partner is true if the left row has a match.
+// HorizonCheck makes a point-in-time join fail if the AS OF time of a left row is older than the
+// retained history of the right table. known is the predicate that raises the error, and hasMatch
+// is true if the left row has a match.
 type HorizonCheck struct{ known, hasMatch plan.Expr }
 
-// Apply adds the check above a join. An inner join becomes a filtered left join, so that the check
-// sees all left rows. d may be nil.
+// Apply adds the check for expired history as a filter above the join item. The check must also see
+// left rows without a match, so an inner join becomes a left join whose unmatched rows are filtered
+// out afterwards. If d is nil, Apply returns item.
 func (d *HorizonCheck) Apply(item *logical.JoinItem) logical.FromItem {
 	if d == nil {
 		return item

@@ -92,7 +92,7 @@ func (tc *Checker) Variadic(name string, args []plan.Expr, loc int) (plan.Expr, 
 		if args[len(args)-1].Type().Kind() != schema.KindList {
 			return nil, sqlerr.New(sqlerr.DatatypeMismatch, "VARIADIC argument must be an array").At(loc)
 		}
-		return tc.Call(name, args, loc) // the function may accept the array itself
+		return tc.Call(name, args, loc) // no variadic form exists, so try an overload with an array parameter
 	}
 	return &plan.Call{Fn: f, Args: args, Typ: f.Ret}, nil
 }

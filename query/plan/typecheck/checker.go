@@ -31,7 +31,7 @@ type Checker struct {
 	Ctx        *fn.Context
 	Dialect    fn.Dialect
 	PinotRules plan.PinotRules
-	FixedZone  bool // timestamptz literals do not depend on the session's time zone
+	FixedZone  bool // parse timestamptz literals during binding, not in each execution's time zone
 
 	Params []schema.Type // types of the parameters seen so far; TypeUnknown until inferred
 
@@ -39,7 +39,7 @@ type Checker struct {
 	authorize func(*plan.Call) error
 	literals  map[*plan.Const]int // source position of each untyped literal
 	sizes     map[plan.Expr]int   // memoized node counts of large expressions
-	steps     int                 // calls of CheckCanceled
+	steps     int                 // counts CheckCanceled calls, so that only every 256th one polls
 }
 
 // New returns a Checker for the dialect and parameter types in opt. authorize is called for

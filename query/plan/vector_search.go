@@ -164,7 +164,7 @@ func VectorsOf(leaf *Leaf, dialect fn.Dialect, settings map[string]string) (v Ve
 		return v
 	}
 	if text := settings["vector_ef_search"]; text != "" {
-		v.Breadth, _ = strconv.Atoi(text) // validated by the session
+		v.Breadth, _ = strconv.Atoi(text) // cannot fail: the session has validated the setting
 	}
 	if n, ok := leaf.nearestFirst(); ok && (dialect != fn.Pinot || v.Breadth > 0) {
 		first := n

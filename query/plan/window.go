@@ -11,7 +11,8 @@ import (
 type Window struct {
 	Input Node
 	Calls []WindowCall
-	// Top, if set, is a per-partition top-N hint.
+	// Top, if set, allows the operator to drop all but the top N rows of each window partition, as
+	// for a filter row_number() <= N.
 	Top *WindowTop
 	Out []OutCol
 }

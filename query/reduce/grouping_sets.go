@@ -15,14 +15,14 @@ type SetsMerger struct {
 	types   []schema.Type
 	sets    [][]int
 	mergers []*Merger
-	rollups []rollup // indexed by grouping set
+	rollups []rollup // for each grouping set, how its groups derive from those of a larger set
 }
 
 // rollup derives the groups of a grouping set from the groups of its parent, an earlier set with a
 // superset of its columns. For example, (a, b) is a parent of (a). Only the first row of each
 // parent group then needs to be hashed.
 type rollup struct {
-	parent *Merger  // nil if the set hashes every row
+	parent *Merger  // merger of the parent set; nil if there is none, and every row is hashed
 	groups []uint32 // maps the parent's group IDs to this set's group IDs
 }
 
@@ -83,8 +83,8 @@ func (m *SetsMerger) Bytes() int64 {
 	return n
 }
 
-// Growth returns an upper bound on the bytes that large allocations take when the given number of
-// rows is added.
+// Growth returns an upper bound on the bytes that the hash tables and accumulators of all grouping
+// sets allocate when the given number of rows is added. It ignores small allocations.
 func (m *SetsMerger) Growth(rows int) int64 {
 	n := int64(0)
 	for i, x := range m.mergers {

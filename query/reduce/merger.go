@@ -53,8 +53,8 @@ func (m *Merger) Bytes() int64 {
 	return n
 }
 
-// Growth returns an upper bound on the bytes that large allocations take when the given number of
-// rows is added.
+// Growth returns an upper bound on the bytes that the hash table and the accumulators allocate when
+// the given number of rows is added. It ignores small allocations.
 func (m *Merger) Growth(rows int) int64 {
 	n := int64(0)
 	if len(m.types) > 0 {

@@ -16,7 +16,8 @@ type dfa struct {
 	class [256]uint8
 	// start holds the initial state by the class of the previous byte.
 	start []uint32
-	// next is indexed by state + class. An entry is the next state combined with flags.
+	// next is the transition table. A state is the offset of its row, so next[state+class[b]] is
+	// the state after byte b, with flags such as flagAccept in the high bits.
 	next []uint32
 	// skip marks the bytes at which no match can start, whatever precedes them.
 	skip [256]bool
@@ -32,7 +33,7 @@ const (
 // The flags of a transition.
 const (
 	flagAccept   = 1 << (29 + iota)
-	flagDead     // no later position can match
+	flagDead     // dead state: no further input can lead to a match
 	flagFallback // the byte is not ASCII
 	stateMask    = flagAccept - 1
 )
@@ -73,7 +74,7 @@ type dfaState struct {
 type dfaBuilder struct {
 	nfa      *automaton
 	anchored bool
-	samples  []string // one byte of each class; empty for the fixed classes
+	samples  []string // a representative byte of each byte class; "" for predefined classes such as classBoundary
 	ids      map[dfaState]uint32
 	queue    []dfaState
 	closure  states
@@ -125,7 +126,9 @@ func (b *dfaBuilder) classify() (class [256]uint8) {
 	return class
 }
 
-// contextOf returns a canonical string that zero-width assertions cannot distinguish from sample.
+// contextOf reduces the byte in sample to what assertions such as ^ and word boundaries can
+// observe: "" for the edge of the text, "\n", "a" for a word character, or " " for any other. It
+// always returns "" for a pattern without assertions.
 func (b *dfaBuilder) contextOf(sample string) string {
 	switch {
 	case !b.anchored:

@@ -14,7 +14,7 @@ const (
 	group                    // capture group
 	sequence                 // concatenation
 	either                   // alternation
-	repeated                 // with a quantifier
+	repeated                 // subexpression with a quantifier, such as x* or x{2,3}
 )
 
 // preference is the greediness of a subexpression.
@@ -38,8 +38,8 @@ type node struct {
 	exact, lazy bool
 
 	once struct{ forward, backward, rests sync.Once }
-	to   *automaton // scans forward
-	back *automaton // scans backward
+	to   *automaton // matches this subexpression from left to right; see forward
+	back *automaton // matches this subexpression from right to left; see backward
 	tail []*node    // for a sequence, tail[i] is the concatenation of parts[i:]
 }
 

@@ -23,7 +23,7 @@ import (
 
 // Regexp is a compiled expression. It is safe for concurrent use.
 type Regexp struct {
-	test    *regexp.Regexp // Go's engine with leftmost-first semantics
+	test    *regexp.Regexp // the pattern compiled by package regexp, with leftmost-first (Perl) semantics
 	longest *regexp.Regexp // Go's engine with leftmost-longest semantics
 	// resumed returns a variant of the expression that first consumes one arbitrary character and
 	// captures the original match as group 1. run.firstFrom uses it to resume a search in the
@@ -110,7 +110,8 @@ func Compile(pattern, flags string) (*Regexp, error) {
 		return nil, err
 	}
 	text := re.flags + re.root.text(true)
-	// Go's automaton has up to one thread per instruction, and each thread records every group.
+	// Estimate the worst-case time and memory of a search. Package regexp runs up to one NFA thread
+	// per instruction, and each thread stores the positions of all capture groups.
 	size := programSize(text)
 	re.cost = size * (1 + re.groups/16)
 	if size*(re.groups+1) > maxThreadSlots {

@@ -151,8 +151,8 @@ type partialMerger struct {
 	growth  func(rows int) int64
 	results func() int64
 	finish  func() (*column.Batch, error)
-	// find sets ids to each row's group, or NoRow for an unseen key. It is nil if the merger has no
-	// lookup and therefore cannot spill.
+	// find sets ids[i] to the existing group of row i, or to NoRow if there is none. Spilling needs
+	// it to separate the rows of new groups, so a merger whose find is nil cannot spill.
 	find func(b *column.Batch, ids []uint32) error
 }
 
@@ -179,7 +179,7 @@ type aggregate struct {
 	calls   []aggCall
 	sets    [][]int // indexes into groupBy; a plain GROUP BY has one set
 	number  bool    // append the grouping set number as a column
-	first   int     // number of the first set
+	first   int     // grouping set number of sets[0]; nonzero only when processing spilled rows
 	partial bool    // emit states instead of final results
 	types   []schema.Type
 	inTypes []schema.Type
@@ -399,7 +399,8 @@ func (a *aggregate) fold(b *column.Batch, to []*grouping) error {
 		return a.foldParts(b, to, max(int(int64(b.N)*wideInput/w), 1))
 	}
 	for _, g := range to {
-		if !a.spilling { // no groups are added while spilling
+		// While spilling, the rows of new groups go to disk, so the hash table does not grow.
+		if !a.spilling {
 			if err := a.q.Mem.Check(g.growth(b.N)); err != nil {
 				return err
 			}

@@ -111,8 +111,8 @@ func (a *aggregate) add(b *column.Batch) error {
 	if !a.spilling && a.held > 0 && a.q.CanSpill() && a.level < flow.MaxSpillLevel && len(a.groupBy) > 0 {
 		more := int64(0)
 		for _, g := range a.grouped {
-			// Count only half of the growth, because a resize frees the old arrays. Also leave
-			// memory for the final results.
+			// Growing a hash table doubles its arrays and frees the old ones, so only half of the
+			// allocation is a net increase. Also leave memory for the final results.
 			more += g.growth(b.N)/2 + g.resultBytes()
 		}
 		a.spilling = a.q.Mem.UnderPressure(more)

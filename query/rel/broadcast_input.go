@@ -13,10 +13,11 @@ type broadcastInput struct {
 	input flow.Operator
 	rows  flow.BatchAccumulator
 	join  *plan.LeafJoin
-	table *jointable.Table // nil until it is needed
-	held  int64            // bytes reserved for the table, excluding rows
-	begun bool             // input is open
-	// invariant is true if the table can be reused across runs of the leaf.
+	table *jointable.Table // the join hash table; nil until build is called
+	held  int64            // bytes reserved for the hash table; rows has its own reservation
+	begun bool             // true while the input operator is open
+	// invariant is true if the input returns the same rows every time, so that the hash table can
+	// be reused when the scan is re-executed, as in a correlated subquery.
 	invariant bool
 	// from is the leaf that produces the rows, if servers send them directly to each other.
 	// Otherwise it is nil.
@@ -51,13 +52,15 @@ func (b *builder) sendsSide(n *plan.Leaf, j *plan.LeafJoin) bool {
 	return ok && b.sub == nil && !build.Aggregate && build.Limit < 0 && build.First == nil && b.q.env.Leaves.ExchangesBuildSide(n, build)
 }
 
-// near reports whether n is a local leaf too cheap to prefetch.
+// near reports whether n is a table scan without joins that runs in this process and is too cheap
+// to justify a prefetch goroutine.
 func (b *builder) near(n plan.Node) bool {
 	leaf, ok := n.(*plan.Leaf)
 	return ok && len(leaf.Joins) == 0 && b.q.env.Leaves.Near(leaf)
 }
 
-// begin opens the input unless the table is cached.
+// begin starts computing the build side by opening its input, unless the hash table from an earlier
+// execution is still cached.
 func (s *broadcastInput) begin() error {
 	if s.from != nil {
 		return s.from.beginSides()
@@ -92,7 +95,8 @@ func (s *broadcastInput) build() (*jointable.Table, error) {
 	if err != nil {
 		return nil, err
 	}
-	for i, v := range rows.Cols { // servers do not accept constant vectors
+	for i, v := range rows.Cols {
+		// Expand constant vectors to one value per row, which is the form that servers require.
 		rows.Cols[i] = v.Flatten()
 	}
 	if s.q.env.Leaves.BuildsHashTables() {

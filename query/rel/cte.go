@@ -17,7 +17,7 @@ const maxRounds = 100_000
 type cteState struct {
 	q    *query
 	node *plan.CTE
-	plan flow.Operator // set if the CTE is not recursive
+	plan flow.Operator // the query of a non-recursive CTE; a recursive one uses base and step
 	base flow.Operator
 	step flow.Operator
 	rows *flow.Spool

@@ -15,7 +15,7 @@ type grouping struct {
 	a            *aggregate
 	set          []int
 	table        *kernel.RowTable      // group keys; unused for the empty set
-	parts        *flow.SpillPartitions // spilled rows, or nil
+	parts        *flow.SpillPartitions // input rows of the groups that did not fit in memory, or nil
 	accs         []accum.Accumulator
 	orderedInput []*flow.Buffer // buffered input of each aggregate with ORDER BY: group, arguments, sort keys
 	n            int
@@ -63,8 +63,8 @@ func (g *grouping) bytes() int64 {
 	return n
 }
 
-// growth returns an upper bound on the bytes that large allocations take when the given number of
-// rows is added.
+// growth returns an upper bound on the bytes that the hash table and the accumulators allocate when
+// the given number of rows is added. It ignores small allocations.
 func (g *grouping) growth(rows int) int64 {
 	n, groups := int64(0), 0
 	if len(g.set) > 0 {

@@ -26,22 +26,26 @@ type joiner struct {
 	read      []int         // columns of the joined row that the residual predicate reads
 	either    *disjunctKeys // key pushdown for an OR predicate, or nil
 
-	side    *buildSide // nil until the right side is read
+	side    *buildSide // materialized right input; nil until it has been read
 	matcher matcher
-	parts   *graceJoin // set if the build side has spilled
-	level   int        // repartitioning depth
+	parts   *graceJoin // on-disk partitions of both inputs; nil unless the join has spilled
+	level   int        // number of times that the inputs have been partitioned to disk
 
-	firstLeftBatch *column.Batch // the first left batch, if it was read before the right side
+	// firstLeftBatch is a batch that was read before the build phase, so that both inputs run
+	// concurrently, and still has to be probed.
+	firstLeftBatch *column.Batch
 	batch          *column.Batch // current left batch
-	leftMatched    column.Bitmap // matched rows of batch
-	rightMatched   column.Bitmap // matched build rows, for RIGHT, FULL and flipped joins
-	ended          bool          // the left input is exhausted
-	tail           int           // next right row to consider for output after probing
+	leftMatched    column.Bitmap // rows of the current left batch that have found a match
+	// rightMatched marks the build rows that have found a match. RIGHT, FULL, right semi and right
+	// anti joins use it to choose the build rows to emit after probing.
+	rightMatched column.Bitmap
+	ended        bool // the left input is exhausted
+	tail         int  // next build row to check in rightMatched after probing
 
-	pairsCompared int64        // limited by maxPairs in joins without keys
+	pairsCompared int64        // row pairs compared so far by a join without equality keys; see maxPairs
 	ahead         *flow.Buffer // left rows read ahead for key pushdown, or nil
 	aheadScan     flow.BatchScan
-	aheadAll      bool // ahead holds the entire left input
+	aheadAll      bool // true if the buffer ahead holds the entire left input
 
 	lpos, rpos []uint32
 	pair       column.Batch // candidate pairs on which the residual predicate is evaluated

@@ -22,7 +22,7 @@ type asofMatcher struct {
 	l      int
 
 	chosen []uint32 // per left row, its match; used only with a residual predicate
-	places []int    // per left row, the index in sorted of its candidate
+	places []int    // per left row, the index in sorted of the right row currently being tried
 	todo   []uint32 // left rows that are still unmatched
 }
 
@@ -123,7 +123,7 @@ func (p *asofMatcher) nextCandidate(i int) int {
 	case p.op == ">=" || p.op == ">":
 		at--
 	case at > from && kernel.CompareRows(p.sorted.value, int(p.sorted.rows[at-1]), p.sorted.value, int(p.sorted.rows[at])) == 0:
-		at-- // ties are visited last to first
+		at-- // among right rows with equal values the last one wins, so try them backward
 	default:
 		at = p.lastEqual(p.sorted.search(at, to, p.sorted.value, int(p.sorted.rows[at]), false), to)
 	}

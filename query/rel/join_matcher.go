@@ -37,7 +37,7 @@ func (b *builder) matcher(j *joiner) (matcher, error) {
 type hashMatcher struct {
 	j     *joiner
 	first []uint32
-	key   *column.Vector // first key column of the left batch
+	key   *column.Vector // first join key of the left batch, which NOT IN checks for NULLs
 	at    join.Cursor
 }
 

@@ -17,17 +17,17 @@ import (
 type rangeMatcher struct {
 	j      *joiner
 	value  *eval.Program // sort key of the right rows
-	lo, hi *limit        // optional bounds on value
-	other  *eval.Program // optional second expression over right rows
-	least  *limit        // lower bound on the second expression
-	below  bool          // true if least is an upper bound instead of a lower one
+	lo, hi *limit        // lower and upper bound that a left row puts on value; each may be nil
+	other  *eval.Program // right-side expression of a second inequality, or nil
+	least  *limit        // bound that a left row puts on other
+	below  bool          // true if other must be at most that bound, false if at least
 
 	sorted *sortedRows
 	jumps  maxTree
 
 	rows int
 	l    int
-	at   int // next index in sorted for left row l; -1 before enter
+	at   int // index in sorted of left row l's next candidate; -1 until enter has run
 	to   int
 }
 
@@ -73,7 +73,7 @@ func (b *builder) rangeMatcher(j *joiner) (matcher, error) {
 		}
 		l := &limit{prog: prog}
 		same := plan.SameExpr(c.Right, conds[main].Right)
-		atMost := c.Op[0] == '>' // the right value is at most the left one
+		atMost := c.Op[0] == '>' // left > right or left >= right is an upper bound on the right value
 		switch {
 		case same && atMost && p.hi == nil:
 			p.hi = l
@@ -187,7 +187,8 @@ func (p *rangeMatcher) next(left, right []uint32) int {
 	return n
 }
 
-// match is never called, because range joins always have a residual predicate.
+// match exists only to implement matcher. The joiner calls match only if there is no residual
+// predicate, and a range join always has one.
 func (p *rangeMatcher) match(column.Bitmap) {}
 
 func (p *rangeMatcher) skip(matched column.Bitmap) {

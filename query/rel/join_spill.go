@@ -26,7 +26,8 @@ func (s *buildSide) shouldSpill(b *column.Batch) bool {
 	if j.parts != nil || len(s.keys) == 0 || s.input.Rows == 0 || !j.q.CanSpill() || j.level == flow.MaxSpillLevel {
 		return false
 	}
-	// Allow for the copy made when the batches are concatenated.
+	// Besides the hash table, leave memory for concatenating the buffered batches, which
+	// temporarily duplicates part of them.
 	return j.q.Mem.UnderPressure(s.input.Held/2 + join.MaxBuildBytes(s.input.Rows+b.N))
 }
 
@@ -127,10 +128,11 @@ func (p *graceJoin) close() {
 	}
 }
 
-// over returns a copy of the join that reads one pair of partitions.
+// over returns a copy of j that joins one spilled partition of the left input with the
+// corresponding partition of the right input.
 func (j *joiner) over(left, right flow.Operator) *joiner {
 	node := *j.node
-	node.NullAware = false // graceJoin has already handled NULL keys
+	node.NullAware = false // graceJoin has already applied the NULL rules of NOT IN
 	sub := &joiner{q: j.q, node: &node, flipped: j.flipped, left: left, right: right, leftTypes: j.leftTypes, rightTypes: j.rightTypes,
 		leftKeys: j.leftKeys, rightKeys: j.rightKeys, residual: j.residual, read: j.read, level: j.level + 1}
 	if p, ok := j.matcher.(*asofMatcher); ok {

@@ -17,7 +17,8 @@ const maxKeys = 4096
 
 // keyFilterable is an operator that supports key pushdown.
 type keyFilterable interface {
-	// weight estimates the number of scanned rows that pushdown could filter.
+	// weight estimates the number of rows in the scans below the operator that support key lookups.
+	// A join uses it to decide whether pushing its keys down is worthwhile.
 	weight() int
 	// limit requests only rows whose column col is in keys, and reports whether the filter was
 	// accepted. It must be called between Open and the first Next.
@@ -73,7 +74,8 @@ func (j *joiner) limit(col int, keys *column.Vector) bool {
 	switch {
 	case j.flipped || kind == plan.JoinFull || onRight != (kind == plan.JoinRight) && kind != plan.JoinInner && kind != plan.JoinCross:
 		return false
-	case onRight && j.node.Asof != nil: // filtering would change which row is nearest
+	case onRight && j.node.Asof != nil:
+		// In an ASOF join, removing right rows could make a different row the nearest match.
 		return false
 	case onRight:
 		side, col = j.right, col-len(j.leftTypes)
@@ -96,7 +98,9 @@ func (m *columnSwap) limit(col int, keys *column.Vector) bool {
 	return j.limit(col, keys)
 }
 
-// sources maps an operator's leading output columns to input columns, or -1 if computed.
+// sources implements keyFilterable for an operator that passes input columns through, by forwarding
+// key filters to its input. cols[i] is the input column of output column i, or -1 if that column is
+// computed.
 type sources struct {
 	input flow.Operator
 	cols  []int
@@ -199,8 +203,9 @@ type keyEquality struct {
 	list  bool
 }
 
-// keyPick is a scan predicate on one column that is not an equality, such as LIKE. It is evaluated
-// on the list of the column's keys to select the keys to look up.
+// keyPick is a non-equality predicate on one column of a virtual relation, such as name LIKE 'a%'.
+// The scan evaluates it on the list of that column's values, and then looks up only the rows with a
+// matching value.
 type keyPick struct {
 	col  int
 	cond *eval.Program
@@ -297,7 +302,7 @@ func (v *virtualScan) pick(p keyPick) *column.Vector {
 	b.Cols[p.col] = all
 	bits := make(column.Bitmap, column.Words(all.N))
 	if p.cond.Filter(v.q.Ctx, b, nil, bits) != nil {
-		return nil // leave the error to the scan's filter
+		return nil // skip the pushdown; the scan's regular filter evaluates the predicate again
 	}
 	found := bits.Positions(0, nil)
 	if len(found) > maxKeys {
@@ -310,7 +315,8 @@ func (v *virtualScan) pick(p keyPick) *column.Vector {
 	return keys
 }
 
-// begin chooses the access path: key lookup, predicate pushdown, streaming scan or full scan.
+// begin starts the scan with the first access path that the relation supports: key lookup (Find),
+// predicate pushdown (Where), streaming (Batches), or all rows at once (Scan).
 func (v *virtualScan) begin() (err error) {
 	if v.rel.Find != nil {
 		limits, err := v.keyFilters()

@@ -9,12 +9,13 @@ import (
 // disjunctKeys derives pushdown keys from an OR in a join without equality keys. For a.x = b.y OR
 // a.x = ANY (b.list), a.x must be in the union of all b.y and b.list.
 type disjunctKeys struct {
-	col    int // left column
+	col    int // the left column that every branch of the OR compares
 	values []*eval.Program
 	lists  []bool // lists[i] is true if values[i] returns a list
 }
 
-// disjunctKeys finds a suitable OR among the conjuncts of n, or returns nil.
+// disjunctKeys searches the condition of a join without equality keys for an OR whose branches all
+// equate the same left column with values from the right side. It returns nil if there is none.
 func (b *builder) disjunctKeys(n *plan.Join) (*disjunctKeys, error) {
 	if len(n.LeftKeys) > 0 || n.Residual == nil {
 		return nil, nil

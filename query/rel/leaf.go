@@ -62,7 +62,8 @@ func (l *leaf) resolve() (*plan.Leaf, error) {
 	return &out, nil
 }
 
-// beginSides opens all build sides so that they can run concurrently.
+// beginSides opens the build input of every join that was pushed into the scan, so that those
+// inputs can run concurrently.
 func (l *leaf) beginSides() error {
 	for _, s := range l.sides {
 		if err := s.begin(); err != nil {

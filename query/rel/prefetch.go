@@ -15,10 +15,10 @@ import (
 // prefetcher runs its input in a separate goroutine from the time it is opened, so that independent
 // inputs execute concurrently. Its queue is unbounded until memory pressure applies backpressure.
 type prefetcher struct {
-	q  *query // a fork of the query, used only by the goroutine
+	q  *query // the background goroutine's own copy of the query state; see query.fork
 	op flow.Operator
 
-	stop context.CancelFunc // nil if not running
+	stop context.CancelFunc // cancels the background goroutine; nil if it is not running
 	wg   sync.WaitGroup
 
 	mu      sync.Mutex // guards the fields below
@@ -108,7 +108,7 @@ func (a *prefetcher) Open() error {
 func (a *prefetcher) run() error {
 	defer func() {
 		a.op.Close()
-		a.q.Mem.Reserve(0) // only releases memory, so it cannot fail
+		a.q.Mem.Reserve(0) // returns the freed memory to the statement's account, which cannot fail
 	}()
 	if err := a.op.Open(); err != nil {
 		return err

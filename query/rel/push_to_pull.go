@@ -12,7 +12,7 @@ import (
 // remote adapts a push-based producer to the pull interface using a goroutine, which close waits
 // for.
 type remote struct {
-	batches chan *column.Batch // nil if the producer is not running
+	batches chan *column.Batch // carries the producer goroutine's output; nil if it is not running
 	stop    context.CancelFunc
 	wg      sync.WaitGroup
 	err     error // set before batches is closed

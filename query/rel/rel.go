@@ -23,15 +23,20 @@ type Leaves interface {
 	// RunLeaf runs leaf and calls emit serially for each batch, transferring ownership. It returns
 	// early if emit fails, with that error, or if ctx is canceled.
 	RunLeaf(ctx *fn.Context, leaf *plan.Leaf, emit func(*column.Batch) error) error
-	// RunGroups is like RunLeaf, for a leaf that aggregates. If emit's argument finished is true,
-	// the batch has group keys and final results, its groups occur in no other batch, and groups
-	// excluded by want may be omitted. Otherwise the batch has group keys and partial states.
+	// RunGroups is like RunLeaf, for a leaf that aggregates. Each batch starts with the group keys,
+	// and emit's argument finished determines what follows them:
+	//
+	//   - If false, partial aggregate states, which the caller must merge.
+	//   - If true, final results. These groups occur in no other batch, and groups that fail the
+	//     pushed-down conditions in want may be omitted.
 	RunGroups(ctx *fn.Context, leaf *plan.Leaf, want *plan.GroupPushdown, emit func(b *column.Batch, finished bool) error) error
 	// RunGather runs the subplan below a Gather node on servers and passes each batch to emit, as
 	// RunLeaf does.
 	RunGather(ctx *fn.Context, g *Gathering, emit func(*column.Batch) error) error
-	// ExchangesBuildSide reports whether servers should send the rows of build directly to the servers that
-	// run leaf. If so, the leaf passed to RunLeaf or RunGroups has plan.LeafJoin.From set.
+	// ExchangesBuildSide decides how a join inside leaf receives its build side, the output of the
+	// scan build. It returns true if servers should send those rows directly to each other instead
+	// of through the broker. The leaf passed to RunLeaf or RunGroups then has plan.LeafJoin.From
+	// set.
 	ExchangesBuildSide(leaf, build *plan.Leaf) bool
 	// BuildsHashTables reports whether servers build join hash tables themselves, so that
 	// plan.LeafJoin.Table only needs to carry the rows.
@@ -82,15 +87,17 @@ func (NoServers) Near(*plan.Leaf) bool { return false }
 type Env struct {
 	// Leaves may be nil, which means NoServers.
 	Leaves Leaves
-	// Ports are the exchange inputs of a stage, indexed by plan.Redistribute.Port.
+	// Ports supply the rows that this stage of a distributed plan receives from other stages,
+	// indexed by plan.Redistribute.Port.
 	Ports []Source
 	// Spill provides temporary files. If it is nil, spilling is disabled.
 	Spill *resource.Spill
 	// OnDone, if not nil, receives each operator's statistics when it is first closed. Calls are
 	// serialized.
 	OnDone func(n plan.Node, s Stats)
-	// OnLargeBuild, if not nil, is called while a build side exceeds plan.LeafJoin.SwapRows, possibly
-	// concurrently. An error fails the plan.
+	// OnLargeBuild, if not nil, is called for each batch of a broadcast join's build side once its
+	// row count exceeds plan.LeafJoin.SwapRows. Calls may be concurrent. Returning an error aborts
+	// the plan.
 	OnLargeBuild func(*plan.LeafJoin) error
 	// Stop, if not nil, cancels the plan's context and is called by Rows.Close. Otherwise Run
 	// derives a cancelable context.

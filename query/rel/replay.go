@@ -17,7 +17,7 @@ type replay struct {
 	cache       *flow.Buffer
 	scan        flow.BatchScan
 	state       replayState
-	bypassCache bool // keys were pushed down for this run, so bypass the cache
+	bypassCache bool // true if a join pushed a key filter into this execution, whose rows must not be cached
 }
 
 type replayState uint8

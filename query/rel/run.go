@@ -198,7 +198,7 @@ type instrumentedOperator struct {
 	flow.Operator
 	node     plan.Node
 	q        *query
-	held     int64 // bytes in use at Open
+	held     int64 // the query's memory use at Open, which is the baseline for stats.PeakBytes
 	stats    Stats
 	reported bool
 }

@@ -75,7 +75,7 @@ type functionScan struct {
 	q          *flow.Runtime
 	call       *plan.Call
 	args       []*eval.Program
-	scalar     *eval.Program // set if the function is not set-returning
+	scalar     *eval.Program // the compiled call of a scalar function; nil for a set-returning one
 	ordinality bool
 	types      []schema.Type
 	scan       flow.BatchScan

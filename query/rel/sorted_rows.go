@@ -14,11 +14,11 @@ import (
 // sortedRows orders a build side by join key, if any, and then by a value. Rows with a NULL key or
 // value are omitted.
 type sortedRows struct {
-	value *column.Vector // indexed by build row
+	value *column.Vector // the value to sort by, for each build row in its original order
 	rows  []uint32
 	words []uint64 // order-preserving prefixes of the values, parallel to rows
-	// from and to give each key's range in rows, indexed by the key's first build row. They are nil
-	// without keys.
+	// rows[from[k]:to[k]] are the build rows with one join key, where k is the first build row that
+	// has that key. Both slices are nil if the join has no equality keys.
 	from, to []uint32
 }
 

@@ -73,9 +73,11 @@ func (s *subplan) ancestor(levels int) *subplan {
 // as their sum is unchanged.
 type epoch []*uint64
 
-// epoch returns the counters that invalidate the cached result of a plan that runs within b.sub.
-// depth is the depth of the plan's nearest outer reference, or 0 if it has none. Tracking that one
-// level suffices, because it is rerun whenever a row further out changes.
+// epoch returns the counters whose change invalidates the cached result of a plan nested in b.sub.
+// depth is the number of query levels up to the nearest outer row that the plan references, or 0 if
+// there is none. One run counter suffices, because the subplan at that level is rerun whenever a
+// row further out changes. workTables lists the recursive CTEs whose previous iteration the plan
+// reads.
 func (b *builder) epoch(depth int, workTables []*plan.CTE) epoch {
 	var e epoch
 	if s := b.sub.ancestor(depth - 1); depth > 0 && s != nil {

@@ -60,7 +60,8 @@ func (w *walker) cteScan(n *plan.CTEScan, level int) {
 	for _, t := range c.workTables {
 		w.workTable(t)
 	}
-	// An uncorrelated CTE is computed once, so its volatile functions do not make its readers vary.
+	// A volatile function such as random() in the CTE makes this plan volatile only if the CTE is
+	// correlated. An uncorrelated CTE is computed once, so every scan sees the same rows.
 	w.volatile = w.volatile || c.volatile && len(c.refs) > 0
 }
 

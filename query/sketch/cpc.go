@@ -82,7 +82,8 @@ func ReadCPC(b []byte) (s *cpc.CpcSketch, err error) {
 	}
 	err = safeDecode(b, cpcKind, func() error {
 		if s, err = cpc.NewCpcSketchFromSliceWithDefault(b); err != nil || 32*coupons < 3<<lgK {
-			// The coupon count is verified only for sketches that are not in sparse form.
+			// Decoding failed, or the sketch is in sparse form. Only denser sketches have the
+			// header's count of set bits (coupons) checked against their bit matrix.
 			return err
 		}
 		return checkCoupons(s, coupons)

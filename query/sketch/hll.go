@@ -22,7 +22,7 @@ const (
 // 5-bit registers, starting at the lowest bits.
 type HLL struct {
 	log2m     int
-	registers []uint8 // nil while the sketch is empty
+	registers []uint8 // the 2^log2m HyperLogLog registers; nil while the sketch is empty
 }
 
 // NewHLL returns an empty sketch of 2^log2m registers. While empty, it adopts the size of a merged
@@ -66,8 +66,8 @@ func textHash(b []byte) uint32 {
 	return murmurEnd(h)
 }
 
-// hllWords returns the encoded word count. As in stream-lib, it is not rounded up if it is a
-// multiple of 32.
+// hllWords returns the number of 32-bit words that encode 2^log2m registers, six per word. For
+// compatibility with Java's stream-lib, the quotient is rounded up unless it is a multiple of 32.
 func hllWords(log2m int) int {
 	n := 1 << log2m / 6
 	if n%32 != 0 {

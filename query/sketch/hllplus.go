@@ -93,7 +93,8 @@ func (s *HLLPlus) insert(entry uint32) {
 	}
 }
 
-// compact keeps the highest-ranked entry per prefix, and turns dense if too many remain.
+// compact sorts the sparse entries and keeps, for each hash prefix, the one with the largest
+// register value. If too many entries remain, it converts the sketch to the dense representation.
 func (s *HLLPlus) compact() {
 	slices.SortFunc(s.sparse, func(a, b uint32) int { return cmp.Or(cmp.Compare(firstBits(a), firstBits(b)), cmp.Compare(a, b)) })
 	s.sparse = slices.CompactFunc(s.sparse, func(a, b uint32) bool { return firstBits(a) == firstBits(b) })

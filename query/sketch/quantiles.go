@@ -115,7 +115,9 @@ func (s *KLL) Append(dst []byte) []byte {
 	begin(kllFull, 1, kllFlagSorted)
 	dst = append(le.AppendUint16(le.AppendUint64(dst, uint64(s.N)), uint16(s.MinK)), byte(len(s.Levels)), 0)
 	items := slices.Concat(s.Levels...)
-	start := KLLCapacity(s.K, len(s.Levels)) - len(items) // items are aligned to the end of the buffer
+	// The format stores the offset of each level in an array of KLLCapacity items, whose unused
+	// space is at the front.
+	start := KLLCapacity(s.K, len(s.Levels)) - len(items)
 	for _, level := range s.Levels {
 		dst, start = le.AppendUint32(dst, uint32(start)), start+len(level)
 	}

@@ -64,7 +64,8 @@ func (s *Tuple) insert(e tupleEntry) {
 
 func byHash(e tupleEntry, hash uint64) int { return cmp.Compare(e.hash, hash) }
 
-// compact combines duplicates and retains the smallest hashes.
+// compact sorts the entries by hash and combines the values of equal hashes. It keeps at most the
+// maxEntries smallest hashes, and lowers the sampling threshold theta to match.
 func (s *Tuple) compact() {
 	if s.compacted < len(s.entries) {
 		slices.SortFunc(s.entries, func(a, b tupleEntry) int { return byHash(a, b.hash) })

@@ -20,7 +20,7 @@ const (
 // encoding is a precision byte followed by the registers.
 type ULL struct {
 	p         int
-	registers []byte // nil while the sketch is empty
+	registers []byte // the 2^p UltraLogLog registers; nil while the sketch is empty
 	key       []byte
 }
 
@@ -117,7 +117,8 @@ func ullPsi(z float64) float64 {
 	return z*(z*(z*(e[0]-e[1]-e[2]+e[3])+e[2]-e[3])+e[1]-e[3]) + e[3]
 }
 
-// ullSigma is the expected weight of an empty register.
+// ullSigma returns the expected contribution of an empty register to the sum in Estimate. z is the
+// probability that Estimate derives from the smallest registers (see ullPsi).
 func ullSigma(z float64) (sum float64) {
 	for power, scale := z, 1.0; power > 0 && power < 1; power, scale = power*power, scale*math.Exp2(ullTau) {
 		sum += scale * (power - power*power) * ullPsi(power*power)
@@ -138,7 +139,8 @@ func (s *ULL) Estimate() int64 {
 	for r := first; r < len(count); r++ {
 		sum += count[r] * ullEta[r&3] * math.Exp2(-ullTau*float64(3+(r-first)/4))
 	}
-	// Registers too small to hold both low bits contribute their expected weight.
+	// Small-range correction. In the four smallest register values, one or both of the two low bits
+	// (see ULL) carry no information, so add the expected value of their ullEta weight instead.
 	if c0, c4, c8, c10 := count[0], count[first-8], count[first-4], count[first-2]; c0+c4+c8+c10 > 0 {
 		a, b, c := m+3*(c0+c4+c8+c10), m-c0-c4, 4*c0+2*c4+3*c8+c10
 		z := math.Pow((math.Sqrt(b*b+4*a*c)-b)/(2*a), 4)

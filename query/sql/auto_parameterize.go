@@ -75,7 +75,7 @@ type patternFinder struct {
 	compares bool
 	// last is a pending constant, which is extracted if the next token ends the comparison.
 	last            Constant
-	lastEnd         int  // 0 if no constant is pending
+	lastEnd         int  // byte offset at which last ends, or 0 if no constant is pending
 	inLowerBound    bool // the scanner is at the lower bound of a BETWEEN
 	afterLowerBound bool // the previous token was the extracted lower bound of a BETWEEN
 }
@@ -213,7 +213,8 @@ func ParsePattern(text string, pinot bool, p *Pattern) (st Statement, ok bool) {
 	return st.With(text, p), o.replaced == len(p.Constants)
 }
 
-// With returns a copy of s bound to another query with the same pattern.
+// With reuses the syntax tree of the auto-parameterized statement s for text, a query that differs
+// only in its constants. It returns a copy of s with that text and the constants of p.
 func (s *Statement) With(text string, p *Pattern) Statement {
 	out := *s
 	out.Text, out.End, out.Constants = text, s.End+len(text)-len(s.Text), p.Constants

@@ -28,9 +28,9 @@ type Builder struct {
 const (
 	// noLocation is the location of a node that was not parsed.
 	noLocation = -1
-	// Syntax extensions are looked up by source location, so a generated table reference with time
-	// clauses needs a unique fake location. Fake locations count down from firstKey, which avoids
-	// reserved values such as noLocation.
+	// firstKey is the first fake source location. Clauses such as FOR SYSTEM_TIME are looked up by
+	// the location of their table reference, so a generated reference needs a unique one. Fake
+	// locations count down from here, to avoid real offsets and reserved values such as noLocation.
 	firstKey = -16
 )
 

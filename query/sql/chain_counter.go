@@ -8,7 +8,7 @@ package sql
 // wherever the grammar could read that keyword as a name.
 type chainCounter struct {
 	levels []chainLevel // the top level, then each open parenthesis, bracket and CASE
-	sum    int          // total of tokens over all levels
+	sum    int          // sum of levels[i].tokens
 	// joins counts the joins and set operations of the current statement. Commas, AND and OR do not
 	// reset it.
 	joins int

@@ -47,8 +47,9 @@ type comparisonRun struct {
 type comparisonFinder struct {
 	state comparisonState
 	cur   comparison
-	named bool // the operand of cur is a name, not a constant
-	// list holds consecutive comparisons, and before is the connective that precedes them.
+	named bool // true if the comparison being scanned starts with a name instead of a constant
+	// list holds the consecutive comparisons scanned so far, such as a = 1 OR a = 2. before is the
+	// AND or OR, if any, in front of the first one.
 	list   []comparison
 	before connective
 	depth  int   // nesting depth of parentheses and CASE

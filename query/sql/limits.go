@@ -27,7 +27,7 @@ type summary struct {
 	extension bool // the text may use syntax that PostgreSQL's grammar lacks
 	lists     []integerList
 	runs      []comparisonRun
-	deepest   int // upper bound on the tokens along one tree path
+	deepest   int // upper bound on the tokens on any root-to-leaf path of the syntax tree
 }
 
 // nesting counts the open constructs that make the parser recurse, other than the parentheses,

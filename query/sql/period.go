@@ -41,11 +41,12 @@ var periodPredicates = map[string][]endComparison{
 	"immediately succeeds": {{leftFrom, "=", rightTo}},
 	"within":               {{leftFrom, ">=", rightFrom}, {leftTo, "<=", rightTo}},
 	"a moment within":      {{leftFrom, ">=", rightFrom}, {leftFrom, "<", rightTo}},
-	// This entry is used when the right operand is a bare name, which may turn out to be a period
-	// or a column. The comparisons are correct in both cases.
+	// This entry is for "p CONTAINS name". The parser cannot know whether the name is a period or a
+	// column that holds a point in time, so these comparisons are correct for both.
 	"contains a name": {{leftFrom, "<=", rightFrom}, {leftTo, ">", rightFrom}, {leftTo, ">=", rightTo}},
-	// This entry is for WITHIN in an ASOF JOIN. It has only the lower bound, because the planner
-	// adds the upper bound, which depends on TOLERANCE.
+	// This entry is for WITHIN in an ASOF JOIN. It compares only with the start of the right
+	// period. The planner adds the comparison with the end, which depends on the join's TOLERANCE
+	// clause.
 	"the nearest within": {{leftFrom, ">=", rightFrom}},
 }
 
@@ -163,7 +164,8 @@ func (s *source) expandPeriods(m protoreflect.Message) (err error) {
 }
 
 func comparePeriods(n *pg.Node, x *pg.A_Expr, word string) error {
-	// Errors name the SQL keyword, not the key of periodPredicates that it resolves to.
+	// word may be the internal name "the nearest within". Error messages should show the keyword
+	// that the user wrote, WITHIN.
 	keyword := strings.ToUpper(strings.TrimPrefix(word, "the nearest "))
 	from, to := endsOf(x.Lexpr)
 	ends := [4]*pg.Node{leftFrom: from, leftTo: to}

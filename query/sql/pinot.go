@@ -189,7 +189,9 @@ func WithTrailingOptions(stmts []Statement) []Statement {
 	out := slices.Clone(stmts[:n-1])
 	query := &out[n-2]
 	query.Options = putOption(maps.Clone(query.Options), key, value)
-	for k, v := range stmts[n-1].Options { // earlier trailing SET statements
+	// If several SET statements follow the query, Parse has attached the earlier ones to the last
+	// one as options. Copy those too.
+	for k, v := range stmts[n-1].Options {
 		if k != key {
 			query.Options[k] = v
 		}

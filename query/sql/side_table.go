@@ -58,7 +58,7 @@ const (
 type extension struct {
 	Kind       extensionKind
 	Start, End int    // byte range that was overwritten with spaces
-	Text       string // kind-specific payload
+	Text       string // depends on Kind, for example the snapshot name or the join keyword
 	// Constants is set for extComparisons.
 	Constants *Constants
 	// Condition is set for extQualify.

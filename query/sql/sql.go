@@ -151,8 +151,10 @@ type source struct {
 	users bool
 	// qualifies lists the QUALIFY clauses in source order.
 	qualifies []qualifyClause
-	// points holds the unparsed expressions of temporal clauses. For the latest clause, timesOf is
-	// the first token of its table and timesEnd is the token after the clause.
+	// points holds the unparsed expressions of temporal clauses, such as the x in AS OF x.
+	//
+	// timesOf and timesEnd let consecutive clauses attach to the same table. They are the token
+	// indexes of the previous clause's table and of the token after that clause.
 	points            []pointText
 	everys            []everyClause
 	periods           map[int]string // period predicate keywords, such as OVERLAPS, by byte offset
@@ -195,7 +197,9 @@ func (s *source) statement(raw *pg.RawStmt) Statement {
 	st := Statement{Node: raw.Stmt, Text: s.text, Offset: min(start, end), extensions: s.exts}
 	for _, e := range s.exts {
 		switch {
-		case e.Kind == extPut && skipSpace(s.text, e.End) == start: // the parser saw only the query after PUT INTO table
+		case e.Kind == extPut && skipSpace(s.text, e.End) == start:
+			// The prefix "PUT INTO table" was blanked before parsing, so extend the statement
+			// backward to include it.
 			st.Node, st.Offset = wrapPut(raw.Stmt, e.Insert), e.Start
 		case e.Start < st.Offset || e.Start >= end:
 		case e.Kind == extPut:

@@ -14,7 +14,7 @@ import (
 // Times holds the temporal clauses of a table reference: FOR SYSTEM_TIME, FOR VALID_TIME, FOR TAG,
 // which sets both, and FOR PORTION OF VALID_TIME.
 type Times struct {
-	System, Valid *TimeClause // nil if absent
+	System, Valid *TimeClause // the system-time and valid-time clauses; each is nil if absent
 	Period        string      // the name in FOR PORTION OF, or "" for VALID_TIME
 	Portion       bool        // Valid comes from FOR PORTION OF
 	At            int         // byte offset of the first clause
@@ -111,13 +111,14 @@ func (s *source) parsePoints() error {
 		// Keep the syntax extensions of any subqueries in the expression.
 		for at, e := range parsed[0].extensions {
 			if e.Kind == extJoin {
-				// JoinOf finds join keywords by position, and would attribute this one to the join
-				// that contains the table.
+				// Reject ASOF, SEMI and similar joins in a subquery of AS OF (…). JoinOf matches
+				// these keywords to joins by byte offset, so it would attach the keyword to a join
+				// of the outer query.
 				return sqlerr.Unsupported(strings.ToUpper(e.Text) + " JOIN inside a point-in-time expression").At(at)
 			}
 			if s.inCommand(at) || s.inTableCopy(at) {
-				// Commands and COPY evaluate time expressions without the side table, so they would
-				// ignore the extension.
+				// Commands and COPY evaluate time expressions without Statement.extensions, so they
+				// would silently ignore a nested clause such as FOR SYSTEM_TIME.
 				return sqlerr.Unsupported("temporal syntax in a subquery of this statement").At(at)
 			}
 			s.extend(at, e)
@@ -184,7 +185,9 @@ func forTime(s *source, toks []token, i int) (int, error) {
 		next += 3
 	}
 	table := s.timesOf
-	if s.timesEnd != i { // the first clause of a table
+	if s.timesEnd != i {
+		// This clause does not directly follow another temporal clause, so find the table that it
+		// applies to.
 		if table = s.tableBefore(toks, i); table < 0 {
 			table = s.asOfJoinTable(toks, i)
 		}

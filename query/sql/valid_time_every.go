@@ -126,7 +126,7 @@ func (s *source) expandEvery(sel *pg.SelectStmt, e everyClause) error {
 			valid = ext.Times.Valid
 		}
 		if valid != nil && valid.Kind == TimeAsOf {
-			continue // the statement fixes this table at one point in time
+			continue // a table with its own FOR VALID_TIME AS OF is not joined to the sample times
 		}
 		name := sqlquote.Ident(t.name)
 		from, to := name+"._valid_from", name+"._valid_to"
@@ -189,8 +189,9 @@ func (e *everyClause) compare(column, op string) string {
 		" when 1114 then " + column + op + "(" + point + " at time zone 'UTC') else " + column + op + point + " end"
 }
 
-// shift moves a bound three days earlier or later and casts it to a date, to cover any time zone
-// offset.
+// shift moves the time expression n three days earlier (op "-") or later ("+") and casts it to a
+// date. With AT TIME ZONE, expandEvery uses it to widen a table's FOR VALID_TIME range by more than
+// any time zone offset.
 func shift(n *pg.Node, op string) *pg.Node {
 	x, err := pg.Parse("select ((1)::timestamp " + op + " interval '3 days')::date")
 	if err != nil {

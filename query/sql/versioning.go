@@ -22,7 +22,8 @@ type Versioning struct {
 	// the columns of PERIOD FOR SYSTEM_TIME.
 	RowStart, RowEnd string
 	SystemPeriod     []string
-	// Implicit is true if the statement has a named period, but not WITH SYSTEM VERSIONING.
+	// Implicit is true if the statement declares PERIOD FOR name without WITH SYSTEM VERSIONING.
+	// The table is system-versioned anyway, and the client gets a notice.
 	Implicit bool
 }
 
@@ -92,7 +93,7 @@ func versioning(s *source, toks []token, i int) (int, error) {
 // next token index.
 func (s *source) versionedColumns(toks []token, open int, v *Versioning) (int, error) {
 	last := s.closed(toks, open) - 1
-	kept := false // an earlier table element was left in the parser's input
+	kept := false // true once an ordinary column or constraint has been left for PostgreSQL's parser
 	for at := open + 1; at < last; {
 		end := at
 		for ; end < last && toks[end].kind != ','; end++ {

@@ -24,7 +24,8 @@ type ColumnStats interface {
 }
 
 // Derivation lists the star-tree metrics (pre-aggregated states) from which an aggregate of the
-// query is computed. It is empty if the aggregate reads dimension values instead.
+// query is computed. It is empty if the aggregate is computed from the tree's dimension columns
+// instead, as min of a dimension can be.
 type Derivation struct {
 	Terms []Term
 }
@@ -155,6 +156,7 @@ func (d *Deriver) sumDistributes(call *plan.Call) bool {
 	if call.Fn.Name == "-" {
 		least[1], most[1] = -most[1], -least[1]
 	}
-	// Half the range leaves a margin for float64 rounding.
+	// The bounds were rounded to float64, so to rule out overflow safely, require the result to
+	// stay within half of the type's range.
 	return least[0]+least[1] > float64(lo)/2 && most[0]+most[1] < float64(hi)/2
 }

@@ -113,7 +113,8 @@ func columns(ctx *fn.Context, e plan.Expr) (out []dimensionRef) {
 	return out
 }
 
-// key adds the columns of e as dimensions.
+// key adds the columns that e reads to the dimensions of the star-tree. It records an error if a
+// column cannot be a dimension.
 func (r *rollup) key(e plan.Expr) {
 	for _, c := range columns(r.ctx, e) {
 		lc := &r.leaf.Cols[c.ref.Index]
@@ -143,10 +144,12 @@ func (r *rollup) add(list *[]string, name string) {
 	}
 }
 
-// metric adds an aggregate, after checking that its SQL text compiles back to the same key.
+// metric adds call to the aggregates that the star-tree precomputes. The config stores an aggregate
+// as SQL text, so metric first checks that the text compiles back to an equivalent call (one with
+// the same metricKey).
 func (r *rollup) metric(call *plan.AggCall) {
 	if len(call.Args) == 0 && !call.Spec.Distinct {
-		return // count(*) is in every tree
+		return // every star-tree stores count(*) implicitly
 	}
 	m := metricFor(call)
 	c, err := compile(r.table, &m)
@@ -203,8 +206,8 @@ func Covers(ctx *fn.Context, t *schema.StarTreeConfig, leaf *plan.Leaf) bool {
 			return false
 		}
 		for _, a := range call.Args {
-			// An aggregate that ignores duplicates, such as min, can be computed from dimension
-			// values.
+			// An aggregate that ignores duplicates, such as min(x), need not be precomputed if x is
+			// a dimension, because the star-tree holds every distinct value of x.
 			r.key(a)
 		}
 	}

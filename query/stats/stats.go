@@ -17,7 +17,8 @@ type Leaf struct {
 	// EntriesScannedPostFilter counts values read from matching rows.
 	EntriesScannedInFilter   int64 `json:"entriesScannedInFilter"`
 	EntriesScannedPostFilter int64 `json:"entriesScannedPostFilter"`
-	// The numbers of segments queried, opened, with a matching row, and pruned by metadata.
+	// These fields count the segments that the query addressed, that it opened, that had a matching
+	// row, and that were pruned by their metadata.
 	SegmentsQueried   int64 `json:"segmentsQueried"`
 	SegmentsProcessed int64 `json:"segmentsProcessed"`
 	SegmentsMatched   int64 `json:"segmentsMatched"`
@@ -40,13 +41,14 @@ type Leaf struct {
 	AnswerBytes int64 `json:"answerBytes,omitempty"`
 	// Remote holds statistics on the segments that were read directly from the deep store.
 	Remote Remote `json:"remote,omitzero"`
-	// Shown reports how many rows were visible to the query in each partition that the request
-	// names.
+	// Shown holds the query's read watermarks: the number of rows that were visible in each table
+	// partition that the request names.
 	Shown []Shown `json:"shown,omitempty"`
 	// Segments has one entry per segment if tracing is enabled.
 	Segments []Segment `json:"segments,omitempty"`
-	// Operators is set if tracing is enabled. It covers a stage's operators in the order of
-	// plan.Operators, or a leaf's exchange sender.
+	// Operators holds per-operator statistics if tracing is enabled. A stage of a distributed plan
+	// reports its operators in the order of plan.Operators. A table scan reports the exchange
+	// operator that sends its rows.
 	Operators []Operator `json:"operators,omitempty"`
 }
 

@@ -29,9 +29,10 @@ func Explain(ctx context.Context, l *plan.Leaf) []string {
 	if p == nil {
 		return nil
 	}
-	// Combine the recorded lookups with p.Inputs, because neither list is exact. p.Inputs omits
-	// paths that are compared with a value of another type. The lookups include parent paths, which
-	// are dropped unless they are also inputs.
+	// List the paths that the rewrite looked up, because p.Inputs is incomplete: pathRecorder
+	// reports every path as a bigint, so a path that is compared with another type is not an input.
+	// The lookups also include ancestors, such as a for a.b. Drop an ancestor unless it is an input
+	// itself.
 	for _, in := range p.Inputs {
 		lookedUp[in.Name] = true
 	}
@@ -57,7 +58,7 @@ func storesOnlyText(cfg *schema.TableConfig, name string) bool {
 
 // pathRecorder reports a bigint sub-column for every path, and records the lookups.
 type pathRecorder struct {
-	segment.JSONPaths // nil, because planning reads no values
+	segment.JSONPaths // nil; supplies the methods that read values, which planning never calls
 	column            string
 	// isLeaf has an entry for each looked-up path and its ancestors. The value is false if a
 	// descendant of the path was looked up.

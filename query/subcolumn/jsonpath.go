@@ -43,7 +43,8 @@ func (r *rewriter) jsonPathCall(root *path, e *plan.Call, jsonpath string) plan.
 	}
 	paths := make([]*path, len(members))
 	for i, keys := range members {
-		// In lax mode, a member accessor also applies to the elements of an array.
+		// Stop descending at a path that can hold an array, and read that whole value. In
+		// jsonpath's lax mode, $.a.b also matches b in each element of an array a.
 		for paths[i] = root; len(keys) > 0 && r.types(paths[i])&arrayType == 0; keys = keys[1:] {
 			paths[i] = paths[i].child(keys[0])
 		}

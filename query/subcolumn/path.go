@@ -40,8 +40,9 @@ type path struct {
 	// always is true if the path is known to exist in every row.
 	always bool
 
-	// The remaining fields are set on demand by rewriter.types, because a lookup in a consuming
-	// segment reads documents.
+	// The remaining fields cache what the segment stores at this path: the JSON types that occur
+	// and the IDs of their sub-columns. rewriter.types fills them in on first use, because in a
+	// consuming segment the lookup has to read documents.
 	lookedUp bool
 	types    typeSet
 	columns  [segment.NumJSONTypes]uint32
@@ -54,8 +55,8 @@ func (p *path) child(key string) *path {
 	return &path{doc: p.doc, column: p.column, keys: keys}
 }
 
-// follow applies steps as the operator #> does. It stops at a step that may be an array index, and
-// returns the remaining steps.
+// follow extends p by the object keys in steps, as the operator #> does. It stops at a step that
+// may be an array index, or at maxKeys keys, and returns the remaining steps.
 func (r *rewriter) follow(p *path, steps []string) (_ *path, rest []string) {
 	for i, step := range steps {
 		if len(p.keys) >= maxKeys || isIndex(step) && r.types(p)&arrayType != 0 {
@@ -88,8 +89,9 @@ func (r *rewriter) pathOf(e plan.Expr) *path {
 	return &path{doc: ref, column: m, always: m.Nulls == 0}
 }
 
-// parentOf is like pathOf, for callers that only read members of e. It also looks through Pinot's
-// substitution of JSON null for a NULL document, because neither value has members.
+// parentOf is like pathOf, for callers that only read members of e, as in e -> 'key'. It also
+// accepts a column whose SQL NULLs are replaced by Pinot's default, JSON null. The replacement can
+// be ignored because neither value has members.
 func (r *rewriter) parentOf(e plan.Expr) *path {
 	if ref, with, ok := plan.DefaultedColumn(e); ok && string(with.Value.B) == "null" {
 		e = ref
@@ -113,7 +115,9 @@ func (r *rewriter) extraction(e plan.Expr) (_ *path, asText bool) {
 // pathFunctions take a list of keys and array indexes.
 var pathFunctions = []string{"#>", "#>>", "json_extract_path", "json_extract_path_text", "jsonb_extract_path", "jsonb_extract_path_text"}
 
-// extractedPrefix is like extraction, but also returns the steps that may enter arrays.
+// extractedPrefix matches a call that extracts a constant JSON path, such as doc #> '{a,0,b}'. It
+// returns the leading object keys as p, and the steps from the first possible array index on as
+// rest. p is nil if the call does not match.
 func (r *rewriter) extractedPrefix(call *plan.Call) (p *path, rest []string) {
 	member := call.Fn.Name == "->" || call.Fn.Name == "->>"
 	if !member && !slices.Contains(pathFunctions, call.Fn.Name) {
@@ -178,7 +182,8 @@ func (r *rewriter) types(p *path) typeSet {
 	return p.types
 }
 
-// stored returns the sub-column that holds all values of the given types at p, or nil.
+// stored returns the sub-column that holds the values at p whose JSON type is in types. A
+// sub-column has one type, so the result is nil unless exactly one of types occurs at p.
 func (r *rewriter) stored(p *path, types typeSet) *segment.ColumnMeta {
 	if types &= r.types(p); bits.OnesCount8(uint8(types)) != 1 {
 		return nil
@@ -194,7 +199,9 @@ func (r *rewriter) subColumn(id uint32) *segment.ColumnMeta {
 	if m := r.meta.Column(id); m != nil {
 		return m
 	}
-	c, err := r.seg.Column(id) // the metadata of a consuming segment omits sub-columns
+	// The metadata of a consuming segment does not list sub-columns, so open the sub-column and add
+	// it to a copy of the metadata.
+	c, err := r.seg.Column(id)
 	if err != nil || c == nil {
 		r.err = cmp.Or(r.err, err)
 		return nil
@@ -312,8 +319,9 @@ func (r *rewriter) castOperand(e *plan.Cast) (*path, typeSet) {
 	return p, types
 }
 
-// converted reads sub-column m, which may be nil, as type to. It applies only if the result equals
-// that of parsing the text of each value.
+// converted returns an expression that reads m, a bigint or boolean sub-column of p, and casts it
+// to the given type. It returns nil if m is nil, or if the result could differ from casting the
+// JSON text of each value.
 func (r *rewriter) converted(p *path, m *segment.ColumnMeta, to schema.Type) plan.Expr {
 	switch {
 	case m == nil || m.Type != schema.Int64 && m.Type != schema.Bool:

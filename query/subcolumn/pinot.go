@@ -74,7 +74,7 @@ func (r *rewriter) jsonMatch(root *path, e *plan.Call, text string) plan.Expr {
 	cond := parseOnce(r.Planner, e, func() *jsonmatch.Cond {
 		cond, err := jsonmatch.Parse(text)
 		if err != nil || anyPath(cond, func(p jsonmatch.Path) bool { return len(p) == 0 || p[0].Array }) {
-			return nil // the original call reports the error
+			return nil // leave the call unchanged; evaluating it reports any syntax error
 		}
 		return cond
 	})
@@ -102,7 +102,8 @@ func (r *rewriter) matchCondition(root *path, c *jsonmatch.Cond, label string) p
 			withArrays++
 		}
 	}
-	// The operands of AND must hold for the same array elements, so they are evaluated together.
+	// If several operands of an AND look inside arrays, as in a[*].x = 1 AND a[*].y = 2, the same
+	// array element must satisfy them all. Such an AND cannot be split into independent conditions.
 	if c.Op == jsonmatch.OpTest || c.Op == jsonmatch.OpAnd && withArrays > 1 {
 		return r.matchPaths(root, c, label)
 	}
@@ -116,7 +117,8 @@ func (r *rewriter) matchCondition(root *path, c *jsonmatch.Cond, label string) p
 	return plan.FoldLogic(args, c.Op == jsonmatch.OpOr)
 }
 
-// matchPaths evaluates c on the paths that it references.
+// matchPaths returns an expression that evaluates the JSON_MATCH condition c by reading only the
+// paths that c references, instead of the whole document.
 func (r *rewriter) matchPaths(root *path, c *jsonmatch.Cond, label string) plan.Expr {
 	var paths []*path
 	c.Tests(func(t *jsonmatch.Cond) {

@@ -29,25 +29,29 @@ const maxAssembled = 32
 // sub-column, so its value is reassembled at read time.
 const maxLookups = 1024
 
-// Input is a column that rewritten expressions read: a stored sub-column, or, if ID is 0, a path
-// that segment.JSONPaths.Open assembles.
+// Input is an extra column that supplies the values at one JSON path to the rewritten expressions.
+// It is a stored sub-column or, if ID is 0, a virtual column that segment.JSONPaths.Open
+// reassembles from stored columns at read time.
 //
-// An assembled path has no NULL bitmap. It is therefore referenced only as a function argument, for
-// which the executor reads the values.
+// A reassembled column has no NULL bitmap. Expressions therefore use it only as a function
+// argument, which makes the executor read its values.
 type Input struct {
 	plan.LeafCol
 	// Parent is the index of the jsonb column in Leaf.Cols.
 	Parent int
 	Keys   []string
-	// Reads lists the IDs of the columns from which the path is assembled.
+	// Reads lists the IDs of the stored columns that are needed to reassemble the path's JSON
+	// value. It is set only if ID is 0.
 	Reads []uint32
 }
 
-// Plan holds the expressions of a leaf as rewritten for one segment. It is read-only.
+// Plan holds the expressions of a table scan (plan.Leaf), rewritten to read the JSON sub-columns of
+// one segment instead of whole documents. It is read-only.
 type Plan struct {
-	// Leaf has only Table, Cols and Filter, which is enough for pruning. Cols ends with Inputs.
+	// Leaf is a partial copy of the scan for segment pruning. Only Table, Cols and the rewritten
+	// Filter are set. Cols has the original columns, followed by one for each of Inputs.
 	Leaf *plan.Leaf
-	// Meta is the metadata of the segment, including that of all stored Inputs.
+	// Meta is the segment's metadata, extended if necessary to list every sub-column in Inputs.
 	Meta   *segment.Metadata
 	Exprs  []plan.Expr
 	Inputs []Input
@@ -57,13 +61,15 @@ type Plan struct {
 	whole []string
 }
 
-// Planner rewrites one leaf for any number of segments. It is safe for concurrent use.
+// Planner rewrites the expressions of one table scan (plan.Leaf) to read JSON sub-columns,
+// producing one Plan per segment. It is safe for concurrent use.
 type Planner struct {
 	Ctx  context.Context
 	Leaf *plan.Leaf
 	// Exprs lists every expression of the leaf that is evaluated, except for the filter.
 	Exprs []plan.Expr
-	// FirstInput is the column index of the first Input, at least len(Leaf.Cols).
+	// FirstInput is the column index by which rewritten expressions refer to Plan.Inputs[0]. It
+	// must be at least len(Leaf.Cols), so that it does not collide with the scan's own columns.
 	FirstInput int
 
 	parsed sync.Map // parsed constant arguments, by *plan.Call
@@ -74,7 +80,8 @@ func (p *Planner) Plan(seg segment.Segment) (*Plan, error) {
 	return p.rewrite(seg, seg.Metadata())
 }
 
-// rewrite uses seg only to open the sub-columns that meta does not list.
+// rewrite builds the Plan for the segment that meta describes, or returns nil if the scan should
+// not use sub-columns. seg is needed only to open sub-columns that meta does not list.
 func (p *Planner) rewrite(seg segment.Segment, meta *segment.Metadata) (*Plan, error) {
 	r := rewriter{Planner: p, seg: seg, meta: meta}
 	if !slices.ContainsFunc(p.Leaf.Cols, func(c plan.LeafCol) bool { return r.pathsOf(&c) != nil }) {
@@ -143,7 +150,8 @@ func (p *Plan) String() string {
 	return "sub-columns (" + strings.Join(parts, ", ") + ")"
 }
 
-// parseOnce caches the result of parse for a call of the leaf.
+// parseOnce caches the result of parse by call, so that a constant argument such as a jsonpath is
+// parsed once per scan instead of once per segment.
 func parseOnce[T any](p *Planner, call *plan.Call, parse func() T) T {
 	v, ok := p.parsed.Load(call)
 	if !ok {
@@ -174,7 +182,8 @@ func (r *rewriter) pathsOf(c *plan.LeafCol) segment.JSONPaths {
 	return nil
 }
 
-// input returns a reference to sub-column m of p, or to the assembled path if m is nil.
+// input adds sub-column m of p to the plan's inputs, unless it is already there, and returns a
+// reference to it. If m is nil, the input is the jsonb value at p, reassembled at read time.
 func (r *rewriter) input(p *path, m *segment.ColumnMeta) *plan.ColRef {
 	in := Input{Parent: p.doc.Index, Keys: p.keys}
 	in.Name = r.Leaf.Cols[in.Parent].Name + "." + strings.Join(p.keys, ".")

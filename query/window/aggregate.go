@@ -40,7 +40,7 @@ func (r *run) aggregate() (*column.Vector, error) {
 // sharesFrames reports whether it is worthwhile to evaluate identical consecutive frames only once.
 func (r *run) sharesFrames(k *rowSubset) bool {
 	if name := r.Agg.Name; !r.Agg.Distinct && (name == "count" || name == "sum" && r.Args[0].Kind() == schema.KindInt32) {
-		return false // each frame costs only one subtraction anyway
+		return false // with prefix sums a frame costs one subtraction, so deduplication saves nothing
 	}
 	distinctEnds := r.Frame.End == CurrentRow && (r.Frame.Mode == RowsMode || len(r.rows.Peers) > r.rows.N)
 	return k.rows != nil || !distinctEnds

@@ -44,7 +44,8 @@ type frameAggregator struct {
 	part rowSelection
 }
 
-// rowSelection lists input rows or states with their target groups.
+// rowSelection is the input of one accumulator update: rows[i], an input row or a partial aggregate
+// state, is to be added to the accumulator group groups[i].
 type rowSelection struct {
 	groups, rows []uint32
 	vecs         []*column.Vector

@@ -116,10 +116,12 @@ func (t *cutTree) learn(vals []float64, dims int) []float64 {
 // shingles combines each run of size consecutive values into one multidimensional point (a
 // shingle), so that the forest can detect unusual sequences.
 type shingles struct {
-	size  int
-	last  []float64 // the last size-1 values
-	rows  []int
-	whole []bool    // whole[i] is true if rows[i] has a complete shingle
+	size int
+	last []float64 // the last size-1 values
+	rows []int
+	// whole[i] is true if rows[i] produced a point in vals: its value is finite and size-1 values
+	// precede it.
+	whole []bool
 	vals  []float64 // coordinates of all points, concatenated
 }
 

@@ -45,7 +45,7 @@ type Frame struct {
 	// StartOffset and EndOffset count rows or groups for Preceding and Following.
 	StartOffset, EndOffset int64
 	Exclude                Exclude
-	Range                  *RangeKey // set for RANGE with offsets
+	Range                  *RangeKey // per-row bounds for RANGE n PRECEDING or n FOLLOWING; otherwise nil
 }
 
 // RangeKey describes a RANGE frame with offsets. Key is the ORDER BY column. Start and End hold,
@@ -53,7 +53,7 @@ type Frame struct {
 // Key.
 type RangeKey struct {
 	Key        *column.Vector
-	Start, End *column.Vector // nil where the frame has no such offset
+	Start, End *column.Vector // each is nil unless that bound is n PRECEDING or n FOLLOWING
 	Desc       bool
 }
 

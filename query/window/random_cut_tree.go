@@ -124,7 +124,8 @@ func (t *cutTree) randomCut(n int32, p []float64) (dim int, cut float64, apart b
 		if from == to {
 			continue
 		}
-		// Rounding can push the cut to or past the upper edge, so default to the lower edge.
+		// Default to cutting at the box's minimum in this dimension, in case floating-point
+		// rounding puts the random position at or past the maximum.
 		dim, cut = d, from
 		if at < to-from {
 			if from+at < to {

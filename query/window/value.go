@@ -131,7 +131,9 @@ func (r *run) shift(direction int64) (*column.Vector, error) {
 				rows[i] = i
 				continue
 			case far > 0 && !here:
-				at-- // at already points to the next selected row
+				// IGNORE NULLS skips row i itself, so at is already the next non-NULL row. That
+				// counts as the first step.
+				at--
 			}
 			if at += far; at < first || at >= last {
 				rows[i] = r.defaultPosition(int(i))

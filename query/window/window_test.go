@@ -221,7 +221,7 @@ func TestValuesOfFrames(t *testing.T) {
 
 // choose returns the row whose value call c should return for row i, or -1 if there is none.
 func (s *sample) choose(c *Call, i, far int) int {
-	var rows []int // candidates, in order
+	var rows []int // rows whose value the function may return, in sort order
 	for j := range s.rows.N {
 		shift := c.Func == "lag" || c.Func == "lead"
 		if s.part[j] == s.part[i] && (shift || s.inFrame(&c.Frame, i, j)) && !(c.IgnoreNulls && c.Args[0].IsNull(j)) {

@@ -206,7 +206,7 @@ func TestAdmission(t *testing.T) {
 				t.Errorf("a single scan evicted %d hot pieces", n)
 			}
 			large.scan(t, c)
-			large.scan(t, c) // the second scan evicts colder pieces
+			large.scan(t, c) // a second use gets these pieces admitted, evicting less recently used ones
 			for range 3 {
 				if n := large.scan(t, c); n > 70 {
 					t.Errorf("a repeated scan hit %d pieces, although 30 fit", 100-n)

@@ -53,9 +53,11 @@ type Cache struct {
 	fetching sync.WaitGroup
 
 	mu sync.Mutex // guards the fields below, and other fields where noted
-	// main and window are the LRU lists of unpinned entries.
+	// main and window are LRU lists of the unpinned entries in memory. main has the entries that
+	// the admission policy accepted, and window has the rest.
 	main, window list[entry]
-	// Total size of all entries, of admitted entries (pinned or in main), and of pinned entries.
+	// Memory use in bytes: of all entries, of the entries that the admission policy accepted, and
+	// of the pinned entries.
 	bytes, admitted, pinned int64
 	disk                    disk
 	evictions               int64
@@ -91,10 +93,12 @@ type Object struct {
 	Read Source
 	// Local is true if the object is on a local disk, in which case it bypasses the disk tier.
 	Local bool
-	// Counters may be shared with other objects.
+	// Counters receives the request and cache hit counts for this object. Several objects may share
+	// one Counters.
 	Counters *Counters
 
-	// Guarded by Cache.mu.
+	// memory is the size in bytes of the object's entries in memory. evicted is set by Cache.Evict
+	// and prevents further caching. Both are guarded by Cache.mu.
 	memory  int64
 	evicted bool
 }
@@ -104,7 +108,8 @@ type Counters struct {
 	// Requests and Failures count source requests. Fetched is the bytes returned by successful
 	// requests.
 	Requests, Failures, Fetched atomic.Int64
-	// FromDisk and FromMemory are cache hits in bytes, counting each piece once per session.
+	// FromDisk and FromMemory count the bytes served from each cache tier. Repeated reads of a
+	// Piece within one Session count once.
 	FromDisk, FromMemory atomic.Int64
 }
 
@@ -112,12 +117,14 @@ type Counters struct {
 // copied after first use.
 type Piece struct {
 	Sum
-	// Parts, if non-empty, are verified instead of the checksum of the whole piece.
+	// Parts optionally lists subranges that have their own checksums. If there are any, they are
+	// verified instead of Sum.CRC.
 	Parts []Sum
 
-	entry atomic.Pointer[entry] // changed under Cache.mu
-	// used and before are the clock values of the last and the previous use, or 0. They are written
-	// under Cache.mu.
+	entry atomic.Pointer[entry] // the in-memory cache entry, or nil; written under Cache.mu
+	// used and before are the logical times (Cache.clock) of the last and the second-to-last use,
+	// or 0. The admission policy compares before with the LRU victim's used. Both are written under
+	// Cache.mu.
 	used   atomic.Int64
 	before int64
 }
@@ -139,13 +146,14 @@ type entry struct {
 	err  error
 
 	once    sync.Once
-	opened  atomic.Bool // value and openErr are set
+	opened  atomic.Bool // true once Pin.Open has decoded raw into value and openErr
 	value   any
 	openErr error
 
-	// Guarded by Cache.mu.
+	// pins is a reference count that prevents eviction. It and the fields below are guarded by
+	// Cache.mu.
 	pins     int
-	fetch    *fetch // nil once the fetch has finished
+	fetch    *fetch // the in-flight read that fills raw; nil once it has finished
 	admitted bool
 	dropped  bool
 }
@@ -180,15 +188,16 @@ func (c *Cache) unlock() {
 		}
 	}
 	for _, name := range t.files {
-		_ = c.cfg.FS.RemoveAll(name) // the next startup finds any leftovers
+		_ = c.cfg.FS.RemoveAll(name) // on failure, openDisk finds the file again at the next startup
 	}
 }
 
-// mainBytes returns the memory limit for admitted entries. The remaining quarter is for entries
-// that the admission policy rejected.
+// mainBytes returns the memory limit for entries that the admission policy accepted (see Cache).
+// The remaining quarter briefly caches rejected entries, so that a prompt second read still hits.
 func (c *Cache) mainBytes() int64 { return c.cfg.MemoryBytes / 4 * 3 }
 
-// use records a use of p at clock value now and reports whether its last-use time advanced.
+// use records a read of p at the logical time now. It returns false if the same or a later Session
+// has already read p.
 func (c *Cache) use(o *Object, p *Piece, now int64) bool {
 	last := p.used.Load()
 	if last >= now {
@@ -209,7 +218,8 @@ func (c *Cache) pin(e *entry) {
 	c.pinned += e.size()
 }
 
-// unpin undoes one pin. The last unpin abandons a pending fetch.
+// unpin decrements the pin count of e. At zero, e becomes evictable, or is dropped at once if its
+// fetch has not finished or its object was evicted.
 func (c *Cache) unpin(e *entry) {
 	if e.pins--; e.pins > 0 {
 		return
@@ -227,8 +237,8 @@ func (c *Cache) unpin(e *entry) {
 	}
 }
 
-// place applies the admission policy to an unpinned entry and moves it to the front of its LRU
-// list.
+// place moves an unpinned entry to the front of an LRU list: c.main if the admission policy accepts
+// the entry, and otherwise c.window.
 func (c *Cache) place(e *entry) {
 	e.link.remove()
 	if !e.admitted && c.admits(e) {
@@ -267,7 +277,7 @@ func (c *Cache) evict(e *entry) {
 	c.drop(e)
 }
 
-// drop removes e from the cache. Existing references remain valid.
+// drop removes e from the memory tier. Readers that already hold its data can keep using it.
 func (c *Cache) drop(e *entry) {
 	if e.dropped {
 		return

@@ -112,8 +112,8 @@ func (d *disk) find(o *Object, p *Piece) *file {
 	return nil
 }
 
-// use updates the disk LRU even on a memory hit, so that hot pieces are still on disk after a
-// restart.
+// use marks the cache file of p, if any, as most recently used. It is called on memory hits too, so
+// that frequently read data is not evicted from disk and survives a restart.
 func (d *disk) use(o *Object, p *Piece, now int64) {
 	if f := d.find(o, p); f != nil {
 		f.used = now
@@ -166,7 +166,9 @@ func (c *Cache) Retain(keep func(object string) bool) {
 	}
 }
 
-// reserve evicts files to make space for p. It returns nil if p is not admitted.
+// reserve evicts files to make space for p on disk, and registers a file for p. It returns nil if p
+// should not be written, for example because the LRU victim was used more recently than p's
+// previous use.
 func (c *Cache) reserve(o *Object, p *Piece) *file {
 	c.mu.Lock()
 	defer c.unlock()
@@ -187,7 +189,8 @@ func (c *Cache) reserve(o *Object, p *Piece) *file {
 	return f
 }
 
-// store writes p to disk if it is admitted. Disk errors are only counted.
+// store writes the bytes of p to the disk tier if the admission policy accepts p. Write errors are
+// counted in Stats.DiskErrors instead of being returned.
 func (c *Cache) store(o *Object, p *Piece, raw []byte) {
 	f := c.reserve(o, p)
 	if f == nil {

@@ -32,7 +32,7 @@ type fetch struct {
 	end     int64    // end offset of the entries
 	file    *file    // disk cache file to read, or nil; if set, there is only one entry
 	cancel  context.CancelFunc
-	pinned  int // number of pinned entries; guarded by Cache.mu
+	pinned  int // entries that a reader still needs; the fetch is canceled at 0; guarded by Cache.mu
 }
 
 // abandon records that one entry is no longer pinned, and cancels the fetch after the last one.
@@ -47,7 +47,7 @@ func (f *fetch) abandon() {
 func (s *Session) launch(o *Object, missing []*entry) {
 	slices.SortFunc(missing, func(a, b *entry) int { return cmp.Compare(a.piece.Offset, b.piece.Offset) })
 	var fetches []*fetch
-	var remote *fetch // the latest fetch that missed the disk tier
+	var remote *fetch // the latest fetch from the source, into which nearby ranges are coalesced
 	for _, e := range missing {
 		p := e.piece
 		f := &fetch{session: s, object: o, file: s.cache.disk.find(o, p)}
@@ -85,7 +85,8 @@ func (f *fetch) run(ctx context.Context) error {
 		err = f.fromSource(ctx)
 	}
 	if err == nil {
-		// Writing to disk before waking the readers provides backpressure.
+		// Write to the disk tier before waking the readers, so that they cannot fetch data faster
+		// than the disk can store it.
 		for _, e := range f.entries {
 			c.store(f.object, e.piece, e.raw)
 		}

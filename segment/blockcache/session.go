@@ -82,10 +82,10 @@ type Pin struct {
 	session  *Session
 	entries  []*entry
 	bytes    int64
-	released bool // guarded by Cache.mu
+	released bool // true once Release has been called; guarded by Cache.mu
 }
 
-// Bytes returns the size of the pieces.
+// Bytes returns the total size of the pinned byte ranges.
 func (h *Pin) Bytes() int64 { return h.bytes }
 
 // Ready reports whether Wait would return immediately.
@@ -139,7 +139,7 @@ func (h *Pin) Open(i int, open func(raw []byte) (any, error)) (any, error) {
 		return nil, err
 	}
 	e.once.Do(func() {
-		e.openErr = errOpening // remains set if open panics
+		e.openErr = errOpening // if open panics, later callers get this error
 		e.value, e.openErr = open(e.raw)
 		e.raw = nil
 		e.opened.Store(true)

@@ -95,18 +95,18 @@ func FromBatches(ctx context.Context, fsys vfs.FS, path string, batches []*colum
 type accumulator struct {
 	plan *plan
 	data data
-	dict *dictEncoder // nil if values are stored raw
+	dict *dictEncoder // assigns dictionary ids; nil if the column is collected as plain values
 	rows int          // final row count, 0 if unknown
 	// postponed is true once postponeDictionary has dropped dict, which it does at most once.
 	postponed bool
 
-	// last is the source dictionary of the previous batch of input rows. remap translates ids in
-	// last to ids in dict.
+	// Input batches can arrive with their own dictionary. last is the most recent such dictionary,
+	// and remap translates its ids to ids in dict.
 	last    *column.Vector
 	remap   []uint32
 	unknown int // number of unmapped ids in remap
 
-	fresh, found []uint32 // scratch for mapNewIDs
+	fresh, found []uint32 // buffers of mapNewIDs: newly seen input ids, and their ids in dict
 }
 
 // If the final row count is unknown, the dictionary is dropped once its cardinality exceeds both
@@ -161,13 +161,14 @@ func (a *accumulator) enforceLimits() error {
 // sub-columns. Shredding needs plain values instead of dictionary ids.
 func (a *accumulator) holdsDocuments() bool { return a.data.typ == schema.JSONB && !a.plan.dict }
 
-// maxCardinality returns the cardinality above which the dictionary is dropped.
+// maxCardinality returns the number of distinct values above which the accumulator switches from
+// dictionary ids to plain values.
 func (a *accumulator) maxCardinality() int {
 	switch {
 	case a.rows > 0 && a.holdsDocuments() && a.textBytes()/max(1, a.dict.values.N) < math.MaxInt32/a.rows:
-		// Shredding JSON needs plain values, so drop the dictionary unless documents repeat often.
-		// That is safe here because the plain values are expected to take less than half of the 4
-		// GiB limit.
+		// Splitting JSON into sub-columns needs plain values, so keep the dictionary only if
+		// documents repeat often. The condition above checks that the plain values are expected to
+		// take less than 2 GiB, half of a column's size limit.
 		return max(smallCardinality, a.rows/minRepeats)
 	case a.rows > 0:
 		return a.plan.cardinalityLimit(a.rows)

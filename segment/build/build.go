@@ -135,7 +135,7 @@ type builder struct {
 	src   source
 	cfg   Config
 	plans []plan
-	trees *starTrees // nil when the table has none
+	trees *starTrees // input for the star-tree indexes; nil if the table has none
 	file  *fileWriter
 	rows  int
 
@@ -261,8 +261,9 @@ func (b *builder) store(e *encodedColumn, d *data, p *plan) error {
 		addStripes(&c, e, d.n)
 	}
 	if shred.Supports(d.typ) && !segment.Hidden(p.field.ID) && b.cfg.supports(segment.FormatShredded) {
-		// Omit the minimum and maximum, because bytewise bounds are useless for JSON. The refresh
-		// task relies on this: a JSON column that still has bounds identifies an older file.
+		// Omit the minimum and maximum, because bytewise bounds are useless for JSON. The segment
+		// refresh task relies on this: if a JSON column has bounds, the segment was written in a
+		// format that predates sub-columns.
 		c.Meta.HasRange, c.Meta.Truncated, c.Meta.Min, c.Meta.Max = false, false, column.Value{}, column.Value{}
 	}
 	c.Meta.ID, c.Meta.Name = p.field.ID, p.field.Name
@@ -304,8 +305,9 @@ func (b *builder) seqColumn() error {
 	if seqs == nil {
 		_, again := b.src.(segmentSource)
 		if b.perm == nil || !b.footer.Meta.Streamed && !again {
-			// _seq follows from the row position: either no row moved, or this is the first build
-			// of batch-loaded rows, which defines their numbers.
+			// The sequence number of row i is FirstSeq + i, so no column is needed. Either sorting
+			// moved no row, or the rows are batch-loaded and are numbered for the first time here,
+			// after sorting.
 			return nil
 		}
 		seqs = make([]int64, b.rows)

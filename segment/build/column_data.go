@@ -21,7 +21,7 @@ type data struct {
 	typ     schema.Type
 	n       int
 	allNull bool
-	nulls   *roaring.Bitmap // nil when no row is NULL
+	nulls   *roaring.Bitmap // positions of the NULL rows; nil if there are none
 
 	dict *column.Vector // distinct values, no NULL
 	ids  []uint32
@@ -33,10 +33,12 @@ type data struct {
 	// manyValues is true if the cardinality is already known to exceed the dictionary limit.
 	manyValues bool
 
-	chunks   []byte // cached compressed encoding of chunksOf
+	// chunks caches the compressed bytes of the vector chunksOf, which are needed both to choose an
+	// encoding and to write it. The cache is valid while chunksOf == values.
+	chunks   []byte
 	chunksOf *column.Vector
 
-	paths *shred.Directory // set if the column has sub-columns
+	paths *shred.Directory // directory of a JSON column's sub-columns, or nil
 }
 
 func rawInt64s(v []int64) *data {

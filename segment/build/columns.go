@@ -42,7 +42,7 @@ type columnSource struct {
 	ctx    context.Context
 	src    Columns
 	plans  []plan
-	memory func(bytes int64) error // may be nil
+	memory func(bytes int64) error // Config.ColumnMemory; may be nil
 }
 
 func (s *columnSource) rows() int { return s.src.Rows() }
@@ -66,8 +66,8 @@ func (s *columnSource) column(i int) (*data, error) {
 		if err := a.addRun(e); err != nil {
 			return err
 		}
-		// Postpone the dictionary only if memory is not limited, because plain values could exceed
-		// a limit within which the dictionary-encoded column fits.
+		// postponeDictionary may switch the column to plain values, which can take more memory than
+		// dictionary ids. So call it only if there is no memory limit.
 		if s.memory == nil {
 			a.postponeDictionary()
 			return nil

@@ -52,7 +52,9 @@ func (b *bases) find(d *data) (*baseColumn, []uint32) {
 // dependencyTable returns the mapping from the ids of c to ids, or nil if there is no functional
 // dependency.
 func dependencyTable(c *baseColumn, ids []uint32) []uint32 {
-	table := make([]uint32, c.card) // id+1, 0 for unseen
+	// Until the last loop, entries hold the mapped id plus one, so that 0 can mean "not mapped
+	// yet".
+	table := make([]uint32, c.card)
 	for i, from := range c.ids {
 		switch table[from] {
 		case 0:
@@ -63,7 +65,7 @@ func dependencyTable(c *baseColumn, ids []uint32) []uint32 {
 		}
 	}
 	for i := range table {
-		table[i]-- // no entry is still 0, because every dictionary id occurs in some row
+		table[i]-- // cannot underflow: every dictionary id of c occurs in some row, so it was mapped
 	}
 	return table
 }

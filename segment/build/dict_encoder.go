@@ -16,7 +16,7 @@ import (
 type dictEncoder struct {
 	values vector
 	slots  []slot
-	exact  bool // keys are the values themselves rather than hashes
+	exact  bool // true if a slot's key is the value itself instead of a hash, so keys cannot collide
 	warm   byte // keeps the loads in prefetch from being optimized away
 }
 

@@ -29,7 +29,8 @@ type encodedColumn struct {
 }
 
 func (e *encodedColumn) buffer(role format.Role, b []byte) {
-	// Indexes and zone maps can be ignored by a reader; everything else cannot.
+	// Buffers for indexes and zone maps are optional, because a reader can decode the column
+	// without them. All other buffers are marked as required.
 	required := !role.Optional()
 	e.buffers = append(e.buffers, pendingBuffer{role: role, required: required, bytes: b})
 }
@@ -94,7 +95,8 @@ func (e *encodedColumn) indexes(d *data, p *plan) error {
 // useDictionary decides whether to dictionary-encode d. It converts d to a sorted dictionary if so,
 // and to plain values otherwise.
 func useDictionary(d *data, p *plan) (bool, error) {
-	// Check the kind too, because the plan for array elements does not set noDict from their kind.
+	// p.noDict alone is not enough. For array elements it can be false even if the type, such as
+	// interval, does not support a dictionary.
 	if p.noDict || noDictKind(d.typ.Kind()) {
 		d.materialise()
 		return false, nil
@@ -244,7 +246,7 @@ func (e *encodedColumn) dictionary(d *data, p *plan) error {
 	if m.Sorted && 4*(card+1) <= encoding.PackedBytes(d.n, w) {
 		m.Encoding = segment.EncodingSortedRuns
 		e.buffer(format.RoleForward, encoding.AppendRuns(nil, d.ids, card))
-		return nil // sorted runs make an inverted index redundant
+		return nil // each value is one stored range of rows, so no inverted index is needed
 	}
 	e.ids(d, p)
 	if d.n > segment.BlockRows {

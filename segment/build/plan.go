@@ -17,7 +17,7 @@ import (
 type plan struct {
 	yielder
 	field         *schema.Field
-	sorted        bool // the sort column
+	sorted        bool // true if the segment's rows are sorted by this column
 	inverted      bool
 	dict          bool // force a dictionary
 	noDict        bool
@@ -30,13 +30,15 @@ type plan struct {
 	text          bool
 	geo           bool
 	geoLevel      int                       // S2 cell level
-	vector        *schema.VectorIndexConfig // nil for no index
+	vector        *schema.VectorIndexConfig // options of the vector index, or nil if there is none
 	codec         encoding.Codec
 	hasCodec      bool
-	elements      elementPlan // list columns only
-	bases         *bases      // earlier columns from which this column's ids may be derived; may be nil
-	packTexts     bool        // allow a compressed string dictionary
-	loaded        *data       // the column's data, if sortRows has already loaded it
+	elements      elementPlan // encoding options for the elements of a list column
+	// bases holds columns that are already written. If one of them functionally determines this
+	// column, this column can be stored as a lookup table. bases may be nil.
+	bases     *bases
+	packTexts bool  // allow a compressed string dictionary
+	loaded    *data // the column's data, if sortRows has already loaded it
 }
 
 // CheckConfig validates the schema and indexing config of t for a build and returns all errors
@@ -171,9 +173,9 @@ func planColumn(f *schema.Field, ix *schema.IndexingConfig) (plan, error) {
 // of their own (their elements may have a dictionary).
 func noDictKind(k schema.Kind) bool { return k == schema.KindInterval || k == schema.KindList }
 
-// cardinalityLimit returns the most distinct values for which a dictionary is
-// considered. It depends on the rows alone, so that it does not matter whether
-// the source had a dictionary.
+// cardinalityLimit returns the maximum number of distinct values for which dictionary encoding is
+// considered, given the row count. It ignores how the input was encoded, so that the same rows
+// always produce the same segment.
 func (p *plan) cardinalityLimit(rows int) int {
 	if p.dict || p.field.Type.Kind() == schema.KindBytes {
 		return rows

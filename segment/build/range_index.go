@@ -7,7 +7,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment/index"
 )
 
-// ranges writes the range index of a column. Constant and sorted-run columns need none.
+// ranges writes the range index of a column. A column needs none if it is constant, or sorted and
+// stored as one range of rows per value.
 func (e *encodedColumn) ranges(d *data, p *plan) {
 	enc := e.entry.Meta.Encoding
 	if !p.ranges || enc == segment.EncodingConst || enc == segment.EncodingSortedRuns {

@@ -37,7 +37,8 @@ func (r *rollupSource) boundSums(ctx context.Context) error {
 	return nil
 }
 
-// bound starts a new subgroup whenever the sum of absolute values would exceed limit.
+// bound splits rollup groups so that the sums of the metric d cannot overflow. Within a group, it
+// starts a new group whenever the running sum of absolute values would exceed limit.
 func (r *rollupSource) bound(d *data, limit float64) {
 	type part struct {
 		sum    float64

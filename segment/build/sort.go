@@ -80,8 +80,8 @@ func sortedBy(rows, ranks []uint32, groups int) []uint32 {
 // coarsen merges the ranks of dates or timestamps that truncate to the same unit.
 func (d *data) coarsen(ranks []uint32, groups int, unit schema.Granularity) {
 	const none = math.MaxUint32
-	// to first maps each rank to a row with that rank. The second loop overwrites each entry with
-	// the new rank.
+	// The slice "to" is used twice. It first maps each old rank to a row with that rank. The second
+	// loop then replaces that row with the rank of its truncated time.
 	to := slices.Repeat([]uint32{none}, groups)
 	for row, k := range ranks {
 		to[k] = uint32(row)

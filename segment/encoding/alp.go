@@ -56,7 +56,7 @@ func unscale[T Float](d int64, e, f uint8) T { return T(float64(d) * powers[f] *
 // ALP reads floats that are stored as scaled integers.
 type ALP[T Float] struct {
 	entries   []alpEntry
-	values    []T      // exceptions: floats that cannot be stored as scaled integers
+	values    []T      // floats that have no exact scaled integer and are stored verbatim (ALP's exceptions)
 	positions []uint16 // position of each exception in its block
 	ints      *FOR[int64]
 }
@@ -235,7 +235,9 @@ type alpBounds struct {
 func boundsOf[T Float](lo, hi T, e, f uint8) alpBounds {
 	b := alpBounds{known: true, e: e, f: f, lo: 1, hi: 0}
 	if lo != lo {
-		return b // empty range: NaN is never encoded as an integer
+		// lo is NaN, so only NaN can match, and no scaled integer decodes to NaN. Return an empty
+		// range.
+		return b
 	}
 	const span = 2*maxScaled + 1
 	b.lo = int64(sort.Search(span, func(i int) bool { return unscale[T](int64(i)-maxScaled, e, f) >= lo })) - maxScaled

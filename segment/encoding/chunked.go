@@ -205,8 +205,9 @@ func (c *Chunked) Gather(docs []uint32, dst *column.Vector) error {
 	return nil
 }
 
-// bypassesCache reports whether chunk i is one of many small or mostly empty chunks. They would flood
-// the cache, and cost more to allocate than to decode.
+// bypassesCache reports whether chunk i should be decoded without the shared chunk cache. That
+// applies to a small chunk if the column has many chunks or the chunk's values are mostly empty.
+// Such chunks would flood the cache, and allocating an entry costs more than decoding them.
 func (c *Chunked) bypassesCache(i int) bool {
 	e := &c.entries[i]
 	return e.Raw < chunkTarget/4 && (len(c.entries) > cacheSlots/8 || c.end(i)-int(e.First) == chunkMaxRows)
@@ -237,7 +238,7 @@ func (c *Chunked) gatherUncached(i int, docs []uint32, scratch *chunk, dst *colu
 		pos, at = pos+sumLengths(raw, at, row, e.LenWidth), row
 		end := pos + uint64(readLength(raw, row, e.LenWidth))
 		if end > uint64(len(raw)) {
-			break // the check after the loop reports the corruption
+			break // the value lengths are corrupt; the size check after the loop returns the error
 		}
 		if err := appendValue(dst, raw[pos:end]); err != nil {
 			return err

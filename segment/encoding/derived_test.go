@@ -16,7 +16,7 @@ func TestDerivedIDs(t *testing.T) {
 		for i := range table {
 			table[i] = rng.Uint32N(uint32(card))
 		}
-		if card == 3000 { // identity mapping
+		if card == 3000 { // use this case to test a table that maps each id to itself
 			table = table[:card]
 			for i := range table {
 				table[i] = uint32(i)

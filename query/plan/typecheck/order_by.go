@@ -70,8 +70,9 @@ func (tc *Checker) WithTies(q *logical.Query) error {
 	case q.Limit == nil:
 		return nil
 	case body.Qualify != nil || body.Clauses()&logical.ClauseSetFunction != 0 || slices.ContainsFunc(body.Order, sortsByWindow):
-		// The rank must be computed after these constructs, but the rewrite would compute it before
-		// them.
+		// WITH TIES must rank the final rows. The rank() call added below would be evaluated too
+		// early: before QUALIFY, before set-returning functions, and without the results of other
+		// window functions.
 		return sqlerr.New(sqlerr.FeatureNotSupported, "WITH TIES is not supported in a query that uses QUALIFY, has multiple set-returning functions or sorts by a window function").
 			WithHint("Move the query into a subquery in FROM.")
 	case logical.HasVolatile(q.Limit) || logical.HasVolatile(q.Offset):

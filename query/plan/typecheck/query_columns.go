@@ -58,8 +58,8 @@ func (tc *Checker) CastColumns(q *logical.Query, types []schema.Type, loc int) e
 		return nil
 	}
 	if comparesOutputs(q) && mergesValues(q.Cols, types) || castsSetCall(q, types) {
-		// The casts are applied in a wrapping query. Untyped literals are the exception: they must
-		// be resolved first, inside q.
+		// Casting inside q could change its result, so wrap q in an outer query that applies the
+		// casts. First give untyped literals their target types, which must happen inside q.
 		literals := slices.Clone(types)
 		for i := range literals {
 			if t := q.Cols[i].Typ; t.ID != schema.TypeUnknown {

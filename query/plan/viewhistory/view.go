@@ -31,8 +31,8 @@ type View struct {
 // the view reads no temporal table.
 func Inspect(bind scoping.BindFunc, name *pg.RangeVar) (*View, error) {
 	v := &View{bind: bind, name: name, tables: map[uint32]*schema.Table{}}
-	// Read the view explicitly as of the latest time. Otherwise the session's SET SYSTEM_TIME could
-	// name a tag, which would select a past definition of the view.
+	// Bind the view with FOR SYSTEM_TIME AS OF 'infinity' to get its current definition. Otherwise
+	// a session that has set SYSTEM_TIME to a tag (a named commit) would get a past definition.
 	latest := sql.Times{System: &sql.TimeClause{From: sql.TimePoint{Node: sql.String("infinity")}}}
 	all := sql.Select{Columns: []*pg.Node{sql.Star()}, From: sql.From(v.tree.WithTimes(name, latest))}
 	q, err := bind("DIFF or HISTORY", v.tree.Statement(all.Node()), nil, nil)

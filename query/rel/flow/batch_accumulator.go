@@ -16,7 +16,7 @@ type BatchAccumulator struct {
 	Rows  int
 	Held  int64
 	Parts []*column.Batch
-	tail  bool // the last part is a copy that may grow
+	tail  bool // true if the last batch in Parts is a private copy to which Add may append
 }
 
 // NewBatchAccumulator returns an empty accumulator for rows of the given types.

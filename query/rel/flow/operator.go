@@ -46,7 +46,7 @@ type Builder interface {
 type Runtime struct {
 	Ctx   *fn.Context
 	Mem   Budget
-	spill *resource.Spill       // nil if spilling is disabled
+	spill *resource.Spill       // creates temporary files; nil if spilling is disabled
 	files map[*RowFile]struct{} // open spill files
 	pacer *resource.Pacer       // pauses long queries for short ones; shared with forks
 }
@@ -59,8 +59,9 @@ func NewRuntime(ctx *fn.Context, spill *resource.Spill) *Runtime {
 	return q
 }
 
-// Fork returns a runtime for a worker goroutine, which cannot spill. It shares the pacer of q, so
-// that the workers of a long query do not count as new short queries.
+// Fork returns a runtime for a worker goroutine, with spilling disabled. It shares q's
+// resource.Pacer, which pauses long queries in favor of short ones, so that a long query's workers
+// do not get the priority of a new query.
 func (q *Runtime) Fork() *Runtime {
 	ctx := *q.Ctx
 	return &Runtime{Ctx: &ctx, pacer: q.pacer, Mem: Budget{share: resource.Reservation{Account: ctx.Memory}}}

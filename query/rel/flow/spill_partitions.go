@@ -123,7 +123,8 @@ func (p *SpillPartitions) Partition(i int) Operator {
 	return f
 }
 
-// Close removes the partitions that have not been taken. p may be nil.
+// Close deletes the spill files, except those that have been handed to a caller, as by Take. p may
+// be nil.
 func (p *SpillPartitions) Close() {
 	if p == nil {
 		return

@@ -15,7 +15,7 @@ type Spool struct {
 	chunks []*column.Batch // full chunks, which precede the buffered rows
 	held   int64           // bytes reserved for chunks
 	rows   *Buffer
-	file   *RowFile // if not nil, holds all rows
+	file   *RowFile // the spill file, which then holds all rows; nil until the spool spills
 }
 
 // NewSpool returns an empty spool. owner names the operator in errors.
@@ -25,8 +25,8 @@ func NewSpool(q *Runtime, owner string, types []schema.Type) *Spool {
 
 // Add appends a copy of b.
 func (s *Spool) Add(b *column.Batch) error {
-	// Require headroom proportional to the spool's size, to leave memory for the operators that
-	// read it.
+	// Spill early, once there is no memory for another half of the spool's size, because the
+	// operators that read the spool need memory too.
 	if s.file == nil && s.rows.Batch.N > 0 && s.q.CanSpill() && s.q.Mem.UnderPressure((s.held+s.rows.Growth(b))/2) {
 		f, err := s.q.NewRowFile(s.owner, VectorTypes(s.rows.Batch.Cols))
 		if err != nil {
@@ -82,7 +82,7 @@ func (s *Spool) Reader() (*SpoolReader, error) {
 type SpoolReader struct {
 	scan BatchScan
 	rest []*column.Batch // batches to read once scan is exhausted
-	file *rowReader      // if not nil, used instead of scan
+	file *rowReader      // reads the spill file; nil if the rows are in memory
 }
 
 // NewBatchReader returns a reader over rows that are already in memory.

@@ -21,7 +21,8 @@ const (
 	// readAheadKeys is the number of hash table keys at which the operator starts to read ahead in
 	// the left input.
 	readAheadKeys = 1 << 15
-	// readAheadRatio bounds the rows read ahead per key, and maxReadAheadRows their total.
+	// The operator buffers at most readAheadRatio left rows per key in its hash table, and at most
+	// maxReadAheadRows in total.
 	readAheadRatio   = 4
 	maxReadAheadRows = 1 << 20
 )
@@ -40,15 +41,18 @@ type intersect struct {
 	except, all bool
 
 	table *kernel.RowTable
-	count []int64 // per distinct row: unconsumed right occurrences
-	seen  []bool  // per distinct row: already emitted (without ALL)
-	held  int64
-	ids   []uint32
-	pos   []uint32
-	g     flow.Gatherer
+	// count[k] is how often the row with hash table ID k occurs in the right input. With ALL, each
+	// matching left row decrements it.
+	count []int64
+	// seen[k] is true once the row with ID k has been emitted. It is unused with ALL.
+	seen []bool
+	held int64
+	ids  []uint32
+	pos  []uint32
+	g    flow.Gatherer
 
 	ahead      flow.BatchAccumulator // left rows that were read during the build
-	aheadDone  int                   // batches of ahead that have been probed
+	aheadDone  int                   // number of batches in ahead that have already probed the hash table
 	leftEnded  bool                  // the left operator has returned its last batch
 	hasAllLeft bool                  // the table contains every left row
 
@@ -128,7 +132,8 @@ func (x *intersect) canReadAhead() bool {
 		!x.q.Mem.UnderPressure(16*(x.ahead.Held+x.held))
 }
 
-// readAhead buffers left rows in proportion to the size of the table.
+// readAhead buffers left rows while the hash table is being built, to find out whether the left
+// input is the smaller one. The buffer grows in proportion to the hash table.
 func (x *intersect) readAhead() error {
 	for x.canReadAhead() {
 		b, err := x.left.Next()
@@ -149,7 +154,8 @@ func (x *intersect) readAhead() error {
 	return nil
 }
 
-// insertLeft inserts the buffered left rows with a count of zero.
+// insertLeft adds the buffered left rows to the hash table, without counting them as occurrences in
+// the right input.
 func (x *intersect) insertLeft() error {
 	for _, b := range x.ahead.Parts {
 		if err := x.number(b, true); err != nil {
@@ -290,8 +296,9 @@ func (x *intersect) nextPart() (*column.Batch, error) {
 // shouldEmit consumes a left row with ID k and reports whether to emit it.
 func (x *intersect) shouldEmit(k uint32) bool {
 	if k == kernel.NoRow {
-		// The row is not in the table, so only EXCEPT emits it. If it was spilled, it is handled
-		// later with its partition.
+		// The left row is not in the hash table. Without spilling, that means it is absent from the
+		// right input, so EXCEPT emits it. With spilling, the decision waits until its spill
+		// partition is processed.
 		return x.except && x.lefts == nil
 	}
 	inRight := x.count[k] > 0

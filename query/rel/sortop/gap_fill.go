@@ -81,7 +81,8 @@ func (g *gapFill) run() error {
 	o := order.Sort(in.N, keys)
 	series := o.Starts(len(g.node.Series))
 	if in.N == 0 && len(g.node.Series) == 0 {
-		series = []uint32{0, 0} // one series without rows
+		// Without series columns, even an empty input is one time series whose gaps must be filled.
+		series = []uint32{0, 0}
 	}
 	for i := 1; i < len(series); i++ {
 		if err := f.series(o, series[i-1], series[i]); err != nil {
@@ -100,10 +101,10 @@ type filler struct {
 	buckets timefn.Buckets
 	from    int64 // the first bucket
 	to      int64 // exclusive bound on bucket starts
-	empty   bool  // the time range is undefined
+	empty   bool  // nothing to fill: a bound was omitted and no input row has a time to infer it from
 
 	rows       []uint32 // input row of each output row, or missing
-	seriesRows []uint32 // input row that supplies the series columns
+	seriesRows []uint32 // for each output row, the input row from which its series key is copied
 	at         []int64  // time of each output row
 }
 

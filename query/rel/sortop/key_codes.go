@@ -24,7 +24,7 @@ type keyCodes struct {
 	request plan.KeyCodes
 	input   []plan.OutCol
 	out     column.Batch
-	decoded []column.Vector // indexed like request.Columns
+	decoded []column.Vector // decoded strings of the output batch, one vector for each of request.Columns
 	rows    []uint32
 }
 

@@ -17,7 +17,7 @@ import (
 type sorter struct {
 	q     *flow.Runtime
 	input flow.Operator
-	width int // columns of the input
+	width int // number of input columns, excluding computed sort keys
 	keys  []*eval.Program
 	order []reduce.SortKey
 	limit int64

@@ -31,10 +31,10 @@ type windows struct {
 	top     *plan.WindowTop
 	ranking string
 	spill   windowSpill
-	chain   *windowChain  // set when streaming over an external sort
-	pool    *windowPool   // set when evaluating in parallel
-	totals  *windowTotals // set when aggregating whole partitions batch by batch
-	uses    []columnUse   // how long each input column is needed
+	chain   *windowChain  // evaluates the calls over an external sort, or nil
+	pool    *windowPool   // evaluates the calls on parallel workers, or nil
+	totals  *windowTotals // evaluates whole-partition aggregates without sorting, or nil
+	uses    []columnUse   // for each input column, the last processing step that needs its values
 	codes   *keyCodes
 	// contiguous lists the partition key columns by which the input is already clustered, if any
 	// (see contiguousKeys). runs is set while the worker pool streams over such input.
@@ -48,7 +48,7 @@ type windows struct {
 
 // windowSort groups the calls that share PARTITION BY and ORDER BY.
 type windowSort struct {
-	node  *plan.WindowCall // a representative call
+	node  *plan.WindowCall // one of the calls; supplies the shared PARTITION BY and ORDER BY
 	keys  []*eval.Program  // the PARTITION BY keys, then the ORDER BY keys
 	calls []windowCall
 }
@@ -71,8 +71,9 @@ func NewWindow(b flow.Builder, n *plan.Window) (flow.Operator, error) {
 	if keys := contiguousKeys(n); keys != nil && w.parallelSafe() {
 		w.contiguous = keys
 	}
-	// Switching to dictionary codes recompiles the expressions. As for parallel workers, that
-	// requires expressions that use no statement state.
+	// Ask the input for dictionary codes instead of strings in the key columns. That changes the
+	// column types, so the expressions are recompiled at run time. This works only if they use no
+	// statement state, such as subqueries, which is what parallelSafe checks.
 	if w.parallelSafe() {
 		w.codes = requestCodes(w.input, n.Input, windowKeys(n))
 	}
@@ -321,9 +322,10 @@ func (w *windows) partition(s *windowSort, in *column.Batch) (order.Partitioned,
 		return order.Partitioned{}, err
 	}
 	split := len(s.node.PartitionBy)
-	// The partitioner leaves partitions in order of appearance, whereas a full sort orders them by
-	// key. The difference would change how a later stable sort breaks ties. So use the partitioner
-	// only if s is the last sort, or if all sorts share its partition keys.
+	// w.partitioner returns window partitions in order of first appearance, whereas a full sort
+	// orders them by key. A later stable sort for another OVER clause would then break ties
+	// differently. So use w.partitioner only if s is the last sort, or if all sorts share its
+	// PARTITION BY keys.
 	if w.reusesBuffers(in) && (split == len(w.spill.keys) || s == &w.sorts[len(w.sorts)-1]) {
 		return w.partitioner.Sort(in.N, keys[:split], keys[split:]), nil
 	}

@@ -33,8 +33,8 @@ const (
 // in Analytical SQL Queries", 2015). The rows of a partition keep their order.
 type windowBuckets struct {
 	w *windows
-	// parts are runs of input batches, each ordered by bucket. Bucket k of parts[i] is the rows from
-	// starts[i][k] to starts[i][k+1].
+	// parts holds the input rows. Each element concatenates consecutive input batches and is sorted
+	// by hash bucket. Bucket k of parts[i] is the rows from starts[i][k] to starts[i][k+1].
 	parts   []*column.Batch
 	starts  [][]uint32
 	sizes   []int // rows per bucket

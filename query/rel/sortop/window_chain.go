@@ -14,7 +14,7 @@ import (
 type windowChain struct {
 	first   *sorter
 	last    flow.Operator
-	numbers []int // call number of each result column
+	numbers []int // for each result column, the index of its window function call
 }
 
 // streams reports whether a windowChain can evaluate all calls.
@@ -27,7 +27,8 @@ func (w *windows) streams() bool {
 	return w.top == nil
 }
 
-// beginStream creates the chain and moves the buffered rows into it.
+// beginStream switches w to external sorting: it creates a windowChain and moves the rows buffered
+// so far into the chain's first sorter.
 func (w *windows) beginStream() error {
 	c := &windowChain{}
 	w.chain = c

@@ -18,7 +18,7 @@ import (
 // waits for the consumer, so no goroutine blocks if the consumer stops reading.
 type windowPool struct {
 	owner   *windows
-	source  windowSource // nil once exhausted
+	source  windowSource // supplies the input of each task; nil once exhausted
 	workers []*windowWorker
 	// The tasks numbered in [finished, started) are running or have unread results. Task i uses
 	// worker i % len(workers).
@@ -35,7 +35,7 @@ type windowSource interface {
 
 // windowWorker has its own runtime and compiled expressions, and reuses its buffers between tasks.
 type windowWorker struct {
-	op      *windows // created on first use
+	op      *windows // the worker's own copy of the window operator, created on first use
 	input   column.Batch
 	running sync.WaitGroup
 	err     error

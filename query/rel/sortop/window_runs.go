@@ -19,7 +19,7 @@ type windowRuns struct {
 	// batch is the current input batch, of which the rows before pos have been consumed.
 	batch *column.Batch
 	pos   int
-	rest  *column.Batch // the last run, which was not given to a worker
+	rest  *column.Batch // rows that were read but not given to a worker; Next returns them first
 	ended bool          // the input is exhausted
 }
 
@@ -112,7 +112,8 @@ func (r *windowRuns) nextSet(dst *column.Batch) (func(), error) {
 	return nil, nil
 }
 
-// fits reports whether every worker could evaluate a run of this size without spilling.
+// fits reports whether a batch of whole window partitions is small enough for a worker. Memory must
+// suffice for all workers to process such a batch at once.
 func (r *windowRuns) fits(run *column.Batch) bool {
 	return run.N < maxReusedRows && !r.w.q.Mem.UnderPressure(int64(poolSize())*(2*flow.BatchBytes(run)+int64(run.N)*order.BytesPerRow))
 }

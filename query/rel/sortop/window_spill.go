@@ -13,9 +13,9 @@ import (
 // windowSpill hash-partitions window input by the PARTITION BY keys common to all calls, so that
 // each file holds complete window partitions.
 type windowSpill struct {
-	keys  []*eval.Program // empty if there is no common key
+	keys  []*eval.Program // the PARTITION BY expressions common to all calls; may be empty
 	level int
-	parts *flow.SpillPartitions // nil as long as all rows fit in memory
+	parts *flow.SpillPartitions // the spilled input rows; nil as long as all rows fit in memory
 	rest  *windows
 }
 

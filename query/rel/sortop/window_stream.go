@@ -19,7 +19,9 @@ type windowStream struct {
 	input flow.Operator // returns rows sorted by partition and order keys
 	sort  *windowSort
 	calls []streamedCall
-	peers bool // some frame extends to the current row's last peer
+	// peers is true if some call's frame includes the later rows that tie with the current row in
+	// ORDER BY (its peers).
+	peers bool
 
 	pending *flow.Buffer     // buffered input rows that have not been evaluated yet
 	last    []*column.Vector // keys of the last processed row, or nil
@@ -54,7 +56,7 @@ const (
 type streamedRows struct {
 	rows   flow.BatchScan
 	file   *flow.RowFile
-	totals []*column.Vector // single-row vectors
+	totals []*column.Vector // result of each whole-partition aggregate, as a single-row vector
 }
 
 func (c *windowCall) streams() streamingMode {

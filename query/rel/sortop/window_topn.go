@@ -29,8 +29,9 @@ func (w *windows) fill(input flow.Operator) error {
 // it can be evaluated in one parallel pass. See canDeferPruning.
 const maxUnprunedBytes = 256 << 20
 
-// canDeferPruning reports whether there is memory to keep buffering. With many partitions, one
-// parallel pass over cache-sized buckets is much faster than sorting the survivors repeatedly.
+// canDeferPruning reports whether a per-partition top-N has enough memory to keep buffering input,
+// instead of discarding the rows outside the top N now. With many partitions, one parallel pass at
+// the end is much faster than repeatedly sorting the retained rows.
 func (w *windows) canDeferPruning() bool {
 	return w.rows.Held < maxUnprunedBytes && w.canUseBuckets() &&
 		!w.q.Mem.UnderPressure(2*(w.rows.Held+int64(w.rows.Rows)*order.BytesPerRow))

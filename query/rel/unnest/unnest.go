@@ -86,7 +86,7 @@ type operator struct {
 	// arguments then skip the call.
 	skipNulls bool
 
-	set     column.Batch // the function's result for left row next-1
+	set     column.Batch // rows that the function returned for the most recent left row
 	emitted int          // number of rows of set already emitted
 	held    int64        // bytes reserved for set
 
@@ -180,7 +180,8 @@ func (op *operator) expand() error {
 	return op.q.Check()
 }
 
-// call calls the function for the next left row.
+// call evaluates the set-returning function for the next left row and stores the resulting rows in
+// op.set.
 func (op *operator) call() (err error) {
 	op.dropSet()
 	vectors, row := op.vectors, op.next

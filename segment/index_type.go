@@ -19,7 +19,8 @@ type IndexType struct {
 	OID uint32
 	// Title is the noun in errors and in EXPLAIN ANALYZE, such as "bloom filter". It is required.
 	Title string
-	// TableOption is the option of WITH (…) that sets ColumnsKey.
+	// TableOption is the SQL table option, in WITH (…), that lists the indexed columns. It is the
+	// SQL equivalent of ColumnsKey.
 	TableOption string
 	// RESTName is the name in GET /tables/{table}/indexes. It is required.
 	RESTName string
@@ -28,8 +29,8 @@ type IndexType struct {
 	ColumnsKey string
 	// ConfigsKey is the key in tableIndexConfig that maps column names to options.
 	ConfigsKey string
-	// FieldConfigLabel replaces ColumnsKey in errors, for types that Pinot configures only in
-	// fieldConfigList.
+	// FieldConfigLabel names the index in config errors, instead of ColumnsKey. It is set for index
+	// types that a Pinot table config declares only in its fieldConfigList section.
 	FieldConfigLabel string
 
 	// CheckType returns an error if a column of type t cannot have the index. raw is true if the
@@ -38,8 +39,9 @@ type IndexType struct {
 
 	// Pruning implements an index that lets queries skip whole segments.
 	Pruning *PruningMethod
-	// BuiltinColumns returns the indexed columns of a type that has its own field in
-	// IndexingConfig, and its own code in the segment builder, the readers and the executor.
+	// BuiltinColumns returns the columns that have this index in ix. It is set only for built-in
+	// index types, which have a dedicated field in IndexingConfig and dedicated code in the segment
+	// builder, the readers and the executor.
 	BuiltinColumns func(ix *schema.IndexingConfig) []string
 }
 

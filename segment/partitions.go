@@ -19,7 +19,7 @@ const maxPartitionShare = 2
 // pruning.
 type Partitions struct {
 	schema.Partitioning
-	Has []uint32 // ascending
+	Has []uint32 // numbers of the partitions that contain a value, in ascending order
 }
 
 // MayContain reports whether the non-NULL value v maps to one of the partitions.

@@ -119,7 +119,7 @@ type SeqMark struct {
 // Metadata describes a segment. It is written to the footer of the file.
 type Metadata struct {
 	Name          string
-	Table         string // raw table name
+	Table         string // table name without the _REALTIME or _OFFLINE suffix
 	TableID       uint32
 	SchemaVersion uint32
 	NumDocs       uint32

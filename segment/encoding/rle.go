@@ -124,7 +124,9 @@ func (m *runMap) span(b int) (first, n int) {
 // find sets dst[i] to the index of the run that contains docs[i]. docs must be sorted.
 func (m *runMap) find(docs, dst []uint32) {
 	current := ^uint32(0)
-	var before [blockWords]uint32 // run number at the start of each word
+	// before[i] is the index of the run that is current before word i of the block's run-start
+	// bitmap.
+	var before [blockWords]uint32
 	var w *[blockWords]uint64
 	dst = dst[:len(docs)]
 	for i, doc := range docs {

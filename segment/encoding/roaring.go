@@ -209,7 +209,7 @@ func GatherNulls(b *roaring.Bitmap, docs []uint32, v *column.Vector) {
 	it := iteratorPool.Get().(*roaring.IntIterator)
 	defer iteratorPool.Put(it)
 	it.Initialize(b)
-	next := int64(-1) // the first NULL at or after the previous document
+	next := int64(-1) // the NULL document that the iterator returned last
 	for i, doc := range docs {
 		if next < int64(doc) {
 			if it.AdvanceIfNeeded(doc); !it.HasNext() {

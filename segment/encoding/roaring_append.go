@@ -5,7 +5,7 @@ import "encoding/binary"
 // roaringPart is one container: the documents that share their upper 16 bits.
 type roaringPart struct {
 	docs []uint32
-	runs int // 0 unless it is a run container
+	runs int // number of ranges of consecutive documents if run-length encoded, otherwise 0
 }
 
 // newRoaringPart splits off the leading docs that belong to one roaring container. It returns the

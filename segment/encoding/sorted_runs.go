@@ -15,7 +15,7 @@ type Runs struct {
 	shift uint
 }
 
-// maxMarks bounds the memory for marks.
+// maxMarks limits the number of entries in the skip index (Runs.marks), to bound its memory.
 const maxMarks = 4096
 
 var (

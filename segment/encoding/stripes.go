@@ -8,8 +8,9 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// A forward buffer has an optional header and a body in row order. A stripe is a contiguous part of
-// the body. Stripe.Buffer combines it with the header into a standalone buffer, which the regular
+// A column's per-row data (its forward buffer) consists of an optional header and a body in row
+// order. A stripe is the part of the body for a range of rows, and can be fetched separately.
+// Stripe.Buffer combines a stripe with the header into a standalone buffer, which the regular
 // readers open and validate.
 
 // Cut is the start of a stripe, a separately readable part of an encoded column. It holds the
@@ -96,8 +97,9 @@ type Stripe struct {
 	Rows, Width int
 	// Head holds the bytes of the buffer that precede its first stripe. It must be 8-byte aligned.
 	Head []byte
-	// The stripe covers the rows [From, To). Body holds its aligned bytes, which start Skip bytes
-	// after Head.
+	// The stripe covers the rows [From, To). Body holds their encoded bytes and must be aligned in
+	// memory. Skip is the distance in the original buffer from the end of Head to the start of
+	// Body.
 	From, To int
 	Skip     int
 	Body     []byte

@@ -19,7 +19,7 @@ type Footer struct {
 const (
 	sectionProperties = 1
 	sectionColumns    = 2
-	sectionLayout     = 3  // optional
+	sectionLayout     = 3  // holds Metadata.Layout; readers may skip it
 	sectionStarTrees  = 16 // optional: queries can scan instead
 
 	sectionRequired = 1

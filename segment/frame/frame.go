@@ -91,8 +91,9 @@ func (r *Reader) Int() int64 {
 	return x
 }
 
-// Count reads the count of elements that each take at least one directory byte. It checks that
-// bound, so that a corrupt count cannot cause a huge allocation.
+// Count reads the length of a list whose elements each take at least one byte of the frame's
+// directory (its integer and string fields). It fails if fewer bytes remain, so that a corrupt
+// length cannot cause a huge allocation.
 func (r *Reader) Count() int {
 	n := r.Uint()
 	if n > uint64(len(r.dir)) {
@@ -129,7 +130,7 @@ func (r *Reader) Array() []byte {
 // Writer builds a frame. The zero value is ready to use, and Reset reuses its memory.
 type Writer struct {
 	dir    []byte
-	arrays [][]byte // array parts and padding
+	arrays [][]byte // slices passed to Array, interleaved with alignment padding
 	size   uint64   // total bytes of arrays, including padding
 }
 
@@ -145,7 +146,7 @@ func (w *Writer) Uint(x uint64) { w.dir = binary.AppendUvarint(w.dir, x) }
 // Int adds a signed integer to the frame.
 func (w *Writer) Int(x int64) { w.dir = binary.AppendVarint(w.dir, x) }
 
-// Text adds a string to the directory.
+// Text adds a length-prefixed string to the frame.
 func (w *Writer) Text(s string) {
 	w.Uint(uint64(len(s)))
 	w.dir = append(w.dir, s...)

@@ -30,7 +30,7 @@ var ErrSparse = errors.New("cannot build a vector index because too few document
 type Builder struct {
 	Graph
 	breadth       int
-	inputElements int // total input elements
+	inputElements int // total length of the vectors added so far; see maxExpansion
 	// last maps the hash of a quantized vector to the latest document with that hash, to detect
 	// duplicates.
 	last map[uint64]uint32

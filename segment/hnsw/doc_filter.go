@@ -12,7 +12,7 @@ const nextWords = 256
 
 // docFilter selects the documents that a search may return.
 type docFilter struct {
-	docs uint32        // exclusive upper bound
+	docs uint32        // only document IDs below docs pass the filter
 	bits column.Bitmap // nil selects all
 }
 

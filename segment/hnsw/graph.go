@@ -23,7 +23,7 @@ type Graph struct {
 	links int    // M: maximum neighbors in upper layers; 2M in layer 0
 	entry uint32 // entry point in the top layer, or none
 
-	rows  []uint32 // per-document metadata, rowWords each
+	rows  []uint32 // rowWords metadata fields per document; see rowScale
 	codes []int16  // quantized vectors, stride elements per document
 	base  []uint32 // layer 0 neighbor list of each document
 	upper []uint32 // per upper-layer node: its height, then one list per layer
@@ -43,7 +43,7 @@ const (
 	rowScale     = iota // scale factor of the quantized vector, as float32 bits
 	rowSquare           // squared norm of the quantized vector, or markNull or markUnindexable
 	rowDuplicate        // next document with the same quantized vector, or none
-	rowUpper            // offset in upper, or none
+	rowUpper            // start of the node's entry in Graph.upper, or none if it has no upper layers
 	rowWords
 )
 

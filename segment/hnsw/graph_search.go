@@ -19,7 +19,8 @@ const expandBatch = 8
 type walker struct {
 	g *Graph
 	q code
-	// linking is true for searches that insert a node.
+	// linking is true if the search finds the neighbors of a node that is being inserted, and false
+	// if it serves a query.
 	linking bool
 	// found is a max-heap of the nearest nodes so far. open holds the nodes whose neighbors have
 	// not been visited yet. Its entries are bitwise complemented, which turns the max-heap into a

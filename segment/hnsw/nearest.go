@@ -62,7 +62,9 @@ func breadth(asked, k int, share float64) int {
 	if asked > 0 {
 		return max(asked, k)
 	}
-	least := float64(k) * min(1.25+float64(5*share), 2) // extra candidates are costly under a selective filter
+	// Keep at least 2k candidates. Lower that toward 1.25k if few documents pass the filter,
+	// because each candidate then takes longer to find.
+	least := float64(k) * min(1.25+float64(5*share), 2)
 	return int(max(defaultBreadth*math.Sqrt(share*math.Sqrt(share)), least))
 }
 

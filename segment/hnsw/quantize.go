@@ -46,7 +46,9 @@ func newSpace(c schema.VectorIndexConfig, v *column.Vector) space {
 		c.Dimensions = usualLength(v)
 	}
 	s := space{c.Distance, make([]float32, c.Dimensions)}
-	if c.Distance == schema.DistanceInnerProduct { // centering would change the ranking
+	if c.Distance == schema.DistanceInnerProduct {
+		// Leave the center at the origin. Shifting all vectors would change their ranking by inner
+		// product.
 		return s
 	}
 	var sample [][]float32

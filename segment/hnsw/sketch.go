@@ -116,18 +116,26 @@ func (g *Graph) sketch(doc uint32, dst []uint64, scratch []float32) []float32 {
 // rotated query is rounded to step·(±1 ± 2 ± 4). The three signs are stored in three bitmaps
 // (planes), so that a dot product needs only XOR and popcount.
 type probe struct {
-	planes  [][planes]uint64 // the query's bit planes, one entry per 64 dimensions
+	// planes holds the quantized query. Bit i%64 of planes[i/64][b] is bit b of dimension i.
+	planes  [][planes]uint64
 	rotated []float32
-	// With high probability, the dot product of the query and a sketch's signs is at most best −
-	// cost·h, where h is the weighted Hamming distance to the planes. Both fields include the dot
-	// product's coefficient in the distance.
+	// best and cost give a probabilistic upper bound, best − cost·h, on the dot product of the
+	// query and a sketch's signs. h is the weighted Hamming distance between the signs and the
+	// planes. Unless the metric is the inner product, both fields are doubled, because the squared
+	// distance is |x|² + |q|² − 2·x·q.
 	best, cost float32
-	// The lower bound on a document's distance is weight·(its squared norm) + offset − factor·(best
-	// − cost·h). The norm and the factor are stored in the document's sketch.
+	// weight and offset supply the remaining terms of the lower bound on the distance of a vector
+	// x:
+	//
+	//	weight·|x|² + offset − factor·(best − cost·h)
+	//
+	// They are 1 and the query's squared norm, or both 0 for the inner product. |x|² and the scale
+	// factor are stored in the sketch of x.
 	weight, offset float32
 }
 
-// setQuery initializes the probe from q.
+// setQuery rotates and quantizes the query vector q, and computes the constants of the distance
+// bound.
 func (p *probe) setQuery(s *space, q *code) {
 	const top = 1<<planes - 1
 	p.rotated = s.rotate(q, p.rotated)

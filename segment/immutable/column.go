@@ -30,7 +30,7 @@ type Column struct {
 	runs  *encoding.Runs
 
 	invOnce sync.Once
-	inv     segment.InvertedIndex // for a list column, indexed by element id
+	inv     segment.InvertedIndex // inverted index; for a list column, keyed by the elements' dictionary ids
 
 	ranges  lazyRange
 	json    lazyJSON

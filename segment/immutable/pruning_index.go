@@ -14,7 +14,7 @@ import (
 // lazyPruning holds the pruning indexes of a column, which are opened together at the first use.
 type lazyPruning struct {
 	once    sync.Once
-	indexes []segment.PruningIndex // parallel to indextype.Pruning
+	indexes []segment.PruningIndex // indexes[i] has type indextype.Pruning[i], or is nil if absent
 	err     error
 }
 

@@ -19,7 +19,7 @@ type Remote struct {
 	size     uint64
 	footer   *format.Footer
 	byID     map[uint32]int
-	columns  []atomic.Pointer[columnPieces] // created lazily
+	columns  []atomic.Pointer[columnPieces] // fetchable byte ranges of each column, computed on first use
 	trees    []blockcache.Piece
 	identity *segment.Identity
 }
@@ -172,7 +172,8 @@ func rangeOf(b *format.Buffer) blockcache.Sum {
 	return blockcache.Sum{Offset: int64(b.Offset), Length: int64(b.Length), CRC: b.CRC}
 }
 
-// cover sets p to span adjacent buffers that are opened together.
+// cover sets p to the smallest byte range that contains all of the given adjacent buffers, so that
+// they are fetched and cached together.
 func cover(p *blockcache.Piece, buffers []format.Buffer) {
 	var end int64
 	for i := range buffers {
@@ -209,7 +210,8 @@ func (p *columnPieces) splitIntoStripes(b *format.Buffer, rows uint32) error {
 	return nil
 }
 
-// buffer returns the block cache piece that holds the buffer with the given role, or nil.
+// buffer returns the fetchable byte range of the column's buffer with the given role, or nil if the
+// column has no such buffer.
 func (p *columnPieces) buffer(role format.Role) *blockcache.Piece {
 	for i := range p.buffers {
 		if p.entry.Buffers[i].Role == role {
@@ -236,7 +238,9 @@ func appendNonNil(dst []*blockcache.Piece, some ...*blockcache.Piece) []*blockca
 	return dst
 }
 
-// appendCore appends the pieces needed to open the column.
+// appendCore appends the byte ranges that must be fetched to open the column: its dictionary, its
+// NULL bitmap and, unless it is fetched in stripes, its per-row data. A list column is fetched
+// whole.
 func (p *columnPieces) appendCore(dst []*blockcache.Piece) []*blockcache.Piece {
 	if p.list != nil || p.err != nil {
 		return appendNonNil(dst, p.list)

@@ -52,7 +52,9 @@ type lazyColumn struct {
 	col  *Column
 	err  error
 
-	pruning lazyPruning // not in col, so that it can be read without opening the column
+	// pruning holds the column's segment pruning indexes, such as a bloom filter. They are separate
+	// from col so that they can be read without opening the column.
+	pruning lazyPruning
 }
 
 var _ segment.Segment = (*Segment)(nil)

@@ -55,7 +55,7 @@ type treeRecords struct {
 	seg    *Segment
 	meta   *segment.Metadata
 	nodes  *startree.Nodes
-	dims   map[uint32]*Column // nil entry if the dimension is NULL in all rows
+	dims   map[uint32]*Column // dimension columns by column id; an entry is nil if all rows are NULL
 	states [][]*Column
 }
 

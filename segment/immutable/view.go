@@ -208,8 +208,8 @@ func openPiece[T any](v *View, p *blockcache.Piece, open func(*Segment) (T, erro
 	return x, nil
 }
 
-// window returns a Segment backed only by raw, the bytes of p, so that the code for local files can
-// decode the piece.
+// window wraps raw, the fetched content of the byte range p, in a Segment, so that the code for
+// local files can decode it. The rest of the file cannot be read through the result.
 func (r *Remote) window(p *blockcache.Piece, raw []byte) *Segment {
 	s := &Segment{data: raw, first: uint64(p.Offset), footer: r.footer}
 	s.refs.Store(1)

@@ -26,8 +26,8 @@ type viewColumn struct {
 	// available, and zoned makes the zone map available.
 	late, searched, zoned bool
 
-	// col is the open column. If late is true, lateCol is used instead, from the first read until
-	// Unload.
+	// col is the underlying column, if it was opened eagerly. A lazily opened column (late is true)
+	// is instead held in lateCol, from its first read until View.Unload.
 	col     *Column
 	lateCol atomic.Pointer[Column]
 
@@ -105,7 +105,8 @@ func (v *View) check(p *columnPieces, err error) {
 	}
 }
 
-// blank returns an unopened column backed by s.
+// blank returns a Column of s that has only its metadata set. The caller opens the buffers that it
+// needs.
 func (p *columnPieces) blank(s *Segment, rows uint32) *Column {
 	return &Column{seg: s, entry: p.entry, meta: p.entry.Meta, rows: rows}
 }

@@ -140,9 +140,11 @@ func (x *Geo) addSpans(spans []geo.Span, docs *roaring.Bitmap) error {
 type GeoBuilder struct {
 	level     int
 	geography bool
-	known     bool // true once the first point has set the geography field
-	others    *roaring.Bitmap
-	docs      []cellDoc
+	// known is true once the first point has determined whether the index holds geographies or
+	// geometries.
+	known  bool
+	others *roaring.Bitmap
+	docs   []cellDoc
 }
 
 type cellDoc struct {

@@ -178,9 +178,9 @@ func (x *JSON) toRecords(docs *roaring.Bitmap) *roaring.Bitmap {
 // a time.
 type recordCursor struct {
 	x     *JSON
-	from  uint32 // the document that first[0] describes
+	from  uint32 // first[i] is the first flattened record of document from+i
 	first [513]int64
-	n     int // number of documents whose offsets are loaded in first
+	n     int // number of documents loaded, starting at from
 }
 
 // docOf returns the document of a record and the first record of the next document.

@@ -50,7 +50,7 @@ func isUnder(key, root string) bool {
 type JSONBuilder struct {
 	options segment.JSONOptions
 	root    *jsonNode
-	nodes   []*jsonNode // indexed by jsonNode.id
+	nodes   []*jsonNode // all JSON paths seen so far, indexed by jsonNode.id
 	terms   int
 	starts  []int64 // first record of each document
 	postTo  []uint32

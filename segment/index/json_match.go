@@ -77,8 +77,9 @@ func (x *JSON) matchNot(c *jsonmatch.Cond) (*roaring.Bitmap, bool, error) {
 	return all, true, nil
 }
 
-// matchAnd intersects records if a single record can decide all conjuncts. Otherwise it intersects
-// documents, and the result is inexact.
+// matchAnd evaluates a conjunction. If all operands can be tested on the same flattened record (see
+// JSON), it intersects their matching records. Otherwise, as for operands on two sibling arrays, it
+// intersects their matching documents and returns candidates that must be rechecked.
 func (x *JSON) matchAnd(c *jsonmatch.Cond) (records *roaring.Bitmap, exact bool, err error) {
 	joins := c.Joins()
 	exact = joins

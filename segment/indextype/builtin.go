@@ -8,9 +8,10 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// The built-in types select rows within a segment. segment/DESIGN.md explains why their descriptors
-// have no build and open functions. Inverted and FST indexes force a dictionary, so pinotconf checks
-// their columns together with the dictionary settings.
+// The built-in index types find rows within a segment, whereas pruning indexes skip whole segments.
+// They are built and opened by dedicated code, not through IndexType; segment/DESIGN.md explains
+// why. Inverted and FST indexes have no CheckType: they force dictionary encoding, so package
+// pinotconf validates their columns together with the dictionary settings.
 var (
 	Inverted = &segment.IndexType{
 		Name: "inverted", OID: 14101, Title: "inverted index", TableOption: "inverted", RESTName: "inverted_index",

@@ -67,7 +67,7 @@ type Journal struct {
 
 // rowsFile is the rows file being appended to.
 type rowsFile struct {
-	file   vfs.File // nil until the next checkpoint creates one
+	file   vfs.File // the open file, or nil if the next checkpoint must start a new one
 	name   string
 	number int // sequence number in the latest file name
 	frames int

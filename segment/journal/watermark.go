@@ -20,7 +20,7 @@ import (
 type watermarkFile struct {
 	fs   vfs.FS
 	path string
-	file vfs.File      // nil until something is written
+	file vfs.File      // handle for appending entries; opened by the first write
 	rows atomic.Uint32 // current watermark
 }
 
@@ -118,8 +118,9 @@ func ReadWatermark(fsys vfs.FS, dir string) uint32 {
 	return (&watermarkFile{fs: fsys, path: filepath.Join(dir, watermarkName)}).read()
 }
 
-// unknownWatermarkName is an empty file that overrides the watermark file. It describes one
-// replica, so IsFile excludes it from copies of the journal.
+// unknownWatermarkName is the name of an empty marker file. While it exists, the number of rows
+// that queries have seen is unknown, whatever the watermark file says. The marker applies only to
+// this replica, so IsFile excludes it from copies of the journal.
 const unknownWatermarkName = "shown.unknown"
 
 // SetWatermarkUnknown sets or clears a flag that means the server no longer knows how many rows

@@ -15,9 +15,9 @@ import (
 type Column struct {
 	st      *columnState
 	rows    uint32
-	dict    *dictView         // nil unless all blocks are dictionary-encoded
-	vectors *growingVectors   // nil without a vector index
-	paths   segment.JSONPaths // nil unless the column is json or jsonb
+	dict    *dictView         // the column's dictionary; nil if any block stores raw values
+	vectors *growingVectors   // the column's vector similarity index, or nil
+	paths   segment.JSONPaths // reads values by JSON path; nil unless the type is json or jsonb
 
 	onceMeta, onceNulls, onceZones sync.Once
 

@@ -31,7 +31,7 @@ type columnWriter struct {
 	chains *chains
 
 	inputIDMap []uint32  // maps input IDs to dictionary ID + 1; see translate
-	one        [1]uint32 // scratch for translate
+	one        [1]uint32 // buffer for the dictionary ID of a single value, used by translate
 
 	nulls     []uint64 // null bitmap of the open block; nil until a row is NULL
 	nullsOpen int
@@ -62,8 +62,10 @@ type columnState struct {
 	dict           *dictView
 	allDictEncoded bool
 	nulls          uint32
-	zone           *zone   // min and max of the open block, if it holds raw numbers
-	chains         *chains // nil as long as all closed blocks have posting lists
+	zone           *zone // min and max of the open block, if it holds raw numbers
+	// chains is the linked-list inverted index for blocks with too many distinct values for posting
+	// lists. It is nil until the column has such a block.
+	chains *chains
 }
 
 // newColumnWriter rejects the same configurations as the segment builder, so that consumed rows can
@@ -159,7 +161,8 @@ func (w *columnWriter) newRaw() rawWriter {
 	return nil
 }
 
-// check validates e so that append cannot fail.
+// check verifies that the input column e has the expected row count and type and fits the size
+// limits, so that appending it cannot fail halfway.
 func (w *columnWriter) check(e *column.Encoded, rows int) error {
 	v := e.Values
 	switch {
@@ -435,7 +438,7 @@ func (w *columnWriter) state() columnState {
 	return st
 }
 
-// partBytes is the approximate overhead of a closed part.
+// partBytes is the approximate fixed memory overhead of one closed block of a column.
 const partBytes = 256
 
 // heldBytes returns the column's memory usage.

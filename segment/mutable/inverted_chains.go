@@ -15,14 +15,14 @@ import (
 // writer stores the link block, then the link, and finally the head, atomically. A reachable link
 // never changes.
 type chains struct {
-	from uint32 // first indexed row
+	from uint32 // first row that the linked lists cover; always the start of a block
 	// heads holds the list head of each dictionary ID: the number of its newest row plus 1, or 0 if
 	// the ID has no rows.
 	heads atomic.Pointer[[]uint32]
 	// links holds one linkBlock per block, starting with the block of the first indexed row.
 	links atomic.Pointer[[]*linkBlock]
 	open  *linkBlock // links of the open block; used only by the writer
-	// count is the number of links in open.
+	// count is the number of rows added to the current link block (open), including NULL rows.
 	count int
 }
 
@@ -39,8 +39,8 @@ func newChains(from uint32) *chains {
 	return c
 }
 
-// add links consecutive rows starting at first, skipping the rows that are NULL in p. All IDs must
-// be less than size.
+// add prepends each row first+i to the linked list of the dictionary ID ids[i], skipping the rows
+// that are NULL in block p. All IDs must be less than size.
 func (c *chains) add(first uint32, ids []uint32, p *part, size int) {
 	heads := c.headsFor(size)
 	for i, id := range ids {

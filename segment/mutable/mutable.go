@@ -79,7 +79,8 @@ type Commit struct {
 	Records, Rejected uint64
 	// Errors describes rejected records. A segment stores the first MaxErrors.
 	Errors []segment.RowError
-	// Marks maps stream positions to rows; see MarkDue.
+	// Marks holds the commit's new entries for the segment's sparse mapping from stream offsets to
+	// row sequence numbers. MarkDue determines which records get an entry.
 	Marks []segment.SeqMark
 	// MaxEventMicros and MaxArrivalMicros are the latest event time and stream timestamp in the
 	// commit, or 0 if unknown. They are used to measure data freshness.
@@ -101,15 +102,17 @@ type Stats struct {
 // Segment is a consuming segment. Append, Commit and Seal must be called from a single goroutine.
 // All other methods are safe for concurrent use.
 type Segment struct {
-	cfg     Config
-	growth  *segment.Identity
-	cols    []*columnWriter
-	vectors map[int]*growingVectors // by column index; the map is immutable
+	cfg    Config
+	growth *segment.Identity
+	cols   []*columnWriter
+	// vectors holds the vector indexes, keyed by position in cols. The map itself is immutable.
+	vectors map[int]*growingVectors
 	paths   pathCache
 	rows    uint32 // number of appended rows, including unpublished rows
 	marks   []segment.SeqMark
 	errors  []segment.RowError
-	// Reusable buffers: scratch for one block of IDs, and runs for Append's input.
+	// scratch and runs are reusable buffers. scratch holds up to one block of dictionary IDs, and
+	// runs holds the columns that Append passes to AppendRuns.
 	scratch []uint32
 	runs    []column.Encoded
 
@@ -163,10 +166,12 @@ func timeColumn(t *schema.Table) uint32 {
 type storage struct {
 	dictionary   bool // always use a dictionary, regardless of cardinality
 	noDictionary bool
-	warmsUp      bool // tolerate more new dictionary values in early blocks; see warmUpBlocks
-	inverted     bool
-	sorted       bool   // the table's sort column; rows are sorted only when sealed
-	codec        string // applies only to sealed segments
+	// warmsUp keeps dictionary encoding during the first blocks even if most of their values are
+	// new. See warmUpBlocks.
+	warmsUp  bool
+	inverted bool
+	sorted   bool   // the table's sort column; rows are sorted only when sealed
+	codec    string // compression codec; only validated here, and applied when the segment is sealed
 	// pages enables in-memory compression of string pages. It is set for JSON columns, because
 	// documents are large and decompressing them costs less than parsing them.
 	pages bool

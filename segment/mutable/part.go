@@ -24,8 +24,8 @@ type part struct {
 	post   *postings // the block's inverted index, or nil
 	zone   *zone     // min and max, for a closed block of raw numbers
 
-	// For closed parts only: known is the dictionary size at close, held is the memory usage, and
-	// packed is the size in a sealed segment.
+	// These fields are set when the block is closed. dictSize is the number of dictionary values at
+	// that time, held is the block's memory usage, and packed is its size in a sealed segment.
 	dictSize     int
 	held, packed int64
 	// file keeps the backing file mapping alive. See Block.

@@ -25,8 +25,9 @@ const (
 	missing = segment.NumJSONTypes
 )
 
-// Indexes into cachedPath.writers. The first writers correspond to the JSON types other than
-// object. Two more store each number as a float and a decimal scale.
+// Indexes into cachedPath.writers. Each JSON type other than object uses its segment.JSONType as
+// its index. The two writers after them store the path's numbers as floats and as counts of
+// fractional digits.
 const (
 	floatsWriter = segment.JSONObject + iota
 	scalesWriter
@@ -43,15 +44,18 @@ type pathCache struct {
 
 // cachedPath holds the values at one path for a prefix of the segment's rows.
 type cachedPath struct {
-	parent  uint32
-	keys    []string
-	firstID uint32 // writers[t] has id firstID + t
-	indexed bool   // the table has an index on the path
+	parent uint32
+	keys   []string
+	// firstID is the first of the path's sub-column IDs. writers[t] writes column firstID + t.
+	firstID uint32
+	indexed bool // the table has an index on the path
 
-	lock    chan struct{} // a mutex whose waiters can be canceled; guards the fields below
-	types   []segment.JSONType
-	counts  [missing + 1]uint32
-	writers [numWriters]*columnWriter // nil until the type occurs
+	lock   chan struct{} // a mutex whose waiters can be canceled; guards the fields below
+	types  []segment.JSONType
+	counts [missing + 1]uint32
+	// writers holds the sub-column writer for each JSON type. An entry is nil until the path has a
+	// value of that type.
+	writers [numWriters]*columnWriter
 	held    int64
 	// numberRows is the row count of the float and scale sub-columns. They stop growing once
 	// inexact is set, which happens if a number cannot be stored exactly in that form.
@@ -81,8 +85,9 @@ func (c *pathCache) path(parent uint32, keys []string, indexed bool) *cachedPath
 	return c.paths[slot]
 }
 
-// tryEvict discards p if it is idle and no document has the path. Such a path has published no
-// column id, so its ids can be reused.
+// tryEvict discards the cached path p if it is not locked and no document has the path, and reports
+// whether it did. No query has received the sub-column IDs of such a path, so another path can
+// reuse them.
 func (c *pathCache) tryEvict(p *cachedPath) bool {
 	select {
 	case p.lock <- struct{}{}:
@@ -198,7 +203,8 @@ func (p *cachedPath) catchUp(ctx context.Context, docs *Column, cache *pathCache
 		if err := docs.Read(uint32(from), min(extractRows-from%extractRows, int(docs.rows)-from), &batch); err != nil {
 			return err
 		}
-		p.broken = true // reset below, unless the extraction panics
+		// Set broken in advance, so that a panic cannot leave a half-updated path in use.
+		p.broken = true
 		ok := p.extract(docs.st.typ, &batch, &values)
 		for t := range segment.JSONObject {
 			ok = ok && (p.counts[t] == 0 || p.append(t, &values[t], from, len(p.types)) == nil)
@@ -295,8 +301,9 @@ func (p *cachedPath) append(t segment.JSONType, values *column.Vector, from, to 
 			return err
 		}
 		w.storage.dictionary = false // every type starts with a dictionary, but may abandon it
-		// Let strings keep their dictionary longer. Queries build this column, so a large
-		// dictionary does not slow down ingestion.
+		// Let string sub-columns tolerate more distinct values before they give up dictionary
+		// encoding. Sub-columns are built by queries, so a large dictionary does not slow down
+		// ingestion.
 		w.storage.warmsUp = t == segment.JSONString
 		nulls := column.New(w.typ, 0)
 		extendWithNulls(nulls, min(from, extractRows))

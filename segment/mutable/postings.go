@@ -15,7 +15,7 @@ import (
 // ID ids[i] has counts[i] rows, stored from rows[starts[i]] for an array or from words[starts[i]]
 // for a bitmap.
 type postings struct {
-	ids, counts, starts []uint32 // sorted by ID
+	ids, counts, starts []uint32 // one entry per distinct dictionary ID in the block, in ID order
 	rows                []uint16
 	words               []uint64
 }
@@ -54,7 +54,8 @@ func buildPostings(ids []uint32, nulls []uint64, lo, hi uint32) *postings {
 	if post == nil {
 		return nil
 	}
-	// Reuse counts to map IDs to entries. next holds each entry's write position.
+	// From here on, counts[id-lo] is the index of id in post.ids, and next[i] is where the next row
+	// of posting list i is written.
 	next := slices.Clone(post.starts)
 	for i, id := range post.ids {
 		counts[id-lo] = uint32(i)
@@ -74,7 +75,8 @@ func buildPostings(ids []uint32, nulls []uint64, lo, hi uint32) *postings {
 	return post
 }
 
-// layOut allocates a container for each ID that has rows. It returns nil if there are too many.
+// layOut allocates unfilled posting lists, given that dictionary ID lo+i has counts[i] rows. It
+// returns nil if more than maxPostings IDs have rows.
 func layOut(counts []uint32, lo uint32) *postings {
 	used, rows, words := 0, uint32(0), uint32(0)
 	for _, c := range counts {

@@ -56,7 +56,9 @@ type numberWriter[T encoding.Number] struct {
 	fixedWriter[T]
 	bounds bounds[T]
 	reader *numberValues[T]
-	pack   func(*fixedValues[T]) (values, int64) // nil for floats
+	// pack bit-packs a full block and returns its reader and size in bytes. It is nil for floats,
+	// which stay unpacked.
+	pack func(*fixedValues[T]) (values, int64)
 }
 
 func newIntWriter[T encoding.Integer](size int64, slot func(*column.Vector) *[]T) *numberWriter[T] {

@@ -11,7 +11,7 @@ import (
 // listValues reads a block of lists stored as runs of rows. Runs are immutable, so reads need no
 // synchronization with the writer.
 type listValues struct {
-	runs []listRun // sorted by first row
+	runs []listRun // the block's rows, as consecutive chunks in row order
 }
 
 // listRun holds the rows [first, first+vec.N).
@@ -90,8 +90,9 @@ func appendRows(dst, src *column.Vector, from, n int) {
 	}
 }
 
-// listWriter buffers the open block of a list column. Each new run absorbs the preceding runs that
-// are no longer than it, to limit both the run count and how often a row is copied.
+// listWriter buffers the open block of a list column as immutable chunks of rows (runs). Each
+// append creates a chunk and merges into it the preceding chunks that are no larger. That limits
+// both the number of chunks and how often a row is copied.
 type listWriter struct {
 	typ   schema.Type
 	runs  []listRun

@@ -95,7 +95,9 @@ func (p *pagedValues) match(uint32, int, segment.ValueRange, column.Bitmap) bool
 func (p *pagedValues) put(w *frame.Writer) {
 	if !slices.ContainsFunc(p.full, func(page []byte) bool { return len(page) < pageBytes }) {
 		w.Uint(uint64(len(p.offsets) - 1))
-		w.Array(nil) // empty null bitmap; the enclosing part stores the real one
+		// putVector's format has a null bitmap here. Leave it empty, because part.put writes the
+		// block's NULLs.
+		w.Array(nil)
 		w.Array(encoding.Bytes(p.offsets))
 		w.Array(append(slices.Clip(p.full), p.last)...)
 		return

@@ -57,8 +57,9 @@ func (s *Segment) Restore(blocks []*Block, open []*column.Batch, at Position) er
 	return nil
 }
 
-// restore adds a closed part and its new dictionary values, and replays the writer's encoding
-// decision. It builds missing indexes, because the table config may have changed.
+// restore appends the saved block p to the column. fresh holds the values that the block added to
+// the dictionary. restore chooses the next block's encoding as the original writer did, and builds
+// the inverted index if p lacks it, because the table config may have changed.
 func (w *columnWriter) restore(p *part, fresh *column.Vector, scratch []uint32) error {
 	if err := w.restoreDictionary(p, fresh, scratch); err != nil {
 		return err
@@ -96,7 +97,8 @@ func (w *columnWriter) restoreDictionary(p *part, fresh *column.Vector, scratch 
 	return nil
 }
 
-// reindex builds the posting lists or chains of a restored part if needed.
+// reindex adds the restored block p to the column's inverted index, unless the posting lists that
+// were saved with p can be used. ids is scratch space for one block of dictionary IDs.
 func (w *columnWriter) reindex(p *part, ids []uint32) {
 	if w.chains == nil && p.post != nil {
 		return

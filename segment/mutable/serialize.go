@@ -100,8 +100,9 @@ func (z *zone) put(w *frame.Writer) {
 	w.Uint(math.Float64bits(z.maxFloat))
 }
 
-// ReadBlock decodes the output of PutBlock. file owns the frame's memory and is kept alive by the
-// block. If fresh is true, the data was just written and validation of IDs and pages is skipped.
+// ReadBlock decodes a block written by PutBlock. The block points into the memory that r reads, so
+// it keeps a reference to file, the owner of that memory. If fresh is true, the data was just
+// written, and ReadBlock does not validate dictionary IDs and compressed pages.
 func ReadBlock(r *frame.Reader, s *schema.Schema, file any, fresh bool) (*Block, error) {
 	fields := s.Fields
 	b := &Block{parts: make([]*part, len(fields)), newDictValues: make([]*column.Vector, len(fields))}

@@ -35,7 +35,7 @@ type growingVectors struct {
 	bytes atomic.Int64
 
 	mu    sync.RWMutex
-	graph *hnsw.Builder // nil until the first batch
+	graph *hnsw.Builder // the HNSW index; nil until the first rows are indexed
 }
 
 func newGrowingVectors(s *Segment, f *schema.Field) *growingVectors {
@@ -58,8 +58,9 @@ func (c *Column) Vectors() (segment.VectorIndex, error) {
 	}
 	docs := x.docs.Load()
 	if c.rows >= max(docs+vectorLag, vectorStart) && !x.seg.sealed.Load() && x.busy.CompareAndSwap(false, true) {
-		// A read error or a sparse column stops indexing. Queries then scan the rows and report any
-		// error.
+		// Indexing stops permanently after a read error, or if too few rows have a vector
+		// (hnsw.ErrSparse). The error is dropped, because queries then scan the unindexed rows and
+		// report any read error themselves.
 		extend := func() error { return segment.Guard(func() error { return x.extend(c) }) }
 		safego.Go(nil, extend, func(err error) { x.busy.Store(err != nil) })
 	}
@@ -83,7 +84,8 @@ func (x *growingVectors) extend(c *Column) error {
 	for from := x.docs.Load(); from < c.rows && !x.seg.sealed.Load(); from = x.docs.Load() {
 		n := vectorStep
 		if from == 0 {
-			n = vectorStart // a large first batch is fine, because no search uses the index yet
+			// A large batch holds the write lock for longer, but no search uses the index yet.
+			n = vectorStart
 		}
 		if err := c.Read(from, min(n, int(c.rows-from)), &rows); err != nil {
 			return err

@@ -25,9 +25,11 @@ type assembly struct {
 	shapes cursor
 	// spans holds, for each row, the part of the row's shape (its encoded member list) that
 	// describes the requested path.
-	spans  [][]byte
-	inputs []*cursor // indexed by shape operation; inputs[opRare] reads the remainder column
-	used   []uint16  // indexes of the inputs that the current batch reads
+	spans [][]byte
+	// inputs holds a cursor for each sub-column, indexed by the opcode that refers to the
+	// sub-column in a shape. inputs[opRare] reads the remainder column.
+	inputs []*cursor
+	used   []uint16 // indexes into inputs of the cursors that the current batch needs
 
 	floats, scales cursor // scratch cursors for loadNumbers
 }
@@ -42,8 +44,9 @@ type cursor struct {
 	at      int
 }
 
-// load reads c.docs, which is not empty. A sequential scan decompresses every chunk anyway, so it
-// uses range reads, which bypass the chunk cache.
+// load reads the values of c.docs, which must not be empty, from column id. In a sequential scan of
+// a compressed column, it reads the whole range from the first document to the last. Such a scan
+// decompresses every chunk anyway, and range reads bypass the cache of decompressed chunks.
 func (c *cursor) load(seg segment.Segment, id uint32, sequential bool) error {
 	col, err := openColumn(seg, id)
 	if err != nil {
@@ -108,7 +111,8 @@ func (a *assembler) assemble(w *assembly, docs []uint32, sequential bool, dst *c
 	return nil
 }
 
-// load fills w.spans and w.inputs for docs.
+// load reads everything needed to print docs: their shapes (encoded member lists) into w.spans, and
+// the sub-column values that the shapes refer to into w.inputs.
 func (a *assembler) load(w *assembly, docs []uint32, sequential bool) error {
 	for _, op := range w.used {
 		w.inputs[op].docs = w.inputs[op].docs[:0]

@@ -25,9 +25,9 @@ type Directory struct {
 	// Shapes is the id of the column that records each document's structure. Remainder is the id of
 	// the column for members whose path is not in Paths, or 0 if there are no such members.
 	Shapes, Remainder uint32
-	// Verbatim is the column's own id if its type is json rather than jsonb, and 0 otherwise. A
-	// json column stores its original text, so it needs no shapes, no remainder and no sub-columns
-	// for the root.
+	// Verbatim is the id of the column that holds the original document text. For type json, that
+	// is the json column itself, which therefore needs no Shapes column, no Remainder column and no
+	// sub-columns for the root. For type jsonb, Verbatim is 0.
 	Verbatim uint32
 	// Paths is a tree in preorder, with the root first.
 	Paths []Path
@@ -85,7 +85,8 @@ func (d *Directory) descend(keys []string) (at int, rest []string) {
 	return at, keys
 }
 
-// hasRemainder reports whether objects at the given path may have members that are not in d.Paths.
+// hasRemainder reports whether the JSON objects at d.Paths[at] may have members without their own
+// sub-columns.
 func (d *Directory) hasRemainder(at int) bool {
 	return (d.Remainder != 0 || d.Verbatim != 0) && d.Paths[at].Counts[segment.JSONObject] > 0
 }
@@ -166,11 +167,11 @@ var errCorrupt = segment.Corruptf("the sub-columns of a jsonb column are inconsi
 // the start of an object.
 const (
 	opEnd  = 0 // the end of an object
-	opRare = 1 // adjacent members that are stored in the remainder column
+	opRare = 1 // consecutive object members without sub-columns, stored in Directory.Remainder
 )
 
-// MaxPaths is the maximum number of paths in a Directory. A shape operation has 13 bits for the
-// path index.
+// MaxPaths is the maximum number of paths in a Directory. The 16-bit opcodes that describe a
+// document's structure have 13 bits for the path index.
 const MaxPaths = 1<<13 - 1
 
 func valueOp(path int, t segment.JSONType) uint16 { return uint16(path+1)<<3 | uint16(t) }

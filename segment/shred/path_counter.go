@@ -30,7 +30,7 @@ type pathNode struct {
 
 	// Split sets these fields for the paths that it selects.
 	selected bool
-	children []*pathNode // in key order
+	children []*pathNode // selected child paths, sorted by object key
 	rank     int         // position in parent.children
 	index    int         // position in Directory.Paths
 	columns  [segment.JSONObject]*SubColumn
@@ -40,7 +40,8 @@ func newPathCounter(limit int) *pathCounter {
 	return &pathCounter{nodes: []*pathNode{{}}, limit: limit}
 }
 
-// child finds or adds the node of a member. It returns nil if a limit is reached.
+// child finds or adds the node for the object member key under path n. It returns nil if a new node
+// would exceed the limit on node count, depth or key length.
 func (c *pathCounter) child(n *pathNode, key []byte) *pathNode {
 	child := n.byKey[string(key)]
 	if child == nil && len(c.nodes) < c.limit && n.depth < MaxDepth && len(key) <= maxKeyBytes {

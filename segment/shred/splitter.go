@@ -102,9 +102,11 @@ func (n *pathNode) markSelected() {
 
 // splitter is the state of Split and Copy.
 type splitter struct {
-	dir               *Directory
-	nodes             []*pathNode // parallel to dir.Paths
-	shapes, remainder *SubColumn  // nil when called from Copy, which keeps the document text
+	dir   *Directory
+	nodes []*pathNode // nodes[i] collects the sub-columns of dir.Paths[i]
+	// shapes records each document's structure, and remainder holds the members without a
+	// sub-column. Both are nil in Copy, which keeps the document text.
+	shapes, remainder *SubColumn
 	forced            [][]string
 	row               uint32
 	doc               []byte
@@ -230,9 +232,11 @@ func (s *splitter) finish(firstID uint32, yield func()) (columns []*SubColumn) {
 		if floats, scales := mergeNumbers(n.columns[segment.JSONInt], n.columns[segment.JSONNumber]); floats != nil {
 			floats.Path, floats.Name, scales.Name = p, prefix+"float", prefix+"scale"
 			p.Floats, p.Scales = add(floats), add(scales)
-			// Drop the text of the numbers if the floats and scales can replace it. The text stays
-			// for json columns, which do not reassemble values, and for indexed (forced) paths,
-			// whose index needs it for @> and ->>.
+			// Drop the sub-column with the text of the numbers, which can be rebuilt from the
+			// floats and scales. Keep it in these cases:
+			//   - The column has type json, whose reader does not rebuild values.
+			//   - The path is indexed (s.forced). Its index needs the text for @> and ->>.
+			//   - The numbers repeat so often that their text is cheap to store.
 			forced := slices.ContainsFunc(s.forced, func(keys []string) bool { return slices.Equal(keys, p.Keys) })
 			if s.dir.Verbatim == 0 && !forced && !isRepetitive(floats.Values.Float64s) {
 				p.Counts[segment.JSONNumber] = uint32(len(n.columns[segment.JSONNumber].Rows))

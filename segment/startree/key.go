@@ -66,7 +66,7 @@ func (f field) put(k *key, id uint32) {
 	}
 }
 
-// below returns k with only the fields after this one.
+// below returns k with the bits of this dimension and of all earlier dimensions cleared.
 func (f field) below(k key) key {
 	if f.shift >= 64 {
 		return key{hi: k.hi & (1<<(f.shift-64) - 1), lo: k.lo}
@@ -74,7 +74,8 @@ func (f field) below(k key) key {
 	return key{lo: k.lo & (1<<f.shift - 1)}
 }
 
-// path returns k with only the first depth fields.
+// path returns k with all but its first depth dimensions cleared. The records of a node at that
+// depth share this prefix.
 func (l *layout) path(k key, depth int) key {
 	if depth == 0 {
 		return key{}

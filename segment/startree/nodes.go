@@ -156,7 +156,7 @@ type selection struct {
 	last  int // one past the last filtered or grouped dimension
 	limit int // remaining record budget
 	out   []segment.DocRange
-	first int // initial length of out
+	first int // this call's results start at out[first]; earlier entries are the caller's
 	ids   []uint32
 	keep  []bool
 }

@@ -111,7 +111,8 @@ func New(dims []Dimension, rows, maxLeaf int) *Shape {
 	return s
 }
 
-// minRecordBudget is the part of the record budget that does not depend on the row count.
+// minRecordBudget is the constant term of a tree's size limit (builder.budget), which is 2*rows +
+// minRecordBudget records.
 const minRecordBudget = 1 << 14
 
 type builder struct {
@@ -124,7 +125,8 @@ type builder struct {
 	scratch [2][]entry
 }
 
-// base sorts the rows and builds the base records.
+// base sorts the input rows by their dimension values and creates one base record for each distinct
+// combination of values.
 func (b *builder) base(rows int) {
 	entries := make([]entry, rows)
 	for i := range entries {
@@ -199,7 +201,9 @@ func (b *builder) total(start, end uint32, depth int) uint32 {
 	return at
 }
 
-// star appends the records of a range aggregated over dimension depth.
+// star creates the records of a star node. It groups the records [start, end) by all dimensions
+// except the one at index depth, appends one record per group, and returns the range of the new
+// records.
 func (b *builder) star(start, end uint32, depth int) (from, to uint32) {
 	n := int(end - start)
 	for i := range b.scratch {

@@ -82,8 +82,9 @@ func (r *resolver) winners(span Span) ([]column.Bitmap, error) {
 	return won, nil
 }
 
-// newest scans sel backward, adds the first document of each unseen key to won, and returns how
-// many it added.
+// newest finds the newest document of each key among sel, a bitmap that starts at document from. It
+// skips the keys that are already in seen. It sets each found document in won and its key in seen,
+// and returns how many it found.
 func (s *source) newest(from uint32, sel, seen, won column.Bitmap) (met int) {
 	for wi := len(sel) - 1; wi >= 0; wi-- {
 		base := from + uint32(wi)<<6

@@ -22,7 +22,8 @@ type Probes struct {
 	// Query.Seen must include all of them. If Seen is nil, all probes use Query.Seen.
 	Seen [][]Rows
 	Of   []uint32
-	// Index, if set, holds the ProbeIndex of each probe. The default is its position.
+	// Index[i] is the value of the ProbeIndex output column for probe row i. If Index is nil, that
+	// value is i.
 	Index []uint32
 }
 
@@ -66,20 +67,23 @@ func (t *Table) LookUp(segs []segment.Segment, q *Query, probes *Probes) (out []
 
 // lookup is the state of a LookUp.
 type lookup struct {
-	r      *resolver
-	seen   [][]Rows
-	groups []probeGroup // indexed by key ID
-	// near has, per key, one bit for each of 64 time buckets, set if a probe may fall in that
-	// bucket.
-	near     []uint64
-	probes   []probe // grouped by key
-	instants []int64 // parallel to probes; separate for cache locality
+	r    *resolver
+	seen [][]Rows
+	// groups maps a key ID to the range of probes that holds the key's unresolved probe rows.
+	groups []probeGroup
+	// near is a filter for skipping events that no probe row can match. The probed time range is
+	// divided into 64 buckets, and bit b of near[key] is set if the key may be probed in bucket b.
+	near   []uint64
+	probes []probe // the join's probe rows, grouped by key
+	// instants[i] is the valid time that probes[i] looks up. It is a separate slice for cache
+	// locality.
+	instants []int64
 	// gaps holds, for each probe, the valid-time span around its instant that none of the events
 	// scanned so far (all newer than the match) covers. The match's interval is clipped to this
 	// span. gaps is nil if the query needs no intervals.
 	gaps []Span
-	// least and last are the earliest and latest probed instants. A bucket of near is 1<<shift
-	// wide.
+	// least and last are the earliest and latest valid times that any probe row looks up. That
+	// range is divided into the buckets of the near filter, each 1<<shift time units wide.
 	least, last      int64
 	shift            int
 	unresolved       int // number of unresolved probes
@@ -92,14 +96,15 @@ type lookup struct {
 
 // probeGroup locates the unresolved probes of one key.
 type probeGroup struct {
-	at, n uint32 // offset and length in lookup.probes
+	at, n uint32 // the key's probe rows are lookup.probes[at:at+n]
 }
 
 // probe is an unresolved probe row.
 type probe struct {
 	end uint64 // exclusive upper bound of visible sequence numbers
 	row uint32
-	// seen is 1 + an index into lookup.seen, or 0 if all rows before end are visible.
+	// seen is 0 if the probe row can see all table rows before end. Otherwise, lookup.seen[seen-1]
+	// lists the sequence number ranges that it can see.
 	seen uint32
 }
 
@@ -111,7 +116,9 @@ type joinMatches struct {
 }
 
 const (
-	probeBytes = 24 + 16 + 8 // memory per probe row: the probe, its gap span and its key ID
+	// probeBytes is the memory per probe row: the probe struct, its entry in lookup.gaps and its
+	// key ID.
+	probeBytes = 24 + 16 + 8
 	// An ASOF JOIN lookup may compare events with probes testsAtLeast times, plus testsPerRow times
 	// per event. Beyond that, LookUp gives up and the caller falls back to Resolve.
 	testsPerRow, testsAtLeast = 16, 1 << 24
@@ -179,7 +186,8 @@ func (r *resolver) lookup(probes *Probes) (*lookup, error) {
 	return l, nil
 }
 
-// setVisibility restricts the probe to the rows in seen[of].
+// setVisibility lets the probe row match only table rows whose sequence numbers are in the ranges
+// seen[of].
 func (a *probe) setVisibility(seen [][]Rows, of uint32) {
 	switch rows := seen[of]; {
 	case len(rows) == 0:
@@ -369,7 +377,9 @@ func (s *Span) exclude(event Span, at int64) {
 	}
 }
 
-// addMatch records that doc matches a probe row. place is the probe's index in gaps.
+// addMatch records that the event in document doc, valid during span, matches the given probe row.
+// If the query needs intervals, span is first clipped to l.gaps[place], which excludes the times
+// that newer events cover.
 func (l *lookup) addMatch(doc, row uint32, place int, span Span) {
 	if l.gaps != nil {
 		span.From, span.To = l.gaps[place].clip(span.From, span.To)
@@ -395,7 +405,9 @@ func (r *resolver) matchesView(s *source, a *joinMatches) (*view, error) {
 		case ProbeIndex:
 			meta := metaOf(x.ID(), x.Type)
 			v.add(meta.ID, newIntColumn(&meta, a.rows))
-		case SystemTo: // add no column; a missing column reads as NULL
+		case SystemTo:
+			// SystemTo is NULL for every match. Omit the column, because a missing column reads as
+			// NULL.
 		default:
 			v.add(x.ID(), r.extra(s, x, a.docs, a.from, a.to))
 		}

@@ -43,7 +43,8 @@ func differing(a, b []Rows) []Rows {
 	return combined(a, b, func(x, y bool) bool { return x != y })
 }
 
-// combined applies the set operation keep to a and b and returns sorted ranges.
+// combined returns, as sorted ranges, the rows of a or b for which keep returns true. For example,
+// inA || inB yields the union.
 func combined(a, b []Rows, keep func(inA, inB bool) bool) (out []Rows) {
 	var at []uint64
 	for _, r := range slices.Concat(a, b) {

@@ -19,14 +19,14 @@ type winner struct {
 type clipper struct {
 	r  *resolver
 	at int64
-	// list holds the event in effect for each key, newest source first. The slice named of maps a
-	// key ID to its index in list plus 1, or to 0 if the key has no such event.
+	// list holds the event in effect for each key, with those of the newest segment first. The
+	// event of key k is list[of[k]-1]; of[k] is 0 if the key has none.
 	list []winner
 	of   []uint32
-	left []winner // reusable result buffer for the beyond method
-	// known runs from the earliest end to the latest start of any event. An interval can be
-	// shortened only at another event's start or end, so nothing outside this span needs to be
-	// searched.
+	left []winner // reusable buffer for the events that still need clipping; see clipper.beyond
+	// known limits the search for overlapping events. It spans from the earliest end time to the
+	// latest start time of all events. An interval can be shortened only at another event's start
+	// or end, so nothing outside this span needs to be searched.
 	known Span
 	// Scratch buffers for the events being read.
 	docs, all          []uint32
@@ -143,8 +143,9 @@ func (c *clipper) reach() int64 {
 // within shortens the visible intervals of the winning events where newer events in span overlap
 // them.
 func (c *clipper) within(span Span) error {
-	// An event can shorten only older events, which are in its own source or an older source.
-	// unions[i] is the span that encloses the intervals that source i can shorten.
+	// An event can overwrite only older events, which are in the same segment or an older one.
+	// unions[i] is therefore the bounding span of the intervals in c.list that come from source i
+	// or older sources. Events of source i outside that span are irrelevant.
 	unions, at := make([]Span, len(c.r.sources)), len(c.list)
 	union := Span{c.at, c.at + 1}
 	for i := len(unions) - 1; i >= 0; i-- {
@@ -218,8 +219,9 @@ func (c *clipper) applyNewerEvents(i int) error {
 	return nil
 }
 
-// beyond returns the events in c.list whose intervals extend past span and could still be shortened
-// by events outside it. It returns false if there are too many for index lookups.
+// beyond returns the events in c.list that still need clipping after the valid-time range span has
+// been scanned: their intervals extend past span, where newer events may overlap them. It returns
+// false if there are too many to look up individually in the index.
 func (c *clipper) beyond(span Span) ([]winner, bool) {
 	out := c.left[:0]
 	before, behind := c.known.From <= span.From, c.known.To >= span.To

@@ -5,10 +5,12 @@ import "slices"
 // cover is the interval set covered by the newer events of a key, as sorted disjoint spans. A
 // single span is stored inline because the events of most keys are contiguous.
 type cover struct {
-	one  Span // the only span; empty if there are none or they are in more
+	// one holds the span if the set has exactly one. It is empty if the set is empty or has moved
+	// to the slice more.
+	one  Span
 	more []Span
-	// last is the most recently changed index of more. It is a search hint, since events tend to
-	// arrive in time order.
+	// last is the index of the most recently changed span. The next search tries it first, because
+	// events tend to arrive in time order.
 	last int
 }
 

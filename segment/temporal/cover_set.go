@@ -6,14 +6,15 @@ package temporal
 // are powers of two.
 type coverSet struct {
 	r *resolver
-	// keys holds each key's only span, the zero Span, or a packed spanList.
+	// keys holds the covered intervals of each key ID. An entry is the zero Span if there are none,
+	// the interval itself if there is one, or the location of a list in chunks (see spanList.pack).
 	keys   []Span
 	chunks [][]Span
 	used   int // spans allocated from the last chunk
-	// unused holds, per size class, the packed head of a free list that is linked through the first
-	// span of each list.
+	// unused[c] is the head of the free list of span lists with capacity 1<<c. Each free entry
+	// stores the location of the next in its first element. Locations are encoded by spanList.pack.
 	unused [32]Span
-	pair   [2]Span // buffer for a single span that may become two
+	pair   [2]Span // scratch space for adding an interval to a key that has no list yet
 	// err is the first allocation failure. Later results of take are meaningless.
 	err error
 }
@@ -21,7 +22,7 @@ type coverSet struct {
 // spanList locates one key's list of n spans in a coverSet's chunks. The list's capacity is
 // 1<<class. hint is the index at which the next search starts (see cover.last).
 type spanList struct {
-	place   int64 // chunk<<32 | offset
+	place   int64 // start of the list: index in coverSet.chunks<<32 | offset in that chunk
 	class   int
 	n, hint int
 }

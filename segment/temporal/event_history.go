@@ -49,7 +49,8 @@ func (r *resolver) replay() (*result, error) {
 	return a, nil
 }
 
-// replay holds the state of resolver.replay.
+// replay is the working state of resolver.replay, which computes a query's result by applying each
+// key's events in write order.
 type replay struct {
 	r           *resolver
 	now, before fold
@@ -126,8 +127,9 @@ func (p *replay) history(events []event) {
 					p.before.apply(i)
 				}
 			}
-			// Merge adjacent intervals of the same event, because the events that split them may
-			// have expired.
+			// An event's interval may have been split into adjacent pieces by other events. Merge
+			// the pieces, so that the result does not depend on whether those events have been
+			// garbage-collected.
 			p.before.cells = coalesce(p.before.cells)
 			p.now.rollBack(&p.before, epoch.Commit)
 		}
@@ -146,8 +148,8 @@ func within(rows []Rows, seq uint64) bool {
 	return slices.ContainsFunc(rows, func(r Rows) bool { return r.From <= seq && seq < r.To })
 }
 
-// emit outputs a timeline cell. until is the commit that superseded the cell, or 0 if it is still
-// current.
+// emit adds c, an interval in which one event is in effect, to the result if it passes the query's
+// time filters. until is the commit that superseded c, or 0 if c is still current.
 func (p *replay) emit(c cell, until uint64) {
 	q, e := p.r.q, &p.now.events[c.event]
 	if !q.Valid.overlaps(c.from, c.to) {

@@ -12,16 +12,17 @@ import (
 
 // RetainedRange is a range of commits that must remain queryable.
 type RetainedRange struct {
-	// States holds the visible rows of the range's first commit and of each rollback target within
-	// the range. Written holds the rows written during the range. Every state in the range consists
-	// of these rows.
+	// States and Written together contain every row that is visible at some commit of the range.
+	// States has one snapshot, as visible sequence ranges, for the first commit and one for the
+	// target of each rollback in the range. Written holds the rows that the range's commits wrote.
 	States  [][]Rows
 	Written Rows
 	Valid   Span
-	// Of restricts the range to the keys of these documents, indexed by segment. Nil means all
-	// keys.
+	// Of, if not nil, restricts retention to the keys that occur in the given documents. Of[i] is a
+	// set of documents of the i-th segment passed to Expired.
 	Of []*roaring.Bitmap
-	// Whole retains Deletes even if they no longer hide any event.
+	// Whole keeps the range's Delete events even after all older events that they deleted have
+	// expired.
 	Whole bool
 }
 
@@ -38,7 +39,7 @@ func (t *Table) Expired(ctx context.Context, segs []segment.Segment, kept []Reta
 		return nil, err
 	}
 	f := collector{r: r, kept: kept, expired: make([]*roaring.Bitmap, len(r.sources)), keys: make([]column.Bitmap, len(kept))}
-	at := make([]int, len(r.sources)) // index in segs of each source
+	at := make([]int, len(r.sources)) // r.sources[i] reads segs[at[i]]
 	for i, s := range r.sources {
 		f.expired[i] = roaring.New()
 		at[i] = slices.IndexFunc(segs, func(seg segment.Segment) bool { return unmask(seg) == s.seg })
@@ -95,8 +96,8 @@ type collector struct {
 	keys    []column.Bitmap   // key IDs that each retained range applies to; nil means all keys
 	expired []*roaring.Bitmap // expired documents, indexed by source
 
-	// These flags are indexed by the events of the current key. stays marks the retained events,
-	// and firm marks the events that dropDeletes must not expire.
+	// stays[i] is true if event i of the current key is retained. firm[i] is true if it must be
+	// retained even if it is a Delete that no longer hides any event (see dropDeletes).
 	stays, firm []bool
 	parts       []Span
 }
@@ -152,8 +153,9 @@ func (f *collector) span(e *event) Span {
 	return Span{e.from, e.to}
 }
 
-// retainEffective retains the events that are in effect at some instant of k.Valid when only the rows in
-// state are visible.
+// retainEffective marks as retained the events of one key that a query on the snapshot state needs:
+// those that newer events in the snapshot do not completely overwrite within the valid-time range
+// k.Valid.
 func (f *collector) retainEffective(events []event, state []Rows, k *RetainedRange) {
 	var c cover
 	for i, e := range slices.Backward(events) {

@@ -30,8 +30,11 @@ type cell struct {
 type fold struct {
 	forward bool
 	forever int64
-	// perCommit is a copy of System.PerCommit: an overwrite ends a whole cell, and its remainders
-	// start as new cells. INVARIANT: if it is set, adjacent cells have different events.
+	// perCommit is a copy of System.PerCommit. If it is set, overwriting part of a timeline
+	// interval (cell) ends the whole cell in system time, and the parts that were not overwritten
+	// become new cells.
+	//
+	// INVARIANT: if perCommit is set, adjacent cells have different events.
 	perCommit bool
 	events    []event
 	cells     []cell
@@ -129,9 +132,9 @@ func (f *fold) assign(from, to int64, owner int, commit uint64) {
 	f.cells = slices.Replace(f.cells, lo, hi, f.buf...)
 }
 
-// extendBack looks for a timeline cell that belongs to event and ends at the time from. It returns
-// the cell's start, or from if there is no such cell. It is needed in FORWARD tables, where
-// deleting an observation extends the previous one.
+// extendBack returns the start of the timeline interval of event that ends exactly at from, or from
+// if there is no such interval. It is needed in FORWARD tables, where deleting an event extends the
+// interval of the key's previous event.
 func (f *fold) extendBack(from int64, event int) int64 {
 	i := sort.Search(len(f.cells), func(i int) bool { return f.cells[i].to >= from })
 	if i < len(f.cells) && f.cells[i].to == from && f.cells[i].event == event {
@@ -140,8 +143,9 @@ func (f *fold) extendBack(from int64, event int) int64 {
 	return from
 }
 
-// rollBack replaces the timeline with that of to. Unchanged cells keep their system-time start. All
-// others end or begin at commit.
+// rollBack applies a table rollback made by commit: it replaces f's timeline with the timeline of
+// the rollback target, to. Intervals that are the same in both keep their system-time start. The
+// other old intervals end at commit, and the other new ones begin at commit.
 func (f *fold) rollBack(to *fold, commit uint64) {
 	was := slices.Clone(f.cells)
 	f.cells, f.facts = append(f.cells[:0], to.cells...), append(f.facts[:0], to.facts...)
@@ -168,8 +172,9 @@ func (f *fold) keepIfUnchanged(c cell, commit uint64) {
 	f.ended(c, commit)
 }
 
-// keepUnchangedParts handles a timeline cell c from before a rollback. The parts of c in which the
-// same event is still in effect keep c's system-time start. The other parts end at commit.
+// keepUnchangedParts compares c, an interval of the timeline before a rollback, with the timeline
+// after it. Where the same event is still in effect, the new timeline inherits c's system-time
+// start. The other parts of c are reported as superseded by commit.
 func (f *fold) keepUnchangedParts(c cell, commit uint64) {
 	at := c.from
 	first := sort.Search(len(f.cells), func(i int) bool { return f.cells[i].to > c.from })

@@ -55,9 +55,10 @@ type blockStart struct {
 // A scan can switch to index lookups when at most 1/fewLeft of the keys are unresolved.
 const fewLeft = 64
 
-// begunBefore returns, per source, the events in effect at an instant. It scans blocks by
-// descending start time until most keys are resolved, and looks up the remaining stale keys in the
-// index.
+// begunBefore returns the events of a FORWARD table that are in effect at the time at, as one
+// document bitmap per source. For each key, that is the last event to start at or before that time.
+// It scans blocks by descending start time until most keys are found, and looks up the remaining
+// keys in the index.
 func (r *resolver) begunBefore(all *result, at int64) ([]column.Bitmap, error) {
 	best, err := temporary[latest](r, r.keys)
 	if err != nil {

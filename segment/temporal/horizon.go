@@ -35,8 +35,9 @@ func (r *resolver) clipToHorizon(a *result) (*result, error) {
 // clip returns the part of an interval that lies in the span.
 func (s Span) clip(from, to int64) (int64, int64) { return max(from, s.From), min(to, s.To) }
 
-// splitAtHorizon returns the docs that are entirely within Query.Known, and clipped fragments of
-// the others.
+// splitAtHorizon divides the events in docs by whether their intervals are entirely within the
+// retained range of valid time (Query.Known). It returns those that are as a bitmap, and the others
+// as fragments trimmed to that range.
 func (r *resolver) splitAtHorizon(s *source, docs *roaring.Bitmap) (*roaring.Bitmap, []fragment, error) {
 	if docs == nil {
 		return nil, nil, nil

@@ -30,8 +30,9 @@ func (t *Table) findBase(of []sourceKey) *cacheEntry {
 	return nil
 }
 
-// difference counts the rows that are in only one of two inputs. Sources with different masks or
-// visible ranges count as entirely different.
+// difference estimates how many rows differ between a and b, the input segments of two queries. If
+// the queries see a segment with different masks or visible ranges, all of its rows count as
+// different.
 func difference(a, b []sourceKey) int {
 	n := 0
 	for _, x := range a {
@@ -104,8 +105,10 @@ func (r *resolver) walkKeys(keys []uint32, walks []walk) error {
 	return nil
 }
 
-// invalidate removes the given keys, and documents beyond the visible range, from the base result.
-// list holds the keys that may occur in the source, and cuts are the base result's fragments.
+// invalidate prepares an incremental update. It removes from the walk's copy of a cached result the
+// events of the changed keys, and the documents at or after w.s.docs. keys is the set of changed
+// keys, list holds those that may occur in this segment, and cuts holds the cached result's
+// fragments.
 func (w *walk) invalidate(keys column.Bitmap, list []uint32, cuts []fragment) {
 	w.known = make([]fragment, 0, len(cuts))
 	for _, c := range cuts {
@@ -134,8 +137,9 @@ func trim(b column.Bitmap, n int) {
 	}
 }
 
-// changed returns the keys of the rows that are in only one of the two inputs. It returns false if
-// a required index has been evicted.
+// changed compares the input of the cached result base with the current query's input, and returns
+// the keys of the rows that were added or removed. It returns false if the index that holds those
+// rows' keys has been evicted.
 func (r *resolver) changed(base *cacheEntry, of []sourceKey) (keys column.Bitmap, ok bool) {
 	keys, ok = column.NewBitmap(r.t.keys.Len()), true
 	add := func(p indexKey, lo, hi uint32) {

@@ -28,15 +28,15 @@ type index struct {
 	// of documents that the zone maps cover, which can exceed len(keys) after a failed extend.
 	times []*zoneMap
 	timed uint32
-	// orders holds the off-heap chunks that back each zoneMap.order. spare is the unused rest of
-	// the last chunk.
+	// orders holds the off-heap chunks from which the zone maps' document permutations
+	// (zoneMap.order) are allocated. spare is the unallocated rest of the last chunk.
 	orders []offheap.Allocation
 	spare  []uint16
-	// encoder maps rows to key IDs. It is valid only for the segment whose identity is in the next
-	// field.
+	// encoder maps rows to key IDs. It caches a segment's dictionary IDs, so it is valid only for
+	// that segment, which the field named "of" identifies.
 	encoder *keydict.Encoder
 	of      *segment.Identity
-	// overhead is the heap memory of times and encoder, in bytes.
+	// overhead is the heap memory of the zone maps and the key encoder, in bytes.
 	overhead atomic.Int64
 }
 
@@ -110,8 +110,8 @@ func (x *index) len() uint32 {
 	return uint32(len(x.keys.Items))
 }
 
-// prepareKeys returns the range of the sorted keys that may occur in the segment, and prepares
-// appendDocs for them.
+// prepareKeys narrows a sorted list of key IDs to keys[lo:hi], those between the segment's smallest
+// and largest key ID. If any remain, it builds the posting lists that appendDocs needs.
 func (x *index) prepareKeys(keys []uint32) (lo, hi int, err error) {
 	x.mu.RLock()
 	lo, _ = slices.BinarySearch(keys, x.least)

@@ -65,9 +65,10 @@ func (t *Table) evict(match func(indexKey, *indexed) bool) {
 	}
 }
 
-// evictReplaced frees the indexes of the segments that were merged or rewritten into the segment p,
-// which has the given number of rows. Small indexes stay, because an incremental update of a cached
-// result reads them. The caller must have pinned p.
+// evictReplaced frees the indexes of the segments that were merged or rewritten into a new segment,
+// which has the cache key p and the given number of rows. It keeps indexes that are small enough to
+// be on the heap, because an incremental update of a cached result reads them. The caller must have
+// pinned the index of p, which would otherwise be evicted too.
 func (t *Table) evictReplaced(p indexKey, rows uint32) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -95,7 +96,8 @@ func (r *resolver) index(seg segment.Segment, p indexKey, cacheable bool, n uint
 	return x, nil
 }
 
-// reserveIndex charges the growth of the table's indexes to the query, unless they can spill.
+// reserveIndex charges the growth of the table's indexes to the query's memory budget. It charges
+// nothing if the table has off-heap memory, which has its own budget and spills to disk.
 func (r *resolver) reserveIndex(bytes int64) error {
 	if r.t.alloc.Memory != nil {
 		return nil

@@ -54,7 +54,7 @@ func (x *intReader) gather(docs []uint32, dst []int64) error {
 	return nil
 }
 
-// take converts the buffered values to dst.
+// take copies the values in x.buf to dst as int64, replacing NULLs with x.null.
 func (x *intReader) take(dst []int64) {
 	v := &x.buf
 	switch {

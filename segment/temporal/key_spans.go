@@ -35,12 +35,15 @@ func (r *resolver) relevantSpans(lo, hi int) [][]Span {
 func (r *resolver) queriedEvents(lo, hi int) ([]event, error) {
 	keys, parts := r.q.Keys[lo:hi], r.relevantSpans(lo, hi)
 	events, err := r.eventsOf(keys, parts)
-	changes := r.q.System != nil && r.q.System.Changes // change queries do not need the full intervals
+	// A query for the changes between commits does not need each event's full visible interval, so
+	// it skips the second read below.
+	changes := r.q.System != nil && r.q.System.Changes
 	if err != nil || parts == nil || changes || r.q.Except == nil && !r.q.clips() {
 		return events, err
 	}
-	// A newer event outside the queried spans can still shorten an event found above. Read again,
-	// using the found events' full intervals as the spans.
+	// An event found above may extend beyond the queried valid-time spans, and a newer event may
+	// overwrite it there. To compute its visible interval, read all events that overlap any part of
+	// it.
 	wider := newKeySpans(keys, len(events))
 	for i := range events {
 		e := &events[i]
@@ -88,7 +91,7 @@ type keySpans struct {
 	// places maps key - keys[0] to the key's index. It is nil for sparse keys, which use binary
 	// search.
 	places []uint32
-	of     []uint32 // key index of each span
+	of     []uint32 // spans[i] belongs to keys[of[i]]
 	spans  []Span
 }
 

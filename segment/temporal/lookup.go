@@ -20,7 +20,8 @@ func (r *resolver) worthLookingUp(keys, rows int) bool {
 	return keys*max(r.rows()/max(r.keys, 1)+1, len(r.sources))*lookUpCost < rows
 }
 
-// ahead estimates the rows left to scan for w, starting at the given source and block.
+// ahead estimates from the zone maps how many more rows a newest-first scan with the time filter w
+// would read, if it continued from the given source and block.
 func (r *resolver) ahead(source, block int, w *window) (rows int) {
 	for i, s := range r.sources[source:] {
 		if i > 0 {
@@ -59,7 +60,8 @@ func (r *resolver) lookUpNewest(span Span, seen column.Bitmap, won []column.Bitm
 	return r.eachKeyRange(len(keys), func(lo, hi int) error { return r.addNewest(keys[lo:hi], span, won) })
 }
 
-// addNewest adds to won the newest event in span of each of the sorted keys.
+// addNewest looks up each key's newest event that overlaps span and sets the event's document in
+// won, which has one bitmap per source. keys must be sorted.
 func (r *resolver) addNewest(keys []uint32, span Span, won []column.Bitmap) error {
 	parts, one := make([][]Span, len(keys)), []Span{span}
 	for i := range parts {

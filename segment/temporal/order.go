@@ -61,8 +61,8 @@ func (s *source) newestFirst() (order []uint32, seqs []int64, err error) {
 
 // newestTracker finds the newest document of each key in a reordered source.
 type newestTracker struct {
-	best []candidate // indexed by key ID
-	keys []uint32    // keys that have a candidate
+	best []candidate // newest document found so far for each key ID
+	keys []uint32    // IDs of the keys found in the current source
 	docs []uint32
 	seqs []int64
 }
@@ -73,7 +73,9 @@ type candidate struct {
 	doc uint32
 }
 
-// enter considers the selected documents of a block, skipping keys that newer sources resolved.
+// enter updates each key's newest document with the documents in sel, a bitmap that starts at
+// document from. It skips the keys in the bitmap settled, which were already found in a newer
+// segment.
 func (c *newestTracker) enter(s *source, from uint32, sel, settled column.Bitmap) error {
 	c.docs = slices.DeleteFunc(sel.Positions(from, c.docs[:0]), func(d uint32) bool { return settled.Get(int(s.keys[d])) })
 	if len(c.docs) == 0 {
@@ -98,8 +100,8 @@ func (c *newestTracker) enter(s *source, from uint32, sel, settled column.Bitmap
 	return nil
 }
 
-// end finishes a source. It adds each key's newest document to won and the key to settled, and
-// returns the number of keys.
+// end is called after a segment has been scanned. For each key found there, it sets the key's bit
+// in settled and the bit of the key's newest document in won. It returns the number of such keys.
 func (c *newestTracker) end(settled, won column.Bitmap) int {
 	for _, k := range c.keys {
 		settled.Set(int(k))

@@ -68,7 +68,8 @@ func (r *resolver) identities(s *source, x *sourceResult) (whole, cuts *segment.
 	return x.wholeID, x.cutsID
 }
 
-// extended returns the source's segment with the Query.Extra columns for fully visible events.
+// extended returns a view of s's segment with the system columns in Query.Extra added. Their values
+// are correct only for events whose whole valid-time interval is visible.
 func (r *resolver) extended(s *source) (*view, error) {
 	v := newView(s.seg, nil)
 	for _, x := range r.q.Extra {
@@ -84,7 +85,9 @@ func (r *resolver) extended(s *source) (*view, error) {
 			v.add(x.ID(), col)
 		case SystemFrom, AssertedAt, Commit:
 			v.add(x.ID(), r.commits(s, x, nil))
-		case SystemTo: // add no column; a missing column reads as NULL
+		case SystemTo:
+			// No commit has superseded these rows, so SystemTo is NULL. Omit the column, because a
+			// missing column reads as NULL.
 		default:
 			return nil, fmt.Errorf("unknown kind of temporal system column: %d", x.Kind)
 		}
@@ -152,7 +155,8 @@ func (r *resolver) partsView(s *source, docs []uint32, from, to []int64) *view {
 	return v
 }
 
-// extra computes a system column from documents and their intervals.
+// extra builds the system column x for an output whose row i is document docs[i] with the
+// valid-time interval [from[i], to[i]).
 func (r *resolver) extra(s *source, x Extra, docs []uint32, from, to []int64) segment.Column {
 	meta := metaOf(x.ID(), x.Type)
 	switch x.Kind {

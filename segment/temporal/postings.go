@@ -12,9 +12,10 @@ import (
 // bucket count is bounded by the row count, so memory does not grow with the table's key count.
 // index.mu guards it.
 type postings struct {
-	// sorted holds a prefix of the documents grouped by bucket, with bucket b at starts[b]. Later
-	// documents form a linked list per bucket: last holds the heads and before the links, as
-	// document + 1 or 0.
+	// The documents of a hash bucket b are stored in two places. Those present at the last sort are
+	// contiguous in sorted, from index starts[b]. Those added since form a linked list: last[b] is
+	// its head, and before holds each such document's link to the previous one. A head or link is a
+	// document number plus 1, or 0 at the end of the list.
 	sorted, starts, before, last offheap.Array[uint32]
 	mask                         uint32
 	// greatest is the largest key. If it does not exceed mask, each bucket has only one key.
@@ -28,8 +29,10 @@ func (p *postings) ready(keys []uint32) bool {
 	return len(p.sorted.Items)+len(p.before.Items) == len(keys) && (len(p.before.Items) == 0 || p.walked.Load() <= int64(len(keys)/4))
 }
 
-// update adds new documents to the linked lists, or re-sorts if the lists are long or heavily used.
-// On failure the postings remain valid for the documents that they covered.
+// update extends the postings to cover keys, which holds the key ID of every document. It adds new
+// documents to the per-bucket linked lists, or rebuilds the contiguous lists if the linked lists
+// are long or heavily used. On failure the postings remain valid for the documents that they
+// covered.
 func (p *postings) update(a *offheap.Allocator, keys []uint32) (err error) {
 	if p.ready(keys) {
 		return nil

@@ -31,7 +31,8 @@ func unload(seg segment.Segment) {
 	}
 }
 
-// extend extends x to the first n documents of seg.
+// extend adds documents of seg to the index x until it covers the first n. For a remote segment, it
+// fetches the key and valid-time columns fetchRows rows at a time.
 func (r *resolver) extend(x *index, seg segment.Segment, n uint32) error {
 	defer unload(seg)
 	c := &r.t.cols

@@ -13,7 +13,8 @@ type result struct{ of []sourceResult }
 
 // sourceResult is the part of a result that comes from one source.
 type sourceResult struct {
-	// whole holds the documents that are visible with their full interval, or is nil.
+	// whole holds the documents whose entire valid-time interval is visible. It is nil if there are
+	// none.
 	whole *roaring.Bitmap
 	// closed holds the Close events, which end a key's value, that no newer event has superseded.
 	// Only FORWARD tables have them.
@@ -21,9 +22,9 @@ type sourceResult struct {
 	// cuts holds the fragments of partly visible events, sorted by document and start time.
 	cuts []fragment
 	// wholeID and cutsID are the cache identities of the output segments built from whole and cuts.
-	// They are valid only for the input segment whose identity is in the first field, because
-	// another segment with the same rows can have different dictionaries. Table.mu guards all three
-	// fields.
+	// The field named "of" identifies the input segment for which they were created. They are not
+	// valid for another segment with the same rows, because its dictionaries can differ. Table.mu
+	// guards all three fields.
 	of, wholeID, cutsID *segment.Identity
 }
 
@@ -35,7 +36,7 @@ type fragment struct {
 	since, until uint64
 }
 
-// bitmapOf returns nil for an empty bitmap.
+// bitmapOf converts b to a Roaring bitmap. It returns nil if no bit is set.
 func bitmapOf(b column.Bitmap) *roaring.Bitmap {
 	if !b.Any() {
 		return nil

@@ -61,7 +61,8 @@ func (t *Table) find(of []sourceKey, q *Query) *result {
 	return k.result
 }
 
-// clips reports whether clipping changes the cached result, which is true only for instant queries.
+// clips reports whether q needs a cached result whose valid-time intervals are trimmed to their
+// visible parts. Only queries for a single instant have distinct trimmed and untrimmed results.
 func clips(q *Query) bool { return q.clips() && q.Valid.instant() }
 
 func (t *Table) cacheResult(of []sourceKey, q *Query, a *result) {

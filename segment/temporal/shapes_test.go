@@ -239,7 +239,9 @@ func TestInstantQueryPrunesSegments(t *testing.T) {
 	if _, err := table.Resolve(segs, &Query{Seen: []Rows{{0, uint64(rows)}}, Valid: At(3)}); err != nil {
 		t.Fatal(err)
 	}
-	if got := len(table.indexes); got != 2 { // the first segment of periods and the segment of corrections
+	// Only two segments can contain day 3: the one with the earliest periods, and the one with
+	// corrections scattered over all periods.
+	if got := len(table.indexes); got != 2 {
 		t.Errorf("%d of %d files are read", got, len(segs))
 	}
 }

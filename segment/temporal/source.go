@@ -13,17 +13,20 @@ import (
 // columns.
 type source struct {
 	seg segment.Segment // the underlying segment, with any mask removed
-	// id is the segment's identity, or nil. indexKey is valid only if cacheable is true.
+	// id is the segment's identity, or nil if it has none. If cacheable is true, indexKey is the
+	// segment's key in the index cache (Table.indexes).
 	id        *segment.Identity
 	indexKey  indexKey
 	cacheable bool
 	// Only the first docs documents can be visible. live marks the visible ones, and nil means all.
 	docs uint32
 	live column.Bitmap
-	// masked is true if the input had a mask, and mask is that mask's identity.
+	// masked is true if the caller passed a segment.Masked, which hides some rows. mask then
+	// identifies that selection of rows in cache keys.
 	masked bool
 	mask   *segment.Identity
-	// seen lists the visible sequence ranges. Nil means all of docs.
+	// seen lists the ranges of the segment's sequence numbers that are visible at the queried
+	// commit. It is nil if that excludes none of the documents [0, docs).
 	seen []Rows
 	// lazyVisibility is true if the live bitmap has not been filtered by the ranges in seen.
 	// Filtering reads every sequence number, which would dominate the cost of a key lookup or a
@@ -40,12 +43,13 @@ type source struct {
 	lo, hi uint64
 
 	from, to *intReader // valid-time start and end; to is nil in FORWARD tables
-	op       *intReader // nil if all events are Puts
+	op       *intReader // each event's operation (Put, Delete or Close); nil if all are Puts
 }
 
-// indexKey identifies the rows of a segment for caching. The first sequence number normally
-// suffices, so cached state survives sealing. Segments with stored sequence numbers or uncommitted
-// rows also need the segment's identity.
+// indexKey is the cache key of a segment's index. It is normally just the segment's first sequence
+// number, so the index of a consuming segment is reused after the segment is sealed. That number
+// does not identify rows that are uncommitted or not numbered consecutively, so their key also
+// includes the segment's identity.
 type indexKey struct {
 	first uint64
 	of    *segment.Identity
@@ -117,7 +121,8 @@ func (r *resolver) open(seg segment.Segment) (*source, error) {
 	return s, s.computeLive(visible)
 }
 
-// hidden reports whether the deferred visibility check rejects a row. See lazyVisibility.
+// hidden reports whether the row with sequence number seq is invisible at the queried commit
+// although s.live may include it. That happens only if lazyVisibility is set.
 func (s *source) hidden(seq int64) bool { return s.lazyVisibility && !within(s.seen, uint64(seq)) }
 
 // reaches reports whether any event of the segment may overlap span.
@@ -130,8 +135,9 @@ func (s *source) reaches(span Span) bool {
 	return first < span.To && end > span.From
 }
 
-// bound intersects seen with the segment and trims invisible trailing documents. It reports whether
-// any range remains.
+// bound sets s.seen to the parts of the visible sequence ranges, seen, that fall in the segment.
+// Where possible, it lowers s.docs to exclude invisible documents at the end. It returns false if
+// no range overlaps the segment.
 func (s *source) bound(seen []Rows) bool {
 	if s.seqs != nil {
 		lo, hi := s.seqs.bounds()
@@ -153,7 +159,8 @@ func (s *source) bound(seen []Rows) bool {
 	return len(s.seen) > 0
 }
 
-// computeLive derives live from seen and the optional mask visible.
+// computeLive sets s.live to the documents whose sequence numbers are in s.seen and that are also
+// in the bitmap visible, if that is not nil.
 func (s *source) computeLive(visible *roaring.Bitmap) error {
 	if len(s.seen) == 1 && s.seen[0] == (Rows{s.lo, s.hi + 1}) {
 		if s.seen = nil; visible == nil {

@@ -10,11 +10,13 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// state resolves all keys over all valid time. It scans newest first and tracks, per key, the spans
-// that newer events cover. The uncovered parts of each event are visible.
+// state finds the visible events of all keys over all valid time. It scans the events newest first
+// and tracks, per key, the valid-time spans that newer events cover. The uncovered parts of each
+// event are visible.
 //
-// In a FORWARD table, an event is superseded only by a newer one with the same start time. The
-// result lists the effective Puts in whole and the effective Closes in closed.
+// In a FORWARD table, where a value holds until the key's next event, an event is superseded only
+// by a newer one with the same start time. The remaining Put events are returned in
+// sourceResult.whole and the remaining Close events in sourceResult.closed.
 func (r *resolver) state() (*result, error) {
 	if err := r.reserveTemporary(r.maxReorderedRows() * orderBytes); err != nil {
 		return nil, err
@@ -46,7 +48,8 @@ func byDoc(a, b fragment) int {
 type walk struct {
 	s             *source
 	whole, closed column.Bitmap
-	// cuts holds new, unsorted fragments. known holds earlier, sorted ones.
+	// Both lists hold fragments, the visible parts of partly superseded events. New fragments are
+	// appended to cuts, unsorted. known holds the earlier ones, sorted by document.
 	cuts, known   []fragment
 	parts         []Span
 	from, to, ops []int64
@@ -54,9 +57,9 @@ type walk struct {
 	byKey         [][]uint32 // the batch's documents, partitioned by key range
 }
 
-// open prepares the walk to scan s. If known is not nil, it is an earlier result for s that the
-// caller updates incrementally: the walk starts with copies of its bitmaps of fully visible
-// documents and effective Close events. Its fragments are not copied.
+// open prepares the walk to scan s. For an incremental update, known is an earlier result for s,
+// and the walk starts with copies of that result's bitmaps (whole and closed) but without its
+// fragments. Otherwise known is nil.
 func (w *walk) open(s *source, known *sourceResult) {
 	w.s, w.whole = s, column.NewBitmap(int(s.docs))
 	if s.to == nil {
@@ -79,7 +82,7 @@ func putBits(dst column.Bitmap, b *roaring.Bitmap) {
 	copy(dst, all)
 }
 
-// resultOf collects the output of the walks.
+// resultOf builds a result from finished scans, one per source segment.
 func resultOf(walks []walk) *result {
 	a := &result{of: make([]sourceResult, len(walks))}
 	for i := range walks {
@@ -89,8 +92,8 @@ func resultOf(walks []walk) *result {
 	return a
 }
 
-// merge combines two lists of fragments in document order. known must already be sorted, and cuts
-// is sorted in place.
+// merge combines two lists of event fragments into one that is sorted by document. The first list
+// must already be sorted. The second is sorted in place.
 func merge(known, cuts []fragment) []fragment {
 	slices.SortFunc(cuts, byDoc)
 	if len(known) == 0 {
@@ -117,7 +120,8 @@ const (
 // in covers.
 func (w *walk) run(covers *coverSet) error {
 	n := int(w.s.docs)
-	if w.s.reordered() { // documents are not in sequence order
+	if w.s.reordered() {
+		// The documents are not stored in write order, so sort them all and scan them as one batch.
 		order, _, err := w.s.newestFirst()
 		if err == nil {
 			err = w.scanBatch(covers, 0, order)
@@ -168,8 +172,8 @@ func (w *walk) scanBatch(covers *coverSet, first int, docs []uint32) error {
 	return covers.err
 }
 
-// order sorts the fragments of the current batch by document and prepends them to known. Each
-// document's fragments must be adjacent.
+// order moves the event fragments found in the documents [first, first+n) from w.cuts to the front
+// of w.known, sorted by document. The fragments of each document must be adjacent in w.cuts.
 func (w *walk) order(first, n int) {
 	if len(w.cuts) == 0 {
 		return

@@ -19,13 +19,13 @@ type Table struct {
 	cols  Columns
 	keys  *keydict.Keys
 	alloc *offheap.Allocator
-	batch int // defaults to keyBatchEvents; overridden in tests
-	share int // defaults to advanceShare; overridden in tests
-	few   int // defaults to fewLeft; overridden in tests
+	batch int // events per batch of key lookups; keyBatchEvents except in tests
+	share int // threshold for updating a cached result incrementally; advanceShare except in tests
+	few   int // threshold for switching from a scan to key lookups; fewLeft except in tests
 
 	mu      sync.Mutex
 	indexes map[indexKey]*indexed
-	results []*cacheEntry // least recently used first
+	results []*cacheEntry // cached query results, least recently used first
 	clock   uint64
 	refs    int
 }
@@ -120,7 +120,7 @@ type resolver struct {
 	t       *Table
 	q       *Query
 	work    *workspace
-	sources []*source // newest source first
+	sources []*source // the segments that the query reads, newest first
 	// mixed is true if the sequence ranges of the sources overlap.
 	mixed bool
 	keys  int

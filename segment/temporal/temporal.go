@@ -26,7 +26,7 @@ import (
 
 // Event operations, as stored in Columns.Op.
 const (
-	// Put asserts the row for its interval.
+	// Put sets the key's values for the event's valid-time interval.
 	Put = 0
 	// Delete retracts the key for its interval. In a FORWARD table, it retracts the event with the
 	// same start time, which extends the preceding event.
@@ -127,7 +127,7 @@ type Epoch struct {
 	// Commit is the epoch's first commit, and Seen lists the rows visible at that commit.
 	Commit uint64
 	Seen   []Rows
-	// Next is the number of the first row that was written in the epoch.
+	// Next is the sequence number of the first row written during the epoch's commits.
 	Next uint64
 }
 
@@ -146,21 +146,24 @@ type Query struct {
 	// System, if set, requests every row version in a range of commits, with its system-time
 	// interval. Seen must then include the rows of all commits up to the end of the range.
 	System *System
-	// Except, if set, lists the rows visible at another commit. Rows with the same event and
-	// interval at that commit are omitted. It requires Keys.
+	// Except, if set, turns the query into a difference between two commits. It lists the rows
+	// visible at the other commit, like Seen. The result omits each row that the other commit also
+	// has, with the same event and valid-time interval. Keys must be set.
 	Except []Rows
 	// Valid selects the rows whose valid time overlaps it.
 	Valid Span
 	// Known, if non-zero, is the retained range of valid time. It must contain Valid, and intervals
 	// are clipped to it.
 	Known Span
-	// Own, if non-zero, is the first sequence number of the transaction's uncommitted rows. Other
-	// transactions use the same numbers for different rows.
+	// Own, if non-zero, is the first sequence number of the querying transaction's uncommitted
+	// rows. Other transactions use the same numbers for different rows, so these rows must not be
+	// cached by sequence number alone.
 	Own uint64
 	// Keys lists the required key IDs in order. Other keys may be omitted. Nil means all keys.
 	Keys []uint32
-	// Parts lists the required valid-time spans for each of Keys, from Table.Changed or
-	// Table.ProbeSpans. Results outside these spans may be wrong. Nil means all time.
+	// Parts[i] lists the valid-time spans in which the caller needs results for Keys[i], as
+	// returned by Table.Changed or Table.ProbeSpans. Events outside these spans may be skipped, so
+	// results there may be wrong. Nil means all time.
 	Parts [][]Span
 	// Clip must be set if the query reads the valid-time columns. They then hold the visible
 	// interval, which can be shorter than the stored one.
@@ -180,8 +183,9 @@ type Query struct {
 // System is the system-time range of a query: the commits [From, To).
 type System struct {
 	From, To uint64
-	// Epochs is in commit order. The first starts at commit 0 or at the oldest retained commit,
-	// which then counts as the start of all earlier rows.
+	// Epochs is the table's commit history, split at each rollback, oldest first. The first epoch
+	// starts at commit 0 or at the oldest retained commit. Rows that are older than that commit
+	// report it as their system-time start.
 	Epochs []Epoch
 	// Shadowed includes events superseded within their own commit. Their SystemFrom and SystemTo
 	// are both that commit.
@@ -189,10 +193,11 @@ type System struct {
 	// Changes omits rows that are visible throughout the range. SystemFrom is NULL for rows that
 	// were visible at its start.
 	Changes bool
-	// PerCommit makes the rows of each commit equal to what a query as of that commit returns. A
-	// commit that shortens or extends an interval ends the whole row and starts new ones. Without
-	// PerCommit it ends only the affected part, so later commits determine the valid time of
-	// earlier rows.
+	// PerCommit selects how a commit that shortens or extends a row's valid-time interval is
+	// reported. If it is true, the commit ends the whole row version and starts new ones, so the
+	// versions visible at any commit equal the result of a query as of that commit. If it is false,
+	// the commit ends only the affected part of the interval, so earlier versions appear split at
+	// boundaries that later commits introduced.
 	PerCommit bool
 }
 
@@ -214,8 +219,8 @@ const (
 	SystemFrom                  // first commit at which the row is visible
 	SystemTo                    // commit that superseded the row, or NULL
 	AssertedAt                  // commit that wrote the row's event
-	Commit                      // like AssertedAt, so that a query can read both number and timestamp
-	ProbeIndex                  // index of the matching probe row in LookUp
+	Commit                      // same as AssertedAt; a query can read one as a number and the other as a timestamp
+	ProbeIndex                  // in an ASOF JOIN (Table.LookUp), index of the probe row that matched
 )
 
 // ID returns the reserved column id of this kind of system column in output segments.

@@ -249,7 +249,7 @@ func appended(v *column.Vector, i, key int) *column.Vector {
 // row is a result row.
 type row struct {
 	event        int
-	from, to     int64 // -1 if not requested
+	from, to     int64 // valid-time interval; -1 if the query did not request it
 	since, until uint64
 }
 
@@ -549,8 +549,9 @@ func (h *history) checkChanged(t *testing.T, a, b uint64) {
 	h.checkChanges(t, min(a, b), max(a, b))
 }
 
-// checkChanges checks that Query.Parts loses no changes, and that the changes reconstruct the
-// differences between commits a and b.
+// checkChanges queries the changes between commits a and b. They must match the model, and must be
+// the same whether or not the query is restricted to the valid-time spans that Table.Changed
+// returns.
 func (h *history) checkChanges(t *testing.T, a, b uint64) {
 	t.Helper()
 	keys, parts, err := h.table.Changed(h.segs, 0, h.seen(a), h.seen(b))
@@ -691,7 +692,8 @@ func (h *history) checkShadowed(t *testing.T) {
 	got := h.query(t, &Query{Seen: []Rows{{0, uint64(len(h.Events))}}, System: sys, Valid: Always, Commits: h, Extra: extraColumns(h.def)}, true)
 	for i, e := range h.Events {
 		if h.Forward {
-			// In a FORWARD table, only an event with the same start time can shadow another.
+			// In a FORWARD table, an event is superseded only by one with the same start time, so
+			// check only its first day.
 			e.To = e.From + 1
 		}
 		for day := e.From; day < min(e.To, temporaltest.Days+1) && e.Op == temporaltest.Put; day++ {

@@ -36,9 +36,9 @@ func gathered(m *segment.ColumnMeta) *segment.ColumnMeta {
 	return &out
 }
 
-// pickedMeta returns the metadata of a column whose documents are omitted or repeated. Counting
-// the remaining NULLs would read the null bitmap of every column, including those that the query
-// does not use.
+// pickedMeta adapts column metadata for a view that omits or repeats documents. It marks the NULL
+// count as inexact, because recounting would read the null bitmap of every column, including those
+// that the query does not use.
 func pickedMeta(m *segment.ColumnMeta) *segment.ColumnMeta {
 	out := gathered(m)
 	out.NullsInexact = m.Nulls > 0

@@ -250,7 +250,8 @@ func (c *seqColumn) Gather(docs []uint32, dst *column.Vector) error {
 		for i, d := range docs {
 			seqs[i] = int64(s.first) + int64(d)
 		}
-	} else { // use a private reader, since Gather is called concurrently
+	} else {
+		// Gather may be called concurrently, so it cannot share the buffers of the reader s.seqs.
 		own := intReader{col: s.seqs.col, meta: s.seqs.meta}
 		if err := own.gather(docs, seqs); err != nil {
 			return err

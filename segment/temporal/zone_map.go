@@ -12,7 +12,7 @@ import (
 // partRows is the number of rows per zone. It is a multiple of 64 to align zones with bitmap words.
 const partRows = 512
 
-// zone bounds a set of events: they start in [first, last] and end in [soon, end].
+// zone holds inclusive bounds on the start times and end times of a set of events.
 type zone struct{ minStart, maxStart, minEnd, maxEnd int64 }
 
 var noZone = zone{math.MaxInt64, math.MinInt64, math.MaxInt64, math.MinInt64}
@@ -22,7 +22,7 @@ type window struct{ begin, end [2]int64 }
 
 var anytime = [2]int64{math.MinInt64, math.MaxInt64}
 
-// touching returns the window of the events that overlap s.
+// touching returns a filter that selects the events whose valid time overlaps s.
 func touching(s Span) window {
 	return window{[2]int64{math.MinInt64, s.To - 1}, [2]int64{s.From + 1, math.MaxInt64}}
 }
@@ -31,7 +31,8 @@ func (w *window) has(from, to int64) bool {
 	return w.begin[0] <= from && from <= w.begin[1] && w.end[0] <= to && to <= w.end[1]
 }
 
-// zoneOf returns the zone of events; to is nil in FORWARD tables.
+// zoneOf returns the bounds of the start times in from and the end times in to. to is nil if the
+// table stores no end times (a FORWARD table).
 func zoneOf(from, to []int64) zone {
 	z := noZone
 	for _, t := range from {
@@ -111,7 +112,9 @@ func (t *zoneMap) scattered(from, to []int64) bool {
 // sort clusters the block by interval length and then by start time, so that a few long events do
 // not widen every zone. It stores the permutation in order.
 func (t *zoneMap) sort(from, to []int64, order []uint16) {
-	const placeBits = 42 // leaves 6 bits for the length and 16 for the document
+	// From high to low bits, a sort key holds the logarithm of the interval's length (6 bits), its
+	// start time (placeBits) and the document's offset in the block (16 bits).
+	const placeBits = 42
 	coarse := max(bits.Len64(uint64(t.maxStart-t.minStart))-placeBits, 0)
 	keys := make([]uint64, len(from))
 	for i := range keys {
@@ -175,8 +178,9 @@ func (x *index) addTimes(seg segment.Segment, c *Columns, n uint32) error {
 		var known *zoneMap
 		switch {
 		case whole || from > first && list[b].order != nil:
-			// Rebuild the block's zone map from its first row. That is also needed if an already
-			// clustered last block has grown, which happens when its segment is merged.
+			// Rebuild the block's zone map from its first row, either because the block is complete
+			// or because its zone map is sorted by time (zoneMap.order) and cannot be extended. A
+			// sorted block grows when a segment merge adds rows after it.
 			from = first
 		case from > first:
 			known = list[b]
@@ -273,9 +277,9 @@ func (s *source) match(from uint32, n int, w *window, sel, tmp column.Bitmap) er
 	return nil
 }
 
-// pick sets the bits in sel of the events that match w, for a block whose zones follow the
-// permutation t.order. It reads only the documents of matching zones, unless they exceed a quarter
-// of the block.
+// pick sets the bits in sel of the events that match the time filter w, for a block whose zone map
+// t groups documents by valid time (t.order) instead of by position. It reads only the groups that
+// may match, or the whole block if they make up more than a quarter of it.
 func (s *source) pick(from uint32, n int, t *zoneMap, w *window, sel, tmp column.Bitmap) error {
 	rows := 0
 	for i := range t.parts {

@@ -10,8 +10,9 @@ import (
 type Changes struct {
 	// Omissions has an entry, by row, for each row whose event omits values.
 	Omissions map[int]Omission
-	// SolePartition is true if the stream has one partition. The rows before the batch then contain
-	// every earlier change of the source.
+	// SolePartition is true if the change stream has only one partition, which therefore receives
+	// every change of the source table in order. TRUNCATE events, and primary key changes that omit
+	// values, can be applied only in that case.
 	SolePartition bool
 }
 
@@ -103,8 +104,7 @@ func (m *Merger) keyChangeSource(row int, justDeleted priorRow) priorRow {
 	return priorRow{}
 }
 
-// precedes reports whether the superseding row of this undo entry comes immediately before the
-// given row.
+// precedes reports whether the entry is set and was caused by the row with sequence number row-1.
 func (d undoEntry) precedes(row uint64) bool { return d.cause > 0 && d.cause+1 == row }
 
 // justDeleted returns the row that the most recently indexed event deleted, if any. A segment can

@@ -59,7 +59,8 @@ const (
 // later row may succeed.
 var ErrMoved = errors.New("cannot checkpoint the primary key index: its state at the requested row is no longer available")
 
-// mark captures the state at a segment's first row that the undo log cannot reconstruct.
+// mark is a snapshot, taken at the first row of a segment, of the Index fields that the undo log
+// cannot roll back. It lets Save write a checkpoint for that row after more rows have been indexed.
 type mark struct {
 	row        uint64
 	highest    int64
@@ -78,7 +79,8 @@ func (x *Index) mark(row uint64) {
 	x.marks = append(x.marks, mark{row, x.values.highest, x.values.any, x.watermark.clone(), x.lastDelete})
 }
 
-// marked returns the state as of row, which must be a recent segment boundary or Next.
+// marked returns the snapshot of the index's fields as of row. It returns ErrMoved unless row is
+// x.Next() or a recent segment boundary since which no keys have been evicted.
 func (x *Index) marked(row uint64) (mark, error) {
 	if x.next == row {
 		return mark{row, x.values.highest, x.values.any, x.watermark.clone(), x.lastDelete}, nil
@@ -225,7 +227,8 @@ func (s *saver) rest(x *Index) error {
 	return s.err
 }
 
-// copyDeadState copies the dead bitmaps, undo log and bounds for a checkpoint at s.end.
+// copyDeadState copies, for a checkpoint of the rows before s.end, the bitmaps of invisible rows,
+// the undo log, and each block's minimum and maximum comparison value.
 func (s *saver) copyDeadState(x *Index) (blocks [][]byte, log []undoChunk, bounds []byte, known uint64, err error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

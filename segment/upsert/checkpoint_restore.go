@@ -22,7 +22,7 @@ type restorer struct {
 	wg     sync.WaitGroup
 	slots  chan []byte // pool of read buffers; its size limits the number of workers
 	mu     sync.Mutex  // guards the fields below
-	shards []*shard    // in hash order; nil until decoded
+	shards []*shard    // key map shards in hash order; an entry is nil until a worker has decoded it
 	err    error
 }
 

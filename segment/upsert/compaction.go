@@ -40,7 +40,9 @@ func Replaced(rule Rule, segs []segment.Segment, late []*roaring.Bitmap) ([]*roa
 			if needed.kind != noPrior && row == needed.row {
 				return
 			}
-			if at := x.keys.find(key); row < x.truncated || x.dead.has(row) && at.found && at.row() != row { // the latest tombstone of a key is kept
+			if at := x.keys.find(key); row < x.truncated || x.dead.has(row) && at.found && at.row() != row {
+				// The row was truncated or has a newer version. A tombstone that is the latest
+				// version of its key is invisible too, but is kept.
 				out[i].Add(doc)
 			}
 		})
@@ -130,7 +132,8 @@ func indexOf(rule Rule, segs []segment.Segment, late []*roaring.Bitmap) (*Index,
 	return x, nil
 }
 
-// each calls a function, with the index locked, for every row of a segment.
+// each calls f with the document ID, sequence number and primary key hash of every row of seg. It
+// holds x.mu during the calls.
 func (x *Index) each(seg segment.Segment, f func(doc uint32, row uint64, key hash)) error {
 	r, err := newReader(seg, &x.rule)
 	if err != nil {

@@ -16,11 +16,13 @@ import (
 type comparisonCache struct {
 	highest int64 // maximum comparison value of all rows
 	any     bool
-	blocks  []bounds // indexed by row/segment.BlockRows - base
-	base    uint64
-	latest  []int64 // latest[i] is the value of row first+i
-	first   uint64
-	swept   int // number of leading blocks whose expired keys were evicted
+	// blocks holds the minimum and maximum comparison value of each block of rows, at index
+	// row/segment.BlockRows - base.
+	blocks []bounds
+	base   uint64
+	latest []int64 // latest[i] is the value of row first+i
+	first  uint64
+	swept  int // number of leading blocks whose expired keys were evicted
 }
 
 // nullValue is the comparison value of NULL, which is lower than all others.
@@ -28,7 +30,7 @@ const nullValue = math.MinInt64
 
 type bounds struct {
 	lo, hi int64
-	rows   int // rows not yet evicted
+	rows   int // number of the block's rows whose keys have not been evicted by the TTL
 }
 
 // latestRows is the minimum number of recent values cached. It must cover a batch.
@@ -90,8 +92,9 @@ func (v *comparisonCache) below(row uint64, limit int64) bool {
 	return b == nil || b.hi < limit
 }
 
-// countExpired counts the unevicted rows in blocks entirely below limit. A block with a
-// future-dated row does not hold back later blocks.
+// countExpired counts the rows that TTL eviction has yet to process in blocks whose comparison
+// values are all below limit. It does not stop at the first unexpired block, so a row with a
+// timestamp far in the future does not delay the eviction of later blocks.
 func (v *comparisonCache) countExpired(limit int64) (rows int) {
 	for _, b := range v.blocks[min(v.swept, len(v.blocks)):] {
 		if b.hi < limit {
@@ -130,8 +133,9 @@ func (x *Index) compare(b *batch) error {
 		}
 		return nil
 	}
-	// Compute an upper bound for the TTL watermark during this batch. A block whose values are
-	// unexpired even at that bound needs no exact values for the TTL check.
+	// Keys expire relative to x.watermark, which may advance during this batch, but not past
+	// highest. If a block's minimum value is unexpired even at highest, the TTL check does not need
+	// to read the block's exact values.
 	highest := max(x.watermark.value, slices.Max(b.values))
 	for _, value := range x.watermark.pending {
 		highest = max(highest, value)
@@ -156,7 +160,9 @@ func (x *Index) compare(b *batch) error {
 		case known.lo < x.rule.before(highest, x.rule.ttl), x.rule.deletedTTL > 0 && x.dead.has(row),
 			!x.rule.First && b.values[i] < known.hi && b.values[i] >= known.lo:
 			open = append(open, valueRead{row, i})
-		default: // unexpired, and every value in the block gives the same outcome
+		default:
+			// No row of the block has expired, and the new row wins or loses against all of them
+			// alike, so the block's minimum can stand in for the exact value.
 			b.prevValues[i] = known.lo
 		}
 	}
@@ -176,8 +182,9 @@ func (x *Index) fetchValues(b *batch, open []valueRead) error {
 	return nil
 }
 
-// read serves the leading requests that fall in one segment and returns their count. A row removed
-// by compaction gets nullValue, because its successor has yet to be indexed.
+// read fetches comparison values into b.prevValues for the prefix of the requests in open that
+// falls in one segment, and returns the length of that prefix. A row that compaction removed gets
+// nullValue, the lowest value, because the row that superseded it has yet to be indexed.
 func (x *Index) read(b *batch, open []valueRead) (n int, err error) {
 	seg := x.find(open[0].row)
 	if seg == nil {

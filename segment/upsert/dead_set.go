@@ -17,7 +17,9 @@ var ErrSnapshotTooOld = errors.New("snapshot too old: its row visibility informa
 // records which row superseded each one, so a reader at an earlier position can reconstruct
 // visibility.
 type deadSet struct {
-	blocks []*deadBlock // indexed by row/segment.BlockRows - base; nil if no row is dead
+	// blocks holds the bitmap in blocks of rows. A row's bit is in
+	// blocks[row/segment.BlockRows-base], which is nil if that block has no invisible rows.
+	blocks []*deadBlock
 	base   uint64
 	log    []undoChunk // undo log, ordered by superseding row
 	n      int         // entries in log
@@ -30,7 +32,9 @@ type deadBlock struct {
 	// changed is the sequence number, plus 1, of the latest row that caused a row of this block to
 	// be marked dead.
 	changed uint64
-	late    *lateRows // rows that lost to a row of an earlier segment, or nil
+	// late marks the rows that were never visible because a row of the same key in an earlier
+	// segment took precedence. It is nil if there are none.
+	late *lateRows
 }
 
 // undoChunk is a run of undo log entries with the time of the last one.
@@ -67,8 +71,9 @@ func (d *deadSet) has(row uint64) bool {
 	return b != nil && b.bits[i/64]>>(i%64)&1 != 0
 }
 
-// kill marks row as superseded by cause. A row that was never visible is its own cause. If now is
-// zero, the undo log is discarded instead of extended.
+// kill marks row as invisible. cause is the sequence number of the row that superseded it, or row
+// itself if it was never visible. now is the timestamp for the undo log entry. If now is zero, the
+// undo log is discarded instead of extended.
 func (d *deadSet) kill(row, cause uint64, now time.Time) {
 	k := row / segment.BlockRows
 	if k < d.base {
@@ -90,7 +95,8 @@ func (d *deadSet) kill(row, cause uint64, now time.Time) {
 	}
 }
 
-// logKeyUpdate records that cause replaced a dead or expired row in the key map.
+// logKeyUpdate records in the undo log that a primary key now maps to the new row cause instead of
+// to row. It does not change visibility, and is used if row was already invisible or expired.
 func (d *deadSet) logKeyUpdate(row, cause uint64, now time.Time) {
 	d.note(undoEntry{cause, row | keyOnlyFlag}, now)
 }

@@ -49,7 +49,8 @@ func (h *hasher) reset(n int) {
 
 func (h *hasher) at(i int) hash { return hash{h.a[i], uint16(mix(h.b[i]) >> 48)} }
 
-// add mixes two independent hashes of a value into row i. For numbers, a is the value itself.
+// add mixes one key column's value into the primary key hash of row i. a and b are two independent
+// hashes of the value. For numbers, a is the value itself.
 func (h *hasher) add(i int, a, b uint64) {
 	h.a[i] = mix(h.a[i]*golden + a)
 	h.b[i] = h.b[i]*silver + b

@@ -15,9 +15,9 @@ type keyMap struct {
 	depth      uint
 	n          int
 	splitSlots int // slot count at which a shard splits
-	// base is the first sequence number of the partition's bucket. Shards store row numbers
-	// relative to base, because a 48-bit slot field cannot hold the high bits that identify the
-	// bucket.
+	// base is subtracted from sequence numbers so that they fit in the 48 bits of a hash table
+	// slot. In a table with several buckets, the high bits of a sequence number identify the
+	// bucket, and base is the first sequence number of this partition's bucket.
 	base uint64
 	// touched receives the sum of the values that prefetch loads, so that the compiler cannot
 	// eliminate the loads.

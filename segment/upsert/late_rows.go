@@ -39,9 +39,10 @@ func (d *deadSet) markLate(row, winner uint64) {
 	b.late.lowestWinner = min(b.late.lowestWinner, winner)
 }
 
-// Late returns, in ascending order, up to limit rows that lost on arrival to a row with a sequence
-// number below first. Winners are tracked only per block, so the result can also contain rows that
-// lost to later winners.
+// Late returns, in ascending order, up to limit late rows whose winner has a sequence number below
+// first. A late row was never visible because an existing row of its key, the winner, took
+// precedence. Only the oldest winner of each block is recorded, so the result can also contain rows
+// with later winners.
 func (x *Index) Late(first uint64, limit int) (rows []uint64) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -42,11 +42,12 @@ type erasureFilter struct {
 // priorRow locates the previous version of an incoming row, in the same batch or in a segment.
 type priorRow struct {
 	kind priorKind
-	row  uint64 // sequence number, or index in the batch
-	old  int    // index among the fetched rows
-	late bool   // the incoming row is out of order
-	// omitted lists the columns that the incoming row inherits. If deletes is set, it inherits
-	// nothing else.
+	row  uint64 // the previous version's sequence number (inSegment) or batch index (inBatch)
+	old  int    // for inSegment, its index among the rows read from segments
+	late bool   // the incoming row is older than the previous version, whose values are kept
+	// omitted lists the columns that the incoming change event left out, which are copied from the
+	// previous version. deletes is true if the incoming row is a delete, whose other columns are
+	// not merged.
 	omitted []int
 	deletes bool
 }
@@ -148,7 +149,8 @@ func (b *priorRow) merged(col int, how schema.Strategy, old, fresh column.Value)
 	return segment.MergeValues(how, old, fresh)
 }
 
-// find locates each row's previous version and returns the sequence numbers to fetch.
+// find stores the location of each incoming row's previous version in m.before. It returns the
+// sequence numbers of the previous versions that must be read from segments.
 func (m *Merger) find(x *Index, rows *column.Batch) (old []uint64, err error) {
 	m.keys.reset(rows.N)
 	for _, c := range m.at.keys {
@@ -173,7 +175,8 @@ func (m *Merger) find(x *Index, rows *column.Batch) (old []uint64, err error) {
 	// latest maps each key to its current version within the batch.
 	latest, watermark := map[hash]int{}, x.watermark.clone()
 	m.before = m.before[:0]
-	// justDeleted is the row that the previous row deleted.
+	// justDeleted is the row version that the preceding event deleted, if any. A primary key change
+	// arrives as a delete and an insert, and the insert copies omitted values from this version.
 	justDeleted, truncated := x.justDeleted(), false
 	// Advance the local copy of the TTL watermark exactly as the index will. The index never sees
 	// rejected rows, so only admitted rows count.
@@ -273,7 +276,9 @@ func (m *Merger) deletes(rows *column.Batch, i int) bool {
 	return false
 }
 
-// prepareFetch sorts and deduplicates old, sets priorRow.old, and marks erased rows as void.
+// prepareFetch sorts and deduplicates old, the sequence numbers of the previous versions to read
+// from segments, and stores each version's position in priorRow.old. It flags the versions that
+// match an erasure predicate in m.void, so that no row inherits their values.
 func (m *Merger) prepareFetch(x *Index, old []uint64) ([]uint64, error) {
 	slices.Sort(old)
 	old = slices.Compact(old)
@@ -295,7 +300,8 @@ func (m *Merger) prepareFetch(x *Index, old []uint64) ([]uint64, error) {
 	return old, nil
 }
 
-// read fetches a column of the previous versions. Purged rows read as NULL and are marked void.
+// read returns the values of column f for the rows with the sequence numbers in old. A row that has
+// been purged from its segment reads as NULL and is flagged in m.void, so that it is not merged.
 func (m *Merger) read(x *Index, old []uint64, f schema.Field) (*column.Vector, error) {
 	out := column.New(f.Type, len(old))
 	var part column.Vector

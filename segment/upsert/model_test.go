@@ -104,7 +104,9 @@ type partition struct {
 	live  *mutable.Segment
 	names int
 	late  roaring.Bitmap // rows recorded as having lost to a row of a deleted segment
-	lost  uint64         // compaction invalidated read positions before this one
+	// lost is the oldest sequence number at which the partition can still be read. Compaction has
+	// removed rows that an earlier reader would see.
+	lost uint64
 }
 
 func tableOf(rng *rand.Rand) *schema.Table {
@@ -275,8 +277,8 @@ func (p *partition) follow(x *Index) {
 	}
 }
 
-// lateIn returns the rows in p.late, renumbered relative to the first row of s, as IndexRowsExcept
-// expects.
+// lateIn returns p.late, the rows that must stay invisible because they lost to a row that has
+// since been deleted, as offsets from the first row of s. IndexRowsExcept expects this form.
 func (p *partition) lateIn(s segment.Segment) *roaring.Bitmap {
 	return roaring.AddOffset64(&p.late, -int64(s.Metadata().FirstSeq))
 }

@@ -44,7 +44,8 @@ func (m *Merger) findMultiComparison(x *Index, rows *column.Batch) ([]uint64, er
 		case b.late:
 			m.late, gone[i] = true, dead
 		case dead || gone[i]:
-			// A row inherits nothing if it is a delete or follows one.
+			// Do not merge with the previous version if either that version or the new row is a
+			// delete.
 			*b, values[i] = priorRow{}, own
 		}
 	}

@@ -12,9 +12,9 @@ import (
 // reader reads the key, comparison, delete and sequence columns of a segment.
 type reader struct {
 	seg              segment.Segment
-	keys             []segment.Column // nil for a missing column
+	keys             []segment.Column // primary key columns; an entry is nil if the segment lacks the column
 	compare, deleted segment.Column
-	seqs             segment.Column // nil if sequence numbers are consecutive
+	seqs             segment.Column // stored sequence numbers; nil if they count up from first
 	first, end       uint64         // rows [first, end)
 }
 
@@ -132,8 +132,9 @@ func (r *reader) column(c segment.Column, doc uint32, n int, b *batch) error {
 	return nil
 }
 
-// numbers returns up to n sequence numbers. It limits their range to latestRows so that the batch's
-// comparison values fit in the cache.
+// numbers returns the sequence numbers of up to n documents, starting at doc. Sequence numbers can
+// have gaps, so it stops before they span more than latestRows, the range for which comparisonCache
+// is guaranteed to hold values.
 func (r *reader) numbers(doc uint32, n int, b *batch) ([]uint64, error) {
 	out := b.seqs[:0]
 	if r.seqs == nil {

@@ -17,7 +17,8 @@ type Rule struct {
 	Compare uint32
 	// Deleted is the boolean tombstone column, or 0.
 	Deleted uint32
-	// Changes is true if the rows are change events, which Merger.MergeChanges completes.
+	// Changes is true if the rows are change data capture (CDC) events. Such events may omit
+	// unchanged values, which Merger.MergeChanges fills in.
 	Changes bool
 	// Truncates makes a deleted row whose key is NULL delete all rows before it.
 	Truncates bool
@@ -65,7 +66,8 @@ func RuleOf(t *schema.Table) *Rule {
 	typ, r.Compare = id(compare)
 	switch {
 	case r.First && r.ttl == 0:
-		r.Compare = 0 // deduplication needs the column only for the TTL
+		// Deduplication keeps each key's first row, so without a TTL the time column is not needed.
+		r.Compare = 0
 	case typ.Kind() == schema.KindFloat32 || typ.Kind() == schema.KindFloat64:
 		r.float = true
 	case typ.ID == schema.TypeTimestamp || typ.ID == schema.TypeTimestampTZ:
@@ -92,8 +94,9 @@ func (r *Rule) before(value int64, period float64) int64 {
 // expires reports whether the rule has a TTL.
 func (r *Rule) expires() bool { return r.ttl > 0 || r.deletedTTL > 0 }
 
-// oldest returns the lowest unexpired comparison value at watermark. An expired key is treated as
-// absent. gone is true for a tombstone.
+// oldest returns the TTL cutoff at the given watermark. A key whose comparison value is below the
+// cutoff has expired and is treated as absent. gone is true for a deleted key, to which deletedTTL
+// also applies.
 func (r *Rule) oldest(watermark int64, gone bool) int64 {
 	limit := r.before(watermark, r.ttl)
 	if gone && r.deletedTTL > 0 {

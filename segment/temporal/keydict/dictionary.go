@@ -20,7 +20,8 @@ type dictionary struct {
 	// imply, so that a probe rarely reads the value of another code.
 	slots offheap.Array[uint32]
 	width uint
-	// words holds each code's word or, if isText, the end offset of its string in text.
+	// words is indexed by dictionary code. It holds the 64-bit value itself or, if isText is true,
+	// the offset in text at which the string value ends.
 	words  offheap.Array[uint64]
 	text   offheap.Array[byte]
 	isText bool

@@ -9,7 +9,8 @@ import (
 // Encoder maps the rows of one segment to key IDs. It is not safe for concurrent use.
 type Encoder struct {
 	keys *Keys
-	// dicts maps each key column's dictionary IDs to codes.
+	// dicts[i] translates the segment's dictionary IDs for key column i to the table-wide codes
+	// that Keys assigns.
 	dicts [][]uint32
 }
 

@@ -102,7 +102,9 @@ func (k *Keys) Select(sets [][]uint32, limit int) []uint32 {
 	for l := range k.pairs {
 		most := math.MaxInt
 		if !slices.ContainsFunc(sets[l+2:], func(s []uint32) bool { return s != nil }) {
-			most = limit // no later column is filtered, so the count cannot shrink
+			// No later key column is filtered, so each matching prefix yields at least one key and
+			// the limit can already be applied.
+			most = limit
 		}
 		in = selectPairs(&k.pairs[l], in, codeSet{sets[l+1], k.cols[l+1].len()}, most)
 		if in.len() > most {
@@ -146,11 +148,13 @@ func (s codeSet) bitmap() column.Bitmap {
 	return b
 }
 
-// probeCost is the cost of a hash lookup of a pair, relative to scanning one.
+// probeCost is the cost of one hash table lookup in selectPairs, relative to checking one
+// dictionary entry in a sequential scan.
 const probeCost = 16
 
-// selectPairs returns the IDs of the pairs in the cross product of prefixes and codes. It may stop
-// once it has more than limit.
+// selectPairs extends a selection of composite key prefixes by one column. It returns the IDs of
+// the (prefix ID, column code) entries of pairs whose prefix is in prefixes and whose code is in
+// codes. It may stop once it has more than limit.
 func selectPairs(pairs *dictionary, prefixes, codes codeSet, limit int) codeSet {
 	out := []uint32{}
 	switch product := uint64(prefixes.len()) * uint64(codes.len()); {

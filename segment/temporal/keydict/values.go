@@ -20,7 +20,7 @@ func wordOf(v *column.Value) (w uint64, ok bool) {
 		switch {
 		case v.F != v.F:
 			return math.MaxUint64, true
-		case v.F == 0: // includes -0
+		case v.F == 0: // -0 and 0 are the same key, although their bits differ
 			return 0, true
 		}
 		return math.Float64bits(v.F), true

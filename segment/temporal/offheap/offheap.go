@@ -58,7 +58,7 @@ func (a *Allocator) MappedBytes() int64 { return a.mapped.Load() }
 type Allocation struct {
 	owner *Allocator
 	bytes int64
-	block vfs.Block // empty for heap memory
+	block vfs.Block // the off-heap mapping; zero if the array is on the Go heap
 }
 
 // Bytes returns the size of the allocation.

@@ -94,8 +94,8 @@ func (m *Model) At(commit uint64, key int, day int64) int {
 	return best
 }
 
-// last returns the deciding event of a FORWARD table. It searches backward for a day whose newest
-// event is not a Delete.
+// last returns the index of the event that determines a key's value on a day in a FORWARD table, or
+// -1. It searches backward for a day whose newest event is not a Delete.
 func (m *Model) last(commit uint64, key int, day int64) int {
 	for d := day; d >= 0; d-- {
 		best := -1

@@ -30,7 +30,9 @@ func (c *cluster) sealedRows() (n int64) {
 // produced. Each record ends up stored once.
 func TestQueriesDuringFaults(t *testing.T) {
 	testutil.SlowUnlessRace(t)
-	t.Parallel() // on the real clock, so that queries race with the server
+	// This test uses real time instead of virtual time, so that its queries overlap with the
+	// server's background work.
+	t.Parallel()
 	c := newCluster(t, 2, 100, "")
 	var produced atomic.Int64
 	stop := make(chan struct{})
@@ -117,7 +119,9 @@ func testRowsWhileEndIsAwaited(t *testing.T) {
 // Closing a server releases every segment reference.
 func TestNothingStaysRetained(t *testing.T) {
 	testutil.SlowUnlessRace(t)
-	t.Parallel() // on the real clock, so that queries race with the server
+	// This test uses real time instead of virtual time, so that its queries overlap with the
+	// server's background work.
+	t.Parallel()
 	c := newCluster(t, 1, 100, "")
 	c.deep.down.Store(true)
 	stop := make(chan struct{})

@@ -224,7 +224,7 @@ func (g grpcServer) Exchange(from grpc.ClientStreamingServer[pb.ExchangeChunk, p
 			break
 		}
 		if err = in.Put(exchange.Rows{Encoded: c.Batch}); err != nil {
-			in.End(nil) // the receiving stage already knows about this error
+			in.End(nil) // err came from the receiving query stage, so do not report it back
 		}
 	}
 	if err != nil && !errors.Is(err, exchange.ErrReceiverDone) {

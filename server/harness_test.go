@@ -287,7 +287,9 @@ func newController(t testing.TB, partitions int, options ...func(*cluster, *cont
 	}
 	c.deep = &flakyStore{Store: store}
 	cfg := controller.Config{ID: "Controller_test_1", HTTPListener: ls[0], GRPCListener: ls[1], RaftListener: ls[2],
-		Dial: memnet.Dial, AdminPassword: "x", Secret: testSecret, Logger: quiet(), WholeCommits: 8} // a low limit makes most history tests read compacted commits
+		// WholeCommits is low so that most tests of temporal history also read commits whose full
+		// records have left the cluster state.
+		Dial: memnet.Dial, AdminPassword: "x", Secret: testSecret, Logger: quiet(), WholeCommits: 8}
 	for _, set := range options {
 		set(c, &cfg)
 	}

@@ -34,7 +34,8 @@ func (s *Server) isMissing(t *clusterview.Table, seg *pb.Segment) bool {
 	case h != nil:
 		return h.Behind.Load() || h.Refilling.Load() || !h.Indexed(seg)
 	}
-	// The consumer is about to start, unless it failed or the server is draining.
+	// The consuming segment is not open yet. Count it as missing only if its consumer is about to
+	// start, which is not the case after a failure or while the server is draining.
 	return t.Def != nil && !s.env.Draining.Load() && !s.env.Tasks.Failed(seg.Name)
 }
 

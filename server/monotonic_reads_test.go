@@ -54,7 +54,9 @@ func testMonotonicReadsAfterKill(t *testing.T) {
 // TestCountsOnlyGrow queries continuously through seals, lost responses, restarts and kills.
 func TestCountsOnlyGrow(t *testing.T) {
 	testutil.SlowUnlessRace(t)
-	t.Parallel() // on the real clock, so that queries race with the server
+	// This test uses real time instead of virtual time, so that its queries overlap with the
+	// server's background work.
+	t.Parallel()
 	c := newCluster(t, 1, 100, "")
 	last := int64(0)
 	ask := func() {

@@ -144,7 +144,9 @@ func testStaleQueryOfMovedPartitionFails(t *testing.T) {
 
 // Repeatedly moving a consuming segment neither loses nor duplicates records.
 func TestConsumingSegmentMovesRepeatedly(t *testing.T) {
-	t.Parallel() // on the real clock, so that faults interrupt work in progress
+	// This test uses real time instead of virtual time, so that it interrupts the servers in the
+	// middle of their work.
+	t.Parallel()
 	a := newCluster(t, 1, 100, "")
 	b := a.second()
 	rows := 0

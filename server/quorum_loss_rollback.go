@@ -67,8 +67,8 @@ func (s *Server) rollBack(st *clusterview.State) error {
 // all replicas agree on.
 func (s *Server) rollBackWrites(t *clusterview.Table, seg *pb.Segment) error {
 	if t.Def == nil || instance.TableLocked(t) {
-		// The journal cannot be read now. Rebuilding the segment later ignores any rows past the
-		// segment's end.
+		// The journal cannot be read without the table's definition and encryption key. Leaving it
+		// is safe, because a later rebuild ignores any rows past the segment's end.
 		return nil
 	}
 	_, cfg, _, err := consume.SegmentConfig(t, seg)

@@ -66,7 +66,9 @@ func (s *Server) reconcile(st *clusterview.State) {
 	s.reportDiscarded()
 	for _, t := range st.Tables {
 		if t.Def == nil {
-			continue // invalid table definition: Health reports it, and the segments stay
+			// The table's definition is invalid, which Health reports. Leave its segments as they
+			// are.
+			continue
 		}
 		s.consumers.EnsureTable(t)
 		for _, seg := range t.Segments {
@@ -107,7 +109,7 @@ func (s *Server) ensureSegment(t *clusterview.Table, seg *pb.Segment) {
 		return
 	}
 	if h == nil && s.consumers.Consumer(seg.Name) != nil {
-		return // the exiting consumer still owns the journal
+		return // wait for the segment's old consumer to exit, because it still owns the journal
 	}
 	if work := s.sealed.NextStep(t, seg, h); work != nil {
 		s.env.StartSegmentTask(seg, work)

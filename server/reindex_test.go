@@ -60,7 +60,9 @@ const (
 // files do not change.
 func TestIndexesOfALiveTable(t *testing.T) {
 	testutil.SlowUnlessRace(t)
-	t.Parallel() // on the real clock, so that queries race with the server
+	// This test uses real time instead of virtual time, so that its queries overlap with the
+	// server's background work.
+	t.Parallel()
 	c := newCluster(t, 1, 200, "")
 	c.add(0, 0, 1000)
 	c.awaitDurable(5)

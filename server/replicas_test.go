@@ -138,7 +138,9 @@ func awaitSameFiles(t *testing.T, servers []*cluster) {
 // Replicas build identical files despite different batches, lost responses and restarts.
 func TestReplicasBuildIdenticalSegments(t *testing.T) {
 	testutil.SlowUnlessRace(t)
-	t.Parallel() // on the real clock, so that faults interrupt work in progress
+	// This test uses real time instead of virtual time, so that it interrupts the servers in the
+	// middle of their work.
+	t.Parallel()
 	r := newReplicas(t, 3, 2, 100, "")
 	r[0].stream.RandomizeBatches(50)
 	rng, rows := rand.New(rand.NewPCG(3, 3)), 0

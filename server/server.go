@@ -70,7 +70,7 @@ type Server struct {
 	peerSlots chan struct{} // limits concurrent copies to other servers
 	serving   servingReporter
 	dir       dirIdentity
-	deltas    heartbeatDeltas // owned by the heartbeat loop
+	deltas    heartbeatDeltas // delta-encodes heartbeats; owned by the heartbeat loop
 	// wiped is the number of the last wipe job (erasure of purged rows from disk) that this server
 	// has completed.
 	wiped atomic.Uint64

@@ -39,7 +39,9 @@ func testSealByRowsAndRestart(t *testing.T) {
 }
 
 func TestQueriesDuringSealsNeverMissOrDouble(t *testing.T) {
-	t.Parallel() // on the real clock, so that queries race with the server
+	// This test uses real time instead of virtual time, so that its queries overlap with the
+	// server's background work.
+	t.Parallel()
 	c := newCluster(t, 1, 100, "")
 	stop := make(chan struct{})
 	var wg sync.WaitGroup

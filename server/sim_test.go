@@ -154,7 +154,7 @@ func (s *simServer) disturb(rng *rand.Rand) {
 
 // simLog is a cluster log without Raft that applies each command immediately.
 type simLog struct {
-	api.Controller // nil: servers do not call the other methods
+	api.Controller // left nil; embedded to supply the interface methods that servers never call
 
 	mu      sync.Mutex
 	st      *state.State
@@ -317,7 +317,7 @@ func (l *simLine) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.Watc
 
 // memStore is a deep store in memory.
 type memStore struct {
-	objstore.Store // nil: the other methods are not called
+	objstore.Store // left nil; embedded to supply the interface methods that are never called
 	down           atomic.Bool
 	mu             sync.Mutex
 	m              map[string][]byte

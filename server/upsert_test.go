@@ -149,7 +149,9 @@ func startKeyed(t *testing.T, servers, rows int, how string) []*cluster {
 
 // TestEachKeyOnce checks that no query duplicates or misses a key during upserts and seals.
 func TestEachKeyOnce(t *testing.T) {
-	t.Parallel() // on the real clock, so that queries race with the server
+	// This test uses real time instead of virtual time, so that its queries overlap with the
+	// server's background work.
+	t.Parallel()
 	c := startKeyed(t, 1, 400, `"upsertConfig":{"mode":"FULL"}`)[0]
 	const users = 50
 	add := func(from int) {

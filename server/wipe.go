@@ -19,12 +19,12 @@ func (s *Server) wipe(st *clusterview.State) {
 		return
 	}
 	if !s.keys.PurgesApplied(st) {
-		return // a later pass continues after the indexes are rebuilt
+		return // retry on a later reconcile pass, once the primary-key indexes are rebuilt
 	}
 	s.sealed.SweepBefore(st, time.UnixMicro(job.CreatedMicros))
 	s.env.StartTask("wipe", func(context.Context) error {
 		if job.Number <= s.wiped.Load() {
-			return nil // the previous task has just completed the job
+			return nil // an earlier wipe task completed the job after the check above
 		}
 		if err := s.writes.Wipe(st); err != nil {
 			return instance.StepFailed(metrics.StepDelete, err)

@@ -17,7 +17,7 @@ import (
 //	| hash a | row + 1 | tag |
 type shard struct {
 	mem   []byte
-	slots int // home slots, excluding spareSlots
+	slots int // number of slots that hashes map to, excluding the overflow area (spareSlots)
 	n     int
 	depth uint      // length of the shared hash prefix, in bits
 	block vfs.Block // backs mem if it is off-heap
@@ -124,8 +124,9 @@ func (s *shard) countRetained(drop func(row uint64) bool) (n int) {
 	return n
 }
 
-// moveTo copies entries with hashes up to end, starting at slot from, to an empty shard. It skips
-// rows for which drop returns true. It returns the next slot and whether the entries fit.
+// moveTo copies entries into the empty shard to, starting at slot from and stopping at the first
+// hash greater than end. It skips rows for which drop returns true. next is the first slot of s
+// that was not processed, and ok is false if the target ran out of slots.
 func (s *shard) moveTo(to *shard, from int, end uint64, drop func(row uint64) bool) (next int, ok bool) {
 	free := 0
 	for ; from < s.slots+spareSlots; from++ {

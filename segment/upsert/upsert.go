@@ -52,16 +52,18 @@ type Index struct {
 	// rule has a TTL.
 	watermark watermark
 	rows      batch
-	masks     map[string]*cachedMask // cached visibility masks, by segment name
-	// marks holds the state at recent segment boundaries, where checkpoints can be taken. evictedAt
-	// is the sequence number of the last key eviction. Save cannot reconstruct an earlier state.
+	masks     map[string]*cachedMask // cached bitmaps of each segment's visible rows, by segment name
+	// marks records the index's state at recent segment boundaries, so that Save can write a
+	// checkpoint as of one of them. evictedAt is the sequence number at which keys were last
+	// evicted. Save cannot use a boundary before evictedAt, because the evicted keys are gone.
 	marks     []mark
 	evictedAt uint64
-	// truncated is the latest TRUNCATE marker since the index was created or restored.
+	// truncated is the sequence number of the latest row that represents a TRUNCATE event, or 0 if
+	// there was none since the index was created or restored.
 	truncated uint64
 	// lastDelete is the latest row that a change event deleted: see justDeleted.
 	lastDelete undoEntry
-	err        error // sticky error
+	err        error // set by an indexing failure or Close; later calls return it
 }
 
 // New returns an empty index for a partition that starts at sequence number first. find fetches
@@ -211,7 +213,7 @@ func (x *Index) apply(b *batch, now time.Time) error {
 		at := x.keys.find(h)
 		old, newer := uint64(0), true
 		there := at.found && at.row() >= x.begin
-		replaces := there // cleared below if the key has expired
+		replaces := there // set to false below if the key's TTL has expired
 		if there {
 			old = at.row()
 			if x.rule.Compare != 0 {
@@ -231,7 +233,8 @@ func (x *Index) apply(b *batch, now time.Time) error {
 		}
 		switch {
 		case replaces && !x.dead.has(old):
-			// Skipped if old is a tombstone, because tombstones are marked dead on arrival.
+			// Hide the key's previous row. This case excludes a previous row that is a tombstone,
+			// which was already marked dead when it was indexed.
 			x.dead.kill(old, row, now)
 			if deletes && x.rule.Changes {
 				x.lastDelete = undoEntry{cause: row, row: old}
@@ -246,7 +249,8 @@ func (x *Index) apply(b *batch, now time.Time) error {
 	return x.evictExpired()
 }
 
-// evictExpired removes expired keys once the expired rows reach a quarter of the key count.
+// evictExpired removes the primary keys whose TTL has passed. That takes a scan of all keys, so it
+// waits until the number of expired rows reaches a quarter of the number of keys.
 func (x *Index) evictExpired() error {
 	if x.rule.ttl == 0 {
 		return nil
@@ -281,7 +285,7 @@ type batch struct {
 	end        uint64 // one past the last sequence number
 	keys       hasher
 	values     []int64 // comparison value of each row
-	deleted    []bool  // empty without a delete column
+	deleted    []bool  // whether each row is a tombstone; empty if the table has no delete column
 	prevValues []int64 // comparison value of each row's previous version
 	vec        column.Vector
 

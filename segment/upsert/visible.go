@@ -14,7 +14,7 @@ type cachedMask struct {
 	rows uint32
 	end  uint64
 	docs *roaring.Bitmap
-	to   *segment.Masked // nil for a consuming segment
+	to   *segment.Masked // the segment restricted to docs; nil for a consuming segment
 }
 
 // Visible masks the rows of seg that are dead for a reader of the rows before end. end must not
@@ -60,11 +60,13 @@ func (x *Index) Visible(seg segment.Segment, end uint64) (segment.Segment, error
 	return m.to, nil
 }
 
-// SupersededCount is a result of CountSuperseded.
+// SupersededCount is the number of a segment's rows that the primary-key index hides, along with
+// the state that CountSuperseded needs to decide whether to recount.
 type SupersededCount struct {
 	Rows uint64
 
-	// The count is valid for as long as these values stay the same.
+	// The fields below record the state of the index and the segment when Rows was counted. Rows
+	// stays valid until that state changes.
 	index   *Index
 	docs    uint32
 	end     uint64
@@ -99,7 +101,7 @@ func (x *Index) CountSuperseded(seg segment.Segment, previous SupersededCount) (
 	case count.changed == 0:
 	case r.end-r.first == uint64(count.docs):
 		count.Rows = x.dead.count(r.first, r.end)
-	default: // a purge has left gaps in the row numbers
+	default: // a purge has removed rows, so count the segment's documents instead of sequence numbers
 		docs, err := x.visibleDocs(r, x.next, false)
 		if err != nil {
 			return SupersededCount{}, err
@@ -139,7 +141,7 @@ func (x *Index) visibleDocs(r *reader, end uint64, back bool) (*roaring.Bitmap, 
 			if err != nil {
 				return nil, err
 			}
-			if there { // a purged row has no document
+			if there { // false if a purge has removed the row from the segment
 				words[doc/64] |= 1 << (doc % 64)
 			}
 		}
@@ -150,7 +152,8 @@ func (x *Index) visibleDocs(r *reader, end uint64, back bool) (*roaring.Bitmap, 
 	return roaring.FromDense(words, false), nil
 }
 
-// gather sets the bits of visible rows in a segment with sequence gaps.
+// gather sets a bit in words for each visible document of r's segment. It reads each document's
+// sequence number, so it works for segments whose numbers are not consecutive.
 func (x *Index) gather(r *reader, words []uint64) error {
 	b := &x.rows
 	for doc, n := uint32(0), r.seg.NumDocs(); doc < n; {

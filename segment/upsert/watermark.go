@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// watermarkRows is the number of consecutive row numbers that form one window.
+// watermarkRows is the number of consecutive row numbers (a window) over which the TTL watermark
+// takes one median.
 const watermarkRows = 256
 
 // watermark is the comparison value that TTLs are measured from: the highest median of any complete
@@ -17,7 +18,7 @@ const watermarkRows = 256
 // the row at which a replica started to build its index.
 type watermark struct {
 	value   int64
-	window  uint64  // row / watermarkRows of the rows in pending
+	window  uint64  // number of the window being filled: row number / watermarkRows
 	pending []int64 // values of the current window
 }
 
@@ -29,7 +30,8 @@ func (w *watermark) add(row uint64, value int64) {
 	w.pending = append(w.pending, value)
 }
 
-// advance completes the current window if row, the next row, belongs to another one.
+// advance takes the number of the next row. If that row starts a new window of watermarkRows rows,
+// advance raises the watermark to the median comparison value of the finished window.
 func (w *watermark) advance(row uint64) {
 	if window := row / watermarkRows; window != w.window {
 		// Use the window's median only if at least half of its rows remain. After a purge, fewer

@@ -84,7 +84,7 @@ type file struct {
 	name string
 	size int64
 	live int  // number of live blocks; guarded by Store.mu
-	open bool // accepts appends; guarded by Store.mu
+	open bool // new blocks may still be appended to this file; guarded by Store.mu
 	// stale is true if the file contains bytes that belong to no live block. It is guarded by
 	// Store.mu.
 	stale   bool
@@ -194,7 +194,7 @@ func readHead(in vfs.File, at, size int64) (id string, b *block, ok bool) {
 
 // Put stores blocks, which are durable once it returns nil. It skips IDs that already exist.
 func (s *Store) Put(blocks ...Block) error {
-	var w *write // this call's first queued block
+	var w *write // the first block that this call queues; its done channel serves the whole call
 	s.mu.Lock()
 	for _, b := range blocks {
 		if s.byID[b.ID] != nil {

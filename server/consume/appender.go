@@ -27,10 +27,10 @@ type appender struct {
 	table  *schema.Table // the definition as of the segment's schema version
 	seg    *pb.Segment
 	live   *mutable.Segment
-	reader streams.Reader // opened by the owner; a failed append may close it
+	reader streams.Reader // stream reader, opened by the Consumer or replayer; a failed append may close it
 	dec    ingest.Decoder
 	merger *upsert.Merger     // merges upserts with the key's previous row; nil if rows are appended unchanged
-	keys   *pkindex.Partition // required if there is a merger
+	keys   *pkindex.Partition // the partition's primary-key index; must be set if merger is
 	// privateIndex, if set, is the primary-key index in which merger looks up previous rows,
 	// instead of the partition's current index.
 	privateIndex *upsert.Index

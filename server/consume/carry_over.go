@@ -20,8 +20,8 @@ type carryOver struct {
 // handoff is the state that a consumer inherits from the consumer of the partition's previous
 // segment.
 type handoff struct {
-	carried *carryOver // may be nil
-	cold    bool       // the partition is not yet near the end of the stream
+	carried *carryOver // rows consumed past the previous segment's end, or nil
+	cold    bool       // this replica has not yet caught up with the stream; see segstore.Handle.Cold
 	// refilling is true if the previous segment ended while this replica was still catching up on
 	// rows that it lacked (see refill.go).
 	refilling bool
@@ -43,7 +43,9 @@ func (c *Consumer) carryOver(end mutable.Position, next *pb.Segment) *carryOver 
 	case next.SchemaVersion != c.seg.SchemaVersion || next.Generation != c.seg.Generation:
 		return nil
 	case len(at.Errors) == mutable.MaxErrors && at.Rejected > end.Rejected:
-		return nil // the error list is truncated, and the next segment needs the rest
+		// Records past end were rejected, but this segment's error list is full and may lack them.
+		// The next segment must reread the records in order to list their errors.
+		return nil
 	}
 	marks, known := c.marksFrom(end)
 	if !known && at.Rows-end.Rows >= segment.BlockRows {
@@ -52,9 +54,10 @@ func (c *Consumer) carryOver(end mutable.Position, next *pb.Segment) *carryOver 
 	return &carryOver{view: view, end: end, marks: marks, note: c.note()}
 }
 
-// marksFrom returns the sequence marks (mappings from stream offsets to rows) for a segment that
-// starts at end. They are known only if this replica proposed that end. If another replica did,
-// there are usually too few rows after it to need any marks.
+// marksFrom returns the sequence marks (mappings from stream offsets to rows) for the next segment,
+// which starts at position end. They are known only if this replica proposed ending the current
+// segment there. If another replica did, this replica has usually read too few rows past end to
+// need any marks.
 func (a *appender) marksFrom(end mutable.Position) (marks []segment.SeqMark, known bool) {
 	for _, p := range a.proposals {
 		if string(p.end) == end.NextOffset {
@@ -82,9 +85,9 @@ func (l *carryOver) moveTo(live *mutable.Segment) error {
 	})
 }
 
-// markProposals computes the sequence marks of b, which is decoded but not yet published, once for
-// each proposed end offset. Marks depend on where a segment starts, and the next segment may start
-// at any of those offsets.
+// markProposals computes the offset-to-row mappings (sequence marks) that batch b would add to the
+// next segment, once for each end offset proposed for this segment. The mappings depend on where a
+// segment starts, and any of the proposals may be accepted. b must be decoded but not yet appended.
 func (a *appender) markProposals(b *ingest.RawBatch) {
 	for i := range a.proposals {
 		p := &a.proposals[i]
@@ -99,7 +102,7 @@ func (a *appender) markProposals(b *ingest.RawBatch) {
 // proposal is an end offset that this replica has proposed.
 type proposal struct {
 	end   ingest.Offset
-	first uint64 // sequence number of the next segment if it begins here
+	first uint64 // first row sequence number of the next segment if this proposal is accepted
 	// marks are the offset-to-row mappings that the next segment would have if it began here.
 	marks []segment.SeqMark
 }

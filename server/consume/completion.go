@@ -97,8 +97,8 @@ func (c *Consumer) abandon(end *pb.Segment, why error) {
 // rollOver starts the next segment and wakes the queries that wait for it.
 func (c *Consumer) rollOver(next *pb.Segment, carried *carryOver) {
 	c.startNext(next, carried)
-	// If rows that queries have seen are still missing, the next segment now blocks queries instead
-	// of this one.
+	// Make the ended segment queryable. If this replica still lacks rows that queries have already
+	// seen, the next segment has inherited the watermark and rejects queries until it catches up.
 	c.h.Behind.Store(false)
 	c.svc.segments.Notify()
 	c.env.RequestReconcile()

@@ -29,7 +29,7 @@ type completion struct {
 	lastProposal time.Time
 
 	goal      *pb.Segment // the ended segment, while the replica catches up to its end
-	goalNext  *pb.Segment // the successor of goal, if the controller's response named one
+	goalNext  *pb.Segment // the segment that follows goal, if the EndSegment response named one
 	goalSince time.Time
 }
 

@@ -16,8 +16,8 @@ import (
 // its last user, so it is never closed under a reader.
 type tableStream struct {
 	ingest.Source
-	users   int  // guarded by the runtime's mu
-	retired bool // guarded by the runtime's mu
+	users   int  // reference count; guarded by tableRuntime.mu
+	retired bool // the last user must close the connection; guarded by tableRuntime.mu
 }
 
 // open returns the table's shared stream, connecting on first use. The caller must release it.
@@ -139,9 +139,9 @@ func (rt *tableRuntime) startError(st *clusterview.State) (why string, since int
 // deregisterAttempts limits the attempts to deregister a stream consumer.
 const deregisterAttempts = 5
 
-// deregisterStream removes a billable consumer registration in the background after a table is
-// dropped or changes streams. Every server does this, because one with a stale view may have
-// registered again.
+// deregisterStream removes a table's consumer registration, which the stream's provider charges
+// for. It runs in the background after the table is dropped or changes streams. Every server does
+// this, because a server with a stale cluster view may have registered the consumer again.
 func (s *Service) deregisterStream(def *schema.Table) {
 	if s.cfg.LeaveStream == nil || def.Config.Stream == nil {
 		return
@@ -167,7 +167,8 @@ func (s *Service) tryDeregister(left *schema.StreamConfig) error {
 	var others []*schema.StreamConfig
 	for _, t := range st.Tables {
 		if t.Def == nil {
-			// This table's definition is unreadable, so it may still need the registration.
+			// Do not deregister the stream consumer. This table's definition is unreadable, so the
+			// table may be using the same consumer.
 			return nil
 		}
 		if t.Def.Config.Stream != nil {

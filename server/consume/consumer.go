@@ -42,10 +42,12 @@ type Consumer struct {
 
 	// The fields below are owned by the consumer's goroutine.
 	completion completion
-	src        *tableStream // nil until the first connection
+	src        *tableStream // the table's shared stream connection; nil until the consumer first connects
 	limiter    streams.RateLimiter
 	lateRows   boundaryCheck
-	refillTo   uint64 // target for recovering the rows that this replica lacks; see beginRefill
+	// refillTo is the sequence number after the last SQL write that was committed when the consumer
+	// started. A new replica is not ready until it gets there; see beginRefill.
+	refillTo uint64
 	// watermark is the position that the consumer must reach before the segment is queryable, so
 	// that queries never lose rows they have already seen. It is nil once the segment is queryable.
 	watermark         *watermark
@@ -67,7 +69,9 @@ type Consumer struct {
 	// buffered since.
 	fetchedAt time.Time
 
-	switchTimer streams.SwitchTimer // delays switching back to a stream that was consumed earlier
+	// switchTimer delays the switch when the source reports the ID of a previously consumed stream,
+	// which may be stale metadata; see streams.SwitchDelay.
+	switchTimer streams.SwitchTimer
 
 	forced    atomic.Bool // seal early to free memory
 	reconnect atomic.Bool // the stream may have been replaced, so reconnect
@@ -94,7 +98,7 @@ func (s *Service) StartConsumer(t *clusterview.Table, seg *pb.Segment) {
 		}
 	}
 	if s.hasJournal(seg) {
-		safego.Go(&s.env.WG, launch, launched) // restoring a journal is slow
+		safego.Go(&s.env.WG, launch, launched) // replaying a journal is slow, so do it in the background
 	} else {
 		launched(safego.Call(launch))
 	}

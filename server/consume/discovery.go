@@ -19,7 +19,7 @@ import (
 func missedPartitions(table *clusterview.Table, parts []ingest.Partition) (out []ingest.Partition) {
 	type topic struct {
 		stream string
-		place  uint32 // index among the table's streams; distinguishes streams without an identity
+		place  uint32 // index among the table's streams; distinguishes streams whose source reports no ID
 	}
 	of := func(stream string, id uint32) topic {
 		if table.Def == nil || len(streamOf(table.Def).Others) == 0 {
@@ -47,8 +47,8 @@ func missedPartitions(table *clusterview.Table, parts []ingest.Partition) (out [
 }
 
 // lastDiscovery returns the latest known time, in Unix ms, at which a stream's partitions were
-// listed. Unknown partitions are newer, so all their records are needed. It returns 0 if the stream
-// was never read.
+// listed, or 0 if the stream was never read. A partition that is not registered yet was created
+// after that time, so all of its records must be read.
 func (rt *tableRuntime) lastDiscovery(table *clusterview.Table, stream string) int64 {
 	var latest int64
 	for _, s := range table.Segments {

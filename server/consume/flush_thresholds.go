@@ -29,8 +29,9 @@ func (c *Consumer) flushDeadline() time.Time {
 	return time.UnixMicro(max(c.seg.CreatedMicros, c.firstRecordMicros)).Add(d)
 }
 
-// flushReason returns why the segment should end now, or "". Below maxThresholdMultiple, it returns "" while a
-// proposal is pending or was sent very recently.
+// flushReason returns why the segment should end now, or "". It returns "" while an EndSegment
+// request is pending or was sent very recently, unless the segment has grown to
+// maxThresholdMultiple times its row or size threshold.
 func (c *Consumer) flushReason() string {
 	if !c.completion.mayPropose(time.Now()) && !c.exceedsThreshold(maxThresholdMultiple) {
 		return ""
@@ -77,7 +78,9 @@ func flushBytes(cfg *schema.StreamConfig, partition uint32) int64 {
 	if schema.IsWritePartition(partition) {
 		partition = uint32(schema.BucketOfPartition(partition))
 	}
-	// Bit reversal spreads the first n partitions evenly for any n.
+	// Lower the threshold by up to half. Reversing the bits of the partition number gives
+	// partitions 0, 1, 2, 3, ... the reductions 0, 1/4, 1/8, 3/8, ..., which are well spread for
+	// any partition count.
 	return schema.DefaultFlushBytes - schema.DefaultFlushBytes*int64(bits.Reverse8(uint8(partition)))/512
 }
 

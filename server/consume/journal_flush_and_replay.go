@@ -19,11 +19,11 @@ import (
 // may modify the segment.
 type journalState struct {
 	file  *journal.Journal
-	first atomic.Int64 // copy of Consumer.first
+	first atomic.Int64 // copy of Consumer.firstRecordMicros for the goroutine that writes the journal
 
 	mu        sync.Mutex // guards blocks
 	blocks    map[int]*mutable.Block
-	hasBlocks atomic.Bool // blocks is not empty
+	hasBlocks atomic.Bool // len(blocks) > 0, readable without mu
 }
 
 // journalNote is the consumer state that the journal stores along with its position.
@@ -59,7 +59,7 @@ func (s *Service) openJournal(seg *pb.Segment, cfg mutable.Config) (*journal.Jou
 func (c *Consumer) restoreNote(res journal.Restored) {
 	var n journalNote
 	if json.Unmarshal([]byte(res.Note), &n) != nil {
-		return // no note, so nothing was restored
+		return // the journal has no saved consumer state
 	}
 	c.firstRecordMicros = n.First
 	c.reporter.restoreOffset(n.Offset)
@@ -68,7 +68,8 @@ func (c *Consumer) restoreNote(res journal.Restored) {
 
 // note returns the encoded journalNote.
 func (c *Consumer) note() string {
-	// Read the offset first: processBatch stores journal.first before it reports a batch's offset.
+	// Read the offset before the first record's timestamp (journal.first). processBatch writes them
+	// in the opposite order, so a note never has a batch's offset without the timestamp.
 	offset, _, _ := c.reporter.progress()
 	n := journalNote{First: c.journal.first.Load(), Offset: offset}
 	raw, err := json.Marshal(n)
@@ -100,7 +101,8 @@ func (c *Consumer) FlushJournal() error {
 	}
 	c.h.SaveFailed.Store(err != nil)
 	if wasSaved := c.h.Saved.Swap(err == nil); err == nil && !wasSaved && !c.env.Serves(c.seg) {
-		c.env.RequestReconcile() // a new replica can now report that it serves
+		// The rows are now on disk, so the reconcile loop can report this new replica as serving.
+		c.env.RequestReconcile()
 	}
 	return err
 }
@@ -128,7 +130,7 @@ func (c *Consumer) closeJournal() {
 	defer seg.Release()
 	view, ok := seg.(*mutable.View)
 	if !ok {
-		return // already built
+		return // the segment's file is already built, so its rows need no journal
 	}
 	end := func() error { return j.End(view, c.note()) }
 	if c.env.Ctx.Err() != nil {

@@ -101,7 +101,8 @@ func (c *Consumer) resolveResume(ctx context.Context, request *pb.PartitionResum
 		}
 		return l, nil
 	case "smallest":
-		// Restarting a truncated stream repeats offsets, so start a new offset generation.
+		// Reading a truncated stream from its start revisits offsets that earlier segments already
+		// cover, so the next segment must begin a new sequence of offsets (a generation).
 		l.newGeneration, l.stream = truncated, c.seg.Stream
 		return l, nil
 	}

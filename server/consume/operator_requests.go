@@ -43,7 +43,7 @@ func (c *Consumer) commitRequested() bool {
 // commitRequest records when a consumer of SQL writes first saw a request to seal its segment.
 type commitRequest struct {
 	at      time.Time
-	written ingest.Offset // the end of the committed rows at that time
+	written ingest.Offset // offset after the last committed row when the request was first seen
 }
 
 // hasRowsBeforeRequest reports whether the segment has all SQL writes that were committed before

@@ -66,7 +66,8 @@ func (a *appender) mergeRows() error {
 		return fmt.Errorf("%w: indexed up to row %d of %d", pkindex.ErrBehind, x.Next(), next)
 	}
 	if a.out.Runs != nil {
-		// Rows from a write block are encoded, and the merger needs flat vectors.
+		// Rows decoded from a block of committed writes are still in column.Encoded form. Expand
+		// them, because the upsert merger needs one plain value per row.
 		a.out.Rows.Cols = make([]*column.Vector, len(a.out.Runs))
 		for i := range a.out.Runs {
 			a.out.Rows.Cols[i] = a.out.Runs[i].Flatten(0, a.out.Rows.N)

@@ -143,7 +143,9 @@ func (c *Consumer) copyJournalFromPeer(ctx context.Context) bool {
 		return false
 	}
 	c.live.Seal()
-	if c.watermark != nil { // queries may have seen more than the copied rows
+	if c.watermark != nil {
+		// Pass the watermark on to the next consumer, because queries may have seen more rows than
+		// the copied journal has.
 		c.rt.watermarks.put(c.seg.Partition, c.watermark)
 		c.watermark = nil
 	}

@@ -49,8 +49,9 @@ func (s *Service) ConsumerRows() *column.Batch {
 	}
 	tables := s.env.View.State().Tables
 	for _, c := range s.All() {
-		// A consumer keeps the definition that it started with. The table may have been renamed since,
-		// as is every table that a transaction creates and writes to.
+		// Look up the table's current name, because c.table dates from the consumer's start.
+		// Besides explicit renames, every table that is created and written in one transaction gets
+		// renamed.
 		r, name := c.Describe(), c.table.Name
 		if t := tables[c.table.ID]; t != nil && t.Def != nil {
 			name = t.Def.Name

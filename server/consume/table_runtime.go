@@ -32,7 +32,7 @@ type tableRuntime struct {
 	retention      atomic.Int64
 	lastFetchError atomic.Int64 // time of the last failed fetch, in Unix ms
 	watermarks     watermarks
-	feed           *feed.Feed // idle unless the table has both a stream and SQL writes
+	feed           *feed.Feed // transactional stream ingestion; idle unless the table has both a stream and SQL writes
 	retentionAt    time.Time  // when the retention was fetched; owned by run
 	discoveredAt   time.Time  // when the partitions were listed; owned by run
 	// progress holds each consumer's last observed position, by segment name, to detect stalls.
@@ -44,7 +44,7 @@ type tableRuntime struct {
 	stopped bool // the table was dropped or the server is closing
 
 	healthMu      sync.Mutex // guards the fields below
-	healthRemoved bool       // stop has removed the health entry
+	healthRemoved bool       // the stop method has removed this table from the server's health status
 	lastError     string     // why the stream cannot be read, "" when it can
 	errorSince    int64      // when the errors began, in Unix µs
 }
@@ -95,7 +95,8 @@ func (rt *tableRuntime) run() {
 			rt.setHealth(err.Error())
 			pause = min(pause, wait.Next())
 		} else {
-			// Listing partitions can succeed while fetches fail.
+			// A successful partition listing does not prove that records can be fetched, so report
+			// the stream as healthy only if no fetch has failed recently.
 			if time.Since(time.UnixMilli(rt.lastFetchError.Load())) >= min(pause, errorWindow) {
 				rt.setHealth("ok")
 			}
@@ -212,8 +213,9 @@ func (rt *tableRuntime) probeLag(ctx context.Context, src ingest.Source) {
 	defer cancel()
 	offsets := rt.stalledOffsets()
 	if def := rt.Def(); len(offsets) > 0 && def.Source() != schema.SourceStream {
-		// This table's consumers read committed writes, so src is not the external stream. The
-		// feeder has closed its connection to that stream, so open a new one.
+		// This table ingests its stream through transactions (package feed), so src supplies
+		// committed writes and is not the external stream. The feeder has closed its connection to
+		// that stream, so open a new one.
 		stream, _, err := rt.OpenStream(ctx, def, nil)
 		if err != nil {
 			return

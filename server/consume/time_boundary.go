@@ -11,7 +11,7 @@ import (
 // boundaryCheck is a consumer's state for reporting rows that arrive at or before the time boundary of a
 // hybrid table. Queries read that range from the OFFLINE table, so they do not see such rows.
 type boundaryCheck struct {
-	offlineID     uint32 // 0 if the table is not hybrid
+	offlineID     uint32 // ID of the hybrid table's OFFLINE table; 0 if the table is not hybrid
 	tablesVersion uint64 // version of the cluster's tables when offlineID was looked up
 	logged        bool
 }

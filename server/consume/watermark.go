@@ -17,8 +17,8 @@ import (
 // COUNT(*) from dropping, the partition is unavailable on this replica until the consumer reaches
 // the watermark or the end of the stream.
 type watermark struct {
-	// seq is one past the last row that may have been seen. It is persisted ahead of the rows, so
-	// it can be too high.
+	// seq is the sequence number after the last row that queries may have seen. It is persisted
+	// before the rows become visible, so it can be too high.
 	seq uint64
 	// end is the stream's end offset when the consumer reconnected, or "" if unknown. Queries
 	// cannot have seen records past it, so reaching it also satisfies the watermark.
@@ -58,8 +58,8 @@ func (c *Consumer) initWatermark(rows journal.Restored) {
 	c.watermark = c.rt.watermarks.take(c.seg.Partition)
 	shown := uint64(rows.Shown)
 	if shown == 0 {
-		// The journal has no watermark. Use the count in the cluster state, which a server reported
-		// before it was lost.
+		// The journal does not record how many rows queries have seen. Use the count in the cluster
+		// state, which an earlier replica reported before it was lost.
 		shown = c.seg.ShownRows
 	}
 	c.raiseWatermark(c.seg.FirstSeq + shown)
@@ -86,8 +86,10 @@ func (c *Consumer) raiseWatermark(seq uint64) {
 	}
 }
 
-// boundWatermark caps the watermark at the current end of the stream. For sources that cannot count
-// records, the lag of each batch is used instead.
+// boundWatermark records the stream's current end offset in the watermark. Queries cannot have seen
+// later records, so the segment becomes queryable once the consumer gets there. If the source
+// cannot count the records between two offsets, checkWatermark detects the end from each batch's
+// lag instead.
 func (c *Consumer) boundWatermark(ctx context.Context) error {
 	if c.watermark == nil {
 		return nil
@@ -133,8 +135,9 @@ func (c *Consumer) clearWatermark() {
 	c.svc.segments.Notify()
 }
 
-// passWatermark hands the watermark to the partition's next segment, raised to cover any rows that
-// were visible past the agreed end.
+// passWatermark saves, for the consumer of the partition's next segment, the position up to which
+// queries may have seen rows (see watermark). That includes any rows that this replica had made
+// visible past the segment's agreed end.
 func (c *Consumer) passWatermark(ended *pb.Segment) {
 	seen, f := c.nextSeq(), c.watermark
 	if seen > ended.FirstSeq+ended.Rows && (f == nil || seen > f.seq) {
@@ -146,8 +149,9 @@ func (c *Consumer) passWatermark(ended *pb.Segment) {
 	c.watermark = nil
 }
 
-// seenRows returns an upper bound on the rows of this segment that queries have seen, including
-// those that the consumer has yet to reread. An unknown watermark is persisted separately.
+// seenRows returns an upper bound on how many rows of this segment queries have seen, including
+// rows that the consumer has yet to reread. If that number is unknown (see unknownWatermark), it
+// returns the current row count, and the journal records the unknown state separately.
 func (c *Consumer) seenRows() uint32 {
 	if w := c.watermark; w != nil && !w.unknown() {
 		return max(c.live.Rows(), uint32(w.seq-c.seg.FirstSeq))

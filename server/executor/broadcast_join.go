@@ -23,7 +23,7 @@ func buildJoinTables(ctx *fn.Context, leaf *plan.Leaf, sides [][]byte) error {
 	for i, raw := range sides {
 		j := &leaf.Joins[i]
 		if len(raw) == 0 {
-			continue // this build side arrives through an exchange
+			continue // the broker did not broadcast this build side; other servers send it
 		}
 		if err := ctx.Memory.Reserve(int64(len(raw))); err != nil {
 			return err

@@ -18,7 +18,8 @@ const (
 	watermarkWait = 3 * time.Second
 	// watermarkPoll is how often a waiting query checks for the end of the stream.
 	watermarkPoll = 200 * time.Millisecond
-	// streamDelay allows for the latency of the stream's response.
+	// streamDelay allows for the network latency of the stream. A query trusts an end-of-stream
+	// response only if it arrives at least this long after the query began.
 	streamDelay = 100 * time.Millisecond
 )
 
@@ -30,7 +31,9 @@ func (s *Service) acquireMonotonic(ctx context.Context, f *plan.Fragment) ([]seg
 	for {
 		grown := s.segments.NextChange()
 		var ended []bool
-		if end != nil { // check before acquiring, so that the segments include the final rows
+		if end != nil {
+			// Check for the end of the stream before acquiring the segments. In the other order,
+			// the last rows could arrive in between, and the query would miss them.
 			ended = s.partitionsAtEnd(f, began.Add(streamDelay))
 		}
 		segs, err := s.acquireWithSuccessors(ctx, f)
@@ -50,7 +53,9 @@ func (s *Service) acquireMonotonic(ctx context.Context, f *plan.Fragment) ([]seg
 			return nil, nil, &segstore.MissingError{Segments: f.Consuming, Reason: why}
 		}
 		if end == nil {
-			s.segments.RowWaiters.Add(1) // subscribe to new rows, then check again
+			// Appends send notifications only while a waiter is registered. Register, and then
+			// check again in case rows arrived in between.
+			s.segments.RowWaiters.Add(1)
 			defer s.segments.RowWaiters.Add(-1)
 			timer := time.NewTimer(watermarkWait)
 			defer timer.Stop()
@@ -62,7 +67,9 @@ func (s *Service) acquireMonotonic(ctx context.Context, f *plan.Fragment) ([]seg
 		case <-time.After(watermarkPoll):
 		case <-end:
 			if m := f.Seen[short]; schema.IsWritePartition(m.Partition) && s.consumers.ExpectsWrites(f.Leaf.Table.ID, m.Seq) {
-				end = time.After(watermarkWait) // a large commit takes a while to be read
+				// Extend the timeout. The committed rows are still expected, and the consumer can
+				// take longer than watermarkWait to read a large commit.
+				end = time.After(watermarkWait)
 				continue
 			}
 			return nil, nil, s.laggingError(f, f.Seen[short].Partition)
@@ -72,7 +79,8 @@ func (s *Service) acquireMonotonic(ctx context.Context, f *plan.Fragment) ([]seg
 	}
 }
 
-// partitionEnds returns the end sequence number of segs for each partition in marks.
+// partitionEnds returns, for each partition named in marks, the sequence number after that
+// partition's last row in segs.
 func partitionEnds(segs []segment.Segment, marks []plan.SnapshotMark) []stats.Shown {
 	out := make([]stats.Shown, len(marks))
 	at := make(map[uint32]int, len(marks))
@@ -106,7 +114,7 @@ func (s *Service) partitionsAtEnd(f *plan.Fragment, after time.Time) []bool {
 	out := make([]bool, len(f.Seen))
 	for i, m := range f.Seen {
 		if schema.IsWritePartition(m.Partition) {
-			continue // committed rows always arrive eventually
+			continue // unlike stream records, committed SQL writes always arrive, so keep waiting
 		}
 		out[i] = s.consumers.AtEnd(f.Leaf.Table.ID, m.Partition, after)
 	}

@@ -28,7 +28,7 @@ func TestAcquireBelowWatermark(t *testing.T) {
 		name     string
 		atEnd    bool
 		arriving int    // rows that arrive while the query checks for the end of the stream
-		want     uint64 // 0 for a MissingError
+		want     uint64 // rows that the query should see; 0 if it should fail with a MissingError
 	}{
 		{"rows arrive with the end of the stream", true, 20, 170},
 		{"stream has lost the rows", true, 0, 150},

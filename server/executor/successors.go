@@ -17,7 +17,9 @@ import (
 func (s *Service) acquireWithSuccessors(ctx context.Context, f *plan.Fragment) ([]segment.Segment, error) {
 	names, open := f.Segments, f.Consuming
 	if f.Version == 2 {
-		open = names // fragments of version 2 do not list consuming segments
+		// Version 2 of the fragment format does not list the consuming segments, so allow any
+		// segment to be consuming.
+		open = names
 	}
 	for {
 		segs, err := s.acquire(ctx, names, open)

@@ -57,7 +57,7 @@ func expiredInBucket(ctx context.Context, st *clusterview.State, t *clusterview.
 		if p.Hold != 0 {
 			_, hold := clusterstate.ParseTagOrHold(st.Objects[p.Hold])
 			if hold == nil {
-				continue // the hold was dropped
+				continue // the legal hold has been dropped, so it no longer retains rows
 			}
 			var err error
 			if err = restrictToHold(ctx, &k, t, hold, segs); err != nil {
@@ -77,8 +77,9 @@ func emptyBitmaps(n int) []*roaring.Bitmap {
 	return out
 }
 
-// retainedRange describes the rows that must be kept so that the bucket can be queried as of any
-// commit in [from, to].
+// retainedRange describes the rows that expiry must keep so that bucket b can be queried as of any
+// commit in [from, to]. If hasValid is true, only valid times from valid onward must stay
+// queryable.
 func retainedRange(b clusterview.Bucket, from, to uint64, hasValid bool, valid int64) temporal.RetainedRange {
 	k := temporal.RetainedRange{States: [][]temporal.Rows{rows(b.VisibleAt(from))}, Valid: temporal.Always}
 	k.Written = temporal.Rows{From: b.RowsAt(from), To: b.RowsAt(to)}
@@ -192,7 +193,7 @@ func Holds(st *clusterview.State, t *clusterview.Table) (ids []uint32) {
 	return ids
 }
 
-// dropLater removes from docs the rows whose sequence number is at least written.
+// dropLater keeps in docs only the documents of seg with a sequence number < written.
 func dropLater(seg segment.Segment, docs *roaring.Bitmap, written uint64) error {
 	if docs.IsEmpty() {
 		return nil

@@ -52,8 +52,8 @@ type RowVerifier struct {
 	Verified, Removed, Uncovered uint64
 
 	rows       digester
-	head       uint64                   // the last commit read
-	defs       map[uint32]*schema.Table // by schema version
+	head       uint64                   // number of the last commit that verify has read
+	defs       map[uint32]*schema.Table // cached table definitions, by schema version
 	incomplete []rowRange               // commits that lack rows
 }
 
@@ -103,8 +103,10 @@ func (v *RowVerifier) Verify(ctx context.Context, commits iter.Seq2[*pb.Commit, 
 	return nil
 }
 
-// VerifyBeforeRemoval checks the commits whose digests Digests is about to replace. Otherwise a
-// removal would record forged rows as authentic. end, segs and gone are as in Digests.
+// VerifyBeforeRemoval checks the stored rows against their commits' digests before rows are expired
+// or erased. The removal recomputes the digests of the affected commits from the stored rows, so
+// without this check it would record tampered rows as authentic. end, segs and gone are as in
+// Digests.
 func VerifyBeforeRemoval(ctx context.Context, t *pb.Table, commits iter.Seq2[*pb.Commit, error], end uint64, segs []segment.Segment, gone []*roaring.Bitmap) error {
 	if !slices.ContainsFunc(gone, func(docs *roaring.Bitmap) bool { return !docs.IsEmpty() }) {
 		return nil
@@ -127,7 +129,8 @@ func VerifyBeforeRemoval(ctx context.Context, t *pb.Table, commits iter.Seq2[*pb
 // verify checks the commits for which selects returns true, ignoring rows with sequence numbers at
 // or above end.
 func (v *RowVerifier) verify(ctx context.Context, commits iter.Seq2[*pb.Commit, error], end uint64, selects func(rowRange) (bool, error)) error {
-	// Only the latest removal is needed, because it has digests for all commits with missing rows.
+	// A removal is the record of rows that were expired or erased. Only the latest one is needed,
+	// because it has digests of the remaining rows of all commits that have lost rows.
 	var removal *pb.Removal
 	version := uint32(1)
 	for c, err := range commits {
@@ -171,8 +174,9 @@ func (v *RowVerifier) useSchema(version uint32) (err error) {
 	return err
 }
 
-// checkBlocks verifies the digests of the commit's blocks that still have all their rows.
-// checkRemainders handles the commits with missing rows.
+// checkBlocks compares each row block of a commit with its recorded digest, unless rows of the
+// block have been removed. It adds a commit with missing rows to v.incomplete, which
+// checkRemainders verifies later.
 func (v *RowVerifier) checkBlocks(r rowRange, end uint64) error {
 	if to := min(r.EndSeq, end); v.rows.count(r.FirstSeq, to) != to-r.FirstSeq {
 		v.incomplete = append(v.incomplete, r)
@@ -295,9 +299,10 @@ func (v *RowVerifier) checkRemainders(ctx context.Context, removal *pb.Removal, 
 	return nil
 }
 
-// countUncovered moves rows from Verified to Uncovered for a block that has lost rows and extends
-// past covered, the end of the range that the removal digested. The block's original digest no
-// longer applies, so no digest covers its rows past that point.
+// countUncovered corrects v.Verified and v.Uncovered for rows that no digest protects. A block's
+// original digest no longer applies once rows are removed from it, and the digests recorded by the
+// removal stop at sequence number covered. If such a block extends past covered, its later rows
+// cannot be verified.
 func (v *RowVerifier) countUncovered(r rowRange, covered uint64) {
 	from := r.FirstSeq
 	for _, b := range r.Blocks {
@@ -310,11 +315,13 @@ func (v *RowVerifier) countUncovered(r rowRange, covered uint64) {
 	}
 }
 
-// maxRemainders is the maximum number of digests of remaining rows that a removal records. If the
-// removal affects more commits, consecutive commits share a digest.
+// maxRemainders limits the digests stored when rows are expired or erased. Normally each affected
+// commit gets one digest of its remaining rows. Above the limit, consecutive commits share a
+// digest.
 const maxRemainders = 1024
 
-// groupRemainders combines the digests of single commits into the form that a removal records.
+// groupRemainders takes one digest of remaining rows per commit, and combines consecutive digests
+// into at most maxRemainders groups, as stored in a pb.Removal.
 func groupRemainders(commits []*pb.Remainder) (groups []*pb.Remainder) {
 	for part := range slices.Chunk(commits, max(1, (len(commits)+maxRemainders-1)/maxRemainders)) {
 		g := &pb.Remainder{First: part[0].First, Last: part[len(part)-1].Last}

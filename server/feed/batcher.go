@@ -15,8 +15,8 @@ import (
 type batcher struct {
 	f      *feeder
 	limits schema.StreamCommits
-	open   map[uint32]*microBatch // by batchKey
-	ready  []*microBatch          // closed, in commit order
+	open   map[uint32]*microBatch // micro-batches that still accept rows, keyed by batchKey
+	ready  []*microBatch          // micro-batches that accept no more rows, in commit order
 }
 
 // commitLimits returns the table's commit limits with their defaults.

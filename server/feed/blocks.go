@@ -32,7 +32,7 @@ type encodedBlock struct {
 	data      []byte
 	digest    []byte
 	rows      int
-	keyHashes []uint32 // see pb.WriteBlock
+	keyHashes []uint32 // distinct hashes of the rows' primary keys, or empty; see pb.WriteBlock.KeyHashes
 }
 
 func newFeedID() string {
@@ -67,7 +67,8 @@ func encodeRows(rows rowblock.Runs) ([]*encodedBlock, error) {
 	return append(first, rest...), err
 }
 
-// setRows copies n rows out of a decoder's buffers and divides them among the buckets of t.
+// setRows stores n decoded rows in p, split by the hash buckets of t. It copies or encodes the
+// rows, because they point into the decoder's buffers.
 func (p *feedPart) setRows(t *schema.Table, rows rowblock.Runs, n int) (err error) {
 	if p.n = n; n == 0 {
 		return nil
@@ -164,7 +165,8 @@ func (f *feeder) encodeParts(parts []*feedPart) ([]*encodedBlock, error) {
 	return slices.Concat(byBucket...), err
 }
 
-// coalesce returns one bucket's blocks of parts, merging consecutive unencoded rows.
+// coalesce returns, as encoded blocks, the rows in parts that belong to one hash bucket. Existing
+// blocks are reused, and the unencoded rows of consecutive parts are encoded together.
 func coalesce(t *schema.Table, parts []*feedPart, bucket schema.Bucket, hashKeys bool) (out []*encodedBlock, err error) {
 	var pending []rowblock.Runs
 	flush := func() error {

@@ -18,7 +18,7 @@ import (
 type changeEvents struct {
 	startsCommit bool       // the rows must not share a commit with earlier rows
 	truncates    bool       // a TRUNCATE precedes the rows; implies startsCommit
-	omissions    []omission // in row order
+	omissions    []omission // the rows whose events omit unchanged values, in row order
 }
 
 // omission describes a row whose event lacks the values that did not change.
@@ -28,7 +28,7 @@ type omission struct {
 	// keyChange is true if the event is the second half of a primary key change, which arrives as a
 	// delete of the old key followed by an insert.
 	keyChange bool
-	rejection segment.RowError // reported if the previous version is unknown
+	rejection segment.RowError // error to report if there is no earlier row to copy the omitted values from
 }
 
 func (f *feeder) capturesChanges() bool {
@@ -42,13 +42,15 @@ const maxTrackedKeys = 1 << 16
 // were replaced within the commit that created it, it would never be visible and would be missing
 // from the history.
 type versionTracker struct {
-	validFrom map[string]int64 // latest event of each key since the last forced commit
+	// validFrom maps each encoded primary key to the valid-time start of its latest event. It is
+	// cleared whenever add starts a new commit.
+	validFrom map[string]int64
 }
 
-// add records an event and reports whether it must start a new commit. A second event for a key can
-// share the commit if its valid time is later, because the earlier version then stays visible for
-// its own period. A delete of such a key always starts a new commit, because restoreOmitted looks
-// up the deleted row as of the previous commit.
+// add records a change event and reports whether the event must start a new commit. A second event
+// for the same primary key can share the commit if its valid time is later, because the earlier row
+// version then stays visible for its own period. If the second event is a delete, it always starts
+// a new commit, because restoreOmitted looks up the deleted row as of the previous commit.
 func (t *versionTracker) add(key string, validFrom int64, deletes bool) (startsCommit bool) {
 	previous, seen := t.validFrom[key]
 	startsCommit = seen && (deletes || validFrom <= previous) || len(t.validFrom) == maxTrackedKeys
@@ -59,8 +61,9 @@ func (t *versionTracker) add(key string, validFrom int64, deletes bool) (startsC
 	return startsCommit
 }
 
-// splitChanges divides the rows decoded from b.Records[first:] at commit boundaries. It leaves the
-// last piece in last, and returns the pieces before it.
+// splitChanges splits the rows decoded from b.Records[first:] wherever a change event must start a
+// new commit, as a TRUNCATE does. It stores the final group of rows in last, and returns the
+// earlier groups.
 func (r *partitionReader) splitChanges(last *feedPart, b *ingest.RawBatch, first int, rows *column.Batch) (leading []*feedPart) {
 	if rows.N == 0 {
 		return nil

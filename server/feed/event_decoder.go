@@ -56,7 +56,9 @@ func newEventRules(t *schema.Table) (*eventRules, error) {
 		case i == r.from || x.InKey(f.Name):
 			f.NotNull = true
 		case t.Config.ReadsChanges() && i == r.to:
-			f.Path, f.NotNull = noField, false // a version lasts until the next event
+			// Do not read the valid-time end from a change event. A row version stays valid until
+			// the next event for its key.
+			f.Path, f.NotNull = noField, false
 		case t.Config.ReadsChanges():
 			// NOT NULL can stay, because the transform pipeline does not enforce it for deletes or
 			// omitted values.
@@ -118,7 +120,8 @@ func (r *eventRules) allValid(rows []column.Encoded, n int) bool {
 		return false
 	}
 	for _, col := range r.needed {
-		if rows[col].IDs == nil && rows[col].Values.HasNulls() { // dictionary-encoded columns have no NULLs here
+		// Skip dictionary-encoded columns (IDs != nil), in which the decoder puts no NULLs.
+		if rows[col].IDs == nil && rows[col].Values.HasNulls() {
 			return false
 		}
 	}

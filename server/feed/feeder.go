@@ -92,8 +92,8 @@ type feeder struct {
 	parts    chan *feedPart
 	batches  chan *microBatch
 	listings chan map[uint32]ingest.Partition // carries the stream's partition list from discover to runReaders
-	stopped  chan *partitionReader            // tells gather that a reader has sent its last part
-	id       string                           // prefix of the session's block IDs
+	stopped  chan *partitionReader            // notifies the batching goroutine (gather) that a reader will send no more rows
+	id       string                           // prefix of the IDs of the row blocks that this ingestion session writes
 	resets   uint32                           // how often the table's offsets had been reset when the session started
 
 	blockCount     atomic.Uint64 // number of blocks created

@@ -26,7 +26,7 @@ import (
 // The lower instance ID wins a tie. Leases only avoid wasted work. They are not needed for
 // correctness, because the Raft log rejects duplicate commits.
 type leaseTable struct {
-	interval time.Duration // between status exchanges
+	interval time.Duration // how often the table's feeders send each other their status
 	// changed signals the reader set to reevaluate which partitions this server should read.
 	changed chan struct{}
 
@@ -136,7 +136,8 @@ func (l *leaseTable) contacts(holders []string) (out []string) {
 	return out
 }
 
-// feeders returns the live peers whose health is at least the given one. l.mu must be held.
+// feeders returns the statuses of the table's other feeders that are alive and whose
+// pb.FeederHealth is at least health. l.mu must be held.
 func (l *leaseTable) feeders(health pb.FeederHealth) (out []*pb.FeederStatus) {
 	for _, p := range l.peers {
 		if l.alive(p) && p.status.Health >= health {

@@ -29,19 +29,21 @@ const (
 // microBatch accumulates the records of one commit.
 type microBatch struct {
 	all      []*feedPart
-	parts    []*feedPart      // parts that are not staged yet
+	parts    []*feedPart      // decoded rows that have not been stored on the replicas (staged) yet
 	staged   []*pb.WriteBlock // blocks that were stored early to free memory
 	ranges   []*pb.FedRange
 	begun    time.Time
 	rows     int   // total row count, staged or not
-	bytes    int64 // memory used by the unstaged parts
+	bytes    int64 // memory used by the rows in parts
 	message  string
 	rejected writelog.RejectedRecords
 	// periodic is true if the micro-batch was closed because the commit interval elapsed. Only then
 	// may the leader delay the commit to combine it with other feeders' commits, because this
 	// feeder has nothing else to commit meanwhile.
 	periodic bool
-	stopped  []*partitionReader // stopped readers whose last rows are committed once this micro-batch is
+	// stopped lists the partition readers that have exited. Once this micro-batch commits, none of
+	// their rows remain uncommitted.
+	stopped []*partitionReader
 }
 
 func (c *microBatch) add(p *feedPart) {

@@ -48,11 +48,13 @@ func (f *feeder) restoreOmitted(c *microBatch, info *pb.CommitInfo) error {
 	return nil
 }
 
-// keysToRestore returns the keys whose stored versions a micro-batch may need. followsCommit is true
-// if its first row completes a key change that began in the previous commit.
+// keysToRestore returns the primary keys whose stored rows may be needed to fill in the values that
+// the change events of c omit. A primary key change arrives as a delete followed by an insert.
+// followsCommit is true if c starts with such an insert, so that the delete is in the previous
+// commit.
 func (f *feeder) keysToRestore(c *microBatch) (keys *column.Batch, followsCommit bool) {
 	var wanted feedPart
-	var previous version // last row of the previous part
+	var previous version // last row of the preceding non-empty element of c.parts
 	for _, p := range c.parts {
 		for _, o := range p.omissions {
 			source := version{p.rows, o.row}
@@ -79,7 +81,7 @@ func (f *feeder) keysToRestore(c *microBatch) (keys *column.Batch, followsCommit
 type restorer struct {
 	f       *feeder
 	current map[string]version // latest row version, by encoded primary key
-	deleted version            // the version that the previous row deleted
+	deleted version            // the row version that the previous change event deleted, if any
 }
 
 // restore replaces the rows of p with complete rows, and returns the events that it had to reject.

@@ -28,7 +28,7 @@ type partitionReader struct {
 	ctx         context.Context
 	stop        context.CancelFunc
 	part        ingest.Partition
-	at          *pb.FedPartition // position after the last part sent
+	at          *pb.FedPartition // stream position after the last records sent to the batcher
 	dec         *eventDecoder
 	marker      *markerDetector
 	limiter     streams.RateLimiter
@@ -45,8 +45,8 @@ type partitionReader struct {
 // feedPart holds the rows decoded from consecutive records of one partition.
 type feedPart struct {
 	from, to *pb.FedPartition
-	rows     *column.Batch // change events, which are divided among buckets only before the commit
-	buckets  []bucketRows  // all other rows, by bucket
+	rows     *column.Batch // the rows, if the records are change events; split by bucket just before the commit
+	buckets  []bucketRows  // the rows by hash bucket, if the records are not change events
 	n        int           // row count
 	records  int
 	rejected writelog.RejectedRecords
@@ -56,7 +56,8 @@ type feedPart struct {
 	arrival  int64 // timestamp of the newest record, µs
 	behind   bool
 	changeEvents
-	// The lag and the high watermark when the records were fetched.
+	// The reader's lag, in records and in milliseconds, and the stream partition's end offset, as
+	// of the fetch.
 	lag, lagMillis int64
 	high           string
 }
@@ -202,7 +203,7 @@ func (r *partitionReader) decode(b *ingest.RawBatch, from, to int, next ingest.O
 		mark = r.at.Mark
 	}
 	p.to = r.position(next, mark)
-	var leading []*feedPart // the parts that were split off the start of p
+	var leading []*feedPart // change events that must be committed before the rows in p; see splitChanges
 	work := func() error {
 		begun := time.Now()
 		rows, n, rejected := r.dec.decode(b.Records[from:to])
@@ -224,7 +225,9 @@ func (r *partitionReader) decode(b *ingest.RawBatch, from, to int, next ingest.O
 			err = p.setRows(r.f.table, rows, n)
 		}
 		r.f.env.Metrics.Steps.WithLabelValues(metrics.StepDecode).Observe(time.Since(begun).Seconds())
-		r.f.env.Meter.Add(r.f.table, &pb.UsageCounts{IngestSeconds: time.Since(begun).Seconds()}) // the consumer meters the rows when it appends them
+		// Record only the decoding time as usage. The rows are counted after the commit, when a
+		// consumer appends them to its segment.
+		r.f.env.Meter.Add(r.f.table, &pb.UsageCounts{IngestSeconds: time.Since(begun).Seconds()})
 		return err
 	}
 	if to > from {

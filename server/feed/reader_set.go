@@ -15,7 +15,7 @@ import (
 // readerSet runs a reader for each partition that this server has leased.
 type readerSet struct {
 	f       *feeder
-	listed  map[uint32]ingest.Partition // nil before the first listing
+	listed  map[uint32]ingest.Partition // the stream's partitions by ID; nil until they have been listed
 	readers map[uint32]*partitionReader
 	started time.Time // start time of the session
 	running sync.WaitGroup
@@ -48,8 +48,9 @@ func (f *feeder) runReaders() error {
 	}
 }
 
-// removeFinished releases the partitions whose readers have stopped and whose records are committed.
-// The lease of an ended partition is kept until the next listing, which detects a recreated stream.
+// removeFinished releases the leases of the stream partitions whose readers have stopped and whose
+// records are committed. If a reader stopped because its partition ended, the lease is kept until
+// the partitions have been listed again (relisted), which reveals whether the stream was recreated.
 func (s *readerSet) removeFinished(relisted bool) {
 	for id, r := range s.readers {
 		if r.flushed.Load() && (relisted || r.ctx.Err() != nil) {
@@ -60,7 +61,8 @@ func (s *readerSet) removeFinished(relisted bool) {
 	}
 }
 
-// reconcile acquires and releases leases, and returns when it should be called again.
+// reconcile acquires and releases this server's leases on stream partitions, and starts and stops
+// their readers. It returns the delay until the next call.
 func (s *readerSet) reconcile() (time.Duration, error) {
 	f, fd := s.f, s.f.feed
 	if f.obsolete() {

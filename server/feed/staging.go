@@ -87,8 +87,8 @@ func (f *feeder) missingCopies(b *pb.WriteBlock, failed map[string]bool) (out []
 	if seg == nil {
 		return nil
 	}
-	// Add one copy for each replica that the segment is leaving, because such a replica will drop
-	// its copy.
+	// Require one extra copy of the block for each server that the segment is moving away from
+	// (seg.Leaving), because that server will drop its copy.
 	need := min(clusterstate.BlockCopies, max(f.table.Config.Replication, 1)) + len(seg.Leaving) - len(b.Servers)
 	var unreachable []string
 	for _, id := range f.svc.localFirst(seg) {

@@ -22,7 +22,7 @@ type feedStatus struct {
 	rejected writelog.RejectedRecords
 	// lastError is why the stream cannot be read, or "". since is when the errors began.
 	lastError string
-	since     int64 // µs
+	since     int64 // Unix µs
 	// lost is when the stream stopped responding, or zero. tried is the time of the last recheck.
 	lost, tried time.Time
 	// The first and the last failed attempt to commit since the last successful one.
@@ -93,7 +93,8 @@ func (s *feedStatus) retain(fd *Feed, keep func(partition uint32) bool) {
 		}
 	}
 	if len(s.parts) == 0 {
-		// Reading no partitions is normal without leases, so do not report a startup error.
+		// This server holds no partition leases, which is normal. Clear the error, because
+		// startError would otherwise report it as a failure to start.
 		s.lastError = ""
 	}
 }

@@ -76,14 +76,16 @@ func (f *feeder) bucketVersions(bucket schema.Bucket, commit uint64, keys *colum
 	return found, err
 }
 
-// lastDeleted returns the version that the stream's last committed row deleted, if any. It reads
-// the table because the feeder may have restarted since that commit.
+// lastDeleted checks whether the last change event committed from the stream was a delete, and if
+// so returns the row version that it deleted. It queries the table because this ingestion session
+// may have started after that commit.
 func (f *feeder) lastDeleted(st *clusterview.State) (version, error) {
 	t := st.Tables[f.table.ID]
 	if len(fedPartitions(t)) == 0 {
 		return version{}, errSessionObsolete
 	}
-	// The stream has only one partition here; see needsTotalOrder.
+	// Only a primary key change leads here, and those are accepted only from a stream with one
+	// partition; see needsTotalOrder.
 	bucket := t.Bucket(schema.Bucket(fedPartitions(t)[0].LastRowBucket))
 	commit := t.LastCommit(st.Head())
 	for st.Commit(commit) != nil && !st.Commit(commit).Streamed {
@@ -110,7 +112,8 @@ func (f *feeder) lastDeleted(st *clusterview.State) (version, error) {
 	return versions[encodeKey(key, 0)], err
 }
 
-// selectAll returns a leaf that reads the columns of s from the stored events.
+// selectAll returns a scan plan that reads all columns of s from the temporal table's stored
+// events.
 func (f *feeder) selectAll(s *schema.Schema) *plan.Leaf {
 	leaf := &plan.Leaf{Table: f.table, Limit: -1}
 	for i, field := range s.Fields {

@@ -17,14 +17,16 @@ func TableLocked(t *clusterview.Table) bool {
 	return t.Disabled().GetCode() == clusterstate.TableLocked
 }
 
-// Polling costs time per table, so servers with thousands of tables poll less often. The cap keeps
-// an idle partition from being reported as unresponsive.
+// Each table is polled separately, so PollMultiplier grows by one for every tablesPerPollStep
+// tables. maxPollMultiplier caps it, because an idle stream partition that is polled too rarely
+// would be reported as unresponsive.
 const (
 	tablesPerPollStep = 2000
 	maxPollMultiplier = 5
 )
 
-// PollMultiplier returns the factor by which to stretch polling intervals.
+// PollMultiplier returns the factor by which to lengthen polling intervals. It grows with the
+// number of tables, to limit the total cost of polling.
 func PollMultiplier(st *clusterview.State) time.Duration {
 	return time.Duration(min(1+len(st.Tables)/tablesPerPollStep, maxPollMultiplier))
 }

@@ -184,8 +184,10 @@ func (e *Env) StartSegmentTask(seg *pb.Segment, f func(context.Context) error) {
 		if err == nil || StepOf(err) == metrics.StepDelete {
 			return err
 		}
-		// Wait until the view shows the move before reporting success. There is no backoff after a
-		// success, so a stale view would make the reconcile loop restart the task immediately.
+		// ErrFenced can mean that the segment was reassigned to other servers, which is not a
+		// failure. Wait until this server's cluster view shows the reassignment before reporting
+		// success. There is no backoff after a success, so a stale view would make the reconcile
+		// loop restart the task immediately.
 		moved := func(now *pb.Segment) bool { return now == nil || !e.Assigned(now) }
 		if errors.Is(err, api.ErrFenced) && e.Assigned(seg) && e.awaitSegment(ctx, seg, moved) {
 			e.Log.Info("segment moved to other servers during an operation", "segment", seg.Name, "step", StepOf(err))

@@ -20,8 +20,8 @@ const (
 type buildThrottle struct {
 	// shouldYield reports whether queries are running and the build is not urgent.
 	shouldYield func() bool
-	// urgent reports whether the build must run without pauses even when no query is running. A nil
-	// function counts as returning true.
+	// urgent reports whether the build must finish quickly, because memory is over budget or the
+	// server is draining. If it returns true or is nil, yield skips resource.YieldToQueries.
 	urgent func() bool
 
 	since  time.Time // start of the current unit of work

@@ -33,7 +33,7 @@ func (s *Service) RemoveFile(tableID uint32, name string) error {
 type deletionQueue struct {
 	mu   sync.Mutex
 	m    map[string]*pb.Segment
-	done uint64 // state index up to which all deletions are complete
+	done uint64 // Raft log index up to which the objects of all deleted segments have been removed
 }
 
 // applied returns the cluster state index to report as applied, given the index of the current
@@ -119,7 +119,7 @@ func (s *Service) DeleteObjects(st *clusterview.State) {
 // which can happen after a crash.
 func (s *Service) removeUnopenedFiles(seg *pb.Segment) {
 	if s.segments.Get(seg.Name) != nil || s.env.Tasks.Busy(seg.Name) {
-		return // dropping the handle removes the files
+		return // the segment is in use; its files are removed when its handle is dropped
 	}
 	if err := s.RemoveFile(seg.TableId, seg.Name); err != nil {
 		s.env.Log.Warn("could not remove file of deleted segment", "segment", seg.Name, "err", err)

@@ -47,7 +47,9 @@ func (s *Service) reencrypt(ctx context.Context, t *clusterview.Table, seg *pb.S
 	if old {
 		err = s.rewriteFile(path, seg)
 	}
-	if errors.Is(err, vfs.ErrLocked) && seg.Status == pb.SegmentStatus_SEGMENT_DURABLE { // the deep-store copy may use a newer encryption key
+	if errors.Is(err, vfs.ErrLocked) && seg.Status == pb.SegmentStatus_SEGMENT_DURABLE {
+		// The local file's encryption key is unavailable. Download the deep-store copy, which may
+		// use a newer key.
 		err = s.download(ctx, t, seg)
 	}
 	if err == nil && (old || derived) {

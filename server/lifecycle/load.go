@@ -44,10 +44,13 @@ func (s *Service) load(ctx context.Context, t *clusterview.Table, seg *pb.Segmen
 	file, err := s.openOrFetch(ctx, t, seg)
 	release()
 	streamed := t.Def.Source().HasStream() && seg.Partition != clusterstate.LoadPartition
-	// Two kinds of segments cannot be rebuilt. A file shared with another segment (FileOf) contains
-	// that segment's name, so a rebuild would produce different bytes. Serving a rebuilt copy of a
-	// task's staged output would let the controller replace intact segments with one that has no
-	// good copy in the deep store, so the task is retried instead.
+	// Two kinds of segments must not be rebuilt by re-ingesting their rows:
+	//
+	//   - A segment that shares another segment's file (FileOf). The file contains the other
+	//     segment's name, so a rebuild would produce different bytes.
+	//   - The not yet visible (staged) output of a background task. Serving a rebuilt copy would
+	//     let the controller replace intact segments with one that has no good copy in the deep
+	//     store, so the task is retried instead.
 	rebuildable := (streamed || schema.IsWritePartition(seg.Partition)) && seg.FileOf == "" && (!seg.Staged || seg.Rereads != "")
 	if rebuildable && isLost(err) {
 		s.env.Log.Warn("no intact copy of segment found locally, in the deep store or on peers; re-ingesting it from the stream", "segment", seg.Name, "err", err)

@@ -52,8 +52,9 @@ func (s *Service) reindex(ctx context.Context, t *clusterview.Table, seg *pb.Seg
 	return nil
 }
 
-// derive returns a file with the configured layout: the committed file, an existing derived file,
-// or a newly built one.
+// derive returns a file of the segment that has the encodings and indexes of the current table
+// config. It uses the committed file or an existing reindexed copy if either matches, and otherwise
+// builds a reindexed copy.
 func (s *Service) derive(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *segstore.Handle) (*immutable.Segment, error) {
 	src, ok := h.Acquire()
 	if !ok {

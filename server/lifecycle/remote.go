@@ -84,7 +84,7 @@ func (s *Service) OpenRemote(ctx context.Context, seg *pb.Segment) (*immutable.R
 		err = checkIdentity(m, seg)
 	}
 	if err != nil {
-		s.cache.Evict(object) // the correct object may be restored later
+		s.cache.Evict(object) // do not cache the mismatched data, because the object may be repaired later
 		return nil, err
 	}
 	return r, nil

@@ -43,12 +43,12 @@ type scrubber struct {
 	svc      *Service
 	interval time.Duration
 	rate     int64
-	seen     map[string]*copyState // keyed by location (file or object) and segment
+	seen     map[string]*copyState // earlier findings for each copy, by location (local file or deep store) and segment
 }
 
 // copyState records the scrubber's findings for one copy of a segment.
 type copyState struct {
-	version string    // version at the last verification, or ""
+	version string    // file modification time or object version at the last verification, or ""
 	read    time.Time // time of the last verification
 	damaged bool      // found damaged and not verified since
 }
@@ -308,9 +308,9 @@ func (s *Service) RepairObject(ctx context.Context, seg *pb.Segment) error {
 		return err
 	}
 	storage, err := s.put(ctx, key, seg, schema.Encryption{SSE: seg.Encryption, KMSKey: seg.KmsKey, Key: seg.EncryptedBy})
-	// If the segment was deleted during the upload, markDurable removes the object again. Skip that
-	// for a file shared with another segment (FileOf), which may still need it. Orphan collection
-	// handles such files.
+	// If the segment was deleted during the upload, call markDurable, which then deletes the
+	// uploaded object. Do not delete an object that belongs to another segment (FileOf), which may
+	// still need it. The task that deletes orphaned objects handles that case.
 	if err == nil && seg.FileOf == "" && s.env.View.State().Segment(seg.TableId, seg.Name) == nil {
 		_, err = s.markDurable(ctx, key, seg, storage)
 	}

@@ -146,6 +146,6 @@ func (s *Service) NextStep(t *clusterview.Table, seg *pb.Segment, h *segstore.Ha
 	return nil
 }
 
-// peerBuildWait is how long a replica that lacks an ended segment waits for another replica to
-// build it.
+// peerBuildWait is how long a replica that lacks the rows of a fully consumed segment waits for
+// another replica to build the segment's file.
 const peerBuildWait = 10 * time.Second

@@ -187,8 +187,9 @@ func (s *Service) skipsChecksum(t *clusterview.Table, seg *pb.Segment) bool {
 	return tier != nil && (tier.Remote || tier.StorageClass != "" && tier.StorageClass != objstore.Standard)
 }
 
-// ReportedLayout returns a remote segment's layout for heartbeats. Remote segments are not
-// reindexed, so an outdated layout is reported as clusterstate.LayoutKept, and reloads do not wait for it.
+// ReportedLayout returns the layout (encodings and indexes) to report in heartbeats for a segment
+// that is read from the deep store. Such segments are not reindexed, so an outdated layout is
+// reported as clusterstate.LayoutKept, which keeps a table reload from waiting for the segment.
 func (s *Service) ReportedLayout(info segstore.HandleInfo) string {
 	t := s.env.View.State().Tables[info.TableID]
 	if t == nil || t.Def == nil {

@@ -71,7 +71,7 @@ func (s *Service) shouldUpload(seg *pb.Segment) bool {
 	ids := seg.Replicas
 	at, n := slices.Index(ids, s.env.Instance.Id), max(len(ids), 1)
 	if at < 0 {
-		at = n // this server is not assigned, so its turn comes last
+		at = n // this server is not a replica, so it uploads only after every replica has had its turn
 	} else {
 		at = (at + int(crc32.ChecksumIEEE([]byte(seg.Name))%uint32(n))) % n
 	}

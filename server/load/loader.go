@@ -247,7 +247,7 @@ type parquetColumns struct {
 	// Progress reported so far for this unit.
 	reportedRows, reportedBytes int64
 	mu                          sync.Mutex   // serializes reportColumn
-	read                        map[int]bool // columns that have been reported
+	read                        map[int]bool // indexes of the columns already counted in the load's progress
 }
 
 func (p *parquetColumns) open(ctx context.Context) error {
@@ -312,7 +312,7 @@ func (l *loader) loadByRows(ctx context.Context, i int, u *unit) error {
 			return err
 		}
 	}
-	if l.opt.Name != "" { // a named segment is built even if empty
+	if l.opt.Name != "" { // the caller requested a segment by name, so build it even without rows
 		if err := t.begin(&t.writers[0]); err != nil {
 			return err
 		}

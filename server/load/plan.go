@@ -28,8 +28,8 @@ type rowGroupSlice struct {
 type unit struct {
 	name      string
 	rowGroups []rowGroupSlice
-	files     []int // indexes in the inputs
-	rows      int64 // 0 if unknown
+	files     []int // files to read row by row, as indexes into planner.inputs
+	rows      int64 // number of input rows; 0 if unknown
 	bytes     int64 // input size
 }
 
@@ -65,7 +65,7 @@ func RowsPerSegment(cfg *schema.TableConfig) (int, error) {
 	return 0, nil
 }
 
-// planner divides the inputs into units.
+// planner divides the input files of a load into work units, each of which one worker processes.
 type planner struct {
 	opt    *Options
 	inputs []file.Input
@@ -73,7 +73,7 @@ type planner struct {
 	rows   []int64 // row count of each Parquet input
 }
 
-// plan returns the units in the order of the inputs.
+// plan divides the input files into work units, which the returned planner lists in input order.
 func plan(ctx context.Context, opt *Options, inputs []file.Input) (*planner, error) {
 	p := &planner{opt: opt, inputs: inputs, rows: make([]int64, len(inputs))}
 	for i := 0; i < len(inputs); {

@@ -22,7 +22,7 @@ type readAhead struct {
 	// ready and free each have room for all batches, so sends never block.
 	ready, free chan *decodedBatch
 	current     *decodedBatch
-	filling     *decodedBatch // owned by the decoding goroutine
+	filling     *decodedBatch // the batch being decoded into; owned by the decoding goroutine
 	cancel      context.CancelFunc
 	decoder     sync.WaitGroup
 }

@@ -49,8 +49,8 @@ func (r *Rejected) Check(taken int64) error {
 	return fmt.Errorf("no row matches the table's schema: %w", r.First[0])
 }
 
-// retryByRows rebuilds a Parquet unit that has invalid rows. The columnar path cannot skip them,
-// because it builds each column independently.
+// retryByRows reloads a work unit's Parquet row groups row by row, so that invalid rows can be
+// skipped. The faster columnar path cannot skip rows, because it builds each column independently.
 func (l *loader) retryByRows(ctx context.Context, i int, u *unit) error {
 	l.mu.Lock()
 	l.names[i] = nil // loading row by row produces different segment names

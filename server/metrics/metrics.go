@@ -12,17 +12,17 @@ import (
 
 // Metrics holds the Prometheus collectors that a server's components share.
 type Metrics struct {
-	Records, Rows, Rejected, Retries *prometheus.CounterVec   // by table; Rejected also by partition
-	LateRows                         *prometheus.CounterVec   // by table
-	Steps                            *prometheus.HistogramVec // by step
-	StepErrors                       *prometheus.CounterVec   // by step
-	Freshness                        *prometheus.HistogramVec // by table
-	lagSeconds                       *prometheus.GaugeVec     // by table and partition
-	lag, lossHorizon, Memory         *prometheus.GaugeVec     // by table and partition
-	Sealed                           *prometheus.CounterVec   // by reason
-	Queries                          *prometheus.CounterVec   // by result
-	QueryTime                        prometheus.Observer      // the step histogram for queries
-	QueriesOK                        prometheus.Counter       // the query counter for successes
+	Records, Rows, Rejected, Retries *prometheus.CounterVec   // ingestion totals by table; Rejected also by partition
+	LateRows                         *prometheus.CounterVec   // rows at or before a hybrid table's time boundary, by table
+	Steps                            *prometheus.HistogramVec // duration of each processing step, such as StepBuild
+	StepErrors                       *prometheus.CounterVec   // failures of each processing step
+	Freshness                        *prometheus.HistogramVec // delay until a record is queryable, by table
+	lagSeconds                       *prometheus.GaugeVec     // consumer lag in seconds, by table and partition
+	lag, lossHorizon, Memory         *prometheus.GaugeVec     // per partition: unread records, seconds until they expire, memory use
+	Sealed                           *prometheus.CounterVec   // sealed segments, by the reason for sealing
+	Queries                          *prometheus.CounterVec   // executed query fragments, by outcome
+	QueryTime                        prometheus.Observer      // the series of Steps for StepQuery
+	QueriesOK                        prometheus.Counter       // the series of Queries for successful fragments
 	Quarantined                      prometheus.Counter
 	// The scrub counters are labeled by the location of the segment copy: local file or deep-store
 	// object.

@@ -69,7 +69,7 @@ type moveSettings struct {
 	Round  map[string]int64  `json:"round"`
 }
 
-// mover collects rows until a segment is full.
+// mover buffers rows of a REALTIME table until they fill a segment of the OFFLINE table.
 type mover struct {
 	w      *Work
 	how    *moveSettings

@@ -43,7 +43,7 @@ type typedPath struct{ path, typ string }
 type pathCount struct {
 	typedPath
 	rows      int64
-	firstSeen int64 // Unix µs
+	firstSeen int64 // time of the oldest segment that contains the path, in Unix µs
 }
 
 // pathCounts lists paths in order of their first appearance, so that a limit drops the same ones
@@ -145,7 +145,8 @@ func (c *Collector) countColumn(ctx context.Context, t *clusterview.Table, id ui
 			all = append(all, p)
 		}
 	}
-	// Sort frequent paths first, so that many rare keys in old segments cannot use up the limit.
+	// Only maxPerTable paths are kept. Add the most frequent first, so that many rare JSON paths in
+	// old segments cannot crowd them out.
 	slices.SortStableFunc(all, func(a, b pathCount) int { return cmp.Compare(b.rows, a.rows) })
 	var total pathCounts
 	for _, p := range all {
@@ -180,7 +181,8 @@ func (c *segmentCounts) catchUp(ctx context.Context, seg segment.Segment, id uin
 	if m == nil || !shred.Supports(m.Type) {
 		return nil
 	}
-	// The rare paths of a json column can only be found by parsing all of its text.
+	// Finding the infrequent paths of a json column requires parsing all of its values. That is too
+	// expensive for a large sealed segment, as is reading a column from the deep store.
 	costly := remote || m.Type == schema.JSON && !seg.Metadata().Consuming && seg.NumDocs() > maxParsedRows
 	for c.rows < seg.NumDocs() {
 		var paths []segment.JSONPath
@@ -188,14 +190,16 @@ func (c *segmentCounts) catchUp(ctx context.Context, seg segment.Segment, id uin
 		n := seg.NumDocs() - c.rows
 		switch dir, shredded := m.JSON.(*shred.Directory); {
 		case shredded && costly:
-			// Use only the counts in the path directory, which is already in memory.
+			// Count only the JSON paths that the column's metadata lists, which is already in
+			// memory.
 			c.pathCounts = pathCounts{}
 			for _, p := range dir.Paths {
 				paths = append(paths, p.JSONPath)
 			}
 		case costly:
-			// Leave the rows uncounted, so that they are counted if a rewrite later adds
-			// sub-columns under the same cache key.
+			// Parsing the column is too expensive. Do not advance c.rows, so that the paths are
+			// counted if the segment is later rewritten with JSON sub-columns, which keeps its
+			// cache key.
 			return nil
 		case shredded:
 			// Start over, because this file may have replaced a segment that was partly counted.

@@ -9,8 +9,9 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// RowsFile names the part of a probe response that holds a consuming replica's row count. Sealed
-// replicas and older releases omit it.
+// RowsFile is the name of a pseudo-file that a server sends when a peer checks (probes) whether it
+// has a segment. It holds the row count of a consuming segment. It is omitted for sealed segments
+// and by older releases.
 const RowsFile = "rows"
 
 // ReplicaLag is how far a healthy replica may be behind another.

@@ -27,7 +27,7 @@ type Pool struct {
 	options []grpc.DialOption
 
 	mu    sync.Mutex
-	conns map[string]*grpc.ClientConn // by address
+	conns map[string]*grpc.ClientConn // cached connections, by server address
 }
 
 // NewPool returns a pool that connects on demand with the given options.

@@ -29,8 +29,8 @@ const (
 
 // CheckpointInfo describes a partition's checkpoint file.
 type CheckpointInfo struct {
-	known   bool   // the file has been looked up
-	End     uint64 // the file covers the rows before this one; 0 if there is no file
+	known   bool   // the disk has been checked for a checkpoint file
+	End     uint64 // sequence number after the last row that the checkpoint covers; 0 if there is no file
 	pending bool   // the file has yet to be loaded
 	tried   uint64 // the End of the last checkpoint that was attempted
 	Resumed uint64 // end of the checkpoint that was loaded, or 0

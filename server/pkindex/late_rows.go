@@ -30,8 +30,8 @@ const (
 	// lateRowsPerCommit limits the rows that one commit marks as deleted, which bounds the size of
 	// the Raft log entry.
 	lateRowsPerCommit = 1 << 20
-	// lateRowsInterval is the minimum time between commits that record late rows. It matters while
-	// incoming rows keep being overridden by rows of a deleted segment.
+	// lateRowsInterval is the minimum time between commits that mark late rows as deleted. It
+	// limits the commit rate when new rows keep losing to same-key rows in a deleted segment.
 	lateRowsInterval = 5 * time.Second
 )
 
@@ -49,8 +49,9 @@ func (k *Partition) Apply(x *upsert.Index, seg segment.Segment, at time.Time) er
 	return x.IndexRowsExcept(seg, at, late)
 }
 
-// reconcileLateRows starts a task that marks rows as deleted if the row that took precedence over
-// them is in a deleted segment. A rebuilt index would otherwise make them visible.
+// reconcileLateRows starts a task that marks late rows as deleted in the cluster state. A late row
+// lost to an earlier row with the same primary key. Once the segment with that earlier row is
+// deleted, a rebuilt index would make the unmarked late row visible.
 func (k *Partition) reconcileLateRows(t *clusterview.Table) {
 	first := firstVisibleRow(t, k.id.partition)
 	if first == 0 || time.Now().UnixMicro() < k.lateRowsDue.Load() || len(k.Index().Late(first, 1)) == 0 {

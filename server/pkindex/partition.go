@@ -45,12 +45,15 @@ type Partition struct {
 	// begin is the sequence number of the partition's oldest row according to the cluster state. It
 	// is guarded by work.
 	begin  uint64
-	closed bool               // Set.retain has closed the index; guarded by work
-	seen   *clusterview.Table // table state at the last refreshParts; owned by the reconcile loop
+	closed bool // Set.retain has closed the index; guarded by work
+	// seen is the table's cluster state when the partition's segments were last listed, so that the
+	// listing is repeated only after a change. The reconcile loop owns it.
+	seen *clusterview.Table
 
-	mu    sync.Mutex // guards the fields below; acquired after work and the index's own lock
+	// mu guards the fields below. Lock order: Partition.work, the mutex of upsert.Index, mu.
+	mu    sync.Mutex
 	x     *upsert.Index
-	parts []keyPart // sorted by first row
+	parts []keyPart // the partition's local segments, sorted by first sequence number
 	file  CheckpointInfo
 }
 
@@ -128,7 +131,8 @@ func (k *Partition) find(row uint64) segment.Segment {
 	return nil
 }
 
-// upperPart returns the index of the last part that starts at or before row, or -1.
+// upperPart returns the position in parts of the last segment whose first sequence number is at
+// most row, or -1.
 func upperPart(parts []keyPart, row uint64) int {
 	i, _ := slices.BinarySearchFunc(parts, row, func(p keyPart, row uint64) int {
 		if p.first <= row {

@@ -40,8 +40,8 @@ func purgedEnd(t *clusterview.Table, m *segment.Metadata) uint64 {
 	return 0
 }
 
-// indexable reports whether the index may read a segment, which must be neither staged nor replaced
-// by a purge.
+// indexable reports whether the primary-key index may read a segment. It must skip segments that
+// are not visible yet (staged) and segments that a purge has replaced.
 func indexable(t *clusterview.Table, h *segstore.Handle, m *segment.Metadata) bool {
 	return t == nil || !t.Segment(h.Name).GetStaged() && !(h.HasFile() && ReplacedByPurge(t, m))
 }

@@ -151,7 +151,7 @@ func (s *Set) scheduleWork(st *clusterview.State, k *Partition, span keySpan, pu
 			return k.CatchUp(ctx, span.end)
 		}
 	case k.purged.Load() < purged:
-		if span.end < span.exist { // segments are still loading
+		if span.end < span.exist { // postpone the rebuild until all sealed segments are loaded
 			return
 		}
 		do = func(ctx context.Context) error { return k.rebuildAfterPurge(ctx, span.end, purged) }
@@ -172,12 +172,13 @@ func (s *Set) scheduleWork(st *clusterview.State, k *Partition, span keySpan, pu
 	})
 }
 
-// keySpan is the range [first, end) of a partition's rows that are sealed locally. exist is the end
-// of the rows that are sealed on any server.
+// keySpan describes how much of a partition this server can index. Local sealed segments cover the
+// sequence numbers [first, end). exist is the sequence number after the last row of any sealed
+// segment in the cluster.
 type keySpan struct{ first, end, exist uint64 }
 
-// spans returns the contiguous prefix of locally sealed rows for each partition that has a segment
-// assigned here.
+// spans returns, for each partition of t with a segment assigned to this server, the range of rows
+// that local sealed segments cover without a gap, starting at the partition's first row.
 func (s *Set) spans(t *clusterview.Table) map[uint32]keySpan {
 	all, here := map[uint32]keySpan{}, map[uint32]bool{}
 	for _, seg := range t.Sorted() {

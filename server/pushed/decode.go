@@ -119,7 +119,7 @@ type batcher struct {
 	accept  func(*column.Batch, []*column.Vector, []int32) error
 	reject  func(int32, string)
 	arrival int64            // the timestamp of all records, in µs since 1970
-	types   *ingest.FileInfo // set for Arrow
+	types   *ingest.FileInfo // original column types of an Arrow stream; nil for other formats
 
 	records []ingest.Record
 	lines   []int32

@@ -27,7 +27,9 @@ type decoderSpec struct {
 type rowDecoder struct {
 	ingest.Decoder
 	decoderSpec
-	probes []int // for each entry of probed, the index of its probe column, or -1
+	// probes holds, for each column in decoderSpec.probed, the index of the extra column that flags
+	// its explicit nulls, or -1.
+	probes []int
 }
 
 // maxPooledBody is the largest request whose decoder, with its buffers, is reused.

@@ -31,7 +31,7 @@ type EncryptedFile struct {
 
 	mu     sync.Mutex // guards the fields below
 	source *immutable.Segment
-	cached *immutable.Remote // reads the file in the field above through the block cache
+	cached *immutable.Remote // reads source through the block cache
 }
 
 // ViaBlockCache returns a reader of file that goes through the block cache, or nil if the file is

@@ -41,7 +41,8 @@ type Handle struct {
 	// Cold is true until the replica has warmed up or caught up. It can be queried, but is not yet
 	// reported as serving.
 	Cold atomic.Bool
-	// Refilling is true while a new replica of a write partition lacks committed rows.
+	// Refilling is true while a new replica of a segment of SQL writes is still fetching the rows
+	// that were committed before it started.
 	Refilling atomic.Bool
 	// Saved and SaveFailed report the outcome of the latest journal write. Both are false until a
 	// new replica's first write.
@@ -77,7 +78,7 @@ type Handle struct {
 	err     error
 	dropped bool
 	next    string  // name of the successor, or "" if unknown
-	masks   []*mask // cached delete masks
+	masks   []*mask // cached views of the segment that hide its deleted rows
 	// layoutChecked is the table definition against which the segment's encodings and indexes were
 	// last checked.
 	layoutChecked *schema.Table
@@ -276,10 +277,10 @@ func (h *Handle) ReportedState(state string) string {
 	return state
 }
 
-// SupersededRows returns how many of the segment's stored rows the primary-key index hides from
-// queries. Rows added since the last CountSuperseded provisionally count as superseded. The
-// difference from stored is thus the visible row count as of that call, and does not rise and fall
-// while a stream overwrites the same keys.
+// SupersededRows returns how many rows the primary-key index hides from queries, given the
+// segment's current row count, stored. Rows added since the last CountSuperseded provisionally
+// count as superseded. Subtracting the result from stored thus gives the visible row count as of
+// that call, which does not rise and fall while a stream overwrites the same keys.
 func (h *Handle) SupersededRows(stored uint64) uint64 {
 	visible := h.visibleRows.Load()
 	if h.Keys == nil || visible == nil {

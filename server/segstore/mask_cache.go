@@ -8,7 +8,7 @@ import (
 
 // mask is a cached view of a sealed segment without the rows deleted as of a log index.
 type mask struct {
-	file  segment.Segment // local or remote
+	file  segment.Segment // the unmasked segment: a local file or a deep-store object
 	index uint64          // log index of the last delete applied
 	seg   *segment.Masked
 }
@@ -27,7 +27,8 @@ func (h *Handle) CachedMask(file segment.Segment, index uint64) *segment.Masked 
 // maxMasks is the number of masks cached per segment: the current one and a few snapshots.
 const maxMasks = 4
 
-// CacheMask caches a delete mask, provided that file is the segment's current file or remote form.
+// CacheMask caches masked, which is file without the rows deleted as of the given Raft log index.
+// It does nothing if the handle no longer serves the segment from file.
 func (h *Handle) CacheMask(file segment.Segment, index uint64, masked *segment.Masked) {
 	m := &mask{file, index, masked}
 	h.mu.Lock()

@@ -20,7 +20,7 @@ import (
 type Stream struct {
 	mu             sync.Mutex
 	incarnation    int                   // incremented by Recreate; part of the stream's identity
-	parts          map[uint32]*partition // nil while the stream does not exist
+	parts          map[uint32]*partition // partitions by ID; nil while the stream is deleted
 	err            error                 // injected error
 	maxRandomBatch int                   // maximum random batch size; 0 for full batches
 	changed        chan struct{}

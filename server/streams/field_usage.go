@@ -19,7 +19,7 @@ const maxUnmatchedFields = 512
 // schema changes. It is safe for concurrent use.
 type FieldUsage struct {
 	mu        sync.Mutex
-	schema    *schema.Schema // nil until a record was decoded
+	schema    *schema.Schema // the schema that the statistics refer to; nil until a record is decoded
 	since     time.Time
 	rows      int64
 	filled    []bool // per column: some record had a value for it

@@ -18,7 +18,7 @@ import (
 // its partition (see consume.Service.AtEnd).
 type LagProbe struct {
 	mu       sync.Mutex
-	measured map[uint32]measuredLag // by partition; replaced, never modified
+	measured map[uint32]measuredLag // latest lag of each stream partition; the map is replaced, never modified
 }
 
 // measuredLag is the distance from a consumer's position to the end of its partition.

@@ -72,7 +72,8 @@ func (r *Reader) RowError(t *schema.Table, b *ingest.RawBatch, rejected ingest.R
 	}
 }
 
-// SwitchTimer delays the switch to another stream identity by SwitchDelay. The zero value is ready
+// SwitchTimer measures how long a source has been reporting a different stream ID, as happens when
+// a topic is recreated, so that ingestion switches only after SwitchDelay. The zero value is ready
 // to use.
 type SwitchTimer struct {
 	stream string

@@ -25,12 +25,12 @@ type changeRules struct {
 	deleted int   // the delete column, or -1
 	compare int   // the comparison column if it comes from the source row, else -1
 
-	time       int            // the time column if it can be set to the commit time, else -1
-	commitTime *decode.Filler // converts the commit time for the time column
+	time       int            // index of the time column if it can hold the source's commit time, else -1
+	commitTime *decode.Filler // converts the source database's commit time to the time column's type
 
 	temporal        bool
 	upsert, partial bool
-	merges          bool // omitted values are restored
+	merges          bool // column values that an event omits are copied from the stored row
 	truncates       bool // TRUNCATE empties the table
 	// ignoresDeletes is true if an upsert table has no column in which to record that a row was
 	// deleted.
@@ -88,7 +88,9 @@ const (
 	unknown                // it depends on both omitted and new values
 )
 
-// availability classifies v for an event that omits the given values of the record.
+// availability determines whether v can be computed for a change event that lacks the record fields
+// in omitted. If not, the result says whether v keeps its stored value (unchanged) or cannot be
+// determined (unknown).
 func (v *value) availability(omitted []*value) availability {
 	if slices.Contains(omitted, v) || v.own != nil && v.own.availability(omitted) == unchanged {
 		return unchanged
@@ -171,7 +173,9 @@ func (r *changeRules) unchangedColumns(p *pipeline, read []int) (columns []int, 
 		case a == available:
 		case a == unknown:
 			return nil, c.name + ": the column is computed from an unchanged value that is missing from the change event" + hint
-		case slices.Contains(r.key, col), !r.merges && !r.partial: // in a partial upsert, NULL keeps the value
+		case slices.Contains(r.key, col), !r.merges && !r.partial:
+			// The value is part of the primary key or cannot be restored from the stored row. A
+			// partial upsert needs no restoring, because it keeps the stored value for a NULL.
 			return nil, c.name + ": the event omits this unchanged value" + hint
 		default:
 			columns = append(columns, col)

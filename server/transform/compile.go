@@ -29,9 +29,9 @@ type rule struct {
 	// always evaluates the rule even if the record has a value with the output name.
 	always bool
 
-	// Set by typeRule.
+	// bound is the type-checked expression. typeRule sets it, along with types.
 	bound   plan.Expr
-	types   []schema.Type // parallel to expr.Names
+	types   []schema.Type // type of each input in expr.Names
 	typing  bool
 	emitted bool
 }
@@ -42,7 +42,7 @@ type rule struct {
 type compiler struct {
 	cfg      *schema.TableConfig
 	schema   *schema.Schema
-	opt      decode.Options // for intermediate values: no defaults or NOT NULL
+	opt      decode.Options // decoding options for intermediate values, which have no defaults or NOT NULL checks
 	streamed bool
 	p        *pipeline
 
@@ -152,7 +152,8 @@ func (c *compiler) add(r *rule, text string, renames map[string]string) *rule {
 			}
 			r.expr.Names[i].Name = c.schema.Fields[at].Name
 		}
-		// A rule that reads its own output name, as in x = lower(x), must always run.
+		// A record field with the rule's output name normally overrides the rule. It must not do so
+		// if the rule reads that field, as in x = lower(x).
 		r.always = r.always || r.expr.Names[i].Name == r.name
 	}
 	if c.rules = append(c.rules, r); r.name != "" {
@@ -193,7 +194,9 @@ func (c *compiler) typeRule(r *rule) {
 		if types[i] = c.typeOf(id.Name, r); types[i].ID != schema.TypeInvalid {
 			continue
 		}
-		if loose[i] = (schema.Field{}); r.expr.IsName() && to != nil { // a plain alias takes the target column's type
+		if loose[i] = (schema.Field{}); r.expr.IsName() && to != nil {
+			// The expression is just a field name, so decode that field with the output column's
+			// type and format.
 			types[i], loose[i] = to.Type, schema.Field{Format: to.Format}
 		}
 	}
@@ -382,7 +385,8 @@ func listAsJSON(e plan.Expr, to schema.Type) (plan.Expr, error) {
 	return &plan.Call{Fn: f, Args: []plan.Expr{e}, Typ: schema.JSON}, err
 }
 
-// computed schedules a step at the first unnest level where all its inputs are available.
+// computed adds step s to the earliest pipeline stage (see level) in which all of its inputs are
+// available. It returns the step's output, which has the name and type of f.
 func (c *compiler) computed(f schema.Field, s *step) *value {
 	s.to = &value{name: f.Name, typ: f.Type, inputs: s.inputs, own: s.own}
 	for _, in := range append(slices.Clone(s.inputs), cmp.Or(s.own, s.to)) {

@@ -14,7 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/security/privacy"
 )
 
-// ChangesFiles reports whether loading files into t requires a transform pipeline.
+// ChangesFiles reports whether rows loaded from files into t must pass through a transform
+// pipeline, instead of being stored as decoded.
 func ChangesFiles(t *schema.Table) bool {
 	return t.Config != nil && needsPipeline(t.Config, t.Schema, false)
 }
@@ -74,7 +75,7 @@ type fileReader struct {
 	file.Reader
 	p        *pipeline
 	path     string
-	rejected func(*file.Error) // as in file.Options
+	rejected func(*file.Error) // callback for invalid rows; see file.Options
 	out      ingest.Decoded
 	todo     []*column.Batch // stack of unprocessed parts of the last batch
 

@@ -16,7 +16,8 @@ import (
 //
 // An error in any row rejects the entire record, unless the filter drops that row.
 type pipeline struct {
-	// read and readOptions configure the input decoder.
+	// read lists the fields to decode from each input record, and readOptions configures that
+	// decoder.
 	read           *schema.Schema
 	readOptions    decode.Options
 	parts          []*recordPart
@@ -142,7 +143,8 @@ func (p *pipeline) repeatRows(times []uint32) {
 	p.origin, p.spare = p.spare, p.origin
 }
 
-// next resets and returns the inactive buffer.
+// next returns the buffer in v.copies that v.vec does not point to, emptied so that rows of v.vec
+// can be copied into it.
 func (v *value) next() *column.Vector {
 	to := &v.copies[0]
 	if v.vec == to {
@@ -207,7 +209,7 @@ func (p *pipeline) rejectFailedRows(filter *column.Vector) {
 
 func isTrue(v *column.Vector, i int) bool { return v != nil && v.Bools[i] && !v.Nulls.Get(i) }
 
-// kept is 1 for a row whose record is not rejected, else 0.
+// kept returns 0 if the record that produced the row was rejected, and 1 otherwise.
 func (p *pipeline) kept(row int) uint32 {
 	if len(p.reasons) > 0 && p.reasons[p.origin[row]] != "" {
 		return 0

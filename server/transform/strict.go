@@ -35,7 +35,8 @@ func strictColumns(cfg *schema.TableConfig, s *schema.Schema) map[string]bool {
 	return strict
 }
 
-// withInputs returns strict plus all values that the strict columns are computed from.
+// withInputs returns the column names in strict (see strictColumns), plus the names of all values
+// that those columns are computed from, directly or indirectly.
 func (c *compiler) withInputs(strict map[string]bool) map[string]bool {
 	out := maps.Clone(strict)
 	var addInputs func(name string)

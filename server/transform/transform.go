@@ -116,7 +116,9 @@ func NewValidatingDecoder(cfg *schema.TableConfig, s *schema.Schema, opt decode.
 	}
 	format, limit := opt.Format, opt.MaxRecordBytes
 	if format.CloudWatchLogs {
-		opt.Format, opt.MaxRecordBytes = schema.RecordFormat{}, 0 // the events are plain JSON
+		// payload.NewLogDecoder applies the format and the size limit. The inner decoder receives
+		// the individual log events as plain JSON.
+		opt.Format, opt.MaxRecordBytes = schema.RecordFormat{}, 0
 	}
 	d, err := newRecordDecoder(cfg, s, opt)
 	if err != nil {
@@ -147,7 +149,7 @@ func newRecordDecoder(cfg *schema.TableConfig, s *schema.Schema, opt decode.Opti
 type decoder struct {
 	p       *pipeline
 	records ingest.Decoder
-	runs    []column.Encoded // nil unless Options.Runs is set
+	runs    []column.Encoded // reusable buffer for Decoded.Runs; nil unless decode.Options.Runs is set
 }
 
 // Decode implements ingest.Decoder.

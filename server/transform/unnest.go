@@ -67,7 +67,9 @@ func (c *compiler) locate(f schema.Field, name string) *value {
 		return c.p.levels[0].add(withKeys(f, "$", name))
 	}
 	at, path, rest := 0, "$", name
-	for _, array := range x.Unnest { // the last matching array is the innermost
+	// Find the innermost unnested array that contains the field, which is the last one whose name
+	// is a prefix of the field's name.
+	for _, array := range x.Unnest {
 		if inside, ok := strings.CutPrefix(name, array+x.Delimiter); ok {
 			at, path, rest = c.levelOf(array), "v[*]", inside
 		}
@@ -99,8 +101,8 @@ func withKeys(f schema.Field, path string, keys ...string) schema.Field {
 	return f
 }
 
-// levelOf returns the level that unnests an array, creating it after the level that produces the
-// array.
+// levelOf returns the index of the pipeline stage (level) that unnests the named array. If there is
+// none yet, it adds one after the stage that produces the array.
 func (c *compiler) levelOf(name string) int {
 	if at := slices.IndexFunc(c.p.levels, func(l *level) bool { return l.name == name }); at > 0 {
 		return at
@@ -122,7 +124,8 @@ func (c *compiler) levelOf(name string) int {
 	return len(c.p.levels) - 1
 }
 
-// finishLevels creates the element decoders. An array multiplies rows even if no column reads it.
+// finishLevels creates a decoder for the elements of each unnested array. That includes arrays that
+// no column reads, because unnesting them still produces one row per element.
 func (c *compiler) finishLevels() {
 	if x := c.cfg.Ingestion.Complex; x != nil {
 		for _, name := range x.Unnest {

@@ -39,7 +39,8 @@ func newCommitTimes(st *clusterview.State, b clusterview.Bucket, now int64) *com
 	return c
 }
 
-// list returns the list of commits, or nil if the caller should search the state.
+// list returns all commits of the bucket, building the list once c.lookupsLeft calls have been
+// made. Until then it returns nil, and the caller must look up its commit in the cluster state.
 func (c *commitTimes) list() *commitList {
 	if l := c.all.Load(); l != nil || c.lookupsLeft.Add(-1) != 0 {
 		return l

@@ -111,7 +111,8 @@ func deletedInNeighbors(t *clusterview.Table, seg segment.Segment, index uint64)
 		if other.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
 			otherEnd = end
 		}
-		// A merged segment has dropped its deleted rows and no longer lists them.
+		// Find the visible segment that contains row next. Skip a segment from which a merge has
+		// removed rows (Purged > 0), because its delete bitmaps no longer list those rows.
 		if other.Staged || other.Purged > 0 || other.FirstSeq > next || otherEnd <= next {
 			continue
 		}
@@ -153,11 +154,14 @@ func maskUncached(seg segment.Segment, sets []*pb.DeadSet, own []plan.DeadRows) 
 	return segment.MaskDead(seg, docs, nil), nil
 }
 
-// maskCached hides the rows in sets. Masks of sealed segments are cached in the segment's handle.
+// maskCached returns seg with the rows in the given delete bitmaps hidden. For a sealed segment,
+// the result is cached in the segment's handle.
 func (s *deletedFilter) maskCached(seg segment.Segment, name string, sets []*pb.DeadSet) (segment.Segment, error) {
 	index := sets[len(sets)-1].Index
 	h, file := s.segments.Get(name), seg
-	if v, ok := seg.(*immutable.View); ok { // views are per query, so cache by the underlying segment
+	if v, ok := seg.(*immutable.View); ok {
+		// Each query has its own View of a remote segment, so use the shared immutable.Remote as
+		// the cache key.
 		file = v.Remote
 	}
 	over := func(m *segment.Masked) segment.Segment {

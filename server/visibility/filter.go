@@ -54,7 +54,8 @@ func NewFilters(env *instance.Env, set *segstore.Set, keys *pkindex.Set, tempora
 		// Upsert tables need no delete filter. Their delete bitmaps list only rows that never
 		// became current, which the primary-key index already hides.
 		upserts: chain{&supersededFilter{env, keys}, snapshotFilter{}},
-		// Temporal queries select rows by commit, so they need no snapshot filter.
+		// A query of a temporal table already names the commits that it reads, so it needs no
+		// snapshotFilter to hide newer rows.
 		events:   deleted,
 		temporal: &temporalFilter{env: env, cache: temporalCache},
 		none:     chain{},

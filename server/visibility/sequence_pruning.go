@@ -11,10 +11,10 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// sequencePruner drops the segments that a predicate on _seq excludes, so that a query for a
-// temporal table's latest events does not scan its whole history. The executor cannot prune them
-// itself: it also runs on views of segments, so it relies only on a segment's first sequence
-// number.
+// sequencePruner drops the segments that a predicate on the row sequence number (_seq) excludes, so
+// that a query for a temporal table's latest events does not scan its whole history. The executor
+// cannot prune them itself. Its inputs can be views derived from segments, so it assumes only a
+// lower bound on their sequence numbers.
 type sequencePruner struct{}
 
 func (sequencePruner) Apply(_ context.Context, in Scan) (Scan, error) {

@@ -90,7 +90,9 @@ func readPoints(t *clusterview.Table, f *plan.Fragment, segs []segment.Segment) 
 		open[m.Partition] = open[m.Partition] || slices.Contains(f.Consuming, m.Name)
 	}
 	for partition := range ends {
-		if !open[partition] { // the filter may have pruned the segments with the newest rows
+		if !open[partition] {
+			// Segment pruning may have excluded the partition's newest segments from the query, but
+			// their rows still supersede older ones.
 			ends[partition] = max(ends[partition], lastRow(t, partition))
 		}
 	}
@@ -103,7 +105,9 @@ func readPoints(t *clusterview.Table, f *plan.Fragment, segs []segment.Segment) 
 	for _, mark := range marks {
 		if open[mark.Partition] {
 			ends[mark.Partition] = min(ends[mark.Partition], mark.Seq)
-		} else { // the filter may have pruned the segments with the newest rows of the snapshot
+		} else {
+			// Use the snapshot's end instead of the end of segs, because segment pruning may have
+			// excluded the segments with the snapshot's newest rows.
 			ends[mark.Partition] = mark.Seq
 		}
 	}

@@ -116,8 +116,9 @@ func (s *temporalFilter) resolveTimes(in Scan) (*plan.Leaf, []segment.Segment, e
 	return out, r.visible(), nil
 }
 
-// releaseIndexes returns the indexes of r to the cache. A query that was routed before an ERASE may have
-// added the erased keys to an index that was created after it, so such an index is dropped.
+// releaseIndexes returns the key indexes that r used to the cache. It drops an index if r read
+// segments that were retired by the time of the bucket's last ERASE, as a query routed before the
+// ERASE can. Such a query may have added the erased keys to the index again.
 func (s *temporalFilter) releaseIndexes(r *temporalRead) {
 	st := s.env.View.State()
 	table := st.Tables[r.Leaf.Table.ID]
@@ -155,8 +156,9 @@ type bucketRead struct {
 	events, visible []segment.Segment
 }
 
-// newRead divides a scan by bucket. It also returns the leaf to run over the results of the buckets'
-// queries.
+// newRead prepares one temporal.Query for each hash bucket that has rows in the scan. It also
+// returns a non-temporal copy of the scan's leaf plan, to run over the row versions that those
+// queries produce.
 func (s *temporalFilter) newRead(in Scan, table *clusterview.Table) (*temporalRead, *plan.Leaf) {
 	r := &temporalRead{Scan: in, st: s.env.View.State(), cols: temporal.ColumnsOf(in.Leaf.Table)}
 	asked, out := in.Leaf.Temporal, *in.Leaf
@@ -194,7 +196,7 @@ func (r *temporalRead) eachBucket(f func(*bucketRead) error) error {
 	return r.RunTasks(r.Eval, len(r.buckets), work, func(i int) error { return f(r.buckets[i]) })
 }
 
-// visible returns the results of all buckets.
+// visible returns the segments of visible row versions that were computed for all hash buckets.
 func (r *temporalRead) visible() (out []segment.Segment) {
 	for _, b := range r.buckets {
 		out = append(out, b.visible...)
@@ -202,8 +204,9 @@ func (r *temporalRead) visible() (out []segment.Segment) {
 	return out
 }
 
-// restrictKeys limits each bucket's query to the keys that pass the filter of bound and, for DIFF, that
-// have changed. bound is the leaf from newRead.
+// restrictKeys limits each bucket's query to the primary keys that satisfy bound.Filter. For a DIFF
+// query, it also limits them to the keys that changed between the two commits. bound is the leaf
+// plan that newRead returned.
 func (r *temporalRead) restrictKeys(bound *plan.Leaf) error {
 	sys := r.Leaf.Temporal.System
 	diff := sys.Changes || sys.AsOf && sys.To > 0
@@ -249,8 +252,9 @@ func rowsIn(segs []segment.Segment) (n int) {
 	return n
 }
 
-// intersectKeys filters keys, and the corresponding parts, in place by the sorted list wanted. A
-// nil wanted keeps all.
+// intersectKeys removes, in place, the keys that are not in the sorted list wanted. parts, unless
+// nil, holds the valid-time spans of each key and is filtered along with keys. A nil wanted keeps
+// all keys.
 func intersectKeys(keys []uint32, parts [][]temporal.Span, wanted []uint32) ([]uint32, [][]temporal.Span) {
 	if wanted == nil {
 		return keys, parts
@@ -268,8 +272,9 @@ func intersectKeys(keys []uint32, parts [][]temporal.Span, wanted []uint32) ([]u
 	return keys[:n], parts[:min(n, len(parts))]
 }
 
-// bindColumns adds the pseudo-columns in cols to q, and returns cols with their column IDs. Without
-// pseudo-columns it returns the same slice, which the executor recognizes.
+// bindColumns makes q compute the temporal pseudo-columns among cols, and returns a copy of cols
+// that refers to them by column ID. If there are no pseudo-columns it returns cols itself, so that
+// the executor can recognize the slice as unchanged.
 func (r *temporalRead) bindColumns(q *temporal.Query, cols []plan.LeafCol) []plan.LeafCol {
 	out := cols
 	for i, c := range cols {
@@ -300,8 +305,8 @@ func validSpan(r plan.TimeSpan) temporal.Span {
 	return temporal.Span{From: r.From, To: r.To}
 }
 
-// expirableRows returns the stored rows that would be removed if the table's history horizon moved
-// to the leaf's times, for EXPIRE ... DRY RUN.
+// expirableRows implements EXPIRE ... DRY RUN. It returns the stored rows that would be removed if
+// the table stopped retaining history before the system time and valid time in leaf.Temporal.
 func (s *temporalFilter) expirableRows(ctx *fn.Context, leaf *plan.Leaf, t *clusterview.Table, segs []segment.Segment) (*plan.Leaf, []segment.Segment, error) {
 	st, asked := s.env.View.State(), leaf.Temporal
 	to := &pb.Horizon{Commit: uint64(asked.System.From), HasValid: asked.Valid != plan.Always, Valid: asked.Valid.From}
@@ -327,8 +332,8 @@ func (s *temporalFilter) expirableRows(ctx *fn.Context, leaf *plan.Leaf, t *clus
 	return &out, seen, nil
 }
 
-// setSystemTime sets the row ranges of q that are visible at the commits in r. base is the oldest
-// retained commit.
+// setSystemTime translates r, a single commit or a range of commits, into the rows of bucket b that
+// q may see. base is the oldest commit whose history is retained.
 func (s *temporalFilter) setSystemTime(q *temporal.Query, b clusterview.Bucket, r plan.TimeSpan, base uint64) {
 	if r.AsOf {
 		q.Seen = rowsOf(b.VisibleAt(uint64(r.From)))

@@ -34,7 +34,7 @@ type TemporalCache struct {
 	warned atomic.Int64
 
 	mu      sync.Mutex
-	indexes map[*temporalIndex]struct{} // each holds a reference to its Table
+	indexes map[*temporalIndex]struct{} // the cached indexes; each entry holds a reference to its temporal.Table
 }
 
 // temporalIndex is an entry of a TemporalCache.
@@ -106,7 +106,7 @@ func (c *TemporalCache) evict(x *temporalIndex) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if _, ok := c.indexes[x]; ok {
-		x.item = c.newItem(x) // an evicted item cannot be inserted again
+		x.item = c.newItem(x) // the shrunken index needs a new LRU entry, because an evicted one cannot be reused
 	}
 }
 

@@ -16,8 +16,9 @@ import (
 	"github.com/alluviumdb/alluvium/segment/temporal"
 )
 
-// restrictToProbes limits the queries to the keys and timestamps that an as-of join probes, if there
-// are few. The join still evaluates its conditions.
+// restrictToProbes limits each bucket's query to the primary keys and valid times that an as-of
+// join will look up, if the join's build side is small relative to the table. This is only an
+// optimization: the join still evaluates its conditions.
 func (r *temporalRead) restrictToProbes() error {
 	if r.cols.Forward() {
 		return nil
@@ -54,7 +55,7 @@ const splitProbeBytes = 8 + 4 + 4
 // the number of buckets.
 func (r *temporalRead) probeBuckets(n int, keys []*column.Vector, at *column.Vector, f func(*bucketRead, *temporal.Probes) error) error {
 	buckets := r.Leaf.Table.Buckets()
-	if buckets == 1 { // saves a copy
+	if buckets == 1 { // all probe rows belong to the one bucket, so pass them without copying
 		return r.eachBucket(func(b *bucketRead) error { return f(b, &temporal.Probes{N: n, Key: keys, At: at}) })
 	}
 	all := &column.Batch{N: n, Cols: append(slices.Clip(keys), at)}
@@ -109,8 +110,9 @@ type asOfJoin struct {
 	rest      []plan.Expr // other conditions
 }
 
-// analyzeJoin extracts a join's time conditions. known is -1 if the leaf reads a single system
-// time.
+// analyzeJoin finds the build-side columns that a join requires to be within a row's valid-time
+// period (asOfJoin.at) and system-time period (asOfJoin.known). It does not look for the latter if
+// the query reads the table as of a single system time.
 func (r *temporalRead) analyzeJoin(leaf *plan.Leaf, join int) asOfJoin {
 	out, conds := asOfJoin{at: -1, known: -1}, plan.Conjuncts(leaf.Joins[join].Residual)
 	pairs := make([]timeCond, len(conds))
@@ -244,8 +246,9 @@ func (r *temporalRead) lookUp(i int, keys []*column.Vector, x asOfJoin) (*plan.L
 	var reads temporal.Query
 	out := joinByRowNumber(r.Leaf, i, x.rest)
 	out.Cols = r.bindColumns(&reads, out.Cols)
-	// If the leaf spans several system times, period bounds depend on all commits in that range.
-	// The lookup does not compute such bounds, so fall back if the query reads them.
+	// If the query reads a range of system times, the start and end of a row version's periods
+	// depend on all commits in that range. A key lookup does not compute them, so fall back to the
+	// ordinary join if the query reads them.
 	times := reads.Clip || slices.ContainsFunc(reads.Extra, func(e temporal.Extra) bool { return e.Kind <= temporal.SystemTo })
 	if !sys.AsOf && (times || slices.ContainsFunc(r.Segments, isUncommitted)) {
 		return nil, nil
@@ -275,8 +278,9 @@ func (r *temporalRead) lookUp(i int, keys []*column.Vector, x asOfJoin) (*plan.L
 	return out, err
 }
 
-// joinByRowNumber returns a copy of leaf whose join i matches on the build-side row number, with
-// conds as the residual predicate.
+// joinByRowNumber returns a copy of leaf in which join i uses the build-side row number as its key.
+// The as-of lookup tags each row version with the number of the build-side row that it matched
+// (temporal.ProbeIndex). conds become the join's residual predicate.
 func joinByRowNumber(leaf *plan.Leaf, i int, conds []plan.Expr) *plan.Leaf {
 	out := *leaf
 	out.Temporal, out.Joins = nil, slices.Clone(leaf.Joins)
@@ -303,8 +307,9 @@ func joinByRowNumber(leaf *plan.Leaf, i int, conds []plan.Expr) *plan.Leaf {
 	return &out
 }
 
-// visibleAtTimes returns the visible row ranges for each of n system times, given as commit numbers
-// or timestamps: row i sees seen[of[i]]. Commits after last are ignored.
+// visibleAtTimes determines which rows of the bucket are visible at each of the n system times in
+// when, which are commit numbers or timestamps. seen holds lists of sequence number ranges, and the
+// list for the i-th time is seen[of[i]]. Commits after last are ignored.
 func visibleAtTimes(st *clusterview.State, bucket clusterview.Bucket, when *column.Vector, n int, last uint64) (seen [][]temporal.Rows, of []uint32) {
 	// The commits that change visibility and their times, both ascending.
 	var commits []uint64
@@ -319,7 +324,7 @@ func visibleAtTimes(st *clusterview.State, bucket clusterview.Bucket, when *colu
 	}
 	most := countAtMost(commits, last)
 	when = when.Flatten()
-	seen, of = append(seen, nil), make([]uint32, n) // seen[0] means that no rows are visible
+	seen, of = append(seen, nil), make([]uint32, n) // seen[0] is the empty list, for times at which no row is visible
 	known := make([]uint32, most+1)
 	for i := range of {
 		if when.IsNull(i) {
@@ -335,7 +340,9 @@ func visibleAtTimes(st *clusterview.State, bucket clusterview.Bucket, when *colu
 			known[at] = uint32(len(seen))
 			rows := rowsOf(bucket.VisibleAt(commits[at-1]))
 			if len(rows) > 0 && rows[0].From == bucket.ID.FirstSeq() {
-				rows[0].From = 0 // lets the lookup skip the test of the lower bound
+				// The bucket has no earlier rows, so 0 is an equivalent lower bound, and one that
+				// the key lookup does not have to test.
+				rows[0].From = 0
 			}
 			seen = append(seen, rows)
 		}

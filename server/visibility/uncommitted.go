@@ -48,9 +48,9 @@ type uncommittedRows struct {
 	ids  []string
 	ends []uint32 // cumulative row count at the end of each block
 	live *mutable.Segment
-	// fields are the columns of live.
+	// fields describes the columns of the in-memory segment (live).
 	fields []schema.Field
-	used   time.Time // guarded by the cache's mutex
+	used   time.Time // time of the last use, for eviction; guarded by the mutex of Uncommitted
 }
 
 // find returns the entry that starts with a block, creating it if necessary, and evicts expired

@@ -31,7 +31,7 @@ func predecessors(st *clusterview.State) []string {
 // second, which can be too short to download a pack. A lookup therefore runs in the background, and
 // the next call for the same block collects its result.
 type archiveReader struct {
-	packs   *blockarchive.Reader // nil before the first lookup and while a pending lookup is using it
+	packs   *blockarchive.Reader // reader of the archive objects; nil before the first lookup and while a lookup owns it
 	pending *archiveLookup
 	// preferred is true if the previous block came from the deep store, which is then tried first.
 	// The next block is likely to be in the archive object that is already cached, and the servers

@@ -44,7 +44,7 @@ func (s *Store) flushInline() error {
 			}
 			list, below := inlineBlocks(bucket)
 			if below <= s.flushedUpTo(bucket) {
-				continue // only other replicas still have to flush
+				continue // this server has already written these blocks to disk
 			}
 			put = append(put, list...)
 			report.Kept = append(report.Kept, &pb.KeptWrites{TableId: id, Server: s.env.Instance.Id, Below: below})

@@ -3,6 +3,7 @@ package bulk
 import (
 	"bytes"
 	"unicode/utf8"
+
 	"github.com/alluviumdb/alluvium/internal/csvtext"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )

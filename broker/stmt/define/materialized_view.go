@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
 	pg "github.com/sqlc-dev/oliphant"
+
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/ddl"

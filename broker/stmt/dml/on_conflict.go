@@ -4,7 +4,9 @@ import (
 	"context"
 	"slices"
 	"strings"
+
 	pg "github.com/sqlc-dev/oliphant"
+
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"

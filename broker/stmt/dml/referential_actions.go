@@ -2,7 +2,9 @@ package dml
 
 import (
 	"slices"
+
 	pg "github.com/sqlc-dev/oliphant"
+
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"

@@ -6,11 +6,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/plan/planprint"
 	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
+	"github.com/alluviumdb/alluvium/query/plan/planprint"
 	"github.com/alluviumdb/alluvium/query/plan/plantest"
 )
 

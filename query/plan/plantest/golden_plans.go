@@ -10,9 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
 	"github.com/alluviumdb/alluvium/query/plan/planprint"
-	"github.com/alluviumdb/alluvium/query/plan/plantest"
 )
 
 // RunGoldenPlans plans the statements in the calling package's testdata/*.txt, and checks their

@@ -194,6 +194,13 @@ func (s *Session) record(r *Result) {
 		return
 	}
 	m.ok.Inc()
+	s.logQuery(r, took)
+}
+
+// logQuery logs a successful statement: as a warning if it took at least Config.SlowQueryThreshold,
+// and at debug level otherwise.
+func (s *Session) logQuery(r *Result, took time.Duration) {
+	log := s.eng.cfg.Logger
 	level, message := slog.LevelDebug, "query"
 	if threshold := s.eng.cfg.SlowQueryThreshold; threshold > 0 && took >= threshold {
 		level, message = slog.LevelWarn, "slow query"

@@ -23,7 +23,6 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
@@ -40,9 +39,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/write"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/metering"
-	"github.com/alluviumdb/alluvium/internal/obs"
 	"github.com/alluviumdb/alluvium/internal/resource"
-	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/access"
@@ -51,8 +48,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/security/auth"
 	"github.com/alluviumdb/alluvium/internal/security/certs"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
-	"github.com/alluviumdb/alluvium/segment"
 )
 
 // Database is the name of the cluster's only database.
@@ -316,59 +311,4 @@ func (b *Broker) Health() (map[string]string, bool) {
 		}
 	}
 	return h, synced && !b.draining
-}
-
-// runHeartbeatLoop registers the broker and sends heartbeats until Close. Until the first heartbeat
-// succeeds, it retries with a short backoff, so that a starting broker becomes ready quickly.
-func (b *Broker) runHeartbeatLoop() {
-	registered, succeeded := false, false
-	backoff := retry.Backoff{Max: b.cfg.HeartbeatInterval}
-	for {
-		err := b.sendHeartbeat(&registered)
-		b.mu.Lock()
-		b.heartbeatErr = err
-		b.mu.Unlock()
-		pause := b.cfg.HeartbeatInterval
-		if succeeded = succeeded || err == nil; !succeeded {
-			pause = backoff.Next()
-		}
-		select {
-		case <-time.After(pause):
-		case <-b.heartbeatNow:
-		case <-b.ctx.Done():
-			return
-		}
-	}
-}
-
-func (b *Broker) sendHeartbeat(registered *bool) error {
-	ctx, cancel := context.WithTimeout(b.ctx, 5*time.Second)
-	defer cancel()
-	if !*registered {
-		inst := proto.Clone(b.cfg.Instance).(*pb.Instance)
-		inst.ProtocolVersion, inst.FragmentVersion = api.ProtocolVersion, fragcodec.FragmentVersion
-		inst.Audits = true
-		// Brokers read no segments, but must report the segment format too, because the controller
-		// uses it to recognize instances of releases that are too old.
-		inst.SegmentFormat = segment.FormatVersion
-		if _, err := b.cfg.Controller.Register(ctx, &pb.RegisterRequest{ProtocolVersion: api.ProtocolVersion, Instance: inst}); err != nil {
-			return err
-		}
-		*registered = true
-	}
-	health, _ := b.Health()
-	b.mu.Lock()
-	draining := b.draining
-	b.mu.Unlock()
-	busy, queue := b.usage.Read()
-	res, err := b.cfg.Controller.Heartbeat(ctx, &pb.HeartbeatRequest{
-		ProtocolVersion: api.ProtocolVersion, InstanceId: b.cfg.Instance.Id, AppliedIndex: b.view.State().Index, Health: health,
-		ResidentBytes: obs.ResidentBytes(), Draining: draining, Usage: &pb.Usage{Cpu: busy, Queue: queue},
-	})
-	if err != nil {
-		return err
-	}
-	*registered = !res.UnknownInstance
-	b.brokers.Store(res.Brokers)
-	return nil
 }

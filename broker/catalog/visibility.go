@@ -77,3 +77,62 @@ func (c *Catalog) allowedOnAll(ctx *fn.Context, check func(*access.Rights, acces
 func (c *Catalog) seesValues(ctx *fn.Context, tables ...string) bool {
 	return c.allowedOnAll(ctx, (*access.Rights).ReadsAll, tables...)
 }
+
+// publicSystemTables lists the system tables that need no privilege.
+var publicSystemTables = map[string]bool{"settings": true, "queries": true, "quotas": true, "tags": true}
+
+// exposesRowValues lists the system tables that can contain data from the rows of user tables, such
+// as a rejected record.
+var exposesRowValues = map[string]bool{"ingestion_errors": true, "ingestion_mismatches": true, "holds": true, "json_paths": true}
+
+// visibleRows removes the rows of a system table that the session may not see. Statistics about a
+// user table require MONITOR or unrestricted read access to that table. Rows that expose the
+// table's values always require unrestricted read access. Rows that belong to no table require
+// MONITOR on the database.
+func (c *Catalog) visibleRows(rights *access.Rights, d *vtable.Def, rows *column.Batch) *column.Batch {
+	col, ofTables := d.Index["table_name"]
+	if !ofTables {
+		return rows
+	}
+	shown := map[string]bool{}
+	return rows.Where(func(i int) bool {
+		name := string(rows.Cols[col].Value(i).B)
+		if _, known := shown[name]; !known {
+			o, ok := c.snapshot().exact[rawName(name)].protected()
+			if shown[name] = ok && rights.ReadsAll(o); !exposesRowValues[d.Name] {
+				shown[name] = ok && rights.CanViewStats(o) || !ok && rights.Can(access.Monitor) && !c.storesHiddenRows(rights, rawName(name))
+			}
+		}
+		return shown[name]
+	})
+}
+
+// CanViewSize reports whether a session may see the size of a relation.
+func (c *Catalog) CanViewSize(rights *access.Rights, oid uint32) bool {
+	o, ok := c.Protected(oid)
+	return !ok || rights == nil || rights.CanViewStats(o) && !c.hasHiddenSource(rights, oid)
+}
+
+// hasHiddenSource reports whether a relation is a materialized view over a table that policies
+// restrict for the user and whose statistics the user may not see. The size of such a view would
+// leak information about the table's hidden rows.
+func (c *Catalog) hasHiddenSource(rights *access.Rights, oid uint32) bool {
+	// Ignore the error. MaterializedSources fails only if the view's query cannot be parsed, and
+	// returns the source tables even then.
+	from, _, _ := c.MaterializedSources(oid)
+	return slices.ContainsFunc(from, func(o access.Object) bool { return rights.Restricted(o) && !rights.CanViewStats(o) })
+}
+
+// storesHiddenRows reports whether raw names the backing table of a materialized view whose size
+// the user must not see (see hasHiddenSource).
+func (c *Catalog) storesHiddenRows(rights *access.Rights, raw string) bool {
+	return slices.ContainsFunc(c.snapshot().entries, func(e *entry) bool { return e.store != nil && e.store.Name == raw && c.hasHiddenSource(rights, e.oid) })
+}
+
+// readsAny reports whether the session may read at least one of the named tables.
+func (c *Catalog) readsAny(rights *access.Rights, names []string) bool {
+	return slices.ContainsFunc(names, func(name string) bool {
+		o, ok := c.snapshot().exact[name].protected()
+		return ok && rights.OnAnyColumn(o).Has(access.Select)
+	})
+}

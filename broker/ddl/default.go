@@ -14,7 +14,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/castfn"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
-	"github.com/alluviumdb/alluvium/query/plan/storedexpr"
 	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
@@ -95,63 +94,6 @@ func ExpressionText(n *pg.Node) (string, error) {
 		return "", sqlerr.New(sqlerr.FeatureNotSupported, "could not store expression: %v", err)
 	}
 	return text, nil
-}
-
-// SerialColumn is a serial or identity column whose sequence must still be created.
-type SerialColumn struct {
-	Column  string
-	Type    schema.Type
-	Options []*pg.Node
-	// Sequence is the name under which the sequence will be stored in the cluster state.
-	Sequence string
-}
-
-// addSerial marks f as needing a sequence. SetSequence links the two once the sequence has a name.
-func (t *Table) addSerial(f *schema.Field, options []*pg.Node) error {
-	if !f.Type.IsInteger() {
-		return sqlerr.New(sqlerr.InvalidParameter, "identity column type must be smallint, integer, or bigint")
-	}
-	if f.HasDefault || f.Computed != "" {
-		return sqlerr.New(sqlerr.SyntaxError, "both default and identity specified for column %q of table %q", f.Name, t.Schema.Name)
-	}
-	f.NotNull = true
-	t.SerialColumns = append(t.SerialColumns, SerialColumn{Column: f.Name, Type: f.Type, Options: options})
-	return nil
-}
-
-// SetSequence sets a column's default to nextval of a sequence, given by its SQL name.
-func (t *Table) SetSequence(column, sequence string) {
-	f := &t.Schema.Fields[t.Schema.Index(column)]
-	f.Computed = "nextval(" + sqlquote.Literal(sequence) + "::regclass)"
-}
-
-var identities = map[string]string{"a": "always", "d": "default"}
-
-// addCheck adds a CHECK constraint.
-func (t *Table) addCheck(c *pg.Constraint) error {
-	text, err := t.storedText(c.RawExpr, "check constraint")
-	if err != nil {
-		return err
-	}
-	k := schema.Check{Name: c.Conname, Expression: text}
-	if k.Name == "" {
-		k.Name = t.checkConstraintName(&k)
-	}
-	if t.hasConstraint(k.Name) {
-		return sqlerr.New(sqlerr.DuplicateObject, "constraint %q for relation %q already exists", k.Name, t.Schema.Name)
-	}
-	t.Schema.Checks = append(t.Schema.Checks[:len(t.Schema.Checks):len(t.Schema.Checks)], k)
-	return nil
-}
-
-// checkConstraintName generates a constraint name as PostgreSQL does. It includes the column if exactly one
-// is referenced.
-func (t *Table) checkConstraintName(k *schema.Check) string {
-	about := ""
-	if fields := storedexpr.ReferencedFields(t.Schema, k.Expression); len(fields) == 1 {
-		about = t.Schema.Fields[fields[0]].Name + "_"
-	}
-	return t.unusedConstraintName(about + "check")
 }
 
 // checkRules validates generated columns, and rejects defaults and constraints that a stream table

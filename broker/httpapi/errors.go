@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"errors"
+	"net/http"
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -103,4 +104,25 @@ func withCaret(err error, sql string) error {
 	c := *e
 	c.Message += "\n" + line + "\n" + strings.Repeat(" ", len([]rune(sql[from:at]))) + "^"
 	return &c
+}
+
+// statusOf returns the HTTP status for err.
+func statusOf(err error) int {
+	var oe *optionError
+	if errors.As(err, &oe) {
+		return http.StatusBadRequest
+	}
+	switch code := sqlerr.Code(err); {
+	case code == sqlerr.InsufficientPrivilege:
+		return http.StatusForbidden
+	case errors.Is(err, sqlerr.ErrQuota):
+		return http.StatusTooManyRequests
+	case code == sqlerr.QueryCanceled:
+		return http.StatusRequestTimeout
+	case strings.HasPrefix(code, "53"), strings.HasPrefix(code, "08"), strings.HasPrefix(code, "57"):
+		return http.StatusServiceUnavailable
+	case strings.HasPrefix(code, "XX"), strings.HasPrefix(code, "58"):
+		return http.StatusInternalServerError
+	}
+	return http.StatusBadRequest
 }

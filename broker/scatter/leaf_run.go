@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/alluviumdb/alluvium/broker/peers"
 	"github.com/alluviumdb/alluvium/broker/routing"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -190,39 +189,6 @@ func (l *leafRun) empty() error {
 	return l.deliver(b, false)
 }
 
-// part runs one server's assignment with retries. tried lists the instances that have already
-// failed for its segments. want, which lets the server finalize groups, must be nil unless the
-// assignment has all rows of its groups.
-func (l *leafRun) part(ctx *fn.Context, st *clusterview.State, p routing.Assignment, want *plan.GroupPushdown, tried ...string) error {
-	for {
-		a := l.sendHedged(ctx, st, &p, want, tried)
-		if a.outOfMemory {
-			// Retry with partial aggregation, for which the server need not hold all groups in
-			// memory.
-			want = nil
-			continue
-		}
-		if a.err == nil || !a.retryable {
-			return a.err
-		}
-		tried = append(slices.Clip(tried), a.tried...)
-		var parts []routing.Assignment
-		var stop error
-		if parts, st, stop = l.failover(ctx, p, tried, a.err); stop != nil {
-			return stop
-		}
-		l.r.s.fleet.RecordRetry(peers.AfterFailure)
-		switch len(parts) {
-		case 0:
-			return l.empty()
-		case 1:
-			p = parts[0]
-		default:
-			return l.parts(ctx, st, parts, nil, tried...)
-		}
-	}
-}
-
 // timerSlack is the tolerated difference between the broker's deadline and the server's, which
 // starts when the fragment arrives.
 const timerSlack = 100 * time.Millisecond
@@ -242,77 +208,6 @@ func (l *leafRun) interrupted(ctx context.Context, err error) error {
 	defer l.mu.Unlock()
 	slices.Sort(l.open)
 	return timeoutError(slices.Compact(slices.Clone(l.open)))
-}
-
-// retryBackoff is the delay before a retry if the state has not changed, for example while a server
-// restarts.
-const retryBackoff = 200 * time.Millisecond
-
-// failover reassigns the segments of a failed request. Replicas that have not been tried are used
-// immediately. Segments without such a replica are dropped if partial results are allowed;
-// otherwise failover waits before a retry.
-func (l *leafRun) failover(ctx *fn.Context, p routing.Assignment, tried []string, cause error) ([]routing.Assignment, *clusterview.State, error) {
-	st := l.r.s.view.State()
-	if p.Uncommitted && len(p.Segments) == 0 {
-		return l.failoverOwnWrites(st, p, tried, cause)
-	}
-	parts, missing, gone := l.place(st, p, tried)
-	switch {
-	case gone && l.r.opt.AllowPartial && l.emitted():
-		l.recordMissingSegments(p.Segments)
-		return nil, st, nil
-	case gone:
-		return nil, st, errStale
-	}
-	fresh, stuck := untried(parts, tried)
-	stuck = append(stuck, missing...)
-	if len(stuck) == 0 {
-		return fresh, st, nil
-	}
-	if isReplicaSpecific(cause) {
-		return nil, st, cause // all replicas failed, and waiting will not help
-	}
-	if l.r.opt.AllowPartial {
-		l.recordMissingSegments(stuck)
-		l.recordFailedServers(tried)
-		return fresh, st, nil
-	}
-	return l.wait(ctx, st, p, cause)
-}
-
-// wait backs off until every segment of a failed request has a known server, which may be the one
-// that failed, or until the retry deadline passes.
-func (l *leafRun) wait(ctx *fn.Context, st *clusterview.State, p routing.Assignment, cause error) ([]routing.Assignment, *clusterview.State, error) {
-	for time.Now().Before(l.until) {
-		wctx, cancel := context.WithTimeout(ctx, retryBackoff)
-		old := st.Index
-		st, _ = l.r.s.view.WaitFor(wctx, func(s *clusterview.State) bool { return s.Index > old })
-		cancel()
-		if ctx.Err() != nil {
-			return nil, st, l.interrupted(ctx, ctx.Err())
-		}
-		parts, missing, gone := l.place(st, p, []string{p.Instance})
-		switch {
-		case gone:
-			return nil, st, errStale
-		case len(missing) == 0:
-			return parts, st, nil
-		}
-	}
-	return nil, st, outage(cause)
-}
-
-// untried returns the assignments whose servers have not been tried yet, and the segments of all
-// other assignments.
-func untried(parts []routing.Assignment, tried []string) (fresh []routing.Assignment, stuck []string) {
-	for _, p := range parts {
-		if slices.Contains(tried, p.Instance) {
-			stuck = append(stuck, p.Segments...)
-		} else {
-			fresh = append(fresh, p)
-		}
-	}
-	return fresh, stuck
 }
 
 // bufferLimit returns how many bytes the leaf's response buffers may hold in total.

@@ -229,29 +229,3 @@ func (e *Engine) Running() []RunningQuery {
 	sortRunning(out)
 	return out
 }
-
-// Cancel cancels a statement by ID and reports whether it was running. If by is not empty, the
-// statement must belong to that user.
-func (e *Engine) Cancel(id, by string) bool {
-	e.mu.Lock()
-	q, ok := e.queries[id]
-	e.mu.Unlock()
-	if !ok || by != "" && q.session.opt.User != by {
-		return false
-	}
-	q.Cancel(stmt.ErrCanceled)
-	return true
-}
-
-// CancelClient is like Cancel, but cancels every statement that has the given client-assigned ID.
-func (e *Engine) CancelClient(id, by string) (found bool) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	for _, q := range e.queries {
-		if id != "" && q.Client == id && (by == "" || q.session.opt.User == by) {
-			q.Cancel(stmt.ErrCanceled)
-			found = true
-		}
-	}
-	return found
-}

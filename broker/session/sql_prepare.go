@@ -92,3 +92,15 @@ func (s *Session) resolveExecute(ctx context.Context, parsed *sql.Statement, e *
 	args, err := s.arguments(ctx, parsed, e, named)
 	return named, args, err
 }
+
+func (s *Session) deallocate(d *pg.DeallocateStmt) (string, error) {
+	if d.Isall || d.Name == "" {
+		clear(s.stored)
+		return "DEALLOCATE ALL", nil
+	}
+	if s.stored[d.Name] == nil {
+		return "", sqlerr.New(sqlerr.InvalidStatementName, "prepared statement %q does not exist", d.Name)
+	}
+	delete(s.stored, d.Name)
+	return "DEALLOCATE", nil
+}

@@ -40,7 +40,7 @@ PITFALLS = [
      "version := t.SchemaAt(commit)", "version := t.SchemaAt(1 << 62)", "internal/node", "TestTemporal"),
     ("scattered corrections defeat block pruning", T + "/zone_map.go",
      "if whole && t.scattered(begin, until) {", "if false {", T, "TestZoneMapPruning"),
-    ("BETWEEN excludes its upper bound", "broker/scatter/temporal.go",
+    ("BETWEEN excludes its upper bound", "broker/scatter/time_travel.go",
      "r.To < math.MaxInt64 {\n\t\tr.To++", "r.To < math.MaxInt64 {\n\t\tr.To += 0", "internal/node", "TestTemporalModel"),
     ("unchanged values create new versions", "broker/stmt/dml/on_conflict_versioned.go",
      "ins.action = skipUnchanged", "_ = skipUnchanged", "internal/node", "TestTemporal"),

@@ -22,7 +22,6 @@ import (
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/stmt/object"
-	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/security/access"
@@ -146,23 +145,4 @@ func CommitAt(env *stmt.Env, r *stmt.Execution, p sql.TimePoint) (uint64, error)
 		return 0, sqlerr.New(sqlerr.UnknownCommit, "commit or tag does not exist").At(int(p.Node.GetAConst().GetLocation())).WithHint("Query system.commits and system.tags to list the existing commits and tags.")
 	}
 	return uint64(v.I), nil
-}
-
-// rollbackTable executes ROLLBACK TABLE. It adds a commit that restores an earlier state; the
-// commits in between remain readable.
-func rollbackTable(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
-	if env.Txn.DefersCommit() {
-		return sqlerr.New(sqlerr.ActiveTransaction, "ROLLBACK TABLE cannot run inside a transaction block")
-	}
-	t, err := temporalTable(env, r, c.Table)
-	if err != nil {
-		return err
-	}
-	to, err := CommitAt(env, r, c.At)
-	if err != nil {
-		return err
-	}
-	env.Txn.CommitClause = &sql.CommitClause{Message: c.Message}
-	defer func() { env.Txn.CommitClause = nil }()
-	return env.Txn.Apply(r.Ctx, txn.Change{Table: t.ID, Rollback: to})
 }

@@ -1,0 +1,64 @@
+package catalog
+
+import (
+	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/security/access"
+	"github.com/alluviumdb/alluvium/query/fn"
+)
+
+func rolesRows(c *Catalog, _ *fn.Context, d *vtable.Def) (*column.Batch, error) {
+	r := vtable.NewRowset(d, "rolname", "rolsuper", "rolcreaterole", "rolcreatedb", "oid", "rolcanlogin", "rolinherit", "rolbypassrls", "rolvaliduntil", "rolconnlimit")
+	for _, u := range c.roles() {
+		r.Add(u.Name, u.Admin, u.Admin || u.CreateRoles, u.Admin, u.oid, !u.NoLogin, !u.NoInherit, u.BypassRowSecurity, validUntil(u), access.ConnectionLimit(u.User))
+	}
+	r.Add(databaseOwner, false, false, false, oidDatabaseOwner, false, true, false, nil, -1)
+	return r.Done(map[string]any{"rolreplication": false, "rolpassword": "********"}), nil
+}
+
+func validUntil(u role) any { return vtable.IfKnown(u.ValidUntilMicros != 0, u.ValidUntilMicros) }
+
+func userRows(c *Catalog, _ *fn.Context, d *vtable.Def) (*column.Batch, error) {
+	r := vtable.NewRowset(d, "usename", "usesysid", "usecreatedb", "usesuper", "usebypassrls", "valuntil")
+	for _, u := range c.roles() {
+		if !u.NoLogin {
+			r.Add(u.Name, u.oid, u.Admin, u.Admin, u.BypassRowSecurity, validUntil(u))
+		}
+	}
+	return r.Done(map[string]any{"userepl": false, "passwd": "********"}), nil
+}
+
+func memberRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
+	r := vtable.NewRowset(d, "roleid", "member", "admin_option")
+	for _, u := range s.roleSet().roles {
+		for _, m := range access.Memberships(u.User) {
+			r.Add(s.roleOID(m.Role), u.oid, m.Admin)
+		}
+	}
+	return r.Done(map[string]any{"grantor": oidOwner})
+}
+
+func enabledRoleRows(_ *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
+	r := vtable.NewRowset(d, "role_name")
+	r.Add(ctx.User)
+	if rights := rightsOf(ctx); rights != nil {
+		for _, name := range rights.Roles() {
+			if name != ctx.User {
+				r.Add(name)
+			}
+		}
+	}
+	return r.Done(nil), nil
+}
+
+func applicableRoleRows(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
+	r := vtable.NewRowset(d, "grantee", "role_name", "is_grantable")
+	if rights := rightsOf(ctx); rights != nil {
+		for _, name := range rights.Roles() {
+			for _, m := range access.Memberships(c.Access().Role(name)) {
+				r.Add(name, m.Role, vtable.YesNo(m.Admin))
+			}
+		}
+	}
+	return r.Done(nil), nil
+}

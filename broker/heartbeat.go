@@ -1,0 +1,70 @@
+package broker
+
+import (
+	"context"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/obs"
+	"github.com/alluviumdb/alluvium/internal/retry"
+	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+// runHeartbeatLoop registers the broker and sends heartbeats until Close. Until the first heartbeat
+// succeeds, it retries with a short backoff, so that a starting broker becomes ready quickly.
+func (b *Broker) runHeartbeatLoop() {
+	registered, succeeded := false, false
+	backoff := retry.Backoff{Max: b.cfg.HeartbeatInterval}
+	for {
+		err := b.sendHeartbeat(&registered)
+		b.mu.Lock()
+		b.heartbeatErr = err
+		b.mu.Unlock()
+		pause := b.cfg.HeartbeatInterval
+		if succeeded = succeeded || err == nil; !succeeded {
+			pause = backoff.Next()
+		}
+		select {
+		case <-time.After(pause):
+		case <-b.heartbeatNow:
+		case <-b.ctx.Done():
+			return
+		}
+	}
+}
+
+func (b *Broker) sendHeartbeat(registered *bool) error {
+	ctx, cancel := context.WithTimeout(b.ctx, 5*time.Second)
+	defer cancel()
+	if !*registered {
+		inst := proto.Clone(b.cfg.Instance).(*pb.Instance)
+		inst.ProtocolVersion, inst.FragmentVersion = api.ProtocolVersion, fragcodec.FragmentVersion
+		inst.Audits = true
+		// Brokers read no segments, but must report the segment format too, because the controller
+		// uses it to recognize instances of releases that are too old.
+		inst.SegmentFormat = segment.FormatVersion
+		if _, err := b.cfg.Controller.Register(ctx, &pb.RegisterRequest{ProtocolVersion: api.ProtocolVersion, Instance: inst}); err != nil {
+			return err
+		}
+		*registered = true
+	}
+	health, _ := b.Health()
+	b.mu.Lock()
+	draining := b.draining
+	b.mu.Unlock()
+	busy, queue := b.usage.Read()
+	res, err := b.cfg.Controller.Heartbeat(ctx, &pb.HeartbeatRequest{
+		ProtocolVersion: api.ProtocolVersion, InstanceId: b.cfg.Instance.Id, AppliedIndex: b.view.State().Index, Health: health,
+		ResidentBytes: obs.ResidentBytes(), Draining: draining, Usage: &pb.Usage{Cpu: busy, Queue: queue},
+	})
+	if err != nil {
+		return err
+	}
+	*registered = !res.UnknownInstance
+	b.brokers.Store(res.Brokers)
+	return nil
+}

@@ -1,0 +1,100 @@
+package httpapi
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strconv"
+
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
+)
+
+// parameters converts the request's JSON parameters to the statement's parameter types.
+func parameters(ctx *fn.Context, p *stmt.Prepared, given []json.RawMessage) ([]column.Value, error) {
+	if len(given) != len(p.ParamTypes) {
+		return nil, sqlerr.New(sqlerr.UndefinedParameter, "the statement requires %d parameters, but the request supplies %d", len(p.ParamTypes), len(given))
+	}
+	out := make([]column.Value, len(given))
+	for i, raw := range given {
+		t := p.ParamTypes[i]
+		text := bytes.TrimSpace(raw)
+		switch {
+		case string(text) == "null":
+			out[i] = column.NullValue(t)
+			continue
+		case len(text) > 0 && text[0] == '"':
+			var s string
+			if err := json.Unmarshal(text, &s); err != nil {
+				return nil, &optionError{fmt.Sprintf("invalid value for parameter $%d: %v", i+1, err)}
+			}
+			text = []byte(s)
+		case len(text) > 0 && text[0] == '[' && t.List:
+			list, err := listText(text)
+			if err != nil {
+				return nil, &optionError{fmt.Sprintf("invalid value for parameter $%d: %v", i+1, err)}
+			}
+			text = list
+		}
+		v, err := textio.ParseText(ctx, text, t)
+		if err != nil {
+			return nil, sqlerr.New(sqlerr.Code(err), "invalid value for parameter $%d: %w", i+1, err)
+		}
+		out[i] = v
+	}
+	return out, nil
+}
+
+// listText converts a JSON array to a PostgreSQL array literal, for example [1,null] to {"1",NULL}.
+func listText(raw []byte) ([]byte, error) {
+	var items []json.RawMessage
+	if err := json.Unmarshal(raw, &items); err != nil {
+		return nil, err
+	}
+	out := []byte{'{'}
+	for i, item := range items {
+		if i > 0 {
+			out = append(out, ',')
+		}
+		if string(item) == "null" {
+			out = append(out, "NULL"...)
+			continue
+		}
+		if item[0] == '[' {
+			part, err := listText(item)
+			if err != nil {
+				return nil, err
+			}
+			out = append(out, part...)
+			continue
+		}
+		text, err := scalarText(item)
+		if err != nil {
+			return nil, errors.New("array elements must be strings, numbers, Booleans or null")
+		}
+		out = append(out, '"')
+		for _, c := range []byte(text) {
+			if c == '"' || c == '\\' {
+				out = append(out, '\\')
+			}
+			out = append(out, c)
+		}
+		out = append(out, '"')
+	}
+	return append(out, '}'), nil
+}
+
+// readParameters parses the URL parameter "parameters" of a GET request, which is a JSON array.
+func readParameters(text string) (out []json.RawMessage, err error) {
+	if text == "" {
+		return nil, nil
+	}
+	if err := json.Unmarshal([]byte(text), &out); err != nil {
+		return nil, errors.New(`"parameters" must be a JSON array: ` + strconv.Quote(text))
+	}
+	return out, nil
+}

@@ -1,0 +1,198 @@
+package httpapi
+
+import (
+	"fmt"
+	"io"
+	"mime"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/broker/stmt/bulk"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/columnar"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+// rowFormat is a streaming response format with its media type parameters.
+type rowFormat struct {
+	mediaType string
+	// header is true if CSV output starts with the column names.
+	header bool
+	// maxRows limits linesType responses; 0 means no limit.
+	maxRows int64
+	// hideSQL keeps the statement out of errors, for readers who may not see it.
+	hideSQL bool
+}
+
+// quotes returns the SQL text that errors may quote, which is "" if hideSQL is set.
+func (f *rowFormat) quotes(sql string) string {
+	if f.hideSQL {
+		return ""
+	}
+	return sql
+}
+
+// streamTypes maps the accepted streaming media types to their canonical form.
+var streamTypes = map[string]string{
+	"application/x-ndjson": "application/x-ndjson", "application/jsonl": "application/x-ndjson", "application/json-lines": "application/x-ndjson",
+	"text/csv":                            "text/csv",
+	"application/vnd.apache.arrow.stream": "application/vnd.apache.arrow.stream",
+	"application/vnd.apache.parquet":      "application/vnd.apache.parquet",
+	linesType:                             linesType,
+}
+
+// streamFormat negotiates the format from the Accept header. It returns nil for Pinot's JSON, which
+// is the default, and an error if no format is acceptable.
+func streamFormat(r *http.Request) (*rowFormat, error) {
+	accepted := strings.Join(r.Header.Values("Accept"), ",")
+	if accepted == "" || accepted == "*/*" || accepted == "application/json" {
+		return nil, nil
+	}
+	var best *rowFormat
+	found, most := false, 0.0
+	for _, one := range strings.Split(accepted, ",") {
+		name, params, err := mime.ParseMediaType(one)
+		if err != nil {
+			continue
+		}
+		t, q := streamTypes[name], weight(params)
+		if t == "" && !jsonTypes[name] || q <= most {
+			continue
+		}
+		found, most, best = true, q, nil
+		if t != "" {
+			best = &rowFormat{mediaType: t, header: params["header"] != "absent", maxRows: rowLimit(params), hideSQL: params["statement"] == "hidden"}
+		}
+	}
+	if !found {
+		return nil, fmt.Errorf("unsupported response format %s; supported formats are application/json, %s", accepted, strings.Join(streamNames, ", "))
+	}
+	return best, nil
+}
+
+// jsonTypes lists the Accept values that select Pinot's JSON.
+var jsonTypes = map[string]bool{"application/json": true, "application/*": true, "*/*": true}
+
+// streamNames lists the streaming formats that error messages advertise.
+var streamNames = []string{"application/x-ndjson", "text/csv", "application/vnd.apache.arrow.stream", "application/vnd.apache.parquet"}
+
+// weight returns a media type's q value, which defaults to 1.
+func weight(params map[string]string) float64 {
+	q, err := strconv.ParseFloat(params["q"], 64)
+	if err != nil {
+		return 1
+	}
+	return q
+}
+
+// rowWriter encodes rows in a streaming format.
+type rowWriter interface {
+	add(b *column.Batch) error
+	end() error
+}
+
+func (f *rowFormat) writer(w io.Writer, ctx *fn.Context, cols []plan.OutCol) (rowWriter, error) {
+	switch f.mediaType {
+	case "text/csv":
+		return newCSVLines(w, ctx, cols, f.header)
+	case "application/x-ndjson":
+		return newJSONLines(w, ctx, cols), nil
+	}
+	named := make([]columnar.Column, len(cols))
+	for i, c := range cols {
+		named[i] = columnar.Column{Name: c.Name, Type: c.Type}
+	}
+	if f.mediaType == "application/vnd.apache.parquet" {
+		p, err := columnar.NewParquet(w, named, groupRows)
+		return columnarWriter{p}, err
+	}
+	return columnarWriter{columnar.NewArrow(w, named)}, nil
+}
+
+// groupRows is the number of rows per Parquet row group.
+const groupRows = 1 << 17
+
+// columnarWriter is an Arrow stream or a Parquet file.
+type columnarWriter struct {
+	w interface {
+		Add(cols []*column.Vector, rows int) error
+		Close() error
+	}
+}
+
+func (c columnarWriter) add(b *column.Batch) error {
+	cols := make([]*column.Vector, len(b.Cols))
+	for i, v := range b.Cols {
+		cols[i] = v.Flatten()
+	}
+	return c.w.Add(cols, b.N)
+}
+
+func (c columnarWriter) end() error { return c.w.Close() }
+
+// csvLines writes CSV as COPY does: NULL is an empty field, and an empty string is "".
+type csvLines struct {
+	w    io.Writer
+	rows *bulk.CopyWriter
+	buf  []byte
+}
+
+func newCSVLines(w io.Writer, ctx *fn.Context, cols []plan.OutCol, header bool) (*csvLines, error) {
+	o := &bulk.Options{Format: "csv", Delimiter: ',', Quote: '"', Escape: '"'}
+	c := &csvLines{w: w, rows: bulk.NewCopyWriter(o, ctx, cols)}
+	if !header {
+		return c, nil
+	}
+	_, err := w.Write(o.AppendHeader(nil, cols))
+	return c, err
+}
+
+func (c *csvLines) add(b *column.Batch) error {
+	c.buf = c.buf[:0]
+	for i := range b.N {
+		c.buf = c.rows.AppendRow(c.buf, b, i)
+	}
+	_, err := c.w.Write(c.buf)
+	return err
+}
+
+func (c *csvLines) end() error { return nil }
+
+// jsonLines writes an object per row.
+type jsonLines struct {
+	w     io.Writer
+	ctx   *fn.Context
+	names [][]byte // the text before each value: `{"a":`, `,"b":`
+	buf   []byte
+}
+
+func newJSONLines(w io.Writer, ctx *fn.Context, cols []plan.OutCol) *jsonLines {
+	j := &jsonLines{w: w, ctx: ctx}
+	for i, c := range cols {
+		name := []byte{','}
+		if i == 0 {
+			name[0] = '{'
+		}
+		j.names = append(j.names, append(appendString(name, c.Name), ':'))
+	}
+	return j
+}
+
+func (j *jsonLines) add(b *column.Batch) error {
+	j.buf = j.buf[:0]
+	for i := range b.N {
+		for k, v := range b.Cols {
+			j.buf = appendValue(append(j.buf, j.names[k]...), j.ctx, v, i)
+		}
+		if len(b.Cols) == 0 {
+			j.buf = append(j.buf, '{')
+		}
+		j.buf = append(j.buf, '}', '\n')
+	}
+	_, err := j.w.Write(j.buf)
+	return err
+}
+
+func (j *jsonLines) end() error { return nil }

@@ -1,0 +1,153 @@
+package history
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"time"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/broker/txn"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/compiler"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/pgtype"
+	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/norm"
+	"github.com/alluviumdb/alluvium/query/sql"
+)
+
+// checkKeyCondition checks that a predicate references only key columns, and does not depend on the
+// time or on session settings. Servers and other sessions evaluate it later and must select the
+// same keys.
+func checkKeyCondition(env *stmt.Env, r *stmt.Execution, t *schema.Table, where string) error {
+	var words []string
+	now, foreign := r.FnCtx.NowMicros, false
+	for _, ctx := range []fn.Context{
+		{NowMicros: now}, {NowMicros: now + int64(400*24*time.Hour/time.Microsecond)},
+		{NowMicros: now, Zone: "Asia/Tokyo"}, {NowMicros: now, Styles: pgtype.Styles{Order: pgtype.OrderDMY}},
+	} {
+		ctx.Context = r.Ctx
+		leaf, err := compiler.FilteredLeafOf(&ctx, t, where)
+		if err != nil {
+			return err
+		}
+		if leaf == nil || leaf.Filter == nil || len(leaf.Joins) > 0 {
+			return sqlerr.New(sqlerr.InvalidParameter, "the WHERE condition must filter on the key columns of table %q", catalog.BaseName(t.Name))
+		}
+		for _, c := range leaf.Cols {
+			if !t.Temporal().InKey(c.Name) {
+				return sqlerr.New(sqlerr.InvalidParameter, "the WHERE condition references %s, which is not a key column of table %q", c.Name, catalog.BaseName(t.Name)).
+					WithHint("The key is %s.", strings.Join(t.Temporal().Key, ", "))
+			}
+		}
+		words = append(words, plan.ExprString(leaf.Filter))
+		foreign = foreign || norm.DependsOnSession(leaf.Filter) || words[0] != words[len(words)-1] && len(words) > 2
+	}
+	switch {
+	case words[0] != words[1]:
+		return sqlerr.New(sqlerr.InvalidParameter, "the WHERE condition must not depend on the current time")
+	case foreign:
+		return sqlerr.New(sqlerr.InvalidParameter, "the WHERE condition must not depend on the session's time zone or date style").
+			WithHint("Compare the columns directly with ISO dates such as '2024-01-31', or with timestamps that include a time zone, such as '2024-01-31 09:00+01'.")
+	}
+	return nil
+}
+
+// eraseFrom executes ERASE FROM, which removes all versions of some keys regardless of retention.
+func eraseFrom(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
+	if env.Txn.DefersCommit() {
+		return sqlerr.New(sqlerr.ActiveTransaction, "ERASE cannot run inside a transaction block")
+	}
+	t, err := temporalTable(env, r, c.Table)
+	if err != nil {
+		return err
+	}
+	f, err := env.Txn.HistoryPruner("ERASE")
+	if err != nil {
+		return err
+	}
+	ends := bucketEnds(env.Txn.Writer.Log().State, t)
+	if err := checkKeyCondition(env, r, t, c.Where); err != nil {
+		return err
+	}
+	for o := range f.Objects() {
+		if _, hold := clusterstate.ParseTagOrHold(o); hold != nil && hold.Table == t.ID {
+			if err := checkLegalHold(env, r, t, c.Where, o, hold); err != nil {
+				return err
+			}
+		}
+	}
+	if err := f.AwaitErasure(r.Ctx, t.ID); err != nil {
+		return err
+	}
+	params, err := json.Marshal(struct {
+		Where string `json:"where"`
+		Now   int64  `json:"nowMicros"`
+		clusterstate.BucketEnds
+	}{c.Where, r.FnCtx.NowMicros, ends})
+	if err != nil {
+		return err
+	}
+	job := &pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: &pb.Job{TableId: t.ID, Parameters: params}}}}
+	res, err := env.Txn.Definer.Define(r.Ctx, &pb.DefineRequest{User: env.Authz.User, Commands: []*pb.Command{job}})
+	if err != nil {
+		return txn.DDLError(err, "55006")
+	}
+	rows, err := f.Erased(r.Ctx, res.Index)
+	if err != nil {
+		return err
+	}
+	r.Tag = fmt.Sprint("ERASE ", rows)
+	return nil
+}
+
+func bucketEnds(st *clusterview.State, t *schema.Table) clusterstate.BucketEnds {
+	var ends []uint64
+	for b := range t.Buckets() {
+		ends = append(ends, st.Tables[t.ID].Bucket(b).NextSeq())
+	}
+	return clusterstate.BucketEnds{First: ends[0], Further: ends[1:]}
+}
+
+// checkLegalHold fails if a legal hold covers any key that is to be erased.
+func checkLegalHold(env *stmt.Env, r *stmt.Execution, t *schema.Table, where string, o *pb.SQLObject, hold *clusterstate.Hold) error {
+	var b sql.Builder
+	// events builds a query for the sequence numbers of all stored row versions that satisfy
+	// condition. Columns may have been renamed since condition was written, so its column names are
+	// resolved as of the point in time given by the second argument.
+	events := func(condition string, names sql.TimePoint) (sql.Select, error) {
+		x, err := b.Expression(condition)
+		table := b.WithTimes(env.TableRef(t, ""), sql.Times{System: &sql.TimeClause{Kind: sql.TimeEvents, From: names}})
+		return sql.Select{Columns: []*pg.Node{sql.Column("_seq")}, From: sql.From(table), Where: []*pg.Node{x}}, err
+	}
+	q, err := events(where, sql.TimePoint{})
+	if err != nil {
+		return err
+	}
+	if hold.Where != "" {
+		heldRows, err := events(hold.Where, sql.Version(hold.Made))
+		if err != nil {
+			return err
+		}
+		left, right := b.Alias("erased"), b.Alias("held")
+		q = sql.Select{
+			Columns: []*pg.Node{sql.Int(1)},
+			From:    []*pg.Node{q.As(left), heldRows.As(right)},
+			Where:   []*pg.Node{sql.Equal(sql.Column(left, "_seq"), sql.Column(right, "_seq"))},
+		}
+	}
+	q.Limit = sql.Int(1)
+	row, err := env.FirstRow(r, b.Statement(q.Node()))
+	if err == nil && row != nil {
+		return LegalHoldError(o, "some of the keys")
+	}
+	return err
+}

@@ -97,7 +97,7 @@ func testCrashWithinWipe(t *testing.T) {
 }
 
 // A former leader with unreplicated entries rejoins after its peers have wiped their shorter logs.
-// See snapshot_loop.go.
+// See snapshot_loop_detector.go.
 func TestWipeWhileAVoterIsAway(t *testing.T) { testutil.VirtualTime(t, testWipeWhileAVoterIsAway) }
 
 func testWipeWhileAVoterIsAway(t *testing.T) {

@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -229,58 +228,4 @@ func (s *Service) acquire(ctx context.Context, names, open []string) ([]segment.
 		}
 	}
 	return segs, nil
-}
-
-// queryList holds the running fragments, for cancellation.
-type queryList struct {
-	mu sync.Mutex
-	m  map[*runningFragment]struct{}
-}
-
-// runningFragment is an entry of a queryList.
-type runningFragment struct {
-	query string
-	end   context.CancelCauseFunc
-}
-
-func newQueryList() *queryList { return &queryList{m: map[*runningFragment]struct{}{}} }
-
-var errCancelled = sqlerr.New(sqlerr.QueryCanceled, "canceling statement due to user request")
-
-// begin registers a fragment and returns its cancelable context. The caller must call done.
-func (q *queryList) begin(ctx context.Context, id string) (context.Context, *runningFragment) {
-	f := &runningFragment{query: id}
-	ctx, f.end = context.WithCancelCause(ctx)
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.m[f] = struct{}{}
-	return ctx, f
-}
-
-func (q *queryList) done(f *runningFragment) {
-	f.end(nil)
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	delete(q.m, f)
-}
-
-// Cancel cancels the running fragments of a query and reports whether there were any.
-func (s *Service) Cancel(queryID string) (found bool) {
-	s.queries.mu.Lock()
-	defer s.queries.mu.Unlock()
-	for f := range s.queries.m {
-		if f.query == queryID {
-			f.end(errCancelled)
-			found = true
-		}
-	}
-	return found
-}
-
-// Running returns the number of running fragments.
-func (s *Service) Running() int {
-	q := s.queries
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return len(q.m)
 }

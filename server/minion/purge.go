@@ -9,7 +9,6 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
-	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/security/privacy"
 	"github.com/alluviumdb/alluvium/query/match"
 	"github.com/alluviumdb/alluvium/segment"
@@ -103,77 +102,8 @@ func (w *Work) rewriteWithout(ctx context.Context, pieces []build.MergeInput, go
 	return nil
 }
 
-// refresh rewrites segments with the table's current schema and config.
-func refresh(ctx context.Context, w *Work) error {
-	for i, seg := range w.Unit.Replaces {
-		w.Progress(uint64(i), uint64(len(w.Unit.Replaces)), "writing "+seg.Name)
-		if _, err := w.rewrite(ctx, seg, w.Unit.Table.SchemaVersion, nil); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// reencrypt rewrites segments with the current encryption keys.
-func reencrypt(ctx context.Context, w *Work) error {
-	for i, seg := range w.Unit.Replaces {
-		w.Progress(uint64(i), uint64(len(w.Unit.Replaces)), "encrypting "+seg.Name)
-		if _, err := w.rewrite(ctx, seg, seg.SchemaVersion, nil); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// rewrite replaces one segment, using the given schema version. drop selects the rows to remove,
-// and the segment is skipped if there is nothing to remove. A nil drop forces a rewrite.
-func (w *Work) rewrite(ctx context.Context, seg *pb.Segment, version uint32, drop func(segment.Segment) (*roaring.Bitmap, error)) (purged uint64, err error) {
-	piece, err := w.openMergeInput(ctx, seg)
-	if err != nil {
-		return 0, err
-	}
-	defer piece.Release()
-	if drop != nil {
-		found, err := drop(piece.Segment)
-		if err != nil {
-			return 0, fmt.Errorf("segment %s: %w", seg.Name, err)
-		}
-		if found.IsEmpty() && !w.mustDiscardRejected(piece) {
-			w.Unchanged(seg.Name)
-			return 0, nil
-		}
-		purged = found.GetCardinality()
-		if piece.Drop != nil {
-			found.Or(piece.Drop)
-		}
-		piece.Drop = found
-	}
-	return purged, w.buildReplacement(ctx, seg, piece, version, drop != nil)
-}
-
 // mustDiscardRejected reports whether an erasure has to rewrite a segment without matching rows,
 // because the segment stores the contents of a rejected record.
 func (w *Work) mustDiscardRejected(piece build.MergeInput) bool {
 	return w.erasure && slices.ContainsFunc(piece.Metadata().Errors, func(e segment.RowError) bool { return e.Sample != privacy.Withheld })
-}
-
-// buildReplacement builds and uploads a segment from piece. If purging is true, it also discards
-// the samples of rejected records.
-func (w *Work) buildReplacement(ctx context.Context, seg *pb.Segment, piece build.MergeInput, version uint32, purging bool) error {
-	made, meta := w.mergedMetadata([]*pb.Segment{seg}, []build.MergeInput{piece})
-	made.MergeLevel = seg.MergeLevel
-	made.Purged += dropped(piece)
-	if purging {
-		meta.Errors = nil // the error samples contain raw record data
-	}
-	cfg, err := w.Config(version, meta)
-	if err != nil {
-		return err
-	}
-	path := w.file()
-	res, err := build.Merge(ctx, w.m.fs, path, []build.MergeInput{piece}, cfg)
-	if err != nil {
-		return fmt.Errorf("segment %s: %w", seg.Name, err)
-	}
-	return w.Add(ctx, path, res, cfg.Table, made)
 }

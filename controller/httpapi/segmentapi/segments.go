@@ -1,7 +1,6 @@
 package segmentapi
 
 import (
-	"context"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -9,14 +8,10 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
-	"github.com/alluviumdb/alluvium/controller/apierr"
-	"github.com/alluviumdb/alluvium/controller/gc"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/members"
-	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
 func (h *Handlers) segmentRoutes() []httpapi.Route {
@@ -36,15 +31,6 @@ func (h *Handlers) segmentRoutes() []httpapi.Route {
 			Params: [][2]string{{"search", "filter by words in the name"}, {"status", "filter by status, such as CONSUMING"}, {"faulty", "if true, list only segments that are missing or failing on a server"},
 				{"sort", "sort key: name, rows, bytes, created or time; prefix with - for descending order"}, {"offset", "number of results to skip"}, {"limit", "maximum number of results; default: all"}}},
 	}
-}
-
-// helixState returns a segment's desired state under the name used by Apache Helix, Pinot's cluster
-// manager.
-func helixState(s *pb.Segment) string {
-	if s.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
-		return "CONSUMING"
-	}
-	return "ONLINE"
 }
 
 type segmentSize struct {
@@ -91,68 +77,6 @@ func (h *Handlers) tableSize(r *http.Request, tab *pb.Table) (any, error) {
 		out.Offline = part
 	}
 	return out, nil
-}
-
-// segmentStates holds the state of each segment on each instance.
-type segmentStates map[string]map[string]string
-
-// statesByType holds segment states in Pinot's response format, with one entry per table type.
-type statesByType struct {
-	Offline  *segmentStates `json:"OFFLINE"`
-	Realtime *segmentStates `json:"REALTIME"`
-}
-
-func byType(tab *pb.Table, v segmentStates) statesByType {
-	if tab.Type == string(schema.Realtime) {
-		return statesByType{Realtime: &v}
-	}
-	return statesByType{Offline: &v}
-}
-
-func (h *Handlers) idealState(_ *http.Request, tab *pb.Table) (any, error) {
-	return byType(tab, h.idealStates(tab)), nil
-}
-
-// idealStates returns the desired placement of a table's segments.
-func (h *Handlers) idealStates(tab *pb.Table) segmentStates {
-	view := segmentStates{}
-	for s := range h.Cluster.State().TableSegments(tab.Id) {
-		view[s.Name] = map[string]string{}
-		for _, in := range s.Replicas {
-			view[s.Name][in] = helixState(s)
-		}
-	}
-	return view
-}
-
-// observedState returns Pinot's name for the replica state that a server reported.
-func observedState(s string) string {
-	switch s {
-	case "CONSUMING", "ONLINE", "ERROR":
-		return s
-	case "BUILDING":
-		return "ONLINE" // the segment stays queryable while its file is built
-	}
-	return "OFFLINE"
-}
-
-func (h *Handlers) externalView(r *http.Request, tab *pb.Table) (any, error) {
-	return byType(tab, h.externalStates(r, tab)), nil
-}
-
-// externalStates returns the placement that servers report.
-func (h *Handlers) externalStates(r *http.Request, tab *pb.Table) segmentStates {
-	reported := members.ReportsBySegment(h.Liveness.Observe(r.Context()))
-	view := segmentStates{}
-	for s := range h.Cluster.State().TableSegments(tab.Id) {
-		for _, rep := range reported[s.Name] {
-			if view[s.Name] == nil {
-				view[s.Name] = map[string]string{}
-			}
-			view[s.Name][rep.Instance] = observedState(rep.Report.State)
-		}
-	}
-	return view
 }
 
 // consumingSegments is Pinot's ConsumingSegmentsInfoMap.
@@ -268,42 +192,4 @@ func metadataOf(tab *pb.Table, s *pb.Segment) map[string]string {
 		m["segment.start.time"], m["segment.end.time"] = num(s.MinTime), num(s.MaxTime)
 	}
 	return m
-}
-
-// abandonWrites resumes a bucket (a partition that holds SQL writes) that stopped because its
-// servers lost some writes. The loss is accepted, and the segment's other rows are retained.
-func (h *Handlers) abandonWrites(ctx context.Context, tab *pb.Table, s *pb.Segment) (any, error) {
-	p := h.Cluster.State().Partition(tab.Id, s.Partition)
-	if p.GetStop().GetSegment() != s.Name {
-		return nil, apierr.Conflict("cannot abandon consuming segment %s because its rows may still exist on a server that is not responding: remove permanently failed servers from the cluster first", s.Name)
-	}
-	cmd := &pb.ResumePartitions{TableId: tab.Id, Partitions: []uint32{p.Id}, From: pinotconf.ResumeLast}
-	if _, err := h.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_ResumePartitions{ResumePartitions: cmd}}); err != nil {
-		return nil, err
-	}
-	return httpapi.Changed("Table "+tab.Name+" continues without the lost rows; see system.ingestion_gaps", nil), nil
-}
-
-func (h *Handlers) removeSegment(r *http.Request) (any, error) {
-	tab, s, err := h.Resolve.Segment(r)
-	if err != nil {
-		return nil, err
-	}
-	del := &pb.DeleteSegments{TableId: tab.Id, Segments: []string{s.Name}, Reason: "deleted manually", Keep: true}
-	if del.Lost, err = httpapi.BoolParam(r, "lost", false); err != nil {
-		return nil, err
-	}
-	if del.Lost && schema.IsWritePartition(s.Partition) && s.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
-		return h.abandonWrites(r.Context(), tab, s)
-	}
-	if del.Lost {
-		del.Reason = "segment " + s.Name + " was lost and abandoned manually"
-	} else if err := gc.CheckOldestFirst(h.Cluster.State(), tab, del.Segments); err != nil {
-		return nil, err
-	}
-	_, err = h.Cluster.Propose(r.Context(), &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_DeleteSegments{DeleteSegments: del}})
-	if err != nil {
-		return nil, err
-	}
-	return httpapi.Changed("Segment "+s.Name+" deleted", nil), nil
 }

@@ -2,8 +2,6 @@ package segmentapi
 
 import (
 	"cmp"
-	"encoding/json"
-	"fmt"
 	"math"
 	"net/http"
 	"strconv"
@@ -13,14 +11,10 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
-	"github.com/alluviumdb/alluvium/controller/gc"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
-	"github.com/alluviumdb/alluvium/controller/loads"
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/members"
-	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/status"
-	"github.com/alluviumdb/alluvium/internal/json/jsontext"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -249,29 +243,6 @@ func (h *Handlers) selectSegments(r *http.Request) (any, error) {
 	return []map[string][]string{{tab.Type: names}}, nil
 }
 
-// deleteByTime deletes the sealed segments that are entirely within a time range. It requires a
-// start or end time, to avoid emptying the table by accident.
-func (h *Handlers) deleteByTime(r *http.Request) (any, error) {
-	q := r.URL.Query()
-	if q.Get("startTimestamp") == "" && q.Get("endTimestamp") == "" {
-		return nil, apierr.Invalid("at least one of the parameters startTimestamp and endTimestamp is required")
-	}
-	if v, err := httpapi.BoolParam(r, "excludeOverlapping", true); err != nil || !v {
-		return nil, apierr.Invalid("excludeOverlapping must be true: otherwise rows outside the range would be deleted")
-	}
-	tab, list, err := h.segmentsInRange(r, true)
-	if err != nil {
-		return nil, err
-	}
-	var names []string
-	for _, s := range list {
-		if lookup.HasFile(s) {
-			names = append(names, s.Name)
-		}
-	}
-	return h.dropSegments(r, tab, names)
-}
-
 func (h *Handlers) segmentChecksums(_ *http.Request, tab *pb.Table) (any, error) {
 	out := map[string]string{}
 	for s := range h.Cluster.State().TableSegments(tab.Id) {
@@ -280,48 +251,6 @@ func (h *Handlers) segmentChecksums(_ *http.Request, tab *pb.Table) (any, error)
 		}
 	}
 	return out, nil
-}
-
-func (h *Handlers) deleteSegments(r *http.Request, tab *pb.Table) (any, error) {
-	b, err := httpapi.ReadBody(r)
-	if err != nil {
-		return nil, err
-	}
-	var names []string
-	if err := json.Unmarshal(b, &names); err != nil {
-		return nil, apierr.Invalid("request body must be a list of names: %s", jsontext.Explain(err))
-	}
-	for i, name := range names {
-		s := loads.FindSegment(h.Cluster.State(), tab, name)
-		if s == nil {
-			return nil, apierr.NotFound("table %q has no segment %q; nothing was deleted", tab.Name, name)
-		}
-		names[i] = s.Name
-	}
-	return h.dropSegments(r, tab, names)
-}
-
-func (h *Handlers) deleteAllSegments(r *http.Request, tab *pb.Table) (any, error) {
-	var names []string
-	for s := range h.Cluster.State().TableSegments(tab.Id) {
-		if clusterstate.Visible(s) && lookup.HasFile(s) {
-			names = append(names, s.Name)
-		}
-	}
-	return h.dropSegments(r, tab, names)
-}
-
-// dropSegments deletes segments atomically.
-func (h *Handlers) dropSegments(r *http.Request, tab *pb.Table, names []string) (any, error) {
-	if err := gc.CheckOldestFirst(h.Cluster.State(), tab, names); err != nil {
-		return nil, err
-	}
-	del := &pb.DeleteSegments{TableId: tab.Id, Segments: names, Reason: "deleted manually", Keep: true}
-	if _, err := h.Cluster.Propose(r.Context(), &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_DeleteSegments{DeleteSegments: del}}); err != nil {
-		return nil, err
-	}
-	h.Log.Info("segments deleted manually", "table", tab.Name, "segments", len(names))
-	return httpapi.Changed(fmt.Sprintf("Deleted %d segments of %s", len(names), lookup.TypedName(tab)), nil), nil
 }
 
 func (h *Handlers) unservedByPartition(r *http.Request) (any, error) {

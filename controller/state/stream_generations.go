@@ -2,13 +2,8 @@ package state
 
 import (
 	"iter"
-	"slices"
-
-	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/apierr"
-	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -108,64 +103,4 @@ func endOf(ended *pb.Segment) *pb.PartitionEnd {
 		NextSequence: ended.Sequence + 1, NextSeq: ended.FirstSeq + ended.Rows,
 		Offset: ended.EndOffset, OffsetText: ended.EndOffsetText,
 	}
-}
-
-// stopPartition records that a partition's consumer has stopped and needs operator intervention. An
-// empty reason means that the consumer has resumed.
-func (t *tx) stopPartition(r *pb.StopPartitionRequest) (proto.Message, error) {
-	seg, err := t.ownSegment(r.GetSegment(), r.GetInstanceId())
-	if err != nil {
-		return nil, err
-	}
-	p := t.Partition(seg.TableId, seg.Partition)
-	if p == nil || seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING || p.Stop.GetReason() == r.Reason {
-		return nil, nil
-	}
-	if by := p.Stop.GetInstance(); r.Reason == "" && by != r.InstanceId && slices.Contains(seg.Replicas, by) {
-		return nil, nil // a different replica is still stopped
-	}
-	p = clone(p)
-	if r.Reason == "" {
-		p.Stop, p.Resume = nil, nil
-	} else {
-		since := t.cmd.TimeMicros
-		if p.Stop.GetSegment() == seg.Name {
-			since = p.Stop.TimeMicros
-		}
-		p.Stop = &pb.PartitionStop{Segment: seg.Name, Reason: r.Reason, TimeMicros: since}
-		if t.cmd.Version >= cmdversion.WithReplicas {
-			p.Stop.Instance = r.InstanceId
-		}
-	}
-	t.setPartition(p)
-	return nil, nil
-}
-
-// resumePartitions requests that stopped partitions resume.
-func (t *tx) resumePartitions(c *pb.ResumePartitions) (proto.Message, error) {
-	tab := t.Table(c.TableId)
-	if tab == nil {
-		return nil, apierr.NotFound("table with id %d does not exist", c.TableId)
-	}
-	for _, p := range slices.Collect(t.TablePartitions(tab.Id)) {
-		if p.Stop == nil || len(c.Partitions) > 0 && !slices.Contains(c.Partitions, p.Id) {
-			continue
-		}
-		p = clone(p)
-		p.Resume = &pb.PartitionResume{Segment: p.Stop.Segment, From: c.From, TimeMicros: t.cmd.TimeMicros}
-		t.setPartition(p)
-	}
-	return nil, nil
-}
-
-// clearStop clears a partition's stopped status and any pending resume request when its consuming
-// segment ends.
-func (t *tx) clearStop(ended *pb.Segment) {
-	p := t.Partition(ended.TableId, ended.Partition)
-	if p == nil || p.Stop == nil && p.Resume == nil {
-		return
-	}
-	p = clone(p)
-	p.Stop, p.Resume = nil, nil
-	t.setPartition(p)
 }

@@ -1,0 +1,123 @@
+package segmentapi
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+
+	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/gc"
+	"github.com/alluviumdb/alluvium/controller/httpapi"
+	"github.com/alluviumdb/alluvium/controller/loads"
+	"github.com/alluviumdb/alluvium/controller/lookup"
+	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/internal/json/jsontext"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
+)
+
+// abandonWrites resumes a bucket (a partition that holds SQL writes) that stopped because its
+// servers lost some writes. The loss is accepted, and the segment's other rows are retained.
+func (h *Handlers) abandonWrites(ctx context.Context, tab *pb.Table, s *pb.Segment) (any, error) {
+	p := h.Cluster.State().Partition(tab.Id, s.Partition)
+	if p.GetStop().GetSegment() != s.Name {
+		return nil, apierr.Conflict("cannot abandon consuming segment %s because its rows may still exist on a server that is not responding: remove permanently failed servers from the cluster first", s.Name)
+	}
+	cmd := &pb.ResumePartitions{TableId: tab.Id, Partitions: []uint32{p.Id}, From: pinotconf.ResumeLast}
+	if _, err := h.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_ResumePartitions{ResumePartitions: cmd}}); err != nil {
+		return nil, err
+	}
+	return httpapi.Changed("Table "+tab.Name+" continues without the lost rows; see system.ingestion_gaps", nil), nil
+}
+
+func (h *Handlers) removeSegment(r *http.Request) (any, error) {
+	tab, s, err := h.Resolve.Segment(r)
+	if err != nil {
+		return nil, err
+	}
+	del := &pb.DeleteSegments{TableId: tab.Id, Segments: []string{s.Name}, Reason: "deleted manually", Keep: true}
+	if del.Lost, err = httpapi.BoolParam(r, "lost", false); err != nil {
+		return nil, err
+	}
+	if del.Lost && schema.IsWritePartition(s.Partition) && s.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
+		return h.abandonWrites(r.Context(), tab, s)
+	}
+	if del.Lost {
+		del.Reason = "segment " + s.Name + " was lost and abandoned manually"
+	} else if err := gc.CheckOldestFirst(h.Cluster.State(), tab, del.Segments); err != nil {
+		return nil, err
+	}
+	_, err = h.Cluster.Propose(r.Context(), &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_DeleteSegments{DeleteSegments: del}})
+	if err != nil {
+		return nil, err
+	}
+	return httpapi.Changed("Segment "+s.Name+" deleted", nil), nil
+}
+
+// deleteByTime deletes the sealed segments that are entirely within a time range. It requires a
+// start or end time, to avoid emptying the table by accident.
+func (h *Handlers) deleteByTime(r *http.Request) (any, error) {
+	q := r.URL.Query()
+	if q.Get("startTimestamp") == "" && q.Get("endTimestamp") == "" {
+		return nil, apierr.Invalid("at least one of the parameters startTimestamp and endTimestamp is required")
+	}
+	if v, err := httpapi.BoolParam(r, "excludeOverlapping", true); err != nil || !v {
+		return nil, apierr.Invalid("excludeOverlapping must be true: otherwise rows outside the range would be deleted")
+	}
+	tab, list, err := h.segmentsInRange(r, true)
+	if err != nil {
+		return nil, err
+	}
+	var names []string
+	for _, s := range list {
+		if lookup.HasFile(s) {
+			names = append(names, s.Name)
+		}
+	}
+	return h.dropSegments(r, tab, names)
+}
+
+func (h *Handlers) deleteSegments(r *http.Request, tab *pb.Table) (any, error) {
+	b, err := httpapi.ReadBody(r)
+	if err != nil {
+		return nil, err
+	}
+	var names []string
+	if err := json.Unmarshal(b, &names); err != nil {
+		return nil, apierr.Invalid("request body must be a list of names: %s", jsontext.Explain(err))
+	}
+	for i, name := range names {
+		s := loads.FindSegment(h.Cluster.State(), tab, name)
+		if s == nil {
+			return nil, apierr.NotFound("table %q has no segment %q; nothing was deleted", tab.Name, name)
+		}
+		names[i] = s.Name
+	}
+	return h.dropSegments(r, tab, names)
+}
+
+func (h *Handlers) deleteAllSegments(r *http.Request, tab *pb.Table) (any, error) {
+	var names []string
+	for s := range h.Cluster.State().TableSegments(tab.Id) {
+		if clusterstate.Visible(s) && lookup.HasFile(s) {
+			names = append(names, s.Name)
+		}
+	}
+	return h.dropSegments(r, tab, names)
+}
+
+// dropSegments deletes segments atomically.
+func (h *Handlers) dropSegments(r *http.Request, tab *pb.Table, names []string) (any, error) {
+	if err := gc.CheckOldestFirst(h.Cluster.State(), tab, names); err != nil {
+		return nil, err
+	}
+	del := &pb.DeleteSegments{TableId: tab.Id, Segments: names, Reason: "deleted manually", Keep: true}
+	if _, err := h.Cluster.Propose(r.Context(), &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_DeleteSegments{DeleteSegments: del}}); err != nil {
+		return nil, err
+	}
+	h.Log.Info("segments deleted manually", "table", tab.Name, "segments", len(names))
+	return httpapi.Changed(fmt.Sprintf("Deleted %d segments of %s", len(names), lookup.TypedName(tab)), nil), nil
+}

@@ -1,0 +1,61 @@
+package state
+
+import (
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
+)
+
+// MapSecrets applies f, in place, to every stream credential and password verifier in m.
+func MapSecrets(m proto.Message, f func(string) string) { mapSecrets(m.ProtoReflect(), f) }
+
+func mapSecrets(m protoreflect.Message, f func(string) string) {
+	m.Range(func(d protoreflect.FieldDescriptor, v protoreflect.Value) bool {
+		switch {
+		case d.IsMap() && d.Name() == "secrets":
+			v.Map().Range(func(k protoreflect.MapKey, secret protoreflect.Value) bool {
+				v.Map().Set(k, protoreflect.ValueOfString(f(secret.String())))
+				return true
+			})
+		case d.Name() == "scram_verifier":
+			m.Set(d, protoreflect.ValueOfString(f(v.String())))
+		case d.Message() == nil || d.IsMap():
+		case d.IsList():
+			for i := range v.List().Len() {
+				mapSecrets(v.List().Get(i).Message(), f)
+			}
+		default:
+			mapSecrets(v.Message(), f)
+		}
+		return true
+	})
+}
+
+// WithSecrets returns a copy of s with f applied to every secret. Cached responses may contain
+// secrets and are dropped, but their idempotency keys and statuses remain.
+func (s *State) WithSecrets(f func(string) string) *State {
+	out := *s
+	for k, tab := range sortedmap.All(s.tables, "") {
+		secrets := clusterstate.TableSecrets(tab)
+		tab = clone(clusterstate.WithoutSecrets(tab))
+		tab.Secrets = secrets
+		MapSecrets(tab, f)
+		out.tables.Set(k, tab)
+	}
+	for k, v := range sortedmap.All(s.versions, "") {
+		// Old table versions need no secrets, because rolling back to one uses the table's current
+		// secrets.
+		if shown := redactVersion(v); shown != v {
+			out.versions.Set(k, shown)
+		}
+	}
+	for u := range s.Users() {
+		u = clone(u)
+		MapSecrets(u, f)
+		out.roles.Restore(u)
+	}
+	out.results.DropResponses()
+	return &out
+}

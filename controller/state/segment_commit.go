@@ -1,0 +1,201 @@
+package state
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// endSegment fixes the end offset of a consuming segment for all replicas, and opens the next
+// segment there. The first proposal wins; later ones receive its result.
+func (t *tx) endSegment(c *pb.EndSegment) (proto.Message, error) {
+	r := c.Request
+	seg, err := t.ownSegment(r.GetSegment(), r.GetInstanceId())
+	if err != nil {
+		return nil, err
+	}
+	if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
+		return &pb.EndSegmentResponse{Ended: seg, Next: t.following(seg)}, nil
+	}
+	resume := t.Partition(seg.TableId, seg.Partition).GetResume()
+	if err := checkEnd(seg, r); err != nil {
+		return nil, err
+	}
+	if t.cmd.Version >= cmdversion.WithHorizons {
+		if err := checkWriteGap(seg, r, resume); err != nil {
+			return nil, err
+		}
+	}
+	tab := t.Table(seg.TableId)
+	ended := clone(seg)
+	ended.Status = pb.SegmentStatus_SEGMENT_ENDED
+	ended.EndOffset, ended.EndOffsetText = r.EndOffset, r.EndOffsetText
+	ended.Rows, ended.Records, ended.Rejected = r.Rows, r.Records, r.Rejected
+	ended.EndedMicros, ended.EndReason = t.cmd.TimeMicros, r.Reason
+	t.setSegment(ended)
+	t.clearStop(ended)
+	taken := t.stageReplacements(tab, ended)
+	res := &pb.EndSegmentResponse{Ended: ended}
+	if r.PartitionDone {
+		t.finishPartition(tab, ended, taken, c.Placements)
+		return res, nil
+	}
+	res.Next = t.openNext(tab, ended, taken, r)
+	t.carryDeletes(ended, res.Next)
+	t.carrySkip(resume, ended, res.Next)
+	return res, nil
+}
+
+// ownSegment returns the named segment, or a fencing error if the instance is not one of its
+// replicas.
+func (t *tx) ownSegment(name, instance string) (*pb.Segment, error) {
+	seg := t.Segment(name)
+	if seg == nil {
+		return nil, apierr.NotFound("segment %q does not exist", name)
+	}
+	if !slices.Contains(seg.Replicas, instance) {
+		return nil, fenced("segment %s is not assigned to %q; its replicas are on %v", name, instance, seg.Replicas)
+	}
+	return seg, nil
+}
+
+func checkEnd(seg *pb.Segment, r *pb.EndSegmentRequest) error {
+	order := bytes.Compare(r.EndOffset, seg.StartOffset)
+	switch {
+	case order < 0:
+		return apierr.Invalid("segment %s: end offset %s is before start offset %s", seg.Name, r.EndOffsetText, seg.StartOffsetText)
+	case order == 0 && (r.Rows > 0 || r.Records > 0):
+		return apierr.Invalid("segment %s has %d records, but its offset range is empty", seg.Name, r.Records)
+	case r.Gap != nil && r.PartitionDone:
+		return apierr.Invalid("cannot commit segment %s: the request both closes the partition and skips to a later offset", seg.Name)
+	case r.NewGeneration && r.Gap == nil:
+		return apierr.Invalid("segment %s: the stream was recreated, but the request has no start offset for the new stream", seg.Name)
+	case r.Gap != nil && !r.NewGeneration && bytes.Compare(r.Gap.ToOffset, r.EndOffset) < 0:
+		return apierr.Invalid("cannot commit segment %s: the offset to skip to is before the segment's end offset", seg.Name)
+	}
+	return nil
+}
+
+// following returns the segment after seg in its partition, nil if there is none.
+func (s *State) following(seg *pb.Segment) *pb.Segment {
+	for next := range s.segments.At(seg.TableId, seg.Partition, seg.Sequence+1) {
+		return next
+	}
+	return nil
+}
+
+// openNext opens the successor of an ended segment. taken is the number of row sequence numbers to
+// skip because a re-ingestion has reserved them.
+func (t *tx) openNext(tab *pb.Table, ended *pb.Segment, taken uint64, r *pb.EndSegmentRequest) *pb.Segment {
+	next := &pb.Segment{
+		TableId: ended.TableId, Partition: ended.Partition, Sequence: ended.Sequence + 1, Replicas: ended.Replicas,
+		StartOffset: ended.EndOffset, StartOffsetText: ended.EndOffsetText, StartMark: r.EndMark,
+		FirstSeq: ended.FirstSeq + ended.Rows + taken, Stream: ended.Stream, Generation: ended.Generation,
+	}
+	if t.cmd.Version >= cmdversion.WithReplicas {
+		next.Serving, next.Leaving = ended.Serving, ended.Leaving
+	}
+	if r.NewGeneration {
+		t.startGeneration(next, r.Stream)
+	}
+	if r.Gap != nil {
+		t.recordGap(ended, r.Gap, next.Generation)
+		next.StartOffset, next.StartOffsetText = r.Gap.ToOffset, r.Gap.ToText
+		if schema.IsWritePartition(next.Partition) && t.cmd.Version >= cmdversion.WithHorizons {
+			t.skipLost(next)
+		}
+	}
+	return t.openSegment(tab, next)
+}
+
+// recordGap records a gap that starts at the segment's end, so that segments and gaps cover all
+// offsets.
+func (t *tx) recordGap(ended *pb.Segment, in *pb.Gap, generation uint32) {
+	g := clone(in)
+	g.TableId, g.Partition = ended.TableId, ended.Partition
+	g.FromOffset, g.FromText = ended.EndOffset, ended.EndOffsetText
+	g.Generation = generation
+	t.putGap(g)
+}
+
+func (t *tx) putGap(g *pb.Gap) {
+	g.TimeMicros = t.cmd.TimeMicros
+	t.gaps.Set(gapKey(g), g)
+	t.changed(&pb.Change{Entity: &pb.Change_Gap{Gap: g}})
+}
+
+// publishSegment records the checksum and size of the file that a replica built for a sealed
+// segment. The first report wins; a later report of a different file is recorded as a conflict.
+func (t *tx) publishSegment(r *pb.PublishSegmentRequest) (proto.Message, error) {
+	seg, err := t.ownSegment(r.GetSegment(), r.GetInstanceId())
+	if err != nil {
+		return nil, err
+	}
+	switch seg.Status {
+	case pb.SegmentStatus_SEGMENT_CONSUMING:
+		return nil, apierr.Conflict("cannot commit segment %s because it is still consuming", seg.Name)
+	case pb.SegmentStatus_SEGMENT_ENDED:
+		return &pb.SegmentResponse{Segment: t.commit(seg, r)}, nil
+	}
+	if seg.Crc == r.Crc && seg.Bytes == r.Bytes {
+		return &pb.SegmentResponse{Segment: seg}, nil
+	}
+	return &pb.SegmentResponse{Segment: t.recordConflict(seg, r)}, nil
+}
+
+func (t *tx) commit(seg *pb.Segment, r *pb.PublishSegmentRequest) *pb.Segment {
+	seg = clone(seg)
+	seg.Status = pb.SegmentStatus_SEGMENT_COMMITTED
+	seg.Crc, seg.Bytes, seg.RowSum = r.Crc, r.Bytes, r.RowSum
+	seg.HasTime, seg.MinTime, seg.MaxTime = r.HasTime, r.MinTime, r.MaxTime
+	seg.ColumnStats = r.ColumnStats
+	seg.CommittedMicros = t.cmd.TimeMicros
+	t.recordRereadCounts(seg, r)
+	t.setSegment(seg)
+	return seg
+}
+
+// recordConflict records that a replica built a different file. The replica detects this from the
+// committed CRC in the response.
+func (t *tx) recordConflict(seg *pb.Segment, r *pb.PublishSegmentRequest) *pb.Segment {
+	note := fmt.Sprintf("%s built crc %08x, %d bytes", r.InstanceId, r.Crc, r.Bytes)
+	if slices.Contains(seg.Conflicts, note) {
+		return seg
+	}
+	seg = clone(seg)
+	seg.Conflicts = append(seg.Conflicts, note)
+	t.setSegment(seg)
+	return seg
+}
+
+// durableSegment records a committed segment's deep store location.
+func (t *tx) durableSegment(r *pb.DurableSegmentRequest) (proto.Message, error) {
+	seg := t.Segment(r.GetSegment())
+	switch {
+	// The segment is gone, but a clone or backup uses its file. Report success, because "not found"
+	// would make the caller delete the file.
+	case seg == nil && t.FileShared(r.GetUri()):
+		return &pb.SegmentResponse{}, nil
+	case seg == nil:
+		return nil, apierr.NotFound("segment %q does not exist", r.GetSegment())
+	case r.Uri == "":
+		return nil, apierr.Invalid("segment %s: the deep store URI is empty", seg.Name)
+	case seg.Status == pb.SegmentStatus_SEGMENT_DURABLE:
+		return &pb.SegmentResponse{Segment: seg}, nil
+	case seg.Status != pb.SegmentStatus_SEGMENT_COMMITTED:
+		return nil, apierr.Conflict("cannot mark segment %s as durable because it is not committed", seg.Name)
+	}
+	seg = clone(seg)
+	seg.Status, seg.Uri = pb.SegmentStatus_SEGMENT_DURABLE, r.Uri
+	seg.Encryption, seg.KmsKey, seg.EncryptedBy = r.Encryption, r.KmsKey, r.EncryptedBy
+	t.setSegment(seg)
+	t.releaseBlocks(seg)
+	return &pb.SegmentResponse{Segment: seg}, nil
+}

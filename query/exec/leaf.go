@@ -3,7 +3,6 @@ package exec
 import (
 	"errors"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -19,9 +18,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/stats"
 	"github.com/alluviumdb/alluvium/segment"
 )
-
-// morselBlocks is the largest number of blocks in a morsel.
-const morselBlocks = 4
 
 // query is the state of one leaf execution.
 type query struct {
@@ -173,82 +169,6 @@ func (q *query) newOperator(emit func(*column.Batch) error) operator {
 	return newRows(q, emit)
 }
 
-// planSegments prunes and plans segments, in parallel for large inputs.
-func (q *query) planSegments(segs []segment.Segment) error {
-	start := time.Now()
-	// Planning time counts as work, because evaluating predicates on dictionaries can dominate the
-	// cost of a query.
-	var planning atomic.Int64
-	defer func() {
-		q.cost.reading += time.Since(start)
-		q.stats.Work += time.Duration(planning.Load())
-	}()
-	plans, prunedBy := make([]*segPlan, len(segs)), make([]*segment.IndexType, len(segs))
-	var docs int64
-	for _, s := range segs {
-		docs += int64(s.NumDocs())
-	}
-	workers := 1
-	if docs > 1<<20 && (q.Leaf.Filter != nil || q.joins != nil) && pointLookupColumn(q.Leaf) < 0 || q.vectors.First != nil {
-		workers = len(segs)
-	}
-	planOne := func(i int) error {
-		if err := pool.Canceled(q.Ctx); err != nil {
-			return err
-		}
-		if segs[i].NumDocs() == 0 || q.joins.Empty() || !filter.CanMatch(q.Task, segs[i]) {
-			return nil
-		}
-		var err error
-		if prunedBy[i], err = filter.PrunedBy(q.Task, segs[i]); err != nil || prunedBy[i] != nil {
-			return err
-		}
-		if q.remote.reads(segs[i]) {
-			if err := segment.RemoteOf(segs[i]).Load(); err != nil {
-				return err
-			}
-		}
-		begun := time.Now()
-		p, err := newSegPlan(q, segs[i])
-		planning.Add(int64(time.Since(begun)))
-		plans[i] = p
-		return err
-	}
-	err := q.Helpers.Parallel(len(segs), workers, func(_, i int) error {
-		if q.remote.reads(segs[i]) {
-			return nil
-		}
-		return planOne(i)
-	})
-	if err == nil && q.remote != nil {
-		err = q.planRemote(segs, plans, planOne)
-	}
-	if err != nil {
-		return err
-	}
-	for i, p := range plans {
-		q.countSegment(segs[i].Metadata(), p != nil, prunedBy[i])
-		if p != nil {
-			q.segs = append(q.segs, p)
-		}
-	}
-	return nil
-}
-
-// pointLookupColumn returns the column of a filter of the form column = constant, or -1. Such
-// filters are too cheap to plan in parallel.
-func pointLookupColumn(leaf *plan.Leaf) int {
-	call, ok := leaf.Filter.(*plan.Call)
-	if !ok || call.Fn.Name != "=" {
-		return -1
-	}
-	col, isCol := call.Args[0].(*plan.ColRef)
-	if _, isConst := call.Args[1].(*plan.Const); !isCol || !isConst {
-		return -1
-	}
-	return col.Index
-}
-
 func (q *query) countSegment(m *segment.Metadata, kept bool, prunedBy *segment.IndexType) {
 	s := &q.stats
 	s.SegmentsQueried++
@@ -350,11 +270,6 @@ func (q *query) worker(i int) (*worker, error) {
 	return q.workers[i], nil
 }
 
-// orderer is an operator that prefers a particular morsel order.
-type orderer interface {
-	orderMorsels(m []morsel)
-}
-
 // sortKeys returns the sort key expressions if the operator is a topN or a partitionTopN.
 func (q *query) sortKeys() []int {
 	switch op := q.op.(type) {
@@ -364,32 +279,6 @@ func (q *query) sortKeys() []int {
 		return op.keys
 	}
 	return nil
-}
-
-func (q *query) morsels(segs []*segPlan) ([]morsel, float64) {
-	var out []morsel
-	// Adjacent blocks with few matches are normally merged. Keep them separate for a top-N, which
-	// decides for each block whether it can be skipped.
-	picks := len(q.sortKeys()) > 0
-	work := 0.0
-	for _, sp := range segs {
-		work += sp.work()
-		var blocks []scan.Block
-		if sp.remote != nil {
-			blocks = q.remoteBlocks(sp)
-		} else {
-			blocks = sp.blocks(!picks)
-		}
-		for len(blocks) > 0 {
-			n := min(sp.morselBlocks(), len(blocks))
-			out = append(out, morsel{sp: sp, blocks: blocks[:n]})
-			blocks = blocks[n:]
-		}
-	}
-	if o, ok := q.op.(orderer); ok {
-		o.orderMorsels(out)
-	}
-	return out, work
 }
 
 // collect sums the workers' statistics.

@@ -6,8 +6,10 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/query/exec/filter"
+	"github.com/alluviumdb/alluvium/query/exec/pool"
 	"github.com/alluviumdb/alluvium/query/exec/probe"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
+	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/stats"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -111,4 +113,80 @@ func (sp *segPlan) finishTrace(method string) stats.Segment {
 		t.Method += ", " + sp.SubColumns.String()
 	}
 	return t
+}
+
+// planSegments prunes and plans segments, in parallel for large inputs.
+func (q *query) planSegments(segs []segment.Segment) error {
+	start := time.Now()
+	// Planning time counts as work, because evaluating predicates on dictionaries can dominate the
+	// cost of a query.
+	var planning atomic.Int64
+	defer func() {
+		q.cost.reading += time.Since(start)
+		q.stats.Work += time.Duration(planning.Load())
+	}()
+	plans, prunedBy := make([]*segPlan, len(segs)), make([]*segment.IndexType, len(segs))
+	var docs int64
+	for _, s := range segs {
+		docs += int64(s.NumDocs())
+	}
+	workers := 1
+	if docs > 1<<20 && (q.Leaf.Filter != nil || q.joins != nil) && pointLookupColumn(q.Leaf) < 0 || q.vectors.First != nil {
+		workers = len(segs)
+	}
+	planOne := func(i int) error {
+		if err := pool.Canceled(q.Ctx); err != nil {
+			return err
+		}
+		if segs[i].NumDocs() == 0 || q.joins.Empty() || !filter.CanMatch(q.Task, segs[i]) {
+			return nil
+		}
+		var err error
+		if prunedBy[i], err = filter.PrunedBy(q.Task, segs[i]); err != nil || prunedBy[i] != nil {
+			return err
+		}
+		if q.remote.reads(segs[i]) {
+			if err := segment.RemoteOf(segs[i]).Load(); err != nil {
+				return err
+			}
+		}
+		begun := time.Now()
+		p, err := newSegPlan(q, segs[i])
+		planning.Add(int64(time.Since(begun)))
+		plans[i] = p
+		return err
+	}
+	err := q.Helpers.Parallel(len(segs), workers, func(_, i int) error {
+		if q.remote.reads(segs[i]) {
+			return nil
+		}
+		return planOne(i)
+	})
+	if err == nil && q.remote != nil {
+		err = q.planRemote(segs, plans, planOne)
+	}
+	if err != nil {
+		return err
+	}
+	for i, p := range plans {
+		q.countSegment(segs[i].Metadata(), p != nil, prunedBy[i])
+		if p != nil {
+			q.segs = append(q.segs, p)
+		}
+	}
+	return nil
+}
+
+// pointLookupColumn returns the column of a filter of the form column = constant, or -1. Such
+// filters are too cheap to plan in parallel.
+func pointLookupColumn(leaf *plan.Leaf) int {
+	call, ok := leaf.Filter.(*plan.Call)
+	if !ok || call.Fn.Name != "=" {
+		return -1
+	}
+	col, isCol := call.Args[0].(*plan.ColRef)
+	if _, isConst := call.Args[1].(*plan.Const); !isCol || !isConst {
+		return -1
+	}
+	return col.Index
 }

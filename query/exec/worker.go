@@ -25,19 +25,6 @@ type reverser interface {
 	PrefersReverse() bool
 }
 
-// morsel is the unit of parallel work: some blocks of one segment.
-type morsel struct {
-	sp     *segPlan
-	blocks []scan.Block
-	// from and to restrict the morsel to the documents in [from, to). If to is 0, the blocks are
-	// read in full.
-	from, to uint32
-	// ahead is the prefetcher of a remote segment's data, or nil for a local segment. fetchGroup is
-	// the index in ahead.groups of the data that this morsel reads.
-	ahead      *readAhead
-	fetchGroup int
-}
-
 // worker runs morsels of a leaf: it filters blocks and hands chunks to its
 // sink.
 type worker struct {

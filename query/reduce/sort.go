@@ -1,8 +1,6 @@
 package reduce
 
 import (
-	"bytes"
-	"container/heap"
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -102,60 +100,4 @@ func textBytes(batches []*column.Batch, k int) int {
 		}
 	}
 	return n
-}
-
-// source is a sorted batch that is being merged.
-type source struct {
-	batch int
-	at    uint32 // position of the next row in the concatenation of all batches
-	keys  [][]byte
-}
-
-// sources is a heap with the source of the smallest next row on top; among
-// equal rows the earlier batch comes first.
-type sources []*source
-
-func (s sources) Len() int { return len(s) }
-func (s sources) Less(i, j int) bool {
-	if c := bytes.Compare(s[i].keys[0], s[j].keys[0]); c != 0 {
-		return c < 0
-	}
-	return s[i].batch < s[j].batch
-}
-func (s sources) Swap(i, j int) { s[i], s[j] = s[j], s[i] }
-func (s *sources) Push(x any)   { *s = append(*s, x.(*source)) }
-func (s *sources) Pop() any {
-	last := (*s)[len(*s)-1]
-	*s = (*s)[:len(*s)-1]
-	return last
-}
-
-// MergeSorted merges batches that are each sorted by keys and returns the
-// first limit rows (all when negative); nil for no batches.
-func MergeSorted(batches []*column.Batch, keys []SortKey, limit int64) *column.Batch {
-	all := Concat(batches)
-	if all == nil {
-		return nil
-	}
-	var h sources
-	at := 0
-	for i, b := range batches {
-		if b.N > 0 {
-			h = append(h, &source{batch: i, at: uint32(at), keys: rowKeys(b, keys)})
-		}
-		at += b.N
-	}
-	heap.Init(&h)
-	var order []uint32
-	for len(h) > 0 && (limit < 0 || int64(len(order)) < limit) {
-		s := h[0]
-		order = append(order, s.at)
-		s.at++
-		if s.keys = s.keys[1:]; len(s.keys) == 0 {
-			heap.Pop(&h)
-			continue
-		}
-		heap.Fix(&h, 0)
-	}
-	return Take(all, order)
 }

@@ -54,22 +54,6 @@ type joiner struct {
 	cols       []*column.Vector // reusable vectors for out
 }
 
-// matcher is a join algorithm: it finds the candidate right rows for each left row.
-type matcher interface {
-	// index is called once the build side is complete.
-	index() error
-	// start begins probing with a left batch.
-	start(b *column.Batch) error
-	// match marks the left rows that have a match. Semi and anti joins without a residual predicate
-	// call it instead of next.
-	match(matched column.Bitmap)
-	// next fills left and right with the row indexes of the next candidate pairs, ordered by left
-	// row. It returns the number of pairs, which is 0 once the left batch is exhausted.
-	next(left, right []uint32) int
-	// skip discards the remaining candidates of the current left row if it has already matched.
-	skip(matched column.Bitmap)
-}
-
 func (b *builder) join(n *plan.Join) (flow.Operator, error) {
 	if n.Lateral {
 		return b.lateral(n)

@@ -1,11 +1,6 @@
 package filter
 
-import (
-	"github.com/alluviumdb/alluvium/query/exec/scan"
-	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/plan/pruning"
-	"github.com/alluviumdb/alluvium/segment"
-)
+import "github.com/alluviumdb/alluvium/query/plan"
 
 // describe formats a condition for the query trace.
 func describe(e plan.Expr, neg bool) string {
@@ -13,9 +8,4 @@ func describe(e plan.Expr, neg bool) string {
 		return "joined"
 	}
 	return plan.ExprString(negated(e, neg))
-}
-
-// CanMatch reports whether a segment may hold a row that passes the filter.
-func CanMatch(t *scan.Task, seg segment.Segment) bool {
-	return pruning.CanMatch(t.LeafFor(seg), pruning.MetadataRanges(t.MetadataFor(seg)))
 }

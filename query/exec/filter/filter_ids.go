@@ -4,9 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"slices"
-
-	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
@@ -80,162 +77,11 @@ func (b *filterBuilder) buildIDs(p *IDs, rows float64) (filterNode, error) {
 	return &idNode{pred: p, set: p.set.segmentSet(), share: share}, nil
 }
 
-// buildSorted converts ranges of dictionary IDs of a sorted column to ranges of documents. A sorted
-// column has no NULLs.
-func (b *filterBuilder) buildSorted(p *IDs, share float64) filterNode {
-	x := &docRangesNode{pred: p, share: share}
-	eachRun(&p.set, func(lo, hi uint32) {
-		from, to := b.sp.Cols[p.Col].Source.Ranges().Range(lo, hi)
-		if from < to {
-			x.runs = append(x.runs, docRange{from, min(to, b.sp.Docs)})
-		}
-	})
-	return x
-}
-
-// buildInverted unions the posting lists of the IDs into a dense bitmap. A single sparse posting
-// list stays a list.
-func (b *filterBuilder) buildInverted(p *IDs, share float64) (filterNode, error) {
-	c := b.sp.Cols[p.Col]
-	inv := c.Source.Inverted()
-	nulls := p.Nulls && c.HasNulls()
-	if p.set.n == 1 && !nulls {
-		id, few := p.set.first(), int(b.sp.Docs/sparseFraction)
-		if list, ok, err := b.list(inv, id, min(few, maxList)); ok || err != nil {
-			return &bitmapNode{pred: p, share: share, list: list}, b.indexError(c, err)
-		}
-		if uint64(inv.Count(id)) <= uint64(few) {
-			docs, err := inv.Postings(id)
-			if err != nil {
-				return nil, b.indexError(c, err)
-			}
-			return newBitmapNode(p, share, docs, b.sp), nil
-		}
-	}
-	x := &bitmapNode{pred: p, share: share, dense: b.sp.Task.Buf.Bitmap(int(b.sp.Docs))}
-	if nulls {
-		copy(x.dense, c.NullBits(&b.sp.Task.Buf, b.sp.Docs))
-	}
-	return x, b.unionPostings(c, &p.set, x.dense)
-}
-
-// unionPostings ORs the posting lists of set into dst.
-func (b *filterBuilder) unionPostings(c *scan.Column, set *idSet, dst column.Bitmap) (err error) {
-	inv := c.Source.Inverted()
-	set.each(func(id uint32) bool {
-		err = inv.SetDocs(id, dst)
-		return err == nil
-	})
-	return b.indexError(c, err)
-}
-
-// maxList is the largest number of matching documents that is stored as a list instead of a bitmap.
-const maxList = 1024
-
-// list returns the posting list of dictionary ID id as a slice. ok is false if it has more than
-// limit rows or the index does not support listing.
-func (b *filterBuilder) list(inv segment.InvertedIndex, id uint32, limit int) (docs []uint32, ok bool, err error) {
-	lister, ok := inv.(segment.DocLister)
-	if !ok {
-		return nil, false, nil
-	}
-	return lister.AppendDocs(id, limit, b.sp.Task.Buf.Uint32s(limit)[:0])
-}
-
 func (b *filterBuilder) indexError(c *scan.Column, err error) error {
 	if err == nil {
 		return nil
 	}
 	return fmt.Errorf("segment %s, inverted index of %s: %w", b.sp.Meta.Name, c.Meta.Name, err)
-}
-
-// bitmapNode is a set of documents found by an index: a sorted list when they
-// are few, else a dense bitmap over the segment.
-type bitmapNode struct {
-	pred  *IDs
-	share float64
-	list  []uint32
-	dense column.Bitmap // one bit per row of the segment; nil if the matches are in list instead
-}
-
-func newBitmapNode(p *IDs, share float64, docs *roaring.Bitmap, sp *Filter) *bitmapNode {
-	x, n := &bitmapNode{pred: p, share: share}, sp.Docs
-	if size := docs.GetCardinality(); size*sparseFraction <= uint64(n) {
-		x.list = sp.Task.Buf.Uint32s(int(size))
-		x.list = x.list[:docs.ManyIterator().NextMany(x.list)]
-		if end, _ := slices.BinarySearch(x.list, n); end < len(x.list) {
-			x.list = x.list[:end]
-		}
-		return x
-	}
-	x.dense = scan.DenseBits(&sp.Task.Buf, docs, n)
-	return x
-}
-
-// part returns the entries of x.list that fall into block b.
-func (x *bitmapNode) part(b scan.Block) []uint32 {
-	lo, _ := slices.BinarySearch(x.list, b.From)
-	hi, _ := slices.BinarySearch(x.list, b.From+uint32(b.N))
-	return x.list[lo:hi]
-}
-
-func (x *bitmapNode) skips(b scan.Block) bool {
-	if x.dense != nil {
-		w := int(b.From >> 6)
-		return !x.dense[w:min(w+column.Words(b.N), len(x.dense))].Any()
-	}
-	return len(x.part(b)) == 0
-}
-
-func (x *bitmapNode) apply(run *Run, b scan.Block, sel column.Bitmap) error {
-	if x.dense != nil {
-		kernel.And(sel, x.dense[b.From>>6:])
-		return nil
-	}
-	hit := run.bitmap()
-	defer run.put(hit)
-	clear(hit)
-	for _, d := range x.part(b) {
-		hit.Set(int(d - b.From))
-	}
-	kernel.And(sel, hit)
-	return nil
-}
-
-func (x *bitmapNode) trace(sp *Filter, dst []stats.Filter) []stats.Filter {
-	return append(dst, stats.Filter{Predicate: describe(x.pred.src, x.pred.neg), Method: "inverted", Selectivity: x.share})
-}
-
-type docRange struct{ from, to uint32 }
-
-// docRangesNode holds the matching document ranges of a sorted column, in ascending order.
-type docRangesNode struct {
-	pred  *IDs
-	share float64
-	runs  []docRange
-}
-
-func (x *docRangesNode) skips(b scan.Block) bool {
-	end := b.From + uint32(b.N)
-	return !slices.ContainsFunc(x.runs, func(r docRange) bool { return r.from < end && b.From < r.to })
-}
-
-func (x *docRangesNode) apply(run *Run, b scan.Block, sel column.Bitmap) error {
-	hit := run.bitmap()
-	defer run.put(hit)
-	clear(hit)
-	for _, r := range x.runs {
-		from, to := max(r.from, b.From), min(r.to, b.From+uint32(b.N))
-		if from < to {
-			kernel.SetRange(hit, int(from-b.From), int(to-b.From))
-		}
-	}
-	kernel.And(sel, hit)
-	return nil
-}
-
-func (x *docRangesNode) trace(sp *Filter, dst []stats.Filter) []stats.Filter {
-	return append(dst, stats.Filter{Predicate: describe(x.pred.src, x.pred.neg), Method: "sorted", Selectivity: x.share})
 }
 
 // idNode filters rows by reading their dictionary IDs. If many rows are selected, it scans whole

@@ -8,8 +8,6 @@
 package physical
 
 import (
-	"slices"
-
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/costmodel"
@@ -105,26 +103,6 @@ func (p *planner) valuesPlan(q *logical.Query, b *logical.ValuesBody, outer *out
 		v.Rows = append(v.Rows, row)
 	}
 	return v, nil
-}
-
-func (p *planner) setPlan(q *logical.Query, b *logical.SetBody, outer *outerLink) (plan.Node, error) {
-	l, err := p.query(b.Left, outer)
-	if err != nil {
-		return nil, err
-	}
-	r, err := p.query(b.Right, outer)
-	if err != nil {
-		return nil, err
-	}
-	// UNION streams its rows, so a LIMIT without ORDER BY can end it before it has read its inputs.
-	endsEarly := b.Kind == plan.SetUnion && q.Limit != nil && len(q.Order) == 0
-	if !b.All && !endsEarly && p.rules.Enabled(optrule.DistinctSetInputs) {
-		l, r = p.distinctSetInput(l), p.distinctSetInput(r)
-	}
-	if b.Kind == plan.SetUnion && !b.All && p.rules.Enabled(optrule.MergeUnions) {
-		l, r = withDuplicates(l), withDuplicates(r)
-	}
-	return &plan.SetOp{Kind: b.Kind, All: b.All, Left: l, Right: r, Out: outCols(q.Cols)}, nil
 }
 
 // orderAndLimit adds ORDER BY over output columns, LIMIT and OFFSET.
@@ -224,43 +202,6 @@ func (p *planner) filter(n plan.Node, l *layout, conds []plan.Expr) (plan.Node, 
 	return &plan.Filter{Input: n, Cond: cond}, nil
 }
 
-// windows adds the columns of window functions.
-func (p *planner) windows(n plan.Node, l *layout, b *logical.SelectBody) (plan.Node, *layout, error) {
-	var calls []*logical.WindowExpr
-	b.EachOutput(func(e plan.Expr) {
-		plan.Walk(e, func(x plan.Expr) bool {
-			w, ok := x.(*logical.WindowExpr)
-			if ok && !slices.ContainsFunc(calls, func(o *logical.WindowExpr) bool { return w.Equal(o) }) {
-				calls = append(calls, w)
-			}
-			return !ok
-		})
-	})
-	if len(calls) == 0 {
-		return n, l, nil
-	}
-	w := &plan.Window{Input: n, Out: slices.Clone(n.Columns())}
-	exprs := slices.Clone(l.exprs)
-	for _, c := range calls {
-		var failed error
-		call, _ := c.Rewritten(func(e plan.Expr) plan.Expr {
-			x, err := p.lower(e, l)
-			if err != nil {
-				failed = err
-				return plan.NullExpr
-			}
-			return x
-		})
-		if failed != nil {
-			return nil, nil, failed
-		}
-		w.Calls = append(w.Calls, call)
-		w.Out = append(w.Out, plan.OutCol{Name: c.Func, Type: c.Typ})
-		exprs = append(exprs, c)
-	}
-	return w, newLayout(exprs, l.outer), nil
-}
-
 // output plans the select list, DISTINCT, ORDER BY and LIMIT. Sort keys that are not outputs get
 // extra columns, which are dropped at the end.
 func (p *planner) output(n plan.Node, l *layout, q *logical.Query, b *logical.SelectBody, outer *outerLink) (plan.Node, error) {
@@ -334,126 +275,5 @@ func (o *outputs) origins() {
 	}
 }
 
-// project adds a projection. It is pushed into leaves if possible, and omitted if it is the
-// identity.
-func (p *planner) project(n plan.Node, exprs []plan.Expr, out []plan.OutCol) plan.Node {
-	if fused := p.inLeaves(n, func(l *plan.Leaf) *plan.Leaf { return p.leafProject(l, exprs, out) }); fused != nil {
-		return fused
-	}
-	if isIdentity(exprs, n.Columns()) && renameColumns(n, out) {
-		return n
-	}
-	return &plan.Project{Input: n, Exprs: exprs, Out: out}
-}
-
-// leafProject pushes a projection into a leaf. It returns nil if an expression must be evaluated on
-// the broker.
-func (p *planner) leafProject(leaf *plan.Leaf, exprs []plan.Expr, out []plan.OutCol) *plan.Leaf {
-	l := *leaf
-	l.Output, l.Out, l.OutNames = make([]plan.Expr, len(exprs)), out, nil
-	for i, e := range exprs {
-		if !fitsOverLeaf(leaf, e) {
-			return nil
-		}
-		if l.Output[i] = plan.OverLeaf(leaf, e); !norm.LeafSafe(l.Output[i], p.dialect) {
-			return nil
-		}
-	}
-	for _, c := range out {
-		l.OutNames = append(l.OutNames, c.Name)
-	}
-	return &l
-}
-
-// isIdentity reports whether exprs select all columns in order.
-func isIdentity(exprs []plan.Expr, cols []plan.OutCol) bool {
-	if len(exprs) != len(cols) {
-		return false
-	}
-	for i, e := range exprs {
-		if c, ok := e.(*plan.ColRef); !ok || c.Index != i {
-			return false
-		}
-	}
-	return true
-}
-
-// renameColumns replaces the output columns of an unshared operator. It reports false if the
-// operator does not support that.
-func renameColumns(n plan.Node, out []plan.OutCol) bool {
-	switch n := n.(type) {
-	case *plan.MergeAgg:
-		n.Out = out
-	case *plan.Aggregate:
-		n.Out = out
-	case *plan.Join:
-		n.Out = out
-	case *plan.VirtualScan:
-		n.Out = out
-	case *plan.FunctionScan:
-		n.Out = out
-	case *plan.CTEScan:
-		n.Out = out
-	default:
-		return false
-	}
-	return true
-}
-
-// dropColumns keeps the first k columns.
-func dropColumns(n plan.Node, k int) plan.Node {
-	cols := n.Columns()
-	if len(cols) == k {
-		return n
-	}
-	pr := &plan.Project{Input: n, Out: slices.Clone(cols[:k])}
-	for i := range k {
-		pr.Exprs = append(pr.Exprs, plan.ColumnRef(n, i))
-	}
-	return pr
-}
-
 // oneRow is the input of a SELECT without FROM.
 func oneRow() plan.Node { return &plan.Values{Rows: [][]plan.Expr{{}}} }
-
-// computeQualified precomputes, as extra columns, the volatile expressions that QUALIFY shares with
-// the select list or the sort keys. For example, SELECT random() AS r … QUALIFY r < 0.5 must filter
-// and return the same value. It is called before and after the window operator, and skips
-// expressions whose window functions have not been computed yet.
-func (p *planner) computeQualified(n plan.Node, l *layout, b *logical.SelectBody) (plan.Node, *layout, error) {
-	if b.Qualify == nil {
-		return n, l, nil
-	}
-	exprs := slices.Clone(l.exprs)
-	pending := func(x plan.Expr) bool { _, ok := x.(*logical.WindowExpr); return ok && l.find(x) < 0 }
-	b.EachOutput(func(e plan.Expr) {
-		if e != b.Qualify && logical.HasVolatile(e) && !plan.Contains(e, pending) && !slices.Contains(exprs, e) &&
-			plan.Contains(b.Qualify, func(x plan.Expr) bool { return plan.SameExpr(x, e) }) {
-			exprs = append(exprs, e)
-		}
-	})
-	added, err := p.lowerAll(exprs[len(l.exprs):], l)
-	if err != nil || len(added) == 0 {
-		return n, l, err
-	}
-	out := &plan.Project{Input: n, Exprs: append(plan.ColumnRefs(n), added...), Out: slices.Clone(n.Columns())}
-	for _, e := range added {
-		out.Out = append(out.Out, plan.OutCol{Type: e.Type()})
-	}
-	return out, newLayout(exprs, l.outer), nil
-}
-
-// fitsOverLeaf reports whether inlining the leaf's output expressions into e (plan.OverLeaf) would
-// add at most logical.MaxCopiedNodes nodes.
-func fitsOverLeaf(leaf *plan.Leaf, e plan.Expr) bool {
-	added := 0
-	return !plan.Contains(e, func(x plan.Expr) bool {
-		// Count the nodes that inlining adds for each column reference inside e. If e is itself a
-		// column reference, it becomes an existing output expression, which does not count as
-		// growth.
-		if c, ok := x.(*plan.ColRef); ok && x != e {
-			added += logical.NodeCount(leaf.Output[c.Index]) - 1
-		}
-		return added > logical.MaxCopiedNodes
-	})
-}

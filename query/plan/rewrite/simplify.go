@@ -65,16 +65,6 @@ func Simplify(ctx *fn.Context, q *logical.Query, rules optrule.Config) {
 	}
 }
 
-// inlineCTEs turns CTEs with a single reference into derived tables.
-func inlineCTEs(it logical.FromItem) {
-	logical.EachRelation(it, func(r *logical.Relation) {
-		if c := r.CTE; c != nil && c.Refs == 1 && !c.Recursive && !c.Materialized && !logical.IsVolatile(c.Query) {
-			r.Query, r.CTE = c.Query, nil
-			c.Query = emptyQuery()
-		}
-	})
-}
-
 // emptyQuery returns a query without rows. It replaces the definition of a CTE whose query has been
 // moved to its only reference.
 func emptyQuery() *logical.Query { return &logical.Query{Body: &logical.ValuesBody{}} }

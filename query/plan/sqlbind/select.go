@@ -1,14 +1,10 @@
 package sqlbind
 
 import (
-	"fmt"
-	"slices"
 	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
 
-	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
@@ -55,61 +51,6 @@ func (b *binder) queryBody(s *pg.SelectStmt, sc *scoping.Scope) (*logical.Query,
 		return b.values(s, sc)
 	}
 	return b.selectQuery(s, sc)
-}
-
-// limits binds LIMIT and OFFSET.
-func (b *binder) limits(q *logical.Query, s *pg.SelectStmt, sc *scoping.Scope) error {
-	x := exprBinder{binder: b, sc: &scoping.Scope{Parent: sc}, clause: "LIMIT"}
-	var err error
-	if s.LimitCount != nil && !s.LimitCount.GetAConst().GetIsnull() {
-		if q.Limit, err = x.rowCount(s.LimitCount); err != nil {
-			return err
-		}
-		if text, loc, ok := b.stmt.LimitOffsetOf(s); ok {
-			if q.Offset, err = x.limitOffset(text, loc); err != nil {
-				return err
-			}
-		}
-	}
-	if s.LimitOffset != nil && !s.LimitOffset.GetAConst().GetIsnull() {
-		x.clause = "OFFSET"
-		q.Offset, err = x.rowCount(s.LimitOffset)
-	}
-	if err == nil && s.LimitOption == pg.LimitOption_LIMIT_OPTION_WITH_TIES {
-		err = b.WithTies(q)
-	}
-	return err
-}
-
-func (x *exprBinder) rowCount(n *pg.Node) (plan.Expr, error) {
-	e, err := x.expr(n)
-	if err != nil {
-		return nil, err
-	}
-	if plan.Contains(e, func(e plan.Expr) bool { _, ok := e.(*logical.ColumnVar); return ok }) {
-		return nil, sqlerr.Unsupported("a reference to a column of an outer query in " + x.clause).At(sql.NodeLoc(n))
-	}
-	if e.Type() == schema.Int64 {
-		return e, nil
-	}
-	return x.Coerce(e, schema.Int64, true, sql.NodeLoc(n))
-}
-
-// limitOffset binds the offset in the MySQL-style clause LIMIT offset, count. text is an integer or
-// a parameter such as $1.
-func (x *exprBinder) limitOffset(text string, loc int) (plan.Expr, error) {
-	var n int64
-	if _, err := fmt.Sscanf(text, "%d", &n); err == nil {
-		return &plan.Const{Value: column.IntValue(schema.Int64, n)}, nil
-	}
-	if _, err := fmt.Sscanf(text, "$%d", &n); err != nil {
-		return nil, sqlerr.New(sqlerr.SyntaxError, "argument of LIMIT must be an integer").At(loc)
-	}
-	p, err := x.param(int(n), loc)
-	if err != nil {
-		return nil, err
-	}
-	return x.Coerce(p, schema.Int64, true, loc)
 }
 
 // selectBinder binds one SELECT.
@@ -311,88 +252,6 @@ func (sb *selectBinder) having() error {
 	sb.body.Having = e
 	sb.body.Grouped = true
 	return err
-}
-
-func (sb *selectBinder) distinct() error {
-	d := sb.stmt.DistinctClause
-	if len(d) == 0 {
-		return nil
-	}
-	if d[0].GetNode() == nil {
-		sb.body.Distinct = true
-		return nil
-	}
-	for _, n := range d {
-		e, err := sb.outputExpr(n, "DISTINCT ON")
-		if err != nil {
-			return err
-		}
-		sb.body.DistinctOn = append(sb.body.DistinctOn, logical.RecordFields(e)...)
-	}
-	return nil
-}
-
-func (sb *selectBinder) order() error {
-	for _, n := range sb.stmt.SortClause {
-		s := n.GetSortBy()
-		keys, err := sb.exprs("ORDER BY").SortKeys(s, func(n *pg.Node) (plan.Expr, error) { return sb.outputExpr(n, "ORDER BY") })
-		if err != nil {
-			return err
-		}
-		for _, k := range keys {
-			if sb.body.Distinct && !sb.isTarget(k.Expr) {
-				return sqlerr.New(sqlerr.InvalidColumnReference, "for SELECT DISTINCT, ORDER BY expressions must appear in select list").At(sql.NodeLoc(s.Node))
-			}
-		}
-		if !sb.body.Distinct && len(sb.body.DistinctOn) == 0 {
-			keys = sb.exprs("ORDER BY").OrderedKeys(keys)
-		}
-		sb.body.Order = append(sb.body.Order, keys...)
-	}
-	return sb.checkDistinctOn()
-}
-
-// checkDistinctOn verifies that ORDER BY starts with the DISTINCT ON expressions, in any order.
-func (sb *selectBinder) checkDistinctOn() error {
-	for i, k := range sb.body.Order {
-		if i < len(sb.body.DistinctOn) && !slices.ContainsFunc(sb.body.DistinctOn, func(e plan.Expr) bool { return plan.SameExpr(e, k.Expr) }) {
-			return sqlerr.New(sqlerr.InvalidColumnReference, "SELECT DISTINCT ON expressions must match initial ORDER BY expressions").
-				At(sql.NodeLoc(sb.stmt.SortClause[i].GetSortBy().Node))
-		}
-	}
-	return nil
-}
-
-func (sb *selectBinder) isTarget(e plan.Expr) bool {
-	return slices.ContainsFunc(sb.body.Targets, func(t logical.Target) bool { return plan.SameExpr(t.Expr, e) })
-}
-
-// outputExpr binds an item of ORDER BY or DISTINCT ON. The item is tried as the position of an
-// output column, then as the name of one, and finally as an expression over the input.
-func (sb *selectBinder) outputExpr(n *pg.Node, clause string) (plan.Expr, error) {
-	if e, err := sb.ordinal(n, clause); e != nil || err != nil {
-		return e, err
-	}
-	if c := n.GetColumnRef(); c != nil && len(c.Fields) == 1 && c.Fields[0].GetAStar() == nil {
-		e, err := sb.targetNamed(sb.source().Idents(c)[0], sql.NodeLoc(n), clause)
-		if e != nil || err != nil {
-			return e, err
-		}
-	}
-	x := sb.exprs(clause)
-	x.aggs, x.windows, x.sets, x.outputs = true, true, true, sb.Pinot()
-	e, err := x.expr(n)
-	if err != nil || !logical.HasVolatile(e) && !logical.HasSubquery(e) {
-		return e, err
-	}
-	// If the key has the same syntax as an output column, reuse that column, so that a volatile
-	// call or subquery is not evaluated twice.
-	for i, output := range sb.nodes {
-		if output != nil && sb.source().SameExpr(output, n) {
-			return sb.typedTarget(i)
-		}
-	}
-	return e, nil
 }
 
 // ordinal resolves an output column by position. It returns nil if n is not a constant.

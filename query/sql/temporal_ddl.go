@@ -275,3 +275,30 @@ func (s *source) partitionBy(toks []token, i int, terms *[]PartitionTerm) (int, 
 	}
 	return i + 1, nil
 }
+
+// alterTemporal parses ALTER TABLE … RETAIN … and ALTER TABLE … PARTITION BY (…), which
+// PostgreSQL's grammar lacks.
+func alterTemporal(s *source, toks []token, i int) (int, error) {
+	if !s.begins(toks, i) || !s.is(toks, i+1, "table") {
+		return 0, nil
+	}
+	at := i + 2
+	if s.is(toks, at, "only") {
+		at++
+	}
+	_, clause := s.dotted(toks, at)
+	partitions := s.is(toks, clause, "partition") && s.is(toks, clause+1, "by")
+	if !partitions && !s.is(toks, clause, "retain") {
+		return 0, nil
+	}
+	return command("ALTER TABLE", []string{"table"}, func(s *source, toks []token, _ int, c *Command) (int, error) {
+		next, err := s.tableName(toks, at, c)
+		switch {
+		case err != nil:
+			return next, err
+		case partitions:
+			return s.partitionBy(toks, next, &c.PartitionBy)
+		}
+		return s.retain(toks, next, &c.Retain)
+	})(s, toks, i)
+}

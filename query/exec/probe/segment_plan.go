@@ -1,11 +1,9 @@
 package probe
 
 import (
-	"slices"
 	"sync"
 
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 	"github.com/alluviumdb/alluvium/query/join"
 	"github.com/alluviumdb/alluvium/query/kernel"
@@ -90,21 +88,6 @@ func (j *Joins) Open(sp *scan.Segment, known DocsLookup) (*Segment, []scan.Runti
 		s.all = s.all && s.resolved[i]
 	}
 	return s, out, nil
-}
-
-// runtimeFilter returns a filter for key column k, or nil. have holds the filters derived so far.
-func (st *step) runtimeFilter(sp *scan.Segment, k int, have []scan.RuntimeFilter) (*scan.RuntimeFilter, error) {
-	x, err := st.compositeKeyFilter(sp, k, have)
-	if x == nil && err == nil {
-		x, err = st.sortedFilter(sp, k)
-	}
-	if x == nil && err == nil {
-		x, err = st.bitmapFilter(sp, k, st.filterSuffices())
-	}
-	if x == nil && err == nil {
-		x = st.rangeFilter(sp, k)
-	}
-	return x, err
 }
 
 // ownColumn returns the column index of key k if it is a stored column of the scanned table, or -1.
@@ -211,86 +194,10 @@ func (st *step) resolve(sp *scan.Segment, i, at int, first []uint32) *scan.Runti
 	return st.idFilter(sp, at, first, 1)
 }
 
-// idFilter returns a runtime filter for the dictionary IDs that pass the join. It returns nil if
-// every row passes, or if the fraction of passing IDs exceeds share.
-func (st *step) idFilter(sp *scan.Segment, at int, first []uint32, share float64) *scan.RuntimeFilter {
-	vals := first[:len(first)-1]
-	ids := sp.Task.Buf.Bitmap(len(vals))
-	markMatched(vals, ids)
-	nulls := false
-	if st.Kind == plan.JoinAnti {
-		kernel.Not(ids, len(vals))
-		nulls = !st.NullAware || st.none == 0
-	}
-	if n := float64(ids.Count()); share < 1 && n > share*float64(len(vals)) || int(n) == len(vals) && (nulls || !sp.Cols[at].HasNulls()) {
-		return nil
-	}
-	return &scan.RuntimeFilter{Col: at, IDs: ids, Nulls: nulls}
-}
-
-// markMatched sets bit i of dst if first[i] is not None.
-func markMatched(first []uint32, dst column.Bitmap) {
-	for w := range dst {
-		part := first[w*64 : min(w*64+64, len(first))]
-		var none uint64
-		for _, r := range part {
-			// Test for join.None without a branch: None is MaxUint32, the only value for which r+1
-			// sets bit 32.
-			none = none>>1 | (uint64(r)+1)>>32<<63
-		}
-		dst[w] = ^none >> (64 - uint(len(part)))
-	}
-}
-
-// compositeKeyFilter returns an ID filter for column k of a composite key. It returns nil if the
-// filter is unselective or the column already has one.
-func (st *step) compositeKeyFilter(sp *scan.Segment, k int, have []scan.RuntimeFilter) (*scan.RuntimeFilter, error) {
-	at := st.ownColumn(sp, k)
-	if at < 0 || len(st.Keys) == 1 || !st.needsMatch() || !sp.Cols[at].IsDict() || sp.Cols[at].Values.N > int(sp.Docs) ||
-		slices.ContainsFunc(have, func(x scan.RuntimeFilter) bool { return x.Col == at }) {
-		return nil, nil
-	}
-	rows := st.Table.Rows()
-	if rows.N > sp.Cols[at].Values.N*manyRows {
-		return st.bitmapIDFilter(sp, k, at), nil
-	}
-	st.side.byKey.Do(func() {
-		if st.side.err = sp.Task.Mem.Reserve(int64(len(st.Keys)) * join.MaxBuildBytes(rows.N)); st.side.err != nil {
-			return
-		}
-		for _, col := range st.Table.Keys() {
-			st.side.keys = append(st.side.keys, join.Build(rows, []int{col}))
-		}
-	})
-	if st.side.err != nil {
-		return nil, st.side.err
-	}
-	first := firstMatches(st.side.keys[k], sp.Cols[at].Values)
-	return st.idFilter(sp, at, first, maxFilterSelectivity), nil
-}
-
 // manyRows limits the ratio of build rows to probe-side dictionary values for compositeKeyFilter.
 // Above it, building an extra hash table on one column of the join key costs more than the
 // resulting runtime filter is likely to save.
 const manyRows = 8
-
-// rangeFilter returns a min/max filter for raw integer key k, or nil if the segment is entirely
-// within the range.
-func (st *step) rangeFilter(sp *scan.Segment, k int) *scan.RuntimeFilter {
-	at := st.ownColumn(sp, k)
-	if at < 0 || !st.needsMatch() || sp.Cols[at].IsDict() || sp.Cols[at].Cast {
-		return nil
-	}
-	c := sp.Cols[at]
-	lo, hi, ok := st.Table.Range(k)
-	if kind := c.Type.Kind(); !ok || kind != schema.KindInt32 && kind != schema.KindInt64 {
-		return nil
-	}
-	if c.Meta.HasRange && lo <= c.Meta.Min.I && c.Meta.Max.I <= hi {
-		return nil
-	}
-	return &scan.RuntimeFilter{Col: at, Lo: lo, Hi: hi}
-}
 
 // buildSummary holds lookup structures that are derived lazily from a join's build side and shared
 // by all segments. If the probe key is a column of an earlier join's build side, the field first

@@ -31,7 +31,7 @@ type matches struct {
 
 // MatchCache caches which dictionary values match a predicate, because evaluating LIKE '%x%' on a
 // large dictionary takes longer than scanning the IDs. IDs are stable, so the entry of a growing
-// dictionary is extended incrementally. It also caches document bitmaps (doc_cache.go). A nil
+// dictionary is extended incrementally. It also caches document bitmaps (filter_cache.go). A nil
 // MatchCache caches nothing. It is safe for concurrent use.
 type MatchCache struct {
 	shared *cache.Cache

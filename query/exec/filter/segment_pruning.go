@@ -69,3 +69,8 @@ func indexRanges(leaf *plan.Leaf, m *segment.Metadata, indexes []segment.Pruning
 		return r
 	}
 }
+
+// CanMatch reports whether a segment may hold a row that passes the filter.
+func CanMatch(t *scan.Task, seg segment.Segment) bool {
+	return pruning.CanMatch(t.LeafFor(seg), pruning.MetadataRanges(t.MetadataFor(seg)))
+}

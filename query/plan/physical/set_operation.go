@@ -5,6 +5,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/costmodel"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
+	"github.com/alluviumdb/alluvium/query/plan/optrule"
 )
 
 // distinctSetInput deduplicates an input of a set operation if most of its rows repeat. Servers
@@ -30,4 +32,24 @@ func (p *planner) distinctSetInput(n plan.Node) plan.Node {
 		return n
 	}
 	return &plan.MergeAgg{Input: leaf, Groups: len(out), Pushdown: plan.AllGroups(), Out: out}
+}
+
+func (p *planner) setPlan(q *logical.Query, b *logical.SetBody, outer *outerLink) (plan.Node, error) {
+	l, err := p.query(b.Left, outer)
+	if err != nil {
+		return nil, err
+	}
+	r, err := p.query(b.Right, outer)
+	if err != nil {
+		return nil, err
+	}
+	// UNION streams its rows, so a LIMIT without ORDER BY can end it before it has read its inputs.
+	endsEarly := b.Kind == plan.SetUnion && q.Limit != nil && len(q.Order) == 0
+	if !b.All && !endsEarly && p.rules.Enabled(optrule.DistinctSetInputs) {
+		l, r = p.distinctSetInput(l), p.distinctSetInput(r)
+	}
+	if b.Kind == plan.SetUnion && !b.All && p.rules.Enabled(optrule.MergeUnions) {
+		l, r = withDuplicates(l), withDuplicates(r)
+	}
+	return &plan.SetOp{Kind: b.Kind, All: b.All, Left: l, Right: r, Out: outCols(q.Cols)}, nil
 }

@@ -1,0 +1,25 @@
+package sql
+
+import "github.com/alluviumdb/alluvium/internal/sqlerr"
+
+// readErase reads the table and the condition of ERASE FROM.
+func readErase(s *source, toks []token, i int, c *Command) (int, error) {
+	i, err := s.tableName(toks, i, c)
+	if err == nil {
+		i, err = s.condition(toks, i, c, func(int) bool { return false })
+	}
+	if err == nil && c.Where == "" {
+		err = sqlerr.New(sqlerr.SyntaxError, "ERASE requires a WHERE clause that selects the keys to erase").At(s.offsetOf(toks, i)).
+			WithHint("Use DROP TABLE to erase all keys.")
+	}
+	return i, err
+}
+
+func readExpire(s *source, toks []token, i int, c *Command) (int, error) {
+	i, err := s.tableName(toks, i, c)
+	if err == nil && s.is(toks, i, "dry") && s.is(toks, i+1, "run") {
+		c.DryRun = true
+		i += 2
+	}
+	return i, err
+}

@@ -4,9 +4,12 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -84,4 +87,38 @@ func (c *selfSignedCert) issue() ([]byte, error) {
 	certs.AddHosts(t, c.hosts)
 	cert, key, err := certs.Sign(t, nil, nil)
 	return append(cert, key...), err
+}
+
+// tlsConfig returns the TLS configuration of the PostgreSQL listener, or nil for none. A standalone
+// process falls back to a self-signed certificate, because many clients request TLS by default.
+func (n *Node) tlsConfig(l net.Listener) (*tls.Config, error) {
+	dir := n.cfg.TLSDir
+	if n.standalone {
+		dir = n.cfg.DataDir
+	}
+	switch {
+	case n.tls.Offered():
+		return n.tls.ForClients(nil), nil
+	case dir != "":
+		c, err := openCertificate(dir, n.hostNames(l), time.Now)
+		if err != nil {
+			return nil, err
+		}
+		return n.tls.ForClients(c.get), nil
+	case n.cfg.RequireTLS:
+		return nil, errors.New("--require-tls needs a certificate: set --cluster-certs, --tls-dir, or both --tls-cert and --tls-key")
+	}
+	return nil, nil
+}
+
+// hostNames returns the subject alternative names of a self-signed certificate.
+func (n *Node) hostNames(l net.Listener) []string {
+	names := []string{n.host(l)}
+	own, _ := os.Hostname() // empty on error
+	for _, name := range []string{own, "localhost", "127.0.0.1", "::1"} {
+		if name != "" && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
 }

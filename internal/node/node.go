@@ -435,3 +435,12 @@ func (n *Node) addHealth(role string, h obs.Health) {
 	defer n.mu.Unlock()
 	n.healths[role] = h
 }
+
+// finishStart returns n, or closes the partly started node if err is not nil.
+func (n *Node) finishStart(_ any, err error) (*Node, error) {
+	if err != nil {
+		n.Close()
+		return nil, err
+	}
+	return n, nil
+}

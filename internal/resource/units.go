@@ -31,3 +31,23 @@ func ParseSize(text string) (int64, error) {
 	}
 	return int64(n), nil
 }
+
+// Bytes is a size that prints in human-readable units.
+type Bytes int64
+
+func (n Bytes) String() string {
+	for _, u := range []struct {
+		size Bytes
+		name string
+	}{{1 << 30, "GB"}, {1 << 20, "MB"}, {1 << 10, "kB"}} {
+		switch {
+		case n >= u.size && n%u.size == 0:
+			return fmt.Sprintf("%d %s", n/u.size, u.name)
+		case n >= 10*u.size:
+			return fmt.Sprintf("%d %s", (n+u.size/2)/u.size, u.name)
+		case n >= u.size:
+			return fmt.Sprintf("%.1f %s", float64(n)/float64(u.size), u.name)
+		}
+	}
+	return fmt.Sprintf("%d bytes", int64(n))
+}

@@ -1,0 +1,29 @@
+package obs
+
+import (
+	"net/http"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+)
+
+func (o *Options) metrics() http.Handler {
+	opts := promhttp.HandlerOpts{EnableOpenMetrics: true}
+	all, broker := promhttp.HandlerFor(o.Gatherer, opts), promhttp.HandlerFor(o.Broker, opts)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if o.Broker != nil && r.URL.Query().Get("role") == "broker" {
+			broker.ServeHTTP(w, r)
+			return
+		}
+		all.ServeHTTP(w, r)
+	})
+}
+
+// NewRegistry returns a registry with the collectors of the process and the Go
+// runtime.
+func NewRegistry() *prometheus.Registry {
+	reg := prometheus.NewRegistry()
+	reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	return reg
+}

@@ -17,8 +17,8 @@ const (
 	CodeKeyReferenced = http.StatusFailedDependency
 	// CodeNoUniqueKey means that the referenced columns are not a unique key.
 	CodeNoUniqueKey = http.StatusExpectationFailed
-	// CodeHeadMoved means that a conditional commit (IF HEAD) failed because there is a newer
-	// commit than the client expected.
+	// CodeHeadMoved means that a conditional commit (IF HEAD) failed because a table that it writes
+	// was changed after the commit that the client named.
 	CodeHeadMoved = http.StatusPreconditionRequired
 	// CodeKeysMayConflict means that a transaction on a temporal table may conflict with a
 	// concurrent commit. The controller compares only hashes of the row keys, so it cannot be sure.

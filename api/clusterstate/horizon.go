@@ -14,8 +14,9 @@ import (
 
 // A temporal table's horizon is the oldest commit and valid time that it retains. Tags (named
 // snapshots) and legal holds pin ranges of commits, which then stay readable when the horizon moves
-// past them. The stored horizon alone determines what is readable and what may be removed. The
-// table's RETAIN clause only determines when the horizon advances.
+// past them. Only history that is still retained can be pinned. The stored horizon alone determines
+// what is readable and what may be removed. The table's RETAIN clause only determines when the
+// horizon advances.
 
 // SQL object kinds that pin the history of temporal tables.
 const (
@@ -251,7 +252,7 @@ type Removed struct {
 	Rows   uint64 `json:"rows"`
 	Digest []byte `json:"digest"`
 	Rest   []byte `json:"rest"`
-	// Remainders holds separate hashes of the surviving rows for each commit that wrote them.
+	// Remainders hashes the same rows as Rest, but separately for each commit that wrote them.
 	Remainders []*pb.Remainder `json:"remainders,omitempty"`
 	// End is one past the sequence number of the last row that the task examined.
 	End uint64 `json:"end"`

@@ -39,9 +39,9 @@ func TableOptions(t *schema.Table, indexes []*Index) []string {
 		if f.Path != "" && f.Path != f.Name {
 			paths = append(paths, f.Name+"="+f.Path)
 		} else if f == t.Schema.DocumentColumn() && (f.Path != "" || t.Source().HasStream()) {
-			// By default, a stream table whose only column is jsonb stores each whole record in it.
-			// This column reads the record field of the same name instead, so the recreated table
-			// needs an explicit path.
+			// By default, a stream table whose only non-generated column is jsonb stores each whole
+			// record in it. This column reads the record field of the same name instead, so the
+			// recreated table needs an explicit path.
 			paths = append(paths, f.Name+"="+f.Name)
 		}
 	}

@@ -33,7 +33,7 @@ type conn struct {
 	tls     *tls.Conn
 	in      *boundedReader
 	out     *writer
-	client  *deadlineWriter // the destination of out, which applies the write timeout
+	client  *deadlineWriter // applies the write timeout to out's writes; nil until attach is called
 	backend *pgproto3.Backend
 	session *session.Session
 	// preAuthSlot counts the connection against the limit on unauthenticated connections. hasSlot

@@ -34,8 +34,8 @@ type cachedRange struct {
 	mu      sync.Mutex // guards the fields below; stays locked while a new range is allocated
 	version uint32     // catalog version of the sequence for which the range is valid
 	def     *catalog.Sequence
-	// next and end delimit the unused part of the range. Both count values from the start of the
-	// sequence, and catalog.Sequence.Value converts such a count to the value itself.
+	// next and end delimit the unused part of the range. Both are offsets relative to def.Last,
+	// which catalog.Sequence.Value converts to sequence values.
 	next, end uint64
 	size      uint64 // size of the last allocation
 }

@@ -93,8 +93,8 @@ func (tx *Txn) serializableReads() []*pb.TableRead {
 	return reads
 }
 
-// writtenRows returns how many rows SQL statements had written to a table as of a snapshot, given
-// the snapshot's end position in each partition.
+// writtenRows returns how many rows had been committed to all buckets of a table as of a snapshot,
+// given the snapshot's end position in each partition.
 func writtenRows(ends []snapshot.End) (rows uint64) {
 	for _, e := range ends {
 		if schema.IsWritePartition(e.Partition) {

@@ -13,71 +13,71 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// Tables implements catalog.Source.
+// Tables implements sysinfo.Source.
 func (c *Cluster) Tables() ([]*schema.Table, uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.tables, c.version
 }
 
-// Objects implements catalog.Source.
+// Objects implements sysinfo.Source.
 func (c *Cluster) Objects() ([]*pb.SQLObject, []*plan.Virtual) { return nil, nil }
 
-// Broker implements catalog.Source.
+// Broker implements sysinfo.Source.
 func (c *Cluster) Broker() string { return "Broker_127.0.0.1_8099" }
 
-// Database implements catalog.Source.
+// Database implements sysinfo.Source.
 func (c *Cluster) Database() string { return Database }
 
-// Users implements catalog.Source.
+// Users implements sysinfo.Source.
 func (c *Cluster) Users() []*pb.User { return nil }
 
-// Instances implements catalog.Source.
+// Instances implements sysinfo.Source.
 func (c *Cluster) Instances() []sysinfo.Instance { return nil }
 
-// Segments implements catalog.Source.
+// Segments implements sysinfo.Source.
 func (c *Cluster) Segments() []sysinfo.Segment { return nil }
 
-// Observe implements catalog.Source.
+// Observe implements sysinfo.Source.
 func (c *Cluster) Observe(context.Context) sysinfo.Observation { return sysinfo.Observation{} }
 
-// QueryStats implements catalog.Source.
+// QueryStats implements sysinfo.Source.
 func (c *Cluster) QueryStats() []sysinfo.QueryStat { return nil }
 
-// Routes implements catalog.Source.
+// Routes implements sysinfo.Source.
 func (c *Cluster) Routes() []sysinfo.Route { return nil }
 
-// Commits implements catalog.Source.
+// Commits implements sysinfo.Source.
 func (c *Cluster) Commits() commitlog.Log { return commitlog.Log{State: &clusterview.State{}} }
 
-// Erasures implements catalog.Source.
+// Erasures implements sysinfo.Source.
 func (c *Cluster) Erasures(uint32, uint64) []uint64 { return nil }
 
-// Keys implements catalog.Source.
+// Keys implements sysinfo.Source.
 func (c *Cluster) Keys() []sysinfo.Key { return nil }
 
-// Gaps implements catalog.Source.
+// Gaps implements sysinfo.Source.
 func (c *Cluster) Gaps() []sysinfo.Gap { return nil }
 
-// Lineage implements catalog.Source.
+// Lineage implements sysinfo.Source.
 func (c *Cluster) Lineage() []sysinfo.LineageEntry { return nil }
 
-// Jobs implements catalog.Source.
+// Jobs implements sysinfo.Source.
 func (c *Cluster) Jobs() []sysinfo.Job { return nil }
 
-// Queries implements catalog.Source.
+// Queries implements sysinfo.Source.
 func (c *Cluster) Queries() []sysinfo.Query { return nil }
 
-// Sessions implements catalog.Source.
+// Sessions implements sysinfo.Source.
 func (c *Cluster) Sessions(context.Context) []sysinfo.Session { return nil }
 
-// Rules implements catalog.Source.
+// Rules implements sysinfo.Source.
 func (c *Cluster) Rules() *resource.Rules { return nil }
 
-// Control implements catalog.Source.
+// Control implements sysinfo.Source.
 func (c *Cluster) Control() sysinfo.Control { return sysinfo.Control{} }
 
-// Settings implements catalog.Source.
+// Settings implements sysinfo.Source.
 func (c *Cluster) Settings() []sysinfo.Setting {
 	var out []sysinfo.Setting
 	for _, x := range settings.Defaults() {
@@ -87,31 +87,31 @@ func (c *Cluster) Settings() []sysinfo.Setting {
 	return out
 }
 
-// Consumers implements catalog.Source.
+// Consumers implements sysinfo.Source.
 func (c *Cluster) Consumers(context.Context) ([]sysinfo.Consumer, error) { return nil, nil }
 
-// JSONPaths implements catalog.Source.
+// JSONPaths implements sysinfo.Source.
 func (c *Cluster) JSONPaths(context.Context) ([]sysinfo.JSONPath, error) { return nil, nil }
 
-// IngestionMismatches implements catalog.Source.
+// IngestionMismatches implements sysinfo.Source.
 func (c *Cluster) IngestionMismatches(context.Context) ([]sysinfo.IngestionMismatch, error) {
 	return nil, nil
 }
 
-// StreamReads implements catalog.Source.
+// StreamReads implements sysinfo.Source.
 func (c *Cluster) StreamReads(context.Context) ([]sysinfo.StreamRead, error) { return nil, nil }
 
-// RemoteReads implements catalog.Source.
+// RemoteReads implements sysinfo.Source.
 func (c *Cluster) RemoteReads(context.Context) []sysinfo.RemoteReads { return nil }
 
-// IngestionErrors implements catalog.Source.
+// IngestionErrors implements sysinfo.Source.
 func (c *Cluster) IngestionErrors(context.Context) ([]sysinfo.IngestionError, error) { return nil, nil }
 
-// Usage implements catalog.Source.
+// Usage implements sysinfo.Source.
 func (c *Cluster) Usage(context.Context) ([]*pb.UsageRow, error) { return nil, nil }
 
-// QuotaStatuses implements catalog.Source.
+// QuotaStatuses implements sysinfo.Source.
 func (c *Cluster) QuotaStatuses() []resource.QuotaStatus { return nil }
 
-// Audit implements catalog.Source.
+// Audit implements sysinfo.Source.
 func (c *Cluster) Audit(context.Context, *pb.AuditRequest) ([]*pb.AuditBlock, error) { return nil, nil }

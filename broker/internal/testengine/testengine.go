@@ -58,7 +58,7 @@ type Cluster struct {
 
 var _ sysinfo.Source = (*Cluster)(nil)
 
-// Missing implements catalog.Source. It returns nil, because no table of a test cluster belongs to
+// Missing implements sysinfo.Source. It returns nil, because no table of a test cluster belongs to
 // another tenant.
 func (c *Cluster) Missing(context.Context, string) error { return nil }
 

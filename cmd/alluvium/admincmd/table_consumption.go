@@ -32,7 +32,7 @@ func tablePause(c *rest.Client) *cobra.Command {
 // to end its segment.
 const pauseTimeout = 30 * time.Second
 
-// waitUntilPaused polls the pause status of a table until none of its segments is consuming.
+// waitUntilPaused polls the pause status of a table until no live server reads its stream.
 func waitUntilPaused(cmd *cobra.Command, c *rest.Client, table string) error {
 	for deadline := time.Now().Add(pauseTimeout); ; {
 		var status struct{ ConsumingSegments []string }

@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/file"
 )
 
-// fileFingerprint returns a hash of a file's identity and contents, which the controller uses to
-// recognize files that are already loaded.
+// fileFingerprint returns the hashes of a file's location and version (see
+// file.Input.Fingerprints), which the controller uses to recognize files that are already loaded.
 func fileFingerprint(in file.Input) (string, error) {
 	marks, err := in.Fingerprints()
 	return fmt.Sprintf("%016x%016x", marks[0], marks[1]), err

@@ -149,7 +149,7 @@ type boundaryInputs struct {
 	// time buckets, so no safety margin is needed.
 	exact bool
 	// moved is the latest time up to which RealtimeToOfflineSegmentsTask has copied all rows to the
-	// OFFLINE table.
+	// OFFLINE table. OFFLINE data after that time may be incomplete.
 	moved int64
 }
 

@@ -46,7 +46,8 @@ func decompressedLimit(fetchBytes int32) int {
 type fetchDecompressor struct {
 	// The decompressed size of a record batch is not known in advance. Decompress first tries
 	// small, which produces at most allowance bytes. If that fails, it reserves memory from the
-	// decode pool and tries large, which produces at most limit bytes.
+	// decode pool and tries large, which produces at most limit bytes. Both reject a larger batch
+	// before they allocate memory for all of it.
 	small, large     kgo.Decompressor
 	allowance, limit int64
 	pool             *resource.DecodePool

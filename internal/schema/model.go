@@ -33,8 +33,8 @@ type Source uint8
 
 // The table sources.
 const (
-	// SourceSQL means that the table has no stream and is written with SQL. Servers ingest the
-	// committed writes from the table's write partitions (see Bucket).
+	// SourceSQL means that the table has no stream and is written with SQL or batch loads. Servers
+	// ingest the committed SQL writes from the table's write partitions (see Bucket).
 	SourceSQL Source = iota
 	// SourceStream has one consumer for each stream partition, and rejects SQL writes.
 	SourceStream

@@ -39,7 +39,7 @@ type TimeFormatKind uint8
 const (
 	FormatTimestamp  TimeFormatKind = iota // ISO 8601 / SQL timestamp text, or epoch ms as a number
 	FormatEpoch                            // an integer that counts steps of TimeFormat.Size × Unit since 1970
-	FormatSimpleDate                       // formatted with the Java SimpleDateFormat in TimeFormat.Pattern
+	FormatSimpleDate                       // TimeFormat.Pattern (Java SimpleDateFormat) in TimeFormat.Zone
 )
 
 // TimeFormat is the parsed `format` of a date-time field spec. The zero value

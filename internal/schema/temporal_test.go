@@ -14,7 +14,7 @@ func TestCheckHistory(t *testing.T) {
 		}
 	}
 	f(Int32, Int64, "v", true)
-	f(Int32, Int64, "w", true) // replacing the non-key column v with w is allowed
+	f(Int32, Int64, "w", true) // the non-key column v may be dropped; it remains in history
 	f(Int32, Numeric, "v", false)
 	f(Int32, Float64, "v", false)
 	f(Int32, Type{ID: TypeNumeric, Precision: 10}, "v", false)

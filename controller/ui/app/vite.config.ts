@@ -2,7 +2,7 @@ import { defineConfig } from "vite";
 
 // The bundle is embedded in the binary and served from /ui/assets/. It has no source maps, and no
 // inline scripts because the CSP forbids them. "npm run dev" proxies API calls to the controller at
-// ALLUVIUM_URL.
+// ALLUVIUM_URL, or to a local controller if that is unset.
 const controller = process.env["ALLUVIUM_URL"] ?? "http://127.0.0.1:9000";
 
 export default defineConfig({

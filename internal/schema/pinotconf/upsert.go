@@ -148,8 +148,8 @@ func (o *object) strategy(key string, def schema.Strategy) schema.Strategy {
 	return s
 }
 
-// period reads a TTL, which is measured in the units of the comparison column. It returns 0 if the
-// key is absent.
+// period reads a TTL, which is measured in the units of the comparison column (upsert) or the time
+// column (dedup). It returns 0 if the key is absent.
 func (o *object) period(key string) float64 {
 	s, ok := o.str(key)
 	if !ok {

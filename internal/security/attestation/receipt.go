@@ -38,9 +38,9 @@ func (*Receipt) documentType() string { return "alluvium receipt 1" }
 type SignedReceipt struct {
 	Envelope
 	Result *Result `json:"result,omitempty"`
-	// ClampedTables holds the IDs of the tables whose history has partly expired, so that the
-	// result may lack rows. The signature does not cover this field. A verifier may therefore trust
-	// it only in a receipt that it obtained by rerunning the query itself.
+	// ClampedTables holds the IDs of the tables whose retention horizon may have limited the
+	// result. The signature does not cover this field. A verifier may therefore trust it only in a
+	// receipt that it obtained by rerunning the query itself.
 	ClampedTables []uint32 `json:"clampedTables,omitempty"`
 }
 

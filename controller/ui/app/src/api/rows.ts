@@ -78,7 +78,7 @@ export class Collector {
 /** Interval between display updates while streaming, in ms. */
 const progressIntervalMillis = 200;
 
-/** This header makes the broker reject writes. It is sent whenever the console reruns a query. */
+/** This header makes the broker reject writes. Refreshes and downloads of a result send it. */
 const readOnlyHeader = { "Alluvium-Reads-Only": "1" };
 
 export interface QueryRequest {

@@ -170,5 +170,6 @@ func (a *intVariance) Final(from, to int, dst *column.Vector) error {
 }
 
 // FinalWork implements SlowFinal. It estimates the time of Final in nanoseconds, which is dominated
-// by a numeric division for each group.
+// by a numeric division for each group. Concurrent calls to Final are safe, because it only reads
+// the states.
 func (a *intVariance) FinalWork() int64 { return 2 * numericDivisionNanos * int64(len(a.st)) }

@@ -239,7 +239,8 @@ func (a *intSum) Final(from, to int, dst *column.Vector) error {
 const numericDivisionNanos = 50
 
 // FinalWork implements SlowFinal. It estimates the time of Final in nanoseconds: one numeric
-// division per group for avg, and negligible for sum.
+// division per group for avg, and negligible for sum. Concurrent calls to Final are safe, because
+// it only reads the states.
 func (a *intSum) FinalWork() int64 {
 	if !a.avg {
 		return 0

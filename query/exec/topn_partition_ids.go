@@ -21,8 +21,8 @@ type partitionIDs struct {
 	table *kernel.RowTable
 	// byCode caches partition IDs to avoid hash table lookups, with kernel.NoRow for a miss. It is
 	// indexed by a row's code, which is the sum of each key's dictionary ID in the current segment
-	// times that key's entry in strides. byCode is empty if the keys have too many values to be
-	// cached.
+	// times that key's entry in strides. byCode is empty if the keys cannot be encoded this way or
+	// as described for global and byValue, or if there would be too many codes.
 	byCode  []uint32
 	strides []uint32
 	// global, if set, maps each segment's dictionary IDs to codes that are the same in all

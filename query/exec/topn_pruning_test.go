@@ -60,7 +60,7 @@ func TestTopNReadsTheBestSegmentsFirst(t *testing.T) {
 		}
 	}
 	// Segment 3 contains a NULL key, so its min/max values do not bound its rows. It is never
-	// pruned and is read first.
+	// pruned by order and is read first.
 	f(5, true, false, 1, 3)
 	f(5, true, true, 1, 3)
 	f(5, false, false, 1, 3)

@@ -287,8 +287,8 @@ type CTE struct {
 	// row.
 	Correlated bool
 	Out        []OutCol
-	// Original points to the CTE that the planner created, if this CTE is a copy. Otherwise it is
-	// nil.
+	// Original points to the CTE that the planner created. The planner sets it to the CTE itself,
+	// so that copies inherit it. Nil also means the CTE itself.
 	Original *CTE
 }
 

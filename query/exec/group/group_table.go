@@ -47,7 +47,7 @@ type tablePlan struct {
 	// aggregate that already counts the rows, or -1 if the table must count them itself.
 	rowsFrom int
 	// A packed key consists of width 64-bit words. For each GROUP BY key, fields holds the position
-	// of its code and marks holds the position of its NULL bit. order is the order in which the
+	// of its code and nullBits holds the position of its NULL bit. order is the order in which the
 	// keys are packed.
 	width            int
 	fields, nullBits []field

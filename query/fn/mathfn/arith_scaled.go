@@ -43,7 +43,7 @@ func resizeScaled(out *column.Vector, scale uint8, n int) bool {
 }
 
 // scaledOperand rescales the values of v to scale, which must not be less than the scale of v. It
-// returns false on overflow. It uses out as scratch space; a constant is stored in the extra
+// returns false on overflow. Rescaled values are stored in out; a rescaled constant uses the extra
 // element that resizeScaled left after the rows.
 func scaledOperand(v *column.Vector, scale uint8, out *column.Vector) ([]int64, bool) {
 	vals, up := int64Operand(v), int(scale-v.Type.Scale)

@@ -33,7 +33,8 @@ func (s *SetFunctions) Relation(c *plan.Call) *Relation {
 // Place decides where the set-returning functions of the select list are evaluated. If there are
 // several and each is an entire output column, the projection runs them in lockstep. Otherwise they
 // move to FROM as a lateral join, which allows them anywhere in an expression. aggregated is true
-// if the SELECT has aggregates or window functions.
+// if the SELECT has aggregates or window functions. In that case, or with GROUP BY, the functions
+// that are not group keys stay in the projection, and each must be an entire output column.
 func (s *SetFunctions) Place(aggregated bool) error {
 	if !s.HasCalls && len(s.rels) == 0 {
 		return nil

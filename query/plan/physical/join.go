@@ -329,7 +329,8 @@ func (p *planner) outerJoin(j *logical.JoinItem, where []plan.Expr, outer *outer
 
 // selectsUnmatched reports whether cond, a predicate above the left join j, turns j into an anti
 // join. A join key is never NULL in a matched row, so IS NULL on a right key selects exactly the
-// unmatched rows. Nothing but cond may read the columns of the right side, which right lists.
+// unmatched rows. Above the join, nothing but cond may read the columns of the right side, which
+// right lists.
 func (p *planner) selectsUnmatched(cond plan.Expr, j *plan.Join, right *layout) bool {
 	test, ok := cond.(*plan.IsNull)
 	if !ok || test.Negated || j.Kind != plan.JoinLeft || !p.rules.Enabled(optrule.LeftToAntiJoin) || logical.HasVolatile(j.Residual) || hasSubquery(j.Residual) {

@@ -18,9 +18,9 @@ func (r *rewriter) floats(p *path, types typeSet) *segment.ColumnMeta {
 	return r.subColumn(p.floats)
 }
 
-// minRepeats is the average number of rows per distinct value from which JSON numbers are read from
-// their dictionary-encoded text sub-column instead of the float8 one. An expression is then
-// evaluated once per distinct value instead of once per row.
+// minRepeats is the average number of rows per distinct value from which a cast to numeric reads
+// JSON numbers from their dictionary-encoded text sub-column instead of the float8 one. An
+// expression is then evaluated once per distinct value instead of once per row.
 const minRepeats = 256
 
 // number returns an expression that reads the JSON numbers at p from their float8 sub-column and

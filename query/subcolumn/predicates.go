@@ -21,8 +21,8 @@ const maxPatternBytes = 4096
 // the path is missing. In a filter, they need no separate check that the path exists.
 var falseIfMissing = map[string]bool{"@>": true, "<@": true, "=": true, "?": true, "jsonb_exists": true, "?|": true, "?&": true}
 
-// documentCall rewrites a call such as doc->'a' @> constant, whose arguments are a JSON path and a
-// constant. The result is valid only in rows that contain path p, so the caller must handle the
+// documentCall rewrites a call such as doc->'a' @> constant: a strict function of the value at path
+// p and a constant. The result is valid only in rows that contain p, so the caller must handle the
 // other rows.
 func (r *rewriter) documentCall(e *plan.Call) (p *path, result plan.Expr) {
 	name := e.Fn.Name

@@ -219,7 +219,7 @@ func (c *Cache) pin(e *entry) {
 }
 
 // unpin decrements the pin count of e. At zero, e becomes evictable, or is dropped at once if its
-// fetch has not finished or its object was evicted.
+// object was evicted or its fetch has not finished. In the latter case, e abandons the fetch.
 func (c *Cache) unpin(e *entry) {
 	if e.pins--; e.pins > 0 {
 		return

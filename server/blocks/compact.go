@@ -32,8 +32,8 @@ func (s *Store) Compact() error {
 	return s.fs.SyncDir(s.dir)
 }
 
-// closeStale returns the files that contain data of dropped blocks. If the active file is among
-// them, it stops accepting appends.
+// closeStale returns the files that contain bytes of no live block, such as dropped blocks or
+// failed writes. If the active file is among them, it stops accepting appends.
 func (s *Store) closeStale() (stale []*file) {
 	s.writeMu.Lock()
 	defer s.writeMu.Unlock()

@@ -17,8 +17,8 @@ import (
 // COUNT(*) from dropping, the partition is unavailable on this replica until the consumer reaches
 // the watermark or the end of the stream.
 type watermark struct {
-	// seq is the sequence number after the last row that queries may have seen. It is persisted
-	// before the rows become visible, so it can be too high.
+	// seq is the sequence number after the last row that queries may have seen. It can be too high,
+	// because the journal advances it in large steps before the rows become visible.
 	seq uint64
 	// end is the stream's end offset when the consumer reconnected, or "" if unknown. Queries
 	// cannot have seen records past it, so reaching it also satisfies the watermark.

@@ -84,8 +84,8 @@ func (f *feeder) lastDeleted(st *clusterview.State) (version, error) {
 	if len(fedPartitions(t)) == 0 {
 		return version{}, errSessionObsolete
 	}
-	// Only a primary key change leads here, and those are accepted only from a stream with one
-	// partition; see needsTotalOrder.
+	// Only a primary key change that omits values leads here, and such an event is accepted only
+	// from a stream with one partition; see needsTotalOrder.
 	bucket := t.Bucket(schema.Bucket(fedPartitions(t)[0].LastRowBucket))
 	commit := t.LastCommit(st.Head())
 	for st.Commit(commit) != nil && !st.Commit(commit).Streamed {

@@ -50,8 +50,8 @@ type Env struct {
 	Starting atomic.Bool
 	// Draining is true once the server has stopped consuming in order to shut down.
 	Draining atomic.Bool
-	// RunningLeaves is the number of running leaf query fragments. Segment builds throttle
-	// themselves while it is nonzero.
+	// RunningLeaves is the number of running leaf query fragments. Segment builds that are not
+	// urgent throttle themselves while it is nonzero.
 	RunningLeaves atomic.Int64
 	// EmptyAtStart is true if the data directory was new when this process started, or if an
 	// earlier process stopped before it had begun to refill the directory.

@@ -60,7 +60,8 @@ func (t *Table) WithCPUSlot(f func() error) error {
 type OpenSource func(ctx context.Context, cfg *schema.StreamConfig, ev ingest.Events) (ingest.Source, []string, error)
 
 // SwitchDelay is how long a source must keep reporting a different stream ID before ingestion
-// switches to it. Stale Kafka brokers can report a deleted topic for a while.
+// switches to it. Stale Kafka brokers can report a deleted topic for a while. Package feed always
+// waits, but package consume waits only if the table has consumed that stream before.
 const SwitchDelay = 30 * time.Second
 
 // GapRecheck is how often a partition that stopped at a gap retries.

@@ -30,8 +30,8 @@ func (w *windows) fill(input flow.Operator) error {
 const maxUnprunedBytes = 256 << 20
 
 // canDeferPruning reports whether a per-partition top-N has enough memory to keep buffering input,
-// instead of discarding the rows outside the top N now. With many partitions, one parallel pass at
-// the end is much faster than repeatedly sorting the retained rows.
+// instead of discarding the rows outside the top N now. With many partitions, one parallel pass
+// over cache-sized buckets at the end is much faster than repeatedly sorting the retained rows.
 func (w *windows) canDeferPruning() bool {
 	return w.rows.Held < maxUnprunedBytes && w.canUseBuckets() &&
 		!w.q.Mem.UnderPressure(2*(w.rows.Held+int64(w.rows.Rows)*order.BytesPerRow))

@@ -65,7 +65,7 @@ func testLogicalTables(t *testing.T) {
 		{"POST", all, logicalConfig("us_OFFLINE", "eu_REALTIME"), 400, "timeBoundaryConfig: is required"},
 		{"POST", all, logicalConfig("a_OFFLINE", "b_OFFLINE"), 400, `table \"a_OFFLINE\" does not exist; table \"b_OFFLINE\" does not exist`},
 		{"POST", all, strings.Replace(both, "{}", `{"multiCluster":true}`, 1), 400, "multiCluster: is not supported"},
-		{"POST", all, `{"brokerTenant":"gold",` + both[1:], 400, "not gold"},
+		{"POST", all, `{"brokerTenant":"gold",` + both[1:], 400, "specifies gold"},
 		{"POST", all, strings.Replace(both, "orders", "us", 1), 400, `eu_OFFLINE has no column \"state\"`},
 		{"POST", all, strings.Replace(both, "orders", "eu", 1), 409, "already exists"},
 		{"POST", all, `{"quota":{"maxQueriesPerSecond":"5"},` + both[1:], 200, "quota: has no effect"},

@@ -279,7 +279,7 @@ func TestEndSegment(t *testing.T) {
 	m.rejected(api.ErrInvalid, "offset range is empty", end(seg.Name, "000", 1))
 	m.rejected(api.ErrFenced, "is not assigned to", end(seg.Name, "001", 1, func(r *pb.EndSegmentRequest) { r.InstanceId = "x" }))
 	m.rejected(api.ErrNotFound, `segment "x" does not exist`, end("x", "001", 1))
-	m.rejected(api.ErrInvalid, "gap", end(seg.Name, "005", 5, func(r *pb.EndSegmentRequest) { r.Gap = &pb.Gap{ToOffset: []byte("004")} }))
+	m.rejected(api.ErrInvalid, "offset to skip to", end(seg.Name, "005", 5, func(r *pb.EndSegmentRequest) { r.Gap = &pb.Gap{ToOffset: []byte("004")} }))
 
 	m.must(putSchema("t", "a", "b", "c"))
 	m.must(end(seg.Name, "010", 12))

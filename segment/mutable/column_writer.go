@@ -57,7 +57,7 @@ type columnState struct {
 	*columnInfo
 	closed []*part
 	open   *part
-	// dict decodes the dictionary-encoded blocks. pure is true if all blocks are
+	// dict decodes the dictionary-encoded blocks. allDictEncoded is true if all blocks are
 	// dictionary-encoded.
 	dict           *dictView
 	allDictEncoded bool

@@ -71,7 +71,7 @@ type updatePlan struct {
 	extra     *plan.Virtual   // an additional relation in scope, such as EXCLUDED, or nil
 	frees     []freedKey      // foreign keys that reference the table
 	except    *pendingDeletes // rows that the enclosing statements delete
-	// over, if not nil, transforms and filters the query's rows.
+	// transform, if not nil, rewrites and filters the query's rows.
 	transform    func(found *column.Batch) *column.Batch
 	catalogIndex uint64 // Txn.CatalogIndex at prepare time
 }

@@ -17,8 +17,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
 
-// configFlags writes the schema and table config of a dataset, and returns the flags with which
-// `alluvium ingest` uses them and builds one segment per file. A nil config needs no flags.
+// configFlags writes the schema and table config of a dataset to disk. It returns the flags that
+// make `alluvium ingest` use both and build one segment per input file. A nil config needs no flags.
 func (s *store) configFlags(d *dataset, config []byte) ([]string, error) {
 	if config == nil {
 		return nil, nil

@@ -99,7 +99,7 @@ func (c *codec) decompress(src []byte, bound int64) (out []byte, err error) {
 	return out, nil
 }
 
-// appendLZ4 appends the content of a block, which has at most bound bytes.
+// appendLZ4 decompresses an LZ4 block and appends the result, at most bound bytes, to dst.
 func (c *codec) appendLZ4(dst, src []byte, bound int64) ([]byte, error) {
 	room := int(min(bound, maxRatio*int64(len(src)), maxChunkBytes))
 	dst, err := c.grow(dst, room)

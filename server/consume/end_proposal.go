@@ -46,7 +46,7 @@ func canCarryOver(reason string) bool {
 	return reason == "rows" || reason == "bytes" || reason == "time" || reason == "memory"
 }
 
-// sendEnd sends an end proposal asynchronously.
+// sendEnd proposes to the controller that the segment end. It does not wait for the response.
 func (c *Consumer) sendEnd(ctx context.Context, reason string, partitionDone bool) {
 	a := c.completion.propose(reason, time.Now())
 	c.recordProposal()

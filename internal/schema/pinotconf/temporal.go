@@ -69,7 +69,7 @@ func (v *validator) temporal(cfg *schema.TableConfig) {
 	valid, system := withoutEmpty(t.ValidFrom, t.ValidTo), withoutEmpty(t.RowStart, t.RowEnd)
 	v.systemTimeColumns(system)
 	if t.Forward && !t.RetainValid.Forever() {
-		v.fail("temporalConfig.retainValidTime requires mode PERIOD; mode FORWARD does not support expiry by valid time")
+		v.fail("temporalConfig.retainValidTime requires mode PERIOD, but the table has mode FORWARD")
 	}
 	v.columns("temporalConfig.keyColumns", t.Key)
 	v.columns("temporalConfig", valid)

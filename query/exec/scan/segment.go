@@ -18,7 +18,8 @@ type Segment struct {
 	// Cols holds the leaf's columns, followed by timestamp index columns (Task.Truncs) and JSON
 	// sub-columns.
 	Cols []*Column
-	// SubColumns is the rewrite of the leaf for the segment's JSON sub-columns, or nil.
+	// SubColumns is the scan's plan, rewritten to read the segment's JSON sub-columns instead of
+	// whole documents. It is nil if the plan was not rewritten.
 	SubColumns *subcolumn.Plan
 	// hasTruncs is true if the segment has a timestamp index that can serve any of the leaf's
 	// date_trunc calls.

@@ -25,7 +25,7 @@ func Gather(vals *segment.Values, ids []uint32, dst *column.Vector) {
 const gatherBatch = 128
 
 // appendPacked appends at most gatherBatch values of a packed dictionary to dst. Each value costs
-// dependent cache misses on its offset and its bytes. A short loop per step lets the CPU overlap the
+// dependent cache misses on its offset and its bytes. Loading them in separate passes overlaps the
 // misses of different values (group prefetching; Chen et al., "Improving Hash Join Performance
 // through Prefetching", ICDE 2004).
 func appendPacked(vals *segment.Values, ids []uint32, dst *column.Vector) {

@@ -67,7 +67,7 @@ func registerTupleFunctions(r *fn.Registry) {
 		r.PinotRow(sig, func(c *fn.Call, i int) error {
 			s := sketch.NewTuple(1, sketch.Sum)
 			if t := c.Args[0].Type; !SketchSupportsType(t) {
-				return sqlerr.Unsupported("a sketch of type " + t.String())
+				return sqlerr.Unsupported("building a sketch from values of type " + t.String())
 			}
 			if !c.IsNull(0, i) && !c.IsNull(1, i) {
 				s.AddValue(c.Args[0], i, c.Int32(1, i))
@@ -115,7 +115,7 @@ func registerSketchBuilder(r *fn.Registry, name, sizeName string, least, usual, 
 			}
 			s := open(size)
 			if v := c.Args[0]; !SketchSupportsType(v.Type) {
-				return sqlerr.Unsupported("a sketch of type " + v.Type.String())
+				return sqlerr.Unsupported("building a sketch from values of type " + v.Type.String())
 			} else if !v.IsNull(i) {
 				s.Add(v, i)
 			}

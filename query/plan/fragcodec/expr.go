@@ -388,7 +388,7 @@ func (d *decoder) call() plan.Expr {
 		return plan.NullExpr
 	}
 	if f.NeedsSession || f.Set {
-		d.fail("function %s cannot run on servers", name)
+		d.fail("function %s can run only on a broker", name)
 		return plan.NullExpr
 	}
 	return &plan.Call{Fn: f, Args: args, Typ: t}

@@ -79,7 +79,7 @@ test("a hundred thousand rows are scrolled, and more are offered as a file", asy
   await page.click("#run");
   await page.waitForSelector("#stats", { timeout: 30_000 });
   assert.match(await page.textContent("#stats"), /100,000 rows/);
-  assert.match(await page.textContent('[aria-label="Query result"]'), /Download the result to get all rows/);
+  assert.match(await page.textContent('[aria-label="Answer"]'), /Download the result to get all rows/);
   await page.evaluate(() => {
     const box = document.querySelector('.table-box[aria-label="rows"]');
     box.scrollTop = box.scrollHeight;
@@ -148,7 +148,7 @@ test("an answer is saved as a file", async () => {
   await page.click("#run");
   await page.waitForSelector("#stats");
   for (const [button, name] of [["CSV", "query.csv"], ["Parquet", "query.parquet"]]) {
-    const [file] = await Promise.all([page.waitForEvent("download"), page.click(`[aria-label="Query result"] button:text-is("${button}")`)]);
+    const [file] = await Promise.all([page.waitForEvent("download"), page.click(`[aria-label="Answer"] button:text-is("${button}")`)]);
     assert.equal(file.suggestedFilename(), name);
   }
 });

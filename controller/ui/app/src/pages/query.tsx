@@ -168,7 +168,7 @@ function Result(p: { run: QueryRun; every: number; refresh: (ms: number) => void
   if (resource.error) return <SqlError error={resource.error} />;
   if (!resource.rows) return null;
   return (
-    <section aria-label="Query result">
+    <section aria-label="Answer">
       <div class="table-tools result-tools">
         <ExecutionSummary result={resource.rows} />
         {resource.at > 0 && <ResultAge at={resource.at} every={resource.rows.end?.writes ? 0 : p.every} />}

@@ -174,7 +174,12 @@ func (p *Partition) coveredByGaps(a, b *pb.Segment, gaps []*pb.Gap) bool {
 
 // maySkipSeqs reports whether a gap in the row sequence numbers between segments a and b is
 // legitimate, because the numbers may have been reserved for re-ingesting part of the stream.
-func maySkipSeqs(a, b *pb.Segment) bool { return a.Reread != 0 || a.Rereads != "" || b.Rereads != "" }
+func maySkipSeqs(a, b *pb.Segment) bool { return a.Reread != 0 || reingested(a) || reingested(b) }
+
+// reingested reports whether s may hold re-ingested rows. The output of a purge or merge has no
+// Rereads, but its Origins list the loads that produced its inputs. Re-ingestion is the only kind
+// of load that adds rows to a stream partition.
+func reingested(s *pb.Segment) bool { return s.Rereads != "" || len(s.Origins) > 0 }
 
 // checkContiguous checks that b starts where a ends, or after a recorded gap.
 func (p *Partition) checkContiguous(a, b *pb.Segment, gaps []*pb.Gap) {

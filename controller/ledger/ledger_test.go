@@ -89,3 +89,20 @@ func TestSums(t *testing.T) {
 		t.Errorf("%+v", p)
 	}
 }
+
+// A rewritten re-ingested segment excuses only the skipped row numbers next to it.
+func TestRewrittenReingestedSegment(t *testing.T) {
+	a, b := seg(0, "00", "10", 0, 5, durable), seg(1, "10", "20", 15, 5, durable)
+	b.Origins = []uint64{7}
+	f := func(name string, faults int, rest ...*pb.Segment) {
+		t.Helper()
+		if p := Check(append(rest, a, b), nil)[0]; len(p.Faults) != faults {
+			t.Errorf("%s: %q, want %d faults", name, p.Faults, faults)
+		}
+	}
+	f("skipped row numbers on both sides", 0, seg(2, "20", "30", 25, 5, durable))
+	f("reused row numbers", 1, seg(2, "20", "30", 19, 5, durable))
+	f("hole in the offsets", 1, seg(2, "21", "30", 25, 5, durable))
+	f("missing segment", 2, seg(3, "30", "40", 30, 5, durable))
+	f("later hole in the rows", 1, seg(2, "20", "30", 25, 5, durable), seg(3, "30", "40", 31, 5, durable))
+}

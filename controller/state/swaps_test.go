@@ -2,6 +2,7 @@ package state
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -213,5 +214,35 @@ func TestMarksAreSetWithTheSwap(t *testing.T) {
 	m.must(&pb.Command{Body: &pb.Command_MarkTask{MarkTask: &pb.TaskMark{TableId: tab, Type: "T"}}})
 	if marks := m.st.Table(tab).TaskMarks; len(marks) != 0 {
 		t.Errorf("marks %v", marks)
+	}
+}
+
+// Re-ingestion skips row numbers. The ledger still accepts that after tasks rewrite the segments.
+func TestPurgeAfterReread(t *testing.T) {
+	m, tab, _ := streamed(t, 2)
+	open := m.consuming(tab)
+	load := m.must(moveOffsets(tab, &pb.OffsetMove{Segment: open, Offset: offset(10), Reread: true, FromSequence: 1})).Index
+	m.must(end(open, string(offset(30)), 10))
+	replacements := slices.Collect(m.st.LoadSegments(m.st.Load(load)))
+	for _, seg := range replacements {
+		m.must(&pb.Command{Body: &pb.Command_PublishSegment{PublishSegment: &pb.PublishSegmentRequest{
+			InstanceId: "s", Segment: seg.Name, Rows: 9, Records: 10, Rejected: 1}}})
+		m.must(&pb.Command{Body: &pb.Command_DurableSegment{DurableSegment: &pb.DurableSegmentRequest{Segment: seg.Name, Uri: "file:///" + seg.Name}}})
+	}
+	m.must(commitLoad(load, 2))
+	m.balanced(tab)
+	for _, seg := range replacements {
+		name := seg.Name
+		for range 2 {
+			l := m.load(beginSwap(m.job(beginJob(tab)).Number, 0, "w", tab, name))
+			purged := merged(m, name+"p", name)
+			purged.Rows--
+			m.rejected(api.ErrInvalid, "cover 8 rows", stageSwap(l.Id, clone(purged)))
+			purged.Purged++
+			m.must(stageSwap(l.Id, purged))
+			m.must(commitOf(l.Id, 1))
+			m.balanced(tab)
+			name = purged.Name
+		}
 	}
 }

@@ -214,6 +214,9 @@ func (w *Work) mergedMetadata(of []*pb.Segment, pieces []build.MergeInput) (*pb.
 	seg.StartOffset, seg.StartOffsetText, seg.StartMark = first.StartOffset, first.StartOffsetText, first.StartMark
 	seg.EndOffset, seg.EndOffsetText = last.EndOffset, last.EndOffsetText
 	seg.Stream, seg.Generation, seg.FirstSeq = first.Stream, first.Generation, first.FirstSeq
+	// An aborted re-ingestion leaves unused row numbers after last. The ledger accepts them only if
+	// Reread is set.
+	seg.Reread = last.Reread
 	meta.Streamed, meta.Partition, meta.FirstSeq = true, first.Partition, first.FirstSeq
 	meta.StartOffset, meta.EndOffset = string(first.StartOffset), string(last.EndOffset)
 	meta.Name = segment.Name(w.Unit.Table.Name, first.Partition, first.Sequence, nameTimestamp())

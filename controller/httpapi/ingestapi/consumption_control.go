@@ -107,7 +107,7 @@ func (h *Handlers) pauseStatusOf(ctx context.Context, tableID uint32) pauseStatu
 		r := con.Report
 		stopped := r.State == "PAUSED" || r.State == "STOPPED_GAP"
 		replicaStopped[r.Segment+" "+con.Server] = stopped
-		committingStream = committingStream || r.Segment == "" && !stopped && r.State != "ENDED"
+		committingStream = committingStream || members.IsFeederReport(r) && !stopped && r.State != "ENDED"
 	}
 	reads := func(seg *pb.Segment) bool { // whether a replica may still append rows
 		if schema.IsWritePartition(seg.Partition) && out.PauseFlag && tab.Disabled == nil {

@@ -325,8 +325,8 @@ func TestStoreErrors(t *testing.T) {
 	w.Intercept(func(rw http.ResponseWriter, _ *http.Request) bool {
 		return s3test.Reject(rw, http.StatusForbidden, "AccessDenied", "")
 	})
-	// Consume the empty batch that signals "caught up", so that the reader goes on to list the
-	// bucket.
+	// Consume the empty batch that signals "caught up". The reader lists the bucket only after
+	// that batch has been fetched.
 	go f.r.Fetch(t.Context())
 	const want = "s3:ListObjectsV2 on s3://in/p/: missing permission s3:ListBucket"
 	for !strings.Contains((<-w.faults).Error(), want) {

@@ -56,8 +56,8 @@ func (p *pki) user(name string, life time.Duration) string {
 	return dir
 }
 
-// client returns a TLS config that trusts the CA and presents the certificate in dir, whoever
-// issued it. If dir is "", it presents no certificate.
+// client returns a TLS config that trusts the CA and presents the certificate in dir, regardless of
+// its issuer. If dir is "", it presents no certificate.
 func (p *pki) client(dir string) *tls.Config {
 	var cert, key string
 	if dir != "" {

@@ -44,9 +44,12 @@ type resultCache struct {
 	minTime time.Duration
 	seed    maphash.Seed
 
-	mu      sync.Mutex
-	leaves  map[string]*cachedLeaf
-	history [4096]runHistory
+	mu     sync.Mutex
+	leaves map[string]*cachedLeaf
+	// history is a set-associative table of recent runs, with the most recent run first in each set.
+	// If a set had only one slot, two recurring leaves that share it would evict each other's history,
+	// and neither would ever be admitted.
+	history [1024][4]runHistory
 }
 
 // cachedLeaf holds the cache entries of one leaf.
@@ -321,11 +324,21 @@ func (c *resultCache) hasHistory(r *cachedRun) bool {
 func (c *resultCache) recordRun(s runHistory) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	at := &c.history[s.leaf%uint64(len(c.history))]
-	if at.leaf == s.leaf {
-		s.backoff = max(at.backoff-1, 0)
+	set, i := c.findRun(s.leaf)
+	if i >= 0 {
+		s.backoff = max(set[i].backoff-1, 0)
+	} else {
+		i = len(set) - 1
 	}
-	*at = s
+	copy(set[1:], set[:i])
+	set[0] = s
+}
+
+// findRun returns the set of c.history that the leaf maps to, and the leaf's index in it or -1. The
+// caller must hold c.mu.
+func (c *resultCache) findRun(leaf uint64) ([]runHistory, int) {
+	set := c.history[leaf%uint64(len(c.history))][:]
+	return set, slices.IndexFunc(set, func(s runHistory) bool { return s.leaf == leaf })
 }
 
 // rejectPartial removes e and suspends partial results for the leaf for backoffRuns runs.
@@ -335,8 +348,8 @@ func (c *resultCache) rejectPartial(leaf uint64, e *cacheEntry) {
 	if e.leaf != nil {
 		c.remove(e)
 	}
-	if at := &c.history[leaf%uint64(len(c.history))]; at.leaf == leaf {
-		at.backoff = backoffRuns
+	if set, i := c.findRun(leaf); i >= 0 {
+		set[i].backoff = backoffRuns
 	}
 }
 
@@ -345,9 +358,10 @@ func (c *resultCache) rejectPartial(leaf uint64, e *cacheEntry) {
 func (c *resultCache) lastRun(leaf uint64) (runHistory, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	s := c.history[leaf%uint64(len(c.history))]
-	if s.leaf != leaf {
+	set, i := c.findRun(leaf)
+	if i < 0 {
 		return runHistory{}, false
 	}
+	s := set[i]
 	return s, s.took >= c.minTime && s.rows <= maxResultRows
 }

@@ -303,9 +303,13 @@ func TestResultCacheBackoff(t *testing.T) {
 		c.recordRun(run)
 	}
 	f("after a while", 0)
-	c.recordRun(runHistory{leaf: 9 + uint64(len(c.history)), took: 1})
-	if _, ok := c.lastRun(9); ok {
-		t.Error("two leaves in one place")
+	// Leaves whose hashes select the same set evict each other only when the set is full.
+	ways := len(c.history[0])
+	for others := 1; others <= ways; others++ {
+		c.recordRun(runHistory{leaf: 9 + uint64(others*len(c.history)), took: 1})
+		if _, ok := c.lastRun(9); ok != (others < ways) {
+			t.Errorf("after %d other leaves in the set, the first has a history: %t", others, ok)
+		}
 	}
 }
 

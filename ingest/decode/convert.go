@@ -295,7 +295,7 @@ func (t *target) numberFromText(s, raw []byte) string {
 			return t.putSpecial(f, raw)
 		}
 	}
-	d, fits, ok := jsonscan.ParseNumber(s)
+	d, fits, ok := parseNumber(s)
 	if !ok {
 		return t.cannotConvert("string", raw)
 	}
@@ -353,10 +353,10 @@ func (t *target) fromNumber(raw []byte) string {
 		}
 		return t.cannotConvert("number", raw)
 	}
-	d, fits, _ := jsonscan.ParseNumber(raw)
+	d, fits, _ := parseNumber(raw)
 	switch t.op {
 	case opBool:
-		if v, res := d.Scaled(1, 0); fits && res == jsonscan.ScaleExact && (v == 0 || v == 1) {
+		if v, res := d.Scaled(1, 0); fits && res == scaleExact && (v == 0 || v == 1) {
 			t.putBool(v == 1)
 			return ""
 		}
@@ -369,7 +369,7 @@ func (t *target) fromNumber(raw []byte) string {
 
 // timeFromNumber appends a timestamp given as a number: epoch ticks, or the digits of a pattern
 // such as yyyyMMdd. A DATE column without such a format rejects numbers.
-func (t *target) timeFromNumber(d jsonscan.Decimal, fits bool, raw []byte) string {
+func (t *target) timeFromNumber(d decimal, fits bool, raw []byte) string {
 	var micros int64
 	ok := fits
 	switch {
@@ -387,18 +387,18 @@ func (t *target) timeFromNumber(d jsonscan.Decimal, fits bool, raw []byte) strin
 }
 
 // putNumber appends a number to a numeric target; b is its text.
-func (t *target) putNumber(b []byte, d jsonscan.Decimal, fits bool) string {
+func (t *target) putNumber(b []byte, d decimal, fits bool) string {
 	switch t.op {
 	case opInt:
 		return t.putInteger(b, d, fits)
 	case opFloat64:
-		f, ok := jsonscan.Float64Of(b, d, fits)
+		f, ok := float64Of(b, d, fits)
 		if !ok {
 			return t.outOfRange(b)
 		}
 		t.putFloat64(f)
 	case opFloat32:
-		f, ok := jsonscan.Float32Of(b, d, fits)
+		f, ok := float32Of(b, d, fits)
 		if !ok {
 			return t.outOfRange(b)
 		}
@@ -413,32 +413,32 @@ func (t *target) putNumber(b []byte, d jsonscan.Decimal, fits bool) string {
 
 // putInteger appends an integer. It accepts 12.0 and 1e3, but rejects 12.5 instead of truncating
 // it.
-func (t *target) putInteger(b []byte, d jsonscan.Decimal, fits bool) string {
+func (t *target) putInteger(b []byte, d decimal, fits bool) string {
 	if !fits {
 		return t.outOfRange(b)
 	}
 	v, res := d.Scaled(1, 0)
 	switch {
-	case res == jsonscan.ScaleRounded:
+	case res == scaleRounded:
 		return t.cannotConvert("number", b)
-	case res == jsonscan.ScaleOverflow || !t.putInt(v):
+	case res == scaleOverflow || !t.putInt(v):
 		return t.outOfRange(b)
 	}
 	return ""
 }
 
 // putScaled appends to NUMERIC(p, s) with p ≤ 18, rounded to s digits.
-func (t *target) putScaled(b []byte, d jsonscan.Decimal, fits bool) string {
+func (t *target) putScaled(b []byte, d decimal, fits bool) string {
 	var v int64
-	res := jsonscan.ScaleOverflow
+	res := scaleOverflow
 	if fits {
 		v, res = d.Scaled(1, int(t.scale))
 	} else if n, err := column.ParseDecimal(string(b)); err == nil {
 		if n, err = n.Rescale(t.scale); err == nil && n.Coef.IsInt64() {
-			v, res = int64(n.Coef.Lo), jsonscan.ScaleExact
+			v, res = int64(n.Coef.Lo), scaleExact
 		}
 	}
-	if res == jsonscan.ScaleOverflow || v < t.lo || v > t.hi {
+	if res == scaleOverflow || v < t.lo || v > t.hi {
 		return t.outOfRange(b)
 	}
 	t.putInt64(v)
@@ -447,8 +447,8 @@ func (t *target) putScaled(b []byte, d jsonscan.Decimal, fits bool) string {
 
 // putNumeric appends to NUMERIC without a precision, exactly, or to
 // NUMERIC(p, s) with p > 18, rounded to s digits.
-func (t *target) putNumeric(b []byte, d jsonscan.Decimal, fits bool) string {
-	n, err := jsonscan.NumericOf(b, d, fits)
+func (t *target) putNumeric(b []byte, d decimal, fits bool) string {
+	n, err := numericOf(b, d, fits)
 	if err == nil && t.digits > 0 {
 		n, err = n.Rescale(t.scale)
 	}
@@ -481,7 +481,7 @@ func (t *target) fromBool(word string) string {
 	case opText, opJSON:
 		t.vec.AppendString(word)
 	case opInt, opFloat32, opFloat64, opScaled, opNumeric:
-		d := jsonscan.Decimal{}
+		d := decimal{}
 		if v {
 			d.Mant = 1
 		}

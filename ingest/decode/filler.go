@@ -185,7 +185,7 @@ func (f *Filler) Text(s []byte) string {
 // does.
 func (f *Filler) Untyped(s []byte) string {
 	if f.e.op == opInt && len(s) > 0 {
-		if v, end, ok := jsonscan.IntegerFast(s, 0); ok && end == len(s) && f.e.putInt(v) {
+		if v, end, ok := integerFast(s, 0); ok && end == len(s) && f.e.putInt(v) {
 			return f.done("")
 		}
 	}

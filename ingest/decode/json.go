@@ -603,7 +603,7 @@ func (d *jsonDecoder) stringValue(b []byte, i int, t *target) int {
 
 func (d *jsonDecoder) numberValue(b []byte, i int, t *target) int {
 	if t.op == opInt {
-		if v, end, ok := jsonscan.IntegerFast(b, i); ok && t.putInt(v) {
+		if v, end, ok := integerFast(b, i); ok && t.putInt(v) {
 			return end
 		}
 	}

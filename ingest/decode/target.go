@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/ingest"
-	"github.com/alluviumdb/alluvium/ingest/decode/jsonscan"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/json/jsonb"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -220,7 +219,7 @@ func (t *target) setNumeric() {
 	t.op, t.digits, t.scale = opNumeric, t.typ.Precision, t.typ.Scale
 	if t.typ.Kind() == schema.KindInt64 {
 		t.op = opScaled
-		t.hi = int64(jsonscan.Pow10[t.typ.Precision]) - 1
+		t.hi = int64(pow10[t.typ.Precision]) - 1
 		t.lo = -t.hi
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"math"
 	"time"
 
-	"github.com/alluviumdb/alluvium/ingest/decode/jsonscan"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/timetext"
 )
@@ -76,7 +75,7 @@ func (r *timeParser) parse(b []byte) (int64, bool) {
 			return micros, true
 		}
 	}
-	d, fits, ok := jsonscan.ParseNumber(b)
+	d, fits, ok := parseNumber(b)
 	if !ok || !fits {
 		return 0, false
 	}
@@ -84,13 +83,13 @@ func (r *timeParser) parse(b []byte) (int64, bool) {
 }
 
 // number parses a numeric timestamp in the format's time unit, and rounds it to microseconds.
-func (r *timeParser) number(d jsonscan.Decimal) (micros int64, ok bool) {
+func (r *timeParser) number(d decimal) (micros int64, ok bool) {
 	if r.nanos%1000 == 0 {
 		v, res := d.Scaled(uint64(r.nanos/1000), 0)
-		return v, res != jsonscan.ScaleOverflow
+		return v, res != scaleOverflow
 	}
 	v, res := d.Scaled(uint64(r.nanos), -3)
-	return v, res != jsonscan.ScaleOverflow
+	return v, res != scaleOverflow
 }
 
 // ticks converts Unix microseconds to the format's time unit, rounding down. It reverses the

@@ -21,7 +21,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/exec/filter"
 	"github.com/alluviumdb/alluvium/query/exec/group"
 	"github.com/alluviumdb/alluvium/query/exec/pool"
-	"github.com/alluviumdb/alluvium/query/exec/scan"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/stats"
@@ -150,7 +149,7 @@ func (e *Engine) RunTasks(ctx *fn.Context, n int, work time.Duration, task func(
 // ctx is checked once per block. Cancellation and timeouts fail with SQLSTATE 57014.
 func (e *Engine) RunLeaf(ctx *fn.Context, leaf *plan.Leaf, segs []segment.Segment, opt Options, emit func(*column.Batch) error) (stats.Leaf, error) {
 	if leaf.Sample != nil {
-		segs = scan.Sample(leaf.Sample, segs)
+		segs = sampleSegments(leaf.Sample, segs)
 	}
 	if ctx.Dialect == fn.Pinot {
 		leaf = leaf.WithoutNulls(func(c *plan.LeafCol) bool {

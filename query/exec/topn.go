@@ -14,7 +14,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/exec/pool"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 	"github.com/alluviumdb/alluvium/query/kernel"
-	"github.com/alluviumdb/alluvium/query/order"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -292,7 +291,7 @@ func (s *topSink) consumeBuffered(c *scan.Chunk) (err error) {
 	if s.vecs, err = appendVectors(s.vecs[:0], s.r, s.op.keys, c); err != nil {
 		return err
 	}
-	s.abbrevs, _ = order.AbbreviateKeys(s.abbrevs, s.vecs[0], s.op.order[0].Desc, s.op.order[0].NullsFirst)
+	s.abbrevs, _ = abbreviateKeys(s.abbrevs, s.vecs[0], s.op.order[0].Desc, s.op.order[0].NullsFirst)
 	if err := s.buffer.add(s.r.Segment, c, s.vecs, s.abbrevs); err != nil {
 		return err
 	}
@@ -334,7 +333,7 @@ func (s *topSink) Consume(c *scan.Chunk) error {
 		return nil
 	}
 	if isAbbreviated(s.op.order[0]) {
-		s.abbrevs, _ = order.AbbreviateKeys(s.abbrevs, first, s.op.order[0].Desc, s.op.order[0].NullsFirst)
+		s.abbrevs, _ = abbreviateKeys(s.abbrevs, first, s.op.order[0].Desc, s.op.order[0].NullsFirst)
 	} else {
 		s.abbrevs = append(s.abbrevs[:0], make([]uint64, c.N)...)
 	}
@@ -591,3 +590,27 @@ func (op *topN) fetchSegment(r *scan.Reader, sp *scan.Segment, rows []topRow, at
 
 var _ skipper = (*topSink)(nil)
 var _ orderer = (*topN)(nil)
+
+// abbreviateKeys overwrites dst with a 64-bit abbreviation of each value of the sort key v. A row
+// with a smaller abbreviation sorts first. If exact is true, equal abbreviations imply equal values,
+// except for 0 and math.MaxUint64, which also stand for NULL.
+func abbreviateKeys(dst []uint64, v *column.Vector, desc, nullsFirst bool) (abbrevs []uint64, exact bool) {
+	dst, exact = kernel.OrderWords(dst[:0], v, nil)
+	if desc {
+		for i := range dst {
+			dst[i] = ^dst[i]
+		}
+	}
+	if v.HasNulls() {
+		null := uint64(math.MaxUint64)
+		if nullsFirst {
+			null = 0
+		}
+		for i := range dst {
+			if v.IsNull(i) {
+				dst[i] = null
+			}
+		}
+	}
+	return dst, exact
+}

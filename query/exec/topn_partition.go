@@ -10,7 +10,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/exec/filter"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 	"github.com/alluviumdb/alluvium/query/kernel"
-	"github.com/alluviumdb/alluvium/query/order"
 )
 
 // partitionTopN retains the top N rows of each partition for a Window or DISTINCT ON
@@ -174,7 +173,7 @@ func (s *partitionTopSink) Consume(c *scan.Chunk) error {
 	if len(s.vecs) == 0 {
 		s.abbrevs = append(s.abbrevs[:0], make([]uint64, c.N)...)
 	} else {
-		s.abbrevs, exact = order.AbbreviateKeys(s.abbrevs, s.vecs[0], s.op.order[0].Desc, s.op.order[0].NullsFirst)
+		s.abbrevs, exact = abbreviateKeys(s.abbrevs, s.vecs[0], s.op.order[0].Desc, s.op.order[0].NullsFirst)
 	}
 	exact = exact && len(s.vecs) <= 1
 	s.seen += c.N

@@ -112,57 +112,6 @@ func (b *SelectBody) NeedsSetNumber() bool {
 	return found
 }
 
-// maxGroupingSets limits the number of grouping sets that a GROUP BY clause may expand to.
-const maxGroupingSets = 4096
-
-// CrossSets returns the cross product of the grouping sets of two GROUP BY items: the union of each
-// set in a with each set in b.
-func CrossSets(a, b [][]int) ([][]int, error) {
-	if len(a)*len(b) > maxGroupingSets {
-		return nil, sqlerr.New(sqlerr.StatementTooComplex, "too many grouping sets present (maximum %d)", maxGroupingSets)
-	}
-	var out [][]int
-	for _, x := range a {
-		for _, y := range b {
-			set := slices.Clone(x)
-			for _, i := range y {
-				if !slices.Contains(set, i) {
-					set = append(set, i)
-				}
-			}
-			out = append(out, set)
-		}
-	}
-	return out, nil
-}
-
-// Rollup returns the grouping sets of ROLLUP: every prefix of parts, longest first.
-func Rollup(parts [][]int) [][]int {
-	var out [][]int
-	for n := len(parts); n >= 0; n-- {
-		out = append(out, slices.Concat(parts[:n]...))
-	}
-	return out
-}
-
-// Cube returns the grouping sets of CUBE: every subset of parts.
-func Cube(parts [][]int) ([][]int, error) {
-	if len(parts) > 12 {
-		return nil, sqlerr.New(sqlerr.StatementTooComplex, "CUBE is limited to 12 elements")
-	}
-	var out [][]int
-	for mask := 1<<len(parts) - 1; mask >= 0; mask-- {
-		set := []int{}
-		for i, p := range parts {
-			if mask>>(len(parts)-1-i)&1 != 0 {
-				set = append(set, p...)
-			}
-		}
-		out = append(out, set)
-	}
-	return out, nil
-}
-
 // ExpandGrouping replaces each GROUPING call in b with an expression over the grouping set number.
 func ExpandGrouping(b *SelectBody) error {
 	var failed error

@@ -2,7 +2,6 @@ package logical
 
 import (
 	"math"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -118,55 +117,4 @@ func (r *Relation) ScanColumn(ctx *fn.Context, col, place int) plan.Expr {
 		return plan.OrElse(ref, &plan.Const{Value: v})
 	}
 	return ref
-}
-
-// AsStored returns a reference to column e that reads stored NULLs instead of Pinot's default
-// value, for IS NULL and COALESCE. This applies only if the table config enables null vectors,
-// which Pinot then consults regardless of the query options. Otherwise AsStored returns e.
-func AsStored(e plan.Expr) plan.Expr {
-	v, ok := e.(*ColumnVar)
-	if !ok || !v.Rel.Defaulted || v.Rel.Cols[v.Col].Pseudo != "" || !keepsNulls(v.Rel.Table.Table) {
-		return e
-	}
-	r := v.Rel
-	twin := r.Cols[v.Col]
-	twin.Stored, twin.Hidden = true, true
-	at := slices.Index(r.Cols, twin)
-	if at < 0 {
-		at, r.Cols = len(r.Cols), append(r.Cols, twin)
-	}
-	return r.Ref(at, v.Loc)
-}
-
-func keepsNulls(t *schema.Table) bool {
-	c := t.Config
-	return t.Schema.ColumnNulls || c != nil && (c.Indexing.KeepNulls || c.Stream != nil && c.Stream.Writable)
-}
-
-// PinotEmptyResult returns Pinot's result for an aggregate over no rows without null handling.
-func PinotEmptyResult(name string, distinct bool, t schema.Type) (v column.Value, ok bool) {
-	v = column.Value{Type: t}
-	switch {
-	case name == "sum" || name == "distinctsum":
-		return v, t == schema.Float64 || t == schema.Numeric
-	case name == "bool_and" || name == "bool_or":
-		return column.BoolValue(name == "bool_and"), true
-	case name == "string_agg":
-		return v, true
-	case name == "array_agg" || strings.HasPrefix(name, "sumarray"):
-		v.List = column.New(t.Elem(), 0)
-		return v, true
-	case name == "min":
-		v.I, v.F = math.MaxInt64, math.Inf(1)
-	case slices.Contains([]string{"distinctavg", "skewness", "kurtosis", "percentiletdigest"}, name) || name == "avg" && distinct:
-		v.F = math.NaN()
-	case slices.Contains([]string{"max", "avg", "mode", "percentile", "percentileest", "stddev_pop", "stddev_samp", "var_pop", "var_samp", "covar_pop", "covar_samp"}, name):
-		v.I, v.F = math.MinInt64, math.Inf(-1)
-	default:
-		return v, false
-	}
-	if t == schema.Float64 {
-		return column.FloatValue(t, v.F), true
-	}
-	return column.IntValue(t, v.I), t == schema.Int64
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -245,15 +244,4 @@ func (b *SelectBody) EachOutput(f func(plan.Expr)) {
 	if b.Qualify != nil {
 		f(b.Qualify)
 	}
-}
-
-// WithCTE wraps e in the scalar subquery (WITH c AS (…) SELECT e), so that e can read the CTE c. It
-// returns e unchanged if c is nil.
-func WithCTE(c *CTEDef, e plan.Expr) plan.Expr {
-	if c == nil {
-		return e
-	}
-	body := &SelectBody{From: &FromGroup{}, Targets: []Target{{Name: sqltree.NoName, Expr: e}}}
-	q := &Query{Body: body, Cols: []OutputColumn{{Name: sqltree.NoName, Typ: e.Type()}}, CTEs: []*CTEDef{c}}
-	return &SubqueryExpr{Kind: plan.SubqueryScalar, Query: q, Typ: e.Type()}
 }

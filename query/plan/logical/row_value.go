@@ -3,11 +3,9 @@ package logical
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // The binder decomposes rows into fields for comparison, sorting, grouping and field selection.
@@ -118,27 +116,4 @@ func (q *Query) ExpandRecords(body *SelectBody) {
 			q.Cols = append(q.Cols, OutputColumn{Name: r.Names[k], Typ: f.Type(), hidden: true})
 		}
 	}
-}
-
-// SelectField resolves (e).name, where e must be a row value.
-func SelectField(e plan.Expr, name string, loc int) (plan.Expr, error) {
-	r, ok := e.(*RecordExpr)
-	if !ok {
-		return nil, sqlerr.New(sqlerr.WrongObjectType, "column notation .%s applied to type %s, which is not a composite type",
-			name, e.Type()).At(loc)
-	}
-	i, m := FindName(len(r.Names), func(i int) (string, bool) { return r.Names[i], true }, sql.Ident{Name: name})
-	if m == NoMatch || m == AmbiguousMatch {
-		return nil, sqlerr.New(sqlerr.UndefinedColumn, "could not identify column %q in record data type", name).At(loc)
-	}
-	return AtLocation(r.Fields[i], loc), nil
-}
-
-// AnyNull returns the predicate that some field of r is NULL.
-func AnyNull(r *RecordExpr) plan.Expr {
-	parts := make([]plan.Expr, len(r.Fields))
-	for i, f := range r.Fields {
-		parts[i] = &plan.IsNull{Arg: f}
-	}
-	return plan.FoldLogic(parts, true)
 }

@@ -79,15 +79,3 @@ func CoalesceOf(args []plan.Expr, t schema.Type) plan.Expr {
 	}
 	return out
 }
-
-// ConstantAtBind reports whether an expression is constant within one execution of the statement.
-// The expression may use parameters and stable functions.
-func ConstantAtBind(e plan.Expr) bool {
-	return !plan.Contains(e, func(x plan.Expr) bool {
-		switch x.(type) {
-		case *ColumnVar, *plan.ColRef, *plan.OuterRef, *AggExpr, *OuterAgg, *WindowExpr, *SubqueryExpr, *plan.Subquery, *RecordExpr, *GroupingExpr, *GroupRef, SetNumber:
-			return true
-		}
-		return Immovable(x)
-	})
-}

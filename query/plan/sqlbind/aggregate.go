@@ -32,7 +32,7 @@ func (x *exprBinder) constArgs(nodes []*pg.Node, name string) ([]plan.Expr, erro
 			out = append(out, &plan.Const{Value: v})
 			continue
 		}
-		if !logical.ConstantAtBind(e) {
+		if !constantAtBind(e) {
 			return nil, sqlerr.Unsupported("a non-constant direct argument of " + name).At(sql.NodeLoc(n))
 		}
 		if e.Type().ID == schema.TypeUnknown {
@@ -306,4 +306,16 @@ func (x *exprBinder) hypothetical(f *pg.FuncCall, name string) (plan.Expr, error
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "column references are not supported as direct arguments of %s when the query uses grouping sets", name).At(int(f.Location))
 	}
 	return x.expr(desugar.HypotheticalAggregate(f, name))
+}
+
+// constantAtBind reports whether an expression is constant within one execution of the statement.
+// The expression may use parameters and stable functions.
+func constantAtBind(e plan.Expr) bool {
+	return !plan.Contains(e, func(x plan.Expr) bool {
+		switch x.(type) {
+		case *logical.ColumnVar, *plan.ColRef, *plan.OuterRef, *logical.AggExpr, *logical.OuterAgg, *logical.WindowExpr, *logical.SubqueryExpr, *plan.Subquery, *logical.RecordExpr, *logical.GroupingExpr, *logical.GroupRef, logical.SetNumber:
+			return true
+		}
+		return logical.Immovable(x)
+	})
 }

@@ -62,7 +62,7 @@ func (x *exprBinder) indirection(a *pg.A_Indirection) (plan.Expr, error) {
 	for i := 0; i < len(a.Indirection); i++ {
 		switch s := a.Indirection[i].Node.(type) {
 		case *pg.Node_String_:
-			e, err = logical.SelectField(e, s.String_.Sval, loc)
+			e, err = selectField(e, s.String_.Sval, loc)
 		case *pg.Node_AIndices:
 			list := sqltree.Subscripts(a.Indirection[i:])
 			if e.Type().List && (len(list) > 1 || e.Type().More > 0) {
@@ -210,4 +210,18 @@ func (x *exprBinder) dimensions(e plan.Expr, list []*pg.A_Indices, loc int) (pla
 	}
 	f := plan.SlicesFunc(plan.ExprTypes(args))
 	return &plan.Call{Fn: f, Args: args, Typ: f.Ret}, nil
+}
+
+// selectField resolves (e).name, where e must be a row value.
+func selectField(e plan.Expr, name string, loc int) (plan.Expr, error) {
+	r, ok := e.(*logical.RecordExpr)
+	if !ok {
+		return nil, sqlerr.New(sqlerr.WrongObjectType, "column notation .%s applied to type %s, which is not a composite type",
+			name, e.Type()).At(loc)
+	}
+	i, m := logical.FindName(len(r.Names), func(i int) (string, bool) { return r.Names[i], true }, sql.Ident{Name: name})
+	if m == logical.NoMatch || m == logical.AmbiguousMatch {
+		return nil, sqlerr.New(sqlerr.UndefinedColumn, "could not identify column %q in record data type", name).At(loc)
+	}
+	return logical.AtLocation(r.Fields[i], loc), nil
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/scoping"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
-	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 )
 
 // with binds the common table expressions of WITH.
@@ -55,7 +54,7 @@ func (b *binder) cte(c *pg.CommonTableExpr, recursive bool, sc *scoping.Scope) e
 		return err
 	}
 	def.Query = q
-	if err := typecheck.SetCTEColumns(def, q, c); err != nil {
+	if err := setCTEColumns(def, q, c); err != nil {
 		return err
 	}
 	sc.CTEs = append(sc.CTEs, def)
@@ -92,7 +91,7 @@ func (b *binder) recursiveCTE(def *logical.CTEDef, c *pg.CommonTableExpr, sel *p
 	}
 	base.CTEs = append(slices.Clone(ctesOf(inner, sc)), base.CTEs...)
 	def.Query = base
-	if err := typecheck.SetCTEColumns(def, base, c); err != nil {
+	if err := setCTEColumns(def, base, c); err != nil {
 		return err
 	}
 	sc.CTEs = append(sc.CTEs, def)
@@ -107,4 +106,18 @@ func ctesOf(inner, sc *scoping.Scope) []*logical.CTEDef {
 		return nil
 	}
 	return inner.CTEs
+}
+
+// setCTEColumns sets the columns of a CTE from its query and its column list.
+func setCTEColumns(d *logical.CTEDef, q *logical.Query, c *pg.CommonTableExpr) error {
+	d.Cols = slices.Clone(q.Cols)
+	list := sqltree.NameParts(c.Aliascolnames)
+	if len(list) > len(q.VisibleCols()) {
+		return sqlerr.New(sqlerr.InvalidColumnReference, "WITH query %q has %d columns available but %d columns specified",
+			d.Name, len(q.VisibleCols()), len(list)).At(int(c.Location))
+	}
+	for i, n := range list {
+		d.Cols[i].Name = n
+	}
+	return nil
 }

@@ -259,7 +259,7 @@ func (x *exprBinder) nullTest(t *pg.NullTest) (plan.Expr, error) {
 		return plan.FoldLogic(args, false), nil
 	}
 	a, err = x.ResolveUnknown(a, sql.NodeLoc(t.Arg))
-	return &plan.IsNull{Arg: logical.AsStored(a), Negated: negated}, err
+	return &plan.IsNull{Arg: asStored(a), Negated: negated}, err
 }
 
 func (x *exprBinder) booleanTest(t *pg.BooleanTest) (plan.Expr, error) {
@@ -396,7 +396,7 @@ func (x *exprBinder) coalesce(c *pg.CoalesceExpr) (plan.Expr, error) {
 		return nil, err
 	}
 	for i := range len(args) - 1 {
-		args[i] = logical.AsStored(args[i])
+		args[i] = asStored(args[i])
 	}
 	args, t, err := x.CommonType(args, "COALESCE", func(i int) int { return sql.NodeLoc(c.Args[i]) })
 	if err != nil {

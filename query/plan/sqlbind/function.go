@@ -181,5 +181,5 @@ func (x *exprBinder) rowsFrom(functions []*pg.Node) (*plan.Call, string, error) 
 		}
 		calls = append(calls, c)
 	}
-	return logical.Lockstep(calls), calls[0].Fn.Name, nil
+	return lockstep(calls), calls[0].Fn.Name, nil
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn/timefn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
-	"github.com/alluviumdb/alluvium/query/plan/typecheck"
 	"github.com/alluviumdb/alluvium/query/sql"
 	"github.com/alluviumdb/alluvium/query/window"
 )
@@ -77,10 +76,10 @@ func (sb *selectBinder) gapBounds(g *logical.GapFill, bucket *plan.Call) error {
 			continue
 		}
 		op, time, bound := c.Fn.Name, c.Args[0], c.Args[1]
-		if !logical.ConstantAtBind(bound) {
+		if !constantAtBind(bound) {
 			op, time, bound = plan.CommutedBounds[op], bound, time
 		}
-		if !logical.ConstantAtBind(bound) || !plan.SameExpr(withoutCast(time), withoutCast(t)) {
+		if !constantAtBind(bound) || !plan.SameExpr(withoutCast(time), withoutCast(t)) {
 			continue
 		}
 		bound, err := x.Coerce(bound, bucket.Typ, true, -1)
@@ -125,7 +124,7 @@ func (x *exprBinder) fill(f *pg.FuncCall, name string) (plan.Expr, error) {
 		return nil, err
 	}
 	if len(args) != 1 {
-		return nil, typecheck.UndefinedWindowFunc(name, args).At(loc)
+		return nil, undefinedWindowFunc(name, args).At(loc)
 	}
 	w := &logical.WindowExpr{WindowCall: plan.WindowCall{Func: "last_value", IgnoreNulls: true}}
 	w.Frame = plan.WindowFrame{Mode: window.RowsMode, End: plan.FrameBound{Kind: window.CurrentRow}}

@@ -34,7 +34,7 @@ func (sb *selectBinder) group() error {
 			return err
 		}
 		plain = plain && simple
-		if sets, err = logical.CrossSets(sets, s); err != nil {
+		if sets, err = crossSets(sets, s); err != nil {
 			return err
 		}
 	}
@@ -113,9 +113,9 @@ func (sb *selectBinder) groupItem(n *pg.Node) (sets [][]int, simple bool, err er
 	}
 	switch g.Kind {
 	case pg.GroupingSetKind_GROUPING_SET_ROLLUP:
-		return logical.Rollup(parts), false, nil
+		return rollup(parts), false, nil
 	case pg.GroupingSetKind_GROUPING_SET_CUBE:
-		sets, err := logical.Cube(parts)
+		sets, err := cube(parts)
 		return sets, false, err
 	}
 	return nil, false, sqlerr.Unsupported("this form of GROUP BY").At(int(g.Location))
@@ -284,4 +284,55 @@ func (x *exprBinder) sharedKey(n *pg.Node) *sharedKey {
 		}
 	}
 	return nil
+}
+
+// maxGroupingSets limits the number of grouping sets that a GROUP BY clause may expand to.
+const maxGroupingSets = 4096
+
+// crossSets returns the cross product of the grouping sets of two GROUP BY items: the union of each
+// set in a with each set in b.
+func crossSets(a, b [][]int) ([][]int, error) {
+	if len(a)*len(b) > maxGroupingSets {
+		return nil, sqlerr.New(sqlerr.StatementTooComplex, "too many grouping sets present (maximum %d)", maxGroupingSets)
+	}
+	var out [][]int
+	for _, x := range a {
+		for _, y := range b {
+			set := slices.Clone(x)
+			for _, i := range y {
+				if !slices.Contains(set, i) {
+					set = append(set, i)
+				}
+			}
+			out = append(out, set)
+		}
+	}
+	return out, nil
+}
+
+// rollup returns the grouping sets of ROLLUP: every prefix of parts, longest first.
+func rollup(parts [][]int) [][]int {
+	var out [][]int
+	for n := len(parts); n >= 0; n-- {
+		out = append(out, slices.Concat(parts[:n]...))
+	}
+	return out
+}
+
+// cube returns the grouping sets of CUBE: every subset of parts.
+func cube(parts [][]int) ([][]int, error) {
+	if len(parts) > 12 {
+		return nil, sqlerr.New(sqlerr.StatementTooComplex, "CUBE is limited to 12 elements")
+	}
+	var out [][]int
+	for mask := 1<<len(parts) - 1; mask >= 0; mask-- {
+		set := []int{}
+		for i, p := range parts {
+			if mask>>(len(parts)-1-i)&1 != 0 {
+				set = append(set, p...)
+			}
+		}
+		out = append(out, set)
+	}
+	return out, nil
 }

@@ -48,7 +48,7 @@ func (x *exprBinder) operator(e *pg.A_Expr) (plan.Expr, error) {
 	case pg.A_Expr_Kind_AEXPR_OP_ALL:
 		return x.Quantified(plan.AllPrefix, name, left, right, loc)
 	case pg.A_Expr_Kind_AEXPR_DISTINCT, pg.A_Expr_Kind_AEXPR_NOT_DISTINCT:
-		left, right = operands.Share(logical.AsStored(left)), operands.Share(logical.AsStored(right))
+		left, right = operands.Share(asStored(left)), operands.Share(asStored(right))
 		out, err := x.DistinctFrom(left, right, e.Kind == pg.A_Expr_Kind_AEXPR_DISTINCT, loc)
 		return operands.Bind(out), err
 	case pg.A_Expr_Kind_AEXPR_NULLIF:

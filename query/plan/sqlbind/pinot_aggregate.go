@@ -1,6 +1,7 @@
 package sqlbind
 
 import (
+	"math"
 	"regexp"
 	"slices"
 	"strings"
@@ -16,7 +17,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/fn/pinotfn"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
@@ -266,8 +266,36 @@ func (x *exprBinder) pinotAgg(f *pg.FuncCall, name string) (plan.Expr, error) {
 	// With GROUP BY, every group has at least one row, so most aggregates do not need Pinot's
 	// default result for empty input.
 	hasRows := x.sel != nil && len(x.sel.stmt.GroupClause) > 0 && f.AggFilter == nil && !strings.HasSuffix(name, "_samp") && !strings.HasSuffix(name, "mv")
-	if v, ok := logical.PinotEmptyResult(strings.TrimSuffix(strings.TrimSuffix(name, "mv"), "exact"), f.AggDistinct, e.Type()); ok && x.ShowsDefaults() && !hasRows {
+	if v, ok := pinotEmptyResult(strings.TrimSuffix(strings.TrimSuffix(name, "mv"), "exact"), f.AggDistinct, e.Type()); ok && x.ShowsDefaults() && !hasRows {
 		return plan.OrElse(e, &plan.Const{Value: v}), nil
 	}
 	return e, nil
+}
+
+// pinotEmptyResult returns Pinot's result for an aggregate over no rows without null handling.
+func pinotEmptyResult(name string, distinct bool, t schema.Type) (v column.Value, ok bool) {
+	v = column.Value{Type: t}
+	switch {
+	case name == "sum" || name == "distinctsum":
+		return v, t == schema.Float64 || t == schema.Numeric
+	case name == "bool_and" || name == "bool_or":
+		return column.BoolValue(name == "bool_and"), true
+	case name == "string_agg":
+		return v, true
+	case name == "array_agg" || strings.HasPrefix(name, "sumarray"):
+		v.List = column.New(t.Elem(), 0)
+		return v, true
+	case name == "min":
+		v.I, v.F = math.MaxInt64, math.Inf(1)
+	case slices.Contains([]string{"distinctavg", "skewness", "kurtosis", "percentiletdigest"}, name) || name == "avg" && distinct:
+		v.F = math.NaN()
+	case slices.Contains([]string{"max", "avg", "mode", "percentile", "percentileest", "stddev_pop", "stddev_samp", "var_pop", "var_samp", "covar_pop", "covar_samp"}, name):
+		v.I, v.F = math.MinInt64, math.Inf(-1)
+	default:
+		return v, false
+	}
+	if t == schema.Float64 {
+		return column.FloatValue(t, v.F), true
+	}
+	return column.IntValue(t, v.I), t == schema.Int64
 }

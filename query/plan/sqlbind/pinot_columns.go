@@ -5,6 +5,7 @@ import (
 
 	pg "github.com/sqlc-dev/oliphant"
 
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
@@ -53,3 +54,26 @@ func (x *exprBinder) pinotAlias(id sql.Ident, loc int) plan.Expr {
 }
 
 func isAggregate(e plan.Expr) bool { _, ok := e.(*logical.AggExpr); return ok }
+
+// asStored returns a reference to column e that reads stored NULLs instead of Pinot's default
+// value, for IS NULL and COALESCE. This applies only if the table config enables null vectors,
+// which Pinot then consults regardless of the query options. Otherwise asStored returns e.
+func asStored(e plan.Expr) plan.Expr {
+	v, ok := e.(*logical.ColumnVar)
+	if !ok || !v.Rel.Defaulted || v.Rel.Cols[v.Col].Pseudo != "" || !keepsNulls(v.Rel.Table.Table) {
+		return e
+	}
+	r := v.Rel
+	twin := r.Cols[v.Col]
+	twin.Stored, twin.Hidden = true, true
+	at := slices.Index(r.Cols, twin)
+	if at < 0 {
+		at, r.Cols = len(r.Cols), append(r.Cols, twin)
+	}
+	return r.Ref(at, v.Loc)
+}
+
+func keepsNulls(t *schema.Table) bool {
+	c := t.Config
+	return t.Schema.ColumnNulls || c != nil && (c.Indexing.KeepNulls || c.Stream != nil && c.Stream.Writable)
+}

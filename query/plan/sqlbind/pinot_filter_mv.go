@@ -7,6 +7,7 @@ import (
 	pg "github.com/sqlc-dev/oliphant"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -52,7 +53,7 @@ func FilterMVFunc(name string, list schema.Type) (*fn.Func, error) {
 	if len(b.Params) > 0 || !norm.LeafSafe(cond, fn.Pinot) || plan.Contains(cond, func(e plan.Expr) bool { c, ok := e.(*plan.Call); return ok && c.Fn.Volatility != fn.Immutable }) {
 		return nil, sqlerr.Unsupported("this filterMv predicate").WithHint("Use only the array element, constants and immutable functions.")
 	}
-	return norm.ElementFilterFunc(name, list, cond), nil
+	return elementFilterFunc(name, list, cond), nil
 }
 
 // bindsRepeatedly reports whether binding a predicate could take exponential time. FilterMVFunc has
@@ -67,4 +68,53 @@ func bindsRepeatedly(cond *pg.Node) (found bool) {
 		}
 	})
 	return found
+}
+
+// elementFilter evaluates a predicate once per distinct element of a batch.
+type elementFilter struct {
+	ctx    *fn.Context
+	cond   plan.Expr
+	passes map[string]bool
+	key    []byte
+}
+
+func (k *elementFilter) keep(dst, elems *column.Vector) error {
+	for i := range elems.N {
+		v := elems.Value(i)
+		k.key = column.AppendValueOf(k.key[:0], v)
+		passes, known := k.passes[string(k.key)]
+		if !known {
+			truth, err := norm.Evaluate(k.ctx, plan.OverLeaf(&plan.Leaf{Output: []plan.Expr{&plan.Const{Value: v}}}, k.cond), true)
+			if err != nil {
+				return err
+			}
+			passes = !truth.Null && truth.I != 0
+			k.passes[string(k.key)] = passes
+		}
+		if passes {
+			dst.Append(v)
+		}
+	}
+	return nil
+}
+
+// elementFilterFunc returns a function that keeps the elements of an array that satisfy cond, in
+// which column 0 is the element. It evaluates cond by constant folding.
+func elementFilterFunc(name string, list schema.Type, cond plan.Expr) *fn.Func {
+	return &fn.Func{
+		Name: name, Args: []schema.Type{list}, Ret: list,
+		Eval: func(ctx *fn.Context, args []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {
+			out.Reset(list)
+			k := elementFilter{ctx: ctx, cond: cond, passes: map[string]bool{}}
+			for i := range n {
+				if v := args[0].Value(i); !v.Null && (sel == nil || sel.Get(i)) {
+					if err := k.keep(out.Elems, v.List); err != nil {
+						return err
+					}
+				}
+				out.Offsets, out.N = append(out.Offsets, uint32(out.Elems.N)), out.N+1
+			}
+			return nil
+		},
+	}
 }

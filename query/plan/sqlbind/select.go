@@ -9,7 +9,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
 	"github.com/alluviumdb/alluvium/query/plan/scoping"
-	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/plan/temporaljoin"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
@@ -26,7 +25,7 @@ func (b *binder) query(s *pg.SelectStmt, outer *scoping.Scope) (*logical.Query, 
 		}
 		ctes = sc.CTEs
 	}
-	if err := sqltree.RejectClauses(s); err != nil {
+	if err := rejectClauses(s); err != nil {
 		return nil, err
 	}
 	if len(s.LockingClause) > 0 && (b.nested > 0 || s != b.stmt.Node.GetSelectStmt()) {
@@ -62,7 +61,7 @@ type selectBinder struct {
 	cols     []logical.OutputColumn
 	nodes    []*pg.Node // syntax of each target; nil if it was expanded from *
 	windows  scoping.Windows
-	setFuncs logical.SetFunctions
+	setFuncs setFunctions
 	groups   logical.ExprIndex // index over body.GroupBy
 	// groupTargets maps a position in body.GroupBy to the output column that GROUP BY named there.
 	// It is nil unless the query has grouping sets.
@@ -303,4 +302,35 @@ func (sb *selectBinder) targetNamed(id sql.Ident, loc int, clause string) (plan.
 
 func (sb *selectBinder) placeSetFunctions() error {
 	return sb.setFuncs.Place(sb.hasAggs || sb.hasWindows)
+}
+
+// rejectClauses returns an error if a SELECT has an unsupported clause or combination of clauses.
+func rejectClauses(s *pg.SelectStmt) error {
+	switch {
+	case s.IntoClause != nil:
+		return sqlerr.Unsupported("SELECT INTO").At(int(s.IntoClause.GetRel().GetLocation()))
+	case len(s.LockingClause) > 0 && lockingConflict(s) != "":
+		return sqlerr.New(sqlerr.FeatureNotSupported, "FOR UPDATE and FOR SHARE are not allowed with %s", lockingConflict(s))
+	case s.GroupDistinct:
+		return sqlerr.Unsupported("GROUP BY DISTINCT")
+	}
+	return nil
+}
+
+// lockingConflict names the clause that rules out FOR UPDATE and FOR SHARE, or returns "". The
+// session implements locking clauses; they do not affect the plan.
+func lockingConflict(s *pg.SelectStmt) string {
+	switch {
+	case s.Op != pg.SetOperation_SETOP_NONE && s.Op != pg.SetOperation_SET_OPERATION_UNDEFINED:
+		return "UNION/INTERSECT/EXCEPT"
+	case len(s.ValuesLists) > 0:
+		return "VALUES"
+	case len(s.DistinctClause) > 0:
+		return "DISTINCT clause"
+	case len(s.GroupClause) > 0:
+		return "GROUP BY clause"
+	case s.HavingClause != nil:
+		return "HAVING clause"
+	}
+	return ""
 }

@@ -147,7 +147,7 @@ func (x *exprBinder) rowQuantified(s *pg.SubLink, r *logical.RecordExpr, name st
 	}
 	found := c.exist(c.cmp)
 	if direct && !all {
-		return logical.WithCTE(shared, found), nil
+		return withCTE(shared, found), nil
 	}
 	unknown, err := x.rowUnknown(r, name, another, loc)
 	if err != nil {
@@ -156,9 +156,9 @@ func (x *exprBinder) rowQuantified(s *pg.SubLink, r *logical.RecordExpr, name st
 	some := &plan.Case{Typ: schema.Bool, Else: plan.BoolConst(false), Whens: []plan.When{
 		{Cond: found, Then: plan.BoolConst(true)}, {Cond: unknown, Then: &plan.Const{Value: column.NullValue(schema.Bool)}}}}
 	if all {
-		return logical.WithCTE(shared, &plan.Not{Arg: some}), nil
+		return withCTE(shared, &plan.Not{Arg: some}), nil
 	}
-	return logical.WithCTE(shared, some), nil
+	return withCTE(shared, some), nil
 }
 
 // rowUnknown returns a predicate that is true if the comparison with some row is NULL. That
@@ -178,8 +178,8 @@ func (x *exprBinder) rowUnknown(r *logical.RecordExpr, name string, another func
 	return &plan.Or{Args: []plan.Expr{
 		// The first EXISTS only tests whether any subquery row has a NULL field. It runs once, and
 		// if it is false, the second EXISTS need not run for each outer row.
-		&plan.And{Args: []plan.Expr{c[0].exist(logical.AnyNull(c[0].row)), c[1].exist(logical.AnyNull(c[1].row), &plan.IsNull{Arg: c[1].cmp})}},
-		&plan.And{Args: []plan.Expr{logical.AnyNull(r), c[2].exist(&plan.IsNull{Arg: c[2].cmp})}},
+		&plan.And{Args: []plan.Expr{c[0].exist(anyNull(c[0].row)), c[1].exist(anyNull(c[1].row), &plan.IsNull{Arg: c[1].cmp})}},
+		&plan.And{Args: []plan.Expr{anyNull(r), c[2].exist(&plan.IsNull{Arg: c[2].cmp})}},
 	}}, nil
 }
 
@@ -260,4 +260,24 @@ func (x *exprBinder) quantifiedQuery(s *pg.SubLink, q *logical.Query, direct boo
 		kind = plan.SubqueryAll
 	}
 	return &logical.SubqueryExpr{Kind: kind, Query: q, Arg: arg, Op: &logical.OpInfo{Fn: f, Right: castTo[1]}, Typ: schema.Bool, Syntax: x.source().ComparableSyntax(s), Scope: x.sc}, nil
+}
+
+// withCTE wraps e in the scalar subquery (WITH c AS (…) SELECT e), so that e can read the CTE c. It
+// returns e unchanged if c is nil.
+func withCTE(c *logical.CTEDef, e plan.Expr) plan.Expr {
+	if c == nil {
+		return e
+	}
+	body := &logical.SelectBody{From: &logical.FromGroup{}, Targets: []logical.Target{{Name: sqltree.NoName, Expr: e}}}
+	q := &logical.Query{Body: body, Cols: []logical.OutputColumn{{Name: sqltree.NoName, Typ: e.Type()}}, CTEs: []*logical.CTEDef{c}}
+	return &logical.SubqueryExpr{Kind: plan.SubqueryScalar, Query: q, Typ: e.Type()}
+}
+
+// anyNull returns the predicate that some field of r is NULL.
+func anyNull(r *logical.RecordExpr) plan.Expr {
+	parts := make([]plan.Expr, len(r.Fields))
+	for i, f := range r.Fields {
+		parts[i] = &plan.IsNull{Arg: f}
+	}
+	return plan.FoldLogic(parts, true)
 }

@@ -119,7 +119,7 @@ func (x *exprBinder) windowFunc(w *plan.WindowCall, f *pg.FuncCall) error {
 	}
 	castTo, t, ok := window.Resolve(w.Func, plan.ExprTypes(args))
 	if !ok {
-		return typecheck.UndefinedWindowFunc(w.Func, args).At(loc)
+		return undefinedWindowFunc(w.Func, args).At(loc)
 	}
 	for i := range args {
 		if args[i], err = x.ConvertArg(args[i], castTo[i], loc); err != nil {
@@ -168,4 +168,17 @@ func (x *exprBinder) frameOffset(n *pg.Node, clause string) (plan.Expr, error) {
 		return nil, sqlerr.New(sqlerr.InvalidColumnReference, "argument of %s must not contain variables", clause).At(sql.NodeLoc(n))
 	}
 	return e, nil
+}
+
+// undefinedWindowFunc returns the error for a window function that does not accept args.
+func undefinedWindowFunc(name string, args []plan.Expr) *sqlerr.Error {
+	list := ""
+	for i, a := range args {
+		if i > 0 {
+			list += ", "
+		}
+		list += typecheck.PlainType(a.Type()).String()
+	}
+	return sqlerr.New(sqlerr.UndefinedFunction, "function %s(%s) does not exist", name, list).
+		WithHint("No function matches the given name and argument types. You might need to add explicit type casts.")
 }

@@ -7,7 +7,6 @@ import (
 	pg "github.com/sqlc-dev/oliphant"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/builtins"
@@ -176,35 +175,4 @@ func DottedName(parts []sql.Ident) sql.Ident {
 		id.Name += "." + p.Name
 	}
 	return id
-}
-
-// RejectClauses returns an error if a SELECT has an unsupported clause or combination of clauses.
-func RejectClauses(s *pg.SelectStmt) error {
-	switch {
-	case s.IntoClause != nil:
-		return sqlerr.Unsupported("SELECT INTO").At(int(s.IntoClause.GetRel().GetLocation()))
-	case len(s.LockingClause) > 0 && lockingConflict(s) != "":
-		return sqlerr.New(sqlerr.FeatureNotSupported, "FOR UPDATE and FOR SHARE are not allowed with %s", lockingConflict(s))
-	case s.GroupDistinct:
-		return sqlerr.Unsupported("GROUP BY DISTINCT")
-	}
-	return nil
-}
-
-// lockingConflict names the clause that rules out FOR UPDATE and FOR SHARE, or returns "". The
-// session implements locking clauses; they do not affect the plan.
-func lockingConflict(s *pg.SelectStmt) string {
-	switch {
-	case s.Op != pg.SetOperation_SETOP_NONE && s.Op != pg.SetOperation_SET_OPERATION_UNDEFINED:
-		return "UNION/INTERSECT/EXCEPT"
-	case len(s.ValuesLists) > 0:
-		return "VALUES"
-	case len(s.DistinctClause) > 0:
-		return "DISTINCT clause"
-	case len(s.GroupClause) > 0:
-		return "GROUP BY clause"
-	case s.HavingClause != nil:
-		return "HAVING clause"
-	}
-	return ""
 }

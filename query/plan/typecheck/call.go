@@ -146,19 +146,6 @@ func (tc *Checker) NotWindowFunc(f *pg.FuncCall, name string) error {
 	return sqlerr.New(sqlerr.WrongObjectType, "OVER specified, but %s is not a window function nor an aggregate function", name).At(int(f.Location))
 }
 
-// UndefinedWindowFunc returns the error for a window function that does not accept args.
-func UndefinedWindowFunc(name string, args []plan.Expr) *sqlerr.Error {
-	list := ""
-	for i, a := range args {
-		if i > 0 {
-			list += ", "
-		}
-		list += PlainType(a.Type()).String()
-	}
-	return sqlerr.New(sqlerr.UndefinedFunction, "function %s(%s) does not exist", name, list).
-		WithHint("No function matches the given name and argument types. You might need to add explicit type casts.")
-}
-
 // ValueFunction resolves a function that is written as a keyword, such as CURRENT_DATE.
 func (tc *Checker) ValueFunction(f *pg.SQLValueFunction) (plan.Expr, error) {
 	loc := int(f.Location)

@@ -10,7 +10,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/pgtype"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/plan/logical"
-	"github.com/alluviumdb/alluvium/query/plan/sqltree"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -177,22 +176,6 @@ func (tc *Checker) MatchStep(def *logical.CTEDef, loc int) error {
 	return tc.CastColumns(def.Step, types, loc)
 }
 
-// CastSteps returns the casts that bring the inputs of a set operation to its column types. Rows
-// are matched by their bytes, so char(n) values of different lengths must lose their padding, which
-// the cast from character to text removes.
-func CastSteps(types []schema.Type) [][]schema.Type {
-	unpadded := slices.Clone(types)
-	for i, t := range types {
-		if t == (schema.Type{ID: schema.TypeChar}) {
-			unpadded[i] = schema.Text
-		}
-	}
-	if slices.Equal(unpadded, types) {
-		return [][]schema.Type{types}
-	}
-	return [][]schema.Type{types, unpadded, types}
-}
-
 // ValuesColumn converts column i of VALUES to a common type. The column stays untyped if all its
 // values are.
 func (tc *Checker) ValuesColumn(body *logical.ValuesBody, s *pg.SelectStmt, i int) (schema.Type, error) {
@@ -211,18 +194,4 @@ func (tc *Checker) ValuesColumn(body *logical.ValuesBody, s *pg.SelectStmt, i in
 		body.Rows[k][i] = col[k]
 	}
 	return t, err
-}
-
-// SetCTEColumns sets the columns of a CTE from its query and its column list.
-func SetCTEColumns(d *logical.CTEDef, q *logical.Query, c *pg.CommonTableExpr) error {
-	d.Cols = slices.Clone(q.Cols)
-	list := sqltree.NameParts(c.Aliascolnames)
-	if len(list) > len(q.VisibleCols()) {
-		return sqlerr.New(sqlerr.InvalidColumnReference, "WITH query %q has %d columns available but %d columns specified",
-			d.Name, len(q.VisibleCols()), len(list)).At(int(c.Location))
-	}
-	for i, n := range list {
-		d.Cols[i].Name = n
-	}
-	return nil
 }

@@ -1,4 +1,4 @@
-package scan
+package exec
 
 import (
 	"hash/fnv"
@@ -14,9 +14,9 @@ import (
 // sampleBlock is the number of consecutive rows that TABLESAMPLE SYSTEM selects as a unit.
 const sampleBlock = 128
 
-// Sample masks segs to a random sample. The sample depends only on the seed and segment name, so
+// sampleSegments masks segs to a random sample. The sample depends only on the seed and segment name, so
 // replicas agree and appending rows does not affect earlier ones.
-func Sample(s *plan.Sample, segs []segment.Segment) []segment.Segment {
+func sampleSegments(s *plan.Sample, segs []segment.Segment) []segment.Segment {
 	seed := s.Seed
 	if seed == 0 {
 		seed = rand.Uint64()

@@ -1,16 +1,17 @@
-package jsonscan
+package decode
 
 import (
 	"math"
 	"math/bits"
 	"strconv"
 
+	"github.com/alluviumdb/alluvium/ingest/decode/jsonscan"
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// Decimal is a parsed number: ±Mant × 10^exp. A number of more than 19 digits may not fit, in which
+// decimal is a parsed number: ±Mant × 10^exp. A number of more than 19 digits may not fit, in which
 // case callers parse its text with a slower method.
-type Decimal struct {
+type decimal struct {
 	Mant uint64
 	exp  int
 	neg  bool
@@ -19,10 +20,10 @@ type Decimal struct {
 // maxExponent caps a parsed exponent, so that it cannot overflow an int.
 const maxExponent = 100_000
 
-// ParseNumber parses b into mantissa and exponent. ok is false if b is not a number, and fits is
+// parseNumber parses b into mantissa and exponent. ok is false if b is not a number, and fits is
 // false if it has too many digits. For numbers inside strings, it also accepts non-JSON forms such
 // as +1, 01, .5 and 5. (no fraction digits).
-func ParseNumber(b []byte) (d Decimal, fits, ok bool) {
+func parseNumber(b []byte) (d decimal, fits, ok bool) {
 	i := 0
 	if len(b) > 0 && (b[0] == '-' || b[0] == '+') {
 		d.neg = b[0] == '-'
@@ -37,7 +38,7 @@ func ParseNumber(b []byte) (d Decimal, fits, ok bool) {
 			point = i
 			continue
 		}
-		if !IsDigit(c) {
+		if !jsonscan.IsDigit(c) {
 			break
 		}
 		count++
@@ -74,7 +75,7 @@ func parseExponent(b []byte) (e int, ok bool) {
 		return 0, false
 	}
 	for _, c := range b {
-		if !IsDigit(c) {
+		if !jsonscan.IsDigit(c) {
 			return 0, false
 		}
 		e = min(e*10+int(c-'0'), maxExponent)
@@ -85,33 +86,33 @@ func parseExponent(b []byte) (e int, ok bool) {
 	return e, true
 }
 
-// Pow10 holds the powers of ten that fit in a uint64, by exponent.
-var Pow10 = [...]uint64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10,
+// pow10 holds the powers of ten that fit in a uint64, by exponent.
+var pow10 = [...]uint64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10,
 	1e11, 1e12, 1e13, 1e14, 1e15, 1e16, 1e17, 1e18, 1e19}
 
-// ScaleResult is the outcome of Decimal.Scaled.
-type ScaleResult uint8
+// scaleResult is the outcome of decimal.Scaled.
+type scaleResult uint8
 
 // Scaling is exact, drops nonzero digits, or overflows an int64.
 const (
-	ScaleExact ScaleResult = iota
-	ScaleRounded
-	ScaleOverflow
+	scaleExact scaleResult = iota
+	scaleRounded
+	scaleOverflow
 )
 
 // Scaled returns d × unit × 10^shift as an int64, rounding half away from
 // zero. unit is positive.
-func (d Decimal) Scaled(unit uint64, shift int) (int64, ScaleResult) {
+func (d decimal) Scaled(unit uint64, shift int) (int64, scaleResult) {
 	e := d.exp + shift
 	hi, lo := bits.Mul64(d.Mant, unit)
-	res := ScaleExact
+	res := scaleExact
 	switch {
 	case d.Mant == 0:
 	case e > 19 || e > 0 && hi != 0:
-		return 0, ScaleOverflow
+		return 0, scaleOverflow
 	case e > 0:
-		if hi, lo = bits.Mul64(lo, Pow10[e]); hi != 0 {
-			return 0, ScaleOverflow
+		if hi, lo = bits.Mul64(lo, pow10[e]); hi != 0 {
+			return 0, scaleOverflow
 		}
 	case e < 0:
 		hi, lo, res = divPow10(hi, lo, -e)
@@ -120,18 +121,18 @@ func (d Decimal) Scaled(unit uint64, shift int) (int64, ScaleResult) {
 }
 
 // divPow10 divides a 128-bit number by 10^n, rounding half away from zero.
-func divPow10(hi, lo uint64, n int) (uint64, uint64, ScaleResult) {
-	res := ScaleExact
+func divPow10(hi, lo uint64, n int) (uint64, uint64, scaleResult) {
+	res := scaleExact
 	for n > 0 {
 		step := min(n, 19)
 		n -= step
-		div := Pow10[step]
+		div := pow10[step]
 		var rem uint64
 		qhi := hi / div
 		lo, rem = bits.Div64(hi%div, lo, div)
 		hi = qhi
 		if rem != 0 {
-			res = ScaleRounded
+			res = scaleRounded
 		}
 		// Only the last remainder affects rounding. Earlier steps dropped less significant digits.
 		if n == 0 && rem >= div-div/2 {
@@ -146,27 +147,27 @@ func divPow10(hi, lo uint64, n int) (uint64, uint64, ScaleResult) {
 	return hi, lo, res
 }
 
-func signed(hi, lo uint64, neg bool, res ScaleResult) (int64, ScaleResult) {
+func signed(hi, lo uint64, neg bool, res scaleResult) (int64, scaleResult) {
 	switch {
 	case hi != 0:
-		return 0, ScaleOverflow
+		return 0, scaleOverflow
 	case neg && lo <= 1<<63:
 		return -int64(lo), res
 	case neg || lo > math.MaxInt64:
-		return 0, ScaleOverflow
+		return 0, scaleOverflow
 	}
 	return int64(lo), res
 }
 
-// IntegerFast is the fast path for integers of at most 18 digits without a fraction or exponent.
-func IntegerFast(b []byte, i int) (v int64, end int, ok bool) {
+// integerFast is the fast path for integers of at most 18 digits without a fraction or exponent.
+func integerFast(b []byte, i int) (v int64, end int, ok bool) {
 	neg := false
 	if i < len(b) && b[i] == '-' {
 		neg = true
 		i++
 	}
 	start := i
-	for i < len(b) && IsDigit(b[i]) {
+	for i < len(b) && jsonscan.IsDigit(b[i]) {
 		v = v*10 + int64(b[i]-'0')
 		i++
 	}
@@ -186,11 +187,11 @@ func IntegerFast(b []byte, i int) (v int64, end int, ok bool) {
 var pow10f = [...]float64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11,
 	1e12, 1e13, 1e14, 1e15, 1e16, 1e17, 1e18, 1e19, 1e20, 1e21, 1e22}
 
-// Float64Of returns the float64 nearest to the number b, which ParseNumber has parsed into d. The
+// float64Of returns the float64 nearest to the number b, which parseNumber has parsed into d. The
 // fast path applies if the mantissa is at most 2^53 and the exponent is within ±22. The mantissa
 // and the power of ten are then exact as float64 values, so one multiplication or division gives a
 // correctly rounded result.
-func Float64Of(b []byte, d Decimal, fits bool) (float64, bool) {
+func float64Of(b []byte, d decimal, fits bool) (float64, bool) {
 	if !fits || d.Mant > 1<<53 || d.exp > 22 || d.exp < -22 {
 		f, err := strconv.ParseFloat(string(b), 64)
 		return f, err == nil
@@ -205,8 +206,8 @@ func Float64Of(b []byte, d Decimal, fits bool) (float64, bool) {
 	return f * pow10f[d.exp], true
 }
 
-// Float32Of is like float64Of, but returns a float32.
-func Float32Of(b []byte, d Decimal, fits bool) (float32, bool) {
+// float32Of is like float64Of, but returns a float32.
+func float32Of(b []byte, d decimal, fits bool) (float32, bool) {
 	if !fits || d.Mant > 1<<24 || d.exp > 10 || d.exp < -10 {
 		f, err := strconv.ParseFloat(string(b), 32)
 		return float32(f), err == nil
@@ -221,8 +222,8 @@ func Float32Of(b []byte, d Decimal, fits bool) (float32, bool) {
 	return f * float32(pow10f[d.exp]), true
 }
 
-// NumericOf returns the exact value of b, which ParseNumber split into d.
-func NumericOf(b []byte, d Decimal, fits bool) (column.Decimal, error) {
+// numericOf returns the exact value of b, which parseNumber split into d.
+func numericOf(b []byte, d decimal, fits bool) (column.Decimal, error) {
 	if !fits || d.Mant > math.MaxInt64 || d.exp > 0 || d.exp < -254 {
 		return column.ParseDecimal(string(b))
 	}

@@ -1,4 +1,4 @@
-package logical
+package sqlbind
 
 import (
 	"slices"
@@ -8,24 +8,25 @@ import (
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/fn/builtins"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/plan/logical"
 )
 
-// SetFunctions collects the set-returning functions of a select list while it is bound.
-type SetFunctions struct {
-	Body     *SelectBody
-	HasCalls bool        // some expression calls a single-column set-returning function
-	rels     []*Relation // function relations that Place will append to the FROM clause
+// setFunctions collects the set-returning functions of a select list while it is bound.
+type setFunctions struct {
+	Body     *logical.SelectBody
+	HasCalls bool                // some expression calls a single-column set-returning function
+	rels     []*logical.Relation // function relations that Place will append to the FROM clause
 }
 
 // Relation returns the relation for a set-returning function of the select list. Equal calls
 // share one relation.
-func (s *SetFunctions) Relation(c *plan.Call) *Relation {
+func (s *setFunctions) Relation(c *plan.Call) *logical.Relation {
 	for _, r := range s.rels {
 		if plan.SameExpr(r.Call, c) {
 			return r
 		}
 	}
-	rel := NewFunctionRelation(c.Fn.Name, c, false)
+	rel := logical.NewFunctionRelation(c.Fn.Name, c, false)
 	s.rels = append(s.rels, rel)
 	return rel
 }
@@ -35,7 +36,7 @@ func (s *SetFunctions) Relation(c *plan.Call) *Relation {
 // move to FROM as a lateral join, which allows them anywhere in an expression. aggregated is true
 // if the SELECT has aggregates or window functions. In that case, or with GROUP BY, the functions
 // that are not group keys stay in the projection, and each must be an entire output column.
-func (s *SetFunctions) Place(aggregated bool) error {
+func (s *setFunctions) Place(aggregated bool) error {
 	if !s.HasCalls && len(s.rels) == 0 {
 		return nil
 	}
@@ -58,7 +59,7 @@ func (s *SetFunctions) Place(aggregated bool) error {
 		}
 	}
 	for _, r := range s.rels {
-		s.Body.From.Items = append(s.Body.From.Items, &RelItem{Rel: r})
+		s.Body.From.Items = append(s.Body.From.Items, &logical.RelItem{Rel: r})
 	}
 	return s.checkSets()
 }
@@ -71,7 +72,7 @@ func hasInnerSet(e plan.Expr) bool {
 }
 
 // sortKeyExprs returns the expressions of DISTINCT ON and ORDER BY.
-func (s *SetFunctions) sortKeyExprs() []plan.Expr {
+func (s *setFunctions) sortKeyExprs() []plan.Expr {
 	out := slices.Clone(s.Body.DistinctOn)
 	for _, k := range s.Body.Order {
 		out = append(out, k.Expr)
@@ -80,10 +81,10 @@ func (s *SetFunctions) sortKeyExprs() []plan.Expr {
 }
 
 // sortsBySet reports whether DISTINCT ON or ORDER BY needs the rows of a set-returning function.
-func (s *SetFunctions) sortsBySet() bool {
+func (s *setFunctions) sortsBySet() bool {
 	return slices.ContainsFunc(s.sortKeyExprs(), func(key plan.Expr) bool {
 		return plan.Contains(key, func(e plan.Expr) bool {
-			v, ok := e.(*ColumnVar)
+			v, ok := e.(*logical.ColumnVar)
 			return plan.IsSetCall(e) || ok && slices.Contains(s.rels, v.Rel)
 		})
 	})
@@ -91,7 +92,7 @@ func (s *SetFunctions) sortsBySet() bool {
 
 // innermostSets returns the distinct set-returning calls that have no set-returning call in their
 // arguments.
-func (s *SetFunctions) innermostSets() []*plan.Call {
+func (s *setFunctions) innermostSets() []*plan.Call {
 	var calls []*plan.Call
 	collect := func(e plan.Expr) bool {
 		if plan.IsSetCall(e) && !hasInnerSet(e) && !slices.ContainsFunc(calls, func(c *plan.Call) bool { return plan.SameExpr(c, e) }) {
@@ -110,10 +111,10 @@ func (s *SetFunctions) innermostSets() []*plan.Call {
 
 // joinSets replaces calls with the columns of one relation that runs them in lockstep, as ROWS
 // FROM does.
-func (s *SetFunctions) joinSets(calls []*plan.Call) {
+func (s *setFunctions) joinSets(calls []*plan.Call) {
 	call := calls[0]
 	if len(calls) > 1 {
-		call = Lockstep(calls)
+		call = lockstep(calls)
 	}
 	rel := s.Relation(call)
 	for i, c := range calls {
@@ -123,7 +124,7 @@ func (s *SetFunctions) joinSets(calls []*plan.Call) {
 
 // groupedSets moves a set-returning function in GROUP BY to FROM, so that it expands before the
 // aggregation.
-func (s *SetFunctions) groupedSets() error {
+func (s *setFunctions) groupedSets() error {
 	var calls []*plan.Call
 	for _, g := range s.Body.GroupBy {
 		plan.Walk(g, func(e plan.Expr) bool {
@@ -141,8 +142,8 @@ func (s *SetFunctions) groupedSets() error {
 	default:
 		return sqlerr.Unsupported("GROUP BY with multiple set-returning functions")
 	}
-	rel := NewFunctionRelation(calls[0].Fn.Name, calls[0], false)
-	s.Body.From.Items = append(s.Body.From.Items, &RelItem{Rel: rel})
+	rel := logical.NewFunctionRelation(calls[0].Fn.Name, calls[0], false)
+	s.Body.From.Items = append(s.Body.From.Items, &logical.RelItem{Rel: rel})
 	now := rel.Ref(0, -1)
 	s.replace(calls[0], now)
 	f := func(e plan.Expr) plan.Expr {
@@ -156,7 +157,7 @@ func (s *SetFunctions) groupedSets() error {
 }
 
 // replace substitutes an expression in the select list, ORDER BY and DISTINCT ON.
-func (s *SetFunctions) replace(old, now plan.Expr) {
+func (s *setFunctions) replace(old, now plan.Expr) {
 	f := func(e plan.Expr) plan.Expr {
 		if plan.SameExpr(e, old) {
 			return now
@@ -171,7 +172,7 @@ func (s *SetFunctions) replace(old, now plan.Expr) {
 }
 
 // checkSets rejects a set-returning function that is nested in an output expression.
-func (s *SetFunctions) checkSets() error {
+func (s *setFunctions) checkSets() error {
 	for _, t := range s.Body.Targets {
 		if hasInnerSet(t.Expr) {
 			return sqlerr.Unsupported("combining a nested set-returning function with other set-returning functions")
@@ -180,8 +181,8 @@ func (s *SetFunctions) checkSets() error {
 	return nil
 }
 
-// Lockstep returns a call that yields the rows of several calls side by side.
-func Lockstep(calls []*plan.Call) *plan.Call {
+// lockstep returns a call that yields the rows of several calls side by side.
+func lockstep(calls []*plan.Call) *plan.Call {
 	var fns []*fn.Func
 	var types [][]schema.Type
 	var args []plan.Expr

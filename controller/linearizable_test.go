@@ -138,7 +138,7 @@ func (h *history) add(client int, in registerOp, call time.Duration, out string,
 	h.ops = append(h.ops, porcupine.Operation{ClientId: client, Input: in, Call: int64(call), Output: out, Return: int64(end)})
 }
 
-var registers = []string{settings.ReassignGrace, settings.LoadExpiry, settings.RetiredKeep}
+var registers = []string{settings.ReassignGrace, settings.LoadExpiry, settings.SnapshotRetention}
 
 // client reads and writes random cluster settings through random controllers until ctx is done, and
 // records each operation in the history.

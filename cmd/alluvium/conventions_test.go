@@ -69,9 +69,6 @@ func TestExamples(t *testing.T) {
 	walkCommands(newRoot(), func(cmd *cobra.Command) {
 		path := cmd.CommandPath()
 		paths[path] = true
-		if cmd.Hidden {
-			return
-		}
 		if cmd.Parent() == cmd.Root() && cmd.GroupID == "" {
 			t.Errorf("%s is not in commandGroups", path)
 		}
@@ -107,7 +104,7 @@ func TestUnknownSubcommandFails(t *testing.T) {
 			t.Errorf("%s: error %v", line, err)
 		}
 	})
-	if out, err := runCLI(t, "table"); err != nil || !strings.Contains(out, "verify") || strings.Contains(out, "audit") {
+	if out, err := runCLI(t, "table"); err != nil || !strings.Contains(out, "verify") {
 		t.Errorf("table: error %v, output\n%s", err, out)
 	}
 }
@@ -132,7 +129,7 @@ func TestListings(t *testing.T) {
 	addr, _ = stubController(t, `{}`)
 	for _, line := range []string{
 		"table list", "user list", "job list", "job show j", "task show j", "instance list", "tenant list", "backup list", "controller list",
-		"table verify t", "table audit t", "table seek t largest --dry-run", "table purge t --where true --dry-run", "rebalance t --dry-run",
+		"table verify t", "table seek t largest --dry-run", "table purge t --where true --dry-run", "rebalance t --dry-run",
 	} {
 		var rows []map[string]any
 		out, err := runCLI(t, line+" --output json --controller "+addr)
@@ -179,16 +176,6 @@ func TestHostPortAddresses(t *testing.T) {
 	} {
 		if c[0] != c[1] {
 			t.Errorf("got %s, want %s", c[0], c[1])
-		}
-	}
-}
-
-func TestRenamedFlagKeepsOldName(t *testing.T) {
-	const size = "size --rows-per-second 1000 "
-	t.Setenv("ALLUVIUM_COPIES", "7")
-	for flags, want := range map[string]string{"--copies 5": "5 replicas", "--replicas 5": "5 replicas", "": "7 replicas"} {
-		if out, err := runCLI(t, size+flags); err != nil || !strings.Contains(out, want) {
-			t.Errorf("%q: error %v, output\n%s", flags, err, out)
 		}
 	}
 }

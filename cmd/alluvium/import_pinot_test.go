@@ -69,7 +69,7 @@ func TestFromPinot(t *testing.T) {
 	f("import pinot http://pinot:9000 --table orders", "orders: already exists")
 	f("import pinot", "--controller is required")
 	f("tenant list", "shop")
-	f("table audit orders", "0 1 0 0 0 0 0 0 0 - 3 ok", "1 1 0 0 0 0 0 0 0 - 3 ok")
+	f("table verify orders", "0 1 0 0 0 0 0 0 0 - 3 ok", "1 1 0 0 0 0 0 0 0 - 3 ok")
 
 	// Resume a failed copy, and copy a hybrid table and a table with two topics.
 	pinot.noFiles.Store(true)

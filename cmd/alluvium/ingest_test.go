@@ -333,7 +333,7 @@ func TestIngest(t *testing.T) {
 	}
 	in.run(table("list"), 0, "orders +OFFLINE")
 	in.run(table("describe", "orders"), 0, `"tableType": "OFFLINE"`)
-	in.run(table("audit", "orders"), 1, "is an OFFLINE table")
+	in.run(table("verify", "orders"), 1, "is an OFFLINE table")
 	for range 2 { // Standard input is never skipped as already loaded.
 		piped := program(t.Context(), "ingest", "--controller", in.addrs["controller-addr"], "--table", "piped", "--create", "-")
 		piped.Stdin = strings.NewReader("id,name\n1,a\n2,b\n")

@@ -105,7 +105,7 @@ func openShop(t *testing.T) *shop {
 		return fmt.Sprint(err)
 	})
 	t.Cleanup(func() { s.conn.Close(t.Context()) })
-	s.must(s.api.Do(t.Context(), "POST", "/cluster/configs", []byte(`{"alluvium.load.retired.keep":"1s"}`), nil))
+	s.must(s.api.Do(t.Context(), "POST", "/cluster/configs", []byte(`{"alluvium.snapshot.retention":"1s"}`), nil))
 	const hashed = `config = '{"ingestionConfig":{"privacyConfigs":[{"columnName":"email","treatment":"HASH","key":"${env:PRIVACY_KEY}"},
 		{"columnName":"zip","treatment":"TRUNCATE","length":2}]}}'`
 	s.exec(`CREATE TABLE clicks (customer bigint, email text, zip text, page text) WITH (stream = kafka, stream.topic = 'clicks',

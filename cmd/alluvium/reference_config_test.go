@@ -80,7 +80,7 @@ func writeCommandPage(pages pageSet, cmd *cobra.Command) {
 
 func visibleFlags(set *pflag.FlagSet) (flags []*pflag.Flag) {
 	set.VisitAll(func(f *pflag.Flag) {
-		if !f.Hidden && f.Name != "help" {
+		if f.Name != "help" {
 			flags = append(flags, f)
 		}
 	})

@@ -93,7 +93,7 @@ func (c *Collector) snapshotRetention(st *state.State, tab *pb.Table) time.Durat
 	if def, err := clusterstate.DecodeTable(tab); err == nil && def.Config.SnapshotRetention != nil {
 		return *def.Config.SnapshotRetention
 	}
-	return settings.Duration(st, settings.SnapshotRetention, settings.Duration(st, settings.RetiredKeep, c.RetiredKeep))
+	return settings.Duration(st, settings.SnapshotRetention, c.RetiredKeep)
 }
 
 // purgedRetention is how long files with purged rows are retained for running queries.

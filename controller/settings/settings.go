@@ -24,7 +24,6 @@ import (
 const (
 	ReassignGrace     = "alluvium.reassign.grace"
 	LoadExpiry        = "alluvium.load.expiry"
-	RetiredKeep       = "alluvium.load.retired.keep" // the older name of SnapshotRetention
 	SnapshotRetention = "alluvium.snapshot.retention"
 	Doubtful          = "alluvium.retention.doubtful"
 )
@@ -33,7 +32,6 @@ const (
 var validators = map[string]func(value string) error{
 	ReassignGrace:         checkDuration,
 	LoadExpiry:            checkDuration,
-	RetiredKeep:           checkDuration,
 	SnapshotRetention:     checkDuration,
 	Doubtful:              checkDoubtful,
 	Rebalance:             checkSwitch,

@@ -74,7 +74,7 @@ func TestTasksUnderQueries(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
 	c := newBatchCluster(t)
-	c.do("POST", "/cluster/configs", []byte(`{"alluvium.tasks":"off","alluvium.merge.age":"0s","alluvium.load.retired.keep":"1s"}`), nil)
+	c.do("POST", "/cluster/configs", []byte(`{"alluvium.tasks":"off","alluvium.merge.age":"0s","alluvium.snapshot.retention":"1s"}`), nil)
 	load := c.begin(`{"key":"all","mode":"append"}`)
 	for i := range 12 {
 		c.stage(load, fmt.Sprint("s", i), 70, 1, day(1+i/6)+int64(i)*1000) // six segments on each of two days

@@ -5,20 +5,11 @@ package admincmd
 import (
 	"fmt"
 	"os"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/alluviumdb/alluvium/api/rest"
 )
-
-// hiddenAlias renames cmd to oldName and hides it from the help, so that the former name of a
-// renamed command keeps working. cmd must be a separate instance of the command. Cobra's own
-// aliases are not used because they appear in the help.
-func hiddenAlias(oldName string, cmd *cobra.Command) *cobra.Command {
-	cmd.Use, cmd.Hidden = oldName+strings.TrimPrefix(cmd.Use, cmd.Name()), true
-	return cmd
-}
 
 func post(cmd *cobra.Command, c *rest.Client, path, file string) error {
 	body, err := os.ReadFile(file)

@@ -78,7 +78,6 @@ without a restart.`,
 		},
 	}
 	cmd.Flags().StringVar(&name, "subdir", "roles", "subdirectory of --ca-dir to write to; to give each machine its own key, use a separate subdirectory for each")
-	cli.AddFlagAlias(cmd.Flags(), "folder", "subdir")
 	cmd.Flags().IntVar(&f.days, "days", 365, "validity period in days")
 	return cmd
 }

@@ -12,7 +12,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/alluviumdb/alluvium/cmd/alluvium/cli"
 	"github.com/alluviumdb/alluvium/internal/plural"
 )
 
@@ -76,7 +75,6 @@ take the values for --stored-bytes and --query-ms from system.usage.`,
 	f.StringVar(&w.covers, "query-covers", "1h", "time range that a typical query scans")
 	f.Float64Var(&w.queryMs, "query-ms", 0, "CPU time per query in milliseconds; overrides --query-kind and --query-covers")
 	f.IntVar(&w.replicas, "replicas", 2, "number of replicas of each segment")
-	cli.AddFlagAlias(f, "copies", "replicas")
 	f.Float64Var(&w.cores, "server-cores", 8, "CPU cores per server")
 	f.Float64Var(&w.diskGB, "server-disk-gb", 1000, "disk size per server in GB")
 	f.Float64Var(&w.busy, "busy", 0.7, "target CPU utilization, from 0 to 1")

@@ -30,8 +30,8 @@ func TestSize(t *testing.T) {
 		}
 	}
 	f("--rows-per-second 10", "2 servers with 8 cores", "1.17 GB in the deep store")
-	f("--rows-per-second 10 --copies 3", "3 servers")
-	f("--rows-per-second 1212121 --copies 1 --retention 1h", "ingestion 1 cores", "building segments 1.58 cores")
+	f("--rows-per-second 10 --replicas 3", "3 servers")
+	f("--rows-per-second 1212121 --replicas 1 --retention 1h", "ingestion 1 cores", "building segments 1.58 cores")
 	f("--rows-per-second 1000 --stored-bytes 100 --retention 1000d", "deep store 8,640 GB", "disks 24,686 GB", "26 servers")
 	f("--rows-per-second 1 --queries-per-second 7000 --query-ms 10", "queries 70 cores", "14 servers")
 	f("--rows-per-second 10000 --queries-per-second 10 --query-kind heavy --query-covers 1d --retention 20m", "CPU per query 37 ms")

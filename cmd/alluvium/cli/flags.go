@@ -8,27 +8,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/settings"
 )
 
-// AddFlagAlias keeps the old name of a renamed flag working on the command line, in the
-// environment and in config files.
-func AddFlagAlias(flags *pflag.FlagSet, oldName, name string) {
-	f := flags.Lookup(name)
-	flags.AddFlag(&pflag.Flag{Name: oldName, Usage: "alias of --" + name, Hidden: true, Value: aliasValue{f.Value, f}})
-}
-
-// aliasValue forwards to the flag target, unless target is already set under its own name.
-type aliasValue struct {
-	pflag.Value
-	target *pflag.Flag
-}
-
-func (v aliasValue) Set(value string) error {
-	if v.target.Changed {
-		return nil
-	}
-	v.target.Changed = true
-	return v.Value.Set(value)
-}
-
 // AddClientFlags adds the address and authentication flags of a controller to cmd and its
 // subcommands, and binds them to c.
 func AddClientFlags(cmd *cobra.Command, c *rest.Client) {

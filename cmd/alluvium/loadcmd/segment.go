@@ -20,7 +20,6 @@ func NewSegment() *cobra.Command {
 }
 
 func segmentDump() *cobra.Command {
-	var asJSON bool
 	opt := inspect.Options{}
 	cmd := &cobra.Command{
 		Use: "dump FILE…", Short: "Print the layout, properties and columns of segment files", Args: cobra.MinimumNArgs(1),
@@ -31,7 +30,7 @@ func segmentDump() *cobra.Command {
 					return fmt.Errorf("%s: %w", f, err)
 				}
 				write := r.WriteText
-				if asJSON || cli.WantsJSON(cmd) {
+				if cli.WantsJSON(cmd) {
 					write = r.WriteJSON
 				}
 				if err := write(cmd.OutOrStdout()); err != nil {
@@ -41,9 +40,7 @@ func segmentDump() *cobra.Command {
 			return nil
 		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "alias of --output json")
-	cli.WithOutput(cmd).Flags().Lookup("json").Hidden = true
-	return cmd
+	return cli.WithOutput(cmd)
 }
 
 func segmentVerify() *cobra.Command {

@@ -13,7 +13,6 @@ import (
 )
 
 func segmentBench() *cobra.Command {
-	var asJSON bool
 	opt := inspect.BenchOptions{}
 	cmd := &cobra.Command{
 		Use: "bench FILE…", Short: "Measure the size and scan speed of columns in segment files", Args: cobra.MinimumNArgs(1),
@@ -26,7 +25,7 @@ read (1 row in 61) and a range filter.`,
 				if err != nil {
 					return fmt.Errorf("%s: %w", f, err)
 				}
-				if asJSON || cli.WantsJSON(cmd) {
+				if cli.WantsJSON(cmd) {
 					err = json.NewEncoder(cmd.OutOrStdout()).Encode(cols)
 				} else {
 					err = inspect.WriteBench(cmd.OutOrStdout(), cols)
@@ -38,9 +37,7 @@ read (1 row in 61) and a range filter.`,
 			return nil
 		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "alias of --output json")
-	cli.WithOutput(cmd).Flags().Lookup("json").Hidden = true
 	cmd.Flags().StringSliceVar(&opt.Columns, "columns", nil, "columns to measure (default: all)")
 	cmd.Flags().DurationVar(&opt.Time, "time", 50*time.Millisecond, "minimum duration of each measurement")
-	return cmd
+	return cli.WithOutput(cmd)
 }

@@ -114,7 +114,7 @@ func TestSegmentBuildWithDocuments(t *testing.T) {
 	if !strings.Contains(bench, "read Mrows/s") || !strings.Contains(bench, "price") || strings.Contains(bench, "city") {
 		t.Error(bench)
 	}
-	if js := mustSegment(t, "bench", "--time", "1us", "--json", files[0]); !strings.Contains(js, `"readRowsPerSecond":`) {
+	if js := mustSegment(t, "bench", "--time", "1us", "-o", "json", files[0]); !strings.Contains(js, `"readRowsPerSecond":`) {
 		t.Error(js)
 	}
 }

@@ -57,7 +57,6 @@ The exit status is 1 if a statement fails.`,
 	fs.StringArrayVarP(&f.commands, "command", "c", nil, "run these statements and exit")
 	fs.StringVarP(&f.file, "file", "f", "", "run the statements in this file and exit")
 	fs.StringVarP(&f.format, "format", "o", "table", "output format: table, csv, tsv or json")
-	cli.AddFlagAlias(fs, "output", "format")
 	return cmd
 }
 

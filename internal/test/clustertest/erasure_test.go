@@ -108,7 +108,7 @@ func newErasure(t *testing.T) *erasure {
 	e.topic, err = kgo.NewClient(kgo.SeedBrokers(kafka.ListenAddrs()...))
 	must(t, err)
 	t.Cleanup(e.topic.Close)
-	must(t, e.Call(t.Context(), "POST", "/cluster/configs", []byte(`{"alluvium.load.retired.keep":"2s"}`), nil))
+	must(t, e.Call(t.Context(), "POST", "/cluster/configs", []byte(`{"alluvium.snapshot.retention":"2s"}`), nil))
 	streamed := func(name, topic, key, options string) {
 		e.exec(fmt.Sprintf(`CREATE TABLE %s (k int %s, email text, note text, at bigint, gone boolean)
 			WITH (replication = 2, stream = kafka, stream.topic = '%s', stream.brokers = '%s', stream.start = smallest%s)`, name, key, topic, kafka.ListenAddrs()[0], options))

@@ -17,7 +17,7 @@ func TestMerges(t *testing.T) {
 	t.Parallel()
 	c := Up(t)
 	ctx := context.Background()
-	must(t, c.Call(ctx, "POST", "/cluster/configs", []byte(`{"alluvium.merge.age":"5s","alluvium.load.retired.keep":"20s"}`), nil))
+	must(t, c.Call(ctx, "POST", "/cluster/configs", []byte(`{"alluvium.merge.age":"5s","alluvium.snapshot.retention":"20s"}`), nil))
 	var ledger Ledger
 	stopProducer := startProducer(t, createKillTable(t, c, `"15000"`, `"800"`), 1000, &ledger)
 	waitRows(t, c, 1000, 2*time.Minute)

@@ -13,9 +13,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog/sysinfo"
@@ -424,8 +421,6 @@ func (s *source) IngestionMismatches(ctx context.Context) ([]sysinfo.IngestionMi
 		m.Table, m.Kind, m.Name, m.Rows = k.table, k.kind, k.name, m.Rows+b.Cols[3].Int64s[i]
 		found[k] = m
 	})
-	// During a rolling upgrade, older servers do not have this table.
-	maps.DeleteFunc(failed, func(_ string, err error) bool { return status.Code(err) == codes.NotFound })
 	var out []sysinfo.IngestionMismatch
 	for k, m := range found {
 		if _, filled := found[key{k.table, clusterstate.FieldColumnFilled, k.name}]; k.kind == clusterstate.FieldUnmatched || !filled {

@@ -10,7 +10,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/obs"
 	"github.com/alluviumdb/alluvium/internal/retry"
-	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -42,7 +41,7 @@ func (b *Broker) sendHeartbeat(registered *bool) error {
 	defer cancel()
 	if !*registered {
 		inst := proto.Clone(b.cfg.Instance).(*pb.Instance)
-		inst.ProtocolVersion, inst.FragmentVersion = api.ProtocolVersion, fragcodec.FragmentVersion
+		inst.ProtocolVersion = api.ProtocolVersion
 		inst.Audits = true
 		// Brokers read no segments, but must report the segment format too, because the controller
 		// uses it to recognize instances of releases that are too old.

@@ -47,7 +47,7 @@ func (s failingServer) SystemTable(context.Context, string) (*column.Batch, erro
 	return nil, api.Plain(status.Error(s.code, "failed"))
 }
 
-func TestIngestionMismatchesSkipsOlderServers(t *testing.T) {
+func TestIngestionMismatchesReportsFailedServers(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		c := oneServerCluster{}
 		b := New(Config{Instance: &pb.Instance{Id: "Broker_1"}, Controller: c, Logger: slog.New(slog.DiscardHandler)})
@@ -57,10 +57,10 @@ func TestIngestionMismatchesSkipsOlderServers(t *testing.T) {
 		if err := b.view.State().Tables[1].Err; err != nil {
 			t.Fatal(err)
 		}
-		for code, wantError := range map[codes.Code]bool{codes.NotFound: false, codes.Unavailable: true} {
+		for _, code := range []codes.Code{codes.NotFound, codes.Unavailable} {
 			src := &source{b: b, servers: scatter.Local{ID: "Server_1", S: failingServer{code: code}}, observer: observer{status: c.Status}}
-			if _, err := src.IngestionMismatches(t.Context()); (err != nil) != wantError {
-				t.Errorf("server status %v: got error %v", code, err)
+			if _, err := src.IngestionMismatches(t.Context()); err == nil {
+				t.Errorf("server status %v: got no error", code)
 			}
 		}
 	})

@@ -13,7 +13,7 @@ func (s *source) Usage(ctx context.Context) ([]*pb.UsageRow, error) {
 	res, err := callController(ctx, s.b.cfg.Controller.ReadUsage, &pb.UsageRequest{ProtocolVersion: api.ProtocolVersion})
 	if err != nil {
 		return nil, sqlerr.New(sqlerr.ObjectNotInState, "could not fetch table usage from the controllers: %w", err).
-			WithHint("Table usage requires a controller leader, and all controllers must have been upgraded.")
+			WithHint("Table usage requires a controller leader.")
 	}
 	return res.Rows, nil
 }

@@ -199,7 +199,7 @@ func (c *Controller) runReconcileLoop(ctx context.Context) {
 		case <-retention.C:
 			err = errors.Join(c.gc.Expire(ctx), c.usage.EnforceQuotas(ctx), c.gc.AdvanceHorizons(ctx), c.liveness.RemoveUnresponsive(ctx))
 		case <-loads.C:
-			if err = errors.Join(c.reconcileLoads(ctx), c.tables.DropPending(ctx), c.tables.ActivateContinueOnError(ctx)); err == nil {
+			if err = errors.Join(c.reconcileLoads(ctx), c.tables.DropPending(ctx)); err == nil {
 				lastScanned, err = c.gc.PruneDeleted(ctx, lastScanned)
 			}
 		case <-jobs.C:

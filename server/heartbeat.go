@@ -11,7 +11,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/obs"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/retry"
-	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/server/segstore"
 )
@@ -56,7 +55,7 @@ func (s *Server) sendHeartbeat(registered *registration) error {
 	defer cancel()
 	if now := (registration{true, s.env.Starting.Load() || s.serving.leaving.Load()}); *registered != now {
 		inst := proto.Clone(s.env.Instance).(*pb.Instance)
-		inst.ProtocolVersion, inst.FragmentVersion, inst.Starting = api.ProtocolVersion, fragcodec.FragmentVersion, now.starting
+		inst.ProtocolVersion, inst.Starting = api.ProtocolVersion, now.starting
 		inst.SegmentFormat = segment.FormatVersion
 		if _, err := s.env.Controller.Register(ctx, &pb.RegisterRequest{ProtocolVersion: api.ProtocolVersion, Instance: inst}); err != nil {
 			return err
@@ -113,7 +112,7 @@ func (s *Server) heartbeat() *pb.HeartbeatRequest {
 	for name, err := range failures {
 		r.Segments = append(r.Segments, &pb.SegmentReport{Name: name, State: segstore.StateError, Error: err.Error()})
 	}
-	r.Usage.SegmentBytes = proto.Uint64(uint64(disk))
+	r.Usage.SegmentBytes = uint64(disk)
 	s.env.Metrics.DiskBytes.Set(disk)
 	s.env.Metrics.PendingUploads.Set(pending)
 	s.env.Metrics.MemoryHeld.Set(float64(s.segments.Memory.Held.Load()))

@@ -58,10 +58,6 @@ func decodeTable(t *pb.Table, version uint32, then bool) (*schema.Table, error) 
 	if err := ingestionAt(t, version, cfg); err != nil {
 		return nil, err
 	}
-	if from := t.GetLenientFrom(); cfg.Source() == schema.SourceStream && (from == 0 || version < from) {
-		cfg.Ingestion.Lenient = false
-	}
-	cfg.CompactJSON = cfg.Stream != nil && !t.GetVerbatimJson()
 	if then {
 		cfg = cfg.Renamed(renameBack(sch, t, version))
 	}

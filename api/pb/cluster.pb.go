@@ -476,8 +476,7 @@ type Instance struct {
 	Build           string                 `protobuf:"bytes,10,opt,name=build,proto3" json:"build,omitempty"`
 	JoinedMicros    int64                  `protobuf:"varint,11,opt,name=joined_micros,json=joinedMicros,proto3" json:"joined_micros,omitempty"`
 	RaftAddr        string                 `protobuf:"bytes,12,opt,name=raft_addr,json=raftAddr,proto3" json:"raft_addr,omitempty"`
-	CommandVersion  uint32                 `protobuf:"varint,13,opt,name=command_version,json=commandVersion,proto3" json:"command_version,omitempty"`    // highest supported command version; 0 means 1
-	FragmentVersion uint32                 `protobuf:"varint,14,opt,name=fragment_version,json=fragmentVersion,proto3" json:"fragment_version,omitempty"` // highest plan fragment version of a server or broker; 0 means 2
+	CommandVersion  uint32                 `protobuf:"varint,13,opt,name=command_version,json=commandVersion,proto3" json:"command_version,omitempty"` // highest supported command version; 0 means 1
 	Processor       string                 `protobuf:"bytes,15,opt,name=processor,proto3" json:"processor,omitempty"`
 	Kernels         string                 `protobuf:"bytes,16,opt,name=kernels,proto3" json:"kernels,omitempty"` // SIMD instruction set in use
 	// The server is still loading its segments after a start, so brokers prefer other replicas.
@@ -612,13 +611,6 @@ func (x *Instance) GetRaftAddr() string {
 func (x *Instance) GetCommandVersion() uint32 {
 	if x != nil {
 		return x.CommandVersion
-	}
-	return 0
-}
-
-func (x *Instance) GetFragmentVersion() uint32 {
-	if x != nil {
-		return x.FragmentVersion
 	}
 	return 0
 }
@@ -857,14 +849,8 @@ type Table struct {
 	// contain the same rows. See clusterstate.Lineage.
 	Lineage string `protobuf:"bytes,130,opt,name=lineage,proto3" json:"lineage,omitempty"`
 	// For a copy of a temporal table: the tables whose commits the copy inherits, oldest first.
-	Ancestors []*Ancestor `protobuf:"bytes,200,rep,name=ancestors,proto3" json:"ancestors,omitempty"`
-	// The first schema version that honors continueOnError; 0 for none. Older releases ignored the
-	// option, and all replicas must decode a segment identically.
-	LenientFrom uint32 `protobuf:"varint,230,opt,name=lenient_from,json=lenientFrom,proto3" json:"lenient_from,omitempty"`
-	LastBucket  uint32 `protobuf:"varint,231,opt,name=last_bucket,json=lastBucket,proto3" json:"last_bucket,omitempty"` // one less than the number of buckets; see schema.Bucket
-	// The stream's decoder keeps the whitespace in json columns. Older releases removed it, so this
-	// is set only if every node was upgraded when the table was created. It never changes.
-	VerbatimJson  bool `protobuf:"varint,290,opt,name=verbatim_json,json=verbatimJson,proto3" json:"verbatim_json,omitempty"`
+	Ancestors     []*Ancestor `protobuf:"bytes,200,rep,name=ancestors,proto3" json:"ancestors,omitempty"`
+	LastBucket    uint32      `protobuf:"varint,231,opt,name=last_bucket,json=lastBucket,proto3" json:"last_bucket,omitempty"` // one less than the number of buckets; see schema.Bucket
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1067,25 +1053,11 @@ func (x *Table) GetAncestors() []*Ancestor {
 	return nil
 }
 
-func (x *Table) GetLenientFrom() uint32 {
-	if x != nil {
-		return x.LenientFrom
-	}
-	return 0
-}
-
 func (x *Table) GetLastBucket() uint32 {
 	if x != nil {
 		return x.LastBucket
 	}
 	return 0
-}
-
-func (x *Table) GetVerbatimJson() bool {
-	if x != nil {
-		return x.VerbatimJson
-	}
-	return false
 }
 
 // Ancestor is the source of a copied temporal table. The copy inherits the source's commits up to
@@ -7443,8 +7415,8 @@ type Usage struct {
 	Cpu           float64                `protobuf:"fixed64,1,opt,name=cpu,proto3" json:"cpu,omitempty"`     // CPU utilization over the last minute; -1 if unknown
 	Queue         float64                `protobuf:"fixed64,2,opt,name=queue,proto3" json:"queue,omitempty"` // queued queries per core; -1 if unknown
 	DiskUsed      uint64                 `protobuf:"varint,3,opt,name=disk_used,json=diskUsed,proto3" json:"disk_used,omitempty"`
-	DiskTotal     uint64                 `protobuf:"varint,4,opt,name=disk_total,json=diskTotal,proto3" json:"disk_total,omitempty"`                // 0 if unknown
-	SegmentBytes  *uint64                `protobuf:"varint,5,opt,name=segment_bytes,json=segmentBytes,proto3,oneof" json:"segment_bytes,omitempty"` // the share of disk_used in segment files; older servers omit it
+	DiskTotal     uint64                 `protobuf:"varint,4,opt,name=disk_total,json=diskTotal,proto3" json:"disk_total,omitempty"`          // 0 if unknown
+	SegmentBytes  uint64                 `protobuf:"varint,5,opt,name=segment_bytes,json=segmentBytes,proto3" json:"segment_bytes,omitempty"` // the share of disk_used in segment files
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7508,8 +7480,8 @@ func (x *Usage) GetDiskTotal() uint64 {
 }
 
 func (x *Usage) GetSegmentBytes() uint64 {
-	if x != nil && x.SegmentBytes != nil {
-		return *x.SegmentBytes
+	if x != nil {
+		return x.SegmentBytes
 	}
 	return 0
 }
@@ -11181,8 +11153,7 @@ type CreateTable struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Table         *Table                 `protobuf:"bytes,1,opt,name=table,proto3" json:"table,omitempty"` // the proposer sets name, type, schema_json, config_json and keys
 	Columns       []string               `protobuf:"bytes,2,rep,name=columns,proto3" json:"columns,omitempty"`
-	Schema        *Schema                `protobuf:"bytes,3,opt,name=schema,proto3" json:"schema,omitempty"`      // created with the table unless a schema with this name exists
-	Lenient       bool                   `protobuf:"varint,230,opt,name=lenient,proto3" json:"lenient,omitempty"` // the table's consumers honor continueOnError
+	Schema        *Schema                `protobuf:"bytes,3,opt,name=schema,proto3" json:"schema,omitempty"` // created with the table unless a schema with this name exists
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11236,13 +11207,6 @@ func (x *CreateTable) GetSchema() *Schema {
 		return x.Schema
 	}
 	return nil
-}
-
-func (x *CreateTable) GetLenient() bool {
-	if x != nil {
-		return x.Lenient
-	}
-	return false
 }
 
 // UpdateTable replaces the config of a table.
@@ -11335,14 +11299,14 @@ type ChangeTable struct {
 	LikeSchema uint32            `protobuf:"varint,6,opt,name=like_schema,json=likeSchema,proto3" json:"like_schema,omitempty"`
 	ConfigJson []byte            `protobuf:"bytes,7,opt,name=config_json,json=configJson,proto3" json:"config_json,omitempty"` // unchanged if unset
 	Secrets    map[string]string `protobuf:"bytes,8,rep,name=secrets,proto3" json:"secrets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	Change     string            `protobuf:"bytes,9,opt,name=change,proto3" json:"change,omitempty"`      // description for the version history
-	Keys       *TableKeys        `protobuf:"bytes,11,opt,name=keys,proto3" json:"keys,omitempty"`         // derived from the new definition
-	Other      *OtherHalf        `protobuf:"bytes,30,opt,name=other,proto3" json:"other,omitempty"`       // for a hybrid table: its other table, which always gets the same schema
-	Name       string            `protobuf:"bytes,40,opt,name=name,proto3" json:"name,omitempty"`         // new table name, which the schema and config must also use; "" for no rename
-	Proved     bool              `protobuf:"varint,50,opt,name=proved,proto3" json:"proved,omitempty"`    // the proposer has validated the existing rows against the change
-	Lenient    bool              `protobuf:"varint,230,opt,name=lenient,proto3" json:"lenient,omitempty"` // consumers honor continueOnError, starting with the new schema version
+	Change     string            `protobuf:"bytes,9,opt,name=change,proto3" json:"change,omitempty"`   // description for the version history
+	Keys       *TableKeys        `protobuf:"bytes,11,opt,name=keys,proto3" json:"keys,omitempty"`      // derived from the new definition
+	Other      *OtherHalf        `protobuf:"bytes,30,opt,name=other,proto3" json:"other,omitempty"`    // for a hybrid table: its other table, which always gets the same schema
+	Name       string            `protobuf:"bytes,40,opt,name=name,proto3" json:"name,omitempty"`      // new table name, which the schema and config must also use; "" for no rename
+	Proved     bool              `protobuf:"varint,50,opt,name=proved,proto3" json:"proved,omitempty"` // the proposer has validated the existing rows against the change
 	// The ingestion rules changed. The command then also carries a schema, because a new schema
-	// version ends the consuming segments.
+	// version ends the consuming segments. The replaced schema version keeps the replaced config, so
+	// that every replica decodes the segments of that version with the same rules.
 	NewIngestion  bool `protobuf:"varint,60,opt,name=new_ingestion,json=newIngestion,proto3" json:"new_ingestion,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -11465,13 +11429,6 @@ func (x *ChangeTable) GetName() string {
 func (x *ChangeTable) GetProved() bool {
 	if x != nil {
 		return x.Proved
-	}
-	return false
-}
-
-func (x *ChangeTable) GetLenient() bool {
-	if x != nil {
-		return x.Lenient
 	}
 	return false
 }
@@ -16516,7 +16473,7 @@ var File_pb_cluster_proto protoreflect.FileDescriptor
 
 const file_pb_cluster_proto_rawDesc = "" +
 	"\n" +
-	"\x10pb/cluster.proto\x12\valluvium.v1\"\xdd\x05\n" +
+	"\x10pb/cluster.proto\x12\valluvium.v1\"\xb2\x05\n" +
 	"\bInstance\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04role\x18\x02 \x01(\x0e2\x11.alluvium.v1.RoleR\x04role\x12\x12\n" +
@@ -16531,8 +16488,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	" \x01(\tR\x05build\x12#\n" +
 	"\rjoined_micros\x18\v \x01(\x03R\fjoinedMicros\x12\x1b\n" +
 	"\traft_addr\x18\f \x01(\tR\braftAddr\x12'\n" +
-	"\x0fcommand_version\x18\r \x01(\rR\x0ecommandVersion\x12)\n" +
-	"\x10fragment_version\x18\x0e \x01(\rR\x0ffragmentVersion\x12\x1c\n" +
+	"\x0fcommand_version\x18\r \x01(\rR\x0ecommandVersion\x12\x1c\n" +
 	"\tprocessor\x18\x0f \x01(\tR\tprocessor\x12\x18\n" +
 	"\akernels\x18\x10 \x01(\tR\akernels\x12\x1a\n" +
 	"\bstarting\x18\x11 \x01(\bR\bstarting\x12\x12\n" +
@@ -16554,7 +16510,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x06groups\x18\x04 \x03(\v2\x1a.alluvium.v1.InstanceGroupR\x06groups\x12\x14\n" +
 	"\x05fixed\x18\x05 \x01(\bR\x05fixed\"-\n" +
 	"\rInstanceGroup\x12\x1c\n" +
-	"\tinstances\x18\x01 \x03(\tR\tinstances\"\xf6\t\n" +
+	"\tinstances\x18\x01 \x03(\tR\tinstances\"\xac\t\n" +
 	"\x05Table\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\rR\aversion\x12\x12\n" +
@@ -16584,11 +16540,9 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x04keys\x185 \x01(\v2\x16.alluvium.v1.TableKeysR\x04keys\x12.\n" +
 	"\ahorizon\x186 \x01(\v2\x14.alluvium.v1.HorizonR\ahorizon\x12\x19\n" +
 	"\alineage\x18\x82\x01 \x01(\tR\alineage\x124\n" +
-	"\tancestors\x18\xc8\x01 \x03(\v2\x15.alluvium.v1.AncestorR\tancestors\x12\"\n" +
-	"\flenient_from\x18\xe6\x01 \x01(\rR\vlenientFrom\x12 \n" +
+	"\tancestors\x18\xc8\x01 \x03(\v2\x15.alluvium.v1.AncestorR\tancestors\x12 \n" +
 	"\vlast_bucket\x18\xe7\x01 \x01(\rR\n" +
-	"lastBucket\x12$\n" +
-	"\rverbatim_json\x18\xa2\x02 \x01(\bR\fverbatimJson\x1a:\n" +
+	"lastBucket\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a<\n" +
@@ -17221,15 +17175,14 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x05wiped\x18\xc0\x02 \x01(\x04R\x05wiped\x1a9\n" +
 	"\vHealthEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa7\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x90\x01\n" +
 	"\x05Usage\x12\x10\n" +
 	"\x03cpu\x18\x01 \x01(\x01R\x03cpu\x12\x14\n" +
 	"\x05queue\x18\x02 \x01(\x01R\x05queue\x12\x1b\n" +
 	"\tdisk_used\x18\x03 \x01(\x04R\bdiskUsed\x12\x1d\n" +
 	"\n" +
-	"disk_total\x18\x04 \x01(\x04R\tdiskTotal\x12(\n" +
-	"\rsegment_bytes\x18\x05 \x01(\x04H\x00R\fsegmentBytes\x88\x01\x01B\x10\n" +
-	"\x0e_segment_bytes\"\x91\x01\n" +
+	"disk_total\x18\x04 \x01(\x04R\tdiskTotal\x12#\n" +
+	"\rsegment_bytes\x18\x05 \x01(\x04R\fsegmentBytes\"\x91\x01\n" +
 	"\x11HeartbeatResponse\x12!\n" +
 	"\flease_millis\x18\x01 \x01(\x03R\vleaseMillis\x12)\n" +
 	"\x10unknown_instance\x18\x02 \x01(\bR\x0funknownInstance\x12\x18\n" +
@@ -17538,12 +17491,11 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x10expected_version\x18\x04 \x01(\rR\x0fexpectedVersion\x12*\n" +
 	"\x04keys\x18\x06 \x01(\v2\x16.alluvium.v1.TableKeysR\x04keysJ\x04\b\x05\x10\x06\"\"\n" +
 	"\fDeleteSchema\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"\x9f\x01\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"\x84\x01\n" +
 	"\vCreateTable\x12(\n" +
 	"\x05table\x18\x01 \x01(\v2\x12.alluvium.v1.TableR\x05table\x12\x18\n" +
 	"\acolumns\x18\x02 \x03(\tR\acolumns\x12+\n" +
-	"\x06schema\x18\x03 \x01(\v2\x13.alluvium.v1.SchemaR\x06schema\x12\x19\n" +
-	"\alenient\x18\xe6\x01 \x01(\bR\alenientJ\x04\b\x04\x10\x05\"\x9d\x02\n" +
+	"\x06schema\x18\x03 \x01(\v2\x13.alluvium.v1.SchemaR\x06schemaJ\x04\b\x04\x10\x05\"\x9d\x02\n" +
 	"\vUpdateTable\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x1f\n" +
 	"\vconfig_json\x18\x02 \x01(\fR\n" +
@@ -17553,7 +17505,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x04keys\x18\x05 \x01(\v2\x16.alluvium.v1.TableKeysR\x04keys\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xae\x05\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x93\x05\n" +
 	"\vChangeTable\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12)\n" +
 	"\x10expected_version\x18\x02 \x01(\rR\x0fexpectedVersion\x12\x1f\n" +
@@ -17570,8 +17522,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x04keys\x18\v \x01(\v2\x16.alluvium.v1.TableKeysR\x04keys\x12,\n" +
 	"\x05other\x18\x1e \x01(\v2\x16.alluvium.v1.OtherHalfR\x05other\x12\x12\n" +
 	"\x04name\x18( \x01(\tR\x04name\x12\x16\n" +
-	"\x06proved\x182 \x01(\bR\x06proved\x12\x19\n" +
-	"\alenient\x18\xe6\x01 \x01(\bR\alenient\x12#\n" +
+	"\x06proved\x182 \x01(\bR\x06proved\x12#\n" +
 	"\rnew_ingestion\x18< \x01(\bR\fnewIngestion\x1a:\n" +
 	"\fRenamedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
@@ -18605,7 +18556,6 @@ func file_pb_cluster_proto_init() {
 		(*Change_Commit)(nil),
 		(*Change_CommitRun)(nil),
 	}
-	file_pb_cluster_proto_msgTypes[68].OneofWrappers = []any{}
 	file_pb_cluster_proto_msgTypes[82].OneofWrappers = []any{
 		(*Command_Bootstrap)(nil),
 		(*Command_PutInstance)(nil),

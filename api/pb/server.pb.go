@@ -597,7 +597,7 @@ type CheckStreamResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Error         string                 `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
 	Warnings      []string               `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	Sample        [][]byte               `protobuf:"bytes,3,rep,name=sample,proto3" json:"sample,omitempty"` // the sampled records; older servers return none
+	Sample        [][]byte               `protobuf:"bytes,3,rep,name=sample,proto3" json:"sample,omitempty"` // the sampled records
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

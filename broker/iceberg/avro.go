@@ -12,9 +12,8 @@ import (
 )
 
 // Manifests are uncompressed Avro container files. The header and blocks are encoded as the records
-// that the Avro specification defines for them. The Avro library's ocf package is not used because
-// it omits the header key avro.codec, and the previous Alluvium release assumes that a file without
-// that key was written by another program.
+// that the Avro specification defines for them. Encoding them directly, without the Avro library's
+// ocf package, lets readAvro recognize another program's file without parsing its schema.
 var (
 	// The Avro specification defines the header's metadata as a map. An array of pairs has the same
 	// binary encoding and, unlike a Go map, keeps the entries in order.

@@ -103,11 +103,8 @@ type Stats struct {
 // Exchanger is the part of Runner that shuffles rows between servers.
 type Exchanger interface {
 	rel.Leaves
-	// Exchanging returns the number of servers that the tables are read from, or 0 if one of them
-	// is too old to support exchanges.
+	// Exchanging returns the number of servers that the tables are read from.
 	Exchanging(tables []uint32) int
-	// ServersRunWindows reports whether every server is new enough to evaluate window functions.
-	ServersRunWindows() bool
 	// Finished reports whether most GROUP BY groups of the scan l have all their rows on one
 	// server, so that servers can compute the final aggregates without an exchange.
 	Finished(l *plan.Leaf) bool

@@ -21,8 +21,8 @@ import (
 // (Unix µs), whether the user may cancel other users' sessions, the user name, and an HMAC keyed
 // with the cluster secret.
 //
-// A request with a user name has no cancel secret. A 1 in that field terminates the session; older
-// releases only cancel its statement. The response is one byte, 1 if the session was found.
+// A request with a user name has no cancel secret. A 1 in that field terminates the session.
+// The response is one byte, 1 if the session was found.
 //
 // Process ID 0 requests the session list. The response is 1 followed by JSON, which is encrypted
 // with the cluster secret because it contains SQL that clients may have sent over TLS.
@@ -47,8 +47,7 @@ func (p Peers) Cancel(ctx context.Context, addr string, r session.CancelRequest)
 	return found
 }
 
-// Activities returns the sessions of the broker at addr, or nil if it is unreachable or too old to
-// list them.
+// Activities returns the sessions of the broker at addr, or nil if it is unreachable.
 func (p Peers) Activities(ctx context.Context, addr string) (list []session.Activity) {
 	answer, ok := p.forward(ctx, addr, session.CancelRequest{User: "broker"})
 	if !ok {

@@ -138,14 +138,9 @@ func (r *remote) Execute(ctx context.Context, queryID string, f *plan.Fragment, 
 	return r.receive(ctx, req, emit)
 }
 
-// request encodes a fragment in a version that the server supports.
+// request encodes a fragment and its build sides.
 func (r *remote) request(queryID string, f *plan.Fragment) (*pb.QueryRequest, error) {
-	own := *f
-	own.Version = fragcodec.CommonFragment(r.inst.FragmentVersion)
-	raw, err := fragcodec.Encode(&own)
-	if errors.Is(err, fragcodec.ErrFragment) {
-		return nil, r.unsupported(err.Error())
-	}
+	raw, err := fragcodec.Encode(f)
 	if err != nil {
 		return nil, err
 	}
@@ -179,7 +174,7 @@ func (r *remote) receive(ctx context.Context, req *pb.QueryRequest, emit func(*c
 		}
 		switch {
 		case chunk.Error != nil:
-			json.Unmarshal(chunk.Stats, &st) // older servers send no statistics with an error
+			json.Unmarshal(chunk.Stats, &st) // the query error matters more than unreadable statistics
 			return st, decodeQueryError(chunk.Error)
 		case chunk.Stats != nil:
 			err := json.Unmarshal(chunk.Stats, &st)

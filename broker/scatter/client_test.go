@@ -79,7 +79,7 @@ func dial(t *testing.T, w *fakeQueryService) Server {
 		g.Stop()
 		<-done
 	})
-	st := &clusterview.State{Instances: map[string]*pb.Instance{"a": {Id: "a", FragmentVersion: fragcodec.FragmentVersion, GrpcAddr: l.Addr().String()}, "mute": {Id: "mute"}}}
+	st := &clusterview.State{Instances: map[string]*pb.Instance{"a": {Id: "a", GrpcAddr: l.Addr().String()}, "mute": {Id: "mute"}}}
 	if _, err := d.Server(st, "unknown"); err == nil {
 		t.Error("an unknown instance has a connection")
 	}

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/broker/peers"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
@@ -16,7 +15,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
 	"github.com/alluviumdb/alluvium/query/rel"
 )
 
@@ -25,23 +23,6 @@ var _ leaf.Exchanger = (*runner)(nil)
 // Exchanging implements leaf.Exchanger.
 func (r *runner) Exchanging(tables []uint32) int {
 	return len(r.s.router.Servers(r.pinned(), tables))
-}
-
-// ServersRunWindows implements leaf.Exchanger. It checks all servers, because a retry can use other
-// replicas.
-func (r *runner) ServersRunWindows() bool {
-	return commonFragmentVersion(r.pinned()) >= fragcodec.WindowFragment
-}
-
-// commonFragmentVersion returns the newest fragment version that this broker and all servers support.
-func commonFragmentVersion(st *clusterview.State) uint32 {
-	version := fragcodec.FragmentVersion
-	for _, inst := range st.Instances {
-		if inst.Role == pb.Role_ROLE_SERVER {
-			version = min(version, inst.FragmentVersion)
-		}
-	}
-	return version
 }
 
 // ExplainGather implements leaf.Exchanger.

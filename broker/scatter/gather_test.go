@@ -8,9 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/leaf"
-	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -18,7 +16,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/exchange"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
 	"github.com/alluviumdb/alluvium/query/rel"
 	"github.com/alluviumdb/alluvium/query/stats"
 )
@@ -216,17 +213,4 @@ func TestGatherWithEmptyStage(t *testing.T) {
 			}
 		}
 	})
-}
-
-func TestWindowsWaitForServerUpgrade(t *testing.T) {
-	for _, version := range []uint32{fragcodec.WindowFragment - 1, fragcodec.WindowFragment} {
-		st := &clusterview.State{Instances: map[string]*pb.Instance{
-			"a":      {Role: pb.Role_ROLE_SERVER, FragmentVersion: fragcodec.FragmentVersion},
-			"b":      {Role: pb.Role_ROLE_SERVER, FragmentVersion: version},
-			"broker": {Role: pb.Role_ROLE_BROKER},
-		}}
-		if got := commonFragmentVersion(st); got != version {
-			t.Errorf("got version %d, want %d", got, version)
-		}
-	}
 }

@@ -420,9 +420,8 @@ func TestUnknownTable(t *testing.T) {
 	})
 }
 
-// If an older server rejects a fragment, an upgraded replica runs it. Without one, the error names
-// the release.
-func TestOlderServerFailsOver(t *testing.T) {
+// If a server rejects a fragment, another replica runs it. Without one, the error names the release.
+func TestRejectedFragmentFailsOver(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		g := newRig(t, "old", "new")
 		old := &remote{inst: &pb.Instance{Id: "old", Build: "0.1"}}

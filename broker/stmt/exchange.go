@@ -32,6 +32,5 @@ func (env *Env) addExchanges(r *Execution, root plan.Node) plan.Node {
 		// which values are common in rows that a security policy hides.
 		stats = costmodel.WithoutDistributions(stats)
 	}
-	return distribute.AddExchanges(root, distribute.Options{Statistics: stats, Dialect: k.Dialect, Always: always,
-		BrokerWindows: !e.ServersRunWindows(), Finished: e.Finished})
+	return distribute.AddExchanges(root, distribute.Options{Statistics: stats, Dialect: k.Dialect, Always: always, Finished: e.Finished})
 }

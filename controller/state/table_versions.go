@@ -137,9 +137,6 @@ func (t *tx) applySchema(tab *pb.Table, c *pb.ChangeTable, known map[string]uint
 	if c.NewIngestion {
 		tab.SchemaHistory[len(tab.SchemaHistory)-1].ConfigJson = tab.ConfigJson
 	}
-	if c.Lenient && tab.LenientFrom == 0 {
-		tab.LenientFrom = tab.SchemaVersion
-	}
 }
 
 // changeOther applies the schema and config change to the other table of a hybrid table.

@@ -127,15 +127,12 @@ func (t *tx) createTable(c *pb.CreateTable) (proto.Message, error) {
 	tab := &pb.Table{
 		Id: t.nextTableID, Name: in.Name, Type: in.Type,
 		SchemaJson: sch.Json, ConfigJson: in.ConfigJson, Secrets: in.Secrets, SchemaVersion: 1,
-		CreatedMicros: t.cmd.TimeMicros, Pending: in.Pending, Temporal: in.Temporal, LastBucket: in.LastBucket, VerbatimJson: in.VerbatimJson,
+		CreatedMicros: t.cmd.TimeMicros, Pending: in.Pending, Temporal: in.Temporal, LastBucket: in.LastBucket,
 	}
 	if other == nil {
 		bindColumns(tab, c.Columns, nil)
 	} else {
 		t.joinHalf(tab, other)
-	}
-	if c.Lenient {
-		tab.LenientFrom = 1
 	}
 	t.setKeys(tab, in.Keys)
 	t.nextTableID++

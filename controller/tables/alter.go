@@ -266,14 +266,13 @@ func (mgr *Manager) PlanChange(ctx context.Context, tab *pb.Table, d *Definition
 		return nil, err
 	}
 	cmd := &pb.ChangeTable{TableId: tab.Id, ExpectedVersion: tab.Version, Change: l.Description, Name: l.name, Proved: l.rowsValidated}
-	cmd.NewIngestion, cmd.Lenient = changesIngestion(l.withNewColumns(def), d.Config), addsContinueOnError(def, d.Config)
+	cmd.NewIngestion = changesIngestion(l.withNewColumns(def), d.Config)
 	if other := mgr.Cluster.State().OtherHalf(tab); other != nil && l.Other != nil {
 		half, err := clusterstate.DecodeTable(other)
 		if err != nil {
 			return nil, err
 		}
 		cmd.NewIngestion = cmd.NewIngestion || changesIngestion(l.withNewColumns(half), l.Other.Config)
-		cmd.Lenient = cmd.Lenient || addsContinueOnError(half, l.Other.Config)
 	}
 	if l.name != "" {
 		cmd.SchemaJson = d.SchemaJSON

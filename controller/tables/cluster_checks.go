@@ -35,8 +35,7 @@ func (mgr *Manager) CheckPlacement(ctx context.Context, typ schema.TableType, cf
 	return cmp.Or(checkTiers(cfg), mgr.checkBrokers(cfg))
 }
 
-// checkTiers rejects tiers that would move a temporal table's segments to other servers. The parser
-// accepts them, because earlier releases ignored them and those configs must stay readable.
+// checkTiers rejects tiers that would move a temporal table's segments to other servers.
 func checkTiers(cfg *schema.TableConfig) error {
 	if cfg.Model() == schema.ModelTemporal && slices.ContainsFunc(cfg.Placement.Tiers, func(t schema.TierConfig) bool { return t.Tag != "" }) {
 		return api.Errorf(http.StatusUnprocessableEntity, "table config: tierConfigs: temporal tables do not support tiers with a server tag, because all versions of a key must be on the same server")

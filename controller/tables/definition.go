@@ -66,10 +66,6 @@ type Definition struct {
 	ConfigJSON []byte // the table config, with its secrets removed
 	secrets    redact.Secrets
 	Warnings   []string
-
-	// verbatimJSON is true if a table created from this definition keeps the whitespace in json
-	// values that it ingests from a stream. See pb.Table.VerbatimJson.
-	verbatimJSON bool
 }
 
 // TypedName returns the table name with its type suffix.
@@ -118,10 +114,10 @@ func (mgr *Manager) ParseWithSecrets(kept redact.Secrets, configJSON, schemaJSON
 	return d, nil
 }
 
-// checkExpressions validates a table's SQL expressions, and that all nodes can ingest the table.
+// checkExpressions validates a table's SQL expressions.
 func (mgr *Manager) checkExpressions(t *schema.Table) error {
-	if err := mgr.checkIngestionSupport(t); err != nil || mgr.CheckTable == nil {
-		return err
+	if mgr.CheckTable == nil {
+		return nil
 	}
 	return errors.Join(mgr.CheckTable(t), mgr.checkViewQuery(t))
 }
@@ -169,7 +165,6 @@ func (mgr *Manager) parseUnredacted(configJSON, schemaJSON []byte) (*Definition,
 		return nil, apierr.Invalid("table config: %v", apierr.OneLine(errors.Join(faults, mgr.placementError(name, typ, cfg))))
 	}
 	d.Config, d.Type, d.ConfigJSON = cfg, typ, configJSON
-	d.verbatimJSON = cfg.Stream != nil && mgr.supportsVerbatimJSON()
 	d.Warnings = append(warnings, d.Warnings...)
 	return d, nil
 }
@@ -218,9 +213,8 @@ func KeysOf(s *schema.Schema, cfg *schema.TableConfig) *pb.TableKeys {
 // CreateCommand returns the command that creates a table and, if withSchema is set, its schema.
 func CreateCommand(d *Definition, withSchema bool) *pb.Command {
 	cmd := &pb.CreateTable{
-		Lenient: continuesOnError(d.Config),
 		Table: &pb.Table{Name: d.Name, Type: string(d.Type), SchemaJson: d.SchemaJSON, ConfigJson: d.ConfigJSON, Secrets: d.secrets, Temporal: d.Config.Model() == schema.ModelTemporal,
-			Keys: KeysOf(d.Schema, d.Config), LastBucket: uint32(max(d.Config.Buckets, 1) - 1), VerbatimJson: d.verbatimJSON},
+			Keys: KeysOf(d.Schema, d.Config), LastBucket: uint32(max(d.Config.Buckets, 1) - 1)},
 		Columns: lookup.ColumnNames(d.Schema),
 	}
 	if withSchema {

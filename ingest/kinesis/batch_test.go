@@ -44,8 +44,7 @@ func TestDeaggregation(t *testing.T) {
 				expect(t, text, values, numbers(i, 8-i))
 			}
 			expect(t, "sub-sequence numbers", strings.Join(tails, ","), ",,:1,:2,,,,:1")
-			// Earlier releases stored the position after a KPL aggregate with the suffix "+"
-			// instead of ":end". Reading must resume correctly from both.
+			// The suffixes ":end" and "+" both name the position after a KPL aggregate.
 			b.delay("8", b.follow(src, batch.Next), b.follow(src, b.at(src.FormatOffset(batch.Offset(6))+"+")))
 		})
 	}

@@ -46,8 +46,7 @@ func (ix *IndexingConfig) For(s *Schema) IndexingConfig {
 		out.SortedColumn = ""
 	}
 	// Drop dictionaries and inverted indexes on columns whose type cannot be dictionary-encoded.
-	// Validate rejects such configs, but earlier releases accepted them, and those tables must stay
-	// readable.
+	// The config is valid for the current schema, but a column may have had another type in s.
 	encodable := func(name string) bool { return has(name) && s.Fields[s.Index(name)].Type.AllowsDictionary() }
 	out.Inverted, out.NoDictionary = filterNames(ix.Inverted, encodable), filterNames(ix.NoDictionary, has)
 	out.Dictionary, out.Range = filterNames(ix.Dictionary, encodable), filterNames(ix.Range, has)

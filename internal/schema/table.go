@@ -115,9 +115,6 @@ type TableConfig struct {
 	Quota         Quota      `json:",omitzero"`
 	Encryption    Encryption `json:",omitzero"`
 	MaxRecordSize int        // bytes per stream record; 0 means 8 MiB
-	// CompactJSON makes the stream's decoder remove whitespace from json columns, as older releases
-	// did. It comes from the cluster state, not from the config document.
-	CompactJSON bool `json:"-"`
 	// AutoColumns enables adding a column for each unknown record field, until the table has this
 	// many columns.
 	AutoColumns int `json:",omitempty"`

@@ -298,7 +298,7 @@ func wordValue(t schema.Type, w uint64) column.Value {
 func (a *distinct) State(from, to int, dst []*column.Vector) error {
 	words, starts := a.members(from, to)
 	var buf []byte
-	if a.fitsInWord() && !a.keepsNull() {
+	if a.usesWordSet() {
 		for g := range to - from {
 			buf = a.appendWordSet(buf[:0], words[starts[g]:starts[g+1]])
 			dst[0].AppendBytes(buf)
@@ -337,8 +337,8 @@ func (a *distinct) Merge(groups []uint32, n int, states []*column.Vector) error 
 		if states[0].IsNull(i) {
 			return accum.ErrCorruptState
 		}
-		if b := states[0].Bytes(i); isWordSet(b) {
-			if err := a.mergeWordSet(accum.Group(groups, i), b); err != nil {
+		if a.usesWordSet() {
+			if err := a.mergeWordSet(accum.Group(groups, i), states[0].Bytes(i)); err != nil {
 				return err
 			}
 			continue

@@ -2,7 +2,6 @@ package agg
 
 import (
 	"encoding/binary"
-	"fmt"
 	"math"
 	"math/bits"
 
@@ -11,16 +10,14 @@ import (
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
-// Version 2 of the DISTINCT state, for kinds of at most 64 bits, is the header, the uvarint number
-// of values, the form (u8), and:
+// A word set is the DISTINCT state of a kind of at most 64 bits. It consists of the header, the
+// uvarint number of values, the form (u8), and:
 //   - form 0: the values in any order, encoded as by AppendValue;
 //   - form 1, for dense integers: the minimum (u64), the uvarint number of blocks, and a bitmap of
 //     u64 blocks in which bit i represents minimum + i.
 //
-// Both forms are written and merged in linear time. Version 1 remains readable for all kinds.
+// Both forms are written and merged in linear time.
 const (
-	distinctVersion = 2
-
 	distinctWords  = 0
 	distinctBitmap = 1
 )
@@ -39,7 +36,7 @@ func (a *distinct) wordWidth() int {
 // appendWordSet appends the encoded state of one group's distinct values to dst. It uses a bitmap
 // for dense integers and fixed-width values otherwise.
 func (a *distinct) appendWordSet(dst []byte, words []uint64) []byte {
-	dst = append(binary.LittleEndian.AppendUint16(dst, uint16(a.spec.ID)), distinctVersion)
+	dst = accum.AppendHeader(dst, a.spec.ID)
 	dst = binary.AppendUvarint(dst, uint64(len(words)))
 	if least, blocks := wordSpan(words); blocks > 0 && !isFloat(a.spec.Args[0]) && blocks < len(words)*a.wordWidth()/8-2 {
 		return appendWordBitmap(append(dst, distinctBitmap), words, least, blocks)
@@ -92,19 +89,20 @@ func appendWordBitmap(dst []byte, words []uint64, least int64, blocks int) []byt
 	return dst
 }
 
-// isWordSet reports whether an encoded state has version 2.
-func isWordSet(b []byte) bool { return len(b) > 2 && b[2] == distinctVersion }
+// usesWordSet reports whether the state is encoded as a word set rather than as a list of tuples.
+func (a *distinct) usesWordSet() bool { return a.fitsInWord() && !a.keepsNull() }
 
 // mergeWordSet adds the values of an encoded set to a group.
 func (a *distinct) mergeWordSet(g uint32, b []byte) error {
-	if id := accum.ID(binary.LittleEndian.Uint16(b)); id != a.spec.ID || !a.fitsInWord() || a.keepsNull() {
-		return fmt.Errorf("%w: unexpected state encoding for aggregation %d", accum.ErrCorruptState, id)
+	b, err := accum.ReadHeader(b, a.spec.ID)
+	if err != nil {
+		return err
 	}
 	if a.fresh = a.n[g] == 0; a.fresh {
 		a.pairs.begin(g)
 	}
 	defer func() { a.fresh = false }()
-	d := accum.Decoder{Rest: b[3:]}
+	d := accum.Decoder{Rest: b}
 	n := d.Uvarint()
 	switch d.Take(1)[0] {
 	case distinctWords:

@@ -52,13 +52,6 @@ func TestWordSetRoundTrip(t *testing.T) {
 	}
 }
 
-func TestWordSetVersion1(t *testing.T) {
-	s := resolve(t, "count", true, fn.Postgres, schema.Int32)
-	if err := mergeBytes(s, []byte("\x01\x00\x01\x01\x00\x02\x01\x00\x00")); err != nil {
-		t.Error(err)
-	}
-}
-
 func TestWordSetCorrupt(t *testing.T) {
 	f := func(typ schema.Type, name, b string) {
 		t.Helper()
@@ -67,16 +60,16 @@ func TestWordSetCorrupt(t *testing.T) {
 		}
 	}
 	const one = "\x01\x00\x00\x00\x00\x00\x00\x00"
-	f(schema.Int64, "count", "\x01\x00\x02")
-	f(schema.Int64, "count", "\x01\x00\x02\x02\x00"+one)
-	f(schema.Int64, "count", "\x01\x00\x02\x01\x00"+one+"\x00")
-	f(schema.Int64, "count", "\x01\x00\x02\x00\x02")
-	f(schema.Int64, "count", "\x02\x00\x02\x01\x00"+one)
-	f(schema.Int64, "count", "\x01\x00\x02\x02\x01"+one+"\x01"+one)
-	f(schema.Int64, "count", "\x01\x00\x02\x01\x01"+one+"\x02"+one)
-	f(schema.Float64, "count", "\x01\x00\x02\x01\x01"+one+"\x01"+one)
-	f(schema.Int32, "count", "\x01\x00\x02\x01\x01\xff\xff\xff\xff\x00\x00\x00\x00\x01"+one)
-	f(schema.Int64, "count", "\x01\x00\x02\x01\x01\xff\xff\xff\xff\xff\xff\xff\x7f\x01\x02\x00\x00\x00\x00\x00\x00\x00")
-	f(schema.Text, "count", "\x01\x00\x02\x01\x00"+one)
-	f(schema.Int64, "array_agg", "\x0c\x00\x02\x01\x00"+one)
+	f(schema.Int64, "count", "\x01\x00\x01")
+	f(schema.Int64, "count", "\x01\x00\x01\x02\x00"+one)
+	f(schema.Int64, "count", "\x01\x00\x01\x01\x00"+one+"\x00")
+	f(schema.Int64, "count", "\x01\x00\x01\x00\x02")
+	f(schema.Int64, "count", "\x02\x00\x01\x01\x00"+one)
+	f(schema.Int64, "count", "\x01\x00\x01\x02\x01"+one+"\x01"+one)
+	f(schema.Int64, "count", "\x01\x00\x01\x01\x01"+one+"\x02"+one)
+	f(schema.Float64, "count", "\x01\x00\x01\x01\x01"+one+"\x01"+one)
+	f(schema.Int32, "count", "\x01\x00\x01\x01\x01\xff\xff\xff\xff\x00\x00\x00\x00\x01"+one)
+	f(schema.Int64, "count", "\x01\x00\x01\x01\x01\xff\xff\xff\xff\xff\xff\xff\x7f\x01\x02\x00\x00\x00\x00\x00\x00\x00")
+	f(schema.Text, "count", "\x01\x00\x01\x01\x00"+one)
+	f(schema.Int64, "array_agg", "\x0c\x00\x01\x01\x00"+one)
 }

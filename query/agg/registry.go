@@ -172,8 +172,7 @@ var definitions = []*definition{
 var distinctCounts = []string{"distinctcount", "distinctcountbitmap", "segmentpartitioneddistinctcount"}
 
 // Median is an alias for percentile_cont with the fraction 0.5. The caller of Resolve supplies that
-// parameter. The plans sent to servers contain percentile_cont, so servers of earlier releases can
-// run them.
+// parameter.
 const Median = "median"
 
 // unsupported lists Pinot aggregates that the PostgreSQL dialect rejects as unsupported.

@@ -19,7 +19,6 @@ const cutoffBatch = 256
 // SkipBlock reports whether every partition in the segment's dictionary already has N rows that
 // sort before all rows of b. It requires a single partition column. Under a row policy it skips
 // nothing, because the number of scanned rows would depend on the keys of hidden rows.
-// A decoded leaf lacks HasPolicy; fragcodec repeats its partition column instead.
 func (s *partitionTopSink) SkipBlock(sp *scan.Segment, b scan.Block) bool {
 	if sp != s.r.Segment || len(s.op.partition) != 1 || len(s.op.keys) == 0 || s.op.q.Leaf.HasPolicy {
 		return false

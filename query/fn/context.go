@@ -27,8 +27,8 @@ type Context struct {
 	// Memory is the statement's memory account, in which functions reserve large allocations. Nil
 	// means unlimited.
 	Memory *resource.Account
-	// UncheckedJSONB skips jsonb.Check when text is converted to jsonb, which matches the behavior
-	// of older releases.
+	// UncheckedJSONB skips jsonb.Check when text is converted to jsonb. Ingestion transforms set
+	// it, because they check only the values that they store.
 	UncheckedJSONB bool
 }
 

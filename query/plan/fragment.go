@@ -11,8 +11,6 @@ import (
 // Fragment is the unit of work that a broker sends to a server: a leaf with its segments, or an
 // exchange stage, plus the session state that expressions need. Package fragcodec encodes it.
 type Fragment struct {
-	// Version is the wire version of the fragment and its response. Zero means the newest.
-	Version uint32
 	// Leaf is the table scan to execute. After decoding, its Table has only ID, Version, Name and
 	// Type, because the server looks up the definition by ID. Output column names are not sent
 	// either.

@@ -92,7 +92,6 @@ define_process() {
 define_all() {
   [ "${CLUSTER_LAYOUT:-}" != standalone ] || { define_one; return; }
   for name in controller-{0,1,2} broker-{0,1} server-{0,1,2}; do define_process "$name"; done
-  "$bin" --help | grep -q '^  minion ' || return 0 # older binaries have no minion
   define_process minion-0
 }
 

@@ -16,11 +16,6 @@ import (
 // but it is still consuming here, the call waits for it to end.
 func (s *Service) acquireWithSuccessors(ctx context.Context, f *plan.Fragment) ([]segment.Segment, error) {
 	names, open := f.Segments, f.Consuming
-	if f.Version == 2 {
-		// Version 2 of the fragment format does not list the consuming segments, so allow any
-		// segment to be consuming.
-		open = names
-	}
 	for {
 		segs, err := s.acquire(ctx, names, open)
 		if err != nil {

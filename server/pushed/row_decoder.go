@@ -56,7 +56,6 @@ func (d *rowDecoder) release() { d.pool().Put(d) }
 func newRowDecoder(spec decoderSpec) (_ *rowDecoder, err error) {
 	t, cfg, read := spec.table, *spec.table.Config, *spec.input
 	cfg.Stream, cfg.Ingestion.Privacy = &schema.StreamConfig{Decoder: "json"}, nil
-	cfg.CompactJSON = false
 	read.Fields = slices.Clone(read.Fields)
 	switch spec.format {
 	case "csv":

@@ -59,13 +59,9 @@ func compile(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options, stre
 	c := &compiler{cfg: cfg, schema: s, streamed: streamed, opt: opt, p: &pipeline{read: &schema.Schema{Name: s.Name}},
 		byName: map[string]*rule{}, sources: map[string]schema.Field{}, values: map[string]*value{}}
 	c.opt.TimeColumn, c.opt.FillDefault, c.opt.Runs = "", nil, false
-	// Validate jsonb only in table columns, not in intermediate values. All replicas must produce
-	// the same rows, and older releases do not validate intermediate jsonb values. They have no
-	// jsonb columns in stream tables, so validating columns is safe.
+	// Validate jsonb only in table columns. A value that no column stores must not reject the record.
 	c.opt.UncheckedJSONB = func(f *schema.Field) bool { return s.Index(f.Name) < 0 }
-	if opt.VerbatimJSON != nil {
-		c.opt.VerbatimJSON = c.keepsWhitespace
-	}
+	c.opt.VerbatimJSON = c.keepsWhitespace
 	filter := c.readRules()
 	c.opt.Strict = c.withInputs(opt.Strict)
 	c.p.readOptions, c.p.levels = c.opt, []*level{{}}

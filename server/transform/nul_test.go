@@ -43,9 +43,7 @@ func TestNULInFileIsNeverTruncated(t *testing.T) {
 	f("", false)
 }
 
-// Only values stored in jsonb columns are validated, not intermediate jsonb values. A table without
-// jsonb columns may have replicas on an older release that accepts any JSON, and all replicas must
-// produce the same rows.
+// Only values stored in jsonb columns are validated, not intermediate jsonb values.
 func TestOnlyJSONBColumnsAreChecked(t *testing.T) {
 	records := []ingest.Record{{Value: []byte(`{"raw":{"a":"\u0000","b":1e999999}}`)}}
 	for columns, want := range map[string]string{"raw:STRING kind:STRING": "|object", "raw:STRING kind:STRING doc:JSONB": "doc: jsonb cannot store"} {

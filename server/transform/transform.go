@@ -71,8 +71,6 @@ func Check(t *schema.Table) error {
 	if err := checkTreatedColumns(t); err != nil {
 		return err
 	}
-	// This check is here instead of in the decoder, so that existing tables that fail it keep
-	// consuming.
 	if streamed && cfg.Stream.Decoder == "csv" {
 		if err := s.CheckCSV(); err != nil {
 			return err
@@ -111,9 +109,7 @@ func NewDecoder(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options) (
 // NewValidatingDecoder is like NewDecoder. validate adds a last stage that can reject more records.
 // Like the other stages, it sees each CloudWatch Logs event as a separate record.
 func NewValidatingDecoder(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options, validate func(ingest.Decoder) ingest.Decoder) (ingest.Decoder, error) {
-	if opt = withRules(cfg, s, opt); cfg.CompactJSON {
-		opt.VerbatimJSON = nil
-	}
+	opt = withRules(cfg, s, opt)
 	format, limit := opt.Format, opt.MaxRecordBytes
 	if format.CloudWatchLogs {
 		// payload.NewLogDecoder applies the format and the size limit. The inner decoder receives

@@ -21,8 +21,6 @@ func TestJSONColumnsKeepTheirText(t *testing.T) {
 		tab, record := table(t, c.columns, c.ingestion), strings.ReplaceAll(c.record, "@", value)
 		want := strings.ReplaceAll(c.want, "@", value)
 		expect(t, tab, record, want)
-		tab.Config.CompactJSON = true
-		expect(t, tab, record, strings.ReplaceAll(c.want, "@", compact))
 		if got, err := loadText(t, tab, "a.json", record); err != nil || got != want {
 			t.Errorf("a file with %s: got %s, %v", record, got, err)
 		}

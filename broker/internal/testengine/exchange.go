@@ -55,9 +55,6 @@ func (r *runner) Exchanging(tables []uint32) int {
 	return r.c.servers
 }
 
-// ServersRunWindows implements leaf.Exchanger.
-func (r *runner) ServersRunWindows() bool { return true }
-
 // Finished implements leaf.Exchanger. The in-process runner could always finalize its groups
 // without an exchange, but it returns false so that tests exercise exchanges.
 func (r *runner) Finished(*plan.Leaf) bool { return false }
@@ -180,7 +177,7 @@ func (r *runner) fleet(leaves []*plan.Leaf) (fleet, []*pb.Change) {
 		name := fmt.Sprint("server", i)
 		names = append(names, name)
 		f[name] = &node{r: r, fleet: f, name: name, tables: map[uint32]*schema.Table{}, segs: map[string]segment.Segment{}}
-		changes = append(changes, &pb.Change{Entity: &pb.Change_Instance{Instance: &pb.Instance{Id: name, Role: pb.Role_ROLE_SERVER, FragmentVersion: fragcodec.FragmentVersion}}})
+		changes = append(changes, &pb.Change{Entity: &pb.Change_Instance{Instance: &pb.Instance{Id: name, Role: pb.Role_ROLE_SERVER}}})
 	}
 	known := map[uint32]bool{}
 	for i := 0; i < len(leaves); i++ {

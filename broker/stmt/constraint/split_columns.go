@@ -43,8 +43,8 @@ func isPeriodLength(x *schema.Temporal, f *schema.Field) bool {
 // period, it returns the same error as an INSERT would. keys holds the key columns of the written
 // rows, or is nil if they are unknown.
 //
-// Periods that were already committed are ignored, because stream ingestion or an earlier release
-// may have split them without this check.
+// Periods that were already committed are ignored, because stream ingestion may have split them
+// without this check.
 func CheckSplitColumns(env *stmt.Env, r *stmt.Execution, t *schema.Table, fields []int, keys *column.Batch) error {
 	rules, err := RulesOf(r.Ctx, env, t)
 	if err != nil || keys != nil && keys.N == 0 {

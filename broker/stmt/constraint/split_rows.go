@@ -71,7 +71,7 @@ func comparesColumns(expression string) bool {
 }
 
 // CheckSplitRows fails if the transaction's writes leave a row of t that violates one of checks. It
-// ignores committed violations, which a NOT VALID constraint or an earlier release may have allowed.
+// ignores committed violations, which a NOT VALID constraint may have allowed.
 func CheckSplitRows(env *stmt.Env, r *stmt.Execution, t *schema.Table, checks []schema.Check) error {
 	if _, err := RulesOf(r.Ctx, env, t); err != nil { // authorizes the side effects of the checks
 		return err

@@ -22,9 +22,8 @@ import (
 // defaults and CHECK constraints, and checks the table's options. old is the table before the
 // change, or nil.
 //
-// Sequence names and immutability are checked only in expressions that the statement adds. A table
-// that an earlier release accepted without these checks can therefore still be written to and
-// altered.
+// Sequence names and immutability are checked only in expressions that the statement adds. The
+// other expressions were checked when they were added.
 func bindDefinition(ctx context.Context, env *stmt.Env, t *ddl.Table, old *schema.Table) error {
 	if known := env.KnowsStreamProperty; known != nil {
 		if err := t.CheckStreamOptions(known); err != nil {

@@ -304,7 +304,7 @@ func (ins *insertPlan) defaultValues(ctx *fn.Context, i, n int) (*column.Vector,
 }
 
 // checkDocuments rejects new jsonb values that the type's input function would reject. Such values
-// can derive from json values, or from rows that an older release stored.
+// can derive from json values.
 func (ins *insertPlan) checkDocuments(rows *column.Batch) error {
 	for i, v := range rows.Cols {
 		if f := &ins.table.Schema.Fields[i]; f.Type.ID == schema.TypeJSONB && !slices.Contains(ins.exempt, i) {

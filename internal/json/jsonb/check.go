@@ -26,8 +26,8 @@ var (
 )
 
 // Check returns one of the errors above if a JSON document is not acceptable as new jsonb input. It
-// does not check the syntax. Values that older releases stored can fail Check, so code that only
-// reads values must not call it.
+// does not check the syntax. A value that was converted implicitly from json can fail Check, so
+// code that only reads values must not call it.
 func Check(doc []byte) error {
 	_, err := check(doc, 0)
 	return err

@@ -14,8 +14,7 @@ import (
 // have the aggregation's types or whose bytes do not decode.
 var ErrCorruptState = errors.New("corrupt aggregation state")
 
-// stateVersion is the encoding version that AppendHeader writes. The compact DISTINCT states of
-// package agg use version 2 instead.
+// stateVersion is the encoding version that AppendHeader writes.
 const stateVersion = 1
 
 // CheckStates verifies the arguments of Merge against the state types of the named aggregate.

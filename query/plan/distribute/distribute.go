@@ -18,8 +18,6 @@ type Options struct {
 	Dialect    fn.Dialect
 	// Always adds every possible exchange, regardless of cost.
 	Always bool
-	// BrokerWindows keeps window functions on the broker, for servers that cannot run them.
-	BrokerWindows bool
 	// Finished reports whether most groups of the aggregating scan l have all their rows on one
 	// server. Servers can then compute the final aggregates without a shuffle. A nil function
 	// counts as false.

@@ -15,7 +15,7 @@ const minWindowPartitions = 16
 // window partitions a Window by the PARTITION BY keys that all its calls share.
 func (d *distributor) window(n *plan.Window) *partitioned {
 	keys := sharedPartitionKeys(n)
-	if d.opt.BrokerWindows || len(keys) == 0 || slices.ContainsFunc(n.Calls, mayFailWithoutRows) {
+	if len(keys) == 0 || slices.ContainsFunc(n.Calls, mayFailWithoutRows) {
 		return nil
 	}
 	s := d.windowInput(n.Input, keys)

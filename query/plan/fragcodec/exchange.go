@@ -4,11 +4,10 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-func (w *encoder) exchange(f *plan.Fragment, version uint32) {
+func (w *encoder) exchange(f *plan.Fragment) {
 	w.bool(f.Stage != nil)
 	if s := f.Stage; s != nil {
 		w.string(s.ID)
@@ -20,9 +19,6 @@ func (w *encoder) exchange(f *plan.Fragment, version uint32) {
 	}
 	w.bool(f.Send != nil)
 	if s := f.Send; s != nil {
-		if version < structuredKeyFragment && slices.ContainsFunc(s.Keys, hasStructuredType) {
-			w.err = versionRequiredError(structuredKeyFragment, "exchanges partitioned by jsonb or record keys")
-		}
 		w.uvarint(uint64(s.Port))
 		w.exprs(s.Keys)
 		w.uvarint(uint64(len(s.To)))
@@ -33,9 +29,6 @@ func (w *encoder) exchange(f *plan.Fragment, version uint32) {
 		w.split(s.Split)
 	}
 }
-
-// hasStructuredType reports whether e is a jsonb value, a record, or an array of either.
-func hasStructuredType(e plan.Expr) bool { return kernel.IsStructured(schema.Type{ID: e.Type().ID}) }
 
 func (d *decoder) exchange(f *plan.Fragment) {
 	if d.bool() {

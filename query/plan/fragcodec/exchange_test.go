@@ -57,14 +57,6 @@ var exchangedSQL = []string{
 const windowSQL = `select lag(o_totalprice, 2, 0) over w, count(*) filter (where o_totalprice > 5) over (w range interval '2 days' preceding exclude ties)
 	from orders window w as (partition by o_custkey order by o_orderdate)`
 
-func TestWindowStageRequiresItsVersion(t *testing.T) {
-	f := stagesOf(plantest.Distributed(t, windowSQL, true))[0]
-	f.Version = WindowFragment - 1
-	if _, err := Encode(f); !errors.Is(err, ErrFragment) {
-		t.Errorf("got %v, want %v", err, ErrFragment)
-	}
-}
-
 func TestWindowStageIsValidated(t *testing.T) {
 	f := func(what string, change func(*plan.Window)) {
 		t.Helper()

@@ -42,9 +42,8 @@ const (
 
 // encoder appends to dst and records a failure in err.
 type encoder struct {
-	dst     []byte
-	version uint32 // fragment version to write
-	err     error
+	dst []byte
+	err error
 }
 
 func (w *encoder) typ(t schema.Type) { w.dst = column.AppendType(w.dst, t) }

@@ -6,11 +6,17 @@ package fragcodec
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
+
+// FragmentVersion is the version of the wire format, and the first byte of a fragment. A server
+// rejects any other version. A new expression, operator or aggregate does not need a new version:
+// it gets a new tag, name or ID, which a server rejects if it does not know it.
+const FragmentVersion = 1
 
 // ErrFragment reports a malformed fragment or an unsupported version.
 var ErrFragment = errors.New("malformed query fragment")
@@ -18,22 +24,15 @@ var ErrFragment = errors.New("malformed query fragment")
 // Encode serializes a fragment: the version, the dialect, the length-prefixed leaf, and
 // then the other fields. Maps are sorted by key, so equal fragments yield equal bytes.
 func Encode(f *plan.Fragment) ([]byte, error) {
-	version := f.Version
-	if version == 0 {
-		version = FragmentVersion
-	}
-	if err := checkVersion(version); err != nil {
-		return nil, err
-	}
 	var leaf []byte
 	if f.Stage == nil {
 		var err error
-		if leaf, err = appendLeaf(nil, f.Leaf, version); err != nil {
+		if leaf, err = AppendLeaf(nil, f.Leaf); err != nil {
 			return nil, err
 		}
 	}
-	w := encoder{dst: make([]byte, 0, len(leaf)+64+24*len(f.Segments)), version: version}
-	w.byte(byte(version))
+	w := encoder{dst: make([]byte, 0, len(leaf)+64+24*len(f.Segments))}
+	w.byte(FragmentVersion)
 	w.byte(byte(f.Dialect))
 	w.uvarint(uint64(len(leaf)))
 	w.dst = append(w.dst, leaf...)
@@ -52,7 +51,7 @@ func Encode(f *plan.Fragment) ([]byte, error) {
 	if f.Pushdown != nil {
 		w.pushdown(f.Pushdown)
 	}
-	w.exchange(f, version)
+	w.exchange(f)
 	w.inputs(f)
 	return w.dst, w.err
 }
@@ -60,15 +59,14 @@ func Encode(f *plan.Fragment) ([]byte, error) {
 // Decode reads what Encode wrote.
 func Decode(src []byte) (*plan.Fragment, error) {
 	d := decoder{src: src}
-	version := uint32(d.byte())
-	if err := checkVersion(version); err != nil {
-		return nil, err
+	if version := d.byte(); version != FragmentVersion {
+		return nil, fmt.Errorf("%w: got version %d, but this release supports version %d", ErrFragment, version, FragmentVersion)
 	}
 	d.dialect = fn.Dialect(d.byte())
 	if d.dialect > fn.Pinot {
 		d.fail("unknown dialect %d", d.dialect)
 	}
-	f := &plan.Fragment{Version: version, Dialect: d.dialect}
+	f := &plan.Fragment{Dialect: d.dialect}
 	if raw := d.take(d.length(1)); len(raw) > 0 {
 		leaf := decoder{src: raw, dialect: d.dialect}
 		f.Leaf = leaf.leaf()

@@ -112,7 +112,7 @@ func TestFragmentRoundTrip(t *testing.T) {
 	}
 }
 
-// Functions are encoded by name, so an older server's error can name the function that it does not
+// Functions are encoded by name, so a server's error can name the function that it does not
 // support.
 func TestUnknownFunctionIsNamed(t *testing.T) {
 	b, err := Encode(fragmentOf(t, "select stddev_pop(sqrt(price)) from events"))

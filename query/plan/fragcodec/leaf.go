@@ -68,25 +68,17 @@ func (d *decoder) condition() plan.Expr {
 	return e
 }
 
-// sample appends the optional last field of a leaf.
+// sample appends the TABLESAMPLE clause of a leaf, if it has one.
 func (w *encoder) sample(s *plan.Sample) {
-	if s != nil {
-		bits := math.Float64bits(s.Share)
-		if bits < 0x80 {
-			// A nonzero value below 0x80 encodes as a one-byte varint, which the decoder could
-			// mistake for the tag of the leaf's optional temporal section (see temporalMark). Such
-			// a bit pattern is a denormal sampling fraction that selects no rows, so encode 0
-			// instead.
-			bits = 0
-		}
-		w.uvarint(bits)
+	if w.bool(s != nil); s != nil {
+		w.uvarint(math.Float64bits(s.Share))
 		w.bool(s.Blocks)
 		w.uvarint(s.Seed)
 	}
 }
 
 func (d *decoder) sample() *plan.Sample {
-	if len(d.src) == 0 {
+	if !d.bool() {
 		return nil
 	}
 	s := &plan.Sample{Share: math.Float64frombits(d.uvarint()), Blocks: d.bool(), Seed: d.uvarint()}
@@ -116,18 +108,11 @@ func (d *decoder) pushdown(l *plan.Leaf) *plan.GroupPushdown {
 }
 
 // first appends the per-partition top-N.
-func (w *encoder) first(f *plan.PartitionTopN, hasPolicy bool) {
+func (w *encoder) first(f *plan.PartitionTopN) {
 	if w.bool(f != nil); f == nil {
 		return
 	}
-	keys := f.PartitionBy
-	if hasPolicy && len(keys) == 1 {
-		// With a single key, a server skips blocks based on the key's dictionary, which includes hidden
-		// rows. The wire format has no field for Leaf.HasPolicy. Repeating the key yields the same
-		// partitions and disables the skipping on servers of every version.
-		keys = []plan.Expr{keys[0], keys[0]}
-	}
-	w.exprs(keys)
+	w.exprs(f.PartitionBy)
 	w.keys(f.OrderBy)
 	w.varint(f.Rows)
 	w.bool(f.Ties)
@@ -146,10 +131,8 @@ func (d *decoder) first() *plan.PartitionTopN {
 
 // AppendLeaf appends the canonical encoding of a leaf, for use as a cache key. It omits output
 // names and the rows of build sides.
-func AppendLeaf(dst []byte, l *plan.Leaf) ([]byte, error) { return appendLeaf(dst, l, newestFragment) }
-
-func appendLeaf(dst []byte, l *plan.Leaf, version uint32) ([]byte, error) {
-	w := encoder{dst: dst, version: version}
+func AppendLeaf(dst []byte, l *plan.Leaf) ([]byte, error) {
+	w := encoder{dst: dst}
 	w.uvarint(uint64(l.Table.ID))
 	w.uvarint(uint64(l.Table.Version))
 	w.string(l.Table.Name)
@@ -164,6 +147,7 @@ func appendLeaf(dst []byte, l *plan.Leaf, version uint32) ([]byte, error) {
 	}
 	w.joins(l)
 	w.optional(l.Filter)
+	w.bool(l.HasPolicy)
 	w.bool(l.Aggregate)
 	if l.Aggregate {
 		w.exprs(l.GroupBy)
@@ -171,7 +155,7 @@ func appendLeaf(dst []byte, l *plan.Leaf, version uint32) ([]byte, error) {
 	} else {
 		w.exprs(l.Output)
 		w.keys(l.OrderBy)
-		w.first(l.First, l.HasPolicy)
+		w.first(l.First)
 	}
 	w.varint(l.Limit)
 	w.temporal(l.Temporal)
@@ -190,6 +174,7 @@ func (d *decoder) leaf() *plan.Leaf {
 	d.cols = l.Cols
 	d.joins(l)
 	l.Filter = d.optional()
+	l.HasPolicy = d.bool()
 	if l.Aggregate = d.bool(); l.Aggregate {
 		l.GroupBy = d.exprs()
 		l.Aggs = d.aggs()

@@ -22,7 +22,7 @@ func TestLeafFieldsAreClassified(t *testing.T) {
 		}
 	}
 	check(reflect.TypeFor[plan.Leaf](),
-		"Table Temporal Sample Cols Filter Joins After Aggregate Output OrderBy Limit First GroupBy Aggs",
-		"Out Offline TableOID AsOf HasPolicy Rules OutNames Of Codes") // fields that are not encoded; the decoder recomputes Out
+		"Table Temporal Sample Cols Filter HasPolicy Joins After Aggregate Output OrderBy Limit First GroupBy Aggs",
+		"Out Offline TableOID AsOf Rules OutNames Of Codes") // fields that are not encoded; the decoder recomputes Out
 	check(reflect.TypeFor[plan.LeafJoin](), "Kind Keys BuildKeys Residual NullAware", "Build SwapRows Table From")
 }

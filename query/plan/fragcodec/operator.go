@@ -24,10 +24,6 @@ const (
 // maxNodeDepth bounds the nesting of decoded operators.
 const maxNodeDepth = 500
 
-func versionRequiredError(version uint32, what string) error {
-	return fmt.Errorf("%w: %s require fragment version %d or later", ErrFragment, what, version)
-}
-
 // node appends an operator of a stage: its tag, its inputs, and then its fields. Column names are
 // omitted.
 func (w *encoder) node(n plan.Node) {

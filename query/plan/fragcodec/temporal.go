@@ -1,14 +1,9 @@
 package fragcodec
 
-import (
-	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/plan"
-)
+import "github.com/alluviumdb/alluvium/query/plan"
 
 // Tags that start the encoding of Leaf.Temporal. knownMark is ORed into the tag if part of the
-// table's history has expired. Leaf.Temporal and the Leaf.Sample that follows it are both optional,
-// and the decoder tells them apart by the first byte, so an encoded sample must never start with a
-// tag.
+// table's history has expired.
 const (
 	temporalMark = 1 + iota
 	changesMark
@@ -20,7 +15,7 @@ const (
 
 // temporal appends the temporal section of a leaf, if it has one.
 func (w *encoder) temporal(t *plan.Temporal) {
-	if t == nil {
+	if w.bool(t != nil); t == nil {
 		return
 	}
 	mark, known := uint64(temporalMark), t.Base > 0 || t.Known != (plan.TimeSpan{})
@@ -31,9 +26,6 @@ func (w *encoder) temporal(t *plan.Temporal) {
 		mark = shadowedMark
 	case t.System.Expired:
 		mark = expiredMark
-	case t.System.PerCommit && w.version < perCommitFragment:
-		w.err = errOldPerCommit
-		return
 	case t.System.PerCommit:
 		mark = perCommitMark
 	}
@@ -54,11 +46,14 @@ func (w *encoder) temporal(t *plan.Temporal) {
 }
 
 func (d *decoder) temporal() *plan.Temporal {
-	if len(d.src) == 0 || d.src[0]&^knownMark < temporalMark || d.src[0]&^knownMark > perCommitMark {
+	if !d.bool() {
 		return nil
 	}
 	mark, t := d.uvarint(), &plan.Temporal{}
 	kind := mark &^ knownMark
+	if kind < temporalMark || kind > perCommitMark {
+		d.fail("unknown temporal tag %d", mark)
+	}
 	t.System.Changes, t.System.Shadowed, t.System.Expired = kind == changesMark, kind == shadowedMark, kind == expiredMark
 	t.System.PerCommit = kind == perCommitMark
 	for _, r := range []*plan.TimeSpan{&t.System, &t.Valid} {
@@ -69,5 +64,3 @@ func (d *decoder) temporal() *plan.Temporal {
 	}
 	return t
 }
-
-var errOldPerCommit = sqlerr.New(sqlerr.FeatureNotSupported, "a column reference in FOR SYSTEM_TIME AS OF is not supported until all servers have been upgraded")

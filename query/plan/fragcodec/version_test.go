@@ -7,45 +7,37 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/query/plan/plantest"
 )
 
-var rewriteFragments = flag.Bool("rewrite-fragments", false, "record the fragments of the newest version")
+var rewriteFragments = flag.Bool("rewrite-fragments", false, "record the fragments again")
 
-// TestRecordedFragments round-trips the recorded fragments of every version. A failure for the
-// newest version means that the encoding changed: add a version, gate the change on it, and record
-// its fragments.
+// TestRecordedFragments round-trips recorded fragments, so that the encoding does not change by
+// accident. After an intended change, run the test with -rewrite-fragments.
 func TestRecordedFragments(t *testing.T) {
-	files, err := filepath.Glob("testdata/fragments-v*.hex")
-	if err != nil || len(files) != newestFragment-oldestFragment+1 && !*rewriteFragments {
-		t.Fatalf("%d files of recorded fragments, %v", len(files), err)
-	}
-	newest := fmt.Sprintf("testdata/fragments-v%d.hex", newestFragment)
+	const name = "testdata/fragments.hex"
 	if *rewriteFragments {
-		recordFragments(t, newest)
+		recordFragments(t, name)
 	}
-	for _, name := range files {
-		raw, err := os.ReadFile(name)
+	raw, err := os.ReadFile(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, line := range strings.Fields(string(raw)) {
+		b, err := hex.DecodeString(line)
 		if err != nil {
 			t.Fatal(err)
 		}
-		for i, line := range strings.Fields(string(raw)) {
-			b, err := hex.DecodeString(line)
-			if err != nil {
-				t.Fatal(err)
-			}
-			f, err := Decode(b)
-			if err != nil {
-				t.Errorf("%s, fragment %d: %v", name, i, err)
-				continue
-			}
-			if again, err := Encode(f); err != nil || !bytes.Equal(again, b) {
-				t.Errorf("%s, the encoding of fragment %d has changed: %v", name, i, err)
-			}
+		f, err := Decode(b)
+		if err != nil {
+			t.Errorf("fragment %d: %v", i, err)
+			continue
+		}
+		if again, err := Encode(f); err != nil || !bytes.Equal(again, b) {
+			t.Errorf("the encoding of fragment %d has changed: %v", i, err)
 		}
 	}
 }
@@ -81,20 +73,15 @@ func recordFragments(t *testing.T, name string) {
 	}
 }
 
-func TestFragmentVersions(t *testing.T) {
-	f := fragmentOf(t, fragmentSQL[0])
-	for _, v := range []uint32{oldestFragment - 1, newestFragment + 1} {
-		f.Version = v
-		if _, err := Encode(f); !errors.Is(err, ErrFragment) {
-			t.Errorf("writing version %d: %v", v, err)
-		}
-		if _, err := Decode([]byte{byte(v), 0}); !errors.Is(err, ErrFragment) || !strings.Contains(err.Error(), "this release supports") {
-			t.Errorf("reading version %d: %v", v, err)
-		}
+func TestOtherVersionsAreRejected(t *testing.T) {
+	raw, err := Encode(fragmentOf(t, fragmentSQL[0]))
+	if err != nil {
+		t.Fatal(err)
 	}
-	for server, want := range map[uint32]uint32{0: 1, 1: 1, newestFragment: newestFragment, newestFragment + 1: newestFragment} {
-		if got := CommonFragment(server); got != want {
-			t.Errorf("a server of version %d is written to in %d, want %d", server, got, want)
+	for _, v := range []byte{FragmentVersion - 1, FragmentVersion + 1} {
+		raw[0] = v
+		if _, err := Decode(raw); !errors.Is(err, ErrFragment) || !strings.Contains(err.Error(), fmt.Sprintf("got version %d", v)) {
+			t.Errorf("reading version %d: %v", v, err)
 		}
 	}
 }

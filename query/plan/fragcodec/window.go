@@ -9,9 +9,6 @@ import (
 )
 
 func (w *encoder) window(n *plan.Window) {
-	if w.version < WindowFragment {
-		w.err = versionRequiredError(WindowFragment, "window functions")
-	}
 	w.byte(tagWindow)
 	w.node(n.Input)
 	w.uvarint(uint64(len(n.Calls)))

@@ -25,7 +25,7 @@ export interface Rows {
   names: string[];
   /** Pinot type names. */
   types: string[];
-  /** PostgreSQL type names. Older brokers do not send them. */
+  /** PostgreSQL type names. */
   sqlTypes?: string[] | undefined;
   rows: unknown[][];
   /** Undefined while rows are still streaming. */
@@ -93,9 +93,8 @@ export interface QueryRequest {
 
 /** Sends a query to an endpoint with the same response format as POST /sql. */
 export async function query(path: string, request: QueryRequest): Promise<Rows> {
-  const headers = { Accept: `application/vnd.alluvium.rows; rows=${request.maxRows}, application/json`, ...(request.readOnly ? readOnlyHeader : {}) };
+  const headers = { Accept: `application/vnd.alluvium.rows; rows=${request.maxRows}`, ...(request.readOnly ? readOnlyHeader : {}) };
   const res = await send("POST", path, { body: request.body, headers, signal: request.signal });
-  if (res.headers.get("Content-Type")?.startsWith("application/json")) return fromBufferedResponse((await res.json()) as QueryEnd & QueryResponse);
   const all = new Collector();
   const text = new TextDecoder();
   const reader = res.body!.getReader();
@@ -113,12 +112,6 @@ export async function query(path: string, request: QueryRequest): Promise<Rows> 
   return throwIfFailed(out);
 }
 
-/** Converts the response of a broker that does not support streaming. */
-function fromBufferedResponse(a: QueryEnd & QueryResponse): Rows {
-  const { resultTable, ...end } = a;
-  return throwIfFailed({ names: resultTable?.dataSchema.columnNames ?? [], types: resultTable?.dataSchema.columnDataTypes ?? [], rows: resultTable?.rows ?? [], end });
-}
-
 function throwIfFailed(r: Rows): Rows {
   const errors = r.end!.exceptions;
   if (errors.length === 0 || r.end!.partialResult) return r;
@@ -128,7 +121,5 @@ function throwIfFailed(r: Rows): Rows {
 /** Runs a query again, without allowing it to write, and fetches all rows as a file. */
 export async function download(body: unknown, mediaType: string, signal?: AbortSignal): Promise<Blob> {
   const res = await send("POST", "/sql", { body, headers: { Accept: mediaType, ...readOnlyHeader }, signal });
-  const type = res.headers.get("Content-Type") ?? "";
-  if (type.startsWith("application/json")) throw new ApiError(500, "This broker does not support file downloads. Upgrade it.");
   return res.blob();
 }

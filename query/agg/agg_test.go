@@ -482,13 +482,13 @@ func TestDistinctStateBytes(t *testing.T) {
 			t.Errorf("%s: %s, want %s", v.Type, got, want)
 		}
 	}
-	f(vec(schema.Int32, 258), "01000201"+"00"+"02010000")
-	f(vec(schema.Int64, -1), "01000201"+"00"+"ffffffffffffffff")
+	f(vec(schema.Int32, 258), "01000101"+"00"+"02010000")
+	f(vec(schema.Int64, -1), "01000101"+"00"+"ffffffffffffffff")
 	f(vec(schema.Text, "ab"), "01000101"+"00"+"026162")
 	f(vec(schema.Text, ""), "01000101"+"00"+"00")
-	f(vec(schema.Bool, true), "01000201"+"00"+"01")
+	f(vec(schema.Bool, true), "01000101"+"00"+"01")
 	f(vec(schema.Numeric, "1.5"), "01000101"+"00"+"01"+"0f00000000000000"+"0000000000000000")
-	f(vec(schema.Float64, 1), "01000201"+"00"+"000000000000f03f")
+	f(vec(schema.Float64, 1), "01000101"+"00"+"000000000000f03f")
 	f(vec(schema.Interval, column.Interval{Months: 1, Days: 2, Micros: 3}), "01000101"+"00"+"01000000"+"02000000"+"0300000000000000")
 	f(vec(schema.Text, nil), "01000100")
 }
@@ -508,7 +508,7 @@ func TestCorruptStates(t *testing.T) {
 	f(resolve(t, "avg", false, fn.Postgres, schema.Int32), vec(schema.Int64, 5), vec(schema.Int64, 0))
 	f(resolve(t, "sum", false, fn.Postgres, schema.Int64), vec(schema.Numeric, "1.5"))
 	f(resolve(t, "string_agg", false, fn.Postgres, schema.Text, schema.Text), vec(schema.Text, "a"), vec(schema.Int64, 2))
-	d := resolve(t, "count", true, fn.Postgres, schema.Int32)
+	d := resolve(t, "count", true, fn.Postgres, schema.Text)
 	for _, b := range []string{"", "\x01\x00", "\x02\x00\x01\x00", "\x01\x00\x09\x00", "\x01\x00\x01\x05", "\x01\x00\x01\x01\x00\x01", "\x01\x00\x01\x00\x00"} {
 		f(d, vec(schema.Bytea, b))
 	}
@@ -517,7 +517,7 @@ func TestCorruptStates(t *testing.T) {
 func FuzzMergeDistinct(f *testing.F) {
 	f.Add([]byte("\x01\x00\x01\x01\x00\x02\x01\x00\x00"), uint8(0))
 	f.Add([]byte("\x01\x00\x01\x02\x00\x026162\x00\x00"), uint8(1))
-	f.Add([]byte("\x01\x00\x02\x01\x01\x07\x00\x00\x00\x00\x00\x00\x00\x01\x01\x00\x00\x00\x00\x00\x00\x00"), uint8(0))
+	f.Add([]byte("\x01\x00\x01\x01\x01\x07\x00\x00\x00\x00\x00\x00\x00\x01\x01\x00\x00\x00\x00\x00\x00\x00"), uint8(0))
 	types := []schema.Type{schema.Int32, schema.Text, schema.Numeric, schema.Int32.AsList(), schema.Interval, schema.Float64, schema.Bool}
 	f.Fuzz(func(t *testing.T, b []byte, which uint8) {
 		s, _, err := Resolve("count", []schema.Type{types[int(which)%len(types)]}, true, fn.Postgres)

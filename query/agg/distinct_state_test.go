@@ -15,10 +15,10 @@ import (
 
 func TestWordSetBytes(t *testing.T) {
 	s := resolve(t, "count", true, fn.Postgres, schema.Int64)
-	if got, want := stateHex(t, s, vec(schema.Int64, 10, 7, 7, 9, 8)), "01000204"+"01"+"0700000000000000"+"01"+"0f00000000000000"; got != want {
+	if got, want := stateHex(t, s, vec(schema.Int64, 10, 7, 7, 9, 8)), "01000104"+"01"+"0700000000000000"+"01"+"0f00000000000000"; got != want {
 		t.Errorf("close together: %s, want %s", got, want)
 	}
-	if got, want := stateHex(t, s, vec(schema.Int64, nil)), "01000200"+"00"; got != want {
+	if got, want := stateHex(t, s, vec(schema.Int64, nil)), "01000100"+"00"; got != want {
 		t.Errorf("empty: %s, want %s", got, want)
 	}
 }
@@ -60,7 +60,9 @@ func TestWordSetCorrupt(t *testing.T) {
 		}
 	}
 	const one = "\x01\x00\x00\x00\x00\x00\x00\x00"
+	f(schema.Int64, "count", "\x01\x00")
 	f(schema.Int64, "count", "\x01\x00\x01")
+	f(schema.Int64, "count", "\x01\x00\x02\x01\x00"+one)
 	f(schema.Int64, "count", "\x01\x00\x01\x02\x00"+one)
 	f(schema.Int64, "count", "\x01\x00\x01\x01\x00"+one+"\x00")
 	f(schema.Int64, "count", "\x01\x00\x01\x00\x02")
@@ -71,5 +73,5 @@ func TestWordSetCorrupt(t *testing.T) {
 	f(schema.Int32, "count", "\x01\x00\x01\x01\x01\xff\xff\xff\xff\x00\x00\x00\x00\x01"+one)
 	f(schema.Int64, "count", "\x01\x00\x01\x01\x01\xff\xff\xff\xff\xff\xff\xff\x7f\x01\x02\x00\x00\x00\x00\x00\x00\x00")
 	f(schema.Text, "count", "\x01\x00\x01\x01\x00"+one)
-	f(schema.Int64, "array_agg", "\x0c\x00\x01\x01\x00"+one)
+	f(schema.Int64, "array_agg", "\x0c\x00\x01\x01\x01"+one+"\x01"+one)
 }

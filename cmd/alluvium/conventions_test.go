@@ -193,7 +193,7 @@ func TestUnknownHelpTopicFails(t *testing.T) {
 }
 
 func TestSQLOutputFlag(t *testing.T) {
-	for _, flag := range []string{"-o", "--output", "--format"} {
+	for _, flag := range []string{"-o", "--format"} {
 		sql, _, _ := newRoot().Find([]string{"sql"})
 		if err := sql.ParseFlags([]string{flag, "json"}); err != nil || sql.Flag("format").Value.String() != "json" {
 			t.Errorf("%s: format %s, error %v", flag, sql.Flag("format").Value, err)

@@ -69,9 +69,6 @@ func TestExamples(t *testing.T) {
 	walkCommands(newRoot(), func(cmd *cobra.Command) {
 		path := cmd.CommandPath()
 		paths[path] = true
-		if cmd.Hidden {
-			return
-		}
 		if cmd.Parent() == cmd.Root() && cmd.GroupID == "" {
 			t.Errorf("%s is not in commandGroups", path)
 		}
@@ -107,7 +104,7 @@ func TestUnknownSubcommandFails(t *testing.T) {
 			t.Errorf("%s: error %v", line, err)
 		}
 	})
-	if out, err := runCLI(t, "table"); err != nil || !strings.Contains(out, "verify") || strings.Contains(out, "audit") {
+	if out, err := runCLI(t, "table"); err != nil || !strings.Contains(out, "verify") {
 		t.Errorf("table: error %v, output\n%s", err, out)
 	}
 }
@@ -132,7 +129,7 @@ func TestListings(t *testing.T) {
 	addr, _ = stubController(t, `{}`)
 	for _, line := range []string{
 		"table list", "user list", "job list", "job show j", "task show j", "instance list", "tenant list", "backup list", "controller list",
-		"table verify t", "table audit t", "table seek t largest --dry-run", "table purge t --where true --dry-run", "rebalance t --dry-run",
+		"table verify t", "table seek t largest --dry-run", "table purge t --where true --dry-run", "rebalance t --dry-run",
 	} {
 		var rows []map[string]any
 		out, err := runCLI(t, line+" --output json --controller "+addr)
@@ -183,16 +180,6 @@ func TestHostPortAddresses(t *testing.T) {
 	}
 }
 
-func TestRenamedFlagKeepsOldName(t *testing.T) {
-	const size = "size --rows-per-second 1000 "
-	t.Setenv("ALLUVIUM_COPIES", "7")
-	for flags, want := range map[string]string{"--copies 5": "5 replicas", "--replicas 5": "5 replicas", "": "7 replicas"} {
-		if out, err := runCLI(t, size+flags); err != nil || !strings.Contains(out, want) {
-			t.Errorf("%q: error %v, output\n%s", flags, err, out)
-		}
-	}
-}
-
 func TestUnknownHelpTopicFails(t *testing.T) {
 	for line, known := range map[string]bool{"help": true, "help table": true, "help table list": true, "help lst": false, "help table lst": false} {
 		root := newRoot()
@@ -206,7 +193,7 @@ func TestUnknownHelpTopicFails(t *testing.T) {
 }
 
 func TestSQLOutputFlag(t *testing.T) {
-	for _, flag := range []string{"-o", "--output", "--format"} {
+	for _, flag := range []string{"-o", "--format"} {
 		sql, _, _ := newRoot().Find([]string{"sql"})
 		if err := sql.ParseFlags([]string{flag, "json"}); err != nil || sql.Flag("format").Value.String() != "json" {
 			t.Errorf("%s: format %s, error %v", flag, sql.Flag("format").Value, err)

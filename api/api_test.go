@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -195,5 +196,18 @@ func TestEveryErrorCodeCrossesGRPC(t *testing.T) {
 		if got := FromStatus(ToStatus(sent)); !errors.Is(got, sent) || got.Error() != sent.Error() {
 			t.Fatalf("code %d became %v", code, got)
 		}
+	}
+}
+
+// A node of an incompatible build calls services that have other names.
+func TestUnknownServiceIsRejected(t *testing.T) {
+	conn, err := grpc.NewClient("passthrough:///"+serve(t, &fake{}), DialOptions("s")...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	err = FromStatus(conn.Invoke(t.Context(), "/alluvium.other.Controller/Register", &pb.RegisterRequest{}, &pb.RegisterResponse{}))
+	if !errors.Is(err, ErrUnsupported) || !strings.Contains(err.Error(), "incompatible build") {
+		t.Errorf("got %v", err)
 	}
 }

@@ -109,10 +109,17 @@ func WithDialer(d certs.Dialer) grpc.DialOption {
 // ServerOptions returns the options of every gRPC server of a role, matching
 // DialOptions.
 func ServerOptions(secret string) []grpc.ServerOption {
-	return append(auth.ServerOptions(secret),
+	return append(auth.ServerOptions(secret), grpc.UnknownServiceHandler(rejectUnknownMethod),
 		grpc.MaxRecvMsgSize(MaxMessageBytes), grpc.MaxSendMsgSize(MaxMessageBytes),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 10 * time.Second}),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: 30 * time.Second, Timeout: 10 * time.Second}))
+}
+
+// rejectUnknownMethod answers a call of a gRPC service or method that this node does not have.
+func rejectUnknownMethod(_ any, stream grpc.ServerStream) error {
+	method, _ := grpc.MethodFromServerStream(stream)
+	return ToStatus(Errorf(http.StatusUnprocessableEntity,
+		"the node does not support %s: the caller runs an incompatible build of Alluvium, or has the address of another role", method))
 }
 
 // Close ends all connections.

@@ -78,7 +78,7 @@ func ToStatus(err error) error {
 			return status.Error(p.grpc, e.Message)
 		}
 	}
-	// A code without a gRPC counterpart travels as a detail, which older releases ignore.
+	// A code without a gRPC counterpart travels as a detail.
 	s := status.New(codes.Unknown, e.Message)
 	if detailed, err := s.WithDetails(wrapperspb.Int32(int32(e.Code))); err == nil {
 		s = detailed

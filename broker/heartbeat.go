@@ -43,7 +43,6 @@ func (b *Broker) sendHeartbeat(registered *bool) error {
 	if !*registered {
 		inst := proto.Clone(b.cfg.Instance).(*pb.Instance)
 		inst.ProtocolVersion, inst.FragmentVersion = api.ProtocolVersion, fragcodec.FragmentVersion
-		inst.Audits = true
 		// Brokers read no segments, but must report the segment format too, because the controller
 		// uses it to recognize instances of releases that are too old.
 		inst.SegmentFormat = segment.FormatVersion

@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/settings"
+	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 )
@@ -260,7 +261,7 @@ func testHTTPAuthentication(t *testing.T) {
 	})
 	f("change", 200, "POST", "/schemas", login("admin", "secret"))
 
-	reader := &pb.User{Name: "reader", ScramVerifier: n.State().User("admin").ScramVerifier}
+	reader := &pb.User{Name: "reader", ScramVerifier: n.State().User("admin").ScramVerifier, MemberOf: []*pb.Membership{{Role: access.Analyst}}}
 	_, err := n.cluster.Propose(context.Background(), &pb.Command{Body: &pb.Command_PutUser{PutUser: &pb.PutUser{User: reader}}})
 	if err != nil {
 		t.Fatal(err)

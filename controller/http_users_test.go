@@ -64,4 +64,12 @@ func testUsers(t *testing.T) {
 	f(ann, "DELETE", "/users/root", "", 200, "deleted")
 	f(root, "GET", "/tables", "", 401, "")
 	f(ann, "GET", "/users", "", 200, "ann")
+
+	// A user without a list of tables may read all of them. That includes a former administrator.
+	f(ann, "POST", "/users", `{"username":"eve","password":"pw-5"}`, 200, "added")
+	f(ann, "POST", "/users", `{"username":"max","password":"pw-6","role":"ADMIN"}`, 200, "added")
+	f(ann, "PUT", "/users/max", `{"role":"USER"}`, 200, "updated")
+	for _, name := range []string{"eve", "max"} {
+		f(ann, "GET", "/v1/roles/"+name, "", 200, "alluvium_analyst")
+	}
 }

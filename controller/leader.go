@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
@@ -264,8 +263,8 @@ func (c *Controller) registered() bool {
 // beforeAppend runs on the leader before cmd is appended to the log. It returns a rejection, or
 // else assigns servers to any new segments in cmd and returns nil.
 func (c *Controller) beforeAppend(cmd *pb.Command) *pb.ApplyResponse {
-	if res := c.admit(cmd); res != nil {
-		return res
+	if err := c.auditLog.CheckEnable(cmd); err != nil {
+		return &pb.ApplyResponse{Code: http.StatusConflict, Error: err.Error()}
 	}
 	c.placement.AssignServers(cmd)
 	return nil
@@ -286,24 +285,6 @@ func (c *Controller) wakeReconciler() {
 	case c.wake <- struct{}{}:
 	default:
 	}
-}
-
-// admit runs the checks that the leader makes before it appends a command to the log.
-func (c *Controller) admit(cmd *pb.Command) *pb.ApplyResponse {
-	if err := cmp.Or(proposer.CheckRelease(cmd.GetPutInstance().GetInstance()), c.auditLog.CheckEnable(cmd)); err != nil {
-		return &pb.ApplyResponse{Code: http.StatusConflict, Error: err.Error()}
-	}
-	if state.Restricts(cmd) {
-		// While any broker runs an unsupported release, reject commands that restrict access to
-		// data. Such a broker receives no cluster state updates, so it would keep serving clients
-		// without the restriction.
-		for in := range c.State().Instances() {
-			if err := proposer.CheckRelease(in); err != nil && in.Role == pb.Role_ROLE_BROKER && !in.Removed {
-				return &pb.ApplyResponse{Code: http.StatusServiceUnavailable, Error: err.Error()}
-			}
-		}
-	}
-	return nil
 }
 
 // reconcileLoads moves stalled stream consumers to other servers, finishes or aborts uncommitted

@@ -61,7 +61,7 @@ func TestRecoverQuorumComparesTerms(t *testing.T) {
 		}{
 			{"same term", term, time.Unix(1000, 0), false},
 			{"later term", term + 1, time.Unix(1000, 0), true},
-			{"archive of an older release", 0, time.Time{}, false},
+			{"unknown term and time", 0, time.Time{}, false},
 		} {
 			deep, err := objstore.Open(ctx, "file://"+t.TempDir(), objstore.Options{})
 			if err != nil {

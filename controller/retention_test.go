@@ -14,7 +14,6 @@ import (
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/settings"
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -218,7 +217,6 @@ func TestOldestFirst(t *testing.T) {
 	st := state.New()
 	apply := func(cmd *pb.Command) {
 		t.Helper()
-		cmdversion.Set(cmd, cmdversion.Newest)
 		next, res := st.Apply(st.Index+1, cmd)
 		if st = next; res.Err() != nil {
 			t.Fatal(res.Err())

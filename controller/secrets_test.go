@@ -106,14 +106,3 @@ func checkWatch(t *testing.T, n *testNode, tab *pb.Table) {
 		t.Error("the state lost the secrets")
 	}
 }
-
-// Secrets that an older release stored inline are redacted.
-func TestSecretsOfOldTables(t *testing.T) {
-	old := &pb.Table{Name: "events", ConfigJson: []byte(secretConfig(""))}
-	if shown := clusterstate.WithoutSecrets(old); strings.Contains(string(shown.ConfigJson), "hunter2") || shown == old {
-		t.Errorf("shown config: %s", shown.ConfigJson)
-	}
-	if kept := clusterstate.TableSecrets(old); len(kept) != 1 {
-		t.Errorf("secrets of an old table: %v", kept)
-	}
-}

@@ -10,7 +10,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/state/watchfilter"
 	"github.com/alluviumdb/alluvium/controller/tables"
@@ -44,11 +43,6 @@ func (c *Controller) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.W
 		if err := c.liveness.AwaitCurrent(ctx); err != nil {
 			return err
 		}
-	}
-	if err := proposer.CheckRelease(c.State().Instance(r.GetInstanceId())); err != nil {
-		// The instance is registered with an unsupported release. If it has just been upgraded, it
-		// retries until this controller has applied its new registration.
-		return err
 	}
 	c.metrics.watchers.Inc()
 	defer c.metrics.watchers.Dec()

@@ -1,21 +1,100 @@
 package controller
 
 import (
-	"errors"
-	"io"
+	"bytes"
+	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
-
-	"google.golang.org/protobuf/proto"
+	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/internal/testutil"
-	"github.com/alluviumdb/alluvium/segment"
 )
 
-// A command from a later release is rejected.
+// TestFeatureGate follows an invented feature of command version 2 through a rolling upgrade. It
+// changes package variables, so it must not run in parallel with other tests.
+func TestFeatureGate(t *testing.T) {
+	defer func(newest uint32, features []cmdversion.Feature) {
+		cmdversion.Newest, cmdversion.Features = newest, features
+	}(cmdversion.Newest, cmdversion.Features)
+	cmdversion.Newest, cmdversion.Features = 2, []cmdversion.Feature{{
+		Name: "teleportation", Version: 2,
+		UsedBy: func(cmd *pb.Command) bool { return cmd.GetPutSetting().GetKey() == "teleport" },
+	}}
+	var snapshot bytes.Buffer
+	testutil.Bubble(t, func(t *testing.T) {
+		t.Cleanup(func() { time.Sleep(testutil.Timeout) }) // let goroutines that wait to retry exit
+		nodes := startThreeVoters(t, func(cfg *Config) { cfg.Version = "2.0" })
+		follower := nodes[slices.IndexFunc(nodes, func(n *testNode) bool { return !n.cluster.IsLeader() })]
+		checkFeatureGate(t, follower)
+		if _, err := follower.State().WriteTo(&snapshot); err != nil {
+			t.Fatal(err)
+		}
+	})
+
+	// A downgraded controller cannot load the state, and names the release that can.
+	cmdversion.Newest = 1
+	if _, err := state.Read(&snapshot); err == nil || !strings.Contains(err.Error(), "requires release 2.0 or later") {
+		t.Errorf("reading the snapshot after a downgrade: %v", err)
+	}
+}
+
+func checkFeatureGate(t *testing.T, n *testNode) {
+	set := func(key string) *pb.Command {
+		return &pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: key, Value: "on"}}}
+	}
+	start := func(id string, role pb.Role, version uint32) error {
+		in := &pb.Instance{Id: id, Role: role, Build: fmt.Sprint(version, ".0"), CommandVersion: version}
+		_, err := n.Register(t.Context(), &pb.RegisterRequest{Instance: in})
+		return err
+	}
+	propose := func(cmd *pb.Command) error {
+		_, err := n.Propose(t.Context(), cmd)
+		return err
+	}
+	f := func(err error, want string) {
+		t.Helper()
+		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Fatalf("got %v, want %q", err, want)
+		}
+	}
+	const gated = "teleportation cannot be used until every node supports it: upgrade "
+	f(start("Server_a_1", pb.Role_ROLE_SERVER, 1), "")
+	f(start("Broker_b_1", pb.Role_ROLE_BROKER, 1), "")
+	f(start("Server_unstarted_1", pb.Role_ROLE_SERVER, 0), "")
+	f(propose(set("teleport")), gated+"Broker_b_1, Server_a_1 and retry")
+	f(propose(set("other")), "")
+
+	f(start("Server_a_1", pb.Role_ROLE_SERVER, 2), "")
+	f(n.cluster.ProposeBatch(t.Context(), []*pb.Command{set("other"), set("teleport")}), gated+"Broker_b_1 and retry")
+	large := set("teleport")
+	large.GetPutSetting().Value = strings.Repeat("x", 5<<20)
+	f(n.cluster.ProposeLarge(t.Context(), large), "upgrade Broker_b_1 and retry")
+	if st := n.State(); st.Setting("teleport") != "" || st.CommandVersion() != 1 {
+		t.Fatal("a rejected command reached the log")
+	}
+
+	// Until the feature is used, a node can be downgraded again.
+	f(start("Broker_b_1", pb.Role_ROLE_BROKER, 2), "")
+	f(start("Broker_b_1", pb.Role_ROLE_BROKER, 1), "")
+	f(start("Broker_b_1", pb.Role_ROLE_BROKER, 2), "")
+	f(propose(set("teleport")), "")
+	if n.State().Setting("teleport") != "on" {
+		t.Error("the command was accepted but not applied")
+	}
+	f(start("Broker_b_1", pb.Role_ROLE_BROKER, 1), "Broker_b_1 runs release 1.0, which does not support features")
+
+	// A sender of a still later release sets the version itself.
+	later := set("other")
+	later.Version = 3
+	f(propose(later), "upgrade "+n.Controller.cfg.ID+" and retry")
+}
+
+// The leader rejects a command from a later release instead of halting on it.
 func TestUnsupportedCommandIsRejected(t *testing.T) {
 	testutil.VirtualTime(t, testUnsupportedCommandIsRejected)
 }
@@ -33,50 +112,5 @@ func testUnsupportedCommandIsRejected(t *testing.T) {
 	}
 	eventually(t, "registered with the version of its commands", func() bool {
 		return n.State().Instance(n.Controller.cfg.ID).GetCommandVersion() == cmdversion.Newest
-	})
-}
-
-// TestReadyClusterAcceptsNewCommands checks that a new cluster accepts version-gated Raft commands
-// as soon as its controllers report that they are ready.
-func TestReadyClusterAcceptsNewCommands(t *testing.T) {
-	testutil.VirtualTime(t, func(t *testing.T) {
-		for _, n := range startThreeVoters(t, nil) {
-			if code, body := n.call(t, "POST", "/cluster/configs", `{"alluvium.merge.age":"0s","alluvium.rebalance":"off"}`); code != http.StatusOK {
-				t.Errorf("%s: status %d: %s", n.id, code, body)
-			}
-		}
-	})
-}
-
-// An instance older than the previous release cannot register. If it was registered before the
-// controllers were upgraded, it gets neither a lease nor the cluster state until it is upgraded too.
-func TestUnsupportedReleaseIsRejected(t *testing.T) {
-	testutil.VirtualTime(t, func(t *testing.T) {
-		n, ctx := startSingleNode(t, nil), t.Context()
-		in := &pb.Instance{Id: "Broker_b_1", Role: pb.Role_ROLE_BROKER, Build: "old", CommandVersion: cmdversion.OldestPeer - 1, SegmentFormat: segment.FormatPages}
-		raw, _ := proto.Marshal(&pb.Command{Version: 1, Body: &pb.Command_PutInstance{PutInstance: &pb.PutInstance{Instance: in}}})
-		if _, err := n.cluster.Node.Apply(ctx, raw); err != nil {
-			t.Fatal(err)
-		}
-		for _, tooOld := range []bool{true, false} {
-			check := func(call string, err error) {
-				t.Helper()
-				if (err != nil) != tooOld || tooOld && !strings.Contains(err.Error(), "Broker_b_1 runs release old, which is too old") {
-					t.Errorf("%s with command version %d: %v", call, in.CommandVersion, err)
-				}
-			}
-			_, err := n.Register(ctx, &pb.RegisterRequest{Instance: in})
-			check("Register", err)
-			_, err = n.cluster.Propose(ctx, &pb.Command{Body: &pb.Command_PutUser{PutUser: &pb.PutUser{User: &pb.User{Name: "r", NoLogin: true, Limited: true}}}})
-			check("PutUser", err)
-			if err = n.Watch(ctx, &pb.WatchRequest{InstanceId: in.Id}, func(*pb.WatchEvent) error { return io.EOF }); errors.Is(err, io.EOF) {
-				err = nil
-			}
-			check("Watch", err)
-			if res, err := n.Heartbeat(ctx, &pb.HeartbeatRequest{InstanceId: in.Id}); err != nil || res.UnknownInstance != tooOld {
-				t.Errorf("Heartbeat with command version %d: %v, %v", in.CommandVersion, res, err)
-			}
-			in.CommandVersion++
-		}
 	})
 }

@@ -12,9 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// A wipe job, which removes leftover copies of purged rows, requires every instance to run a
-// release that supports it. An instance that was created through the API but has never started must
-// not block the job.
+// An instance that was created through the API but has never started must not block a wipe job,
+// which removes leftover copies of purged rows.
 func TestWipeIgnoresUnstartedInstances(t *testing.T) {
 	testutil.VirtualTime(t, testWipeIgnoresUnstartedInstances)
 }

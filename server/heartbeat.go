@@ -113,7 +113,7 @@ func (s *Server) heartbeat() *pb.HeartbeatRequest {
 	for name, err := range failures {
 		r.Segments = append(r.Segments, &pb.SegmentReport{Name: name, State: segstore.StateError, Error: err.Error()})
 	}
-	r.Usage.SegmentBytes = proto.Uint64(uint64(disk))
+	r.Usage.SegmentBytes = uint64(disk)
 	s.env.Metrics.DiskBytes.Set(disk)
 	s.env.Metrics.PendingUploads.Set(pending)
 	s.env.Metrics.MemoryHeld.Set(float64(s.segments.Memory.Held.Load()))

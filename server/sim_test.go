@@ -17,7 +17,6 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/controller/state/watchfilter"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/objstore"
@@ -178,7 +177,6 @@ func (l *simLog) apply(cmd *pb.Command, out proto.Message) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	cmd = proto.Clone(cmd).(*pb.Command)
-	cmdversion.Set(cmd, cmdversion.Newest)
 	if cmd.TimeMicros == 0 {
 		cmd.TimeMicros = time.Now().UnixMicro()
 	}

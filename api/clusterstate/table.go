@@ -3,7 +3,6 @@ package clusterstate
 import (
 	"encoding/json"
 	"fmt"
-	"maps"
 
 	"google.golang.org/protobuf/proto"
 
@@ -176,26 +175,14 @@ func fullConfig(t *pb.Table) ([]byte, error) {
 	return redact.RestoreSecrets(t.GetConfigJson(), t.GetSecrets())
 }
 
-// TableSecrets returns a table's secrets, including any that an older release stored inside the
-// config.
-func TableSecrets(t *pb.Table) redact.Secrets {
-	out := redact.Secrets{}
-	_, inside, err := redact.HideSecrets(t.GetConfigJson())
-	if err == nil {
-		maps.Copy(out, inside)
-	}
-	maps.Copy(out, t.GetSecrets())
-	return out
-}
-
-// WithoutSecrets returns t with its credentials redacted. It does not modify t.
+// WithoutSecrets returns t without its credentials, for which its config holds only placeholders.
+// It does not modify t.
 func WithoutSecrets(t *pb.Table) *pb.Table {
-	shown, inside, err := redact.HideSecrets(t.GetConfigJson())
-	if err != nil || len(inside) == 0 && len(t.GetSecrets()) == 0 {
+	if len(t.GetSecrets()) == 0 {
 		return t
 	}
-	out := proto.Clone(t).(*pb.Table)
-	out.ConfigJson, out.Secrets = shown, nil
+	out := proto.CloneOf(t)
+	out.Secrets = nil
 	return out
 }
 

@@ -239,7 +239,7 @@ var File_pb_build_proto protoreflect.FileDescriptor
 
 const file_pb_build_proto_rawDesc = "" +
 	"\n" +
-	"\x0epb/build.proto\x12\valluvium.v1\"\x9a\x01\n" +
+	"\x0epb/build.proto\x12\x13alluvium.cluster.v1\"\x9a\x01\n" +
 	"\fBuildRequest\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12'\n" +
@@ -256,11 +256,11 @@ const file_pb_build_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\fR\x04path\x12\x16\n" +
 	"\x06offset\x18\x03 \x01(\x03R\x06offset\x12\x16\n" +
-	"\x06length\x18\x04 \x01(\x03R\x06length2O\n" +
-	"\x0eSegmentBuilder\x12=\n" +
-	"\x05Build\x12\x19.alluvium.v1.BuildRequest\x1a\x17.alluvium.v1.BuildChunk0\x012P\n" +
-	"\vBuildInputs\x12A\n" +
-	"\x04Read\x12\x1e.alluvium.v1.BuildInputRequest\x1a\x17.alluvium.v1.BuildChunk0\x01B'Z%github.com/alluviumdb/alluvium/api/pbb\x06proto3"
+	"\x06length\x18\x04 \x01(\x03R\x06length2_\n" +
+	"\x0eSegmentBuilder\x12M\n" +
+	"\x05Build\x12!.alluvium.cluster.v1.BuildRequest\x1a\x1f.alluvium.cluster.v1.BuildChunk0\x012`\n" +
+	"\vBuildInputs\x12Q\n" +
+	"\x04Read\x12&.alluvium.cluster.v1.BuildInputRequest\x1a\x1f.alluvium.cluster.v1.BuildChunk0\x01B'Z%github.com/alluviumdb/alluvium/api/pbb\x06proto3"
 
 var (
 	file_pb_build_proto_rawDescOnce sync.Once
@@ -276,15 +276,15 @@ func file_pb_build_proto_rawDescGZIP() []byte {
 
 var file_pb_build_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
 var file_pb_build_proto_goTypes = []any{
-	(*BuildRequest)(nil),      // 0: alluvium.v1.BuildRequest
-	(*BuildChunk)(nil),        // 1: alluvium.v1.BuildChunk
-	(*BuildInputRequest)(nil), // 2: alluvium.v1.BuildInputRequest
+	(*BuildRequest)(nil),      // 0: alluvium.cluster.v1.BuildRequest
+	(*BuildChunk)(nil),        // 1: alluvium.cluster.v1.BuildChunk
+	(*BuildInputRequest)(nil), // 2: alluvium.cluster.v1.BuildInputRequest
 }
 var file_pb_build_proto_depIdxs = []int32{
-	0, // 0: alluvium.v1.SegmentBuilder.Build:input_type -> alluvium.v1.BuildRequest
-	2, // 1: alluvium.v1.BuildInputs.Read:input_type -> alluvium.v1.BuildInputRequest
-	1, // 2: alluvium.v1.SegmentBuilder.Build:output_type -> alluvium.v1.BuildChunk
-	1, // 3: alluvium.v1.BuildInputs.Read:output_type -> alluvium.v1.BuildChunk
+	0, // 0: alluvium.cluster.v1.SegmentBuilder.Build:input_type -> alluvium.cluster.v1.BuildRequest
+	2, // 1: alluvium.cluster.v1.BuildInputs.Read:input_type -> alluvium.cluster.v1.BuildInputRequest
+	1, // 2: alluvium.cluster.v1.SegmentBuilder.Build:output_type -> alluvium.cluster.v1.BuildChunk
+	1, // 3: alluvium.cluster.v1.BuildInputs.Read:output_type -> alluvium.cluster.v1.BuildChunk
 	2, // [2:4] is the sub-list for method output_type
 	0, // [0:2] is the sub-list for method input_type
 	0, // [0:0] is the sub-list for extension type_name

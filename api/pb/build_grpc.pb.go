@@ -19,7 +19,7 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	SegmentBuilder_Build_FullMethodName = "/alluvium.v1.SegmentBuilder/Build"
+	SegmentBuilder_Build_FullMethodName = "/alluvium.cluster.v1.SegmentBuilder/Build"
 )
 
 // SegmentBuilderClient is the client API for SegmentBuilder service.
@@ -114,7 +114,7 @@ type SegmentBuilder_BuildServer = grpc.ServerStreamingServer[BuildChunk]
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
 var SegmentBuilder_ServiceDesc = grpc.ServiceDesc{
-	ServiceName: "alluvium.v1.SegmentBuilder",
+	ServiceName: "alluvium.cluster.v1.SegmentBuilder",
 	HandlerType: (*SegmentBuilderServer)(nil),
 	Methods:     []grpc.MethodDesc{},
 	Streams: []grpc.StreamDesc{
@@ -128,7 +128,7 @@ var SegmentBuilder_ServiceDesc = grpc.ServiceDesc{
 }
 
 const (
-	BuildInputs_Read_FullMethodName = "/alluvium.v1.BuildInputs/Read"
+	BuildInputs_Read_FullMethodName = "/alluvium.cluster.v1.BuildInputs/Read"
 )
 
 // BuildInputsClient is the client API for BuildInputs service.
@@ -223,7 +223,7 @@ type BuildInputs_ReadServer = grpc.ServerStreamingServer[BuildChunk]
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
 var BuildInputs_ServiceDesc = grpc.ServiceDesc{
-	ServiceName: "alluvium.v1.BuildInputs",
+	ServiceName: "alluvium.cluster.v1.BuildInputs",
 	HandlerType: (*BuildInputsServer)(nil),
 	Methods:     []grpc.MethodDesc{},
 	Streams: []grpc.StreamDesc{

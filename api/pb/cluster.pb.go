@@ -1,5 +1,5 @@
 // This file defines the protocol between nodes, and the format of the Raft log and its snapshots.
-// Fields are only ever added; register new ones in controller/state/cmdversion. A receiver rejects
+// Before you change it, read "Command versions" in controller/DESIGN.md. A receiver rejects
 // requests with a newer protocol version. Timestamps named *_micros are Unix microseconds.
 //
 // A bucket is one of the write partitions of a table, which hold the rows written by transactions.
@@ -465,7 +465,7 @@ func (UsageSpan) EnumDescriptor() ([]byte, []int) {
 type Instance struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Id              string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"` // Server_<host>_<port>, as in Pinot
-	Role            Role                   `protobuf:"varint,2,opt,name=role,proto3,enum=alluvium.v1.Role" json:"role,omitempty"`
+	Role            Role                   `protobuf:"varint,2,opt,name=role,proto3,enum=alluvium.cluster.v1.Role" json:"role,omitempty"`
 	Host            string                 `protobuf:"bytes,3,opt,name=host,proto3" json:"host,omitempty"`
 	Port            uint32                 `protobuf:"varint,4,opt,name=port,proto3" json:"port,omitempty"`
 	HttpAddr        string                 `protobuf:"bytes,5,opt,name=http_addr,json=httpAddr,proto3" json:"http_addr,omitempty"`
@@ -476,7 +476,7 @@ type Instance struct {
 	Build           string                 `protobuf:"bytes,10,opt,name=build,proto3" json:"build,omitempty"`
 	JoinedMicros    int64                  `protobuf:"varint,11,opt,name=joined_micros,json=joinedMicros,proto3" json:"joined_micros,omitempty"`
 	RaftAddr        string                 `protobuf:"bytes,12,opt,name=raft_addr,json=raftAddr,proto3" json:"raft_addr,omitempty"`
-	CommandVersion  uint32                 `protobuf:"varint,13,opt,name=command_version,json=commandVersion,proto3" json:"command_version,omitempty"`    // highest supported command version; 0 means 1
+	CommandVersion  uint32                 `protobuf:"varint,13,opt,name=command_version,json=commandVersion,proto3" json:"command_version,omitempty"`    // highest supported command version; 0 if it has never started
 	FragmentVersion uint32                 `protobuf:"varint,14,opt,name=fragment_version,json=fragmentVersion,proto3" json:"fragment_version,omitempty"` // highest plan fragment version of a server or broker; 0 means 2
 	Processor       string                 `protobuf:"bytes,15,opt,name=processor,proto3" json:"processor,omitempty"`
 	Kernels         string                 `protobuf:"bytes,16,opt,name=kernels,proto3" json:"kernels,omitempty"` // SIMD instruction set in use
@@ -490,7 +490,6 @@ type Instance struct {
 	Removed       bool   `protobuf:"varint,22,opt,name=removed,proto3" json:"removed,omitempty"`                                  // unregister the instance once it has no segments and has stopped
 	SegmentFormat uint32 `protobuf:"varint,23,opt,name=segment_format,json=segmentFormat,proto3" json:"segment_format,omitempty"` // highest segment format that a server or minion reads; 0 means 1
 	ClusterKey    string `protobuf:"bytes,260,opt,name=cluster_key,json=clusterKey,proto3" json:"cluster_key,omitempty"`          // default encryption key; "" if the instance does not encrypt
-	Audits        bool   `protobuf:"varint,270,opt,name=audits,proto3" json:"audits,omitempty"`                                   // the broker supports audit logging
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -693,13 +692,6 @@ func (x *Instance) GetClusterKey() string {
 	return ""
 }
 
-func (x *Instance) GetAudits() bool {
-	if x != nil {
-		return x.Audits
-	}
-	return false
-}
-
 // InstancePartitions assigns servers to replica groups and partitions for one segment class.
 type InstancePartitions struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -851,7 +843,7 @@ type Table struct {
 	// Log index at which a table with a foreign key to this table was last created or altered. See
 	// TableWrites.known_index.
 	ReferredIndex uint64     `protobuf:"varint,52,opt,name=referred_index,json=referredIndex,proto3" json:"referred_index,omitempty"`
-	Keys          *TableKeys `protobuf:"bytes,53,opt,name=keys,proto3" json:"keys,omitempty"`       // unique and foreign keys; unset if an older release defined the table
+	Keys          *TableKeys `protobuf:"bytes,53,opt,name=keys,proto3" json:"keys,omitempty"`       // unique and foreign keys
 	Horizon       *Horizon   `protobuf:"bytes,54,opt,name=horizon,proto3" json:"horizon,omitempty"` // set once a temporal table has expired history
 	// For a clone, branch or restored table: an ID shared with the source table, because both may
 	// contain the same rows. See clusterstate.Lineage.
@@ -1913,7 +1905,7 @@ type Segment struct {
 	TableId         uint32                 `protobuf:"varint,2,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
 	Partition       uint32                 `protobuf:"varint,3,opt,name=partition,proto3" json:"partition,omitempty"`
 	Sequence        uint64                 `protobuf:"varint,4,opt,name=sequence,proto3" json:"sequence,omitempty"` // position in the partition, from 0
-	Status          SegmentStatus          `protobuf:"varint,5,opt,name=status,proto3,enum=alluvium.v1.SegmentStatus" json:"status,omitempty"`
+	Status          SegmentStatus          `protobuf:"varint,5,opt,name=status,proto3,enum=alluvium.cluster.v1.SegmentStatus" json:"status,omitempty"`
 	StartOffset     []byte                 `protobuf:"bytes,6,opt,name=start_offset,json=startOffset,proto3" json:"start_offset,omitempty"`
 	EndOffset       []byte                 `protobuf:"bytes,7,opt,name=end_offset,json=endOffset,proto3" json:"end_offset,omitempty"` // set once the status reaches SEGMENT_ENDED
 	FirstSeq        uint64                 `protobuf:"varint,8,opt,name=first_seq,json=firstSeq,proto3" json:"first_seq,omitempty"`
@@ -1956,7 +1948,7 @@ type Segment struct {
 	// stream.
 	ShownRows uint64 `protobuf:"varint,35,opt,name=shown_rows,json=shownRows,proto3" json:"shown_rows,omitempty"`
 	// The replicas that serve queries. A new replica is added once it is loaded and warm. Empty if
-	// none is ready, and for segments of older releases.
+	// none is ready.
 	Serving []string `protobuf:"bytes,36,rep,name=serving,proto3" json:"serving,omitempty"`
 	// The replicas to drop once all other replicas are serving queries.
 	Leaving []string `protobuf:"bytes,40,rep,name=leaving,proto3" json:"leaving,omitempty"`
@@ -3037,8 +3029,7 @@ func (x *CommandPart) GetTimeMicros() int64 {
 type JoinParts struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	Parts         uint32                 `protobuf:"varint,2,opt,name=parts,proto3" json:"parts,omitempty"`     // number of parts; 0 discards the parts without applying the command
-	Version       uint32                 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"` // Command.version of the reassembled command
+	Parts         uint32                 `protobuf:"varint,2,opt,name=parts,proto3" json:"parts,omitempty"` // number of parts; 0 discards the parts without applying the command
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3083,13 +3074,6 @@ func (x *JoinParts) GetKey() string {
 func (x *JoinParts) GetParts() uint32 {
 	if x != nil {
 		return x.Parts
-	}
-	return 0
-}
-
-func (x *JoinParts) GetVersion() uint32 {
-	if x != nil {
-		return x.Version
 	}
 	return 0
 }
@@ -3254,10 +3238,10 @@ type Load struct {
 	Id             uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"` // index of the log entry that opened the load
 	TableId        uint32                 `protobuf:"varint,2,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
 	Key            string                 `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"` // idempotency key
-	Mode           LoadMode               `protobuf:"varint,4,opt,name=mode,proto3,enum=alluvium.v1.LoadMode" json:"mode,omitempty"`
+	Mode           LoadMode               `protobuf:"varint,4,opt,name=mode,proto3,enum=alluvium.cluster.v1.LoadMode" json:"mode,omitempty"`
 	FromTime       int64                  `protobuf:"varint,5,opt,name=from_time,json=fromTime,proto3" json:"from_time,omitempty"` // in the time column's own unit
 	ToTime         int64                  `protobuf:"varint,6,opt,name=to_time,json=toTime,proto3" json:"to_time,omitempty"`
-	Status         LoadStatus             `protobuf:"varint,7,opt,name=status,proto3,enum=alluvium.v1.LoadStatus" json:"status,omitempty"`
+	Status         LoadStatus             `protobuf:"varint,7,opt,name=status,proto3,enum=alluvium.cluster.v1.LoadStatus" json:"status,omitempty"`
 	CreatedMicros  int64                  `protobuf:"varint,8,opt,name=created_micros,json=createdMicros,proto3" json:"created_micros,omitempty"`
 	TouchedMicros  int64                  `protobuf:"varint,9,opt,name=touched_micros,json=touchedMicros,proto3" json:"touched_micros,omitempty"` // time of the load's latest command
 	FinishedMicros int64                  `protobuf:"varint,10,opt,name=finished_micros,json=finishedMicros,proto3" json:"finished_micros,omitempty"`
@@ -5844,19 +5828,17 @@ func (x *Gap) GetGeneration() uint32 {
 
 // User is a PostgreSQL-style role, interpreted by internal/security/access.
 type User struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	ScramVerifier string                 `protobuf:"bytes,2,opt,name=scram_verifier,json=scramVerifier,proto3" json:"scram_verifier,omitempty"` // SCRAM-SHA-256$iterations:salt$storedKey:serverKey
-	Admin         bool                   `protobuf:"varint,3,opt,name=admin,proto3" json:"admin,omitempty"`
-	// The role has only granted privileges. Otherwise a non-administrator may read all tables.
-	Limited           bool              `protobuf:"varint,4,opt,name=limited,proto3" json:"limited,omitempty"`
-	NoLogin           bool              `protobuf:"varint,5,opt,name=no_login,json=noLogin,proto3" json:"no_login,omitempty"`
-	NoInherit         bool              `protobuf:"varint,6,opt,name=no_inherit,json=noInherit,proto3" json:"no_inherit,omitempty"` // the user gets the privileges of granted roles only after SET ROLE
-	CreateRoles       bool              `protobuf:"varint,7,opt,name=create_roles,json=createRoles,proto3" json:"create_roles,omitempty"`
-	BypassRowSecurity bool              `protobuf:"varint,8,opt,name=bypass_row_security,json=bypassRowSecurity,proto3" json:"bypass_row_security,omitempty"`
-	ValidUntilMicros  int64             `protobuf:"varint,9,opt,name=valid_until_micros,json=validUntilMicros,proto3" json:"valid_until_micros,omitempty"` // 0 means no expiry
-	MemberOf          []*Membership     `protobuf:"bytes,10,rep,name=member_of,json=memberOf,proto3" json:"member_of,omitempty"`
-	Attributes        map[string]string `protobuf:"bytes,11,rep,name=attributes,proto3" json:"attributes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // attributes for use in policies
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	Name              string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	ScramVerifier     string                 `protobuf:"bytes,2,opt,name=scram_verifier,json=scramVerifier,proto3" json:"scram_verifier,omitempty"` // SCRAM-SHA-256$iterations:salt$storedKey:serverKey
+	Admin             bool                   `protobuf:"varint,3,opt,name=admin,proto3" json:"admin,omitempty"`
+	NoLogin           bool                   `protobuf:"varint,5,opt,name=no_login,json=noLogin,proto3" json:"no_login,omitempty"`
+	NoInherit         bool                   `protobuf:"varint,6,opt,name=no_inherit,json=noInherit,proto3" json:"no_inherit,omitempty"` // the user gets the privileges of granted roles only after SET ROLE
+	CreateRoles       bool                   `protobuf:"varint,7,opt,name=create_roles,json=createRoles,proto3" json:"create_roles,omitempty"`
+	BypassRowSecurity bool                   `protobuf:"varint,8,opt,name=bypass_row_security,json=bypassRowSecurity,proto3" json:"bypass_row_security,omitempty"`
+	ValidUntilMicros  int64                  `protobuf:"varint,9,opt,name=valid_until_micros,json=validUntilMicros,proto3" json:"valid_until_micros,omitempty"` // 0 means no expiry
+	MemberOf          []*Membership          `protobuf:"bytes,10,rep,name=member_of,json=memberOf,proto3" json:"member_of,omitempty"`
+	Attributes        map[string]string      `protobuf:"bytes,11,rep,name=attributes,proto3" json:"attributes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // attributes for use in policies
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -5908,13 +5890,6 @@ func (x *User) GetScramVerifier() string {
 func (x *User) GetAdmin() bool {
 	if x != nil {
 		return x.Admin
-	}
-	return false
-}
-
-func (x *User) GetLimited() bool {
-	if x != nil {
-		return x.Limited
 	}
 	return false
 }
@@ -6646,7 +6621,7 @@ type Job struct {
 	Kind           string                 `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"`                       // selects the implementation
 	TableId        uint32                 `protobuf:"varint,4,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"` // 0 if the job is not specific to a table
 	Subject        string                 `protobuf:"bytes,5,opt,name=subject,proto3" json:"subject,omitempty"`                 // name of the table, tenant or instance
-	Status         JobStatus              `protobuf:"varint,6,opt,name=status,proto3,enum=alluvium.v1.JobStatus" json:"status,omitempty"`
+	Status         JobStatus              `protobuf:"varint,6,opt,name=status,proto3,enum=alluvium.cluster.v1.JobStatus" json:"status,omitempty"`
 	Owner          string                 `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"`           // requesting user; "" for internal jobs
 	Parameters     []byte                 `protobuf:"bytes,8,opt,name=parameters,proto3" json:"parameters,omitempty"` // kind-specific JSON
 	Progress       []byte                 `protobuf:"bytes,9,opt,name=progress,proto3" json:"progress,omitempty"`     // kind-specific JSON, replaced by each step
@@ -7443,8 +7418,8 @@ type Usage struct {
 	Cpu           float64                `protobuf:"fixed64,1,opt,name=cpu,proto3" json:"cpu,omitempty"`     // CPU utilization over the last minute; -1 if unknown
 	Queue         float64                `protobuf:"fixed64,2,opt,name=queue,proto3" json:"queue,omitempty"` // queued queries per core; -1 if unknown
 	DiskUsed      uint64                 `protobuf:"varint,3,opt,name=disk_used,json=diskUsed,proto3" json:"disk_used,omitempty"`
-	DiskTotal     uint64                 `protobuf:"varint,4,opt,name=disk_total,json=diskTotal,proto3" json:"disk_total,omitempty"`                // 0 if unknown
-	SegmentBytes  *uint64                `protobuf:"varint,5,opt,name=segment_bytes,json=segmentBytes,proto3,oneof" json:"segment_bytes,omitempty"` // the share of disk_used in segment files; older servers omit it
+	DiskTotal     uint64                 `protobuf:"varint,4,opt,name=disk_total,json=diskTotal,proto3" json:"disk_total,omitempty"`          // 0 if unknown
+	SegmentBytes  uint64                 `protobuf:"varint,5,opt,name=segment_bytes,json=segmentBytes,proto3" json:"segment_bytes,omitempty"` // the share of disk_used in segment files
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7508,8 +7483,8 @@ func (x *Usage) GetDiskTotal() uint64 {
 }
 
 func (x *Usage) GetSegmentBytes() uint64 {
-	if x != nil && x.SegmentBytes != nil {
-		return *x.SegmentBytes
+	if x != nil {
+		return x.SegmentBytes
 	}
 	return 0
 }
@@ -10428,7 +10403,7 @@ func (x *UpdateLocks) GetLive() []uint64 {
 
 type UpdateLocksResult struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Outcome       LockOutcome            `protobuf:"varint,1,opt,name=outcome,proto3,enum=alluvium.v1.LockOutcome" json:"outcome,omitempty"`
+	Outcome       LockOutcome            `protobuf:"varint,1,opt,name=outcome,proto3,enum=alluvium.cluster.v1.LockOutcome" json:"outcome,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -12803,7 +12778,7 @@ type BeginLoad struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	TableId       uint32                 `protobuf:"varint,1,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
 	Key           string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
-	Mode          LoadMode               `protobuf:"varint,3,opt,name=mode,proto3,enum=alluvium.v1.LoadMode" json:"mode,omitempty"`
+	Mode          LoadMode               `protobuf:"varint,3,opt,name=mode,proto3,enum=alluvium.cluster.v1.LoadMode" json:"mode,omitempty"`
 	FromTime      int64                  `protobuf:"varint,4,opt,name=from_time,json=fromTime,proto3" json:"from_time,omitempty"`
 	ToTime        int64                  `protobuf:"varint,5,opt,name=to_time,json=toTime,proto3" json:"to_time,omitempty"`
 	Files         []uint64               `protobuf:"fixed64,6,rep,packed,name=files,proto3" json:"files,omitempty"` // see Load.files
@@ -13453,7 +13428,7 @@ type AdvanceJob struct {
 	Progress        []byte                 `protobuf:"bytes,3,opt,name=progress,proto3" json:"progress,omitempty"`
 	Done            uint64                 `protobuf:"varint,4,opt,name=done,proto3" json:"done,omitempty"`
 	Total           uint64                 `protobuf:"varint,5,opt,name=total,proto3" json:"total,omitempty"`
-	Status          JobStatus              `protobuf:"varint,6,opt,name=status,proto3,enum=alluvium.v1.JobStatus" json:"status,omitempty"` // RUNNING, DONE or FAILED; unspecified keeps the current status
+	Status          JobStatus              `protobuf:"varint,6,opt,name=status,proto3,enum=alluvium.cluster.v1.JobStatus" json:"status,omitempty"` // RUNNING, DONE or FAILED; unspecified keeps the current status
 	Error           string                 `protobuf:"bytes,7,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -13542,7 +13517,7 @@ func (x *AdvanceJob) GetError() string {
 type SteerJob struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Status        JobStatus              `protobuf:"varint,2,opt,name=status,proto3,enum=alluvium.v1.JobStatus" json:"status,omitempty"` // RUNNING, PAUSED or CANCELLED
+	Status        JobStatus              `protobuf:"varint,2,opt,name=status,proto3,enum=alluvium.cluster.v1.JobStatus" json:"status,omitempty"` // RUNNING, PAUSED or CANCELLED
 	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -15175,7 +15150,7 @@ type ReportUnitRequest struct {
 	ProtocolVersion uint32                 `protobuf:"varint,1,opt,name=protocol_version,json=protocolVersion,proto3" json:"protocol_version,omitempty"`
 	InstanceId      string                 `protobuf:"bytes,2,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
 	Load            uint64                 `protobuf:"varint,3,opt,name=load,proto3" json:"load,omitempty"`
-	Status          UnitStatus             `protobuf:"varint,4,opt,name=status,proto3,enum=alluvium.v1.UnitStatus" json:"status,omitempty"`
+	Status          UnitStatus             `protobuf:"varint,4,opt,name=status,proto3,enum=alluvium.cluster.v1.UnitStatus" json:"status,omitempty"`
 	Note            string                 `protobuf:"bytes,5,opt,name=note,proto3" json:"note,omitempty"`  // current activity, or the reason for failure
 	Done            uint64                 `protobuf:"varint,6,opt,name=done,proto3" json:"done,omitempty"` // progress, in task-specific units
 	Total           uint64                 `protobuf:"varint,7,opt,name=total,proto3" json:"total,omitempty"`
@@ -15715,7 +15690,7 @@ func (x *UsageCounts) GetMemoryByteSeconds() float64 {
 // UsageRow is an account's usage in an hour, a day or a month.
 type UsageRow struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
-	Span   UsageSpan              `protobuf:"varint,1,opt,name=span,proto3,enum=alluvium.v1.UsageSpan" json:"span,omitempty"`
+	Span   UsageSpan              `protobuf:"varint,1,opt,name=span,proto3,enum=alluvium.cluster.v1.UsageSpan" json:"span,omitempty"`
 	Start  int64                  `protobuf:"varint,2,opt,name=start,proto3" json:"start,omitempty"` // start of the period, in Unix seconds
 	Counts *UsageCounts           `protobuf:"bytes,3,opt,name=counts,proto3" json:"counts,omitempty"`
 	// The table, tenant and user identify the account. They are stored by name, because an ID is
@@ -16516,10 +16491,10 @@ var File_pb_cluster_proto protoreflect.FileDescriptor
 
 const file_pb_cluster_proto_rawDesc = "" +
 	"\n" +
-	"\x10pb/cluster.proto\x12\valluvium.v1\"\xdd\x05\n" +
+	"\x10pb/cluster.proto\x12\x13alluvium.cluster.v1\"\xcc\x05\n" +
 	"\bInstance\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
-	"\x04role\x18\x02 \x01(\x0e2\x11.alluvium.v1.RoleR\x04role\x12\x12\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12-\n" +
+	"\x04role\x18\x02 \x01(\x0e2\x19.alluvium.cluster.v1.RoleR\x04role\x12\x12\n" +
 	"\x04host\x18\x03 \x01(\tR\x04host\x12\x12\n" +
 	"\x04port\x18\x04 \x01(\rR\x04port\x12\x1b\n" +
 	"\thttp_addr\x18\x05 \x01(\tR\bhttpAddr\x12\x1b\n" +
@@ -16543,18 +16518,18 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\aremoved\x18\x16 \x01(\bR\aremoved\x12%\n" +
 	"\x0esegment_format\x18\x17 \x01(\rR\rsegmentFormat\x12 \n" +
 	"\vcluster_key\x18\x84\x02 \x01(\tR\n" +
-	"clusterKey\x12\x17\n" +
-	"\x06audits\x18\x8e\x02 \x01(\bR\x06audits\"\xbb\x01\n" +
+	"clusterKey\"\xc3\x01\n" +
 	"\x12InstancePartitions\x12\x14\n" +
 	"\x05class\x18\x01 \x01(\tR\x05class\x12\x1e\n" +
 	"\n" +
 	"partitions\x18\x02 \x01(\rR\n" +
 	"partitions\x12%\n" +
-	"\x0ereplica_groups\x18\x03 \x01(\rR\rreplicaGroups\x122\n" +
-	"\x06groups\x18\x04 \x03(\v2\x1a.alluvium.v1.InstanceGroupR\x06groups\x12\x14\n" +
+	"\x0ereplica_groups\x18\x03 \x01(\rR\rreplicaGroups\x12:\n" +
+	"\x06groups\x18\x04 \x03(\v2\".alluvium.cluster.v1.InstanceGroupR\x06groups\x12\x14\n" +
 	"\x05fixed\x18\x05 \x01(\bR\x05fixed\"-\n" +
 	"\rInstanceGroup\x12\x1c\n" +
-	"\tinstances\x18\x01 \x03(\tR\tinstances\"\xf6\t\n" +
+	"\tinstances\x18\x01 \x03(\tR\tinstances\"\xd6\n" +
+	"\n" +
 	"\x05Table\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\rR\aversion\x12\x12\n" +
@@ -16564,27 +16539,27 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"schemaJson\x12\x1f\n" +
 	"\vconfig_json\x18\x06 \x01(\fR\n" +
 	"configJson\x12%\n" +
-	"\x0eschema_version\x18\a \x01(\rR\rschemaVersion\x124\n" +
+	"\x0eschema_version\x18\a \x01(\rR\rschemaVersion\x12<\n" +
 	"\n" +
-	"column_ids\x18\b \x03(\v2\x15.alluvium.v1.ColumnIDR\tcolumnIds\x12$\n" +
+	"column_ids\x18\b \x03(\v2\x1d.alluvium.cluster.v1.ColumnIDR\tcolumnIds\x12$\n" +
 	"\x0enext_column_id\x18\t \x01(\rR\fnextColumnId\x12%\n" +
 	"\x0ecreated_micros\x18\n" +
-	" \x01(\x03R\rcreatedMicros\x12:\n" +
-	"\x0eschema_history\x18\v \x03(\v2\x13.alluvium.v1.SchemaR\rschemaHistory\x129\n" +
-	"\asecrets\x18\f \x03(\v2\x1f.alluvium.v1.Table.SecretsEntryR\asecrets\x12P\n" +
-	"\x13instance_partitions\x18\r \x03(\v2\x1f.alluvium.v1.InstancePartitionsR\x12instancePartitions\x12-\n" +
-	"\x05pause\x18\x10 \x01(\v2\x17.alluvium.v1.TablePauseR\x05pause\x123\n" +
-	"\bdisabled\x18\x18 \x01(\v2\x17.alluvium.v1.TablePauseR\bdisabled\x12@\n" +
+	" \x01(\x03R\rcreatedMicros\x12B\n" +
+	"\x0eschema_history\x18\v \x03(\v2\x1b.alluvium.cluster.v1.SchemaR\rschemaHistory\x12A\n" +
+	"\asecrets\x18\f \x03(\v2'.alluvium.cluster.v1.Table.SecretsEntryR\asecrets\x12X\n" +
+	"\x13instance_partitions\x18\r \x03(\v2'.alluvium.cluster.v1.InstancePartitionsR\x12instancePartitions\x125\n" +
+	"\x05pause\x18\x10 \x01(\v2\x1f.alluvium.cluster.v1.TablePauseR\x05pause\x12;\n" +
+	"\bdisabled\x18\x18 \x01(\v2\x1f.alluvium.cluster.v1.TablePauseR\bdisabled\x12H\n" +
 	"\n" +
-	"task_marks\x18\x14 \x03(\v2!.alluvium.v1.Table.TaskMarksEntryR\ttaskMarks\x125\n" +
-	"\bboundary\x18\x1e \x01(\v2\x19.alluvium.v1.TimeBoundaryR\bboundary\x123\n" +
-	"\apending\x18( \x01(\v2\x19.alluvium.v1.PendingTableR\apending\x12\x1a\n" +
+	"task_marks\x18\x14 \x03(\v2).alluvium.cluster.v1.Table.TaskMarksEntryR\ttaskMarks\x12=\n" +
+	"\bboundary\x18\x1e \x01(\v2!.alluvium.cluster.v1.TimeBoundaryR\bboundary\x12;\n" +
+	"\apending\x18( \x01(\v2!.alluvium.cluster.v1.PendingTableR\apending\x12\x1a\n" +
 	"\btemporal\x183 \x01(\bR\btemporal\x12%\n" +
-	"\x0ereferred_index\x184 \x01(\x04R\rreferredIndex\x12*\n" +
-	"\x04keys\x185 \x01(\v2\x16.alluvium.v1.TableKeysR\x04keys\x12.\n" +
-	"\ahorizon\x186 \x01(\v2\x14.alluvium.v1.HorizonR\ahorizon\x12\x19\n" +
-	"\alineage\x18\x82\x01 \x01(\tR\alineage\x124\n" +
-	"\tancestors\x18\xc8\x01 \x03(\v2\x15.alluvium.v1.AncestorR\tancestors\x12\"\n" +
+	"\x0ereferred_index\x184 \x01(\x04R\rreferredIndex\x122\n" +
+	"\x04keys\x185 \x01(\v2\x1e.alluvium.cluster.v1.TableKeysR\x04keys\x126\n" +
+	"\ahorizon\x186 \x01(\v2\x1c.alluvium.cluster.v1.HorizonR\ahorizon\x12\x19\n" +
+	"\alineage\x18\x82\x01 \x01(\tR\alineage\x12<\n" +
+	"\tancestors\x18\xc8\x01 \x03(\v2\x1d.alluvium.cluster.v1.AncestorR\tancestors\x12\"\n" +
 	"\flenient_from\x18\xe6\x01 \x01(\rR\vlenientFrom\x12 \n" +
 	"\vlast_bucket\x18\xe7\x01 \x01(\rR\n" +
 	"lastBucket\x12$\n" +
@@ -16597,12 +16572,12 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"9\n" +
 	"\bAncestor\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x12\n" +
-	"\x04last\x18\x02 \x01(\x04R\x04last\"\xd5\x01\n" +
+	"\x04last\x18\x02 \x01(\x04R\x04last\"\xdd\x01\n" +
 	"\aHorizon\x12\x16\n" +
 	"\x06commit\x18\x01 \x01(\x04R\x06commit\x12\x1b\n" +
 	"\thas_valid\x18\x02 \x01(\bR\bhasValid\x12\x14\n" +
-	"\x05valid\x18\x03 \x01(\x03R\x05valid\x12$\n" +
-	"\x04pins\x18\x04 \x03(\v2\x10.alluvium.v1.PinR\x04pins\x12\x16\n" +
+	"\x05valid\x18\x03 \x01(\x03R\x05valid\x12,\n" +
+	"\x04pins\x18\x04 \x03(\v2\x18.alluvium.cluster.v1.PinR\x04pins\x12\x16\n" +
 	"\x06number\x18\x05 \x01(\x04R\x06number\x12\x18\n" +
 	"\awritten\x18\x06 \x01(\x04R\awritten\x12'\n" +
 	"\x0ffurther_written\x18\a \x03(\x04R\x0efurtherWritten\"p\n" +
@@ -16611,11 +16586,11 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\x12\x1b\n" +
 	"\thas_valid\x18\x03 \x01(\bR\bhasValid\x12\x14\n" +
 	"\x05valid\x18\x04 \x01(\x03R\x05valid\x12\x12\n" +
-	"\x04hold\x18\x05 \x01(\rR\x04hold\"w\n" +
-	"\tTableKeys\x12/\n" +
-	"\x06unique\x18\x01 \x03(\v2\x17.alluvium.v1.KeyColumnsR\x06unique\x129\n" +
+	"\x04hold\x18\x05 \x01(\rR\x04hold\"\x87\x01\n" +
+	"\tTableKeys\x127\n" +
+	"\x06unique\x18\x01 \x03(\v2\x1f.alluvium.cluster.v1.KeyColumnsR\x06unique\x12A\n" +
 	"\n" +
-	"references\x18\x02 \x03(\v2\x19.alluvium.v1.KeyReferenceR\n" +
+	"references\x18\x02 \x03(\v2!.alluvium.cluster.v1.KeyReferenceR\n" +
 	"references\"&\n" +
 	"\n" +
 	"KeyColumns\x12\x18\n" +
@@ -16643,13 +16618,13 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\tkey_state\x18\x85\x02 \x01(\tR\bkeyState\".\n" +
 	"\bColumnID\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\rR\x02id\"\xa1\x01\n" +
+	"\x02id\x18\x02 \x01(\rR\x02id\"\xa9\x01\n" +
 	"\x06Schema\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\rR\aversion\x12\x12\n" +
-	"\x04json\x18\x03 \x01(\fR\x04json\x124\n" +
+	"\x04json\x18\x03 \x01(\fR\x04json\x12<\n" +
 	"\n" +
-	"column_ids\x18\x04 \x03(\v2\x15.alluvium.v1.ColumnIDR\tcolumnIds\x12\x1f\n" +
+	"column_ids\x18\x04 \x03(\v2\x1d.alluvium.cluster.v1.ColumnIDR\tcolumnIds\x12\x1f\n" +
 	"\vconfig_json\x18< \x01(\fR\n" +
 	"configJson\"\xf9\x01\n" +
 	"\fTableVersion\x12\x19\n" +
@@ -16663,13 +16638,13 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\vschema_json\x18\a \x01(\fR\n" +
 	"schemaJson\x12\x1f\n" +
 	"\vconfig_json\x18\b \x01(\fR\n" +
-	"configJson\"\xda\f\n" +
+	"configJson\"\xea\f\n" +
 	"\aSegment\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\btable_id\x18\x02 \x01(\rR\atableId\x12\x1c\n" +
 	"\tpartition\x18\x03 \x01(\rR\tpartition\x12\x1a\n" +
-	"\bsequence\x18\x04 \x01(\x04R\bsequence\x122\n" +
-	"\x06status\x18\x05 \x01(\x0e2\x1a.alluvium.v1.SegmentStatusR\x06status\x12!\n" +
+	"\bsequence\x18\x04 \x01(\x04R\bsequence\x12:\n" +
+	"\x06status\x18\x05 \x01(\x0e2\".alluvium.cluster.v1.SegmentStatusR\x06status\x12!\n" +
 	"\fstart_offset\x18\x06 \x01(\fR\vstartOffset\x12\x1d\n" +
 	"\n" +
 	"end_offset\x18\a \x01(\fR\tendOffset\x12\x1b\n" +
@@ -16718,8 +16693,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x06purged\x182 \x01(\x04R\x06purged\x12\x1b\n" +
 	"\trolled_up\x183 \x01(\x04R\brolledUp\x12\x1f\n" +
 	"\vmerge_level\x184 \x01(\tR\n" +
-	"mergeLevel\x12(\n" +
-	"\x04dead\x185 \x03(\v2\x14.alluvium.v1.DeadSetR\x04dead\x12#\n" +
+	"mergeLevel\x120\n" +
+	"\x04dead\x185 \x03(\v2\x1c.alluvium.cluster.v1.DeadSetR\x04dead\x12#\n" +
 	"\rvisible_index\x186 \x01(\x04R\fvisibleIndex\x12#\n" +
 	"\rretired_index\x187 \x01(\x04R\fretiredIndex\x12'\n" +
 	"\x0fretired_written\x188 \x01(\x04R\x0eretiredWritten\x12\x1f\n" +
@@ -16728,17 +16703,17 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"encryption\x12\x18\n" +
 	"\akms_key\x18\x83\x01 \x01(\tR\x06kmsKey\x12\x18\n" +
 	"\afile_of\x18\x84\x01 \x01(\tR\x06fileOf\x12\"\n" +
-	"\fencrypted_by\x18\x84\x02 \x01(\tR\vencryptedBy\"\xb3\x02\n" +
-	"\bManifest\x12(\n" +
-	"\x05table\x18\x01 \x01(\v2\x12.alluvium.v1.TableR\x05table\x126\n" +
+	"\fencrypted_by\x18\x84\x02 \x01(\tR\vencryptedBy\"\xdb\x02\n" +
+	"\bManifest\x120\n" +
+	"\x05table\x18\x01 \x01(\v2\x1a.alluvium.cluster.v1.TableR\x05table\x12>\n" +
 	"\n" +
-	"partitions\x18\x02 \x03(\v2\x16.alluvium.v1.PartitionR\n" +
-	"partitions\x120\n" +
-	"\bsegments\x18\x03 \x03(\v2\x14.alluvium.v1.SegmentR\bsegments\x12$\n" +
-	"\x04gaps\x18\x04 \x03(\v2\x10.alluvium.v1.GapR\x04gaps\x12!\n" +
+	"partitions\x18\x02 \x03(\v2\x1e.alluvium.cluster.v1.PartitionR\n" +
+	"partitions\x128\n" +
+	"\bsegments\x18\x03 \x03(\v2\x1c.alluvium.cluster.v1.SegmentR\bsegments\x12,\n" +
+	"\x04gaps\x18\x04 \x03(\v2\x18.alluvium.cluster.v1.GapR\x04gaps\x12!\n" +
 	"\floaded_files\x18\x05 \x03(\x06R\vloadedFiles\x12\x18\n" +
-	"\aguarded\x18\x06 \x01(\bR\aguarded\x120\n" +
-	"\aoffline\x18\xc8\x01 \x01(\v2\x15.alluvium.v1.ManifestR\aoffline\"\x8f\x02\n" +
+	"\aguarded\x18\x06 \x01(\bR\aguarded\x128\n" +
+	"\aoffline\x18\xc8\x01 \x01(\v2\x1d.alluvium.cluster.v1.ManifestR\aoffline\"\x8f\x02\n" +
 	"\x06Backup\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05table\x18\x02 \x01(\tR\x05table\x12\x18\n" +
@@ -16755,27 +16730,27 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x0foffline_lineage\x18\xc8\x01 \x01(\tR\x0eofflineLineage\"I\n" +
 	"\tSealTable\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12!\n" +
-	"\fleave_stream\x18\x02 \x01(\bR\vleaveStream\"\xed\x02\n" +
+	"\fleave_stream\x18\x02 \x01(\bR\vleaveStream\"\x95\x03\n" +
 	"\x04Seal\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x18\n" +
-	"\aawaited\x18\x03 \x03(\tR\aawaited\x120\n" +
-	"\awritten\x18\x04 \x01(\v2\x16.alluvium.v1.PartitionR\awritten\x12(\n" +
-	"\x04next\x18\x05 \x01(\v2\x14.alluvium.v1.SegmentR\x04next\x12?\n" +
-	"\x0ffurther_written\x18\x06 \x03(\v2\x16.alluvium.v1.PartitionR\x0efurtherWritten\x127\n" +
-	"\ffurther_next\x18\a \x03(\v2\x14.alluvium.v1.SegmentR\vfurtherNext\x12\x13\n" +
-	"\x04head\x18\xc8\x01 \x01(\x04R\x04head\x12/\n" +
-	"\ahorizon\x18\xc9\x01 \x01(\v2\x14.alluvium.v1.HorizonR\ahorizon\"d\n" +
-	"\tPutBackup\x12+\n" +
-	"\x06backup\x18\x01 \x01(\v2\x13.alluvium.v1.BackupR\x06backup\x12*\n" +
-	"\x05files\x18\x02 \x03(\v2\x14.alluvium.v1.SegmentR\x05files\"`\n" +
+	"\aawaited\x18\x03 \x03(\tR\aawaited\x128\n" +
+	"\awritten\x18\x04 \x01(\v2\x1e.alluvium.cluster.v1.PartitionR\awritten\x120\n" +
+	"\x04next\x18\x05 \x01(\v2\x1c.alluvium.cluster.v1.SegmentR\x04next\x12G\n" +
+	"\x0ffurther_written\x18\x06 \x03(\v2\x1e.alluvium.cluster.v1.PartitionR\x0efurtherWritten\x12?\n" +
+	"\ffurther_next\x18\a \x03(\v2\x1c.alluvium.cluster.v1.SegmentR\vfurtherNext\x12\x13\n" +
+	"\x04head\x18\xc8\x01 \x01(\x04R\x04head\x127\n" +
+	"\ahorizon\x18\xc9\x01 \x01(\v2\x1c.alluvium.cluster.v1.HorizonR\ahorizon\"t\n" +
+	"\tPutBackup\x123\n" +
+	"\x06backup\x18\x01 \x01(\v2\x1b.alluvium.cluster.v1.BackupR\x06backup\x122\n" +
+	"\x05files\x18\x02 \x03(\v2\x1c.alluvium.cluster.v1.SegmentR\x05files\"h\n" +
 	"\fDeleteBackup\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
-	"\x03uri\x18\x02 \x01(\tR\x03uri\x12*\n" +
-	"\x05files\x18\x03 \x03(\v2\x14.alluvium.v1.SegmentR\x05files\"\x86\x01\n" +
+	"\x03uri\x18\x02 \x01(\tR\x03uri\x122\n" +
+	"\x05files\x18\x03 \x03(\v2\x1c.alluvium.cluster.v1.SegmentR\x05files\"\x8e\x01\n" +
 	"\rAdoptManifest\x12\x14\n" +
-	"\x05table\x18\x01 \x01(\tR\x05table\x121\n" +
-	"\bmanifest\x18\x02 \x01(\v2\x15.alluvium.v1.ManifestR\bmanifest\x12\x14\n" +
+	"\x05table\x18\x01 \x01(\tR\x05table\x129\n" +
+	"\bmanifest\x18\x02 \x01(\v2\x1d.alluvium.cluster.v1.ManifestR\bmanifest\x12\x14\n" +
 	"\x05pause\x18\x03 \x01(\tR\x05pause\x12\x16\n" +
 	"\x06change\x18\x04 \x01(\tR\x06change\"l\n" +
 	"\vCommandPart\x12\x10\n" +
@@ -16783,11 +16758,10 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x06number\x18\x02 \x01(\rR\x06number\x12\x12\n" +
 	"\x04data\x18\x03 \x01(\fR\x04data\x12\x1f\n" +
 	"\vtime_micros\x18\x04 \x01(\x03R\n" +
-	"timeMicros\"M\n" +
+	"timeMicros\"3\n" +
 	"\tJoinParts\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05parts\x18\x02 \x01(\rR\x05parts\x12\x18\n" +
-	"\aversion\x18\x03 \x01(\rR\aversion\"\x83\x01\n" +
+	"\x05parts\x18\x02 \x01(\rR\x05parts\"\x83\x01\n" +
 	"\fTableHistory\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x1d\n" +
 	"\n" +
@@ -16802,15 +16776,15 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x05count\x18\x03 \x01(\x04R\x05count\x12\x12\n" +
 	"\x04rows\x18\x04 \x01(\fR\x04rows\x12\x18\n" +
 	"\awritten\x18\x05 \x01(\x04R\awritten\x12\x16\n" +
-	"\x06united\x18\x06 \x01(\bR\x06united\"\xea\x06\n" +
+	"\x06united\x18\x06 \x01(\bR\x06united\"\x8a\a\n" +
 	"\x04Load\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x19\n" +
 	"\btable_id\x18\x02 \x01(\rR\atableId\x12\x10\n" +
-	"\x03key\x18\x03 \x01(\tR\x03key\x12)\n" +
-	"\x04mode\x18\x04 \x01(\x0e2\x15.alluvium.v1.LoadModeR\x04mode\x12\x1b\n" +
+	"\x03key\x18\x03 \x01(\tR\x03key\x121\n" +
+	"\x04mode\x18\x04 \x01(\x0e2\x1d.alluvium.cluster.v1.LoadModeR\x04mode\x12\x1b\n" +
 	"\tfrom_time\x18\x05 \x01(\x03R\bfromTime\x12\x17\n" +
-	"\ato_time\x18\x06 \x01(\x03R\x06toTime\x12/\n" +
-	"\x06status\x18\a \x01(\x0e2\x17.alluvium.v1.LoadStatusR\x06status\x12%\n" +
+	"\ato_time\x18\x06 \x01(\x03R\x06toTime\x127\n" +
+	"\x06status\x18\a \x01(\x0e2\x1f.alluvium.cluster.v1.LoadStatusR\x06status\x12%\n" +
 	"\x0ecreated_micros\x18\b \x01(\x03R\rcreatedMicros\x12%\n" +
 	"\x0etouched_micros\x18\t \x01(\x03R\rtouchedMicros\x12'\n" +
 	"\x0ffinished_micros\x18\n" +
@@ -16826,14 +16800,14 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x06tidied\x18\x11 \x01(\bR\x06tidied\x12#\n" +
 	"\rtable_version\x18\x12 \x01(\rR\ftableVersion\x12\x14\n" +
 	"\x05files\x18\x13 \x03(\x06R\x05files\x12\x14\n" +
-	"\x05again\x18\x14 \x01(\bR\x05again\x120\n" +
-	"\x06ranges\x18\x15 \x03(\v2\x18.alluvium.v1.RereadRangeR\x06ranges\x12\x10\n" +
+	"\x05again\x18\x14 \x01(\bR\x05again\x128\n" +
+	"\x06ranges\x18\x15 \x03(\v2 .alluvium.cluster.v1.RereadRangeR\x06ranges\x12\x10\n" +
 	"\x03job\x18P \x01(\x04R\x03job\x12\x12\n" +
 	"\x04unit\x18Q \x01(\rR\x04unit\x12\x16\n" +
 	"\x06worker\x18R \x01(\tR\x06worker\x12\x1a\n" +
 	"\breplaces\x18S \x03(\tR\breplaces\x12\x14\n" +
-	"\x05reads\x18T \x03(\tR\x05reads\x12+\n" +
-	"\x05marks\x18U \x03(\v2\x15.alluvium.v1.TaskMarkR\x05marks\x12\x14\n" +
+	"\x05reads\x18T \x03(\tR\x05reads\x123\n" +
+	"\x05marks\x18U \x03(\v2\x1d.alluvium.cluster.v1.TaskMarkR\x05marks\x12\x14\n" +
 	"\x05built\x18V \x01(\bR\x05built\x12\x16\n" +
 	"\x06result\x18W \x01(\tR\x06result\x12\x1c\n" +
 	"\tannounced\x18Z \x03(\tR\tannounced\"O\n" +
@@ -16844,7 +16818,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\vRereadRange\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12#\n" +
 	"\rfrom_sequence\x18\x02 \x01(\x04R\ffromSequence\x12\x1b\n" +
-	"\tfrom_text\x18\x03 \x01(\tR\bfromText\"\xe7\x05\n" +
+	"\tfrom_text\x18\x03 \x01(\tR\bfromText\"\x8f\x06\n" +
 	"\tPartition\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\rR\x02id\x12\x12\n" +
@@ -16858,18 +16832,18 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\n" +
 	"generation\x18\n" +
 	" \x01(\rR\n" +
-	"generation\x12.\n" +
-	"\x04stop\x18\v \x01(\v2\x1a.alluvium.v1.PartitionStopR\x04stop\x124\n" +
-	"\x06resume\x18\f \x01(\v2\x1c.alluvium.v1.PartitionResumeR\x06resume\x12+\n" +
-	"\x03end\x18\r \x01(\v2\x19.alluvium.v1.PartitionEndR\x03end\x12\x18\n" +
+	"generation\x126\n" +
+	"\x04stop\x18\v \x01(\v2\".alluvium.cluster.v1.PartitionStopR\x04stop\x12<\n" +
+	"\x06resume\x18\f \x01(\v2$.alluvium.cluster.v1.PartitionResumeR\x06resume\x123\n" +
+	"\x03end\x18\r \x01(\v2!.alluvium.cluster.v1.PartitionEndR\x03end\x12\x18\n" +
 	"\awritten\x18( \x01(\x04R\awritten\x12\x1b\n" +
 	"\tkeys_from\x18) \x01(\x04R\bkeysFrom\x12\x1b\n" +
 	"\tkeys_kept\x18* \x01(\x04R\bkeysKept\x12\x1d\n" +
 	"\n" +
 	"held_bytes\x18+ \x01(\x04R\theldBytes\x12\x1b\n" +
-	"\theld_from\x18, \x01(\x04R\bheldFrom\x12+\n" +
-	"\x04kept\x18- \x03(\v2\x17.alluvium.v1.KeptWritesR\x04kept\x12+\n" +
-	"\x03fed\x183 \x03(\v2\x19.alluvium.v1.FedPartitionR\x03fed\x12\"\n" +
+	"\theld_from\x18, \x01(\x04R\bheldFrom\x123\n" +
+	"\x04kept\x18- \x03(\v2\x1f.alluvium.cluster.v1.KeptWritesR\x04kept\x123\n" +
+	"\x03fed\x183 \x03(\v2!.alluvium.cluster.v1.FedPartitionR\x03fed\x12\"\n" +
 	"\fpurged_index\x18\xc0\x02 \x01(\x04R\vpurgedIndex\x12-\n" +
 	"\x12staged_from_micros\x18\xc1\x02 \x01(\x03R\x10stagedFromMicros\"\xe3\x01\n" +
 	"\fFedPartition\x12\x1c\n" +
@@ -16881,11 +16855,11 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x04mark\x18\x05 \x01(\tR\x04mark\x12\x12\n" +
 	"\x04done\x18\x06 \x01(\bR\x04done\x12\x14\n" +
 	"\x05moves\x18\a \x01(\rR\x05moves\x12&\n" +
-	"\x0flast_row_bucket\x18\b \x01(\rR\rlastRowBucket\"\x8a\x01\n" +
-	"\bFedRange\x12-\n" +
-	"\x04from\x18\x01 \x01(\v2\x19.alluvium.v1.FedPartitionR\x04from\x12)\n" +
-	"\x02to\x18\x02 \x01(\v2\x19.alluvium.v1.FedPartitionR\x02to\x12$\n" +
-	"\x04gaps\x18\x03 \x03(\v2\x10.alluvium.v1.GapR\x04gaps\"U\n" +
+	"\x0flast_row_bucket\x18\b \x01(\rR\rlastRowBucket\"\xa2\x01\n" +
+	"\bFedRange\x125\n" +
+	"\x04from\x18\x01 \x01(\v2!.alluvium.cluster.v1.FedPartitionR\x04from\x121\n" +
+	"\x02to\x18\x02 \x01(\v2!.alluvium.cluster.v1.FedPartitionR\x02to\x12,\n" +
+	"\x04gaps\x18\x03 \x03(\v2\x18.alluvium.cluster.v1.GapR\x04gaps\"U\n" +
 	"\n" +
 	"KeptWrites\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x16\n" +
@@ -16911,7 +16885,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\rrefused_bytes\x18\x0e \x01(\rR\frefusedBytes\x12\x1d\n" +
 	"\n" +
 	"key_hashes\x18< \x03(\aR\tkeyHashes\x12\x16\n" +
-	"\x06bucket\x18= \x01(\rR\x06bucket\"\xdd\x02\n" +
+	"\x06bucket\x18= \x01(\rR\x06bucket\"\xed\x02\n" +
 	"\x06Commit\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x1f\n" +
 	"\vtime_micros\x18\x02 \x01(\x03R\n" +
@@ -16919,13 +16893,13 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x05index\x18\x03 \x01(\x04R\x05index\x12\x16\n" +
 	"\x06author\x18\x04 \x01(\tR\x06author\x12\x18\n" +
 	"\amessage\x18\x05 \x01(\tR\amessage\x12\x14\n" +
-	"\x05token\x18\x06 \x01(\tR\x05token\x120\n" +
-	"\x06tables\x18\a \x03(\v2\x18.alluvium.v1.TableCommitR\x06tables\x12\x12\n" +
+	"\x05token\x18\x06 \x01(\tR\x05token\x128\n" +
+	"\x06tables\x18\a \x03(\v2 .alluvium.cluster.v1.TableCommitR\x06tables\x12\x12\n" +
 	"\x04hash\x18\b \x01(\fR\x04hash\x12\x1a\n" +
 	"\bstreamed\x18\t \x01(\bR\bstreamed\x12\x1f\n" +
 	"\vhash_format\x18( \x01(\rR\n" +
-	"hashFormat\x129\n" +
-	"\vdefinitions\x18) \x03(\v2\x17.alluvium.v1.DefinitionR\vdefinitions\"\x8a\x01\n" +
+	"hashFormat\x12A\n" +
+	"\vdefinitions\x18) \x03(\v2\x1f.alluvium.cluster.v1.DefinitionR\vdefinitions\"\x8a\x01\n" +
 	"\n" +
 	"Definition\x12\x16\n" +
 	"\x06commit\x18\x01 \x01(\x04R\x06commit\x12\x0e\n" +
@@ -16937,7 +16911,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\tRemainder\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\x04R\x04last\x12\x16\n" +
-	"\x06digest\x18\x03 \x01(\fR\x06digest\"\xd3\x02\n" +
+	"\x06digest\x18\x03 \x01(\fR\x06digest\"\xeb\x02\n" +
 	"\tCommitRun\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\x04R\x04last\x12\x1f\n" +
@@ -16946,19 +16920,19 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\n" +
 	"last_index\x18\x04 \x01(\x04R\tlastIndex\x12\x12\n" +
 	"\x04hash\x18\x05 \x01(\fR\x04hash\x12\x14\n" +
-	"\x05times\x18\x06 \x01(\fR\x05times\x12-\n" +
-	"\x06tables\x18\a \x03(\v2\x15.alluvium.v1.TableRunR\x06tables\x120\n" +
-	"\x06tokens\x18\b \x03(\v2\x18.alluvium.v1.CommitTokenR\x06tokens\x12\x16\n" +
-	"\x06object\x18\t \x01(\tR\x06object\x129\n" +
-	"\vdefinitions\x18( \x03(\v2\x17.alluvium.v1.DefinitionR\vdefinitions\"\xce\x01\n" +
+	"\x05times\x18\x06 \x01(\fR\x05times\x125\n" +
+	"\x06tables\x18\a \x03(\v2\x1d.alluvium.cluster.v1.TableRunR\x06tables\x128\n" +
+	"\x06tokens\x18\b \x03(\v2 .alluvium.cluster.v1.CommitTokenR\x06tokens\x12\x16\n" +
+	"\x06object\x18\t \x01(\tR\x06object\x12A\n" +
+	"\vdefinitions\x18( \x03(\v2\x1f.alluvium.cluster.v1.DefinitionR\vdefinitions\"\xd6\x01\n" +
 	"\bTableRun\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x14\n" +
 	"\x05first\x18\x02 \x01(\x04R\x05first\x12\x12\n" +
 	"\x04last\x18\x03 \x01(\x04R\x04last\x12\x1b\n" +
 	"\tfirst_seq\x18\x04 \x01(\x04R\bfirstSeq\x12\x17\n" +
 	"\aend_seq\x18\x05 \x01(\x04R\x06endSeq\x12\x18\n" +
-	"\acommits\x18\x06 \x01(\fR\acommits\x12-\n" +
-	"\x05marks\x18\a \x03(\v2\x17.alluvium.v1.CommitMarkR\x05marks\"\x9c\x01\n" +
+	"\acommits\x18\x06 \x01(\fR\acommits\x125\n" +
+	"\x05marks\x18\a \x03(\v2\x1f.alluvium.cluster.v1.CommitMarkR\x05marks\"\x9c\x01\n" +
 	"\n" +
 	"CommitMark\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x1b\n" +
@@ -16972,18 +16946,18 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\acontent\x18\x03 \x01(\fR\acontent\"9\n" +
 	"\rCommitRecords\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x12\n" +
-	"\x04data\x18\x02 \x01(\fR\x04data\"V\n" +
+	"\x04data\x18\x02 \x01(\fR\x04data\"^\n" +
 	"\rPackedCommits\x12\x16\n" +
-	"\x06before\x18\x01 \x01(\fR\x06before\x12-\n" +
-	"\acommits\x18\x02 \x03(\v2\x13.alluvium.v1.CommitR\acommits\"\x83\x02\n" +
+	"\x06before\x18\x01 \x01(\fR\x06before\x125\n" +
+	"\acommits\x18\x02 \x03(\v2\x1b.alluvium.cluster.v1.CommitR\acommits\"\x93\x02\n" +
 	"\vTableCommit\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x1b\n" +
 	"\tfirst_seq\x18\x02 \x01(\x04R\bfirstSeq\x12\x17\n" +
 	"\aend_seq\x18\x03 \x01(\x04R\x06endSeq\x12%\n" +
 	"\x0eschema_version\x18\x04 \x01(\rR\rschemaVersion\x12\x1a\n" +
-	"\brollback\x18\x05 \x01(\x04R\brollback\x120\n" +
-	"\x06blocks\x18\x06 \x03(\v2\x18.alluvium.v1.CommitBlockR\x06blocks\x12.\n" +
-	"\aremoval\x18\a \x01(\v2\x14.alluvium.v1.RemovalR\aremoval\"\xf6\x01\n" +
+	"\brollback\x18\x05 \x01(\x04R\brollback\x128\n" +
+	"\x06blocks\x18\x06 \x03(\v2 .alluvium.cluster.v1.CommitBlockR\x06blocks\x126\n" +
+	"\aremoval\x18\a \x01(\v2\x1c.alluvium.cluster.v1.RemovalR\aremoval\"\xfe\x01\n" +
 	"\aRemoval\x12\x16\n" +
 	"\x06commit\x18\x01 \x01(\x04R\x06commit\x12\x1b\n" +
 	"\thas_valid\x18\x02 \x01(\bR\bhasValid\x12\x14\n" +
@@ -16992,13 +16966,13 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x06digest\x18\x05 \x01(\fR\x06digest\x12\x12\n" +
 	"\x04rest\x18\x06 \x01(\fR\x04rest\x12\x16\n" +
 	"\x06erased\x18\a \x01(\bR\x06erased\x12\x10\n" +
-	"\x03end\x18\b \x01(\x04R\x03end\x126\n" +
+	"\x03end\x18\b \x01(\x04R\x03end\x12>\n" +
 	"\n" +
-	"remainders\x18( \x03(\v2\x16.alluvium.v1.RemainderR\n" +
+	"remainders\x18( \x03(\v2\x1e.alluvium.cluster.v1.RemainderR\n" +
 	"remainders\"9\n" +
 	"\vCommitBlock\x12\x12\n" +
 	"\x04rows\x18\x01 \x01(\x04R\x04rows\x12\x16\n" +
-	"\x06digest\x18\x02 \x01(\fR\x06digest\"\xe8\x01\n" +
+	"\x06digest\x18\x02 \x01(\fR\x06digest\"\xf0\x01\n" +
 	"\n" +
 	"CommitInfo\x12\x16\n" +
 	"\x06author\x18\x01 \x01(\tR\x06author\x12\x18\n" +
@@ -17007,8 +16981,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\bhas_head\x18\x04 \x01(\bR\ahasHead\x12\x17\n" +
 	"\aif_head\x18\x05 \x01(\x04R\x06ifHead\x12\x12\n" +
 	"\x04base\x18\x06 \x01(\x04R\x04base\x12\x14\n" +
-	"\x05reads\x18\a \x03(\rR\x05reads\x124\n" +
-	"\tread_keys\x18< \x03(\v2\x17.alluvium.v1.CommitKeysR\breadKeys\"W\n" +
+	"\x05reads\x18\a \x03(\rR\x05reads\x12<\n" +
+	"\tread_keys\x18< \x03(\v2\x1f.alluvium.cluster.v1.CommitKeysR\breadKeys\"W\n" +
 	"\n" +
 	"CommitKeys\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x16\n" +
@@ -17055,22 +17029,21 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\n" +
 	"generation\x18\n" +
 	" \x01(\rR\n" +
-	"generation\"\xe4\x03\n" +
+	"generation\"\xda\x03\n" +
 	"\x04User\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12%\n" +
 	"\x0escram_verifier\x18\x02 \x01(\tR\rscramVerifier\x12\x14\n" +
-	"\x05admin\x18\x03 \x01(\bR\x05admin\x12\x18\n" +
-	"\alimited\x18\x04 \x01(\bR\alimited\x12\x19\n" +
+	"\x05admin\x18\x03 \x01(\bR\x05admin\x12\x19\n" +
 	"\bno_login\x18\x05 \x01(\bR\anoLogin\x12\x1d\n" +
 	"\n" +
 	"no_inherit\x18\x06 \x01(\bR\tnoInherit\x12!\n" +
 	"\fcreate_roles\x18\a \x01(\bR\vcreateRoles\x12.\n" +
 	"\x13bypass_row_security\x18\b \x01(\bR\x11bypassRowSecurity\x12,\n" +
-	"\x12valid_until_micros\x18\t \x01(\x03R\x10validUntilMicros\x124\n" +
+	"\x12valid_until_micros\x18\t \x01(\x03R\x10validUntilMicros\x12<\n" +
 	"\tmember_of\x18\n" +
-	" \x03(\v2\x17.alluvium.v1.MembershipR\bmemberOf\x12A\n" +
+	" \x03(\v2\x1f.alluvium.cluster.v1.MembershipR\bmemberOf\x12I\n" +
 	"\n" +
-	"attributes\x18\v \x03(\v2!.alluvium.v1.User.AttributesEntryR\n" +
+	"attributes\x18\v \x03(\v2).alluvium.cluster.v1.User.AttributesEntryR\n" +
 	"attributes\x1a=\n" +
 	"\x0fAttributesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
@@ -17081,7 +17054,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x05admin\x18\x02 \x01(\bR\x05admin\x12\x1d\n" +
 	"\n" +
 	"no_inherit\x18\x03 \x01(\bR\tnoInherit\x12\x15\n" +
-	"\x06no_set\x18\x04 \x01(\bR\x05noSet\"\xec\x01\n" +
+	"\x06no_set\x18\x04 \x01(\bR\x05noSet\"\xf4\x01\n" +
 	"\fWatchRequest\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12\x1f\n" +
 	"\vinstance_id\x18\x02 \x01(\tR\n" +
@@ -17089,39 +17062,39 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\n" +
 	"from_index\x18\x03 \x01(\x04R\tfromIndex\x12\x18\n" +
 	"\asecrets\x18\x04 \x01(\bR\asecrets\x12\x10\n" +
-	"\x03own\x18< \x01(\bR\x03own\x12-\n" +
-	"\x06broker\x18= \x01(\v2\x15.alluvium.v1.InstanceR\x06broker\x12\x16\n" +
-	"\x06tables\x18> \x03(\rR\x06tables\"\xd4\x01\n" +
+	"\x03own\x18< \x01(\bR\x03own\x125\n" +
+	"\x06broker\x18= \x01(\v2\x1d.alluvium.cluster.v1.InstanceR\x06broker\x12\x16\n" +
+	"\x06tables\x18> \x03(\rR\x06tables\"\xdc\x01\n" +
 	"\n" +
 	"WatchEvent\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x1a\n" +
 	"\bsnapshot\x18\x02 \x01(\bR\bsnapshot\x12!\n" +
-	"\fsnapshot_end\x18\x03 \x01(\bR\vsnapshotEnd\x12-\n" +
-	"\achanges\x18\x04 \x03(\v2\x13.alluvium.v1.ChangeR\achanges\x12\x1d\n" +
+	"\fsnapshot_end\x18\x03 \x01(\bR\vsnapshotEnd\x125\n" +
+	"\achanges\x18\x04 \x03(\v2\x1b.alluvium.cluster.v1.ChangeR\achanges\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x05 \x01(\tR\tclusterId\x12#\n" +
-	"\rwithin_millis\x18\x06 \x01(\rR\fwithinMillis\"\xb4\x06\n" +
+	"\rwithin_millis\x18\x06 \x01(\rR\fwithinMillis\"\xac\a\n" +
 	"\x06Change\x12\x18\n" +
 	"\adeleted\x18\x01 \x01(\bR\adeleted\x12\x16\n" +
-	"\x06hidden\x18\x0f \x01(\bR\x06hidden\x123\n" +
-	"\binstance\x18\x02 \x01(\v2\x15.alluvium.v1.InstanceH\x00R\binstance\x12*\n" +
-	"\x05table\x18\x03 \x01(\v2\x12.alluvium.v1.TableH\x00R\x05table\x120\n" +
-	"\asegment\x18\x04 \x01(\v2\x14.alluvium.v1.SegmentH\x00R\asegment\x126\n" +
-	"\tpartition\x18\x05 \x01(\v2\x16.alluvium.v1.PartitionH\x00R\tpartition\x12$\n" +
-	"\x03gap\x18\x06 \x01(\v2\x10.alluvium.v1.GapH\x00R\x03gap\x12'\n" +
-	"\x04user\x18\a \x01(\v2\x11.alluvium.v1.UserH\x00R\x04user\x12-\n" +
-	"\x06schema\x18\b \x01(\v2\x13.alluvium.v1.SchemaH\x00R\x06schema\x120\n" +
-	"\asetting\x18\t \x01(\v2\x14.alluvium.v1.SettingH\x00R\asetting\x12$\n" +
+	"\x06hidden\x18\x0f \x01(\bR\x06hidden\x12;\n" +
+	"\binstance\x18\x02 \x01(\v2\x1d.alluvium.cluster.v1.InstanceH\x00R\binstance\x122\n" +
+	"\x05table\x18\x03 \x01(\v2\x1a.alluvium.cluster.v1.TableH\x00R\x05table\x128\n" +
+	"\asegment\x18\x04 \x01(\v2\x1c.alluvium.cluster.v1.SegmentH\x00R\asegment\x12>\n" +
+	"\tpartition\x18\x05 \x01(\v2\x1e.alluvium.cluster.v1.PartitionH\x00R\tpartition\x12,\n" +
+	"\x03gap\x18\x06 \x01(\v2\x18.alluvium.cluster.v1.GapH\x00R\x03gap\x12/\n" +
+	"\x04user\x18\a \x01(\v2\x19.alluvium.cluster.v1.UserH\x00R\x04user\x125\n" +
+	"\x06schema\x18\b \x01(\v2\x1b.alluvium.cluster.v1.SchemaH\x00R\x06schema\x128\n" +
+	"\asetting\x18\t \x01(\v2\x1c.alluvium.cluster.v1.SettingH\x00R\asetting\x12,\n" +
 	"\x03job\x18\n" +
-	" \x01(\v2\x10.alluvium.v1.JobH\x00R\x03job\x12@\n" +
-	"\rtable_version\x18\x12 \x01(\v2\x19.alluvium.v1.TableVersionH\x00R\ftableVersion\x12:\n" +
-	"\vwrite_block\x18( \x01(\v2\x17.alluvium.v1.WriteBlockH\x00R\n" +
-	"writeBlock\x120\n" +
-	"\x06object\x18\x1e \x01(\v2\x16.alluvium.v1.SQLObjectH\x00R\x06object\x125\n" +
-	"\ahistory\x18* \x01(\v2\x19.alluvium.v1.TableHistoryH\x00R\ahistory\x12-\n" +
-	"\x06commit\x183 \x01(\v2\x13.alluvium.v1.CommitH\x00R\x06commit\x127\n" +
+	" \x01(\v2\x18.alluvium.cluster.v1.JobH\x00R\x03job\x12H\n" +
+	"\rtable_version\x18\x12 \x01(\v2!.alluvium.cluster.v1.TableVersionH\x00R\ftableVersion\x12B\n" +
+	"\vwrite_block\x18( \x01(\v2\x1f.alluvium.cluster.v1.WriteBlockH\x00R\n" +
+	"writeBlock\x128\n" +
+	"\x06object\x18\x1e \x01(\v2\x1e.alluvium.cluster.v1.SQLObjectH\x00R\x06object\x12=\n" +
+	"\ahistory\x18* \x01(\v2!.alluvium.cluster.v1.TableHistoryH\x00R\ahistory\x125\n" +
+	"\x06commit\x183 \x01(\v2\x1b.alluvium.cluster.v1.CommitH\x00R\x06commit\x12?\n" +
 	"\n" +
-	"commit_run\x184 \x01(\v2\x16.alluvium.v1.CommitRunH\x00R\tcommitRunB\b\n" +
+	"commit_run\x184 \x01(\v2\x1e.alluvium.cluster.v1.CommitRunH\x00R\tcommitRunB\b\n" +
 	"\x06entity\"\xe4\x01\n" +
 	"\tSQLObject\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x18\n" +
@@ -17134,14 +17107,14 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x04uses\x18\x06 \x03(\rR\x04uses\x12\x14\n" +
 	"\x05owner\x18\a \x01(\tR\x05owner\x12%\n" +
 	"\x0ecreated_micros\x18\b \x01(\x03R\rcreatedMicros\x12\x14\n" +
-	"\x05drawn\x18\t \x01(\x04R\x05drawn\"\xf7\x03\n" +
+	"\x05drawn\x18\t \x01(\x04R\x05drawn\"\xff\x03\n" +
 	"\x03Job\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x12\n" +
 	"\x04kind\x18\x03 \x01(\tR\x04kind\x12\x19\n" +
 	"\btable_id\x18\x04 \x01(\rR\atableId\x12\x18\n" +
-	"\asubject\x18\x05 \x01(\tR\asubject\x12.\n" +
-	"\x06status\x18\x06 \x01(\x0e2\x16.alluvium.v1.JobStatusR\x06status\x12\x14\n" +
+	"\asubject\x18\x05 \x01(\tR\asubject\x126\n" +
+	"\x06status\x18\x06 \x01(\x0e2\x1e.alluvium.cluster.v1.JobStatusR\x06status\x12\x14\n" +
 	"\x05owner\x18\a \x01(\tR\x05owner\x12\x1e\n" +
 	"\n" +
 	"parameters\x18\b \x01(\fR\n" +
@@ -17159,10 +17132,10 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x06parent\x18\x12 \x01(\x04R\x06parent\"1\n" +
 	"\aSetting\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value\"o\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\"w\n" +
 	"\x0fRegisterRequest\x12)\n" +
-	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x121\n" +
-	"\binstance\x18\x02 \x01(\v2\x15.alluvium.v1.InstanceR\binstance\"j\n" +
+	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x129\n" +
+	"\binstance\x18\x02 \x01(\v2\x1d.alluvium.cluster.v1.InstanceR\binstance\"j\n" +
 	"\x10RegisterResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12!\n" +
@@ -17201,50 +17174,49 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\fsince_micros\x18\x10 \x01(\x03R\vsinceMicros\x12!\n" +
 	"\fheard_micros\x18\x11 \x01(\x03R\vheardMicros\x12\x19\n" +
 	"\bhas_time\x18\x1e \x01(\bR\ahasTime\x12\x19\n" +
-	"\bmin_time\x18\x1f \x01(\x03R\aminTime\"\xfc\x04\n" +
+	"\bmin_time\x18\x1f \x01(\x03R\aminTime\"\x9c\x05\n" +
 	"\x10HeartbeatRequest\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12\x1f\n" +
 	"\vinstance_id\x18\x02 \x01(\tR\n" +
 	"instanceId\x12#\n" +
-	"\rapplied_index\x18\x03 \x01(\x04R\fappliedIndex\x126\n" +
-	"\bsegments\x18\x04 \x03(\v2\x1a.alluvium.v1.SegmentReportR\bsegments\x129\n" +
-	"\tconsumers\x18\x05 \x03(\v2\x1b.alluvium.v1.ConsumerReportR\tconsumers\x12A\n" +
-	"\x06health\x18\x06 \x03(\v2).alluvium.v1.HeartbeatRequest.HealthEntryR\x06health\x12%\n" +
+	"\rapplied_index\x18\x03 \x01(\x04R\fappliedIndex\x12>\n" +
+	"\bsegments\x18\x04 \x03(\v2\".alluvium.cluster.v1.SegmentReportR\bsegments\x12A\n" +
+	"\tconsumers\x18\x05 \x03(\v2#.alluvium.cluster.v1.ConsumerReportR\tconsumers\x12I\n" +
+	"\x06health\x18\x06 \x03(\v21.alluvium.cluster.v1.HeartbeatRequest.HealthEntryR\x06health\x12%\n" +
 	"\x0eresident_bytes\x18\a \x01(\x04R\rresidentBytes\x12\x1a\n" +
 	"\bdraining\x18\b \x01(\bR\bdraining\x12\x16\n" +
 	"\x06folder\x18< \x01(\tR\x06folder\x12 \n" +
 	"\vincarnation\x18= \x01(\tR\vincarnation\x12\x16\n" +
 	"\x06number\x18> \x01(\x04R\x06number\x12\x1c\n" +
 	"\tcontinued\x18? \x01(\bR\tcontinued\x12\x12\n" +
-	"\x04gone\x18@ \x03(\tR\x04gone\x12(\n" +
-	"\x05usage\x18\t \x01(\v2\x12.alluvium.v1.UsageR\x05usage\x12\x15\n" +
+	"\x04gone\x18@ \x03(\tR\x04gone\x120\n" +
+	"\x05usage\x18\t \x01(\v2\x1a.alluvium.cluster.v1.UsageR\x05usage\x12\x15\n" +
 	"\x05wiped\x18\xc0\x02 \x01(\x04R\x05wiped\x1a9\n" +
 	"\vHealthEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa7\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x90\x01\n" +
 	"\x05Usage\x12\x10\n" +
 	"\x03cpu\x18\x01 \x01(\x01R\x03cpu\x12\x14\n" +
 	"\x05queue\x18\x02 \x01(\x01R\x05queue\x12\x1b\n" +
 	"\tdisk_used\x18\x03 \x01(\x04R\bdiskUsed\x12\x1d\n" +
 	"\n" +
-	"disk_total\x18\x04 \x01(\x04R\tdiskTotal\x12(\n" +
-	"\rsegment_bytes\x18\x05 \x01(\x04H\x00R\fsegmentBytes\x88\x01\x01B\x10\n" +
-	"\x0e_segment_bytes\"\x91\x01\n" +
+	"disk_total\x18\x04 \x01(\x04R\tdiskTotal\x12#\n" +
+	"\rsegment_bytes\x18\x05 \x01(\x04R\fsegmentBytes\"\x91\x01\n" +
 	"\x11HeartbeatResponse\x12!\n" +
 	"\flease_millis\x18\x01 \x01(\x03R\vleaseMillis\x12)\n" +
 	"\x10unknown_instance\x18\x02 \x01(\bR\x0funknownInstance\x12\x18\n" +
 	"\abrokers\x18\x1e \x01(\rR\abrokers\x12\x14\n" +
-	"\x05heard\x18< \x01(\x04R\x05heard\"\xda\x01\n" +
+	"\x05heard\x18< \x01(\x04R\x05heard\"\xe2\x01\n" +
 	"\x18ProposePartitionsRequest\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12\x1f\n" +
 	"\vinstance_id\x18\x02 \x01(\tR\n" +
 	"instanceId\x12\x19\n" +
-	"\btable_id\x18\x03 \x01(\rR\atableId\x126\n" +
+	"\btable_id\x18\x03 \x01(\rR\atableId\x12>\n" +
 	"\n" +
-	"partitions\x18\x04 \x03(\v2\x16.alluvium.v1.PartitionR\n" +
+	"partitions\x18\x04 \x03(\v2\x1e.alluvium.cluster.v1.PartitionR\n" +
 	"partitions\x12\x1f\n" +
 	"\vtime_micros\x18\x05 \x01(\x03R\n" +
-	"timeMicros\"\xe8\x03\n" +
+	"timeMicros\"\xf0\x03\n" +
 	"\x11EndSegmentRequest\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12\x1f\n" +
 	"\vinstance_id\x18\x02 \x01(\tR\n" +
@@ -17260,14 +17232,14 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\vtime_micros\x18\n" +
 	" \x01(\x03R\n" +
 	"timeMicros\x12\x16\n" +
-	"\x06reason\x18\v \x01(\tR\x06reason\x12\"\n" +
-	"\x03gap\x18\f \x01(\v2\x10.alluvium.v1.GapR\x03gap\x12%\n" +
+	"\x06reason\x18\v \x01(\tR\x06reason\x12*\n" +
+	"\x03gap\x18\f \x01(\v2\x18.alluvium.cluster.v1.GapR\x03gap\x12%\n" +
 	"\x0enew_generation\x18\r \x01(\bR\rnewGeneration\x12\x16\n" +
 	"\x06stream\x18\x0e \x01(\tR\x06stream\x12\x19\n" +
-	"\bend_mark\x18\x0f \x01(\tR\aendMark\"j\n" +
-	"\x12EndSegmentResponse\x12*\n" +
-	"\x05ended\x18\x01 \x01(\v2\x14.alluvium.v1.SegmentR\x05ended\x12(\n" +
-	"\x04next\x18\x02 \x01(\v2\x14.alluvium.v1.SegmentR\x04next\"\x9d\x03\n" +
+	"\bend_mark\x18\x0f \x01(\tR\aendMark\"z\n" +
+	"\x12EndSegmentResponse\x122\n" +
+	"\x05ended\x18\x01 \x01(\v2\x1c.alluvium.cluster.v1.SegmentR\x05ended\x120\n" +
+	"\x04next\x18\x02 \x01(\v2\x1c.alluvium.cluster.v1.SegmentR\x04next\"\x9d\x03\n" +
 	"\x15PublishSegmentRequest\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12\x1f\n" +
 	"\vinstance_id\x18\x02 \x01(\tR\n" +
@@ -17296,9 +17268,9 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"encryption\x18\x82\x01 \x01(\tR\n" +
 	"encryption\x12\x18\n" +
 	"\akms_key\x18\x83\x01 \x01(\tR\x06kmsKey\x12\"\n" +
-	"\fencrypted_by\x18\x84\x02 \x01(\tR\vencryptedBy\"A\n" +
-	"\x0fSegmentResponse\x12.\n" +
-	"\asegment\x18\x01 \x01(\v2\x14.alluvium.v1.SegmentR\asegment\"\x94\x01\n" +
+	"\fencrypted_by\x18\x84\x02 \x01(\tR\vencryptedBy\"I\n" +
+	"\x0fSegmentResponse\x126\n" +
+	"\asegment\x18\x01 \x01(\v2\x1c.alluvium.cluster.v1.SegmentR\asegment\"\x94\x01\n" +
 	"\x14StopPartitionRequest\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12\x1f\n" +
 	"\vinstance_id\x18\x02 \x01(\tR\n" +
@@ -17320,18 +17292,18 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x04code\x18\x03 \x01(\rR\x04code\x12\x14\n" +
 	"\x05error\x18\x04 \x01(\tR\x05error\"'\n" +
 	"\rStatusRequest\x12\x16\n" +
-	"\x06latest\x18< \x01(\bR\x06latest\"\x9f\x02\n" +
+	"\x06latest\x18< \x01(\bR\x06latest\"\xa7\x02\n" +
 	"\x0eStatusResponse\x12\x1b\n" +
 	"\tleader_id\x18\x01 \x01(\tR\bleaderId\x12\x1f\n" +
 	"\vleader_grpc\x18\x02 \x01(\tR\n" +
 	"leaderGrpc\x12\x14\n" +
-	"\x05index\x18\x03 \x01(\x04R\x05index\x12=\n" +
+	"\x05index\x18\x03 \x01(\x04R\x05index\x12E\n" +
 	"\n" +
-	"heartbeats\x18\x04 \x03(\v2\x1d.alluvium.v1.HeartbeatRequestR\n" +
+	"heartbeats\x18\x04 \x03(\v2%.alluvium.cluster.v1.HeartbeatRequestR\n" +
 	"heartbeats\x120\n" +
 	"\x14heartbeat_age_millis\x18\x05 \x03(\x03R\x12heartbeatAgeMillis\x12!\n" +
 	"\flease_millis\x18\x06 \x01(\x03R\vleaseMillis\x12%\n" +
-	"\x0eleading_millis\x18\a \x01(\x03R\rleadingMillis\"\x98\x1f\n" +
+	"\x0eleading_millis\x18\a \x01(\x03R\rleadingMillis\"\xf0\"\n" +
 	"\aCommand\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x1a\n" +
@@ -17341,100 +17313,100 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\arelease\x18\x05 \x01(\tR\arelease\x12\x12\n" +
 	"\x04user\x18\x06 \x01(\tR\x04user\x12\x14\n" +
 	"\x05owner\x18\a \x01(\tR\x05owner\x12,\n" +
-	"\x11chain_definitions\x18\x90\x03 \x01(\bR\x10chainDefinitions\x126\n" +
+	"\x11chain_definitions\x18\x90\x03 \x01(\bR\x10chainDefinitions\x12>\n" +
 	"\tbootstrap\x18\n" +
-	" \x01(\v2\x16.alluvium.v1.BootstrapH\x00R\tbootstrap\x12=\n" +
-	"\fput_instance\x18\v \x01(\v2\x18.alluvium.v1.PutInstanceH\x00R\vputInstance\x12F\n" +
-	"\x0fremove_instance\x18\f \x01(\v2\x1b.alluvium.v1.RemoveInstanceH\x00R\x0eremoveInstance\x127\n" +
+	" \x01(\v2\x1e.alluvium.cluster.v1.BootstrapH\x00R\tbootstrap\x12E\n" +
+	"\fput_instance\x18\v \x01(\v2 .alluvium.cluster.v1.PutInstanceH\x00R\vputInstance\x12N\n" +
+	"\x0fremove_instance\x18\f \x01(\v2#.alluvium.cluster.v1.RemoveInstanceH\x00R\x0eremoveInstance\x12?\n" +
 	"\n" +
-	"put_schema\x18\r \x01(\v2\x16.alluvium.v1.PutSchemaH\x00R\tputSchema\x12@\n" +
-	"\rdelete_schema\x18\x0e \x01(\v2\x19.alluvium.v1.DeleteSchemaH\x00R\fdeleteSchema\x12=\n" +
-	"\fcreate_table\x18\x0f \x01(\v2\x18.alluvium.v1.CreateTableH\x00R\vcreateTable\x12=\n" +
-	"\fdelete_table\x18\x10 \x01(\v2\x18.alluvium.v1.DeleteTableH\x00R\vdeleteTable\x12O\n" +
-	"\x12propose_partitions\x18\x11 \x01(\v2\x1e.alluvium.v1.ProposePartitionsH\x00R\x11proposePartitions\x12:\n" +
-	"\vend_segment\x18\x12 \x01(\v2\x17.alluvium.v1.EndSegmentH\x00R\n" +
-	"endSegment\x12M\n" +
-	"\x0fpublish_segment\x18\x13 \x01(\v2\".alluvium.v1.PublishSegmentRequestH\x00R\x0epublishSegment\x12M\n" +
-	"\x0fdurable_segment\x18\x14 \x01(\v2\".alluvium.v1.DurableSegmentRequestH\x00R\x0edurableSegment\x12F\n" +
-	"\x0fassign_segments\x18\x15 \x01(\v2\x1b.alluvium.v1.AssignSegmentsH\x00R\x0eassignSegments\x12F\n" +
-	"\x0fdelete_segments\x18\x16 \x01(\v2\x1b.alluvium.v1.DeleteSegmentsH\x00R\x0edeleteSegments\x12J\n" +
-	"\x0epurge_segments\x18\x17 \x01(\v2!.alluvium.v1.PurgeSegmentsRequestH\x00R\rpurgeSegments\x121\n" +
-	"\bput_user\x18\x18 \x01(\v2\x14.alluvium.v1.PutUserH\x00R\aputUser\x12:\n" +
-	"\vput_setting\x18\x19 \x01(\v2\x17.alluvium.v1.PutSettingH\x00R\n" +
-	"putSetting\x127\n" +
+	"put_schema\x18\r \x01(\v2\x1e.alluvium.cluster.v1.PutSchemaH\x00R\tputSchema\x12H\n" +
+	"\rdelete_schema\x18\x0e \x01(\v2!.alluvium.cluster.v1.DeleteSchemaH\x00R\fdeleteSchema\x12E\n" +
+	"\fcreate_table\x18\x0f \x01(\v2 .alluvium.cluster.v1.CreateTableH\x00R\vcreateTable\x12E\n" +
+	"\fdelete_table\x18\x10 \x01(\v2 .alluvium.cluster.v1.DeleteTableH\x00R\vdeleteTable\x12W\n" +
+	"\x12propose_partitions\x18\x11 \x01(\v2&.alluvium.cluster.v1.ProposePartitionsH\x00R\x11proposePartitions\x12B\n" +
+	"\vend_segment\x18\x12 \x01(\v2\x1f.alluvium.cluster.v1.EndSegmentH\x00R\n" +
+	"endSegment\x12U\n" +
+	"\x0fpublish_segment\x18\x13 \x01(\v2*.alluvium.cluster.v1.PublishSegmentRequestH\x00R\x0epublishSegment\x12U\n" +
+	"\x0fdurable_segment\x18\x14 \x01(\v2*.alluvium.cluster.v1.DurableSegmentRequestH\x00R\x0edurableSegment\x12N\n" +
+	"\x0fassign_segments\x18\x15 \x01(\v2#.alluvium.cluster.v1.AssignSegmentsH\x00R\x0eassignSegments\x12N\n" +
+	"\x0fdelete_segments\x18\x16 \x01(\v2#.alluvium.cluster.v1.DeleteSegmentsH\x00R\x0edeleteSegments\x12R\n" +
+	"\x0epurge_segments\x18\x17 \x01(\v2).alluvium.cluster.v1.PurgeSegmentsRequestH\x00R\rpurgeSegments\x129\n" +
+	"\bput_user\x18\x18 \x01(\v2\x1c.alluvium.cluster.v1.PutUserH\x00R\aputUser\x12B\n" +
+	"\vput_setting\x18\x19 \x01(\v2\x1f.alluvium.cluster.v1.PutSettingH\x00R\n" +
+	"putSetting\x12?\n" +
 	"\n" +
-	"begin_load\x18\x1a \x01(\v2\x16.alluvium.v1.BeginLoadH\x00R\tbeginLoad\x12@\n" +
-	"\rstage_segment\x18\x1b \x01(\v2\x19.alluvium.v1.StageSegmentH\x00R\fstageSegment\x12:\n" +
-	"\vcommit_load\x18\x1c \x01(\v2\x17.alluvium.v1.CommitLoadH\x00R\n" +
-	"commitLoad\x127\n" +
+	"begin_load\x18\x1a \x01(\v2\x1e.alluvium.cluster.v1.BeginLoadH\x00R\tbeginLoad\x12H\n" +
+	"\rstage_segment\x18\x1b \x01(\v2!.alluvium.cluster.v1.StageSegmentH\x00R\fstageSegment\x12B\n" +
+	"\vcommit_load\x18\x1c \x01(\v2\x1f.alluvium.cluster.v1.CommitLoadH\x00R\n" +
+	"commitLoad\x12?\n" +
 	"\n" +
-	"abort_load\x18\x1d \x01(\v2\x16.alluvium.v1.AbortLoadH\x00R\tabortLoad\x127\n" +
+	"abort_load\x18\x1d \x01(\v2\x1e.alluvium.cluster.v1.AbortLoadH\x00R\tabortLoad\x12?\n" +
 	"\n" +
-	"tidy_loads\x18\x1e \x01(\v2\x16.alluvium.v1.TidyLoadsH\x00R\ttidyLoads\x12=\n" +
-	"\fupdate_table\x18\x1f \x01(\v2\x18.alluvium.v1.UpdateTableH\x00R\vupdateTable\x12J\n" +
-	"\x0estop_partition\x18( \x01(\v2!.alluvium.v1.StopPartitionRequestH\x00R\rstopPartition\x12L\n" +
-	"\x11resume_partitions\x18) \x01(\v2\x1d.alluvium.v1.ResumePartitionsH\x00R\x10resumePartitions\x12C\n" +
-	"\x0eserve_segments\x18* \x01(\v2\x1a.alluvium.v1.ServeSegmentsH\x00R\rserveSegments\x124\n" +
-	"\tbegin_job\x182 \x01(\v2\x15.alluvium.v1.BeginJobH\x00R\bbeginJob\x12:\n" +
-	"\vadvance_job\x183 \x01(\v2\x17.alluvium.v1.AdvanceJobH\x00R\n" +
-	"advanceJob\x124\n" +
-	"\tsteer_job\x184 \x01(\v2\x15.alluvium.v1.SteerJobH\x00R\bsteerJob\x12C\n" +
-	"\x0etune_instances\x185 \x01(\v2\x1a.alluvium.v1.TuneInstancesH\x00R\rtuneInstances\x12I\n" +
-	"\x10divide_instances\x186 \x01(\v2\x1c.alluvium.v1.DivideInstancesH\x00R\x0fdivideInstances\x12=\n" +
-	"\fchange_table\x18F \x01(\v2\x18.alluvium.v1.ChangeTableH\x00R\vchangeTable\x12:\n" +
-	"\vpause_table\x18G \x01(\v2\x17.alluvium.v1.PauseTableH\x00R\n" +
-	"pauseTable\x12F\n" +
-	"\x0fcommit_segments\x18H \x01(\v2\x1b.alluvium.v1.CommitSegmentsH\x00R\x0ecommitSegments\x12=\n" +
-	"\fmove_offsets\x18I \x01(\v2\x18.alluvium.v1.MoveOffsetsH\x00R\vmoveOffsets\x12*\n" +
-	"\x05batch\x18J \x01(\v2\x12.alluvium.v1.BatchH\x00R\x05batch\x127\n" +
+	"tidy_loads\x18\x1e \x01(\v2\x1e.alluvium.cluster.v1.TidyLoadsH\x00R\ttidyLoads\x12E\n" +
+	"\fupdate_table\x18\x1f \x01(\v2 .alluvium.cluster.v1.UpdateTableH\x00R\vupdateTable\x12R\n" +
+	"\x0estop_partition\x18( \x01(\v2).alluvium.cluster.v1.StopPartitionRequestH\x00R\rstopPartition\x12T\n" +
+	"\x11resume_partitions\x18) \x01(\v2%.alluvium.cluster.v1.ResumePartitionsH\x00R\x10resumePartitions\x12K\n" +
+	"\x0eserve_segments\x18* \x01(\v2\".alluvium.cluster.v1.ServeSegmentsH\x00R\rserveSegments\x12<\n" +
+	"\tbegin_job\x182 \x01(\v2\x1d.alluvium.cluster.v1.BeginJobH\x00R\bbeginJob\x12B\n" +
+	"\vadvance_job\x183 \x01(\v2\x1f.alluvium.cluster.v1.AdvanceJobH\x00R\n" +
+	"advanceJob\x12<\n" +
+	"\tsteer_job\x184 \x01(\v2\x1d.alluvium.cluster.v1.SteerJobH\x00R\bsteerJob\x12K\n" +
+	"\x0etune_instances\x185 \x01(\v2\".alluvium.cluster.v1.TuneInstancesH\x00R\rtuneInstances\x12Q\n" +
+	"\x10divide_instances\x186 \x01(\v2$.alluvium.cluster.v1.DivideInstancesH\x00R\x0fdivideInstances\x12E\n" +
+	"\fchange_table\x18F \x01(\v2 .alluvium.cluster.v1.ChangeTableH\x00R\vchangeTable\x12B\n" +
+	"\vpause_table\x18G \x01(\v2\x1f.alluvium.cluster.v1.PauseTableH\x00R\n" +
+	"pauseTable\x12N\n" +
+	"\x0fcommit_segments\x18H \x01(\v2#.alluvium.cluster.v1.CommitSegmentsH\x00R\x0ecommitSegments\x12E\n" +
+	"\fmove_offsets\x18I \x01(\v2 .alluvium.cluster.v1.MoveOffsetsH\x00R\vmoveOffsets\x122\n" +
+	"\x05batch\x18J \x01(\v2\x1a.alluvium.cluster.v1.BatchH\x00R\x05batch\x12?\n" +
 	"\n" +
-	"begin_swap\x18P \x01(\v2\x16.alluvium.v1.BeginSwapH\x00R\tbeginSwap\x127\n" +
+	"begin_swap\x18P \x01(\v2\x1e.alluvium.cluster.v1.BeginSwapH\x00R\tbeginSwap\x12?\n" +
 	"\n" +
-	"stage_swap\x18Q \x01(\v2\x16.alluvium.v1.StageSwapH\x00R\tstageSwap\x124\n" +
-	"\tmark_task\x18R \x01(\v2\x15.alluvium.v1.TaskMarkH\x00R\bmarkTask\x12:\n" +
-	"\vforget_jobs\x18S \x01(\v2\x17.alluvium.v1.ForgetJobsH\x00R\n" +
-	"forgetJobs\x12@\n" +
-	"\rmove_boundary\x18Z \x01(\v2\x19.alluvium.v1.MoveBoundaryH\x00R\fmoveBoundary\x12@\n" +
-	"\rdisable_table\x18\\ \x01(\v2\x19.alluvium.v1.DisableTableH\x00R\fdisableTable\x12:\n" +
-	"\vrevert_load\x18] \x01(\v2\x17.alluvium.v1.RevertLoadH\x00R\n" +
-	"revertLoad\x12@\n" +
-	"\rcommit_writes\x18d \x01(\v2\x19.alluvium.v1.CommitWritesH\x00R\fcommitWrites\x12:\n" +
-	"\vkeep_writes\x18e \x01(\v2\x17.alluvium.v1.KeepWritesH\x00R\n" +
-	"keepWrites\x12F\n" +
-	"\x0farchive_commits\x18f \x01(\v2\x1b.alluvium.v1.ArchiveCommitsH\x00R\x0earchiveCommits\x12C\n" +
-	"\x0evalidate_reads\x18g \x01(\v2\x1a.alluvium.v1.ValidateReadsH\x00R\rvalidateReads\x12=\n" +
-	"\fupdate_locks\x18h \x01(\v2\x18.alluvium.v1.UpdateLocksH\x00R\vupdateLocks\x127\n" +
+	"stage_swap\x18Q \x01(\v2\x1e.alluvium.cluster.v1.StageSwapH\x00R\tstageSwap\x12<\n" +
+	"\tmark_task\x18R \x01(\v2\x1d.alluvium.cluster.v1.TaskMarkH\x00R\bmarkTask\x12B\n" +
+	"\vforget_jobs\x18S \x01(\v2\x1f.alluvium.cluster.v1.ForgetJobsH\x00R\n" +
+	"forgetJobs\x12H\n" +
+	"\rmove_boundary\x18Z \x01(\v2!.alluvium.cluster.v1.MoveBoundaryH\x00R\fmoveBoundary\x12H\n" +
+	"\rdisable_table\x18\\ \x01(\v2!.alluvium.cluster.v1.DisableTableH\x00R\fdisableTable\x12B\n" +
+	"\vrevert_load\x18] \x01(\v2\x1f.alluvium.cluster.v1.RevertLoadH\x00R\n" +
+	"revertLoad\x12H\n" +
+	"\rcommit_writes\x18d \x01(\v2!.alluvium.cluster.v1.CommitWritesH\x00R\fcommitWrites\x12B\n" +
+	"\vkeep_writes\x18e \x01(\v2\x1f.alluvium.cluster.v1.KeepWritesH\x00R\n" +
+	"keepWrites\x12N\n" +
+	"\x0farchive_commits\x18f \x01(\v2#.alluvium.cluster.v1.ArchiveCommitsH\x00R\x0earchiveCommits\x12K\n" +
+	"\x0evalidate_reads\x18g \x01(\v2\".alluvium.cluster.v1.ValidateReadsH\x00R\rvalidateReads\x12E\n" +
+	"\fupdate_locks\x18h \x01(\v2 .alluvium.cluster.v1.UpdateLocksH\x00R\vupdateLocks\x12?\n" +
 	"\n" +
-	"put_object\x18n \x01(\v2\x16.alluvium.v1.PutObjectH\x00R\tputObject\x12@\n" +
-	"\rdelete_object\x18o \x01(\v2\x19.alluvium.v1.DeleteObjectH\x00R\fdeleteObject\x12=\n" +
-	"\fdraw_numbers\x18p \x01(\v2\x18.alluvium.v1.DrawNumbersH\x00R\vdrawNumbers\x12>\n" +
-	"\frecord_usage\x18\xaa\x01 \x01(\v2\x18.alluvium.v1.RecordUsageH\x00R\vrecordUsage\x12>\n" +
-	"\frecord_audit\x18\x8e\x02 \x01(\v2\x18.alluvium.v1.RecordAuditH\x00R\vrecordAudit\x128\n" +
+	"put_object\x18n \x01(\v2\x1e.alluvium.cluster.v1.PutObjectH\x00R\tputObject\x12H\n" +
+	"\rdelete_object\x18o \x01(\v2!.alluvium.cluster.v1.DeleteObjectH\x00R\fdeleteObject\x12E\n" +
+	"\fdraw_numbers\x18p \x01(\v2 .alluvium.cluster.v1.DrawNumbersH\x00R\vdrawNumbers\x12F\n" +
+	"\frecord_usage\x18\xaa\x01 \x01(\v2 .alluvium.cluster.v1.RecordUsageH\x00R\vrecordUsage\x12F\n" +
+	"\frecord_audit\x18\x8e\x02 \x01(\v2 .alluvium.cluster.v1.RecordAuditH\x00R\vrecordAudit\x12@\n" +
 	"\n" +
-	"tend_audit\x18\x8f\x02 \x01(\v2\x16.alluvium.v1.TendAuditH\x00R\ttendAudit\x128\n" +
+	"tend_audit\x18\x8f\x02 \x01(\v2\x1e.alluvium.cluster.v1.TendAuditH\x00R\ttendAudit\x12@\n" +
 	"\n" +
-	"seal_table\x18\x82\x01 \x01(\v2\x16.alluvium.v1.SealTableH\x00R\tsealTable\x128\n" +
+	"seal_table\x18\x82\x01 \x01(\v2\x1e.alluvium.cluster.v1.SealTableH\x00R\tsealTable\x12@\n" +
 	"\n" +
-	"put_backup\x18\x83\x01 \x01(\v2\x16.alluvium.v1.PutBackupH\x00R\tputBackup\x12A\n" +
-	"\rdelete_backup\x18\x84\x01 \x01(\v2\x19.alluvium.v1.DeleteBackupH\x00R\fdeleteBackup\x12D\n" +
-	"\x0eadopt_manifest\x18\x85\x01 \x01(\v2\x1a.alluvium.v1.AdoptManifestH\x00R\radoptManifest\x126\n" +
-	"\bput_part\x18\xc8\x01 \x01(\v2\x18.alluvium.v1.CommandPartH\x00R\aputPart\x128\n" +
+	"put_backup\x18\x83\x01 \x01(\v2\x1e.alluvium.cluster.v1.PutBackupH\x00R\tputBackup\x12I\n" +
+	"\rdelete_backup\x18\x84\x01 \x01(\v2!.alluvium.cluster.v1.DeleteBackupH\x00R\fdeleteBackup\x12L\n" +
+	"\x0eadopt_manifest\x18\x85\x01 \x01(\v2\".alluvium.cluster.v1.AdoptManifestH\x00R\radoptManifest\x12>\n" +
+	"\bput_part\x18\xc8\x01 \x01(\v2 .alluvium.cluster.v1.CommandPartH\x00R\aputPart\x12@\n" +
 	"\n" +
-	"join_parts\x18\xc9\x01 \x01(\v2\x16.alluvium.v1.JoinPartsH\x00R\tjoinPartsB\x06\n" +
+	"join_parts\x18\xc9\x01 \x01(\v2\x1e.alluvium.cluster.v1.JoinPartsH\x00R\tjoinPartsB\x06\n" +
 	"\x04body\"@\n" +
 	"\vDrawNumbers\x12\x1b\n" +
 	"\tobject_id\x18\x01 \x01(\rR\bobjectId\x12\x14\n" +
-	"\x05count\x18\x02 \x01(\x04R\x05count\"\xd5\x02\n" +
-	"\fCommitWrites\x120\n" +
-	"\x06tables\x18\x01 \x03(\v2\x18.alluvium.v1.TableWritesR\x06tables\x12\x16\n" +
+	"\x05count\x18\x02 \x01(\x04R\x05count\"\xfd\x02\n" +
+	"\fCommitWrites\x128\n" +
+	"\x06tables\x18\x01 \x03(\v2 .alluvium.cluster.v1.TableWritesR\x06tables\x12\x16\n" +
 	"\x06writer\x18\x02 \x01(\tR\x06writer\x12\x16\n" +
 	"\x06number\x18\x03 \x01(\x04R\x06number\x12\x18\n" +
-	"\asettled\x18\x04 \x01(\x04R\asettled\x12+\n" +
-	"\x04info\x182 \x01(\v2\x17.alluvium.v1.CommitInfoR\x04info\x125\n" +
+	"\asettled\x18\x04 \x01(\x04R\asettled\x123\n" +
+	"\x04info\x182 \x01(\v2\x1f.alluvium.cluster.v1.CommitInfoR\x04info\x12=\n" +
 	"\n" +
-	"lock_owner\x18\x05 \x01(\v2\x16.alluvium.v1.LockOwnerR\tlockOwner\x121\n" +
-	"\arequest\x18\x06 \x01(\v2\x17.alluvium.v1.RequestKeyR\arequest\x122\n" +
-	"\acombine\x18F \x01(\v2\x18.alluvium.v1.CombineHintR\acombine\"N\n" +
+	"lock_owner\x18\x05 \x01(\v2\x1e.alluvium.cluster.v1.LockOwnerR\tlockOwner\x129\n" +
+	"\arequest\x18\x06 \x01(\v2\x1f.alluvium.cluster.v1.RequestKeyR\arequest\x12:\n" +
+	"\acombine\x18F \x01(\v2 .alluvium.cluster.v1.CombineHintR\acombine\"N\n" +
 	"\vCombineHint\x12\x16\n" +
 	"\x06feeder\x18\x01 \x01(\tR\x06feeder\x12'\n" +
 	"\x0finterval_micros\x18\x02 \x01(\x03R\x0eintervalMicros\"v\n" +
@@ -17445,9 +17417,9 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\vtime_micros\x18\x03 \x01(\x03R\n" +
 	"timeMicros\x12\x1d\n" +
 	"\n" +
-	"check_only\x18\x04 \x01(\bR\tcheckOnly\"?\n" +
-	"\rValidateReads\x12.\n" +
-	"\x06tables\x18\x01 \x03(\v2\x16.alluvium.v1.TableReadR\x06tables\"\x82\x01\n" +
+	"check_only\x18\x04 \x01(\bR\tcheckOnly\"G\n" +
+	"\rValidateReads\x126\n" +
+	"\x06tables\x18\x01 \x03(\v2\x1e.alluvium.cluster.v1.TableReadR\x06tables\"\x82\x01\n" +
 	"\tTableRead\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x18\n" +
@@ -17464,48 +17436,48 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x11blocks_references\x18\a \x01(\bR\x10blocksReferences\";\n" +
 	"\tLockOwner\x12\x14\n" +
 	"\x05lease\x18\x01 \x01(\tR\x05lease\x12\x18\n" +
-	"\asession\x18\x02 \x01(\x04R\asession\"\x96\x01\n" +
+	"\asession\x18\x02 \x01(\x04R\asession\"\xa6\x01\n" +
 	"\fSessionLocks\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x1a\n" +
-	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12%\n" +
-	"\x04held\x18\x03 \x03(\v2\x11.alluvium.v1.LockR\x04held\x12)\n" +
-	"\x06wanted\x18\x04 \x03(\v2\x11.alluvium.v1.LockR\x06wanted\"\xe7\x01\n" +
+	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12-\n" +
+	"\x04held\x18\x03 \x03(\v2\x19.alluvium.cluster.v1.LockR\x04held\x121\n" +
+	"\x06wanted\x18\x04 \x03(\v2\x19.alluvium.cluster.v1.LockR\x06wanted\"\xef\x01\n" +
 	"\tLockLease\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
 	"\binstance\x18\x02 \x01(\tR\binstance\x12%\n" +
 	"\x0estarted_micros\x18\x03 \x01(\x03R\rstartedMicros\x12%\n" +
 	"\x0eexpires_micros\x18\x04 \x01(\x03R\rexpiresMicros\x12)\n" +
-	"\x10renewed_sequence\x18\x05 \x01(\x04R\x0frenewedSequence\x125\n" +
-	"\bsessions\x18\x06 \x03(\v2\x19.alluvium.v1.SessionLocksR\bsessions\"\xf7\x01\n" +
+	"\x10renewed_sequence\x18\x05 \x01(\x04R\x0frenewedSequence\x12=\n" +
+	"\bsessions\x18\x06 \x03(\v2!.alluvium.cluster.v1.SessionLocksR\bsessions\"\xff\x01\n" +
 	"\vUpdateLocks\x12\x14\n" +
 	"\x05lease\x18\x01 \x01(\tR\x05lease\x12\x1a\n" +
 	"\binstance\x18\x02 \x01(\tR\binstance\x12%\n" +
 	"\x0estarted_micros\x18\x03 \x01(\x03R\rstartedMicros\x12\x16\n" +
 	"\x06create\x18\x04 \x01(\bR\x06create\x12\x1a\n" +
-	"\bsequence\x18\x05 \x01(\x04R\bsequence\x123\n" +
-	"\asession\x18\x06 \x01(\v2\x19.alluvium.v1.SessionLocksR\asession\x12\x12\n" +
+	"\bsequence\x18\x05 \x01(\x04R\bsequence\x12;\n" +
+	"\asession\x18\x06 \x01(\v2!.alluvium.cluster.v1.SessionLocksR\asession\x12\x12\n" +
 	"\x04wait\x18\a \x01(\bR\x04wait\x12\x12\n" +
-	"\x04live\x18\b \x03(\x04R\x04live\"G\n" +
-	"\x11UpdateLocksResult\x122\n" +
-	"\aoutcome\x18\x01 \x01(\x0e2\x18.alluvium.v1.LockOutcomeR\aoutcome\"T\n" +
-	"\x0eArchiveCommits\x12(\n" +
-	"\x03run\x18\x01 \x01(\v2\x16.alluvium.v1.CommitRunR\x03run\x12\x18\n" +
-	"\arecords\x18\x02 \x01(\fR\arecords\"9\n" +
+	"\x04live\x18\b \x03(\x04R\x04live\"O\n" +
+	"\x11UpdateLocksResult\x12:\n" +
+	"\aoutcome\x18\x01 \x01(\x0e2 .alluvium.cluster.v1.LockOutcomeR\aoutcome\"\\\n" +
+	"\x0eArchiveCommits\x120\n" +
+	"\x03run\x18\x01 \x01(\v2\x1e.alluvium.cluster.v1.CommitRunR\x03run\x12\x18\n" +
+	"\arecords\x18\x02 \x01(\fR\arecords\"A\n" +
 	"\n" +
-	"KeepWrites\x12+\n" +
-	"\x04kept\x18\x01 \x03(\v2\x17.alluvium.v1.KeptWritesR\x04kept\"\x8d\x03\n" +
+	"KeepWrites\x123\n" +
+	"\x04kept\x18\x01 \x03(\v2\x1f.alluvium.cluster.v1.KeptWritesR\x04kept\"\xbd\x03\n" +
 	"\vTableWrites\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x1a\n" +
-	"\btruncate\x18\x02 \x01(\bR\btruncate\x12)\n" +
-	"\x04dead\x18\x03 \x03(\v2\x15.alluvium.v1.DeadRowsR\x04dead\x12/\n" +
-	"\x06blocks\x18\x04 \x03(\v2\x17.alluvium.v1.WriteBlockR\x06blocks\x12*\n" +
-	"\x04keys\x18\x05 \x01(\v2\x16.alluvium.v1.KeyWritesR\x04keys\x12)\n" +
-	"\x04held\x18\x06 \x03(\v2\x15.alluvium.v1.DeadRowsR\x04held\x12\x1f\n" +
+	"\btruncate\x18\x02 \x01(\bR\btruncate\x121\n" +
+	"\x04dead\x18\x03 \x03(\v2\x1d.alluvium.cluster.v1.DeadRowsR\x04dead\x127\n" +
+	"\x06blocks\x18\x04 \x03(\v2\x1f.alluvium.cluster.v1.WriteBlockR\x06blocks\x122\n" +
+	"\x04keys\x18\x05 \x01(\v2\x1e.alluvium.cluster.v1.KeyWritesR\x04keys\x121\n" +
+	"\x04held\x18\x06 \x03(\v2\x1d.alluvium.cluster.v1.DeadRowsR\x04held\x12\x1f\n" +
 	"\vknown_index\x18\a \x01(\x04R\n" +
 	"knownIndex\x12\x1a\n" +
-	"\brollback\x182 \x01(\x04R\brollback\x12'\n" +
-	"\x03fed\x183 \x03(\v2\x15.alluvium.v1.FedRangeR\x03fed\x12.\n" +
-	"\ahorizon\x184 \x01(\v2\x14.alluvium.v1.HorizonR\ahorizon\"\x93\x01\n" +
+	"\brollback\x182 \x01(\x04R\brollback\x12/\n" +
+	"\x03fed\x183 \x03(\v2\x1d.alluvium.cluster.v1.FedRangeR\x03fed\x126\n" +
+	"\ahorizon\x184 \x01(\v2\x1c.alluvium.cluster.v1.HorizonR\ahorizon\"\x93\x01\n" +
 	"\tKeyWrites\x12\x18\n" +
 	"\awritten\x18\x01 \x01(\x04R\awritten\x12\x16\n" +
 	"\x06hashes\x18\x02 \x01(\fR\x06hashes\x12\x10\n" +
@@ -17522,53 +17494,53 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\bDeadRows\x12\x18\n" +
 	"\asegment\x18\x01 \x01(\tR\asegment\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x12\n" +
-	"\x04rows\x18\x03 \x01(\fR\x04rows\"S\n" +
+	"\x04rows\x18\x03 \x01(\fR\x04rows\"[\n" +
 	"\tBootstrap\x12\x1d\n" +
 	"\n" +
-	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12'\n" +
-	"\x05admin\x18\x02 \x01(\v2\x11.alluvium.v1.UserR\x05admin\"@\n" +
-	"\vPutInstance\x121\n" +
-	"\binstance\x18\x01 \x01(\v2\x15.alluvium.v1.InstanceR\binstance\" \n" +
+	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12/\n" +
+	"\x05admin\x18\x02 \x01(\v2\x19.alluvium.cluster.v1.UserR\x05admin\"H\n" +
+	"\vPutInstance\x129\n" +
+	"\binstance\x18\x01 \x01(\v2\x1d.alluvium.cluster.v1.InstanceR\binstance\" \n" +
 	"\x0eRemoveInstance\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\"\xc7\x01\n" +
-	"\tPutSchema\x12+\n" +
-	"\x06schema\x18\x01 \x01(\v2\x13.alluvium.v1.SchemaR\x06schema\x12\x18\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\"\xd1\x01\n" +
+	"\tPutSchema\x123\n" +
+	"\x06schema\x18\x01 \x01(\v2\x1b.alluvium.cluster.v1.SchemaR\x06schema\x12\x18\n" +
 	"\acolumns\x18\x02 \x03(\tR\acolumns\x12\x16\n" +
 	"\x06create\x18\x03 \x01(\bR\x06create\x12)\n" +
-	"\x10expected_version\x18\x04 \x01(\rR\x0fexpectedVersion\x12*\n" +
-	"\x04keys\x18\x06 \x01(\v2\x16.alluvium.v1.TableKeysR\x04keysJ\x04\b\x05\x10\x06\"\"\n" +
+	"\x10expected_version\x18\x04 \x01(\rR\x0fexpectedVersion\x122\n" +
+	"\x04keys\x18\x06 \x01(\v2\x1e.alluvium.cluster.v1.TableKeysR\x04keys\"\"\n" +
 	"\fDeleteSchema\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"\x9f\x01\n" +
-	"\vCreateTable\x12(\n" +
-	"\x05table\x18\x01 \x01(\v2\x12.alluvium.v1.TableR\x05table\x12\x18\n" +
-	"\acolumns\x18\x02 \x03(\tR\acolumns\x12+\n" +
-	"\x06schema\x18\x03 \x01(\v2\x13.alluvium.v1.SchemaR\x06schema\x12\x19\n" +
-	"\alenient\x18\xe6\x01 \x01(\bR\alenientJ\x04\b\x04\x10\x05\"\x9d\x02\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"\xa9\x01\n" +
+	"\vCreateTable\x120\n" +
+	"\x05table\x18\x01 \x01(\v2\x1a.alluvium.cluster.v1.TableR\x05table\x12\x18\n" +
+	"\acolumns\x18\x02 \x03(\tR\acolumns\x123\n" +
+	"\x06schema\x18\x03 \x01(\v2\x1b.alluvium.cluster.v1.SchemaR\x06schema\x12\x19\n" +
+	"\alenient\x18\xe6\x01 \x01(\bR\alenient\"\xad\x02\n" +
 	"\vUpdateTable\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x1f\n" +
 	"\vconfig_json\x18\x02 \x01(\fR\n" +
 	"configJson\x12)\n" +
-	"\x10expected_version\x18\x03 \x01(\rR\x0fexpectedVersion\x12?\n" +
-	"\asecrets\x18\x04 \x03(\v2%.alluvium.v1.UpdateTable.SecretsEntryR\asecrets\x12*\n" +
-	"\x04keys\x18\x05 \x01(\v2\x16.alluvium.v1.TableKeysR\x04keys\x1a:\n" +
+	"\x10expected_version\x18\x03 \x01(\rR\x0fexpectedVersion\x12G\n" +
+	"\asecrets\x18\x04 \x03(\v2-.alluvium.cluster.v1.UpdateTable.SecretsEntryR\asecrets\x122\n" +
+	"\x04keys\x18\x05 \x01(\v2\x1e.alluvium.cluster.v1.TableKeysR\x04keys\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xae\x05\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc8\x05\n" +
 	"\vChangeTable\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12)\n" +
 	"\x10expected_version\x18\x02 \x01(\rR\x0fexpectedVersion\x12\x1f\n" +
 	"\vschema_json\x18\x03 \x01(\fR\n" +
 	"schemaJson\x12\x18\n" +
-	"\acolumns\x18\x04 \x03(\tR\acolumns\x12?\n" +
-	"\arenamed\x18\x05 \x03(\v2%.alluvium.v1.ChangeTable.RenamedEntryR\arenamed\x12\x1f\n" +
+	"\acolumns\x18\x04 \x03(\tR\acolumns\x12G\n" +
+	"\arenamed\x18\x05 \x03(\v2-.alluvium.cluster.v1.ChangeTable.RenamedEntryR\arenamed\x12\x1f\n" +
 	"\vlike_schema\x18\x06 \x01(\rR\n" +
 	"likeSchema\x12\x1f\n" +
 	"\vconfig_json\x18\a \x01(\fR\n" +
-	"configJson\x12?\n" +
-	"\asecrets\x18\b \x03(\v2%.alluvium.v1.ChangeTable.SecretsEntryR\asecrets\x12\x16\n" +
-	"\x06change\x18\t \x01(\tR\x06change\x12*\n" +
-	"\x04keys\x18\v \x01(\v2\x16.alluvium.v1.TableKeysR\x04keys\x12,\n" +
-	"\x05other\x18\x1e \x01(\v2\x16.alluvium.v1.OtherHalfR\x05other\x12\x12\n" +
+	"configJson\x12G\n" +
+	"\asecrets\x18\b \x03(\v2-.alluvium.cluster.v1.ChangeTable.SecretsEntryR\asecrets\x12\x16\n" +
+	"\x06change\x18\t \x01(\tR\x06change\x122\n" +
+	"\x04keys\x18\v \x01(\v2\x1e.alluvium.cluster.v1.TableKeysR\x04keys\x124\n" +
+	"\x05other\x18\x1e \x01(\v2\x1e.alluvium.cluster.v1.OtherHalfR\x05other\x12\x12\n" +
 	"\x04name\x18( \x01(\tR\x04name\x12\x16\n" +
 	"\x06proved\x182 \x01(\bR\x06proved\x12\x19\n" +
 	"\alenient\x18\xe6\x01 \x01(\bR\alenient\x12#\n" +
@@ -17578,27 +17550,26 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\n" +
-	"\x10\v\"f\n" +
-	"\tPutObject\x12.\n" +
-	"\x06object\x18\x01 \x01(\v2\x16.alluvium.v1.SQLObjectR\x06object\x12)\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"n\n" +
+	"\tPutObject\x126\n" +
+	"\x06object\x18\x01 \x01(\v2\x1e.alluvium.cluster.v1.SQLObjectR\x06object\x12)\n" +
 	"\x10expected_version\x18\x02 \x01(\rR\x0fexpectedVersion\"\x1e\n" +
 	"\fDeleteObject\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\rR\x02id\"\xd2\x01\n" +
+	"\x02id\x18\x01 \x01(\rR\x02id\"\xda\x01\n" +
 	"\tOtherHalf\x12)\n" +
 	"\x10expected_version\x18\x01 \x01(\rR\x0fexpectedVersion\x12\x1f\n" +
 	"\vconfig_json\x18\x02 \x01(\fR\n" +
-	"configJson\x12=\n" +
-	"\asecrets\x18\x03 \x03(\v2#.alluvium.v1.OtherHalf.SecretsEntryR\asecrets\x1a:\n" +
+	"configJson\x12E\n" +
+	"\asecrets\x18\x03 \x03(\v2+.alluvium.cluster.v1.OtherHalf.SecretsEntryR\asecrets\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x97\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa7\x01\n" +
 	"\fMoveBoundary\x12\x19\n" +
-	"\btable_id\x18\x01 \x01(\rR\atableId\x125\n" +
-	"\bboundary\x18\x02 \x01(\v2\x19.alluvium.v1.TimeBoundaryR\bboundary\x125\n" +
-	"\bexpected\x18\x03 \x01(\v2\x19.alluvium.v1.TimeBoundaryR\bexpected\"9\n" +
-	"\x05Batch\x120\n" +
-	"\bcommands\x18\x01 \x03(\v2\x14.alluvium.v1.CommandR\bcommands\"5\n" +
+	"\btable_id\x18\x01 \x01(\rR\atableId\x12=\n" +
+	"\bboundary\x18\x02 \x01(\v2!.alluvium.cluster.v1.TimeBoundaryR\bboundary\x12=\n" +
+	"\bexpected\x18\x03 \x01(\v2!.alluvium.cluster.v1.TimeBoundaryR\bexpected\"A\n" +
+	"\x05Batch\x128\n" +
+	"\bcommands\x18\x01 \x03(\v2\x1c.alluvium.cluster.v1.CommandR\bcommands\"5\n" +
 	"\vDeleteTable\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04type\x18\x1e \x01(\tR\x04type\"a\n" +
@@ -17624,10 +17595,10 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x1e\n" +
 	"\n" +
 	"partitions\x18\x02 \x03(\rR\n" +
-	"partitions\"W\n" +
+	"partitions\"_\n" +
 	"\vMoveOffsets\x12\x19\n" +
-	"\btable_id\x18\x01 \x01(\rR\atableId\x12-\n" +
-	"\x05moves\x18\x02 \x03(\v2\x17.alluvium.v1.OffsetMoveR\x05moves\"\xba\x01\n" +
+	"\btable_id\x18\x01 \x01(\rR\atableId\x125\n" +
+	"\x05moves\x18\x02 \x03(\v2\x1f.alluvium.cluster.v1.OffsetMoveR\x05moves\"\xba\x01\n" +
 	"\n" +
 	"OffsetMove\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x18\n" +
@@ -17639,17 +17610,17 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\rfrom_sequence\x18\x06 \x01(\x04R\ffromSequence\"E\n" +
 	"\tPlacement\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x1a\n" +
-	"\breplicas\x18\x02 \x03(\tR\breplicas\"\x8c\x01\n" +
-	"\x11ProposePartitions\x12?\n" +
-	"\arequest\x18\x01 \x01(\v2%.alluvium.v1.ProposePartitionsRequestR\arequest\x126\n" +
+	"\breplicas\x18\x02 \x03(\tR\breplicas\"\x9c\x01\n" +
+	"\x11ProposePartitions\x12G\n" +
+	"\arequest\x18\x01 \x01(\v2-.alluvium.cluster.v1.ProposePartitionsRequestR\arequest\x12>\n" +
 	"\n" +
-	"placements\x18\x02 \x03(\v2\x16.alluvium.v1.PlacementR\n" +
-	"placements\"~\n" +
+	"placements\x18\x02 \x03(\v2\x1e.alluvium.cluster.v1.PlacementR\n" +
+	"placements\"\x8e\x01\n" +
 	"\n" +
-	"EndSegment\x128\n" +
-	"\arequest\x18\x01 \x01(\v2\x1e.alluvium.v1.EndSegmentRequestR\arequest\x126\n" +
+	"EndSegment\x12@\n" +
+	"\arequest\x18\x01 \x01(\v2&.alluvium.cluster.v1.EndSegmentRequestR\arequest\x12>\n" +
 	"\n" +
-	"placements\x18\x02 \x03(\v2\x16.alluvium.v1.PlacementR\n" +
+	"placements\x18\x02 \x03(\v2\x1e.alluvium.cluster.v1.PlacementR\n" +
 	"placements\"\x97\x01\n" +
 	"\n" +
 	"Assignment\x12\x18\n" +
@@ -17659,9 +17630,9 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\n" +
 	"shown_rows\x18\x04 \x01(\x04R\tshownRows\x12\x18\n" +
 	"\aleaving\x18\n" +
-	" \x03(\tR\aleaving\"c\n" +
-	"\x0eAssignSegments\x129\n" +
-	"\vassignments\x18\x01 \x03(\v2\x17.alluvium.v1.AssignmentR\vassignments\x12\x16\n" +
+	" \x03(\tR\aleaving\"k\n" +
+	"\x0eAssignSegments\x12A\n" +
+	"\vassignments\x18\x01 \x03(\v2\x1f.alluvium.cluster.v1.AssignmentR\vassignments\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\"R\n" +
 	"\rServeSegments\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
@@ -17675,31 +17646,31 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x04lost\x18\x04 \x01(\bR\x04lost\x12\x12\n" +
 	"\x04keep\x18\x05 \x01(\bR\x04keep\"2\n" +
 	"\x14PurgeSegmentsRequest\x12\x1a\n" +
-	"\bsegments\x18\x01 \x03(\tR\bsegments\"\x8f\x01\n" +
-	"\aPutUser\x12%\n" +
-	"\x04user\x18\x01 \x01(\v2\x11.alluvium.v1.UserR\x04user\x12\x18\n" +
+	"\bsegments\x18\x01 \x03(\tR\bsegments\"\x9f\x01\n" +
+	"\aPutUser\x12-\n" +
+	"\x04user\x18\x01 \x01(\v2\x19.alluvium.cluster.v1.UserR\x04user\x12\x18\n" +
 	"\adeleted\x18\x02 \x01(\bR\adeleted\x12\x18\n" +
-	"\achecked\x18\x03 \x01(\bR\achecked\x12)\n" +
-	"\x06before\x18\x04 \x01(\v2\x11.alluvium.v1.UserR\x06before\"N\n" +
+	"\achecked\x18\x03 \x01(\bR\achecked\x121\n" +
+	"\x06before\x18\x04 \x01(\v2\x19.alluvium.cluster.v1.UserR\x06before\"N\n" +
 	"\n" +
 	"PutSetting\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value\x12\x18\n" +
-	"\adeleted\x18\x03 \x01(\bR\adeleted\"\xa5\x02\n" +
+	"\adeleted\x18\x03 \x01(\bR\adeleted\"\xad\x02\n" +
 	"\tBeginLoad\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x10\n" +
-	"\x03key\x18\x02 \x01(\tR\x03key\x12)\n" +
-	"\x04mode\x18\x03 \x01(\x0e2\x15.alluvium.v1.LoadModeR\x04mode\x12\x1b\n" +
+	"\x03key\x18\x02 \x01(\tR\x03key\x121\n" +
+	"\x04mode\x18\x03 \x01(\x0e2\x1d.alluvium.cluster.v1.LoadModeR\x04mode\x12\x1b\n" +
 	"\tfrom_time\x18\x04 \x01(\x03R\bfromTime\x12\x17\n" +
 	"\ato_time\x18\x05 \x01(\x03R\x06toTime\x12\x14\n" +
 	"\x05files\x18\x06 \x03(\x06R\x05files\x12\x14\n" +
 	"\x05again\x18\a \x01(\bR\x05again\x12\x1a\n" +
 	"\breplaces\x18Z \x03(\tR\breplaces\x12\x1c\n" +
 	"\tannounced\x18[ \x03(\tR\tannounced\x12$\n" +
-	"\rbeside_stream\x18\xe6\x01 \x01(\bR\fbesideStream\"R\n" +
+	"\rbeside_stream\x18\xe6\x01 \x01(\bR\fbesideStream\"Z\n" +
 	"\fStageSegment\x12\x12\n" +
-	"\x04load\x18\x01 \x01(\x04R\x04load\x12.\n" +
-	"\asegment\x18\x02 \x01(\v2\x14.alluvium.v1.SegmentR\asegment\"<\n" +
+	"\x04load\x18\x01 \x01(\x04R\x04load\x126\n" +
+	"\asegment\x18\x02 \x01(\v2\x1c.alluvium.cluster.v1.SegmentR\asegment\"<\n" +
 	"\n" +
 	"CommitLoad\x12\x12\n" +
 	"\x04load\x18\x01 \x01(\x04R\x04load\x12\x1a\n" +
@@ -17713,52 +17684,52 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x04load\x18\x01 \x01(\x04R\x04load\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\"!\n" +
 	"\tTidyLoads\x12\x14\n" +
-	"\x05loads\x18\x01 \x03(\x04R\x05loads\"\xc3\x01\n" +
+	"\x05loads\x18\x01 \x03(\x04R\x05loads\"\xcb\x01\n" +
 	"\fTuneInstance\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\x12(\n" +
-	"\x04tags\x18\x02 \x01(\v2\x14.alluvium.v1.TagListR\x04tags\x12\x17\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x120\n" +
+	"\x04tags\x18\x02 \x01(\v2\x1c.alluvium.cluster.v1.TagListR\x04tags\x12\x17\n" +
 	"\x04pool\x18\x03 \x01(\tH\x00R\x04pool\x88\x01\x01\x12\x1f\n" +
 	"\bdraining\x18\x04 \x01(\bH\x01R\bdraining\x88\x01\x01\x12\x1d\n" +
 	"\aremoved\x18\x05 \x01(\bH\x02R\aremoved\x88\x01\x01B\a\n" +
 	"\x05_poolB\v\n" +
 	"\t_drainingB\n" +
 	"\n" +
-	"\b_removed\"H\n" +
-	"\rTuneInstances\x127\n" +
-	"\tinstances\x18\x01 \x03(\v2\x19.alluvium.v1.TuneInstanceR\tinstances\"\x1d\n" +
+	"\b_removed\"P\n" +
+	"\rTuneInstances\x12?\n" +
+	"\tinstances\x18\x01 \x03(\v2!.alluvium.cluster.v1.TuneInstanceR\tinstances\"\x1d\n" +
 	"\aTagList\x12\x12\n" +
-	"\x04tags\x18\x01 \x03(\tR\x04tags\"m\n" +
+	"\x04tags\x18\x01 \x03(\tR\x04tags\"u\n" +
 	"\x0fDivideInstances\x12\x19\n" +
-	"\btable_id\x18\x01 \x01(\rR\atableId\x12?\n" +
+	"\btable_id\x18\x01 \x01(\rR\atableId\x12G\n" +
 	"\n" +
-	"partitions\x18\x02 \x03(\v2\x1f.alluvium.v1.InstancePartitionsR\n" +
-	"partitions\".\n" +
-	"\bBeginJob\x12\"\n" +
-	"\x03job\x18\x01 \x01(\v2\x10.alluvium.v1.JobR\x03job\"\xd3\x01\n" +
+	"partitions\x18\x02 \x03(\v2'.alluvium.cluster.v1.InstancePartitionsR\n" +
+	"partitions\"6\n" +
+	"\bBeginJob\x12*\n" +
+	"\x03job\x18\x01 \x01(\v2\x18.alluvium.cluster.v1.JobR\x03job\"\xdb\x01\n" +
 	"\n" +
 	"AdvanceJob\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12)\n" +
 	"\x10expected_version\x18\x02 \x01(\x04R\x0fexpectedVersion\x12\x1a\n" +
 	"\bprogress\x18\x03 \x01(\fR\bprogress\x12\x12\n" +
 	"\x04done\x18\x04 \x01(\x04R\x04done\x12\x14\n" +
-	"\x05total\x18\x05 \x01(\x04R\x05total\x12.\n" +
-	"\x06status\x18\x06 \x01(\x0e2\x16.alluvium.v1.JobStatusR\x06status\x12\x14\n" +
-	"\x05error\x18\a \x01(\tR\x05error\"b\n" +
+	"\x05total\x18\x05 \x01(\x04R\x05total\x126\n" +
+	"\x06status\x18\x06 \x01(\x0e2\x1e.alluvium.cluster.v1.JobStatusR\x06status\x12\x14\n" +
+	"\x05error\x18\a \x01(\tR\x05error\"j\n" +
 	"\bSteerJob\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\x12.\n" +
-	"\x06status\x18\x02 \x01(\x0e2\x16.alluvium.v1.JobStatusR\x06status\x12\x16\n" +
-	"\x06reason\x18\x03 \x01(\tR\x06reason\"\xc3\x01\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x126\n" +
+	"\x06status\x18\x02 \x01(\x0e2\x1e.alluvium.cluster.v1.JobStatusR\x06status\x12\x16\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\"\xcb\x01\n" +
 	"\tBeginSwap\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\x04R\x03job\x12\x12\n" +
 	"\x04unit\x18\x02 \x01(\rR\x04unit\x12\x16\n" +
 	"\x06worker\x18\x03 \x01(\tR\x06worker\x12\x19\n" +
 	"\btable_id\x18\x04 \x01(\rR\atableId\x12\x1a\n" +
 	"\breplaces\x18\x05 \x03(\tR\breplaces\x12\x14\n" +
-	"\x05reads\x18\x06 \x03(\tR\x05reads\x12+\n" +
-	"\x05marks\x18\a \x03(\v2\x15.alluvium.v1.TaskMarkR\x05marks\"\x87\x01\n" +
+	"\x05reads\x18\x06 \x03(\tR\x05reads\x123\n" +
+	"\x05marks\x18\a \x03(\v2\x1d.alluvium.cluster.v1.TaskMarkR\x05marks\"\x8f\x01\n" +
 	"\tStageSwap\x12\x12\n" +
-	"\x04load\x18\x01 \x01(\x04R\x04load\x120\n" +
-	"\bsegments\x18\x02 \x03(\v2\x14.alluvium.v1.SegmentR\bsegments\x12\x1c\n" +
+	"\x04load\x18\x01 \x01(\x04R\x04load\x128\n" +
+	"\bsegments\x18\x02 \x03(\v2\x1c.alluvium.cluster.v1.SegmentR\bsegments\x12\x1c\n" +
 	"\tunchanged\x18\x03 \x03(\tR\tunchanged\x12\x16\n" +
 	"\x06result\x18\x04 \x01(\tR\x06result\" \n" +
 	"\n" +
@@ -17769,36 +17740,37 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04code\x18\x03 \x01(\rR\x04code\x12\x14\n" +
 	"\x05error\x18\x04 \x01(\tR\x05error\x12\x16\n" +
-	"\x06result\x18\x05 \x01(\fR\x06result\"\x99\t\n" +
-	"\x0eSnapshotRecord\x125\n" +
-	"\x06header\x18\x01 \x01(\v2\x1b.alluvium.v1.SnapshotHeaderH\x00R\x06header\x12-\n" +
-	"\x06entity\x18\x02 \x01(\v2\x13.alluvium.v1.ChangeH\x00R\x06entity\x123\n" +
-	"\asetting\x18\x03 \x01(\v2\x17.alluvium.v1.PutSettingH\x00R\asetting\x12-\n" +
-	"\x06answer\x18\x04 \x01(\v2\x13.alluvium.v1.AnswerH\x00R\x06answer\x12?\n" +
-	"\x0fdeleted_segment\x18\x05 \x01(\v2\x14.alluvium.v1.SegmentH\x00R\x0edeletedSegment\x128\n" +
-	"\atrailer\x18\x06 \x01(\v2\x1c.alluvium.v1.SnapshotTrailerH\x00R\atrailer\x12'\n" +
-	"\x04load\x18\a \x01(\v2\x11.alluvium.v1.LoadH\x00R\x04load\x121\n" +
-	"\x05entry\x18< \x01(\v2\x19.alluvium.v1.JournalEntryH\x00R\x05entry\x12-\n" +
-	"\x06writer\x18d \x01(\v2\x13.alluvium.v1.WriterH\x00R\x06writer\x12=\n" +
-	"\fwritten_keys\x18e \x01(\v2\x18.alluvium.v1.WrittenKeysH\x00R\vwrittenKeys\x12C\n" +
-	"\x0ecommit_records\x18f \x01(\v2\x1a.alluvium.v1.CommitRecordsH\x00R\rcommitRecords\x127\n" +
+	"\x06result\x18\x05 \x01(\fR\x06result\"\xc1\n" +
 	"\n" +
-	"lock_lease\x18g \x01(\v2\x16.alluvium.v1.LockLeaseH\x00R\tlockLease\x12:\n" +
-	"\vrequest_key\x18h \x01(\v2\x17.alluvium.v1.RequestKeyH\x00R\n" +
-	"requestKey\x12:\n" +
-	"\vcommit_keys\x18n \x01(\v2\x17.alluvium.v1.CommitKeysH\x00R\n" +
-	"commitKeys\x12.\n" +
-	"\x05usage\x18\xaa\x01 \x01(\v2\x15.alluvium.v1.UsageRowH\x00R\x05usage\x128\n" +
+	"\x0eSnapshotRecord\x12=\n" +
+	"\x06header\x18\x01 \x01(\v2#.alluvium.cluster.v1.SnapshotHeaderH\x00R\x06header\x125\n" +
+	"\x06entity\x18\x02 \x01(\v2\x1b.alluvium.cluster.v1.ChangeH\x00R\x06entity\x12;\n" +
+	"\asetting\x18\x03 \x01(\v2\x1f.alluvium.cluster.v1.PutSettingH\x00R\asetting\x125\n" +
+	"\x06answer\x18\x04 \x01(\v2\x1b.alluvium.cluster.v1.AnswerH\x00R\x06answer\x12G\n" +
+	"\x0fdeleted_segment\x18\x05 \x01(\v2\x1c.alluvium.cluster.v1.SegmentH\x00R\x0edeletedSegment\x12@\n" +
+	"\atrailer\x18\x06 \x01(\v2$.alluvium.cluster.v1.SnapshotTrailerH\x00R\atrailer\x12/\n" +
+	"\x04load\x18\a \x01(\v2\x19.alluvium.cluster.v1.LoadH\x00R\x04load\x129\n" +
+	"\x05entry\x18< \x01(\v2!.alluvium.cluster.v1.JournalEntryH\x00R\x05entry\x125\n" +
+	"\x06writer\x18d \x01(\v2\x1b.alluvium.cluster.v1.WriterH\x00R\x06writer\x12E\n" +
+	"\fwritten_keys\x18e \x01(\v2 .alluvium.cluster.v1.WrittenKeysH\x00R\vwrittenKeys\x12K\n" +
+	"\x0ecommit_records\x18f \x01(\v2\".alluvium.cluster.v1.CommitRecordsH\x00R\rcommitRecords\x12?\n" +
 	"\n" +
-	"usage_mark\x18\xab\x01 \x01(\v2\x16.alluvium.v1.UsageMarkH\x00R\tusageMark\x12;\n" +
-	"\vaudit_block\x18\x8e\x02 \x01(\v2\x17.alluvium.v1.AuditBlockH\x00R\n" +
-	"auditBlock\x128\n" +
+	"lock_lease\x18g \x01(\v2\x1e.alluvium.cluster.v1.LockLeaseH\x00R\tlockLease\x12B\n" +
+	"\vrequest_key\x18h \x01(\v2\x1f.alluvium.cluster.v1.RequestKeyH\x00R\n" +
+	"requestKey\x12B\n" +
+	"\vcommit_keys\x18n \x01(\v2\x1f.alluvium.cluster.v1.CommitKeysH\x00R\n" +
+	"commitKeys\x126\n" +
+	"\x05usage\x18\xaa\x01 \x01(\v2\x1d.alluvium.cluster.v1.UsageRowH\x00R\x05usage\x12@\n" +
 	"\n" +
-	"audit_mark\x18\x8f\x02 \x01(\v2\x16.alluvium.v1.UsageMarkH\x00R\tauditMark\x128\n" +
+	"usage_mark\x18\xab\x01 \x01(\v2\x1e.alluvium.cluster.v1.UsageMarkH\x00R\tusageMark\x12C\n" +
+	"\vaudit_block\x18\x8e\x02 \x01(\v2\x1f.alluvium.cluster.v1.AuditBlockH\x00R\n" +
+	"auditBlock\x12@\n" +
 	"\n" +
-	"audit_head\x18\x90\x02 \x01(\v2\x16.alluvium.v1.AuditHeadH\x00R\tauditHead\x12.\n" +
-	"\x06backup\x18\x82\x01 \x01(\v2\x13.alluvium.v1.BackupH\x00R\x06backup\x12/\n" +
-	"\x04part\x18\xc8\x01 \x01(\v2\x18.alluvium.v1.CommandPartH\x00R\x04partB\x06\n" +
+	"audit_mark\x18\x8f\x02 \x01(\v2\x1e.alluvium.cluster.v1.UsageMarkH\x00R\tauditMark\x12@\n" +
+	"\n" +
+	"audit_head\x18\x90\x02 \x01(\v2\x1e.alluvium.cluster.v1.AuditHeadH\x00R\tauditHead\x126\n" +
+	"\x06backup\x18\x82\x01 \x01(\v2\x1b.alluvium.cluster.v1.BackupH\x00R\x06backup\x127\n" +
+	"\x04part\x18\xc8\x01 \x01(\v2 .alluvium.cluster.v1.CommandPartH\x00R\x04partB\x06\n" +
 	"\x04body\"\xb3\x01\n" +
 	"\x0eSnapshotHeader\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x14\n" +
@@ -17836,9 +17808,9 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x12ControllersRequest\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12\x10\n" +
 	"\x03add\x18\x02 \x01(\tR\x03add\x12\x16\n" +
-	"\x06remove\x18\x03 \x01(\tR\x06remove\"\x8a\x01\n" +
-	"\x13ControllersResponse\x12?\n" +
-	"\vcontrollers\x18\x01 \x03(\v2\x1d.alluvium.v1.ControllerMemberR\vcontrollers\x12\x1a\n" +
+	"\x06remove\x18\x03 \x01(\tR\x06remove\"\x92\x01\n" +
+	"\x13ControllersResponse\x12G\n" +
+	"\vcontrollers\x18\x01 \x03(\v2%.alluvium.cluster.v1.ControllerMemberR\vcontrollers\x12\x1a\n" +
 	"\bwarnings\x18\x02 \x03(\tR\bwarnings\x12\x16\n" +
 	"\x06status\x18\x03 \x01(\tR\x06status\"\xb4\x01\n" +
 	"\x10ControllerMember\x12\x0e\n" +
@@ -17855,51 +17827,51 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"instanceId\x12\x14\n" +
 	"\x05kinds\x18\x03 \x03(\tR\x05kinds\x12\x18\n" +
 	"\aworking\x18\x04 \x03(\x04R\aworking\x12\x12\n" +
-	"\x04free\x18\x05 \x01(\rR\x04free\"A\n" +
-	"\x12LeaseUnitsResponse\x12+\n" +
-	"\x05units\x18\x01 \x03(\v2\x15.alluvium.v1.TaskUnitR\x05units\"\xe7\x02\n" +
+	"\x04free\x18\x05 \x01(\rR\x04free\"I\n" +
+	"\x12LeaseUnitsResponse\x123\n" +
+	"\x05units\x18\x01 \x03(\v2\x1d.alluvium.cluster.v1.TaskUnitR\x05units\"\x87\x03\n" +
 	"\bTaskUnit\x12\x12\n" +
 	"\x04load\x18\x01 \x01(\x04R\x04load\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x12\n" +
 	"\x04kind\x18\x03 \x01(\tR\x04kind\x12\x16\n" +
-	"\x06number\x18\x04 \x01(\rR\x06number\x12(\n" +
-	"\x05table\x18\x05 \x01(\v2\x12.alluvium.v1.TableR\x05table\x120\n" +
-	"\breplaces\x18\x06 \x03(\v2\x14.alluvium.v1.SegmentR\breplaces\x12*\n" +
-	"\x05reads\x18\a \x03(\v2\x14.alluvium.v1.SegmentR\x05reads\x12\x1a\n" +
+	"\x06number\x18\x04 \x01(\rR\x06number\x120\n" +
+	"\x05table\x18\x05 \x01(\v2\x1a.alluvium.cluster.v1.TableR\x05table\x128\n" +
+	"\breplaces\x18\x06 \x03(\v2\x1c.alluvium.cluster.v1.SegmentR\breplaces\x122\n" +
+	"\x05reads\x18\a \x03(\v2\x1c.alluvium.cluster.v1.SegmentR\x05reads\x12\x1a\n" +
 	"\bsettings\x18\b \x01(\fR\bsettings\x12\x16\n" +
 	"\x06prefix\x18\t \x01(\tR\x06prefix\x12!\n" +
 	"\flease_millis\x18\n" +
-	" \x01(\x03R\vleaseMillis\x12*\n" +
-	"\x06source\x18\v \x01(\v2\x12.alluvium.v1.TableR\x06source\"\xe4\x02\n" +
+	" \x01(\x03R\vleaseMillis\x122\n" +
+	"\x06source\x18\v \x01(\v2\x1a.alluvium.cluster.v1.TableR\x06source\"\xf4\x02\n" +
 	"\x11ReportUnitRequest\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12\x1f\n" +
 	"\vinstance_id\x18\x02 \x01(\tR\n" +
 	"instanceId\x12\x12\n" +
-	"\x04load\x18\x03 \x01(\x04R\x04load\x12/\n" +
-	"\x06status\x18\x04 \x01(\x0e2\x17.alluvium.v1.UnitStatusR\x06status\x12\x12\n" +
+	"\x04load\x18\x03 \x01(\x04R\x04load\x127\n" +
+	"\x06status\x18\x04 \x01(\x0e2\x1f.alluvium.cluster.v1.UnitStatusR\x06status\x12\x12\n" +
 	"\x04note\x18\x05 \x01(\tR\x04note\x12\x12\n" +
 	"\x04done\x18\x06 \x01(\x04R\x04done\x12\x14\n" +
-	"\x05total\x18\a \x01(\x04R\x05total\x120\n" +
-	"\bsegments\x18\b \x03(\v2\x14.alluvium.v1.SegmentR\bsegments\x12\x1c\n" +
+	"\x05total\x18\a \x01(\x04R\x05total\x128\n" +
+	"\bsegments\x18\b \x03(\v2\x1c.alluvium.cluster.v1.SegmentR\bsegments\x12\x1c\n" +
 	"\tunchanged\x18\t \x03(\tR\tunchanged\x12\x18\n" +
 	"\aobjects\x18\n" +
 	" \x03(\tR\aobjects\x12\x16\n" +
 	"\x06result\x18\v \x01(\tR\x06result\"B\n" +
 	"\x12ReportUnitResponse\x12\x12\n" +
 	"\x04lost\x18\x01 \x01(\bR\x04lost\x12\x18\n" +
-	"\aorphans\x18\x02 \x03(\tR\aorphans\"\x92\x02\n" +
+	"\aorphans\x18\x02 \x03(\tR\aorphans\"\xaa\x02\n" +
 	"\rDefineRequest\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x10\n" +
-	"\x03key\x18\x03 \x01(\tR\x03key\x12,\n" +
-	"\x06before\x18\x04 \x03(\v2\x14.alluvium.v1.CommandR\x06before\x120\n" +
-	"\bcommands\x18\x05 \x03(\v2\x14.alluvium.v1.CommandR\bcommands\x12\x14\n" +
-	"\x05check\x18\x06 \x01(\bR\x05check\x12:\n" +
-	"\vuncommitted\x18\a \x03(\v2\x18.alluvium.v1.TableWritesR\vuncommitted\"\xa3\x01\n" +
+	"\x03key\x18\x03 \x01(\tR\x03key\x124\n" +
+	"\x06before\x18\x04 \x03(\v2\x1c.alluvium.cluster.v1.CommandR\x06before\x128\n" +
+	"\bcommands\x18\x05 \x03(\v2\x1c.alluvium.cluster.v1.CommandR\bcommands\x12\x14\n" +
+	"\x05check\x18\x06 \x01(\bR\x05check\x12B\n" +
+	"\vuncommitted\x18\a \x03(\v2 .alluvium.cluster.v1.TableWritesR\vuncommitted\"\xb3\x01\n" +
 	"\x0eDefineResponse\x12\x14\n" +
-	"\x05index\x18\x01 \x01(\x04R\x05index\x120\n" +
-	"\bcommands\x18\x02 \x03(\v2\x14.alluvium.v1.CommandR\bcommands\x12-\n" +
-	"\achanges\x18\x03 \x03(\v2\x13.alluvium.v1.ChangeR\achanges\x12\x1a\n" +
+	"\x05index\x18\x01 \x01(\x04R\x05index\x128\n" +
+	"\bcommands\x18\x02 \x03(\v2\x1c.alluvium.cluster.v1.CommandR\bcommands\x125\n" +
+	"\achanges\x18\x03 \x03(\v2\x1b.alluvium.cluster.v1.ChangeR\achanges\x12\x1a\n" +
 	"\bwarnings\x18\x04 \x03(\tR\bwarnings\"W\n" +
 	"\x14CommitRecordsRequest\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12\x14\n" +
@@ -17921,28 +17893,28 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\fstore_writes\x18\v \x01(\x04R\vstoreWrites\x12.\n" +
 	"\x13store_written_bytes\x18\f \x01(\x04R\x11storeWrittenBytes\x12\"\n" +
 	"\fanswer_bytes\x18\x8e\x02 \x01(\x04R\vanswerBytes\x12/\n" +
-	"\x13memory_byte_seconds\x18\x8f\x02 \x01(\x01R\x11memoryByteSeconds\"\xd8\x01\n" +
-	"\bUsageRow\x12*\n" +
-	"\x04span\x18\x01 \x01(\x0e2\x16.alluvium.v1.UsageSpanR\x04span\x12\x14\n" +
-	"\x05start\x18\x02 \x01(\x03R\x05start\x120\n" +
-	"\x06counts\x18\x03 \x01(\v2\x18.alluvium.v1.UsageCountsR\x06counts\x12\x14\n" +
+	"\x13memory_byte_seconds\x18\x8f\x02 \x01(\x01R\x11memoryByteSeconds\"\xe8\x01\n" +
+	"\bUsageRow\x122\n" +
+	"\x04span\x18\x01 \x01(\x0e2\x1e.alluvium.cluster.v1.UsageSpanR\x04span\x12\x14\n" +
+	"\x05start\x18\x02 \x01(\x03R\x05start\x128\n" +
+	"\x06counts\x18\x03 \x01(\v2 .alluvium.cluster.v1.UsageCountsR\x06counts\x12\x14\n" +
 	"\x05table\x18\x04 \x01(\tR\x05table\x12\x16\n" +
 	"\x06tenant\x18\x05 \x01(\tR\x06tenant\x12\x13\n" +
 	"\x04user\x18\x8e\x02 \x01(\tR\x04user\x12\x15\n" +
-	"\x05roles\x18\x8f\x02 \x03(\tR\x05roles\"h\n" +
+	"\x05roles\x18\x8f\x02 \x03(\tR\x05roles\"p\n" +
 	"\vRecordUsage\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x16\n" +
-	"\x06number\x18\x02 \x01(\x04R\x06number\x12)\n" +
-	"\x04rows\x18\x03 \x03(\v2\x15.alluvium.v1.UsageRowR\x04rows\"\\\n" +
+	"\x06number\x18\x02 \x01(\x04R\x06number\x121\n" +
+	"\x04rows\x18\x03 \x03(\v2\x1d.alluvium.cluster.v1.UsageRowR\x04rows\"\\\n" +
 	"\tUsageMark\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x1f\n" +
 	"\vtime_micros\x18\x03 \x01(\x03R\n" +
 	"timeMicros\"9\n" +
 	"\fUsageRequest\x12)\n" +
-	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\"6\n" +
-	"\tUsageRows\x12)\n" +
-	"\x04rows\x18\x01 \x03(\v2\x15.alluvium.v1.UsageRowR\x04rows\"\xa4\x02\n" +
+	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\">\n" +
+	"\tUsageRows\x121\n" +
+	"\x04rows\x18\x01 \x03(\v2\x1d.alluvium.cluster.v1.UsageRowR\x04rows\"\xa4\x02\n" +
 	"\n" +
 	"AuditBlock\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x12\n" +
@@ -17959,15 +17931,15 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x05bytes\x18\n" +
 	" \x01(\x04R\x05bytes\x12\x1d\n" +
 	"\n" +
-	"text_bytes\x18\v \x01(\x04R\ttextBytes\"\x80\x02\n" +
+	"text_bytes\x18\v \x01(\x04R\ttextBytes\"\x88\x02\n" +
 	"\tAuditHead\x12\x12\n" +
 	"\x04last\x18\x01 \x01(\x04R\x04last\x12\x12\n" +
 	"\x04hash\x18\x02 \x01(\tR\x04hash\x12\x1a\n" +
 	"\barchived\x18\x03 \x01(\x04R\barchived\x12\x1d\n" +
 	"\n" +
 	"held_bytes\x18\x04 \x01(\x04R\theldBytes\x12!\n" +
-	"\fstored_bytes\x18\x05 \x01(\x04R\vstoredBytes\x124\n" +
-	"\x04sent\x18\x06 \x03(\v2 .alluvium.v1.AuditHead.SentEntryR\x04sent\x1a7\n" +
+	"\fstored_bytes\x18\x05 \x01(\x04R\vstoredBytes\x12<\n" +
+	"\x04sent\x18\x06 \x03(\v2(.alluvium.cluster.v1.AuditHead.SentEntryR\x04sent\x1a7\n" +
 	"\tSentEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xab\x01\n" +
@@ -17979,9 +17951,9 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"min_micros\x18\x04 \x01(\x03R\tminMicros\x12\x1d\n" +
 	"\n" +
 	"max_micros\x18\x05 \x01(\x03R\tmaxMicros\x12\x1a\n" +
-	"\breserved\x18\x06 \x01(\bR\breserved\"\x88\x01\n" +
-	"\tTendAudit\x123\n" +
-	"\barchived\x18\x01 \x01(\v2\x17.alluvium.v1.AuditBlockR\barchived\x12\x16\n" +
+	"\breserved\x18\x06 \x01(\bR\breserved\"\x90\x01\n" +
+	"\tTendAudit\x12;\n" +
+	"\barchived\x18\x01 \x01(\v2\x1f.alluvium.cluster.v1.AuditBlockR\barchived\x12\x16\n" +
 	"\x06forget\x18\x02 \x01(\x04R\x06forget\x12\x1a\n" +
 	"\breceiver\x18\x03 \x01(\tR\breceiver\x12\x12\n" +
 	"\x04sent\x18\x04 \x01(\x04R\x04sent\"\xb9\x01\n" +
@@ -17993,9 +17965,9 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"min_micros\x18\x04 \x01(\x03R\tminMicros\x12\x1d\n" +
 	"\n" +
 	"max_micros\x18\x05 \x01(\x03R\tmaxMicros\x12\x1c\n" +
-	"\tbackwards\x18\x06 \x01(\bR\tbackwards\"<\n" +
-	"\tAuditPage\x12/\n" +
-	"\x06blocks\x18\x01 \x03(\v2\x17.alluvium.v1.AuditBlockR\x06blocks*d\n" +
+	"\tbackwards\x18\x06 \x01(\bR\tbackwards\"D\n" +
+	"\tAuditPage\x127\n" +
+	"\x06blocks\x18\x01 \x03(\v2\x1f.alluvium.cluster.v1.AuditBlockR\x06blocks*d\n" +
 	"\x04Role\x12\x14\n" +
 	"\x10ROLE_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fROLE_CONTROLLER\x10\x01\x12\x0f\n" +
@@ -18048,34 +18020,34 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\n" +
 	"USAGE_HOUR\x10\x00\x12\r\n" +
 	"\tUSAGE_DAY\x10\x01\x12\x0f\n" +
-	"\vUSAGE_MONTH\x10\x022\xe2\f\n" +
+	"\vUSAGE_MONTH\x10\x022\xc2\x0f\n" +
 	"\n" +
-	"Controller\x12A\n" +
-	"\x06Define\x12\x1a.alluvium.v1.DefineRequest\x1a\x1b.alluvium.v1.DefineResponse\x12G\n" +
-	"\bRegister\x12\x1c.alluvium.v1.RegisterRequest\x1a\x1d.alluvium.v1.RegisterResponse\x12J\n" +
-	"\tHeartbeat\x12\x1d.alluvium.v1.HeartbeatRequest\x1a\x1e.alluvium.v1.HeartbeatResponse\x12=\n" +
-	"\x05Watch\x12\x19.alluvium.v1.WatchRequest\x1a\x17.alluvium.v1.WatchEvent0\x01\x12V\n" +
-	"\x11ProposePartitions\x12%.alluvium.v1.ProposePartitionsRequest\x1a\x1a.alluvium.v1.ApplyResponse\x12M\n" +
+	"Controller\x12Q\n" +
+	"\x06Define\x12\".alluvium.cluster.v1.DefineRequest\x1a#.alluvium.cluster.v1.DefineResponse\x12W\n" +
+	"\bRegister\x12$.alluvium.cluster.v1.RegisterRequest\x1a%.alluvium.cluster.v1.RegisterResponse\x12Z\n" +
+	"\tHeartbeat\x12%.alluvium.cluster.v1.HeartbeatRequest\x1a&.alluvium.cluster.v1.HeartbeatResponse\x12M\n" +
+	"\x05Watch\x12!.alluvium.cluster.v1.WatchRequest\x1a\x1f.alluvium.cluster.v1.WatchEvent0\x01\x12f\n" +
+	"\x11ProposePartitions\x12-.alluvium.cluster.v1.ProposePartitionsRequest\x1a\".alluvium.cluster.v1.ApplyResponse\x12]\n" +
 	"\n" +
-	"EndSegment\x12\x1e.alluvium.v1.EndSegmentRequest\x1a\x1f.alluvium.v1.EndSegmentResponse\x12R\n" +
-	"\x0ePublishSegment\x12\".alluvium.v1.PublishSegmentRequest\x1a\x1c.alluvium.v1.SegmentResponse\x12R\n" +
-	"\x0eDurableSegment\x12\".alluvium.v1.DurableSegmentRequest\x1a\x1c.alluvium.v1.SegmentResponse\x12>\n" +
-	"\x05Apply\x12\x19.alluvium.v1.ApplyRequest\x1a\x1a.alluvium.v1.ApplyResponse\x12@\n" +
-	"\aPropose\x12\x19.alluvium.v1.ApplyRequest\x1a\x1a.alluvium.v1.ApplyResponse\x12A\n" +
-	"\x06Status\x12\x1a.alluvium.v1.StatusRequest\x1a\x1b.alluvium.v1.StatusResponse\x12;\n" +
-	"\x04Join\x12\x18.alluvium.v1.JoinRequest\x1a\x19.alluvium.v1.JoinResponse\x12P\n" +
-	"\vControllers\x12\x1f.alluvium.v1.ControllersRequest\x1a .alluvium.v1.ControllersResponse\x12N\n" +
-	"\rPurgeSegments\x12!.alluvium.v1.PurgeSegmentsRequest\x1a\x1a.alluvium.v1.ApplyResponse\x12N\n" +
-	"\rStopPartition\x12!.alluvium.v1.StopPartitionRequest\x1a\x1a.alluvium.v1.ApplyResponse\x12>\n" +
-	"\x05Scale\x12\x19.alluvium.v1.ScaleRequest\x1a\x1a.alluvium.v1.ScaleResponse\x12N\n" +
-	"\rServeSegments\x12!.alluvium.v1.ServeSegmentsRequest\x1a\x1a.alluvium.v1.ApplyResponse\x12M\n" +
+	"EndSegment\x12&.alluvium.cluster.v1.EndSegmentRequest\x1a'.alluvium.cluster.v1.EndSegmentResponse\x12b\n" +
+	"\x0ePublishSegment\x12*.alluvium.cluster.v1.PublishSegmentRequest\x1a$.alluvium.cluster.v1.SegmentResponse\x12b\n" +
+	"\x0eDurableSegment\x12*.alluvium.cluster.v1.DurableSegmentRequest\x1a$.alluvium.cluster.v1.SegmentResponse\x12N\n" +
+	"\x05Apply\x12!.alluvium.cluster.v1.ApplyRequest\x1a\".alluvium.cluster.v1.ApplyResponse\x12P\n" +
+	"\aPropose\x12!.alluvium.cluster.v1.ApplyRequest\x1a\".alluvium.cluster.v1.ApplyResponse\x12Q\n" +
+	"\x06Status\x12\".alluvium.cluster.v1.StatusRequest\x1a#.alluvium.cluster.v1.StatusResponse\x12K\n" +
+	"\x04Join\x12 .alluvium.cluster.v1.JoinRequest\x1a!.alluvium.cluster.v1.JoinResponse\x12`\n" +
+	"\vControllers\x12'.alluvium.cluster.v1.ControllersRequest\x1a(.alluvium.cluster.v1.ControllersResponse\x12^\n" +
+	"\rPurgeSegments\x12).alluvium.cluster.v1.PurgeSegmentsRequest\x1a\".alluvium.cluster.v1.ApplyResponse\x12^\n" +
+	"\rStopPartition\x12).alluvium.cluster.v1.StopPartitionRequest\x1a\".alluvium.cluster.v1.ApplyResponse\x12N\n" +
+	"\x05Scale\x12!.alluvium.cluster.v1.ScaleRequest\x1a\".alluvium.cluster.v1.ScaleResponse\x12^\n" +
+	"\rServeSegments\x12).alluvium.cluster.v1.ServeSegmentsRequest\x1a\".alluvium.cluster.v1.ApplyResponse\x12]\n" +
 	"\n" +
-	"LeaseUnits\x12\x1e.alluvium.v1.LeaseUnitsRequest\x1a\x1f.alluvium.v1.LeaseUnitsResponse\x12M\n" +
+	"LeaseUnits\x12&.alluvium.cluster.v1.LeaseUnitsRequest\x1a'.alluvium.cluster.v1.LeaseUnitsResponse\x12]\n" +
 	"\n" +
-	"ReportUnit\x12\x1e.alluvium.v1.ReportUnitRequest\x1a\x1f.alluvium.v1.ReportUnitResponse\x12L\n" +
-	"\vReadCommits\x12!.alluvium.v1.CommitRecordsRequest\x1a\x1a.alluvium.v1.CommitRecords\x12>\n" +
-	"\tReadUsage\x12\x19.alluvium.v1.UsageRequest\x1a\x16.alluvium.v1.UsageRows\x12>\n" +
-	"\tReadAudit\x12\x19.alluvium.v1.AuditRequest\x1a\x16.alluvium.v1.AuditPageB'Z%github.com/alluviumdb/alluvium/api/pbb\x06proto3"
+	"ReportUnit\x12&.alluvium.cluster.v1.ReportUnitRequest\x1a'.alluvium.cluster.v1.ReportUnitResponse\x12\\\n" +
+	"\vReadCommits\x12).alluvium.cluster.v1.CommitRecordsRequest\x1a\".alluvium.cluster.v1.CommitRecords\x12N\n" +
+	"\tReadUsage\x12!.alluvium.cluster.v1.UsageRequest\x1a\x1e.alluvium.cluster.v1.UsageRows\x12N\n" +
+	"\tReadAudit\x12!.alluvium.cluster.v1.AuditRequest\x1a\x1e.alluvium.cluster.v1.AuditPageB'Z%github.com/alluviumdb/alluvium/api/pbb\x06proto3"
 
 var (
 	file_pb_cluster_proto_rawDescOnce sync.Once
@@ -18092,490 +18064,490 @@ func file_pb_cluster_proto_rawDescGZIP() []byte {
 var file_pb_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
 var file_pb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 188)
 var file_pb_cluster_proto_goTypes = []any{
-	(Role)(0),                        // 0: alluvium.v1.Role
-	(SegmentStatus)(0),               // 1: alluvium.v1.SegmentStatus
-	(LoadMode)(0),                    // 2: alluvium.v1.LoadMode
-	(LoadStatus)(0),                  // 3: alluvium.v1.LoadStatus
-	(JobStatus)(0),                   // 4: alluvium.v1.JobStatus
-	(LockOutcome)(0),                 // 5: alluvium.v1.LockOutcome
-	(UnitStatus)(0),                  // 6: alluvium.v1.UnitStatus
-	(UsageSpan)(0),                   // 7: alluvium.v1.UsageSpan
-	(*Instance)(nil),                 // 8: alluvium.v1.Instance
-	(*InstancePartitions)(nil),       // 9: alluvium.v1.InstancePartitions
-	(*InstanceGroup)(nil),            // 10: alluvium.v1.InstanceGroup
-	(*Table)(nil),                    // 11: alluvium.v1.Table
-	(*Ancestor)(nil),                 // 12: alluvium.v1.Ancestor
-	(*Horizon)(nil),                  // 13: alluvium.v1.Horizon
-	(*Pin)(nil),                      // 14: alluvium.v1.Pin
-	(*TableKeys)(nil),                // 15: alluvium.v1.TableKeys
-	(*KeyColumns)(nil),               // 16: alluvium.v1.KeyColumns
-	(*KeyReference)(nil),             // 17: alluvium.v1.KeyReference
-	(*PendingTable)(nil),             // 18: alluvium.v1.PendingTable
-	(*TimeBoundary)(nil),             // 19: alluvium.v1.TimeBoundary
-	(*TablePause)(nil),               // 20: alluvium.v1.TablePause
-	(*ColumnID)(nil),                 // 21: alluvium.v1.ColumnID
-	(*Schema)(nil),                   // 22: alluvium.v1.Schema
-	(*TableVersion)(nil),             // 23: alluvium.v1.TableVersion
-	(*Segment)(nil),                  // 24: alluvium.v1.Segment
-	(*Manifest)(nil),                 // 25: alluvium.v1.Manifest
-	(*Backup)(nil),                   // 26: alluvium.v1.Backup
-	(*SealTable)(nil),                // 27: alluvium.v1.SealTable
-	(*Seal)(nil),                     // 28: alluvium.v1.Seal
-	(*PutBackup)(nil),                // 29: alluvium.v1.PutBackup
-	(*DeleteBackup)(nil),             // 30: alluvium.v1.DeleteBackup
-	(*AdoptManifest)(nil),            // 31: alluvium.v1.AdoptManifest
-	(*CommandPart)(nil),              // 32: alluvium.v1.CommandPart
-	(*JoinParts)(nil),                // 33: alluvium.v1.JoinParts
-	(*TableHistory)(nil),             // 34: alluvium.v1.TableHistory
-	(*DeadSet)(nil),                  // 35: alluvium.v1.DeadSet
-	(*Load)(nil),                     // 36: alluvium.v1.Load
-	(*TaskMark)(nil),                 // 37: alluvium.v1.TaskMark
-	(*RereadRange)(nil),              // 38: alluvium.v1.RereadRange
-	(*Partition)(nil),                // 39: alluvium.v1.Partition
-	(*FedPartition)(nil),             // 40: alluvium.v1.FedPartition
-	(*FedRange)(nil),                 // 41: alluvium.v1.FedRange
-	(*KeptWrites)(nil),               // 42: alluvium.v1.KeptWrites
-	(*WriteBlock)(nil),               // 43: alluvium.v1.WriteBlock
-	(*Commit)(nil),                   // 44: alluvium.v1.Commit
-	(*Definition)(nil),               // 45: alluvium.v1.Definition
-	(*Remainder)(nil),                // 46: alluvium.v1.Remainder
-	(*CommitRun)(nil),                // 47: alluvium.v1.CommitRun
-	(*TableRun)(nil),                 // 48: alluvium.v1.TableRun
-	(*CommitMark)(nil),               // 49: alluvium.v1.CommitMark
-	(*CommitToken)(nil),              // 50: alluvium.v1.CommitToken
-	(*CommitRecords)(nil),            // 51: alluvium.v1.CommitRecords
-	(*PackedCommits)(nil),            // 52: alluvium.v1.PackedCommits
-	(*TableCommit)(nil),              // 53: alluvium.v1.TableCommit
-	(*Removal)(nil),                  // 54: alluvium.v1.Removal
-	(*CommitBlock)(nil),              // 55: alluvium.v1.CommitBlock
-	(*CommitInfo)(nil),               // 56: alluvium.v1.CommitInfo
-	(*CommitKeys)(nil),               // 57: alluvium.v1.CommitKeys
-	(*Writer)(nil),                   // 58: alluvium.v1.Writer
-	(*PartitionStop)(nil),            // 59: alluvium.v1.PartitionStop
-	(*PartitionResume)(nil),          // 60: alluvium.v1.PartitionResume
-	(*PartitionEnd)(nil),             // 61: alluvium.v1.PartitionEnd
-	(*Gap)(nil),                      // 62: alluvium.v1.Gap
-	(*User)(nil),                     // 63: alluvium.v1.User
-	(*Membership)(nil),               // 64: alluvium.v1.Membership
-	(*WatchRequest)(nil),             // 65: alluvium.v1.WatchRequest
-	(*WatchEvent)(nil),               // 66: alluvium.v1.WatchEvent
-	(*Change)(nil),                   // 67: alluvium.v1.Change
-	(*SQLObject)(nil),                // 68: alluvium.v1.SQLObject
-	(*Job)(nil),                      // 69: alluvium.v1.Job
-	(*Setting)(nil),                  // 70: alluvium.v1.Setting
-	(*RegisterRequest)(nil),          // 71: alluvium.v1.RegisterRequest
-	(*RegisterResponse)(nil),         // 72: alluvium.v1.RegisterResponse
-	(*SegmentReport)(nil),            // 73: alluvium.v1.SegmentReport
-	(*ConsumerReport)(nil),           // 74: alluvium.v1.ConsumerReport
-	(*HeartbeatRequest)(nil),         // 75: alluvium.v1.HeartbeatRequest
-	(*Usage)(nil),                    // 76: alluvium.v1.Usage
-	(*HeartbeatResponse)(nil),        // 77: alluvium.v1.HeartbeatResponse
-	(*ProposePartitionsRequest)(nil), // 78: alluvium.v1.ProposePartitionsRequest
-	(*EndSegmentRequest)(nil),        // 79: alluvium.v1.EndSegmentRequest
-	(*EndSegmentResponse)(nil),       // 80: alluvium.v1.EndSegmentResponse
-	(*PublishSegmentRequest)(nil),    // 81: alluvium.v1.PublishSegmentRequest
-	(*DurableSegmentRequest)(nil),    // 82: alluvium.v1.DurableSegmentRequest
-	(*SegmentResponse)(nil),          // 83: alluvium.v1.SegmentResponse
-	(*StopPartitionRequest)(nil),     // 84: alluvium.v1.StopPartitionRequest
-	(*ServeSegmentsRequest)(nil),     // 85: alluvium.v1.ServeSegmentsRequest
-	(*ApplyRequest)(nil),             // 86: alluvium.v1.ApplyRequest
-	(*ApplyResponse)(nil),            // 87: alluvium.v1.ApplyResponse
-	(*StatusRequest)(nil),            // 88: alluvium.v1.StatusRequest
-	(*StatusResponse)(nil),           // 89: alluvium.v1.StatusResponse
-	(*Command)(nil),                  // 90: alluvium.v1.Command
-	(*DrawNumbers)(nil),              // 91: alluvium.v1.DrawNumbers
-	(*CommitWrites)(nil),             // 92: alluvium.v1.CommitWrites
-	(*CombineHint)(nil),              // 93: alluvium.v1.CombineHint
-	(*RequestKey)(nil),               // 94: alluvium.v1.RequestKey
-	(*ValidateReads)(nil),            // 95: alluvium.v1.ValidateReads
-	(*TableRead)(nil),                // 96: alluvium.v1.TableRead
-	(*Lock)(nil),                     // 97: alluvium.v1.Lock
-	(*LockOwner)(nil),                // 98: alluvium.v1.LockOwner
-	(*SessionLocks)(nil),             // 99: alluvium.v1.SessionLocks
-	(*LockLease)(nil),                // 100: alluvium.v1.LockLease
-	(*UpdateLocks)(nil),              // 101: alluvium.v1.UpdateLocks
-	(*UpdateLocksResult)(nil),        // 102: alluvium.v1.UpdateLocksResult
-	(*ArchiveCommits)(nil),           // 103: alluvium.v1.ArchiveCommits
-	(*KeepWrites)(nil),               // 104: alluvium.v1.KeepWrites
-	(*TableWrites)(nil),              // 105: alluvium.v1.TableWrites
-	(*KeyWrites)(nil),                // 106: alluvium.v1.KeyWrites
-	(*WrittenKeys)(nil),              // 107: alluvium.v1.WrittenKeys
-	(*DeadRows)(nil),                 // 108: alluvium.v1.DeadRows
-	(*Bootstrap)(nil),                // 109: alluvium.v1.Bootstrap
-	(*PutInstance)(nil),              // 110: alluvium.v1.PutInstance
-	(*RemoveInstance)(nil),           // 111: alluvium.v1.RemoveInstance
-	(*PutSchema)(nil),                // 112: alluvium.v1.PutSchema
-	(*DeleteSchema)(nil),             // 113: alluvium.v1.DeleteSchema
-	(*CreateTable)(nil),              // 114: alluvium.v1.CreateTable
-	(*UpdateTable)(nil),              // 115: alluvium.v1.UpdateTable
-	(*ChangeTable)(nil),              // 116: alluvium.v1.ChangeTable
-	(*PutObject)(nil),                // 117: alluvium.v1.PutObject
-	(*DeleteObject)(nil),             // 118: alluvium.v1.DeleteObject
-	(*OtherHalf)(nil),                // 119: alluvium.v1.OtherHalf
-	(*MoveBoundary)(nil),             // 120: alluvium.v1.MoveBoundary
-	(*Batch)(nil),                    // 121: alluvium.v1.Batch
-	(*DeleteTable)(nil),              // 122: alluvium.v1.DeleteTable
-	(*ResumePartitions)(nil),         // 123: alluvium.v1.ResumePartitions
-	(*PauseTable)(nil),               // 124: alluvium.v1.PauseTable
-	(*DisableTable)(nil),             // 125: alluvium.v1.DisableTable
-	(*CommitSegments)(nil),           // 126: alluvium.v1.CommitSegments
-	(*MoveOffsets)(nil),              // 127: alluvium.v1.MoveOffsets
-	(*OffsetMove)(nil),               // 128: alluvium.v1.OffsetMove
-	(*Placement)(nil),                // 129: alluvium.v1.Placement
-	(*ProposePartitions)(nil),        // 130: alluvium.v1.ProposePartitions
-	(*EndSegment)(nil),               // 131: alluvium.v1.EndSegment
-	(*Assignment)(nil),               // 132: alluvium.v1.Assignment
-	(*AssignSegments)(nil),           // 133: alluvium.v1.AssignSegments
-	(*ServeSegments)(nil),            // 134: alluvium.v1.ServeSegments
-	(*DeleteSegments)(nil),           // 135: alluvium.v1.DeleteSegments
-	(*PurgeSegmentsRequest)(nil),     // 136: alluvium.v1.PurgeSegmentsRequest
-	(*PutUser)(nil),                  // 137: alluvium.v1.PutUser
-	(*PutSetting)(nil),               // 138: alluvium.v1.PutSetting
-	(*BeginLoad)(nil),                // 139: alluvium.v1.BeginLoad
-	(*StageSegment)(nil),             // 140: alluvium.v1.StageSegment
-	(*CommitLoad)(nil),               // 141: alluvium.v1.CommitLoad
-	(*AbortLoad)(nil),                // 142: alluvium.v1.AbortLoad
-	(*RevertLoad)(nil),               // 143: alluvium.v1.RevertLoad
-	(*TidyLoads)(nil),                // 144: alluvium.v1.TidyLoads
-	(*TuneInstance)(nil),             // 145: alluvium.v1.TuneInstance
-	(*TuneInstances)(nil),            // 146: alluvium.v1.TuneInstances
-	(*TagList)(nil),                  // 147: alluvium.v1.TagList
-	(*DivideInstances)(nil),          // 148: alluvium.v1.DivideInstances
-	(*BeginJob)(nil),                 // 149: alluvium.v1.BeginJob
-	(*AdvanceJob)(nil),               // 150: alluvium.v1.AdvanceJob
-	(*SteerJob)(nil),                 // 151: alluvium.v1.SteerJob
-	(*BeginSwap)(nil),                // 152: alluvium.v1.BeginSwap
-	(*StageSwap)(nil),                // 153: alluvium.v1.StageSwap
-	(*ForgetJobs)(nil),               // 154: alluvium.v1.ForgetJobs
-	(*Answer)(nil),                   // 155: alluvium.v1.Answer
-	(*SnapshotRecord)(nil),           // 156: alluvium.v1.SnapshotRecord
-	(*SnapshotHeader)(nil),           // 157: alluvium.v1.SnapshotHeader
-	(*JournalEntry)(nil),             // 158: alluvium.v1.JournalEntry
-	(*SnapshotTrailer)(nil),          // 159: alluvium.v1.SnapshotTrailer
-	(*ScaleRequest)(nil),             // 160: alluvium.v1.ScaleRequest
-	(*ScaleResponse)(nil),            // 161: alluvium.v1.ScaleResponse
-	(*JoinRequest)(nil),              // 162: alluvium.v1.JoinRequest
-	(*JoinResponse)(nil),             // 163: alluvium.v1.JoinResponse
-	(*ControllersRequest)(nil),       // 164: alluvium.v1.ControllersRequest
-	(*ControllersResponse)(nil),      // 165: alluvium.v1.ControllersResponse
-	(*ControllerMember)(nil),         // 166: alluvium.v1.ControllerMember
-	(*LeaseUnitsRequest)(nil),        // 167: alluvium.v1.LeaseUnitsRequest
-	(*LeaseUnitsResponse)(nil),       // 168: alluvium.v1.LeaseUnitsResponse
-	(*TaskUnit)(nil),                 // 169: alluvium.v1.TaskUnit
-	(*ReportUnitRequest)(nil),        // 170: alluvium.v1.ReportUnitRequest
-	(*ReportUnitResponse)(nil),       // 171: alluvium.v1.ReportUnitResponse
-	(*DefineRequest)(nil),            // 172: alluvium.v1.DefineRequest
-	(*DefineResponse)(nil),           // 173: alluvium.v1.DefineResponse
-	(*CommitRecordsRequest)(nil),     // 174: alluvium.v1.CommitRecordsRequest
-	(*UsageCounts)(nil),              // 175: alluvium.v1.UsageCounts
-	(*UsageRow)(nil),                 // 176: alluvium.v1.UsageRow
-	(*RecordUsage)(nil),              // 177: alluvium.v1.RecordUsage
-	(*UsageMark)(nil),                // 178: alluvium.v1.UsageMark
-	(*UsageRequest)(nil),             // 179: alluvium.v1.UsageRequest
-	(*UsageRows)(nil),                // 180: alluvium.v1.UsageRows
-	(*AuditBlock)(nil),               // 181: alluvium.v1.AuditBlock
-	(*AuditHead)(nil),                // 182: alluvium.v1.AuditHead
-	(*RecordAudit)(nil),              // 183: alluvium.v1.RecordAudit
-	(*TendAudit)(nil),                // 184: alluvium.v1.TendAudit
-	(*AuditRequest)(nil),             // 185: alluvium.v1.AuditRequest
-	(*AuditPage)(nil),                // 186: alluvium.v1.AuditPage
-	nil,                              // 187: alluvium.v1.Table.SecretsEntry
-	nil,                              // 188: alluvium.v1.Table.TaskMarksEntry
-	nil,                              // 189: alluvium.v1.User.AttributesEntry
-	nil,                              // 190: alluvium.v1.HeartbeatRequest.HealthEntry
-	nil,                              // 191: alluvium.v1.UpdateTable.SecretsEntry
-	nil,                              // 192: alluvium.v1.ChangeTable.RenamedEntry
-	nil,                              // 193: alluvium.v1.ChangeTable.SecretsEntry
-	nil,                              // 194: alluvium.v1.OtherHalf.SecretsEntry
-	nil,                              // 195: alluvium.v1.AuditHead.SentEntry
+	(Role)(0),                        // 0: alluvium.cluster.v1.Role
+	(SegmentStatus)(0),               // 1: alluvium.cluster.v1.SegmentStatus
+	(LoadMode)(0),                    // 2: alluvium.cluster.v1.LoadMode
+	(LoadStatus)(0),                  // 3: alluvium.cluster.v1.LoadStatus
+	(JobStatus)(0),                   // 4: alluvium.cluster.v1.JobStatus
+	(LockOutcome)(0),                 // 5: alluvium.cluster.v1.LockOutcome
+	(UnitStatus)(0),                  // 6: alluvium.cluster.v1.UnitStatus
+	(UsageSpan)(0),                   // 7: alluvium.cluster.v1.UsageSpan
+	(*Instance)(nil),                 // 8: alluvium.cluster.v1.Instance
+	(*InstancePartitions)(nil),       // 9: alluvium.cluster.v1.InstancePartitions
+	(*InstanceGroup)(nil),            // 10: alluvium.cluster.v1.InstanceGroup
+	(*Table)(nil),                    // 11: alluvium.cluster.v1.Table
+	(*Ancestor)(nil),                 // 12: alluvium.cluster.v1.Ancestor
+	(*Horizon)(nil),                  // 13: alluvium.cluster.v1.Horizon
+	(*Pin)(nil),                      // 14: alluvium.cluster.v1.Pin
+	(*TableKeys)(nil),                // 15: alluvium.cluster.v1.TableKeys
+	(*KeyColumns)(nil),               // 16: alluvium.cluster.v1.KeyColumns
+	(*KeyReference)(nil),             // 17: alluvium.cluster.v1.KeyReference
+	(*PendingTable)(nil),             // 18: alluvium.cluster.v1.PendingTable
+	(*TimeBoundary)(nil),             // 19: alluvium.cluster.v1.TimeBoundary
+	(*TablePause)(nil),               // 20: alluvium.cluster.v1.TablePause
+	(*ColumnID)(nil),                 // 21: alluvium.cluster.v1.ColumnID
+	(*Schema)(nil),                   // 22: alluvium.cluster.v1.Schema
+	(*TableVersion)(nil),             // 23: alluvium.cluster.v1.TableVersion
+	(*Segment)(nil),                  // 24: alluvium.cluster.v1.Segment
+	(*Manifest)(nil),                 // 25: alluvium.cluster.v1.Manifest
+	(*Backup)(nil),                   // 26: alluvium.cluster.v1.Backup
+	(*SealTable)(nil),                // 27: alluvium.cluster.v1.SealTable
+	(*Seal)(nil),                     // 28: alluvium.cluster.v1.Seal
+	(*PutBackup)(nil),                // 29: alluvium.cluster.v1.PutBackup
+	(*DeleteBackup)(nil),             // 30: alluvium.cluster.v1.DeleteBackup
+	(*AdoptManifest)(nil),            // 31: alluvium.cluster.v1.AdoptManifest
+	(*CommandPart)(nil),              // 32: alluvium.cluster.v1.CommandPart
+	(*JoinParts)(nil),                // 33: alluvium.cluster.v1.JoinParts
+	(*TableHistory)(nil),             // 34: alluvium.cluster.v1.TableHistory
+	(*DeadSet)(nil),                  // 35: alluvium.cluster.v1.DeadSet
+	(*Load)(nil),                     // 36: alluvium.cluster.v1.Load
+	(*TaskMark)(nil),                 // 37: alluvium.cluster.v1.TaskMark
+	(*RereadRange)(nil),              // 38: alluvium.cluster.v1.RereadRange
+	(*Partition)(nil),                // 39: alluvium.cluster.v1.Partition
+	(*FedPartition)(nil),             // 40: alluvium.cluster.v1.FedPartition
+	(*FedRange)(nil),                 // 41: alluvium.cluster.v1.FedRange
+	(*KeptWrites)(nil),               // 42: alluvium.cluster.v1.KeptWrites
+	(*WriteBlock)(nil),               // 43: alluvium.cluster.v1.WriteBlock
+	(*Commit)(nil),                   // 44: alluvium.cluster.v1.Commit
+	(*Definition)(nil),               // 45: alluvium.cluster.v1.Definition
+	(*Remainder)(nil),                // 46: alluvium.cluster.v1.Remainder
+	(*CommitRun)(nil),                // 47: alluvium.cluster.v1.CommitRun
+	(*TableRun)(nil),                 // 48: alluvium.cluster.v1.TableRun
+	(*CommitMark)(nil),               // 49: alluvium.cluster.v1.CommitMark
+	(*CommitToken)(nil),              // 50: alluvium.cluster.v1.CommitToken
+	(*CommitRecords)(nil),            // 51: alluvium.cluster.v1.CommitRecords
+	(*PackedCommits)(nil),            // 52: alluvium.cluster.v1.PackedCommits
+	(*TableCommit)(nil),              // 53: alluvium.cluster.v1.TableCommit
+	(*Removal)(nil),                  // 54: alluvium.cluster.v1.Removal
+	(*CommitBlock)(nil),              // 55: alluvium.cluster.v1.CommitBlock
+	(*CommitInfo)(nil),               // 56: alluvium.cluster.v1.CommitInfo
+	(*CommitKeys)(nil),               // 57: alluvium.cluster.v1.CommitKeys
+	(*Writer)(nil),                   // 58: alluvium.cluster.v1.Writer
+	(*PartitionStop)(nil),            // 59: alluvium.cluster.v1.PartitionStop
+	(*PartitionResume)(nil),          // 60: alluvium.cluster.v1.PartitionResume
+	(*PartitionEnd)(nil),             // 61: alluvium.cluster.v1.PartitionEnd
+	(*Gap)(nil),                      // 62: alluvium.cluster.v1.Gap
+	(*User)(nil),                     // 63: alluvium.cluster.v1.User
+	(*Membership)(nil),               // 64: alluvium.cluster.v1.Membership
+	(*WatchRequest)(nil),             // 65: alluvium.cluster.v1.WatchRequest
+	(*WatchEvent)(nil),               // 66: alluvium.cluster.v1.WatchEvent
+	(*Change)(nil),                   // 67: alluvium.cluster.v1.Change
+	(*SQLObject)(nil),                // 68: alluvium.cluster.v1.SQLObject
+	(*Job)(nil),                      // 69: alluvium.cluster.v1.Job
+	(*Setting)(nil),                  // 70: alluvium.cluster.v1.Setting
+	(*RegisterRequest)(nil),          // 71: alluvium.cluster.v1.RegisterRequest
+	(*RegisterResponse)(nil),         // 72: alluvium.cluster.v1.RegisterResponse
+	(*SegmentReport)(nil),            // 73: alluvium.cluster.v1.SegmentReport
+	(*ConsumerReport)(nil),           // 74: alluvium.cluster.v1.ConsumerReport
+	(*HeartbeatRequest)(nil),         // 75: alluvium.cluster.v1.HeartbeatRequest
+	(*Usage)(nil),                    // 76: alluvium.cluster.v1.Usage
+	(*HeartbeatResponse)(nil),        // 77: alluvium.cluster.v1.HeartbeatResponse
+	(*ProposePartitionsRequest)(nil), // 78: alluvium.cluster.v1.ProposePartitionsRequest
+	(*EndSegmentRequest)(nil),        // 79: alluvium.cluster.v1.EndSegmentRequest
+	(*EndSegmentResponse)(nil),       // 80: alluvium.cluster.v1.EndSegmentResponse
+	(*PublishSegmentRequest)(nil),    // 81: alluvium.cluster.v1.PublishSegmentRequest
+	(*DurableSegmentRequest)(nil),    // 82: alluvium.cluster.v1.DurableSegmentRequest
+	(*SegmentResponse)(nil),          // 83: alluvium.cluster.v1.SegmentResponse
+	(*StopPartitionRequest)(nil),     // 84: alluvium.cluster.v1.StopPartitionRequest
+	(*ServeSegmentsRequest)(nil),     // 85: alluvium.cluster.v1.ServeSegmentsRequest
+	(*ApplyRequest)(nil),             // 86: alluvium.cluster.v1.ApplyRequest
+	(*ApplyResponse)(nil),            // 87: alluvium.cluster.v1.ApplyResponse
+	(*StatusRequest)(nil),            // 88: alluvium.cluster.v1.StatusRequest
+	(*StatusResponse)(nil),           // 89: alluvium.cluster.v1.StatusResponse
+	(*Command)(nil),                  // 90: alluvium.cluster.v1.Command
+	(*DrawNumbers)(nil),              // 91: alluvium.cluster.v1.DrawNumbers
+	(*CommitWrites)(nil),             // 92: alluvium.cluster.v1.CommitWrites
+	(*CombineHint)(nil),              // 93: alluvium.cluster.v1.CombineHint
+	(*RequestKey)(nil),               // 94: alluvium.cluster.v1.RequestKey
+	(*ValidateReads)(nil),            // 95: alluvium.cluster.v1.ValidateReads
+	(*TableRead)(nil),                // 96: alluvium.cluster.v1.TableRead
+	(*Lock)(nil),                     // 97: alluvium.cluster.v1.Lock
+	(*LockOwner)(nil),                // 98: alluvium.cluster.v1.LockOwner
+	(*SessionLocks)(nil),             // 99: alluvium.cluster.v1.SessionLocks
+	(*LockLease)(nil),                // 100: alluvium.cluster.v1.LockLease
+	(*UpdateLocks)(nil),              // 101: alluvium.cluster.v1.UpdateLocks
+	(*UpdateLocksResult)(nil),        // 102: alluvium.cluster.v1.UpdateLocksResult
+	(*ArchiveCommits)(nil),           // 103: alluvium.cluster.v1.ArchiveCommits
+	(*KeepWrites)(nil),               // 104: alluvium.cluster.v1.KeepWrites
+	(*TableWrites)(nil),              // 105: alluvium.cluster.v1.TableWrites
+	(*KeyWrites)(nil),                // 106: alluvium.cluster.v1.KeyWrites
+	(*WrittenKeys)(nil),              // 107: alluvium.cluster.v1.WrittenKeys
+	(*DeadRows)(nil),                 // 108: alluvium.cluster.v1.DeadRows
+	(*Bootstrap)(nil),                // 109: alluvium.cluster.v1.Bootstrap
+	(*PutInstance)(nil),              // 110: alluvium.cluster.v1.PutInstance
+	(*RemoveInstance)(nil),           // 111: alluvium.cluster.v1.RemoveInstance
+	(*PutSchema)(nil),                // 112: alluvium.cluster.v1.PutSchema
+	(*DeleteSchema)(nil),             // 113: alluvium.cluster.v1.DeleteSchema
+	(*CreateTable)(nil),              // 114: alluvium.cluster.v1.CreateTable
+	(*UpdateTable)(nil),              // 115: alluvium.cluster.v1.UpdateTable
+	(*ChangeTable)(nil),              // 116: alluvium.cluster.v1.ChangeTable
+	(*PutObject)(nil),                // 117: alluvium.cluster.v1.PutObject
+	(*DeleteObject)(nil),             // 118: alluvium.cluster.v1.DeleteObject
+	(*OtherHalf)(nil),                // 119: alluvium.cluster.v1.OtherHalf
+	(*MoveBoundary)(nil),             // 120: alluvium.cluster.v1.MoveBoundary
+	(*Batch)(nil),                    // 121: alluvium.cluster.v1.Batch
+	(*DeleteTable)(nil),              // 122: alluvium.cluster.v1.DeleteTable
+	(*ResumePartitions)(nil),         // 123: alluvium.cluster.v1.ResumePartitions
+	(*PauseTable)(nil),               // 124: alluvium.cluster.v1.PauseTable
+	(*DisableTable)(nil),             // 125: alluvium.cluster.v1.DisableTable
+	(*CommitSegments)(nil),           // 126: alluvium.cluster.v1.CommitSegments
+	(*MoveOffsets)(nil),              // 127: alluvium.cluster.v1.MoveOffsets
+	(*OffsetMove)(nil),               // 128: alluvium.cluster.v1.OffsetMove
+	(*Placement)(nil),                // 129: alluvium.cluster.v1.Placement
+	(*ProposePartitions)(nil),        // 130: alluvium.cluster.v1.ProposePartitions
+	(*EndSegment)(nil),               // 131: alluvium.cluster.v1.EndSegment
+	(*Assignment)(nil),               // 132: alluvium.cluster.v1.Assignment
+	(*AssignSegments)(nil),           // 133: alluvium.cluster.v1.AssignSegments
+	(*ServeSegments)(nil),            // 134: alluvium.cluster.v1.ServeSegments
+	(*DeleteSegments)(nil),           // 135: alluvium.cluster.v1.DeleteSegments
+	(*PurgeSegmentsRequest)(nil),     // 136: alluvium.cluster.v1.PurgeSegmentsRequest
+	(*PutUser)(nil),                  // 137: alluvium.cluster.v1.PutUser
+	(*PutSetting)(nil),               // 138: alluvium.cluster.v1.PutSetting
+	(*BeginLoad)(nil),                // 139: alluvium.cluster.v1.BeginLoad
+	(*StageSegment)(nil),             // 140: alluvium.cluster.v1.StageSegment
+	(*CommitLoad)(nil),               // 141: alluvium.cluster.v1.CommitLoad
+	(*AbortLoad)(nil),                // 142: alluvium.cluster.v1.AbortLoad
+	(*RevertLoad)(nil),               // 143: alluvium.cluster.v1.RevertLoad
+	(*TidyLoads)(nil),                // 144: alluvium.cluster.v1.TidyLoads
+	(*TuneInstance)(nil),             // 145: alluvium.cluster.v1.TuneInstance
+	(*TuneInstances)(nil),            // 146: alluvium.cluster.v1.TuneInstances
+	(*TagList)(nil),                  // 147: alluvium.cluster.v1.TagList
+	(*DivideInstances)(nil),          // 148: alluvium.cluster.v1.DivideInstances
+	(*BeginJob)(nil),                 // 149: alluvium.cluster.v1.BeginJob
+	(*AdvanceJob)(nil),               // 150: alluvium.cluster.v1.AdvanceJob
+	(*SteerJob)(nil),                 // 151: alluvium.cluster.v1.SteerJob
+	(*BeginSwap)(nil),                // 152: alluvium.cluster.v1.BeginSwap
+	(*StageSwap)(nil),                // 153: alluvium.cluster.v1.StageSwap
+	(*ForgetJobs)(nil),               // 154: alluvium.cluster.v1.ForgetJobs
+	(*Answer)(nil),                   // 155: alluvium.cluster.v1.Answer
+	(*SnapshotRecord)(nil),           // 156: alluvium.cluster.v1.SnapshotRecord
+	(*SnapshotHeader)(nil),           // 157: alluvium.cluster.v1.SnapshotHeader
+	(*JournalEntry)(nil),             // 158: alluvium.cluster.v1.JournalEntry
+	(*SnapshotTrailer)(nil),          // 159: alluvium.cluster.v1.SnapshotTrailer
+	(*ScaleRequest)(nil),             // 160: alluvium.cluster.v1.ScaleRequest
+	(*ScaleResponse)(nil),            // 161: alluvium.cluster.v1.ScaleResponse
+	(*JoinRequest)(nil),              // 162: alluvium.cluster.v1.JoinRequest
+	(*JoinResponse)(nil),             // 163: alluvium.cluster.v1.JoinResponse
+	(*ControllersRequest)(nil),       // 164: alluvium.cluster.v1.ControllersRequest
+	(*ControllersResponse)(nil),      // 165: alluvium.cluster.v1.ControllersResponse
+	(*ControllerMember)(nil),         // 166: alluvium.cluster.v1.ControllerMember
+	(*LeaseUnitsRequest)(nil),        // 167: alluvium.cluster.v1.LeaseUnitsRequest
+	(*LeaseUnitsResponse)(nil),       // 168: alluvium.cluster.v1.LeaseUnitsResponse
+	(*TaskUnit)(nil),                 // 169: alluvium.cluster.v1.TaskUnit
+	(*ReportUnitRequest)(nil),        // 170: alluvium.cluster.v1.ReportUnitRequest
+	(*ReportUnitResponse)(nil),       // 171: alluvium.cluster.v1.ReportUnitResponse
+	(*DefineRequest)(nil),            // 172: alluvium.cluster.v1.DefineRequest
+	(*DefineResponse)(nil),           // 173: alluvium.cluster.v1.DefineResponse
+	(*CommitRecordsRequest)(nil),     // 174: alluvium.cluster.v1.CommitRecordsRequest
+	(*UsageCounts)(nil),              // 175: alluvium.cluster.v1.UsageCounts
+	(*UsageRow)(nil),                 // 176: alluvium.cluster.v1.UsageRow
+	(*RecordUsage)(nil),              // 177: alluvium.cluster.v1.RecordUsage
+	(*UsageMark)(nil),                // 178: alluvium.cluster.v1.UsageMark
+	(*UsageRequest)(nil),             // 179: alluvium.cluster.v1.UsageRequest
+	(*UsageRows)(nil),                // 180: alluvium.cluster.v1.UsageRows
+	(*AuditBlock)(nil),               // 181: alluvium.cluster.v1.AuditBlock
+	(*AuditHead)(nil),                // 182: alluvium.cluster.v1.AuditHead
+	(*RecordAudit)(nil),              // 183: alluvium.cluster.v1.RecordAudit
+	(*TendAudit)(nil),                // 184: alluvium.cluster.v1.TendAudit
+	(*AuditRequest)(nil),             // 185: alluvium.cluster.v1.AuditRequest
+	(*AuditPage)(nil),                // 186: alluvium.cluster.v1.AuditPage
+	nil,                              // 187: alluvium.cluster.v1.Table.SecretsEntry
+	nil,                              // 188: alluvium.cluster.v1.Table.TaskMarksEntry
+	nil,                              // 189: alluvium.cluster.v1.User.AttributesEntry
+	nil,                              // 190: alluvium.cluster.v1.HeartbeatRequest.HealthEntry
+	nil,                              // 191: alluvium.cluster.v1.UpdateTable.SecretsEntry
+	nil,                              // 192: alluvium.cluster.v1.ChangeTable.RenamedEntry
+	nil,                              // 193: alluvium.cluster.v1.ChangeTable.SecretsEntry
+	nil,                              // 194: alluvium.cluster.v1.OtherHalf.SecretsEntry
+	nil,                              // 195: alluvium.cluster.v1.AuditHead.SentEntry
 }
 var file_pb_cluster_proto_depIdxs = []int32{
-	0,   // 0: alluvium.v1.Instance.role:type_name -> alluvium.v1.Role
-	10,  // 1: alluvium.v1.InstancePartitions.groups:type_name -> alluvium.v1.InstanceGroup
-	21,  // 2: alluvium.v1.Table.column_ids:type_name -> alluvium.v1.ColumnID
-	22,  // 3: alluvium.v1.Table.schema_history:type_name -> alluvium.v1.Schema
-	187, // 4: alluvium.v1.Table.secrets:type_name -> alluvium.v1.Table.SecretsEntry
-	9,   // 5: alluvium.v1.Table.instance_partitions:type_name -> alluvium.v1.InstancePartitions
-	20,  // 6: alluvium.v1.Table.pause:type_name -> alluvium.v1.TablePause
-	20,  // 7: alluvium.v1.Table.disabled:type_name -> alluvium.v1.TablePause
-	188, // 8: alluvium.v1.Table.task_marks:type_name -> alluvium.v1.Table.TaskMarksEntry
-	19,  // 9: alluvium.v1.Table.boundary:type_name -> alluvium.v1.TimeBoundary
-	18,  // 10: alluvium.v1.Table.pending:type_name -> alluvium.v1.PendingTable
-	15,  // 11: alluvium.v1.Table.keys:type_name -> alluvium.v1.TableKeys
-	13,  // 12: alluvium.v1.Table.horizon:type_name -> alluvium.v1.Horizon
-	12,  // 13: alluvium.v1.Table.ancestors:type_name -> alluvium.v1.Ancestor
-	14,  // 14: alluvium.v1.Horizon.pins:type_name -> alluvium.v1.Pin
-	16,  // 15: alluvium.v1.TableKeys.unique:type_name -> alluvium.v1.KeyColumns
-	17,  // 16: alluvium.v1.TableKeys.references:type_name -> alluvium.v1.KeyReference
-	21,  // 17: alluvium.v1.Schema.column_ids:type_name -> alluvium.v1.ColumnID
-	1,   // 18: alluvium.v1.Segment.status:type_name -> alluvium.v1.SegmentStatus
-	35,  // 19: alluvium.v1.Segment.dead:type_name -> alluvium.v1.DeadSet
-	11,  // 20: alluvium.v1.Manifest.table:type_name -> alluvium.v1.Table
-	39,  // 21: alluvium.v1.Manifest.partitions:type_name -> alluvium.v1.Partition
-	24,  // 22: alluvium.v1.Manifest.segments:type_name -> alluvium.v1.Segment
-	62,  // 23: alluvium.v1.Manifest.gaps:type_name -> alluvium.v1.Gap
-	25,  // 24: alluvium.v1.Manifest.offline:type_name -> alluvium.v1.Manifest
-	39,  // 25: alluvium.v1.Seal.written:type_name -> alluvium.v1.Partition
-	24,  // 26: alluvium.v1.Seal.next:type_name -> alluvium.v1.Segment
-	39,  // 27: alluvium.v1.Seal.further_written:type_name -> alluvium.v1.Partition
-	24,  // 28: alluvium.v1.Seal.further_next:type_name -> alluvium.v1.Segment
-	13,  // 29: alluvium.v1.Seal.horizon:type_name -> alluvium.v1.Horizon
-	26,  // 30: alluvium.v1.PutBackup.backup:type_name -> alluvium.v1.Backup
-	24,  // 31: alluvium.v1.PutBackup.files:type_name -> alluvium.v1.Segment
-	24,  // 32: alluvium.v1.DeleteBackup.files:type_name -> alluvium.v1.Segment
-	25,  // 33: alluvium.v1.AdoptManifest.manifest:type_name -> alluvium.v1.Manifest
-	2,   // 34: alluvium.v1.Load.mode:type_name -> alluvium.v1.LoadMode
-	3,   // 35: alluvium.v1.Load.status:type_name -> alluvium.v1.LoadStatus
-	38,  // 36: alluvium.v1.Load.ranges:type_name -> alluvium.v1.RereadRange
-	37,  // 37: alluvium.v1.Load.marks:type_name -> alluvium.v1.TaskMark
-	59,  // 38: alluvium.v1.Partition.stop:type_name -> alluvium.v1.PartitionStop
-	60,  // 39: alluvium.v1.Partition.resume:type_name -> alluvium.v1.PartitionResume
-	61,  // 40: alluvium.v1.Partition.end:type_name -> alluvium.v1.PartitionEnd
-	42,  // 41: alluvium.v1.Partition.kept:type_name -> alluvium.v1.KeptWrites
-	40,  // 42: alluvium.v1.Partition.fed:type_name -> alluvium.v1.FedPartition
-	40,  // 43: alluvium.v1.FedRange.from:type_name -> alluvium.v1.FedPartition
-	40,  // 44: alluvium.v1.FedRange.to:type_name -> alluvium.v1.FedPartition
-	62,  // 45: alluvium.v1.FedRange.gaps:type_name -> alluvium.v1.Gap
-	53,  // 46: alluvium.v1.Commit.tables:type_name -> alluvium.v1.TableCommit
-	45,  // 47: alluvium.v1.Commit.definitions:type_name -> alluvium.v1.Definition
-	48,  // 48: alluvium.v1.CommitRun.tables:type_name -> alluvium.v1.TableRun
-	50,  // 49: alluvium.v1.CommitRun.tokens:type_name -> alluvium.v1.CommitToken
-	45,  // 50: alluvium.v1.CommitRun.definitions:type_name -> alluvium.v1.Definition
-	49,  // 51: alluvium.v1.TableRun.marks:type_name -> alluvium.v1.CommitMark
-	44,  // 52: alluvium.v1.PackedCommits.commits:type_name -> alluvium.v1.Commit
-	55,  // 53: alluvium.v1.TableCommit.blocks:type_name -> alluvium.v1.CommitBlock
-	54,  // 54: alluvium.v1.TableCommit.removal:type_name -> alluvium.v1.Removal
-	46,  // 55: alluvium.v1.Removal.remainders:type_name -> alluvium.v1.Remainder
-	57,  // 56: alluvium.v1.CommitInfo.read_keys:type_name -> alluvium.v1.CommitKeys
-	64,  // 57: alluvium.v1.User.member_of:type_name -> alluvium.v1.Membership
-	189, // 58: alluvium.v1.User.attributes:type_name -> alluvium.v1.User.AttributesEntry
-	8,   // 59: alluvium.v1.WatchRequest.broker:type_name -> alluvium.v1.Instance
-	67,  // 60: alluvium.v1.WatchEvent.changes:type_name -> alluvium.v1.Change
-	8,   // 61: alluvium.v1.Change.instance:type_name -> alluvium.v1.Instance
-	11,  // 62: alluvium.v1.Change.table:type_name -> alluvium.v1.Table
-	24,  // 63: alluvium.v1.Change.segment:type_name -> alluvium.v1.Segment
-	39,  // 64: alluvium.v1.Change.partition:type_name -> alluvium.v1.Partition
-	62,  // 65: alluvium.v1.Change.gap:type_name -> alluvium.v1.Gap
-	63,  // 66: alluvium.v1.Change.user:type_name -> alluvium.v1.User
-	22,  // 67: alluvium.v1.Change.schema:type_name -> alluvium.v1.Schema
-	70,  // 68: alluvium.v1.Change.setting:type_name -> alluvium.v1.Setting
-	69,  // 69: alluvium.v1.Change.job:type_name -> alluvium.v1.Job
-	23,  // 70: alluvium.v1.Change.table_version:type_name -> alluvium.v1.TableVersion
-	43,  // 71: alluvium.v1.Change.write_block:type_name -> alluvium.v1.WriteBlock
-	68,  // 72: alluvium.v1.Change.object:type_name -> alluvium.v1.SQLObject
-	34,  // 73: alluvium.v1.Change.history:type_name -> alluvium.v1.TableHistory
-	44,  // 74: alluvium.v1.Change.commit:type_name -> alluvium.v1.Commit
-	47,  // 75: alluvium.v1.Change.commit_run:type_name -> alluvium.v1.CommitRun
-	4,   // 76: alluvium.v1.Job.status:type_name -> alluvium.v1.JobStatus
-	8,   // 77: alluvium.v1.RegisterRequest.instance:type_name -> alluvium.v1.Instance
-	73,  // 78: alluvium.v1.HeartbeatRequest.segments:type_name -> alluvium.v1.SegmentReport
-	74,  // 79: alluvium.v1.HeartbeatRequest.consumers:type_name -> alluvium.v1.ConsumerReport
-	190, // 80: alluvium.v1.HeartbeatRequest.health:type_name -> alluvium.v1.HeartbeatRequest.HealthEntry
-	76,  // 81: alluvium.v1.HeartbeatRequest.usage:type_name -> alluvium.v1.Usage
-	39,  // 82: alluvium.v1.ProposePartitionsRequest.partitions:type_name -> alluvium.v1.Partition
-	62,  // 83: alluvium.v1.EndSegmentRequest.gap:type_name -> alluvium.v1.Gap
-	24,  // 84: alluvium.v1.EndSegmentResponse.ended:type_name -> alluvium.v1.Segment
-	24,  // 85: alluvium.v1.EndSegmentResponse.next:type_name -> alluvium.v1.Segment
-	24,  // 86: alluvium.v1.SegmentResponse.segment:type_name -> alluvium.v1.Segment
-	75,  // 87: alluvium.v1.StatusResponse.heartbeats:type_name -> alluvium.v1.HeartbeatRequest
-	109, // 88: alluvium.v1.Command.bootstrap:type_name -> alluvium.v1.Bootstrap
-	110, // 89: alluvium.v1.Command.put_instance:type_name -> alluvium.v1.PutInstance
-	111, // 90: alluvium.v1.Command.remove_instance:type_name -> alluvium.v1.RemoveInstance
-	112, // 91: alluvium.v1.Command.put_schema:type_name -> alluvium.v1.PutSchema
-	113, // 92: alluvium.v1.Command.delete_schema:type_name -> alluvium.v1.DeleteSchema
-	114, // 93: alluvium.v1.Command.create_table:type_name -> alluvium.v1.CreateTable
-	122, // 94: alluvium.v1.Command.delete_table:type_name -> alluvium.v1.DeleteTable
-	130, // 95: alluvium.v1.Command.propose_partitions:type_name -> alluvium.v1.ProposePartitions
-	131, // 96: alluvium.v1.Command.end_segment:type_name -> alluvium.v1.EndSegment
-	81,  // 97: alluvium.v1.Command.publish_segment:type_name -> alluvium.v1.PublishSegmentRequest
-	82,  // 98: alluvium.v1.Command.durable_segment:type_name -> alluvium.v1.DurableSegmentRequest
-	133, // 99: alluvium.v1.Command.assign_segments:type_name -> alluvium.v1.AssignSegments
-	135, // 100: alluvium.v1.Command.delete_segments:type_name -> alluvium.v1.DeleteSegments
-	136, // 101: alluvium.v1.Command.purge_segments:type_name -> alluvium.v1.PurgeSegmentsRequest
-	137, // 102: alluvium.v1.Command.put_user:type_name -> alluvium.v1.PutUser
-	138, // 103: alluvium.v1.Command.put_setting:type_name -> alluvium.v1.PutSetting
-	139, // 104: alluvium.v1.Command.begin_load:type_name -> alluvium.v1.BeginLoad
-	140, // 105: alluvium.v1.Command.stage_segment:type_name -> alluvium.v1.StageSegment
-	141, // 106: alluvium.v1.Command.commit_load:type_name -> alluvium.v1.CommitLoad
-	142, // 107: alluvium.v1.Command.abort_load:type_name -> alluvium.v1.AbortLoad
-	144, // 108: alluvium.v1.Command.tidy_loads:type_name -> alluvium.v1.TidyLoads
-	115, // 109: alluvium.v1.Command.update_table:type_name -> alluvium.v1.UpdateTable
-	84,  // 110: alluvium.v1.Command.stop_partition:type_name -> alluvium.v1.StopPartitionRequest
-	123, // 111: alluvium.v1.Command.resume_partitions:type_name -> alluvium.v1.ResumePartitions
-	134, // 112: alluvium.v1.Command.serve_segments:type_name -> alluvium.v1.ServeSegments
-	149, // 113: alluvium.v1.Command.begin_job:type_name -> alluvium.v1.BeginJob
-	150, // 114: alluvium.v1.Command.advance_job:type_name -> alluvium.v1.AdvanceJob
-	151, // 115: alluvium.v1.Command.steer_job:type_name -> alluvium.v1.SteerJob
-	146, // 116: alluvium.v1.Command.tune_instances:type_name -> alluvium.v1.TuneInstances
-	148, // 117: alluvium.v1.Command.divide_instances:type_name -> alluvium.v1.DivideInstances
-	116, // 118: alluvium.v1.Command.change_table:type_name -> alluvium.v1.ChangeTable
-	124, // 119: alluvium.v1.Command.pause_table:type_name -> alluvium.v1.PauseTable
-	126, // 120: alluvium.v1.Command.commit_segments:type_name -> alluvium.v1.CommitSegments
-	127, // 121: alluvium.v1.Command.move_offsets:type_name -> alluvium.v1.MoveOffsets
-	121, // 122: alluvium.v1.Command.batch:type_name -> alluvium.v1.Batch
-	152, // 123: alluvium.v1.Command.begin_swap:type_name -> alluvium.v1.BeginSwap
-	153, // 124: alluvium.v1.Command.stage_swap:type_name -> alluvium.v1.StageSwap
-	37,  // 125: alluvium.v1.Command.mark_task:type_name -> alluvium.v1.TaskMark
-	154, // 126: alluvium.v1.Command.forget_jobs:type_name -> alluvium.v1.ForgetJobs
-	120, // 127: alluvium.v1.Command.move_boundary:type_name -> alluvium.v1.MoveBoundary
-	125, // 128: alluvium.v1.Command.disable_table:type_name -> alluvium.v1.DisableTable
-	143, // 129: alluvium.v1.Command.revert_load:type_name -> alluvium.v1.RevertLoad
-	92,  // 130: alluvium.v1.Command.commit_writes:type_name -> alluvium.v1.CommitWrites
-	104, // 131: alluvium.v1.Command.keep_writes:type_name -> alluvium.v1.KeepWrites
-	103, // 132: alluvium.v1.Command.archive_commits:type_name -> alluvium.v1.ArchiveCommits
-	95,  // 133: alluvium.v1.Command.validate_reads:type_name -> alluvium.v1.ValidateReads
-	101, // 134: alluvium.v1.Command.update_locks:type_name -> alluvium.v1.UpdateLocks
-	117, // 135: alluvium.v1.Command.put_object:type_name -> alluvium.v1.PutObject
-	118, // 136: alluvium.v1.Command.delete_object:type_name -> alluvium.v1.DeleteObject
-	91,  // 137: alluvium.v1.Command.draw_numbers:type_name -> alluvium.v1.DrawNumbers
-	177, // 138: alluvium.v1.Command.record_usage:type_name -> alluvium.v1.RecordUsage
-	183, // 139: alluvium.v1.Command.record_audit:type_name -> alluvium.v1.RecordAudit
-	184, // 140: alluvium.v1.Command.tend_audit:type_name -> alluvium.v1.TendAudit
-	27,  // 141: alluvium.v1.Command.seal_table:type_name -> alluvium.v1.SealTable
-	29,  // 142: alluvium.v1.Command.put_backup:type_name -> alluvium.v1.PutBackup
-	30,  // 143: alluvium.v1.Command.delete_backup:type_name -> alluvium.v1.DeleteBackup
-	31,  // 144: alluvium.v1.Command.adopt_manifest:type_name -> alluvium.v1.AdoptManifest
-	32,  // 145: alluvium.v1.Command.put_part:type_name -> alluvium.v1.CommandPart
-	33,  // 146: alluvium.v1.Command.join_parts:type_name -> alluvium.v1.JoinParts
-	105, // 147: alluvium.v1.CommitWrites.tables:type_name -> alluvium.v1.TableWrites
-	56,  // 148: alluvium.v1.CommitWrites.info:type_name -> alluvium.v1.CommitInfo
-	98,  // 149: alluvium.v1.CommitWrites.lock_owner:type_name -> alluvium.v1.LockOwner
-	94,  // 150: alluvium.v1.CommitWrites.request:type_name -> alluvium.v1.RequestKey
-	93,  // 151: alluvium.v1.CommitWrites.combine:type_name -> alluvium.v1.CombineHint
-	96,  // 152: alluvium.v1.ValidateReads.tables:type_name -> alluvium.v1.TableRead
-	97,  // 153: alluvium.v1.SessionLocks.held:type_name -> alluvium.v1.Lock
-	97,  // 154: alluvium.v1.SessionLocks.wanted:type_name -> alluvium.v1.Lock
-	99,  // 155: alluvium.v1.LockLease.sessions:type_name -> alluvium.v1.SessionLocks
-	99,  // 156: alluvium.v1.UpdateLocks.session:type_name -> alluvium.v1.SessionLocks
-	5,   // 157: alluvium.v1.UpdateLocksResult.outcome:type_name -> alluvium.v1.LockOutcome
-	47,  // 158: alluvium.v1.ArchiveCommits.run:type_name -> alluvium.v1.CommitRun
-	42,  // 159: alluvium.v1.KeepWrites.kept:type_name -> alluvium.v1.KeptWrites
-	108, // 160: alluvium.v1.TableWrites.dead:type_name -> alluvium.v1.DeadRows
-	43,  // 161: alluvium.v1.TableWrites.blocks:type_name -> alluvium.v1.WriteBlock
-	106, // 162: alluvium.v1.TableWrites.keys:type_name -> alluvium.v1.KeyWrites
-	108, // 163: alluvium.v1.TableWrites.held:type_name -> alluvium.v1.DeadRows
-	41,  // 164: alluvium.v1.TableWrites.fed:type_name -> alluvium.v1.FedRange
-	13,  // 165: alluvium.v1.TableWrites.horizon:type_name -> alluvium.v1.Horizon
-	63,  // 166: alluvium.v1.Bootstrap.admin:type_name -> alluvium.v1.User
-	8,   // 167: alluvium.v1.PutInstance.instance:type_name -> alluvium.v1.Instance
-	22,  // 168: alluvium.v1.PutSchema.schema:type_name -> alluvium.v1.Schema
-	15,  // 169: alluvium.v1.PutSchema.keys:type_name -> alluvium.v1.TableKeys
-	11,  // 170: alluvium.v1.CreateTable.table:type_name -> alluvium.v1.Table
-	22,  // 171: alluvium.v1.CreateTable.schema:type_name -> alluvium.v1.Schema
-	191, // 172: alluvium.v1.UpdateTable.secrets:type_name -> alluvium.v1.UpdateTable.SecretsEntry
-	15,  // 173: alluvium.v1.UpdateTable.keys:type_name -> alluvium.v1.TableKeys
-	192, // 174: alluvium.v1.ChangeTable.renamed:type_name -> alluvium.v1.ChangeTable.RenamedEntry
-	193, // 175: alluvium.v1.ChangeTable.secrets:type_name -> alluvium.v1.ChangeTable.SecretsEntry
-	15,  // 176: alluvium.v1.ChangeTable.keys:type_name -> alluvium.v1.TableKeys
-	119, // 177: alluvium.v1.ChangeTable.other:type_name -> alluvium.v1.OtherHalf
-	68,  // 178: alluvium.v1.PutObject.object:type_name -> alluvium.v1.SQLObject
-	194, // 179: alluvium.v1.OtherHalf.secrets:type_name -> alluvium.v1.OtherHalf.SecretsEntry
-	19,  // 180: alluvium.v1.MoveBoundary.boundary:type_name -> alluvium.v1.TimeBoundary
-	19,  // 181: alluvium.v1.MoveBoundary.expected:type_name -> alluvium.v1.TimeBoundary
-	90,  // 182: alluvium.v1.Batch.commands:type_name -> alluvium.v1.Command
-	128, // 183: alluvium.v1.MoveOffsets.moves:type_name -> alluvium.v1.OffsetMove
-	78,  // 184: alluvium.v1.ProposePartitions.request:type_name -> alluvium.v1.ProposePartitionsRequest
-	129, // 185: alluvium.v1.ProposePartitions.placements:type_name -> alluvium.v1.Placement
-	79,  // 186: alluvium.v1.EndSegment.request:type_name -> alluvium.v1.EndSegmentRequest
-	129, // 187: alluvium.v1.EndSegment.placements:type_name -> alluvium.v1.Placement
-	132, // 188: alluvium.v1.AssignSegments.assignments:type_name -> alluvium.v1.Assignment
-	63,  // 189: alluvium.v1.PutUser.user:type_name -> alluvium.v1.User
-	63,  // 190: alluvium.v1.PutUser.before:type_name -> alluvium.v1.User
-	2,   // 191: alluvium.v1.BeginLoad.mode:type_name -> alluvium.v1.LoadMode
-	24,  // 192: alluvium.v1.StageSegment.segment:type_name -> alluvium.v1.Segment
-	147, // 193: alluvium.v1.TuneInstance.tags:type_name -> alluvium.v1.TagList
-	145, // 194: alluvium.v1.TuneInstances.instances:type_name -> alluvium.v1.TuneInstance
-	9,   // 195: alluvium.v1.DivideInstances.partitions:type_name -> alluvium.v1.InstancePartitions
-	69,  // 196: alluvium.v1.BeginJob.job:type_name -> alluvium.v1.Job
-	4,   // 197: alluvium.v1.AdvanceJob.status:type_name -> alluvium.v1.JobStatus
-	4,   // 198: alluvium.v1.SteerJob.status:type_name -> alluvium.v1.JobStatus
-	37,  // 199: alluvium.v1.BeginSwap.marks:type_name -> alluvium.v1.TaskMark
-	24,  // 200: alluvium.v1.StageSwap.segments:type_name -> alluvium.v1.Segment
-	157, // 201: alluvium.v1.SnapshotRecord.header:type_name -> alluvium.v1.SnapshotHeader
-	67,  // 202: alluvium.v1.SnapshotRecord.entity:type_name -> alluvium.v1.Change
-	138, // 203: alluvium.v1.SnapshotRecord.setting:type_name -> alluvium.v1.PutSetting
-	155, // 204: alluvium.v1.SnapshotRecord.answer:type_name -> alluvium.v1.Answer
-	24,  // 205: alluvium.v1.SnapshotRecord.deleted_segment:type_name -> alluvium.v1.Segment
-	159, // 206: alluvium.v1.SnapshotRecord.trailer:type_name -> alluvium.v1.SnapshotTrailer
-	36,  // 207: alluvium.v1.SnapshotRecord.load:type_name -> alluvium.v1.Load
-	158, // 208: alluvium.v1.SnapshotRecord.entry:type_name -> alluvium.v1.JournalEntry
-	58,  // 209: alluvium.v1.SnapshotRecord.writer:type_name -> alluvium.v1.Writer
-	107, // 210: alluvium.v1.SnapshotRecord.written_keys:type_name -> alluvium.v1.WrittenKeys
-	51,  // 211: alluvium.v1.SnapshotRecord.commit_records:type_name -> alluvium.v1.CommitRecords
-	100, // 212: alluvium.v1.SnapshotRecord.lock_lease:type_name -> alluvium.v1.LockLease
-	94,  // 213: alluvium.v1.SnapshotRecord.request_key:type_name -> alluvium.v1.RequestKey
-	57,  // 214: alluvium.v1.SnapshotRecord.commit_keys:type_name -> alluvium.v1.CommitKeys
-	176, // 215: alluvium.v1.SnapshotRecord.usage:type_name -> alluvium.v1.UsageRow
-	178, // 216: alluvium.v1.SnapshotRecord.usage_mark:type_name -> alluvium.v1.UsageMark
-	181, // 217: alluvium.v1.SnapshotRecord.audit_block:type_name -> alluvium.v1.AuditBlock
-	178, // 218: alluvium.v1.SnapshotRecord.audit_mark:type_name -> alluvium.v1.UsageMark
-	182, // 219: alluvium.v1.SnapshotRecord.audit_head:type_name -> alluvium.v1.AuditHead
-	26,  // 220: alluvium.v1.SnapshotRecord.backup:type_name -> alluvium.v1.Backup
-	32,  // 221: alluvium.v1.SnapshotRecord.part:type_name -> alluvium.v1.CommandPart
-	166, // 222: alluvium.v1.ControllersResponse.controllers:type_name -> alluvium.v1.ControllerMember
-	169, // 223: alluvium.v1.LeaseUnitsResponse.units:type_name -> alluvium.v1.TaskUnit
-	11,  // 224: alluvium.v1.TaskUnit.table:type_name -> alluvium.v1.Table
-	24,  // 225: alluvium.v1.TaskUnit.replaces:type_name -> alluvium.v1.Segment
-	24,  // 226: alluvium.v1.TaskUnit.reads:type_name -> alluvium.v1.Segment
-	11,  // 227: alluvium.v1.TaskUnit.source:type_name -> alluvium.v1.Table
-	6,   // 228: alluvium.v1.ReportUnitRequest.status:type_name -> alluvium.v1.UnitStatus
-	24,  // 229: alluvium.v1.ReportUnitRequest.segments:type_name -> alluvium.v1.Segment
-	90,  // 230: alluvium.v1.DefineRequest.before:type_name -> alluvium.v1.Command
-	90,  // 231: alluvium.v1.DefineRequest.commands:type_name -> alluvium.v1.Command
-	105, // 232: alluvium.v1.DefineRequest.uncommitted:type_name -> alluvium.v1.TableWrites
-	90,  // 233: alluvium.v1.DefineResponse.commands:type_name -> alluvium.v1.Command
-	67,  // 234: alluvium.v1.DefineResponse.changes:type_name -> alluvium.v1.Change
-	7,   // 235: alluvium.v1.UsageRow.span:type_name -> alluvium.v1.UsageSpan
-	175, // 236: alluvium.v1.UsageRow.counts:type_name -> alluvium.v1.UsageCounts
-	176, // 237: alluvium.v1.RecordUsage.rows:type_name -> alluvium.v1.UsageRow
-	176, // 238: alluvium.v1.UsageRows.rows:type_name -> alluvium.v1.UsageRow
-	195, // 239: alluvium.v1.AuditHead.sent:type_name -> alluvium.v1.AuditHead.SentEntry
-	181, // 240: alluvium.v1.TendAudit.archived:type_name -> alluvium.v1.AuditBlock
-	181, // 241: alluvium.v1.AuditPage.blocks:type_name -> alluvium.v1.AuditBlock
-	172, // 242: alluvium.v1.Controller.Define:input_type -> alluvium.v1.DefineRequest
-	71,  // 243: alluvium.v1.Controller.Register:input_type -> alluvium.v1.RegisterRequest
-	75,  // 244: alluvium.v1.Controller.Heartbeat:input_type -> alluvium.v1.HeartbeatRequest
-	65,  // 245: alluvium.v1.Controller.Watch:input_type -> alluvium.v1.WatchRequest
-	78,  // 246: alluvium.v1.Controller.ProposePartitions:input_type -> alluvium.v1.ProposePartitionsRequest
-	79,  // 247: alluvium.v1.Controller.EndSegment:input_type -> alluvium.v1.EndSegmentRequest
-	81,  // 248: alluvium.v1.Controller.PublishSegment:input_type -> alluvium.v1.PublishSegmentRequest
-	82,  // 249: alluvium.v1.Controller.DurableSegment:input_type -> alluvium.v1.DurableSegmentRequest
-	86,  // 250: alluvium.v1.Controller.Apply:input_type -> alluvium.v1.ApplyRequest
-	86,  // 251: alluvium.v1.Controller.Propose:input_type -> alluvium.v1.ApplyRequest
-	88,  // 252: alluvium.v1.Controller.Status:input_type -> alluvium.v1.StatusRequest
-	162, // 253: alluvium.v1.Controller.Join:input_type -> alluvium.v1.JoinRequest
-	164, // 254: alluvium.v1.Controller.Controllers:input_type -> alluvium.v1.ControllersRequest
-	136, // 255: alluvium.v1.Controller.PurgeSegments:input_type -> alluvium.v1.PurgeSegmentsRequest
-	84,  // 256: alluvium.v1.Controller.StopPartition:input_type -> alluvium.v1.StopPartitionRequest
-	160, // 257: alluvium.v1.Controller.Scale:input_type -> alluvium.v1.ScaleRequest
-	85,  // 258: alluvium.v1.Controller.ServeSegments:input_type -> alluvium.v1.ServeSegmentsRequest
-	167, // 259: alluvium.v1.Controller.LeaseUnits:input_type -> alluvium.v1.LeaseUnitsRequest
-	170, // 260: alluvium.v1.Controller.ReportUnit:input_type -> alluvium.v1.ReportUnitRequest
-	174, // 261: alluvium.v1.Controller.ReadCommits:input_type -> alluvium.v1.CommitRecordsRequest
-	179, // 262: alluvium.v1.Controller.ReadUsage:input_type -> alluvium.v1.UsageRequest
-	185, // 263: alluvium.v1.Controller.ReadAudit:input_type -> alluvium.v1.AuditRequest
-	173, // 264: alluvium.v1.Controller.Define:output_type -> alluvium.v1.DefineResponse
-	72,  // 265: alluvium.v1.Controller.Register:output_type -> alluvium.v1.RegisterResponse
-	77,  // 266: alluvium.v1.Controller.Heartbeat:output_type -> alluvium.v1.HeartbeatResponse
-	66,  // 267: alluvium.v1.Controller.Watch:output_type -> alluvium.v1.WatchEvent
-	87,  // 268: alluvium.v1.Controller.ProposePartitions:output_type -> alluvium.v1.ApplyResponse
-	80,  // 269: alluvium.v1.Controller.EndSegment:output_type -> alluvium.v1.EndSegmentResponse
-	83,  // 270: alluvium.v1.Controller.PublishSegment:output_type -> alluvium.v1.SegmentResponse
-	83,  // 271: alluvium.v1.Controller.DurableSegment:output_type -> alluvium.v1.SegmentResponse
-	87,  // 272: alluvium.v1.Controller.Apply:output_type -> alluvium.v1.ApplyResponse
-	87,  // 273: alluvium.v1.Controller.Propose:output_type -> alluvium.v1.ApplyResponse
-	89,  // 274: alluvium.v1.Controller.Status:output_type -> alluvium.v1.StatusResponse
-	163, // 275: alluvium.v1.Controller.Join:output_type -> alluvium.v1.JoinResponse
-	165, // 276: alluvium.v1.Controller.Controllers:output_type -> alluvium.v1.ControllersResponse
-	87,  // 277: alluvium.v1.Controller.PurgeSegments:output_type -> alluvium.v1.ApplyResponse
-	87,  // 278: alluvium.v1.Controller.StopPartition:output_type -> alluvium.v1.ApplyResponse
-	161, // 279: alluvium.v1.Controller.Scale:output_type -> alluvium.v1.ScaleResponse
-	87,  // 280: alluvium.v1.Controller.ServeSegments:output_type -> alluvium.v1.ApplyResponse
-	168, // 281: alluvium.v1.Controller.LeaseUnits:output_type -> alluvium.v1.LeaseUnitsResponse
-	171, // 282: alluvium.v1.Controller.ReportUnit:output_type -> alluvium.v1.ReportUnitResponse
-	51,  // 283: alluvium.v1.Controller.ReadCommits:output_type -> alluvium.v1.CommitRecords
-	180, // 284: alluvium.v1.Controller.ReadUsage:output_type -> alluvium.v1.UsageRows
-	186, // 285: alluvium.v1.Controller.ReadAudit:output_type -> alluvium.v1.AuditPage
+	0,   // 0: alluvium.cluster.v1.Instance.role:type_name -> alluvium.cluster.v1.Role
+	10,  // 1: alluvium.cluster.v1.InstancePartitions.groups:type_name -> alluvium.cluster.v1.InstanceGroup
+	21,  // 2: alluvium.cluster.v1.Table.column_ids:type_name -> alluvium.cluster.v1.ColumnID
+	22,  // 3: alluvium.cluster.v1.Table.schema_history:type_name -> alluvium.cluster.v1.Schema
+	187, // 4: alluvium.cluster.v1.Table.secrets:type_name -> alluvium.cluster.v1.Table.SecretsEntry
+	9,   // 5: alluvium.cluster.v1.Table.instance_partitions:type_name -> alluvium.cluster.v1.InstancePartitions
+	20,  // 6: alluvium.cluster.v1.Table.pause:type_name -> alluvium.cluster.v1.TablePause
+	20,  // 7: alluvium.cluster.v1.Table.disabled:type_name -> alluvium.cluster.v1.TablePause
+	188, // 8: alluvium.cluster.v1.Table.task_marks:type_name -> alluvium.cluster.v1.Table.TaskMarksEntry
+	19,  // 9: alluvium.cluster.v1.Table.boundary:type_name -> alluvium.cluster.v1.TimeBoundary
+	18,  // 10: alluvium.cluster.v1.Table.pending:type_name -> alluvium.cluster.v1.PendingTable
+	15,  // 11: alluvium.cluster.v1.Table.keys:type_name -> alluvium.cluster.v1.TableKeys
+	13,  // 12: alluvium.cluster.v1.Table.horizon:type_name -> alluvium.cluster.v1.Horizon
+	12,  // 13: alluvium.cluster.v1.Table.ancestors:type_name -> alluvium.cluster.v1.Ancestor
+	14,  // 14: alluvium.cluster.v1.Horizon.pins:type_name -> alluvium.cluster.v1.Pin
+	16,  // 15: alluvium.cluster.v1.TableKeys.unique:type_name -> alluvium.cluster.v1.KeyColumns
+	17,  // 16: alluvium.cluster.v1.TableKeys.references:type_name -> alluvium.cluster.v1.KeyReference
+	21,  // 17: alluvium.cluster.v1.Schema.column_ids:type_name -> alluvium.cluster.v1.ColumnID
+	1,   // 18: alluvium.cluster.v1.Segment.status:type_name -> alluvium.cluster.v1.SegmentStatus
+	35,  // 19: alluvium.cluster.v1.Segment.dead:type_name -> alluvium.cluster.v1.DeadSet
+	11,  // 20: alluvium.cluster.v1.Manifest.table:type_name -> alluvium.cluster.v1.Table
+	39,  // 21: alluvium.cluster.v1.Manifest.partitions:type_name -> alluvium.cluster.v1.Partition
+	24,  // 22: alluvium.cluster.v1.Manifest.segments:type_name -> alluvium.cluster.v1.Segment
+	62,  // 23: alluvium.cluster.v1.Manifest.gaps:type_name -> alluvium.cluster.v1.Gap
+	25,  // 24: alluvium.cluster.v1.Manifest.offline:type_name -> alluvium.cluster.v1.Manifest
+	39,  // 25: alluvium.cluster.v1.Seal.written:type_name -> alluvium.cluster.v1.Partition
+	24,  // 26: alluvium.cluster.v1.Seal.next:type_name -> alluvium.cluster.v1.Segment
+	39,  // 27: alluvium.cluster.v1.Seal.further_written:type_name -> alluvium.cluster.v1.Partition
+	24,  // 28: alluvium.cluster.v1.Seal.further_next:type_name -> alluvium.cluster.v1.Segment
+	13,  // 29: alluvium.cluster.v1.Seal.horizon:type_name -> alluvium.cluster.v1.Horizon
+	26,  // 30: alluvium.cluster.v1.PutBackup.backup:type_name -> alluvium.cluster.v1.Backup
+	24,  // 31: alluvium.cluster.v1.PutBackup.files:type_name -> alluvium.cluster.v1.Segment
+	24,  // 32: alluvium.cluster.v1.DeleteBackup.files:type_name -> alluvium.cluster.v1.Segment
+	25,  // 33: alluvium.cluster.v1.AdoptManifest.manifest:type_name -> alluvium.cluster.v1.Manifest
+	2,   // 34: alluvium.cluster.v1.Load.mode:type_name -> alluvium.cluster.v1.LoadMode
+	3,   // 35: alluvium.cluster.v1.Load.status:type_name -> alluvium.cluster.v1.LoadStatus
+	38,  // 36: alluvium.cluster.v1.Load.ranges:type_name -> alluvium.cluster.v1.RereadRange
+	37,  // 37: alluvium.cluster.v1.Load.marks:type_name -> alluvium.cluster.v1.TaskMark
+	59,  // 38: alluvium.cluster.v1.Partition.stop:type_name -> alluvium.cluster.v1.PartitionStop
+	60,  // 39: alluvium.cluster.v1.Partition.resume:type_name -> alluvium.cluster.v1.PartitionResume
+	61,  // 40: alluvium.cluster.v1.Partition.end:type_name -> alluvium.cluster.v1.PartitionEnd
+	42,  // 41: alluvium.cluster.v1.Partition.kept:type_name -> alluvium.cluster.v1.KeptWrites
+	40,  // 42: alluvium.cluster.v1.Partition.fed:type_name -> alluvium.cluster.v1.FedPartition
+	40,  // 43: alluvium.cluster.v1.FedRange.from:type_name -> alluvium.cluster.v1.FedPartition
+	40,  // 44: alluvium.cluster.v1.FedRange.to:type_name -> alluvium.cluster.v1.FedPartition
+	62,  // 45: alluvium.cluster.v1.FedRange.gaps:type_name -> alluvium.cluster.v1.Gap
+	53,  // 46: alluvium.cluster.v1.Commit.tables:type_name -> alluvium.cluster.v1.TableCommit
+	45,  // 47: alluvium.cluster.v1.Commit.definitions:type_name -> alluvium.cluster.v1.Definition
+	48,  // 48: alluvium.cluster.v1.CommitRun.tables:type_name -> alluvium.cluster.v1.TableRun
+	50,  // 49: alluvium.cluster.v1.CommitRun.tokens:type_name -> alluvium.cluster.v1.CommitToken
+	45,  // 50: alluvium.cluster.v1.CommitRun.definitions:type_name -> alluvium.cluster.v1.Definition
+	49,  // 51: alluvium.cluster.v1.TableRun.marks:type_name -> alluvium.cluster.v1.CommitMark
+	44,  // 52: alluvium.cluster.v1.PackedCommits.commits:type_name -> alluvium.cluster.v1.Commit
+	55,  // 53: alluvium.cluster.v1.TableCommit.blocks:type_name -> alluvium.cluster.v1.CommitBlock
+	54,  // 54: alluvium.cluster.v1.TableCommit.removal:type_name -> alluvium.cluster.v1.Removal
+	46,  // 55: alluvium.cluster.v1.Removal.remainders:type_name -> alluvium.cluster.v1.Remainder
+	57,  // 56: alluvium.cluster.v1.CommitInfo.read_keys:type_name -> alluvium.cluster.v1.CommitKeys
+	64,  // 57: alluvium.cluster.v1.User.member_of:type_name -> alluvium.cluster.v1.Membership
+	189, // 58: alluvium.cluster.v1.User.attributes:type_name -> alluvium.cluster.v1.User.AttributesEntry
+	8,   // 59: alluvium.cluster.v1.WatchRequest.broker:type_name -> alluvium.cluster.v1.Instance
+	67,  // 60: alluvium.cluster.v1.WatchEvent.changes:type_name -> alluvium.cluster.v1.Change
+	8,   // 61: alluvium.cluster.v1.Change.instance:type_name -> alluvium.cluster.v1.Instance
+	11,  // 62: alluvium.cluster.v1.Change.table:type_name -> alluvium.cluster.v1.Table
+	24,  // 63: alluvium.cluster.v1.Change.segment:type_name -> alluvium.cluster.v1.Segment
+	39,  // 64: alluvium.cluster.v1.Change.partition:type_name -> alluvium.cluster.v1.Partition
+	62,  // 65: alluvium.cluster.v1.Change.gap:type_name -> alluvium.cluster.v1.Gap
+	63,  // 66: alluvium.cluster.v1.Change.user:type_name -> alluvium.cluster.v1.User
+	22,  // 67: alluvium.cluster.v1.Change.schema:type_name -> alluvium.cluster.v1.Schema
+	70,  // 68: alluvium.cluster.v1.Change.setting:type_name -> alluvium.cluster.v1.Setting
+	69,  // 69: alluvium.cluster.v1.Change.job:type_name -> alluvium.cluster.v1.Job
+	23,  // 70: alluvium.cluster.v1.Change.table_version:type_name -> alluvium.cluster.v1.TableVersion
+	43,  // 71: alluvium.cluster.v1.Change.write_block:type_name -> alluvium.cluster.v1.WriteBlock
+	68,  // 72: alluvium.cluster.v1.Change.object:type_name -> alluvium.cluster.v1.SQLObject
+	34,  // 73: alluvium.cluster.v1.Change.history:type_name -> alluvium.cluster.v1.TableHistory
+	44,  // 74: alluvium.cluster.v1.Change.commit:type_name -> alluvium.cluster.v1.Commit
+	47,  // 75: alluvium.cluster.v1.Change.commit_run:type_name -> alluvium.cluster.v1.CommitRun
+	4,   // 76: alluvium.cluster.v1.Job.status:type_name -> alluvium.cluster.v1.JobStatus
+	8,   // 77: alluvium.cluster.v1.RegisterRequest.instance:type_name -> alluvium.cluster.v1.Instance
+	73,  // 78: alluvium.cluster.v1.HeartbeatRequest.segments:type_name -> alluvium.cluster.v1.SegmentReport
+	74,  // 79: alluvium.cluster.v1.HeartbeatRequest.consumers:type_name -> alluvium.cluster.v1.ConsumerReport
+	190, // 80: alluvium.cluster.v1.HeartbeatRequest.health:type_name -> alluvium.cluster.v1.HeartbeatRequest.HealthEntry
+	76,  // 81: alluvium.cluster.v1.HeartbeatRequest.usage:type_name -> alluvium.cluster.v1.Usage
+	39,  // 82: alluvium.cluster.v1.ProposePartitionsRequest.partitions:type_name -> alluvium.cluster.v1.Partition
+	62,  // 83: alluvium.cluster.v1.EndSegmentRequest.gap:type_name -> alluvium.cluster.v1.Gap
+	24,  // 84: alluvium.cluster.v1.EndSegmentResponse.ended:type_name -> alluvium.cluster.v1.Segment
+	24,  // 85: alluvium.cluster.v1.EndSegmentResponse.next:type_name -> alluvium.cluster.v1.Segment
+	24,  // 86: alluvium.cluster.v1.SegmentResponse.segment:type_name -> alluvium.cluster.v1.Segment
+	75,  // 87: alluvium.cluster.v1.StatusResponse.heartbeats:type_name -> alluvium.cluster.v1.HeartbeatRequest
+	109, // 88: alluvium.cluster.v1.Command.bootstrap:type_name -> alluvium.cluster.v1.Bootstrap
+	110, // 89: alluvium.cluster.v1.Command.put_instance:type_name -> alluvium.cluster.v1.PutInstance
+	111, // 90: alluvium.cluster.v1.Command.remove_instance:type_name -> alluvium.cluster.v1.RemoveInstance
+	112, // 91: alluvium.cluster.v1.Command.put_schema:type_name -> alluvium.cluster.v1.PutSchema
+	113, // 92: alluvium.cluster.v1.Command.delete_schema:type_name -> alluvium.cluster.v1.DeleteSchema
+	114, // 93: alluvium.cluster.v1.Command.create_table:type_name -> alluvium.cluster.v1.CreateTable
+	122, // 94: alluvium.cluster.v1.Command.delete_table:type_name -> alluvium.cluster.v1.DeleteTable
+	130, // 95: alluvium.cluster.v1.Command.propose_partitions:type_name -> alluvium.cluster.v1.ProposePartitions
+	131, // 96: alluvium.cluster.v1.Command.end_segment:type_name -> alluvium.cluster.v1.EndSegment
+	81,  // 97: alluvium.cluster.v1.Command.publish_segment:type_name -> alluvium.cluster.v1.PublishSegmentRequest
+	82,  // 98: alluvium.cluster.v1.Command.durable_segment:type_name -> alluvium.cluster.v1.DurableSegmentRequest
+	133, // 99: alluvium.cluster.v1.Command.assign_segments:type_name -> alluvium.cluster.v1.AssignSegments
+	135, // 100: alluvium.cluster.v1.Command.delete_segments:type_name -> alluvium.cluster.v1.DeleteSegments
+	136, // 101: alluvium.cluster.v1.Command.purge_segments:type_name -> alluvium.cluster.v1.PurgeSegmentsRequest
+	137, // 102: alluvium.cluster.v1.Command.put_user:type_name -> alluvium.cluster.v1.PutUser
+	138, // 103: alluvium.cluster.v1.Command.put_setting:type_name -> alluvium.cluster.v1.PutSetting
+	139, // 104: alluvium.cluster.v1.Command.begin_load:type_name -> alluvium.cluster.v1.BeginLoad
+	140, // 105: alluvium.cluster.v1.Command.stage_segment:type_name -> alluvium.cluster.v1.StageSegment
+	141, // 106: alluvium.cluster.v1.Command.commit_load:type_name -> alluvium.cluster.v1.CommitLoad
+	142, // 107: alluvium.cluster.v1.Command.abort_load:type_name -> alluvium.cluster.v1.AbortLoad
+	144, // 108: alluvium.cluster.v1.Command.tidy_loads:type_name -> alluvium.cluster.v1.TidyLoads
+	115, // 109: alluvium.cluster.v1.Command.update_table:type_name -> alluvium.cluster.v1.UpdateTable
+	84,  // 110: alluvium.cluster.v1.Command.stop_partition:type_name -> alluvium.cluster.v1.StopPartitionRequest
+	123, // 111: alluvium.cluster.v1.Command.resume_partitions:type_name -> alluvium.cluster.v1.ResumePartitions
+	134, // 112: alluvium.cluster.v1.Command.serve_segments:type_name -> alluvium.cluster.v1.ServeSegments
+	149, // 113: alluvium.cluster.v1.Command.begin_job:type_name -> alluvium.cluster.v1.BeginJob
+	150, // 114: alluvium.cluster.v1.Command.advance_job:type_name -> alluvium.cluster.v1.AdvanceJob
+	151, // 115: alluvium.cluster.v1.Command.steer_job:type_name -> alluvium.cluster.v1.SteerJob
+	146, // 116: alluvium.cluster.v1.Command.tune_instances:type_name -> alluvium.cluster.v1.TuneInstances
+	148, // 117: alluvium.cluster.v1.Command.divide_instances:type_name -> alluvium.cluster.v1.DivideInstances
+	116, // 118: alluvium.cluster.v1.Command.change_table:type_name -> alluvium.cluster.v1.ChangeTable
+	124, // 119: alluvium.cluster.v1.Command.pause_table:type_name -> alluvium.cluster.v1.PauseTable
+	126, // 120: alluvium.cluster.v1.Command.commit_segments:type_name -> alluvium.cluster.v1.CommitSegments
+	127, // 121: alluvium.cluster.v1.Command.move_offsets:type_name -> alluvium.cluster.v1.MoveOffsets
+	121, // 122: alluvium.cluster.v1.Command.batch:type_name -> alluvium.cluster.v1.Batch
+	152, // 123: alluvium.cluster.v1.Command.begin_swap:type_name -> alluvium.cluster.v1.BeginSwap
+	153, // 124: alluvium.cluster.v1.Command.stage_swap:type_name -> alluvium.cluster.v1.StageSwap
+	37,  // 125: alluvium.cluster.v1.Command.mark_task:type_name -> alluvium.cluster.v1.TaskMark
+	154, // 126: alluvium.cluster.v1.Command.forget_jobs:type_name -> alluvium.cluster.v1.ForgetJobs
+	120, // 127: alluvium.cluster.v1.Command.move_boundary:type_name -> alluvium.cluster.v1.MoveBoundary
+	125, // 128: alluvium.cluster.v1.Command.disable_table:type_name -> alluvium.cluster.v1.DisableTable
+	143, // 129: alluvium.cluster.v1.Command.revert_load:type_name -> alluvium.cluster.v1.RevertLoad
+	92,  // 130: alluvium.cluster.v1.Command.commit_writes:type_name -> alluvium.cluster.v1.CommitWrites
+	104, // 131: alluvium.cluster.v1.Command.keep_writes:type_name -> alluvium.cluster.v1.KeepWrites
+	103, // 132: alluvium.cluster.v1.Command.archive_commits:type_name -> alluvium.cluster.v1.ArchiveCommits
+	95,  // 133: alluvium.cluster.v1.Command.validate_reads:type_name -> alluvium.cluster.v1.ValidateReads
+	101, // 134: alluvium.cluster.v1.Command.update_locks:type_name -> alluvium.cluster.v1.UpdateLocks
+	117, // 135: alluvium.cluster.v1.Command.put_object:type_name -> alluvium.cluster.v1.PutObject
+	118, // 136: alluvium.cluster.v1.Command.delete_object:type_name -> alluvium.cluster.v1.DeleteObject
+	91,  // 137: alluvium.cluster.v1.Command.draw_numbers:type_name -> alluvium.cluster.v1.DrawNumbers
+	177, // 138: alluvium.cluster.v1.Command.record_usage:type_name -> alluvium.cluster.v1.RecordUsage
+	183, // 139: alluvium.cluster.v1.Command.record_audit:type_name -> alluvium.cluster.v1.RecordAudit
+	184, // 140: alluvium.cluster.v1.Command.tend_audit:type_name -> alluvium.cluster.v1.TendAudit
+	27,  // 141: alluvium.cluster.v1.Command.seal_table:type_name -> alluvium.cluster.v1.SealTable
+	29,  // 142: alluvium.cluster.v1.Command.put_backup:type_name -> alluvium.cluster.v1.PutBackup
+	30,  // 143: alluvium.cluster.v1.Command.delete_backup:type_name -> alluvium.cluster.v1.DeleteBackup
+	31,  // 144: alluvium.cluster.v1.Command.adopt_manifest:type_name -> alluvium.cluster.v1.AdoptManifest
+	32,  // 145: alluvium.cluster.v1.Command.put_part:type_name -> alluvium.cluster.v1.CommandPart
+	33,  // 146: alluvium.cluster.v1.Command.join_parts:type_name -> alluvium.cluster.v1.JoinParts
+	105, // 147: alluvium.cluster.v1.CommitWrites.tables:type_name -> alluvium.cluster.v1.TableWrites
+	56,  // 148: alluvium.cluster.v1.CommitWrites.info:type_name -> alluvium.cluster.v1.CommitInfo
+	98,  // 149: alluvium.cluster.v1.CommitWrites.lock_owner:type_name -> alluvium.cluster.v1.LockOwner
+	94,  // 150: alluvium.cluster.v1.CommitWrites.request:type_name -> alluvium.cluster.v1.RequestKey
+	93,  // 151: alluvium.cluster.v1.CommitWrites.combine:type_name -> alluvium.cluster.v1.CombineHint
+	96,  // 152: alluvium.cluster.v1.ValidateReads.tables:type_name -> alluvium.cluster.v1.TableRead
+	97,  // 153: alluvium.cluster.v1.SessionLocks.held:type_name -> alluvium.cluster.v1.Lock
+	97,  // 154: alluvium.cluster.v1.SessionLocks.wanted:type_name -> alluvium.cluster.v1.Lock
+	99,  // 155: alluvium.cluster.v1.LockLease.sessions:type_name -> alluvium.cluster.v1.SessionLocks
+	99,  // 156: alluvium.cluster.v1.UpdateLocks.session:type_name -> alluvium.cluster.v1.SessionLocks
+	5,   // 157: alluvium.cluster.v1.UpdateLocksResult.outcome:type_name -> alluvium.cluster.v1.LockOutcome
+	47,  // 158: alluvium.cluster.v1.ArchiveCommits.run:type_name -> alluvium.cluster.v1.CommitRun
+	42,  // 159: alluvium.cluster.v1.KeepWrites.kept:type_name -> alluvium.cluster.v1.KeptWrites
+	108, // 160: alluvium.cluster.v1.TableWrites.dead:type_name -> alluvium.cluster.v1.DeadRows
+	43,  // 161: alluvium.cluster.v1.TableWrites.blocks:type_name -> alluvium.cluster.v1.WriteBlock
+	106, // 162: alluvium.cluster.v1.TableWrites.keys:type_name -> alluvium.cluster.v1.KeyWrites
+	108, // 163: alluvium.cluster.v1.TableWrites.held:type_name -> alluvium.cluster.v1.DeadRows
+	41,  // 164: alluvium.cluster.v1.TableWrites.fed:type_name -> alluvium.cluster.v1.FedRange
+	13,  // 165: alluvium.cluster.v1.TableWrites.horizon:type_name -> alluvium.cluster.v1.Horizon
+	63,  // 166: alluvium.cluster.v1.Bootstrap.admin:type_name -> alluvium.cluster.v1.User
+	8,   // 167: alluvium.cluster.v1.PutInstance.instance:type_name -> alluvium.cluster.v1.Instance
+	22,  // 168: alluvium.cluster.v1.PutSchema.schema:type_name -> alluvium.cluster.v1.Schema
+	15,  // 169: alluvium.cluster.v1.PutSchema.keys:type_name -> alluvium.cluster.v1.TableKeys
+	11,  // 170: alluvium.cluster.v1.CreateTable.table:type_name -> alluvium.cluster.v1.Table
+	22,  // 171: alluvium.cluster.v1.CreateTable.schema:type_name -> alluvium.cluster.v1.Schema
+	191, // 172: alluvium.cluster.v1.UpdateTable.secrets:type_name -> alluvium.cluster.v1.UpdateTable.SecretsEntry
+	15,  // 173: alluvium.cluster.v1.UpdateTable.keys:type_name -> alluvium.cluster.v1.TableKeys
+	192, // 174: alluvium.cluster.v1.ChangeTable.renamed:type_name -> alluvium.cluster.v1.ChangeTable.RenamedEntry
+	193, // 175: alluvium.cluster.v1.ChangeTable.secrets:type_name -> alluvium.cluster.v1.ChangeTable.SecretsEntry
+	15,  // 176: alluvium.cluster.v1.ChangeTable.keys:type_name -> alluvium.cluster.v1.TableKeys
+	119, // 177: alluvium.cluster.v1.ChangeTable.other:type_name -> alluvium.cluster.v1.OtherHalf
+	68,  // 178: alluvium.cluster.v1.PutObject.object:type_name -> alluvium.cluster.v1.SQLObject
+	194, // 179: alluvium.cluster.v1.OtherHalf.secrets:type_name -> alluvium.cluster.v1.OtherHalf.SecretsEntry
+	19,  // 180: alluvium.cluster.v1.MoveBoundary.boundary:type_name -> alluvium.cluster.v1.TimeBoundary
+	19,  // 181: alluvium.cluster.v1.MoveBoundary.expected:type_name -> alluvium.cluster.v1.TimeBoundary
+	90,  // 182: alluvium.cluster.v1.Batch.commands:type_name -> alluvium.cluster.v1.Command
+	128, // 183: alluvium.cluster.v1.MoveOffsets.moves:type_name -> alluvium.cluster.v1.OffsetMove
+	78,  // 184: alluvium.cluster.v1.ProposePartitions.request:type_name -> alluvium.cluster.v1.ProposePartitionsRequest
+	129, // 185: alluvium.cluster.v1.ProposePartitions.placements:type_name -> alluvium.cluster.v1.Placement
+	79,  // 186: alluvium.cluster.v1.EndSegment.request:type_name -> alluvium.cluster.v1.EndSegmentRequest
+	129, // 187: alluvium.cluster.v1.EndSegment.placements:type_name -> alluvium.cluster.v1.Placement
+	132, // 188: alluvium.cluster.v1.AssignSegments.assignments:type_name -> alluvium.cluster.v1.Assignment
+	63,  // 189: alluvium.cluster.v1.PutUser.user:type_name -> alluvium.cluster.v1.User
+	63,  // 190: alluvium.cluster.v1.PutUser.before:type_name -> alluvium.cluster.v1.User
+	2,   // 191: alluvium.cluster.v1.BeginLoad.mode:type_name -> alluvium.cluster.v1.LoadMode
+	24,  // 192: alluvium.cluster.v1.StageSegment.segment:type_name -> alluvium.cluster.v1.Segment
+	147, // 193: alluvium.cluster.v1.TuneInstance.tags:type_name -> alluvium.cluster.v1.TagList
+	145, // 194: alluvium.cluster.v1.TuneInstances.instances:type_name -> alluvium.cluster.v1.TuneInstance
+	9,   // 195: alluvium.cluster.v1.DivideInstances.partitions:type_name -> alluvium.cluster.v1.InstancePartitions
+	69,  // 196: alluvium.cluster.v1.BeginJob.job:type_name -> alluvium.cluster.v1.Job
+	4,   // 197: alluvium.cluster.v1.AdvanceJob.status:type_name -> alluvium.cluster.v1.JobStatus
+	4,   // 198: alluvium.cluster.v1.SteerJob.status:type_name -> alluvium.cluster.v1.JobStatus
+	37,  // 199: alluvium.cluster.v1.BeginSwap.marks:type_name -> alluvium.cluster.v1.TaskMark
+	24,  // 200: alluvium.cluster.v1.StageSwap.segments:type_name -> alluvium.cluster.v1.Segment
+	157, // 201: alluvium.cluster.v1.SnapshotRecord.header:type_name -> alluvium.cluster.v1.SnapshotHeader
+	67,  // 202: alluvium.cluster.v1.SnapshotRecord.entity:type_name -> alluvium.cluster.v1.Change
+	138, // 203: alluvium.cluster.v1.SnapshotRecord.setting:type_name -> alluvium.cluster.v1.PutSetting
+	155, // 204: alluvium.cluster.v1.SnapshotRecord.answer:type_name -> alluvium.cluster.v1.Answer
+	24,  // 205: alluvium.cluster.v1.SnapshotRecord.deleted_segment:type_name -> alluvium.cluster.v1.Segment
+	159, // 206: alluvium.cluster.v1.SnapshotRecord.trailer:type_name -> alluvium.cluster.v1.SnapshotTrailer
+	36,  // 207: alluvium.cluster.v1.SnapshotRecord.load:type_name -> alluvium.cluster.v1.Load
+	158, // 208: alluvium.cluster.v1.SnapshotRecord.entry:type_name -> alluvium.cluster.v1.JournalEntry
+	58,  // 209: alluvium.cluster.v1.SnapshotRecord.writer:type_name -> alluvium.cluster.v1.Writer
+	107, // 210: alluvium.cluster.v1.SnapshotRecord.written_keys:type_name -> alluvium.cluster.v1.WrittenKeys
+	51,  // 211: alluvium.cluster.v1.SnapshotRecord.commit_records:type_name -> alluvium.cluster.v1.CommitRecords
+	100, // 212: alluvium.cluster.v1.SnapshotRecord.lock_lease:type_name -> alluvium.cluster.v1.LockLease
+	94,  // 213: alluvium.cluster.v1.SnapshotRecord.request_key:type_name -> alluvium.cluster.v1.RequestKey
+	57,  // 214: alluvium.cluster.v1.SnapshotRecord.commit_keys:type_name -> alluvium.cluster.v1.CommitKeys
+	176, // 215: alluvium.cluster.v1.SnapshotRecord.usage:type_name -> alluvium.cluster.v1.UsageRow
+	178, // 216: alluvium.cluster.v1.SnapshotRecord.usage_mark:type_name -> alluvium.cluster.v1.UsageMark
+	181, // 217: alluvium.cluster.v1.SnapshotRecord.audit_block:type_name -> alluvium.cluster.v1.AuditBlock
+	178, // 218: alluvium.cluster.v1.SnapshotRecord.audit_mark:type_name -> alluvium.cluster.v1.UsageMark
+	182, // 219: alluvium.cluster.v1.SnapshotRecord.audit_head:type_name -> alluvium.cluster.v1.AuditHead
+	26,  // 220: alluvium.cluster.v1.SnapshotRecord.backup:type_name -> alluvium.cluster.v1.Backup
+	32,  // 221: alluvium.cluster.v1.SnapshotRecord.part:type_name -> alluvium.cluster.v1.CommandPart
+	166, // 222: alluvium.cluster.v1.ControllersResponse.controllers:type_name -> alluvium.cluster.v1.ControllerMember
+	169, // 223: alluvium.cluster.v1.LeaseUnitsResponse.units:type_name -> alluvium.cluster.v1.TaskUnit
+	11,  // 224: alluvium.cluster.v1.TaskUnit.table:type_name -> alluvium.cluster.v1.Table
+	24,  // 225: alluvium.cluster.v1.TaskUnit.replaces:type_name -> alluvium.cluster.v1.Segment
+	24,  // 226: alluvium.cluster.v1.TaskUnit.reads:type_name -> alluvium.cluster.v1.Segment
+	11,  // 227: alluvium.cluster.v1.TaskUnit.source:type_name -> alluvium.cluster.v1.Table
+	6,   // 228: alluvium.cluster.v1.ReportUnitRequest.status:type_name -> alluvium.cluster.v1.UnitStatus
+	24,  // 229: alluvium.cluster.v1.ReportUnitRequest.segments:type_name -> alluvium.cluster.v1.Segment
+	90,  // 230: alluvium.cluster.v1.DefineRequest.before:type_name -> alluvium.cluster.v1.Command
+	90,  // 231: alluvium.cluster.v1.DefineRequest.commands:type_name -> alluvium.cluster.v1.Command
+	105, // 232: alluvium.cluster.v1.DefineRequest.uncommitted:type_name -> alluvium.cluster.v1.TableWrites
+	90,  // 233: alluvium.cluster.v1.DefineResponse.commands:type_name -> alluvium.cluster.v1.Command
+	67,  // 234: alluvium.cluster.v1.DefineResponse.changes:type_name -> alluvium.cluster.v1.Change
+	7,   // 235: alluvium.cluster.v1.UsageRow.span:type_name -> alluvium.cluster.v1.UsageSpan
+	175, // 236: alluvium.cluster.v1.UsageRow.counts:type_name -> alluvium.cluster.v1.UsageCounts
+	176, // 237: alluvium.cluster.v1.RecordUsage.rows:type_name -> alluvium.cluster.v1.UsageRow
+	176, // 238: alluvium.cluster.v1.UsageRows.rows:type_name -> alluvium.cluster.v1.UsageRow
+	195, // 239: alluvium.cluster.v1.AuditHead.sent:type_name -> alluvium.cluster.v1.AuditHead.SentEntry
+	181, // 240: alluvium.cluster.v1.TendAudit.archived:type_name -> alluvium.cluster.v1.AuditBlock
+	181, // 241: alluvium.cluster.v1.AuditPage.blocks:type_name -> alluvium.cluster.v1.AuditBlock
+	172, // 242: alluvium.cluster.v1.Controller.Define:input_type -> alluvium.cluster.v1.DefineRequest
+	71,  // 243: alluvium.cluster.v1.Controller.Register:input_type -> alluvium.cluster.v1.RegisterRequest
+	75,  // 244: alluvium.cluster.v1.Controller.Heartbeat:input_type -> alluvium.cluster.v1.HeartbeatRequest
+	65,  // 245: alluvium.cluster.v1.Controller.Watch:input_type -> alluvium.cluster.v1.WatchRequest
+	78,  // 246: alluvium.cluster.v1.Controller.ProposePartitions:input_type -> alluvium.cluster.v1.ProposePartitionsRequest
+	79,  // 247: alluvium.cluster.v1.Controller.EndSegment:input_type -> alluvium.cluster.v1.EndSegmentRequest
+	81,  // 248: alluvium.cluster.v1.Controller.PublishSegment:input_type -> alluvium.cluster.v1.PublishSegmentRequest
+	82,  // 249: alluvium.cluster.v1.Controller.DurableSegment:input_type -> alluvium.cluster.v1.DurableSegmentRequest
+	86,  // 250: alluvium.cluster.v1.Controller.Apply:input_type -> alluvium.cluster.v1.ApplyRequest
+	86,  // 251: alluvium.cluster.v1.Controller.Propose:input_type -> alluvium.cluster.v1.ApplyRequest
+	88,  // 252: alluvium.cluster.v1.Controller.Status:input_type -> alluvium.cluster.v1.StatusRequest
+	162, // 253: alluvium.cluster.v1.Controller.Join:input_type -> alluvium.cluster.v1.JoinRequest
+	164, // 254: alluvium.cluster.v1.Controller.Controllers:input_type -> alluvium.cluster.v1.ControllersRequest
+	136, // 255: alluvium.cluster.v1.Controller.PurgeSegments:input_type -> alluvium.cluster.v1.PurgeSegmentsRequest
+	84,  // 256: alluvium.cluster.v1.Controller.StopPartition:input_type -> alluvium.cluster.v1.StopPartitionRequest
+	160, // 257: alluvium.cluster.v1.Controller.Scale:input_type -> alluvium.cluster.v1.ScaleRequest
+	85,  // 258: alluvium.cluster.v1.Controller.ServeSegments:input_type -> alluvium.cluster.v1.ServeSegmentsRequest
+	167, // 259: alluvium.cluster.v1.Controller.LeaseUnits:input_type -> alluvium.cluster.v1.LeaseUnitsRequest
+	170, // 260: alluvium.cluster.v1.Controller.ReportUnit:input_type -> alluvium.cluster.v1.ReportUnitRequest
+	174, // 261: alluvium.cluster.v1.Controller.ReadCommits:input_type -> alluvium.cluster.v1.CommitRecordsRequest
+	179, // 262: alluvium.cluster.v1.Controller.ReadUsage:input_type -> alluvium.cluster.v1.UsageRequest
+	185, // 263: alluvium.cluster.v1.Controller.ReadAudit:input_type -> alluvium.cluster.v1.AuditRequest
+	173, // 264: alluvium.cluster.v1.Controller.Define:output_type -> alluvium.cluster.v1.DefineResponse
+	72,  // 265: alluvium.cluster.v1.Controller.Register:output_type -> alluvium.cluster.v1.RegisterResponse
+	77,  // 266: alluvium.cluster.v1.Controller.Heartbeat:output_type -> alluvium.cluster.v1.HeartbeatResponse
+	66,  // 267: alluvium.cluster.v1.Controller.Watch:output_type -> alluvium.cluster.v1.WatchEvent
+	87,  // 268: alluvium.cluster.v1.Controller.ProposePartitions:output_type -> alluvium.cluster.v1.ApplyResponse
+	80,  // 269: alluvium.cluster.v1.Controller.EndSegment:output_type -> alluvium.cluster.v1.EndSegmentResponse
+	83,  // 270: alluvium.cluster.v1.Controller.PublishSegment:output_type -> alluvium.cluster.v1.SegmentResponse
+	83,  // 271: alluvium.cluster.v1.Controller.DurableSegment:output_type -> alluvium.cluster.v1.SegmentResponse
+	87,  // 272: alluvium.cluster.v1.Controller.Apply:output_type -> alluvium.cluster.v1.ApplyResponse
+	87,  // 273: alluvium.cluster.v1.Controller.Propose:output_type -> alluvium.cluster.v1.ApplyResponse
+	89,  // 274: alluvium.cluster.v1.Controller.Status:output_type -> alluvium.cluster.v1.StatusResponse
+	163, // 275: alluvium.cluster.v1.Controller.Join:output_type -> alluvium.cluster.v1.JoinResponse
+	165, // 276: alluvium.cluster.v1.Controller.Controllers:output_type -> alluvium.cluster.v1.ControllersResponse
+	87,  // 277: alluvium.cluster.v1.Controller.PurgeSegments:output_type -> alluvium.cluster.v1.ApplyResponse
+	87,  // 278: alluvium.cluster.v1.Controller.StopPartition:output_type -> alluvium.cluster.v1.ApplyResponse
+	161, // 279: alluvium.cluster.v1.Controller.Scale:output_type -> alluvium.cluster.v1.ScaleResponse
+	87,  // 280: alluvium.cluster.v1.Controller.ServeSegments:output_type -> alluvium.cluster.v1.ApplyResponse
+	168, // 281: alluvium.cluster.v1.Controller.LeaseUnits:output_type -> alluvium.cluster.v1.LeaseUnitsResponse
+	171, // 282: alluvium.cluster.v1.Controller.ReportUnit:output_type -> alluvium.cluster.v1.ReportUnitResponse
+	51,  // 283: alluvium.cluster.v1.Controller.ReadCommits:output_type -> alluvium.cluster.v1.CommitRecords
+	180, // 284: alluvium.cluster.v1.Controller.ReadUsage:output_type -> alluvium.cluster.v1.UsageRows
+	186, // 285: alluvium.cluster.v1.Controller.ReadAudit:output_type -> alluvium.cluster.v1.AuditPage
 	264, // [264:286] is the sub-list for method output_type
 	242, // [242:264] is the sub-list for method input_type
 	242, // [242:242] is the sub-list for extension type_name
@@ -18605,7 +18577,6 @@ func file_pb_cluster_proto_init() {
 		(*Change_Commit)(nil),
 		(*Change_CommitRun)(nil),
 	}
-	file_pb_cluster_proto_msgTypes[68].OneofWrappers = []any{}
 	file_pb_cluster_proto_msgTypes[82].OneofWrappers = []any{
 		(*Command_Bootstrap)(nil),
 		(*Command_PutInstance)(nil),

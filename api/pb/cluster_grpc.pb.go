@@ -1,5 +1,5 @@
 // This file defines the protocol between nodes, and the format of the Raft log and its snapshots.
-// Fields are only ever added; register new ones in controller/state/cmdversion. A receiver rejects
+// Before you change it, read "Command versions" in controller/DESIGN.md. A receiver rejects
 // requests with a newer protocol version. Timestamps named *_micros are Unix microseconds.
 //
 // A bucket is one of the write partitions of a table, which hold the rows written by transactions.
@@ -26,28 +26,28 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Controller_Define_FullMethodName            = "/alluvium.v1.Controller/Define"
-	Controller_Register_FullMethodName          = "/alluvium.v1.Controller/Register"
-	Controller_Heartbeat_FullMethodName         = "/alluvium.v1.Controller/Heartbeat"
-	Controller_Watch_FullMethodName             = "/alluvium.v1.Controller/Watch"
-	Controller_ProposePartitions_FullMethodName = "/alluvium.v1.Controller/ProposePartitions"
-	Controller_EndSegment_FullMethodName        = "/alluvium.v1.Controller/EndSegment"
-	Controller_PublishSegment_FullMethodName    = "/alluvium.v1.Controller/PublishSegment"
-	Controller_DurableSegment_FullMethodName    = "/alluvium.v1.Controller/DurableSegment"
-	Controller_Apply_FullMethodName             = "/alluvium.v1.Controller/Apply"
-	Controller_Propose_FullMethodName           = "/alluvium.v1.Controller/Propose"
-	Controller_Status_FullMethodName            = "/alluvium.v1.Controller/Status"
-	Controller_Join_FullMethodName              = "/alluvium.v1.Controller/Join"
-	Controller_Controllers_FullMethodName       = "/alluvium.v1.Controller/Controllers"
-	Controller_PurgeSegments_FullMethodName     = "/alluvium.v1.Controller/PurgeSegments"
-	Controller_StopPartition_FullMethodName     = "/alluvium.v1.Controller/StopPartition"
-	Controller_Scale_FullMethodName             = "/alluvium.v1.Controller/Scale"
-	Controller_ServeSegments_FullMethodName     = "/alluvium.v1.Controller/ServeSegments"
-	Controller_LeaseUnits_FullMethodName        = "/alluvium.v1.Controller/LeaseUnits"
-	Controller_ReportUnit_FullMethodName        = "/alluvium.v1.Controller/ReportUnit"
-	Controller_ReadCommits_FullMethodName       = "/alluvium.v1.Controller/ReadCommits"
-	Controller_ReadUsage_FullMethodName         = "/alluvium.v1.Controller/ReadUsage"
-	Controller_ReadAudit_FullMethodName         = "/alluvium.v1.Controller/ReadAudit"
+	Controller_Define_FullMethodName            = "/alluvium.cluster.v1.Controller/Define"
+	Controller_Register_FullMethodName          = "/alluvium.cluster.v1.Controller/Register"
+	Controller_Heartbeat_FullMethodName         = "/alluvium.cluster.v1.Controller/Heartbeat"
+	Controller_Watch_FullMethodName             = "/alluvium.cluster.v1.Controller/Watch"
+	Controller_ProposePartitions_FullMethodName = "/alluvium.cluster.v1.Controller/ProposePartitions"
+	Controller_EndSegment_FullMethodName        = "/alluvium.cluster.v1.Controller/EndSegment"
+	Controller_PublishSegment_FullMethodName    = "/alluvium.cluster.v1.Controller/PublishSegment"
+	Controller_DurableSegment_FullMethodName    = "/alluvium.cluster.v1.Controller/DurableSegment"
+	Controller_Apply_FullMethodName             = "/alluvium.cluster.v1.Controller/Apply"
+	Controller_Propose_FullMethodName           = "/alluvium.cluster.v1.Controller/Propose"
+	Controller_Status_FullMethodName            = "/alluvium.cluster.v1.Controller/Status"
+	Controller_Join_FullMethodName              = "/alluvium.cluster.v1.Controller/Join"
+	Controller_Controllers_FullMethodName       = "/alluvium.cluster.v1.Controller/Controllers"
+	Controller_PurgeSegments_FullMethodName     = "/alluvium.cluster.v1.Controller/PurgeSegments"
+	Controller_StopPartition_FullMethodName     = "/alluvium.cluster.v1.Controller/StopPartition"
+	Controller_Scale_FullMethodName             = "/alluvium.cluster.v1.Controller/Scale"
+	Controller_ServeSegments_FullMethodName     = "/alluvium.cluster.v1.Controller/ServeSegments"
+	Controller_LeaseUnits_FullMethodName        = "/alluvium.cluster.v1.Controller/LeaseUnits"
+	Controller_ReportUnit_FullMethodName        = "/alluvium.cluster.v1.Controller/ReportUnit"
+	Controller_ReadCommits_FullMethodName       = "/alluvium.cluster.v1.Controller/ReadCommits"
+	Controller_ReadUsage_FullMethodName         = "/alluvium.cluster.v1.Controller/ReadUsage"
+	Controller_ReadAudit_FullMethodName         = "/alluvium.cluster.v1.Controller/ReadAudit"
 )
 
 // ControllerClient is the client API for Controller service.
@@ -831,7 +831,7 @@ func _Controller_ReadAudit_Handler(srv interface{}, ctx context.Context, dec fun
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
 var Controller_ServiceDesc = grpc.ServiceDesc{
-	ServiceName: "alluvium.v1.Controller",
+	ServiceName: "alluvium.cluster.v1.Controller",
 	HandlerType: (*ControllerServer)(nil),
 	Methods: []grpc.MethodDesc{
 		{

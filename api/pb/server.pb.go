@@ -597,7 +597,7 @@ type CheckStreamResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Error         string                 `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
 	Warnings      []string               `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	Sample        [][]byte               `protobuf:"bytes,3,rep,name=sample,proto3" json:"sample,omitempty"` // the sampled records; older servers return none
+	Sample        [][]byte               `protobuf:"bytes,3,rep,name=sample,proto3" json:"sample,omitempty"` // the sampled records
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1233,7 +1233,7 @@ type FeederStatus struct {
 	Server      string                 `protobuf:"bytes,2,opt,name=server,proto3" json:"server,omitempty"`
 	Incarnation uint64                 `protobuf:"fixed64,3,opt,name=incarnation,proto3" json:"incarnation,omitempty"` // random; changes when the server restarts
 	Version     uint64                 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`          // increases with every change
-	Health      FeederHealth           `protobuf:"varint,5,opt,name=health,proto3,enum=alluvium.v1.FeederHealth" json:"health,omitempty"`
+	Health      FeederHealth           `protobuf:"varint,5,opt,name=health,proto3,enum=alluvium.cluster.v1.FeederHealth" json:"health,omitempty"`
 	Wanted      []uint32               `protobuf:"varint,6,rep,packed,name=wanted,proto3" json:"wanted,omitempty"` // stream partitions that the server considers to be its share
 	Held        []uint32               `protobuf:"varint,7,rep,packed,name=held,proto3" json:"held,omitempty"`     // stream partitions whose records the server may still commit
 	// Log index of the server's last commit before it recently released a partition lease, or 0.
@@ -1771,7 +1771,7 @@ var File_pb_server_proto protoreflect.FileDescriptor
 
 const file_pb_server_proto_rawDesc = "" +
 	"\n" +
-	"\x0fpb/server.proto\x12\valluvium.v1\x1a\x10pb/cluster.proto\"\xea\x02\n" +
+	"\x0fpb/server.proto\x12\x13alluvium.cluster.v1\x1a\x10pb/cluster.proto\"\xfa\x02\n" +
 	"\fQueryRequest\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12\x19\n" +
 	"\bquery_id\x18\x02 \x01(\tR\aqueryId\x12\x1a\n" +
@@ -1783,14 +1783,14 @@ const file_pb_server_proto_rawDesc = "" +
 	"cluster_id\x18\x06 \x01(\tR\tclusterId\x12\x14\n" +
 	"\x05sides\x18\a \x03(\fR\x05sides\x12\x1d\n" +
 	"\n" +
-	"dead_index\x18\x1e \x01(\x04R\tdeadIndex\x121\n" +
-	"\aprivate\x18( \x03(\v2\x17.alluvium.v1.WriteBlockR\aprivate\x12)\n" +
-	"\x04dead\x18) \x03(\v2\x15.alluvium.v1.DeadRowsR\x04dead\"g\n" +
+	"dead_index\x18\x1e \x01(\x04R\tdeadIndex\x129\n" +
+	"\aprivate\x18( \x03(\v2\x1f.alluvium.cluster.v1.WriteBlockR\aprivate\x121\n" +
+	"\x04dead\x18) \x03(\v2\x1d.alluvium.cluster.v1.DeadRowsR\x04dead\"o\n" +
 	"\n" +
 	"QueryChunk\x12\x14\n" +
 	"\x05batch\x18\x01 \x01(\fR\x05batch\x12\x14\n" +
-	"\x05stats\x18\x02 \x01(\fR\x05stats\x12-\n" +
-	"\x05error\x18\x03 \x01(\v2\x17.alluvium.v1.QueryErrorR\x05error\"\xb5\x01\n" +
+	"\x05stats\x18\x02 \x01(\fR\x05stats\x125\n" +
+	"\x05error\x18\x03 \x01(\v2\x1f.alluvium.cluster.v1.QueryErrorR\x05error\"\xb5\x01\n" +
 	"\n" +
 	"QueryError\x12\x1a\n" +
 	"\bsqlstate\x18\x01 \x01(\tR\bsqlstate\x12\x18\n" +
@@ -1817,18 +1817,18 @@ const file_pb_server_proto_rawDesc = "" +
 	"\x13CheckStreamResponse\x12\x14\n" +
 	"\x05error\x18\x01 \x01(\tR\x05error\x12\x1a\n" +
 	"\bwarnings\x18\x02 \x03(\tR\bwarnings\x12\x16\n" +
-	"\x06sample\x18\x03 \x03(\fR\x06sample\"\x90\x01\n" +
+	"\x06sample\x18\x03 \x03(\fR\x06sample\"\x98\x01\n" +
 	"\x14StreamOffsetsRequest\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12\x19\n" +
-	"\btable_id\x18\x02 \x01(\rR\atableId\x122\n" +
-	"\x06wishes\x18\x03 \x03(\v2\x1a.alluvium.v1.PartitionWishR\x06wishes\"Y\n" +
+	"\btable_id\x18\x02 \x01(\rR\atableId\x12:\n" +
+	"\x06wishes\x18\x03 \x03(\v2\".alluvium.cluster.v1.PartitionWishR\x06wishes\"Y\n" +
 	"\rPartitionWish\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\tR\x02at\x12\x1a\n" +
-	"\bposition\x18\x03 \x01(\tR\bposition\"V\n" +
-	"\x15StreamOffsetsResponse\x12=\n" +
+	"\bposition\x18\x03 \x01(\tR\bposition\"^\n" +
+	"\x15StreamOffsetsResponse\x12E\n" +
 	"\n" +
-	"partitions\x18\x01 \x03(\v2\x1d.alluvium.v1.PartitionOffsetsR\n" +
+	"partitions\x18\x01 \x03(\v2%.alluvium.cluster.v1.PartitionOffsetsR\n" +
 	"partitions\"\x9b\x02\n" +
 	"\x10PartitionOffsets\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x0e\n" +
@@ -1852,30 +1852,30 @@ const file_pb_server_proto_rawDesc = "" +
 	"\x05feeds\x18\x06 \x01(\bR\x05feeds\":\n" +
 	"\x10CopySegmentChunk\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\tR\x04file\x12\x12\n" +
-	"\x04data\x18\x02 \x01(\fR\x04data\"\x81\x01\n" +
+	"\x04data\x18\x02 \x01(\fR\x04data\"\x89\x01\n" +
 	"\x11StageBlockRequest\x12)\n" +
-	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12-\n" +
-	"\x05block\x18\x02 \x01(\v2\x17.alluvium.v1.WriteBlockR\x05block\x12\x12\n" +
-	"\x04data\x18\x03 \x01(\fR\x04data\"w\n" +
+	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x125\n" +
+	"\x05block\x18\x02 \x01(\v2\x1f.alluvium.cluster.v1.WriteBlockR\x05block\x12\x12\n" +
+	"\x04data\x18\x03 \x01(\fR\x04data\"\x7f\n" +
 	"\x12StageBlocksRequest\x12)\n" +
-	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x126\n" +
-	"\x06blocks\x18\x02 \x03(\v2\x1e.alluvium.v1.StageBlockRequestR\x06blocks\"\x14\n" +
-	"\x12StageBlockResponse\"\xa3\x02\n" +
+	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12>\n" +
+	"\x06blocks\x18\x02 \x03(\v2&.alluvium.cluster.v1.StageBlockRequestR\x06blocks\"\x14\n" +
+	"\x12StageBlockResponse\"\xab\x02\n" +
 	"\fFeederStatus\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x16\n" +
 	"\x06server\x18\x02 \x01(\tR\x06server\x12 \n" +
 	"\vincarnation\x18\x03 \x01(\x06R\vincarnation\x12\x18\n" +
-	"\aversion\x18\x04 \x01(\x04R\aversion\x121\n" +
-	"\x06health\x18\x05 \x01(\x0e2\x19.alluvium.v1.FeederHealthR\x06health\x12\x16\n" +
+	"\aversion\x18\x04 \x01(\x04R\aversion\x129\n" +
+	"\x06health\x18\x05 \x01(\x0e2!.alluvium.cluster.v1.FeederHealthR\x06health\x12\x16\n" +
 	"\x06wanted\x18\x06 \x03(\rR\x06wanted\x12\x12\n" +
 	"\x04held\x18\a \x03(\rR\x04held\x12%\n" +
 	"\x0ereleased_index\x18\b \x01(\x04R\rreleasedIndex\x12\x1e\n" +
 	"\n" +
 	"backlogged\x18\t \x01(\bR\n" +
-	"backlogged\"s\n" +
+	"backlogged\"{\n" +
 	"\x13FeederStatusRequest\x12)\n" +
-	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x121\n" +
-	"\x06status\x18\x02 \x01(\v2\x19.alluvium.v1.FeederStatusR\x06status\"\xa9\x01\n" +
+	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x129\n" +
+	"\x06status\x18\x02 \x01(\v2!.alluvium.cluster.v1.FeederStatusR\x06status\"\xa9\x01\n" +
 	"\x11ReadBucketRequest\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12\x1a\n" +
 	"\bfragment\x18\x02 \x01(\fR\bfragment\x12\x16\n" +
@@ -1902,25 +1902,25 @@ const file_pb_server_proto_rawDesc = "" +
 	"\fFeederHealth\x12\x0f\n" +
 	"\vFEEDER_IDLE\x10\x00\x12\x13\n" +
 	"\x0fFEEDER_IMPAIRED\x10\x01\x12\x12\n" +
-	"\x0eFEEDER_HEALTHY\x10\x022\xfb\a\n" +
-	"\x06Server\x12M\n" +
+	"\x0eFEEDER_HEALTHY\x10\x022\xcb\t\n" +
+	"\x06Server\x12]\n" +
 	"\n" +
-	"StageBlock\x12\x1e.alluvium.v1.StageBlockRequest\x1a\x1f.alluvium.v1.StageBlockResponse\x12O\n" +
-	"\vStageBlocks\x12\x1f.alluvium.v1.StageBlocksRequest\x1a\x1f.alluvium.v1.StageBlockResponse\x12S\n" +
-	"\x14ExchangeFeederStatus\x12 .alluvium.v1.FeederStatusRequest\x1a\x19.alluvium.v1.FeederStatus\x12G\n" +
+	"StageBlock\x12&.alluvium.cluster.v1.StageBlockRequest\x1a'.alluvium.cluster.v1.StageBlockResponse\x12_\n" +
+	"\vStageBlocks\x12'.alluvium.cluster.v1.StageBlocksRequest\x1a'.alluvium.cluster.v1.StageBlockResponse\x12c\n" +
+	"\x14ExchangeFeederStatus\x12(.alluvium.cluster.v1.FeederStatusRequest\x1a!.alluvium.cluster.v1.FeederStatus\x12W\n" +
 	"\n" +
-	"ReadBucket\x12\x1e.alluvium.v1.ReadBucketRequest\x1a\x17.alluvium.v1.QueryChunk0\x01\x12M\n" +
+	"ReadBucket\x12&.alluvium.cluster.v1.ReadBucketRequest\x1a\x1f.alluvium.cluster.v1.QueryChunk0\x01\x12]\n" +
 	"\n" +
-	"DropBlocks\x12\x1e.alluvium.v1.DropBlocksRequest\x1a\x1f.alluvium.v1.DropBlocksResponse\x12M\n" +
+	"DropBlocks\x12&.alluvium.cluster.v1.DropBlocksRequest\x1a'.alluvium.cluster.v1.DropBlocksResponse\x12]\n" +
 	"\n" +
-	"FetchBlock\x12\x1e.alluvium.v1.FetchBlockRequest\x1a\x1f.alluvium.v1.FetchBlockResponse\x12V\n" +
-	"\rStreamOffsets\x12!.alluvium.v1.StreamOffsetsRequest\x1a\".alluvium.v1.StreamOffsetsResponse\x12P\n" +
-	"\vCheckStream\x12\x1f.alluvium.v1.CheckStreamRequest\x1a .alluvium.v1.CheckStreamResponse\x12?\n" +
-	"\aExecute\x12\x19.alluvium.v1.QueryRequest\x1a\x17.alluvium.v1.QueryChunk0\x01\x12D\n" +
-	"\bExchange\x12\x1a.alluvium.v1.ExchangeChunk\x1a\x1a.alluvium.v1.ExchangeReply(\x01\x12A\n" +
-	"\x06Cancel\x12\x1a.alluvium.v1.CancelRequest\x1a\x1b.alluvium.v1.CancelResponse\x12P\n" +
-	"\vSystemTable\x12\x1f.alluvium.v1.SystemTableRequest\x1a .alluvium.v1.SystemTableResponse\x12O\n" +
-	"\vCopySegment\x12\x1f.alluvium.v1.CopySegmentRequest\x1a\x1d.alluvium.v1.CopySegmentChunk0\x01B'Z%github.com/alluviumdb/alluvium/api/pbb\x06proto3"
+	"FetchBlock\x12&.alluvium.cluster.v1.FetchBlockRequest\x1a'.alluvium.cluster.v1.FetchBlockResponse\x12f\n" +
+	"\rStreamOffsets\x12).alluvium.cluster.v1.StreamOffsetsRequest\x1a*.alluvium.cluster.v1.StreamOffsetsResponse\x12`\n" +
+	"\vCheckStream\x12'.alluvium.cluster.v1.CheckStreamRequest\x1a(.alluvium.cluster.v1.CheckStreamResponse\x12O\n" +
+	"\aExecute\x12!.alluvium.cluster.v1.QueryRequest\x1a\x1f.alluvium.cluster.v1.QueryChunk0\x01\x12T\n" +
+	"\bExchange\x12\".alluvium.cluster.v1.ExchangeChunk\x1a\".alluvium.cluster.v1.ExchangeReply(\x01\x12Q\n" +
+	"\x06Cancel\x12\".alluvium.cluster.v1.CancelRequest\x1a#.alluvium.cluster.v1.CancelResponse\x12`\n" +
+	"\vSystemTable\x12'.alluvium.cluster.v1.SystemTableRequest\x1a(.alluvium.cluster.v1.SystemTableResponse\x12_\n" +
+	"\vCopySegment\x12'.alluvium.cluster.v1.CopySegmentRequest\x1a%.alluvium.cluster.v1.CopySegmentChunk0\x01B'Z%github.com/alluviumdb/alluvium/api/pbb\x06proto3"
 
 var (
 	file_pb_server_proto_rawDescOnce sync.Once
@@ -1937,73 +1937,73 @@ func file_pb_server_proto_rawDescGZIP() []byte {
 var file_pb_server_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
 var file_pb_server_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
 var file_pb_server_proto_goTypes = []any{
-	(FeederHealth)(0),             // 0: alluvium.v1.FeederHealth
-	(*QueryRequest)(nil),          // 1: alluvium.v1.QueryRequest
-	(*QueryChunk)(nil),            // 2: alluvium.v1.QueryChunk
-	(*QueryError)(nil),            // 3: alluvium.v1.QueryError
-	(*CancelRequest)(nil),         // 4: alluvium.v1.CancelRequest
-	(*CancelResponse)(nil),        // 5: alluvium.v1.CancelResponse
-	(*SystemTableRequest)(nil),    // 6: alluvium.v1.SystemTableRequest
-	(*SystemTableResponse)(nil),   // 7: alluvium.v1.SystemTableResponse
-	(*CheckStreamRequest)(nil),    // 8: alluvium.v1.CheckStreamRequest
-	(*CheckStreamResponse)(nil),   // 9: alluvium.v1.CheckStreamResponse
-	(*StreamOffsetsRequest)(nil),  // 10: alluvium.v1.StreamOffsetsRequest
-	(*PartitionWish)(nil),         // 11: alluvium.v1.PartitionWish
-	(*StreamOffsetsResponse)(nil), // 12: alluvium.v1.StreamOffsetsResponse
-	(*PartitionOffsets)(nil),      // 13: alluvium.v1.PartitionOffsets
-	(*CopySegmentRequest)(nil),    // 14: alluvium.v1.CopySegmentRequest
-	(*CopySegmentChunk)(nil),      // 15: alluvium.v1.CopySegmentChunk
-	(*StageBlockRequest)(nil),     // 16: alluvium.v1.StageBlockRequest
-	(*StageBlocksRequest)(nil),    // 17: alluvium.v1.StageBlocksRequest
-	(*StageBlockResponse)(nil),    // 18: alluvium.v1.StageBlockResponse
-	(*FeederStatus)(nil),          // 19: alluvium.v1.FeederStatus
-	(*FeederStatusRequest)(nil),   // 20: alluvium.v1.FeederStatusRequest
-	(*ReadBucketRequest)(nil),     // 21: alluvium.v1.ReadBucketRequest
-	(*DropBlocksRequest)(nil),     // 22: alluvium.v1.DropBlocksRequest
-	(*DropBlocksResponse)(nil),    // 23: alluvium.v1.DropBlocksResponse
-	(*FetchBlockRequest)(nil),     // 24: alluvium.v1.FetchBlockRequest
-	(*FetchBlockResponse)(nil),    // 25: alluvium.v1.FetchBlockResponse
-	(*ExchangeChunk)(nil),         // 26: alluvium.v1.ExchangeChunk
-	(*ExchangeReply)(nil),         // 27: alluvium.v1.ExchangeReply
-	(*WriteBlock)(nil),            // 28: alluvium.v1.WriteBlock
-	(*DeadRows)(nil),              // 29: alluvium.v1.DeadRows
+	(FeederHealth)(0),             // 0: alluvium.cluster.v1.FeederHealth
+	(*QueryRequest)(nil),          // 1: alluvium.cluster.v1.QueryRequest
+	(*QueryChunk)(nil),            // 2: alluvium.cluster.v1.QueryChunk
+	(*QueryError)(nil),            // 3: alluvium.cluster.v1.QueryError
+	(*CancelRequest)(nil),         // 4: alluvium.cluster.v1.CancelRequest
+	(*CancelResponse)(nil),        // 5: alluvium.cluster.v1.CancelResponse
+	(*SystemTableRequest)(nil),    // 6: alluvium.cluster.v1.SystemTableRequest
+	(*SystemTableResponse)(nil),   // 7: alluvium.cluster.v1.SystemTableResponse
+	(*CheckStreamRequest)(nil),    // 8: alluvium.cluster.v1.CheckStreamRequest
+	(*CheckStreamResponse)(nil),   // 9: alluvium.cluster.v1.CheckStreamResponse
+	(*StreamOffsetsRequest)(nil),  // 10: alluvium.cluster.v1.StreamOffsetsRequest
+	(*PartitionWish)(nil),         // 11: alluvium.cluster.v1.PartitionWish
+	(*StreamOffsetsResponse)(nil), // 12: alluvium.cluster.v1.StreamOffsetsResponse
+	(*PartitionOffsets)(nil),      // 13: alluvium.cluster.v1.PartitionOffsets
+	(*CopySegmentRequest)(nil),    // 14: alluvium.cluster.v1.CopySegmentRequest
+	(*CopySegmentChunk)(nil),      // 15: alluvium.cluster.v1.CopySegmentChunk
+	(*StageBlockRequest)(nil),     // 16: alluvium.cluster.v1.StageBlockRequest
+	(*StageBlocksRequest)(nil),    // 17: alluvium.cluster.v1.StageBlocksRequest
+	(*StageBlockResponse)(nil),    // 18: alluvium.cluster.v1.StageBlockResponse
+	(*FeederStatus)(nil),          // 19: alluvium.cluster.v1.FeederStatus
+	(*FeederStatusRequest)(nil),   // 20: alluvium.cluster.v1.FeederStatusRequest
+	(*ReadBucketRequest)(nil),     // 21: alluvium.cluster.v1.ReadBucketRequest
+	(*DropBlocksRequest)(nil),     // 22: alluvium.cluster.v1.DropBlocksRequest
+	(*DropBlocksResponse)(nil),    // 23: alluvium.cluster.v1.DropBlocksResponse
+	(*FetchBlockRequest)(nil),     // 24: alluvium.cluster.v1.FetchBlockRequest
+	(*FetchBlockResponse)(nil),    // 25: alluvium.cluster.v1.FetchBlockResponse
+	(*ExchangeChunk)(nil),         // 26: alluvium.cluster.v1.ExchangeChunk
+	(*ExchangeReply)(nil),         // 27: alluvium.cluster.v1.ExchangeReply
+	(*WriteBlock)(nil),            // 28: alluvium.cluster.v1.WriteBlock
+	(*DeadRows)(nil),              // 29: alluvium.cluster.v1.DeadRows
 }
 var file_pb_server_proto_depIdxs = []int32{
-	28, // 0: alluvium.v1.QueryRequest.private:type_name -> alluvium.v1.WriteBlock
-	29, // 1: alluvium.v1.QueryRequest.dead:type_name -> alluvium.v1.DeadRows
-	3,  // 2: alluvium.v1.QueryChunk.error:type_name -> alluvium.v1.QueryError
-	11, // 3: alluvium.v1.StreamOffsetsRequest.wishes:type_name -> alluvium.v1.PartitionWish
-	13, // 4: alluvium.v1.StreamOffsetsResponse.partitions:type_name -> alluvium.v1.PartitionOffsets
-	28, // 5: alluvium.v1.StageBlockRequest.block:type_name -> alluvium.v1.WriteBlock
-	16, // 6: alluvium.v1.StageBlocksRequest.blocks:type_name -> alluvium.v1.StageBlockRequest
-	0,  // 7: alluvium.v1.FeederStatus.health:type_name -> alluvium.v1.FeederHealth
-	19, // 8: alluvium.v1.FeederStatusRequest.status:type_name -> alluvium.v1.FeederStatus
-	16, // 9: alluvium.v1.Server.StageBlock:input_type -> alluvium.v1.StageBlockRequest
-	17, // 10: alluvium.v1.Server.StageBlocks:input_type -> alluvium.v1.StageBlocksRequest
-	20, // 11: alluvium.v1.Server.ExchangeFeederStatus:input_type -> alluvium.v1.FeederStatusRequest
-	21, // 12: alluvium.v1.Server.ReadBucket:input_type -> alluvium.v1.ReadBucketRequest
-	22, // 13: alluvium.v1.Server.DropBlocks:input_type -> alluvium.v1.DropBlocksRequest
-	24, // 14: alluvium.v1.Server.FetchBlock:input_type -> alluvium.v1.FetchBlockRequest
-	10, // 15: alluvium.v1.Server.StreamOffsets:input_type -> alluvium.v1.StreamOffsetsRequest
-	8,  // 16: alluvium.v1.Server.CheckStream:input_type -> alluvium.v1.CheckStreamRequest
-	1,  // 17: alluvium.v1.Server.Execute:input_type -> alluvium.v1.QueryRequest
-	26, // 18: alluvium.v1.Server.Exchange:input_type -> alluvium.v1.ExchangeChunk
-	4,  // 19: alluvium.v1.Server.Cancel:input_type -> alluvium.v1.CancelRequest
-	6,  // 20: alluvium.v1.Server.SystemTable:input_type -> alluvium.v1.SystemTableRequest
-	14, // 21: alluvium.v1.Server.CopySegment:input_type -> alluvium.v1.CopySegmentRequest
-	18, // 22: alluvium.v1.Server.StageBlock:output_type -> alluvium.v1.StageBlockResponse
-	18, // 23: alluvium.v1.Server.StageBlocks:output_type -> alluvium.v1.StageBlockResponse
-	19, // 24: alluvium.v1.Server.ExchangeFeederStatus:output_type -> alluvium.v1.FeederStatus
-	2,  // 25: alluvium.v1.Server.ReadBucket:output_type -> alluvium.v1.QueryChunk
-	23, // 26: alluvium.v1.Server.DropBlocks:output_type -> alluvium.v1.DropBlocksResponse
-	25, // 27: alluvium.v1.Server.FetchBlock:output_type -> alluvium.v1.FetchBlockResponse
-	12, // 28: alluvium.v1.Server.StreamOffsets:output_type -> alluvium.v1.StreamOffsetsResponse
-	9,  // 29: alluvium.v1.Server.CheckStream:output_type -> alluvium.v1.CheckStreamResponse
-	2,  // 30: alluvium.v1.Server.Execute:output_type -> alluvium.v1.QueryChunk
-	27, // 31: alluvium.v1.Server.Exchange:output_type -> alluvium.v1.ExchangeReply
-	5,  // 32: alluvium.v1.Server.Cancel:output_type -> alluvium.v1.CancelResponse
-	7,  // 33: alluvium.v1.Server.SystemTable:output_type -> alluvium.v1.SystemTableResponse
-	15, // 34: alluvium.v1.Server.CopySegment:output_type -> alluvium.v1.CopySegmentChunk
+	28, // 0: alluvium.cluster.v1.QueryRequest.private:type_name -> alluvium.cluster.v1.WriteBlock
+	29, // 1: alluvium.cluster.v1.QueryRequest.dead:type_name -> alluvium.cluster.v1.DeadRows
+	3,  // 2: alluvium.cluster.v1.QueryChunk.error:type_name -> alluvium.cluster.v1.QueryError
+	11, // 3: alluvium.cluster.v1.StreamOffsetsRequest.wishes:type_name -> alluvium.cluster.v1.PartitionWish
+	13, // 4: alluvium.cluster.v1.StreamOffsetsResponse.partitions:type_name -> alluvium.cluster.v1.PartitionOffsets
+	28, // 5: alluvium.cluster.v1.StageBlockRequest.block:type_name -> alluvium.cluster.v1.WriteBlock
+	16, // 6: alluvium.cluster.v1.StageBlocksRequest.blocks:type_name -> alluvium.cluster.v1.StageBlockRequest
+	0,  // 7: alluvium.cluster.v1.FeederStatus.health:type_name -> alluvium.cluster.v1.FeederHealth
+	19, // 8: alluvium.cluster.v1.FeederStatusRequest.status:type_name -> alluvium.cluster.v1.FeederStatus
+	16, // 9: alluvium.cluster.v1.Server.StageBlock:input_type -> alluvium.cluster.v1.StageBlockRequest
+	17, // 10: alluvium.cluster.v1.Server.StageBlocks:input_type -> alluvium.cluster.v1.StageBlocksRequest
+	20, // 11: alluvium.cluster.v1.Server.ExchangeFeederStatus:input_type -> alluvium.cluster.v1.FeederStatusRequest
+	21, // 12: alluvium.cluster.v1.Server.ReadBucket:input_type -> alluvium.cluster.v1.ReadBucketRequest
+	22, // 13: alluvium.cluster.v1.Server.DropBlocks:input_type -> alluvium.cluster.v1.DropBlocksRequest
+	24, // 14: alluvium.cluster.v1.Server.FetchBlock:input_type -> alluvium.cluster.v1.FetchBlockRequest
+	10, // 15: alluvium.cluster.v1.Server.StreamOffsets:input_type -> alluvium.cluster.v1.StreamOffsetsRequest
+	8,  // 16: alluvium.cluster.v1.Server.CheckStream:input_type -> alluvium.cluster.v1.CheckStreamRequest
+	1,  // 17: alluvium.cluster.v1.Server.Execute:input_type -> alluvium.cluster.v1.QueryRequest
+	26, // 18: alluvium.cluster.v1.Server.Exchange:input_type -> alluvium.cluster.v1.ExchangeChunk
+	4,  // 19: alluvium.cluster.v1.Server.Cancel:input_type -> alluvium.cluster.v1.CancelRequest
+	6,  // 20: alluvium.cluster.v1.Server.SystemTable:input_type -> alluvium.cluster.v1.SystemTableRequest
+	14, // 21: alluvium.cluster.v1.Server.CopySegment:input_type -> alluvium.cluster.v1.CopySegmentRequest
+	18, // 22: alluvium.cluster.v1.Server.StageBlock:output_type -> alluvium.cluster.v1.StageBlockResponse
+	18, // 23: alluvium.cluster.v1.Server.StageBlocks:output_type -> alluvium.cluster.v1.StageBlockResponse
+	19, // 24: alluvium.cluster.v1.Server.ExchangeFeederStatus:output_type -> alluvium.cluster.v1.FeederStatus
+	2,  // 25: alluvium.cluster.v1.Server.ReadBucket:output_type -> alluvium.cluster.v1.QueryChunk
+	23, // 26: alluvium.cluster.v1.Server.DropBlocks:output_type -> alluvium.cluster.v1.DropBlocksResponse
+	25, // 27: alluvium.cluster.v1.Server.FetchBlock:output_type -> alluvium.cluster.v1.FetchBlockResponse
+	12, // 28: alluvium.cluster.v1.Server.StreamOffsets:output_type -> alluvium.cluster.v1.StreamOffsetsResponse
+	9,  // 29: alluvium.cluster.v1.Server.CheckStream:output_type -> alluvium.cluster.v1.CheckStreamResponse
+	2,  // 30: alluvium.cluster.v1.Server.Execute:output_type -> alluvium.cluster.v1.QueryChunk
+	27, // 31: alluvium.cluster.v1.Server.Exchange:output_type -> alluvium.cluster.v1.ExchangeReply
+	5,  // 32: alluvium.cluster.v1.Server.Cancel:output_type -> alluvium.cluster.v1.CancelResponse
+	7,  // 33: alluvium.cluster.v1.Server.SystemTable:output_type -> alluvium.cluster.v1.SystemTableResponse
+	15, // 34: alluvium.cluster.v1.Server.CopySegment:output_type -> alluvium.cluster.v1.CopySegmentChunk
 	22, // [22:35] is the sub-list for method output_type
 	9,  // [9:22] is the sub-list for method input_type
 	9,  // [9:9] is the sub-list for extension type_name

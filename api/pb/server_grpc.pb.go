@@ -19,19 +19,19 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Server_StageBlock_FullMethodName           = "/alluvium.v1.Server/StageBlock"
-	Server_StageBlocks_FullMethodName          = "/alluvium.v1.Server/StageBlocks"
-	Server_ExchangeFeederStatus_FullMethodName = "/alluvium.v1.Server/ExchangeFeederStatus"
-	Server_ReadBucket_FullMethodName           = "/alluvium.v1.Server/ReadBucket"
-	Server_DropBlocks_FullMethodName           = "/alluvium.v1.Server/DropBlocks"
-	Server_FetchBlock_FullMethodName           = "/alluvium.v1.Server/FetchBlock"
-	Server_StreamOffsets_FullMethodName        = "/alluvium.v1.Server/StreamOffsets"
-	Server_CheckStream_FullMethodName          = "/alluvium.v1.Server/CheckStream"
-	Server_Execute_FullMethodName              = "/alluvium.v1.Server/Execute"
-	Server_Exchange_FullMethodName             = "/alluvium.v1.Server/Exchange"
-	Server_Cancel_FullMethodName               = "/alluvium.v1.Server/Cancel"
-	Server_SystemTable_FullMethodName          = "/alluvium.v1.Server/SystemTable"
-	Server_CopySegment_FullMethodName          = "/alluvium.v1.Server/CopySegment"
+	Server_StageBlock_FullMethodName           = "/alluvium.cluster.v1.Server/StageBlock"
+	Server_StageBlocks_FullMethodName          = "/alluvium.cluster.v1.Server/StageBlocks"
+	Server_ExchangeFeederStatus_FullMethodName = "/alluvium.cluster.v1.Server/ExchangeFeederStatus"
+	Server_ReadBucket_FullMethodName           = "/alluvium.cluster.v1.Server/ReadBucket"
+	Server_DropBlocks_FullMethodName           = "/alluvium.cluster.v1.Server/DropBlocks"
+	Server_FetchBlock_FullMethodName           = "/alluvium.cluster.v1.Server/FetchBlock"
+	Server_StreamOffsets_FullMethodName        = "/alluvium.cluster.v1.Server/StreamOffsets"
+	Server_CheckStream_FullMethodName          = "/alluvium.cluster.v1.Server/CheckStream"
+	Server_Execute_FullMethodName              = "/alluvium.cluster.v1.Server/Execute"
+	Server_Exchange_FullMethodName             = "/alluvium.cluster.v1.Server/Exchange"
+	Server_Cancel_FullMethodName               = "/alluvium.cluster.v1.Server/Cancel"
+	Server_SystemTable_FullMethodName          = "/alluvium.cluster.v1.Server/SystemTable"
+	Server_CopySegment_FullMethodName          = "/alluvium.cluster.v1.Server/CopySegment"
 )
 
 // ServerClient is the client API for Server service.
@@ -514,7 +514,7 @@ type Server_CopySegmentServer = grpc.ServerStreamingServer[CopySegmentChunk]
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
 var Server_ServiceDesc = grpc.ServiceDesc{
-	ServiceName: "alluvium.v1.Server",
+	ServiceName: "alluvium.cluster.v1.Server",
 	HandlerType: (*ServerServer)(nil),
 	Methods: []grpc.MethodDesc{
 		{

@@ -61,7 +61,7 @@ func (c *Catalog) newRoleSet(users []*pb.User, objects []*pb.SQLObject) *roleSet
 		users = append(users, &pb.User{Name: "admin", Admin: true})
 	}
 	for _, name := range access.PredefinedRoles() {
-		users = append(users, &pb.User{Name: name, NoLogin: true, Limited: true})
+		users = append(users, &pb.User{Name: name, NoLogin: true})
 	}
 	for _, u := range users {
 		h := fnv.New32a()

@@ -31,7 +31,7 @@ func userRows(c *Catalog, _ *fn.Context, d *vtable.Def) (*column.Batch, error) {
 func memberRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 	r := vtable.NewRowset(d, "roleid", "member", "admin_option")
 	for _, u := range s.roleSet().roles {
-		for _, m := range access.Memberships(u.User) {
+		for _, m := range u.GetMemberOf() {
 			r.Add(s.roleOID(m.Role), u.oid, m.Admin)
 		}
 	}
@@ -55,7 +55,7 @@ func applicableRoleRows(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Bat
 	r := vtable.NewRowset(d, "grantee", "role_name", "is_grantable")
 	if rights := rightsOf(ctx); rights != nil {
 		for _, name := range rights.Roles() {
-			for _, m := range access.Memberships(c.Access().Role(name)) {
+			for _, m := range c.Access().Role(name).GetMemberOf() {
 				r.Add(name, m.Role, vtable.YesNo(m.Admin))
 			}
 		}

@@ -13,7 +13,6 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
@@ -44,7 +43,6 @@ func (c *cluster) newBroker(instance string) *broker {
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			cmd.TimeMicros = time.Now().UnixMicro()
-			cmdversion.Set(cmd, cmdversion.Newest)
 			var res *state.Result
 			c.st, res = c.st.Apply(c.st.Index+1, cmd)
 			if b.dropResponse.Swap(false) {

@@ -8,7 +8,7 @@
 //	<index>-<after>_<term>@<time>.journal   the commands in (after, index]
 //
 // The term is the Raft term of the log entry at the index, and the time is the recovery point of
-// the state in Unix microseconds. Older releases omit both, and ignore them when they parse a key.
+// the state in Unix microseconds. Each is omitted if the writer does not know it.
 //
 // Every writer copies the same Raft log, so concurrent writers are harmless. Stream credentials and
 // password verifiers are encrypted with a key derived from the cluster secret. Everything else is

@@ -14,7 +14,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
@@ -50,7 +49,6 @@ func (h *history) time() time.Time { return time.Unix(int64(h.st.Index), 0) }
 
 func (h *history) apply(t *testing.T, cmd *pb.Command) {
 	t.Helper()
-	cmd.Version = cmdversion.Newest
 	index := h.st.Index + 1
 	raw, err := proto.Marshal(cmd)
 	if err != nil {
@@ -212,7 +210,7 @@ func TestWipe(t *testing.T) {
 func TestParseKeyWithoutTime(t *testing.T) {
 	o, ok := parseKey(objstore.Info{Key: "state/c1/000000000000001f-0000000000000010.journal"})
 	if !ok || o.to != 31 || o.after != 16 || o.term != 0 || !o.time.IsZero() {
-		t.Errorf("key of an older release: got %+v, %t", o, ok)
+		t.Errorf("key without a term and a time: got %+v, %t", o, ok)
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 )
 
 const testSchema = `{"schemaName":"t","dimensionFieldSpecs":[{"name":"a","dataType":"INT"}],
@@ -52,7 +51,6 @@ func (c *cluster) join(servers ...string) {
 
 func (c *cluster) apply(cmd *pb.Command) {
 	c.t.Helper()
-	cmdversion.Set(cmd, cmdversion.Newest)
 	next, res := c.st.Apply(c.st.Index+1, cmd)
 	if err := res.Err(); err != nil {
 		c.t.Fatal(err)

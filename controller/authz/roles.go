@@ -69,7 +69,7 @@ func (s RoleState) Docs(attributes func(role string) bool) map[string]*RoleDoc {
 		if attributes(u.Name) {
 			d.Attributes = access.UserAttributes(u)
 		}
-		for _, m := range access.Memberships(u) {
+		for _, m := range u.GetMemberOf() {
 			d.MemberOf = append(d.MemberOf, m.Role)
 		}
 		out[u.Name] = d
@@ -208,7 +208,7 @@ func (d *RoleDoc) role(old *pb.User) (u *pb.User, err error) {
 	if err := access.CheckName(d.Name); err != nil && old == nil {
 		return nil, apierr.Invalid("%v", err)
 	}
-	u = &pb.User{Name: d.Name, Limited: true, NoLogin: !d.Login, Admin: d.Admin, CreateRoles: d.CreateRoles, BypassRowSecurity: d.BypassRowSecurity, NoInherit: d.NoInherit}
+	u = &pb.User{Name: d.Name, NoLogin: !d.Login, Admin: d.Admin, CreateRoles: d.CreateRoles, BypassRowSecurity: d.BypassRowSecurity, NoInherit: d.NoInherit}
 	if u.ScramVerifier, err = verifierAfter(old, d.Password); err != nil {
 		return nil, err
 	}
@@ -261,7 +261,7 @@ func (s RoleState) Commands(docs ...*RoleDoc) ([]*pb.Command, error) {
 			old.MemberOf, made = nil, append(made, access.PutRole(nil, old))
 			access.KeepID(old, u)
 		}
-		if !proto.Equal(access.Editable(old), u) {
+		if !proto.Equal(old, u) {
 			joined = append(joined, access.PutRole(old, u))
 		}
 	}

@@ -109,7 +109,6 @@ func (s *sim) fail(format string, args ...any) {
 // apply applies a command, which may be rejected.
 func (s *sim) apply(cmd *pb.Command) *state.Result {
 	cmd.TimeMicros = s.now.UnixMicro()
-	cmdversion.Set(cmd, cmdversion.Newest)
 	next, res := s.st.Apply(s.st.Index+1, cmd)
 	s.st = next
 	return res

@@ -108,7 +108,7 @@ func (mgr *Manager) runBatch(ctx context.Context, b *batchTable) {
 	if err == nil || ctx.Err() != nil {
 		return
 	}
-	// Do not wait for the next scheduled run if the servers are restarting or not yet upgraded.
+	// Do not wait for the next scheduled run if the servers are restarting.
 	if retry := mgr.Now().Add(batchPeriod); errors.Is(err, api.ErrUnavailable) && retry.Before(b.next) {
 		b.next = retry
 	}

@@ -34,7 +34,7 @@ func TestCopiedDataDirectory(t *testing.T) {
 	if err := f.claim(&pb.HeartbeatRequest{InstanceId: "x", Folder: "g", Incarnation: "x"}, now); err != nil || len(f.m) != 1 {
 		t.Errorf("%d data directories are tracked, %v", len(f.m), err)
 	}
-	if err := f.claim(&pb.HeartbeatRequest{InstanceId: "old"}, now); err != nil {
-		t.Errorf("a server of an older release: %v", err)
+	if err := f.claim(&pb.HeartbeatRequest{InstanceId: "broker"}, now); err != nil {
+		t.Errorf("an instance without a data directory: %v", err)
 	}
 }

@@ -132,10 +132,7 @@ func (t *Tracker) Heartbeat(ctx context.Context, r *pb.HeartbeatRequest) (*pb.He
 }
 
 func (t *Tracker) recordHeartbeat(r *pb.HeartbeatRequest) *pb.HeartbeatResponse {
-	// An instance with an unsupported release gets no lease. It then tries to register again, and
-	// receives an error that explains the problem.
-	in := t.Cluster.State().Instance(r.InstanceId)
-	known := in != nil && proposer.CheckRelease(in) == nil
+	known := t.Cluster.State().Instance(r.InstanceId) != nil
 	res := &pb.HeartbeatResponse{LeaseMillis: t.Lease.Milliseconds(), UnknownInstance: !known, Brokers: t.CountPeerBrokers(r.InstanceId)}
 	if known {
 		res.Heard = t.Leases.record(r)

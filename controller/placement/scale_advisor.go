@@ -195,9 +195,7 @@ func usageOf(beat *pb.HeartbeatRequest) scale.Instance {
 		return scale.Instance{CPU: -1, Queue: -1}
 	}
 	in := scale.Instance{CPU: u.Cpu, Queue: u.Queue, DiskUsed: u.DiskUsed, DiskTotal: u.DiskTotal}
-	if u.SegmentBytes != nil {
-		in.DiskOther = u.DiskUsed - min(u.GetSegmentBytes(), u.DiskUsed)
-	}
+	in.DiskOther = u.DiskUsed - min(u.SegmentBytes, u.DiskUsed)
 	return in
 }
 

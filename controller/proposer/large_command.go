@@ -24,7 +24,7 @@ func (p *Proposer) ProposeLarge(ctx context.Context, cmd *pb.Command) error {
 		_, err := p.Propose(ctx, cmd)
 		return err
 	}
-	if res := p.stampVersion(cmd); res != nil {
+	if _, res := p.stampVersion(cmd); res != nil {
 		return rejectionError(res)
 	}
 	raw, err := proto.Marshal(cmd)
@@ -40,7 +40,7 @@ func (p *Proposer) ProposeLarge(ctx context.Context, cmd *pb.Command) error {
 }
 
 func (p *Proposer) proposeParts(ctx context.Context, key string, raw []byte, version uint32) error {
-	join := &pb.JoinParts{Key: key, Version: version}
+	join := &pb.JoinParts{Key: key}
 	for data := range slices.Chunk(raw, partBytes) {
 		if _, err := p.Propose(ctx, &pb.Command{Body: &pb.Command_PutPart{PutPart: &pb.CommandPart{Key: key, Number: join.Parts, Data: data}}}); err != nil {
 			return err
@@ -49,6 +49,6 @@ func (p *Proposer) proposeParts(ctx context.Context, key string, raw []byte, ver
 	}
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
-	_, err := p.Propose(ctx, &pb.Command{Body: &pb.Command_JoinParts{JoinParts: join}})
+	_, err := p.Propose(ctx, &pb.Command{Version: version, Body: &pb.Command_JoinParts{JoinParts: join}})
 	return err
 }

@@ -1,5 +1,5 @@
 // Package proposer commits commands to the replicated state from any controller. It forwards them
-// to the leader, retries them idempotently, and rejects commands that a voter does not support.
+// to the leader, retries them idempotently, and rejects commands that a node does not support.
 // Every other service reads and changes the state through a Proposer.
 package proposer
 
@@ -148,27 +148,22 @@ func (p *Proposer) proposeOnce(ctx context.Context, cmd *pb.Command) (*pb.ApplyR
 	if p.Node == nil {
 		return nil, raft.ErrNotLeader
 	}
-	if !p.Node.IsLeader() && cmd.GetPutInstance() == nil && p.hasUnregisteredVoter() {
-		// The voter's registration may be committed but not yet applied on this follower. Catch up
-		// first, because an unregistered voter is assumed to run the previous release, which would
-		// block newer commands.
-		if err := p.CatchUp(ctx); err != nil {
-			return nil, err
-		}
-	}
-	// Check the command's version before forwarding it, because a leader on an older release may
-	// not check it.
-	if res := p.stampVersion(cmd); res != nil {
-		return res, nil
-	}
 	if p.Node.IsLeader() {
 		return p.ApplyAsLeader(ctx, cmd)
+	}
+	// Set the version before forwarding the command, so that a leader that does not know one of the
+	// command's features rejects it.
+	if _, res := p.stampVersion(cmd); res != nil {
+		return res, nil
 	}
 	return p.forward(ctx, cmd)
 }
 
 // ApplyAsLeader checks, completes and applies a command, without retrying or forwarding.
 func (p *Proposer) ApplyAsLeader(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
+	if res := p.checkVersion(cmd); res != nil {
+		return res, nil
+	}
 	if clusterstate.IsTimeBarrier(cmd) {
 		return p.closeTime(ctx, cmd.TimeMicros)
 	}
@@ -179,9 +174,6 @@ func (p *Proposer) ApplyAsLeader(ctx context.Context, cmd *pb.Command) (*pb.Appl
 		}
 	}
 	start := time.Now()
-	if res := p.stampVersion(cmd); res != nil {
-		return res, nil
-	}
 	if res := p.BeforeAppend(cmd); res != nil {
 		return res, nil
 	}

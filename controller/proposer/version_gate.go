@@ -6,30 +6,76 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
-	"github.com/alluviumdb/alluvium/segment"
 )
 
-// stampVersion sets a command's version. It returns a retryable rejection if a voter does not support the
-// command and would halt on it.
-func (p *Proposer) stampVersion(cmd *pb.Command) *pb.ApplyResponse {
+// stampVersion sets the version that a command requires, and returns the name of the feature that
+// requires it. It returns a retryable rejection if this controller has halted or would halt on the
+// command.
+func (p *Proposer) stampVersion(cmd *pb.Command) (feature string, rejection *pb.ApplyResponse) {
 	if err := p.Node.Halted(); err != nil {
-		return &pb.ApplyResponse{Code: http.StatusServiceUnavailable, Error: err.Error()}
+		return "", &pb.ApplyResponse{Code: http.StatusServiceUnavailable, Error: err.Error()}
 	}
-	level, behind := commandLevel(p.Node.Voters(), p.ID, p.State())
-	cmd.ChainDefinitions = level >= cmdversion.WithDefinitions && mayExtendChain(p.State(), cmd) && supportsDefinitions(p.State())
-	if cmdversion.Check(0, cmd) == nil && cmdversion.Set(cmd, level) {
-		if cmd.Version > 1 {
-			cmd.Release = p.Version
+	cmd.ChainDefinitions = mayExtendChain(p.State(), cmd)
+	feature = cmdversion.Stamp(cmd)
+	if cmdversion.Check(0, cmd) != nil {
+		return "", upgradeRequired(feature, []string{p.ID})
+	}
+	if cmd.Version > 1 {
+		cmd.Release = p.Version
+	}
+	return feature, nil
+}
+
+// checkVersion runs on the leader. It rejects a command that some node does not support, and the
+// registration of a node that does not support a feature that the cluster already uses.
+func (p *Proposer) checkVersion(cmd *pb.Command) *pb.ApplyResponse {
+	feature, rejection := p.stampVersion(cmd)
+	if rejection != nil {
+		return rejection
+	}
+	st := p.State()
+	if in := cmd.GetPutInstance().GetInstance(); lacksVersion(in, st.CommandVersion()) {
+		return &pb.ApplyResponse{Code: http.StatusConflict, Error: fmt.Sprintf(
+			"%s runs release %s, which does not support features that this cluster already uses (command version %d): upgrade it",
+			in.Id, in.Build, st.CommandVersion())}
+	}
+	if cmd.Version > st.CommandVersion() {
+		if behind := p.nodesWithout(cmd.Version); len(behind) > 0 {
+			return upgradeRequired(feature, behind)
 		}
-		return nil
 	}
+	return nil
+}
+
+// nodesWithout returns the sorted IDs of the nodes that are not known to support a command version.
+func (p *Proposer) nodesWithout(version uint32) (ids []string) {
+	st := p.State()
+	for in := range st.Instances() {
+		if lacksVersion(in, version) {
+			ids = append(ids, in.Id)
+		}
+	}
+	for id := range p.Node.Voters() {
+		if st.Instance(id) == nil { // the voter has not registered its version yet
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// lacksVersion reports whether in, which may be nil, does not support a command version. An
+// instance that an operator has registered reports no version until it starts, and is checked then.
+func lacksVersion(in *pb.Instance, version uint32) bool {
+	return in.GetCommandVersion() != 0 && in.CommandVersion < version
+}
+
+func upgradeRequired(feature string, nodes []string) *pb.ApplyResponse {
 	return &pb.ApplyResponse{Code: http.StatusServiceUnavailable, Error: fmt.Sprintf(
-		"the change (%s) requires command version %d, which some controllers do not support: upgrade %s and retry",
-		cmdversion.Kind(cmd), cmd.Version, strings.Join(behind, ", "))}
+		"%s cannot be used until every node supports it: upgrade %s and retry", feature, strings.Join(nodes, ", "))}
 }
 
 // mayExtendChain reports whether cmd can add a commit to the hash chain of temporal tables.
@@ -51,75 +97,9 @@ func mayExtendChain(st *state.State, cmd *pb.Command) bool {
 	return false
 }
 
-// supportsDefinitions reports whether catalog definitions may be recorded in the commit hash chain,
-// which requires that every node can verify such commits. The result stays true once the chain
-// contains definitions, so that an old node that joins later cannot turn the recording off.
-func supportsDefinitions(st *state.State) bool {
-	if st.CommitLog().RecordsDefinitions() {
-		return true
-	}
-	for in := range st.Instances() {
-		if in.Build != "" && !in.Removed && in.CommandVersion < cmdversion.WithDefinitions {
-			return false
-		}
-	}
-	return true
-}
-
 // VersionRegistered reports whether the cluster state records which command version this controller
 // supports. Until it does, the other controllers reject any command that this controller might not
 // understand.
 func (p *Proposer) VersionRegistered() bool {
 	return p.State().Instance(p.ID).GetCommandVersion() == cmdversion.Newest
-}
-
-// hasUnregisteredVoter reports whether another voter is missing from the local state.
-func (p *Proposer) hasUnregisteredVoter() bool {
-	st := p.State()
-	for id := range p.Node.Voters() {
-		if id != p.ID && st.Instance(id) == nil {
-			return true
-		}
-	}
-	return false
-}
-
-// commandLevel returns the highest command version that all voters support, and the voters that
-// support nothing newer. A voter that has not registered yet is assumed to run the previous
-// release.
-func commandLevel(voters map[string]string, self string, st *state.State) (level uint32, behind []string) {
-	level = cmdversion.Newest
-	for id := range voters {
-		in := st.Instance(id)
-		knows := max(in.GetCommandVersion(), 1)
-		if id == self {
-			knows = cmdversion.Newest
-		} else if in == nil {
-			knows = cmdversion.OldestPeer
-		}
-		if knows > level {
-			continue
-		}
-		if knows < level {
-			level, behind = knows, nil
-		}
-		behind = append(behind, strings.TrimSpace(id+" "+in.GetBuild()))
-	}
-	slices.Sort(behind)
-	return level, behind
-}
-
-// VotersVersion returns the highest command version that all voters support, and the voters that
-// support nothing newer.
-func (p *Proposer) VotersVersion(st *state.State) (uint32, []string) {
-	return commandLevel(p.Node.Voters(), p.ID, st)
-}
-
-// CheckRelease returns a 503 error if an instance runs a build older than the previous release. It
-// accepts nil, and an instance that an operator registered but that has not reported a build yet.
-func CheckRelease(in *pb.Instance) error {
-	if in.GetBuild() == "" || in.CommandVersion >= cmdversion.OldestPeer && (in.Role == pb.Role_ROLE_CONTROLLER || in.SegmentFormat >= segment.FormatPages) {
-		return nil
-	}
-	return api.Errorf(http.StatusServiceUnavailable, "%s runs release %s, which is too old for this cluster: upgrade or remove it", in.Id, in.Build)
 }

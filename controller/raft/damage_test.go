@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"math/rand/v2"
 	"net"
 	"os"
@@ -69,7 +70,7 @@ func usedBytes(t *testing.T, dir string) (names []string, size map[string]int) {
 	t.Helper()
 	size = map[string]int{}
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() || filepath.Base(path) == idFile {
+		if err != nil || d.IsDir() || d.Name() == idFile || d.Name() == formatFile {
 			return err
 		}
 		raw, err := os.ReadFile(path)
@@ -172,31 +173,6 @@ func checkRecovery(t *testing.T, dir, where string, want []string) {
 	}
 }
 
-// dropSums rewrites the log entries from the given index without checksums, as older releases
-// stored them.
-func dropSums(t *testing.T, dir string, from uint64) {
-	t.Helper()
-	st, err := openLog(dir, nil, newLogger(nil))
-	if err != nil {
-		t.Fatal(err)
-	}
-	logs := st.logs.(*logStore)
-	first, _ := logs.FirstIndex()
-	last, _ := logs.LastIndex()
-	from = max(from, first)
-	var old []*raft.Log
-	for i := from; i <= last; i++ {
-		l := new(raft.Log)
-		if err := logs.read(i, l); err != nil {
-			t.Fatal(err)
-		}
-		old = append(old, l)
-	}
-	if err := errors.Join(logs.LogStore.DeleteRange(from, last), logs.LogStore.StoreLogs(old), st.close()); err != nil {
-		t.Fatal(err)
-	}
-}
-
 // lastIndex returns the last log index in dir.
 func lastIndex(t *testing.T, dir string) uint64 {
 	t.Helper()
@@ -211,56 +187,46 @@ func lastIndex(t *testing.T, dir string) uint64 {
 	return last
 }
 
-// TestLogAfterDowngrade checks that log entries without checksums are accepted from the start of a
-// new term, as after a downgrade, but are treated as corrupt in the middle of a term.
-func TestLogAfterDowngrade(t *testing.T) { testutil.VirtualTime(t, testLogAfterDowngrade) }
+// A directory in another format must be refused and left untouched, although its entries fail the
+// checksum test.
+func TestOtherFormatIsRefused(t *testing.T) { testutil.VirtualTime(t, testOtherFormatIsRefused) }
 
-func testLogAfterDowngrade(t *testing.T) {
+func testOtherFormatIsRefused(t *testing.T) {
 	dir := t.TempDir()
-	want := populate(t, dir)
-	for range 2 {
-		last := lastIndex(t, dir)
-		n := open(t, Config{ID: "a", Dir: dir})
-		lead(t, n)
-		set(t, n, "schema00")
-		want[0] = "schema00=schema00"
-		n.Close()
-		dropSums(t, dir, last+1)
-		n = open(t, Config{ID: "a", Dir: dir})
-		lead(t, n)
-		if got := schemas(n); strings.Join(got, " ") != strings.Join(want, " ") {
-			t.Errorf("state %v", got)
+	populate(t, dir)
+	contents := func() map[string]string {
+		files := map[string]string{}
+		err := filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
+			if err != nil || e.IsDir() {
+				return err
+			}
+			raw, err := os.ReadFile(path)
+			files[path] = string(raw)
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
 		}
-		set(t, n, "schema00")
-		set(t, n, "schema00")
-		n.Close()
+		return files
 	}
-	dropSums(t, dir, lastIndex(t, dir))
-	if _, err := Open(Config{ID: "a", Dir: dir, Listener: memnet.Listen()}); !errors.Is(err, ErrDamaged) {
-		t.Errorf("an entry lost its checksum: %v", err)
-	}
-}
-
-// TestLogWithoutChecksums opens a log written by an older release.
-func TestLogWithoutChecksums(t *testing.T) { testutil.VirtualTime(t, testLogWithoutChecksums) }
-
-func testLogWithoutChecksums(t *testing.T) {
-	dir := t.TempDir()
-	want := populate(t, dir)
-	dropSums(t, dir, 0)
-	if err := os.Remove(filepath.Join(dir, markFile)); err != nil {
-		t.Fatal(err)
-	}
-	for range 2 {
-		n := open(t, Config{ID: "a", Dir: dir})
-		lead(t, n)
-		if got := schemas(n); strings.Join(got, " ") != strings.Join(want, " ") {
-			t.Errorf("state %v", got)
+	f := func(name string, setupErr error) {
+		t.Helper()
+		if setupErr != nil {
+			t.Fatal(setupErr)
 		}
-		set(t, n, "schema00") // append a checksummed entry after the old entries
-		want[0] = "schema00=schema00"
-		n.Close()
+		before := contents()
+		if _, err := Open(Config{ID: "a", Dir: dir, Listener: memnet.Listen()}); !errors.Is(err, ErrFormat) {
+			t.Errorf("%s: Open returned %v", name, err)
+		}
+		if _, err := Recover(dir, nil, nil); !errors.Is(err, ErrFormat) {
+			t.Errorf("%s: Recover returned %v", name, err)
+		}
+		if !maps.Equal(contents(), before) {
+			t.Errorf("%s: the directory was modified", name)
+		}
 	}
+	f("another format", writeSynced(dir, formatFile, "alluvium raft 2\n"))
+	f("no format file", os.Remove(filepath.Join(dir, formatFile)))
 }
 
 // threeVoters returns three voters, their directories and a restart function.
@@ -347,9 +313,7 @@ func FuzzEntrySum(f *testing.F) {
 	f.Fuzz(func(t *testing.T, index uint64, data, ext []byte) {
 		l := &raft.Log{Index: index, Data: data, Extensions: ext}
 		good := bytes.Equal(ext, entrySum(l))
-		s := &logStore{}
-		s.summed.add(0, 1)
-		if err := s.checkEntry(index, l); (err == nil) != (good || index < 1 && len(ext) == 0) {
+		if err := checkEntry(index, l); (err == nil) != good {
 			t.Errorf("%v for %x", err, ext)
 		}
 	})

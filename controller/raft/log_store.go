@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
 	"sync"
@@ -20,64 +19,24 @@ import (
 // ErrDamaged indicates a corrupt log entry, a corrupt snapshot or a truncated log.
 var ErrDamaged = errors.New("damaged")
 
-// sumMagic prefixes the checksum in a log entry's Extensions field. With the checksum, the field is
-// 10 bytes long. No single bit flip turns that length into 0, so a corrupt entry cannot pass for a
-// legacy entry without a checksum.
-var sumMagic = []byte("crc32c")
+// sumMagic prefixes the checksum in a log entry's Extensions field. Its last byte is the version of
+// the entry format.
+var sumMagic = []byte("ALRL\x01")
 
 // logStore adds per-entry checksums and optional encryption to the on-disk log. Both are local to
 // this node.
-//
-// Entries from older releases have no checksum. Once an entry has one, all later entries of its
-// term must too. A later term may lack them again after a downgrade.
 //
 // The mark file records the last index in order to detect truncation. It is written, without a
 // sync, after the log is synced, so it is never ahead of the log.
 type logStore struct {
 	raft.LogStore
-	box    *crypt.LogCipher
-	mark   *os.File
-	summed termIndex
+	box  *crypt.LogCipher
+	mark *os.File
 	// writing serializes appends, deletions and forced log file rotations.
 	writing sync.Mutex
 	// filled is true while the dummy entry that forces a file rotation (see logStore.seal) may
 	// still be in the log. The writing mutex guards it.
 	filled bool
-}
-
-// termIndex holds the lowest index of each term that is known to have a checksum.
-// It is safe for concurrent use.
-type termIndex struct {
-	mu    sync.Mutex
-	first map[uint64]uint64
-}
-
-// add notes that an entry has a checksum.
-func (t *termIndex) add(term, index uint64) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.first == nil {
-		t.first = map[uint64]uint64{}
-	}
-	if first, ok := t.first[term]; !ok || index < first {
-		t.first[term] = index
-	}
-}
-
-// covers reports whether a log entry must have a checksum, because an entry of the same term at or
-// before that index is known to have one.
-func (t *termIndex) covers(term, index uint64) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	first, ok := t.first[term]
-	return ok && index >= first
-}
-
-// truncate forgets the terms whose first checksummed entry is at or after index from.
-func (t *termIndex) truncate(from uint64) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	maps.DeleteFunc(t.first, func(_, first uint64) bool { return first >= from })
 }
 
 var _ raft.MonotonicLogStore = (*logStore)(nil)
@@ -152,7 +111,7 @@ func (s *logStore) read(index uint64, out *raft.Log) (err error) {
 		}
 		return fmt.Errorf("entry %d of the Raft log is %w: %w", index, ErrDamaged, err)
 	}
-	if err := s.checkEntry(index, out); err != nil || out.Type != raft.LogCommand {
+	if err := checkEntry(index, out); err != nil || out.Type != raft.LogCommand {
 		return err
 	}
 	switch out.Data, err = s.box.Decrypt(out.Data, associatedData(out)); {
@@ -170,17 +129,14 @@ func associatedData(l *raft.Log) []byte {
 }
 
 // checkEntry verifies and strips an entry's checksum.
-func (s *logStore) checkEntry(index uint64, l *raft.Log) error {
+func checkEntry(index uint64, l *raft.Log) error {
 	switch {
 	case l.Index != index:
 		return fmt.Errorf("entry %d of the Raft log is %w: the stored entry has the wrong index %d", index, ErrDamaged, l.Index)
-	case len(l.Extensions) == 0 && !s.summed.covers(l.Term, index):
-		return nil // written by an older release, without a checksum
 	case !bytes.Equal(l.Extensions, entrySum(l)):
 		return fmt.Errorf("entry %d of the Raft log is %w: checksum mismatch", index, ErrDamaged)
 	}
 	l.Extensions = nil
-	s.summed.add(l.Term, index)
 	return nil
 }
 
@@ -222,9 +178,6 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	if err := s.LogStore.StoreLogs(summed); err != nil {
 		return err
 	}
-	for _, l := range logs {
-		s.summed.add(l.Term, l.Index)
-	}
 	// Ignore a failure to update the mark file, which is allowed to lag behind the log. Returning
 	// the error would make Raft retry forever to append entries that are already stored.
 	_ = s.setMark(logs[len(logs)-1].Index)
@@ -252,7 +205,6 @@ func (s *logStore) DeleteRange(from, to uint64) error {
 		if err := s.setMark(end); err != nil {
 			return err
 		}
-		s.summed.truncate(from)
 	}
 	return s.LogStore.DeleteRange(from, to)
 }

@@ -25,7 +25,7 @@ const snapshotDir = "snapshots"
 
 // snapshotStore wraps the file snapshot store of hashicorp/raft. It adds encryption, and a sidecar
 // file with a checksum of meta.json (index, term, voters), which the library's own checksum does
-// not cover. Snapshots from older releases have no sidecar.
+// not cover. The sidecar is missing if the node crashed right after it wrote the snapshot.
 type snapshotStore struct {
 	raft.SnapshotStore
 	dir string

@@ -48,7 +48,7 @@ func newStreamLayer(l net.Listener, advertise, secret string, cluster func() str
 const handshakeTimeout = 5 * time.Second
 
 var (
-	errHandshake = errors.New("the peer controller has a different cluster secret")
+	errHandshake = errors.New("the peer controller has a different cluster secret, or runs an incompatible build")
 	errCluster   = errors.New("the peer controller belongs to another cluster")
 )
 
@@ -195,35 +195,31 @@ func (s *streamLayer) acceptHandshake(c net.Conn) error {
 	return nil
 }
 
-// A nonce consists of 16 random bytes, an 8-byte format marker (random in older releases), and an
-// 8-byte MAC of the cluster ID.
-const (
-	nonceRandom = 16
-	nonceMark   = 24
-)
+// A nonce consists of nonceRandom random bytes, followed by a truncated MAC of the cluster ID.
+const nonceRandom = 24
 
 func (s *streamLayer) newNonce() []byte {
 	n := make([]byte, nonceRandom, nonceBytes)
 	rand.Read(n) // crypto/rand.Read never fails
-	n = append(n, s.mark(n, "")...)
-	return append(n, s.mark(n[:nonceRandom], "of "+s.cluster())...)
+	return append(n, s.clusterMAC(n, s.cluster())...)
 }
 
-func (s *streamLayer) mark(random []byte, text string) []byte {
-	return s.proof("cluster "+text, random, nil)[:nonceBytes-nonceMark]
+func (s *streamLayer) clusterMAC(random []byte, cluster string) []byte {
+	return s.proof("cluster "+cluster, random, nil)[:nonceBytes-nonceRandom]
 }
 
 // foreign reports whether a nonce comes from a different cluster.
 func (s *streamLayer) foreign(n []byte) bool {
-	random, mark, of := n[:nonceRandom], n[nonceRandom:nonceMark], n[nonceMark:]
+	random, mac := n[:nonceRandom], n[nonceRandom:]
 	here := s.cluster()
-	return here != "" && hmac.Equal(mark, s.mark(random, "")) &&
-		!hmac.Equal(of, s.mark(random, "of ")) && !hmac.Equal(of, s.mark(random, "of "+here))
+	return here != "" && !hmac.Equal(mac, s.clusterMAC(random, "")) && !hmac.Equal(mac, s.clusterMAC(random, here))
 }
 
+// proof computes a MAC of two nonces. It covers the protocol version, so that a peer with another
+// protocol fails the handshake.
 func (s *streamLayer) proof(who string, a, b []byte) []byte {
 	h := hmac.New(sha256.New, s.secret)
-	h.Write([]byte("alluvium raft " + who))
+	h.Write([]byte("alluvium raft 1 " + who))
 	h.Write(a)
 	h.Write(b)
 	return h.Sum(nil)

@@ -11,7 +11,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/archive"
 	"github.com/alluviumdb/alluvium/controller/raft"
@@ -136,9 +135,9 @@ func (rec *QuorumRecovery) NewestState(ctx context.Context, cfg QuorumRecoveryCo
 	return archived, nil
 }
 
-// archivedPoint returns the log position and timestamp of an archived state. Archives from older
-// releases have no timestamp, so the time of the last upload is used, which is somewhat later than
-// the last archived commit.
+// archivedPoint returns the log position and timestamp of an archived state. If the archive records
+// no timestamp, the time of the last upload is used, which is somewhat later than the last archived
+// commit.
 func archivedPoint(ctx context.Context, deep objstore.Store, st *state.State) (p Point, err error) {
 	p.Index = st.Index
 	if p.Term, err = archive.TermOf(ctx, deep, st); err != nil {
@@ -157,7 +156,7 @@ func hasSealedSecrets(st *state.State) bool {
 		}
 	}
 	for tab := range st.Tables() {
-		for _, secret := range clusterstate.TableSecrets(tab) {
+		for _, secret := range tab.GetSecrets() {
 			if archive.Sealed(secret) {
 				return true
 			}

@@ -12,9 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/archive"
 	"github.com/alluviumdb/alluvium/controller/raft"
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/internal/objstore"
-	"github.com/alluviumdb/alluvium/internal/security/access"
 	"github.com/alluviumdb/alluvium/internal/security/crypt"
 )
 
@@ -61,12 +59,7 @@ func Restore(ctx context.Context, dataDir string, st *state.State, deep objstore
 			continue
 		}
 		f.Users = append(f.Users, u.Name)
-		if u.ScramVerifier == "" {
-			continue
-		}
-		if st, err = applyOffline(st, &pb.Command{Body: &pb.Command_PutUser{PutUser: &pb.PutUser{User: access.WithoutPassword(u)}}}); err != nil {
-			return nil, err
-		}
+		st = st.WithoutPassword(u)
 	}
 	slices.SortFunc(f.Tables, func(a, b RestoredTable) int { return cmp.Compare(a.Name, b.Name) })
 	if dataDir == "" {
@@ -86,9 +79,6 @@ func listKeys(ctx context.Context, deep objstore.Store) (map[string]bool, error)
 
 // applyOffline applies a command without a Raft log.
 func applyOffline(st *state.State, cmd *pb.Command) (*state.State, error) {
-	// Use the semantics of an older command version, because newer versions reject removing the
-	// last administrator's password.
-	cmdversion.Set(cmd, cmdversion.WithPrivileges)
 	next, res := st.Apply(st.Index+1, cmd)
 	return next, res.Err()
 }

@@ -57,7 +57,7 @@ func (f *Restored) MissingRows() (rows uint64) {
 // files are missing, including segments that are not visible to queries.
 func inspectTable(ctx context.Context, st *state.State, tab *pb.Table, deep objstore.Store, stored map[string]bool) (RestoredTable, []string, error) {
 	t := RestoredTable{Name: tab.Name + "_" + tab.Type}
-	for _, v := range clusterstate.TableSecrets(tab) {
+	for _, v := range tab.GetSecrets() {
 		t.Sealed = t.Sealed || archive.Sealed(v)
 	}
 	var gone []string

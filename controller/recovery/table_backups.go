@@ -224,12 +224,13 @@ func (mgr *Backups) definitionOf(ctx context.Context, m *pb.Manifest, name strin
 	if err != nil {
 		return nil, err
 	}
-	var secrets redact.Secrets
+	var source *pb.Table
 	for tab := range mgr.Cluster.State().Tables() {
-		if clusterstate.Lineage(tab) == m.Table.Lineage && (secrets == nil || tab.Name == m.Table.Name) {
-			secrets = clusterstate.TableSecrets(tab)
+		if clusterstate.Lineage(tab) == m.Table.Lineage && (source == nil || tab.Name == m.Table.Name) {
+			source = tab
 		}
 	}
+	secrets := source.GetSecrets()
 	if _, err := redact.RestoreSecrets(config, secrets); err != nil {
 		return nil, apierr.Invalid("backups do not contain stream secrets: supply the stream credentials in tableConfig (--table-config): %v", apierr.OneLine(err))
 	}

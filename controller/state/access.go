@@ -7,14 +7,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/security/access"
 )
 
-// Restricts reports whether a command restricts access in a way that older brokers would not
-// enforce.
-func Restricts(cmd *pb.Command) bool {
-	u := cmd.GetPutUser().GetUser()
-	return access.IsACLOrPolicy(cmd.GetPutObject().GetObject()) || u.GetLimited() || u.GetNoLogin() || u.GetValidUntilMicros() != 0 ||
-		slices.ContainsFunc(cmd.GetBatch().GetCommands(), Restricts)
-}
-
 // grantedKinds are the kinds of objects that privileges are granted on.
 var grantedKinds = map[string]access.Kind{
 	"view": access.Table, "materialized view": access.Table, "sequence": access.Sequence, "function": access.Function, "schema": access.Schema,

@@ -347,6 +347,10 @@ func fenced(format string, args ...any) error {
 // before modifying it.
 func clone[M proto.Message](m M) M { return proto.Clone(m).(M) }
 
+// CommandVersion returns the highest version of any command that has been applied. Every node of
+// the cluster must support that version.
+func (s *State) CommandVersion() uint32 { return max(s.version, 1) }
+
 // observeVersion tracks the highest command version, which becomes the snapshot version.
 func (s *State) observeVersion(cmd *pb.Command) {
 	if cmd.Version > s.version {

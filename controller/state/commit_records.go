@@ -7,7 +7,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
-	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -101,7 +100,7 @@ func (t *tx) beginCommit(c *pb.CommitWrites) (done bool, err error) {
 		return false, nil
 	}
 	if old, ok := t.commits.ByToken(info.Token); ok && !fromStream(c) {
-		if !t.commits.IsRetryOf(t.entry(), old, t.proposedTableCommits(c)) {
+		if !t.commits.IsRetryOf(old, t.proposedTableCommits(c)) {
 			return false, api.Errorf(clusterstate.CodeTokenReused, "idempotency token %q was already used by commit %d, which wrote different data", info.Token, old)
 		}
 		if len(t.newCommit.Tables) == 0 {
@@ -116,10 +115,10 @@ func (t *tx) beginCommit(c *pb.CommitWrites) (done bool, err error) {
 			}
 		}
 	}
-	if err := t.commits.CheckReads(t.entry(), info, fromStream(c), t.Table); err != nil {
+	if err := t.commits.CheckReads(info, fromStream(c), t.Table); err != nil {
 		return false, err
 	}
-	t.newCommit.Author, t.newCommit.Message, t.newCommit.Token, t.newCommit.Streamed = info.Author, info.Message, info.Token, fromStream(c) && t.cmd.Version >= cmdversion.WithHorizons
+	t.newCommit.Author, t.newCommit.Message, t.newCommit.Token, t.newCommit.Streamed = info.Author, info.Message, info.Token, fromStream(c)
 	return false, nil
 }
 

@@ -3,7 +3,6 @@ package state
 import (
 	"bytes"
 	"errors"
-	"net/http"
 	"slices"
 	"testing"
 
@@ -12,7 +11,6 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 )
 
 // history is a test fixture with two writable temporal tables.
@@ -113,10 +111,6 @@ func TestCommitConditions(t *testing.T) {
 		t.Errorf("the same token made commit %d of %d rows", h.st.commits.Head(), h.st.written(h.a))
 	}
 	code(clusterstate.CodeTokenReused, h.command(3, token, h.writes(h.a, 3, "o")))
-	// A broker on another release computes different digests for the same rows. Its retry with the
-	// same token must still be accepted.
-	h.must(h.command(3, token, h.writes(h.a, 3, "x of the next release")))
-	code(clusterstate.CodeTokenReused, h.command(3, token, h.writes(h.a, 4, "x of the next release")))
 	code(clusterstate.CodeTokenReused, h.command(3, token, h.writes(h.b, 3, "x")))
 
 	h.commit(4, nil, h.writes(h.b, 1, "y"))
@@ -198,11 +192,8 @@ func TestTemporalSegmentsCannotBeDeleted(t *testing.T) {
 // every commit since the read.
 func TestCommitKeys(t *testing.T) {
 	h := newHistory(t)
-	version := uint32(cmdversion.WithCommitKeys)
 	apply := func(info *pb.CommitInfo, w *pb.TableWrites) error {
-		cmd := h.command(1, info, w)
-		cmd.Version = version
-		return h.apply(cmd).Err()
+		return h.apply(h.command(1, info, w)).Err()
 	}
 	write := func(table uint32, rollback uint64, hashes ...uint32) {
 		t.Helper()
@@ -246,9 +237,6 @@ func TestCommitKeys(t *testing.T) {
 	}
 	read(5, unsure, 2)
 	read(100, 0, 2)
-	version--
-	read(100, http.StatusConflict, 2)
-	version++
 
 	// Commits of stream records conflict with SQL writes and truncations, but not with other
 	// commits of stream records.

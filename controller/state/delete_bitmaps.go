@@ -10,7 +10,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
-	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -67,7 +66,7 @@ func (s *State) chosenSegment(tab *pb.Table, d *pb.DeadRows) (*pb.Segment, error
 // hide another row with the same key. When the segment of the winning row is deleted, a server
 // marks the hidden row as deleted so that it does not reappear.
 func (t *tx) recordsLateRows(tab *pb.Table, w *pb.TableWrites) bool {
-	return t.cmd.Version >= cmdversion.WithLateRows && len(w.Dead) > 0 && len(w.Blocks) == 0 && !w.Truncate &&
+	return len(w.Dead) > 0 && len(w.Blocks) == 0 && !w.Truncate &&
 		tab.Type != "OFFLINE" && !tab.Temporal && !t.hasWritePartition(tab) && t.OtherHalf(tab) == nil
 }
 

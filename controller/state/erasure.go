@@ -3,15 +3,11 @@ package state
 import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 )
 
 // notePurged records the current log index in each partition whose segments were rewritten to purge
 // rows. Primary-key indexes built before that log index must be rebuilt.
 func (t *tx) notePurged(replaced []*pb.Segment) {
-	if t.cmd.Version < cmdversion.WithErasure {
-		return
-	}
 	for _, seg := range replaced {
 		if p := t.Partition(seg.TableId, seg.Partition); p != nil && p.PurgedIndex < t.Index {
 			p = clone(p)

@@ -6,7 +6,6 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 )
 
 // Once a wipe job has started to erase the remaining copies of purged rows, write blocks that were
@@ -19,9 +18,6 @@ func TestWipeFencesStagedBlocks(t *testing.T) {
 	}
 	write := func(staged int64) *pb.Command {
 		return m.writes(tab, &pb.TableWrites{Blocks: []*pb.WriteBlock{{Id: "b", Rows: 1, Servers: []string{"a"}, StagedMicros: staged}}})
-	}
-	if cmdversion.Set(begin(clusterstate.JobWipe, 0), cmdversion.WithErasure-1) {
-		t.Error("a wipe was allowed although older voters cannot fence blocks")
 	}
 	purge := m.job(begin(clusterstate.JobPurge, tab))
 	m.must(begin(clusterstate.JobWipe, 0))

@@ -44,26 +44,10 @@ func withoutSecrets(r *pb.SnapshotRecord) *pb.SnapshotRecord {
 	if tab := r.GetEntity().GetTable(); tab != nil {
 		return entity(&pb.Change{Entity: &pb.Change_Table{Table: clusterstate.WithoutSecrets(tab)}})
 	}
-	if v := r.GetEntity().GetTableVersion(); v != nil {
-		return entity(versionChange(redactVersion(v)))
-	}
 	if u := r.GetEntity().GetUser(); u != nil {
 		return entity(&pb.Change{Entity: &pb.Change_User{User: access.WithoutPassword(u)}})
 	}
 	return r
-}
-
-// redactVersion returns v without the stream credentials that older releases stored in the config.
-// It does not modify v.
-func redactVersion(v *pb.TableVersion) *pb.TableVersion {
-	whole := &pb.Table{ConfigJson: v.ConfigJson}
-	shown := clusterstate.WithoutSecrets(whole)
-	if shown == whole {
-		return v
-	}
-	v = clone(v)
-	v.ConfigJson = shown.ConfigJson
-	return v
 }
 
 // FromRecords builds a state from snapshot records, header first.

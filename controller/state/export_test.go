@@ -2,12 +2,10 @@ package state
 
 import (
 	"bytes"
-	"encoding/base64"
 	"strings"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 )
 
 // TestExport writes a state as text and reads it back, with secrets and without.
@@ -19,7 +17,6 @@ func TestExport(t *testing.T) {
 			Table: &pb.Table{Name: "t", Type: "REALTIME", SchemaJson: []byte("{}"), ConfigJson: []byte("{}"), Secrets: map[string]string{"k": "hidden"}}}}},
 		{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: "a", Value: "b"}}},
 	} {
-		cmd.Version = cmdversion.Newest
 		var res *Result
 		if s, res = s.Apply(uint64(i+1), cmd); res.Code != 0 {
 			t.Fatal(res.Error)
@@ -49,28 +46,5 @@ func TestExport(t *testing.T) {
 		if _, err := Import(strings.NewReader(bad)); err == nil {
 			t.Errorf("%.40q was imported", bad)
 		}
-	}
-}
-
-// TestOldDefinitionsShowNoSecrets checks that credentials in legacy configs reach neither exports
-// nor the archive.
-func TestOldDefinitionsShowNoSecrets(t *testing.T) {
-	s := New()
-	v := &pb.TableVersion{TableId: 1, Version: 1, ConfigJson: []byte(`{"tableIndexConfig":{"streamConfigs":{"sasl.password":"hidden"}}}`)}
-	s.versions.Set(versionKey(v), v)
-	var exported, archived bytes.Buffer
-	if err := s.Export(&exported, false); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := s.WithSecrets(func(string) string { return "sealed" }).WriteTo(&archived); err != nil {
-		t.Fatal(err)
-	}
-	for name, out := range map[string]string{"export": exported.String(), "archive": archived.String()} {
-		if strings.Contains(out, "hidden") || strings.Contains(out, base64.StdEncoding.EncodeToString(v.ConfigJson)) {
-			t.Errorf("the %s has the secret: %q", name, out)
-		}
-	}
-	if !strings.Contains(string(s.TableVersion(1, 1).ConfigJson), "hidden") {
-		t.Error("the state itself was changed")
 	}
 }

@@ -60,7 +60,7 @@ func (t *tx) refersToKey(tab *pb.Table, f *pb.KeyReference) error {
 			continue
 		}
 		there = true
-		if to.Keys == nil || slices.ContainsFunc(to.Keys.Unique, func(k *pb.KeyColumns) bool { return slices.Equal(k.Columns, f.Columns) }) {
+		if slices.ContainsFunc(to.Keys.GetUnique(), func(k *pb.KeyColumns) bool { return slices.Equal(k.Columns, f.Columns) }) {
 			return nil
 		}
 	}

@@ -60,8 +60,8 @@ func TestForeignKeyDefinitions(t *testing.T) {
 	m.must(together(deleteTable("a"), deleteTable("b")))
 	m.rejected(missing, `"a" does not exist`, change("x", keyed("", "a").GetCreateTable().Table.Keys, "y"))
 
-	// A table without key metadata is assumed to have the unique key that a foreign key references.
-	m.must(putSchema("old", "id"))
-	m.must(createTable("old", "id"))
-	m.must(keyed("new", "old"))
+	// A table that declares no keys cannot be referenced.
+	m.must(putSchema("plain", "id"))
+	m.must(createTable("plain", "id"))
+	m.rejected(code(clusterstate.CodeNoUniqueKey), "no unique constraint matching", keyed("child", "plain"))
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -99,8 +98,7 @@ func TestCommitAt(t *testing.T) {
 	check()
 }
 
-// TestPastCommit looks up archived and unarchived commits, and checks that archiving requires
-// upgraded voters.
+// TestPastCommit looks up archived and unarchived commits.
 func TestPastCommit(t *testing.T) {
 	h := newHistory(t)
 	for i := range 6 {
@@ -110,11 +108,7 @@ func TestPastCommit(t *testing.T) {
 	for n := range uint64(8) {
 		want = append(want, h.st.commits.PastCommit(n))
 	}
-	run := h.archive(4, "x")
-	if cmdversion.Set(run, cmdversion.WithReplicas) {
-		t.Error("archiving commits was allowed although older voters do not support it")
-	}
-	h.must(run)
+	h.must(h.archive(4, "x"))
 	for n := range uint64(8) {
 		if got := h.st.commits.PastCommit(n); got != want[n] || (n > 0 && n < 7) != (got.Number == n && got.Index > 0) {
 			t.Errorf("commit %d is %v, was %v", n, got, want[n])

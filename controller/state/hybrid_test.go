@@ -136,15 +136,6 @@ func TestDroppingOfflineTableResetsWatermarks(t *testing.T) {
 	}
 }
 
-// TestOlderCommandsMakeNoHybridTables checks that old command versions keep rejecting hybrid
-// tables.
-func TestOlderCommandsMakeNoHybridTables(t *testing.T) {
-	m, _ := offline(t)
-	cmd := createHalf("t", "REALTIME", "a")
-	cmd.Version = 1
-	m.rejected(api.ErrConflict, "not supported", cmd)
-}
-
 func deleteOf(table uint32, names ...string) *pb.Command {
 	return &pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: &pb.DeleteSegments{TableId: table, Segments: names}}}
 }

@@ -90,6 +90,9 @@ func TestDeleteRequiresCurrentForeignKeys(t *testing.T) {
 		return cmd
 	}
 	m.must(remove(0, 0))
+	m.must(&pb.Command{Body: &pb.Command_ChangeTable{ChangeTable: &pb.ChangeTable{
+		TableId: tab, ExpectedVersion: m.st.Table(tab).Version, ConfigJson: []byte("{ }"), Keys: keyed("").GetCreateTable().Table.Keys,
+	}}})
 	child := keyed("child", "t", "child")
 	before := m.index
 	m.must(&pb.Command{Body: &pb.Command_Batch{Batch: &pb.Batch{Commands: []*pb.Command{child, remove(1, before)}}}})

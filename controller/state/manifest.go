@@ -13,7 +13,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
-	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/controller/state/entity"
 	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -29,14 +28,8 @@ import (
 // so in both tables.
 func (t *tx) sealTable(c *pb.SealTable) (proto.Message, error) {
 	tab := t.Table(c.TableId)
-	switch {
-	case tab == nil:
+	if tab == nil {
 		return nil, apierr.NotFound("table with id %d does not exist", c.TableId)
-	case t.cmd.Version >= cmdversion.WithAncestors:
-	case tab.Temporal:
-		return nil, apierr.Invalid("table %q is temporal: backups, clones and branches of temporal tables are not supported; use CREATE TAG to keep a state and ROLLBACK TABLE to return to it", tab.Name)
-	case t.OtherHalf(tab) != nil:
-		return nil, apierr.Invalid("table %q is hybrid: backups, clones and branches of hybrid tables are not supported", tab.Name)
 	}
 	var awaited []string
 	halves := t.TablesNamed(tab.Name)

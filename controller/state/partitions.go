@@ -7,7 +7,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
-	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 )
 
 // proposePartitions registers new stream partitions. It opens a consuming segment for each one,
@@ -46,9 +45,7 @@ func (t *tx) openReady(tab *pb.Table, placements []*pb.Placement, fallback []str
 		t.setPartition(p)
 		seg := first(p)
 		seg.Replicas = placementOf(placements, p.Id, fallback)
-		if t.cmd.Version >= cmdversion.WithReplicas {
-			seg.Serving = seg.Replicas // the segment is empty, so no replica lags
-		}
+		seg.Serving = seg.Replicas // the segment is empty, so no replica lags
 		t.openSegment(tab, seg)
 	}
 }
@@ -91,10 +88,8 @@ func (t *tx) finishPartition(tab *pb.Table, ended *pb.Segment, taken uint64, pla
 	if p := t.Partition(ended.TableId, ended.Partition); p != nil {
 		p = clone(p)
 		p.Done = true
-		if t.cmd.Version >= cmdversion.WithStreams {
-			p.End = endOf(ended)
-			p.End.NextSeq += taken
-		}
+		p.End = endOf(ended)
+		p.End.NextSeq += taken
 		t.setPartition(p)
 	}
 	t.openReady(tab, placements, ended.Replicas)
@@ -122,10 +117,7 @@ func (t *tx) stopPartition(r *pb.StopPartitionRequest) (proto.Message, error) {
 		if p.Stop.GetSegment() == seg.Name {
 			since = p.Stop.TimeMicros
 		}
-		p.Stop = &pb.PartitionStop{Segment: seg.Name, Reason: r.Reason, TimeMicros: since}
-		if t.cmd.Version >= cmdversion.WithReplicas {
-			p.Stop.Instance = r.InstanceId
-		}
+		p.Stop = &pb.PartitionStop{Segment: seg.Name, Reason: r.Reason, TimeMicros: since, Instance: r.InstanceId}
 	}
 	t.setPartition(p)
 	return nil, nil

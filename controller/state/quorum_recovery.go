@@ -15,7 +15,7 @@ import (
 // numbers to different rows. Recovered therefore ends every segment that is receiving SQL writes,
 // so that one segment name never refers to two different sets of rows.
 func (s *State) Recovered(clusterID string, now time.Time) *State {
-	t := newTx(s, s.Index+1, &pb.Command{Version: max(s.version, 1), Release: s.release, TimeMicros: now.UnixMicro()})
+	t := newTx(s, s.Index+1, &pb.Command{TimeMicros: now.UnixMicro()})
 	t.renameCluster(clusterID)
 	t.settings.Set(clusterstate.SettingRecoveredFrom, clusterstate.AppendPredecessor(s.Setting(clusterstate.SettingRecoveredFrom), s.ClusterID))
 	for in := range s.Instances() {

@@ -75,7 +75,7 @@ func (s *State) WriteTo(w io.Writer) (int64, error) {
 func (s *State) records(put func(*pb.SnapshotRecord) bool) {
 	putEntity := func(c *pb.Change) bool { return put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Entity{Entity: c}}) }
 	put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Header{Header: &pb.SnapshotHeader{
-		Version: max(s.version, 1), Release: s.release, Index: s.Index, ClusterId: s.ClusterID, NextTableId: s.nextTableID,
+		Version: s.CommandVersion(), Release: s.release, Index: s.Index, ClusterId: s.ClusterID, NextTableId: s.nextTableID,
 	}}})
 	entity.Each(s.Users(), putEntity, entity.User)
 	entity.Each(s.Instances(), putEntity, entity.Instance)

@@ -11,7 +11,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
-	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -103,7 +102,7 @@ func (t *tx) stageReplacements(tab *pb.Table, ended *pb.Segment) (numbers uint64
 func (t *tx) reservedSeqs(seg *pb.Segment) uint64 {
 	_, _, skipped := t.RereadEnd(seg)
 	rows := clusterstate.SeqCount(seg)
-	if rows <= seg.Records || t.cmd.Version < cmdversion.WithUnnestedRereads {
+	if rows <= seg.Records {
 		return seg.Records + skipped
 	}
 	return rows + (seg.Rejected+skipped)*(rows/max(seg.Records, 1)+1)
@@ -112,7 +111,7 @@ func (t *tx) reservedSeqs(seg *pb.Segment) uint64 {
 // checkReservedSeqs rejects a stream re-ingestion if a replacement segment has more rows than the
 // row sequence numbers reserved for it. The extra rows would reuse the numbers of later segments.
 func (t *tx) checkReservedSeqs(l *pb.Load) error {
-	if l.Mode != pb.LoadMode_LOAD_REREAD || t.cmd.Version < cmdversion.WithUnnestedRereads {
+	if l.Mode != pb.LoadMode_LOAD_REREAD {
 		return nil
 	}
 	for seg := range t.LoadSegments(l) {

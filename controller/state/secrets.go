@@ -4,8 +4,9 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/alluviumdb/alluvium/api/clusterstate"
+	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
+	"github.com/alluviumdb/alluvium/internal/security/access"
 )
 
 // MapSecrets applies f, in place, to every stream credential and password verifier in m.
@@ -38,18 +39,9 @@ func mapSecrets(m protoreflect.Message, f func(string) string) {
 func (s *State) WithSecrets(f func(string) string) *State {
 	out := *s
 	for k, tab := range sortedmap.All(s.tables, "") {
-		secrets := clusterstate.TableSecrets(tab)
-		tab = clone(clusterstate.WithoutSecrets(tab))
-		tab.Secrets = secrets
+		tab = clone(tab)
 		MapSecrets(tab, f)
 		out.tables.Set(k, tab)
-	}
-	for k, v := range sortedmap.All(s.versions, "") {
-		// Old table versions need no secrets, because rolling back to one uses the table's current
-		// secrets.
-		if shown := redactVersion(v); shown != v {
-			out.versions.Set(k, shown)
-		}
 	}
 	for u := range s.Users() {
 		u = clone(u)
@@ -57,5 +49,14 @@ func (s *State) WithSecrets(f func(string) string) *State {
 		out.roles.Restore(u)
 	}
 	out.results.DropResponses()
+	return &out
+}
+
+// WithoutPassword returns a copy of s in which the user u has no password. Unlike a PutUser command,
+// it also removes the password of the last administrator, as a restore without the cluster secret
+// must.
+func (s *State) WithoutPassword(u *pb.User) *State {
+	out := *s
+	out.roles.Restore(access.WithoutPassword(u))
 	return &out
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
-	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -28,10 +27,8 @@ func (t *tx) endSegment(c *pb.EndSegment) (proto.Message, error) {
 	if err := checkEnd(seg, r); err != nil {
 		return nil, err
 	}
-	if t.cmd.Version >= cmdversion.WithHorizons {
-		if err := checkWriteGap(seg, r, resume); err != nil {
-			return nil, err
-		}
+	if err := checkWriteGap(seg, r, resume); err != nil {
+		return nil, err
 	}
 	tab := t.Table(seg.TableId)
 	ended := clone(seg)
@@ -98,9 +95,7 @@ func (t *tx) openNext(tab *pb.Table, ended *pb.Segment, taken uint64, r *pb.EndS
 		TableId: ended.TableId, Partition: ended.Partition, Sequence: ended.Sequence + 1, Replicas: ended.Replicas,
 		StartOffset: ended.EndOffset, StartOffsetText: ended.EndOffsetText, StartMark: r.EndMark,
 		FirstSeq: ended.FirstSeq + ended.Rows + taken, Stream: ended.Stream, Generation: ended.Generation,
-	}
-	if t.cmd.Version >= cmdversion.WithReplicas {
-		next.Serving, next.Leaving = ended.Serving, ended.Leaving
+		Serving: ended.Serving, Leaving: ended.Leaving,
 	}
 	if r.NewGeneration {
 		t.startGeneration(next, r.Stream)
@@ -108,7 +103,7 @@ func (t *tx) openNext(tab *pb.Table, ended *pb.Segment, taken uint64, r *pb.EndS
 	if r.Gap != nil {
 		t.recordGap(ended, r.Gap, next.Generation)
 		next.StartOffset, next.StartOffsetText = r.Gap.ToOffset, r.Gap.ToText
-		if schema.IsWritePartition(next.Partition) && t.cmd.Version >= cmdversion.WithHorizons {
+		if schema.IsWritePartition(next.Partition) {
 			t.skipLost(next)
 		}
 	}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
-	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -58,7 +57,7 @@ func (t *tx) deleteSegments(c *pb.DeleteSegments) (proto.Message, error) {
 		if seg == nil || seg.TableId != c.TableId {
 			continue
 		}
-		if c.Reason == ReasonRetention && seg.RetiredMicros != 0 && t.cmd.Version >= cmdversion.WithIdempotentExpiry {
+		if c.Reason == ReasonRetention && seg.RetiredMicros != 0 {
 			// Another retention pass or a merge has already retired the segment. Do not drop it,
 			// because snapshots may still read it.
 			continue

@@ -6,7 +6,6 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
-	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -14,12 +13,6 @@ import (
 // transaction's writes follow in the same log entry, so the transaction is equivalent to one that
 // ran entirely at that entry. Comparing whole tables also detects phantoms.
 func (t *tx) validateReads(c *pb.ValidateReads) error {
-	// During a rolling upgrade, a leader on the previous release can log a batch that contains
-	// ValidateReads, and then reject the batch when applying it. Upgraded controllers must reject
-	// that log entry too, or their states would diverge.
-	if t.cmd.Version < cmdversion.WithLocks {
-		return api.Errorf(http.StatusUnprocessableEntity, "the transaction cannot commit until all controllers have been upgraded")
-	}
 	for _, read := range c.Tables {
 		tab := t.Table(read.TableId)
 		switch {

@@ -5,17 +5,16 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 )
 
 func serve(instance string, on, off []string) *pb.Command {
-	return &pb.Command{Version: cmdversion.WithReplicas, Body: &pb.Command_ServeSegments{ServeSegments: &pb.ServeSegments{InstanceId: instance, On: on, Off: off}}}
+	return &pb.Command{Body: &pb.Command_ServeSegments{ServeSegments: &pb.ServeSegments{InstanceId: instance, On: on, Off: off}}}
 }
 
 // TestServing checks that serving replicas are tracked separately from assigned ones.
 func TestServing(t *testing.T) {
 	s := New()
-	tx := newTx(s, 1, &pb.Command{Version: cmdversion.WithReplicas})
+	tx := newTx(s, 1, &pb.Command{})
 	tx.setSegment(&pb.Segment{Name: "a", TableId: 1, Replicas: []string{"s1", "s2"}})
 	s = &tx.State
 	steps := []struct {
@@ -27,7 +26,7 @@ func TestServing(t *testing.T) {
 		{"told twice", serve("s1", []string{"a"}, nil), []string{"s1"}},
 		{"no copy there", serve("s9", []string{"a"}, nil), []string{"s1"}},
 		{"the other copy", serve("s2", []string{"a"}, nil), []string{"s1", "s2"}},
-		{"moved", &pb.Command{Version: cmdversion.WithReplicas, Body: &pb.Command_AssignSegments{AssignSegments: &pb.AssignSegments{
+		{"moved", &pb.Command{Body: &pb.Command_AssignSegments{AssignSegments: &pb.AssignSegments{
 			Assignments: []*pb.Assignment{{Segment: "a", Expected: []string{"s1", "s2"}, Replicas: []string{"s2", "s3"}}}}}}, []string{"s2"}},
 		{"not ready any more", serve("s2", nil, []string{"a"}), nil},
 	}

@@ -38,9 +38,6 @@ func (m *machine) apply(cmd *pb.Command) *Result {
 	if cmd.TimeMicros == 0 {
 		cmd.TimeMicros = int64(m.index) * 1_000_000
 	}
-	if cmd.Version == 0 {
-		cmdversion.Set(cmd, cmdversion.Newest)
-	}
 	next, res := m.st.Apply(m.index, cmd)
 	if next.Index != m.index {
 		m.t.Fatalf("index %d after command %d", next.Index, m.index)

@@ -12,7 +12,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
-	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/controller/state/jobstate"
 	"github.com/alluviumdb/alluvium/controller/state/segindex"
 )
@@ -109,7 +108,7 @@ func (t *tx) stageSwap(c *pb.StageSwap) (proto.Message, error) {
 		return nil, err
 	}
 	forgets, _ := t.removesHistory(l)
-	if err := checkRowsPreserved(t.Table(l.TableId), forgets && t.cmd.Version >= cmdversion.WithHorizons, old, c.Segments); err != nil {
+	if err := checkRowsPreserved(t.Table(l.TableId), forgets, old, c.Segments); err != nil {
 		return nil, err
 	}
 	for _, in := range c.Segments {

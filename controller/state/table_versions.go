@@ -10,7 +10,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
-	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
 )
 
@@ -46,12 +45,6 @@ func (t *tx) define(tab *pb.Table, change string) {
 		if tab.Temporal {
 			t.recordTableChange(tab, nil)
 		}
-	}
-	if t.cmd.Version < cmdversion.WithReplicas {
-		return
-	}
-	if old != nil && t.TableVersion(old.Id, old.Version) == nil {
-		t.setVersion(&pb.TableVersion{Version: old.Version, TimeMicros: old.CreatedMicros, Change: "by an older release"}, old)
 	}
 	t.setVersion(&pb.TableVersion{Version: tab.Version, TimeMicros: t.cmd.TimeMicros, User: t.cmd.User, Change: change}, tab)
 	for v := t.firstVersion(tab.Id); v.Version+maxVersions <= tab.Version; v = t.firstVersion(tab.Id) {
@@ -116,7 +109,7 @@ func (t *tx) changeTable(c *pb.ChangeTable) (proto.Message, error) {
 	if len(c.ConfigJson) > 0 {
 		tab.ConfigJson, tab.Secrets = c.ConfigJson, c.Secrets
 	}
-	if c.Proved && t.cmd.Version >= cmdversion.WithLoadAborts {
+	if c.Proved {
 		if err := t.abortFileLoads(tab.Id, "ALTER TABLE rewrote or validated the rows of the table during the load"); err != nil {
 			return nil, err
 		}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
-	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
 	"github.com/alluviumdb/alluvium/internal/security/access"
 )
@@ -49,10 +48,7 @@ func (s *State) schemaUsers(name string) []*pb.Table {
 // changeSchema adds a schema version, keeping the old one for existing segments. known holds the
 // IDs of renamed or restored columns.
 func (t *tx) changeSchema(tab *pb.Table, json []byte, columns []string, known map[string]uint32) {
-	old := &pb.Schema{Name: tab.Name, Version: tab.SchemaVersion, Json: tab.SchemaJson}
-	if t.cmd.Version >= cmdversion.WithReplicas {
-		old.ColumnIds = tab.ColumnIds
-	}
+	old := &pb.Schema{Name: tab.Name, Version: tab.SchemaVersion, Json: tab.SchemaJson, ColumnIds: tab.ColumnIds}
 	tab.SchemaHistory = append(tab.SchemaHistory, old)
 	tab.SchemaJson = json
 	tab.SchemaVersion++
@@ -157,9 +153,7 @@ func (t *tx) checkTableName(in *pb.Table) (other *pb.Table, err error) {
 			return nil, apierr.Conflict("table name %q is not available: it differs only by case from table %q", in.Name, old.Name)
 		case old.Type == in.Type:
 			return nil, apierr.Conflict("table %s_%s already exists", old.Name, old.Type)
-		case t.cmd.Version < cmdversion.WithReplicas:
-			return nil, apierr.Conflict("table %s_%s exists; hybrid tables are not supported until the cluster has been upgraded", old.Name, old.Type)
-		case t.cmd.Version >= cmdversion.WithSealedHybrids && len(slices.Collect(t.TableBlocks(old.Id))) > 0:
+		case len(slices.Collect(t.TableBlocks(old.Id))) > 0:
 			// The time boundary is computed from sealed segments only, so queries would omit the
 			// table's unsealed rows.
 			return nil, apierr.Conflict("table %q cannot become a hybrid table while it has unsealed rows: call POST /tables/%s_%s/forceCommit, wait for the seal, and retry", old.Name, old.Name, old.Type)

@@ -10,7 +10,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 )
 
 var usageEpoch = time.Date(2026, 1, 30, 22, 10, 0, 0, time.UTC)
@@ -22,7 +21,7 @@ func reported(t *testing.T, s *State, now time.Time, source string, number uint6
 	for _, name := range tables {
 		c.Rows = append(c.Rows, &pb.UsageRow{Start: at.Unix(), Table: name, Tenant: "a", Counts: &pb.UsageCounts{Queries: 1}})
 	}
-	s, res := s.Apply(s.Index+1, &pb.Command{Version: cmdversion.WithUsage, TimeMicros: now.UnixMicro(), Body: &pb.Command_RecordUsage{RecordUsage: c}})
+	s, res := s.Apply(s.Index+1, &pb.Command{TimeMicros: now.UnixMicro(), Body: &pb.Command_RecordUsage{RecordUsage: c}})
 	if res.Code != 0 || len(res.Changes) > 0 {
 		t.Fatalf("%d %s, %d changes", res.Code, res.Error, len(res.Changes))
 	}

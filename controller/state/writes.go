@@ -8,7 +8,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
-	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/controller/state/entity"
 	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -56,12 +55,8 @@ func (t *tx) commitWrites(c *pb.CommitWrites) error {
 	if t.writers.Deduplicate(t.entry(), c) {
 		return nil
 	}
-	// A leader on the previous release appends the request key to the log but ignores it, so
-	// entries of older versions must ignore it here too.
-	if t.cmd.Version >= cmdversion.WithRequestKeys {
-		if err := t.requests.Claim(t.entry(), c.Request); err != nil {
-			return err
-		}
+	if err := t.requests.Claim(t.entry(), c.Request); err != nil {
+		return err
 	}
 	if done, err := t.beginCommit(c); done || err != nil {
 		return err
@@ -152,9 +147,7 @@ func (t *tx) appendBlocks(tab *pb.Table, w *pb.TableWrites, fresh []*blockDelete
 		}
 		p, b := changed[bucket], clone(in)
 		b.TableId, b.FirstSeq, b.TimeMicros = tab.Id, clusterstate.NextSeq(bucket, p), t.cmd.TimeMicros
-		if t.cmd.Version >= cmdversion.WithCommitKeys {
-			b.KeyHashes = nil // the commit log keeps its own copy for conflict detection
-		}
+		b.KeyHashes = nil // the commit log keeps its own copy for conflict detection
 		if p.Written = b.FirstSeq + b.Rows; schema.BucketOfSeq(p.Written) != bucket {
 			return apierr.Invalid("bucket %d of table %q has run out of row numbers", bucket, tab.Name)
 		}
@@ -241,7 +234,7 @@ func (t *tx) streamOnly(tab *pb.Table) bool {
 // hasWritePartition reports whether a table has a partition for SQL writes. Such a table accepts
 // SQL writes even if it also ingests a stream.
 func (t *tx) hasWritePartition(tab *pb.Table) bool {
-	return t.cmd.Version >= cmdversion.WithHorizons && t.Partition(tab.Id, clusterstate.WritePartition) != nil
+	return t.Partition(tab.Id, clusterstate.WritePartition) != nil
 }
 
 // skipLost makes the segment next start after a range of lost SQL writes, and drops the blocks in

@@ -280,7 +280,7 @@ func (mgr *Manager) PlanChange(ctx context.Context, tab *pb.Table, d *Definition
 	} else if !jsondoc.Equal(tab.SchemaJson, d.SchemaJSON) || len(l.Renamed) > 0 || repartitions(def, d) || cmd.NewIngestion {
 		cmd.SchemaJson, cmd.Columns, cmd.Renamed, cmd.LikeSchema = d.SchemaJSON, lookup.ColumnNames(d.Schema), l.Renamed, l.LikeSchema
 	}
-	if shown := clusterstate.WithoutSecrets(tab); !jsondoc.Equal(shown.ConfigJson, d.ConfigJSON) || !sameSecrets(clusterstate.TableSecrets(tab), d.secrets) {
+	if !jsondoc.Equal(tab.ConfigJson, d.ConfigJSON) || !sameSecrets(tab.GetSecrets(), d.secrets) {
 		cmd.ConfigJson, cmd.Secrets = d.ConfigJSON, d.secrets
 	}
 	if err := mgr.planOtherTable(ctx, cmd, tab, d, l); err != nil {

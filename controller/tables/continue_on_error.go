@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 
-	"github.com/alluviumdb/alluvium/api/clusterstate"
-	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
 )
@@ -35,10 +33,7 @@ func (mgr *Manager) ActivateContinueOnError(ctx context.Context) (err error) {
 		if cfg, _, _, _, err := pinotconf.ParsePinotTable(tab.ConfigJson); err != nil || !continuesOnError(cfg) {
 			continue
 		}
-		if level, _ := mgr.Cluster.VotersVersion(st); level < cmdversion.Newest {
-			return nil
-		}
-		d, failed := mgr.ParseWithSecrets(clusterstate.TableSecrets(tab), clusterstate.WithoutSecrets(tab).ConfigJson, tab.SchemaJson)
+		d, failed := mgr.ParseWithSecrets(tab.GetSecrets(), tab.ConfigJson, tab.SchemaJson)
 		if failed == nil {
 			_, failed = mgr.Change(ctx, tab, d, ChangeOptions{Description: "enabled continueOnError"})
 		}

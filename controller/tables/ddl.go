@@ -116,7 +116,6 @@ func (mgr *Manager) createdTables(cmds []*pb.Command) []*pb.Change {
 func (d *ddlChecker) apply(cmd *pb.Command, user string) error {
 	cmd = proto.Clone(cmd).(*pb.Command)
 	cmd.User, cmd.TimeMicros = user, d.mgr.Now().UnixMicro()
-	cmdversion.Set(cmd, cmdversion.Newest)
 	next, res := d.st.ApplyPart(d.st.Index+1, cmd)
 	d.st, d.changes = next, append(d.changes, res.Changes...)
 	return res.Err()
@@ -174,7 +173,7 @@ func (d *ddlChecker) change(ctx context.Context, c *pb.ChangeTable) (*pb.Command
 	if len(c.ConfigJson) > 0 {
 		configJSON = c.ConfigJson
 	}
-	def, err := d.mgr.ParseWithSecrets(clusterstate.TableSecrets(tab), configJSON, schemaJSON)
+	def, err := d.mgr.ParseWithSecrets(tab.GetSecrets(), configJSON, schemaJSON)
 	if err != nil {
 		return nil, err
 	}
@@ -212,7 +211,7 @@ func (d *ddlChecker) rename(ctx context.Context, tab *pb.Table, c *pb.ChangeTabl
 	if err != nil {
 		return nil, err
 	}
-	def, err := d.mgr.ParseWithSecrets(clusterstate.TableSecrets(tab), configJSON, schemaJSON)
+	def, err := d.mgr.ParseWithSecrets(tab.GetSecrets(), configJSON, schemaJSON)
 	if err != nil {
 		return nil, err
 	}

@@ -20,7 +20,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
-	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/assign"
@@ -137,7 +136,7 @@ func (mgr *Manager) storedSecrets(configJSON []byte) redact.Secrets {
 		return nil
 	}
 	name, typ := schema.SplitTableName(doc.TableName)
-	return clusterstate.TableSecrets(mgr.Cluster.State().TableOfType(name, strings.ToUpper(cmp.Or(string(typ), doc.TableType))))
+	return mgr.Cluster.State().TableOfType(name, strings.ToUpper(cmp.Or(string(typ), doc.TableType))).GetSecrets()
 }
 
 func redacted(err error, secrets redact.Secrets) error {

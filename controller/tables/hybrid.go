@@ -89,7 +89,7 @@ func (mgr *Manager) planOtherTable(ctx context.Context, cmd *pb.ChangeTable, tab
 				return err
 			}
 		}
-		if next, err = mgr.ParseWithSecrets(clusterstate.TableSecrets(other), config, d.SchemaJSON); err != nil {
+		if next, err = mgr.ParseWithSecrets(other.GetSecrets(), config, d.SchemaJSON); err != nil {
 			return err
 		}
 	}
@@ -104,7 +104,7 @@ func (mgr *Manager) planOtherTable(ctx context.Context, cmd *pb.ChangeTable, tab
 		return err
 	}
 	half := &pb.OtherHalf{ExpectedVersion: other.Version}
-	if !jsondoc.Equal(clusterstate.WithoutSecrets(other).ConfigJson, next.ConfigJSON) || !sameSecrets(clusterstate.TableSecrets(other), next.secrets) {
+	if !jsondoc.Equal(other.ConfigJson, next.ConfigJSON) || !sameSecrets(other.GetSecrets(), next.secrets) {
 		half.ConfigJson, half.Secrets = next.ConfigJSON, next.secrets
 	}
 	if half.ConfigJson != nil || cmd.SchemaJson != nil {

@@ -29,14 +29,13 @@ func (mgr *Manager) supportsVerbatimJSON() bool {
 		return false
 	}
 	st := mgr.Cluster.State()
-	level, _ := mgr.Cluster.VotersVersion(st)
-	return level >= cmdversion.WithRecordFormats && nodeWithoutRecordFormats(st) == nil
+	return nodeWithoutRecordFormats(st) == nil
 }
 
 // nodeWithoutRecordFormats returns a node that predates cmdversion.WithRecordFormats, or nil.
 func nodeWithoutRecordFormats(st *state.State) *pb.Instance {
 	for in := range st.Instances() {
-		if in.Build != "" && !in.Removed && in.CommandVersion < cmdversion.WithRecordFormats {
+		if in.Build != "" && !in.Removed && in.CommandVersion < cmdversion.Newest {
 			return in
 		}
 	}

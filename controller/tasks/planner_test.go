@@ -10,7 +10,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 )
 
 // day returns the start of day n of a fixed month, in Unix microseconds.
@@ -24,7 +23,6 @@ func offline(t *testing.T, tasks string, times ...[2]int64) *state.State {
 	apply := func(cmd *pb.Command, out proto.Message) {
 		t.Helper()
 		cmd.TimeMicros = day(1)
-		cmdversion.Set(cmd, cmdversion.Newest)
 		next, res := st.Apply(st.Index+1, cmd)
 		if err := res.Err(); err != nil {
 			t.Fatal(err)

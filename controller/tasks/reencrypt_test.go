@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -39,7 +38,6 @@ func TestEncryptionChanged(t *testing.T) {
 		t.Helper()
 		cmd := &pb.Command{TimeMicros: at, Body: &pb.Command_UpdateTable{UpdateTable: &pb.UpdateTable{TableId: 1, ExpectedVersion: st.Table(1).Version,
 			ConfigJson: bytes.Replace(first, []byte(`{`), []byte(`{`+more+`,`), 1)}}}
-		cmdversion.Set(cmd, cmdversion.Newest)
 		next, res := st.Apply(st.Index+1, cmd)
 		if err := res.Err(); err != nil {
 			t.Fatal(err)

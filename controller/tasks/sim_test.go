@@ -110,7 +110,6 @@ func (s *sim) fail(format string, args ...any) {
 // apply applies a command and decodes its response into out.
 func (s *sim) apply(cmd *pb.Command, out proto.Message) error {
 	cmd.TimeMicros = s.now.UnixMicro()
-	cmdversion.Set(cmd, cmdversion.Newest)
 	next, res := s.st.Apply(s.st.Index+1, cmd)
 	s.st = next
 	if err := res.Err(); err != nil || out == nil {

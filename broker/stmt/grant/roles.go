@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
@@ -52,7 +53,7 @@ func (e *roleEdits) of(name string) (*pb.User, error) {
 	case u == nil:
 		return nil, sqlerr.New(sqlerr.UndefinedObject, "role %q does not exist", name)
 	case !slices.Contains(e.list, u):
-		u = access.Editable(u)
+		u = proto.CloneOf(u)
 		e.list = append(e.list, u)
 	}
 	return u, nil
@@ -158,7 +159,7 @@ func Membership(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.P
 func CreateRole(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
 	const tag = "CREATE ROLE"
 	c, e, rights := p.Parsed.Node.GetCreateRoleStmt(), newRoleEdits(env, r), env.Authz.Rights()
-	u := &pb.User{Name: c.Role, Limited: true, NoLogin: c.StmtType != pg.RoleStmtType_ROLESTMT_USER}
+	u := &pb.User{Name: c.Role, NoLogin: c.StmtType != pg.RoleStmtType_ROLESTMT_USER}
 	if err := rights.MayChangeRole(nil, u); err != nil {
 		return tag, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to create role: %w", err)
 	}

@@ -87,14 +87,7 @@ func (h *Handlers) dropRole(r *http.Request, name string) (any, error) {
 		return nil, err
 	}
 	drop := &pb.Command{Body: &pb.Command_PutUser{PutUser: &pb.PutUser{User: &pb.User{Name: name}, Deleted: true}}}
-	var err error
-	if cmds := edits.Commands(); len(cmds) > 0 {
-		err = h.Cluster.ProposeBatch(r.Context(), append(cmds, drop))
-	} else {
-		// Propose a single command instead of a batch, because all controller versions support it.
-		_, err = h.Cluster.Propose(r.Context(), drop)
-	}
-	if err != nil {
+	if err := h.Cluster.ProposeAll(r.Context(), append(edits.Commands(), drop)); err != nil {
 		return nil, err
 	}
 	h.Log.Info("user deleted", "user", name, "by", auth.User(r.Context()))

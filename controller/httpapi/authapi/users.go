@@ -124,7 +124,7 @@ func (u *userDoc) grants(st *state.State) (out []authz.GrantDoc) {
 // restrictionCommands returns the commands that store the user next, restricted to the tables and permissions
 // listed in u.
 func (u *userDoc) restrictionCommands(s authz.RoleState, old, next *pb.User) ([]*pb.Command, error) {
-	next = access.Editable(next)
+	next = proto.CloneOf(next)
 	access.Leave(next, access.Analyst)
 	access.Leave(next, access.WriteAll)
 	var grants []authz.GrantDoc
@@ -255,21 +255,20 @@ func (u *userDoc) hasRestrictions() bool {
 
 func (h *Handlers) storeUser(r *http.Request, doc *userDoc, old, u *pb.User, status string, warnings []string) (any, error) {
 	var err error
-	switch plain := !u.Limited && doc.allTables() && doc.privileges() == access.Select; {
+	switch {
 	case u.Admin && !doc.allTables():
 		err = apierr.Invalid("cannot restrict an administrator to specific tables: use role %s with permissions instead", roleUser)
-	case doc.hasRestrictions() && !plain && !u.Admin:
+	case doc.hasRestrictions() && !u.Admin:
 		var cmds []*pb.Command
 		if cmds, err = doc.restrictionCommands(h.Authz.RoleState(h.Cluster.State()), old, u); err == nil {
 			err = h.Cluster.ProposeBatch(r.Context(), cmds)
 		}
-	case u.Limited:
-		_, err = h.Cluster.Propose(r.Context(), access.PutRole(old, u))
 	default:
-		if old == nil {
-			access.AssignID(u)
+		if !u.Admin && (old == nil || old.Admin) {
+			// As in Pinot, a user without a list of tables may read all of them.
+			access.Join(u, &pb.Membership{Role: access.Analyst})
 		}
-		_, err = h.Cluster.Propose(r.Context(), &pb.Command{Body: &pb.Command_PutUser{PutUser: &pb.PutUser{User: u}}})
+		_, err = h.Cluster.Propose(r.Context(), access.PutRole(old, u))
 	}
 	if err != nil {
 		return nil, err

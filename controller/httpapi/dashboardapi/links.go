@@ -72,9 +72,8 @@ const (
 	linkQueryTimeout         = 30 * time.Second
 	maxConcurrentLinkQueries = 8
 	// linkAcceptHeader is the Accept header for queries from share links. It makes the broker limit the
-	// number of rows and omit the SQL text from errors. application/json is the fallback for older
-	// brokers.
-	linkAcceptHeader = "application/vnd.alluvium.rows; rows=20000; statement=hidden, application/json"
+	// number of rows and omit the SQL text from errors.
+	linkAcceptHeader = "application/vnd.alluvium.rows; rows=20000; statement=hidden"
 )
 
 type linkRequest struct {

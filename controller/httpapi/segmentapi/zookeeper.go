@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
@@ -168,7 +167,7 @@ func (h *Handlers) zkTables(of func(*pb.Table) *zkNode) *zkNode {
 func zkConfig(tab *pb.Table) *zkNode {
 	return &zkNode{record: func(out *zkRecord) {
 		var parts map[string]json.RawMessage
-		json.Unmarshal(clusterstate.WithoutSecrets(tab).ConfigJson, &parts) // cannot fail: the config was validated when it was stored
+		json.Unmarshal(tab.ConfigJson, &parts) // cannot fail: the config was validated when it was stored
 		for key, raw := range parts {
 			text := string(raw)
 			json.Unmarshal(raw, &text) // unquote strings; other values stay JSON, as in Pinot

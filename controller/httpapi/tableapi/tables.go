@@ -124,7 +124,7 @@ func (h *Handlers) getTable(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return configByType(tab.Type, clusterstate.WithoutSecrets(tab).ConfigJson), nil
+	return configByType(tab.Type, tab.ConfigJson), nil
 }
 
 func (h *Handlers) removeTable(r *http.Request) (any, error) {

@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
@@ -16,7 +15,6 @@ import (
 	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/internal/schema/pinotconf"
-	"github.com/alluviumdb/alluvium/internal/security/redact"
 )
 
 func (h *Handlers) versionRoutes() []httpapi.Route {
@@ -90,17 +88,7 @@ func (h *Handlers) definitionAt(tab *pb.Table, number string, def uint32) (*pb.T
 	if v := h.Cluster.State().TableVersion(tab.Id, uint32(n)); v != nil {
 		return v, nil
 	}
-	if uint32(n) == tab.Version {
-		return &pb.TableVersion{TableId: tab.Id, Version: tab.Version, SchemaVersion: tab.SchemaVersion, TimeMicros: tab.CreatedMicros,
-			SchemaJson: tab.SchemaJson, ConfigJson: tab.ConfigJson}, nil
-	}
 	return nil, apierr.NotFound("version %d of table %q does not exist; see /v1/tables/%s/versions", n, tab.Name, tab.Name)
-}
-
-// redactedConfig returns a version's config without secrets. Older releases stored them inline.
-func redactedConfig(v *pb.TableVersion) ([]byte, error) {
-	shown, _, err := redact.HideSecrets(v.ConfigJson)
-	return shown, err
 }
 
 func (h *Handlers) tableVersion(r *http.Request, tab *pb.Table) (any, error) {
@@ -108,11 +96,7 @@ func (h *Handlers) tableVersion(r *http.Request, tab *pb.Table) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	config, err := redactedConfig(v)
-	if err != nil {
-		return nil, err
-	}
-	return versionDoc{infoOfVersion(v), v.SchemaJson, config}, nil
+	return versionDoc{infoOfVersion(v), v.SchemaJson, v.ConfigJson}, nil
 }
 
 func (h *Handlers) diffVersions(r *http.Request) (any, error) {
@@ -129,26 +113,18 @@ func (h *Handlers) diffVersions(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	config, err := redactedConfig(to)
-	if err != nil {
-		return nil, err
-	}
 	out := versionDiff{Status: "compared", Table: tab.Name, From: from.Version, To: to.Version, Warnings: []string{}}
-	out.Differences, err = diffDefinition(from, to.SchemaJson, config)
+	out.Differences, err = diffDefinition(from, to.SchemaJson, to.ConfigJson)
 	return out, err
 }
 
 // diffDefinition compares a table definition with another schema and config.
 func diffDefinition(from *pb.TableVersion, schemaJSON, configJSON []byte) ([]rest.Difference, error) {
-	shown, err := redactedConfig(from)
-	if err != nil {
-		return nil, err
-	}
 	a, err := jsondoc.Diff("schema", from.SchemaJson, schemaJSON)
 	if err != nil {
 		return nil, err
 	}
-	b, err := jsondoc.Diff("config", shown, configJSON)
+	b, err := jsondoc.Diff("config", from.ConfigJson, configJSON)
 	return append(append([]rest.Difference{}, a...), b...), err
 }
 
@@ -166,7 +142,7 @@ func (h *Handlers) changeTable(r *http.Request, tab *pb.Table, d *tables.Definit
 	}
 	if l.Other != nil {
 		if other := h.Cluster.State().OtherHalf(tab); other != nil {
-			more, err := jsondoc.Diff(strings.ToLower(other.Type)+".config", clusterstate.WithoutSecrets(other).ConfigJson, l.Other.ConfigJSON)
+			more, err := jsondoc.Diff(strings.ToLower(other.Type)+".config", other.ConfigJson, l.Other.ConfigJSON)
 			if err != nil {
 				return nil, err
 			}

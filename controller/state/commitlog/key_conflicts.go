@@ -7,7 +7,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
-	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/controller/state/logentry"
 	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
 )
@@ -38,7 +37,7 @@ func (l *Log) recordKeys(e logentry.Entry, c *pb.Commit) {
 		if t.Removal.GetErased() {
 			l.dropKeys(t.TableId)
 		}
-		if e.Command.Version < cmdversion.WithCommitKeys || t.Rollback > 0 || t.Removal != nil {
+		if t.Rollback > 0 || t.Removal != nil {
 			continue
 		}
 		if i > 0 && c.Tables[i-1].TableId == t.TableId {
@@ -85,13 +84,13 @@ func writtenKeys(c *pb.CommitWrites, table uint32) (hashes []uint32) {
 // rows from the stream: the offset check orders the records of one partition, and different
 // partitions have no order. Otherwise the servers that ingest the stream would abort each other's
 // commits whenever a commit has too many keys to list.
-func (l *Log) CheckReads(e logentry.Entry, info *pb.CommitInfo, streamed bool, table func(id uint32) *pb.Table) error {
+func (l *Log) CheckReads(info *pb.CommitInfo, streamed bool, table func(id uint32) *pb.Table) error {
 	const message = "table %q was modified concurrently by commit %d"
 	for _, id := range info.Reads {
 		i := slices.IndexFunc(info.ReadKeys, func(k *pb.CommitKeys) bool { return k.TableId == id })
 		switch last := l.LastChange(id); {
 		case last <= info.Base:
-		case i < 0 || e.Command.Version < cmdversion.WithCommitKeys:
+		case i < 0:
 			return apierr.Conflict(message, table(id).GetName(), last)
 		case l.mayConflict(info.ReadKeys[i], last, streamed):
 			return api.Errorf(clusterstate.CodeKeysMayConflict, message, table(id).GetName(), last)

@@ -1,5 +1,5 @@
-// Package recordio implements the file format of cluster state snapshots and journals:
-// length-prefixed records, followed by a trailer with their count and CRC-32C.
+// Package recordio implements the file format of cluster state snapshots and journals: a magic
+// number, length-prefixed records, and a trailer with their count and CRC-32C.
 package recordio
 
 import (
@@ -16,11 +16,17 @@ import (
 	"github.com/alluviumdb/alluvium/internal/crc32c"
 )
 
+// magic starts every file. Its last byte is the version of the file format.
+const magic = "ALSTATE\x01"
+
 // maxRecordBytes guards against a corrupt record length.
 const maxRecordBytes = 64 << 20
 
 // ErrSnapshot is returned for a corrupt or invalid snapshot.
 var ErrSnapshot = errors.New("damaged cluster state snapshot")
+
+// ErrFormat is returned for a file that does not start with the magic number.
+var ErrFormat = errors.New("unknown format: the file was written by an incompatible build of Alluvium, or does not hold a cluster state")
 
 // Writer writes records and keeps the first error.
 type Writer struct {
@@ -33,7 +39,11 @@ type Writer struct {
 }
 
 // NewWriter starts a file. The caller must call Finish.
-func NewWriter(w io.Writer) *Writer { return &Writer{w: bufio.NewWriterSize(w, 1<<16)} }
+func NewWriter(w io.Writer) *Writer {
+	out := bufio.NewWriterSize(w, 1<<16)
+	n, err := out.WriteString(magic)
+	return &Writer{w: out, written: int64(n), err: err}
+}
 
 // Err returns the first error of Put.
 func (w *Writer) Err() error { return w.err }
@@ -66,7 +76,7 @@ func (w *Writer) Finish() (int64, error) {
 	return w.written, w.err
 }
 
-// Reader reads what a Writer wrote. Its errors wrap ErrSnapshot.
+// Reader reads what a Writer wrote. Its errors are ErrFormat or wrap ErrSnapshot.
 type Reader struct {
 	r       *bufio.Reader
 	buf     bytes.Buffer
@@ -90,6 +100,11 @@ func (r *Reader) Next() (*pb.SnapshotRecord, error) {
 
 // frame reads the next record into buf. At EOF, buf still holds the last record.
 func (r *Reader) frame() error {
+	if r.records == 0 {
+		if err := r.readMagic(); err != nil {
+			return err
+		}
+	}
 	size, err := binary.ReadUvarint(r.r)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrSnapshot, err)
@@ -106,6 +121,17 @@ func (r *Reader) frame() error {
 	r.crc = crc32c.Update(r.crc, binary.AppendUvarint(nil, size))
 	r.crc = crc32c.Update(r.crc, r.buf.Bytes())
 	r.records++
+	return nil
+}
+
+func (r *Reader) readMagic() error {
+	var head [len(magic)]byte
+	if _, err := io.ReadFull(r.r, head[:]); err != nil {
+		return fmt.Errorf("%w: %w", ErrSnapshot, err)
+	}
+	if string(head[:]) != magic {
+		return ErrFormat
+	}
 	return nil
 }
 

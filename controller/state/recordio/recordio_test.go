@@ -22,7 +22,11 @@ func TestCorruptionIsDetected(t *testing.T) {
 	for i := range file.Len() {
 		b := bytes.Clone(file.Bytes())
 		b[i] ^= 1
-		if !errors.Is(verify(b), ErrSnapshot) || !errors.Is(verify(b[:i]), ErrSnapshot) {
+		want := ErrSnapshot
+		if i < len(magic) {
+			want = ErrFormat
+		}
+		if !errors.Is(verify(b), want) || !errors.Is(verify(b[:i]), ErrSnapshot) {
 			t.Errorf("a flipped bit or a truncation at byte %d is accepted", i)
 		}
 	}

@@ -10,7 +10,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
-	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/controller/state/logentry"
 	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
 	"github.com/alluviumdb/alluvium/internal/security/access"
@@ -61,7 +60,7 @@ func (r *Roles) Put(e logentry.Entry, c *pb.PutUser, objects *Objects) (proto.Me
 	// Skip the check that an administrator remains if the role does not make the cluster require
 	// authentication (see access.RequiresAuth). A demo cluster, for example, has no administrator.
 	case !c.Deleted && !access.RequiresAuth(c.User) && !old.GetAdmin():
-	case e.Command.Version >= 2 && (c.Deleted || !permanentAdmin(e, c.User)) && !r.otherAdmin(e, name):
+	case (c.Deleted || !permanentAdmin(c.User)) && !r.otherAdmin(name):
 		if c.Deleted {
 			return nil, apierr.Conflict("user %q cannot be deleted: there is no other administrator", name)
 		}
@@ -83,14 +82,14 @@ func (r *Roles) Put(e logentry.Entry, c *pb.PutUser, objects *Objects) (proto.Me
 
 // permanentAdmin reports whether u is an administrator who can always log in. That requires a
 // password, because the state does not record whether certificates are accepted.
-func permanentAdmin(e logentry.Entry, u *pb.User) bool {
-	return u.Admin && !u.NoLogin && u.ValidUntilMicros == 0 && (u.ScramVerifier != "" || e.Command.Version < cmdversion.WithErasure)
+func permanentAdmin(u *pb.User) bool {
+	return u.Admin && !u.NoLogin && u.ValidUntilMicros == 0 && u.ScramVerifier != ""
 }
 
 // otherAdmin reports whether an administrator of another name exists.
-func (r *Roles) otherAdmin(e logentry.Entry, name string) bool {
+func (r *Roles) otherAdmin(name string) bool {
 	for u := range r.All() {
-		if permanentAdmin(e, u) && u.Name != name {
+		if permanentAdmin(u) && u.Name != name {
 			return true
 		}
 	}

@@ -16,9 +16,9 @@ var orders = Object{Kind: Table, ID: 7, Name: "orders", Schema: "public"}
 
 func modelOf(objects ...*pb.SQLObject) *Model {
 	roles := []*pb.User{
-		{Name: "root", Admin: true}, {Name: "old"}, {Name: "staff", Limited: true, NoLogin: true}, {Name: "off", NoLogin: true},
-		{Name: "ann", Limited: true, MemberOf: []*pb.Membership{{Role: "staff"}}}, {Name: "bob", Limited: true, MemberOf: []*pb.Membership{{Role: "staff"}}},
-		{Name: "boss", Limited: true, MemberOf: []*pb.Membership{{Role: Administrator}}},
+		{Name: "root", Admin: true}, {Name: "analyst", MemberOf: []*pb.Membership{{Role: Analyst}}}, {Name: "staff", NoLogin: true}, {Name: "off", NoLogin: true},
+		{Name: "ann", MemberOf: []*pb.Membership{{Role: "staff"}}}, {Name: "bob", MemberOf: []*pb.Membership{{Role: "staff"}}},
+		{Name: "boss", MemberOf: []*pb.Membership{{Role: Administrator}}},
 	}
 	return New(slices.Values(roles), slices.Values(objects), nil)
 }
@@ -35,7 +35,7 @@ func TestPrincipals(t *testing.T) {
 	f(auth.Principal{User: "root"}, true, true)
 	f(auth.Principal{User: "boss"}, true, true)
 	f(auth.Principal{User: "cluster", Trusted: true}, true, true)
-	f(auth.Principal{User: "old"}, true, false)
+	f(auth.Principal{User: "analyst"}, true, false)
 	f(auth.Principal{User: "ann"}, true, false)
 	f(auth.Principal{User: "off"}, false, false)
 	f(auth.Principal{User: "dropped", Roles: []string{"staff"}}, false, false)
@@ -43,7 +43,7 @@ func TestPrincipals(t *testing.T) {
 	f(auth.Principal{User: "x", External: true, Roles: []string{"staff", "unknown"}}, true, false)
 	f(auth.Principal{User: "x", External: true, Roles: []string{Administrator}}, true, true)
 	f(auth.Principal{User: "root", Filters: map[string]string{"orders": "false"}}, true, false)
-	if ann, bob := m.OfRole("ann"), m.OfRole("bob"); ann.Key() != bob.Key() || ann.Key() == m.OfRole("old").Key() {
+	if ann, bob := m.OfRole("ann"), m.OfRole("bob"); ann.Key() != bob.Key() || ann.Key() == m.OfRole("analyst").Key() {
 		t.Errorf("users share plans by their keys: %q, %q", ann.Key(), bob.Key())
 	}
 }
@@ -54,7 +54,7 @@ func TestCorruptObjectsFailClosed(t *testing.T) {
 		{Kind: KindPolicy, Name: "7:p", Uses: []uint32{7}, Definition: []byte(`{"mask": 5}`)},
 	} {
 		m := modelOf(o)
-		if rows := m.OfRole("old").Rows(orders, Select); rows == nil || len(rows.Permissive) > 0 || !m.HasRestrictions(7) || m.OfRole("root").Restricted(orders) {
+		if rows := m.OfRole("analyst").Rows(orders, Select); rows == nil || len(rows.Permissive) > 0 || !m.HasRestrictions(7) || m.OfRole("root").Restricted(orders) {
 			t.Errorf("%s: %+v", o.Definition, rows)
 		}
 	}

@@ -183,7 +183,7 @@ func (r *Rights) CanViewRole(name string) bool {
 	if Predefined(name) || r.Can(Monitor) || slices.Contains(Reach(r.m.Role, r.given, AnyMembership), name) {
 		return true
 	}
-	return slices.ContainsFunc(Memberships(r.m.roles[name]), func(m *pb.Membership) bool { return r.Administers(m.Role) })
+	return slices.ContainsFunc(r.m.roles[name].GetMemberOf(), func(m *pb.Membership) bool { return r.Administers(m.Role) })
 }
 
 // Has reports whether the login has the privileges of a role.

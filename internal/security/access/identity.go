@@ -10,7 +10,7 @@ import (
 
 // idAttribute is the role attribute that stores a random ID, which distinguishes a role from a
 // dropped role of the same name. User-supplied attribute names are folded to lower case, so no user
-// can read or set this attribute. Roles that were created by earlier releases have no ID.
+// can read or set this attribute. The administrator that is created with the cluster has no ID.
 const idAttribute = "ID"
 
 // ID returns the ID of a role, or "" if it has none or is nil.

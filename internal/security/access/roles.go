@@ -86,22 +86,6 @@ func Superuser(find func(name string) *pb.User, p *auth.Principal) bool {
 	return slices.Contains(Reach(find, roles, inherits), Administrator)
 }
 
-// Memberships returns a role's direct memberships. Legacy users that predate privileges are
-// implicit members of Analyst.
-func Memberships(u *pb.User) []*pb.Membership {
-	if u == nil || u.Admin || u.Limited {
-		return u.GetMemberOf()
-	}
-	return append([]*pb.Membership{{Role: Analyst}}, u.MemberOf...)
-}
-
-// Editable returns a copy of a role with implicit memberships made explicit.
-func Editable(u *pb.User) *pb.User {
-	out := proto.CloneOf(u)
-	out.MemberOf, out.Limited = Memberships(out), true
-	return out
-}
-
 // WithoutPassword returns a copy of a role with its verifier removed.
 func WithoutPassword(u *pb.User) *pb.User {
 	out := proto.CloneOf(u)
@@ -110,9 +94,9 @@ func WithoutPassword(u *pb.User) *pb.User {
 }
 
 // RequiresAuth reports whether the existence of role u disables passwordless logins on a demo
-// cluster. That is the case if u has a password, is an administrator or may implicitly read all
-// tables. A role created only as a target for SET ROLE has no such effect.
-func RequiresAuth(u *pb.User) bool { return u.ScramVerifier != "" || u.Admin || !u.Limited }
+// cluster. That is the case if u has a password or is an administrator. A role created only as a
+// target for SET ROLE has no such effect.
+func RequiresAuth(u *pb.User) bool { return u.ScramVerifier != "" || u.Admin }
 
 // PutRole returns a compare-and-swap command that replaces old (nil to create) with next (nil to
 // drop). It assigns a new role its ID.
@@ -141,7 +125,7 @@ func Join(u *pb.User, m *pb.Membership) bool {
 
 // MembershipOf returns u's direct membership in role, or nil.
 func MembershipOf(u *pb.User, role string) *pb.Membership {
-	for _, m := range Memberships(u) {
+	for _, m := range u.GetMemberOf() {
 		if m.Role == role {
 			return m
 		}
@@ -163,7 +147,7 @@ func Reach(find func(name string) *pb.User, from []string, follow func(member *p
 	}
 	for i := 0; i < len(out); i++ {
 		u := find(out[i])
-		for _, m := range Memberships(u) {
+		for _, m := range u.GetMemberOf() {
 			if !seen[m.Role] && follow(u, m) {
 				out, seen[m.Role] = append(out, m.Role), true
 			}

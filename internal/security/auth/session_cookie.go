@@ -17,8 +17,7 @@ const sessionTime = 12 * time.Hour
 // sessionPrefix is the prefix of session tokens.
 const sessionPrefix = "session."
 
-// Session returns a session token for a local user, or "" if the user is unknown. Brokers of all
-// releases accept its format.
+// Session returns a session token for a local user, or "" if the user is unknown.
 func (g *Gate) Session(user string, until time.Time) string {
 	account, known := g.accounts.Account(user)
 	if !known {

@@ -5,7 +5,6 @@ package clustertest
 import (
 	"context"
 	"fmt"
-	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -13,16 +12,11 @@ import (
 	"time"
 )
 
-// TestRollingUpgrade upgrades a cluster from the previous release one process at a time under load,
-// and temporarily downgrades a server and a broker. No query may fail, and each record must be
-// present exactly once.
+// TestRollingUpgrade restarts every process of a cluster under load, one at a time and in the order
+// of an upgrade. No query may fail, and each record must be present exactly once.
 func TestRollingUpgrade(t *testing.T) {
-	// Build the old release before calling t.Parallel, so that the compiler does not take CPU time
-	// from the clusters of other tests.
-	root := repositoryRoot(t)
-	old, today := PreviousRelease(t, root), filepath.Join(root, "bin/alluvium")
 	t.Parallel()
-	c := Up(t, "ALLUVIUM_BIN="+old)
+	c := Up(t)
 	ctx := context.Background()
 	topic := createKillTable(t, c)
 	must(t, c.Call(ctx, "POST", "/schemas", []byte(strings.Replace(killSchema, `"kills"`, `"copied"`, 1)), nil))
@@ -31,7 +25,7 @@ func TestRollingUpgrade(t *testing.T) {
 
 	var ledger Ledger
 	stopProducer := startProducer(t, topic, 1500, &ledger)
-	// Ingest enough rows for the old release to write some segments.
+	// Ingest enough rows for the servers to write some segments before they restart.
 	waitRows(t, c, 20_000, 2*time.Minute)
 
 	var asked, failed atomic.Int64
@@ -52,21 +46,16 @@ func TestRollingUpgrade(t *testing.T) {
 			time.Sleep(20 * time.Millisecond)
 		}
 	})
-	roll := func(program string, names ...string) {
-		for _, name := range names {
-			now.Store(name)
-			start := time.Now()
-			c.replace(t, name, program)
-			t.Logf("%s runs %s after %v; %d queries, %d records", name, filepath.Base(program), time.Since(start).Round(time.Millisecond), asked.Load(), ledger.Records.Load())
-		}
-	}
 	for _, role := range []string{"controller", "server", "broker"} {
 		for _, p := range c.Role(role) {
-			roll(today, p.Name)
+			now.Store(p.Name)
+			start := time.Now()
+			c.signal(t, p.Name, syscall.SIGTERM)
+			c.waitExit(t, p.Name)
+			c.Start(t, p.Name)
+			t.Logf("%s is ready after %v; %d queries, %d records", p.Name, time.Since(start).Round(time.Millisecond), asked.Load(), ledger.Records.Load())
 		}
 	}
-	roll(old, "server-1", "broker-0")
-	roll(today, "server-1", "broker-0")
 	stopQueries()
 	stopProducer()
 	t.Logf("%d queries, %d failed", asked.Load(), failed.Load())
@@ -79,13 +68,4 @@ func TestRollingUpgrade(t *testing.T) {
 		}
 		return fmt.Errorf("it holds %d rows, price %d, %d distinct; produced %d, price %d", n, sum, distinct, ledger.Records.Load(), ledger.Price.Load())
 	})
-}
-
-// replace stops a process gracefully and restarts it with another binary.
-func (c *Cluster) replace(t *testing.T, name, program string) {
-	t.Helper()
-	c.setProgram(t, name, program)
-	c.signal(t, name, syscall.SIGTERM)
-	c.waitExit(t, name)
-	c.Start(t, name)
 }

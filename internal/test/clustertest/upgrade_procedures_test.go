@@ -24,8 +24,7 @@ import (
 
 // TestUpgradeProcedures replaces every process of a cluster the way that systemd, Helm and ECS do,
 // while the workloads and checkers of package workload run. No statement may fail, and no
-// acknowledged row may be lost or duplicated. All processes run the same program: TestRollingUpgrade
-// covers mixed releases.
+// acknowledged row may be lost or duplicated.
 //
 // The test runs only with -long. Like TestChaos, it does not run in parallel with others.
 func TestUpgradeProcedures(t *testing.T) {

@@ -51,7 +51,7 @@ type Config struct {
 	// SegmentRows is the number of rows at which a stream segment is sealed.
 	SegmentRows int
 	// MaxBuckets, if above 1, gives each table that accepts SQL writes between 1 and MaxBuckets
-	// hash buckets, and adds a temporal stream table. The previous release supports neither.
+	// hash buckets, and adds a temporal stream table.
 	MaxBuckets int
 	// MaxFaultDuration bounds how long a fault lasts.
 	MaxFaultDuration time.Duration

@@ -17,7 +17,7 @@ import (
 const datasetFiles = 4
 
 // datasetVersion invalidates cached datasets. Increment it when a generator's output changes.
-const datasetVersion = 2
+const datasetVersion = 1
 
 // openDataset returns the files of a table, and generates them unless they are cached.
 func openDataset(cache string, t data.Table, rows int) (*dataset, error) {
@@ -27,7 +27,7 @@ func openDataset(cache string, t data.Table, rows int) (*dataset, error) {
 		return nil, err
 	}
 	d := &dataset{Table: t, Rows: rows}
-	dir := filepath.Join(cache, t.Set, fmt.Sprintf("%s-%d-v%d", t.Schema.Name, rows, datasetVersion))
+	dir := filepath.Join(cache, t.Set, fmt.Sprintf("%s-%d-rows-v%d", t.Schema.Name, rows, datasetVersion))
 	files := filesOf(t)
 	for i := range files {
 		d.Files = append(d.Files, filepath.Join(dir, fmt.Sprintf("part-%d.parquet", i)))

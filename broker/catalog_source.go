@@ -104,7 +104,7 @@ func (s *source) Instances() []sysinfo.Instance {
 		out = append(out, sysinfo.Instance{
 			ID: i.Id, Role: strings.ToLower(strings.TrimPrefix(i.Role.String(), "ROLE_")), Host: i.Host, Port: int(i.Port),
 			GRPCPort: portOf(i.GrpcAddr), HTTPPort: portOf(i.HttpAddr), Tags: i.Tags, Version: i.Build,
-			Started: micros(i.JoinedMicros), Processor: i.Processor, Kernels: i.Kernels, SegmentFormat: i.SegmentFormat,
+			Started: micros(i.JoinedMicros), Processor: i.Processor, Kernels: i.Kernels,
 		})
 	}
 	slices.SortFunc(out, func(a, b sysinfo.Instance) int { return strings.Compare(a.ID, b.ID) })

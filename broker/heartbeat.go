@@ -11,7 +11,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/obs"
 	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
-	"github.com/alluviumdb/alluvium/segment"
 )
 
 // runHeartbeatLoop registers the broker and sends heartbeats until Close. Until the first heartbeat
@@ -44,9 +43,6 @@ func (b *Broker) sendHeartbeat(registered *bool) error {
 		inst := proto.Clone(b.cfg.Instance).(*pb.Instance)
 		inst.ProtocolVersion, inst.FragmentVersion = api.ProtocolVersion, fragcodec.FragmentVersion
 		inst.Audits = true
-		// Brokers read no segments, but must report the segment format too, because the controller
-		// uses it to recognize instances of releases that are too old.
-		inst.SegmentFormat = segment.FormatVersion
 		if _, err := b.cfg.Controller.Register(ctx, &pb.RegisterRequest{ProtocolVersion: api.ProtocolVersion, Instance: inst}); err != nil {
 			return err
 		}

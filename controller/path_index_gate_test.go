@@ -5,7 +5,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/internal/testutil"
-	"github.com/alluviumdb/alluvium/segment"
 )
 
 func TestPathIndexesWaitForUpgrade(t *testing.T) {
@@ -13,7 +12,7 @@ func TestPathIndexesWaitForUpgrade(t *testing.T) {
 		const table = `{"tableName":"t","offline":{"tableName":"t","tableType":"OFFLINE","tableIndexConfig":{"jsonPathIndexes":{"doc":["$.a"]}}},
 			"schema":{"schemaName":"t","dimensionFieldSpecs":[{"name":"doc","dataType":"JSONB"}]}}`
 		n, server := startSingleNode(t, nil), serverInstance("Server_a_1", 1)
-		server.Build, server.CommandVersion, server.SegmentFormat = "old", cmdversion.WithRecordFormats-1, segment.FormatPages
+		server.Build, server.CommandVersion = "old", cmdversion.WithRecordFormats-1
 		register(t, n, server)
 		n.checkRequests(t, []requestCase{{"POST", "/tableConfigs", table, 400, "until every node has been upgraded: Server_a_1"}})
 		server.Build, server.CommandVersion = "new", cmdversion.Newest

@@ -5,7 +5,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/internal/testutil"
-	"github.com/alluviumdb/alluvium/segment"
 )
 
 func TestTemporalTiersWaitForUpgrade(t *testing.T) {
@@ -16,7 +15,7 @@ func TestTemporalTiersWaitForUpgrade(t *testing.T) {
 				"schema":{"schemaName":"t","dimensionFieldSpecs":[{"name":"k","dataType":"INT"},{"name":"vf","dataType":"TIMESTAMP"},{"name":"vt","dataType":"TIMESTAMP"}]}}`
 		}
 		n, server := startSingleNode(t, nil), serverInstance("Server_a_1", 1)
-		server.Build, server.CommandVersion, server.SegmentFormat = "old", cmdversion.WithRecordFormats-1, segment.FormatPages
+		server.Build, server.CommandVersion = "old", cmdversion.WithRecordFormats-1
 		register(t, n, server)
 		n.checkRequests(t, []requestCase{{"POST", "/tableConfigs", table(""), 400, "tiers in a temporal table cannot be used until every node has been upgraded"}})
 		server.Build, server.CommandVersion = "new", cmdversion.Newest

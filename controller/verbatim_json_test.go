@@ -7,7 +7,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/internal/testutil"
-	"github.com/alluviumdb/alluvium/segment"
 )
 
 func TestVerbatimJSONRequiresUpgradedNodes(t *testing.T) {
@@ -15,7 +14,7 @@ func TestVerbatimJSONRequiresUpgradedNodes(t *testing.T) {
 		n := startSingleNode(t, nil)
 		for i, name := range []string{"mixed", "upgraded"} {
 			server := serverInstance("Server_a_1", 1)
-			server.Build, server.CommandVersion, server.SegmentFormat = name, cmdversion.WithRecordFormats-1+uint32(i), segment.FormatPages
+			server.Build, server.CommandVersion = name, cmdversion.WithRecordFormats-1+uint32(i)
 			register(t, n, server)
 			d, err := n.tables.Parse([]byte(strings.ReplaceAll(testTable, "events", name)), []byte(strings.ReplaceAll(testSchema, "events", name)))
 			if err != nil {

@@ -12,7 +12,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/internal/testutil"
-	"github.com/alluviumdb/alluvium/segment"
 )
 
 // A command from a later release is rejected.
@@ -53,7 +52,7 @@ func TestReadyClusterAcceptsNewCommands(t *testing.T) {
 func TestUnsupportedReleaseIsRejected(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		n, ctx := startSingleNode(t, nil), t.Context()
-		in := &pb.Instance{Id: "Broker_b_1", Role: pb.Role_ROLE_BROKER, Build: "old", CommandVersion: cmdversion.OldestPeer - 1, SegmentFormat: segment.FormatPages}
+		in := &pb.Instance{Id: "Broker_b_1", Role: pb.Role_ROLE_BROKER, Build: "old", CommandVersion: cmdversion.OldestPeer - 1}
 		raw, _ := proto.Marshal(&pb.Command{Version: 1, Body: &pb.Command_PutInstance{PutInstance: &pb.PutInstance{Instance: in}}})
 		if _, err := n.cluster.Node.Apply(ctx, raw); err != nil {
 			t.Fatal(err)

@@ -118,8 +118,7 @@ func UnionPartitions(list []*Partitions) *Partitions {
 
 // appendPartitions appends partition metadata to encoded statistics: a uvarint column count, then
 // for each column in id order a uvarint id, a function byte, the uvarint total partition count, the
-// uvarint number of partitions present, and their delta-encoded numbers. Older releases treat such
-// statistics as malformed and do not prune.
+// uvarint number of partitions present, and their delta-encoded numbers.
 func appendPartitions(dst []byte, m map[uint32]*Partitions) []byte {
 	if len(m) == 0 {
 		return dst

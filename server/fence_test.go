@@ -109,7 +109,7 @@ func TestReadBucketRejectsOtherCluster(t *testing.T) {
 		c := newCluster(t, 1, 1000, "")
 		c.add(0, 0, 1)
 		c.awaitEvents(1)
-		for cluster, wantFenced := range map[string]bool{"another": true, "": false, c.ctl.State().ClusterID: false} {
+		for cluster, wantFenced := range map[string]bool{"another": true, "": true, c.ctl.State().ClusterID: false} {
 			chunks, err := c.client().ReadBucket(t.Context(), &pb.ReadBucketRequest{ProtocolVersion: api.ProtocolVersion, ClusterId: cluster})
 			if err == nil {
 				_, err = chunks.Recv()

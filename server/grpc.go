@@ -175,8 +175,7 @@ func (g grpcServer) ReadBucket(r *pb.ReadBucketRequest, out grpc.ServerStreaming
 		return err
 	}
 	// A restored cluster reuses table IDs and commit numbers, and may reuse the secret and addresses.
-	// Earlier builds send no cluster ID.
-	if own := g.s.env.View.State().ClusterID; r.ClusterId != "" && r.ClusterId != own {
+	if own := g.s.env.View.State().ClusterID; r.ClusterId != own {
 		return api.ToStatus(api.Errorf(api.ErrFenced.Code, "server %s belongs to cluster %q, but the caller belongs to cluster %q",
 			g.s.env.Instance.Id, own, r.ClusterId))
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/query/plan/fragcodec"
-	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/server/segstore"
 )
 
@@ -57,7 +56,6 @@ func (s *Server) sendHeartbeat(registered *registration) error {
 	if now := (registration{true, s.env.Starting.Load() || s.serving.leaving.Load()}); *registered != now {
 		inst := proto.Clone(s.env.Instance).(*pb.Instance)
 		inst.ProtocolVersion, inst.FragmentVersion, inst.Starting = api.ProtocolVersion, fragcodec.FragmentVersion, now.starting
-		inst.SegmentFormat = segment.FormatVersion
 		if _, err := s.env.Controller.Register(ctx, &pb.RegisterRequest{ProtocolVersion: api.ProtocolVersion, Instance: inst}); err != nil {
 			return err
 		}

@@ -3,14 +3,13 @@ package clusterstate
 import (
 	"crypto/sha256"
 	"encoding/binary"
-	"slices"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// HashFormat is the format of commit hashes once every node has been upgraded.
-const HashFormat = 2
+// commitHashTag starts the input of every commit hash. It names the version of the hash format.
+const commitHashTag = "alluvium commit 1"
 
 // HashInput builds the input of a hash. docs/security/hash-format.md specifies the encoding.
 type HashInput []byte
@@ -34,19 +33,11 @@ func (h *HashInput) Sum() []byte {
 }
 
 // CommitHash returns the SHA-256 of c chained to the previous commit's hash, which is nil for the
-// first commit. The latest hash therefore authenticates the whole history. A chain can mix the two
-// formats that docs/security/hash-format.md specifies.
+// first commit. The latest hash therefore authenticates the whole history.
+// docs/security/hash-format.md specifies the format.
 func CommitHash(before []byte, c *pb.Commit) []byte {
-	// The original hash format (1) ignores the fields Definitions and Remainders. Use the extended
-	// format whenever either field is set, regardless of HashFormat. Otherwise the fields could be
-	// added to an old commit without changing its hash.
-	extended := c.GetHashFormat() != 0 || len(c.GetDefinitions()) > 0 ||
-		slices.ContainsFunc(c.GetTables(), func(t *pb.TableCommit) bool { return len(t.GetRemoval().GetRemainders()) > 0 })
 	var h HashInput
-	if extended {
-		h.Text("alluvium commit")
-		h.Number(uint64(c.HashFormat))
-	}
+	h.Text(commitHashTag)
 	h.Bytes(before)
 	h.Number(c.GetNumber())
 	h.Number(uint64(c.GetTimeMicros()))
@@ -54,30 +45,26 @@ func CommitHash(before []byte, c *pb.Commit) []byte {
 	h.Text(c.GetAuthor())
 	h.Text(c.GetMessage())
 	h.Text(c.GetToken())
-	if extended {
-		h.Number(flag(c.Streamed))
-		h.Number(uint64(len(c.Definitions)))
-		for _, d := range c.Definitions {
-			h.Number(d.Commit)
-			h.Number(uint64(d.Id))
-			h.Text(d.Kind)
-			h.Text(d.Name)
-			h.Bytes(d.Body)
-			h.Number(flag(d.Dropped))
-		}
-		h.Number(uint64(len(c.Tables)))
+	h.Number(flag(c.GetStreamed()))
+	h.Number(uint64(len(c.GetDefinitions())))
+	for _, d := range c.GetDefinitions() {
+		h.Number(d.Commit)
+		h.Number(uint64(d.Id))
+		h.Text(d.Kind)
+		h.Text(d.Name)
+		h.Bytes(d.Body)
+		h.Number(flag(d.Dropped))
 	}
+	h.Number(uint64(len(c.GetTables())))
 	for _, t := range c.GetTables() {
-		h.rowRange(t, extended)
+		h.rowRange(t)
 	}
 	return h.Sum()
 }
 
-func (h *HashInput) rowRange(t *pb.TableCommit, extended bool) {
+func (h *HashInput) rowRange(t *pb.TableCommit) {
 	h.Number(uint64(t.GetTableId()))
-	if extended {
-		h.Number(uint64(schema.BucketOfSeq(t.GetFirstSeq())))
-	}
+	h.Number(uint64(schema.BucketOfSeq(t.GetFirstSeq())))
 	h.Number(t.GetFirstSeq())
 	h.Number(t.GetEndSeq())
 	h.Number(uint64(t.GetSchemaVersion()))
@@ -88,9 +75,7 @@ func (h *HashInput) rowRange(t *pb.TableCommit, extended bool) {
 		h.Bytes(block.GetDigest())
 	}
 	r := t.GetRemoval()
-	if extended {
-		h.Number(flag(r != nil))
-	}
+	h.Number(flag(r != nil))
 	if r == nil {
 		return
 	}
@@ -101,13 +86,11 @@ func (h *HashInput) rowRange(t *pb.TableCommit, extended bool) {
 	h.Bytes(r.Digest)
 	h.Bytes(r.Rest)
 	h.Number(r.End)
-	if extended {
-		h.Number(uint64(len(r.Remainders)))
-		for _, x := range r.Remainders {
-			h.Number(x.First)
-			h.Number(x.Last)
-			h.Bytes(x.Digest)
-		}
+	h.Number(uint64(len(r.Remainders)))
+	for _, x := range r.Remainders {
+		h.Number(x.First)
+		h.Number(x.Last)
+		h.Bytes(x.Digest)
 	}
 }
 

@@ -79,7 +79,7 @@ func CoveredDefinitions(c Catalog, recorded Definitions) Definitions {
 	for size := -1; size != len(out)+len(readsTemporal); { // iterate to a fixed point
 		size = len(out) + len(readsTemporal)
 		for o := range c.Objects() {
-			if o.Kind != KindView && o.Kind != KindFunction && o.Kind != KindTag && o.Kind != KindHold {
+			if !MayBeCovered(o) {
 				continue
 			}
 			if slices.ContainsFunc(o.Uses, func(id uint32) bool { return readsTemporal[id] }) {
@@ -95,6 +95,11 @@ func CoveredDefinitions(c Catalog, recorded Definitions) Definitions {
 		}
 	}
 	return out
+}
+
+// MayBeCovered reports whether o is of a kind that CoveredDefinitions can return.
+func MayBeCovered(o *pb.SQLObject) bool {
+	return o.Kind == KindView || o.Kind == KindFunction || o.Kind == KindTag || o.Kind == KindHold
 }
 
 // objectBody returns the definition of an SQL object in the form that the hash chain records. For a

@@ -35,7 +35,7 @@ func BlockID(writer string, n uint64, table uint32) string {
 	return writer + "-" + strconv.FormatUint(n, 36) + "#" + strconv.FormatUint(uint64(table), 10)
 }
 
-// TableOfBlock returns the table ID in a block ID, or 0 for blocks of older releases.
+// TableOfBlock returns the table ID in a block ID, or 0 if the ID is malformed.
 func TableOfBlock(id string) uint32 {
 	_, text, _ := strings.Cut(id, "#")
 	table, err := strconv.ParseUint(text, 10, 32)

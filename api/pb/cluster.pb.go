@@ -486,11 +486,10 @@ type Instance struct {
 	// Overrides set by an operator. They are preserved when the instance registers again.
 	TagsSet       bool   `protobuf:"varint,19,opt,name=tags_set,json=tagsSet,proto3" json:"tags_set,omitempty"` // tags were set by an operator, not at startup
 	PoolSet       bool   `protobuf:"varint,20,opt,name=pool_set,json=poolSet,proto3" json:"pool_set,omitempty"`
-	Draining      bool   `protobuf:"varint,21,opt,name=draining,proto3" json:"draining,omitempty"`                                // the server's segments are being moved to other servers
-	Removed       bool   `protobuf:"varint,22,opt,name=removed,proto3" json:"removed,omitempty"`                                  // unregister the instance once it has no segments and has stopped
-	SegmentFormat uint32 `protobuf:"varint,23,opt,name=segment_format,json=segmentFormat,proto3" json:"segment_format,omitempty"` // highest segment format that a server or minion reads; 0 means 1
-	ClusterKey    string `protobuf:"bytes,260,opt,name=cluster_key,json=clusterKey,proto3" json:"cluster_key,omitempty"`          // default encryption key; "" if the instance does not encrypt
-	Audits        bool   `protobuf:"varint,270,opt,name=audits,proto3" json:"audits,omitempty"`                                   // the broker supports audit logging
+	Draining      bool   `protobuf:"varint,21,opt,name=draining,proto3" json:"draining,omitempty"`                       // the server's segments are being moved to other servers
+	Removed       bool   `protobuf:"varint,22,opt,name=removed,proto3" json:"removed,omitempty"`                         // unregister the instance once it has no segments and has stopped
+	ClusterKey    string `protobuf:"bytes,260,opt,name=cluster_key,json=clusterKey,proto3" json:"cluster_key,omitempty"` // default encryption key; "" if the instance does not encrypt
+	Audits        bool   `protobuf:"varint,270,opt,name=audits,proto3" json:"audits,omitempty"`                          // the broker supports audit logging
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -677,13 +676,6 @@ func (x *Instance) GetRemoved() bool {
 		return x.Removed
 	}
 	return false
-}
-
-func (x *Instance) GetSegmentFormat() uint32 {
-	if x != nil {
-		return x.SegmentFormat
-	}
-	return 0
 }
 
 func (x *Instance) GetClusterKey() string {
@@ -4291,8 +4283,7 @@ type Commit struct {
 	// The rows came from a stream. The token describes their offsets and is not used for
 	// deduplication.
 	Streamed      bool          `protobuf:"varint,9,opt,name=streamed,proto3" json:"streamed,omitempty"`
-	HashFormat    uint32        `protobuf:"varint,40,opt,name=hash_format,json=hashFormat,proto3" json:"hash_format,omitempty"` // see clusterstate.CommitHash; 0 means format 1
-	Definitions   []*Definition `protobuf:"bytes,41,rep,name=definitions,proto3" json:"definitions,omitempty"`                  // in the order in which they apply
+	Definitions   []*Definition `protobuf:"bytes,41,rep,name=definitions,proto3" json:"definitions,omitempty"` // in the order in which they apply
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4388,13 +4379,6 @@ func (x *Commit) GetStreamed() bool {
 		return x.Streamed
 	}
 	return false
-}
-
-func (x *Commit) GetHashFormat() uint32 {
-	if x != nil {
-		return x.HashFormat
-	}
-	return 0
 }
 
 func (x *Commit) GetDefinitions() []*Definition {
@@ -8564,9 +8548,6 @@ type Command struct {
 	User       string                 `protobuf:"bytes,6,opt,name=user,proto3" json:"user,omitempty"`       // requesting user; "" for internal commands
 	// The owner of the table or object that the command creates; "" if an administrator creates it.
 	Owner string `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"`
-	// Record changed definitions in the hash chain, and use hash format 2. The leader sets this field
-	// once every node has been upgraded.
-	ChainDefinitions bool `protobuf:"varint,400,opt,name=chain_definitions,json=chainDefinitions,proto3" json:"chain_definitions,omitempty"`
 	// Types that are valid to be assigned to Body:
 	//
 	//	*Command_Bootstrap
@@ -8710,13 +8691,6 @@ func (x *Command) GetOwner() string {
 		return x.Owner
 	}
 	return ""
-}
-
-func (x *Command) GetChainDefinitions() bool {
-	if x != nil {
-		return x.ChainDefinitions
-	}
-	return false
 }
 
 func (x *Command) GetBody() isCommand_Body {
@@ -16516,7 +16490,7 @@ var File_pb_cluster_proto protoreflect.FileDescriptor
 
 const file_pb_cluster_proto_rawDesc = "" +
 	"\n" +
-	"\x10pb/cluster.proto\x12\valluvium.v1\"\xdd\x05\n" +
+	"\x10pb/cluster.proto\x12\valluvium.v1\"\xb6\x05\n" +
 	"\bInstance\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04role\x18\x02 \x01(\x0e2\x11.alluvium.v1.RoleR\x04role\x12\x12\n" +
@@ -16540,8 +16514,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\btags_set\x18\x13 \x01(\bR\atagsSet\x12\x19\n" +
 	"\bpool_set\x18\x14 \x01(\bR\apoolSet\x12\x1a\n" +
 	"\bdraining\x18\x15 \x01(\bR\bdraining\x12\x18\n" +
-	"\aremoved\x18\x16 \x01(\bR\aremoved\x12%\n" +
-	"\x0esegment_format\x18\x17 \x01(\rR\rsegmentFormat\x12 \n" +
+	"\aremoved\x18\x16 \x01(\bR\aremoved\x12 \n" +
 	"\vcluster_key\x18\x84\x02 \x01(\tR\n" +
 	"clusterKey\x12\x17\n" +
 	"\x06audits\x18\x8e\x02 \x01(\bR\x06audits\"\xbb\x01\n" +
@@ -16911,7 +16884,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\rrefused_bytes\x18\x0e \x01(\rR\frefusedBytes\x12\x1d\n" +
 	"\n" +
 	"key_hashes\x18< \x03(\aR\tkeyHashes\x12\x16\n" +
-	"\x06bucket\x18= \x01(\rR\x06bucket\"\xdd\x02\n" +
+	"\x06bucket\x18= \x01(\rR\x06bucket\"\xbc\x02\n" +
 	"\x06Commit\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x1f\n" +
 	"\vtime_micros\x18\x02 \x01(\x03R\n" +
@@ -16922,9 +16895,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x05token\x18\x06 \x01(\tR\x05token\x120\n" +
 	"\x06tables\x18\a \x03(\v2\x18.alluvium.v1.TableCommitR\x06tables\x12\x12\n" +
 	"\x04hash\x18\b \x01(\fR\x04hash\x12\x1a\n" +
-	"\bstreamed\x18\t \x01(\bR\bstreamed\x12\x1f\n" +
-	"\vhash_format\x18( \x01(\rR\n" +
-	"hashFormat\x129\n" +
+	"\bstreamed\x18\t \x01(\bR\bstreamed\x129\n" +
 	"\vdefinitions\x18) \x03(\v2\x17.alluvium.v1.DefinitionR\vdefinitions\"\x8a\x01\n" +
 	"\n" +
 	"Definition\x12\x16\n" +
@@ -17331,7 +17302,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"heartbeats\x120\n" +
 	"\x14heartbeat_age_millis\x18\x05 \x03(\x03R\x12heartbeatAgeMillis\x12!\n" +
 	"\flease_millis\x18\x06 \x01(\x03R\vleaseMillis\x12%\n" +
-	"\x0eleading_millis\x18\a \x01(\x03R\rleadingMillis\"\x98\x1f\n" +
+	"\x0eleading_millis\x18\a \x01(\x03R\rleadingMillis\"\xea\x1e\n" +
 	"\aCommand\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x1a\n" +
@@ -17340,8 +17311,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"timeMicros\x12\x18\n" +
 	"\arelease\x18\x05 \x01(\tR\arelease\x12\x12\n" +
 	"\x04user\x18\x06 \x01(\tR\x04user\x12\x14\n" +
-	"\x05owner\x18\a \x01(\tR\x05owner\x12,\n" +
-	"\x11chain_definitions\x18\x90\x03 \x01(\bR\x10chainDefinitions\x126\n" +
+	"\x05owner\x18\a \x01(\tR\x05owner\x126\n" +
 	"\tbootstrap\x18\n" +
 	" \x01(\v2\x16.alluvium.v1.BootstrapH\x00R\tbootstrap\x12=\n" +
 	"\fput_instance\x18\v \x01(\v2\x18.alluvium.v1.PutInstanceH\x00R\vputInstance\x12F\n" +

@@ -207,8 +207,7 @@ type LoadInfo struct {
 	Rows       uint64          `json:"rows"`
 	Bytes      uint64          `json:"bytes"`
 	Replaced   uint64          `json:"replaced"`
-	Version    uint32          `json:"tableVersion"`            // table version when the load began
-	Format     uint32          `json:"segmentFormat,omitempty"` // segment format version that the client must write
+	Version    uint32          `json:"tableVersion"` // table version when the load began
 	Superseded bool            `json:"superseded,omitempty"`
 	Reason     string          `json:"reason,omitempty"`
 	Created    int64           `json:"createdMillis"`

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/alluviumdb/alluvium/broker/catalog/sysinfo"
 	"github.com/alluviumdb/alluvium/broker/catalog/vtable"
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -261,9 +260,4 @@ func (s *snapshot) indexNamed(space, name string) *index {
 		}
 	}
 	return nil
-}
-
-// SupportsFormat reports whether all brokers, servers and minions support a segment format version.
-func (c *Catalog) SupportsFormat(format uint32) bool {
-	return !slices.ContainsFunc(c.src.Instances(), func(i sysinfo.Instance) bool { return i.SegmentFormat != 0 && i.SegmentFormat < format })
 }

@@ -20,7 +20,6 @@ type Reader interface {
 	// Version changes whenever a name may resolve differently; it keys cached
 	// plans.
 	Version() uint64
-	SupportsFormat(format uint32) bool
 	LookupRegclass(searchPath []string, name string) (oid uint32, ok bool)
 	RegclassName(oid uint32) (name string, ok bool)
 	LookupRegtype(name string) (oid uint32, ok bool)

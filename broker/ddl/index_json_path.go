@@ -15,13 +15,13 @@ import (
 const pathIndexes = "jsonPathIndexes"
 
 // indexPath configures an index on the JSON path that expr extracts from the jsonb column f. It
-// returns false if expr is not such a path, or if some nodes do not support path indexes yet.
+// returns false if expr is not such a path.
 func (t *Table) indexPath(x *Index, f *schema.Field, expr *pg.Node) bool {
 	for expr.GetTypeCast() != nil {
 		expr = expr.GetTypeCast().Arg
 	}
 	keys, ok := pathKeys(expr)
-	if !ok || !t.PathIndexes || f.Type != schema.JSONB {
+	if !ok || f.Type != schema.JSONB {
 		return false
 	}
 	path := jsonmatch.FormatKeys(keys)

@@ -36,8 +36,6 @@ type Table struct {
 	LooseKeys bool
 	// Versioning holds the temporal clauses of CREATE TABLE, or nil. It must be set before Create.
 	Versioning *sql.Versioning
-	// PathIndexes is true if all nodes support indexes on the paths of jsonb columns.
-	PathIndexes bool
 	// TableExists, if not nil, reports whether the same SQL schema has a table with the given name.
 	TableExists func(name string) bool
 	// Backfill lists new columns whose default must be written to existing rows.

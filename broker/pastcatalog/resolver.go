@@ -140,8 +140,8 @@ func (r *Resolver) atTag(ctx *fn.Context, ref plan.RelationRef) (*plan.Relation,
 		return nil, sqlerr.New(sqlerr.UnknownCommit, "tag %q does not exist at commit %d", tag, r.pinned.commit)
 	}
 	if v == nil {
-		// The tag has no recorded definitions, so use the current one. Either the tag predates the
-		// recording of definitions, or it does not exist and execution will report an error.
+		// The hash chain does not record the tag, so use the current definition. If the tag does not
+		// exist, execution reports the error.
 		return ref.Current, nil
 	}
 	d := v.defs[id]

@@ -27,9 +27,7 @@ type FileLoad struct {
 	Servers func(context.Context) []*pb.Instance
 	Load    string // load ID, included in segment names
 	Dir     string // temporary directory for the output
-	// SegmentFormat is the format version that all instances can read.
-	SegmentFormat uint32
-	Path          string // a local path or an s3:// address
+	Path    string // a local path or an s3:// address
 	// Format is the input format; "" infers it from the file name. The CSV options below are
 	// detected if unset.
 	Format    string
@@ -106,7 +104,7 @@ func (mgr *Manager) stageBuilt(ctx context.Context, tab *pb.Table, l *pb.Load, l
 		return nil, nil, err
 	}
 	defer os.RemoveAll(load.Dir)
-	load.Load, load.SegmentFormat = strconv.FormatUint(l.Id, 10), clusterstate.SegmentFormat(mgr.Cluster.State().Instances())
+	load.Load = strconv.FormatUint(l.Id, 10)
 	rules, err := assign.RulesOf(tab)
 	if err != nil {
 		return nil, nil, err

@@ -69,7 +69,7 @@ func TablesOfTenant(st *state.State, name, kind string) []*pb.Table {
 // NeverStarted reports whether an instance was registered by an operator but has never run, and so
 // has no data or version.
 func NeverStarted(in *pb.Instance) bool {
-	return in.Build == "" && in.CommandVersion == 0 && in.SegmentFormat == 0
+	return in.Build == "" && in.CommandVersion == 0
 }
 
 // RoleName returns a role's name in the API, such as SERVER.

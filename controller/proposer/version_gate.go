@@ -10,7 +10,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
-	"github.com/alluviumdb/alluvium/segment"
 )
 
 // stampVersion sets a command's version. It returns a retryable rejection if a voter does not support the
@@ -20,7 +19,6 @@ func (p *Proposer) stampVersion(cmd *pb.Command) *pb.ApplyResponse {
 		return &pb.ApplyResponse{Code: http.StatusServiceUnavailable, Error: err.Error()}
 	}
 	level, behind := commandLevel(p.Node.Voters(), p.ID, p.State())
-	cmd.ChainDefinitions = level >= cmdversion.WithDefinitions && mayExtendChain(p.State(), cmd) && supportsDefinitions(p.State())
 	if cmdversion.Check(0, cmd) == nil && cmdversion.Set(cmd, level) {
 		if cmd.Version > 1 {
 			cmd.Release = p.Version
@@ -30,40 +28,6 @@ func (p *Proposer) stampVersion(cmd *pb.Command) *pb.ApplyResponse {
 	return &pb.ApplyResponse{Code: http.StatusServiceUnavailable, Error: fmt.Sprintf(
 		"the change (%s) requires command version %d, which some controllers do not support: upgrade %s and retry",
 		cmdversion.Kind(cmd), cmd.Version, strings.Join(behind, ", "))}
-}
-
-// mayExtendChain reports whether cmd can add a commit to the hash chain of temporal tables.
-func mayExtendChain(st *state.State, cmd *pb.Command) bool {
-	switch b := cmd.Body.(type) {
-	case *pb.Command_CommitWrites:
-		return slices.ContainsFunc(b.CommitWrites.GetTables(), func(w *pb.TableWrites) bool { return st.Table(w.TableId).GetTemporal() })
-	case *pb.Command_Batch, *pb.Command_JoinParts, *pb.Command_PutObject, *pb.Command_DeleteObject, *pb.Command_PutSchema,
-		*pb.Command_UpdateTable, *pb.Command_ChangeTable, *pb.Command_DeleteTable, *pb.Command_AdoptManifest, *pb.Command_CommitLoad:
-		if st.CommitLog().Head() > 0 {
-			return true
-		}
-		for t := range st.Tables() {
-			if t.Temporal {
-				return true
-			}
-		}
-	}
-	return false
-}
-
-// supportsDefinitions reports whether catalog definitions may be recorded in the commit hash chain,
-// which requires that every node can verify such commits. The result stays true once the chain
-// contains definitions, so that an old node that joins later cannot turn the recording off.
-func supportsDefinitions(st *state.State) bool {
-	if st.CommitLog().RecordsDefinitions() {
-		return true
-	}
-	for in := range st.Instances() {
-		if in.Build != "" && !in.Removed && in.CommandVersion < cmdversion.WithDefinitions {
-			return false
-		}
-	}
-	return true
 }
 
 // VersionRegistered reports whether the cluster state records which command version this controller
@@ -118,7 +82,7 @@ func (p *Proposer) VotersVersion(st *state.State) (uint32, []string) {
 // CheckRelease returns a 503 error if an instance runs a build older than the previous release. It
 // accepts nil, and an instance that an operator registered but that has not reported a build yet.
 func CheckRelease(in *pb.Instance) error {
-	if in.GetBuild() == "" || in.CommandVersion >= cmdversion.OldestPeer && (in.Role == pb.Role_ROLE_CONTROLLER || in.SegmentFormat >= segment.FormatPages) {
+	if in.GetBuild() == "" || in.CommandVersion >= cmdversion.OldestPeer {
 		return nil
 	}
 	return api.Errorf(http.StatusServiceUnavailable, "%s runs release %s, which is too old for this cluster: upgrade or remove it", in.Id, in.Build)

@@ -29,15 +29,3 @@ func TestCommandLevel(t *testing.T) {
 	put("c", cmdversion.Newest+1, "new")
 	f(cmdversion.Newest, "a")
 }
-
-// TestDefinitionsWaitForUpgrade checks that catalog definitions are not recorded in the hash chain
-// while the cluster has an old broker, which could not verify the resulting commit hashes.
-func TestDefinitionsWaitForUpgrade(t *testing.T) {
-	for _, version := range []uint32{cmdversion.WithDefinitions - 1, cmdversion.WithDefinitions} {
-		st, _ := state.New().Apply(1, &pb.Command{Version: 1, Body: &pb.Command_PutInstance{PutInstance: &pb.PutInstance{
-			Instance: &pb.Instance{Id: "b", Role: pb.Role_ROLE_BROKER, CommandVersion: version, Build: "some"}}}})
-		if got := supportsDefinitions(st); got != (version == cmdversion.WithDefinitions) {
-			t.Errorf("a broker with version %d: got %v", version, got)
-		}
-	}
-}

@@ -101,7 +101,7 @@ func (t *tx) beginCommit(c *pb.CommitWrites) (done bool, err error) {
 		return false, nil
 	}
 	if old, ok := t.commits.ByToken(info.Token); ok && !fromStream(c) {
-		if !t.commits.IsRetryOf(t.entry(), old, t.proposedTableCommits(c)) {
+		if !t.commits.IsRetryOf(old, t.proposedTableCommits(c)) {
 			return false, api.Errorf(clusterstate.CodeTokenReused, "idempotency token %q was already used by commit %d, which wrote different data", info.Token, old)
 		}
 		if len(t.newCommit.Tables) == 0 {

@@ -113,10 +113,7 @@ func TestCommitConditions(t *testing.T) {
 		t.Errorf("the same token made commit %d of %d rows", h.st.commits.Head(), h.st.written(h.a))
 	}
 	code(clusterstate.CodeTokenReused, h.command(3, token, h.writes(h.a, 3, "o")))
-	// A broker on another release computes different digests for the same rows. Its retry with the
-	// same token must still be accepted.
-	h.must(h.command(3, token, h.writes(h.a, 3, "x of the next release")))
-	code(clusterstate.CodeTokenReused, h.command(3, token, h.writes(h.a, 4, "x of the next release")))
+	code(clusterstate.CodeTokenReused, h.command(3, token, h.writes(h.a, 4, "x")))
 	code(clusterstate.CodeTokenReused, h.command(3, token, h.writes(h.b, 3, "x")))
 
 	h.commit(4, nil, h.writes(h.b, 1, "y"))

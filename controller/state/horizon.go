@@ -77,9 +77,6 @@ func (t *tx) recordRemoval(l *pb.Load, made, replaced []*pb.Segment) error {
 			}
 		}
 	}
-	if !t.cmd.ChainDefinitions {
-		told.Remainders = nil
-	}
 	c := t.emptyChange(tab, schema.BucketOfSeq(told.End))
 	c.Removal = &pb.Removal{Rows: gone, Digest: told.Digest, Rest: told.Rest, Remainders: told.Remainders, End: told.End, Erased: erases}
 	t.record(c)

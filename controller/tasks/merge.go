@@ -239,7 +239,7 @@ type window struct {
 // tables with a jsonb column, because a merge holds jsonb values as text, which is many times
 // larger than their columnar form on disk.
 func (w *window) maxBytes() uint64 {
-	if hasJSONB(w.def) {
+	if slices.ContainsFunc(w.def.Schema.Fields, func(f schema.Field) bool { return f.Type == schema.JSONB }) {
 		return mergeBytes / 4
 	}
 	return mergeBytes

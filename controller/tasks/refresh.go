@@ -2,13 +2,11 @@ package tasks
 
 import (
 	"encoding/json"
-	"slices"
 	"strings"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/segment"
 )
 
 // Servers build missing indexes for old segments locally. The refresh task rewrites such segments
@@ -30,34 +28,17 @@ const (
 
 func planRefresh(s *Scope) ([]Subtask, error) {
 	layouts := layoutsOf(s)
-	shreds := slices.ContainsFunc(s.Def.Schema.Fields, func(f schema.Field) bool { return isJSON(f.Type) }) &&
-		clusterstate.SegmentFormat(s.State.Instances()) >= segment.FormatShredded
 	var old []*pb.Segment
 	for seg := range s.State.TableSegments(s.Table.Id) {
 		if !clusterstate.Visible(seg) || seg.Status != pb.SegmentStatus_SEGMENT_DURABLE {
 			continue
 		}
-		if seg.SchemaVersion != s.Table.SchemaVersion || layouts.at(seg) != layouts.now || sharedFileHasOtherKey(seg, s.Def.Config.Encryption) ||
-			shreds && predatesSubColumns(seg) {
+		if seg.SchemaVersion != s.Table.SchemaVersion || layouts.at(seg) != layouts.now || sharedFileHasOtherKey(seg, s.Def.Config.Encryption) {
 			old = append(old, seg)
 		}
 	}
 	units := Rewrite(s.Table.Id, old, nil)
 	return units[:min(len(units), s.Settings.Int(schema.TaskMaxUnits, maxSubtasks))], nil
-}
-
-func isJSON(t schema.Type) bool { return t == schema.JSON || t == schema.JSONB }
-
-func hasJSONB(def *schema.Table) bool {
-	return slices.ContainsFunc(def.Schema.Fields, func(f schema.Field) bool { return f.Type == schema.JSONB })
-}
-
-// predatesSubColumns reports whether seg stores JSON in a format older than segment.FormatShredded.
-// It detects that from min/max statistics on a JSON column, which newer formats never store. A
-// rewritten segment therefore does not match again, even if it got no sub-columns.
-func predatesSubColumns(seg *pb.Segment) bool {
-	stats, err := segment.DecodeStats(seg.ColumnStats)
-	return err == nil && slices.ContainsFunc(stats.Columns, func(c segment.ColumnStats) bool { return isJSON(c.Type) && c.HasRange })
 }
 
 // sharedFileHasOtherKey reports whether seg shares another table's file whose S3 encryption may differ from

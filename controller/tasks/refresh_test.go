@@ -5,9 +5,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/segment"
 )
 
 func TestBorrowedKey(t *testing.T) {
@@ -32,20 +30,4 @@ func TestRewriteKeepsSourcesApart(t *testing.T) {
 	if len(units) != 3 || len(units[0].Replaces) != 2 || len(units[2].Replaces) != 2 {
 		t.Errorf("units %+v", units)
 	}
-}
-
-func TestPredatesSubColumns(t *testing.T) {
-	f := func(id uint32, typ schema.Type, hasRange, want bool) {
-		t.Helper()
-		bound := column.BytesValue(typ, []byte("{}"))
-		m := &segment.Metadata{NumDocs: 1, Columns: []segment.ColumnMeta{{ID: id, Type: typ, HasRange: hasRange, Min: bound, Max: bound}}}
-		if got := predatesSubColumns(&pb.Segment{ColumnStats: segment.EncodeStats(m, nil)}); got != want {
-			t.Errorf("column %d of type %v, bounds %t: got %t", id, typ, hasRange, got)
-		}
-	}
-	f(1, schema.JSONB, true, true)
-	f(1, schema.JSONB, false, false)
-	f(1, schema.JSON, true, true)
-	f(1, schema.Text, true, false)
-	f(segment.FirstSubColumnID, schema.JSONB, true, false)
 }

@@ -45,7 +45,7 @@ func (n *Node) buildFile(ctx context.Context, l *loads.FileLoad) (names, unused 
 	if err != nil {
 		return nil, nil, err
 	}
-	job := remotebuild.Job{Inputs: inputs, Load: l.Load, Name: l.Name, Format: l.SegmentFormat, Delimiter: opt.Delimiter, Null: opt.Null, Header: opt.Header}
+	job := remotebuild.Job{Inputs: inputs, Load: l.Load, Name: l.Name, Delimiter: opt.Delimiter, Null: opt.Null, Header: opt.Header}
 	env := remotebuild.Env{Stores: opt.Stores, FS: n.temp, Dir: l.Dir, Emit: l.Emit}
 	var res remotebuild.Result
 	if n.standalone {

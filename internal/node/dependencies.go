@@ -47,20 +47,24 @@ func (n *Node) references() *stream.References {
 	return r
 }
 
+func (n *Node) deepStoreURI() (string, error) {
+	if n.cfg.DeepStore != "" {
+		return n.cfg.DeepStore, nil
+	}
+	dir, err := filepath.Abs(filepath.Join(n.cfg.DataDir, "deep-store"))
+	return "file://" + filepath.ToSlash(dir), err
+}
+
 func (n *Node) openDeepStore(ctx context.Context) (objstore.Store, error) {
-	uri := n.cfg.DeepStore
-	if uri == "" {
-		dir, err := filepath.Abs(filepath.Join(n.cfg.DataDir, "deep-store"))
-		if err != nil {
-			return nil, err
-		}
-		uri = "file://" + filepath.ToSlash(dir)
+	uri, err := n.deepStoreURI()
+	if err != nil {
+		return nil, err
 	}
 	deep, err := objstore.Open(ctx, uri, n.s3Options())
 	if err != nil {
 		return nil, err
 	}
-	deep = n.cfg.Platform.wrapDeepStore(deep)
+	deep = n.requireFormat(n.cfg.Platform.wrapDeepStore(deep))
 	archives := crypt.Store(n.keys, deep, n.cfg.Encryption.AcceptClear)
 	guarded := archive.NewGuard(deep, archives, func() string { return n.clusterID() }, n.log)
 	return crypt.Store(n.keys, guarded, n.cfg.Encryption.AcceptClear), nil

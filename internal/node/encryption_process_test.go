@@ -85,7 +85,7 @@ func (m *moto) plaintextObjects(uri string) (found []string, all int) {
 		}
 		defer r.Close()
 		raw, err := io.ReadAll(r)
-		if all++; !crypt.Encrypted(raw) || bytes.Contains(raw, []byte(marker)) {
+		if all++; !crypt.Encrypted(raw) && i.Key != formatFile || bytes.Contains(raw, []byte(marker)) {
 			found = append(found, i.Key)
 		}
 		return err

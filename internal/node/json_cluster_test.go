@@ -7,11 +7,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/security/keyring"
 	"github.com/alluviumdb/alluvium/internal/security/keyring/keyfake"
 	"github.com/alluviumdb/alluvium/internal/testutil"
-	"github.com/alluviumdb/alluvium/segment"
 )
 
 // documentCluster has a Kafka table that stores each document as jsonb, as json and as text.
@@ -77,8 +75,8 @@ func (c *documentCluster) compare() {
 }
 
 // TestJSONSubColumnsOnReplicas tests JSON paths that are stored as separate columns, on a table
-// with two replicas. Results must stay correct as segments are upgraded to a new format, refreshed,
-// merged, purged and moved to the deep store.
+// with two replicas. Results must stay correct as segments are sealed, merged, purged and moved to
+// the deep store.
 func TestJSONSubColumnsOnReplicas(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
@@ -93,35 +91,20 @@ func TestJSONSubColumnsOnReplicas(t *testing.T) {
 	}
 	t.Cleanup(second.Close)
 	awaitReady(t, second)
-	limitFormat := func(format uint32) {
-		in := &pb.Instance{Id: "Minion_old_1", Role: pb.Role_ROLE_MINION, Host: "127.0.0.1", Port: 1, SegmentFormat: format}
-		if _, err := first.controller.Register(t.Context(), &pb.RegisterRequest{Instance: in}); err != nil {
-			t.Fatal(err)
-		}
-	}
 
-	limitFormat(segment.FormatShredded - 1)
 	c := newDocumentCluster(t, first, 2)
 	c.add()
 	c.seal()
-	limitFormat(segment.FormatShredded)
 	c.add()
 	c.compare()
 	c.seal()
 	c.compare()
 	awaitTextRows(t, c.conn, "SELECT column_name, rows FROM system.json_paths WHERE path IN ('$.n', '$.rare')", "b|400", "b|2", "j|400", "j|2")
 
-	const refresh = `{"type":"RefreshSegmentTask","table":"docs"}`
-	c.task("/v1/tasks", refresh)
 	c.until("both segments have sub-columns", func() (bool, any) {
 		trace := answer(c.conn, "EXPLAIN ANALYZE SELECT max(b->>'n'), max(j->>'n') FROM docs")
 		return strings.Count(trace, "(b.n bigint, j.n bigint)") == 2, trace
 	})
-	var again struct{ Job any }
-	if c.do("POST", "/v1/tasks", []byte(refresh), &again); again.Job != nil {
-		t.Errorf("a second refresh rewrites segments again: %v", again.Job)
-	}
-	c.compare()
 
 	c.add() // the newest sealed segment is never merged
 	c.seal()

@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -147,6 +148,8 @@ type Node struct {
 	// clusterID returns the ID of the cluster, or "" while it is unknown. It is set before any role starts.
 	clusterID func() string
 	disk      diskMonitor
+	// deepStoreMarked is true once the deep store is known to have this version's format marker.
+	deepStoreMarked atomic.Bool
 	// memory is the query memory pool, shared by all roles.
 	memory *resource.Pool
 	// spillDir is nil until a role calls openSpill.
@@ -386,8 +389,15 @@ func (n *Node) instance(role pb.Role, prefix string, main net.Listener) *pb.Inst
 	}
 }
 
-// openDataDir locks the data directory, starts the disk monitor and fetches the encryption key.
+// openDataDir locks the data directory, starts the disk monitor and fetches the encryption key. It
+// first checks the formats of the directory and the deep store, so that a refusal changes neither.
 func (n *Node) openDataDir(ctx context.Context) error {
+	if _, err := dataDirLocation(n.cfg.DataDir).check(); err != nil {
+		return err
+	}
+	if err := n.checkDeepStoreAtStart(ctx); err != nil {
+		return err
+	}
 	unlock, err := lockDataDir(n.cfg.DataDir)
 	if err != nil {
 		return err
@@ -398,8 +408,12 @@ func (n *Node) openDataDir(ctx context.Context) error {
 }
 
 // lockDataDir creates dir if necessary, and locks it against other processes until unlock is
-// called.
+// called. It refuses a directory of another format without changing it.
 func lockDataDir(dir string) (unlock func() error, err error) {
+	marked, err := dataDirLocation(dir).check()
+	if err != nil {
+		return nil, err
+	}
 	if err := os.MkdirAll(dir, 0o750); err != nil {
 		return nil, fmt.Errorf("--data-dir: %w", err)
 	}
@@ -410,6 +424,12 @@ func lockDataDir(dir string) (unlock func() error, err error) {
 	if err := flock(f); err != nil {
 		f.Close()
 		return nil, fmt.Errorf("--data-dir %s is in use by another process: %w", dir, err)
+	}
+	if !marked {
+		if err := MarkDirectory(dir); err != nil {
+			f.Close()
+			return nil, fmt.Errorf("--data-dir: %w", err)
+		}
 	}
 	return f.Close, nil
 }

@@ -11,6 +11,11 @@ import (
 // RecoverQuorum prepares cfg.DataDir as the only controller of a cluster that has lost its quorum.
 // See recovery.RecoverQuorum.
 func RecoverQuorum(ctx context.Context, cfg Config, cluster string, dryRun bool) (*recovery.QuorumRecovery, error) {
+	if cfg.DeepStore != "" {
+		if _, err := cfg.checkDeepStore(ctx, cfg.DeepStore); err != nil {
+			return nil, err
+		}
+	}
 	unlock, err := lockDataDir(cfg.DataDir)
 	if err != nil {
 		return nil, err

@@ -39,6 +39,9 @@ func Import(ctx context.Context, cfg Config, r io.Reader, dry bool) (*recovery.R
 
 // OpenDeepStore opens cfg.DeepStore with its encryption keys, for a command that only reads it.
 func OpenDeepStore(ctx context.Context, cfg Config) (_ objstore.Store, closeStore func(), _ error) {
+	if _, err := cfg.checkDeepStore(ctx, cfg.DeepStore); err != nil {
+		return nil, nil, err
+	}
 	keys, err := cfg.openKeyring()
 	if err != nil {
 		return nil, nil, err
@@ -57,6 +60,14 @@ func OpenDeepStore(ctx context.Context, cfg Config) (_ objstore.Store, closeStor
 func bootstrapFromState(ctx context.Context, cfg Config, dry bool, read func(objstore.Store) (*state.State, error)) (*recovery.Restored, error) {
 	if cfg.DeepStore == "" {
 		return nil, errors.New("--deep-store is required to locate the segments")
+	}
+	if !dry {
+		if _, err := dataDirLocation(cfg.DataDir).check(); err != nil {
+			return nil, err
+		}
+	}
+	if _, err := cfg.checkDeepStore(ctx, cfg.DeepStore); err != nil {
+		return nil, err
 	}
 	deep, err := objstore.Open(ctx, cfg.DeepStore, objstore.Options{S3Endpoint: cfg.S3Endpoint})
 	if err != nil {

@@ -18,7 +18,8 @@ import (
 // dirStore stores objects as files below a root. Files are written to tempDir, synced and moved, so
 // objects appear atomically and crash leftovers are easy to find.
 type dirStore struct {
-	root string
+	root     string
+	readOnly bool
 }
 
 const (
@@ -247,14 +248,19 @@ func (f *dirStore) List(ctx context.Context, prefix string, each func(Info) erro
 			return err
 		case d.IsDir() && path == f.tempDir():
 			return fs.SkipDir
-		case d.IsDir():
-			return ctx.Err()
 		}
 		rel, err := filepath.Rel(f.root, path)
 		if err != nil {
 			return err
 		}
 		key := filepath.ToSlash(rel)
+		if d.IsDir() {
+			// Unrelated directories may be large or, like lost+found, unreadable.
+			if key != "." && !strings.HasPrefix(key+"/", prefix) && !strings.HasPrefix(prefix, key+"/") {
+				return fs.SkipDir
+			}
+			return ctx.Err()
+		}
 		if !strings.HasPrefix(key, prefix) {
 			return nil
 		}
@@ -270,7 +276,12 @@ func (f *dirStore) List(ctx context.Context, prefix string, each func(Info) erro
 	}
 	// An empty listing tells callers that objects are lost, so a root that was removed or unmounted
 	// must be an error. Checking the root is not enough: a mount point remains, and Put recreates it.
-	if _, err := os.Stat(f.tempDir()); err != nil {
+	// A read-only store has not created tempDir, and a copy of a store often lacks it.
+	witness := f.tempDir()
+	if f.readOnly {
+		witness = f.root
+	}
+	if _, err := os.Stat(witness); err != nil {
 		return fmt.Errorf("directory %s was removed or is not mounted: %w", f.root, err)
 	}
 	slices.SortFunc(infos, func(a, b Info) int { return strings.Compare(a.Key, b.Key) })

@@ -2,6 +2,7 @@ package objstore
 
 import (
 	"context"
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -82,6 +83,27 @@ func TestListFailsWithoutRoot(t *testing.T) {
 	}
 	if err := store.List(t.Context(), "", ignore); err == nil {
 		t.Error("listing an empty mount point succeeded")
+	}
+}
+
+// Tools that copy objects, such as aws s3 sync, do not create the temporary directory.
+func TestListOfReadOnlyCopy(t *testing.T) {
+	root := t.TempDir()
+	for _, name := range []string{"a/b/1", "a/bc/2", "a/c/3", "ab/4"} {
+		path := filepath.Join(root, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, nil, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	store, err := Open(t.Context(), "file://"+root, Options{ReadOnly: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for prefix, want := range map[string]int{"": 4, "a": 4, "a/": 3, "a/b": 2, "a/b/": 1, "a/b/1": 1, "b/": 0} {
+		got := 0
+		if err := store.List(t.Context(), prefix, func(Info) error { got++; return nil }); err != nil || got != want {
+			t.Errorf("prefix %q: %d objects, %v; want %d", prefix, got, err, want)
+		}
 	}
 }
 

@@ -161,7 +161,7 @@ func Open(ctx context.Context, uri string, o Options) (Store, error) {
 			return nil, fmt.Errorf("deep store %q: specify a directory as file:///path", uri)
 		}
 		if o.ReadOnly {
-			return &dirStore{root: filepath.Clean(u.Path)}, nil
+			return &dirStore{root: filepath.Clean(u.Path), readOnly: true}, nil
 		}
 		return openDir(u.Path)
 	case "s3":

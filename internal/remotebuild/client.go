@@ -128,9 +128,6 @@ func receiveFile(server *pb.Instance, stream grpc.ServerStreamingClient[pb.Build
 }
 
 func serverError(server *pb.Instance, err error) error {
-	if status.Code(err) == codes.Unimplemented {
-		return api.Errorf(http.StatusServiceUnavailable, "%s %s does not support building segments from files: upgrade it and retry", server.Id, server.Build)
-	}
 	return api.Errorf(http.StatusServiceUnavailable, "could not build segments on %s: %v", server.Id, api.Plain(err))
 }
 

@@ -24,9 +24,8 @@ import (
 type Job struct {
 	Inputs []file.Input
 	// Load is a load ID that is included in segment names. Name, if set, puts all rows in one
-	// segment of that name. Format is the newest segment format that the cluster can read.
+	// segment of that name.
 	Load, Name string
-	Format     uint32
 	// Delimiter, Null and Header are as in file.Options.
 	Delimiter byte
 	Null      string

@@ -144,10 +144,8 @@ func TestServerFailures(t *testing.T) {
 		}
 	}
 	healthy, _ := newServer(t, load.NewJobRunner(nil).Run)
-	old := serve(t, grpc.NewServer()) // the previous release lacks the service
 	f(nil, api.ErrUnavailable, "no server")
-	f(nil, api.ErrUnavailable, "Server_1 v1 does not support", old)
-	f(nil, nil, "", old, &pb.Instance{GrpcAddr: "127.0.0.1:1"}, healthy)
+	f(nil, nil, "", &pb.Instance{GrpcAddr: "127.0.0.1:1"}, healthy)
 	f(api.ErrConflict, api.ErrConflict, "segment t_", healthy)
 
 	small, _ := newServer(t, load.NewJobRunner(resource.NewPool(1)).Run)

@@ -12,8 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// packedDigest is the version byte of current digests. Version 1 is a bare SHA-256.
-const packedDigest = 2
+// digestVersion is the first byte of a digest.
+const digestVersion = 1
 
 // Digest returns a version byte and the SHA-256 of a batch's values, independent of their physical
 // encoding. Integers are frame-of-reference packed first, to hash fewer bytes.
@@ -26,17 +26,11 @@ func Digest(b *column.Batch) []byte {
 		d.column(v.Flatten(), b.N)
 	}
 	d.sum.Write(d.buf)
-	return d.sum.Sum([]byte{packedDigest})
+	return d.sum.Sum([]byte{digestVersion})
 }
 
-// HasDigest reports whether digest is the digest of b, in either the current or the version 1
-// format.
-func HasDigest(b *column.Batch, digest []byte) bool {
-	if len(digest) == sha256.Size {
-		return bytes.Equal(plainDigest(b), digest)
-	}
-	return bytes.Equal(Digest(b), digest)
-}
+// HasDigest reports whether digest is the digest of b.
+func HasDigest(b *column.Batch, digest []byte) bool { return bytes.Equal(Digest(b), digest) }
 
 // digestRows is the number of integers that are frame-of-reference encoded as one block before they
 // are hashed.

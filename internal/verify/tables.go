@@ -17,6 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/blockarchive"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/node"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/rowblock"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -33,6 +34,9 @@ func (v *verifier) checkTables(ctx context.Context) error {
 		return err
 	}
 	if err := os.MkdirAll(filepath.Join(v.localStore(), "segments"), 0o700); err != nil {
+		return err
+	}
+	if err := node.MarkDirectory(v.localStore()); err != nil {
 		return err
 	}
 	for _, t := range tables {

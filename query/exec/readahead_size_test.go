@@ -2,12 +2,10 @@ package exec
 
 import (
 	"testing"
-
-	"github.com/alluviumdb/alluvium/segment"
 )
 
 func TestReadAheadCountsSubColumns(t *testing.T) {
-	m := documentSegment(t, 0, segment.FormatShredded).Metadata()
+	m := documentSegment(t, 0, true).Metadata()
 	var want int64
 	for _, c := range m.Columns {
 		want += int64(c.Bytes)

@@ -16,9 +16,9 @@ import (
 	"github.com/alluviumdb/alluvium/segment/immutable"
 )
 
-// documentSegment returns a segment in the given file format with 3,000 JSON documents, numbered
-// from first.
-func documentSegment(t *testing.T, first int, format uint32) segment.Segment {
+// documentSegment returns a segment with 3,000 JSON documents, numbered from first. The segment has
+// sub-columns if split is true.
+func documentSegment(t *testing.T, first int, split bool) segment.Segment {
 	docs := column.New(schema.JSONB, 0)
 	for i := first; i < first+3000; i++ {
 		rare := ""
@@ -29,8 +29,11 @@ func documentSegment(t *testing.T, first int, format uint32) segment.Segment {
 			i%5, i, float64(i)/4, min(i, 1), []string{"1", `"1"`, `{"a": 2}`}[i%3], rare, first, i%2))
 	}
 	table := &schema.Table{ID: 1, Name: "t", Schema: &schema.Schema{Name: "t", Fields: []schema.Field{{ID: 1, Name: "doc", Type: schema.JSONB}}}}
+	if !split { // a dictionary of whole documents rules out sub-columns
+		table.Config = &schema.TableConfig{Indexing: schema.IndexingConfig{Dictionary: []string{"doc"}}}
+	}
 	fs, name := vfs.NewMem(), fmt.Sprint("docs", first)
-	cfg := build.Config{Table: table, Meta: &segment.Metadata{Name: name}, Format: format}
+	cfg := build.Config{Table: table, Meta: &segment.Metadata{Name: name}}
 	if _, err := build.FromBatches(t.Context(), fs, name, []*column.Batch{{N: docs.N, Cols: []*column.Vector{docs}}}, cfg); err != nil {
 		t.Fatal(err)
 	}
@@ -42,7 +45,7 @@ func documentSegment(t *testing.T, first int, format uint32) segment.Segment {
 	return seg
 }
 
-// TestSubColumns queries local and remote segments with JSON sub-columns, together with an older
+// TestSubColumns queries local and remote segments with JSON sub-columns, together with a
 // segment that has none. It checks the access paths, and compares the results with the same data
 // stored without sub-columns.
 func TestSubColumns(t *testing.T) {
@@ -70,11 +73,11 @@ func TestSubColumns(t *testing.T) {
 		{Cond: op("=", member("from0"), column.TextValue("w1")), Then: op("+", n, column.IntValue(schema.Int32, 1))},
 	}}
 
-	var old []segment.Segment
+	var whole []segment.Segment
 	for i := range 3 {
-		old = append(old, documentSegment(t, 3000*i, segment.FormatShredded-1))
+		whole = append(whole, documentSegment(t, 3000*i, false))
 	}
-	local := []segment.Segment{documentSegment(t, 0, segment.FormatShredded), documentSegment(t, 3000, segment.FormatShredded), old[2]}
+	local := []segment.Segment{documentSegment(t, 0, true), documentSegment(t, 3000, true), whole[2]}
 	far := newRemoteStore(t, 1<<10, local...)
 	for _, c := range []struct {
 		filter, output plan.Expr
@@ -101,7 +104,7 @@ func TestSubColumns(t *testing.T) {
 			return slices.Sorted(slices.Values(texts(batchRowsOf(batches)))), fmt.Sprint(st.Segments)
 		}
 		for _, leaf := range []*plan.Leaf{&rows, &top} {
-			want, _ := run(leaf, old)
+			want, _ := run(leaf, whole)
 			for name, segs := range map[string][]segment.Segment{"local": local, "remote": far.views(t.Context())} {
 				got, trace := run(leaf, segs)
 				compareTexts(t, name+": "+leafText(leaf), got, want)

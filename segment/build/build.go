@@ -35,8 +35,6 @@ type Config struct {
 	// Workers, if set, encodes columns in parallel, with memory for one column per worker. It does not
 	// change the output. The source and the callbacks must then be safe for concurrent use.
 	Workers Workers
-	// Format is the highest segment.FormatVersion that all readers support; zero means the latest.
-	Format uint32
 	// Yield, if set, is called between units of work, typically every few milliseconds, and may
 	// block to throttle the build.
 	Yield func()
@@ -53,9 +51,6 @@ func (y yielder) yield() {
 		y()
 	}
 }
-
-// supports reports whether the file may use features of the given format version.
-func (c *Config) supports(version uint32) bool { return c.Format == 0 || c.Format >= version }
 
 // Result describes a written segment.
 type Result struct {
@@ -90,7 +85,7 @@ func write(ctx context.Context, fsys vfs.FS, path string, src source, cfg Config
 		return Result{}, err
 	}
 	for i := range plans {
-		plans[i].packTexts, plans[i].yielder = cfg.supports(segment.FormatTexts), cfg.Yield
+		plans[i].yielder = cfg.Yield
 	}
 	trees, err := starTreePlan(cfg)
 	if err != nil {
@@ -242,8 +237,8 @@ func (b *builder) column(p *plan, d *data) error {
 // add encodes a column and writes its buffers.
 func (b *builder) add(d *data, p *plan) error {
 	e, err := encode(d, p)
-	if err == nil && b.cfg.supports(segment.FormatVectors) {
-		err = e.vector(b.ctx, d, p, b.cfg.supports(segment.FormatSketches))
+	if err == nil {
+		err = e.vector(b.ctx, d, p)
 	}
 	if err != nil {
 		return err
@@ -257,13 +252,9 @@ func (b *builder) store(e *encodedColumn, d *data, p *plan) error {
 	if err != nil {
 		return err
 	}
-	if b.cfg.supports(segment.FormatStripes) {
-		addStripes(&c, e, d.n)
-	}
-	if shred.Supports(d.typ) && !segment.Hidden(p.field.ID) && b.cfg.supports(segment.FormatShredded) {
-		// Omit the minimum and maximum, because bytewise bounds are useless for JSON. The segment
-		// refresh task relies on this: if a JSON column has bounds, the segment was written in a
-		// format that predates sub-columns.
+	addStripes(&c, e, d.n)
+	if shred.Supports(d.typ) && !segment.Hidden(p.field.ID) {
+		// Omit the minimum and maximum, because bytewise bounds are useless for JSON.
 		c.Meta.HasRange, c.Meta.Truncated, c.Meta.Min, c.Meta.Max = false, false, column.Value{}, column.Value{}
 	}
 	c.Meta.ID, c.Meta.Name = p.field.ID, p.field.Name

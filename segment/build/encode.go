@@ -104,7 +104,7 @@ func (e *encodedColumn) dictionary(d *data, p *plan) error {
 		e.entry.Const = &first
 		return nil
 	}
-	if err := e.values(d, p); err != nil {
+	if err := e.values(d); err != nil {
 		return err
 	}
 	w := encoding.Width(card)
@@ -125,16 +125,14 @@ func (e *encodedColumn) dictionary(d *data, p *plan) error {
 
 // values writes the dictionary, compressed if possible. Dictionaries of list elements are never
 // compressed, because list predicates read them in full.
-func (e *encodedColumn) values(d *data, p *plan) error {
-	if p.packTexts {
-		packed, err := index.PackDictionary(d.dict)
-		if err != nil {
-			return err
-		}
-		if packed != nil {
-			e.buffer(format.RoleTexts, packed)
-			return nil
-		}
+func (e *encodedColumn) values(d *data) error {
+	packed, err := index.PackDictionary(d.dict)
+	if err != nil {
+		return err
+	}
+	if packed != nil {
+		e.buffer(format.RoleTexts, packed)
+		return nil
 	}
 	e.buffer(format.RoleDictionary, index.AppendDictionary(nil, d.dict))
 	return nil

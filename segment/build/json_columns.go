@@ -19,7 +19,7 @@ const minShreddedRows = 32
 // shouldShred reports whether a JSON column should be split into one sub-column per path. It is not
 // split if the config requires a dictionary of whole documents or the PASS_THROUGH codec.
 func (b *builder) shouldShred(d *data, p *plan) bool {
-	return shred.Supports(d.typ) && b.cfg.supports(segment.FormatShredded) && d.n-d.nullCount() >= minShreddedRows &&
+	return shred.Supports(d.typ) && d.n-d.nullCount() >= minShreddedRows &&
 		!p.dict && !p.sorted && p.codec != encoding.CodecNone && !d.needsDictionary()
 }
 
@@ -96,7 +96,6 @@ func subColumnPlan(sub *shred.SubColumn, parent *plan) *plan {
 		field:      &schema.Field{ID: sub.ID, Name: "$" + parent.field.Name + sub.Name, Type: v.Type},
 		codec:      parent.codec,
 		chunkBytes: subColumnChunkBytes,
-		packTexts:  parent.packTexts,
 		dict:       v.Kind() == schema.KindBool,
 		noDict:     v.Kind() == schema.KindBytes && nearlyUnique(v),
 	}

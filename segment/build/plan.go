@@ -36,9 +36,8 @@ type plan struct {
 	elements      elementPlan // encoding options for the elements of a list column
 	// bases holds columns that are already written. If one of them functionally determines this
 	// column, this column can be stored as a lookup table. bases may be nil.
-	bases     *bases
-	packTexts bool  // allow a compressed string dictionary
-	loaded    *data // the column's data, if sortRows has already loaded it
+	bases  *bases
+	loaded *data // the column's data, if sortRows has already loaded it
 }
 
 // CheckConfig validates the schema and indexing config of t for a build and returns all errors

@@ -10,7 +10,7 @@ import (
 
 // vector writes the vector index of a column. This dominates the build time, so it can be canceled
 // through ctx.
-func (e *encodedColumn) vector(ctx context.Context, d *data, p *plan, sketches bool) error {
+func (e *encodedColumn) vector(ctx context.Context, d *data, p *plan) error {
 	if p.vector == nil || d.allNull {
 		return nil
 	}
@@ -23,6 +23,6 @@ func (e *encodedColumn) vector(ctx context.Context, d *data, p *plan, sketches b
 	case err != nil:
 		return err
 	}
-	e.buffer(format.RoleVector, b.Append(nil, sketches))
+	e.buffer(format.RoleVector, b.Append(nil))
 	return nil
 }

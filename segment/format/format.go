@@ -13,9 +13,9 @@ import (
 )
 
 // Magic is at the head and at the end of every segment file.
-const Magic = "ALVMSEG\n"
+const Magic = "ALUVSEG\n"
 
-// Version is the container format version. Readers reject any other version.
+// Version is the version of the segment format. Readers reject any other version.
 const Version = 1
 
 // Sizes and alignments in bytes.

@@ -2,7 +2,7 @@
 // frame has a directory of integers and strings, followed by aligned arrays. Fields are untagged
 // and must be read in the order they were written.
 //
-//	 0  4  magic "ALVF"
+//	 0  4  magic "ALFR"
 //	 4  4  CRC32C of the rest of the frame
 //	 8  8  frame length, a multiple of 8
 //	16  4  directory length
@@ -24,7 +24,7 @@ import (
 )
 
 const (
-	magic     = "ALVF"
+	magic     = "ALFR"
 	version   = 1
 	headBytes = 24
 	align     = 8

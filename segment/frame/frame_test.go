@@ -29,7 +29,7 @@ func TestStoredLayout(t *testing.T) {
 	const rest = "\x38\x00\x00\x00\x00\x00\x00\x00" + "\x09\x00\x00\x00" + "\x01\x00\x00\x00" +
 		"\xac\x02\x03\x02hi\x03\x00\x08" + "\x00\x00\x00\x00\x00\x00\x00" + "abc\x00\x00\x00\x00\x00" + "12345678"
 	sum := crc32.Checksum([]byte(rest), crc32.MakeTable(crc32.Castagnoli))
-	want := append(binary.LittleEndian.AppendUint32([]byte("ALVF"), sum), rest...)
+	want := append(binary.LittleEndian.AppendUint32([]byte("ALFR"), sum), rest...)
 	if w := sample(); !bytes.Equal(w.Bytes(), want) || w.Size() != int64(len(want)) {
 		t.Errorf("got %q with size %d, want %q", w.Bytes(), w.Size(), want)
 	}

@@ -20,8 +20,8 @@ const (
 	headBytes = 64
 )
 
-// version is the current index format. Version 1 lacks the one-bit sketches (see sketch.go).
-const version = 2
+// version is the version of the index format. Open rejects any other version.
+const version = 1
 
 // Open returns the graph over docs documents that buf encodes. The graph may alias buf. Open
 // validates everything that searches rely on.
@@ -33,7 +33,7 @@ func Open(buf []byte, docs uint32) (*Graph, error) {
 		buf = slices.Clone(buf)
 	}
 	head := encoding.View[uint32](buf[:headBytes])
-	if head[headVersion] < 1 || head[headVersion] > version {
+	if head[headVersion] != version {
 		return nil, segment.Unsupportedf("unknown vector index version %d", head[headVersion])
 	}
 	within := func(word int, lo, hi uint32) bool { return lo <= head[word] && head[word] <= hi }
@@ -56,9 +56,7 @@ func Open(buf []byte, docs uint32) (*Graph, error) {
 	g.codes = encoding.View[int16](part(2 * g.stride() * int(docs)))
 	g.base = encoding.View[uint32](part(4 * 2 * g.links * int(docs)))
 	g.upper = encoding.View[uint32](part(4 * int(head[headUpper])))
-	if head[headVersion] > 1 {
-		g.sketches = encoding.View[uint64](part(8 * g.sketchWords() * int(docs)))
-	}
+	g.sketches = encoding.View[uint64](part(8 * g.sketchWords() * int(docs)))
 	if at != len(buf) {
 		return nil, segment.Corruptf("vector index has %d bytes, but its parts total %d", len(buf), at)
 	}
@@ -67,9 +65,6 @@ func Open(buf []byte, docs uint32) (*Graph, error) {
 	}
 	if err := g.checkLinks(); err != nil {
 		return nil, err
-	}
-	if head[headVersion] == 1 {
-		g.addSketches(0)
 	}
 	return g, nil
 }
@@ -150,18 +145,16 @@ func (g *Graph) checkSketches() error {
 	return nil
 }
 
-// Append serializes the graph to dst. Without sketches it writes version 1, which older readers
-// support.
-func (g *Graph) Append(dst []byte, sketches bool) []byte {
-	written, sketched := 1, []byte(nil)
-	if sketches {
-		written, sketched = version, encoding.Bytes(g.sketches)
-	}
+// Append serializes the graph to dst.
+func (g *Graph) Append(dst []byte) []byte {
 	var head []byte
-	for _, word := range []int{written, int(g.distance), len(g.centre), g.links, int(g.entry), len(g.upper)} {
+	for _, word := range []int{version, int(g.distance), len(g.centre), g.links, int(g.entry), len(g.upper)} {
 		head = binary.LittleEndian.AppendUint32(head, uint32(word))
 	}
-	parts := [][]byte{head, encoding.Bytes(g.centre), encoding.Bytes(g.rows), encoding.Bytes(g.codes), encoding.Bytes(g.base), encoding.Bytes(g.upper), sketched}
+	parts := [][]byte{
+		head, encoding.Bytes(g.centre), encoding.Bytes(g.rows), encoding.Bytes(g.codes),
+		encoding.Bytes(g.base), encoding.Bytes(g.upper), encoding.Bytes(g.sketches),
+	}
 	size := 0
 	for _, p := range parts {
 		size += padded(len(p))

@@ -32,7 +32,7 @@ func encoded(tb testing.TB, c schema.VectorIndexConfig, vectors [][]float32) []b
 	if err := b.Add(context.Background(), v); err != nil {
 		tb.Fatal(err)
 	}
-	return b.Append(nil, true)
+	return b.Append(nil)
 }
 
 func opened(t *testing.T, c schema.VectorIndexConfig, vectors [][]float32) *Graph {
@@ -212,11 +212,7 @@ func TestSameBytes(t *testing.T) {
 		}
 	}
 	want := []uint32{0xf36b92b2, 0x1ea090d5, 0x1c056e86}
-	first := []uint32{0x1e37d4f3, 0x2e2cbe9d, 0xbea08b2e} // checksums of format version 1
 	for i, by := range distances {
-		if got := crc32.ChecksumIEEE(opened(t, small(by), vectors).Append(nil, false)); got != first[i] {
-			t.Errorf("%v without sketches: checksum %#x, want %#x", by, got, first[i])
-		}
 		simdtest.EachLevel(func(l simd.Level) {
 			if got := crc32.ChecksumIEEE(encoded(t, small(by), vectors)); got != want[i] {
 				t.Errorf("%v with %v: checksum %#x, want %#x", by, l, got, want[i])

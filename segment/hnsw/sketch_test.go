@@ -122,9 +122,6 @@ func TestStoredSketches(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if first, err := Open(g.Append(nil, false), docs); err != nil || !slices.Equal(first.sketches, g.sketches) {
-		t.Errorf("sketches computed for a version 1 index differ; error: %v", err)
-	}
 	g.sketches[len(g.sketches)-1] ^= 1
 	if err := g.Check(); !errors.Is(err, segment.ErrCorrupt) {
 		t.Errorf("a wrong sketch: %v", err)

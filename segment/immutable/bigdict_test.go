@@ -7,16 +7,15 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
-	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
 	"github.com/alluviumdb/alluvium/segment/format"
 )
 
-// TestLookUpTouchesFewValues checks that a large dictionary is not read until its column is used,
+// TestLookUpTouchesFewValues checks that a plain dictionary is not read until its column is used,
 // and that a lookup reads only O(log n) values. The lookup must succeed even if the other values
 // are overwritten.
 func TestLookUpTouchesFewValues(t *testing.T) {
-	const rows = 50_000
+	const rows = 2000 // a larger dictionary would be packed
 	batch := &column.Batch{N: rows, Cols: []*column.Vector{column.New(schema.Text, rows), column.New(schema.Int64, rows)}}
 	for i := range rows {
 		batch.Cols[0].AppendString(fmt.Sprintf("key %06d", i))
@@ -24,7 +23,7 @@ func TestLookUpTouchesFewValues(t *testing.T) {
 	}
 	mem := vfs.NewMem()
 	s := &schema.Schema{Name: "t", Fields: []schema.Field{{ID: 1, Name: "key", Type: schema.Text}, {ID: 2, Name: "number", Type: schema.Int64}}}
-	cfg := build.Config{Table: &schema.Table{Schema: s, Config: &schema.TableConfig{Indexing: schema.IndexingConfig{Dictionary: []string{"key"}}}}, Format: segment.FormatTexts - 1}
+	cfg := build.Config{Table: &schema.Table{Schema: s, Config: &schema.TableConfig{Indexing: schema.IndexingConfig{Dictionary: []string{"key"}}}}}
 	if _, err := build.FromBatches(ctx, mem, "s", []*column.Batch{batch}, cfg); err != nil {
 		t.Fatal(err)
 	}
@@ -50,7 +49,7 @@ func TestLookUpTouchesFewValues(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const key, halvings = 12_345, 16
+	const key, halvings = 1234, 11
 	v := c.Dictionary().Values().Whole()
 	need := map[int]bool{key: true}
 	for lo, hi := 0, rows; lo < hi; {

@@ -290,22 +290,6 @@ func TestRemoteFlippedBytes(t *testing.T) {
 	}
 }
 
-func TestOlderFormatHasNoStripes(t *testing.T) {
-	testutil.Slow(t)
-	tb := *stripedTable()
-	tb.cfg.Format = segment.FormatStripes - 1
-	file := fileOf(t, &tb)
-	v, _ := openRemoteView(file, 0)
-	for _, c := range v.footer.Columns {
-		if len(c.Buffer(format.RoleForward).Params) > 0 {
-			t.Errorf("%s has stripes", c.Meta.Name)
-		}
-	}
-	if err := readRemote(file, 0); err != nil {
-		t.Error(err)
-	}
-}
-
 func TestLongFooter(t *testing.T) {
 	tb := randomTable(rand.New(rand.NewPCG(1, 2)), 10)
 	tb.cfg.Meta.EndOffset = string(make([]byte, 2*tailBytes))

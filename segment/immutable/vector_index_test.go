@@ -15,14 +15,14 @@ import (
 )
 
 // vectorFile returns a segment whose document i has the vector (i, 1), after its rows were sorted.
-func vectorFile(t *testing.T, form uint32) []byte {
+func vectorFile(t *testing.T) []byte {
 	const rows = 50
 	keys, vectors := column.New(schema.Int32, rows), [][]float32{}
 	for i := rows - 1; i >= 0; i-- {
 		keys.Append(column.IntValue(schema.Int32, int64(i)))
 		vectors = append(vectors, []float32{float32(i), 1})
 	}
-	cfg := build.Config{Format: form, Table: &schema.Table{
+	cfg := build.Config{Table: &schema.Table{
 		Schema: &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "k", Type: schema.Int32}, {ID: 2, Name: "v", Type: schema.Float32.AsList()}}},
 		Config: &schema.TableConfig{Indexing: schema.IndexingConfig{SortedColumn: "k", Vector: map[string]schema.VectorIndexConfig{"v": {Distance: schema.DistanceL2}}}},
 	}}
@@ -71,14 +71,13 @@ func TestVectorIndex(t *testing.T) {
 			}
 		}
 	}
-	f(vectorFile(t, segment.FormatVectors-1), nil, nil)
-	file := vectorFile(t, segment.FormatVectors)
+	file := vectorFile(t)
 	f(file, []uint32{6, 7, 8}, nil)
 
 	near, _ := openLocalAndRemote(t, file)
 	b := near.Directory().Columns[1].Buffer(format.RoleVector)
 	if b.Required {
-		t.Error("older releases would reject the column")
+		t.Error("the index is marked as required, but the column is readable without it")
 	}
 	file[b.Offset+b.Length/2] ^= 1
 	f(file, nil, segment.ErrCorrupt)

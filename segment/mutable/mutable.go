@@ -63,9 +63,6 @@ type Config struct {
 	// TimeColumn is the id of the table's time column. Zero means the one that
 	// the table's config names, if any.
 	TimeColumn uint32
-	// Format is the newest segment format that all servers support, so that a downgraded server can
-	// still read its blocks. Zero means segment.FormatVersion.
-	Format uint32
 }
 
 // Commit describes the source records of newly published rows. Counts are deltas, not totals.
@@ -134,9 +131,7 @@ func New(cfg Config) (*Segment, error) {
 	}
 	for i := range cfg.Table.Schema.Fields {
 		f := &cfg.Table.Schema.Fields[i]
-		st := storageOf(cfg.Table, f)
-		st.pages = st.pages && (cfg.Format == 0 || cfg.Format >= segment.FormatPages)
-		w, err := newColumnWriter(f, st)
+		w, err := newColumnWriter(f, storageOf(cfg.Table, f))
 		if err != nil {
 			return nil, fmt.Errorf("column %q: %w", f.Name, err)
 		}

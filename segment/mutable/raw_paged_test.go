@@ -100,29 +100,28 @@ func TestDamagedPages(t *testing.T) {
 	}
 }
 
-func TestPagesWaitForTheirFormat(t *testing.T) {
+func TestPagesCompressDocuments(t *testing.T) {
 	table := &schema.Table{Schema: &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "doc", Type: schema.JSON}}}}
 	docs := column.New(schema.JSON, 0)
 	for i := range 1000 {
 		docs.AppendBytes(fmt.Appendf(nil, `{"n": %01000d}`, i))
 	}
 	docs.AppendNull()
-	for format, small := range map[uint32]bool{0: true, segment.FormatPages: true, segment.FormatPages - 1: false} {
-		s, err := New(Config{Table: table, Format: format})
-		if err == nil {
-			err = cmp.Or(s.Append(&column.Batch{N: docs.N, Cols: []*column.Vector{docs}}), s.Commit(Commit{}))
-		}
-		if size := int64(len(docs.Data)); err != nil || (s.Bytes() < size/2) != small || s.PackedBytes() < size {
-			t.Errorf("format %d: %d bytes held and %d counted of %d: %v", format, s.Bytes(), s.PackedBytes(), size, err)
-		}
-		var w frame.Writer
-		if err := s.Snapshot().PutRows(&w, 0, new(column.Batch)); err != nil || (w.Size() < int64(len(docs.Data)/2)) != small {
-			t.Errorf("format %d: a frame of %d bytes: %v", format, w.Size(), err)
-		}
-		got := openRows(t, s, s.Snapshot())[0].Cols[0]
-		if !bytes.Equal(got.Data, docs.Data) || !slices.Equal(got.Offsets, docs.Offsets) || !got.IsNull(1000) || got.IsNull(999) {
-			t.Errorf("format %d: rows did not round-trip through the frame", format)
-		}
+	s, err := New(Config{Table: table})
+	if err == nil {
+		err = cmp.Or(s.Append(&column.Batch{N: docs.N, Cols: []*column.Vector{docs}}), s.Commit(Commit{}))
+	}
+	size := int64(len(docs.Data))
+	if err != nil || s.Bytes() >= size/2 || s.PackedBytes() < size {
+		t.Errorf("%d bytes held and %d counted of %d: %v", s.Bytes(), s.PackedBytes(), size, err)
+	}
+	var w frame.Writer
+	if err := s.Snapshot().PutRows(&w, 0, new(column.Batch)); err != nil || w.Size() >= size/2 {
+		t.Errorf("a frame of %d bytes: %v", w.Size(), err)
+	}
+	got := openRows(t, s, s.Snapshot())[0].Cols[0]
+	if !bytes.Equal(got.Data, docs.Data) || !slices.Equal(got.Offsets, docs.Offsets) || !got.IsNull(1000) || got.IsNull(999) {
+		t.Error("rows did not round-trip through the frame")
 	}
 }
 

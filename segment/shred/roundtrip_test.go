@@ -249,13 +249,15 @@ func TestAppendSealMerge(t *testing.T) {
 		sealed := open(t, fs, "sealed")
 		checkSegments(t, rng, docs, sealed, remote(t, sealed.Raw()))
 
-		oldFormat := config()
-		oldFormat.Format = segment.FormatShredded - 1
-		old := seal(t, docs, oldFormat)
-		if m := old.Metadata(); len(m.Columns) != 1 || m.RowSum != sealed.Metadata().RowSum {
-			t.Fatalf("seed %d: the previous format has %d columns and row sum %x", seed, len(m.Columns), m.RowSum)
+		// A dictionary of whole documents rules out sub-columns.
+		unsplit := config()
+		unsplit.Table = &schema.Table{Name: "t", Schema: table.Schema,
+			Config: &schema.TableConfig{Indexing: schema.IndexingConfig{Dictionary: []string{"doc"}}}}
+		whole := seal(t, docs, unsplit)
+		if m := whole.Metadata(); len(m.Columns) != 1 || m.RowSum != sealed.Metadata().RowSum {
+			t.Fatalf("seed %d: the file of whole documents has %d columns and row sum %x", seed, len(m.Columns), m.RowSum)
 		}
-		must(build.Segment(t.Context(), fs, "refreshed", old, config()))
+		must(build.Segment(t.Context(), fs, "refreshed", whole, config()))
 		if !bytes.Equal(sealed.Raw(), seal(t, docs, config()).Raw()) || !bytes.Equal(sealed.Raw(), open(t, fs, "refreshed").Raw()) {
 			t.Fatalf("seed %d: the file depends on the source of its rows", seed)
 		}
@@ -269,7 +271,7 @@ func TestAppendSealMerge(t *testing.T) {
 				merged = append(merged, doc)
 			}
 		}
-		inputs := []build.MergeInput{{Segment: seal(t, other, config())}, {Segment: old}, {Segment: sealed, Drop: drop}}
+		inputs := []build.MergeInput{{Segment: seal(t, other, config())}, {Segment: whole}, {Segment: sealed, Drop: drop}}
 		must(build.Merge(t.Context(), fs, "merged", inputs, config()))
 		checkSegments(t, rng, merged, open(t, fs, "merged"))
 	}
@@ -415,16 +417,11 @@ func TestCorruptShapesDoNotPanic(t *testing.T) {
 	}
 }
 
-// A jsonb column in the shredded format must have no min/max bounds. Bounds identify a file in an
-// older format, so the refresh task would otherwise rewrite the segment forever.
-func TestOnlyOlderFormatsHaveBounds(t *testing.T) {
+// A jsonb column has no min/max bounds, whether or not it has sub-columns.
+func TestDocumentsHaveNoBounds(t *testing.T) {
 	for _, n := range []int{1, 5, 100} {
-		for _, format := range []uint32{segment.FormatShredded - 1, segment.FormatShredded} {
-			cfg := config()
-			cfg.Format = format
-			if got := seal(t, slices.Repeat([]string{"{}"}, n), cfg).Metadata().Column(1).HasRange; got != (format < segment.FormatShredded) {
-				t.Errorf("%d rows in format %d: HasRange is %t", n, format, got)
-			}
+		if seal(t, slices.Repeat([]string{"{}"}, n), config()).Metadata().Column(1).HasRange {
+			t.Errorf("a column of %d rows has bounds", n)
 		}
 	}
 }

@@ -33,7 +33,7 @@ import (
 //
 // Each section starts with its kind, the payload's CRC32C and the payload's length, 4 bytes each.
 
-const saveVersion = 2
+const saveVersion = 1
 
 type sectionKind uint32
 

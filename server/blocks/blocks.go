@@ -5,7 +5,7 @@
 // been dropped or moved by Compact. Each record has this little-endian layout (offset, size,
 // content):
 //
-//	 0  4  magic "ALWB"
+//	 0  4  magic "ALBL"
 //	 4  4  CRC32C of the rest of the header and the ID
 //	 8  8  staging time, Unix microseconds
 //	16  4  CRC32C of the data
@@ -36,7 +36,7 @@ import (
 )
 
 const (
-	magic     = "ALWB"
+	magic     = "ALBL"
 	headBytes = 32
 	suffix    = ".blocks"
 	// fileBytes is the size at which the log rotates.

@@ -114,7 +114,6 @@ func (s *Service) launch(rt *tableRuntime, t *clusterview.Table, seg *pb.Segment
 	if err != nil {
 		return err
 	}
-	cfg.Format = s.env.SegmentFormat()
 	j, live, rows, err := s.openJournal(seg, cfg)
 	if err != nil {
 		return err

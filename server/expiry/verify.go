@@ -191,10 +191,6 @@ func (v *RowVerifier) checkBlocks(r rowRange, end uint64) error {
 				return v.mismatch(r.commit, r.commit, "include a duplicate")
 			}
 		}
-		if len(b.Digest) == 0 {
-			v.Uncovered += uint64(len(rows))
-			continue
-		}
 		v.Verified += uint64(len(rows))
 		if uint64(len(rows)) == b.Rows && b.Rows > 0 {
 			if err := v.checkBlock(r, b, rows); err != nil {
@@ -272,7 +268,7 @@ func (v *RowVerifier) checkRemainders(ctx context.Context, removal *pb.Removal, 
 		for group < len(groups) && groups[group].Last < r.commit {
 			group++
 		}
-		if v.rows.count(covered, to) != to-covered || len(groups) > 0 && (group == len(groups) || r.commit < groups[group].First) {
+		if v.rows.count(covered, to) != to-covered || group == len(groups) || r.commit < groups[group].First {
 			return v.mismatch(r.commit, r.commit, unrecorded)
 		}
 		if err := v.useSchema(r.SchemaVersion); err != nil {
@@ -284,9 +280,8 @@ func (v *RowVerifier) checkRemainders(ctx context.Context, removal *pb.Removal, 
 		}
 		v.Removed += covered - r.FirstSeq - v.rows.count(r.FirstSeq, covered)
 		v.countUncovered(r, covered)
-		if rest = rowblock.Join(rest, sum); len(groups) > 0 {
-			sums[group] = joinRemainder(sums[group], r.commit, sum)
-		}
+		rest = rowblock.Join(rest, sum)
+		sums[group] = joinRemainder(sums[group], r.commit, sum)
 	}
 	for i, g := range groups {
 		if !bytes.Equal(sums[i], g.Digest) {
@@ -307,7 +302,7 @@ func (v *RowVerifier) countUncovered(r rowRange, covered uint64) {
 	from := r.FirstSeq
 	for _, b := range r.Blocks {
 		to := from + b.Rows
-		if from < covered && covered < to && len(b.Digest) > 0 && v.rows.count(from, to) != b.Rows {
+		if from < covered && covered < to && v.rows.count(from, to) != b.Rows {
 			n := v.rows.count(covered, to)
 			v.Verified, v.Uncovered = v.Verified-n, v.Uncovered+n
 		}

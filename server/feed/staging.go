@@ -8,9 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -141,16 +138,7 @@ func sendBlocks(ctx context.Context, client pb.ServerClient, list []*pb.StageBlo
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	_, err := client.StageBlocks(ctx, &pb.StageBlocksRequest{ProtocolVersion: api.ProtocolVersion, Blocks: list})
-	if status.Code(err) != codes.Unimplemented {
-		return err
-	}
-	// Servers of the previous release lack StageBlocks, so send the blocks one at a time.
-	for _, b := range list {
-		if _, err := client.StageBlock(ctx, b); err != nil {
-			return err
-		}
-	}
-	return nil
+	return err
 }
 
 // checkStaged fails if no current replica of a block's bucket has the block. A former replica may be

@@ -8,29 +8,25 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// slowOldServer is a server of the previous release that takes two seconds to store a block.
-type slowOldServer struct {
+// slowServer is a server that takes two seconds to store a block.
+type slowServer struct {
 	pb.ServerClient
 	stored []*pb.StageBlockRequest
 }
 
-func (*slowOldServer) StageBlocks(context.Context, *pb.StageBlocksRequest, ...grpc.CallOption) (*pb.StageBlockResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "unknown method")
-}
-
-func (s *slowOldServer) StageBlock(ctx context.Context, b *pb.StageBlockRequest, _ ...grpc.CallOption) (*pb.StageBlockResponse, error) {
-	if !retry.Sleep(ctx, 2*time.Second) {
-		return nil, ctx.Err()
+func (s *slowServer) StageBlocks(ctx context.Context, r *pb.StageBlocksRequest, _ ...grpc.CallOption) (*pb.StageBlockResponse, error) {
+	for _, b := range r.Blocks {
+		if !retry.Sleep(ctx, 2*time.Second) {
+			return nil, ctx.Err()
+		}
+		s.stored = append(s.stored, b)
 	}
-	s.stored = append(s.stored, b)
 	return &pb.StageBlockResponse{}, nil
 }
 
@@ -38,10 +34,10 @@ func TestRetryWaitsForSlowReplica(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		data := make([]byte, 2<<20)
 		blocks := []*pb.StageBlockRequest{{Data: data}, {Data: data}}
-		if err := sendBlocks(t.Context(), &slowOldServer{}, blocks, 0); !errors.Is(err, context.DeadlineExceeded) {
+		if err := sendBlocks(t.Context(), &slowServer{}, blocks, 0); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("the first attempt returned %v instead of a timeout", err)
 		}
-		var server slowOldServer
+		var server slowServer
 		if err := sendBlocks(t.Context(), &server, blocks, retryTimePerByte); err != nil || !slices.Equal(server.stored, blocks) {
 			t.Errorf("the retry stored %d blocks and returned %v", len(server.stored), err)
 		}

@@ -3,7 +3,6 @@ package instance
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -74,12 +73,6 @@ const ProposeTimeout = 3 * time.Second
 // Assigned reports whether this server is one of the replicas of seg.
 func (e *Env) Assigned(seg *pb.Segment) bool {
 	return slices.Contains(seg.Replicas, e.Instance.Id)
-}
-
-// SegmentFormat returns the format version for new segment files. Replicas can disagree during a
-// rolling upgrade; they then adopt the file that was committed first.
-func (e *Env) SegmentFormat() uint32 {
-	return clusterstate.SegmentFormat(maps.Values(e.View.State().Instances))
 }
 
 // latestStateTimeout limits the wait for the view to catch up with the controllers.

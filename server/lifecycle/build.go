@@ -59,7 +59,7 @@ func (s *Service) build(ctx context.Context, t *clusterview.Table, seg *pb.Segme
 	meta.CreatedMicros, meta.SealedMicros, meta.EndOffset = seg.CreatedMicros, seg.EndedMicros, string(seg.EndOffset)
 	meta.Table, meta.TableID, meta.Consuming = t.Def.Name, t.Def.ID, false
 	throttle := s.newBuildThrottle()
-	cfg := build.Config{Table: table, Meta: &meta, StarTrees: startree.Compiler{}, Format: s.env.SegmentFormat(), Yield: throttle.yield}
+	cfg := build.Config{Table: table, Meta: &meta, StarTrees: startree.Compiler{}, Yield: throttle.yield}
 	if _, err := build.Segment(ctx, s.env.FS, path, src, cfg); err != nil {
 		return err
 	}

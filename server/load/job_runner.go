@@ -76,7 +76,7 @@ func runJob(ctx context.Context, table *pb.Table, job remotebuild.Job, env remot
 			unused = append(unused, message)
 		}
 	}
-	sum, err := Build(ctx, Options{Table: def, Dir: env.Dir, FS: env.FS, Load: job.Load, Name: job.Name, Format: job.Format, Workers: 1, File: opt, reserve: reserve}, job.Inputs,
+	sum, err := Build(ctx, Options{Table: def, Dir: env.Dir, FS: env.FS, Load: job.Load, Name: job.Name, Workers: 1, File: opt, reserve: reserve}, job.Inputs,
 		func(ctx context.Context, b Built) error { return env.Emit(ctx, b.Name, b.Path, b.CRC) })
 	return remotebuild.Result{Segments: sum.Names, Warnings: append(unused, sum.Rejected.Messages()...)}, err
 }

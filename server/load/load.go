@@ -39,8 +39,6 @@ type Options struct {
 	Name string
 	// Workers is the number of concurrent workers. Zero means GOMAXPROCS.
 	Workers int
-	// Format is the newest segment format that the cluster can read. See build.Config.
-	Format uint32
 	// File configures how the inputs are read.
 	File file.Options
 	// Strict fails the load on a row that does not match the schema. Otherwise the row is skipped

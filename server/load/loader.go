@@ -202,7 +202,7 @@ func (l *loader) config(name string, u *unit, workers build.Workers) build.Confi
 		m.CreatedMicros = max(m.CreatedMicros, in.ModifiedMicros)
 	}
 	m.SealedMicros = m.CreatedMicros
-	return build.Config{Table: l.opt.Table, Meta: m, StarTrees: startree.Compiler{}, Workers: workers, Format: l.opt.Format, ColumnMemory: l.opt.reserve}
+	return build.Config{Table: l.opt.Table, Meta: m, StarTrees: startree.Compiler{}, Workers: workers, ColumnMemory: l.opt.reserve}
 }
 
 // built emits a finished segment.

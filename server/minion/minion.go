@@ -31,7 +31,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/security/crypt"
 	"github.com/alluviumdb/alluvium/internal/security/keyring"
 	"github.com/alluviumdb/alluvium/internal/vfs"
-	"github.com/alluviumdb/alluvium/segment"
 )
 
 // Controller is the controller API that a minion uses.
@@ -173,7 +172,7 @@ func (m *Minion) sendHeartbeat(registered *bool) error {
 	defer cancel()
 	if !*registered {
 		inst := proto.Clone(m.cfg.Instance).(*pb.Instance)
-		inst.ProtocolVersion, inst.SegmentFormat = api.ProtocolVersion, segment.FormatVersion
+		inst.ProtocolVersion = api.ProtocolVersion
 		if _, err := m.cfg.Controller.Register(ctx, &pb.RegisterRequest{ProtocolVersion: api.ProtocolVersion, Instance: inst}); err != nil {
 			return err
 		}

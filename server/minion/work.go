@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -214,8 +213,7 @@ func (w *Work) Config(version uint32, meta *segment.Metadata) (build.Config, err
 		return build.Config{}, err
 	}
 	meta.Table, meta.TableID = def.Name, def.ID
-	format := clusterstate.SegmentFormat(maps.Values(w.m.view.State().Instances))
-	return build.Config{Table: def, Meta: meta, StarTrees: startree.Compiler{}, Format: format}, nil
+	return build.Config{Table: def, Meta: meta, StarTrees: startree.Compiler{}}, nil
 }
 
 // Add uploads a built segment and deletes the local file. The segment becomes visible together with

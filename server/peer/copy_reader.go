@@ -10,8 +10,7 @@ import (
 )
 
 // RowsFile is the name of a pseudo-file that a server sends when a peer checks (probes) whether it
-// has a segment. It holds the row count of a consuming segment. It is omitted for sealed segments
-// and by older releases.
+// has a segment. It holds the row count of a consuming segment. It is omitted for sealed segments.
 const RowsFile = "rows"
 
 // ReplicaLag is how far a healthy replica may be behind another.

@@ -28,5 +28,5 @@ func TestBlocksThatAreNeverCommitted(t *testing.T) {
 	f(clusterstate.BlockID("w", 1, 11), 99, true) // its table was dropped
 	f(clusterstate.BlockID("w", 1, 12), 1, false)
 	f(clusterstate.BlockID("w", 1, 13), 1, false) // table 13 may be newer than this server's cluster state
-	f("w-1", 1, false)                            // an ID in the format of an older release
+	f("w-1", 1, false)                            // a malformed ID
 }

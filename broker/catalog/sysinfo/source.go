@@ -100,8 +100,6 @@ type Instance struct {
 	Started  time.Time // start time of the process; zero if unknown
 	// Processor is the CPU model and Kernels the SIMD instruction set in use; "" means unknown.
 	Processor, Kernels string
-	// SegmentFormat is the newest segment format that the instance knows; 0 if it reports none.
-	SegmentFormat uint32
 }
 
 // QueryStat holds the statistics of one statement fingerprint.

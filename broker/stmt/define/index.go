@@ -19,7 +19,6 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt/object"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/segment"
 )
 
 // indexesOf yields the indexes that CREATE INDEX made for a table, with their definitions.
@@ -130,7 +129,6 @@ func createIndex(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.
 	var t *ddl.Table
 	cmds, err := editHybrid(env, r, k, func(next *ddl.Table) error {
 		t = next
-		t.PathIndexes = env.Catalog().SupportsFormat(segment.FormatShredded)
 		if index, err = t.CreateIndex(x, name); err != nil {
 			return err
 		}

@@ -32,14 +32,13 @@ const (
 	brokenChain    = "commit record does not match the previous record in the hash chain"
 	digestMismatch = "rows do not match the digest recorded at commit"
 	changedColumns = "only the commit record was verified: the commit changed columns"
-	noDigest       = "only the commit record was verified: its rows have no digest"
 	partlyRemoved  = "ok, excluding %d removed rows"
 	partlyChecked  = "%d rows were removed: run VERIFY on all commits to verify the remaining rows"
 )
 
 // severities lists the outcomes of VERIFY from least to most severe. Each hash bucket of a table is
 // verified separately, and a commit reports the most severe outcome among its buckets.
-var severities = []string{verified, partlyRemoved, partlyChecked, noDigest, changedColumns, digestMismatch, brokenChain}
+var severities = []string{verified, partlyRemoved, partlyChecked, changedColumns, digestMismatch, brokenChain}
 
 // commitResult is the outcome of verifying one commit, either within one hash bucket of the table
 // or combined over all buckets.
@@ -366,8 +365,6 @@ func (v *verification) end() {
 	switch {
 	case !c.intact:
 		state = brokenChain
-	case len(c.Blocks) > 0 && len(c.Blocks[0].Digest) == 0:
-		state = noDigest
 	case v.wrong && c.changed:
 		state = changedColumns
 	case v.wrong:

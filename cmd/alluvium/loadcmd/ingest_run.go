@@ -213,7 +213,7 @@ func (in *ingestion) buildAndCommit(ctx context.Context) (rest.LoadInfo, error) 
 	files.Unused = late.add
 	sum, err := load.Build(ctx, load.Options{
 		Table: in.table, Dir: in.dir, FS: scratchFS{vfs.OS}, Load: strconv.FormatUint(in.load.ID, 10), RowsPerSegment: in.opt.rowsPerSegment,
-		Format: max(in.load.Format, 1), Workers: in.opt.workers, File: files, Progress: in.progress.update, Done: func(name string) bool { return staged[name] },
+		Workers: in.opt.workers, File: files, Progress: in.progress.update, Done: func(name string) bool { return staged[name] },
 		Strict: in.inferred && !in.readAll, // a mismatch may mean that the types inferred from the sample are wrong
 	}, in.inputs, in.stage)
 	if err != nil {

@@ -217,7 +217,6 @@ func (h *Handlers) load(r *http.Request) (*pb.Table, *pb.Load, error) {
 // withStaged describes a load, including its staged segments.
 func (h *Handlers) withStaged(tab *pb.Table, l *pb.Load) rest.LoadInfo {
 	info := loadInfoOf(tab, l)
-	info.Format = clusterstate.SegmentFormat(h.Cluster.State().Instances())
 	for seg := range h.Cluster.State().LoadSegments(l) {
 		info.Staged = append(info.Staged, stagedOf(seg))
 	}

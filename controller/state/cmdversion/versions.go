@@ -238,7 +238,6 @@ var fields = map[protoreflect.FullName]uint32{
 	"alluvium.v1.Instance.processor":               0,
 	"alluvium.v1.Instance.pool":                    0,
 	"alluvium.v1.Instance.removed":                 WithReplicas,
-	"alluvium.v1.Instance.segment_format":          0,
 	"alluvium.v1.Instance.starting":                0,
 	"alluvium.v1.Instance.tags_set":                WithReplicas,
 	"alluvium.v1.Load.again":                       2,
@@ -358,11 +357,9 @@ var fields = map[protoreflect.FullName]uint32{
 	"alluvium.v1.SnapshotRecord.lock_lease": WithLocks,
 	"alluvium.v1.CommitWrites.lock_owner":   WithLocks,
 
-	"alluvium.v1.Command.chain_definitions": WithDefinitions,
-	"alluvium.v1.Commit.hash_format":        WithDefinitions,
-	"alluvium.v1.Commit.definitions":        WithDefinitions,
-	"alluvium.v1.CommitRun.definitions":     WithDefinitions,
-	"alluvium.v1.Removal.remainders":        WithDefinitions,
+	"alluvium.v1.Commit.definitions":    WithDefinitions,
+	"alluvium.v1.CommitRun.definitions": WithDefinitions,
+	"alluvium.v1.Removal.remainders":    WithDefinitions,
 
 	"alluvium.v1.SnapshotRecord.request_key": WithRequestKeys,
 	"alluvium.v1.CommitWrites.request":       WithRequestKeys,

@@ -10,10 +10,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// RecordsDefinitions reports whether the commit hash chain has recorded the catalog definition of
-// any object that still exists.
-func (l *Log) RecordsDefinitions() bool { return len(l.definitions) > 0 }
-
 // addDefinitions updates the recorded definitions. Earlier states share the map, so it is copied.
 func (l *Log) addDefinitions(changes []*pb.Definition) {
 	if len(changes) == 0 {
@@ -29,15 +25,13 @@ func (l *Log) addDefinitions(changes []*pb.Definition) {
 // c is nil, it creates a commit when needed. It compares the catalogs before and after the command,
 // so that no kind of DDL can bypass the commit hash chain.
 //
-// Creating a table needs no commit, because an empty table affects no result. New tables, and
-// definitions from before an upgrade, are recorded at the start of a later commit.
+// Creating a table needs no commit, because an empty table affects no result. DDL also needs no
+// commit until the cluster has its first temporal table. Such definitions are recorded at the start
+// of a later commit.
 func (l *Log) WithDefinitions(c *pb.Commit, cmd *pb.Command, before, after clusterstate.Catalog, changes []*pb.Change) *pb.Commit {
-	if !cmd.ChainDefinitions {
-		return c
-	}
 	touched := map[uint32]bool{}
 	for _, change := range changes {
-		if o := change.GetObject(); o != nil {
+		if o := change.GetObject(); o != nil && clusterstate.MayBeCovered(o) {
 			touched[o.Id] = true
 		} else if t := change.GetTable(); t.GetTemporal() {
 			touched[t.Id] = true
@@ -45,6 +39,9 @@ func (l *Log) WithDefinitions(c *pb.Commit, cmd *pb.Command, before, after clust
 	}
 	if len(touched) == 0 && !slices.ContainsFunc(c.GetTables(), func(t *pb.TableCommit) bool { return l.definitions[t.TableId] == nil }) {
 		return c
+	}
+	if c == nil && l.head == 0 && !hasTemporalTable(before) {
+		return nil
 	}
 	old := clusterstate.CoveredDefinitions(before, l.definitions)
 	changed := old.ChangesTo(clusterstate.CoveredDefinitions(after, old))
@@ -68,6 +65,15 @@ func (l *Log) WithDefinitions(c *pb.Commit, cmd *pb.Command, before, after clust
 		d.Commit = l.head + 1
 	}
 	return c
+}
+
+func hasTemporalTable(c clusterstate.Catalog) bool {
+	for t := range c.Tables() {
+		if t.Temporal {
+			return true
+		}
+	}
+	return false
 }
 
 // describe summarizes a change for the commit message. old is nil for a new object.

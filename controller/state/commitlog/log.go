@@ -13,10 +13,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/controller/state/logentry"
 	"github.com/alluviumdb/alluvium/controller/state/sortedmap"
-	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // Log is the commit history of the temporal tables. It holds recent commits in full. Older commits
@@ -63,9 +61,6 @@ func (l *Log) Append(e logentry.Entry, c *pb.Commit) {
 	last := l.Commit(l.head)
 	c.Number, c.Index = l.head+1, e.Index
 	c.TimeMicros = max(e.Command.TimeMicros, last.GetTimeMicros()+1)
-	if e.Command.ChainDefinitions {
-		c.HashFormat = clusterstate.HashFormat
-	}
 	c.Hash = clusterstate.CommitHash(last.GetHash(), c)
 	l.Add(c)
 	l.recordKeys(e, c)
@@ -109,31 +104,8 @@ func onlyExpires(t *pb.TableCommit) bool {
 }
 
 // IsRetryOf reports whether the proposed changes have the same content as the commit with that number.
-func (l *Log) IsRetryOf(e logentry.Entry, number uint64, is []*pb.TableCommit) bool {
-	if e.Command.Version >= cmdversion.WithHorizons {
-		adoptLegacyDigests(l.Commit(number).GetTables(), is)
-	}
+func (l *Log) IsRetryOf(number uint64, is []*pb.TableCommit) bool {
 	return bytes.Equal(l.contentOf(number), clusterstate.CommitContent(is))
-}
-
-// adoptLegacyDigests makes a retried commit (is) comparable with the original commit (was) across a
-// rolling upgrade. Block digests of different lengths were computed by different releases and can
-// never match, so it copies the original's digest into the retry. For such blocks, only the row
-// counts are compared.
-func adoptLegacyDigests(was, is []*pb.TableCommit) {
-	for _, tab := range is {
-		i := slices.IndexFunc(was, func(x *pb.TableCommit) bool {
-			return x.TableId == tab.TableId && schema.BucketOfSeq(x.FirstSeq) == schema.BucketOfSeq(tab.FirstSeq)
-		})
-		if i < 0 || len(was[i].Blocks) != len(tab.Blocks) {
-			continue
-		}
-		for n, b := range tab.Blocks {
-			if old := was[i].Blocks[n]; old.Rows == b.Rows && len(old.Digest) != len(b.Digest) {
-				b.Digest = old.Digest
-			}
-		}
-	}
 }
 
 // contentOf returns the hash of a commit's changes to temporal tables, which is used to recognize a

@@ -3,7 +3,7 @@
 //
 // Encrypted data starts with a little-endian header:
 //
-//	 0   7  magic "\x00ALVENC"
+//	 0   7  magic "\x00ALUENC"
 //	 7   1  Form
 //	 8  32  random salt
 //	40   2  key name length
@@ -62,7 +62,7 @@ const (
 )
 
 const (
-	magic       = "\x00ALVENC"
+	magic       = "\x00ALUENC"
 	saltBytes   = 32
 	fixedBytes  = 44 // size of a header's fixed-length fields
 	headerBytes = 1024

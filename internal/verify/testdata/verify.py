@@ -53,23 +53,18 @@ def varint(n): return uvarint(2 * n if n >= 0 else -2 * n - 1)
 
 
 def commit_hash(previous, c):
-    require(c["hashFormat"] in (0, 2), "unknown hash format")
-    new = c["hashFormat"] == 2
-    require(new or not c["definitions"], "format 1 has no definitions")
-    b = text("alluvium commit") + num(2) if new else b""
-    b += blob(previous) + num(c["number"], c["timeMicros"], c["index"]) + text(c["author"], c["message"], c["token"])
-    if new:
-        b += num(c["streamed"])
-        b += counted(c["definitions"], lambda d: num(d["commit"], d["id"]) + text(d["kind"], d["name"]) + binary(d["body"]) + num(d["dropped"]))
-        b += num(len(c["tables"]))
+    b = text("alluvium commit 1") + blob(previous) + num(c["number"], c["timeMicros"], c["index"])
+    b += text(c["author"], c["message"], c["token"]) + num(c["streamed"])
+    b += counted(c["definitions"], lambda d: num(d["commit"], d["id"]) + text(d["kind"], d["name"]) + binary(d["body"]) + num(d["dropped"]))
+    b += num(len(c["tables"]))
     for t in c["tables"]:
-        b += num(t["tableId"]) + (num(int(t["firstSeq"]) >> 46) if new else b"") + num(t["firstSeq"], t["endSeq"], t["schemaVersion"], t["rollback"])
+        b += num(t["tableId"], int(t["firstSeq"]) >> 46, t["firstSeq"], t["endSeq"], t["schemaVersion"], t["rollback"])
         b += counted(t["blocks"], lambda x: num(x["rows"]) + binary(x["digest"]))
         r = t["removal"]
-        b += num(r is not None) if new else b""
+        b += num(r is not None)
         if r is not None:
             b += num(r["commit"], 2 * r["hasValid"] + r["erased"], r["valid"], r["rows"]) + binary(r["digest"]) + binary(r["rest"]) + num(r["end"])
-            b += counted(r["remainders"], lambda x: num(x["first"], x["last"]) + binary(x["digest"])) if new else b""
+            b += counted(r["remainders"], lambda x: num(x["first"], x["last"]) + binary(x["digest"]))
     return sha(b)
 
 
@@ -137,9 +132,9 @@ def main(key_file, evidence_file, receipt_file=None):
             head = open_envelope(x, "alluvium chain head 1", key)
             signed = head["commit"]
             require(signed < len(hashes) and hashes[signed].hex() == head["hash"], "the chain does not match the signed head")
-        elif len(b64decode(x["digest"])) == 33:  # older digests have no version byte
+        else:
             n = len(x["columns"][0]["values"])
-            digest = b"\x02" + sha(uvarint(n) + b"".join(column(**c) for c in x["columns"]))
+            digest = b"\x01" + sha(uvarint(n) + b"".join(column(**c) for c in x["columns"]))
             require((x["firstSeq"], digest) in digests[x["commit"]], f"commit {x['commit']}: the rows do not match their digest")
             rows += n
     if receipt_file:

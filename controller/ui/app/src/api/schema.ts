@@ -628,7 +628,6 @@ export interface LoadInfo {
   "reason"?: string;
   "replaced": number;
   "rows": number;
-  "segmentFormat"?: number;
   "segments": number;
   "stagedSegments"?: StagedSegment[];
   "status": string;

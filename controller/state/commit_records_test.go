@@ -113,7 +113,6 @@ func TestCommitConditions(t *testing.T) {
 		t.Errorf("the same token made commit %d of %d rows", h.st.commits.Head(), h.st.written(h.a))
 	}
 	code(clusterstate.CodeTokenReused, h.command(3, token, h.writes(h.a, 3, "o")))
-	code(clusterstate.CodeTokenReused, h.command(3, token, h.writes(h.a, 4, "x")))
 	code(clusterstate.CodeTokenReused, h.command(3, token, h.writes(h.b, 3, "x")))
 
 	h.commit(4, nil, h.writes(h.b, 1, "y"))

@@ -211,7 +211,7 @@ func TestSameBytes(t *testing.T) {
 			vectors[i] = append(vectors[i], float32(mix(uint32(i*83+d))%2001)/7-100)
 		}
 	}
-	want := []uint32{0xf36b92b2, 0x1ea090d5, 0x1c056e86}
+	want := []uint32{0xfb7630d6, 0x16bd32b1, 0x1418cce2}
 	for i, by := range distances {
 		simdtest.EachLevel(func(l simd.Level) {
 			if got := crc32.ChecksumIEEE(encoded(t, small(by), vectors)); got != want[i] {

@@ -10,7 +10,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/obs"
 	"github.com/alluviumdb/alluvium/internal/retry"
-	"github.com/alluviumdb/alluvium/segment"
 )
 
 // runHeartbeatLoop registers the broker and sends heartbeats until Close. Until the first heartbeat
@@ -42,9 +41,6 @@ func (b *Broker) sendHeartbeat(registered *bool) error {
 	if !*registered {
 		inst := proto.Clone(b.cfg.Instance).(*pb.Instance)
 		inst.ProtocolVersion = api.ProtocolVersion
-		// Brokers read no segments, but must report the segment format too, because the controller
-		// uses it to recognize instances of releases that are too old.
-		inst.SegmentFormat = segment.FormatVersion
 		if _, err := b.cfg.Controller.Register(ctx, &pb.RegisterRequest{ProtocolVersion: api.ProtocolVersion, Instance: inst}); err != nil {
 			return err
 		}

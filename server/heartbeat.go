@@ -11,7 +11,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/obs"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/retry"
-	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/server/segstore"
 )
 
@@ -56,7 +55,6 @@ func (s *Server) sendHeartbeat(registered *registration) error {
 	if now := (registration{true, s.env.Starting.Load() || s.serving.leaving.Load()}); *registered != now {
 		inst := proto.Clone(s.env.Instance).(*pb.Instance)
 		inst.ProtocolVersion, inst.Starting = api.ProtocolVersion, now.starting
-		inst.SegmentFormat = segment.FormatVersion
 		if _, err := s.env.Controller.Register(ctx, &pb.RegisterRequest{ProtocolVersion: api.ProtocolVersion, Instance: inst}); err != nil {
 			return err
 		}

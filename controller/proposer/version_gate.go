@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 )
 
@@ -18,7 +17,6 @@ func (p *Proposer) stampVersion(cmd *pb.Command) (feature string, rejection *pb.
 	if err := p.Node.Halted(); err != nil {
 		return "", &pb.ApplyResponse{Code: http.StatusServiceUnavailable, Error: err.Error()}
 	}
-	cmd.ChainDefinitions = mayExtendChain(p.State(), cmd)
 	feature = cmdversion.Stamp(cmd)
 	if cmdversion.Check(0, cmd) != nil {
 		return "", upgradeRequired(feature, []string{p.ID})
@@ -76,25 +74,6 @@ func lacksVersion(in *pb.Instance, version uint32) bool {
 func upgradeRequired(feature string, nodes []string) *pb.ApplyResponse {
 	return &pb.ApplyResponse{Code: http.StatusServiceUnavailable, Error: fmt.Sprintf(
 		"%s cannot be used until every node supports it: upgrade %s and retry", feature, strings.Join(nodes, ", "))}
-}
-
-// mayExtendChain reports whether cmd can add a commit to the hash chain of temporal tables.
-func mayExtendChain(st *state.State, cmd *pb.Command) bool {
-	switch b := cmd.Body.(type) {
-	case *pb.Command_CommitWrites:
-		return slices.ContainsFunc(b.CommitWrites.GetTables(), func(w *pb.TableWrites) bool { return st.Table(w.TableId).GetTemporal() })
-	case *pb.Command_Batch, *pb.Command_JoinParts, *pb.Command_PutObject, *pb.Command_DeleteObject, *pb.Command_PutSchema,
-		*pb.Command_UpdateTable, *pb.Command_ChangeTable, *pb.Command_DeleteTable, *pb.Command_AdoptManifest, *pb.Command_CommitLoad:
-		if st.CommitLog().Head() > 0 {
-			return true
-		}
-		for t := range st.Tables() {
-			if t.Temporal {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 // VersionRegistered reports whether the cluster state records which command version this controller

@@ -32,7 +32,7 @@ func encoded(tb testing.TB, c schema.VectorIndexConfig, vectors [][]float32) []b
 	if err := b.Add(context.Background(), v); err != nil {
 		tb.Fatal(err)
 	}
-	return b.Append(nil, true)
+	return b.Append(nil)
 }
 
 func opened(t *testing.T, c schema.VectorIndexConfig, vectors [][]float32) *Graph {
@@ -211,12 +211,8 @@ func TestSameBytes(t *testing.T) {
 			vectors[i] = append(vectors[i], float32(mix(uint32(i*83+d))%2001)/7-100)
 		}
 	}
-	want := []uint32{0xf36b92b2, 0x1ea090d5, 0x1c056e86}
-	first := []uint32{0x1e37d4f3, 0x2e2cbe9d, 0xbea08b2e} // checksums of format version 1
+	want := []uint32{0xfb7630d6, 0x16bd32b1, 0x1418cce2}
 	for i, by := range distances {
-		if got := crc32.ChecksumIEEE(opened(t, small(by), vectors).Append(nil, false)); got != first[i] {
-			t.Errorf("%v without sketches: checksum %#x, want %#x", by, got, first[i])
-		}
 		simdtest.EachLevel(func(l simd.Level) {
 			if got := crc32.ChecksumIEEE(encoded(t, small(by), vectors)); got != want[i] {
 				t.Errorf("%v with %v: checksum %#x, want %#x", by, l, got, want[i])

@@ -61,9 +61,6 @@ func (l *Log) Append(e logentry.Entry, c *pb.Commit) {
 	last := l.Commit(l.head)
 	c.Number, c.Index = l.head+1, e.Index
 	c.TimeMicros = max(e.Command.TimeMicros, last.GetTimeMicros()+1)
-	if e.Command.ChainDefinitions {
-		c.HashFormat = clusterstate.HashFormat
-	}
 	c.Hash = clusterstate.CommitHash(last.GetHash(), c)
 	l.Add(c)
 	l.recordKeys(e, c)

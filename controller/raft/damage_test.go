@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"math/rand/v2"
 	"net"
 	"os"
@@ -70,7 +69,7 @@ func usedBytes(t *testing.T, dir string) (names []string, size map[string]int) {
 	t.Helper()
 	size = map[string]int{}
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() || d.Name() == idFile || d.Name() == formatFile {
+		if err != nil || d.IsDir() || filepath.Base(path) == idFile {
 			return err
 		}
 		raw, err := os.ReadFile(path)
@@ -185,48 +184,6 @@ func lastIndex(t *testing.T, dir string) uint64 {
 		t.Fatal(err)
 	}
 	return last
-}
-
-// A directory in another format must be refused and left untouched, although its entries fail the
-// checksum test.
-func TestOtherFormatIsRefused(t *testing.T) { testutil.VirtualTime(t, testOtherFormatIsRefused) }
-
-func testOtherFormatIsRefused(t *testing.T) {
-	dir := t.TempDir()
-	populate(t, dir)
-	contents := func() map[string]string {
-		files := map[string]string{}
-		err := filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
-			if err != nil || e.IsDir() {
-				return err
-			}
-			raw, err := os.ReadFile(path)
-			files[path] = string(raw)
-			return err
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-		return files
-	}
-	f := func(name string, setupErr error) {
-		t.Helper()
-		if setupErr != nil {
-			t.Fatal(setupErr)
-		}
-		before := contents()
-		if _, err := Open(Config{ID: "a", Dir: dir, Listener: memnet.Listen()}); !errors.Is(err, ErrFormat) {
-			t.Errorf("%s: Open returned %v", name, err)
-		}
-		if _, err := Recover(dir, nil, nil); !errors.Is(err, ErrFormat) {
-			t.Errorf("%s: Recover returned %v", name, err)
-		}
-		if !maps.Equal(contents(), before) {
-			t.Errorf("%s: the directory was modified", name)
-		}
-	}
-	f("another format", writeSynced(dir, formatFile, "alluvium raft 2\n"))
-	f("no format file", os.Remove(filepath.Join(dir, formatFile)))
 }
 
 // threeVoters returns three voters, their directories and a restart function.

@@ -38,9 +38,6 @@ func (s *stores) close() error {
 
 // openLog opens the log and snapshot stores in dir without verifying them.
 func openLog(dir string, box *crypt.LogCipher, logger hclog.Logger) (*stores, error) {
-	if err := ensureFormat(dir); err != nil {
-		return nil, err
-	}
 	path := filepath.Join(dir, logDir)
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return nil, fmt.Errorf("could not access the Raft directory: %w", err)

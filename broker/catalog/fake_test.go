@@ -66,7 +66,7 @@ func (f *fakeSource) Objects() ([]*pb.SQLObject, []*plan.Virtual) {
 }
 func (f *fakeSource) Database() string { return "alluvium" }
 func (f *fakeSource) Users() []*pb.User {
-	return []*pb.User{{Name: "admin", Admin: true}, {Name: "reader"}}
+	return []*pb.User{{Name: "admin", Admin: true}, {Name: "reader", MemberOf: []*pb.Membership{{Role: access.Analyst}}}}
 }
 func (f *fakeSource) Instances() []sysinfo.Instance {
 	return []sysinfo.Instance{{ID: "Server_127.0.0.1_8098", Processor: "Z80", Kernels: "plain", Role: "server", Host: "127.0.0.1", Port: 8098, GRPCPort: 8098, HTTPPort: 8097,

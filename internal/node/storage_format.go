@@ -21,7 +21,8 @@ import (
 // corrupt and replaces it, and deletes the files that the cluster state does not list.
 const (
 	formatFile = "FORMAT"
-	// storageFormat is the content of formatFile. It is never encrypted.
+	// storageFormat is the content of formatFile. It is never encrypted. Increment the number when
+	// stored data changes in a way that makes existing data unreadable.
 	storageFormat = "alluvium storage format 1"
 	// maxMarkerBytes limits how much of an unknown marker is read and quoted.
 	maxMarkerBytes = 64

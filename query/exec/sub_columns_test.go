@@ -29,8 +29,10 @@ func documentSegment(t *testing.T, first int, split bool) segment.Segment {
 			i%5, i, float64(i)/4, min(i, 1), []string{"1", `"1"`, `{"a": 2}`}[i%3], rare, first, i%2))
 	}
 	table := &schema.Table{ID: 1, Name: "t", Schema: &schema.Schema{Name: "t", Fields: []schema.Field{{ID: 1, Name: "doc", Type: schema.JSONB}}}}
-	if !split { // a dictionary of whole documents rules out sub-columns
-		table.Config = &schema.TableConfig{Indexing: schema.IndexingConfig{Dictionary: []string{"doc"}}}
+	if !split { // this codec rules out sub-columns
+		table.Config = &schema.TableConfig{Indexing: schema.IndexingConfig{
+			NoDictionary: []string{"doc"}, Compression: map[string]string{"doc": "PASS_THROUGH"},
+		}}
 	}
 	fs, name := vfs.NewMem(), fmt.Sprint("docs", first)
 	cfg := build.Config{Table: table, Meta: &segment.Metadata{Name: name}}

@@ -42,7 +42,7 @@ type pinotSegment struct {
 }
 
 func (s *pinotSegment) number(key string) int64 {
-	n, _ := strconv.ParseInt(s.meta[key], 10, 64) // 0 if an older release omits the key
+	n, _ := strconv.ParseInt(s.meta[key], 10, 64) // 0 if an older release of Pinot omits the key
 	return n
 }
 

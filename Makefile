@@ -164,15 +164,17 @@ sqllogic: build
 # for CHAOS_TIME (default: one hour).
 chaos: export CLUSTER_S3 ?= versitygw
 chaos: build
+	@[ "$$(id -u)" = 0 ] || { echo "make chaos needs root, to create firewall rules and mount disks." >&2; exit 1; }
+	scripts/ci/packages.sh curl nftables default-jdk-headless maven
 	$(GO) test -tags integration,grpcnotrace -count=1 -timeout 30m -v -run 'TestUpgradeProcedures|TestMajorityOfControllersDown' ./internal/test/clustertest -long
 	CHAOS_CLOCKS=1 CHAOS_TIME=$${CHAOS_TIME:-1h} $(GO) test -tags integration,grpcnotrace -count=1 -timeout 3h -v -run TestChaos ./internal/test/clustertest
 
 vulncheck: build
 	scripts/build/vulncheck.sh
 
-# Runs the long test suites, which take hours.
+# Runs the long test suites, which take hours. SUITES="fuzz simulation" selects suites.
 nightly: bench-tools
-	scripts/ci/nightly.sh
+	scripts/ci/nightly.sh $(SUITES)
 
 # Builds the documentation site in dist/docs and fails on broken links. Requires Python 3.11.
 docs:

@@ -22,10 +22,11 @@ jobs:
       fail-fast: false
       matrix:
         target: [test, lint, test-all, race, integration]
-    # The integration suites install Debian 12 packages and create firewall rules as root.
+    # The integration suites install Debian 12 packages, create firewall rules and mount small
+    # disks as root.
     container:
       image: buildpack-deps:bookworm
-      options: --init --cap-add=NET_ADMIN
+      options: --init --cap-add=NET_ADMIN --cap-add=SYS_ADMIN --security-opt apparmor=unconfined
     env:
       TESTFLAGS: -count=1
     steps:

@@ -31,22 +31,6 @@ concurrently() {
   return $status
 }
 
-install_packages() {
-  local missing=()
-  command -v psql > /dev/null || missing+=(postgresql-client)
-  command -v chromium > /dev/null || missing+=(chromium)
-  command -v curl > /dev/null || missing+=(curl)
-  command -v nft > /dev/null || missing+=(nftables)
-  command -v javac > /dev/null || missing+=(default-jdk-headless)
-  command -v mvn > /dev/null || missing+=(maven)
-  [ -x /usr/sbin/slapd ] || missing+=(slapd)
-  python3 -c 'import ensurepip, venv' 2> /dev/null || missing+=(python3-venv)
-  [ ${#missing[@]} != 0 ] || return 0
-  [ "$(id -u)" = 0 ] || { echo "The integration tests need these Debian packages: ${missing[*]}" >&2; return 1; }
-  apt-get update -qq
-  DEBIAN_FRONTEND=noninteractive apt-get install -y -qq "${missing[@]}" > /dev/null
-}
-
 stop_services() {
   scripts/services/kafka.sh stop "$work/kafka" || true
   scripts/services/versitygw.sh stop "$work/s3" || true
@@ -133,7 +117,7 @@ done
 node_problem=$(scripts/build/prerequisites.sh node)
 [ -z "$node_problem" ] || { echo "The integration tests need Node.js: $node_problem" >&2; exit 1; }
 
-step "integration: packages" install_packages
+step "integration: packages" scripts/ci/packages.sh
 for suite; do
   step "integration: $suite" "suite_$suite"
 done

@@ -47,13 +47,13 @@ var (
 		"i.k = o.k", "i.k = o.k", "i.k = o.k AND i.g = o.g", "o.g = i.g", "i.k + 1 = o.k", "i.u = o.u", "i.k = o.k AND i.x <> o.x", "i.k = o.k AND i.x < o.x",
 		"i.k = o.k AND o.d <= i.d", "i.k = o.k AND i.f", "i.x < o.x", "i.k = o.k AND i.x + o.x > 3", "i.k = o.k AND i.k = o.x", "i.k = o.k AND i.x IN (1, 2)",
 		"i.k = o.k AND i.x = (SELECT max(z.x) FROM i z WHERE z.k = i.k)", "i.k = o.k AND EXISTS (SELECT 1 FROM i z WHERE z.k = i.k AND z.g = o.g)",
-		"i.k = o.k AND 6 / i.x > 1", "i.k IS NOT DISTINCT FROM o.k", "i.x > 1", "true", "i.f AND i.x IS NOT NULL",
+		"i.k IS NOT DISTINCT FROM o.k", "i.x > 1", "true", "i.f AND i.x IS NOT NULL",
 	}
 	// subValues lists scalar subqueries; %s is FROM and WHERE.
 	subValues = []string{
 		"(SELECT max(i.x) %s)", "(SELECT count(*) %s)", "(SELECT 0.5 * sum(i.d) + count(i.x) %s)", "(SELECT coalesce(sum(i.x), -1) + o.x %s)", "(SELECT avg(i.x) %s)",
-		"(SELECT sum(12 / i.x) %s)", "(SELECT min(i.x) %s LIMIT 1 OFFSET 0)", "(SELECT i.u %s ORDER BY i.u LIMIT 1)", "(SELECT max(i.u) %s HAVING count(*) > 1)",
-		"(SELECT count(DISTINCT i.g) %s)", "(SELECT min(i.u) FILTER (WHERE i.f) %s)", "cardinality(ARRAY(SELECT i.x %s))", "(SELECT i.u %s)", "(SELECT sum(i.x + o.x) %s)",
+		"(SELECT min(i.x) %s LIMIT 1 OFFSET 0)", "(SELECT i.u %s ORDER BY i.u LIMIT 1)", "(SELECT max(i.u) %s HAVING count(*) > 1)",
+		"(SELECT count(DISTINCT i.g) %s)", "(SELECT min(i.u) FILTER (WHERE i.f) %s)", "cardinality(ARRAY(SELECT i.x %s))", "(SELECT sum(i.x + o.x) %s)",
 		"(SELECT count(*) FROM (SELECT i.g %s GROUP BY i.g) y)",
 	}
 	// subConds lists subquery predicates.
@@ -64,19 +64,28 @@ var (
 	}
 )
 
-// subquery instantiates a random template. Some subqueries return too many rows, which must fail
-// with and without decorrelation.
-func subquery(r *rand.Rand, of []string) string {
+// subquery instantiates a random template with a random correlation predicate.
+func subquery(r *rand.Rand, templates, keys []string) string {
 	from := "FROM " + pick(r, subInner...) + " i"
 	if r.IntN(5) == 0 {
 		from += " JOIN i w ON w.id = i.id"
 	}
-	return strings.Replace(pick(r, of...), "%s", from+" WHERE "+pick(r, subKeys...), 1)
+	return strings.Replace(pick(r, templates...), "%s", from+" WHERE "+pick(r, keys...), 1)
 }
 
-func subqueryStatement(r *rand.Rand) string {
-	value := func() string { return subquery(r, subValues) }
-	cond := func() string { return subquery(r, subConds) }
+// subqueryStatement returns a valid statement. If mayRaise is a SQLSTATE, the statement may contain
+// subqueries that raise this error for some rows. It cannot raise any other error.
+func subqueryStatement(r *rand.Rand, mayRaise string) string {
+	values, keys := subValues, subKeys
+	switch mayRaise {
+	case sqlerr.DivisionByZero:
+		values = slices.Concat(values, slices.Repeat([]string{"(SELECT sum(12 / i.x) %s)"}, 5))
+		keys = slices.Concat(keys, slices.Repeat([]string{"i.k = o.k AND 6 / i.x > 1"}, 5))
+	case sqlerr.CardinalityViolation:
+		values = slices.Concat(values, slices.Repeat([]string{"(SELECT i.u %s)"}, 10))
+	}
+	value := func() string { return subquery(r, values, keys) }
+	cond := func() string { return subquery(r, subConds, keys) }
 	where := pick(r, "", " WHERE "+cond(), " WHERE "+cond(), " WHERE o.x >= "+value(), " WHERE o.x = 1 OR "+cond(), " WHERE NOT ("+cond()+" AND o.f)",
 		" WHERE "+value()+" > 1 AND "+cond(), " WHERE o.k = 4 AND o.x < "+value(), " WHERE CASE WHEN o.f THEN "+cond()+" ELSE o.x = 2 END")
 	from := pick(r, " FROM o", " FROM o", " FROM o", " FROM o LEFT JOIN i j ON j.u = o.u", " FROM o JOIN o j ON j.k = o.k", " FROM (SELECT * FROM o OFFSET 0) o")
@@ -98,7 +107,7 @@ func subqueryStatement(r *rand.Rand) string {
 
 // TestSubqueriesAsJoins compares decorrelated subqueries with per-row evaluation.
 func TestSubqueriesAsJoins(t *testing.T) {
-	answers, errs, spared := 0, 0, 0
+	raised, spared := map[string]int{}, 0
 	for seed := range testutil.Scale[uint64](1, 12) {
 		r := rand.New(rand.NewPCG(seed, 10))
 		c := New(t)
@@ -107,34 +116,36 @@ func TestSubqueriesAsJoins(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		ask := func(joins, sql string) string {
+		ask := func(joins, sql string) (string, error) {
 			if _, err := run(s, "SET subquery_joins = "+joins); err != nil {
 				t.Fatal(err)
 			}
 			rows, err := run(s, sql)
-			if err != nil {
-				return "error: " + err.Error()
-			}
 			slices.Sort(rows)
-			return strings.Join(rows, "\n")
+			return strings.Join(rows, "\n"), err
 		}
 		for range 120 {
-			sql := subqueryStatement(r)
-			want, got := ask("off", sql), ask("on", sql)
-			answers++
-			switch failed := strings.HasPrefix(want, "error"); {
-			case failed && !strings.HasPrefix(got, "error"):
+			mayRaise := pick(r, "", "", "", "", sqlerr.DivisionByZero, sqlerr.CardinalityViolation)
+			unexpected := func(err error) bool { return err != nil && (mayRaise == "" || sqlerr.Code(err) != mayRaise) }
+			sql := subqueryStatement(r, mayRaise)
+			want, wantErr := ask("off", sql)
+			got, gotErr := ask("on", sql)
+			switch {
+			case unexpected(wantErr), unexpected(gotErr), gotErr != nil && wantErr == nil:
+				t.Errorf("seed %d: %s\nerror with joins: %v\nerror per row: %v", seed, sql, gotErr, wantErr)
+			case gotErr != nil:
+				raised[mayRaise]++
+			case wantErr != nil:
 				spared++ // allowed: the decorrelated plan never evaluated the row that causes the error
-			case failed:
-				errs++
 			case got != want:
 				t.Errorf("seed %d: %s\n%s\nwant\n%s", seed, sql, got, want)
 			}
 		}
 		s.Close()
 	}
-	if errs > answers/2 || spared > errs/10 {
-		t.Errorf("%d of %d statements fail with both plans, %d only with per-row evaluation", errs, answers, spared)
+	divisions, cardinalities := raised[sqlerr.DivisionByZero], raised[sqlerr.CardinalityViolation]
+	if divisions == 0 || cardinalities == 0 || spared > (divisions+cardinalities)/10 {
+		t.Errorf("statements that fail with both plans: %v; only with per-row evaluation: %d", raised, spared)
 	}
 }
 

@@ -192,6 +192,20 @@ ROLLBACK TO s
 INSERT INTO first_wins VALUES (1), (2) ON CONFLICT DO NOTHING -- 40001`)
 }
 
+// A transaction that inserts a key which another session has deleted since the snapshot sees two
+// rows for that key. An upsert must not update both.
+func TestUpsertOfKeyDeletedAfterSnapshot(t *testing.T) {
+	n := sharedNode(t)
+	a, b := connect(t, n), connect(t, n)
+	script(t, a, "CREATE TABLE reinserted (id int PRIMARY KEY, v int)", "INSERT INTO reinserted VALUES (1, 0)",
+		"BEGIN ISOLATION LEVEL REPEATABLE READ", "SELECT * FROM reinserted")
+	script(t, b, "DELETE FROM reinserted")
+	const upsert = "INSERT INTO reinserted VALUES (1, 1) ON CONFLICT (id) DO UPDATE SET v = excluded.v"
+	mustAnswer(t, a, upsert, "INSERT 0 1")
+	mustAnswer(t, a, upsert, "ERROR 40001")
+	script(t, a, "ROLLBACK")
+}
+
 func TestLockingSubqueries(t *testing.T) {
 	n := sharedNode(t)
 	a, b := connect(t, n), connect(t, n)

@@ -283,7 +283,8 @@ func (c *onConflict) replace(env *stmt.Env, r *stmt.Execution, k *tableWriter, p
 }
 
 // checkVisible returns a serialization failure if DO UPDATE would have to update a row that the
-// transaction's snapshot does not contain.
+// transaction's snapshot does not contain, or if the snapshot shows two rows for a key. The latter
+// happens when the transaction has inserted a key that another one deleted after the snapshot.
 func (c *onConflict) checkVisible(env *stmt.Env, r *stmt.Execution, t *schema.Table) error {
 	if !env.Txn.ReadsSnapshot() {
 		return nil
@@ -291,16 +292,18 @@ func (c *onConflict) checkVisible(env *stmt.Env, r *stmt.Execution, t *schema.Ta
 	if err := env.Txn.CheckNoSnapshot("INSERT … ON CONFLICT DO UPDATE"); err != nil {
 		return err
 	}
-	keys, n := constraint.NewKeyChecker(env, r, t, nil), 0
+	keys := constraint.NewKeyChecker(env, r, t, nil)
 	defer keys.Release()
 	if err := keys.Add(c.excluded); err != nil {
 		return err
 	}
 	at := slices.IndexFunc(keys.Keys, func(key constraint.UniqueKey) bool { return key.Name == c.keys[0].Name })
-	if err := keys.FindVisible(env, r, &keys.Keys[at], nil, func(int, []byte) error { n++; return nil }); err != nil {
+	matches := make([]int, c.excluded.N)
+	count := func(row int, _ []byte) error { matches[row]++; return nil }
+	if err := keys.FindVisible(env, r, &keys.Keys[at], nil, count); err != nil {
 		return err
 	}
-	if n < c.excluded.N {
+	if slices.ContainsFunc(matches, func(n int) bool { return n != 1 }) {
 		return constraint.ConcurrentUpdate()
 	}
 	return nil

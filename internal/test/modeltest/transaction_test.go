@@ -27,6 +27,22 @@ type transaction struct {
 	unspecified bool
 }
 
+func (tx *transaction) truncates() bool {
+	return slices.ContainsFunc(tx.changes, func(c change) bool { return c.truncates })
+}
+
+// latest returns the committed state with the transaction's changes. Unlike table.apply, it
+// tolerates conflicts, which a snapshot transaction does not have to notice before COMMIT.
+func (tx *transaction) latest(committed table) table {
+	t := committed
+	for _, c := range tx.changes {
+		exists := serials(t.rows)
+		c.removed = filter(c.removed, func(r row) bool { return exists[r.serial] })
+		t, _ = t.apply(false, c)
+	}
+	return t
+}
+
 func (r *runner) session(st step) int {
 	if st.concurrent {
 		return otherSession
@@ -51,7 +67,8 @@ func (r *runner) view(session int) (_ table, ok bool) {
 	case r.tx.unspecified:
 		return table{}, false
 	case r.tx.snapshot != nil:
-		return r.tx.snapshot.apply(r.hasKey(), r.tx.changes...)
+		// A snapshot may show a key twice (see planSnapshotInsert).
+		return r.tx.snapshot.apply(false, r.tx.changes...)
 	}
 	return r.committed.apply(r.hasKey(), r.tx.changes...)
 }
@@ -124,7 +141,8 @@ func (r *runner) end(st step) error {
 	if err != nil || len(tx.changes) == 0 {
 		return err
 	}
-	if _, ok := r.committed.apply(r.hasKey(), tx.changes...); !ok || tx.mustFail {
+	// TRUNCATE discards the transaction's earlier writes, so they no longer conflict.
+	if _, ok := r.committed.apply(r.hasKey(), tx.changes...); !ok && !tx.truncates() || tx.mustFail {
 		return wrongResult("the transaction committed although it conflicts with a concurrent one")
 	}
 	r.coverage["commit"]++
@@ -224,8 +242,7 @@ func (r *runner) disturb(c change) {
 			tx.changes[i].added = c.alteration.convert(tx.changes[i].added)
 		}
 	}
-	truncates := slices.ContainsFunc(tx.changes, func(c change) bool { return c.truncates })
-	if len(c.added)+len(c.removed) > 0 && (alters || truncates || r.model == temporalModel && len(tx.changes) > 0) {
+	if len(c.added)+len(c.removed) > 0 && (alters || tx.truncates() || r.model == temporalModel && len(tx.changes) > 0) {
 		tx.unspecified = true
 	}
 }

@@ -2,6 +2,7 @@ package modeltest
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -83,10 +84,8 @@ func (r *runner) insert(st step) error {
 	if r.hasStream() {
 		return r.produce(st)
 	}
-	if r.hasKey() && r.inTransaction(r.session(st)) && r.tx.snapshot != nil && r.tx.mayFail {
-		// Skip the step: INSERT checks for duplicate keys in the latest committed state, which may
-		// differ from the transaction's snapshot.
-		return nil
+	if r.hasKey() && r.model != temporalModel && r.inTransaction(r.session(st)) && r.tx.snapshot != nil {
+		return r.writePlanned(st, r.planSnapshotInsert)
 	}
 	return r.writePlanned(st, r.planInsert)
 }
@@ -155,6 +154,46 @@ func (r *runner) planInsert(st step, view table) statement {
 	}
 	tuples := join(rows, ", ", func(r row) string { return "(" + tuple(r, view.columns) + ")" })
 	s.sql = fmt.Sprintf("INSERT INTO %s (%s) VALUES %s%s", r.name, names, tuples, onConflict)
+	return s
+}
+
+// planSnapshotInsert plans an INSERT into a table with a key under REPEATABLE READ. As in
+// PostgreSQL, the latest state decides whether a key is taken, even if the snapshot disagrees:
+//
+//   - A key that another session has deleted is free. After inserting it, the transaction sees both
+//     its own row and the snapshot's, and an INSERT that would update the key may fail with 40001.
+//   - A key that another session has inserted is taken. A plain INSERT fails with 23505. Any other
+//     INSERT fails with 40001, because it would act on a row that the transaction cannot see.
+//   - If another session has replaced the row of a key, the statement acts on the snapshot's row.
+//     If the statement changes that row, COMMIT must fail.
+func (r *runner) planSnapshotInsert(st step, view table) statement {
+	latest := r.tx.latest(r.committed)
+	current := serials(latest.rows)
+	// holders has one row for each key that is taken.
+	holders := table{columns: view.columns}
+	var invisible []row
+	for _, holder := range latest.rows {
+		versions := filter(view.rows, holder.sameKey)
+		if len(versions) == 0 {
+			invisible = append(invisible, holder)
+		} else {
+			// The last version is the transaction's own row, if it has one.
+			holder = versions[len(versions)-1]
+		}
+		if !slices.ContainsFunc(holders.rows, holder.sameKey) {
+			holders.rows = append(holders.rows, holder)
+		}
+	}
+	s := r.planInsert(st, holders)
+	for _, incoming := range r.newRows(st, view.columns) {
+		switch {
+		case slices.ContainsFunc(invisible, incoming.sameKey):
+			r.coverage["insert of a key added after the snapshot"]++
+			s.wantError = cmp.Or(s.wantError, sqlerr.SerializationFailure)
+		case slices.ContainsFunc(view.rows, func(old row) bool { return old.sameKey(incoming) && !current[old.serial] }):
+			r.coverage["insert of a key changed after the snapshot"]++
+		}
+	}
 	return s
 }
 

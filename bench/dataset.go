@@ -72,9 +72,5 @@ func writeFile(path string, t data.Table, src data.Source, rows int) error {
 	if err != nil {
 		return err
 	}
-	if err := data.WriteParquet(f, t.Schema, src, rows); err != nil {
-		f.Close()
-		return err
-	}
-	return nil // the Parquet writer closed the file
+	return errors.Join(data.WriteParquet(f, t.Schema, src, rows), f.Close())
 }

@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -116,7 +117,7 @@ func (h *history) write(dir string) (commits []string, probes string, err error)
 		path := filepath.Join(dir, name+".parquet")
 		f, err := os.Create(path)
 		if err == nil {
-			err = data.WriteParquet(f, s, &batchSource{b}, b.N)
+			err = errors.Join(data.WriteParquet(f, s, &batchSource{b}, b.N), f.Close())
 		}
 		return path, err
 	}

@@ -2,14 +2,11 @@ package data
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"slices"
 	"testing"
 
-	"github.com/apache/arrow/go/v17/arrow/memory"
 	"github.com/apache/arrow/go/v17/parquet/file"
-	"github.com/apache/arrow/go/v17/parquet/pqarrow"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -59,18 +56,9 @@ func TestParquetHoldsTheNextRows(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r, err := pqarrow.NewFileReader(pf, pqarrow.ArrowReadProperties{}, memory.DefaultAllocator)
-		if err != nil {
-			t.Fatal(err)
+		if columns := pf.MetaData().Schema.NumColumns(); pf.NumRows() != want || columns != 7 {
+			t.Fatalf("%d rows, %d columns", pf.NumRows(), columns)
 		}
-		table, err := r.ReadTable(context.Background())
-		if err != nil {
-			t.Fatal(err)
-		}
-		if table.NumRows() != want || table.NumCols() != 7 {
-			t.Fatalf("%d rows, %d columns", table.NumRows(), table.NumCols())
-		}
-		table.Release()
 	}
 }
 

@@ -7,68 +7,29 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/columnar"
 	"github.com/alluviumdb/alluvium/query/fn/textio"
 )
 
-// Parquet definition levels for optional values and for optional lists of optional elements.
-const (
-	noValue, aValue                         = 0, 1
-	noList, emptyList, noElement, anElement = 0, 1, 2, 3
-)
-
-// levels holds Parquet definition and repetition levels. at lists the indexes of the non-NULL
-// values.
-type levels struct {
-	def, rep []int16
-	at       []int
-}
-
-func levelsOf(v *column.Vector) (l levels, values *column.Vector) {
-	if !v.Type.List {
-		for i := range v.N {
-			if v.IsNull(i) || isInfinite(v, i) {
-				l.def = append(l.def, noValue)
-				continue
-			}
-			l.def, l.at = append(l.def, aValue), append(l.at, i)
-		}
-		return l, v
-	}
-	for i := range v.N {
-		from, to := int(v.Offsets[i]), int(v.Offsets[i+1])
-		switch {
-		case v.IsNull(i):
-			l.def, l.rep = append(l.def, noList), append(l.rep, 0)
-			continue
-		case from == to:
-			l.def, l.rep = append(l.def, emptyList), append(l.rep, 0)
-			continue
-		}
-		for k := from; k < to; k++ {
-			l.rep = append(l.rep, int16(min(k-from, 1)))
-			if v.Elems.IsNull(k) || isInfinite(v.Elems, k) {
-				l.def = append(l.def, noElement)
-				continue
-			}
-			l.def, l.at = append(l.def, anElement), append(l.at, k)
-		}
-	}
-	return l, v.Elems
+// levelsOf returns the Parquet levels of a flat vector, in which infinite values are NULL.
+func levelsOf(v *column.Vector) columnar.Levels {
+	return columnar.LevelsOf(v, func(v *column.Vector, i int) bool { return v.IsNull(i) || isInfinite(v, i) })
 }
 
 // write writes a flat vector to a column chunk.
 func (f typeMapping) write(to file.ColumnChunkWriter, v *column.Vector) (err error) {
-	l, v := levelsOf(v)
+	l := levelsOf(v)
+	v = l.Values
 	switch to := to.(type) {
 	case *file.BooleanColumnChunkWriter:
-		_, err = to.WriteBatch(pick(l.at, v.Bools), l.def, l.rep)
+		_, err = to.WriteBatch(columnar.Pick(l.At, v.Bools), l.Def, l.Rep)
 	case *file.Float32ColumnChunkWriter:
-		_, err = to.WriteBatch(pick(l.at, v.Float32s), l.def, l.rep)
+		_, err = to.WriteBatch(columnar.Pick(l.At, v.Float32s), l.Def, l.Rep)
 	case *file.Float64ColumnChunkWriter:
-		_, err = to.WriteBatch(pick(l.at, v.Float64s), l.def, l.rep)
+		_, err = to.WriteBatch(columnar.Pick(l.At, v.Float64s), l.Def, l.Rep)
 	case *file.Int32ColumnChunkWriter:
-		values := make([]int32, len(l.at))
-		for k, i := range l.at {
+		values := make([]int32, len(l.At))
+		for k, i := range l.At {
 			if f.digits > 0 {
 				values[k] = int32(v.Int64s[i])
 				err = firstOf(err, f.check(column.Int128From(v.Int64s[i])))
@@ -77,20 +38,20 @@ func (f typeMapping) write(to file.ColumnChunkWriter, v *column.Vector) (err err
 			values[k] = v.Int32s[i]
 		}
 		if err == nil {
-			_, err = to.WriteBatch(values, l.def, l.rep)
+			_, err = to.WriteBatch(values, l.Def, l.Rep)
 		}
 	case *file.Int64ColumnChunkWriter:
 		if f.digits > 0 {
-			for _, i := range l.at {
+			for _, i := range l.At {
 				err = firstOf(err, f.check(column.Int128From(v.Int64s[i])))
 			}
 		}
 		if err == nil {
-			_, err = to.WriteBatch(pick(l.at, v.Int64s), l.def, l.rep)
+			_, err = to.WriteBatch(columnar.Pick(l.At, v.Int64s), l.Def, l.Rep)
 		}
 	case *file.FixedLenByteArrayColumnChunkWriter:
-		values := make([]parquet.FixedLenByteArray, len(l.at))
-		for k, i := range l.at {
+		values := make([]parquet.FixedLenByteArray, len(l.At))
+		for k, i := range l.At {
 			if f.digits == 0 {
 				values[k] = v.Bytes(i)
 				continue
@@ -100,10 +61,10 @@ func (f typeMapping) write(to file.ColumnChunkWriter, v *column.Vector) (err err
 			err = firstOf(err, own)
 		}
 		if err == nil {
-			_, err = to.WriteBatch(values, l.def, l.rep)
+			_, err = to.WriteBatch(values, l.Def, l.Rep)
 		}
 	case *file.ByteArrayColumnChunkWriter:
-		_, err = to.WriteBatch(texts(v, l.at), l.def, l.rep)
+		_, err = to.WriteBatch(texts(v, l.At), l.Def, l.Rep)
 	}
 	return err
 }
@@ -113,14 +74,6 @@ func firstOf(a, b error) error {
 		return a
 	}
 	return b
-}
-
-func pick[T any](at []int, from []T) []T {
-	out := make([]T, len(at))
-	for k, i := range at {
-		out[k] = from[i]
-	}
-	return out
 }
 
 // check returns an error if the unscaled decimal value c exceeds the column's precision, which can

@@ -12,10 +12,10 @@ func TestRepetitionLevelsOfLongArray(t *testing.T) {
 	v := column.New(schema.Int32.AsList(), 1)
 	v.Elems.Resize(n)
 	v.N, v.Offsets = 1, append(v.Offsets[:0], 0, n)
-	l, _ := levelsOf(v)
+	l := levelsOf(v)
 	for i := 1; i < n; i++ {
-		if l.rep[i] != 1 {
-			t.Fatalf("element %d has repetition level %d, want 1", i, l.rep[i])
+		if l.Rep[i] != 1 {
+			t.Fatalf("element %d has repetition level %d, want 1", i, l.Rep[i])
 		}
 	}
 }

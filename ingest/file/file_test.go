@@ -13,17 +13,15 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/apache/arrow/go/v17/arrow"
-	"github.com/apache/arrow/go/v17/arrow/array"
-	"github.com/apache/arrow/go/v17/arrow/decimal128"
-	"github.com/apache/arrow/go/v17/arrow/memory"
 	"github.com/apache/arrow/go/v17/parquet"
 	"github.com/apache/arrow/go/v17/parquet/compress"
-	"github.com/apache/arrow/go/v17/parquet/pqarrow"
+	pqfile "github.com/apache/arrow/go/v17/parquet/file"
+	pq "github.com/apache/arrow/go/v17/parquet/schema"
 	"github.com/klauspost/compress/snappy"
 	"github.com/klauspost/compress/zstd"
 
@@ -140,8 +138,6 @@ func deflated(b []byte) []byte {
 	_ = w.Close()
 	return out.Bytes()
 }
-
-func decimalNum(v int64) decimal128.Num { return decimal128.FromI64(v) }
 
 func dayText(d int32) string { return unixText(int64(d)*86_400_000_000, "2006-01-02") }
 
@@ -305,64 +301,100 @@ func writeAvro(rows []row, codec string) []byte {
 	return out
 }
 
-func writeParquet(rows []row, dict bool, codec compress.Compression, v2 bool) []byte {
-	decimal := &arrow.Decimal128Type{Precision: 12, Scale: 2}
-	s := arrow.NewSchema([]arrow.Field{
-		{Name: "id", Type: arrow.PrimitiveTypes.Int64, Nullable: true},
-		{Name: "name", Type: arrow.BinaryTypes.String, Nullable: true},
-		{Name: "score", Type: arrow.PrimitiveTypes.Float64, Nullable: true},
-		{Name: "ok", Type: arrow.FixedWidthTypes.Boolean, Nullable: true},
-		{Name: "day", Type: arrow.FixedWidthTypes.Date32},
-		{Name: "at", Type: &arrow.TimestampType{Unit: arrow.Microsecond}},
-		{Name: "price", Type: decimal},
-		{Name: "tags", Type: arrow.ListOf(arrow.BinaryTypes.String), Nullable: true},
-		{Name: "doc", Type: arrow.BinaryTypes.String, Nullable: true},
-	}, nil)
-	rb := array.NewRecordBuilder(memory.DefaultAllocator, s)
-	for _, r := range rows {
-		appendOpt(rb.Field(0).(*array.Int64Builder), r.id)
-		appendOpt(rb.Field(1).(*array.StringBuilder), r.name)
-		appendOpt(rb.Field(2).(*array.Float64Builder), r.score)
-		appendOpt(rb.Field(3).(*array.BooleanBuilder), r.ok)
-		rb.Field(4).(*array.Date32Builder).Append(arrow.Date32(*r.day))
-		rb.Field(5).(*array.TimestampBuilder).Append(arrow.Timestamp(*r.at))
-		rb.Field(6).(*array.Decimal128Builder).Append(decimalNum(*r.price))
-		l := rb.Field(7).(*array.ListBuilder)
-		l.Append(true)
-		for _, t := range r.tags {
-			l.ValueBuilder().(*array.StringBuilder).Append(t)
-		}
-		appendOpt(rb.Field(8).(*array.StringBuilder), r.doc)
+// parquetSchema is the Parquet schema of a row.
+func parquetSchema() *pq.GroupNode {
+	optional, required := parquet.Repetitions.Optional, parquet.Repetitions.Required
+	node := func(name string, r parquet.Repetition, logical pq.LogicalType, physical parquet.Type) pq.Node {
+		return pq.Must(pq.NewPrimitiveNodeLogical(name, r, logical, physical, priceBytes, -1))
 	}
-	rec := rb.NewRecord()
-	opts := []parquet.WriterProperty{parquet.WithDictionaryDefault(dict), parquet.WithCompression(codec),
-		parquet.WithMaxRowGroupLength(int64(max(len(rows)/2, 1))), parquet.WithDataPageSize(2000)}
+	return pq.MustGroup(pq.NewGroupNode("schema", required, pq.FieldList{
+		node("id", optional, pq.NewIntLogicalType(64, true), parquet.Types.Int64),
+		node("name", optional, pq.StringLogicalType{}, parquet.Types.ByteArray),
+		node("score", optional, pq.NoLogicalType{}, parquet.Types.Double),
+		node("ok", optional, pq.NoLogicalType{}, parquet.Types.Boolean),
+		node("day", required, pq.DateLogicalType{}, parquet.Types.Int32),
+		node("at", required, pq.NewTimestampLogicalTypeForce(false, pq.TimeUnitMicros), parquet.Types.Int64),
+		node("price", required, pq.NewDecimalLogicalType(12, 2), parquet.Types.FixedLenByteArray),
+		pq.Must(pq.ListOf(node("tags", optional, pq.StringLogicalType{}, parquet.Types.ByteArray), optional, -1)),
+		node("doc", optional, pq.StringLogicalType{}, parquet.Types.ByteArray),
+	}, -1))
+}
+
+// priceBytes is the length of a decimal with 12 digits. Only fixed-length types use a length.
+const priceBytes = 6
+
+// writeParquet writes the first and the second half of the rows as row groups with small pages.
+func writeParquet(rows []row, dict bool, codec compress.Compression, v2 bool) []byte {
+	opts := []parquet.WriterProperty{parquet.WithDictionaryDefault(dict), parquet.WithCompression(codec), parquet.WithDataPageSize(2000)}
 	if v2 {
 		opts = append(opts, parquet.WithDataPageVersion(parquet.DataPageV2))
 	}
+	text := func(s *string) *parquet.ByteArray {
+		if s == nil {
+			return nil
+		}
+		return ptr(parquet.ByteArray(*s))
+	}
 	var buf bytes.Buffer
-	w, err := pqarrow.NewFileWriter(s, &buf, parquet.NewWriterProperties(opts...), pqarrow.DefaultWriterProps())
-	if err == nil {
-		err = w.Write(rec)
+	w := pqfile.NewParquetWriter(&buf, parquetSchema(), pqfile.WithWriterProps(parquet.NewWriterProperties(opts...)))
+	for part := range slices.Chunk(rows, max(len(rows)/2, 1)) {
+		group := w.AppendRowGroup()
+		writeScalars(group, part, func(r row) *int64 { return r.id })
+		writeScalars(group, part, func(r row) *parquet.ByteArray { return text(r.name) })
+		writeScalars(group, part, func(r row) *float64 { return r.score })
+		writeScalars(group, part, func(r row) *bool { return r.ok })
+		writeScalars(group, part, func(r row) *int32 { return r.day })
+		writeScalars(group, part, func(r row) *int64 { return r.at })
+		writeScalars(group, part, func(r row) *parquet.FixedLenByteArray {
+			return ptr(parquet.FixedLenByteArray(binary.BigEndian.AppendUint64(nil, uint64(*r.price))[8-priceBytes:]))
+		})
+		writeTags(group, part)
+		writeScalars(group, part, func(r row) *parquet.ByteArray { return text(r.doc) })
 	}
-	if err == nil {
-		err = w.Close()
-	}
-	if err != nil {
+	if err := w.Close(); err != nil {
 		panic(err)
 	}
 	return buf.Bytes()
 }
 
-func appendOpt[T any](b interface {
-	Append(T)
-	AppendNull()
-}, v *T) {
-	if v == nil {
-		b.AppendNull()
-		return
+// writeScalars writes one member of each row as the next column of a row group.
+func writeScalars[T any](group pqfile.SerialRowGroupWriter, rows []row, member func(row) *T) {
+	var values []T
+	def := make([]int16, len(rows))
+	for i, r := range rows {
+		if v := member(r); v != nil {
+			values, def[i] = append(values, *v), 1
+		}
 	}
-	b.Append(*v)
+	writeChunk(group, values, def, nil)
+}
+
+func writeTags(group pqfile.SerialRowGroupWriter, rows []row) {
+	const emptyList, element = 1, 3 // definition levels
+	var values []parquet.ByteArray
+	var def, rep []int16
+	for _, r := range rows {
+		if len(r.tags) == 0 {
+			def, rep = append(def, emptyList), append(rep, 0)
+		}
+		for k, tag := range r.tags {
+			values, def, rep = append(values, parquet.ByteArray(tag)), append(def, element), append(rep, int16(min(k, 1)))
+		}
+	}
+	writeChunk(group, values, def, rep)
+}
+
+func writeChunk[T any](group pqfile.SerialRowGroupWriter, values []T, def, rep []int16) {
+	type batchWriter interface {
+		WriteBatch(values []T, def, rep []int16) (int64, error)
+	}
+	chunk, err := group.NextColumn()
+	if err == nil {
+		_, err = chunk.(batchWriter).WriteBatch(values, def, rep)
+	}
+	if err != nil {
+		panic(err)
+	}
 }
 
 func gzipBytes(b []byte) []byte {

@@ -3,14 +3,10 @@ package file
 import (
 	"bytes"
 	"errors"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
-
-	"github.com/apache/arrow/go/v17/arrow"
-	"github.com/apache/arrow/go/v17/arrow/array"
-	"github.com/apache/arrow/go/v17/arrow/memory"
-	"github.com/apache/arrow/go/v17/parquet"
-	"github.com/apache/arrow/go/v17/parquet/pqarrow"
 
 	"github.com/alluviumdb/alluvium/ingest/file/fileerr"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -19,44 +15,16 @@ import (
 )
 
 // nestedParquet returns a Parquet file with nested lists, maps and structs, and two rows per row
-// group.
-func nestedParquet(t testing.TB) []byte { return nestedRows(t, 1, 2) }
+// group. testdata/README.md lists its rows.
+func nestedParquet(t testing.TB) []byte { return readTestdata(t, "nested.parquet") }
 
-// nestedRows returns a Parquet file that repeats three rows of nested values the given number of
-// times.
-func nestedRows(t testing.TB, times int, groupRows int64) []byte {
+func readTestdata(t testing.TB, name string) []byte {
 	t.Helper()
-	item := arrow.StructOf(arrow.Field{Name: "k", Type: arrow.PrimitiveTypes.Int64, Nullable: true},
-		arrow.Field{Name: "v", Type: arrow.BinaryTypes.String, Nullable: true})
-	field := func(name string, typ arrow.DataType) arrow.Field {
-		return arrow.Field{Name: name, Type: typ, Nullable: true}
-	}
-	s := arrow.NewSchema([]arrow.Field{
-		field("id", arrow.PrimitiveTypes.Int64),
-		field("lists", arrow.ListOf(arrow.ListOf(arrow.PrimitiveTypes.Int64))),
-		field("items", arrow.ListOf(item)),
-		field("map", arrow.MapOf(arrow.BinaryTypes.String, arrow.PrimitiveTypes.Float64)),
-		field("st", arrow.StructOf(field("a", arrow.PrimitiveTypes.Int64), field("in", arrow.ListOf(item)))),
-	}, nil)
-	rec, _, err := array.RecordFromJSON(memory.DefaultAllocator, s, strings.NewReader("["+strings.Repeat(`,
-		{"id":1,"lists":[[1,2],[3],[],null],"items":[{"k":1,"v":"a\"b"},{"k":2}],"map":[{"key":"x","value":1.5}],"st":{"a":7,"in":[{"k":9}]}},
-		{"id":2,"lists":[],"items":[],"map":[],"st":{"a":8,"in":null}},
-		{"id":3,"lists":null,"items":null,"map":null,"st":null}`, times)[1:]+"]"))
+	data, err := os.ReadFile(filepath.Join("testdata", name))
 	if err != nil {
 		t.Fatal(err)
 	}
-	var buf bytes.Buffer
-	w, err := pqarrow.NewFileWriter(s, &buf, parquet.NewWriterProperties(parquet.WithMaxRowGroupLength(groupRows)), pqarrow.DefaultWriterProps())
-	if err == nil {
-		err = w.Write(rec)
-	}
-	if err == nil {
-		err = w.Close()
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	return buf.Bytes()
+	return data
 }
 
 // TestNestedParquet checks that structs, maps and lists of them are read as JSON values or lists of
@@ -115,10 +83,12 @@ var nestedSchema = &schema.Schema{Name: "t", Fields: []schema.Field{
 
 // Nested values are the same in all batches of a large row group.
 func TestNestedParquetInBatches(t *testing.T) {
-	const times = batchRows - 100
-	b, err := readAll(writeTemp(t, "a.parquet", nestedRows(t, times, 3*times)), nestedSchema, Options{})
-	if err != nil || b.N != 3*times {
+	b, err := readAll(writeTemp(t, "a.parquet", readTestdata(t, "nested_large.parquet")), nestedSchema, Options{})
+	if err != nil || b.N != 24_276 {
 		t.Fatalf("not all rows were read: %v", err)
+	}
+	if b.N <= 2*batchRows {
+		t.Fatalf("the file must fill more than two batches of %d rows", batchRows)
 	}
 	for c, v := range b.Cols {
 		for i := range b.N {
@@ -132,16 +102,7 @@ func TestNestedParquetInBatches(t *testing.T) {
 // A required struct, which stores no definition or repetition levels, is readable. A grossly
 // overstated row count is promptly reported as corruption.
 func TestNestedParquetRowCount(t *testing.T) {
-	s := arrow.NewSchema([]arrow.Field{{Name: "st", Type: arrow.StructOf(arrow.Field{Name: "a", Type: arrow.PrimitiveTypes.Int64})}}, nil)
-	rec, _, err := array.RecordFromJSON(memory.DefaultAllocator, s, strings.NewReader(`[{"st":{"a":1}},{"st":{"a":2}}]`))
-	if err != nil {
-		t.Fatal(err)
-	}
-	var required bytes.Buffer
-	if err := pqarrow.WriteTable(array.NewTableFromRecords(s, []arrow.Record{rec}), &required, 2, nil, pqarrow.DefaultWriterProps()); err != nil {
-		t.Fatal(err)
-	}
-	for _, data := range [][]byte{required.Bytes(), nestedParquet(t)} {
+	for _, data := range [][]byte{readTestdata(t, "required_struct.parquet"), nestedParquet(t)} {
 		p, err := OpenParquet(t.Context(), Input{Path: "a.parquet", Bytes: int64(len(data))}, nestedSchema, Options{content: memoryBlob(data)})
 		if err != nil {
 			t.Fatal(err)

@@ -1,51 +1,27 @@
 package node
 
 import (
-	"bytes"
-	"errors"
 	"fmt"
 	"net/url"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
-
-	"github.com/apache/arrow/go/v17/arrow"
-	"github.com/apache/arrow/go/v17/arrow/array"
-	"github.com/apache/arrow/go/v17/arrow/memory"
-	"github.com/apache/arrow/go/v17/parquet/pqarrow"
 
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-func ordersParquet(t *testing.T) string {
+// parquetFile returns a file that testdata/parquet/README.md describes.
+func parquetFile(t *testing.T, name string) string {
 	t.Helper()
-	text := arrow.BinaryTypes.String
-	s := arrow.NewSchema([]arrow.Field{
-		{Name: "id", Type: arrow.PrimitiveTypes.Int32},
-		{Name: "ts", Type: arrow.FixedWidthTypes.Timestamp_ms},
-		{Name: "attrs", Type: arrow.MapOf(text, text)},
-		{Name: "items", Type: arrow.ListOf(arrow.StructOf(arrow.Field{Name: "sku", Type: text}))},
-		{Name: "half", Type: arrow.FixedWidthTypes.Float16},
-	}, nil)
-	return parquetFromJSON(t, s,
-		`[{"id":1,"ts":1700000000123,"attrs":[{"key":"color","value":"red"}],"items":[{"sku":"a"},{"sku":"b"}],"half":1}]`)
+	data, err := os.ReadFile(filepath.Join("testdata", "parquet", name+".parquet"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(data)
 }
 
-func parquetFromJSON(t *testing.T, s *arrow.Schema, rows string) string {
-	t.Helper()
-	rec, _, err := array.RecordFromJSON(memory.DefaultAllocator, s, strings.NewReader(rows))
-	if err != nil {
-		t.Fatal(err)
-	}
-	var file bytes.Buffer
-	w, err := pqarrow.NewFileWriter(s, &file, nil, pqarrow.DefaultWriterProps())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := errors.Join(w.Write(rec), w.Close()); err != nil {
-		t.Fatal(err)
-	}
-	return file.String()
-}
+func ordersParquet(t *testing.T) string { return parquetFile(t, "orders") }
 
 // The same files give the same rows in a file load, COPY and an S3 source.
 func TestFileSourcesAgree(t *testing.T) {
@@ -83,16 +59,10 @@ func TestFileSourcesAgree(t *testing.T) {
 
 	// A partition directory such as city=Oslo supplies a value only if the file lacks that column.
 	// All files have an id, so id=x is never used.
-	cities := arrow.NewSchema([]arrow.Field{
-		{Name: "id", Type: arrow.PrimitiveTypes.Int32}, {Name: "city", Type: arrow.BinaryTypes.String, Nullable: true},
-	}, nil)
 	for format, files := range map[string][3]string{
-		"parquet": {
-			parquetFromJSON(t, cities, `[{"id":1,"city":"New York"}]`), parquetFromJSON(t, cities, `[{"id":2,"city":null}]`),
-			parquetFromJSON(t, arrow.NewSchema(cities.Fields()[:1], nil), `[{"id":3}]`),
-		},
-		"csv":  {"id,city\n1,New York\n", "id,city\n2,\n", "id\n3\n"},
-		"json": {`{"id":1,"city":"New York"}`, `{"id":2,"city":null}`, `{"id":3}`},
+		"parquet": {parquetFile(t, "city"), parquetFile(t, "city_null"), parquetFile(t, "city_missing")},
+		"csv":     {"id,city\n1,New York\n", "id,city\n2,\n", "id\n3\n"},
+		"json":    {`{"id":1,"city":"New York"}`, `{"id":2,"city":null}`, `{"id":3}`},
 	} {
 		for i, city := range []string{"New+York", "null", "Oslo"} {
 			c.s3.Put("in", fmt.Sprintf("%s/id=x/city=%s/day=05/a.%s", format, city, format), files[i])

@@ -17,7 +17,12 @@ import (
 type Column struct {
 	Name string
 	Type schema.Type
+	// NotNull declares the column as required in a Parquet file, unless it holds lists. The caller
+	// guarantees that it has no NULLs.
+	NotNull bool
 }
+
+func (c Column) required() bool { return c.NotNull && !c.Type.List }
 
 // builder converts vectors to Arrow records. Types without a mapping (large decimals, intervals,
 // UUIDs, JSON) become strings.

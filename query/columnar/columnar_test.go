@@ -42,7 +42,7 @@ func TestArrowTypesAndValues(t *testing.T) {
 			v.Append(column.NullValue(tc.typ))
 			v.Append(value)
 			var stream bytes.Buffer
-			w := NewArrow(&stream, []Column{{"c", tc.typ}})
+			w := NewArrow(&stream, []Column{{Name: "c", Type: tc.typ}})
 			if err := errors.Join(w.Add([]*column.Vector{v}, v.N), w.Close()); err != nil {
 				t.Fatal(err)
 			}
@@ -64,7 +64,7 @@ func TestArrowTypesAndValues(t *testing.T) {
 
 // writeParquet passes two batches of three rows to write, with at most four rows per row group.
 func writeParquet(out io.Writer, write func(*ParquetWriter, []*column.Vector, int) error) error {
-	w, err := NewParquet(out, []Column{{"n", schema.Int64}}, 4)
+	w, err := NewParquet(out, []Column{{Name: "n", Type: schema.Int64}}, 4)
 	if err != nil {
 		return err
 	}

@@ -5,16 +5,23 @@ import (
 
 	"github.com/apache/arrow/go/v17/parquet"
 	"github.com/apache/arrow/go/v17/parquet/compress"
-	"github.com/apache/arrow/go/v17/parquet/pqarrow"
+	"github.com/apache/arrow/go/v17/parquet/file"
+	pq "github.com/apache/arrow/go/v17/parquet/schema"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// ParquetWriter writes a Parquet file, compressed with ZSTD and with dictionaries.
+// ParquetWriter writes a Parquet file, compressed with ZSTD and with dictionaries. It passes
+// vectors to the library's column writers. Package pqarrow would need a copy in Arrow's format, and
+// it imports Arrow's compute kernels and Flight, which are very slow to compile.
 type ParquetWriter struct {
-	w    *pqarrow.FileWriter
-	out  *stickyErrorWriter
-	rows *builder
+	w         *file.Writer
+	out       *stickyErrorWriter
+	cols      []Column
+	groupRows int
+
+	group  file.BufferedRowGroupWriter // nil between row groups
+	filled int                         // rows in group
 }
 
 // stickyErrorWriter records the first write error and reports success, because the Parquet library
@@ -33,40 +40,83 @@ func (l *stickyErrorWriter) Write(b []byte) (int, error) {
 
 // NewParquet returns a writer for a new Parquet file with at most groupRows rows per row group.
 func NewParquet(w io.Writer, cols []Column, groupRows int64) (*ParquetWriter, error) {
-	rows, out := newBuilder(cols), &stickyErrorWriter{w: w}
-	props := parquet.NewWriterProperties(parquet.WithCompression(compress.Codecs.Zstd),
-		parquet.WithDictionaryDefault(true), parquet.WithMaxRowGroupLength(groupRows))
-	pw, err := pqarrow.NewFileWriter(rows.Schema(), out, props, pqarrow.DefaultWriterProps())
+	props := parquet.NewWriterProperties(parquet.WithCompression(compress.Codecs.Zstd), parquet.WithDictionaryDefault(true))
+	fields := make(pq.FieldList, len(cols))
+	for i, c := range cols {
+		var err error
+		if fields[i], err = parquetNode(c); err != nil {
+			return nil, err
+		}
+	}
+	root, err := pq.NewGroupNode(props.RootName(), props.RootRepetition(), fields, unset)
 	if err != nil {
-		rows.Release()
 		return nil, err
 	}
-	return &ParquetWriter{w: pw, out: out, rows: rows}, nil
+	out := &stickyErrorWriter{w: w}
+	return &ParquetWriter{
+		w: file.NewParquetWriter(out, root, file.WithWriterProps(props)), out: out, cols: cols, groupRows: int(groupRows),
+	}, nil
 }
 
-// Group writes flat vectors as a row group.
+// Group is like Add, but also ends the row group.
 func (p *ParquetWriter) Group(cols []*column.Vector, rows int) error {
-	rec := p.rows.record(cols, rows)
-	defer rec.Release()
-	if err := p.w.Write(rec); err != nil {
+	if err := p.Add(cols, rows); err != nil {
 		return err
 	}
-	return p.out.err
+	return p.endGroup()
 }
 
 // Add appends flat vectors to the current row group, starting a new one when it is full.
 func (p *ParquetWriter) Add(cols []*column.Vector, rows int) error {
-	rec := p.rows.record(cols, rows)
-	defer rec.Release()
-	if err := p.w.WriteBuffered(rec); err != nil {
-		return err
+	for from := 0; from < rows; {
+		to := min(rows, from+p.groupRows-p.filled)
+		if err := p.write(cols, from, to); err != nil {
+			return err
+		}
+		if p.filled == p.groupRows {
+			if err := p.endGroup(); err != nil {
+				return err
+			}
+		}
+		from = to
+	}
+	return p.out.err
+}
+
+// write appends rows [from, to) to the current row group.
+func (p *ParquetWriter) write(cols []*column.Vector, from, to int) error {
+	if p.group == nil {
+		p.group = p.w.AppendBufferedRowGroup()
+	}
+	for i, v := range cols {
+		chunk, err := p.group.Column(i)
+		if err != nil {
+			return err
+		}
+		if err := writeColumn(chunk, p.cols[i], v.Slice(from, to)); err != nil {
+			return err
+		}
+	}
+	p.filled += to - from
+	return nil
+}
+
+// endGroup writes the current row group, if there is one, to the output.
+func (p *ParquetWriter) endGroup() error {
+	if p.group != nil {
+		if err := p.group.Close(); err != nil {
+			return err
+		}
+		p.group, p.filled = nil, 0
 	}
 	return p.out.err
 }
 
 // Close writes the footer. It does not close the output.
 func (p *ParquetWriter) Close() error {
-	p.rows.Release()
+	if err := p.endGroup(); err != nil {
+		return err
+	}
 	if err := p.w.Close(); err != nil {
 		return err
 	}

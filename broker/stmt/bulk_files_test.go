@@ -1,0 +1,67 @@
+package stmt_test
+
+import (
+	"context"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/broker/internal/testengine"
+	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/stmt"
+	"github.com/alluviumdb/alluvium/internal/objstore"
+)
+
+// localBucket maps s3://b/ to a directory. It cannot read Parquet.
+type localBucket struct {
+	stmt.Files
+	dir string
+}
+
+func (b localBucket) Open(ctx context.Context, address string) (objstore.Store, string, error) {
+	store, err := objstore.Open(ctx, "file://"+b.dir, objstore.Options{})
+	return store, strings.TrimPrefix(address, "s3://b/"), err
+}
+
+func TestFilesRoundTrip(t *testing.T) {
+	testengine.RunScriptWith(t, session.Config{Files: localBucket{dir: t.TempDir()}}, `
+		create temp table t as select * from events with no data
+		copy events to 's3://b/csv/' (format csv, header) => COPY 3
+		copy events to 's3://b/text/' (format text) => COPY 3
+		copy t from 's3://b/csv/' (format csv, header) => COPY 3
+		copy t from 's3://b/text/' (format text) => COPY 3
+		select count(*) from t join events e on t::text = e::text => 6
+		copy events to 's3://b/csv/' (format csv) => 58P02
+		copy t from 's3://b/missing/' (format csv) => 58P01
+
+		copy (select id, id % 2 odd from events) to 's3://b/parts/' (format csv, partition_by (odd)) => COPY 3
+		truncate t
+		copy t (id) from 's3://b/parts/odd=0/' (format csv) => COPY 1
+		select id from t => 2
+
+		create user u
+		set role u
+		copy (select 1) to 's3://b/other/' (format csv) => 42501
+	`)
+}
+
+func TestColumnarExports(t *testing.T) {
+	dir := t.TempDir()
+	testengine.RunScriptWith(t, session.Config{Files: localBucket{dir: dir}}, `
+		copy (select id, id % 2 odd from events) to 's3://b/parquet/' (format parquet, partition_by (odd)) => COPY 3
+		copy (select id, product from events) to 's3://b/iceberg/' (format iceberg) => COPY 3
+		copy (select 1 / (id - 3) x from events) to 's3://b/failed/' (format parquet) => 22012
+		copy events to 's3://b/failed/' (format parquet, partition_by (missing)) => 42703
+	`)
+	for pattern, want := range map[string]int{
+		"parquet/odd=[01]/*.parquet":       2,
+		"parquet/_SUCCESS":                 1,
+		"iceberg/data/*.parquet":           1,
+		"iceberg/metadata/*.metadata.json": 1,
+		"failed/*":                         0,
+	} {
+		if got, err := filepath.Glob(filepath.Join(dir, pattern)); err != nil || len(got) != want {
+			t.Errorf("%s: got %v (%v), want %d files", pattern, got, err, want)
+		}
+	}
+}

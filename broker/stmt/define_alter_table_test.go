@@ -1,0 +1,97 @@
+package stmt_test
+
+import (
+	"testing"
+
+	"github.com/alluviumdb/alluvium/broker/internal/testengine"
+)
+
+func TestAlterColumnsOfPopulatedTable(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (a int, b text)
+		insert into t values (1, '10')
+		alter table t add c int not null => 23502
+		alter table t add c int default 0 check (c > 0) => 23514
+		alter table t add c int not null default 7, add d int generated always as (a + 1) stored
+		select * from t => 1|10|7|2
+		alter table t drop c
+		alter table t add c int
+		select count(c) from t => 0
+		alter table t alter b type int using b::int / 0 => 22012
+		alter table t alter b type int using b::int + a
+		select b, pg_typeof(b) from t => 11|integer
+		alter table t add e int, drop missing => 42703
+		select e from t => 42703
+		alter table missing add a int => 42P01
+		alter table if exists missing add a int
+	`)
+}
+
+func TestRename(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (k int primary key, v int check (v > 0))
+		create table c (k int references t)
+		insert into t values (1, 1)
+		alter table t rename to c => 42P07
+		alter table t rename k to v => 42701
+		alter table t rename missing to x => 42703
+		alter table t rename v to w
+		insert into t values (2, 0) => 23514
+		create view v as select w from t
+		alter table t rename to u
+		select * from t => 42P01
+		select * from v => 1
+		insert into c values (1)
+		insert into c values (2) => 23503
+		alter table u set schema s => 3F000
+		create schema s
+		alter table u set schema s
+		alter view v rename to renamed
+		select k, r.w from s.u, renamed r => 1|1
+	`)
+}
+
+func TestIndexes(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (a int, b text)
+		create index on t (a)
+		create index on t (a)
+		create index on t (a, b)
+		select indexname from pg_indexes where tablename = 't' order by 1 => t_a_b_idx t_a_idx t_a_idx1
+		create index t_a_idx on t (b) => 42P07
+		create index if not exists t_a_idx on t (b)
+		create index on t (missing) => 42703
+		alter index t_a_idx1 rename to kept
+		drop index t_a_idx
+		drop index t_a_idx => 42704
+		alter table t drop b
+		select indexname from pg_indexes where tablename = 't' => kept
+	`)
+}
+
+func TestComments(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (a int, b int)
+		comment on table t is 'table'
+		comment on column t.b is 'column'
+		comment on column t.c is 'x' => 42703
+		select obj_description('t'::regclass), col_description('t'::regclass, 2) => table|column
+		comment on table t is null
+		select obj_description('t'::regclass), col_description('t'::regclass, 2) => |column
+	`)
+}
+
+func TestDropPrimaryKeyByFormerName(t *testing.T) {
+	testengine.RunScript(t, `
+		create table other (a int primary key)
+		create table old (a int primary key)
+		alter table old rename to t
+		alter table t drop constraint other_pkey => 42704
+		alter table t drop constraint if exists missing_pkey
+		insert into t values (1), (1) => 23505
+		alter table t drop constraint old_pkey
+		alter table t add constraint declared_pkey primary key (a)
+		alter table t drop constraint declared_pkey
+		insert into t values (1), (1) => INSERT 0 2
+	`)
+}

@@ -1,0 +1,82 @@
+package stmt_test
+
+import (
+	"testing"
+
+	"github.com/alluviumdb/alluvium/broker/internal/testengine"
+)
+
+func TestCreateTable(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (a int not null default 3, b text)
+		create table t (c int) => 42P07
+		create table if not exists t (c int)
+		create table missing.t (a int) => 3F000
+		create table bare (like t)
+		insert into bare default values => 23502
+		create table copied (like t including defaults, c int)
+		insert into copied default values returning * => 3||
+	`)
+}
+
+func TestCreateTableAs(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (a) as select n, n * 2 b from numbers where n < 2 => SELECT 2
+		select a, b from t order by a => 0|0 1|2
+		create table empty as select * from t with no data
+		select count(*) from empty => 0
+		create table u (x, y) as select 1 => 42601
+		create table u as select 1 a, 2 a => 42701
+		create table u as select 1 / a x from t => 22012
+		select * from u => 42P01
+	`)
+}
+
+func TestForeignKeyDefinitions(t *testing.T) {
+	testengine.RunScript(t, `
+		create table p (k int primary key, v int)
+		create table c (k int references missing) => 42P01
+		create table c (k int references p (v)) => 42830
+		create table c (a int, b int, foreign key (a, b) references p) => 42830
+		create table c (k date references p) => 42804
+		create table c (k int references p)
+		alter table p drop constraint p_pkey => 2BP01
+		drop table p => 2BP01
+		drop table p cascade
+		insert into c values (1) => INSERT 0 1
+	`)
+}
+
+func TestTransactionalDDL(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (a int)
+		begin
+		drop table t
+		create table t (b text)
+		insert into t values ('x')
+		select b from t => x
+		rollback
+		select count(a) from t => 0
+	`)
+}
+
+func TestTemporaryTableLifetime(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t as select 1 a
+		begin
+		create temp table t on commit drop as select 2 a
+		create temp table emptied (a int) on commit delete rows
+		insert into emptied values (3)
+		select * from t x, public.t y, emptied => 2|1|3
+		commit
+		select a, (select count(*) from emptied) from t => 1|0
+		create temp table public.u (a int) => 42P16
+	`)
+}
+
+func TestInvalidStoredExpressions(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (a int generated always as (b) stored) => 42703
+		create table t (a int check (a)) => 42804
+	`)
+}

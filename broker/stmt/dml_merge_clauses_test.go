@@ -1,0 +1,27 @@
+package stmt_test
+
+import (
+	"testing"
+
+	"github.com/alluviumdb/alluvium/broker/internal/testengine"
+)
+
+func TestMergeAppliesFirstMatchingClause(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (k int primary key, v int default 9 check (v >= 0))
+		create table s (n int, w int)
+		insert into t values (1, 1), (2, 2)
+		insert into s values (1, null), (2, 20), (3, 30), (4, 40)
+		merge into t using s on k = n when matched and w > 0 then do nothing when matched then update set v = default => MERGE 1
+		merge into t using s on k = n when not matched and n = 3 then insert (k) values (n) => MERGE 1
+		-- A clause is not evaluated for the rows that it does not apply to.
+		merge into t using s on k = n when matched and k = 2 then update set v = w / (k - 1) => MERGE 1
+		merge into t using s on true when matched then do nothing => MERGE 0
+		merge into t using s on k = n when matched then update set v = -1 => 23514
+		merge into t using s on k = n when not matched then insert values (1) => 23505
+		merge into t using s on k = n when not matched then insert values (1, 2, 3) => 42601
+		merge into t using s on k = n when matched then update set v = sum(w) => 42803
+		merge into t using s on k = n when matched then delete when matched and w > 0 then delete => 42601
+		select * from t order by k => 1|9 2|20 3|9
+	`)
+}

@@ -1,0 +1,66 @@
+package stmt_test
+
+import (
+	"testing"
+
+	"github.com/alluviumdb/alluvium/broker/internal/testengine"
+)
+
+func TestConflictTargets(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (k int primary key, a int, b int, constraint ab unique (a, b))
+		insert into t values (1, 1, 1), (2, 2, null)
+		insert into t values (3, 1, 1) on conflict do nothing => INSERT 0 0
+		insert into t values (3, 1, 1) on conflict (b, a) do nothing => INSERT 0 0
+		insert into t values (3, 1, 1) on conflict (k) do nothing => 23505
+		insert into t values (3, 2, null) on conflict (a, b) do nothing => INSERT 0 1
+		insert into t values (4, 1, 1) on conflict on constraint ab do update set k = excluded.k returning * => 4|1|1
+		insert into t values (4) on conflict on constraint missing do nothing => 42704
+		insert into t values (4) on conflict (a) do nothing => 42P10
+		insert into t values (4) on conflict (missing) do nothing => 42703
+		insert into t values (4) on conflict (k, missing) do nothing => 42703
+		insert into t values (4) on conflict do update set a = 0 => 42601
+		-- The first row is skipped, so its other key stays available to the second row.
+		insert into t values (4, 7, 7), (5, 7, 7) on conflict do nothing returning k => 5
+	`)
+}
+
+func TestConflictUpdate(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (k int primary key, v int default 5 check (v > 0))
+		insert into t values (1, 1), (2, 2)
+		insert into t as x values (1) on conflict (k) do update set v = x.v + excluded.v returning v, xmax = 0 => 6|f
+		insert into t values (3) on conflict (k) do update set v = 9 returning v, xmax = 0 => 5|t
+		insert into t values (1) on conflict (k) do update set v = 9 where null => INSERT 0 0
+		insert into t values (1) on conflict (k) do update set v = v + 1 => 42702
+		insert into t values (4), (1) on conflict (k) do update set v = 0 => 23514
+		insert into t values (1) on conflict (k) do update set k = 2 => 23505
+		insert into t values (8), (8) on conflict (k) do update set v = 1 => 21000
+		insert into t values (1) on conflict (k) do update set v = 1 returning excluded.v => 42P01
+		select * from t order by k => 1|6 2|2 3|5
+	`)
+}
+
+func TestConflictOnPartialExpressionIndex(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (name text, n int)
+		create unique index on t (lower(name)) where n > 0
+		insert into t values ('a', 1)
+		insert into t values ('A', 1) on conflict (lower(name)) do nothing => 42P10
+		insert into t values ('A', 1) on conflict (lower(name)) where n > 0 do update set n = 2 returning * => a|2
+		insert into t values ('A', 0) on conflict do nothing => INSERT 0 1
+	`)
+}
+
+func TestTableModeImpliesConflictAction(t *testing.T) {
+	testengine.RunScript(t, `
+		create table latest (k int primary key, version int, v text) with (mode = upsert, compare_by = version)
+		insert into latest values (1, 2, 'b'), (1, 1, 'a'), (2, 1, 'c')
+		insert into latest values (1, 1, 'stale'), (2, 2, 'd')
+		select k, v from latest order by k => 1|b 2|d
+		create table earliest (k int primary key, v text) with (mode = dedup)
+		insert into earliest values (1, 'a'), (1, 'b')
+		insert into earliest values (1, 'c')
+		select v from earliest => a
+	`)
+}

@@ -29,26 +29,9 @@ export GOFLAGS := $(shell $(GO) env GOFLAGS 2> /dev/null) -trimpath
 # a command line replaces this one, so scripts repeat the tag.
 GOFLAGS += -tags=grpcnotrace
 
-# These dependencies are expensive to optimize, and neither queries nor ingestion spend time in them:
-# they are linked but unused, parse configuration, or do a little work per network round trip.
-# Releases optimize everything. The patterns are directories in the module cache, where @... matches
-# any version.
-UNOPTIMIZED := \
-	$(addprefix apache/arrow/go/v17@.../arrow/,compute/... flight/... scalar) goccy/go-json@... \
-	$(patsubst %,aws/aws-sdk-go-v2/service/%@...,kms sqs sts sso ssooidc signin) \
-	aws/aws-sdk-go-v2/config@... aws/aws-sdk-go-v2/credentials@... bufbuild/protocompile@... go-ldap/... \
-	prometheus/procfs@... spf13/... twmb/franz-go/pkg/kadm@...
-
-# Import path patterns would be simpler, but Go 1.26 recompiles their regular expressions for every
-# dependency of every test binary, which delays `make test` by 20 seconds. Directory patterns are
-# compiled once. They must be relative, so this path first climbs to the root, where extra ".."
-# elements have no effect. If a pattern does not match, the package is merely optimized, so
-# characters that GOFLAGS cannot express are dropped.
-MODULE_CACHE := ../../../../../../../../../../../..$(shell $(GO) env GOMODCACHE | tr -d "'=")
-
 # DEBUG=1 keeps symbols and DWARF for debuggers and perf. Stack traces and pprof work without them.
 ifndef DEBUG
-GOFLAGS += -gcflags=all=-dwarf=false $(foreach p,$(UNOPTIMIZED),'-gcflags=$(MODULE_CACHE)/github.com/$p=-dwarf=false -N -l')
+GOFLAGS += -gcflags=all=-dwarf=false
 STRIP := -s -w
 endif
 

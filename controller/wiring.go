@@ -3,6 +3,7 @@ package controller
 import (
 	"net/http"
 	"slices"
+	"sync"
 
 	"github.com/alluviumdb/alluvium/controller/auditlog"
 	"github.com/alluviumdb/alluvium/controller/authz"
@@ -174,10 +175,11 @@ func (c *Controller) routes() []httpapi.Route {
 		}).Routes(),
 		httpapi.UnsupportedRoutes(),
 	)
-	document := jsondoc.Encode(httpapi.OpenAPI(rs, c.cfg.Version))
+	// The document takes longer to build than the rest of a controller, and few clients request it.
+	document := sync.OnceValue(func() any { return jsondoc.Encode(httpapi.OpenAPI(rs, cfg.Version)) })
 	for i := range rs {
 		if rs[i].Path == "/openapi.json" {
-			rs[i].Handle = func(*http.Request) (any, error) { return document, nil }
+			rs[i].Handle = func(*http.Request) (any, error) { return document(), nil }
 		}
 	}
 	return rs

@@ -38,8 +38,6 @@ jobs:
       TESTFLAGS: -count=1
     steps:
       - uses: actions/checkout@v5
-        with:
-          fetch-depth: 0
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/setup-go@v6
         with:

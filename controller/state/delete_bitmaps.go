@@ -1,7 +1,6 @@
 package state
 
 import (
-	"iter"
 	"slices"
 	"time"
 
@@ -103,7 +102,7 @@ func (t *tx) resolveBlockDeletes(tab *pb.Table, dead []*pb.DeadRows) []*pb.DeadR
 				continue
 			}
 			rows, err := clusterstate.ParseDeleteBitmap(d.Rows)
-			seg := segmentAt(t.PartitionSegments(tab.Id, schema.Bucket(b.Bucket).Partition()), b.FirstSeq)
+			seg := t.segmentAt(tab.Id, b.FirstSeq)
 			if err != nil || seg == nil {
 				break // keep the block ID as the segment name, which markDeleted then rejects
 			}
@@ -115,8 +114,8 @@ func (t *tx) resolveBlockDeletes(tab *pb.Table, dead []*pb.DeadRows) []*pb.DeadR
 }
 
 // segmentAt returns the segment that holds, or will hold, the row with the given sequence number.
-func segmentAt(bucket iter.Seq[*pb.Segment], seq uint64) (found *pb.Segment) {
-	for seg := range bucket {
+func (s *State) segmentAt(table uint32, seq uint64) (found *pb.Segment) {
+	for seg := range s.PartitionSegments(table, schema.BucketOfSeq(seq).Partition()) {
 		if seg.Load == 0 && clusterstate.Visible(seg) && seg.FirstSeq <= seq && (found == nil || seg.FirstSeq >= found.FirstSeq) {
 			found = seg
 		}

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"iter"
 	"slices"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
@@ -35,7 +34,7 @@ func (s *State) LoadedFiles(tableID uint32, files []uint64) []LoadedFile {
 	for i := range out {
 		at[files[2*i]] = append(at[files[2*i]], i)
 	}
-	visible := visibleLoads(s.TableSegments(tableID))
+	visible := s.visibleLoads(tableID)
 	for l := range s.TableLoads(tableID) {
 		if l.Status != pb.LoadStatus_LOAD_COMMITTED || l.Segments > 0 && !visible[l.Id] {
 			continue
@@ -76,9 +75,9 @@ func (s *State) SegmentsOfFile(tableID uint32, place uint64) (out []*pb.Segment,
 }
 
 // visibleLoads returns the IDs of the loads that have visible segments.
-func visibleLoads(segs iter.Seq[*pb.Segment]) map[uint64]bool {
+func (s *State) visibleLoads(tableID uint32) map[uint64]bool {
 	out := map[uint64]bool{}
-	for seg := range segs {
+	for seg := range s.TableSegments(tableID) {
 		if clusterstate.Visible(seg) {
 			for _, id := range originsOf(seg) {
 				out[id] = true

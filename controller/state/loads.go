@@ -99,7 +99,7 @@ func openOrIntact(l *pb.Load) bool {
 // needs in order to recognize files that are already loaded.
 func (t *tx) trimLoads(tableID uint32) {
 	var finished []*pb.Load
-	visible := visibleLoads(t.TableSegments(tableID))
+	visible := t.visibleLoads(tableID)
 	for l := range t.TableLoads(tableID) {
 		if l.Status != pb.LoadStatus_LOAD_OPEN && l.Tidied && !(len(l.Files) > 0 && visible[l.Id]) {
 			finished = append(finished, l)
@@ -196,7 +196,7 @@ func (t *tx) commitLoad(c *pb.CommitLoad) (proto.Message, error) {
 	if err := t.checkFiles(l); err != nil {
 		return nil, err
 	}
-	if err := checkSwapReady(l, t.JobByNumber(l.Job)); err != nil {
+	if err := t.checkSwapReady(l); err != nil {
 		return nil, err
 	}
 	if err := t.checkReservedSeqs(l); err != nil {

@@ -45,6 +45,11 @@ func (s *State) clusterEntities(yield func(*pb.Change) bool) bool {
 	return entity.Each(s.Users(), yield, entity.User) && entity.Each(s.Instances(), yield, entity.Instance)
 }
 
+// storedEntities yields tableEntities, blocks and segments.
+func (s *State) storedEntities(yield func(*pb.Change) bool) bool {
+	return s.tableEntities(yield) && entity.Each(s.Blocks(), yield, entity.Block) && entity.Each(s.Segments(), yield, entity.Segment)
+}
+
 // tableEntities yields schemas, table metadata, jobs, SQL objects and commits.
 func (s *State) tableEntities(yield func(*pb.Change) bool) bool {
 	return entity.Each(s.Schemas(), yield, func(v *pb.Schema) *pb.Change { return &pb.Change{Entity: &pb.Change_Schema{Schema: v}} }) &&
@@ -79,7 +84,7 @@ func (s *State) records(put func(*pb.SnapshotRecord) bool) {
 	}}})
 	entity.Each(s.Users(), putEntity, entity.User)
 	entity.Each(s.Instances(), putEntity, entity.Instance)
-	_ = s.tableEntities(putEntity) && entity.Each(s.Blocks(), putEntity, entity.Block) && entity.Each(s.Segments(), putEntity, entity.Segment)
+	s.storedEntities(putEntity)
 	for k, v := range s.Settings() {
 		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Setting{Setting: &pb.PutSetting{Key: k, Value: v}}})
 	}

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"iter"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -37,7 +36,7 @@ func (t *tx) changePartition(old, in *pb.Partition) {
 	case old.Stream == "" && !old.Done:
 		p.Stream = in.Stream
 		t.adoptStream(p)
-	case old.Done && old.Stream != "" && old.End != nil && !wasRead(t.PartitionSegments(old.TableId, old.Id), in.Stream):
+	case old.Done && old.Stream != "" && old.End != nil && !t.wasRead(old, in.Stream):
 		t.reopenPartition(p, in)
 	case !old.Opened:
 		p.Stream, p.Parents = in.Stream, in.Parents
@@ -48,9 +47,9 @@ func (t *tx) changePartition(old, in *pb.Partition) {
 	t.setPartition(p)
 }
 
-// wasRead reports whether a partition has a segment from the stream.
-func wasRead(partition iter.Seq[*pb.Segment], stream string) bool {
-	for seg := range partition {
+// wasRead reports whether p has a segment from the stream.
+func (t *tx) wasRead(p *pb.Partition, stream string) bool {
+	for seg := range t.PartitionSegments(p.TableId, p.Id) {
 		if seg.Stream == stream {
 			return true
 		}

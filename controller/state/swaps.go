@@ -253,11 +253,11 @@ func (t *tx) setMarks(marks []*pb.TaskMark) error {
 
 // checkSwapReady checks that a background task's load can be committed: its job must be running and
 // its output must be staged. Other loads always pass.
-func checkSwapReady(l *pb.Load, job *pb.Job) error {
+func (t *tx) checkSwapReady(l *pb.Load) error {
 	if l.Mode != pb.LoadMode_LOAD_SWAP {
 		return nil
 	}
-	if job.GetStatus() != pb.JobStatus_JOB_RUNNING {
+	if job := t.JobByNumber(l.Job); job.GetStatus() != pb.JobStatus_JOB_RUNNING {
 		return apierr.Conflict("load %d belongs to a job that is not running (status %s)", l.Id, jobstate.JobStatusName(job.GetStatus()))
 	}
 	if !l.Built {

@@ -35,8 +35,8 @@ type Controller interface {
 	// or an *Error. After ErrUnavailable the outcome is unknown, and the same command may be
 	// retried.
 	Propose(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error)
-	// Define applies DDL atomically.
-	Define(ctx context.Context, r *pb.DefineRequest) (*pb.DefineResponse, error)
+	// ApplyDDL applies DDL atomically.
+	ApplyDDL(ctx context.Context, r *pb.ApplyDDLRequest) (*pb.ApplyDDLResponse, error)
 	// ReadCommits returns the full records of a range of archived commits (see pb.CommitRun).
 	ReadCommits(ctx context.Context, r *pb.CommitRecordsRequest) (*pb.CommitRecords, error)
 	// ReadUsage returns the reported resource usage.
@@ -55,14 +55,14 @@ type Controller interface {
 type Tasks interface {
 	Register(ctx context.Context, r *pb.RegisterRequest) (*pb.RegisterResponse, error)
 	Heartbeat(ctx context.Context, r *pb.HeartbeatRequest) (*pb.HeartbeatResponse, error)
-	// LeaseUnits assigns subtasks to a worker.
-	LeaseUnits(ctx context.Context, r *pb.LeaseUnitsRequest) (*pb.LeaseUnitsResponse, error)
-	// ReportUnit renews the lease of a subtask or reports its outcome.
-	ReportUnit(ctx context.Context, r *pb.ReportUnitRequest) (*pb.ReportUnitResponse, error)
+	// LeaseSubtasks assigns subtasks to a worker.
+	LeaseSubtasks(ctx context.Context, r *pb.LeaseSubtasksRequest) (*pb.LeaseSubtasksResponse, error)
+	// ReportSubtask renews the lease of a subtask or reports its outcome.
+	ReportSubtask(ctx context.Context, r *pb.ReportSubtaskRequest) (*pb.ReportSubtaskResponse, error)
 }
 
 // ForwardedHeader marks a forwarded HTTP request, which must not be forwarded again.
-const ForwardedHeader = "Alluvium-Passed"
+const ForwardedHeader = "Alluvium-Forwarded"
 
 // ReadsOnlyHeader marks a query that must run read-only because its SQL was written by a user other
 // than the caller. The value is "1", or the author's auth.Principal as JSON.

@@ -280,24 +280,24 @@ func (c *Client) PurgeSegments(ctx context.Context, r *pb.PurgeSegmentsRequest) 
 	})
 }
 
-// LeaseUnits implements Tasks.
-func (c *Client) LeaseUnits(ctx context.Context, r *pb.LeaseUnitsRequest) (*pb.LeaseUnitsResponse, error) {
-	return call(ctx, c, func(ctx context.Context, cc pb.ControllerClient) (*pb.LeaseUnitsResponse, error) {
-		return cc.LeaseUnits(ctx, r)
+// LeaseSubtasks implements Tasks.
+func (c *Client) LeaseSubtasks(ctx context.Context, r *pb.LeaseSubtasksRequest) (*pb.LeaseSubtasksResponse, error) {
+	return call(ctx, c, func(ctx context.Context, cc pb.ControllerClient) (*pb.LeaseSubtasksResponse, error) {
+		return cc.LeaseSubtasks(ctx, r)
 	})
 }
 
-// ReportUnit implements Tasks.
-func (c *Client) ReportUnit(ctx context.Context, r *pb.ReportUnitRequest) (*pb.ReportUnitResponse, error) {
-	return call(ctx, c, func(ctx context.Context, cc pb.ControllerClient) (*pb.ReportUnitResponse, error) {
-		return cc.ReportUnit(ctx, r)
+// ReportSubtask implements Tasks.
+func (c *Client) ReportSubtask(ctx context.Context, r *pb.ReportSubtaskRequest) (*pb.ReportSubtaskResponse, error) {
+	return call(ctx, c, func(ctx context.Context, cc pb.ControllerClient) (*pb.ReportSubtaskResponse, error) {
+		return cc.ReportSubtask(ctx, r)
 	})
 }
 
-// Define implements Controller.
-func (c *Client) Define(ctx context.Context, r *pb.DefineRequest) (*pb.DefineResponse, error) {
-	return call(ctx, c, func(ctx context.Context, cc pb.ControllerClient) (*pb.DefineResponse, error) {
-		return cc.Define(ctx, r)
+// ApplyDDL implements Controller.
+func (c *Client) ApplyDDL(ctx context.Context, r *pb.ApplyDDLRequest) (*pb.ApplyDDLResponse, error) {
+	return call(ctx, c, func(ctx context.Context, cc pb.ControllerClient) (*pb.ApplyDDLResponse, error) {
+		return cc.ApplyDDL(ctx, r)
 	})
 }
 

@@ -59,18 +59,18 @@ func runsWithin(budget time.Duration, firstMillis float64, runs int) int {
 
 // measure executes a query once to warm up and to measure its memory use. It then times as many
 // further executions as budget allows, but no more than runs.
-func measure(ctx context.Context, e engine, q *query, runs int, budget time.Duration) (b scorecard.Measurement, err error) {
+func measure(ctx context.Context, e engine, q *query, runs int, budget time.Duration) (meas scorecard.Measurement, err error) {
 	meter := proc.StartMeter(e.pid())
 	first, err := e.run(ctx, q, 1)
-	b.PeakBytes, b.AnonBytes = meter.Stop()
+	meas.PeakBytes, meas.AnonBytes = meter.Stop()
 	if err != nil {
-		return b, err
+		return meas, err
 	}
 	runs = runsWithin(budget, first[0], runs)
 	before := proc.CPUTime(e.pid())
-	if b.Millis, err = e.run(ctx, q, runs); err != nil {
-		return b, err
+	if meas.Millis, err = e.run(ctx, q, runs); err != nil {
+		return meas, err
 	}
-	b.CPUMillis = report.Millis(proc.CPUTime(e.pid())-before) / float64(runs)
-	return b, nil
+	meas.CPUMillis = report.Millis(proc.CPUTime(e.pid())-before) / float64(runs)
+	return meas, nil
 }

@@ -87,12 +87,12 @@ func (f *fleet) addServer(ctx context.Context) error {
 		return err
 	}
 	name := fmt.Sprintf("server-%d", len(f.servers))
-	s, err := proc.NewCgroup(fmt.Sprintf("alluvium-bench-%d-%s", os.Getpid(), name), f.cores)
+	c, err := proc.NewCgroup(fmt.Sprintf("alluvium-bench-%d-%s", os.Getpid(), name), f.cores)
 	if err != nil {
 		return err
 	}
-	f.cgroups = append(f.cgroups, s)
-	cmd, err := f.launch(name, s, "--data-dir", filepath.Join(f.dir, name), "--controllers", f.controller,
+	f.cgroups = append(f.cgroups, c)
+	cmd, err := f.launch(name, c, "--data-dir", filepath.Join(f.dir, name), "--controllers", f.controller,
 		"--server-addr", ports[0], "--server-http-addr", ports[1], "--deep-store", f.deepStore())
 	if err != nil {
 		return err
@@ -101,9 +101,9 @@ func (f *fleet) addServer(ctx context.Context) error {
 	return healthy(ctx, ports[1])
 }
 
-// launch starts one process of the cluster, inside the cgroup s unless s is nil. name is the role
+// launch starts one process of the cluster, inside the cgroup c unless c is nil. name is the role
 // with an optional suffix, such as "server-2".
-func (f *fleet) launch(name string, s *proc.Cgroup, flags ...string) (*exec.Cmd, error) {
+func (f *fleet) launch(name string, c *proc.Cgroup, flags ...string) (*exec.Cmd, error) {
 	role, _, _ := strings.Cut(name, "-")
 	cmd := exec.Command(f.exe, append([]string{role, "--log-level", "warn"}, flags...)...)
 	cmd.Env = append(os.Environ(), "ALLUVIUM_ADMIN_PASSWORD="+loadgen.Password, "ALLUVIUM_CLUSTER_SECRET="+controlplane.ClusterSecret)
@@ -113,8 +113,8 @@ func (f *fleet) launch(name string, s *proc.Cgroup, flags ...string) (*exec.Cmd,
 	}
 	defer log.Close()
 	cmd.Stdout, cmd.Stderr = log, log
-	if s != nil {
-		if err := s.Wrap(cmd); err != nil {
+	if c != nil {
+		if err := c.Wrap(cmd); err != nil {
 			return nil, err
 		}
 	}
@@ -164,8 +164,8 @@ func (f *fleet) close() error {
 		cmd.Process.Signal(syscall.SIGKILL)
 		cmd.Wait() // the error would only say that the process was killed
 	}
-	for _, s := range f.cgroups {
-		errs = append(errs, s.Close())
+	for _, c := range f.cgroups {
+		errs = append(errs, c.Close())
 	}
 	return errors.Join(append(errs, os.RemoveAll(f.dir))...)
 }

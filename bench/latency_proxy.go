@@ -29,30 +29,30 @@ func startLatencyProxy(endpoint string) (*latencyProxy, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &latencyProxy{addr: l.Addr().String()}
+	p := &latencyProxy{addr: l.Addr().String()}
 	proxy := &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.Out.URL.Scheme, r.Out.URL.Host = to.Scheme, to.Host // leave the Host header unchanged, because the S3 signature covers it
 		},
 		ModifyResponse: func(r *http.Response) error {
 			if r.Request.Method == http.MethodGet {
-				d.bytes.Add(max(r.ContentLength, 0))
+				p.bytes.Add(max(r.ContentLength, 0))
 			}
 			return nil
 		},
 		Transport:  &http.Transport{MaxIdleConnsPerHost: 256, DisableCompression: true},
 		BufferPool: &copyBuffers{}, ErrorLog: log.New(io.Discard, "", 0), // canceled requests are expected
 	}
-	d.server = &http.Server{ErrorLog: proxy.ErrorLog, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		d.requests.Add(1)
-		time.Sleep(time.Duration(d.latency.Load()))
+	p.server = &http.Server{ErrorLog: proxy.ErrorLog, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		p.requests.Add(1)
+		time.Sleep(time.Duration(p.latency.Load()))
 		proxy.ServeHTTP(w, r)
 	})}
-	go d.server.Serve(l) // returns when the proxy is closed
-	return d, nil
+	go p.server.Serve(l) // returns when the proxy is closed
+	return p, nil
 }
 
-func (d *latencyProxy) close() { d.server.Close() }
+func (p *latencyProxy) close() { p.server.Close() }
 
 // copyBuffers is an httputil.BufferPool.
 type copyBuffers struct{ pool sync.Pool }

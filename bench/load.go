@@ -38,10 +38,10 @@ func (s *store) configFlags(d *dataset, config []byte) ([]string, error) {
 
 // loadDataset creates a table and loads a dataset with `alluvium ingest`. It returns when all rows
 // are visible.
-func (s *store) loadDataset(ctx context.Context, d *dataset, config []byte) (f scorecard.LoadStats, err error) {
+func (s *store) loadDataset(ctx context.Context, d *dataset, config []byte) (ls scorecard.LoadStats, err error) {
 	flags, err := s.configFlags(d, config)
 	if err != nil {
-		return f, err
+		return ls, err
 	}
 	args := slices.Concat([]string{"ingest", "--controller", "http://" + s.http, "--table", d.Schema.Name, "--create",
 		"--temp-dir", s.dir}, flags, d.Files)
@@ -51,28 +51,28 @@ func (s *store) loadDataset(ctx context.Context, d *dataset, config []byte) (f s
 	cmd.Stdout, cmd.Stderr = &out, &out
 	before, err := cpuSeconds(s.cmd.Process.Pid)
 	if err != nil {
-		return f, err
+		return ls, err
 	}
 	start := time.Now()
 	if err := cmd.Start(); err != nil {
-		return f, err
+		return ls, err
 	}
 	own, loader := proc.StartMeter(s.cmd.Process.Pid), proc.StartMeter(cmd.Process.Pid)
 	err = cmd.Wait()
-	f.Seconds = time.Since(start).Seconds()
+	ls.Seconds = time.Since(start).Seconds()
 	a, _ := own.Stop()
 	b, _ := loader.Stop()
-	f.PeakBytes = a + b
+	ls.PeakBytes = a + b
 	if err != nil {
-		return f, fmt.Errorf("alluvium ingest: %w\n%s", err, out.Bytes())
+		return ls, fmt.Errorf("alluvium ingest: %w\n%s", err, out.Bytes())
 	}
 	after, err := cpuSeconds(s.cmd.Process.Pid)
 	if err != nil {
-		return f, err
+		return ls, err
 	}
-	f.CPUSeconds = after - before + (cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds()
-	f.Bytes, err = s.tableBytes(ctx, d.Schema.Name)
-	return f, err
+	ls.CPUSeconds = after - before + (cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds()
+	ls.Bytes, err = s.tableBytes(ctx, d.Schema.Name)
+	return ls, err
 }
 
 // streamTable converts an OFFLINE table config to a REALTIME config for a Kafka topic.

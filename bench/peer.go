@@ -98,7 +98,7 @@ func (p *peer) call(ctx context.Context, request map[string]any, out any) error 
 }
 
 // load implements engine.
-func (p *peer) load(ctx context.Context, d *dataset) (f scorecard.LoadStats, err error) {
+func (p *peer) load(ctx context.Context, d *dataset) (ls scorecard.LoadStats, err error) {
 	type col struct {
 		Name string `json:"name"`
 		Type string `json:"type"`
@@ -110,10 +110,10 @@ func (p *peer) load(ctx context.Context, d *dataset) (f scorecard.LoadStats, err
 	}
 	meter := proc.StartMeter(p.pid())
 	err = p.call(ctx, map[string]any{"op": "load", "table": d.Schema.Name, "files": d.Files, "columns": cols,
-		"sorted_by": d.SortedBy, "threads": runtime.NumCPU(), "dir": p.dir}, &f)
-	f.PeakBytes, _ = meter.Stop()
-	p.worker = f.PID
-	return f, err
+		"sorted_by": d.SortedBy, "threads": runtime.NumCPU(), "dir": p.dir}, &ls)
+	ls.PeakBytes, _ = meter.Stop()
+	p.worker = ls.PID
+	return ls, err
 }
 
 // peerType returns the name of a column type as the Python scripts of the competing engines expect

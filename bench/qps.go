@@ -86,7 +86,7 @@ func measureQPS(ctx context.Context, w io.Writer, o QPSOptions, protocols []stri
 					return fmt.Errorf("%s, %d clients, %s: %w", l.name, clients, proto, err)
 				}
 				failed += r.Errors
-				cpu := report.Millis(proc.CPUTime(a.pid())-before) / float64(max(r.Asked, 1))
+				cpu := report.Millis(proc.CPUTime(a.pid())-before) / float64(max(r.Sent, 1))
 				fmt.Fprintf(&b, "| %s | %s | %d | %s | %.3f | %.1f | %.1f | %s |\n", l.name, proto, clients,
 					report.WithCommas(r.QPS), cpu, report.Millis(r.P50), report.Millis(r.P99), showErrors(r))
 			}

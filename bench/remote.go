@@ -109,9 +109,9 @@ func Remote(ctx context.Context, w io.Writer, o RemoteOptions) error {
 	if duck != nil {
 		defer duck.close()
 		engines = append(engines, remoteEngine{duck, func() error {
-			var f scorecard.LoadStats
-			err := duck.call(ctx, map[string]any{"op": "load", "table": "events", "files": r.data.files, "endpoint": proxy.addr, "threads": duckThreads()}, &f)
-			version = f.Version
+			var ls scorecard.LoadStats
+			err := duck.call(ctx, map[string]any{"op": "load", "table": "events", "files": r.data.files, "endpoint": proxy.addr, "threads": duckThreads()}, &ls)
+			version = ls.Version
 			return err
 		}})
 	}
@@ -207,8 +207,8 @@ func (r *remoteRun) repeat(ctx context.Context, e remoteEngine, q remoteQuery) (
 }
 
 func (r *remoteRun) runs(ctx context.Context, e engine, next func() (*query, error)) (*remoteStats, error) {
-	f := &remoteStats{}
-	for start := time.Now(); len(f.ms) < minRuns || len(f.ms) < maxRuns && time.Since(start) < r.o.Length; {
+	s := &remoteStats{}
+	for start := time.Now(); len(s.ms) < minRuns || len(s.ms) < maxRuns && time.Since(start) < r.o.Length; {
 		q, err := next()
 		if err != nil {
 			return nil, err
@@ -218,15 +218,15 @@ func (r *remoteRun) runs(ctx context.Context, e engine, next func() (*query, err
 		if err != nil {
 			return nil, err
 		}
-		f.ms, f.requests, f.bytes = append(f.ms, took...), f.requests+r.proxy.requests.Load()-requests, f.bytes+r.proxy.bytes.Load()-bytes
+		s.ms, s.requests, s.bytes = append(s.ms, took...), s.requests+r.proxy.requests.Load()-requests, s.bytes+r.proxy.bytes.Load()-bytes
 	}
-	return f, nil
+	return s, nil
 }
 
 // String formats table cells, with requests and bytes averaged per run.
-func (f *remoteStats) String() string {
-	n := float64(len(f.ms))
-	return fmt.Sprintf("%s / %s | %d | %.0f | %.1f", report.Number(report.Median(f.ms), true), report.Number(report.P99(f.ms), true), len(f.ms), float64(f.requests)/n, float64(f.bytes)/n/(1<<20))
+func (s *remoteStats) String() string {
+	n := float64(len(s.ms))
+	return fmt.Sprintf("%s / %s | %d | %.0f | %.1f", report.Number(report.Median(s.ms), true), report.Number(report.P99(s.ms), true), len(s.ms), float64(s.requests)/n, float64(s.bytes)/n/(1<<20))
 }
 
 func (r *remoteRun) preamble(duckDB string) []byte {

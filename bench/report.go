@@ -99,11 +99,11 @@ func (t *table) cpuRatio(query string) (float64, bool) {
 	var ours float64
 	for i := range t.result.Engines {
 		e := &t.result.Engines[i]
-		switch b := e.Blocks[query]; {
+		switch meas := e.Blocks[query]; {
 		case e.Name == scorecard.Alluvium:
-			ours = b.CPUMillis
-		case b.CPUMillis > 0:
-			least = min(least, b.CPUMillis)
+			ours = meas.CPUMillis
+		case meas.CPUMillis > 0:
+			least = min(least, meas.CPUMillis)
 		}
 	}
 	return ours / least, ours > 0 && !math.IsInf(least, 1)
@@ -111,11 +111,11 @@ func (t *table) cpuRatio(query string) (float64, bool) {
 
 // details formats the table cells for one query's p99 latency, CPU time and memory use.
 func details(e *scorecard.EngineResult, query string) string {
-	b, ok := e.Blocks[query]
+	meas, ok := e.Blocks[query]
 	if !ok {
 		return " – | – | – |"
 	}
-	return fmt.Sprintf(" %.2f | %.2f | %d |", report.P99(b.Millis), b.CPUMillis, b.AnonBytes>>20)
+	return fmt.Sprintf(" %.2f | %.2f | %d |", report.P99(meas.Millis), meas.CPUMillis, meas.AnonBytes>>20)
 }
 
 // variants writes one table for each alternative Alluvium configuration that was measured.
@@ -147,8 +147,8 @@ func (t *table) loads(w io.Writer) {
 			name += " " + l.Version
 		}
 		var peak int64
-		for _, b := range e.Blocks {
-			peak = max(peak, b.PeakBytes)
+		for _, meas := range e.Blocks {
+			peak = max(peak, meas.PeakBytes)
 		}
 		fmt.Fprintf(w, "| %s | %.1f | %.0f | %.1f | %s | %.1f | %.1f | %d | %d | %d |\n", name, l.Seconds, float64(t.result.Rows)/l.Seconds,
 			l.CPUSeconds, perCPUSecond(t.result.Rows, l.CPUSeconds), l.MergeSeconds, l.MergeCPUSeconds, l.Bytes>>20, l.PeakBytes>>20, peak>>20)

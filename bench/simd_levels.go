@@ -29,14 +29,14 @@ type levelRun struct {
 }
 
 // note updates the minimum times of a query.
-func (r *levelRun) note(query string, b scorecard.Measurement) {
+func (r *levelRun) note(query string, meas scorecard.Measurement) {
 	least := func(m map[string]float64, x float64) {
 		if old, ok := m[query]; !ok || x < old {
 			m[query] = x
 		}
 	}
-	least(r.ms, slices.Min(b.Millis))
-	least(r.cpu, b.CPUMillis)
+	least(r.ms, slices.Min(meas.Millis))
+	least(r.cpu, meas.CPUMillis)
 }
 
 // levelNames returns the --simd levels that this machine supports, highest first.
@@ -101,11 +101,11 @@ func compareLevels(ctx context.Context, runs []*levelRun, q *query, round, times
 				return fmt.Errorf("the results of query %s differ between SIMD levels %s and %s: %w", q.Name, r.name, runs[0].name, err)
 			}
 		}
-		b, err := measure(ctx, r.store, q, times, 0)
+		meas, err := measure(ctx, r.store, q, times, 0)
 		if err != nil {
 			return fmt.Errorf("%s: %s: %w", r.name, q.Name, err)
 		}
-		r.note(q.Name, b)
+		r.note(q.Name, meas)
 	}
 	return nil
 }

@@ -225,15 +225,15 @@ func wanted(only []string, name string) bool {
 // load loads the tables into one engine after the other.
 func (r *runner) load(ctx context.Context) error {
 	for _, e := range r.engines {
-		var f scorecard.LoadStats
+		var ls scorecard.LoadStats
 		for _, d := range r.data {
 			one, err := e.load(ctx, d)
 			if err != nil {
 				return fmt.Errorf("loading %s into %s: %w", d.Schema.Name, e.name(), err)
 			}
-			f.Add(one)
+			ls.Add(one)
 		}
-		r.result.Engines = append(r.result.Engines, scorecard.EngineResult{Name: e.name(), Load: f, Blocks: map[string]scorecard.Measurement{}})
+		r.result.Engines = append(r.result.Engines, scorecard.EngineResult{Name: e.name(), Load: ls, Blocks: map[string]scorecard.Measurement{}})
 	}
 	_, notes := r.self.disableShortcuts(ctx)
 	r.result.Notes = append(r.result.Notes, notes...)
@@ -337,7 +337,7 @@ func (r *runner) measureQuery(ctx context.Context, e engine, q *query, into map[
 	if r.failed(e.name(), q.Name) {
 		return nil
 	}
-	b, err := measure(ctx, e, q, r.opts.Runs, r.opts.Budget)
+	meas, err := measure(ctx, e, q, r.opts.Runs, r.opts.Budget)
 	if err != nil {
 		if ctx.Err() != nil {
 			return ctx.Err()
@@ -346,7 +346,7 @@ func (r *runner) measureQuery(ctx context.Context, e engine, q *query, into map[
 		return nil
 	}
 	sum := into[q.Name]
-	sum.Add(b)
+	sum.Add(meas)
 	into[q.Name] = sum
 	return nil
 }

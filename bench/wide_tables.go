@@ -57,11 +57,11 @@ func wideTable(ctx context.Context, w io.Writer, d *dataset, queries []wide.Quer
 		return err
 	}
 	defer func() { a.close() }()
-	f, err := a.load(ctx, d)
+	ls, err := a.load(ctx, d)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(w, "Loaded and sealed in %.1f s (peak %d MB), %d MB on disk, from %d MB of Parquet files.", f.Seconds, f.PeakBytes>>20, f.Bytes>>20, d.Bytes>>20)
+	fmt.Fprintf(w, "Loaded and sealed in %.1f s (peak %d MB), %d MB on disk, from %d MB of Parquet files.", ls.Seconds, ls.PeakBytes>>20, ls.Bytes>>20, d.Bytes>>20)
 	opened, err := a.reopen(ctx, d)
 	if err != nil {
 		return err
@@ -101,10 +101,10 @@ func (a *alluvium) measureWideQuery(ctx context.Context, w io.Writer, q wide.Que
 	if err != nil {
 		return err
 	}
-	b, err := measure(ctx, a, &query{SQL: q.SQL}, runs, 0)
+	meas, err := measure(ctx, a, &query{SQL: q.SQL}, runs, 0)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(w, "| %s | %.2f | %.2f | %.2f | %d | %d |\n", q.Name, first[0], report.Median(b.Millis), b.CPUMillis, b.AnonBytes>>20, proc.Memory(a.pid()).Now>>20)
+	fmt.Fprintf(w, "| %s | %.2f | %.2f | %.2f | %d | %d |\n", q.Name, first[0], report.Median(meas.Millis), meas.CPUMillis, meas.AnonBytes>>20, proc.Memory(a.pid()).Now>>20)
 	return nil
 }

@@ -111,7 +111,7 @@ type Broker struct {
 	peers        pgwire.Peers
 	gate         *auth.Gate
 	recorder     *audit.Recorder
-	budgets      *resource.QuotaLimiter
+	limiter      *resource.QuotaLimiter
 	usage        resource.Usage
 	http         http.Handler
 	queries      *httpapi.Handler
@@ -151,14 +151,14 @@ func New(cfg Config) *Broker {
 	b.writer = write.New(b.view, cfg.Controller, cfg.Servers, cfg.Logger)
 	b.locks = locks.NewManager(locks.Config{Instance: cfg.Instance.Id, Propose: cfg.Controller.Propose, AwaitIndex: b.awaitIndex})
 	b.recorder = b.newRecorder()
-	b.budgets = &resource.QuotaLimiter{Brokers: func() int { return int(b.brokers.Load()) }, Now: time.Now}
+	b.limiter = &resource.QuotaLimiter{Brokers: func() int { return int(b.brokers.Load()) }, Now: time.Now}
 	cat := catalog.New(src)
 	b.engine = session.New(session.Config{
-		Writer: &quotaWriter{Writer: b.writer, view: b.view, rights: cat.Access}, TableAt: b.scatter.TableAt,
+		Writer: &quotaWriter{Writer: b.writer, view: b.view, privileges: cat.Access}, TableAt: b.scatter.TableAt,
 		Past: &pastcatalog.Source{Catalog: src, State: b.view.State}, Signer: cfg.Signer,
 		Catalog: cat, Statistics: b.scatter.Statistics, NewRunner: b.scatter.NewRunner, Memory: cfg.Memory, Spill: cfg.Spill,
-		Definer: &ddlApplier{src: src}, Files: cfg.Files, Locks: b.locks, KnowsStreamProperty: cfg.KnowsStreamProperty,
-		Audit: b.recorder, AuditEntry: src.auditEntry, Budgets: b.budgets, LogConstants: cfg.LogConstants,
+		DDLApplier: &ddlApplier{src: src}, Files: cfg.Files, Locks: b.locks, KnowsStreamProperty: cfg.KnowsStreamProperty,
+		Audit: b.recorder, AuditEntry: src.auditEntry, Budgets: b.limiter, LogConstants: cfg.LogConstants,
 		SlowQueryThreshold: cfg.SlowQueryThreshold,
 		Rules:              func() *resource.Rules { return b.view.State().Rules }, Logger: cfg.Logger, Registerer: cfg.Registerer,
 		Number: brokerNumber(cfg.Instance.Id), ForwardCancel: b.forwardCancel, CatchUp: b.catchUp,
@@ -297,7 +297,7 @@ func (b *Broker) Health() (map[string]string, bool) {
 		h["controller"] = b.heartbeatErr.Error()
 	}
 	if err := b.recorder.Err(); err != nil {
-		h["audit trail"] = err.Error()
+		h["audit log"] = err.Error()
 	}
 	synced := b.view.State().Synced
 	if !synced {

@@ -175,7 +175,7 @@ func segmentOf(t *clusterview.Table, g *pb.Segment) sysinfo.Segment {
 	c := sysinfo.Segment{
 		Table: t.Def.NameWithType(), Name: g.Name, Partition: int32(g.Partition), State: state, Rows: int64(g.Rows), Bytes: int64(g.Bytes),
 		Start: g.StartOffsetText, End: g.EndOffsetText, Created: micros(g.CreatedMicros), URI: g.Uri,
-		Encryption: g.Encryption, KMSKey: g.KmsKey, Deleted: int64(clusterstate.DeadRows(g)),
+		Encryption: g.Encryption, KMSKey: g.KmsKey, Deleted: int64(clusterstate.DeletedRowCount(g)),
 	}
 	if oldest, newest, ok := clusterstate.SegmentTimes(t.Def, g); ok {
 		c.MinTime, c.MaxTime = micros(oldest), micros(newest)
@@ -208,8 +208,8 @@ func (s *source) Routes() []sysinfo.Route {
 	var out []sysinfo.Route
 	for _, p := range s.b.scatter.Peers() {
 		out = append(out, sysinfo.Route{
-			Server: p.Instance, State: p.Rank.String(), Since: p.Since, Running: p.Running, Asked: int64(p.Requests), Failed: int64(p.Failed),
-			Outrun: int64(p.LostRaces), Pace: p.Slowdown, P50: p.P50, P99: p.P99, LastError: p.LastError, FailedAt: p.FailedAt,
+			Server: p.Instance, State: p.Rank.String(), Since: p.Since, Running: p.Running, Requests: int64(p.Requests), Failed: int64(p.Failed),
+			HedgesLost: int64(p.LostRaces), RelativeLatency: p.Slowdown, P50: p.P50, P99: p.P99, LastError: p.LastError, FailedAt: p.FailedAt,
 		})
 	}
 	return out
@@ -363,7 +363,7 @@ func (s *source) Consumers(ctx context.Context) ([]sysinfo.Consumer, error) {
 		out = append(out, sysinfo.Consumer{
 			Since: since,
 			Table: text(b, 0, i), Partition: int32(n(1)), Instance: inst, Segment: text(b, 2, i), State: text(b, 3, i),
-			Offset: text(b, 4, i), Latest: text(b, 5, i), LagRows: n(6), LagMillis: n(7), Rows: n(8), Error: text(b, 9, i), Heard: heard,
+			Offset: text(b, 4, i), Latest: text(b, 5, i), LagRows: n(6), LagMillis: n(7), Rows: n(8), Error: text(b, 9, i), LastResponse: heard,
 		})
 	})
 	out = append(out, unreachableConsumers(s.b.view.State(), failed)...)

@@ -42,11 +42,11 @@ type ddlApplier struct {
 
 var _ txn.DDLApplier = (*ddlApplier)(nil)
 
-// Define implements txn.DDLApplier.
-func (d *ddlApplier) Define(ctx context.Context, r *pb.DefineRequest) (*pb.DefineResponse, error) {
+// ApplyDDL implements txn.DDLApplier.
+func (d *ddlApplier) ApplyDDL(ctx context.Context, r *pb.ApplyDDLRequest) (*pb.ApplyDDLResponse, error) {
 	r.ProtocolVersion = api.ProtocolVersion
 	before := d.src.b.view.State()
-	res, err := callController(ctx, d.src.b.cfg.Controller.Define, r)
+	res, err := callController(ctx, d.src.b.cfg.Controller.ApplyDDL, r)
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +59,7 @@ func (d *ddlApplier) Define(ctx context.Context, r *pb.DefineRequest) (*pb.Defin
 
 // AllocateSequence implements txn.DDLApplier.
 func (d *ddlApplier) AllocateSequence(ctx context.Context, sequence uint32, count uint64) (*pb.SQLObject, error) {
-	cmd := &pb.Command{Key: uuid.NewString(), Body: &pb.Command_DrawNumbers{DrawNumbers: &pb.DrawNumbers{ObjectId: sequence, Count: count}}}
+	cmd := &pb.Command{Key: uuid.NewString(), Body: &pb.Command_AllocateSequence{AllocateSequence: &pb.AllocateSequence{ObjectId: sequence, Count: count}}}
 	res, err := callController(ctx, d.src.b.cfg.Controller.Propose, cmd)
 	if err != nil {
 		return nil, err
@@ -72,7 +72,7 @@ func (d *ddlApplier) AllocateSequence(ctx context.Context, sequence uint32, coun
 func (d *ddlApplier) Abandon(table string) {
 	b := d.src.b
 	safego.BestEffort(&b.wg, func() {
-		_, err := b.cfg.Controller.Define(b.ctx, &pb.DefineRequest{ProtocolVersion: api.ProtocolVersion, Commands: ddl.DropTable(table)})
+		_, err := b.cfg.Controller.ApplyDDL(b.ctx, &pb.ApplyDDLRequest{ProtocolVersion: api.ProtocolVersion, Commands: ddl.DropTable(table)})
 		if err != nil && !errors.Is(err, api.ErrNotFound) && b.ctx.Err() == nil {
 			b.cfg.Logger.Warn("could not drop table created by a rolled-back transaction", "table", table, "err", err)
 		}
@@ -98,27 +98,27 @@ type sessionSource struct {
 }
 
 // Tables implements sysinfo.Source. The result includes the session's uncommitted DDL, so the
-// version embeds p.id to differ from the versions of the shared catalog and of other sessions.
-func (p *sessionSource) Tables() ([]*schema.Table, uint64) {
+// version embeds s.id to differ from the versions of the shared catalog and of other sessions.
+func (s *sessionSource) Tables() ([]*schema.Table, uint64) {
 	const bits = 36
-	st := p.b.view.State()
-	version := 1<<63 | p.id<<bits | st.TablesVersion&(1<<bits-1)
-	if l := p.own.Load(); l != nil && l.version == version {
+	st := s.b.view.State()
+	version := 1<<63 | s.id<<bits | st.TablesVersion&(1<<bits-1)
+	if l := s.own.Load(); l != nil && l.version == version {
 		return l.tables, version
 	}
-	l := &tableList{tablesOf(st.With(p.changes)), version}
-	p.own.Store(l)
+	l := &tableList{tablesOf(st.With(s.changes)), version}
+	s.own.Store(l)
 	return l.tables, version
 }
 
 // Objects implements sysinfo.Source.
-func (p *sessionSource) Objects() ([]*pb.SQLObject, []*plan.Virtual) {
-	return objectsOf(p.b.view.State().With(p.changes)), p.temps
+func (s *sessionSource) Objects() ([]*pb.SQLObject, []*plan.Virtual) {
+	return objectsOf(s.b.view.State().With(s.changes)), s.temps
 }
 
 // Users implements sysinfo.Source.
-func (p *sessionSource) Users() []*pb.User {
-	return slices.Collect(maps.Values(p.b.view.State().With(p.changes).Users))
+func (s *sessionSource) Users() []*pb.User {
+	return slices.Collect(maps.Values(s.b.view.State().With(s.changes).Users))
 }
 
 // dropAbandonedTables drops uncommitted tables that this broker's transactions created before it
@@ -135,7 +135,7 @@ func (b *Broker) dropAbandonedTables() {
 		}
 	}
 	for len(cmds) > 0 {
-		_, err := b.cfg.Controller.Define(b.ctx, &pb.DefineRequest{ProtocolVersion: api.ProtocolVersion, Commands: cmds})
+		_, err := b.cfg.Controller.ApplyDDL(b.ctx, &pb.ApplyDDLRequest{ProtocolVersion: api.ProtocolVersion, Commands: cmds})
 		if err == nil || b.ctx.Err() != nil {
 			return
 		}

@@ -17,7 +17,7 @@ import (
 // api.Client does while it retries.
 type noQuorum struct{ api.Controller }
 
-func (noQuorum) Define(ctx context.Context, _ *pb.DefineRequest) (*pb.DefineResponse, error) {
+func (noQuorum) ApplyDDL(ctx context.Context, _ *pb.ApplyDDLRequest) (*pb.ApplyDDLResponse, error) {
 	<-ctx.Done()
 	return nil, api.ErrUnavailable
 }
@@ -32,7 +32,7 @@ func TestDefinerDoesNotWaitForStatementTimeout(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
 		d := &ddlApplier{src: &source{b: &Broker{cfg: Config{Controller: noQuorum{}}, view: clusterview.New("broker", slog.Default())}}}
-		if _, err := d.Define(ctx, &pb.DefineRequest{}); !errors.Is(err, api.ErrUnavailable) || ctx.Err() != nil {
+		if _, err := d.ApplyDDL(ctx, &pb.ApplyDDLRequest{}); !errors.Is(err, api.ErrUnavailable) || ctx.Err() != nil {
 			t.Errorf("Define returned %v; the statement's context has the error %v", err, ctx.Err())
 		}
 		if _, err := d.AllocateSequence(ctx, 1, 1); !errors.Is(err, api.ErrUnavailable) || ctx.Err() != nil {

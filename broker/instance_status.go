@@ -53,13 +53,13 @@ func (o *observer) get(ctx context.Context) sysinfo.Observation {
 func observation(res *pb.StatusResponse, ids iter.Seq[string], now time.Time) sysinfo.Observation {
 	out := sysinfo.Observation{}
 	lease := time.Duration(res.LeaseMillis) * time.Millisecond
-	for i, beat := range res.Heartbeats {
+	for i, heartbeat := range res.Heartbeats {
 		age := time.Duration(res.HeartbeatAgeMillis[i]) * time.Millisecond
-		r := sysinfo.InstanceReport{State: clusterstate.InstanceState(true, beat.Draining, age, lease), Seen: now.Add(-age), Segments: map[string]sysinfo.SegmentReport{}}
-		for _, s := range beat.Segments {
+		r := sysinfo.InstanceReport{State: clusterstate.InstanceState(true, heartbeat.Draining, age, lease), Seen: now.Add(-age), Segments: map[string]sysinfo.SegmentReport{}}
+		for _, s := range heartbeat.Segments {
 			r.Segments[s.Name] = sysinfo.SegmentReport{State: s.State, Rows: int64(s.Rows), Bytes: int64(s.Bytes), Superseded: int64(s.SupersededRows), Error: s.Error}
 		}
-		out[beat.InstanceId] = r
+		out[heartbeat.InstanceId] = r
 	}
 	for id := range ids {
 		if _, heard := out[id]; !heard {

@@ -17,14 +17,14 @@ import (
 )
 
 // QuotaStatuses implements sysinfo.Source.
-func (s *source) QuotaStatuses() []resource.QuotaStatus { return s.b.budgets.Statuses(s.Rules()) }
+func (s *source) QuotaStatuses() []resource.QuotaStatus { return s.b.limiter.Statuses(s.Rules()) }
 
 // quotaWriter rejects writes to tables that exceed a storage quota.
 type quotaWriter struct {
 	*write.Writer
-	view   *clusterview.View
-	rights func() *access.Model
-	last   atomic.Pointer[fullTables]
+	view       *clusterview.View
+	privileges func() *access.Model
+	last       atomic.Pointer[fullTables]
 }
 
 // fullTables maps the IDs of tables that exceed a storage quota to the reason.
@@ -60,7 +60,7 @@ func (w *quotaWriter) checkQuota(t *schema.Table) error {
 	}
 	full := w.last.Load()
 	if full == nil || full.rules != st.Rules || time.Since(full.at) > fullTablesTTL {
-		full = fullTablesOf(st, w.rights())
+		full = fullTablesOf(st, w.privileges())
 		w.last.Store(full)
 	}
 	if why := full.why[t.ID]; why != "" {

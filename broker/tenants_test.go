@@ -46,8 +46,8 @@ type cancelingController struct {
 	leave context.CancelFunc
 }
 
-func (l cancelingController) LatestIndex(ctx context.Context) (uint64, error) {
-	l.leave()
+func (c cancelingController) LatestIndex(ctx context.Context) (uint64, error) {
+	c.leave()
 	return 0, ctx.Err()
 }
 

@@ -25,7 +25,7 @@ func (n *testNode) apply(t *testing.T, query string, status int, docs ...string)
 	if got != status {
 		t.Fatalf("apply %s: %d, want %d: %s", query, got, status, answer)
 	}
-	out := rest.ApplyResult{Things: []rest.AppliedThing{{Note: answer}}}
+	out := rest.ApplyResult{Objects: []rest.AppliedObject{{Note: answer}}}
 	if status == 200 {
 		out = rest.ApplyResult{}
 		if err := json.Unmarshal([]byte(answer), &out); err != nil {
@@ -38,7 +38,7 @@ func (n *testNode) apply(t *testing.T, query string, status int, docs ...string)
 // actionsOf formats the result of an apply request as a list of "action name" pairs.
 func actionsOf(r rest.ApplyResult) string {
 	var out []string
-	for _, t := range r.Things {
+	for _, t := range r.Objects {
 		out = append(out, t.Action+" "+t.Name)
 	}
 	return strings.Join(out, ", ")
@@ -73,15 +73,15 @@ func testApply(t *testing.T) {
 	// One invalid document fails the whole request, and all errors are reported.
 	res := n.apply(t, "", 400, strings.Replace(testTable, `"ts"`, `"tss"`, 1), strings.Replace(settings, "1m", "soon", 1), `{"x":1}`, other, other)
 	for _, want := range []string{"a.json: table config", "b.json: alluvium.reassign.grace", "c.json: unrecognized document type", "e.json: duplicate definition: other is also defined in d.json"} {
-		if !strings.Contains(res.Things[0].Note, want) {
-			t.Errorf("%s does not contain %q", res.Things[0].Note, want)
+		if !strings.Contains(res.Objects[0].Note, want) {
+			t.Errorf("%s does not contain %q", res.Objects[0].Note, want)
 		}
 	}
 
 	wide := strings.Replace(testSchema, `"INT"`, `"LONG"`, 1)
 	res = f("", true, "change events", wide)
-	if len(res.Things[0].Differences) != 1 || res.Things[0].Differences[0].String() != `~ schema.metricFieldSpecs[price].dataType: "INT" -> "LONG"` {
-		t.Errorf("differences %v", res.Things[0].Differences)
+	if len(res.Objects[0].Differences) != 1 || res.Objects[0].Differences[0].String() != `~ schema.metricFieldSpecs[price].dataType: "INT" -> "LONG"` {
+		t.Errorf("differences %v", res.Objects[0].Differences)
 	}
 
 	// Two tenants get different untagged servers.

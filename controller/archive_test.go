@@ -100,9 +100,9 @@ func TestRecoveryPoint(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		f, err := recovery.Restore(t.Context(), "", st, store, nil)
-		if err != nil || f.Time.Before(outage.Truncate(time.Microsecond)) || st.Setting(settings.ReassignGrace) != "1m" {
-			t.Errorf("got %+v, %v; want the change at %v", f, err, outage)
+		res, err := recovery.Restore(t.Context(), "", st, store, nil)
+		if err != nil || res.Time.Before(outage.Truncate(time.Microsecond)) || st.Setting(settings.ReassignGrace) != "1m" {
+			t.Errorf("got %+v, %v; want the change at %v", res, err, outage)
 		}
 	})
 }
@@ -143,12 +143,12 @@ func TestRestoreCountsVisibleSegments(t *testing.T) {
 		st := l.State()
 		check := func(rows, missing uint64) {
 			t.Helper()
-			f, err := recovery.Restore(t.Context(), "", st, l.store, nil)
+			res, err := recovery.Restore(t.Context(), "", st, l.store, nil)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if f.Tables[0].Rows != rows || f.MissingRows() != missing {
-				t.Errorf("got %+v, want %d rows and %d missing", f.Tables[0], rows, missing)
+			if res.Tables[0].Rows != rows || res.MissingRows() != missing {
+				t.Errorf("got %+v, want %d rows and %d missing", res.Tables[0], rows, missing)
 			}
 		}
 		remove := func(name string) {

@@ -52,7 +52,7 @@ func auditedNode(t *testing.T, events string) (*testNode, objstore.Store) {
 func TestAuditOfCalls(t *testing.T) { testutil.VirtualTime(t, testAuditOfCalls) }
 
 func testAuditOfCalls(t *testing.T) {
-	n, _ := auditedNode(t, "rights")
+	n, _ := auditedNode(t, "privileges")
 	as := func(user, password string) func(*http.Request) {
 		return func(r *http.Request) { r.SetBasicAuth(user, password) }
 	}
@@ -74,8 +74,8 @@ func testAuditOfCalls(t *testing.T) {
 	}
 	want := []string{
 		"admin admin POST /cluster/configs ok 200",
-		"admin rights POST /users begun ", "admin rights POST /users ok 200", "root rights POST /users begun ", "root rights POST /users ok 200",
-		"ann ddl DELETE /tables/{table} refused 403", "ann trail GET /v1/audit/entries refused 403", "ann login http refused ",
+		"admin privileges POST /users begun ", "admin privileges POST /users ok 200", "root privileges POST /users begun ", "root privileges POST /users ok 200",
+		"ann ddl DELETE /tables/{table} denied 403", "ann audit_log GET /v1/audit/entries denied 403", "ann login http denied ",
 		"root admin DELETE /cluster/configs/{name} begun ", "root admin DELETE /cluster/configs/{name} ok 200",
 	}
 	if !slices.Equal(got, want) {

@@ -124,7 +124,7 @@ func New(cfg Config) (*Controller, error) {
 // Start opens the Raft log and starts the background loops. It does not wait for readiness; see
 // Health and WaitReady.
 func (c *Controller) Start(ctx context.Context) error {
-	box, err := crypt.NewLogCipher(ctx, c.cfg.Keys)
+	cipher, err := crypt.NewLogCipher(ctx, c.cfg.Keys)
 	if err != nil {
 		return err
 	}
@@ -143,7 +143,7 @@ func (c *Controller) Start(ctx context.Context) error {
 		dir = recovery.RaftDir(c.cfg.DataDir)
 	}
 	node, err := raft.Open(raft.Config{
-		ID: c.cfg.ID, Dir: dir, Box: box, Listener: l, Advertise: c.cfg.AdvertiseRaft, Peers: c.cfg.Peers,
+		ID: c.cfg.ID, Dir: dir, Box: cipher, Listener: l, Advertise: c.cfg.AdvertiseRaft, Peers: c.cfg.Peers,
 		Secret: c.cfg.Secret, Timeout: c.cfg.ElectionTimeout, Logger: c.log, Dial: c.cfg.raftDial(), Join: len(c.cfg.Others) > 0,
 		CheckDisk: c.cfg.CheckDisk,
 	})

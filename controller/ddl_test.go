@@ -34,12 +34,12 @@ func takesName(tab *pb.Table, name string) *pb.Command {
 
 // Retrying a DDL request with the same idempotency key returns the original result. The same
 // request with a different key is a conflict.
-func TestDefineIsIdempotent(t *testing.T) {
+func TestApplyDDLIsIdempotent(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		n := startSingleNode(t, nil)
 		register(t, n, serverInstance("Server_a_1", 1))
-		define := func(key string) (*pb.DefineResponse, error) {
-			return n.Define(t.Context(), &pb.DefineRequest{Key: key, Commands: []*pb.Command{defined("t", false)}})
+		define := func(key string) (*pb.ApplyDDLResponse, error) {
+			return n.ApplyDDL(t.Context(), &pb.ApplyDDLRequest{Key: key, Commands: []*pb.Command{defined("t", false)}})
 		}
 		first, err := define("a")
 		if err != nil {
@@ -60,27 +60,27 @@ func testDefine(t *testing.T) {
 	n := startSingleNode(t, nil)
 	register(t, n, serverInstance("Server_a_1", 1))
 	ctx := context.Background()
-	define := func(r *pb.DefineRequest) *pb.DefineResponse {
+	define := func(r *pb.ApplyDDLRequest) *pb.ApplyDDLResponse {
 		t.Helper()
-		res, err := n.Define(ctx, r)
+		res, err := n.ApplyDDL(ctx, r)
 		if err != nil {
 			t.Fatal(err)
 		}
 		return res
 	}
-	res := define(&pb.DefineRequest{User: "ann", Commands: []*pb.Command{defined("t", false), defined("t~1", true)}})
+	res := define(&pb.ApplyDDLRequest{User: "ann", Commands: []*pb.Command{defined("t", false), defined("t~1", true)}})
 	if res.Index == 0 || n.State().TableByName("t") == nil || n.State().Schema("t") == nil {
 		t.Fatalf("created: %v", res)
 	}
 	var before []*pb.Command
 	for _, step := range [][2]string{{"t", "old"}, {"t~1", "t"}} {
-		r := define(&pb.DefineRequest{Check: true, Before: before, Commands: []*pb.Command{takesName(n.State().TableByName(step[0]), step[1])}})
+		r := define(&pb.ApplyDDLRequest{Check: true, Before: before, Commands: []*pb.Command{takesName(n.State().TableByName(step[0]), step[1])}})
 		if r.Index != 0 || len(r.Commands) != 1 || len(r.Changes) == 0 {
 			t.Fatalf("checked: %v", r)
 		}
 		before = append(before, r.Commands...)
 	}
-	_, err := n.Define(ctx, &pb.DefineRequest{Check: true, Before: before, Commands: []*pb.Command{defined("old", false)}})
+	_, err := n.ApplyDDL(ctx, &pb.ApplyDDLRequest{Check: true, Before: before, Commands: []*pb.Command{defined("old", false)}})
 	if !errors.Is(err, api.ErrConflict) {
 		t.Errorf("a name that the transaction has taken: %v", err)
 	}
@@ -88,11 +88,11 @@ func testDefine(t *testing.T) {
 		t.Fatal("a check changed the state")
 	}
 	next := proto.Clone(n.State().TableByName("t~1")).(*pb.Table)
-	define(&pb.DefineRequest{User: "ann", Commands: before})
+	define(&pb.ApplyDDLRequest{User: "ann", Commands: before})
 	if tab := n.State().TableByName("t"); tab.GetId() != next.Id || tab.Pending != nil {
 		t.Errorf("t is %v", tab)
 	}
-	_, err = n.Define(ctx, &pb.DefineRequest{Commands: []*pb.Command{{Body: &pb.Command_PutUser{PutUser: &pb.PutUser{}}}}})
+	_, err = n.ApplyDDL(ctx, &pb.ApplyDDLRequest{Commands: []*pb.Command{{Body: &pb.Command_PutUser{PutUser: &pb.PutUser{}}}}})
 	if !errors.Is(err, api.ErrInvalid) {
 		t.Errorf("another command: %v", err)
 	}

@@ -88,9 +88,9 @@ func (g *grpcService) ServeSegments(ctx context.Context, r *pb.ServeSegmentsRequ
 	return res, api.ToStatus(err)
 }
 
-// Define implements pb.ControllerServer.
-func (g *grpcService) Define(ctx context.Context, r *pb.DefineRequest) (*pb.DefineResponse, error) {
-	res, err := g.c.Define(ctx, r)
+// ApplyDDL implements pb.ControllerServer.
+func (g *grpcService) ApplyDDL(ctx context.Context, r *pb.ApplyDDLRequest) (*pb.ApplyDDLResponse, error) {
+	res, err := g.c.ApplyDDL(ctx, r)
 	return res, api.ToStatus(err)
 }
 
@@ -203,21 +203,21 @@ func (g *grpcService) ReadUsage(ctx context.Context, r *pb.UsageRequest) (*pb.Us
 	return res, api.ToStatus(err)
 }
 
-// LeaseUnits implements pb.ControllerServer.
-func (g *grpcService) LeaseUnits(ctx context.Context, r *pb.LeaseUnitsRequest) (*pb.LeaseUnitsResponse, error) {
+// LeaseSubtasks implements pb.ControllerServer.
+func (g *grpcService) LeaseSubtasks(ctx context.Context, r *pb.LeaseSubtasksRequest) (*pb.LeaseSubtasksResponse, error) {
 	if proposer.WasForwarded(ctx) && !g.c.cluster.IsLeader() {
 		return nil, api.ToStatus(apierr.NotLeader())
 	}
-	res, err := g.c.LeaseUnits(ctx, r)
+	res, err := g.c.LeaseSubtasks(ctx, r)
 	return res, api.ToStatus(err)
 }
 
-// ReportUnit implements pb.ControllerServer.
-func (g *grpcService) ReportUnit(ctx context.Context, r *pb.ReportUnitRequest) (*pb.ReportUnitResponse, error) {
+// ReportSubtask implements pb.ControllerServer.
+func (g *grpcService) ReportSubtask(ctx context.Context, r *pb.ReportSubtaskRequest) (*pb.ReportSubtaskResponse, error) {
 	if proposer.WasForwarded(ctx) && !g.c.cluster.IsLeader() {
 		return nil, api.ToStatus(apierr.NotLeader())
 	}
-	res, err := g.c.ReportUnit(ctx, r)
+	res, err := g.c.ReportSubtask(ctx, r)
 	return res, api.ToStatus(err)
 }
 

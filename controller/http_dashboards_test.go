@@ -55,7 +55,7 @@ func testDashboards(t *testing.T) {
 	f("ann", "PUT", "/v1/dashboards/sales", page, 200, `"owner":"ann"`)
 	f("ann", "PUT", "/v1/dashboards/sales?version=0", page, 409, "modified concurrently")
 	f("ann", "PUT", "/v1/dashboards/sales?version=1", page, 200, `"version":2`)
-	f("bob", "GET", "/v1/dashboards", "", 200, `"mine":false`)
+	f("bob", "GET", "/v1/dashboards", "", 200, `"editable":false`)
 	f("bob", "GET", "/v1/dashboards/Sales", "", 200, "{region}")
 	f("bob", "PUT", "/v1/dashboards/sales", page, 403, "belongs to ann")
 	f("bob", "DELETE", "/v1/dashboards/sales", "", 403, "belongs to ann")

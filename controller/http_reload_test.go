@@ -84,10 +84,10 @@ func testReload(t *testing.T) {
 	}
 
 	l.now.Add(int64(time.Second / time.Microsecond))
-	beat := &pb.HeartbeatRequest{InstanceId: loadServer, Segments: []*pb.SegmentReport{
+	heartbeat := &pb.HeartbeatRequest{InstanceId: loadServer, Segments: []*pb.SegmentReport{
 		{Name: "one", State: "ONLINE", Layout: l.layout()}, {Name: "two", State: "ONLINE", Layout: before, Error: "disk is full"},
 	}}
-	if _, err := l.Heartbeat(t.Context(), beat); err != nil {
+	if _, err := l.Heartbeat(t.Context(), heartbeat); err != nil {
 		t.Fatal(err)
 	}
 	s := l.reloadStatus(job)

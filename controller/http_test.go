@@ -158,7 +158,7 @@ func testHTTPSegments(t *testing.T) {
 	f("/tables/events/consumingSegmentsInfo", `"partitionToOffsetMap":{"0":"17"}`, `"recordsLagMap":{"0":"3"}`)
 	f("/v1/tables/events/segments", `"status":"CONSUMING"`, `"rows":42`, `"state":"MISSING"`)
 	f("/v1/tables/events/consuming", `"lagRecords":3`, `"state":"UNKNOWN"`)
-	f("/v1/tables/events/audit", `"partition":0`, `"faults":`)
+	f("/v1/tables/events/audit", `"partition":0`, `"problems":`)
 	f("/v1/gaps", `{"gaps":[]}`)
 	f("/v1/overview", `"servers":1`, `"rows":42`, `"consuming":2`, `"alive":true`)
 	f("/instances", "Server_127.0.0.1_8098")

@@ -277,7 +277,7 @@ func testExpiredRowsAreMovedFirst(t *testing.T) {
 	}
 	f(names[0])
 	mark := fmt.Sprintf(`{"watermarkMs":%d}`, (now-14*day)/1000)
-	if _, err := l.cluster.Propose(t.Context(), &pb.Command{Body: &pb.Command_MarkTask{MarkTask: &pb.TaskMark{TableId: realtime.Id, Type: schema.TaskRealtimeToOffline, Value: mark}}}); err != nil {
+	if _, err := l.cluster.Propose(t.Context(), &pb.Command{Body: &pb.Command_SetTaskWatermark{SetTaskWatermark: &pb.TaskWatermark{TableId: realtime.Id, Type: schema.TaskRealtimeToOffline, Value: mark}}}); err != nil {
 		t.Fatal(err)
 	}
 	f(names[:2]...)

@@ -49,9 +49,9 @@ type relocatableStore struct {
 }
 
 // URI implements objstore.Store.
-func (m *relocatableStore) URI(key string) string {
-	if m.moved.Load() {
-		return m.Store.URI(key)
+func (s *relocatableStore) URI(key string) string {
+	if s.moved.Load() {
+		return s.Store.URI(key)
 	}
 	return "s3://old-bucket/prefix/" + key
 }

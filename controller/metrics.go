@@ -22,7 +22,7 @@ type metrics struct {
 	reassigned        prometheus.Counter
 	expired           prometheus.Counter
 	leadershipChanges prometheus.Counter
-	units             *prometheus.CounterVec
+	subtasks          *prometheus.CounterVec
 	swapped           *prometheus.CounterVec
 }
 
@@ -38,7 +38,7 @@ func newMetrics() *metrics {
 		reassigned:        counter("segments_reassigned_total", "Total number of segments reassigned because their server was lost."),
 		expired:           counter("segments_expired_total", "Total number of segments dropped by retention."),
 		leadershipChanges: counter("leadership_changes_total", "Total number of times this controller gained or lost leadership."),
-		units:             counterVec("task_units_total", "Total number of subtask attempts, by result.", "task", "result"),
+		subtasks:          counterVec("subtasks_total", "Total number of subtask attempts, by result.", "task", "result"),
 		swapped:           counterVec("task_segments_replaced_total", "Total number of segments replaced by background tasks.", "task"),
 	}
 }
@@ -47,7 +47,7 @@ func newMetrics() *metrics {
 func (c *Controller) registerMetrics() {
 	reg, m := c.cfg.Registerer, c.metrics
 	reg.MustRegister(m.applies, m.applySeconds, m.requests, m.requestSeconds, m.watchers, m.conflicts,
-		m.reassigned, m.expired, m.leadershipChanges, m.units, m.swapped)
+		m.reassigned, m.expired, m.leadershipChanges, m.subtasks, m.swapped)
 	reg.MustRegister(heartbeatCollector{c}, c.advisor.Collector(), c.archive.Collector())
 	gauge := func(name, help string, value func() float64) {
 		reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Namespace: "alluvium", Subsystem: "controller",
@@ -59,7 +59,7 @@ func (c *Controller) registerMetrics() {
 		func() float64 { return float64(c.State().Index) })
 	gauge("segments_moving", "Number of segments that are being moved or replicated, plus segments that have no replica.",
 		func() float64 { return float64(c.State().NumUnsettled()) })
-	gauge("segments_doubtful", "Number of segments that retention cannot expire, for example because their timestamps are implausible.",
+	gauge("segments_unexpirable", "Number of segments that retention cannot expire, for example because their timestamps are implausible.",
 		func() float64 { return float64(c.gc.NumUnexpirable()) })
 	gauge("tables", "Number of tables.",
 		func() float64 { return float64(c.State().NumTables()) })
@@ -85,12 +85,12 @@ var silenceDesc = prometheus.NewDesc("alluvium_controller_instance_silent_second
 func (heartbeatCollector) Describe(out chan<- *prometheus.Desc) { out <- silenceDesc }
 
 // Collect implements prometheus.Collector.
-func (s heartbeatCollector) Collect(out chan<- prometheus.Metric) {
-	if !s.c.cluster.IsLeader() {
+func (c heartbeatCollector) Collect(out chan<- prometheus.Metric) {
+	if !c.c.cluster.IsLeader() {
 		return
 	}
-	for in := range s.c.State().Instances() {
-		out <- prometheus.MustNewConstMetric(silenceDesc, prometheus.GaugeValue, s.c.liveness.Leases.SinceHeartbeat(in.Id).Seconds(), in.Id)
+	for in := range c.c.State().Instances() {
+		out <- prometheus.MustNewConstMetric(silenceDesc, prometheus.GaugeValue, c.c.liveness.Leases.SinceHeartbeat(in.Id).Seconds(), in.Id)
 	}
 }
 

@@ -105,12 +105,12 @@ func testResponsesMatchOpenAPI(t *testing.T) {
 	if err := json.Unmarshal([]byte(raw), doc); err != nil {
 		t.Fatal(err)
 	}
-	task, err := tasks.Job("MergeRollupTask", tab, "", tasks.Plan{Units: []tasks.Subtask{{Table: tab.Id, Replaces: []string{"x"}}}})
+	task, err := tasks.Job("MergeRollupTask", tab, "", tasks.Plan{Subtasks: []tasks.Subtask{{Table: tab.Id, Replaces: []string{"x"}}}})
 	if err == nil {
 		task, err = n.jobs.Begin(t.Context(), task)
 	}
 	if err == nil {
-		_, err = n.cluster.Propose(t.Context(), &pb.Command{Body: &pb.Command_MarkTask{MarkTask: &pb.TaskMark{TableId: tab.Id, Type: task.Kind, Value: `{"a":1}`}}})
+		_, err = n.cluster.Propose(t.Context(), &pb.Command{Body: &pb.Command_SetTaskWatermark{SetTaskWatermark: &pb.TaskWatermark{TableId: tab.Id, Type: task.Kind, Value: `{"a":1}`}}})
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -19,70 +19,70 @@ type fakeServers struct {
 	ids []string
 }
 
-func (c *fakeServers) join(ids ...string) {
-	c.t.Helper()
+func (s *fakeServers) join(ids ...string) {
+	s.t.Helper()
 	for i, id := range ids {
-		register(c.t, c.n, serverInstance(id, uint32(8100+len(c.ids)+i)))
+		register(s.t, s.n, serverInstance(id, uint32(8100+len(s.ids)+i)))
 	}
-	c.ids = append(c.ids, ids...)
+	s.ids = append(s.ids, ids...)
 }
 
-func (c *fakeServers) work() {
-	c.t.Helper()
-	for _, id := range c.ids {
+func (s *fakeServers) work() {
+	s.t.Helper()
+	for _, id := range s.ids {
 		serve := &pb.ServeSegments{InstanceId: id}
-		for seg := range c.n.State().Segments() {
+		for seg := range s.n.State().Segments() {
 			serve.On = append(serve.On, seg.Name)
 		}
-		if _, err := c.n.cluster.Propose(c.t.Context(), &pb.Command{Body: &pb.Command_ServeSegments{ServeSegments: serve}}); err != nil {
-			c.t.Fatal(err)
+		if _, err := s.n.cluster.Propose(s.t.Context(), &pb.Command{Body: &pb.Command_ServeSegments{ServeSegments: serve}}); err != nil {
+			s.t.Fatal(err)
 		}
-		beat(c.t, c.n, id)
+		beat(s.t, s.n, id)
 	}
 }
 
 // segmentCount returns the number of consuming and sealed segments assigned to a server.
-func (c *fakeServers) segmentCount(id string) int {
-	h := c.n.State().Held(0, id)
+func (s *fakeServers) segmentCount(id string) int {
+	h := s.n.State().Held(0, id)
 	return h.Consuming + h.Sealed
 }
 
 // until runs the fake servers until a condition holds.
-func (c *fakeServers) until(what string, ok func() bool) {
-	c.t.Helper()
-	eventually(c.t, what, func() bool {
-		c.work()
+func (s *fakeServers) until(what string, ok func() bool) {
+	s.t.Helper()
+	eventually(s.t, what, func() bool {
+		s.work()
 		return ok()
 	})
 }
 
 // awaitJob reads a job ID from an HTTP response body and waits for the job to succeed.
-func (c *fakeServers) awaitJob(answer string) {
-	c.t.Helper()
+func (s *fakeServers) awaitJob(answer string) {
+	s.t.Helper()
 	var res struct{ JobID, ID string }
 	if err := json.Unmarshal([]byte(answer), &res); err != nil || res.JobID+res.ID == "" {
-		c.t.Fatalf("no job in %s", answer)
+		s.t.Fatalf("no job in %s", answer)
 	}
 	id := res.ID + res.JobID
 	if res.JobID != "" && res.ID != "" {
 		id = res.JobID
 	}
-	c.until("the end of "+id, func() bool { return !jobstate.JobOpen(c.n.State().Job(id)) })
-	if j := c.n.State().Job(id); j.Status != pb.JobStatus_JOB_DONE {
-		c.t.Errorf("%s: %s %s", id, j.Status, j.Error)
+	s.until("the end of "+id, func() bool { return !jobstate.JobOpen(s.n.State().Job(id)) })
+	if j := s.n.State().Job(id); j.Status != pb.JobStatus_JOB_DONE {
+		s.t.Errorf("%s: %s %s", id, j.Status, j.Error)
 	}
 }
 
 // must sends a request, checks its status and returns the body.
-func (c *fakeServers) must(method, path string, status int, want ...string) string {
-	c.t.Helper()
-	got, body := c.n.call(c.t, method, path, "")
+func (s *fakeServers) must(method, path string, status int, want ...string) string {
+	s.t.Helper()
+	got, body := s.n.call(s.t, method, path, "")
 	if got != status {
-		c.t.Errorf("%s %s: %d, want %d: %s", method, path, got, status, body)
+		s.t.Errorf("%s %s: %d, want %d: %s", method, path, got, status, body)
 	}
 	for _, w := range want {
 		if !strings.Contains(body, w) {
-			c.t.Errorf("%s %s: %s does not contain %q", method, path, body, w)
+			s.t.Errorf("%s %s: %s does not contain %q", method, path, body, w)
 		}
 	}
 	return body
@@ -93,58 +93,58 @@ func TestAutoscalingCalls(t *testing.T) { testutil.VirtualTime(t, testAutoscalin
 
 func testAutoscalingCalls(t *testing.T) {
 	n := startSingleNode(t, nil)
-	c := &fakeServers{t: t, n: n}
+	s := &fakeServers{t: t, n: n}
 	if status, body := n.call(t, "POST", "/cluster/configs", `{"alluvium.rebalance":"off"}`); status != 200 {
 		t.Fatal(body)
 	}
-	c.join("Server_10.0.0.1_8098")
+	s.join("Server_10.0.0.1_8098")
 	tab := n.createTable(t)
 	propose(t, n, tab.Id, 0, 1, 2, 3)
 	const old, fresh = "Server_10.0.0.1_8098", "Server_10.0.0.2_8098"
 	const rebalance = "/tables/events/rebalance/?type=realtime&dryRun=%v&reassignInstances=true&includeConsuming=true&bootstrap=false&downtime=true" +
 		"&minAvailableReplicas=1&bestEfforts=true&externalViewCheckIntervalInMs=1000&externalViewStabilizationTimeoutInMs=3600000&updateTargetTier=false"
 
-	c.join(fresh)
-	c.must("GET", "/v1/tables/events/rebalance", 200, `"segmentsBefore":4,"segmentsAfter":2`)
-	c.must("POST", fmt.Sprintf(rebalance, true), 200, `"status":"DONE"`, `"totalSegmentsToBeMoved":2`, "downtime=true has no effect", "bestEfforts=true has no effect")
-	if c.segmentCount(fresh) != 0 {
+	s.join(fresh)
+	s.must("GET", "/v1/tables/events/rebalance", 200, `"segmentsBefore":4,"segmentsAfter":2`)
+	s.must("POST", fmt.Sprintf(rebalance, true), 200, `"status":"DONE"`, `"totalSegmentsToBeMoved":2`, "downtime=true has no effect", "bestEfforts=true has no effect")
+	if s.segmentCount(fresh) != 0 {
 		t.Error("a dry run moves segments")
 	}
-	c.awaitJob(c.must("POST", fmt.Sprintf(rebalance, false), 200, `"status":"IN_PROGRESS"`))
-	if c.segmentCount(fresh) != 2 || c.segmentCount(old) != 2 {
-		t.Errorf("after the rebalance %d and %d", c.segmentCount(old), c.segmentCount(fresh))
+	s.awaitJob(s.must("POST", fmt.Sprintf(rebalance, false), 200, `"status":"IN_PROGRESS"`))
+	if s.segmentCount(fresh) != 2 || s.segmentCount(old) != 2 {
+		t.Errorf("after the rebalance %d and %d", s.segmentCount(old), s.segmentCount(fresh))
 	}
 
-	c.must("DELETE", "/instances/"+old, 409, "holds 2 segments that would lose a replica")
-	c.must("PUT", "/instances/"+old+"/updateTags?tags=x_BROKER", 400, "cannot assign broker tag")
-	c.must("PUT", "/instances/"+old+"/updateTags?tags=&updateBrokerResource=false", 200)
-	job := c.must("POST", fmt.Sprintf(rebalance, false), 200)
-	c.awaitJob(job)
-	if body := c.must("GET", "/segments/events/servers", 200, fresh); strings.Contains(body, old) {
+	s.must("DELETE", "/instances/"+old, 409, "holds 2 segments that would lose a replica")
+	s.must("PUT", "/instances/"+old+"/updateTags?tags=x_BROKER", 400, "cannot assign broker tag")
+	s.must("PUT", "/instances/"+old+"/updateTags?tags=&updateBrokerResource=false", 200)
+	job := s.must("POST", fmt.Sprintf(rebalance, false), 200)
+	s.awaitJob(job)
+	if body := s.must("GET", "/segments/events/servers", 200, fresh); strings.Contains(body, old) {
 		t.Errorf("the old server still has segments: %s", body)
 	}
-	c.must("DELETE", "/instances/"+old, 200, "removed when it stops")
+	s.must("DELETE", "/instances/"+old, 200, "removed when it stops")
 	var res struct{ JobID string }
 	json.Unmarshal([]byte(job), &res)
-	c.must("GET", "/rebalanceStatus/"+res.JobID, 200, `"status":"DONE"`)
-	c.must("GET", "/table/events/jobs", 200, "TABLE_REBALANCE")
+	s.must("GET", "/rebalanceStatus/"+res.JobID, 200, `"status":"DONE"`)
+	s.must("GET", "/table/events/jobs", 200, "TABLE_REBALANCE")
 }
 
 func TestDrain(t *testing.T) { testutil.VirtualTime(t, testDrain) }
 
 func testDrain(t *testing.T) {
 	n := startSingleNode(t, nil)
-	c := &fakeServers{t: t, n: n}
-	c.join("Server_a_1")
+	s := &fakeServers{t: t, n: n}
+	s.join("Server_a_1")
 	tab := n.createTable(t)
 	propose(t, n, tab.Id, 0, 1, 2)
-	c.must("POST", "/v1/instances/Server_a_1/drain", 409, `3 segments of table \"events_REALTIME\" cannot be moved: no other server`)
-	c.join("Server_b_1")
-	c.awaitJob(c.must("POST", "/v1/instances/Server_a_1/drain", 200, `"kind":"drain"`))
-	if c.segmentCount("Server_a_1") != 0 || c.segmentCount("Server_b_1") != 3 {
-		t.Errorf("after the drain %d and %d", c.segmentCount("Server_a_1"), c.segmentCount("Server_b_1"))
+	s.must("POST", "/v1/instances/Server_a_1/drain", 409, `3 segments of table \"events_REALTIME\" cannot be moved: no other server`)
+	s.join("Server_b_1")
+	s.awaitJob(s.must("POST", "/v1/instances/Server_a_1/drain", 200, `"kind":"drain"`))
+	if s.segmentCount("Server_a_1") != 0 || s.segmentCount("Server_b_1") != 3 {
+		t.Errorf("after the drain %d and %d", s.segmentCount("Server_a_1"), s.segmentCount("Server_b_1"))
 	}
-	c.must("DELETE", "/v1/instances/Server_a_1/drain", 200, "is accepting segments again")
+	s.must("DELETE", "/v1/instances/Server_a_1/drain", 200, "is accepting segments again")
 }
 
 // A new server triggers an automatic rebalance.
@@ -152,23 +152,23 @@ func TestAutomaticRebalance(t *testing.T) { testutil.VirtualTime(t, testAutomati
 
 func testAutomaticRebalance(t *testing.T) {
 	n := startSingleNode(t, nil)
-	c := &fakeServers{t: t, n: n}
+	s := &fakeServers{t: t, n: n}
 	if status, body := n.call(t, "POST", "/cluster/configs", `{"alluvium.rebalance.delay":"0s"}`); status != 200 {
 		t.Fatal(body)
 	}
-	c.join("Server_a_1")
+	s.join("Server_a_1")
 	tab := n.createTable(t)
 	propose(t, n, tab.Id, 0, 1, 2, 3)
-	c.join("Server_b_1")
-	c.until("two segments on the new server", func() bool { return c.segmentCount("Server_b_1") == 2 && c.segmentCount("Server_a_1") == 2 })
+	s.join("Server_b_1")
+	s.until("two segments on the new server", func() bool { return s.segmentCount("Server_b_1") == 2 && s.segmentCount("Server_a_1") == 2 })
 }
 
 func TestTenants(t *testing.T) { testutil.VirtualTime(t, testTenants) }
 
 func testTenants(t *testing.T) {
 	n := startSingleNode(t, nil)
-	c := &fakeServers{t: t, n: n}
-	c.join("Server_a_1", "Server_b_1", "Server_c_1")
+	s := &fakeServers{t: t, n: n}
+	s.join("Server_a_1", "Server_b_1", "Server_c_1")
 	f := func(method, path, body string, status int, want ...string) {
 		t.Helper()
 		got, answer := n.call(t, method, path, body)
@@ -196,7 +196,7 @@ func testTenants(t *testing.T) {
 	f("POST", "/tables", on("x", "2"), 200)
 	tab := n.State().TableByName("events")
 	propose(t, n, tab.Id, 0, 1)
-	if c.segmentCount("Server_a_1") != 0 || c.segmentCount("Server_b_1") != 2 {
+	if s.segmentCount("Server_a_1") != 0 || s.segmentCount("Server_b_1") != 2 {
 		t.Error("the table is on another tenant's server")
 	}
 	f("POST", "/instances/updateTags/validate", `[{"instanceName":"Server_b_1","newTags":["DefaultTenant"]}]`, 200, `"isSafe":false`,
@@ -212,15 +212,15 @@ func testTenants(t *testing.T) {
 	if status != 200 {
 		t.Fatal(answer)
 	}
-	c.awaitJob(answer)
-	if c.segmentCount("Server_a_1") != 2 || c.segmentCount("Server_b_1")+c.segmentCount("Server_c_1") != 0 {
+	s.awaitJob(answer)
+	if s.segmentCount("Server_a_1") != 2 || s.segmentCount("Server_b_1")+s.segmentCount("Server_c_1") != 0 {
 		t.Error("the table does not follow its tenant")
 	}
 	status, answer = n.call(t, "POST", "/tenants/DefaultTenant/rebalance", "")
 	if status != 200 {
 		t.Fatal(answer)
 	}
-	c.awaitJob(answer)
+	s.awaitJob(answer)
 	f("DELETE", "/tenants/x?type=server", "", 200)
 }
 

@@ -35,9 +35,9 @@ func testRestoreWithoutPasswords(t *testing.T) {
 	for name, st := range map[string]*state.State{"exported": imported, "sealed": old.WithSecrets(seal)} {
 		t.Logf("restoring from the %s state", name)
 		dir := t.TempDir()
-		f, err := recovery.Restore(t.Context(), dir, st, deep, nil)
-		if err != nil || len(f.Users) != 1 {
-			t.Fatalf("%+v, %v: want admin listed as needing a new password", f, err)
+		res, err := recovery.Restore(t.Context(), dir, st, deep, nil)
+		if err != nil || len(res.Users) != 1 {
+			t.Fatalf("%+v, %v: want admin listed as needing a new password", res, err)
 		}
 		n := startSingleNode(t, func(c *Config) { c.Demo, c.DataDir, c.AdminPassword = false, dir, "new" })
 		for password, want := range map[string]int{"old": 401, "new": 200} {

@@ -60,7 +60,7 @@ func testExpire(t *testing.T) {
 	if h, ready := n.Health(); !ready || !strings.Contains(h["retention"], "1 segments are retained") || !strings.Contains(h["retention"], "1970-01-2") {
 		t.Errorf("health %v", h)
 	}
-	set := &pb.PutSetting{Key: settings.Doubtful, Value: settings.DoubtfulDelete}
+	set := &pb.PutSetting{Key: settings.ImplausibleTime, Value: settings.ImplausibleDelete}
 	if _, err := n.cluster.Propose(t.Context(), &pb.Command{Body: &pb.Command_PutSetting{PutSetting: set}}); err != nil {
 		t.Fatal(err)
 	}
@@ -111,7 +111,7 @@ func testFutureRowsAreReported(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, setting := range []string{settings.DoubtfulKeep, settings.DoubtfulArrival, settings.DoubtfulDelete} {
+	for _, setting := range []string{settings.ImplausibleKeep, settings.ImplausibleArrival, settings.ImplausibleDelete} {
 		if names, kept := gc.Expired(n.State(), def, now, setting); len(names) > 0 || len(kept) != 2 || !strings.Contains(kept[0], "future date 2026-02-09") {
 			t.Errorf("%s: expired %v, reported %q", setting, names, kept)
 		}

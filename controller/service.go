@@ -51,7 +51,7 @@ func (c *Controller) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.W
 		f = func(ev *pb.WatchEvent) error { return send(withoutSecrets(ev)) }
 	}
 	of := watchfilter.Interest{}
-	if r.GetOwn() {
+	if r.GetOwnSegmentsOnly() {
 		of.Server = r.GetInstanceId()
 	}
 	if r.GetBroker() != nil {
@@ -150,7 +150,7 @@ func (c *Controller) StopPartition(ctx context.Context, r *pb.StopPartitionReque
 // Propose implements api.Controller.
 func (c *Controller) Propose(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
 	res, err := c.cluster.Propose(ctx, cmd)
-	if err == nil && len(cmd.GetUpdateLocks().GetSession().GetWanted()) > 0 {
+	if err == nil && len(cmd.GetUpdateLocks().GetSession().GetRequested()) > 0 {
 		// A broker that requests locks waits until its state watch reaches this Raft index. Request
 		// a notification explicitly, because a log entry that changes nothing does not wake
 		// watchers.
@@ -221,14 +221,14 @@ func (c *Controller) ReadCommits(ctx context.Context, r *pb.CommitRecordsRequest
 	return c.gc.ReadCommits(ctx, r)
 }
 
-// LeaseUnits implements api.Tasks.
-func (c *Controller) LeaseUnits(ctx context.Context, r *pb.LeaseUnitsRequest) (*pb.LeaseUnitsResponse, error) {
-	return c.subtasks.LeaseUnits(ctx, r)
+// LeaseSubtasks implements api.Tasks.
+func (c *Controller) LeaseSubtasks(ctx context.Context, r *pb.LeaseSubtasksRequest) (*pb.LeaseSubtasksResponse, error) {
+	return c.subtasks.LeaseSubtasks(ctx, r)
 }
 
-// ReportUnit implements api.Tasks.
-func (c *Controller) ReportUnit(ctx context.Context, r *pb.ReportUnitRequest) (*pb.ReportUnitResponse, error) {
-	return c.subtasks.ReportUnit(ctx, r)
+// ReportSubtask implements api.Tasks.
+func (c *Controller) ReportSubtask(ctx context.Context, r *pb.ReportSubtaskRequest) (*pb.ReportSubtaskResponse, error) {
+	return c.subtasks.ReportSubtask(ctx, r)
 }
 
 // ReadUsage implements api.Controller.
@@ -242,9 +242,9 @@ func (c *Controller) ReadUsage(ctx context.Context, r *pb.UsageRequest) (*pb.Usa
 	return &pb.UsageRows{Rows: slices.Collect(c.State().Usage().Rows())}, nil
 }
 
-// Define implements api.Controller. It validates a broker's DDL commands and applies them
+// ApplyDDL implements api.Controller. It validates a broker's DDL commands and applies them
 // atomically.
-func (c *Controller) Define(ctx context.Context, r *pb.DefineRequest) (*pb.DefineResponse, error) {
+func (c *Controller) ApplyDDL(ctx context.Context, r *pb.ApplyDDLRequest) (*pb.ApplyDDLResponse, error) {
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, err
 	}

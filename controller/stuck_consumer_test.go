@@ -21,7 +21,7 @@ func testStuckPartitionIsMoved(t *testing.T) {
 		t.Helper()
 		seg := consuming(n, tab.Id, 0)
 		if _, err := n.Heartbeat(t.Context(), &pb.HeartbeatRequest{InstanceId: server, Consumers: []*pb.ConsumerReport{
-			{TableId: tab.Id, Segment: seg.Name, State: placement.StateStuck, ShownRows: 7}}}); err != nil {
+			{TableId: tab.Id, Segment: seg.Name, State: placement.StateStuck, ReadWatermark: 7}}}); err != nil {
 			t.Fatal(err)
 		}
 		if err := n.placement.MoveStuck(t.Context()); err != nil {
@@ -34,8 +34,8 @@ func testStuckPartitionIsMoved(t *testing.T) {
 	stuck("Server_1", "Server_1") // no other server is available
 	register(t, n, serverInstance("Server_2", 2))
 	stuck("Server_1", "Server_2")
-	if seg := consuming(n, tab.Id, 0); seg.ShownRows != 7 {
-		t.Errorf("shown rows %d", seg.ShownRows)
+	if seg := consuming(n, tab.Id, 0); seg.ReadWatermark != 7 {
+		t.Errorf("shown rows %d", seg.ReadWatermark)
 	}
 	stuck("Server_2", "Server_2")
 }

@@ -29,7 +29,7 @@ const (
 	subtaskOutput = "output"
 )
 
-func newSubtaskFixture(t *testing.T, marks ...tasks.Mark) *subtaskFixture {
+func newSubtaskFixture(t *testing.T, marks ...tasks.Watermark) *subtaskFixture {
 	t.Helper()
 	f := &subtaskFixture{t: t}
 	f.node = startSingleNode(t, func(c *Config) {
@@ -40,7 +40,7 @@ func newSubtaskFixture(t *testing.T, marks ...tasks.Mark) *subtaskFixture {
 	table := f.node.createTable(t)
 	register(t, f.node, serverInstance(subtaskServer, 1))
 	register(t, f.node, &pb.Instance{Id: subtaskMinion, Role: pb.Role_ROLE_MINION})
-	f.plan = tasks.Plan{Units: []tasks.Subtask{{Table: table.Id, Marks: marks}}}
+	f.plan = tasks.Plan{Subtasks: []tasks.Subtask{{Table: table.Id, Watermarks: marks}}}
 	job, err := tasks.Job(schema.TaskMerge, table, "", f.plan)
 	if err != nil {
 		t.Fatal(err)
@@ -52,26 +52,26 @@ func newSubtaskFixture(t *testing.T, marks ...tasks.Mark) *subtaskFixture {
 }
 
 // lease requests a subtask, as an idle minion does.
-func (f *subtaskFixture) lease() []*pb.TaskUnit {
+func (f *subtaskFixture) lease() []*pb.SubtaskAttempt {
 	f.t.Helper()
-	res, err := f.node.LeaseUnits(f.t.Context(), &pb.LeaseUnitsRequest{
+	res, err := f.node.LeaseSubtasks(f.t.Context(), &pb.LeaseSubtasksRequest{
 		ProtocolVersion: api.ProtocolVersion, InstanceId: subtaskMinion, Kinds: []string{schema.TaskMerge}, Free: 1,
 	})
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	return res.Units
+	return res.Attempts
 }
 
 // build leases the subtask and reports one output segment.
 func (f *subtaskFixture) build() {
 	f.t.Helper()
-	units := f.lease()
-	if len(units) != 1 {
-		f.t.Fatalf("leased %v, want one subtask", units)
+	subtasks := f.lease()
+	if len(subtasks) != 1 {
+		f.t.Fatalf("leased %v, want one subtask", subtasks)
 	}
-	res, err := f.node.ReportUnit(f.t.Context(), &pb.ReportUnitRequest{
-		ProtocolVersion: api.ProtocolVersion, InstanceId: subtaskMinion, Load: units[0].Load, Status: pb.UnitStatus_UNIT_BUILT,
+	res, err := f.node.ReportSubtask(f.t.Context(), &pb.ReportSubtaskRequest{
+		ProtocolVersion: api.ProtocolVersion, InstanceId: subtaskMinion, Load: subtasks[0].Load, Status: pb.SubtaskStatus_SUBTASK_BUILT,
 		Segments: []*pb.Segment{{Name: subtaskOutput, Uri: "u", Partition: clusterstate.LoadPartition}},
 	})
 	if err != nil || res.Lost {
@@ -82,14 +82,14 @@ func (f *subtaskFixture) build() {
 // serverReports sends a heartbeat with the state of the output segment.
 func (f *subtaskFixture) serverReports(state, failure string) {
 	f.t.Helper()
-	beat := &pb.HeartbeatRequest{InstanceId: subtaskServer, Segments: []*pb.SegmentReport{{Name: subtaskOutput, State: state, Error: failure}}}
-	if _, err := f.node.Heartbeat(f.t.Context(), beat); err != nil {
+	heartbeat := &pb.HeartbeatRequest{InstanceId: subtaskServer, Segments: []*pb.SegmentReport{{Name: subtaskOutput, State: state, Error: failure}}}
+	if _, err := f.node.Heartbeat(f.t.Context(), heartbeat); err != nil {
 		f.t.Fatal(err)
 	}
 }
 
 // expectAfter advances the clock, runs one step of the task and checks the subtask's status.
-func (f *subtaskFixture) expectAfter(d time.Duration, want tasks.Status) tasks.UnitState {
+func (f *subtaskFixture) expectAfter(d time.Duration, want tasks.Status) tasks.SubtaskState {
 	f.t.Helper()
 	f.ahead.Add(int64(d))
 	if _, err := f.node.subtasks.Step(f.t.Context(), f.node.State(), f.job); err != nil {
@@ -130,7 +130,7 @@ func TestUnloadableOutputIsRetried(t *testing.T) {
 func TestRejectedCommitIsRetried(t *testing.T) {
 	// The commit sets a watermark on a table that does not exist, so it fails with "not found"
 	// rather than with a conflict.
-	f := newSubtaskFixture(t, tasks.Mark{Table: 999, Type: schema.TaskMerge, Value: "1"})
+	f := newSubtaskFixture(t, tasks.Watermark{Table: 999, Type: schema.TaskMerge, Value: "1"})
 	f.build()
 	f.serverReports("ONLINE", "")
 	if got := f.expectAfter(0, tasks.Waiting); !strings.Contains(got.Error, "999") {
@@ -143,12 +143,12 @@ func TestRejectedCommitIsRetried(t *testing.T) {
 func TestRestartingMinionUsesUpItsAttempt(t *testing.T) {
 	f := newSubtaskFixture(t)
 	for i := range tasks.MaxGrants {
-		if units := f.lease(); len(units) != 1 {
-			t.Fatalf("start %d: leased %v, want one subtask", i+1, units)
+		if subtasks := f.lease(); len(subtasks) != 1 {
+			t.Fatalf("start %d: leased %v, want one subtask", i+1, subtasks)
 		}
 	}
-	if units := f.lease(); len(units) != 0 {
-		t.Fatalf("attempt %d is granted more than %d times", units[0].Load, tasks.MaxGrants)
+	if subtasks := f.lease(); len(subtasks) != 0 {
+		t.Fatalf("attempt %d is granted more than %d times", subtasks[0].Load, tasks.MaxGrants)
 	}
 	if got := f.expectAfter(0, tasks.Waiting); got.Attempts != 1 {
 		t.Errorf("the subtask is %+v, want one failed attempt", got)

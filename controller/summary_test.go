@@ -34,10 +34,10 @@ func testPagesOfTablesAndSegments(t *testing.T) {
 	register(t, n, serverInstance("Server_1", 1))
 	propose(t, n, tab.Id, 0, 1)
 	seg := consuming(n, tab.Id, 0)
-	beat := &pb.HeartbeatRequest{InstanceId: "Server_1",
+	heartbeat := &pb.HeartbeatRequest{InstanceId: "Server_1",
 		Segments:  []*pb.SegmentReport{{Name: seg.Name, State: "CONSUMING", Rows: 42}},
 		Consumers: []*pb.ConsumerReport{{TableId: tab.Id, Segment: seg.Name, State: "CONSUMING", RowsPerSecond: 7, LagMillis: 5, FreshnessMillis: 9}}}
-	if _, err := n.Heartbeat(t.Context(), beat); err != nil {
+	if _, err := n.Heartbeat(t.Context(), heartbeat); err != nil {
 		t.Fatal(err)
 	}
 	tables := func(query, want string) {
@@ -79,11 +79,11 @@ func testPagesOfTablesAndSegments(t *testing.T) {
 
 	var st clusterapi.ClusterStatus
 	n.get(t, "/v1/status", &st)
-	if st.Tables != 4 || st.Sums.Rows != 42 || st.Sums.RowsPerSecond != 7 || st.Sums.Freshness != 9 || st.Leader == "" {
+	if st.Tables != 4 || st.Totals.Rows != 42 || st.Totals.RowsPerSecond != 7 || st.Totals.Freshness != 9 || st.Leader == "" {
 		t.Errorf("status: %+v", st)
 	}
-	beat.Health = map[string]string{"disk": "it is full", "table events": "told by the table", "memory": "ok"}
-	if _, err := n.Heartbeat(t.Context(), beat); err != nil {
+	heartbeat.Health = map[string]string{"disk": "it is full", "table events": "told by the table", "memory": "ok"}
+	if _, err := n.Heartbeat(t.Context(), heartbeat); err != nil {
 		t.Fatal(err)
 	}
 	n.get(t, "/v1/status", &st)

@@ -57,16 +57,16 @@ func testSubtaskLeaseExpires(t *testing.T) {
 	if !strings.HasPrefix(task, "Task_MergeRollupTask_") {
 		t.Fatalf("%v", names)
 	}
-	lease := func(minion string) *pb.TaskUnit {
+	lease := func(minion string) *pb.SubtaskAttempt {
 		t.Helper()
-		res, err := n.LeaseUnits(ctx, &pb.LeaseUnitsRequest{ProtocolVersion: api.ProtocolVersion, InstanceId: minion, Kinds: []string{schema.TaskMerge}, Free: 3})
+		res, err := n.LeaseSubtasks(ctx, &pb.LeaseSubtasksRequest{ProtocolVersion: api.ProtocolVersion, InstanceId: minion, Kinds: []string{schema.TaskMerge}, Free: 3})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if len(res.Units) == 0 {
+		if len(res.Attempts) == 0 {
 			return nil
 		}
-		return res.Units[0]
+		return res.Attempts[0]
 	}
 	first := lease("Minion_a_1")
 	if first == nil || len(first.Replaces) != 11 || first.Table.Name != "events" {
@@ -86,7 +86,7 @@ func testSubtaskLeaseExpires(t *testing.T) {
 	if second == nil || second.Load == first.Load {
 		t.Fatalf("the subtask was not reassigned: %v", second)
 	}
-	res, err := n.ReportUnit(ctx, &pb.ReportUnitRequest{ProtocolVersion: api.ProtocolVersion, InstanceId: "Minion_a_1", Load: first.Load, Status: pb.UnitStatus_UNIT_BUILT})
+	res, err := n.ReportSubtask(ctx, &pb.ReportSubtaskRequest{ProtocolVersion: api.ProtocolVersion, InstanceId: "Minion_a_1", Load: first.Load, Status: pb.SubtaskStatus_SUBTASK_BUILT})
 	if err != nil || !res.Lost {
 		t.Errorf("a report on a lost lease was accepted: %v, %v", res, err)
 	}

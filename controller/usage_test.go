@@ -65,7 +65,7 @@ func testDrainPreview(t *testing.T) {
 	n := startSingleNode(t, nil)
 	var got placementapi.DrainPreview
 	n.get(t, "/v1/instances/"+withSegments(t, n)+"/drain", &got)
-	if got.Segments != 2 || got.Bytes != 6000 || got.Alone != 2 || got.FromStream != 2 || got.Written != 0 || len(got.AloneIn) != 1 || len(got.Obstacles) != 1 {
+	if got.Segments != 2 || got.Bytes != 6000 || got.SoleReplicas != 2 || got.FromStream != 2 || got.Written != 0 || len(got.SoleReplicaTables) != 1 || len(got.Obstacles) != 1 {
 		t.Errorf("%+v", got)
 	}
 }

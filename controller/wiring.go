@@ -108,7 +108,7 @@ func (c *Controller) wireServices() {
 	}
 	c.subtasks = subtasks.New(subtasks.Config{
 		Cluster: c.cluster, Liveness: c.liveness, Jobs: c.jobs, Loads: c.loads, GC: c.gc, Log: c.log,
-		Attempts: c.metrics.units, ReplacedSegments: c.metrics.swapped, Lease: cfg.Lease,
+		Attempts: c.metrics.subtasks, ReplacedSegments: c.metrics.swapped, Lease: cfg.Lease,
 		TasksPeriod: cfg.TasksPeriod, Now: cfg.Now,
 	})
 	c.subtasks.Planner.Sealed = c.boundaries.SealedBefore

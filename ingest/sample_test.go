@@ -35,9 +35,9 @@ func (s countedSource) Open(_ context.Context, partition uint32, _ Position) (Re
 
 type oneBatch struct{ batch *RawBatch }
 
-func (r oneBatch) LastResponse() (time.Time, bool) { return time.Time{}, false }
+func (b oneBatch) LastResponse() (time.Time, bool) { return time.Time{}, false }
 
-func (r oneBatch) Fetch(context.Context) (*RawBatch, error) { return r.batch, nil }
+func (b oneBatch) Fetch(context.Context) (*RawBatch, error) { return b.batch, nil }
 func (oneBatch) Close() error                               { return nil }
 
 func TestSampleCoversAllPartitions(t *testing.T) {

@@ -32,10 +32,10 @@ type CorruptionPanic struct {
 }
 
 // Addr returns the address of the corrupt data.
-func (d *CorruptionPanic) Addr() uintptr { return d.At }
+func (p *CorruptionPanic) Addr() uintptr { return p.At }
 
 // Error implements error.
-func (d *CorruptionPanic) Error() string { return d.Err.Error() }
+func (p *CorruptionPanic) Error() string { return p.Err.Error() }
 
 // Guard calls f and converts memory faults, which would otherwise crash the process, and segment
 // read panics into errors (see Fault). Other panics propagate.
@@ -56,11 +56,11 @@ func Guard(f func() error) (err error) {
 // Fault converts a recovered panic value to an error: a *FaultError for a memory fault or a
 // *CorruptionPanic, and the wrapped error for a *FetchPanic. It returns nil for any other value.
 func Fault(panicked any) error {
-	if u, ok := panicked.(*FetchPanic); ok {
-		return u.Err
+	if p, ok := panicked.(*FetchPanic); ok {
+		return p.Err
 	}
-	if d, ok := panicked.(*CorruptionPanic); ok {
-		return &FaultError{Addr: d.At, Damage: d.Err}
+	if p, ok := panicked.(*CorruptionPanic); ok {
+		return &FaultError{Addr: p.At, Damage: p.Err}
 	}
 	if at, ok := panicked.(interface{ Addr() uintptr }); ok {
 		return &FaultError{Addr: at.Addr()}

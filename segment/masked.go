@@ -26,11 +26,11 @@ func Mask(seg Segment, visible *roaring.Bitmap, identity *Identity) *Masked {
 	return &Masked{seg, visible, identity}
 }
 
-// MaskDead is like Mask but takes the set of invisible documents.
-func MaskDead(seg Segment, dead *roaring.Bitmap, identity *Identity) *Masked {
+// MaskDeleted is like Mask but takes the set of invisible documents.
+func MaskDeleted(seg Segment, deleted *roaring.Bitmap, identity *Identity) *Masked {
 	visible := roaring.New()
 	visible.AddRange(0, uint64(seg.NumDocs()))
-	visible.AndNot(dead)
+	visible.AndNot(deleted)
 	visible.RunOptimize()
 	return Mask(seg, visible, identity)
 }

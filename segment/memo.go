@@ -17,9 +17,9 @@ type memoEntry struct{ key, value any }
 type Memoizer interface{ Memo() *Memo }
 
 // Get returns the value cached under key, or nil.
-func (s *Memo) Get(key any) any {
-	for i := range s.slots {
-		if x := s.slots[i].Load(); x != nil && x.key == key {
+func (m *Memo) Get(key any) any {
+	for i := range m.slots {
+		if x := m.slots[i].Load(); x != nil && x.key == key {
 			return x.value
 		}
 	}
@@ -27,12 +27,12 @@ func (s *Memo) Get(key any) any {
 }
 
 // Put caches value under key. It replaces the key's entry, or else evicts the oldest one.
-func (s *Memo) Put(key, value any) {
-	for i := range s.slots {
-		if x := s.slots[i].Load(); x != nil && x.key == key {
-			s.slots[i].CompareAndSwap(x, &memoEntry{key, value})
+func (m *Memo) Put(key, value any) {
+	for i := range m.slots {
+		if x := m.slots[i].Load(); x != nil && x.key == key {
+			m.slots[i].CompareAndSwap(x, &memoEntry{key, value})
 			return
 		}
 	}
-	s.slots[s.next.Add(1)%memoSlots].Store(&memoEntry{key, value})
+	m.slots[m.next.Add(1)%memoSlots].Store(&memoEntry{key, value})
 }

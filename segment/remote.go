@@ -75,4 +75,4 @@ func RemoteOf(seg Segment) Remote {
 type FetchPanic struct{ Err error }
 
 // Error implements error.
-func (u *FetchPanic) Error() string { return u.Err.Error() }
+func (p *FetchPanic) Error() string { return p.Err.Error() }

@@ -57,15 +57,15 @@ func (c *archivedCluster) checkRestorable(want uint64) error {
 	if err != nil {
 		return err
 	}
-	f, err := recovery.Restore(c.t.Context(), "", st, c.deep.Store, nil)
+	res, err := recovery.Restore(c.t.Context(), "", st, c.deep.Store, nil)
 	if err != nil {
 		return err
 	}
-	if f.MissingRows() > 0 {
-		c.t.Fatalf("the archived state lacks rows: %+v", f.Tables)
+	if res.MissingRows() > 0 {
+		c.t.Fatalf("the archived state lacks rows: %+v", res.Tables)
 	}
-	if len(f.Tables) != 1 || f.Tables[0].Rows+f.Tables[0].UnsealedRows != want {
-		return fmt.Errorf("a restore recovers %+v, want %d rows", f.Tables, want)
+	if len(res.Tables) != 1 || res.Tables[0].Rows+res.Tables[0].UnsealedRows != want {
+		return fmt.Errorf("a restore recovers %+v, want %d rows", res.Tables, want)
 	}
 	return nil
 }

@@ -127,22 +127,22 @@ func TestTemporalModelOnSeveralServers(t *testing.T) {
 		c := newBucketCluster(t)
 		for seed := range uint64(testutil.Scale(2, *temporalProgrammes)) {
 			r := rand.New(rand.NewPCG(seed, 6))
-			h := temporaltest.NewTable(t, c.conn, fmt.Sprint("h", seed), seed, nil, temporaltest.Buckets(2+r.IntN(7)), "replication = 2")
-			h.Keys = 3 + r.IntN(6)
+			tab := temporaltest.NewTable(t, c.conn, fmt.Sprint("h", seed), seed, nil, temporaltest.Buckets(2+r.IntN(7)), "replication = 2")
+			tab.Keys = 3 + r.IntN(6)
 			for range 4 + r.IntN(4) {
-				h.Step(t)
+				tab.Step(t)
 				if r.IntN(3) == 0 {
-					c.seal(h.Name)
+					c.seal(tab.Name)
 				}
-				h.Check(t, uint64(len(h.Commits)))
+				tab.Check(t, uint64(len(tab.Commits)))
 			}
 			c.exec("SET exchange = on")
-			h.CheckAll(t)
+			tab.CheckAll(t)
 			c.exec("RESET exchange")
 			c.failing.Store(c.first.id)
-			h.CheckAll(t)
+			tab.CheckAll(t)
 			c.failing.Store("")
-			c.exec("DROP TABLE " + h.Name)
+			c.exec("DROP TABLE " + tab.Name)
 		}
 	})
 }

@@ -130,8 +130,8 @@ func (c *Config) setDefaults() {
 
 // engine returns the query executor's configuration, with smaller caches on machines that have
 // little memory.
-func (c *Config) engine(turns *resource.CPUScheduler) exec.Config {
-	e := exec.Config{Workers: c.Workers, CacheBytes: c.CacheBytes, Scheduler: turns}
+func (c *Config) engine(scheduler *resource.CPUScheduler) exec.Config {
+	e := exec.Config{Workers: c.Workers, CacheBytes: c.CacheBytes, Scheduler: scheduler}
 	if e.CacheBytes == 0 {
 		e.CacheBytes = min(resource.Process().Caches, cache.DefaultBytes)
 	}

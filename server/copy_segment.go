@@ -20,7 +20,7 @@ import (
 // sendCopy sends this server's copy of a segment, either its file or its journal, to another
 // server.
 func (s *Server) sendCopy(ctx context.Context, r *pb.CopySegmentRequest, send func(*pb.CopySegmentChunk) error) error {
-	if r.Feeds && s.consumers.CannotFeed(r.TableId) {
+	if r.CheckStream && s.consumers.CannotFeed(r.TableId) {
 		return api.Errorf(http.StatusServiceUnavailable, "this server cannot ingest the table because it cannot read the table's stream")
 	}
 	seg := s.env.View.State().Segment(r.TableId, r.Segment)

@@ -17,7 +17,7 @@ import (
 
 // dirIDFile holds a random ID that is assigned when the data directory is created. Copies of the
 // directory share it.
-const dirIDFile = "FOLDER"
+const dirIDFile = "DATA_DIR_ID"
 
 // dirIdentity identifies the data directory and the process that uses it, so that controllers can
 // detect two processes running on copies of one directory.
@@ -37,7 +37,7 @@ func (s *Server) loadDirIdentity() error {
 
 // withDirIdentity adds the directory's identity to a heartbeat.
 func (s *Server) withDirIdentity(r *pb.HeartbeatRequest) *pb.HeartbeatRequest {
-	r.Folder, r.Incarnation = s.dir.name, s.dir.process
+	r.DataDirId, r.Incarnation = s.dir.name, s.dir.process
 	return r
 }
 

@@ -23,12 +23,12 @@ var tableDirs = map[string]crypt.Form{"segments": crypt.WriteOnce, "block-cache"
 func encryptionRule(dataDir string, view *clusterview.View) crypt.Rule {
 	return func(name string) (crypt.Form, string) {
 		rel, _ := filepath.Rel(dataDir, name) // on error, the file belongs to no table
-		folder, rest, _ := strings.Cut(filepath.ToSlash(rel), "/")
-		switch strings.TrimSuffix(folder, ".tmp") {
+		dirID, rest, _ := strings.Cut(filepath.ToSlash(rel), "/")
+		switch strings.TrimSuffix(dirID, ".tmp") {
 		case clusterFile, clusterSumFile, dirIDFile, refillFile:
 			return crypt.Clear, ""
 		}
-		form, ofTable := tableDirs[folder]
+		form, ofTable := tableDirs[dirID]
 		if !ofTable {
 			return crypt.Appendable, ""
 		}

@@ -94,7 +94,7 @@ func (f *sharedFeed) update(partition uint32, group int) {
 // lag returns the largest number of uncommitted records in a partition.
 func (f *sharedFeed) lag() (most int) {
 	st, lags := f.first.ctl.State(), maps.Clone(f.sent)
-	for _, at := range st.Partition(st.TableByName("fed").Id, clusterstate.WritePartition).GetFed() {
+	for _, at := range st.Partition(st.TableByName("fed").Id, clusterstate.WritePartition).GetStreamPositions() {
 		offset, _ := strconv.Atoi(at.OffsetText)
 		lags[at.Partition] -= offset
 	}

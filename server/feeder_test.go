@@ -251,11 +251,13 @@ func testChildPartitionsAreReadAfterParents(t *testing.T) {
 	}
 }
 
-// TestOffsetsOfFedTable pauses stream ingestion into a temporal table, resumes it at a later
-// offset, and rewinds it.
-func TestOffsetsOfFedTable(t *testing.T) { testutil.VirtualTime(t, testOffsetsOfFedTable) }
+// TestOffsetsOfTransactionalIngestion pauses stream ingestion into a temporal table, resumes it at
+// a later offset, and rewinds it.
+func TestOffsetsOfTransactionalIngestion(t *testing.T) {
+	testutil.VirtualTime(t, testOffsetsOfTransactionalIngestion)
+}
 
-func testOffsetsOfFedTable(t *testing.T) {
+func testOffsetsOfTransactionalIngestion(t *testing.T) {
 	c := newController(t, 1)
 	c.tune = func(s *Server) { s.feeds.ElectionInterval = 10 * time.Millisecond }
 	c.start()
@@ -303,7 +305,7 @@ func testOffsetsOfFedTable(t *testing.T) {
 		Moves []struct{ Action, From, To string }
 	}
 	c.callJSON("POST", "/v1/tables/fed/offsets?dryRun=true", `{"to":"smallest"}`, &plan)
-	if len(plan.Moves) != 1 || plan.Moves[0].Action != "again" || plan.Moves[0].From != "4" || plan.Moves[0].To != "0" {
+	if len(plan.Moves) != 1 || plan.Moves[0].Action != "recommit" || plan.Moves[0].From != "4" || plan.Moves[0].To != "0" {
 		t.Errorf("plan: %+v", plan)
 	}
 	c.callJSON("POST", "/v1/tables/fed/offsets", `{"to":"smallest"}`, &plan)

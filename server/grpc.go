@@ -49,13 +49,13 @@ func (g grpcServer) Execute(r *pb.QueryRequest, out grpc.ServerStreamingServer[p
 	if err != nil {
 		return status.Error(codes.InvalidArgument, err.Error())
 	}
-	f.Sides = r.Sides
-	f.Fence = plan.Fence{Cluster: r.ClusterId, Index: r.PlanIndex, Dead: r.DeadIndex}
-	for _, d := range r.Dead {
-		f.Dead = append(f.Dead, plan.DeadRows{Segment: d.Segment, Rows: d.Rows})
+	f.BuildSides = r.BuildSides
+	f.Fence = plan.Fence{Cluster: r.ClusterId, Index: r.PlanIndex, DeleteIndex: r.DeleteIndex}
+	for _, d := range r.UncommittedDeletes {
+		f.UncommittedDeletes = append(f.UncommittedDeletes, plan.DeletedRows{Segment: d.Segment, Rows: d.Rows})
 	}
-	for _, b := range r.Private {
-		f.Private = append(f.Private, plan.PrivateBlock{ID: b.Id, Servers: b.Servers, CRC: b.Crc, Bucket: schema.Bucket(b.Bucket), SchemaVersion: b.SchemaVersion, Schema: b.Schema, Data: b.Data})
+	for _, b := range r.UncommittedBlocks {
+		f.UncommittedBlocks = append(f.UncommittedBlocks, plan.UncommittedBlock{ID: b.Id, Servers: b.Servers, CRC: b.Crc, Bucket: schema.Bucket(b.Bucket), SchemaVersion: b.SchemaVersion, Schema: b.Schema, Data: b.Data})
 	}
 	st, err := g.s.Execute(out.Context(), r.QueryId, f, sendBatches(out))
 	raw, bad := json.Marshal(&st)

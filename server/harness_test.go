@@ -409,51 +409,51 @@ type killableDisk struct {
 	left atomic.Int64
 }
 
-func (m *killableDisk) fault() error {
-	if m.left.Load() > 0 && m.left.Add(-1) == 0 {
-		m.dead.Store(true)
+func (d *killableDisk) fault() error {
+	if d.left.Load() > 0 && d.left.Add(-1) == 0 {
+		d.dead.Store(true)
 	}
-	if m.dead.Load() {
+	if d.dead.Load() {
 		return vfs.ErrInjected
 	}
 	return nil
 }
 
-func (m *killableDisk) file(f vfs.File, err error) (vfs.File, error) {
+func (d *killableDisk) file(f vfs.File, err error) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return killableFile{f, m}, nil
+	return killableFile{f, d}, nil
 }
 
-func (m *killableDisk) Create(name string) (vfs.File, error) {
-	if err := m.fault(); err != nil {
+func (d *killableDisk) Create(name string) (vfs.File, error) {
+	if err := d.fault(); err != nil {
 		return nil, err
 	}
-	return m.file(m.FS.Create(name))
+	return d.file(d.FS.Create(name))
 }
 
-func (m *killableDisk) OpenReadWrite(name string) (vfs.File, error) {
-	if err := m.fault(); err != nil {
+func (d *killableDisk) OpenReadWrite(name string) (vfs.File, error) {
+	if err := d.fault(); err != nil {
 		return nil, err
 	}
-	return m.file(m.FS.OpenReadWrite(name))
+	return d.file(d.FS.OpenReadWrite(name))
 }
 
-func (m *killableDisk) Rename(from, to string) error {
-	return m.unlessDead(func() error { return m.FS.Rename(from, to) })
+func (d *killableDisk) Rename(from, to string) error {
+	return d.unlessDead(func() error { return d.FS.Rename(from, to) })
 }
 
-func (m *killableDisk) Remove(name string) error {
-	return m.unlessDead(func() error { return m.FS.Remove(name) })
+func (d *killableDisk) Remove(name string) error {
+	return d.unlessDead(func() error { return d.FS.Remove(name) })
 }
 
-func (m *killableDisk) RemoveAll(name string) error {
-	return m.unlessDead(func() error { return m.FS.RemoveAll(name) })
+func (d *killableDisk) RemoveAll(name string) error {
+	return d.unlessDead(func() error { return d.FS.RemoveAll(name) })
 }
 
-func (m *killableDisk) unlessDead(f func() error) error {
-	if err := m.fault(); err != nil {
+func (d *killableDisk) unlessDead(f func() error) error {
+	if err := d.fault(); err != nil {
 		return err
 	}
 	return f()
@@ -522,7 +522,7 @@ func (c *cluster) totalOf(st *clusterview.State) (count, sum int64, err error) {
 		Aggs: []plan.AggCall{{Spec: countSpec}, {Spec: maxSpec, Args: args}}}
 	frag := &plan.Fragment{Leaf: leaf, Segments: names, Consuming: consuming}
 	for part, seq := range c.shown {
-		frag.Seen = append(frag.Seen, plan.SnapshotMark{Partition: part, Seq: seq})
+		frag.ReadWatermarks = append(frag.ReadWatermarks, plan.SnapshotMark{Partition: part, Seq: seq})
 	}
 	cost, err := c.srv.Execute(context.Background(), "test", frag, func(b *column.Batch) error {
 		acc := countSpec.New()
@@ -548,7 +548,7 @@ func (c *cluster) totalOf(st *clusterview.State) (count, sum int64, err error) {
 		sum = int64(res.Value(0).F)
 		return nil
 	})
-	for _, m := range cost.Shown {
+	for _, m := range cost.ReadWatermarks {
 		c.shown[m.Partition] = max(c.shown[m.Partition], m.Rows)
 	}
 	return count, sum, err
@@ -584,12 +584,12 @@ func describeController(ctl *controller.Controller) string {
 // describeServer lists the health, the local segments and the consumers of a server.
 func describeServer(s *Server) string {
 	var b strings.Builder
-	beat := s.heartbeat()
-	fmt.Fprintf(&b, "%s at index %d: health %q", s.env.Instance.Id, s.View().State().Index, beat.Health)
-	for _, seg := range beat.Segments {
+	heartbeat := s.heartbeat()
+	fmt.Fprintf(&b, "%s at index %d: health %q", s.env.Instance.Id, s.View().State().Index, heartbeat.Health)
+	for _, seg := range heartbeat.Segments {
 		fmt.Fprintf(&b, "\n  segment %v, task running %t", seg, s.env.Tasks.Busy(seg.Name))
 	}
-	for _, consumer := range beat.Consumers {
+	for _, consumer := range heartbeat.Consumers {
 		fmt.Fprintf(&b, "\n  consumer %v", consumer)
 	}
 	return b.String()

@@ -65,7 +65,7 @@ func (s *Server) sendHeartbeat(registered *registration) error {
 		return s.notifyIfFenced(err)
 	}
 	registered.known = !res.UnknownInstance
-	s.deltas.acknowledge(res.Heard)
+	s.deltas.acknowledge(res.Acknowledged)
 	return nil
 }
 

@@ -15,21 +15,21 @@ type heartbeatDeltas struct {
 }
 
 // encode removes from r the segment reports that the leader already has.
-func (b *heartbeatDeltas) encode(r *pb.HeartbeatRequest) *pb.HeartbeatRequest {
-	b.number++
-	r.Number = b.number
-	b.sent = make(map[string]*pb.SegmentReport, len(r.Segments))
+func (d *heartbeatDeltas) encode(r *pb.HeartbeatRequest) *pb.HeartbeatRequest {
+	d.number++
+	r.Number = d.number
+	d.sent = make(map[string]*pb.SegmentReport, len(r.Segments))
 	for _, s := range r.Segments {
-		b.sent[s.Name] = s
+		d.sent[s.Name] = s
 	}
 	// Until the response arrives, it is unknown whether the leader applied this heartbeat. If the
 	// call fails, the next heartbeat must be complete: a delta could be applied to the wrong base.
-	known := b.known
-	b.known = nil
+	known := d.known
+	d.known = nil
 	if known == nil {
 		return r
 	}
-	r.Continued = true
+	r.Delta = true
 	all := r.Segments
 	r.Segments = nil
 	for _, s := range all {
@@ -38,16 +38,16 @@ func (b *heartbeatDeltas) encode(r *pb.HeartbeatRequest) *pb.HeartbeatRequest {
 		}
 	}
 	for name := range known {
-		if b.sent[name] == nil {
-			r.Gone = append(r.Gone, name)
+		if d.sent[name] == nil {
+			r.RemovedSegments = append(r.RemovedSegments, name)
 		}
 	}
 	return r
 }
 
 // acknowledge makes the last heartbeat the base of the next delta if the leader applied it.
-func (b *heartbeatDeltas) acknowledge(heard uint64) {
-	if heard == b.number {
-		b.known = b.sent
+func (d *heartbeatDeltas) acknowledge(heard uint64) {
+	if heard == d.number {
+		d.known = d.sent
 	}
 }

@@ -9,20 +9,20 @@ import (
 // The leader may have applied a heartbeat whose response was lost. If a segment then returns to its
 // earlier state, a delta against the last acknowledged heartbeat would omit the segment.
 func TestHeartbeatAfterLostResponseIsComplete(t *testing.T) {
-	var b heartbeatDeltas
+	var d heartbeatDeltas
 	send := func(state string) *pb.HeartbeatRequest {
-		return b.encode(&pb.HeartbeatRequest{Segments: []*pb.SegmentReport{{Name: "s", State: state}}})
+		return d.encode(&pb.HeartbeatRequest{Segments: []*pb.SegmentReport{{Name: "s", State: state}}})
 	}
-	b.acknowledge(send("ONLINE").Number)
-	if r := send("ERROR"); !r.Continued {
+	d.acknowledge(send("ONLINE").Number)
+	if r := send("ERROR"); !r.Delta {
 		t.Fatalf("heartbeat after an acknowledged one is not a delta: %v", r)
 	}
 	r := send("ONLINE")
-	if r.Continued || len(r.Segments) != 1 {
+	if r.Delta || len(r.Segments) != 1 {
 		t.Fatalf("heartbeat after a lost response is not complete: %v", r)
 	}
-	b.acknowledge(r.Number)
-	if r := send("ONLINE"); !r.Continued || len(r.Segments) != 0 {
+	d.acknowledge(r.Number)
+	if r := send("ONLINE"); !r.Delta || len(r.Segments) != 0 {
 		t.Errorf("deltas do not resume: %v", r)
 	}
 }

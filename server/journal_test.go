@@ -76,11 +76,11 @@ func testKillRereadsOnlyUnjournaledRows(t *testing.T) {
 // noSegments is a disk that fails to create segment files while it is down.
 type noSegments struct{ brokenDisk }
 
-func (d *noSegments) Create(name string) (vfs.File, error) {
+func (s *noSegments) Create(name string) (vfs.File, error) {
 	if strings.Contains(name, ".seg") {
-		return d.brokenDisk.Create(name)
+		return s.brokenDisk.Create(name)
 	}
-	return d.FS.Create(name)
+	return s.FS.Create(name)
 }
 
 // An ended segment that was never built is built from its journal.

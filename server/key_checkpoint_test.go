@@ -15,14 +15,14 @@ func TestKeyCheckpoint(t *testing.T) { testutil.VirtualTime(t, testKeyCheckpoint
 
 func testKeyCheckpoint(t *testing.T) {
 	c := startKeyed(t, 1, 100, keyedFull)[0]
-	l := &keyedRows{rng: rand.New(rand.NewPCG(5, 1)), rows: map[string][2]int64{}}
+	r := &keyedRows{rng: rand.New(rand.NewPCG(5, 1)), rows: map[string][2]int64{}}
 	add := func() {
 		records := make([]string, 130)
 		for i := range records {
-			records[i] = l.record(40)
+			records[i] = r.record(40)
 		}
 		c.stream.Add(0, records...)
-		c.awaitTotal(l.total())
+		c.awaitTotal(r.total())
 	}
 	keys := func() *pkindex.Partition {
 		if all := c.srv.keys.All(); len(all) == 1 {
@@ -33,12 +33,12 @@ func testKeyCheckpoint(t *testing.T) {
 	for range 3 {
 		add()
 	}
-	eventually(t, "a key checkpoint is written", func() bool { k := keys(); return k != nil && k.Checkpoint().End >= 200 })
+	eventually(t, "a key checkpoint is written", func() bool { part := keys(); return part != nil && part.Checkpoint().End >= 200 })
 	c.kill()
 	c.start()
 	// Check before querying, because a query would index these few rows itself.
-	eventually(t, "the index resumes from the checkpoint", func() bool { k := keys(); return k != nil && k.Checkpoint().Resumed >= 200 })
-	c.awaitTotal(l.total())
+	eventually(t, "the index resumes from the checkpoint", func() bool { part := keys(); return part != nil && part.Checkpoint().Resumed >= 200 })
+	c.awaitTotal(r.total())
 	add()
 	path := keys().CheckpointPath()
 	c.srv.Close()
@@ -51,6 +51,6 @@ func testKeyCheckpoint(t *testing.T) {
 	}
 	f.Close()
 	c.start()
-	c.awaitTotal(l.total())
+	c.awaitTotal(r.total())
 	add()
 }

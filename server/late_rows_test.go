@@ -38,7 +38,7 @@ func testLateRowsStayHiddenAfterRestart(t *testing.T, how string) {
 	testutil.Eventually(t, func() error {
 		recorded := uint64(0)
 		for seg := range c.ctl.State().TableSegments(oldest.TableId) {
-			recorded += clusterstate.DeadRows(seg)
+			recorded += clusterstate.DeletedRowCount(seg)
 		}
 		if recorded != 2 {
 			return fmt.Errorf("%d late rows are recorded, want 2", recorded)

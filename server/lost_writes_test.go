@@ -164,10 +164,10 @@ type gatedListing struct {
 	gate gate
 }
 
-func (s *gatedListing) List(ctx context.Context, prefix string, f func(objstore.Info) error) error {
-	s.gate.RLock()
-	defer s.gate.RUnlock()
-	return s.Store.List(ctx, prefix, f)
+func (l *gatedListing) List(ctx context.Context, prefix string, f func(objstore.Info) error) error {
+	l.gate.RLock()
+	defer l.gate.RUnlock()
+	return l.Store.List(ctx, prefix, f)
 }
 
 // A table is dropped while a server with a stale cluster state searches for the table's committed

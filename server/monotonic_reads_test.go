@@ -129,7 +129,7 @@ func testMonotonicReadsAfterFailover(t *testing.T) {
 	a.add(0, 0, 150)
 	a.awaitEvents(150)
 	b := a.second()
-	shown := a.srv.consumers.All()[0].Describe().ShownRows
+	shown := a.srv.consumers.All()[0].Describe().ReadWatermark
 	if shown < 150 {
 		t.Fatalf("%d rows reported as shown", shown)
 	}
@@ -156,8 +156,8 @@ func testQueriesWaitForWatermark(t *testing.T) {
 	shows := func(seen, want uint64) {
 		t.Helper()
 		st, err := ask(seen)
-		if err != nil || len(st.Shown) != 1 || st.Shown[0].Rows < want {
-			t.Errorf("%d were seen: %+v, %v", seen, st.Shown, err)
+		if err != nil || len(st.ReadWatermarks) != 1 || st.ReadWatermarks[0].Rows < want {
+			t.Errorf("%d were seen: %+v, %v", seen, st.ReadWatermarks, err)
 		}
 	}
 	shows(0, 150)
@@ -211,7 +211,7 @@ func testWatermarkWithBufferedBatch(t *testing.T) {
 		c.add(0, 100, 20)
 	}()
 	if st, err := c.queryWithWatermark(t, 170); err == nil {
-		t.Errorf("query succeeded below the watermark of 170 rows: %+v", st.Shown)
+		t.Errorf("query succeeded below the watermark of 170 rows: %+v", st.ReadWatermarks)
 	}
 }
 
@@ -224,8 +224,8 @@ func testWatermarkOfPausedPartition(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	shows := func(want uint64) {
 		t.Helper()
-		if st, err := c.queryWithWatermark(t, 900); err != nil || len(st.Shown) != 1 || st.Shown[0].Rows != want {
-			t.Errorf("%+v, %v; want %d rows", st.Shown, err, want)
+		if st, err := c.queryWithWatermark(t, 900); err != nil || len(st.ReadWatermarks) != 1 || st.ReadWatermarks[0].Rows != want {
+			t.Errorf("%+v, %v; want %d rows", st.ReadWatermarks, err, want)
 		}
 	}
 	c.add(0, 0, 100)
@@ -246,7 +246,7 @@ func testWatermarkOfPausedPartition(t *testing.T) {
 func (c *cluster) queryWithWatermark(t *testing.T, seen uint64) (stats.Leaf, error) {
 	tab := c.srv.View().State().TableByName("events")
 	col := tab.Def.Schema.Fields[tab.Def.Schema.Index("n")]
-	f := &plan.Fragment{Seen: []plan.SnapshotMark{{Partition: 0, Seq: seen}}, Leaf: &plan.Leaf{
+	f := &plan.Fragment{ReadWatermarks: []plan.SnapshotMark{{Partition: 0, Seq: seen}}, Leaf: &plan.Leaf{
 		Table: tab.Def, Cols: []plan.LeafCol{{ID: col.ID, Name: "n", Type: col.Type}}, Output: []plan.Expr{&plan.ColRef{Name: "n", Typ: col.Type}}, Limit: 1}}
 	for name, seg := range tab.Segments {
 		f.Segments = append(f.Segments, name)

@@ -56,7 +56,7 @@ func (c *cluster) place(replicas []string, shown uint64, which func(*pb.Segment)
 	for _, tab := range c.srv.View().State().Tables {
 		for _, seg := range tab.Segments {
 			if which(seg) {
-				cmd.Assignments = append(cmd.Assignments, &pb.Assignment{Segment: seg.Name, Replicas: replicas, Expected: seg.Replicas, ShownRows: shown})
+				cmd.Assignments = append(cmd.Assignments, &pb.Assignment{Segment: seg.Name, Replicas: replicas, Expected: seg.Replicas, ReadWatermark: shown})
 			}
 		}
 	}

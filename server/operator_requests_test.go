@@ -49,8 +49,8 @@ func (c *cluster) checkAudit() (rows uint64) {
 	c.callJSON("GET", "/v1/tables/events/audit", "", &doc)
 	for _, p := range doc.Partitions {
 		rows += p.Rows
-		if len(p.Faults) > 0 {
-			c.t.Errorf("partition %d: %v", p.Partition, p.Faults)
+		if len(p.Problems) > 0 {
+			c.t.Errorf("partition %d: %v", p.Partition, p.Problems)
 		}
 	}
 	return rows

@@ -95,7 +95,7 @@ func TestPurgeOfPartialRowsNeedsAPause(t *testing.T) {
 
 func testPurgeOfPartialRowsNeedsAPause(t *testing.T) {
 	c := startKeyed(t, 1, 100, keyedSums)[0]
-	c.post("/v1/tables/events/purge", `{"where":"n = 1","keptOut":true}`, http.StatusConflict)
+	c.post("/v1/tables/events/purge", `{"where":"n = 1","filtered":true}`, http.StatusConflict)
 	c.post("/tables/events/pauseConsumption", "", http.StatusOK)
 	c.post("/v1/tables/events/purge", `{"where":"n = 1"}`, http.StatusOK)
 }

@@ -79,14 +79,14 @@ type replicaStream struct {
 	alter atomic.Pointer[func(*ingest.RawBatch)]
 }
 
-func (f *replicaStream) Open(ctx context.Context, part uint32, at ingest.Position) (ingest.Reader, error) {
-	r, err := f.Stream.Open(ctx, part, at)
-	return &replicaReader{Reader: r, f: f}, err
+func (s *replicaStream) Open(ctx context.Context, part uint32, at ingest.Position) (ingest.Reader, error) {
+	r, err := s.Stream.Open(ctx, part, at)
+	return &replicaReader{Reader: r, s: s}, err
 }
 
 type replicaReader struct {
 	ingest.Reader
-	f     *replicaStream
+	s     *replicaStream
 	heard atomic.Int64 // Unix ns of the last unblocked fetch
 }
 
@@ -100,14 +100,14 @@ func (r *replicaReader) LastResponse() (time.Time, bool) {
 }
 
 func (r *replicaReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
-	for r.f.held.Load() {
+	for r.s.held.Load() {
 		if !retry.Sleep(ctx, 5*time.Millisecond) {
 			return nil, ctx.Err()
 		}
 	}
 	r.heard.Store(time.Now().UnixNano())
 	b, err := r.Reader.Fetch(ctx)
-	if alter := r.f.alter.Load(); alter != nil && err == nil {
+	if alter := r.s.alter.Load(); alter != nil && err == nil {
 		(*alter)(b)
 	}
 	return b, err

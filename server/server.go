@@ -92,14 +92,14 @@ func New(cfg Config) (*Server, error) {
 	cfg.FS = crypt.FS(cfg.Keys, cfg.FS, encryptionRule(cfg.DataDir, view))
 	ctx, cancel := context.WithCancel(context.Background())
 	encoding.SetStringCacheLimit(stringCacheBytes(cfg.engine(nil).CacheBytes))
-	turns := resource.NewCPUScheduler(resource.Cores())
+	scheduler := resource.NewCPUScheduler(resource.Cores())
 	env := instance.NewEnv(ctx, instance.Config{
 		Instance: cfg.Instance, DataDir: cfg.DataDir, FS: cfg.FS, Controller: cfg.Controller, DeepStore: cfg.DeepStore,
 		Meter: cfg.Meter, View: view, Log: cfg.Logger.With("instance", cfg.Instance.Id),
 	}, metrics.New(cfg.Registerer))
 	s := &Server{
 		cfg: cfg, env: env, cancel: cancel, cache: cfg.blockCache(),
-		usage: resource.Usage{Scheduler: turns}, peerSlots: make(chan struct{}, 4),
+		usage: resource.Usage{Scheduler: scheduler}, peerSlots: make(chan struct{}, 4),
 	}
 	s.cfg.OpenSource = func(ctx context.Context, stream *schema.StreamConfig, ev ingest.Events) (ingest.Source, []string, error) {
 		return cfg.OpenSource(ingest.WithCluster(ctx, view.State().ClusterID), stream, ev)
@@ -122,14 +122,14 @@ func New(cfg Config) (*Server, error) {
 	s.writes = writelog.NewStore(env, s.peers)
 	s.feeds = feed.New(env, s.peers, s.writes, cfg.DiscoveryInterval)
 	s.consumers = consume.New(env, s.segments, s.peers, s.keys, s.writes, s.feeds, consume.Config{
-		OpenSource: s.cfg.OpenSource, LeaveStream: cfg.LeaveStream, Scheduler: turns,
+		OpenSource: s.cfg.OpenSource, LeaveStream: cfg.LeaveStream, Scheduler: scheduler,
 		DiscoveryInterval: cfg.DiscoveryInterval, StuckAfter: cfg.StuckAfter,
 	})
 	s.sealed = lifecycle.New(env, s.segments, s.peers, s.keys, s.consumers, s.cache, lifecycle.Config{
 		Keys: cfg.Keys, DecryptedBytes: cfg.DecryptedBytes, DiskBytes: cfg.DiskBytes,
 		ScrubInterval: cfg.ScrubInterval, ScrubBytes: cfg.ScrubBytes,
 	})
-	engine := exec.New(cfg.engine(turns))
+	engine := exec.New(cfg.engine(scheduler))
 	s.temporals = visibility.NewTemporalCache(env.Log, cfg.temporalBytes(), arenaDir)
 	s.fragments = executor.New(env, s.segments, s.peers, s.writes, s.consumers, s.sealed, executor.Config{
 		Engine: engine, Filters: visibility.NewFilters(env, s.segments, s.keys, s.temporals), Memory: cfg.Memory, Spill: cfg.Spill,

@@ -188,7 +188,7 @@ func (l *simLog) apply(cmd *pb.Command, out proto.Message) error {
 	if err := res.Err(); err != nil || out == nil {
 		return err
 	}
-	return proto.Unmarshal(res.Answer, out)
+	return proto.Unmarshal(res.Response, out)
 }
 
 func (l *simLog) makeTable(t *testing.T, config []byte) {

@@ -32,8 +32,8 @@ func (c *cluster) checkLedger() []ledger.Partition {
 	st := c.ctl.State()
 	parts := ledger.Check(slices.Collect(st.Segments()), slices.Collect(st.Gaps()))
 	for _, p := range parts {
-		if len(p.Faults) > 0 {
-			c.t.Errorf("partition %d: %v", p.Partition, p.Faults)
+		if len(p.Problems) > 0 {
+			c.t.Errorf("partition %d: %v", p.Partition, p.Problems)
 		}
 	}
 	return parts

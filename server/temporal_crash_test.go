@@ -71,22 +71,22 @@ func testTemporalWithCrashes(t *testing.T) {
 	for seed := range uint64(testutil.Scale(min(*temporalProgrammes, 1), *temporalProgrammes)) {
 		since = time.Now()
 		r := rand.New(rand.NewPCG(seed, 5))
-		h := temporaltest.NewTable(t, conn, fmt.Sprint("h", seed), seed, again, temporaltest.Buckets([...]int{3, 1, 1, 2, 7}[seed%5]))
+		tab := temporaltest.NewTable(t, conn, fmt.Sprint("h", seed), seed, again, temporaltest.Buckets([...]int{3, 1, 1, 2, 7}[seed%5]))
 		for range 3 + r.IntN(4) {
 			if r.IntN(2) == 0 {
 				c.disk.left.Store(1 + r.Int64N(25))
 			}
-			h.Step(t)
+			tab.Step(t)
 			if r.IntN(2) == 0 {
-				c.seal(h.Name)
+				c.seal(tab.Name)
 			}
-			h.Check(t, uint64(len(h.Commits)))
+			tab.Check(t, uint64(len(tab.Commits)))
 		}
 		if c.disk.dead.Load() || r.IntN(2) == 0 {
 			c.crash()
 		}
-		h.CheckAll(t)
-		if _, err := conn.Exec(t.Context(), "DROP TABLE "+h.Name); err != nil {
+		tab.CheckAll(t)
+		if _, err := conn.Exec(t.Context(), "DROP TABLE "+tab.Name); err != nil {
 			t.Fatal(err)
 		}
 	}

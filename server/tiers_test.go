@@ -64,31 +64,31 @@ func coldTiers(cold, colder time.Duration) string {
 }
 
 func newTiered(t *testing.T) *tiered {
-	c := &tiered{cluster: newController(t, 1)}
-	c.store = &tieredStore{Store: c.deep.Store}
-	c.deep.Store = c.store
-	c.start()
-	c.makeTable(1, 200, "")
-	c.add(0, 0, 1000)
-	c.awaitDurableRows(1000)
-	c.putTiers(coldTiers(coldAge, time.Hour))
-	return c
+	tc := &tiered{cluster: newController(t, 1)}
+	tc.store = &tieredStore{Store: tc.deep.Store}
+	tc.deep.Store = tc.store
+	tc.start()
+	tc.makeTable(1, 200, "")
+	tc.add(0, 0, 1000)
+	tc.awaitDurableRows(1000)
+	tc.putTiers(coldTiers(coldAge, time.Hour))
+	return tc
 }
 
-func (c *tiered) putTiers(tiers string) {
-	c.t.Helper()
-	c.call("PUT", "/tables/events", []byte(strings.Replace(string(eventTable(1, 200, "")), `"tenants"`, `"tierConfigs":[`+tiers+`],"tenants"`, 1)))
+func (tc *tiered) putTiers(tiers string) {
+	tc.t.Helper()
+	tc.call("PUT", "/tables/events", []byte(strings.Replace(string(eventTable(1, 200, "")), `"tenants"`, `"tierConfigs":[`+tiers+`],"tenants"`, 1)))
 }
 
 // awaitTier waits until all durable segments are read remotely and have no local file or, if remote
 // is false, until all have a local file.
-func (c *tiered) awaitTier(remote bool) {
-	c.t.Helper()
-	eventually(c.t, fmt.Sprint("remote: ", remote), func() bool {
-		segs := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)
+func (tc *tiered) awaitTier(remote bool) {
+	tc.t.Helper()
+	eventually(tc.t, fmt.Sprint("remote: ", remote), func() bool {
+		segs := tc.segments(pb.SegmentStatus_SEGMENT_DURABLE)
 		for _, seg := range segs {
-			h := c.srv.segments.Get(seg.Name)
-			if _, err := os.Stat(c.srv.env.SegmentPath(seg.TableId, seg.Name)); h == nil || (h.RemoteForm() != nil) != remote || (err != nil) != remote {
+			h := tc.srv.segments.Get(seg.Name)
+			if _, err := os.Stat(tc.srv.env.SegmentPath(seg.TableId, seg.Name)); h == nil || (h.RemoteForm() != nil) != remote || (err != nil) != remote {
 				return false
 			}
 		}
@@ -96,8 +96,8 @@ func (c *tiered) awaitTier(remote bool) {
 	})
 }
 
-func (c *tiered) object() string {
-	return strings.TrimPrefix(c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0].Uri, "file://")
+func (tc *tiered) object() string {
+	return strings.TrimPrefix(tc.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0].Uri, "file://")
 }
 
 // TestTiersMoveUnderQueries moves segments to the deep store and takes them back while queries
@@ -108,42 +108,42 @@ func TestTiersMoveUnderQueries(t *testing.T) {
 }
 
 func testTiersMoveUnderQueries(t *testing.T) {
-	c := newTiered(t)
-	c.putTiers(coldTiers(coldAge, 3*coldAge))
+	tc := newTiered(t)
+	tc.putTiers(coldTiers(coldAge, 3*coldAge))
 	// Slow reads make queries and moves overlap in virtual time.
 	const interval = 50 * time.Millisecond
 	slow := func(context.Context) error { time.Sleep(2 * interval); return nil }
-	c.store.before.Store(&slow)
+	tc.store.before.Store(&slow)
 	ctx, stop := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer stop()
 	wg.Go(func() {
 		for ; ctx.Err() == nil; time.Sleep(interval) {
-			if n, sum, err := c.total(); err != nil || n != 1000 || sum != 1000*999/2 {
+			if n, sum, err := tc.total(); err != nil || n != 1000 || sum != 1000*999/2 {
 				t.Errorf("count %d, sum %d, %v", n, sum, err)
 				return
 			}
 		}
 	})
-	c.awaitTier(false)
+	tc.awaitTier(false)
 	// Corrupt a deep-store object. The server must repair it before deleting its local copy of the
 	// segment.
-	if err := os.WriteFile(c.object(), []byte("rotten"), 0o644); err != nil {
+	if err := os.WriteFile(tc.object(), []byte("rotten"), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	time.Sleep(coldAge)
-	c.awaitTier(true)
-	c.store.classes.Range(func(key, _ any) bool { t.Errorf("%s has a class too early", key); return true })
+	tc.awaitTier(true)
+	tc.store.classes.Range(func(key, _ any) bool { t.Errorf("%s has a class too early", key); return true })
 	time.Sleep(2 * coldAge)
 	eventually(t, "storage classes", func() bool {
 		n := 0
-		c.store.classes.Range(func(_, class any) bool { n += strings.Count(class.(string), "GLACIER_IR"); return true })
-		return n == len(c.segments(pb.SegmentStatus_SEGMENT_DURABLE))
+		tc.store.classes.Range(func(_, class any) bool { n += strings.Count(class.(string), "GLACIER_IR"); return true })
+		return n == len(tc.segments(pb.SegmentStatus_SEGMENT_DURABLE))
 	})
-	c.putTiers("")
-	c.awaitTier(false)
-	eventually(t, "an empty cache", func() bool { st := c.srv.cache.Stats(); return st.DiskBytes+st.MemoryBytes == 0 })
+	tc.putTiers("")
+	tc.awaitTier(false)
+	eventually(t, "an empty cache", func() bool { st := tc.srv.cache.Stats(); return st.DiskBytes+st.MemoryBytes == 0 })
 }
 
 func TestTierTakenBackMovesNothing(t *testing.T) {
@@ -151,25 +151,25 @@ func TestTierTakenBackMovesNothing(t *testing.T) {
 }
 
 func testTierTakenBackMovesNothing(t *testing.T) {
-	c := newTiered(t)
-	segs := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)
-	tiers := func() int { return len(c.srv.env.View.State().Tables[segs[0].TableId].Def.Config.Placement.Tiers) }
+	tc := newTiered(t)
+	segs := tc.segments(pb.SegmentStatus_SEGMENT_DURABLE)
+	tiers := func() int { return len(tc.srv.env.View.State().Tables[segs[0].TableId].Def.Config.Placement.Tiers) }
 	busy := func(want bool) func() bool {
 		return func() bool {
-			return !slices.ContainsFunc(segs, func(seg *pb.Segment) bool { return c.srv.env.Tasks.Busy(seg.Name) != want })
+			return !slices.ContainsFunc(segs, func(seg *pb.Segment) bool { return tc.srv.env.Tasks.Busy(seg.Name) != want })
 		}
 	}
-	for range cap(c.srv.sealed.TierSlots) {
-		c.srv.sealed.TierSlots <- struct{}{}
+	for range cap(tc.srv.sealed.TierSlots) {
+		tc.srv.sealed.TierSlots <- struct{}{}
 	}
 	eventually(t, "the tiers", func() bool { return tiers() > 0 })
 	time.Sleep(coldAge)
 	eventually(t, "tier moves are waiting", busy(true))
-	c.putTiers("")
+	tc.putTiers("")
 	eventually(t, "no tiers", func() bool { return tiers() == 0 })
-	<-c.srv.sealed.TierSlots
+	<-tc.srv.sealed.TierSlots
 	eventually(t, "the end of the moves", busy(false))
-	if n := c.store.ranges.Load(); n != 0 {
+	if n := tc.store.ranges.Load(); n != 0 {
 		t.Errorf("%d footers were read", n)
 	}
 }
@@ -179,18 +179,18 @@ func TestRemoteReadWithoutAnswerShowsInHealth(t *testing.T) {
 }
 
 func testRemoteReadWithoutAnswerShowsInHealth(t *testing.T) {
-	c := newTiered(t)
-	r, err := c.srv.sealed.OpenRemote(t.Context(), c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0])
+	tc := newTiered(t)
+	r, err := tc.srv.sealed.OpenRemote(t.Context(), tc.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0])
 	if err != nil {
 		t.Fatal(err)
 	}
 	hang := func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }
-	c.store.before.Store(&hang)
+	tc.store.before.Store(&hang)
 	ctx, cancel := context.WithTimeout(t.Context(), 0)
 	defer cancel()
 	eventually(t, "the deep store in the health", func() bool {
 		err := r.Object().Read(ctx, 0, make([]byte, 1))
-		health, _ := c.srv.Health()
+		health, _ := tc.srv.Health()
 		return err != nil && health["deep store"] == err.Error()
 	})
 }
@@ -200,24 +200,24 @@ func TestRemoteSegmentsOverARestart(t *testing.T) {
 }
 
 func testRemoteSegmentsOverARestart(t *testing.T) {
-	c := newTiered(t)
+	tc := newTiered(t)
 	time.Sleep(coldAge)
-	c.awaitTier(true)
-	c.awaitEvents(1000)
-	c.srv.Close() // stop first, so that pending prefetches are not counted below
+	tc.awaitTier(true)
+	tc.awaitEvents(1000)
+	tc.srv.Close() // stop first, so that pending prefetches are not counted below
 	away := func(context.Context) error { return errors.New("connection refused") }
-	c.store.before.Store(&away)
-	before := c.store.ranges.Load()
-	c.start()
-	c.awaitTier(true)
-	c.awaitEvents(1000)
-	rows := c.srv.sealed.RemoteRows()
-	if n := c.store.ranges.Load() - before; n != 0 || rows.N != 1 || rows.Cols[8].Int64s[0] == 0 {
+	tc.store.before.Store(&away)
+	before := tc.store.ranges.Load()
+	tc.start()
+	tc.awaitTier(true)
+	tc.awaitEvents(1000)
+	rows := tc.srv.sealed.RemoteRows()
+	if n := tc.store.ranges.Load() - before; n != 0 || rows.N != 1 || rows.Cols[8].Int64s[0] == 0 {
 		t.Errorf("%d requests for data in the disk cache; %d tables", n, rows.N)
 	}
-	c.call("DELETE", "/tables/events", nil)
+	tc.call("DELETE", "/tables/events", nil)
 	eventually(t, "no files in the cache", func() bool {
-		left, _ := filepath.Glob(filepath.Join(c.data, "block-cache", "*"))
+		left, _ := filepath.Glob(filepath.Join(tc.data, "block-cache", "*"))
 		return len(left) == 0
 	})
 }
@@ -227,73 +227,73 @@ func testRemoteSegmentsOverARestart(t *testing.T) {
 func TestFilesWaitForDiskSpace(t *testing.T) { testutil.VirtualTime(t, testFilesWaitForDiskSpace) }
 
 func testFilesWaitForDiskSpace(t *testing.T) {
-	c := newTiered(t)
+	tc := newTiered(t)
 	time.Sleep(coldAge)
-	c.awaitTier(true)
-	c.diskUsed.Store(97)
-	c.putTiers("")
+	tc.awaitTier(true)
+	tc.diskUsed.Store(97)
+	tc.putTiers("")
 	for range 2 {
 		eventually(t, "the reason why there are no files", func() bool {
-			health, ready := c.srv.Health()
+			health, ready := tc.srv.Health()
 			return ready && strings.Contains(health["segments"], "not enough disk space to store the segment")
 		})
-		c.awaitTier(true)
-		c.awaitEvents(1000)
-		c.restart()
+		tc.awaitTier(true)
+		tc.awaitEvents(1000)
+		tc.restart()
 	}
-	c.diskUsed.Store(50)
-	c.awaitTier(false)
-	c.awaitEvents(1000)
+	tc.diskUsed.Store(50)
+	tc.awaitTier(false)
+	tc.awaitEvents(1000)
 }
 
 func TestRemoteFailures(t *testing.T) { testutil.VirtualTime(t, testRemoteFailures) }
 
 func testRemoteFailures(t *testing.T) {
-	c := newTiered(t)
-	c.deep.failReads.Store(true)
+	tc := newTiered(t)
+	tc.deep.failReads.Store(true)
 	time.Sleep(coldAge)
 	eventually(t, "the reason why files stay", func() bool {
-		health, ready := c.srv.Health()
+		health, ready := tc.srv.Health()
 		return ready && strings.Contains(health["segments"], "cannot remove the local segment file")
 	})
-	c.awaitEvents(1000)
-	c.deep.failReads.Store(false)
-	c.awaitTier(true)
-	for _, h := range c.srv.segments.All() { // empty the cache, so that queries read the deep store
+	tc.awaitEvents(1000)
+	tc.deep.failReads.Store(false)
+	tc.awaitTier(true)
+	for _, h := range tc.srv.segments.All() { // empty the cache, so that queries read the deep store
 		if r := h.RemoteForm(); r != nil {
-			c.srv.cache.Evict(r.Object())
+			tc.srv.cache.Evict(r.Object())
 		}
 	}
 	fails := func(code, text string) {
 		t.Helper()
-		if _, _, err := c.total(); sqlerr.Code(err) != code || !strings.Contains(err.Error(), text) {
+		if _, _, err := tc.total(); sqlerr.Code(err) != code || !strings.Contains(err.Error(), text) {
 			t.Errorf("%v (%s), want %s with %q", err, sqlerr.Code(err), code, text)
 		}
 	}
-	set := func(before func(context.Context) error) { c.store.before.Store(&before) }
+	set := func(before func(context.Context) error) { tc.store.before.Store(&before) }
 
 	set(func(context.Context) error { return errors.New("connection refused") })
 	fails(sqlerr.IOError, "could not read from the deep store: segment events__0__")
-	set(func(ctx context.Context) error { c.srv.Cancel("test"); <-ctx.Done(); return ctx.Err() })
+	set(func(ctx context.Context) error { tc.srv.Cancel("test"); <-ctx.Done(); return ctx.Err() })
 	fails(sqlerr.QueryCanceled, "user request")
-	c.store.before.Store(nil)
+	tc.store.before.Store(nil)
 
-	good, err := os.ReadFile(c.object())
+	good, err := os.ReadFile(tc.object())
 	if err != nil {
 		t.Fatal(err)
 	}
 	write := func(b []byte) {
-		if err := os.WriteFile(c.object(), b, 0o644); err != nil {
+		if err := os.WriteFile(tc.object(), b, 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
 	write(make([]byte, len(good)))
 	fails(sqlerr.DataCorrupted, "damaged object")
-	os.Remove(c.object())
+	os.Remove(tc.object())
 	fails(sqlerr.IOError, "object not found")
 	write(good)
-	c.awaitEvents(1000)
-	if st := c.srv.cache.Stats(); st.HeldBytes != 0 {
+	tc.awaitEvents(1000)
+	if st := tc.srv.cache.Stats(); st.PinnedBytes != 0 {
 		t.Errorf("%+v", st)
 	}
 }

@@ -47,20 +47,20 @@ type keyedRows struct {
 }
 
 // record returns a random record, which may be out of order or a delete.
-func (l *keyedRows) record(users int) string {
-	l.at++
-	user, at, n, gone := fmt.Sprint("u", l.rng.IntN(users)), l.at-int64(l.rng.IntN(40)), l.rng.Int64N(1000), l.rng.IntN(10) == 0
-	lacks := l.sums && l.rng.IntN(3) == 0
+func (r *keyedRows) record(users int) string {
+	r.at++
+	user, at, n, gone := fmt.Sprint("u", r.rng.IntN(users)), r.at-int64(r.rng.IntN(40)), r.rng.Int64N(1000), r.rng.IntN(10) == 0
+	lacks := r.sums && r.rng.IntN(3) == 0
 	if lacks {
 		n = 0
 	}
-	if old, ok := l.rows[user]; !ok || at >= old[1] {
+	if old, ok := r.rows[user]; !ok || at >= old[1] {
 		next := n
-		if l.sums && ok {
+		if r.sums && ok {
 			next += max(old[0], 0)
 		}
-		if l.rows[user] = [2]int64{next, at}; gone {
-			l.rows[user] = [2]int64{-1, at}
+		if r.rows[user] = [2]int64{next, at}; gone {
+			r.rows[user] = [2]int64{-1, at}
 		}
 	}
 	if lacks {
@@ -69,8 +69,8 @@ func (l *keyedRows) record(users int) string {
 	return fmt.Sprintf(`{"user":%q,"n":%d,"at":%d,"gone":%v}`, user, n, at, gone)
 }
 
-func (l *keyedRows) total() (count, sum int64) {
-	for _, row := range l.rows {
+func (r *keyedRows) total() (count, sum int64) {
+	for _, row := range r.rows {
 		if row[0] >= 0 {
 			count, sum = count+1, sum+row[0]
 		}
@@ -106,21 +106,21 @@ func testSummedRows(t *testing.T) {
 	followRows(t, keyedSums, &keyedRows{rng: rand.New(rand.NewPCG(4, 1)), rows: map[string][2]int64{}, sums: true})
 }
 
-func followRows(t *testing.T, how string, l *keyedRows) {
+func followRows(t *testing.T, how string, r *keyedRows) {
 	t.Helper()
 	servers := startKeyed(t, 2, 300, how)
 	servers[0].serveController()
 	for round := range 6 {
-		for range 1 + l.rng.IntN(4) {
-			records := make([]string, 50+l.rng.IntN(200))
+		for range 1 + r.rng.IntN(4) {
+			records := make([]string, 50+r.rng.IntN(200))
 			for i := range records {
-				records[i] = l.record(120)
+				records[i] = r.record(120)
 			}
 			servers[0].stream.Add(0, records...)
 		}
 		if round%2 == 1 {
-			c := servers[l.rng.IntN(2)]
-			if l.rng.IntN(2) == 0 {
+			c := servers[r.rng.IntN(2)]
+			if r.rng.IntN(2) == 0 {
 				c.kill()
 				c.start()
 			} else {
@@ -128,9 +128,9 @@ func followRows(t *testing.T, how string, l *keyedRows) {
 			}
 		}
 		for _, c := range servers {
-			c.awaitTotal(l.total())
+			c.awaitTotal(r.total())
 		}
-		want, _ := l.total()
+		want, _ := r.total()
 		testutil.Eventually(t, func() error {
 			var page struct{ Tables []struct{ Rows int64 } }
 			if servers[0].callJSON("GET", "/v1/tables", "", &page); page.Tables[0].Rows != want {
@@ -265,22 +265,22 @@ func testMovedPartition(t *testing.T) {
 	to.link, to.disk, to.replica = &link{Controller: from.ctl}, &killableDisk{FS: from.disk.FS}, &replicaStream{Stream: from.stream}
 	to.open = func() ingest.Source { return to.replica }
 	to.start()
-	l := &keyedRows{rng: rand.New(rand.NewPCG(8, 1)), rows: map[string][2]int64{}}
+	r := &keyedRows{rng: rand.New(rand.NewPCG(8, 1)), rows: map[string][2]int64{}}
 	add := func() {
 		records := make([]string, 200)
 		for i := range records {
-			records[i] = l.record(60)
+			records[i] = r.record(60)
 		}
 		from.stream.Add(0, records...)
 	}
 	for range 4 {
 		add()
-		from.awaitTotal(l.total())
+		from.awaitTotal(r.total())
 	}
 	job := &pb.Command{Key: "drain", Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: balance.Drain(from.id, "")}}}
 	draining := true
-	tune := &pb.Command{Key: "tune", Body: &pb.Command_TuneInstances{TuneInstances: &pb.TuneInstances{
-		Instances: []*pb.TuneInstance{{Id: from.id, Draining: &draining}}}}}
+	tune := &pb.Command{Key: "tune", Body: &pb.Command_UpdateInstances{UpdateInstances: &pb.UpdateInstances{
+		Instances: []*pb.InstanceUpdate{{Id: from.id, Draining: &draining}}}}}
 	for _, cmd := range []*pb.Command{tune, job} {
 		if _, err := from.ctl.Propose(t.Context(), cmd); err != nil {
 			t.Fatal(err)
@@ -299,9 +299,9 @@ func testMovedPartition(t *testing.T) {
 		}
 		return true
 	})
-	to.awaitTotal(l.total())
+	to.awaitTotal(r.total())
 	add()
-	to.awaitTotal(l.total())
+	to.awaitTotal(r.total())
 }
 
 // When a lost segment is abandoned, the primary-key index must skip its row numbers and continue

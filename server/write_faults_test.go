@@ -196,7 +196,7 @@ func testWritesWithFaultsAtEveryStep(t *testing.T) {
 	eventually(t, "rows in files", func() bool {
 		held := uint64(0)
 		for p := range c.ctl.State().TablePartitions(c.ctl.State().TableByName("one").Id) {
-			held += p.HeldBytes
+			held += p.InlineBytes
 		}
 		return held == 0
 	})

@@ -6,17 +6,17 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// DeadIndex returns the log index of the last delete in seg, or 0.
-func DeadIndex(seg *pb.Segment) uint64 {
-	if n := len(seg.GetDead()); n > 0 {
-		return seg.Dead[n-1].Index
+// DeleteIndex returns the log index of the last delete in seg, or 0.
+func DeleteIndex(seg *pb.Segment) uint64 {
+	if n := len(seg.GetDeleteBitmaps()); n > 0 {
+		return seg.DeleteBitmaps[n-1].Index
 	}
 	return 0
 }
 
-// DeadRows returns the number of deleted rows in seg.
-func DeadRows(seg *pb.Segment) (n uint64) {
-	for _, d := range seg.GetDead() {
+// DeletedRowCount returns the number of deleted rows in seg.
+func DeletedRowCount(seg *pb.Segment) (n uint64) {
+	for _, d := range seg.GetDeleteBitmaps() {
 		n += d.Count
 	}
 	return n
@@ -32,7 +32,7 @@ func ParseDeleteBitmap(raw []byte) (*roaring.Bitmap, error) {
 }
 
 // UnionDeleteBitmaps decodes the given delete bitmaps and returns their union.
-func UnionDeleteBitmaps(sets []*pb.DeadSet) (*roaring.Bitmap, error) {
+func UnionDeleteBitmaps(sets []*pb.DeleteBitmap) (*roaring.Bitmap, error) {
 	out := roaring.New()
 	for _, s := range sets {
 		rows, err := ParseDeleteBitmap(s.Rows)

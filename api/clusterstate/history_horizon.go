@@ -41,9 +41,9 @@ type Hold struct {
 	Table uint32 `json:"table"`
 	// Where is an SQL predicate on the table's key columns that selects the protected rows; ""
 	// selects all rows. Columns can be renamed later, so the names in Where are resolved as of
-	// commit number Made.
-	Where string `json:"where,omitempty"`
-	Made  uint64 `json:"made"`
+	// commit number CreatedCommit.
+	Where         string `json:"where,omitempty"`
+	CreatedCommit uint64 `json:"createdCommit"`
 	// From and To are the inclusive range of protected commits. To is 0 for no end.
 	From uint64 `json:"from"`
 	To   uint64 `json:"to,omitempty"`
@@ -229,8 +229,8 @@ const RemovalRejected = "no rows were removed because verification failed"
 // BucketEnds records how far a table had been written at one point in time. For each hash bucket of
 // the table, it holds the sequence number of the next row.
 type BucketEnds struct {
-	First   uint64   `json:"written,omitempty"` // for bucket 0; Further holds buckets 1 and up
-	Further []uint64 `json:"furtherWritten,omitempty"`
+	First  uint64   `json:"written,omitempty"` // for bucket 0; Others holds buckets 1 and up
+	Others []uint64 `json:"otherWritten,omitempty"`
 }
 
 // Of returns the sequence number of the next row in hash bucket b, or 0 if the table has no such
@@ -239,10 +239,10 @@ func (e BucketEnds) Of(b schema.Bucket) uint64 {
 	switch {
 	case b == 0:
 		return e.First
-	case int(b) > len(e.Further):
+	case int(b) > len(e.Others):
 		return 0
 	}
-	return e.Further[b-1]
+	return e.Others[b-1]
 }
 
 // Removed is the report of a background task that physically removed rows from a temporal table.

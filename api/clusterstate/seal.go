@@ -9,9 +9,9 @@ import (
 // after seal. A pb.Seal marks the point in time at which a table is captured for a backup or copy.
 func NextSegments(seal *pb.Seal) []*pb.Segment {
 	if seal.Next == nil {
-		return seal.FurtherNext
+		return seal.OtherNext
 	}
-	return append([]*pb.Segment{seal.Next}, seal.FurtherNext...)
+	return append([]*pb.Segment{seal.Next}, seal.OtherNext...)
 }
 
 // SealedPartitions returns the partitions that receive SQL writes in a new copy of a table, one per
@@ -22,10 +22,10 @@ func SealedPartitions(seal *pb.Seal) (out []*pb.Partition) {
 	if seal.Written == nil {
 		return nil
 	}
-	for _, p := range append([]*pb.Partition{seal.Written}, seal.FurtherWritten...) {
+	for _, p := range append([]*pb.Partition{seal.Written}, seal.OtherWritten...) {
 		out = append(out, &pb.Partition{
 			Id: p.Id, Name: p.Name, StartOffset: p.StartOffset, StartOffsetText: p.StartOffsetText, Opened: p.Opened, Stream: p.Stream,
-			Written: p.Written, HeldFrom: p.Written, Fed: p.Fed,
+			Written: p.Written, InlineFrom: p.Written, StreamPositions: p.StreamPositions,
 		})
 		b := schema.BucketOfPartition(p.Id)
 		out[0].KeysFrom += NextSeq(b, p) - b.FirstSeq()

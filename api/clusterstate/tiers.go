@@ -8,9 +8,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// LayoutKept is reported in place of a segment's index layout if the segment is read directly from
-// the deep store and keeps its old indexes, although the table config now specifies different ones.
-const LayoutKept = "kept"
+// LayoutUnchanged is reported in place of a segment's index layout if the segment is read directly
+// from the deep store and keeps its old indexes, although the table config now specifies different
+// ones.
+const LayoutUnchanged = "unchanged"
 
 // InTier reports whether seg matches a tier by age or name at now (Unix microseconds).
 func InTier(def *schema.Table, t *schema.TierConfig, seg *pb.Segment, now int64) bool {

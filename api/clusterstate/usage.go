@@ -21,7 +21,7 @@ func AddUsage(sum, c *pb.UsageCounts) {
 	sum.StoreReadBytes += c.GetStoreReadBytes()
 	sum.StoreWrites += c.GetStoreWrites()
 	sum.StoreWrittenBytes += c.GetStoreWrittenBytes()
-	sum.AnswerBytes += c.GetAnswerBytes()
+	sum.ResultBytes += c.GetResultBytes()
 	sum.MemoryByteSeconds += c.GetMemoryByteSeconds()
 }
 

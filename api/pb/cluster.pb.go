@@ -256,7 +256,7 @@ type JobStatus int32
 const (
 	JobStatus_JOB_STATUS_UNSPECIFIED JobStatus = 0
 	JobStatus_JOB_RUNNING            JobStatus = 1
-	JobStatus_JOB_PAUSED             JobStatus = 2 // suspended until a SteerJob command resumes the job
+	JobStatus_JOB_PAUSED             JobStatus = 2 // suspended until a SetJobStatus command resumes the job
 	JobStatus_JOB_DONE               JobStatus = 3
 	JobStatus_JOB_FAILED             JobStatus = 4
 	JobStatus_JOB_CANCELLED          JobStatus = 5
@@ -361,55 +361,55 @@ func (LockOutcome) EnumDescriptor() ([]byte, []int) {
 	return file_pb_cluster_proto_rawDescGZIP(), []int{5}
 }
 
-type UnitStatus int32
+type SubtaskStatus int32
 
 const (
-	UnitStatus_UNIT_STATUS_UNSPECIFIED UnitStatus = 0
-	UnitStatus_UNIT_RUNNING            UnitStatus = 1
-	UnitStatus_UNIT_BUILT              UnitStatus = 2
-	UnitStatus_UNIT_FAILED             UnitStatus = 3
+	SubtaskStatus_SUBTASK_STATUS_UNSPECIFIED SubtaskStatus = 0
+	SubtaskStatus_SUBTASK_RUNNING            SubtaskStatus = 1
+	SubtaskStatus_SUBTASK_BUILT              SubtaskStatus = 2
+	SubtaskStatus_SUBTASK_FAILED             SubtaskStatus = 3
 )
 
-// Enum value maps for UnitStatus.
+// Enum value maps for SubtaskStatus.
 var (
-	UnitStatus_name = map[int32]string{
-		0: "UNIT_STATUS_UNSPECIFIED",
-		1: "UNIT_RUNNING",
-		2: "UNIT_BUILT",
-		3: "UNIT_FAILED",
+	SubtaskStatus_name = map[int32]string{
+		0: "SUBTASK_STATUS_UNSPECIFIED",
+		1: "SUBTASK_RUNNING",
+		2: "SUBTASK_BUILT",
+		3: "SUBTASK_FAILED",
 	}
-	UnitStatus_value = map[string]int32{
-		"UNIT_STATUS_UNSPECIFIED": 0,
-		"UNIT_RUNNING":            1,
-		"UNIT_BUILT":              2,
-		"UNIT_FAILED":             3,
+	SubtaskStatus_value = map[string]int32{
+		"SUBTASK_STATUS_UNSPECIFIED": 0,
+		"SUBTASK_RUNNING":            1,
+		"SUBTASK_BUILT":              2,
+		"SUBTASK_FAILED":             3,
 	}
 )
 
-func (x UnitStatus) Enum() *UnitStatus {
-	p := new(UnitStatus)
+func (x SubtaskStatus) Enum() *SubtaskStatus {
+	p := new(SubtaskStatus)
 	*p = x
 	return p
 }
 
-func (x UnitStatus) String() string {
+func (x SubtaskStatus) String() string {
 	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
 }
 
-func (UnitStatus) Descriptor() protoreflect.EnumDescriptor {
+func (SubtaskStatus) Descriptor() protoreflect.EnumDescriptor {
 	return file_pb_cluster_proto_enumTypes[6].Descriptor()
 }
 
-func (UnitStatus) Type() protoreflect.EnumType {
+func (SubtaskStatus) Type() protoreflect.EnumType {
 	return &file_pb_cluster_proto_enumTypes[6]
 }
 
-func (x UnitStatus) Number() protoreflect.EnumNumber {
+func (x SubtaskStatus) Number() protoreflect.EnumNumber {
 	return protoreflect.EnumNumber(x)
 }
 
-// Deprecated: Use UnitStatus.Descriptor instead.
-func (UnitStatus) EnumDescriptor() ([]byte, []int) {
+// Deprecated: Use SubtaskStatus.Descriptor instead.
+func (SubtaskStatus) EnumDescriptor() ([]byte, []int) {
 	return file_pb_cluster_proto_rawDescGZIP(), []int{6}
 }
 
@@ -813,9 +813,9 @@ type Table struct {
 	Secrets       map[string]string      `protobuf:"bytes,12,rep,name=secrets,proto3" json:"secrets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // the secrets removed from config_json; see redact.Secrets
 	// One entry for each segment class that uses replica groups.
 	InstancePartitions []*InstancePartitions `protobuf:"bytes,13,rep,name=instance_partitions,json=instancePartitions,proto3" json:"instance_partitions,omitempty"`
-	Pause              *TablePause           `protobuf:"bytes,16,opt,name=pause,proto3" json:"pause,omitempty"`                                                                                                    // set while consumption is paused
-	Disabled           *TablePause           `protobuf:"bytes,24,opt,name=disabled,proto3" json:"disabled,omitempty"`                                                                                              // set while both consumption and queries are disabled
-	TaskMarks          map[string]string     `protobuf:"bytes,20,rep,name=task_marks,json=taskMarks,proto3" json:"task_marks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // watermarks by task type; see TaskMark
+	Pause              *TablePause           `protobuf:"bytes,16,opt,name=pause,proto3" json:"pause,omitempty"`                                                                                                                   // set while consumption is paused
+	Disabled           *TablePause           `protobuf:"bytes,24,opt,name=disabled,proto3" json:"disabled,omitempty"`                                                                                                             // set while both consumption and queries are disabled
+	TaskWatermarks     map[string]string     `protobuf:"bytes,20,rep,name=task_watermarks,json=taskWatermarks,proto3" json:"task_watermarks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // watermarks by task type; see TaskWatermark
 	// The time boundary of a hybrid table, stored in its OFFLINE table. If unset, only the REALTIME
 	// table is read.
 	Boundary *TimeBoundary `protobuf:"bytes,30,opt,name=boundary,proto3" json:"boundary,omitempty"`
@@ -825,10 +825,10 @@ type Table struct {
 	// The table retains row history, and each write creates a Commit.
 	Temporal bool `protobuf:"varint,51,opt,name=temporal,proto3" json:"temporal,omitempty"`
 	// Log index at which a table with a foreign key to this table was last created or altered. See
-	// TableWrites.known_index.
-	ReferredIndex uint64     `protobuf:"varint,52,opt,name=referred_index,json=referredIndex,proto3" json:"referred_index,omitempty"`
-	Keys          *TableKeys `protobuf:"bytes,53,opt,name=keys,proto3" json:"keys,omitempty"`       // unique and foreign keys
-	Horizon       *Horizon   `protobuf:"bytes,54,opt,name=horizon,proto3" json:"horizon,omitempty"` // set once a temporal table has expired history
+	// TableWrites.catalog_index.
+	ReferencedIndex uint64     `protobuf:"varint,52,opt,name=referenced_index,json=referencedIndex,proto3" json:"referenced_index,omitempty"`
+	Keys            *TableKeys `protobuf:"bytes,53,opt,name=keys,proto3" json:"keys,omitempty"`       // unique and foreign keys
+	Horizon         *Horizon   `protobuf:"bytes,54,opt,name=horizon,proto3" json:"horizon,omitempty"` // set once a temporal table has expired history
 	// For a clone, branch or restored table: an ID shared with the source table, because both may
 	// contain the same rows. See clusterstate.Lineage.
 	Lineage string `protobuf:"bytes,130,opt,name=lineage,proto3" json:"lineage,omitempty"`
@@ -974,9 +974,9 @@ func (x *Table) GetDisabled() *TablePause {
 	return nil
 }
 
-func (x *Table) GetTaskMarks() map[string]string {
+func (x *Table) GetTaskWatermarks() map[string]string {
 	if x != nil {
-		return x.TaskMarks
+		return x.TaskWatermarks
 	}
 	return nil
 }
@@ -1002,9 +1002,9 @@ func (x *Table) GetTemporal() bool {
 	return false
 }
 
-func (x *Table) GetReferredIndex() uint64 {
+func (x *Table) GetReferencedIndex() uint64 {
 	if x != nil {
-		return x.ReferredIndex
+		return x.ReferencedIndex
 	}
 	return 0
 }
@@ -1109,12 +1109,12 @@ type Horizon struct {
 	// Commit ranges before the horizon that are retained for tags and legal holds.
 	Pins   []*Pin `protobuf:"bytes,4,rep,name=pins,proto3" json:"pins,omitempty"`
 	Number uint64 `protobuf:"varint,5,opt,name=number,proto3" json:"number,omitempty"` // number of the commit that set the horizon
-	// The next row sequence number of bucket 0 (written) and of the other buckets (further_written)
+	// The next row sequence number of bucket 0 (written) and of the other buckets (other_written)
 	// when the horizon was set.
-	Written        uint64   `protobuf:"varint,6,opt,name=written,proto3" json:"written,omitempty"`
-	FurtherWritten []uint64 `protobuf:"varint,7,rep,packed,name=further_written,json=furtherWritten,proto3" json:"further_written,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	Written       uint64   `protobuf:"varint,6,opt,name=written,proto3" json:"written,omitempty"`
+	OtherWritten  []uint64 `protobuf:"varint,7,rep,packed,name=other_written,json=otherWritten,proto3" json:"other_written,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Horizon) Reset() {
@@ -1189,9 +1189,9 @@ func (x *Horizon) GetWritten() uint64 {
 	return 0
 }
 
-func (x *Horizon) GetFurtherWritten() []uint64 {
+func (x *Horizon) GetOtherWritten() []uint64 {
 	if x != nil {
-		return x.FurtherWritten
+		return x.OtherWritten
 	}
 	return nil
 }
@@ -1910,7 +1910,7 @@ type Segment struct {
 	// The number of rows that a lost replica may have returned to queries. To keep reads monotonic, a
 	// new replica serves queries only after it has consumed that many rows or reached the end of the
 	// stream.
-	ShownRows uint64 `protobuf:"varint,35,opt,name=shown_rows,json=shownRows,proto3" json:"shown_rows,omitempty"`
+	ReadWatermark uint64 `protobuf:"varint,35,opt,name=read_watermark,json=readWatermark,proto3" json:"read_watermark,omitempty"`
 	// The replicas that serve queries. A new replica is added once it is loaded and warm. Empty if
 	// none is ready.
 	Serving []string `protobuf:"bytes,36,rep,name=serving,proto3" json:"serving,omitempty"`
@@ -1931,7 +1931,7 @@ type Segment struct {
 	RolledUp     uint64   `protobuf:"varint,51,opt,name=rolled_up,json=rolledUp,proto3" json:"rolled_up,omitempty"`
 	MergeLevel   string   `protobuf:"bytes,52,opt,name=merge_level,json=mergeLevel,proto3" json:"merge_level,omitempty"` // name of the merge level in the task's config; "" for none
 	// Delete bitmaps from DELETE and UPDATE, oldest first.
-	Dead []*DeadSet `protobuf:"bytes,53,rep,name=dead,proto3" json:"dead,omitempty"`
+	DeleteBitmaps []*DeleteBitmap `protobuf:"bytes,53,rep,name=delete_bitmaps,json=deleteBitmaps,proto3" json:"delete_bitmaps,omitempty"`
 	// The segment is visible at log indexes in [visible_index, retired_index). 0 is unbounded.
 	VisibleIndex   uint64 `protobuf:"varint,54,opt,name=visible_index,json=visibleIndex,proto3" json:"visible_index,omitempty"`
 	RetiredIndex   uint64 `protobuf:"varint,55,opt,name=retired_index,json=retiredIndex,proto3" json:"retired_index,omitempty"`
@@ -2217,9 +2217,9 @@ func (x *Segment) GetStartMark() string {
 	return ""
 }
 
-func (x *Segment) GetShownRows() uint64 {
+func (x *Segment) GetReadWatermark() uint64 {
 	if x != nil {
-		return x.ShownRows
+		return x.ReadWatermark
 	}
 	return 0
 }
@@ -2294,9 +2294,9 @@ func (x *Segment) GetMergeLevel() string {
 	return ""
 }
 
-func (x *Segment) GetDead() []*DeadSet {
+func (x *Segment) GetDeleteBitmaps() []*DeleteBitmap {
 	if x != nil {
-		return x.Dead
+		return x.DeleteBitmaps
 	}
 	return nil
 }
@@ -2360,7 +2360,7 @@ type Manifest struct {
 	Segments    []*Segment `protobuf:"bytes,3,rep,name=segments,proto3" json:"segments,omitempty"`
 	Gaps        []*Gap     `protobuf:"bytes,4,rep,name=gaps,proto3" json:"gaps,omitempty"`
 	LoadedFiles []uint64   `protobuf:"fixed64,5,rep,packed,name=loaded_files,json=loadedFiles,proto3" json:"loaded_files,omitempty"` // Load.files of the loads that contributed rows
-	Guarded     bool       `protobuf:"varint,6,opt,name=guarded,proto3" json:"guarded,omitempty"`                                    // the table has row-level security or masking policies
+	HasPolicies bool       `protobuf:"varint,6,opt,name=has_policies,json=hasPolicies,proto3" json:"has_policies,omitempty"`         // the table has row-level security or masking policies
 	// For a hybrid table: the manifest of the OFFLINE table. The other fields then describe the
 	// REALTIME table.
 	Offline       *Manifest `protobuf:"bytes,200,opt,name=offline,proto3" json:"offline,omitempty"`
@@ -2433,9 +2433,9 @@ func (x *Manifest) GetLoadedFiles() []uint64 {
 	return nil
 }
 
-func (x *Manifest) GetGuarded() bool {
+func (x *Manifest) GetHasPolicies() bool {
 	if x != nil {
-		return x.Guarded
+		return x.HasPolicies
 	}
 	return false
 }
@@ -2576,7 +2576,7 @@ func (x *Backup) GetOfflineLineage() string {
 type SealTable struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	TableId       uint32                 `protobuf:"varint,1,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
-	LeaveStream   bool                   `protobuf:"varint,2,opt,name=leave_stream,json=leaveStream,proto3" json:"leave_stream,omitempty"` // do not seal stream segments
+	SkipStream    bool                   `protobuf:"varint,2,opt,name=skip_stream,json=skipStream,proto3" json:"skip_stream,omitempty"` // do not seal stream segments
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2618,9 +2618,9 @@ func (x *SealTable) GetTableId() uint32 {
 	return 0
 }
 
-func (x *SealTable) GetLeaveStream() bool {
+func (x *SealTable) GetSkipStream() bool {
 	if x != nil {
-		return x.LeaveStream
+		return x.SkipStream
 	}
 	return false
 }
@@ -2636,8 +2636,8 @@ type Seal struct {
 	Written *Partition `protobuf:"bytes,4,opt,name=written,proto3" json:"written,omitempty"`
 	Next    *Segment   `protobuf:"bytes,5,opt,name=next,proto3" json:"next,omitempty"`
 	// Like written and next, for the buckets after bucket 0.
-	FurtherWritten []*Partition `protobuf:"bytes,6,rep,name=further_written,json=furtherWritten,proto3" json:"further_written,omitempty"`
-	FurtherNext    []*Segment   `protobuf:"bytes,7,rep,name=further_next,json=furtherNext,proto3" json:"further_next,omitempty"`
+	OtherWritten []*Partition `protobuf:"bytes,6,rep,name=other_written,json=otherWritten,proto3" json:"other_written,omitempty"`
+	OtherNext    []*Segment   `protobuf:"bytes,7,rep,name=other_next,json=otherNext,proto3" json:"other_next,omitempty"`
 	// For a temporal table: the latest commit and the table's horizon at the time of the seal.
 	Head          uint64   `protobuf:"varint,200,opt,name=head,proto3" json:"head,omitempty"`
 	Horizon       *Horizon `protobuf:"bytes,201,opt,name=horizon,proto3" json:"horizon,omitempty"`
@@ -2710,16 +2710,16 @@ func (x *Seal) GetNext() *Segment {
 	return nil
 }
 
-func (x *Seal) GetFurtherWritten() []*Partition {
+func (x *Seal) GetOtherWritten() []*Partition {
 	if x != nil {
-		return x.FurtherWritten
+		return x.OtherWritten
 	}
 	return nil
 }
 
-func (x *Seal) GetFurtherNext() []*Segment {
+func (x *Seal) GetOtherNext() []*Segment {
 	if x != nil {
-		return x.FurtherNext
+		return x.OtherNext
 	}
 	return nil
 }
@@ -3111,33 +3111,33 @@ func (x *TableHistory) GetWritten() uint64 {
 	return 0
 }
 
-// DeadSet is a bitmap of a segment's deleted rows. It applies to reads at or after its log index.
-type DeadSet struct {
+// DeleteBitmap holds a segment's deleted rows. It applies to reads at or after its log index.
+type DeleteBitmap struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
 	TimeMicros    int64                  `protobuf:"varint,2,opt,name=time_micros,json=timeMicros,proto3" json:"time_micros,omitempty"`
 	Count         uint64                 `protobuf:"varint,3,opt,name=count,proto3" json:"count,omitempty"`
 	Rows          []byte                 `protobuf:"bytes,4,opt,name=rows,proto3" json:"rows,omitempty"`        // roaring bitmap of row positions; not sent to brokers
 	Written       uint64                 `protobuf:"varint,5,opt,name=written,proto3" json:"written,omitempty"` // total rows written to the table's buckets as of index
-	United        bool                   `protobuf:"varint,6,opt,name=united,proto3" json:"united,omitempty"`   // the bitmap is the union of several deletes up to index
+	Merged        bool                   `protobuf:"varint,6,opt,name=merged,proto3" json:"merged,omitempty"`   // the bitmap is the union of several deletes up to index
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *DeadSet) Reset() {
-	*x = DeadSet{}
+func (x *DeleteBitmap) Reset() {
+	*x = DeleteBitmap{}
 	mi := &file_pb_cluster_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *DeadSet) String() string {
+func (x *DeleteBitmap) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*DeadSet) ProtoMessage() {}
+func (*DeleteBitmap) ProtoMessage() {}
 
-func (x *DeadSet) ProtoReflect() protoreflect.Message {
+func (x *DeleteBitmap) ProtoReflect() protoreflect.Message {
 	mi := &file_pb_cluster_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -3149,49 +3149,49 @@ func (x *DeadSet) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use DeadSet.ProtoReflect.Descriptor instead.
-func (*DeadSet) Descriptor() ([]byte, []int) {
+// Deprecated: Use DeleteBitmap.ProtoReflect.Descriptor instead.
+func (*DeleteBitmap) Descriptor() ([]byte, []int) {
 	return file_pb_cluster_proto_rawDescGZIP(), []int{27}
 }
 
-func (x *DeadSet) GetIndex() uint64 {
+func (x *DeleteBitmap) GetIndex() uint64 {
 	if x != nil {
 		return x.Index
 	}
 	return 0
 }
 
-func (x *DeadSet) GetTimeMicros() int64 {
+func (x *DeleteBitmap) GetTimeMicros() int64 {
 	if x != nil {
 		return x.TimeMicros
 	}
 	return 0
 }
 
-func (x *DeadSet) GetCount() uint64 {
+func (x *DeleteBitmap) GetCount() uint64 {
 	if x != nil {
 		return x.Count
 	}
 	return 0
 }
 
-func (x *DeadSet) GetRows() []byte {
+func (x *DeleteBitmap) GetRows() []byte {
 	if x != nil {
 		return x.Rows
 	}
 	return nil
 }
 
-func (x *DeadSet) GetWritten() uint64 {
+func (x *DeleteBitmap) GetWritten() uint64 {
 	if x != nil {
 		return x.Written
 	}
 	return 0
 }
 
-func (x *DeadSet) GetUnited() bool {
+func (x *DeleteBitmap) GetMerged() bool {
 	if x != nil {
-		return x.United
+		return x.Merged
 	}
 	return false
 }
@@ -3215,22 +3215,22 @@ type Load struct {
 	Bytes          uint64                 `protobuf:"varint,14,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	Replaced       uint64                 `protobuf:"varint,15,opt,name=replaced,proto3" json:"replaced,omitempty"`                             // number of segments that the load replaced when it committed
 	Superseded     bool                   `protobuf:"varint,16,opt,name=superseded,proto3" json:"superseded,omitempty"`                         // some of the load's segments have since been replaced or deleted
-	Tidied         bool                   `protobuf:"varint,17,opt,name=tidied,proto3" json:"tidied,omitempty"`                                 // the load's leftover deep store files have been deleted
+	Cleaned        bool                   `protobuf:"varint,17,opt,name=cleaned,proto3" json:"cleaned,omitempty"`                               // the load's leftover deep store files have been deleted
 	TableVersion   uint32                 `protobuf:"varint,18,opt,name=table_version,json=tableVersion,proto3" json:"table_version,omitempty"` // Table.version when the load began
 	// Two hashes per input file: one of its location, and one of its location and content.
-	Files  []uint64       `protobuf:"fixed64,19,rep,packed,name=files,proto3" json:"files,omitempty"`
-	Again  bool           `protobuf:"varint,20,opt,name=again,proto3" json:"again,omitempty"`  // allow files that are already loaded
-	Ranges []*RereadRange `protobuf:"bytes,21,rep,name=ranges,proto3" json:"ranges,omitempty"` // for LOAD_REREAD: the stream ranges to re-ingest
+	Files       []uint64       `protobuf:"fixed64,19,rep,packed,name=files,proto3" json:"files,omitempty"`
+	AllowReload bool           `protobuf:"varint,20,opt,name=allow_reload,json=allowReload,proto3" json:"allow_reload,omitempty"` // allow files that are already loaded
+	Ranges      []*RereadRange `protobuf:"bytes,21,rep,name=ranges,proto3" json:"ranges,omitempty"`                               // for LOAD_REREAD: the stream ranges to re-ingest
 	// The fields from job through result are set only for LOAD_SWAP.
-	Job           uint64      `protobuf:"varint,80,opt,name=job,proto3" json:"job,omitempty"`            // number of the task's job
-	Unit          uint32      `protobuf:"varint,81,opt,name=unit,proto3" json:"unit,omitempty"`          // subtask number
-	Worker        string      `protobuf:"bytes,82,opt,name=worker,proto3" json:"worker,omitempty"`       // the instance that runs the attempt
-	Replaces      []string    `protobuf:"bytes,83,rep,name=replaces,proto3" json:"replaces,omitempty"`   // segments to replace
-	Reads         []string    `protobuf:"bytes,84,rep,name=reads,proto3" json:"reads,omitempty"`         // other input segments, which must not change before the commit
-	Marks         []*TaskMark `protobuf:"bytes,85,rep,name=marks,proto3" json:"marks,omitempty"`         // task watermarks to store when the load commits
-	Built         bool        `protobuf:"varint,86,opt,name=built,proto3" json:"built,omitempty"`        // the output segments have been staged
-	Result        string      `protobuf:"bytes,87,opt,name=result,proto3" json:"result,omitempty"`       // task-specific JSON
-	Announced     []string    `protobuf:"bytes,90,rep,name=announced,proto3" json:"announced,omitempty"` // names reserved for the new segments of LOAD_REPLACE_SEGMENTS
+	Job           uint64           `protobuf:"varint,80,opt,name=job,proto3" json:"job,omitempty"`              // number of the task's job
+	Subtask       uint32           `protobuf:"varint,81,opt,name=subtask,proto3" json:"subtask,omitempty"`      // subtask number
+	Worker        string           `protobuf:"bytes,82,opt,name=worker,proto3" json:"worker,omitempty"`         // the instance that runs the attempt
+	Replaces      []string         `protobuf:"bytes,83,rep,name=replaces,proto3" json:"replaces,omitempty"`     // segments to replace
+	Reads         []string         `protobuf:"bytes,84,rep,name=reads,proto3" json:"reads,omitempty"`           // other input segments, which must not change before the commit
+	Watermarks    []*TaskWatermark `protobuf:"bytes,85,rep,name=watermarks,proto3" json:"watermarks,omitempty"` // task watermarks to store when the load commits
+	Built         bool             `protobuf:"varint,86,opt,name=built,proto3" json:"built,omitempty"`          // the output segments have been staged
+	Result        string           `protobuf:"bytes,87,opt,name=result,proto3" json:"result,omitempty"`         // task-specific JSON
+	Announced     []string         `protobuf:"bytes,90,rep,name=announced,proto3" json:"announced,omitempty"`   // names reserved for the new segments of LOAD_REPLACE_SEGMENTS
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3377,9 +3377,9 @@ func (x *Load) GetSuperseded() bool {
 	return false
 }
 
-func (x *Load) GetTidied() bool {
+func (x *Load) GetCleaned() bool {
 	if x != nil {
-		return x.Tidied
+		return x.Cleaned
 	}
 	return false
 }
@@ -3398,9 +3398,9 @@ func (x *Load) GetFiles() []uint64 {
 	return nil
 }
 
-func (x *Load) GetAgain() bool {
+func (x *Load) GetAllowReload() bool {
 	if x != nil {
-		return x.Again
+		return x.AllowReload
 	}
 	return false
 }
@@ -3419,9 +3419,9 @@ func (x *Load) GetJob() uint64 {
 	return 0
 }
 
-func (x *Load) GetUnit() uint32 {
+func (x *Load) GetSubtask() uint32 {
 	if x != nil {
-		return x.Unit
+		return x.Subtask
 	}
 	return 0
 }
@@ -3447,9 +3447,9 @@ func (x *Load) GetReads() []string {
 	return nil
 }
 
-func (x *Load) GetMarks() []*TaskMark {
+func (x *Load) GetWatermarks() []*TaskWatermark {
 	if x != nil {
-		return x.Marks
+		return x.Watermarks
 	}
 	return nil
 }
@@ -3475,8 +3475,8 @@ func (x *Load) GetAnnounced() []string {
 	return nil
 }
 
-// TaskMark is a watermark that records how far one type of background task has processed a table.
-type TaskMark struct {
+// TaskWatermark records how far one type of background task has processed a table.
+type TaskWatermark struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	TableId       uint32                 `protobuf:"varint,1,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
 	Type          string                 `protobuf:"bytes,2,opt,name=type,proto3" json:"type,omitempty"`
@@ -3485,20 +3485,20 @@ type TaskMark struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *TaskMark) Reset() {
-	*x = TaskMark{}
+func (x *TaskWatermark) Reset() {
+	*x = TaskWatermark{}
 	mi := &file_pb_cluster_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *TaskMark) String() string {
+func (x *TaskWatermark) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*TaskMark) ProtoMessage() {}
+func (*TaskWatermark) ProtoMessage() {}
 
-func (x *TaskMark) ProtoReflect() protoreflect.Message {
+func (x *TaskWatermark) ProtoReflect() protoreflect.Message {
 	mi := &file_pb_cluster_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -3510,26 +3510,26 @@ func (x *TaskMark) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use TaskMark.ProtoReflect.Descriptor instead.
-func (*TaskMark) Descriptor() ([]byte, []int) {
+// Deprecated: Use TaskWatermark.ProtoReflect.Descriptor instead.
+func (*TaskWatermark) Descriptor() ([]byte, []int) {
 	return file_pb_cluster_proto_rawDescGZIP(), []int{29}
 }
 
-func (x *TaskMark) GetTableId() uint32 {
+func (x *TaskWatermark) GetTableId() uint32 {
 	if x != nil {
 		return x.TableId
 	}
 	return 0
 }
 
-func (x *TaskMark) GetType() string {
+func (x *TaskWatermark) GetType() string {
 	if x != nil {
 		return x.Type
 	}
 	return ""
 }
 
-func (x *TaskMark) GetValue() string {
+func (x *TaskWatermark) GetValue() string {
 	if x != nil {
 		return x.Value
 	}
@@ -3620,18 +3620,18 @@ type Partition struct {
 	// writes to one bucket of the table.
 	Written uint64 `protobuf:"varint,40,opt,name=written,proto3" json:"written,omitempty"`
 	// Bucket 0 only: bookkeeping for the recent key hashes (WrittenKeys) that detect write conflicts.
-	// Hashes are retained for commits made after the table had keys_from written rows. keys_kept is
-	// the number of retained hashes plus a fixed overhead per commit, and triggers eviction.
-	KeysFrom uint64 `protobuf:"varint,41,opt,name=keys_from,json=keysFrom,proto3" json:"keys_from,omitempty"`
-	KeysKept uint64 `protobuf:"varint,42,opt,name=keys_kept,json=keysKept,proto3" json:"keys_kept,omitempty"`
+	// Hashes are retained for commits made after the table had keys_from written rows. keys_retained
+	// is the number of retained hashes plus a fixed overhead per commit, and triggers eviction.
+	KeysFrom     uint64 `protobuf:"varint,41,opt,name=keys_from,json=keysFrom,proto3" json:"keys_from,omitempty"`
+	KeysRetained uint64 `protobuf:"varint,42,opt,name=keys_retained,json=keysRetained,proto3" json:"keys_retained,omitempty"`
 	// Write partition only: the total size of the blocks stored inline in the cluster state
 	// (WriteBlock.data), the sequence number of the first row that may still be inline, and how far
 	// each server has persisted the inline blocks.
-	HeldBytes uint64        `protobuf:"varint,43,opt,name=held_bytes,json=heldBytes,proto3" json:"held_bytes,omitempty"`
-	HeldFrom  uint64        `protobuf:"varint,44,opt,name=held_from,json=heldFrom,proto3" json:"held_from,omitempty"`
-	Kept      []*KeptWrites `protobuf:"bytes,45,rep,name=kept,proto3" json:"kept,omitempty"`
+	InlineBytes uint64             `protobuf:"varint,43,opt,name=inline_bytes,json=inlineBytes,proto3" json:"inline_bytes,omitempty"`
+	InlineFrom  uint64             `protobuf:"varint,44,opt,name=inline_from,json=inlineFrom,proto3" json:"inline_from,omitempty"`
+	Persisted   []*PersistedWrites `protobuf:"bytes,45,rep,name=persisted,proto3" json:"persisted,omitempty"`
 	// Bucket 0 only: the committed offsets of transactional stream ingestion.
-	Fed []*FedPartition `protobuf:"bytes,51,rep,name=fed,proto3" json:"fed,omitempty"`
+	StreamPositions []*StreamPosition `protobuf:"bytes,51,rep,name=stream_positions,json=streamPositions,proto3" json:"stream_positions,omitempty"`
 	// Log index of the last purge, or 0. Older primary-key indexes must be rebuilt.
 	PurgedIndex uint64 `protobuf:"varint,320,opt,name=purged_index,json=purgedIndex,proto3" json:"purged_index,omitempty"`
 	// Bucket 0 only: blocks staged before this time are durable or can no longer commit, so
@@ -3776,37 +3776,37 @@ func (x *Partition) GetKeysFrom() uint64 {
 	return 0
 }
 
-func (x *Partition) GetKeysKept() uint64 {
+func (x *Partition) GetKeysRetained() uint64 {
 	if x != nil {
-		return x.KeysKept
+		return x.KeysRetained
 	}
 	return 0
 }
 
-func (x *Partition) GetHeldBytes() uint64 {
+func (x *Partition) GetInlineBytes() uint64 {
 	if x != nil {
-		return x.HeldBytes
+		return x.InlineBytes
 	}
 	return 0
 }
 
-func (x *Partition) GetHeldFrom() uint64 {
+func (x *Partition) GetInlineFrom() uint64 {
 	if x != nil {
-		return x.HeldFrom
+		return x.InlineFrom
 	}
 	return 0
 }
 
-func (x *Partition) GetKept() []*KeptWrites {
+func (x *Partition) GetPersisted() []*PersistedWrites {
 	if x != nil {
-		return x.Kept
+		return x.Persisted
 	}
 	return nil
 }
 
-func (x *Partition) GetFed() []*FedPartition {
+func (x *Partition) GetStreamPositions() []*StreamPosition {
 	if x != nil {
-		return x.Fed
+		return x.StreamPositions
 	}
 	return nil
 }
@@ -3825,8 +3825,8 @@ func (x *Partition) GetStagedFromMicros() int64 {
 	return 0
 }
 
-// FedPartition is a partition's position in transactional stream ingestion.
-type FedPartition struct {
+// StreamPosition is a partition's position in transactional stream ingestion.
+type StreamPosition struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Partition     uint32                 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
 	Offset        []byte                 `protobuf:"bytes,2,opt,name=offset,proto3" json:"offset,omitempty"` // offset of the next record to ingest
@@ -3840,20 +3840,20 @@ type FedPartition struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *FedPartition) Reset() {
-	*x = FedPartition{}
+func (x *StreamPosition) Reset() {
+	*x = StreamPosition{}
 	mi := &file_pb_cluster_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *FedPartition) String() string {
+func (x *StreamPosition) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*FedPartition) ProtoMessage() {}
+func (*StreamPosition) ProtoMessage() {}
 
-func (x *FedPartition) ProtoReflect() protoreflect.Message {
+func (x *StreamPosition) ProtoReflect() protoreflect.Message {
 	mi := &file_pb_cluster_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -3865,91 +3865,92 @@ func (x *FedPartition) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use FedPartition.ProtoReflect.Descriptor instead.
-func (*FedPartition) Descriptor() ([]byte, []int) {
+// Deprecated: Use StreamPosition.ProtoReflect.Descriptor instead.
+func (*StreamPosition) Descriptor() ([]byte, []int) {
 	return file_pb_cluster_proto_rawDescGZIP(), []int{32}
 }
 
-func (x *FedPartition) GetPartition() uint32 {
+func (x *StreamPosition) GetPartition() uint32 {
 	if x != nil {
 		return x.Partition
 	}
 	return 0
 }
 
-func (x *FedPartition) GetOffset() []byte {
+func (x *StreamPosition) GetOffset() []byte {
 	if x != nil {
 		return x.Offset
 	}
 	return nil
 }
 
-func (x *FedPartition) GetOffsetText() string {
+func (x *StreamPosition) GetOffsetText() string {
 	if x != nil {
 		return x.OffsetText
 	}
 	return ""
 }
 
-func (x *FedPartition) GetStream() string {
+func (x *StreamPosition) GetStream() string {
 	if x != nil {
 		return x.Stream
 	}
 	return ""
 }
 
-func (x *FedPartition) GetMark() string {
+func (x *StreamPosition) GetMark() string {
 	if x != nil {
 		return x.Mark
 	}
 	return ""
 }
 
-func (x *FedPartition) GetDone() bool {
+func (x *StreamPosition) GetDone() bool {
 	if x != nil {
 		return x.Done
 	}
 	return false
 }
 
-func (x *FedPartition) GetMoves() uint32 {
+func (x *StreamPosition) GetMoves() uint32 {
 	if x != nil {
 		return x.Moves
 	}
 	return 0
 }
 
-func (x *FedPartition) GetLastRowBucket() uint32 {
+func (x *StreamPosition) GetLastRowBucket() uint32 {
 	if x != nil {
 		return x.LastRowBucket
 	}
 	return 0
 }
 
-// FedRange is the offset range that a commit ingests. It must start where the previous range ended.
-type FedRange struct {
+// OffsetRange is the offset range that a commit ingests. It must start where the previous range
+// ended.
+type OffsetRange struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	From          *FedPartition          `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"` // unset for the partition's first range
-	To            *FedPartition          `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
+	From          *StreamPosition        `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"` // unset for the partition's first range
+	To            *StreamPosition        `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
 	Gaps          []*Gap                 `protobuf:"bytes,3,rep,name=gaps,proto3" json:"gaps,omitempty"` // records in the range that had expired from the stream
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *FedRange) Reset() {
-	*x = FedRange{}
+func (x *OffsetRange) Reset() {
+	*x = OffsetRange{}
 	mi := &file_pb_cluster_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *FedRange) String() string {
+func (x *OffsetRange) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*FedRange) ProtoMessage() {}
+func (*OffsetRange) ProtoMessage() {}
 
-func (x *FedRange) ProtoReflect() protoreflect.Message {
+func (x *OffsetRange) ProtoReflect() protoreflect.Message {
 	mi := &file_pb_cluster_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -3961,35 +3962,35 @@ func (x *FedRange) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use FedRange.ProtoReflect.Descriptor instead.
-func (*FedRange) Descriptor() ([]byte, []int) {
+// Deprecated: Use OffsetRange.ProtoReflect.Descriptor instead.
+func (*OffsetRange) Descriptor() ([]byte, []int) {
 	return file_pb_cluster_proto_rawDescGZIP(), []int{33}
 }
 
-func (x *FedRange) GetFrom() *FedPartition {
+func (x *OffsetRange) GetFrom() *StreamPosition {
 	if x != nil {
 		return x.From
 	}
 	return nil
 }
 
-func (x *FedRange) GetTo() *FedPartition {
+func (x *OffsetRange) GetTo() *StreamPosition {
 	if x != nil {
 		return x.To
 	}
 	return nil
 }
 
-func (x *FedRange) GetGaps() []*Gap {
+func (x *OffsetRange) GetGaps() []*Gap {
 	if x != nil {
 		return x.Gaps
 	}
 	return nil
 }
 
-// KeptWrites reports how far a server has persisted the blocks that a table stores inline in the
-// cluster state (WriteBlock.data).
-type KeptWrites struct {
+// PersistedWrites reports how far a server has persisted the blocks that a table stores inline in
+// the cluster state (WriteBlock.data).
+type PersistedWrites struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	TableId uint32                 `protobuf:"varint,1,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
 	Server  string                 `protobuf:"bytes,2,opt,name=server,proto3" json:"server,omitempty"`
@@ -4000,20 +4001,20 @@ type KeptWrites struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *KeptWrites) Reset() {
-	*x = KeptWrites{}
+func (x *PersistedWrites) Reset() {
+	*x = PersistedWrites{}
 	mi := &file_pb_cluster_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *KeptWrites) String() string {
+func (x *PersistedWrites) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*KeptWrites) ProtoMessage() {}
+func (*PersistedWrites) ProtoMessage() {}
 
-func (x *KeptWrites) ProtoReflect() protoreflect.Message {
+func (x *PersistedWrites) ProtoReflect() protoreflect.Message {
 	mi := &file_pb_cluster_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -4025,26 +4026,26 @@ func (x *KeptWrites) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use KeptWrites.ProtoReflect.Descriptor instead.
-func (*KeptWrites) Descriptor() ([]byte, []int) {
+// Deprecated: Use PersistedWrites.ProtoReflect.Descriptor instead.
+func (*PersistedWrites) Descriptor() ([]byte, []int) {
 	return file_pb_cluster_proto_rawDescGZIP(), []int{34}
 }
 
-func (x *KeptWrites) GetTableId() uint32 {
+func (x *PersistedWrites) GetTableId() uint32 {
 	if x != nil {
 		return x.TableId
 	}
 	return 0
 }
 
-func (x *KeptWrites) GetServer() string {
+func (x *PersistedWrites) GetServer() string {
 	if x != nil {
 		return x.Server
 	}
 	return ""
 }
 
-func (x *KeptWrites) GetBelow() uint64 {
+func (x *PersistedWrites) GetBelow() uint64 {
 	if x != nil {
 		return x.Below
 	}
@@ -4070,10 +4071,10 @@ type WriteBlock struct {
 	TimeMicros int64  `protobuf:"varint,11,opt,name=time_micros,json=timeMicros,proto3" json:"time_micros,omitempty"`
 	Digest     []byte `protobuf:"bytes,12,opt,name=digest,proto3" json:"digest,omitempty"` // temporal tables only: digest of the rows; see CommitBlock
 	// The rows of a small block, inlined in the log. Cleared once servers have persisted them
-	// (KeepWrites).
+	// (MarkWritesPersisted).
 	Data []byte `protobuf:"bytes,13,opt,name=data,proto3" json:"data,omitempty"`
 	// The number of bytes at the end of the block that describe rejected stream records.
-	RefusedBytes uint32 `protobuf:"varint,14,opt,name=refused_bytes,json=refusedBytes,proto3" json:"refused_bytes,omitempty"`
+	RejectedBytes uint32 `protobuf:"varint,14,opt,name=rejected_bytes,json=rejectedBytes,proto3" json:"rejected_bytes,omitempty"`
 	// The distinct hashes of a temporal table's keys, ascending; empty if the block has too many rows.
 	// The commit moves them to CommitKeys.
 	KeyHashes     []uint32 `protobuf:"fixed32,60,rep,packed,name=key_hashes,json=keyHashes,proto3" json:"key_hashes,omitempty"`
@@ -4203,9 +4204,9 @@ func (x *WriteBlock) GetData() []byte {
 	return nil
 }
 
-func (x *WriteBlock) GetRefusedBytes() uint32 {
+func (x *WriteBlock) GetRejectedBytes() uint32 {
 	if x != nil {
-		return x.RefusedBytes
+		return x.RejectedBytes
 	}
 	return 0
 }
@@ -5385,8 +5386,8 @@ func (x *CommitKeys) GetHashes() []uint32 {
 type Writer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Settled       uint64                 `protobuf:"varint,2,opt,name=settled,proto3" json:"settled,omitempty"`                         // the writer has received all responses up to this number
-	Applied       []uint64               `protobuf:"varint,3,rep,packed,name=applied,proto3" json:"applied,omitempty"`                  // numbers above settled that have been applied, ascending
+	Acknowledged  uint64                 `protobuf:"varint,2,opt,name=acknowledged,proto3" json:"acknowledged,omitempty"`               // the writer has received all responses up to this number
+	Applied       []uint64               `protobuf:"varint,3,rep,packed,name=applied,proto3" json:"applied,omitempty"`                  // numbers above acknowledged that have been applied, ascending
 	TimeMicros    int64                  `protobuf:"varint,4,opt,name=time_micros,json=timeMicros,proto3" json:"time_micros,omitempty"` // time of the writer's last commit
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5429,9 +5430,9 @@ func (x *Writer) GetId() string {
 	return ""
 }
 
-func (x *Writer) GetSettled() uint64 {
+func (x *Writer) GetAcknowledged() uint64 {
 	if x != nil {
-		return x.Settled
+		return x.Acknowledged
 	}
 	return 0
 }
@@ -5974,7 +5975,7 @@ type WatchRequest struct {
 	FromIndex       uint64                 `protobuf:"varint,3,opt,name=from_index,json=fromIndex,proto3" json:"from_index,omitempty"` // 0 requests an initial snapshot
 	Secrets         bool                   `protobuf:"varint,4,opt,name=secrets,proto3" json:"secrets,omitempty"`                      // include table secrets, which servers need to open streams
 	// Omit the durable segments that this server does not need (watchfilter.Interest).
-	Own bool `protobuf:"varint,60,opt,name=own,proto3" json:"own,omitempty"`
+	OwnSegmentsOnly bool `protobuf:"varint,60,opt,name=own_segments_only,json=ownSegmentsOnly,proto3" json:"own_segments_only,omitempty"`
 	// If set, only the tables that this broker serves are sent in full. Other tables are sent as
 	// stubs with Change.hidden set.
 	Broker        *Instance `protobuf:"bytes,61,opt,name=broker,proto3" json:"broker,omitempty"`
@@ -6041,9 +6042,9 @@ func (x *WatchRequest) GetSecrets() bool {
 	return false
 }
 
-func (x *WatchRequest) GetOwn() bool {
+func (x *WatchRequest) GetOwnSegmentsOnly() bool {
 	if x != nil {
-		return x.Own
+		return x.OwnSegmentsOnly
 	}
 	return false
 }
@@ -6470,7 +6471,7 @@ type SQLObject struct {
 	Uses          []uint32 `protobuf:"varint,6,rep,packed,name=uses,proto3" json:"uses,omitempty"`     // IDs of the tables and objects that this object depends on
 	Owner         string   `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"`
 	CreatedMicros int64    `protobuf:"varint,8,opt,name=created_micros,json=createdMicros,proto3" json:"created_micros,omitempty"`
-	Drawn         uint64   `protobuf:"varint,9,opt,name=drawn,proto3" json:"drawn,omitempty"` // number of sequence values allocated
+	Allocated     uint64   `protobuf:"varint,9,opt,name=allocated,proto3" json:"allocated,omitempty"` // number of sequence values allocated
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6561,9 +6562,9 @@ func (x *SQLObject) GetCreatedMicros() int64 {
 	return 0
 }
 
-func (x *SQLObject) GetDrawn() uint64 {
+func (x *SQLObject) GetAllocated() uint64 {
 	if x != nil {
-		return x.Drawn
+		return x.Allocated
 	}
 	return 0
 }
@@ -7023,24 +7024,24 @@ type ConsumerReport struct {
 	Segment   string                 `protobuf:"bytes,3,opt,name=segment,proto3" json:"segment,omitempty"`
 	// One of CATCHING_UP, CONSUMING, RETRYING, STOPPED_GAP, ENDED, PAUSED, STUCK, NO_STREAM or
 	// NO_PARTITION.
-	State             string  `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`
-	OffsetText        string  `protobuf:"bytes,5,opt,name=offset_text,json=offsetText,proto3" json:"offset_text,omitempty"`
-	HighWatermarkText string  `protobuf:"bytes,6,opt,name=high_watermark_text,json=highWatermarkText,proto3" json:"high_watermark_text,omitempty"`
-	LagRecords        int64   `protobuf:"varint,7,opt,name=lag_records,json=lagRecords,proto3" json:"lag_records,omitempty"`                         // -1 if unknown
-	LagMillis         int64   `protobuf:"varint,8,opt,name=lag_millis,json=lagMillis,proto3" json:"lag_millis,omitempty"`                            // -1 if unknown
-	FreshnessMillis   int64   `protobuf:"varint,9,opt,name=freshness_millis,json=freshnessMillis,proto3" json:"freshness_millis,omitempty"`          // age of the newest visible row
-	LossHorizonMillis int64   `protobuf:"varint,10,opt,name=loss_horizon_millis,json=lossHorizonMillis,proto3" json:"loss_horizon_millis,omitempty"` // time until unread records expire; -1 if unknown
-	Rows              uint64  `protobuf:"varint,11,opt,name=rows,proto3" json:"rows,omitempty"`
-	RowsPerSecond     float64 `protobuf:"fixed64,12,opt,name=rows_per_second,json=rowsPerSecond,proto3" json:"rows_per_second,omitempty"`
-	MemoryBytes       uint64  `protobuf:"varint,13,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"`
-	Error             string  `protobuf:"bytes,14,opt,name=error,proto3" json:"error,omitempty"`
-	ShownRows         uint64  `protobuf:"varint,15,opt,name=shown_rows,json=shownRows,proto3" json:"shown_rows,omitempty"`       // upper bound on the rows that queries may have seen
-	SinceMicros       int64   `protobuf:"varint,16,opt,name=since_micros,json=sinceMicros,proto3" json:"since_micros,omitempty"` // when the state was first observed
-	HeardMicros       int64   `protobuf:"varint,17,opt,name=heard_micros,json=heardMicros,proto3" json:"heard_micros,omitempty"` // time of the stream's last response; 0 if unknown
-	HasTime           bool    `protobuf:"varint,30,opt,name=has_time,json=hasTime,proto3" json:"has_time,omitempty"`             // min_time is set; its unit is that of Segment.min_time
-	MinTime           int64   `protobuf:"varint,31,opt,name=min_time,json=minTime,proto3" json:"min_time,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	State              string  `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`
+	OffsetText         string  `protobuf:"bytes,5,opt,name=offset_text,json=offsetText,proto3" json:"offset_text,omitempty"`
+	HighWatermarkText  string  `protobuf:"bytes,6,opt,name=high_watermark_text,json=highWatermarkText,proto3" json:"high_watermark_text,omitempty"`
+	LagRecords         int64   `protobuf:"varint,7,opt,name=lag_records,json=lagRecords,proto3" json:"lag_records,omitempty"`                         // -1 if unknown
+	LagMillis          int64   `protobuf:"varint,8,opt,name=lag_millis,json=lagMillis,proto3" json:"lag_millis,omitempty"`                            // -1 if unknown
+	FreshnessMillis    int64   `protobuf:"varint,9,opt,name=freshness_millis,json=freshnessMillis,proto3" json:"freshness_millis,omitempty"`          // age of the newest visible row
+	LossHorizonMillis  int64   `protobuf:"varint,10,opt,name=loss_horizon_millis,json=lossHorizonMillis,proto3" json:"loss_horizon_millis,omitempty"` // time until unread records expire; -1 if unknown
+	Rows               uint64  `protobuf:"varint,11,opt,name=rows,proto3" json:"rows,omitempty"`
+	RowsPerSecond      float64 `protobuf:"fixed64,12,opt,name=rows_per_second,json=rowsPerSecond,proto3" json:"rows_per_second,omitempty"`
+	MemoryBytes        uint64  `protobuf:"varint,13,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"`
+	Error              string  `protobuf:"bytes,14,opt,name=error,proto3" json:"error,omitempty"`
+	ReadWatermark      uint64  `protobuf:"varint,15,opt,name=read_watermark,json=readWatermark,proto3" json:"read_watermark,omitempty"`                  // upper bound on the rows that queries may have seen
+	SinceMicros        int64   `protobuf:"varint,16,opt,name=since_micros,json=sinceMicros,proto3" json:"since_micros,omitempty"`                        // when the state was first observed
+	LastResponseMicros int64   `protobuf:"varint,17,opt,name=last_response_micros,json=lastResponseMicros,proto3" json:"last_response_micros,omitempty"` // time of the stream's last response; 0 if unknown
+	HasTime            bool    `protobuf:"varint,30,opt,name=has_time,json=hasTime,proto3" json:"has_time,omitempty"`                                    // min_time is set; its unit is that of Segment.min_time
+	MinTime            int64   `protobuf:"varint,31,opt,name=min_time,json=minTime,proto3" json:"min_time,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *ConsumerReport) Reset() {
@@ -7171,9 +7172,9 @@ func (x *ConsumerReport) GetError() string {
 	return ""
 }
 
-func (x *ConsumerReport) GetShownRows() uint64 {
+func (x *ConsumerReport) GetReadWatermark() uint64 {
 	if x != nil {
-		return x.ShownRows
+		return x.ReadWatermark
 	}
 	return 0
 }
@@ -7185,9 +7186,9 @@ func (x *ConsumerReport) GetSinceMicros() int64 {
 	return 0
 }
 
-func (x *ConsumerReport) GetHeardMicros() int64 {
+func (x *ConsumerReport) GetLastResponseMicros() int64 {
 	if x != nil {
-		return x.HeardMicros
+		return x.LastResponseMicros
 	}
 	return 0
 }
@@ -7216,16 +7217,16 @@ type HeartbeatRequest struct {
 	Health          map[string]string      `protobuf:"bytes,6,rep,name=health,proto3" json:"health,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // component -> "ok" or an error message
 	ResidentBytes   uint64                 `protobuf:"varint,7,opt,name=resident_bytes,json=residentBytes,proto3" json:"resident_bytes,omitempty"`
 	Draining        bool                   `protobuf:"varint,8,opt,name=draining,proto3" json:"draining,omitempty"`
-	// Unique IDs of the data directory (folder) and of the process (incarnation). They let the
+	// Unique IDs of the data directory and of the process (incarnation). They let the
 	// controller detect two processes running on copies of the same data directory.
-	Folder      string `protobuf:"bytes,60,opt,name=folder,proto3" json:"folder,omitempty"`
+	DataDirId   string `protobuf:"bytes,60,opt,name=data_dir_id,json=dataDirId,proto3" json:"data_dir_id,omitempty"`
 	Incarnation string `protobuf:"bytes,61,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
-	// Heartbeats are numbered. If continued is set, the heartbeat is a delta: it includes only the
-	// segment reports that changed, and gone lists the removed segments.
-	Number    uint64   `protobuf:"varint,62,opt,name=number,proto3" json:"number,omitempty"`
-	Continued bool     `protobuf:"varint,63,opt,name=continued,proto3" json:"continued,omitempty"`
-	Gone      []string `protobuf:"bytes,64,rep,name=gone,proto3" json:"gone,omitempty"`
-	Usage     *Usage   `protobuf:"bytes,9,opt,name=usage,proto3" json:"usage,omitempty"`
+	// Heartbeats are numbered. If delta is set, the heartbeat includes only the
+	// segment reports that changed, and removed_segments lists the segments that are gone.
+	Number          uint64   `protobuf:"varint,62,opt,name=number,proto3" json:"number,omitempty"`
+	Delta           bool     `protobuf:"varint,63,opt,name=delta,proto3" json:"delta,omitempty"`
+	RemovedSegments []string `protobuf:"bytes,64,rep,name=removed_segments,json=removedSegments,proto3" json:"removed_segments,omitempty"`
+	Usage           *Usage   `protobuf:"bytes,9,opt,name=usage,proto3" json:"usage,omitempty"`
 	// Job.number of the last wipe job that the instance has completed. A wipe job deletes leftover
 	// files that may contain purged rows.
 	Wiped         uint64 `protobuf:"varint,320,opt,name=wiped,proto3" json:"wiped,omitempty"`
@@ -7319,9 +7320,9 @@ func (x *HeartbeatRequest) GetDraining() bool {
 	return false
 }
 
-func (x *HeartbeatRequest) GetFolder() string {
+func (x *HeartbeatRequest) GetDataDirId() string {
 	if x != nil {
-		return x.Folder
+		return x.DataDirId
 	}
 	return ""
 }
@@ -7340,16 +7341,16 @@ func (x *HeartbeatRequest) GetNumber() uint64 {
 	return 0
 }
 
-func (x *HeartbeatRequest) GetContinued() bool {
+func (x *HeartbeatRequest) GetDelta() bool {
 	if x != nil {
-		return x.Continued
+		return x.Delta
 	}
 	return false
 }
 
-func (x *HeartbeatRequest) GetGone() []string {
+func (x *HeartbeatRequest) GetRemovedSegments() []string {
 	if x != nil {
-		return x.Gone
+		return x.RemovedSegments
 	}
 	return nil
 }
@@ -7450,7 +7451,7 @@ type HeartbeatResponse struct {
 	LeaseMillis     int64                  `protobuf:"varint,1,opt,name=lease_millis,json=leaseMillis,proto3" json:"lease_millis,omitempty"`
 	UnknownInstance bool                   `protobuf:"varint,2,opt,name=unknown_instance,json=unknownInstance,proto3" json:"unknown_instance,omitempty"` // the controller does not know the instance, which must register again
 	Brokers         uint32                 `protobuf:"varint,30,opt,name=brokers,proto3" json:"brokers,omitempty"`                                       // number of live brokers, which share quotas
-	Heard           uint64                 `protobuf:"varint,60,opt,name=heard,proto3" json:"heard,omitempty"`                                           // heartbeat number on which the next delta may be based; 0 for none
+	Acknowledged    uint64                 `protobuf:"varint,60,opt,name=acknowledged,proto3" json:"acknowledged,omitempty"`                             // heartbeat number on which the next delta may be based; 0 for none
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -7506,9 +7507,9 @@ func (x *HeartbeatResponse) GetBrokers() uint32 {
 	return 0
 }
 
-func (x *HeartbeatResponse) GetHeard() uint64 {
+func (x *HeartbeatResponse) GetAcknowledged() uint64 {
 	if x != nil {
-		return x.Heard
+		return x.Acknowledged
 	}
 	return 0
 }
@@ -8517,16 +8518,16 @@ type Command struct {
 	//	*Command_StageSegment
 	//	*Command_CommitLoad
 	//	*Command_AbortLoad
-	//	*Command_TidyLoads
+	//	*Command_MarkLoadsCleaned
 	//	*Command_UpdateTable
 	//	*Command_StopPartition
 	//	*Command_ResumePartitions
 	//	*Command_ServeSegments
 	//	*Command_BeginJob
 	//	*Command_AdvanceJob
-	//	*Command_SteerJob
-	//	*Command_TuneInstances
-	//	*Command_DivideInstances
+	//	*Command_SetJobStatus
+	//	*Command_UpdateInstances
+	//	*Command_SetInstancePartitions
 	//	*Command_ChangeTable
 	//	*Command_PauseTable
 	//	*Command_CommitSegments
@@ -8534,22 +8535,22 @@ type Command struct {
 	//	*Command_Batch
 	//	*Command_BeginSwap
 	//	*Command_StageSwap
-	//	*Command_MarkTask
-	//	*Command_ForgetJobs
+	//	*Command_SetTaskWatermark
+	//	*Command_DeleteJobs
 	//	*Command_MoveBoundary
 	//	*Command_DisableTable
 	//	*Command_RevertLoad
 	//	*Command_CommitWrites
-	//	*Command_KeepWrites
+	//	*Command_MarkWritesPersisted
 	//	*Command_ArchiveCommits
 	//	*Command_ValidateReads
 	//	*Command_UpdateLocks
 	//	*Command_PutObject
 	//	*Command_DeleteObject
-	//	*Command_DrawNumbers
+	//	*Command_AllocateSequence
 	//	*Command_RecordUsage
 	//	*Command_RecordAudit
-	//	*Command_TendAudit
+	//	*Command_MaintainAudit
 	//	*Command_SealTable
 	//	*Command_PutBackup
 	//	*Command_DeleteBackup
@@ -8827,10 +8828,10 @@ func (x *Command) GetAbortLoad() *AbortLoad {
 	return nil
 }
 
-func (x *Command) GetTidyLoads() *TidyLoads {
+func (x *Command) GetMarkLoadsCleaned() *MarkLoadsCleaned {
 	if x != nil {
-		if x, ok := x.Body.(*Command_TidyLoads); ok {
-			return x.TidyLoads
+		if x, ok := x.Body.(*Command_MarkLoadsCleaned); ok {
+			return x.MarkLoadsCleaned
 		}
 	}
 	return nil
@@ -8890,28 +8891,28 @@ func (x *Command) GetAdvanceJob() *AdvanceJob {
 	return nil
 }
 
-func (x *Command) GetSteerJob() *SteerJob {
+func (x *Command) GetSetJobStatus() *SetJobStatus {
 	if x != nil {
-		if x, ok := x.Body.(*Command_SteerJob); ok {
-			return x.SteerJob
+		if x, ok := x.Body.(*Command_SetJobStatus); ok {
+			return x.SetJobStatus
 		}
 	}
 	return nil
 }
 
-func (x *Command) GetTuneInstances() *TuneInstances {
+func (x *Command) GetUpdateInstances() *UpdateInstances {
 	if x != nil {
-		if x, ok := x.Body.(*Command_TuneInstances); ok {
-			return x.TuneInstances
+		if x, ok := x.Body.(*Command_UpdateInstances); ok {
+			return x.UpdateInstances
 		}
 	}
 	return nil
 }
 
-func (x *Command) GetDivideInstances() *DivideInstances {
+func (x *Command) GetSetInstancePartitions() *SetInstancePartitions {
 	if x != nil {
-		if x, ok := x.Body.(*Command_DivideInstances); ok {
-			return x.DivideInstances
+		if x, ok := x.Body.(*Command_SetInstancePartitions); ok {
+			return x.SetInstancePartitions
 		}
 	}
 	return nil
@@ -8980,19 +8981,19 @@ func (x *Command) GetStageSwap() *StageSwap {
 	return nil
 }
 
-func (x *Command) GetMarkTask() *TaskMark {
+func (x *Command) GetSetTaskWatermark() *TaskWatermark {
 	if x != nil {
-		if x, ok := x.Body.(*Command_MarkTask); ok {
-			return x.MarkTask
+		if x, ok := x.Body.(*Command_SetTaskWatermark); ok {
+			return x.SetTaskWatermark
 		}
 	}
 	return nil
 }
 
-func (x *Command) GetForgetJobs() *ForgetJobs {
+func (x *Command) GetDeleteJobs() *DeleteJobs {
 	if x != nil {
-		if x, ok := x.Body.(*Command_ForgetJobs); ok {
-			return x.ForgetJobs
+		if x, ok := x.Body.(*Command_DeleteJobs); ok {
+			return x.DeleteJobs
 		}
 	}
 	return nil
@@ -9034,10 +9035,10 @@ func (x *Command) GetCommitWrites() *CommitWrites {
 	return nil
 }
 
-func (x *Command) GetKeepWrites() *KeepWrites {
+func (x *Command) GetMarkWritesPersisted() *MarkWritesPersisted {
 	if x != nil {
-		if x, ok := x.Body.(*Command_KeepWrites); ok {
-			return x.KeepWrites
+		if x, ok := x.Body.(*Command_MarkWritesPersisted); ok {
+			return x.MarkWritesPersisted
 		}
 	}
 	return nil
@@ -9088,10 +9089,10 @@ func (x *Command) GetDeleteObject() *DeleteObject {
 	return nil
 }
 
-func (x *Command) GetDrawNumbers() *DrawNumbers {
+func (x *Command) GetAllocateSequence() *AllocateSequence {
 	if x != nil {
-		if x, ok := x.Body.(*Command_DrawNumbers); ok {
-			return x.DrawNumbers
+		if x, ok := x.Body.(*Command_AllocateSequence); ok {
+			return x.AllocateSequence
 		}
 	}
 	return nil
@@ -9115,10 +9116,10 @@ func (x *Command) GetRecordAudit() *RecordAudit {
 	return nil
 }
 
-func (x *Command) GetTendAudit() *TendAudit {
+func (x *Command) GetMaintainAudit() *MaintainAudit {
 	if x != nil {
-		if x, ok := x.Body.(*Command_TendAudit); ok {
-			return x.TendAudit
+		if x, ok := x.Body.(*Command_MaintainAudit); ok {
+			return x.MaintainAudit
 		}
 	}
 	return nil
@@ -9262,8 +9263,8 @@ type Command_AbortLoad struct {
 	AbortLoad *AbortLoad `protobuf:"bytes,29,opt,name=abort_load,json=abortLoad,proto3,oneof"`
 }
 
-type Command_TidyLoads struct {
-	TidyLoads *TidyLoads `protobuf:"bytes,30,opt,name=tidy_loads,json=tidyLoads,proto3,oneof"`
+type Command_MarkLoadsCleaned struct {
+	MarkLoadsCleaned *MarkLoadsCleaned `protobuf:"bytes,30,opt,name=mark_loads_cleaned,json=markLoadsCleaned,proto3,oneof"`
 }
 
 type Command_UpdateTable struct {
@@ -9290,16 +9291,16 @@ type Command_AdvanceJob struct {
 	AdvanceJob *AdvanceJob `protobuf:"bytes,51,opt,name=advance_job,json=advanceJob,proto3,oneof"`
 }
 
-type Command_SteerJob struct {
-	SteerJob *SteerJob `protobuf:"bytes,52,opt,name=steer_job,json=steerJob,proto3,oneof"`
+type Command_SetJobStatus struct {
+	SetJobStatus *SetJobStatus `protobuf:"bytes,52,opt,name=set_job_status,json=setJobStatus,proto3,oneof"`
 }
 
-type Command_TuneInstances struct {
-	TuneInstances *TuneInstances `protobuf:"bytes,53,opt,name=tune_instances,json=tuneInstances,proto3,oneof"`
+type Command_UpdateInstances struct {
+	UpdateInstances *UpdateInstances `protobuf:"bytes,53,opt,name=update_instances,json=updateInstances,proto3,oneof"`
 }
 
-type Command_DivideInstances struct {
-	DivideInstances *DivideInstances `protobuf:"bytes,54,opt,name=divide_instances,json=divideInstances,proto3,oneof"`
+type Command_SetInstancePartitions struct {
+	SetInstancePartitions *SetInstancePartitions `protobuf:"bytes,54,opt,name=set_instance_partitions,json=setInstancePartitions,proto3,oneof"`
 }
 
 type Command_ChangeTable struct {
@@ -9330,12 +9331,12 @@ type Command_StageSwap struct {
 	StageSwap *StageSwap `protobuf:"bytes,81,opt,name=stage_swap,json=stageSwap,proto3,oneof"`
 }
 
-type Command_MarkTask struct {
-	MarkTask *TaskMark `protobuf:"bytes,82,opt,name=mark_task,json=markTask,proto3,oneof"`
+type Command_SetTaskWatermark struct {
+	SetTaskWatermark *TaskWatermark `protobuf:"bytes,82,opt,name=set_task_watermark,json=setTaskWatermark,proto3,oneof"`
 }
 
-type Command_ForgetJobs struct {
-	ForgetJobs *ForgetJobs `protobuf:"bytes,83,opt,name=forget_jobs,json=forgetJobs,proto3,oneof"`
+type Command_DeleteJobs struct {
+	DeleteJobs *DeleteJobs `protobuf:"bytes,83,opt,name=delete_jobs,json=deleteJobs,proto3,oneof"`
 }
 
 type Command_MoveBoundary struct {
@@ -9354,8 +9355,8 @@ type Command_CommitWrites struct {
 	CommitWrites *CommitWrites `protobuf:"bytes,100,opt,name=commit_writes,json=commitWrites,proto3,oneof"`
 }
 
-type Command_KeepWrites struct {
-	KeepWrites *KeepWrites `protobuf:"bytes,101,opt,name=keep_writes,json=keepWrites,proto3,oneof"`
+type Command_MarkWritesPersisted struct {
+	MarkWritesPersisted *MarkWritesPersisted `protobuf:"bytes,101,opt,name=mark_writes_persisted,json=markWritesPersisted,proto3,oneof"`
 }
 
 type Command_ArchiveCommits struct {
@@ -9378,8 +9379,8 @@ type Command_DeleteObject struct {
 	DeleteObject *DeleteObject `protobuf:"bytes,111,opt,name=delete_object,json=deleteObject,proto3,oneof"`
 }
 
-type Command_DrawNumbers struct {
-	DrawNumbers *DrawNumbers `protobuf:"bytes,112,opt,name=draw_numbers,json=drawNumbers,proto3,oneof"`
+type Command_AllocateSequence struct {
+	AllocateSequence *AllocateSequence `protobuf:"bytes,112,opt,name=allocate_sequence,json=allocateSequence,proto3,oneof"`
 }
 
 type Command_RecordUsage struct {
@@ -9390,8 +9391,8 @@ type Command_RecordAudit struct {
 	RecordAudit *RecordAudit `protobuf:"bytes,270,opt,name=record_audit,json=recordAudit,proto3,oneof"`
 }
 
-type Command_TendAudit struct {
-	TendAudit *TendAudit `protobuf:"bytes,271,opt,name=tend_audit,json=tendAudit,proto3,oneof"`
+type Command_MaintainAudit struct {
+	MaintainAudit *MaintainAudit `protobuf:"bytes,271,opt,name=maintain_audit,json=maintainAudit,proto3,oneof"`
 }
 
 type Command_SealTable struct {
@@ -9458,7 +9459,7 @@ func (*Command_CommitLoad) isCommand_Body() {}
 
 func (*Command_AbortLoad) isCommand_Body() {}
 
-func (*Command_TidyLoads) isCommand_Body() {}
+func (*Command_MarkLoadsCleaned) isCommand_Body() {}
 
 func (*Command_UpdateTable) isCommand_Body() {}
 
@@ -9472,11 +9473,11 @@ func (*Command_BeginJob) isCommand_Body() {}
 
 func (*Command_AdvanceJob) isCommand_Body() {}
 
-func (*Command_SteerJob) isCommand_Body() {}
+func (*Command_SetJobStatus) isCommand_Body() {}
 
-func (*Command_TuneInstances) isCommand_Body() {}
+func (*Command_UpdateInstances) isCommand_Body() {}
 
-func (*Command_DivideInstances) isCommand_Body() {}
+func (*Command_SetInstancePartitions) isCommand_Body() {}
 
 func (*Command_ChangeTable) isCommand_Body() {}
 
@@ -9492,9 +9493,9 @@ func (*Command_BeginSwap) isCommand_Body() {}
 
 func (*Command_StageSwap) isCommand_Body() {}
 
-func (*Command_MarkTask) isCommand_Body() {}
+func (*Command_SetTaskWatermark) isCommand_Body() {}
 
-func (*Command_ForgetJobs) isCommand_Body() {}
+func (*Command_DeleteJobs) isCommand_Body() {}
 
 func (*Command_MoveBoundary) isCommand_Body() {}
 
@@ -9504,7 +9505,7 @@ func (*Command_RevertLoad) isCommand_Body() {}
 
 func (*Command_CommitWrites) isCommand_Body() {}
 
-func (*Command_KeepWrites) isCommand_Body() {}
+func (*Command_MarkWritesPersisted) isCommand_Body() {}
 
 func (*Command_ArchiveCommits) isCommand_Body() {}
 
@@ -9516,13 +9517,13 @@ func (*Command_PutObject) isCommand_Body() {}
 
 func (*Command_DeleteObject) isCommand_Body() {}
 
-func (*Command_DrawNumbers) isCommand_Body() {}
+func (*Command_AllocateSequence) isCommand_Body() {}
 
 func (*Command_RecordUsage) isCommand_Body() {}
 
 func (*Command_RecordAudit) isCommand_Body() {}
 
-func (*Command_TendAudit) isCommand_Body() {}
+func (*Command_MaintainAudit) isCommand_Body() {}
 
 func (*Command_SealTable) isCommand_Body() {}
 
@@ -9536,10 +9537,10 @@ func (*Command_PutPart) isCommand_Body() {}
 
 func (*Command_JoinParts) isCommand_Body() {}
 
-// DrawNumbers allocates count values of a sequence. The response is the SQLObject, and the values
-// are numbered [drawn - count, drawn). A count of 0 only reads it. An object_id of 0 reserves an
-// object ID instead.
-type DrawNumbers struct {
+// AllocateSequence allocates count values of a sequence. The response is the SQLObject, and the
+// values are numbered [allocated - count, allocated). A count of 0 only reads it. An object_id of 0
+// reserves an object ID instead.
+type AllocateSequence struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	ObjectId      uint32                 `protobuf:"varint,1,opt,name=object_id,json=objectId,proto3" json:"object_id,omitempty"`
 	Count         uint64                 `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"`
@@ -9547,20 +9548,20 @@ type DrawNumbers struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *DrawNumbers) Reset() {
-	*x = DrawNumbers{}
+func (x *AllocateSequence) Reset() {
+	*x = AllocateSequence{}
 	mi := &file_pb_cluster_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *DrawNumbers) String() string {
+func (x *AllocateSequence) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*DrawNumbers) ProtoMessage() {}
+func (*AllocateSequence) ProtoMessage() {}
 
-func (x *DrawNumbers) ProtoReflect() protoreflect.Message {
+func (x *AllocateSequence) ProtoReflect() protoreflect.Message {
 	mi := &file_pb_cluster_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -9572,19 +9573,19 @@ func (x *DrawNumbers) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use DrawNumbers.ProtoReflect.Descriptor instead.
-func (*DrawNumbers) Descriptor() ([]byte, []int) {
+// Deprecated: Use AllocateSequence.ProtoReflect.Descriptor instead.
+func (*AllocateSequence) Descriptor() ([]byte, []int) {
 	return file_pb_cluster_proto_rawDescGZIP(), []int{83}
 }
 
-func (x *DrawNumbers) GetObjectId() uint32 {
+func (x *AllocateSequence) GetObjectId() uint32 {
 	if x != nil {
 		return x.ObjectId
 	}
 	return 0
 }
 
-func (x *DrawNumbers) GetCount() uint64 {
+func (x *AllocateSequence) GetCount() uint64 {
 	if x != nil {
 		return x.Count
 	}
@@ -9597,10 +9598,10 @@ type CommitWrites struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Tables []*TableWrites         `protobuf:"bytes,1,rep,name=tables,proto3" json:"tables,omitempty"`
 	// Identify the request, so that a retry is applied only once. See Writer.
-	Writer  string      `protobuf:"bytes,2,opt,name=writer,proto3" json:"writer,omitempty"`
-	Number  uint64      `protobuf:"varint,3,opt,name=number,proto3" json:"number,omitempty"`
-	Settled uint64      `protobuf:"varint,4,opt,name=settled,proto3" json:"settled,omitempty"`
-	Info    *CommitInfo `protobuf:"bytes,50,opt,name=info,proto3" json:"info,omitempty"` // set if one of the tables is temporal
+	Writer       string      `protobuf:"bytes,2,opt,name=writer,proto3" json:"writer,omitempty"`
+	Number       uint64      `protobuf:"varint,3,opt,name=number,proto3" json:"number,omitempty"`
+	Acknowledged uint64      `protobuf:"varint,4,opt,name=acknowledged,proto3" json:"acknowledged,omitempty"`
+	Info         *CommitInfo `protobuf:"bytes,50,opt,name=info,proto3" json:"info,omitempty"` // set if one of the tables is temporal
 	// Set if the transaction holds row locks, so that its own locks do not block the commit.
 	LockOwner     *LockOwner   `protobuf:"bytes,5,opt,name=lock_owner,json=lockOwner,proto3" json:"lock_owner,omitempty"`
 	Request       *RequestKey  `protobuf:"bytes,6,opt,name=request,proto3" json:"request,omitempty"`  // set if the client supplied an idempotency key
@@ -9660,9 +9661,9 @@ func (x *CommitWrites) GetNumber() uint64 {
 	return 0
 }
 
-func (x *CommitWrites) GetSettled() uint64 {
+func (x *CommitWrites) GetAcknowledged() uint64 {
 	if x != nil {
-		return x.Settled
+		return x.Acknowledged
 	}
 	return 0
 }
@@ -9950,7 +9951,7 @@ type Lock struct {
 	KeyPair          bool                   `protobuf:"varint,3,opt,name=key_pair,json=keyPair,proto3" json:"key_pair,omitempty"` // the key consists of two 32-bit integers, which is a separate key space
 	TableId          uint32                 `protobuf:"varint,4,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
 	Segment          string                 `protobuf:"bytes,5,opt,name=segment,proto3" json:"segment,omitempty"`
-	Rows             []byte                 `protobuf:"bytes,6,opt,name=rows,proto3" json:"rows,omitempty"`                                                  // the locked rows, encoded like DeadRows.rows
+	Rows             []byte                 `protobuf:"bytes,6,opt,name=rows,proto3" json:"rows,omitempty"`                                                  // the locked rows, encoded like SegmentRows.rows
 	BlocksReferences bool                   `protobuf:"varint,7,opt,name=blocks_references,json=blocksReferences,proto3" json:"blocks_references,omitempty"` // FOR UPDATE: also blocks new foreign key references to the rows
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
@@ -10096,7 +10097,7 @@ type SessionLocks struct {
 	Held     []*Lock                `protobuf:"bytes,3,rep,name=held,proto3" json:"held,omitempty"`
 	// In a command, the locks that the session requests. In the cluster state, the locks that the
 	// session is waiting for.
-	Wanted        []*Lock `protobuf:"bytes,4,rep,name=wanted,proto3" json:"wanted,omitempty"`
+	Requested     []*Lock `protobuf:"bytes,4,rep,name=requested,proto3" json:"requested,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10152,9 +10153,9 @@ func (x *SessionLocks) GetHeld() []*Lock {
 	return nil
 }
 
-func (x *SessionLocks) GetWanted() []*Lock {
+func (x *SessionLocks) GetRequested() []*Lock {
 	if x != nil {
-		return x.Wanted
+		return x.Requested
 	}
 	return nil
 }
@@ -10255,7 +10256,7 @@ type UpdateLocks struct {
 	Create        bool                   `protobuf:"varint,4,opt,name=create,proto3" json:"create,omitempty"`     // create the lease if it does not exist
 	Sequence      uint64                 `protobuf:"varint,5,opt,name=sequence,proto3" json:"sequence,omitempty"` // increases with each command of the lease
 	Session       *SessionLocks          `protobuf:"bytes,6,opt,name=session,proto3" json:"session,omitempty"`
-	Wait          bool                   `protobuf:"varint,7,opt,name=wait,proto3" json:"wait,omitempty"` // the session will keep requesting the wanted locks until it gets them
+	Wait          bool                   `protobuf:"varint,7,opt,name=wait,proto3" json:"wait,omitempty"` // the session will keep retrying the requested locks until it gets them
 	Live          []uint64               `protobuf:"varint,8,rep,packed,name=live,proto3" json:"live,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -10445,29 +10446,29 @@ func (x *ArchiveCommits) GetRecords() []byte {
 	return nil
 }
 
-// KeepWrites reports the inline blocks (WriteBlock.data) that a server has persisted, so that their
-// data can be dropped from the cluster state.
-type KeepWrites struct {
+// MarkWritesPersisted reports the inline blocks (WriteBlock.data) that a server has persisted, so
+// that their data can be dropped from the cluster state.
+type MarkWritesPersisted struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Kept          []*KeptWrites          `protobuf:"bytes,1,rep,name=kept,proto3" json:"kept,omitempty"`
+	Persisted     []*PersistedWrites     `protobuf:"bytes,1,rep,name=persisted,proto3" json:"persisted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *KeepWrites) Reset() {
-	*x = KeepWrites{}
+func (x *MarkWritesPersisted) Reset() {
+	*x = MarkWritesPersisted{}
 	mi := &file_pb_cluster_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *KeepWrites) String() string {
+func (x *MarkWritesPersisted) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*KeepWrites) ProtoMessage() {}
+func (*MarkWritesPersisted) ProtoMessage() {}
 
-func (x *KeepWrites) ProtoReflect() protoreflect.Message {
+func (x *MarkWritesPersisted) ProtoReflect() protoreflect.Message {
 	mi := &file_pb_cluster_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -10479,14 +10480,14 @@ func (x *KeepWrites) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use KeepWrites.ProtoReflect.Descriptor instead.
-func (*KeepWrites) Descriptor() ([]byte, []int) {
+// Deprecated: Use MarkWritesPersisted.ProtoReflect.Descriptor instead.
+func (*MarkWritesPersisted) Descriptor() ([]byte, []int) {
 	return file_pb_cluster_proto_rawDescGZIP(), []int{96}
 }
 
-func (x *KeepWrites) GetKept() []*KeptWrites {
+func (x *MarkWritesPersisted) GetPersisted() []*PersistedWrites {
 	if x != nil {
-		return x.Kept
+		return x.Persisted
 	}
 	return nil
 }
@@ -10496,17 +10497,17 @@ type TableWrites struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	TableId  uint32                 `protobuf:"varint,1,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
 	Truncate bool                   `protobuf:"varint,2,opt,name=truncate,proto3" json:"truncate,omitempty"` // delete all previously committed rows
-	Dead     []*DeadRows            `protobuf:"bytes,3,rep,name=dead,proto3" json:"dead,omitempty"`
+	Deletes  []*SegmentRows         `protobuf:"bytes,3,rep,name=deletes,proto3" json:"deletes,omitempty"`
 	Blocks   []*WriteBlock          `protobuf:"bytes,4,rep,name=blocks,proto3" json:"blocks,omitempty"` // new rows, in order
 	Keys     *KeyWrites             `protobuf:"bytes,5,opt,name=keys,proto3" json:"keys,omitempty"`     // keys of the new rows, if the table has unique or foreign keys
 	// The read set: the commit fails if another transaction has deleted one of these rows.
-	Held []*DeadRows `protobuf:"bytes,6,rep,name=held,proto3" json:"held,omitempty"`
+	ReadRows []*SegmentRows `protobuf:"bytes,6,rep,name=read_rows,json=readRows,proto3" json:"read_rows,omitempty"`
 	// Log index of the writer's catalog. Deletes fail if a foreign key to the table was added later.
-	KnownIndex uint64 `protobuf:"varint,7,opt,name=known_index,json=knownIndex,proto3" json:"known_index,omitempty"`
-	Rollback   uint64 `protobuf:"varint,50,opt,name=rollback,proto3" json:"rollback,omitempty"` // commit to revert the table to; see TableCommit.rollback
+	CatalogIndex uint64 `protobuf:"varint,7,opt,name=catalog_index,json=catalogIndex,proto3" json:"catalog_index,omitempty"`
+	Rollback     uint64 `protobuf:"varint,50,opt,name=rollback,proto3" json:"rollback,omitempty"` // commit to revert the table to; see TableCommit.rollback
 	// The stream offsets consumed. They may advance without any rows.
-	Fed           []*FedRange `protobuf:"bytes,51,rep,name=fed,proto3" json:"fed,omitempty"`
-	Horizon       *Horizon    `protobuf:"bytes,52,opt,name=horizon,proto3" json:"horizon,omitempty"` // the new history horizon: commit and valid time
+	OffsetRanges  []*OffsetRange `protobuf:"bytes,51,rep,name=offset_ranges,json=offsetRanges,proto3" json:"offset_ranges,omitempty"`
+	Horizon       *Horizon       `protobuf:"bytes,52,opt,name=horizon,proto3" json:"horizon,omitempty"` // the new history horizon: commit and valid time
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10555,9 +10556,9 @@ func (x *TableWrites) GetTruncate() bool {
 	return false
 }
 
-func (x *TableWrites) GetDead() []*DeadRows {
+func (x *TableWrites) GetDeletes() []*SegmentRows {
 	if x != nil {
-		return x.Dead
+		return x.Deletes
 	}
 	return nil
 }
@@ -10576,16 +10577,16 @@ func (x *TableWrites) GetKeys() *KeyWrites {
 	return nil
 }
 
-func (x *TableWrites) GetHeld() []*DeadRows {
+func (x *TableWrites) GetReadRows() []*SegmentRows {
 	if x != nil {
-		return x.Held
+		return x.ReadRows
 	}
 	return nil
 }
 
-func (x *TableWrites) GetKnownIndex() uint64 {
+func (x *TableWrites) GetCatalogIndex() uint64 {
 	if x != nil {
-		return x.KnownIndex
+		return x.CatalogIndex
 	}
 	return 0
 }
@@ -10597,9 +10598,9 @@ func (x *TableWrites) GetRollback() uint64 {
 	return 0
 }
 
-func (x *TableWrites) GetFed() []*FedRange {
+func (x *TableWrites) GetOffsetRanges() []*OffsetRange {
 	if x != nil {
-		return x.Fed
+		return x.OffsetRanges
 	}
 	return nil
 }
@@ -10614,14 +10615,14 @@ func (x *TableWrites) GetHorizon() *Horizon {
 // KeyWrites holds the keys of new rows. The writer has checked them against its snapshot; the state
 // machine checks later commits.
 type KeyWrites struct {
-	state   protoimpl.MessageState `protogen:"open.v1"`
-	Written uint64                 `protobuf:"varint,1,opt,name=written,proto3" json:"written,omitempty"` // rows written to all buckets in the writer's snapshot
-	Hashes  []byte                 `protobuf:"bytes,2,opt,name=hashes,proto3" json:"hashes,omitempty"`    // 8 bytes per key, ascending
-	Any     bool                   `protobuf:"varint,3,opt,name=any,proto3" json:"any,omitempty"`         // there are too many keys to list, so the write conflicts with any key
-	Still   bool                   `protobuf:"varint,4,opt,name=still,proto3" json:"still,omitempty"`     // fail if another transaction has inserted any row since the snapshot
-	// Foreign key checks. refers holds the hashes of the parent keys that the new rows reference.
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Written          uint64                 `protobuf:"varint,1,opt,name=written,proto3" json:"written,omitempty"`                                             // rows written to all buckets in the writer's snapshot
+	Hashes           []byte                 `protobuf:"bytes,2,opt,name=hashes,proto3" json:"hashes,omitempty"`                                                // 8 bytes per key, ascending
+	Any              bool                   `protobuf:"varint,3,opt,name=any,proto3" json:"any,omitempty"`                                                     // there are too many keys to list, so the write conflicts with any key
+	RequireNoInserts bool                   `protobuf:"varint,4,opt,name=require_no_inserts,json=requireNoInserts,proto3" json:"require_no_inserts,omitempty"` // fail if another transaction inserted rows since the snapshot
+	// Foreign key checks. referenced holds the hashes of the parent keys that the new rows reference.
 	// freed holds the hashes of deleted parent keys, which this table must no longer reference.
-	Refers        []byte `protobuf:"bytes,5,opt,name=refers,proto3" json:"refers,omitempty"`
+	Referenced    []byte `protobuf:"bytes,5,opt,name=referenced,proto3" json:"referenced,omitempty"`
 	Freed         []byte `protobuf:"bytes,6,opt,name=freed,proto3" json:"freed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -10678,16 +10679,16 @@ func (x *KeyWrites) GetAny() bool {
 	return false
 }
 
-func (x *KeyWrites) GetStill() bool {
+func (x *KeyWrites) GetRequireNoInserts() bool {
 	if x != nil {
-		return x.Still
+		return x.RequireNoInserts
 	}
 	return false
 }
 
-func (x *KeyWrites) GetRefers() []byte {
+func (x *KeyWrites) GetReferenced() []byte {
 	if x != nil {
-		return x.Refers
+		return x.Referenced
 	}
 	return nil
 }
@@ -10706,7 +10707,7 @@ type WrittenKeys struct {
 	FirstSeq      uint64                 `protobuf:"varint,2,opt,name=first_seq,json=firstSeq,proto3" json:"first_seq,omitempty"` // total rows written to the table before these rows
 	Hashes        []byte                 `protobuf:"bytes,3,opt,name=hashes,proto3" json:"hashes,omitempty"`                      // see KeyWrites.hashes
 	Any           bool                   `protobuf:"varint,4,opt,name=any,proto3" json:"any,omitempty"`
-	Refers        []byte                 `protobuf:"bytes,5,opt,name=refers,proto3" json:"refers,omitempty"`
+	Referenced    []byte                 `protobuf:"bytes,5,opt,name=referenced,proto3" json:"referenced,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10769,15 +10770,15 @@ func (x *WrittenKeys) GetAny() bool {
 	return false
 }
 
-func (x *WrittenKeys) GetRefers() []byte {
+func (x *WrittenKeys) GetReferenced() []byte {
 	if x != nil {
-		return x.Refers
+		return x.Referenced
 	}
 	return nil
 }
 
-// DeadRows identifies rows of one segment, usually to delete them.
-type DeadRows struct {
+// SegmentRows identifies rows of one segment, usually to delete them.
+type SegmentRows struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Segment       string                 `protobuf:"bytes,1,opt,name=segment,proto3" json:"segment,omitempty"`  // segment from which the rows were read
 	Version       uint64                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"` // the reader saw deletes up to this log index; later deletes may conflict
@@ -10786,20 +10787,20 @@ type DeadRows struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *DeadRows) Reset() {
-	*x = DeadRows{}
+func (x *SegmentRows) Reset() {
+	*x = SegmentRows{}
 	mi := &file_pb_cluster_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *DeadRows) String() string {
+func (x *SegmentRows) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*DeadRows) ProtoMessage() {}
+func (*SegmentRows) ProtoMessage() {}
 
-func (x *DeadRows) ProtoReflect() protoreflect.Message {
+func (x *SegmentRows) ProtoReflect() protoreflect.Message {
 	mi := &file_pb_cluster_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -10811,26 +10812,26 @@ func (x *DeadRows) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use DeadRows.ProtoReflect.Descriptor instead.
-func (*DeadRows) Descriptor() ([]byte, []int) {
+// Deprecated: Use SegmentRows.ProtoReflect.Descriptor instead.
+func (*SegmentRows) Descriptor() ([]byte, []int) {
 	return file_pb_cluster_proto_rawDescGZIP(), []int{100}
 }
 
-func (x *DeadRows) GetSegment() string {
+func (x *SegmentRows) GetSegment() string {
 	if x != nil {
 		return x.Segment
 	}
 	return ""
 }
 
-func (x *DeadRows) GetVersion() uint64 {
+func (x *SegmentRows) GetVersion() uint64 {
 	if x != nil {
 		return x.Version
 	}
 	return 0
 }
 
-func (x *DeadRows) GetRows() []byte {
+func (x *SegmentRows) GetRows() []byte {
 	if x != nil {
 		return x.Rows
 	}
@@ -11245,14 +11246,14 @@ type ChangeTable struct {
 	Renamed         map[string]string      `protobuf:"bytes,5,rep,name=renamed,proto3" json:"renamed,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // new name -> old name; the column keeps its ID
 	// A schema version whose column IDs are restored, which makes the data of those columns visible
 	// again.
-	LikeSchema uint32            `protobuf:"varint,6,opt,name=like_schema,json=likeSchema,proto3" json:"like_schema,omitempty"`
-	ConfigJson []byte            `protobuf:"bytes,7,opt,name=config_json,json=configJson,proto3" json:"config_json,omitempty"` // unchanged if unset
-	Secrets    map[string]string `protobuf:"bytes,8,rep,name=secrets,proto3" json:"secrets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	Change     string            `protobuf:"bytes,9,opt,name=change,proto3" json:"change,omitempty"`   // description for the version history
-	Keys       *TableKeys        `protobuf:"bytes,11,opt,name=keys,proto3" json:"keys,omitempty"`      // derived from the new definition
-	Other      *OtherHalf        `protobuf:"bytes,30,opt,name=other,proto3" json:"other,omitempty"`    // for a hybrid table: its other table, which always gets the same schema
-	Name       string            `protobuf:"bytes,40,opt,name=name,proto3" json:"name,omitempty"`      // new table name, which the schema and config must also use; "" for no rename
-	Proved     bool              `protobuf:"varint,50,opt,name=proved,proto3" json:"proved,omitempty"` // the proposer has validated the existing rows against the change
+	RestoreSchemaVersion uint32             `protobuf:"varint,6,opt,name=restore_schema_version,json=restoreSchemaVersion,proto3" json:"restore_schema_version,omitempty"`
+	ConfigJson           []byte             `protobuf:"bytes,7,opt,name=config_json,json=configJson,proto3" json:"config_json,omitempty"` // unchanged if unset
+	Secrets              map[string]string  `protobuf:"bytes,8,rep,name=secrets,proto3" json:"secrets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Change               string             `protobuf:"bytes,9,opt,name=change,proto3" json:"change,omitempty"`            // description for the version history
+	Keys                 *TableKeys         `protobuf:"bytes,11,opt,name=keys,proto3" json:"keys,omitempty"`               // derived from the new definition
+	Counterpart          *CounterpartConfig `protobuf:"bytes,30,opt,name=counterpart,proto3" json:"counterpart,omitempty"` // a hybrid table's other table; gets the same schema
+	Name                 string             `protobuf:"bytes,40,opt,name=name,proto3" json:"name,omitempty"`               // new table name, which the schema and config must also use; "" for no rename
+	Validated            bool               `protobuf:"varint,50,opt,name=validated,proto3" json:"validated,omitempty"`    // the proposer has validated the existing rows against the change
 	// The ingestion rules changed. The command then also carries a schema, because a new schema
 	// version ends the consuming segments. The replaced schema version keeps the replaced config, so
 	// that every replica decodes the segments of that version with the same rules.
@@ -11326,9 +11327,9 @@ func (x *ChangeTable) GetRenamed() map[string]string {
 	return nil
 }
 
-func (x *ChangeTable) GetLikeSchema() uint32 {
+func (x *ChangeTable) GetRestoreSchemaVersion() uint32 {
 	if x != nil {
-		return x.LikeSchema
+		return x.RestoreSchemaVersion
 	}
 	return 0
 }
@@ -11361,9 +11362,9 @@ func (x *ChangeTable) GetKeys() *TableKeys {
 	return nil
 }
 
-func (x *ChangeTable) GetOther() *OtherHalf {
+func (x *ChangeTable) GetCounterpart() *CounterpartConfig {
 	if x != nil {
-		return x.Other
+		return x.Counterpart
 	}
 	return nil
 }
@@ -11375,9 +11376,9 @@ func (x *ChangeTable) GetName() string {
 	return ""
 }
 
-func (x *ChangeTable) GetProved() bool {
+func (x *ChangeTable) GetValidated() bool {
 	if x != nil {
-		return x.Proved
+		return x.Validated
 	}
 	return false
 }
@@ -11486,9 +11487,9 @@ func (x *DeleteObject) GetId() uint32 {
 	return 0
 }
 
-// OtherHalf applies to hybrid tables, which consist of an OFFLINE and a REALTIME table. It holds
-// the new config of the table that ChangeTable.table_id does not identify.
-type OtherHalf struct {
+// CounterpartConfig applies to hybrid tables, which consist of an OFFLINE and a REALTIME table. It
+// holds the new config of the table that ChangeTable.table_id does not identify.
+type CounterpartConfig struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	ExpectedVersion uint32                 `protobuf:"varint,1,opt,name=expected_version,json=expectedVersion,proto3" json:"expected_version,omitempty"` // fail unless Table.version has this value
 	ConfigJson      []byte                 `protobuf:"bytes,2,opt,name=config_json,json=configJson,proto3" json:"config_json,omitempty"`
@@ -11497,20 +11498,20 @@ type OtherHalf struct {
 	sizeCache       protoimpl.SizeCache
 }
 
-func (x *OtherHalf) Reset() {
-	*x = OtherHalf{}
+func (x *CounterpartConfig) Reset() {
+	*x = CounterpartConfig{}
 	mi := &file_pb_cluster_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *OtherHalf) String() string {
+func (x *CounterpartConfig) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*OtherHalf) ProtoMessage() {}
+func (*CounterpartConfig) ProtoMessage() {}
 
-func (x *OtherHalf) ProtoReflect() protoreflect.Message {
+func (x *CounterpartConfig) ProtoReflect() protoreflect.Message {
 	mi := &file_pb_cluster_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -11522,26 +11523,26 @@ func (x *OtherHalf) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use OtherHalf.ProtoReflect.Descriptor instead.
-func (*OtherHalf) Descriptor() ([]byte, []int) {
+// Deprecated: Use CounterpartConfig.ProtoReflect.Descriptor instead.
+func (*CounterpartConfig) Descriptor() ([]byte, []int) {
 	return file_pb_cluster_proto_rawDescGZIP(), []int{111}
 }
 
-func (x *OtherHalf) GetExpectedVersion() uint32 {
+func (x *CounterpartConfig) GetExpectedVersion() uint32 {
 	if x != nil {
 		return x.ExpectedVersion
 	}
 	return 0
 }
 
-func (x *OtherHalf) GetConfigJson() []byte {
+func (x *CounterpartConfig) GetConfigJson() []byte {
 	if x != nil {
 		return x.ConfigJson
 	}
 	return nil
 }
 
-func (x *OtherHalf) GetSecrets() map[string]string {
+func (x *CounterpartConfig) GetSecrets() map[string]string {
 	if x != nil {
 		return x.Secrets
 	}
@@ -12268,9 +12269,9 @@ type Assignment struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Segment       string                 `protobuf:"bytes,1,opt,name=segment,proto3" json:"segment,omitempty"`
 	Replicas      []string               `protobuf:"bytes,2,rep,name=replicas,proto3" json:"replicas,omitempty"`
-	Expected      []string               `protobuf:"bytes,3,rep,name=expected,proto3" json:"expected,omitempty"`                     // skip the change unless these are the current replicas
-	ShownRows     uint64                 `protobuf:"varint,4,opt,name=shown_rows,json=shownRows,proto3" json:"shown_rows,omitempty"` // Segment.shown_rows, for a consuming segment
-	Leaving       []string               `protobuf:"bytes,10,rep,name=leaving,proto3" json:"leaving,omitempty"`                      // the replicas to drop; see Segment.leaving
+	Expected      []string               `protobuf:"bytes,3,rep,name=expected,proto3" json:"expected,omitempty"`                                 // skip the change unless these are the current replicas
+	ReadWatermark uint64                 `protobuf:"varint,4,opt,name=read_watermark,json=readWatermark,proto3" json:"read_watermark,omitempty"` // Segment.read_watermark, for a consuming segment
+	Leaving       []string               `protobuf:"bytes,10,rep,name=leaving,proto3" json:"leaving,omitempty"`                                  // the replicas to drop; see Segment.leaving
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -12326,9 +12327,9 @@ func (x *Assignment) GetExpected() []string {
 	return nil
 }
 
-func (x *Assignment) GetShownRows() uint64 {
+func (x *Assignment) GetReadWatermark() uint64 {
 	if x != nil {
-		return x.ShownRows
+		return x.ReadWatermark
 	}
 	return 0
 }
@@ -12461,7 +12462,7 @@ type DeleteSegments struct {
 	Reason   string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	// The data is lost: also delete uncommitted segments, and record gaps.
 	Lost          bool `protobuf:"varint,4,opt,name=lost,proto3" json:"lost,omitempty"`
-	Keep          bool `protobuf:"varint,5,opt,name=keep,proto3" json:"keep,omitempty"` // retain the segments for queries on older snapshots
+	Retain        bool `protobuf:"varint,5,opt,name=retain,proto3" json:"retain,omitempty"` // retain the segments for queries on older snapshots
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -12524,9 +12525,9 @@ func (x *DeleteSegments) GetLost() bool {
 	return false
 }
 
-func (x *DeleteSegments) GetKeep() bool {
+func (x *DeleteSegments) GetRetain() bool {
 	if x != nil {
-		return x.Keep
+		return x.Retain
 	}
 	return false
 }
@@ -12713,10 +12714,10 @@ type BeginLoad struct {
 	FromTime      int64                  `protobuf:"varint,4,opt,name=from_time,json=fromTime,proto3" json:"from_time,omitempty"`
 	ToTime        int64                  `protobuf:"varint,5,opt,name=to_time,json=toTime,proto3" json:"to_time,omitempty"`
 	Files         []uint64               `protobuf:"fixed64,6,rep,packed,name=files,proto3" json:"files,omitempty"` // see Load.files
-	Again         bool                   `protobuf:"varint,7,opt,name=again,proto3" json:"again,omitempty"`
+	AllowReload   bool                   `protobuf:"varint,7,opt,name=allow_reload,json=allowReload,proto3" json:"allow_reload,omitempty"`
 	Replaces      []string               `protobuf:"bytes,90,rep,name=replaces,proto3" json:"replaces,omitempty"` // see Load.replaces
 	Announced     []string               `protobuf:"bytes,91,rep,name=announced,proto3" json:"announced,omitempty"`
-	BesideStream  bool                   `protobuf:"varint,230,opt,name=beside_stream,json=besideStream,proto3" json:"beside_stream,omitempty"` // a backfill of a stream table, validated by the proposer
+	Backfill      bool                   `protobuf:"varint,230,opt,name=backfill,proto3" json:"backfill,omitempty"` // a backfill of a stream table, validated by the proposer
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -12793,9 +12794,9 @@ func (x *BeginLoad) GetFiles() []uint64 {
 	return nil
 }
 
-func (x *BeginLoad) GetAgain() bool {
+func (x *BeginLoad) GetAllowReload() bool {
 	if x != nil {
-		return x.Again
+		return x.AllowReload
 	}
 	return false
 }
@@ -12814,9 +12815,9 @@ func (x *BeginLoad) GetAnnounced() []string {
 	return nil
 }
 
-func (x *BeginLoad) GetBesideStream() bool {
+func (x *BeginLoad) GetBackfill() bool {
 	if x != nil {
-		return x.BesideStream
+		return x.Backfill
 	}
 	return false
 }
@@ -13041,28 +13042,28 @@ func (x *RevertLoad) GetReason() string {
 	return ""
 }
 
-// TidyLoads records that the leftover files of finished loads have been deleted.
-type TidyLoads struct {
+// MarkLoadsCleaned records that the leftover files of finished loads have been deleted.
+type MarkLoadsCleaned struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Loads         []uint64               `protobuf:"varint,1,rep,packed,name=loads,proto3" json:"loads,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *TidyLoads) Reset() {
-	*x = TidyLoads{}
+func (x *MarkLoadsCleaned) Reset() {
+	*x = MarkLoadsCleaned{}
 	mi := &file_pb_cluster_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *TidyLoads) String() string {
+func (x *MarkLoadsCleaned) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*TidyLoads) ProtoMessage() {}
+func (*MarkLoadsCleaned) ProtoMessage() {}
 
-func (x *TidyLoads) ProtoReflect() protoreflect.Message {
+func (x *MarkLoadsCleaned) ProtoReflect() protoreflect.Message {
 	mi := &file_pb_cluster_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -13074,20 +13075,20 @@ func (x *TidyLoads) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use TidyLoads.ProtoReflect.Descriptor instead.
-func (*TidyLoads) Descriptor() ([]byte, []int) {
+// Deprecated: Use MarkLoadsCleaned.ProtoReflect.Descriptor instead.
+func (*MarkLoadsCleaned) Descriptor() ([]byte, []int) {
 	return file_pb_cluster_proto_rawDescGZIP(), []int{136}
 }
 
-func (x *TidyLoads) GetLoads() []uint64 {
+func (x *MarkLoadsCleaned) GetLoads() []uint64 {
 	if x != nil {
 		return x.Loads
 	}
 	return nil
 }
 
-// TuneInstance sets operator overrides. Unset fields are unchanged.
-type TuneInstance struct {
+// InstanceUpdate sets operator overrides. Unset fields are unchanged.
+type InstanceUpdate struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Tags          *TagList               `protobuf:"bytes,2,opt,name=tags,proto3" json:"tags,omitempty"`
@@ -13098,20 +13099,20 @@ type TuneInstance struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *TuneInstance) Reset() {
-	*x = TuneInstance{}
+func (x *InstanceUpdate) Reset() {
+	*x = InstanceUpdate{}
 	mi := &file_pb_cluster_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *TuneInstance) String() string {
+func (x *InstanceUpdate) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*TuneInstance) ProtoMessage() {}
+func (*InstanceUpdate) ProtoMessage() {}
 
-func (x *TuneInstance) ProtoReflect() protoreflect.Message {
+func (x *InstanceUpdate) ProtoReflect() protoreflect.Message {
 	mi := &file_pb_cluster_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -13123,68 +13124,68 @@ func (x *TuneInstance) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use TuneInstance.ProtoReflect.Descriptor instead.
-func (*TuneInstance) Descriptor() ([]byte, []int) {
+// Deprecated: Use InstanceUpdate.ProtoReflect.Descriptor instead.
+func (*InstanceUpdate) Descriptor() ([]byte, []int) {
 	return file_pb_cluster_proto_rawDescGZIP(), []int{137}
 }
 
-func (x *TuneInstance) GetId() string {
+func (x *InstanceUpdate) GetId() string {
 	if x != nil {
 		return x.Id
 	}
 	return ""
 }
 
-func (x *TuneInstance) GetTags() *TagList {
+func (x *InstanceUpdate) GetTags() *TagList {
 	if x != nil {
 		return x.Tags
 	}
 	return nil
 }
 
-func (x *TuneInstance) GetPool() string {
+func (x *InstanceUpdate) GetPool() string {
 	if x != nil && x.Pool != nil {
 		return *x.Pool
 	}
 	return ""
 }
 
-func (x *TuneInstance) GetDraining() bool {
+func (x *InstanceUpdate) GetDraining() bool {
 	if x != nil && x.Draining != nil {
 		return *x.Draining
 	}
 	return false
 }
 
-func (x *TuneInstance) GetRemoved() bool {
+func (x *InstanceUpdate) GetRemoved() bool {
 	if x != nil && x.Removed != nil {
 		return *x.Removed
 	}
 	return false
 }
 
-// TuneInstances updates several instances atomically.
-type TuneInstances struct {
+// UpdateInstances updates several instances atomically.
+type UpdateInstances struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Instances     []*TuneInstance        `protobuf:"bytes,1,rep,name=instances,proto3" json:"instances,omitempty"`
+	Instances     []*InstanceUpdate      `protobuf:"bytes,1,rep,name=instances,proto3" json:"instances,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *TuneInstances) Reset() {
-	*x = TuneInstances{}
+func (x *UpdateInstances) Reset() {
+	*x = UpdateInstances{}
 	mi := &file_pb_cluster_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *TuneInstances) String() string {
+func (x *UpdateInstances) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*TuneInstances) ProtoMessage() {}
+func (*UpdateInstances) ProtoMessage() {}
 
-func (x *TuneInstances) ProtoReflect() protoreflect.Message {
+func (x *UpdateInstances) ProtoReflect() protoreflect.Message {
 	mi := &file_pb_cluster_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -13196,12 +13197,12 @@ func (x *TuneInstances) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use TuneInstances.ProtoReflect.Descriptor instead.
-func (*TuneInstances) Descriptor() ([]byte, []int) {
+// Deprecated: Use UpdateInstances.ProtoReflect.Descriptor instead.
+func (*UpdateInstances) Descriptor() ([]byte, []int) {
 	return file_pb_cluster_proto_rawDescGZIP(), []int{138}
 }
 
-func (x *TuneInstances) GetInstances() []*TuneInstance {
+func (x *UpdateInstances) GetInstances() []*InstanceUpdate {
 	if x != nil {
 		return x.Instances
 	}
@@ -13252,8 +13253,8 @@ func (x *TagList) GetTags() []string {
 	return nil
 }
 
-// DivideInstances replaces a table's instance partitions for the given classes.
-type DivideInstances struct {
+// SetInstancePartitions replaces a table's instance partitions for the given classes.
+type SetInstancePartitions struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	TableId       uint32                 `protobuf:"varint,1,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
 	Partitions    []*InstancePartitions  `protobuf:"bytes,2,rep,name=partitions,proto3" json:"partitions,omitempty"` // an entry without groups deletes its class
@@ -13261,20 +13262,20 @@ type DivideInstances struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *DivideInstances) Reset() {
-	*x = DivideInstances{}
+func (x *SetInstancePartitions) Reset() {
+	*x = SetInstancePartitions{}
 	mi := &file_pb_cluster_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *DivideInstances) String() string {
+func (x *SetInstancePartitions) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*DivideInstances) ProtoMessage() {}
+func (*SetInstancePartitions) ProtoMessage() {}
 
-func (x *DivideInstances) ProtoReflect() protoreflect.Message {
+func (x *SetInstancePartitions) ProtoReflect() protoreflect.Message {
 	mi := &file_pb_cluster_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -13286,19 +13287,19 @@ func (x *DivideInstances) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use DivideInstances.ProtoReflect.Descriptor instead.
-func (*DivideInstances) Descriptor() ([]byte, []int) {
+// Deprecated: Use SetInstancePartitions.ProtoReflect.Descriptor instead.
+func (*SetInstancePartitions) Descriptor() ([]byte, []int) {
 	return file_pb_cluster_proto_rawDescGZIP(), []int{140}
 }
 
-func (x *DivideInstances) GetTableId() uint32 {
+func (x *SetInstancePartitions) GetTableId() uint32 {
 	if x != nil {
 		return x.TableId
 	}
 	return 0
 }
 
-func (x *DivideInstances) GetPartitions() []*InstancePartitions {
+func (x *SetInstancePartitions) GetPartitions() []*InstancePartitions {
 	if x != nil {
 		return x.Partitions
 	}
@@ -13444,8 +13445,8 @@ func (x *AdvanceJob) GetError() string {
 	return ""
 }
 
-// SteerJob pauses, resumes or cancels a job by setting its status.
-type SteerJob struct {
+// SetJobStatus pauses, resumes or cancels a job by setting its status.
+type SetJobStatus struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Status        JobStatus              `protobuf:"varint,2,opt,name=status,proto3,enum=alluvium.cluster.v1.JobStatus" json:"status,omitempty"` // RUNNING, PAUSED or CANCELLED
@@ -13454,20 +13455,20 @@ type SteerJob struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *SteerJob) Reset() {
-	*x = SteerJob{}
+func (x *SetJobStatus) Reset() {
+	*x = SetJobStatus{}
 	mi := &file_pb_cluster_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *SteerJob) String() string {
+func (x *SetJobStatus) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*SteerJob) ProtoMessage() {}
+func (*SetJobStatus) ProtoMessage() {}
 
-func (x *SteerJob) ProtoReflect() protoreflect.Message {
+func (x *SetJobStatus) ProtoReflect() protoreflect.Message {
 	mi := &file_pb_cluster_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -13479,26 +13480,26 @@ func (x *SteerJob) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use SteerJob.ProtoReflect.Descriptor instead.
-func (*SteerJob) Descriptor() ([]byte, []int) {
+// Deprecated: Use SetJobStatus.ProtoReflect.Descriptor instead.
+func (*SetJobStatus) Descriptor() ([]byte, []int) {
 	return file_pb_cluster_proto_rawDescGZIP(), []int{143}
 }
 
-func (x *SteerJob) GetId() string {
+func (x *SetJobStatus) GetId() string {
 	if x != nil {
 		return x.Id
 	}
 	return ""
 }
 
-func (x *SteerJob) GetStatus() JobStatus {
+func (x *SetJobStatus) GetStatus() JobStatus {
 	if x != nil {
 		return x.Status
 	}
 	return JobStatus_JOB_STATUS_UNSPECIFIED
 }
 
-func (x *SteerJob) GetReason() string {
+func (x *SetJobStatus) GetReason() string {
 	if x != nil {
 		return x.Reason
 	}
@@ -13510,12 +13511,12 @@ func (x *SteerJob) GetReason() string {
 type BeginSwap struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Job           uint64                 `protobuf:"varint,1,opt,name=job,proto3" json:"job,omitempty"` // job number
-	Unit          uint32                 `protobuf:"varint,2,opt,name=unit,proto3" json:"unit,omitempty"`
+	Subtask       uint32                 `protobuf:"varint,2,opt,name=subtask,proto3" json:"subtask,omitempty"`
 	Worker        string                 `protobuf:"bytes,3,opt,name=worker,proto3" json:"worker,omitempty"`
 	TableId       uint32                 `protobuf:"varint,4,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"` // output table; 0 if the task produces no segments
 	Replaces      []string               `protobuf:"bytes,5,rep,name=replaces,proto3" json:"replaces,omitempty"`
 	Reads         []string               `protobuf:"bytes,6,rep,name=reads,proto3" json:"reads,omitempty"`
-	Marks         []*TaskMark            `protobuf:"bytes,7,rep,name=marks,proto3" json:"marks,omitempty"`
+	Watermarks    []*TaskWatermark       `protobuf:"bytes,7,rep,name=watermarks,proto3" json:"watermarks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -13557,9 +13558,9 @@ func (x *BeginSwap) GetJob() uint64 {
 	return 0
 }
 
-func (x *BeginSwap) GetUnit() uint32 {
+func (x *BeginSwap) GetSubtask() uint32 {
 	if x != nil {
-		return x.Unit
+		return x.Subtask
 	}
 	return 0
 }
@@ -13592,9 +13593,9 @@ func (x *BeginSwap) GetReads() []string {
 	return nil
 }
 
-func (x *BeginSwap) GetMarks() []*TaskMark {
+func (x *BeginSwap) GetWatermarks() []*TaskWatermark {
 	if x != nil {
-		return x.Marks
+		return x.Watermarks
 	}
 	return nil
 }
@@ -13668,28 +13669,28 @@ func (x *StageSwap) GetResult() string {
 	return ""
 }
 
-// ForgetJobs removes finished jobs from the history.
-type ForgetJobs struct {
+// DeleteJobs removes finished jobs from the history.
+type DeleteJobs struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Jobs          []uint64               `protobuf:"varint,1,rep,packed,name=jobs,proto3" json:"jobs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *ForgetJobs) Reset() {
-	*x = ForgetJobs{}
+func (x *DeleteJobs) Reset() {
+	*x = DeleteJobs{}
 	mi := &file_pb_cluster_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *ForgetJobs) String() string {
+func (x *DeleteJobs) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*ForgetJobs) ProtoMessage() {}
+func (*DeleteJobs) ProtoMessage() {}
 
-func (x *ForgetJobs) ProtoReflect() protoreflect.Message {
+func (x *DeleteJobs) ProtoReflect() protoreflect.Message {
 	mi := &file_pb_cluster_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -13701,20 +13702,20 @@ func (x *ForgetJobs) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use ForgetJobs.ProtoReflect.Descriptor instead.
-func (*ForgetJobs) Descriptor() ([]byte, []int) {
+// Deprecated: Use DeleteJobs.ProtoReflect.Descriptor instead.
+func (*DeleteJobs) Descriptor() ([]byte, []int) {
 	return file_pb_cluster_proto_rawDescGZIP(), []int{146}
 }
 
-func (x *ForgetJobs) GetJobs() []uint64 {
+func (x *DeleteJobs) GetJobs() []uint64 {
 	if x != nil {
 		return x.Jobs
 	}
 	return nil
 }
 
-// Answer is the cached result of a command with an idempotency key.
-type Answer struct {
+// CachedResult is the result of a command with an idempotency key.
+type CachedResult struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	Index         uint64                 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
@@ -13725,20 +13726,20 @@ type Answer struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *Answer) Reset() {
-	*x = Answer{}
+func (x *CachedResult) Reset() {
+	*x = CachedResult{}
 	mi := &file_pb_cluster_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *Answer) String() string {
+func (x *CachedResult) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*Answer) ProtoMessage() {}
+func (*CachedResult) ProtoMessage() {}
 
-func (x *Answer) ProtoReflect() protoreflect.Message {
+func (x *CachedResult) ProtoReflect() protoreflect.Message {
 	mi := &file_pb_cluster_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -13750,40 +13751,40 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use Answer.ProtoReflect.Descriptor instead.
-func (*Answer) Descriptor() ([]byte, []int) {
+// Deprecated: Use CachedResult.ProtoReflect.Descriptor instead.
+func (*CachedResult) Descriptor() ([]byte, []int) {
 	return file_pb_cluster_proto_rawDescGZIP(), []int{147}
 }
 
-func (x *Answer) GetKey() string {
+func (x *CachedResult) GetKey() string {
 	if x != nil {
 		return x.Key
 	}
 	return ""
 }
 
-func (x *Answer) GetIndex() uint64 {
+func (x *CachedResult) GetIndex() uint64 {
 	if x != nil {
 		return x.Index
 	}
 	return 0
 }
 
-func (x *Answer) GetCode() uint32 {
+func (x *CachedResult) GetCode() uint32 {
 	if x != nil {
 		return x.Code
 	}
 	return 0
 }
 
-func (x *Answer) GetError() string {
+func (x *CachedResult) GetError() string {
 	if x != nil {
 		return x.Error
 	}
 	return ""
 }
 
-func (x *Answer) GetResult() []byte {
+func (x *CachedResult) GetResult() []byte {
 	if x != nil {
 		return x.Result
 	}
@@ -13799,7 +13800,7 @@ type SnapshotRecord struct {
 	//	*SnapshotRecord_Header
 	//	*SnapshotRecord_Entity
 	//	*SnapshotRecord_Setting
-	//	*SnapshotRecord_Answer
+	//	*SnapshotRecord_CachedResult
 	//	*SnapshotRecord_DeletedSegment
 	//	*SnapshotRecord_Trailer
 	//	*SnapshotRecord_Load
@@ -13886,10 +13887,10 @@ func (x *SnapshotRecord) GetSetting() *PutSetting {
 	return nil
 }
 
-func (x *SnapshotRecord) GetAnswer() *Answer {
+func (x *SnapshotRecord) GetCachedResult() *CachedResult {
 	if x != nil {
-		if x, ok := x.Body.(*SnapshotRecord_Answer); ok {
-			return x.Answer
+		if x, ok := x.Body.(*SnapshotRecord_CachedResult); ok {
+			return x.CachedResult
 		}
 	}
 	return nil
@@ -14064,8 +14065,8 @@ type SnapshotRecord_Setting struct {
 	Setting *PutSetting `protobuf:"bytes,3,opt,name=setting,proto3,oneof"`
 }
 
-type SnapshotRecord_Answer struct {
-	Answer *Answer `protobuf:"bytes,4,opt,name=answer,proto3,oneof"`
+type SnapshotRecord_CachedResult struct {
+	CachedResult *CachedResult `protobuf:"bytes,4,opt,name=cached_result,json=cachedResult,proto3,oneof"`
 }
 
 type SnapshotRecord_DeletedSegment struct {
@@ -14142,7 +14143,7 @@ func (*SnapshotRecord_Entity) isSnapshotRecord_Body() {}
 
 func (*SnapshotRecord_Setting) isSnapshotRecord_Body() {}
 
-func (*SnapshotRecord_Answer) isSnapshotRecord_Body() {}
+func (*SnapshotRecord_CachedResult) isSnapshotRecord_Body() {}
 
 func (*SnapshotRecord_DeletedSegment) isSnapshotRecord_Body() {}
 
@@ -14831,31 +14832,31 @@ func (x *ControllerMember) GetBuild() string {
 	return ""
 }
 
-type LeaseUnitsRequest struct {
+type LeaseSubtasksRequest struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	ProtocolVersion uint32                 `protobuf:"varint,1,opt,name=protocol_version,json=protocolVersion,proto3" json:"protocol_version,omitempty"`
 	InstanceId      string                 `protobuf:"bytes,2,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
 	Kinds           []string               `protobuf:"bytes,3,rep,name=kinds,proto3" json:"kinds,omitempty"`             // supported task types
-	Working         []uint64               `protobuf:"varint,4,rep,packed,name=working,proto3" json:"working,omitempty"` // IDs of the attempts in progress
+	Running         []uint64               `protobuf:"varint,4,rep,packed,name=running,proto3" json:"running,omitempty"` // IDs of the attempts in progress
 	Free            uint32                 `protobuf:"varint,5,opt,name=free,proto3" json:"free,omitempty"`              // number of additional subtasks that the worker can run
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
 
-func (x *LeaseUnitsRequest) Reset() {
-	*x = LeaseUnitsRequest{}
+func (x *LeaseSubtasksRequest) Reset() {
+	*x = LeaseSubtasksRequest{}
 	mi := &file_pb_cluster_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *LeaseUnitsRequest) String() string {
+func (x *LeaseSubtasksRequest) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*LeaseUnitsRequest) ProtoMessage() {}
+func (*LeaseSubtasksRequest) ProtoMessage() {}
 
-func (x *LeaseUnitsRequest) ProtoReflect() protoreflect.Message {
+func (x *LeaseSubtasksRequest) ProtoReflect() protoreflect.Message {
 	mi := &file_pb_cluster_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -14867,67 +14868,67 @@ func (x *LeaseUnitsRequest) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use LeaseUnitsRequest.ProtoReflect.Descriptor instead.
-func (*LeaseUnitsRequest) Descriptor() ([]byte, []int) {
+// Deprecated: Use LeaseSubtasksRequest.ProtoReflect.Descriptor instead.
+func (*LeaseSubtasksRequest) Descriptor() ([]byte, []int) {
 	return file_pb_cluster_proto_rawDescGZIP(), []int{159}
 }
 
-func (x *LeaseUnitsRequest) GetProtocolVersion() uint32 {
+func (x *LeaseSubtasksRequest) GetProtocolVersion() uint32 {
 	if x != nil {
 		return x.ProtocolVersion
 	}
 	return 0
 }
 
-func (x *LeaseUnitsRequest) GetInstanceId() string {
+func (x *LeaseSubtasksRequest) GetInstanceId() string {
 	if x != nil {
 		return x.InstanceId
 	}
 	return ""
 }
 
-func (x *LeaseUnitsRequest) GetKinds() []string {
+func (x *LeaseSubtasksRequest) GetKinds() []string {
 	if x != nil {
 		return x.Kinds
 	}
 	return nil
 }
 
-func (x *LeaseUnitsRequest) GetWorking() []uint64 {
+func (x *LeaseSubtasksRequest) GetRunning() []uint64 {
 	if x != nil {
-		return x.Working
+		return x.Running
 	}
 	return nil
 }
 
-func (x *LeaseUnitsRequest) GetFree() uint32 {
+func (x *LeaseSubtasksRequest) GetFree() uint32 {
 	if x != nil {
 		return x.Free
 	}
 	return 0
 }
 
-type LeaseUnitsResponse struct {
+type LeaseSubtasksResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Units         []*TaskUnit            `protobuf:"bytes,1,rep,name=units,proto3" json:"units,omitempty"`
+	Attempts      []*SubtaskAttempt      `protobuf:"bytes,1,rep,name=attempts,proto3" json:"attempts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *LeaseUnitsResponse) Reset() {
-	*x = LeaseUnitsResponse{}
+func (x *LeaseSubtasksResponse) Reset() {
+	*x = LeaseSubtasksResponse{}
 	mi := &file_pb_cluster_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *LeaseUnitsResponse) String() string {
+func (x *LeaseSubtasksResponse) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*LeaseUnitsResponse) ProtoMessage() {}
+func (*LeaseSubtasksResponse) ProtoMessage() {}
 
-func (x *LeaseUnitsResponse) ProtoReflect() protoreflect.Message {
+func (x *LeaseSubtasksResponse) ProtoReflect() protoreflect.Message {
 	mi := &file_pb_cluster_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -14939,20 +14940,20 @@ func (x *LeaseUnitsResponse) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use LeaseUnitsResponse.ProtoReflect.Descriptor instead.
-func (*LeaseUnitsResponse) Descriptor() ([]byte, []int) {
+// Deprecated: Use LeaseSubtasksResponse.ProtoReflect.Descriptor instead.
+func (*LeaseSubtasksResponse) Descriptor() ([]byte, []int) {
 	return file_pb_cluster_proto_rawDescGZIP(), []int{160}
 }
 
-func (x *LeaseUnitsResponse) GetUnits() []*TaskUnit {
+func (x *LeaseSubtasksResponse) GetAttempts() []*SubtaskAttempt {
 	if x != nil {
-		return x.Units
+		return x.Attempts
 	}
 	return nil
 }
 
-// TaskUnit describes one attempt to run a subtask of a background task.
-type TaskUnit struct {
+// SubtaskAttempt describes one attempt to run a subtask of a background task.
+type SubtaskAttempt struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Load          uint64                 `protobuf:"varint,1,opt,name=load,proto3" json:"load,omitempty"` // ID of the attempt
 	Job           string                 `protobuf:"bytes,2,opt,name=job,proto3" json:"job,omitempty"`
@@ -14969,20 +14970,20 @@ type TaskUnit struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *TaskUnit) Reset() {
-	*x = TaskUnit{}
+func (x *SubtaskAttempt) Reset() {
+	*x = SubtaskAttempt{}
 	mi := &file_pb_cluster_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *TaskUnit) String() string {
+func (x *SubtaskAttempt) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*TaskUnit) ProtoMessage() {}
+func (*SubtaskAttempt) ProtoMessage() {}
 
-func (x *TaskUnit) ProtoReflect() protoreflect.Message {
+func (x *SubtaskAttempt) ProtoReflect() protoreflect.Message {
 	mi := &file_pb_cluster_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -14994,94 +14995,94 @@ func (x *TaskUnit) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use TaskUnit.ProtoReflect.Descriptor instead.
-func (*TaskUnit) Descriptor() ([]byte, []int) {
+// Deprecated: Use SubtaskAttempt.ProtoReflect.Descriptor instead.
+func (*SubtaskAttempt) Descriptor() ([]byte, []int) {
 	return file_pb_cluster_proto_rawDescGZIP(), []int{161}
 }
 
-func (x *TaskUnit) GetLoad() uint64 {
+func (x *SubtaskAttempt) GetLoad() uint64 {
 	if x != nil {
 		return x.Load
 	}
 	return 0
 }
 
-func (x *TaskUnit) GetJob() string {
+func (x *SubtaskAttempt) GetJob() string {
 	if x != nil {
 		return x.Job
 	}
 	return ""
 }
 
-func (x *TaskUnit) GetKind() string {
+func (x *SubtaskAttempt) GetKind() string {
 	if x != nil {
 		return x.Kind
 	}
 	return ""
 }
 
-func (x *TaskUnit) GetNumber() uint32 {
+func (x *SubtaskAttempt) GetNumber() uint32 {
 	if x != nil {
 		return x.Number
 	}
 	return 0
 }
 
-func (x *TaskUnit) GetTable() *Table {
+func (x *SubtaskAttempt) GetTable() *Table {
 	if x != nil {
 		return x.Table
 	}
 	return nil
 }
 
-func (x *TaskUnit) GetReplaces() []*Segment {
+func (x *SubtaskAttempt) GetReplaces() []*Segment {
 	if x != nil {
 		return x.Replaces
 	}
 	return nil
 }
 
-func (x *TaskUnit) GetReads() []*Segment {
+func (x *SubtaskAttempt) GetReads() []*Segment {
 	if x != nil {
 		return x.Reads
 	}
 	return nil
 }
 
-func (x *TaskUnit) GetSettings() []byte {
+func (x *SubtaskAttempt) GetSettings() []byte {
 	if x != nil {
 		return x.Settings
 	}
 	return nil
 }
 
-func (x *TaskUnit) GetPrefix() string {
+func (x *SubtaskAttempt) GetPrefix() string {
 	if x != nil {
 		return x.Prefix
 	}
 	return ""
 }
 
-func (x *TaskUnit) GetLeaseMillis() int64 {
+func (x *SubtaskAttempt) GetLeaseMillis() int64 {
 	if x != nil {
 		return x.LeaseMillis
 	}
 	return 0
 }
 
-func (x *TaskUnit) GetSource() *Table {
+func (x *SubtaskAttempt) GetSource() *Table {
 	if x != nil {
 		return x.Source
 	}
 	return nil
 }
 
-type ReportUnitRequest struct {
+type ReportSubtaskRequest struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	ProtocolVersion uint32                 `protobuf:"varint,1,opt,name=protocol_version,json=protocolVersion,proto3" json:"protocol_version,omitempty"`
 	InstanceId      string                 `protobuf:"bytes,2,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
 	Load            uint64                 `protobuf:"varint,3,opt,name=load,proto3" json:"load,omitempty"`
-	Status          UnitStatus             `protobuf:"varint,4,opt,name=status,proto3,enum=alluvium.cluster.v1.UnitStatus" json:"status,omitempty"`
+	Status          SubtaskStatus          `protobuf:"varint,4,opt,name=status,proto3,enum=alluvium.cluster.v1.SubtaskStatus" json:"status,omitempty"`
 	Note            string                 `protobuf:"bytes,5,opt,name=note,proto3" json:"note,omitempty"`  // current activity, or the reason for failure
 	Done            uint64                 `protobuf:"varint,6,opt,name=done,proto3" json:"done,omitempty"` // progress, in task-specific units
 	Total           uint64                 `protobuf:"varint,7,opt,name=total,proto3" json:"total,omitempty"`
@@ -15093,20 +15094,20 @@ type ReportUnitRequest struct {
 	sizeCache       protoimpl.SizeCache
 }
 
-func (x *ReportUnitRequest) Reset() {
-	*x = ReportUnitRequest{}
+func (x *ReportSubtaskRequest) Reset() {
+	*x = ReportSubtaskRequest{}
 	mi := &file_pb_cluster_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *ReportUnitRequest) String() string {
+func (x *ReportSubtaskRequest) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*ReportUnitRequest) ProtoMessage() {}
+func (*ReportSubtaskRequest) ProtoMessage() {}
 
-func (x *ReportUnitRequest) ProtoReflect() protoreflect.Message {
+func (x *ReportSubtaskRequest) ProtoReflect() protoreflect.Message {
 	mi := &file_pb_cluster_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -15118,110 +15119,110 @@ func (x *ReportUnitRequest) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use ReportUnitRequest.ProtoReflect.Descriptor instead.
-func (*ReportUnitRequest) Descriptor() ([]byte, []int) {
+// Deprecated: Use ReportSubtaskRequest.ProtoReflect.Descriptor instead.
+func (*ReportSubtaskRequest) Descriptor() ([]byte, []int) {
 	return file_pb_cluster_proto_rawDescGZIP(), []int{162}
 }
 
-func (x *ReportUnitRequest) GetProtocolVersion() uint32 {
+func (x *ReportSubtaskRequest) GetProtocolVersion() uint32 {
 	if x != nil {
 		return x.ProtocolVersion
 	}
 	return 0
 }
 
-func (x *ReportUnitRequest) GetInstanceId() string {
+func (x *ReportSubtaskRequest) GetInstanceId() string {
 	if x != nil {
 		return x.InstanceId
 	}
 	return ""
 }
 
-func (x *ReportUnitRequest) GetLoad() uint64 {
+func (x *ReportSubtaskRequest) GetLoad() uint64 {
 	if x != nil {
 		return x.Load
 	}
 	return 0
 }
 
-func (x *ReportUnitRequest) GetStatus() UnitStatus {
+func (x *ReportSubtaskRequest) GetStatus() SubtaskStatus {
 	if x != nil {
 		return x.Status
 	}
-	return UnitStatus_UNIT_STATUS_UNSPECIFIED
+	return SubtaskStatus_SUBTASK_STATUS_UNSPECIFIED
 }
 
-func (x *ReportUnitRequest) GetNote() string {
+func (x *ReportSubtaskRequest) GetNote() string {
 	if x != nil {
 		return x.Note
 	}
 	return ""
 }
 
-func (x *ReportUnitRequest) GetDone() uint64 {
+func (x *ReportSubtaskRequest) GetDone() uint64 {
 	if x != nil {
 		return x.Done
 	}
 	return 0
 }
 
-func (x *ReportUnitRequest) GetTotal() uint64 {
+func (x *ReportSubtaskRequest) GetTotal() uint64 {
 	if x != nil {
 		return x.Total
 	}
 	return 0
 }
 
-func (x *ReportUnitRequest) GetSegments() []*Segment {
+func (x *ReportSubtaskRequest) GetSegments() []*Segment {
 	if x != nil {
 		return x.Segments
 	}
 	return nil
 }
 
-func (x *ReportUnitRequest) GetUnchanged() []string {
+func (x *ReportSubtaskRequest) GetUnchanged() []string {
 	if x != nil {
 		return x.Unchanged
 	}
 	return nil
 }
 
-func (x *ReportUnitRequest) GetObjects() []string {
+func (x *ReportSubtaskRequest) GetObjects() []string {
 	if x != nil {
 		return x.Objects
 	}
 	return nil
 }
 
-func (x *ReportUnitRequest) GetResult() string {
+func (x *ReportSubtaskRequest) GetResult() string {
 	if x != nil {
 		return x.Result
 	}
 	return ""
 }
 
-type ReportUnitResponse struct {
+type ReportSubtaskResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Lost          bool                   `protobuf:"varint,1,opt,name=lost,proto3" json:"lost,omitempty"`      // the attempt has been aborted
-	Orphans       []string               `protobuf:"bytes,2,rep,name=orphans,proto3" json:"orphans,omitempty"` // the keys in ReportUnitRequest.objects that are unreferenced
+	Orphans       []string               `protobuf:"bytes,2,rep,name=orphans,proto3" json:"orphans,omitempty"` // the keys in ReportSubtaskRequest.objects that are unreferenced
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *ReportUnitResponse) Reset() {
-	*x = ReportUnitResponse{}
+func (x *ReportSubtaskResponse) Reset() {
+	*x = ReportSubtaskResponse{}
 	mi := &file_pb_cluster_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *ReportUnitResponse) String() string {
+func (x *ReportSubtaskResponse) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*ReportUnitResponse) ProtoMessage() {}
+func (*ReportSubtaskResponse) ProtoMessage() {}
 
-func (x *ReportUnitResponse) ProtoReflect() protoreflect.Message {
+func (x *ReportSubtaskResponse) ProtoReflect() protoreflect.Message {
 	mi := &file_pb_cluster_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -15233,27 +15234,27 @@ func (x *ReportUnitResponse) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use ReportUnitResponse.ProtoReflect.Descriptor instead.
-func (*ReportUnitResponse) Descriptor() ([]byte, []int) {
+// Deprecated: Use ReportSubtaskResponse.ProtoReflect.Descriptor instead.
+func (*ReportSubtaskResponse) Descriptor() ([]byte, []int) {
 	return file_pb_cluster_proto_rawDescGZIP(), []int{163}
 }
 
-func (x *ReportUnitResponse) GetLost() bool {
+func (x *ReportSubtaskResponse) GetLost() bool {
 	if x != nil {
 		return x.Lost
 	}
 	return false
 }
 
-func (x *ReportUnitResponse) GetOrphans() []string {
+func (x *ReportSubtaskResponse) GetOrphans() []string {
 	if x != nil {
 		return x.Orphans
 	}
 	return nil
 }
 
-// DefineRequest carries DDL commands from a broker, which the controller validates and completes.
-type DefineRequest struct {
+// ApplyDDLRequest carries DDL commands from a broker, which the controller validates and completes.
+type ApplyDDLRequest struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	ProtocolVersion uint32                 `protobuf:"varint,1,opt,name=protocol_version,json=protocolVersion,proto3" json:"protocol_version,omitempty"`
 	User            string                 `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
@@ -15269,20 +15270,20 @@ type DefineRequest struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *DefineRequest) Reset() {
-	*x = DefineRequest{}
+func (x *ApplyDDLRequest) Reset() {
+	*x = ApplyDDLRequest{}
 	mi := &file_pb_cluster_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *DefineRequest) String() string {
+func (x *ApplyDDLRequest) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*DefineRequest) ProtoMessage() {}
+func (*ApplyDDLRequest) ProtoMessage() {}
 
-func (x *DefineRequest) ProtoReflect() protoreflect.Message {
+func (x *ApplyDDLRequest) ProtoReflect() protoreflect.Message {
 	mi := &file_pb_cluster_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -15294,61 +15295,61 @@ func (x *DefineRequest) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use DefineRequest.ProtoReflect.Descriptor instead.
-func (*DefineRequest) Descriptor() ([]byte, []int) {
+// Deprecated: Use ApplyDDLRequest.ProtoReflect.Descriptor instead.
+func (*ApplyDDLRequest) Descriptor() ([]byte, []int) {
 	return file_pb_cluster_proto_rawDescGZIP(), []int{164}
 }
 
-func (x *DefineRequest) GetProtocolVersion() uint32 {
+func (x *ApplyDDLRequest) GetProtocolVersion() uint32 {
 	if x != nil {
 		return x.ProtocolVersion
 	}
 	return 0
 }
 
-func (x *DefineRequest) GetUser() string {
+func (x *ApplyDDLRequest) GetUser() string {
 	if x != nil {
 		return x.User
 	}
 	return ""
 }
 
-func (x *DefineRequest) GetKey() string {
+func (x *ApplyDDLRequest) GetKey() string {
 	if x != nil {
 		return x.Key
 	}
 	return ""
 }
 
-func (x *DefineRequest) GetBefore() []*Command {
+func (x *ApplyDDLRequest) GetBefore() []*Command {
 	if x != nil {
 		return x.Before
 	}
 	return nil
 }
 
-func (x *DefineRequest) GetCommands() []*Command {
+func (x *ApplyDDLRequest) GetCommands() []*Command {
 	if x != nil {
 		return x.Commands
 	}
 	return nil
 }
 
-func (x *DefineRequest) GetCheck() bool {
+func (x *ApplyDDLRequest) GetCheck() bool {
 	if x != nil {
 		return x.Check
 	}
 	return false
 }
 
-func (x *DefineRequest) GetUncommitted() []*TableWrites {
+func (x *ApplyDDLRequest) GetUncommitted() []*TableWrites {
 	if x != nil {
 		return x.Uncommitted
 	}
 	return nil
 }
 
-type DefineResponse struct {
+type ApplyDDLResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`      // state index that includes the change; 0 if only validated
 	Commands      []*Command             `protobuf:"bytes,2,rep,name=commands,proto3" json:"commands,omitempty"` // the commands as the controller completed them for the log
@@ -15358,20 +15359,20 @@ type DefineResponse struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *DefineResponse) Reset() {
-	*x = DefineResponse{}
+func (x *ApplyDDLResponse) Reset() {
+	*x = ApplyDDLResponse{}
 	mi := &file_pb_cluster_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *DefineResponse) String() string {
+func (x *ApplyDDLResponse) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*DefineResponse) ProtoMessage() {}
+func (*ApplyDDLResponse) ProtoMessage() {}
 
-func (x *DefineResponse) ProtoReflect() protoreflect.Message {
+func (x *ApplyDDLResponse) ProtoReflect() protoreflect.Message {
 	mi := &file_pb_cluster_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -15383,33 +15384,33 @@ func (x *DefineResponse) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use DefineResponse.ProtoReflect.Descriptor instead.
-func (*DefineResponse) Descriptor() ([]byte, []int) {
+// Deprecated: Use ApplyDDLResponse.ProtoReflect.Descriptor instead.
+func (*ApplyDDLResponse) Descriptor() ([]byte, []int) {
 	return file_pb_cluster_proto_rawDescGZIP(), []int{165}
 }
 
-func (x *DefineResponse) GetIndex() uint64 {
+func (x *ApplyDDLResponse) GetIndex() uint64 {
 	if x != nil {
 		return x.Index
 	}
 	return 0
 }
 
-func (x *DefineResponse) GetCommands() []*Command {
+func (x *ApplyDDLResponse) GetCommands() []*Command {
 	if x != nil {
 		return x.Commands
 	}
 	return nil
 }
 
-func (x *DefineResponse) GetChanges() []*Change {
+func (x *ApplyDDLResponse) GetChanges() []*Change {
 	if x != nil {
 		return x.Changes
 	}
 	return nil
 }
 
-func (x *DefineResponse) GetWarnings() []string {
+func (x *ApplyDDLResponse) GetWarnings() []string {
 	if x != nil {
 		return x.Warnings
 	}
@@ -15484,7 +15485,7 @@ type UsageCounts struct {
 	StoreReadBytes    uint64                 `protobuf:"varint,10,opt,name=store_read_bytes,json=storeReadBytes,proto3" json:"store_read_bytes,omitempty"`
 	StoreWrites       uint64                 `protobuf:"varint,11,opt,name=store_writes,json=storeWrites,proto3" json:"store_writes,omitempty"`
 	StoreWrittenBytes uint64                 `protobuf:"varint,12,opt,name=store_written_bytes,json=storeWrittenBytes,proto3" json:"store_written_bytes,omitempty"`
-	AnswerBytes       uint64                 `protobuf:"varint,270,opt,name=answer_bytes,json=answerBytes,proto3" json:"answer_bytes,omitempty"`                      // result bytes sent from servers to brokers
+	ResultBytes       uint64                 `protobuf:"varint,270,opt,name=result_bytes,json=resultBytes,proto3" json:"result_bytes,omitempty"`                      // result bytes sent from servers to brokers
 	MemoryByteSeconds float64                `protobuf:"fixed64,271,opt,name=memory_byte_seconds,json=memoryByteSeconds,proto3" json:"memory_byte_seconds,omitempty"` // peak memory times duration, summed over plan leaves
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
@@ -15604,9 +15605,9 @@ func (x *UsageCounts) GetStoreWrittenBytes() uint64 {
 	return 0
 }
 
-func (x *UsageCounts) GetAnswerBytes() uint64 {
+func (x *UsageCounts) GetResultBytes() uint64 {
 	if x != nil {
-		return x.AnswerBytes
+		return x.ResultBytes
 	}
 	return 0
 }
@@ -16054,7 +16055,7 @@ type AuditHead struct {
 	Last          uint64                 `protobuf:"varint,1,opt,name=last,proto3" json:"last,omitempty"`
 	Hash          string                 `protobuf:"bytes,2,opt,name=hash,proto3" json:"hash,omitempty"`                                                                            // hash of the last entry
 	Archived      uint64                 `protobuf:"varint,3,opt,name=archived,proto3" json:"archived,omitempty"`                                                                   // the last entry that is in the deep store
-	HeldBytes     uint64                 `protobuf:"varint,4,opt,name=held_bytes,json=heldBytes,proto3" json:"held_bytes,omitempty"`                                                // size of the unarchived blocks
+	InlineBytes   uint64                 `protobuf:"varint,4,opt,name=inline_bytes,json=inlineBytes,proto3" json:"inline_bytes,omitempty"`                                          // size of the unarchived blocks
 	StoredBytes   uint64                 `protobuf:"varint,5,opt,name=stored_bytes,json=storedBytes,proto3" json:"stored_bytes,omitempty"`                                          // total size of the blocks archived in the deep store
 	Sent          map[string]uint64      `protobuf:"bytes,6,rep,name=sent,proto3" json:"sent,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // last entry delivered to each receiver
 	unknownFields protoimpl.UnknownFields
@@ -16112,9 +16113,9 @@ func (x *AuditHead) GetArchived() uint64 {
 	return 0
 }
 
-func (x *AuditHead) GetHeldBytes() uint64 {
+func (x *AuditHead) GetInlineBytes() uint64 {
 	if x != nil {
-		return x.HeldBytes
+		return x.InlineBytes
 	}
 	return 0
 }
@@ -16218,31 +16219,31 @@ func (x *RecordAudit) GetReserved() bool {
 	return false
 }
 
-// TendAudit records the leader's maintenance of the audit log. Each part is optional.
-type TendAudit struct {
+// MaintainAudit records the leader's maintenance of the audit log. Each part is optional.
+type MaintainAudit struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Archived      *AuditBlock            `protobuf:"bytes,1,opt,name=archived,proto3" json:"archived,omitempty"` // replaces the oldest inline blocks
-	Forget        uint64                 `protobuf:"varint,2,opt,name=forget,proto3" json:"forget,omitempty"`    // expire archived blocks up to this entry
+	Archived      *AuditBlock            `protobuf:"bytes,1,opt,name=archived,proto3" json:"archived,omitempty"`                                 // replaces the oldest inline blocks
+	ExpireThrough uint64                 `protobuf:"varint,2,opt,name=expire_through,json=expireThrough,proto3" json:"expire_through,omitempty"` // expire archived blocks up to this entry
 	Receiver      string                 `protobuf:"bytes,3,opt,name=receiver,proto3" json:"receiver,omitempty"`
 	Sent          uint64                 `protobuf:"varint,4,opt,name=sent,proto3" json:"sent,omitempty"` // last entry forwarded to receiver; 0 removes the receiver
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *TendAudit) Reset() {
-	*x = TendAudit{}
+func (x *MaintainAudit) Reset() {
+	*x = MaintainAudit{}
 	mi := &file_pb_cluster_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *TendAudit) String() string {
+func (x *MaintainAudit) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*TendAudit) ProtoMessage() {}
+func (*MaintainAudit) ProtoMessage() {}
 
-func (x *TendAudit) ProtoReflect() protoreflect.Message {
+func (x *MaintainAudit) ProtoReflect() protoreflect.Message {
 	mi := &file_pb_cluster_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -16254,33 +16255,33 @@ func (x *TendAudit) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use TendAudit.ProtoReflect.Descriptor instead.
-func (*TendAudit) Descriptor() ([]byte, []int) {
+// Deprecated: Use MaintainAudit.ProtoReflect.Descriptor instead.
+func (*MaintainAudit) Descriptor() ([]byte, []int) {
 	return file_pb_cluster_proto_rawDescGZIP(), []int{176}
 }
 
-func (x *TendAudit) GetArchived() *AuditBlock {
+func (x *MaintainAudit) GetArchived() *AuditBlock {
 	if x != nil {
 		return x.Archived
 	}
 	return nil
 }
 
-func (x *TendAudit) GetForget() uint64 {
+func (x *MaintainAudit) GetExpireThrough() uint64 {
 	if x != nil {
-		return x.Forget
+		return x.ExpireThrough
 	}
 	return 0
 }
 
-func (x *TendAudit) GetReceiver() string {
+func (x *MaintainAudit) GetReceiver() string {
 	if x != nil {
 		return x.Receiver
 	}
 	return ""
 }
 
-func (x *TendAudit) GetSent() uint64 {
+func (x *MaintainAudit) GetSent() uint64 {
 	if x != nil {
 		return x.Sent
 	}
@@ -16457,7 +16458,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x06groups\x18\x04 \x03(\v2\".alluvium.cluster.v1.InstanceGroupR\x06groups\x12\x14\n" +
 	"\x05fixed\x18\x05 \x01(\bR\x05fixed\"-\n" +
 	"\rInstanceGroup\x12\x1c\n" +
-	"\tinstances\x18\x01 \x03(\tR\tinstances\"\x8c\n" +
+	"\tinstances\x18\x01 \x03(\tR\tinstances\"\xa4\n" +
 	"\n" +
 	"\x05Table\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x18\n" +
@@ -16478,13 +16479,12 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\asecrets\x18\f \x03(\v2'.alluvium.cluster.v1.Table.SecretsEntryR\asecrets\x12X\n" +
 	"\x13instance_partitions\x18\r \x03(\v2'.alluvium.cluster.v1.InstancePartitionsR\x12instancePartitions\x125\n" +
 	"\x05pause\x18\x10 \x01(\v2\x1f.alluvium.cluster.v1.TablePauseR\x05pause\x12;\n" +
-	"\bdisabled\x18\x18 \x01(\v2\x1f.alluvium.cluster.v1.TablePauseR\bdisabled\x12H\n" +
-	"\n" +
-	"task_marks\x18\x14 \x03(\v2).alluvium.cluster.v1.Table.TaskMarksEntryR\ttaskMarks\x12=\n" +
+	"\bdisabled\x18\x18 \x01(\v2\x1f.alluvium.cluster.v1.TablePauseR\bdisabled\x12W\n" +
+	"\x0ftask_watermarks\x18\x14 \x03(\v2..alluvium.cluster.v1.Table.TaskWatermarksEntryR\x0etaskWatermarks\x12=\n" +
 	"\bboundary\x18\x1e \x01(\v2!.alluvium.cluster.v1.TimeBoundaryR\bboundary\x12;\n" +
 	"\apending\x18( \x01(\v2!.alluvium.cluster.v1.PendingTableR\apending\x12\x1a\n" +
-	"\btemporal\x183 \x01(\bR\btemporal\x12%\n" +
-	"\x0ereferred_index\x184 \x01(\x04R\rreferredIndex\x122\n" +
+	"\btemporal\x183 \x01(\bR\btemporal\x12)\n" +
+	"\x10referenced_index\x184 \x01(\x04R\x0freferencedIndex\x122\n" +
 	"\x04keys\x185 \x01(\v2\x1e.alluvium.cluster.v1.TableKeysR\x04keys\x126\n" +
 	"\ahorizon\x186 \x01(\v2\x1c.alluvium.cluster.v1.HorizonR\ahorizon\x12\x19\n" +
 	"\alineage\x18\x82\x01 \x01(\tR\alineage\x12<\n" +
@@ -16493,21 +16493,21 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"lastBucket\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a<\n" +
-	"\x0eTaskMarksEntry\x12\x10\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aA\n" +
+	"\x13TaskWatermarksEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"9\n" +
 	"\bAncestor\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x12\n" +
-	"\x04last\x18\x02 \x01(\x04R\x04last\"\xdd\x01\n" +
+	"\x04last\x18\x02 \x01(\x04R\x04last\"\xd9\x01\n" +
 	"\aHorizon\x12\x16\n" +
 	"\x06commit\x18\x01 \x01(\x04R\x06commit\x12\x1b\n" +
 	"\thas_valid\x18\x02 \x01(\bR\bhasValid\x12\x14\n" +
 	"\x05valid\x18\x03 \x01(\x03R\x05valid\x12,\n" +
 	"\x04pins\x18\x04 \x03(\v2\x18.alluvium.cluster.v1.PinR\x04pins\x12\x16\n" +
 	"\x06number\x18\x05 \x01(\x04R\x06number\x12\x18\n" +
-	"\awritten\x18\x06 \x01(\x04R\awritten\x12'\n" +
-	"\x0ffurther_written\x18\a \x03(\x04R\x0efurtherWritten\"p\n" +
+	"\awritten\x18\x06 \x01(\x04R\awritten\x12#\n" +
+	"\rother_written\x18\a \x03(\x04R\fotherWritten\"p\n" +
 	"\x03Pin\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\x12\x1b\n" +
@@ -16565,7 +16565,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\vschema_json\x18\a \x01(\fR\n" +
 	"schemaJson\x12\x1f\n" +
 	"\vconfig_json\x18\b \x01(\fR\n" +
-	"configJson\"\xea\f\n" +
+	"configJson\"\x8a\r\n" +
 	"\aSegment\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\btable_id\x18\x02 \x01(\rR\atableId\x12\x1c\n" +
@@ -16606,9 +16606,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"generation\x18! \x01(\rR\n" +
 	"generation\x12\x1d\n" +
 	"\n" +
-	"start_mark\x18\" \x01(\tR\tstartMark\x12\x1d\n" +
-	"\n" +
-	"shown_rows\x18# \x01(\x04R\tshownRows\x12\x18\n" +
+	"start_mark\x18\" \x01(\tR\tstartMark\x12%\n" +
+	"\x0eread_watermark\x18# \x01(\x04R\rreadWatermark\x12\x18\n" +
 	"\aserving\x18$ \x03(\tR\aserving\x12\x18\n" +
 	"\aleaving\x18( \x03(\tR\aleaving\x12\x1f\n" +
 	"\vcommit_jobs\x18- \x03(\x04R\n" +
@@ -16620,8 +16619,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x06purged\x182 \x01(\x04R\x06purged\x12\x1b\n" +
 	"\trolled_up\x183 \x01(\x04R\brolledUp\x12\x1f\n" +
 	"\vmerge_level\x184 \x01(\tR\n" +
-	"mergeLevel\x120\n" +
-	"\x04dead\x185 \x03(\v2\x1c.alluvium.cluster.v1.DeadSetR\x04dead\x12#\n" +
+	"mergeLevel\x12H\n" +
+	"\x0edelete_bitmaps\x185 \x03(\v2!.alluvium.cluster.v1.DeleteBitmapR\rdeleteBitmaps\x12#\n" +
 	"\rvisible_index\x186 \x01(\x04R\fvisibleIndex\x12#\n" +
 	"\rretired_index\x187 \x01(\x04R\fretiredIndex\x12'\n" +
 	"\x0fretired_written\x188 \x01(\x04R\x0eretiredWritten\x12\x1f\n" +
@@ -16630,7 +16629,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"encryption\x12\x18\n" +
 	"\akms_key\x18\x83\x01 \x01(\tR\x06kmsKey\x12\x18\n" +
 	"\afile_of\x18\x84\x01 \x01(\tR\x06fileOf\x12\"\n" +
-	"\fencrypted_by\x18\x84\x02 \x01(\tR\vencryptedBy\"\xdb\x02\n" +
+	"\fencrypted_by\x18\x84\x02 \x01(\tR\vencryptedBy\"\xe4\x02\n" +
 	"\bManifest\x120\n" +
 	"\x05table\x18\x01 \x01(\v2\x1a.alluvium.cluster.v1.TableR\x05table\x12>\n" +
 	"\n" +
@@ -16638,8 +16637,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"partitions\x128\n" +
 	"\bsegments\x18\x03 \x03(\v2\x1c.alluvium.cluster.v1.SegmentR\bsegments\x12,\n" +
 	"\x04gaps\x18\x04 \x03(\v2\x18.alluvium.cluster.v1.GapR\x04gaps\x12!\n" +
-	"\floaded_files\x18\x05 \x03(\x06R\vloadedFiles\x12\x18\n" +
-	"\aguarded\x18\x06 \x01(\bR\aguarded\x128\n" +
+	"\floaded_files\x18\x05 \x03(\x06R\vloadedFiles\x12!\n" +
+	"\fhas_policies\x18\x06 \x01(\bR\vhasPolicies\x128\n" +
 	"\aoffline\x18\xc8\x01 \x01(\v2\x1d.alluvium.cluster.v1.ManifestR\aoffline\"\x8f\x02\n" +
 	"\x06Backup\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
@@ -16654,18 +16653,20 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x05bytes\x18\t \x01(\x04R\x05bytes\x12\x14\n" +
 	"\x05files\x18\n" +
 	" \x03(\x06R\x05files\x12(\n" +
-	"\x0foffline_lineage\x18\xc8\x01 \x01(\tR\x0eofflineLineage\"I\n" +
+	"\x0foffline_lineage\x18\xc8\x01 \x01(\tR\x0eofflineLineage\"G\n" +
 	"\tSealTable\x12\x19\n" +
-	"\btable_id\x18\x01 \x01(\rR\atableId\x12!\n" +
-	"\fleave_stream\x18\x02 \x01(\bR\vleaveStream\"\x95\x03\n" +
+	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x1f\n" +
+	"\vskip_stream\x18\x02 \x01(\bR\n" +
+	"skipStream\"\x8d\x03\n" +
 	"\x04Seal\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x18\n" +
 	"\aawaited\x18\x03 \x03(\tR\aawaited\x128\n" +
 	"\awritten\x18\x04 \x01(\v2\x1e.alluvium.cluster.v1.PartitionR\awritten\x120\n" +
-	"\x04next\x18\x05 \x01(\v2\x1c.alluvium.cluster.v1.SegmentR\x04next\x12G\n" +
-	"\x0ffurther_written\x18\x06 \x03(\v2\x1e.alluvium.cluster.v1.PartitionR\x0efurtherWritten\x12?\n" +
-	"\ffurther_next\x18\a \x03(\v2\x1c.alluvium.cluster.v1.SegmentR\vfurtherNext\x12\x13\n" +
+	"\x04next\x18\x05 \x01(\v2\x1c.alluvium.cluster.v1.SegmentR\x04next\x12C\n" +
+	"\rother_written\x18\x06 \x03(\v2\x1e.alluvium.cluster.v1.PartitionR\fotherWritten\x12;\n" +
+	"\n" +
+	"other_next\x18\a \x03(\v2\x1c.alluvium.cluster.v1.SegmentR\totherNext\x12\x13\n" +
 	"\x04head\x18\xc8\x01 \x01(\x04R\x04head\x127\n" +
 	"\ahorizon\x18\xc9\x01 \x01(\v2\x1c.alluvium.cluster.v1.HorizonR\ahorizon\"t\n" +
 	"\tPutBackup\x123\n" +
@@ -16695,15 +16696,15 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"from_index\x18\x02 \x01(\x04R\tfromIndex\x12\x1f\n" +
 	"\vfrom_micros\x18\x03 \x01(\x03R\n" +
 	"fromMicros\x12\x18\n" +
-	"\awritten\x18\x04 \x01(\x04R\awritten\"\x9c\x01\n" +
-	"\aDeadSet\x12\x14\n" +
+	"\awritten\x18\x04 \x01(\x04R\awritten\"\xa1\x01\n" +
+	"\fDeleteBitmap\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x1f\n" +
 	"\vtime_micros\x18\x02 \x01(\x03R\n" +
 	"timeMicros\x12\x14\n" +
 	"\x05count\x18\x03 \x01(\x04R\x05count\x12\x12\n" +
 	"\x04rows\x18\x04 \x01(\fR\x04rows\x12\x18\n" +
 	"\awritten\x18\x05 \x01(\x04R\awritten\x12\x16\n" +
-	"\x06united\x18\x06 \x01(\bR\x06united\"\x8a\a\n" +
+	"\x06merged\x18\x06 \x01(\bR\x06merged\"\xae\a\n" +
 	"\x04Load\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x19\n" +
 	"\btable_id\x18\x02 \x01(\rR\atableId\x12\x10\n" +
@@ -16723,29 +16724,31 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\breplaced\x18\x0f \x01(\x04R\breplaced\x12\x1e\n" +
 	"\n" +
 	"superseded\x18\x10 \x01(\bR\n" +
-	"superseded\x12\x16\n" +
-	"\x06tidied\x18\x11 \x01(\bR\x06tidied\x12#\n" +
+	"superseded\x12\x18\n" +
+	"\acleaned\x18\x11 \x01(\bR\acleaned\x12#\n" +
 	"\rtable_version\x18\x12 \x01(\rR\ftableVersion\x12\x14\n" +
-	"\x05files\x18\x13 \x03(\x06R\x05files\x12\x14\n" +
-	"\x05again\x18\x14 \x01(\bR\x05again\x128\n" +
+	"\x05files\x18\x13 \x03(\x06R\x05files\x12!\n" +
+	"\fallow_reload\x18\x14 \x01(\bR\vallowReload\x128\n" +
 	"\x06ranges\x18\x15 \x03(\v2 .alluvium.cluster.v1.RereadRangeR\x06ranges\x12\x10\n" +
-	"\x03job\x18P \x01(\x04R\x03job\x12\x12\n" +
-	"\x04unit\x18Q \x01(\rR\x04unit\x12\x16\n" +
+	"\x03job\x18P \x01(\x04R\x03job\x12\x18\n" +
+	"\asubtask\x18Q \x01(\rR\asubtask\x12\x16\n" +
 	"\x06worker\x18R \x01(\tR\x06worker\x12\x1a\n" +
 	"\breplaces\x18S \x03(\tR\breplaces\x12\x14\n" +
-	"\x05reads\x18T \x03(\tR\x05reads\x123\n" +
-	"\x05marks\x18U \x03(\v2\x1d.alluvium.cluster.v1.TaskMarkR\x05marks\x12\x14\n" +
+	"\x05reads\x18T \x03(\tR\x05reads\x12B\n" +
+	"\n" +
+	"watermarks\x18U \x03(\v2\".alluvium.cluster.v1.TaskWatermarkR\n" +
+	"watermarks\x12\x14\n" +
 	"\x05built\x18V \x01(\bR\x05built\x12\x16\n" +
 	"\x06result\x18W \x01(\tR\x06result\x12\x1c\n" +
-	"\tannounced\x18Z \x03(\tR\tannounced\"O\n" +
-	"\bTaskMark\x12\x19\n" +
+	"\tannounced\x18Z \x03(\tR\tannounced\"T\n" +
+	"\rTaskWatermark\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x12\n" +
 	"\x04type\x18\x02 \x01(\tR\x04type\x12\x14\n" +
 	"\x05value\x18\x03 \x01(\tR\x05value\"m\n" +
 	"\vRereadRange\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12#\n" +
 	"\rfrom_sequence\x18\x02 \x01(\x04R\ffromSequence\x12\x1b\n" +
-	"\tfrom_text\x18\x03 \x01(\tR\bfromText\"\x8f\x06\n" +
+	"\tfrom_text\x18\x03 \x01(\tR\bfromText\"\xc9\x06\n" +
 	"\tPartition\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\rR\x02id\x12\x12\n" +
@@ -16764,16 +16767,16 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x06resume\x18\f \x01(\v2$.alluvium.cluster.v1.PartitionResumeR\x06resume\x123\n" +
 	"\x03end\x18\r \x01(\v2!.alluvium.cluster.v1.PartitionEndR\x03end\x12\x18\n" +
 	"\awritten\x18( \x01(\x04R\awritten\x12\x1b\n" +
-	"\tkeys_from\x18) \x01(\x04R\bkeysFrom\x12\x1b\n" +
-	"\tkeys_kept\x18* \x01(\x04R\bkeysKept\x12\x1d\n" +
-	"\n" +
-	"held_bytes\x18+ \x01(\x04R\theldBytes\x12\x1b\n" +
-	"\theld_from\x18, \x01(\x04R\bheldFrom\x123\n" +
-	"\x04kept\x18- \x03(\v2\x1f.alluvium.cluster.v1.KeptWritesR\x04kept\x123\n" +
-	"\x03fed\x183 \x03(\v2!.alluvium.cluster.v1.FedPartitionR\x03fed\x12\"\n" +
+	"\tkeys_from\x18) \x01(\x04R\bkeysFrom\x12#\n" +
+	"\rkeys_retained\x18* \x01(\x04R\fkeysRetained\x12!\n" +
+	"\finline_bytes\x18+ \x01(\x04R\vinlineBytes\x12\x1f\n" +
+	"\vinline_from\x18, \x01(\x04R\n" +
+	"inlineFrom\x12B\n" +
+	"\tpersisted\x18- \x03(\v2$.alluvium.cluster.v1.PersistedWritesR\tpersisted\x12N\n" +
+	"\x10stream_positions\x183 \x03(\v2#.alluvium.cluster.v1.StreamPositionR\x0fstreamPositions\x12\"\n" +
 	"\fpurged_index\x18\xc0\x02 \x01(\x04R\vpurgedIndex\x12-\n" +
-	"\x12staged_from_micros\x18\xc1\x02 \x01(\x03R\x10stagedFromMicros\"\xe3\x01\n" +
-	"\fFedPartition\x12\x1c\n" +
+	"\x12staged_from_micros\x18\xc1\x02 \x01(\x03R\x10stagedFromMicros\"\xe5\x01\n" +
+	"\x0eStreamPosition\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\fR\x06offset\x12\x1f\n" +
 	"\voffset_text\x18\x03 \x01(\tR\n" +
@@ -16782,16 +16785,15 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x04mark\x18\x05 \x01(\tR\x04mark\x12\x12\n" +
 	"\x04done\x18\x06 \x01(\bR\x04done\x12\x14\n" +
 	"\x05moves\x18\a \x01(\rR\x05moves\x12&\n" +
-	"\x0flast_row_bucket\x18\b \x01(\rR\rlastRowBucket\"\xa2\x01\n" +
-	"\bFedRange\x125\n" +
-	"\x04from\x18\x01 \x01(\v2!.alluvium.cluster.v1.FedPartitionR\x04from\x121\n" +
-	"\x02to\x18\x02 \x01(\v2!.alluvium.cluster.v1.FedPartitionR\x02to\x12,\n" +
-	"\x04gaps\x18\x03 \x03(\v2\x18.alluvium.cluster.v1.GapR\x04gaps\"U\n" +
-	"\n" +
-	"KeptWrites\x12\x19\n" +
+	"\x0flast_row_bucket\x18\b \x01(\rR\rlastRowBucket\"\xa9\x01\n" +
+	"\vOffsetRange\x127\n" +
+	"\x04from\x18\x01 \x01(\v2#.alluvium.cluster.v1.StreamPositionR\x04from\x123\n" +
+	"\x02to\x18\x02 \x01(\v2#.alluvium.cluster.v1.StreamPositionR\x02to\x12,\n" +
+	"\x04gaps\x18\x03 \x03(\v2\x18.alluvium.cluster.v1.GapR\x04gaps\"Z\n" +
+	"\x0fPersistedWrites\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x16\n" +
 	"\x06server\x18\x02 \x01(\tR\x06server\x12\x14\n" +
-	"\x05below\x18\x03 \x01(\x04R\x05below\"\xb7\x03\n" +
+	"\x05below\x18\x03 \x01(\x04R\x05below\"\xb9\x03\n" +
 	"\n" +
 	"WriteBlock\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x19\n" +
@@ -16808,8 +16810,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\vtime_micros\x18\v \x01(\x03R\n" +
 	"timeMicros\x12\x16\n" +
 	"\x06digest\x18\f \x01(\fR\x06digest\x12\x12\n" +
-	"\x04data\x18\r \x01(\fR\x04data\x12#\n" +
-	"\rrefused_bytes\x18\x0e \x01(\rR\frefusedBytes\x12\x1d\n" +
+	"\x04data\x18\r \x01(\fR\x04data\x12%\n" +
+	"\x0erejected_bytes\x18\x0e \x01(\rR\rrejectedBytes\x12\x1d\n" +
 	"\n" +
 	"key_hashes\x18< \x03(\aR\tkeyHashes\x12\x16\n" +
 	"\x06bucket\x18= \x01(\rR\x06bucket\"\xcc\x02\n" +
@@ -16912,10 +16914,10 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"CommitKeys\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x16\n" +
 	"\x06commit\x18\x02 \x01(\x04R\x06commit\x12\x16\n" +
-	"\x06hashes\x18\x03 \x03(\aR\x06hashes\"m\n" +
+	"\x06hashes\x18\x03 \x03(\aR\x06hashes\"w\n" +
 	"\x06Writer\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
-	"\asettled\x18\x02 \x01(\x04R\asettled\x12\x18\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\"\n" +
+	"\facknowledged\x18\x02 \x01(\x04R\facknowledged\x12\x18\n" +
 	"\aapplied\x18\x03 \x03(\x04R\aapplied\x12\x1f\n" +
 	"\vtime_micros\x18\x04 \x01(\x03R\n" +
 	"timeMicros\"~\n" +
@@ -16979,15 +16981,15 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x05admin\x18\x02 \x01(\bR\x05admin\x12\x1d\n" +
 	"\n" +
 	"no_inherit\x18\x03 \x01(\bR\tnoInherit\x12\x15\n" +
-	"\x06no_set\x18\x04 \x01(\bR\x05noSet\"\xf4\x01\n" +
+	"\x06no_set\x18\x04 \x01(\bR\x05noSet\"\x8e\x02\n" +
 	"\fWatchRequest\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12\x1f\n" +
 	"\vinstance_id\x18\x02 \x01(\tR\n" +
 	"instanceId\x12\x1d\n" +
 	"\n" +
 	"from_index\x18\x03 \x01(\x04R\tfromIndex\x12\x18\n" +
-	"\asecrets\x18\x04 \x01(\bR\asecrets\x12\x10\n" +
-	"\x03own\x18< \x01(\bR\x03own\x125\n" +
+	"\asecrets\x18\x04 \x01(\bR\asecrets\x12*\n" +
+	"\x11own_segments_only\x18< \x01(\bR\x0fownSegmentsOnly\x125\n" +
 	"\x06broker\x18= \x01(\v2\x1d.alluvium.cluster.v1.InstanceR\x06broker\x12\x16\n" +
 	"\x06tables\x18> \x03(\rR\x06tables\"\xdc\x01\n" +
 	"\n" +
@@ -17020,7 +17022,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x06commit\x183 \x01(\v2\x1b.alluvium.cluster.v1.CommitH\x00R\x06commit\x12?\n" +
 	"\n" +
 	"commit_run\x184 \x01(\v2\x1e.alluvium.cluster.v1.CommitRunH\x00R\tcommitRunB\b\n" +
-	"\x06entity\"\xe4\x01\n" +
+	"\x06entity\"\xec\x01\n" +
 	"\tSQLObject\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\rR\aversion\x12\x12\n" +
@@ -17031,8 +17033,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"definition\x12\x12\n" +
 	"\x04uses\x18\x06 \x03(\rR\x04uses\x12\x14\n" +
 	"\x05owner\x18\a \x01(\tR\x05owner\x12%\n" +
-	"\x0ecreated_micros\x18\b \x01(\x03R\rcreatedMicros\x12\x14\n" +
-	"\x05drawn\x18\t \x01(\x04R\x05drawn\"\xff\x03\n" +
+	"\x0ecreated_micros\x18\b \x01(\x03R\rcreatedMicros\x12\x1c\n" +
+	"\tallocated\x18\t \x01(\x04R\tallocated\"\xff\x03\n" +
 	"\x03Job\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x12\n" +
@@ -17074,7 +17076,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x05error\x18\x05 \x01(\tR\x05error\x12\x10\n" +
 	"\x03crc\x18\x06 \x01(\rR\x03crc\x12\x16\n" +
 	"\x06layout\x18\a \x01(\tR\x06layout\x12'\n" +
-	"\x0fsuperseded_rows\x18\b \x01(\x04R\x0esupersededRows\"\xf5\x04\n" +
+	"\x0fsuperseded_rows\x18\b \x01(\x04R\x0esupersededRows\"\x8c\x05\n" +
 	"\x0eConsumerReport\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x18\n" +
@@ -17093,13 +17095,12 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x04rows\x18\v \x01(\x04R\x04rows\x12&\n" +
 	"\x0frows_per_second\x18\f \x01(\x01R\rrowsPerSecond\x12!\n" +
 	"\fmemory_bytes\x18\r \x01(\x04R\vmemoryBytes\x12\x14\n" +
-	"\x05error\x18\x0e \x01(\tR\x05error\x12\x1d\n" +
-	"\n" +
-	"shown_rows\x18\x0f \x01(\x04R\tshownRows\x12!\n" +
-	"\fsince_micros\x18\x10 \x01(\x03R\vsinceMicros\x12!\n" +
-	"\fheard_micros\x18\x11 \x01(\x03R\vheardMicros\x12\x19\n" +
+	"\x05error\x18\x0e \x01(\tR\x05error\x12%\n" +
+	"\x0eread_watermark\x18\x0f \x01(\x04R\rreadWatermark\x12!\n" +
+	"\fsince_micros\x18\x10 \x01(\x03R\vsinceMicros\x120\n" +
+	"\x14last_response_micros\x18\x11 \x01(\x03R\x12lastResponseMicros\x12\x19\n" +
 	"\bhas_time\x18\x1e \x01(\bR\ahasTime\x12\x19\n" +
-	"\bmin_time\x18\x1f \x01(\x03R\aminTime\"\x9c\x05\n" +
+	"\bmin_time\x18\x1f \x01(\x03R\aminTime\"\xb3\x05\n" +
 	"\x10HeartbeatRequest\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12\x1f\n" +
 	"\vinstance_id\x18\x02 \x01(\tR\n" +
@@ -17109,12 +17110,12 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\tconsumers\x18\x05 \x03(\v2#.alluvium.cluster.v1.ConsumerReportR\tconsumers\x12I\n" +
 	"\x06health\x18\x06 \x03(\v21.alluvium.cluster.v1.HeartbeatRequest.HealthEntryR\x06health\x12%\n" +
 	"\x0eresident_bytes\x18\a \x01(\x04R\rresidentBytes\x12\x1a\n" +
-	"\bdraining\x18\b \x01(\bR\bdraining\x12\x16\n" +
-	"\x06folder\x18< \x01(\tR\x06folder\x12 \n" +
+	"\bdraining\x18\b \x01(\bR\bdraining\x12\x1e\n" +
+	"\vdata_dir_id\x18< \x01(\tR\tdataDirId\x12 \n" +
 	"\vincarnation\x18= \x01(\tR\vincarnation\x12\x16\n" +
-	"\x06number\x18> \x01(\x04R\x06number\x12\x1c\n" +
-	"\tcontinued\x18? \x01(\bR\tcontinued\x12\x12\n" +
-	"\x04gone\x18@ \x03(\tR\x04gone\x120\n" +
+	"\x06number\x18> \x01(\x04R\x06number\x12\x14\n" +
+	"\x05delta\x18? \x01(\bR\x05delta\x12)\n" +
+	"\x10removed_segments\x18@ \x03(\tR\x0fremovedSegments\x120\n" +
 	"\x05usage\x18\t \x01(\v2\x1a.alluvium.cluster.v1.UsageR\x05usage\x12\x15\n" +
 	"\x05wiped\x18\xc0\x02 \x01(\x04R\x05wiped\x1a9\n" +
 	"\vHealthEntry\x12\x10\n" +
@@ -17126,12 +17127,12 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\tdisk_used\x18\x03 \x01(\x04R\bdiskUsed\x12\x1d\n" +
 	"\n" +
 	"disk_total\x18\x04 \x01(\x04R\tdiskTotal\x12#\n" +
-	"\rsegment_bytes\x18\x05 \x01(\x04R\fsegmentBytes\"\x91\x01\n" +
+	"\rsegment_bytes\x18\x05 \x01(\x04R\fsegmentBytes\"\x9f\x01\n" +
 	"\x11HeartbeatResponse\x12!\n" +
 	"\flease_millis\x18\x01 \x01(\x03R\vleaseMillis\x12)\n" +
 	"\x10unknown_instance\x18\x02 \x01(\bR\x0funknownInstance\x12\x18\n" +
-	"\abrokers\x18\x1e \x01(\rR\abrokers\x12\x14\n" +
-	"\x05heard\x18< \x01(\x04R\x05heard\"\xe2\x01\n" +
+	"\abrokers\x18\x1e \x01(\rR\abrokers\x12\"\n" +
+	"\facknowledged\x18< \x01(\x04R\facknowledged\"\xe2\x01\n" +
 	"\x18ProposePartitionsRequest\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12\x1f\n" +
 	"\vinstance_id\x18\x02 \x01(\tR\n" +
@@ -17228,7 +17229,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"heartbeats\x120\n" +
 	"\x14heartbeat_age_millis\x18\x05 \x03(\x03R\x12heartbeatAgeMillis\x12!\n" +
 	"\flease_millis\x18\x06 \x01(\x03R\vleaseMillis\x12%\n" +
-	"\x0eleading_millis\x18\a \x01(\x03R\rleadingMillis\"\xc2\"\n" +
+	"\x0eleading_millis\x18\a \x01(\x03R\rleadingMillis\"\xcb#\n" +
 	"\aCommand\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x1a\n" +
@@ -17264,19 +17265,18 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\vcommit_load\x18\x1c \x01(\v2\x1f.alluvium.cluster.v1.CommitLoadH\x00R\n" +
 	"commitLoad\x12?\n" +
 	"\n" +
-	"abort_load\x18\x1d \x01(\v2\x1e.alluvium.cluster.v1.AbortLoadH\x00R\tabortLoad\x12?\n" +
-	"\n" +
-	"tidy_loads\x18\x1e \x01(\v2\x1e.alluvium.cluster.v1.TidyLoadsH\x00R\ttidyLoads\x12E\n" +
+	"abort_load\x18\x1d \x01(\v2\x1e.alluvium.cluster.v1.AbortLoadH\x00R\tabortLoad\x12U\n" +
+	"\x12mark_loads_cleaned\x18\x1e \x01(\v2%.alluvium.cluster.v1.MarkLoadsCleanedH\x00R\x10markLoadsCleaned\x12E\n" +
 	"\fupdate_table\x18\x1f \x01(\v2 .alluvium.cluster.v1.UpdateTableH\x00R\vupdateTable\x12R\n" +
 	"\x0estop_partition\x18( \x01(\v2).alluvium.cluster.v1.StopPartitionRequestH\x00R\rstopPartition\x12T\n" +
 	"\x11resume_partitions\x18) \x01(\v2%.alluvium.cluster.v1.ResumePartitionsH\x00R\x10resumePartitions\x12K\n" +
 	"\x0eserve_segments\x18* \x01(\v2\".alluvium.cluster.v1.ServeSegmentsH\x00R\rserveSegments\x12<\n" +
 	"\tbegin_job\x182 \x01(\v2\x1d.alluvium.cluster.v1.BeginJobH\x00R\bbeginJob\x12B\n" +
 	"\vadvance_job\x183 \x01(\v2\x1f.alluvium.cluster.v1.AdvanceJobH\x00R\n" +
-	"advanceJob\x12<\n" +
-	"\tsteer_job\x184 \x01(\v2\x1d.alluvium.cluster.v1.SteerJobH\x00R\bsteerJob\x12K\n" +
-	"\x0etune_instances\x185 \x01(\v2\".alluvium.cluster.v1.TuneInstancesH\x00R\rtuneInstances\x12Q\n" +
-	"\x10divide_instances\x186 \x01(\v2$.alluvium.cluster.v1.DivideInstancesH\x00R\x0fdivideInstances\x12E\n" +
+	"advanceJob\x12I\n" +
+	"\x0eset_job_status\x184 \x01(\v2!.alluvium.cluster.v1.SetJobStatusH\x00R\fsetJobStatus\x12Q\n" +
+	"\x10update_instances\x185 \x01(\v2$.alluvium.cluster.v1.UpdateInstancesH\x00R\x0fupdateInstances\x12d\n" +
+	"\x17set_instance_partitions\x186 \x01(\v2*.alluvium.cluster.v1.SetInstancePartitionsH\x00R\x15setInstancePartitions\x12E\n" +
 	"\fchange_table\x18F \x01(\v2 .alluvium.cluster.v1.ChangeTableH\x00R\vchangeTable\x12B\n" +
 	"\vpause_table\x18G \x01(\v2\x1f.alluvium.cluster.v1.PauseTableH\x00R\n" +
 	"pauseTable\x12N\n" +
@@ -17286,28 +17286,26 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\n" +
 	"begin_swap\x18P \x01(\v2\x1e.alluvium.cluster.v1.BeginSwapH\x00R\tbeginSwap\x12?\n" +
 	"\n" +
-	"stage_swap\x18Q \x01(\v2\x1e.alluvium.cluster.v1.StageSwapH\x00R\tstageSwap\x12<\n" +
-	"\tmark_task\x18R \x01(\v2\x1d.alluvium.cluster.v1.TaskMarkH\x00R\bmarkTask\x12B\n" +
-	"\vforget_jobs\x18S \x01(\v2\x1f.alluvium.cluster.v1.ForgetJobsH\x00R\n" +
-	"forgetJobs\x12H\n" +
+	"stage_swap\x18Q \x01(\v2\x1e.alluvium.cluster.v1.StageSwapH\x00R\tstageSwap\x12R\n" +
+	"\x12set_task_watermark\x18R \x01(\v2\".alluvium.cluster.v1.TaskWatermarkH\x00R\x10setTaskWatermark\x12B\n" +
+	"\vdelete_jobs\x18S \x01(\v2\x1f.alluvium.cluster.v1.DeleteJobsH\x00R\n" +
+	"deleteJobs\x12H\n" +
 	"\rmove_boundary\x18Z \x01(\v2!.alluvium.cluster.v1.MoveBoundaryH\x00R\fmoveBoundary\x12H\n" +
 	"\rdisable_table\x18\\ \x01(\v2!.alluvium.cluster.v1.DisableTableH\x00R\fdisableTable\x12B\n" +
 	"\vrevert_load\x18] \x01(\v2\x1f.alluvium.cluster.v1.RevertLoadH\x00R\n" +
 	"revertLoad\x12H\n" +
-	"\rcommit_writes\x18d \x01(\v2!.alluvium.cluster.v1.CommitWritesH\x00R\fcommitWrites\x12B\n" +
-	"\vkeep_writes\x18e \x01(\v2\x1f.alluvium.cluster.v1.KeepWritesH\x00R\n" +
-	"keepWrites\x12N\n" +
+	"\rcommit_writes\x18d \x01(\v2!.alluvium.cluster.v1.CommitWritesH\x00R\fcommitWrites\x12^\n" +
+	"\x15mark_writes_persisted\x18e \x01(\v2(.alluvium.cluster.v1.MarkWritesPersistedH\x00R\x13markWritesPersisted\x12N\n" +
 	"\x0farchive_commits\x18f \x01(\v2#.alluvium.cluster.v1.ArchiveCommitsH\x00R\x0earchiveCommits\x12K\n" +
 	"\x0evalidate_reads\x18g \x01(\v2\".alluvium.cluster.v1.ValidateReadsH\x00R\rvalidateReads\x12E\n" +
 	"\fupdate_locks\x18h \x01(\v2 .alluvium.cluster.v1.UpdateLocksH\x00R\vupdateLocks\x12?\n" +
 	"\n" +
 	"put_object\x18n \x01(\v2\x1e.alluvium.cluster.v1.PutObjectH\x00R\tputObject\x12H\n" +
-	"\rdelete_object\x18o \x01(\v2!.alluvium.cluster.v1.DeleteObjectH\x00R\fdeleteObject\x12E\n" +
-	"\fdraw_numbers\x18p \x01(\v2 .alluvium.cluster.v1.DrawNumbersH\x00R\vdrawNumbers\x12F\n" +
+	"\rdelete_object\x18o \x01(\v2!.alluvium.cluster.v1.DeleteObjectH\x00R\fdeleteObject\x12T\n" +
+	"\x11allocate_sequence\x18p \x01(\v2%.alluvium.cluster.v1.AllocateSequenceH\x00R\x10allocateSequence\x12F\n" +
 	"\frecord_usage\x18\xaa\x01 \x01(\v2 .alluvium.cluster.v1.RecordUsageH\x00R\vrecordUsage\x12F\n" +
-	"\frecord_audit\x18\x8e\x02 \x01(\v2 .alluvium.cluster.v1.RecordAuditH\x00R\vrecordAudit\x12@\n" +
-	"\n" +
-	"tend_audit\x18\x8f\x02 \x01(\v2\x1e.alluvium.cluster.v1.TendAuditH\x00R\ttendAudit\x12@\n" +
+	"\frecord_audit\x18\x8e\x02 \x01(\v2 .alluvium.cluster.v1.RecordAuditH\x00R\vrecordAudit\x12L\n" +
+	"\x0emaintain_audit\x18\x8f\x02 \x01(\v2\".alluvium.cluster.v1.MaintainAuditH\x00R\rmaintainAudit\x12@\n" +
 	"\n" +
 	"seal_table\x18\x82\x01 \x01(\v2\x1e.alluvium.cluster.v1.SealTableH\x00R\tsealTable\x12@\n" +
 	"\n" +
@@ -17317,15 +17315,15 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\bput_part\x18\xc8\x01 \x01(\v2 .alluvium.cluster.v1.CommandPartH\x00R\aputPart\x12@\n" +
 	"\n" +
 	"join_parts\x18\xc9\x01 \x01(\v2\x1e.alluvium.cluster.v1.JoinPartsH\x00R\tjoinPartsB\x06\n" +
-	"\x04body\"@\n" +
-	"\vDrawNumbers\x12\x1b\n" +
+	"\x04body\"E\n" +
+	"\x10AllocateSequence\x12\x1b\n" +
 	"\tobject_id\x18\x01 \x01(\rR\bobjectId\x12\x14\n" +
-	"\x05count\x18\x02 \x01(\x04R\x05count\"\xfd\x02\n" +
+	"\x05count\x18\x02 \x01(\x04R\x05count\"\x87\x03\n" +
 	"\fCommitWrites\x128\n" +
 	"\x06tables\x18\x01 \x03(\v2 .alluvium.cluster.v1.TableWritesR\x06tables\x12\x16\n" +
 	"\x06writer\x18\x02 \x01(\tR\x06writer\x12\x16\n" +
-	"\x06number\x18\x03 \x01(\x04R\x06number\x12\x18\n" +
-	"\asettled\x18\x04 \x01(\x04R\asettled\x123\n" +
+	"\x06number\x18\x03 \x01(\x04R\x06number\x12\"\n" +
+	"\facknowledged\x18\x04 \x01(\x04R\facknowledged\x123\n" +
 	"\x04info\x182 \x01(\v2\x1f.alluvium.cluster.v1.CommitInfoR\x04info\x12=\n" +
 	"\n" +
 	"lock_owner\x18\x05 \x01(\v2\x1e.alluvium.cluster.v1.LockOwnerR\tlockOwner\x129\n" +
@@ -17360,12 +17358,12 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x11blocks_references\x18\a \x01(\bR\x10blocksReferences\";\n" +
 	"\tLockOwner\x12\x14\n" +
 	"\x05lease\x18\x01 \x01(\tR\x05lease\x12\x18\n" +
-	"\asession\x18\x02 \x01(\x04R\asession\"\xa6\x01\n" +
+	"\asession\x18\x02 \x01(\x04R\asession\"\xac\x01\n" +
 	"\fSessionLocks\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12-\n" +
-	"\x04held\x18\x03 \x03(\v2\x19.alluvium.cluster.v1.LockR\x04held\x121\n" +
-	"\x06wanted\x18\x04 \x03(\v2\x19.alluvium.cluster.v1.LockR\x06wanted\"\xef\x01\n" +
+	"\x04held\x18\x03 \x03(\v2\x19.alluvium.cluster.v1.LockR\x04held\x127\n" +
+	"\trequested\x18\x04 \x03(\v2\x19.alluvium.cluster.v1.LockR\trequested\"\xef\x01\n" +
 	"\tLockLease\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
 	"\binstance\x18\x02 \x01(\tR\binstance\x12%\n" +
@@ -17386,36 +17384,38 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\aoutcome\x18\x01 \x01(\x0e2 .alluvium.cluster.v1.LockOutcomeR\aoutcome\"\\\n" +
 	"\x0eArchiveCommits\x120\n" +
 	"\x03run\x18\x01 \x01(\v2\x1e.alluvium.cluster.v1.CommitRunR\x03run\x12\x18\n" +
-	"\arecords\x18\x02 \x01(\fR\arecords\"A\n" +
-	"\n" +
-	"KeepWrites\x123\n" +
-	"\x04kept\x18\x01 \x03(\v2\x1f.alluvium.cluster.v1.KeptWritesR\x04kept\"\xbd\x03\n" +
+	"\arecords\x18\x02 \x01(\fR\arecords\"Y\n" +
+	"\x13MarkWritesPersisted\x12B\n" +
+	"\tpersisted\x18\x01 \x03(\v2$.alluvium.cluster.v1.PersistedWritesR\tpersisted\"\xec\x03\n" +
 	"\vTableWrites\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x1a\n" +
-	"\btruncate\x18\x02 \x01(\bR\btruncate\x121\n" +
-	"\x04dead\x18\x03 \x03(\v2\x1d.alluvium.cluster.v1.DeadRowsR\x04dead\x127\n" +
+	"\btruncate\x18\x02 \x01(\bR\btruncate\x12:\n" +
+	"\adeletes\x18\x03 \x03(\v2 .alluvium.cluster.v1.SegmentRowsR\adeletes\x127\n" +
 	"\x06blocks\x18\x04 \x03(\v2\x1f.alluvium.cluster.v1.WriteBlockR\x06blocks\x122\n" +
-	"\x04keys\x18\x05 \x01(\v2\x1e.alluvium.cluster.v1.KeyWritesR\x04keys\x121\n" +
-	"\x04held\x18\x06 \x03(\v2\x1d.alluvium.cluster.v1.DeadRowsR\x04held\x12\x1f\n" +
-	"\vknown_index\x18\a \x01(\x04R\n" +
-	"knownIndex\x12\x1a\n" +
-	"\brollback\x182 \x01(\x04R\brollback\x12/\n" +
-	"\x03fed\x183 \x03(\v2\x1d.alluvium.cluster.v1.FedRangeR\x03fed\x126\n" +
-	"\ahorizon\x184 \x01(\v2\x1c.alluvium.cluster.v1.HorizonR\ahorizon\"\x93\x01\n" +
+	"\x04keys\x18\x05 \x01(\v2\x1e.alluvium.cluster.v1.KeyWritesR\x04keys\x12=\n" +
+	"\tread_rows\x18\x06 \x03(\v2 .alluvium.cluster.v1.SegmentRowsR\breadRows\x12#\n" +
+	"\rcatalog_index\x18\a \x01(\x04R\fcatalogIndex\x12\x1a\n" +
+	"\brollback\x182 \x01(\x04R\brollback\x12E\n" +
+	"\roffset_ranges\x183 \x03(\v2 .alluvium.cluster.v1.OffsetRangeR\foffsetRanges\x126\n" +
+	"\ahorizon\x184 \x01(\v2\x1c.alluvium.cluster.v1.HorizonR\ahorizon\"\xb3\x01\n" +
 	"\tKeyWrites\x12\x18\n" +
 	"\awritten\x18\x01 \x01(\x04R\awritten\x12\x16\n" +
 	"\x06hashes\x18\x02 \x01(\fR\x06hashes\x12\x10\n" +
-	"\x03any\x18\x03 \x01(\bR\x03any\x12\x14\n" +
-	"\x05still\x18\x04 \x01(\bR\x05still\x12\x16\n" +
-	"\x06refers\x18\x05 \x01(\fR\x06refers\x12\x14\n" +
-	"\x05freed\x18\x06 \x01(\fR\x05freed\"\x87\x01\n" +
+	"\x03any\x18\x03 \x01(\bR\x03any\x12,\n" +
+	"\x12require_no_inserts\x18\x04 \x01(\bR\x10requireNoInserts\x12\x1e\n" +
+	"\n" +
+	"referenced\x18\x05 \x01(\fR\n" +
+	"referenced\x12\x14\n" +
+	"\x05freed\x18\x06 \x01(\fR\x05freed\"\x8f\x01\n" +
 	"\vWrittenKeys\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x1b\n" +
 	"\tfirst_seq\x18\x02 \x01(\x04R\bfirstSeq\x12\x16\n" +
 	"\x06hashes\x18\x03 \x01(\fR\x06hashes\x12\x10\n" +
-	"\x03any\x18\x04 \x01(\bR\x03any\x12\x16\n" +
-	"\x06refers\x18\x05 \x01(\fR\x06refers\"R\n" +
-	"\bDeadRows\x12\x18\n" +
+	"\x03any\x18\x04 \x01(\bR\x03any\x12\x1e\n" +
+	"\n" +
+	"referenced\x18\x05 \x01(\fR\n" +
+	"referenced\"U\n" +
+	"\vSegmentRows\x12\x18\n" +
 	"\asegment\x18\x01 \x01(\tR\asegment\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x12\n" +
 	"\x04rows\x18\x03 \x01(\fR\x04rows\"[\n" +
@@ -17448,24 +17448,23 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x04keys\x18\x05 \x01(\v2\x1e.alluvium.cluster.v1.TableKeysR\x04keys\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xad\x05\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xdc\x05\n" +
 	"\vChangeTable\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12)\n" +
 	"\x10expected_version\x18\x02 \x01(\rR\x0fexpectedVersion\x12\x1f\n" +
 	"\vschema_json\x18\x03 \x01(\fR\n" +
 	"schemaJson\x12\x18\n" +
 	"\acolumns\x18\x04 \x03(\tR\acolumns\x12G\n" +
-	"\arenamed\x18\x05 \x03(\v2-.alluvium.cluster.v1.ChangeTable.RenamedEntryR\arenamed\x12\x1f\n" +
-	"\vlike_schema\x18\x06 \x01(\rR\n" +
-	"likeSchema\x12\x1f\n" +
+	"\arenamed\x18\x05 \x03(\v2-.alluvium.cluster.v1.ChangeTable.RenamedEntryR\arenamed\x124\n" +
+	"\x16restore_schema_version\x18\x06 \x01(\rR\x14restoreSchemaVersion\x12\x1f\n" +
 	"\vconfig_json\x18\a \x01(\fR\n" +
 	"configJson\x12G\n" +
 	"\asecrets\x18\b \x03(\v2-.alluvium.cluster.v1.ChangeTable.SecretsEntryR\asecrets\x12\x16\n" +
 	"\x06change\x18\t \x01(\tR\x06change\x122\n" +
-	"\x04keys\x18\v \x01(\v2\x1e.alluvium.cluster.v1.TableKeysR\x04keys\x124\n" +
-	"\x05other\x18\x1e \x01(\v2\x1e.alluvium.cluster.v1.OtherHalfR\x05other\x12\x12\n" +
-	"\x04name\x18( \x01(\tR\x04name\x12\x16\n" +
-	"\x06proved\x182 \x01(\bR\x06proved\x12#\n" +
+	"\x04keys\x18\v \x01(\v2\x1e.alluvium.cluster.v1.TableKeysR\x04keys\x12H\n" +
+	"\vcounterpart\x18\x1e \x01(\v2&.alluvium.cluster.v1.CounterpartConfigR\vcounterpart\x12\x12\n" +
+	"\x04name\x18( \x01(\tR\x04name\x12\x1c\n" +
+	"\tvalidated\x182 \x01(\bR\tvalidated\x12#\n" +
 	"\rnew_ingestion\x18< \x01(\bR\fnewIngestion\x1a:\n" +
 	"\fRenamedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
@@ -17477,12 +17476,12 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x06object\x18\x01 \x01(\v2\x1e.alluvium.cluster.v1.SQLObjectR\x06object\x12)\n" +
 	"\x10expected_version\x18\x02 \x01(\rR\x0fexpectedVersion\"\x1e\n" +
 	"\fDeleteObject\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\rR\x02id\"\xda\x01\n" +
-	"\tOtherHalf\x12)\n" +
+	"\x02id\x18\x01 \x01(\rR\x02id\"\xea\x01\n" +
+	"\x11CounterpartConfig\x12)\n" +
 	"\x10expected_version\x18\x01 \x01(\rR\x0fexpectedVersion\x12\x1f\n" +
 	"\vconfig_json\x18\x02 \x01(\fR\n" +
-	"configJson\x12E\n" +
-	"\asecrets\x18\x03 \x03(\v2+.alluvium.cluster.v1.OtherHalf.SecretsEntryR\asecrets\x1a:\n" +
+	"configJson\x12M\n" +
+	"\asecrets\x18\x03 \x03(\v23.alluvium.cluster.v1.CounterpartConfig.SecretsEntryR\asecrets\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa7\x01\n" +
@@ -17543,14 +17542,13 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\arequest\x18\x01 \x01(\v2&.alluvium.cluster.v1.EndSegmentRequestR\arequest\x12>\n" +
 	"\n" +
 	"placements\x18\x02 \x03(\v2\x1e.alluvium.cluster.v1.PlacementR\n" +
-	"placements\"\x97\x01\n" +
+	"placements\"\x9f\x01\n" +
 	"\n" +
 	"Assignment\x12\x18\n" +
 	"\asegment\x18\x01 \x01(\tR\asegment\x12\x1a\n" +
 	"\breplicas\x18\x02 \x03(\tR\breplicas\x12\x1a\n" +
-	"\bexpected\x18\x03 \x03(\tR\bexpected\x12\x1d\n" +
-	"\n" +
-	"shown_rows\x18\x04 \x01(\x04R\tshownRows\x12\x18\n" +
+	"\bexpected\x18\x03 \x03(\tR\bexpected\x12%\n" +
+	"\x0eread_watermark\x18\x04 \x01(\x04R\rreadWatermark\x12\x18\n" +
 	"\aleaving\x18\n" +
 	" \x03(\tR\aleaving\"k\n" +
 	"\x0eAssignSegments\x12A\n" +
@@ -17560,13 +17558,13 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12\x0e\n" +
 	"\x02on\x18\x02 \x03(\tR\x02on\x12\x10\n" +
-	"\x03off\x18\x03 \x03(\tR\x03off\"\x87\x01\n" +
+	"\x03off\x18\x03 \x03(\tR\x03off\"\x8b\x01\n" +
 	"\x0eDeleteSegments\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x1a\n" +
 	"\bsegments\x18\x02 \x03(\tR\bsegments\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x12\n" +
-	"\x04lost\x18\x04 \x01(\bR\x04lost\x12\x12\n" +
-	"\x04keep\x18\x05 \x01(\bR\x04keep\"2\n" +
+	"\x04lost\x18\x04 \x01(\bR\x04lost\x12\x16\n" +
+	"\x06retain\x18\x05 \x01(\bR\x06retain\"2\n" +
 	"\x14PurgeSegmentsRequest\x12\x1a\n" +
 	"\bsegments\x18\x01 \x03(\tR\bsegments\"\x9f\x01\n" +
 	"\aPutUser\x12-\n" +
@@ -17578,18 +17576,18 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"PutSetting\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value\x12\x18\n" +
-	"\adeleted\x18\x03 \x01(\bR\adeleted\"\xad\x02\n" +
+	"\adeleted\x18\x03 \x01(\bR\adeleted\"\xb1\x02\n" +
 	"\tBeginLoad\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x121\n" +
 	"\x04mode\x18\x03 \x01(\x0e2\x1d.alluvium.cluster.v1.LoadModeR\x04mode\x12\x1b\n" +
 	"\tfrom_time\x18\x04 \x01(\x03R\bfromTime\x12\x17\n" +
 	"\ato_time\x18\x05 \x01(\x03R\x06toTime\x12\x14\n" +
-	"\x05files\x18\x06 \x03(\x06R\x05files\x12\x14\n" +
-	"\x05again\x18\a \x01(\bR\x05again\x12\x1a\n" +
+	"\x05files\x18\x06 \x03(\x06R\x05files\x12!\n" +
+	"\fallow_reload\x18\a \x01(\bR\vallowReload\x12\x1a\n" +
 	"\breplaces\x18Z \x03(\tR\breplaces\x12\x1c\n" +
-	"\tannounced\x18[ \x03(\tR\tannounced\x12$\n" +
-	"\rbeside_stream\x18\xe6\x01 \x01(\bR\fbesideStream\"Z\n" +
+	"\tannounced\x18[ \x03(\tR\tannounced\x12\x1b\n" +
+	"\bbackfill\x18\xe6\x01 \x01(\bR\bbackfill\"Z\n" +
 	"\fStageSegment\x12\x12\n" +
 	"\x04load\x18\x01 \x01(\x04R\x04load\x126\n" +
 	"\asegment\x18\x02 \x01(\v2\x1c.alluvium.cluster.v1.SegmentR\asegment\"<\n" +
@@ -17604,10 +17602,10 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\n" +
 	"RevertLoad\x12\x12\n" +
 	"\x04load\x18\x01 \x01(\x04R\x04load\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\"!\n" +
-	"\tTidyLoads\x12\x14\n" +
-	"\x05loads\x18\x01 \x03(\x04R\x05loads\"\xcb\x01\n" +
-	"\fTuneInstance\x12\x0e\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"(\n" +
+	"\x10MarkLoadsCleaned\x12\x14\n" +
+	"\x05loads\x18\x01 \x03(\x04R\x05loads\"\xcd\x01\n" +
+	"\x0eInstanceUpdate\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x120\n" +
 	"\x04tags\x18\x02 \x01(\v2\x1c.alluvium.cluster.v1.TagListR\x04tags\x12\x17\n" +
 	"\x04pool\x18\x03 \x01(\tH\x00R\x04pool\x88\x01\x01\x12\x1f\n" +
@@ -17616,12 +17614,12 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x05_poolB\v\n" +
 	"\t_drainingB\n" +
 	"\n" +
-	"\b_removed\"P\n" +
-	"\rTuneInstances\x12?\n" +
-	"\tinstances\x18\x01 \x03(\v2!.alluvium.cluster.v1.TuneInstanceR\tinstances\"\x1d\n" +
+	"\b_removed\"T\n" +
+	"\x0fUpdateInstances\x12A\n" +
+	"\tinstances\x18\x01 \x03(\v2#.alluvium.cluster.v1.InstanceUpdateR\tinstances\"\x1d\n" +
 	"\aTagList\x12\x12\n" +
-	"\x04tags\x18\x01 \x03(\tR\x04tags\"u\n" +
-	"\x0fDivideInstances\x12\x19\n" +
+	"\x04tags\x18\x01 \x03(\tR\x04tags\"{\n" +
+	"\x15SetInstancePartitions\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12G\n" +
 	"\n" +
 	"partitions\x18\x02 \x03(\v2'.alluvium.cluster.v1.InstancePartitionsR\n" +
@@ -17636,39 +17634,41 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x04done\x18\x04 \x01(\x04R\x04done\x12\x14\n" +
 	"\x05total\x18\x05 \x01(\x04R\x05total\x126\n" +
 	"\x06status\x18\x06 \x01(\x0e2\x1e.alluvium.cluster.v1.JobStatusR\x06status\x12\x14\n" +
-	"\x05error\x18\a \x01(\tR\x05error\"j\n" +
-	"\bSteerJob\x12\x0e\n" +
+	"\x05error\x18\a \x01(\tR\x05error\"n\n" +
+	"\fSetJobStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x126\n" +
 	"\x06status\x18\x02 \x01(\x0e2\x1e.alluvium.cluster.v1.JobStatusR\x06status\x12\x16\n" +
-	"\x06reason\x18\x03 \x01(\tR\x06reason\"\xcb\x01\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\"\xe0\x01\n" +
 	"\tBeginSwap\x12\x10\n" +
-	"\x03job\x18\x01 \x01(\x04R\x03job\x12\x12\n" +
-	"\x04unit\x18\x02 \x01(\rR\x04unit\x12\x16\n" +
+	"\x03job\x18\x01 \x01(\x04R\x03job\x12\x18\n" +
+	"\asubtask\x18\x02 \x01(\rR\asubtask\x12\x16\n" +
 	"\x06worker\x18\x03 \x01(\tR\x06worker\x12\x19\n" +
 	"\btable_id\x18\x04 \x01(\rR\atableId\x12\x1a\n" +
 	"\breplaces\x18\x05 \x03(\tR\breplaces\x12\x14\n" +
-	"\x05reads\x18\x06 \x03(\tR\x05reads\x123\n" +
-	"\x05marks\x18\a \x03(\v2\x1d.alluvium.cluster.v1.TaskMarkR\x05marks\"\x8f\x01\n" +
+	"\x05reads\x18\x06 \x03(\tR\x05reads\x12B\n" +
+	"\n" +
+	"watermarks\x18\a \x03(\v2\".alluvium.cluster.v1.TaskWatermarkR\n" +
+	"watermarks\"\x8f\x01\n" +
 	"\tStageSwap\x12\x12\n" +
 	"\x04load\x18\x01 \x01(\x04R\x04load\x128\n" +
 	"\bsegments\x18\x02 \x03(\v2\x1c.alluvium.cluster.v1.SegmentR\bsegments\x12\x1c\n" +
 	"\tunchanged\x18\x03 \x03(\tR\tunchanged\x12\x16\n" +
 	"\x06result\x18\x04 \x01(\tR\x06result\" \n" +
 	"\n" +
-	"ForgetJobs\x12\x12\n" +
-	"\x04jobs\x18\x01 \x03(\x04R\x04jobs\"r\n" +
-	"\x06Answer\x12\x10\n" +
+	"DeleteJobs\x12\x12\n" +
+	"\x04jobs\x18\x01 \x03(\x04R\x04jobs\"x\n" +
+	"\fCachedResult\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04code\x18\x03 \x01(\rR\x04code\x12\x14\n" +
 	"\x05error\x18\x04 \x01(\tR\x05error\x12\x16\n" +
-	"\x06result\x18\x05 \x01(\fR\x06result\"\xc1\n" +
+	"\x06result\x18\x05 \x01(\fR\x06result\"\xd4\n" +
 	"\n" +
 	"\x0eSnapshotRecord\x12=\n" +
 	"\x06header\x18\x01 \x01(\v2#.alluvium.cluster.v1.SnapshotHeaderH\x00R\x06header\x125\n" +
 	"\x06entity\x18\x02 \x01(\v2\x1b.alluvium.cluster.v1.ChangeH\x00R\x06entity\x12;\n" +
-	"\asetting\x18\x03 \x01(\v2\x1f.alluvium.cluster.v1.PutSettingH\x00R\asetting\x125\n" +
-	"\x06answer\x18\x04 \x01(\v2\x1b.alluvium.cluster.v1.AnswerH\x00R\x06answer\x12G\n" +
+	"\asetting\x18\x03 \x01(\v2\x1f.alluvium.cluster.v1.PutSettingH\x00R\asetting\x12H\n" +
+	"\rcached_result\x18\x04 \x01(\v2!.alluvium.cluster.v1.CachedResultH\x00R\fcachedResult\x12G\n" +
 	"\x0fdeleted_segment\x18\x05 \x01(\v2\x1c.alluvium.cluster.v1.SegmentH\x00R\x0edeletedSegment\x12@\n" +
 	"\atrailer\x18\x06 \x01(\v2$.alluvium.cluster.v1.SnapshotTrailerH\x00R\atrailer\x12/\n" +
 	"\x04load\x18\a \x01(\v2\x19.alluvium.cluster.v1.LoadH\x00R\x04load\x129\n" +
@@ -17742,17 +17742,17 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x05state\x18\x04 \x01(\tR\x05state\x12\x14\n" +
 	"\x05index\x18\x05 \x01(\x04R\x05index\x12\x14\n" +
 	"\x05alive\x18\x06 \x01(\bR\x05alive\x12\x14\n" +
-	"\x05build\x18\a \x01(\tR\x05build\"\xa3\x01\n" +
-	"\x11LeaseUnitsRequest\x12)\n" +
+	"\x05build\x18\a \x01(\tR\x05build\"\xa6\x01\n" +
+	"\x14LeaseSubtasksRequest\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12\x1f\n" +
 	"\vinstance_id\x18\x02 \x01(\tR\n" +
 	"instanceId\x12\x14\n" +
 	"\x05kinds\x18\x03 \x03(\tR\x05kinds\x12\x18\n" +
-	"\aworking\x18\x04 \x03(\x04R\aworking\x12\x12\n" +
-	"\x04free\x18\x05 \x01(\rR\x04free\"I\n" +
-	"\x12LeaseUnitsResponse\x123\n" +
-	"\x05units\x18\x01 \x03(\v2\x1d.alluvium.cluster.v1.TaskUnitR\x05units\"\x87\x03\n" +
-	"\bTaskUnit\x12\x12\n" +
+	"\arunning\x18\x04 \x03(\x04R\arunning\x12\x12\n" +
+	"\x04free\x18\x05 \x01(\rR\x04free\"X\n" +
+	"\x15LeaseSubtasksResponse\x12?\n" +
+	"\battempts\x18\x01 \x03(\v2#.alluvium.cluster.v1.SubtaskAttemptR\battempts\"\x8d\x03\n" +
+	"\x0eSubtaskAttempt\x12\x12\n" +
 	"\x04load\x18\x01 \x01(\x04R\x04load\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\tR\x03job\x12\x12\n" +
 	"\x04kind\x18\x03 \x01(\tR\x04kind\x12\x16\n" +
@@ -17764,13 +17764,13 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x06prefix\x18\t \x01(\tR\x06prefix\x12!\n" +
 	"\flease_millis\x18\n" +
 	" \x01(\x03R\vleaseMillis\x122\n" +
-	"\x06source\x18\v \x01(\v2\x1a.alluvium.cluster.v1.TableR\x06source\"\xf4\x02\n" +
-	"\x11ReportUnitRequest\x12)\n" +
+	"\x06source\x18\v \x01(\v2\x1a.alluvium.cluster.v1.TableR\x06source\"\xfa\x02\n" +
+	"\x14ReportSubtaskRequest\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12\x1f\n" +
 	"\vinstance_id\x18\x02 \x01(\tR\n" +
 	"instanceId\x12\x12\n" +
-	"\x04load\x18\x03 \x01(\x04R\x04load\x127\n" +
-	"\x06status\x18\x04 \x01(\x0e2\x1f.alluvium.cluster.v1.UnitStatusR\x06status\x12\x12\n" +
+	"\x04load\x18\x03 \x01(\x04R\x04load\x12:\n" +
+	"\x06status\x18\x04 \x01(\x0e2\".alluvium.cluster.v1.SubtaskStatusR\x06status\x12\x12\n" +
 	"\x04note\x18\x05 \x01(\tR\x04note\x12\x12\n" +
 	"\x04done\x18\x06 \x01(\x04R\x04done\x12\x14\n" +
 	"\x05total\x18\a \x01(\x04R\x05total\x128\n" +
@@ -17778,19 +17778,19 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\tunchanged\x18\t \x03(\tR\tunchanged\x12\x18\n" +
 	"\aobjects\x18\n" +
 	" \x03(\tR\aobjects\x12\x16\n" +
-	"\x06result\x18\v \x01(\tR\x06result\"B\n" +
-	"\x12ReportUnitResponse\x12\x12\n" +
+	"\x06result\x18\v \x01(\tR\x06result\"E\n" +
+	"\x15ReportSubtaskResponse\x12\x12\n" +
 	"\x04lost\x18\x01 \x01(\bR\x04lost\x12\x18\n" +
-	"\aorphans\x18\x02 \x03(\tR\aorphans\"\xaa\x02\n" +
-	"\rDefineRequest\x12)\n" +
+	"\aorphans\x18\x02 \x03(\tR\aorphans\"\xac\x02\n" +
+	"\x0fApplyDDLRequest\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x10\n" +
 	"\x03key\x18\x03 \x01(\tR\x03key\x124\n" +
 	"\x06before\x18\x04 \x03(\v2\x1c.alluvium.cluster.v1.CommandR\x06before\x128\n" +
 	"\bcommands\x18\x05 \x03(\v2\x1c.alluvium.cluster.v1.CommandR\bcommands\x12\x14\n" +
 	"\x05check\x18\x06 \x01(\bR\x05check\x12B\n" +
-	"\vuncommitted\x18\a \x03(\v2 .alluvium.cluster.v1.TableWritesR\vuncommitted\"\xb3\x01\n" +
-	"\x0eDefineResponse\x12\x14\n" +
+	"\vuncommitted\x18\a \x03(\v2 .alluvium.cluster.v1.TableWritesR\vuncommitted\"\xb5\x01\n" +
+	"\x10ApplyDDLResponse\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x128\n" +
 	"\bcommands\x18\x02 \x03(\v2\x1c.alluvium.cluster.v1.CommandR\bcommands\x125\n" +
 	"\achanges\x18\x03 \x03(\v2\x1b.alluvium.cluster.v1.ChangeR\achanges\x12\x1a\n" +
@@ -17814,7 +17814,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	" \x01(\x04R\x0estoreReadBytes\x12!\n" +
 	"\fstore_writes\x18\v \x01(\x04R\vstoreWrites\x12.\n" +
 	"\x13store_written_bytes\x18\f \x01(\x04R\x11storeWrittenBytes\x12\"\n" +
-	"\fanswer_bytes\x18\x8e\x02 \x01(\x04R\vanswerBytes\x12/\n" +
+	"\fresult_bytes\x18\x8e\x02 \x01(\x04R\vresultBytes\x12/\n" +
 	"\x13memory_byte_seconds\x18\x8f\x02 \x01(\x01R\x11memoryByteSeconds\"\xe8\x01\n" +
 	"\bUsageRow\x122\n" +
 	"\x04span\x18\x01 \x01(\x0e2\x1e.alluvium.cluster.v1.UsageSpanR\x04span\x12\x14\n" +
@@ -17853,13 +17853,12 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x05bytes\x18\n" +
 	" \x01(\x04R\x05bytes\x12\x1d\n" +
 	"\n" +
-	"text_bytes\x18\v \x01(\x04R\ttextBytes\"\x88\x02\n" +
+	"text_bytes\x18\v \x01(\x04R\ttextBytes\"\x8c\x02\n" +
 	"\tAuditHead\x12\x12\n" +
 	"\x04last\x18\x01 \x01(\x04R\x04last\x12\x12\n" +
 	"\x04hash\x18\x02 \x01(\tR\x04hash\x12\x1a\n" +
-	"\barchived\x18\x03 \x01(\x04R\barchived\x12\x1d\n" +
-	"\n" +
-	"held_bytes\x18\x04 \x01(\x04R\theldBytes\x12!\n" +
+	"\barchived\x18\x03 \x01(\x04R\barchived\x12!\n" +
+	"\finline_bytes\x18\x04 \x01(\x04R\vinlineBytes\x12!\n" +
 	"\fstored_bytes\x18\x05 \x01(\x04R\vstoredBytes\x12<\n" +
 	"\x04sent\x18\x06 \x03(\v2(.alluvium.cluster.v1.AuditHead.SentEntryR\x04sent\x1a7\n" +
 	"\tSentEntry\x12\x10\n" +
@@ -17873,10 +17872,10 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"min_micros\x18\x04 \x01(\x03R\tminMicros\x12\x1d\n" +
 	"\n" +
 	"max_micros\x18\x05 \x01(\x03R\tmaxMicros\x12\x1a\n" +
-	"\breserved\x18\x06 \x01(\bR\breserved\"\x90\x01\n" +
-	"\tTendAudit\x12;\n" +
-	"\barchived\x18\x01 \x01(\v2\x1f.alluvium.cluster.v1.AuditBlockR\barchived\x12\x16\n" +
-	"\x06forget\x18\x02 \x01(\x04R\x06forget\x12\x1a\n" +
+	"\breserved\x18\x06 \x01(\bR\breserved\"\xa3\x01\n" +
+	"\rMaintainAudit\x12;\n" +
+	"\barchived\x18\x01 \x01(\v2\x1f.alluvium.cluster.v1.AuditBlockR\barchived\x12%\n" +
+	"\x0eexpire_through\x18\x02 \x01(\x04R\rexpireThrough\x12\x1a\n" +
 	"\breceiver\x18\x03 \x01(\tR\breceiver\x12\x12\n" +
 	"\x04sent\x18\x04 \x01(\x04R\x04sent\"\xb9\x01\n" +
 	"\fAuditRequest\x12)\n" +
@@ -17930,22 +17929,20 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\tLOCK_BUSY\x10\x01\x12\x11\n" +
 	"\rLOCK_DEADLOCK\x10\x02\x12\x0e\n" +
 	"\n" +
-	"LOCK_STALE\x10\x03*\\\n" +
-	"\n" +
-	"UnitStatus\x12\x1b\n" +
-	"\x17UNIT_STATUS_UNSPECIFIED\x10\x00\x12\x10\n" +
-	"\fUNIT_RUNNING\x10\x01\x12\x0e\n" +
-	"\n" +
-	"UNIT_BUILT\x10\x02\x12\x0f\n" +
-	"\vUNIT_FAILED\x10\x03*;\n" +
+	"LOCK_STALE\x10\x03*k\n" +
+	"\rSubtaskStatus\x12\x1e\n" +
+	"\x1aSUBTASK_STATUS_UNSPECIFIED\x10\x00\x12\x13\n" +
+	"\x0fSUBTASK_RUNNING\x10\x01\x12\x11\n" +
+	"\rSUBTASK_BUILT\x10\x02\x12\x12\n" +
+	"\x0eSUBTASK_FAILED\x10\x03*;\n" +
 	"\tUsageSpan\x12\x0e\n" +
 	"\n" +
 	"USAGE_HOUR\x10\x00\x12\r\n" +
 	"\tUSAGE_DAY\x10\x01\x12\x0f\n" +
-	"\vUSAGE_MONTH\x10\x022\xc2\x0f\n" +
+	"\vUSAGE_MONTH\x10\x022\xda\x0f\n" +
 	"\n" +
-	"Controller\x12Q\n" +
-	"\x06Define\x12\".alluvium.cluster.v1.DefineRequest\x1a#.alluvium.cluster.v1.DefineResponse\x12W\n" +
+	"Controller\x12W\n" +
+	"\bApplyDDL\x12$.alluvium.cluster.v1.ApplyDDLRequest\x1a%.alluvium.cluster.v1.ApplyDDLResponse\x12W\n" +
 	"\bRegister\x12$.alluvium.cluster.v1.RegisterRequest\x1a%.alluvium.cluster.v1.RegisterResponse\x12Z\n" +
 	"\tHeartbeat\x12%.alluvium.cluster.v1.HeartbeatRequest\x1a&.alluvium.cluster.v1.HeartbeatResponse\x12M\n" +
 	"\x05Watch\x12!.alluvium.cluster.v1.WatchRequest\x1a\x1f.alluvium.cluster.v1.WatchEvent0\x01\x12f\n" +
@@ -17962,11 +17959,9 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\rPurgeSegments\x12).alluvium.cluster.v1.PurgeSegmentsRequest\x1a\".alluvium.cluster.v1.ApplyResponse\x12^\n" +
 	"\rStopPartition\x12).alluvium.cluster.v1.StopPartitionRequest\x1a\".alluvium.cluster.v1.ApplyResponse\x12N\n" +
 	"\x05Scale\x12!.alluvium.cluster.v1.ScaleRequest\x1a\".alluvium.cluster.v1.ScaleResponse\x12^\n" +
-	"\rServeSegments\x12).alluvium.cluster.v1.ServeSegmentsRequest\x1a\".alluvium.cluster.v1.ApplyResponse\x12]\n" +
-	"\n" +
-	"LeaseUnits\x12&.alluvium.cluster.v1.LeaseUnitsRequest\x1a'.alluvium.cluster.v1.LeaseUnitsResponse\x12]\n" +
-	"\n" +
-	"ReportUnit\x12&.alluvium.cluster.v1.ReportUnitRequest\x1a'.alluvium.cluster.v1.ReportUnitResponse\x12\\\n" +
+	"\rServeSegments\x12).alluvium.cluster.v1.ServeSegmentsRequest\x1a\".alluvium.cluster.v1.ApplyResponse\x12f\n" +
+	"\rLeaseSubtasks\x12).alluvium.cluster.v1.LeaseSubtasksRequest\x1a*.alluvium.cluster.v1.LeaseSubtasksResponse\x12f\n" +
+	"\rReportSubtask\x12).alluvium.cluster.v1.ReportSubtaskRequest\x1a*.alluvium.cluster.v1.ReportSubtaskResponse\x12\\\n" +
 	"\vReadCommits\x12).alluvium.cluster.v1.CommitRecordsRequest\x1a\".alluvium.cluster.v1.CommitRecords\x12N\n" +
 	"\tReadUsage\x12!.alluvium.cluster.v1.UsageRequest\x1a\x1e.alluvium.cluster.v1.UsageRows\x12N\n" +
 	"\tReadAudit\x12!.alluvium.cluster.v1.AuditRequest\x1a\x1e.alluvium.cluster.v1.AuditPageB'Z%github.com/alluviumdb/alluvium/api/pbb\x06proto3"
@@ -17992,7 +17987,7 @@ var file_pb_cluster_proto_goTypes = []any{
 	(LoadStatus)(0),                  // 3: alluvium.cluster.v1.LoadStatus
 	(JobStatus)(0),                   // 4: alluvium.cluster.v1.JobStatus
 	(LockOutcome)(0),                 // 5: alluvium.cluster.v1.LockOutcome
-	(UnitStatus)(0),                  // 6: alluvium.cluster.v1.UnitStatus
+	(SubtaskStatus)(0),               // 6: alluvium.cluster.v1.SubtaskStatus
 	(UsageSpan)(0),                   // 7: alluvium.cluster.v1.UsageSpan
 	(*Instance)(nil),                 // 8: alluvium.cluster.v1.Instance
 	(*InstancePartitions)(nil),       // 9: alluvium.cluster.v1.InstancePartitions
@@ -18021,14 +18016,14 @@ var file_pb_cluster_proto_goTypes = []any{
 	(*CommandPart)(nil),              // 32: alluvium.cluster.v1.CommandPart
 	(*JoinParts)(nil),                // 33: alluvium.cluster.v1.JoinParts
 	(*TableHistory)(nil),             // 34: alluvium.cluster.v1.TableHistory
-	(*DeadSet)(nil),                  // 35: alluvium.cluster.v1.DeadSet
+	(*DeleteBitmap)(nil),             // 35: alluvium.cluster.v1.DeleteBitmap
 	(*Load)(nil),                     // 36: alluvium.cluster.v1.Load
-	(*TaskMark)(nil),                 // 37: alluvium.cluster.v1.TaskMark
+	(*TaskWatermark)(nil),            // 37: alluvium.cluster.v1.TaskWatermark
 	(*RereadRange)(nil),              // 38: alluvium.cluster.v1.RereadRange
 	(*Partition)(nil),                // 39: alluvium.cluster.v1.Partition
-	(*FedPartition)(nil),             // 40: alluvium.cluster.v1.FedPartition
-	(*FedRange)(nil),                 // 41: alluvium.cluster.v1.FedRange
-	(*KeptWrites)(nil),               // 42: alluvium.cluster.v1.KeptWrites
+	(*StreamPosition)(nil),           // 40: alluvium.cluster.v1.StreamPosition
+	(*OffsetRange)(nil),              // 41: alluvium.cluster.v1.OffsetRange
+	(*PersistedWrites)(nil),          // 42: alluvium.cluster.v1.PersistedWrites
 	(*WriteBlock)(nil),               // 43: alluvium.cluster.v1.WriteBlock
 	(*Commit)(nil),                   // 44: alluvium.cluster.v1.Commit
 	(*Definition)(nil),               // 45: alluvium.cluster.v1.Definition
@@ -18077,7 +18072,7 @@ var file_pb_cluster_proto_goTypes = []any{
 	(*StatusRequest)(nil),            // 88: alluvium.cluster.v1.StatusRequest
 	(*StatusResponse)(nil),           // 89: alluvium.cluster.v1.StatusResponse
 	(*Command)(nil),                  // 90: alluvium.cluster.v1.Command
-	(*DrawNumbers)(nil),              // 91: alluvium.cluster.v1.DrawNumbers
+	(*AllocateSequence)(nil),         // 91: alluvium.cluster.v1.AllocateSequence
 	(*CommitWrites)(nil),             // 92: alluvium.cluster.v1.CommitWrites
 	(*CombineHint)(nil),              // 93: alluvium.cluster.v1.CombineHint
 	(*RequestKey)(nil),               // 94: alluvium.cluster.v1.RequestKey
@@ -18090,11 +18085,11 @@ var file_pb_cluster_proto_goTypes = []any{
 	(*UpdateLocks)(nil),              // 101: alluvium.cluster.v1.UpdateLocks
 	(*UpdateLocksResult)(nil),        // 102: alluvium.cluster.v1.UpdateLocksResult
 	(*ArchiveCommits)(nil),           // 103: alluvium.cluster.v1.ArchiveCommits
-	(*KeepWrites)(nil),               // 104: alluvium.cluster.v1.KeepWrites
+	(*MarkWritesPersisted)(nil),      // 104: alluvium.cluster.v1.MarkWritesPersisted
 	(*TableWrites)(nil),              // 105: alluvium.cluster.v1.TableWrites
 	(*KeyWrites)(nil),                // 106: alluvium.cluster.v1.KeyWrites
 	(*WrittenKeys)(nil),              // 107: alluvium.cluster.v1.WrittenKeys
-	(*DeadRows)(nil),                 // 108: alluvium.cluster.v1.DeadRows
+	(*SegmentRows)(nil),              // 108: alluvium.cluster.v1.SegmentRows
 	(*Bootstrap)(nil),                // 109: alluvium.cluster.v1.Bootstrap
 	(*PutInstance)(nil),              // 110: alluvium.cluster.v1.PutInstance
 	(*RemoveInstance)(nil),           // 111: alluvium.cluster.v1.RemoveInstance
@@ -18105,7 +18100,7 @@ var file_pb_cluster_proto_goTypes = []any{
 	(*ChangeTable)(nil),              // 116: alluvium.cluster.v1.ChangeTable
 	(*PutObject)(nil),                // 117: alluvium.cluster.v1.PutObject
 	(*DeleteObject)(nil),             // 118: alluvium.cluster.v1.DeleteObject
-	(*OtherHalf)(nil),                // 119: alluvium.cluster.v1.OtherHalf
+	(*CounterpartConfig)(nil),        // 119: alluvium.cluster.v1.CounterpartConfig
 	(*MoveBoundary)(nil),             // 120: alluvium.cluster.v1.MoveBoundary
 	(*Batch)(nil),                    // 121: alluvium.cluster.v1.Batch
 	(*DeleteTable)(nil),              // 122: alluvium.cluster.v1.DeleteTable
@@ -18130,18 +18125,18 @@ var file_pb_cluster_proto_goTypes = []any{
 	(*CommitLoad)(nil),               // 141: alluvium.cluster.v1.CommitLoad
 	(*AbortLoad)(nil),                // 142: alluvium.cluster.v1.AbortLoad
 	(*RevertLoad)(nil),               // 143: alluvium.cluster.v1.RevertLoad
-	(*TidyLoads)(nil),                // 144: alluvium.cluster.v1.TidyLoads
-	(*TuneInstance)(nil),             // 145: alluvium.cluster.v1.TuneInstance
-	(*TuneInstances)(nil),            // 146: alluvium.cluster.v1.TuneInstances
+	(*MarkLoadsCleaned)(nil),         // 144: alluvium.cluster.v1.MarkLoadsCleaned
+	(*InstanceUpdate)(nil),           // 145: alluvium.cluster.v1.InstanceUpdate
+	(*UpdateInstances)(nil),          // 146: alluvium.cluster.v1.UpdateInstances
 	(*TagList)(nil),                  // 147: alluvium.cluster.v1.TagList
-	(*DivideInstances)(nil),          // 148: alluvium.cluster.v1.DivideInstances
+	(*SetInstancePartitions)(nil),    // 148: alluvium.cluster.v1.SetInstancePartitions
 	(*BeginJob)(nil),                 // 149: alluvium.cluster.v1.BeginJob
 	(*AdvanceJob)(nil),               // 150: alluvium.cluster.v1.AdvanceJob
-	(*SteerJob)(nil),                 // 151: alluvium.cluster.v1.SteerJob
+	(*SetJobStatus)(nil),             // 151: alluvium.cluster.v1.SetJobStatus
 	(*BeginSwap)(nil),                // 152: alluvium.cluster.v1.BeginSwap
 	(*StageSwap)(nil),                // 153: alluvium.cluster.v1.StageSwap
-	(*ForgetJobs)(nil),               // 154: alluvium.cluster.v1.ForgetJobs
-	(*Answer)(nil),                   // 155: alluvium.cluster.v1.Answer
+	(*DeleteJobs)(nil),               // 154: alluvium.cluster.v1.DeleteJobs
+	(*CachedResult)(nil),             // 155: alluvium.cluster.v1.CachedResult
 	(*SnapshotRecord)(nil),           // 156: alluvium.cluster.v1.SnapshotRecord
 	(*SnapshotHeader)(nil),           // 157: alluvium.cluster.v1.SnapshotHeader
 	(*JournalEntry)(nil),             // 158: alluvium.cluster.v1.JournalEntry
@@ -18153,13 +18148,13 @@ var file_pb_cluster_proto_goTypes = []any{
 	(*ControllersRequest)(nil),       // 164: alluvium.cluster.v1.ControllersRequest
 	(*ControllersResponse)(nil),      // 165: alluvium.cluster.v1.ControllersResponse
 	(*ControllerMember)(nil),         // 166: alluvium.cluster.v1.ControllerMember
-	(*LeaseUnitsRequest)(nil),        // 167: alluvium.cluster.v1.LeaseUnitsRequest
-	(*LeaseUnitsResponse)(nil),       // 168: alluvium.cluster.v1.LeaseUnitsResponse
-	(*TaskUnit)(nil),                 // 169: alluvium.cluster.v1.TaskUnit
-	(*ReportUnitRequest)(nil),        // 170: alluvium.cluster.v1.ReportUnitRequest
-	(*ReportUnitResponse)(nil),       // 171: alluvium.cluster.v1.ReportUnitResponse
-	(*DefineRequest)(nil),            // 172: alluvium.cluster.v1.DefineRequest
-	(*DefineResponse)(nil),           // 173: alluvium.cluster.v1.DefineResponse
+	(*LeaseSubtasksRequest)(nil),     // 167: alluvium.cluster.v1.LeaseSubtasksRequest
+	(*LeaseSubtasksResponse)(nil),    // 168: alluvium.cluster.v1.LeaseSubtasksResponse
+	(*SubtaskAttempt)(nil),           // 169: alluvium.cluster.v1.SubtaskAttempt
+	(*ReportSubtaskRequest)(nil),     // 170: alluvium.cluster.v1.ReportSubtaskRequest
+	(*ReportSubtaskResponse)(nil),    // 171: alluvium.cluster.v1.ReportSubtaskResponse
+	(*ApplyDDLRequest)(nil),          // 172: alluvium.cluster.v1.ApplyDDLRequest
+	(*ApplyDDLResponse)(nil),         // 173: alluvium.cluster.v1.ApplyDDLResponse
 	(*CommitRecordsRequest)(nil),     // 174: alluvium.cluster.v1.CommitRecordsRequest
 	(*UsageCounts)(nil),              // 175: alluvium.cluster.v1.UsageCounts
 	(*UsageRow)(nil),                 // 176: alluvium.cluster.v1.UsageRow
@@ -18170,17 +18165,17 @@ var file_pb_cluster_proto_goTypes = []any{
 	(*AuditBlock)(nil),               // 181: alluvium.cluster.v1.AuditBlock
 	(*AuditHead)(nil),                // 182: alluvium.cluster.v1.AuditHead
 	(*RecordAudit)(nil),              // 183: alluvium.cluster.v1.RecordAudit
-	(*TendAudit)(nil),                // 184: alluvium.cluster.v1.TendAudit
+	(*MaintainAudit)(nil),            // 184: alluvium.cluster.v1.MaintainAudit
 	(*AuditRequest)(nil),             // 185: alluvium.cluster.v1.AuditRequest
 	(*AuditPage)(nil),                // 186: alluvium.cluster.v1.AuditPage
 	nil,                              // 187: alluvium.cluster.v1.Table.SecretsEntry
-	nil,                              // 188: alluvium.cluster.v1.Table.TaskMarksEntry
+	nil,                              // 188: alluvium.cluster.v1.Table.TaskWatermarksEntry
 	nil,                              // 189: alluvium.cluster.v1.User.AttributesEntry
 	nil,                              // 190: alluvium.cluster.v1.HeartbeatRequest.HealthEntry
 	nil,                              // 191: alluvium.cluster.v1.UpdateTable.SecretsEntry
 	nil,                              // 192: alluvium.cluster.v1.ChangeTable.RenamedEntry
 	nil,                              // 193: alluvium.cluster.v1.ChangeTable.SecretsEntry
-	nil,                              // 194: alluvium.cluster.v1.OtherHalf.SecretsEntry
+	nil,                              // 194: alluvium.cluster.v1.CounterpartConfig.SecretsEntry
 	nil,                              // 195: alluvium.cluster.v1.AuditHead.SentEntry
 }
 var file_pb_cluster_proto_depIdxs = []int32{
@@ -18192,7 +18187,7 @@ var file_pb_cluster_proto_depIdxs = []int32{
 	9,   // 5: alluvium.cluster.v1.Table.instance_partitions:type_name -> alluvium.cluster.v1.InstancePartitions
 	20,  // 6: alluvium.cluster.v1.Table.pause:type_name -> alluvium.cluster.v1.TablePause
 	20,  // 7: alluvium.cluster.v1.Table.disabled:type_name -> alluvium.cluster.v1.TablePause
-	188, // 8: alluvium.cluster.v1.Table.task_marks:type_name -> alluvium.cluster.v1.Table.TaskMarksEntry
+	188, // 8: alluvium.cluster.v1.Table.task_watermarks:type_name -> alluvium.cluster.v1.Table.TaskWatermarksEntry
 	19,  // 9: alluvium.cluster.v1.Table.boundary:type_name -> alluvium.cluster.v1.TimeBoundary
 	18,  // 10: alluvium.cluster.v1.Table.pending:type_name -> alluvium.cluster.v1.PendingTable
 	15,  // 11: alluvium.cluster.v1.Table.keys:type_name -> alluvium.cluster.v1.TableKeys
@@ -18203,7 +18198,7 @@ var file_pb_cluster_proto_depIdxs = []int32{
 	17,  // 16: alluvium.cluster.v1.TableKeys.references:type_name -> alluvium.cluster.v1.KeyReference
 	21,  // 17: alluvium.cluster.v1.Schema.column_ids:type_name -> alluvium.cluster.v1.ColumnID
 	1,   // 18: alluvium.cluster.v1.Segment.status:type_name -> alluvium.cluster.v1.SegmentStatus
-	35,  // 19: alluvium.cluster.v1.Segment.dead:type_name -> alluvium.cluster.v1.DeadSet
+	35,  // 19: alluvium.cluster.v1.Segment.delete_bitmaps:type_name -> alluvium.cluster.v1.DeleteBitmap
 	11,  // 20: alluvium.cluster.v1.Manifest.table:type_name -> alluvium.cluster.v1.Table
 	39,  // 21: alluvium.cluster.v1.Manifest.partitions:type_name -> alluvium.cluster.v1.Partition
 	24,  // 22: alluvium.cluster.v1.Manifest.segments:type_name -> alluvium.cluster.v1.Segment
@@ -18211,8 +18206,8 @@ var file_pb_cluster_proto_depIdxs = []int32{
 	25,  // 24: alluvium.cluster.v1.Manifest.offline:type_name -> alluvium.cluster.v1.Manifest
 	39,  // 25: alluvium.cluster.v1.Seal.written:type_name -> alluvium.cluster.v1.Partition
 	24,  // 26: alluvium.cluster.v1.Seal.next:type_name -> alluvium.cluster.v1.Segment
-	39,  // 27: alluvium.cluster.v1.Seal.further_written:type_name -> alluvium.cluster.v1.Partition
-	24,  // 28: alluvium.cluster.v1.Seal.further_next:type_name -> alluvium.cluster.v1.Segment
+	39,  // 27: alluvium.cluster.v1.Seal.other_written:type_name -> alluvium.cluster.v1.Partition
+	24,  // 28: alluvium.cluster.v1.Seal.other_next:type_name -> alluvium.cluster.v1.Segment
 	13,  // 29: alluvium.cluster.v1.Seal.horizon:type_name -> alluvium.cluster.v1.Horizon
 	26,  // 30: alluvium.cluster.v1.PutBackup.backup:type_name -> alluvium.cluster.v1.Backup
 	24,  // 31: alluvium.cluster.v1.PutBackup.files:type_name -> alluvium.cluster.v1.Segment
@@ -18221,15 +18216,15 @@ var file_pb_cluster_proto_depIdxs = []int32{
 	2,   // 34: alluvium.cluster.v1.Load.mode:type_name -> alluvium.cluster.v1.LoadMode
 	3,   // 35: alluvium.cluster.v1.Load.status:type_name -> alluvium.cluster.v1.LoadStatus
 	38,  // 36: alluvium.cluster.v1.Load.ranges:type_name -> alluvium.cluster.v1.RereadRange
-	37,  // 37: alluvium.cluster.v1.Load.marks:type_name -> alluvium.cluster.v1.TaskMark
+	37,  // 37: alluvium.cluster.v1.Load.watermarks:type_name -> alluvium.cluster.v1.TaskWatermark
 	59,  // 38: alluvium.cluster.v1.Partition.stop:type_name -> alluvium.cluster.v1.PartitionStop
 	60,  // 39: alluvium.cluster.v1.Partition.resume:type_name -> alluvium.cluster.v1.PartitionResume
 	61,  // 40: alluvium.cluster.v1.Partition.end:type_name -> alluvium.cluster.v1.PartitionEnd
-	42,  // 41: alluvium.cluster.v1.Partition.kept:type_name -> alluvium.cluster.v1.KeptWrites
-	40,  // 42: alluvium.cluster.v1.Partition.fed:type_name -> alluvium.cluster.v1.FedPartition
-	40,  // 43: alluvium.cluster.v1.FedRange.from:type_name -> alluvium.cluster.v1.FedPartition
-	40,  // 44: alluvium.cluster.v1.FedRange.to:type_name -> alluvium.cluster.v1.FedPartition
-	62,  // 45: alluvium.cluster.v1.FedRange.gaps:type_name -> alluvium.cluster.v1.Gap
+	42,  // 41: alluvium.cluster.v1.Partition.persisted:type_name -> alluvium.cluster.v1.PersistedWrites
+	40,  // 42: alluvium.cluster.v1.Partition.stream_positions:type_name -> alluvium.cluster.v1.StreamPosition
+	40,  // 43: alluvium.cluster.v1.OffsetRange.from:type_name -> alluvium.cluster.v1.StreamPosition
+	40,  // 44: alluvium.cluster.v1.OffsetRange.to:type_name -> alluvium.cluster.v1.StreamPosition
+	62,  // 45: alluvium.cluster.v1.OffsetRange.gaps:type_name -> alluvium.cluster.v1.Gap
 	53,  // 46: alluvium.cluster.v1.Commit.tables:type_name -> alluvium.cluster.v1.TableCommit
 	45,  // 47: alluvium.cluster.v1.Commit.definitions:type_name -> alluvium.cluster.v1.Definition
 	48,  // 48: alluvium.cluster.v1.CommitRun.tables:type_name -> alluvium.cluster.v1.TableRun
@@ -18292,16 +18287,16 @@ var file_pb_cluster_proto_depIdxs = []int32{
 	140, // 105: alluvium.cluster.v1.Command.stage_segment:type_name -> alluvium.cluster.v1.StageSegment
 	141, // 106: alluvium.cluster.v1.Command.commit_load:type_name -> alluvium.cluster.v1.CommitLoad
 	142, // 107: alluvium.cluster.v1.Command.abort_load:type_name -> alluvium.cluster.v1.AbortLoad
-	144, // 108: alluvium.cluster.v1.Command.tidy_loads:type_name -> alluvium.cluster.v1.TidyLoads
+	144, // 108: alluvium.cluster.v1.Command.mark_loads_cleaned:type_name -> alluvium.cluster.v1.MarkLoadsCleaned
 	115, // 109: alluvium.cluster.v1.Command.update_table:type_name -> alluvium.cluster.v1.UpdateTable
 	84,  // 110: alluvium.cluster.v1.Command.stop_partition:type_name -> alluvium.cluster.v1.StopPartitionRequest
 	123, // 111: alluvium.cluster.v1.Command.resume_partitions:type_name -> alluvium.cluster.v1.ResumePartitions
 	134, // 112: alluvium.cluster.v1.Command.serve_segments:type_name -> alluvium.cluster.v1.ServeSegments
 	149, // 113: alluvium.cluster.v1.Command.begin_job:type_name -> alluvium.cluster.v1.BeginJob
 	150, // 114: alluvium.cluster.v1.Command.advance_job:type_name -> alluvium.cluster.v1.AdvanceJob
-	151, // 115: alluvium.cluster.v1.Command.steer_job:type_name -> alluvium.cluster.v1.SteerJob
-	146, // 116: alluvium.cluster.v1.Command.tune_instances:type_name -> alluvium.cluster.v1.TuneInstances
-	148, // 117: alluvium.cluster.v1.Command.divide_instances:type_name -> alluvium.cluster.v1.DivideInstances
+	151, // 115: alluvium.cluster.v1.Command.set_job_status:type_name -> alluvium.cluster.v1.SetJobStatus
+	146, // 116: alluvium.cluster.v1.Command.update_instances:type_name -> alluvium.cluster.v1.UpdateInstances
+	148, // 117: alluvium.cluster.v1.Command.set_instance_partitions:type_name -> alluvium.cluster.v1.SetInstancePartitions
 	116, // 118: alluvium.cluster.v1.Command.change_table:type_name -> alluvium.cluster.v1.ChangeTable
 	124, // 119: alluvium.cluster.v1.Command.pause_table:type_name -> alluvium.cluster.v1.PauseTable
 	126, // 120: alluvium.cluster.v1.Command.commit_segments:type_name -> alluvium.cluster.v1.CommitSegments
@@ -18309,22 +18304,22 @@ var file_pb_cluster_proto_depIdxs = []int32{
 	121, // 122: alluvium.cluster.v1.Command.batch:type_name -> alluvium.cluster.v1.Batch
 	152, // 123: alluvium.cluster.v1.Command.begin_swap:type_name -> alluvium.cluster.v1.BeginSwap
 	153, // 124: alluvium.cluster.v1.Command.stage_swap:type_name -> alluvium.cluster.v1.StageSwap
-	37,  // 125: alluvium.cluster.v1.Command.mark_task:type_name -> alluvium.cluster.v1.TaskMark
-	154, // 126: alluvium.cluster.v1.Command.forget_jobs:type_name -> alluvium.cluster.v1.ForgetJobs
+	37,  // 125: alluvium.cluster.v1.Command.set_task_watermark:type_name -> alluvium.cluster.v1.TaskWatermark
+	154, // 126: alluvium.cluster.v1.Command.delete_jobs:type_name -> alluvium.cluster.v1.DeleteJobs
 	120, // 127: alluvium.cluster.v1.Command.move_boundary:type_name -> alluvium.cluster.v1.MoveBoundary
 	125, // 128: alluvium.cluster.v1.Command.disable_table:type_name -> alluvium.cluster.v1.DisableTable
 	143, // 129: alluvium.cluster.v1.Command.revert_load:type_name -> alluvium.cluster.v1.RevertLoad
 	92,  // 130: alluvium.cluster.v1.Command.commit_writes:type_name -> alluvium.cluster.v1.CommitWrites
-	104, // 131: alluvium.cluster.v1.Command.keep_writes:type_name -> alluvium.cluster.v1.KeepWrites
+	104, // 131: alluvium.cluster.v1.Command.mark_writes_persisted:type_name -> alluvium.cluster.v1.MarkWritesPersisted
 	103, // 132: alluvium.cluster.v1.Command.archive_commits:type_name -> alluvium.cluster.v1.ArchiveCommits
 	95,  // 133: alluvium.cluster.v1.Command.validate_reads:type_name -> alluvium.cluster.v1.ValidateReads
 	101, // 134: alluvium.cluster.v1.Command.update_locks:type_name -> alluvium.cluster.v1.UpdateLocks
 	117, // 135: alluvium.cluster.v1.Command.put_object:type_name -> alluvium.cluster.v1.PutObject
 	118, // 136: alluvium.cluster.v1.Command.delete_object:type_name -> alluvium.cluster.v1.DeleteObject
-	91,  // 137: alluvium.cluster.v1.Command.draw_numbers:type_name -> alluvium.cluster.v1.DrawNumbers
+	91,  // 137: alluvium.cluster.v1.Command.allocate_sequence:type_name -> alluvium.cluster.v1.AllocateSequence
 	177, // 138: alluvium.cluster.v1.Command.record_usage:type_name -> alluvium.cluster.v1.RecordUsage
 	183, // 139: alluvium.cluster.v1.Command.record_audit:type_name -> alluvium.cluster.v1.RecordAudit
-	184, // 140: alluvium.cluster.v1.Command.tend_audit:type_name -> alluvium.cluster.v1.TendAudit
+	184, // 140: alluvium.cluster.v1.Command.maintain_audit:type_name -> alluvium.cluster.v1.MaintainAudit
 	27,  // 141: alluvium.cluster.v1.Command.seal_table:type_name -> alluvium.cluster.v1.SealTable
 	29,  // 142: alluvium.cluster.v1.Command.put_backup:type_name -> alluvium.cluster.v1.PutBackup
 	30,  // 143: alluvium.cluster.v1.Command.delete_backup:type_name -> alluvium.cluster.v1.DeleteBackup
@@ -18338,17 +18333,17 @@ var file_pb_cluster_proto_depIdxs = []int32{
 	93,  // 151: alluvium.cluster.v1.CommitWrites.combine:type_name -> alluvium.cluster.v1.CombineHint
 	96,  // 152: alluvium.cluster.v1.ValidateReads.tables:type_name -> alluvium.cluster.v1.TableRead
 	97,  // 153: alluvium.cluster.v1.SessionLocks.held:type_name -> alluvium.cluster.v1.Lock
-	97,  // 154: alluvium.cluster.v1.SessionLocks.wanted:type_name -> alluvium.cluster.v1.Lock
+	97,  // 154: alluvium.cluster.v1.SessionLocks.requested:type_name -> alluvium.cluster.v1.Lock
 	99,  // 155: alluvium.cluster.v1.LockLease.sessions:type_name -> alluvium.cluster.v1.SessionLocks
 	99,  // 156: alluvium.cluster.v1.UpdateLocks.session:type_name -> alluvium.cluster.v1.SessionLocks
 	5,   // 157: alluvium.cluster.v1.UpdateLocksResult.outcome:type_name -> alluvium.cluster.v1.LockOutcome
 	47,  // 158: alluvium.cluster.v1.ArchiveCommits.run:type_name -> alluvium.cluster.v1.CommitRun
-	42,  // 159: alluvium.cluster.v1.KeepWrites.kept:type_name -> alluvium.cluster.v1.KeptWrites
-	108, // 160: alluvium.cluster.v1.TableWrites.dead:type_name -> alluvium.cluster.v1.DeadRows
+	42,  // 159: alluvium.cluster.v1.MarkWritesPersisted.persisted:type_name -> alluvium.cluster.v1.PersistedWrites
+	108, // 160: alluvium.cluster.v1.TableWrites.deletes:type_name -> alluvium.cluster.v1.SegmentRows
 	43,  // 161: alluvium.cluster.v1.TableWrites.blocks:type_name -> alluvium.cluster.v1.WriteBlock
 	106, // 162: alluvium.cluster.v1.TableWrites.keys:type_name -> alluvium.cluster.v1.KeyWrites
-	108, // 163: alluvium.cluster.v1.TableWrites.held:type_name -> alluvium.cluster.v1.DeadRows
-	41,  // 164: alluvium.cluster.v1.TableWrites.fed:type_name -> alluvium.cluster.v1.FedRange
+	108, // 163: alluvium.cluster.v1.TableWrites.read_rows:type_name -> alluvium.cluster.v1.SegmentRows
+	41,  // 164: alluvium.cluster.v1.TableWrites.offset_ranges:type_name -> alluvium.cluster.v1.OffsetRange
 	13,  // 165: alluvium.cluster.v1.TableWrites.horizon:type_name -> alluvium.cluster.v1.Horizon
 	63,  // 166: alluvium.cluster.v1.Bootstrap.admin:type_name -> alluvium.cluster.v1.User
 	8,   // 167: alluvium.cluster.v1.PutInstance.instance:type_name -> alluvium.cluster.v1.Instance
@@ -18361,9 +18356,9 @@ var file_pb_cluster_proto_depIdxs = []int32{
 	192, // 174: alluvium.cluster.v1.ChangeTable.renamed:type_name -> alluvium.cluster.v1.ChangeTable.RenamedEntry
 	193, // 175: alluvium.cluster.v1.ChangeTable.secrets:type_name -> alluvium.cluster.v1.ChangeTable.SecretsEntry
 	15,  // 176: alluvium.cluster.v1.ChangeTable.keys:type_name -> alluvium.cluster.v1.TableKeys
-	119, // 177: alluvium.cluster.v1.ChangeTable.other:type_name -> alluvium.cluster.v1.OtherHalf
+	119, // 177: alluvium.cluster.v1.ChangeTable.counterpart:type_name -> alluvium.cluster.v1.CounterpartConfig
 	68,  // 178: alluvium.cluster.v1.PutObject.object:type_name -> alluvium.cluster.v1.SQLObject
-	194, // 179: alluvium.cluster.v1.OtherHalf.secrets:type_name -> alluvium.cluster.v1.OtherHalf.SecretsEntry
+	194, // 179: alluvium.cluster.v1.CounterpartConfig.secrets:type_name -> alluvium.cluster.v1.CounterpartConfig.SecretsEntry
 	19,  // 180: alluvium.cluster.v1.MoveBoundary.boundary:type_name -> alluvium.cluster.v1.TimeBoundary
 	19,  // 181: alluvium.cluster.v1.MoveBoundary.expected:type_name -> alluvium.cluster.v1.TimeBoundary
 	90,  // 182: alluvium.cluster.v1.Batch.commands:type_name -> alluvium.cluster.v1.Command
@@ -18377,18 +18372,18 @@ var file_pb_cluster_proto_depIdxs = []int32{
 	63,  // 190: alluvium.cluster.v1.PutUser.before:type_name -> alluvium.cluster.v1.User
 	2,   // 191: alluvium.cluster.v1.BeginLoad.mode:type_name -> alluvium.cluster.v1.LoadMode
 	24,  // 192: alluvium.cluster.v1.StageSegment.segment:type_name -> alluvium.cluster.v1.Segment
-	147, // 193: alluvium.cluster.v1.TuneInstance.tags:type_name -> alluvium.cluster.v1.TagList
-	145, // 194: alluvium.cluster.v1.TuneInstances.instances:type_name -> alluvium.cluster.v1.TuneInstance
-	9,   // 195: alluvium.cluster.v1.DivideInstances.partitions:type_name -> alluvium.cluster.v1.InstancePartitions
+	147, // 193: alluvium.cluster.v1.InstanceUpdate.tags:type_name -> alluvium.cluster.v1.TagList
+	145, // 194: alluvium.cluster.v1.UpdateInstances.instances:type_name -> alluvium.cluster.v1.InstanceUpdate
+	9,   // 195: alluvium.cluster.v1.SetInstancePartitions.partitions:type_name -> alluvium.cluster.v1.InstancePartitions
 	69,  // 196: alluvium.cluster.v1.BeginJob.job:type_name -> alluvium.cluster.v1.Job
 	4,   // 197: alluvium.cluster.v1.AdvanceJob.status:type_name -> alluvium.cluster.v1.JobStatus
-	4,   // 198: alluvium.cluster.v1.SteerJob.status:type_name -> alluvium.cluster.v1.JobStatus
-	37,  // 199: alluvium.cluster.v1.BeginSwap.marks:type_name -> alluvium.cluster.v1.TaskMark
+	4,   // 198: alluvium.cluster.v1.SetJobStatus.status:type_name -> alluvium.cluster.v1.JobStatus
+	37,  // 199: alluvium.cluster.v1.BeginSwap.watermarks:type_name -> alluvium.cluster.v1.TaskWatermark
 	24,  // 200: alluvium.cluster.v1.StageSwap.segments:type_name -> alluvium.cluster.v1.Segment
 	157, // 201: alluvium.cluster.v1.SnapshotRecord.header:type_name -> alluvium.cluster.v1.SnapshotHeader
 	67,  // 202: alluvium.cluster.v1.SnapshotRecord.entity:type_name -> alluvium.cluster.v1.Change
 	138, // 203: alluvium.cluster.v1.SnapshotRecord.setting:type_name -> alluvium.cluster.v1.PutSetting
-	155, // 204: alluvium.cluster.v1.SnapshotRecord.answer:type_name -> alluvium.cluster.v1.Answer
+	155, // 204: alluvium.cluster.v1.SnapshotRecord.cached_result:type_name -> alluvium.cluster.v1.CachedResult
 	24,  // 205: alluvium.cluster.v1.SnapshotRecord.deleted_segment:type_name -> alluvium.cluster.v1.Segment
 	159, // 206: alluvium.cluster.v1.SnapshotRecord.trailer:type_name -> alluvium.cluster.v1.SnapshotTrailer
 	36,  // 207: alluvium.cluster.v1.SnapshotRecord.load:type_name -> alluvium.cluster.v1.Load
@@ -18407,26 +18402,26 @@ var file_pb_cluster_proto_depIdxs = []int32{
 	26,  // 220: alluvium.cluster.v1.SnapshotRecord.backup:type_name -> alluvium.cluster.v1.Backup
 	32,  // 221: alluvium.cluster.v1.SnapshotRecord.part:type_name -> alluvium.cluster.v1.CommandPart
 	166, // 222: alluvium.cluster.v1.ControllersResponse.controllers:type_name -> alluvium.cluster.v1.ControllerMember
-	169, // 223: alluvium.cluster.v1.LeaseUnitsResponse.units:type_name -> alluvium.cluster.v1.TaskUnit
-	11,  // 224: alluvium.cluster.v1.TaskUnit.table:type_name -> alluvium.cluster.v1.Table
-	24,  // 225: alluvium.cluster.v1.TaskUnit.replaces:type_name -> alluvium.cluster.v1.Segment
-	24,  // 226: alluvium.cluster.v1.TaskUnit.reads:type_name -> alluvium.cluster.v1.Segment
-	11,  // 227: alluvium.cluster.v1.TaskUnit.source:type_name -> alluvium.cluster.v1.Table
-	6,   // 228: alluvium.cluster.v1.ReportUnitRequest.status:type_name -> alluvium.cluster.v1.UnitStatus
-	24,  // 229: alluvium.cluster.v1.ReportUnitRequest.segments:type_name -> alluvium.cluster.v1.Segment
-	90,  // 230: alluvium.cluster.v1.DefineRequest.before:type_name -> alluvium.cluster.v1.Command
-	90,  // 231: alluvium.cluster.v1.DefineRequest.commands:type_name -> alluvium.cluster.v1.Command
-	105, // 232: alluvium.cluster.v1.DefineRequest.uncommitted:type_name -> alluvium.cluster.v1.TableWrites
-	90,  // 233: alluvium.cluster.v1.DefineResponse.commands:type_name -> alluvium.cluster.v1.Command
-	67,  // 234: alluvium.cluster.v1.DefineResponse.changes:type_name -> alluvium.cluster.v1.Change
+	169, // 223: alluvium.cluster.v1.LeaseSubtasksResponse.attempts:type_name -> alluvium.cluster.v1.SubtaskAttempt
+	11,  // 224: alluvium.cluster.v1.SubtaskAttempt.table:type_name -> alluvium.cluster.v1.Table
+	24,  // 225: alluvium.cluster.v1.SubtaskAttempt.replaces:type_name -> alluvium.cluster.v1.Segment
+	24,  // 226: alluvium.cluster.v1.SubtaskAttempt.reads:type_name -> alluvium.cluster.v1.Segment
+	11,  // 227: alluvium.cluster.v1.SubtaskAttempt.source:type_name -> alluvium.cluster.v1.Table
+	6,   // 228: alluvium.cluster.v1.ReportSubtaskRequest.status:type_name -> alluvium.cluster.v1.SubtaskStatus
+	24,  // 229: alluvium.cluster.v1.ReportSubtaskRequest.segments:type_name -> alluvium.cluster.v1.Segment
+	90,  // 230: alluvium.cluster.v1.ApplyDDLRequest.before:type_name -> alluvium.cluster.v1.Command
+	90,  // 231: alluvium.cluster.v1.ApplyDDLRequest.commands:type_name -> alluvium.cluster.v1.Command
+	105, // 232: alluvium.cluster.v1.ApplyDDLRequest.uncommitted:type_name -> alluvium.cluster.v1.TableWrites
+	90,  // 233: alluvium.cluster.v1.ApplyDDLResponse.commands:type_name -> alluvium.cluster.v1.Command
+	67,  // 234: alluvium.cluster.v1.ApplyDDLResponse.changes:type_name -> alluvium.cluster.v1.Change
 	7,   // 235: alluvium.cluster.v1.UsageRow.span:type_name -> alluvium.cluster.v1.UsageSpan
 	175, // 236: alluvium.cluster.v1.UsageRow.counts:type_name -> alluvium.cluster.v1.UsageCounts
 	176, // 237: alluvium.cluster.v1.RecordUsage.rows:type_name -> alluvium.cluster.v1.UsageRow
 	176, // 238: alluvium.cluster.v1.UsageRows.rows:type_name -> alluvium.cluster.v1.UsageRow
 	195, // 239: alluvium.cluster.v1.AuditHead.sent:type_name -> alluvium.cluster.v1.AuditHead.SentEntry
-	181, // 240: alluvium.cluster.v1.TendAudit.archived:type_name -> alluvium.cluster.v1.AuditBlock
+	181, // 240: alluvium.cluster.v1.MaintainAudit.archived:type_name -> alluvium.cluster.v1.AuditBlock
 	181, // 241: alluvium.cluster.v1.AuditPage.blocks:type_name -> alluvium.cluster.v1.AuditBlock
-	172, // 242: alluvium.cluster.v1.Controller.Define:input_type -> alluvium.cluster.v1.DefineRequest
+	172, // 242: alluvium.cluster.v1.Controller.ApplyDDL:input_type -> alluvium.cluster.v1.ApplyDDLRequest
 	71,  // 243: alluvium.cluster.v1.Controller.Register:input_type -> alluvium.cluster.v1.RegisterRequest
 	75,  // 244: alluvium.cluster.v1.Controller.Heartbeat:input_type -> alluvium.cluster.v1.HeartbeatRequest
 	65,  // 245: alluvium.cluster.v1.Controller.Watch:input_type -> alluvium.cluster.v1.WatchRequest
@@ -18443,12 +18438,12 @@ var file_pb_cluster_proto_depIdxs = []int32{
 	84,  // 256: alluvium.cluster.v1.Controller.StopPartition:input_type -> alluvium.cluster.v1.StopPartitionRequest
 	160, // 257: alluvium.cluster.v1.Controller.Scale:input_type -> alluvium.cluster.v1.ScaleRequest
 	85,  // 258: alluvium.cluster.v1.Controller.ServeSegments:input_type -> alluvium.cluster.v1.ServeSegmentsRequest
-	167, // 259: alluvium.cluster.v1.Controller.LeaseUnits:input_type -> alluvium.cluster.v1.LeaseUnitsRequest
-	170, // 260: alluvium.cluster.v1.Controller.ReportUnit:input_type -> alluvium.cluster.v1.ReportUnitRequest
+	167, // 259: alluvium.cluster.v1.Controller.LeaseSubtasks:input_type -> alluvium.cluster.v1.LeaseSubtasksRequest
+	170, // 260: alluvium.cluster.v1.Controller.ReportSubtask:input_type -> alluvium.cluster.v1.ReportSubtaskRequest
 	174, // 261: alluvium.cluster.v1.Controller.ReadCommits:input_type -> alluvium.cluster.v1.CommitRecordsRequest
 	179, // 262: alluvium.cluster.v1.Controller.ReadUsage:input_type -> alluvium.cluster.v1.UsageRequest
 	185, // 263: alluvium.cluster.v1.Controller.ReadAudit:input_type -> alluvium.cluster.v1.AuditRequest
-	173, // 264: alluvium.cluster.v1.Controller.Define:output_type -> alluvium.cluster.v1.DefineResponse
+	173, // 264: alluvium.cluster.v1.Controller.ApplyDDL:output_type -> alluvium.cluster.v1.ApplyDDLResponse
 	72,  // 265: alluvium.cluster.v1.Controller.Register:output_type -> alluvium.cluster.v1.RegisterResponse
 	77,  // 266: alluvium.cluster.v1.Controller.Heartbeat:output_type -> alluvium.cluster.v1.HeartbeatResponse
 	66,  // 267: alluvium.cluster.v1.Controller.Watch:output_type -> alluvium.cluster.v1.WatchEvent
@@ -18465,8 +18460,8 @@ var file_pb_cluster_proto_depIdxs = []int32{
 	87,  // 278: alluvium.cluster.v1.Controller.StopPartition:output_type -> alluvium.cluster.v1.ApplyResponse
 	161, // 279: alluvium.cluster.v1.Controller.Scale:output_type -> alluvium.cluster.v1.ScaleResponse
 	87,  // 280: alluvium.cluster.v1.Controller.ServeSegments:output_type -> alluvium.cluster.v1.ApplyResponse
-	168, // 281: alluvium.cluster.v1.Controller.LeaseUnits:output_type -> alluvium.cluster.v1.LeaseUnitsResponse
-	171, // 282: alluvium.cluster.v1.Controller.ReportUnit:output_type -> alluvium.cluster.v1.ReportUnitResponse
+	168, // 281: alluvium.cluster.v1.Controller.LeaseSubtasks:output_type -> alluvium.cluster.v1.LeaseSubtasksResponse
+	171, // 282: alluvium.cluster.v1.Controller.ReportSubtask:output_type -> alluvium.cluster.v1.ReportSubtaskResponse
 	51,  // 283: alluvium.cluster.v1.Controller.ReadCommits:output_type -> alluvium.cluster.v1.CommitRecords
 	180, // 284: alluvium.cluster.v1.Controller.ReadUsage:output_type -> alluvium.cluster.v1.UsageRows
 	186, // 285: alluvium.cluster.v1.Controller.ReadAudit:output_type -> alluvium.cluster.v1.AuditPage
@@ -18520,16 +18515,16 @@ func file_pb_cluster_proto_init() {
 		(*Command_StageSegment)(nil),
 		(*Command_CommitLoad)(nil),
 		(*Command_AbortLoad)(nil),
-		(*Command_TidyLoads)(nil),
+		(*Command_MarkLoadsCleaned)(nil),
 		(*Command_UpdateTable)(nil),
 		(*Command_StopPartition)(nil),
 		(*Command_ResumePartitions)(nil),
 		(*Command_ServeSegments)(nil),
 		(*Command_BeginJob)(nil),
 		(*Command_AdvanceJob)(nil),
-		(*Command_SteerJob)(nil),
-		(*Command_TuneInstances)(nil),
-		(*Command_DivideInstances)(nil),
+		(*Command_SetJobStatus)(nil),
+		(*Command_UpdateInstances)(nil),
+		(*Command_SetInstancePartitions)(nil),
 		(*Command_ChangeTable)(nil),
 		(*Command_PauseTable)(nil),
 		(*Command_CommitSegments)(nil),
@@ -18537,22 +18532,22 @@ func file_pb_cluster_proto_init() {
 		(*Command_Batch)(nil),
 		(*Command_BeginSwap)(nil),
 		(*Command_StageSwap)(nil),
-		(*Command_MarkTask)(nil),
-		(*Command_ForgetJobs)(nil),
+		(*Command_SetTaskWatermark)(nil),
+		(*Command_DeleteJobs)(nil),
 		(*Command_MoveBoundary)(nil),
 		(*Command_DisableTable)(nil),
 		(*Command_RevertLoad)(nil),
 		(*Command_CommitWrites)(nil),
-		(*Command_KeepWrites)(nil),
+		(*Command_MarkWritesPersisted)(nil),
 		(*Command_ArchiveCommits)(nil),
 		(*Command_ValidateReads)(nil),
 		(*Command_UpdateLocks)(nil),
 		(*Command_PutObject)(nil),
 		(*Command_DeleteObject)(nil),
-		(*Command_DrawNumbers)(nil),
+		(*Command_AllocateSequence)(nil),
 		(*Command_RecordUsage)(nil),
 		(*Command_RecordAudit)(nil),
-		(*Command_TendAudit)(nil),
+		(*Command_MaintainAudit)(nil),
 		(*Command_SealTable)(nil),
 		(*Command_PutBackup)(nil),
 		(*Command_DeleteBackup)(nil),
@@ -18565,7 +18560,7 @@ func file_pb_cluster_proto_init() {
 		(*SnapshotRecord_Header)(nil),
 		(*SnapshotRecord_Entity)(nil),
 		(*SnapshotRecord_Setting)(nil),
-		(*SnapshotRecord_Answer)(nil),
+		(*SnapshotRecord_CachedResult)(nil),
 		(*SnapshotRecord_DeletedSegment)(nil),
 		(*SnapshotRecord_Trailer)(nil),
 		(*SnapshotRecord_Load)(nil),

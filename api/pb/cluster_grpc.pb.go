@@ -26,7 +26,7 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Controller_Define_FullMethodName            = "/alluvium.cluster.v1.Controller/Define"
+	Controller_ApplyDDL_FullMethodName          = "/alluvium.cluster.v1.Controller/ApplyDDL"
 	Controller_Register_FullMethodName          = "/alluvium.cluster.v1.Controller/Register"
 	Controller_Heartbeat_FullMethodName         = "/alluvium.cluster.v1.Controller/Heartbeat"
 	Controller_Watch_FullMethodName             = "/alluvium.cluster.v1.Controller/Watch"
@@ -43,8 +43,8 @@ const (
 	Controller_StopPartition_FullMethodName     = "/alluvium.cluster.v1.Controller/StopPartition"
 	Controller_Scale_FullMethodName             = "/alluvium.cluster.v1.Controller/Scale"
 	Controller_ServeSegments_FullMethodName     = "/alluvium.cluster.v1.Controller/ServeSegments"
-	Controller_LeaseUnits_FullMethodName        = "/alluvium.cluster.v1.Controller/LeaseUnits"
-	Controller_ReportUnit_FullMethodName        = "/alluvium.cluster.v1.Controller/ReportUnit"
+	Controller_LeaseSubtasks_FullMethodName     = "/alluvium.cluster.v1.Controller/LeaseSubtasks"
+	Controller_ReportSubtask_FullMethodName     = "/alluvium.cluster.v1.Controller/ReportSubtask"
 	Controller_ReadCommits_FullMethodName       = "/alluvium.cluster.v1.Controller/ReadCommits"
 	Controller_ReadUsage_FullMethodName         = "/alluvium.cluster.v1.Controller/ReadUsage"
 	Controller_ReadAudit_FullMethodName         = "/alluvium.cluster.v1.Controller/ReadAudit"
@@ -54,7 +54,7 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 type ControllerClient interface {
-	Define(ctx context.Context, in *DefineRequest, opts ...grpc.CallOption) (*DefineResponse, error)
+	ApplyDDL(ctx context.Context, in *ApplyDDLRequest, opts ...grpc.CallOption) (*ApplyDDLResponse, error)
 	Register(ctx context.Context, in *RegisterRequest, opts ...grpc.CallOption) (*RegisterResponse, error)
 	Heartbeat(ctx context.Context, in *HeartbeatRequest, opts ...grpc.CallOption) (*HeartbeatResponse, error)
 	Watch(ctx context.Context, in *WatchRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchEvent], error)
@@ -71,8 +71,8 @@ type ControllerClient interface {
 	StopPartition(ctx context.Context, in *StopPartitionRequest, opts ...grpc.CallOption) (*ApplyResponse, error)
 	Scale(ctx context.Context, in *ScaleRequest, opts ...grpc.CallOption) (*ScaleResponse, error)
 	ServeSegments(ctx context.Context, in *ServeSegmentsRequest, opts ...grpc.CallOption) (*ApplyResponse, error)
-	LeaseUnits(ctx context.Context, in *LeaseUnitsRequest, opts ...grpc.CallOption) (*LeaseUnitsResponse, error)
-	ReportUnit(ctx context.Context, in *ReportUnitRequest, opts ...grpc.CallOption) (*ReportUnitResponse, error)
+	LeaseSubtasks(ctx context.Context, in *LeaseSubtasksRequest, opts ...grpc.CallOption) (*LeaseSubtasksResponse, error)
+	ReportSubtask(ctx context.Context, in *ReportSubtaskRequest, opts ...grpc.CallOption) (*ReportSubtaskResponse, error)
 	ReadCommits(ctx context.Context, in *CommitRecordsRequest, opts ...grpc.CallOption) (*CommitRecords, error)
 	ReadUsage(ctx context.Context, in *UsageRequest, opts ...grpc.CallOption) (*UsageRows, error)
 	ReadAudit(ctx context.Context, in *AuditRequest, opts ...grpc.CallOption) (*AuditPage, error)
@@ -86,10 +86,10 @@ func NewControllerClient(cc grpc.ClientConnInterface) ControllerClient {
 	return &controllerClient{cc}
 }
 
-func (c *controllerClient) Define(ctx context.Context, in *DefineRequest, opts ...grpc.CallOption) (*DefineResponse, error) {
+func (c *controllerClient) ApplyDDL(ctx context.Context, in *ApplyDDLRequest, opts ...grpc.CallOption) (*ApplyDDLResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(DefineResponse)
-	err := c.cc.Invoke(ctx, Controller_Define_FullMethodName, in, out, cOpts...)
+	out := new(ApplyDDLResponse)
+	err := c.cc.Invoke(ctx, Controller_ApplyDDL_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -265,20 +265,20 @@ func (c *controllerClient) ServeSegments(ctx context.Context, in *ServeSegmentsR
 	return out, nil
 }
 
-func (c *controllerClient) LeaseUnits(ctx context.Context, in *LeaseUnitsRequest, opts ...grpc.CallOption) (*LeaseUnitsResponse, error) {
+func (c *controllerClient) LeaseSubtasks(ctx context.Context, in *LeaseSubtasksRequest, opts ...grpc.CallOption) (*LeaseSubtasksResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(LeaseUnitsResponse)
-	err := c.cc.Invoke(ctx, Controller_LeaseUnits_FullMethodName, in, out, cOpts...)
+	out := new(LeaseSubtasksResponse)
+	err := c.cc.Invoke(ctx, Controller_LeaseSubtasks_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
 	return out, nil
 }
 
-func (c *controllerClient) ReportUnit(ctx context.Context, in *ReportUnitRequest, opts ...grpc.CallOption) (*ReportUnitResponse, error) {
+func (c *controllerClient) ReportSubtask(ctx context.Context, in *ReportSubtaskRequest, opts ...grpc.CallOption) (*ReportSubtaskResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(ReportUnitResponse)
-	err := c.cc.Invoke(ctx, Controller_ReportUnit_FullMethodName, in, out, cOpts...)
+	out := new(ReportSubtaskResponse)
+	err := c.cc.Invoke(ctx, Controller_ReportSubtask_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -319,7 +319,7 @@ func (c *controllerClient) ReadAudit(ctx context.Context, in *AuditRequest, opts
 // All implementations must embed UnimplementedControllerServer
 // for forward compatibility.
 type ControllerServer interface {
-	Define(context.Context, *DefineRequest) (*DefineResponse, error)
+	ApplyDDL(context.Context, *ApplyDDLRequest) (*ApplyDDLResponse, error)
 	Register(context.Context, *RegisterRequest) (*RegisterResponse, error)
 	Heartbeat(context.Context, *HeartbeatRequest) (*HeartbeatResponse, error)
 	Watch(*WatchRequest, grpc.ServerStreamingServer[WatchEvent]) error
@@ -336,8 +336,8 @@ type ControllerServer interface {
 	StopPartition(context.Context, *StopPartitionRequest) (*ApplyResponse, error)
 	Scale(context.Context, *ScaleRequest) (*ScaleResponse, error)
 	ServeSegments(context.Context, *ServeSegmentsRequest) (*ApplyResponse, error)
-	LeaseUnits(context.Context, *LeaseUnitsRequest) (*LeaseUnitsResponse, error)
-	ReportUnit(context.Context, *ReportUnitRequest) (*ReportUnitResponse, error)
+	LeaseSubtasks(context.Context, *LeaseSubtasksRequest) (*LeaseSubtasksResponse, error)
+	ReportSubtask(context.Context, *ReportSubtaskRequest) (*ReportSubtaskResponse, error)
 	ReadCommits(context.Context, *CommitRecordsRequest) (*CommitRecords, error)
 	ReadUsage(context.Context, *UsageRequest) (*UsageRows, error)
 	ReadAudit(context.Context, *AuditRequest) (*AuditPage, error)
@@ -351,8 +351,8 @@ type ControllerServer interface {
 // pointer dereference when methods are called.
 type UnimplementedControllerServer struct{}
 
-func (UnimplementedControllerServer) Define(context.Context, *DefineRequest) (*DefineResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method Define not implemented")
+func (UnimplementedControllerServer) ApplyDDL(context.Context, *ApplyDDLRequest) (*ApplyDDLResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ApplyDDL not implemented")
 }
 func (UnimplementedControllerServer) Register(context.Context, *RegisterRequest) (*RegisterResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Register not implemented")
@@ -402,11 +402,11 @@ func (UnimplementedControllerServer) Scale(context.Context, *ScaleRequest) (*Sca
 func (UnimplementedControllerServer) ServeSegments(context.Context, *ServeSegmentsRequest) (*ApplyResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ServeSegments not implemented")
 }
-func (UnimplementedControllerServer) LeaseUnits(context.Context, *LeaseUnitsRequest) (*LeaseUnitsResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method LeaseUnits not implemented")
+func (UnimplementedControllerServer) LeaseSubtasks(context.Context, *LeaseSubtasksRequest) (*LeaseSubtasksResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method LeaseSubtasks not implemented")
 }
-func (UnimplementedControllerServer) ReportUnit(context.Context, *ReportUnitRequest) (*ReportUnitResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method ReportUnit not implemented")
+func (UnimplementedControllerServer) ReportSubtask(context.Context, *ReportSubtaskRequest) (*ReportSubtaskResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReportSubtask not implemented")
 }
 func (UnimplementedControllerServer) ReadCommits(context.Context, *CommitRecordsRequest) (*CommitRecords, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReadCommits not implemented")
@@ -438,20 +438,20 @@ func RegisterControllerServer(s grpc.ServiceRegistrar, srv ControllerServer) {
 	s.RegisterService(&Controller_ServiceDesc, srv)
 }
 
-func _Controller_Define_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(DefineRequest)
+func _Controller_ApplyDDL_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ApplyDDLRequest)
 	if err := dec(in); err != nil {
 		return nil, err
 	}
 	if interceptor == nil {
-		return srv.(ControllerServer).Define(ctx, in)
+		return srv.(ControllerServer).ApplyDDL(ctx, in)
 	}
 	info := &grpc.UnaryServerInfo{
 		Server:     srv,
-		FullMethod: Controller_Define_FullMethodName,
+		FullMethod: Controller_ApplyDDL_FullMethodName,
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(ControllerServer).Define(ctx, req.(*DefineRequest))
+		return srv.(ControllerServer).ApplyDDL(ctx, req.(*ApplyDDLRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -737,38 +737,38 @@ func _Controller_ServeSegments_Handler(srv interface{}, ctx context.Context, dec
 	return interceptor(ctx, in, info, handler)
 }
 
-func _Controller_LeaseUnits_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(LeaseUnitsRequest)
+func _Controller_LeaseSubtasks_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(LeaseSubtasksRequest)
 	if err := dec(in); err != nil {
 		return nil, err
 	}
 	if interceptor == nil {
-		return srv.(ControllerServer).LeaseUnits(ctx, in)
+		return srv.(ControllerServer).LeaseSubtasks(ctx, in)
 	}
 	info := &grpc.UnaryServerInfo{
 		Server:     srv,
-		FullMethod: Controller_LeaseUnits_FullMethodName,
+		FullMethod: Controller_LeaseSubtasks_FullMethodName,
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(ControllerServer).LeaseUnits(ctx, req.(*LeaseUnitsRequest))
+		return srv.(ControllerServer).LeaseSubtasks(ctx, req.(*LeaseSubtasksRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
 
-func _Controller_ReportUnit_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ReportUnitRequest)
+func _Controller_ReportSubtask_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReportSubtaskRequest)
 	if err := dec(in); err != nil {
 		return nil, err
 	}
 	if interceptor == nil {
-		return srv.(ControllerServer).ReportUnit(ctx, in)
+		return srv.(ControllerServer).ReportSubtask(ctx, in)
 	}
 	info := &grpc.UnaryServerInfo{
 		Server:     srv,
-		FullMethod: Controller_ReportUnit_FullMethodName,
+		FullMethod: Controller_ReportSubtask_FullMethodName,
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(ControllerServer).ReportUnit(ctx, req.(*ReportUnitRequest))
+		return srv.(ControllerServer).ReportSubtask(ctx, req.(*ReportSubtaskRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -835,8 +835,8 @@ var Controller_ServiceDesc = grpc.ServiceDesc{
 	HandlerType: (*ControllerServer)(nil),
 	Methods: []grpc.MethodDesc{
 		{
-			MethodName: "Define",
-			Handler:    _Controller_Define_Handler,
+			MethodName: "ApplyDDL",
+			Handler:    _Controller_ApplyDDL_Handler,
 		},
 		{
 			MethodName: "Register",
@@ -899,12 +899,12 @@ var Controller_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _Controller_ServeSegments_Handler,
 		},
 		{
-			MethodName: "LeaseUnits",
-			Handler:    _Controller_LeaseUnits_Handler,
+			MethodName: "LeaseSubtasks",
+			Handler:    _Controller_LeaseSubtasks_Handler,
 		},
 		{
-			MethodName: "ReportUnit",
-			Handler:    _Controller_ReportUnit_Handler,
+			MethodName: "ReportSubtask",
+			Handler:    _Controller_ReportSubtask_Handler,
 		},
 		{
 			MethodName: "ReadCommits",

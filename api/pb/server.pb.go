@@ -75,19 +75,19 @@ func (FeederHealth) EnumDescriptor() ([]byte, []int) {
 // QueryRequest carries a plan fragment for one server. fragment is the output of fragcodec.Encode,
 // and lists the segments to read.
 type QueryRequest struct {
-	state           protoimpl.MessageState `protogen:"open.v1"`
-	ProtocolVersion uint32                 `protobuf:"varint,1,opt,name=protocol_version,json=protocolVersion,proto3" json:"protocol_version,omitempty"`
-	QueryId         string                 `protobuf:"bytes,2,opt,name=query_id,json=queryId,proto3" json:"query_id,omitempty"`
-	Fragment        []byte                 `protobuf:"bytes,3,opt,name=fragment,proto3" json:"fragment,omitempty"`
-	DeadlineMicros  int64                  `protobuf:"varint,4,opt,name=deadline_micros,json=deadlineMicros,proto3" json:"deadline_micros,omitempty"` // wall time left for the fragment, in µs; 0 for no limit
-	PlanIndex       uint64                 `protobuf:"varint,5,opt,name=plan_index,json=planIndex,proto3" json:"plan_index,omitempty"`                // state index that the broker planned with
-	ClusterId       string                 `protobuf:"bytes,6,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`                 // the broker's cluster ID; a restored cluster has a new ID
-	Sides           [][]byte               `protobuf:"bytes,7,rep,name=sides,proto3" json:"sides,omitempty"`                                          // broadcast build side of each join, as Arrow IPC
-	DeadIndex       uint64                 `protobuf:"varint,30,opt,name=dead_index,json=deadIndex,proto3" json:"dead_index,omitempty"`               // log index of the table's last delete up to plan_index
-	Private         []*WriteBlock          `protobuf:"bytes,40,rep,name=private,proto3" json:"private,omitempty"`                                     // the transaction's uncommitted inserts
-	Dead            []*DeadRows            `protobuf:"bytes,41,rep,name=dead,proto3" json:"dead,omitempty"`                                           // the transaction's uncommitted deletes
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	state              protoimpl.MessageState `protogen:"open.v1"`
+	ProtocolVersion    uint32                 `protobuf:"varint,1,opt,name=protocol_version,json=protocolVersion,proto3" json:"protocol_version,omitempty"`
+	QueryId            string                 `protobuf:"bytes,2,opt,name=query_id,json=queryId,proto3" json:"query_id,omitempty"`
+	Fragment           []byte                 `protobuf:"bytes,3,opt,name=fragment,proto3" json:"fragment,omitempty"`
+	DeadlineMicros     int64                  `protobuf:"varint,4,opt,name=deadline_micros,json=deadlineMicros,proto3" json:"deadline_micros,omitempty"`             // wall time left for the fragment, in µs; 0 for no limit
+	PlanIndex          uint64                 `protobuf:"varint,5,opt,name=plan_index,json=planIndex,proto3" json:"plan_index,omitempty"`                            // state index that the broker planned with
+	ClusterId          string                 `protobuf:"bytes,6,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`                             // the broker's cluster ID; a restored cluster has a new ID
+	BuildSides         [][]byte               `protobuf:"bytes,7,rep,name=build_sides,json=buildSides,proto3" json:"build_sides,omitempty"`                          // broadcast build side of each join, as Arrow IPC
+	DeleteIndex        uint64                 `protobuf:"varint,30,opt,name=delete_index,json=deleteIndex,proto3" json:"delete_index,omitempty"`                     // log index of the table's last delete up to plan_index
+	UncommittedBlocks  []*WriteBlock          `protobuf:"bytes,40,rep,name=uncommitted_blocks,json=uncommittedBlocks,proto3" json:"uncommitted_blocks,omitempty"`    // the transaction's uncommitted inserts
+	UncommittedDeletes []*SegmentRows         `protobuf:"bytes,41,rep,name=uncommitted_deletes,json=uncommittedDeletes,proto3" json:"uncommitted_deletes,omitempty"` // the transaction's uncommitted deletes
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *QueryRequest) Reset() {
@@ -162,30 +162,30 @@ func (x *QueryRequest) GetClusterId() string {
 	return ""
 }
 
-func (x *QueryRequest) GetSides() [][]byte {
+func (x *QueryRequest) GetBuildSides() [][]byte {
 	if x != nil {
-		return x.Sides
+		return x.BuildSides
 	}
 	return nil
 }
 
-func (x *QueryRequest) GetDeadIndex() uint64 {
+func (x *QueryRequest) GetDeleteIndex() uint64 {
 	if x != nil {
-		return x.DeadIndex
+		return x.DeleteIndex
 	}
 	return 0
 }
 
-func (x *QueryRequest) GetPrivate() []*WriteBlock {
+func (x *QueryRequest) GetUncommittedBlocks() []*WriteBlock {
 	if x != nil {
-		return x.Private
+		return x.UncommittedBlocks
 	}
 	return nil
 }
 
-func (x *QueryRequest) GetDead() []*DeadRows {
+func (x *QueryRequest) GetUncommittedDeletes() []*SegmentRows {
 	if x != nil {
-		return x.Dead
+		return x.UncommittedDeletes
 	}
 	return nil
 }
@@ -658,7 +658,7 @@ type StreamOffsetsRequest struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	ProtocolVersion uint32                 `protobuf:"varint,1,opt,name=protocol_version,json=protocolVersion,proto3" json:"protocol_version,omitempty"`
 	TableId         uint32                 `protobuf:"varint,2,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
-	Wishes          []*PartitionWish       `protobuf:"bytes,3,rep,name=wishes,proto3" json:"wishes,omitempty"`
+	Specs           []*OffsetSpec          `protobuf:"bytes,3,rep,name=specs,proto3" json:"specs,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -707,14 +707,14 @@ func (x *StreamOffsetsRequest) GetTableId() uint32 {
 	return 0
 }
 
-func (x *StreamOffsetsRequest) GetWishes() []*PartitionWish {
+func (x *StreamOffsetsRequest) GetSpecs() []*OffsetSpec {
 	if x != nil {
-		return x.Wishes
+		return x.Specs
 	}
 	return nil
 }
 
-type PartitionWish struct {
+type OffsetSpec struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Partition     uint32                 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
 	At            string                 `protobuf:"bytes,2,opt,name=at,proto3" json:"at,omitempty"`             // position to resolve: smallest, largest, a time or offset:<position>
@@ -723,20 +723,20 @@ type PartitionWish struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *PartitionWish) Reset() {
-	*x = PartitionWish{}
+func (x *OffsetSpec) Reset() {
+	*x = OffsetSpec{}
 	mi := &file_pb_server_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *PartitionWish) String() string {
+func (x *OffsetSpec) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*PartitionWish) ProtoMessage() {}
+func (*OffsetSpec) ProtoMessage() {}
 
-func (x *PartitionWish) ProtoReflect() protoreflect.Message {
+func (x *OffsetSpec) ProtoReflect() protoreflect.Message {
 	mi := &file_pb_server_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -748,26 +748,26 @@ func (x *PartitionWish) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use PartitionWish.ProtoReflect.Descriptor instead.
-func (*PartitionWish) Descriptor() ([]byte, []int) {
+// Deprecated: Use OffsetSpec.ProtoReflect.Descriptor instead.
+func (*OffsetSpec) Descriptor() ([]byte, []int) {
 	return file_pb_server_proto_rawDescGZIP(), []int{10}
 }
 
-func (x *PartitionWish) GetPartition() uint32 {
+func (x *OffsetSpec) GetPartition() uint32 {
 	if x != nil {
 		return x.Partition
 	}
 	return 0
 }
 
-func (x *PartitionWish) GetAt() string {
+func (x *OffsetSpec) GetAt() string {
 	if x != nil {
 		return x.At
 	}
 	return ""
 }
 
-func (x *PartitionWish) GetPosition() string {
+func (x *OffsetSpec) GetPosition() string {
 	if x != nil {
 		return x.Position
 	}
@@ -945,7 +945,7 @@ type CopySegmentRequest struct {
 	Rows  bool `protobuf:"varint,4,opt,name=rows,proto3" json:"rows,omitempty"`
 	Probe bool `protobuf:"varint,5,opt,name=probe,proto3" json:"probe,omitempty"` // only check that the server serves the segment
 	// With probe: check only that the server is reachable and can read the table's stream.
-	Feeds         bool `protobuf:"varint,6,opt,name=feeds,proto3" json:"feeds,omitempty"`
+	CheckStream   bool `protobuf:"varint,6,opt,name=check_stream,json=checkStream,proto3" json:"check_stream,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1015,9 +1015,9 @@ func (x *CopySegmentRequest) GetProbe() bool {
 	return false
 }
 
-func (x *CopySegmentRequest) GetFeeds() bool {
+func (x *CopySegmentRequest) GetCheckStream() bool {
 	if x != nil {
-		return x.Feeds
+		return x.CheckStream
 	}
 	return false
 }
@@ -1234,8 +1234,8 @@ type FeederStatus struct {
 	Incarnation uint64                 `protobuf:"fixed64,3,opt,name=incarnation,proto3" json:"incarnation,omitempty"` // random; changes when the server restarts
 	Version     uint64                 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`          // increases with every change
 	Health      FeederHealth           `protobuf:"varint,5,opt,name=health,proto3,enum=alluvium.cluster.v1.FeederHealth" json:"health,omitempty"`
-	Wanted      []uint32               `protobuf:"varint,6,rep,packed,name=wanted,proto3" json:"wanted,omitempty"` // stream partitions that the server considers to be its share
-	Held        []uint32               `protobuf:"varint,7,rep,packed,name=held,proto3" json:"held,omitempty"`     // stream partitions whose records the server may still commit
+	Desired     []uint32               `protobuf:"varint,6,rep,packed,name=desired,proto3" json:"desired,omitempty"` // stream partitions that the server considers to be its share
+	Leased      []uint32               `protobuf:"varint,7,rep,packed,name=leased,proto3" json:"leased,omitempty"`   // stream partitions whose records the server may still commit
 	// Log index of the server's last commit before it recently released a partition lease, or 0.
 	ReleasedIndex uint64 `protobuf:"varint,8,opt,name=released_index,json=releasedIndex,proto3" json:"released_index,omitempty"`
 	Backlogged    bool   `protobuf:"varint,9,opt,name=backlogged,proto3" json:"backlogged,omitempty"` // the server's consumers lag too far behind the committed writes
@@ -1308,16 +1308,16 @@ func (x *FeederStatus) GetHealth() FeederHealth {
 	return FeederHealth_FEEDER_IDLE
 }
 
-func (x *FeederStatus) GetWanted() []uint32 {
+func (x *FeederStatus) GetDesired() []uint32 {
 	if x != nil {
-		return x.Wanted
+		return x.Desired
 	}
 	return nil
 }
 
-func (x *FeederStatus) GetHeld() []uint32 {
+func (x *FeederStatus) GetLeased() []uint32 {
 	if x != nil {
-		return x.Held
+		return x.Leased
 	}
 	return nil
 }
@@ -1771,7 +1771,7 @@ var File_pb_server_proto protoreflect.FileDescriptor
 
 const file_pb_server_proto_rawDesc = "" +
 	"\n" +
-	"\x0fpb/server.proto\x12\x13alluvium.cluster.v1\x1a\x10pb/cluster.proto\"\xfa\x02\n" +
+	"\x0fpb/server.proto\x12\x13alluvium.cluster.v1\x1a\x10pb/cluster.proto\"\xbe\x03\n" +
 	"\fQueryRequest\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12\x19\n" +
 	"\bquery_id\x18\x02 \x01(\tR\aqueryId\x12\x1a\n" +
@@ -1780,12 +1780,12 @@ const file_pb_server_proto_rawDesc = "" +
 	"\n" +
 	"plan_index\x18\x05 \x01(\x04R\tplanIndex\x12\x1d\n" +
 	"\n" +
-	"cluster_id\x18\x06 \x01(\tR\tclusterId\x12\x14\n" +
-	"\x05sides\x18\a \x03(\fR\x05sides\x12\x1d\n" +
-	"\n" +
-	"dead_index\x18\x1e \x01(\x04R\tdeadIndex\x129\n" +
-	"\aprivate\x18( \x03(\v2\x1f.alluvium.cluster.v1.WriteBlockR\aprivate\x121\n" +
-	"\x04dead\x18) \x03(\v2\x1d.alluvium.cluster.v1.DeadRowsR\x04dead\"o\n" +
+	"cluster_id\x18\x06 \x01(\tR\tclusterId\x12\x1f\n" +
+	"\vbuild_sides\x18\a \x03(\fR\n" +
+	"buildSides\x12!\n" +
+	"\fdelete_index\x18\x1e \x01(\x04R\vdeleteIndex\x12N\n" +
+	"\x12uncommitted_blocks\x18( \x03(\v2\x1f.alluvium.cluster.v1.WriteBlockR\x11uncommittedBlocks\x12Q\n" +
+	"\x13uncommitted_deletes\x18) \x03(\v2 .alluvium.cluster.v1.SegmentRowsR\x12uncommittedDeletes\"o\n" +
 	"\n" +
 	"QueryChunk\x12\x14\n" +
 	"\x05batch\x18\x01 \x01(\fR\x05batch\x12\x14\n" +
@@ -1817,12 +1817,13 @@ const file_pb_server_proto_rawDesc = "" +
 	"\x13CheckStreamResponse\x12\x14\n" +
 	"\x05error\x18\x01 \x01(\tR\x05error\x12\x1a\n" +
 	"\bwarnings\x18\x02 \x03(\tR\bwarnings\x12\x16\n" +
-	"\x06sample\x18\x03 \x03(\fR\x06sample\"\x98\x01\n" +
+	"\x06sample\x18\x03 \x03(\fR\x06sample\"\x93\x01\n" +
 	"\x14StreamOffsetsRequest\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12\x19\n" +
-	"\btable_id\x18\x02 \x01(\rR\atableId\x12:\n" +
-	"\x06wishes\x18\x03 \x03(\v2\".alluvium.cluster.v1.PartitionWishR\x06wishes\"Y\n" +
-	"\rPartitionWish\x12\x1c\n" +
+	"\btable_id\x18\x02 \x01(\rR\atableId\x125\n" +
+	"\x05specs\x18\x03 \x03(\v2\x1f.alluvium.cluster.v1.OffsetSpecR\x05specs\"V\n" +
+	"\n" +
+	"OffsetSpec\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\tR\x02at\x12\x1a\n" +
 	"\bposition\x18\x03 \x01(\tR\bposition\"^\n" +
@@ -1842,14 +1843,14 @@ const file_pb_server_proto_rawDesc = "" +
 	"\vlatest_text\x18\t \x01(\tR\n" +
 	"latestText\x12\x14\n" +
 	"\x05error\x18\n" +
-	" \x01(\tR\x05error\"\xb4\x01\n" +
+	" \x01(\tR\x05error\"\xc1\x01\n" +
 	"\x12CopySegmentRequest\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12\x19\n" +
 	"\btable_id\x18\x02 \x01(\rR\atableId\x12\x18\n" +
 	"\asegment\x18\x03 \x01(\tR\asegment\x12\x12\n" +
 	"\x04rows\x18\x04 \x01(\bR\x04rows\x12\x14\n" +
-	"\x05probe\x18\x05 \x01(\bR\x05probe\x12\x14\n" +
-	"\x05feeds\x18\x06 \x01(\bR\x05feeds\":\n" +
+	"\x05probe\x18\x05 \x01(\bR\x05probe\x12!\n" +
+	"\fcheck_stream\x18\x06 \x01(\bR\vcheckStream\":\n" +
 	"\x10CopySegmentChunk\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\tR\x04file\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\"\x89\x01\n" +
@@ -1860,15 +1861,15 @@ const file_pb_server_proto_rawDesc = "" +
 	"\x12StageBlocksRequest\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12>\n" +
 	"\x06blocks\x18\x02 \x03(\v2&.alluvium.cluster.v1.StageBlockRequestR\x06blocks\"\x14\n" +
-	"\x12StageBlockResponse\"\xab\x02\n" +
+	"\x12StageBlockResponse\"\xb1\x02\n" +
 	"\fFeederStatus\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x16\n" +
 	"\x06server\x18\x02 \x01(\tR\x06server\x12 \n" +
 	"\vincarnation\x18\x03 \x01(\x06R\vincarnation\x12\x18\n" +
 	"\aversion\x18\x04 \x01(\x04R\aversion\x129\n" +
-	"\x06health\x18\x05 \x01(\x0e2!.alluvium.cluster.v1.FeederHealthR\x06health\x12\x16\n" +
-	"\x06wanted\x18\x06 \x03(\rR\x06wanted\x12\x12\n" +
-	"\x04held\x18\a \x03(\rR\x04held\x12%\n" +
+	"\x06health\x18\x05 \x01(\x0e2!.alluvium.cluster.v1.FeederHealthR\x06health\x12\x18\n" +
+	"\adesired\x18\x06 \x03(\rR\adesired\x12\x16\n" +
+	"\x06leased\x18\a \x03(\rR\x06leased\x12%\n" +
 	"\x0ereleased_index\x18\b \x01(\x04R\rreleasedIndex\x12\x1e\n" +
 	"\n" +
 	"backlogged\x18\t \x01(\bR\n" +
@@ -1948,7 +1949,7 @@ var file_pb_server_proto_goTypes = []any{
 	(*CheckStreamRequest)(nil),    // 8: alluvium.cluster.v1.CheckStreamRequest
 	(*CheckStreamResponse)(nil),   // 9: alluvium.cluster.v1.CheckStreamResponse
 	(*StreamOffsetsRequest)(nil),  // 10: alluvium.cluster.v1.StreamOffsetsRequest
-	(*PartitionWish)(nil),         // 11: alluvium.cluster.v1.PartitionWish
+	(*OffsetSpec)(nil),            // 11: alluvium.cluster.v1.OffsetSpec
 	(*StreamOffsetsResponse)(nil), // 12: alluvium.cluster.v1.StreamOffsetsResponse
 	(*PartitionOffsets)(nil),      // 13: alluvium.cluster.v1.PartitionOffsets
 	(*CopySegmentRequest)(nil),    // 14: alluvium.cluster.v1.CopySegmentRequest
@@ -1966,13 +1967,13 @@ var file_pb_server_proto_goTypes = []any{
 	(*ExchangeChunk)(nil),         // 26: alluvium.cluster.v1.ExchangeChunk
 	(*ExchangeReply)(nil),         // 27: alluvium.cluster.v1.ExchangeReply
 	(*WriteBlock)(nil),            // 28: alluvium.cluster.v1.WriteBlock
-	(*DeadRows)(nil),              // 29: alluvium.cluster.v1.DeadRows
+	(*SegmentRows)(nil),           // 29: alluvium.cluster.v1.SegmentRows
 }
 var file_pb_server_proto_depIdxs = []int32{
-	28, // 0: alluvium.cluster.v1.QueryRequest.private:type_name -> alluvium.cluster.v1.WriteBlock
-	29, // 1: alluvium.cluster.v1.QueryRequest.dead:type_name -> alluvium.cluster.v1.DeadRows
+	28, // 0: alluvium.cluster.v1.QueryRequest.uncommitted_blocks:type_name -> alluvium.cluster.v1.WriteBlock
+	29, // 1: alluvium.cluster.v1.QueryRequest.uncommitted_deletes:type_name -> alluvium.cluster.v1.SegmentRows
 	3,  // 2: alluvium.cluster.v1.QueryChunk.error:type_name -> alluvium.cluster.v1.QueryError
-	11, // 3: alluvium.cluster.v1.StreamOffsetsRequest.wishes:type_name -> alluvium.cluster.v1.PartitionWish
+	11, // 3: alluvium.cluster.v1.StreamOffsetsRequest.specs:type_name -> alluvium.cluster.v1.OffsetSpec
 	13, // 4: alluvium.cluster.v1.StreamOffsetsResponse.partitions:type_name -> alluvium.cluster.v1.PartitionOffsets
 	28, // 5: alluvium.cluster.v1.StageBlockRequest.block:type_name -> alluvium.cluster.v1.WriteBlock
 	16, // 6: alluvium.cluster.v1.StageBlocksRequest.blocks:type_name -> alluvium.cluster.v1.StageBlockRequest

@@ -48,8 +48,8 @@ type ApplyDocument struct {
 	Document json.RawMessage `json:"document"`
 }
 
-// AppliedThing is the planned or executed action on one object.
-type AppliedThing struct {
+// AppliedObject is the planned or executed action on one object.
+type AppliedObject struct {
 	Kind        string       `json:"kind" enum:"table,schema,setting,tenant,role"`
 	Name        string       `json:"name"`
 	Source      string       `json:"source,omitempty"`
@@ -61,7 +61,7 @@ type AppliedThing struct {
 
 // ApplyResult is the response to POST /v1/apply.
 type ApplyResult struct {
-	DryRun  bool           `json:"dryRun"`
-	Changed bool           `json:"changed"` // in a dry run, whether anything would change
-	Things  []AppliedThing `json:"things"`
+	DryRun  bool            `json:"dryRun"`
+	Changed bool            `json:"changed"` // in a dry run, whether anything would change
+	Objects []AppliedObject `json:"objects"`
 }

@@ -75,10 +75,10 @@ func TestRequests(t *testing.T) {
 		want string
 	}{
 		{errOf(c.Jobs(ctx, "a b", "purge")), "GET /v1/jobs?kind=purge&table=a+b "},
-		{errOf(c.Task(ctx, "7")), "GET /v1/jobs/7/pieces "},
+		{errOf(c.Task(ctx, "7")), "GET /v1/jobs/7/subtasks "},
 		{errOf(c.RunTask(ctx, "T", "t", nil, true)), `POST /v1/tasks {"dryRun":true,"settings":null,"table":"t","type":"T"}`},
 		{errOf(c.Purge(ctx, "a/b", "x", true)), `POST /v1/tables/a%2Fb/purge {"dryRun":true,"where":"x"}`},
-		{errOf(c.PurgeForErasure(ctx, "t", "x", true)), `POST /v1/tables/t/purge {"keptOut":true,"where":"x"}`},
+		{errOf(c.PurgeForErasure(ctx, "t", "x", true)), `POST /v1/tables/t/purge {"filtered":true,"where":"x"}`},
 		{errOf(c.SeekTable(ctx, "t", "largest", []uint{3}, true)), `POST /v1/tables/t/offsets?dryRun=true {"partitions":[3],"to":"largest"}`},
 		{errOf(c.Apply(ctx, nil, ApplyOptions{Prune: true})), `POST /v1/apply?dryRun=false&prune=true&force=false {"documents":null}`},
 		{errOf(Query[any](ctx, c, "SELECT 1")), `POST /sql {"sql":"SELECT 1"}`},

@@ -22,7 +22,7 @@ func (c *Client) RunTask(ctx context.Context, taskType, table string, settings m
 
 // Task returns the task that a job runs.
 func (c *Client) Task(ctx context.Context, jobID string) (res Task, err error) {
-	err = c.Do(ctx, "GET", "/v1/jobs/"+url.PathEscape(jobID)+"/pieces", nil, &res)
+	err = c.Do(ctx, "GET", "/v1/jobs/"+url.PathEscape(jobID)+"/subtasks", nil, &res)
 	return res, err
 }
 
@@ -45,7 +45,7 @@ type Subtask struct {
 // Task is a background task and its subtasks. Job is nil if no job was started.
 type Task struct {
 	Job      *JobInfo  `json:"job"`
-	Subtasks []Subtask `json:"pieces"`
+	Subtasks []Subtask `json:"subtasks"`
 }
 
 // JobInfo describes a long-running operation of the controller. Times are in Unix milliseconds. The

@@ -230,12 +230,12 @@ type StagedSegment struct {
 // BeginRequest begins a batch load. Key is its idempotency key. Mode is append, replace or
 // replace-range; the last replaces the time range [From, To).
 type BeginRequest struct {
-	Key   string   `json:"key"`
-	Mode  string   `json:"mode"`
-	From  string   `json:"from,omitempty"`
-	To    string   `json:"to,omitempty"`
-	Files []string `json:"files,omitempty"` // fingerprints of the input files
-	Again bool     `json:"again,omitempty"` // allow files that were already loaded
+	Key         string   `json:"key"`
+	Mode        string   `json:"mode"`
+	From        string   `json:"from,omitempty"`
+	To          string   `json:"to,omitempty"`
+	Files       []string `json:"files,omitempty"`       // fingerprints of the input files
+	AllowReload bool     `json:"allowReload,omitempty"` // allow files that were already loaded
 }
 
 // KnownFiles gives the status of each requested input file (new, loaded or changed), and the

@@ -18,7 +18,7 @@ func (c *Client) Backups(ctx context.Context) ([]BackupInfo, error) {
 }
 
 // Purge starts a job that permanently removes the rows that match an SQL predicate.
-func (c *Client) Purge(ctx context.Context, table, where string, dryRun bool) (res PurgeAnswer, err error) {
+func (c *Client) Purge(ctx context.Context, table, where string, dryRun bool) (res PurgeResponse, err error) {
 	err = c.Call(ctx, "POST", TablePath(table)+"/purge", map[string]any{"where": where, "dryRun": dryRun}, &res)
 	return res, err
 }
@@ -27,7 +27,7 @@ func (c *Client) Purge(ctx context.Context, table, where string, dryRun bool) (r
 // filters out the matching rows during ingestion.
 func (c *Client) PurgeForErasure(ctx context.Context, table, where string, filtered bool) (string, error) {
 	var res struct{ Job JobInfo }
-	err := c.Call(ctx, "POST", TablePath(table)+"/purge", map[string]any{"where": where, "keptOut": filtered}, &res)
+	err := c.Call(ctx, "POST", TablePath(table)+"/purge", map[string]any{"where": where, "filtered": filtered}, &res)
 	return res.Job.ID, err
 }
 
@@ -43,7 +43,7 @@ func (c *Client) SeekTable(ctx context.Context, table, position string, partitio
 type PartitionMove struct {
 	Partition uint32 `json:"partition"`
 	Name      string `json:"name"`
-	Action    string `json:"action" enum:"skip,reread,again,none"`
+	Action    string `json:"action" enum:"skip,reread,recommit,none"`
 	From      string `json:"from"` // current position
 	To        string `json:"to"`   // new position, or start of the range to re-ingest
 	// Records is the number of stream records that the move skips or re-ingests, or -1 if unknown.
@@ -87,9 +87,9 @@ type CopyInfo struct {
 	Warnings []string `json:"warnings"`
 }
 
-// PurgeAnswer is the response to a purge request. It holds the job that was started or, for a dry
+// PurgeResponse is the response to a purge request. It holds the job that was started or, for a dry
 // run, the number of matching rows.
-type PurgeAnswer struct {
+type PurgeResponse struct {
 	Job      *JobInfo          `json:"job"`
 	Rows     uint64            `json:"rows"`     // matching rows, including those in consuming segments; dry run only
 	Segments map[string]uint64 `json:"segments"` // matching rows by segment

@@ -124,8 +124,8 @@ func (b *controllersBench) run(ctx context.Context) (*Report, error) {
 		r.ServerSegments = max(r.ServerSegments, int(s.segments.Load()))
 		r.MaxServerEvents = max(r.MaxServerEvents, s.events.Load())
 	}
-	for _, m := range b.members {
-		r.Resident = append(r.Resident, m.resident())
+	for _, c := range b.members {
+		r.Resident = append(r.Resident, c.resident())
 	}
 	var err error
 	if r.Calls, err = b.callTimes(ctx); err != nil {
@@ -149,22 +149,22 @@ type benchController struct {
 	node             *node.Node
 }
 
-func (m *benchController) kill() {
+func (c *benchController) kill() {
 	switch {
-	case m.cmd != nil:
-		m.cmd.Process.Kill()
-		m.cmd.Wait() // the error would only say that the process was killed
-	case m.node != nil:
-		m.node.Close()
+	case c.cmd != nil:
+		c.cmd.Process.Kill()
+		c.cmd.Wait() // the error would only say that the process was killed
+	case c.node != nil:
+		c.node.Close()
 	}
-	m.cmd, m.node = nil, nil
+	c.cmd, c.node = nil, nil
 }
 
-func (m *benchController) resident() uint64 {
-	if m.cmd == nil {
+func (c *benchController) resident() uint64 {
+	if c.cmd == nil {
 		return 0
 	}
-	return residentOf(m.cmd.Process.Pid)
+	return residentOf(c.cmd.Process.Pid)
 }
 
 // residentOf returns the RSS of a process in bytes, or 0 if it is unavailable.
@@ -179,26 +179,26 @@ func residentOf(pid int) uint64 {
 
 func (b *controllersBench) startController(ctx context.Context, i int) error {
 	at := func(n int) string { return fmt.Sprintf("127.0.0.1:%d", b.o.Port+10*i+n) }
-	m := &benchController{http: at(0), raft: at(1), grpc: at(2)}
+	c := &benchController{http: at(0), raft: at(1), grpc: at(2)}
 	dir := filepath.Join(b.dir, fmt.Sprint(i))
 	var join []string
 	for _, other := range b.members {
 		join = append(join, other.grpc)
 	}
-	b.members = append(b.members, m)
+	b.members = append(b.members, c)
 	var err error
 	if b.o.Program == "" {
-		m.node, err = node.StartController(ctx, node.Config{DataDir: dir, ControllerAddr: m.http, RaftAddr: m.raft, ControllerGRPCAddr: m.grpc, Join: join,
+		c.node, err = node.StartController(ctx, node.Config{DataDir: dir, ControllerAddr: c.http, RaftAddr: c.raft, ControllerGRPCAddr: c.grpc, Join: join,
 			Secret: ClusterSecret, Logger: slog.New(slog.NewTextHandler(b.log, &slog.HandlerOptions{Level: slog.LevelError})), DrainTime: time.Second})
 	} else {
-		args := []string{"controller", "--data-dir", dir, "--controller-addr", m.http, "--raft-addr", m.raft, "--controller-grpc-addr", m.grpc, "--log-level", "warn"}
+		args := []string{"controller", "--data-dir", dir, "--controller-addr", c.http, "--raft-addr", c.raft, "--controller-grpc-addr", c.grpc, "--log-level", "warn"}
 		if len(join) > 0 {
 			args = append(args, "--join", strings.Join(join, ","))
 		}
-		m.cmd = exec.Command(b.o.Program, args...)
-		m.cmd.Env = append(os.Environ(), "ALLUVIUM_CLUSTER_SECRET="+ClusterSecret)
-		m.cmd.Stderr = b.log
-		err = m.cmd.Start()
+		c.cmd = exec.Command(b.o.Program, args...)
+		c.cmd.Env = append(os.Environ(), "ALLUVIUM_CLUSTER_SECRET="+ClusterSecret)
+		c.cmd.Stderr = b.log
+		err = c.cmd.Start()
 	}
 	if err != nil {
 		return err
@@ -209,7 +209,7 @@ func (b *controllersBench) startController(ctx context.Context, i int) error {
 			return err
 		}
 	}
-	return b.until(ctx, "GET", m.http, "/health/readiness", "")
+	return b.until(ctx, "GET", c.http, "/health/readiness", "")
 }
 
 // awaitVoters waits until all controllers are Raft voters, so that the cluster can survive the loss
@@ -281,8 +281,8 @@ type benchServer struct {
 
 func (b *controllersBench) startServers(ctx context.Context) error {
 	var addrs []string
-	for _, m := range b.members {
-		addrs = append(addrs, m.grpc)
+	for _, c := range b.members {
+		addrs = append(addrs, c.grpc)
 	}
 	for i := range b.o.Servers {
 		turned := append(slices.Clone(addrs[i%len(addrs):]), addrs[:i%len(addrs)]...)
@@ -309,7 +309,7 @@ func (s *benchServer) follow(ctx context.Context, id string) {
 	var from uint64
 	var once sync.Once
 	for ctx.Err() == nil {
-		s.client.Watch(ctx, &pb.WatchRequest{ProtocolVersion: api.ProtocolVersion, InstanceId: id, FromIndex: from, Own: true, Secrets: true}, func(ev *pb.WatchEvent) error {
+		s.client.Watch(ctx, &pb.WatchRequest{ProtocolVersion: api.ProtocolVersion, InstanceId: id, FromIndex: from, OwnSegmentsOnly: true, Secrets: true}, func(ev *pb.WatchEvent) error {
 			s.events.Add(1)
 			for _, c := range ev.Changes {
 				switch {
@@ -363,11 +363,11 @@ func (b *controllersBench) failover(ctx context.Context) (time.Duration, error) 
 	}
 	var other string
 	var leader *benchController
-	for _, m := range b.members {
-		if m.grpc == res.LeaderGrpc {
-			leader = m
+	for _, c := range b.members {
+		if c.grpc == res.LeaderGrpc {
+			leader = c
 		} else {
-			other = m.http
+			other = c.http
 		}
 	}
 	if leader == nil {
@@ -387,8 +387,8 @@ func (b *controllersBench) stop() {
 	for _, s := range b.servers {
 		s.client.Close()
 	}
-	for _, m := range b.members {
-		m.kill()
+	for _, c := range b.members {
+		c.kill()
 	}
 }
 

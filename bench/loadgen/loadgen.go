@@ -49,7 +49,7 @@ type Job struct {
 // Result holds the throughput and latencies of a Job.
 type Result struct {
 	Queries  int
-	Asked    int // all queries sent, including warm-up and failed queries
+	Sent     int // all queries sent, including warm-up and failed queries
 	Errors   int
 	Error    string // the first error
 	QPS      float64
@@ -104,10 +104,10 @@ func (j *Job) connect(ctx context.Context) (queryClient, error) {
 
 // client is one of the load generator's concurrent clients.
 type client struct {
-	asked int
-	took  []time.Duration
-	errs  int
-	err   error
+	sent int
+	took []time.Duration
+	errs int
+	err  error
 }
 
 func (j *Job) run(ctx context.Context) (r Result, err error) {
@@ -138,7 +138,7 @@ func (c *client) loop(ctx context.Context, j *Job, a queryClient, r data.Rand, b
 		}
 		err := a.query(j.key(&r))
 		took := time.Since(start)
-		c.asked++
+		c.sent++
 		time.Sleep(j.Think)
 		if start.Before(begin) && err == nil {
 			continue
@@ -173,7 +173,7 @@ func summarize(clients []client, length time.Duration) (r Result) {
 	for _, c := range clients {
 		all = append(all, c.took...)
 		r.Errors += c.errs
-		r.Asked += c.asked
+		r.Sent += c.sent
 		if c.err != nil && r.Error == "" {
 			r.Error = c.err.Error()
 		}

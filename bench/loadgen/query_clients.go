@@ -53,11 +53,11 @@ func newPGClient(ctx context.Context, j *Job) (*pgClient, error) {
 	return &pgClient{conn: raw.Conn, in: bufio.NewReader(raw.Conn), job: j}, nil
 }
 
-func (a *pgClient) query(key string) error {
-	a.out = a.out[:0]
-	if a.job.Protocol == ProtoPrepared {
+func (c *pgClient) query(key string) error {
+	c.out = c.out[:0]
+	if c.job.Protocol == ProtoPrepared {
 		// Bind message: portal, statement, parameter formats, parameters and result formats.
-		a.message('B', func(b []byte) []byte {
+		c.message('B', func(b []byte) []byte {
 			b = append(b, 0, 'q', 0, 0, 0)
 			if key == "" {
 				return append(b, 0, 0, 0, 0)
@@ -65,56 +65,56 @@ func (a *pgClient) query(key string) error {
 			b = append(binary.BigEndian.AppendUint32(append(b, 0, 1), uint32(len(key))), key...)
 			return append(b, 0, 0)
 		})
-		a.message('D', func(b []byte) []byte { return append(b, 'P', 0) })
-		a.message('E', func(b []byte) []byte { return append(b, 0, 0, 0, 0, 0) })
-		a.message('S', func(b []byte) []byte { return b })
+		c.message('D', func(b []byte) []byte { return append(b, 'P', 0) })
+		c.message('E', func(b []byte) []byte { return append(b, 0, 0, 0, 0, 0) })
+		c.message('S', func(b []byte) []byte { return b })
 	} else {
-		a.message('Q', func(b []byte) []byte { return append(append(b, a.job.text(key)...), 0) })
+		c.message('Q', func(b []byte) []byte { return append(append(b, c.job.text(key)...), 0) })
 	}
-	if _, err := a.conn.Write(a.out); err != nil {
+	if _, err := c.conn.Write(c.out); err != nil {
 		return err
 	}
-	return a.readResponse()
+	return c.readResponse()
 }
 
 // message appends a message with the body that fill appends.
-func (a *pgClient) message(kind byte, fill func([]byte) []byte) {
-	at := len(a.out) + 1
-	a.out = fill(append(a.out, kind, 0, 0, 0, 0))
-	binary.BigEndian.PutUint32(a.out[at:], uint32(len(a.out)-at))
+func (c *pgClient) message(kind byte, fill func([]byte) []byte) {
+	at := len(c.out) + 1
+	c.out = fill(append(c.out, kind, 0, 0, 0, 0))
+	binary.BigEndian.PutUint32(c.out[at:], uint32(len(c.out)-at))
 }
 
 // readResponse reads all messages up to ReadyForQuery.
-func (a *pgClient) readResponse() (failed error) {
+func (c *pgClient) readResponse() (failed error) {
 	for {
-		head, err := a.in.Peek(5)
+		head, err := c.in.Peek(5)
 		if err != nil {
 			return err
 		}
 		kind, n := head[0], int(binary.BigEndian.Uint32(head[1:]))-4
-		a.in.Discard(5) // cannot fail after Peek
+		c.in.Discard(5) // cannot fail after Peek
 		switch kind {
 		case 'Z':
-			_, err = a.in.Discard(n)
+			_, err = c.in.Discard(n)
 			if err == nil {
 				err = failed
 			}
 			return err
 		case 'E':
 			text := make([]byte, n)
-			if _, err := io.ReadFull(a.in, text); err != nil {
+			if _, err := io.ReadFull(c.in, text); err != nil {
 				return err
 			}
 			failed = fmt.Errorf("%s", bytes.ReplaceAll(text, []byte{0}, []byte{' '}))
 		default:
-			if _, err := a.in.Discard(n); err != nil {
+			if _, err := c.in.Discard(n); err != nil {
 				return err
 			}
 		}
 	}
 }
 
-func (a *pgClient) close() { a.conn.Close() }
+func (c *pgClient) close() { c.conn.Close() }
 
 // httpClient sends queries to the Pinot-compatible endpoint over one connection.
 type httpClient struct {
@@ -145,32 +145,32 @@ func newHTTPClient(j *Job) (*httpClient, error) {
 	return &httpClient{conn: conn, in: bufio.NewReader(conn), job: j, head: head, options: strings.Join(options, ";")}, nil
 }
 
-func (a *httpClient) query(key string) error {
-	body, err := json.Marshal(map[string]string{"sql": a.job.text(key), "queryOptions": a.options})
+func (c *httpClient) query(key string) error {
+	body, err := json.Marshal(map[string]string{"sql": c.job.text(key), "queryOptions": c.options})
 	if err != nil {
 		return err
 	}
-	if _, err := a.conn.Write(fmt.Appendf(nil, "%s%d\r\n\r\n%s", a.head, len(body), body)); err != nil {
+	if _, err := c.conn.Write(fmt.Appendf(nil, "%s%d\r\n\r\n%s", c.head, len(body), body)); err != nil {
 		return err
 	}
-	status, err := a.readResponse()
+	status, err := c.readResponse()
 	if err != nil {
 		return err
 	}
-	if !strings.Contains(status, " 200 ") || !bytes.Contains(a.body, []byte(`"exceptions":[]`)) {
-		return fmt.Errorf("%s: %.300s", status, a.body)
+	if !strings.Contains(status, " 200 ") || !bytes.Contains(c.body, []byte(`"exceptions":[]`)) {
+		return fmt.Errorf("%s: %.300s", status, c.body)
 	}
 	return nil
 }
 
-// readResponse reads a response into a.body.
-func (a *httpClient) readResponse() (status string, err error) {
-	if status, err = a.line(); err != nil {
+// readResponse reads a response into c.body.
+func (c *httpClient) readResponse() (status string, err error) {
+	if status, err = c.line(); err != nil {
 		return status, err
 	}
 	length, chunked := 0, false
 	for {
-		l, err := a.line()
+		l, err := c.line()
 		if err != nil {
 			return status, err
 		}
@@ -186,12 +186,12 @@ func (a *httpClient) readResponse() (status string, err error) {
 			chunked = value == "chunked"
 		}
 	}
-	a.body = a.body[:0]
+	c.body = c.body[:0]
 	if !chunked {
-		return status, a.read(length)
+		return status, c.read(length)
 	}
 	for {
-		l, err := a.line()
+		l, err := c.line()
 		if err != nil {
 			return status, err
 		}
@@ -199,27 +199,27 @@ func (a *httpClient) readResponse() (status string, err error) {
 		if err != nil {
 			return status, err
 		}
-		if err := a.read(int(n)); err != nil {
+		if err := c.read(int(n)); err != nil {
 			return status, err
 		}
-		if _, err := a.line(); err != nil || n == 0 {
+		if _, err := c.line(); err != nil || n == 0 {
 			return status, err
 		}
 	}
 }
 
 // line reads up to the end of a line.
-func (a *httpClient) line() (string, error) {
-	l, err := a.in.ReadSlice('\n')
+func (c *httpClient) line() (string, error) {
+	l, err := c.in.ReadSlice('\n')
 	return strings.TrimSuffix(string(l), "\r\n"), err
 }
 
 // read appends n bytes to body.
-func (a *httpClient) read(n int) error {
-	at := len(a.body)
-	a.body = append(a.body, make([]byte, n)...)
-	_, err := io.ReadFull(a.in, a.body[at:])
+func (c *httpClient) read(n int) error {
+	at := len(c.body)
+	c.body = append(c.body, make([]byte, n)...)
+	_, err := io.ReadFull(c.in, c.body[at:])
 	return err
 }
 
-func (a *httpClient) close() { a.conn.Close() }
+func (c *httpClient) close() { c.conn.Close() }

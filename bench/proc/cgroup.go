@@ -41,15 +41,15 @@ func NewCgroup(name string, cores float64) (*Cgroup, error) {
 }
 
 // Wrap makes cmd join the cgroup before exec, so that no thread starts outside it.
-func (s *Cgroup) Wrap(cmd *exec.Cmd) error {
+func (c *Cgroup) Wrap(cmd *exec.Cmd) error {
 	shell, err := exec.LookPath("sh")
 	if err != nil {
 		return err
 	}
-	cmd.Args = append([]string{"sh", "-c", `echo $$ > "$0"/cgroup.procs && exec "$@"`, s.dir, cmd.Path}, cmd.Args[1:]...)
+	cmd.Args = append([]string{"sh", "-c", `echo $$ > "$0"/cgroup.procs && exec "$@"`, c.dir, cmd.Path}, cmd.Args[1:]...)
 	cmd.Path = shell
 	return nil
 }
 
 // Close removes the group, whose processes must have ended.
-func (s *Cgroup) Close() error { return os.Remove(s.dir) }
+func (c *Cgroup) Close() error { return os.Remove(c.dir) }

@@ -36,14 +36,14 @@ type LoadStats struct {
 }
 
 // Add accumulates the statistics of another table.
-func (f *LoadStats) Add(o LoadStats) {
-	f.Version, f.PID = o.Version, o.PID
-	f.Seconds += o.Seconds
-	f.MergeSeconds += o.MergeSeconds
-	f.CPUSeconds += o.CPUSeconds
-	f.MergeCPUSeconds += o.MergeCPUSeconds
-	f.Bytes += o.Bytes
-	f.PeakBytes = max(f.PeakBytes, o.PeakBytes)
+func (ls *LoadStats) Add(o LoadStats) {
+	ls.Version, ls.PID = o.Version, o.PID
+	ls.Seconds += o.Seconds
+	ls.MergeSeconds += o.MergeSeconds
+	ls.CPUSeconds += o.CPUSeconds
+	ls.MergeCPUSeconds += o.MergeCPUSeconds
+	ls.Bytes += o.Bytes
+	ls.PeakBytes = max(ls.PeakBytes, o.PeakBytes)
 }
 
 // Measurement holds the timings and memory use of one query on one engine.
@@ -58,13 +58,13 @@ type Measurement struct {
 }
 
 // Add merges another measurement of the same query.
-func (b *Measurement) Add(o Measurement) {
-	n, m := float64(len(b.Millis)), float64(len(o.Millis))
+func (meas *Measurement) Add(o Measurement) {
+	n, m := float64(len(meas.Millis)), float64(len(o.Millis))
 	if n+m > 0 {
-		b.CPUMillis = (b.CPUMillis*n + o.CPUMillis*m) / (n + m)
+		meas.CPUMillis = (meas.CPUMillis*n + o.CPUMillis*m) / (n + m)
 	}
-	b.Millis = append(b.Millis, o.Millis...)
-	b.PeakBytes, b.AnonBytes = max(b.PeakBytes, o.PeakBytes), max(b.AnonBytes, o.AnonBytes)
+	meas.Millis = append(meas.Millis, o.Millis...)
+	meas.PeakBytes, meas.AnonBytes = max(meas.PeakBytes, o.PeakBytes), max(meas.AnonBytes, o.AnonBytes)
 }
 
 // MedianMillis returns an engine's median time for a query.
@@ -72,11 +72,11 @@ func MedianMillis(e *EngineResult, query string) (float64, bool) {
 	if e == nil {
 		return 0, false
 	}
-	b, ok := e.Blocks[query]
-	if !ok || len(b.Millis) == 0 {
+	meas, ok := e.Blocks[query]
+	if !ok || len(meas.Millis) == 0 {
 		return 0, false
 	}
-	return report.Median(b.Millis), true
+	return report.Median(meas.Millis), true
 }
 
 // EngineResult holds the measurements of one engine.

@@ -106,15 +106,15 @@ func name(i int) string {
 }
 
 // Next implements data.Source.
-func (c *nameSource) Next(n int, b *column.Batch) bool {
-	n = min(n, c.rows-c.done)
-	data.Prepare(c.schema, b, n)
+func (s *nameSource) Next(n int, b *column.Batch) bool {
+	n = min(n, s.rows-s.done)
+	data.Prepare(s.schema, b, n)
 	for range n {
 		w := data.Writer{B: b}
-		w.Text(name(c.done))
-		w.Int(int32(c.done % 50))
-		w.Long(int64(data.Hash(uint64(c.done)) >> 40))
-		c.done++
+		w.Text(name(s.done))
+		w.Int(int32(s.done % 50))
+		w.Long(int64(data.Hash(uint64(s.done)) >> 40))
+		s.done++
 	}
 	return n > 0
 }

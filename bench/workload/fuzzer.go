@@ -18,11 +18,11 @@ func (f Family) RandomTemplate(seed uint64, number int) Template {
 	r := newRand(seed, name)
 	facts := slices.DeleteFunc(slices.Clone(f.tables), func(t *table) bool { return t.entity == "" })
 	for {
-		g := fuzzer{rand: r, fact: pick(r, facts...)}
-		g.from, g.columns = g.fact.name, slices.Clone(g.fact.columns)
-		g.addJoins(g.fact)
+		fz := fuzzer{rand: r, fact: pick(r, facts...)}
+		fz.from, fz.columns = fz.fact.name, slices.Clone(fz.fact.columns)
+		fz.addJoins(fz.fact)
 		shape := pick(r, shapes...)
-		if sql, ok := g.expand(shape.SQL); ok && placeholder.MatchString(sql) {
+		if sql, ok := fz.expand(shape.SQL); ok && placeholder.MatchString(sql) {
 			return Template{name + "-" + shape.Name, sql}
 		}
 	}
@@ -36,12 +36,12 @@ type fuzzer struct {
 	columns []column
 }
 
-func (g *fuzzer) addJoins(t *table) {
+func (fz *fuzzer) addJoins(t *table) {
 	for _, target := range t.references {
-		if g.rand.Chance(2 + len(t.references)) {
-			g.from += fmt.Sprintf(" %s %s USING (%s)", pick(g.rand, "JOIN", "JOIN", "LEFT JOIN"), target.name, target.columns[0].name)
-			g.columns = append(g.columns, target.columns[1:]...)
-			g.addJoins(target)
+		if fz.rand.Chance(2 + len(t.references)) {
+			fz.from += fmt.Sprintf(" %s %s USING (%s)", pick(fz.rand, "JOIN", "JOIN", "LEFT JOIN"), target.name, target.columns[0].name)
+			fz.columns = append(fz.columns, target.columns[1:]...)
+			fz.addJoins(target)
 		}
 	}
 }
@@ -53,14 +53,14 @@ var symbolPattern = regexp.MustCompile(`([$#])([a-z]+)(\d?)`)
 type expansion struct{ sql, constant string }
 
 // expand replaces the symbols of a production. It fails if the tables lack a required column.
-func (g *fuzzer) expand(production string) (sql string, ok bool) {
+func (fz *fuzzer) expand(production string) (sql string, ok bool) {
 	bound := map[string]expansion{}
 	ok = true
 	sql = symbolPattern.ReplaceAllStringFunc(production, func(text string) string {
 		m := symbolPattern.FindStringSubmatch(text)
 		e, found := bound[text[1:]]
 		if !found {
-			e, found = g.resolve(m[2])
+			e, found = fz.resolve(m[2])
 			bound[text[1:]], ok = e, ok && found
 		}
 		if m[1] == "#" {
@@ -71,32 +71,32 @@ func (g *fuzzer) expand(production string) (sql string, ok bool) {
 	return sql, ok
 }
 
-func (g *fuzzer) resolve(symbol string) (expansion, bool) {
+func (fz *fuzzer) resolve(symbol string) (expansion, bool) {
 	switch symbol {
 	case "from":
-		return expansion{sql: g.from}, true
+		return expansion{sql: fz.from}, true
 	case "columns": // DuckDB orders the columns of * differently after JOIN USING
 		var names []string
-		for _, c := range g.columns {
+		for _, c := range fz.columns {
 			names = append(names, c.name)
 		}
 		return expansion{sql: strings.Join(names, ", ")}, true
 	case "entity":
-		return expansion{sql: g.fact.entity}, true
+		return expansion{sql: fz.fact.entity}, true
 	case "sequence":
-		return expansion{sql: g.fact.sequence}, true
+		return expansion{sql: fz.fact.sequence}, true
 	}
 	if matches, ok := columnClasses[symbol]; ok {
-		candidates := slices.DeleteFunc(slices.Clone(g.columns), func(c column) bool { return !matches(c) })
+		candidates := slices.DeleteFunc(slices.Clone(fz.columns), func(c column) bool { return !matches(c) })
 		if len(candidates) == 0 {
 			return expansion{}, false
 		}
-		c := pick(g.rand, candidates...)
+		c := pick(fz.rand, candidates...)
 		return expansion{c.name, c.constant}, true
 	}
 	const attempts = 10
 	for range attempts {
-		if sql, ok := g.expand(pick(g.rand, productions[symbol]...)); ok {
+		if sql, ok := fz.expand(pick(fz.rand, productions[symbol]...)); ok {
 			return expansion{sql: strings.TrimSpace(sql)}, true
 		}
 	}

@@ -15,7 +15,7 @@ import (
 // commandKinds gives the audit kind of Alluvium's own commands, which PostgreSQL's grammar lacks.
 // Commands that are not listed count as DDL.
 var commandKinds = map[string]audit.Kind{
-	"ERASE": audit.Erasure, "EXPIRE": audit.Erasure, "CREATE MASK": audit.Rights, "DROP MASK": audit.Rights,
+	"ERASE": audit.Erasure, "EXPIRE": audit.Erasure, "CREATE MASK": audit.Privileges, "DROP MASK": audit.Privileges,
 	"VERIFY": audit.Query, "RECEIPT": audit.Query, "SHOW SNAPSHOT": "", "REPEAT AUDIT": "", "SHOW TABLES": "", "SHOW CREATE TABLE": "", "DESCRIBE": "",
 }
 
@@ -60,13 +60,13 @@ func kindOfNode(n *pg.Node) audit.Kind {
 	case *pg.Node_GrantStmt, *pg.Node_GrantRoleStmt, *pg.Node_CreateRoleStmt, *pg.Node_AlterRoleStmt, *pg.Node_AlterRoleSetStmt, *pg.Node_DropRoleStmt,
 		*pg.Node_CreatePolicyStmt, *pg.Node_AlterPolicyStmt, *pg.Node_AlterDefaultPrivilegesStmt, *pg.Node_AlterOwnerStmt,
 		*pg.Node_ReassignOwnedStmt, *pg.Node_DropOwnedStmt, *pg.Node_SecLabelStmt:
-		return audit.Rights
+		return audit.Privileges
 	case *pg.Node_DropStmt:
-		return rightsIf(v.DropStmt.RemoveType == pg.ObjectType_OBJECT_POLICY)
+		return privilegesIf(v.DropStmt.RemoveType == pg.ObjectType_OBJECT_POLICY)
 	case *pg.Node_RenameStmt:
-		return rightsIf(v.RenameStmt.RenameType == pg.ObjectType_OBJECT_POLICY || v.RenameStmt.RenameType == pg.ObjectType_OBJECT_ROLE)
+		return privilegesIf(v.RenameStmt.RenameType == pg.ObjectType_OBJECT_POLICY || v.RenameStmt.RenameType == pg.ObjectType_OBJECT_ROLE)
 	case *pg.Node_AlterTableStmt:
-		return rightsIf(slices.ContainsFunc(v.AlterTableStmt.Cmds, func(c *pg.Node) bool { return slices.Contains(accessActions, c.GetAlterTableCmd().GetSubtype()) }))
+		return privilegesIf(slices.ContainsFunc(v.AlterTableStmt.Cmds, func(c *pg.Node) bool { return slices.Contains(accessActions, c.GetAlterTableCmd().GetSubtype()) }))
 	case *pg.Node_VariableSetStmt:
 		if name := v.VariableSetStmt.Name; name == "role" || name == "session_authorization" {
 			return audit.Login
@@ -85,9 +85,9 @@ func kindOfNode(n *pg.Node) audit.Kind {
 var accessActions = []pg.AlterTableType{pg.AlterTableType_AT_ChangeOwner, pg.AlterTableType_AT_EnableRowSecurity, pg.AlterTableType_AT_DisableRowSecurity,
 	pg.AlterTableType_AT_ForceRowSecurity, pg.AlterTableType_AT_NoForceRowSecurity}
 
-func rightsIf(rights bool) audit.Kind {
-	if rights {
-		return audit.Rights
+func privilegesIf(privileges bool) audit.Kind {
+	if privileges {
+		return audit.Privileges
 	}
 	return audit.DDL
 }

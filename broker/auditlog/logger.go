@@ -56,7 +56,7 @@ func copiesOut(p *stmt.Prepared) bool {
 //     the last.
 type Auditor struct {
 	rec         *audit.Recorder
-	r           *stmt.Execution
+	ex          *stmt.Execution
 	entry       audit.Entry
 	now         func() time.Time
 	synchronous bool
@@ -65,7 +65,7 @@ type Auditor struct {
 
 // Begin is called before a statement runs. It returns nil if the statement is not audited. After an
 // error the statement must not run, but its Auditor must still be closed.
-func (l *Logger) Begin(r *stmt.Execution, p *stmt.Prepared, params []column.Value) (*Auditor, error) {
+func (l *Logger) Begin(ex *stmt.Execution, p *stmt.Prepared, params []column.Value) (*Auditor, error) {
 	policy := l.rec.Policy()
 	if policy == nil {
 		return nil, nil
@@ -79,18 +79,18 @@ func (l *Logger) Begin(r *stmt.Execution, p *stmt.Prepared, params []column.Valu
 	if kind == "" || !policy.Records(kind, l.env.Authz.User) {
 		return nil, nil
 	}
-	w := &Auditor{r: r, now: l.env.Now, rec: l.rec, entry: l.entryOf(policy, kind, p.Parsed), synchronous: policy.IsSynchronous(kind)}
+	aud := &Auditor{ex: ex, now: l.env.Now, rec: l.rec, entry: l.entryOf(policy, kind, p.Parsed), synchronous: policy.IsSynchronous(kind)}
 	if !p.IsWrite() && p.Reads() || copiesOut(p) && !p.IsWrite() && kind == audit.Query {
-		l.addContext(&w.entry, p, params)
-		return w, nil
+		l.addContext(&aud.entry, p, params)
+		return aud, nil
 	}
 	if l.env.Txn.IsOpen() && kind != audit.Query && kind != audit.Login && (l.TxnKind == "" || l.TxnKind == audit.Write) {
 		l.TxnKind = kind
 	}
-	if w.entry.Tables = tablesNamed(p.Parsed); !w.synchronous || p.Parsed.Node.GetVariableSetStmt() != nil || rollsBack(p.Parsed.Node) {
-		return w, nil
+	if aud.entry.Tables = tablesNamed(p.Parsed); !aud.synchronous || p.Parsed.Node.GetVariableSetStmt() != nil || rollsBack(p.Parsed.Node) {
+		return aud, nil
 	}
-	return w, w.logStart()
+	return aud, aud.logStart()
 }
 
 // entryOf returns the fields that all entries of a statement share.
@@ -146,11 +146,11 @@ func (l *Logger) addContext(e *audit.Entry, p *stmt.Prepared, params []column.Va
 const maxParameters = 1000
 
 // logStart durably logs that the statement has begun.
-func (w *Auditor) logStart() error {
-	w.entry.ID = w.rec.NewID()
-	e := w.entry
+func (aud *Auditor) logStart() error {
+	aud.entry.ID = aud.rec.NewID()
+	e := aud.entry
 	e.Outcome, e.Context = audit.Begun, nil
-	return auditFailureError(w.rec.Require(e))
+	return auditFailureError(aud.rec.Require(e))
 }
 
 // auditFailureError converts a failure of the audit log to the client's error.
@@ -162,87 +162,87 @@ func auditFailureError(err error) error {
 }
 
 // Started is called when Execute has returned successfully. It logs the outcome of a command, or
-// starts hashing the rows of a query. w may be nil.
-func (w *Auditor) Started() {
+// starts hashing the rows of a query. aud may be nil.
+func (aud *Auditor) Started() {
 	switch {
-	case w == nil:
-	case w.r.Rows != nil:
-		w.r.Rows = &auditedRows{Rows: w.r.Rows, auditor: w}
+	case aud == nil:
+	case aud.ex.Rows != nil:
+		aud.ex.Rows = &auditedRows{Rows: aud.ex.Rows, auditor: aud}
 	default:
-		w.Succeeded()
+		aud.Succeeded()
 	}
 }
 
-// Succeeded logs the successful outcome of a command. w may be nil.
-func (w *Auditor) Succeeded() {
-	if w == nil || w.ended {
+// Succeeded logs the successful outcome of a command. aud may be nil.
+func (aud *Auditor) Succeeded() {
+	if aud == nil || aud.ended {
 		return
 	}
-	r, e := w.r, w.outcome(audit.OK)
-	if at := strings.LastIndexByte(r.Tag, ' '); at >= 0 {
-		if n, err := strconv.ParseInt(r.Tag[at+1:], 10, 64); err == nil {
+	ex, e := aud.ex, aud.outcome(audit.OK)
+	if at := strings.LastIndexByte(ex.Tag, ' '); at >= 0 {
+		if n, err := strconv.ParseInt(ex.Tag[at+1:], 10, 64); err == nil {
 			e.Rows = &n
 		}
 	}
-	if r.Tag == "ROLLBACK" {
+	if ex.Tag == "ROLLBACK" {
 		// COMMIT of a failed transaction also has this command tag, and is logged as the rollback
 		// that it is.
-		e.Action = r.Tag
+		e.Action = ex.Tag
 	}
-	if err := w.record(e); err != nil {
-		r.Notice("WARNING", sqlerr.SystemError, "the statement was executed, but its outcome is not yet in the audit log: "+err.Error())
+	if err := aud.record(e); err != nil {
+		ex.Notice("WARNING", sqlerr.SystemError, "the statement was executed, but its outcome is not yet in the audit log: "+err.Error())
 	}
 }
 
 // outcome builds the final audit entry of a statement, which records how it ended.
-func (w *Auditor) outcome(o audit.Outcome) audit.Entry {
-	r := w.r
-	w.ended = true
-	e := w.entry
-	e.Outcome, e.Micros = o, w.now().Sub(r.Start).Microseconds()
+func (aud *Auditor) outcome(o audit.Outcome) audit.Entry {
+	ex := aud.ex
+	aud.ended = true
+	e := aud.entry
+	e.Outcome, e.Micros = o, aud.now().Sub(ex.Start).Microseconds()
 	if o != audit.OK {
 		e.Context = nil
 	}
-	if r.Runner == nil {
+	if ex.Runner == nil {
 		return e
 	}
-	st := r.Runner.Stats()
+	st := ex.Runner.Stats()
 	e.Tables = slices.Compact(slices.Sorted(slices.Values(append(st.Tables, e.Tables...))))
 	e.Snapshot, e.Commit = st.Snapshot.String(), st.Commit
 	if len(st.Missing) > 0 {
 		e.Context, e.Detail = nil, "the result is partial"
 	}
 	if e.Context != nil {
-		e.Context.NowMicros, e.Context.Temporal = r.FnCtx.NowMicros, st.AllTemporal
+		e.Context.NowMicros, e.Context.Temporal = ex.FnCtx.NowMicros, st.AllTemporal
 	}
 	return e
 }
 
-func (w *Auditor) record(e audit.Entry) error {
-	if w.synchronous {
-		return w.rec.AddSync(e)
+func (aud *Auditor) record(e audit.Entry) error {
+	if aud.synchronous {
+		return aud.rec.AddSync(e)
 	}
-	w.rec.Add(e)
+	aud.rec.Add(e)
 	return nil
 }
 
 // Close logs a statement that failed or was abandoned before its outcome was logged.
-func (w *Auditor) Close() {
-	if w.ended {
+func (aud *Auditor) Close() {
+	if aud.ended {
 		return
 	}
-	r, e := w.r, w.outcome(audit.Abandoned)
-	if r.Err != nil {
-		setFailure(&e, r.Err)
+	ex, e := aud.ex, aud.outcome(audit.Abandoned)
+	if ex.Err != nil {
+		setFailure(&e, ex.Err)
 	}
-	if r.RowCount > 0 {
-		e.Rows = &r.RowCount
+	if ex.RowCount > 0 {
+		e.Rows = &ex.RowCount
 	}
 	if len(e.Tables) == 0 {
-		e.Tables = tablesNamed(r.Prepared.Parsed)
+		e.Tables = tablesNamed(ex.Prepared.Parsed)
 	}
 	// The error is ignored, because the statement has already failed or been abandoned.
-	_ = w.record(e)
+	_ = aud.record(e)
 }
 
 // LogFailure logs a failed statement that has no Auditor. Permission errors are always logged.
@@ -259,9 +259,9 @@ func (l *Logger) LogFailure(parsed *sql.Statement, err error, unprepared bool) {
 	e := l.entryOf(policy, kind, parsed)
 	e.Tables = tablesNamed(parsed)
 	setFailure(&e, err)
-	w := Auditor{rec: l.rec, synchronous: policy.IsSynchronous(kind)}
+	aud := Auditor{rec: l.rec, synchronous: policy.IsSynchronous(kind)}
 	// The error is ignored, because the client receives the statement's own error in any case.
-	_ = w.record(e)
+	_ = aud.record(e)
 }
 
 // setFailure records why a statement failed. Only permission errors keep their message, because
@@ -269,7 +269,7 @@ func (l *Logger) LogFailure(parsed *sql.Statement, err error, unprepared bool) {
 func setFailure(e *audit.Entry, err error) {
 	e.Outcome, e.Code = audit.Failed, sqlerr.Code(err)
 	if e.Code == sqlerr.InsufficientPrivilege {
-		e.Outcome, e.Detail = audit.Refused, err.Error()
+		e.Outcome, e.Detail = audit.Denied, err.Error()
 	}
 }
 
@@ -279,7 +279,7 @@ func (l *Logger) AuthorizeRead(q *stmt.Running) error {
 		return err
 	}
 	if l.rec.Policy() != nil {
-		e := l.newEntry(audit.Trail, "read")
+		e := l.newEntry(audit.AuditLog, "read")
 		if e.Outcome = audit.OK; q != nil {
 			e.Statement = sql.Redact(q.Text, true, audit.IsSecret)
 		}

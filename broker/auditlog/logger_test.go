@@ -25,7 +25,7 @@ func TestClassification(t *testing.T) {
 	f("with x as (delete from a) select 1", audit.Write, "SELECT", "a")
 	f("copy a from stdin", audit.Write, "COPY", "a")
 	f("drop table a", audit.DDL, "DROP TABLE", "a")
-	f("alter table a owner to r", audit.Rights, "ALTER TABLE", "a")
+	f("alter table a owner to r", audit.Privileges, "ALTER TABLE", "a")
 	f("begin", "", "BEGIN")
 }
 

@@ -31,53 +31,53 @@ type auditedRows struct {
 }
 
 // Next implements rel.Rows.
-func (w *auditedRows) Next() (*column.Batch, error) {
-	if !w.started && w.auditor.synchronous {
-		if err := w.bufferUntilLogged(); err != nil {
-			w.ahead = nil
+func (r *auditedRows) Next() (*column.Batch, error) {
+	if !r.started && r.auditor.synchronous {
+		if err := r.bufferUntilLogged(); err != nil {
+			r.ahead = nil
 			return nil, err
 		}
 	}
-	w.started = true
-	if len(w.ahead) == 0 {
-		return w.pull()
+	r.started = true
+	if len(r.ahead) == 0 {
+		return r.pull()
 	}
-	b := w.ahead[0]
-	w.ahead = w.ahead[1:]
+	b := r.ahead[0]
+	r.ahead = r.ahead[1:]
 	return b, nil
 }
 
 // bufferUntilLogged buffers rows until the query has a durable audit entry. If the result is short, that
 // entry records the query's outcome. Otherwise it records only that the query has started.
-func (w *auditedRows) bufferUntilLogged() error {
-	for size := int64(0); !w.auditor.r.Paused && w.digest.Rows <= shortRows && size <= shortBytes; {
-		b, err := w.pull()
+func (r *auditedRows) bufferUntilLogged() error {
+	for size := int64(0); !r.auditor.ex.Paused && r.digest.Rows <= shortRows && size <= shortBytes; {
+		b, err := r.pull()
 		if b == nil || err != nil {
 			return err
 		}
 		b = b.CloneFlat()
 		size += column.MemoryBytes(b.Cols)
-		w.ahead = append(w.ahead, b)
+		r.ahead = append(r.ahead, b)
 	}
-	w.auditor.entry.Tables = w.auditor.r.Runner.Stats().Tables
-	return w.auditor.logStart()
+	r.auditor.entry.Tables = r.auditor.ex.Runner.Stats().Tables
+	return r.auditor.logStart()
 }
 
 // pull reads a batch, and logs the outcome after the last one.
-func (w *auditedRows) pull() (*column.Batch, error) {
-	of := w.auditor
+func (r *auditedRows) pull() (*column.Batch, error) {
+	of := r.auditor
 	if of.ended {
 		return nil, nil
 	}
-	b, err := w.Rows.Next()
+	b, err := r.Rows.Next()
 	if b != nil {
-		w.digest.Add(b)
+		r.digest.Add(b)
 	}
 	if b != nil || err != nil {
 		return b, err
 	}
 	e := of.outcome(audit.OK)
-	e.Rows, e.AnswerHash = &w.digest.Rows, w.digest.String()
+	e.Rows, e.ResultHash = &r.digest.Rows, r.digest.String()
 	if !of.synchronous || e.ID != "" {
 		// The result is not being held back for this entry, so the client may already have rows.
 		// Either auditing is asynchronous, or an entry for the start of the query is already
@@ -99,24 +99,24 @@ type ResultHash struct {
 }
 
 // Add adds the rows of a batch.
-func (d *ResultHash) Add(b *column.Batch) {
+func (h *ResultHash) Add(b *column.Batch) {
 	for i := range b.N {
-		d.buf = d.buf[:0]
+		h.buf = h.buf[:0]
 		for _, v := range b.Cols {
-			d.buf = appendHashed(d.buf, v, i)
+			h.buf = appendHashed(h.buf, v, i)
 		}
-		hash, carry := sha256.Sum256(d.buf), uint64(0)
-		for k := range d.sum {
-			d.sum[k], carry = bits.Add64(d.sum[k], binary.LittleEndian.Uint64(hash[8*k:]), carry)
+		hash, carry := sha256.Sum256(h.buf), uint64(0)
+		for k := range h.sum {
+			h.sum[k], carry = bits.Add64(h.sum[k], binary.LittleEndian.Uint64(hash[8*k:]), carry)
 		}
 	}
-	d.Rows += int64(b.N)
+	h.Rows += int64(b.N)
 }
 
 // String returns the hash: 128 bits in hexadecimal.
-func (d *ResultHash) String() string {
-	b := binary.LittleEndian.AppendUint64(d.buf[:0], uint64(d.Rows))
-	for _, part := range d.sum {
+func (h *ResultHash) String() string {
+	b := binary.LittleEndian.AppendUint64(h.buf[:0], uint64(h.Rows))
+	for _, part := range h.sum {
 		b = binary.LittleEndian.AppendUint64(b, part)
 	}
 	hash := sha256.Sum256(b)

@@ -21,9 +21,9 @@ import (
 // authorsOf returns the privileges of the other users whose SQL the session is about to run: the
 // statement's author, if any, and the owners of the given objects, such as views and functions. It
 // omits trusted owners, which are administrators and the current user.
-func (az *Checker) authorsOf(objects []uint32) (authors []*access.Rights) {
-	rights := az.Rights()
-	if author := rights.Author(); author != nil {
+func (az *Checker) authorsOf(objects []uint32) (authors []*access.EffectivePrivileges) {
+	privileges := az.Privileges()
+	if author := privileges.Author(); author != nil {
 		authors = append(authors, author)
 	}
 	for _, oid := range objects {
@@ -31,8 +31,8 @@ func (az *Checker) authorsOf(objects []uint32) (authors []*access.Rights) {
 		if !ok { // skip temporary objects, whose author is this session
 			continue
 		}
-		m := rights.Model()
-		if author := m.OfRole(m.Owner(o.ID)); !rights.Trusts(author) && !slices.Contains(authors, author) {
+		m := privileges.Model()
+		if author := m.OfRole(m.Owner(o.ID)); !privileges.Trusts(author) && !slices.Contains(authors, author) {
 			authors = append(authors, author)
 		}
 	}
@@ -47,7 +47,7 @@ func (az *Checker) authorsOf(objects []uint32) (authors []*access.Rights) {
 // If a row policy applies to the author, access to the table is denied. Such a policy can depend on
 // the identity and attributes of a session, so it cannot be evaluated for a user who is not logged
 // in.
-func (g *guard) limitToAuthor(x *plan.Restriction, o access.Object, author *access.Rights, inView bool) error {
+func (g *guard) limitToAuthor(x *plan.Restriction, o access.Object, author *access.EffectivePrivileges, inView bool) error {
 	rejected := Denied(o).WithDetail("The statement runs SQL written by another user, who is not allowed to read this data.")
 	if !inView && (CheckSchemaUsage(author, o) != nil || !author.OnAnyColumn(o).Has(access.Select)) {
 		return rejected
@@ -64,7 +64,7 @@ func (g *guard) limitToAuthor(x *plan.Restriction, o access.Object, author *acce
 			return rejected
 		}
 		masks = author.Masks(o)
-		shared := g.az.Rights().Masks(o)
+		shared := g.az.Privileges().Masks(o)
 		maps.DeleteFunc(masks, func(id uint32, mask *access.Policy) bool { return shared[id] == mask })
 	}
 	allColumns := inView || author.On(o, 0).Has(access.Select)
@@ -99,7 +99,7 @@ func (g *guard) SideEffect(call *plan.Call, within []uint32) error {
 
 // mayUseSequence reports whether arg is a constant that names a sequence, and author has at least
 // one of the given privileges on that sequence.
-func (az *Checker) mayUseSequence(author *access.Rights, arg plan.Expr, some access.Privileges) bool {
+func (az *Checker) mayUseSequence(author *access.EffectivePrivileges, arg plan.Expr, some access.Privileges) bool {
 	for {
 		cast, ok := arg.(*plan.Cast)
 		if !ok || !cast.Typ.IsText() && cast.Typ.ID != schema.TypeRegclass {
@@ -137,8 +137,8 @@ func (az *Checker) CheckTableSideEffects(t *schema.Table, effects []plan.SideEff
 // them, until restore is called. They can then read only what that owner may read. The limit also
 // applies to system tables and to functions that check privileges at run time.
 func (az *Checker) LimitToOwner(id uint32) (restore func()) {
-	rights := az.Rights()
-	if owner := rights.Model().Owner(id); !rights.Trusts(rights.Model().OfRole(owner)) {
+	privileges := az.Privileges()
+	if owner := privileges.Model().Owner(id); !privileges.Trusts(privileges.Model().OfRole(owner)) {
 		az.authorRole = owner
 	}
 	return func() { az.authorRole = "" }

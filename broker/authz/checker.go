@@ -59,7 +59,7 @@ type Identity struct {
 	authorRole          string // role whose privileges further limit reads because it wrote the SQL; see Checker.LimitToOwner
 
 	// Session has the privileges of session_user, and Current those of current_user.
-	Session, Current  *access.Rights
+	Session, Current  *access.EffectivePrivileges
 	SessionUser, User string
 }
 
@@ -70,21 +70,21 @@ var noRoles = access.New(slices.Values([]*pb.User{}), slices.Values([]*pb.SQLObj
 // Identity returns the session's effective identity. It is recomputed whenever the access model or
 // a role setting has changed.
 func (az *Checker) Identity() *Identity {
-	m, k := noRoles, az.settings.Parsed()
+	m, p := noRoles, az.settings.Parsed()
 	if az.shared != nil {
 		m = az.catalog().Access()
 	}
-	if a := az.cached.Load(); a != nil && a.Model == m && a.authorization == k.Authorization && a.role == k.Role && a.authorRole == az.authorRole {
+	if a := az.cached.Load(); a != nil && a.Model == m && a.authorization == p.Authorization && a.role == p.Role && a.authorRole == az.authorRole {
 		return a
 	}
-	a := az.identityFor(m, k.Authorization, k.Role)
+	a := az.identityFor(m, p.Authorization, p.Role)
 	az.cached.Store(a)
 	return a
 }
 
 // identityFor computes the identity for values of session_authorization and role.
 func (az *Checker) identityFor(m *access.Model, authorization, role string) *Identity {
-	a := &Identity{Model: m, authorization: authorization, role: role, authorRole: az.authorRole, Session: az.loginRights(m), SessionUser: az.User}
+	a := &Identity{Model: m, authorization: authorization, role: role, authorRole: az.authorRole, Session: az.loginPrivileges(m), SessionUser: az.User}
 	// Check that the session may assume the roles in session_authorization and role, although SET
 	// has already checked that. The settings can come from other sources, and the role membership
 	// may have been revoked since. An invalid setting leaves the session with an anonymous
@@ -107,15 +107,15 @@ func (az *Checker) identityFor(m *access.Model, authorization, role string) *Ide
 	switch {
 	case az.authorRole != "":
 		a.Current = a.Current.LimitedTo(m.OfRole(az.authorRole))
-	case az.Author != nil && !az.loginRights(m).Trusts(m.Of(az.Author)):
+	case az.Author != nil && !az.loginPrivileges(m).Trusts(m.Of(az.Author)):
 		a.Current = a.Current.LimitedTo(m.Of(az.Author))
 	}
 	return a
 }
 
-// loginRights returns the privileges of the authenticated user. If there is no principal or the
+// loginPrivileges returns the privileges of the authenticated user. If there is no principal or the
 // cluster has no users, Login.Reader determines whether the session is limited to the analyst role.
-func (az *Checker) loginRights(m *access.Model) *access.Rights {
+func (az *Checker) loginPrivileges(m *access.Model) *access.EffectivePrivileges {
 	switch p := az.Principal; {
 	case p != nil && (p.External || p.Trusted || len(p.Filters) > 0 || !m.Empty()):
 		return m.Of(p)
@@ -125,12 +125,12 @@ func (az *Checker) loginRights(m *access.Model) *access.Rights {
 	return m.OfRole("")
 }
 
-// Rights returns the privileges of current_user.
-func (az *Checker) Rights() *access.Rights { return az.Identity().Current }
+// Privileges returns the privileges of current_user.
+func (az *Checker) Privileges() *access.EffectivePrivileges { return az.Identity().Current }
 
 // Require fails unless the session has a cluster-wide privilege.
 func (az *Checker) Require(a access.Action) error {
-	if az.Rights().Can(a) {
+	if az.Privileges().Can(a) {
 		return nil
 	}
 	err := sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for user %s", az.Identity().User)
@@ -151,8 +151,8 @@ func NotOwner(o access.Object) *sqlerr.Error {
 }
 
 // CheckSchemaUsage requires USAGE on the schema of o.
-func CheckSchemaUsage(rights *access.Rights, o access.Object) error {
-	if space := rights.Model().Schema(o.Schema); !rights.On(space, 0).Has(access.Usage) {
+func CheckSchemaUsage(privileges *access.EffectivePrivileges, o access.Object) error {
+	if space := privileges.Model().Schema(o.Schema); !privileges.On(space, 0).Has(access.Usage) {
 		return Denied(space)
 	}
 	return nil
@@ -164,7 +164,7 @@ func (az *Checker) CheckNotReadOnly() error {
 	if az.ReadsOnly {
 		return txn.ErrReadOnlyRequest
 	}
-	if len(az.Rights().Filters()) > 0 {
+	if len(az.Privileges().Filters()) > 0 {
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: a token with row filters is read-only")
 	}
 	return nil
@@ -187,33 +187,33 @@ func (az *Checker) CheckSetRole(setting, name string) error {
 		return sqlerr.New(sqlerr.InvalidParameter, "role %q does not exist", name)
 	case setting == "role" && !a.Session.CanSetRole(name):
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to set role %q", name)
-	case setting != "role" && !az.loginRights(a.Model).Superuser():
+	case setting != "role" && !az.loginPrivileges(a.Model).Superuser():
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to set session authorization %q", name)
 	}
 	return nil
 }
 
-// RightsOf returns the privileges of a role, or of the session if user is "".
-func (az *Checker) RightsOf(user string) *access.Rights {
+// PrivilegesOf returns the privileges of a role, or of the session if user is "".
+func (az *Checker) PrivilegesOf(user string) *access.EffectivePrivileges {
 	if a := az.Identity(); user != "" && user != a.User {
 		return a.Model.OfRole(user)
 	}
-	return az.Rights()
+	return az.Privileges()
 }
 
 // TokenFilters returns the row filters that the session's login token imposes on a table. It fails
 // if any filter names an unknown table, because renaming a table would otherwise disable its
 // filter.
 func (az *Checker) TokenFilters(ctx context.Context, o access.Object) (out []string, err error) {
-	for name, cond := range az.Rights().Filters() {
+	for name, cond := range az.Privileges().Filters() {
 		v := syntax.RangeVarOf(strings.SplitN(name, ".", 2))
-		k, err := az.shared.Find(ctx, []string{"public"}, v.Schemaname, v.Relname)
+		rel, err := az.shared.Find(ctx, []string{"public"}, v.Schemaname, v.Relname)
 		switch {
 		case err != nil:
 			return nil, err
-		case k == nil || k.Table == nil:
+		case rel == nil || rel.Table == nil:
 			return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: a row filter in the access token refers to %q, which is not a table", name)
-		case k.ID == o.ID:
+		case rel.ID == o.ID:
 			out = append(out, cond)
 		}
 	}
@@ -221,9 +221,10 @@ func (az *Checker) TokenFilters(ctx context.Context, o access.Object) (out []str
 	return out, nil
 }
 
-// Payer returns the principal whose quotas are charged for the session's statements. After SET
-// ROLE, the principal has both the original and the new roles, so SET ROLE cannot bypass a quota.
-func (az *Checker) Payer() resource.Principal {
+// BillingPrincipal returns the principal whose quotas are charged for the session's statements.
+// After SET ROLE, the principal has both the original and the new roles, so SET ROLE cannot bypass
+// a quota.
+func (az *Checker) BillingPrincipal() resource.Principal {
 	a := az.Identity()
 	roles := a.Session.Roles()
 	if len(roles) > 0 && roles[0] == az.User {

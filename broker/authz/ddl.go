@@ -24,8 +24,8 @@ import (
 // authorize checks that the session may execute the given cluster state commands. In each command
 // that creates an object, it also sets the object's owner.
 func (az *Checker) authorize(cmds []*pb.Command) error {
-	rights := az.Rights()
-	if rights.Can(access.Administer) {
+	privileges := az.Privileges()
+	if privileges.Can(access.Administer) {
 		return nil
 	}
 	if err := az.CheckNotReadOnly(); err != nil {
@@ -64,13 +64,13 @@ func (az *Checker) authorize(cmds []*pb.Command) error {
 func (az *Checker) checkCreate(cmd *pb.Command, raw string) error {
 	raw, _, _ = strings.Cut(raw, "(")
 	space, _ := schema.SplitSchema(raw)
-	return az.checkCreateIn(cmd, az.Rights().Model().Schema(cmp.Or(space, schema.PublicSchema)))
+	return az.checkCreateIn(cmd, az.Privileges().Model().Schema(cmp.Or(space, schema.PublicSchema)))
 }
 
 func (az *Checker) checkCreateIn(cmd *pb.Command, in access.Object) error {
-	rights := az.Rights()
-	switch cmd.Owner = rights.Name(); {
-	case !rights.On(in, 0).Has(access.Create):
+	privileges := az.Privileges()
+	switch cmd.Owner = privileges.Name(); {
+	case !privileges.On(in, 0).Has(access.Create):
 		return Denied(in)
 	case cmd.Owner == "":
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: %s is not a role in this cluster and cannot own objects", az.User).
@@ -85,7 +85,7 @@ func (az *Checker) CheckOwner(id uint32, raw string) error {
 	if !ok {
 		o = access.Object{Kind: access.Table, ID: id, Name: catalog.BaseName(raw)}
 	}
-	if !az.Rights().Owns(o) {
+	if !az.Privileges().Owns(o) {
 		return NotOwner(o)
 	}
 	return az.CheckNotReadOnly()
@@ -93,10 +93,10 @@ func (az *Checker) CheckOwner(id uint32, raw string) error {
 
 func (az *Checker) checkChangeTable(c *pb.ChangeTable) error {
 	id, before := c.TableId, json.RawMessage(nil)
-	if k := az.catalog().ByTableID(id); k != nil && k.Table != nil { // The OFFLINE and REALTIME parts of a hybrid table have the same owner.
-		id, before = k.ID, k.Table.Config.Raw
-		if k.Offline != nil && k.Offline.ID == c.TableId {
-			before = k.Offline.Config.Raw
+	if rel := az.catalog().ByTableID(id); rel != nil && rel.Table != nil { // The OFFLINE and REALTIME parts of a hybrid table have the same owner.
+		id, before = rel.ID, rel.Table.Config.Raw
+		if rel.Offline != nil && rel.Offline.ID == c.TableId {
+			before = rel.Offline.Config.Raw
 		}
 	}
 	if err := az.CheckOwner(id, c.Name); err != nil {
@@ -132,7 +132,7 @@ func (az *Checker) checkConfig(before, after []byte) error {
 			if name == "encryption" {
 				need = access.Keys
 			}
-			if !az.Rights().Can(need) {
+			if !az.Privileges().Can(need) {
 				return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to set table option %s", name).WithHint("This requires the %s privilege on the database.", need)
 			}
 		}
@@ -202,17 +202,17 @@ func (az *Checker) checkModify(o *pb.SQLObject) error {
 // and be able to see all its data.
 func (az *Checker) CheckAlter(ctx context.Context, n *pg.Node) error {
 	name := cmp.Or(n.GetAlterTableStmt().GetRelation(), n.GetIndexStmt().GetRelation(), n.GetRefreshMatViewStmt().GetRelation(), n.GetAlterSeqStmt().GetSequence())
-	if name == nil || az.Rights().Can(access.Administer) {
+	if name == nil || az.Privileges().Can(access.Administer) {
 		return nil
 	}
-	k, err := az.catalog().Find(ctx, az.settings.SearchPath(), name.Schemaname, name.Relname)
-	if err != nil || k == nil || k.Temporary || k.System || k.ID >= catalog.FirstTempID {
+	rel, err := az.catalog().Find(ctx, az.settings.SearchPath(), name.Schemaname, name.Relname)
+	if err != nil || rel == nil || rel.Temporary || rel.System || rel.ID >= catalog.FirstTempID {
 		return err
 	}
-	if err := az.CheckOwner(k.ID, k.Raw); err != nil {
+	if err := az.CheckOwner(rel.ID, rel.Raw); err != nil {
 		return err
 	}
-	if o, _ := az.catalog().Protected(catalog.OID(k.ID)); az.Rights().Restricted(o) && !OnlyChangesAccess(n.GetAlterTableStmt()) {
+	if o, _ := az.catalog().Protected(catalog.OID(rel.ID)); az.Privileges().Restricted(o) && !OnlyChangesAccess(n.GetAlterTableStmt()) {
 		return Denied(o).WithHint("Policies hide rows or values of the table from its owner. Use ALTER TABLE … NO FORCE ROW LEVEL SECURITY first.")
 	}
 	return nil
@@ -223,10 +223,10 @@ func (az *Checker) CheckAlter(ctx context.Context, n *pg.Node) error {
 // caller would store the hidden rows. The owner could then obtain them by redefining a view that
 // the materialized view reads.
 func (az *Checker) CheckRefresh(d *catalog.ViewDefinition) error {
-	m := az.Rights().Model()
+	m := az.Privileges().Model()
 	owner := m.Owner(d.ID)
 	from, _, err := az.catalog().MaterializedSources(catalog.OID(d.ID))
-	if owner == az.Rights().Name() || !slices.ContainsFunc(from, m.OfRole(owner).Restricted) {
+	if owner == az.Privileges().Name() || !slices.ContainsFunc(from, m.OfRole(owner).Restricted) {
 		return err
 	}
 	return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to refresh materialized view %s: policies hide some of the source data from the view's owner", catalog.BaseName(d.Name)).
@@ -254,10 +254,10 @@ var RowSecurityChanges = map[pg.AlterTableType]func(*access.ACL){
 
 // CheckReferences requires the REFERENCES privilege, because a foreign key reveals which values
 // exist.
-func (az *Checker) CheckReferences(k *catalog.ResolvedRelation, columns []string) error {
-	o, ok := az.catalog().Protected(catalog.OID(k.ID))
+func (az *Checker) CheckReferences(rel *catalog.ResolvedRelation, columns []string) error {
+	o, ok := az.catalog().Protected(catalog.OID(rel.ID))
 	for _, name := range columns {
-		if ok && !az.Rights().On(o, k.Table.Schema.Fields[k.Table.Schema.Index(name)].ID).Has(access.References) {
+		if ok && !az.Privileges().On(o, rel.Table.Schema.Fields[rel.Table.Schema.Index(name)].ID).Has(access.References) {
 			return Denied(o)
 		}
 	}
@@ -280,11 +280,11 @@ func (az *Checker) CheckInspect(oid uint32) error {
 	if !protected { // system relations and temporary tables have no ACL to check
 		return nil
 	}
-	rights := az.Rights()
-	if space := rights.Model().Schema(o.Schema); !rights.On(space, 0).Has(access.Usage) {
+	privileges := az.Privileges()
+	if space := privileges.Model().Schema(o.Schema); !privileges.On(space, 0).Has(access.Usage) {
 		return Denied(space)
 	}
-	if rights.On(o, 0)|rights.OnAnyColumn(o) == 0 {
+	if privileges.On(o, 0)|privileges.OnAnyColumn(o) == 0 {
 		return Denied(o)
 	}
 	return nil

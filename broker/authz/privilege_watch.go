@@ -8,10 +8,10 @@ import (
 // Watch detects changes to privileges and policies while a result is still being read, for example
 // through a cursor.
 type Watch struct {
-	az     *Checker
-	rights *access.Rights
-	shared *access.Model
-	reads  []uint32 // OIDs of the relations that the statement reads
+	az         *Checker
+	privileges *access.EffectivePrivileges
+	shared     *access.Model
+	reads      []uint32 // OIDs of the relations that the statement reads
 	// authorization and role are the values of the settings session_authorization and role when the
 	// statement began. A cursor keeps the identity that opened it, even after SET ROLE.
 	authorization, role string
@@ -29,10 +29,10 @@ func (w *Watch) Check() error {
 	}
 	w.shared = az.shared.Access()
 	now := az.identityFor(az.catalog().Access(), w.authorization, w.role).Current
-	changed := w.rights.Superuser() != now.Superuser()
+	changed := w.privileges.Superuser() != now.Superuser()
 	for _, oid := range w.reads {
 		o, ok := az.catalog().Protected(oid)
-		changed = changed || ok && !now.Superuser() && w.rights.Fingerprint(o) != now.Fingerprint(o)
+		changed = changed || ok && !now.Superuser() && w.privileges.Fingerprint(o) != now.Fingerprint(o)
 	}
 	if changed {
 		w.ended = sqlerr.New(sqlerr.InsufficientPrivilege, "privileges or policies have changed since the statement began").WithHint("Retry the statement.")
@@ -43,5 +43,5 @@ func (w *Watch) Check() error {
 // NewWatch records the current privileges on the relations with the given OIDs.
 func (az *Checker) NewWatch(reads []uint32) *Watch {
 	a := az.Identity()
-	return &Watch{az: az, rights: a.Current, shared: az.shared.Access(), reads: reads, authorization: a.authorization, role: a.role}
+	return &Watch{az: az, privileges: a.Current, shared: az.shared.Access(), reads: reads, authorization: a.authorization, role: a.role}
 }

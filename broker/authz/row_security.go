@@ -53,11 +53,11 @@ func (g *guard) Function(f *plan.Function, within []uint32) error {
 	if !ok {
 		return nil
 	}
-	for _, rights := range append(g.az.authorsOf(within), g.az.Rights()) {
-		if !rights.On(o, 0).Has(access.Execute) {
+	for _, privileges := range append(g.az.authorsOf(within), g.az.Privileges()) {
+		if !privileges.On(o, 0).Has(access.Execute) {
 			return Denied(o)
 		}
-		if err := CheckSchemaUsage(rights, o); err != nil {
+		if err := CheckSchemaUsage(privileges, o); err != nil {
 			return err
 		}
 	}
@@ -66,12 +66,12 @@ func (g *guard) Function(f *plan.Function, within []uint32) error {
 
 // Barrier implements plan.Guard.
 func (g *guard) Barrier(v *plan.View) (bool, error) {
-	rights := g.az.Rights()
-	if rights.Key() == "" {
+	privileges := g.az.Privileges()
+	if privileges.Key() == "" {
 		return false, nil
 	}
 	o, ok := g.az.catalog().Protected(v.OID)
-	owns := rights.Owns(o) && rights.Author() == nil && len(rights.Filters()) == 0
+	owns := privileges.Owns(o) && privileges.Author() == nil && len(privileges.Filters()) == 0
 	if ok && !owns && g.az.Explaining == ExplainedAndRun {
 		return true, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for EXPLAIN ANALYZE of view %s", o.Name).
 			WithHint("Its statistics would reveal the rows that the view hides. Use EXPLAIN without ANALYZE to see the plan.")
@@ -84,7 +84,7 @@ func (g *guard) Barrier(v *plan.View) (bool, error) {
 // what that user may read.
 func (g *guard) Relation(r *plan.Relation, use plan.Use) (*plan.Restriction, error) {
 	c, authors := g.az.catalog(), g.az.authorsOf(use.Within)
-	if len(authors) == 0 && g.view == 0 && g.az.Rights().Key() == "" {
+	if len(authors) == 0 && g.view == 0 && g.az.Privileges().Key() == "" {
 		return nil, nil
 	}
 	o, ok := c.Protected(r.OID)
@@ -93,19 +93,19 @@ func (g *guard) Relation(r *plan.Relation, use plan.Use) (*plan.Restriction, err
 	}
 	// Fetch the privileges here instead of caching them in the guard, because name resolution may
 	// have waited for a newer catalog.
-	rights := g.az.Rights()
+	privileges := g.az.Privileges()
 	view, inView := c.Protected(cmp.Or(use.View, g.view))
 	if inView {
-		rights = rights.Model().OfRole(rights.Model().Owner(view.ID))
-	} else if err := CheckSchemaUsage(rights, o); err != nil {
+		privileges = privileges.Model().OfRole(privileges.Model().Owner(view.ID))
+	} else if err := CheckSchemaUsage(privileges, o); err != nil {
 		return nil, err
 	}
 	x, target := &plan.Restriction{Denied: Denied(o)}, use.Name == g.parsed.Target
-	if !rights.On(o, 0).Has(access.Select) {
-		if !target && !rights.OnAnyColumn(o).Has(access.Select) {
+	if !privileges.On(o, 0).Has(access.Select) {
+		if !target && !privileges.OnAnyColumn(o).Has(access.Select) {
 			return nil, x.Denied
 		}
-		x.Column = func(id uint32) bool { return rights.On(o, id).Has(access.Select) }
+		x.Column = func(id uint32) bool { return privileges.On(o, id).Has(access.Select) }
 	}
 	for _, author := range authors {
 		if err := g.limitToAuthor(x, o, author, inView); err != nil {
@@ -160,7 +160,7 @@ func (g *guard) substituteQuery(oid uint32, x *plan.Restriction) (*plan.Relation
 		if err != nil {
 			return nil, err
 		}
-		if (len(filters) > 0 || g.az.Rights().Restricted(o)) && (query.ReadErr == nil || !g.coversRestriction(x, o, len(filters) > 0)) {
+		if (len(filters) > 0 || g.az.Privileges().Restricted(o)) && (query.ReadErr == nil || !g.coversRestriction(x, o, len(filters) > 0)) {
 			return query, nil
 		}
 	}
@@ -176,13 +176,13 @@ func (g *guard) substituteQuery(oid uint32, x *plan.Restriction) (*plan.Relation
 //     on the table, never a policy or mask.
 func (g *guard) coversRestriction(view *plan.Restriction, table access.Object, filtered bool) bool {
 	given := slices.ContainsFunc(view.Rows, func(rules []*plan.RowRule) bool { return len(rules) != 1 || !rules[0].Own })
-	switch rights := g.az.Rights(); {
-	case rights.Rows(table, access.Select) != nil:
+	switch privileges := g.az.Privileges(); {
+	case privileges.Rows(table, access.Select) != nil:
 		return given
 	case filtered && len(view.Rows) == 0:
 		return false
 	default:
-		return given || len(view.Masks) > 0 || !rights.Restricted(table)
+		return given || len(view.Masks) > 0 || !privileges.Restricted(table)
 	}
 }
 
@@ -202,8 +202,8 @@ func hidesTimeBoundary(r *plan.Relation, use plan.Use, x *plan.Restriction) bool
 // if the statement reads the rows that it has just written, for a RETURNING clause. Only the masks
 // apply to such rows.
 func (g *guard) addPolicies(x *plan.Restriction, o access.Object, t *schema.Table, target, written bool) error {
-	rights := g.az.Rights()
-	for id, p := range rights.Masks(o) {
+	privileges := g.az.Privileges()
+	for id, p := range privileges.Masks(o) {
 		rule, err := g.az.catalog().Rule(p, MaskText(p, t, g.az.Explaining != notExplained), t)
 		if err != nil {
 			return err
@@ -221,7 +221,7 @@ func (g *guard) addPolicies(x *plan.Restriction, o access.Object, t *schema.Tabl
 		commands |= access.Privileges(g.parsed.TargetFor)
 	}
 	for _, command := range commands.Each() {
-		rows, err := g.az.RowRules(rights.Rows(o, command), t, func(p *access.Policy) string { return p.Using })
+		rows, err := g.az.RowRules(privileges.Rows(o, command), t, func(p *access.Policy) string { return p.Using })
 		if err != nil {
 			return err
 		}
@@ -243,7 +243,7 @@ func (g *guard) addTokenFilters(x *plan.Restriction, o access.Object, t *schema.
 		if err == nil && !simple {
 			err = sqlerr.Unsupported("a subquery")
 		}
-		if err == nil && g.az.Rights().OwnFilters() {
+		if err == nil && g.az.Privileges().OwnFilters() {
 			rule.Own, err = true, g.checkFilterColumns(x, o, rule)
 		}
 		if err != nil {
@@ -259,7 +259,7 @@ func (g *guard) addTokenFilters(x *plan.Restriction, o access.Object, t *schema.
 // read unmasked. It checks the session's own privileges, even inside a view.
 func (g *guard) checkFilterColumns(x *plan.Restriction, o access.Object, rule *plan.RowRule) error {
 	for _, id := range slices.Sorted(maps.Keys(rule.Reads)) {
-		if x.Masks[id] != nil || !g.az.Rights().On(o, id).Has(access.Select) {
+		if x.Masks[id] != nil || !g.az.Privileges().On(o, id).Has(access.Select) {
 			return fmt.Errorf("the filter uses column %s, which is masked or not readable for the token's creator", rule.Reads[id])
 		}
 	}

@@ -9,29 +9,29 @@ import (
 // Sequence returns a sequence if the session has any of the given privileges on it. INSERT on the
 // owning table implies USAGE.
 func (az *Checker) Sequence(oid uint32, some access.Privileges) (*catalog.ResolvedSequence, error) {
-	rights := az.Rights()
-	if author := rights.Author(); author != nil {
+	privileges := az.Privileges()
+	if author := privileges.Author(); author != nil {
 		if _, err := az.sequenceFor(author, oid, some); err != nil {
 			return nil, err
 		}
 	}
-	return az.sequenceFor(rights, oid, some)
+	return az.sequenceFor(privileges, oid, some)
 }
 
 // sequenceFor is like Sequence, but checks rights instead of the session's privileges.
-func (az *Checker) sequenceFor(rights *access.Rights, oid uint32, some access.Privileges) (*catalog.ResolvedSequence, error) {
-	q := az.catalog().Sequence(oid)
-	if q == nil {
+func (az *Checker) sequenceFor(privileges *access.EffectivePrivileges, oid uint32, some access.Privileges) (*catalog.ResolvedSequence, error) {
+	seq := az.catalog().Sequence(oid)
+	if seq == nil {
 		name, _ := az.catalog().RegclassName(oid)
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "%q is not a sequence", name)
 	}
 	o, ok := az.catalog().Protected(oid)
-	if !ok || rights.On(o, 0)&some != 0 {
-		return q, nil
+	if !ok || privileges.On(o, 0)&some != 0 {
+		return seq, nil
 	}
-	for _, id := range q.Object.Uses {
-		if t, ok := az.catalog().Protected(catalog.OID(id)); ok && some.Has(access.Usage) && rights.OnAnyColumn(t).Has(access.Insert) {
-			return q, nil
+	for _, id := range seq.Object.Uses {
+		if t, ok := az.catalog().Protected(catalog.OID(id)); ok && some.Has(access.Usage) && privileges.OnAnyColumn(t).Has(access.Insert) {
+			return seq, nil
 		}
 	}
 	return nil, Denied(o)

@@ -23,16 +23,17 @@ import (
 // fn.Session because package fn does not depend on package access.
 type Viewer interface {
 	fn.Session
-	Rights() *access.Rights
+	Privileges() *access.EffectivePrivileges
 }
 
-// rightsOf returns the privileges of the querying session, or nil if there is no session. It panics
-// if the session does not implement Viewer, because callers treat nil as unrestricted access.
-func rightsOf(ctx *fn.Context) *access.Rights {
+// sessionPrivileges returns the privileges of the querying session, or nil if there is no session.
+// It panics if the session does not implement Viewer, because callers treat nil as unrestricted
+// access.
+func sessionPrivileges(ctx *fn.Context) *access.EffectivePrivileges {
 	if ctx.Session == nil {
 		return nil
 	}
-	return ctx.Session.(Viewer).Rights()
+	return ctx.Session.(Viewer).Privileges()
 }
 
 // role is a role with its OID.
@@ -240,8 +241,8 @@ func PolicyTitle(p *access.Policy) string {
 
 // mayScan requires the MONITOR privilege for system tables that describe the cluster rather than
 // tables.
-func mayScan(rights *access.Rights, d *vtable.Def) error {
-	if _, ofTables := d.Index["table_name"]; ofTables || rights.Can(access.Monitor) {
+func mayScan(privileges *access.EffectivePrivileges, d *vtable.Def) error {
+	if _, ofTables := d.Index["table_name"]; ofTables || privileges.Can(access.Monitor) {
 		return nil
 	}
 	return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for view %s", d.Name).
@@ -272,7 +273,7 @@ var builtinPrivileges = map[string]access.Privileges{
 }
 
 // Allowed implements the has_*_privilege functions. known is false if the column does not exist.
-func (c *Catalog) Allowed(rights *access.Rights, q fn.PrivilegeCheck) (allowed, known bool) {
+func (c *Catalog) Allowed(privileges *access.EffectivePrivileges, q fn.PrivilegeCheck) (allowed, known bool) {
 	want, _ := access.Named(q.Privilege)
 	o, protected := c.Protected(q.Object)
 	if q.Kind == "database" {
@@ -280,7 +281,7 @@ func (c *Catalog) Allowed(rights *access.Rights, q fn.PrivilegeCheck) (allowed, 
 	}
 	if !protected {
 		own := c.snapshot().byOID[q.Object] != nil // a user relation without an ACL is the session's own temporary table
-		return rights.Superuser() || own || !q.Option && builtinPrivileges[q.Kind].Has(want), true
+		return privileges.Superuser() || own || !q.Option && builtinPrivileges[q.Kind].Has(want), true
 	}
 	columns := []uint32{0}
 	if e := c.snapshot().byOID[q.Object]; e != nil && strings.HasSuffix(q.Kind, "column") {
@@ -292,9 +293,9 @@ func (c *Catalog) Allowed(rights *access.Rights, q fn.PrivilegeCheck) (allowed, 
 		}
 	}
 	return slices.ContainsFunc(columns, func(id uint32) bool {
-		if _, can := rights.Grantor(o, id, want); q.Option {
+		if _, can := privileges.Grantor(o, id, want); q.Option {
 			return can == want
 		}
-		return rights.On(o, id).Has(want) || o.Kind == access.Database && rights.Can(want)
+		return privileges.On(o, id).Has(want) || o.Kind == access.Database && privileges.Can(want)
 	}), len(columns) > 0
 }

@@ -33,8 +33,8 @@ func (c *Catalog) auditRows(d *vtable.Def) func(*fn.Context, []int, plan.Expr) (
 		if err := ctx.Session.AuthorizeAuditRead(); err != nil {
 			return nil, err
 		}
-		t := &auditReader{ctx: ctx, src: c.src, def: d.Only(need), bounds: auditBounds(d, filter)}
-		return t.next, nil
+		ar := &auditReader{ctx: ctx, src: c.src, def: d.Only(need), bounds: auditBounds(d, filter)}
+		return ar.next, nil
 	}
 }
 
@@ -57,20 +57,20 @@ type auditReader struct {
 	lines  [][]byte         // decoded but not yet returned, newest last
 }
 
-func (t *auditReader) next() (*column.Batch, error) {
-	r := vtable.NewRowset(t.def, "seq", "at", "kind", "action", "outcome", "user_name", "role", "client", "application", "instance_id", "session", "id",
-		"statement", "parameters", "tables", "rows", "snapshot", "commit", "answer_hash", "code", "detail", "duration_ms", "count", "hash", "line")
+func (ar *auditReader) next() (*column.Batch, error) {
+	r := vtable.NewRowset(ar.def, "seq", "at", "kind", "action", "outcome", "user_name", "role", "client", "application", "instance_id", "session", "id",
+		"statement", "parameters", "tables", "rows", "snapshot", "commit", "result_hash", "code", "detail", "duration_ms", "count", "hash", "line")
 	for r.Len() < auditBatch {
-		if len(t.lines) == 0 {
-			if more, err := t.nextBlock(); err != nil {
+		if len(ar.lines) == 0 {
+			if more, err := ar.nextBlock(); err != nil {
 				return nil, err
 			} else if !more {
 				break
 			}
 			continue
 		}
-		text, l := t.lines[len(t.lines)-1], audit.Line{}
-		t.lines = t.lines[:len(t.lines)-1]
+		text, l := ar.lines[len(ar.lines)-1], audit.Line{}
+		ar.lines = ar.lines[:len(ar.lines)-1]
 		if err := json.Unmarshal(text, &l); err != nil {
 			return nil, sqlerr.New(sqlerr.DataCorrupted, "could not read audit log entry: %w", err)
 		}
@@ -83,23 +83,23 @@ func (t *auditReader) next() (*column.Batch, error) {
 }
 
 // nextBlock decodes the next block. It returns false at the end.
-func (t *auditReader) nextBlock() (more bool, err error) {
-	if len(t.blocks) == 0 && t.bounds.To >= t.bounds.From {
-		if t.blocks, err = t.src.Audit(t.ctx, t.bounds); err != nil {
+func (ar *auditReader) nextBlock() (more bool, err error) {
+	if len(ar.blocks) == 0 && ar.bounds.To >= ar.bounds.From {
+		if ar.blocks, err = ar.src.Audit(ar.ctx, ar.bounds); err != nil {
 			return false, err
 		}
 	}
-	if len(t.blocks) == 0 {
-		t.bounds.To = 0
+	if len(ar.blocks) == 0 {
+		ar.bounds.To = 0
 		return false, nil
 	}
-	b := t.blocks[0]
+	b := ar.blocks[0]
 	lines, err := audit.Lines(b)
 	if err != nil {
 		return false, sqlerr.New(sqlerr.DataCorrupted, "%w", err)
 	}
-	t.lines = lines[max(t.bounds.From, b.First)-b.First : min(t.bounds.To, b.Last)+1-b.First]
-	t.blocks, t.bounds.To = t.blocks[1:], b.First-1
+	ar.lines = lines[max(ar.bounds.From, b.First)-b.First : min(ar.bounds.To, b.Last)+1-b.First]
+	ar.blocks, ar.bounds.To = ar.blocks[1:], b.First-1
 	return true, nil
 }
 
@@ -117,5 +117,5 @@ func addEntry(r *vtable.Rowset, l *audit.Line, text []byte) {
 	}
 	r.Add(l.Seq, l.At, string(l.Kind), l.Action, string(l.Outcome), optional(l.User), optional(l.Role), optional(l.Client), optional(l.Application),
 		l.Instance, vtable.NullIfZero(l.Session), optional(l.ID), optional(l.Statement), params, append([]string{}, l.Tables...), rows, optional(l.Snapshot),
-		vtable.NullIfZero(l.Commit), optional(l.AnswerHash), optional(l.Code), optional(l.Detail), vtable.NullIfZero(float64(l.Micros)/1000), max(l.Count, 1), l.Hash, text)
+		vtable.NullIfZero(l.Commit), optional(l.ResultHash), optional(l.Code), optional(l.Detail), vtable.NullIfZero(float64(l.Micros)/1000), max(l.Count, 1), l.Hash, text)
 }

@@ -67,18 +67,18 @@ func (c *Catalog) virtualOf(d *vtable.Def) *plan.Virtual {
 func (c *Catalog) scan(ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
 	key := d.Schema + "." + d.Name
 	if live := liveRelations[key]; live != nil {
-		rights := rightsOf(ctx)
-		if d.Schema != "system" || publicSystemTables[d.Name] || rights == nil || rights.Can(access.Administer) {
+		privileges := sessionPrivileges(ctx)
+		if d.Schema != "system" || publicSystemTables[d.Name] || privileges == nil || privileges.Can(access.Administer) {
 			return live(c, ctx, d)
 		}
-		if err := mayScan(rights, d); err != nil {
+		if err := mayScan(privileges, d); err != nil {
 			return nil, err
 		}
 		rows, err := live(c, ctx, d)
 		if err != nil {
 			return nil, err
 		}
-		return c.visibleRows(rights, d, rows), nil
+		return c.visibleRows(privileges, d, rows), nil
 	}
 	build := tableRelations[key]
 	if build == nil {

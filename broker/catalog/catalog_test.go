@@ -172,7 +172,7 @@ func TestSystemTables(t *testing.T) {
 	f("select offset_text, reason, record from system.ingestion_errors", `77|bad JSON|\x7b`)
 	f("select from_offset, to_offset, rows_lost from system.ingestion_gaps", "5|9|")
 	f("select query_id, pid, query, running_ms from system.queries", "q1|1001|select 1|0")
-	f("select broker, server, state, asked, pace, p50_ms, p99_ms, last_error, failed_at from system.routes",
+	f("select broker, server, state, requests, relative_latency, p50_ms, p99_ms, last_error, failed_at from system.routes",
 		"Broker_127.0.0.1_8099|Server_127.0.0.1_8098|SLOW|9|4.5|1000||reset|")
 	f("select job_id, subject, status, steps_done, steps, finished_at, progress from system.jobs", `rebalance-7|events|RUNNING|1|3||{"a":1}`)
 	f("select * from system.query_rules order by kind", "block|big|text=*from big*||", "lane|bi|user=bi; slots=2|2|100")

@@ -30,16 +30,16 @@ func ParseTag(o *pb.SQLObject) (*clusterstate.Tag, error) {
 
 // commitAccess returns how much the session may see of a commit to the named tables.
 func (c *Catalog) commitAccess(ctx *fn.Context, tables []string) commitview.Access {
-	switch rights := rightsOf(ctx); {
-	case rights == nil || rights.Can(access.Administer):
+	switch privileges := sessionPrivileges(ctx); {
+	case privileges == nil || privileges.Can(access.Administer):
 		return commitview.Everything
-	case !rights.Can(access.Monitor) && !c.readsAny(rights, tables):
+	case !privileges.Can(access.Monitor) && !c.readsAny(privileges, tables):
 		return commitview.Nothing
-	case c.seesValues(ctx, tables...) || rights.Can(access.Audit):
+	case c.seesValues(ctx, tables...) || privileges.Can(access.Audit):
 		// A user with the AUDIT privilege can already read the committed statements in the audit
 		// log.
 		return commitview.Everything
-	case c.allowedOnAll(ctx, (*access.Rights).CanViewStats, tables...):
+	case c.allowedOnAll(ctx, (*access.EffectivePrivileges).CanViewStats, tables...):
 		return commitview.Counts
 	}
 	return commitview.Existence
@@ -77,7 +77,7 @@ func systemTags(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, erro
 			return nil, err
 		}
 		note, owner := t.Note, o.Owner
-		if rights := rightsOf(ctx); rights != nil && !rights.CanViewRole(owner) {
+		if privileges := sessionPrivileges(ctx); privileges != nil && !privileges.CanViewRole(owner) {
 			owner = ""
 		}
 		if t.Table != 0 && !c.seesValues(ctx, names[t.Table]) {
@@ -116,7 +116,7 @@ func systemHolds(c *Catalog, _ *fn.Context, d *vtable.Def) (*column.Batch, error
 }
 
 func systemLineage(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
-	r := vtable.NewRowset(d, "table_name", "kind", "name", "from_commit", "to_commit", "rows", "removed_rows", "parts", "made_at")
+	r := vtable.NewRowset(d, "table_name", "kind", "name", "from_commit", "to_commit", "rows", "removed_rows", "parts", "created_at")
 	removals, err := commitview.Lineage(ctx, c.src.Commits())
 	if err != nil {
 		return nil, err

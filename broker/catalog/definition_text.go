@@ -53,8 +53,8 @@ func (s *snapshot) currentName(refs []Ref, r *sql.Reference, path []string) (tex
 		return "", false
 	}
 	name := e.name
-	if half := refs[i].half(); half != "" && e.isTable() {
-		name += "_" + string(half)
+	if tableType := refs[i].tableType(); tableType != "" && e.isTable() {
+		name += "_" + string(tableType)
 	}
 	text = visibleName(e.namespace, name, path)
 	cols := refs[i].columnsOf(e.table.Schema)

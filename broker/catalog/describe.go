@@ -81,12 +81,12 @@ func (c *Catalog) CreateTableSQL(oid uint32) (string, error) {
 	for i := range e.table.Schema.Fields {
 		elements = append(elements, columnSQL(e, &e.table.Schema.Fields[i]))
 	}
-	for _, k := range s.allKeyConstraints(e) {
-		text := k.text(nil)
-		if k.kind == "p" {
+	for _, con := range s.allKeyConstraints(e) {
+		text := con.text(nil)
+		if con.kind == "p" {
 			text = "PRIMARY KEY (" + identList(e.table.Schema.PrimaryKey) + ")"
 		}
-		elements = append(elements, "CONSTRAINT "+pgtype.QuoteIdent(k.name)+" "+text)
+		elements = append(elements, "CONSTRAINT "+pgtype.QuoteIdent(con.name)+" "+text)
 	}
 	for _, k := range e.table.Schema.Checks {
 		elements = append(elements, "CONSTRAINT "+pgtype.QuoteIdent(k.Name)+" CHECK ("+k.Expression+")")

@@ -106,7 +106,7 @@ func (f *fakeSource) QueryStats() []sysinfo.QueryStat {
 	return []sysinfo.QueryStat{{Shape: "select ?", Calls: 2, Rows: 2, Total: time.Second, P50: time.Millisecond, P99: time.Second, First: now, Last: now}}
 }
 func (f *fakeSource) Routes() []sysinfo.Route {
-	return []sysinfo.Route{{Server: "Server_127.0.0.1_8098", State: "SLOW", Since: now, Asked: 9, Pace: 4.5, P50: time.Second, LastError: "reset"}}
+	return []sysinfo.Route{{Server: "Server_127.0.0.1_8098", State: "SLOW", Since: now, Requests: 9, RelativeLatency: 4.5, P50: time.Second, LastError: "reset"}}
 }
 func (f *fakeSource) Jobs() []sysinfo.Job {
 	return []sysinfo.Job{{ID: "rebalance-7", Kind: "rebalance", Subject: "events", Status: "RUNNING", Done: 1, Total: 3, Created: now, Changed: now, Progress: `{"a":1}`}}
@@ -172,12 +172,12 @@ func (fakeSession) ErasuresSinceTag(string) ([]uint64, error) { return nil, nil 
 
 var _ Viewer = fakeSession{}
 
-func (fakeSession) Rights() *access.Rights             { return nil }
-func (fakeSession) AuthorizeAuditRead() error          { return nil }
-func (fakeSession) CanViewUsageOf(string) bool         { return false }
-func (fakeSession) Cursors() []fn.Cursor               { return nil }
-func (fakeSession) Statements() []fn.PreparedStatement { return nil }
-func (fakeSession) ListeningChannels() []string        { return nil }
+func (fakeSession) Privileges() *access.EffectivePrivileges { return nil }
+func (fakeSession) AuthorizeAuditRead() error               { return nil }
+func (fakeSession) CanViewUsageOf(string) bool              { return false }
+func (fakeSession) Cursors() []fn.Cursor                    { return nil }
+func (fakeSession) Statements() []fn.PreparedStatement      { return nil }
+func (fakeSession) ListeningChannels() []string             { return nil }
 
 func (s fakeSession) Database() string     { return "alluvium" }
 func (s fakeSession) SearchPath() []string { return []string{"public"} }

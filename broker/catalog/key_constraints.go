@@ -100,11 +100,11 @@ type constraint struct {
 
 // text returns the constraint's definition as SQL. It qualifies the referenced table unless that
 // table is on the search path.
-func (k *constraint) text(path []string) string {
-	if k.to == nil {
-		return k.definition
+func (con *constraint) text(path []string) string {
+	if con.to == nil {
+		return con.definition
 	}
-	return k.definition + visibleName(k.to.namespace, k.to.name, path) + k.rest
+	return con.definition + visibleName(con.to.namespace, con.to.name, path) + con.rest
 }
 
 // actionCodes maps referential actions to pg_constraint codes. actionRules maps the codes to
@@ -130,22 +130,22 @@ func (s *snapshot) keyConstraints(e *entry) (out []constraint) {
 		if to == nil {
 			continue
 		}
-		k := constraint{oid: e.foreignOID(i), other: to.oid, name: f.Name, kind: "f", columns: attributeNumbers(e.table, f.Columns), keys: attributeNumbers(to.table, f.Keys),
+		con := constraint{oid: e.foreignOID(i), other: to.oid, name: f.Name, kind: "f", columns: attributeNumbers(e.table, f.Columns), keys: attributeNumbers(to.table, f.Keys),
 			onDelete: actionCodes[f.OnDelete], onUpdate: actionCodes[f.OnUpdate],
 			definition: "FOREIGN KEY (" + identList(f.Columns) + ") REFERENCES ", to: to, rest: "(" + identList(f.Keys) + ")"}
 		for _, x := range to.indexes {
-			if slices.Equal(x.columns, k.keys) && (x.primary || x.unique) {
-				k.index = x.oid
+			if slices.Equal(x.columns, con.keys) && (x.primary || x.unique) {
+				con.index = x.oid
 				break
 			}
 		}
 		if f.OnUpdate != "" {
-			k.rest += " ON UPDATE " + strings.ToUpper(f.OnUpdate)
+			con.rest += " ON UPDATE " + strings.ToUpper(f.OnUpdate)
 		}
 		if f.OnDelete != "" {
-			k.rest += " ON DELETE " + strings.ToUpper(f.OnDelete)
+			con.rest += " ON DELETE " + strings.ToUpper(f.OnDelete)
 		}
-		out = append(out, k)
+		out = append(out, con)
 	}
 	return out
 }
@@ -164,8 +164,8 @@ var constraintTypes = map[string]string{"p": "PRIMARY KEY", "u": "UNIQUE", "f": 
 func tableConstraintRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 	r := vtable.NewRowset(d, "constraint_schema", "table_schema", "constraint_name", "table_name", "constraint_type")
 	for _, e := range s.entries {
-		for _, k := range s.allKeyConstraints(e) {
-			r.Add(e.namespace, e.namespace, k.name, e.name, constraintTypes[k.kind])
+		for _, con := range s.allKeyConstraints(e) {
+			r.Add(e.namespace, e.namespace, con.name, e.name, constraintTypes[con.kind])
 		}
 	}
 	db := c.src.Database()
@@ -177,13 +177,13 @@ func tableConstraintRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 func keyColumnRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 	r := vtable.NewRowset(d, "constraint_schema", "table_schema", "constraint_name", "table_name", "column_name", "ordinal_position", "position_in_unique_constraint")
 	for _, e := range s.entries {
-		for _, k := range s.allKeyConstraints(e) {
-			for i, n := range k.columns {
+		for _, con := range s.allKeyConstraints(e) {
+			for i, n := range con.columns {
 				var other any
-				if k.kind == "f" {
+				if con.kind == "f" {
 					other = i + 1
 				}
-				r.Add(e.namespace, e.namespace, k.name, e.name, e.table.Schema.Fields[n-1].Name, i+1, other)
+				r.Add(e.namespace, e.namespace, con.name, e.name, e.table.Schema.Fields[n-1].Name, i+1, other)
 			}
 		}
 	}
@@ -196,13 +196,13 @@ func keyColumnRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 func constraintColumnRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 	r := vtable.NewRowset(d, "constraint_schema", "table_schema", "constraint_name", "table_name", "column_name")
 	for _, e := range s.entries {
-		for _, k := range s.allKeyConstraints(e) {
-			of, columns := e, k.columns
-			if k.kind == "f" {
-				of, columns = s.byOID[k.other], k.keys
+		for _, con := range s.allKeyConstraints(e) {
+			of, columns := e, con.columns
+			if con.kind == "f" {
+				of, columns = s.byOID[con.other], con.keys
 			}
 			for _, n := range columns {
-				r.Add(e.namespace, of.namespace, k.name, of.name, of.table.Schema.Fields[n-1].Name)
+				r.Add(e.namespace, of.namespace, con.name, of.name, of.table.Schema.Fields[n-1].Name)
 			}
 		}
 	}
@@ -217,9 +217,9 @@ func (c *Catalog) keyConstraint(oid uint32) *constraint {
 	}
 	s := c.snapshot()
 	if e := s.byOID[tableOID(oid&ruleMask>>8)]; e != nil {
-		for _, k := range s.keyConstraints(e) {
-			if k.oid == oid {
-				return &k
+		for _, con := range s.keyConstraints(e) {
+			if con.oid == oid {
+				return &con
 			}
 		}
 	}
@@ -229,15 +229,15 @@ func (c *Catalog) keyConstraint(oid uint32) *constraint {
 func referentialRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 	r := vtable.NewRowset(d, "constraint_schema", "constraint_name", "unique_constraint_schema", "unique_constraint_name", "delete_rule", "update_rule")
 	for _, e := range s.entries {
-		for _, k := range s.keyConstraints(e) {
-			if k.kind != "f" {
+		for _, con := range s.keyConstraints(e) {
+			if con.kind != "f" {
 				continue
 			}
-			to, index := s.indexOf(k.index)
+			to, index := s.indexOf(con.index)
 			if index == nil {
 				continue
 			}
-			r.Add(e.namespace, k.name, to.namespace, index.name, actionRules[k.onDelete], actionRules[k.onUpdate])
+			r.Add(e.namespace, con.name, to.namespace, index.name, actionRules[con.onDelete], actionRules[con.onUpdate])
 		}
 	}
 	db := c.src.Database()

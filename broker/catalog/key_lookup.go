@@ -62,47 +62,47 @@ type selection struct {
 	seen    map[any]bool
 }
 
-func (f *selection) addTable(e *entry) {
-	if !f.seen[e] {
-		f.seen[e] = true
-		f.entries = append(f.entries, e)
+func (sel *selection) addTable(e *entry) {
+	if !sel.seen[e] {
+		sel.seen[e] = true
+		sel.entries = append(sel.entries, e)
 	}
 }
 
-func (f *selection) addDef(d *vtable.Def) {
-	if !f.seen[d] {
-		f.seen[d] = true
-		f.defs = append(f.defs, d)
+func (sel *selection) addDef(d *vtable.Def) {
+	if !sel.seen[d] {
+		sel.seen[d] = true
+		sel.defs = append(sel.defs, d)
 	}
 }
 
-func (f *selection) addNamed(s *snapshot, name string) {
+func (sel *selection) addNamed(s *snapshot, name string) {
 	for _, e := range s.names()[name] {
-		f.addTable(e)
+		sel.addTable(e)
 	}
 	for _, d := range defsByName()[name] {
-		f.addDef(d)
+		sel.addDef(d)
 	}
 }
 
 // addReferring adds the tables whose foreign keys reference table oid.
-func (f *selection) addReferring(s *snapshot, oid uint32) {
+func (sel *selection) addReferring(s *snapshot, oid uint32) {
 	e := s.byOID[oid]
 	if e == nil || !e.isTable() {
 		return
 	}
 	for _, r := range s.refers[e.table.Name] {
-		f.addTable(s.exact[r.Table.Name])
+		sel.addTable(s.exact[r.Table.Name])
 	}
 }
 
 // addID adds the relation that oid belongs to. It returns false if oid may identify another kind of
 // object.
-func (f *selection) addID(c *Catalog, s *snapshot, oid uint32) bool {
+func (sel *selection) addID(c *Catalog, s *snapshot, oid uint32) bool {
 	if oid < firstUserOID {
 		for _, d := range []*vtable.Def{c.defs[oid], vtable.RowTypeDef(oid)} {
 			if d != nil {
-				f.addDef(d)
+				sel.addDef(d)
 			}
 		}
 		return true
@@ -112,7 +112,7 @@ func (f *selection) addID(c *Catalog, s *snapshot, oid uint32) bool {
 		e = s.indexed[oid]
 	}
 	if e != nil {
-		f.addTable(e)
+		sel.addTable(e)
 	}
 	return e != nil
 }

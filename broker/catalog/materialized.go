@@ -60,11 +60,11 @@ func (s *snapshot) withDependencies(ids []uint32) []uint32 {
 // transitive dependencies, or nil.
 func (c *Catalog) FirstEncrypted(ids []uint32) *schema.Table {
 	for _, id := range c.snapshot().withDependencies(ids) {
-		k := c.ByID(id)
-		if k == nil {
+		rel := c.ByID(id)
+		if rel == nil {
 			continue
 		}
-		for _, t := range []*schema.Table{k.Table, k.Offline, k.Store} {
+		for _, t := range []*schema.Table{rel.Table, rel.Offline, rel.Store} {
 			if t != nil && t.Config != nil && t.Config.Encryption != (schema.Encryption{}) {
 				return t
 			}

@@ -102,9 +102,9 @@ type Ref struct {
 	Name   string `json:"name"`
 	// ID identifies the table or object. It is 0 for a built-in relation.
 	ID uint32 `json:"id,omitempty"`
-	// Half identifies the OFFLINE or REALTIME part of a hybrid table if the name has the
+	// TableType identifies the OFFLINE or REALTIME part of a hybrid table if the name has the
 	// corresponding suffix, and is otherwise empty.
-	Half schema.TableType `json:"half,omitempty"`
+	TableType schema.TableType `json:"tableType,omitempty"`
 	// Columns lists the columns that the referenced table had when the view or function was
 	// created.
 	Columns []RefColumn `json:"columns,omitempty"`
@@ -370,21 +370,21 @@ type boundCatalog struct {
 }
 
 // Relation implements plan.Catalog.
-func (d *boundCatalog) Relation(ctx context.Context, schemaName, name string, quoted bool) (*plan.Relation, error) {
-	for _, r := range d.refs {
+func (c *boundCatalog) Relation(ctx context.Context, schemaName, name string, quoted bool) (*plan.Relation, error) {
+	for _, r := range c.refs {
 		if r.Schema != schemaName || r.Name != name {
 			continue
 		}
 		if r.ID == 0 {
-			return d.c.Relation(ctx, schemaName, name, quoted)
+			return c.c.Relation(ctx, schemaName, name, quoted)
 		}
-		e := d.c.snapshot().entryByID(r.ID)
+		e := c.c.snapshot().entryByID(r.ID)
 		if e == nil {
 			return nil, nil
 		}
-		rel, err := d.c.relationOf(e)
-		if half := r.half(); half != "" && e.isTable() {
-			if rel = e.half(half); rel == nil {
+		rel, err := c.c.relationOf(e)
+		if tableType := r.tableType(); tableType != "" && e.isTable() {
+			if rel = e.ofType(tableType); rel == nil {
 				return nil, nil
 			}
 		}
@@ -396,12 +396,12 @@ func (d *boundCatalog) Relation(ctx context.Context, schemaName, name string, qu
 	return nil, nil
 }
 
-// half returns whether the reference names the OFFLINE or the REALTIME part of a hybrid table, or
-// "" if it names the whole table. If Half is unset, the name's suffix decides. That is unambiguous,
-// because a table's own name cannot end in _OFFLINE or _REALTIME.
-func (r *Ref) half() schema.TableType {
-	if r.Half != "" {
-		return r.Half
+// tableType returns whether the reference names the OFFLINE or the REALTIME part of a hybrid table,
+// or "" if it names the whole table. If TableType is unset, the name's suffix decides. That is
+// unambiguous, because a table's own name cannot end in _OFFLINE or _REALTIME.
+func (r *Ref) tableType() schema.TableType {
+	if r.TableType != "" {
+		return r.TableType
 	}
 	_, typ := schema.SplitTableName(r.Name)
 	return typ
@@ -413,7 +413,7 @@ func (s *snapshot) entryByID(id uint32) *entry {
 	if e := s.byOID[tableOID(id)]; e != nil {
 		return e
 	}
-	return s.byHalf[id]
+	return s.byPartID[id]
 }
 
 // columnsOf returns the columns that the referenced table had when the view or function was
@@ -432,15 +432,15 @@ func (r *Ref) columnsOf(now *schema.Schema) []plan.KnownColumn {
 }
 
 // RelationNames implements plan.Catalog.
-func (d *boundCatalog) RelationNames() []string { return nil }
+func (c *boundCatalog) RelationNames() []string { return nil }
 
 // Functions implements plan.Catalog.
-func (d *boundCatalog) Functions(schemaName, name string) []*plan.Function {
+func (c *boundCatalog) Functions(schemaName, name string) []*plan.Function {
 	var out []*plan.Function
-	s := d.c.snapshot()
-	for _, r := range d.refs {
+	s := c.c.snapshot()
+	for _, r := range c.refs {
 		if o := s.objects[r.ID]; o != nil && o.Kind == KindFunction && r.Schema == schemaName && r.Name == name {
-			if f := d.c.function(o); f != nil {
+			if f := c.c.function(o); f != nil {
 				out = append(out, f)
 			}
 		}

@@ -217,8 +217,8 @@ func (c *Catalog) ConstraintDefIn(path []string, oid uint32) (string, bool) {
 	if k := c.check(oid); k != nil {
 		return "CHECK ((" + k.Expression + "))", true
 	}
-	if k := c.keyConstraint(oid); k != nil {
-		return k.text(path), true
+	if con := c.keyConstraint(oid); con != nil {
+		return con.text(path), true
 	}
 	e := c.snapshot().byOID[oid]
 	if e == nil || oid != e.constraintOID() {

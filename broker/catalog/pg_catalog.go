@@ -237,12 +237,12 @@ func constraintRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 		"confrelid", "confkey", "confupdtype", "confdeltype", "confmatchtype")
 	for _, e := range s.entries {
 		namespace, _ := s.namespaceOID(e.namespace)
-		for _, k := range s.allKeyConstraints(e) {
-			if k.kind == "f" {
-				r.Add(k.oid, k.name, namespace, k.kind, e.oid, k.index, k.columns, nil, true, k.other, k.keys, k.onUpdate, k.onDelete, "s")
+		for _, con := range s.allKeyConstraints(e) {
+			if con.kind == "f" {
+				r.Add(con.oid, con.name, namespace, con.kind, e.oid, con.index, con.columns, nil, true, con.other, con.keys, con.onUpdate, con.onDelete, "s")
 				continue
 			}
-			r.Add(k.oid, k.name, namespace, k.kind, e.oid, k.index, k.columns, nil, true, 0, nil, " ", " ", " ")
+			r.Add(con.oid, con.name, namespace, con.kind, e.oid, con.index, con.columns, nil, true, 0, nil, " ", " ", " ")
 		}
 		for i := range e.table.Schema.Checks {
 			c := &e.table.Schema.Checks[i]

@@ -99,12 +99,12 @@ func rewriteRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 
 // addSequenceDependency adds the dependency of a sequence on its owning column.
 func (s *snapshot) addSequenceDependency(r *vtable.Rowset, e *entry) {
-	q := e.seq.Sequence
-	table := s.byOID[tableOID(q.Table)]
-	if q.Table == 0 || table == nil {
+	seq := e.seq.Sequence
+	table := s.byOID[tableOID(seq.Table)]
+	if seq.Table == 0 || table == nil {
 		return
 	}
-	at, kind := table.table.Schema.IndexID(q.Column), "a"
+	at, kind := table.table.Schema.IndexID(seq.Column), "a"
 	if at >= 0 && table.table.Schema.Fields[at].Identity != "" {
 		kind = "i"
 	}

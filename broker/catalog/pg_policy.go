@@ -47,7 +47,7 @@ func policiesRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 }
 
 func maskRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
-	r := vtable.NewRowset(d, "mask", "relation", "column_name", "roles", "except_roles", "shows")
+	r := vtable.NewRowset(d, "mask", "relation", "column_name", "roles", "except_roles", "replacement")
 	s.eachPolicy(true, func(e *entry, p *access.Policy) {
 		var name any // NULL for a dropped column
 		if i := e.table.Schema.IndexID(p.Mask.Column); i >= 0 {

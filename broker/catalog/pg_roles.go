@@ -41,8 +41,8 @@ func memberRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 func enabledRoleRows(_ *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
 	r := vtable.NewRowset(d, "role_name")
 	r.Add(ctx.User)
-	if rights := rightsOf(ctx); rights != nil {
-		for _, name := range rights.Roles() {
+	if privileges := sessionPrivileges(ctx); privileges != nil {
+		for _, name := range privileges.Roles() {
 			if name != ctx.User {
 				r.Add(name)
 			}
@@ -53,8 +53,8 @@ func enabledRoleRows(_ *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch,
 
 func applicableRoleRows(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
 	r := vtable.NewRowset(d, "grantee", "role_name", "is_grantable")
-	if rights := rightsOf(ctx); rights != nil {
-		for _, name := range rights.Roles() {
+	if privileges := sessionPrivileges(ctx); privileges != nil {
+		for _, name := range privileges.Roles() {
 			for _, m := range c.Access().Role(name).GetMemberOf() {
 				r.Add(name, m.Role, vtable.YesNo(m.Admin))
 			}

@@ -14,8 +14,8 @@ import (
 // in PostgreSQL.
 func (c *Catalog) queryTextFilter(ctx *fn.Context) func(owner, text string) string {
 	user, all := ctx.User, c.Access().Role(ctx.User).GetAdmin()
-	if rights := rightsOf(ctx); rights != nil {
-		if all = rights.Can(access.Administer); rights.Name() == "" || len(rights.Filters()) > 0 || rights.Author() != nil {
+	if privileges := sessionPrivileges(ctx); privileges != nil {
+		if all = privileges.Can(access.Administer); privileges.Name() == "" || len(privileges.Filters()) > 0 || privileges.Author() != nil {
 			// Other principals, such as tokens with different row filters, may share this user
 			// name. A matching name therefore does not prove ownership of a query.
 			user = ""
@@ -87,12 +87,12 @@ func statTableRows(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, e
 			continue
 		}
 		rows := int64(0)
-		for _, half := range []*schema.Table{e.realtime, e.offline} {
-			if half != nil && stats[half.NameWithType()] != nil {
-				rows += stats[half.NameWithType()].rows
+		for _, part := range []*schema.Table{e.realtime, e.offline} {
+			if part != nil && stats[part.NameWithType()] != nil {
+				rows += stats[part.NameWithType()].rows
 			}
 		}
-		if !c.CanViewSize(rightsOf(ctx), e.oid) {
+		if !c.CanViewSize(sessionPrivileges(ctx), e.oid) {
 			rows = 0
 		}
 		r.Add(e.oid, e.namespace, e.name, rows, rows)

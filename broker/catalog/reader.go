@@ -43,8 +43,8 @@ type PrivilegeReader interface {
 	Access() *access.Model
 	Protected(oid uint32) (access.Object, bool)
 	ProtectedIn(space string, kind access.Kind) []access.Object
-	Allowed(*access.Rights, fn.PrivilegeCheck) (allowed, known bool)
-	CanViewSize(rights *access.Rights, oid uint32) bool
+	Allowed(*access.EffectivePrivileges, fn.PrivilegeCheck) (allowed, known bool)
+	CanViewSize(privileges *access.EffectivePrivileges, oid uint32) bool
 	MaterializedSources(oid uint32) ([]access.Object, *plan.Relation, error)
 	FirstEncrypted(ids []uint32) *schema.Table
 	Policy(id uint32) (*pb.SQLObject, *PolicyDefinition, error)
@@ -56,7 +56,7 @@ type DefinitionReader interface {
 	Find(ctx context.Context, path []string, schemaName, name string) (*ResolvedRelation, error)
 	ByID(id uint32) *ResolvedRelation
 	ByTableID(id uint32) *ResolvedRelation
-	Columns(k *ResolvedRelation) *schema.Table
+	Columns(rel *ResolvedRelation) *schema.Table
 	Objects() []*pb.SQLObject
 	Object(id uint32) *pb.SQLObject
 	TableID(raw string) uint32

@@ -30,13 +30,13 @@ func (c *Catalog) withRelationSizes(ctx *fn.Context, d *vtable.Def, rows *column
 	if !slices.Contains(need, tuplesAt) && !slices.Contains(need, pagesAt) {
 		return rows
 	}
-	s, rights := c.snapshot(), rightsOf(ctx)
+	s, privileges := c.snapshot(), sessionPrivileges(ctx)
 	sizes := sync.OnceValue(func() map[string]tableStats { return c.tableSizes(ctx) })
 	tuples, pages := column.New(d.Cols[tuplesAt].Type, rows.N), column.New(d.Cols[pagesAt].Type, rows.N)
 	for i := range rows.N {
 		oid := uint32(rows.Cols[d.Index["oid"]].Value(i).I)
 		size := tableStats{partial: true}
-		if e := s.byOID[oid]; e != nil && e.oid == oid && e.storageTable() != "" && c.CanViewSize(rights, oid) {
+		if e := s.byOID[oid]; e != nil && e.oid == oid && e.storageTable() != "" && c.CanViewSize(privileges, oid) {
 			size = sizes()[e.storageTable()]
 		}
 		if size.partial {

@@ -55,27 +55,27 @@ func (c *Catalog) ByTableID(id uint32) *ResolvedRelation {
 }
 
 // Columns returns the columns of any user relation in the form of a table definition.
-func (c *Catalog) Columns(k *ResolvedRelation) *schema.Table {
-	if k.Table != nil {
-		return k.Table
+func (c *Catalog) Columns(rel *ResolvedRelation) *schema.Table {
+	if rel.Table != nil {
+		return rel.Table
 	}
-	if e := c.snapshot().exact[k.Raw]; e != nil {
+	if e := c.snapshot().exact[rel.Raw]; e != nil {
 		return e.table
 	}
 	return nil
 }
 
 func (e *entry) resolved() *ResolvedRelation {
-	k := &ResolvedRelation{ID: (e.oid - firstUserOID) / oidsPerTable, Raw: schema.JoinSchema(e.namespace, e.name), Temporary: e.temp != nil}
+	rel := &ResolvedRelation{ID: (e.oid - firstUserOID) / oidsPerTable, Raw: schema.JoinSchema(e.namespace, e.name), Temporary: e.temp != nil}
 	if e.view != nil {
-		k.Object, k.Store = e.view.SQLObject, e.store
+		rel.Object, rel.Store = e.view.SQLObject, e.store
 	} else if e.seq != nil {
-		k.Object = e.seq.SQLObject
+		rel.Object = e.seq.SQLObject
 	} else if e.temp == nil {
 		r := e.relation()
-		k.Table, k.Offline = r.Table, r.Offline
+		rel.Table, rel.Offline = r.Table, r.Offline
 	}
-	return k
+	return rel
 }
 
 // Objects returns all SQL objects other than tables, sorted by ID.

@@ -40,52 +40,52 @@ type Sequence struct {
 }
 
 // Value returns the value at the zero-based offset n. ok is false if the sequence is exhausted.
-func (q *Sequence) Value(n uint64) (v int64, ok bool) {
-	if !q.Called {
+func (seq *Sequence) Value(n uint64) (v int64, ok bool) {
+	if !seq.Called {
 		if n == 0 {
-			return q.Last, true
+			return seq.Last, true
 		}
 		n--
 	}
-	left := q.steps(q.Last) // values remaining after Last
+	left := seq.steps(seq.Last) // values remaining after Last
 	if n < left {
-		return q.Last + int64(n+1)*q.Increment, true
+		return seq.Last + int64(n+1)*seq.Increment, true
 	}
-	if !q.Cycle {
+	if !seq.Cycle {
 		return 0, false
 	}
-	first := q.Min
-	if q.Increment < 0 {
-		first = q.Max
+	first := seq.Min
+	if seq.Increment < 0 {
+		first = seq.Max
 	}
-	if round := q.steps(first); round < math.MaxUint64 {
-		return first + int64((n-left)%(round+1))*q.Increment, true
+	if round := seq.steps(first); round < math.MaxUint64 {
+		return first + int64((n-left)%(round+1))*seq.Increment, true
 	}
-	return first + int64(n-left)*q.Increment, true
+	return first + int64(n-left)*seq.Increment, true
 }
 
 // steps returns how many values remain after from.
-func (q *Sequence) steps(from int64) uint64 {
-	if q.Increment > 0 {
-		return (uint64(q.Max) - uint64(from)) / uint64(q.Increment)
+func (seq *Sequence) steps(from int64) uint64 {
+	if seq.Increment > 0 {
+		return (uint64(seq.Max) - uint64(from)) / uint64(seq.Increment)
 	}
-	return (uint64(from) - uint64(q.Min)) / uint64(-q.Increment)
+	return (uint64(from) - uint64(seq.Min)) / uint64(-seq.Increment)
 }
 
 // MaxPrefetch returns how many values a broker may reserve in advance. The limit is about 1/1024 of
 // the values after Last, so that unused reservations do not exhaust a sequence with a small range.
-func (q *Sequence) MaxPrefetch() uint64 { return q.steps(q.Last)/1024 + 1 }
+func (seq *Sequence) MaxPrefetch() uint64 { return seq.steps(seq.Last)/1024 + 1 }
 
 // LastOf returns last_value and is_called after n values have been allocated.
-func (q *Sequence) LastOf(n uint64) (last int64, called bool) {
+func (seq *Sequence) LastOf(n uint64) (last int64, called bool) {
 	if n == 0 {
-		return q.Last, q.Called
+		return seq.Last, seq.Called
 	}
-	v, ok := q.Value(n - 1)
+	v, ok := seq.Value(n - 1)
 	if !ok {
-		v = q.Max
-		if q.Increment < 0 {
-			v = q.Min
+		v = seq.Max
+		if seq.Increment < 0 {
+			v = seq.Min
 		}
 	}
 	return v, true
@@ -136,8 +136,8 @@ func sequenceRelation(e *entry) *plan.Relation {
 func pgSequenceRows(_ *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 	r := vtable.NewRowset(d, "seqrelid", "seqtypid", "seqstart", "seqincrement", "seqmax", "seqmin", "seqcache", "seqcycle")
 	for _, e := range s.entries {
-		if q := e.sequence(); q != nil {
-			r.Add(e.oid, columnOf(Column{Type: q.Type}).Type.OID(), q.Start, q.Increment, q.Max, q.Min, q.Cache, q.Cycle)
+		if seq := e.sequence(); seq != nil {
+			r.Add(e.oid, columnOf(Column{Type: seq.Type}).Type.OID(), seq.Start, seq.Increment, seq.Max, seq.Min, seq.Cache, seq.Cycle)
 		}
 	}
 	return r.Done(nil)
@@ -147,8 +147,8 @@ func pgSequencesRows(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch,
 	s := c.snapshot()
 	r := vtable.NewRowset(d, "schemaname", "sequencename", "sequenceowner", "data_type", "start_value", "min_value", "max_value", "increment_by", "cycle", "cache_size", "last_value")
 	for _, e := range s.entries {
-		q := e.sequence()
-		if q == nil {
+		seq := e.sequence()
+		if seq == nil {
 			continue
 		}
 		last, called, err := sysfn.SequenceState(ctx, e.oid)
@@ -160,7 +160,7 @@ func pgSequencesRows(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch,
 		if called {
 			shown = last
 		}
-		r.Add(e.namespace, e.name, s.ownerName(e), columnOf(Column{Type: q.Type}).Type.OID(), q.Start, q.Min, q.Max, q.Increment, q.Cycle, q.Cache, shown)
+		r.Add(e.namespace, e.name, s.ownerName(e), columnOf(Column{Type: seq.Type}).Type.OID(), seq.Start, seq.Min, seq.Max, seq.Increment, seq.Cycle, seq.Cache, shown)
 	}
 	return r.Done(nil), nil
 }
@@ -168,16 +168,16 @@ func pgSequencesRows(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch,
 func infoSequencesRows(c *Catalog, s *snapshot, d *vtable.Def) *column.Batch {
 	r := vtable.NewRowset(d, "sequence_schema", "sequence_name", "data_type", "numeric_precision", "start_value", "minimum_value", "maximum_value", "increment", "cycle_option")
 	for _, e := range s.entries {
-		q := e.sequence()
-		if q == nil {
+		seq := e.sequence()
+		if seq == nil {
 			continue
 		}
-		t := columnOf(Column{Type: q.Type}).Type
+		t := columnOf(Column{Type: seq.Type}).Type
 		cycle := "NO"
-		if q.Cycle {
+		if seq.Cycle {
 			cycle = "YES"
 		}
-		r.Add(e.namespace, e.name, t.String(), vtable.FacetsOf(t).Precision, itoa64(q.Start), itoa64(q.Min), itoa64(q.Max), itoa64(q.Increment), cycle)
+		r.Add(e.namespace, e.name, t.String(), vtable.FacetsOf(t).Precision, itoa64(seq.Start), itoa64(seq.Min), itoa64(seq.Max), itoa64(seq.Increment), cycle)
 	}
 	return r.Done(map[string]any{"sequence_catalog": c.src.Database(), "numeric_precision_radix": 2, "numeric_scale": 0})
 }

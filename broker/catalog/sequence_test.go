@@ -7,11 +7,11 @@ import (
 )
 
 func TestSequenceValues(t *testing.T) {
-	f := func(q Sequence, want string) {
+	f := func(seq Sequence, want string) {
 		t.Helper()
 		got := ""
 		for n := range uint64(6) {
-			v, ok := q.Value(n)
+			v, ok := seq.Value(n)
 			if !ok {
 				got += " end"
 				break
@@ -19,7 +19,7 @@ func TestSequenceValues(t *testing.T) {
 			got += fmt.Sprint(" ", v)
 		}
 		if got != want {
-			t.Errorf("%+v:%s, want%s", q, got, want)
+			t.Errorf("%+v:%s, want%s", seq, got, want)
 		}
 	}
 	f(Sequence{Increment: 1, Min: 1, Max: math.MaxInt64, Last: 1}, " 1 2 3 4 5 6")

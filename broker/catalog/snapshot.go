@@ -59,14 +59,14 @@ func (e *entry) keyColumns() []int16 {
 
 // snapshot is one version of the catalog. It is immutable except for its caches.
 type snapshot struct {
-	version uint64
-	entries []*entry // sorted by name
-	exact   map[string]*entry
-	folded  map[string][]*entry   // relations by lower-case name, for case-insensitive lookups
-	byOID   map[uint32]*entry     // relations by their own OID and by the OIDs of their primary key and its index
-	byHalf  map[uint32]*entry     // hybrid tables, by the table IDs of both their OFFLINE and REALTIME parts
-	indexed map[uint32]*entry     // tables by the OIDs of their indexes other than the primary key's
-	refers  map[string][]Referrer // foreign keys by referenced table
+	version  uint64
+	entries  []*entry // sorted by name
+	exact    map[string]*entry
+	folded   map[string][]*entry   // relations by lower-case name, for case-insensitive lookups
+	byOID    map[uint32]*entry     // relations by their own OID and by the OIDs of their primary key and its index
+	byPartID map[uint32]*entry     // hybrid tables, by the table IDs of both their OFFLINE and REALTIME parts
+	indexed  map[uint32]*entry     // tables by the OIDs of their indexes other than the primary key's
+	refers   map[string][]Referrer // foreign keys by referenced table
 
 	namespaces []namespace
 	objects    map[uint32]*object
@@ -87,7 +87,7 @@ func newSnapshot(tables []*schema.Table, version uint64, objects []*pb.SQLObject
 	s := &snapshot{
 		objects: map[uint32]*object{}, functions: map[string][]*object{}, comments: map[commentKey]string{}, settings: map[string]*object{}, namespaces: slices.Clone(schemas),
 		version: version, exact: map[string]*entry{}, folded: map[string][]*entry{},
-		byOID: map[uint32]*entry{}, byHalf: map[uint32]*entry{}, indexed: map[uint32]*entry{}, rows: map[*vtable.Def]*column.Batch{}, defs: vtable.Defs(),
+		byOID: map[uint32]*entry{}, byPartID: map[uint32]*entry{}, indexed: map[uint32]*entry{}, rows: map[*vtable.Def]*column.Batch{}, defs: vtable.Defs(),
 		keys: map[schema.Type]*column.Vector{},
 	}
 	s.names = sync.OnceValue(s.byName)
@@ -127,7 +127,7 @@ func (s *snapshot) add(t *schema.Table) {
 		e.realtime = t
 	}
 	if e.realtime != nil && e.offline != nil {
-		s.byHalf[e.realtime.ID], s.byHalf[e.offline.ID] = e, e
+		s.byPartID[e.realtime.ID], s.byPartID[e.offline.ID] = e, e
 	}
 	e.table = e.realtime
 	if e.table == nil {
@@ -198,8 +198,8 @@ func (e *entry) relation() *plan.Relation {
 	return r
 }
 
-// half returns only the OFFLINE or REALTIME table of e, or nil if it does not exist.
-func (e *entry) half(typ schema.TableType) *plan.Relation {
+// ofType returns only the OFFLINE or REALTIME table of e, or nil if it does not exist.
+func (e *entry) ofType(typ schema.TableType) *plan.Relation {
 	t := e.realtime
 	if typ == schema.Offline {
 		t = e.offline
@@ -220,14 +220,14 @@ func (s *snapshot) find(name string, quoted bool) (*entry, *plan.Relation) {
 		}
 		return e, e.relation()
 	}
-	for _, half := range []schema.TableType{schema.Realtime, schema.Offline} {
-		suffix := "_" + string(half)
+	for _, tableType := range []schema.TableType{schema.Realtime, schema.Offline} {
+		suffix := "_" + string(tableType)
 		n := len(name) - len(suffix)
 		if n <= 0 || !strings.EqualFold(name[n:], suffix) || quoted && name[n:] != suffix {
 			continue
 		}
-		if e := s.findEntry(name[:n], quoted); e != nil && e.half(half) != nil {
-			return e, e.half(half)
+		if e := s.findEntry(name[:n], quoted); e != nil && e.ofType(tableType) != nil {
+			return e, e.ofType(tableType)
 		}
 	}
 	return nil, nil

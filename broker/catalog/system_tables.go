@@ -101,10 +101,10 @@ func systemConsumers(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch,
 		return nil, err
 	}
 	r := vtable.NewRowset(d, "table_name", "partition", "instance_id", "segment_name", "state", "offset_text", "latest_offset",
-		"lag_rows", "lag_ms", "rows", "error", "since", "heard_at")
+		"lag_rows", "lag_ms", "rows", "error", "since", "last_response_at")
 	for _, x := range list {
 		r.Add(x.Table, vtable.NullIfNegative(int64(x.Partition)), x.Instance, optional(x.Segment), x.State, optional(x.Offset), optional(x.Latest),
-			vtable.NullIfNegative(x.LagRows), vtable.NullIfNegative(x.LagMillis), vtable.NullIfNegative(x.Rows), optional(x.Error), x.Since, x.Heard)
+			vtable.NullIfNegative(x.LagRows), vtable.NullIfNegative(x.LagMillis), vtable.NullIfNegative(x.Rows), optional(x.Error), x.Since, x.LastResponse)
 	}
 	return r.Done(nil), nil
 }

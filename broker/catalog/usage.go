@@ -17,7 +17,7 @@ func systemUsage(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, err
 	}
 	r := vtable.NewRowset(d, "starts_at", "ends_at", "period", "table_name", "tenant", "queries", "query_cpu_seconds", "values_read",
 		"ingested_rows", "ingested_bytes", "ingest_cpu_seconds", "stored_byte_hours", "disk_byte_hours",
-		"store_reads", "store_read_bytes", "store_writes", "store_written_bytes", "user_name", "roles", "answer_bytes", "memory_byte_seconds")
+		"store_reads", "store_read_bytes", "store_writes", "store_written_bytes", "user_name", "roles", "result_bytes", "memory_byte_seconds")
 	for _, u := range rows {
 		n, period := u.GetCounts(), strings.ToLower(strings.TrimPrefix(u.Span.String(), "USAGE_"))
 		user, roles := optional(u.User), any(append([]string{}, u.Roles...))
@@ -26,7 +26,7 @@ func systemUsage(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, err
 		}
 		r.Add(time.Unix(u.Start, 0), clusterstate.UsageEnd(u), period, u.Table, u.Tenant, n.GetQueries(), n.GetQuerySeconds(), n.GetValuesRead(),
 			n.GetIngestedRows(), n.GetIngestedBytes(), n.GetIngestSeconds(), n.GetStoredByteHours(), n.GetDiskByteHours(),
-			n.GetStoreReads(), n.GetStoreReadBytes(), n.GetStoreWrites(), n.GetStoreWrittenBytes(), user, roles, n.GetAnswerBytes(), n.GetMemoryByteSeconds())
+			n.GetStoreReads(), n.GetStoreReadBytes(), n.GetStoreWrites(), n.GetStoreWrittenBytes(), user, roles, n.GetResultBytes(), n.GetMemoryByteSeconds())
 	}
 	return r.Done(nil), nil
 }
@@ -36,7 +36,7 @@ func seesUsageOf(ctx *fn.Context, user string) bool {
 }
 
 func systemQuotas(c *Catalog, ctx *fn.Context, d *vtable.Def) (*column.Batch, error) {
-	r := vtable.NewRowset(d, "quota", "holder", "measure", "per_seconds", "allowed", "remaining", "refused", "rule")
+	r := vtable.NewRowset(d, "quota", "holder", "measure", "per_seconds", "allowed", "remaining", "rejected", "rule")
 	for _, s := range c.src.QuotaStatuses() {
 		if q := s.Quota; seesUsageOf(ctx, "") || q.PerUser() && seesUsageOf(ctx, s.Holder) {
 			r.Add(q.Name, optional(s.Holder), s.Measure.String(), q.Allowances[s.Measure].Per.Seconds(), s.Allowed, s.Left, s.Rejected, q.Written)

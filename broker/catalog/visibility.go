@@ -24,8 +24,8 @@ func (c *Catalog) withVisibleRoles(ctx *fn.Context, d *vtable.Def, rows *column.
 	if !listsRoles || rows == nil {
 		return rows
 	}
-	rights := rightsOf(ctx)
-	if rights == nil || rights.Can(access.Monitor) {
+	privileges := sessionPrivileges(ctx)
+	if privileges == nil || privileges.Can(access.Monitor) {
 		return rows
 	}
 	s, roles := c.snapshot(), rows.Cols[d.Index[name]]
@@ -35,8 +35,8 @@ func (c *Catalog) withVisibleRoles(ctx *fn.Context, d *vtable.Def, rows *column.
 	if d.Name != "pg_stat_activity" && d.Name != "queries" {
 		visible[s.roleSet().admin] = true
 		for _, e := range s.entries {
-			if o, ok := e.protected(); ok && rights.OnAnyColumn(o) != 0 {
-				visible[rights.Model().Owner(o.ID)] = true
+			if o, ok := e.protected(); ok && privileges.OnAnyColumn(o) != 0 {
+				visible[privileges.Model().Owner(o.ID)] = true
 			}
 		}
 	}
@@ -54,7 +54,7 @@ func (c *Catalog) withVisibleRoles(ctx *fn.Context, d *vtable.Def, rows *column.
 			role = s.roleSet().names[uint32(roles.Value(i).I)]
 		}
 		if _, known := visible[role]; !known {
-			visible[role] = rights.CanViewRole(role)
+			visible[role] = privileges.CanViewRole(role)
 		}
 		return visible[role]
 	})
@@ -62,20 +62,20 @@ func (c *Catalog) withVisibleRoles(ctx *fn.Context, d *vtable.Def, rows *column.
 
 // allowedOnAll reports whether check accepts the session's privileges on each of the named tables.
 // If the list is empty or a table has been dropped, the result is true only for administrators.
-func (c *Catalog) allowedOnAll(ctx *fn.Context, check func(*access.Rights, access.Object) bool, tables ...string) bool {
-	rights := rightsOf(ctx)
-	if rights == nil || rights.Can(access.Administer) {
+func (c *Catalog) allowedOnAll(ctx *fn.Context, check func(*access.EffectivePrivileges, access.Object) bool, tables ...string) bool {
+	privileges := sessionPrivileges(ctx)
+	if privileges == nil || privileges.Can(access.Administer) {
 		return true
 	}
 	return len(tables) > 0 && !slices.ContainsFunc(tables, func(name string) bool {
 		o, ok := c.snapshot().exact[name].protected()
-		return !ok || !check(rights, o)
+		return !ok || !check(privileges, o)
 	})
 }
 
 // seesValues reports whether the session may read all rows and columns of the tables.
 func (c *Catalog) seesValues(ctx *fn.Context, tables ...string) bool {
-	return c.allowedOnAll(ctx, (*access.Rights).ReadsAll, tables...)
+	return c.allowedOnAll(ctx, (*access.EffectivePrivileges).ReadsAll, tables...)
 }
 
 // publicSystemTables lists the system tables that need no privilege.
@@ -89,7 +89,7 @@ var exposesRowValues = map[string]bool{"ingestion_errors": true, "ingestion_mism
 // user table require MONITOR or unrestricted read access to that table. Rows that expose the
 // table's values always require unrestricted read access. Rows that belong to no table require
 // MONITOR on the database.
-func (c *Catalog) visibleRows(rights *access.Rights, d *vtable.Def, rows *column.Batch) *column.Batch {
+func (c *Catalog) visibleRows(privileges *access.EffectivePrivileges, d *vtable.Def, rows *column.Batch) *column.Batch {
 	col, ofTables := d.Index["table_name"]
 	if !ofTables {
 		return rows
@@ -99,8 +99,8 @@ func (c *Catalog) visibleRows(rights *access.Rights, d *vtable.Def, rows *column
 		name := string(rows.Cols[col].Value(i).B)
 		if _, known := shown[name]; !known {
 			o, ok := c.snapshot().exact[rawName(name)].protected()
-			if shown[name] = ok && rights.ReadsAll(o); !exposesRowValues[d.Name] {
-				shown[name] = ok && rights.CanViewStats(o) || !ok && rights.Can(access.Monitor) && !c.storesHiddenRows(rights, rawName(name))
+			if shown[name] = ok && privileges.ReadsAll(o); !exposesRowValues[d.Name] {
+				shown[name] = ok && privileges.CanViewStats(o) || !ok && privileges.Can(access.Monitor) && !c.storesHiddenRows(privileges, rawName(name))
 			}
 		}
 		return shown[name]
@@ -108,31 +108,33 @@ func (c *Catalog) visibleRows(rights *access.Rights, d *vtable.Def, rows *column
 }
 
 // CanViewSize reports whether a session may see the size of a relation.
-func (c *Catalog) CanViewSize(rights *access.Rights, oid uint32) bool {
+func (c *Catalog) CanViewSize(privileges *access.EffectivePrivileges, oid uint32) bool {
 	o, ok := c.Protected(oid)
-	return !ok || rights == nil || rights.CanViewStats(o) && !c.hasHiddenSource(rights, oid)
+	return !ok || privileges == nil || privileges.CanViewStats(o) && !c.hasHiddenSource(privileges, oid)
 }
 
 // hasHiddenSource reports whether a relation is a materialized view over a table that policies
 // restrict for the user and whose statistics the user may not see. The size of such a view would
 // leak information about the table's hidden rows.
-func (c *Catalog) hasHiddenSource(rights *access.Rights, oid uint32) bool {
+func (c *Catalog) hasHiddenSource(privileges *access.EffectivePrivileges, oid uint32) bool {
 	// Ignore the error. MaterializedSources fails only if the view's query cannot be parsed, and
 	// returns the source tables even then.
 	from, _, _ := c.MaterializedSources(oid)
-	return slices.ContainsFunc(from, func(o access.Object) bool { return rights.Restricted(o) && !rights.CanViewStats(o) })
+	return slices.ContainsFunc(from, func(o access.Object) bool { return privileges.Restricted(o) && !privileges.CanViewStats(o) })
 }
 
 // storesHiddenRows reports whether raw names the backing table of a materialized view whose size
 // the user must not see (see hasHiddenSource).
-func (c *Catalog) storesHiddenRows(rights *access.Rights, raw string) bool {
-	return slices.ContainsFunc(c.snapshot().entries, func(e *entry) bool { return e.store != nil && e.store.Name == raw && c.hasHiddenSource(rights, e.oid) })
+func (c *Catalog) storesHiddenRows(privileges *access.EffectivePrivileges, raw string) bool {
+	return slices.ContainsFunc(c.snapshot().entries, func(e *entry) bool {
+		return e.store != nil && e.store.Name == raw && c.hasHiddenSource(privileges, e.oid)
+	})
 }
 
 // readsAny reports whether the session may read at least one of the named tables.
-func (c *Catalog) readsAny(rights *access.Rights, names []string) bool {
+func (c *Catalog) readsAny(privileges *access.EffectivePrivileges, names []string) bool {
 	return slices.ContainsFunc(names, func(name string) bool {
 		o, ok := c.snapshot().exact[name].protected()
-		return ok && rights.OnAnyColumn(o).Has(access.Select)
+		return ok && privileges.OnAnyColumn(o).Has(access.Select)
 	})
 }

@@ -15,9 +15,9 @@ import (
 // fetchAll is the count of FETCH ALL.
 const fetchAll = math.MaxInt64
 
-// Fetch executes FETCH or MOVE, and sets the result of r. Begin must have been called.
-func (c *Cursor) Fetch(r *stmt.Execution, f *pg.FetchStmt) error {
-	rows := &fetchedRows{c: c, r: r, generation: c.generation}
+// Fetch executes FETCH or MOVE, and sets the result of ex. Begin must have been called.
+func (c *Cursor) Fetch(ex *stmt.Execution, f *pg.FetchStmt) error {
+	rows := &fetchedRows{c: c, ex: ex, generation: c.generation}
 	if err := rows.seek(f.Direction, f.HowMany); err != nil {
 		c.Suspend()
 		return err
@@ -25,17 +25,17 @@ func (c *Cursor) Fetch(r *stmt.Execution, f *pg.FetchStmt) error {
 	if f.Ismove {
 		n, err := rows.skip()
 		c.Suspend()
-		r.Tag, r.Columns = "MOVE "+strconv.FormatInt(n, 10), nil
+		ex.Tag, ex.Columns = "MOVE "+strconv.FormatInt(n, 10), nil
 		return err
 	}
-	r.Tag, r.Columns, r.Rows = "FETCH", c.Columns, rows
+	ex.Tag, ex.Columns, ex.Rows = "FETCH", c.Columns, rows
 	return nil
 }
 
 // fetchedRows reads the rows of one FETCH lazily from the cursor.
 type fetchedRows struct {
 	c          *Cursor
-	r          *stmt.Execution
+	ex         *stmt.Execution
 	generation int
 	left       int64 // rows still to return
 	back       bool
@@ -168,9 +168,9 @@ func (f *fetchedRows) Next() (*column.Batch, error) {
 		return nil, sqlerr.New(sqlerr.ObjectNotInState, "cannot continue this FETCH: another statement has used cursor %q since the FETCH began", f.c.name)
 	}
 	k, b, i, err := f.step()
-	f.r.Notices = append(f.r.Notices, f.c.notices...)
+	f.ex.Notices = append(f.ex.Notices, f.c.notices...)
 	if f.c.notices = nil; f.c.stats != nil {
-		f.r.Stats, f.c.stats = f.c.stats, nil
+		f.ex.Stats, f.c.stats = f.c.stats, nil
 	}
 	switch {
 	case err != nil || k == 0:
@@ -195,15 +195,15 @@ func (f *fetchedRows) Close() {
 	}
 }
 
-// FetchRest makes the remaining rows the result of r. Begin must have been called.
-func (c *Cursor) FetchRest(r *stmt.Execution) {
-	r.Tag, r.Columns, r.Rows = "SELECT", c.Columns, &fetchedRows{c: c, r: r, generation: c.generation, left: fetchAll}
+// FetchRest makes the remaining rows the result of ex. Begin must have been called.
+func (c *Cursor) FetchRest(ex *stmt.Execution) {
+	ex.Tag, ex.Columns, ex.Rows = "SELECT", c.Columns, &fetchedRows{c: c, ex: ex, generation: c.generation, left: fetchAll}
 }
 
 // Unread moves a cursor back by the given number of rows from its latest batch, so that they are
-// returned again. It does nothing unless r reads from a cursor.
-func Unread(r *stmt.Execution, rows int) {
-	if f, ok := r.Rows.(*fetchedRows); ok && rows > 0 {
+// returned again. It does nothing unless ex reads from a cursor.
+func Unread(ex *stmt.Execution, rows int) {
+	if f, ok := ex.Rows.(*fetchedRows); ok && rows > 0 {
 		f.c.pos -= int64(rows)
 		f.left += int64(rows)
 	}

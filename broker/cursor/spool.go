@@ -41,7 +41,7 @@ const spoolMemoryBytes = 256 << 10
 var errSpoolFull = errors.New("the in-memory row buffer of the cursor is full")
 
 // add appends a batch that starts at row number first.
-func (k *spool) add(b *column.Batch, first int64) error {
+func (s *spool) add(b *column.Batch, first int64) error {
 	if b.N == 0 {
 		return nil
 	}
@@ -50,42 +50,42 @@ func (k *spool) add(b *column.Batch, first int64) error {
 		return err
 	}
 	block := spoolBlock{first: first, rows: b.N, size: len(data)}
-	if k.file == nil && k.memoryBytes+len(data) <= spoolMemoryBytes {
+	if s.file == nil && s.memoryBytes+len(data) <= spoolMemoryBytes {
 		block.data = data
-		k.memoryBytes += len(data)
-	} else if k.inMemory {
+		s.memoryBytes += len(data)
+	} else if s.inMemory {
 		return errSpoolFull
-	} else if block.at, err = k.write(data); err != nil {
+	} else if block.at, err = s.write(data); err != nil {
 		return err
 	}
-	k.blocks = append(k.blocks, block)
+	s.blocks = append(s.blocks, block)
 	return nil
 }
 
-func (k *spool) write(data []byte) (at int64, err error) {
-	if k.file == nil {
-		if k.spill == nil {
+func (s *spool) write(data []byte) (at int64, err error) {
+	if s.file == nil {
+		if s.spill == nil {
 			return 0, sqlerr.New(sqlerr.DiskFull, "cannot store the rows of the cursor because no directory for temporary files is configured").
 				WithHint("Set --spill-bytes, or declare the cursor WITHOUT HOLD and NO SCROLL.")
 		}
-		if k.file, err = k.spill.Create("cursor"); err != nil {
+		if s.file, err = s.spill.Create("cursor"); err != nil {
 			return 0, err
 		}
 	}
-	at = k.file.Size()
-	_, err = k.file.Write(data)
+	at = s.file.Size()
+	_, err = s.file.Write(data)
 	return at, err
 }
 
 // at returns the batch that contains row n, which must exist, and the row's index in it.
-func (k *spool) at(n int64) (*column.Batch, int, error) {
-	i := sort.Search(len(k.blocks), func(i int) bool { return k.blocks[i].first > n }) - 1
-	b := &k.blocks[i]
-	if k.batch == nil || k.latest != i {
+func (s *spool) at(n int64) (*column.Batch, int, error) {
+	i := sort.Search(len(s.blocks), func(i int) bool { return s.blocks[i].first > n }) - 1
+	b := &s.blocks[i]
+	if s.batch == nil || s.latest != i {
 		data := b.data
 		if data == nil {
 			data = make([]byte, b.size)
-			if _, err := k.file.ReadAt(data, b.at); err != nil {
+			if _, err := s.file.ReadAt(data, b.at); err != nil {
 				return nil, 0, err
 			}
 		}
@@ -93,15 +93,15 @@ func (k *spool) at(n int64) (*column.Batch, int, error) {
 		if err != nil {
 			return nil, 0, err
 		}
-		k.batch, k.latest = batch, i
+		s.batch, s.latest = batch, i
 	}
-	return k.batch, int(n - b.first), nil
+	return s.batch, int(n - b.first), nil
 }
 
-// close releases the rows. k may be nil.
-func (k *spool) close() {
-	if k != nil {
-		k.file.Close()
-		k.blocks, k.batch = nil, nil
+// close releases the rows. s may be nil.
+func (s *spool) close() {
+	if s != nil {
+		s.file.Close()
+		s.blocks, s.batch = nil, nil
 	}
 }

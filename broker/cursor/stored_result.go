@@ -19,53 +19,53 @@ type StoredResult struct {
 
 // StoreResult reads a query to its end and spools its rows. It takes ownership of the query.
 func StoreResult(ctx *fn.Context, id string, columns []plan.OutCol, query Source, watch *authz.Watch, spill *resource.Spill) (*StoredResult, error) {
-	k := &StoredResult{ctx: ctx, id: id, cursor: &Cursor{
+	r := &StoredResult{ctx: ctx, id: id, cursor: &Cursor{
 		Columns: columns, query: query, watch: watch, first: 1, spool: &spool{spill: spill},
 	}}
-	if err := k.cursor.materialize(spill); err != nil {
-		k.Close()
+	if err := r.cursor.materialize(spill); err != nil {
+		r.Close()
 		return nil, err
 	}
-	return k, nil
+	return r, nil
 }
 
 // QueryID returns the ID of the query that produced the result.
-func (k *StoredResult) QueryID() string { return k.id }
+func (r *StoredResult) QueryID() string { return r.id }
 
 // Columns describes the rows.
-func (k *StoredResult) Columns() []plan.OutCol { return k.cursor.Columns }
+func (r *StoredResult) Columns() []plan.OutCol { return r.cursor.Columns }
 
 // FnContext is the context in which values are printed.
-func (k *StoredResult) FnContext() *fn.Context { return k.ctx }
+func (r *StoredResult) FnContext() *fn.Context { return r.ctx }
 
 // Count is the number of rows.
-func (k *StoredResult) Count() int64 { return k.cursor.seen }
+func (r *StoredResult) Count() int64 { return r.cursor.seen }
 
 // Bytes returns the encoded size of the rows.
-func (k *StoredResult) Bytes() int64 {
+func (r *StoredResult) Bytes() int64 {
 	n := int64(0)
-	for i := range k.cursor.spool.blocks {
-		n += int64(k.cursor.spool.blocks[i].size)
+	for i := range r.cursor.spool.blocks {
+		n += int64(r.cursor.spool.blocks[i].size)
 	}
 	return n
 }
 
 // Stats returns the execution statistics of the query.
-func (k *StoredResult) Stats() leaf.Stats {
-	if k.cursor.stats == nil {
+func (r *StoredResult) Stats() leaf.Stats {
+	if r.cursor.stats == nil {
 		return leaf.Stats{}
 	}
-	return *k.cursor.stats
+	return *r.cursor.stats
 }
 
 // Page skips the first skip rows and passes up to n of the following rows to f. Each batch is valid
 // only during the call.
-func (k *StoredResult) Page(skip, n int64, f func(*column.Batch) error) error {
-	if err := k.cursor.watch.Check(); err != nil {
+func (r *StoredResult) Page(skip, n int64, f func(*column.Batch) error) error {
+	if err := r.cursor.watch.Check(); err != nil {
 		return err
 	}
-	for n > 0 && skip < k.Count() {
-		b, i, err := k.cursor.spool.at(skip + 1)
+	for n > 0 && skip < r.Count() {
+		b, i, err := r.cursor.spool.at(skip + 1)
 		if err != nil {
 			return err
 		}
@@ -79,4 +79,4 @@ func (k *StoredResult) Page(skip, n int64, f func(*column.Batch) error) error {
 }
 
 // Close releases the rows.
-func (k *StoredResult) Close() { k.cursor.close() }
+func (r *StoredResult) Close() { r.cursor.close() }

@@ -120,7 +120,7 @@ func (t *Table) checkRules() error {
 		// writes need no uniqueness check.
 		delete(t.config, "uniqueKey")
 	}
-	if t.LooseKeys && len(t.Keys())+len(t.Schema.ForeignKeys)+len(t.Schema.UniqueIndexes) > 0 {
+	if t.UnenforcedKeys && len(t.Keys())+len(t.Schema.ForeignKeys)+len(t.Schema.UniqueIndexes) > 0 {
 		delete(t.config, "uniqueKey")
 		t.Schema.Uniques, t.Schema.UniqueIndexes, t.Schema.ForeignKeys, t.References = nil, nil, nil, nil
 		t.notice("keys are not enforced on stream tables: the primary key is informational, and other keys are ignored")
@@ -132,7 +132,7 @@ func (t *Table) checkRules() error {
 		return sqlerr.Unsupported("a UNIQUE or FOREIGN KEY constraint on a stream table").WithHint("Use SET enforce_constraints = off to create the table without the constraint.")
 	case len(t.SerialColumns) > 0:
 		return sqlerr.Unsupported("a serial or identity column on a stream table").WithHint("Use the _seq column, which holds the sequence number of each row.")
-	case len(t.Schema.Checks) > 0 && t.LooseKeys:
+	case len(t.Schema.Checks) > 0 && t.UnenforcedKeys:
 		t.Schema.Checks = nil
 		t.notice("CHECK constraints are ignored on stream tables")
 	case len(t.Schema.Checks) > 0:

@@ -30,10 +30,10 @@ type Table struct {
 	Renamed map[string]string
 	// Notices lists messages for the client about clauses that were ignored or adapted.
 	Notices []string
-	// LooseKeys is true if the setting enforce_constraints is off. FOREIGN KEY clauses are then
-	// ignored. Other constraints that the table cannot enforce are ignored too, instead of failing
-	// the statement.
-	LooseKeys bool
+	// UnenforcedKeys is true if the setting enforce_constraints is off. FOREIGN KEY clauses are
+	// then ignored. Other constraints that the table cannot enforce are ignored too, instead of
+	// failing the statement.
+	UnenforcedKeys bool
 	// Versioning holds the temporal clauses of CREATE TABLE, or nil. It must be set before Create.
 	Versioning *sql.Versioning
 	// TableExists, if not nil, reports whether the same SQL schema has a table with the given name.
@@ -454,13 +454,13 @@ func (t *Table) constraint(c *pg.Constraint, f *schema.Field) error {
 	case pg.ConstrType_CONSTR_UNIQUE:
 		return t.unique(c, f)
 	case pg.ConstrType_CONSTR_FOREIGN:
-		if t.LooseKeys {
+		if t.UnenforcedKeys {
 			t.notice("the foreign key is ignored: it is neither enforced nor stored")
 			return nil
 		}
 		return t.addForeignKey(c, f)
 	case pg.ConstrType_CONSTR_EXCLUSION:
-		if t.LooseKeys {
+		if t.UnenforcedKeys {
 			t.notice("the constraint is ignored: it is neither enforced nor stored")
 			return nil
 		}

@@ -250,18 +250,18 @@ func (h *Handler) execute(ctx context.Context, r *http.Request, req request) (*r
 		return nil, err
 	}
 	defer s.Close()
-	a := defaultOptions(r)
-	if err := a.apply(s, opts); err != nil {
+	o := defaultOptions(r)
+	if err := o.apply(s, opts); err != nil {
 		return nil, err
 	}
 	if req.Trace {
-		a.warn("trace has no effect; use EXPLAIN ANALYZE for execution statistics")
+		o.warn("trace has no effect; use EXPLAIN ANALYZE for execution statistics")
 	}
-	resp, err := h.statements(ctx, r, s, &a, req)
+	resp, err := h.statements(ctx, r, s, &o, req)
 	if err != nil {
 		resp = failed(withCaret(err, req.SQL))
 	}
-	resp.Warnings, resp.ClientRequestID = append(a.warnings, resp.Warnings...), a.clientID
+	resp.Warnings, resp.ClientRequestID = append(o.warnings, resp.Warnings...), o.clientID
 	return resp, nil
 }
 
@@ -291,7 +291,7 @@ func (h *Handler) openInDialect(r *http.Request, dialect fn.Dialect, limit int64
 }
 
 // statements runs the request's SQL and returns the result of the last statement.
-func (h *Handler) statements(ctx context.Context, r *http.Request, s *session.Session, a *requestOptions, req request) (*response, error) {
+func (h *Handler) statements(ctx context.Context, r *http.Request, s *session.Session, o *requestOptions, req request) (*response, error) {
 	stmts, err := s.Parse(req.SQL)
 	if err != nil {
 		return nil, err
@@ -306,12 +306,12 @@ func (h *Handler) statements(ctx context.Context, r *http.Request, s *session.Se
 	var resp *response
 	for i := range stmts {
 		s.BeginImplicit(&stmts[i], scopeOf(stmts))
-		p, params, err := h.prepare(ctx, s, a, &stmts[i], req.Parameters)
+		p, params, err := h.prepare(ctx, s, o, &stmts[i], req.Parameters)
 		if err != nil {
 			return nil, err
 		}
-		if i == len(stmts)-1 && a.cursor {
-			resp, err = h.storeResult(ctx, r, s, a, p, params)
+		if i == len(stmts)-1 && o.cursor {
+			resp, err = h.storeResult(ctx, r, s, o, p, params)
 		} else {
 			resp, err = h.statement(ctx, s, p, params)
 		}
@@ -332,23 +332,23 @@ func scopeOf(stmts []sql.Statement) txn.Scope {
 }
 
 // begin prepares and starts a statement whose rows will be streamed.
-func (h *Handler) begin(ctx context.Context, s *session.Session, a *requestOptions, stmt *sql.Statement, given []json.RawMessage) (*session.Result, error) {
-	p, params, err := h.prepare(ctx, s, a, stmt, given)
+func (h *Handler) begin(ctx context.Context, s *session.Session, o *requestOptions, stmt *sql.Statement, given []json.RawMessage) (*session.Result, error) {
+	p, params, err := h.prepare(ctx, s, o, stmt, given)
 	if err != nil {
 		return nil, err
 	}
-	if a.cursor {
+	if o.cursor {
 		return nil, &optionError{`query option "getCursor" cannot be used with a streaming response format`}
 	}
 	return s.Execute(ctx, p, params, session.ExecuteOptions{})
 }
 
 // prepare plans a statement and reads its parameters.
-func (h *Handler) prepare(ctx context.Context, s *session.Session, a *requestOptions, stmt *sql.Statement, given []json.RawMessage) (*stmt.Prepared, []column.Value, error) {
-	if err := a.apply(s, stmt.Options); err != nil {
+func (h *Handler) prepare(ctx context.Context, s *session.Session, o *requestOptions, stmt *sql.Statement, given []json.RawMessage) (*stmt.Prepared, []column.Value, error) {
+	if err := o.apply(s, stmt.Options); err != nil {
 		return nil, nil, err
 	}
-	s.ApplyPinotOptions(stmt, a.rules)
+	s.ApplyPinotOptions(stmt, o.rules)
 	p, err := s.Prepare(ctx, stmt, nil)
 	if err != nil || len(given)+len(p.ParamTypes) == 0 {
 		return p, nil, err

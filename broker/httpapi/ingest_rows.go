@@ -113,17 +113,17 @@ type ingestRequest struct {
 	reserved int64 // the request's share of Handler.ingestBytes
 }
 
-func (q *ingestRequest) reserve(n int64) error {
-	if q.reserved += n; q.h.ingestBytes.Add(n) > maxIngestBytes {
+func (ir *ingestRequest) reserve(n int64) error {
+	if ir.reserved += n; ir.h.ingestBytes.Add(n) > maxIngestBytes {
 		return errIngestBusy
 	}
 	return nil
 }
 
 // parse returns the request's options and its COPY statement.
-func (q *ingestRequest) parse() (in bulk.Records, statement string, _ error) {
-	mediaType, _, _ := mime.ParseMediaType(q.r.Header.Get("Content-Type"))
-	in = bulk.Records{Decode: q.h.cfg.DecodeRecords, Format: ingestFormats[mediaType], Key: q.r.Header.Get("Idempotency-Key"), Client: q.h.cfg.User(q.r)}
+func (ir *ingestRequest) parse() (in bulk.Records, statement string, _ error) {
+	mediaType, _, _ := mime.ParseMediaType(ir.r.Header.Get("Content-Type"))
+	in = bulk.Records{Decode: ir.h.cfg.DecodeRecords, Format: ingestFormats[mediaType], Key: ir.r.Header.Get("Idempotency-Key"), Client: ir.h.cfg.User(ir.r)}
 	if in.Format == "" {
 		return in, "", &statusError{http.StatusUnsupportedMediaType,
 			"Content-Type must be application/x-ndjson, application/json, text/csv or application/vnd.apache.arrow.stream"}
@@ -132,7 +132,7 @@ func (q *ingestRequest) parse() (in bulk.Records, statement string, _ error) {
 		return in, "", &statusError{http.StatusBadRequest, fmt.Sprintf("Idempotency-Key is longer than %d bytes", maxIdempotencyKey)}
 	}
 	columns := ""
-	for name, values := range q.r.URL.Query() {
+	for name, values := range ir.r.URL.Query() {
 		switch value := strings.Join(values, ","); {
 		case name == "columns":
 			columns = " (" + quoteNames(value, ",") + ")"
@@ -142,7 +142,7 @@ func (q *ingestRequest) parse() (in bulk.Records, statement string, _ error) {
 			return in, "", &statusError{http.StatusBadRequest, fmt.Sprintf("invalid parameter %s=%s; valid parameters are columns=LIST, on_error=skip and on_error=abort", name, value)}
 		}
 	}
-	return in, "COPY " + quoteNames(q.r.PathValue("table"), ".") + columns + " FROM STDIN", nil
+	return in, "COPY " + quoteNames(ir.r.PathValue("table"), ".") + columns + " FROM STDIN", nil
 }
 
 func quoteNames(list, separator string) string {
@@ -153,15 +153,15 @@ func quoteNames(list, separator string) string {
 	return strings.Join(names, separator)
 }
 
-func (q *ingestRequest) run() (report bulk.RecordsReport, _ error) {
-	records, statement, err := q.parse()
+func (ir *ingestRequest) run() (report bulk.RecordsReport, _ error) {
+	records, statement, err := ir.parse()
 	if err != nil {
 		return report, err
 	}
-	if err := q.reserve(ingestOverhead); err != nil {
+	if err := ir.reserve(ingestOverhead); err != nil {
 		return report, err
 	}
-	s, err := q.h.openInDialect(q.r, fn.Postgres, 0)
+	s, err := ir.h.openInDialect(ir.r, fn.Postgres, 0)
 	if err != nil {
 		return report, err
 	}
@@ -170,18 +170,18 @@ func (q *ingestRequest) run() (report bulk.RecordsReport, _ error) {
 	if err != nil {
 		return report, err
 	}
-	p, err := s.Prepare(q.r.Context(), &stmts[0], nil)
+	p, err := s.Prepare(ir.r.Context(), &stmts[0], nil)
 	if err != nil {
 		return report, err
 	}
-	res, err := s.Execute(q.r.Context(), p, nil, session.ExecuteOptions{})
+	res, err := s.Execute(ir.r.Context(), p, nil, session.ExecuteOptions{})
 	if err != nil {
 		return report, err
 	}
 	defer res.Close()
 	in := res.CopyIn()
 	defer in.Close()
-	if records.Body, err = q.readBody(in); err != nil {
+	if records.Body, err = ir.readBody(in); err != nil {
 		// Fail is called only to record the cause in the logs.
 		_ = in.Fail(sqlerr.New(sqlerr.QueryCanceled, "COPY from stdin failed: %w", err))
 		return report, err
@@ -196,21 +196,21 @@ func (q *ingestRequest) run() (report bulk.RecordsReport, _ error) {
 // stream the body into the table. The hash of the whole body, which identifies retries, is needed
 // even if the rows are rejected. And a slow client must not make servers hold uncommitted rows for
 // a long time.
-func (q *ingestRequest) readBody(in *bulk.CopyIn) ([]byte, error) {
-	if q.r.ContentLength > maxIngestBody {
+func (ir *ingestRequest) readBody(in *bulk.CopyIn) ([]byte, error) {
+	if ir.r.ContentLength > maxIngestBody {
 		return nil, errBodyTooLarge
 	}
 	// Errors from SetReadDeadline are ignored. It fails only if the connection does not support
 	// deadlines.
-	control := http.NewResponseController(q.w)
+	control := http.NewResponseController(ir.w)
 	_ = control.SetReadDeadline(time.Now().Add(ingestReadTimeout))
-	src, err := q.openBody()
+	src, err := ir.openBody()
 	if err != nil {
 		return nil, err
 	}
 	defer src.Close()
 	// The buffer grows as data arrives, so a false Content-Length cannot exhaust the budget.
-	body := make([]byte, 0, min(max(q.r.ContentLength+1, 512), ingestOverhead))
+	body := make([]byte, 0, min(max(ir.r.ContentLength+1, 512), ingestOverhead))
 	for {
 		n, err := src.Read(body[len(body):cap(body)])
 		switch body = body[:len(body)+n]; {
@@ -223,7 +223,7 @@ func (q *ingestRequest) readBody(in *bulk.CopyIn) ([]byte, error) {
 			return nil, unreadableBody(err)
 		case len(body) == cap(body):
 			more := min(len(body), maxIngestBody+1-len(body))
-			if err := q.reserve(int64(more)); err != nil {
+			if err := ir.reserve(int64(more)); err != nil {
 				return nil, err
 			}
 			if err := in.Reserve(int64(more)); err != nil {
@@ -234,9 +234,9 @@ func (q *ingestRequest) readBody(in *bulk.CopyIn) ([]byte, error) {
 	}
 }
 
-func (q *ingestRequest) openBody() (io.ReadCloser, error) {
-	raw := http.MaxBytesReader(q.w, q.r.Body, maxIngestBody)
-	switch strings.ToLower(strings.Join(q.r.Header.Values("Content-Encoding"), ",")) {
+func (ir *ingestRequest) openBody() (io.ReadCloser, error) {
+	raw := http.MaxBytesReader(ir.w, ir.r.Body, maxIngestBody)
+	switch strings.ToLower(strings.Join(ir.r.Header.Values("Content-Encoding"), ",")) {
 	case "", "identity":
 		return io.NopCloser(raw), nil
 	case "gzip":
@@ -246,7 +246,7 @@ func (q *ingestRequest) openBody() (io.ReadCloser, error) {
 		}
 		return r, nil
 	case "zstd":
-		if err := q.reserve(maxZstdWindow); err != nil {
+		if err := ir.reserve(maxZstdWindow); err != nil {
 			return nil, err
 		}
 		r, err := zstd.NewReader(raw, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxZstdWindow))

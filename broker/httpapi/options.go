@@ -157,7 +157,7 @@ func splitOptions(text string) (map[string]string, error) {
 }
 
 // apply turns options into settings of the session.
-func (a *requestOptions) apply(s *session.Session, opts map[string]string) error {
+func (o *requestOptions) apply(s *session.Session, opts map[string]string) error {
 	for _, k := range slices.Sorted(maps.Keys(opts)) {
 		low := strings.ToLower(k)
 		switch name, ok := optionSettings[low]; {
@@ -167,7 +167,7 @@ func (a *requestOptions) apply(s *session.Session, opts map[string]string) error
 			}
 		case low == optionClientID:
 			id := opts[k]
-			a.clientID = &id
+			o.clientID = &id
 			s.SetClientQueryID(id)
 		case low == "database":
 			if err := checkDatabase(opts[k]); err != nil {
@@ -175,7 +175,7 @@ func (a *requestOptions) apply(s *session.Session, opts map[string]string) error
 			}
 		case low == "cursornumrows":
 			var err error
-			if a.pageRows, err = strconv.ParseInt(opts[k], 10, 64); err != nil || a.pageRows < 0 {
+			if o.pageRows, err = strconv.ParseInt(opts[k], 10, 64); err != nil || o.pageRows < 0 {
 				return &optionError{fmt.Sprintf("query option %q must be a non-negative integer", k)}
 			}
 		case low == "enablenullhandling" || low == "usemultistageengine" || low == "getcursor":
@@ -184,14 +184,14 @@ func (a *requestOptions) apply(s *session.Session, opts map[string]string) error
 			case err != nil:
 				return &optionError{fmt.Sprintf("query option %q must be true or false", k)}
 			case low == "enablenullhandling":
-				a.rules.Defaults = !on
+				o.rules.Defaults = !on
 			case low == "getcursor":
-				a.cursor = a.cursor || on
+				o.cursor = o.cursor || on
 			default:
-				a.rules.Multistage = on
+				o.rules.Multistage = on
 			}
 		case slices.Contains(optionIgnored, low):
-			a.warn("query option %s has no effect", k)
+			o.warn("query option %s has no effect", k)
 		case optionRejected[low] != "":
 			if !strings.EqualFold(opts[k], "false") {
 				return &optionError{fmt.Sprintf("query option %q is not supported: %s", k, optionRejected[low])}
@@ -212,6 +212,6 @@ func checkDatabase(name string) error {
 	return nil
 }
 
-func (a *requestOptions) warn(format string, args ...any) {
-	a.warnings = append(a.warnings, fmt.Sprintf(format, args...))
+func (o *requestOptions) warn(format string, args ...any) {
+	o.warnings = append(o.warnings, fmt.Sprintf(format, args...))
 }

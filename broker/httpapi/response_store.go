@@ -88,27 +88,27 @@ func wantsCursor(r *http.Request) bool {
 }
 
 // storeResult runs the last statement of a request, stores its result and returns the first page.
-func (h *Handler) storeResult(ctx context.Context, r *http.Request, s *session.Session, a *requestOptions, p *stmt.Prepared, params []column.Value) (*response, error) {
+func (h *Handler) storeResult(ctx context.Context, r *http.Request, s *session.Session, o *requestOptions, p *stmt.Prepared, params []column.Value) (*response, error) {
 	_, rows, err := pageParams(r)
 	if err != nil {
 		return nil, err
 	}
-	rows = cmp.Or(a.pageRows, rows)
+	rows = cmp.Or(o.pageRows, rows)
 	start := time.Now()
 	answer, err := s.StoreResult(ctx, p, params)
 	if err != nil {
 		return nil, err
 	}
-	k := &storedResponse{user: h.identity(r), result: answer, resp: *newResponse(answer.QueryID())}
-	k.resp.addStats(answer.Stats())
-	k.resp.NumRowsResultSet, k.resp.BrokerID = answer.Count(), h.cfg.BrokerID
-	k.resp.cursorPage = &cursorPage{
+	sr := &storedResponse{user: h.identity(r), result: answer, resp: *newResponse(answer.QueryID())}
+	sr.resp.addStats(answer.Stats())
+	sr.resp.NumRowsResultSet, sr.resp.BrokerID = answer.Count(), h.cfg.BrokerID
+	sr.resp.cursorPage = &cursorPage{
 		BrokerHost: h.cfg.Host, BrokerPort: h.cfg.Port, SubmissionTimeMs: start.UnixMilli(), ExpirationTimeMs: start.Add(storedResultTTL).UnixMilli(),
 		CursorResultWriteTimeMs: time.Since(start).Milliseconds(), BytesWritten: answer.Bytes(),
 	}
-	resp, err := k.page(0, rows, h.cfg.MaxRows, s.MemoryLimit())
+	resp, err := sr.page(0, rows, h.cfg.MaxRows, s.MemoryLimit())
 	if err == nil {
-		err = h.store.add(k)
+		err = h.store.add(sr)
 	}
 	if err != nil {
 		answer.Close()
@@ -118,23 +118,23 @@ func (h *Handler) storeResult(ctx context.Context, r *http.Request, s *session.S
 }
 
 // page returns a response with up to n rows, starting at offset skip.
-func (k *storedResponse) page(skip, n, most, memory int64) (*response, error) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
+func (sr *storedResponse) page(skip, n, most, memory int64) (*response, error) {
+	sr.mu.Lock()
+	defer sr.mu.Unlock()
 	switch {
-	case k.result == nil:
+	case sr.result == nil:
 		return nil, errResultExpired
 	case n > most:
 		return nil, &optionError{"page size cannot exceed " + strconv.FormatInt(most, 10) + " rows"}
-	case skip > 0 && skip >= k.result.Count():
-		return nil, &optionError{"offset " + strconv.FormatInt(skip, 10) + " is past the end of the result, which has " + strconv.FormatInt(k.result.Count(), 10) + " rows"}
+	case skip > 0 && skip >= sr.result.Count():
+		return nil, &optionError{"offset " + strconv.FormatInt(skip, 10) + " is past the end of the result, which has " + strconv.FormatInt(sr.result.Count(), 10) + " rows"}
 	}
 	start := time.Now()
-	resp, at := k.resp, *k.resp.cursorPage
-	resp.table = &resultTable{schema: describe(k.result.Columns()), rows: rowBlocks{limit: memory}}
-	err := k.result.Page(skip, n, func(b *column.Batch) error {
+	resp, at := sr.resp, *sr.resp.cursorPage
+	resp.table = &resultTable{schema: describe(sr.result.Columns()), rows: rowBlocks{limit: memory}}
+	err := sr.result.Page(skip, n, func(b *column.Batch) error {
 		at.NumRows += int64(b.N)
-		return resp.table.rows.add(k.result.FnContext(), b)
+		return resp.table.rows.add(sr.result.FnContext(), b)
 	})
 	at.Offset, at.CursorFetchTimeMs = skip, time.Since(start).Milliseconds()
 	resp.cursorPage = &at
@@ -144,12 +144,12 @@ func (k *storedResponse) page(skip, n, most, memory int64) (*response, error) {
 var errResultExpired = sqlerr.New(sqlerr.InvalidCursorName, "the stored result is no longer available").WithHint("Run the query again.")
 
 // add stores a result for storedResultTTL.
-func (s *responseStore) add(k *storedResponse) error {
+func (s *responseStore) add(sr *storedResponse) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	own := 0
 	for _, o := range s.stored {
-		if o.user == k.user {
+		if o.user == sr.user {
 			own++
 		}
 	}
@@ -160,9 +160,9 @@ func (s *responseStore) add(k *storedResponse) error {
 	if s.stored == nil {
 		s.stored = map[string]*storedResponse{}
 	}
-	id := k.resp.RequestID
-	s.stored[id] = k
-	k.timer = time.AfterFunc(storedResultTTL, func() { s.drop(id) })
+	id := sr.resp.RequestID
+	s.stored[id] = sr
+	sr.timer = time.AfterFunc(storedResultTTL, func() { s.drop(id) })
 	return nil
 }
 
@@ -171,8 +171,8 @@ func (s *responseStore) add(k *storedResponse) error {
 func (s *responseStore) get(id, by string) *storedResponse {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if k := s.stored[id]; k != nil && (by == "" || k.user == by) {
-		return k
+	if sr := s.stored[id]; sr != nil && (by == "" || sr.user == by) {
+		return sr
 	}
 	return nil
 }
@@ -180,17 +180,17 @@ func (s *responseStore) get(id, by string) *storedResponse {
 // drop deletes a stored result. It waits for a concurrent page read.
 func (s *responseStore) drop(id string) {
 	s.mu.Lock()
-	k := s.stored[id]
+	sr := s.stored[id]
 	delete(s.stored, id)
 	s.mu.Unlock()
-	if k == nil {
+	if sr == nil {
 		return
 	}
-	k.timer.Stop()
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.result.Close()
-	k.result = nil
+	sr.timer.Stop()
+	sr.mu.Lock()
+	defer sr.mu.Unlock()
+	sr.result.Close()
+	sr.result = nil
 }
 
 // list returns the stored results of the given user, or of all users for "", oldest first.
@@ -198,9 +198,9 @@ func (s *responseStore) list(by string) []*response {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	out := []*response{}
-	for _, k := range s.stored {
-		if by == "" || k.user == by {
-			out = append(out, &k.resp)
+	for _, sr := range s.stored {
+		if by == "" || sr.user == by {
+			out = append(out, &sr.resp)
 		}
 	}
 	slices.SortFunc(out, func(a, b *response) int {
@@ -235,11 +235,11 @@ func (h *Handler) identity(r *http.Request) string {
 
 // withStored looks up the request's stored result for f, or forwards the request to the broker that
 // has it.
-func (h *Handler) withStored(f func(w http.ResponseWriter, r *http.Request, k *storedResponse)) http.HandlerFunc {
+func (h *Handler) withStored(f func(w http.ResponseWriter, r *http.Request, sr *storedResponse)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		id := r.PathValue("id")
-		if k := h.store.get(id, h.ownerFilter(r)); k != nil {
-			f(w, r, k)
+		if sr := h.store.get(id, h.ownerFilter(r)); sr != nil {
+			f(w, r, sr)
 			return
 		}
 		if !h.forward(w, r, session.PIDOf(id)) {
@@ -248,11 +248,11 @@ func (h *Handler) withStored(f func(w http.ResponseWriter, r *http.Request, k *s
 	}
 }
 
-func (h *Handler) getStoredPage(w http.ResponseWriter, r *http.Request, k *storedResponse) {
+func (h *Handler) getStoredPage(w http.ResponseWriter, r *http.Request, sr *storedResponse) {
 	skip, rows, err := pageParams(r)
 	var resp *response
 	if err == nil {
-		resp, err = k.page(skip, rows, h.cfg.MaxRows, 0)
+		resp, err = sr.page(skip, rows, h.cfg.MaxRows, 0)
 	}
 	if err != nil {
 		httpError(w, statusOf(err), errorText(err))
@@ -261,13 +261,13 @@ func (h *Handler) getStoredPage(w http.ResponseWriter, r *http.Request, k *store
 	h.write(w, resp)
 }
 
-func (h *Handler) getStoredMetadata(w http.ResponseWriter, _ *http.Request, k *storedResponse) {
-	writeJSON(w, http.StatusOK, &k.resp)
+func (h *Handler) getStoredMetadata(w http.ResponseWriter, _ *http.Request, sr *storedResponse) {
+	writeJSON(w, http.StatusOK, &sr.resp)
 }
 
-func (h *Handler) deleteStored(w http.ResponseWriter, _ *http.Request, k *storedResponse) {
-	h.store.drop(k.resp.RequestID)
-	writeJSON(w, http.StatusOK, map[string]string{"status": "Query results for " + k.resp.RequestID + " deleted."})
+func (h *Handler) deleteStored(w http.ResponseWriter, _ *http.Request, sr *storedResponse) {
+	h.store.drop(sr.resp.RequestID)
+	writeJSON(w, http.StatusOK, map[string]string{"status": "Query results for " + sr.resp.RequestID + " deleted."})
 }
 
 func (h *Handler) listStored(w http.ResponseWriter, r *http.Request) {

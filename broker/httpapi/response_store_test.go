@@ -140,12 +140,12 @@ func TestStoredResultsAreBounded(t *testing.T) {
 }
 
 func TestStoredResultLimitHidesIdentity(t *testing.T) {
-	k := &storedResponse{user: "ann with a secret filter"}
+	sr := &storedResponse{user: "ann with a secret filter"}
 	s := responseStore{stored: map[string]*storedResponse{}}
 	for i := range maxStoredPerUser {
-		s.stored[strconv.Itoa(i)] = k
+		s.stored[strconv.Itoa(i)] = sr
 	}
-	if err := s.add(k); err == nil || strings.Contains(err.Error(), "secret") {
+	if err := s.add(sr); err == nil || strings.Contains(err.Error(), "secret") {
 		t.Errorf("got error %v", err)
 	}
 }

@@ -74,7 +74,7 @@ func (l *rowLines) flush() error {
 
 // sendLines streams a result as linesType. It returns an error only before the first row, or if the
 // client has disconnected.
-func (h *Handler) sendLines(out *streamWriter, res *session.Result, a *requestOptions, sql string, most int64, writes bool, commit func() error) error {
+func (h *Handler) sendLines(out *streamWriter, res *session.Result, o *requestOptions, sql string, most int64, writes bool, commit func() error) error {
 	b, err := res.Next()
 	if err != nil {
 		return err
@@ -107,7 +107,7 @@ func (h *Handler) sendLines(out *streamWriter, res *session.Result, a *requestOp
 		// Avoid duplicates: skip the warnings and the partial result notice that addStats has
 		// already put into resp.
 		if !slices.Contains(resp.Warnings, n.Message) && n.Code != sqlerr.PartialResult {
-			a.addNotice(n)
+			o.addNotice(n)
 		}
 	}
 	if err != nil {
@@ -118,14 +118,14 @@ func (h *Handler) sendLines(out *streamWriter, res *session.Result, a *requestOp
 		}
 	}
 	resp.NumRowsResultSet, resp.MoreRows, resp.Command = l.rows, !all, res.Tag(l.rows)
-	resp.BrokerID, resp.ClientRequestID, resp.Warnings = h.cfg.BrokerID, a.clientID, append(a.warnings, resp.Warnings...)
+	resp.BrokerID, resp.ClientRequestID, resp.Warnings = h.cfg.BrokerID, o.clientID, append(o.warnings, resp.Warnings...)
 	resp.TimeUsedMs = out.elapsed().Milliseconds()
 	l.buf = append(resp.appendTo(append(l.buf, '{')), '\n')
 	return l.flush()
 }
 
 // addNotice reports a statement's notice to the client as a warning.
-func (a *requestOptions) addNotice(n stmt.Notice) { a.warn("%s: %s", n.Severity, n.Message) }
+func (o *requestOptions) addNotice(n stmt.Notice) { o.warn("%s: %s", n.Severity, n.Message) }
 
 // rowLimit parses the media type's rows parameter.
 func rowLimit(params map[string]string) int64 {

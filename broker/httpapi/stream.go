@@ -64,11 +64,11 @@ func (h *Handler) streamRows(ctx context.Context, r *http.Request, req request, 
 		return err
 	}
 	defer s.Close()
-	a := defaultOptions(r)
+	o := defaultOptions(r)
 	// Do not replace NULLs with Pinot's default null values. Exports should keep NULLs, and Pinot
 	// has no streaming formats to be compatible with.
-	a.rules.Defaults = false
-	if err := a.apply(s, opts); err != nil {
+	o.rules.Defaults = false
+	if err := o.apply(s, opts); err != nil {
 		return err
 	}
 	stmts, err := s.Parse(req.SQL)
@@ -84,7 +84,7 @@ func (h *Handler) streamRows(ctx context.Context, r *http.Request, req request, 
 	}
 	for i := range stmts {
 		s.BeginImplicit(&stmts[i], scopeOf(stmts))
-		res, err := h.begin(ctx, s, &a, &stmts[i], req.Parameters)
+		res, err := h.begin(ctx, s, &o, &stmts[i], req.Parameters)
 		if err != nil {
 			return err
 		}
@@ -96,12 +96,12 @@ func (h *Handler) streamRows(ctx context.Context, r *http.Request, req request, 
 		case i < len(stmts)-1:
 			err = drain(res)
 			for _, n := range res.Notices() {
-				a.addNotice(n)
+				o.addNotice(n)
 			}
 		case f.mediaType == linesType:
-			err = h.sendLines(out, res, &a, f.quotes(req.SQL), f.maxRows, !sqltree.StatementsReadOnly(stmts), commit)
+			err = h.sendLines(out, res, &o, f.quotes(req.SQL), f.maxRows, !sqltree.StatementsReadOnly(stmts), commit)
 		default:
-			err = f.send(out, res, a.warnings, commit)
+			err = f.send(out, res, o.warnings, commit)
 		}
 		res.Close()
 		if err != nil {

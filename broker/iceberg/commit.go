@@ -194,8 +194,8 @@ func (w *Writer) compare(old map[string]*entry, id int64) (all []*entry, c count
 	for _, f := range w.files {
 		c.total, c.totalRows, c.totalBytes = c.total+1, c.totalRows+f.rows, c.totalBytes+f.bytes
 		kept[f.path] = true
-		if x := old[f.path]; x != nil {
-			all = append(all, &entry{fileExisting, x.snapshot, x.sequence, f})
+		if e := old[f.path]; e != nil {
+			all = append(all, &entry{fileExisting, e.snapshot, e.sequence, f})
 			continue
 		}
 		if w.old[stemOf(f.path)] == f.path {
@@ -205,12 +205,12 @@ func (w *Writer) compare(old map[string]*entry, id int64) (all []*entry, c count
 		c.added, c.addedRows, c.addedBytes = c.added+1, c.addedRows+f.rows, c.addedBytes+f.bytes
 		all = append(all, &entry{fileAdded, id, 0, f})
 	}
-	for _, x := range old {
-		if kept[x.file.path] {
+	for _, e := range old {
+		if kept[e.file.path] {
 			continue
 		}
-		c.removed, c.removedRows, c.removedBytes = c.removed+1, c.removedRows+x.file.rows, c.removedBytes+x.file.bytes
-		all = append(all, &entry{fileRemoved, id, x.sequence, x.file})
+		c.removed, c.removedRows, c.removedBytes = c.removed+1, c.removedRows+e.file.rows, c.removedBytes+e.file.bytes
+		all = append(all, &entry{fileRemoved, id, e.sequence, e.file})
 	}
 	slices.SortStableFunc(all, func(a, b *entry) int {
 		return cmp.Or(cmp.Compare(a.file.spec, b.file.spec), cmp.Compare(a.status/fileRemoved, b.status/fileRemoved))
@@ -242,14 +242,14 @@ func (t *Table) manifests(ctx context.Context, m *metadata, columns *tableSchema
 	var records []manifest
 	for len(all) > 0 {
 		spec := m.spec(all[0].file.spec)
-		n := slices.IndexFunc(all, func(x *entry) bool { return x.file.spec != spec.ID })
+		n := slices.IndexFunc(all, func(e *entry) bool { return e.file.spec != spec.ID })
 		if n < 0 {
 			n = len(all)
 		}
 		least := s.Sequence
-		for _, x := range all[:n] {
-			if x.status != fileAdded {
-				least = min(least, x.sequence)
+		for _, e := range all[:n] {
+			if e.status != fileAdded {
+				least = min(least, e.sequence)
 			}
 		}
 		data, x, err := manifestFile(columns, spec, m.kinds(spec), all[:n])

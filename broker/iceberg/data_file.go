@@ -41,9 +41,9 @@ type rowFile struct {
 func newRowFile(l *layout) (*rowFile, error) {
 	f := &rowFile{layout: l}
 	fields := make(pq.FieldList, len(l.Schema.Fields))
-	for i, c := range l.Schema.Fields {
+	for i, fld := range l.Schema.Fields {
 		var err error
-		if fields[i], err = c.node(l.types[i]); err != nil {
+		if fields[i], err = fld.node(l.types[i]); err != nil {
 			return nil, err
 		}
 	}
@@ -59,16 +59,16 @@ func newRowFile(l *layout) (*rowFile, error) {
 }
 
 // node returns the column's Parquet schema node.
-func (c *field) node(f typeMapping) (pq.Node, error) {
+func (fld *field) node(m typeMapping) (pq.Node, error) {
 	optional := parquet.Repetitions.Optional
-	if c.Type.Element == 0 {
-		return pq.NewPrimitiveNodeLogical(c.Name, optional, f.logical, f.physical, f.length, c.ID)
+	if fld.Type.Element == 0 {
+		return pq.NewPrimitiveNodeLogical(fld.Name, optional, m.logical, m.physical, m.length, fld.ID)
 	}
-	element, err := pq.NewPrimitiveNodeLogical("element", optional, f.logical, f.physical, f.length, c.Type.Element)
+	element, err := pq.NewPrimitiveNodeLogical("element", optional, m.logical, m.physical, m.length, fld.Type.Element)
 	if err != nil {
 		return nil, err
 	}
-	return pq.ListOfWithName(c.Name, element, optional, c.ID)
+	return pq.ListOfWithName(fld.Name, element, optional, fld.ID)
 }
 
 // add writes a batch whose vectors are flat (one value per row). The Parquet writer keeps
@@ -117,37 +117,37 @@ func (f *rowFile) end() (*dataFile, error) {
 }
 
 // describe copies a column's statistics from the Parquet footer. Lists get only a size.
-func (d *dataFile) describe(c *field, f typeMapping, chunk *pqmeta.ColumnChunkMetaData) error {
-	if c.Type.Element > 0 {
-		d.sizes[c.Type.Element] = chunk.TotalCompressedSize()
+func (d *dataFile) describe(fld *field, m typeMapping, chunk *pqmeta.ColumnChunkMetaData) error {
+	if fld.Type.Element > 0 {
+		d.sizes[fld.Type.Element] = chunk.TotalCompressedSize()
 		return nil
 	}
-	d.sizes[c.ID], d.values[c.ID] = chunk.TotalCompressedSize(), chunk.NumValues()
+	d.sizes[fld.ID], d.values[fld.ID] = chunk.TotalCompressedSize(), chunk.NumValues()
 	s, err := chunk.Statistics()
 	if err != nil || s == nil {
 		return err
 	}
-	d.nulls[c.ID] = s.NullCount()
+	d.nulls[fld.ID] = s.NullCount()
 	if !s.HasMinMax() {
 		return nil
 	}
-	d.lower[c.ID] = f.bound(signedZero(f, s.EncodeMin(), true), false)
-	if up := f.bound(signedZero(f, s.EncodeMax(), false), true); up != nil {
-		d.upper[c.ID] = up
+	d.lower[fld.ID] = m.bound(signedZero(m, s.EncodeMin(), true), false)
+	if up := m.bound(signedZero(m, s.EncodeMax(), false), true); up != nil {
+		d.upper[fld.ID] = up
 	}
 	return nil
 }
 
 // signedZero turns a floating-point zero into -0 for a lower bound and +0 for an upper bound.
-func signedZero(f typeMapping, b []byte, lower bool) []byte {
+func signedZero(m typeMapping, b []byte, lower bool) []byte {
 	negative := uint64(0)
 	if lower {
 		negative = 1
 	}
 	switch {
-	case f.name == "float" && math.Float32frombits(binary.LittleEndian.Uint32(b)) == 0:
+	case m.name == "float" && math.Float32frombits(binary.LittleEndian.Uint32(b)) == 0:
 		return binary.LittleEndian.AppendUint32(nil, uint32(negative)<<31)
-	case f.name == "double" && math.Float64frombits(binary.LittleEndian.Uint64(b)) == 0:
+	case m.name == "double" && math.Float64frombits(binary.LittleEndian.Uint64(b)) == 0:
 		return binary.LittleEndian.AppendUint64(nil, negative<<63)
 	}
 	return b

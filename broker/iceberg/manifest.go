@@ -160,15 +160,15 @@ type fileRecord struct {
 	Sort      int32                  `avro:"sort_order_id"`
 }
 
-func (x *entry) record() entryRecord {
-	f := x.file
-	r := entryRecord{Status: x.status, Snapshot: x.snapshot, File: fileRecord{
+func (e *entry) record() entryRecord {
+	f := e.file
+	r := entryRecord{Status: e.status, Snapshot: e.snapshot, File: fileRecord{
 		Path: f.path, Format: "PARQUET", Partition: map[string]any{}, Rows: f.rows, Bytes: f.bytes, Sort: f.sort,
 		Sizes: toPairs(f.sizes), Values: toPairs(f.values), Nulls: toPairs(f.nulls), Lower: toPairs(f.lower), Upper: toPairs(f.upper),
 		Splits: []int64{int64(len("PAR1"))}, // the only row group starts right after Parquet's magic number
 	}}
-	if x.status != fileAdded { // An added file inherits its sequence numbers from the manifest list.
-		r.Sequence, r.FileSequence = &x.sequence, &x.sequence
+	if e.status != fileAdded { // An added file inherits its sequence numbers from the manifest list.
+		r.Sequence, r.FileSequence = &e.sequence, &e.sequence
 	}
 	for i, v := range f.partition {
 		r.File.Partition[positionName(i)] = v
@@ -179,19 +179,19 @@ func (x *entry) record() entryRecord {
 // entry converts an Avro record that was read from manifest m to an entry.
 func (r *entryRecord) entry(m *manifest) *entry {
 	f := &r.File
-	x := &entry{status: r.Status, snapshot: r.Snapshot, file: &dataFile{
+	e := &entry{status: r.Status, snapshot: r.Snapshot, file: &dataFile{
 		path: f.Path, spec: m.Spec, partition: make([]any, len(f.Partition)), rows: f.Rows, bytes: f.Bytes, sort: f.Sort,
 		sizes: toMap(f.Sizes), values: toMap(f.Values), nulls: toMap(f.Nulls), lower: toMap(f.Lower), upper: toMap(f.Upper),
 	}}
-	if x.status == fileAdded {
-		x.sequence = m.Sequence
+	if e.status == fileAdded {
+		e.sequence = m.Sequence
 	} else if s := cmp.Or(r.FileSequence, r.Sequence); s != nil {
-		x.sequence = *s
+		e.sequence = *s
 	}
-	for i := range x.file.partition {
-		x.file.partition[i] = f.Partition[positionName(i)]
+	for i := range e.file.partition {
+		e.file.partition[i] = f.Partition[positionName(i)]
 	}
-	return x
+	return e
 }
 
 // toPairs returns the entries of m in key order, or nil for a nil map.
@@ -222,18 +222,18 @@ func toMap[V any](pairs *[]pair[int32, V]) map[int32]V {
 func manifestFile(s *tableSchema, spec *partitionSpec, kinds []string, list []*entry) ([]byte, manifest, error) {
 	m := manifest{Spec: spec.ID}
 	records := make([]entryRecord, len(list))
-	for i, x := range list {
-		records[i] = x.record()
-		switch x.status {
+	for i, e := range list {
+		records[i] = e.record()
+		switch e.status {
 		case fileAdded:
 			m.Added++
-			m.AddedRows += x.file.rows
+			m.AddedRows += e.file.rows
 		case fileExisting:
 			m.Existing++
-			m.ExistingRows += x.file.rows
+			m.ExistingRows += e.file.rows
 		case fileRemoved:
 			m.Removed++
-			m.RemovedRows += x.file.rows
+			m.RemovedRows += e.file.rows
 		}
 	}
 	columns, _ := json.Marshal(s)

@@ -23,14 +23,14 @@ func sampleEntries(seed int64, n int) (list []*entry) {
 	counts := func() map[int32]int64 { return []map[int32]int64{nil, {}, {7: number(), 1: number()}}[r.Intn(3)] }
 	bounds := func() map[int32][]byte { return []map[int32][]byte{nil, {}, {2: []byte(text())}}[r.Intn(3)] }
 	for range n {
-		x := &entry{status: r.Int63n(3), snapshot: number(), file: &dataFile{
+		e := &entry{status: r.Int63n(3), snapshot: number(), file: &dataFile{
 			path: text(), partition: []any{r.Intn(2) == 0, text(), number() >> 32, number()}, rows: number(), bytes: number(),
 			sizes: counts(), values: counts(), nulls: counts(), lower: bounds(), upper: bounds(), sort: r.Int31n(2),
 		}}
-		if x.file.partition[r.Intn(4)] = nil; x.status != fileAdded {
-			x.sequence = number()
+		if e.file.partition[r.Intn(4)] = nil; e.status != fileAdded {
+			e.sequence = number()
 		}
-		list = append(list, x)
+		list = append(list, e)
 	}
 	return list
 }

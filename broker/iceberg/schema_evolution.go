@@ -159,7 +159,7 @@ func (m *metadata) setPartition(s *Shape, l *layout) error {
 	l.Partitions = s.Partition
 	if old := m.spec(m.SpecID); old != nil && s.Partition == nil {
 		for _, f := range old.Fields {
-			i := slices.IndexFunc(l.Schema.Fields, func(c field) bool { return c.ID == f.Source })
+			i := slices.IndexFunc(l.Schema.Fields, func(fld field) bool { return fld.ID == f.Source })
 			if i < 0 {
 				return sqlerr.New(sqlerr.InvalidParameter, "the Iceberg table at %s is partitioned by %s, whose source column no longer exists", m.Location, f.Name).WithHint("Specify partition_by.")
 			}
@@ -171,11 +171,11 @@ func (m *metadata) setPartition(s *Shape, l *layout) error {
 		if err := p.check(s.Columns[p.Column]); err != nil {
 			return err
 		}
-		c := l.Schema.Fields[p.Column]
-		f := partitionField{Source: c.ID, Name: c.Name, Transform: p.Transform}
+		fld := l.Schema.Fields[p.Column]
+		f := partitionField{Source: fld.ID, Name: fld.Name, Transform: p.Transform}
 		if p.Transform != "identity" {
 			f.Name += "_" + p.Transform
-			for slices.ContainsFunc(l.Schema.Fields, func(c field) bool { return c.Name == f.Name }) {
+			for slices.ContainsFunc(l.Schema.Fields, func(fld field) bool { return fld.Name == f.Name }) {
 				f.Name += "_" // readers reject a name that clashes with a column
 			}
 		}
@@ -232,8 +232,8 @@ func (m *metadata) kinds(spec *partitionSpec) []string {
 	out := make([]string, len(spec.Fields))
 	for i, f := range spec.Fields {
 		typ := ""
-		if c := m.field(f.Source); c != nil {
-			typ = c.Type.Name
+		if fld := m.field(f.Source); fld != nil {
+			typ = fld.Type.Name
 		}
 		out[i] = partitionKind(f.Transform, typ)
 	}

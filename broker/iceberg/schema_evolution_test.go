@@ -21,10 +21,10 @@ func TestColumns(t *testing.T) {
 			t.Fatal(err)
 		}
 		got := fmt.Sprintf("schema %d:", l.Schema.ID)
-		for _, c := range l.Schema.Fields {
-			got += fmt.Sprintf(" %d %s %s", c.ID, c.Name, c.Type.Name)
-			if c.Type.Element > 0 {
-				got += fmt.Sprintf("[%d]", c.Type.Element)
+		for _, fld := range l.Schema.Fields {
+			got += fmt.Sprintf(" %d %s %s", fld.ID, fld.Name, fld.Type.Name)
+			if fld.Type.Element > 0 {
+				got += fmt.Sprintf("[%d]", fld.Type.Element)
 			}
 		}
 		if got != want {
@@ -84,7 +84,7 @@ func TestBounds(t *testing.T) {
 	long := strings.Repeat("x", 15)
 	text, bytes := mapType(schema.Text), mapType(schema.Bytea)
 	for _, c := range []struct {
-		f            typeMapping
+		m            typeMapping
 		value        string
 		lower, upper string
 	}{
@@ -99,11 +99,11 @@ func TestBounds(t *testing.T) {
 		{mapType(schema.NumericOf(20, 2)), "\x00\x00\x00\x00\x00\x00\x00\x01\x00", "\x01\x00", "\x01\x00"},
 	} {
 		upper := "none"
-		if b := c.f.bound([]byte(c.value), true); b != nil {
+		if b := c.m.bound([]byte(c.value), true); b != nil {
 			upper = string(b)
 		}
-		if lower := string(c.f.bound([]byte(c.value), false)); lower != c.lower || upper != c.upper {
-			t.Errorf("%s %q: from %q to %q, want %q to %q", c.f.name, c.value, lower, upper, c.lower, c.upper)
+		if lower := string(c.m.bound([]byte(c.value), false)); lower != c.lower || upper != c.upper {
+			t.Errorf("%s %q: from %q to %q, want %q to %q", c.m.name, c.value, lower, upper, c.lower, c.upper)
 		}
 	}
 }

@@ -86,9 +86,9 @@ func show(t *testing.T, store objstore.Store) string {
 			t.Fatal(err)
 		}
 		rows := int64(0)
-		for _, x := range files {
-			rows += x.file.rows
-			if _, err := store.Head(ctx, "lake/t/"+x.file.path[strings.Index(x.file.path, dataDir):]); err != nil {
+		for _, e := range files {
+			rows += e.file.rows
+			if _, err := store.Head(ctx, "lake/t/"+e.file.path[strings.Index(e.file.path, dataDir):]); err != nil {
 				t.Error(err)
 			}
 		}

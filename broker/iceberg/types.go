@@ -56,9 +56,9 @@ func mapType(t schema.Type) typeMapping {
 	case schema.TypeBytea:
 		return of("binary", parquet.Types.ByteArray, none)
 	case schema.TypeUUID:
-		f := of("uuid", parquet.Types.FixedLenByteArray, pq.UUIDLogicalType{})
-		f.length = 16
-		return f
+		m := of("uuid", parquet.Types.FixedLenByteArray, pq.UUIDLogicalType{})
+		m.length = 16
+		return m
 	case schema.TypeNumeric:
 		if digits, scale := t.Digits(); digits > 0 && scale >= 0 && max(digits, scale) <= maxDigits {
 			return mapDecimal(max(digits, scale), scale)
@@ -69,19 +69,19 @@ func mapType(t schema.Type) typeMapping {
 
 // mapDecimal represents a decimal as int32, int64 or the shortest sufficient fixed-length array.
 func mapDecimal(digits, scale int) typeMapping {
-	f := typeMapping{
+	m := typeMapping{
 		name: fmt.Sprintf("decimal(%d, %d)", digits, scale), length: -1, digits: digits, scale: scale,
 		logical: pq.NewDecimalLogicalType(int32(digits), int32(scale)),
 	}
 	switch {
 	case digits <= 9:
-		f.physical = parquet.Types.Int32
+		m.physical = parquet.Types.Int32
 	case digits <= schema.MaxInt64Precision:
-		f.physical = parquet.Types.Int64
+		m.physical = parquet.Types.Int64
 	default:
-		f.physical, f.length = parquet.Types.FixedLenByteArray, column.Pow10(digits).BitLen()/8+1
+		m.physical, m.length = parquet.Types.FixedLenByteArray, column.Pow10(digits).BitLen()/8+1
 	}
-	return f
+	return m
 }
 
 // widens reports whether the types are equal or Iceberg allows the promotion.
@@ -108,18 +108,18 @@ func isInfinite(v *column.Vector, i int) bool {
 
 // bound converts a Parquet statistics bound to an Iceberg bound. It truncates long strings and
 // rounds an upper bound up, or returns nil if that is impossible.
-func (f typeMapping) bound(b []byte, upper bool) []byte {
+func (m typeMapping) bound(b []byte, upper bool) []byte {
 	const longest = 16
 	switch {
-	case f.digits > 0:
-		return f.decimalBound(b)
-	case f.physical == parquet.Types.ByteArray && len(b) > longest:
+	case m.digits > 0:
+		return m.decimalBound(b)
+	case m.physical == parquet.Types.ByteArray && len(b) > longest:
 		b = slices.Clone(b[:longest])
-		if f.name == "string" {
+		if m.name == "string" {
 			b = wholeRunes(b)
 		}
 		if upper {
-			return prefixUpperBound(b, f.name == "string")
+			return prefixUpperBound(b, m.name == "string")
 		}
 	}
 	return b
@@ -166,8 +166,8 @@ func prefixUpperBound(b []byte, text bool) []byte {
 }
 
 // decimalBound converts a Parquet decimal to minimal big-endian two's complement.
-func (f typeMapping) decimalBound(b []byte) []byte {
-	if f.physical != parquet.Types.FixedLenByteArray {
+func (m typeMapping) decimalBound(b []byte) []byte {
+	if m.physical != parquet.Types.FixedLenByteArray {
 		b = slices.Clone(b)
 		slices.Reverse(b)
 	}
@@ -185,7 +185,7 @@ func bytesOf(c column.Int128, n int) parquet.FixedLenByteArray {
 	return slices.Clone(b[16-n:])
 }
 
-// fits reports whether the unscaled decimal value c has at most f.digits digits.
-func (f typeMapping) fits(c column.Int128) bool {
-	return new(big.Int).Abs(c.Big()).Cmp(column.Pow10(f.digits)) < 0
+// fits reports whether the unscaled decimal value c has at most m.digits digits.
+func (m typeMapping) fits(c column.Int128) bool {
+	return new(big.Int).Abs(c.Big()).Cmp(column.Pow10(m.digits)) < 0
 }

@@ -17,7 +17,7 @@ func levelsOf(v *column.Vector) columnar.Levels {
 }
 
 // write writes a flat vector to a column chunk.
-func (f typeMapping) write(to file.ColumnChunkWriter, v *column.Vector) (err error) {
+func (m typeMapping) write(to file.ColumnChunkWriter, v *column.Vector) (err error) {
 	l := levelsOf(v)
 	v = l.Values
 	switch to := to.(type) {
@@ -30,9 +30,9 @@ func (f typeMapping) write(to file.ColumnChunkWriter, v *column.Vector) (err err
 	case *file.Int32ColumnChunkWriter:
 		values := make([]int32, len(l.At))
 		for k, i := range l.At {
-			if f.digits > 0 {
+			if m.digits > 0 {
 				values[k] = int32(v.Int64s[i])
-				err = firstOf(err, f.check(column.Int128From(v.Int64s[i])))
+				err = firstOf(err, m.check(column.Int128From(v.Int64s[i])))
 				continue
 			}
 			values[k] = v.Int32s[i]
@@ -41,9 +41,9 @@ func (f typeMapping) write(to file.ColumnChunkWriter, v *column.Vector) (err err
 			_, err = to.WriteBatch(values, l.Def, l.Rep)
 		}
 	case *file.Int64ColumnChunkWriter:
-		if f.digits > 0 {
+		if m.digits > 0 {
 			for _, i := range l.At {
-				err = firstOf(err, f.check(column.Int128From(v.Int64s[i])))
+				err = firstOf(err, m.check(column.Int128From(v.Int64s[i])))
 			}
 		}
 		if err == nil {
@@ -52,12 +52,12 @@ func (f typeMapping) write(to file.ColumnChunkWriter, v *column.Vector) (err err
 	case *file.FixedLenByteArrayColumnChunkWriter:
 		values := make([]parquet.FixedLenByteArray, len(l.At))
 		for k, i := range l.At {
-			if f.digits == 0 {
+			if m.digits == 0 {
 				values[k] = v.Bytes(i)
 				continue
 			}
 			var own error
-			values[k], own = f.decimal(v.Decimals[i])
+			values[k], own = m.decimal(v.Decimals[i])
 			err = firstOf(err, own)
 		}
 		if err == nil {
@@ -78,26 +78,26 @@ func firstOf(a, b error) error {
 
 // check returns an error if the unscaled decimal value c exceeds the column's precision, which can
 // happen for the results of expressions.
-func (f typeMapping) check(c column.Int128) error {
+func (m typeMapping) check(c column.Int128) error {
 	limit := column.Int128From(0)
-	if f.digits < len(column.PowersOfTen) {
-		limit = column.Int128From(column.PowersOfTen[f.digits])
+	if m.digits < len(column.PowersOfTen) {
+		limit = column.Int128From(column.PowersOfTen[m.digits])
 	}
-	if limit.Lo > 0 && c.Cmp(limit) < 0 && c.Cmp(limit.Neg()) > 0 || limit.Lo == 0 && f.fits(c) {
+	if limit.Lo > 0 && c.Cmp(limit) < 0 && c.Cmp(limit.Neg()) > 0 || limit.Lo == 0 && m.fits(c) {
 		return nil
 	}
-	return sqlerr.New(sqlerr.NumericOutOfRange, "value is out of range for Iceberg type %s", f.name).WithHint("Cast the column to a numeric type with a higher precision.")
+	return sqlerr.New(sqlerr.NumericOutOfRange, "value is out of range for Iceberg type %s", m.name).WithHint("Cast the column to a numeric type with a higher precision.")
 }
 
-func (f typeMapping) decimal(d column.Decimal) (parquet.FixedLenByteArray, error) {
+func (m typeMapping) decimal(d column.Decimal) (parquet.FixedLenByteArray, error) {
 	if d.IsSpecial() || d.Scale == column.DecimalWide {
-		return nil, sqlerr.New(sqlerr.NumericOutOfRange, "Iceberg type %s cannot represent NaN or infinity", f.name).WithHint("Cast the column to text or double precision.")
+		return nil, sqlerr.New(sqlerr.NumericOutOfRange, "Iceberg type %s cannot represent NaN or infinity", m.name).WithHint("Cast the column to text or double precision.")
 	}
-	d, err := d.Rescale(uint8(f.scale))
+	d, err := d.Rescale(uint8(m.scale))
 	if err == nil {
-		err = f.check(d.Coef)
+		err = m.check(d.Coef)
 	}
-	return bytesOf(d.Coef, f.length), err
+	return bytesOf(d.Coef, m.length), err
 }
 
 // texts returns values as bytes, formatting types that Iceberg lacks. The Parquet writer retains

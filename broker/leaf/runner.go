@@ -18,10 +18,10 @@ import (
 type Options struct {
 	QueryID string
 	User    string
-	// Roles are the user's roles. Tab is the account through which the query's resource usage is
+	// Roles are the user's roles. Charge is the account through which the query's resource usage is
 	// charged to the user's quotas; it is nil if the user has no quotas.
 	Roles        []string
-	Tab          *resource.QuotaCharge
+	Charge       *resource.QuotaCharge
 	AllowPartial bool
 	// NoExchange forbids shuffling rows between servers.
 	NoExchange  bool

@@ -312,7 +312,7 @@ func (h *Holder) acquire(ctx context.Context, wanted []*pb.Lock, wait *Wait) (bo
 	if h.lease == nil {
 		h.lease, h.id = h.m.attach(h)
 	}
-	granted, err := h.poll(ctx, &pb.SessionLocks{Session: h.id, Held: h.held(), Wanted: wanted}, wait)
+	granted, err := h.poll(ctx, &pb.SessionLocks{Session: h.id, Held: h.held(), Requested: wanted}, wait)
 	switch {
 	case granted:
 		h.granted.Store(h.lease)

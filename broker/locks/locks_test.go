@@ -48,7 +48,7 @@ func (c *cluster) newBroker(instance string) *broker {
 			if b.dropResponse.Swap(false) {
 				return nil, api.ErrUnavailable
 			}
-			return &pb.ApplyResponse{Index: res.Index, Result: res.Answer}, res.Err()
+			return &pb.ApplyResponse{Index: res.Index, Result: res.Response}, res.Err()
 		},
 	})
 	c.t.Cleanup(b.Close)

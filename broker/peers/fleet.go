@@ -117,11 +117,11 @@ func (f *Fleet) Load(instance string) float64 { return f.Peer(instance).Load() }
 func (f *Fleet) Health() *routing.Health { return f.health.Load() }
 
 // publishRank publishes a new Health with the server's rank.
-func (f *Fleet) publishRank(instance string, g routing.HealthRank) {
+func (f *Fleet) publishRank(instance string, r routing.HealthRank) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	next := maps.Clone(f.ranks)
-	if next[instance] = g; g == routing.Good {
+	if next[instance] = r; r == routing.Good {
 		delete(next, instance)
 	}
 	f.ranks = next

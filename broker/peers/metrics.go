@@ -17,10 +17,10 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		won: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "alluvium_broker_hedges_won_total", Help: "Number of times a query fragment was also sent to a second server (hedged) and that server responded first."}),
 		silent: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "alluvium_broker_servers_silent_total", Help: "Number of times that a server became unresponsive."}),
+			Name: "alluvium_broker_servers_unresponsive_total", Help: "Number of times that a server became unresponsive."}),
 	}
 	again := prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "alluvium_broker_parts_again_total",
+		Name: "alluvium_broker_fragment_retries_total",
 		Help: "Query fragments resent to another server because the first one failed, was unresponsive or was slow."}, []string{"reason"})
 	for why := range m.retries {
 		m.retries[why] = again.WithLabelValues(Reason(why).String())

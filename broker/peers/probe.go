@@ -66,7 +66,7 @@ func (p *Peer) ping(limit time.Duration) error {
 	return p.fleet.ping(ctx, p.instance)
 }
 
-func (p *Peer) is(g routing.HealthRank) bool { return p.rank.Load() == uint32(g) }
+func (p *Peer) is(r routing.HealthRank) bool { return p.rank.Load() == uint32(r) }
 
 // markSilent makes routing avoid the server until it responds again.
 func (p *Peer) markSilent(err error) {
@@ -82,10 +82,10 @@ func (p *Peer) markSilent(err error) {
 }
 
 // setRank changes the server's health rank and publishes it. The caller holds p.mu.
-func (p *Peer) setRank(g routing.HealthRank) {
-	p.rank.Store(uint32(g))
+func (p *Peer) setRank(r routing.HealthRank) {
+	p.rank.Store(uint32(r))
 	p.since = time.Now()
-	p.fleet.publishRank(p.instance, g)
+	p.fleet.publishRank(p.instance, r)
 }
 
 // recoverFrom marks the server as Good and resets its latency statistics, provided that it still

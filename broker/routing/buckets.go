@@ -52,10 +52,10 @@ func hashesKeys(t *clusterview.Table) bool {
 // the segments that were first routed.
 func (r *Router) PlaceBuckets(st *clusterview.State, leaf *plan.Leaf, buckets BucketSet, avoid []string) (parts []Assignment, unserved []string) {
 	var current Assignment
-	x := r.listings.of(st, leaf.Table.ID, r.decoded())
-	x.matches(leaf, BucketSet{}, func(i int) {
-		if seg := x.segs[i].seg; buckets.Has(schema.BucketOfPartition(seg.Partition)) {
-			current.add(x.table, seg, seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING)
+	lst := r.listings.of(st, leaf.Table.ID, r.decoded())
+	lst.matches(leaf, BucketSet{}, func(i int) {
+		if seg := lst.segs[i].seg; buckets.Has(schema.BucketOfPartition(seg.Partition)) {
+			current.add(lst.table, seg, seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING)
 		}
 	})
 	// The segments were just listed from st, so Place cannot report any of them as gone.
@@ -75,19 +75,19 @@ func (r *Router) Colocate(st *clusterview.State, tableID uint32, parts []Assignm
 			incomplete.Add(s.bucket())
 		}
 	}
-	for _, p := range parts {
-		if p.Buckets.Intersect(buckets).Empty() {
+	for _, asg := range parts {
+		if asg.Buckets.Intersect(buckets).Empty() {
 			continue
 		}
-		healthy := h.Of(st.Instances[instance]) >= h.Of(st.Instances[p.Instance])
-		for _, name := range p.Segments {
-			seg, on := t.Segment(name), p.Instance
+		healthy := h.Of(st.Instances[instance]) >= h.Of(st.Instances[asg.Instance])
+		for _, name := range asg.Segments {
+			seg, on := t.Segment(name), asg.Instance
 			b := schema.BucketOfPartition(seg.Partition)
 			if healthy && !incomplete.Has(b) {
 				on = instance
 			}
 			if buckets.Has(b) {
-				partOn(&out, on).add(t, seg, slices.Contains(p.Consuming, name))
+				partOn(&out, on).add(t, seg, slices.Contains(asg.Consuming, name))
 			}
 		}
 	}
@@ -97,25 +97,25 @@ func (r *Router) Colocate(st *clusterview.State, tableID uint32, parts []Assignm
 // byBucket builds a routing table that assigns whole buckets to servers. Unlike byPartition, it
 // treats all buckets as equally large, whether or not their rows are sealed. A query waits for its
 // busiest server, so byBucket minimizes the maximum number of buckets per server.
-func (c *replicaSelector) byBucket(n int) []int32 {
-	buckets := int(c.listing.table.Def.Buckets())
+func (rs *replicaSelector) byBucket(n int) []int32 {
+	buckets := int(rs.listing.table.Def.Buckets())
 	m := bucketMatching{
 		replicas: make([][]int32, buckets), server: slices.Repeat([]int32{-1}, buckets),
-		load: make([]int, len(c.servers)), limit: buckets / cmp.Or(c.busy, 1),
+		load: make([]int, len(rs.servers)), limit: buckets / cmp.Or(rs.busy, 1),
 	}
-	for i, may := range c.eligible {
-		if b := c.listing.segs[i].bucket(); m.replicas[b] == nil && len(may) > 0 {
+	for i, may := range rs.eligible {
+		if b := rs.listing.segs[i].bucket(); m.replicas[b] == nil && len(may) > 0 {
 			m.replicas[b] = slices.Concat(may[n%len(may):], may[:n%len(may)])
 		}
 	}
 	for b := range buckets {
-		for m.replicas[b] != nil && !m.assign(b, make([]bool, len(c.servers))) {
+		for m.replicas[b] != nil && !m.assign(b, make([]bool, len(rs.servers))) {
 			m.limit++
 		}
 	}
-	at := make([]int32, len(c.eligible))
+	at := make([]int32, len(rs.eligible))
 	for i := range at {
-		at[i] = m.server[c.listing.segs[i].bucket()]
+		at[i] = m.server[rs.listing.segs[i].bucket()]
 	}
 	return at
 }

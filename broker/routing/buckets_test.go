@@ -35,9 +35,9 @@ func TestBucketsAreBalanced(t *testing.T) {
 	for n := 2; n <= 6; n++ {
 		for buckets := 2; buckets <= schema.MaxBuckets; buckets++ {
 			st, read := bucketState([]string{"a", "b", "c", "d", "e", "f"}[:n], buckets), 0
-			for _, p := range route(t, &Router{}, st, leafOf(nil)).Parts {
-				if read += len(p.Consuming); len(p.Consuming) > (buckets+n-1)/n || len(p.Segments) != 2*len(p.Consuming) {
-					t.Errorf("%d buckets on %d servers: %s reads %v", buckets, n, p.Instance, p.Segments)
+			for _, asg := range route(t, &Router{}, st, leafOf(nil)).Parts {
+				if read += len(asg.Consuming); len(asg.Consuming) > (buckets+n-1)/n || len(asg.Segments) != 2*len(asg.Consuming) {
+					t.Errorf("%d buckets on %d servers: %s reads %v", buckets, n, asg.Instance, asg.Segments)
 				}
 			}
 			if read != buckets {

@@ -41,47 +41,47 @@ func completeReplicas(st *clusterview.State, segs []*pb.Segment, h *Health) []st
 
 // requireCompleteReplicas limits the candidates for each partition to the healthiest servers that
 // have all of its segments.
-func (c *replicaSelector) requireCompleteReplicas(st *clusterview.State, h *Health) {
+func (rs *replicaSelector) requireCompleteReplicas(st *clusterview.State, h *Health) {
 	of := map[uint32][]*pb.Segment{}
-	for i := range c.listing.segs {
-		seg := c.listing.segs[i].seg
+	for i := range rs.listing.segs {
+		seg := rs.listing.segs[i].seg
 		of[seg.Partition] = append(of[seg.Partition], seg)
 	}
 	may := map[uint32][]int32{}
-	c.maxReplicas = 0
+	rs.maxReplicas = 0
 	for partition, segs := range of {
 		all := completeReplicas(st, segs, h)
 		for _, id := range all {
-			if i, ok := slices.BinarySearch(c.servers, id); ok && h.Of(st.Instances[id]) == h.Of(st.Instances[all[0]]) {
+			if i, ok := slices.BinarySearch(rs.servers, id); ok && h.Of(st.Instances[id]) == h.Of(st.Instances[all[0]]) {
 				may[partition] = append(may[partition], int32(i))
 			}
 		}
-		c.maxReplicas = min(max(c.maxReplicas, len(may[partition])), maxRoutingTables)
+		rs.maxReplicas = min(max(rs.maxReplicas, len(may[partition])), maxRoutingTables)
 	}
-	for i := range c.eligible {
-		c.eligible[i] = may[c.listing.segs[i].seg.Partition]
+	for i := range rs.eligible {
+		rs.eligible[i] = may[rs.listing.segs[i].seg.Partition]
 	}
-	c.busy = c.inUse()
+	rs.busy = rs.inUse()
 }
 
 // byPartition builds a routing table like the method balanced, but assigns whole partitions instead
 // of single segments.
-func (c *replicaSelector) byPartition(n int) []int32 {
+func (rs *replicaSelector) byPartition(n int) []int32 {
 	rows, total := map[uint32]int64{}, int64(0)
-	for i := range c.listing.segs {
-		seg := c.listing.segs[i].seg
+	for i := range rs.listing.segs {
+		seg := rs.listing.segs[i].seg
 		rows[seg.Partition] += int64(seg.Rows) + 1
 		total += int64(seg.Rows) + 1
 	}
-	at, load, of := make([]int32, len(c.eligible)), make([]int64, len(c.servers)), map[uint32]int32{}
-	for i, may := range c.eligible {
-		partition := c.listing.segs[i].seg.Partition
+	at, load, of := make([]int32, len(rs.eligible)), make([]int64, len(rs.servers)), map[uint32]int32{}
+	for i, may := range rs.eligible {
+		partition := rs.listing.segs[i].seg.Partition
 		server, chosen := of[partition]
 		switch {
 		case len(may) == 0:
 			server = -1
 		case !chosen:
-			server = pickWithinLimit(may, n, load, rows[partition], loadLimit(total, max(c.busy, 1)))
+			server = pickWithinLimit(may, n, load, rows[partition], loadLimit(total, max(rs.busy, 1)))
 		}
 		of[partition], at[i] = server, server
 	}

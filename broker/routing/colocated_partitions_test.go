@@ -26,14 +26,14 @@ func colocatedState(servers []string, n int, place func(i int) []string) *cluste
 // partitionsAt returns the servers on which each partition is read.
 func partitionsAt(st *clusterview.State, parts []Assignment) map[uint32]string {
 	out := map[uint32]string{}
-	for _, p := range parts {
-		for _, name := range p.Segments {
+	for _, asg := range parts {
+		for _, name := range asg.Segments {
 			part := st.Tables[1].Segment(name).Partition
-			if out[part] != "" && out[part] != p.Instance {
-				out[part] += " and " + p.Instance
+			if out[part] != "" && out[part] != asg.Instance {
+				out[part] += " and " + asg.Instance
 				continue
 			}
-			out[part] = p.Instance
+			out[part] = asg.Instance
 		}
 	}
 	return out

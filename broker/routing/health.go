@@ -23,8 +23,8 @@ const (
 )
 
 // String returns the name shown in system.routes.
-func (g HealthRank) String() string {
-	return [...]string{"ABSENT", "SILENT", "STARTING", "SLOW", "LEAVING", "GOOD"}[g]
+func (r HealthRank) String() string {
+	return [...]string{"ABSENT", "SILENT", "STARTING", "SLOW", "LEAVING", "GOOD"}[r]
 }
 
 // Health holds the ranks of the instances that a broker has found to be worse than Good. It is
@@ -37,8 +37,8 @@ func NewHealth(grades map[string]HealthRank) *Health { return &Health{grades} }
 // Rank returns the observed rank of an instance. A nil Health ranks every instance as Good.
 func (h *Health) Rank(instance string) HealthRank {
 	if h != nil {
-		if g, ok := h.ranks[instance]; ok {
-			return g
+		if r, ok := h.ranks[instance]; ok {
+			return r
 		}
 	}
 	return Good
@@ -49,13 +49,13 @@ func (h *Health) Of(inst *pb.Instance) HealthRank {
 	if inst == nil {
 		return Absent
 	}
-	g := h.Rank(inst.Id)
+	r := h.Rank(inst.Id)
 	switch {
 	case inst.Starting:
 		// A server sets this flag both while it loads its segments and when it is about to stop.
-		g = min(g, Starting)
+		r = min(r, Starting)
 	case inst.Draining || inst.Removed:
-		g = min(g, Leaving)
+		r = min(r, Leaving)
 	}
-	return g
+	return r
 }

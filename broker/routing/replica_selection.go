@@ -41,8 +41,8 @@ func (r *Router) Servers(st *clusterview.State, tables []uint32) (out []string) 
 		if st.Tables[id] == nil {
 			continue
 		}
-		w := r.tables.of(st, id, r.listings.of(st, id, r.decoded()), r.health())
-		for _, s := range w.servers() {
+		t := r.tables.of(st, id, r.listings.of(st, id, r.decoded()), r.health())
+		for _, s := range t.servers() {
 			if !slices.Contains(out, s) {
 				out = append(out, s)
 			}
@@ -52,8 +52,8 @@ func (r *Router) Servers(st *clusterview.State, tables []uint32) (out []string) 
 }
 
 // servers returns the servers that any of the routing tables uses.
-func (w *routingTables) servers() (out []string) {
-	for _, x := range w.list {
+func (t *routingTables) servers() (out []string) {
+	for _, x := range t.list {
 		for i := range x.unpruned.Parts {
 			if s := x.unpruned.Parts[i].Instance; !slices.Contains(out, s) {
 				out = append(out, s)
@@ -63,22 +63,22 @@ func (w *routingTables) servers() (out []string) {
 	return out
 }
 
-func (w *routingTables) validFor(x *listing, st *clusterview.State, h *Health) bool {
-	return w != nil && w.listing == x && w.health == h &&
-		reflect.ValueOf(w.instances).Pointer() == reflect.ValueOf(st.Instances).Pointer()
+func (t *routingTables) validFor(lst *listing, st *clusterview.State, h *Health) bool {
+	return t != nil && t.listing == lst && t.health == h &&
+		reflect.ValueOf(t.instances).Pointer() == reflect.ValueOf(st.Instances).Pointer()
 }
 
 // routingCache holds routing tables by table ID.
 type routingCache struct{ tableCache[routingTables] }
 
-func (c *routingCache) of(st *clusterview.State, id uint32, x *listing, h *Health) *routingTables {
-	w := c.get(id)
-	if w.validFor(x, st, h) {
-		return w
+func (c *routingCache) of(st *clusterview.State, id uint32, lst *listing, h *Health) *routingTables {
+	t := c.get(id)
+	if t.validFor(lst, st, h) {
+		return t
 	}
-	w = newRoutingTables(st, x, h)
-	c.put(st, id, w)
-	return w
+	t = newRoutingTables(st, lst, h)
+	c.put(st, id, t)
+	return t
 }
 
 // selector returns the table's configured replica selection strategy.
@@ -89,31 +89,31 @@ func selector(t *clusterview.Table) schema.InstanceSelector {
 	return t.Def.Config.Selector
 }
 
-func newRoutingTables(st *clusterview.State, x *listing, h *Health) *routingTables {
-	out := &routingTables{listing: x, instances: st.Instances, health: h}
-	c := newReplicaSelector(st, x, h)
-	how, whole := selector(x.table), isColocated(x.table)
+func newRoutingTables(st *clusterview.State, lst *listing, h *Health) *routingTables {
+	out := &routingTables{listing: lst, instances: st.Instances, health: h}
+	rs := newReplicaSelector(st, lst, h)
+	how, whole := selector(lst.table), isColocated(lst.table)
 	if whole {
-		c.requireCompleteReplicas(st, h)
+		rs.requireCompleteReplicas(st, h)
 	} else if how == schema.SelectStrictReplicaGroup {
-		c.preferCompleteReplicas()
+		rs.preferCompleteReplicas()
 	}
-	for n := range max(c.maxReplicas, 1) {
+	for n := range max(rs.maxReplicas, 1) {
 		var at []int32
 		switch {
-		case whole && x.table.Def.Buckets() > 1:
-			at = c.byBucket(n)
+		case whole && lst.table.Def.Buckets() > 1:
+			at = rs.byBucket(n)
 		case whole:
-			at = c.byPartition(n)
+			at = rs.byPartition(n)
 		case how == schema.SelectBalanced:
-			at = c.balanced(n)
+			at = rs.balanced(n)
 		default:
-			at = c.fewestServers()
+			at = rs.fewestServers()
 		}
-		w := &routingTable{servers: c.servers, at: at}
-		w.unpruned = w.route(x, nil)
-		w.unpruned.Total, w.unpruned.Pruned, w.unpruned.Index = len(x.segs)+x.empty, x.empty, st.Index
-		out.list = append(out.list, w)
+		t := &routingTable{servers: rs.servers, at: at}
+		t.unpruned = t.route(lst, nil)
+		t.unpruned.Total, t.unpruned.Pruned, t.unpruned.Index = len(lst.segs)+lst.empty, lst.empty, st.Index
+		out.list = append(out.list, t)
 	}
 	return out
 }
@@ -130,33 +130,33 @@ type replicaSelector struct {
 	uses        []int
 }
 
-func newReplicaSelector(st *clusterview.State, x *listing, h *Health) *replicaSelector {
-	c := &replicaSelector{listing: x, eligible: make([][]int32, len(x.segs))}
+func newReplicaSelector(st *clusterview.State, lst *listing, h *Health) *replicaSelector {
+	rs := &replicaSelector{listing: lst, eligible: make([][]int32, len(lst.segs))}
 	seen := map[string]int32{}
-	for i := range x.segs {
-		for _, inst := range clusterstate.Serving(x.segs[i].seg) {
+	for i := range lst.segs {
+		for _, inst := range clusterstate.Serving(lst.segs[i].seg) {
 			if _, ok := seen[inst]; !ok && st.Instances[inst] != nil {
 				seen[inst] = 0
-				c.servers = append(c.servers, inst)
+				rs.servers = append(rs.servers, inst)
 			}
 		}
 	}
-	slices.Sort(c.servers)
-	for i, s := range c.servers {
+	slices.Sort(rs.servers)
+	for i, s := range rs.servers {
 		seen[s] = int32(i)
 	}
-	c.uses = make([]int, len(c.servers))
-	for i := range x.segs {
-		c.eligible[i] = c.candidates(st, x.segs[i].seg, h, seen)
-		c.maxReplicas = min(max(c.maxReplicas, len(c.eligible[i])), maxRoutingTables)
+	rs.uses = make([]int, len(rs.servers))
+	for i := range lst.segs {
+		rs.eligible[i] = rs.candidates(st, lst.segs[i].seg, h, seen)
+		rs.maxReplicas = min(max(rs.maxReplicas, len(rs.eligible[i])), maxRoutingTables)
 	}
-	c.busy = c.inUse()
-	return c
+	rs.busy = rs.inUse()
+	return rs
 }
 
-func (c *replicaSelector) inUse() (n int) {
-	seen := make([]bool, len(c.servers))
-	for _, may := range c.eligible {
+func (rs *replicaSelector) inUse() (n int) {
+	seen := make([]bool, len(rs.servers))
+	for _, may := range rs.eligible {
 		for _, s := range may {
 			if !seen[s] {
 				seen[s] = true
@@ -167,21 +167,21 @@ func (c *replicaSelector) inUse() (n int) {
 	return n
 }
 
-func (c *replicaSelector) candidates(st *clusterview.State, seg *pb.Segment, h *Health, index map[string]int32) []int32 {
+func (rs *replicaSelector) candidates(st *clusterview.State, seg *pb.Segment, h *Health, index map[string]int32) []int32 {
 	var out []int32
 	best := Absent + 1
 	for _, inst := range clusterstate.Serving(seg) {
-		g := h.Of(st.Instances[inst])
-		if g > best {
-			best, out = g, out[:0]
+		r := h.Of(st.Instances[inst])
+		if r > best {
+			best, out = r, out[:0]
 		}
-		if g == best {
+		if r == best {
 			out = append(out, index[inst])
 		}
 	}
 	key := affinity(seg)
 	slices.SortFunc(out, func(a, b int32) int {
-		return cmp.Compare(rendezvousScore(key, c.servers[b]), rendezvousScore(key, c.servers[a]))
+		return cmp.Compare(rendezvousScore(key, rs.servers[b]), rendezvousScore(key, rs.servers[a]))
 	})
 	return out
 }
@@ -211,21 +211,21 @@ func rendezvousScore(key uint32, server string) uint32 {
 
 // balanced builds routing table n. Each segment goes to its nth preferred replica, unless that
 // server already has its share of the rows.
-func (c *replicaSelector) balanced(n int) []int32 {
-	at := make([]int32, len(c.eligible))
-	sealed, open := make([]int64, len(c.servers)), make([]int64, len(c.servers))
-	rows, opened := c.weigh()
-	for i, may := range c.eligible {
-		s := &c.listing.segs[i]
+func (rs *replicaSelector) balanced(n int) []int32 {
+	at := make([]int32, len(rs.eligible))
+	sealed, open := make([]int64, len(rs.servers)), make([]int64, len(rs.servers))
+	rows, opened := rs.weigh()
+	for i, may := range rs.eligible {
+		s := &rs.listing.segs[i]
 		switch {
 		case len(may) == 0:
 			at[i] = -1
 		case s.stats == nil:
 			// Use the same replica for an unsealed segment in every routing table, because its
 			// replicas may have consumed up to different offsets.
-			at[i] = pickWithinLimit(may, 0, open, 1, loadLimit(opened, c.busy))
+			at[i] = pickWithinLimit(may, 0, open, 1, loadLimit(opened, rs.busy))
 		default:
-			at[i] = pickWithinLimit(may, n, sealed, int64(s.seg.Rows), loadLimit(rows, c.busy))
+			at[i] = pickWithinLimit(may, n, sealed, int64(s.seg.Rows), loadLimit(rows, rs.busy))
 		}
 	}
 	return at
@@ -233,9 +233,9 @@ func (c *replicaSelector) balanced(n int) []int32 {
 
 // weigh returns the total number of rows in the segments that have statistics, and the number of
 // segments without statistics, such as consuming segments.
-func (c *replicaSelector) weigh() (rows, open int64) {
-	for i := range c.listing.segs {
-		if s := &c.listing.segs[i]; s.stats != nil {
+func (rs *replicaSelector) weigh() (rows, open int64) {
+	for i := range rs.listing.segs {
+		if s := &rs.listing.segs[i]; s.stats != nil {
 			rows += int64(s.seg.Rows)
 		} else {
 			open++
@@ -270,11 +270,11 @@ func pickWithinLimit(may []int32, n int, load []int64, weight, limit int64) int3
 
 // fewestServers covers the segments with few servers, typically one replica group, by greedy set cover. It
 // favors servers that earlier routing tables did not use.
-func (c *replicaSelector) fewestServers() []int32 {
-	at := make([]int32, len(c.eligible))
-	holds := make([][]int32, len(c.servers))
-	left := make([]int, len(c.servers))
-	for i, may := range c.eligible {
+func (rs *replicaSelector) fewestServers() []int32 {
+	at := make([]int32, len(rs.eligible))
+	holds := make([][]int32, len(rs.servers))
+	left := make([]int, len(rs.servers))
+	for i, may := range rs.eligible {
 		at[i] = -1
 		for _, s := range may {
 			holds[s] = append(holds[s], int32(i))
@@ -284,18 +284,18 @@ func (c *replicaSelector) fewestServers() []int32 {
 	for {
 		best := -1
 		for s, n := range left {
-			if n > 0 && (best < 0 || n*(1+c.uses[best]) > left[best]*(1+c.uses[s])) {
+			if n > 0 && (best < 0 || n*(1+rs.uses[best]) > left[best]*(1+rs.uses[s])) {
 				best = s
 			}
 		}
 		if best < 0 {
 			return at
 		}
-		c.uses[best]++
+		rs.uses[best]++
 		for _, i := range holds[best] {
 			if at[i] < 0 {
 				at[i] = int32(best)
-				for _, s := range c.eligible[i] {
+				for _, s := range rs.eligible[i] {
 					left[s]--
 				}
 			}
@@ -305,11 +305,11 @@ func (c *replicaSelector) fewestServers() []int32 {
 
 // preferCompleteReplicas restricts each partition to the servers that have all of its segments, if
 // any exist.
-func (c *replicaSelector) preferCompleteReplicas() {
+func (rs *replicaSelector) preferCompleteReplicas() {
 	have := map[uint32]map[int32]int{}
 	of := map[uint32]int{}
-	for i, may := range c.eligible {
-		p := c.listing.segs[i].seg.Partition
+	for i, may := range rs.eligible {
+		p := rs.listing.segs[i].seg.Partition
 		of[p]++
 		for _, s := range may {
 			if have[p] == nil {
@@ -318,21 +318,21 @@ func (c *replicaSelector) preferCompleteReplicas() {
 			have[p][s]++
 		}
 	}
-	for i, may := range c.eligible {
-		p := c.listing.segs[i].seg.Partition
+	for i, may := range rs.eligible {
+		p := rs.listing.segs[i].seg.Partition
 		all := slices.DeleteFunc(slices.Clone(may), func(s int32) bool { return have[p][s] < of[p] })
 		if len(all) > 0 {
-			c.eligible[i] = all
+			rs.eligible[i] = all
 		}
 	}
 }
 
-// route assigns segments of x to servers. some holds the indexes of these segments in ascending
+// route assigns segments of lst to servers. some holds the indexes of these segments in ascending
 // order; nil means all segments.
-func (w *routingTable) route(x *listing, some []int32) *Route {
+func (t *routingTable) route(lst *listing, some []int32) *Route {
 	n := len(some)
 	if some == nil {
-		n = len(x.segs)
+		n = len(lst.segs)
 	}
 	seg := func(i int) int32 {
 		if some == nil {
@@ -342,20 +342,20 @@ func (w *routingTable) route(x *listing, some []int32) *Route {
 	}
 	var few [64]int32
 	scratch := few[:]
-	if need := 2*len(w.servers) + 1; need > len(few) {
+	if need := 2*len(t.servers) + 1; need > len(few) {
 		scratch = make([]int32, need)
 	}
-	counts, part := scratch[:len(w.servers)+1], scratch[len(w.servers)+1:]
+	counts, part := scratch[:len(t.servers)+1], scratch[len(t.servers)+1:]
 	used := 0
 	for i := range n {
-		s := w.at[seg(i)] + 1
+		s := t.at[seg(i)] + 1
 		if counts[s]++; counts[s] == 1 && s > 0 {
 			used++
 		}
 	}
 	out := &Route{Parts: make([]Assignment, 0, used)}
 	names := make([]string, 0, n)
-	for s, name := range w.servers {
+	for s, name := range t.servers {
 		if k := int(counts[s+1]); k > 0 {
 			part[s] = int32(len(out.Parts))
 			from := len(names)
@@ -363,30 +363,30 @@ func (w *routingTable) route(x *listing, some []int32) *Route {
 			out.Parts = append(out.Parts, Assignment{Instance: name, Segments: names[from : from : from+k], Replicated: true})
 		}
 	}
-	hashed := hashesKeys(x.table)
+	hashed := hashesKeys(lst.table)
 	for i := range n {
-		s := &x.segs[seg(i)]
-		at := w.at[seg(i)]
+		s := &lst.segs[seg(i)]
+		at := t.at[seg(i)]
 		if at < 0 {
 			out.Unserved = append(out.Unserved, s.seg.Name)
 			continue
 		}
-		p := &out.Parts[part[at]]
-		p.Segments = append(p.Segments, s.seg.Name)
-		p.Rows += int64(s.seg.Rows)
-		p.Replicated = p.Replicated && len(clusterstate.Serving(s.seg)) > 1
+		asg := &out.Parts[part[at]]
+		asg.Segments = append(asg.Segments, s.seg.Name)
+		asg.Rows += int64(s.seg.Rows)
+		asg.Replicated = asg.Replicated && len(clusterstate.Serving(s.seg)) > 1
 		if s.seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
-			// Consuming segments sort last, so they are the last p.open elements of p.Segments.
-			p.open++
+			// Consuming segments sort last, so they are the last asg.open elements of asg.Segments.
+			asg.open++
 		}
 		if hashed {
-			p.Buckets.Add(s.bucket())
+			asg.Buckets.Add(s.bucket())
 		}
 	}
 	for i := range out.Parts {
-		p := &out.Parts[i]
-		if p.open > 0 {
-			p.Consuming = p.Segments[len(p.Segments)-p.open:]
+		asg := &out.Parts[i]
+		if asg.open > 0 {
+			asg.Consuming = asg.Segments[len(asg.Segments)-asg.open:]
 		}
 	}
 	slices.SortFunc(out.Unserved, strings.Compare)

@@ -133,9 +133,9 @@ func TestStrictReplicaGroup(t *testing.T) {
 	r := &Router{Load: func(i string) float64 { return map[string]float64{"a": 1}[i] }}
 	even := leafOf(nil)
 	for i := range route(t, r, st, even).Parts {
-		p := &route(t, r, st, even).Parts[i]
-		if p.Instance == "b" && slices.ContainsFunc(p.Segments, func(s string) bool { return st.Tables[1].Segment(s).Partition == 0 }) {
-			t.Errorf("partition 0 is read in two places: %v", p.Segments)
+		asg := &route(t, r, st, even).Parts[i]
+		if asg.Instance == "b" && slices.ContainsFunc(asg.Segments, func(s string) bool { return st.Tables[1].Segment(s).Partition == 0 }) {
+			t.Errorf("partition 0 is read in two places: %v", asg.Segments)
 		}
 	}
 }

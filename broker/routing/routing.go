@@ -107,21 +107,21 @@ func (r *Router) Route(st *clusterview.State, leaf *plan.Leaf) (*Route, error) {
 	if st.Tables[id] == nil {
 		return nil, sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", leaf.Table.Name)
 	}
-	x := r.listings.of(st, id, r.decoded())
-	tables := r.tables.of(st, id, x, r.health())
-	skip := x.key.prune(leaf)
+	lst := r.listings.of(st, id, r.decoded())
+	tables := r.tables.of(st, id, lst, r.health())
+	skip := lst.key.prune(leaf)
 	if leaf.Filter == nil && skip.Empty() {
 		return r.leastLoaded(tables, nil).unpruned, nil
 	}
-	some := make([]int32, 0, min(len(x.segs), 64))
-	pruned, rows := x.matches(leaf, skip, func(i int) { some = append(some, int32(i)) })
-	w := r.leastLoaded(tables, some)
+	some := make([]int32, 0, min(len(lst.segs), 64))
+	pruned, rows := lst.matches(leaf, skip, func(i int) { some = append(some, int32(i)) })
+	t := r.leastLoaded(tables, some)
 	if pruned == 0 {
-		return w.unpruned, nil
+		return t.unpruned, nil
 	}
-	out := w.route(x, some)
+	out := t.route(lst, some)
 	out.PrunedBuckets = skip
-	out.Index, out.Total, out.Pruned, out.PrunedDocs = st.Index, w.unpruned.Total, pruned+x.empty, rows
+	out.Index, out.Total, out.Pruned, out.PrunedDocs = st.Index, t.unpruned.Total, pruned+lst.empty, rows
 	return out, nil
 }
 
@@ -140,27 +140,27 @@ func (r *Router) leastLoaded(tables *routingTables, some []int32) *routingTable 
 		return best
 	}
 	least := r.busiest(best, some)
-	for _, w := range tables.list[1:] {
-		if load := r.busiest(w, some); load < least {
-			best, least = w, load
+	for _, t := range tables.list[1:] {
+		if load := r.busiest(t, some); load < least {
+			best, least = t, load
 		}
 	}
 	return best
 }
 
-func (r *Router) busiest(w *routingTable, some []int32) (load float64) {
-	n := len(w.at)
+func (r *Router) busiest(t *routingTable, some []int32) (load float64) {
+	n := len(t.at)
 	if some != nil {
 		n = len(some)
 	}
 	last := int32(-1)
 	for i := range min(n, loadSampleSegments) {
-		s := w.at[i]
+		s := t.at[i]
 		if some != nil {
-			s = w.at[some[i]]
+			s = t.at[some[i]]
 		}
 		if s >= 0 && s != last {
-			load = max(load, r.Load(w.servers[s]))
+			load = max(load, r.Load(t.servers[s]))
 		}
 		last = s
 	}
@@ -172,11 +172,11 @@ func (r *Router) Rows(st *clusterview.State, leaf *plan.Leaf) (rows int64) {
 	if st.Tables[leaf.Table.ID] == nil {
 		return 0
 	}
-	x := r.listings.of(st, leaf.Table.ID, r.decoded())
+	lst := r.listings.of(st, leaf.Table.ID, r.decoded())
 	if leaf.Filter == nil {
-		return x.rows
+		return lst.rows
 	}
-	x.matches(leaf, x.key.prune(leaf), func(i int) { rows += int64(x.segs[i].seg.Rows) })
+	lst.matches(leaf, lst.key.prune(leaf), func(i int) { rows += int64(lst.segs[i].seg.Rows) })
 	return rows
 }
 
@@ -230,15 +230,15 @@ func partOn(parts *[]Assignment, instance string) *Assignment {
 }
 
 // add appends a segment of t.
-func (p *Assignment) add(t *clusterview.Table, seg *pb.Segment, consuming bool) {
-	p.Segments = append(p.Segments, seg.Name)
-	p.Rows += int64(seg.Rows)
-	p.Replicated = p.Replicated && len(clusterstate.Serving(seg)) > 1
+func (asg *Assignment) add(t *clusterview.Table, seg *pb.Segment, consuming bool) {
+	asg.Segments = append(asg.Segments, seg.Name)
+	asg.Rows += int64(seg.Rows)
+	asg.Replicated = asg.Replicated && len(clusterstate.Serving(seg)) > 1
 	if consuming {
-		p.Consuming = append(p.Consuming, seg.Name)
+		asg.Consuming = append(asg.Consuming, seg.Name)
 	}
 	if hashesKeys(t) {
-		p.Buckets.Add(schema.BucketOfPartition(seg.Partition))
+		asg.Buckets.Add(schema.BucketOfPartition(seg.Partition))
 	}
 }
 
@@ -274,11 +274,11 @@ func pick(st *clusterview.State, seg *pb.Segment, h *Health, avoid []string) str
 	best, bestScore := "", uint64(0)
 	key := affinity(seg)
 	for _, inst := range clusterstate.Serving(seg) {
-		g := h.Of(st.Instances[inst])
-		if g == Absent {
+		r := h.Of(st.Instances[inst])
+		if r == Absent {
 			continue
 		}
-		score := uint64(g)<<32 | uint64(rendezvousScore(key, inst))
+		score := uint64(r)<<32 | uint64(rendezvousScore(key, inst))
 		if !slices.Contains(avoid, inst) {
 			score |= 1 << 40
 		}

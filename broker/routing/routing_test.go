@@ -70,8 +70,8 @@ func silent(instances ...string) func() *Health {
 // show prints a route on one line.
 func show(r *Route) string {
 	var out []string
-	for _, p := range r.Parts {
-		out = append(out, p.Instance+":"+strings.Join(p.Segments, ","))
+	for _, asg := range r.Parts {
+		out = append(out, asg.Instance+":"+strings.Join(asg.Segments, ","))
 	}
 	return fmt.Sprintf("%s unserved %v pruned %d/%d", strings.Join(out, " "), r.Unserved, r.Pruned, r.Total)
 }
@@ -192,13 +192,13 @@ func TestEverySegmentExactlyOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 		seen := slices.Clone(r.Unserved)
-		for _, p := range r.Parts {
-			for _, name := range p.Segments {
-				if !slices.Contains(st.Tables[1].Segment(name).Replicas, p.Instance) || st.Instances[p.Instance] == nil {
-					t.Fatalf("%s placed on %s", name, p.Instance)
+		for _, asg := range r.Parts {
+			for _, name := range asg.Segments {
+				if !slices.Contains(st.Tables[1].Segment(name).Replicas, asg.Instance) || st.Instances[asg.Instance] == nil {
+					t.Fatalf("%s placed on %s", name, asg.Instance)
 				}
 			}
-			seen = append(seen, p.Segments...)
+			seen = append(seen, asg.Segments...)
 		}
 		slices.Sort(seen)
 		if len(slices.Compact(seen)) != len(seen) || len(seen)+r.Pruned != len(segs) || r.Total != len(segs) {

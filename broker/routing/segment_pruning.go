@@ -73,14 +73,14 @@ func (l *listings) of(st *clusterview.State, id uint32, stats *statsCache) *list
 	if old != nil && (old.table == t || old.table.SameLayout(t)) {
 		return old
 	}
-	x := newListing(t, stats, old)
-	l.put(st, id, x)
-	return x
+	lst := newListing(t, stats, old)
+	l.put(st, id, lst)
+	return lst
 }
 
 // newListing builds a table's listing, reusing the unchanged blocks of old.
 func newListing(t *clusterview.Table, stats *statsCache, old *listing) *listing {
-	x := &listing{table: t, key: BucketKeyOf(t), segs: make([]listedSegment, 0, t.NumSegments())}
+	lst := &listing{table: t, key: BucketKeyOf(t), segs: make([]listedSegment, 0, t.NumSegments())}
 	for _, seg := range t.Segments {
 		if !clusterstate.Visible(seg) {
 			continue
@@ -88,28 +88,28 @@ func newListing(t *clusterview.Table, stats *statsCache, old *listing) *listing 
 		e := listedSegment{seg: seg}
 		if seg.Status == pb.SegmentStatus_SEGMENT_COMMITTED || seg.Status == pb.SegmentStatus_SEGMENT_DURABLE {
 			if seg.Rows == 0 {
-				x.empty++
+				lst.empty++
 				continue
 			}
 			e.stats, e.ranges = stats.get(seg)
 		}
-		x.segs = append(x.segs, e)
-		x.rows += int64(seg.Rows)
+		lst.segs = append(lst.segs, e)
+		lst.rows += int64(seg.Rows)
 	}
-	slices.SortFunc(x.segs, func(a, b listedSegment) int { return compareListed(&a, &b) })
-	sealed := len(x.segs)
-	for sealed > 0 && x.segs[sealed-1].stats == nil {
+	slices.SortFunc(lst.segs, func(a, b listedSegment) int { return compareListed(&a, &b) })
+	sealed := len(lst.segs)
+	for sealed > 0 && lst.segs[sealed-1].stats == nil {
 		sealed--
 	}
-	x.blocks = newBlocks(x.segs[:sealed], old)
-	return x
+	lst.blocks = newBlocks(lst.segs[:sealed], old)
+	return lst
 }
 
 // matches calls f with the index of each segment that may match the leaf's filter and is not in a
 // bucket of skip. It returns the number of pruned segments and their rows.
-func (x *listing) matches(leaf *plan.Leaf, skip BucketSet, f func(i int)) (pruned int, rows int64) {
+func (lst *listing) matches(leaf *plan.Leaf, skip BucketSet, f func(i int)) (pruned int, rows int64) {
 	from := 0
-	for _, b := range x.blocks {
+	for _, b := range lst.blocks {
 		if pruning.CanMatch(leaf, b.ranges) {
 			for i := range b.segs {
 				if (skip.Empty() || !skip.Has(b.segs[i].bucket())) && pruning.CanMatch(leaf, b.segs[i].ranges) {
@@ -125,10 +125,10 @@ func (x *listing) matches(leaf *plan.Leaf, skip BucketSet, f func(i int)) (prune
 		}
 		from += len(b.segs)
 	}
-	for i := from; i < len(x.segs); i++ {
-		if skip.Has(x.segs[i].bucket()) {
+	for i := from; i < len(lst.segs); i++ {
+		if skip.Has(lst.segs[i].bucket()) {
 			pruned++
-			rows += int64(x.segs[i].seg.Rows)
+			rows += int64(lst.segs[i].seg.Rows)
 		} else {
 			f(i)
 		}

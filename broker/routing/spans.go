@@ -61,10 +61,10 @@ func (r *Router) eachSealed(st *clusterview.State, leaf *plan.Leaf, parts []Assi
 			at[name] = parts[i].Instance
 		}
 	}
-	x := r.listings.of(st, leaf.Table.ID, r.decoded())
-	for i := range x.segs {
-		if instance := at[x.segs[i].seg.Name]; instance != "" && x.segs[i].stats != nil {
-			f(instance, &x.segs[i])
+	lst := r.listings.of(st, leaf.Table.ID, r.decoded())
+	for i := range lst.segs {
+		if instance := at[lst.segs[i].seg.Name]; instance != "" && lst.segs[i].stats != nil {
+			f(instance, &lst.segs[i])
 		}
 	}
 }

@@ -21,8 +21,8 @@ func (r *Router) Statistics(st *clusterview.State, table uint32) plan.Statistics
 	if st.Tables[table] == nil {
 		return nil
 	}
-	if x := r.listings.of(st, table, r.decoded()); x.rows > 0 {
-		return x
+	if lst := r.listings.of(st, table, r.decoded()); lst.rows > 0 {
+		return lst
 	}
 	if n := st.Tables[table].Written(); n > minUnsealedRowsForStats {
 		return rowCountStats(n)
@@ -39,10 +39,10 @@ const minUnsealedRowsForStats = 100_000
 type rowCountStats uint64
 
 // Rows implements plan.Statistics.
-func (w rowCountStats) Rows() float64 { return float64(w) }
+func (s rowCountStats) Rows() float64 { return float64(s) }
 
 // Column implements plan.Statistics.
-func (w rowCountStats) Column(uint32) plan.ColumnStatistics { return plan.ColumnStatistics{} }
+func (s rowCountStats) Column(uint32) plan.ColumnStatistics { return plan.ColumnStatistics{} }
 
 // columnStatistics caches a listing's statistics by column ID.
 type columnStatistics struct {
@@ -51,10 +51,10 @@ type columnStatistics struct {
 }
 
 // Rows implements plan.Statistics. It assumes that consuming segments have the average size.
-func (x *listing) Rows() float64 {
+func (lst *listing) Rows() float64 {
 	sealed, open := 0, 0
-	for i := range x.segs {
-		if x.segs[i].seg.Rows > 0 {
+	for i := range lst.segs {
+		if lst.segs[i].seg.Rows > 0 {
 			sealed++
 		} else {
 			open++
@@ -65,36 +65,36 @@ func (x *listing) Rows() float64 {
 			break
 		}
 	}
-	return float64(x.rows) * (1 + float64(open)/float64(max(sealed, 1)))
+	return float64(lst.rows) * (1 + float64(open)/float64(max(sealed, 1)))
 }
 
 // Column implements plan.Statistics.
-func (x *listing) Column(id uint32) plan.ColumnStatistics {
-	x.columns.mu.Lock()
-	defer x.columns.mu.Unlock()
-	c, ok := x.columns.m[id]
+func (lst *listing) Column(id uint32) plan.ColumnStatistics {
+	lst.columns.mu.Lock()
+	defer lst.columns.mu.Unlock()
+	c, ok := lst.columns.m[id]
 	if !ok {
-		c = x.column(id)
-		if x.columns.m == nil {
-			x.columns.m = map[uint32]plan.ColumnStatistics{}
+		c = lst.column(id)
+		if lst.columns.m == nil {
+			lst.columns.m = map[uint32]plan.ColumnStatistics{}
 		}
-		x.columns.m[id] = c
+		lst.columns.m[id] = c
 	}
 	return c
 }
 
 // column merges a column's statistics over a sample of segments.
-func (x *listing) column(id uint32) plan.ColumnStatistics {
+func (lst *listing) column(id uint32) plan.ColumnStatistics {
 	var out plan.ColumnStatistics
 	var s valueSample
 	sealed := 0
-	for _, b := range x.blocks {
+	for _, b := range lst.blocks {
 		sealed += len(b.segs)
 	}
 	step := max(sealed/maxSampled, 1)
 	rows, nulls := 0.0, 0.0
 	for i := 0; i < sealed; i += step {
-		stats := x.segs[i].stats
+		stats := lst.segs[i].stats
 		rows += float64(stats.NumDocs)
 		c := stats.Column(id)
 		if c == nil {
@@ -107,7 +107,7 @@ func (x *listing) column(id uint32) plan.ColumnStatistics {
 	}
 	if rows > 0 {
 		out.Nulls = nulls / rows
-		out.Distinct = min(s.distinct()*float64(step), float64(x.rows))
+		out.Distinct = min(s.distinct()*float64(step), float64(lst.rows))
 	}
 	return out
 }

@@ -22,7 +22,7 @@ func (l *leafRun) bucketKey() *routing.BucketKey {
 // over the scan's output. It returns nil if the scan's rows cannot be sent one whole bucket at a
 // time.
 func (s *scan) keyPositions(keys []plan.Expr) []int {
-	if slices.ContainsFunc(s.parts, func(p routing.Assignment) bool { return p.Uncommitted }) {
+	if slices.ContainsFunc(s.parts, func(asg routing.Assignment) bool { return asg.Uncommitted }) {
 		return nil
 	}
 	return s.run.bucketKey().Positions(len(keys), func(i int) *plan.LeafCol { return s.run.leaf.ColumnOf(keys[i]) })
@@ -35,8 +35,8 @@ func (s *scan) sendByBucket(to []routing.Assignment) {
 	src, routed := &s.run.src, s.parts
 	s.parts = nil
 	for i := range to {
-		for _, p := range src.router.Colocate(src.st, s.run.leaf.Table.ID, routed, to[i].Buckets, to[i].Instance) {
-			s.parts, s.receivers = append(s.parts, p), append(s.receivers, i)
+		for _, asg := range src.router.Colocate(src.st, s.run.leaf.Table.ID, routed, to[i].Buckets, to[i].Instance) {
+			s.parts, s.receivers = append(s.parts, asg), append(s.receivers, i)
 		}
 	}
 }
@@ -45,7 +45,7 @@ func (s *scan) sendByBucket(to []routing.Assignment) {
 // exchange stage st, so that rows need not be hashed individually. This requires every input to be
 // a table scan that is shuffled by its table's bucket key, and all tables to be bucketed alike. It
 // reports whether it assigned the buckets.
-func (x *gatherRun) partitionByBucket(st *stage) bool {
+func (r *gatherRun) partitionByBucket(st *stage) bool {
 	var inputs []*scan
 	for _, port := range plan.Ports(st.root) {
 		if _, ok := port.Input.(*plan.Leaf); !ok {
@@ -53,7 +53,7 @@ func (x *gatherRun) partitionByBucket(st *stage) bool {
 		}
 	}
 	var first []int
-	for _, s := range x.scans {
+	for _, s := range r.scans {
 		if s.to == nil || s.to.stage != st {
 			continue
 		}
@@ -68,13 +68,13 @@ func (x *gatherRun) partitionByBucket(st *stage) bool {
 	// Assign each bucket to the server that scans it for the largest input, so that this input's
 	// rows stay local.
 	slices.SortStableFunc(inputs, func(a, b *scan) int { return cmp.Compare(b.tableRows(), a.tableRows()) })
-	owners := make([]routing.Assignment, len(x.servers))
+	owners := make([]routing.Assignment, len(r.servers))
 	var assigned routing.BucketSet
 	for _, s := range inputs {
-		for _, p := range s.parts {
-			o := &owners[slices.Index(x.servers, p.Instance)]
-			o.Instance, o.Buckets = p.Instance, o.Buckets.Union(p.Buckets.Without(assigned))
-			assigned = assigned.Union(p.Buckets)
+		for _, asg := range s.parts {
+			o := &owners[slices.Index(r.servers, asg.Instance)]
+			o.Instance, o.Buckets = asg.Instance, o.Buckets.Union(asg.Buckets.Without(assigned))
+			assigned = assigned.Union(asg.Buckets)
 		}
 	}
 	for _, s := range inputs {
@@ -117,7 +117,7 @@ func (s *scan) followProbeSide() {
 // readsWholeBuckets reports whether the assignments read whole buckets, so that all rows with the
 // same key belong to a single assignment.
 func readsWholeBuckets(parts []routing.Assignment) bool {
-	return !slices.ContainsFunc(parts, func(p routing.Assignment) bool { return p.Buckets.Empty() })
+	return !slices.ContainsFunc(parts, func(asg routing.Assignment) bool { return asg.Buckets.Empty() })
 }
 
 // send returns the destination of the rows of one of the scan's assignments, or nil if they go to
@@ -136,8 +136,8 @@ func (s *scan) send(part int) *plan.Send {
 
 // senders counts the scan fragments that send rows to the receiver with the given index. It
 // considers only scans whose target satisfies match.
-func (x *gatherRun) senders(receiver int, match func(*target) bool) (n int) {
-	for _, s := range x.scans {
+func (r *gatherRun) senders(receiver int, match func(*target) bool) (n int) {
+	for _, s := range r.scans {
 		if s.to == nil || !match(s.to) {
 			continue
 		}

@@ -55,7 +55,7 @@ func (s *encodedBuildSides) whole(l *plan.Leaf, i int) ([]byte, error) {
 
 // encoder returns a function that encodes the join build sides for one server's request within a
 // byte limit. It returns nil if the leaf has no joins.
-func (l *leafRun) encoder(p *routing.Assignment) func(limit int) ([][]byte, error) {
+func (l *leafRun) encoder(asg *routing.Assignment) func(limit int) ([][]byte, error) {
 	if len(l.leaf.Joins) == 0 {
 		return nil
 	}
@@ -66,7 +66,7 @@ func (l *leafRun) encoder(p *routing.Assignment) func(limit int) ([][]byte, erro
 				out = append(out, nil) // this build side arrives from other servers
 				continue
 			}
-			raw, err := l.encodeBuildSide(p, i)
+			raw, err := l.encodeBuildSide(asg, i)
 			if err != nil {
 				return nil, err
 			}
@@ -82,20 +82,20 @@ func (l *leafRun) encoder(p *routing.Assignment) func(limit int) ([][]byte, erro
 	}
 }
 
-// encodeBuildSide encodes the rows of build side i that may match rows in the segments of p.
-func (l *leafRun) encodeBuildSide(p *routing.Assignment, i int) ([]byte, error) {
+// encodeBuildSide encodes the rows of build side i that may match rows in the segments of asg.
+func (l *leafRun) encodeBuildSide(asg *routing.Assignment, i int) ([]byte, error) {
 	t := l.leaf.Joins[i].Table
 	rows := t.Rows()
-	if !p.Buckets.Empty() && l.buildBuckets(i) != nil {
+	if !asg.Buckets.Empty() && l.buildBuckets(i) != nil {
 		keep := []uint32{}
 		for row, b := range l.buildBuckets(i) {
-			if p.Buckets.Has(b) {
+			if asg.Buckets.Has(b) {
 				keep = append(keep, uint32(row))
 			}
 		}
 		return batchcodec.Encode(reduce.Take(rows, keep))
 	}
-	if keep, ok := filterBuildRows(t, l.spansOfKeys(p, &l.leaf.Joins[i])); ok {
+	if keep, ok := filterBuildRows(t, l.spansOfKeys(asg, &l.leaf.Joins[i])); ok {
 		return batchcodec.Encode(reduce.Take(rows, keep))
 	}
 	return l.sides.whole(l.leaf, i)
@@ -104,8 +104,8 @@ func (l *leafRun) encodeBuildSide(p *routing.Assignment, i int) ([]byte, error) 
 // spansOfKeys returns, for each join key column, the sorted disjoint ranges of its values in one
 // server's assigned segments, or nil if they are unknown. The segments' min/max statistics do not
 // apply to temporal tables, whose periods are computed at query time.
-func (l *leafRun) spansOfKeys(p *routing.Assignment, j *plan.LeafJoin) [][]plan.Interval {
-	if j.NullAware || p.Uncommitted || len(p.Consuming) > 0 || l.leaf.Temporal != nil {
+func (l *leafRun) spansOfKeys(asg *routing.Assignment, j *plan.LeafJoin) [][]plan.Interval {
+	if j.NullAware || asg.Uncommitted || len(asg.Consuming) > 0 || l.leaf.Temporal != nil {
 		return nil
 	}
 	out := make([][]plan.Interval, len(j.Keys))
@@ -118,7 +118,7 @@ func (l *leafRun) spansOfKeys(p *routing.Assignment, j *plan.LeafJoin) [][]plan.
 			out[k] = l.sharedOnly.shared
 			continue
 		}
-		if found := l.src.router.Spans(l.src.st, l.leaf, &l.leaf.Cols[c.Index], []routing.Assignment{*p}); len(found) == len(p.Segments) {
+		if found := l.src.router.Spans(l.src.st, l.leaf, &l.leaf.Cols[c.Index], []routing.Assignment{*asg}); len(found) == len(asg.Segments) {
 			out[k] = mergeSpans(found)
 		}
 	}

@@ -57,12 +57,12 @@ func TestSpansOfKeys(t *testing.T) {
 		g.seal("s1", "a", 10, 20)
 		st := g.sc.view.State()
 		key := &plan.ColRef{Typ: schema.Int64, Name: "k"}
-		f := func(name string, temporal *plan.Temporal, p routing.Assignment, nullAware bool, want []plan.Interval) {
+		f := func(name string, temporal *plan.Temporal, asg routing.Assignment, nullAware bool, want []plan.Interval) {
 			t.Helper()
 			leaf := &plan.Leaf{Table: &schema.Table{ID: 1, Name: "t"}, Cols: []plan.LeafCol{{ID: 1, Name: "k", Type: schema.Int64}}, Temporal: temporal}
 			l := &leafRun{leaf: leaf, src: tableSource{st: st, router: g.sc.router}}
-			p.Instance, p.Segments = "a", []string{"s1"}
-			got := l.spansOfKeys(&p, &plan.LeafJoin{Keys: []plan.Expr{key}, NullAware: nullAware})
+			asg.Instance, asg.Segments = "a", []string{"s1"}
+			got := l.spansOfKeys(&asg, &plan.LeafJoin{Keys: []plan.Expr{key}, NullAware: nullAware})
 			if want == nil && got != nil || want != nil && (len(got) != 1 || !slices.Equal(got[0], want)) {
 				t.Errorf("%s: %v, want %v", name, got, want)
 			}

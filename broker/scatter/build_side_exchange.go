@@ -28,7 +28,7 @@ func (r *runner) ExchangesBuildSide(leaf, build *plan.Leaf) bool {
 	}
 	tables := plan.TablesBelow(&plan.Join{Left: leaf, Right: build})
 	for _, id := range tables {
-		if own := r.opt.Writes.Of(id); own.Truncated || len(own.Blocks)+len(own.Dead) > 0 {
+		if own := r.opt.Writes.Of(id); own.Truncated || len(own.Blocks)+len(own.Deletes) > 0 {
 			return false
 		}
 	}
@@ -55,22 +55,22 @@ func (r *runner) OnBuildSideStats(done func(n plan.Node, s rel.Stats)) { r.done 
 
 // runJoined runs a leaf whose build sides come from other servers. If a server runs out of memory
 // while finalizing groups, the whole leaf is retried with partial aggregation.
-func (r *runner) runJoined(ctx *fn.Context, leaf *plan.Leaf, want *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
+func (r *runner) runJoined(ctx *fn.Context, leaf *plan.Leaf, pushdown *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
 	given := false
-	err := r.joined(ctx, leaf, want, func(b *column.Batch, finished bool) error {
+	err := r.joined(ctx, leaf, pushdown, func(b *column.Batch, finished bool) error {
 		given = true
 		return emit(b, finished)
 	})
-	if given || want == nil || len(leaf.GroupBy) == 0 || sqlerr.Code(err) != sqlerr.OutOfMemory {
+	if given || pushdown == nil || len(leaf.GroupBy) == 0 || sqlerr.Code(err) != sqlerr.OutOfMemory {
 		return err
 	}
 	return r.joined(ctx, leaf, nil, emit)
 }
 
-func (r *runner) joined(ctx *fn.Context, leaf *plan.Leaf, want *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
+func (r *runner) joined(ctx *fn.Context, leaf *plan.Leaf, pushdown *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
 	return r.runExchange(ctx, withBuildSides(nil, leaf), func(run *gatherRun) error {
 		run.done, run.emit = r.done, emit
-		if err := run.leaf(ctx, leaf, want, nil); err != nil || len(run.servers) > 0 {
+		if err := run.leaf(ctx, leaf, pushdown, nil); err != nil || len(run.servers) > 0 {
 			return err
 		}
 		return (&leafRun{leaf: leaf, emit: emit}).empty()

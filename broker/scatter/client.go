@@ -145,14 +145,14 @@ func (r *remote) request(queryID string, f *plan.Fragment) (*pb.QueryRequest, er
 		return nil, err
 	}
 	var sides [][]byte
-	if f.EncodeSides != nil {
-		if sides, err = f.EncodeSides(api.MaxMessageBytes - len(raw) - 1<<10); err != nil {
+	if f.EncodeBuildSides != nil {
+		if sides, err = f.EncodeBuildSides(api.MaxMessageBytes - len(raw) - 1<<10); err != nil {
 			return nil, err
 		}
 	}
 	return &pb.QueryRequest{
-		ProtocolVersion: api.ProtocolVersion, QueryId: queryID, Fragment: raw, Sides: sides, PlanIndex: f.Fence.Index, DeadIndex: f.Fence.Dead, ClusterId: f.Fence.Cluster,
-		Private: privateBlocks(f), Dead: privateDead(f),
+		ProtocolVersion: api.ProtocolVersion, QueryId: queryID, Fragment: raw, BuildSides: sides, PlanIndex: f.Fence.Index, DeleteIndex: f.Fence.DeleteIndex, ClusterId: f.Fence.Cluster,
+		UncommittedBlocks: uncommittedBlocks(f), UncommittedDeletes: uncommittedDeletes(f),
 	}, nil
 }
 

@@ -32,18 +32,18 @@ type fakeQueryService struct {
 	cancel func(id string) (found bool)
 }
 
-func (w *fakeQueryService) Cancel(ctx context.Context, r *pb.CancelRequest) (*pb.CancelResponse, error) {
-	if w.cancel == nil {
-		return w.UnimplementedServerServer.Cancel(ctx, r)
+func (svc *fakeQueryService) Cancel(ctx context.Context, r *pb.CancelRequest) (*pb.CancelResponse, error) {
+	if svc.cancel == nil {
+		return svc.UnimplementedServerServer.Cancel(ctx, r)
 	}
-	return &pb.CancelResponse{Found: w.cancel(r.QueryId)}, nil
+	return &pb.CancelResponse{Found: svc.cancel(r.QueryId)}, nil
 }
 
-func (w *fakeQueryService) Execute(r *pb.QueryRequest, out grpc.ServerStreamingServer[pb.QueryChunk]) error {
-	return w.answer(r, out)
+func (svc *fakeQueryService) Execute(r *pb.QueryRequest, out grpc.ServerStreamingServer[pb.QueryChunk]) error {
+	return svc.answer(r, out)
 }
 
-func (w *fakeQueryService) SystemTable(_ context.Context, r *pb.SystemTableRequest) (*pb.SystemTableResponse, error) {
+func (svc *fakeQueryService) SystemTable(_ context.Context, r *pb.SystemTableRequest) (*pb.SystemTableResponse, error) {
 	if r.Table != "known" {
 		return nil, status.Error(codes.NotFound, "no such table")
 	}
@@ -60,15 +60,15 @@ func oneRow(text string) []byte {
 	return raw
 }
 
-// dial serves w over gRPC and returns the broker's client for it.
-func dial(t *testing.T, w *fakeQueryService) Server {
+// dial serves svc over gRPC and returns the broker's client for it.
+func dial(t *testing.T, svc *fakeQueryService) Server {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	g := grpc.NewServer(api.ServerOptions("secret")...)
-	pb.RegisterServerServer(g, w)
+	pb.RegisterServerServer(g, svc)
 	done := make(chan struct{})
 	go func() { defer close(done); g.Serve(l) }()
 	d := NewDialer("secret")
@@ -110,13 +110,13 @@ func ask(ctx context.Context, s Server) (rows []string, st stats.Leaf, err error
 }
 
 func TestRemoteAnswers(t *testing.T) {
-	w := &fakeQueryService{}
-	s := dial(t, w)
+	svc := &fakeQueryService{}
+	s := dial(t, svc)
 	stats, err := json.Marshal(&stats.Leaf{TotalDocs: 7})
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.answer = func(r *pb.QueryRequest, out grpc.ServerStreamingServer[pb.QueryChunk]) error {
+	svc.answer = func(r *pb.QueryRequest, out grpc.ServerStreamingServer[pb.QueryChunk]) error {
 		if f, err := fragcodec.Decode(r.Fragment); err != nil || r.QueryId != "q" || !slices.Equal(f.Segments, []string{"s1"}) {
 			t.Errorf("request %v, %v", r, err)
 		}
@@ -145,11 +145,11 @@ func TestRemoteAnswers(t *testing.T) {
 }
 
 func TestRemoteErrors(t *testing.T) {
-	w := &fakeQueryService{}
-	s := dial(t, w)
+	svc := &fakeQueryService{}
+	s := dial(t, svc)
 	f := func(answer func(grpc.ServerStreamingServer[pb.QueryChunk]) error) error {
 		t.Helper()
-		w.answer = func(_ *pb.QueryRequest, out grpc.ServerStreamingServer[pb.QueryChunk]) error { return answer(out) }
+		svc.answer = func(_ *pb.QueryRequest, out grpc.ServerStreamingServer[pb.QueryChunk]) error { return answer(out) }
 		_, _, err := ask(t.Context(), s)
 		if err == nil {
 			t.Error("no error")
@@ -197,10 +197,10 @@ func TestRemoteErrors(t *testing.T) {
 }
 
 func TestRemoteCancel(t *testing.T) {
-	w := &fakeQueryService{}
-	s := dial(t, w)
+	svc := &fakeQueryService{}
+	s := dial(t, svc)
 	begun, ended := make(chan struct{}), make(chan struct{})
-	w.answer = func(_ *pb.QueryRequest, out grpc.ServerStreamingServer[pb.QueryChunk]) error {
+	svc.answer = func(_ *pb.QueryRequest, out grpc.ServerStreamingServer[pb.QueryChunk]) error {
 		defer close(ended)
 		close(begun)
 		<-out.Context().Done()

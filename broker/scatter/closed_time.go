@@ -42,40 +42,40 @@ func (c *closedTime) await(ctx context.Context, at, now int64) error {
 
 // includePastCommits makes reads at a past timestamp repeatable. It waits until the broker knows
 // all commits up to the timestamps in the time clause c. If the cluster state that the statement
-// started with lacks some of these commits, it switches m to a newer state and returns true.
-func (s *Scatter) includePastCommits(m *timeResolver, c *plan.TimeClause) (advanced bool, err error) {
+// started with lacks some of these commits, it switches tr to a newer state and returns true.
+func (s *Scatter) includePastCommits(tr *timeResolver, c *plan.TimeClause) (advanced bool, err error) {
 	now := time.Now().UnixMicro()
-	at, err := m.latestTimestamp(c, now)
+	at, err := tr.latestTimestamp(c, now)
 	// Commit timestamps increase, so if a commit after at is already known, no earlier commit can
 	// be missing.
-	if err != nil || at == math.MinInt64 || m.st.CommitAt(at) < m.st.Head() {
+	if err != nil || at == math.MinInt64 || tr.st.CommitAt(at) < tr.st.Head() {
 		return false, err
 	}
-	if err := s.closedTime.await(m.ctx, at, now); err != nil {
+	if err := s.closedTime.await(tr.ctx, at, now); err != nil {
 		return false, err
 	}
 	st := s.view.State()
 	commit := st.CommitAt(at)
-	if commit <= m.now {
+	if commit <= tr.now {
 		return false, nil
 	}
-	m.st, m.now = st, commit
+	tr.st, tr.now = st, commit
 	return true, nil
 }
 
 // latestTimestamp returns the latest timestamp in the time clause c that is not after now, or
 // math.MinInt64 if there is none. Future timestamps are ignored, because they refer to the latest
 // commit and cannot be made repeatable.
-func (m *timeResolver) latestTimestamp(c *plan.TimeClause, now int64) (int64, error) {
+func (tr *timeResolver) latestTimestamp(c *plan.TimeClause, now int64) (int64, error) {
 	if c.PerRow && c.From.Kind == sql.PointTime {
-		return min(m.ctx.NowMicros, now), nil
+		return min(tr.ctx.NowMicros, now), nil
 	}
 	latest := int64(math.MinInt64)
 	for _, p := range []plan.TimePoint{c.From, c.To} {
 		if p.Kind != sql.PointTime || p.Expr == nil {
 			continue
 		}
-		at, err := m.value(p, schema.TimestampTZ)
+		at, err := tr.value(p, schema.TimestampTZ)
 		if err != nil {
 			return 0, err
 		}

@@ -149,12 +149,12 @@ type sampledStatistics struct {
 }
 
 // Column implements plan.Statistics.
-func (t *sampledStatistics) Column(id uint32) plan.ColumnStatistics {
-	out := t.Statistics.Column(id)
-	key := sampledColumn{t.table.ID, id}
-	out.Distribution = func() *plan.Distribution { return t.s.sampler.cached(key) }
+func (s *sampledStatistics) Column(id uint32) plan.ColumnStatistics {
+	out := s.Statistics.Column(id)
+	key := sampledColumn{s.table.ID, id}
+	out.Distribution = func() *plan.Distribution { return s.s.sampler.cached(key) }
 	out.Sample = func(wait time.Duration) {
-		done := t.s.sampler.refresh(key, t.Rows(), func(ctx context.Context) *plan.Distribution { return t.sample(ctx, id) })
+		done := s.s.sampler.refresh(key, s.Rows(), func(ctx context.Context) *plan.Distribution { return s.sample(ctx, id) })
 		if done != nil {
 			select {
 			case <-done:
@@ -167,19 +167,19 @@ func (t *sampledStatistics) Column(id uint32) plan.ColumnStatistics {
 
 // sample computes a column's distribution with a TABLESAMPLE leaf, which is exempt from query
 // quotas. It returns nil on any error, because the planner can do without the distribution.
-func (t *sampledStatistics) sample(ctx context.Context, id uint32) *plan.Distribution {
-	i := t.table.Schema.IndexID(id)
+func (s *sampledStatistics) sample(ctx context.Context, id uint32) *plan.Distribution {
+	i := s.table.Schema.IndexID(id)
 	if i < 0 {
 		return nil
 	}
-	f := &t.table.Schema.Fields[i]
+	f := &s.table.Schema.Fields[i]
 	// A histogram of a stream's time column would lack the newest rows, which most queries select.
-	if f.Type.List || t.table.Source().HasStream() && f.Name == t.table.Config.TimeColumn {
+	if f.Type.List || s.table.Source().HasStream() && f.Name == s.table.Config.TimeColumn {
 		return nil
 	}
 	scan := &plan.Leaf{
-		Table: t.table, Limit: 16 * sampleRows,
-		Sample: &plan.Sample{Share: sampleRows / t.Rows(), Seed: 1}, // a fixed seed makes all brokers choose the same plans
+		Table: s.table, Limit: 16 * sampleRows,
+		Sample: &plan.Sample{Share: sampleRows / s.Rows(), Seed: 1}, // a fixed seed makes all brokers choose the same plans
 		Cols:   []plan.LeafCol{{ID: id, Name: f.Name, Type: f.Type}},
 		Output: []plan.Expr{&plan.ColRef{Name: f.Name, Typ: f.Type}},
 		Out:    []plan.OutCol{{Name: f.Name, Type: f.Type}},
@@ -193,8 +193,8 @@ func (t *sampledStatistics) sample(ctx context.Context, id uint32) *plan.Distrib
 		builder.Add(b.Cols[0])
 		return nil
 	}
-	r := &runner{s: t.s, opt: leaf.Options{QueryID: "statistics-" + rand.Text(), MemoryLimit: sampleMemory}, reading: &snapshot.Tracker{}}
-	if r.checkEnabled(t.table) != nil {
+	r := &runner{s: s.s, opt: leaf.Options{QueryID: "statistics-" + rand.Text(), MemoryLimit: sampleMemory}, reading: &snapshot.Tracker{}}
+	if r.checkEnabled(s.table) != nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, sampleTimeout)
@@ -203,5 +203,5 @@ func (t *sampledStatistics) sample(ctx context.Context, id uint32) *plan.Distrib
 	if _, err := r.attempt(env, r.pinned(), false, func() *leafRun { return &leafRun{leaf: scan, emit: add} }); err != nil {
 		return nil
 	}
-	return builder.Build(t.Statistics.Column(id))
+	return builder.Build(s.Statistics.Column(id))
 }

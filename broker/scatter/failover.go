@@ -13,15 +13,15 @@ import (
 )
 
 // part runs one server's assignment with retries. tried lists the instances that have already
-// failed for its segments. want, which lets the server finalize groups, must be nil unless the
+// failed for its segments. pushdown, which lets the server finalize groups, must be nil unless the
 // assignment has all rows of its groups.
-func (l *leafRun) part(ctx *fn.Context, st *clusterview.State, p routing.Assignment, want *plan.GroupPushdown, tried ...string) error {
+func (l *leafRun) part(ctx *fn.Context, st *clusterview.State, asg routing.Assignment, pushdown *plan.GroupPushdown, tried ...string) error {
 	for {
-		a := l.sendHedged(ctx, st, &p, want, tried)
+		a := l.sendHedged(ctx, st, &asg, pushdown, tried)
 		if a.outOfMemory {
 			// Retry with partial aggregation, for which the server need not hold all groups in
 			// memory.
-			want = nil
+			pushdown = nil
 			continue
 		}
 		if a.err == nil || !a.retryable {
@@ -30,7 +30,7 @@ func (l *leafRun) part(ctx *fn.Context, st *clusterview.State, p routing.Assignm
 		tried = append(slices.Clip(tried), a.tried...)
 		var parts []routing.Assignment
 		var stop error
-		if parts, st, stop = l.failover(ctx, p, tried, a.err); stop != nil {
+		if parts, st, stop = l.failover(ctx, asg, tried, a.err); stop != nil {
 			return stop
 		}
 		l.r.s.fleet.RecordRetry(peers.AfterFailure)
@@ -38,7 +38,7 @@ func (l *leafRun) part(ctx *fn.Context, st *clusterview.State, p routing.Assignm
 		case 0:
 			return l.empty()
 		case 1:
-			p = parts[0]
+			asg = parts[0]
 		default:
 			return l.parts(ctx, st, parts, nil, tried...)
 		}
@@ -52,15 +52,15 @@ const retryBackoff = 200 * time.Millisecond
 // failover reassigns the segments of a failed request. Replicas that have not been tried are used
 // immediately. Segments without such a replica are dropped if partial results are allowed;
 // otherwise failover waits before a retry.
-func (l *leafRun) failover(ctx *fn.Context, p routing.Assignment, tried []string, cause error) ([]routing.Assignment, *clusterview.State, error) {
+func (l *leafRun) failover(ctx *fn.Context, asg routing.Assignment, tried []string, cause error) ([]routing.Assignment, *clusterview.State, error) {
 	st := l.r.s.view.State()
-	if p.Uncommitted && len(p.Segments) == 0 {
-		return l.failoverOwnWrites(st, p, tried, cause)
+	if asg.Uncommitted && len(asg.Segments) == 0 {
+		return l.failoverOwnWrites(st, asg, tried, cause)
 	}
-	parts, missing, gone := l.place(st, p, tried)
+	parts, missing, gone := l.place(st, asg, tried)
 	switch {
 	case gone && l.r.opt.AllowPartial && l.emitted():
-		l.recordMissingSegments(p.Segments)
+		l.recordMissingSegments(asg.Segments)
 		return nil, st, nil
 	case gone:
 		return nil, st, errStale
@@ -78,12 +78,12 @@ func (l *leafRun) failover(ctx *fn.Context, p routing.Assignment, tried []string
 		l.recordFailedServers(tried)
 		return fresh, st, nil
 	}
-	return l.wait(ctx, st, p, cause)
+	return l.wait(ctx, st, asg, cause)
 }
 
 // wait backs off until every segment of a failed request has a known server, which may be the one
 // that failed, or until the retry deadline passes.
-func (l *leafRun) wait(ctx *fn.Context, st *clusterview.State, p routing.Assignment, cause error) ([]routing.Assignment, *clusterview.State, error) {
+func (l *leafRun) wait(ctx *fn.Context, st *clusterview.State, asg routing.Assignment, cause error) ([]routing.Assignment, *clusterview.State, error) {
 	for time.Now().Before(l.until) {
 		wctx, cancel := context.WithTimeout(ctx, retryBackoff)
 		old := st.Index
@@ -92,7 +92,7 @@ func (l *leafRun) wait(ctx *fn.Context, st *clusterview.State, p routing.Assignm
 		if ctx.Err() != nil {
 			return nil, st, l.interrupted(ctx, ctx.Err())
 		}
-		parts, missing, gone := l.place(st, p, []string{p.Instance})
+		parts, missing, gone := l.place(st, asg, []string{asg.Instance})
 		switch {
 		case gone:
 			return nil, st, errStale
@@ -106,11 +106,11 @@ func (l *leafRun) wait(ctx *fn.Context, st *clusterview.State, p routing.Assignm
 // untried returns the assignments whose servers have not been tried yet, and the segments of all
 // other assignments.
 func untried(parts []routing.Assignment, tried []string) (fresh []routing.Assignment, stuck []string) {
-	for _, p := range parts {
-		if slices.Contains(tried, p.Instance) {
-			stuck = append(stuck, p.Segments...)
+	for _, asg := range parts {
+		if slices.Contains(tried, asg.Instance) {
+			stuck = append(stuck, asg.Segments...)
 		} else {
-			fresh = append(fresh, p)
+			fresh = append(fresh, asg)
 		}
 	}
 	return fresh, stuck

@@ -49,12 +49,12 @@ func (r *runner) RunGather(ctx *fn.Context, g *rel.Gathering, emit func(*column.
 // retryTimeout has passed. prepare adds the stages and scans of each attempt.
 func (r *runner) runExchange(ctx *fn.Context, leaves []*plan.Leaf, prepare func(*gatherRun) error) error {
 	for _, leaf := range leaves {
-		halves, err := r.splitHybrid(leaf)
+		parts, err := r.splitHybrid(leaf)
 		if err != nil {
 			return err
 		}
-		for _, half := range halves {
-			if err := r.admit(half.Table); err != nil {
+		for _, part := range parts {
+			if err := r.admit(part.Table); err != nil {
 				return err
 			}
 		}
@@ -93,12 +93,12 @@ func (r *runner) awaitRetry(ctx *fn.Context, st *clusterview.State, leaves []*pl
 		return nil, ctx.Err()
 	}
 	for _, leaf := range leaves {
-		halves, err := r.splitHybrid(leaf)
+		parts, err := r.splitHybrid(leaf)
 		if err != nil {
 			return nil, err
 		}
-		for _, half := range halves {
-			if half != leaf && !r.coversPinnedBoundary(half, st) {
+		for _, part := range parts {
+			if part != leaf && !r.coversPinnedBoundary(part, st) {
 				return nil, clientError(errStale)
 			}
 		}
@@ -107,21 +107,21 @@ func (r *runner) awaitRetry(ctx *fn.Context, st *clusterview.State, leaves []*pl
 }
 
 // canRetry reports whether another attempt may succeed.
-func (x *gatherRun) canRetry(err error) bool {
+func (r *gatherRun) canRetry(err error) bool {
 	var none unserved
-	return !x.emitted() && (errors.As(err, &none) || errors.Is(err, errStale) || isOutage(err) || isReplicaSpecific(err) && !errors.Is(err, plan.ErrSideTooLarge))
+	return !r.emitted() && (errors.As(err, &none) || errors.Is(err, errStale) || isOutage(err) || isReplicaSpecific(err) && !errors.Is(err, plan.ErrSideTooLarge))
 }
 
 // interrupted converts a deadline error into a timeout that names the outstanding servers.
-func (x *gatherRun) interrupted(ctx context.Context, err error) error {
+func (r *gatherRun) interrupted(ctx context.Context, err error) error {
 	if !errors.Is(ctx.Err(), context.DeadlineExceeded) && !timedOut(ctx, err) {
 		return err
 	}
-	if len(x.scanning) == 0 { // the scans are done, but stages are running
-		return timeoutError(x.servers)
+	if len(r.scanning) == 0 { // the scans are done, but stages are running
+		return timeoutError(r.servers)
 	}
-	slices.Sort(x.scanning)
-	return timeoutError(slices.Compact(x.scanning))
+	slices.Sort(r.scanning)
+	return timeoutError(slices.Compact(r.scanning))
 }
 
 // isExchangeError reports whether a server failed on its connection to another server. The other

@@ -67,53 +67,53 @@ type stage struct {
 }
 
 // run executes the prepared stages and scans.
-func (x *gatherRun) run(ctx *fn.Context) error {
-	if len(x.servers) == 0 {
+func (r *gatherRun) run(ctx *fn.Context) error {
+	if len(r.servers) == 0 {
 		return nil // no segments to read
 	}
-	slices.Sort(x.servers)
-	for i, s := range x.stages {
-		for k, instance := range x.servers {
-			s.at = append(s.at, plan.Receiver{Instance: instance, Stage: fmt.Sprintf("%s.%d.%d", x.id, i, k)})
+	slices.Sort(r.servers)
+	for i, s := range r.stages {
+		for k, instance := range r.servers {
+			s.at = append(s.at, plan.Receiver{Instance: instance, Stage: fmt.Sprintf("%s.%d.%d", r.id, i, k)})
 		}
 	}
-	for _, s := range x.stages {
-		if !x.partitionByBucket(s) {
-			s.split = x.split(s)
+	for _, s := range r.stages {
+		if !r.partitionByBucket(s) {
+			s.split = r.split(s)
 		}
 	}
-	for _, s := range x.scans {
+	for _, s := range r.scans {
 		// Route each scan that produces a join's build side to match the servers of the probe side.
-		// x.scans lists probe sides first, so their assignments are already final.
+		// r.scans lists probe sides first, so their assignments are already final.
 		if s.to != nil && s.to.stage == nil {
 			s.followProbeSide()
 		}
 	}
-	x.ctx, x.cancel = withCancel(ctx)
-	defer x.cancel()
-	x.begin()
-	x.wg.Wait()
+	r.ctx, r.cancel = withCancel(ctx)
+	defer r.cancel()
+	r.begin()
+	r.wg.Wait()
 	switch { // no lock is needed, because all goroutines have exited
-	case x.err != nil:
-		return x.err
-	case x.exchangeErr != nil:
-		return x.exchangeErr
+	case r.err != nil:
+		return r.err
+	case r.exchangeErr != nil:
+		return r.exchangeErr
 	}
-	return x.flushBuffered()
+	return r.flushBuffered()
 }
 
 // stage adds the stage that computes root, and recursively the stages and scans that feed it. The
 // arguments "to" and "by" are the parent stage and the exchange that leads to it. Both are nil for
 // the top stage.
-func (x *gatherRun) stage(ctx *fn.Context, g *rel.Gathering, root plan.Node, to *stage, by *plan.Redistribute) error {
+func (r *gatherRun) stage(ctx *fn.Context, g *rel.Gathering, root plan.Node, to *stage, by *plan.Redistribute) error {
 	s := &stage{root: root, to: to, by: by}
-	x.stages = append(x.stages, s)
+	r.stages = append(r.stages, s)
 	for _, p := range plan.Ports(root) {
 		var err error
 		if leaf, ok := p.Input.(*plan.Leaf); ok {
-			err = x.leaf(ctx, g.Leaves[leaf], nil, &target{stage: s, by: p})
+			err = r.leaf(ctx, g.Leaves[leaf], nil, &target{stage: s, by: p})
 		} else {
-			err = x.stage(ctx, g, p.Input, s, p)
+			err = r.stage(ctx, g, p.Input, s, p)
 		}
 		if err != nil {
 			return err
@@ -133,11 +133,11 @@ type launch struct {
 // begin starts the fragments level by level, and waits for the receivers to be ready before it
 // starts their senders. A sender that could not find its receiver would assume that the receiver
 // had already finished.
-func (x *gatherRun) begin() {
-	list := x.launches()
+func (r *gatherRun) begin() {
+	list := r.launches()
 	slices.SortStableFunc(list, func(a, b launch) int { return cmp.Compare(a.depth, b.depth) })
 	var ready, top, work sync.WaitGroup
-	safego.Daemon(&x.wg, x.watch)
+	safego.Daemon(&r.wg, r.watch)
 	for i, l := range list {
 		if i > 0 && l.depth > list[i-1].depth {
 			ready.Wait()
@@ -148,9 +148,9 @@ func (x *gatherRun) begin() {
 			top.Add(1)
 		}
 		began := sync.OnceFunc(ready.Done)
-		safego.Go(&x.wg, func() error { l.run(began); return nil }, func(err error) {
+		safego.Go(&r.wg, func() error { l.run(began); return nil }, func(err error) {
 			if err != nil {
-				x.fail(err, false)
+				r.fail(err, false)
 			}
 			began()
 			if l.result {
@@ -159,27 +159,27 @@ func (x *gatherRun) begin() {
 			work.Done()
 		})
 	}
-	safego.Daemon(&x.wg, func() {
+	safego.Daemon(&r.wg, func() {
 		top.Wait()
-		x.finish(&work)
+		r.finish(&work)
 	})
 }
 
 // launches lists the plan fragments to start: one per server for each exchange stage, and one per
 // assignment for each table scan.
-func (x *gatherRun) launches() (list []launch) {
-	for i, s := range x.stages {
+func (r *gatherRun) launches() (list []launch) {
+	for i, s := range r.stages {
 		for k, at := range s.at {
-			list = append(list, launch{s.depth(), i == 0, func(began func()) { x.runStage(s, at.Instance, x.fragment(s, k), began) }})
+			list = append(list, launch{s.depth(), i == 0, func(began func()) { r.runStage(s, at.Instance, r.fragment(s, k), began) }})
 		}
 	}
-	for _, s := range x.scans {
+	for _, s := range r.scans {
 		depth := s.depth()
 		if len(s.inputs) == 0 {
 			depth = math.MaxInt // a scan that receives no build sides is only a sender, so it starts last
 		}
 		for i := range s.parts {
-			list = append(list, launch{depth, s.to == nil, func(began func()) { x.runScan(s, i, began) }})
+			list = append(list, launch{depth, s.to == nil, func(began func()) { r.runScan(s, i, began) }})
 		}
 	}
 	return list
@@ -198,38 +198,38 @@ func (s *stage) depth() int {
 const statsGracePeriod = 100 * time.Millisecond
 
 // finish waits for the remaining fragments, and cancels them after statsGracePeriod.
-func (x *gatherRun) finish(work *sync.WaitGroup) {
-	x.mu.Lock()
-	x.complete = x.err == nil && x.exchangeErr == nil
-	x.mu.Unlock()
-	timer := time.AfterFunc(statsGracePeriod, x.cancel)
+func (r *gatherRun) finish(work *sync.WaitGroup) {
+	r.mu.Lock()
+	r.complete = r.err == nil && r.exchangeErr == nil
+	r.mu.Unlock()
+	timer := time.AfterFunc(statsGracePeriod, r.cancel)
 	defer timer.Stop()
 	work.Wait()
-	x.cancel()
+	r.cancel()
 }
 
 // runStage runs a stage on a server. The server signals readiness with an empty first batch.
-func (x *gatherRun) runStage(s *stage, instance string, f *plan.Fragment, ready func()) {
-	st, err := x.execute(instance, f, func(b *column.Batch) error {
+func (r *gatherRun) runStage(s *stage, instance string, f *plan.Fragment, ready func()) {
+	st, err := r.execute(instance, f, func(b *column.Batch) error {
 		if len(b.Cols) == 0 {
 			ready()
 			return nil
 		}
-		return x.put(b, false)
+		return r.put(b, false)
 	})
 	if err == nil {
-		x.mergeOperatorStats(s, st.Operators)
+		r.mergeOperatorStats(s, st.Operators)
 	}
 }
 
 // fragment returns the fragment of a stage for one of its receivers.
-func (x *gatherRun) fragment(s *stage, receiver int) *plan.Fragment {
-	f := x.r.baseFragment(x.ctx, x.st)
+func (r *gatherRun) fragment(s *stage, receiver int) *plan.Fragment {
+	f := r.r.baseFragment(r.ctx, r.st)
 	f.Stage = &plan.Stage{ID: s.at[receiver].Stage, Root: s.root}
 	for _, p := range plan.Ports(s.root) {
-		senders := len(x.servers)
+		senders := len(r.servers)
 		if _, ok := p.Input.(*plan.Leaf); ok {
-			senders = x.senders(receiver, func(t *target) bool { return t.stage == s && t.by == p })
+			senders = r.senders(receiver, func(t *target) bool { return t.stage == s && t.by == p })
 		}
 		f.Stage.Senders = append(f.Stage.Senders, senders)
 	}
@@ -246,24 +246,24 @@ func (s *stage) send(by *plan.Redistribute) *plan.Send {
 }
 
 // execute runs a fragment on a server. Its error ends the attempt.
-func (x *gatherRun) execute(instance string, f *plan.Fragment, emit func(*column.Batch) error) (st stats.Leaf, err error) {
-	peer := x.r.s.fleet.Peer(instance)
+func (r *gatherRun) execute(instance string, f *plan.Fragment, emit func(*column.Batch) error) (st stats.Leaf, err error) {
+	peer := r.r.s.fleet.Peer(instance)
 	peer.Begin()
-	srv, err := x.r.s.servers.Server(x.st, instance)
+	srv, err := r.r.s.servers.Server(r.st, instance)
 	if err == nil {
-		st, err = x.r.execute(x.ctx, srv, f, emit)
+		st, err = r.r.execute(r.ctx, srv, f, emit)
 	}
 	exchangeErr := isExchangeError(err)
-	if err != nil && x.ctx.Err() == nil && !exchangeErr {
-		err = wrapServerError(x.ctx, instance, err)
+	if err != nil && r.ctx.Err() == nil && !exchangeErr {
+		err = wrapServerError(r.ctx, instance, err)
 	}
-	if err != nil && x.ctx.Err() == nil && !exchangeErr && (isOutage(err) || isReplicaSpecific(err)) {
+	if err != nil && r.ctx.Err() == nil && !exchangeErr && (isOutage(err) || isReplicaSpecific(err)) {
 		peer.Failed(err, sqlerr.Code(err) == sqlerr.ConnectionFailure)
 	} else {
 		peer.Released()
 	}
 	if err != nil {
-		x.fail(err, exchangeErr)
+		r.fail(err, exchangeErr)
 	}
 	return st, err
 }
@@ -275,18 +275,18 @@ const rootCauseWait = time.Second
 // fail records an error and cancels the attempt. The first error wins. The exception is a broken
 // connection between two servers (exchangeErr), which is usually only a symptom, and is reported
 // only if no other error arrives within rootCauseWait.
-func (x *gatherRun) fail(err error, exchangeErr bool) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	ended := x.ctx.Err() != nil
+func (r *gatherRun) fail(err error, exchangeErr bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	ended := r.ctx.Err() != nil
 	switch {
-	case x.err != nil || x.complete || ended && x.exchangeErr != nil:
+	case r.err != nil || r.complete || ended && r.exchangeErr != nil:
 	case !exchangeErr || ended:
-		x.err = err
-		x.cancel()
-	case x.exchangeErr == nil:
-		x.exchangeErr = err
-		time.AfterFunc(rootCauseWait, x.cancel)
+		r.err = err
+		r.cancel()
+	case r.exchangeErr == nil:
+		r.exchangeErr = err
+		time.AfterFunc(rootCauseWait, r.cancel)
 	}
 }
 
@@ -299,28 +299,28 @@ const (
 )
 
 // watch fails the attempt if one of its servers stops responding to pings.
-func (x *gatherRun) watch() {
+func (r *gatherRun) watch() {
 	silent := map[string]time.Time{}
-	for retry.Sleep(x.ctx, 2*peers.PingAfter) {
-		for _, instance := range x.servers {
-			if x.r.s.fleet.Peer(instance).Alive(x.ctx) {
+	for retry.Sleep(r.ctx, 2*peers.PingAfter) {
+		for _, instance := range r.servers {
+			if r.r.s.fleet.Peer(instance).Alive(r.ctx) {
 				delete(silent, instance)
 				continue
 			}
 			since, known := silent[instance]
 			if !known {
 				silent[instance] = time.Now()
-			} else if time.Since(since) >= x.silenceTimeout(instance) {
-				x.fail(sqlerr.New(sqlerr.IOError, "server %s is not responding", instance), false)
+			} else if time.Since(since) >= r.silenceTimeout(instance) {
+				r.fail(sqlerr.New(sqlerr.IOError, "server %s is not responding", instance), false)
 				return
 			}
 		}
 	}
 }
 
-func (x *gatherRun) silenceTimeout(instance string) time.Duration {
-	for _, s := range x.scans {
-		if slices.ContainsFunc(s.parts, func(p routing.Assignment) bool { return p.Instance == instance && !p.Replicated }) {
+func (r *gatherRun) silenceTimeout(instance string) time.Duration {
+	for _, s := range r.scans {
+		if slices.ContainsFunc(s.parts, func(asg routing.Assignment) bool { return asg.Instance == instance && !asg.Replicated }) {
 			return soleReplicaSilenceTimeout
 		}
 	}
@@ -329,42 +329,43 @@ func (x *gatherRun) silenceTimeout(instance string) time.Duration {
 
 // put buffers a result batch so that the attempt can be retried. Above bufferLimit it switches to
 // streaming.
-func (x *gatherRun) put(b *column.Batch, finished bool) error {
-	x.out.Lock()
-	defer x.out.Unlock()
-	if x.streaming {
-		return x.emit(b, finished)
+func (r *gatherRun) put(b *column.Batch, finished bool) error {
+	r.out.Lock()
+	defer r.out.Unlock()
+	if r.streaming {
+		return r.emit(b, finished)
 	}
-	x.buffered = append(x.buffered, bufferedBatch{b, finished})
-	x.bytes += column.MemoryBytes(b.Cols)
-	if x.bytes <= x.bufferLimit() {
+	r.buffered = append(r.buffered, bufferedBatch{b, finished})
+	r.bytes += column.MemoryBytes(b.Cols)
+	if r.bytes <= r.bufferLimit() {
 		return nil
 	}
-	return x.flushBuffered()
+	return r.flushBuffered()
 }
 
 // bufferLimit returns how many bytes of the result may be buffered.
-func (x *gatherRun) bufferLimit() int64 {
-	if len(x.stages) == 0 {
-		return x.scans[0].run.bufferLimit()
+func (r *gatherRun) bufferLimit() int64 {
+	if len(r.stages) == 0 {
+		return r.scans[0].run.bufferLimit()
 	}
 	return maxBufferedRowBytes
 }
 
-// flushBuffered emits the buffered batches. The caller holds x.out, unless all goroutines have exited.
-func (x *gatherRun) flushBuffered() error {
-	held := x.buffered
-	x.streaming, x.buffered = true, nil
+// flushBuffered emits the buffered batches. The caller holds r.out, unless all goroutines have
+// exited.
+func (r *gatherRun) flushBuffered() error {
+	held := r.buffered
+	r.streaming, r.buffered = true, nil
 	for _, p := range held {
-		if err := x.emit(p.batch, p.finished); err != nil {
+		if err := r.emit(p.batch, p.finished); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (x *gatherRun) emitted() bool {
-	x.out.Lock()
-	defer x.out.Unlock()
-	return x.streaming
+func (r *gatherRun) emitted() bool {
+	r.out.Lock()
+	defer r.out.Unlock()
+	return r.streaming
 }

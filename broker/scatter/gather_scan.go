@@ -17,9 +17,10 @@ type scan struct {
 	of    *plan.Leaf
 	run   *leafRun
 	parts []routing.Assignment
-	// want lets servers finalize groups. It is nil unless all rows of each group are on one server.
-	want *plan.GroupPushdown
-	to   *target // where the servers send the rows; nil if they go to the broker
+	// pushdown lets servers finalize groups. It is nil unless all rows of each group are on one
+	// server.
+	pushdown *plan.GroupPushdown
+	to       *target // where the servers send the rows; nil if they go to the broker
 	// receivers[i] is the index of the only exchange receiver that gets the rows of parts[i]. If
 	// receivers is nil, the rows of any assignment can go to any receiver.
 	receivers []int
@@ -45,32 +46,32 @@ type target struct {
 }
 
 // leaf assigns the segments of a plan leaf (a table scan) to servers and adds the resulting scans
-// to x. It recurses into the leaves that produce the build sides of the leaf's joins.
-func (x *gatherRun) leaf(ctx *fn.Context, of *plan.Leaf, want *plan.GroupPushdown, to *target) error {
-	halves, err := x.r.splitHybrid(of)
+// to r. It recurses into the leaves that produce the build sides of the leaf's joins.
+func (r *gatherRun) leaf(ctx *fn.Context, of *plan.Leaf, pushdown *plan.GroupPushdown, to *target) error {
+	parts, err := r.r.splitHybrid(of)
 	if err != nil {
 		return err
 	}
 	var scans, reading []*scan
-	for _, half := range halves {
-		if len(halves) > 1 {
-			want = nil
+	for _, part := range parts {
+		if len(parts) > 1 {
+			pushdown = nil
 		}
-		some, err := x.scan(ctx, half, want)
+		some, err := r.scan(ctx, part, pushdown)
 		if err != nil {
 			return err
 		}
 		scans = append(scans, some...)
 	}
 	for _, s := range scans {
-		s.of, s.to, s.id = of, to, fmt.Sprintf("%s.s%d", x.id, len(x.scans))
-		x.scans = append(x.scans, s)
+		s.of, s.to, s.id = of, to, fmt.Sprintf("%s.s%d", r.id, len(r.scans))
+		r.scans = append(r.scans, s)
 		if len(s.parts) == 0 {
 			continue
 		}
 		reading = append(reading, s)
-		for _, p := range s.parts {
-			x.servers = merge(x.servers, []string{p.Instance})
+		for _, asg := range s.parts {
+			r.servers = merge(r.servers, []string{asg.Instance})
 		}
 	}
 	if len(reading) == 0 {
@@ -89,7 +90,7 @@ func (x *gatherRun) leaf(ctx *fn.Context, of *plan.Leaf, want *plan.GroupPushdow
 		for _, s := range reading {
 			s.inputs = append(s.inputs, in)
 		}
-		if err := x.leaf(ctx, from, nil, &target{scans: reading, port: port}); err != nil {
+		if err := r.leaf(ctx, from, nil, &target{scans: reading, port: port}); err != nil {
 			return err
 		}
 		port++
@@ -99,9 +100,9 @@ func (x *gatherRun) leaf(ctx *fn.Context, of *plan.Leaf, want *plan.GroupPushdow
 
 // scan routes a leaf on one physical table. With partition-wise aggregation, it returns a second
 // scan for the groups that span servers.
-func (x *gatherRun) scan(ctx *fn.Context, leaf *plan.Leaf, want *plan.GroupPushdown) ([]*scan, error) {
-	run := &leafRun{r: x.r, leaf: leaf, want: want}
-	route, err := run.route(ctx, x.st)
+func (r *gatherRun) scan(ctx *fn.Context, leaf *plan.Leaf, pushdown *plan.GroupPushdown) ([]*scan, error) {
+	run := &leafRun{r: r.r, leaf: leaf, pushdown: pushdown}
+	route, err := run.route(ctx, r.st)
 	if err != nil {
 		return nil, err
 	}
@@ -110,15 +111,15 @@ func (x *gatherRun) scan(ctx *fn.Context, leaf *plan.Leaf, want *plan.GroupPushd
 	}
 	run.tally.pruned, run.tally.stats.TotalDocs = route.Pruned, route.PrunedDocs
 	s := &scan{run: run, parts: route.Parts}
-	if want == nil || len(route.Parts) < 2 {
-		s.want = want
+	if pushdown == nil || len(route.Parts) < 2 {
+		s.pushdown = pushdown
 		return []*scan{s}, nil
 	}
 	a := run.groupPartitioning(route)
 	if a == nil {
 		return []*scan{s}, nil
 	}
-	s.want = want
+	s.pushdown = pushdown
 	rest, parts, err := run.splitShared(a)
 	if err != nil || len(parts) == 0 {
 		return []*scan{s}, err
@@ -164,8 +165,8 @@ func (s *scan) inputsOf(part int) string { return fmt.Sprintf("%s.%d", s.id, par
 
 // buildFilter returns the key ranges of the build rows that can match in one server's assigned
 // segments, or nil if all rows are needed.
-func (l *leafRun) buildFilter(p *routing.Assignment, j *plan.LeafJoin) *plan.RangeFilter {
-	for k, in := range l.spansOfKeys(p, j) {
+func (l *leafRun) buildFilter(asg *routing.Assignment, j *plan.LeafJoin) *plan.RangeFilter {
+	for k, in := range l.spansOfKeys(asg, j) {
 		if in != nil && isIntegerType(j.From.Out[j.BuildKeys[k]].Type) {
 			return &plan.RangeFilter{Col: j.BuildKeys[k], In: in}
 		}
@@ -175,43 +176,43 @@ func (l *leafRun) buildFilter(p *routing.Assignment, j *plan.LeafJoin) *plan.Ran
 
 // runScan runs a scan on one server's assigned segments. If the server receives build sides, it
 // signals its readiness with an empty first batch.
-func (x *gatherRun) runScan(s *scan, part int, ready func()) {
-	p := &s.parts[part]
-	f := s.run.fragment(x.ctx, x.st, p, s.want)
+func (r *gatherRun) runScan(s *scan, part int, ready func()) {
+	asg := &s.parts[part]
+	f := s.run.fragment(r.ctx, r.st, asg, s.pushdown)
 	var shared int
-	f.Seen, shared = s.run.marks(x.st, p)
+	f.ReadWatermarks, shared = s.run.marks(r.st, asg)
 	f.Send = s.send(part)
 	waits := len(s.inputs) > 0
 	if waits {
-		f.Inputs = &plan.Inputs{ID: s.inputsOf(part), Sides: slices.Clone(s.inputs)}
+		f.Inputs = &plan.Inputs{ID: s.inputsOf(part), BuildSides: slices.Clone(s.inputs)}
 		for port := range s.inputs {
-			f.Inputs.Sides[port].Senders = x.senders(part, func(t *target) bool { return t.port == port && slices.Contains(t.scans, s) })
+			f.Inputs.BuildSides[port].Senders = r.senders(part, func(t *target) bool { return t.port == port && slices.Contains(t.scans, s) })
 		}
 	}
-	x.mu.Lock()
-	x.scanning = append(x.scanning, p.Instance)
-	x.mu.Unlock()
-	cost, err := x.execute(p.Instance, f, func(b *column.Batch) error {
+	r.mu.Lock()
+	r.scanning = append(r.scanning, asg.Instance)
+	r.mu.Unlock()
+	cost, err := r.execute(asg.Instance, f, func(b *column.Batch) error {
 		if waits {
 			waits = false
 			ready()
 			return nil
 		}
-		return x.put(b, s.want != nil)
+		return r.put(b, s.pushdown != nil)
 	})
 	if err != nil {
 		return
 	}
-	x.mu.Lock()
-	i := slices.Index(x.scanning, p.Instance)
-	x.scanning = slices.Delete(x.scanning, i, i+1)
+	r.mu.Lock()
+	i := slices.Index(r.scanning, asg.Instance)
+	r.scanning = slices.Delete(r.scanning, i, i+1)
 	for _, o := range cost.Operators {
 		s.rows += o.Rows
 	}
-	x.mu.Unlock()
-	a := reply{instance: p.Instance, stats: cost, marks: f.Seen, shared: shared}
-	if x.r.opt.Trace {
-		a.choice = s.run.choice(x.st, p, "")
+	r.mu.Unlock()
+	a := reply{instance: asg.Instance, stats: cost, marks: f.ReadWatermarks, shared: shared}
+	if r.r.opt.Trace {
+		a.choice = s.run.choice(r.st, asg, "")
 		if s.receivers != nil {
 			a.choice += "; buckets sent to " + f.Send.To[0].Instance
 		}

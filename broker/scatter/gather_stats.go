@@ -8,9 +8,9 @@ import (
 
 // mergeOperatorStats adds one server's statistics to a stage. Rows and memory are summed; time is
 // the maximum.
-func (x *gatherRun) mergeOperatorStats(s *stage, ops []stats.Operator) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
+func (r *gatherRun) mergeOperatorStats(s *stage, ops []stats.Operator) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	if s.stats == nil {
 		s.stats = make([]stats.Operator, len(plan.Operators(s.root)))
 	}
@@ -21,30 +21,30 @@ func (x *gatherRun) mergeOperatorStats(s *stage, ops []stats.Operator) {
 }
 
 // reportStats reports the statistics of the successful attempt.
-func (x *gatherRun) reportStats() {
+func (r *gatherRun) reportStats() {
 	rows := map[*plan.Leaf]int64{}
-	for _, s := range x.scans {
+	for _, s := range r.scans {
 		t := &s.run.tally
 		if s.run.sharedOnly != nil {
 			t.stats = *t.withoutSegmentCounts()
 		}
-		x.r.addLeafStats(s.of, s.run.leaf, t)
-		x.r.recordSnapshot(s.of, s.run)
+		r.r.addLeafStats(s.of, s.run.leaf, t)
+		r.r.recordSnapshot(s.of, s.run)
 		if s.to != nil {
 			rows[s.of.Planned()] += s.rows
 		}
 	}
-	if x.done == nil {
+	if r.done == nil {
 		return
 	}
 	for leaf, n := range rows {
-		x.done(leaf, rel.Stats{Rows: n})
+		r.done(leaf, rel.Stats{Rows: n})
 	}
-	for _, s := range x.stages {
+	for _, s := range r.stages {
 		for i, n := range plan.Operators(s.root) {
 			if i < len(s.stats) {
 				o := &s.stats[i]
-				x.done(n, rel.Stats{Rows: o.Rows, Batches: o.Batches, Time: o.Time, PeakBytes: o.PeakBytes})
+				r.done(n, rel.Stats{Rows: o.Rows, Batches: o.Batches, Time: o.Time, PeakBytes: o.PeakBytes})
 			}
 		}
 	}

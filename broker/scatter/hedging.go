@@ -32,34 +32,34 @@ type attemptResult struct {
 	outOfMemory bool
 }
 
-// sendHedged sends the request for the segments in p to their assigned server. If the server is
+// sendHedged sends the request for the segments in asg to their assigned server. If the server is
 // unusually slow or misses a ping, the request is also sent to other replicas, and the first
 // complete response wins.
-func (l *leafRun) sendHedged(ctx *fn.Context, st *clusterview.State, p *routing.Assignment, want *plan.GroupPushdown, tried []string) attemptResult {
-	o := &responseBuffer{l: l}
-	if !p.Replicated {
-		return l.runPrimary(ctx, st, p, want, o)
+func (l *leafRun) sendHedged(ctx *fn.Context, st *clusterview.State, asg *routing.Assignment, pushdown *plan.GroupPushdown, tried []string) attemptResult {
+	rb := &responseBuffer{l: l}
+	if !asg.Replicated {
+		return l.runPrimary(ctx, st, asg, pushdown, rb)
 	}
 	fctx, cancel := withCancel(ctx)
 	defer cancel()
 	r := &hedgeRace{done: make(chan struct{}), first: cancel}
-	o.race = r
-	hedgeDelay := l.r.s.fleet.HedgeDelay(l.kind(p))
+	rb.race = r
+	hedgeDelay := l.r.s.fleet.HedgeDelay(l.kind(asg))
 	parent := ctx.Context
 	timer := time.AfterFunc(min(hedgeDelay, peers.PingAfter), func() {
 		defer close(r.done)
 		hedgeCtx := *fctx // copy fctx, because the caller may have modified *ctx before the timer fires
 		hedgeCtx.Context = parent
 		err := safego.Call(func() error {
-			l.runHedge(&hedgeCtx, p, want, tried, r, hedgeDelay)
+			l.runHedge(&hedgeCtx, asg, pushdown, tried, r, hedgeDelay)
 			return nil
 		})
 		if err != nil {
 			r.err, r.retryable = err, false
 		}
 	})
-	a := l.runPrimary(fctx, st, p, want, o)
-	if timer.Stop() || !r.leave(o, a.err != nil && a.retryable) {
+	a := l.runPrimary(fctx, st, asg, pushdown, rb)
+	if timer.Stop() || !r.leave(rb, a.err != nil && a.retryable) {
 		return a
 	}
 	<-r.done
@@ -74,54 +74,54 @@ func withCancel(ctx *fn.Context) (*fn.Context, context.CancelFunc) {
 	return &own, cancel
 }
 
-func (l *leafRun) kind(p *routing.Assignment) peers.Kind {
-	return peers.KindOf(l.leaf.Table.ID, p.Rows, l.leaf.Aggregate)
+func (l *leafRun) kind(asg *routing.Assignment) peers.Kind {
+	return peers.KindOf(l.leaf.Table.ID, asg.Rows, l.leaf.Aggregate)
 }
 
 // runPrimary sends the original request, as opposed to the hedged one, to the assigned server.
-func (l *leafRun) runPrimary(ctx *fn.Context, st *clusterview.State, p *routing.Assignment, want *plan.GroupPushdown, o *responseBuffer) attemptResult {
-	err, again := l.try(ctx, st, p, want, o)
+func (l *leafRun) runPrimary(ctx *fn.Context, st *clusterview.State, asg *routing.Assignment, pushdown *plan.GroupPushdown, rb *responseBuffer) attemptResult {
+	err, again := l.try(ctx, st, asg, pushdown, rb)
 	if err == nil {
-		err = o.finish()
+		err = rb.finish()
 	} else {
-		o.fail()
+		rb.fail()
 	}
 	if err == nil {
 		return attemptResult{}
 	}
-	outOfMemory := want != nil && len(l.leaf.GroupBy) > 0 && sqlerr.Code(err) == sqlerr.OutOfMemory && !o.emitted()
-	return attemptResult{err, again, []string{p.Instance}, outOfMemory}
+	outOfMemory := pushdown != nil && len(l.leaf.GroupBy) > 0 && sqlerr.Code(err) == sqlerr.OutOfMemory && !rb.emitted()
+	return attemptResult{err, again, []string{asg.Instance}, outOfMemory}
 }
 
 // runHedge waits until the original request is overdue, and then requests the same segments from
 // other replicas.
-func (l *leafRun) runHedge(ctx *fn.Context, p *routing.Assignment, want *plan.GroupPushdown, tried []string, r *hedgeRace, hedgeDelay time.Duration) {
+func (l *leafRun) runHedge(ctx *fn.Context, asg *routing.Assignment, pushdown *plan.GroupPushdown, tried []string, r *hedgeRace, hedgeDelay time.Duration) {
 	fctx, cancel := withCancel(ctx)
 	defer cancel()
 	if !r.watch(cancel) {
 		return
 	}
-	why, ok := l.overdue(fctx, p.Instance, hedgeDelay)
+	why, ok := l.overdue(fctx, asg.Instance, hedgeDelay)
 	if !ok {
 		return
 	}
-	avoid := append(slices.Clip(tried), p.Instance)
+	avoid := append(slices.Clip(tried), asg.Instance)
 	st := l.r.s.view.State()
-	parts, missing, gone := l.place(st, *p, avoid)
+	parts, missing, gone := l.place(st, *asg, avoid)
 	_, stuck := untried(parts, avoid)
 	if gone || len(missing)+len(stuck) > 0 || l.anySilent(parts) || !r.enter() {
 		return
 	}
 	l.r.s.fleet.RecordRetry(why)
-	o := &responseBuffer{l: l, race: r, why: fmt.Sprintf("%s is %s", p.Instance, why)}
-	if r.err, r.retryable = l.tryAll(fctx, st, parts, want, o); r.err == nil {
-		r.err = o.finish()
+	rb := &responseBuffer{l: l, race: r, why: fmt.Sprintf("%s is %s", asg.Instance, why)}
+	if r.err, r.retryable = l.tryAll(fctx, st, parts, pushdown, rb); r.err == nil {
+		r.err = rb.finish()
 	}
 	if r.err == nil {
 		l.r.s.fleet.RecordHedgeWin()
 		return
 	}
-	o.fail()
+	rb.fail()
 	for i := range parts {
 		r.tried = append(r.tried, parts[i].Instance)
 	}
@@ -152,14 +152,14 @@ func (l *leafRun) overdue(ctx context.Context, instance string, hedgeDelay time.
 
 func (l *leafRun) anySilent(parts []routing.Assignment) bool {
 	h := l.r.s.fleet.Health()
-	return slices.ContainsFunc(parts, func(p routing.Assignment) bool { return h.Rank(p.Instance) == routing.Silent })
+	return slices.ContainsFunc(parts, func(asg routing.Assignment) bool { return h.Rank(asg.Instance) == routing.Silent })
 }
 
 // tryAll sends the requests in parts concurrently, as a single attempt that fails if any request
 // fails. again reports whether the attempt can be retried.
-func (l *leafRun) tryAll(ctx *fn.Context, st *clusterview.State, parts []routing.Assignment, want *plan.GroupPushdown, o *responseBuffer) (err error, again bool) {
+func (l *leafRun) tryAll(ctx *fn.Context, st *clusterview.State, parts []routing.Assignment, pushdown *plan.GroupPushdown, rb *responseBuffer) (err error, again bool) {
 	if len(parts) == 1 {
-		return l.try(ctx, st, &parts[0], want, o)
+		return l.try(ctx, st, &parts[0], pushdown, rb)
 	}
 	fctx, cancel := withCancel(ctx)
 	defer cancel()
@@ -168,7 +168,7 @@ func (l *leafRun) tryAll(ctx *fn.Context, st *clusterview.State, parts []routing
 	for i := range parts {
 		var retryable bool
 		safego.Go(&wg, func() (e error) {
-			e, retryable = l.try(fctx, st, &parts[i], nil, o)
+			e, retryable = l.try(fctx, st, &parts[i], nil, rb)
 			return e
 		}, func(e error) {
 			if e != nil {
@@ -182,37 +182,37 @@ func (l *leafRun) tryAll(ctx *fn.Context, st *clusterview.State, parts []routing
 }
 
 // try sends one request and records the outcome in the server's health.
-func (l *leafRun) try(ctx *fn.Context, st *clusterview.State, p *routing.Assignment, want *plan.GroupPushdown, o *responseBuffer) (err error, retryable bool) {
-	l.begin(p.Instance)
-	defer l.end(p.Instance)
-	peer := l.r.s.fleet.Peer(p.Instance)
+func (l *leafRun) try(ctx *fn.Context, st *clusterview.State, asg *routing.Assignment, pushdown *plan.GroupPushdown, rb *responseBuffer) (err error, retryable bool) {
+	l.begin(asg.Instance)
+	defer l.end(asg.Instance)
+	peer := l.r.s.fleet.Peer(asg.Instance)
 	start := peer.Begin()
 	var emitErr error // an error from the consumer of the rows, as opposed to the server
-	srv, err := l.r.s.servers.Server(st, p.Instance)
-	f := l.fragment(ctx, st, p, want)
-	if o.why == "" {
+	srv, err := l.r.s.servers.Server(st, asg.Instance)
+	f := l.fragment(ctx, st, asg, pushdown)
+	if rb.why == "" {
 		f.Codes = l.codes.Swap(nil)
 	}
 	var shared int
-	f.Seen, shared = l.marks(st, p)
+	f.ReadWatermarks, shared = l.marks(st, asg)
 	var cost stats.Leaf
 	if err == nil {
 		cost, err = l.r.execute(ctx, srv, f, func(b *column.Batch) error {
-			emitErr = o.put(b, want != nil)
+			emitErr = rb.put(b, pushdown != nil)
 			return emitErr
 		})
 	}
 	switch {
 	case err == nil:
-		peer.Succeeded(l.kind(p), start)
-		a := reply{instance: p.Instance, stats: cost, marks: f.Seen, shared: shared}
+		peer.Succeeded(l.kind(asg), start)
+		a := reply{instance: asg.Instance, stats: cost, marks: f.ReadWatermarks, shared: shared}
 		if l.r.opt.Trace {
-			a.choice = l.choice(st, p, o.why)
+			a.choice = l.choice(st, asg, rb.why)
 		}
-		o.addReply(a)
+		rb.addReply(a)
 		return nil, false
-	case o.lostRace():
-		peer.LostRace(l.kind(p), start)
+	case rb.lostRace():
+		peer.LostRace(l.kind(asg), start)
 		return errLostRace, false
 	case ctx.Err() != nil || timedOut(ctx, err):
 		peer.Released()
@@ -221,27 +221,27 @@ func (l *leafRun) try(ctx *fn.Context, st *clusterview.State, p *routing.Assignm
 		peer.Released()
 		return emitErr, false
 	}
-	err = wrapServerError(ctx, p.Instance, err)
+	err = wrapServerError(ctx, asg.Instance, err)
 	retryable = isOutage(err) || isReplicaSpecific(err)
 	if retryable {
 		peer.Failed(err, sqlerr.Code(err) == sqlerr.ConnectionFailure)
 	} else {
 		peer.Released()
 	}
-	return err, retryable && !o.emitted()
+	return err, retryable && !rb.emitted()
 }
 
 // choice describes for EXPLAIN ANALYZE why a server was chosen: the reason for a hedge, or the
 // health of the other replicas.
-func (l *leafRun) choice(st *clusterview.State, p *routing.Assignment, why string) string {
+func (l *leafRun) choice(st *clusterview.State, asg *routing.Assignment, why string) string {
 	if why != "" {
 		return "queried because " + why
 	}
 	h := l.r.s.fleet.Health()
 	var others []string
-	for _, name := range p.Segments {
+	for _, name := range asg.Segments {
 		for _, inst := range clusterstate.Serving(st.Segment(l.leaf.Table.ID, name)) {
-			if text := inst + " " + strings.ToLower(h.Of(st.Instances[inst]).String()); inst != p.Instance && !slices.Contains(others, text) {
+			if text := inst + " " + strings.ToLower(h.Of(st.Instances[inst]).String()); inst != asg.Instance && !slices.Contains(others, text) {
 				others = append(others, text)
 			}
 		}

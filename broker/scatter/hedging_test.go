@@ -183,9 +183,9 @@ func TestOneFaultyServerFailsNoQuery(t *testing.T) {
 			return stats.Leaf{}, errors.New("connection reset")
 		},
 		"half an answer": func(_ context.Context, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
-			half := *f
-			half.Segments = f.Segments[:(len(f.Segments)+1)/2]
-			answer(&half, emit)
+			part := *f
+			part.Segments = f.Segments[:(len(f.Segments)+1)/2]
+			answer(&part, emit)
 			return stats.Leaf{}, errors.New("connection reset")
 		},
 	}

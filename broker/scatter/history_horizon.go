@@ -35,7 +35,7 @@ func (r *runner) applyHorizon(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.
 		// times against the oldest commit that was retained when the statement started. That check
 		// is insufficient if more history has expired since.
 		if then, ok := c.To.Expr.(*plan.Const); !ok || uint64(then.Value.I) < h.Commit {
-			return nil, sqlerr.New(sqlerr.PastForgotten, "the history of table %q before commit %d expired during the query", leaf.Table.Name, h.Commit).
+			return nil, sqlerr.New(sqlerr.HistoryExpired, "the history of table %q before commit %d expired during the query", leaf.Table.Name, h.Commit).
 				WithHint("Run the statement again.")
 		}
 	}
@@ -52,7 +52,7 @@ func (r *runner) applyHorizon(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.
 		t.Known, t.Valid = known, known
 	case t.Valid.From < known.From || t.Valid.From >= known.To || !t.Valid.AsOf && t.Valid.To > known.To:
 		typ := leaf.Table.ValidType()
-		return nil, sqlerr.New(sqlerr.PastForgotten, "the history of table %q has expired for the requested valid time", leaf.Table.Name).
+		return nil, sqlerr.New(sqlerr.HistoryExpired, "the history of table %q has expired for the requested valid time", leaf.Table.Name).
 			WithDetail("At the requested commit, only valid time from %s to %s is retained.", validText(ctx, typ, known.From), validText(ctx, typ, known.To))
 	default:
 		t.Known = known
@@ -124,7 +124,7 @@ func retainedValidTime(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.State, 
 // expiredError returns the error for a read of a commit before the horizon.
 func expiredError(leaf *plan.Leaf, st *clusterview.State, h *pb.Horizon, commit uint64) error {
 	at := time.UnixMicro(st.CommitMicros(h.Commit)).UTC().Format(time.RFC3339)
-	return sqlerr.New(sqlerr.PastForgotten, "the history of table %q as of commit %d has expired: the earliest readable commit is %d (%s)", leaf.Table.Name, commit, h.Commit, at).
+	return sqlerr.New(sqlerr.HistoryExpired, "the history of table %q as of commit %d has expired: the earliest readable commit is %d (%s)", leaf.Table.Name, commit, h.Commit, at).
 		WithHint("RETAIN SYSTEM_TIME sets how long history is retained. Use tags or holds to retain individual versions.")
 }
 

@@ -57,30 +57,30 @@ func (r *runner) Explain(leaf *plan.Leaf) []string {
 	if leaf.Offline == nil {
 		return nil
 	}
-	halves, err := r.splitHybrid(leaf)
+	parts, err := r.splitHybrid(leaf)
 	if err != nil {
 		return []string{err.Error()}
 	}
-	return plan.DescribeHybrid(halves)
+	return plan.DescribeHybrid(parts)
 }
 
 // runHybrid runs the OFFLINE and REALTIME leaves concurrently. The caller merges their partial
 // results like those of different servers.
-func (r *runner) runHybrid(ctx *fn.Context, leaf *plan.Leaf, want *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
-	halves, err := r.splitHybrid(leaf)
+func (r *runner) runHybrid(ctx *fn.Context, leaf *plan.Leaf, pushdown *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
+	parts, err := r.splitHybrid(leaf)
 	if err != nil {
 		return err
 	}
-	if len(halves) == 1 {
-		err := r.runTable(ctx, leaf, halves[0], want, emit)
+	if len(parts) == 1 {
+		err := r.runTable(ctx, leaf, parts[0], pushdown, emit)
 		if err == nil {
-			r.recordOffline(leaf, halves[0])
+			r.recordOffline(leaf, parts[0])
 		}
 		return err
 	}
 	var mu sync.Mutex // serializes emit
-	return parallel(ctx, len(halves), func(ctx *fn.Context, i int) error {
-		return r.runTable(ctx, leaf, halves[i], nil, func(b *column.Batch, finished bool) error {
+	return parallel(ctx, len(parts), func(ctx *fn.Context, i int) error {
+		return r.runTable(ctx, leaf, parts[i], nil, func(b *column.Batch, finished bool) error {
 			mu.Lock()
 			defer mu.Unlock()
 			return emit(b, finished)
@@ -90,9 +90,9 @@ func (r *runner) runHybrid(ctx *fn.Context, leaf *plan.Leaf, want *plan.GroupPus
 
 // recordOffline adds the OFFLINE part of a hybrid table to the query's snapshot if the query read
 // only the REALTIME part. A later query on the same snapshot may need both.
-func (r *runner) recordOffline(leaf, half *plan.Leaf) {
+func (r *runner) recordOffline(leaf, part *plan.Leaf) {
 	b := r.pinned().Tables[leaf.Offline.ID].Boundary()
-	if half.Table.ID == leaf.Table.ID && b != nil && leaf.AsOf == "" && r.opt.Snapshot == "" {
+	if part.Table.ID == leaf.Table.ID && b != nil && leaf.AsOf == "" && r.opt.Snapshot == "" {
 		r.reading.Note(&snapshot.Table{ID: leaf.Offline.ID, Index: r.pinned().Index, Boundary: &b.Time})
 	}
 }
@@ -101,14 +101,14 @@ func (r *runner) recordOffline(leaf, half *plan.Leaf) {
 // can be retried in the newer cluster state now. The query keeps the time boundary that it started
 // with. If the boundary has moved since then, segments that the query still needs from this part
 // may have been deleted, because the other part now covers their rows.
-func (r *runner) coversPinnedBoundary(half *plan.Leaf, now *clusterview.State) bool {
-	if half.AsOf != "" || r.opt.Snapshot != "" || r.reading.PinBeforeRead {
+func (r *runner) coversPinnedBoundary(part *plan.Leaf, now *clusterview.State) bool {
+	if part.AsOf != "" || r.opt.Snapshot != "" || r.reading.PinBeforeRead {
 		return true // a snapshot read still sees segments that were removed later
 	}
 	was := r.pinned()
 	boundary := func(st *clusterview.State) (at int64, ok bool) {
 		for _, t := range st.Tables {
-			if b := t.Boundary(); b != nil && t.Name == half.Table.Name {
+			if b := t.Boundary(); b != nil && t.Name == part.Table.Name {
 				return b.Time, true
 			}
 		}
@@ -119,7 +119,7 @@ func (r *runner) coversPinnedBoundary(half *plan.Leaf, now *clusterview.State) b
 	if before == after && had == has {
 		return true
 	}
-	for old, seg := range now.Tables[half.Table.ID].Changed(was.Tables[half.Table.ID]) {
+	for old, seg := range now.Tables[part.Table.ID].Changed(was.Tables[part.Table.ID]) {
 		if old != nil && clusterstate.Visible(old) && (seg == nil || !clusterstate.Visible(seg)) {
 			return false
 		}

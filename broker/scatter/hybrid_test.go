@@ -30,32 +30,32 @@ type hybridRig struct {
 }
 
 func newHybridRig(t *testing.T) *hybridRig {
-	g := &hybridRig{rig: newRig(t, "a", "b", "c")}
+	hr := &hybridRig{rig: newRig(t, "a", "b", "c")}
 	s := &schema.Schema{Name: "t", Fields: []schema.Field{{ID: 1, Name: "at", Type: schema.Int64}}}
-	half := func(id uint32, typ schema.TableType) *schema.Table {
+	part := func(id uint32, typ schema.TableType) *schema.Table {
 		return &schema.Table{ID: id, Name: "t", Type: typ, Schema: s, Config: &schema.TableConfig{TimeColumn: "at"}}
 	}
-	g.leaf = &plan.Leaf{Table: half(1, schema.Realtime), Offline: half(2, schema.Offline), Limit: -1}
-	g.change(segmentOf(1, "r1", "a"), segmentOf(2, "o1", "b"))
-	for _, srv := range g.servers {
-		srv.execute = g.note
+	hr.leaf = &plan.Leaf{Table: part(1, schema.Realtime), Offline: part(2, schema.Offline), Limit: -1}
+	hr.change(segmentOf(1, "r1", "a"), segmentOf(2, "o1", "b"))
+	for _, srv := range hr.servers {
+		srv.execute = hr.note
 	}
-	return g
+	return hr
 }
 
-func (g *hybridRig) note(_ context.Context, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
+func (hr *hybridRig) note(_ context.Context, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
 	text := string(f.Leaf.Table.Type)
 	if f.Leaf.Filter != nil {
 		text += " " + plan.ExprString(f.Leaf.Filter)
 	}
-	g.mu.Lock()
-	g.asked = append(g.asked, text)
-	g.mu.Unlock()
+	hr.mu.Lock()
+	hr.asked = append(hr.asked, text)
+	hr.mu.Unlock()
 	return answer(f, emit)
 }
 
-func (g *hybridRig) change(changes ...*pb.Change) {
-	g.feed.events <- &pb.WatchEvent{Index: g.index.Add(1), Changes: changes}
+func (hr *hybridRig) change(changes ...*pb.Change) {
+	hr.feed.events <- &pb.WatchEvent{Index: hr.index.Add(1), Changes: changes}
 }
 
 func segmentOf(table uint32, name string, replicas ...string) *pb.Change {
@@ -68,9 +68,9 @@ func boundaryAt(at int64) *pb.Change {
 }
 
 // ask runs the leaf and returns the segments that were read.
-func (g *hybridRig) ask(ctx context.Context, r leaf.Runner) (string, error) {
+func (hr *hybridRig) ask(ctx context.Context, r leaf.Runner) (string, error) {
 	var got []string
-	err := r.RunLeaf(&fn.Context{Context: ctx}, g.leaf, func(b *column.Batch) error {
+	err := r.RunLeaf(&fn.Context{Context: ctx}, hr.leaf, func(b *column.Batch) error {
 		got = append(got, string(b.Cols[0].Bytes(0))) // unsynchronized, so that -race detects concurrent calls
 		return nil
 	})
@@ -80,32 +80,32 @@ func (g *hybridRig) ask(ctx context.Context, r leaf.Runner) (string, error) {
 
 func TestHybridLeavesShareBoundary(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
-		g := newHybridRig(t)
+		hr := newHybridRig(t)
 		f := func(r leaf.Runner, segments string, asked ...string) {
 			t.Helper()
 			synctest.Wait()
-			g.asked = nil
-			got, err := g.ask(t.Context(), r)
-			slices.Sort(g.asked)
-			if err != nil || got != segments || !slices.Equal(g.asked, asked) {
-				t.Errorf("got %q, %v by %q, want %q by %q", got, err, g.asked, segments, asked)
+			hr.asked = nil
+			got, err := hr.ask(t.Context(), r)
+			slices.Sort(hr.asked)
+			if err != nil || got != segments || !slices.Equal(hr.asked, asked) {
+				t.Errorf("got %q, %v by %q, want %q by %q", got, err, hr.asked, segments, asked)
 			}
 		}
-		f(g.sc.NewRunner(leaf.Options{}), "r1", "REALTIME")
-		g.change(boundaryAt(50))
+		f(hr.sc.NewRunner(leaf.Options{}), "r1", "REALTIME")
+		hr.change(boundaryAt(50))
 		synctest.Wait()
-		r := g.sc.NewRunner(leaf.Options{Trace: true})
+		r := hr.sc.NewRunner(leaf.Options{Trace: true})
 		at50 := []string{"OFFLINE (at <= 50)", "REALTIME ((at > 50) OR (at IS NULL))"}
 		f(r, "o1 r1", at50...)
-		g.change(boundaryAt(80))
+		hr.change(boundaryAt(80))
 		f(r, "o1 r1", at50...) // a second scan in the same query keeps the old boundary
-		if st := r.Stats(); len(st.Leaves) != 1 || st.ServersQueried != 2 || len(r.Explain(g.leaf)) != 2 {
+		if st := r.Stats(); len(st.Leaves) != 1 || st.ServersQueried != 2 || len(r.Explain(hr.leaf)) != 2 {
 			t.Errorf("stats %+v", st)
 		}
-		f(g.sc.NewRunner(leaf.Options{}), "o1 r1", "OFFLINE (at <= 80)", "REALTIME ((at > 80) OR (at IS NULL))")
-		g.change(&pb.Change{Deleted: true, Entity: &pb.Change_Table{Table: &pb.Table{Id: 1, Name: "t"}}})
+		f(hr.sc.NewRunner(leaf.Options{}), "o1 r1", "OFFLINE (at <= 80)", "REALTIME ((at > 80) OR (at IS NULL))")
+		hr.change(&pb.Change{Deleted: true, Entity: &pb.Change_Table{Table: &pb.Table{Id: 1, Name: "t"}}})
 		// The plan still refers to the dropped REALTIME table, but only the OFFLINE table is read.
-		f(g.sc.NewRunner(leaf.Options{}), "o1", "OFFLINE")
+		f(hr.sc.NewRunner(leaf.Options{}), "o1", "OFFLINE")
 	})
 }
 
@@ -116,14 +116,14 @@ func TestBoundaryMovesUnderAQuery(t *testing.T) {
 	f := func(name, want string, meanwhile ...*pb.Change) {
 		t.Run(name, func(t *testing.T) {
 			testutil.Bubble(t, func(t *testing.T) {
-				g := newHybridRig(t)
-				g.change(boundaryAt(50), segmentOf(1, "r2", "a"))
+				hr := newHybridRig(t)
+				hr.change(boundaryAt(50), segmentOf(1, "r2", "a"))
 				synctest.Wait()
 				var once sync.Once
-				g.servers["a"].execute = func(ctx context.Context, fr *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
+				hr.servers["a"].execute = func(ctx context.Context, fr *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
 					fault := error(nil)
 					once.Do(func() {
-						go g.change(meanwhile...)
+						go hr.change(meanwhile...)
 						fault = lacks(fr.Segments)
 					})
 					if fault != nil {
@@ -131,7 +131,7 @@ func TestBoundaryMovesUnderAQuery(t *testing.T) {
 					}
 					return answer(fr, emit)
 				}
-				got, err := g.ask(t.Context(), g.sc.NewRunner(leaf.Options{}))
+				got, err := hr.ask(t.Context(), hr.sc.NewRunner(leaf.Options{}))
 				if err != nil {
 					got = sqlerr.Code(err)
 				}
@@ -148,17 +148,17 @@ func TestBoundaryMovesUnderAQuery(t *testing.T) {
 
 func TestHalfThatFailsEndsTheOther(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
-		g := newHybridRig(t)
-		g.change(boundaryAt(50))
+		hr := newHybridRig(t)
+		hr.change(boundaryAt(50))
 		synctest.Wait()
-		g.servers["a"].execute = func(ctx context.Context, _ *plan.Fragment, _ func(*column.Batch) error) (stats.Leaf, error) {
+		hr.servers["a"].execute = func(ctx context.Context, _ *plan.Fragment, _ func(*column.Batch) error) (stats.Leaf, error) {
 			<-ctx.Done()
 			return stats.Leaf{}, ctx.Err()
 		}
-		g.servers["b"].execute = func(context.Context, *plan.Fragment, func(*column.Batch) error) (stats.Leaf, error) {
+		hr.servers["b"].execute = func(context.Context, *plan.Fragment, func(*column.Batch) error) (stats.Leaf, error) {
 			return stats.Leaf{}, sqlerr.New(sqlerr.DivisionByZero, "division by zero")
 		}
-		if _, err := g.ask(t.Context(), g.sc.NewRunner(leaf.Options{})); sqlerr.Code(err) != sqlerr.DivisionByZero {
+		if _, err := hr.ask(t.Context(), hr.sc.NewRunner(leaf.Options{})); sqlerr.Code(err) != sqlerr.DivisionByZero {
 			t.Errorf("error %v", err)
 		}
 	})

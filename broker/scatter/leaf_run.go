@@ -26,9 +26,9 @@ import (
 type leafRun struct {
 	r    *runner
 	leaf *plan.Leaf
-	// want lets servers finalize their GROUP BY groups. If it is nil, they return partial
+	// pushdown lets servers finalize their GROUP BY groups. If it is nil, they return partial
 	// aggregates.
-	want     *plan.GroupPushdown
+	pushdown *plan.GroupPushdown
 	emit     func(b *column.Batch, finished bool) error
 	until    time.Time    // retry deadline
 	buffered atomic.Int64 // total bytes buffered from all servers' responses
@@ -93,12 +93,12 @@ func (l *leafRun) scatter(ctx *fn.Context, st *clusterview.State) error {
 	if a := l.groupPartitioning(route); a != nil {
 		return l.runPartitionWise(ctx, st, route.Parts, a)
 	}
-	want := l.want
+	pushdown := l.pushdown
 	if len(route.Parts) > 1 {
-		want = nil
+		pushdown = nil
 		l.codes.Store(nil)
 	}
-	return l.parts(ctx, st, route.Parts, want)
+	return l.parts(ctx, st, route.Parts, pushdown)
 }
 
 // route resolves the table version that the leaf reads, and assigns its segments to servers.
@@ -147,9 +147,9 @@ func (l *leafRun) routeConsuming(st *clusterview.State) (*routing.Route, error) 
 		return nil, err
 	}
 	out := &routing.Route{Index: route.Index, Unserved: route.Unserved}
-	for _, p := range route.Parts {
-		if len(p.Consuming) > 0 {
-			out.Parts = append(out.Parts, routing.Assignment{Instance: p.Instance, Segments: p.Consuming, Consuming: p.Consuming, Replicated: p.Replicated})
+	for _, asg := range route.Parts {
+		if len(asg.Consuming) > 0 {
+			out.Parts = append(out.Parts, routing.Assignment{Instance: asg.Instance, Segments: asg.Consuming, Consuming: asg.Consuming, Replicated: asg.Replicated})
 		}
 	}
 	return out, nil
@@ -158,8 +158,8 @@ func (l *leafRun) routeConsuming(st *clusterview.State) (*routing.Route, error) 
 // parts concurrently sends a request for each server's assigned segments. A non-nil want lets the
 // servers finalize GROUP BY groups, which is correct only if no group has rows in more than one
 // assignment.
-func (l *leafRun) parts(ctx *fn.Context, st *clusterview.State, parts []routing.Assignment, want *plan.GroupPushdown, tried ...string) error {
-	return parallel(ctx, len(parts), func(ctx *fn.Context, i int) error { return l.part(ctx, st, parts[i], want, tried...) })
+func (l *leafRun) parts(ctx *fn.Context, st *clusterview.State, parts []routing.Assignment, pushdown *plan.GroupPushdown, tried ...string) error {
+	return parallel(ctx, len(parts), func(ctx *fn.Context, i int) error { return l.part(ctx, st, parts[i], pushdown, tried...) })
 }
 
 // parallel calls f concurrently for 0 to n-1. The first error cancels the other calls.
@@ -218,17 +218,17 @@ func (l *leafRun) bufferLimit() int64 {
 	return maxBufferedRowBytes
 }
 
-func (l *leafRun) fragment(ctx *fn.Context, st *clusterview.State, p *routing.Assignment, want *plan.GroupPushdown) *plan.Fragment {
+func (l *leafRun) fragment(ctx *fn.Context, st *clusterview.State, asg *routing.Assignment, pushdown *plan.GroupPushdown) *plan.Fragment {
 	f := l.r.baseFragment(ctx, st)
-	f.Leaf, f.Segments, f.Consuming, f.Pushdown = l.leaf, p.Segments, p.Consuming, want
-	f.Fence.Index, f.Fence.Dead, f.Snapshot = l.src.index, l.src.dead, l.src.cut
-	f.EncodeSides = l.encoder(p)
+	f.Leaf, f.Segments, f.Consuming, f.Pushdown = l.leaf, asg.Segments, asg.Consuming, pushdown
+	f.Fence.Index, f.Fence.DeleteIndex, f.Snapshot = l.src.index, l.src.deleteIndex, l.src.cut
+	f.EncodeBuildSides = l.encoder(asg)
 	own := l.ownWrites()
-	if p.Uncommitted {
-		f.Private = ownBlocks(l.blocksOf(p))
+	if asg.Uncommitted {
+		f.UncommittedBlocks = ownBlocks(l.blocksOf(asg))
 	}
-	for _, d := range own.Dead {
-		f.Dead = append(f.Dead, plan.DeadRows{Segment: d.Segment, Rows: d.Rows})
+	for _, d := range own.Deletes {
+		f.UncommittedDeletes = append(f.UncommittedDeletes, plan.DeletedRows{Segment: d.Segment, Rows: d.Rows})
 	}
 	return f
 }
@@ -237,7 +237,7 @@ func (l *leafRun) fragment(ctx *fn.Context, st *clusterview.State, p *routing.As
 func (r *runner) baseFragment(ctx *fn.Context, st *clusterview.State) *plan.Fragment {
 	f := &plan.Fragment{
 		NowMicros: ctx.NowMicros, Zone: ctx.Zone, Dialect: ctx.Dialect, User: r.opt.User,
-		Settings: r.opt.Settings, Trace: r.opt.Trace, MemoryLimit: r.opt.Tab.Memory(r.opt.MemoryLimit),
+		Settings: r.opt.Settings, Trace: r.opt.Trace, MemoryLimit: r.opt.Charge.Memory(r.opt.MemoryLimit),
 		Fence: plan.Fence{Cluster: st.ClusterID, Index: st.Index},
 	}
 	if d, ok := ctx.Deadline(); ok {
@@ -264,19 +264,19 @@ func (l *leafRun) end(instance string) {
 // recordReply records the read positions and statistics of a server response whose rows were
 // emitted.
 func (l *leafRun) recordReply(a *reply) {
-	l.r.s.watermarks.note(l.r.s.view.State(), l.leaf.Table.ID, a.marks, a.stats.Shown[:min(a.shared, len(a.stats.Shown))])
-	if len(a.stats.Shown) < len(a.marks) {
+	l.r.s.watermarks.note(l.r.s.view.State(), l.leaf.Table.ID, a.marks, a.stats.ReadWatermarks[:min(a.shared, len(a.stats.ReadWatermarks))])
+	if len(a.stats.ReadWatermarks) < len(a.marks) {
 		// A snapshot with a missing read position would not reproduce this result.
 		l.positionsUnknown.Store(true)
 	}
-	for i, shown := range a.stats.Shown {
-		if i < len(a.marks) && schema.IsWritePartition(shown.Partition) {
+	for i, watermark := range a.stats.ReadWatermarks {
+		if i < len(a.marks) && schema.IsWritePartition(watermark.Partition) {
 			// Record the requested row position instead of the reported one. In a partition that is
 			// written by SQL rather than from a stream, the server stops reading at the requested
 			// position even if it has more rows.
-			shown.Rows = a.marks[i].Seq
+			watermark.Rows = a.marks[i].Seq
 		}
-		l.recordReadPosition(shown.Partition, shown.Rows)
+		l.recordReadPosition(watermark.Partition, watermark.Rows)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -285,7 +285,7 @@ func (l *leafRun) recordReply(a *reply) {
 	if l.r.opt.Trace {
 		l.tally.lines = append(l.tally.lines, traceLines(a)...)
 	}
-	a.stats.Segments, a.stats.Shown = nil, nil
+	a.stats.Segments, a.stats.ReadWatermarks = nil, nil
 	l.tally.stats.Merge(&a.stats)
 }
 

@@ -34,19 +34,19 @@ const (
 
 // Finished implements leaf.Exchanger.
 func (r *runner) Finished(leaf *plan.Leaf) bool {
-	halves, err := r.splitHybrid(leaf)
-	if err != nil || len(halves) > 1 {
+	parts, err := r.splitHybrid(leaf)
+	if err != nil || len(parts) > 1 {
 		return false
 	}
 	src := tableSource{st: r.pinned(), router: r.s.router}
-	route, err := src.router.Route(src.st, halves[0].ForPruning())
-	return err == nil && (len(route.Parts) == 1 || r.s.groupPartitioning(&src, halves[0], route.Parts) != nil)
+	route, err := src.router.Route(src.st, parts[0].ForPruning())
+	return err == nil && (len(route.Parts) == 1 || r.s.groupPartitioning(&src, parts[0], route.Parts) != nil)
 }
 
 // groupPartitioning determines how the GROUP BY groups are distributed over the route's servers. It
 // returns nil if partition-wise aggregation does not apply.
 func (l *leafRun) groupPartitioning(route *routing.Route) *groupPartitioning {
-	if l.want == nil || len(route.Parts) < 2 || len(route.Unserved) > 0 {
+	if l.pushdown == nil || len(route.Parts) < 2 || len(route.Unserved) > 0 {
 		return nil
 	}
 	return l.r.s.groupPartitioning(&l.src, l.leaf, route.Parts)
@@ -137,7 +137,7 @@ func sharedValues(spans []routing.Span, eager bool) (shared []plan.Interval, ok 
 // partial aggregates for the groups that span servers.
 func (l *leafRun) runPartitionWise(ctx *fn.Context, st *clusterview.State, parts []routing.Assignment, a *groupPartitioning) error {
 	if len(a.shared) == 0 {
-		return l.parts(ctx, st, parts, l.want)
+		return l.parts(ctx, st, parts, l.pushdown)
 	}
 	rest, others, err := l.splitShared(a)
 	if err != nil {
@@ -146,7 +146,7 @@ func (l *leafRun) runPartitionWise(ctx *fn.Context, st *clusterview.State, parts
 	err = parallel(ctx, 2, func(ctx *fn.Context, i int) error {
 		switch {
 		case i == 0:
-			return l.parts(ctx, st, parts, l.want)
+			return l.parts(ctx, st, parts, l.pushdown)
 		case len(others) == 0:
 			return nil
 		}
@@ -187,8 +187,8 @@ func (l *leafRun) splitShared(a *groupPartitioning) (*leafRun, []routing.Assignm
 // to zero. A partition-wise aggregation scans the same segments twice, and must count them only
 // once.
 func (t *tally) withoutSegmentCounts() *stats.Leaf {
-	s := t.stats
-	s.TotalDocs, s.SegmentsQueried, s.SegmentsProcessed, s.SegmentsMatched, s.SegmentsPruned = 0, 0, 0, 0, 0
-	s.Remote.Segments = 0
-	return &s
+	l := t.stats
+	l.TotalDocs, l.SegmentsQueried, l.SegmentsProcessed, l.SegmentsMatched, l.SegmentsPruned = 0, 0, 0, 0, 0
+	l.Remote.Segments = 0
+	return &l
 }

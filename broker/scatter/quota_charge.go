@@ -19,16 +19,16 @@ import (
 // execute runs a fragment on a server and charges its cost to the statement's quotas, even if it
 // fails or its rows are discarded.
 func (r *runner) execute(ctx context.Context, srv Server, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
-	tab := r.opt.Tab
-	if tab == nil || f.Leaf == nil {
+	quota := r.opt.Charge
+	if quota == nil || f.Leaf == nil {
 		return srv.Execute(ctx, r.opt.QueryID, f, emit)
 	}
 	place := metering.TableRefOf(f.Leaf.Table)
 	charge := func(st *stats.Leaf) {
-		tab.Charge(place, resource.Cost{
+		quota.Charge(place, resource.Cost{
 			resource.CPU:           st.Work.Seconds(),
 			resource.Values:        float64(st.EntriesScannedInFilter + st.EntriesScannedPostFilter),
-			resource.ResponseBytes: float64(st.AnswerBytes),
+			resource.ResponseBytes: float64(st.ResultBytes),
 		})
 	}
 	if far, ok := srv.(*remote); ok {

@@ -32,14 +32,14 @@ func TestLosingAttemptsAreCharged(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		rules, budgets := &resource.Rules{Quotas: []*resource.Quota{q}}, &resource.QuotaLimiter{Now: func() time.Time { return time.Unix(0, 0) }}
+		rules, limiter := &resource.Rules{Quotas: []*resource.Quota{q}}, &resource.QuotaLimiter{Now: func() time.Time { return time.Unix(0, 0) }}
 		for g.servers["a"].calls.Load() == 0 {
-			if got, _, err := g.run(t.Context(), leaf.Options{Tab: budgets.Open(rules, resource.Principal{User: "u"})}); err != nil || got != all {
+			if got, _, err := g.run(t.Context(), leaf.Options{Charge: limiter.Open(rules, resource.Principal{User: "u"})}); err != nil || got != all {
 				t.Fatalf("got %q, %v", got, err)
 			}
 		}
 		synctest.Wait()
-		if got := budgets.Statuses(rules); len(got) != 1 || got[0].Left != 93 {
+		if got := limiter.Statuses(rules); len(got) != 1 || got[0].Left != 93 {
 			t.Errorf("%+v", got)
 		}
 	})
@@ -47,16 +47,16 @@ func TestLosingAttemptsAreCharged(t *testing.T) {
 
 // An abandoned fragment is charged, even if Cancel reaches the server before the fragment starts.
 func TestAbandonedFragmentsAreCharged(t *testing.T) {
-	w, ended := &fakeQueryService{}, make(chan string, 1)
+	svc, ended := &fakeQueryService{}, make(chan string, 1)
 	var asked atomic.Int32
-	w.cancel = func(id string) bool {
+	svc.cancel = func(id string) bool {
 		if asked.Add(1) < 3 {
 			return false
 		}
 		ended <- id
 		return true
 	}
-	w.answer = func(r *pb.QueryRequest, out grpc.ServerStreamingServer[pb.QueryChunk]) error {
+	svc.answer = func(r *pb.QueryRequest, out grpc.ServerStreamingServer[pb.QueryChunk]) error {
 		out.Send(&pb.QueryChunk{Batch: oneRow("a")})
 		out.Send(&pb.QueryChunk{Batch: oneRow("b")})
 		if id := <-ended; id != r.QueryId || id == "q" {
@@ -66,7 +66,7 @@ func TestAbandonedFragmentsAreCharged(t *testing.T) {
 		return out.Send(&pb.QueryChunk{Error: &pb.QueryError{Message: "cancelled"}, Stats: cost})
 	}
 	enough, charged := errors.New("enough"), make(chan time.Duration, 1)
-	_, err := dial(t, w).(*remote).executeCharged(t.Context(), "q", fragment(),
+	_, err := dial(t, svc).(*remote).executeCharged(t.Context(), "q", fragment(),
 		func(*column.Batch) error { return enough }, func(st *stats.Leaf) { charged <- st.Work })
 	if work := <-charged; err != enough || work != time.Minute {
 		t.Errorf("%v is charged, %v", work, err)

@@ -12,7 +12,7 @@ import (
 // split chooses range partitioning for a stage, or returns nil. It looks for the largest input
 // whose segments have nearly disjoint key ranges, as with a sorted column. Partitioning along those
 // ranges keeps most rows on the server that reads them.
-func (x *gatherRun) split(s *stage) *plan.Split {
+func (r *gatherRun) split(s *stage) *plan.Split {
 	ports := plan.Ports(s.root)
 	var spans []routing.Span
 	key := 0
@@ -21,12 +21,12 @@ func (x *gatherRun) split(s *stage) *plan.Split {
 			continue
 		}
 		for _, p := range ports {
-			if found := x.spans(p, k); rowsOf(found) > rowsOf(spans) {
+			if found := r.spans(p, k); rowsOf(found) > rowsOf(spans) {
 				spans, key = found, k
 			}
 		}
 	}
-	return splitOf(key, spans, x.servers)
+	return splitOf(key, spans, r.servers)
 }
 
 func isIntegerExpr(e plan.Expr) bool { return isIntegerType(e.Type()) }
@@ -37,8 +37,8 @@ func isIntegerType(t schema.Type) bool {
 
 // spans returns the sorted min/max ranges of the column p.Keys[key] in the segments that feed the
 // exchange p. It returns nil unless the ranges are nearly disjoint.
-func (x *gatherRun) spans(p *plan.Redistribute, key int) (out []routing.Span) {
-	for _, scan := range x.scans {
+func (r *gatherRun) spans(p *plan.Redistribute, key int) (out []routing.Span) {
+	for _, scan := range r.scans {
 		if scan.to == nil || scan.to.by != p {
 			continue
 		}

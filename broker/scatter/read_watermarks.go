@@ -23,17 +23,17 @@ type readWatermarks struct {
 type partitionKey struct{ table, partition uint32 }
 
 // marks returns the row position that the server must have ingested in each consuming partition of
-// p before it reads. The result shared is the number of leading entries whose partitions are
+// asg before it reads. The result shared is the number of leading entries whose partitions are
 // tracked for monotonic reads (see readWatermarks). The server's response updates the watermarks of
 // these partitions.
-func (l *leafRun) marks(st *clusterview.State, p *routing.Assignment) (out []plan.SnapshotMark, shared int) {
+func (l *leafRun) marks(st *clusterview.State, asg *routing.Assignment) (out []plan.SnapshotMark, shared int) {
 	if l.leaf.Temporal != nil {
-		return l.bucketMarks(st, p), 0
+		return l.bucketMarks(st, asg), 0
 	}
 	if l.src.at == nil {
-		return l.r.s.watermarks.marks(l.src.st, l.leaf.Table.ID, p)
+		return l.r.s.watermarks.marks(l.src.st, l.leaf.Table.ID, asg)
 	}
-	for _, name := range p.Consuming {
+	for _, name := range asg.Consuming {
 		seg := l.src.st.Segment(l.leaf.Table.ID, name)
 		if i := slices.IndexFunc(l.src.cut, func(m plan.SnapshotMark) bool { return m.Partition == seg.GetPartition() }); seg != nil && i >= 0 {
 			out = append(out, l.src.cut[i])
@@ -42,13 +42,13 @@ func (l *leafRun) marks(st *clusterview.State, p *routing.Assignment) (out []pla
 	return out, 0
 }
 
-// marks returns the row position that a server must have ingested in each of p's consuming
+// marks returns the row position that a server must have ingested in each of asg's consuming
 // partitions before it reads them. The partitions that are tracked for monotonic reads come first,
 // and shared is their number. A stream partition that was never replicated is not tracked, and its
 // position is 0.
-func (s *readWatermarks) marks(st *clusterview.State, table uint32, p *routing.Assignment) (out []plan.SnapshotMark, shared int) {
+func (w *readWatermarks) marks(st *clusterview.State, table uint32, asg *routing.Assignment) (out []plan.SnapshotMark, shared int) {
 	var rest []plan.SnapshotMark
-	for _, name := range p.Consuming {
+	for _, name := range asg.Consuming {
 		seg := st.Segment(table, name)
 		if seg == nil {
 			continue
@@ -57,9 +57,9 @@ func (s *readWatermarks) marks(st *clusterview.State, table uint32, p *routing.A
 			rest = append(rest, plan.SnapshotMark{Partition: seg.Partition, Seq: st.Tables[table].BucketOf(seg.Partition).NextSeq()})
 			continue
 		}
-		s.mu.Lock()
-		rows, known := s.m[partitionKey{table, seg.Partition}]
-		s.mu.Unlock()
+		w.mu.Lock()
+		rows, known := w.m[partitionKey{table, seg.Partition}]
+		w.mu.Unlock()
 		mark := plan.SnapshotMark{Partition: seg.Partition, Seq: rows}
 		if known || len(seg.Replicas) > 1 {
 			out = append(out, mark)
@@ -73,34 +73,34 @@ func (s *readWatermarks) marks(st *clusterview.State, table uint32, p *routing.A
 	return append(out, rest...), len(out)
 }
 
-// note advances the watermarks to the row positions that a server has reported (shown). A position
+// note advances the watermarks to the row positions that a server has reported. A position
 // below the one that the request required (asked) means that the stream has lost rows, so the
 // watermark is lowered.
-func (s *readWatermarks) note(st *clusterview.State, table uint32, asked []plan.SnapshotMark, shown []stats.Shown) {
+func (w *readWatermarks) note(st *clusterview.State, table uint32, asked []plan.SnapshotMark, shown []stats.ReadWatermark) {
 	if len(shown) == 0 {
 		return
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.m == nil {
-		s.m = map[partitionKey]uint64{}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.m == nil {
+		w.m = map[partitionKey]uint64{}
 	}
 	for i, x := range shown {
 		key := partitionKey{table, x.Partition}
-		if _, known := s.m[key]; !known {
-			s.evictDropped(st)
+		if _, known := w.m[key]; !known {
+			w.evictDropped(st)
 		}
-		if cut := i < len(asked) && x.Rows < asked[i].Seq; cut && s.m[key] == asked[i].Seq || x.Rows > s.m[key] {
-			s.m[key] = x.Rows
+		if cut := i < len(asked) && x.Rows < asked[i].Seq; cut && w.m[key] == asked[i].Seq || x.Rows > w.m[key] {
+			w.m[key] = x.Rows
 		}
 	}
 }
 
 // evictDropped removes the entries of dropped tables. The caller holds mu.
-func (s *readWatermarks) evictDropped(st *clusterview.State) {
-	for key := range s.m {
+func (w *readWatermarks) evictDropped(st *clusterview.State) {
+	for key := range w.m {
 		if st.Tables[key.table] == nil {
-			delete(s.m, key)
+			delete(w.m, key)
 		}
 	}
 }

@@ -21,10 +21,10 @@ func TestReadWatermarks(t *testing.T) {
 		asked := ""
 		has := func(rows uint64) func(context.Context, *plan.Fragment, func(*column.Batch) error) (stats.Leaf, error) {
 			return func(_ context.Context, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
-				asked = fmt.Sprint(f.Seen)
+				asked = fmt.Sprint(f.ReadWatermarks)
 				st, err := answer(f, emit)
-				for _, m := range f.Seen {
-					st.Shown = append(st.Shown, stats.Shown{Partition: m.Partition, Rows: rows})
+				for _, m := range f.ReadWatermarks {
+					st.ReadWatermarks = append(st.ReadWatermarks, stats.ReadWatermark{Partition: m.Partition, Rows: rows})
 				}
 				return st, err
 			}

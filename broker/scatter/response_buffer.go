@@ -46,37 +46,37 @@ type reply struct {
 	instance string
 	stats    stats.Leaf
 	// marks holds the row position that the server had to reach in each consuming partition before
-	// reading it (Fragment.Seen).
+	// reading it (Fragment.ReadWatermarks).
 	marks  []plan.SnapshotMark
 	shared int    // marks[:shared] are the partitions tracked for monotonic reads
 	choice string // why this server was chosen, for EXPLAIN ANALYZE
 }
 
-func (o *responseBuffer) put(b *column.Batch, finished bool) error {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.streaming {
-		return o.l.deliver(b, finished)
+func (rb *responseBuffer) put(b *column.Batch, finished bool) error {
+	rb.mu.Lock()
+	defer rb.mu.Unlock()
+	if rb.streaming {
+		return rb.l.deliver(b, finished)
 	}
-	o.buffered = append(o.buffered, bufferedBatch{b, finished})
+	rb.buffered = append(rb.buffered, bufferedBatch{b, finished})
 	n := column.MemoryBytes(b.Cols)
-	o.bytes += n
-	if o.l.buffered.Add(n) <= o.l.bufferLimit() {
+	rb.bytes += n
+	if rb.l.buffered.Add(n) <= rb.l.bufferLimit() {
 		return nil
 	}
-	return o.release()
+	return rb.release()
 }
 
 // release emits the buffered batches, unless another attempt has won. The caller holds mu.
-func (o *responseBuffer) release() error {
-	if o.race != nil && !o.race.win(o) {
+func (rb *responseBuffer) release() error {
+	if rb.race != nil && !rb.race.win(rb) {
 		return errLostRace
 	}
-	o.streaming = true
-	held := o.buffered
-	o.drop()
+	rb.streaming = true
+	held := rb.buffered
+	rb.drop()
 	for _, p := range held {
-		if err := o.l.deliver(p.batch, p.finished); err != nil {
+		if err := rb.l.deliver(p.batch, p.finished); err != nil {
 			return err
 		}
 	}
@@ -84,54 +84,54 @@ func (o *responseBuffer) release() error {
 }
 
 // drop discards the buffered batches. The caller holds mu.
-func (o *responseBuffer) drop() {
-	o.l.buffered.Add(-o.bytes)
-	o.buffered, o.bytes = nil, 0
+func (rb *responseBuffer) drop() {
+	rb.l.buffered.Add(-rb.bytes)
+	rb.buffered, rb.bytes = nil, 0
 }
 
 // emitted reports whether output has started, which rules out a retry.
-func (o *responseBuffer) emitted() bool {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.streaming
+func (rb *responseBuffer) emitted() bool {
+	rb.mu.Lock()
+	defer rb.mu.Unlock()
+	return rb.streaming
 }
 
-func (o *responseBuffer) addReply(a reply) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.done = append(o.done, a)
+func (rb *responseBuffer) addReply(a reply) {
+	rb.mu.Lock()
+	defer rb.mu.Unlock()
+	rb.done = append(rb.done, a)
 }
 
 // finish emits the rest of a successful attempt and records its statistics.
-func (o *responseBuffer) finish() error {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if !o.streaming {
-		if err := o.release(); err != nil {
+func (rb *responseBuffer) finish() error {
+	rb.mu.Lock()
+	defer rb.mu.Unlock()
+	if !rb.streaming {
+		if err := rb.release(); err != nil {
 			return err
 		}
 	}
-	for i := range o.done {
-		o.l.recordReply(&o.done[i])
+	for i := range rb.done {
+		rb.l.recordReply(&rb.done[i])
 	}
 	return nil
 }
 
 // fail discards the batches of a failed attempt.
-func (o *responseBuffer) fail() {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.drop()
+func (rb *responseBuffer) fail() {
+	rb.mu.Lock()
+	defer rb.mu.Unlock()
+	rb.drop()
 }
 
 // lostRace reports whether the other attempt has won.
-func (o *responseBuffer) lostRace() bool {
-	if o.race == nil {
+func (rb *responseBuffer) lostRace() bool {
+	if rb.race == nil {
 		return false
 	}
-	o.race.mu.Lock()
-	defer o.race.mu.Unlock()
-	return o.race.winner != nil && o.race.winner != o
+	rb.race.mu.Lock()
+	defer rb.race.mu.Unlock()
+	return rb.race.winner != nil && rb.race.winner != rb
 }
 
 // hedgeRace arbitrates between a first attempt and its hedge. The first to complete or to start
@@ -152,20 +152,20 @@ type hedgeRace struct {
 	closed bool               // the race ended without a winner, and no attempt may win any more
 }
 
-// win tries to make o the winner, which cancels the other attempt. It reports whether o is the
+// win tries to make rb the winner, which cancels the other attempt. It reports whether rb is the
 // winner.
-func (r *hedgeRace) win(o *responseBuffer) bool {
+func (r *hedgeRace) win(rb *responseBuffer) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.winner == nil && !r.closed {
-		r.winner = o
-		if o.why != "" {
+		r.winner = rb
+		if rb.why != "" {
 			r.first()
 		} else if r.second != nil {
 			r.second()
 		}
 	}
-	return r.winner == o
+	return r.winner == rb
 }
 
 // watch registers the hedge's cancel function. It returns false if it is too late to hedge.

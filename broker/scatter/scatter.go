@@ -206,12 +206,12 @@ func (r *runner) Stats() leaf.Stats {
 
 // Rows implements leaf.Runner.
 func (r *runner) Rows(leaf *plan.Leaf) (rows int64) {
-	halves, err := r.splitHybrid(leaf)
+	parts, err := r.splitHybrid(leaf)
 	if err != nil {
 		return 0 // this is only an estimate; executing the scan reports the error
 	}
-	for _, half := range halves {
-		rows += r.s.router.Rows(r.pinned(), half)
+	for _, part := range parts {
+		rows += r.s.router.Rows(r.pinned(), part)
 	}
 	return rows
 }
@@ -236,30 +236,30 @@ func (r *runner) RunLeaf(ctx *fn.Context, leaf *plan.Leaf, emit func(*column.Bat
 }
 
 // RunGroups implements rel.Leaves. A server that has all rows of its groups finalizes them.
-func (r *runner) RunGroups(ctx *fn.Context, leaf *plan.Leaf, want *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
-	return r.run(ctx, leaf, want, emit)
+func (r *runner) RunGroups(ctx *fn.Context, leaf *plan.Leaf, pushdown *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
+	return r.run(ctx, leaf, pushdown, emit)
 }
 
 // run selects the execution strategy for a leaf.
-func (r *runner) run(ctx *fn.Context, leaf *plan.Leaf, want *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
+func (r *runner) run(ctx *fn.Context, leaf *plan.Leaf, pushdown *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
 	if exchangesBuildSides(leaf) {
-		return r.runJoined(ctx, leaf, want, emit)
+		return r.runJoined(ctx, leaf, pushdown, emit)
 	}
 	if leaf.Offline != nil {
-		return r.runHybrid(ctx, leaf, want, emit)
+		return r.runHybrid(ctx, leaf, pushdown, emit)
 	}
-	return r.runTable(ctx, leaf, leaf, want, emit)
+	return r.runTable(ctx, leaf, leaf, pushdown, emit)
 }
 
 // runTable runs a leaf on one physical table. of is the original leaf, which differs from leaf for
 // a hybrid table.
-func (r *runner) runTable(ctx *fn.Context, of, leaf *plan.Leaf, want *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
+func (r *runner) runTable(ctx *fn.Context, of, leaf *plan.Leaf, pushdown *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
 	if err := r.admit(leaf.Table); err != nil {
 		return err
 	}
 	st := r.pinned()
 	run, err := r.attempt(ctx, st, of != leaf, func() *leafRun {
-		run := &leafRun{leaf: leaf, want: want, emit: emit}
+		run := &leafRun{leaf: leaf, pushdown: pushdown, emit: emit}
 		if of == leaf {
 			run.codes.Store(leaf.Codes)
 		}
@@ -275,7 +275,7 @@ func (r *runner) runTable(ctx *fn.Context, of, leaf *plan.Leaf, want *plan.Group
 // attempt creates a leafRun by calling make, and executes it. If the route is stale or incomplete,
 // it retries with a new leafRun until rows have been emitted or retryTimeout has passed. It returns
 // the last leafRun.
-func (r *runner) attempt(ctx *fn.Context, st *clusterview.State, half bool, make func() *leafRun) (*leafRun, error) {
+func (r *runner) attempt(ctx *fn.Context, st *clusterview.State, part bool, make func() *leafRun) (*leafRun, error) {
 	until := time.Now().Add(retryTimeout)
 	for {
 		run := make()
@@ -296,7 +296,7 @@ func (r *runner) attempt(ctx *fn.Context, st *clusterview.State, half bool, make
 		if ctx.Err() != nil {
 			return run, ctx.Err()
 		}
-		if half && !r.coversPinnedBoundary(run.leaf, st) {
+		if part && !r.coversPinnedBoundary(run.leaf, st) {
 			return run, clientError(errStale)
 		}
 	}
@@ -317,7 +317,7 @@ func (r *runner) admit(t *schema.Table) error {
 	defer r.mu.Unlock()
 	r.readNonTemporal = r.readNonTemporal || t.Model() != schema.ModelTemporal
 	if !slices.Contains(r.charged, t.Name) {
-		if err := r.opt.Tab.Admit(metering.TableRefOf(t)); err != nil {
+		if err := r.opt.Charge.Admit(metering.TableRefOf(t)); err != nil {
 			return err
 		}
 		r.charged = append(r.charged, t.Name)

@@ -22,10 +22,10 @@ import (
 // tableSource is the table version that a leaf reads: the current one or a snapshot. Retries of its
 // parts read the same version.
 type tableSource struct {
-	st     *clusterview.State // cluster state for routing; for a snapshot, it has only this table
-	router *routing.Router
-	index  uint64 // Raft log index of this version; later deletes are not visible
-	dead   uint64 // Raft log index of the latest row deletion in this version
+	st          *clusterview.State // cluster state for routing; for a snapshot, it has only this table
+	router      *routing.Router
+	index       uint64 // Raft log index of this version; later deletes are not visible
+	deleteIndex uint64 // Raft log index of the latest row deletion in this version
 	// at is the snapshot to read, or nil for the latest rows. cut holds the position at which to
 	// stop reading each partition that may have grown since the snapshot.
 	at  *snapshot.Table
@@ -42,7 +42,7 @@ func (r *runner) source(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.State)
 		return nil, err
 	}
 	if at == nil {
-		return &tableSource{st: st, router: r.s.router, index: st.Index, dead: st.Tables[leaf.Table.ID].DeadIndex()}, nil
+		return &tableSource{st: st, router: r.s.router, index: st.Index, deleteIndex: st.Tables[leaf.Table.ID].DeleteIndex()}, nil
 	}
 	if now := r.s.view.State(); (named || r.opt.Reading != nil) && now.Index > st.Index {
 		// Use the latest state to locate the snapshot's segments, which may have been moved or
@@ -116,7 +116,7 @@ func (r *runner) writtenSincePinned(leaf *plan.Leaf, st *clusterview.State) bool
 	if then == now || then == nil || now == nil || leaf.Temporal != nil || hasStreamPartitions(now) || now.History().GetFromIndex() > pinned.Index {
 		return false
 	}
-	return now.Written() != then.Written() || now.DeadIndex() != then.DeadIndex()
+	return now.Written() != then.Written() || now.DeleteIndex() != then.DeleteIndex()
 }
 
 // explicitSnapshot returns the snapshot that the statement or session specified for a leaf, or nil.
@@ -273,7 +273,7 @@ func (c *snapshotCache) of(router *routing.Router, st *clusterview.State, t *sch
 		c.put(key, p)
 	}
 	p.used = time.Now()
-	return &tableSource{st: st.Only(t.ID, p.table.Table), router: p.router, index: at.Index, dead: p.table.DeleteIndex, at: at, cut: p.cut}, nil
+	return &tableSource{st: st.Only(t.ID, p.table.Table), router: p.router, index: at.Index, deleteIndex: p.table.DeleteIndex, at: at, cut: p.cut}, nil
 }
 
 // put inserts an entry, evicting the least recently used one if the cache is full. The caller holds

@@ -77,8 +77,8 @@ func (l *leafRun) withOwnBuckets(route *routing.Route) *routing.Route {
 	out, rest := *route, written.Without(unserved).Without(route.PrunedBuckets)
 	out.Parts = slices.Clone(route.Parts)
 	for i := range out.Parts {
-		p := &out.Parts[i]
-		p.Uncommitted, rest = !written.Intersect(p.Buckets).Empty(), rest.Without(p.Buckets)
+		asg := &out.Parts[i]
+		asg.Uncommitted, rest = !written.Intersect(asg.Buckets).Empty(), rest.Without(asg.Buckets)
 	}
 	if !rest.Empty() {
 		out.Parts = append(out.Parts, l.uncommittedPart(rest))
@@ -86,28 +86,28 @@ func (l *leafRun) withOwnBuckets(route *routing.Route) *routing.Route {
 	return &out
 }
 
-// place reassigns the segments of p for a retry or a hedge. See Router.Place.
-func (l *leafRun) place(st *clusterview.State, p routing.Assignment, avoid []string) (parts []routing.Assignment, unserved []string, gone bool) {
+// place reassigns the segments of asg for a retry or a hedge. See Router.Place.
+func (l *leafRun) place(st *clusterview.State, asg routing.Assignment, avoid []string) (parts []routing.Assignment, unserved []string, gone bool) {
 	if l.leaf.Temporal != nil && l.sameHistory(st) {
-		parts, unserved = l.r.s.router.PlaceBuckets(st, l.leaf.ForPruning(), p.Buckets, avoid)
+		parts, unserved = l.r.s.router.PlaceBuckets(st, l.leaf.ForPruning(), asg.Buckets, avoid)
 	} else {
-		parts, unserved, gone = l.r.s.router.Place(st, l.leaf.Table.ID, p, avoid)
+		parts, unserved, gone = l.r.s.router.Place(st, l.leaf.Table.ID, asg, avoid)
 	}
 	for i := range parts {
 		// In a temporal table, one request reads both segments and the transaction's uncommitted
 		// rows, so the reassigned requests must keep this flag.
-		parts[i].Uncommitted = p.Uncommitted
+		parts[i].Uncommitted = asg.Uncommitted
 	}
 	return parts, unserved, gone
 }
 
 // bucketMarks returns the row position that a server must reach in each bucket (hash partition)
-// with a consuming segment in p before it reads a temporal table. st is the cluster state in which
-// p was assigned. It is needed because p may name segments that were created after the scan was
-// first routed.
-func (l *leafRun) bucketMarks(st *clusterview.State, p *routing.Assignment) (out []plan.SnapshotMark) {
+// with a consuming segment in asg before it reads a temporal table. st is the cluster state in
+// which asg was assigned. It is needed because asg may name segments that were created after the
+// scan was first routed.
+func (l *leafRun) bucketMarks(st *clusterview.State, asg *routing.Assignment) (out []plan.SnapshotMark) {
 	id := l.leaf.Table.ID
-	for _, name := range p.Consuming {
+	for _, name := range asg.Consuming {
 		if seg := cmp.Or(l.src.st.Segment(id, name), st.Segment(id, name)); seg != nil {
 			end := l.src.st.Tables[id].BucketOf(seg.Partition).NextSeq()
 			if i := slices.IndexFunc(l.src.cut, func(m plan.SnapshotMark) bool { return m.Partition == seg.Partition }); i >= 0 {

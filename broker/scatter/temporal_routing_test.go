@@ -42,8 +42,8 @@ func TestBucketsMoveDuringQuery(t *testing.T) {
 			return stats.Leaf{}, unserved(f.Segments)
 		}
 		g.servers["c"].execute = func(_ context.Context, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
-			if !slices.Equal(f.Seen, []plan.SnapshotMark{written}) {
-				t.Errorf("the new replica waits for %v, want %v", f.Seen, written)
+			if !slices.Equal(f.ReadWatermarks, []plan.SnapshotMark{written}) {
+				t.Errorf("the new replica waits for %v, want %v", f.ReadWatermarks, written)
 			}
 			return answer(f, emit)
 		}

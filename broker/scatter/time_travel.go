@@ -31,14 +31,14 @@ type timeResolver struct {
 // TableAt returns a temporal table's definition as of a system time. For an invalid time it returns
 // def; execution reports the error.
 func (s *Scatter) TableAt(ctx *fn.Context, def *schema.Table, at plan.TimePoint) (*schema.Table, error) {
-	m := timeResolver{ctx: ctx, st: s.view.State()}
-	m.now = m.st.Head()
-	t := m.st.Tables[def.ID]
+	tr := timeResolver{ctx: ctx, st: s.view.State()}
+	tr.now = tr.st.Head()
+	t := tr.st.Tables[def.ID]
 	if t == nil {
 		// The table was created by a transaction that has not committed yet, so it has no history.
 		return def, nil
 	}
-	commit, err := m.commit(at, 0)
+	commit, err := tr.commit(at, 0)
 	if err != nil {
 		return def, nil
 	}
@@ -57,38 +57,38 @@ func (s *Scatter) TableAt(ctx *fn.Context, def *schema.Table, at plan.TimePoint)
 // atTimes resolves the time clauses of a temporal leaf. If the leaf needs commits that the pinned
 // state lacks, newer is a state that has them.
 func (r *runner) atTimes(ctx *fn.Context, leaf *plan.Leaf) (_ *plan.Leaf, newer *clusterview.State, _ error) {
-	m := timeResolver{ctx: ctx, st: r.pinned()}
-	m.now = cmp.Or(r.opt.Present, m.st.Head())
+	tr := timeResolver{ctx: ctx, st: r.pinned()}
+	tr.now = cmp.Or(r.opt.Present, tr.st.Head())
 	snap, err := r.explicitSnapshot(leaf)
 	if err != nil {
 		return nil, nil, err
 	}
 	switch system := cmp.Or(leaf.Temporal.Clauses.System, r.opt.SystemTime); {
 	case snap != nil:
-		at, err := tableOf(snap, m.st, leaf.Table)
+		at, err := tableOf(snap, tr.st, leaf.Table)
 		if err != nil {
 			return nil, nil, err
 		}
-		m.now = m.st.CommitAsOf(at.Index)
+		tr.now = tr.st.CommitAsOf(at.Index)
 	case system != nil && r.opt.Present == 0:
-		advanced, err := r.s.includePastCommits(&m, system)
+		advanced, err := r.s.includePastCommits(&tr, system)
 		if err != nil {
 			return nil, nil, err
 		}
 		if advanced {
-			newer = m.st
+			newer = tr.st
 		}
 	}
-	leaf, err = r.resolveTimes(&m, leaf)
+	leaf, err = r.resolveTimes(&tr, leaf)
 	return leaf, newer, err
 }
 
 // resolveTimes returns a copy of a temporal table's leaf in which the SYSTEM_TIME and VALID_TIME
 // clauses are resolved to commit numbers and a valid-time range.
-func (r *runner) resolveTimes(m *timeResolver, leaf *plan.Leaf) (*plan.Leaf, error) {
+func (r *runner) resolveTimes(tr *timeResolver, leaf *plan.Leaf) (*plan.Leaf, error) {
 	if leaf.AsOf == "" {
 		r.mu.Lock()
-		r.commit = max(r.commit, m.now)
+		r.commit = max(r.commit, tr.now)
 		r.mu.Unlock()
 	}
 	asked := leaf.Temporal.Clauses
@@ -98,22 +98,22 @@ func (r *runner) resolveTimes(m *timeResolver, leaf *plan.Leaf) (*plan.Leaf, err
 	if asked.System == nil && r.opt.Present > 0 {
 		// The query must treat commit r.opt.Present as the latest although newer commits may exist,
 		// so give it an explicit AS OF clause.
-		at := &plan.Const{Value: column.IntValue(schema.Int64, int64(m.now))}
+		at := &plan.Const{Value: column.IntValue(schema.Int64, int64(tr.now))}
 		asked.System = &plan.TimeClause{Kind: sql.TimeAsOf, From: plan.TimePoint{Kind: sql.PointVersion, Expr: at}, Current: true}
 	}
 	if asked.Valid == nil {
 		asked.Valid = r.opt.ValidTime
 	}
-	t := &plan.Temporal{System: plan.TimeSpan{AsOf: true, From: int64(m.now)}, Valid: plan.Always}
+	t := &plan.Temporal{System: plan.TimeSpan{AsOf: true, From: int64(tr.now)}, Valid: plan.Always}
 	var err error
 	if asked.System != nil {
 		t.Past = asked.System.Kind != sql.TimeAsOf || asked.System.From.Kind != sql.PointPending
-		if t.System, err = m.system(asked.System); err != nil {
+		if t.System, err = tr.system(asked.System); err != nil {
 			return nil, err
 		}
 	}
 	if asked.Valid != nil && !leaf.Table.Temporal().SystemOnly() {
-		if t.Valid, err = m.valid(asked.Valid, leaf.Table.ValidType()); err != nil {
+		if t.Valid, err = tr.valid(asked.Valid, leaf.Table.ValidType()); err != nil {
 			return nil, err
 		}
 	}
@@ -123,7 +123,7 @@ func (r *runner) resolveTimes(m *timeResolver, leaf *plan.Leaf) (*plan.Leaf, err
 		if sys.Changes {
 			first = min(first, sys.To-1)
 		}
-		r.noteErased(leaf.Table, m.st, uint64(first))
+		r.noteErased(leaf.Table, tr.st, uint64(first))
 	}
 	out := *leaf
 	out.Temporal, out.Of = t, leaf.Planned()
@@ -136,7 +136,7 @@ func (r *runner) resolveTimes(m *timeResolver, leaf *plan.Leaf) (*plan.Leaf, err
 
 // readsExpiredEvents reports whether t selects the raw events that EXPIRE would remove.
 func readsExpiredEvents(t *plan.Temporal) bool {
-	return t.Clauses.System != nil && t.Clauses.System.Kind == sql.TimeForgotten
+	return t.Clauses.System != nil && t.Clauses.System.Kind == sql.TimeExpired
 }
 
 // noteErased records a warning if ERASE has removed rows of t after the given commit.
@@ -174,48 +174,48 @@ func swapSystemTimeColumns(cols []plan.LeafCol) []plan.LeafCol {
 
 // system resolves a system-time clause to commits. A range includes every commit that was current
 // at some time within it.
-func (m *timeResolver) system(c *plan.TimeClause) (r plan.TimeSpan, err error) {
+func (tr *timeResolver) system(c *plan.TimeClause) (r plan.TimeSpan, err error) {
 	switch c.Kind {
 	case sql.TimeAll, sql.TimeShadowed:
-		return plan.TimeSpan{From: 0, To: int64(m.now) + 1, Shadowed: c.Kind == sql.TimeShadowed, PerCommit: c.PerRow}, nil
-	case sql.TimeForgotten:
+		return plan.TimeSpan{From: 0, To: int64(tr.now) + 1, Shadowed: c.Kind == sql.TimeShadowed, PerCommit: c.PerRow}, nil
+	case sql.TimeExpired:
 		r.Expired = true
-		r.From, err = m.commit(c.From, 0)
+		r.From, err = tr.commit(c.From, 0)
 		return r, err
 	case sql.TimeChanges:
 		r.Changes = true
-		if r.From, err = m.commit(c.From, 0); err == nil {
-			r.To, err = m.commit(c.To, 0)
+		if r.From, err = tr.commit(c.From, 0); err == nil {
+			r.To, err = tr.commit(c.To, 0)
 		}
 		r.To++ // make the bound exclusive; resolveTimes handles a reversed range
 		return r, err
 	case sql.TimeAsOf:
 		r.AsOf = true
-		if r.From, err = m.commit(c.From, 0); err == nil && c.To.Expr != nil {
-			r.To, err = m.commit(c.To, 0)
+		if r.From, err = tr.commit(c.From, 0); err == nil && c.To.Expr != nil {
+			r.To, err = tr.commit(c.To, 0)
 			r.To++
 		}
 		return r, err
 	}
-	if r, err = m.systemRange(c); c.Symmetric && sqlerr.Code(err) == sqlerr.InvalidPeriod {
-		return m.systemRange(&plan.TimeClause{Kind: c.Kind, From: c.To, To: c.From})
+	if r, err = tr.systemRange(c); c.Symmetric && sqlerr.Code(err) == sqlerr.InvalidPeriod {
+		return tr.systemRange(&plan.TimeClause{Kind: c.Kind, From: c.To, To: c.From})
 	}
 	return r, err
 }
 
 // systemRange resolves FROM a TO b or BETWEEN a AND b.
-func (m *timeResolver) systemRange(c *plan.TimeClause) (r plan.TimeSpan, err error) {
-	if err = m.checkRangeOrder(c); err != nil {
+func (tr *timeResolver) systemRange(c *plan.TimeClause) (r plan.TimeSpan, err error) {
+	if err = tr.checkRangeOrder(c); err != nil {
 		return r, err
 	}
-	if r.From, err = m.commit(c.From, 0); err != nil {
+	if r.From, err = tr.commit(c.From, 0); err != nil {
 		return r, err
 	}
 	before := int64(1)
 	if c.Kind == sql.TimeBetween {
 		before = 0
 	}
-	if r.To, err = m.commit(c.To, before); err != nil {
+	if r.To, err = tr.commit(c.To, before); err != nil {
 		return r, err
 	}
 	r.To++ // make the bound exclusive
@@ -226,15 +226,15 @@ func (m *timeResolver) systemRange(c *plan.TimeClause) (r plan.TimeSpan, err err
 }
 
 // checkRangeOrder rejects an empty timestamp range, even if both bounds resolve to the same commit.
-func (m *timeResolver) checkRangeOrder(c *plan.TimeClause) error {
+func (tr *timeResolver) checkRangeOrder(c *plan.TimeClause) error {
 	if c.From.Kind != sql.PointTime || c.To.Kind != sql.PointTime {
 		return nil
 	}
-	from, err := m.value(c.From, schema.TimestampTZ)
+	from, err := tr.value(c.From, schema.TimestampTZ)
 	if err != nil {
 		return err
 	}
-	to, err := m.value(c.To, schema.TimestampTZ)
+	to, err := tr.value(c.To, schema.TimestampTZ)
 	if err == nil && (to < from || to == from && c.Kind == sql.TimeFromTo) {
 		err = emptyRange(c)
 	}
@@ -247,56 +247,56 @@ func emptyRange(c *plan.TimeClause) error {
 
 // commit returns the number of the latest commit at the time point p minus the offset before. The
 // offset counts commits if p is a version or tag, and microseconds if p is a timestamp.
-func (m *timeResolver) commit(p plan.TimePoint, before int64) (int64, error) {
+func (tr *timeResolver) commit(p plan.TimePoint, before int64) (int64, error) {
 	switch p.Kind {
 	case sql.PointVersion:
-		n, err := m.value(p, schema.Int64)
-		if err == nil && (n < 0 || n > int64(m.now)) {
-			err = sqlerr.New(sqlerr.UnknownCommit, "commit %d does not exist: the latest commit is %d", n, m.now)
+		n, err := tr.value(p, schema.Int64)
+		if err == nil && (n < 0 || n > int64(tr.now)) {
+			err = sqlerr.New(sqlerr.UnknownCommit, "commit %d does not exist: the latest commit is %d", n, tr.now)
 		}
 		return n - before, err
 	case sql.PointTag:
-		t, err := m.tag(p)
+		t, err := tr.tag(p)
 		if err != nil {
 			return 0, err
 		}
 		return int64(t.Commit) - before, nil
 	}
-	at, err := m.value(p, schema.TimestampTZ)
+	at, err := tr.value(p, schema.TimestampTZ)
 	if err != nil {
 		return 0, err
 	}
 	if at == math.MaxInt64 {
-		return int64(m.now), nil
+		return int64(tr.now), nil
 	}
-	return int64(min(m.st.CommitAt(at-before), m.now)), nil
+	return int64(min(tr.st.CommitAt(at-before), tr.now)), nil
 }
 
 // valid resolves a valid-time clause to days or microseconds, depending on t.
-func (m *timeResolver) valid(c *plan.TimeClause, t schema.Type) (r plan.TimeSpan, err error) {
+func (tr *timeResolver) valid(c *plan.TimeClause, t schema.Type) (r plan.TimeSpan, err error) {
 	if c.Kind == sql.TimeAll {
 		return plan.Always, nil
 	}
 	if c.From.Kind == sql.PointTag {
-		tag, err := m.tag(c.From)
+		tag, err := tr.tag(c.From)
 		if err != nil || tag.Valid == "" {
 			return plan.Always, err
 		}
 		// A tag's time must not depend on the session's TimeZone or DateStyle.
-		v, err := textio.ParseText(&fn.Context{Context: m.ctx.Context, NowMicros: m.ctx.NowMicros}, []byte(tag.Valid), t)
+		v, err := textio.ParseText(&fn.Context{Context: tr.ctx.Context, NowMicros: tr.ctx.NowMicros}, []byte(tag.Valid), t)
 		return plan.TimeSpan{AsOf: true, From: v.I}, err
 	}
 	if c.From.Kind == sql.PointVersion {
 		return r, sqlerr.New(sqlerr.SyntaxError, "VERSION can only be used with system time, not with valid time")
 	}
-	if r.From, err = m.value(c.From, t); err != nil {
+	if r.From, err = tr.value(c.From, t); err != nil {
 		return r, err
 	}
 	if c.Kind == sql.TimeAsOf {
 		r.AsOf = true
 		return r, nil
 	}
-	if r.To, err = m.value(c.To, t); err != nil {
+	if r.To, err = tr.value(c.To, t); err != nil {
 		return r, err
 	}
 	if c.Kind == sql.TimeBetween && r.To < math.MaxInt64 {
@@ -309,7 +309,7 @@ func (m *timeResolver) valid(c *plan.TimeClause, t schema.Type) (r plan.TimeSpan
 }
 
 // value converts a constant time point to type t.
-func (m *timeResolver) value(p plan.TimePoint, t schema.Type) (int64, error) {
+func (tr *timeResolver) value(p plan.TimePoint, t schema.Type) (int64, error) {
 	c, ok := p.Expr.(*plan.Const)
 	switch {
 	case !ok:
@@ -322,28 +322,28 @@ func (m *timeResolver) value(p plan.TimePoint, t schema.Type) (int64, error) {
 	v := c.Value
 	var err error
 	if v.Type.Kind() == schema.KindBytes {
-		v, err = textio.ParseText(m.ctx, v.B, t)
+		v, err = textio.ParseText(tr.ctx, v.B, t)
 	} else {
-		v, err = castfn.CastValue(m.ctx, v, t)
+		v, err = castfn.CastValue(tr.ctx, v, t)
 	}
 	return v.I, err
 }
 
 // tag looks up the tag that p names.
-func (m *timeResolver) tag(p plan.TimePoint) (*clusterstate.Tag, error) {
+func (tr *timeResolver) tag(p plan.TimePoint) (*clusterstate.Tag, error) {
 	c, ok := p.Expr.(*plan.Const)
 	if !ok || c.Value.Null {
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "the tag name must be a non-null constant in this context")
 	}
 	name := string(c.Value.B)
-	if m.now < m.st.Head() {
+	if tr.now < tr.st.Head() {
 		// The query runs as of a past commit. Look up the tag as of that commit, because it may
 		// have been dropped or recreated since.
-		if tag, _ := clusterstate.FindTag(m.st.DefinitionHistory(m.now), name); tag != nil {
+		if tag, _ := clusterstate.FindTag(tr.st.DefinitionHistory(tr.now), name); tag != nil {
 			return tag, nil
 		}
 	}
-	for _, o := range m.st.Objects {
+	for _, o := range tr.st.Objects {
 		if o.Kind == catalog.KindTag && o.Name == name {
 			return catalog.ParseTag(o)
 		}

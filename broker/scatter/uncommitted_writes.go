@@ -47,36 +47,36 @@ func (l *leafRun) withOwnWrites(route *routing.Route) *routing.Route {
 // uncommittedPart returns an assignment that has no segments and reads the transaction's
 // uncommitted blocks in the given buckets. An empty set means all buckets.
 func (l *leafRun) uncommittedPart(buckets routing.BucketSet) routing.Assignment {
-	p := routing.Assignment{Buckets: buckets, Uncommitted: true}
-	// If no server can read the uncommitted blocks, p.Instance stays empty. The request then fails
-	// later with an unknown-instance error.
-	if servers := l.ownServers(l.blocksOf(&p)); len(servers) > 0 {
-		p.Instance = servers[0]
+	asg := routing.Assignment{Buckets: buckets, Uncommitted: true}
+	// If no server can read the uncommitted blocks, asg.Instance stays empty. The request then
+	// fails later with an unknown-instance error.
+	if servers := l.ownServers(l.blocksOf(&asg)); len(servers) > 0 {
+		asg.Instance = servers[0]
 	}
-	return p
+	return asg
 }
 
 // blocksOf returns the transaction's uncommitted blocks that an assignment reads.
-func (l *leafRun) blocksOf(p *routing.Assignment) []*pb.WriteBlock {
+func (l *leafRun) blocksOf(asg *routing.Assignment) []*pb.WriteBlock {
 	blocks := l.ownWrites().Blocks
-	if p.Buckets.Empty() {
+	if asg.Buckets.Empty() {
 		return blocks
 	}
-	return slices.DeleteFunc(slices.Clone(blocks), func(b *pb.WriteBlock) bool { return !p.Buckets.Has(schema.Bucket(b.Bucket)) })
+	return slices.DeleteFunc(slices.Clone(blocks), func(b *pb.WriteBlock) bool { return !asg.Buckets.Has(schema.Bucket(b.Bucket)) })
 }
 
 // checkOwnDeletes fails if rows that the transaction has deleted have moved to another segment, where
 // the transaction would see them again. Its commit would fail for the same reason.
 func (l *leafRun) checkOwnDeletes() error {
 	own, table := l.ownWrites(), l.src.st.Tables[l.leaf.Table.ID]
-	if table == nil || len(own.Dead) == 0 {
+	if table == nil || len(own.Deletes) == 0 {
 		return nil
 	}
 	blocks := make(map[string]bool, len(own.Blocks))
 	for _, b := range own.Blocks {
 		blocks[b.Id] = true
 	}
-	for _, d := range own.Dead {
+	for _, d := range own.Deletes {
 		if !blocks[d.Segment] && rowsMoved(table.Segment(d.Segment), d) {
 			return sqlerr.New(sqlerr.SerializationFailure, "could not serialize access due to concurrent compaction of table %q", l.leaf.Table.Name).
 				WithDetail("Segment %s was sealed, replaced or deleted after this transaction changed rows in it.", d.Segment)
@@ -88,7 +88,7 @@ func (l *leafRun) checkOwnDeletes() error {
 // rowsMoved reports whether the deleted rows d are no longer in seg, where the transaction read
 // them. Either a merge has replaced the segment, or the segment was sealed at a position before
 // these rows.
-func rowsMoved(seg *pb.Segment, d *pb.DeadRows) bool {
+func rowsMoved(seg *pb.Segment, d *pb.SegmentRows) bool {
 	if seg == nil || !clusterstate.Visible(seg) {
 		return true
 	}
@@ -106,24 +106,24 @@ func (l *leafRun) checkOwnConflicts(ctx context.Context) error {
 	if check == nil || l.src.explicit {
 		return nil
 	}
-	return check(ctx, id, txn.WriteVersion{DeadIndex: l.src.dead, Written: l.src.st.Tables[id].Written()})
+	return check(ctx, id, txn.WriteVersion{DeleteIndex: l.src.deleteIndex, Written: l.src.st.Tables[id].Written()})
 }
 
 // ownBlocks converts uncommitted blocks to their form in a fragment.
-func ownBlocks(blocks []*pb.WriteBlock) (out []plan.PrivateBlock) {
+func ownBlocks(blocks []*pb.WriteBlock) (out []plan.UncommittedBlock) {
 	for _, b := range blocks {
-		out = append(out, plan.PrivateBlock{ID: b.Id, Servers: b.Servers, CRC: b.Crc, Bucket: schema.Bucket(b.Bucket), SchemaVersion: b.SchemaVersion, Schema: b.Schema, Data: b.Data})
+		out = append(out, plan.UncommittedBlock{ID: b.Id, Servers: b.Servers, CRC: b.Crc, Bucket: schema.Bucket(b.Bucket), SchemaVersion: b.SchemaVersion, Schema: b.Schema, Data: b.Data})
 	}
 	return out
 }
 
 // failoverOwnWrites reassigns a failed read of the transaction's uncommitted rows to a server that
 // has not been tried yet.
-func (l *leafRun) failoverOwnWrites(st *clusterview.State, p routing.Assignment, tried []string, cause error) ([]routing.Assignment, *clusterview.State, error) {
-	for _, s := range l.ownServers(l.blocksOf(&p)) {
+func (l *leafRun) failoverOwnWrites(st *clusterview.State, asg routing.Assignment, tried []string, cause error) ([]routing.Assignment, *clusterview.State, error) {
+	for _, s := range l.ownServers(l.blocksOf(&asg)) {
 		if !slices.Contains(tried, s) {
-			p.Instance = s
-			return []routing.Assignment{p}, st, nil
+			asg.Instance = s
+			return []routing.Assignment{asg}, st, nil
 		}
 	}
 	return nil, st, outage(cause)
@@ -143,16 +143,16 @@ func (l *leafRun) ownServers(blocks []*pb.WriteBlock) (out []string) {
 	return out
 }
 
-func privateBlocks(f *plan.Fragment) (out []*pb.WriteBlock) {
-	for _, b := range f.Private {
+func uncommittedBlocks(f *plan.Fragment) (out []*pb.WriteBlock) {
+	for _, b := range f.UncommittedBlocks {
 		out = append(out, &pb.WriteBlock{Id: b.ID, Servers: b.Servers, Crc: b.CRC, Bucket: uint32(b.Bucket), SchemaVersion: b.SchemaVersion, Schema: b.Schema, Data: b.Data})
 	}
 	return out
 }
 
-func privateDead(f *plan.Fragment) (out []*pb.DeadRows) {
-	for _, d := range f.Dead {
-		out = append(out, &pb.DeadRows{Segment: d.Segment, Rows: d.Rows})
+func uncommittedDeletes(f *plan.Fragment) (out []*pb.SegmentRows) {
+	for _, d := range f.UncommittedDeletes {
+		out = append(out, &pb.SegmentRows{Segment: d.Segment, Rows: d.Rows})
 	}
 	return out
 }

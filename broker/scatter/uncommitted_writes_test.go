@@ -24,7 +24,7 @@ func TestRowsMovedBySeal(t *testing.T) {
 		{pb.SegmentStatus_SEGMENT_ENDED, 5, true},
 	} {
 		seg := &pb.Segment{Partition: clusterstate.WritePartition, Status: c.status, Rows: c.rows}
-		if got := rowsMoved(seg, &pb.DeadRows{Rows: rows}); got != c.want {
+		if got := rowsMoved(seg, &pb.SegmentRows{Rows: rows}); got != c.want {
 			t.Errorf("%v with %d rows: %v, want %v", c.status, c.rows, got, c.want)
 		}
 	}

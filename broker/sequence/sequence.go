@@ -48,32 +48,32 @@ const (
 	maxSetAttempts = 4
 )
 
-func (d *Cache) get(id uint32) *cachedRange {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.of == nil {
-		d.of = map[uint32]*cachedRange{}
+func (c *Cache) get(id uint32) *cachedRange {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.of == nil {
+		c.of = map[uint32]*cachedRange{}
 	}
-	if d.of[id] == nil {
-		d.of[id] = &cachedRange{}
+	if c.of[id] == nil {
+		c.of[id] = &cachedRange{}
 	}
-	return d.of[id]
+	return c.of[id]
 }
 
 // nextValue returns the next value. It allocates a new range, normally twice as large, if the
 // current one is exhausted or the sequence has changed.
-func (d *cachedRange) nextValue(ctx context.Context, def txn.DDLApplier, q *catalog.ResolvedSequence) (int64, error) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.version < q.Object.Version && d.def != nil && *d.def == *q.Sequence {
+func (r *cachedRange) nextValue(ctx context.Context, def txn.DDLApplier, seq *catalog.ResolvedSequence) (int64, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.version < seq.Object.Version && r.def != nil && *r.def == *seq.Sequence {
 		// Only the version has changed, for example after a rename, so the cached range is still
 		// valid.
-		d.version = q.Object.Version
+		r.version = seq.Object.Version
 	}
-	if d.next == d.end || d.version < q.Object.Version {
-		count := min(max(2*d.size, minAllocation), maxAllocation, q.MaxPrefetch())
-		count = max(count, min(uint64(q.Cache), maxAllocation))
-		o, err := def.AllocateSequence(ctx, q.Object.Id, count)
+	if r.next == r.end || r.version < seq.Object.Version {
+		count := min(max(2*r.size, minAllocation), maxAllocation, seq.MaxPrefetch())
+		count = max(count, min(uint64(seq.Cache), maxAllocation))
+		o, err := def.AllocateSequence(ctx, seq.Object.Id, count)
 		if err != nil {
 			return 0, txn.AllocationError(err)
 		}
@@ -81,21 +81,21 @@ func (d *cachedRange) nextValue(ctx context.Context, def txn.DDLApplier, q *cata
 		if err != nil {
 			return 0, err
 		}
-		d.def, d.version, d.next, d.end, d.size = read, o.Version, o.Drawn-count, o.Drawn, count
+		r.def, r.version, r.next, r.end, r.size = read, o.Version, o.Allocated-count, o.Allocated, count
 	}
-	d.next++
-	return valueAt(q.Object.Name, d.def, d.next-1)
+	r.next++
+	return valueAt(seq.Object.Name, r.def, r.next-1)
 }
 
-func valueAt(name string, q *catalog.Sequence, n uint64) (int64, error) {
-	v, ok := q.Value(n)
+func valueAt(name string, seq *catalog.Sequence, n uint64) (int64, error) {
+	v, ok := seq.Value(n)
 	if ok {
 		return v, nil
 	}
-	if q.Increment < 0 {
-		return 0, sqlerr.New(sqlerr.SequenceLimit, "nextval: reached minimum value of sequence %q (%d)", catalog.BaseName(name), q.Min)
+	if seq.Increment < 0 {
+		return 0, sqlerr.New(sqlerr.SequenceLimit, "nextval: reached minimum value of sequence %q (%d)", catalog.BaseName(name), seq.Min)
 	}
-	return 0, sqlerr.New(sqlerr.SequenceLimit, "nextval: reached maximum value of sequence %q (%d)", catalog.BaseName(name), q.Max)
+	return 0, sqlerr.New(sqlerr.SequenceLimit, "nextval: reached maximum value of sequence %q (%d)", catalog.BaseName(name), seq.Max)
 }
 
 // lastValues holds a session's currval for each sequence, and the name of the most recently used
@@ -144,7 +144,7 @@ func (s *Sequences) checkWritable(function string) error {
 		return txn.ErrReadOnlyRequest
 	case on == "on":
 		return sqlerr.New(sqlerr.ReadOnlyTransaction, "cannot execute %s() in a read-only transaction", function)
-	case s.txn.Definer == nil:
+	case s.txn.DDLApplier == nil:
 		return sqlerr.Unsupported("using sequences on this server")
 	}
 	return s.authz.CheckNotReadOnly()
@@ -155,14 +155,14 @@ func (s *Sequences) NextValue(ctx *fn.Context, oid uint32) (v int64, err error) 
 	if err := s.checkWritable("nextval"); err != nil {
 		return 0, err
 	}
-	q, err := s.authz.Sequence(oid, access.Usage|access.Update)
+	seq, err := s.authz.Sequence(oid, access.Usage|access.Update)
 	if err != nil {
 		return 0, err
 	}
-	if o := s.txn.UncommittedSequence(q); o != nil {
+	if o := s.txn.UncommittedSequence(seq); o != nil {
 		s.numbers.mu.Lock()
-		o.Drawn++
-		n := o.Drawn - 1
+		o.Allocated++
+		n := o.Allocated - 1
 		s.numbers.mu.Unlock()
 		def, err := catalog.ReadSequence(o)
 		if err != nil {
@@ -172,10 +172,10 @@ func (s *Sequences) NextValue(ctx *fn.Context, oid uint32) (v int64, err error) 
 		if err != nil {
 			return 0, err
 		}
-	} else if v, err = s.cache.get(q.Object.Id).nextValue(ctx, s.txn.Definer, q); err != nil {
+	} else if v, err = s.cache.get(seq.Object.Id).nextValue(ctx, s.txn.DDLApplier, seq); err != nil {
 		return 0, err
 	}
-	s.numbers.set(q.Object.Name, v)
+	s.numbers.set(seq.Object.Name, v)
 	return v, nil
 }
 
@@ -183,11 +183,11 @@ func (s *Sequences) NextValue(ctx *fn.Context, oid uint32) (v int64, err error) 
 func (s *Sequences) CurrentValue(oid uint32) (int64, error) {
 	l, name := &s.numbers, ""
 	if oid != 0 {
-		q, err := s.authz.Sequence(oid, access.Usage|access.Select)
+		seq, err := s.authz.Sequence(oid, access.Usage|access.Select)
 		if err != nil {
 			return 0, err
 		}
-		name = q.Object.Name
+		name = seq.Object.Name
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -210,27 +210,27 @@ func (s *Sequences) SetValue(ctx *fn.Context, oid uint32, value int64, called bo
 		return err
 	}
 	for attempt := 1; ; attempt++ {
-		q, err := s.authz.Sequence(oid, access.Update)
+		seq, err := s.authz.Sequence(oid, access.Update)
 		if err != nil {
 			return err
 		}
-		if value < q.Min || value > q.Max {
-			return sqlerr.New(sqlerr.NumericOutOfRange, "setval: value %d is out of bounds for sequence %q (%d..%d)", value, catalog.BaseName(q.Object.Name), q.Min, q.Max)
+		if value < seq.Min || value > seq.Max {
+			return sqlerr.New(sqlerr.NumericOutOfRange, "setval: value %d is out of bounds for sequence %q (%d..%d)", value, catalog.BaseName(seq.Object.Name), seq.Min, seq.Max)
 		}
-		next := *q.Sequence
+		next := *seq.Sequence
 		next.Last, next.Called, next.Set = value, called, next.Set+1
 		if called {
-			s.numbers.set(q.Object.Name, value)
+			s.numbers.set(seq.Object.Name, value)
 		}
-		put, err := ddl.PutObjectCommand(ddl.CopyObject(q.Object, q.Object.Name), catalog.Definition{Sequence: &next})
+		put, err := ddl.PutObjectCommand(ddl.CopyObject(seq.Object, seq.Object.Name), catalog.Definition{Sequence: &next})
 		if err != nil {
 			return err
 		}
-		if o := s.txn.UncommittedSequence(q); o != nil {
-			o.Definition, o.Drawn = put.GetPutObject().Object.Definition, 0
+		if o := s.txn.UncommittedSequence(seq); o != nil {
+			o.Definition, o.Allocated = put.GetPutObject().Object.Definition, 0
 			return nil
 		}
-		_, err = s.txn.Definer.Define(ctx, s.txn.DefineRequest(put))
+		_, err = s.txn.DDLApplier.ApplyDDL(ctx, s.txn.NewDDLRequest(put))
 		if attempt < maxSetAttempts && errors.Is(err, api.ErrConflict) {
 			continue
 		}
@@ -240,13 +240,13 @@ func (s *Sequences) SetValue(ctx *fn.Context, oid uint32, value int64, called bo
 
 // SequenceState implements fn.Sequences.
 func (s *Sequences) SequenceState(ctx *fn.Context, oid uint32) (last int64, called bool, err error) {
-	q, err := s.authz.Sequence(oid, access.Usage|access.Select)
+	seq, err := s.authz.Sequence(oid, access.Usage|access.Select)
 	if err != nil {
 		return 0, false, err
 	}
-	o := s.txn.UncommittedSequence(q)
+	o := s.txn.UncommittedSequence(seq)
 	if o == nil {
-		if o, err = s.txn.Definer.AllocateSequence(ctx, q.Object.Id, 0); err != nil {
+		if o, err = s.txn.DDLApplier.AllocateSequence(ctx, seq.Object.Id, 0); err != nil {
 			return 0, false, txn.AllocationError(err)
 		}
 	}
@@ -254,16 +254,16 @@ func (s *Sequences) SequenceState(ctx *fn.Context, oid uint32) (last int64, call
 	if err != nil {
 		return 0, false, err
 	}
-	drawn := o.Drawn
+	allocated := o.Allocated
 	// Values that this broker has preallocated but nextval has not returned yet do not count as
 	// used.
-	if d := s.cache.get(q.Object.Id); o.Id != 0 {
-		d.mu.Lock()
-		if d.end == drawn && d.version == o.Version {
-			drawn = d.next
+	if r := s.cache.get(seq.Object.Id); o.Id != 0 {
+		r.mu.Lock()
+		if r.end == allocated && r.version == o.Version {
+			allocated = r.next
 		}
-		d.mu.Unlock()
+		r.mu.Unlock()
 	}
-	last, called = def.LastOf(drawn)
+	last, called = def.LastOf(allocated)
 	return last, called, nil
 }

@@ -18,7 +18,7 @@ func TestLockWaitReleasesAdmissionSlot(t *testing.T) {
 	r := s.newResult(&stmt.Prepared{})
 	requests := 0
 	propose := func(_ context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
-		if len(cmd.GetUpdateLocks().GetSession().GetWanted()) == 0 {
+		if len(cmd.GetUpdateLocks().GetSession().GetRequested()) == 0 {
 			return &pb.ApplyResponse{}, nil
 		}
 		if requests++; requests == 1 {

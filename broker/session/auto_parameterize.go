@@ -51,9 +51,9 @@ type recentTexts [64]atomic.Uint64
 var textSeed = maphash.MakeSeed()
 
 // seen adds a query string to the set and reports whether it was already present.
-func (l *recentTexts) seen(text string) bool {
+func (t *recentTexts) seen(text string) bool {
 	h := maphash.String(textSeed, text) | 1
-	return l[h>>58].Swap(h) == h
+	return t[h>>58].Swap(h) == h
 }
 
 // planParameterized fills p from the plan that is shared by all statements that differ from p only

@@ -70,8 +70,8 @@ type Config struct {
 	// CatchUp waits until this broker has applied the changes that were committed before the call.
 	// It is nil if nothing else changes the cluster.
 	CatchUp func(stmt.CatchUpMode) error
-	// Definer executes DDL. If it is nil, DDL is rejected.
-	Definer txn.DDLApplier
+	// DDLApplier executes DDL. If it is nil, DDL is rejected.
+	DDLApplier txn.DDLApplier
 	// MaxStatementTime limits the duration of every statement, regardless of statement_timeout; 0
 	// means 10 minutes.
 	MaxStatementTime time.Duration

@@ -82,9 +82,9 @@ func (s *Session) matchArrayDimensions(ctx context.Context, p **stmt.Prepared, p
 }
 
 func (s *Session) run(ctx context.Context, r *Result, p *stmt.Prepared, params []column.Value) error {
-	w, err := s.audit.Begin(&r.exec, p, params)
-	if w != nil {
-		r.auditor = w
+	aud, err := s.audit.Begin(&r.exec, p, params)
+	if aud != nil {
+		r.auditor = aud
 	}
 	if err != nil {
 		return err
@@ -134,26 +134,26 @@ func PIDOf(queryID string) int32 {
 }
 
 // beginStatement implements stmt.Host.Begin.
-func (s *Session) beginStatement(ctx context.Context, r *stmt.Execution, text string) {
+func (s *Session) beginStatement(ctx context.Context, ex *stmt.Execution, text string) {
 	cctx, cancel := context.WithCancelCause(ctx)
-	k := s.settings.Parsed()
-	limit, timeout := s.eng.cfg.MaxStatementTime, k.Timeout
-	if timeout > 0 && !r.Paused {
+	p := s.settings.Parsed()
+	limit, timeout := s.eng.cfg.MaxStatementTime, p.Timeout
+	if timeout > 0 && !ex.Paused {
 		limit = min(limit, timeout)
 	}
 	dctx, stop := context.WithTimeoutCause(cctx, limit, errTimeout)
-	if timeout > 0 && r.Paused {
-		r.FetchTimer, r.FetchTimeout = time.AfterFunc(timeout, func() { cancel(errTimeout) }), timeout
+	if timeout > 0 && ex.Paused {
+		ex.FetchTimer, ex.FetchTimeout = time.AfterFunc(timeout, func() { cancel(errTimeout) }), timeout
 	}
 	s.block.queried = s.txn.IsOpen()
 	id := s.newID()
-	r.Running = &stmt.Running{ID: id, Execution: r, App: k.Application, Client: s.clientID, Text: text, Start: r.Start, Cancel: cancel}
-	s.eng.begin(s, r.Running)
-	r.Ctx, r.Stop = dctx, stop
-	r.Charge = s.openQuotaCharge()
-	r.Memory = s.eng.cfg.Memory.Open(dctx.Done(), r.Charge.Memory(k.MemoryLimit), cancel)
-	r.FnCtx = s.FnContext(dctx)
-	r.FnCtx.Memory = r.Memory
+	ex.Running = &stmt.Running{ID: id, Execution: ex, App: p.Application, Client: s.clientID, Text: text, Start: ex.Start, Cancel: cancel}
+	s.eng.begin(s, ex.Running)
+	ex.Ctx, ex.Stop = dctx, stop
+	ex.Charge = s.openQuotaCharge()
+	ex.Memory = s.eng.cfg.Memory.Open(dctx.Done(), ex.Charge.Memory(p.MemoryLimit), cancel)
+	ex.FnCtx = s.FnContext(dctx)
+	ex.FnCtx.Memory = ex.Memory
 }
 
 // record completes the audit entry of a finished statement, updates the metrics and query
@@ -201,7 +201,7 @@ func (s *Session) openQuotaCharge() *resource.QuotaCharge {
 	if rules == nil || len(rules.Quotas) == 0 || s.eng.cfg.Budgets == nil {
 		return nil
 	}
-	return s.eng.cfg.Budgets.Open(rules, s.authz.Payer())
+	return s.eng.cfg.Budgets.Open(rules, s.authz.BillingPrincipal())
 }
 
 // runNested implements stmt.Host.RunNested.

@@ -76,7 +76,7 @@ func (f sessionFuncs) EndBackend(pid int32, session bool) bool {
 		// creator's sessions.
 		return false
 	}
-	return f.s.eng.CancelAnywhere(context.Background(), CancelRequest{PID: pid, Session: session, User: f.s.opt.User, All: f.s.authz.Rights().Can(access.Operate)})
+	return f.s.eng.CancelAnywhere(context.Background(), CancelRequest{PID: pid, Session: session, User: f.s.opt.User, All: f.s.authz.Privileges().Can(access.Operate)})
 }
 
 func (f sessionFuncs) SetSetting(name, value string, local bool) error {
@@ -162,7 +162,7 @@ func (f sessionFuncs) ListeningChannels() []string { return f.s.ListeningChannel
 func (f sessionFuncs) IsUpdatable(oid uint32) bool { return f.s.txn.Catalog().IsUpdatable(oid) }
 
 func (f sessionFuncs) RelationBytes(oid uint32) int64 {
-	if !f.s.txn.Catalog().CanViewSize(f.s.authz.Rights(), oid) {
+	if !f.s.txn.Catalog().CanViewSize(f.s.authz.Privileges(), oid) {
 		return 0
 	}
 	return f.s.txn.Catalog().RelationBytes(oid)
@@ -170,29 +170,29 @@ func (f sessionFuncs) RelationBytes(oid uint32) int64 {
 
 func (f sessionFuncs) DatabaseBytes() int64 { return f.s.txn.Catalog().DatabaseBytes() }
 
-// Rights implements catalog.Viewer.
-func (f sessionFuncs) Rights() *access.Rights { return f.s.authz.Rights() }
+// Privileges implements catalog.Viewer.
+func (f sessionFuncs) Privileges() *access.EffectivePrivileges { return f.s.authz.Privileges() }
 
 // Allowed implements fn.PrivilegeChecker.
 func (f sessionFuncs) Allowed(q fn.PrivilegeCheck) (allowed, known bool) {
-	return f.s.txn.Catalog().Allowed(f.s.authz.RightsOf(q.User), q)
+	return f.s.txn.Catalog().Allowed(f.s.authz.PrivilegesOf(q.User), q)
 }
 
 // HasRole implements fn.PrivilegeChecker.
 func (f sessionFuncs) HasRole(user, role, how string) bool {
-	r := f.s.authz.RightsOf(user)
-	return map[string]func(string) bool{"member": r.Member, "usage": r.Has, "set": r.CanSetRole, "admin": r.Administers}[how](role)
+	e := f.s.authz.PrivilegesOf(user)
+	return map[string]func(string) bool{"member": e.Member, "usage": e.Has, "set": e.CanSetRole, "admin": e.Administers}[how](role)
 }
 
 // RowSecurity implements fn.PrivilegeChecker.
 func (f sessionFuncs) RowSecurity(table uint32) bool {
 	o, ok := f.s.txn.Catalog().Protected(table)
-	return ok && f.s.authz.Rights().Rows(o, access.Select) != nil
+	return ok && f.s.authz.Privileges().Rows(o, access.Select) != nil
 }
 
 // Attribute implements fn.PrivilegeChecker.
 func (f sessionFuncs) Attribute(name string) (string, bool) {
-	return f.s.authz.Rights().Attribute(strings.ToLower(name))
+	return f.s.authz.Privileges().Attribute(strings.ToLower(name))
 }
 
 // SessionUser implements fn.PrivilegeChecker.
@@ -204,15 +204,15 @@ func (f sessionFuncs) SequenceOf(table, name string) (string, error) {
 	if !ok {
 		return "", sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", table)
 	}
-	k := f.s.txn.Catalog().ByID(catalog.ObjectID(oid))
-	if k == nil || k.Table == nil {
+	rel := f.s.txn.Catalog().ByID(catalog.ObjectID(oid))
+	if rel == nil || rel.Table == nil {
 		return "", nil
 	}
-	i := k.Table.Schema.Index(name)
+	i := rel.Table.Schema.Index(name)
 	if i < 0 {
 		return "", sqlerr.New(sqlerr.UndefinedColumn, "column %q of relation %q does not exist", name, table)
 	}
-	found := f.s.txn.Catalog().Sequence(f.s.txn.Catalog().SequenceOf(k.ID, k.Table.Schema.Fields[i].ID))
+	found := f.s.txn.Catalog().Sequence(f.s.txn.Catalog().SequenceOf(rel.ID, rel.Table.Schema.Fields[i].ID))
 	if found == nil {
 		return "", nil
 	}
@@ -221,7 +221,7 @@ func (f sessionFuncs) SequenceOf(table, name string) (string, error) {
 
 // CanViewUsageOf implements fn.Session.
 func (f sessionFuncs) CanViewUsageOf(user string) bool {
-	return user == f.s.opt.User || f.s.authz.Rights().Can(access.Monitor)
+	return user == f.s.opt.User || f.s.authz.Privileges().Can(access.Monitor)
 }
 
 // AuthorizeAuditRead implements fn.Session.

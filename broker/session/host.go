@@ -19,7 +19,7 @@ import (
 func (s *Session) assemble() {
 	cfg, o := &s.eng.cfg, &s.opt
 	s.txn = txn.New(txn.Config{
-		Writer: cfg.Writer, Definer: cfg.Definer, Shared: cfg.Catalog, Spill: cfg.Spill,
+		Writer: cfg.Writer, DDLApplier: cfg.DDLApplier, Shared: cfg.Catalog, Spill: cfg.Spill,
 		User: o.User, ReadsOnly: o.ReadsOnly, NewID: s.newID,
 	}, s.settings)
 	s.authz = authz.NewChecker(authz.Login{
@@ -50,8 +50,8 @@ func (h host) RunNested(ctx context.Context, b *sql.Builder, root *pg.Node) (int
 	return h.s.runNested(ctx, b, root)
 }
 
-func (h host) Begin(ctx context.Context, r *stmt.Execution, text string) {
-	h.s.beginStatement(ctx, r, text)
+func (h host) Begin(ctx context.Context, ex *stmt.Execution, text string) {
+	h.s.beginStatement(ctx, ex, text)
 }
 
 func (h host) BeginPlanning(ctx context.Context, text string) (_ context.Context, done func(), err error) {

@@ -108,20 +108,20 @@ func (n *notifier) send(notes []Notification) {
 	}
 }
 
-func (b *inbox) add(n Notification) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if len(b.list) >= maxUnread {
-		b.lost++
+func (box *inbox) add(n Notification) {
+	box.mu.Lock()
+	defer box.mu.Unlock()
+	if len(box.list) >= maxUnread {
+		box.lost++
 		return
 	}
-	b.list = append(b.list, n)
+	box.list = append(box.list, n)
 }
 
-func (b *inbox) notify() {
-	b.mu.Lock()
-	wake := b.wake
-	b.mu.Unlock()
+func (box *inbox) notify() {
+	box.mu.Lock()
+	wake := box.wake
+	box.mu.Unlock()
 	if wake != nil {
 		wake()
 	}

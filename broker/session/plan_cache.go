@@ -26,9 +26,9 @@ type planKey struct {
 	limit      int64
 	pinot      plan.PinotRules
 	catalog    uint64
-	// rights identifies the user's privileges, and is "" for unrestricted access. explaining keeps
-	// plans for EXPLAIN separate, because they omit details that the user may not see.
-	rights     string
+	// privileges identifies the user's privileges, and is "" for unrestricted access. explaining
+	// keeps plans for EXPLAIN separate, because they omit details that the user may not see.
+	privileges string
 	explaining authz.ExplainMode
 	// keepSubqueries is true for a plan that was built without decorrelation.
 	keepSubqueries bool

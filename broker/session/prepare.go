@@ -66,8 +66,8 @@ func (s *Session) prepare(ctx context.Context, parsed *sql.Statement, types []sc
 		return nil, inFailedBlock()
 	}
 	p := &stmt.Prepared{Parsed: parsed, DeclaredTypes: types}
-	if d := define.HandlerOf(parsed.Node); d != nil {
-		p.Statement, p.Kind = d, stmt.KindDDL
+	if h := define.HandlerOf(parsed.Node); h != nil {
+		p.Statement, p.Kind = h, stmt.KindDDL
 	}
 	if parsed.Command != nil {
 		return p, s.prepareCommand(ctx, p, parsed.Command)
@@ -205,16 +205,16 @@ func (s *Session) planCached(ctx context.Context, p *stmt.Prepared, parsed *sql.
 }
 
 func (s *Session) planKey(parsed *sql.Statement, types []schema.Type) planKey {
-	k, version, rights := s.settings.Parsed(), s.txn.CatalogVersion(), s.authz.Rights().Key()
+	p, version, privileges := s.settings.Parsed(), s.txn.CatalogVersion(), s.authz.Privileges().Key()
 	if parsed.Unguarded {
-		rights = ""
-	} else if k.RowSecurityOff && rights != "" {
-		rights += " all rows"
+		privileges = ""
+	} else if p.RowSecurityOff && privileges != "" {
+		privileges += " all rows"
 	}
 	return planKey{
-		text: parsed.Text[parsed.Offset:parsed.End], types: packTypes(types), dialect: k.Dialect, searchPath: k.SearchPath, zone: k.Zone, styles: k.Styles,
-		limit: s.env.DefaultLimit(), catalog: version, rights: rights, explaining: s.authz.Explaining, keepSubqueries: k.KeepSubqueries,
-		past: k.SystemTimeText, pinot: s.env.Pinot, disabledRules: k.DisabledRules,
+		text: parsed.Text[parsed.Offset:parsed.End], types: packTypes(types), dialect: p.Dialect, searchPath: p.SearchPath, zone: p.Zone, styles: p.Styles,
+		limit: s.env.DefaultLimit(), catalog: version, privileges: privileges, explaining: s.authz.Explaining, keepSubqueries: p.KeepSubqueries,
+		past: p.SystemTimeText, pinot: s.env.Pinot, disabledRules: p.DisabledRules,
 	}
 }
 

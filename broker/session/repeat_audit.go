@@ -39,31 +39,31 @@ func (s *Session) prepareRepeat(ctx context.Context, p *stmt.Prepared, seq uint6
 	switch {
 	case err != nil:
 		return err
-	case line.AnswerHash == "":
-		return sqlerr.New(sqlerr.ObjectNotInState, "cannot repeat audit log entry %d: the entry has no result hash to compare with", seq).WithHint("Only entries that have an answer_hash can be repeated.")
+	case line.ResultHash == "":
+		return sqlerr.New(sqlerr.ObjectNotInState, "cannot repeat audit log entry %d: the entry has no result hash to compare with", seq).WithHint("Only entries that have a result_hash can be repeated.")
 	case line.Context == nil || line.Snapshot == "":
 		return sqlerr.New(sqlerr.ObjectNotInState, "cannot repeat the statement of audit log entry %d", seq).
 			WithHint("The statement must be a SELECT that read at least one table, and its original text must have been logged.")
 	}
-	x := repeatAudit{line, s}
-	then, query, err := x.open(ctx, s)
+	ra := repeatAudit{line, s}
+	then, query, err := ra.open(ctx, s)
 	if err != nil {
 		return err
 	}
 	then.Close()
-	p.Statement, p.Columns = x, query.Columns
+	p.Statement, p.Columns = ra, query.Columns
 	return nil
 }
 
 // open recreates the original session and prepares the query in it.
-func (x repeatAudit) open(ctx context.Context, s *Session) (*Session, *stmt.Prepared, error) {
+func (ra repeatAudit) open(ctx context.Context, s *Session) (*Session, *stmt.Prepared, error) {
 	opt := s.opt
-	opt.Params, opt.Dialect, opt.DefaultLimit = map[string]string{"application_name": fmt.Sprint("REPEAT AUDIT ", x.Seq)}, fn.Postgres, x.Context.Limit
+	opt.Params, opt.Dialect, opt.DefaultLimit = map[string]string{"application_name": fmt.Sprint("REPEAT AUDIT ", ra.Seq)}, fn.Postgres, ra.Context.Limit
 	then, err := s.eng.Open(opt)
 	if err != nil {
 		return nil, nil, err
 	}
-	query, err := x.prepare(ctx, then)
+	query, err := ra.prepare(ctx, then)
 	if err != nil {
 		then.Close()
 		return nil, nil, err
@@ -71,8 +71,8 @@ func (x repeatAudit) open(ctx context.Context, s *Session) (*Session, *stmt.Prep
 	return then, query, nil
 }
 
-func (x repeatAudit) prepare(ctx context.Context, then *Session) (*stmt.Prepared, error) {
-	c := x.Context
+func (ra repeatAudit) prepare(ctx context.Context, then *Session) (*stmt.Prepared, error) {
+	c := ra.Context
 	for _, name := range settings.ResultSettings {
 		v, ok := c.Settings[name]
 		if !ok {
@@ -84,24 +84,24 @@ func (x repeatAudit) prepare(ctx context.Context, then *Session) (*stmt.Prepared
 	}
 	// Read temporal tables by commit number instead of by snapshot, because their history is
 	// retained longer than snapshots are.
-	if then.env.Present = x.Commit; !c.Temporal {
-		if err := then.set("snapshot", x.Snapshot); err != nil {
+	if then.env.Present = ra.Commit; !c.Temporal {
+		if err := then.set("snapshot", ra.Snapshot); err != nil {
 			return nil, err
 		}
 	}
 	then.env.Pinot = plan.PinotRules{Defaults: c.Defaults, Multistage: !c.SingleStage}
 	then.openBlock()
 	then.block.start = c.NowMicros
-	params, err := x.parameters(then.FnContext(ctx))
+	params, err := ra.parameters(then.FnContext(ctx))
 	if err != nil {
 		return nil, err
 	}
-	stmts, err := then.Parse(x.Statement)
+	stmts, err := then.Parse(ra.Statement)
 	if err != nil {
 		return nil, err
 	}
 	if len(stmts) != 1 || stmts[0].Node.GetSelectStmt() == nil || auditlog.KindOf(&stmts[0]) != audit.Query {
-		return nil, sqlerr.New(sqlerr.ObjectNotInState, "the statement of audit log entry %d is not a query", x.Seq)
+		return nil, sqlerr.New(sqlerr.ObjectNotInState, "the statement of audit log entry %d is not a query", ra.Seq)
 	}
 	if err := then.set("transaction_read_only", "on"); err != nil {
 		return nil, err
@@ -113,8 +113,8 @@ func (x repeatAudit) prepare(ctx context.Context, then *Session) (*stmt.Prepared
 	return then.Prepare(ctx, &stmts[0], types)
 }
 
-func (x repeatAudit) parameters(ctx *fn.Context) (out []column.Value, err error) {
-	for i, p := range x.Context.Parameters {
+func (ra repeatAudit) parameters(ctx *fn.Context) (out []column.Value, err error) {
+	for i, p := range ra.Context.Parameters {
 		t, ok := pgtype.ParseTypeName(p.Type)
 		if !ok {
 			return nil, sqlerr.New(sqlerr.FeatureNotSupported, "cannot repeat the statement: parameter $%d has unsupported type %s", i+1, p.Type)
@@ -131,36 +131,36 @@ func (x repeatAudit) parameters(ctx *fn.Context) (out []column.Value, err error)
 }
 
 // Execute implements stmt.Statement.
-func (x repeatAudit) Execute(ctx context.Context, _ *stmt.Env, r *stmt.Execution, p *stmt.Prepared, _ []column.Value) error {
-	s := x.session
+func (ra repeatAudit) Execute(ctx context.Context, _ *stmt.Env, ex *stmt.Execution, p *stmt.Prepared, _ []column.Value) error {
+	s := ra.session
 	if err := (sessionFuncs{s}).AuthorizeAuditRead(); err != nil { // the privilege may have been revoked since Prepare
 		return err
 	}
-	s.beginStatement(ctx, r, p.Text())
-	then, query, err := x.open(r.Ctx, s)
+	s.beginStatement(ctx, ex, p.Text())
+	then, query, err := ra.open(ex.Ctx, s)
 	if err != nil {
 		return err
 	}
-	params, err := x.parameters(then.FnContext(r.Ctx))
+	params, err := ra.parameters(then.FnContext(ex.Ctx))
 	if err == nil && !stmt.SameShape(&stmt.Prepared{Columns: p.Columns}, &stmt.Prepared{Columns: query.Columns}) {
 		err = sqlerr.New(sqlerr.FeatureNotSupported, "cached plan must not change result type")
 	}
 	var answer *Result
 	if err == nil {
-		answer, err = then.Execute(r.Ctx, query, params, ExecuteOptions{})
+		answer, err = then.Execute(ex.Ctx, query, params, ExecuteOptions{})
 	}
 	if err != nil {
 		then.Close()
 		return err
 	}
-	r.Tag, r.Rows = "SELECT", &repeatedRows{of: x, r: r, answer: answer}
+	ex.Tag, ex.Rows = "SELECT", &repeatedRows{of: ra, ex: ex, answer: answer}
 	return nil
 }
 
 // repeatedRows hashes the rows of a repeated query and compares the hash at the end.
 type repeatedRows struct {
 	of     repeatAudit
-	r      *stmt.Execution
+	ex     *stmt.Execution
 	answer *Result
 	digest auditlog.ResultHash
 }
@@ -168,36 +168,36 @@ type repeatedRows struct {
 var _ rel.Rows = (*repeatedRows)(nil)
 
 // Columns implements rel.Rows.
-func (x *repeatedRows) Columns() []plan.OutCol { return x.answer.Columns() }
+func (r *repeatedRows) Columns() []plan.OutCol { return r.answer.Columns() }
 
 // Next implements rel.Rows.
-func (x *repeatedRows) Next() (*column.Batch, error) {
-	b, err := x.answer.Next()
+func (r *repeatedRows) Next() (*column.Batch, error) {
+	b, err := r.answer.Next()
 	if b != nil {
-		x.digest.Add(b)
+		r.digest.Add(b)
 	}
 	if b != nil || err != nil {
 		return b, err
 	}
-	if err := x.answer.Finish(); err != nil {
+	if err := r.answer.Finish(); err != nil {
 		return nil, err
 	}
-	of, hash := x.of, x.digest.String()
-	if hash != of.AnswerHash {
+	of, hash := r.of, r.digest.String()
+	if hash != of.ResultHash {
 		why := "The statement may be nondeterministic, policies may show you different rows, or columns may have changed."
-		for _, erased := range x.answer.Stats().Erased {
+		for _, erased := range r.answer.Stats().Erased {
 			why = erased
 		}
 		return nil, sqlerr.New(sqlerr.ObjectNotInState, "the result does not match audit log entry %d", of.Seq).
-			WithDetail("The entry records %d rows with hash %s, but the result has %d rows with hash %s.", *cmp.Or(of.Rows, new(int64)), of.AnswerHash, x.digest.Rows, hash).WithHint("%s", why)
+			WithDetail("The entry records %d rows with hash %s, but the result has %d rows with hash %s.", *cmp.Or(of.Rows, new(int64)), of.ResultHash, r.digest.Rows, hash).WithHint("%s", why)
 	}
-	x.r.Notice("NOTICE", sqlerr.SuccessfulCompletion, fmt.Sprintf("the result matches the %d rows returned to %s at %s (hash %s)",
-		x.digest.Rows, of.User, of.At.Format(time.RFC3339), hash))
+	r.ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, fmt.Sprintf("the result matches the %d rows returned to %s at %s (hash %s)",
+		r.digest.Rows, of.User, of.At.Format(time.RFC3339), hash))
 	return nil, nil
 }
 
 // Close implements rel.Rows.
-func (x *repeatedRows) Close() {
-	x.answer.Close()
-	x.answer.session.Close()
+func (r *repeatedRows) Close() {
+	r.answer.Close()
+	r.answer.session.Close()
 }

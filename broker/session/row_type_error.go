@@ -16,7 +16,7 @@ func (s *Session) explainRowType(ctx context.Context, err error) error {
 	if !errors.As(err, &undefined) {
 		return err
 	}
-	if k, _ := s.txn.Catalog().Find(ctx, s.settings.SearchPath(), "", undefined.Name); k == nil {
+	if rel, _ := s.txn.Catalog().Find(ctx, s.settings.SearchPath(), "", undefined.Name); rel == nil {
 		return err
 	}
 	return sqlerr.New(sqlerr.FeatureNotSupported, "using relation %q as a data type is not supported in this context", undefined.Name)

@@ -122,7 +122,7 @@ func (s *Session) applyLogin(params map[string]string) error {
 		}
 	}
 	s.settings.SetDefault("session_authorization", s.opt.User)
-	if !s.authz.Rights().Superuser() {
+	if !s.authz.Privileges().Superuser() {
 		s.settings.SetDefault("is_superuser", "off")
 	}
 	if s.opt.Dialect == fn.Pinot {
@@ -227,14 +227,14 @@ func (s *Session) ApplyPinotOptions(parsed *sql.Statement, rules plan.PinotRules
 // FnContext returns the context in which expressions of a statement that
 // begins now are evaluated.
 func (s *Session) FnContext(ctx context.Context) *fn.Context {
-	k := s.settings.Parsed()
-	zone := k.Zone
+	p := s.settings.Parsed()
+	zone := p.Zone
 	if zone == "UTC" {
 		zone = ""
 	}
 	return &fn.Context{
-		Context: ctx, NowMicros: s.block.now(s.eng.now), Zone: zone, Styles: k.Styles,
-		Dialect: k.Dialect, User: s.authz.Identity().User, Session: s.funcs(),
+		Context: ctx, NowMicros: s.block.now(s.eng.now), Zone: zone, Styles: p.Styles,
+		Dialect: p.Dialect, User: s.authz.Identity().User, Session: s.funcs(),
 	}
 }
 

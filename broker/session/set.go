@@ -48,7 +48,7 @@ func (s *Session) setScoped(name, value string, local bool) error {
 	if local = local || settings.IsTransactionMode(name); local && s.block.onCommit == nil {
 		return nil
 	}
-	if settings.SuperuserOnly(name) && !s.authz.Rights().Can(access.Administer) {
+	if settings.SuperuserOnly(name) && !s.authz.Privileges().Can(access.Administer) {
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to set parameter %q", settings.DisplayName(name))
 	}
 	if name := settings.CanonicalName(name); name == "role" || name == "session_authorization" {

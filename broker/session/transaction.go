@@ -42,9 +42,9 @@ type savepoint struct {
 
 // now returns the value of now() in Unix µs: the start of the open transaction, or the current
 // time.
-func (t *blockState) now(clock func() time.Time) int64 {
-	if t.start != 0 {
-		return t.start
+func (s *blockState) now(clock func() time.Time) int64 {
+	if s.start != 0 {
+		return s.start
 	}
 	return clock().UnixMicro()
 }

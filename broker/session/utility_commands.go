@@ -71,8 +71,8 @@ func (s *Session) mustExist(ctx context.Context, name *pg.RangeVar) error {
 	if name == nil {
 		return nil
 	}
-	k, err := s.txn.Catalog().Find(ctx, s.settings.SearchPath(), name.Schemaname, name.Relname)
-	if err == nil && k == nil {
+	rel, err := s.txn.Catalog().Find(ctx, s.settings.SearchPath(), name.Schemaname, name.Relname)
+	if err == nil && rel == nil {
 		err = sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", name.Relname).At(int(name.Location))
 	}
 	return err

@@ -174,24 +174,24 @@ func CanonicalName(name string) string {
 }
 
 // normalise checks a value and returns it in the form that SHOW prints.
-func (d *setting) normalise(v string) (string, error) {
-	norm, err := d.read(v)
-	if err == nil && d.supportedValues != nil && !slices.Contains(d.supportedValues, norm) {
-		return "", sqlerr.New(sqlerr.FeatureNotSupported, "%s = %q is not supported", d.name, v).
-			WithHint("Only %q is supported.", d.supportedValues[len(d.supportedValues)-1])
+func (s *setting) normalise(v string) (string, error) {
+	norm, err := s.read(v)
+	if err == nil && s.supportedValues != nil && !slices.Contains(s.supportedValues, norm) {
+		return "", sqlerr.New(sqlerr.FeatureNotSupported, "%s = %q is not supported", s.name, v).
+			WithHint("Only %q is supported.", s.supportedValues[len(s.supportedValues)-1])
 	}
 	return norm, err
 }
 
-func (d *setting) read(v string) (string, error) {
+func (s *setting) read(v string) (string, error) {
 	bad := func(hint string) (string, error) {
-		err := sqlerr.New(sqlerr.InvalidParameter, "invalid value for parameter %q: %q", d.name, v)
+		err := sqlerr.New(sqlerr.InvalidParameter, "invalid value for parameter %q: %q", s.name, v)
 		if hint != "" {
 			err.WithHint("%s", hint)
 		}
 		return "", err
 	}
-	switch d.kind {
+	switch s.kind {
 	case settingBool:
 		b, ok := ParseBool(v)
 		if !ok {
@@ -217,16 +217,16 @@ func (d *setting) read(v string) (string, error) {
 		return sizeUnits.format(n), nil
 	case settingEnum:
 		low := strings.ToLower(strings.TrimSpace(v))
-		if !slices.Contains(d.enum, low) {
-			return bad("Available values: " + strings.Join(d.enum, ", ") + ".")
+		if !slices.Contains(s.enum, low) {
+			return bad("Available values: " + strings.Join(s.enum, ", ") + ".")
 		}
 		return low, nil
 	case settingNumber, settingReal:
-		return d.number(v, bad)
+		return s.number(v, bad)
 	case settingZone:
 		return normaliseZone(v, bad)
 	case settingFixed:
-		return d.normaliseFixed(v, bad)
+		return s.normaliseFixed(v, bad)
 	case settingRules:
 		rules, err := optrule.Parse(v)
 		return rules.String(), err
@@ -245,17 +245,17 @@ func (d *setting) read(v string) (string, error) {
 
 // normaliseFixed accepts any spelling of a fixed setting's only value, because clients routinely
 // set such settings, for example client_encoding.
-func (d *setting) normaliseFixed(v string, bad func(string) (string, error)) (string, error) {
+func (s *setting) normaliseFixed(v string, bad func(string) (string, error)) (string, error) {
 	clean := strings.ToUpper(strings.NewReplacer("-", "", "'", "", `"`, "", "_", "").Replace(v))
 	switch {
-	case clean == strings.ToUpper(d.def),
-		d.def == "UTF8" && (clean == "UNICODE" || clean == "SQLASCII"),
-		d.def == "C" && (clean == "POSIX" || clean == "C.UTF8" || clean == ""),
-		d.def == "on" && (clean == "TRUE" || clean == "1" || clean == "YES"),
-		d.def == "off" && (clean == "FALSE" || clean == "0" || clean == "NO"):
-		return d.def, nil
+	case clean == strings.ToUpper(s.def),
+		s.def == "UTF8" && (clean == "UNICODE" || clean == "SQLASCII"),
+		s.def == "C" && (clean == "POSIX" || clean == "C.UTF8" || clean == ""),
+		s.def == "on" && (clean == "TRUE" || clean == "1" || clean == "YES"),
+		s.def == "off" && (clean == "FALSE" || clean == "0" || clean == "NO"):
+		return s.def, nil
 	}
-	return bad("Only " + d.def + " is supported.")
+	return bad("Only " + s.def + " is supported.")
 }
 
 func normaliseZone(v string, bad func(string) (string, error)) (string, error) {
@@ -313,22 +313,22 @@ func OnOff(b bool) string {
 
 // DisplayName returns a setting's name as SHOW spells it. An unknown name is returned unchanged.
 func DisplayName(name string) string {
-	if d := settingByName[CanonicalName(name)]; d != nil {
-		return d.name
+	if s := settingByName[CanonicalName(name)]; s != nil {
+		return s.name
 	}
 	return name
 }
 
 // ReportedName returns a setting's display name, and whether clients are notified of its changes.
 func ReportedName(name string) (string, bool) {
-	d := settingByName[CanonicalName(name)]
-	return DisplayName(name), d != nil && d.report
+	s := settingByName[CanonicalName(name)]
+	return DisplayName(name), s != nil && s.report
 }
 
 // SuperuserOnly reports whether only administrators may change a setting.
 func SuperuserOnly(name string) bool {
-	d := settingByName[CanonicalName(name)]
-	return d != nil && d.context == "superuser"
+	s := settingByName[CanonicalName(name)]
+	return s != nil && s.context == "superuser"
 }
 
 // DefaultOf returns the built-in default of a setting, which must exist.

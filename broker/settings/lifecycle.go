@@ -8,46 +8,46 @@ import (
 )
 
 // SetDefault sets, without validation, the value that RESET returns to.
-func (s *Values) SetDefault(name, value string) {
-	s.base[name] = value
-	s.invalidate()
+func (vals *Values) SetDefault(name, value string) {
+	vals.base[name] = value
+	vals.invalidate()
 }
 
 // EndLogin records the current values as the defaults that RESET restores.
-func (s *Values) EndLogin() {
-	maps.Copy(s.base, s.values)
-	clear(s.values)
-	s.invalidate()
+func (vals *Values) EndLogin() {
+	maps.Copy(vals.base, vals.values)
+	clear(vals.values)
+	vals.invalidate()
 }
 
 // AtLogin returns a copy of the values as they were at login.
-func (s *Values) AtLogin() *Values {
+func (vals *Values) AtLogin() *Values {
 	next := New()
-	next.base = s.base
+	next.base = vals.base
 	return next
 }
 
 // BeginTransaction initializes the new transaction's isolation level and read-only mode from the
 // corresponding default_ settings.
-func (s *Values) BeginTransaction() {
+func (vals *Values) BeginTransaction() {
 	for _, name := range transactionSettings {
-		s.values[name], _ = s.Get("default_" + name)
+		vals.values[name], _ = vals.Get("default_" + name)
 	}
 }
 
 // CopyModes copies the isolation level and the read-only mode from other values.
-func (s *Values) CopyModes(from *Values) {
+func (vals *Values) CopyModes(from *Values) {
 	for _, name := range transactionSettings {
-		s.values[name], _ = from.Get(name)
+		vals.values[name], _ = from.Get(name)
 	}
-	s.invalidate()
+	vals.invalidate()
 }
 
 // CheckModeChange validates a change of a transaction mode after the transaction's first query.
-func (s *Values) CheckModeChange(name, value string) error {
+func (vals *Values) CheckModeChange(name, value string) error {
 	name = CanonicalName(name)
 	next, err := settingByName[name].normalise(value)
-	switch current, _ := s.Get(name); {
+	switch current, _ := vals.Get(name); {
 	case err != nil || next == current:
 		return err
 	case name == "transaction_isolation":
@@ -61,28 +61,28 @@ func (s *Values) CheckModeChange(name, value string) error {
 // Restore replaces the values with next, in place, so that every component of the session sees the
 // change. It takes ownership of next. If this changes a setting that is reported to clients, the
 // setting's name is added to changed.
-func (s *Values) Restore(next *Values, changed map[string]bool) {
-	next.LastSnapshot, next.LastCommit = s.LastSnapshot, s.LastCommit
+func (vals *Values) Restore(next *Values, changed map[string]bool) {
+	next.LastSnapshot, next.LastCommit = vals.LastSnapshot, vals.LastCommit
 	for i := range settingList {
-		d := &settingList[i]
-		if !d.report {
+		s := &settingList[i]
+		if !s.report {
 			continue
 		}
-		before, _ := s.Get(d.name)
-		if after, _ := next.Get(d.name); after != before {
-			changed[d.name] = true
+		before, _ := vals.Get(s.name)
+		if after, _ := next.Get(s.name); after != before {
+			changed[s.name] = true
 		}
 	}
-	*s = *next
+	*vals = *next
 }
 
 // Reported returns the settings that clients receive in ParameterStatus messages.
-func (s *Values) Reported() []ParamStatus {
+func (vals *Values) Reported() []ParamStatus {
 	var out []ParamStatus
 	for i := range settingList {
-		if d := &settingList[i]; d.report {
-			v, _ := s.Get(d.name)
-			out = append(out, ParamStatus{d.name, v})
+		if s := &settingList[i]; s.report {
+			v, _ := vals.Get(s.name)
+			out = append(out, ParamStatus{s.name, v})
 		}
 	}
 	return out

@@ -22,26 +22,26 @@ type Info struct {
 }
 
 // List returns all settings with their current values.
-func (s *Values) List() []Info {
+func (vals *Values) List() []Info {
 	out := make([]Info, 0, len(settingList))
 	for i := range settingList {
-		d := &settingList[i]
-		v, _ := s.Get(d.name)
+		s := &settingList[i]
+		v, _ := vals.Get(s.name)
 		src := "default"
-		if x, ok := s.source[strings.ToLower(d.name)]; ok {
+		if x, ok := vals.source[strings.ToLower(s.name)]; ok {
 			src = x
 		}
-		info := Info{Name: d.name, Value: v, Default: d.def, Source: src, Doc: d.doc, Type: d.kind.String(), Context: d.contextName(), Enum: d.enum, Base: d.base, CompatibilityOnly: d.compatOnly}
-		info.limits(d)
+		info := Info{Name: s.name, Value: v, Default: s.def, Source: src, Doc: s.doc, Type: s.kind.String(), Context: s.contextName(), Enum: s.enum, Base: s.base, CompatibilityOnly: s.compatOnly}
+		info.limits(s)
 		out = append(out, info)
 	}
 	return out
 }
 
-func (i *Info) limits(d *setting) {
-	switch d.kind {
+func (i *Info) limits(s *setting) {
+	switch s.kind {
 	case settingNumber, settingReal:
-		i.Unit, i.Least, i.Most = d.unit, plainNumber(d.least), plainNumber(d.most)
+		i.Unit, i.Least, i.Most = s.unit, plainNumber(s.least), plainNumber(s.most)
 	case settingMillis:
 		i.Unit, i.Least, i.Most = "ms", "0", strconv.Itoa(math.MaxInt32)
 	case settingBytes:

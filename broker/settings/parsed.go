@@ -43,55 +43,55 @@ type Parsed struct {
 }
 
 // Parsed returns the current settings. The result is cached until the next change.
-func (s *Values) Parsed() *Parsed {
-	if s.cache == nil {
-		k := &Parsed{
-			Timeout: s.Duration("statement_timeout"), MemoryLimit: s.bytes("memory_limit"),
-			AllowPartial: s.Bool("allow_partial"), LeafJoins: s.Bool("leaf_joins"), KeepSubqueries: !s.Bool("subquery_joins"),
-			Idle: s.Duration("idle_session_timeout"), Escapes: !s.Bool("standard_conforming_strings"),
-			Styles: s.styles(), Servers: s.ForServers(), ReadOnly: s.Bool("transaction_read_only"), RowSecurityOff: !s.Bool("row_security"),
+func (vals *Values) Parsed() *Parsed {
+	if vals.cache == nil {
+		p := &Parsed{
+			Timeout: vals.Duration("statement_timeout"), MemoryLimit: vals.bytes("memory_limit"),
+			AllowPartial: vals.Bool("allow_partial"), LeafJoins: vals.Bool("leaf_joins"), KeepSubqueries: !vals.Bool("subquery_joins"),
+			Idle: vals.Duration("idle_session_timeout"), Escapes: !vals.Bool("standard_conforming_strings"),
+			Styles: vals.styles(), Servers: vals.ForServers(), ReadOnly: vals.Bool("transaction_read_only"), RowSecurityOff: !vals.Bool("row_security"),
 		}
-		k.Application, _ = s.Get("application_name")
-		level, _ := s.Get("transaction_isolation")
-		k.Serializable = level == "serializable"
-		rules, _ := s.Get("disabled_planner_rules")
-		k.DisabledRules, _ = optrule.Parse(rules) // cannot fail, because the value was validated when it was set
-		k.Zone, _ = s.Get("timezone")
-		k.Exchange, _ = s.Get("exchange")
-		k.Consistency, _ = s.Get("read_consistency")
-		k.Snapshot, _ = s.Get("snapshot")
-		k.SystemTime, k.ValidTime = s.timePoint("system_time"), s.timePoint("valid_time")
-		k.Authorization, _ = s.Get("session_authorization")
-		if k.Role, _ = s.Get("role"); k.Role != NoRole || k.Authorization != s.base["session_authorization"] {
-			k.RoleHash = maphash.Comparable(actorSeed, [2]string{k.Authorization, k.Role})
+		p.Application, _ = vals.Get("application_name")
+		level, _ := vals.Get("transaction_isolation")
+		p.Serializable = level == "serializable"
+		rules, _ := vals.Get("disabled_planner_rules")
+		p.DisabledRules, _ = optrule.Parse(rules) // cannot fail, because the value was validated when it was set
+		p.Zone, _ = vals.Get("timezone")
+		p.Exchange, _ = vals.Get("exchange")
+		p.Consistency, _ = vals.Get("read_consistency")
+		p.Snapshot, _ = vals.Get("snapshot")
+		p.SystemTime, p.ValidTime = vals.timePoint("system_time"), vals.timePoint("valid_time")
+		p.Authorization, _ = vals.Get("session_authorization")
+		if p.Role, _ = vals.Get("role"); p.Role != NoRole || p.Authorization != vals.base["session_authorization"] {
+			p.RoleHash = maphash.Comparable(actorSeed, [2]string{p.Authorization, p.Role})
 		}
-		k.SystemTimeText, _ = s.Get("system_time")
-		k.SearchPath, _ = s.Get("search_path")
-		least, _ := s.Get("client_min_messages")
-		k.MinSeverity = slices.Index(Severities, least)
-		if v, _ := s.Get("dialect"); v == "pinot" {
-			k.Dialect = fn.Pinot
+		p.SystemTimeText, _ = vals.Get("system_time")
+		p.SearchPath, _ = vals.Get("search_path")
+		least, _ := vals.Get("client_min_messages")
+		p.MinSeverity = slices.Index(Severities, least)
+		if v, _ := vals.Get("dialect"); v == "pinot" {
+			p.Dialect = fn.Pinot
 		}
-		s.cache = k
+		vals.cache = p
 	}
-	return s.cache
+	return vals.cache
 }
 
 // Severities are the values of client_min_messages, in ascending order.
 var Severities = []string{"debug5", "debug4", "debug3", "debug2", "debug1", "log", "notice", "warning", "error"}
 
 // invalidate must be called after a change to any value in Parsed.
-func (s *Values) invalidate() { s.cache = nil }
+func (vals *Values) invalidate() { vals.cache = nil }
 
 // serverSettings are the settings that change what servers do.
 var serverSettings = append([]string{"float_sum", "result_cache", "shared_work", "star_tree", "vector_ef_search", "vector_index"}, pgtype.StyleSettings...)
 
 // ForServers returns the settings that affect execution on servers and differ from their defaults.
 // They are sent with each plan fragment.
-func (s *Values) ForServers() map[string]string {
+func (vals *Values) ForServers() map[string]string {
 	var out map[string]string
 	for _, name := range serverSettings {
-		if v, _ := s.Get(name); v != settingByName[name].def {
+		if v, _ := vals.Get(name); v != settingByName[name].def {
 			if out == nil {
 				out = map[string]string{}
 			}

@@ -23,23 +23,23 @@ func compatSettings() []setting {
 		if len(f) != 8 || line[0] == '#' {
 			continue
 		}
-		d := setting{name: f[0], context: f[1], kind: compatKinds[f[2]], def: f[7], compatOnly: true, doc: "Reported for compatibility with PostgreSQL."}
+		s := setting{name: f[0], context: f[1], kind: compatKinds[f[2]], def: f[7], compatOnly: true, doc: "Reported for compatibility with PostgreSQL."}
 		if f[3] != "-" {
-			d.unit = f[3]
+			s.unit = f[3]
 		}
-		d.least, _ = strconv.ParseFloat(f[4], 64)
-		d.most, _ = strconv.ParseFloat(f[5], 64)
-		if d.kind == settingEnum {
-			d.enum = strings.Split(f[6], ",")
+		s.least, _ = strconv.ParseFloat(f[4], 64)
+		s.most, _ = strconv.ParseFloat(f[5], 64)
+		if s.kind == settingEnum {
+			s.enum = strings.Split(f[6], ",")
 		}
-		if d.settable() {
-			d.doc = "This setting exists for compatibility and has no effect."
+		if s.settable() {
+			s.doc = "This setting exists for compatibility and has no effect."
 		}
-		if d.supportedValues = onlyValues[d.name]; d.supportedValues != nil {
-			d.doc = "Accepted for compatibility. Values that would change behavior are rejected."
+		if s.supportedValues = onlyValues[s.name]; s.supportedValues != nil {
+			s.doc = "Accepted for compatibility. Values that would change behavior are rejected."
 		}
-		d.def = d.formatValue(d.def)
-		out = append(out, d)
+		s.def = s.formatValue(s.def)
+		out = append(out, s)
 	}
 	return out
 }
@@ -61,28 +61,28 @@ var onlyValues = map[string][]string{
 }
 
 // settable reports whether a session may ever change a setting.
-func (d *setting) settable() bool {
-	return !d.readOnly && (d.context == "" || d.context == "user" || d.context == "superuser")
+func (s *setting) settable() bool {
+	return !s.readOnly && (s.context == "" || s.context == "user" || s.context == "superuser")
 }
 
 // contextName is the context of a setting as pg_settings names it.
-func (d *setting) contextName() string {
+func (s *setting) contextName() string {
 	switch {
-	case d.readOnly:
+	case s.readOnly:
 		return "internal"
-	case d.context == "":
+	case s.context == "":
 		return "user"
 	}
-	return d.context
+	return s.context
 }
 
 // mayChange checks whether a setting may be changed at this point; source is "client" at
 // login.
-func (d *setting) mayChange(source string) error {
+func (s *setting) mayChange(source string) error {
 	refused := func(why string) error {
-		return sqlerr.New(sqlerr.CannotChangeParam, "parameter %q cannot be %s", d.name, why)
+		return sqlerr.New(sqlerr.CannotChangeParam, "parameter %q cannot be %s", s.name, why)
 	}
-	switch d.contextName() {
+	switch s.contextName() {
 	case "internal":
 		return refused("changed")
 	case "postmaster":
@@ -98,9 +98,9 @@ func (d *setting) mayChange(source string) error {
 }
 
 // units returns the units that a numeric setting accepts, or nil if it is unitless.
-func (d *setting) units() *units {
+func (s *setting) units() *units {
 	u := timeUnits
-	switch d.unit {
+	switch s.unit {
 	case "ms":
 	case "s":
 		u.bare = 1_000_000
@@ -126,8 +126,8 @@ func (d *setting) units() *units {
 
 // formatValue formats a number of base units as SHOW prints it. For example, 1024 becomes "1MB" if the
 // setting's unit is kB.
-func (d *setting) formatValue(number string) string {
-	u := d.units()
+func (s *setting) formatValue(number string) string {
+	u := s.units()
 	n, err := strconv.ParseInt(number, 10, 64)
 	if u == nil || err != nil || n <= 0 {
 		return number
@@ -136,8 +136,8 @@ func (d *setting) formatValue(number string) string {
 }
 
 // base converts a displayed value to base units, as in pg_settings.
-func (d *setting) base(shown string) string {
-	if u := d.units(); u != nil {
+func (s *setting) base(shown string) string {
+	if u := s.units(); u != nil {
 		if n, hint := u.parse(shown); hint == "" {
 			return strconv.FormatInt(n/u.bare, 10)
 		}
@@ -146,9 +146,9 @@ func (d *setting) base(shown string) string {
 }
 
 // number parses a number with an optional unit, and checks its range.
-func (d *setting) number(v string, bad func(string) (string, error)) (string, error) {
+func (s *setting) number(v string, bad func(string) (string, error)) (string, error) {
 	v = strings.TrimSpace(v)
-	u := d.units()
+	u := s.units()
 	n, err := strconv.ParseFloat(v, 64)
 	if err != nil && u != nil {
 		small, hint := u.parse(v)
@@ -161,19 +161,19 @@ func (d *setting) number(v string, bad func(string) (string, error)) (string, er
 		return bad("")
 	}
 	whole := strconv.FormatFloat(n, 'g', -1, 64)
-	if d.kind == settingNumber {
+	if s.kind == settingNumber {
 		n = math.RoundToEven(n)
 		whole = strconv.FormatFloat(n, 'f', 0, 64)
 	}
-	if n < d.least || n > d.most {
+	if n < s.least || n > s.most {
 		unit := ""
-		if d.unit != "" {
-			unit = " " + d.unit
+		if s.unit != "" {
+			unit = " " + s.unit
 		}
-		return "", sqlerr.New(sqlerr.InvalidParameter, "%s%s is outside the valid range for parameter %q (%s%s .. %s%s)", whole, unit, d.name,
-			plainNumber(d.least), unit, plainNumber(d.most), unit)
+		return "", sqlerr.New(sqlerr.InvalidParameter, "%s%s is outside the valid range for parameter %q (%s%s .. %s%s)", whole, unit, s.name,
+			plainNumber(s.least), unit, plainNumber(s.most), unit)
 	}
-	return d.formatValue(whole), nil
+	return s.formatValue(whole), nil
 }
 
 func plainNumber(x float64) string {

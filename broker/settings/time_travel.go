@@ -62,8 +62,8 @@ func unquoted(s string) string {
 }
 
 // timePoint parses a setting that Set has already validated.
-func (s *Values) timePoint(name string) *plan.TimeClause {
-	v, _ := s.Get(name)
+func (vals *Values) timePoint(name string) *plan.TimeClause {
+	v, _ := vals.Get(name)
 	c, _ := parseTimePoint(v)
 	return c
 }

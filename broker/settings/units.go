@@ -82,22 +82,22 @@ func (u *units) format(n int64) string {
 }
 
 // Duration returns the value of a duration setting.
-func (s *Values) Duration(name string) time.Duration {
-	v, _ := s.Get(name)
+func (vals *Values) Duration(name string) time.Duration {
+	v, _ := vals.Get(name)
 	n, _ := timeUnits.parse(v) // cannot fail, because the value was validated when it was set
 	return time.Duration(n) * time.Microsecond
 }
 
 // bytes returns the value of a size setting in bytes.
-func (s *Values) bytes(name string) int64 {
-	v, _ := s.Get(name)
+func (vals *Values) bytes(name string) int64 {
+	v, _ := vals.Get(name)
 	n, _ := sizeUnits.parse(v)
 	return n
 }
 
 // Bool returns the value of a Boolean setting.
-func (s *Values) Bool(name string) bool {
-	v, _ := s.Get(name)
+func (vals *Values) Bool(name string) bool {
+	v, _ := vals.Get(name)
 	b, _ := ParseBool(v)
 	return b
 }

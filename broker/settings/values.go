@@ -33,12 +33,12 @@ func New() *Values {
 }
 
 // Dialect returns the dialect in force.
-func (s *Values) Dialect() fn.Dialect { return s.Parsed().Dialect }
+func (vals *Values) Dialect() fn.Dialect { return vals.Parsed().Dialect }
 
 // SearchPath returns the schemas in search_path, except "$user".
-func (s *Values) SearchPath() []string {
+func (vals *Values) SearchPath() []string {
 	out := []string{}
-	for _, p := range strings.Split(s.Parsed().SearchPath, ",") {
+	for _, p := range strings.Split(vals.Parsed().SearchPath, ",") {
 		p = strings.Trim(strings.TrimSpace(p), `"'`)
 		if p != "" && p != "$user" {
 			out = append(out, p)
@@ -48,69 +48,69 @@ func (s *Values) SearchPath() []string {
 }
 
 // Clone returns a copy that shares only the login values.
-func (s *Values) Clone() *Values {
-	return &Values{values: maps.Clone(s.values), source: maps.Clone(s.source), base: s.base, LastSnapshot: s.LastSnapshot, LastCommit: s.LastCommit}
+func (vals *Values) Clone() *Values {
+	return &Values{values: maps.Clone(vals.values), source: maps.Clone(vals.source), base: vals.base, LastSnapshot: vals.LastSnapshot, LastCommit: vals.LastCommit}
 }
 
 // Get returns the value of a setting as SHOW prints it.
-func (s *Values) Get(name string) (string, bool) {
+func (vals *Values) Get(name string) (string, bool) {
 	low := CanonicalName(name)
 	switch {
 	case low == "last_snapshot":
-		return s.LastSnapshot.String(), true
-	case low == "last_commit" && s.LastCommit > 0:
-		return strconv.FormatUint(s.LastCommit, 10), true
+		return vals.LastSnapshot.String(), true
+	case low == "last_commit" && vals.LastCommit > 0:
+		return strconv.FormatUint(vals.LastCommit, 10), true
 	}
-	if v, ok := s.values[low]; ok {
+	if v, ok := vals.values[low]; ok {
 		return v, true
 	}
-	if v, ok := s.base[low]; ok {
+	if v, ok := vals.base[low]; ok {
 		return v, true
 	}
-	d := settingByName[low]
+	s := settingByName[low]
 	switch {
-	case d == nil:
+	case s == nil:
 		return "", false
-	case d.follows != "":
-		return s.Get(d.follows)
+	case s.follows != "":
+		return vals.Get(s.follows)
 	}
-	return d.def, true
+	return s.def, true
 }
 
 // Set validates and stores a value. source is "client" for a startup parameter, "user" for a stored
 // default and "session" for SET.
-func (s *Values) Set(name, value, source string) error {
+func (vals *Values) Set(name, value, source string) error {
 	low := CanonicalName(name)
-	d := settingByName[low]
-	if d == nil {
+	s := settingByName[low]
+	if s == nil {
 		if strings.Contains(low, ".") {
-			s.values[low], s.source[low] = value, source
+			vals.values[low], vals.source[low] = value, source
 			return nil
 		}
 		return UnknownError(name)
 	}
-	if err := d.mayChange(source); err != nil {
+	if err := s.mayChange(source); err != nil {
 		return err
 	}
-	norm, err := d.normalise(value)
-	if d.kind == settingStyle {
-		norm, err = s.style(d, value)
+	norm, err := s.normalise(value)
+	if s.kind == settingStyle {
+		norm, err = vals.style(s, value)
 	}
 	if err != nil {
 		return err
 	}
-	s.values[low], s.source[low] = norm, source
-	s.invalidate()
+	vals.values[low], vals.source[low] = norm, source
+	vals.invalidate()
 	return nil
 }
 
 // style validates and normalizes a setting such as DateStyle. A DateStyle value may specify only
 // the output format or only the field order, in which case the other part is unchanged.
-func (s *Values) style(d *setting, value string) (string, error) {
-	low := strings.ToLower(d.name)
-	st := s.styles()
+func (vals *Values) style(s *setting, value string) (string, error) {
+	low := strings.ToLower(s.name)
+	st := vals.styles()
 	if !st.Set(low, strings.TrimSpace(value)) {
-		return "", sqlerr.New(sqlerr.InvalidParameter, "invalid value for parameter %q: %q", d.name, value)
+		return "", sqlerr.New(sqlerr.InvalidParameter, "invalid value for parameter %q: %q", s.name, value)
 	}
 	if low == "datestyle" {
 		return st.DateStyleText(), nil
@@ -120,10 +120,10 @@ func (s *Values) style(d *setting, value string) (string, error) {
 
 // styles returns the settings that control the text format of values, such as DateStyle and
 // bytea_output.
-func (s *Values) styles() pgtype.Styles {
+func (vals *Values) styles() pgtype.Styles {
 	var st pgtype.Styles
 	for _, name := range pgtype.StyleSettings {
-		if v, _ := s.Get(name); v != settingByName[name].def {
+		if v, _ := vals.Get(name); v != settingByName[name].def {
 			st.Set(name, v) // cannot fail, because the value was validated when it was set
 		}
 	}
@@ -131,14 +131,14 @@ func (s *Values) styles() pgtype.Styles {
 }
 
 // Reset returns a setting to its value at login.
-func (s *Values) Reset(name string) error {
+func (vals *Values) Reset(name string) error {
 	low := CanonicalName(name)
-	if settingByName[low] == nil && s.values[low] == "" {
+	if settingByName[low] == nil && vals.values[low] == "" {
 		return UnknownError(name)
 	}
-	delete(s.values, low)
-	delete(s.source, low)
-	s.invalidate()
+	delete(vals.values, low)
+	delete(vals.source, low)
+	vals.invalidate()
 	return nil
 }
 
@@ -161,17 +161,17 @@ var ResultSettings = append([]string{"dialect", "float_sum", "search_path", "sys
 
 // ForAudit returns the ResultSettings that differ from their defaults. Callers must not modify the
 // map.
-func (s *Values) ForAudit() map[string]string {
-	k := s.Parsed()
-	if k.audited == nil {
-		k.audited = map[string]string{}
+func (vals *Values) ForAudit() map[string]string {
+	p := vals.Parsed()
+	if p.audited == nil {
+		p.audited = map[string]string{}
 		for _, name := range ResultSettings {
-			if v, _ := s.Get(name); v != settingByName[CanonicalName(name)].def {
-				k.audited[name] = audit.Clip(v, maxSettingShown)
+			if v, _ := vals.Get(name); v != settingByName[CanonicalName(name)].def {
+				p.audited[name] = audit.Clip(v, maxSettingShown)
 			}
 		}
 	}
-	return k.audited
+	return p.audited
 }
 
 // maxSettingShown bounds the bytes of a setting in an audit entry.

@@ -10,12 +10,12 @@ import (
 func TestSettingValues(t *testing.T) {
 	f := func(name, value, want string) {
 		t.Helper()
-		s := New()
-		if err := s.Set(name, value, "session"); err != nil {
+		vals := New()
+		if err := vals.Set(name, value, "session"); err != nil {
 			t.Errorf("SET %s = %q: %v", name, value, err)
 			return
 		}
-		if got, _ := s.Get(name); got != want {
+		if got, _ := vals.Get(name); got != want {
 			t.Errorf("SET %s = %q gives %q, want %q", name, value, got, want)
 		}
 	}
@@ -60,13 +60,13 @@ func TestInvalidSettings(t *testing.T) {
 }
 
 func TestSettingUnits(t *testing.T) {
-	s := New()
-	s.Set("statement_timeout", "1.5s", "session")
-	if got := s.Duration("statement_timeout"); got != 1500*time.Millisecond {
+	vals := New()
+	vals.Set("statement_timeout", "1.5s", "session")
+	if got := vals.Duration("statement_timeout"); got != 1500*time.Millisecond {
 		t.Errorf("statement_timeout = %v", got)
 	}
-	s.Set("memory_limit", "2048", "session")
-	if got := s.bytes("memory_limit"); got != 2<<20 {
+	vals.Set("memory_limit", "2048", "session")
+	if got := vals.bytes("memory_limit"); got != 2<<20 {
 		t.Errorf("memory_limit = %d", got)
 	}
 }

@@ -26,126 +26,126 @@ type Tracker struct {
 
 // State returns the pinned cluster state. The first call obtains the state from the callback now.
 // If the callback returns an error, the state may be stale, and CatchUpError reports that error.
-func (r *Tracker) State(now func() (*clusterview.State, error)) *clusterview.State {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.state == nil {
-		r.state, r.catchUpErr = now()
+func (tr *Tracker) State(now func() (*clusterview.State, error)) *clusterview.State {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	if tr.state == nil {
+		tr.state, tr.catchUpErr = now()
 	}
-	return r.state
+	return tr.state
 }
 
 // Version returns the log index of the pinned cluster state, and how many rows SQL statements had
 // committed to a table in that state. ok is false if no state has been pinned yet.
-func (r *Tracker) Version(table uint32) (index, written uint64, ok bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.state == nil {
+func (tr *Tracker) Version(table uint32) (index, written uint64, ok bool) {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	if tr.state == nil {
 		return 0, 0, false
 	}
-	return r.state.Index, r.state.Tables[table].Written(), true
+	return tr.state.Index, tr.state.Tables[table].Written(), true
 }
 
 // CatchUpError returns the error that occurred when the state was pinned.
-func (r *Tracker) CatchUpError() error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.catchUpErr
+func (tr *Tracker) CatchUpError() error {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	return tr.catchUpErr
 }
 
 // ResetIfStale unpins the state if pinning reported an error, so that the next statement retries.
-func (r *Tracker) ResetIfStale() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.catchUpErr != nil {
-		r.state, r.catchUpErr = nil, nil
+func (tr *Tracker) ResetIfStale() {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	if tr.catchUpErr != nil {
+		tr.state, tr.catchUpErr = nil, nil
 	}
 }
 
 // Table returns the pinned version of a table, or nil.
-func (r *Tracker) Table(id uint32) *Table {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.tables[id]
+func (tr *Tracker) Table(id uint32) *Table {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	return tr.tables[id]
 }
 
 // Note records t as the version of its table that later reads must see, unless a version has
 // already been recorded.
-func (r *Tracker) Note(t *Table) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.tables[t.ID] != nil {
+func (tr *Tracker) Note(t *Table) {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	if tr.tables[t.ID] != nil {
 		return
 	}
-	if r.tables == nil {
-		r.tables = map[uint32]*Table{}
+	if tr.tables == nil {
+		tr.tables = map[uint32]*Table{}
 	}
-	r.tables[t.ID] = t
+	tr.tables[t.ID] = t
 }
 
 // RecordName records the name by which a table is read. It returns false if the transaction has
 // already read a different table by that name, and that table has since been dropped or renamed.
 // now is the current cluster state.
-func (r *Tracker) RecordName(id uint32, name string, now *clusterview.State) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for other, earlier := range r.names {
+func (tr *Tracker) RecordName(id uint32, name string, now *clusterview.State) bool {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	for other, earlier := range tr.names {
 		// Two existing tables with the same name are not a conflict: they are the OFFLINE and
 		// REALTIME parts of a hybrid table.
 		if t := now.Tables[other]; other != id && earlier == name && (t == nil || t.Name != name) {
 			return false
 		}
 	}
-	if r.names == nil {
-		r.names = map[uint32]string{}
+	if tr.names == nil {
+		tr.names = map[uint32]string{}
 	}
-	r.names[id] = cmp.Or(r.names[id], name)
+	tr.names[id] = cmp.Or(tr.names[id], name)
 	return true
 }
 
 // Name returns the name by which a table was first read, or "" if none was recorded.
-func (r *Tracker) Name(id uint32) string {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.names[id]
+func (tr *Tracker) Name(id uint32) string {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	return tr.names[id]
 }
 
 // Pin returns the pinned version of a table, calling find if there is none. Concurrent calls for
 // the same table wait for the first.
-func (r *Tracker) Pin(id uint32, find func() (*Table, error)) (*Table, error) {
-	r.mu.Lock()
-	if r.pinning == nil {
-		r.pinning = map[uint32]*sync.Mutex{}
+func (tr *Tracker) Pin(id uint32, find func() (*Table, error)) (*Table, error) {
+	tr.mu.Lock()
+	if tr.pinning == nil {
+		tr.pinning = map[uint32]*sync.Mutex{}
 	}
-	one := r.pinning[id]
+	one := tr.pinning[id]
 	if one == nil {
 		one = &sync.Mutex{}
-		r.pinning[id] = one
+		tr.pinning[id] = one
 	}
-	r.mu.Unlock()
+	tr.mu.Unlock()
 	one.Lock()
 	defer one.Unlock()
-	if t := r.Table(id); t != nil {
+	if t := tr.Table(id); t != nil {
 		return t, nil
 	}
 	t, err := find()
 	if err == nil {
-		r.Note(t)
+		tr.Note(t)
 	}
 	return t, err
 }
 
 // Snapshot returns the tables pinned so far, or nil if there are none.
-func (r *Tracker) Snapshot() *Snapshot {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if len(r.tables) == 0 || r.state == nil {
+func (tr *Tracker) Snapshot() *Snapshot {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	if len(tr.tables) == 0 || tr.state == nil {
 		return nil
 	}
-	list := make([]Table, 0, len(r.tables))
-	for _, t := range r.tables {
+	list := make([]Table, 0, len(tr.tables))
+	for _, t := range tr.tables {
 		list = append(list, *t)
 	}
 	slices.SortFunc(list, func(a, b Table) int { return cmp.Compare(a.ID, b.ID) })
-	return New(r.state.ClusterID, list...)
+	return New(tr.state.ClusterID, list...)
 }

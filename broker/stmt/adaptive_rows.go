@@ -17,9 +17,9 @@ var errMisestimated = errors.New("the build side of a join is larger than the pl
 // startAdaptive starts a query, which is re-planned once if the build side of a hash join turns out
 // much larger than estimated (Markl et al., "Robust Query Processing through Progressive
 // Optimization", 2004).
-func (env *Env) startAdaptive(ctx context.Context, r *Execution, p *Prepared, root plan.Node, params []column.Value) (rel.Rows, error) {
+func (env *Env) startAdaptive(ctx context.Context, ex *Execution, p *Prepared, root plan.Node, params []column.Value) (rel.Rows, error) {
 	if !p.Query.Restartable || p.Query.Hides || p.locking != nil || p.Names != nil {
-		return env.startWithFallback(ctx, r, p, root, params, rel.Env{})
+		return env.startWithFallback(ctx, ex, p, root, params, rel.Env{})
 	}
 	// Copy p, because another execution can re-plan it before the rows of this execution are
 	// fetched.
@@ -35,13 +35,13 @@ func (env *Env) startAdaptive(ctx context.Context, r *Execution, p *Prepared, ro
 		if err == nil && p.CatalogVersion == env.Txn.CatalogVersion() && p.SystemTime == env.Settings.Parsed().SystemTimeText && q.CanReplace(p.Query) {
 			next.Query = q
 		}
-		root, err := env.BindPlan(r, &next, params)
+		root, err := env.BindPlan(ex, &next, params)
 		if err != nil {
 			return nil, err
 		}
-		return env.startWithFallback(ctx, r, &next, root, params, rel.Env{})
+		return env.startWithFallback(ctx, ex, &next, root, params, rel.Env{})
 	}}
-	rows, err := env.startWithFallback(ctx, r, p, root, params, rel.Env{OnLargeBuild: a.onLargeBuild})
+	rows, err := env.startWithFallback(ctx, ex, p, root, params, rel.Env{OnLargeBuild: a.onLargeBuild})
 	if err != nil {
 		if j := a.commit(); j != nil {
 			return a.restart(j)

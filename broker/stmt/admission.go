@@ -11,24 +11,24 @@ import (
 
 // BindPlan binds the parameters of a query and adds exchange operators, which shuffle rows among
 // servers. It does not apply admission control.
-func (env *Env) BindPlan(r *Execution, p *Prepared, params []column.Value) (plan.Node, error) {
-	root, err := env.bindParams(r, p, params)
+func (env *Env) BindPlan(ex *Execution, p *Prepared, params []column.Value) (plan.Node, error) {
+	root, err := env.bindParams(ex, p, params)
 	if err != nil || !env.mayExchange(p) {
 		return root, err
 	}
-	return env.addExchanges(r, root), nil
+	return env.addExchanges(ex, root), nil
 }
 
 // bindParams binds the parameters of a query. If leaf_joins is off, it also moves joins from the
 // servers to the broker.
-func (env *Env) bindParams(r *Execution, p *Prepared, params []column.Value) (plan.Node, error) {
-	if err := env.watchPrivileges(r, p.Query); err != nil {
+func (env *Env) bindParams(ex *Execution, p *Prepared, params []column.Value) (plan.Node, error) {
+	if err := env.watchPrivileges(ex, p.Query); err != nil {
 		return nil, err
 	}
 	if len(p.Query.Repeated) > 0 {
-		r.Runner.SetRepeatedTables(p.Query.Repeated)
+		ex.Runner.SetRepeatedTables(p.Query.Repeated)
 	}
-	root, err := p.Query.Bind(r.FnCtx, params)
+	root, err := p.Query.Bind(ex.FnCtx, params)
 	if err != nil || len(p.Query.JoinsInLeaves()) == 0 {
 		return root, err
 	}
@@ -40,61 +40,61 @@ func (env *Env) bindParams(r *Execution, p *Prepared, params []column.Value) (pl
 
 // BindAndAdmit applies the cluster's workload rules, binds the parameters, and waits for an
 // admission slot. The workload class can depend on the number of rows that the bound plan scans.
-func (env *Env) BindAndAdmit(r *Execution, p *Prepared, params []column.Value) (plan.Node, error) {
+func (env *Env) BindAndAdmit(ex *Execution, p *Prepared, params []column.Value) (plan.Node, error) {
 	rules := env.Rules()
 	if rules.None() {
-		root, err := env.BindPlan(r, p, params)
+		root, err := env.BindPlan(ex, p, params)
 		if err != nil {
 			return nil, err
 		}
-		return root, r.Admit()
+		return root, ex.Admit()
 	}
-	st := resource.Statement{User: env.Authz.User, Application: r.Running.App, Text: r.Running.Text, Shape: p.Shape}
+	st := resource.Statement{User: env.Authz.User, Application: ex.Running.App, Text: ex.Running.Text, Shape: p.Shape}
 	if err := rules.Blocked(st); err != nil {
 		return nil, err
 	}
-	root, err := env.BindPlan(r, p, params)
+	root, err := env.BindPlan(ex, p, params)
 	if err != nil {
 		return nil, err
 	}
-	st.Rows = sync.OnceValue(func() int64 { return r.estimate(root) })
-	r.workloadClass = rules.Lane(st)
-	return root, r.Admit()
+	st.Rows = sync.OnceValue(func() int64 { return ex.estimate(root) })
+	ex.workloadClass = rules.Lane(st)
+	return root, ex.Admit()
 }
 
 // estimate returns the number of rows that the leaves below n will scan.
-func (r *Execution) estimate(n plan.Node) (rows int64) {
+func (ex *Execution) estimate(n plan.Node) (rows int64) {
 	if leaf, ok := n.(*plan.Leaf); ok {
-		rows = r.Runner.Rows(leaf)
+		rows = ex.Runner.Rows(leaf)
 	}
 	for _, in := range n.Inputs() {
-		rows += r.estimate(in)
+		rows += ex.estimate(in)
 	}
 	return rows
 }
 
 // Admit waits for an admission slot. A statement that runs several queries needs only one slot.
-func (r *Execution) Admit() (err error) {
-	r.Running.slot.Lock()
-	defer r.Running.slot.Unlock()
-	if r.Admitted() {
+func (ex *Execution) Admit() (err error) {
+	ex.Running.slot.Lock()
+	defer ex.Running.slot.Unlock()
+	if ex.Admitted() {
 		return nil
 	}
-	r.releaseSlot, err = r.env.Admission.Enter(r.Ctx, r.workloadClass)
+	ex.releaseSlot, err = ex.env.Admission.Enter(ex.Ctx, ex.workloadClass)
 	return err
 }
 
 // LeaveAdmission releases the admission slot, and reports whether the statement had one.
-func (r *Execution) LeaveAdmission() bool {
-	if r.Running == nil {
+func (ex *Execution) LeaveAdmission() bool {
+	if ex.Running == nil {
 		return false
 	}
-	r.Running.slot.Lock()
-	defer r.Running.slot.Unlock()
-	if !r.Admitted() {
+	ex.Running.slot.Lock()
+	defer ex.Running.slot.Unlock()
+	if !ex.Admitted() {
 		return false
 	}
-	r.releaseSlot()
-	r.releaseSlot = nil
+	ex.releaseSlot()
+	ex.releaseSlot = nil
 	return true
 }

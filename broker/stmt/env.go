@@ -78,7 +78,7 @@ type Host interface {
 	// counts its result rows.
 	RunNested(ctx context.Context, b *sql.Builder, root *pg.Node) (int64, error)
 	// Begin lists a statement as running, and gives it an ID, a deadline and a memory account.
-	Begin(ctx context.Context, r *Execution, text string)
+	Begin(ctx context.Context, ex *Execution, text string)
 	// BeginPlanning makes planning subject to cancellation and limits, until done is called.
 	BeginPlanning(ctx context.Context, text string) (_ context.Context, done func(), err error)
 	// AcquireLock acquires a lock for the session by calling request. If wait is false, request
@@ -150,17 +150,17 @@ type ReusableBatch struct {
 
 // Take removes and returns the saved batch if the same prepared statement saved it with Put.
 // Otherwise it returns nil.
-func (s *ReusableBatch) Take(ins Statement) *column.Batch {
-	if s.owner != ins {
+func (b *ReusableBatch) Take(ins Statement) *column.Batch {
+	if b.owner != ins {
 		return nil
 	}
-	rows := s.rows
-	*s = ReusableBatch{}
+	rows := b.rows
+	*b = ReusableBatch{}
 	return rows
 }
 
 // Put saves a batch, so that the next execution of the statement ins can reuse its memory.
-func (s *ReusableBatch) Put(ins Statement, rows *column.Batch) { *s = ReusableBatch{ins, rows} }
+func (b *ReusableBatch) Put(ins Statement, rows *column.Batch) { *b = ReusableBatch{ins, rows} }
 
 // Files opens the locations that COPY can read and write: S3 prefixes, and a local directory if one
 // is configured. It is safe for concurrent use.

@@ -9,28 +9,28 @@ import (
 // mayExchange reports whether the query might need to shuffle rows among servers. It is a cheap
 // test that lets most queries skip addExchanges.
 func (env *Env) mayExchange(p *Prepared) bool {
-	k := env.Settings.Parsed()
-	return p.Query.Exchanges || k.Exchange == "on" || !k.LeafJoins && len(p.Query.JoinsInLeaves()) > 0
+	set := env.Settings.Parsed()
+	return p.Query.Exchanges || set.Exchange == "on" || !set.LeafJoins && len(p.Query.JoinsInLeaves()) > 0
 }
 
 // addExchanges moves large joins, aggregations and windows from the broker to the servers. With
 // allow_partial they stay on the broker, because the broker tracks which segments are missing from
 // the result.
-func (env *Env) addExchanges(r *Execution, root plan.Node) plan.Node {
-	k := env.Settings.Parsed()
-	e := r.Runner
-	if k.Exchange == "off" || k.AllowPartial {
+func (env *Env) addExchanges(ex *Execution, root plan.Node) plan.Node {
+	p := env.Settings.Parsed()
+	e := ex.Runner
+	if p.Exchange == "off" || p.AllowPartial {
 		return root
 	}
-	always := k.Exchange == "on"
+	always := p.Exchange == "on"
 	if n := e.Exchanging(plan.TablesBelow(root)); n == 0 || n == 1 && !always {
 		return root
 	}
 	stats := env.Statistics
-	if r.HasHiddenData {
+	if ex.HasHiddenData {
 		// Plan without value distributions. Otherwise the exchanges shown by EXPLAIN could reveal
 		// which values are common in rows that a security policy hides.
 		stats = costmodel.WithoutDistributions(stats)
 	}
-	return distribute.AddExchanges(root, distribute.Options{Statistics: stats, Dialect: k.Dialect, Always: always, Finished: e.Finished})
+	return distribute.AddExchanges(root, distribute.Options{Statistics: stats, Dialect: p.Dialect, Always: always, Finished: e.Finished})
 }

@@ -69,7 +69,7 @@ func (env *Env) NewExecution(p *Prepared) Execution {
 }
 
 // Admitted reports whether the statement holds an admission slot.
-func (r *Execution) Admitted() bool { return r.releaseSlot != nil }
+func (ex *Execution) Admitted() bool { return ex.releaseSlot != nil }
 
 // ErrCanceled is the error of a statement that a user canceled.
 var ErrCanceled = sqlerr.New(sqlerr.QueryCanceled, "canceling statement due to user request")
@@ -96,29 +96,29 @@ type Notice struct{ Severity, Code, Message string }
 
 // Next returns the next rows, nil at the end. The batch is valid until the
 // following call.
-func (r *Execution) Next() (*column.Batch, error) {
-	if len(r.Batches) > 0 {
-		b := r.Batches[0]
-		r.Batches = r.Batches[1:]
-		r.RowCount += int64(b.N)
+func (ex *Execution) Next() (*column.Batch, error) {
+	if len(ex.Batches) > 0 {
+		b := ex.Batches[0]
+		ex.Batches = ex.Batches[1:]
+		ex.RowCount += int64(b.N)
 		return b, nil
 	}
-	if r.Rows == nil {
+	if ex.Rows == nil {
 		return nil, nil
 	}
 	for {
-		b, err := r.Rows.Next()
+		b, err := ex.Rows.Next()
 		if err == nil && b != nil {
-			err = r.Watch.Check()
+			err = ex.Watch.Check()
 		}
 		if err != nil {
-			r.Err = r.ClientError(err)
-			return nil, r.Err
+			ex.Err = ex.ClientError(err)
+			return nil, ex.Err
 		}
 		if b == nil || b.N > 0 {
 			if b != nil {
-				r.RowCount += int64(b.N)
-				r.saveSnapshot()
+				ex.RowCount += int64(b.N)
+				ex.saveSnapshot()
 			}
 			return b, nil
 		}
@@ -127,23 +127,23 @@ func (r *Execution) Next() (*column.Batch, error) {
 
 // saveSnapshot sets last_snapshot as soon as the first rows are returned, if the client fetches the
 // result incrementally.
-func (r *Execution) saveSnapshot() {
-	if !r.Paused || r.snapshotSaved || r.Runner == nil {
+func (ex *Execution) saveSnapshot() {
+	if !ex.Paused || ex.snapshotSaved || ex.Runner == nil {
 		return
 	}
-	r.snapshotSaved = true
-	if at := r.Runner.Stats().Snapshot; at != nil {
-		r.env.Settings.LastSnapshot = at
+	ex.snapshotSaved = true
+	if at := ex.Runner.Stats().Snapshot; at != nil {
+		ex.env.Settings.LastSnapshot = at
 	}
 }
 
 // ClientError prepares an error for the client. It removes row values that the user may not read,
 // and replaces a context error with the cause of the cancellation.
-func (r *Execution) ClientError(err error) error {
-	if r.Prepared.hidesRows() {
+func (ex *Execution) ClientError(err error) error {
+	if ex.Prepared.hidesRows() {
 		RedactRow(err)
 	}
-	if r.Ctx == nil || r.Ctx.Err() == nil {
+	if ex.Ctx == nil || ex.Ctx.Err() == nil {
 		return err
 	}
 	var named *sqlerr.Error
@@ -152,15 +152,15 @@ func (r *Execution) ClientError(err error) error {
 		return err
 	}
 	var cause *sqlerr.Error
-	if errors.As(context.Cause(r.Ctx), &cause) {
+	if errors.As(context.Cause(ex.Ctx), &cause) {
 		return cause
 	}
 	return ErrCanceled // the caller's own context ended
 }
 
 // Notice queues a message for the client.
-func (r *Execution) Notice(severity, code, message string) {
-	r.Notices = append(r.Notices, Notice{severity, code, message})
+func (ex *Execution) Notice(severity, code, message string) {
+	ex.Notices = append(ex.Notices, Notice{severity, code, message})
 }
 
 // RedactRow removes the row values from a constraint violation, in place.
@@ -172,10 +172,10 @@ func RedactRow(err error) {
 
 // NoticeSkipped adds the notice for a statement that was skipped because of IF NOT EXISTS, if
 // exists is true, or otherwise because of IF EXISTS.
-func (r *Execution) NoticeSkipped(what, name string, exists bool) {
+func (ex *Execution) NoticeSkipped(what, name string, exists bool) {
 	if exists {
-		r.Notice("NOTICE", sqlerr.DuplicateTable, what+` "`+name+`" already exists, skipping`)
+		ex.Notice("NOTICE", sqlerr.DuplicateTable, what+` "`+name+`" already exists, skipping`)
 		return
 	}
-	r.Notice("NOTICE", sqlerr.SuccessfulCompletion, what+` "`+name+`" does not exist, skipping`)
+	ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, what+` "`+name+`" does not exist, skipping`)
 }

@@ -14,18 +14,18 @@ import (
 
 // startWithFallback starts a bound plan. A plan with decorrelated subqueries or broadcast joins can
 // fail where a simpler plan would succeed, so such a plan is wrapped in fallbackRows.
-func (env *Env) startWithFallback(ctx context.Context, r *Execution, p *Prepared, root plan.Node, params []column.Value, opts rel.Env) (rel.Rows, error) {
+func (env *Env) startWithFallback(ctx context.Context, ex *Execution, p *Prepared, root plan.Node, params []column.Value, opts rel.Env) (rel.Rows, error) {
 	if !p.Query.Unnested && len(p.Query.JoinsInLeaves()) == 0 {
-		opts.Stop = r.Stop
-		return env.RunPlan(r, p, root, opts)
+		opts.Stop = ex.Stop
+		return env.RunPlan(ex, p, root, opts)
 	}
 	again := func(why error) (rel.Rows, error) {
 		if errors.Is(why, plan.ErrSideTooLarge) {
-			root, err := p.Query.Bind(r.FnCtx, params)
+			root, err := p.Query.Bind(ex.FnCtx, params)
 			if err != nil {
 				return nil, err
 			}
-			return env.RunPlan(r, p, env.addExchanges(r, distribute.WithoutLeafJoins(root)), opts)
+			return env.RunPlan(ex, p, env.addExchanges(ex, distribute.WithoutLeafJoins(root)), opts)
 		}
 		if !p.Query.Unnested || !isDataError(why) {
 			return nil, why
@@ -44,13 +44,13 @@ func (env *Env) startWithFallback(ctx context.Context, r *Execution, p *Prepared
 		}
 		next := *p
 		next.Query = q
-		root, err := env.BindPlan(r, &next, params)
+		root, err := env.BindPlan(ex, &next, params)
 		if err != nil {
 			return nil, err
 		}
-		return env.RunPlan(r, p, root, opts)
+		return env.RunPlan(ex, p, root, opts)
 	}
-	rows, err := env.RunPlan(r, p, root, opts)
+	rows, err := env.RunPlan(ex, p, root, opts)
 	if err != nil {
 		return again(err)
 	}
@@ -72,19 +72,19 @@ type fallbackRows struct {
 }
 
 // Next implements rel.Rows.
-func (t *fallbackRows) Next() (*column.Batch, error) {
-	b, err := t.Rows.Next()
-	again := t.fallback
-	t.fallback = nil
+func (r *fallbackRows) Next() (*column.Batch, error) {
+	b, err := r.Rows.Next()
+	again := r.fallback
+	r.fallback = nil
 	if again == nil || err == nil {
 		return b, err
 	}
-	t.Rows.Close() // free the failed plan's memory before starting the fallback
+	r.Rows.Close() // free the failed plan's memory before starting the fallback
 	rows, err := again(err)
 	if err != nil {
 		return nil, err
 	}
-	t.Rows = rows
+	r.Rows = rows
 	return rows.Next()
 }
 

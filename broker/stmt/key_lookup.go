@@ -34,7 +34,7 @@ const maxLookups = 64
 
 // lookupBy returns the KeyLookup that searches a table by the given columns, and prepares the
 // lookup if it is not cached.
-func (env *Env) lookupBy(r *Execution, t *schema.Table, columns, trimmed []string) (*KeyLookup, error) {
+func (env *Env) lookupBy(ex *Execution, t *schema.Table, columns, trimmed []string) (*KeyLookup, error) {
 	id := strings.Join(columns, "\x00")
 	if len(trimmed) > 0 {
 		id += "\x00\x00" + strings.Join(trimmed, "\x00")
@@ -51,7 +51,7 @@ func (env *Env) lookupBy(r *Execution, t *schema.Table, columns, trimmed []strin
 		From:    sql.From(env.TableRef(t, table), VirtualRef(v.Name)),
 		Where:   where,
 	}
-	return env.PrepareLookup(r, t, id, l, b.Statement(q.Node()), v)
+	return env.PrepareLookup(ex, t, id, l, b.Statement(q.Node()), v)
 }
 
 // CachedLookup returns the lookup that PrepareLookup cached under id, or nil if it is missing or
@@ -65,8 +65,8 @@ func (env *Env) CachedLookup(t *schema.Table, id string) *KeyLookup {
 
 // PrepareLookup plans the query of l and caches l under id. v is the virtual relation that supplies
 // the keys to look up.
-func (env *Env) PrepareLookup(r *Execution, t *schema.Table, id string, l *KeyLookup, parsed *sql.Statement, v *plan.Virtual) (*KeyLookup, error) {
-	q, err := env.PlanIn(r.Ctx, syntax.Unguarded(parsed), nil, true, WithVirtual(env.Catalog().In(env.Settings.SearchPath()), v))
+func (env *Env) PrepareLookup(ex *Execution, t *schema.Table, id string, l *KeyLookup, parsed *sql.Statement, v *plan.Virtual) (*KeyLookup, error) {
+	q, err := env.PlanIn(ex.Ctx, syntax.Unguarded(parsed), nil, true, WithVirtual(env.Catalog().In(env.Settings.SearchPath()), v))
 	if err != nil {
 		return nil, err
 	}
@@ -125,23 +125,23 @@ func OneBatch(b **column.Batch) func(*fn.Context, []int) func() (*column.Batch, 
 
 // LookUpKeys calls f for each stored row whose columns equal one of the n keys in values. place is
 // the index of that key. The write buffer is not searched. See KeyRelation for trimmed.
-func (env *Env) LookUpKeys(r *Execution, t *schema.Table, columns []string, values []*column.Vector, n int, f func(segment []byte, row int64, place int) error, trimmed ...string) error {
-	l, err := env.lookupBy(r, t, columns, trimmed)
+func (env *Env) LookUpKeys(ex *Execution, t *schema.Table, columns []string, values []*column.Vector, n int, f func(segment []byte, row int64, place int) error, trimmed ...string) error {
+	l, err := env.lookupBy(ex, t, columns, trimmed)
 	if err != nil {
 		return err
 	}
-	return env.RunLookup(r, l, values, n, f)
+	return env.RunLookup(ex, l, values, n, f)
 }
 
 // RunLookup is like LookUpKeys for a prepared lookup.
-func (env *Env) RunLookup(r *Execution, l *KeyLookup, values []*column.Vector, n int, f func(segment []byte, row int64, place int) error) error {
+func (env *Env) RunLookup(ex *Execution, l *KeyLookup, values []*column.Vector, n int, f func(segment []byte, row int64, place int) error) error {
 	places := column.New(schema.Int64, n)
 	for i := range n {
 		places.Append(column.IntValue(schema.Int64, int64(i)))
 	}
 	l.Keys = &column.Batch{N: n, Cols: append(slices.Clone(values), places)}
 	defer func() { l.Keys = nil }()
-	rows, err := env.Query(r, l.query, nil)
+	rows, err := env.Query(ex, l.query, nil)
 	if err != nil {
 		return err
 	}

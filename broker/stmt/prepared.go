@@ -19,8 +19,8 @@ import (
 // Statement is the executable plan of a statement. Each package under broker/stmt implements it for
 // its kinds of statements.
 type Statement interface {
-	// Execute runs the statement p and stores its command tag and result rows in r.
-	Execute(ctx context.Context, env *Env, r *Execution, p *Prepared, params []column.Value) error
+	// Execute runs the statement p and stores its command tag and result rows in ex.
+	Execute(ctx context.Context, env *Env, ex *Execution, p *Prepared, params []column.Value) error
 }
 
 // Kind classifies a Statement. It decides whether a session opened with ReadsOnly may run the
@@ -140,8 +140,8 @@ const MaxAttempts = 4
 // Retry executes p, making at most the given number of attempts. The callback, once, performs a
 // single attempt. In autocommit mode, a serialization failure causes p to be prepared again and
 // retried. A failed attempt commits nothing.
-func (env *Env) Retry(r *Execution, p *Prepared, times int, once func(Statement) error) error {
-	if err := env.ReprepareIfStale(r.Ctx, p); err != nil {
+func (env *Env) Retry(ex *Execution, p *Prepared, times int, once func(Statement) error) error {
+	if err := env.ReprepareIfStale(ex.Ctx, p); err != nil {
 		return err
 	}
 	for attempt := 1; ; attempt++ {
@@ -151,8 +151,8 @@ func (env *Env) Retry(r *Execution, p *Prepared, times int, once func(Statement)
 		}
 		// Open a new runner, because the previous one is pinned to the cluster state that the
 		// failed attempt saw.
-		r.Runner = env.OpenRunner(r, false)
-		if err := env.Reprepare(r.Ctx, p); err != nil {
+		ex.Runner = env.OpenRunner(ex, false)
+		if err := env.Reprepare(ex.Ctx, p); err != nil {
 			return err
 		}
 	}

@@ -30,47 +30,47 @@ import (
 // INVARIANT: servers cannot see the rows in the transaction's write buffer, so the buffer is
 // flushed before any query that reads a table. Key lookups are exempt, because their callers search
 // the buffer themselves.
-func (env *Env) RunPlan(r *Execution, p *Prepared, root plan.Node, opts rel.Env) (rel.Rows, error) {
-	if outer := r.Prepared; outer != nil && (outer.IsWrite() || outer.Kind == KindDDL) {
+func (env *Env) RunPlan(ex *Execution, p *Prepared, root plan.Node, opts rel.Env) (rel.Rows, error) {
+	if outer := ex.Prepared; outer != nil && (outer.IsWrite() || outer.Kind == KindDDL) {
 		if err := p.checkLocksTaken(); err != nil {
 			return nil, err
 		}
 	}
 	if env.Txn.HasBufferedRows() && !p.keyLookup && p.Query.ReadsTables() {
-		if err := env.Txn.FlushWrites(r.Ctx); err != nil {
+		if err := env.Txn.FlushWrites(ex.Ctx); err != nil {
 			return nil, err
 		}
 	}
-	opts.Leaves, opts.Spill = r.Runner, env.Spill
-	return rel.Run(r.FnCtx, root, opts)
+	opts.Leaves, opts.Spill = ex.Runner, env.Spill
+	return rel.Run(ex.FnCtx, root, opts)
 }
 
 // Query runs a query on behalf of an enclosing statement. Closing the returned rows does not end
 // that statement.
-func (env *Env) Query(r *Execution, p *Prepared, params []column.Value) (rel.Rows, error) {
-	if r.Runner == nil {
-		r.Runner = env.OpenRunner(r, false)
+func (env *Env) Query(ex *Execution, p *Prepared, params []column.Value) (rel.Rows, error) {
+	if ex.Runner == nil {
+		ex.Runner = env.OpenRunner(ex, false)
 	}
-	root, err := env.BindAndAdmit(r, p, params)
+	root, err := env.BindAndAdmit(ex, p, params)
 	if err != nil {
 		return nil, err
 	}
-	inner, ctx := *r, *r.FnCtx
-	inner.Ctx, inner.Stop = context.WithCancel(r.Ctx)
+	inner, ctx := *ex, *ex.FnCtx
+	inner.Ctx, inner.Stop = context.WithCancel(ex.Ctx)
 	ctx.Context = inner.Ctx
 	inner.FnCtx = &ctx
 	rows, err := env.startWithFallback(inner.Ctx, &inner, p, root, params, rel.Env{})
 	if err != nil {
 		inner.Stop()
 	} else if p.locking != nil {
-		rows = &lockingRows{rows, r, p.locking, nil}
+		rows = &lockingRows{rows, ex, p.locking, nil}
 	}
 	return rows, err
 }
 
 // ForEachBatch runs a query as a part of a statement and calls f with its rows.
-func (env *Env) ForEachBatch(r *Execution, p *Prepared, params []column.Value, f func(*column.Batch) error) error {
-	rows, err := env.Query(r, p, params)
+func (env *Env) ForEachBatch(ex *Execution, p *Prepared, params []column.Value, f func(*column.Batch) error) error {
+	rows, err := env.Query(ex, p, params)
 	if err != nil {
 		return err
 	}
@@ -90,17 +90,17 @@ func (env *Env) ForEachBatch(r *Execution, p *Prepared, params []column.Value, f
 }
 
 // FirstRow runs an internal query as a part of a statement and returns its first row, or nil.
-func (env *Env) FirstRow(r *Execution, parsed *sql.Statement) (*column.Batch, error) {
-	q, err := env.Prepare(r.Ctx, parsed, nil)
+func (env *Env) FirstRow(ex *Execution, parsed *sql.Statement) (*column.Batch, error) {
+	q, err := env.Prepare(ex.Ctx, parsed, nil)
 	if err != nil {
 		return nil, err
 	}
-	return env.firstRowOf(r, q)
+	return env.firstRowOf(ex, q)
 }
 
 // Scalar returns the first value of an internal query, or NULL if it has no row.
-func (env *Env) Scalar(r *Execution, q sql.Select) (column.Value, error) {
-	row, err := env.FirstRow(r, new(sql.Builder).Statement(q.Node()))
+func (env *Env) Scalar(ex *Execution, q sql.Select) (column.Value, error) {
+	row, err := env.FirstRow(ex, new(sql.Builder).Statement(q.Node()))
 	if err != nil || row == nil {
 		return column.Value{Null: true}, err
 	}
@@ -108,8 +108,8 @@ func (env *Env) Scalar(r *Execution, q sql.Select) (column.Value, error) {
 }
 
 // ValueOf evaluates an expression that contains no column references.
-func (env *Env) ValueOf(r *Execution, x *pg.Node) (column.Value, error) {
-	return env.Scalar(r, sql.Select{Columns: []*pg.Node{x}})
+func (env *Env) ValueOf(ex *Execution, x *pg.Node) (column.Value, error) {
+	return env.Scalar(ex, sql.Select{Columns: []*pg.Node{x}})
 }
 
 // TableRef returns a schema-qualified reference to t for an internal query, so that the query does
@@ -131,8 +131,8 @@ func WithVirtual(base plan.Catalog, v *plan.Virtual) plan.Catalog {
 func VirtualRef(name string) *pg.RangeVar { return sql.Table("", sql.HiddenName(name), "") }
 
 // RunQuery binds the parameters and starts the operators.
-func (env *Env) RunQuery(ctx context.Context, r *Execution, p *Prepared, params []column.Value) error {
-	if err := env.catchUpBeforeReplan(r); err != nil {
+func (env *Env) RunQuery(ctx context.Context, ex *Execution, p *Prepared, params []column.Value) error {
+	if err := env.catchUpBeforeReplan(ex); err != nil {
 		return err
 	}
 	if err := env.Replan(ctx, p); err != nil {
@@ -144,50 +144,50 @@ func (env *Env) RunQuery(ctx context.Context, r *Execution, p *Prepared, params 
 	if err := env.checkLockable(p); err != nil {
 		return err
 	}
-	env.BeginWithRunner(ctx, r, p.Text(), false)
-	reads, err := p.locking.lockTemporal(env, r)
+	env.BeginWithRunner(ctx, ex, p.Text(), false)
+	reads, err := p.locking.lockTemporal(env, ex)
 	if err != nil {
 		return err
 	}
-	root, err := env.BindAndAdmit(r, p, params)
+	root, err := env.BindAndAdmit(ex, p, params)
 	if err != nil {
 		return err
 	}
-	r.Tag = "SELECT"
-	if r.Rows, err = env.startAdaptive(ctx, r, p, root, params); err != nil {
+	ex.Tag = "SELECT"
+	if ex.Rows, err = env.startAdaptive(ctx, ex, p, root, params); err != nil {
 		return err
 	}
 	if p.locking != nil {
-		r.Rows = &lockingRows{r.Rows, r, p.locking, reads}
+		ex.Rows = &lockingRows{ex.Rows, ex, p.locking, reads}
 	}
-	r.Rows = &outputRows{Rows: r.Rows, ctx: r.FnCtx, memory: resource.Reservation{Account: r.Memory}}
+	ex.Rows = &outputRows{Rows: ex.Rows, ctx: ex.FnCtx, memory: resource.Reservation{Account: ex.Memory}}
 	return nil
 }
 
 // BeginWithRunner calls Begin and opens the runner that executes the statement's table scans (plan
 // leaves).
-func (env *Env) BeginWithRunner(ctx context.Context, r *Execution, text string, trace bool) {
-	env.Begin(ctx, r, text)
-	r.Runner = env.OpenRunner(r, trace)
+func (env *Env) BeginWithRunner(ctx context.Context, ex *Execution, text string, trace bool) {
+	env.Begin(ctx, ex, text)
+	ex.Runner = env.OpenRunner(ex, trace)
 }
 
 // OpenRunner returns a runner that executes the leaves of a plan, which are the parts that read
 // tables. All queries on one runner see the same cluster state.
-func (env *Env) OpenRunner(r *Execution, trace bool) leaf.Runner {
-	return env.OpenRunnerAt(r, trace, env.Settings.Parsed().Snapshot, env.Txn.ReadSnapshot(r.Paused))
+func (env *Env) OpenRunner(ex *Execution, trace bool) leaf.Runner {
+	return env.OpenRunnerAt(ex, trace, env.Settings.Parsed().Snapshot, env.Txn.ReadSnapshot(ex.Paused))
 }
 
 // OpenRunnerAt is like OpenRunner, but reads a given snapshot. The parameter name is a snapshot ID,
 // and reading tracks a snapshot that several statements share. If neither is set, the runner reads
 // the latest data.
-func (env *Env) OpenRunnerAt(r *Execution, trace bool, name string, reading *snapshot.Tracker) leaf.Runner {
-	k, writes := env.Settings.Parsed(), env.Txn.VisibleWrites(reading)
+func (env *Env) OpenRunnerAt(ex *Execution, trace bool, name string, reading *snapshot.Tracker) leaf.Runner {
+	p, writes := env.Settings.Parsed(), env.Txn.VisibleWrites(reading)
 	return env.NewRunner(leaf.Options{
-		QueryID: r.Running.ID, User: env.Authz.User, AllowPartial: k.AllowPartial && !r.Prepared.IsWrite() && r.Prepared.Kind != KindDDL && !r.Prepared.policyReads(),
-		NoExchange:  k.Exchange == "off",
-		MemoryLimit: k.MemoryLimit, Trace: trace, Settings: k.Servers,
-		Writes: writes, CheckConflicts: env.Txn.ConflictCheck(writes), Snapshot: name, Reading: reading, CatchUp: env.CatchUpFunc(r), SystemTime: k.SystemTime, ValidTime: k.ValidTime,
-		Present: env.Present, Roles: env.Authz.Payer().Roles, Tab: r.Charge,
+		QueryID: ex.Running.ID, User: env.Authz.User, AllowPartial: p.AllowPartial && !ex.Prepared.IsWrite() && ex.Prepared.Kind != KindDDL && !ex.Prepared.policyReads(),
+		NoExchange:  p.Exchange == "off",
+		MemoryLimit: p.MemoryLimit, Trace: trace, Settings: p.Servers,
+		Writes: writes, CheckConflicts: env.Txn.ConflictCheck(writes), Snapshot: name, Reading: reading, CatchUp: env.CatchUpFunc(ex), SystemTime: p.SystemTime, ValidTime: p.ValidTime,
+		Present: env.Present, Roles: env.Authz.BillingPrincipal().Roles, Charge: ex.Charge,
 	})
 }
 
@@ -196,18 +196,18 @@ func (env *Env) OpenRunnerAt(r *Execution, trace bool, name string, reading *sna
 //
 // It also rejects the query if a time travel setting (snapshot, system_time or valid_time) is in
 // effect and a security policy of the query reads other tables.
-func (env *Env) watchPrivileges(r *Execution, q *compiler.Query) error {
-	k := env.Settings.Parsed()
-	if q.PolicyReads && (k.Snapshot != "" || k.SystemTime != nil || k.ValidTime != nil) {
+func (env *Env) watchPrivileges(ex *Execution, q *compiler.Query) error {
+	p := env.Settings.Parsed()
+	if q.PolicyReads && (p.Snapshot != "" || p.SystemTime != nil || p.ValidTime != nil) {
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: the settings snapshot, system_time and valid_time cannot be used with a security policy that reads other tables").
 			WithHint("Reset the setting, and put AS OF SNAPSHOT or FOR SYSTEM_TIME after the table names in the statement instead.")
 	}
-	r.HasHiddenData = r.HasHiddenData || q.Hides
+	ex.HasHiddenData = ex.HasHiddenData || q.Hides
 	if len(q.TagWarnings) > 0 {
-		r.TagWarnings = q.TagWarnings
+		ex.TagWarnings = q.TagWarnings
 	}
-	if r.Watch == nil && env.Txn.Shared != nil && !r.Prepared.IsWrite() && r.Prepared.Kind != KindDDL {
-		r.Watch = env.Authz.NewWatch(q.Reads)
+	if ex.Watch == nil && env.Txn.Shared != nil && !ex.Prepared.IsWrite() && ex.Prepared.Kind != KindDDL {
+		ex.Watch = env.Authz.NewWatch(q.Reads)
 	}
 	return nil
 }
@@ -215,19 +215,19 @@ func (env *Env) watchPrivileges(r *Execution, q *compiler.Query) error {
 // ReadLatest makes the statement's queries read the latest data instead of a snapshot, until the
 // returned function is called. Constraint checks need this, because constraints must hold for the
 // latest data.
-func (env *Env) ReadLatest(r *Execution) (back func()) {
+func (env *Env) ReadLatest(ex *Execution) (back func()) {
 	if !env.Txn.ReadsSnapshot() {
 		return func() {}
 	}
-	old := r.Runner
-	r.Runner = env.OpenRunnerAt(r, false, "", nil)
-	return func() { r.Runner = old }
+	old := ex.Runner
+	ex.Runner = env.OpenRunnerAt(ex, false, "", nil)
+	return func() { ex.Runner = old }
 }
 
 // firstRowOf runs a prepared query within a statement and returns its first row, or nil if the
 // result is empty.
-func (env *Env) firstRowOf(r *Execution, q *Prepared) (*column.Batch, error) {
-	rows, err := env.Query(r, q, nil)
+func (env *Env) firstRowOf(ex *Execution, q *Prepared) (*column.Batch, error) {
+	rows, err := env.Query(ex, q, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -257,12 +257,12 @@ func (env *Env) Evaluate(ctx context.Context, parsed *sql.Statement, exprs []*pg
 	if q.ReadsTables() {
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "a subquery in an EXECUTE parameter cannot read tables")
 	}
-	r := &Execution{Ctx: ctx, FnCtx: env.FnContext(ctx)}
-	root, err := q.Bind(r.FnCtx, nil)
+	ex := &Execution{Ctx: ctx, FnCtx: env.FnContext(ctx)}
+	root, err := q.Bind(ex.FnCtx, nil)
 	if err != nil {
 		return nil, err
 	}
-	rows, err := env.RunPlan(r, &Prepared{Query: q}, root, rel.Env{})
+	rows, err := env.RunPlan(ex, &Prepared{Query: q}, root, rel.Env{})
 	if err != nil {
 		return nil, err
 	}

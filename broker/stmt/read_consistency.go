@@ -28,21 +28,21 @@ const (
 
 // CatchUpFunc returns the function with which a statement waits for changes committed through other
 // brokers, as read_consistency requires. It returns nil if the statement need not wait.
-func (env *Env) CatchUpFunc(r *Execution) func() error {
-	if env.CatchUp == nil || r.caughtUp {
+func (env *Env) CatchUpFunc(ex *Execution) func() error {
+	if env.CatchUp == nil || ex.caughtUp {
 		return nil
 	}
 	switch env.Settings.Parsed().Consistency {
 	case settings.ReadLinearizable:
 		return func() error { return env.CatchUp(CatchUpStrict) }
 	case settings.ReadLatest:
-		if r.Prepared.Kind == KindDDL {
+		if ex.Prepared.Kind == KindDDL {
 			return func() error { return env.CatchUp(CatchUpDefinitions) }
 		}
-		if r.Prepared.IsWrite() {
+		if ex.Prepared.IsWrite() {
 			return func() error { return env.CatchUp(CatchUpBeforeWrite) }
 		}
-		if r.Prepared.readsWritableTables() {
+		if ex.Prepared.readsWritableTables() {
 			return func() error { return env.CatchUp(CatchUpWrites) }
 		}
 	}
@@ -52,11 +52,11 @@ func (env *Env) CatchUpFunc(r *Execution) func() error {
 // catchUpBeforeReplan waits for all committed DDL if read_consistency is linearizable, so that a
 // prepared query notices that its plan is stale. A transaction that already has a snapshot does not
 // wait.
-func (env *Env) catchUpBeforeReplan(r *Execution) error {
-	if env.CatchUp == nil || r.caughtUp || env.Settings.Parsed().Consistency != settings.ReadLinearizable || env.Txn.Repeatable() && env.Txn.Snapshot != nil {
+func (env *Env) catchUpBeforeReplan(ex *Execution) error {
+	if env.CatchUp == nil || ex.caughtUp || env.Settings.Parsed().Consistency != settings.ReadLinearizable || env.Txn.Repeatable() && env.Txn.Snapshot != nil {
 		return nil
 	}
 	err := env.CatchUp(CatchUpStrict)
-	r.caughtUp = err == nil
+	ex.caughtUp = err == nil
 	return err
 }

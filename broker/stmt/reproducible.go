@@ -31,17 +31,17 @@ func (env *Env) PlanAtCommit(ctx context.Context, parsed *sql.Statement, st *clu
 }
 
 // ReadReproducibly makes the statement's queries read as if the given commit were the latest,
-// bypass the result cache and reject partial results. It gives r its own copy of FnCtx until
+// bypass the result cache and reject partial results. It gives ex its own copy of FnCtx until
 // restore is called.
-func (env *Env) ReadReproducibly(r *Execution, commit uint64) (restore func()) {
-	k, outer, ctx := env.Settings.Parsed(), r.FnCtx, *r.FnCtx
+func (env *Env) ReadReproducibly(ex *Execution, commit uint64) (restore func()) {
+	p, outer, ctx := env.Settings.Parsed(), ex.FnCtx, *ex.FnCtx
 	servers := map[string]string{}
-	maps.Copy(servers, k.Servers)
+	maps.Copy(servers, p.Servers)
 	servers["result_cache"] = "off"
-	r.FnCtx = &ctx
-	r.Runner = env.NewRunner(leaf.Options{
-		QueryID: r.Running.ID, User: env.Authz.User, NoExchange: true, MemoryLimit: k.MemoryLimit, Settings: servers,
-		SystemTime: k.SystemTime, ValidTime: k.ValidTime, Present: commit, ForReceipt: true, Roles: env.Authz.Payer().Roles, Tab: r.Charge,
+	ex.FnCtx = &ctx
+	ex.Runner = env.NewRunner(leaf.Options{
+		QueryID: ex.Running.ID, User: env.Authz.User, NoExchange: true, MemoryLimit: p.MemoryLimit, Settings: servers,
+		SystemTime: p.SystemTime, ValidTime: p.ValidTime, Present: commit, ForReceipt: true, Roles: env.Authz.BillingPrincipal().Roles, Charge: ex.Charge,
 	})
-	return func() { r.FnCtx = outer }
+	return func() { ex.FnCtx = outer }
 }

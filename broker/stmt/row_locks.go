@@ -70,12 +70,12 @@ func (env *Env) checkLockable(p *Prepared) error {
 // positions, so each table is locked as a whole. The lock blocks only other locking queries, not
 // writers: a concurrent write to a returned key makes this transaction's commit fail instead.
 // lockTemporal returns one TemporalRead per table to track those keys.
-func (h *lockingPlan) lockTemporal(env *Env, r *Execution) (reads []*txn.TemporalRead, _ error) {
-	if h == nil || !env.Txn.IsOpen() {
+func (lp *lockingPlan) lockTemporal(env *Env, ex *Execution) (reads []*txn.TemporalRead, _ error) {
+	if lp == nil || !env.Txn.IsOpen() {
 		return nil, nil
 	}
-	for _, t := range h.temporal {
-		if err := env.lockRows(r, t, []locks.Rows{{Table: t.ID, Mode: t.mode}}); err != nil {
+	for _, t := range lp.temporal {
+		if err := env.lockRows(ex, t, []locks.Rows{{Table: t.ID, Mode: t.mode}}); err != nil {
 			return nil, err
 		}
 		read := env.Txn.NewTemporalRead(t.Table)
@@ -92,7 +92,7 @@ func (h *lockingPlan) lockTemporal(env *Env, r *Execution) (reads []*txn.Tempora
 func (env *Env) temporalKeyOutputs(parsed *sql.Statement, r *pg.RangeVar, t *schema.Table) (outputs []*pg.Node) {
 	o, _ := env.Catalog().Protected(catalog.OID(t.ID))
 	times := parsed.TimesOf(r)
-	if !env.Authz.Rights().ReadsAll(o) || len(r.Alias.GetColnames()) > 0 || times != nil && times.System != nil || env.Settings.Parsed().SystemTime != nil {
+	if !env.Authz.Privileges().ReadsAll(o) || len(r.Alias.GetColnames()) > 0 || times != nil && times.System != nil || env.Settings.Parsed().SystemTime != nil {
 		return nil
 	}
 	// Alias the added columns as "$key", so that a name in ORDER BY cannot resolve to them.
@@ -103,9 +103,9 @@ func (env *Env) temporalKeyOutputs(parsed *sql.Statement, r *pg.RangeVar, t *sch
 }
 
 // lockRows locks rows of one table until the transaction ends.
-func (env *Env) lockRows(r *Execution, t lockedTable, rows []locks.Rows) error {
+func (env *Env) lockRows(ex *Execution, t lockedTable, rows []locks.Rows) error {
 	wait := t.policy != pg.LockWaitPolicy_LockWaitError && t.policy != pg.LockWaitPolicy_LockWaitSkip
-	granted, err := env.AcquireLock(wait, func(h *locks.Holder, w *locks.Wait) (bool, error) { return h.LockRows(r.Ctx, rows, w) })
+	granted, err := env.AcquireLock(wait, func(h *locks.Holder, w *locks.Wait) (bool, error) { return h.LockRows(ex.Ctx, rows, w) })
 	switch {
 	case err != nil || granted:
 		return err
@@ -127,10 +127,10 @@ func (env *Env) PlanLocking(ctx context.Context, p *Prepared, parsed *sql.Statem
 	p.CatalogVersion, p.SystemTime = env.Txn.CatalogVersion(), env.Settings.Parsed().SystemTimeText
 	own := &pg.SelectStmt{}
 	syntax.CopySelect(own, parsed.Node.GetSelectStmt())
-	h := &lockingPlan{}
+	lp := &lockingPlan{}
 	var more, keys []*pg.Node
-	for _, r := range lockedTables(own, h) {
-		table, err := env.lockableTable(ctx, own, parsed, r, h)
+	for _, r := range lockedTables(own, lp) {
+		table, err := env.lockableTable(ctx, own, parsed, r, lp)
 		if err != nil {
 			return err
 		}
@@ -143,14 +143,14 @@ func (env *Env) PlanLocking(ctx context.Context, p *Prepared, parsed *sql.Statem
 		if t.Model() == schema.ModelTemporal {
 			outputs := env.temporalKeyOutputs(parsed, r, table)
 			t.keyColumns, keys = len(outputs), append(keys, outputs...)
-			h.temporal = append(h.temporal, t)
+			lp.temporal = append(lp.temporal, t)
 			continue
 		}
 		name := r.Relname
 		if r.Alias != nil {
 			name = r.Alias.Aliasname
 		}
-		h.tables = append(h.tables, t)
+		lp.tables = append(lp.tables, t)
 		more = append(more, syntax.ResTarget(syntax.InternalColumn(name, "_segment")), syntax.ResTarget(syntax.InternalColumn(name, "_row")))
 	}
 	more = append(more, keys...)
@@ -162,21 +162,21 @@ func (env *Env) PlanLocking(ctx context.Context, p *Prepared, parsed *sql.Statem
 	}
 	next := *parsed
 	next.Node = sql.SelectNode(own)
-	h.parsed = &next
-	if p.Query, err = env.Plan(ctx, h.parsed, p.DeclaredTypes, env.Settings.Parsed().KeepSubqueries); err != nil {
+	lp.parsed = &next
+	if p.Query, err = env.Plan(ctx, lp.parsed, p.DeclaredTypes, env.Settings.Parsed().KeepSubqueries); err != nil {
 		if sqlerr.Code(err) == sqlerr.GroupingError && len(more) > 0 {
 			return sqlerr.Unsupported("FOR UPDATE or FOR SHARE with aggregate functions")
 		}
 		return err
 	}
-	h.width = len(p.Query.Columns) - len(more)
-	p.locking, p.Columns, p.ParamTypes = h, p.Query.Columns[:h.width:h.width], p.Query.ParamTypes
+	lp.width = len(p.Query.Columns) - len(more)
+	p.locking, p.Columns, p.ParamTypes = lp, p.Query.Columns[:lp.width:lp.width], p.Query.ParamTypes
 	return nil
 }
 
-// lockedTables returns the relations in FROM that a locking clause applies to. It sets h.unlockable
-// if they include a subquery.
-func lockedTables(sel *pg.SelectStmt, h *lockingPlan) (out []*pg.RangeVar) {
+// lockedTables returns the relations in FROM that a locking clause applies to. It sets
+// lp.unlockable if they include a subquery.
+func lockedTables(sel *pg.SelectStmt, lp *lockingPlan) (out []*pg.RangeVar) {
 	named := map[string]bool{}
 	all := false
 	for _, n := range sel.LockingClause {
@@ -193,7 +193,7 @@ func lockedTables(sel *pg.SelectStmt, h *lockingPlan) (out []*pg.RangeVar) {
 			visit(j.Rarg)
 		}
 		if q := n.GetRangeSubselect(); q != nil && (all || named[q.GetAlias().GetAliasname()]) && len(q.Subquery.GetSelectStmt().GetValuesLists()) == 0 {
-			h.unlockable = "a subquery"
+			lp.unlockable = "a subquery"
 		}
 		r := n.GetRangeVar()
 		if r != nil && (all || named[r.Relname] && r.Alias == nil || named[r.GetAlias().GetAliasname()]) {
@@ -225,9 +225,9 @@ func lockingOf(sel *pg.SelectStmt, r *pg.RangeVar) (mode locks.RowMode, policy p
 	return mode, policy
 }
 
-// lockableTable resolves r to a table that supports row locks, or returns nil. It sets h.unlockable
-// if the relation needs a lock but does not support one.
-func (env *Env) lockableTable(ctx context.Context, sel *pg.SelectStmt, parsed *sql.Statement, r *pg.RangeVar, h *lockingPlan) (*schema.Table, error) {
+// lockableTable resolves r to a table that supports row locks, or returns nil. It sets
+// lp.unlockable if the relation needs a lock but does not support one.
+func (env *Env) lockableTable(ctx context.Context, sel *pg.SelectStmt, parsed *sql.Statement, r *pg.RangeVar, lp *lockingPlan) (*schema.Table, error) {
 	for _, n := range sel.WithClause.GetCtes() {
 		if r.Schemaname == "" && n.GetCommonTableExpr().GetCtename() == r.Relname {
 			return nil, nil
@@ -237,13 +237,13 @@ func (env *Env) lockableTable(ctx context.Context, sel *pg.SelectStmt, parsed *s
 	switch {
 	case err != nil || found == nil || found.Virtual != nil:
 	case found.Table == nil || found.View != nil:
-		h.unlockable = "a view"
+		lp.unlockable = "a view"
 	case found.Offline != nil || found.Table.Model() == schema.ModelUpsert || found.Table.Source() == schema.SourceStream:
-		h.unlockable = "a stream table"
+		lp.unlockable = "a stream table"
 	default:
 		// A row lock makes concurrent writers fail, so locking requires the UPDATE privilege, as in
 		// PostgreSQL.
-		if o, ok := env.Catalog().Protected(found.OID); ok && !env.Authz.Rights().OnAnyColumn(o).Has(access.Update) {
+		if o, ok := env.Catalog().Protected(found.OID); ok && !env.Authz.Privileges().OnAnyColumn(o).Has(access.Update) {
 			return nil, authz.Denied(o)
 		}
 		return found.Table, nil
@@ -255,34 +255,34 @@ func (env *Env) lockableTable(ctx context.Context, sel *pg.SelectStmt, parsed *s
 // and strips the internal columns that identify them.
 type lockingRows struct {
 	rel.Rows
-	r     *Execution
+	ex    *Execution
 	of    *lockingPlan
 	reads []*txn.TemporalRead // for each locked temporal table, the keys returned so far; see lockTemporal
 }
 
 // Next implements rel.Rows.
-func (h *lockingRows) Next() (*column.Batch, error) {
-	b, err := h.Rows.Next()
+func (r *lockingRows) Next() (*column.Batch, error) {
+	b, err := r.Rows.Next()
 	if err != nil || b == nil {
 		return b, err
 	}
-	for i, t := range h.of.tables {
-		if err := h.lock(t, b.Cols[h.of.width+2*i], b.Cols[h.of.width+2*i+1]); err != nil {
+	for i, t := range r.of.tables {
+		if err := r.lock(t, b.Cols[r.of.width+2*i], b.Cols[r.of.width+2*i+1]); err != nil {
 			return nil, err
 		}
 	}
-	keys := b.Cols[h.of.width+2*len(h.of.tables):]
-	for i, read := range h.reads {
-		n := h.of.temporal[i].keyColumns
+	keys := b.Cols[r.of.width+2*len(r.of.tables):]
+	for i, read := range r.reads {
+		n := r.of.temporal[i].keyColumns
 		read.AddKeys(&column.Batch{N: b.N, Cols: keys[:n]})
 		keys = keys[n:]
 	}
-	return &column.Batch{N: b.N, Cols: b.Cols[:h.of.width:h.of.width]}, nil
+	return &column.Batch{N: b.N, Cols: b.Cols[:r.of.width:r.of.width]}, nil
 }
 
 // lock locks the rows of one table in a batch.
-func (h *lockingRows) lock(t lockedTable, segments, numbers *column.Vector) error {
-	env := h.r.env
+func (r *lockingRows) lock(t lockedTable, segments, numbers *column.Vector) error {
+	env := r.ex.env
 	if !env.Txn.DefersCommit() {
 		return nil
 	}
@@ -306,7 +306,7 @@ func (h *lockingRows) lock(t lockedTable, segments, numbers *column.Vector) erro
 	// locked them FOR UPDATE. With locks, clients that use a table as a work queue would exhaust
 	// their retries while the lock holder is still committing.
 	if env.Txn.IsOpen() || t.policy != pg.LockWaitPolicy_LockWaitSkip {
-		if err := env.lockRows(h.r, t, rows); err != nil {
+		if err := env.lockRows(r.ex, t, rows); err != nil {
 			return err
 		}
 	}

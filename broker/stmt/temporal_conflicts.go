@@ -41,13 +41,13 @@ func (env *Env) SearchKeys(ctx context.Context, t *schema.Table, keys *column.Ba
 		return false, err
 	}
 	defer done()
-	r := &Execution{Ctx: ctx, FnCtx: env.FnContext(ctx)}
-	r.Runner = env.NewRunner(leaf.Options{QueryID: env.Txn.NewID(), User: env.Authz.User, NoExchange: true})
-	root, err := q.Bind(r.FnCtx, nil)
+	ex := &Execution{Ctx: ctx, FnCtx: env.FnContext(ctx)}
+	ex.Runner = env.NewRunner(leaf.Options{QueryID: env.Txn.NewID(), User: env.Authz.User, NoExchange: true})
+	root, err := q.Bind(ex.FnCtx, nil)
 	if err != nil {
 		return false, err
 	}
-	rows, err := env.RunPlan(r, &Prepared{Query: q, keyLookup: true}, root, rel.Env{})
+	rows, err := env.RunPlan(ex, &Prepared{Query: q, keyLookup: true}, root, rel.Env{})
 	if err != nil {
 		return false, err
 	}

@@ -94,9 +94,9 @@ type HistoryPruner interface {
 
 // DDLApplier sends DDL to the controllers. It is safe for concurrent use.
 type DDLApplier interface {
-	// Define validates commands and, unless r.Check is set, executes them. When it returns, this
+	// ApplyDDL validates commands and, unless r.Check is set, executes them. When it returns, this
 	// broker sees the change.
-	Define(ctx context.Context, r *pb.DefineRequest) (*pb.DefineResponse, error)
+	ApplyDDL(ctx context.Context, r *pb.ApplyDDLRequest) (*pb.ApplyDDLResponse, error)
 	// AllocateSequence allocates count values of the SQL sequence with the given ID, and returns
 	// the updated sequence. If the ID is 0, it instead reserves an ID for a new catalog object.
 	AllocateSequence(ctx context.Context, sequence uint32, count uint64) (*pb.SQLObject, error)
@@ -144,7 +144,7 @@ func DDLError(err error, whenTaken string) error {
 	codes := map[int]string{
 		http.StatusBadRequest: sqlerr.InvalidParameter, http.StatusNotFound: sqlerr.UndefinedTable, http.StatusConflict: whenTaken,
 		http.StatusUnprocessableEntity: sqlerr.FeatureNotSupported, http.StatusServiceUnavailable: sqlerr.CannotConnectNow,
-		clusterstate.CodeKeyReferenced: ddl.DependentObjects, clusterstate.CodeNoUniqueKey: ddl.InvalidForeignKey, clusterstate.CodeHistoryExpired: sqlerr.PastForgotten,
+		clusterstate.CodeKeyReferenced: ddl.DependentObjects, clusterstate.CodeNoUniqueKey: ddl.InvalidForeignKey, clusterstate.CodeHistoryExpired: sqlerr.HistoryExpired,
 	}
 	code := codes[e.Code]
 	if code == "" {

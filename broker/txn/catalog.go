@@ -26,27 +26,27 @@ func (tx *Txn) Catalog() catalog.Reader {
 		return tx.Shared
 	}
 	if tx.local.catalog == nil || tx.local.last != last || tx.local.temps != tx.Temps.version {
-		tx.local = localCatalog{tx.Definer.With(append(slices.Clip(effects), tx.Temps.viewChanges()...), tx.Temps.relations()), last, tx.Temps.version}
+		tx.local = localCatalog{tx.DDLApplier.With(append(slices.Clip(effects), tx.Temps.viewChanges()...), tx.Temps.relations()), last, tx.Temps.version}
 	}
 	return tx.local.catalog
 }
 
 // PreviewDDL returns the catalog as it would be after commands, without executing them.
 func (tx *Txn) PreviewDDL(ctx context.Context, cmds ...*pb.Command) (catalog.Reader, error) {
-	res, err := tx.Definer.Define(ctx, &pb.DefineRequest{User: tx.User, Check: true, Before: tx.Writes.definitions(), Commands: cmds})
+	res, err := tx.DDLApplier.ApplyDDL(ctx, &pb.ApplyDDLRequest{User: tx.User, Check: true, Before: tx.Writes.definitions(), Commands: cmds})
 	if err != nil {
 		return nil, DDLError(err, sqlerr.SerializationFailure)
 	}
 	_, effects := tx.Writes.effects()
-	return tx.Definer.With(append(slices.Clone(effects), res.Changes...), nil), nil
+	return tx.DDLApplier.With(append(slices.Clone(effects), res.Changes...), nil), nil
 }
 
 // HasLocalCatalog reports whether the last call of Catalog returned a session-local catalog.
 func (tx *Txn) HasLocalCatalog() bool { return tx.local.catalog != nil }
 
-// DefineRequest returns a request for commands, with a new idempotency key.
-func (tx *Txn) DefineRequest(cmds ...*pb.Command) *pb.DefineRequest {
-	return &pb.DefineRequest{User: tx.User, Key: tx.NewID() + "-" + RandomText(), Commands: cmds}
+// NewDDLRequest returns a request for commands, with a new idempotency key.
+func (tx *Txn) NewDDLRequest(cmds ...*pb.Command) *pb.ApplyDDLRequest {
+	return &pb.ApplyDDLRequest{User: tx.User, Key: tx.NewID() + "-" + RandomText(), Commands: cmds}
 }
 
 // CatalogVersion changes whenever the session's plans may be stale, through DDL or a change of
@@ -58,13 +58,13 @@ func (tx *Txn) SharedVersion() uint64 {
 	return tx.Shared.Version() ^ tx.settings.Parsed().RoleHash
 }
 
-// UncommittedSequence returns the catalog object of sequence q if this transaction created q, and
-// nil otherwise. Until the transaction commits, the returned object tracks the values allocated
+// UncommittedSequence returns the catalog object of sequence seq if this transaction created seq,
+// and nil otherwise. Until the transaction commits, the returned object tracks the values allocated
 // from the sequence.
-func (tx *Txn) UncommittedSequence(q *catalog.ResolvedSequence) *pb.SQLObject {
+func (tx *Txn) UncommittedSequence(seq *catalog.ResolvedSequence) *pb.SQLObject {
 	for i := range tx.Writes.changes {
 		put := tx.Writes.changes[i].Command.GetPutObject()
-		if put != nil && put.ExpectedVersion == 0 && put.Object.Id == q.Object.Id {
+		if put != nil && put.ExpectedVersion == 0 && put.Object.Id == seq.Object.Id {
 			return put.Object
 		}
 	}
@@ -74,14 +74,14 @@ func (tx *Txn) UncommittedSequence(q *catalog.ResolvedSequence) *pb.SQLObject {
 // ApplyDDL executes commands, or validates them and adds them to the open transaction. The caller
 // must have authorized them. warn receives the controller's warnings.
 func (tx *Txn) ApplyDDL(ctx context.Context, whenTaken string, cmds []*pb.Command, warn func(string)) error {
-	req := tx.DefineRequest(cmds...)
+	req := tx.NewDDLRequest(cmds...)
 	if tx.DefersCommit() {
 		if err := tx.reserveIDs(ctx, cmds); err != nil {
 			return err
 		}
 		req.Check, req.Before = true, tx.Writes.definitions()
 	}
-	res, err := tx.Definer.Define(ctx, req)
+	res, err := tx.DDLApplier.ApplyDDL(ctx, req)
 	if err != nil {
 		return DDLError(err, whenTaken)
 	}
@@ -111,7 +111,7 @@ func (tx *Txn) ApplyDDL(ctx context.Context, whenTaken string, cmds []*pb.Comman
 func (tx *Txn) reserveIDs(ctx context.Context, cmds []*pb.Command) error {
 	for _, c := range cmds {
 		if o := c.GetPutObject().GetObject(); o != nil && o.Id == 0 {
-			reserved, err := tx.Definer.AllocateSequence(ctx, 0, 1)
+			reserved, err := tx.DDLApplier.AllocateSequence(ctx, 0, 1)
 			if err != nil {
 				return DDLError(err, sqlerr.SerializationFailure)
 			}

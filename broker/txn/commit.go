@@ -26,12 +26,12 @@ func writesTemporal(w *pb.CommitWrites) bool {
 }
 
 // addCommitInfo adds the author, the message and the temporal read set to the commands of a commit.
-func (tx *Txn) addCommitInfo(t *WriteSet, cmds []*pb.Command) error {
+func (tx *Txn) addCommitInfo(s *WriteSet, cmds []*pb.Command) error {
 	info, err := tx.commitInfo()
 	if err != nil {
 		return err
 	}
-	tx.addTemporalReads(t, info)
+	tx.addTemporalReads(s, info)
 	found := false
 	for _, cmd := range cmds {
 		switch w := cmd.GetCommitWrites(); {
@@ -81,19 +81,19 @@ func (tx *Txn) commitInfo() (*pb.CommitInfo, error) {
 }
 
 // commit commits a write set atomically, or undoes it.
-func (tx *Txn) commit(ctx context.Context, t *WriteSet) error {
-	if t.empty() {
+func (tx *Txn) commit(ctx context.Context, s *WriteSet) error {
+	if s.empty() {
 		return nil
 	}
-	err := tx.sendCommitWithRebases(ctx, t)
+	err := tx.sendCommitWithRebases(ctx, s)
 	switch {
 	case err == nil:
-		t.changes = nil
+		s.changes = nil
 	case sqlerr.Code(err) == sqlerr.TransactionUnknown:
 		// The commit may have succeeded, so its staged blocks must not be discarded.
-		t.changes = nil
+		s.changes = nil
 	default:
-		t.rollbackTo(0, tx.Writer)
+		s.rollbackTo(0, tx.Writer)
 	}
 	return err
 }
@@ -115,14 +115,14 @@ func (tx *Txn) CheckNoPendingCommit(ctx context.Context) error {
 }
 
 // sendCommit asks the controllers to commit a write set. A transaction that consists only of DDL is
-// sent with DDLApplier.Define, which revalidates the commands. Any other is sent with
+// sent with DDLApplier.ApplyDDL, which revalidates the commands. Any other is sent with
 // Writer.Publish.
-func (tx *Txn) sendCommit(ctx context.Context, t *WriteSet) error {
-	cmds := t.commands()
+func (tx *Txn) sendCommit(ctx context.Context, s *WriteSet) error {
+	cmds := s.commands()
 	if len(cmds) == 0 {
 		return nil
 	}
-	if err := tx.addCommitInfo(t, cmds); err != nil {
+	if err := tx.addCommitInfo(s, cmds); err != nil {
 		return err
 	}
 	holder := tx.Locks.Load()
@@ -136,17 +136,17 @@ func (tx *Txn) sendCommit(ctx context.Context, t *WriteSet) error {
 			}
 		}
 	}
-	if validation := tx.readValidation(t); validation != nil {
+	if validation := tx.readValidation(s); validation != nil {
 		cmds = slices.Insert(cmds, 0, validation)
 	}
-	if len(cmds) > len(t.definitions()) {
+	if len(cmds) > len(s.definitions()) {
 		err := tx.Writer.Publish(ctx, cmds)
 		if err == nil && slices.ContainsFunc(cmds, func(c *pb.Command) bool { return c.GetCommitWrites().GetInfo() != nil }) {
 			tx.settings.LastCommit = tx.Head()
 		}
 		return err
 	}
-	_, err := tx.Definer.Define(ctx, tx.DefineRequest(cmds...))
+	_, err := tx.DDLApplier.ApplyDDL(ctx, tx.NewDDLRequest(cmds...))
 	if errors.Is(err, api.ErrUnavailable) {
 		return sqlerr.New(sqlerr.TransactionUnknown, "could not determine whether the transaction was committed: %w", err)
 	}

@@ -59,10 +59,10 @@ func (tx *Txn) RecordKeyRead(read *pb.TableRead) {
 
 // readValidation returns the command that validates the reads of a transaction, or nil if none is
 // needed. Schema changes that depend on all rows of a table need it at every isolation level.
-func (tx *Txn) readValidation(t *WriteSet) *pb.Command {
+func (tx *Txn) readValidation(s *WriteSet) *pb.Command {
 	reads := tx.serializableReads()
-	for i := range t.changes {
-		if read := t.changes[i].Read; read != nil {
+	for i := range s.changes {
+		if read := s.changes[i].Read; read != nil {
 			reads = append(reads, read)
 		}
 	}
@@ -161,7 +161,7 @@ func (tx *Txn) RequireUnchanged(t *schema.Table) Change {
 			read.Index, read.Written = min(read.Index, index), min(read.Written, written)
 		}
 	}
-	c := Change{Table: t.ID, Keys: &pb.KeyWrites{Written: read.Written, Still: true}}
+	c := Change{Table: t.ID, Keys: &pb.KeyWrites{Written: read.Written, RequireNoInserts: true}}
 	// c.Keys detects new rows through the table's count of written rows, which excludes rows loaded
 	// from files. If the table accepts file loads, the commit must also check the table version.
 	if t.Type == schema.Offline && t.Model() != schema.ModelTemporal {

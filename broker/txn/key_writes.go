@@ -30,14 +30,14 @@ func MergeKeys(list ...*pb.KeyWrites) *pb.KeyWrites {
 	}
 	out, n := &pb.KeyWrites{Written: list[0].Written}, 0
 	for _, k := range list {
-		out.Written, out.Any, out.Still = min(out.Written, k.Written), out.Any || k.Any, out.Still || k.Still
-		n += (len(k.Hashes) + len(k.Refers) + len(k.Freed)) / 8
+		out.Written, out.Any, out.RequireNoInserts = min(out.Written, k.Written), out.Any || k.Any, out.RequireNoInserts || k.RequireNoInserts
+		n += (len(k.Hashes) + len(k.Referenced) + len(k.Freed)) / 8
 	}
 	if out.Any = out.Any || n > MaxListedKeys; out.Any {
 		return out
 	}
 	out.Hashes = mergeHashes(list, (*pb.KeyWrites).GetHashes)
-	out.Refers = mergeHashes(list, (*pb.KeyWrites).GetRefers)
+	out.Referenced = mergeHashes(list, (*pb.KeyWrites).GetReferenced)
 	out.Freed = mergeHashes(list, (*pb.KeyWrites).GetFreed)
 	return out
 }

@@ -26,14 +26,14 @@ type RowSet struct {
 
 // Add adds the rows whose segment and row number are the first two columns of b, and counts them in
 // N. It returns the rows that were new, because a join can find a row several times.
-func (g *RowSet) Add(b *column.Batch) *column.Batch {
+func (s *RowSet) Add(b *column.Batch) *column.Batch {
 	var again []int
 	for i := range b.N {
-		if !g.AddRow(b.Cols[0].Value(i).B, b.Cols[1].Value(i).I) {
+		if !s.AddRow(b.Cols[0].Value(i).B, b.Cols[1].Value(i).I) {
 			again = append(again, i)
 		}
 	}
-	g.N += int64(b.N - len(again))
+	s.N += int64(b.N - len(again))
 	if len(again) == 0 {
 		return b
 	}
@@ -47,27 +47,27 @@ func (g *RowSet) Add(b *column.Batch) *column.Batch {
 }
 
 // AddRow adds a row and reports whether it was new. Unlike Add, it does not update the row count
-// g.N.
-func (g *RowSet) AddRow(segment []byte, row int64) bool {
-	if g.rows == nil || string(segment) != g.last {
-		g.last = string(segment)
-		if g.rows = g.BySegment[g.last]; g.rows == nil {
-			if g.BySegment == nil {
-				g.BySegment = map[string]*roaring.Bitmap{}
+// s.N.
+func (s *RowSet) AddRow(segment []byte, row int64) bool {
+	if s.rows == nil || string(segment) != s.last {
+		s.last = string(segment)
+		if s.rows = s.BySegment[s.last]; s.rows == nil {
+			if s.BySegment == nil {
+				s.BySegment = map[string]*roaring.Bitmap{}
 			}
-			g.rows = roaring.New()
-			g.BySegment[g.last] = g.rows
+			s.rows = roaring.New()
+			s.BySegment[s.last] = s.rows
 		}
 	}
-	return row <= math.MaxUint32 && g.rows.CheckedAdd(uint32(row))
+	return row <= math.MaxUint32 && s.rows.CheckedAdd(uint32(row))
 }
 
-// Has reports whether the set contains a row. g may be nil.
-func (g *RowSet) Has(segment []byte, row int64) bool {
-	if g == nil || row > math.MaxUint32 {
+// Has reports whether the set contains a row. s may be nil.
+func (s *RowSet) Has(segment []byte, row int64) bool {
+	if s == nil || row > math.MaxUint32 {
 		return false
 	}
-	rows := g.BySegment[string(segment)]
+	rows := s.BySegment[string(segment)]
 	return rows != nil && rows.Contains(uint32(row))
 }
 
@@ -76,15 +76,15 @@ func (g *RowSet) Has(segment []byte, row int64) bool {
 // blocks are the blocks that the transaction itself has written. Servers expose consecutive
 // uncommitted blocks as one segment named after the first block, so Encode maps the row numbers of
 // such a segment back to the individual blocks.
-func (g *RowSet) Encode(blocks []*pb.WriteBlock) (out []*pb.DeadRows, err error) {
+func (s *RowSet) Encode(blocks []*pb.WriteBlock) (out []*pb.SegmentRows, err error) {
 	for i, b := range blocks {
-		rows := g.BySegment[clusterstate.UncommittedSegment(b.Id)]
+		rows := s.BySegment[clusterstate.UncommittedSegment(b.Id)]
 		if rows == nil {
 			continue
 		}
-		delete(g.BySegment, clusterstate.UncommittedSegment(b.Id))
+		delete(s.BySegment, clusterstate.UncommittedSegment(b.Id))
 		for _, b := range blocks[i:] {
-			if out, err = appendDead(out, b.Id, below(rows, b.Rows)); err != nil {
+			if out, err = appendSegmentRows(out, b.Id, below(rows, b.Rows)); err != nil {
 				return nil, err
 			}
 			if rows = roaring.AddOffset64(rows, -int64(b.Rows)); rows.IsEmpty() {
@@ -92,8 +92,8 @@ func (g *RowSet) Encode(blocks []*pb.WriteBlock) (out []*pb.DeadRows, err error)
 			}
 		}
 	}
-	for name, rows := range g.BySegment {
-		if out, err = appendDead(out, name, rows); err != nil {
+	for name, rows := range s.BySegment {
+		if out, err = appendSegmentRows(out, name, rows); err != nil {
 			return nil, err
 		}
 	}
@@ -107,7 +107,7 @@ func below(rows *roaring.Bitmap, n uint64) *roaring.Bitmap {
 	return out
 }
 
-func appendDead(out []*pb.DeadRows, name string, rows *roaring.Bitmap) ([]*pb.DeadRows, error) {
+func appendSegmentRows(out []*pb.SegmentRows, name string, rows *roaring.Bitmap) ([]*pb.SegmentRows, error) {
 	if rows.IsEmpty() {
 		return out, nil
 	}
@@ -116,7 +116,7 @@ func appendDead(out []*pb.DeadRows, name string, rows *roaring.Bitmap) ([]*pb.De
 	if err != nil {
 		return nil, sqlerr.New(sqlerr.InternalError, "could not serialize the row bitmap: %w", err)
 	}
-	return append(out, &pb.DeadRows{Segment: name, Rows: raw}), nil
+	return append(out, &pb.SegmentRows{Segment: name, Rows: raw}), nil
 }
 
 // ReadSet holds, by table ID, rows that must be unchanged at commit: those read FOR UPDATE and
@@ -124,31 +124,31 @@ func appendDead(out []*pb.DeadRows, name string, rows *roaring.Bitmap) ([]*pb.De
 type ReadSet map[uint32]*RowSet
 
 // Add adds rows by segment and row number. It skips NULLs, which come from outer joins.
-func (h *ReadSet) Add(table uint32, segments, rows *column.Vector) {
+func (s *ReadSet) Add(table uint32, segments, rows *column.Vector) {
 	for i := range segments.N {
 		if !segments.IsNull(i) {
-			h.AddRow(table, segments.Value(i).B, rows.Value(i).I)
+			s.AddRow(table, segments.Value(i).B, rows.Value(i).I)
 		}
 	}
 }
 
 // AddRow adds one row.
-func (h *ReadSet) AddRow(table uint32, segment []byte, row int64) {
-	if *h == nil {
-		*h = ReadSet{}
+func (s *ReadSet) AddRow(table uint32, segment []byte, row int64) {
+	if *s == nil {
+		*s = ReadSet{}
 	}
-	if (*h)[table] == nil {
-		(*h)[table] = &RowSet{}
+	if (*s)[table] == nil {
+		(*s)[table] = &RowSet{}
 	}
-	(*h)[table].AddRow(segment, row)
+	(*s)[table].AddRow(segment, row)
 }
 
 // Merge adds the rows of others.
-func (h *ReadSet) Merge(others ReadSet) {
+func (s *ReadSet) Merge(others ReadSet) {
 	for table, rows := range others {
 		for segment, list := range rows.BySegment {
 			for _, row := range list.ToArray() {
-				h.AddRow(table, []byte(segment), int64(row))
+				s.AddRow(table, []byte(segment), int64(row))
 			}
 		}
 	}
@@ -157,19 +157,19 @@ func (h *ReadSet) Merge(others ReadSet) {
 // Changes returns one Change per table, which makes the commit fail if another transaction has
 // modified a row in the read set. It omits the transaction's own uncommitted rows, which no other
 // transaction can modify.
-func (h ReadSet) Changes() (out []Change, err error) {
-	for _, table := range slices.Sorted(maps.Keys(h)) {
-		var held []*pb.DeadRows
-		for _, segment := range slices.Sorted(maps.Keys(h[table].BySegment)) {
+func (s ReadSet) Changes() (out []Change, err error) {
+	for _, table := range slices.Sorted(maps.Keys(s)) {
+		var readRows []*pb.SegmentRows
+		for _, segment := range slices.Sorted(maps.Keys(s[table].BySegment)) {
 			if strings.HasPrefix(segment, clusterstate.UncommittedSegment("")) {
 				continue
 			}
-			if held, err = appendDead(held, segment, h[table].BySegment[segment]); err != nil {
+			if readRows, err = appendSegmentRows(readRows, segment, s[table].BySegment[segment]); err != nil {
 				return nil, err
 			}
 		}
-		if len(held) > 0 {
-			out = append(out, Change{Table: table, ReadRows: held})
+		if len(readRows) > 0 {
+			out = append(out, Change{Table: table, ReadRows: readRows})
 		}
 	}
 	return out, nil
@@ -181,7 +181,7 @@ func (tx *Txn) addReadSet() error {
 	if tx.Writes.empty() || len(tx.ReadSet) == 0 {
 		return nil
 	}
-	held, err := tx.ReadSet.Changes()
-	tx.Writes.changes = append(held, tx.Writes.changes...)
+	readRows, err := tx.ReadSet.Changes()
+	tx.Writes.changes = append(readRows, tx.Writes.changes...)
 	return err
 }

@@ -101,12 +101,12 @@ func (r *TemporalRead) AddWholeTable() { r.keys = nil }
 // tableReads is a non-empty list of a transaction's reads of one temporal table.
 type tableReads []*TemporalRead
 
-// temporalReads returns the reads of temporal tables that must be validated when t commits, grouped
+// temporalReads returns the reads of temporal tables that must be validated when s commits, grouped
 // by table.
-func (tx *Txn) temporalReads(t *WriteSet) (tables []tableReads) {
+func (tx *Txn) temporalReads(s *WriteSet) (tables []tableReads) {
 	reads := slices.Clone(tx.TemporalReads)
-	for i := range t.changes {
-		if r := t.changes[i].DependsOn; r != nil {
+	for i := range s.changes {
+		if r := s.changes[i].DependsOn; r != nil {
 			reads = append(reads, r)
 		}
 	}
@@ -146,8 +146,8 @@ func (tx *Txn) keysOf(reads tableReads) *column.Batch {
 
 // addTemporalReads lists in info the temporal tables and the key hashes that the transaction has
 // read, so that the controllers can check them for concurrent writes.
-func (tx *Txn) addTemporalReads(t *WriteSet, info *pb.CommitInfo) {
-	for i, reads := range tx.temporalReads(t) {
+func (tx *Txn) addTemporalReads(s *WriteSet, info *pb.CommitInfo) {
+	for i, reads := range tx.temporalReads(s) {
 		id, base := reads[0].table.ID, reads.base()
 		if info.Reads = append(info.Reads, id); i == 0 || base < info.Base {
 			info.Base = base
@@ -160,13 +160,13 @@ func (tx *Txn) addTemporalReads(t *WriteSet, info *pb.CommitInfo) {
 
 // sendCommitWithRebases calls sendCommit. If the controllers cannot rule out a conflict, it
 // revalidates the transaction's temporal reads against the latest commit and retries.
-func (tx *Txn) sendCommitWithRebases(ctx context.Context, t *WriteSet) error {
+func (tx *Txn) sendCommitWithRebases(ctx context.Context, s *WriteSet) error {
 	for rebases := 0; ; rebases++ {
-		err := tx.sendCommit(ctx, t)
+		err := tx.sendCommit(ctx, s)
 		if !errors.Is(err, ErrKeysMayConflict) || rebases == maxRebases {
 			return err
 		}
-		tables := tx.temporalReads(t)
+		tables := tx.temporalReads(s)
 		st, waitErr := tx.Writer.AwaitCommit(ctx, slices.Concat(tables...).base()+1)
 		if waitErr != nil {
 			return err

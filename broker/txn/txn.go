@@ -23,13 +23,13 @@ import (
 
 // Config connects a Txn to the cluster.
 type Config struct {
-	Writer    Writer          // stages and commits rows; nil if the broker accepts no writes
-	Definer   DDLApplier      // sends DDL to the controllers; nil if the broker accepts no DDL
-	Shared    catalog.Reader  // the committed catalog
-	Spill     *resource.Spill // spills temporary tables to disk; nil keeps them in memory
-	User      string          // the author of commits
-	ReadsOnly bool            // reject all writes
-	NewID     func() string   // returns an ID that is unique on this broker
+	Writer     Writer          // stages and commits rows; nil if the broker accepts no writes
+	DDLApplier DDLApplier      // sends DDL to the controllers; nil if the broker accepts no DDL
+	Shared     catalog.Reader  // the committed catalog
+	Spill      *resource.Spill // spills temporary tables to disk; nil keeps them in memory
+	User       string          // the author of commits
+	ReadsOnly  bool            // reject all writes
+	NewID      func() string   // returns an ID that is unique on this broker
 }
 
 // Txn holds the uncommitted work of one session, and is reused for its successive transactions.
@@ -227,7 +227,7 @@ func (tx *Txn) CheckNoTimeTravel(verb string) error {
 	if err := tx.CheckNoSnapshot(verb); err != nil {
 		return err
 	}
-	if k := tx.settings.Parsed(); k.SystemTime == nil && k.ValidTime == nil {
+	if p := tx.settings.Parsed(); p.SystemTime == nil && p.ValidTime == nil {
 		return nil
 	}
 	return sqlerr.New(sqlerr.ReadOnlyTransaction, "cannot execute %s while system_time or valid_time is set", verb).

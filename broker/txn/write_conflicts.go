@@ -20,8 +20,8 @@ import (
 // WriteVersion records how many of a table's committed deletes and inserts a statement sees. The
 // transaction's own writes are checked for conflicts up to this point.
 type WriteVersion struct {
-	// DeadIndex is a Raft log index up to which the statement sees all deletes.
-	DeadIndex uint64
+	// DeleteIndex is a Raft log index up to which the statement sees all deletes.
+	DeleteIndex uint64
 	// Written is the number of rows that the commits visible to the statement have added to the
 	// table.
 	Written uint64
@@ -29,30 +29,30 @@ type WriteVersion struct {
 
 // checkedVersion is the latest WriteVersion with which a change is known not to conflict. The table
 // scans of a query update it concurrently. A lost update only causes a redundant check.
-type checkedVersion struct{ deadIndex, written atomic.Uint64 }
+type checkedVersion struct{ deleteIndex, written atomic.Uint64 }
 
 // add appends a statement's changes to the write set. The statement saw all rows that other
 // transactions had deleted up to the given Raft log index, so only later deletes can conflict.
-func (t *WriteSet) add(index uint64, changes ...Change) {
+func (s *WriteSet) add(index uint64, changes ...Change) {
 	for _, c := range changes {
-		if len(c.Dead) > 0 || c.Keys != nil {
+		if len(c.Deletes) > 0 || c.Keys != nil {
 			c.checked = &checkedVersion{}
-			c.checked.deadIndex.Store(index)
+			c.checked.deleteIndex.Store(index)
 			c.checked.written.Store(c.Keys.GetWritten())
 		}
-		t.changes = append(t.changes, c)
+		s.changes = append(s.changes, c)
 	}
 }
 
 // checkConflicts fails with 40001 if the transaction's writes to a table conflict with a version of
 // that table. It contacts no controller unless the table has changed since the last check.
-func (t *WriteSet) checkConflicts(ctx context.Context, controller DDLApplier, table uint32, v WriteVersion) error {
+func (s *WriteSet) checkConflicts(ctx context.Context, controller DDLApplier, table uint32, v WriteVersion) error {
 	w := &pb.TableWrites{TableId: table}
 	var keys []*pb.KeyWrites
 	var checked []*checkedVersion
 	ownBlocks := map[string]bool{}
-	for i := range t.changes {
-		c := &t.changes[i]
+	for i := range s.changes {
+		c := &s.changes[i]
 		if c.Table != table {
 			continue
 		}
@@ -67,27 +67,27 @@ func (t *WriteSet) checkConflicts(ctx context.Context, controller DDLApplier, ta
 			continue
 		}
 		checked = append(checked, c.checked)
-		if since := c.checked.deadIndex.Load(); since < v.DeadIndex {
-			for _, d := range c.Dead {
+		if since := c.checked.deleteIndex.Load(); since < v.DeleteIndex {
+			for _, d := range c.Deletes {
 				if !ownBlocks[d.Segment] {
-					w.Dead = append(w.Dead, &pb.DeadRows{Segment: d.Segment, Rows: d.Rows, Version: since})
+					w.Deletes = append(w.Deletes, &pb.SegmentRows{Segment: d.Segment, Rows: d.Rows, Version: since})
 				}
 			}
 		}
-		if k, since := c.Keys, c.checked.written.Load(); since < v.Written && (k.GetAny() || k.GetStill() || len(k.GetHashes())+len(k.GetFreed()) > 0) {
-			keys = append(keys, &pb.KeyWrites{Written: since, Hashes: k.Hashes, Freed: k.Freed, Any: k.Any, Still: k.Still})
+		if k, since := c.Keys, c.checked.written.Load(); since < v.Written && (k.GetAny() || k.GetRequireNoInserts() || len(k.GetHashes())+len(k.GetFreed()) > 0) {
+			keys = append(keys, &pb.KeyWrites{Written: since, Hashes: k.Hashes, Freed: k.Freed, Any: k.Any, RequireNoInserts: k.RequireNoInserts})
 		}
 	}
-	if w.Keys = MergeKeys(keys...); w.Keys == nil && len(w.Dead) == 0 {
+	if w.Keys = MergeKeys(keys...); w.Keys == nil && len(w.Deletes) == 0 {
 		return nil
 	}
 	// The controller checks against its own cluster state, which includes every commit in table
 	// version v. A successful check therefore rules out conflicts with v.
-	if _, err := controller.Define(ctx, &pb.DefineRequest{Check: true, Uncommitted: []*pb.TableWrites{w}}); err != nil {
+	if _, err := controller.ApplyDDL(ctx, &pb.ApplyDDLRequest{Check: true, Uncommitted: []*pb.TableWrites{w}}); err != nil {
 		return DDLError(err, sqlerr.SerializationFailure)
 	}
 	for _, c := range checked {
-		c.deadIndex.Store(max(c.deadIndex.Load(), v.DeadIndex))
+		c.deleteIndex.Store(max(c.deleteIndex.Load(), v.DeleteIndex))
 		c.written.Store(max(c.written.Load(), v.Written))
 	}
 	return nil
@@ -97,10 +97,10 @@ func (t *WriteSet) checkConflicts(ctx context.Context, controller DDLApplier, ta
 // transaction's uncommitted writes. It returns nil under REPEATABLE READ and SERIALIZABLE, because
 // the snapshot hides later commits.
 func (tx *Txn) ConflictCheck(writes *WriteSet) func(context.Context, uint32, WriteVersion) error {
-	if !tx.open || tx.Repeatable() || tx.Definer == nil {
+	if !tx.open || tx.Repeatable() || tx.DDLApplier == nil {
 		return nil
 	}
 	return func(ctx context.Context, table uint32, v WriteVersion) error {
-		return writes.checkConflicts(ctx, tx.Definer, table, v)
+		return writes.checkConflicts(ctx, tx.DDLApplier, table, v)
 	}
 }

@@ -12,12 +12,12 @@ type Change struct {
 
 	Table    uint32 // ID of the table that a non-DDL change applies to
 	Truncate bool
-	Dead     []*pb.DeadRows
-	// CatalogIndex is set if the change truncates the table or deletes rows (Dead). It is the value
-	// of Txn.CatalogIndex before the statement looked up foreign keys, and lets the commit detect a
-	// foreign key that was added since.
+	Deletes  []*pb.SegmentRows
+	// CatalogIndex is set if the change truncates the table or deletes rows (Deletes). It is the
+	// value of Txn.CatalogIndex before the statement looked up foreign keys, and lets the commit
+	// detect a foreign key that was added since.
 	CatalogIndex uint64
-	ReadRows     []*pb.DeadRows // rows that must be unchanged at commit
+	ReadRows     []*pb.SegmentRows // rows that must be unchanged at commit
 	Block        *pb.WriteBlock
 	// Keys holds the hashes of the unique and foreign key values of the whole statement, for
 	// conflict detection at commit. It is set on the change with the statement's first Block, or on
@@ -46,8 +46,8 @@ type Change struct {
 	// Undo, if not nil, is called when the change is rolled back. It must not block.
 	Undo func()
 
-	// checked is the table version up to which this change's deletes (Dead) and key hashes (Keys)
-	// are known not to conflict with other transactions' commits.
+	// checked is the table version up to which this change's deletes (Deletes) and key hashes
+	// (Keys) are known not to conflict with other transactions' commits.
 	checked *checkedVersion
 }
 
@@ -62,31 +62,31 @@ const maxInlineBytes = 256 << 10
 
 // InlineBudget returns how many more bytes of rows the transaction may keep on the broker instead
 // of staging them on servers.
-func (t *WriteSet) InlineBudget() int {
+func (s *WriteSet) InlineBudget() int {
 	n := maxInlineBytes
-	for i := range t.changes {
-		n -= len(t.changes[i].Block.GetData())
+	for i := range s.changes {
+		n -= len(s.changes[i].Block.GetData())
 	}
 	return n
 }
 
 // empty reports whether nothing was written.
-func (t *WriteSet) empty() bool { return t == nil || len(t.changes) == 0 }
+func (s *WriteSet) empty() bool { return s == nil || len(s.changes) == 0 }
 
 // TableChanges are what a transaction has written to one table.
 type TableChanges struct {
 	Truncated bool // the transaction has truncated the table, so it sees no committed rows
-	Dead      []*pb.DeadRows
+	Deletes   []*pb.SegmentRows
 	Blocks    []*pb.WriteBlock
 }
 
 // Of returns what the transaction has written to a table.
-func (t *WriteSet) Of(table uint32) (out TableChanges) {
-	if t == nil {
+func (s *WriteSet) Of(table uint32) (out TableChanges) {
+	if s == nil {
 		return out
 	}
-	for i := range t.changes {
-		c := &t.changes[i]
+	for i := range s.changes {
+		c := &s.changes[i]
 		switch {
 		case c.Command != nil || c.Table != table:
 		case c.Truncate:
@@ -94,19 +94,19 @@ func (t *WriteSet) Of(table uint32) (out TableChanges) {
 		case c.Block != nil:
 			out.Blocks = append(out.Blocks, c.Block)
 		default:
-			out.Dead = append(out.Dead, c.Dead...)
+			out.Deletes = append(out.Deletes, c.Deletes...)
 		}
 	}
 	return out
 }
 
 // Renames reports whether the transaction has created or renamed a table.
-func (t *WriteSet) Renames(table uint32) bool {
-	if t == nil {
+func (s *WriteSet) Renames(table uint32) bool {
+	if s == nil {
 		return false
 	}
-	for i := range t.changes {
-		if c := t.changes[i].Command.GetChangeTable(); c.GetTableId() == table && c.GetName() != "" {
+	for i := range s.changes {
+		if c := s.changes[i].Command.GetChangeTable(); c.GetTableId() == table && c.GetName() != "" {
 			return true
 		}
 	}
@@ -115,9 +115,9 @@ func (t *WriteSet) Renames(table uint32) bool {
 
 // commands converts the changes to commands, in order. Consecutive row changes share one
 // CommitWrites.
-func (t *WriteSet) commands() (out []*pb.Command) {
-	for i := range t.changes {
-		c := &t.changes[i]
+func (s *WriteSet) commands() (out []*pb.Command) {
+	for i := range s.changes {
+		c := &s.changes[i]
 		if c.Command != nil {
 			out = append(out, c.Command)
 			continue
@@ -171,12 +171,12 @@ func (c *Change) addTo(w *pb.CommitWrites) {
 		of = &pb.TableWrites{TableId: c.Table}
 		w.Tables = append(w.Tables, of)
 	}
-	if (c.Truncate || len(c.Dead) > 0) && (of.KnownIndex == 0 || c.CatalogIndex < of.KnownIndex) {
-		of.KnownIndex = c.CatalogIndex
+	if (c.Truncate || len(c.Deletes) > 0) && (of.CatalogIndex == 0 || c.CatalogIndex < of.CatalogIndex) {
+		of.CatalogIndex = c.CatalogIndex
 	}
 	switch {
 	case c.Truncate:
-		of.Truncate, of.Rollback, of.Dead, of.Blocks, of.Keys = true, c.Rollback, nil, nil, nil
+		of.Truncate, of.Rollback, of.Deletes, of.Blocks, of.Keys = true, c.Rollback, nil, nil, nil
 	case c.Rollback > 0:
 		of.Rollback = c.Rollback
 	case c.Horizon != nil:
@@ -184,7 +184,7 @@ func (c *Change) addTo(w *pb.CommitWrites) {
 	case c.Block != nil:
 		of.Blocks, of.Keys = append(of.Blocks, withoutSchema(c.Block)), MergeKeys(of.Keys, c.Keys)
 	default:
-		of.Dead, of.Held, of.Keys = append(of.Dead, c.Dead...), append(of.Held, c.ReadRows...), MergeKeys(of.Keys, c.Keys)
+		of.Deletes, of.ReadRows, of.Keys = append(of.Deletes, c.Deletes...), append(of.ReadRows, c.ReadRows...), MergeKeys(of.Keys, c.Keys)
 	}
 }
 
@@ -198,10 +198,10 @@ func withoutSchema(b *pb.WriteBlock) *pb.WriteBlock {
 }
 
 // rollbackTo undoes all changes after the first n, in reverse order.
-func (t *WriteSet) rollbackTo(n int, w Writer) {
+func (s *WriteSet) rollbackTo(n int, w Writer) {
 	var blocks []*pb.WriteBlock
-	for i := len(t.changes) - 1; i >= n; i-- {
-		c := &t.changes[i]
+	for i := len(s.changes) - 1; i >= n; i-- {
+		c := &s.changes[i]
 		if c.Block != nil {
 			blocks = append(blocks, c.Block)
 		}
@@ -209,8 +209,8 @@ func (t *WriteSet) rollbackTo(n int, w Writer) {
 			c.Undo()
 		}
 	}
-	clear(t.changes[n:])
-	t.changes = t.changes[:n]
+	clear(s.changes[n:])
+	s.changes = s.changes[:n]
 	if len(blocks) > 0 && w != nil {
 		w.Discard(blocks)
 	}
@@ -218,9 +218,9 @@ func (t *WriteSet) rollbackTo(n int, w Writer) {
 
 // effects returns the transaction's last DDL command, and the catalog changes made by all of its
 // DDL commands.
-func (t *WriteSet) effects() (last *pb.Command, effects []*pb.Change) {
-	for i := range t.changes {
-		if c := &t.changes[i]; len(c.Effects) > 0 {
+func (s *WriteSet) effects() (last *pb.Command, effects []*pb.Change) {
+	for i := range s.changes {
+		if c := &s.changes[i]; len(c.Effects) > 0 {
 			last, effects = c.Command, append(effects, c.Effects...)
 		}
 	}
@@ -228,9 +228,9 @@ func (t *WriteSet) effects() (last *pb.Command, effects []*pb.Change) {
 }
 
 // definitions returns the DDL commands.
-func (t *WriteSet) definitions() (out []*pb.Command) {
-	for i := range t.changes {
-		if c := t.changes[i].Command; c != nil {
+func (s *WriteSet) definitions() (out []*pb.Command) {
+	for i := range s.changes {
+		if c := s.changes[i].Command; c != nil {
 			out = append(out, c)
 		}
 	}

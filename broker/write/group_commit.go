@@ -72,64 +72,64 @@ func (w *Writer) Insert(ctx context.Context, t *schema.Table, rows *column.Batch
 
 // join adds an insert's rows to the pending group commit, and starts that commit if it is due. It
 // returns the group, and the part of it that will hold the insert's outcome.
-func (s *groupCommitter) join(t *schema.Table, rows *column.Batch) (*group, *part) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.next == nil {
-		s.next = &group{done: make(chan struct{}), begun: time.Now()}
+func (c *groupCommitter) join(t *schema.Table, rows *column.Batch) (*group, *part) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.next == nil {
+		c.next = &group{done: make(chan struct{}), begun: time.Now()}
 	}
-	g := s.next
+	g := c.next
 	p := g.part(t)
 	p.rows.Extend(rows)
 	g.statements++
-	s.outstanding++
-	if next := s.ready(); next != nil {
-		safego.Daemon(s.wg, func() { s.runGroups(next) })
+	c.outstanding++
+	if next := c.ready(); next != nil {
+		safego.Daemon(c.wg, func() { c.runGroups(next) })
 	} else if g.statements == 1 {
-		time.AfterFunc(groupDelay, s.startOverdue)
+		time.AfterFunc(groupDelay, c.startOverdue)
 	}
 	return g, p
 }
 
 // startOverdue starts the pending group after groupDelay, so that a stalled group commit does not
 // hold up later inserts.
-func (s *groupCommitter) startOverdue() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.ctx.Err() != nil { // the writer is closed
+func (c *groupCommitter) startOverdue() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.ctx.Err() != nil { // the writer is closed
 		return
 	}
-	if next := s.ready(); next != nil {
-		safego.Daemon(s.wg, func() { s.runGroups(next) })
+	if next := c.ready(); next != nil {
+		safego.Daemon(c.wg, func() { c.runGroups(next) })
 	}
 }
 
 // ready returns the pending group of inserts and counts it as in flight, if its commit should start
 // now. Otherwise it returns nil. The caller holds mu.
-func (s *groupCommitter) ready() *group {
-	g := s.next
-	if g == nil || s.inFlight == maxInFlight {
+func (c *groupCommitter) ready() *group {
+	g := c.next
+	if g == nil || c.inFlight == maxInFlight {
 		return nil
 	}
-	alone := s.inFlight > 0 && 2*g.statements < s.outstanding
-	if (alone || s.inFlight >= targetInFlight) && time.Since(g.begun) < groupDelay {
+	alone := c.inFlight > 0 && 2*g.statements < c.outstanding
+	if (alone || c.inFlight >= targetInFlight) && time.Since(g.begun) < groupDelay {
 		return nil
 	}
-	s.next = nil
-	s.inFlight++
+	c.next = nil
+	c.inFlight++
 	return g
 }
 
 // runGroups stages and commits the inserts in g. It then continues with the pending group of
 // inserts, for as long as there is one that is due.
-func (s *groupCommitter) runGroups(g *group) {
+func (c *groupCommitter) runGroups(g *group) {
 	for g != nil {
-		s.run(g)
-		s.mu.Lock()
-		s.inFlight--
-		s.outstanding -= g.statements
-		g = s.ready()
-		s.mu.Unlock()
+		c.run(g)
+		c.mu.Lock()
+		c.inFlight--
+		c.outstanding -= g.statements
+		g = c.ready()
+		c.mu.Unlock()
 	}
 }
 

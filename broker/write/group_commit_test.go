@@ -18,7 +18,7 @@ func TestGroupCommitBypassesStalledGroup(t *testing.T) {
 		var mu sync.Mutex
 		var sizes []int
 		stuck := make(chan struct{})
-		s := &groupCommitter{ctx: context.Background(), wg: &sync.WaitGroup{}, run: func(g *group) {
+		c := &groupCommitter{ctx: context.Background(), wg: &sync.WaitGroup{}, run: func(g *group) {
 			mu.Lock()
 			sizes = append(sizes, g.parts[0].rows.N)
 			first := len(sizes) == 1
@@ -33,10 +33,10 @@ func TestGroupCommitBypassesStalledGroup(t *testing.T) {
 		insert := func() {
 			v := column.New(schema.Int64, 1)
 			v.Append(column.IntValue(schema.Int64, 1))
-			g, _ := s.join(table, &column.Batch{N: 1, Cols: []*column.Vector{v}})
+			g, _ := c.join(table, &column.Batch{N: 1, Cols: []*column.Vector{v}})
 			<-g.done
 		}
-		s.wg.Go(insert)
+		c.wg.Go(insert)
 		synctest.Wait()
 		var clients sync.WaitGroup
 		for range 8 {
@@ -48,7 +48,7 @@ func TestGroupCommitBypassesStalledGroup(t *testing.T) {
 		}
 		clients.Wait()
 		close(stuck)
-		s.wg.Wait()
+		c.wg.Wait()
 		rows := 0
 		for _, n := range sizes {
 			rows += n
@@ -64,7 +64,7 @@ func TestGroupCommitBypassesStalledGroup(t *testing.T) {
 func TestGroupCommitWithSlowCommits(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
 		const commit = 20 * time.Millisecond
-		s := &groupCommitter{ctx: context.Background(), wg: &sync.WaitGroup{}, run: func(g *group) {
+		c := &groupCommitter{ctx: context.Background(), wg: &sync.WaitGroup{}, run: func(g *group) {
 			time.Sleep(commit)
 			close(g.done)
 		}}
@@ -76,13 +76,13 @@ func TestGroupCommitWithSlowCommits(t *testing.T) {
 				for range 10 {
 					v := column.New(schema.Int64, 1)
 					v.Append(column.IntValue(schema.Int64, 1))
-					g, _ := s.join(table, &column.Batch{N: 1, Cols: []*column.Vector{v}})
+					g, _ := c.join(table, &column.Batch{N: 1, Cols: []*column.Vector{v}})
 					<-g.done
 				}
 			})
 		}
 		clients.Wait()
-		s.wg.Wait()
+		c.wg.Wait()
 		if took := time.Since(begin); took > 13*commit {
 			t.Errorf("ten inserts of each client took %v, a commit %v", took, commit)
 		}

@@ -21,19 +21,19 @@ type inlineBudget struct {
 // recomputed.
 const inlineCheckInterval = time.Second
 
-func (h *inlineBudget) hasCapacity(st *clusterview.State, table uint32) bool {
-	return st.Tables[table].HeldBytes() < clusterstate.MaxInlineTableBytes && !h.isFull(st)
+func (b *inlineBudget) hasCapacity(st *clusterview.State, table uint32) bool {
+	return st.Tables[table].InlineBytes() < clusterstate.MaxInlineTableBytes && !b.isFull(st)
 }
 
-func (h *inlineBudget) isFull(st *clusterview.State) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if now := time.Now(); now.Sub(h.checkedAt) >= inlineCheckInterval {
+func (b *inlineBudget) isFull(st *clusterview.State) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if now := time.Now(); now.Sub(b.checkedAt) >= inlineCheckInterval {
 		held := uint64(0)
 		for _, t := range st.Tables {
-			held += t.HeldBytes()
+			held += t.InlineBytes()
 		}
-		h.checkedAt, h.full = now, held >= clusterstate.MaxInlineTotalBytes
+		b.checkedAt, b.full = now, held >= clusterstate.MaxInlineTotalBytes
 	}
-	return h.full
+	return b.full
 }

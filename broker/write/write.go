@@ -258,7 +258,7 @@ func (w *Writer) commit(c *pb.CommitWrites) error {
 	w.number++
 	n := w.number
 	w.open = append(w.open, n)
-	c.Writer, c.Number, c.Settled = w.id, n, w.open[0]-1
+	c.Writer, c.Number, c.Acknowledged = w.id, n, w.open[0]-1
 	w.mu.Unlock()
 	defer func() {
 		w.mu.Lock()
@@ -320,7 +320,7 @@ func controllerError(err error) error {
 	case clusterstate.CodeDuplicateRequest:
 		return txn.ErrDuplicateRequest
 	case clusterstate.CodeHistoryExpired:
-		return sqlerr.New(sqlerr.PastForgotten, "%w", err).WithHint("Versions retained by a tag or a hold can still be queried.")
+		return sqlerr.New(sqlerr.HistoryExpired, "%w", err).WithHint("Versions retained by a tag or a hold can still be queried.")
 	case http.StatusNotFound:
 		return sqlerr.New(sqlerr.UndefinedTable, "%w", err)
 	case clusterstate.CodeKeyReferenced:

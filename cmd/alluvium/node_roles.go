@@ -107,7 +107,7 @@ func (f *roleFlags) s3(cmd *cobra.Command) {
 }
 
 func (f *roleFlags) minion(cmd *cobra.Command) {
-	cmd.Flags().IntVar(&f.cfg.TaskUnits, "task-units", 1, "number of background subtasks, such as merges and purges, to run concurrently")
+	cmd.Flags().IntVar(&f.cfg.MaxSubtasks, "task-units", 1, "number of background subtasks, such as merges and purges, to run concurrently")
 }
 
 func (f *roleFlags) controllers(cmd *cobra.Command) {

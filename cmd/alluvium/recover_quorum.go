@@ -83,8 +83,8 @@ func printQuorumRecovery(out io.Writer, rec *recovery.QuorumRecovery, dryRun boo
 		return
 	}
 	fmt.Fprintf(out, "\nThe recovered cluster has the ID %s.\n", rec.NewCluster)
-	if rec.Aside != "" {
-		fmt.Fprintf(out, "The old Raft log was moved to %s.\n", rec.Aside)
+	if rec.OldDir != "" {
+		fmt.Fprintf(out, "The old Raft log was moved to %s.\n", rec.OldDir)
 	}
 	fmt.Fprintln(out, "Start this controller, restart all servers, brokers and minions, and check /health on each server.")
 }

@@ -60,5 +60,5 @@ func printRecovery(cmd *cobra.Command, rec *raft.Recovery) {
 		}
 		fmt.Fprintf(out, "  %d: %s at %s\n", l.Index, l.Command, l.Time.Format(time.RFC3339))
 	}
-	fmt.Fprintf(out, "The old files were moved to %s.\n", rec.Aside)
+	fmt.Fprintf(out, "The old files were moved to %s.\n", rec.OldDir)
 }

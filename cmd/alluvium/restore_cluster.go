@@ -51,12 +51,12 @@ Exit status:
   1  the restore failed
   2  committed rows are missing; the data directory is still written, unless --dry-run is set`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			f, err := node.Restore(cmd.Context(), cfg, cluster, dry)
+			res, err := node.Restore(cmd.Context(), cfg, cluster, dry)
 			if err != nil {
 				return err
 			}
-			printRestoreReport(cmd.OutOrStdout(), f, cfg.DataDir, dry)
-			return checkComplete(cmd.ErrOrStderr(), f)
+			printRestoreReport(cmd.OutOrStdout(), res, cfg.DataDir, dry)
+			return checkComplete(cmd.ErrOrStderr(), res)
 		},
 	}
 	addBootstrapFlags(cmd, &cfg, &dry)
@@ -76,12 +76,12 @@ func newStateImport() *cobra.Command {
 				return err
 			}
 			defer in.Close()
-			f, err := node.Import(cmd.Context(), cfg, in, dry)
+			res, err := node.Import(cmd.Context(), cfg, in, dry)
 			if err != nil {
 				return fmt.Errorf("%s: %w", args[0], err)
 			}
-			printRestoreReport(cmd.OutOrStdout(), f, cfg.DataDir, dry)
-			return checkComplete(cmd.ErrOrStderr(), f)
+			printRestoreReport(cmd.OutOrStdout(), res, cfg.DataDir, dry)
+			return checkComplete(cmd.ErrOrStderr(), res)
 		},
 	}
 	addBootstrapFlags(cmd, &cfg, &dry)
@@ -92,8 +92,8 @@ func newStateImport() *cobra.Command {
 const exitRowsMissing = 2
 
 // checkComplete fails with exitRowsMissing if committed rows are not in the deep store.
-func checkComplete(stderr io.Writer, f *recovery.Restored) error {
-	rows := f.MissingRows()
+func checkComplete(stderr io.Writer, res *recovery.Restored) error {
+	rows := res.MissingRows()
 	if rows == 0 {
 		return nil
 	}
@@ -101,23 +101,23 @@ func checkComplete(stderr io.Writer, f *recovery.Restored) error {
 	return &cli.ExitError{Code: exitRowsMissing}
 }
 
-func printRestoreReport(out io.Writer, f *recovery.Restored, dir string, dry bool) {
+func printRestoreReport(out io.Writer, res *recovery.Restored, dir string, dry bool) {
 	point := "unknown"
-	if !f.Time.IsZero() {
-		point = f.Time.UTC().Format(time.RFC3339)
+	if !res.Time.IsZero() {
+		point = res.Time.UTC().Format(time.RFC3339)
 	}
-	fmt.Fprintf(out, "Recovery point: %s (cluster %s, log index %d)\n", point, f.From, f.Index)
-	for _, t := range f.Tables {
+	fmt.Fprintf(out, "Recovery point: %s (cluster %s, log index %d)\n", point, res.From, res.Index)
+	for _, t := range res.Tables {
 		printRestoredTable(out, t)
 	}
-	if len(f.Users) > 0 {
-		fmt.Fprintf(out, "These users need a new password: %s\n", strings.Join(f.Users, ", "))
+	if len(res.Users) > 0 {
+		fmt.Fprintf(out, "These users need a new password: %s\n", strings.Join(res.Users, ", "))
 		fmt.Fprintln(out, "  If no administrator can log in, start the first controller with --admin-password-file to set the password of admin.")
 	}
 	if dry {
 		fmt.Fprintln(out, "Dry run: nothing was written.")
 	} else {
-		fmt.Fprintf(out, "Wrote the new cluster %s to %s. Start a controller or a standalone process with this data directory.\n", f.Cluster, dir)
+		fmt.Fprintf(out, "Wrote the new cluster %s to %s. Start a controller or a standalone process with this data directory.\n", res.Cluster, dir)
 	}
 }
 

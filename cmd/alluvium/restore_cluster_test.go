@@ -17,15 +17,15 @@ func TestRestoreReport(t *testing.T) {
 		"missing segments": {MissingSegments: []string{"s"}, MissingSegmentRows: 5},
 		"missing blocks":   {MissingUnsealedRows: 2},
 	} {
-		f := &recovery.Restored{Time: time.Date(2026, 3, 1, 12, 0, 5, 0, time.UTC), Tables: []recovery.RestoredTable{table}}
+		res := &recovery.Restored{Time: time.Date(2026, 3, 1, 12, 0, 5, 0, time.UTC), Tables: []recovery.RestoredTable{table}}
 		var out strings.Builder
-		printRestoreReport(&out, f, "data", false)
+		printRestoreReport(&out, res, "data", false)
 		incomplete := name != "complete"
 		if got := out.String(); !strings.Contains(got, "2026-03-01T12:00:05Z") || strings.Contains(got, "MISSING") != incomplete {
 			t.Errorf("%s: got output %q", name, got)
 		}
 		var exit *cli.ExitError
-		if err := checkComplete(io.Discard, f); errors.As(err, &exit) != incomplete {
+		if err := checkComplete(io.Discard, res); errors.As(err, &exit) != incomplete {
 			t.Errorf("%s: got error %v", name, err)
 		}
 	}

@@ -161,7 +161,7 @@ func TestReplicaGroups(t *testing.T) {
 	if err != nil || show(parts) != "a c b d" {
 		t.Fatalf("groups %s, %v", show(parts), err)
 	}
-	c.apply(&pb.Command{Body: &pb.Command_DivideInstances{DivideInstances: &pb.DivideInstances{TableId: c.id, Partitions: []*pb.InstancePartitions{parts}}}})
+	c.apply(&pb.Command{Body: &pb.Command_SetInstancePartitions{SetInstancePartitions: &pb.SetInstancePartitions{TableId: c.id, Partitions: []*pb.InstancePartitions{parts}}}})
 	segs := []*pb.Segment{{Partition: 0}, {Partition: 1}, {Partition: 2}, {Partition: 3}}
 	if got := fmt.Sprint(c.survey().PlaceNew(c.rules(), segs, 0)); got != "[[a c] [b d] [a c] [b d]]" {
 		t.Errorf("partitions were placed on %s", got)

@@ -12,26 +12,26 @@ func (g *group) balance() {
 	if len(order) < 2 {
 		return
 	}
-	e := balancingPass{group: g, order: order}
+	p := balancingPass{group: g, order: order}
 	for _, s := range order {
-		e.slack += g.loadOf(s)
+		p.slack += g.loadOf(s)
 	}
-	e.slack = max(e.slack, 0) / (int64(len(order)) * slackDivisor)
-	e.sort()
-	if !e.improves(order[len(order)-1], order[0], 1) {
+	p.slack = max(p.slack, 0) / (int64(len(order)) * slackDivisor)
+	p.sort()
+	if !p.improves(order[len(order)-1], order[0], 1) {
 		return
 	}
-	e.on = make([][]int32, len(g.count))
+	p.on = make([][]int32, len(g.count))
 	for i := range g.items {
 		if !g.items[i].fixed {
 			for _, s := range g.items[i].servers {
-				e.on[s] = append(e.on[s], int32(i))
+				p.on[s] = append(p.on[s], int32(i))
 			}
 		}
 	}
-	e.run()
+	p.run()
 	for i := range g.items {
-		if it := &g.items[i]; it.postponed && e.shouldMove(it) {
+		if it := &g.items[i]; it.postponed && p.shouldMove(it) {
 			g.later++
 		}
 	}
@@ -39,9 +39,9 @@ func (g *group) balance() {
 
 // shouldMove reports whether moving one of the item's replicas to the least loaded server would
 // make the replica counts more even.
-func (e *balancingPass) shouldMove(it *item) bool {
-	to := e.order[0]
-	return e.canAccept(to, it) && slices.ContainsFunc(it.servers, func(from int32) bool { return e.count[from] >= e.count[to]+2 && e.allows(it, to, from) })
+func (p *balancingPass) shouldMove(it *item) bool {
+	to := p.order[0]
+	return p.canAccept(to, it) && slices.ContainsFunc(it.servers, func(from int32) bool { return p.count[from] >= p.count[to]+2 && p.allows(it, to, from) })
 }
 
 // slackDivisor sets the tolerated load difference between servers to 1/20 of the mean.
@@ -55,9 +55,9 @@ type balancingPass struct {
 	slack int64
 }
 
-func (e *balancingPass) sort() {
-	slices.SortFunc(e.order, func(a, b int32) int {
-		if e.less(a, b) {
+func (p *balancingPass) sort() {
+	slices.SortFunc(p.order, func(a, b int32) int {
+		if p.less(a, b) {
 			return -1
 		}
 		return 1
@@ -65,62 +65,62 @@ func (e *balancingPass) sort() {
 }
 
 // resort restores the sort order after the load of one server has changed.
-func (e *balancingPass) resort(server int32) {
-	i := slices.Index(e.order, server)
-	for ; i > 0 && e.less(e.order[i], e.order[i-1]); i-- {
-		e.order[i], e.order[i-1] = e.order[i-1], e.order[i]
+func (p *balancingPass) resort(server int32) {
+	i := slices.Index(p.order, server)
+	for ; i > 0 && p.less(p.order[i], p.order[i-1]); i-- {
+		p.order[i], p.order[i-1] = p.order[i-1], p.order[i]
 	}
-	for ; i < len(e.order)-1 && e.less(e.order[i+1], e.order[i]); i++ {
-		e.order[i], e.order[i+1] = e.order[i+1], e.order[i]
+	for ; i < len(p.order)-1 && p.less(p.order[i+1], p.order[i]); i++ {
+		p.order[i], p.order[i+1] = p.order[i+1], p.order[i]
 	}
 }
 
 // improves reports whether moving a replica between two servers evens out their replica counts or,
 // if the counts differ by one, their total load. weight is the load that the replica adds to a
 // server.
-func (e *balancingPass) improves(from, to int32, weight int64) bool {
-	switch d := e.count[from] - e.count[to]; {
+func (p *balancingPass) improves(from, to int32, weight int64) bool {
+	switch d := p.count[from] - p.count[to]; {
 	case d >= 2:
 		return true
 	case d == 1:
-		return e.loadOf(from)-e.loadOf(to) > weight+e.slack
+		return p.loadOf(from)-p.loadOf(to) > weight+p.slack
 	}
 	return false
 }
 
-func (e *balancingPass) run() {
+func (p *balancingPass) run() {
 	stuck := map[int32]bool{}
-	for top := len(e.order) - 1; top > 0; {
-		from := e.order[top]
-		if stuck[from] || !e.moveOne(from) {
+	for top := len(p.order) - 1; top > 0; {
+		from := p.order[top]
+		if stuck[from] || !p.moveOne(from) {
 			stuck[from] = true
 			top--
 			continue
 		}
-		top = len(e.order) - 1
+		top = len(p.order) - 1
 	}
 }
 
 // moveOne moves one replica to the emptiest eligible server, and reports whether it could.
-func (e *balancingPass) moveOne(from int32) bool {
-	for _, to := range e.order {
-		if to == from || !e.improves(from, to, 1) {
+func (p *balancingPass) moveOne(from int32) bool {
+	for _, to := range p.order {
+		if to == from || !p.improves(from, to, 1) {
 			return false
 		}
-		for at, i := range e.on[from] {
-			it := &e.items[i]
-			if !e.improves(from, to, it.weight) || !e.allows(it, to, from) || !e.canAccept(to, it) {
+		for at, i := range p.on[from] {
+			it := &p.items[i]
+			if !p.improves(from, to, it.weight) || !p.allows(it, to, from) || !p.canAccept(to, it) {
 				continue
 			}
-			e.on[from] = slices.Delete(e.on[from], at, at+1)
-			e.on[to] = append(e.on[to], i)
+			p.on[from] = slices.Delete(p.on[from], at, at+1)
+			p.on[to] = append(p.on[to], i)
 			it.servers[slices.Index(it.servers, from)] = to
-			e.count[from]--
-			e.count[to]++
-			e.unload(from, it)
-			e.load(to, it)
-			e.resort(from)
-			e.resort(to)
+			p.count[from]--
+			p.count[to]++
+			p.unload(from, it)
+			p.load(to, it)
+			p.resort(from)
+			p.resort(to)
 			return true
 		}
 	}

@@ -19,9 +19,9 @@ type candidates struct {
 // candidatesFor returns the servers that may host a partition's segments of the given class, such
 // as consuming segments or a storage tier.
 func (c *Cluster) candidatesFor(class *Class, replication int, partition uint32) *candidates {
-	s := &candidates{domain: make([]int32, len(c.servers))}
-	for i := range s.domain {
-		s.domain[i] = -1
+	cs := &candidates{domain: make([]int32, len(c.servers))}
+	for i := range cs.domain {
+		cs.domain[i] = -1
 	}
 	parts := class.parts
 	if parts == nil && class.HasReplicaGroups() {
@@ -30,42 +30,42 @@ func (c *Cluster) candidatesFor(class *Class, replication int, partition uint32)
 		parts, _ = PartitionInstances(c, class, nil)
 	}
 	if parts != nil {
-		s.byGroups(c, parts, partition)
+		cs.byGroups(c, parts, partition)
 	} else {
-		s.byPools(c, class)
+		cs.byPools(c, class)
 	}
-	s.maxPerDomain = 1
-	if s.domains > 0 {
-		s.maxPerDomain = (replication + s.domains - 1) / s.domains
+	cs.maxPerDomain = 1
+	if cs.domains > 0 {
+		cs.maxPerDomain = (replication + cs.domains - 1) / cs.domains
 	}
-	return s
+	return cs
 }
 
-func (s *candidates) byGroups(c *Cluster, parts *pb.InstancePartitions, partition uint32) {
+func (cs *candidates) byGroups(c *Cluster, parts *pb.InstancePartitions, partition uint32) {
 	n := int(parts.ReplicaGroups)
 	first := int(partition%max(parts.Partitions, 1)) * n
-	s.strict, s.domains = true, n
+	cs.strict, cs.domains = true, n
 	for d := range n {
 		if first+d >= len(parts.Groups) {
 			return
 		}
 		for _, id := range parts.Groups[first+d].Instances {
-			if i, known := c.index[id]; known && !c.servers[i].draining && s.domain[i] < 0 {
-				s.domain[i] = int32(d)
-				s.members = append(s.members, i)
+			if i, known := c.index[id]; known && !c.servers[i].draining && cs.domain[i] < 0 {
+				cs.domain[i] = int32(d)
+				cs.members = append(cs.members, i)
 			}
 		}
 	}
-	slices.Sort(s.members)
+	slices.Sort(cs.members)
 }
 
-func (s *candidates) byPools(c *Cluster, class *Class) {
+func (cs *candidates) byPools(c *Cluster, class *Class) {
 	pools := c.poolsOf(class)
 	for i := range c.servers {
 		if srv := &c.servers[i]; c.eligible(class, pools, srv) {
-			s.domain[i] = int32(slices.Index(pools, srv.pool))
-			s.members = append(s.members, int32(i))
+			cs.domain[i] = int32(slices.Index(pools, srv.pool))
+			cs.members = append(cs.members, int32(i))
 		}
 	}
-	s.domains = len(pools)
+	cs.domains = len(pools)
 }

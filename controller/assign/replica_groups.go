@@ -17,24 +17,24 @@ func PartitionInstances(c *Cluster, class *Class, old *pb.InstancePartitions) (*
 	if old.GetFixed() {
 		return old, nil
 	}
-	d := groupBuilder{c: c, class: class, n: class.Groups.ReplicaGroups, pools: c.poolsOf(class)}
-	d.keep(old)
+	b := groupBuilder{c: c, class: class, n: class.Groups.ReplicaGroups, pools: c.poolsOf(class)}
+	b.keep(old)
 	size := class.Groups.PerReplicaGroup
 	if size == 0 {
-		size = class.Groups.Instances / d.n
+		size = class.Groups.Instances / b.n
 	}
 	if size > 0 {
-		d.fill(size)
+		b.fill(size)
 	} else {
-		d.spread()
+		b.spread()
 	}
-	for i, g := range d.groups {
+	for i, g := range b.groups {
 		if len(g) == 0 || len(g) < size || len(g) < class.Groups.PerPartition {
 			return nil, fmt.Errorf("%s: not enough servers with tag %s%s: replica group %d of %d needs %d servers but would have %d",
-				class.Name, class.Tag, d.inPools(i), i, d.n, max(size, class.Groups.PerPartition, 1), len(g))
+				class.Name, class.Tag, b.inPools(i), i, b.n, max(size, class.Groups.PerPartition, 1), len(g))
 		}
 	}
-	return d.result(), nil
+	return b.result(), nil
 }
 
 // ChangedPartitions recomputes a table's instance partitions (its assignment of servers to replica
@@ -67,7 +67,7 @@ type groupBuilder struct {
 	used   map[string]bool
 }
 
-func (d *groupBuilder) eligible(s *server) bool { return d.c.eligible(d.class, d.pools, s) }
+func (b *groupBuilder) eligible(s *server) bool { return b.c.eligible(b.class, b.pools, s) }
 
 // eligible reports whether server s is in service, has the tag that the placement class requires,
 // and is in one of the given pools.
@@ -95,21 +95,21 @@ func (c *Cluster) poolsOf(class *Class) []string {
 
 // inPool reports whether a replica group may use servers of a pool. Groups get disjoint pools if
 // there are enough pools.
-func (d *groupBuilder) inPool(group int, pool string) bool {
-	i := slices.Index(d.pools, pool)
-	if len(d.pools) >= d.n {
-		return i%d.n == group
+func (b *groupBuilder) inPool(group int, pool string) bool {
+	i := slices.Index(b.pools, pool)
+	if len(b.pools) >= b.n {
+		return i%b.n == group
 	}
-	return i == group%len(d.pools)
+	return i == group%len(b.pools)
 }
 
-func (d *groupBuilder) inPools(group int) string {
-	if len(d.pools) < 2 {
+func (b *groupBuilder) inPools(group int) string {
+	if len(b.pools) < 2 {
 		return ""
 	}
 	var own []string
-	for _, p := range d.pools {
-		if d.inPool(group, p) {
+	for _, p := range b.pools {
+		if b.inPool(group, p) {
 			own = append(own, p)
 		}
 	}
@@ -118,32 +118,32 @@ func (d *groupBuilder) inPools(group int) string {
 
 // keep carries over the servers of the previous assignment old that are still eligible, leaving
 // each in its slot.
-func (d *groupBuilder) keep(old *pb.InstancePartitions) {
-	d.groups, d.used = make([][]string, d.n), map[string]bool{}
-	if int(old.GetReplicaGroups()) != d.n {
+func (b *groupBuilder) keep(old *pb.InstancePartitions) {
+	b.groups, b.used = make([][]string, b.n), map[string]bool{}
+	if int(old.GetReplicaGroups()) != b.n {
 		return
 	}
 	seen := map[string]bool{}
 	for i, g := range old.Groups {
-		group := i % d.n
+		group := i % b.n
 		for _, id := range g.Instances {
 			if seen[id] {
 				continue
 			}
 			seen[id] = true
-			if at, known := d.c.index[id]; !known || !d.eligible(&d.c.servers[at]) || !d.inPool(group, d.c.servers[at].pool) {
+			if at, known := b.c.index[id]; !known || !b.eligible(&b.c.servers[at]) || !b.inPool(group, b.c.servers[at].pool) {
 				id = ""
 			}
-			d.used[id] = true
-			d.groups[group] = append(d.groups[group], id)
+			b.used[id] = true
+			b.groups[group] = append(b.groups[group], id)
 		}
 	}
 }
 
 // next returns an unassigned server that is eligible for the group, or "".
-func (d *groupBuilder) next(group int) string {
-	for i := range d.c.servers {
-		if s := &d.c.servers[i]; !d.used[s.id] && d.eligible(s) && d.inPool(group, s.pool) {
+func (b *groupBuilder) next(group int) string {
+	for i := range b.c.servers {
+		if s := &b.c.servers[i]; !b.used[s.id] && b.eligible(s) && b.inPool(group, s.pool) {
 			return s.id
 		}
 	}
@@ -151,72 +151,72 @@ func (d *groupBuilder) next(group int) string {
 }
 
 // put adds a server to a group, filling a vacant slot first.
-func (d *groupBuilder) put(group int, id string) {
-	d.used[id] = true
-	if hole := slices.Index(d.groups[group], ""); hole >= 0 {
-		d.groups[group][hole] = id
+func (b *groupBuilder) put(group int, id string) {
+	b.used[id] = true
+	if hole := slices.Index(b.groups[group], ""); hole >= 0 {
+		b.groups[group][hole] = id
 		return
 	}
-	d.groups[group] = append(d.groups[group], id)
+	b.groups[group] = append(b.groups[group], id)
 }
 
-func (d *groupBuilder) closeHoles(group int) {
-	d.groups[group] = slices.DeleteFunc(d.groups[group], func(id string) bool { return id == "" })
+func (b *groupBuilder) closeHoles(group int) {
+	b.groups[group] = slices.DeleteFunc(b.groups[group], func(id string) bool { return id == "" })
 }
 
 // fill grows or shrinks every replica group to the given number of servers, as far as enough
 // servers are available.
-func (d *groupBuilder) fill(size int) {
-	for group := range d.groups {
-		for count(d.groups[group]) < size {
-			id := d.next(group)
+func (b *groupBuilder) fill(size int) {
+	for group := range b.groups {
+		for count(b.groups[group]) < size {
+			id := b.next(group)
 			if id == "" {
 				break
 			}
-			d.put(group, id)
+			b.put(group, id)
 		}
-		d.closeHoles(group)
-		d.groups[group] = d.groups[group][:min(size, len(d.groups[group]))]
+		b.closeHoles(group)
+		b.groups[group] = b.groups[group][:min(size, len(b.groups[group]))]
 	}
 }
 
 // spread adds each unassigned server to the smallest eligible group, then balances the group sizes.
-func (d *groupBuilder) spread() {
+func (b *groupBuilder) spread() {
 	for {
 		best, id := -1, ""
-		for group := range d.groups {
-			if best >= 0 && count(d.groups[group]) >= count(d.groups[best]) {
+		for group := range b.groups {
+			if best >= 0 && count(b.groups[group]) >= count(b.groups[best]) {
 				continue
 			}
-			if next := d.next(group); next != "" {
+			if next := b.next(group); next != "" {
 				best, id = group, next
 			}
 		}
 		if best < 0 {
 			break
 		}
-		d.put(best, id)
+		b.put(best, id)
 	}
-	for group := range d.groups {
-		d.closeHoles(group)
+	for group := range b.groups {
+		b.closeHoles(group)
 	}
-	for d.shift() {
+	for b.shift() {
 		continue
 	}
 }
 
 // shift moves one server from a replica group to another group that has at least two fewer servers,
 // and reports whether it found such a move.
-func (d *groupBuilder) shift() bool {
-	for from := range d.groups {
-		for to := range d.groups {
-			if len(d.groups[from]) < len(d.groups[to])+2 {
+func (b *groupBuilder) shift() bool {
+	for from := range b.groups {
+		for to := range b.groups {
+			if len(b.groups[from]) < len(b.groups[to])+2 {
 				continue
 			}
-			for i, id := range slices.Backward(d.groups[from]) {
-				if d.inPool(to, d.c.servers[d.c.index[id]].pool) {
-					d.groups[from] = slices.Delete(d.groups[from], i, i+1)
-					d.groups[to] = append(d.groups[to], id)
+			for i, id := range slices.Backward(b.groups[from]) {
+				if b.inPool(to, b.c.servers[b.c.index[id]].pool) {
+					b.groups[from] = slices.Delete(b.groups[from], i, i+1)
+					b.groups[to] = append(b.groups[to], id)
 					return true
 				}
 			}
@@ -235,12 +235,12 @@ func count(group []string) int {
 	return n
 }
 
-func (d *groupBuilder) result() *pb.InstancePartitions {
-	parts := max(d.class.Groups.Partitions, 1)
-	out := &pb.InstancePartitions{Class: d.class.Name, Partitions: uint32(parts), ReplicaGroups: uint32(d.n)}
+func (b *groupBuilder) result() *pb.InstancePartitions {
+	parts := max(b.class.Groups.Partitions, 1)
+	out := &pb.InstancePartitions{Class: b.class.Name, Partitions: uint32(parts), ReplicaGroups: uint32(b.n)}
 	for p := range parts {
-		for _, g := range d.groups {
-			per := d.class.Groups.PerPartition
+		for _, g := range b.groups {
+			per := b.class.Groups.PerPartition
 			if per == 0 {
 				per = len(g)
 			}

@@ -80,7 +80,7 @@ type componentErrors struct{ sync.Map }
 
 // StoreComponent is the name under which errors in archiving or expiring the audit log appear in
 // health reports.
-const StoreComponent = "audit trail"
+const StoreComponent = "audit log"
 
 // ReceiverComponent returns the name under which an audit log receiver appears in health reports.
 func ReceiverComponent(name string) string { return "audit receiver " + name }
@@ -94,8 +94,8 @@ func (mgr *Manager) recordError(component string, err error) {
 }
 
 // addTo adds the errors to a health report.
-func (f *componentErrors) addTo(health map[string]string) {
-	for component, why := range f.Range {
+func (e *componentErrors) addTo(health map[string]string) {
+	for component, why := range e.Range {
 		health[component.(string)] = why.(string)
 	}
 }
@@ -117,8 +117,8 @@ func (mgr *Manager) Run(ctx context.Context) {
 	}
 }
 
-func (mgr *Manager) proposeProgress(ctx context.Context, t *pb.TendAudit) error {
-	_, err := mgr.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_TendAudit{TendAudit: t}})
+func (mgr *Manager) proposeProgress(ctx context.Context, t *pb.MaintainAudit) error {
+	_, err := mgr.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_MaintainAudit{MaintainAudit: t}})
 	return err
 }
 
@@ -145,7 +145,7 @@ func (mgr *Manager) Archive(ctx context.Context, runBytes uint64) error {
 		if err := mgr.DeepStore.Put(ctx, run.Object, bytes.NewReader(data), int64(len(data))); err != nil {
 			return fmt.Errorf("%s: %w", run.Object, err)
 		}
-		if err := mgr.proposeProgress(ctx, &pb.TendAudit{Archived: run}); err != nil {
+		if err := mgr.proposeProgress(ctx, &pb.MaintainAudit{Archived: run}); err != nil {
 			return err
 		}
 	}
@@ -209,11 +209,11 @@ func (mgr *Manager) Expire(ctx context.Context, now time.Time) error {
 		return errNoAuditStore
 	}
 	last := gone[len(gone)-1]
-	if err := mgr.Recorder.Require(audit.Entry{Kind: audit.Trail, Action: "retention", Outcome: audit.OK, Count: int64(last.Last - gone[0].First + 1),
+	if err := mgr.Recorder.Require(audit.Entry{Kind: audit.AuditLog, Action: "retention", Outcome: audit.OK, Count: int64(last.Last - gone[0].First + 1),
 		Detail: fmt.Sprintf("entries up to %s were removed because of %s", audit.Link{Seq: last.Last, Hash: last.Hash}, why)}); err != nil {
 		return err
 	}
-	if err := mgr.proposeProgress(ctx, &pb.TendAudit{Forget: last.Last}); err != nil {
+	if err := mgr.proposeProgress(ctx, &pb.MaintainAudit{ExpireThrough: last.Last}); err != nil {
 		return err
 	}
 	return mgr.deleteObjects(ctx, path.Dir(last.Object)+"/", last.Last)

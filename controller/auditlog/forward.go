@@ -26,8 +26,8 @@ type auditSender struct {
 	stop    func() // cancels the goroutine and waits for it
 }
 
-func (all auditSenders) stop() {
-	for _, s := range all {
+func (ss auditSenders) stop() {
+	for _, s := range ss {
 		s.stop()
 	}
 }
@@ -60,7 +60,7 @@ func (mgr *Manager) reconcileSenders(ctx context.Context, senders auditSenders) 
 		if wanted[name] == "" {
 			// Delete the stored position of a receiver that is no longer configured. A failure is
 			// retried on the next pass.
-			_ = mgr.proposeProgress(ctx, &pb.TendAudit{Receiver: name})
+			_ = mgr.proposeProgress(ctx, &pb.MaintainAudit{Receiver: name})
 		}
 	}
 	for name, address := range wanted {
@@ -128,5 +128,5 @@ func (mgr *Manager) sendPage(ctx context.Context, name string, to sink.Sink) err
 	if err := to.Send(ctx, first, lines); err != nil {
 		return err
 	}
-	return mgr.proposeProgress(ctx, &pb.TendAudit{Receiver: name, Sent: first + uint64(len(lines)) - 1})
+	return mgr.proposeProgress(ctx, &pb.MaintainAudit{Receiver: name, Sent: first + uint64(len(lines)) - 1})
 }

@@ -78,7 +78,7 @@ func (az *Authorizer) CheckRoleChange(ctx context.Context, old, next *pb.User) e
 }
 
 // Privileges returns the caller's privileges.
-func (az *Authorizer) Privileges(ctx context.Context) *access.Rights {
+func (az *Authorizer) Privileges(ctx context.Context) *access.EffectivePrivileges {
 	return az.models.of(az.Cluster.State()).Of(cmp.Or(auth.PrincipalOf(ctx), &auth.Principal{}))
 }
 
@@ -107,13 +107,13 @@ func TableObject(st *state.State, name string) (access.Object, bool) {
 
 // ObjectOfTables returns the object on which privileges are granted for a table. For a hybrid
 // table, the caller passes both tables, with the REALTIME table first.
-func ObjectOfTables(halves []*pb.Table) (o access.Object, ok bool) {
-	if len(halves) == 0 {
+func ObjectOfTables(parts []*pb.Table) (o access.Object, ok bool) {
+	if len(parts) == 0 {
 		return o, false
 	}
-	space, name := schema.SplitSchema(halves[0].Name)
-	o = access.Object{Kind: access.Table, ID: min(halves[0].Id, halves[len(halves)-1].Id), Name: name, Schema: cmp.Or(space, schema.PublicSchema)}
-	if def, err := clusterstate.DecodeTable(halves[0]); err == nil {
+	space, name := schema.SplitSchema(parts[0].Name)
+	o = access.Object{Kind: access.Table, ID: min(parts[0].Id, parts[len(parts)-1].Id), Name: name, Schema: cmp.Or(space, schema.PublicSchema)}
+	if def, err := clusterstate.DecodeTable(parts[0]); err == nil {
 		o.Tenant = cmp.Or(def.Config.ServerTenant, schema.DefaultTenant)
 	}
 	return o, true

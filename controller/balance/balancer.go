@@ -80,14 +80,14 @@ func NewBalancer() *Balancer {
 
 // Reconcile runs one pass and returns commands that finish moves, replace lost replicas, start
 // automatic rebalance jobs and unregister removed instances.
-func (k *Balancer) Reconcile(st *state.State, h assign.Health, l Limits, now time.Time) []*pb.Command {
+func (bal *Balancer) Reconcile(st *state.State, h assign.Health, l Limits, now time.Time) []*pb.Command {
 	c := assign.Survey(st, h)
-	k.limits = l
-	k.prune(st)
+	bal.limits = l
+	bal.prune(st)
 	var out []*pb.Command
-	out = append(out, k.assignments(st, "moved", k.finishMoves(st, c, now))...)
-	out = append(out, k.repair(st, c, now, segmentsPerPass)...)
-	out = append(out, k.autoRebalance(st, c, now)...)
+	out = append(out, bal.assignments(st, "moved", bal.finishMoves(st, c, now))...)
+	out = append(out, bal.repair(st, c, now, segmentsPerPass)...)
+	out = append(out, bal.autoRebalance(st, c, now)...)
 	for in := range st.Instances() {
 		if in.Removed && st.Held(0, in.Id) == (segindex.Held{}) && h.Alive != nil && !h.Alive(in.Id) {
 			out = append(out, &pb.Command{Body: &pb.Command_RemoveInstance{RemoveInstance: &pb.RemoveInstance{Id: in.Id}}})
@@ -98,11 +98,11 @@ func (k *Balancer) Reconcile(st *state.State, h assign.Health, l Limits, now tim
 
 // assignments splits list into commands of bounded size. It never splits an assign.Unit (segments
 // that must move together), so the assignments of a Unit must be adjacent in list.
-func (k *Balancer) assignments(st *state.State, reason string, list []*pb.Assignment) []*pb.Command {
+func (bal *Balancer) assignments(st *state.State, reason string, list []*pb.Assignment) []*pb.Command {
 	var out []*pb.Command
 	for len(list) > 0 {
 		n := min(len(list), assignmentsPerCommand)
-		for n < len(list) && k.sameUnit(st, st.Segment(list[n-1].Segment), st.Segment(list[n].Segment)) {
+		for n < len(list) && bal.sameUnit(st, st.Segment(list[n-1].Segment), st.Segment(list[n].Segment)) {
 			n++
 		}
 		out = append(out, &pb.Command{Body: &pb.Command_AssignSegments{AssignSegments: &pb.AssignSegments{Assignments: list[:n:n], Reason: reason}}})
@@ -111,32 +111,32 @@ func (k *Balancer) assignments(st *state.State, reason string, list []*pb.Assign
 	return out
 }
 
-func (k *Balancer) sameUnit(st *state.State, a, b *pb.Segment) bool {
-	r := k.rulesOf(st, a)
+func (bal *Balancer) sameUnit(st *state.State, a, b *pb.Segment) bool {
+	r := bal.rulesOf(st, a)
 	return r != nil && r.Together && a.TableId == b.TableId && a.Partition == b.Partition
 }
 
 // prune drops the state of deleted tables and finished jobs.
-func (k *Balancer) prune(st *state.State) {
-	for id := range k.tables {
+func (bal *Balancer) prune(st *state.State) {
+	for id := range bal.tables {
 		if st.Table(id) == nil {
-			delete(k.tables, id)
+			delete(bal.tables, id)
 		}
 	}
-	for id := range k.movers {
+	for id := range bal.movers {
 		if !jobstate.JobOpen(st.Job(id)) {
-			delete(k.movers, id)
+			delete(bal.movers, id)
 		}
 	}
 }
 
 // finishMoves completes the moves whose new replicas are serving queries, and aborts the moves that
 // have timed out.
-func (k *Balancer) finishMoves(st *state.State, c *assign.Cluster, now time.Time) []*pb.Assignment {
+func (bal *Balancer) finishMoves(st *state.State, c *assign.Cluster, now time.Time) []*pb.Assignment {
 	var out []*pb.Assignment
 	still, seen := map[string]time.Time{}, map[string]bool{}
 	for seg := range st.Unsettled() {
-		u := c.Unit(k.rulesOf(st, seg), seg)
+		u := c.Unit(bal.rulesOf(st, seg), seg)
 		key := u.Key()
 		if seen[key] {
 			continue
@@ -146,27 +146,27 @@ func (k *Balancer) finishMoves(st *state.State, c *assign.Cluster, now time.Time
 			out = append(out, a...)
 			continue
 		}
-		since, known := k.waiting[key]
+		since, known := bal.waiting[key]
 		if !known {
 			since = now
 		}
-		if k.limits.Timeout > 0 && now.Sub(since) > k.limits.Timeout {
+		if bal.limits.Timeout > 0 && now.Sub(since) > bal.limits.Timeout {
 			if a := u.AbortMove(); a != nil {
-				k.markTimedOut(a)
+				bal.markTimedOut(a)
 				out = append(out, a...)
 				continue
 			}
 		}
 		still[key] = since
 	}
-	k.waiting = still
+	bal.waiting = still
 	return out
 }
 
 // rulesOf returns the placement rules of a segment's table, or nil if the table's config cannot be
 // parsed.
-func (k *Balancer) rulesOf(st *state.State, seg *pb.Segment) *assign.Rules {
-	if w := k.tableStateOf(st.Table(seg.TableId)); w != nil {
+func (bal *Balancer) rulesOf(st *state.State, seg *pb.Segment) *assign.Rules {
+	if w := bal.tableStateOf(st.Table(seg.TableId)); w != nil {
 		return w.rules
 	}
 	return nil
@@ -174,11 +174,11 @@ func (k *Balancer) rulesOf(st *state.State, seg *pb.Segment) *assign.Rules {
 
 // tableStateOf returns a table's state with up-to-date rules, or nil if its config cannot be
 // parsed.
-func (k *Balancer) tableStateOf(tab *pb.Table) *tableState {
-	w := k.tables[tab.Id]
+func (bal *Balancer) tableStateOf(tab *pb.Table) *tableState {
+	w := bal.tables[tab.Id]
 	if w == nil {
 		w = &tableState{}
-		k.tables[tab.Id] = w
+		bal.tables[tab.Id] = w
 	}
 	if w.rules == nil || w.version != tab.Version || w.parts != hashInstancePartitions(tab) {
 		rules, err := assign.RulesOf(tab)
@@ -208,7 +208,7 @@ func hashInstancePartitions(tab *pb.Table) int {
 
 // repair adds replicas to under-replicated segments, table by table. To bound the work per pass, it
 // stops after the table that takes the number of examined segments over budget.
-func (k *Balancer) repair(st *state.State, c *assign.Cluster, now time.Time, budget int) (cmds []*pb.Command) {
+func (bal *Balancer) repair(st *state.State, c *assign.Cluster, now time.Time, budget int) (cmds []*pb.Command) {
 	var out []*pb.Assignment
 	health, gone, bare := c.Signature(true), c.LostServers(), map[uint32]bool{}
 	for seg := range st.Unsettled() {
@@ -218,7 +218,7 @@ func (k *Balancer) repair(st *state.State, c *assign.Cluster, now time.Time, bud
 	}
 	var urgent, unseen []*pb.Table
 	for tab := range st.Tables() {
-		w := k.tableStateOf(tab)
+		w := bal.tableStateOf(tab)
 		if w == nil {
 			continue
 		}
@@ -237,14 +237,14 @@ func (k *Balancer) repair(st *state.State, c *assign.Cluster, now time.Time, bud
 	}
 	// Handle the least recently checked tables first. Otherwise a flapping server could make every
 	// pass spend its budget on the same tables.
-	byLastCheck := func(a, b *pb.Table) int { return k.tables[a.Id].tried.Compare(k.tables[b.Id].tried) }
+	byLastCheck := func(a, b *pb.Table) int { return bal.tables[a.Id].tried.Compare(bal.tables[b.Id].tried) }
 	slices.SortStableFunc(urgent, byLastCheck)
 	slices.SortStableFunc(unseen, byLastCheck)
 	for n, tab := range append(urgent, unseen...) {
 		if budget < 0 {
 			break
 		}
-		w := k.tableStateOf(tab)
+		w := bal.tableStateOf(tab)
 		// Reassign servers to replica groups only for tables that have lost replicas or were never
 		// checked for missing replicas. For other tables, autoRebalance does so once the set of
 		// servers is stable.
@@ -263,19 +263,19 @@ func (k *Balancer) repair(st *state.State, c *assign.Cluster, now time.Time, bud
 			out = append(out, c.Begin(w.rules, &p.Moves[i])...)
 		}
 	}
-	return append(cmds, k.assignments(st, "server lost", out)...)
+	return append(cmds, bal.assignments(st, "server lost", out)...)
 }
 
 // autoRebalance starts jobs for tables whose segments are misplaced or unbalanced after a change of
 // servers, tags, table config or segment age.
-func (k *Balancer) autoRebalance(st *state.State, c *assign.Cluster, now time.Time) []*pb.Command {
-	if sig := c.Signature(false); sig != k.servers {
-		k.servers, k.changed = sig, now
-		for _, w := range k.tables {
+func (bal *Balancer) autoRebalance(st *state.State, c *assign.Cluster, now time.Time) []*pb.Command {
+	if sig := c.Signature(false); sig != bal.servers {
+		bal.servers, bal.changed = sig, now
+		for _, w := range bal.tables {
 			w.balanced = false
 		}
 	}
-	if now.Sub(k.changed) < k.limits.Delay || c.HasSuspectServers() {
+	if now.Sub(bal.changed) < bal.limits.Delay || c.HasSuspectServers() {
 		return nil
 	}
 	busy, open := map[uint32]bool{}, 0
@@ -290,7 +290,7 @@ func (k *Balancer) autoRebalance(st *state.State, c *assign.Cluster, now time.Ti
 	var out []*pb.Command
 	budget := segmentsPerPass
 	for tab := range st.Tables() {
-		w := k.tableStateOf(tab)
+		w := bal.tableStateOf(tab)
 		if w == nil || busy[tab.Id] || budget < 0 || open >= openAutoJobs {
 			continue
 		}
@@ -298,7 +298,7 @@ func (k *Balancer) autoRebalance(st *state.State, c *assign.Cluster, now time.Ti
 		if w.balanced && !aged {
 			continue
 		}
-		if anchor := c.Anchor(w.rules); anchor != 0 && (busy[anchor] || !k.tables[anchor].balanced) {
+		if anchor := c.Anchor(w.rules); anchor != 0 && (busy[anchor] || !bal.tables[anchor].balanced) {
 			// This table is colocated with another table, the anchor, and copies its placement.
 			// Wait until the anchor is balanced, so that this table's hash buckets do not move
 			// twice.
@@ -311,7 +311,7 @@ func (k *Balancer) autoRebalance(st *state.State, c *assign.Cluster, now time.Ti
 			continue
 		}
 		w.balanced, w.aged = true, now
-		if on := w.rules.Rebalance; on == "off" || on == "" && !k.limits.Auto {
+		if on := w.rules.Rebalance; on == "off" || on == "" && !bal.limits.Auto {
 			continue
 		}
 		p := c.PlanTable(w.rules, assign.Scope{Balance: true, Consuming: true}, now.UnixMicro())
@@ -333,5 +333,5 @@ func repartition(c *assign.Cluster, tab *pb.Table, r *assign.Rules) *pb.Command 
 	if len(parts) == 0 {
 		return nil
 	}
-	return &pb.Command{Body: &pb.Command_DivideInstances{DivideInstances: &pb.DivideInstances{TableId: tab.Id, Partitions: parts}}}
+	return &pb.Command{Body: &pb.Command_SetInstancePartitions{SetInstancePartitions: &pb.SetInstancePartitions{TableId: tab.Id, Partitions: parts}}}
 }

@@ -13,12 +13,12 @@ import (
 // A segment that is placed during a brief outage gets its missing replica when the server returns,
 // although the server was never declared lost.
 func TestRepairAfterBriefOutage(t *testing.T) {
-	s := &sim{t: t, rnd: rand.New(rand.NewPCG(1, 1)), now: time.UnixMilli(1_700_000_000_000), st: state.New(), k: NewBalancer(),
+	s := &sim{t: t, rnd: rand.New(rand.NewPCG(1, 1)), now: time.UnixMilli(1_700_000_000_000), st: state.New(), bal: NewBalancer(),
 		servers: map[string]*simServer{}, rules: map[[2]uint32]*assign.Rules{}}
 	reconcile := func() {
 		for range 4 {
 			s.now = s.now.Add(tick)
-			for _, cmd := range s.k.Reconcile(s.st, s.health(), simLimits, s.now) {
+			for _, cmd := range s.bal.Reconcile(s.st, s.health(), simLimits, s.now) {
 				s.apply(cmd)
 			}
 		}
@@ -54,7 +54,7 @@ func TestRepairAfterBriefOutage(t *testing.T) {
 
 // newSim returns a cluster of reliable servers without tables.
 func newSim(t *testing.T, servers int) *sim {
-	s := &sim{t: t, rnd: rand.New(rand.NewPCG(1, 1)), now: time.UnixMilli(1_700_000_000_000), st: state.New(), k: NewBalancer(),
+	s := &sim{t: t, rnd: rand.New(rand.NewPCG(1, 1)), now: time.UnixMilli(1_700_000_000_000), st: state.New(), bal: NewBalancer(),
 		servers: map[string]*simServer{}, rules: map[[2]uint32]*assign.Rules{}}
 	for range servers {
 		s.join()
@@ -92,9 +92,9 @@ func TestRecheckReachesEveryTable(t *testing.T) {
 	for pass := range 2 {
 		s.now = s.now.Add(tick)
 		health := assign.Health{Alive: func(id string) bool { return id == "s1" || pass == 0 }}
-		s.k.repair(s.st, assign.Survey(s.st, health), s.now, 2)
+		s.bal.repair(s.st, assign.Survey(s.st, health), s.now, 2)
 	}
-	if !s.k.tables[s.st.TableByName("small").Id].checked {
+	if !s.bal.tables[s.st.TableByName("small").Id].checked {
 		t.Error("the second table was never checked")
 	}
 }
@@ -114,7 +114,7 @@ func TestCommandsKeepUnitsWhole(t *testing.T) {
 	s.join()
 	s.servers["s1"].up, s.servers["s1"].since = false, s.now.Add(-2*simLease)
 	var sizes []int
-	for _, cmd := range s.k.Reconcile(s.st, s.health(), simLimits, s.now) {
+	for _, cmd := range s.bal.Reconcile(s.st, s.health(), simLimits, s.now) {
 		sizes = append(sizes, len(cmd.GetAssignSegments().GetAssignments()))
 	}
 	if len(sizes) != 2 || sizes[0]%unit != 0 || sizes[1] != unit {
@@ -159,7 +159,7 @@ func TestConcurrentRebalancesShareTheLoad(t *testing.T) {
 	}
 	st := s.st // like the leader, advance all jobs from the same state snapshot
 	for job := range st.Jobs() {
-		cmds, _ := s.k.Step(st, s.health(), simLimits, s.now, job)
+		cmds, _ := s.bal.Step(st, s.health(), simLimits, s.now, job)
 		for _, cmd := range cmds {
 			s.decide(cmd)
 		}

@@ -94,7 +94,7 @@ func TestBucketsMoveAfterTheirBuilds(t *testing.T) {
 	// Run balancer passes while the segment files are still being built.
 	for range 2 {
 		s.now = s.now.Add(simLimits.Delay)
-		for _, cmd := range s.k.Reconcile(s.st, s.health(), simLimits, s.now) {
+		for _, cmd := range s.bal.Reconcile(s.st, s.health(), simLimits, s.now) {
 			s.decide(cmd)
 		}
 	}

@@ -90,8 +90,8 @@ type activeMove struct {
 
 // markTimedOut flags the moves of the listed segments as timed out, so that the jobs that started
 // the moves count them as failed attempts.
-func (k *Balancer) markTimedOut(list []*pb.Assignment) {
-	for _, m := range k.movers {
+func (bal *Balancer) markTimedOut(list []*pb.Assignment) {
+	for _, m := range bal.movers {
 		for _, a := range list {
 			if t, moving := m.moving[a.Segment]; moving {
 				t.timedOut = true
@@ -106,29 +106,29 @@ const maxTries = 2
 
 // Step advances a job. It returns the commands for the next moves and a progress update, which is
 // nil if nothing changed.
-func (k *Balancer) Step(st *state.State, h assign.Health, l Limits, now time.Time, job *pb.Job) ([]*pb.Command, *pb.AdvanceJob) {
-	k.limits = l
-	m := k.movers[job.Id]
+func (bal *Balancer) Step(st *state.State, h assign.Health, l Limits, now time.Time, job *pb.Job) ([]*pb.Command, *pb.AdvanceJob) {
+	bal.limits = l
+	m := bal.movers[job.Id]
 	if m == nil {
 		m = resume(job)
-		k.movers[job.Id] = m
+		bal.movers[job.Id] = m
 	}
 	c := assign.Survey(st, h)
 	m.refresh(st, job)
 	var end *pb.AdvanceJob
 	if len(m.plan) == 0 && len(m.moving) == 0 {
-		end = k.replan(st, c, now, job, m)
+		end = bal.replan(st, c, now, job, m)
 	}
 	if end != nil {
-		delete(k.movers, job.Id)
+		delete(bal.movers, job.Id)
 		return nil, end
 	}
-	started := append(k.abortTimedOut(st, c, m, now), k.start(st, c, m)...)
+	started := append(bal.abortTimedOut(st, c, m, now), bal.start(st, c, m)...)
 	next := m.report(job)
 	if next.Done == job.Done && next.Total == job.Total && next.Error == job.Error && string(next.Progress) == string(job.Progress) {
 		next = nil
 	}
-	return k.assignments(st, "rebalance", started), next
+	return bal.assignments(st, "rebalance", started), next
 }
 
 // resume rebuilds a mover from the job's stored progress.
@@ -181,8 +181,8 @@ func (m *mover) refresh(st *state.State, job *pb.Job) {
 
 // replan plans the remaining moves. It returns the final update if the job is done or has failed,
 // otherwise nil.
-func (k *Balancer) replan(st *state.State, c *assign.Cluster, now time.Time, job *pb.Job, m *mover) *pb.AdvanceJob {
-	p, err := k.planOf(st, c, now, job, &m.params)
+func (bal *Balancer) replan(st *state.State, c *assign.Cluster, now time.Time, job *pb.Job, m *mover) *pb.AdvanceJob {
+	p, err := bal.planOf(st, c, now, job, &m.params)
 	if err != nil {
 		return m.end(job, pb.JobStatus_JOB_FAILED, err.Error())
 	}
@@ -198,7 +198,7 @@ func (k *Balancer) replan(st *state.State, c *assign.Cluster, now time.Time, job
 	if m.idle.IsZero() {
 		m.idle = now
 	}
-	wait := p.Later > 0 && now.Sub(m.idle) < k.timeout(m)
+	wait := p.Later > 0 && now.Sub(m.idle) < bal.timeout(m)
 	switch {
 	case len(m.plan) == 0 && wait:
 		m.rounds--
@@ -226,26 +226,26 @@ func first(names []string) string {
 }
 
 // planOf plans the remaining moves of a job.
-func (k *Balancer) planOf(st *state.State, c *assign.Cluster, now time.Time, job *pb.Job, params *Params) (*assign.Plan, error) {
+func (bal *Balancer) planOf(st *state.State, c *assign.Cluster, now time.Time, job *pb.Job, params *Params) (*assign.Plan, error) {
 	if job.Kind == KindDrain {
-		return k.planDrain(st, c, now, job.Subject), nil
+		return bal.planDrain(st, c, now, job.Subject), nil
 	}
 	tab := st.Table(job.TableId)
 	if tab == nil {
 		return nil, fmt.Errorf("the table no longer exists")
 	}
-	w := k.tableStateOf(tab)
+	w := bal.tableStateOf(tab)
 	if w == nil {
 		return nil, fmt.Errorf("could not read the table config")
 	}
-	k.assumeOtherMoves(st, c, tab.Id)
+	bal.assumeOtherMoves(st, c, tab.Id)
 	return c.PlanTable(w.rules, assign.Scope{Balance: true, Consuming: !params.KeepConsuming}, now.UnixMicro()), nil
 }
 
 // assumeOtherMoves counts the active and planned moves of other tables' rebalance jobs as done.
 // Otherwise concurrent jobs would all fill the same server, and then all empty it again.
-func (k *Balancer) assumeOtherMoves(st *state.State, c *assign.Cluster, table uint32) {
-	for id, m := range k.movers {
+func (bal *Balancer) assumeOtherMoves(st *state.State, c *assign.Cluster, table uint32) {
+	for id, m := range bal.movers {
 		if job := st.Job(id); job.GetStatus() != pb.JobStatus_JOB_RUNNING || job.Kind != KindRebalance || job.TableId == table {
 			continue
 		}
@@ -256,7 +256,7 @@ func (k *Balancer) assumeOtherMoves(st *state.State, c *assign.Cluster, table ui
 		}
 		for _, mv := range m.plan {
 			if lead := st.Segment(mv.Segment.Name); lead != nil {
-				for _, seg := range c.Unit(k.rulesOf(st, lead), lead).Segments() {
+				for _, seg := range c.Unit(bal.rulesOf(st, lead), lead).Segments() {
 					c.Assume(seg, mv.To)
 				}
 			}
@@ -264,28 +264,28 @@ func (k *Balancer) assumeOtherMoves(st *state.State, c *assign.Cluster, table ui
 	}
 }
 
-func (k *Balancer) planDrain(st *state.State, c *assign.Cluster, now time.Time, instance string) *assign.Plan {
+func (bal *Balancer) planDrain(st *state.State, c *assign.Cluster, now time.Time, instance string) *assign.Plan {
 	all := &assign.Plan{Before: map[string]int{}, After: map[string]int{}}
 	for tab := range st.Tables() {
 		if st.Held(tab.Id, instance) == (segindex.Held{}) {
 			continue
 		}
-		if w := k.tableStateOf(tab); w != nil {
+		if w := bal.tableStateOf(tab); w != nil {
 			all.Join(c.PlanTable(w.rules, assign.Scope{From: instance, Consuming: true}, now.UnixMicro()))
 		}
 	}
 	return all
 }
 
-func (k *Balancer) timeout(m *mover) time.Duration {
+func (bal *Balancer) timeout(m *mover) time.Duration {
 	if m.params.TimeoutMillis > 0 {
 		return time.Duration(m.params.TimeoutMillis) * time.Millisecond
 	}
-	return k.limits.Timeout
+	return bal.limits.Timeout
 }
 
 // abortTimedOut rolls back the moves that exceed the job's own timeout.
-func (k *Balancer) abortTimedOut(st *state.State, c *assign.Cluster, m *mover, now time.Time) []*pb.Assignment {
+func (bal *Balancer) abortTimedOut(st *state.State, c *assign.Cluster, m *mover, now time.Time) []*pb.Assignment {
 	if m.params.TimeoutMillis <= 0 {
 		return nil
 	}
@@ -296,11 +296,11 @@ func (k *Balancer) abortTimedOut(st *state.State, c *assign.Cluster, m *mover, n
 		if seg == nil {
 			continue
 		}
-		u := c.Unit(k.rulesOf(st, seg), seg)
-		since, known := k.waiting[u.Key()]
-		if known && !seen[u.Key()] && now.Sub(since) > k.timeout(m) {
+		u := c.Unit(bal.rulesOf(st, seg), seg)
+		since, known := bal.waiting[u.Key()]
+		if known && !seen[u.Key()] && now.Sub(since) > bal.timeout(m) {
 			a := u.AbortMove()
-			k.markTimedOut(a)
+			bal.markTimedOut(a)
 			out = append(out, a...)
 		}
 		seen[u.Key()] = true
@@ -309,7 +309,7 @@ func (k *Balancer) abortTimedOut(st *state.State, c *assign.Cluster, m *mover, n
 }
 
 // start begins as many moves as the limits allow, counting the moves of all jobs.
-func (k *Balancer) start(st *state.State, c *assign.Cluster, m *mover) []*pb.Assignment {
+func (bal *Balancer) start(st *state.State, c *assign.Cluster, m *mover) []*pb.Assignment {
 	// Look this far ahead in the list of planned moves, so that one busy server does not block all
 	// later moves.
 	const ahead = 2000
@@ -320,7 +320,7 @@ func (k *Balancer) start(st *state.State, c *assign.Cluster, m *mover) []*pb.Ass
 			bytes += int64(seg.Bytes)
 		}
 	}
-	perServer, atOnce := k.limits.Moves, k.limits.Bytes
+	perServer, atOnce := bal.limits.Moves, bal.limits.Bytes
 	if m.params.Moves > 0 {
 		perServer = m.params.Moves
 	}
@@ -344,7 +344,7 @@ func (k *Balancer) start(st *state.State, c *assign.Cluster, m *mover) []*pb.Ass
 			continue
 		}
 		mv.Segment = seg
-		for _, a := range c.Begin(k.rulesOf(st, seg), &mv) {
+		for _, a := range c.Begin(bal.rulesOf(st, seg), &mv) {
 			out = append(out, a)
 			m.moving[a.Segment] = activeMove{bytes: int64(st.Segment(a.Segment).Bytes) * int64(len(mv.Added)), added: mv.Added, to: mv.To}
 		}

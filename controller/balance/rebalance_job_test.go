@@ -15,7 +15,7 @@ import (
 // newReplicationJob returns a cluster of two servers and a job that raises a table's replication from 1 to
 // 2.
 func newReplicationJob(t *testing.T, partitions int) (*sim, *pb.Job) {
-	s := &sim{t: t, rnd: rand.New(rand.NewPCG(1, 1)), now: time.UnixMilli(1_700_000_000_000), st: state.New(), k: NewBalancer(),
+	s := &sim{t: t, rnd: rand.New(rand.NewPCG(1, 1)), now: time.UnixMilli(1_700_000_000_000), st: state.New(), bal: NewBalancer(),
 		servers: map[string]*simServer{}, rules: map[[2]uint32]*assign.Rules{}}
 	s.join()
 	s.createTable("t", 1, partitions)
@@ -39,7 +39,7 @@ func TestAddedCopiesAreLimited(t *testing.T) {
 	begun := 0
 	// No new replica becomes ready during these steps, so no move finishes.
 	for range 4 {
-		cmds, _ := s.k.Step(s.st, assign.Health{}, Limits{Moves: 3}, s.now, job)
+		cmds, _ := s.bal.Step(s.st, assign.Health{}, Limits{Moves: 3}, s.now, job)
 		for _, cmd := range cmds {
 			begun += len(cmd.GetAssignSegments().Assignments)
 			s.apply(cmd)
@@ -64,11 +64,11 @@ func TestOvertakenMoves(t *testing.T) {
 			s, job := newReplicationJob(t, 1)
 			seg := slices.Collect(s.st.Segments())[0]
 			m := resume(job)
-			s.k.movers[job.Id] = m
+			s.bal.movers[job.Id] = m
 			for range maxTries {
 				m.moving[seg.Name] = activeMove{added: []string{"s9"}} // s9 is not among the segment's replicas
 				if late {
-					s.k.markTimedOut([]*pb.Assignment{{Segment: seg.Name}})
+					s.bal.markTimedOut([]*pb.Assignment{{Segment: seg.Name}})
 				}
 				m.refresh(s.st, job)
 			}

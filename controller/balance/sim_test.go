@@ -52,7 +52,7 @@ type sim struct {
 	rnd         *rand.Rand
 	now         time.Time
 	st          *state.State
-	k           *Balancer
+	bal         *Balancer
 	leaderSince time.Time // when the current leader was elected
 	servers     map[string]*simServer
 	log         []string
@@ -72,7 +72,7 @@ const simLease = 40 * time.Second
 var simLimits = Limits{Auto: true, Delay: 10 * time.Second, Moves: 3, Timeout: 5 * time.Minute}
 
 func simulate(t *testing.T, seed uint64, verbose bool) {
-	s := &sim{t: t, rnd: rand.New(rand.NewPCG(seed, 1)), now: time.UnixMilli(1_700_000_000_000), st: state.New(), k: NewBalancer(),
+	s := &sim{t: t, rnd: rand.New(rand.NewPCG(seed, 1)), now: time.UnixMilli(1_700_000_000_000), st: state.New(), bal: NewBalancer(),
 		servers: map[string]*simServer{}, rules: map[[2]uint32]*assign.Rules{}, verbose: verbose}
 	s.leaderSince = s.now.Add(-time.Hour)
 	for range 3 + s.rnd.IntN(4) {
@@ -188,8 +188,8 @@ func (s *sim) pick(f func(*simServer) bool) string {
 	return ids[s.rnd.IntN(len(ids))]
 }
 
-func tuned(t *pb.TuneInstance) *pb.Command {
-	return &pb.Command{Body: &pb.Command_TuneInstances{TuneInstances: &pb.TuneInstances{Instances: []*pb.TuneInstance{t}}}}
+func tuned(t *pb.InstanceUpdate) *pb.Command {
+	return &pb.Command{Body: &pb.Command_UpdateInstances{UpdateInstances: &pb.UpdateInstances{Instances: []*pb.InstanceUpdate{t}}}}
 }
 
 func isUp(srv *simServer) bool { return srv.up }
@@ -224,7 +224,7 @@ func (s *sim) event() {
 			s.drain(id)
 		}
 	case 5:
-		s.k, s.leaderSince = NewBalancer(), s.now
+		s.bal, s.leaderSince = NewBalancer(), s.now
 		s.logf("another controller leads")
 	case 6:
 		s.logf("rebalance of %s: %s", tab.Name, s.apply(&pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: Rebalance(tab, &Params{}, "admin")}}}).Error)
@@ -232,7 +232,7 @@ func (s *sim) event() {
 		for j := range s.st.Jobs() {
 			if jobstate.JobOpen(j) {
 				to := []pb.JobStatus{pb.JobStatus_JOB_PAUSED, pb.JobStatus_JOB_RUNNING, pb.JobStatus_JOB_CANCELLED}[s.rnd.IntN(3)]
-				s.apply(&pb.Command{Body: &pb.Command_SteerJob{SteerJob: &pb.SteerJob{Id: j.Id, Status: to}}})
+				s.apply(&pb.Command{Body: &pb.Command_SetJobStatus{SetJobStatus: &pb.SetJobStatus{Id: j.Id, Status: to}}})
 				s.logf("%s is %s", j.Id, jobstate.JobStatusName(to))
 				return
 			}
@@ -240,7 +240,7 @@ func (s *sim) event() {
 	case 8:
 		if id := s.pick(isUp); id != "" {
 			tag := []string{"DefaultTenant", "other"}[s.rnd.IntN(2)]
-			s.apply(tuned(&pb.TuneInstance{Id: id, Tags: &pb.TagList{Tags: []string{tag}}}))
+			s.apply(tuned(&pb.InstanceUpdate{Id: id, Tags: &pb.TagList{Tags: []string{tag}}}))
 			s.logf("%s is tagged %s", id, tag)
 		}
 	case 9:
@@ -254,7 +254,7 @@ func (s *sim) event() {
 
 func (s *sim) drain(id string) {
 	yes := true
-	s.apply(tuned(&pb.TuneInstance{Id: id, Draining: &yes}))
+	s.apply(tuned(&pb.InstanceUpdate{Id: id, Draining: &yes}))
 	s.apply(&pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: Drain(id, "admin")}}})
 	s.logf("%s is drained", id)
 }
@@ -312,14 +312,14 @@ func (s *sim) step() {
 	for _, seg := range slices.Collect(s.st.Segments()) {
 		s.serverWork(seg)
 	}
-	for _, cmd := range s.k.Reconcile(s.st, s.health(), simLimits, s.now) {
+	for _, cmd := range s.bal.Reconcile(s.st, s.health(), simLimits, s.now) {
 		s.decide(cmd)
 	}
 	for _, job := range slices.Collect(s.st.Jobs()) {
 		if job.Status != pb.JobStatus_JOB_RUNNING {
 			continue
 		}
-		cmds, next := s.k.Step(s.st, s.health(), simLimits, s.now, job)
+		cmds, next := s.bal.Step(s.st, s.health(), simLimits, s.now, job)
 		for _, cmd := range cmds {
 			s.decide(cmd)
 		}
@@ -488,7 +488,7 @@ func (s *sim) converge() {
 	}
 	for _, j := range slices.Collect(s.st.Jobs()) {
 		if j.Status == pb.JobStatus_JOB_PAUSED {
-			s.apply(&pb.Command{Body: &pb.Command_SteerJob{SteerJob: &pb.SteerJob{Id: j.Id, Status: pb.JobStatus_JOB_RUNNING}}})
+			s.apply(&pb.Command{Body: &pb.Command_SetJobStatus{SetJobStatus: &pb.SetJobStatus{Id: j.Id, Status: pb.JobStatus_JOB_RUNNING}}})
 		}
 	}
 	s.quiesce(400)
@@ -516,7 +516,7 @@ func (s *sim) converge() {
 	// Each new leader rechecks every table. The moves must eventually stop.
 	for i := 0; ; i++ {
 		before := s.moves
-		s.k, s.leaderSince = NewBalancer(), s.now
+		s.bal, s.leaderSince = NewBalancer(), s.now
 		s.quiesce(100)
 		if s.moves == before {
 			return

@@ -25,7 +25,7 @@ const horizonStep = 24 * time.Hour
 // according to their RETAIN clauses.
 func (c *Collector) AdvanceHorizons(ctx context.Context) error {
 	st := c.Cluster.State()
-	if tasks.Stopped(st, schema.TaskForget) {
+	if tasks.Stopped(st, schema.TaskExpireHistory) {
 		return nil
 	}
 	var errs []error

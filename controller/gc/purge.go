@@ -46,10 +46,10 @@ type purgeProgress struct {
 
 // CheckUpsertPurge rejects purging an upsert table while ingestion could copy purged values from
 // old rows into new ones, as partial upserts do. The purge is allowed if the table is paused, or if
-// keptOut is true and the table filters out the erased values during ingestion.
-func (c *Collector) CheckUpsertPurge(tab *pb.Table, def *schema.Table, keptOut bool) error {
-	keptOut = keptOut && slices.ContainsFunc(def.Config.Ingestion.Privacy, func(p schema.Protection) bool { return len(p.Erased) > 0 })
-	if u := def.Config.Upsert; u != nil && (u.Partial || len(u.Comparisons) > 0) && tab.Pause == nil && !keptOut {
+// filtered is true and the table filters out the erased values during ingestion.
+func (c *Collector) CheckUpsertPurge(tab *pb.Table, def *schema.Table, filtered bool) error {
+	filtered = filtered && slices.ContainsFunc(def.Config.Ingestion.Privacy, func(p schema.Protection) bool { return len(p.Erased) > 0 })
+	if u := def.Config.Upsert; u != nil && (u.Partial || len(u.Comparisons) > 0) && tab.Pause == nil && !filtered {
 		feature := "partial upserts"
 		if !u.Partial {
 			feature = "several comparison columns"
@@ -60,7 +60,7 @@ func (c *Collector) CheckUpsertPurge(tab *pb.Table, def *schema.Table, keptOut b
 }
 
 // Erase starts the purge job for an ERASE statement that a broker has already validated.
-func (c *Collector) Erase(ctx context.Context, r *pb.DefineRequest, asked *pb.Job) (*pb.DefineResponse, error) {
+func (c *Collector) Erase(ctx context.Context, r *pb.ApplyDDLRequest, asked *pb.Job) (*pb.ApplyDDLResponse, error) {
 	tab := c.Cluster.State().Table(asked.TableId)
 	if tab == nil || !tab.Temporal {
 		return nil, apierr.NotFound("temporal table with id %d does not exist", asked.TableId)
@@ -70,7 +70,7 @@ func (c *Collector) Erase(ctx context.Context, r *pb.DefineRequest, asked *pb.Jo
 	if err != nil {
 		return nil, err
 	}
-	return &pb.DefineResponse{Index: job.Number, Changes: []*pb.Change{{Entity: &pb.Change_Job{Job: job}}}}, nil
+	return &pb.ApplyDDLResponse{Index: job.Number, Changes: []*pb.Change{{Entity: &pb.Change_Job{Job: job}}}}, nil
 }
 
 // BeginPreempting starts a job after canceling any automatic tasks that hold locks that the job
@@ -128,7 +128,7 @@ func (c *Collector) PurgeStep(ctx context.Context, st *state.State, job *pb.Job)
 		if part.Parent != job.Number {
 			continue
 		}
-		units, plan, err := tasks.SubtasksOf(st, part)
+		subtasks, plan, err := tasks.SubtasksOf(st, part)
 		if err != nil {
 			return nil, err
 		}
@@ -137,18 +137,18 @@ func (c *Collector) PurgeStep(ctx context.Context, st *state.State, job *pb.Job)
 		} else if part.Status != pb.JobStatus_JOB_DONE {
 			failed = fmt.Sprintf("%s %s: %s", part.Id, strings.ToLower(jobstate.JobStatusName(part.Status)), part.Error)
 		}
-		for i := range units {
+		for i := range subtasks {
 			var found struct {
 				Rows uint64 `json:"rowsPurged"`
 				// Erased is the equivalent of Rows for the subtasks of ERASE, whose result
 				// (clusterstate.Removed) uses a different JSON key.
 				Erased uint64 `json:"rows"`
 			}
-			if json.Unmarshal(units[i].Result, &found) == nil {
+			if json.Unmarshal(subtasks[i].Result, &found) == nil {
 				p.Rows += found.Rows + found.Erased
 			}
-			for _, name := range plan.Units[i].Replaces {
-				seen[name] = seen[name] || units[i].Status == tasks.Done
+			for _, name := range plan.Subtasks[i].Replaces {
+				seen[name] = seen[name] || subtasks[i].Status == tasks.Done
 			}
 		}
 	}
@@ -203,10 +203,10 @@ func purgeTask(tab *pb.Table, job *pb.Job, segs []*pb.Segment) (*pb.Job, error) 
 			of[seg.Partition] = append(of[seg.Partition], seg)
 		}
 		for _, partition := range slices.Sorted(maps.Keys(of)) {
-			plan.Units = append(plan.Units, tasks.SingleSubtask(tab.Id, of[partition], job.Parameters))
+			plan.Subtasks = append(plan.Subtasks, tasks.SingleSubtask(tab.Id, of[partition], job.Parameters))
 		}
 	} else {
-		plan.Units = tasks.Rewrite(tab.Id, segs, job.Parameters)
+		plan.Subtasks = tasks.Rewrite(tab.Id, segs, job.Parameters)
 	}
 	return tasks.Job(kind, tab, job.Owner, plan)
 }

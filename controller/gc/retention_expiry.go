@@ -67,14 +67,14 @@ type Collector struct {
 // segments that cannot expire.
 func (c *Collector) Expire(ctx context.Context) error {
 	st := c.Cluster.State()
-	doubtful := unexpirable{}
+	blocked := unexpirable{}
 	for tab := range st.Tables() {
 		def, err := clusterstate.DecodeTable(tab)
 		if err != nil || def.Config.Retention == 0 {
 			continue
 		}
-		names, kept := Expired(st, def, c.Now(), st.Setting(settings.Doubtful))
-		doubtful.add(tab.Name, kept)
+		names, kept := Expired(st, def, c.Now(), st.Setting(settings.ImplausibleTime))
+		blocked.add(tab.Name, kept)
 		if names, err = c.Boundaries.CoverExpired(ctx, tab, names); err != nil {
 			return err
 		}
@@ -84,8 +84,8 @@ func (c *Collector) Expire(ctx context.Context) error {
 			}
 		}
 	}
-	if old := c.unexpirable.Swap(&doubtful); doubtful.segments > 0 && (old == nil || old.segments != doubtful.segments) {
-		c.Log.Warn("retention cannot expire some segments", "segments", doubtful.segments, "first", doubtful.first)
+	if old := c.unexpirable.Swap(&blocked); blocked.segments > 0 && (old == nil || old.segments != blocked.segments) {
+		c.Log.Warn("retention cannot expire some segments", "segments", blocked.segments, "first", blocked.first)
 	}
 	return nil
 }
@@ -96,32 +96,32 @@ type unexpirable struct {
 	first    string // table of the first segment that could not expire, and the reason
 }
 
-func (d *unexpirable) add(table string, kept []string) {
-	if len(kept) > 0 && d.first == "" {
-		d.first = table + ": " + kept[0]
+func (u *unexpirable) add(table string, kept []string) {
+	if len(kept) > 0 && u.first == "" {
+		u.first = table + ": " + kept[0]
 	}
-	d.segments += len(kept)
+	u.segments += len(kept)
 }
 
-// count returns the number of segments. d may be nil.
-func (d *unexpirable) count() int {
-	if d == nil {
+// count returns the number of segments. u may be nil.
+func (u *unexpirable) count() int {
+	if u == nil {
 		return 0
 	}
-	return d.segments
+	return u.segments
 }
 
 // health returns the message to show in /health.
-func (d *unexpirable) health() string {
-	if d.count() == 0 {
+func (u *unexpirable) health() string {
+	if u.count() == 0 {
 		return "ok"
 	}
-	return fmt.Sprintf("%d segments are retained although they may be past the retention period (%s); see system.segments for details; cluster setting %s controls how segments with implausible timestamps expire", d.segments, d.first, settings.Doubtful)
+	return fmt.Sprintf("%d segments are retained although they may be past the retention period (%s); see system.segments for details; cluster setting %s controls how segments with implausible timestamps expire", u.segments, u.first, settings.ImplausibleTime)
 }
 
 // Expired returns the committed segments that are past retention, and a reason for each segment
 // that cannot expire.
-func Expired(st *state.State, def *schema.Table, now time.Time, doubtful string) (names, kept []string) {
+func Expired(st *state.State, def *schema.Table, now time.Time, policy string) (names, kept []string) {
 	oldest := now.Add(-def.Config.Retention).UnixMicro()
 	// If rows can supersede each other, as in upsert tables, a partition's segments must expire
 	// oldest first. Otherwise superseded rows could reappear.
@@ -134,8 +134,8 @@ func Expired(st *state.State, def *schema.Table, now time.Time, doubtful string)
 		if !clusterstate.Visible(seg) {
 			continue // not yet committed by its load, or already replaced
 		}
-		expires, doubt := checkExpiry(def, seg, oldest, doubtful)
-		doubt = cmp.Or(doubt, clusterstate.RetentionObstacle(def, seg, now.UnixMicro()))
+		expires, implausible := checkExpiry(def, seg, oldest, policy)
+		implausible = cmp.Or(implausible, clusterstate.RetentionObstacle(def, seg, now.UnixMicro()))
 		switch {
 		case together && stays[seg.Partition]:
 			if expires && blocked[seg.Partition] {
@@ -143,8 +143,8 @@ func Expired(st *state.State, def *schema.Table, now time.Time, doubtful string)
 			}
 		case expires:
 			names = append(names, seg.Name)
-		case doubt != "":
-			kept = append(kept, doubt)
+		case implausible != "":
+			kept = append(kept, implausible)
 			stays[seg.Partition], blocked[seg.Partition] = true, true
 		default:
 			stays[seg.Partition] = true
@@ -155,15 +155,15 @@ func Expired(st *state.State, def *schema.Table, now time.Time, doubtful string)
 
 // checkExpiry reports whether a segment is older than the retention cutoff oldest. If the segment
 // is retained because its timestamps are implausible, it also returns the reason.
-func checkExpiry(def *schema.Table, seg *pb.Segment, oldest int64, doubtful string) (expires bool, doubt string) {
-	doubt = clusterstate.ImplausibleTimes(def, seg)
-	if newest, ok := expiryTime(def, seg, doubt != "", doubtful); ok && newest < oldest {
+func checkExpiry(def *schema.Table, seg *pb.Segment, oldest int64, policy string) (expires bool, implausible string) {
+	implausible = clusterstate.ImplausibleTimes(def, seg)
+	if newest, ok := expiryTime(def, seg, implausible != "", policy); ok && newest < oldest {
 		return true, ""
 	}
-	if doubtful == settings.DoubtfulDelete {
-		doubt = ""
+	if policy == settings.ImplausibleDelete {
+		implausible = ""
 	}
-	return false, doubt
+	return false, implausible
 }
 
 // expiryTime returns the time, in Unix microseconds, from which a segment's retention period is
@@ -172,15 +172,15 @@ func checkExpiry(def *schema.Table, seg *pb.Segment, oldest int64, doubtful stri
 // The time is normally the timestamp of the newest row. For a segment without a time range, it is
 // the time at which the segment was sealed. If only the oldest timestamp is implausible, the result
 // is no earlier than the time at which the segment was ingested.
-func expiryTime(def *schema.Table, seg *pb.Segment, doubt bool, doubtful string) (int64, bool) {
+func expiryTime(def *schema.Table, seg *pb.Segment, implausible bool, policy string) (int64, bool) {
 	oldest, newest, ok := clusterstate.SegmentTimes(def, seg)
 	arrived := clusterstate.ArrivalTime(seg)
 	switch {
 	case !ok:
 		return seg.EndedMicros, def.Schema.Index(def.Config.TimeColumn) >= 0 && seg.EndedMicros > 0
-	case !doubt || doubtful == settings.DoubtfulDelete:
+	case !implausible || policy == settings.ImplausibleDelete:
 		return newest, true
-	case doubtful == settings.DoubtfulArrival:
+	case policy == settings.ImplausibleArrival:
 		return arrived, arrived > 0
 	case clusterstate.PlausibleTime(newest) && !clusterstate.PlausibleTime(oldest):
 		return max(newest, arrived), arrived > 0

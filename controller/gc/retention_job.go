@@ -27,7 +27,7 @@ func planRetention(s *tasks.Scope) ([]tasks.Subtask, error) {
 	if s.Def.Config.Retention == 0 {
 		return nil, nil
 	}
-	names, _ := Expired(s.State, s.Def, s.Now, s.State.Setting(settings.Doubtful))
+	names, _ := Expired(s.State, s.Def, s.Now, s.State.Setting(settings.ImplausibleTime))
 	if len(names) == 0 {
 		return nil, nil
 	}
@@ -35,17 +35,17 @@ func planRetention(s *tasks.Scope) ([]tasks.Subtask, error) {
 }
 
 func retentionSubtask(st *state.State, tab *pb.Table, names []string) tasks.Subtask {
-	u := tasks.Subtask{Table: tab.Id, Replaces: names[:min(len(names), maxListedSegments)]}
+	s := tasks.Subtask{Table: tab.Id, Replaces: names[:min(len(names), maxListedSegments)]}
 	for _, name := range names {
 		seg := st.Segment(name)
-		u.Rows, u.Bytes = u.Rows+seg.GetRows(), u.Bytes+seg.GetBytes()
+		s.Rows, s.Bytes = s.Rows+seg.GetRows(), s.Bytes+seg.GetBytes()
 	}
-	return u
+	return s
 }
 
 // runRetentionJob deletes a table's expired segments under a new job.
 func (c *Collector) runRetentionJob(ctx context.Context, st *state.State, tab *pb.Table, names []string) error {
-	job, err := tasks.Job(schema.TaskRetention, tab, "", tasks.Plan{Units: []tasks.Subtask{retentionSubtask(st, tab, names)}})
+	job, err := tasks.Job(schema.TaskRetention, tab, "", tasks.Plan{Subtasks: []tasks.Subtask{retentionSubtask(st, tab, names)}})
 	if err != nil {
 		return err
 	}
@@ -72,18 +72,18 @@ func (c *Collector) RetentionStep(ctx context.Context, st *state.State, job *pb.
 	}
 	var names []string
 	if def.Config.Retention > 0 {
-		names, _ = Expired(st, def, c.Now(), st.Setting(settings.Doubtful))
+		names, _ = Expired(st, def, c.Now(), st.Setting(settings.ImplausibleTime))
 	}
 	if names, err = c.Boundaries.CoverExpired(ctx, tab, names); err != nil {
 		return nil, err
 	}
-	done := tasks.UnitState{Status: tasks.Done, Attempts: 1, Worker: c.ID, Started: job.CreatedMicros / 1000, Finished: c.Now().UnixMilli()}
+	done := tasks.SubtaskState{Status: tasks.Done, Attempts: 1, Worker: c.ID, Started: job.CreatedMicros / 1000, Finished: c.Now().UnixMilli()}
 	if done.Result, err = json.Marshal(map[string]int{"segmentsDeleted": len(names)}); err != nil {
 		return nil, err
 	}
 	for len(names) > 0 {
 		n := min(len(names), maxSegmentsPerCommand)
-		cmd := &pb.DeleteSegments{TableId: tab.Id, Segments: names[:n], Reason: state.ReasonRetention, Keep: true}
+		cmd := &pb.DeleteSegments{TableId: tab.Id, Segments: names[:n], Reason: state.ReasonRetention, Retain: true}
 		if _, err := c.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: cmd}}); err != nil {
 			return nil, err
 		}
@@ -91,6 +91,6 @@ func (c *Collector) RetentionStep(ctx context.Context, st *state.State, job *pb.
 		c.Log.Info("segments expired", "table", tab.Name, "segments", n, "first", names[0])
 		names = names[n:]
 	}
-	raw, err := json.Marshal(tasks.Progress{Units: []tasks.UnitState{done}})
+	raw, err := json.Marshal(tasks.Progress{Subtasks: []tasks.SubtaskState{done}})
 	return &pb.AdvanceJob{Status: pb.JobStatus_JOB_DONE, Done: 1, Total: 1, Progress: raw}, err
 }

@@ -50,11 +50,11 @@ func setOf(items ...string) map[string]bool {
 }
 
 // requirePrivilege is middleware that rejects callers who lack the privilege that rt requires.
-func (a *router) requirePrivilege(rt *Route, next http.Handler) http.Handler {
+func (ro *router) requirePrivilege(rt *Route, next http.Handler) http.Handler {
 	need := cmp.Or(rt.Needs, actions[rt.Method+" "+rt.Path])
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !auth.IsAdmin(r.Context()) {
-			if err := a.srv.Resolve.CheckAccess(r, rt, need); err != nil {
+			if err := ro.srv.Resolve.CheckAccess(r, rt, need); err != nil {
 				WriteError(w, err)
 				return
 			}

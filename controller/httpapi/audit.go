@@ -31,9 +31,9 @@ func (rt *Route) auditKind() (kind audit.Kind, recorded bool) {
 	changes := rt.Method != http.MethodGet && !rt.ReadOnly && !rt.Public || rt.Path == "/periodictask/run"
 	switch {
 	case has("audit"):
-		return audit.Trail, rt.Path == AuditEntriesPath
+		return audit.AuditLog, rt.Path == AuditEntriesPath
 	case has("users", "roles", "grants", "policies", "tokens", "links"):
-		return audit.Rights, changes
+		return audit.Privileges, changes
 	case has("purge", "wipe", "erase", "erasures"):
 		return audit.Erasure, changes
 	case definitionPaths[rt.Path] || rt.Path == "/v1/apply":
@@ -86,7 +86,7 @@ func (srv *Server) recordOutcome(at *auditedCall, r *http.Request, status int) {
 	e.Code, e.Outcome, e.At, e.Micros = strconv.Itoa(status), audit.OK, time.Now(), time.Since(e.At).Microseconds()
 	switch {
 	case status == http.StatusForbidden:
-		e.Outcome = audit.Refused
+		e.Outcome = audit.Denied
 	case status >= http.StatusBadRequest:
 		e.Outcome = audit.Failed
 	}
@@ -124,7 +124,7 @@ func (srv *Server) auditIntent(rt *Route, next http.Handler) http.Handler {
 		if !rt.File && at.entry.Kind != audit.Erasure {
 			at.entry.Statement += redactedBody(r)
 		}
-		if p != nil && at.entry.Kind != audit.Trail {
+		if p != nil && at.entry.Kind != audit.AuditLog {
 			at.entry.ID, at.entry.Outcome = srv.Recorder.NewID(), audit.Begun
 			if err := srv.Recorder.Require(at.entry); err != nil {
 				WriteError(w, api.Errorf(http.StatusServiceUnavailable, "request was not executed: %v", err))

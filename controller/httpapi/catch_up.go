@@ -14,10 +14,10 @@ const (
 )
 
 // catchUpForRead catches up with the leader if the request asks for a linearizable read.
-func (a *router) catchUpForRead(next http.Handler) http.Handler {
+func (ro *router) catchUpForRead(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get(LatestHeader) == LatestValue {
-			if err := a.srv.Cluster.CatchUp(r.Context()); err != nil {
+			if err := ro.srv.Cluster.CatchUp(r.Context()); err != nil {
 				WriteError(w, err)
 				return
 			}
@@ -33,9 +33,9 @@ const catchUpTimeout = time.Second
 // catchUpForWrite catches up with the leader before a mutating request, so that a stale follower
 // does not reject a valid change. If there is no leader, the request proceeds anyway, because it
 // may be the one that repairs the cluster.
-func (a *router) catchUpForWrite(next http.Handler) http.Handler {
+func (ro *router) catchUpForWrite(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if srv := a.srv; srv.Cluster.Node != nil && !srv.Cluster.IsLeader() {
+		if srv := ro.srv; srv.Cluster.Node != nil && !srv.Cluster.IsLeader() {
 			ctx, cancel := context.WithTimeout(r.Context(), catchUpTimeout)
 			if index, err := srv.Cluster.LatestIndex(ctx); err == nil {
 				srv.Cluster.Node.WaitIndex(ctx, index) // best effort: the request proceeds after a timeout

@@ -114,10 +114,10 @@ func (srv *Server) applyHybridRule(rt *Route) {
 }
 
 // withTableType returns a copy of r with the type parameter set.
-func withTableType(r *http.Request, half *pb.Table) *http.Request {
+func withTableType(r *http.Request, part *pb.Table) *http.Request {
 	out, at := *r, *r.URL
 	q := at.Query()
-	q.Set("type", half.Type)
+	q.Set("type", part.Type)
 	at.RawQuery = q.Encode()
 	out.URL = &at
 	return &out

@@ -30,28 +30,28 @@ type Resolver struct {
 // route rt requires. If the parameter need is nonzero, that privilege is required instead of the
 // route's default.
 func (rs *Resolver) CheckAccess(r *http.Request, rt *Route, need access.Action) error {
-	rights := rs.Authz.Privileges(r.Context())
+	privileges := rs.Authz.Privileges(r.Context())
 	table, ofTable := authz.TableObject(rs.Cluster.State(), r.PathValue("table"))
 	switch reads := !rt.mutates(); {
 	case need != 0:
-	case rt.SelfService && len(rights.Filters()) > 0:
+	case rt.SelfService && len(privileges.Filters()) > 0:
 		need = access.Administer
 	case rt.SelfService, rt.ReadOnly, reads && readableByAll[rt.Path]:
 		return nil
 	case reads && exposesRows[rt.Path]:
-		if !ofTable || rights.ReadsAll(table) && !slices.ContainsFunc(rs.Authz.ViewSources(table.ID), rights.Restricted) {
+		if !ofTable || privileges.ReadsAll(table) && !slices.ContainsFunc(rs.Authz.ViewSources(table.ID), privileges.Restricted) {
 			return nil
 		}
 		return authz.Forbidden(r.Context(), "the SELECT privilege on all rows and columns of table %q", table.Name)
 	case reads && ofTable:
-		hidden := func(from access.Object) bool { return rights.Restricted(from) && !rights.CanViewStats(from) }
-		if rights.CanViewStats(table) && !slices.ContainsFunc(rs.Authz.ViewSources(table.ID), hidden) {
+		hidden := func(from access.Object) bool { return privileges.Restricted(from) && !privileges.CanViewStats(from) }
+		if privileges.CanViewStats(table) && !slices.ContainsFunc(rs.Authz.ViewSources(table.ID), hidden) {
 			return nil
 		}
 		return authz.Forbidden(r.Context(), "the SELECT privilege on all rows and columns of table %q (or MONITOR, if no policy hides its rows)", table.Name)
 	case reads:
 		need = access.Monitor
-	case ofTable && tableScoped[rt.Path[strings.LastIndex(rt.Path, "/")+1:]] && len(rights.Filters()) == 0 && rights.On(table, 0).Has(access.Operate):
+	case ofTable && tableScoped[rt.Path[strings.LastIndex(rt.Path, "/")+1:]] && len(privileges.Filters()) == 0 && privileges.On(table, 0).Has(access.Operate):
 		return nil
 	default:
 		need = access.Operate

@@ -96,48 +96,48 @@ type router struct {
 
 // Mount returns a handler for routes and the console. It takes ownership of routes.
 func (srv *Server) Mount(routes []Route) http.Handler {
-	a := &router{srv: srv, mux: http.NewServeMux(), literals: http.NewServeMux()}
+	ro := &router{srv: srv, mux: http.NewServeMux(), literals: http.NewServeMux()}
 	for i := range routes {
-		a.add(&routes[i])
+		ro.add(&routes[i])
 	}
 	page := ui.Handler()
-	a.mux.Handle("GET /{$}", page)
-	a.mux.Handle("GET /ui/", page)
-	return secureHeaders(auth.SameSite(srv.Gate.Cookies(a)))
+	ro.mux.Handle("GET /{$}", page)
+	ro.mux.Handle("GET /ui/", page)
+	return secureHeaders(auth.SameSite(srv.Gate.Cookies(ro)))
 }
 
 // add mounts a route behind authentication and metrics.
-func (a *router) add(rt *Route) {
-	a.srv.applyHybridRule(rt)
-	h := a.srv.auditIntent(rt, rt.handler(a.srv.Log))
+func (ro *router) add(rt *Route) {
+	ro.srv.applyHybridRule(rt)
+	h := ro.srv.auditIntent(rt, rt.handler(ro.srv.Log))
 	switch {
 	case rt.Public:
 	case rt.mutates():
-		h = a.syncedOnly(a.srv.Gate.Users(a.catchUpForWrite(a.requirePrivilege(rt, h))))
+		h = ro.syncedOnly(ro.srv.Gate.Users(ro.catchUpForWrite(ro.requirePrivilege(rt, h))))
 	default:
-		h = a.syncedOnly(a.srv.Gate.Users(a.catchUpForRead(a.requirePrivilege(rt, h))))
+		h = ro.syncedOnly(ro.srv.Gate.Users(ro.catchUpForRead(ro.requirePrivilege(rt, h))))
 	}
-	mux := a.mux
+	mux := ro.mux
 	if rt.Literal {
-		mux = a.literals
+		mux = ro.literals
 	}
-	mux.Handle(rt.Method+" "+rt.Path, a.withMetrics(rt.Method+" "+rt.Path, a.srv.auditOutcome(rt, h)))
+	mux.Handle(rt.Method+" "+rt.Path, ro.withMetrics(rt.Method+" "+rt.Path, ro.srv.auditOutcome(rt, h)))
 }
 
 // find returns the mux that matches a request, or nil. If both match, a pattern in the main mux
 // wins provided that it ends in a literal element. For example,
 // /segments/segmentReloadStatus/servers lists the servers of a table named segmentReloadStatus,
 // rather than the status of a job named servers.
-func (a *router) find(r *http.Request) *http.ServeMux {
-	_, pattern := a.mux.Handler(r)
+func (ro *router) find(r *http.Request) *http.ServeMux {
+	_, pattern := ro.mux.Handler(r)
 	if pattern != "" && !strings.HasSuffix(pattern, "}") {
-		return a.mux
+		return ro.mux
 	}
-	if _, word := a.literals.Handler(r); word != "" {
-		return a.literals
+	if _, word := ro.literals.Handler(r); word != "" {
+		return ro.literals
 	}
 	if pattern != "" {
-		return a.mux
+		return ro.mux
 	}
 	return nil
 }
@@ -177,10 +177,10 @@ func (rt *Route) handler(log *slog.Logger) http.HandlerFunc {
 
 // syncedOnly returns 503 until the controller has caught up, because an incomplete state would
 // report existing users and tables as missing.
-func (a *router) syncedOnly(next http.Handler) http.Handler {
+func (ro *router) syncedOnly(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !a.srv.Cluster.Synced() {
-			if err := a.srv.Cluster.Halted(); err != nil {
+		if !ro.srv.Cluster.Synced() {
+			if err := ro.srv.Cluster.Halted(); err != nil {
 				WriteError(w, err)
 				return
 			}
@@ -192,13 +192,13 @@ func (a *router) syncedOnly(next http.Handler) http.Handler {
 }
 
 // withMetrics counts requests by route and status.
-func (a *router) withMetrics(name string, next http.Handler) http.Handler {
+func (ro *router) withMetrics(name string, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		start := time.Now()
 		rec := &statusRecorder{ResponseWriter: w, status: http.StatusOK}
 		next.ServeHTTP(rec, r)
-		a.srv.Requests.WithLabelValues(name, strconv.Itoa(rec.status)).Inc()
-		a.srv.RequestSeconds.WithLabelValues(name).Observe(time.Since(start).Seconds())
+		ro.srv.Requests.WithLabelValues(name, strconv.Itoa(rec.status)).Inc()
+		ro.srv.RequestSeconds.WithLabelValues(name).Observe(time.Since(start).Seconds())
 	})
 }
 
@@ -220,22 +220,22 @@ func (r *statusRecorder) Unwrap() http.ResponseWriter { return r.ResponseWriter 
 var methods = []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodDelete, http.MethodPatch}
 
 // ServeHTTP implements http.Handler. Unmatched requests get a JSON error.
-func (a *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if mux := a.find(r); mux != nil {
+func (ro *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if mux := ro.find(r); mux != nil {
 		mux.ServeHTTP(w, r)
 		return
 	}
 	if path, slash := strings.CutSuffix(r.URL.Path, "/"); slash && path != "" { // some Pinot clients append a slash
 		r = r.Clone(r.Context())
 		r.URL.Path, r.URL.RawPath = path, ""
-		a.ServeHTTP(w, r)
+		ro.ServeHTTP(w, r)
 		return
 	}
 	var allowed []string
 	for _, m := range methods {
 		other := *r
 		other.Method = m
-		if a.find(&other) != nil {
+		if ro.find(&other) != nil {
 			allowed = append(allowed, m)
 		}
 	}
@@ -273,11 +273,11 @@ type idleTimeoutBody struct {
 
 // Read implements io.Reader. It clears the deadline at the end of the body, because an expired
 // deadline would cancel the request context.
-func (m *idleTimeoutBody) Read(p []byte) (int, error) {
-	m.conn.SetReadDeadline(time.Now().Add(m.timeout)) // fails only if the connection does not support deadlines
-	n, err := m.ReadCloser.Read(p)
+func (b *idleTimeoutBody) Read(p []byte) (int, error) {
+	b.conn.SetReadDeadline(time.Now().Add(b.timeout)) // fails only if the connection does not support deadlines
+	n, err := b.ReadCloser.Read(p)
 	if err != nil {
-		m.conn.SetReadDeadline(time.Time{})
+		b.conn.SetReadDeadline(time.Time{})
 	}
 	return n, err
 }

@@ -43,19 +43,19 @@ type registry struct {
 	steps map[string]StepFunc
 }
 
-func (s *registry) put(kind string, step StepFunc) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.steps == nil {
-		s.steps = map[string]StepFunc{}
+func (r *registry) put(kind string, step StepFunc) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.steps == nil {
+		r.steps = map[string]StepFunc{}
 	}
-	s.steps[kind] = step
+	r.steps[kind] = step
 }
 
-func (s *registry) get(kind string) StepFunc {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.steps[kind]
+func (r *registry) get(kind string) StepFunc {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.steps[kind]
 }
 
 // StepAll runs one step of every running job.
@@ -107,7 +107,7 @@ func (r *Runner) advance(ctx context.Context, job *pb.Job, next *pb.AdvanceJob) 
 
 // SetStatus pauses, resumes or cancels a job.
 func (r *Runner) SetStatus(ctx context.Context, id string, to pb.JobStatus, reason string) (*pb.Job, error) {
-	return r.jobCommand(ctx, &pb.Command{Body: &pb.Command_SteerJob{SteerJob: &pb.SteerJob{Id: id, Status: to, Reason: reason}}})
+	return r.jobCommand(ctx, &pb.Command{Body: &pb.Command_SetJobStatus{SetJobStatus: &pb.SetJobStatus{Id: id, Status: to, Reason: reason}}})
 }
 
 func (r *Runner) jobCommand(ctx context.Context, cmd *pb.Command) (*pb.Job, error) {

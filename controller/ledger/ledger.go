@@ -14,9 +14,9 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// StoppedFault prefixes the entry in Partition.Faults for a partition whose consumer has stopped,
-// for example at an offset gap that has not been recorded yet.
-const StoppedFault = "consuming stopped: "
+// StoppedProblem prefixes the entry in Partition.Problems for a partition whose consumer has
+// stopped, for example at an offset gap that has not been recorded yet.
+const StoppedProblem = "consuming stopped: "
 
 // Partition holds the totals and inconsistencies of one partition.
 type Partition struct {
@@ -44,8 +44,8 @@ type Partition struct {
 	Missing int64 `json:"missing"`
 	// Generations are the streams that the partition was read from, in order.
 	Generations []Generation `json:"generations"`
-	// Faults lists the inconsistencies found.
-	Faults []string `json:"faults"`
+	// Problems lists the inconsistencies found.
+	Problems []string `json:"problems"`
 }
 
 // Generation is a sequence of consecutive segments that were read from the same stream. A stream
@@ -85,7 +85,7 @@ func Check(segments []*pb.Segment, gaps []*pb.Gap) []Partition {
 }
 
 func checkPartition(id uint32, list []*pb.Segment, gaps []*pb.Gap) Partition {
-	p := Partition{Partition: id, Segments: len(list), Faults: []string{}}
+	p := Partition{Partition: id, Segments: len(list), Problems: []string{}}
 	if len(list) > 0 {
 		p.Start, p.NextSeq = list[0].StartOffsetText, list[0].FirstSeq
 	}
@@ -106,14 +106,14 @@ func checkPartition(id uint32, list []*pb.Segment, gaps []*pb.Gap) Partition {
 			p.checkContiguous(list[i-1], s, gaps)
 		}
 		if s.Status == pb.SegmentStatus_SEGMENT_CONSUMING && i < len(list)-1 {
-			p.fault("segment %s is consuming but is not the last segment", s.Name)
+			p.addProblem("segment %s is consuming but is not the last segment", s.Name)
 		}
 	}
 	return p
 }
 
-func (p *Partition) fault(format string, args ...any) {
-	p.Faults = append(p.Faults, fmt.Sprintf(format, args...))
+func (p *Partition) addProblem(format string, args ...any) {
+	p.Problems = append(p.Problems, fmt.Sprintf(format, args...))
 }
 
 // enterGeneration starts a new Generation, a sequence of segments from the same stream, unless s
@@ -126,7 +126,7 @@ func (p *Partition) enterGeneration(s *pb.Segment) {
 	}
 	for _, g := range p.Generations {
 		if s.Stream != "" && g.Stream == s.Stream && bytes.Compare(s.StartOffset, g.end) < 0 {
-			p.fault("segment %s overlaps earlier segments: it begins at offset %s, but the stream had already been consumed up to %s", s.Name, s.StartOffsetText, g.End)
+			p.addProblem("segment %s overlaps earlier segments: it begins at offset %s, but the stream had already been consumed up to %s", s.Name, s.StartOffsetText, g.End)
 		}
 	}
 	p.Generations = append(p.Generations, Generation{Number: s.Generation, Stream: s.Stream, Start: s.StartOffsetText, End: s.StartOffsetText})
@@ -138,7 +138,7 @@ func (p *Partition) add(s *pb.Segment) {
 		return
 	}
 	if bytes.Compare(s.EndOffset, s.StartOffset) < 0 {
-		p.fault("segment %s ends at offset %s, before its start offset %s", s.Name, s.EndOffsetText, s.StartOffsetText)
+		p.addProblem("segment %s ends at offset %s, before its start offset %s", s.Name, s.EndOffsetText, s.StartOffsetText)
 	}
 	g := &p.Generations[len(p.Generations)-1]
 	g.Rows += s.Rows
@@ -153,7 +153,7 @@ func (p *Partition) add(s *pb.Segment) {
 	p.NextSeq = s.FirstSeq + clusterstate.SeqCount(s)
 	p.End = s.EndOffsetText
 	for _, c := range s.Conflicts {
-		p.fault("segment %s: %s", s.Name, c)
+		p.addProblem("segment %s: %s", s.Name, c)
 	}
 }
 
@@ -187,13 +187,13 @@ func (p *Partition) checkContiguous(a, b *pb.Segment, gaps []*pb.Gap) {
 		if p.coveredByGaps(a, b, gaps) {
 			return
 		}
-		p.fault("segments between %s and %s are missing", a.Name, b.Name)
+		p.addProblem("segments between %s and %s are missing", a.Name, b.Name)
 	}
 	if a.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
 		return
 	}
 	if next := a.FirstSeq + clusterstate.SeqCount(a); b.FirstSeq < next || b.FirstSeq > next && !maySkipSeqs(a, b) {
-		p.fault("row numbers are not contiguous: segment %s begins at row %d, but %s ended at row %d", b.Name, b.FirstSeq, a.Name, next)
+		p.addProblem("row numbers are not contiguous: segment %s begins at row %d, but %s ended at row %d", b.Name, b.FirstSeq, a.Name, next)
 	}
 	if a.Generation == b.Generation && bytes.Equal(a.EndOffset, b.StartOffset) {
 		return
@@ -205,10 +205,10 @@ func (p *Partition) checkContiguous(a, b *pb.Segment, gaps []*pb.Gap) {
 		}
 	}
 	if a.Generation != b.Generation {
-		p.fault("segment %s is from a different stream than %s, and no gap is recorded", b.Name, a.Name)
+		p.addProblem("segment %s is from a different stream than %s, and no gap is recorded", b.Name, a.Name)
 		return
 	}
-	p.fault("segment %s begins at offset %s, but %s ended at %s, and no gap is recorded", b.Name, b.StartOffsetText, a.Name, a.EndOffsetText)
+	p.addProblem("segment %s begins at offset %s, but %s ended at %s, and no gap is recorded", b.Name, b.StartOffsetText, a.Name, a.EndOffsetText)
 }
 
 // AuditDoc is the response of GET /v1/tables/{table}/audit: the per-partition accounting of the

@@ -21,7 +21,7 @@ func TestCheck(t *testing.T) {
 	f := func(name string, faults int, gaps []*pb.Gap, segs ...*pb.Segment) {
 		t.Helper()
 		ps := Check(segs, gaps)
-		if len(ps) != 1 || len(ps[0].Faults) != faults {
+		if len(ps) != 1 || len(ps[0].Problems) != faults {
 			t.Errorf("%s: %+v, want %d faults", name, ps, faults)
 		}
 	}
@@ -50,7 +50,7 @@ func TestGenerations(t *testing.T) {
 	f := func(name string, faults int, gaps []*pb.Gap, segs ...*pb.Segment) {
 		t.Helper()
 		ps := Check(segs, gaps)
-		if len(ps) != 1 || len(ps[0].Faults) != faults {
+		if len(ps) != 1 || len(ps[0].Problems) != faults {
 			t.Errorf("%s: %+v, want %d faults", name, ps, faults)
 		}
 	}
@@ -74,10 +74,10 @@ func TestGenerations(t *testing.T) {
 func TestGivenUpSegments(t *testing.T) {
 	a, d := seg(0, "00", "10", 0, 5, durable), seg(3, "30", "40", 20, 5, durable)
 	lost := []*pb.Gap{{FromOffset: []byte("10"), ToOffset: []byte("20")}, {FromOffset: []byte("20"), ToOffset: []byte("30")}}
-	if p := Check([]*pb.Segment{a, d}, lost)[0]; len(p.Faults) != 0 {
-		t.Errorf("%v", p.Faults)
+	if p := Check([]*pb.Segment{a, d}, lost)[0]; len(p.Problems) != 0 {
+		t.Errorf("%v", p.Problems)
 	}
-	if p := Check([]*pb.Segment{a, d}, lost[:1])[0]; len(p.Faults) == 0 {
+	if p := Check([]*pb.Segment{a, d}, lost[:1])[0]; len(p.Problems) == 0 {
 		t.Error("a segment is missing without a gap")
 	}
 }
@@ -96,8 +96,8 @@ func TestRewrittenReingestedSegment(t *testing.T) {
 	b.Origins = []uint64{7}
 	f := func(name string, faults int, rest ...*pb.Segment) {
 		t.Helper()
-		if p := Check(append(rest, a, b), nil)[0]; len(p.Faults) != faults {
-			t.Errorf("%s: %q, want %d faults", name, p.Faults, faults)
+		if p := Check(append(rest, a, b), nil)[0]; len(p.Problems) != faults {
+			t.Errorf("%s: %q, want %d faults", name, p.Problems, faults)
 		}
 	}
 	f("skipped row numbers on both sides", 0, seg(2, "20", "30", 25, 5, durable))

@@ -78,7 +78,7 @@ const commitPoll = 5 * time.Millisecond
 
 // checkAcceptsFiles returns an error if the table does not support file loads, for example because
 // it has key constraints. If the files are to be appended to a table that also consumes a stream,
-// it sets b.BesideStream.
+// it sets b.Backfill.
 func (mgr *Manager) checkAcceptsFiles(b *pb.BeginLoad) error {
 	tab := mgr.Cluster.State().Table(b.TableId)
 	if tab == nil || b.Mode == pb.LoadMode_LOAD_SWAP || b.Mode == pb.LoadMode_LOAD_REREAD {
@@ -94,10 +94,10 @@ func (mgr *Manager) checkAcceptsFiles(b *pb.BeginLoad) error {
 		return apierr.Conflict("cannot load files into table %q: file loads are not supported for REALTIME tables that use upsert, dedup or SQL writes", lookup.TypedName(tab))
 	case b.Mode != pb.LoadMode_LOAD_APPEND:
 		return apierr.Conflict("cannot replace rows of table %q with a file load: a table that consumes a stream supports only append mode", lookup.TypedName(tab))
-	case tab.TaskMarks[schema.TaskRealtimeToOffline] != "":
+	case tab.TaskWatermarks[schema.TaskRealtimeToOffline] != "":
 		return apierr.Conflict("cannot load files into table %q: its older rows have been moved to the OFFLINE table, so loaded rows before the time boundary would be invisible; load the files into the OFFLINE table instead", lookup.TypedName(tab))
 	default:
-		b.BesideStream = true
+		b.Backfill = true
 	}
 	return nil
 }
@@ -251,7 +251,7 @@ func (mgr *Manager) DeleteLeftovers(ctx context.Context) error {
 	st := mgr.Cluster.State()
 	var done []uint64
 	for l := range st.Loads() {
-		if l.Status == pb.LoadStatus_LOAD_OPEN || l.Tidied {
+		if l.Status == pb.LoadStatus_LOAD_OPEN || l.Cleaned {
 			continue
 		}
 		if err := mgr.deleteLoadLeftovers(ctx, st, l); err != nil {
@@ -262,7 +262,7 @@ func (mgr *Manager) DeleteLeftovers(ctx context.Context) error {
 	if len(done) == 0 {
 		return nil
 	}
-	_, err := mgr.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_TidyLoads{TidyLoads: &pb.TidyLoads{Loads: done}}})
+	_, err := mgr.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_MarkLoadsCleaned{MarkLoadsCleaned: &pb.MarkLoadsCleaned{Loads: done}}})
 	return err
 }
 

@@ -45,7 +45,7 @@ func BaseTables(st *state.State, ids []uint32, but uint32) (out []*pb.Table) {
 		ids = append(ids, st.Object(ids[0]).GetUses()...)
 		if tab := st.Table(ids[0]); tab != nil {
 			out = append(out, tab)
-			if other := st.OtherHalf(tab); other != nil {
+			if other := st.Counterpart(tab); other != nil {
 				ids = append(ids, other.Id)
 			}
 		}

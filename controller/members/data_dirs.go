@@ -21,7 +21,7 @@ const dirClaimExpiry = 3 * time.Second
 
 type dirClaim struct {
 	process, instance string
-	heard             time.Time
+	lastHeartbeat     time.Time
 	// rival is the incarnation ID of a second process that claims the directory, and since is the
 	// time of its first heartbeat.
 	rival string
@@ -30,37 +30,37 @@ type dirClaim struct {
 
 // evict drops the entries of data directories for which no heartbeat has arrived within
 // dirClaimExpiry. The caller holds mu.
-func (f *dataDirs) evict(now time.Time) {
-	for name, u := range f.m {
-		if now.Sub(u.heard) > dirClaimExpiry {
-			delete(f.m, name)
+func (d *dataDirs) evict(now time.Time) {
+	for name, u := range d.m {
+		if now.Sub(u.lastHeartbeat) > dirClaimExpiry {
+			delete(d.m, name)
 		}
 	}
 }
 
 // claim records that the sender of a heartbeat is using its data directory. It returns an error if
 // another running process reports the same directory ID, which means that the directory was copied.
-func (f *dataDirs) claim(r *pb.HeartbeatRequest, now time.Time) error {
-	if r.Folder == "" {
+func (d *dataDirs) claim(r *pb.HeartbeatRequest, now time.Time) error {
+	if r.DataDirId == "" {
 		return nil
 	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.m == nil {
-		f.m = map[string]*dirClaim{}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.m == nil {
+		d.m = map[string]*dirClaim{}
 	}
-	u := f.m[r.Folder]
+	u := d.m[r.DataDirId]
 	switch {
-	case u == nil || u.process == r.Incarnation || now.Sub(u.heard) > dirClaimExpiry:
+	case u == nil || u.process == r.Incarnation || now.Sub(u.lastHeartbeat) > dirClaimExpiry:
 		if u == nil || u.process != r.Incarnation {
-			f.evict(now)
+			d.evict(now)
 			u = &dirClaim{process: r.Incarnation, instance: r.InstanceId}
-			f.m[r.Folder] = u
+			d.m[r.DataDirId] = u
 		}
-		u.heard = now
+		u.lastHeartbeat = now
 	case u.rival != r.Incarnation:
 		u.rival, u.since = r.Incarnation, now
-	case u.heard.After(u.since):
+	case u.lastHeartbeat.After(u.since):
 		return api.Errorf(http.StatusPreconditionFailed, "instance %s was started on a copy of the data directory of running instance %s: restart with an empty data directory", r.InstanceId, u.instance)
 	}
 	return nil

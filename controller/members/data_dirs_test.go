@@ -9,12 +9,12 @@ import (
 
 // A quick restart is accepted, but a second process on a copied data directory is rejected.
 func TestCopiedDataDirectory(t *testing.T) {
-	var f dataDirs
+	var d dataDirs
 	now := time.Unix(1000, 0)
 	beat := func(process string, refused bool) {
 		t.Helper()
 		now = now.Add(time.Second)
-		err := f.claim(&pb.HeartbeatRequest{InstanceId: "Server_" + process, Folder: "f", Incarnation: process}, now)
+		err := d.claim(&pb.HeartbeatRequest{InstanceId: "Server_" + process, DataDirId: "f", Incarnation: process}, now)
 		if (err != nil) != refused {
 			t.Errorf("%s at %v: %v", process, now.Unix(), err)
 		}
@@ -31,10 +31,10 @@ func TestCopiedDataDirectory(t *testing.T) {
 	now = now.Add(time.Minute)
 	beat("copy", false) // accepted, because the original process has stopped
 	now = now.Add(time.Minute)
-	if err := f.claim(&pb.HeartbeatRequest{InstanceId: "x", Folder: "g", Incarnation: "x"}, now); err != nil || len(f.m) != 1 {
-		t.Errorf("%d data directories are tracked, %v", len(f.m), err)
+	if err := d.claim(&pb.HeartbeatRequest{InstanceId: "x", DataDirId: "g", Incarnation: "x"}, now); err != nil || len(d.m) != 1 {
+		t.Errorf("%d data directories are tracked, %v", len(d.m), err)
 	}
-	if err := f.claim(&pb.HeartbeatRequest{InstanceId: "broker"}, now); err != nil {
+	if err := d.claim(&pb.HeartbeatRequest{InstanceId: "broker"}, now); err != nil {
 		t.Errorf("an instance without a data directory: %v", err)
 	}
 }

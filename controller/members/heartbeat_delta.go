@@ -13,14 +13,14 @@ import (
 // does not directly follow last.
 func mergeHeartbeat(last, r *pb.HeartbeatRequest) bool {
 	byName := func(a, b *pb.SegmentReport) int { return strings.Compare(a.Name, b.Name) }
-	if !r.Continued {
+	if !r.Delta {
 		slices.SortFunc(r.Segments, byName)
 		return true
 	}
 	if last == nil || last.Incarnation != r.Incarnation || last.Number+1 != r.Number {
 		return false
 	}
-	if len(r.Segments) == 0 && len(r.Gone) == 0 {
+	if len(r.Segments) == 0 && len(r.RemovedSegments) == 0 {
 		r.Segments = last.Segments
 		return true
 	}
@@ -28,12 +28,12 @@ func mergeHeartbeat(last, r *pb.HeartbeatRequest) bool {
 	for _, s := range last.Segments {
 		all[s.Name] = s
 	}
-	for _, name := range r.Gone {
+	for _, name := range r.RemovedSegments {
 		delete(all, name)
 	}
 	for _, s := range r.Segments {
 		all[s.Name] = s
 	}
-	r.Segments, r.Gone = slices.SortedFunc(maps.Values(all), byName), nil
+	r.Segments, r.RemovedSegments = slices.SortedFunc(maps.Values(all), byName), nil
 	return true
 }

@@ -13,8 +13,8 @@ func TestDeltaHeartbeats(t *testing.T) {
 	if !mergeHeartbeat(nil, first) {
 		t.Fatal("a full heartbeat was rejected without a predecessor")
 	}
-	second := &pb.HeartbeatRequest{Incarnation: "a", Number: 2, Continued: true, Gone: []string{"y"}, Segments: []*pb.SegmentReport{report("x", "ONLINE")}}
-	third := &pb.HeartbeatRequest{Incarnation: "a", Number: 3, Continued: true}
+	second := &pb.HeartbeatRequest{Incarnation: "a", Number: 2, Delta: true, RemovedSegments: []string{"y"}, Segments: []*pb.SegmentReport{report("x", "ONLINE")}}
+	third := &pb.HeartbeatRequest{Incarnation: "a", Number: 3, Delta: true}
 	if !mergeHeartbeat(first, second) || !mergeHeartbeat(second, third) {
 		t.Fatal("consecutive delta heartbeats were not merged")
 	}
@@ -24,7 +24,7 @@ func TestDeltaHeartbeats(t *testing.T) {
 		}
 	}
 	for what, last := range map[string]*pb.HeartbeatRequest{"unknown": nil, "another one": first, "another process": {Incarnation: "b", Number: 3}} {
-		if mergeHeartbeat(last, &pb.HeartbeatRequest{Incarnation: "a", Number: 4, Continued: true}) {
+		if mergeHeartbeat(last, &pb.HeartbeatRequest{Incarnation: "a", Number: 4, Delta: true}) {
 			t.Errorf("a delta was merged with a heartbeat that is %s", what)
 		}
 	}

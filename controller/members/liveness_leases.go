@@ -19,11 +19,11 @@ type Leases struct {
 	seen  map[string]report
 }
 
-// report is the latest heartbeat of an instance. beat is nil if the instance has registered but not
-// sent a heartbeat yet.
+// report is the latest heartbeat of an instance. heartbeat is nil if the instance has registered
+// but not sent a heartbeat yet.
 type report struct {
-	beat *pb.HeartbeatRequest
-	at   time.Time
+	heartbeat *pb.HeartbeatRequest
+	at        time.Time
 }
 
 func newLeases(lease time.Duration, now func() time.Time) *Leases {
@@ -42,7 +42,7 @@ func (l *Leases) Reset() {
 // of its next delta heartbeat, or 0 to request a full report.
 func (l *Leases) record(r *pb.HeartbeatRequest) uint64 {
 	l.mu.Lock()
-	last := l.seen[r.InstanceId].beat
+	last := l.seen[r.InstanceId].heartbeat
 	l.mu.Unlock()
 	next := r.Number
 	if !mergeHeartbeat(last, r) {
@@ -53,7 +53,7 @@ func (l *Leases) record(r *pb.HeartbeatRequest) uint64 {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.seen[r.InstanceId] = report{beat: r, at: l.now()}
+	l.seen[r.InstanceId] = report{heartbeat: r, at: l.now()}
 	return next
 }
 
@@ -85,7 +85,7 @@ func (l *Leases) Alive(id string) bool {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return !l.seen[id].beat.GetDraining()
+	return !l.seen[id].heartbeat.GetDraining()
 }
 
 // All returns the latest heartbeat and its age for each instance that has contacted this leader.
@@ -95,7 +95,7 @@ func (l *Leases) All() map[string]Observation {
 	out := make(map[string]Observation, len(l.seen))
 	now := l.now()
 	for id, r := range l.seen {
-		out[id] = NewObservation(r.beat, true, now.Sub(r.at), l.lease)
+		out[id] = NewObservation(r.heartbeat, true, now.Sub(r.at), l.lease)
 	}
 	return out
 }
@@ -117,8 +117,8 @@ type Observation struct {
 
 // NewObservation describes an instance whose last heartbeat is age old. heard is false if the
 // instance has never contacted the current leader.
-func NewObservation(beat *pb.HeartbeatRequest, heard bool, age, lease time.Duration) Observation {
-	return Observation{Heartbeat: beat, Age: age, Alive: heard && age <= lease, State: clusterstate.InstanceState(heard, beat.GetDraining(), age, lease)}
+func NewObservation(heartbeat *pb.HeartbeatRequest, heard bool, age, lease time.Duration) Observation {
+	return Observation{Heartbeat: heartbeat, Age: age, Alive: heard && age <= lease, State: clusterstate.InstanceState(heard, heartbeat.GetDraining(), age, lease)}
 }
 
 // Serves reports whether the instance is alive and not draining.

@@ -72,11 +72,11 @@ func (t *Tracker) Status(ctx context.Context) (*pb.StatusResponse, error) {
 	res := &pb.StatusResponse{LeaderId: t.ID, LeaderGrpc: t.AdvertiseGRPC, Index: t.Cluster.State().Index,
 		LeaseMillis: t.Lease.Milliseconds(), LeadingMillis: t.Leases.TermAge().Milliseconds()}
 	for id, o := range t.Leases.All() {
-		beat := o.Heartbeat
-		if beat == nil {
-			beat = &pb.HeartbeatRequest{InstanceId: id}
+		heartbeat := o.Heartbeat
+		if heartbeat == nil {
+			heartbeat = &pb.HeartbeatRequest{InstanceId: id}
 		}
-		res.Heartbeats = append(res.Heartbeats, beat)
+		res.Heartbeats = append(res.Heartbeats, heartbeat)
 		res.HeartbeatAgeMillis = append(res.HeartbeatAgeMillis, o.Age.Milliseconds())
 	}
 	return res, nil
@@ -135,7 +135,7 @@ func (t *Tracker) recordHeartbeat(r *pb.HeartbeatRequest) *pb.HeartbeatResponse 
 	known := t.Cluster.State().Instance(r.InstanceId) != nil
 	res := &pb.HeartbeatResponse{LeaseMillis: t.Lease.Milliseconds(), UnknownInstance: !known, Brokers: t.CountPeerBrokers(r.InstanceId)}
 	if known {
-		res.Heard = t.Leases.record(r)
+		res.Acknowledged = t.Leases.record(r)
 	}
 	return res
 }

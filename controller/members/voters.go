@@ -77,23 +77,23 @@ type candidate struct {
 // candidateExpiry is how long a join request stays valid.
 const candidateExpiry = 15 * time.Second
 
-func (g *candidates) seen(r *pb.JoinRequest, now time.Time) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.m == nil {
-		g.m = map[string]candidate{}
+func (c *candidates) seen(r *pb.JoinRequest, now time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.m == nil {
+		c.m = map[string]candidate{}
 	}
-	g.m[r.Id] = candidate{r, now}
+	c.m[r.Id] = candidate{r, now}
 }
 
 // all returns the unexpired join requests, sorted by controller ID.
-func (g *candidates) all(now time.Time) []*pb.JoinRequest {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+func (c *candidates) all(now time.Time) []*pb.JoinRequest {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	var out []*pb.JoinRequest
-	for id, x := range g.m {
+	for id, x := range c.m {
 		if now.Sub(x.at) > candidateExpiry {
-			delete(g.m, id)
+			delete(c.m, id)
 			continue
 		}
 		out = append(out, x.r)
@@ -102,21 +102,21 @@ func (g *candidates) all(now time.Time) []*pb.JoinRequest {
 	return out
 }
 
-func (g *candidates) forget(id string) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	delete(g.m, id)
+func (c *candidates) remove(id string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.m, id)
 }
 
 // Run promotes non-voters that have caught up, and updates the leader's own Raft address,
 // until ctx is done.
-func (mgr *Voters) Run(ctx context.Context) {
-	before := mgr.Cluster.State().Index
-	for mgr.Cluster.Sleep(ctx, min(time.Second, mgr.Lease/8)) {
-		now := mgr.Cluster.State().Index
-		for _, m := range mgr.Cluster.Node.Members() {
-			if err := mgr.reconcileMember(ctx, m, before); err != nil && ctx.Err() == nil {
-				mgr.Log.Warn("could not change Raft membership", "controller", m.ID, "err", err)
+func (v *Voters) Run(ctx context.Context) {
+	before := v.Cluster.State().Index
+	for v.Cluster.Sleep(ctx, min(time.Second, v.Lease/8)) {
+		now := v.Cluster.State().Index
+		for _, m := range v.Cluster.Node.Members() {
+			if err := v.reconcileMember(ctx, m, before); err != nil && ctx.Err() == nil {
+				v.Log.Warn("could not change Raft membership", "controller", m.ID, "err", err)
 			}
 		}
 		before = now
@@ -125,30 +125,30 @@ func (mgr *Voters) Run(ctx context.Context) {
 
 // reconcileMember promotes a non-voter to voter once it has applied the log up to index. If m is
 // the leader itself, it updates the leader's Raft address if that has changed.
-func (mgr *Voters) reconcileMember(ctx context.Context, m member, index uint64) error {
+func (v *Voters) reconcileMember(ctx context.Context, m member, index uint64) error {
 	addr := m.Address
 	switch {
-	case m.ID == mgr.ID:
-		if addr == mgr.AdvertiseRaft {
+	case m.ID == v.ID:
+		if addr == v.AdvertiseRaft {
 			return nil
 		}
-		addr = mgr.AdvertiseRaft
+		addr = v.AdvertiseRaft
 	case m.Voter:
 		return nil
 	default:
-		if o := mgr.Liveness.Leases.All()[m.ID]; !o.Alive || o.Heartbeat.GetAppliedIndex() < index {
+		if o := v.Liveness.Leases.All()[m.ID]; !o.Alive || o.Heartbeat.GetAppliedIndex() < index {
 			return nil
 		}
 	}
-	if _, err := mgr.Cluster.Node.AddVoter(ctx, m.ID, addr); err != nil {
+	if _, err := v.Cluster.Node.AddVoter(ctx, m.ID, addr); err != nil {
 		return err
 	}
-	mgr.Log.Info("controller promoted to voter", "controller", m.ID, "address", addr, "voters", len(mgr.Cluster.Node.Voters()))
+	v.Log.Info("controller promoted to voter", "controller", m.ID, "address", addr, "voters", len(v.Cluster.Node.Voters()))
 	return nil
 }
 
 // Controllers lists or changes the membership through the leader, retrying across leader changes.
-func (mgr *Voters) Controllers(ctx context.Context, r *pb.ControllersRequest) (*pb.ControllersResponse, error) {
+func (v *Voters) Controllers(ctx context.Context, r *pb.ControllersRequest) (*pb.ControllersResponse, error) {
 	if _, has := ctx.Deadline(); !has {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, changeTimeout)
@@ -157,21 +157,21 @@ func (mgr *Voters) Controllers(ctx context.Context, r *pb.ControllersRequest) (*
 	r.ProtocolVersion = api.ProtocolVersion
 	backoff := retry.Backoff{Min: proposer.MinBackoff, Max: proposer.MaxBackoff}
 	for {
-		res, err := mgr.controllersOnce(ctx, r)
+		res, err := v.controllersOnce(ctx, r)
 		if err == nil || !proposer.IsRetryable(err) {
 			return res, err
 		}
-		if !mgr.Cluster.Sleep(ctx, backoff.Next()) {
+		if !v.Cluster.Sleep(ctx, backoff.Next()) {
 			return nil, api.Errorf(http.StatusServiceUnavailable, "timed out changing controller membership; retry the request: %v", err)
 		}
 	}
 }
 
-func (mgr *Voters) controllersOnce(ctx context.Context, r *pb.ControllersRequest) (*pb.ControllersResponse, error) {
-	if mgr.Cluster.IsLeader() {
-		return mgr.Change(ctx, r)
+func (v *Voters) controllersOnce(ctx context.Context, r *pb.ControllersRequest) (*pb.ControllersResponse, error) {
+	if v.Cluster.IsLeader() {
+		return v.Change(ctx, r)
 	}
-	leader, err := mgr.Cluster.LeaderClient()
+	leader, err := v.Cluster.LeaderClient()
 	if err != nil {
 		return nil, err
 	}
@@ -189,13 +189,13 @@ const changeTimeout = 50 * time.Second
 // Change adds a controller, removes a controller, or replaces one with another. It runs on the
 // leader. In a replacement, the new controller becomes a voter before the old one is removed, which
 // preserves the quorum. The request is validated first, and each step is idempotent.
-func (mgr *Voters) Change(ctx context.Context, r *pb.ControllersRequest) (*pb.ControllersResponse, error) {
+func (v *Voters) Change(ctx context.Context, r *pb.ControllersRequest) (*pb.ControllersResponse, error) {
 	var done []string
-	if err := mgr.checkChange(r); err != nil {
+	if err := v.checkChange(r); err != nil {
 		return nil, err
 	}
 	if r.Add != "" {
-		voter, err := mgr.addController(ctx, r.Add)
+		voter, err := v.addController(ctx, r.Add)
 		if err != nil {
 			return nil, err
 		}
@@ -203,25 +203,25 @@ func (mgr *Voters) Change(ctx context.Context, r *pb.ControllersRequest) (*pb.Co
 			if r.Remove != "" {
 				return nil, api.Errorf(http.StatusServiceUnavailable, "new controller %s has not caught up yet, so controller %s was not removed: retry the request later", r.Add, r.Remove)
 			}
-			return mgr.listControllers(fmt.Sprintf("controller %s is catching up and will then become a voter", r.Add)), nil
+			return v.listControllers(fmt.Sprintf("controller %s is catching up and will then become a voter", r.Add)), nil
 		}
 		done = append(done, fmt.Sprintf("controller %s is a voter", r.Add))
 	}
 	if r.Remove != "" {
 		text := "controller %s was removed; its process can be stopped"
-		if _, there := mgr.memberOf(r.Remove); !there {
+		if _, there := v.memberOf(r.Remove); !there {
 			text = "controller %s is not a member of the cluster"
 		}
-		if err := mgr.removeController(ctx, r.Remove); err != nil {
+		if err := v.removeController(ctx, r.Remove); err != nil {
 			return nil, err
 		}
 		done = append(done, fmt.Sprintf(text, r.Remove))
 	}
-	return mgr.listControllers(strings.Join(done, ", ")), nil
+	return v.listControllers(strings.Join(done, ", ")), nil
 }
 
-func (mgr *Voters) memberOf(id string) (m member, known bool) {
-	members := mgr.Cluster.Node.Members()
+func (v *Voters) memberOf(id string) (m member, known bool) {
+	members := v.Cluster.Node.Members()
 	if i := slices.IndexFunc(members, func(m member) bool { return m.ID == id }); i >= 0 {
 		return members[i], true
 	}
@@ -229,11 +229,11 @@ func (mgr *Voters) memberOf(id string) (m member, known bool) {
 }
 
 // checkChange rejects unknown IDs and changes that would lose the quorum.
-func (mgr *Voters) checkChange(r *pb.ControllersRequest) error {
-	voters := mgr.Cluster.Node.Voters()
-	_, added := mgr.memberOf(r.Add)
-	_, there := mgr.memberOf(r.Remove)
-	waits := slices.ContainsFunc(mgr.candidates.all(mgr.Now()), func(g *pb.JoinRequest) bool { return g.Id == r.Add })
+func (v *Voters) checkChange(r *pb.ControllersRequest) error {
+	voters := v.Cluster.Node.Voters()
+	_, added := v.memberOf(r.Add)
+	_, there := v.memberOf(r.Remove)
+	waits := slices.ContainsFunc(v.candidates.all(v.Now()), func(g *pb.JoinRequest) bool { return g.Id == r.Add })
 	switch {
 	case r.Add != "" && r.Add == r.Remove:
 		return apierr.Conflict("controller %s cannot replace itself: restart it with an empty data directory to replicate the log from its peers", r.Add)
@@ -250,14 +250,14 @@ func (mgr *Voters) checkChange(r *pb.ControllersRequest) error {
 		voters[r.Add] = ""
 	}
 	delete(voters, r.Remove)
-	return mgr.checkMajority(r.Remove, voters)
+	return v.checkMajority(r.Remove, voters)
 }
 
 // checkMajority rejects a removal that leaves no live majority.
-func (mgr *Voters) checkMajority(gone string, rest map[string]string) error {
+func (v *Voters) checkMajority(gone string, rest map[string]string) error {
 	var silent []string
 	for id := range rest {
-		if _, member := mgr.memberOf(id); member && id != mgr.ID && mgr.Liveness.Leases.SinceHeartbeat(id) > mgr.Lease {
+		if _, member := v.memberOf(id); member && id != v.ID && v.Liveness.Leases.SinceHeartbeat(id) > v.Lease {
 			silent = append(silent, id)
 		}
 	}
@@ -273,28 +273,28 @@ func (mgr *Voters) checkMajority(gone string, rest map[string]string) error {
 
 // addController adds a controller that has asked to join as a non-voter, and waits until it is
 // promoted to voter. It returns false if that has not happened shortly before the deadline of ctx.
-func (mgr *Voters) addController(ctx context.Context, id string) (voter bool, err error) {
-	if _, known := mgr.memberOf(id); !known {
-		for _, g := range mgr.candidates.all(mgr.Now()) {
+func (v *Voters) addController(ctx context.Context, id string) (voter bool, err error) {
+	if _, known := v.memberOf(id); !known {
+		for _, g := range v.candidates.all(v.Now()) {
 			if g.Id == id {
-				if _, err := mgr.Cluster.Node.AddNonvoter(ctx, id, g.RaftAddr); err != nil {
+				if _, err := v.Cluster.Node.AddNonvoter(ctx, id, g.RaftAddr); err != nil {
 					return false, err
 				}
 			}
 		}
-		mgr.candidates.forget(id)
-		mgr.Log.Info("replicating log to controller", "controller", id)
+		v.candidates.remove(id)
+		v.Log.Info("replicating log to controller", "controller", id)
 	}
 	wait, cancel := context.WithTimeout(ctx, timeLeft(ctx)*4/5)
 	defer cancel()
 	for {
-		if m, _ := mgr.memberOf(id); m.Voter {
+		if m, _ := v.memberOf(id); m.Voter {
 			return true, nil
 		}
-		if !mgr.Cluster.Sleep(wait, 10*time.Millisecond) {
+		if !v.Cluster.Sleep(wait, 10*time.Millisecond) {
 			return false, nil
 		}
-		if !mgr.Cluster.IsLeader() {
+		if !v.Cluster.IsLeader() {
 			return false, raft.ErrNotLeader
 		}
 	}
@@ -309,53 +309,53 @@ func timeLeft(ctx context.Context) time.Duration {
 
 // removeController removes a member. A leader that is to be removed transfers leadership, and the
 // caller retries on its successor.
-func (mgr *Voters) removeController(ctx context.Context, id string) error {
-	if id == mgr.ID {
-		if err := mgr.Cluster.Node.TransferLeadership(); err != nil {
+func (v *Voters) removeController(ctx context.Context, id string) error {
+	if id == v.ID {
+		if err := v.Cluster.Node.TransferLeadership(); err != nil {
 			return fmt.Errorf("%w: %w", raft.ErrNotLeader, err)
 		}
 		return raft.ErrNotLeader
 	}
-	mgr.removing.Lock()
-	defer mgr.removing.Unlock()
+	v.removing.Lock()
+	defer v.removing.Unlock()
 	// Another removal may have completed since the first check.
-	if err := mgr.checkChange(&pb.ControllersRequest{Remove: id}); err != nil {
+	if err := v.checkChange(&pb.ControllersRequest{Remove: id}); err != nil {
 		return err
 	}
-	if _, there := mgr.memberOf(id); there {
-		if _, err := mgr.Cluster.Node.Remove(ctx, id); err != nil {
+	if _, there := v.memberOf(id); there {
+		if _, err := v.Cluster.Node.Remove(ctx, id); err != nil {
 			return err
 		}
-		mgr.Log.Info("controller removed", "controller", id, "voters", len(mgr.Cluster.Node.Voters()))
+		v.Log.Info("controller removed", "controller", id, "voters", len(v.Cluster.Node.Voters()))
 	}
-	if mgr.Cluster.State().Instance(id).GetRole() != pb.Role_ROLE_CONTROLLER {
+	if v.Cluster.State().Instance(id).GetRole() != pb.Role_ROLE_CONTROLLER {
 		return nil
 	}
-	_, err := mgr.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_RemoveInstance{RemoveInstance: &pb.RemoveInstance{Id: id}}})
+	_, err := v.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_RemoveInstance{RemoveInstance: &pb.RemoveInstance{Id: id}}})
 	return err
 }
 
 // listControllers lists the Raft members and the controllers that are waiting to be added.
-func (mgr *Voters) listControllers(status string) *pb.ControllersResponse {
+func (v *Voters) listControllers(status string) *pb.ControllersResponse {
 	res := &pb.ControllersResponse{Status: status}
-	st, seen := mgr.Cluster.State(), mgr.Liveness.Leases.All()
-	for _, m := range mgr.Cluster.Node.Members() {
+	st, seen := v.Cluster.State(), v.Liveness.Leases.All()
+	for _, m := range v.Cluster.Node.Members() {
 		in := st.Instance(m.ID)
 		x := &pb.ControllerMember{Id: m.ID, RaftAddr: m.Address, HttpAddr: in.GetHttpAddr(), Build: in.GetBuild(), State: stateCatchingUp,
 			Index: seen[m.ID].Heartbeat.GetAppliedIndex(), Alive: seen[m.ID].Alive}
 		if m.Voter {
 			x.State = StateVoter
 		}
-		if m.ID == mgr.ID {
+		if m.ID == v.ID {
 			x.State, x.Index, x.Alive = StateLeader, st.Index, true
 		}
 		res.Controllers = append(res.Controllers, x)
 	}
-	for _, g := range mgr.candidates.all(mgr.Now()) {
+	for _, g := range v.candidates.all(v.Now()) {
 		res.Controllers = append(res.Controllers, &pb.ControllerMember{Id: g.Id, RaftAddr: g.RaftAddr, HttpAddr: g.HttpAddr, State: StateWaiting, Alive: true})
 	}
 	slices.SortFunc(res.Controllers, func(a, b *pb.ControllerMember) int { return cmp.Compare(a.Id, b.Id) })
-	if n := len(mgr.Cluster.Node.Voters()); n%2 == 0 {
+	if n := len(v.Cluster.Node.Voters()); n%2 == 0 {
 		res.Warnings = append(res.Warnings, fmt.Sprintf("the cluster has %d voters, which is no more fault-tolerant than %d: add or remove a controller to get an odd number", n, n-1))
 	}
 	return res

@@ -13,7 +13,7 @@ import (
 func (mgr *Manager) setReadWatermarks(moves []*pb.Assignment) {
 	reports := mgr.Liveness.Leases.All()
 	for _, a := range moves {
-		a.ShownRows = readWatermark(reports, a)
+		a.ReadWatermark = readWatermark(reports, a)
 	}
 }
 
@@ -23,7 +23,7 @@ func readWatermark(reports map[string]members.Observation, a *pb.Assignment) (ro
 	for _, id := range a.Expected {
 		for _, r := range reports[id].Heartbeat.GetConsumers() {
 			if r.Segment == a.Segment && !slices.Contains(a.Replicas, id) {
-				rows = max(rows, r.ShownRows)
+				rows = max(rows, r.ReadWatermark)
 			}
 		}
 	}

@@ -177,7 +177,7 @@ func scaleGroups(st *state.State, tables map[uint32]tableDemand, observed map[st
 			// If a table ingests its stream through transactional commits, only the servers that
 			// hold its buckets (write partitions) read the stream. Its parallelism is therefore the
 			// number of buckets, not of stream partitions.
-			if schema.IsWritePartition(consumer.Partition) || len(st.Partition(consumer.TableId, schema.WritePartition).GetFed()) == 0 {
+			if schema.IsWritePartition(consumer.Partition) || len(st.Partition(consumer.TableId, schema.WritePartition).GetStreamPositions()) == 0 {
 				g.Consuming++
 			}
 			// More servers do not reduce the lag of a partition that is paused or stopped.
@@ -189,8 +189,8 @@ func scaleGroups(st *state.State, tables map[uint32]tableDemand, observed map[st
 	return x.groups
 }
 
-func usageOf(beat *pb.HeartbeatRequest) scale.Instance {
-	u := beat.GetUsage()
+func usageOf(heartbeat *pb.HeartbeatRequest) scale.Instance {
+	u := heartbeat.GetUsage()
 	if u == nil {
 		return scale.Instance{CPU: -1, Queue: -1}
 	}
@@ -210,11 +210,11 @@ var desiredDesc = prometheus.NewDesc("alluvium_controller_desired_replicas",
 func (replicasCollector) Describe(out chan<- *prometheus.Desc) { out <- desiredDesc }
 
 // Collect implements prometheus.Collector.
-func (d replicasCollector) Collect(out chan<- prometheus.Metric) {
-	if !d.adv.Cluster.IsLeader() {
+func (c replicasCollector) Collect(out chan<- prometheus.Metric) {
+	if !c.adv.Cluster.IsLeader() {
 		return
 	}
-	s := &d.adv.scaling
+	s := &c.adv.scaling
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, a := range s.advice.Groups {

@@ -23,7 +23,7 @@ type tenantDoc struct {
 
 // PlanTenant parses a tenant definition and chooses untagged instances to add to the tenant. It
 // does not choose the instance IDs listed in taken.
-func (mgr *Manager) PlanTenant(b []byte, taken []string) (*tenantDoc, []*pb.TuneInstance, error) {
+func (mgr *Manager) PlanTenant(b []byte, taken []string) (*tenantDoc, []*pb.InstanceUpdate, error) {
 	doc := &tenantDoc{}
 	if err := json.Unmarshal(b, doc); err != nil {
 		return nil, nil, apierr.Invalid("invalid tenant definition: %s", jsontext.Explain(err))
@@ -52,7 +52,7 @@ func (mgr *Manager) PlanTenant(b []byte, taken []string) (*tenantDoc, []*pb.Tune
 
 // chooseUntagged assigns tags to untagged instances until each tag has the requested number of
 // instances. The parameter most limits the total number of instances used.
-func (mgr *Manager) chooseUntagged(role pb.Role, wanted map[string]int, most int, taken []string) ([]*pb.TuneInstance, error) {
+func (mgr *Manager) chooseUntagged(role pb.Role, wanted map[string]int, most int, taken []string) ([]*pb.InstanceUpdate, error) {
 	var free []string
 	have := map[string]int{}
 	members := 0
@@ -74,7 +74,7 @@ func (mgr *Manager) chooseUntagged(role pb.Role, wanted map[string]int, most int
 			members++
 		}
 	}
-	var out []*pb.TuneInstance
+	var out []*pb.InstanceUpdate
 	for _, id := range free {
 		var tags []string
 		for tag, n := range wanted {
@@ -86,7 +86,7 @@ func (mgr *Manager) chooseUntagged(role pb.Role, wanted map[string]int, most int
 		if len(tags) > 0 {
 			slices.Sort(tags)
 			members++
-			out = append(out, &pb.TuneInstance{Id: id, Tags: &pb.TagList{Tags: tags}})
+			out = append(out, &pb.InstanceUpdate{Id: id, Tags: &pb.TagList{Tags: tags}})
 		}
 	}
 	for tag, n := range wanted {

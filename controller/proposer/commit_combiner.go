@@ -59,7 +59,7 @@ func isCombinable(c *pb.CommitWrites) bool {
 		return false
 	}
 	w := c.Tables[0]
-	return len(w.Fed) > 0 && !w.Truncate && w.Rollback == 0 && c.Info.Message == "" && len(c.Info.Reads) == 0
+	return len(w.OffsetRanges) > 0 && !w.Truncate && w.Rollback == 0 && c.Info.Message == "" && len(c.Info.Reads) == 0
 }
 
 // propose merges a commit with the other proposals of the current round and returns its result. The
@@ -143,7 +143,7 @@ func combine(proposals []*feederProposal) *pb.Command {
 	var tokens []string
 	for _, p := range proposals {
 		c := p.cmd.GetCommitWrites()
-		all.Blocks, all.Fed = append(all.Blocks, c.Tables[0].Blocks...), append(all.Fed, c.Tables[0].Fed...)
+		all.Blocks, all.OffsetRanges = append(all.Blocks, c.Tables[0].Blocks...), append(all.OffsetRanges, c.Tables[0].OffsetRanges...)
 		tokens = append(tokens, c.Info.Token)
 	}
 	slices.Sort(tokens)

@@ -14,7 +14,7 @@ import (
 )
 
 func streamCommit(token string) *pb.CommitWrites {
-	return &pb.CommitWrites{Info: &pb.CommitInfo{Token: token}, Tables: []*pb.TableWrites{{TableId: 1, Fed: []*pb.FedRange{{}}}}}
+	return &pb.CommitWrites{Info: &pb.CommitInfo{Token: token}, Tables: []*pb.TableWrites{{TableId: 1, OffsetRanges: []*pb.OffsetRange{{}}}}}
 }
 
 func TestCommitCombiner(t *testing.T) {
@@ -67,7 +67,7 @@ func TestCommitsThatAreNotCombined(t *testing.T) {
 		"marker":   func(c *pb.CommitWrites) { c.Info.Message = "end of day" },
 		"read set": func(c *pb.CommitWrites) { c.Info.Reads = []uint32{1} },
 		"truncate": func(c *pb.CommitWrites) { c.Tables[0].Truncate = true },
-		"SQL":      func(c *pb.CommitWrites) { c.Tables[0].Fed = nil },
+		"SQL":      func(c *pb.CommitWrites) { c.Tables[0].OffsetRanges = nil },
 	} {
 		c := streamCommit("")
 		before := isCombinable(c)

@@ -73,8 +73,8 @@ const (
 // get an idempotency key: a retried PutSetting, for example, could undo a concurrent change.
 var idempotent = map[string]bool{
 	"bootstrap": true, "put_instance": true, "propose_partitions": true, "end_segment": true, "publish_segment": true,
-	"durable_segment": true, "assign_segments": true, "purge_segments": true, "stage_segment": true, "tidy_loads": true,
-	"keep_writes": true, "archive_commits": true, "record_usage": true, "record_audit": true, "tend_audit": true,
+	"durable_segment": true, "assign_segments": true, "purge_segments": true, "stage_segment": true, "mark_loads_cleaned": true,
+	"mark_writes_persisted": true, "archive_commits": true, "record_usage": true, "record_audit": true, "maintain_audit": true,
 	"update_locks": true,
 }
 
@@ -182,7 +182,7 @@ func (p *Proposer) ApplyAsLeader(ctx context.Context, cmd *pb.Command) (*pb.Appl
 		return nil, err
 	}
 	p.AfterApply(cmd, res.Code, time.Since(start))
-	return &pb.ApplyResponse{Index: res.Index, Code: res.Code, Error: res.Error, Result: res.Answer}, nil
+	return &pb.ApplyResponse{Index: res.Index, Code: res.Code, Error: res.Error, Result: res.Response}, nil
 }
 
 // forward sends a command to the leader and waits until it is applied locally.

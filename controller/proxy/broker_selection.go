@@ -24,8 +24,8 @@ func (c *Client) BrokersOfQuery(ctx context.Context, text string) []*pb.Instance
 // ServesAll reports whether a broker serves every table. Each element of tables holds one table, or
 // the REALTIME and OFFLINE tables of a hybrid table, of which one is enough.
 func ServesAll(broker *pb.Instance, tables [][]*pb.Table) bool {
-	return !slices.ContainsFunc(tables, func(halves []*pb.Table) bool {
-		return !slices.ContainsFunc(halves, func(t *pb.Table) bool { return clusterstate.BrokerServes(broker, t) })
+	return !slices.ContainsFunc(tables, func(parts []*pb.Table) bool {
+		return !slices.ContainsFunc(parts, func(t *pb.Table) bool { return clusterstate.BrokerServes(broker, t) })
 	})
 }
 
@@ -38,8 +38,8 @@ func (c *Client) TablesOfQuery(text string) (out [][]*pb.Table) {
 	names, _ := c.TableNames(text) // invalid SQL has no tables
 	for _, name := range names {
 		raw, _ := schema.SplitTableName(name)
-		if halves := c.Cluster.State().TablesNamed(raw); len(halves) > 0 {
-			out = append(out, halves)
+		if parts := c.Cluster.State().TablesNamed(raw); len(parts) > 0 {
+			out = append(out, parts)
 		}
 	}
 	return out

@@ -33,11 +33,11 @@ type catchUp struct {
 const notAdmitted = math.MaxUint64
 
 // load reads catchUpFile, if it exists.
-func (r *catchUp) load() error {
-	if r.dir == "" {
+func (cu *catchUp) load() error {
+	if cu.dir == "" {
 		return nil
 	}
-	raw, err := os.ReadFile(filepath.Join(r.dir, catchUpFile))
+	raw, err := os.ReadFile(filepath.Join(cu.dir, catchUpFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -46,43 +46,43 @@ func (r *catchUp) load() error {
 	}
 	until, err := strconv.ParseUint(strings.TrimSpace(string(raw)), 10, 64)
 	if err != nil {
-		return fmt.Errorf("%s: %w", filepath.Join(r.dir, catchUpFile), err)
+		return fmt.Errorf("%s: %w", filepath.Join(cu.dir, catchUpFile), err)
 	}
-	r.until.Store(until)
-	r.on.Store(true)
+	cu.until.Store(until)
+	cu.on.Store(true)
 	return nil
 }
 
 // begin disables voting until the node has caught up. Unlike guard, it also writes catchUpFile, so
 // that voting stays disabled after a restart.
-func (r *catchUp) begin() error {
-	r.guard()
-	return r.save(notAdmitted)
+func (cu *catchUp) begin() error {
+	cu.guard()
+	return cu.save(notAdmitted)
 }
 
 // guard disables voting until a leader has admitted this node to the cluster and the node has
 // applied the log up to its admission (see Node.Admit).
-func (r *catchUp) guard() {
-	r.bootstrapped.Store(false)
-	r.until.Store(notAdmitted)
-	r.on.Store(true)
+func (cu *catchUp) guard() {
+	cu.bootstrapped.Store(false)
+	cu.until.Store(notAdmitted)
+	cu.on.Store(true)
 }
 
-func (r *catchUp) save(until uint64) error {
-	if r.dir == "" {
+func (cu *catchUp) save(until uint64) error {
+	if cu.dir == "" {
 		return nil
 	}
-	return writeSynced(r.dir, catchUpFile, strconv.FormatUint(until, 10)+"\n")
+	return writeSynced(cu.dir, catchUpFile, strconv.FormatUint(until, 10)+"\n")
 }
 
 // end enables voting.
-func (r *catchUp) end() error {
-	if r.dir != "" {
-		if err := os.Remove(filepath.Join(r.dir, catchUpFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+func (cu *catchUp) end() error {
+	if cu.dir != "" {
+		if err := os.Remove(filepath.Join(cu.dir, catchUpFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
-	r.on.Store(false)
+	cu.on.Store(false)
 	return nil
 }
 
@@ -174,8 +174,8 @@ type guardedTransport struct {
 	heartbeats sync.RWMutex
 }
 
-func guardVotes(inner *raft.NetworkTransport, r *catchUp) *guardedTransport {
-	g := &guardedTransport{NetworkTransport: inner, catchUp: r, rpcs: make(chan raft.RPC), stop: make(chan struct{}), done: make(chan struct{})}
+func guardVotes(inner *raft.NetworkTransport, cu *catchUp) *guardedTransport {
+	g := &guardedTransport{NetworkTransport: inner, catchUp: cu, rpcs: make(chan raft.RPC), stop: make(chan struct{}), done: make(chan struct{})}
 	go g.run()
 	return g
 }

@@ -23,8 +23,8 @@ type Recovery struct {
 	Index uint64
 	// Lost lists the discarded entries after Index.
 	Lost []LostEntry
-	// Aside is the directory to which the old files were moved.
-	Aside string
+	// OldDir is the directory to which the old files were moved.
+	OldDir string
 }
 
 // LostEntry is a log entry that recovery discarded.
@@ -44,13 +44,13 @@ var (
 )
 
 // Recover repairs the directory of a single-controller cluster by rolling back to the last entry
-// before the corruption. The old files are moved to Recovery.Aside.
-func Recover(dir string, box *crypt.LogCipher, log *slog.Logger) (*Recovery, error) {
+// before the corruption. The old files are moved to Recovery.OldDir.
+func Recover(dir string, cipher *crypt.LogCipher, log *slog.Logger) (*Recovery, error) {
 	if _, err := os.Stat(filepath.Join(dir, logDir)); err != nil {
 		return nil, fmt.Errorf("%s does not contain a controller log: %w", dir, err)
 	}
-	rec := &Recovery{Aside: asideDir(dir)}
-	st, err := openLog(dir, box, newLogger(log))
+	rec := &Recovery{OldDir: asideDir(dir)}
+	st, err := openLog(dir, cipher, newLogger(log))
 	if err != nil && !errors.Is(err, ErrDamaged) {
 		return nil, err
 	}
@@ -59,7 +59,7 @@ func Recover(dir string, box *crypt.LogCipher, log *slog.Logger) (*Recovery, err
 		if err != nil {
 			return nil, err
 		}
-		st = &stores{snaps: &snapshotStore{SnapshotStore: snaps, dir: filepath.Join(dir, snapshotDir), box: box}}
+		st = &stores{snaps: &snapshotStore{SnapshotStore: snaps, dir: filepath.Join(dir, snapshotDir), cipher: cipher}}
 	}
 	last, err := st.lastGood(rec, log)
 	if err == nil && st.logs == nil {
@@ -70,10 +70,10 @@ func Recover(dir string, box *crypt.LogCipher, log *slog.Logger) (*Recovery, err
 	if err = errors.Join(err, st.close()); err != nil {
 		return nil, err
 	}
-	if err := moveAside(dir, rec.Aside); err != nil {
+	if err := moveAside(dir, rec.OldDir); err != nil {
 		return nil, err
 	}
-	return rec, last.save(dir, box, log)
+	return rec, last.save(dir, cipher, log)
 }
 
 // goodState is the last intact state before the corruption, from which the node restarts.
@@ -101,7 +101,7 @@ func (s *stores) loadSnapshot(aside string, log *slog.Logger) (g *goodState, dam
 
 // lastGood restores the newest intact snapshot and replays the log up to the first corrupt entry.
 func (s *stores) lastGood(rec *Recovery, log *slog.Logger) (*goodState, error) {
-	g, damaged, err := s.loadSnapshot(rec.Aside, log)
+	g, damaged, err := s.loadSnapshot(rec.OldDir, log)
 	if err != nil {
 		return nil, err
 	}
@@ -121,7 +121,7 @@ func (s *stores) lastGood(rec *Recovery, log *slog.Logger) (*goodState, error) {
 	case whole:
 		return nil, ErrNothingDamaged
 	case g.index == 0 || g.fsm.state().ClusterID == "":
-		return nil, fmt.Errorf("cannot recover from %s: there is no intact snapshot, and the start of the Raft log is missing or damaged", rec.Aside)
+		return nil, fmt.Errorf("cannot recover from %s: there is no intact snapshot, and the start of the Raft log is missing or damaged", rec.OldDir)
 	}
 	rec.Index = g.index
 	return g, nil
@@ -173,8 +173,8 @@ func describe(raw []byte) (string, time.Time) {
 }
 
 // save writes the state as the only snapshot of a new directory.
-func (g *goodState) save(dir string, box *crypt.LogCipher, log *slog.Logger) error {
-	st, err := openLog(dir, box, newLogger(log))
+func (g *goodState) save(dir string, cipher *crypt.LogCipher, log *slog.Logger) error {
+	st, err := openLog(dir, cipher, newLogger(log))
 	if err != nil {
 		return err
 	}

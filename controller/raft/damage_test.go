@@ -162,7 +162,7 @@ func checkRecovery(t *testing.T, dir, where string, want []string) {
 	if len(got)+len(rec.Lost) < len(want) {
 		t.Errorf("%s: %d of %d are left, and only %d are named as lost", where, len(got), len(want), len(rec.Lost))
 	}
-	if _, err := os.Stat(rec.Aside); err != nil {
+	if _, err := os.Stat(rec.OldDir); err != nil {
 		t.Errorf("%s: %v", where, err)
 	}
 	set(t, n, "zz")

@@ -26,11 +26,11 @@ func boxOf(t *testing.T, digit string) *crypt.LogCipher {
 	if err = errors.Join(err, nerr); err != nil {
 		t.Fatal(err)
 	}
-	box, err := crypt.NewLogCipher(t.Context(), ring)
+	cipher, err := crypt.NewLogCipher(t.Context(), ring)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return box
+	return cipher
 }
 
 // After encryption is enabled, no new data is stored in plaintext, and a missing key is not
@@ -53,9 +53,9 @@ func testEncrypted(t *testing.T) {
 		if err := n.Close(); err != nil {
 			t.Fatal(err)
 		}
-		for _, box := range []*crypt.LogCipher{nil, boxOf(t, "2")} {
-			_, opened := Open(Config{ID: "a", Dir: dir, Box: box, Listener: memnet.Listen(), Join: true})
-			_, recovered := Recover(dir, box, nil)
+		for _, cipher := range []*crypt.LogCipher{nil, boxOf(t, "2")} {
+			_, opened := Open(Config{ID: "a", Dir: dir, Box: cipher, Listener: memnet.Listen(), Join: true})
+			_, recovered := Recover(dir, cipher, nil)
 			if !errors.Is(opened, vfs.ErrLocked) || !errors.Is(recovered, vfs.ErrLocked) {
 				t.Fatalf("without the key: opened %v, recovered %v", opened, recovered)
 			}

@@ -30,8 +30,8 @@ var sumMagic = []byte("ALRL\x01")
 // sync, after the log is synced, so it is never ahead of the log.
 type logStore struct {
 	raft.LogStore
-	box  *crypt.LogCipher
-	mark *os.File
+	cipher *crypt.LogCipher
+	mark   *os.File
 	// writing serializes appends, deletions and forced log file rotations.
 	writing sync.Mutex
 	// filled is true while the dummy entry that forces a file rotation (see logStore.seal) may
@@ -43,12 +43,12 @@ var _ raft.MonotonicLogStore = (*logStore)(nil)
 
 const markFile = "last"
 
-func newLogStore(inner raft.LogStore, dir string, box *crypt.LogCipher) (*logStore, error) {
+func newLogStore(inner raft.LogStore, dir string, cipher *crypt.LogCipher) (*logStore, error) {
 	f, err := os.OpenFile(filepath.Join(dir, markFile), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return nil, fmt.Errorf("could not access the Raft directory: %w", err)
 	}
-	return &logStore{LogStore: inner, box: box, mark: f}, nil
+	return &logStore{LogStore: inner, cipher: cipher, mark: f}, nil
 }
 
 // Close closes the file that records the last log index. It does not close the underlying log.
@@ -114,7 +114,7 @@ func (s *logStore) read(index uint64, out *raft.Log) (err error) {
 	if err := checkEntry(index, out); err != nil || out.Type != raft.LogCommand {
 		return err
 	}
-	switch out.Data, err = s.box.Decrypt(out.Data, associatedData(out)); {
+	switch out.Data, err = s.cipher.Decrypt(out.Data, associatedData(out)); {
 	case errors.Is(err, vfs.ErrLocked):
 		return fmt.Errorf("could not decrypt Raft log entry %d: %w", index, err)
 	case err != nil:
@@ -161,9 +161,9 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	summed := make([]*raft.Log, len(logs))
 	for i, l := range logs {
 		c := *l
-		if s.box != nil && l.Type == raft.LogCommand {
+		if s.cipher != nil && l.Type == raft.LogCommand {
 			var err error
-			if c.Data, err = s.box.Encrypt(l.Data, associatedData(l)); err != nil {
+			if c.Data, err = s.cipher.Encrypt(l.Data, associatedData(l)); err != nil {
 				return err
 			}
 		}

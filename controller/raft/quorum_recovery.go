@@ -28,14 +28,14 @@ type Survivor struct {
 // ReadSurvivor reads the cluster state from the directory of a stopped node. Like RecoverCluster in
 // hashicorp/raft, it applies every intact log entry, committed or not. A follower does not know
 // which of its last entries were committed, and any of them may have been acknowledged to a client.
-func ReadSurvivor(dir string, box *crypt.LogCipher, log *slog.Logger) (survivor Survivor, err error) {
+func ReadSurvivor(dir string, cipher *crypt.LogCipher, log *slog.Logger) (survivor Survivor, err error) {
 	if !HasState(dir) {
 		return Survivor{}, nil
 	}
 	if _, err := os.Stat(filepath.Join(dir, seedFile)); err == nil {
 		return Survivor{}, fmt.Errorf("data directory %s has already been recovered or restored: start the controller to use it", dir)
 	}
-	s, err := openLog(dir, box, newLogger(log))
+	s, err := openLog(dir, cipher, newLogger(log))
 	if err != nil {
 		return Survivor{}, err
 	}
@@ -65,10 +65,10 @@ func ReadSurvivor(dir string, box *crypt.LogCipher, log *slog.Logger) (survivor 
 
 // Replace is like Seed, but dir may already contain a Raft log. It moves the existing log and
 // snapshots to a new directory and returns its path as aside, or "" if there was nothing to move.
-func Replace(dir string, st *state.State, box *crypt.LogCipher) (aside string, err error) {
+func Replace(dir string, st *state.State, cipher *crypt.LogCipher) (aside string, err error) {
 	hadState := HasState(dir)
 	// The new state is written first, so that a crash never leaves the directory without a state.
-	if err := writeSeed(dir, st, box); err != nil || !hadState {
+	if err := writeSeed(dir, st, cipher); err != nil || !hadState {
 		return "", err
 	}
 	aside = asideDir(dir)

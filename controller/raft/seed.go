@@ -15,18 +15,18 @@ import (
 )
 
 // seedFile holds the state from which the next start bootstraps a new cluster.
-const seedFile = "founded.state"
+const seedFile = "seed.state"
 
 // Seed writes st to a directory that holds no cluster. The next node opened on it becomes the only
 // voter of a new cluster with that state.
-func Seed(dir string, st *state.State, box *crypt.LogCipher) error {
+func Seed(dir string, st *state.State, cipher *crypt.LogCipher) error {
 	if HasState(dir) {
 		return fmt.Errorf("%s already contains a cluster state: a new cluster requires an empty directory", dir)
 	}
-	return writeSeed(dir, st, box)
+	return writeSeed(dir, st, cipher)
 }
 
-func writeSeed(dir string, st *state.State, box *crypt.LogCipher) error {
+func writeSeed(dir string, st *state.State, cipher *crypt.LogCipher) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
@@ -35,7 +35,7 @@ func writeSeed(dir string, st *state.State, box *crypt.LogCipher) error {
 	if err != nil {
 		return err
 	}
-	w, err := box.Writer(f)
+	w, err := cipher.Writer(f)
 	if err == nil {
 		_, err = st.WriteTo(w)
 		err = errors.Join(err, w.Close())
@@ -51,7 +51,7 @@ func writeSeed(dir string, st *state.State, box *crypt.LogCipher) error {
 
 // bootstrapFromSeed converts the seed file, if any, into a Raft snapshot. It starts over after an
 // interrupted attempt.
-func bootstrapFromSeed(dir, id, advertise string, box *crypt.LogCipher, log *slog.Logger) error {
+func bootstrapFromSeed(dir, id, advertise string, cipher *crypt.LogCipher, log *slog.Logger) error {
 	path := filepath.Join(dir, seedFile)
 	f, err := os.Open(path)
 	if dir == "" || errors.Is(err, fs.ErrNotExist) {
@@ -65,7 +65,7 @@ func bootstrapFromSeed(dir, id, advertise string, box *crypt.LogCipher, log *slo
 	if err != nil {
 		return err
 	}
-	r, _, err := box.Reader(f, info.Size())
+	r, _, err := cipher.Reader(f, info.Size())
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
@@ -80,7 +80,7 @@ func bootstrapFromSeed(dir, id, advertise string, box *crypt.LogCipher, log *slo
 		return err
 	}
 	g.index = max(g.fsm.state().Index, 1)
-	if err := g.save(dir, box, log); err != nil {
+	if err := g.save(dir, cipher, log); err != nil {
 		return err
 	}
 	if err := os.Remove(path); err != nil {

@@ -22,25 +22,25 @@ type snapshotLoopDetector struct {
 }
 
 // AppendEntries implements raft.Transport.
-func (o *snapshotLoopDetector) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, res *raft.AppendEntriesResponse) error {
-	err := o.guardedTransport.AppendEntries(id, to, req, res)
+func (d *snapshotLoopDetector) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, res *raft.AppendEntriesResponse) error {
+	err := d.guardedTransport.AppendEntries(id, to, req, res)
 	if err == nil && !res.Success {
-		o.ends.Store(id, res.LastLog)
+		d.ends.Store(id, res.LastLog)
 	}
 	return err
 }
 
 // InstallSnapshot implements raft.Transport.
-func (o *snapshotLoopDetector) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, req *raft.InstallSnapshotRequest, res *raft.InstallSnapshotResponse, data io.Reader) error {
-	if end, told := o.ends.LoadAndDelete(id); told && end.(uint64) >= req.LastLogIndex {
+func (d *snapshotLoopDetector) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, req *raft.InstallSnapshotRequest, res *raft.InstallSnapshotResponse, data io.Reader) error {
+	if end, told := d.ends.LoadAndDelete(id); told && end.(uint64) >= req.LastLogIndex {
 		select {
-		case o.past <- end.(uint64):
+		case d.past <- end.(uint64):
 		default:
 			// The channel is full, so skip this request for a newer snapshot. If the follower stays
 			// stuck, the next InstallSnapshot call repeats the request.
 		}
 	}
-	return o.guardedTransport.InstallSnapshot(id, to, req, res, data)
+	return d.guardedTransport.InstallSnapshot(id, to, req, res, data)
 }
 
 // breakSnapshotLoops unblocks followers that keep receiving the same snapshot. For each log index

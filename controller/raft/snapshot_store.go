@@ -28,8 +28,8 @@ const snapshotDir = "snapshots"
 // not cover. The sidecar is missing if the node crashed right after it wrote the snapshot.
 type snapshotStore struct {
 	raft.SnapshotStore
-	dir string
-	box *crypt.LogCipher
+	dir    string
+	cipher *crypt.LogCipher
 }
 
 const (
@@ -47,7 +47,7 @@ func (s *snapshotStore) Create(v raft.SnapshotVersion, index, term uint64, c raf
 	if err != nil {
 		return nil, err
 	}
-	w, err := s.box.Writer(sink)
+	w, err := s.cipher.Writer(sink)
 	if err != nil {
 		return nil, errors.Join(err, sink.Cancel())
 	}
@@ -60,7 +60,7 @@ func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 	if err != nil {
 		return nil, nil, err
 	}
-	r, size, err := s.box.Reader(stored, meta.Size)
+	r, size, err := s.cipher.Reader(stored, meta.Size)
 	if err != nil {
 		return nil, nil, errors.Join(err, stored.Close())
 	}

@@ -37,7 +37,7 @@ func (s *stores) close() error {
 }
 
 // openLog opens the log and snapshot stores in dir without verifying them.
-func openLog(dir string, box *crypt.LogCipher, logger hclog.Logger) (*stores, error) {
+func openLog(dir string, cipher *crypt.LogCipher, logger hclog.Logger) (*stores, error) {
 	path := filepath.Join(dir, logDir)
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return nil, fmt.Errorf("could not access the Raft directory: %w", err)
@@ -52,7 +52,7 @@ func openLog(dir string, box *crypt.LogCipher, logger hclog.Logger) (*stores, er
 	}
 	log := &rotatingWAL{dir: path, logger: logger, meta: meta, log: opened}
 	st := &stores{stable: log, closers: []io.Closer{log}}
-	logs, err := newLogStore(log, dir, box)
+	logs, err := newLogStore(log, dir, cipher)
 	if err != nil {
 		return nil, errors.Join(err, st.close())
 	}
@@ -64,7 +64,7 @@ func openLog(dir string, box *crypt.LogCipher, logger hclog.Logger) (*stores, er
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("could not open snapshots in %s: %w", dir, err), st.close())
 	}
-	st.snaps = &snapshotStore{SnapshotStore: snaps, dir: filepath.Join(dir, snapshotDir), box: box}
+	st.snaps = &snapshotStore{SnapshotStore: snaps, dir: filepath.Join(dir, snapshotDir), cipher: cipher}
 	return st, nil
 }
 

@@ -64,9 +64,9 @@ type QuorumRecovery struct {
 	Servers []string
 	// Dropped are the segments that were removed because their file is not in the deep store.
 	Dropped []string
-	// Aside is the directory to which the controller's old Raft log was moved, or "" if it had no
+	// OldDir is the directory to which the controller's old Raft log was moved, or "" if it had no
 	// log.
-	Aside string
+	OldDir string
 }
 
 // RecoverQuorum replaces a cluster that has lost its quorum. It initializes a data directory as the
@@ -95,7 +95,7 @@ func RecoverQuorum(ctx context.Context, cfg QuorumRecoveryConfig) (*QuorumRecove
 	if cfg.DryRun {
 		return rec, nil
 	}
-	rec.Aside, err = raft.Replace(RaftDir(cfg.DataDir), st.Recovered(rec.NewCluster, time.Now()), cfg.Box)
+	rec.OldDir, err = raft.Replace(RaftDir(cfg.DataDir), st.Recovered(rec.NewCluster, time.Now()), cfg.Box)
 	return rec, err
 }
 
@@ -191,6 +191,6 @@ func (rec *QuorumRecovery) dropDeletedSegments(ctx context.Context, st *state.St
 func RaftDir(dataDir string) string { return filepath.Join(dataDir, "raft") }
 
 // Recover repairs the damaged log of a single-voter cluster. See raft.Recover.
-func Recover(dataDir string, box *crypt.LogCipher, log *slog.Logger) (*raft.Recovery, error) {
-	return raft.Recover(RaftDir(dataDir), box, log)
+func Recover(dataDir string, cipher *crypt.LogCipher, log *slog.Logger) (*raft.Recovery, error) {
+	return raft.Recover(RaftDir(dataDir), cipher, log)
 }

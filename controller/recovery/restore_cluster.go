@@ -33,15 +33,15 @@ type Restored struct {
 // Restore initializes an empty data directory as a new cluster with the state st. The cluster has the
 // segments in the deep store and re-ingests later records from the streams. An empty dataDir means
 // a dry run.
-func Restore(ctx context.Context, dataDir string, st *state.State, deep objstore.Store, box *crypt.LogCipher) (*Restored, error) {
+func Restore(ctx context.Context, dataDir string, st *state.State, deep objstore.Store, cipher *crypt.LogCipher) (*Restored, error) {
 	id := make([]byte, 12)
 	rand.Read(id) // crypto/rand.Read never fails
-	f := &Restored{Cluster: hex.EncodeToString(id), From: st.ClusterID, Index: st.Index}
+	res := &Restored{Cluster: hex.EncodeToString(id), From: st.ClusterID, Index: st.Index}
 	there, err := listKeys(ctx, deep)
 	if err != nil {
 		return nil, err
 	}
-	if f.Time, err = archive.TimeOf(ctx, deep, st); err != nil {
+	if res.Time, err = archive.TimeOf(ctx, deep, st); err != nil {
 		return nil, err
 	}
 	for tab := range st.Tables() {
@@ -49,7 +49,7 @@ func Restore(ctx context.Context, dataDir string, st *state.State, deep objstore
 		if err != nil {
 			return nil, err
 		}
-		f.Tables = append(f.Tables, t)
+		res.Tables = append(res.Tables, t)
 		if st, err = dropMissing(st, tab, gone); err != nil {
 			return nil, err
 		}
@@ -58,14 +58,14 @@ func Restore(ctx context.Context, dataDir string, st *state.State, deep objstore
 		if u.ScramVerifier != "" && !archive.Sealed(u.ScramVerifier) || u.ScramVerifier == "" && u.NoLogin {
 			continue
 		}
-		f.Users = append(f.Users, u.Name)
+		res.Users = append(res.Users, u.Name)
 		st = st.WithoutPassword(u)
 	}
-	slices.SortFunc(f.Tables, func(a, b RestoredTable) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(res.Tables, func(a, b RestoredTable) int { return cmp.Compare(a.Name, b.Name) })
 	if dataDir == "" {
-		return f, nil
+		return res, nil
 	}
-	return f, raft.Seed(RaftDir(dataDir), st.ForNewCluster(f.Cluster), box)
+	return res, raft.Seed(RaftDir(dataDir), st.ForNewCluster(res.Cluster), cipher)
 }
 
 // listKeys returns all keys in a deep store.

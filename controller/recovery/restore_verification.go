@@ -45,8 +45,8 @@ type ResumeOffset struct {
 }
 
 // MissingRows returns the number of committed rows that the new cluster does not recover.
-func (f *Restored) MissingRows() (rows uint64) {
-	for _, t := range f.Tables {
+func (res *Restored) MissingRows() (rows uint64) {
+	for _, t := range res.Tables {
 		rows += t.MissingSegmentRows + t.MissingUnsealedRows
 	}
 	return rows

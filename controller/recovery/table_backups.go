@@ -54,8 +54,8 @@ const (
 // CreateManifest seals a table's consuming segments, waits up to limit for them to reach the deep
 // store, and returns a manifest of the table's segments. sealedOnly leaves out the segments that
 // are still consuming from a stream.
-func (mgr *Backups) CreateManifest(ctx context.Context, tab *pb.Table, sealedOnly bool, limit time.Duration) (*pb.Manifest, error) {
-	res, err := mgr.Cluster.Propose(ctx, &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_SealTable{SealTable: &pb.SealTable{TableId: tab.Id, LeaveStream: sealedOnly}}})
+func (bk *Backups) CreateManifest(ctx context.Context, tab *pb.Table, sealedOnly bool, limit time.Duration) (*pb.Manifest, error) {
+	res, err := bk.Cluster.Propose(ctx, &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_SealTable{SealTable: &pb.SealTable{TableId: tab.Id, SkipStream: sealedOnly}}})
 	if err != nil {
 		return nil, err
 	}
@@ -63,7 +63,7 @@ func (mgr *Backups) CreateManifest(ctx context.Context, tab *pb.Table, sealedOnl
 	if err := proto.Unmarshal(res.Result, seal); err != nil {
 		return nil, err
 	}
-	st, ok := mgr.AwaitState(ctx, limit, func(st *state.State) bool { return st.Awaited(seal) == nil })
+	st, ok := bk.AwaitState(ctx, limit, func(st *state.State) bool { return st.Awaited(seal) == nil })
 	if !ok {
 		seg, hint := st.Awaited(seal), "see system.segments for the cause"
 		if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
@@ -81,11 +81,11 @@ func (mgr *Backups) CreateManifest(ctx context.Context, tab *pb.Table, sealedOnl
 
 // AwaitState polls the cluster state until the predicate wanted holds or the timeout limit expires.
 // It returns the last state and whether the predicate held.
-func (mgr *Backups) AwaitState(ctx context.Context, limit time.Duration, wanted func(*state.State) bool) (*state.State, bool) {
+func (bk *Backups) AwaitState(ctx context.Context, limit time.Duration, wanted func(*state.State) bool) (*state.State, bool) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for {
-		st := mgr.Cluster.State()
+		st := bk.Cluster.State()
 		if ok := wanted(st); ok || ctx.Err() != nil {
 			return st, ok
 		}
@@ -101,7 +101,7 @@ func ManifestFiles(m *pb.Manifest) (files []*pb.Segment, rows, size uint64) {
 		}
 		files = append(files, &pb.Segment{FileOf: seg.FileOf, Uri: seg.Uri})
 		rows, size = rows+seg.Rows, size+seg.Bytes
-		for _, d := range seg.Dead {
+		for _, d := range seg.DeleteBitmaps {
 			rows -= d.Count
 		}
 	}
@@ -110,10 +110,10 @@ func ManifestFiles(m *pb.Manifest) (files []*pb.Segment, rows, size uint64) {
 
 // Create uploads a manifest and registers a backup that pins its files. The manifest contains
 // column minimums and maximums, so it is encrypted like the segments.
-func (mgr *Backups) Create(ctx context.Context, name string, m *pb.Manifest) (*pb.Backup, error) {
+func (bk *Backups) Create(ctx context.Context, name string, m *pb.Manifest) (*pb.Backup, error) {
 	var e schema.Encryption
-	for _, half := range state.Halves(m) {
-		def, err := clusterstate.DecodeTable(half.Table)
+	for _, part := range state.SplitManifest(m) {
+		def, err := clusterstate.DecodeTable(part.Table)
 		if err != nil {
 			return nil, err
 		}
@@ -123,34 +123,34 @@ func (mgr *Backups) Create(ctx context.Context, name string, m *pb.Manifest) (*p
 	if err != nil {
 		return nil, err
 	}
-	key := fmt.Sprintf("backups/%s-%d.manifest", name, mgr.Now().UnixNano())
-	if _, err := objstore.PutEncrypted(ctx, mgr.DeepStore, key, bytes.NewReader(raw), int64(len(raw)), e.SSE, e.KMSKey, objstore.EncryptedBy(e.Key)); err != nil {
+	key := fmt.Sprintf("backups/%s-%d.manifest", name, bk.Now().UnixNano())
+	if _, err := objstore.PutEncrypted(ctx, bk.DeepStore, key, bytes.NewReader(raw), int64(len(raw)), e.SSE, e.KMSKey, objstore.EncryptedBy(e.Key)); err != nil {
 		return nil, api.Errorf(http.StatusBadGateway, "could not write the manifest to the deep store: %v", err)
 	}
 	files, rows, size := ManifestFiles(m)
-	b := &pb.Backup{Name: name, Table: lookup.TypedName(m.Table), Lineage: m.Table.Lineage, Uri: mgr.DeepStore.URI(key),
+	b := &pb.Backup{Name: name, Table: lookup.TypedName(m.Table), Lineage: m.Table.Lineage, Uri: bk.DeepStore.URI(key),
 		Crc: crc32c.Sum(raw), Rows: rows, Bytes: size}
 	if m.Offline != nil {
 		b.Table, b.OfflineLineage = m.Table.Name, m.Offline.Table.Lineage
 	}
 	// If the command is rejected, the orphan deletion task later removes the uploaded manifest.
-	if err := mgr.Cluster.ProposeLarge(ctx, &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_PutBackup{PutBackup: &pb.PutBackup{Backup: b, Files: files}}}); err != nil {
+	if err := bk.Cluster.ProposeLarge(ctx, &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_PutBackup{PutBackup: &pb.PutBackup{Backup: b, Files: files}}}); err != nil {
 		return nil, err
 	}
-	mgr.Log.Info("backup created", "backup", name, "table", b.Table, "segments", len(files))
-	return mgr.Cluster.State().Backup(name), nil
+	bk.Log.Info("backup created", "backup", name, "table", b.Table, "segments", len(files))
+	return bk.Cluster.State().Backup(name), nil
 }
 
 // ErrManifestLost marks a permanent failure to read a manifest.
 var ErrManifestLost = errors.New("backup manifest is missing or corrupt")
 
 // ReadManifest reads the manifest of a backup.
-func (mgr *Backups) ReadManifest(ctx context.Context, b *pb.Backup) (*pb.Manifest, error) {
-	key, err := mgr.DeepStore.Key(b.Uri)
+func (bk *Backups) ReadManifest(ctx context.Context, b *pb.Backup) (*pb.Manifest, error) {
+	key, err := bk.DeepStore.Key(b.Uri)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrManifestLost, err)
 	}
-	r, err := mgr.DeepStore.Get(ctx, key)
+	r, err := bk.DeepStore.Get(ctx, key)
 	if errors.Is(err, objstore.ErrNotFound) {
 		return nil, fmt.Errorf("%w: %w", ErrManifestLost, err)
 	} else if err != nil {
@@ -171,20 +171,20 @@ func (mgr *Backups) ReadManifest(ctx context.Context, b *pb.Backup) (*pb.Manifes
 // DefinitionsOf returns the definition of a manifest's table, or of both tables if it is hybrid,
 // under a new name. configs optionally replaces the stored configs: it is either one table config
 // or a JSON object keyed by table type.
-func (mgr *Backups) DefinitionsOf(ctx context.Context, m *pb.Manifest, name string, configs []byte) ([]*tables.Definition, error) {
+func (bk *Backups) DefinitionsOf(ctx context.Context, m *pb.Manifest, name string, configs []byte) ([]*tables.Definition, error) {
 	byType, err := configsByType(m, configs)
 	if err != nil {
 		return nil, err
 	}
 	var list []*tables.Definition
-	for _, half := range state.Halves(m) {
-		d, err := mgr.definitionOf(ctx, half, name, byType[half.Table.Type])
+	for _, part := range state.SplitManifest(m) {
+		d, err := bk.definitionOf(ctx, part, name, byType[part.Table.Type])
 		if err != nil {
 			return nil, err
 		}
 		list = append(list, d)
 	}
-	return list, mgr.Tables.CheckHybrid(list)
+	return list, bk.Tables.CheckHybrid(list)
 }
 
 func configsByType(m *pb.Manifest, configs []byte) (map[string][]byte, error) {
@@ -209,7 +209,7 @@ func configsByType(m *pb.Manifest, configs []byte) (map[string][]byte, error) {
 // definitionOf returns the definition of a manifest's table under a new name. A non-nil config
 // replaces the original. Manifests contain no stream credentials, so they are copied from the
 // source table or one of its clones.
-func (mgr *Backups) definitionOf(ctx context.Context, m *pb.Manifest, name string, config []byte) (*tables.Definition, error) {
+func (bk *Backups) definitionOf(ctx context.Context, m *pb.Manifest, name string, config []byte) (*tables.Definition, error) {
 	was, err := clusterstate.DecodeTable(m.Table)
 	if err != nil {
 		return nil, err
@@ -225,7 +225,7 @@ func (mgr *Backups) definitionOf(ctx context.Context, m *pb.Manifest, name strin
 		return nil, err
 	}
 	var source *pb.Table
-	for tab := range mgr.Cluster.State().Tables() {
+	for tab := range bk.Cluster.State().Tables() {
 		if clusterstate.Lineage(tab) == m.Table.Lineage && (source == nil || tab.Name == m.Table.Name) {
 			source = tab
 		}
@@ -234,7 +234,7 @@ func (mgr *Backups) definitionOf(ctx context.Context, m *pb.Manifest, name strin
 	if _, err := redact.RestoreSecrets(config, secrets); err != nil {
 		return nil, apierr.Invalid("backups do not contain stream secrets: supply the stream credentials in tableConfig (--table-config): %v", apierr.OneLine(err))
 	}
-	d, err := mgr.Tables.ParseWithSecrets(secrets, config, schemaJSON)
+	d, err := bk.Tables.ParseWithSecrets(secrets, config, schemaJSON)
 	if err != nil {
 		return nil, err
 	}
@@ -244,12 +244,12 @@ func (mgr *Backups) definitionOf(ctx context.Context, m *pb.Manifest, name strin
 	if (d.Config.Model() == schema.ModelTemporal) != m.Table.Temporal {
 		return nil, apierr.Invalid("table config: temporalConfig cannot be added or removed when restoring or cloning a table")
 	}
-	return d, errors.Join(mgr.Tables.CheckConfig(ctx, was, d.Config), mgr.Tables.CheckPlacement(ctx, d.Type, d.Config), tables.CheckViewAuthor(ctx, &schema.TableConfig{}, d.Config))
+	return d, errors.Join(bk.Tables.CheckConfig(ctx, was, d.Config), bk.Tables.CheckPlacement(ctx, d.Type, d.Config), tables.CheckViewAuthor(ctx, &schema.TableConfig{}, d.Config))
 }
 
 // Restore atomically creates the tables in list with the segments of a manifest. words describes the
 // change in the version history.
-func (mgr *Backups) Restore(ctx context.Context, list []*tables.Definition, m *pb.Manifest, words string, consume bool) error {
+func (bk *Backups) Restore(ctx context.Context, list []*tables.Definition, m *pb.Manifest, words string, consume bool) error {
 	adopt, all := &pb.AdoptManifest{Table: list[0].Name, Manifest: m, Change: words}, &pb.Batch{}
 	if list[0].Config.Source().HasStream() && !consume {
 		adopt.Pause = words
@@ -258,10 +258,10 @@ func (mgr *Backups) Restore(ctx context.Context, list []*tables.Definition, m *p
 		all.Commands = append(all.Commands, tables.CreateCommand(d, true))
 	}
 	all.Commands = append(all.Commands, &pb.Command{Body: &pb.Command_AdoptManifest{AdoptManifest: adopt}})
-	if err := mgr.Cluster.ProposeLarge(ctx, &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_Batch{Batch: all}}); err != nil {
+	if err := bk.Cluster.ProposeLarge(ctx, &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_Batch{Batch: all}}); err != nil {
 		return err
 	}
-	mgr.Log.Info("table created", "table", adopt.Table, "as", words)
+	bk.Log.Info("table created", "table", adopt.Table, "as", words)
 	return nil
 }
 

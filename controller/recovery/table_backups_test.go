@@ -21,8 +21,8 @@ func TestReadManifestDetectsLoss(t *testing.T) {
 		t.Fatal(err)
 	}
 	const key = "backups/a.manifest"
-	mgr, backup := &Backups{DeepStore: store}, &pb.Backup{Uri: store.URI(key)}
-	_, err = mgr.ReadManifest(t.Context(), backup)
+	bk, backup := &Backups{DeepStore: store}, &pb.Backup{Uri: store.URI(key)}
+	_, err = bk.ReadManifest(t.Context(), backup)
 	if !errors.Is(err, ErrManifestLost) {
 		t.Errorf("got %v, want %v", err, ErrManifestLost)
 	}
@@ -34,13 +34,13 @@ func TestReadManifestDetectsLoss(t *testing.T) {
 	if err := store.Put(t.Context(), key, bytes.NewReader(raw), int64(len(raw))); err != nil {
 		t.Fatal(err)
 	}
-	_, err = mgr.ReadManifest(t.Context(), backup) // wrong checksum
+	_, err = bk.ReadManifest(t.Context(), backup) // wrong checksum
 	if !errors.Is(err, ErrManifestLost) {
 		t.Errorf("got %v, want %v", err, ErrManifestLost)
 	}
 
 	backup.Crc = crc32c.Sum(raw)
-	m, err := mgr.ReadManifest(t.Context(), backup)
+	m, err := bk.ReadManifest(t.Context(), backup)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -25,7 +25,7 @@ const (
 	ReassignGrace     = "alluvium.reassign.grace"
 	LoadExpiry        = "alluvium.load.expiry"
 	SnapshotRetention = "alluvium.snapshot.retention"
-	Doubtful          = "alluvium.retention.doubtful"
+	ImplausibleTime   = "alluvium.retention.implausible_time"
 )
 
 // validators maps each cluster setting to its validator.
@@ -33,7 +33,7 @@ var validators = map[string]func(value string) error{
 	ReassignGrace:         checkDuration,
 	LoadExpiry:            checkDuration,
 	SnapshotRetention:     checkDuration,
-	Doubtful:              checkDoubtful,
+	ImplausibleTime:       checkImplausibleTime,
 	Rebalance:             checkSwitch,
 	RebalanceDelay:        checkDuration,
 	RebalanceTimeout:      checkDuration,
@@ -142,19 +142,20 @@ func checkCount(v string) error {
 	return nil
 }
 
-// The values of alluvium.retention.doubtful, the policy for segments with implausible timestamps.
+// The values of alluvium.retention.implausible_time, the policy for segments with implausible
+// timestamps.
 const (
-	DoubtfulKeep    = "keep"    // never expire segments with implausible timestamps
-	DoubtfulArrival = "arrival" // expire by arrival time instead of the implausible timestamps
-	DoubtfulDelete  = "delete"  // expire by row timestamps even if they are implausible
+	ImplausibleKeep    = "keep"    // never expire segments with implausible timestamps
+	ImplausibleArrival = "arrival" // expire by arrival time instead of the implausible timestamps
+	ImplausibleDelete  = "delete"  // expire by row timestamps even if they are implausible
 )
 
-func checkDoubtful(v string) error {
+func checkImplausibleTime(v string) error {
 	switch v {
-	case DoubtfulKeep, DoubtfulArrival, DoubtfulDelete:
+	case ImplausibleKeep, ImplausibleArrival, ImplausibleDelete:
 		return nil
 	}
-	return fmt.Errorf("must be %s, %s or %s, not %q", DoubtfulKeep, DoubtfulArrival, DoubtfulDelete, v)
+	return fmt.Errorf("must be %s, %s or %s, not %q", ImplausibleKeep, ImplausibleArrival, ImplausibleDelete, v)
 }
 
 func checkReceiver(address string) error {

@@ -14,7 +14,7 @@ func TestCheck(t *testing.T) {
 		{ReassignGrace, "30s", "-1s"},
 		{Rebalance, "off", "no"},
 		{RebalanceMoves, "0", "-1"},
-		{Doubtful, DoubtfulArrival, "drop"},
+		{ImplausibleTime, ImplausibleArrival, "drop"},
 		{audit.SettingEvents, "none", "nonsense"},
 		{TaskSwitch(schema.TaskMerge), "on", "yes"},
 		{TaskSwitch(schema.TaskRetention), "off", "no"},

@@ -19,7 +19,7 @@ func GrantedKind(o *pb.SQLObject) access.Kind { return grantedKinds[o.Kind] }
 // transferAccess moves grants and policies to the remaining table when one table of a hybrid table
 // is dropped.
 func (t *tx) transferAccess(tab *pb.Table) {
-	other := t.OtherHalf(tab)
+	other := t.Counterpart(tab)
 	if other == nil {
 		return
 	}
@@ -33,7 +33,7 @@ func (t *tx) transferAccess(tab *pb.Table) {
 // hasSecurityPolicies reports whether policies hide rows or values of a table.
 func (s *State) hasSecurityPolicies(tab *pb.Table) bool {
 	id := tab.Id
-	if other := s.OtherHalf(tab); other != nil {
+	if other := s.Counterpart(tab); other != nil {
 		id = min(id, other.Id)
 	}
 	return access.New(s.Users(), s.Objects(), nil).HasRestrictions(id)
@@ -43,7 +43,7 @@ func (s *State) hasSecurityPolicies(tab *pb.Table) bool {
 // protected table does not expose its rows.
 func (t *tx) enableRowSecurity(tab *pb.Table) {
 	o, edits := access.Object{Kind: access.Table, ID: tab.Id}, access.New(t.Users(), t.Objects(), nil).Edit()
-	if other := t.OtherHalf(tab); other != nil {
+	if other := t.Counterpart(tab); other != nil {
 		o.ID = min(o.ID, other.Id)
 	}
 	edits.Of(o).RowSecurity = true

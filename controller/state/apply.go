@@ -19,8 +19,8 @@ type Result struct {
 	// had no effect.
 	Code  uint32
 	Error string
-	// Answer is the encoded response message, if any.
-	Answer []byte
+	// Response is the encoded response message, if any.
+	Response []byte
 	// Changes lists the changed entities, for watchers. If Changes[i] updates a segment, Before[i]
 	// is its previous version, otherwise nil.
 	Changes []*pb.Change
@@ -60,12 +60,12 @@ func (s *State) apply(index uint64, cmd *pb.Command, validate func(*tx) error) (
 			next := *s
 			next.Index = index
 			next.observeVersion(cmd)
-			return &next, &Result{Index: a.Index, Code: a.Code, Error: a.Error, Answer: a.Result}
+			return &next, &Result{Index: a.Index, Code: a.Code, Error: a.Error, Response: a.Result}
 		}
 	}
 	tx := newTx(s, index, cmd)
 	res := &Result{Index: index}
-	answer, err := tx.run(cmd)
+	response, err := tx.run(cmd)
 	if err == nil {
 		err = validate(tx)
 	}
@@ -74,10 +74,10 @@ func (s *State) apply(index uint64, cmd *pb.Command, validate func(*tx) error) (
 		tx.newCommit = tx.commits.WithDefinitions(tx.newCommit, cmd, s, &tx.State, tx.changes)
 	}
 	if err == nil && tx.newCommit != nil {
-		answer = tx.finishCommit(answer)
+		response = tx.finishCommit(response)
 	}
-	if err == nil && answer != nil {
-		res.Answer, err = proto.MarshalOptions{Deterministic: true}.Marshal(answer)
+	if err == nil && response != nil {
+		res.Response, err = proto.MarshalOptions{Deterministic: true}.Marshal(response)
 	}
 	if err != nil {
 		tx = newTx(s, index, cmd) // roll back
@@ -85,7 +85,7 @@ func (s *State) apply(index uint64, cmd *pb.Command, validate func(*tx) error) (
 	}
 	res.Changes, res.Before = tx.changes, tx.before
 	if cmd.Key != "" {
-		tx.results.Add(&pb.Answer{Key: cmd.Key, Index: res.Index, Code: res.Code, Error: res.Error, Result: res.Answer})
+		tx.results.Add(&pb.CachedResult{Key: cmd.Key, Index: res.Index, Code: res.Code, Error: res.Error, Result: res.Response})
 	}
 	return &tx.State, res
 }
@@ -188,8 +188,8 @@ func (t *tx) runLoad(cmd *pb.Command) (proto.Message, error) {
 		return t.abortLoad(b.AbortLoad)
 	case *pb.Command_RevertLoad:
 		return t.revertLoad(b.RevertLoad)
-	case *pb.Command_TidyLoads:
-		return t.tidyLoads(b.TidyLoads)
+	case *pb.Command_MarkLoadsCleaned:
+		return t.markLoadsCleaned(b.MarkLoadsCleaned)
 	}
 	return t.runJob(cmd)
 }
@@ -201,8 +201,8 @@ func (t *tx) runJob(cmd *pb.Command) (proto.Message, error) {
 		return t.beginJob(b.BeginJob)
 	case *pb.Command_AdvanceJob:
 		return t.work.AdvanceJob(t.entry(), b.AdvanceJob)
-	case *pb.Command_SteerJob:
-		return t.work.SteerJob(t.entry(), b.SteerJob)
+	case *pb.Command_SetJobStatus:
+		return t.work.SetJobStatus(t.entry(), b.SetJobStatus)
 	}
 	return t.runTask(cmd)
 }
@@ -214,10 +214,10 @@ func (t *tx) runTask(cmd *pb.Command) (proto.Message, error) {
 		return t.beginSwap(b.BeginSwap)
 	case *pb.Command_StageSwap:
 		return t.stageSwap(b.StageSwap)
-	case *pb.Command_ForgetJobs:
-		return nil, t.work.ForgetJobs(t.entry(), b.ForgetJobs)
-	case *pb.Command_MarkTask:
-		return nil, t.setMarks([]*pb.TaskMark{b.MarkTask})
+	case *pb.Command_DeleteJobs:
+		return nil, t.work.DeleteJobs(t.entry(), b.DeleteJobs)
+	case *pb.Command_SetTaskWatermark:
+		return nil, t.setWatermarks([]*pb.TaskWatermark{b.SetTaskWatermark})
 	}
 	return t.runPlacement(cmd)
 }
@@ -225,10 +225,10 @@ func (t *tx) runTask(cmd *pb.Command) (proto.Message, error) {
 // runPlacement runs placement, write, lock, SQL object, usage and audit commands.
 func (t *tx) runPlacement(cmd *pb.Command) (proto.Message, error) {
 	switch b := cmd.Body.(type) {
-	case *pb.Command_TuneInstances:
-		return t.updateInstances(b.TuneInstances)
-	case *pb.Command_DivideInstances:
-		return t.setInstancePartitions(b.DivideInstances)
+	case *pb.Command_UpdateInstances:
+		return t.updateInstances(b.UpdateInstances)
+	case *pb.Command_SetInstancePartitions:
+		return t.setInstancePartitions(b.SetInstancePartitions)
 	case *pb.Command_MoveBoundary:
 		return t.moveBoundary(b.MoveBoundary)
 	case *pb.Command_CommitWrites:
@@ -237,22 +237,22 @@ func (t *tx) runPlacement(cmd *pb.Command) (proto.Message, error) {
 		return nil, t.validateReads(b.ValidateReads)
 	case *pb.Command_UpdateLocks:
 		return t.locks.Update(t.entry(), b.UpdateLocks, t.checkRowsExist)
-	case *pb.Command_KeepWrites:
-		return nil, t.recordPersistedWrites(b.KeepWrites)
+	case *pb.Command_MarkWritesPersisted:
+		return nil, t.recordPersistedWrites(b.MarkWritesPersisted)
 	case *pb.Command_ArchiveCommits:
 		return t.commits.Archive(t.entry(), b.ArchiveCommits)
 	case *pb.Command_PutObject:
 		return t.putObject(b.PutObject)
 	case *pb.Command_DeleteObject:
 		return t.objects.Delete(t.entry(), b.DeleteObject)
-	case *pb.Command_DrawNumbers:
-		return t.allocateSequenceValues(b.DrawNumbers)
+	case *pb.Command_AllocateSequence:
+		return t.allocateSequenceValues(b.AllocateSequence)
 	case *pb.Command_RecordUsage:
 		return nil, t.usage.Record(t.entry(), b.RecordUsage)
 	case *pb.Command_RecordAudit:
 		return nil, t.audit.Record(t.entry(), b.RecordAudit)
-	case *pb.Command_TendAudit:
-		return nil, t.audit.Maintain(b.TendAudit)
+	case *pb.Command_MaintainAudit:
+		return nil, t.audit.Maintain(b.MaintainAudit)
 	}
 	return t.runManifest(cmd)
 }

@@ -14,8 +14,8 @@ func recordAudit(source string, number uint64, entries string) *pb.Command {
 	return &pb.Command{Body: &pb.Command_RecordAudit{RecordAudit: &pb.RecordAudit{Source: source, Number: number, Data: audit.Pack([]byte(entries))}}}
 }
 
-func tendAudit(c *pb.TendAudit) *pb.Command {
-	return &pb.Command{Body: &pb.Command_TendAudit{TendAudit: c}}
+func maintainAudit(c *pb.MaintainAudit) *pb.Command {
+	return &pb.Command{Body: &pb.Command_MaintainAudit{MaintainAudit: c}}
 }
 
 func TestAuditLog(t *testing.T) {
@@ -45,18 +45,18 @@ func TestAuditLog(t *testing.T) {
 	}
 	run := &pb.AuditBlock{First: 1, Last: 3, Hash: hash, Object: "o", Bytes: 7}
 	f(http.StatusBadRequest, recordAudit("c", 1, "no entry\n"), "1-2 3-3 4-4 ")
-	f(0, tendAudit(&pb.TendAudit{Forget: 4}), "1-2 3-3 4-4 ") // no effect: only archived audit blocks can expire
-	f(http.StatusConflict, tendAudit(&pb.TendAudit{Archived: &pb.AuditBlock{First: 1, Last: 3, Hash: "other", Object: "o"}}), "1-2 3-3 4-4 ")
-	f(0, tendAudit(&pb.TendAudit{Archived: run}), "1-3o 4-4 ")
-	f(0, tendAudit(&pb.TendAudit{Archived: run}), "1-3o 4-4 ")
-	f(0, tendAudit(&pb.TendAudit{Forget: 4}), "4-4 ")
-	if head := m.st.AuditLog().Head(); head.StoredBytes != 0 || head.HeldBytes != uint64(len(audit.Pack([]byte(entry)))) {
+	f(0, maintainAudit(&pb.MaintainAudit{ExpireThrough: 4}), "1-2 3-3 4-4 ") // no effect: only archived audit blocks can expire
+	f(http.StatusConflict, maintainAudit(&pb.MaintainAudit{Archived: &pb.AuditBlock{First: 1, Last: 3, Hash: "other", Object: "o"}}), "1-2 3-3 4-4 ")
+	f(0, maintainAudit(&pb.MaintainAudit{Archived: run}), "1-3o 4-4 ")
+	f(0, maintainAudit(&pb.MaintainAudit{Archived: run}), "1-3o 4-4 ")
+	f(0, maintainAudit(&pb.MaintainAudit{ExpireThrough: 4}), "4-4 ")
+	if head := m.st.AuditLog().Head(); head.StoredBytes != 0 || head.InlineBytes != uint64(len(audit.Pack([]byte(entry)))) {
 		t.Errorf("%v", head)
 	}
 
 	// Fill the audit buffer to its limit. The value is hard-coded here, because changing the limit
 	// would change how existing log entries are applied.
-	m.st.AuditLog().Head().HeldBytes = 64 << 20
+	m.st.AuditLog().Head().InlineBytes = 64 << 20
 	f(http.StatusInsufficientStorage, recordAudit("a", 3, entry), "4-4 ")
 	reserved := recordAudit("controller", 1, entry)
 	reserved.GetRecordAudit().Reserved = true

@@ -90,7 +90,7 @@ func randomTenancy(rng *rand.Rand, st *State) *pb.Command {
 }
 
 func tuned(id string, tags ...string) *pb.Command {
-	return &pb.Command{Body: &pb.Command_TuneInstances{TuneInstances: &pb.TuneInstances{Instances: []*pb.TuneInstance{{Id: id, Tags: &pb.TagList{Tags: tags}}}}}}
+	return &pb.Command{Body: &pb.Command_UpdateInstances{UpdateInstances: &pb.UpdateInstances{Instances: []*pb.InstanceUpdate{{Id: id, Tags: &pb.TagList{Tags: tags}}}}}}
 }
 
 // TestBrokersKnowTheirTables applies random changes and watch restarts. The broker must always have

@@ -50,7 +50,7 @@ func (h *history) command(micros int64, info *pb.CommitInfo, tables ...*pb.Table
 func (h *history) commit(micros int64, info *pb.CommitInfo, tables ...*pb.TableWrites) *pb.Commit {
 	h.t.Helper()
 	c := &pb.Commit{}
-	if err := proto.Unmarshal(h.must(h.command(micros, info, tables...)).Answer, c); err != nil {
+	if err := proto.Unmarshal(h.must(h.command(micros, info, tables...)).Response, c); err != nil {
 		h.t.Fatal(err)
 	}
 	return c
@@ -245,7 +245,7 @@ func TestCommitKeys(t *testing.T) {
 		t.Helper()
 		partition++
 		w := h.writes(h.a, 1, "x")
-		w.Rollback, w.Fed = rollback, []*pb.FedRange{{To: &pb.FedPartition{Partition: partition}}}
+		w.Rollback, w.OffsetRanges = rollback, []*pb.OffsetRange{{To: &pb.StreamPosition{Partition: partition}}}
 		check(w, base, want, hashes)
 	}
 	head := h.st.CommitLog().Head()

@@ -93,9 +93,9 @@ func BenchmarkStreamedCommits(b *testing.B) {
 	h := newHistory(b)
 	for i := range commits + 1 {
 		w := h.writes(h.a, 1000, fmt.Sprintf("%032d", i))
-		from, to := &pb.FedPartition{Offset: []byte{byte(i >> 8), byte(i)}}, &pb.FedPartition{Offset: []byte{byte((i + 1) >> 8), byte(i + 1)}}
-		if w.Fed = []*pb.FedRange{{From: from, To: to}}; i == 0 {
-			w.Fed[0].From = nil
+		from, to := &pb.StreamPosition{Offset: []byte{byte(i >> 8), byte(i)}}, &pb.StreamPosition{Offset: []byte{byte((i + 1) >> 8), byte(i + 1)}}
+		if w.OffsetRanges = []*pb.OffsetRange{{From: from, To: to}}; i == 0 {
+			w.OffsetRanges[0].From = nil
 		}
 		h.must(h.command(int64(i*250_000+i%777), &pb.CommitInfo{Author: "kafka:rates", Token: fmt.Sprintf("0:%d-%d", 100*i, 100*i+100)}, w))
 	}

@@ -90,21 +90,21 @@ func TestSkip(t *testing.T) {
 	id := m.table()
 	first := m.last(id, 0)
 	m.must(moveOffsets(id, &pb.OffsetMove{Segment: first.Name, Offset: []byte("050"), OffsetText: "50"}))
-	wish := func(want string) {
+	expectResume := func(want string) {
 		t.Helper()
 		if got := m.st.Partition(id, 0).GetResume().GetSegment(); got != want {
 			t.Errorf("the resume request is for segment %q, want %q", got, want)
 		}
 	}
-	wish(first.Name)
+	expectResume(first.Name)
 	m.must(end(first.Name, "010", 10))
 	second := m.last(id, 0)
-	wish(second.Name)
+	expectResume(second.Name)
 	m.rejected(api.ErrConflict, "retry the request", moveOffsets(id, &pb.OffsetMove{Segment: first.Name, Offset: []byte("060")}))
 	m.must(end(second.Name, "020", 10, func(r *pb.EndSegmentRequest) {
 		r.Gap = &pb.Gap{ToOffset: []byte("050"), ToText: "50"}
 	}))
-	wish("")
+	expectResume("")
 }
 
 // Rewinding a stream replaces segments atomically, and ledger.Check finds no inconsistency before
@@ -121,7 +121,7 @@ func TestReread(t *testing.T) {
 		t.Helper()
 		visible := slices.DeleteFunc(slices.Collect(m.st.TableSegments(id)), func(s *pb.Segment) bool { return !clusterstate.Visible(s) })
 		p := ledger.Check(visible, slices.Collect(m.st.Gaps()))
-		if len(p) != 1 || len(p[0].Faults) > 0 || p[0].Rows != rows {
+		if len(p) != 1 || len(p[0].Problems) > 0 || p[0].Rows != rows {
 			t.Errorf("account %+v, want %d rows", p, rows)
 		}
 	}
@@ -181,7 +181,7 @@ func TestRereadOfAGap(t *testing.T) {
 	m.must(commitLoad(load, 2))
 	visible := slices.DeleteFunc(slices.Collect(m.st.TableSegments(id)), func(s *pb.Segment) bool { return !clusterstate.Visible(s) })
 	gaps := slices.Collect(m.st.Gaps())
-	if p := ledger.Check(visible, gaps); len(gaps) != 0 || len(p[0].Faults) > 0 || p[0].Rows != 35 {
+	if p := ledger.Check(visible, gaps); len(gaps) != 0 || len(p[0].Problems) > 0 || p[0].Rows != 35 {
 		t.Errorf("gaps %v, account %+v", gaps, p)
 	}
 }

@@ -12,28 +12,28 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Segment files are immutable, so DELETE and UPDATE add delete bitmaps (pb.DeadSet) to the
+// Segment files are immutable, so DELETE and UPDATE add delete bitmaps (pb.DeleteBitmap) to the
 // segment's metadata. Each bitmap carries its log index, so that older snapshots still see the
 // rows. A merge removes them physically.
 
 const (
-	// maxDeadBytes limits the size of the delete bitmaps that one commit adds to a table, because
-	// they are stored in the Raft log and the cluster state.
-	maxDeadBytes = 16 << 20
-	// A segment's delete bitmaps are merged when they are older than deadSetRetention or their
-	// number reaches maxDeadSets, because every delete resends all of them to the servers. Merging
-	// invalidates older snapshots.
-	deadSetRetention = 24 * time.Hour
-	maxDeadSets      = 1000
+	// maxDeleteBitmapBytes limits the size of the delete bitmaps that one commit adds to a table,
+	// because they are stored in the Raft log and the cluster state.
+	maxDeleteBitmapBytes = 16 << 20
+	// A segment's delete bitmaps are merged when they are older than deleteBitmapRetention or their
+	// number reaches maxDeleteBitmaps, because every delete resends all of them to the servers.
+	// Merging invalidates older snapshots.
+	deleteBitmapRetention = 24 * time.Hour
+	maxDeleteBitmaps      = 1000
 )
 
 // markDeleted deletes rows. It returns a conflict if a row was deleted or its segment replaced
 // concurrently.
-func (t *tx) markDeleted(tab *pb.Table, dead []*pb.DeadRows) error {
+func (t *tx) markDeleted(tab *pb.Table, deletes []*pb.SegmentRows) error {
 	size := 0
-	for _, d := range dead {
-		if size += len(d.Rows); size > maxDeadBytes {
-			return apierr.Invalid("table %q: the transaction deletes too many non-adjacent rows: the delete bitmap exceeds %d MiB", tab.Name, maxDeadBytes>>20)
+	for _, d := range deletes {
+		if size += len(d.Rows); size > maxDeleteBitmapBytes {
+			return apierr.Invalid("table %q: the transaction deletes too many non-adjacent rows: the delete bitmap exceeds %d MiB", tab.Name, maxDeleteBitmapBytes>>20)
 		}
 		seg, err := t.chosenSegment(tab, d)
 		if err != nil {
@@ -44,7 +44,7 @@ func (t *tx) markDeleted(tab *pb.Table, dead []*pb.DeadRows) error {
 			return err
 		}
 		if !rows.IsEmpty() {
-			t.addDead(seg, rows)
+			t.addDeleteBitmap(seg, rows)
 		}
 	}
 	return nil
@@ -52,7 +52,7 @@ func (t *tx) markDeleted(tab *pb.Table, dead []*pb.DeadRows) error {
 
 // chosenSegment returns the segment that holds rows that a transaction has read or deleted. It
 // returns a conflict if the segment has since been replaced.
-func (s *State) chosenSegment(tab *pb.Table, d *pb.DeadRows) (*pb.Segment, error) {
+func (s *State) chosenSegment(tab *pb.Table, d *pb.SegmentRows) (*pb.Segment, error) {
 	seg := s.Segment(d.Segment)
 	if seg == nil || seg.TableId != tab.Id || !clusterstate.Visible(seg) {
 		return nil, apierr.Conflict("table %q: segment %s was replaced by a concurrent write", tab.Name, d.Segment)
@@ -65,20 +65,20 @@ func (s *State) chosenSegment(tab *pb.Table, d *pb.DeadRows) (*pb.Segment, error
 // hide another row with the same key. When the segment of the winning row is deleted, a server
 // marks the hidden row as deleted so that it does not reappear.
 func (t *tx) recordsLateRows(tab *pb.Table, w *pb.TableWrites) bool {
-	return len(w.Dead) > 0 && len(w.Blocks) == 0 && !w.Truncate &&
-		tab.Type != "OFFLINE" && !tab.Temporal && !t.hasWritePartition(tab) && t.OtherHalf(tab) == nil
+	return len(w.Deletes) > 0 && len(w.Blocks) == 0 && !w.Truncate &&
+		tab.Type != "OFFLINE" && !tab.Temporal && !t.hasWritePartition(tab) && t.Counterpart(tab) == nil
 }
 
 // blockDeletes holds rows that one transaction both inserted and deleted.
 type blockDeletes struct {
-	rows     *pb.DeadRows
+	rows     *pb.SegmentRows
 	firstSeq uint64 // sequence number of the block's first row, once assigned
 }
 
 // splitDeletes separates the deletes in w into those that target existing segments and those that
 // target rows that w itself inserts.
-func splitDeletes(w *pb.TableWrites) (old []*pb.DeadRows, fresh []*blockDeletes) {
-	for _, d := range w.Dead {
+func splitDeletes(w *pb.TableWrites) (old []*pb.SegmentRows, fresh []*blockDeletes) {
+	for _, d := range w.Deletes {
 		if slices.ContainsFunc(w.Blocks, func(b *pb.WriteBlock) bool { return b.Id == d.Segment }) {
 			fresh = append(fresh, &blockDeletes{rows: d})
 			continue
@@ -91,8 +91,8 @@ func splitDeletes(w *pb.TableWrites) (old []*pb.DeadRows, fresh []*blockDeletes)
 // resolveBlockDeletes handles deletes of rows that an earlier command of the same transaction
 // inserted. Such deletes identify rows by write block, and resolveBlockDeletes converts them to
 // positions in a segment.
-func (t *tx) resolveBlockDeletes(tab *pb.Table, dead []*pb.DeadRows) []*pb.DeadRows {
-	out := slices.Clone(dead)
+func (t *tx) resolveBlockDeletes(tab *pb.Table, deletes []*pb.SegmentRows) []*pb.SegmentRows {
+	out := slices.Clone(deletes)
 	for i, d := range out {
 		if t.Segment(d.Segment) != nil {
 			continue
@@ -107,7 +107,7 @@ func (t *tx) resolveBlockDeletes(tab *pb.Table, dead []*pb.DeadRows) []*pb.DeadR
 				break // keep the block ID as the segment name, which markDeleted then rejects
 			}
 			raw, _ := roaring.AddOffset64(rows, int64(b.FirstSeq-seg.FirstSeq)).ToBytes() // cannot fail: serializes to memory
-			out[i] = &pb.DeadRows{Segment: seg.Name, Rows: raw, Version: t.Index}
+			out[i] = &pb.SegmentRows{Segment: seg.Name, Rows: raw, Version: t.Index}
 		}
 	}
 	return out
@@ -125,21 +125,21 @@ func (s *State) segmentAt(table uint32, seq uint64) (found *pb.Segment) {
 
 // deleteNewRows deletes rows inserted by this commit. They use up sequence numbers but are never
 // visible.
-func (t *tx) deleteNewRows(tab *pb.Table, dead []*blockDeletes) error {
-	for _, d := range dead {
+func (t *tx) deleteNewRows(tab *pb.Table, deletes []*blockDeletes) error {
+	for _, d := range deletes {
 		seg := t.writeSegment(tab.Id, schema.BucketOfSeq(d.firstSeq))
 		rows, err := clusterstate.ParseDeleteBitmap(d.rows.Rows)
 		if err != nil || seg == nil {
 			return apierr.Invalid("table %q: invalid delete bitmap for block %s: %v", tab.Name, d.rows.Segment, err)
 		}
-		t.addDead(seg, roaring.AddOffset64(rows, int64(d.firstSeq-seg.FirstSeq)))
+		t.addDeleteBitmap(seg, roaring.AddOffset64(rows, int64(d.firstSeq-seg.FirstSeq)))
 	}
 	return nil
 }
 
 // checkLive parses the bitmap of row numbers in d. It returns a conflict if any of those rows was
 // deleted after the transaction's snapshot, whose log index is d.Version.
-func checkLive(seg *pb.Segment, d *pb.DeadRows) (*roaring.Bitmap, error) {
+func checkLive(seg *pb.Segment, d *pb.SegmentRows) (*roaring.Bitmap, error) {
 	rows, err := clusterstate.ParseDeleteBitmap(d.Rows)
 	switch {
 	case err != nil:
@@ -154,7 +154,7 @@ func checkLive(seg *pb.Segment, d *pb.DeadRows) (*roaring.Bitmap, error) {
 	default:
 		return nil, apierr.Invalid("invalid delete bitmap: segment %s has no row %d", seg.Name, rows.Maximum())
 	}
-	for _, old := range seg.Dead {
+	for _, old := range seg.DeleteBitmaps {
 		if old.Index <= d.Version {
 			continue // the transaction's snapshot already includes these deletes
 		}
@@ -171,15 +171,15 @@ func checkLive(seg *pb.Segment, d *pb.DeadRows) (*roaring.Bitmap, error) {
 
 // checkReadSet returns a conflict if another transaction has deleted rows on which the commit
 // depends.
-func (t *tx) checkReadSet(tab *pb.Table, held []*pb.DeadRows) error {
-	for _, d := range held {
+func (t *tx) checkReadSet(tab *pb.Table, readRows []*pb.SegmentRows) error {
+	for _, d := range readRows {
 		seg, err := t.chosenSegment(tab, d)
 		if err != nil {
 			return err
 		}
-		if n := len(seg.Dead); n > 0 && seg.Dead[n-1].Index == t.Index {
+		if n := len(seg.DeleteBitmaps); n > 0 && seg.DeleteBitmaps[n-1].Index == t.Index {
 			seg = clone(seg)
-			seg.Dead = seg.Dead[:n-1]
+			seg.DeleteBitmaps = seg.DeleteBitmaps[:n-1]
 		}
 		if _, err := checkLive(seg, d); err != nil {
 			return err
@@ -188,44 +188,44 @@ func (t *tx) checkReadSet(tab *pb.Table, held []*pb.DeadRows) error {
 	return nil
 }
 
-// addDead adds a delete bitmap at the current index and merges old bitmaps.
-func (t *tx) addDead(seg *pb.Segment, rows *roaring.Bitmap) {
+// addDeleteBitmap adds a delete bitmap at the current index and merges old bitmaps.
+func (t *tx) addDeleteBitmap(seg *pb.Segment, rows *roaring.Bitmap) {
 	seg = clone(seg)
 	n := 0
-	for n < len(seg.Dead) && t.cmd.TimeMicros-seg.Dead[n].TimeMicros > deadSetRetention.Microseconds() {
+	for n < len(seg.DeleteBitmaps) && t.cmd.TimeMicros-seg.DeleteBitmaps[n].TimeMicros > deleteBitmapRetention.Microseconds() {
 		n++
 	}
-	if len(seg.Dead) >= maxDeadSets {
-		n = max(n, len(seg.Dead)/2)
+	if len(seg.DeleteBitmaps) >= maxDeleteBitmaps {
+		n = max(n, len(seg.DeleteBitmaps)/2)
 	}
-	sets := slices.Clone(seg.Dead[n:])
+	sets := slices.Clone(seg.DeleteBitmaps[n:])
 	if n > 1 {
-		last := seg.Dead[n-1]
+		last := seg.DeleteBitmaps[n-1]
 		t.expireBefore(&pb.TableHistory{TableId: seg.TableId, FromIndex: last.Index, FromMicros: last.TimeMicros, Written: last.Written})
-		sets = slices.Insert(sets, 0, deadSet(unionOf(seg.Dead[:n]), last))
-		sets[0].United = true
+		sets = slices.Insert(sets, 0, newDeleteBitmap(unionOf(seg.DeleteBitmaps[:n]), last))
+		sets[0].Merged = true
 	} else if n == 1 {
-		sets = slices.Insert(sets, 0, seg.Dead[0])
+		sets = slices.Insert(sets, 0, seg.DeleteBitmaps[0])
 	}
 	if n := len(sets); n > 0 && sets[n-1].Index == t.Index { // merge with earlier deletes of the same transaction
 		rows = roaring.Or(rows, unionOf(sets[n-1:]))
 		sets = sets[:n-1]
 	}
-	seg.Dead = append(sets, deadSet(rows, &pb.DeadSet{Index: t.Index, TimeMicros: t.cmd.TimeMicros, Written: t.written(seg.TableId)}))
+	seg.DeleteBitmaps = append(sets, newDeleteBitmap(rows, &pb.DeleteBitmap{Index: t.Index, TimeMicros: t.cmd.TimeMicros, Written: t.written(seg.TableId)}))
 	t.setSegment(seg)
 }
 
-// deadSet encodes rows as a delete bitmap, copying the log index, timestamp and other metadata from
-// at.
-func deadSet(rows *roaring.Bitmap, at *pb.DeadSet) *pb.DeadSet {
+// newDeleteBitmap encodes rows as a delete bitmap, copying the log index, timestamp and other
+// metadata from at.
+func newDeleteBitmap(rows *roaring.Bitmap, at *pb.DeleteBitmap) *pb.DeleteBitmap {
 	rows.RunOptimize()
 	raw, _ := rows.ToBytes() // cannot fail: serializes to memory
-	return &pb.DeadSet{Index: at.Index, TimeMicros: at.TimeMicros, Written: at.Written, United: at.United, Count: rows.GetCardinality(), Rows: raw}
+	return &pb.DeleteBitmap{Index: at.Index, TimeMicros: at.TimeMicros, Written: at.Written, Merged: at.Merged, Count: rows.GetCardinality(), Rows: raw}
 }
 
 // unionOf returns the union of delete bitmaps. They were validated when they were stored, so
 // decoding is not expected to fail.
-func unionOf(sets []*pb.DeadSet) *roaring.Bitmap {
+func unionOf(sets []*pb.DeleteBitmap) *roaring.Bitmap {
 	out, err := clusterstate.UnionDeleteBitmaps(sets)
 	if err != nil {
 		return roaring.New()
@@ -237,7 +237,7 @@ func unionOf(sets []*pb.DeadSet) *roaring.Bitmap {
 // partition that SQL writes to, those rows belong to the next segment, so the deletes are
 // transferred to it.
 func (t *tx) carryDeletes(ended, next *pb.Segment) {
-	if len(ended.Dead) == 0 || next == nil {
+	if len(ended.DeleteBitmaps) == 0 || next == nil {
 		return
 	}
 	first := ended.Rows // position of next's first row, relative to the start of ended
@@ -246,10 +246,10 @@ func (t *tx) carryDeletes(ended, next *pb.Segment) {
 		// between the two segments.
 		first = next.FirstSeq - ended.FirstSeq
 	}
-	var stay, pass []*pb.DeadSet
+	var stay, pass []*pb.DeleteBitmap
 	moved := false
-	for _, s := range ended.Dead {
-		rows := unionOf([]*pb.DeadSet{s})
+	for _, s := range ended.DeleteBitmaps {
+		rows := unionOf([]*pb.DeleteBitmap{s})
 		behind := roaring.New()
 		for _, r := range rows.ToArray() {
 			if uint64(r) >= first {
@@ -258,19 +258,19 @@ func (t *tx) carryDeletes(ended, next *pb.Segment) {
 		}
 		rows.RemoveRange(ended.Rows, 1<<32)
 		if !rows.IsEmpty() {
-			stay = append(stay, deadSet(rows, s))
+			stay = append(stay, newDeleteBitmap(rows, s))
 		}
 		// Transfer the deletes only for SQL writes. In a stream partition, the next segment may
 		// have different rows at these positions, for example after an offset gap.
 		if moved = moved || !behind.IsEmpty(); !behind.IsEmpty() && schema.IsWritePartition(ended.Partition) {
-			pass = append(pass, deadSet(behind, s))
+			pass = append(pass, newDeleteBitmap(behind, s))
 		}
 	}
 	if !moved {
 		return
 	}
 	ended, next = clone(ended), clone(next)
-	ended.Dead, next.Dead = stay, pass
+	ended.DeleteBitmaps, next.DeleteBitmaps = stay, pass
 	t.setSegment(ended)
 	t.setSegment(next)
 }
@@ -285,7 +285,7 @@ func (t *tx) checkRowsExist(locks []*pb.Lock) error {
 		if tab == nil {
 			return apierr.NotFound("table with id %d does not exist", l.TableId)
 		}
-		if err := t.checkReadSet(tab, []*pb.DeadRows{{Segment: l.Segment, Rows: l.Rows}}); err != nil {
+		if err := t.checkReadSet(tab, []*pb.SegmentRows{{Segment: l.Segment, Rows: l.Rows}}); err != nil {
 			return err
 		}
 	}

@@ -23,13 +23,13 @@ func rowsOf(rows ...uint32) []byte {
 
 func deleteRows(table uint32, segment string, version uint64, rows ...uint32) *pb.Command {
 	return &pb.Command{Body: &pb.Command_CommitWrites{CommitWrites: &pb.CommitWrites{Tables: []*pb.TableWrites{
-		{TableId: table, Dead: []*pb.DeadRows{{Segment: segment, Version: version, Rows: rowsOf(rows...)}}},
+		{TableId: table, Deletes: []*pb.SegmentRows{{Segment: segment, Version: version, Rows: rowsOf(rows...)}}},
 	}}}}
 }
 
 // deadIn formats the delete bitmaps of a segment.
 func (m *machine) deadIn(segment string) (out string) {
-	for _, d := range m.st.Segment(segment).Dead {
+	for _, d := range m.st.Segment(segment).DeleteBitmaps {
 		rows, err := clusterstate.ParseDeleteBitmap(d.Rows)
 		if err != nil || rows.GetCardinality() != d.Count {
 			m.t.Fatalf("delete bitmap at index %d: %v rows, %v", d.Index, d.Count, err)
@@ -39,7 +39,7 @@ func (m *machine) deadIn(segment string) (out string) {
 	return out
 }
 
-func TestDeadRows(t *testing.T) {
+func TestDeletedRows(t *testing.T) {
 	m, tab := offline(t)
 	l := m.load(begin(tab, "a", pb.LoadMode_LOAD_APPEND))
 	one := stage(l.Id, "one", 1)
@@ -47,22 +47,22 @@ func TestDeadRows(t *testing.T) {
 	m.must(one)
 	m.must(commitOf(l.Id, 1))
 	m.must(deleteRows(tab, "one", 0, 1, 2))
-	seen := clusterstate.DeadIndex(m.st.Segment("one"))
+	seen := clusterstate.DeleteIndex(m.st.Segment("one"))
 	m.rejected(api.ErrConflict, "concurrent", deleteRows(tab, "one", 0, 2, 3)) // this transaction's snapshot predates the deletion of row 2
 	m.must(deleteRows(tab, "one", 0, 3))                                       // disjoint rows do not conflict
 	m.rejected(api.ErrConflict, "concurrent", deleteRows(tab, "one", seen, 3))
 	m.rejected(api.ErrInvalid, "has no row", deleteRows(tab, "one", seen, 1<<30))
 	m.rejected(api.ErrConflict, "concurrent", deleteRows(tab, "gone", 0, 0))
 	bad := deleteRows(tab, "one", 0)
-	bad.GetCommitWrites().Tables[0].Dead[0].Rows = []byte("no bitmap")
+	bad.GetCommitWrites().Tables[0].Deletes[0].Rows = []byte("no bitmap")
 	m.rejected(api.ErrInvalid, "invalid delete bitmap", bad)
 	if got := m.deadIn("one"); got != "[1 2][3]" {
 		t.Errorf("dead are %s", got)
 	}
 	broker := watchfilter.Interest{Broker: watchfilter.NewBrokerFilter(&pb.Instance{}, []uint32{tab})}
 	told := broker.Filter(m.st, entity.Segment(m.st.Segment("one")), nil)[0].GetSegment()
-	if clusterstate.DeadRows(told) != 3 || clusterstate.DeadIndex(told) != clusterstate.DeadIndex(m.st.Segment("one")) || told.Dead[0].Rows != nil {
-		t.Errorf("brokers receive %v", told.Dead)
+	if clusterstate.DeletedRowCount(told) != 3 || clusterstate.DeleteIndex(told) != clusterstate.DeleteIndex(m.st.Segment("one")) || told.DeleteBitmaps[0].Rows != nil {
+		t.Errorf("brokers receive %v", told.DeleteBitmaps)
 	}
 }
 
@@ -71,7 +71,7 @@ func TestDeadRows(t *testing.T) {
 func TestDeletesPastSegmentEnd(t *testing.T) {
 	for partition, want := range map[uint32]string{clusterstate.WritePartition: "[2 9][0] [0][2]", 0: "[2 9][0] "} {
 		m := newMachine(t)
-		ended := &pb.Segment{Name: "a", Partition: partition, Rows: 10, Dead: []*pb.DeadSet{
+		ended := &pb.Segment{Name: "a", Partition: partition, Rows: 10, DeleteBitmaps: []*pb.DeleteBitmap{
 			{Index: 1, Rows: rowsOf(2, 9, 10)}, {Index: 2, Rows: rowsOf(12)}, {Index: 3, Rows: rowsOf(0)},
 		}}
 		next := &pb.Segment{Name: "b", Partition: partition, Sequence: 1, FirstSeq: 10}
@@ -106,21 +106,21 @@ func TestHistory(t *testing.T) {
 		t.Errorf("VisibleIndex = %d, want %d", one.VisibleIndex, m.st.Index)
 	}
 	var first uint64
-	for i := range uint32(maxDeadSets) {
+	for i := range uint32(maxDeleteBitmaps) {
 		m.must(deleteRows(tab, "one", 0, i))
-		if i == maxDeadSets/2-1 {
+		if i == maxDeleteBitmaps/2-1 {
 			first = m.st.Index
 		}
 	}
 	from(0)
 	m.must(deleteRows(tab, "one", 0, 4000))
 	from(first)
-	dead := m.st.Segment("one").Dead
-	if len(dead) != maxDeadSets/2+2 || !dead[0].United || dead[0].Count != maxDeadSets/2 || dead[1].United {
+	dead := m.st.Segment("one").DeleteBitmaps
+	if len(dead) != maxDeleteBitmaps/2+2 || !dead[0].Merged || dead[0].Count != maxDeleteBitmaps/2 || dead[1].Merged {
 		t.Errorf("%d sets, the first of %d rows", len(dead), dead[0].Count)
 	}
 
-	drop := &pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: &pb.DeleteSegments{TableId: tab, Segments: []string{"two"}, Keep: true}}}
+	drop := &pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: &pb.DeleteSegments{TableId: tab, Segments: []string{"two"}, Retain: true}}}
 	m.must(drop)
 	retired := m.st.Index
 	if two := m.st.Segment("two"); two == nil || two.RetiredIndex != retired || clusterstate.Visible(two) {
@@ -129,7 +129,7 @@ func TestHistory(t *testing.T) {
 	from(first)
 	// A retention pass may have selected the segment before it was retired. Its late delete must
 	// not drop the segment.
-	m.must(&pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: &pb.DeleteSegments{TableId: tab, Segments: []string{"two"}, Keep: true, Reason: ReasonRetention}}})
+	m.must(&pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: &pb.DeleteSegments{TableId: tab, Segments: []string{"two"}, Retain: true, Reason: ReasonRetention}}})
 	from(first)
 	m.must(drop) // the second delete drops the retired segment
 	from(retired)

@@ -22,7 +22,7 @@ func (s *State) Export(w io.Writer, secrets bool) error {
 	out := bufio.NewWriter(w)
 	var err error
 	s.records(func(r *pb.SnapshotRecord) bool {
-		if r.GetAnswer() != nil || isAudit(r) && !secrets {
+		if r.GetCachedResult() != nil || isAudit(r) && !secrets {
 			return true
 		}
 		if !secrets {

@@ -84,9 +84,9 @@ func (t *tx) refersToKey(tab *pb.Table, f *pb.KeyReference) error {
 func (t *tx) markReferenced() {
 	for _, name := range t.refers {
 		for _, tab := range t.TablesNamed(name) {
-			if tab.Name == name && tab.ReferredIndex != t.Index {
+			if tab.Name == name && tab.ReferencedIndex != t.Index {
 				tab = clone(tab)
-				tab.ReferredIndex = t.Index
+				tab.ReferencedIndex = t.Index
 				t.setTable(tab)
 			}
 		}
@@ -96,7 +96,7 @@ func (t *tx) markReferenced() {
 // checkReferrersKnown rejects deletes from a table if the writer's catalog is older than a foreign
 // key that references the table. Such a writer cannot have enforced the foreign key.
 func checkReferrersKnown(tab *pb.Table, w *pb.TableWrites) error {
-	if (w.Truncate || len(w.Dead) > 0) && w.KnownIndex < tab.ReferredIndex {
+	if (w.Truncate || len(w.Deletes) > 0) && w.CatalogIndex < tab.ReferencedIndex {
 		return apierr.Conflict("table %q: a foreign key that references it was added concurrently", tab.Name)
 	}
 	return nil

@@ -31,7 +31,7 @@ func (t *tx) moveHorizon(tab *pb.Table, to *pb.Horizon) error {
 	}
 	next.Number, next.Written = t.commits.Head()+1, t.NextSeq(tab.Id, 0)
 	for b := schema.Bucket(1); b < clusterstate.Buckets(tab); b++ {
-		next.FurtherWritten = append(next.FurtherWritten, t.NextSeq(tab.Id, b))
+		next.OtherWritten = append(next.OtherWritten, t.NextSeq(tab.Id, b))
 	}
 	t.recordTableChange(tab, &pb.Removal{Commit: next.Commit, HasValid: next.HasValid, Valid: next.Valid})
 	tab = clone(tab)
@@ -44,7 +44,7 @@ func (t *tx) moveHorizon(tab *pb.Table, to *pb.Horizon) error {
 // which is true of history expiry and ERASE. erases is true only for ERASE.
 func (s *State) removesHistory(l *pb.Load) (may, erases bool) {
 	kind := s.JobByNumber(l.GetJob()).GetKind()
-	return kind == schema.TaskForget || kind == schema.TaskErase, kind == schema.TaskErase
+	return kind == schema.TaskExpireHistory || kind == schema.TaskErase, kind == schema.TaskErase
 }
 
 // recordRemoval adds a commit to the hash chain when a task replaces the segments of a temporal

@@ -52,17 +52,17 @@ func (s *State) TableByName(name string) *pb.Table {
 	return nil
 }
 
-// OtherHalf returns the other table of a hybrid table, or nil if tab is not hybrid.
-func (s *State) OtherHalf(tab *pb.Table) *pb.Table {
+// Counterpart returns the other table of a hybrid table, or nil if tab is not hybrid.
+func (s *State) Counterpart(tab *pb.Table) *pb.Table {
 	if tab.GetType() == tableTypes[0] {
 		return s.TableOfType(tab.GetName(), tableTypes[1])
 	}
 	return s.TableOfType(tab.GetName(), tableTypes[0])
 }
 
-// joinHalf combines the tables tab and other into a hybrid table. It copies the column metadata and
-// sets a time boundary that keeps the existing OFFLINE rows visible.
-func (t *tx) joinHalf(tab, other *pb.Table) {
+// joinHybrid combines the tables tab and other into a hybrid table. It copies the column metadata
+// and sets a time boundary that keeps the existing OFFLINE rows visible.
+func (t *tx) joinHybrid(tab, other *pb.Table) {
 	tab.SchemaVersion, tab.SchemaHistory = other.SchemaVersion, other.SchemaHistory
 	tab.ColumnIds, tab.NextColumnId = other.ColumnIds, other.NextColumnId
 	if other.Type == "OFFLINE" {
@@ -99,7 +99,7 @@ func (t *tx) moveBoundary(c *pb.MoveBoundary) (proto.Message, error) {
 	switch {
 	case tab == nil:
 		return nil, apierr.NotFound("table with id %d does not exist", c.TableId)
-	case tab.Type != "OFFLINE" || t.OtherHalf(tab) == nil:
+	case tab.Type != "OFFLINE" || t.Counterpart(tab) == nil:
 		return nil, apierr.Conflict("table %q is not a hybrid table and has no time boundary", tab.Name)
 	case !proto.Equal(tab.Boundary, c.Expected):
 		return nil, apierr.Conflict("the time boundary of %s was moved concurrently", tab.Name)

@@ -50,17 +50,17 @@ func (m *machine) boundary(offline uint32, want any) {
 	}
 }
 
-func TestHalvesShareNameAndColumns(t *testing.T) {
+func TestHybridTablesShareNameAndColumns(t *testing.T) {
 	m, off, real := hybrid(t)
 	m.rejected(api.ErrConflict, "already exists", createHalf("t", "REALTIME", "a"))
 	m.rejected(api.ErrConflict, "differs only by case", createHalf("T", "REALTIME", "a"))
-	if m.st.TableByName("t").Id != real || len(m.st.TablesNamed("t")) != 2 || m.st.OtherHalf(m.st.Table(real)).Id != off {
+	if m.st.TableByName("t").Id != real || len(m.st.TablesNamed("t")) != 2 || m.st.Counterpart(m.st.Table(real)).Id != off {
 		t.Fatalf("tables named t: %v", m.st.TablesNamed("t"))
 	}
 	m.must(putSchema("t", "b", "a"))
 	m.must(putSchema("t", "a", "c"))
 	change := &pb.ChangeTable{TableId: real, ExpectedVersion: m.st.Table(real).Version, SchemaJson: []byte("a,d"), Columns: []string{"a", "d"},
-		Renamed: map[string]string{"d": "c"}, Other: &pb.OtherHalf{ExpectedVersion: m.st.Table(off).Version, ConfigJson: []byte(`{"x":1}`)}}
+		Renamed: map[string]string{"d": "c"}, Counterpart: &pb.CounterpartConfig{ExpectedVersion: m.st.Table(off).Version, ConfigJson: []byte(`{"x":1}`)}}
 	cmd := func() *pb.Command { return &pb.Command{Body: &pb.Command_ChangeTable{ChangeTable: change}} }
 	m.must(cmd())
 	change.ExpectedVersion++
@@ -129,9 +129,9 @@ func TestDroppingRealtimeTableClearsBoundary(t *testing.T) {
 // TestDroppingOfflineTableResetsWatermarks checks that dropping the OFFLINE table resets the task watermarks.
 func TestDroppingOfflineTableResetsWatermarks(t *testing.T) {
 	m, _, real := hybrid(t)
-	m.must(&pb.Command{Body: &pb.Command_MarkTask{MarkTask: &pb.TaskMark{TableId: real, Type: "T", Value: "5"}}})
+	m.must(&pb.Command{Body: &pb.Command_SetTaskWatermark{SetTaskWatermark: &pb.TaskWatermark{TableId: real, Type: "T", Value: "5"}}})
 	m.must(deleteHalf("t", "OFFLINE"))
-	if marks := m.st.Table(real).TaskMarks; len(marks) > 0 {
+	if marks := m.st.Table(real).TaskWatermarks; len(marks) > 0 {
 		t.Errorf("task watermarks remain: %v", marks)
 	}
 }

@@ -16,18 +16,18 @@ import (
 
 // recordPersistedWrites records that a server has written to disk the rows that were stored inline
 // in their commits, so that the state can drop its copy. It is idempotent.
-func (t *tx) recordPersistedWrites(k *pb.KeepWrites) error {
-	for _, in := range k.Kept {
+func (t *tx) recordPersistedWrites(k *pb.MarkWritesPersisted) error {
+	for _, in := range k.Persisted {
 		p := t.Partition(in.TableId, schema.BucketOfSeq(in.Below).Partition())
-		if p.GetHeldBytes() == 0 {
+		if p.GetInlineBytes() == 0 {
 			continue
 		}
 		p = clone(p)
-		at := slices.IndexFunc(p.Kept, func(k *pb.KeptWrites) bool { return k.Server == in.Server })
+		at := slices.IndexFunc(p.Persisted, func(pw *pb.PersistedWrites) bool { return pw.Server == in.Server })
 		if at < 0 {
-			p.Kept = append(p.Kept, clone(in))
+			p.Persisted = append(p.Persisted, clone(in))
 		} else {
-			p.Kept[at].Below = max(p.Kept[at].Below, in.Below)
+			p.Persisted[at].Below = max(p.Persisted[at].Below, in.Below)
 		}
 		t.dropInlineData(p)
 		t.setPartition(p)
@@ -42,16 +42,16 @@ func (t *tx) dropInlineData(p *pb.Partition) {
 	bucket := schema.BucketOfPartition(p.Id)
 	replicas := t.writeSegment(p.TableId, bucket).GetReplicas()
 	retainReportsOf(p, replicas)
-	slices.SortFunc(p.Kept, func(a, b *pb.KeptWrites) int {
+	slices.SortFunc(p.Persisted, func(a, b *pb.PersistedWrites) int {
 		return cmp.Or(cmp.Compare(b.Below, a.Below), cmp.Compare(a.Server, b.Server))
 	})
 	need := min(clusterstate.BlockCopies, len(replicas))
-	if need == 0 || len(p.Kept) < need {
+	if need == 0 || len(p.Persisted) < need {
 		return
 	}
-	below := p.Kept[need-1].Below
+	below := p.Persisted[need-1].Below
 	var filed []*pb.WriteBlock
-	for b := range t.BucketBlocks(p.TableId, max(p.HeldFrom, bucket.FirstSeq())) {
+	for b := range t.BucketBlocks(p.TableId, max(p.InlineFrom, bucket.FirstSeq())) {
 		if b.FirstSeq >= below {
 			break
 		}
@@ -60,22 +60,22 @@ func (t *tx) dropInlineData(p *pb.Partition) {
 		}
 	}
 	for _, b := range filed {
-		p.HeldBytes -= uint64(len(b.Data))
+		p.InlineBytes -= uint64(len(b.Data))
 		b = clone(b)
 		b.Data = nil
-		for _, k := range p.Kept {
-			if k.Below > b.FirstSeq {
-				b.Servers = append(b.Servers, k.Server)
+		for _, pw := range p.Persisted {
+			if pw.Below > b.FirstSeq {
+				b.Servers = append(b.Servers, pw.Server)
 			}
 		}
 		t.blocks.Set(blockKey(b.TableId, b.FirstSeq), b)
 		t.changed(entity.Block(b))
 	}
-	p.HeldFrom = max(p.HeldFrom, below)
+	p.InlineFrom = max(p.InlineFrom, below)
 }
 
 func retainReportsOf(p *pb.Partition, replicas []string) {
-	p.Kept = slices.DeleteFunc(p.Kept, func(k *pb.KeptWrites) bool { return !slices.Contains(replicas, k.Server) })
+	p.Persisted = slices.DeleteFunc(p.Persisted, func(pw *pb.PersistedWrites) bool { return !slices.Contains(replicas, pw.Server) })
 }
 
 // prunePersisted discards the reports of servers that are no longer replicas of seg. Each report
@@ -85,7 +85,7 @@ func (t *tx) prunePersisted(seg *pb.Segment) {
 	if !schema.IsWritePartition(seg.Partition) || seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
 		return
 	}
-	if p := t.Partition(seg.TableId, seg.Partition); len(p.GetKept()) > 0 {
+	if p := t.Partition(seg.TableId, seg.Partition); len(p.GetPersisted()) > 0 {
 		p = clone(p)
 		retainReportsOf(p, seg.Replicas)
 		t.setPartition(p)

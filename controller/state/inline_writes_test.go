@@ -38,7 +38,7 @@ func TestInlineWrites(t *testing.T) {
 	}
 	keep := func(server string, below uint64) {
 		t.Helper()
-		m.must(&pb.Command{Body: &pb.Command_KeepWrites{KeepWrites: &pb.KeepWrites{Kept: []*pb.KeptWrites{{TableId: tab, Server: server, Below: below}}}}})
+		m.must(&pb.Command{Body: &pb.Command_MarkWritesPersisted{MarkWritesPersisted: &pb.MarkWritesPersisted{Persisted: []*pb.PersistedWrites{{TableId: tab, Server: server, Below: below}}}}})
 	}
 	check := func(held uint64, want string) {
 		t.Helper()
@@ -50,8 +50,8 @@ func TestInlineWrites(t *testing.T) {
 			}
 			got += " "
 		}
-		if p := m.st.Partition(tab, clusterstate.WritePartition); p.HeldBytes != held || got != want {
-			t.Errorf("%d bytes in %q, want %d in %q", p.HeldBytes, got, held, want)
+		if p := m.st.Partition(tab, clusterstate.WritePartition); p.InlineBytes != held || got != want {
+			t.Errorf("%d bytes in %q, want %d in %q", p.InlineBytes, got, held, want)
 		}
 	}
 	write("1", 2, "xx")
@@ -84,7 +84,7 @@ func TestReadSetConflicts(t *testing.T) {
 	m.must(m.writes(tab, &pb.TableWrites{Blocks: []*pb.WriteBlock{{Id: "1", Rows: 9, Data: []byte("x")}}}))
 	seg := m.st.writeSegment(tab, 0).Name
 	held := func(rows ...uint32) *pb.Command {
-		return m.writes(tab, &pb.TableWrites{Held: []*pb.DeadRows{{Segment: seg, Rows: rowsOf(rows...)}}})
+		return m.writes(tab, &pb.TableWrites{ReadRows: []*pb.SegmentRows{{Segment: seg, Rows: rowsOf(rows...)}}})
 	}
 	m.must(held(1, 2))
 	m.must(deleteRows(tab, seg, 0, 2))
@@ -116,7 +116,7 @@ func TestWritePartitionComesBack(t *testing.T) {
 	}
 	keep := func(server string, below uint64) {
 		t.Helper()
-		follow(&pb.Command{Body: &pb.Command_KeepWrites{KeepWrites: &pb.KeepWrites{Kept: []*pb.KeptWrites{{TableId: tab, Server: server, Below: below}}}}})
+		follow(&pb.Command{Body: &pb.Command_MarkWritesPersisted{MarkWritesPersisted: &pb.MarkWritesPersisted{Persisted: []*pb.PersistedWrites{{TableId: tab, Server: server, Below: below}}}}})
 	}
 	move := func(from, to []string) {
 		t.Helper()
@@ -139,7 +139,7 @@ func TestWritePartitionComesBack(t *testing.T) {
 		t.Errorf("the server knows of the blocks %v", known)
 	}
 	keep("b", 6)
-	if p := m.st.Partition(tab, clusterstate.WritePartition); p.HeldBytes != 2 {
-		t.Errorf("%d inline bytes: rows were dropped although only one server has persisted them", p.HeldBytes)
+	if p := m.st.Partition(tab, clusterstate.WritePartition); p.InlineBytes != 2 {
+		t.Errorf("%d inline bytes: rows were dropped although only one server has persisted them", p.InlineBytes)
 	}
 }

@@ -21,16 +21,16 @@ func keepOverrides(next, old *pb.Instance) {
 }
 
 // updateInstances sets the tags, pool, and draining and removed flags of instances.
-func (t *tx) updateInstances(c *pb.TuneInstances) (proto.Message, error) {
+func (t *tx) updateInstances(c *pb.UpdateInstances) (proto.Message, error) {
 	for _, one := range c.Instances {
-		if err := t.tuneInstance(one); err != nil {
+		if err := t.updateInstance(one); err != nil {
 			return nil, err
 		}
 	}
 	return nil, nil
 }
 
-func (t *tx) tuneInstance(c *pb.TuneInstance) error {
+func (t *tx) updateInstance(c *pb.InstanceUpdate) error {
 	old := t.Instance(c.Id)
 	if old == nil {
 		return apierr.NotFound("instance %q does not exist", c.Id)
@@ -56,7 +56,7 @@ func (t *tx) tuneInstance(c *pb.TuneInstance) error {
 
 // setInstancePartitions replaces a table's instance partitions (its assignment of servers to replica
 // groups) for the given placement classes.
-func (t *tx) setInstancePartitions(c *pb.DivideInstances) (proto.Message, error) {
+func (t *tx) setInstancePartitions(c *pb.SetInstancePartitions) (proto.Message, error) {
 	old := t.Table(c.TableId)
 	if old == nil {
 		return nil, apierr.NotFound("table with id %d does not exist", c.TableId)

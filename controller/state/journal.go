@@ -66,11 +66,11 @@ func (s *State) ForNewCluster(clusterID string) *State {
 	// Clear the setting that lets servers of an earlier cluster join with their existing data.
 	t.settings.Delete(clusterstate.SettingRecoveredFrom)
 	for seg := range s.Segments() {
-		if len(seg.Replicas) == 0 && len(seg.Serving) == 0 && seg.ShownRows == 0 {
+		if len(seg.Replicas) == 0 && len(seg.Serving) == 0 && seg.ReadWatermark == 0 {
 			continue
 		}
 		seg = clone(seg)
-		seg.Replicas, seg.Serving, seg.Leaving, seg.ShownRows = nil, nil, nil, 0
+		seg.Replicas, seg.Serving, seg.Leaving, seg.ReadWatermark = nil, nil, nil, 0
 		t.segments.Set(seg)
 	}
 	return &t.State

@@ -44,14 +44,14 @@ func TestKeys(t *testing.T) {
 	write(5, keysOf(4), nil)
 	write(1, keysOf(4, 77), api.ErrConflict)
 	write(1, &pb.KeyWrites{Written: 9, Hashes: make([]byte, 7)}, api.ErrInvalid)
-	write(0, &pb.KeyWrites{Written: 8, Still: true}, api.ErrConflict)
-	write(0, &pb.KeyWrites{Written: 9, Still: true}, nil)
+	write(0, &pb.KeyWrites{Written: 8, RequireNoInserts: true}, api.ErrConflict)
+	write(0, &pb.KeyWrites{Written: 9, RequireNoInserts: true}, nil)
 	tx.own = map[uint32]uint64{7: 5} // a transaction does not conflict with itself
-	write(0, &pb.KeyWrites{Written: 4, Still: true}, nil)
+	write(0, &pb.KeyWrites{Written: 4, RequireNoInserts: true}, nil)
 	write(0, keysOf(4, 77), nil)
 	tx.own = nil
 	refers := keysOf(9, 5)
-	refers.Refers = keysOf(0, 6).Hashes
+	refers.Referenced = keysOf(0, 6).Hashes
 	write(1, refers, nil)
 	write(0, &pb.KeyWrites{Written: 9, Freed: keysOf(0, 5).Hashes}, nil)
 	write(0, &pb.KeyWrites{Written: 9, Freed: keysOf(0, 6).Hashes}, api.ErrConflict)
@@ -86,7 +86,7 @@ func TestDeleteRequiresCurrentForeignKeys(t *testing.T) {
 	seg := m.st.writeSegment(tab, 0).Name
 	remove := func(row uint32, known uint64) *pb.Command {
 		cmd := deleteRows(tab, seg, 0, row)
-		cmd.GetCommitWrites().Tables[0].KnownIndex = known
+		cmd.GetCommitWrites().Tables[0].CatalogIndex = known
 		return cmd
 	}
 	m.must(remove(0, 0))
@@ -97,11 +97,11 @@ func TestDeleteRequiresCurrentForeignKeys(t *testing.T) {
 	before := m.index
 	m.must(&pb.Command{Body: &pb.Command_Batch{Batch: &pb.Batch{Commands: []*pb.Command{child, remove(1, before)}}}})
 	m.rejected(api.ErrConflict, "that references it", remove(2, before))
-	m.rejected(api.ErrConflict, "that references it", m.writes(tab, &pb.TableWrites{Truncate: true, KnownIndex: before}))
+	m.rejected(api.ErrConflict, "that references it", m.writes(tab, &pb.TableWrites{Truncate: true, CatalogIndex: before}))
 	m.must(remove(2, m.index))
 	m.must(m.writes(tab, &pb.TableWrites{Blocks: []*pb.WriteBlock{{Id: "2", Rows: 1, Data: []byte("x")}}}))
 	for _, name := range []string{"t", "child"} {
-		if got := m.st.TablesNamed(name)[0].ReferredIndex; got != before+1 {
+		if got := m.st.TablesNamed(name)[0].ReferencedIndex; got != before+1 {
 			t.Errorf("table %s is referred to since %d, want %d", name, got, before+1)
 		}
 	}

@@ -89,7 +89,7 @@ func (s *State) visibleLoads(tableID uint32) map[uint64]bool {
 
 // checkFiles rejects an append whose files were loaded concurrently.
 func (s *State) checkFiles(l *pb.Load) error {
-	if l.Mode != pb.LoadMode_LOAD_APPEND || l.Again {
+	if l.Mode != pb.LoadMode_LOAD_APPEND || l.AllowReload {
 		return nil
 	}
 	for _, f := range s.LoadedFiles(l.TableId, l.Files) {

@@ -43,7 +43,7 @@ func (t *tx) beginLoad(c *pb.BeginLoad) (proto.Message, error) {
 	switch {
 	case tab == nil:
 		return nil, apierr.NotFound("table with id %d does not exist", c.TableId)
-	case tab.Type != "OFFLINE" && !c.BesideStream:
+	case tab.Type != "OFFLINE" && !c.Backfill:
 		return nil, apierr.Conflict("table %s_%s is not OFFLINE; only OFFLINE tables accept batch loads", tab.Name, tab.Type)
 	case tab.Temporal:
 		return nil, apierr.Conflict("table %q is temporal and accepts rows only through SQL, such as COPY", tab.Name)
@@ -68,7 +68,7 @@ func (t *tx) beginLoad(c *pb.BeginLoad) (proto.Message, error) {
 	l := &pb.Load{
 		Id: t.Index, TableId: tab.Id, Key: c.Key, Mode: c.Mode, FromTime: c.FromTime, ToTime: c.ToTime,
 		Status: pb.LoadStatus_LOAD_OPEN, CreatedMicros: t.cmd.TimeMicros, TouchedMicros: t.cmd.TimeMicros, TableVersion: tab.Version,
-		Files: c.Files, Again: c.Again, Replaces: c.Replaces, Announced: c.Announced,
+		Files: c.Files, AllowReload: c.AllowReload, Replaces: c.Replaces, Announced: c.Announced,
 	}
 	if _, err := t.replacedBy(l); err != nil {
 		return nil, err // fail before any segment is built
@@ -101,7 +101,7 @@ func (t *tx) trimLoads(tableID uint32) {
 	var finished []*pb.Load
 	visible := t.visibleLoads(tableID)
 	for l := range t.TableLoads(tableID) {
-		if l.Status != pb.LoadStatus_LOAD_OPEN && l.Tidied && !(len(l.Files) > 0 && visible[l.Id]) {
+		if l.Status != pb.LoadStatus_LOAD_OPEN && l.Cleaned && !(len(l.Files) > 0 && visible[l.Id]) {
 			finished = append(finished, l)
 		}
 	}
@@ -206,7 +206,7 @@ func (t *tx) commitLoad(c *pb.CommitLoad) (proto.Message, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := t.setMarks(l.Marks); err != nil {
+	if err := t.setWatermarks(l.Watermarks); err != nil {
 		return nil, err
 	}
 	if err := t.recordRemoval(l, slices.Collect(t.LoadSegments(l)), replaced); err != nil {
@@ -315,10 +315,10 @@ func (t *tx) abortFileLoads(tableID uint32, reason string) error {
 	return nil
 }
 
-// tidyLoads records that the leftover files of finished loads have been deleted.
-func (t *tx) tidyLoads(c *pb.TidyLoads) (proto.Message, error) {
+// markLoadsCleaned records that the leftover files of finished loads have been deleted.
+func (t *tx) markLoadsCleaned(c *pb.MarkLoadsCleaned) (proto.Message, error) {
 	for _, id := range c.Loads {
-		if l := t.Load(id); l != nil && l.Status != pb.LoadStatus_LOAD_OPEN && !l.Tidied {
+		if l := t.Load(id); l != nil && l.Status != pb.LoadStatus_LOAD_OPEN && !l.Cleaned {
 			if l.Mode == pb.LoadMode_LOAD_SWAP && !jobstate.JobOpen(t.JobByNumber(l.Job)) {
 				// The load represents a subtask attempt of a finished job. The job records the
 				// outcome, so the load is no longer needed.
@@ -326,7 +326,7 @@ func (t *tx) tidyLoads(c *pb.TidyLoads) (proto.Message, error) {
 				continue
 			}
 			l = clone(l)
-			l.Tidied = true
+			l.Cleaned = true
 			t.work.SetLoad(l)
 		}
 	}

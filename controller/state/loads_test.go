@@ -39,7 +39,7 @@ func abortOf(load uint64, touched int64) *pb.Command {
 }
 
 func tidy(loads ...uint64) *pb.Command {
-	return &pb.Command{Body: &pb.Command_TidyLoads{TidyLoads: &pb.TidyLoads{Loads: loads}}}
+	return &pb.Command{Body: &pb.Command_MarkLoadsCleaned{MarkLoadsCleaned: &pb.MarkLoadsCleaned{Loads: loads}}}
 }
 
 // offline returns a machine with an OFFLINE table t.
@@ -56,7 +56,7 @@ func offline(t *testing.T) (*machine, uint32) {
 func (m *machine) load(cmd *pb.Command) *pb.Load {
 	m.t.Helper()
 	l := &pb.Load{}
-	if err := proto.Unmarshal(m.must(cmd).Answer, l); err != nil {
+	if err := proto.Unmarshal(m.must(cmd).Response, l); err != nil {
 		m.t.Fatal(err)
 	}
 	return l

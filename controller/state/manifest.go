@@ -32,25 +32,25 @@ func (t *tx) sealTable(c *pb.SealTable) (proto.Message, error) {
 		return nil, apierr.NotFound("table with id %d does not exist", c.TableId)
 	}
 	var awaited []string
-	halves := t.TablesNamed(tab.Name)
-	for _, half := range halves {
-		awaited = append(awaited, t.sealHalf(half, c.LeaveStream)...)
+	parts := t.TablesNamed(tab.Name)
+	for _, part := range parts {
+		awaited = append(awaited, t.sealConsuming(part, c.SkipStream)...)
 	}
-	out := t.sealPoint(halves[0])
+	out := t.sealPoint(parts[0])
 	out.Awaited = awaited
 	return out, nil
 }
 
-// sealHalf seals the consuming segments of one REALTIME or OFFLINE table, and returns the names of
-// the segments that have yet to reach the deep store.
-func (t *tx) sealHalf(tab *pb.Table, leaveStream bool) (awaited []string) {
+// sealConsuming seals the consuming segments of one REALTIME or OFFLINE table, and returns the
+// names of the segments that have yet to reach the deep store.
+func (t *tx) sealConsuming(tab *pb.Table, skipStream bool) (awaited []string) {
 	t.sealWrites(tab, "manifest")
 	for _, seg := range slices.Collect(t.TableSegments(tab.Id)) {
 		if !clusterstate.Visible(seg) || seg.Status == pb.SegmentStatus_SEGMENT_DURABLE {
 			continue
 		}
 		if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
-			if leaveStream || schema.IsWritePartition(seg.Partition) {
+			if skipStream || schema.IsWritePartition(seg.Partition) {
 				continue
 			}
 			t.requestSeal(seg, 0)
@@ -66,7 +66,7 @@ func (s *State) sealPoint(tab *pb.Table) *pb.Seal {
 	out := &pb.Seal{TableId: tab.Id, Index: s.Index, Written: s.Partition(tab.Id, clusterstate.WritePartition), Next: s.writeSegment(tab.Id, 0)}
 	for b := schema.Bucket(1); b < clusterstate.Buckets(tab); b++ {
 		if next := s.writeSegment(tab.Id, b); next != nil {
-			out.FurtherWritten, out.FurtherNext = append(out.FurtherWritten, s.Partition(tab.Id, b.Partition())), append(out.FurtherNext, next)
+			out.OtherWritten, out.OtherNext = append(out.OtherWritten, s.Partition(tab.Id, b.Partition())), append(out.OtherNext, next)
 		}
 	}
 	if tab.Temporal {
@@ -94,33 +94,34 @@ func (s *State) Manifest(seal *pb.Seal) (*pb.Manifest, error) {
 	if tab == nil {
 		return nil, apierr.NotFound("the table was dropped concurrently")
 	}
-	m, err := s.halfManifest(tab, seal)
-	if offline := s.OtherHalf(tab); err == nil && offline != nil {
+	m, err := s.singleManifest(tab, seal)
+	if offline := s.Counterpart(tab); err == nil && offline != nil {
 		if tab.Type != "REALTIME" {
 			return nil, apierr.Conflict("table %q became a hybrid table concurrently: retry the request", tab.Name)
 		}
 		// Background tasks move rows from the REALTIME to the OFFLINE table, so the segments of
 		// both tables must be listed from the same, current state. A hybrid table accepts no SQL
 		// writes, so using a state later than the SealTable command cannot split a transaction.
-		if m.Offline, err = s.halfManifest(offline, s.sealPoint(offline)); err == nil {
-			m.Table.TaskMarks, m.Offline.Table.TaskMarks, m.Offline.Table.Boundary = tab.TaskMarks, offline.TaskMarks, offline.Boundary
+		if m.Offline, err = s.singleManifest(offline, s.sealPoint(offline)); err == nil {
+			m.Table.TaskWatermarks, m.Offline.Table.TaskWatermarks, m.Offline.Table.Boundary = tab.TaskWatermarks, offline.TaskWatermarks, offline.Boundary
 		}
 	}
 	if err == nil {
-		m.Guarded = s.hasSecurityPolicies(tab)
+		m.HasPolicies = s.hasSecurityPolicies(tab)
 	}
 	return m, err
 }
 
-// Halves splits a manifest into one manifest per table: two for a hybrid table, and otherwise one.
-func Halves(m *pb.Manifest) []*pb.Manifest {
+// SplitManifest splits a manifest into one manifest per table: two for a hybrid table, and
+// otherwise one.
+func SplitManifest(m *pb.Manifest) []*pb.Manifest {
 	if m.GetOffline() == nil {
 		return []*pb.Manifest{m}
 	}
 	return []*pb.Manifest{m, m.Offline}
 }
 
-func (s *State) halfManifest(tab *pb.Table, seal *pb.Seal) (*pb.Manifest, error) {
+func (s *State) singleManifest(tab *pb.Table, seal *pb.Seal) (*pb.Manifest, error) {
 	shown := clusterstate.WithoutSecrets(tab)
 	m := &pb.Manifest{Table: &pb.Table{
 		Name: tab.Name, Type: tab.Type, SchemaJson: tab.SchemaJson, ConfigJson: shown.ConfigJson, SchemaVersion: tab.SchemaVersion,
@@ -221,11 +222,11 @@ func (s *State) addWritten(m *pb.Manifest, seal *pb.Seal) error {
 func manifestSegment(seg *pb.Segment, index uint64) *pb.Segment {
 	seg = clone(seg)
 	seg.FileOf, seg.Name = cmp.Or(seg.FileOf, seg.Name), ""
-	seg.Replicas, seg.Serving, seg.Leaving, seg.Conflicts, seg.ShownRows = nil, nil, nil, nil, 0
+	seg.Replicas, seg.Serving, seg.Leaving, seg.Conflicts, seg.ReadWatermark = nil, nil, nil, nil, 0
 	seg.CommitJobs = nil
 	seg.RetiredMicros, seg.RetiredIndex, seg.RetiredWritten = 0, 0, 0
-	if seg.Dead = slices.DeleteFunc(seg.Dead, func(d *pb.DeadSet) bool { return d.Index > index }); len(seg.Dead) > 0 {
-		seg.Dead = []*pb.DeadSet{deadSet(unionOf(seg.Dead), &pb.DeadSet{})}
+	if seg.DeleteBitmaps = slices.DeleteFunc(seg.DeleteBitmaps, func(d *pb.DeleteBitmap) bool { return d.Index > index }); len(seg.DeleteBitmaps) > 0 {
+		seg.DeleteBitmaps = []*pb.DeleteBitmap{newDeleteBitmap(unionOf(seg.DeleteBitmaps), &pb.DeleteBitmap{})}
 	}
 	return seg
 }
@@ -254,13 +255,13 @@ const noLoad = math.MaxUint64
 // adoptManifest populates a new, possibly hybrid, table from a manifest. The segments have no
 // replicas until the leader's repair pass assigns them.
 func (t *tx) adoptManifest(c *pb.AdoptManifest) error {
-	halves, named := Halves(c.Manifest), 0
-	for _, m := range halves {
+	parts, named := SplitManifest(c.Manifest), 0
+	for _, m := range parts {
 		tab := t.TableOfType(c.Table, m.GetTable().GetType())
 		switch {
 		case tab == nil || tab.Version != 1 || tab.CreatedMicros != t.cmd.TimeMicros:
 			return apierr.Conflict("cannot restore or clone segments into table %q because it is not a new table", c.Table)
-		case len(t.TablesNamed(c.Table)) != len(halves):
+		case len(t.TablesNamed(c.Table)) != len(parts):
 			return apierr.Conflict("table %q already exists", c.Table)
 		}
 		t.adoptDefinition(tab, m, c)
@@ -275,7 +276,7 @@ func (t *tx) adoptManifest(c *pb.AdoptManifest) error {
 		}
 		named += len(m.Segments)
 	}
-	if c.Manifest.GetGuarded() {
+	if c.Manifest.GetHasPolicies() {
 		t.enableRowSecurity(t.TableByName(c.Table))
 	}
 	return nil
@@ -292,7 +293,7 @@ func (t *tx) adoptDefinition(tab *pb.Table, m *pb.Manifest, c *pb.AdoptManifest)
 	made, from := t.TableVersion(tab.Id, tab.Version), m.Table
 	tab = clone(tab)
 	tab.SchemaVersion, tab.SchemaHistory, tab.ColumnIds, tab.NextColumnId = from.SchemaVersion, from.SchemaHistory, from.ColumnIds, from.NextColumnId
-	tab.Lineage, tab.Ancestors, tab.Horizon, tab.Boundary, tab.TaskMarks = from.Lineage, from.Ancestors, from.Horizon, from.Boundary, from.TaskMarks
+	tab.Lineage, tab.Ancestors, tab.Horizon, tab.Boundary, tab.TaskWatermarks = from.Lineage, from.Ancestors, from.Horizon, from.Boundary, from.TaskWatermarks
 	if c.Pause != "" && (tab.Type == "REALTIME" || c.Manifest.Offline == nil) {
 		tab.Pause = &pb.TablePause{Reason: c.Pause, User: t.cmd.User, TimeMicros: t.cmd.TimeMicros, Code: PauseByHand}
 	}
@@ -336,7 +337,7 @@ func (t *tx) adoptFiles(tab *pb.Table, m *pb.Manifest) {
 	now := t.cmd.TimeMicros
 	l := &pb.Load{
 		Id: t.Index, TableId: tab.Id, Key: "manifest-" + strconv.FormatUint(t.Index, 10), Mode: pb.LoadMode_LOAD_APPEND, Status: pb.LoadStatus_LOAD_COMMITTED,
-		CreatedMicros: now, TouchedMicros: now, FinishedMicros: now, Tidied: true, TableVersion: tab.Version, Files: m.LoadedFiles,
+		CreatedMicros: now, TouchedMicros: now, FinishedMicros: now, Cleaned: true, TableVersion: tab.Version, Files: m.LoadedFiles,
 	}
 	for seg := range t.LoadSegments(l) {
 		l.Segments, l.Rows, l.Bytes = l.Segments+1, l.Rows+seg.Rows, l.Bytes+seg.Bytes
@@ -365,7 +366,7 @@ func (t *tx) adoptSegment(tab *pb.Table, seg *pb.Segment, number int, load uint6
 	if len(seg.Origins) > 0 {
 		seg.Origins = []uint64{load}
 	}
-	for _, d := range seg.Dead {
+	for _, d := range seg.DeleteBitmaps {
 		d.Index, d.TimeMicros, d.Written = t.Index, t.cmd.TimeMicros, t.written(tab.Id)
 	}
 	t.setSegment(seg)

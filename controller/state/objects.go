@@ -57,11 +57,11 @@ func (t *tx) putObject(c *pb.PutObject) (proto.Message, error) {
 	switch {
 	case old == nil:
 	case bytes.Equal(old.Definition, next.Definition):
-		next.Drawn = old.Drawn
-	case next.Drawn != 0 && next.Drawn != old.Drawn:
+		next.Allocated = old.Allocated
+	case next.Allocated != 0 && next.Allocated != old.Allocated:
 		return nil, apierr.Conflict("cannot alter %s %q: another session allocated values from it concurrently", old.Kind, old.Name)
 	default: // a new definition restarts the sequence counter
-		next.Drawn = 0
+		next.Allocated = 0
 	}
 	if old == nil {
 		next.CreatedMicros = t.cmd.TimeMicros
@@ -78,7 +78,7 @@ func (t *tx) putObject(c *pb.PutObject) (proto.Message, error) {
 }
 
 // allocateSequenceValues allocates sequence values. Watchers are not notified.
-func (t *tx) allocateSequenceValues(c *pb.DrawNumbers) (proto.Message, error) {
+func (t *tx) allocateSequenceValues(c *pb.AllocateSequence) (proto.Message, error) {
 	// Without a sequence ID, the command instead reserves an ID for a catalog object that an open
 	// transaction creates.
 	if c.ObjectId == 0 {

@@ -85,26 +85,26 @@ func TestRenameTable(t *testing.T) {
 }
 
 // Sequence values are never allocated twice.
-func TestDrawNumbers(t *testing.T) {
+func TestAllocateSequence(t *testing.T) {
 	m := newMachine(t)
 	table := m.table()
 	m.must(putObject(&pb.SQLObject{Kind: "sequence", Name: "s", Uses: []uint32{table}, Definition: []byte("1")}, 0))
 	id := m.st.objects.Named("sequence", "s").Id
 	draw := func(n uint64) *pb.Command {
-		return &pb.Command{Body: &pb.Command_DrawNumbers{DrawNumbers: &pb.DrawNumbers{ObjectId: id, Count: n}}}
+		return &pb.Command{Body: &pb.Command_AllocateSequence{AllocateSequence: &pb.AllocateSequence{ObjectId: id, Count: n}}}
 	}
 	f := func(cmd *pb.Command, want uint64) {
 		t.Helper()
-		if m.must(cmd); m.st.Object(id).Drawn != want {
-			t.Errorf("%d sequence values allocated, want %d", m.st.Object(id).Drawn, want)
+		if m.must(cmd); m.st.Object(id).Allocated != want {
+			t.Errorf("%d sequence values allocated, want %d", m.st.Object(id).Allocated, want)
 		}
 	}
 	f(draw(32), 32)
 	f(draw(0), 32)
 	f(draw(64), 96)
 	f(putObject(&pb.SQLObject{Id: id, Kind: "sequence", Name: "renamed", Uses: []uint32{table}, Definition: []byte("1")}, 1), 96)
-	m.rejected(api.ErrConflict, "allocated values from it concurrently", putObject(&pb.SQLObject{Id: id, Kind: "sequence", Name: "s", Definition: []byte("2"), Drawn: 95}, 2))
-	f(putObject(&pb.SQLObject{Id: id, Kind: "sequence", Name: "s", Uses: []uint32{table}, Definition: []byte("2"), Drawn: 96}, 2), 0)
+	m.rejected(api.ErrConflict, "allocated values from it concurrently", putObject(&pb.SQLObject{Id: id, Kind: "sequence", Name: "s", Definition: []byte("2"), Allocated: 95}, 2))
+	f(putObject(&pb.SQLObject{Id: id, Kind: "sequence", Name: "s", Uses: []uint32{table}, Definition: []byte("2"), Allocated: 96}, 2), 0)
 	m.rejected(api.ErrConflict, "already exists", createTable("s", "a"))
 	m.must(deleteTable("t")) // also drops the sequence, which table t owns
 	m.rejected(api.ErrNotFound, "dropped", draw(1))

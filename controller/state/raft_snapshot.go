@@ -187,8 +187,8 @@ func (s *State) restore(rec *pb.SnapshotRecord) error {
 		s.parts.Restore(b.Part)
 	case *pb.SnapshotRecord_Load:
 		s.work.SetLoad(b.Load)
-	case *pb.SnapshotRecord_Answer:
-		s.results.Restore(b.Answer)
+	case *pb.SnapshotRecord_CachedResult:
+		s.results.Restore(b.CachedResult)
 	default:
 		return fmt.Errorf("%w: unknown record type", recordio.ErrSnapshot)
 	}

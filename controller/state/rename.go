@@ -13,7 +13,7 @@ func (t *tx) checkRename(tab *pb.Table, c *pb.ChangeTable) error {
 	if len(c.SchemaJson) == 0 || len(c.ConfigJson) == 0 {
 		return apierr.Invalid("renaming a table requires both its schema and its config")
 	}
-	other := t.OtherHalf(tab)
+	other := t.Counterpart(tab)
 	for _, same := range t.TablesNamed(c.Name) {
 		if same.Id != tab.Id && same.Id != other.GetId() {
 			return apierr.Conflict("table %q already exists", same.Name)

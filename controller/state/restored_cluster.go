@@ -29,9 +29,9 @@ func (t *tx) prepareSuccessor(clusterID string) {
 	// does not have that server's block files.
 	for tab := range t.Tables() {
 		for b := range clusterstate.Buckets(tab) {
-			if p := t.Partition(tab.Id, b.Partition()); len(p.GetKept()) > 0 {
+			if p := t.Partition(tab.Id, b.Partition()); len(p.GetPersisted()) > 0 {
 				p = clone(p)
-				p.Kept = nil
+				p.Persisted = nil
 				t.setPartition(p)
 			}
 		}

@@ -38,7 +38,7 @@ func (t *tx) assignSegments(c *pb.AssignSegments) (proto.Message, error) {
 		seg = clone(seg)
 		seg.Replicas, seg.Leaving = slices.Clone(a.Replicas), slices.Clone(a.Leaving)
 		pruneServing(seg)
-		seg.ShownRows = max(seg.ShownRows, a.ShownRows)
+		seg.ReadWatermark = max(seg.ReadWatermark, a.ReadWatermark)
 		t.setSegment(seg)
 		t.prunePersisted(seg)
 	}
@@ -85,7 +85,7 @@ func (t *tx) deleteSegments(c *pb.DeleteSegments) (proto.Message, error) {
 			t.supersede(seg)
 		}
 		gone = append(gone, seg)
-		if c.Keep && !c.Lost && seg.RetiredMicros == 0 {
+		if c.Retain && !c.Lost && seg.RetiredMicros == 0 {
 			t.retire(seg)
 			continue
 		}

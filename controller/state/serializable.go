@@ -42,7 +42,7 @@ func (s *State) changedSince(read *pb.TableRead) bool {
 		// counts as a change only if it comes from a load or a stream.
 		loaded := seg.Load != 0 || !schema.IsWritePartition(seg.Partition)
 		added := loaded && !seg.Staged && seg.VisibleIndex > read.Index
-		deleted := len(seg.Dead) > 0 && seg.Dead[len(seg.Dead)-1].Index > read.Index
+		deleted := len(seg.DeleteBitmaps) > 0 && seg.DeleteBitmaps[len(seg.DeleteBitmaps)-1].Index > read.Index
 		if added || deleted || seg.RetiredIndex > read.Index {
 			return true
 		}

@@ -36,7 +36,7 @@ func (m *machine) loadFile(tab *pb.Table) {
 
 func (m *machine) manifestOf(tab *pb.Table) *pb.Manifest {
 	seal := &pb.Seal{}
-	if err := proto.Unmarshal(m.must(&pb.Command{Body: &pb.Command_SealTable{SealTable: &pb.SealTable{TableId: tab.Id}}}).Answer, seal); err != nil {
+	if err := proto.Unmarshal(m.must(&pb.Command{Body: &pb.Command_SealTable{SealTable: &pb.SealTable{TableId: tab.Id}}}).Response, seal); err != nil {
 		m.t.Fatal(err)
 	}
 	manifest, err := m.st.Manifest(seal)

@@ -222,7 +222,7 @@ func TestIdempotencyKey(t *testing.T) {
 	cmd.Key = "k"
 	first := m.must(cmd)
 	again := m.apply(cmd)
-	if again.Code != 0 || again.Index != first.Index || !bytes.Equal(again.Answer, first.Answer) || len(again.Changes) > 0 {
+	if again.Code != 0 || again.Index != first.Index || !bytes.Equal(again.Response, first.Response) || len(again.Changes) > 0 {
 		t.Errorf("the same command again: %+v, first %+v", again, first)
 	}
 	other := createTable("t", "a")
@@ -309,13 +309,13 @@ func TestEndSegmentAgain(t *testing.T) {
 	first := m.must(end(seg.Name, "010", 12))
 	for _, offset := range []string{"010", "005", "999"} {
 		again := m.must(end(seg.Name, offset, 1))
-		if !bytes.Equal(first.Answer, again.Answer) || len(again.Changes) > 0 {
+		if !bytes.Equal(first.Response, again.Response) || len(again.Changes) > 0 {
 			t.Errorf("end at %s: the response differs or the state changed", offset)
 		}
 	}
 	m.must(end(m.last(id, 0).Name, "020", 1))
 	res := &pb.EndSegmentResponse{}
-	if err := proto.Unmarshal(m.must(end(seg.Name, "010", 12)).Answer, res); err != nil || res.Next.Sequence != 1 || res.Next.Status != pb.SegmentStatus_SEGMENT_ENDED {
+	if err := proto.Unmarshal(m.must(end(seg.Name, "010", 12)).Response, res); err != nil || res.Next.Sequence != 1 || res.Next.Status != pb.SegmentStatus_SEGMENT_ENDED {
 		t.Errorf("much later: %v, %v", res, err)
 	}
 }
@@ -343,10 +343,10 @@ func TestShards(t *testing.T) {
 		t.Fatalf("child %v", child)
 	}
 	answer := &pb.EndSegmentResponse{}
-	if err := proto.Unmarshal(res.Answer, answer); err != nil || answer.Next != nil || answer.Ended == nil {
+	if err := proto.Unmarshal(res.Response, answer); err != nil || answer.Next != nil || answer.Ended == nil {
 		t.Errorf("answer %v, %v", answer, err)
 	}
-	if again := m.must(cmd); !bytes.Equal(again.Answer, res.Answer) {
+	if again := m.must(cmd); !bytes.Equal(again.Response, res.Response) {
 		t.Error("a repeated end request got a different response")
 	}
 	m.must(propose(id, partition(0), partition(1), partition(2, 0, 1)))
@@ -523,7 +523,7 @@ func TestDeterminism(t *testing.T) {
 			var ra, rb *Result
 			a, ra = a.Apply(uint64(i+1), cmd)
 			b, rb = b.Apply(uint64(i+1), copied)
-			if ra.Code != rb.Code || ra.Error != rb.Error || !bytes.Equal(ra.Answer, rb.Answer) || len(ra.Changes) != len(rb.Changes) {
+			if ra.Code != rb.Code || ra.Error != rb.Error || !bytes.Equal(ra.Response, rb.Response) || len(ra.Changes) != len(rb.Changes) {
 				t.Fatalf("seed %d, command %d: %+v and %+v", seed, i, ra, rb)
 			}
 			for _, c := range ra.Changes {

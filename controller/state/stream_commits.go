@@ -15,30 +15,30 @@ import (
 
 // fromStream reports whether a commit carries stream offsets.
 func fromStream(c *pb.CommitWrites) bool {
-	return slices.ContainsFunc(c.Tables, func(w *pb.TableWrites) bool { return len(w.Fed) > 0 })
+	return slices.ContainsFunc(c.Tables, func(w *pb.TableWrites) bool { return len(w.OffsetRanges) > 0 })
 }
 
 // advanceOffsets validates ranges and advances the committed stream offsets in p.
-func (t *tx) advanceOffsets(tab *pb.Table, p *pb.Partition, ranges []*pb.FedRange) error {
+func (t *tx) advanceOffsets(tab *pb.Table, p *pb.Partition, ranges []*pb.OffsetRange) error {
 	if len(ranges) == 0 {
 		return nil
 	}
 	if !tab.Temporal && !t.hasWritePartition(tab) {
 		return apierr.Invalid("table %q does not use transactional stream ingestion", tab.Name)
 	}
-	p.Fed = slices.Clone(p.Fed)
+	p.StreamPositions = slices.Clone(p.StreamPositions)
 	for _, r := range ranges {
-		at := slices.IndexFunc(p.Fed, func(f *pb.FedPartition) bool { return f.Partition == r.To.GetPartition() })
+		at := slices.IndexFunc(p.StreamPositions, func(pos *pb.StreamPosition) bool { return pos.Partition == r.To.GetPartition() })
 		switch {
 		case r.To == nil:
 			return apierr.Invalid("cannot commit stream records to table %q: an offset range has no end offset", tab.Name)
 		case at < 0 && r.From == nil:
-			p.Fed = append(p.Fed, r.To)
-		case at < 0 || r.From == nil || !bytes.Equal(p.Fed[at].Offset, r.From.Offset) || p.Fed[at].Stream != r.From.Stream:
+			p.StreamPositions = append(p.StreamPositions, r.To)
+		case at < 0 || r.From == nil || !bytes.Equal(p.StreamPositions[at].Offset, r.From.Offset) || p.StreamPositions[at].Stream != r.From.Stream:
 			return apierr.Conflict("partition %d of table %q is committed up to offset %s, but the new records start at offset %s",
-				r.To.Partition, tab.Name, offsetText(p.Fed, at), r.From.GetOffsetText())
+				r.To.Partition, tab.Name, offsetText(p.StreamPositions, at), r.From.GetOffsetText())
 		default:
-			p.Fed[at] = r.To
+			p.StreamPositions[at] = r.To
 		}
 		for _, g := range r.Gaps {
 			g = clone(g)
@@ -49,7 +49,7 @@ func (t *tx) advanceOffsets(tab *pb.Table, p *pb.Partition, ranges []*pb.FedRang
 	return nil
 }
 
-func offsetText(list []*pb.FedPartition, at int) string {
+func offsetText(list []*pb.StreamPosition, at int) string {
 	if at < 0 {
 		return "none"
 	}

@@ -23,7 +23,7 @@ func checkLedgers(t *testing.T, s *State) {
 		}
 		mine := slices.DeleteFunc(slices.Clone(gaps), func(g *pb.Gap) bool { return g.TableId != tab.Id })
 		for _, p := range ledger.Check(slices.Collect(s.TableSegments(tab.Id)), mine) {
-			for _, fault := range p.Faults {
+			for _, fault := range p.Problems {
 				if !strings.Contains(fault, " built crc ") { // ignore replicas that built different files
 					t.Errorf("table %s partition %d: %s", tab.Name, p.Partition, fault)
 				}

@@ -40,18 +40,18 @@ func (t *tx) beginSwap(c *pb.BeginSwap) (proto.Message, error) {
 	}
 	for l := range t.JobLoads(c.Job) {
 		switch {
-		case l.Unit != c.Unit || l.Status == pb.LoadStatus_LOAD_ABORTED:
+		case l.Subtask != c.Subtask || l.Status == pb.LoadStatus_LOAD_ABORTED:
 		case l.Status == pb.LoadStatus_LOAD_OPEN && l.Worker == c.Worker:
 			return l, nil
 		default:
-			return nil, apierr.Conflict("subtask %d of job %s is already complete or assigned to worker %s", c.Unit, job.Id, l.Worker)
+			return nil, apierr.Conflict("subtask %d of job %s is already complete or assigned to worker %s", c.Subtask, job.Id, l.Worker)
 		}
 	}
 	l := &pb.Load{
-		Id: t.Index, TableId: c.TableId, Key: fmt.Sprintf("%s.%d.%d", job.Id, c.Unit, t.Index), Mode: pb.LoadMode_LOAD_SWAP,
+		Id: t.Index, TableId: c.TableId, Key: fmt.Sprintf("%s.%d.%d", job.Id, c.Subtask, t.Index), Mode: pb.LoadMode_LOAD_SWAP,
 		Status: pb.LoadStatus_LOAD_OPEN, CreatedMicros: t.cmd.TimeMicros, TouchedMicros: t.cmd.TimeMicros,
 		TableVersion: t.Table(c.TableId).GetVersion(),
-		Job:          c.Job, Unit: c.Unit, Worker: c.Worker, Replaces: c.Replaces, Reads: c.Reads, Marks: c.Marks,
+		Job:          c.Job, Subtask: c.Subtask, Worker: c.Worker, Replaces: c.Replaces, Reads: c.Reads, Watermarks: c.Watermarks,
 	}
 	if _, err := t.swapInputs(l); err != nil {
 		return nil, err
@@ -78,7 +78,7 @@ func (s *State) swapInputs(l *pb.Load) ([]*pb.Segment, error) {
 			return nil, apierr.Invalid("input segment %s belongs to another table", name)
 		case seg.Status != pb.SegmentStatus_SEGMENT_DURABLE:
 			return nil, apierr.Conflict("segment %s is not in the deep store yet", name)
-		case clusterstate.DeadIndex(seg) > l.Id:
+		case clusterstate.DeleteIndex(seg) > l.Id:
 			return nil, apierr.Conflict("rows of segment %s were deleted concurrently", name)
 		}
 		if other := s.rereading(seg.TableId, seg.Partition); other != 0 {
@@ -107,8 +107,8 @@ func (t *tx) stageSwap(c *pb.StageSwap) (proto.Message, error) {
 	if err != nil {
 		return nil, err
 	}
-	forgets, _ := t.removesHistory(l)
-	if err := checkRowsPreserved(t.Table(l.TableId), forgets, old, c.Segments); err != nil {
+	expires, _ := t.removesHistory(l)
+	if err := checkRowsPreserved(t.Table(l.TableId), expires, old, c.Segments); err != nil {
 		return nil, err
 	}
 	for _, in := range c.Segments {
@@ -164,7 +164,7 @@ func originsOf(seg *pb.Segment) []uint64 {
 // checkRowsPreserved checks that a task's output segments (made) account for exactly the rows of
 // its inputs (old), so that a faulty worker cannot lose or duplicate rows. If forgets is true, the
 // task may remove rows from a temporal table.
-func checkRowsPreserved(tab *pb.Table, forgets bool, old, made []*pb.Segment) error {
+func checkRowsPreserved(tab *pb.Table, expires bool, old, made []*pb.Segment) error {
 	if len(old) == 0 {
 		return nil // nothing is replaced
 	}
@@ -179,7 +179,7 @@ func checkRowsPreserved(tab *pb.Table, forgets bool, old, made []*pb.Segment) er
 		versions[s.SchemaVersion] = true
 	}
 	switch {
-	case dropped != 0 && tab.GetTemporal() && !forgets:
+	case dropped != 0 && tab.GetTemporal() && !expires:
 		return apierr.Invalid("cannot replace segments of temporal table %q: the replacement would drop rows", tab.Name)
 	case was != is:
 		return apierr.Invalid("cannot replace segments: the new segments cover %d rows, but the old ones cover %d", is, was)
@@ -226,25 +226,25 @@ func Contiguous(a, b *pb.Segment) bool {
 		bytes.Equal(a.EndOffset, b.StartOffset) && a.FirstSeq+clusterstate.SeqCount(a) == b.FirstSeq
 }
 
-// setMarks updates the per-table progress markers (watermarks) of background tasks. An empty value
-// deletes a marker.
-func (t *tx) setMarks(marks []*pb.TaskMark) error {
-	for _, m := range marks {
-		tab := t.Table(m.TableId)
+// setWatermarks updates the per-table progress markers (watermarks) of background tasks. An empty
+// value deletes a marker.
+func (t *tx) setWatermarks(watermarks []*pb.TaskWatermark) error {
+	for _, w := range watermarks {
+		tab := t.Table(w.TableId)
 		if tab == nil {
-			return apierr.NotFound("table with id %d does not exist", m.TableId)
+			return apierr.NotFound("table with id %d does not exist", w.TableId)
 		}
-		if m.Type == "" {
+		if w.Type == "" {
 			return apierr.Invalid("cannot set a task watermark without a task type")
 		}
 		tab = clone(tab)
-		if m.Value == "" {
-			delete(tab.TaskMarks, m.Type)
+		if w.Value == "" {
+			delete(tab.TaskWatermarks, w.Type)
 		} else {
-			if tab.TaskMarks == nil {
-				tab.TaskMarks = map[string]string{}
+			if tab.TaskWatermarks == nil {
+				tab.TaskWatermarks = map[string]string{}
 			}
-			tab.TaskMarks[m.Type] = m.Value
+			tab.TaskWatermarks[w.Type] = w.Value
 		}
 		t.setTable(tab)
 	}

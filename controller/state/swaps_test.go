@@ -17,8 +17,8 @@ func beginJob(table uint32) *pb.Command {
 	return &pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: &pb.Job{Kind: "MergeRollupTask", TableId: table}}}}
 }
 
-func beginSwap(job uint64, unit uint32, worker string, table uint32, replaces ...string) *pb.Command {
-	return &pb.Command{Body: &pb.Command_BeginSwap{BeginSwap: &pb.BeginSwap{Job: job, Unit: unit, Worker: worker, TableId: table, Replaces: replaces}}}
+func beginSwap(job uint64, subtask uint32, worker string, table uint32, replaces ...string) *pb.Command {
+	return &pb.Command{Body: &pb.Command_BeginSwap{BeginSwap: &pb.BeginSwap{Job: job, Subtask: subtask, Worker: worker, TableId: table, Replaces: replaces}}}
 }
 
 func stageSwap(load uint64, segs ...*pb.Segment) *pb.Command {
@@ -29,7 +29,7 @@ func stageSwap(load uint64, segs ...*pb.Segment) *pb.Command {
 func (m *machine) job(cmd *pb.Command) *pb.Job {
 	m.t.Helper()
 	j := &pb.Job{}
-	if err := proto.Unmarshal(m.must(cmd).Answer, j); err != nil {
+	if err := proto.Unmarshal(m.must(cmd).Response, j); err != nil {
 		m.t.Fatal(err)
 	}
 	return j
@@ -83,8 +83,8 @@ func (m *machine) balanced(table uint32) {
 		}
 	}
 	for _, p := range ledger.Check(segs, nil) {
-		if len(p.Faults) > 0 {
-			m.t.Errorf("the ledger is inconsistent: %q", p.Faults)
+		if len(p.Problems) > 0 {
+			m.t.Errorf("the ledger is inconsistent: %q", p.Problems)
 		}
 	}
 }
@@ -135,7 +135,7 @@ func (m *machine) consuming(table uint32) (name string) {
 // visible segments stay unchanged.
 func TestSwapConflicts(t *testing.T) {
 	steer := func(id string, to pb.JobStatus) *pb.Command {
-		return &pb.Command{Body: &pb.Command_SteerJob{SteerJob: &pb.SteerJob{Id: id, Status: to}}}
+		return &pb.Command{Body: &pb.Command_SetJobStatus{SetJobStatus: &pb.SetJobStatus{Id: id, Status: to}}}
 	}
 	f := func(what string, event func(*machine, *pb.Job, uint32, []string)) {
 		t.Helper()
@@ -201,18 +201,18 @@ func TestMarksAreSetWithTheSwap(t *testing.T) {
 	m, tab, names := streamed(t, 2)
 	job := m.job(beginJob(tab))
 	cmd := beginSwap(job.Number, 0, "w", tab, names...)
-	cmd.GetBeginSwap().Marks = []*pb.TaskMark{{TableId: tab, Type: "T", Value: "7"}}
+	cmd.GetBeginSwap().Watermarks = []*pb.TaskWatermark{{TableId: tab, Type: "T", Value: "7"}}
 	l := m.load(cmd)
 	m.must(stageSwap(l.Id, merged(m, "m", names...)))
-	if marks := m.st.Table(tab).TaskMarks; len(marks) != 0 {
+	if marks := m.st.Table(tab).TaskWatermarks; len(marks) != 0 {
 		t.Errorf("the watermark was set too early: %v", marks)
 	}
 	m.must(commitOf(l.Id, 1))
-	if marks := m.st.Table(tab).TaskMarks; marks["T"] != "7" {
+	if marks := m.st.Table(tab).TaskWatermarks; marks["T"] != "7" {
 		t.Errorf("marks %v", marks)
 	}
-	m.must(&pb.Command{Body: &pb.Command_MarkTask{MarkTask: &pb.TaskMark{TableId: tab, Type: "T"}}})
-	if marks := m.st.Table(tab).TaskMarks; len(marks) != 0 {
+	m.must(&pb.Command{Body: &pb.Command_SetTaskWatermark{SetTaskWatermark: &pb.TaskWatermark{TableId: tab, Type: "T"}}})
+	if marks := m.st.Table(tab).TaskWatermarks; len(marks) != 0 {
 		t.Errorf("marks %v", marks)
 	}
 }

@@ -109,7 +109,7 @@ func (t *tx) changeTable(c *pb.ChangeTable) (proto.Message, error) {
 	if len(c.ConfigJson) > 0 {
 		tab.ConfigJson, tab.Secrets = c.ConfigJson, c.Secrets
 	}
-	if c.Proved {
+	if c.Validated {
 		if err := t.abortFileLoads(tab.Id, "ALTER TABLE rewrote or validated the rows of the table during the load"); err != nil {
 			return nil, err
 		}
@@ -134,13 +134,13 @@ func (t *tx) applySchema(tab *pb.Table, c *pb.ChangeTable, known map[string]uint
 
 // changeOther applies the schema and config change to the other table of a hybrid table.
 func (t *tx) changeOther(tab *pb.Table, c *pb.ChangeTable) error {
-	other := t.OtherHalf(tab)
+	other := t.Counterpart(tab)
 	switch {
-	case c.Other != nil && other == nil:
+	case c.Counterpart != nil && other == nil:
 		return apierr.Conflict("table %s_%s is not part of a hybrid table", tab.Name, tab.Type)
-	case c.Other != nil && c.Other.ExpectedVersion != other.Version:
-		return apierr.Conflict("table %s_%s was modified concurrently (version %d, expected %d)", other.Name, other.Type, other.Version, c.Other.ExpectedVersion)
-	case other == nil || len(c.SchemaJson) == 0 && len(c.Other.GetConfigJson()) == 0:
+	case c.Counterpart != nil && c.Counterpart.ExpectedVersion != other.Version:
+		return apierr.Conflict("table %s_%s was modified concurrently (version %d, expected %d)", other.Name, other.Type, other.Version, c.Counterpart.ExpectedVersion)
+	case other == nil || len(c.SchemaJson) == 0 && len(c.Counterpart.GetConfigJson()) == 0:
 		return nil
 	}
 	known, err := knownColumns(other, c)
@@ -154,8 +154,8 @@ func (t *tx) changeOther(tab *pb.Table, c *pb.ChangeTable) error {
 	if len(c.SchemaJson) > 0 {
 		t.applySchema(other, c, known)
 	}
-	if len(c.Other.GetConfigJson()) > 0 {
-		other.ConfigJson, other.Secrets = c.Other.ConfigJson, c.Other.Secrets
+	if len(c.Counterpart.GetConfigJson()) > 0 {
+		other.ConfigJson, other.Secrets = c.Counterpart.ConfigJson, c.Counterpart.Secrets
 	}
 	t.setKeys(other, c.Keys)
 	t.define(other, c.Change)
@@ -166,8 +166,8 @@ func (t *tx) changeOther(tab *pb.Table, c *pb.ChangeTable) error {
 // columns restored from an older schema.
 func knownColumns(tab *pb.Table, c *pb.ChangeTable) (map[string]uint32, error) {
 	out := map[string]uint32{}
-	if c.LikeSchema != 0 {
-		for _, old := range clusterstate.ColumnIDsAt(tab, c.LikeSchema) {
+	if c.RestoreSchemaVersion != 0 {
+		for _, old := range clusterstate.ColumnIDsAt(tab, c.RestoreSchemaVersion) {
 			out[old.Name] = old.Id
 		}
 	}

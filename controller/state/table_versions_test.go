@@ -40,7 +40,7 @@ func TestChangeTable(t *testing.T) {
 	f("x=1 b=2", withColumns("x", "b"), func(c *pb.ChangeTable) { c.Renamed = map[string]string{"x": "a"} })
 	f("x=1", withColumns("x"))
 	f("x=1 b=3", withColumns("x", "b"))
-	f("a=1 b=2", withColumns("a", "b"), func(c *pb.ChangeTable) { c.LikeSchema = 1 })
+	f("a=1 b=2", withColumns("a", "b"), func(c *pb.ChangeTable) { c.RestoreSchemaVersion = 1 })
 	f("a=1 b=2", func(c *pb.ChangeTable) { c.ConfigJson = []byte(`{"x":1}`) })
 
 	tab := m.st.Table(id)

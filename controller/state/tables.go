@@ -128,7 +128,7 @@ func (t *tx) createTable(c *pb.CreateTable) (proto.Message, error) {
 	if other == nil {
 		bindColumns(tab, c.Columns, nil)
 	} else {
-		t.joinHalf(tab, other)
+		t.joinHybrid(tab, other)
 	}
 	t.setKeys(tab, in.Keys)
 	t.nextTableID++
@@ -197,7 +197,7 @@ func (t *tx) deleteTable(c *pb.DeleteTable) (proto.Message, error) {
 		return nil, apierr.NotFound("table %q does not exist", strings.TrimSuffix(c.Name+"_"+c.Type, "_"))
 	}
 	// If one table of a hybrid pair remains, dependent objects keep using that table.
-	if other := t.OtherHalf(list[0]); other == nil || len(list) == 2 {
+	if other := t.Counterpart(list[0]); other == nil || len(list) == 2 {
 		if err := t.objects.CheckUnused(list[0].Id, "table "+list[0].Name); err != nil {
 			return nil, err
 		}
@@ -205,13 +205,13 @@ func (t *tx) deleteTable(c *pb.DeleteTable) (proto.Message, error) {
 	for _, tab := range list {
 		t.dropTable(tab)
 	}
-	if other := t.OtherHalf(list[0]); other.GetBoundary() != nil {
+	if other := t.Counterpart(list[0]); other.GetBoundary() != nil {
 		t.setBoundary(other, nil)
-	} else if len(other.GetTaskMarks()) > 0 {
+	} else if len(other.GetTaskWatermarks()) > 0 {
 		// Reset the task progress watermarks of the hybrid table's remaining table, because they
 		// refer to rows in the dropped table.
 		other = clone(other)
-		other.TaskMarks = nil
+		other.TaskWatermarks = nil
 		t.setTable(other)
 	}
 	return list[0], nil

@@ -14,7 +14,7 @@ func (s *State) CheckUncommitted(w *pb.TableWrites) error {
 	if tab == nil {
 		return apierr.NotFound("table with id %d does not exist", w.TableId)
 	}
-	for _, d := range w.Dead {
+	for _, d := range w.Deletes {
 		seg, err := s.chosenSegment(tab, d)
 		if err == nil {
 			_, err = checkLive(seg, d)

@@ -79,14 +79,14 @@ func (t *tx) write(w *pb.TableWrites) error {
 	case tab == nil:
 		return apierr.NotFound("table with id %d does not exist", w.TableId)
 	case t.recordsLateRows(tab, w):
-		return t.markDeleted(tab, w.Dead)
+		return t.markDeleted(tab, w.Deletes)
 	case t.streamOnly(tab):
 		return apierr.Invalid("table %q is populated from a stream and does not accept writes", tab.Name)
 	case tab.Disabled.GetCode() == clusterstate.TableLocked:
 		return apierr.Conflict("%s", clusterstate.Locked(tab.Name, tab.Disabled))
 	case tab.Disabled != nil:
 		return apierr.Conflict("table %q is disabled", tab.Name)
-	case tab.Temporal && (w.Truncate && w.Rollback == 0 || len(w.Dead) > 0):
+	case tab.Temporal && (w.Truncate && w.Rollback == 0 || len(w.Deletes) > 0):
 		return apierr.Invalid("table %q is temporal: its rows cannot be physically deleted", tab.Name)
 	}
 	if w.Horizon != nil {
@@ -95,7 +95,7 @@ func (t *tx) write(w *pb.TableWrites) error {
 	if err := checkReferrersKnown(tab, w); err != nil {
 		return err
 	}
-	if err := t.checkReadSet(tab, w.Held); err != nil {
+	if err := t.checkReadSet(tab, w.ReadRows); err != nil {
 		return err
 	}
 	if err := t.keys.Check(tab, t.Partition(tab.Id, clusterstate.WritePartition), w.Keys, t.written(tab.Id), t.own[tab.Id]); err != nil {
@@ -113,7 +113,7 @@ func (t *tx) write(w *pb.TableWrites) error {
 			return err
 		}
 	}
-	if len(w.Blocks) == 0 && len(w.Fed) == 0 {
+	if len(w.Blocks) == 0 && len(w.OffsetRanges) == 0 {
 		return nil
 	}
 	if err := t.appendBlocks(tab, w, fresh); err != nil {
@@ -131,7 +131,7 @@ func (t *tx) appendBlocks(tab *pb.Table, w *pb.TableWrites, fresh []*blockDelete
 		return apierr.Conflict("table %q has no servers ready to accept rows yet", tab.Name)
 	}
 	first = clone(first)
-	if err := t.advanceOffsets(tab, first, w.Fed); err != nil {
+	if err := t.advanceOffsets(tab, first, w.OffsetRanges); err != nil {
 		return err
 	}
 	t.keys.Record(tab, first, w.Keys, t.written(tab.Id))
@@ -155,7 +155,7 @@ func (t *tx) appendBlocks(tab *pb.Table, w *pb.TableWrites, fresh []*blockDelete
 			t.own = map[uint32]uint64{}
 		}
 		t.own[tab.Id] += b.Rows
-		p.HeldBytes += uint64(len(b.Data))
+		p.InlineBytes += uint64(len(b.Data))
 		t.blocks.Set(blockKey(tab.Id, b.FirstSeq), b)
 		t.changed(entity.Block(b))
 		for _, d := range fresh {
@@ -220,7 +220,7 @@ func (t *tx) dropBlocks(tableID uint32, from, to uint64) {
 	}
 	if p := t.Partition(tableID, schema.BucketOfSeq(from).Partition()); held > 0 && p != nil {
 		p = clone(p)
-		p.HeldBytes -= held
+		p.InlineBytes -= held
 		t.setPartition(p)
 	}
 }
@@ -228,7 +228,7 @@ func (t *tx) dropBlocks(tableID uint32, from, to uint64) {
 // streamOnly reports whether a table cannot accept SQL writes, because it ingests its stream
 // without transactional commits or is part of a hybrid table.
 func (t *tx) streamOnly(tab *pb.Table) bool {
-	return tab.Type != "OFFLINE" && !tab.Temporal && !t.hasWritePartition(tab) || t.OtherHalf(tab) != nil
+	return tab.Type != "OFFLINE" && !tab.Temporal && !t.hasWritePartition(tab) || t.Counterpart(tab) != nil
 }
 
 // hasWritePartition reports whether a table has a partition for SQL writes. Such a table accepts

@@ -110,7 +110,7 @@ func supersededRows(st *state.State, observed map[string]members.Observation) ma
 	byTable := map[uint32]uint64{}
 	for name, n := range bySegment {
 		if seg := st.Segment(name); seg != nil && clusterstate.Visible(seg) {
-			byTable[seg.TableId] += n - min(clusterstate.DeadRows(seg), n)
+			byTable[seg.TableId] += n - min(clusterstate.DeletedRowCount(seg), n)
 		}
 	}
 	return byTable

@@ -87,10 +87,10 @@ func (t *tableSums) count(s *pb.Segment, n int) {
 	case consumes && n < 0:
 		delete(of.consuming, s.Name)
 	case consumes:
-		of.consuming[s.Name] = rowsAndBytes{s.Rows, clusterstate.DeadRows(s), s.Bytes}
+		of.consuming[s.Name] = rowsAndBytes{s.Rows, clusterstate.DeletedRowCount(s), s.Bytes}
 	default:
 		of.sealed.rows += uint64(n) * s.Rows // n = -1 subtracts by unsigned wraparound
-		of.sealed.deleted += uint64(n) * clusterstate.DeadRows(s)
+		of.sealed.deleted += uint64(n) * clusterstate.DeletedRowCount(s)
 		of.sealed.bytes += uint64(n) * s.Bytes
 	}
 	if of.segments == 0 {

@@ -57,8 +57,8 @@ func New(cfg Config) *Scheduler {
 	return &Scheduler{Config: cfg, Planner: tasks.NewPlanner()}
 }
 
-// LeaseUnits leases subtasks to a minion. A follower forwards the call.
-func (s *Scheduler) LeaseUnits(ctx context.Context, r *pb.LeaseUnitsRequest) (*pb.LeaseUnitsResponse, error) {
+// LeaseSubtasks leases subtasks to a minion. A follower forwards the call.
+func (s *Scheduler) LeaseSubtasks(ctx context.Context, r *pb.LeaseSubtasksRequest) (*pb.LeaseSubtasksResponse, error) {
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, err
 	}
@@ -67,19 +67,19 @@ func (s *Scheduler) LeaseUnits(ctx context.Context, r *pb.LeaseUnitsRequest) (*p
 		if err != nil {
 			return nil, api.Errorf(http.StatusServiceUnavailable, "%v", err)
 		}
-		res, err := leader.LeaseUnits(proposer.Forwarded(ctx), r)
+		res, err := leader.LeaseSubtasks(proposer.Forwarded(ctx), r)
 		return res, api.FromStatus(err)
 	}
-	out := &pb.LeaseUnitsResponse{}
+	out := &pb.LeaseSubtasksResponse{}
 	if !s.Cluster.Synced() || s.Liveness.Leases.SinceHeartbeat(r.InstanceId) > s.Lease {
 		return out, nil
 	}
 	for _, begin := range tasks.Next(s.Cluster.State(), r, s.Now()) {
-		if len(out.Units) >= int(r.Free) {
+		if len(out.Attempts) >= int(r.Free) {
 			break
 		}
 		unit, err := s.grantSubtask(ctx, begin)
-		if err != nil && len(out.Units) > 0 {
+		if err != nil && len(out.Attempts) > 0 {
 			// Return the subtasks leased so far instead of the error. Otherwise the worker would
 			// never receive them, but they would still count toward their delivery limit
 			// (tasks.MaxGrants).
@@ -89,7 +89,7 @@ func (s *Scheduler) LeaseUnits(ctx context.Context, r *pb.LeaseUnitsRequest) (*p
 			return nil, err
 		}
 		if unit != nil {
-			out.Units = append(out.Units, unit)
+			out.Attempts = append(out.Attempts, unit)
 		}
 	}
 	return out, nil
@@ -97,7 +97,7 @@ func (s *Scheduler) LeaseUnits(ctx context.Context, r *pb.LeaseUnitsRequest) (*p
 
 // grantSubtask begins or resumes an attempt at a subtask and starts its lease. It returns nil
 // without an error if the subtask is not available.
-func (s *Scheduler) grantSubtask(ctx context.Context, begin *pb.BeginSwap) (*pb.TaskUnit, error) {
+func (s *Scheduler) grantSubtask(ctx context.Context, begin *pb.BeginSwap) (*pb.SubtaskAttempt, error) {
 	l, err := s.Cluster.ProposeLoad(ctx, &pb.Command{Body: &pb.Command_BeginSwap{BeginSwap: begin}})
 	if isRejection(err) {
 		// Another worker has the subtask, or its segments or table were deleted.
@@ -106,7 +106,7 @@ func (s *Scheduler) grantSubtask(ctx context.Context, begin *pb.BeginSwap) (*pb.
 	if err != nil {
 		return nil, err
 	}
-	unit, err := s.unitOf(s.Cluster.State(), l)
+	unit, err := s.attemptOf(s.Cluster.State(), l)
 	if errors.Is(err, api.ErrConflict) {
 		return nil, nil // skip the subtask; the attempt just begun is aborted when its lease expires
 	}
@@ -132,36 +132,36 @@ func isRejection(err error) bool {
 func (s *Scheduler) failAttempt(ctx context.Context, l *pb.Load, reason string) error {
 	st := s.Cluster.State()
 	s.Attempts.WithLabelValues(st.JobByNumber(l.Job).GetKind(), "failed").Inc()
-	s.Log.Warn("subtask attempt failed", "task", st.JobByNumber(l.Job).GetId(), "subtask", l.Unit, "worker", l.Worker, "err", reason)
+	s.Log.Warn("subtask attempt failed", "task", st.JobByNumber(l.Job).GetId(), "subtask", l.Subtask, "worker", l.Worker, "err", reason)
 	_, err := s.Loads.Abort(ctx, &pb.AbortLoad{Load: l.Id, Reason: reason})
 	return err
 }
 
-// unitOf builds the description of a subtask attempt that is sent to the worker.
-func (s *Scheduler) unitOf(st *state.State, l *pb.Load) (*pb.TaskUnit, error) {
+// attemptOf builds the description of a subtask attempt that is sent to the worker.
+func (s *Scheduler) attemptOf(st *state.State, l *pb.Load) (*pb.SubtaskAttempt, error) {
 	job := st.JobByNumber(l.Job)
 	plan, err := tasks.PlanOf(job)
 	if err != nil {
 		return nil, err
 	}
-	if int(l.Unit) >= len(plan.Units) {
-		return nil, fmt.Errorf("task %s has no subtask %d", job.GetId(), l.Unit)
+	if int(l.Subtask) >= len(plan.Subtasks) {
+		return nil, fmt.Errorf("task %s has no subtask %d", job.GetId(), l.Subtask)
 	}
-	of := &plan.Units[l.Unit]
-	u := &pb.TaskUnit{
-		Load: l.Id, Job: job.Id, Kind: job.Kind, Number: l.Unit, Settings: of.Settings, LeaseMillis: tasks.Lease.Milliseconds(),
+	of := &plan.Subtasks[l.Subtask]
+	a := &pb.SubtaskAttempt{
+		Load: l.Id, Job: job.Id, Kind: job.Kind, Number: l.Subtask, Settings: of.Settings, LeaseMillis: tasks.Lease.Milliseconds(),
 	}
 	if tab := st.Table(l.TableId); tab != nil {
-		u.Table, u.Prefix = clusterstate.WithoutSecrets(tab), loads.KeyPrefix(tab.Name, l.Id)
+		a.Table, a.Prefix = clusterstate.WithoutSecrets(tab), loads.KeyPrefix(tab.Name, l.Id)
 	}
 	if tab := st.Table(of.Source); tab != nil {
-		u.Source = clusterstate.WithoutSecrets(tab)
+		a.Source = clusterstate.WithoutSecrets(tab)
 	}
-	u.Replaces, u.Reads = segmentsNamed(st, l.Replaces), segmentsNamed(st, l.Reads)
-	if len(u.Replaces) < len(l.Replaces) || len(u.Reads) < len(l.Reads) {
-		return nil, apierr.Conflict("cannot run subtask %d of task %s: an input segment no longer exists", l.Unit, job.Id)
+	a.Replaces, a.Reads = segmentsNamed(st, l.Replaces), segmentsNamed(st, l.Reads)
+	if len(a.Replaces) < len(l.Replaces) || len(a.Reads) < len(l.Reads) {
+		return nil, apierr.Conflict("cannot run subtask %d of task %s: an input segment no longer exists", l.Subtask, job.Id)
 	}
-	return u, nil
+	return a, nil
 }
 
 // segmentsNamed returns the named segments that exist.
@@ -174,9 +174,9 @@ func segmentsNamed(st *state.State, names []string) (out []*pb.Segment) {
 	return out
 }
 
-// ReportUnit records a subtask's progress or result and renews its lease. A follower forwards the
-// call.
-func (s *Scheduler) ReportUnit(ctx context.Context, r *pb.ReportUnitRequest) (*pb.ReportUnitResponse, error) {
+// ReportSubtask records a subtask's progress or result and renews its lease. A follower forwards
+// the call.
+func (s *Scheduler) ReportSubtask(ctx context.Context, r *pb.ReportSubtaskRequest) (*pb.ReportSubtaskResponse, error) {
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, err
 	}
@@ -185,7 +185,7 @@ func (s *Scheduler) ReportUnit(ctx context.Context, r *pb.ReportUnitRequest) (*p
 		if err != nil {
 			return nil, api.Errorf(http.StatusServiceUnavailable, "%v", err)
 		}
-		res, err := leader.ReportUnit(proposer.Forwarded(ctx), r)
+		res, err := leader.ReportSubtask(proposer.Forwarded(ctx), r)
 		return res, api.FromStatus(err)
 	}
 	l := s.Cluster.State().Load(r.Load)
@@ -197,32 +197,32 @@ func (s *Scheduler) ReportUnit(ctx context.Context, r *pb.ReportUnitRequest) (*p
 		l = s.Cluster.State().Load(r.Load)
 	}
 	if l.GetStatus() != pb.LoadStatus_LOAD_OPEN || l.Worker != r.InstanceId || !jobstate.JobOpen(s.Cluster.State().JobByNumber(l.Job)) {
-		return &pb.ReportUnitResponse{Lost: true}, nil
+		return &pb.ReportSubtaskResponse{Lost: true}, nil
 	}
 	s.Leases.Renew(l.Id, tasks.Report{At: s.Now(), Note: r.Note, Done: r.Done, Total: r.Total})
 	return s.handleReport(ctx, l, r)
 }
 
-func (s *Scheduler) handleReport(ctx context.Context, l *pb.Load, r *pb.ReportUnitRequest) (*pb.ReportUnitResponse, error) {
+func (s *Scheduler) handleReport(ctx context.Context, l *pb.Load, r *pb.ReportSubtaskRequest) (*pb.ReportSubtaskResponse, error) {
 	var err error
 	switch r.Status {
-	case pb.UnitStatus_UNIT_BUILT:
+	case pb.SubtaskStatus_SUBTASK_BUILT:
 		if len(r.Segments) > 0 && tasks.EncryptionChanged(s.Cluster.State(), l) {
 			_, err = s.Loads.Abort(ctx, &pb.AbortLoad{Load: l.Id, Reason: "the table's encryption key changed while the subtask was running"})
-			return &pb.ReportUnitResponse{Lost: true}, err
+			return &pb.ReportSubtaskResponse{Lost: true}, err
 		}
 		_, err = s.Cluster.ProposeLoad(ctx, &pb.Command{Body: &pb.Command_StageSwap{StageSwap: &pb.StageSwap{
 			Load: l.Id, Segments: r.Segments, Unchanged: r.Unchanged, Result: r.Result}}})
 		if isRejection(err) {
-			return &pb.ReportUnitResponse{Lost: true}, s.failAttempt(ctx, l, err.Error())
+			return &pb.ReportSubtaskResponse{Lost: true}, s.failAttempt(ctx, l, err.Error())
 		}
-	case pb.UnitStatus_UNIT_FAILED:
+	case pb.SubtaskStatus_SUBTASK_FAILED:
 		err = s.failAttempt(ctx, l, r.Note)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return &pb.ReportUnitResponse{Orphans: s.GC.Orphans(s.Cluster.State(), r.Objects)}, nil
+	return &pb.ReportSubtaskResponse{Orphans: s.GC.Orphans(s.Cluster.State(), r.Objects)}, nil
 }
 
 // Step is the jobs.StepFunc for background tasks. It fails the subtask attempts whose lease has
@@ -278,7 +278,7 @@ func (s *Scheduler) swap(ctx context.Context, st *state.State, job *pb.Job, l *p
 	if err == nil {
 		s.Attempts.WithLabelValues(job.Kind, "done").Inc()
 		s.ReplacedSegments.WithLabelValues(job.Kind).Add(float64(done.Replaced))
-		s.Log.Info("task replaced segments", "task", job.Id, "subtask", l.Unit, "replaced", done.Replaced, "segments", done.Segments, "rows", done.Rows)
+		s.Log.Info("task replaced segments", "task", job.Id, "subtask", l.Subtask, "replaced", done.Replaced, "segments", done.Segments, "rows", done.Rows)
 	}
 	return err
 }

@@ -10,7 +10,7 @@ import (
 
 func TestReportOfUnknownAttemptIsLost(t *testing.T) {
 	s := New(Config{Cluster: proposertest.New(t)})
-	res, err := s.ReportUnit(t.Context(), &pb.ReportUnitRequest{InstanceId: "m1", Load: 99, Status: pb.UnitStatus_UNIT_BUILT})
+	res, err := s.ReportSubtask(t.Context(), &pb.ReportSubtaskRequest{InstanceId: "m1", Load: 99, Status: pb.SubtaskStatus_SUBTASK_BUILT})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -31,8 +31,8 @@ type ChangeOptions struct {
 	// rowsValidated means that the broker has checked the existing rows, so columns may become
 	// notNull.
 	rowsValidated bool
-	// LikeSchema is an older schema version whose dropped columns are restored.
-	LikeSchema uint32
+	// RestoreSchemaVersion is an older schema version whose dropped columns are restored.
+	RestoreSchemaVersion uint32
 	// Other is the new definition of the other table of a hybrid pair. If it is nil, only renames
 	// apply to that table's config.
 	Other *Definition
@@ -96,13 +96,13 @@ func checkKeyPrivacy(def *schema.Table, next *schema.TableConfig) error {
 }
 
 // checkSchema rejects schema changes that would require rewriting rows.
-func (l *ChangeOptions) checkSchema(tab *pb.Table, next *schema.Schema, cfg *schema.TableConfig) error {
+func (o *ChangeOptions) checkSchema(tab *pb.Table, next *schema.Schema, cfg *schema.TableConfig) error {
 	old, _, err := pinotconf.ParsePinotSchema(tab.SchemaJson)
 	if err != nil {
 		return err
 	}
 	names := map[string]string{} // old column name -> new column name
-	for now, was := range l.Renamed {
+	for now, was := range o.Renamed {
 		names[was] = now
 	}
 	known := map[string]bool{}
@@ -114,12 +114,12 @@ func (l *ChangeOptions) checkSchema(tab *pb.Table, next *schema.Schema, cfg *sch
 			name = now
 		}
 		at := next.Index(name)
-		if was, taken := l.Renamed[name]; at < 0 || taken && was != f.Name {
+		if was, taken := o.Renamed[name]; at < 0 || taken && was != f.Name {
 			dropped = append(dropped, f.Name)
 			continue
 		}
 		known[name] = true
-		if l.rowsValidated {
+		if o.rowsValidated {
 			f.NotNull = next.Fields[at].NotNull
 		}
 		if err := pinotconf.CheckField(f, &next.Fields[at]); err != nil {
@@ -129,12 +129,12 @@ func (l *ChangeOptions) checkSchema(tab *pb.Table, next *schema.Schema, cfg *sch
 			return apierr.Conflict("schema %q: %v", next.Name, err)
 		}
 	}
-	if len(dropped) > 0 && !l.AllowDrop {
+	if len(dropped) > 0 && !o.AllowDrop {
 		return apierr.Conflict("schema %q: dropping column %s of table %q requires force=true; the data stays in the segments, and a rollback restores it",
 			next.Name, strings.Join(dropped, ", "), lookup.TypedName(tab))
 	}
 	for i := range next.Fields {
-		if f := &next.Fields[i]; !known[f.Name] && f.NotNull && !l.rowsValidated {
+		if f := &next.Fields[i]; !known[f.Name] && f.NotNull && !o.rowsValidated {
 			return apierr.Conflict("schema %q: new column %q cannot be notNull, because existing rows have no value for it", next.Name, f.Name)
 		}
 	}
@@ -251,41 +251,41 @@ func sameTable(tab *pb.Table, d *Definition) error {
 
 // PlanChange validates a new schema and config for a table. It returns the command that applies both
 // atomically, or nil for a no-op.
-func (mgr *Manager) PlanChange(ctx context.Context, tab *pb.Table, d *Definition, l ChangeOptions) (*pb.Command, error) {
-	if err := sameTable(l.withNewName(tab), d); err != nil {
+func (mgr *Manager) PlanChange(ctx context.Context, tab *pb.Table, d *Definition, o ChangeOptions) (*pb.Command, error) {
+	if err := sameTable(o.withNewName(tab), d); err != nil {
 		return nil, err
 	}
 	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {
 		return nil, err
 	}
-	if err := l.checkSchema(tab, d.Schema, d.Config); err != nil {
+	if err := o.checkSchema(tab, d.Schema, d.Config); err != nil {
 		return nil, err
 	}
-	if err := mgr.CheckConfig(ctx, l.withNewColumns(def), d.Config); err != nil {
+	if err := mgr.CheckConfig(ctx, o.withNewColumns(def), d.Config); err != nil {
 		return nil, err
 	}
-	cmd := &pb.ChangeTable{TableId: tab.Id, ExpectedVersion: tab.Version, Change: l.Description, Name: l.name, Proved: l.rowsValidated}
-	cmd.NewIngestion = changesIngestion(l.withNewColumns(def), d.Config)
-	if other := mgr.Cluster.State().OtherHalf(tab); other != nil && l.Other != nil {
-		half, err := clusterstate.DecodeTable(other)
+	cmd := &pb.ChangeTable{TableId: tab.Id, ExpectedVersion: tab.Version, Change: o.Description, Name: o.name, Validated: o.rowsValidated}
+	cmd.NewIngestion = changesIngestion(o.withNewColumns(def), d.Config)
+	if other := mgr.Cluster.State().Counterpart(tab); other != nil && o.Other != nil {
+		counterpart, err := clusterstate.DecodeTable(other)
 		if err != nil {
 			return nil, err
 		}
-		cmd.NewIngestion = cmd.NewIngestion || changesIngestion(l.withNewColumns(half), l.Other.Config)
+		cmd.NewIngestion = cmd.NewIngestion || changesIngestion(o.withNewColumns(counterpart), o.Other.Config)
 	}
-	if l.name != "" {
+	if o.name != "" {
 		cmd.SchemaJson = d.SchemaJSON
-	} else if !jsondoc.Equal(tab.SchemaJson, d.SchemaJSON) || len(l.Renamed) > 0 || repartitions(def, d) || cmd.NewIngestion {
-		cmd.SchemaJson, cmd.Columns, cmd.Renamed, cmd.LikeSchema = d.SchemaJSON, lookup.ColumnNames(d.Schema), l.Renamed, l.LikeSchema
+	} else if !jsondoc.Equal(tab.SchemaJson, d.SchemaJSON) || len(o.Renamed) > 0 || repartitions(def, d) || cmd.NewIngestion {
+		cmd.SchemaJson, cmd.Columns, cmd.Renamed, cmd.RestoreSchemaVersion = d.SchemaJSON, lookup.ColumnNames(d.Schema), o.Renamed, o.RestoreSchemaVersion
 	}
 	if !jsondoc.Equal(tab.ConfigJson, d.ConfigJSON) || !sameSecrets(tab.GetSecrets(), d.secrets) {
 		cmd.ConfigJson, cmd.Secrets = d.ConfigJSON, d.secrets
 	}
-	if err := mgr.planOtherTable(ctx, cmd, tab, d, l); err != nil {
+	if err := mgr.planOtherTable(ctx, cmd, tab, d, o); err != nil {
 		return nil, err
 	}
-	if cmd.SchemaJson == nil && cmd.ConfigJson == nil && cmd.Other == nil {
+	if cmd.SchemaJson == nil && cmd.ConfigJson == nil && cmd.Counterpart == nil {
 		return nil, nil
 	}
 	cmd.Keys = KeysOf(d.Schema, d.Config)
@@ -294,20 +294,20 @@ func (mgr *Manager) PlanChange(ctx context.Context, tab *pb.Table, d *Definition
 
 // withNewName returns tab or, if the change renames the table, a stub with only the new name and
 // the type.
-func (l *ChangeOptions) withNewName(tab *pb.Table) *pb.Table {
-	if l.name == "" {
+func (o *ChangeOptions) withNewName(tab *pb.Table) *pb.Table {
+	if o.name == "" {
 		return tab
 	}
-	return &pb.Table{Name: l.name, Type: tab.Type}
+	return &pb.Table{Name: o.name, Type: tab.Type}
 }
 
 // withNewColumns returns def with renamed columns in its config.
-func (l *ChangeOptions) withNewColumns(def *schema.Table) *schema.Table {
-	if len(l.Renamed) == 0 {
+func (o *ChangeOptions) withNewColumns(def *schema.Table) *schema.Table {
+	if len(o.Renamed) == 0 {
 		return def
 	}
 	t := *def
-	t.Config = def.Config.Renamed(l.Renamed)
+	t.Config = def.Config.Renamed(o.Renamed)
 	return &t
 }
 
@@ -324,8 +324,8 @@ func sameSecrets(a, b redact.Secrets) bool {
 }
 
 // Change validates and applies a new definition, and returns the updated table.
-func (mgr *Manager) Change(ctx context.Context, tab *pb.Table, d *Definition, l ChangeOptions) (*pb.Table, error) {
-	cmd, err := mgr.PlanChange(ctx, tab, d, l)
+func (mgr *Manager) Change(ctx context.Context, tab *pb.Table, d *Definition, o ChangeOptions) (*pb.Table, error) {
+	cmd, err := mgr.PlanChange(ctx, tab, d, o)
 	if err != nil || cmd == nil {
 		return tab, err
 	}
@@ -337,6 +337,6 @@ func (mgr *Manager) Change(ctx context.Context, tab *pb.Table, d *Definition, l 
 	if err := proto.Unmarshal(res.Result, out); err != nil {
 		return nil, err
 	}
-	mgr.Log.Info("table changed", "table", lookup.TypedName(tab), "version", out.Version, "change", l.Description)
+	mgr.Log.Info("table changed", "table", lookup.TypedName(tab), "version", out.Version, "change", o.Description)
 	return out, nil
 }

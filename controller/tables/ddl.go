@@ -24,13 +24,13 @@ type ddlChecker struct {
 	mgr     *Manager
 	st      *state.State
 	changes []*pb.Change
-	out     *pb.DefineResponse
+	out     *pb.ApplyDDLResponse
 }
 
 // ApplyDDL validates a broker's DDL commands and, unless r.Check is set, applies them atomically.
 // It is idempotent by r.Key. The caller must have caught up with the leader.
-func (mgr *Manager) ApplyDDL(ctx context.Context, r *pb.DefineRequest) (*pb.DefineResponse, error) {
-	res, err := mgr.define(ctx, r)
+func (mgr *Manager) ApplyDDL(ctx context.Context, r *pb.ApplyDDLRequest) (*pb.ApplyDDLResponse, error) {
+	res, err := mgr.applyDDL(ctx, r)
 	if index, done := mgr.Cluster.State().Applied(r.Key); done && !r.Check && res.GetIndex() == 0 {
 		// The broker retried a request whose response was lost. The retry was checked against the
 		// state that the first attempt had already changed.
@@ -40,7 +40,7 @@ func (mgr *Manager) ApplyDDL(ctx context.Context, r *pb.DefineRequest) (*pb.Defi
 }
 
 // repeatResponse rebuilds the response to a request that was applied at index.
-func (mgr *Manager) repeatResponse(r *pb.DefineRequest, index uint64) (*pb.DefineResponse, error) {
+func (mgr *Manager) repeatResponse(r *pb.ApplyDDLRequest, index uint64) (*pb.ApplyDDLResponse, error) {
 	var created []*pb.Command
 	for _, cmd := range r.Commands {
 		if t := cmd.GetCreateTable().GetTable(); t != nil {
@@ -51,11 +51,11 @@ func (mgr *Manager) repeatResponse(r *pb.DefineRequest, index uint64) (*pb.Defin
 			created = append(created, CreateCommand(def, true))
 		}
 	}
-	return &pb.DefineResponse{Index: index, Changes: mgr.createdTables(created)}, nil
+	return &pb.ApplyDDLResponse{Index: index, Changes: mgr.createdTables(created)}, nil
 }
 
-func (mgr *Manager) define(ctx context.Context, r *pb.DefineRequest) (*pb.DefineResponse, error) {
-	d := &ddlChecker{mgr: mgr, st: mgr.Cluster.State(), out: &pb.DefineResponse{}}
+func (mgr *Manager) applyDDL(ctx context.Context, r *pb.ApplyDDLRequest) (*pb.ApplyDDLResponse, error) {
+	d := &ddlChecker{mgr: mgr, st: mgr.Cluster.State(), out: &pb.ApplyDDLResponse{}}
 	for _, w := range r.Uncommitted {
 		if err := d.st.CheckUncommitted(w); err != nil {
 			return nil, err
@@ -185,16 +185,16 @@ func (d *ddlChecker) change(ctx context.Context, c *pb.ChangeTable) (*pb.Command
 		}
 	}
 	d.out.Warnings = append(d.out.Warnings, def.Warnings...)
-	l := ChangeOptions{Renamed: c.Renamed, AllowDrop: true, rowsValidated: c.Proved, Description: cmp.Or(c.Change, "by SQL")}
-	return d.redefine(ctx, tab, def, l)
+	o := ChangeOptions{Renamed: c.Renamed, AllowDrop: true, rowsValidated: c.Validated, Description: cmp.Or(c.Change, "by SQL")}
+	return d.redefine(ctx, tab, def, o)
 }
 
 // redefine validates a table change and returns the command to propose. It converts conflict errors
 // to "unsupported" errors, because brokers report a conflict as a serialization failure, which
 // clients retry, and an invalid change would fail on every retry.
-func (d *ddlChecker) redefine(ctx context.Context, tab *pb.Table, def *Definition, l ChangeOptions) (*pb.Command, error) {
-	l.state = d.st
-	cmd, err := d.mgr.PlanChange(ctx, tab, def, l)
+func (d *ddlChecker) redefine(ctx context.Context, tab *pb.Table, def *Definition, o ChangeOptions) (*pb.Command, error) {
+	o.state = d.st
+	cmd, err := d.mgr.PlanChange(ctx, tab, def, o)
 	if errors.Is(err, api.ErrConflict) {
 		return nil, api.Errorf(api.ErrUnsupported.Code, "%v", err)
 	}

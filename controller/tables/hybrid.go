@@ -28,7 +28,7 @@ func (mgr *Manager) CheckHybrid(list []*Definition) error {
 	if len(list) == 2 {
 		return checkHybridPair(list[0].Schema, list[0].Config, list[1].Config)
 	}
-	other := mgr.Cluster.State().OtherHalf(&pb.Table{Name: list[0].Name, Type: string(list[0].Type)})
+	other := mgr.Cluster.State().Counterpart(&pb.Table{Name: list[0].Name, Type: string(list[0].Type)})
 	if other == nil {
 		return nil
 	}
@@ -71,21 +71,21 @@ func tenantOf(name string) string {
 
 // planOtherTable extends cmd so that the other table of a hybrid pair gets the same schema and a
 // matching config.
-func (mgr *Manager) planOtherTable(ctx context.Context, cmd *pb.ChangeTable, tab *pb.Table, d *Definition, l ChangeOptions) error {
-	other := cmp.Or(l.state, mgr.Cluster.State()).OtherHalf(tab)
+func (mgr *Manager) planOtherTable(ctx context.Context, cmd *pb.ChangeTable, tab *pb.Table, d *Definition, o ChangeOptions) error {
+	other := cmp.Or(o.state, mgr.Cluster.State()).Counterpart(tab)
 	if other == nil {
 		return nil
 	}
-	next := l.Other
+	next := o.Other
 	if next == nil {
 		config, err := other.ConfigJson, error(nil)
-		for now, old := range l.Renamed {
+		for now, old := range o.Renamed {
 			if config, err = pinotconf.RenameInConfig(config, old, now, mgr.RenameColumns); err != nil {
 				return err
 			}
 		}
-		if l.name != "" {
-			if config, err = pinotconf.RenameTable(config, l.name); err != nil {
+		if o.name != "" {
+			if config, err = pinotconf.RenameTable(config, o.name); err != nil {
 				return err
 			}
 		}
@@ -100,15 +100,15 @@ func (mgr *Manager) planOtherTable(ctx context.Context, cmd *pb.ChangeTable, tab
 	if err != nil {
 		return err
 	}
-	if err := mgr.CheckConfig(ctx, l.withNewColumns(def), next.Config); err != nil {
+	if err := mgr.CheckConfig(ctx, o.withNewColumns(def), next.Config); err != nil {
 		return err
 	}
-	half := &pb.OtherHalf{ExpectedVersion: other.Version}
+	counterpart := &pb.CounterpartConfig{ExpectedVersion: other.Version}
 	if !jsondoc.Equal(other.ConfigJson, next.ConfigJSON) || !sameSecrets(other.GetSecrets(), next.secrets) {
-		half.ConfigJson, half.Secrets = next.ConfigJSON, next.secrets
+		counterpart.ConfigJson, counterpart.Secrets = next.ConfigJSON, next.secrets
 	}
-	if half.ConfigJson != nil || cmd.SchemaJson != nil {
-		cmd.Other = half
+	if counterpart.ConfigJson != nil || cmd.SchemaJson != nil {
+		cmd.Counterpart = counterpart
 	}
 	return nil
 }

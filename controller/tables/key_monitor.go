@@ -88,19 +88,19 @@ func (t *tableKeys) requiredKeys(clusterKey string) (keys []string) {
 }
 
 // update brings the cache up to st. It scans only the segments of changed, encrypted tables.
-func (s *keyCache) update(st *state.State, clusterKey string) {
+func (c *keyCache) update(st *state.State, clusterKey string) {
 	// filled collects the IDs of the tables whose segments changed since the last update.
-	before, filled := s.of, map[uint32]bool{}
+	before, filled := c.of, map[uint32]bool{}
 	if before == nil {
-		before, s.tables = state.New(), map[uint32]*tableKeys{}
+		before, c.tables = state.New(), map[uint32]*tableKeys{}
 	}
 	for _, id := range st.ChangedTables(before) {
 		filled[id] = true
 	}
-	s.of = st
-	maps.DeleteFunc(s.tables, func(id uint32, _ *tableKeys) bool { return st.Table(id) == nil })
+	c.of = st
+	maps.DeleteFunc(c.tables, func(id uint32, _ *tableKeys) bool { return st.Table(id) == nil })
 	for tab := range st.Tables() {
-		id, was := tab.Id, s.tables[tab.Id]
+		id, was := tab.Id, c.tables[tab.Id]
 		if tab == before.Table(id) && (was == nil || !filled[id]) {
 			continue
 		}
@@ -114,12 +114,12 @@ func (s *keyCache) update(st *state.State, clusterKey string) {
 		} else {
 			t.changed = tasks.KeyChangedAt(st, tab)
 		}
-		s.tables[id] = t
+		c.tables[id] = t
 	}
 }
 
-func (s *keyCache) status(key string) keyring.Status {
-	heard, _ := s.statuses.Load(key)
+func (c *keyCache) status(key string) keyring.Status {
+	heard, _ := c.statuses.Load(key)
 	status, _ := heard.(keyring.Status)
 	return status
 }
@@ -127,40 +127,40 @@ func (s *keyCache) status(key string) keyring.Status {
 // Survey rechecks each encryption key whose cached status is older than the duration fresh. It
 // returns the keys by table ID, and the cluster state that they reflect.
 func (mon *KeyMonitor) Survey(ctx context.Context, fresh time.Duration) (*state.State, map[uint32]*tableKeys) {
-	s := &mon.keys
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.update(mon.Cluster.State(), mon.Keys.ClusterKey())
+	c := &mon.keys
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.update(mon.Cluster.State(), mon.Keys.ClusterKey())
 	wanted := map[string]*pb.Segment{} // maps each key to check to a segment that it encrypts, or to nil
 	if key := mon.Keys.ClusterKey(); key != "" {
 		wanted[key] = nil
 	}
-	for _, t := range s.tables {
+	for _, t := range c.tables {
 		for _, u := range t.Uses {
 			if u.Key != "" && (u.Current || u.Segments > 0) {
 				wanted[u.Key] = cmp.Or(wanted[u.Key], u.Newest)
 			}
 		}
 	}
-	for key := range s.statuses.Range {
+	for key := range c.statuses.Range {
 		if _, ok := wanted[key.(string)]; !ok {
-			s.statuses.Delete(key)
+			c.statuses.Delete(key)
 		}
 	}
 	var g errgroup.Group
 	g.SetLimit(maxConcurrentChecks)
 	for key, seg := range wanted {
-		if time.Since(s.status(key).Checked) >= fresh {
+		if time.Since(c.status(key).Checked) >= fresh {
 			g.Go(func() error {
 				if status := mon.probeKey(ctx, key, seg); ctx.Err() == nil && status.State != "" {
-					s.statuses.Store(key, status)
+					c.statuses.Store(key, status)
 				}
 				return nil
 			})
 		}
 	}
 	g.Wait() // the goroutines return no errors
-	return s.of, maps.Clone(s.tables)
+	return c.of, maps.Clone(c.tables)
 }
 
 // probeKey returns the status of a key, or the zero value if it cannot be checked.

@@ -92,8 +92,8 @@ func FindLogical(st *state.State, name string) *LogicalTable {
 // CheckLogicalOwner requires the owner or an administrator, because the view reads with its owner's
 // privileges.
 func (mgr *Manager) CheckLogicalOwner(ctx context.Context, t *LogicalTable) error {
-	rights := mgr.Authz.Privileges(ctx)
-	if auth.IsAdmin(ctx) || rights.Owns(access.Object{Kind: access.Table, ID: t.Object.Id}) {
+	privileges := mgr.Authz.Privileges(ctx)
+	if auth.IsAdmin(ctx) || privileges.Owns(access.Object{Kind: access.Table, ID: t.Object.Id}) {
 		return nil
 	}
 	return api.Errorf(http.StatusForbidden, "permission denied for logical table %q: user %q is neither its owner nor an administrator", t.Config.Name, auth.User(ctx))
@@ -200,8 +200,8 @@ func (u *tableUnion) resolve(name string) {
 		}
 	}
 	u.tables[name] = def
-	for _, half := range u.st.TablesNamed(raw) {
-		u.uses = append(u.uses, half.Id)
+	for _, part := range u.st.TablesNamed(raw) {
+		u.uses = append(u.uses, part.Id)
 	}
 }
 

@@ -30,10 +30,10 @@ type OffsetMover struct {
 
 // The actions that an offset move can take on a partition.
 const (
-	moveSkip   = "skip"   // records are skipped and a gap is recorded
-	moveReread = "reread" // sealed segments are read again and replaced together
-	moveAgain  = "again"  // records of a temporal table are committed once more
-	moveNone   = "none"
+	moveSkip     = "skip"     // records are skipped and a gap is recorded
+	moveReread   = "reread"   // sealed segments are read again and replaced together
+	moveRecommit = "recommit" // records of a temporal table are committed once more
+	moveNone     = "none"
 )
 
 // moveProblem describes the partitions whose offsets cannot be moved, or returns "" if there are
@@ -50,11 +50,11 @@ func moveProblem(p *rest.MovePlan) string {
 
 // Move atomically sets the stream offsets of partitions to the requested positions. A dry run only
 // returns the plan.
-func (mgr *OffsetMover) Move(ctx context.Context, tab *pb.Table, wanted map[uint32]string, dryRun bool) (*rest.MovePlan, error) {
-	if len(mgr.TransactionalPartitions(tab)) > 0 {
-		return mgr.moveTransactional(ctx, tab, wanted, dryRun)
+func (om *OffsetMover) Move(ctx context.Context, tab *pb.Table, wanted map[uint32]string, dryRun bool) (*rest.MovePlan, error) {
+	if len(om.TransactionalPartitions(tab)) > 0 {
+		return om.moveTransactional(ctx, tab, wanted, dryRun)
 	}
-	plan, moves, err := mgr.planMoves(ctx, tab, wanted)
+	plan, moves, err := om.planMoves(ctx, tab, wanted)
 	if err != nil {
 		return nil, err
 	}
@@ -76,20 +76,20 @@ func (mgr *OffsetMover) Move(ctx context.Context, tab *pb.Table, wanted map[uint
 		return nil, apierr.Conflict("offsets were not changed: table %q is an upsert or dedup table, so earlier records cannot be replayed after later ones", tab.Name)
 	}
 	cmd := &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_MoveOffsets{MoveOffsets: &pb.MoveOffsets{TableId: tab.Id, Moves: moves}}}
-	l, err := mgr.Cluster.ProposeLoad(ctx, cmd)
+	l, err := om.Cluster.ProposeLoad(ctx, cmd)
 	if err != nil {
 		return nil, err
 	}
 	plan.Load = l.Id
-	mgr.Log.Info("offsets moved", "table", tab.Name, "partitions", len(moves), "load", l.Id)
+	om.Log.Info("offsets moved", "table", tab.Name, "partitions", len(moves), "load", l.Id)
 	return plan, nil
 }
 
 // planMoves resolves the positions through a server and plans each partition's move.
-func (mgr *OffsetMover) planMoves(ctx context.Context, tab *pb.Table, wanted map[uint32]string) (*rest.MovePlan, []*pb.OffsetMove, error) {
-	st := mgr.Cluster.State()
+func (om *OffsetMover) planMoves(ctx context.Context, tab *pb.Table, wanted map[uint32]string) (*rest.MovePlan, []*pb.OffsetMove, error) {
+	st := om.Cluster.State()
 	consumers := map[string]*pb.ConsumerReport{} // the most advanced replica, by segment
-	for _, con := range members.ConsumersOf(mgr.Liveness.Observe(ctx), tab.Id) {
+	for _, con := range members.ConsumersOf(om.Liveness.Observe(ctx), tab.Id) {
 		if old := consumers[con.Report.Segment]; old == nil || con.Report.Rows > old.Rows {
 			consumers[con.Report.Segment] = con.Report
 		}
@@ -103,7 +103,7 @@ func (mgr *OffsetMover) planMoves(ctx context.Context, tab *pb.Table, wanted map
 			if position == "" {
 				position = seg.StartOffsetText
 			}
-			r.Wishes = append(r.Wishes, &pb.PartitionWish{Partition: seg.Partition, At: at, Position: position})
+			r.Specs = append(r.Specs, &pb.OffsetSpec{Partition: seg.Partition, At: at, Position: position})
 		}
 	}
 	for p := range wanted {
@@ -111,7 +111,7 @@ func (mgr *OffsetMover) planMoves(ctx context.Context, tab *pb.Table, wanted map
 			return nil, nil, apierr.Conflict("partition %d of table %q has no consuming segment", p, tab.Name)
 		}
 	}
-	res, err := mgr.streamOffsets(ctx, r)
+	res, err := om.streamOffsets(ctx, r)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -202,11 +202,11 @@ func planReread(st *state.State, open *pb.Segment, o *pb.PartitionOffsets, rows 
 }
 
 // streamOffsets resolves offsets on the first live server that succeeds.
-func (mgr *OffsetMover) streamOffsets(ctx context.Context, r *pb.StreamOffsetsRequest) (*pb.StreamOffsetsResponse, error) {
+func (om *OffsetMover) streamOffsets(ctx context.Context, r *pb.StreamOffsetsRequest) (*pb.StreamOffsetsResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, members.StreamTimeout)
 	defer cancel()
 	var res *pb.StreamOffsetsResponse
-	err := mgr.Liveness.TryServers(ctx, func(s pb.ServerClient) (err error) {
+	err := om.Liveness.TryServers(ctx, func(s pb.ServerClient) (err error) {
 		res, err = s.StreamOffsets(ctx, r)
 		return err
 	})

@@ -16,7 +16,7 @@ func TestPlanMove(t *testing.T) {
 		outOfRange            bool
 	}{
 		{1, moveNone, moveNone, true},
-		{4, moveReread, moveAgain, false},
+		{4, moveReread, moveRecommit, false},
 		{5, moveNone, moveNone, false},
 		{8, moveSkip, moveSkip, false},
 		{9, moveNone, moveNone, true},
@@ -30,7 +30,7 @@ func TestPlanMove(t *testing.T) {
 			if got, want := m.Problem != "", tc.outOfRange; got != want {
 				t.Errorf("got %v, want %v", got, want)
 			}
-			m, commit := planTransactionalMove(&pb.FedPartition{Offset: o.Position}, o)
+			m, commit := planTransactionalMove(&pb.StreamPosition{Offset: o.Position}, o)
 			if got, want := m.Action, tc.transactional; got != want {
 				t.Errorf("got %v, want %v", got, want)
 			}

@@ -24,9 +24,9 @@ const maxMoveAttempts = 10
 
 // TransactionalPartitions returns the stream partitions of a table with transactional ingestion, by number.
 // It is empty for other tables.
-func (mgr *OffsetMover) TransactionalPartitions(tab *pb.Table) map[uint32]*pb.FedPartition {
-	out := map[uint32]*pb.FedPartition{}
-	for _, p := range mgr.Cluster.State().Partition(tab.Id, clusterstate.WritePartition).GetFed() {
+func (om *OffsetMover) TransactionalPartitions(tab *pb.Table) map[uint32]*pb.StreamPosition {
+	out := map[uint32]*pb.StreamPosition{}
+	for _, p := range om.Cluster.State().Partition(tab.Id, clusterstate.WritePartition).GetStreamPositions() {
 		out[p.Partition] = p
 	}
 	return out
@@ -34,9 +34,9 @@ func (mgr *OffsetMover) TransactionalPartitions(tab *pb.Table) map[uint32]*pb.Fe
 
 // moveTransactional implements Move for tables that ingest their stream through transactional
 // commits.
-func (mgr *OffsetMover) moveTransactional(ctx context.Context, tab *pb.Table, wanted map[uint32]string, dryRun bool) (*rest.MovePlan, error) {
+func (om *OffsetMover) moveTransactional(ctx context.Context, tab *pb.Table, wanted map[uint32]string, dryRun bool) (*rest.MovePlan, error) {
 	for try := 1; ; try++ {
-		plan, ranges, err := mgr.planTransactional(ctx, tab, wanted)
+		plan, ranges, err := om.planTransactional(ctx, tab, wanted)
 		if err != nil {
 			return nil, err
 		}
@@ -46,13 +46,13 @@ func (mgr *OffsetMover) moveTransactional(ctx context.Context, tab *pb.Table, wa
 		if p := moveProblem(plan); p != "" {
 			return nil, apierr.Conflict("offsets were not changed: %s", p)
 		}
-		cmd := &pb.CommitWrites{Tables: []*pb.TableWrites{{TableId: tab.Id, Fed: ranges}}}
-		_, err = mgr.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_CommitWrites{CommitWrites: cmd}})
+		cmd := &pb.CommitWrites{Tables: []*pb.TableWrites{{TableId: tab.Id, OffsetRanges: ranges}}}
+		_, err = om.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_CommitWrites{CommitWrites: cmd}})
 		if errors.Is(err, api.ErrConflict) && try < maxMoveAttempts {
 			continue
 		}
 		if err == nil {
-			mgr.Log.Info("offsets moved", "table", tab.Name, "partitions", len(ranges))
+			om.Log.Info("offsets moved", "table", tab.Name, "partitions", len(ranges))
 		}
 		return plan, err
 	}
@@ -60,23 +60,23 @@ func (mgr *OffsetMover) moveTransactional(ctx context.Context, tab *pb.Table, wa
 
 // planTransactional plans the offset moves for a table that ingests its stream through
 // transactional commits.
-func (mgr *OffsetMover) planTransactional(ctx context.Context, tab *pb.Table, wanted map[uint32]string) (*rest.MovePlan, []*pb.FedRange, error) {
-	fed := mgr.TransactionalPartitions(tab)
+func (om *OffsetMover) planTransactional(ctx context.Context, tab *pb.Table, wanted map[uint32]string) (*rest.MovePlan, []*pb.OffsetRange, error) {
+	positions := om.TransactionalPartitions(tab)
 	r := &pb.StreamOffsetsRequest{ProtocolVersion: api.ProtocolVersion, TableId: tab.Id}
 	for id, at := range wanted {
-		if fed[id] == nil {
+		if positions[id] == nil {
 			return nil, nil, apierr.Conflict("partition %d of table %q has not been consumed yet", id, tab.Name)
 		}
-		r.Wishes = append(r.Wishes, &pb.PartitionWish{Partition: id, At: at, Position: fed[id].OffsetText})
+		r.Specs = append(r.Specs, &pb.OffsetSpec{Partition: id, At: at, Position: positions[id].OffsetText})
 	}
-	res, err := mgr.streamOffsets(ctx, r)
+	res, err := om.streamOffsets(ctx, r)
 	if err != nil {
 		return nil, nil, err
 	}
 	plan := &rest.MovePlan{Table: tab.Name, Moves: []rest.PartitionMove{}}
-	var ranges []*pb.FedRange
+	var ranges []*pb.OffsetRange
 	for _, o := range res.Partitions {
-		m, move := planTransactionalMove(fed[o.Partition], o)
+		m, move := planTransactionalMove(positions[o.Partition], o)
 		if plan.Moves = append(plan.Moves, m); move != nil {
 			ranges = append(ranges, move)
 		}
@@ -85,7 +85,7 @@ func (mgr *OffsetMover) planTransactional(ctx context.Context, tab *pb.Table, wa
 	return plan, ranges, nil
 }
 
-func planTransactionalMove(at *pb.FedPartition, o *pb.PartitionOffsets) (rest.PartitionMove, *pb.FedRange) {
+func planTransactionalMove(at *pb.StreamPosition, o *pb.PartitionOffsets) (rest.PartitionMove, *pb.OffsetRange) {
 	m := rest.PartitionMove{Partition: at.Partition, Name: fmt.Sprint(at.Partition), Action: moveNone, From: at.OffsetText, To: o.AtText, Segments: []string{}, Problem: o.Error}
 	if o.Error != "" {
 		return m, nil
@@ -95,13 +95,13 @@ func planTransactionalMove(at *pb.FedPartition, o *pb.PartitionOffsets) (rest.Pa
 	if m.Problem != "" || ahead == 0 {
 		return m, nil
 	}
-	move := &pb.FedRange{From: at, To: &pb.FedPartition{Partition: at.Partition, Offset: o.At, OffsetText: o.AtText, Stream: at.Stream, Moves: at.Moves + 1}}
+	move := &pb.OffsetRange{From: at, To: &pb.StreamPosition{Partition: at.Partition, Offset: o.At, OffsetText: o.AtText, Stream: at.Stream, Moves: at.Moves + 1}}
 	if ahead > 0 {
 		m.Action, m.Records = moveSkip, o.Ahead
 		move.Gaps = []*pb.Gap{{FromOffset: at.Offset, FromText: at.OffsetText, ToOffset: o.At, ToText: o.AtText, Missing: o.Ahead, Reason: "skipped by an operator"}}
 		return m, move
 	}
-	m.Action, m.Records = moveAgain, -1
+	m.Action, m.Records = moveRecommit, -1
 	m.Note = "the records will be committed again and become the latest versions"
 	return m, move
 }

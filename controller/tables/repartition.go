@@ -15,8 +15,8 @@ import (
 // PauseIfRepartitioned pauses an upsert or dedup table whose stream has gained partitions, before
 // those partitions are opened. Keys are unique only within a partition, so a key that moves would be
 // stored twice. The whole table is paused because keys also move between the old partitions.
-func (mgr *OffsetMover) PauseIfRepartitioned(ctx context.Context, r *pb.ProposePartitionsRequest) error {
-	tab := mgr.Cluster.State().Table(r.TableId)
+func (om *OffsetMover) PauseIfRepartitioned(ctx context.Context, r *pb.ProposePartitionsRequest) error {
+	tab := om.Cluster.State().Table(r.TableId)
 	if tab == nil {
 		return nil
 	}
@@ -29,10 +29,10 @@ func (mgr *OffsetMover) PauseIfRepartitioned(ctx context.Context, r *pb.ProposeP
 	}
 	// Catch up with the leader first. With stale state, this controller could overlook the table's
 	// existing partitions, or pause a table that an operator has already resumed.
-	if err := mgr.Cluster.CatchUp(ctx); err != nil {
+	if err := om.Cluster.CatchUp(ctx); err != nil {
 		return err
 	}
-	added := PartitionsWithKeyOverlap(mgr.Cluster.State(), def, r.Partitions)
+	added := PartitionsWithKeyOverlap(om.Cluster.State(), def, r.Partitions)
 	if len(added) == 0 {
 		return nil
 	}
@@ -42,9 +42,9 @@ func (mgr *OffsetMover) PauseIfRepartitioned(ctx context.Context, r *pb.ProposeP
 	}
 	reason := fmt.Sprintf("the stream has new partitions (%s), and a key that moves to another partition would appear twice; "+
 		"recreate the table with stream.writable = true, or call resumeConsumption if no existing key has moved", names)
-	mgr.Log.Error("pausing table", "table", tab.Name, "reason", reason)
+	om.Log.Error("pausing table", "table", tab.Name, "reason", reason)
 	pause := &pb.PauseTable{TableId: tab.Id, Paused: true, Code: clusterstate.TableRepartitioned, Reason: reason}
-	_, err = mgr.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_PauseTable{PauseTable: pause}})
+	_, err = om.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_PauseTable{PauseTable: pause}})
 	return err
 }
 

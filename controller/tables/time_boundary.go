@@ -51,33 +51,33 @@ type passState struct {
 // Reconcile updates the time boundaries that no operator has pinned. Loaded segments are
 // served before they become visible, so a boundary never passes the queryable data. Only the leader
 // loop may call it.
-func (mgr *Boundaries) Reconcile(ctx context.Context) error {
-	st, now := mgr.Cluster.State(), mgr.Now()
+func (b *Boundaries) Reconcile(ctx context.Context) error {
+	st, now := b.Cluster.State(), b.Now()
 	var changed []uint32
-	all := mgr.lastPass.seen == nil || now.Sub(mgr.lastPass.all) >= boundaryPeriod
+	all := b.lastPass.seen == nil || now.Sub(b.lastPass.all) >= boundaryPeriod
 	if all {
-		mgr.lastPass.all = now
+		b.lastPass.all = now
 	} else {
-		changed = st.ChangedTables(mgr.lastPass.seen)
+		changed = st.ChangedTables(b.lastPass.seen)
 	}
-	mgr.lastPass.seen = st
+	b.lastPass.seen = st
 	var errs []error
 	var observed map[string]members.Observation
 	for tab := range st.Tables() {
-		other := st.OtherHalf(tab)
+		other := st.Counterpart(tab)
 		if tab.Type != string(schema.Offline) || other == nil || tab.Boundary.GetFixed() || !all && !slices.Contains(changed, tab.Id) {
 			continue
 		}
 		if observed == nil {
-			observed = mgr.Liveness.Observe(ctx)
+			observed = b.Liveness.Observe(ctx)
 		}
-		errs = append(errs, mgr.UpdateBoundary(ctx, st, tab, other, observed))
+		errs = append(errs, b.UpdateBoundary(ctx, st, tab, other, observed))
 	}
 	return errors.Join(errs...)
 }
 
 // UpdateBoundary recomputes the boundary of one hybrid pair and proposes any change.
-func (mgr *Boundaries) UpdateBoundary(ctx context.Context, st *state.State, offline, realtime *pb.Table, observed map[string]members.Observation) error {
+func (b *Boundaries) UpdateBoundary(ctx context.Context, st *state.State, offline, realtime *pb.Table, observed map[string]members.Observation) error {
 	def, err := clusterstate.DecodeTable(offline)
 	if err != nil {
 		return err
@@ -86,10 +86,10 @@ func (mgr *Boundaries) UpdateBoundary(ctx context.Context, st *state.State, offl
 	field := &def.Schema.Fields[def.Schema.Index(def.Config.TimeColumn)]
 	facts := boundaryInputs{
 		exact: exact && field.IsEpochBased(), moved: field.FromMicros(until) - 1,
-		newest: newestRow(st, def, mgr.Now()), oldest: oldestRow(st, realtime, observed), set: offline.Boundary != nil,
+		newest: newestRow(st, def, b.Now()), oldest: oldestRow(st, realtime, observed), set: offline.Boundary != nil,
 	}
 	to, ok := boundaryOf(def, facts)
-	if offline.Boundary != nil && isFuture(def, offline.Boundary.Time, mgr.Now()) {
+	if offline.Boundary != nil && isFuture(def, offline.Boundary.Time, b.Now()) {
 		// A wrong timestamp in a loaded file put the time boundary in the future, so queries skip
 		// all rows of the REALTIME table. Move the boundary back.
 		if !ok && facts.oldest.known && !facts.oldest.none {
@@ -98,12 +98,12 @@ func (mgr *Boundaries) UpdateBoundary(ctx context.Context, st *state.State, offl
 		if !ok || to >= offline.Boundary.Time {
 			return nil
 		}
-		return mgr.Move(ctx, offline, &pb.TimeBoundary{Time: to})
+		return b.Move(ctx, offline, &pb.TimeBoundary{Time: to})
 	}
-	if !ok || offline.Boundary != nil && (offline.Boundary.Time == to || offline.Boundary.Time > to && !isRetained(def, realtime, to, mgr.Now())) {
+	if !ok || offline.Boundary != nil && (offline.Boundary.Time == to || offline.Boundary.Time > to && !isRetained(def, realtime, to, b.Now())) {
 		return nil
 	}
-	return mgr.Move(ctx, offline, &pb.TimeBoundary{Time: to})
+	return b.Move(ctx, offline, &pb.TimeBoundary{Time: to})
 }
 
 // isFuture reports whether at, in the time column's unit, is more than a day after now.
@@ -124,11 +124,11 @@ func isRetained(def *schema.Table, realtime *pb.Table, from int64, now time.Time
 }
 
 // Move sets a boundary by compare-and-swap against offline.Boundary.
-func (mgr *Boundaries) Move(ctx context.Context, offline *pb.Table, to *pb.TimeBoundary) error {
-	_, err := mgr.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_MoveBoundary{MoveBoundary: &pb.MoveBoundary{
+func (b *Boundaries) Move(ctx context.Context, offline *pb.Table, to *pb.TimeBoundary) error {
+	_, err := b.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_MoveBoundary{MoveBoundary: &pb.MoveBoundary{
 		TableId: offline.Id, Boundary: to, Expected: offline.Boundary}}})
 	if err == nil {
-		mgr.Log.Info("time boundary moved", "table", offline.Name, "to", to, "from", offline.Boundary)
+		b.Log.Info("time boundary moved", "table", offline.Name, "to", to, "from", offline.Boundary)
 	}
 	return err
 }
@@ -188,8 +188,8 @@ func boundaryMargin(def *schema.Table) time.Duration {
 // ExtendImportedRange extends the time range of a segment imported from Pinot to the end of the
 // interval to which its timestamps were rounded down. Otherwise the time boundary would fall inside
 // that interval, and the REALTIME table would return the interval's rows a second time.
-func (mgr *Boundaries) ExtendImportedRange(offline *pb.Table, seg *pb.Segment) error {
-	realtime := mgr.Cluster.State().OtherHalf(offline)
+func (b *Boundaries) ExtendImportedRange(offline *pb.Table, seg *pb.Segment) error {
+	realtime := b.Cluster.State().Counterpart(offline)
 	if offline.Type != string(schema.Offline) || realtime == nil || !seg.HasTime {
 		return nil
 	}
@@ -232,9 +232,9 @@ func oldestRow(st *state.State, tab *pb.Table, observed map[string]members.Obser
 			out.at, out.none = at, false
 		}
 	}
-	told := consumerReports(tab, observed)
+	reports := consumerReports(tab, observed)
 	for seg := range st.TableSegments(tab.Id) {
-		switch r := told[seg.Name]; {
+		switch r := reports[seg.Name]; {
 		case !clusterstate.Visible(seg):
 		case seg.HasTime:
 			see(seg.MinTime)
@@ -257,39 +257,39 @@ func oldestRow(st *state.State, tab *pb.Table, observed map[string]members.Obser
 
 // consumerReports returns the report of the most advanced replica of each consuming segment.
 func consumerReports(tab *pb.Table, observed map[string]members.Observation) map[string]*pb.ConsumerReport {
-	told := map[string]*pb.ConsumerReport{}
+	reports := map[string]*pb.ConsumerReport{}
 	for _, con := range members.ConsumersOf(observed, tab.Id) {
-		if old := told[con.Report.Segment]; old == nil || con.Report.Rows > old.Rows {
-			told[con.Report.Segment] = con.Report
+		if old := reports[con.Report.Segment]; old == nil || con.Report.Rows > old.Rows {
+			reports[con.Report.Segment] = con.Report
 		}
 	}
-	return told
+	return reports
 }
 
 // SealedBefore reports whether all rows older than the time before are in sealed segments, and the
 // consumers have caught up. Once a partition has sealed a row with a timestamp of at least late,
 // its older unsealed rows are ignored. Otherwise a few late arrivals in each segment would keep the
 // result false forever. Times are in microseconds.
-func (mgr *Boundaries) SealedBefore(tab *pb.Table, before, late int64) bool {
+func (b *Boundaries) SealedBefore(tab *pb.Table, before, late int64) bool {
 	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {
 		return false
 	}
-	told := consumerReports(tab, mgr.Liveness.Observe(mgr.Ctx))
+	reports := consumerReports(tab, b.Liveness.Observe(b.Ctx))
 	// passed marks the partitions that have a sealed segment with a row timestamp >= late. The loop
 	// visits a partition's sealed segments first, so the mark is final when it reaches the
 	// consuming segment.
 	passed := map[uint32]bool{}
-	for seg := range mgr.Cluster.State().TableSegments(tab.Id) {
+	for seg := range b.Cluster.State().TableSegments(tab.Id) {
 		if !clusterstate.Visible(seg) {
 			continue
 		}
 		if lookup.HasFile(seg) {
 			_, newest, ok := clusterstate.SegmentTimes(def, seg)
-			passed[seg.Partition] = passed[seg.Partition] || ok && newest >= late && !isFuture(def, seg.MaxTime, mgr.Now())
+			passed[seg.Partition] = passed[seg.Partition] || ok && newest >= late && !isFuture(def, seg.MaxTime, b.Now())
 			continue
 		}
-		r := told[seg.Name]
+		r := reports[seg.Name]
 		if r == nil || r.State != "CONSUMING" {
 			return false
 		}
@@ -304,7 +304,7 @@ func (mgr *Boundaries) SealedBefore(tab *pb.Table, before, late int64) bool {
 // withoutUnmoved filters names, the segments about to expire. It omits those that
 // RealtimeToOfflineSegmentsTask has not processed yet, unless they are older than twice the
 // retention period.
-func (mgr *Boundaries) withoutUnmoved(tab *pb.Table, names []string) ([]string, error) {
+func (b *Boundaries) withoutUnmoved(tab *pb.Table, names []string) ([]string, error) {
 	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {
 		return nil, err
@@ -313,27 +313,27 @@ func (mgr *Boundaries) withoutUnmoved(tab *pb.Table, names []string) ([]string, 
 		return names, nil
 	}
 	until, _ := tasks.MovedUntil(tab)
-	st, last := mgr.Cluster.State(), mgr.Now().Add(-2*def.Config.Retention).UnixMicro()
+	st, last := b.Cluster.State(), b.Now().Add(-2*def.Config.Retention).UnixMicro()
 	kept := len(names)
 	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool {
 		_, newest, ok := clusterstate.SegmentTimes(def, st.Segment(name))
 		return ok && newest >= until && newest > last
 	})
 	if kept -= len(names); kept > 0 {
-		mgr.Log.Warn("expired segments are retained until their rows have been moved to the OFFLINE table", "table", tab.Name, "segments", kept)
+		b.Log.Warn("expired segments are retained until their rows have been moved to the OFFLINE table", "table", tab.Name, "segments", kept)
 	}
 	return names, nil
 }
 
 // CoverExpired advances the boundary past expiring REALTIME segments, as far as the OFFLINE table
 // reaches, so that queries see no gap. It returns the segments that may be deleted.
-func (mgr *Boundaries) CoverExpired(ctx context.Context, tab *pb.Table, names []string) ([]string, error) {
-	st := mgr.Cluster.State()
-	offline := st.OtherHalf(tab)
+func (b *Boundaries) CoverExpired(ctx context.Context, tab *pb.Table, names []string) ([]string, error) {
+	st := b.Cluster.State()
+	offline := st.Counterpart(tab)
 	if len(names) == 0 || offline == nil || tab.Type != string(schema.Realtime) {
 		return names, nil
 	}
-	names, err := mgr.withoutUnmoved(tab, names)
+	names, err := b.withoutUnmoved(tab, names)
 	if err != nil {
 		return nil, err
 	}
@@ -344,7 +344,7 @@ func (mgr *Boundaries) CoverExpired(ctx context.Context, tab *pb.Table, names []
 	if offline.Boundary == nil || offline.Boundary.Fixed {
 		return names, nil
 	}
-	newest := newestRow(st, def, mgr.Now())
+	newest := newestRow(st, def, b.Now())
 	to := offline.Boundary.Time
 	for _, name := range names {
 		if seg := st.Segment(name); seg.GetHasTime() && newest.known {
@@ -352,16 +352,16 @@ func (mgr *Boundaries) CoverExpired(ctx context.Context, tab *pb.Table, names []
 		}
 	}
 	if to > offline.Boundary.Time {
-		return names, mgr.Move(ctx, offline, &pb.TimeBoundary{Time: to})
+		return names, b.Move(ctx, offline, &pb.TimeBoundary{Time: to})
 	}
 	return names, nil
 }
 
 // Pin fixes the boundary at the given time, or at the newest OFFLINE row if at is nil. All
 // OFFLINE segments must be served.
-func (mgr *Boundaries) Pin(ctx context.Context, offline *pb.Table, at *int64) (*pb.TimeBoundary, error) {
-	st := mgr.Cluster.State()
-	observed := mgr.Liveness.Observe(ctx)
+func (b *Boundaries) Pin(ctx context.Context, offline *pb.Table, at *int64) (*pb.TimeBoundary, error) {
+	st := b.Cluster.State()
+	observed := b.Liveness.Observe(ctx)
 	to := &pb.TimeBoundary{Fixed: true, Time: math.MinInt64}
 	rows := false
 	for seg := range st.TableSegments(offline.Id) {
@@ -386,32 +386,32 @@ func (mgr *Boundaries) Pin(ctx context.Context, offline *pb.Table, at *int64) (*
 	if proto.Equal(offline.Boundary, to) {
 		return to, nil
 	}
-	return to, mgr.Move(ctx, offline, to)
+	return to, b.Move(ctx, offline, to)
 }
 
 // Unpin makes a boundary automatic again and recomputes it.
-func (mgr *Boundaries) Unpin(ctx context.Context, offline *pb.Table) error {
+func (b *Boundaries) Unpin(ctx context.Context, offline *pb.Table) error {
 	if offline.Boundary.GetFixed() {
-		if err := mgr.Move(ctx, offline, &pb.TimeBoundary{Time: offline.Boundary.Time}); err != nil {
+		if err := b.Move(ctx, offline, &pb.TimeBoundary{Time: offline.Boundary.Time}); err != nil {
 			return err
 		}
 	}
-	return mgr.ReconcileTable(ctx, offline.Id)
+	return b.ReconcileTable(ctx, offline.Id)
 }
 
 // ReconcileTable recomputes the boundary of the OFFLINE table with the given ID.
-func (mgr *Boundaries) ReconcileTable(ctx context.Context, id uint32) error {
-	st := mgr.Cluster.State()
+func (b *Boundaries) ReconcileTable(ctx context.Context, id uint32) error {
+	st := b.Cluster.State()
 	offline := st.Table(id)
 	if offline == nil || offline.Boundary.GetFixed() {
 		return nil
 	}
-	if other := st.OtherHalf(offline); other != nil {
-		return mgr.UpdateBoundary(ctx, st, offline, other, mgr.Liveness.Observe(ctx))
+	if other := st.Counterpart(offline); other != nil {
+		return b.UpdateBoundary(ctx, st, offline, other, b.Liveness.Observe(ctx))
 	}
 	return nil
 }
 
 // Reset discards what Reconcile remembers from an earlier leadership term, so that its next call
 // checks all tables. Only the leader loop may call it.
-func (mgr *Boundaries) Reset() { mgr.lastPass = passState{} }
+func (b *Boundaries) Reset() { b.lastPass = passState{} }

@@ -15,7 +15,7 @@ import (
 // of the keys) in one subtask, because a row can supersede rows in any of those segments.
 
 func init() {
-	Add(&Type{Name: schema.TaskForget, Plan: planExpiry, Always: func(s *Scope) bool { return s.Table.GetHorizon() != nil }})
+	Add(&Type{Name: schema.TaskExpireHistory, Plan: planExpiry, Always: func(s *Scope) bool { return s.Table.GetHorizon() != nil }})
 	// This type has no Plan function, because each ERASE plans its own subtasks from its predicate.
 	Add(&Type{Name: schema.TaskErase, Urgent: true})
 }
@@ -33,30 +33,30 @@ func PendingExpiry(st *state.State, tab *pb.Table) (ready []Subtask, awaited []*
 	if h == nil {
 		return nil, nil
 	}
-	ends := clusterstate.BucketEnds{First: h.Written, Further: h.FurtherWritten}
+	ends := clusterstate.BucketEnds{First: h.Written, Others: h.OtherWritten}
 	for b := range clusterstate.Buckets(tab) {
-		mark := Mark{Table: tab.Id, Type: expiryMark(b), Value: strconv.FormatUint(h.Number, 10)}
-		if mark.Was = tab.TaskMarks[mark.Type]; mark.Was == mark.Value {
+		mark := Watermark{Table: tab.Id, Type: expiryWatermarkKey(b), Value: strconv.FormatUint(h.Number, 10)}
+		if mark.Expected = tab.TaskWatermarks[mark.Type]; mark.Expected == mark.Value {
 			continue
 		}
 		if segs, waits := durablePrefix(st, tab.Id, b, ends.Of(b)); waits != nil {
 			awaited = append(awaited, waits)
 		} else if len(segs) > 0 {
-			u := SingleSubtask(tab.Id, segs, nil)
-			u.Marks = []Mark{mark}
-			ready = append(ready, u)
+			s := SingleSubtask(tab.Id, segs, nil)
+			s.Watermarks = []Watermark{mark}
+			ready = append(ready, s)
 		}
 	}
 	return ready, awaited
 }
 
-// expiryMark returns the key in Table.TaskMarks under which the history expiry task records its
-// progress for one bucket (hash partition) of a temporal table.
-func expiryMark(b schema.Bucket) string {
+// expiryWatermarkKey returns the key in Table.TaskWatermarks under which the history expiry task
+// records its progress for one bucket (hash partition) of a temporal table.
+func expiryWatermarkKey(b schema.Bucket) string {
 	if b == 0 {
-		return schema.TaskForget
+		return schema.TaskExpireHistory
 	}
-	return schema.TaskForget + "." + strconv.Itoa(int(b))
+	return schema.TaskExpireHistory + "." + strconv.Itoa(int(b))
 }
 
 // durablePrefix returns the segments of a bucket (hash partition of a temporal table), up to the
@@ -83,9 +83,9 @@ func durablePrefix(st *state.State, table uint32, b schema.Bucket, written uint6
 
 // SingleSubtask returns one subtask that replaces all of segs atomically.
 func SingleSubtask(table uint32, segs []*pb.Segment, settings json.RawMessage) Subtask {
-	u := Subtask{Table: table, Settings: settings}
+	s := Subtask{Table: table, Settings: settings}
 	for _, seg := range segs {
-		u.Replaces, u.Rows, u.Bytes = append(u.Replaces, seg.Name), u.Rows+seg.Rows, u.Bytes+seg.Bytes
+		s.Replaces, s.Rows, s.Bytes = append(s.Replaces, seg.Name), s.Rows+seg.Rows, s.Bytes+seg.Bytes
 	}
-	return u
+	return s
 }

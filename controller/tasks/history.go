@@ -10,7 +10,7 @@ import (
 
 // SubtasksOf returns the subtask states and the plan of an open or finished task. Unfinished
 // subtasks of a cancelled task remain WAITING or RUNNING.
-func SubtasksOf(st *state.State, job *pb.Job) ([]UnitState, Plan, error) {
+func SubtasksOf(st *state.State, job *pb.Job) ([]SubtaskState, Plan, error) {
 	plan, err := PlanOf(job)
 	if err != nil {
 		return nil, plan, err
@@ -24,8 +24,8 @@ func SubtasksOf(st *state.State, job *pb.Job) ([]UnitState, Plan, error) {
 			return nil, plan, err
 		}
 	}
-	for len(p.Units) < len(plan.Units) {
-		p.Units = append(p.Units, UnitState{Status: Waiting})
+	for len(p.Subtasks) < len(plan.Subtasks) {
+		p.Subtasks = append(p.Subtasks, SubtaskState{Status: Waiting})
 	}
-	return p.Units, plan, nil
+	return p.Subtasks, plan, nil
 }

@@ -133,7 +133,7 @@ func (l *Leases) Expired(st *state.State, job *pb.Job, now time.Time) (out []*pb
 
 // Next returns candidate commands that assign subtasks to a worker, in priority order. They include
 // attempts that the worker owns but is not running, for example after a lost response.
-func Next(st *state.State, r *pb.LeaseUnitsRequest, now time.Time) (begin []*pb.BeginSwap) {
+func Next(st *state.State, r *pb.LeaseSubtasksRequest, now time.Time) (begin []*pb.BeginSwap) {
 	var urgent, others []*pb.BeginSwap
 	for job := range st.Jobs() {
 		t := ByName(job.Kind)
@@ -144,14 +144,14 @@ func Next(st *state.State, r *pb.LeaseUnitsRequest, now time.Time) (begin []*pb.
 		if err != nil {
 			continue // the error is reported when the leader next updates the job's progress
 		}
-		for i, u := range SubtaskStates(st, job, plan) {
-			forgotten := u.Status == Running && u.Worker == r.InstanceId && !slices.Contains(r.Working, u.Load)
-			if !forgotten && !u.ready(now) || !inputsValid(st, &plan.Units[i]) {
+		for i, s := range SubtaskStates(st, job, plan) {
+			forgotten := s.Status == Running && s.Worker == r.InstanceId && !slices.Contains(r.Running, s.Load)
+			if !forgotten && !s.ready(now) || !inputsValid(st, &plan.Subtasks[i]) {
 				// Skip subtasks that are not due or whose inputs have changed. An open attempt with
 				// changed inputs ends when its lease expires.
 				continue
 			}
-			cmd := plan.Units[i].begin(job, i, r.InstanceId)
+			cmd := plan.Subtasks[i].begin(job, i, r.InstanceId)
 			if t.Urgent || forgotten {
 				urgent = append(urgent, cmd)
 			} else {
@@ -162,10 +162,10 @@ func Next(st *state.State, r *pb.LeaseUnitsRequest, now time.Time) (begin []*pb.
 	return append(urgent, others...)
 }
 
-func (u *Subtask) begin(job *pb.Job, number int, worker string) *pb.BeginSwap {
-	b := &pb.BeginSwap{Job: job.Number, Unit: uint32(number), Worker: worker, TableId: u.Table, Replaces: u.Replaces, Reads: u.Reads}
-	for _, m := range u.Marks {
-		b.Marks = append(b.Marks, &pb.TaskMark{TableId: m.Table, Type: m.Type, Value: m.Value})
+func (s *Subtask) begin(job *pb.Job, number int, worker string) *pb.BeginSwap {
+	b := &pb.BeginSwap{Job: job.Number, Subtask: uint32(number), Worker: worker, TableId: s.Table, Replaces: s.Replaces, Reads: s.Reads}
+	for _, m := range s.Watermarks {
+		b.Watermarks = append(b.Watermarks, &pb.TaskWatermark{TableId: m.Table, Type: m.Type, Value: m.Value})
 	}
 	return b
 }

@@ -59,62 +59,62 @@ type mergeSettings struct {
 }
 
 func planMerge(s *Scope) ([]Subtask, error) {
-	p := &merger{s: s, maxUnits: s.Settings.Int(schema.TaskMaxUnits, maxSubtasks)}
+	m := &merger{s: s, maxSubtasks: s.Settings.Int(schema.TaskMaxSubtasks, maxSubtasks)}
 	levels := mergeLevels(s.Settings)
 	if s.Def.Model().Versioned() && slices.ContainsFunc(levels, func(l mergeLevel) bool { return l.rollUp }) {
 		return nil, fmt.Errorf("table %q: upsert and dedup tables cannot be rolled up", s.Def.Name)
 	}
 	if len(levels) == 0 {
-		for run := range p.runs() {
+		for run := range m.runs() {
 			// Batch-loaded segments are not merged automatically, so that they keep the size that
 			// the user chose.
-			if p.inPlace(run[0]) {
-				p.planAutomaticMerges(run)
-				p.aggregate(run)
+			if m.inPlace(run[0]) {
+				m.planAutomaticMerges(run)
+				m.aggregate(run)
 			}
 		}
-		return p.units, p.err
+		return m.subtasks, m.err
 	}
 	for i := range levels {
-		p.level(levels, i)
+		m.level(levels, i)
 	}
-	return p.units, p.err
+	return m.subtasks, m.err
 }
 
 // merger collects the subtasks of a merge plan.
 type merger struct {
-	s        *Scope
-	maxUnits int
-	units    []Subtask
-	taken    map[string]bool // segments already in a subtask
-	err      error
+	s           *Scope
+	maxSubtasks int
+	subtasks    []Subtask
+	taken       map[string]bool // segments already in a subtask
+	err         error
 }
 
 // add adds a subtask that merges segs, unless the plan is full.
-func (p *merger) add(segs []*pb.Segment, how mergeSettings) {
-	if len(p.units) >= p.maxUnits {
+func (m *merger) add(segs []*pb.Segment, how mergeSettings) {
+	if len(m.subtasks) >= m.maxSubtasks {
 		return
 	}
-	if n := &p.s.Def.Config.Ingestion; n.RollsUp() && (how.RollUp || p.wasAggregated(segs[0])) {
-		sums := n.Combines()
+	if ing := &m.s.Def.Config.Ingestion; ing.RollsUp() && (how.RollUp || m.wasAggregated(segs[0])) {
+		sums := ing.Combines()
 		maps.Copy(sums, how.Sums)
 		how.RollUp, how.Sums, how.Level = true, sums, cmp.Or(how.Level, aggregatedLevel)
 	}
 	raw, err := json.Marshal(how)
 	if err != nil {
-		p.err = err
+		m.err = err
 		return
 	}
-	u := Subtask{Table: p.s.Table.Id, Settings: raw}
-	if p.taken == nil {
-		p.taken = map[string]bool{}
+	s := Subtask{Table: m.s.Table.Id, Settings: raw}
+	if m.taken == nil {
+		m.taken = map[string]bool{}
 	}
 	for _, seg := range segs {
-		u.Replaces = append(u.Replaces, seg.Name)
-		u.Rows, u.Bytes = u.Rows+seg.Rows, u.Bytes+seg.Bytes
-		p.taken[seg.Name] = true
+		s.Replaces = append(s.Replaces, seg.Name)
+		s.Rows, s.Bytes = s.Rows+seg.Rows, s.Bytes+seg.Bytes
+		m.taken[seg.Name] = true
 	}
-	p.units = append(p.units, u)
+	m.subtasks = append(m.subtasks, s)
 }
 
 // aggregatedLevel is the merge level recorded for a segment that was rolled up by the table's
@@ -124,32 +124,32 @@ const aggregatedLevel = "aggregated"
 // aggregate adds a rollup subtask for each eligible segment that is not part of a merge. Such a
 // segment might otherwise never be rolled up, because it is too large to merge or has too few
 // neighbors.
-func (p *merger) aggregate(run []*pb.Segment) {
-	if !p.s.Def.Config.Ingestion.RollsUp() {
+func (m *merger) aggregate(run []*pb.Segment) {
+	if !m.s.Def.Config.Ingestion.RollsUp() {
 		return
 	}
 	for i, seg := range run {
-		if seg.MergeLevel == "" && seg.Rows > 1 && seg.Bytes <= mergeBytes && !p.taken[seg.Name] && p.wasAggregated(seg) {
-			p.add(run[i:i+1], mergeSettings{})
+		if seg.MergeLevel == "" && seg.Rows > 1 && seg.Bytes <= mergeBytes && !m.taken[seg.Name] && m.wasAggregated(seg) {
+			m.add(run[i:i+1], mergeSettings{})
 		}
 	}
 }
 
 // wasAggregated reports whether the table had ingestion-time rollup configured when seg was
 // ingested. Rows from before rollup was configured are never rolled up.
-func (p *merger) wasAggregated(seg *pb.Segment) bool {
-	then, err := clusterstate.DecodeTableAt(p.s.Table, seg.SchemaVersion)
+func (m *merger) wasAggregated(seg *pb.Segment) bool {
+	then, err := clusterstate.DecodeTableAt(m.s.Table, seg.SchemaVersion)
 	return err == nil && then.Config.Ingestion.RollsUp()
 }
 
 // runs yields lists of mergeable segments: consecutive segments of a partition, or batch segments
 // with the same schema version.
-func (p *merger) runs() func(yield func([]*pb.Segment) bool) {
+func (m *merger) runs() func(yield func([]*pb.Segment) bool) {
 	age := mergeAge
-	if d, err := time.ParseDuration(p.s.State.Setting(SettingMergeAge)); err == nil {
+	if d, err := time.ParseDuration(m.s.State.Setting(SettingMergeAge)); err == nil {
 		age = d
 	}
-	oldest := p.s.Now.Add(-age).UnixMicro()
+	oldest := m.s.Now.Add(-age).UnixMicro()
 	return func(yield func([]*pb.Segment) bool) {
 		var run []*pb.Segment
 		flush := func() bool {
@@ -157,8 +157,8 @@ func (p *merger) runs() func(yield func([]*pb.Segment) bool) {
 			run = nil
 			return len(full) == 0 || yield(full)
 		}
-		for seg := range p.s.State.TableSegments(p.s.Table.Id) {
-			ready := clusterstate.Visible(seg) && seg.Status == pb.SegmentStatus_SEGMENT_DURABLE && seg.EndedMicros <= oldest && !p.taken[seg.Name]
+		for seg := range m.s.State.TableSegments(m.s.Table.Id) {
+			ready := clusterstate.Visible(seg) && seg.Status == pb.SegmentStatus_SEGMENT_DURABLE && seg.EndedMicros <= oldest && !m.taken[seg.Name]
 			if !clusterstate.Visible(seg) {
 				continue // queries do not see this segment, so its neighbors can still be merged
 			}
@@ -167,7 +167,7 @@ func (p *merger) runs() func(yield func([]*pb.Segment) bool) {
 				// the following segment needs it at startup.
 				run = run[:n-1]
 			}
-			if len(run) > 0 && !(ready && p.canMerge(run[len(run)-1], seg)) && !flush() {
+			if len(run) > 0 && !(ready && m.canMerge(run[len(run)-1], seg)) && !flush() {
 				return
 			}
 			if ready {
@@ -179,30 +179,30 @@ func (p *merger) runs() func(yield func([]*pb.Segment) bool) {
 }
 
 // canMerge reports whether a and b can be merged.
-func (p *merger) canMerge(a, b *pb.Segment) bool {
+func (m *merger) canMerge(a, b *pb.Segment) bool {
 	if a.SchemaVersion != b.SchemaVersion {
 		return false
 	}
-	return !p.inPlace(a) && !p.inPlace(b) || state.Contiguous(a, b)
+	return !m.inPlace(a) && !m.inPlace(b) || state.Contiguous(a, b)
 }
 
-func (p *merger) inPlace(seg *pb.Segment) bool {
-	return clusterstate.CoversOffsetRange(string(p.s.Def.Type), seg)
+func (m *merger) inPlace(seg *pb.Segment) bool {
+	return clusterstate.CoversOffsetRange(string(m.s.Def.Type), seg)
 }
 
 // planAutomaticMerges adds a merge subtask for each window of adjacent segments in run that is worth merging.
-func (p *merger) planAutomaticMerges(run []*pb.Segment) {
+func (m *merger) planAutomaticMerges(run []*pb.Segment) {
 	span := mergeSpan
-	if r := p.s.Def.Config.Retention; r > 0 {
+	if r := m.s.Def.Config.Retention; r > 0 {
 		span = min(span, r/10)
 	}
-	if p.s.Table.GetTemporal() {
+	if m.s.Table.GetTemporal() {
 		// Retention never drops the segments of a temporal table, and every additional segment
 		// slows key lookups, so merge without a time limit.
 		span = math.MaxInt64
 	}
 	for from := 0; from < len(run); {
-		w := window{span: span, def: p.s.Def}
+		w := window{span: span, def: m.s.Def}
 		to := from
 		for to < len(run) && w.tryAdd(run[to]) {
 			to++
@@ -218,7 +218,7 @@ func (p *merger) planAutomaticMerges(run []*pb.Segment) {
 			continue
 		}
 		if to-from >= minMergeInputs || w.exceedsSpan && to-from > 1 {
-			p.add(run[from:to], mergeSettings{})
+			m.add(run[from:to], mergeSettings{})
 		}
 		from = to
 	}
@@ -305,11 +305,11 @@ func mergeLevels(c schema.TaskConfig) []mergeLevel {
 
 // level plans the merges for levels[at]. It groups the segments of each time bucket, up to the
 // level's row limit, and skips groups that were already merged at this level.
-func (p *merger) level(levels []mergeLevel, at int) {
+func (m *merger) level(levels []mergeLevel, at int) {
 	l := &levels[at]
 	how := mergeSettings{Level: l.name, RollUp: l.rollUp}
 	if l.rollUp {
-		how.Sums, how.Round = l.sums, p.rounding(l.round)
+		how.Sums, how.Round = l.sums, m.rounding(l.round)
 	}
 	rank := func(seg *pb.Segment) int {
 		return slices.IndexFunc(levels, func(o mergeLevel) bool { return o.name == seg.MergeLevel })
@@ -317,22 +317,22 @@ func (p *merger) level(levels []mergeLevel, at int) {
 	flush := func(list []*pb.Segment) {
 		fresh := slices.ContainsFunc(list, func(s *pb.Segment) bool { return rank(s) < at })
 		if fresh && (len(list) > 1 || l.rollUp) {
-			p.add(list, how)
+			m.add(list, how)
 		}
 	}
-	for run := range p.runs() {
-		if !p.inPlace(run[0]) {
+	for run := range m.runs() {
+		if !m.inPlace(run[0]) {
 			slices.SortStableFunc(run, func(a, b *pb.Segment) int { return cmp.Compare(a.MinTime, b.MinTime) })
 		}
 		var list []*pb.Segment
 		var rows uint64
 		var bucket int64
 		for _, seg := range run {
-			b, ok := p.bucketOf(seg, l)
+			b, ok := m.bucketOf(seg, l)
 			fits := ok && rank(seg) <= at && seg.Rows <= l.rows
 			// Segments from a stream or from SQL writes can be merged only if they are consecutive.
 			// An ineligible segment therefore ends the list of segments to merge.
-			between := !fits && p.inPlace(seg)
+			between := !fits && m.inPlace(seg)
 			if len(list) > 0 && (!ok || between || b != bucket || rows+seg.Rows > l.rows || len(list) == maxMergeInputs) {
 				flush(list)
 				list, rows = nil, 0
@@ -347,23 +347,23 @@ func (p *merger) level(levels []mergeLevel, at int) {
 
 // bucketOf returns the time bucket of seg. It returns false if seg has no time range, is too
 // recent, or is a batch segment that spans buckets, since batch data is replaced by time range.
-func (p *merger) bucketOf(seg *pb.Segment, l *mergeLevel) (int64, bool) {
-	oldest, newest, ok := clusterstate.SegmentTimes(p.s.Def, seg)
+func (m *merger) bucketOf(seg *pb.Segment, l *mergeLevel) (int64, bool) {
+	oldest, newest, ok := clusterstate.SegmentTimes(m.s.Def, seg)
 	width := l.bucket.Microseconds()
-	if !ok || newest > p.s.Now.Add(-l.buffer).UnixMicro() || !p.inPlace(seg) && oldest/width != newest/width {
+	if !ok || newest > m.s.Now.Add(-l.buffer).UnixMicro() || !m.inPlace(seg) && oldest/width != newest/width {
 		return 0, false
 	}
 	return oldest / width, true
 }
 
 // rounding returns the granularity to which a merge rounds the time column, in that column's unit.
-func (p *merger) rounding(width time.Duration) map[string]int64 {
-	name := p.s.Def.Config.TimeColumn
-	i := p.s.Def.Schema.Index(name)
+func (m *merger) rounding(width time.Duration) map[string]int64 {
+	name := m.s.Def.Config.TimeColumn
+	i := m.s.Def.Schema.Index(name)
 	if width == 0 || i < 0 {
 		return nil
 	}
-	f := &p.s.Def.Schema.Fields[i]
+	f := &m.s.Def.Schema.Fields[i]
 	unit := time.Microsecond // the unit of timestamp columns
 	switch {
 	case f.Type.ID == schema.TypeDate:

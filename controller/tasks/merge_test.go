@@ -17,14 +17,14 @@ func TestTemporalMergesIgnoreTimeSpan(t *testing.T) {
 	f := func(temporal bool, want int) {
 		t.Helper()
 		def := &schema.Table{Schema: &schema.Schema{}, Config: &schema.TableConfig{}}
-		p := &merger{s: &Scope{Table: &pb.Table{Id: 1, Temporal: temporal}, Def: def}, maxUnits: maxSubtasks}
-		p.planAutomaticMerges(run)
+		m := &merger{s: &Scope{Table: &pb.Table{Id: 1, Temporal: temporal}, Def: def}, maxSubtasks: maxSubtasks}
+		m.planAutomaticMerges(run)
 		got := 0
-		for _, u := range p.units {
-			got += len(u.Replaces)
+		for _, s := range m.subtasks {
+			got += len(s.Replaces)
 		}
-		if p.err != nil || got != want {
-			t.Errorf("temporal %v: %d segments are merged, want %d, %v", temporal, got, want, p.err)
+		if m.err != nil || got != want {
+			t.Errorf("temporal %v: %d segments are merged, want %d, %v", temporal, got, want, m.err)
 		}
 	}
 	f(true, len(run))
@@ -37,9 +37,9 @@ func TestSlowTablesMerge(t *testing.T) {
 	for i := range 12 {
 		run = append(run, &pb.Segment{Name: fmt.Sprint("s", i), Rows: 1000, EndedMicros: day(1) + int64(i)*6*3600*1e6})
 	}
-	p := &merger{s: &Scope{Table: &pb.Table{Id: 1}, Def: &schema.Table{Schema: &schema.Schema{}, Config: &schema.TableConfig{}}}, maxUnits: maxSubtasks}
-	p.planAutomaticMerges(run)
-	if len(p.units) != 2 || len(p.units[0].Replaces) != 5 || len(p.units[1].Replaces) != 5 {
-		t.Errorf("want two merges of five segments, which span a day; the rest waits: %+v, %v", p.units, p.err)
+	m := &merger{s: &Scope{Table: &pb.Table{Id: 1}, Def: &schema.Table{Schema: &schema.Schema{}, Config: &schema.TableConfig{}}}, maxSubtasks: maxSubtasks}
+	m.planAutomaticMerges(run)
+	if len(m.subtasks) != 2 || len(m.subtasks[0].Replaces) != 5 || len(m.subtasks[1].Replaces) != 5 {
+		t.Errorf("want two merges of five segments, which span a day; the rest waits: %+v, %v", m.subtasks, m.err)
 	}
 }

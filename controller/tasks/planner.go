@@ -45,9 +45,9 @@ type definition struct {
 
 // Note is the outcome of a planning attempt, for diagnostics.
 type Note struct {
-	At    time.Time
-	Units int
-	Error string
+	At       time.Time
+	Subtasks int
+	Error    string
 }
 
 // NewPlanner returns an empty Planner.
@@ -169,7 +169,7 @@ func (p *Planner) plan(t *Type, s *Scope) *pb.Job {
 	if err != nil {
 		note.Error = err.Error()
 	} else if job != nil {
-		note.Units = int(job.Total)
+		note.Subtasks = int(job.Total)
 	}
 	p.notes[subject{t.Name, s.Table.GetId()}] = note
 	return job
@@ -177,11 +177,11 @@ func (p *Planner) plan(t *Type, s *Scope) *pb.Job {
 
 // PlanJob plans a task and returns its job, or nil if there is no work.
 func PlanJob(t *Type, s *Scope, owner string) (*pb.Job, error) {
-	units, err := t.Plan(s)
-	if err != nil || len(units) == 0 {
+	subtasks, err := t.Plan(s)
+	if err != nil || len(subtasks) == 0 {
 		return nil, err
 	}
-	return Job(t.Name, s.Table, owner, Plan{Settings: s.Settings, Units: units})
+	return Job(t.Name, s.Table, owner, Plan{Settings: s.Settings, Subtasks: subtasks})
 }
 
 // scheduled reports whether a cron schedule has fired since the last call.

@@ -29,7 +29,7 @@ func offline(t *testing.T, tasks string, times ...[2]int64) *state.State {
 		}
 		st = next
 		if out != nil {
-			if err := proto.Unmarshal(res.Answer, out); err != nil {
+			if err := proto.Unmarshal(res.Response, out); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -60,8 +60,8 @@ func planned(t *testing.T, p *Planner, st *state.State, now time.Time) string {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, u := range plan.Units {
-			out = append(out, strings.Join(u.Replaces, "+"))
+		for _, s := range plan.Subtasks {
+			out = append(out, strings.Join(s.Replaces, "+"))
 		}
 	}
 	return strings.Join(out, " ")

@@ -41,16 +41,16 @@ type MoveSettings struct {
 	Round  map[string]int64  `json:"round,omitempty"`
 }
 
-// MoveMark is the task's watermark, in Pinot's format.
-type MoveMark struct {
+// MoveWatermark is the task's watermark, in Pinot's format.
+type MoveWatermark struct {
 	Watermark int64 `json:"watermarkMs"`
 }
 
 // MovedUntil returns the watermark of a REALTIME table in Unix microseconds. ok is false before the
 // first move.
 func MovedUntil(tab *pb.Table) (at int64, ok bool) {
-	var m MoveMark
-	raw := tab.GetTaskMarks()[schema.TaskRealtimeToOffline]
+	var m MoveWatermark
+	raw := tab.GetTaskWatermarks()[schema.TaskRealtimeToOffline]
 	if raw == "" || json.Unmarshal([]byte(raw), &m) != nil {
 		return 0, false
 	}
@@ -64,7 +64,7 @@ var (
 )
 
 func planOffline(s *Scope) ([]Subtask, error) {
-	offline := s.State.OtherHalf(s.Table)
+	offline := s.State.Counterpart(s.Table)
 	at := s.Def.Schema.Index(s.Def.Config.TimeColumn)
 	switch {
 	case s.Def.Type != schema.Realtime:
@@ -87,7 +87,7 @@ func planOffline(s *Scope) ([]Subtask, error) {
 	if !ok || to > s.Now.Add(-s.Settings.Period("bufferTimePeriod", moveBuffer)).UnixMicro() || !m.complete(to) {
 		return nil, nil
 	}
-	return m.unit(offline, from, to)
+	return m.subtask(offline, from, to)
 }
 
 // hasOpenBackfill reports whether a batch load into the REALTIME table is in progress. If the task
@@ -187,7 +187,7 @@ func (m *mover) complete(to int64) bool {
 	})
 }
 
-func (m *mover) unit(offline *pb.Table, from, to int64) ([]Subtask, error) {
+func (m *mover) subtask(offline *pb.Table, from, to int64) ([]Subtask, error) {
 	c := m.s.Settings
 	how := MoveSettings{
 		From: m.field.TimeText(m.field.FromMicros(from)), To: m.field.TimeText(m.field.FromMicros(to)), Newest: m.field.FromMicros(to) - 1, Rows: c.Int("maxNumRecordsPerSegment", mergeRows),
@@ -207,8 +207,8 @@ func (m *mover) unit(offline *pb.Table, from, to int64) ([]Subtask, error) {
 		return nil, err
 	}
 	mark := fmt.Sprintf(`{"watermarkMs":%s}`, strconv.FormatInt(to/1000, 10))
-	u := Subtask{Table: offline.Id, Source: m.s.Table.Id, Settings: raw, Marks: []Mark{{Table: m.s.Table.Id, Type: schema.TaskRealtimeToOffline, Value: mark,
-		Was: m.s.Table.TaskMarks[schema.TaskRealtimeToOffline]}}}
+	s := Subtask{Table: offline.Id, Source: m.s.Table.Id, Settings: raw, Watermarks: []Watermark{{Table: m.s.Table.Id, Type: schema.TaskRealtimeToOffline, Value: mark,
+		Expected: m.s.Table.TaskWatermarks[schema.TaskRealtimeToOffline]}}}
 	for _, r := range m.sealed {
 		if r.oldest >= to || r.newest < from {
 			continue
@@ -216,7 +216,7 @@ func (m *mover) unit(offline *pb.Table, from, to int64) ([]Subtask, error) {
 		if r.seg.Status != pb.SegmentStatus_SEGMENT_DURABLE {
 			return nil, nil // wait until the segment has been uploaded
 		}
-		u.Reads, u.Rows, u.Bytes = append(u.Reads, r.seg.Name), u.Rows+r.seg.Rows, u.Bytes+r.seg.Bytes
+		s.Reads, s.Rows, s.Bytes = append(s.Reads, r.seg.Name), s.Rows+r.seg.Rows, s.Bytes+r.seg.Bytes
 	}
-	return []Subtask{u}, nil
+	return []Subtask{s}, nil
 }

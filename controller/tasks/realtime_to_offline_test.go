@@ -63,8 +63,8 @@ func (h *hybridFixture) state() *state.State {
 	return st
 }
 
-// units plans the subtasks at the given time, in hours since 1970.
-func (h *hybridFixture) units(now int64, sealed func(*pb.Table, int64, int64) bool) ([]Subtask, error) {
+// subtasks plans the subtasks at the given time, in hours since 1970.
+func (h *hybridFixture) subtasks(now int64, sealed func(*pb.Table, int64, int64) bool) ([]Subtask, error) {
 	h.t.Helper()
 	def, err := clusterstate.DecodeTable(h.realtime)
 	if err != nil {
@@ -77,16 +77,16 @@ func (h *hybridFixture) units(now int64, sealed func(*pb.Table, int64, int64) bo
 // plan formats the planned work: the input segments, the range of hours and the new watermark.
 func (h *hybridFixture) plan(now int64, sealed func(*pb.Table, int64, int64) bool) string {
 	h.t.Helper()
-	units, err := h.units(now, sealed)
-	if err != nil || len(units) == 0 {
+	subtasks, err := h.subtasks(now, sealed)
+	if err != nil || len(subtasks) == 0 {
 		return fmt.Sprint("nothing ", err)
 	}
 	var how MoveSettings
-	if err := json.Unmarshal(units[0].Settings, &how); err != nil {
+	if err := json.Unmarshal(subtasks[0].Settings, &how); err != nil {
 		h.t.Fatal(err)
 	}
-	slices.Sort(units[0].Reads)
-	return fmt.Sprintf("%s of %s to %s, then %s", strings.Join(units[0].Reads, " "), how.From, how.To, units[0].Marks[0].Value)
+	slices.Sort(subtasks[0].Reads)
+	return fmt.Sprintf("%s of %s to %s, then %s", strings.Join(subtasks[0].Reads, " "), how.From, how.To, subtasks[0].Watermarks[0].Value)
 }
 
 func TestMovesBucketAfterBucket(t *testing.T) {
@@ -107,19 +107,19 @@ func TestMovesBucketAfterBucket(t *testing.T) {
 	f("the buffer is over", 115, all, `a b of 100 to 110, then {"watermarkMs":396000000}`)
 	f("rows are not sealed", 1000, func(_ *pb.Table, before, _ int64) bool { return before <= 109*3600*1e6 }, "nothing <nil>")
 
-	h.realtime.TaskMarks = map[string]string{schema.TaskRealtimeToOffline: `{"watermarkMs":396000000}`}
+	h.realtime.TaskWatermarks = map[string]string{schema.TaskRealtimeToOffline: `{"watermarkMs":396000000}`}
 	f("the next", 1000, all, `b of 110 to 120, then {"watermarkMs":432000000}`)
-	h.realtime.TaskMarks = map[string]string{schema.TaskRealtimeToOffline: `{"watermarkMs":432000000}`}
+	h.realtime.TaskWatermarks = map[string]string{schema.TaskRealtimeToOffline: `{"watermarkMs":432000000}`}
 	c.Status = pb.SegmentStatus_SEGMENT_COMMITTED
 	f("a segment is being uploaded", 1000, all, "nothing <nil>")
 	c.Status = pb.SegmentStatus_SEGMENT_DURABLE
 	f("and the next", 1000, all, `b c of 120 to 130, then {"watermarkMs":468000000}`)
-	h.realtime.TaskMarks = map[string]string{schema.TaskRealtimeToOffline: `{"watermarkMs":468000000}`}
+	h.realtime.TaskWatermarks = map[string]string{schema.TaskRealtimeToOffline: `{"watermarkMs":468000000}`}
 	f("nothing is left", 1000, all, "nothing <nil>")
 	h.add(h.realtime, "d", 555, 556)
 	f("empty buckets are passed over", 1000, all, `d of 550 to 560, then {"watermarkMs":2016000000}`)
 
-	h.realtime.TaskMarks = nil
+	h.realtime.TaskWatermarks = nil
 	h.add(h.offline, "files", 90, 105)
 	h.add(h.offline, "wrong", 90, 1_000_000)
 	f("files are there", 1000, all, `a b of 106 to 110, then {"watermarkMs":396000000}`)
@@ -142,7 +142,7 @@ func TestMovesStrayRowsAtOnce(t *testing.T) {
 	if got, want := h.plan(9000, nil), `a of 0 to 5000, then {"watermarkMs":18000000000}`; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
-	h.realtime.TaskMarks = map[string]string{schema.TaskRealtimeToOffline: `{"watermarkMs":18000000000}`}
+	h.realtime.TaskWatermarks = map[string]string{schema.TaskRealtimeToOffline: `{"watermarkMs":18000000000}`}
 	if got, want := h.plan(9000, nil), `a b of 5000 to 5010, then {"watermarkMs":18036000000}`; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
@@ -152,20 +152,20 @@ func TestMovesStrayRowsAtOnce(t *testing.T) {
 func TestMovesOnce(t *testing.T) {
 	h := newHybridFixture(t)
 	h.add(h.realtime, "a", 103, 109)
-	units, err := h.units(1000, nil)
-	if err != nil || len(units) != 1 {
-		t.Fatal(units, err)
+	subtasks, err := h.subtasks(1000, nil)
+	if err != nil || len(subtasks) != 1 {
+		t.Fatal(subtasks, err)
 	}
 	f := func(want Status) {
 		t.Helper()
-		if got := SubtaskStates(h.state(), &pb.Job{Number: 9}, Plan{Units: units})[0].Status; got != want {
+		if got := SubtaskStates(h.state(), &pb.Job{Number: 9}, Plan{Subtasks: subtasks})[0].Status; got != want {
 			t.Errorf("the subtask is %s, want %s", got, want)
 		}
 	}
 	f(Waiting)
-	h.realtime.TaskMarks = map[string]string{schema.TaskRealtimeToOffline: units[0].Marks[0].Value}
+	h.realtime.TaskWatermarks = map[string]string{schema.TaskRealtimeToOffline: subtasks[0].Watermarks[0].Value}
 	f(Overtaken)
-	h.realtime.TaskMarks = nil
+	h.realtime.TaskWatermarks = nil
 	f(Waiting)
 	// Drop the OFFLINE table. The subtask must not wait forever.
 	h.offline = nil
@@ -193,10 +193,10 @@ func TestLevelsMergeNeighbours(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	units, err := planMerge(&Scope{State: h.state(), Now: time.Unix(1000*3600, 0), Table: h.realtime, Def: def,
+	subtasks, err := planMerge(&Scope{State: h.state(), Now: time.Unix(1000*3600, 0), Table: h.realtime, Def: def,
 		Settings: schema.TaskConfig{"1day.bucketTimePeriod": "1d", "2day.bucketTimePeriod": "2d"}})
-	if err != nil || len(units) != 1 || !slices.Equal(units[0].Replaces, []string{"a", "b", "c"}) {
-		t.Errorf("%+v, %v", units, err)
+	if err != nil || len(subtasks) != 1 || !slices.Equal(subtasks[0].Replaces, []string{"a", "b", "c"}) {
+		t.Errorf("%+v, %v", subtasks, err)
 	}
 }
 
@@ -208,13 +208,13 @@ func TestMovesWaitForLoads(t *testing.T) {
 		t.Fatal(err)
 	}
 	st, res := h.state().Apply(100, &pb.Command{Body: &pb.Command_BeginLoad{BeginLoad: &pb.BeginLoad{
-		TableId: h.realtime.Id, Key: "k", Mode: pb.LoadMode_LOAD_APPEND, BesideStream: true}}})
+		TableId: h.realtime.Id, Key: "k", Mode: pb.LoadMode_LOAD_APPEND, Backfill: true}}})
 	if res.Err() != nil {
 		t.Fatal(res.Err())
 	}
 	for st, want := range map[*state.State]int{h.state(): 1, st: 0} {
-		if units, err := planOffline(&Scope{State: st, Now: time.Unix(1000*3600, 0), Table: h.realtime, Def: def}); len(units) != want || err != nil {
-			t.Errorf("%d units, want %d; %v", len(units), want, err)
+		if subtasks, err := planOffline(&Scope{State: st, Now: time.Unix(1000*3600, 0), Table: h.realtime, Def: def}); len(subtasks) != want || err != nil {
+			t.Errorf("%d units, want %d; %v", len(subtasks), want, err)
 		}
 	}
 }

@@ -44,8 +44,8 @@ func planReencrypt(s *Scope) ([]Subtask, error) {
 			old = append(old, seg)
 		}
 	}
-	units := Rewrite(s.Table.Id, old, nil)
-	return units[:min(len(units), s.Settings.Int(schema.TaskMaxUnits, maxSubtasks))], nil
+	subtasks := Rewrite(s.Table.Id, old, nil)
+	return subtasks[:min(len(subtasks), s.Settings.Int(schema.TaskMaxSubtasks, maxSubtasks))], nil
 }
 
 // encryptedAs reports whether seg is encrypted as the config e requires. since is the time, in Unix

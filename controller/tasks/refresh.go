@@ -37,8 +37,8 @@ func planRefresh(s *Scope) ([]Subtask, error) {
 			old = append(old, seg)
 		}
 	}
-	units := Rewrite(s.Table.Id, old, nil)
-	return units[:min(len(units), s.Settings.Int(schema.TaskMaxUnits, maxSubtasks))], nil
+	subtasks := Rewrite(s.Table.Id, old, nil)
+	return subtasks[:min(len(subtasks), s.Settings.Int(schema.TaskMaxSubtasks, maxSubtasks))], nil
 }
 
 // sharedFileHasOtherKey reports whether seg shares another table's file whose S3 encryption may differ from
@@ -58,8 +58,8 @@ func Rewrite(table uint32, segs []*pb.Segment, settings json.RawMessage) (out []
 			out = append(out, Subtask{Table: table, Settings: settings})
 			n++
 		}
-		u := &out[n-1]
-		u.Replaces, u.Rows, u.Bytes = append(u.Replaces, seg.Name), u.Rows+seg.Rows, u.Bytes+seg.Bytes
+		s := &out[n-1]
+		s.Replaces, s.Rows, s.Bytes = append(s.Replaces, seg.Name), s.Rows+seg.Rows, s.Bytes+seg.Bytes
 	}
 	return out
 }

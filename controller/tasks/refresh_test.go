@@ -26,8 +26,8 @@ func TestBorrowedKey(t *testing.T) {
 // Segments from batch loads must be rewritten in their own subtasks. The state machine does not let
 // one subtask replace them together with segments from a stream or from SQL writes.
 func TestRewriteKeepsSourcesApart(t *testing.T) {
-	units := Rewrite(1, []*pb.Segment{{Partition: 0}, {Partition: 1}, {Partition: clusterstate.WritePartition}, {Partition: clusterstate.LoadPartition}, {Partition: clusterstate.LoadPartition}}, nil)
-	if len(units) != 3 || len(units[0].Replaces) != 2 || len(units[2].Replaces) != 2 {
-		t.Errorf("units %+v", units)
+	subtasks := Rewrite(1, []*pb.Segment{{Partition: 0}, {Partition: 1}, {Partition: clusterstate.WritePartition}, {Partition: clusterstate.LoadPartition}, {Partition: clusterstate.LoadPartition}}, nil)
+	if len(subtasks) != 3 || len(subtasks[0].Replaces) != 2 || len(subtasks[2].Replaces) != 2 {
+		t.Errorf("units %+v", subtasks)
 	}
 }

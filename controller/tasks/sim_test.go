@@ -115,7 +115,7 @@ func (s *sim) apply(cmd *pb.Command, out proto.Message) error {
 	if err := res.Err(); err != nil || out == nil {
 		return err
 	}
-	return proto.Unmarshal(res.Answer, out)
+	return proto.Unmarshal(res.Response, out)
 }
 
 func (s *sim) must(cmd *pb.Command) {
@@ -197,8 +197,8 @@ func (s *sim) leader() {
 		switch over := !jobstate.JobOpen(s.st.JobByNumber(l.Job)); {
 		case l.Status == pb.LoadStatus_LOAD_OPEN && over:
 			s.must(&pb.Command{Body: &pb.Command_AbortLoad{AbortLoad: &pb.AbortLoad{Load: l.Id, Reason: "its task is over"}}})
-		case l.Status != pb.LoadStatus_LOAD_OPEN && !l.Tidied:
-			s.must(&pb.Command{Body: &pb.Command_TidyLoads{TidyLoads: &pb.TidyLoads{Loads: []uint64{l.Id}}}})
+		case l.Status != pb.LoadStatus_LOAD_OPEN && !l.Cleaned:
+			s.must(&pb.Command{Body: &pb.Command_MarkLoadsCleaned{MarkLoadsCleaned: &pb.MarkLoadsCleaned{Loads: []uint64{l.Id}}}})
 		}
 	}
 	var retired []string
@@ -240,7 +240,7 @@ func (s *sim) advance(job *pb.Job) {
 
 // lease requests a subtask for an idle worker.
 func (s *sim) lease(worker string) {
-	r := &pb.LeaseUnitsRequest{InstanceId: worker, Kinds: Names(), Free: 1}
+	r := &pb.LeaseSubtasksRequest{InstanceId: worker, Kinds: Names(), Free: 1}
 	for _, w := range s.work {
 		if w.worker == worker {
 			return
@@ -335,7 +335,7 @@ func (s *sim) steer(to pb.JobStatus) {
 	for job := range s.st.Jobs() {
 		if jobstate.JobOpen(job) {
 			s.say("%s becomes %v", job.Id, to)
-			s.must(&pb.Command{Body: &pb.Command_SteerJob{SteerJob: &pb.SteerJob{Id: job.Id, Status: to}}})
+			s.must(&pb.Command{Body: &pb.Command_SetJobStatus{SetJobStatus: &pb.SetJobStatus{Id: job.Id, Status: to}}})
 			return
 		}
 	}
@@ -371,8 +371,8 @@ func (s *sim) check() {
 		}
 	}
 	for _, p := range ledger.Check(segs, nil) {
-		if len(p.Faults) > 0 {
-			s.fail("partition %d: %q", p.Partition, p.Faults)
+		if len(p.Problems) > 0 {
+			s.fail("partition %d: %q", p.Partition, p.Problems)
 		}
 	}
 }

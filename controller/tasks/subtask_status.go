@@ -35,8 +35,8 @@ const (
 	initialBackoff = 20 * time.Second
 )
 
-// UnitState is the user-visible state of a subtask. Its name appears in the OpenAPI schema.
-type UnitState struct {
+// SubtaskState is the user-visible state of a subtask.
+type SubtaskState struct {
 	Status   Status `json:"status"`
 	Attempts int    `json:"attempts"`
 	Worker   string `json:"worker,omitempty"` // worker that ran the last attempt
@@ -54,67 +54,67 @@ type UnitState struct {
 
 // Progress is the JSON stored in a task's Job.Progress.
 type Progress struct {
-	Units []UnitState `json:"units"`
+	Subtasks []SubtaskState `json:"subtasks"`
 }
 
 // SubtaskStates derives the state of each subtask of an open task from its attempts.
-func SubtaskStates(st *state.State, job *pb.Job, plan Plan) []UnitState {
-	out := make([]UnitState, len(plan.Units))
+func SubtaskStates(st *state.State, job *pb.Job, plan Plan) []SubtaskState {
+	out := make([]SubtaskState, len(plan.Subtasks))
 	for i := range out {
 		out[i].Status = Waiting
 	}
 	for l := range st.JobLoads(job.Number) {
-		if int(l.Unit) < len(out) {
-			out[l.Unit].attempt(l)
+		if int(l.Subtask) < len(out) {
+			out[l.Subtask].attempt(l)
 		}
 	}
 	for i := range out {
-		u := &out[i]
+		s := &out[i]
 		switch {
-		case u.Status != Waiting:
-		case !inputsValid(st, &plan.Units[i]):
-			u.Status = Overtaken
-		case u.Attempts >= MaxAttempts, strings.HasPrefix(u.Error, clusterstate.RemovalRejected):
-			u.Status = Failed
+		case s.Status != Waiting:
+		case !inputsValid(st, &plan.Subtasks[i]):
+			s.Status = Overtaken
+		case s.Attempts >= MaxAttempts, strings.HasPrefix(s.Error, clusterstate.RemovalRejected):
+			s.Status = Failed
 		}
 	}
 	return out
 }
 
-func (u *UnitState) attempt(l *pb.Load) {
-	u.Attempts++
-	u.Worker, u.Load, u.Started, u.Finished = l.Worker, l.Id, l.CreatedMicros/1000, l.FinishedMicros/1000
-	u.Segments, u.Rows, u.Bytes = l.Segments, l.Rows, l.Bytes
+func (s *SubtaskState) attempt(l *pb.Load) {
+	s.Attempts++
+	s.Worker, s.Load, s.Started, s.Finished = l.Worker, l.Id, l.CreatedMicros/1000, l.FinishedMicros/1000
+	s.Segments, s.Rows, s.Bytes = l.Segments, l.Rows, l.Bytes
 	if json.Valid([]byte(l.Result)) {
-		u.Result = json.RawMessage(l.Result)
+		s.Result = json.RawMessage(l.Result)
 	}
 	switch {
 	case l.Status == pb.LoadStatus_LOAD_COMMITTED:
-		u.Status = Done
+		s.Status = Done
 	case l.Status == pb.LoadStatus_LOAD_ABORTED:
-		u.Status, u.Error = Waiting, l.Reason
+		s.Status, s.Error = Waiting, l.Reason
 	case l.Built:
-		u.Status = Built
+		s.Status = Built
 	default:
-		u.Status = Running
+		s.Status = Running
 	}
 }
 
 // inputsValid reports whether a subtask's table and input segments still exist and its watermarks
 // are unchanged.
-func inputsValid(st *state.State, u *Subtask) bool {
-	if u.Table != 0 && st.Table(u.Table) == nil {
+func inputsValid(st *state.State, s *Subtask) bool {
+	if s.Table != 0 && st.Table(s.Table) == nil {
 		return false
 	}
-	for _, names := range [][]string{u.Replaces, u.Reads} {
+	for _, names := range [][]string{s.Replaces, s.Reads} {
 		for _, name := range names {
 			if seg := st.Segment(name); seg == nil || !clusterstate.Visible(seg) {
 				return false
 			}
 		}
 	}
-	for _, m := range u.Marks {
-		if st.Table(m.Table).GetTaskMarks()[m.Type] != m.Was {
+	for _, m := range s.Watermarks {
+		if st.Table(m.Table).GetTaskWatermarks()[m.Type] != m.Expected {
 			return false
 		}
 	}
@@ -122,27 +122,27 @@ func inputsValid(st *state.State, u *Subtask) bool {
 }
 
 // ready reports whether a subtask is waiting and its backoff has elapsed.
-func (u *UnitState) ready(now time.Time) bool {
-	if u.Status != Waiting {
+func (s *SubtaskState) ready(now time.Time) bool {
+	if s.Status != Waiting {
 		return false
 	}
-	return u.Attempts == 0 || now.Sub(time.UnixMilli(u.Finished)) >= retry.Delay(u.Attempts-1, initialBackoff, math.MaxInt64)
+	return s.Attempts == 0 || now.Sub(time.UnixMilli(s.Finished)) >= retry.Delay(s.Attempts-1, initialBackoff, math.MaxInt64)
 }
 
 // Step returns the progress update of a running task, or nil if nothing changed.
 func Step(st *state.State, job *pb.Job, plan Plan) *pb.AdvanceJob {
-	units := SubtaskStates(st, job, plan)
-	next := &pb.AdvanceJob{Total: uint64(len(units))}
+	subtasks := SubtaskStates(st, job, plan)
+	next := &pb.AdvanceJob{Total: uint64(len(subtasks))}
 	failed, why := 0, ""
-	for i, u := range units {
-		if u.Status.IsTerminal() {
+	for i, s := range subtasks {
+		if s.Status.IsTerminal() {
 			next.Done++
 		}
-		if u.Status == Failed {
-			failed, why = failed+1, fmt.Sprintf("subtask %d: %s", i, u.Error)
+		if s.Status == Failed {
+			failed, why = failed+1, fmt.Sprintf("subtask %d: %s", i, s.Error)
 		}
 	}
-	raw, err := json.Marshal(Progress{units})
+	raw, err := json.Marshal(Progress{subtasks})
 	if err != nil {
 		return &pb.AdvanceJob{Status: pb.JobStatus_JOB_FAILED, Error: err.Error()}
 	}
@@ -153,7 +153,7 @@ func Step(st *state.State, job *pb.Job, plan Plan) *pb.AdvanceJob {
 			return nil
 		}
 	case failed > 0:
-		next.Status, next.Error = pb.JobStatus_JOB_FAILED, fmt.Sprintf("%d of %d subtasks failed, %s", failed, len(units), why)
+		next.Status, next.Error = pb.JobStatus_JOB_FAILED, fmt.Sprintf("%d of %d subtasks failed, %s", failed, len(subtasks), why)
 	default:
 		next.Status = pb.JobStatus_JOB_DONE
 	}

@@ -29,8 +29,8 @@ type Subtask struct {
 	// Source. The subtask cannot commit if any of them has been removed.
 	Reads  []string `json:"reads,omitempty"`
 	Source uint32   `json:"source,omitempty"`
-	// Marks are the progress watermarks that are set when the subtask commits.
-	Marks []Mark `json:"marks,omitempty"`
+	// Watermarks are the progress watermarks that are set when the subtask commits.
+	Watermarks []Watermark `json:"watermarks,omitempty"`
 	// Settings holds type-specific parameters for the worker.
 	Settings json.RawMessage `json:"settings,omitempty"`
 	// Rows and Bytes are the size of the input.
@@ -38,21 +38,21 @@ type Subtask struct {
 	Bytes uint64 `json:"bytes"`
 }
 
-// Mark is a watermark that records how far a task type has processed a table.
-type Mark struct {
+// Watermark records how far a task type has processed a table.
+type Watermark struct {
 	Table uint32 `json:"table"`
 	Type  string `json:"type"`
 	Value string `json:"value"`
-	// Was is the watermark's value when the subtask was planned. If the watermark has a different
-	// value by the time the subtask would start, the subtask is obsolete.
-	Was string `json:"was,omitempty"`
+	// Expected is the watermark's value when the subtask was planned. If the watermark has a
+	// different value by the time the subtask would start, the subtask is obsolete.
+	Expected string `json:"expected,omitempty"`
 }
 
 // Plan lists a task's subtasks. It is stored as the parameters of the job.
 type Plan struct {
 	// Settings is the config used for planning.
 	Settings schema.TaskConfig `json:"settings,omitempty"`
-	Units    []Subtask         `json:"units"`
+	Subtasks []Subtask         `json:"subtasks"`
 }
 
 // Scope is the input of Type.Plan.
@@ -104,10 +104,10 @@ func Job(kind string, tab *pb.Table, owner string, plan Plan) (*pb.Job, error) {
 	if err != nil {
 		return nil, fmt.Errorf("could not encode task plan: %w", err)
 	}
-	job := &pb.Job{Kind: kind, TableId: tab.GetId(), Subject: tab.GetName(), Owner: owner, Parameters: raw, Total: uint64(len(plan.Units))}
+	job := &pb.Job{Kind: kind, TableId: tab.GetId(), Subject: tab.GetName(), Owner: owner, Parameters: raw, Total: uint64(len(plan.Subtasks))}
 	tables := map[uint32]bool{tab.GetId(): true}
-	for _, u := range plan.Units {
-		tables[u.Table], tables[u.Source] = true, true
+	for _, s := range plan.Subtasks {
+		tables[s.Table], tables[s.Source] = true, true
 	}
 	delete(tables, 0)
 	for _, id := range slices.Sorted(maps.Keys(tables)) {

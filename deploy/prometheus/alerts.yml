@@ -56,7 +56,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} quarantined a corrupt segment file."
       - alert: AlluviumTasksFailing
-        expr: increase(alluvium_controller_task_units_total{result="failed"}[1h]) > 10
+        expr: increase(alluvium_controller_subtasks_total{result="failed"}[1h]) > 10
         annotations:
           summary: "Background tasks of type {{ $labels.task }} are failing repeatedly. See system.jobs."
       - alert: AlluviumCertificateExpiring

@@ -50,7 +50,7 @@ tests:
       - {series: 'alluvium_controller_recovery_point_timestamp_seconds{instance="c1"}', values: 60x60}
       - {series: 'alluvium_server_uploads_pending{instance="s1"}', values: 20x60}
       - {series: 'alluvium_server_segments_quarantined_total{instance="s1"}', values: 0x20 1x40}
-      - {series: 'alluvium_controller_task_units_total{task="merge",result="failed"}', values: 0+1x60}
+      - {series: 'alluvium_controller_subtasks_total{task="merge",result="failed"}', values: 0+1x60}
     promql_expr_test:
       - expr: *firing
         eval_time: 40m

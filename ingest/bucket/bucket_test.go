@@ -47,36 +47,36 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func (w *fixture) FetchRetry(_ uint32, _ int, err error) {
+func (fx *fixture) FetchRetry(_ uint32, _ int, err error) {
 	select {
-	case w.faults <- err:
+	case fx.faults <- err:
 	default:
 	}
 }
 func (*fixture) PartitionsChanged(int) {}
 func (*fixture) Throttled(uint32)      {}
 
-func (w *fixture) source(properties ...string) *Source {
-	w.t.Helper()
-	cfg := &schema.StreamConfig{Topic: "s3://in/p/", Properties: map[string]string{DefaultEndpoint: w.URL, "stream.s3.poll": "10ms"}}
+func (fx *fixture) source(properties ...string) *Source {
+	fx.t.Helper()
+	cfg := &schema.StreamConfig{Topic: "s3://in/p/", Properties: map[string]string{DefaultEndpoint: fx.URL, "stream.s3.poll": "10ms"}}
 	for pair := range slices.Chunk(properties, 2) {
 		cfg.Properties[pair[0]] = pair[1]
 	}
-	s, warnings, err := Open(WithLedger(w.t.Context(), w.deep, "sources/t/"), cfg, w)
-	if must(w.t, err); len(warnings) > 0 {
-		w.t.Fatal(warnings)
+	s, warnings, err := Open(WithLedger(fx.t.Context(), fx.deep, "sources/t/"), cfg, fx)
+	if must(fx.t, err); len(warnings) > 0 {
+		fx.t.Fatal(warnings)
 	}
-	w.t.Cleanup(func() { s.Close() })
+	fx.t.Cleanup(func() { s.Close() })
 	return s
 }
 
 // put writes a file with a record for each name.
-func (w *fixture) put(key string, names ...string) {
+func (fx *fixture) put(key string, names ...string) {
 	var b strings.Builder
 	for _, n := range names {
 		fmt.Fprintf(&b, "{\"n\":%q}\n", n)
 	}
-	w.Put("in", key, b.String())
+	fx.Put("in", key, b.String())
 }
 
 // follower reads a source and collects the records and their offsets.
@@ -129,31 +129,31 @@ func (f *follower) expect(want ...string) {
 }
 
 func TestEachFinishedFileOnce(t *testing.T) {
-	w := newFixture(t)
-	w.put("p/m.json", "m1", "m2")
+	fx := newFixture(t)
+	fx.put("p/m.json", "m1", "m2")
 	for _, key := range []string{"p/_a.json", "p/.a.json", "p/_temporary/0/a.json", "p/a.json.tmp", "p/a.json._COPYING_", "q/a.json"} {
-		w.put(key, key)
+		fx.put(key, key)
 	}
-	w.put("p/z.json")
-	f := follow(t, w.source(), beginning)
+	fx.put("p/z.json")
+	f := follow(t, fx.source(), beginning)
 	f.expect("m1", "m2")
-	w.put("p/m.json", "again")
-	w.put("p/deep/a.json", "before in the alphabet")
+	fx.put("p/m.json", "again")
+	fx.put("p/deep/a.json", "before in the alphabet")
 	f.expect("before")
-	w.put("p/z.json", "no longer empty")
+	fx.put("p/z.json", "no longer empty")
 	f.expect("no longer")
-	w.Put("in", "p/bad.json.gz", "\x1f\x8b no gzip")
+	fx.Put("in", "p/bad.json.gz", "\x1f\x8b no gzip")
 	f.expect("!s3://in/p/bad.json.gz: the rest of the file was skipped: corrupt file")
-	w.Put("in", "p/readme", "words")
+	fx.Put("in", "p/readme", "words")
 	f.expect("!s3://in/p/readme: the rest of the file was skipped: not supported: cannot infer the format from the file name")
-	w.Put("in", "p/c.csv", "n,m\nc1,0\nlacks\nc3,0\n")
+	fx.Put("in", "p/c.csv", "n,m\nc1,0\nlacks\nc3,0\n")
 	f.expect("c1", "!s3://in/p/c.csv: found 1 fields", "c3")
 
 	// A reader can resume at any offset.
-	w.put("p/last.json", "last")
+	fx.put("p/last.json", "last")
 	f.expect("last")
 	for i := 2; i < len(f.names); i++ {
-		follow(t, w.source(), f.offsets[i]).expect(f.names[i:]...)
+		follow(t, fx.source(), f.offsets[i]).expect(f.names[i:]...)
 	}
 }
 
@@ -168,10 +168,10 @@ func notify(c chan<- struct{}) {
 // TestSourcesAgree checks that sources which discover files concurrently return them in the same
 // order and without duplicates.
 func TestSourcesAgree(t *testing.T) {
-	w := newFixture(t)
+	fx := newFixture(t)
 	const files, filesPerListing = 60, 4
 	listed := make(chan struct{}, 1)
-	w.Intercept(func(_ http.ResponseWriter, r *http.Request) bool {
+	fx.Intercept(func(_ http.ResponseWriter, r *http.Request) bool {
 		if r.URL.Query().Has("list-type") {
 			notify(listed)
 		}
@@ -180,7 +180,7 @@ func TestSourcesAgree(t *testing.T) {
 	var followers []*follower
 	var wg sync.WaitGroup
 	for range 3 {
-		f := follow(t, w.source(), beginning)
+		f := follow(t, fx.source(), beginning)
 		followers = append(followers, f)
 		wg.Go(func() {
 			if err := f.read(files); err != nil {
@@ -198,7 +198,7 @@ func TestSourcesAgree(t *testing.T) {
 			return
 		}
 		for i := first; i < first+filesPerListing; i++ {
-			w.put(fmt.Sprintf("p/%d.json", i*37%files), fmt.Sprint(i))
+			fx.put(fmt.Sprintf("p/%d.json", i*37%files), fmt.Sprint(i))
 		}
 	}
 	wg.Wait()
@@ -210,9 +210,9 @@ func TestSourcesAgree(t *testing.T) {
 }
 
 func TestLedger(t *testing.T) {
-	w := newFixture(t)
+	fx := newFixture(t)
 	reads, loseAnswer := 0, false
-	store := objstore.WithHooks(w.deep, objstore.Hooks{After: func(c objstore.Call) {
+	store := objstore.WithHooks(fx.deep, objstore.Hooks{After: func(c objstore.Call) {
 		if c.Op == objstore.OpGet {
 			reads++
 		}
@@ -245,23 +245,23 @@ type lostAckStore struct {
 	now *bool
 }
 
-func (f lostAckStore) PutIfAbsent(ctx context.Context, key string, r io.ReadSeeker, size int64, opts ...objstore.PutOption) error {
-	if err := f.Store.PutIfAbsent(ctx, key, r, size, opts...); err != nil || !*f.now {
+func (s lostAckStore) PutIfAbsent(ctx context.Context, key string, r io.ReadSeeker, size int64, opts ...objstore.PutOption) error {
+	if err := s.Store.PutIfAbsent(ctx, key, r, size, opts...); err != nil || !*s.now {
 		return err
 	}
 	return errors.New("the answer was lost")
 }
 
 func TestLostFiles(t *testing.T) {
-	w := newFixture(t)
+	fx := newFixture(t)
 	for _, name := range []string{"a", "b", "c"} {
-		w.put("p/"+name+".json", name)
+		fx.put("p/"+name+".json", name)
 	}
-	s := w.source()
+	s := fx.source()
 	end, err := s.Resolve(t.Context(), 0, ingest.Start{Kind: ingest.StartLatest})
 	must(t, err)
-	w.Delete("in", "p/a.json")
-	w.put("p/b.json", "B")
+	fx.Delete("in", "p/a.json")
+	fx.put("p/b.json", "B")
 	at := beginning
 	for _, want := range []string{"s3://in/p/a.json was deleted", "s3://in/p/b.json was overwritten"} {
 		var out *ingest.OutOfRangeError
@@ -271,12 +271,12 @@ func TestLostFiles(t *testing.T) {
 		at = out.Earliest
 	}
 	follow(t, s, at).expect("c")
-	w.put("p/d.json", "d")
+	fx.put("p/d.json", "d")
 	follow(t, s, end).expect("d")
 
 	// If the ledger of discovered files is lost, a reader must not rebuild it.
-	s = w.source()
-	s.ledger = newLedger(w.deep, "sources/lost/")
+	s = fx.source()
+	s.ledger = newLedger(fx.deep, "sources/lost/")
 	var out *ingest.OutOfRangeError
 	if err := follow(t, s, end).read(1); !errors.As(err, &out) || out.Earliest > out.Wanted || s.ledger.length() > 0 {
 		t.Errorf("without its ledger: %v", err)
@@ -297,15 +297,15 @@ func TestStartAtTime(t *testing.T) {
 
 // A broken connection is not treated as EOF, and a permission error is retried.
 func TestStoreErrors(t *testing.T) {
-	w := newFixture(t)
+	fx := newFixture(t)
 	names := make([]string, 20_000)
 	for i := range names {
 		names[i] = fmt.Sprintf("%0250d", i)
 	}
-	w.put("p/large.json", names...)
-	w.put("p/small.json", "s1", "s2")
+	fx.put("p/large.json", names...)
+	fx.put("p/small.json", "s1", "s2")
 	broken := map[string]bool{}
-	w.Intercept(func(rw http.ResponseWriter, r *http.Request) bool {
+	fx.Intercept(func(rw http.ResponseWriter, r *http.Request) bool {
 		if r.Method != http.MethodGet || !strings.HasSuffix(r.URL.Path, ".json") || broken[r.URL.Path] {
 			return false
 		}
@@ -317,29 +317,29 @@ func TestStoreErrors(t *testing.T) {
 		fmt.Fprint(rw, `{"n":`)
 		return true
 	})
-	s := w.source()
+	s := fx.source()
 	f := follow(t, s, beginning)
 	f.expect(append(names, "s1", "s2")...)
-	<-w.faults
+	<-fx.faults
 
-	w.Intercept(func(rw http.ResponseWriter, _ *http.Request) bool {
+	fx.Intercept(func(rw http.ResponseWriter, _ *http.Request) bool {
 		return s3test.Reject(rw, http.StatusForbidden, "AccessDenied", "")
 	})
 	// Consume the empty batch that signals "caught up". The reader lists the bucket only after
 	// that batch has been fetched.
 	go f.r.Fetch(t.Context())
 	const want = "s3:ListObjectsV2 on s3://in/p/: missing permission s3:ListBucket"
-	for !strings.Contains((<-w.faults).Error(), want) {
+	for !strings.Contains((<-fx.faults).Error(), want) {
 	}
 	// Add this file only after a listing has failed. If a listing that began before access was
 	// denied found the file, no further listing would run into the error.
-	w.put("p/later.json", "later")
+	fx.put("p/later.json", "later")
 	if _, err := s.Partitions(t.Context()); err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("partitions: %v", err)
 	}
 	f.r.Close()
 	f = follow(t, s, f.offsets[len(f.offsets)-1])
-	w.Intercept(nil)
+	fx.Intercept(nil)
 	f.expect("s2", "later")
 }
 
@@ -396,15 +396,15 @@ func notification(bucket, key string) string {
 }
 
 func TestQueue(t *testing.T) {
-	w := newFixture(t)
+	fx := newFixture(t)
 	q := &fakeQueue{messages: map[string]string{}, sent: make(chan struct{}, 1)}
 	srv := httptest.NewServer(q)
 	t.Cleanup(srv.Close)
-	w.put("p/old.json", "old")
-	f := follow(t, w.source("stream.s3.queue", srv.URL+"/1/q", "stream.s3.poll", "1h"), beginning)
+	fx.put("p/old.json", "old")
+	f := follow(t, fx.source("stream.s3.queue", srv.URL+"/1/q", "stream.s3.poll", "1h"), beginning)
 	f.expect("old")
 	for _, name := range []string{"a b=1", "sns", "bridge", "untold", "_no"} {
-		w.put("p/"+name+".json", name)
+		fx.put("p/"+name+".json", name)
 	}
 	q.send(notification("in", "p/a+b%3D1.json"), notification("in", "p/old.json"), notification("in", "p/_no.json"), notification("in", "p/gone.json"),
 		notification("other", "p/untold.json"), `{"Event":"s3:TestEvent"}`, "no JSON")

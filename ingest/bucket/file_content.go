@@ -134,10 +134,10 @@ type trackedBody struct {
 }
 
 // Read implements io.Reader.
-func (w *trackedBody) Read(p []byte) (int, error) {
-	n, err := w.ReadCloser.Read(p)
+func (b *trackedBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
 	if err != nil && err != io.EOF { //nolint:errorlint // an EOF within another error is a broken connection
-		err = w.c.recordRead(fmt.Errorf("s3:GetObject on %s: %w", w.c.store.URI(w.c.Key), err))
+		err = b.c.recordRead(fmt.Errorf("s3:GetObject on %s: %w", b.c.store.URI(b.c.Key), err))
 	}
 	return n, err
 }

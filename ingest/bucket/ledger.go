@@ -27,8 +27,8 @@ type ledgerFile struct {
 
 // entry is a group of files that were discovered together.
 type entry struct {
-	Found int64        `json:"foundMicros"`
-	Files []ledgerFile `json:"files"`
+	Discovered int64        `json:"discoveredMicros"`
+	Files      []ledgerFile `json:"files"`
 }
 
 // nameHash is the truncated SHA-256 of an object key.
@@ -178,7 +178,7 @@ func (l *ledger) add(ctx context.Context, files []ledgerFile) error {
 	return l.withLock(ctx, func() error {
 		for len(files) > 0 {
 			next := files[:min(len(files), maxEntryFiles)]
-			e := &entry{Found: time.Now().UnixMicro(), Files: slices.DeleteFunc(slices.Clone(next), func(f ledgerFile) bool { return l.has(f.Key) })}
+			e := &entry{Discovered: time.Now().UnixMicro(), Files: slices.DeleteFunc(slices.Clone(next), func(f ledgerFile) bool { return l.has(f.Key) })}
 			won, err := l.append(ctx, e)
 			if err != nil {
 				return err

@@ -145,7 +145,7 @@ func (r *reader) send(ctx context.Context, b *ingest.RawBatch, next position, of
 	b.Offset = func(i int) ingest.Offset { return position{first.entry, first.file, first.row + uint64(i)}.offset() }
 	b.Next, b.HighWatermark = next.offset(), end.offset()
 	if next != end && of != nil {
-		b.Lag, b.LagMillis = -1, max(time.Since(time.UnixMicro(of.Found)).Milliseconds(), 1)
+		b.Lag, b.LagMillis = -1, max(time.Since(time.UnixMicro(of.Discovered)).Milliseconds(), 1)
 	}
 	r.lastResponse.Store(time.Now().UnixNano())
 	select {

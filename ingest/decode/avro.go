@@ -144,8 +144,8 @@ func (r *avroRows) value(s *avroStep, depth int) (reason string, err error) {
 	}
 	for i := 0; i < len(s.children) && reason == "" && err == nil; i++ {
 		kid := &s.children[i]
-		if c := r.d.changes; c != nil && n == &r.d.root && kid.node != nil && r.atPlaceholder(kid.typ) {
-			reason, err = c.noteUnchanged(kid.node), r.in.Skip(kid.typ, depth+1)
+		if dbz := r.d.changes; dbz != nil && n == &r.d.root && kid.node != nil && r.atPlaceholder(kid.typ) {
+			reason, err = dbz.noteUnchanged(kid.node), r.in.Skip(kid.typ, depth+1)
 		} else if kid.node == nil && r.d.beginUnknown(n, t.Fields[i].Name) {
 			n.at.unknown, err = r.in.AppendJSON(n.at.unknown, kid.typ, depth+1)
 			reason = r.in.TakeInvalid()
@@ -236,9 +236,9 @@ func (r *avroRows) change() (row bool, reason string, err error) {
 	if err != nil || string(op) == opMessage {
 		return false, "", err
 	}
-	c := r.d.changes
-	kind := c.begin(op)
-	defer c.end()
+	dbz := r.d.changes
+	kind := dbz.begin(op)
+	defer dbz.end()
 	body, at := &e.rows[1], e.after
 	if kind == ingest.ChangeDelete {
 		body, at = &e.rows[0], e.before
@@ -253,7 +253,7 @@ func (r *avroRows) change() (row bool, reason string, err error) {
 	}
 	millis, known := r.commitTime()
 	r.in.b = end
-	return true, c.fillMetadata(op, millis, known), nil
+	return true, dbz.fillMetadata(op, millis, known), nil
 }
 
 // commitTime returns source.ts_ms of the current change event, which is known to be well-formed.

@@ -62,32 +62,32 @@ func NewDebezium(s *schema.Schema, opt Options) (ingest.Decoder, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &debezium{d: d, schemas: map[string]*connectType{}}
-	d.changes, d.plain = c, c
+	dbz := &debezium{d: d, schemas: map[string]*connectType{}}
+	d.changes, d.plain = dbz, dbz
 	for _, t := range d.targets {
 		if !t.lenient {
-			c.strict = append(c.strict, t)
+			dbz.strict = append(dbz.strict, t)
 		}
 	}
-	c.text, err = NewFiller(&schema.Field{Name: "element", Type: schema.Text}, Options{})
-	return c, err
+	dbz.text, err = NewFiller(&schema.Field{Name: "element", Type: schema.Text}, Options{})
+	return dbz, err
 }
 
 // Decode implements ingest.Decoder.
-func (c *debezium) Decode(records []ingest.Record, out *ingest.Decoded) {
-	c.changes = c.changes[:0]
+func (dbz *debezium) Decode(records []ingest.Record, out *ingest.Decoded) {
+	dbz.changes = dbz.changes[:0]
 	for i := range records {
-		c.changes = append(c.changes, ingest.Change{Time: records[i].Timestamp})
+		dbz.changes = append(dbz.changes, ingest.Change{Time: records[i].Timestamp})
 	}
-	c.d.Decode(records, out)
-	out.Changes = c.changes
+	dbz.d.Decode(records, out)
+	out.Changes = dbz.changes
 }
 
-func (c *debezium) current() *ingest.Change { return &c.changes[c.d.recordIndex] }
+func (dbz *debezium) current() *ingest.Change { return &dbz.changes[dbz.d.recordIndex] }
 
 // begin starts an event with the given operation code. The caller must call end.
-func (c *debezium) begin(op []byte) ingest.ChangeOp {
-	change := c.current()
+func (dbz *debezium) begin(op []byte) ingest.ChangeOp {
+	change := dbz.current()
 	switch string(op) {
 	case "c", "r":
 		change.Op = ingest.ChangeInsert
@@ -97,32 +97,32 @@ func (c *debezium) begin(op []byte) ingest.ChangeOp {
 		// A delete needs only its key. Debezium fills other NOT NULL columns with dummy values,
 		// such as "" for a UUID, which must not get the event rejected.
 		change.Op = ingest.ChangeDelete
-		c.setLenient(true)
+		dbz.setLenient(true)
 	}
 	return change.Op
 }
 
-func (c *debezium) end() {
-	if c.current().Op == ingest.ChangeDelete {
-		c.setLenient(false)
+func (dbz *debezium) end() {
+	if dbz.current().Op == ingest.ChangeDelete {
+		dbz.setLenient(false)
 	}
 }
 
-func (c *debezium) setLenient(lenient bool) {
-	for _, t := range c.strict {
+func (dbz *debezium) setLenient(lenient bool) {
+	for _, t := range dbz.strict {
 		t.lenient = lenient
 	}
 }
 
 // fillMetadata fills the columns that describe the event. millis is its commit time, if known.
-func (c *debezium) fillMetadata(op []byte, millis int64, known bool) (reason string) {
-	change := c.current()
+func (dbz *debezium) fillMetadata(op []byte, millis int64, known bool) (reason string) {
+	change := dbz.current()
 	removes := change.Op == ingest.ChangeDelete || change.Op == ingest.ChangeTruncate
-	if change.Op == ingest.ChangeTruncate && len(c.d.levels) > 1 {
+	if change.Op == ingest.ChangeTruncate && len(dbz.d.levels) > 1 {
 		return "TRUNCATE is not supported for a table that unnests arrays into rows"
 	}
 	fill := func(key string, put func(*Filler) string) {
-		for _, t := range c.d.root.targetsOf(key) {
+		for _, t := range dbz.d.root.targetsOf(key) {
 			if reason == "" {
 				reason = t.rejection(put(t.beginValue()))
 			}
@@ -139,21 +139,21 @@ func (c *debezium) fillMetadata(op []byte, millis int64, known bool) (reason str
 
 // noteFlattened handles an event that Debezium has flattened to a plain row. It marks the event as
 // a delete if the row's __deleted column is true.
-func (c *debezium) noteFlattened() {
-	for _, t := range c.d.root.targetsOf(changeDeleted) {
+func (dbz *debezium) noteFlattened() {
+	for _, t := range dbz.d.root.targetsOf(changeDeleted) {
 		if row := t.at.row; t.vec.N > row && t.op == opBool && t.elem == nil && !t.vec.IsNull(row) && t.vec.Bools[row] {
-			c.current().Op = ingest.ChangeDelete
+			dbz.current().Op = ingest.ChangeDelete
 		}
 	}
 }
 
 // noteUnchanged marks the columns at and below n as unchanged by the current event. It is called
 // when Debezium has sent a placeholder instead of the value.
-func (c *debezium) noteUnchanged(n *node) (reason string) {
+func (dbz *debezium) noteUnchanged(n *node) (reason string) {
 	if n.unnests {
 		return n.key + ": the event omits this unchanged array, so it cannot be unnested into rows"
 	}
-	change := c.current()
+	change := dbz.current()
 	for _, t := range n.leaves {
 		if !slices.Contains(change.Unchanged, t.column) {
 			change.Unchanged = append(change.Unchanged, t.column)
@@ -239,12 +239,12 @@ func (e *jsonEvent) isEnvelope() bool {
 func isObject(value []byte) bool { return len(value) > 0 && value[0] == '{' }
 
 // read implements valueReader, for events in JSON.
-func (c *debezium) read(b []byte) (reason string) {
+func (dbz *debezium) read(b []byte) (reason string) {
 	var e jsonEvent
 	var typ *connectType
 	size := len(b)
-	if !e.parse(&c.d.Scanner, b) {
-		if reason = c.d.read(b); reason == "" && (e.payload != nil || e.isEnvelope()) {
+	if !e.parse(&dbz.d.Scanner, b) {
+		if reason = dbz.d.read(b); reason == "" && (e.payload != nil || e.isEnvelope()) {
 			return "record contains more than one change event"
 		}
 		return reason
@@ -253,38 +253,38 @@ func (c *debezium) read(b []byte) (reason string) {
 		return "" // a null payload is a Kafka tombstone, which produces no row
 	}
 	if !e.unwrapped && isObject(e.payload) {
-		if typ, reason = c.schemaOf(e.schema); reason != "" {
+		if typ, reason = dbz.schemaOf(e.schema); reason != "" {
 			return reason
 		}
 		b = e.payload
-		e.parse(&c.d.Scanner, b)
+		e.parse(&dbz.d.Scanner, b)
 	}
-	c.d.root.at.begin()
+	dbz.d.root.at.begin()
 	switch {
 	case !e.isEnvelope():
-		reason = c.value(bytes.TrimSpace(b), typ, &c.d.root)
-		c.noteFlattened()
+		reason = dbz.value(bytes.TrimSpace(b), typ, &dbz.d.root)
+		dbz.noteFlattened()
 	case string(e.op[1:2]) == opMessage:
 		return ""
 	default:
-		reason = c.envelope(&e, typ)
+		reason = dbz.envelope(&e, typ)
 	}
-	if reason == "" && len(c.d.file.partitions) > 0 && !c.d.fillPartitions() {
-		reason = c.d.reason()
-	}
-	if reason == "" {
-		reason = c.d.endRow()
+	if reason == "" && len(dbz.d.file.partitions) > 0 && !dbz.d.fillPartitions() {
+		reason = dbz.d.reason()
 	}
 	if reason == "" {
-		reason = c.d.checkExpansion(size)
+		reason = dbz.d.endRow()
+	}
+	if reason == "" {
+		reason = dbz.d.checkExpansion(size)
 	}
 	return reason
 }
 
-func (c *debezium) envelope(e *jsonEvent, typ *connectType) string {
+func (dbz *debezium) envelope(e *jsonEvent, typ *connectType) string {
 	op := e.op[1:2]
-	kind := c.begin(op)
-	defer c.end()
+	kind := dbz.begin(op)
+	defer dbz.end()
 	name, row := "after", e.after
 	if kind == ingest.ChangeDelete {
 		name, row = "before", e.before
@@ -293,27 +293,27 @@ func (c *debezium) envelope(e *jsonEvent, typ *connectType) string {
 		if !isObject(row) {
 			return "the change event has no row in field " + name
 		}
-		if reason := c.value(row, typ.field([]byte(name)), &c.d.root); reason != "" {
+		if reason := dbz.value(row, typ.field([]byte(name)), &dbz.d.root); reason != "" {
 			return reason
 		}
 	}
 	millis, known := int64(0), false
 	if isObject(e.source) {
-		c.d.Members(e.source, 0, func(key, value []byte) bool {
+		dbz.d.Members(e.source, 0, func(key, value []byte) bool {
 			if string(key) == "ts_ms" {
 				millis, known = parseInt(value)
 			}
 			return !known
 		})
 	}
-	return c.fillMetadata(op, millis, known)
+	return dbz.fillMetadata(op, millis, known)
 }
 
-func (c *debezium) schemaOf(text []byte) (typ *connectType, reason string) {
+func (dbz *debezium) schemaOf(text []byte) (typ *connectType, reason string) {
 	if !isObject(text) {
 		return nil, ""
 	}
-	if typ = c.schemas[string(text)]; typ != nil {
+	if typ = dbz.schemas[string(text)]; typ != nil {
 		return typ, ""
 	}
 	typ = &connectType{}
@@ -321,34 +321,34 @@ func (c *debezium) schemaOf(text []byte) (typ *connectType, reason string) {
 		return nil, "malformed schema in the change event: " + err.Error()
 	}
 	typ.index()
-	if len(c.schemas) == maxCachedSchemas {
-		clear(c.schemas)
+	if len(dbz.schemas) == maxCachedSchemas {
+		clear(dbz.schemas)
 	}
-	c.schemas[string(text)] = typ
+	dbz.schemas[string(text)] = typ
 	return typ, ""
 }
 
 // value reads a valid JSON value into the columns at and below n. typ is nil without a schema.
-func (c *debezium) value(b []byte, typ *connectType, n *node) (reason string) {
-	d := c.d
+func (dbz *debezium) value(b []byte, typ *connectType, n *node) (reason string) {
+	d := dbz.d
 	hasPaths := len(n.children) > 0 || n.items != nil
 	switch {
-	case typ == nil && isImplausibleTime(b, n) && c.current().Op != ingest.ChangeDelete:
+	case typ == nil && isImplausibleTime(b, n) && dbz.current().Op != ingest.ChangeDelete:
 		return fmt.Sprintf("%s: %s is not a plausible timestamp in milliseconds, and the event has no schema to specify another unit", n.targets[0].name, b)
 	case n != &d.root && (typ == nil || !typ.logical || b[0] == 'n'):
-		return c.plain(b, n)
+		return dbz.plain(b, n)
 	case hasPaths && b[0] == '"' && typ.Name == connectJSON:
 		doc := bytes.TrimSpace(jsonscan.Unescape(nil, b[1:len(b)-1]))
 		if d.Skip(doc, 0, 0) != len(doc) {
 			return n.key + ": the value is not valid JSON"
 		}
-		return c.plain(doc, n)
+		return dbz.plain(doc, n)
 	case b[0] == '{' && (len(n.children) > 0 || n == &d.root):
-		reason = c.fields(b, typ, n)
+		reason = dbz.fields(b, typ, n)
 	case b[0] == '[' && n.items != nil:
 		reason = d.EachElement(b, func(element []byte) string {
 			n.items.at.begin()
-			reason := c.value(element, typ.Items, n.items)
+			reason := dbz.value(element, typ.Items, n.items)
 			if n.items.at.filled = 0; reason == "" && !d.end(n.items.at) {
 				return d.reason()
 			}
@@ -357,7 +357,7 @@ func (c *debezium) value(b []byte, typ *connectType, n *node) (reason string) {
 	}
 	for _, t := range n.targets {
 		if reason == "" {
-			reason = t.rejection(c.fill(t.beginValue(), b, typ))
+			reason = t.rejection(dbz.fill(t.beginValue(), b, typ))
 		}
 	}
 	return reason
@@ -375,16 +375,16 @@ func isImplausibleTime(b []byte, n *node) bool {
 }
 
 // plain reads a value that needs no conversion.
-func (c *debezium) plain(b []byte, n *node) string {
-	if c.d.member(b, 0, n, 1) < 0 {
-		return c.d.reason()
+func (dbz *debezium) plain(b []byte, n *node) string {
+	if dbz.d.member(b, 0, n, 1) < 0 {
+		return dbz.d.reason()
 	}
 	return ""
 }
 
 // fields reads the members of an object.
-func (c *debezium) fields(b []byte, typ *connectType, n *node) (reason string) {
-	d := c.d
+func (dbz *debezium) fields(b []byte, typ *connectType, n *node) (reason string) {
+	d := dbz.d
 	d.objects++
 	object := d.objects
 	d.Members(b, 0, func(key, value []byte) bool {
@@ -397,9 +397,9 @@ func (c *debezium) fields(b []byte, typ *connectType, n *node) (reason string) {
 		switch {
 		case kid == nil:
 		case n == &d.root && isPlaceholder(value):
-			reason = c.noteUnchanged(kid)
+			reason = dbz.noteUnchanged(kid)
 		default:
-			reason = c.value(value, typ.field(key), kid)
+			reason = dbz.value(value, typ.field(key), kid)
 		}
 		return reason == ""
 	})
@@ -407,7 +407,7 @@ func (c *debezium) fields(b []byte, typ *connectType, n *node) (reason string) {
 }
 
 // fill appends a valid JSON value to a column, converted according to its type.
-func (c *debezium) fill(f *Filler, b []byte, typ *connectType) string {
+func (dbz *debezium) fill(f *Filler, b []byte, typ *connectType) string {
 	switch {
 	case b[0] == 'n':
 		return f.Null()
@@ -415,30 +415,30 @@ func (c *debezium) fill(f *Filler, b []byte, typ *connectType) string {
 		return f.Document(b)
 	case b[0] == '[' && f.List() && !f.inList:
 		f.BeginList()
-		if reason := c.d.EachElement(b, func(element []byte) string { return c.fill(f, element, typ.Items) }); reason != "" {
+		if reason := dbz.d.EachElement(b, func(element []byte) string { return dbz.fill(f, element, typ.Items) }); reason != "" {
 			f.AbortList()
 			return reason
 		}
 		f.EndList()
 		return ""
-	case b[0] == '[' && f != c.text:
-		return c.fillArrayAsJSON(f, b, typ.Items)
+	case b[0] == '[' && f != dbz.text:
+		return dbz.fillArrayAsJSON(f, b, typ.Items)
 	}
 	return typ.fillScalar(f, b)
 }
 
 // fillArrayAsJSON stores an array of a logical type in a column that is not an array.
-func (c *debezium) fillArrayAsJSON(f *Filler, b []byte, items *connectType) string {
+func (dbz *debezium) fillArrayAsJSON(f *Filler, b []byte, items *connectType) string {
 	doc := []byte{'['}
-	reason := c.d.EachElement(b, func(element []byte) string {
+	reason := dbz.d.EachElement(b, func(element []byte) string {
 		if len(doc) > 1 {
 			doc = append(doc, ',')
 		}
-		c.text.Reset()
-		if reason := c.fill(c.text, element, items); reason != "" {
+		dbz.text.Reset()
+		if reason := dbz.fill(dbz.text, element, items); reason != "" {
 			return reason
 		}
-		switch v := c.text.Finish(); {
+		switch v := dbz.text.Finish(); {
 		case v.IsNull(0):
 			doc = append(doc, "null"...)
 		case items != nil && (items.Name == connectJSON || items.Name == connectDecimal || items.Name == connectVariableDecimal):

@@ -79,8 +79,8 @@ type Options struct {
 	ParseSQL func(text []byte, t schema.Type) (column.Value, error)
 }
 
-// LenientFor reports whether a row is kept if its value for a field is invalid.
-func (o *Options) LenientFor(f *schema.Field) bool { return o.Lenient && !o.Strict[f.Name] }
+// ContinueOnErrorFor reports whether a row is kept if its value for a field is invalid.
+func (o *Options) ContinueOnErrorFor(f *schema.Field) bool { return o.Lenient && !o.Strict[f.Name] }
 
 // factories holds the record formats by name.
 var factories = map[string]func(*schema.Schema, Options) (ingest.Decoder, error){

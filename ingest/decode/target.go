@@ -156,7 +156,7 @@ func (t *target) tolerate() bool {
 }
 
 func newScalarTarget(f *schema.Field, typ schema.Type, opt Options) (*target, error) {
-	lenient := opt.LenientFor(f)
+	lenient := opt.ContinueOnErrorFor(f)
 	t := &target{name: f.Name, typ: typ, bytes: opt.Bytes, lenient: lenient, maxDepth: opt.MaxDepth}
 	if t.maxDepth <= 0 {
 		t.maxDepth = DefaultMaxDepth

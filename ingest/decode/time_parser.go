@@ -26,19 +26,19 @@ type timeParser struct {
 }
 
 func newTimeParser(f schema.TimeFormat) (*timeParser, error) {
-	r := &timeParser{kind: f.Kind, nanos: int64(time.Millisecond)}
+	p := &timeParser{kind: f.Kind, nanos: int64(time.Millisecond)}
 	var err error
 	switch f.Kind {
 	case schema.FormatTimestamp:
-		r.loc, err = timetext.LoadZone(f.Zone)
+		p.loc, err = timetext.LoadZone(f.Zone)
 	case schema.FormatSimpleDate:
-		r.pattern, err = timetext.CompilePattern(f.Pattern, f.Zone)
+		p.pattern, err = timetext.CompilePattern(f.Pattern, f.Zone)
 	case schema.FormatEpoch:
-		r.nanos, err = tickNanos(f)
+		p.nanos, err = tickNanos(f)
 	default:
 		err = fmt.Errorf("unknown time format %d", f.Kind)
 	}
-	return r, err
+	return p, err
 }
 
 // tickNanos returns the time unit of an EPOCH format in nanoseconds.
@@ -54,24 +54,24 @@ func tickNanos(f schema.TimeFormat) (int64, error) {
 }
 
 // text parses a timestamp from a string.
-func (r *timeParser) text(b []byte) (micros int64, ok bool) {
-	if len(b) == r.lastN && bytes.Equal(b, r.last[:r.lastN]) && r.lastN > 0 {
-		return r.lastAt, true
+func (p *timeParser) text(b []byte) (micros int64, ok bool) {
+	if len(b) == p.lastN && bytes.Equal(b, p.last[:p.lastN]) && p.lastN > 0 {
+		return p.lastAt, true
 	}
-	if micros, ok = r.parse(b); ok && len(b) <= len(r.last) {
-		r.lastN = copy(r.last[:], b)
-		r.lastAt = micros
+	if micros, ok = p.parse(b); ok && len(b) <= len(p.last) {
+		p.lastN = copy(p.last[:], b)
+		p.lastAt = micros
 	}
 	return micros, ok
 }
 
-func (r *timeParser) parse(b []byte) (int64, bool) {
+func (p *timeParser) parse(b []byte) (int64, bool) {
 	b = bytes.TrimSpace(b)
-	if r.kind == schema.FormatSimpleDate {
-		return r.pattern.Parse(b)
+	if p.kind == schema.FormatSimpleDate {
+		return p.pattern.Parse(b)
 	}
-	if r.kind == schema.FormatTimestamp {
-		if micros, ok := timetext.ParseTimestamp(b, r.loc); ok {
+	if p.kind == schema.FormatTimestamp {
+		if micros, ok := timetext.ParseTimestamp(b, p.loc); ok {
 			return micros, true
 		}
 	}
@@ -79,26 +79,26 @@ func (r *timeParser) parse(b []byte) (int64, bool) {
 	if !ok || !fits {
 		return 0, false
 	}
-	return r.number(d)
+	return p.number(d)
 }
 
 // number parses a numeric timestamp in the format's time unit, and rounds it to microseconds.
-func (r *timeParser) number(d decimal) (micros int64, ok bool) {
-	if r.nanos%1000 == 0 {
-		v, res := d.Scaled(uint64(r.nanos/1000), 0)
+func (p *timeParser) number(d decimal) (micros int64, ok bool) {
+	if p.nanos%1000 == 0 {
+		v, res := d.Scaled(uint64(p.nanos/1000), 0)
 		return v, res != scaleOverflow
 	}
-	v, res := d.Scaled(uint64(r.nanos), -3)
+	v, res := d.Scaled(uint64(p.nanos), -3)
 	return v, res != scaleOverflow
 }
 
 // ticks converts Unix microseconds to the format's time unit, rounding down. It reverses the
 // conversion that timeParser.number applies.
-func (r *timeParser) ticks(micros int64) int64 {
-	if r.nanos%1000 == 0 {
-		return floorDiv(micros, r.nanos/1000)
+func (p *timeParser) ticks(micros int64) int64 {
+	if p.nanos%1000 == 0 {
+		return floorDiv(micros, p.nanos/1000)
 	}
-	return floorDiv(micros*1000, r.nanos)
+	return floorDiv(micros*1000, p.nanos)
 }
 
 // microsPerDay is the length of a day.

@@ -97,17 +97,17 @@ func (l *localFile) Close() error { return l.f.Close() }
 // vfsFile is a blob read through Options.FS.
 type vfsFile struct{ f vfs.File }
 
-func (s *vfsFile) ReadAt(_ context.Context, p []byte, off int64) error {
-	_, err := s.f.ReadAt(p, off)
+func (f *vfsFile) ReadAt(_ context.Context, p []byte, off int64) error {
+	_, err := f.f.ReadAt(p, off)
 	return unexpectedEOF(err)
 }
 
-func (s *vfsFile) Stream(context.Context) (io.ReadCloser, error) {
-	size, err := s.f.Size()
-	return io.NopCloser(io.NewSectionReader(s.f, 0, size)), err
+func (f *vfsFile) Stream(context.Context) (io.ReadCloser, error) {
+	size, err := f.f.Size()
+	return io.NopCloser(io.NewSectionReader(f.f, 0, size)), err
 }
 
-func (s *vfsFile) Close() error { return s.f.Close() }
+func (f *vfsFile) Close() error { return f.f.Close() }
 
 // s3Object is a blob in S3.
 type s3Object struct {

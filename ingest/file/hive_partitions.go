@@ -51,7 +51,7 @@ func (k *keyCounts) lacks(name string) bool { return k.byName[strings.ToLower(na
 // samplePartitions feeds the values of key=value directories into type inference, but only where a
 // load would use them. It adds a column for each key that no file contains. sampled[i] holds the
 // column names found in inputs[i]; later inputs were not sampled.
-func (f *inferrer) samplePartitions(inputs []Input, sampled []keyCounts) {
+func (inf *inferrer) samplePartitions(inputs []Input, sampled []keyCounts) {
 	inFiles, lacking := map[string]bool{}, map[string]bool{}
 	for _, keys := range sampled {
 		for name := range keys.byName {
@@ -59,7 +59,7 @@ func (f *inferrer) samplePartitions(inputs []Input, sampled []keyCounts) {
 		}
 	}
 	fileColumns := map[string][]*sourceColumn{}
-	for _, c := range f.cols {
+	for _, c := range inf.cols {
 		name := strings.ToLower(c.name)
 		inFiles[name], fileColumns[name] = true, append(fileColumns[name], c)
 	}
@@ -70,7 +70,7 @@ func (f *inferrer) samplePartitions(inputs []Input, sampled []keyCounts) {
 		for _, p := range in.Partitions {
 			name := strings.ToLower(p.Key)
 			if !inFiles[name] {
-				f.column(p.Key).guess.partition(p.Value)
+				inf.column(p.Key).guess.partition(p.Value)
 				continue
 			}
 			// Ignore the directory's value if the file has the column itself. A file that was not

@@ -85,7 +85,7 @@ func infer(ctx context.Context, inputs []Input, opt InferOptions) (*Inferred, er
 	if opt.SampleRows <= 0 {
 		opt.SampleRows = defaultSampleRows
 	}
-	f := newInferrer(opt)
+	inf := newInferrer(opt)
 	sample := inputs[:min(len(inputs), sampleFiles)]
 	perFile := max(1, opt.SampleRows/len(sample))
 	looked, rows := sample, perFile
@@ -94,21 +94,21 @@ func infer(ctx context.Context, inputs []Input, opt InferOptions) (*Inferred, er
 	}
 	var sampled []keyCounts
 	for _, in := range looked {
-		if err := f.sample(ctx, in, rows); err != nil {
+		if err := inf.sample(ctx, in, rows); err != nil {
 			return nil, err
 		}
-		sampled = append(sampled, f.keys)
+		sampled = append(sampled, inf.keys)
 	}
-	if len(f.cols) == 0 {
+	if len(inf.cols) == 0 {
 		return nil, &Error{Path: inputs[0].Path, Err: fmt.Errorf("%w: the file has no columns to create a table from", fileerr.ErrMismatch)}
 	}
-	f.samplePartitions(inputs, sampled)
-	for _, c := range f.cols {
+	inf.samplePartitions(inputs, sampled)
+	for _, c := range inf.cols {
 		if strings.ContainsRune(c.name, 0) {
 			return nil, &Error{Path: inputs[0].Path, Column: c.name, Err: fmt.Errorf("%w: a column name contains a NUL character", fileerr.ErrMismatch)}
 		}
 	}
-	s := f.schema()
+	s := inf.schema()
 	if err := s.Validate(); err != nil {
 		return nil, err
 	}
@@ -116,79 +116,79 @@ func infer(ctx context.Context, inputs []Input, opt InferOptions) (*Inferred, er
 	if err != nil {
 		return nil, err
 	}
-	return f.propose(s, stats)
+	return inf.propose(s, stats)
 }
 
 // sample collects the columns of one file.
-func (f *inferrer) sample(ctx context.Context, in Input, rows int) error {
-	f.keys = keyCounts{}
+func (inf *inferrer) sample(ctx context.Context, in Input, rows int) error {
+	inf.keys = keyCounts{}
 	switch in.Format {
 	case Parquet:
-		return f.sampleParquet(ctx, in)
+		return inf.sampleParquet(ctx, in)
 	case Avro:
-		return f.sampleAvro(ctx, in)
+		return inf.sampleAvro(ctx, in)
 	case Pinot:
-		return f.samplePinot(ctx, in)
+		return inf.samplePinot(ctx, in)
 	case CSV:
-		return f.sampleCSV(ctx, in, rows)
+		return inf.sampleCSV(ctx, in, rows)
 	case JSON:
-		return f.sampleJSON(ctx, in, rows)
+		return inf.sampleJSON(ctx, in, rows)
 	}
 	return &Error{Path: in.Path, Err: fileerr.ErrUnsupported}
 }
 
 // column returns the named column, creating it if necessary.
-func (f *inferrer) column(name string, keys ...string) *sourceColumn {
-	c := f.index[name]
+func (inf *inferrer) column(name string, keys ...string) *sourceColumn {
+	c := inf.index[name]
 	if c == nil {
 		if keys == nil {
 			keys = []string{name}
 		}
 		c = &sourceColumn{name: name, keys: keys}
-		f.index[name] = c
-		f.cols = append(f.cols, c)
+		inf.index[name] = c
+		inf.cols = append(inf.cols, c)
 	}
 	return c
 }
 
-func (f *inferrer) sampleParquet(ctx context.Context, in Input) error {
-	p, err := OpenParquet(ctx, in, nil, f.opt.File)
+func (inf *inferrer) sampleParquet(ctx context.Context, in Input) error {
+	p, err := OpenParquet(ctx, in, nil, inf.opt.File)
 	if err != nil {
 		return err
 	}
 	defer p.Close()
-	f.addParquetColumns(p.file.Root)
+	inf.addParquetColumns(p.file.Root)
 	return nil
 }
 
 // addParquetColumns collects the columns of a Parquet file. Each field of a struct is a column.
-func (f *inferrer) addParquetColumns(root *parquetfmt.Node) {
+func (inf *inferrer) addParquetColumns(root *parquetfmt.Node) {
 	seen := map[string]bool{}
-	f.keys.records++
+	inf.keys.records++
 	root.Walk(nil, func(n *parquetfmt.Node, path []string) bool {
 		if len(path) == 1 {
-			f.keys.add(path[0])
+			inf.keys.add(path[0])
 		}
 		name := strings.Join(path, ".")
 		switch {
 		case n.Unsupported != nil:
-			f.skipColumn(name, n.Unsupported.Error())
+			inf.skipColumn(name, n.Unsupported.Error())
 		case n.Kind == parquetfmt.StructNode:
 			return true
 		case seen[name]:
-			f.skipColumn(name, "an earlier column in the file has the same name")
+			inf.skipColumn(name, "an earlier column in the file has the same name")
 		default:
-			f.column(name, path...).guess.declare(parquetFieldType(n))
+			inf.column(name, path...).guess.declare(parquetFieldType(n))
 		}
 		seen[name] = true
 		return false
 	})
 }
 
-func (f *inferrer) sampleAvro(ctx context.Context, in Input) error {
-	r := &avroReader{opt: f.opt.File}
+func (inf *inferrer) sampleAvro(ctx context.Context, in Input) error {
+	r := &avroReader{opt: inf.opt.File}
 	var err error
-	if r.stream, err = openStream(ctx, in, f.opt.File); err != nil {
+	if r.stream, err = openStream(ctx, in, inf.opt.File); err != nil {
 		return err
 	}
 	defer r.close()
@@ -199,16 +199,16 @@ func (f *inferrer) sampleAvro(ctx context.Context, in Input) error {
 	if r.root.Kind != avroschema.Record {
 		return &Error{Path: in.Path, Err: fmt.Errorf("%w: the top-level type of the file's Avro schema is not a record", fileerr.ErrMismatch)}
 	}
-	f.keys.records++
+	inf.keys.records++
 	for _, field := range r.root.Fields {
-		f.keys.add(field.Name)
-		f.column(field.Name).guess.declare(avroFieldType(field.Type))
+		inf.keys.add(field.Name)
+		inf.column(field.Name).guess.declare(avroFieldType(field.Type))
 	}
 	return nil
 }
 
-func (f *inferrer) sampleCSV(ctx context.Context, in Input, rows int) error {
-	r := &csvReader{rows: &rowFiller{in: in}, opt: f.opt.File}
+func (inf *inferrer) sampleCSV(ctx context.Context, in Input, rows int) error {
+	r := &csvReader{rows: &rowFiller{in: in}, opt: inf.opt.File}
 	if err := r.openText(ctx, in); err != nil {
 		return err
 	}
@@ -218,12 +218,12 @@ func (f *inferrer) sampleCSV(ctx context.Context, in Input, rows int) error {
 		return err
 	}
 	if len(names) == 1 && strings.ContainsAny(names[0], " ,;:/#$%&*+") {
-		f.note("Only one column was found in %s. If there should be more, set --csv-delimiter.", in.Path)
+		inf.note("Only one column was found in %s. If there should be more, set --csv-delimiter.", in.Path)
 	}
-	f.keys.records++
+	inf.keys.records++
 	for _, name := range names {
-		f.keys.add(name)
-		f.column(name)
+		inf.keys.add(name)
+		inf.column(name)
 	}
 	for range rows {
 		r.rows.row++
@@ -231,10 +231,10 @@ func (f *inferrer) sampleCSV(ctx context.Context, in Input, rows int) error {
 		if err != nil || !ok {
 			break // stop sampling; a syntax error is reported when the file is loaded
 		}
-		f.rows++
+		inf.rows++
 		for i, name := range names {
-			if i < len(r.Fields) && (r.Fields[i].Quoted || !f.opt.File.null(r.Fields[i].Text)) {
-				c := f.column(name)
+			if i < len(r.Fields) && (r.Fields[i].Quoted || !inf.opt.File.null(r.Fields[i].Text)) {
+				c := inf.column(name)
 				c.guess.cell(r.Fields[i].Text)
 				c.rows++
 			}
@@ -243,10 +243,10 @@ func (f *inferrer) sampleCSV(ctx context.Context, in Input, rows int) error {
 	return r.err
 }
 
-func (f *inferrer) sampleJSON(ctx context.Context, in Input, rows int) error {
+func (inf *inferrer) sampleJSON(ctx context.Context, in Input, rows int) error {
 	r := &jsonReader{}
 	var err error
-	if r.stream, err = openStream(ctx, in, f.opt.File); err != nil {
+	if r.stream, err = openStream(ctx, in, inf.opt.File); err != nil {
 		return err
 	}
 	defer r.close()
@@ -260,8 +260,8 @@ func (f *inferrer) sampleJSON(ctx context.Context, in Input, rows int) error {
 			return err
 		}
 		r.rows++
-		f.rows++
-		if err := f.members(b); err != nil {
+		inf.rows++
+		if err := inf.members(b); err != nil {
 			return &Error{Path: in.Path, Row: r.rows, Err: fmt.Errorf("%w: %w", fileerr.ErrCorrupt, err)}
 		}
 	}
@@ -269,13 +269,13 @@ func (f *inferrer) sampleJSON(ctx context.Context, in Input, rows int) error {
 }
 
 // members adds each member of a sampled JSON object to the inferred columns, in order.
-func (f *inferrer) members(b []byte) error {
+func (inf *inferrer) members(b []byte) error {
 	d := json.NewDecoder(bytes.NewReader(b))
 	d.UseNumber()
 	if _, err := d.Token(); err != nil {
 		return err
 	}
-	f.keys.records++
+	inf.keys.records++
 	for d.More() {
 		key, err := d.Token()
 		if err != nil {
@@ -286,8 +286,8 @@ func (f *inferrer) members(b []byte) error {
 			return err
 		}
 		name, _ := key.(string)
-		f.keys.add(name)
-		c := f.column(name)
+		inf.keys.add(name)
+		c := inf.column(name)
 		c.guess.value(v)
 		if v != nil {
 			c.rows++
@@ -296,37 +296,37 @@ func (f *inferrer) members(b []byte) error {
 	return nil
 }
 
-func (f *inferrer) note(format string, args ...any) {
-	f.notes = append(f.notes, fmt.Sprintf(format, args...))
+func (inf *inferrer) note(format string, args ...any) {
+	inf.notes = append(inf.notes, fmt.Sprintf(format, args...))
 }
 
 // skipColumn records why a column is omitted from the schema.
-func (f *inferrer) skipColumn(name, why string) {
-	f.note("Column %q is skipped: %s.", name, why)
-	f.skipped = append(f.skipped, fmt.Sprintf("column %q: %s", name, why))
+func (inf *inferrer) skipColumn(name, why string) {
+	inf.note("Column %q is skipped: %s.", name, why)
+	inf.skipped = append(inf.skipped, fmt.Sprintf("column %q: %s", name, why))
 }
 
-func (f *inferrer) schema() *schema.Schema {
-	s := &schema.Schema{Name: f.opt.Table}
+func (inf *inferrer) schema() *schema.Schema {
+	s := &schema.Schema{Name: inf.opt.Table}
 	n := namer{taken: map[string]bool{}}
-	for i, c := range f.cols {
+	for i, c := range inf.cols {
 		field := schema.Field{Name: n.name(c.name, i), Type: c.guess.typ()}
 		if field.Name != c.name {
 			var ok bool
 			if field.Path, ok = keyPath(c.keys); !ok {
-				f.skipColumn(c.name, "its name cannot be expressed as a path")
+				inf.skipColumn(c.name, "its name cannot be expressed as a path")
 				continue
 			}
-			f.note("Column %q is renamed to %s.", c.name, field.Name)
+			inf.note("Column %q is renamed to %s.", c.name, field.Name)
 		}
 		s.Fields = append(s.Fields, field)
-		f.fields = append(f.fields, c)
+		inf.fields = append(inf.fields, c)
 	}
 	return s
 }
 
 // sometimesMissing reports whether any sampled row lacks a value for the field.
-func (f *inferrer) sometimesMissing(field int) bool {
-	c := f.fields[field]
-	return c.guess.declared.ID == schema.TypeInvalid && c.rows < f.rows
+func (inf *inferrer) sometimesMissing(field int) bool {
+	c := inf.fields[field]
+	return c.guess.declared.ID == schema.TypeInvalid && c.rows < inf.rows
 }

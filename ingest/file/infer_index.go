@@ -47,7 +47,7 @@ const lowCardinalityRank = 1
 
 // inverted returns the columns that should get inverted indexes, in schema order, and records the
 // reasons.
-func (f *inferrer) inverted(s *schema.Schema, stats []columnStats, time int) []string {
+func (inf *inferrer) inverted(s *schema.Schema, stats []columnStats, time int) []string {
 	var all []candidate
 	for i := range s.Fields {
 		if c, ok := candidateOf(&s.Fields[i], &stats[i]); ok && i != time {
@@ -65,7 +65,7 @@ func (f *inferrer) inverted(s *schema.Schema, stats []columnStats, time int) []s
 		// An inverted index is large if the column is scattered, that is, if equal values are
 		// rarely adjacent. No column counts as scattered in small files, where index size is
 		// irrelevant, or in streams, whose first records understate cardinalities.
-		scattered := st.runs >= minScatteredRuns && st.rows >= minLookupRows && f.opt.Stream == nil
+		scattered := st.runs >= minScatteredRuns && st.rows >= minLookupRows && inf.opt.Stream == nil
 		switch {
 		case scattered && len(st.distinct) <= maxScannedValues:
 			continue
@@ -85,10 +85,10 @@ func (f *inferrer) inverted(s *schema.Schema, stats []columnStats, time int) []s
 			budget--
 		}
 	}
-	f.noteList("Inverted indexes on low-cardinality filter columns: %s.", filters)
-	f.noteList("Inverted indexes for point lookups, at 2 to 5 bytes per row each: %s.", lookUps)
-	f.noteList("Not indexed, because a correlated column already has an index: %s.", alike)
-	f.noteList("Not indexed; add these to invertedIndexColumns if your queries use them for point lookups: %s.", beyond)
+	inf.noteList("Inverted indexes on low-cardinality filter columns: %s.", filters)
+	inf.noteList("Inverted indexes for point lookups, at 2 to 5 bytes per row each: %s.", lookUps)
+	inf.noteList("Not indexed, because a correlated column already has an index: %s.", alike)
+	inf.noteList("Not indexed; add these to invertedIndexColumns if your queries use them for point lookups: %s.", beyond)
 	names := []string{}
 	for i, ok := range chosen {
 		if ok {
@@ -98,9 +98,9 @@ func (f *inferrer) inverted(s *schema.Schema, stats []columnStats, time int) []s
 	return names
 }
 
-func (f *inferrer) noteList(format string, names []string) {
+func (inf *inferrer) noteList(format string, names []string) {
 	if len(names) > 0 {
-		f.note(format, strings.Join(names, ", "))
+		inf.note(format, strings.Join(names, ", "))
 	}
 }
 

@@ -108,23 +108,23 @@ func valueHash(x column.Value) uint64 {
 
 // propose chooses field roles, the time column and indexes, and builds the schema and table config
 // JSON.
-func (f *inferrer) propose(s *schema.Schema, stats []columnStats) (*Inferred, error) {
+func (inf *inferrer) propose(s *schema.Schema, stats []columnStats) (*Inferred, error) {
 	for i := range s.Fields {
-		f.role(&s.Fields[i], &stats[i])
+		inf.role(&s.Fields[i], &stats[i])
 	}
-	time := f.timeColumn(s, stats)
+	time := inf.timeColumn(s, stats)
 	out := &Inferred{Schema: s}
 	var err error
 	if out.SchemaJSON, err = pinotconf.MarshalSchema(s); err != nil {
 		return nil, err
 	}
-	out.TableJSON, err = f.table(s, time, f.inverted(s, stats, time))
-	out.Notes = f.notes
+	out.TableJSON, err = inf.table(s, time, inf.inverted(s, stats, time))
+	out.Notes = inf.notes
 	return out, err
 }
 
 // role classifies a field as a dimension, metric or date-time.
-func (f *inferrer) role(field *schema.Field, c *columnStats) {
+func (inf *inferrer) role(field *schema.Field, c *columnStats) {
 	t := field.Type
 	switch {
 	case t.IsTime():
@@ -134,7 +134,7 @@ func (f *inferrer) role(field *schema.Field, c *columnStats) {
 		if unit, ok := epochUnit(c.lo, c.hi); ok {
 			field.Role = schema.DateTime
 			field.Format = schema.TimeFormat{Kind: schema.FormatEpoch, Unit: unit, Size: 1}
-			f.note("%s appears to hold epoch timestamps.", field.Name)
+			inf.note("%s appears to hold epoch timestamps.", field.Name)
 		}
 	case t.ID == schema.TypeFloat32, t.ID == schema.TypeFloat64, t.ID == schema.TypeNumeric:
 		field.Role = schema.Metric
@@ -183,11 +183,11 @@ func epochUnit(lo, hi int64) (schema.TimeUnit, bool) {
 
 // timeColumn returns the first date-time field without NULLs, preferring one that is already
 // sorted, or -1 if there is none.
-func (f *inferrer) timeColumn(s *schema.Schema, stats []columnStats) int {
+func (inf *inferrer) timeColumn(s *schema.Schema, stats []columnStats) int {
 	best := -1
 	for i := range s.Fields {
 		c := &stats[i]
-		if s.Fields[i].Role != schema.DateTime || c.nulls > 0 || c.rows == 0 || f.sometimesMissing(i) {
+		if s.Fields[i].Role != schema.DateTime || c.nulls > 0 || c.rows == 0 || inf.sometimesMissing(i) {
 			continue
 		}
 		if best < 0 || c.descents == 0 && stats[best].descents > 0 {
@@ -195,21 +195,21 @@ func (f *inferrer) timeColumn(s *schema.Schema, stats []columnStats) int {
 		}
 	}
 	if best >= 0 {
-		f.note("%s is the time column and sort key; it had no NULLs in the sample.", s.Fields[best].Name)
+		inf.note("%s is the time column and sort key; it had no NULLs in the sample.", s.Fields[best].Name)
 	}
 	return best
 }
 
-func (f *inferrer) table(s *schema.Schema, time int, inverted []string) (json.RawMessage, error) {
+func (inf *inferrer) table(s *schema.Schema, time int, inverted []string) (json.RawMessage, error) {
 	segments := map[string]any{"schemaName": s.Name, "replication": "1"}
 	index := map[string]any{"invertedIndexColumns": inverted}
 	if time >= 0 {
 		segments["timeColumnName"] = s.Fields[time].Name
 		index["sortedColumn"] = []string{s.Fields[time].Name}
 	}
-	doc := map[string]any{"tableName": f.opt.Table, "segmentsConfig": segments, "tableIndexConfig": index, "tenants": map[string]any{}, "metadata": map[string]any{}}
-	if f.opt.Stream != nil {
-		doc["tableType"], index["streamConfigs"] = string(schema.Realtime), f.opt.Stream
+	doc := map[string]any{"tableName": inf.opt.Table, "segmentsConfig": segments, "tableIndexConfig": index, "tenants": map[string]any{}, "metadata": map[string]any{}}
+	if inf.opt.Stream != nil {
+		doc["tableType"], index["streamConfigs"] = string(schema.Realtime), inf.opt.Stream
 	} else {
 		doc["tableType"], doc["description"] = string(schema.Offline), proposedDescription
 	}

@@ -67,9 +67,9 @@ func (p *ParquetFile) open(ctx context.Context) error {
 // resolve maps each table field to a Parquet column, a partition directory value or a default.
 func (p *ParquetFile) resolve() error {
 	if p.opt.Unused != nil {
-		f := newInferrer(InferOptions{})
-		f.addParquetColumns(p.file.Root)
-		p.opt.reportUnused(p.schema, f.cols)
+		inf := newInferrer(InferOptions{})
+		inf.addParquetColumns(p.file.Root)
+		p.opt.reportUnused(p.schema, inf.cols)
 	}
 	columns, nodes := p.indexColumns(p.schema)
 	found := false

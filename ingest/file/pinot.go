@@ -79,10 +79,10 @@ func (c *contextReader) Read(p []byte) (int, error) {
 // pinotError makes a pinotseg error match this package's ErrCorrupt or ErrUnsupported.
 type pinotError struct{ error }
 
-func (c pinotError) Unwrap() error { return c.error }
+func (e pinotError) Unwrap() error { return e.error }
 
-func (c pinotError) Is(target error) bool {
-	return target == fileerr.ErrCorrupt && errors.Is(c.error, pinotseg.ErrCorrupt) || target == fileerr.ErrUnsupported && errors.Is(c.error, pinotseg.ErrUnsupported)
+func (e pinotError) Is(target error) bool {
+	return target == fileerr.ErrCorrupt && errors.Is(e.error, pinotseg.ErrCorrupt) || target == fileerr.ErrUnsupported && errors.Is(e.error, pinotseg.ErrUnsupported)
 }
 
 // segmentError adds a location to err. It returns nil if err is nil.
@@ -117,19 +117,19 @@ var pinotTypes = map[pinotseg.Type]schema.Type{
 	pinotseg.String: schema.Text, pinotseg.JSON: schema.JSON, pinotseg.Bytes: schema.Bytea, pinotseg.Map: schema.JSON,
 }
 
-func (f *inferrer) samplePinot(ctx context.Context, in Input) error {
-	seg, err := OpenSegment(ctx, in, f.opt.File)
+func (inf *inferrer) samplePinot(ctx context.Context, in Input) error {
+	seg, err := OpenSegment(ctx, in, inf.opt.File)
 	if err != nil {
 		return err
 	}
 	for _, c := range seg.Columns {
 		switch t, ok := pinotTypes[c.Type]; {
 		case !ok:
-			f.skipColumn(c.Name, fmt.Sprintf("type %s is not supported", c.Type))
+			inf.skipColumn(c.Name, fmt.Sprintf("type %s is not supported", c.Type))
 		case c.List:
-			f.column(c.Name).guess.declare(t.AsList())
+			inf.column(c.Name).guess.declare(t.AsList())
 		default:
-			f.column(c.Name).guess.declare(t)
+			inf.column(c.Name).guess.declare(t)
 		}
 	}
 	return seg.Close()

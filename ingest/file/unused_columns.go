@@ -16,13 +16,13 @@ const unusedRows = 1000
 // Unused samples the first files and returns a message for each column that no field reads.
 // Options.Unused reports columns that appear later.
 func Unused(ctx context.Context, inputs []Input, s *schema.Schema, opt Options) ([]string, error) {
-	f := newInferrer(InferOptions{File: opt})
+	inf := newInferrer(InferOptions{File: opt})
 	for _, in := range inputs[:min(len(inputs), sampleFiles)] {
-		if err := f.sample(ctx, in, unusedRows); err != nil {
+		if err := inf.sample(ctx, in, unusedRows); err != nil {
 			return nil, err
 		}
 	}
-	return append(unusedOf(s, f.cols), f.skipped...), nil
+	return append(unusedOf(s, inf.cols), inf.skipped...), nil
 }
 
 // unusedOf returns a message for each column that no field reads. It ignores invalid paths, which

@@ -34,24 +34,24 @@ func TestBrokerRestart(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := openFixture(t, c.ListenAddrs(), topic, nil)
-	b.produce(0, 5)
-	r := b.reader(0)
-	values, _ := b.read(r, 5)
+	fx := openFixture(t, c.ListenAddrs(), topic, nil)
+	fx.produce(0, 5)
+	r := fx.reader(0)
+	values, _ := fx.read(r, 5)
 	expect(t, "before", values, numbers(0, 5))
 
 	c.Close()
 	got := make(chan *ingest.RawBatch, 1)
 	failed := make(chan error, 1)
 	go func() {
-		batch, err := r.Fetch(b.ctx)
+		batch, err := r.Fetch(fx.ctx)
 		failed <- err
 		got <- batch
 	}()
-	b.awaitRetry()
+	fx.awaitRetry()
 	c = startPersistentBroker(t, dir, port)
 	defer c.Close()
-	b.produce(5, 5)
+	fx.produce(5, 5)
 	if err := <-failed; err != nil {
 		t.Fatal(err)
 	}
@@ -59,7 +59,7 @@ func TestBrokerRestart(t *testing.T) {
 	for _, rec := range (<-got).Records {
 		values = append(values, string(rec.Value))
 	}
-	more, next := b.read(r, 5-len(values))
+	more, next := fx.read(r, 5-len(values))
 	expect(t, "after", append(values, more...), numbers(5, 5))
 	if len(more) > 0 {
 		expect(t, "next", next, 10)

@@ -15,8 +15,8 @@ import (
 // A fetch of well-compressed batches is decompressed in parts, and no record is lost or repeated.
 func TestFetchIsBoundedAfterDecompression(t *testing.T) {
 	testutil.Slow(t)
-	b := newFixture(t, 1, nil)
-	cl, err := kgo.NewClient(kgo.SeedBrokers(b.brokers...), kgo.DefaultProduceTopic(topic), kgo.ProducerBatchCompression(kgo.ZstdCompression()))
+	fx := newFixture(t, 1, nil)
+	cl, err := kgo.NewClient(kgo.SeedBrokers(fx.brokers...), kgo.DefaultProduceTopic(topic), kgo.ProducerBatchCompression(kgo.ZstdCompression()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -24,13 +24,13 @@ func TestFetchIsBoundedAfterDecompression(t *testing.T) {
 	value := bytes.Repeat([]byte{' '}, 900_000)
 	const records = 100
 	for range records {
-		if err := cl.ProduceSync(b.ctx, &kgo.Record{Value: value}).FirstErr(); err != nil {
+		if err := cl.ProduceSync(fx.ctx, &kgo.Record{Value: value}).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	r := b.reader(0)
+	r := fx.reader(0)
 	for read := int64(0); read < records; {
-		batch, err := r.Fetch(b.ctx)
+		batch, err := r.Fetch(fx.ctx)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -38,9 +38,9 @@ func TestFetchIsBoundedAfterDecompression(t *testing.T) {
 			t.Fatalf("one fetch holds %d bytes", size)
 		}
 		read += int64(len(batch.Records))
-		expect(t, "next offset", b.offset(batch.Next), read)
+		expect(t, "next offset", fx.offset(batch.Next), read)
 	}
-	expect(t, "retries", b.events.retryCount(), 0)
+	expect(t, "retries", fx.events.retryCount(), 0)
 }
 
 func TestOversizedBatchIsRejected(t *testing.T) {

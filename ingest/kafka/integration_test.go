@@ -23,12 +23,12 @@ func realFixture(t *testing.T, partitions int32, configs map[string]*string, pro
 	if addr == "" {
 		t.Fatal("ALLUVIUM_TEST_KAFKA is not set; scripts/services/kafka.sh starts a broker")
 	}
-	b := openFixture(t, []string{addr}, fmt.Sprintf("test-%d", time.Now().UnixNano()), props)
-	if _, err := b.admin.CreateTopic(b.ctx, partitions, 1, configs, b.topic); err != nil {
+	fx := openFixture(t, []string{addr}, fmt.Sprintf("test-%d", time.Now().UnixNano()), props)
+	if _, err := fx.admin.CreateTopic(fx.ctx, partitions, 1, configs, fx.topic); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { b.admin.DeleteTopics(b.ctx, b.topic) })
-	return b
+	t.Cleanup(func() { fx.admin.DeleteTopics(fx.ctx, fx.topic) })
+	return fx
 }
 
 func TestRealTopicRecreated(t *testing.T) { testTopicRecreated(realFixture(t, 2, nil, nil)) }
@@ -36,32 +36,32 @@ func TestRealTopicRecreated(t *testing.T) { testTopicRecreated(realFixture(t, 2,
 func TestRealTransactions(t *testing.T) { testTransactions(realFixture(t, 1, nil, nil)) }
 
 func TestRealPositions(t *testing.T) {
-	b := realFixture(t, 1, nil, nil)
-	b.produce(0, 20)
-	b.trim(5)
+	fx := realFixture(t, 1, nil, nil)
+	fx.produce(0, 20)
+	fx.trim(5)
 	f := func(start ingest.Start, want int64) {
 		t.Helper()
-		o, err := b.src.Resolve(b.ctx, 0, start)
+		o, err := fx.src.Resolve(fx.ctx, 0, start)
 		if err != nil {
 			t.Fatal(err)
 		}
-		expect(t, fmt.Sprint(start), b.offset(o), want)
+		expect(t, fmt.Sprint(start), fx.offset(o), want)
 	}
 	f(ingest.Start{Kind: ingest.StartEarliest}, 5)
 	f(ingest.Start{Kind: ingest.StartLatest}, 20)
 	f(ingest.Start{Kind: ingest.StartTimestamp, Timestamp: 12_000}, 12)
 	f(ingest.Start{Kind: ingest.StartTimestamp, Timestamp: 99_000}, 20)
 
-	_, err := b.reader(2).Fetch(b.ctx)
+	_, err := fx.reader(2).Fetch(fx.ctx)
 	var out *ingest.OutOfRangeError
 	if !errors.As(err, &out) {
 		t.Fatalf("got %v", err)
 	}
 	expect(t, "missing", out.Missing, 3)
-	values, _ := b.read(b.reader(b.offset(out.Earliest)), 15)
+	values, _ := fx.read(fx.reader(fx.offset(out.Earliest)), 15)
 	expect(t, "values", values, numbers(5, 15))
 
-	_, err = b.reader(1000).Fetch(b.ctx)
+	_, err = fx.reader(1000).Fetch(fx.ctx)
 	if !errors.As(err, &out) || out.Latest >= out.Wanted {
 		t.Errorf("beyond the end: %v", err)
 	}
@@ -69,8 +69,8 @@ func TestRealPositions(t *testing.T) {
 
 func TestRealGrowthAndRetention(t *testing.T) {
 	keep := "3600000"
-	b := realFixture(t, 2, map[string]*string{"retention.ms": &keep}, nil)
-	ms, err := b.src.RetentionMillis(b.ctx)
+	fx := realFixture(t, 2, map[string]*string{"retention.ms": &keep}, nil)
+	ms, err := fx.src.RetentionMillis(fx.ctx)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,7 +78,7 @@ func TestRealGrowthAndRetention(t *testing.T) {
 	count := func(want int) {
 		t.Helper()
 		testutil.Eventually(t, func() error { // metadata propagates asynchronously
-			parts, err := b.src.Partitions(b.ctx)
+			parts, err := fx.src.Partitions(fx.ctx)
 			if err == nil && len(parts) != want {
 				return fmt.Errorf("%d partitions, want %d", len(parts), want)
 			}
@@ -86,50 +86,50 @@ func TestRealGrowthAndRetention(t *testing.T) {
 		})
 	}
 	count(2)
-	if _, err := b.admin.CreatePartitions(b.ctx, 1, b.topic); err != nil {
+	if _, err := fx.admin.CreatePartitions(fx.ctx, 1, fx.topic); err != nil {
 		t.Fatal(err)
 	}
 	count(3)
 }
 
 func TestRealCompression(t *testing.T) {
-	b := realFixture(t, 1, nil, nil)
+	fx := realFixture(t, 1, nil, nil)
 	n := 0
 	for _, codec := range []kgo.CompressionCodec{
 		kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression(),
 	} {
-		cl, err := kgo.NewClient(kgo.SeedBrokers(b.brokers...), kgo.DefaultProduceTopic(b.topic), kgo.ProducerBatchCompression(codec))
+		cl, err := kgo.NewClient(kgo.SeedBrokers(fx.brokers...), kgo.DefaultProduceTopic(fx.topic), kgo.ProducerBatchCompression(codec))
 		if err != nil {
 			t.Fatal(err)
 		}
 		for range 500 {
-			cl.Produce(b.ctx, kgo.StringRecord(strconv.Itoa(n)), nil)
+			cl.Produce(fx.ctx, kgo.StringRecord(strconv.Itoa(n)), nil)
 			n++
 		}
-		if err := cl.Flush(b.ctx); err != nil {
+		if err := cl.Flush(fx.ctx); err != nil {
 			t.Fatal(err)
 		}
 		cl.Close()
 	}
-	values, _ := b.read(b.reader(0), n)
+	values, _ := fx.read(fx.reader(0), n)
 	expect(t, "values", values, numbers(0, n))
 }
 
 // TestRealFreshness measures the time from the producer's acknowledgement to
 // the return of Fetch.
 func TestRealFreshness(t *testing.T) {
-	b := realFixture(t, 1, nil, nil)
-	b.produce(0, 1)
-	r := b.reader(0)
-	b.read(r, 1)
+	fx := realFixture(t, 1, nil, nil)
+	fx.produce(0, 1)
+	r := fx.reader(0)
+	fx.read(r, 1)
 	acked := make(chan time.Time, 1)
 	var total time.Duration
 	const rounds = 100
 	for i := range rounds {
 		go func() {
-			b.client.Produce(b.ctx, &kgo.Record{Value: []byte(strconv.Itoa(i))}, func(*kgo.Record, error) { acked <- time.Now() })
+			fx.client.Produce(fx.ctx, &kgo.Record{Value: []byte(strconv.Itoa(i))}, func(*kgo.Record, error) { acked <- time.Now() })
 		}()
-		b.read(r, 1)
+		fx.read(r, 1)
 		seen := time.Now()
 		total += max(seen.Sub(<-acked), 0)
 	}

@@ -45,9 +45,9 @@ func newFixture(t testing.TB, partitions int32, props map[string]string) *fixtur
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Close)
-	b := openFixture(t, c.ListenAddrs(), topic, props)
-	b.cluster = c
-	return b
+	fx := openFixture(t, c.ListenAddrs(), topic, props)
+	fx.cluster = c
+	return fx
 }
 
 // openFixture opens a source and a test client for running brokers.
@@ -55,90 +55,90 @@ func openFixture(t testing.TB, brokers []string, topic string, props map[string]
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), testutil.Timeout)
 	t.Cleanup(cancel)
-	b := &fixture{t: t, ctx: ctx, brokers: brokers, topic: topic, events: &recorder{}}
+	fx := &fixture{t: t, ctx: ctx, brokers: brokers, topic: topic, events: &recorder{}}
 	var err error
-	b.client, err = kgo.NewClient(kgo.SeedBrokers(brokers...), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DefaultProduceTopic(topic))
+	fx.client, err = kgo.NewClient(kgo.SeedBrokers(brokers...), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DefaultProduceTopic(topic))
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(b.client.Close)
-	b.admin = kadm.NewClient(b.client)
-	b.src = b.open(props)
-	return b
+	t.Cleanup(fx.client.Close)
+	fx.admin = kadm.NewClient(fx.client)
+	fx.src = fx.open(props)
+	return fx
 }
 
-func (b *fixture) open(props map[string]string) *Source {
-	b.t.Helper()
-	all := map[string]string{"stream.kafka.broker.list": b.brokers[0]}
+func (fx *fixture) open(props map[string]string) *Source {
+	fx.t.Helper()
+	all := map[string]string{"stream.kafka.broker.list": fx.brokers[0]}
 	for k, v := range props {
 		all[k] = v
 	}
-	src, warnings, err := Open(b.ctx, &schema.StreamConfig{Kind: "kafka", Topic: b.topic, Properties: all}, b.events)
+	src, warnings, err := Open(fx.ctx, &schema.StreamConfig{Kind: "kafka", Topic: fx.topic, Properties: all}, fx.events)
 	if err != nil {
-		b.t.Fatal(err)
+		fx.t.Fatal(err)
 	}
 	if len(warnings) > 0 {
-		b.t.Errorf("warnings: %v", warnings)
+		fx.t.Errorf("warnings: %v", warnings)
 	}
-	b.t.Cleanup(func() { src.Close() })
+	fx.t.Cleanup(func() { src.Close() })
 	return src
 }
 
 // produce appends records named first..first+n-1 to partition 0.
-func (b *fixture) produce(first, n int) {
-	b.t.Helper()
+func (fx *fixture) produce(first, n int) {
+	fx.t.Helper()
 	for i := range n {
 		rec := &kgo.Record{Value: []byte(strconv.Itoa(first + i)), Timestamp: time.UnixMilli(int64(1000 * (first + i)))}
-		if err := b.client.ProduceSync(b.ctx, rec).FirstErr(); err != nil {
-			b.t.Fatal(err)
+		if err := fx.client.ProduceSync(fx.ctx, rec).FirstErr(); err != nil {
+			fx.t.Fatal(err)
 		}
 	}
 }
 
-func (b *fixture) reader(from int64) ingest.Reader {
-	b.t.Helper()
-	r, err := b.src.Open(b.ctx, 0, ingest.Position{Offset: encodeOffset(from)})
+func (fx *fixture) reader(from int64) ingest.Reader {
+	fx.t.Helper()
+	r, err := fx.src.Open(fx.ctx, 0, ingest.Position{Offset: encodeOffset(from)})
 	if err != nil {
-		b.t.Fatal(err)
+		fx.t.Fatal(err)
 	}
-	b.t.Cleanup(func() { r.Close() })
+	fx.t.Cleanup(func() { r.Close() })
 	return r
 }
 
 // read fetches at least n records. It returns their values and the offset after the last batch.
-func (b *fixture) read(r ingest.Reader, n int) (values []string, next int64) {
-	b.t.Helper()
+func (fx *fixture) read(r ingest.Reader, n int) (values []string, next int64) {
+	fx.t.Helper()
 	for len(values) < n {
-		batch, err := r.Fetch(b.ctx)
+		batch, err := r.Fetch(fx.ctx)
 		if err != nil {
-			b.t.Fatalf("after %d of %d records: %v", len(values), n, err)
+			fx.t.Fatalf("after %d of %d records: %v", len(values), n, err)
 		}
 		for i, rec := range batch.Records {
 			values = append(values, string(rec.Value))
 			if o := batch.Offset(i); o >= batch.Next {
-				b.t.Errorf("record %s is not before %s", b.src.FormatOffset(o), b.src.FormatOffset(batch.Next))
+				fx.t.Errorf("record %s is not before %s", fx.src.FormatOffset(o), fx.src.FormatOffset(batch.Next))
 			}
 		}
-		next = b.offset(batch.Next)
+		next = fx.offset(batch.Next)
 	}
 	return values, next
 }
 
-func (b *fixture) offset(o ingest.Offset) int64 {
-	b.t.Helper()
+func (fx *fixture) offset(o ingest.Offset) int64 {
+	fx.t.Helper()
 	n, err := decodeOffset(o)
 	if err != nil {
-		b.t.Fatal(err)
+		fx.t.Fatal(err)
 	}
 	return n
 }
 
-func (b *fixture) trim(before int64) {
-	b.t.Helper()
+func (fx *fixture) trim(before int64) {
+	fx.t.Helper()
 	offsets := kadm.Offsets{}
-	offsets.Add(kadm.Offset{Topic: b.topic, At: before})
-	if _, err := b.admin.DeleteRecords(b.ctx, offsets); err != nil {
-		b.t.Fatal(err)
+	offsets.Add(kadm.Offset{Topic: fx.topic, At: before})
+	if _, err := fx.admin.DeleteRecords(fx.ctx, offsets); err != nil {
+		fx.t.Fatal(err)
 	}
 }
 
@@ -170,10 +170,10 @@ func (r *recorder) retryCount() int {
 }
 
 // awaitRetry waits until the source has reported a retry.
-func (b *fixture) awaitRetry() {
-	b.t.Helper()
-	testutil.Eventually(b.t, func() error {
-		if b.events.retryCount() == 0 {
+func (fx *fixture) awaitRetry() {
+	fx.t.Helper()
+	testutil.Eventually(fx.t, func() error {
+		if fx.events.retryCount() == 0 {
 			return errors.New("the source has reported no retry")
 		}
 		return nil
@@ -196,24 +196,24 @@ func expect(t testing.TB, what string, got, want any) {
 }
 
 func TestReaderReadsInOrder(t *testing.T) {
-	b := newFixture(t, 1, nil)
-	b.produce(0, 50)
-	r := b.reader(20)
-	values, next := b.read(r, 30)
+	fx := newFixture(t, 1, nil)
+	fx.produce(0, 50)
+	r := fx.reader(20)
+	values, next := fx.read(r, 30)
 	expect(t, "values", values, numbers(20, 30))
 	expect(t, "next", next, 50)
-	b.produce(50, 3)
-	values, next = b.read(r, 3)
+	fx.produce(50, 3)
+	values, next = fx.read(r, 3)
 	expect(t, "values", values, numbers(50, 3))
 	expect(t, "next", next, 53)
 }
 
 // Replica freshness is measured from LastResponse, so clock adjustments must not affect it.
 func TestLastResponseIsMonotonic(t *testing.T) {
-	b := newFixture(t, 1, nil)
-	b.produce(0, 5)
-	r := b.reader(0)
-	b.read(r, 5)
+	fx := newFixture(t, 1, nil)
+	fx.produce(0, 5)
+	r := fx.reader(0)
+	fx.read(r, 5)
 	at, _ := r.LastResponse()
 	if at.IsZero() || at == at.Round(0) {
 		t.Errorf("LastResponse %v has no monotonic clock reading", at)
@@ -221,30 +221,30 @@ func TestLastResponseIsMonotonic(t *testing.T) {
 }
 
 func TestBatchLagAndTimestamps(t *testing.T) {
-	b := newFixture(t, 1, nil)
-	b.produce(1, 5)
-	r := b.reader(0)
-	batch, err := r.Fetch(b.ctx)
+	fx := newFixture(t, 1, nil)
+	fx.produce(1, 5)
+	r := fx.reader(0)
+	batch, err := r.Fetch(fx.ctx)
 	if err != nil {
 		t.Fatal(err)
 	}
 	expect(t, "timestamp", batch.Records[0].Timestamp, 1_000_000)
-	expect(t, "high watermark", b.offset(batch.HighWatermark), 5)
-	expect(t, "lag", batch.Lag, 5-b.offset(batch.Next))
-	expect(t, "offset", b.offset(batch.Offset(0)), 0)
+	expect(t, "high watermark", fx.offset(batch.HighWatermark), 5)
+	expect(t, "lag", batch.Lag, 5-fx.offset(batch.Next))
+	expect(t, "offset", fx.offset(batch.Offset(0)), 0)
 }
 
 func TestResolve(t *testing.T) {
-	b := newFixture(t, 1, nil)
-	b.produce(0, 10)
-	b.trim(2)
+	fx := newFixture(t, 1, nil)
+	fx.produce(0, 10)
+	fx.trim(2)
 	f := func(start ingest.Start, want int64) {
 		t.Helper()
-		o, err := b.src.Resolve(b.ctx, 0, start)
+		o, err := fx.src.Resolve(fx.ctx, 0, start)
 		if err != nil {
 			t.Fatal(err)
 		}
-		expect(t, fmt.Sprint(start), b.offset(o), want)
+		expect(t, fmt.Sprint(start), fx.offset(o), want)
 	}
 	f(ingest.Start{Kind: ingest.StartEarliest}, 2)
 	f(ingest.Start{Kind: ingest.StartLatest}, 10)
@@ -253,27 +253,27 @@ func TestResolve(t *testing.T) {
 	f(ingest.Start{Kind: ingest.StartTimestamp, Timestamp: 99_000}, 10)
 	f(ingest.Start{Kind: ingest.StartExplicit, Offset: "7"}, 7)
 
-	if _, err := b.src.Resolve(b.ctx, 9, ingest.Start{}); !errors.Is(err, ingest.ErrUnknownPartition) {
+	if _, err := fx.src.Resolve(fx.ctx, 9, ingest.Start{}); !errors.Is(err, ingest.ErrUnknownPartition) {
 		t.Errorf("partition 9: %v", err)
 	}
 	for _, bad := range []string{"", "x", "-1", "1.5"} {
-		if _, err := b.src.ParseOffset(bad); err == nil {
+		if _, err := fx.src.ParseOffset(bad); err == nil {
 			t.Errorf("invalid offset %q was accepted", bad)
 		}
 	}
 }
 
 func TestBoundsAndRetention(t *testing.T) {
-	b := newFixture(t, 1, nil)
-	b.produce(0, 10)
-	b.trim(4)
-	earliest, end, err := b.src.Bounds(b.ctx, 0)
+	fx := newFixture(t, 1, nil)
+	fx.produce(0, 10)
+	fx.trim(4)
+	earliest, end, err := fx.src.Bounds(fx.ctx, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	expect(t, "bounds", []int64{b.offset(earliest), b.offset(end)}, []int64{4, 10})
-	expect(t, "distance", b.src.Distance(earliest, end), 6)
-	ms, err := b.src.RetentionMillis(b.ctx)
+	expect(t, "bounds", []int64{fx.offset(earliest), fx.offset(end)}, []int64{4, 10})
+	expect(t, "distance", fx.src.Distance(earliest, end), 6)
+	ms, err := fx.src.RetentionMillis(fx.ctx)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -281,27 +281,27 @@ func TestBoundsAndRetention(t *testing.T) {
 }
 
 func TestLostOffsetIsReportedNotReset(t *testing.T) {
-	b := newFixture(t, 1, nil)
-	b.produce(0, 10)
-	b.trim(6)
-	_, err := b.reader(2).Fetch(b.ctx)
+	fx := newFixture(t, 1, nil)
+	fx.produce(0, 10)
+	fx.trim(6)
+	_, err := fx.reader(2).Fetch(fx.ctx)
 	var out *ingest.OutOfRangeError
 	if !errors.As(err, &out) {
 		t.Fatalf("got %v", err)
 	}
 	expect(t, "missing", out.Missing, 4)
-	expect(t, "bounds", []int64{b.offset(out.Wanted), b.offset(out.Earliest), b.offset(out.Latest)}, []int64{2, 6, 10})
+	expect(t, "bounds", []int64{fx.offset(out.Wanted), fx.offset(out.Earliest), fx.offset(out.Latest)}, []int64{2, 6, 10})
 }
 
 func TestOffsetLostWhileReading(t *testing.T) {
-	b := newFixture(t, 1, nil)
-	b.produce(0, 10)
-	r := b.reader(0)
-	b.read(r, 10)
+	fx := newFixture(t, 1, nil)
+	fx.produce(0, 10)
+	r := fx.reader(0)
+	fx.read(r, 10)
 	r.Close()
-	b.produce(10, 10)
-	b.trim(15)
-	_, err := b.reader(10).Fetch(b.ctx)
+	fx.produce(10, 10)
+	fx.trim(15)
+	_, err := fx.reader(10).Fetch(fx.ctx)
 	var out *ingest.OutOfRangeError
 	if !errors.As(err, &out) {
 		t.Fatalf("got %v", err)
@@ -310,9 +310,9 @@ func TestOffsetLostWhileReading(t *testing.T) {
 }
 
 func TestOffsetBeyondTheEnd(t *testing.T) {
-	b := newFixture(t, 1, nil)
-	b.produce(0, 3)
-	_, err := b.reader(100).Fetch(b.ctx)
+	fx := newFixture(t, 1, nil)
+	fx.produce(0, 3)
+	_, err := fx.reader(100).Fetch(fx.ctx)
 	var out *ingest.OutOfRangeError
 	if !errors.As(err, &out) {
 		t.Fatalf("got %v", err)
@@ -323,10 +323,10 @@ func TestOffsetBeyondTheEnd(t *testing.T) {
 }
 
 func TestPartitionGrowthIsNoticed(t *testing.T) {
-	b := newFixture(t, 2, nil)
+	fx := newFixture(t, 2, nil)
 	list := func() int {
 		t.Helper()
-		parts, err := b.src.Partitions(b.ctx)
+		parts, err := fx.src.Partitions(fx.ctx)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -338,78 +338,78 @@ func TestPartitionGrowthIsNoticed(t *testing.T) {
 		return len(parts)
 	}
 	expect(t, "partitions", list(), 2)
-	if _, err := b.admin.CreatePartitions(b.ctx, 3, topic); err != nil {
+	if _, err := fx.admin.CreatePartitions(fx.ctx, 3, topic); err != nil {
 		t.Fatal(err)
 	}
 	expect(t, "partitions", list(), 5)
-	expect(t, "events", b.events.changed, []int{5})
+	expect(t, "events", fx.events.changed, []int{5})
 }
 
 func TestUnknownTopic(t *testing.T) {
-	b := newFixture(t, 1, nil)
-	src, _, err := Open(b.ctx, &schema.StreamConfig{Topic: "none", Properties: map[string]string{"stream.kafka.broker.list": b.brokers[0]}}, nil)
+	fx := newFixture(t, 1, nil)
+	src, _, err := Open(fx.ctx, &schema.StreamConfig{Topic: "none", Properties: map[string]string{"stream.kafka.broker.list": fx.brokers[0]}}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer src.Close()
-	if _, err := src.Partitions(b.ctx); err == nil {
+	if _, err := src.Partitions(fx.ctx); err == nil {
 		t.Error("a topic that does not exist was listed")
 	}
 }
 
 // transact produces n records in a transaction and commits or aborts it.
-func (b *fixture) transact(first, n int, end kgo.TransactionEndTry) {
-	b.t.Helper()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(b.brokers...), kgo.DefaultProduceTopic(b.topic),
-		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.TransactionalID("tx-"+b.topic))
+func (fx *fixture) transact(first, n int, end kgo.TransactionEndTry) {
+	fx.t.Helper()
+	cl, err := kgo.NewClient(kgo.SeedBrokers(fx.brokers...), kgo.DefaultProduceTopic(fx.topic),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.TransactionalID("tx-"+fx.topic))
 	if err != nil {
-		b.t.Fatal(err)
+		fx.t.Fatal(err)
 	}
 	defer cl.Close()
 	if err := cl.BeginTransaction(); err != nil {
-		b.t.Fatal(err)
+		fx.t.Fatal(err)
 	}
 	for i := range n {
-		if err := cl.ProduceSync(b.ctx, &kgo.Record{Value: []byte(strconv.Itoa(first + i))}).FirstErr(); err != nil {
-			b.t.Fatal(err)
+		if err := cl.ProduceSync(fx.ctx, &kgo.Record{Value: []byte(strconv.Itoa(first + i))}).FirstErr(); err != nil {
+			fx.t.Fatal(err)
 		}
 	}
-	if err := cl.EndTransaction(b.ctx, end); err != nil {
-		b.t.Fatal(err)
+	if err := cl.EndTransaction(fx.ctx, end); err != nil {
+		fx.t.Fatal(err)
 	}
 }
 
 func TestTransactions(t *testing.T) { testTransactions(newFixture(t, 1, nil)) }
 
-func testTransactions(b *fixture) {
-	b.produce(0, 2)                  // offsets 0, 1
-	b.transact(2, 3, kgo.TryCommit)  // offsets 2..4, commit marker at 5
-	b.transact(100, 4, kgo.TryAbort) // offsets 6..9, abort marker at 10
-	b.produce(5, 1)                  // offset 11
-	b.transact(200, 2, kgo.TryAbort) // offsets 12, 13, abort marker at 14 (end of the log)
-	r := b.reader(0)
-	values, next := b.read(r, 6)
-	expect(b.t, "values", values, numbers(0, 6))
+func testTransactions(fx *fixture) {
+	fx.produce(0, 2)                  // offsets 0, 1
+	fx.transact(2, 3, kgo.TryCommit)  // offsets 2..4, commit marker at 5
+	fx.transact(100, 4, kgo.TryAbort) // offsets 6..9, abort marker at 10
+	fx.produce(5, 1)                  // offset 11
+	fx.transact(200, 2, kgo.TryAbort) // offsets 12, 13, abort marker at 14 (end of the log)
+	r := fx.reader(0)
+	values, next := fx.read(r, 6)
+	expect(fx.t, "values", values, numbers(0, 6))
 	// The reader must skip trailing aborted records and markers, or it would appear to lag forever.
 	for next < 15 {
-		batch, err := r.Fetch(b.ctx)
+		batch, err := r.Fetch(fx.ctx)
 		if err != nil {
-			b.t.Fatalf("at %d: %v", next, err)
+			fx.t.Fatalf("at %d: %v", next, err)
 		}
 		if len(batch.Records) > 0 {
-			b.t.Fatalf("aborted records were delivered: %q", batch.Records[0].Value)
+			fx.t.Fatalf("aborted records were delivered: %q", batch.Records[0].Value)
 		}
-		next = b.offset(batch.Next)
+		next = fx.offset(batch.Next)
 		if next == 15 {
-			expect(b.t, "lag", batch.Lag, 0)
+			expect(fx.t, "lag", batch.Lag, 0)
 		}
 	}
 }
 
 func TestReadUncommitted(t *testing.T) {
-	b := newFixture(t, 1, map[string]string{"stream.kafka.isolation.level": "read_uncommitted"})
-	b.transact(0, 3, kgo.TryAbort)
-	values, _ := b.read(b.reader(0), 3)
+	fx := newFixture(t, 1, map[string]string{"stream.kafka.isolation.level": "read_uncommitted"})
+	fx.transact(0, 3, kgo.TryAbort)
+	values, _ := fx.read(fx.reader(0), 3)
 	expect(t, "values", values, numbers(0, 3))
 }
 
@@ -418,19 +418,19 @@ func TestCompressedTopics(t *testing.T) {
 		"gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := newFixture(t, 1, nil)
-			cl, err := kgo.NewClient(kgo.SeedBrokers(b.brokers...), kgo.DefaultProduceTopic(topic), kgo.ProducerBatchCompression(codec))
+			fx := newFixture(t, 1, nil)
+			cl, err := kgo.NewClient(kgo.SeedBrokers(fx.brokers...), kgo.DefaultProduceTopic(topic), kgo.ProducerBatchCompression(codec))
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer cl.Close()
 			for i := range 200 {
-				cl.Produce(b.ctx, kgo.StringRecord(strconv.Itoa(i)), nil)
+				cl.Produce(fx.ctx, kgo.StringRecord(strconv.Itoa(i)), nil)
 			}
-			if err := cl.Flush(b.ctx); err != nil {
+			if err := cl.Flush(fx.ctx); err != nil {
 				t.Fatal(err)
 			}
-			values, _ := b.read(b.reader(0), 200)
+			values, _ := fx.read(fx.reader(0), 200)
 			expect(t, "values", values, numbers(0, 200))
 		})
 	}
@@ -440,20 +440,20 @@ func TestFetchErrorsAreRetried(t *testing.T) {
 	t.Parallel()
 	f := func(name string, fault error) {
 		t.Run(name, func(t *testing.T) {
-			b := newFixture(t, 1, nil)
-			b.produce(0, 5)
+			fx := newFixture(t, 1, nil)
+			fx.produce(0, 5)
 			var left = 3
-			b.cluster.ControlKey(int16(kmsg.Fetch), func(req kmsg.Request) (kmsg.Response, error, bool) {
-				b.cluster.KeepControl()
+			fx.cluster.ControlKey(int16(kmsg.Fetch), func(req kmsg.Request) (kmsg.Response, error, bool) {
+				fx.cluster.KeepControl()
 				if left == 0 {
 					return nil, nil, false
 				}
 				left--
 				return failFetch(req.(*kmsg.FetchRequest), fault), nil, true
 			})
-			values, _ := b.read(b.reader(0), 5)
+			values, _ := fx.read(fx.reader(0), 5)
 			expect(t, "values", values, numbers(0, 5))
-			if b.events.retryCount() == 0 {
+			if fx.events.retryCount() == 0 {
 				t.Error("no retry was reported")
 			}
 		})
@@ -480,38 +480,38 @@ func failFetch(req *kmsg.FetchRequest, fault error) kmsg.Response {
 }
 
 func TestFetchEndsWithItsContext(t *testing.T) {
-	b := newFixture(t, 1, nil)
-	r := b.reader(0)
-	ctx, cancel := context.WithTimeout(b.ctx, 50*time.Millisecond)
+	fx := newFixture(t, 1, nil)
+	r := fx.reader(0)
+	ctx, cancel := context.WithTimeout(fx.ctx, 50*time.Millisecond)
 	defer cancel()
 	if _, err := r.Fetch(ctx); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("got %v", err)
 	}
-	b.produce(0, 2)
-	values, _ := b.read(r, 2)
+	fx.produce(0, 2)
+	values, _ := fx.read(r, 2)
 	expect(t, "values", values, numbers(0, 2))
 }
 
 func TestBrokerOutageIsReported(t *testing.T) {
-	b := newFixture(t, 1, nil)
-	src, _, err := Open(b.ctx, &schema.StreamConfig{Topic: topic, Properties: map[string]string{"stream.kafka.broker.list": "127.0.0.1:1"}}, b.events)
+	fx := newFixture(t, 1, nil)
+	src, _, err := Open(fx.ctx, &schema.StreamConfig{Topic: topic, Properties: map[string]string{"stream.kafka.broker.list": "127.0.0.1:1"}}, fx.events)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer src.Close()
-	r, err := src.Open(b.ctx, 0, ingest.Position{Offset: encodeOffset(0)})
+	r, err := src.Open(fx.ctx, 0, ingest.Position{Offset: encodeOffset(0)})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer r.Close()
-	ctx, cancel := context.WithCancel(b.ctx)
+	ctx, cancel := context.WithCancel(fx.ctx)
 	defer cancel()
 	fetched := make(chan error, 1)
 	go func() {
 		_, err := r.Fetch(ctx)
 		fetched <- err
 	}()
-	b.awaitRetry()
+	fx.awaitRetry()
 	cancel()
 	if err := <-fetched; !errors.Is(err, context.Canceled) {
 		t.Errorf("Fetch returned %v, want it to retry until it is cancelled", err)

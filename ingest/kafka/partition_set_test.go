@@ -7,10 +7,10 @@ import (
 )
 
 func TestSubsetOfPartitions(t *testing.T) {
-	b := newFixture(t, 6, nil)
+	fx := newFixture(t, 6, nil)
 	f := func(ids, want string) {
 		t.Helper()
-		list, err := b.open(map[string]string{"stream.kafka.partition.ids": ids}).Partitions(b.ctx)
+		list, err := fx.open(map[string]string{"stream.kafka.partition.ids": ids}).Partitions(fx.ctx)
 		var names []string
 		for _, p := range list {
 			names = append(names, p.Name)

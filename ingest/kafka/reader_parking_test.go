@@ -16,85 +16,85 @@ import (
 )
 
 // fetchNothing fetches briefly from a reader that has consumed all records.
-func (b *fixture) fetchNothing(r ingest.Reader) {
-	b.t.Helper()
+func (fx *fixture) fetchNothing(r ingest.Reader) {
+	fx.t.Helper()
 	r.(*reader).parkAfter = time.Millisecond
-	ctx, cancel := context.WithTimeout(b.ctx, 20*time.Millisecond)
+	ctx, cancel := context.WithTimeout(fx.ctx, 20*time.Millisecond)
 	defer cancel()
 	batch, err := r.Fetch(ctx)
-	if b.ctx.Err() != nil || err == nil && len(batch.Records) > 0 || err != nil && !errors.Is(err, context.DeadlineExceeded) {
-		b.t.Fatalf("idle fetch: %v, %v", batch, err)
+	if fx.ctx.Err() != nil || err == nil && len(batch.Records) > 0 || err != nil && !errors.Is(err, context.DeadlineExceeded) {
+		fx.t.Fatalf("idle fetch: %v, %v", batch, err)
 	}
 }
 
-func (b *fixture) park(readers ...ingest.Reader) {
-	b.t.Helper()
+func (fx *fixture) park(readers ...ingest.Reader) {
+	fx.t.Helper()
 	for _, r := range readers {
 		for r.(*reader).client != nil {
-			b.fetchNothing(r)
+			fx.fetchNothing(r)
 		}
 	}
 }
 
-func (b *fixture) expectRecords(r ingest.Reader, first, n int) {
-	b.t.Helper()
-	got, _ := b.read(r, n)
-	expect(b.t, "records", got, numbers(first, n))
+func (fx *fixture) expectRecords(r ingest.Reader, first, n int) {
+	fx.t.Helper()
+	got, _ := fx.read(r, n)
+	expect(fx.t, "records", got, numbers(first, n))
 }
 
 var parkingTests = map[string]func(*fixture){
-	"stalled reader of the same partition": func(b *fixture) {
-		active, stalled := b.reader(0), b.reader(0)
-		b.park(active, stalled)
-		b.produce(0, 3)
-		b.expectRecords(active, 0, 3)
-		b.park(active)
-		b.produce(3, 2)
-		b.expectRecords(active, 3, 2)
-		b.expectRecords(stalled, 0, 5)
+	"stalled reader of the same partition": func(fx *fixture) {
+		active, stalled := fx.reader(0), fx.reader(0)
+		fx.park(active, stalled)
+		fx.produce(0, 3)
+		fx.expectRecords(active, 0, 3)
+		fx.park(active)
+		fx.produce(3, 2)
+		fx.expectRecords(active, 3, 2)
+		fx.expectRecords(stalled, 0, 5)
 	},
-	"watch delivers records and liveness": func(b *fixture) {
-		r := b.reader(0).(*reader)
-		b.park(r)
+	"watch delivers records and liveness": func(fx *fixture) {
+		r := fx.reader(0).(*reader)
+		fx.park(r)
 		for parked := time.Now(); !r.lastResponse.Load().After(parked); {
-			b.fetchNothing(r)
+			fx.fetchNothing(r)
 		}
-		b.produce(0, 1)
+		fx.produce(0, 1)
 		<-r.watch.ended.Done()
-		expect(b.t, "watched records", len(r.decodeWatched().Records), 1)
-		b.expectRecords(r, 0, 1)
-		expect(b.t, "next parking delay", r.parkAfter, 2*time.Millisecond)
+		expect(fx.t, "watched records", len(r.decodeWatched().Records), 1)
+		fx.expectRecords(r, 0, 1)
+		expect(fx.t, "next parking delay", r.parkAfter, 2*time.Millisecond)
 	},
-	"aborted transaction": func(b *fixture) {
-		r := b.reader(0)
-		b.park(r)
-		b.transact(100, 3, kgo.TryAbort)
-		b.transact(0, 3, kgo.TryCommit)
-		b.expectRecords(r, 0, 3)
+	"aborted transaction": func(fx *fixture) {
+		r := fx.reader(0)
+		fx.park(r)
+		fx.transact(100, 3, kgo.TryAbort)
+		fx.transact(0, 3, kgo.TryCommit)
+		fx.expectRecords(r, 0, 3)
 	},
-	"recreated topic": func(b *fixture) {
-		other := openFixture(b.t, b.brokers, b.topic+"-other", nil)
-		if _, err := b.admin.CreateTopic(b.ctx, 1, 1, nil, other.topic); err != nil {
-			b.t.Fatal(err)
+	"recreated topic": func(fx *fixture) {
+		other := openFixture(fx.t, fx.brokers, fx.topic+"-other", nil)
+		if _, err := fx.admin.CreateTopic(fx.ctx, 1, 1, nil, other.topic); err != nil {
+			fx.t.Fatal(err)
 		}
 		defer other.drop()
-		r, neighbor := b.reader(0), other.reader(0)
-		b.park(r, neighbor)
-		b.drop()
-		b.recreate(1)
-		b.replaced(r)
-		expect(b.t, "neighbor's watch", neighbor.(*reader).watch.ended.Err(), nil)
+		r, neighbor := fx.reader(0), other.reader(0)
+		fx.park(r, neighbor)
+		fx.drop()
+		fx.recreate(1)
+		fx.replaced(r)
+		expect(fx.t, "neighbor's watch", neighbor.(*reader).watch.ended.Err(), nil)
 		other.produce(0, 2)
 		other.expectRecords(neighbor, 0, 2)
 	},
-	"records at any stage of parking": func(b *fixture) {
-		r := b.reader(0)
+	"records at any stage of parking": func(fx *fixture) {
+		r := fx.reader(0)
 		for i := range 8 {
 			for range rand.N(1 << min(i, 6)) {
-				b.fetchNothing(r)
+				fx.fetchNothing(r)
 			}
-			b.produce(3*i, 3)
-			b.expectRecords(r, 3*i, 3)
+			fx.produce(3*i, 3)
+			fx.expectRecords(r, 3*i, 3)
 		}
 	},
 }
@@ -111,12 +111,12 @@ func TestParking(t *testing.T) {
 
 func TestParkedReaderReportsOutage(t *testing.T) {
 	t.Parallel()
-	b := newFixture(t, 1, nil)
-	r := b.reader(0)
-	b.park(r)
-	b.cluster.Close()
-	for b.events.retryCount() == 0 {
-		b.fetchNothing(r)
+	fx := newFixture(t, 1, nil)
+	r := fx.reader(0)
+	fx.park(r)
+	fx.cluster.Close()
+	for fx.events.retryCount() == 0 {
+		fx.fetchNothing(r)
 	}
 }
 
@@ -127,15 +127,15 @@ func TestParkedReaderFollowsLeader(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Close)
-	b := openFixture(t, c.ListenAddrs(), topic, nil)
-	r := b.reader(0)
-	b.park(r)
+	fx := openFixture(t, c.ListenAddrs(), topic, nil)
+	r := fx.reader(0)
+	fx.park(r)
 	if err := c.MoveTopicPartition(topic, 0, 1-c.LeaderFor(topic, 0)); err != nil {
 		t.Fatal(err)
 	}
-	b.produce(0, 2)
-	b.expectRecords(r, 0, 2)
-	b.park(r)
+	fx.produce(0, 2)
+	fx.expectRecords(r, 0, 2)
+	fx.park(r)
 }
 
 func TestConflictingWatchesAreEnded(t *testing.T) {
@@ -150,19 +150,19 @@ func TestConflictingWatchesAreEnded(t *testing.T) {
 }
 
 func TestClientSharing(t *testing.T) {
-	b := newFixture(t, 1, nil)
+	fx := newFixture(t, 1, nil)
 	login := func(password string) *sharedClient {
-		return b.open(map[string]string{"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN", "sasl.username": "u", "sasl.password": password}).sharedClient
+		return fx.open(map[string]string{"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN", "sasl.username": "u", "sasl.password": password}).sharedClient
 	}
 	first := login("a")
 	expect(t, "same password", first == login("a"), true)
 	expect(t, "other password", first == login("b"), false)
-	expect(t, "other isolation level", b.open(map[string]string{"isolation.level": "read_uncommitted"}).client == b.src.client, false)
+	expect(t, "other isolation level", fx.open(map[string]string{"isolation.level": "read_uncommitted"}).client == fx.src.client, false)
 
-	twin := b.open(nil)
+	twin := fx.open(nil)
 	twin.Close()
 	twin.Close()
-	if _, err := b.src.Partitions(b.ctx); err != nil {
+	if _, err := fx.src.Partitions(fx.ctx); err != nil {
 		t.Errorf("after closing another source: %v", err)
 	}
 

@@ -24,47 +24,47 @@ const (
 )
 
 func TestStreamOfAnotherAccountByARN(t *testing.T) {
-	inBubble(t, 3, func(b *fixture) {
-		b.fake.SetPageSize(2)
-		b.putOne("x")
-		arn := b.fake.SetAccount(b.stream, otherAccount)
-		if _, err := b.src.Partitions(b.ctx); !errors.Is(err, ingest.ErrNoStream) {
+	inBubble(t, 3, func(fx *fixture) {
+		fx.fake.SetPageSize(2)
+		fx.putOne("x")
+		arn := fx.fake.SetAccount(fx.stream, otherAccount)
+		if _, err := fx.src.Partitions(fx.ctx); !errors.Is(err, ingest.ErrNoStream) {
 			t.Errorf("by name: %v", err)
 		}
-		made, err := b.client.RegisterStreamConsumer(b.ctx, &kinesis.RegisterStreamConsumerInput{StreamARN: &arn, ConsumerName: aws.String("guest")})
-		b.must(err)
-		b.stream = arn
+		made, err := fx.client.RegisterStreamConsumer(fx.ctx, &kinesis.RegisterStreamConsumerInput{StreamARN: &arn, ConsumerName: aws.String("guest")})
+		fx.must(err)
+		fx.stream = arn
 		for _, props := range []map[string]string{{"region": ""}, {"fanOut": "true", "consumerArn": *made.Consumer.ConsumerARN}} {
-			src := b.table(props)
-			values, _ := b.read(b.follow(src, trimHorizon), 1)
+			src := fx.table(props)
+			values, _ := fx.read(fx.follow(src, trimHorizon), 1)
 			expect(t, "values", values, "[x]")
 			expect(t, "shards", len(src.shards), 3)
 		}
-		expect(t, "calls", []int{b.fake.Calls("SubscribeToShard"), b.fake.Calls("DescribeStreamConsumer")}, "[1 0]")
+		expect(t, "calls", []int{fx.fake.Calls("SubscribeToShard"), fx.fake.Calls("DescribeStreamConsumer")}, "[1 0]")
 	})
 }
 
 func TestRoleIsAssumedAndRenewed(t *testing.T) {
 	testutil.Slow(t)
-	inBubble(t, 1, func(b *fixture) {
-		b.fake.AddRole(role, "agreed")
-		b.fake.SetAccount(b.stream, otherAccount)
-		_, err := b.table(map[string]string{"roleArn": role, "externalId": "guessed"}).Partitions(b.ctx)
+	inBubble(t, 1, func(fx *fixture) {
+		fx.fake.AddRole(role, "agreed")
+		fx.fake.SetAccount(fx.stream, otherAccount)
+		_, err := fx.table(map[string]string{"roleArn": role, "externalId": "guessed"}).Partitions(fx.ctx)
 		contains(t, fmt.Sprint(err), "sts:AssumeRole on "+role, "externalId")
 
-		src := b.table(map[string]string{"iamRoleBasedAccessEnabled": "true", "roleArn": role, "externalId": "agreed", "requests_per_second_limit": "0.2"})
-		b.client = src.stream.api
-		r := b.follow(src, trimHorizon)
-		b.expectNoRecords(70*time.Minute, r)
-		b.delay("after the first session", r)
-		expect(t, "fault", b.events.takeError(), nil)
+		src := fx.table(map[string]string{"iamRoleBasedAccessEnabled": "true", "roleArn": role, "externalId": "agreed", "requests_per_second_limit": "0.2"})
+		fx.client = src.stream.api
+		r := fx.follow(src, trimHorizon)
+		fx.expectNoRecords(70*time.Minute, r)
+		fx.delay("after the first session", r)
+		expect(t, "fault", fx.events.takeError(), nil)
 
-		b.fake.FailAlways("AssumeRole", "AccessDenied")
-		b.fake.ExpireSessions()
-		b.expectNoRecords(30*time.Second, r)
-		contains(t, b.events.takeError(), "sts:AssumeRole on "+role+": missing permission sts:AssumeRole")
-		b.fake.FailAlways("AssumeRole", "")
-		b.delay("with a new session", r)
+		fx.fake.FailAlways("AssumeRole", "AccessDenied")
+		fx.fake.ExpireSessions()
+		fx.expectNoRecords(30*time.Second, r)
+		contains(t, fx.events.takeError(), "sts:AssumeRole on "+role+": missing permission sts:AssumeRole")
+		fx.fake.FailAlways("AssumeRole", "")
+		fx.delay("with a new session", r)
 	})
 }
 
@@ -72,18 +72,18 @@ func TestRoleIsAssumedAndRenewed(t *testing.T) {
 func TestErrorsAreExplained(t *testing.T) {
 	f := func(operation, code string, want ...string) {
 		t.Helper()
-		inBubble(t, 1, func(b *fixture) {
-			r := b.follow(b.src, trimHorizon)
-			b.delay("before", r)
-			b.fake.FailAlways(operation, code)
-			b.fake.ExpireIterators()
-			b.putOne("meanwhile")
+		inBubble(t, 1, func(fx *fixture) {
+			r := fx.follow(fx.src, trimHorizon)
+			fx.delay("before", r)
+			fx.fake.FailAlways(operation, code)
+			fx.fake.ExpireIterators()
+			fx.putOne("meanwhile")
 			for range 10 {
-				b.expectNoRecords(5800*time.Millisecond, r)
-				contains(t, b.events.takeError(), append(want, "kinesis:"+operation+" on events")...)
+				fx.expectNoRecords(5800*time.Millisecond, r)
+				contains(t, fx.events.takeError(), append(want, "kinesis:"+operation+" on events")...)
 			}
-			b.fake.FailAlways(operation, "")
-			values, _ := b.read(r, 1)
+			fx.fake.FailAlways(operation, "")
+			values, _ := fx.read(r, 1)
 			expect(t, "values", values, "[meanwhile]")
 		})
 	}
@@ -98,38 +98,38 @@ func TestErrorsAreExplained(t *testing.T) {
 
 // The SDK corrects its clock from the error response, so only one call fails.
 func TestClockSkew(t *testing.T) {
-	inBubble(t, 1, func(b *fixture) {
-		b.putOne("x")
-		b.fake.SetSkew(20 * time.Minute)
-		values, _ := b.read(b.open(0, trimHorizon), 1)
+	inBubble(t, 1, func(fx *fixture) {
+		fx.putOne("x")
+		fx.fake.SetSkew(20 * time.Minute)
+		values, _ := fx.read(fx.open(0, trimHorizon), 1)
 		expect(t, "values", values, "[x]")
-		contains(t, b.events.takeError(), "kinesis:GetShardIterator on events: the system clock is 20m0s behind")
+		contains(t, fx.events.takeError(), "kinesis:GetShardIterator on events: the system clock is 20m0s behind")
 	})
 }
 
 func TestBacklogPollingRespectsThroughputLimit(t *testing.T) {
 	testutil.Slow(t)
-	inBubble(t, 1, func(b *fixture) {
-		b.fake.LimitReads()
+	inBubble(t, 1, func(fx *fixture) {
+		fx.fake.LimitReads()
 		for range 12 {
-			b.putOne(strings.Repeat(" ", 1<<20))
+			fx.putOne(strings.Repeat(" ", 1<<20))
 		}
-		b.read(b.open(0, trimHorizon), 12)
-		expect(t, "throttled", b.usage().Throttled, 0)
+		fx.read(fx.open(0, trimHorizon), 12)
+		expect(t, "throttled", fx.usage().Throttled, 0)
 	})
 }
 
 func TestCost(t *testing.T) {
 	f := func(mode types.StreamMode, fanOut string, perGB, perHour float64) {
 		t.Helper()
-		inBubble(t, 1, func(b *fixture) {
-			b.stream = "priced"
-			_, err := b.client.CreateStream(b.ctx, &kinesis.CreateStreamInput{StreamName: &b.stream, StreamModeDetails: &types.StreamModeDetails{StreamMode: mode}})
-			b.must(err)
-			r := b.follow(b.table(map[string]string{"fanOut": fanOut}), trimHorizon)
-			b.expectNoRecords(5*time.Second, r)
-			b.delay(strings.Repeat(" ", 1<<16-1), r) // 64 KiB including the one-byte partition key
-			u := b.hub.Usage()[1]
+		inBubble(t, 1, func(fx *fixture) {
+			fx.stream = "priced"
+			_, err := fx.client.CreateStream(fx.ctx, &kinesis.CreateStreamInput{StreamName: &fx.stream, StreamModeDetails: &types.StreamModeDetails{StreamMode: mode}})
+			fx.must(err)
+			r := fx.follow(fx.table(map[string]string{"fanOut": fanOut}), trimHorizon)
+			fx.expectNoRecords(5*time.Second, r)
+			fx.delay(strings.Repeat(" ", 1<<16-1), r) // 64 KiB including the one-byte partition key
+			u := fx.hub.Usage()[1]
 			expect(t, "usage", []any{u.Stream, u.Billing, u.PushedBytes + u.PolledBytes, u.ShardHours > 0}, []any{"priced", mode, 1 << 16, fanOut})
 			if want := perGB/(1<<14) + perHour*u.ShardHours; math.Abs(u.Dollars-want) > 1e-12 {
 				t.Errorf("%s: %v dollars, want %v", mode, u.Dollars, want)

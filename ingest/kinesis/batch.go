@@ -53,26 +53,26 @@ type batcher struct {
 type origin struct{ record, index uint32 }
 
 // next returns the next batch, nil when there are no records left.
-func (c *batcher) next() *ingest.RawBatch {
-	records := c.records
+func (bt *batcher) next() *ingest.RawBatch {
+	records := bt.records
 	if len(records) == 0 {
 		return nil
 	}
 	b := &ingest.RawBatch{Records: make([]ingest.Record, 0, len(records))}
 	origins := make([]origin, 0, len(records))
-	to, late := c.to, c.lagMillis
-	c.records = nil
+	to, late := bt.to, bt.lagMillis
+	bt.records = nil
 	for i := range records {
-		origins = c.add(b, origins, &records[i], uint32(i))
+		origins = bt.add(b, origins, &records[i], uint32(i))
 		if len(b.Records) < batchRecords || i == len(records)-1 {
 			continue
 		}
 		if at, err := positionAfter(&records[i]); err == nil {
-			to, late, c.records = at, max(late, 1), records[i+1:]
+			to, late, bt.records = at, max(late, 1), records[i+1:]
 			break
 		}
 	}
-	clear(c.unpacked)
+	clear(bt.unpacked)
 	b.Offset = func(i int) ingest.Offset {
 		at, err := sequencePosition(aws.ToString(records[origins[i].record].SequenceNumber))
 		if err != nil {
@@ -84,13 +84,13 @@ func (c *batcher) next() *ingest.RawBatch {
 	return b
 }
 
-// add appends r's user records, except those before c.from or outside c.hashKeys.
-func (c *batcher) add(b *ingest.RawBatch, origins []origin, r *types.Record, number uint32) []origin {
+// add appends r's user records, except those before bt.from or outside bt.hashKeys.
+func (bt *batcher) add(b *ingest.RawBatch, origins []origin, r *types.Record, number uint32) []origin {
 	arrival := aws.ToTime(r.ApproximateArrivalTimestamp).UnixMicro()
-	users, aggregated := c.unpack(r)
+	users, aggregated := bt.unpack(r)
 	b.Records, origins = slices.Grow(b.Records, len(users)), slices.Grow(origins, len(users))
-	for i := c.skipped(r); i < uint32(len(users)); i++ {
-		if u := &users[i]; !aggregated || c.hashKeys.contains(u) {
+	for i := bt.skipped(r); i < uint32(len(users)); i++ {
+		if u := &users[i]; !aggregated || bt.hashKeys.contains(u) {
 			b.Records = append(b.Records, ingest.Record{Key: u.Key, Value: u.Data, Timestamp: arrival})
 			origins = append(origins, origin{number, i})
 		}
@@ -99,28 +99,28 @@ func (c *batcher) add(b *ingest.RawBatch, origins []origin, r *types.Record, num
 }
 
 // unpack returns the user records of a record, valid until the next call.
-func (c *batcher) unpack(r *types.Record) (users []kpl.Record, aggregated bool) {
+func (bt *batcher) unpack(r *types.Record) (users []kpl.Record, aggregated bool) {
 	if kpl.Is(r.Data) {
 		var err error
-		if c.unpacked, err = kpl.Unpack(c.unpacked[:0], r.Data); err == nil {
-			return c.unpacked, true
+		if bt.unpacked, err = kpl.Unpack(bt.unpacked[:0], r.Data); err == nil {
+			return bt.unpacked, true
 		}
 	}
 	data := r.Data
 	if data == nil {
 		data = []byte{} // nil would mean a tombstone, which Kinesis does not have
 	}
-	c.unpacked = append(c.unpacked[:0], kpl.Record{Key: []byte(aws.ToString(r.PartitionKey)), Data: data})
-	return c.unpacked, false
+	bt.unpacked = append(bt.unpacked[:0], kpl.Record{Key: []byte(aws.ToString(r.PartitionKey)), Data: data})
+	return bt.unpacked, false
 }
 
-// skipped returns the number of r's user records that precede c.from.
-func (c *batcher) skipped(r *types.Record) uint32 {
-	n := c.from.index()
+// skipped returns the number of r's user records that precede bt.from.
+func (bt *batcher) skipped(r *types.Record) uint32 {
+	n := bt.from.index()
 	if n == 0 {
 		return 0
 	}
-	if at, err := sequencePosition(aws.ToString(r.SequenceNumber)); err != nil || at.seq.Cmp(c.from.seq) != 0 {
+	if at, err := sequencePosition(aws.ToString(r.SequenceNumber)); err != nil || at.seq.Cmp(bt.from.seq) != 0 {
 		return 0
 	}
 	return n

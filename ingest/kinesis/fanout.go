@@ -60,21 +60,21 @@ var (
 // join returns a cursor that delivers all records after the given position, or nil if the reader
 // must poll for now. It starts a subscription if there is none, and cancels an unused subscription
 // that cannot deliver these records.
-func (t *fanOut) join(ctx context.Context, identity string, at position) *cursor {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if s := t.sub; s != nil && s.isUnused() && !s.serves(identity, at) {
+func (fo *fanOut) join(ctx context.Context, identity string, at position) *cursor {
+	fo.mu.Lock()
+	defer fo.mu.Unlock()
+	if s := fo.sub; s != nil && s.isUnused() && !s.serves(identity, at) {
 		s.cancel()
 		return nil
 	}
-	if t.sub == nil && !time.Now().Before(t.notBefore) {
-		t.begin(identity, at)
+	if fo.sub == nil && !time.Now().Before(fo.notBefore) {
+		fo.begin(identity, at)
 	}
-	s := t.sub
+	s := fo.sub
 	if s == nil {
 		return nil
 	}
-	if !s.live && t.fallbackErr == nil {
+	if !s.live && fo.fallbackErr == nil {
 		ctx, cancel := context.WithDeadline(ctx, s.begun.Add(setUpTime))
 		defer cancel()
 		for !s.live && !s.ended && s.wait(ctx) == nil {
@@ -88,30 +88,30 @@ func (t *fanOut) join(ctx context.Context, identity string, at position) *cursor
 }
 
 // begin starts a subscription. The caller holds mu.
-func (t *fanOut) begin(identity string, at position) {
-	st := t.consumer.stream
+func (fo *fanOut) begin(identity string, at position) {
+	st := fo.consumer.stream
 	ctx, cancel := context.WithCancel(st.ctx)
-	s := newSubscription(t, identity, at, cancel)
-	t.sub = s
-	safego.Go(&st.running, func() error { return t.run(ctx, s, at.start()) }, func(err error) {
+	s := newSubscription(fo, identity, at, cancel)
+	fo.sub = s
+	safego.Go(&st.running, func() error { return fo.run(ctx, s, at.start()) }, func(err error) {
 		defer cancel()
 		if ctx.Err() != nil {
 			err = nil // this process canceled the subscription, which is not a failure
 		}
-		t.end(s, err)
+		fo.end(s, err)
 	})
 }
 
 // run subscribes and renews the subscription when it expires, until the shard ends or an error
 // occurs.
-func (t *fanOut) run(ctx context.Context, s *subscription, start *types.StartingPosition) error {
+func (fo *fanOut) run(ctx context.Context, s *subscription, start *types.StartingPosition) error {
 	for {
 		began := time.Now()
-		next, err := t.subscribe(ctx, s, start)
+		next, err := fo.subscribe(ctx, s, start)
 		if err != nil || next == nil {
 			return err
 		}
-		if err := t.mayRenew(time.Since(began)); err != nil {
+		if err := fo.mayRenew(time.Since(began)); err != nil {
 			return err
 		}
 		start = next
@@ -120,17 +120,17 @@ func (t *fanOut) run(ctx context.Context, s *subscription, start *types.Starting
 
 // mayRenew returns nil if a subscription that ended without an error should be renewed. Two
 // short-lived subscriptions in a row indicate a takeover by another server.
-func (t *fanOut) mayRenew(lasted time.Duration) error {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.short++; lasted >= shortLife {
-		t.short = 0
+func (fo *fanOut) mayRenew(lasted time.Duration) error {
+	fo.mu.Lock()
+	defer fo.mu.Unlock()
+	if fo.short++; lasted >= shortLife {
+		fo.short = 0
 	}
 	switch {
-	case t.short > 1:
-		t.short = 0
+	case fo.short > 1:
+		fo.short = 0
 		return errTakenOver
-	case time.Now().Before(t.notBefore):
+	case time.Now().Before(fo.notBefore):
 		return errEnded
 	}
 	return nil
@@ -138,28 +138,28 @@ func (t *fanOut) mayRenew(lasted time.Duration) error {
 
 // subscribe runs one SubscribeToShard call. It returns the continuation position, or nil at the end
 // of the shard.
-func (t *fanOut) subscribe(ctx context.Context, s *subscription, start *types.StartingPosition) (*types.StartingPosition, error) {
+func (fo *fanOut) subscribe(ctx context.Context, s *subscription, start *types.StartingPosition) (*types.StartingPosition, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	// Kinesis sends an event every five seconds even if there are no records, so a long silence
 	// means that the connection is dead.
 	silence := time.AfterFunc(callTimeout, func() { cancel(fmt.Errorf("no event received for %v", callTimeout)) })
 	defer silence.Stop()
-	arn, err := t.consumer.find(ctx, s.identity)
+	arn, err := fo.consumer.find(ctx, s.identity)
 	if err != nil {
 		return nil, errors.Join(context.Cause(ctx), err)
 	}
-	events, err := t.consumer.stream.subscribeToShard(ctx, arn, t.shard.id, start)
+	events, err := fo.consumer.stream.subscribeToShard(ctx, arn, fo.shard.id, start)
 	if err == nil {
 		s.opened()
-		start, err = t.receive(ctx, s, events, start, silence)
+		start, err = fo.receive(ctx, s, events, start, silence)
 		err = streamError(err, arn)
 	}
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
 	if hasCode(err, codeNotFound) {
-		t.consumer.invalidate(ctx, arn)
+		fo.consumer.invalidate(ctx, arn)
 	}
 	return start, err
 }
@@ -175,10 +175,10 @@ func streamError(err error, consumerARN string) error {
 	return awsconf.Explain(&smithy.OperationError{ServiceID: kinesis.ServiceID, OperationName: "SubscribeToShard", Err: err}, consumerARN)
 }
 
-func (t *fanOut) receive(ctx context.Context, s *subscription, events *kinesis.SubscribeToShardEventStream,
+func (fo *fanOut) receive(ctx context.Context, s *subscription, events *kinesis.SubscribeToShardEventStream,
 	next *types.StartingPosition, silence *time.Timer) (*types.StartingPosition, error) {
 	defer events.Close()
-	meter, counted := &t.consumer.stream.meter, time.Now()
+	meter, counted := &fo.consumer.stream.meter, time.Now()
 	defer func() { meter.pushed(0, time.Since(counted)) }()
 	for e := range events.Events() {
 		if unknown, ok := e.(*types.UnknownUnionMember); ok && unknown.Tag == initialResponse {
@@ -209,10 +209,10 @@ func (t *fanOut) receive(ctx context.Context, s *subscription, events *kinesis.S
 
 // end marks a subscription as ended, so that its readers drain it and leave, and schedules the next
 // attempt.
-func (t *fanOut) end(s *subscription, err error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	s.ended, s.failed, t.sub = true, err != nil, nil
+func (fo *fanOut) end(s *subscription, err error) {
+	fo.mu.Lock()
+	defer fo.mu.Unlock()
+	s.ended, s.failed, fo.sub = true, err != nil, nil
 	s.linger.Stop()
 	s.signal()
 	var wait time.Duration
@@ -228,21 +228,21 @@ func (t *fanOut) end(s *subscription, err error) {
 	case errors.Is(err, errNotActive), errors.Is(err, errEnded):
 		wait = lookupRetryInterval
 	default:
-		t.failures++
+		fo.failures++
 		// Skip the shortest delays, because Kinesis allows only one SubscribeToShard call per
 		// second.
-		wait = backoff(t.failures + 3)
+		wait = backoff(fo.failures + 3)
 	}
-	t.fallbackErr = fmt.Errorf("shard %s is falling back from enhanced fan-out to polling: %w", t.shard.id, err)
-	if at := time.Now().Add(wait); at.After(t.notBefore) {
-		t.notBefore = at
+	fo.fallbackErr = fmt.Errorf("shard %s is falling back from enhanced fan-out to polling: %w", fo.shard.id, err)
+	if at := time.Now().Add(wait); at.After(fo.notBefore) {
+		fo.notBefore = at
 	}
 }
 
 // state returns whether fan-out is active, the number of consecutive failures, and the reason for
 // polling.
-func (t *fanOut) state() (pushed bool, failures int, why error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.sub != nil && t.sub.live && t.fallbackErr == nil, t.failures, t.fallbackErr
+func (fo *fanOut) state() (pushed bool, failures int, why error) {
+	fo.mu.Lock()
+	defer fo.mu.Unlock()
+	return fo.sub != nil && fo.sub.live && fo.fallbackErr == nil, fo.failures, fo.fallbackErr
 }

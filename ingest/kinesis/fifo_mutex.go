@@ -6,18 +6,18 @@ import "context"
 type fifoMutex chan struct{}
 
 func newFIFOMutex() fifoMutex {
-	t := make(fifoMutex, 1)
-	t <- struct{}{}
-	return t
+	m := make(fifoMutex, 1)
+	m <- struct{}{}
+	return m
 }
 
-func (t fifoMutex) lock(ctx context.Context) error {
+func (m fifoMutex) lock(ctx context.Context) error {
 	select {
-	case <-t:
+	case <-m:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 }
 
-func (t fifoMutex) unlock() { t <- struct{}{} }
+func (m fifoMutex) unlock() { m <- struct{}{} }

@@ -64,82 +64,82 @@ func newFixture(t testing.TB, shards int) *fixture {
 	t.Cleanup(func() { fake.Close() })
 	ctx, cancel := context.WithTimeout(context.Background(), testutil.Timeout)
 	t.Cleanup(cancel)
-	b := &fixture{t: t, ctx: ctx, fake: fake, stream: "events", events: &recorder{}, clock: &clock{now: time.UnixMilli(startMillis)}}
-	fake.SetClock(b.clock.Now)
-	b.src, _, err = NewHub().Open(ctx, &schema.StreamConfig{Kind: "kinesis", Topic: b.stream, Properties: map[string]string{
+	fx := &fixture{t: t, ctx: ctx, fake: fake, stream: "events", events: &recorder{}, clock: &clock{now: time.UnixMilli(startMillis)}}
+	fake.SetClock(fx.clock.Now)
+	fx.src, _, err = NewHub().Open(ctx, &schema.StreamConfig{Kind: "kinesis", Topic: fx.stream, Properties: map[string]string{
 		"region": "us-east-1", "endpoint": fake.URL(), "accessKey": "k", "secretKey": "s", "requests_per_second_limit": "1000",
-	}}, b.events)
+	}}, fx.events)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { b.src.Close() })
-	b.src.now = b.clock.Now
-	b.client = b.src.stream.api
-	b.create(shards)
-	return b
+	t.Cleanup(func() { fx.src.Close() })
+	fx.src.now = fx.clock.Now
+	fx.client = fx.src.stream.api
+	fx.create(shards)
+	return fx
 }
 
-func (b *fixture) must(err error) {
-	b.t.Helper()
+func (fx *fixture) must(err error) {
+	fx.t.Helper()
 	if err != nil {
-		b.t.Fatal(err)
+		fx.t.Fatal(err)
 	}
 }
 
-func (b *fixture) create(shards int) {
-	b.t.Helper()
-	_, err := b.client.CreateStream(b.ctx, &kinesis.CreateStreamInput{StreamName: &b.stream, ShardCount: aws.Int32(int32(shards))})
-	b.must(err)
+func (fx *fixture) create(shards int) {
+	fx.t.Helper()
+	_, err := fx.client.CreateStream(fx.ctx, &kinesis.CreateStreamInput{StreamName: &fx.stream, ShardCount: aws.Int32(int32(shards))})
+	fx.must(err)
 }
 
 // put adds the records first..first+n-1 to the shard that owns hash key 0, one second apart, and
 // returns their sequence numbers.
-func (b *fixture) put(first, n int) []string {
-	b.t.Helper()
+func (fx *fixture) put(first, n int) []string {
+	fx.t.Helper()
 	var seqs []string
 	for i := range n {
-		b.clock.advance(time.Second)
-		out, err := b.client.PutRecord(b.ctx, &kinesis.PutRecordInput{StreamName: &b.stream, Data: []byte(strconv.Itoa(first + i)),
+		fx.clock.advance(time.Second)
+		out, err := fx.client.PutRecord(fx.ctx, &kinesis.PutRecordInput{StreamName: &fx.stream, Data: []byte(strconv.Itoa(first + i)),
 			PartitionKey: aws.String("k" + strconv.Itoa(first+i)), ExplicitHashKey: aws.String("0")})
-		b.must(err)
+		fx.must(err)
 		seqs = append(seqs, *out.SequenceNumber)
 	}
 	return seqs
 }
 
 // trim advances the clock past the retention period and expires the first n records.
-func (b *fixture) trim(n int) {
-	b.clock.advance(25 * time.Hour)
-	b.fake.Trim(b.stream, time.UnixMilli(startMillis).Add(time.Duration(n)*time.Second+time.Millisecond))
+func (fx *fixture) trim(n int) {
+	fx.clock.advance(25 * time.Hour)
+	fx.fake.Trim(fx.stream, time.UnixMilli(startMillis).Add(time.Duration(n)*time.Second+time.Millisecond))
 }
 
-func (b *fixture) open(partition uint32, from ingest.Offset) ingest.Reader {
-	b.t.Helper()
-	r, err := b.src.Open(b.ctx, partition, ingest.Position{Offset: from})
-	b.must(err)
-	b.t.Cleanup(func() { r.Close() })
+func (fx *fixture) open(partition uint32, from ingest.Offset) ingest.Reader {
+	fx.t.Helper()
+	r, err := fx.src.Open(fx.ctx, partition, ingest.Position{Offset: from})
+	fx.must(err)
+	fx.t.Cleanup(func() { r.Close() })
 	return r
 }
 
-func (b *fixture) at(text string) ingest.Offset {
-	b.t.Helper()
-	o, err := b.src.ParseOffset(text)
-	b.must(err)
+func (fx *fixture) at(text string) ingest.Offset {
+	fx.t.Helper()
+	o, err := fx.src.ParseOffset(text)
+	fx.must(err)
 	return o
 }
 
 // read fetches until it has received n records.
-func (b *fixture) read(r ingest.Reader, n int) (values []string, last *ingest.RawBatch) {
-	b.t.Helper()
+func (fx *fixture) read(r ingest.Reader, n int) (values []string, last *ingest.RawBatch) {
+	fx.t.Helper()
 	for len(values) < n {
-		batch, err := r.Fetch(b.ctx)
+		batch, err := r.Fetch(fx.ctx)
 		if err != nil {
-			b.t.Fatalf("after %d of %d records: %v", len(values), n, err)
+			fx.t.Fatalf("after %d of %d records: %v", len(values), n, err)
 		}
 		for i, rec := range batch.Records {
 			values = append(values, string(rec.Value))
 			if o := batch.Offset(i); o >= batch.Next {
-				b.t.Errorf("record %s is not before %s", b.src.FormatOffset(o), b.src.FormatOffset(batch.Next))
+				fx.t.Errorf("record %s is not before %s", fx.src.FormatOffset(o), fx.src.FormatOffset(batch.Next))
 			}
 		}
 		last = batch
@@ -148,15 +148,15 @@ func (b *fixture) read(r ingest.Reader, n int) (values []string, last *ingest.Ra
 }
 
 // lost expects the next fetch to report data loss, and returns the error.
-func (b *fixture) lost(r ingest.Reader) *ingest.OutOfRangeError {
-	b.t.Helper()
-	batch, err := r.Fetch(b.ctx)
+func (fx *fixture) lost(r ingest.Reader) *ingest.OutOfRangeError {
+	fx.t.Helper()
+	batch, err := r.Fetch(fx.ctx)
 	var out *ingest.OutOfRangeError
 	if !errors.As(err, &out) {
-		b.t.Fatalf("got %v, %v", batch, err)
+		fx.t.Fatalf("got %v, %v", batch, err)
 	}
 	if out.Earliest <= out.Wanted || out.Missing != -1 {
-		b.t.Errorf("wanted %s, earliest %s, missing %d", b.src.FormatOffset(out.Wanted), b.src.FormatOffset(out.Earliest), out.Missing)
+		fx.t.Errorf("wanted %s, earliest %s, missing %d", fx.src.FormatOffset(out.Wanted), fx.src.FormatOffset(out.Earliest), out.Missing)
 	}
 	return out
 }
@@ -215,31 +215,31 @@ func expect(t testing.TB, what string, got, want any) {
 }
 
 func TestReaderReadsInOrder(t *testing.T) {
-	b := newFixture(t, 1)
-	b.put(0, 25)
-	b.src.limit = 10
-	r := b.open(0, trimHorizon)
-	values, last := b.read(r, 25)
+	fx := newFixture(t, 1)
+	fx.put(0, 25)
+	fx.src.limit = 10
+	r := fx.open(0, trimHorizon)
+	values, last := fx.read(r, 25)
 	expect(t, "values", values, numbers(0, 25))
 	expect(t, "lag", []int64{last.Lag, last.LagMillis}, []int64{0, 0})
-	b.put(25, 3)
-	values, last = b.read(r, 3)
+	fx.put(25, 3)
+	values, last = fx.read(r, 3)
 	expect(t, "values", values, numbers(25, 3))
 	expect(t, "key", string(last.Records[len(last.Records)-1].Key), "k27")
 
 	// A second reader resumes at the first reader's offset.
-	b.put(28, 2)
-	values, _ = b.read(b.open(0, last.Next), 2)
+	fx.put(28, 2)
+	values, _ = fx.read(fx.open(0, last.Next), 2)
 	expect(t, "values", values, numbers(28, 2))
 }
 
 func TestLagIsReported(t *testing.T) {
-	b := newFixture(t, 1)
-	b.put(0, 2)
-	b.clock.advance(90 * time.Second)
-	b.src.limit = 1
-	batch, err := b.open(0, trimHorizon).Fetch(b.ctx)
-	b.must(err)
+	fx := newFixture(t, 1)
+	fx.put(0, 2)
+	fx.clock.advance(90 * time.Second)
+	fx.src.limit = 1
+	batch, err := fx.open(0, trimHorizon).Fetch(fx.ctx)
+	fx.must(err)
 	expect(t, "lag", batch.Lag, -1)
 	if batch.LagMillis < 90_000 || batch.LagMillis > 91_000 {
 		t.Errorf("behind by %d ms", batch.LagMillis)
@@ -248,13 +248,13 @@ func TestLagIsReported(t *testing.T) {
 }
 
 func TestStartPositions(t *testing.T) {
-	b := newFixture(t, 1)
-	seqs := b.put(0, 6)
+	fx := newFixture(t, 1)
+	seqs := fx.put(0, 6)
 	f := func(start ingest.Start, want ...string) {
 		t.Helper()
-		from, err := b.src.Resolve(b.ctx, 0, start)
-		b.must(err)
-		values, _ := b.read(b.open(0, from), len(want))
+		from, err := fx.src.Resolve(fx.ctx, 0, start)
+		fx.must(err)
+		values, _ := fx.read(fx.open(0, from), len(want))
 		expect(t, fmt.Sprint(start), values, want)
 	}
 	f(ingest.Start{Kind: ingest.StartEarliest}, numbers(0, 6)...)
@@ -263,83 +263,83 @@ func TestStartPositions(t *testing.T) {
 	f(ingest.Start{Kind: ingest.StartExplicit, Offset: seqs[3]}, "3", "4", "5")
 	f(ingest.Start{Kind: ingest.StartExplicit, Offset: seqs[3] + "+"}, "4", "5")
 
-	b.clock.advance(time.Second)
-	latest, err := b.src.Resolve(b.ctx, 0, ingest.Start{Kind: ingest.StartLatest})
-	b.must(err)
-	b.put(6, 1)
-	values, _ := b.read(b.open(0, latest), 1)
+	fx.clock.advance(time.Second)
+	latest, err := fx.src.Resolve(fx.ctx, 0, ingest.Start{Kind: ingest.StartLatest})
+	fx.must(err)
+	fx.put(6, 1)
+	values, _ := fx.read(fx.open(0, latest), 1)
 	expect(t, "latest", values, numbers(6, 1))
 }
 
 func TestThrottlingIsRetried(t *testing.T) {
-	b := newFixture(t, 1)
-	b.put(0, 3)
-	b.fake.Fail("GetRecords", 1, "ProvisionedThroughputExceededException")
-	b.fake.Fail("GetRecords", 1, "KMSThrottlingException")
-	values, _ := b.read(b.open(0, trimHorizon), 3)
+	fx := newFixture(t, 1)
+	fx.put(0, 3)
+	fx.fake.Fail("GetRecords", 1, "ProvisionedThroughputExceededException")
+	fx.fake.Fail("GetRecords", 1, "KMSThrottlingException")
+	values, _ := fx.read(fx.open(0, trimHorizon), 3)
 	expect(t, "values", values, numbers(0, 3))
-	expect(t, "throttled", b.events.throttled, 2)
-	expect(t, "retries", b.events.retries, 0)
+	expect(t, "throttled", fx.events.throttled, 2)
+	expect(t, "retries", fx.events.retries, 0)
 }
 
 func TestFaultsAreRetried(t *testing.T) {
-	b := newFixture(t, 1)
-	b.put(0, 3)
-	b.fake.Fail("GetShardIterator", 1, "InternalFailure")
-	b.fake.Fail("GetRecords", 1, "InternalFailure")
-	values, _ := b.read(b.open(0, trimHorizon), 3)
+	fx := newFixture(t, 1)
+	fx.put(0, 3)
+	fx.fake.Fail("GetShardIterator", 1, "InternalFailure")
+	fx.fake.Fail("GetRecords", 1, "InternalFailure")
+	values, _ := fx.read(fx.open(0, trimHorizon), 3)
 	expect(t, "values", values, numbers(0, 3))
-	expect(t, "retries", b.events.retries, 2)
+	expect(t, "retries", fx.events.retries, 2)
 }
 
 func TestShortFetchDeadlines(t *testing.T) {
-	b := newFixture(t, 1)
-	b.put(0, 3)
-	b.fake.SetDelay(30 * time.Millisecond)
-	r := b.open(0, trimHorizon)
+	fx := newFixture(t, 1)
+	fx.put(0, 3)
+	fx.fake.SetDelay(30 * time.Millisecond)
+	r := fx.open(0, trimHorizon)
 	for {
-		ctx, cancel := context.WithTimeout(b.ctx, 2*time.Millisecond)
+		ctx, cancel := context.WithTimeout(fx.ctx, 2*time.Millisecond)
 		batch, err := r.Fetch(ctx)
 		cancel()
 		if err == nil {
 			expect(t, "records", len(batch.Records), 3)
 			break
 		}
-		b.must(b.ctx.Err())
+		fx.must(fx.ctx.Err())
 	}
-	if n := b.fake.Calls("GetShardIterator"); n != 1 {
+	if n := fx.fake.Calls("GetShardIterator"); n != 1 {
 		t.Errorf("%d iterators", n)
 	}
 }
 
 func TestExpiredIteratorIsReplaced(t *testing.T) {
-	b := newFixture(t, 1)
-	b.src.limit = 2
-	b.put(0, 6)
-	r := b.open(0, trimHorizon)
-	b.read(r, 2)
-	b.fake.ExpireIterators()
-	values, _ := b.read(r, 4)
+	fx := newFixture(t, 1)
+	fx.src.limit = 2
+	fx.put(0, 6)
+	r := fx.open(0, trimHorizon)
+	fx.read(r, 2)
+	fx.fake.ExpireIterators()
+	values, _ := fx.read(r, 4)
 	expect(t, "values", values, numbers(2, 4))
-	b.fake.ExpireIterators() // expire the iterator again now that the reader has caught up
-	b.put(6, 1)
-	values, _ = b.read(r, 1)
+	fx.fake.ExpireIterators() // expire the iterator again now that the reader has caught up
+	fx.put(6, 1)
+	values, _ = fx.read(r, 1)
 	expect(t, "values", values, numbers(6, 1))
-	expect(t, "retries", b.events.retries, 0)
+	expect(t, "retries", fx.events.retries, 0)
 }
 
-func (b *fixture) split(shard string) {
-	b.t.Helper()
+func (fx *fixture) split(shard string) {
+	fx.t.Helper()
 	// Split at the middle of the hash key space.
-	_, err := b.client.SplitShard(b.ctx, &kinesis.SplitShardInput{StreamName: &b.stream, ShardToSplit: &shard,
+	_, err := fx.client.SplitShard(fx.ctx, &kinesis.SplitShardInput{StreamName: &fx.stream, ShardToSplit: &shard,
 		NewStartingHashKey: aws.String("170141183460469231731687303715884105728")})
-	b.must(err)
+	fx.must(err)
 }
 
-func (b *fixture) partitions() []ingest.Partition {
-	b.t.Helper()
-	parts, err := b.src.Partitions(b.ctx)
-	b.must(err)
+func (fx *fixture) partitions() []ingest.Partition {
+	fx.t.Helper()
+	parts, err := fx.src.Partitions(fx.ctx)
+	fx.must(err)
 	return parts
 }
 
@@ -356,36 +356,36 @@ func shards(parts []ingest.Partition) (out []string) {
 }
 
 func TestReshardingParentsBeforeChildren(t *testing.T) {
-	b := newFixture(t, 1)
-	b.fake.SetPageSize(2)
-	expect(t, "partitions", shards(b.partitions()), "[0 []]")
-	b.put(0, 3)
-	b.split("shardId-000000000000")
-	b.put(3, 2)
-	expect(t, "after the split", shards(b.partitions()), "[0 [] closed 1 [0] 2 [0]]")
-	_, err := b.client.MergeShards(b.ctx, &kinesis.MergeShardsInput{StreamName: &b.stream,
+	fx := newFixture(t, 1)
+	fx.fake.SetPageSize(2)
+	expect(t, "partitions", shards(fx.partitions()), "[0 []]")
+	fx.put(0, 3)
+	fx.split("shardId-000000000000")
+	fx.put(3, 2)
+	expect(t, "after the split", shards(fx.partitions()), "[0 [] closed 1 [0] 2 [0]]")
+	_, err := fx.client.MergeShards(fx.ctx, &kinesis.MergeShardsInput{StreamName: &fx.stream,
 		ShardToMerge: aws.String("shardId-000000000001"), AdjacentShardToMerge: aws.String("shardId-000000000002")})
-	b.must(err)
-	b.put(5, 2)
-	expect(t, "after the merge", shards(b.partitions())[3], "3 [1 2]")
-	expect(t, "events", b.events.partitionsChangedTo, []int{3, 4})
+	fx.must(err)
+	fx.put(5, 2)
+	expect(t, "after the merge", shards(fx.partitions())[3], "3 [1 2]")
+	expect(t, "events", fx.events.partitionsChangedTo, []int{3, 4})
 
 	f := func(partition uint32, want []string) {
 		t.Helper()
-		r := b.open(partition, trimHorizon)
-		values, last := b.read(r, len(want))
+		r := fx.open(partition, trimHorizon)
+		values, last := fx.read(r, len(want))
 		expect(t, "values", values, want)
 		if partition == 3 {
 			return // this shard is still open, so it has no end
 		}
-		if _, err := r.Fetch(b.ctx); !errors.Is(err, ingest.ErrEndOfPartition) {
+		if _, err := r.Fetch(fx.ctx); !errors.Is(err, ingest.ErrEndOfPartition) {
 			t.Errorf("end of %d: %v", partition, err)
 		}
 		if last == nil {
 			return
 		}
 		// A new reader also detects the end of the shard.
-		if _, err := b.open(partition, last.Next).Fetch(b.ctx); !errors.Is(err, ingest.ErrEndOfPartition) {
+		if _, err := fx.open(partition, last.Next).Fetch(fx.ctx); !errors.Is(err, ingest.ErrEndOfPartition) {
 			t.Errorf("end of %d by a new reader: %v", partition, err)
 		}
 	}
@@ -396,26 +396,26 @@ func TestReshardingParentsBeforeChildren(t *testing.T) {
 }
 
 func TestEmptyReadsOfASparseShard(t *testing.T) {
-	b := newFixture(t, 1)
-	b.put(0, 5)
-	b.src.limit = 2
-	_, last := b.read(b.open(0, trimHorizon), 2)
-	b.fake.ReadEmpty(b.stream, 3)
-	values, _ := b.read(b.open(0, last.Next), 3)
+	fx := newFixture(t, 1)
+	fx.put(0, 5)
+	fx.src.limit = 2
+	_, last := fx.read(fx.open(0, trimHorizon), 2)
+	fx.fake.ReadEmpty(fx.stream, 3)
+	values, _ := fx.read(fx.open(0, last.Next), 3)
 	expect(t, "values", values, numbers(2, 3))
 }
 
 func TestUnknownShard(t *testing.T) {
-	b := newFixture(t, 1)
-	if _, err := b.open(7, trimHorizon).Fetch(b.ctx); !errors.Is(err, ingest.ErrUnknownPartition) {
+	fx := newFixture(t, 1)
+	if _, err := fx.open(7, trimHorizon).Fetch(fx.ctx); !errors.Is(err, ingest.ErrUnknownPartition) {
 		t.Errorf("got %v", err)
 	}
 }
 
 func TestRetention(t *testing.T) {
-	b := newFixture(t, 1)
-	ms, err := b.src.RetentionMillis(b.ctx)
-	b.must(err)
+	fx := newFixture(t, 1)
+	ms, err := fx.src.RetentionMillis(fx.ctx)
+	fx.must(err)
 	expect(t, "retention", ms, 24*time.Hour.Milliseconds())
 }
 

@@ -15,98 +15,98 @@ import (
 )
 
 func TestTrimmedRecordsAreReported(t *testing.T) {
-	b := newFixture(t, 1)
-	b.put(0, 10)
-	b.src.limit = 4
-	r := b.open(0, trimHorizon)
-	_, last := b.read(r, 4)
+	fx := newFixture(t, 1)
+	fx.put(0, 10)
+	fx.src.limit = 4
+	r := fx.open(0, trimHorizon)
+	_, last := fx.read(r, 4)
 	stood := last.Next
-	b.trim(6)
-	out := b.lost(b.open(0, stood))
+	fx.trim(6)
+	out := fx.lost(fx.open(0, stood))
 
 	// Reading can resume after the gap.
-	values, _ := b.read(b.open(0, out.Earliest), 4)
+	values, _ := fx.read(fx.open(0, out.Earliest), 4)
 	expect(t, "values", values, numbers(6, 4))
 
 	// Once a reader has reported the data loss, later fetches report it again.
-	gone := b.open(0, stood)
-	b.lost(gone)
-	b.lost(gone)
+	gone := fx.open(0, stood)
+	fx.lost(gone)
+	fx.lost(gone)
 }
 
 // idle fetches a batch without records and returns its position.
-func (b *fixture) idle(r ingest.Reader) ingest.Offset {
-	b.t.Helper()
-	batch, err := r.Fetch(b.ctx)
-	b.must(err)
+func (fx *fixture) idle(r ingest.Reader) ingest.Offset {
+	fx.t.Helper()
+	batch, err := r.Fetch(fx.ctx)
+	fx.must(err)
 	if len(batch.Records) > 0 || batch.Lag != 0 || batch.LagMillis != 0 {
-		b.t.Fatalf("not idle: %+v", batch)
+		fx.t.Fatalf("not idle: %+v", batch)
 	}
 	return batch.Next
 }
 
 func TestIdleShardLosesNothing(t *testing.T) {
-	b := newFixture(t, 1)
-	b.put(0, 3)
-	r := b.open(0, trimHorizon)
-	_, last := b.read(r, 3)
+	fx := newFixture(t, 1)
+	fx.put(0, 3)
+	r := fx.open(0, trimHorizon)
+	_, last := fx.read(r, 3)
 	stood := last.Next
 	var at ingest.Offset
 	for range 3 {
 		// Each step expires the shard iterators. From the second step on, the last consumed record
 		// is also past the 24-hour retention.
-		b.clock.advance(20 * time.Hour)
-		b.fake.Trim(b.stream, b.clock.Now().Add(-24*time.Hour))
-		next := b.idle(r)
+		fx.clock.advance(20 * time.Hour)
+		fx.fake.Trim(fx.stream, fx.clock.Now().Add(-24*time.Hour))
+		next := fx.idle(r)
 		if next <= stood || next <= at {
-			t.Errorf("%s does not follow %s", b.src.FormatOffset(next), b.src.FormatOffset(at))
+			t.Errorf("%s does not follow %s", fx.src.FormatOffset(next), fx.src.FormatOffset(at))
 		}
 		at = next
 	}
-	fresh, old := b.open(0, at), b.open(0, stood)
-	b.put(3, 1)
+	fresh, old := fx.open(0, at), fx.open(0, stood)
+	fx.put(3, 1)
 	for _, r := range []ingest.Reader{r, fresh} {
-		values, _ := b.read(r, 1)
+		values, _ := fx.read(r, 1)
 		expect(t, "values", values, numbers(3, 1))
 	}
 	// A position that was not refreshed for a day may have lost records.
-	b.lost(old)
-	expect(t, "retries", b.events.retries, 0)
+	fx.lost(old)
+	expect(t, "retries", fx.events.retries, 0)
 }
 
 func TestStartInTheUnreadPast(t *testing.T) {
-	b := newFixture(t, 1)
-	latest, err := b.src.Resolve(b.ctx, 0, ingest.Start{Kind: ingest.StartLatest})
-	b.must(err)
-	b.put(0, 8)
-	b.trim(5)
-	out := b.lost(b.open(0, latest))
-	values, _ := b.read(b.open(0, out.Earliest), 3)
+	fx := newFixture(t, 1)
+	latest, err := fx.src.Resolve(fx.ctx, 0, ingest.Start{Kind: ingest.StartLatest})
+	fx.must(err)
+	fx.put(0, 8)
+	fx.trim(5)
+	out := fx.lost(fx.open(0, latest))
+	values, _ := fx.read(fx.open(0, out.Earliest), 3)
 	expect(t, "values", values, numbers(5, 3))
 
 	// Resolving the same timestamp now gives the trim horizon.
-	from, err := b.src.Resolve(b.ctx, 0, ingest.Start{Kind: ingest.StartTimestamp, Timestamp: startMillis})
-	b.must(err)
-	expect(t, "start", strings.HasPrefix(b.src.FormatOffset(from), "TRIM_HORIZON@"), true)
-	values, _ = b.read(b.open(0, from), 3)
+	from, err := fx.src.Resolve(fx.ctx, 0, ingest.Start{Kind: ingest.StartTimestamp, Timestamp: startMillis})
+	fx.must(err)
+	expect(t, "start", strings.HasPrefix(fx.src.FormatOffset(from), "TRIM_HORIZON@"), true)
+	values, _ = fx.read(fx.open(0, from), 3)
 	expect(t, "values", values, numbers(5, 3))
 }
 
 func TestExplicitOffsetThatWasTrimmed(t *testing.T) {
-	b := newFixture(t, 1)
-	seqs := b.put(0, 4)
-	b.trim(2)
-	b.lost(b.open(0, b.at(seqs[0])))
-	b.lost(b.open(0, b.at(seqs[1]+"+")))
-	values, _ := b.read(b.open(0, b.at(seqs[2])), 2)
+	fx := newFixture(t, 1)
+	seqs := fx.put(0, 4)
+	fx.trim(2)
+	fx.lost(fx.open(0, fx.at(seqs[0])))
+	fx.lost(fx.open(0, fx.at(seqs[1]+"+")))
+	values, _ := fx.read(fx.open(0, fx.at(seqs[2])), 2)
 	expect(t, "values", values, numbers(2, 2))
 }
 
 // awaitRetries waits until the source has reported n retries in total.
-func (b *fixture) awaitRetries(n int) {
-	b.t.Helper()
-	testutil.Eventually(b.t, func() error {
-		if got := b.events.retryCount(); got < n {
+func (fx *fixture) awaitRetries(n int) {
+	fx.t.Helper()
+	testutil.Eventually(fx.t, func() error {
+		if got := fx.events.retryCount(); got < n {
 			return fmt.Errorf("the source has reported %d retries, want %d", got, n)
 		}
 		return nil
@@ -114,26 +114,26 @@ func (b *fixture) awaitRetries(n int) {
 }
 
 func TestStreamRecreated(t *testing.T) {
-	b := newFixture(t, 1)
-	b.put(0, 3)
-	_, last := b.read(b.open(0, trimHorizon), 3)
-	_, err := b.client.DeleteStream(b.ctx, &kinesis.DeleteStreamInput{StreamName: &b.stream})
-	b.must(err)
-	r := b.open(0, trimHorizon)
-	b.awaitRetries(1) // the reader waits for the stream
-	b.create(1)
-	b.put(10, 9)
-	values, _ := b.read(r, 9)
+	fx := newFixture(t, 1)
+	fx.put(0, 3)
+	_, last := fx.read(fx.open(0, trimHorizon), 3)
+	_, err := fx.client.DeleteStream(fx.ctx, &kinesis.DeleteStreamInput{StreamName: &fx.stream})
+	fx.must(err)
+	r := fx.open(0, trimHorizon)
+	fx.awaitRetries(1) // the reader waits for the stream
+	fx.create(1)
+	fx.put(10, 9)
+	values, _ := fx.read(r, 9)
 	expect(t, "values", values, numbers(10, 9))
 
 	// A sequence number beyond the new stream's end is invalid.
 	p, err := decodeOffset(last.Next)
-	b.must(err)
+	fx.must(err)
 	p.seq.Lsh(p.seq, 1)
-	before := b.events.retryCount()
-	stray := b.open(0, p.offset())
-	b.awaitRetries(before + 1)
-	ctx, cancel := context.WithTimeout(b.ctx, time.Millisecond)
+	before := fx.events.retryCount()
+	stray := fx.open(0, p.offset())
+	fx.awaitRetries(before + 1)
+	ctx, cancel := context.WithTimeout(fx.ctx, time.Millisecond)
 	defer cancel()
 	if _, err := stray.Fetch(ctx); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("got %v", err)
@@ -141,15 +141,15 @@ func TestStreamRecreated(t *testing.T) {
 }
 
 func TestClosedShardTrimmedWhole(t *testing.T) {
-	b := newFixture(t, 1)
-	b.put(0, 4)
-	b.src.limit = 2
-	_, last := b.read(b.open(0, trimHorizon), 2)
+	fx := newFixture(t, 1)
+	fx.put(0, 4)
+	fx.src.limit = 2
+	_, last := fx.read(fx.open(0, trimHorizon), 2)
 	stood := last.Next
-	b.split("shardId-000000000000")
-	b.trim(4)
-	out := b.lost(b.open(0, stood))
-	if _, err := b.open(0, out.Earliest).Fetch(b.ctx); !errors.Is(err, ingest.ErrEndOfPartition) {
+	fx.split("shardId-000000000000")
+	fx.trim(4)
+	out := fx.lost(fx.open(0, stood))
+	if _, err := fx.open(0, out.Earliest).Fetch(fx.ctx); !errors.Is(err, ingest.ErrEndOfPartition) {
 		t.Errorf("fetch after the gap: %v", err)
 	}
 }

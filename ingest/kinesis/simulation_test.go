@@ -54,82 +54,82 @@ var lives = flag.Int("lives", 8, "number of random lives of a stream")
 // Each table receives each record exactly once, unless the record is in a reported gap.
 func TestRandomStreamHistories(t *testing.T) {
 	for seed := range uint64(testutil.ScaleFlag("lives", 2, *lives)) {
-		inBubble(t, 1+int(seed%3), func(b *fixture) {
-			p := &simulation{fixture: b, rnd: rand.New(rand.NewPCG(seed, 0))}
+		inBubble(t, 1+int(seed%3), func(fx *fixture) {
+			s := &simulation{fixture: fx, rnd: rand.New(rand.NewPCG(seed, 0))}
 			// Close the fixture's default source, because its rate limit would apply to all sources
 			// of the stream.
-			b.src.Close()
-			for range 1 + p.rnd.IntN(3) {
-				src := b.table(map[string]string{"requests_per_second_limit": "0.05", "maxRecordsToFetch": strconv.Itoa(1 + p.rnd.IntN(9)),
-					"fanOut": strconv.FormatBool(seed%2 == 1 && p.rnd.IntN(4) > 0)})
-				p.tables = append(p.tables, &simulatedTable{src: src, parts: map[uint32]*shardReadState{}, got: map[string]int{}})
+			fx.src.Close()
+			for range 1 + s.rnd.IntN(3) {
+				src := fx.table(map[string]string{"requests_per_second_limit": "0.05", "maxRecordsToFetch": strconv.Itoa(1 + s.rnd.IntN(9)),
+					"fanOut": strconv.FormatBool(seed%2 == 1 && s.rnd.IntN(4) > 0)})
+				s.tables = append(s.tables, &simulatedTable{src: src, parts: map[uint32]*shardReadState{}, got: map[string]int{}})
 			}
-			for _, c := range p.tables {
-				p.discover(c)
+			for _, c := range s.tables {
+				s.discover(c)
 			}
 			for range 60 {
-				p.step()
+				s.step()
 			}
-			p.write(200) // a gap is detected only at the shard's next record
-			for i, c := range p.tables {
+			s.write(200) // a gap is detected only at the shard's next record
+			for i, c := range s.tables {
 				wrong := "unread"
 				for n := 0; n < 2000 && wrong != ""; n++ {
-					p.discover(c)
-					p.read(c)
-					wrong = p.check(c)
+					s.discover(c)
+					s.read(c)
+					wrong = s.check(c)
 				}
 				if wrong != "" {
 					t.Errorf("seed %d, table %d: %s", seed, i, wrong)
 				}
-				p.stop(c)
+				s.stop(c)
 			}
 		})
 	}
 }
 
-func (p *simulation) step() {
-	c := p.tables[p.rnd.IntN(len(p.tables))]
-	switch n := p.rnd.IntN(100); {
+func (s *simulation) step() {
+	c := s.tables[s.rnd.IntN(len(s.tables))]
+	switch n := s.rnd.IntN(100); {
 	case n < 45:
-		p.write(1 + p.rnd.IntN(20))
+		s.write(1 + s.rnd.IntN(20))
 	case n < 47:
-		p.fake.CutSubscriptions()
+		s.fake.CutSubscriptions()
 	case n < 75:
-		p.read(c)
+		s.read(c)
 	case n < 82:
-		p.stop(c)
+		s.stop(c)
 	case n < 88:
-		p.discover(c)
+		s.discover(c)
 	case n < 96:
-		p.reshard()
+		s.reshard()
 	default:
-		p.day()
+		s.day()
 	}
 }
 
-func (p *simulation) write(n int) {
+func (s *simulation) write(n int) {
 	for range n {
-		values := numbers(len(p.records), 1+p.rnd.IntN(2)*p.rnd.IntN(4))
+		values := numbers(len(s.records), 1+s.rnd.IntN(2)*s.rnd.IntN(4))
 		data := values[0]
 		if len(values) > 1 {
 			data = aggregate(values...)
 		}
-		out, err := p.client.PutRecord(p.ctx, &kinesis.PutRecordInput{StreamName: &p.stream, Data: []byte(data),
-			PartitionKey: aws.String(strconv.Itoa(p.rnd.Int()))})
-		p.must(err)
+		out, err := s.client.PutRecord(s.ctx, &kinesis.PutRecordInput{StreamName: &s.stream, Data: []byte(data),
+			PartitionKey: aws.String(strconv.Itoa(s.rnd.Int()))})
+		s.must(err)
 		shard, err := shardNumber(*out.ShardId)
-		p.must(err)
+		s.must(err)
 		for i := range values {
-			p.records = append(p.records, recordLocation{shard, p.at(fmt.Sprint(*out.SequenceNumber, ":", i))})
+			s.records = append(s.records, recordLocation{shard, s.at(fmt.Sprint(*out.SequenceNumber, ":", i))})
 		}
 	}
 }
 
 // reshard splits a shard in the middle, or merges it with its neighbour.
-func (p *simulation) reshard() {
-	list, err := p.client.ListShards(p.ctx, &kinesis.ListShardsInput{StreamName: &p.stream})
-	p.must(err)
-	sh := list.Shards[p.rnd.IntN(len(list.Shards))]
+func (s *simulation) reshard() {
+	list, err := s.client.ListShards(s.ctx, &kinesis.ListShardsInput{StreamName: &s.stream})
+	s.must(err)
+	sh := list.Shards[s.rnd.IntN(len(list.Shards))]
 	low, _ := new(big.Int).SetString(*sh.HashKeyRange.StartingHashKey, 10)
 	high, _ := new(big.Int).SetString(*sh.HashKeyRange.EndingHashKey, 10)
 	if isClosed(&sh) {
@@ -138,81 +138,81 @@ func (p *simulation) reshard() {
 	next := high.String()
 	for _, other := range list.Shards {
 		from, _ := new(big.Int).SetString(*other.HashKeyRange.StartingHashKey, 10)
-		if !isClosed(&other) && from.Sub(from, big.NewInt(1)).String() == next && p.rnd.IntN(2) == 0 {
-			_, err = p.client.MergeShards(p.ctx, &kinesis.MergeShardsInput{StreamName: &p.stream, ShardToMerge: sh.ShardId, AdjacentShardToMerge: other.ShardId})
-			p.must(err)
+		if !isClosed(&other) && from.Sub(from, big.NewInt(1)).String() == next && s.rnd.IntN(2) == 0 {
+			_, err = s.client.MergeShards(s.ctx, &kinesis.MergeShardsInput{StreamName: &s.stream, ShardToMerge: sh.ShardId, AdjacentShardToMerge: other.ShardId})
+			s.must(err)
 			return
 		}
 	}
 	middle := low.Add(low, high).Rsh(low, 1).String()
-	_, err = p.client.SplitShard(p.ctx, &kinesis.SplitShardInput{StreamName: &p.stream, ShardToSplit: sh.ShardId, NewStartingHashKey: &middle})
-	p.must(err)
+	_, err = s.client.SplitShard(s.ctx, &kinesis.SplitShardInput{StreamName: &s.stream, ShardToSplit: sh.ShardId, NewStartingHashKey: &middle})
+	s.must(err)
 }
 
 // day skips past the retention period while most tables are stopped, and expires the earlier
 // records and closed shards.
-func (p *simulation) day() {
-	p.days++
-	for _, c := range p.tables {
-		if p.rnd.IntN(4) > 0 {
-			p.stop(c)
+func (s *simulation) day() {
+	s.days++
+	for _, c := range s.tables {
+		if s.rnd.IntN(4) > 0 {
+			s.stop(c)
 		}
 	}
-	list, err := p.client.ListShards(p.ctx, &kinesis.ListShardsInput{StreamName: &p.stream})
-	p.must(err)
+	list, err := s.client.ListShards(s.ctx, &kinesis.ListShardsInput{StreamName: &s.stream})
+	s.must(err)
 	time.Sleep(25 * time.Hour)
-	p.fake.Trim(p.stream, time.Now().Add(-24*time.Hour))
+	s.fake.Trim(s.stream, time.Now().Add(-24*time.Hour))
 	for _, sh := range list.Shards {
 		if isClosed(&sh) {
-			p.fake.ExpireShard(p.stream, *sh.ShardId)
+			s.fake.ExpireShard(s.stream, *sh.ShardId)
 		}
 	}
 }
 
 // discover adds new shards, including those that expired before they were listed.
-func (p *simulation) discover(c *simulatedTable) {
+func (s *simulation) discover(c *simulatedTable) {
 	now := time.Now().UnixMilli()
 	defer func() { c.since = now }()
-	parts, err := c.src.Partitions(p.ctx)
-	p.must(err)
+	parts, err := c.src.Partitions(s.ctx)
+	s.must(err)
 	next := uint32(len(c.parts)) // shard numbers are consecutive
 	for _, part := range parts {
 		for ; part.ID > next; next++ {
-			c.parts[next] = p.begin(c, ingest.Partition{ID: next, Stream: part.Stream})
+			c.parts[next] = s.begin(c, ingest.Partition{ID: next, Stream: part.Stream})
 		}
 		if part.ID == next {
-			c.parts[next] = p.begin(c, part)
+			c.parts[next] = s.begin(c, part)
 			next++
 		}
 	}
 }
 
-func (p *simulation) begin(c *simulatedTable, part ingest.Partition) *shardReadState {
-	at, err := c.src.Resolve(p.ctx, part.ID, ingest.Start{Kind: ingest.StartEarliest, Timestamp: c.since})
-	p.must(err)
+func (s *simulation) begin(c *simulatedTable, part ingest.Partition) *shardReadState {
+	at, err := c.src.Resolve(s.ctx, part.ID, ingest.Start{Kind: ingest.StartEarliest, Timestamp: c.since})
+	s.must(err)
 	return &shardReadState{parents: part.Parents, at: ingest.Position{Stream: part.Stream, Offset: at}}
 }
 
 // read fetches once from each shard whose parents are done.
-func (p *simulation) read(c *simulatedTable) {
+func (s *simulation) read(c *simulatedTable) {
 	for id, r := range c.parts {
 		ready := !r.done
 		for _, parent := range r.parents {
 			ready = ready && c.parts[parent].done
 		}
 		if ready {
-			p.fetch(c, id, r)
+			s.fetch(c, id, r)
 		}
 	}
 }
 
-func (p *simulation) fetch(c *simulatedTable, id uint32, r *shardReadState) {
+func (s *simulation) fetch(c *simulatedTable, id uint32, r *shardReadState) {
 	if r.reader == nil {
 		var err error
-		r.reader, err = c.src.Open(p.ctx, id, r.at)
-		p.must(err)
+		r.reader, err = c.src.Open(s.ctx, id, r.at)
+		s.must(err)
 	}
-	ctx, cancel := context.WithTimeout(p.ctx, time.Duration(p.rnd.IntN(60))*time.Second)
+	ctx, cancel := context.WithTimeout(s.ctx, time.Duration(s.rnd.IntN(60))*time.Second)
 	defer cancel()
 	b, err := r.reader.Fetch(ctx)
 	var out *ingest.OutOfRangeError
@@ -226,7 +226,7 @@ func (p *simulation) fetch(c *simulatedTable, id uint32, r *shardReadState) {
 		r.close()
 	case errors.Is(err, context.DeadlineExceeded):
 	default:
-		p.must(err)
+		s.must(err)
 		for _, rec := range b.Records {
 			c.got[string(rec.Value)]++
 		}
@@ -241,15 +241,15 @@ func (r *shardReadState) close() {
 	}
 }
 
-func (p *simulation) stop(c *simulatedTable) {
+func (s *simulation) stop(c *simulatedTable) {
 	for _, r := range c.parts {
 		r.close()
 	}
 }
 
 // check describes the first incorrectly delivered record, or returns "".
-func (p *simulation) check(c *simulatedTable) string {
-	for i, w := range p.records {
+func (s *simulation) check(c *simulatedTable) string {
+	for i, w := range s.records {
 		got, gaps := c.got[strconv.Itoa(i)], 0
 		if r := c.parts[w.shard]; r != nil {
 			for _, g := range r.gaps {
@@ -258,7 +258,7 @@ func (p *simulation) check(c *simulatedTable) string {
 				}
 			}
 		}
-		if got+gaps != 1 || gaps > 0 && p.days == 0 {
+		if got+gaps != 1 || gaps > 0 && s.days == 0 {
 			return fmt.Sprintf("record %d of shard %d came %d times and lies in %d gaps", i, w.shard, got, gaps)
 		}
 	}

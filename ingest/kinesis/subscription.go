@@ -57,11 +57,11 @@ const (
 	nearMillis = 1000
 )
 
-func newSubscription(t *fanOut, identity string, at position, cancel context.CancelFunc) *subscription {
-	s := &subscription{fanOut: t, identity: identity, begun: time.Now(), cancel: cancel, changed: make(chan struct{}), base: at.whole(), head: at.whole()}
+func newSubscription(fo *fanOut, identity string, at position, cancel context.CancelFunc) *subscription {
+	s := &subscription{fanOut: fo, identity: identity, begun: time.Now(), cancel: cancel, changed: make(chan struct{}), base: at.whole(), head: at.whole()}
 	s.linger = time.AfterFunc(lingerFor, func() {
-		t.mu.Lock()
-		defer t.mu.Unlock()
+		fo.mu.Lock()
+		defer fo.mu.Unlock()
 		if s.live && s.readers == 0 {
 			cancel()
 		}

@@ -123,22 +123,22 @@ func (s *shard) join(p *poller) *subscriber {
 func (s *shard) rejoin(p *poller) *subscriber {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	f := cmp.Or(s.tailer, s.parked)
-	if f == nil || f.last == nil || f.identity != p.identity || p.at.kind != atRecord || !p.at.isAfter() || p.at.seq.Cmp(f.last) != 0 {
+	t := cmp.Or(s.tailer, s.parked)
+	if t == nil || t.last == nil || t.identity != p.identity || p.at.kind != atRecord || !p.at.isAfter() || p.at.seq.Cmp(t.last) != 0 {
 		return nil
 	}
 	if s.tailer == nil {
-		s.start(&tailer{identity: f.identity, iterator: f.iterator, limit: p.src.limit, last: f.last})
+		s.start(&tailer{identity: t.identity, iterator: t.iterator, limit: p.src.limit, last: t.last})
 	}
 	return s.subscribe(p)
 }
 
-// start runs f in a new goroutine as the shard's shared polling loop. The caller holds s.mu.
-func (s *shard) start(f *tailer) {
+// start runs t in a new goroutine as the shard's shared polling loop. The caller holds s.mu.
+func (s *shard) start(t *tailer) {
 	ctx, cancel := context.WithCancel(context.Background())
-	f.shard, f.cancel, f.done, f.subs = s, cancel, make(chan struct{}), map[*subscriber]struct{}{}
-	s.tailer, s.parked = f, nil
-	safego.Daemon(nil, func() { f.run(ctx) })
+	t.shard, t.cancel, t.done, t.subs = s, cancel, make(chan struct{}), map[*subscriber]struct{}{}
+	s.tailer, s.parked = t, nil
+	safego.Daemon(nil, func() { t.run(ctx) })
 }
 
 func (s *shard) subscribe(p *poller) *subscriber {
@@ -149,9 +149,9 @@ func (s *shard) subscribe(p *poller) *subscriber {
 
 // leave unsubscribes sub. If it was the last subscriber, leave stops the tailer and waits for it.
 func (s *shard) leave(sub *subscriber) {
-	if f := s.removeSubscriber(sub); f != nil {
-		f.cancel()
-		<-f.done
+	if t := s.removeSubscriber(sub); t != nil {
+		t.cancel()
+		<-t.done
 	}
 }
 
@@ -160,55 +160,55 @@ func (s *shard) leave(sub *subscriber) {
 func (s *shard) removeSubscriber(sub *subscriber) *tailer {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	f := s.tailer
-	if f == nil {
+	t := s.tailer
+	if t == nil {
 		return nil
 	}
-	if _, in := f.subs[sub]; !in {
+	if _, in := t.subs[sub]; !in {
 		return nil // sub's queue overflowed, or sub belongs to a tailer that has stopped
 	}
-	delete(f.subs, sub)
-	if len(f.subs) > 0 {
+	delete(t.subs, sub)
+	if len(t.subs) > 0 {
 		return nil
 	}
 	s.tailer = nil
-	return f
+	return t
 }
 
 // run calls GetRecords for all subscribers until the shard ends, a call fails, or no subscribers
 // remain. Each remaining subscriber then polls the shard itself, and so sees any persistent error.
-func (f *tailer) run(ctx context.Context) {
-	defer close(f.done)
-	defer f.end()
+func (t *tailer) run(ctx context.Context) {
+	defer close(t.done)
+	defer t.end()
 	for more := true; more; {
-		if f.shard.await(ctx) != nil {
-			f.park()
+		if t.shard.await(ctx) != nil {
+			t.park()
 			return
 		}
 		// After a panic the tailer stops, and each subscriber polls the shard itself.
-		if safego.Call(func() error { more = f.read(ctx); return nil }) != nil {
+		if safego.Call(func() error { more = t.read(ctx); return nil }) != nil {
 			more = false
 		}
-		f.shard.readLock.unlock()
+		t.shard.readLock.unlock()
 	}
 }
 
-// park saves f in the shard after its last subscriber has left, so that shard.rejoin can resume
-// polling from f's shard iterator instead of requesting a new one.
-func (f *tailer) park() {
-	f.shard.mu.Lock()
-	defer f.shard.mu.Unlock()
-	if f.shard.tailer == nil {
-		f.shard.parked = f
+// park saves t in the shard after its last subscriber has left, so that shard.rejoin can resume
+// polling from t's shard iterator instead of requesting a new one.
+func (t *tailer) park() {
+	t.shard.mu.Lock()
+	defer t.shard.mu.Unlock()
+	if t.shard.tailer == nil {
+		t.shard.parked = t
 	}
 }
 
-func (f *tailer) read(ctx context.Context) (more bool) {
+func (t *tailer) read(ctx context.Context) (more bool) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	out, err := f.shard.read(ctx, f.iterator, f.limit)
+	out, err := t.shard.read(ctx, t.iterator, t.limit)
 	if isThrottle(err) {
-		f.reportThrottle(f.shard.throttled, err)
+		t.reportThrottle(t.shard.throttled, err)
 		return true
 	}
 	if err != nil {
@@ -216,14 +216,14 @@ func (f *tailer) read(ctx context.Context) (more bool) {
 		// iterator for reuse (see park) and exits.
 		return errors.Is(ctx.Err(), context.Canceled)
 	}
-	f.iterator = out.NextShardIterator
-	return f.send(out) && f.iterator != nil
+	t.iterator = out.NextShardIterator
+	return t.send(out) && t.iterator != nil
 }
 
-func (f *tailer) reportThrottle(attempt int, err error) {
-	f.shard.mu.Lock()
-	subs := slices.Collect(maps.Keys(f.subs))
-	f.shard.mu.Unlock()
+func (t *tailer) reportThrottle(attempt int, err error) {
+	t.shard.mu.Lock()
+	subs := slices.Collect(maps.Keys(t.subs))
+	t.shard.mu.Unlock()
 	for _, sub := range subs {
 		sub.poller.report(attempt, err)
 	}
@@ -231,40 +231,40 @@ func (f *tailer) reportThrottle(attempt int, err error) {
 
 // send queues a response for each subscriber and drops those whose queue is full. It reports
 // whether any remain.
-func (f *tailer) send(out *kinesis.GetRecordsOutput) bool {
+func (t *tailer) send(out *kinesis.GetRecordsOutput) bool {
 	size := sizeOf(out.Records)
-	f.shard.mu.Lock()
-	defer f.shard.mu.Unlock()
+	t.shard.mu.Lock()
+	defer t.shard.mu.Unlock()
 	if n := len(out.Records); n > 0 {
 		at, _ := sequencePosition(aws.ToString(out.Records[n-1].SequenceNumber))
-		f.last = at.seq // nil for an invalid sequence number, which each subscriber reports itself
+		t.last = at.seq // nil for an invalid sequence number, which each subscriber reports itself
 	}
 	nothing := len(out.Records) == 0 && out.NextShardIterator != nil
-	for sub := range f.subs {
+	for sub := range t.subs {
 		if nothing && len(sub.responses) > 0 {
 			continue // do not queue an empty response behind unread responses
 		}
 		if len(sub.responses) == maxWaiting || len(sub.responses) > 0 && sub.waiting.Load()+size > maxWaitingBytes {
-			delete(f.subs, sub)
+			delete(t.subs, sub)
 			close(sub.responses)
 			continue
 		}
 		sub.waiting.Add(size)
 		sub.responses <- out
 	}
-	return len(f.subs) > 0
+	return len(t.subs) > 0
 }
 
-func (f *tailer) end() {
-	f.shard.mu.Lock()
-	defer f.shard.mu.Unlock()
-	for sub := range f.subs {
+func (t *tailer) end() {
+	t.shard.mu.Lock()
+	defer t.shard.mu.Unlock()
+	for sub := range t.subs {
 		sub.failed = true
 		close(sub.responses)
 	}
-	clear(f.subs)
-	if f.shard.tailer == f {
-		f.shard.tailer = nil
+	clear(t.subs)
+	if t.shard.tailer == t {
+		t.shard.tailer = nil
 	}
 }
 

@@ -19,60 +19,60 @@ import (
 )
 
 // inBubble runs f against the fake with synctest's virtual time.
-func inBubble(t *testing.T, shards int, f func(b *fixture)) {
+func inBubble(t *testing.T, shards int, f func(fx *fixture)) {
 	t.Helper()
 	testutil.Bubble(t, func(t *testing.T) {
-		b := &fixture{t: t, ctx: t.Context(), fake: kinesisfake.New(), stream: "events", events: &recorder{}, clock: &clock{now: time.Now()}}
-		b.hub = NewHub()
-		b.hub.transport = b.fake
-		b.src = b.table(nil)
-		b.client = b.src.stream.api
-		b.create(shards)
-		f(b)
+		fx := &fixture{t: t, ctx: t.Context(), fake: kinesisfake.New(), stream: "events", events: &recorder{}, clock: &clock{now: time.Now()}}
+		fx.hub = NewHub()
+		fx.hub.transport = fx.fake
+		fx.src = fx.table(nil)
+		fx.client = fx.src.stream.api
+		fx.create(shards)
+		f(fx)
 	})
 }
 
 // table opens another source for the fixture's stream.
-func (b *fixture) table(props map[string]string) *Source {
-	b.t.Helper()
+func (fx *fixture) table(props map[string]string) *Source {
+	fx.t.Helper()
 	all := map[string]string{"region": "us-east-1", "accessKey": "k", "secretKey": "s"}
 	maps.Copy(all, props)
-	src, _, err := b.hub.Open(ingest.WithCluster(b.ctx, "c1"), &schema.StreamConfig{Kind: "kinesis", Topic: b.stream, Properties: all}, b.events)
-	b.must(err)
-	b.t.Cleanup(func() { src.Close() })
+	src, _, err := fx.hub.Open(ingest.WithCluster(fx.ctx, "c1"), &schema.StreamConfig{Kind: "kinesis", Topic: fx.stream, Properties: all}, fx.events)
+	fx.must(err)
+	fx.t.Cleanup(func() { src.Close() })
 	return src
 }
 
 // from opens a reader of the given source at a position.
-func (b *fixture) from(src *Source, partition uint32, at ingest.Position) ingest.Reader {
-	b.t.Helper()
-	r, err := src.Open(b.ctx, partition, at)
-	b.must(err)
-	b.t.Cleanup(func() { r.Close() })
+func (fx *fixture) from(src *Source, partition uint32, at ingest.Position) ingest.Reader {
+	fx.t.Helper()
+	r, err := src.Open(fx.ctx, partition, at)
+	fx.must(err)
+	fx.t.Cleanup(func() { r.Close() })
 	return r
 }
 
-func (b *fixture) putOne(value string) {
-	b.t.Helper()
-	_, err := b.client.PutRecord(b.ctx, &kinesis.PutRecordInput{StreamName: &b.stream, Data: []byte(value), PartitionKey: aws.String("k"), ExplicitHashKey: aws.String("0")})
-	b.must(err)
+func (fx *fixture) putOne(value string) {
+	fx.t.Helper()
+	_, err := fx.client.PutRecord(fx.ctx, &kinesis.PutRecordInput{StreamName: &fx.stream, Data: []byte(value), PartitionKey: aws.String("k"), ExplicitHashKey: aws.String("0")})
+	fx.must(err)
 }
 
 func TestTablesShareTheReadsOfAShard(t *testing.T) {
-	inBubble(t, 1, func(b *fixture) {
-		b.fake.LimitReads()
-		readers := []ingest.Reader{b.from(b.src, 0, ingest.Position{Offset: trimHorizon})}
+	inBubble(t, 1, func(fx *fixture) {
+		fx.fake.LimitReads()
+		readers := []ingest.Reader{fx.from(fx.src, 0, ingest.Position{Offset: trimHorizon})}
 		for range 4 {
-			readers = append(readers, b.from(b.table(nil), 0, ingest.Position{Offset: trimHorizon}))
+			readers = append(readers, fx.from(fx.table(nil), 0, ingest.Position{Offset: trimHorizon}))
 		}
 		time.Sleep(5 * time.Second) // let all readers catch up
-		before, worst := b.fake.Calls("GetRecords"), time.Duration(0)
+		before, worst := fx.fake.Calls("GetRecords"), time.Duration(0)
 		for i := range 20 {
 			time.Sleep(time.Duration(i) * 37 * time.Millisecond)
-			b.putOne("x")
+			fx.putOne("x")
 			put := time.Now()
 			for _, r := range readers {
-				values, _ := b.read(r, 1)
+				values, _ := fx.read(r, 1)
 				expect(t, "values", values, "[x]")
 			}
 			worst = max(worst, time.Since(put))
@@ -82,25 +82,25 @@ func TestTablesShareTheReadsOfAShard(t *testing.T) {
 		}
 		start := time.Now()
 		time.Sleep(10 * time.Second)
-		if n := b.fake.Calls("GetRecords") - before; n > 2*int(time.Since(start).Seconds()+20*time.Second.Seconds()) {
+		if n := fx.fake.Calls("GetRecords") - before; n > 2*int(time.Since(start).Seconds()+20*time.Second.Seconds()) {
 			t.Errorf("%d reads", n)
 		}
-		expect(t, "throttled", b.events.throttled, 0)
+		expect(t, "throttled", fx.events.throttled, 0)
 	})
 }
 
 // A table opens a new reader for each segment. A reader that resumes where the previous one stopped
 // must not request a new shard iterator.
 func TestNextSegmentCostsNoCalls(t *testing.T) {
-	inBubble(t, 1, func(b *fixture) {
+	inBubble(t, 1, func(fx *fixture) {
 		at := ingest.Position{Offset: trimHorizon}
 		for i := range 10 {
-			r := b.from(b.src, 0, at)
-			b.putOne("x")
-			_, last := b.read(r, 1)
+			r := fx.from(fx.src, 0, at)
+			fx.putOne("x")
+			_, last := fx.read(r, 1)
 			at.Offset = last.Next
 			r.Close()
-			if n := b.fake.Calls("GetShardIterator"); n != 1 {
+			if n := fx.fake.Calls("GetShardIterator"); n != 1 {
 				t.Fatalf("%d iterators after %d segments", n, i+1)
 			}
 		}
@@ -108,21 +108,21 @@ func TestNextSegmentCostsNoCalls(t *testing.T) {
 }
 
 func TestLowestLimitCounts(t *testing.T) {
-	inBubble(t, 1, func(b *fixture) {
+	inBubble(t, 1, func(fx *fixture) {
 		reads := func(want int) {
 			t.Helper()
-			before := b.fake.Calls("GetRecords")
+			before := fx.fake.Calls("GetRecords")
 			time.Sleep(100 * time.Second)
-			if n := b.fake.Calls("GetRecords") - before; n < want-5 || n > want+5 { // a new limit applies from the next read
+			if n := fx.fake.Calls("GetRecords") - before; n < want-5 || n > want+5 { // a new limit applies from the next read
 				t.Errorf("%d reads in 100 s, want %d", n, want)
 			}
 		}
-		b.from(b.src, 0, ingest.Position{Offset: trimHorizon})
+		fx.from(fx.src, 0, ingest.Position{Offset: trimHorizon})
 		reads(200)
-		fast := b.table(map[string]string{"requests_per_second_limit": "4"})
-		b.from(fast, 0, ingest.Position{Offset: trimHorizon})
+		fast := fx.table(map[string]string{"requests_per_second_limit": "4"})
+		fx.from(fast, 0, ingest.Position{Offset: trimHorizon})
 		reads(400)
-		slow := b.table(map[string]string{"stream.kinesis.requests_per_second_limit": "1"})
+		slow := fx.table(map[string]string{"stream.kinesis.requests_per_second_limit": "1"})
 		reads(100)
 		slow.Close()
 		reads(400)
@@ -130,86 +130,86 @@ func TestLowestLimitCounts(t *testing.T) {
 }
 
 func TestSlowTableDoesNotBlockTailer(t *testing.T) {
-	inBubble(t, 1, func(b *fixture) {
-		slow := b.from(b.table(nil), 0, ingest.Position{Offset: trimHorizon})
-		quick := b.from(b.src, 0, ingest.Position{Offset: trimHorizon})
+	inBubble(t, 1, func(fx *fixture) {
+		slow := fx.from(fx.table(nil), 0, ingest.Position{Offset: trimHorizon})
+		quick := fx.from(fx.src, 0, ingest.Position{Offset: trimHorizon})
 		time.Sleep(3 * time.Second)
 		for i := range 30 {
-			b.putOne(numbers(i, 1)[0])
+			fx.putOne(numbers(i, 1)[0])
 			put := time.Now()
-			b.read(quick, 1)
+			fx.read(quick, 1)
 			if d := time.Since(put); d > 500*time.Millisecond {
 				t.Errorf("record %d took %v", i, d)
 			}
 		}
-		values, _ := b.read(slow, 30)
+		values, _ := fx.read(slow, 30)
 		expect(t, "values", values, numbers(0, 30))
 		time.Sleep(2 * time.Second)
-		b.putOne("30")
+		fx.putOne("30")
 		for _, r := range []ingest.Reader{slow, quick} {
-			values, _ := b.read(r, 1)
+			values, _ := fx.read(r, 1)
 			expect(t, "values", values, "[30]")
 		}
 	})
 }
 
 func TestPersistentThrottlingIsReported(t *testing.T) {
-	inBubble(t, 1, func(b *fixture) {
-		r := b.from(b.src, 0, ingest.Position{Offset: trimHorizon})
+	inBubble(t, 1, func(fx *fixture) {
+		r := fx.from(fx.src, 0, ingest.Position{Offset: trimHorizon})
 		time.Sleep(3 * time.Second)
-		b.fake.Fail("GetRecords", 5, "ProvisionedThroughputExceededException")
-		b.putOne("x")
-		b.read(r, 1)
-		expect(t, "throttled", b.events.throttled, 5)
-		expect(t, "shown", b.events.retries, 3)
+		fx.fake.Fail("GetRecords", 5, "ProvisionedThroughputExceededException")
+		fx.putOne("x")
+		fx.read(r, 1)
+		expect(t, "throttled", fx.events.throttled, 5)
+		expect(t, "shown", fx.events.retries, 3)
 	})
 }
 
 func TestExpiredShardIsAGap(t *testing.T) {
-	inBubble(t, 1, func(b *fixture) {
-		b.putOne("0")
-		stream := b.partitions()[0].Stream
-		r := b.from(b.src, 0, ingest.Position{Stream: stream, Offset: trimHorizon})
-		_, last := b.read(r, 1)
+	inBubble(t, 1, func(fx *fixture) {
+		fx.putOne("0")
+		stream := fx.partitions()[0].Stream
+		r := fx.from(fx.src, 0, ingest.Position{Stream: stream, Offset: trimHorizon})
+		_, last := fx.read(r, 1)
 		r.Close()
-		b.putOne("1")
-		b.split("shardId-000000000000")
-		b.putOne("2")
-		b.fake.ExpireShard(b.stream, "shardId-000000000000")
+		fx.putOne("1")
+		fx.split("shardId-000000000000")
+		fx.putOne("2")
+		fx.fake.ExpireShard(fx.stream, "shardId-000000000000")
 		for _, at := range []ingest.Offset{last.Next, trimHorizon} {
-			out := b.lost(b.from(b.src, 0, ingest.Position{Stream: stream, Offset: at}))
-			expect(t, "earliest", b.src.FormatOffset(out.Earliest), "SHARD_END")
-			behind := b.from(b.src, 0, ingest.Position{Stream: stream, Offset: out.Earliest})
-			if _, err := behind.Fetch(b.ctx); !errors.Is(err, ingest.ErrEndOfPartition) {
+			out := fx.lost(fx.from(fx.src, 0, ingest.Position{Stream: stream, Offset: at}))
+			expect(t, "earliest", fx.src.FormatOffset(out.Earliest), "SHARD_END")
+			behind := fx.from(fx.src, 0, ingest.Position{Stream: stream, Offset: out.Earliest})
+			if _, err := behind.Fetch(fx.ctx); !errors.Is(err, ingest.ErrEndOfPartition) {
 				t.Errorf("fetch after the gap: %v", err)
 			}
 		}
-		expect(t, "partitions", shards(b.partitions()), "[1 [] 2 []]")
-		latest, err := b.src.Resolve(b.ctx, 0, ingest.Start{Kind: ingest.StartLatest})
-		b.must(err)
-		expect(t, "latest", b.src.FormatOffset(latest), "SHARD_END")
+		expect(t, "partitions", shards(fx.partitions()), "[1 [] 2 []]")
+		latest, err := fx.src.Resolve(fx.ctx, 0, ingest.Start{Kind: ingest.StartLatest})
+		fx.must(err)
+		expect(t, "latest", fx.src.FormatOffset(latest), "SHARD_END")
 	})
 }
 
 // Readers detect a recreated stream before returning its records, even without a new shard listing.
 func TestReadersDetectRecreatedStream(t *testing.T) {
-	inBubble(t, 1, func(b *fixture) {
-		b.putOne("0")
-		stream := b.partitions()[0].Stream
-		running := b.from(b.src, 0, ingest.Position{Stream: stream, Offset: trimHorizon})
-		_, last := b.read(running, 1)
-		_, err := b.client.DeleteStream(b.ctx, &kinesis.DeleteStreamInput{StreamName: &b.stream})
-		b.must(err)
+	inBubble(t, 1, func(fx *fixture) {
+		fx.putOne("0")
+		stream := fx.partitions()[0].Stream
+		running := fx.from(fx.src, 0, ingest.Position{Stream: stream, Offset: trimHorizon})
+		_, last := fx.read(running, 1)
+		_, err := fx.client.DeleteStream(fx.ctx, &kinesis.DeleteStreamInput{StreamName: &fx.stream})
+		fx.must(err)
 		time.Sleep(5 * time.Second)
-		b.create(1)
-		b.putOne("1")
+		fx.create(1)
+		fx.putOne("1")
 		later := NewHub()
-		later.transport, b.hub = b.fake, later
-		restarted := b.from(b.table(nil), 0, ingest.Position{Stream: stream, Offset: last.Next})
+		later.transport, fx.hub = fx.fake, later
+		restarted := fx.from(fx.table(nil), 0, ingest.Position{Stream: stream, Offset: last.Next})
 		for _, r := range []ingest.Reader{running, restarted} {
 			var other *ingest.ReplacedError
 			for err = nil; err == nil; {
-				ctx, cancel := context.WithTimeout(b.ctx, time.Minute)
+				ctx, cancel := context.WithTimeout(fx.ctx, time.Minute)
 				_, err = r.Fetch(ctx)
 				cancel()
 			}
@@ -221,38 +221,38 @@ func TestReadersDetectRecreatedStream(t *testing.T) {
 }
 
 func TestShortSequenceNumbers(t *testing.T) {
-	inBubble(t, 1, func(b *fixture) {
-		b.fake.ShortNumbers()
-		b.stream = "short"
-		b.create(1)
-		src := b.table(nil)
-		r := b.from(src, 0, ingest.Position{Offset: trimHorizon})
+	inBubble(t, 1, func(fx *fixture) {
+		fx.fake.ShortNumbers()
+		fx.stream = "short"
+		fx.create(1)
+		src := fx.table(nil)
+		r := fx.from(src, 0, ingest.Position{Offset: trimHorizon})
 		for i := range 5 {
-			b.putOne(numbers(i, 1)[0])
+			fx.putOne(numbers(i, 1)[0])
 		}
-		values, last := b.read(r, 5)
+		values, last := fx.read(r, 5)
 		expect(t, "values", values, numbers(0, 5))
 		r.Close()
-		b.putOne("5")
-		values, _ = b.read(b.from(src, 0, ingest.Position{Offset: last.Next}), 1)
+		fx.putOne("5")
+		values, _ = fx.read(fx.from(src, 0, ingest.Position{Offset: last.Next}), 1)
 		expect(t, "values", values, "[5]")
 	})
 }
 
 func TestUnsignaledShardEnd(t *testing.T) {
-	inBubble(t, 1, func(b *fixture) {
-		b.fake.HideEnds()
-		b.putOne("0")
-		r := b.from(b.src, 0, ingest.Position{Offset: trimHorizon})
-		b.read(r, 1)
-		b.split("shardId-000000000000")
-		b.partitions()
+	inBubble(t, 1, func(fx *fixture) {
+		fx.fake.HideEnds()
+		fx.putOne("0")
+		r := fx.from(fx.src, 0, ingest.Position{Offset: trimHorizon})
+		fx.read(r, 1)
+		fx.split("shardId-000000000000")
+		fx.partitions()
 		for {
-			batch, err := r.Fetch(b.ctx)
+			batch, err := r.Fetch(fx.ctx)
 			if errors.Is(err, ingest.ErrEndOfPartition) {
 				return
 			}
-			b.must(err)
+			fx.must(err)
 			expect(t, "records", len(batch.Records), 0)
 		}
 	})
@@ -275,23 +275,23 @@ func TestMalformedSequenceNumber(t *testing.T) {
 // A recreated stream is detected even on an emulator whose old shard iterators keep working in the
 // new stream.
 func TestEmulatorStreamRecreated(t *testing.T) {
-	inBubble(t, 1, func(b *fixture) {
-		src := b.table(map[string]string{"endpoint": "http://stand-in"})
-		parts, err := src.Partitions(b.ctx)
-		b.must(err)
-		r := b.from(src, 0, ingest.Position{Stream: parts[0].Stream, Offset: trimHorizon})
-		b.putOne("old")
-		b.read(r, 1)
+	inBubble(t, 1, func(fx *fixture) {
+		src := fx.table(map[string]string{"endpoint": "http://stand-in"})
+		parts, err := src.Partitions(fx.ctx)
+		fx.must(err)
+		r := fx.from(src, 0, ingest.Position{Stream: parts[0].Stream, Offset: trimHorizon})
+		fx.putOne("old")
+		fx.read(r, 1)
 		time.Sleep(time.Second + time.Millisecond)
-		_, err = b.client.DeleteStream(b.ctx, &kinesis.DeleteStreamInput{StreamName: &b.stream})
-		b.must(err)
-		b.create(1)
+		_, err = fx.client.DeleteStream(fx.ctx, &kinesis.DeleteStreamInput{StreamName: &fx.stream})
+		fx.must(err)
+		fx.create(1)
 		for range 9 {
-			b.putOne("new")
+			fx.putOne("new")
 		}
 		for err = nil; err == nil; {
 			var batch *ingest.RawBatch
-			if batch, err = r.Fetch(b.ctx); err == nil {
+			if batch, err = r.Fetch(fx.ctx); err == nil {
 				expect(t, "records", len(batch.Records), 0)
 			}
 		}
@@ -305,24 +305,24 @@ func TestEmulatorStreamRecreated(t *testing.T) {
 // A delayed response proves only that the reader was caught up when the request was sent, not when
 // the response arrived.
 func TestLastResponseIsRequestTime(t *testing.T) {
-	inBubble(t, 1, func(b *fixture) {
-		start, err := b.src.Resolve(b.ctx, 0, ingest.Start{})
-		b.must(err)
-		r := b.follow(b.src, start)
+	inBubble(t, 1, func(fx *fixture) {
+		start, err := fx.src.Resolve(fx.ctx, 0, ingest.Start{})
+		fx.must(err)
+		r := fx.follow(fx.src, start)
 		age := func() time.Duration { at, _ := r.LastResponse(); return time.Since(at) }
-		b.expectNoRecords(5*time.Second, r)
+		fx.expectNoRecords(5*time.Second, r)
 		if age() > 2*time.Second {
-			b.t.Errorf("LastResponse of an idle shard is %v old", age())
+			fx.t.Errorf("LastResponse of an idle shard is %v old", age())
 		}
 		const delay = 10 * time.Second
-		b.fake.SetDelay(delay)
-		b.expectNoRecords(delay, r)
+		fx.fake.SetDelay(delay)
+		fx.expectNoRecords(delay, r)
 		for range 20 {
-			if b.expectNoRecords(time.Second, r); age() < delay {
-				b.t.Fatalf("responses take %v, but LastResponse is only %v old", delay, age())
+			if fx.expectNoRecords(time.Second, r); age() < delay {
+				fx.t.Fatalf("responses take %v, but LastResponse is only %v old", delay, age())
 			}
 		}
-		b.fake.SetDelay(0)
-		b.expectNoRecords(delay, r)
+		fx.fake.SetDelay(0)
+		fx.expectNoRecords(delay, r)
 	})
 }

@@ -91,22 +91,22 @@ type sortedIDs struct {
 	row, end int64
 }
 
-func (r *sortedIDs) next() ([]uint32, error) {
-	for r.row == r.end {
-		first, last := int64(int32(r.bounds.next())), int64(int32(r.bounds.next()))
-		if r.bounds.err != nil {
-			return nil, r.bounds.err
+func (ids *sortedIDs) next() ([]uint32, error) {
+	for ids.row == ids.end {
+		first, last := int64(int32(ids.bounds.next())), int64(int32(ids.bounds.next()))
+		if ids.bounds.err != nil {
+			return nil, ids.bounds.err
 		}
-		if r.id[0], r.ids = r.ids, r.ids+1; last < first { // no row has this value
+		if ids.id[0], ids.ids = ids.ids, ids.ids+1; last < first { // no row has this value
 			continue
 		}
-		if first != r.row {
-			return nil, corrupt("the sorted index is not contiguous: a row range begins at row %d, expected row %d", first, r.row)
+		if first != ids.row {
+			return nil, corrupt("the sorted index is not contiguous: a row range begins at row %d, expected row %d", first, ids.row)
 		}
-		r.end = last + 1
+		ids.end = last + 1
 	}
-	r.row++
-	return r.id[:], nil
+	ids.row++
+	return ids.id[:], nil
 }
 
 // maxListValues bounds the values of one row.
@@ -126,21 +126,21 @@ func openLists(r *io.SectionReader, total, width int) (*multiValueIDs, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &multiValueIDs{starts: newBitReader(starts, 1), ids: newBitReader(io.NewSectionReader(r, r.Size()-idBytes, idBytes), width), left: total}
-	if l.starts.next() != 1 {
-		return nil, cmp.Or(l.starts.err, corrupt("the multi-value forward index does not start at a row boundary"))
+	ids := &multiValueIDs{starts: newBitReader(starts, 1), ids: newBitReader(io.NewSectionReader(r, r.Size()-idBytes, idBytes), width), left: total}
+	if ids.starts.next() != 1 {
+		return nil, cmp.Or(ids.starts.err, corrupt("the multi-value forward index does not start at a row boundary"))
 	}
-	return l, nil
+	return ids, nil
 }
 
-func (l *multiValueIDs) next() ([]uint32, error) {
-	if l.left == 0 {
+func (ids *multiValueIDs) next() ([]uint32, error) {
+	if ids.left == 0 {
 		return nil, corrupt("the multi-value forward index has fewer entries than the segment has rows")
 	}
-	for l.row = l.row[:0]; len(l.row) < maxListValues; {
-		l.row = append(l.row, l.ids.next())
-		if l.left--; l.left == 0 || l.starts.next() == 1 {
-			return l.row, cmp.Or(l.starts.err, l.ids.err)
+	for ids.row = ids.row[:0]; len(ids.row) < maxListValues; {
+		ids.row = append(ids.row, ids.ids.next())
+		if ids.left--; ids.left == 0 || ids.starts.next() == 1 {
+			return ids.row, cmp.Or(ids.starts.err, ids.ids.err)
 		}
 	}
 	return nil, unsupported("a list of more than %d values", maxListValues)
@@ -242,8 +242,8 @@ func (s *Segment) invert(col Column, n int) (*invertedIDs, error) {
 	return &invertedIDs{ids}, nil
 }
 
-func (v *invertedIDs) next() ([]uint32, error) {
-	id := v.ids[:1]
-	v.ids = v.ids[1:]
+func (ids *invertedIDs) next() ([]uint32, error) {
+	id := ids.ids[:1]
+	ids.ids = ids.ids[1:]
 	return id, nil
 }

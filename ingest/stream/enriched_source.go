@@ -29,9 +29,9 @@ func openEnriched(ctx context.Context, open opener, cfg *schema.StreamConfig, ev
 	if !cfg.Format.Registry && !cfg.Metadata {
 		return open(ctx, cfg, ev)
 	}
-	d, own := &enrichedSource{}, *cfg
+	s, own := &enrichedSource{}, *cfg
 	if cfg.Metadata {
-		d.topic = cfg.Topic
+		s.topic = cfg.Topic
 	}
 	decoder := map[string]string{}
 	if cfg.Format.Registry {
@@ -44,9 +44,9 @@ func openEnriched(ctx context.Context, open opener, cfg *schema.StreamConfig, ev
 		}
 		var err error
 		if cfg.Format.Glue {
-			d.registry, err = registry.NewGlue(ctx, decoder, cmp.Or(cfg.Properties["stream."+cfg.Kind+".region"], cfg.Properties["region"]))
+			s.registry, err = registry.NewGlue(ctx, decoder, cmp.Or(cfg.Properties["stream."+cfg.Kind+".region"], cfg.Properties["region"]))
 		} else {
-			d.registry, err = registry.New(decoder)
+			s.registry, err = registry.New(decoder)
 		}
 		if err != nil {
 			return nil, nil, err
@@ -59,25 +59,25 @@ func openEnriched(ctx context.Context, open opener, cfg *schema.StreamConfig, ev
 	for _, name := range slices.Sorted(maps.Keys(decoder)) {
 		warnings = append(warnings, fmt.Sprintf("stream property %s%s has no effect", cfg.DecoderPrefix(), name))
 	}
-	d.Source = src
-	return d, warnings, nil
+	s.Source = src
+	return s, warnings, nil
 }
 
 // Open implements ingest.Source.
-func (d *enrichedSource) Open(ctx context.Context, partition uint32, at ingest.Position) (ingest.Reader, error) {
-	r, err := d.Source.Open(ctx, partition, at)
+func (s *enrichedSource) Open(ctx context.Context, partition uint32, at ingest.Position) (ingest.Reader, error) {
+	r, err := s.Source.Open(ctx, partition, at)
 	if err != nil {
 		return nil, err
 	}
-	return &enrichedReader{Reader: r, src: d, partition: strconv.Itoa(int(partition))}, nil
+	return &enrichedReader{Reader: r, src: s, partition: strconv.Itoa(int(partition))}, nil
 }
 
 // Close implements ingest.Source.
-func (d *enrichedSource) Close() error {
-	if d.registry != nil {
-		d.registry.Close()
+func (s *enrichedSource) Close() error {
+	if s.registry != nil {
+		s.registry.Close()
 	}
-	return d.Source.Close()
+	return s.Source.Close()
 }
 
 type enrichedReader struct {

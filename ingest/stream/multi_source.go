@@ -19,7 +19,7 @@ type multiSource struct {
 }
 
 func openTopics(ctx context.Context, open opener, cfg *schema.StreamConfig, ev ingest.Events) (ingest.Source, []string, error) {
-	t := &multiSource{}
+	s := &multiSource{}
 	var warnings []string
 	for i, one := range cfg.All() {
 		var own ingest.Events
@@ -28,18 +28,18 @@ func openTopics(ctx context.Context, open opener, cfg *schema.StreamConfig, ev i
 		}
 		src, more, err := openEnriched(ctx, open, one, own)
 		if err != nil {
-			return nil, nil, errors.Join(fmt.Errorf("stream %s: %w", one.Topic, err), t.Close())
+			return nil, nil, errors.Join(fmt.Errorf("stream %s: %w", one.Topic, err), s.Close())
 		}
-		t.all, t.names, warnings = append(t.all, src), append(t.names, one.Topic), append(warnings, more...)
+		s.all, s.names, warnings = append(s.all, src), append(s.names, one.Topic), append(warnings, more...)
 	}
-	t.Source = t.all[0]
-	return t, warnings, nil
+	s.Source = s.all[0]
+	return s, warnings, nil
 }
 
 // Partitions implements ingest.Source. It fails unless all streams respond. An omitted partition
 // would be treated as expired or, on appearing later, as new and read from its start.
-func (t *multiSource) Partitions(ctx context.Context) (out []ingest.Partition, err error) {
-	for i, src := range t.all {
+func (s *multiSource) Partitions(ctx context.Context) (out []ingest.Partition, err error) {
+	for i, src := range s.all {
 		parts, err := src.Partitions(ctx)
 		if err != nil {
 			return nil, err
@@ -47,7 +47,7 @@ func (t *multiSource) Partitions(ctx context.Context) (out []ingest.Partition, e
 		first := uint32(i * schema.TopicPartitions)
 		for _, p := range parts {
 			if p.ID >= schema.TopicPartitions {
-				return nil, fmt.Errorf("stream %s exceeds the limit of %d partitions per stream in a multi-stream table", t.names[i], schema.TopicPartitions)
+				return nil, fmt.Errorf("stream %s exceeds the limit of %d partitions per stream in a multi-stream table", s.names[i], schema.TopicPartitions)
 			}
 			parents := p.Parents
 			p.ID, p.Parents = first+p.ID, nil
@@ -57,7 +57,7 @@ func (t *multiSource) Partitions(ctx context.Context) (out []ingest.Partition, e
 			// Prefix the partition name with the stream name. The first stream gets no prefix, so
 			// that its partitions have the same names as in a single-stream table.
 			if i > 0 {
-				p.Name = t.names[i] + "-" + p.Name
+				p.Name = s.names[i] + "-" + p.Name
 			}
 			out = append(out, p)
 		}
@@ -66,16 +66,16 @@ func (t *multiSource) Partitions(ctx context.Context) (out []ingest.Partition, e
 }
 
 // of returns the source of a partition and its number in that source.
-func (t *multiSource) of(partition uint32) (ingest.Source, uint32, error) {
-	if i := int(partition / schema.TopicPartitions); i < len(t.all) {
-		return t.all[i], partition % schema.TopicPartitions, nil
+func (s *multiSource) of(partition uint32) (ingest.Source, uint32, error) {
+	if i := int(partition / schema.TopicPartitions); i < len(s.all) {
+		return s.all[i], partition % schema.TopicPartitions, nil
 	}
 	return nil, 0, fmt.Errorf("partition %d: %w", partition, ingest.ErrUnknownPartition)
 }
 
 // Resolve implements ingest.Source.
-func (t *multiSource) Resolve(ctx context.Context, partition uint32, start ingest.Start) (ingest.Offset, error) {
-	src, p, err := t.of(partition)
+func (s *multiSource) Resolve(ctx context.Context, partition uint32, start ingest.Start) (ingest.Offset, error) {
+	src, p, err := s.of(partition)
 	if err != nil {
 		return "", err
 	}
@@ -83,8 +83,8 @@ func (t *multiSource) Resolve(ctx context.Context, partition uint32, start inges
 }
 
 // Bounds implements ingest.Source.
-func (t *multiSource) Bounds(ctx context.Context, partition uint32) (earliest, end ingest.Offset, err error) {
-	src, p, err := t.of(partition)
+func (s *multiSource) Bounds(ctx context.Context, partition uint32) (earliest, end ingest.Offset, err error) {
+	src, p, err := s.of(partition)
 	if err != nil {
 		return "", "", err
 	}
@@ -92,8 +92,8 @@ func (t *multiSource) Bounds(ctx context.Context, partition uint32) (earliest, e
 }
 
 // Open implements ingest.Source.
-func (t *multiSource) Open(ctx context.Context, partition uint32, at ingest.Position) (ingest.Reader, error) {
-	src, p, err := t.of(partition)
+func (s *multiSource) Open(ctx context.Context, partition uint32, at ingest.Position) (ingest.Reader, error) {
+	src, p, err := s.of(partition)
 	if err != nil {
 		return nil, err
 	}
@@ -101,9 +101,9 @@ func (t *multiSource) Open(ctx context.Context, partition uint32, at ingest.Posi
 }
 
 // RetentionMillis implements ingest.Source. It returns the shortest known retention.
-func (t *multiSource) RetentionMillis(ctx context.Context) (int64, error) {
+func (s *multiSource) RetentionMillis(ctx context.Context) (int64, error) {
 	least := int64(-1)
-	for _, src := range t.all {
+	for _, src := range s.all {
 		ms, err := src.RetentionMillis(ctx)
 		if err != nil {
 			return -1, err
@@ -116,8 +116,8 @@ func (t *multiSource) RetentionMillis(ctx context.Context) (int64, error) {
 }
 
 // Close implements ingest.Source.
-func (t *multiSource) Close() (err error) {
-	for _, src := range t.all {
+func (s *multiSource) Close() (err error) {
+	for _, src := range s.all {
 		err = errors.Join(err, src.Close())
 	}
 	return err

@@ -236,8 +236,8 @@ type redactingEvents struct {
 }
 
 // FetchRetry implements ingest.Events.
-func (q redactingEvents) FetchRetry(partition uint32, attempt int, err error) {
-	q.Events.FetchRetry(partition, attempt, redactError(err, q.secrets))
+func (e redactingEvents) FetchRetry(partition uint32, attempt int, err error) {
+	e.Events.FetchRetry(partition, attempt, redactError(err, e.secrets))
 }
 
 // redactedError is an error with secrets removed from its message.

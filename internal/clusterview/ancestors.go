@@ -39,11 +39,11 @@ func (b *builder) link(t *Table) {
 	}
 }
 
-func (p *commitHistory) add(c tableCommits, last uint64) {
-	p.parts = append(p.parts, ancestor{c, last})
-	p.rollbacks = appendUpTo(p.rollbacks, c.rollbacks, func(r Rollback) bool { return r.Commit > last })
-	p.schemas = appendUpTo(p.schemas, c.schemas, func(s schemaCommit) bool { return s.commit > last })
-	p.erasures = appendUpTo(p.erasures, c.erasures, func(n uint64) bool { return n > last })
+func (h *commitHistory) add(c tableCommits, last uint64) {
+	h.parts = append(h.parts, ancestor{c, last})
+	h.rollbacks = appendUpTo(h.rollbacks, c.rollbacks, func(r Rollback) bool { return r.Commit > last })
+	h.schemas = appendUpTo(h.schemas, c.schemas, func(s schemaCommit) bool { return s.commit > last })
+	h.erasures = appendUpTo(h.erasures, c.erasures, func(n uint64) bool { return n > last })
 }
 
 // appendUpTo appends the elements of list up to the first for which beyond is true. It modifies

@@ -37,7 +37,7 @@ func (t *Table) AsOf(index uint64, ends map[uint32]uint64) *Past {
 			out.segments.put(seg, true)
 			continue
 		}
-		for _, d := range seg.Dead {
+		for _, d := range seg.DeleteBitmaps {
 			if d.Index <= index {
 				p.DeleteIndex = max(p.DeleteIndex, d.Index)
 			}

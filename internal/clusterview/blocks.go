@@ -51,11 +51,11 @@ func (t *Table) Written() (rows uint64) {
 	return rows
 }
 
-// HeldBytes returns the total size of t's write blocks whose data is stored inline in the cluster
+// InlineBytes returns the total size of t's write blocks whose data is stored inline in the cluster
 // state. t may be nil.
-func (t *Table) HeldBytes() (n uint64) {
+func (t *Table) InlineBytes() (n uint64) {
 	for b := range t.Buckets() {
-		n += b.Partition().GetHeldBytes()
+		n += b.Partition().GetInlineBytes()
 	}
 	return n
 }

@@ -22,17 +22,17 @@ type tableRun struct {
 // addRun adds a run of archived commits to the index and removes the individual commits that the
 // run replaces.
 func (b *builder) addRun(r *pb.CommitRun) {
-	n := b.editCommits(r.Last)
-	n.addDefinitions(r.Definitions)
-	b.unlinked = b.unlinked || r.First <= n.inherited
-	n.runs = append(slices.Clip(n.runs), r)
+	e := b.editCommits(r.Last)
+	e.addDefinitions(r.Definitions)
+	b.unlinked = b.unlinked || r.First <= e.inherited
+	e.runs = append(slices.Clip(e.runs), r)
 	times := clusterstate.IndexTimes(r)
 	for c := range clusterstate.PastCommits(r) {
-		n.all = treemap.Delete(n.all, commitKey{number: c.Number})
+		e.all = treemap.Delete(e.all, commitKey{number: c.Number})
 	}
-	n.times = append(slices.Clip(n.times), times)
+	e.times = append(slices.Clip(e.times), times)
 	for _, tr := range r.Tables {
-		t := n.bucket(tr.TableId, tr.FirstSeq)
+		t := e.bucket(tr.TableId, tr.FirstSeq)
 		t.runs = append(slices.Clip(t.runs), tableRun{tr, clusterstate.IndexRows(tr), times})
 		for c := range clusterstate.PastRowsOf(tr) {
 			t.archived++
@@ -42,7 +42,7 @@ func (b *builder) addRun(r *pb.CommitRun) {
 			t.recordEvents(m)
 		}
 	}
-	b.setCommits(&n)
+	b.setCommits(&e)
 }
 
 // OldCommits returns the runs of archived commits in ascending order.

@@ -95,17 +95,17 @@ func keyOfCommit(c *pb.Commit) commitKey {
 // addCommit adds a commit to the global and per-table commit indexes. The watch may deliver a
 // commit before its table, in which case the table picks up the commit when it arrives.
 func (b *builder) addCommit(c *pb.Commit) {
-	n := b.editCommits(c.Number)
-	n.addDefinitions(c.Definitions)
-	b.unlinked = b.unlinked || c.Number <= n.inherited
-	n.all = treemap.Set(n.all, keyOfCommit(c), c)
+	e := b.editCommits(c.Number)
+	e.addDefinitions(c.Definitions)
+	b.unlinked = b.unlinked || c.Number <= e.inherited
+	e.all = treemap.Set(e.all, keyOfCommit(c), c)
 	for _, tc := range c.Tables {
-		t, key := n.bucket(tc.TableId, tc.FirstSeq), keyOfCommit(c)
+		t, key := e.bucket(tc.TableId, tc.FirstSeq), keyOfCommit(c)
 		key.end = tc.EndSeq
 		t.m = treemap.Set(t.m, key, tableCommit{tc, c})
 		t.recordEvents(&pb.CommitMark{Number: c.Number, FirstSeq: tc.FirstSeq, SchemaVersion: tc.SchemaVersion, Rollback: tc.Rollback, Erased: tc.Removal.GetErased()})
 	}
-	b.setCommits(&n)
+	b.setCommits(&e)
 }
 
 // commitsEdit is a copy-on-write version of the commit index.
@@ -127,20 +127,20 @@ func (b *builder) editCommits(number uint64) commitsEdit {
 
 // bucket returns a mutable copy of the commit list of the table's write partition that contains row
 // sequence number seq. The result is valid until the next call.
-func (n *commitsEdit) bucket(table uint32, seq uint64) *tableCommits {
-	if !slices.Contains(n.tables, table) {
-		n.tables, n.of[table] = append(n.tables, table), slices.Clone(n.of[table])
+func (e *commitsEdit) bucket(table uint32, seq uint64) *tableCommits {
+	if !slices.Contains(e.tables, table) {
+		e.tables, e.of[table] = append(e.tables, table), slices.Clone(e.of[table])
 	}
 	b := schema.BucketOfSeq(seq)
-	for len(n.of[table]) <= int(b) {
-		n.of[table] = append(n.of[table], tableCommits{})
+	for len(e.of[table]) <= int(b) {
+		e.of[table] = append(e.of[table], tableCommits{})
 	}
-	return &n.of[table][b]
+	return &e.of[table][b]
 }
 
-func (b *builder) setCommits(n *commitsEdit) {
-	b.commits = n.commits
-	for _, id := range n.tables {
+func (b *builder) setCommits(e *commitsEdit) {
+	b.commits = e.commits
+	for _, id := range e.tables {
 		if b.Tables[id] != nil {
 			b.link(b.table(id))
 		}

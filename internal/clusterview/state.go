@@ -27,26 +27,26 @@ type Table struct {
 	// Stopped explains why the table is paused or has stopped partitions, or is "".
 	Stopped string
 
-	msg      *pb.Table
-	segments segments
-	dead     uint64
-	history  *pb.TableHistory
-	blocks   blocks
-	writes   []*pb.Segment   // segment that receives each write partition's new rows, or nil
-	past     []commitHistory // commit history of each bucket; set only for temporal tables
+	msg         *pb.Table
+	segments    segments
+	deleteIndex uint64
+	history     *pb.TableHistory
+	blocks      blocks
+	writes      []*pb.Segment   // segment that receives each write partition's new rows, or nil
+	past        []commitHistory // commit history of each bucket; set only for temporal tables
 }
 
 // Lineage returns an ID that survives renames and restores, and that the table shares with its
 // clones, branches and backups.
 func (t *Table) Lineage() string { return clusterstate.Lineage(t.msg) }
 
-// DeadIndex returns the Raft log index at which rows of the table were last marked as deleted, or
+// DeleteIndex returns the Raft log index at which rows of the table were last marked as deleted, or
 // 0.
-func (t *Table) DeadIndex() uint64 {
+func (t *Table) DeleteIndex() uint64 {
 	if t == nil {
 		return 0
 	}
-	return t.dead
+	return t.deleteIndex
 }
 
 // At returns the table's definition at a schema version. A segment's rows are always decoded with
@@ -212,7 +212,7 @@ func (b *builder) change(c *pb.Change) {
 	case *pb.Change_Segment:
 		if t := b.tableFor(e.Segment.TableId, c.Deleted || c.Hidden); t != nil {
 			t.segments.put(e.Segment, c.Deleted || c.Hidden)
-			t.dead = max(t.dead, clusterstate.DeadIndex(e.Segment))
+			t.deleteIndex = max(t.deleteIndex, clusterstate.DeleteIndex(e.Segment))
 			t.noteWrites(e.Segment, c.Deleted || c.Hidden)
 		}
 	case *pb.Change_Partition:

@@ -75,7 +75,7 @@ func (v *View) WantServedTables(broker *pb.Instance) { v.broker = broker }
 // request returns a watch request that resumes at the view's log index. If the view is not synced
 // yet, the request asks for a snapshot.
 func (v *View) request() *pb.WatchRequest {
-	r := &pb.WatchRequest{ProtocolVersion: api.ProtocolVersion, InstanceId: v.instance, Secrets: v.secrets, Own: v.own, Broker: v.broker}
+	r := &pb.WatchRequest{ProtocolVersion: api.ProtocolVersion, InstanceId: v.instance, Secrets: v.secrets, OwnSegmentsOnly: v.own, Broker: v.broker}
 	st := v.State()
 	if !st.Synced {
 		return r

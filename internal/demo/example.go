@@ -251,8 +251,8 @@ func (r *Records) aggregated(lines [][]byte) (out [][]byte) {
 
 // Lines generates the records deterministically.
 func (r *Records) Lines() ([][]byte, error) {
-	m := &templateFuncs{rng: Generator{rng: 1}}
-	tmpl, err := m.template(r.Record)
+	f := &templateFuncs{rng: Generator{rng: 1}}
+	tmpl, err := f.template(r.Record)
 	if err != nil {
 		return nil, err
 	}
@@ -268,8 +268,8 @@ func (r *Records) Lines() ([][]byte, error) {
 			return nil, err
 		}
 		at := i
-		if r.Late > 0 && m.rng.fraction() < r.Late {
-			at += m.rng.below(r.By)
+		if r.Late > 0 && f.rng.fraction() < r.Late {
+			at += f.rng.below(r.By)
 		}
 		for line := range strings.Lines(text.String()) {
 			if line = strings.TrimSpace(line); line != "" {

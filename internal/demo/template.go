@@ -13,7 +13,7 @@ type templateFuncs struct {
 	rng Generator // used only as a random source
 }
 
-func (m *templateFuncs) template(text string) (*template.Template, error) {
+func (f *templateFuncs) template(text string) (*template.Template, error) {
 	return template.New("record").Funcs(template.FuncMap{
 		"add": arithmetic(func(a, b float64) float64 { return a + b }),
 		"sub": arithmetic(func(a, b float64) float64 { return a - b }),
@@ -29,22 +29,22 @@ func (m *templateFuncs) template(text string) (*template.Template, error) {
 		},
 		// int is uniform in [lo, hi]; pick chooses an argument; chance is true with the given
 		// probability.
-		"int":    func(lo, hi int) int { return lo + m.rng.below(hi-lo+1) },
-		"pick":   func(texts ...string) string { return texts[m.rng.below(len(texts))] },
-		"chance": func(share float64) bool { return m.rng.fraction() < share },
+		"int":    func(lo, hi int) int { return lo + f.rng.below(hi-lo+1) },
+		"pick":   func(texts ...string) string { return texts[f.rng.below(len(texts))] },
+		"chance": func(share float64) bool { return f.rng.fraction() < share },
 		// time formats from + seconds with a Go time layout.
 		"time": func(layout, from string, seconds any) (string, error) {
-			t, err := m.after(from, seconds)
+			t, err := f.after(from, seconds)
 			return t.Format(layout), err
 		},
 		"millis": func(from string, seconds any) (int64, error) {
-			t, err := m.after(from, seconds)
+			t, err := f.after(from, seconds)
 			return t.UnixMilli(), err
 		},
 	}).Parse(text)
 }
 
-func (m *templateFuncs) after(from string, seconds any) (time.Time, error) {
+func (f *templateFuncs) after(from string, seconds any) (time.Time, error) {
 	s, err := number(seconds)
 	if err != nil {
 		return time.Time{}, err

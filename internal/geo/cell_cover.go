@@ -47,16 +47,16 @@ const coverBudget = 1 << 18
 
 // Cover returns the cells fully inside the region (sure) and those that may intersect it (maybe).
 func (r *Region) Cover(cells Cells, level int) (sure, maybe []Span) {
-	v := coverage{region: r, cells: cells, level: level, budget: coverBudget}
+	c := coverage{region: r, cells: cells, level: level, budget: coverBudget}
 	n := cells.Len()
 	from := 0
 	for face := range 6 {
 		id := s2.CellIDFromFace(face)
-		to := v.end(id, from, n)
-		v.visit(id, from, to)
+		to := c.end(id, from, n)
+		c.visit(id, from, to)
 		from = to
 	}
-	return v.sure, v.maybe
+	return c.sure, c.maybe
 }
 
 // coverage is the state of Cover.
@@ -70,35 +70,35 @@ type coverage struct {
 
 // end returns the first index in [from, to) whose cell sorts after all descendants of the S2 cell
 // id. It returns to if there is none.
-func (v *coverage) end(id s2.CellID, from, to int) int {
+func (c *coverage) end(id s2.CellID, from, to int) int {
 	last := uint64(id.RangeMax())
-	return from + sort.Search(to-from, func(i int) bool { return v.cells.At(from+i) > last })
+	return from + sort.Search(to-from, func(i int) bool { return c.cells.At(from+i) > last })
 }
 
-// visit classifies the cells at indexes [from, to) of v.cells, which all lie within the S2 cell id.
-// It adds cells inside the region to v.sure, and cells that may intersect the region to v.maybe.
-func (v *coverage) visit(id s2.CellID, from, to int) {
+// visit classifies the cells at indexes [from, to) of c.cells, which all lie within the S2 cell id.
+// It adds cells inside the region to c.sure, and cells that may intersect the region to c.maybe.
+func (c *coverage) visit(id s2.CellID, from, to int) {
 	if from == to {
 		return
 	}
 	if to-from == 1 {
-		id = s2.CellID(v.cells.At(from))
+		id = s2.CellID(c.cells.At(from))
 	}
 	how := partial
-	if v.budget > 0 {
-		v.budget -= v.region.cost()
-		how = v.region.cell(id)
+	if c.budget > 0 {
+		c.budget -= c.region.cost()
+		how = c.region.cell(id)
 	}
 	switch {
 	case how == disjoint:
 	case how == covered:
-		v.sure = appendSpan(v.sure, from, to)
-	case to-from == 1 || id.Level() >= v.level || v.budget <= 0:
-		v.maybe = appendSpan(v.maybe, from, to)
+		c.sure = appendSpan(c.sure, from, to)
+	case to-from == 1 || id.Level() >= c.level || c.budget <= 0:
+		c.maybe = appendSpan(c.maybe, from, to)
 	default:
 		for _, child := range id.Children() {
-			end := v.end(child, from, to)
-			v.visit(child, from, end)
+			end := c.end(child, from, to)
+			c.visit(child, from, end)
 			from = end
 		}
 	}

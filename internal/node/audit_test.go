@@ -89,7 +89,7 @@ func auditedStatements(t *testing.T, n *Node, auditor *pgx.Conn) {
 	answer(conn, "CREATE ROLE r LOGIN PASSWORD 'marker'; DROP ROLE r")
 	answer(conn, "CREATE TABLE s (n int) WITH (stream.sasl_password = marker)")
 	if got := answer(auditor, `SELECT count(*) FILTER (WHERE line LIKE '%mar' || 'ker%'), count(*) FILTER (WHERE action = 'COPY' AND kind = 'write' AND rows = 1),
-		bool_or(kind = 'rights'), bool_or(kind = 'trail'), bool_or(kind = 'login' AND action = 'postgres') FROM system.audit`); got != "0|1|t|t|t" {
+		bool_or(kind = 'privileges'), bool_or(kind = 'audit_log'), bool_or(kind = 'login' AND action = 'postgres') FROM system.audit`); got != "0|1|t|t|t" {
 		t.Errorf("%s\n%s", got, answer(auditor, "SELECT line FROM system.audit LIMIT 12"))
 	}
 	const bounded = "SELECT count(*), sum(seq) FROM system.audit WHERE seq%s BETWEEN 3 AND 20 AND at%s > now() - interval '1 hour' AND 9 <> seq"
@@ -106,7 +106,7 @@ func repeatedAnswers(t *testing.T, n *Node, auditor *pgx.Conn) {
 	var entries []int64
 	var answered []string
 	note := func(rows string) {
-		entries = append(entries, one[int64](t, auditor, "SELECT seq FROM system.audit WHERE answer_hash IS NOT NULL AND tables <> '{}' LIMIT 1"))
+		entries = append(entries, one[int64](t, auditor, "SELECT seq FROM system.audit WHERE result_hash IS NOT NULL AND tables <> '{}' LIMIT 1"))
 		answered = append(answered, rows)
 	}
 	for _, sql := range []string{"SELECT k, v, now()::text FROM rates WHERE k = 7", "SELECT count(*) FROM rates FOR SYSTEM_TIME ALL", "SELECT sum(n) FROM plain, rates"} {
@@ -158,12 +158,12 @@ func auditedRefusals(t *testing.T, n *Node) {
 		}
 	}
 	const want = "eve|login|postgres\nann|query|SELECT\nann|query|REPEAT AUDIT\nann|ddl|DROP TABLE"
-	if got := answer(root, "SELECT user_name, kind, action FROM system.audit WHERE outcome = 'refused' AND user_name IN ('ann', 'eve') ORDER BY seq"); got != want {
+	if got := answer(root, "SELECT user_name, kind, action FROM system.audit WHERE outcome = 'denied' AND user_name IN ('ann', 'eve') ORDER BY seq"); got != want {
 		t.Errorf("%s\nwant\n%s", got, want)
 	}
 
 	script(t, root, "GRANT alluvium_auditor TO ann", "ALTER TABLE plain OWNER TO ann")
-	if got := answer(ann, "SELECT statement FROM system.audit WHERE action = 'GRANT' AND kind = 'rights' AND outcome = 'ok'"); got != "GRANT alluvium_auditor TO ann" {
+	if got := answer(ann, "SELECT statement FROM system.audit WHERE action = 'GRANT' AND kind = 'privileges' AND outcome = 'ok'"); got != "GRANT alluvium_auditor TO ann" {
 		t.Errorf("an auditor reads: %s", got)
 	}
 	quotasOfRoles(t, n, root, ann)
@@ -193,20 +193,20 @@ type receivedAuditLog struct {
 	v  audit.Verifier
 }
 
-func (c *receivedAuditLog) add(t *testing.T, line []byte) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if _, err := c.v.Add(line); err != nil {
+func (log *receivedAuditLog) add(t *testing.T, line []byte) {
+	log.mu.Lock()
+	defer log.mu.Unlock()
+	if _, err := log.v.Add(line); err != nil {
 		t.Error(err)
 	}
 }
 
 // checkComplete returns an error unless the receiver has all entries up to seq.
-func (c *receivedAuditLog) checkComplete(seq uint64) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.v.First.Seq != 1 || c.v.Last.Seq < seq {
-		return fmt.Errorf("the receiver has entries %d to %d, want 1 to %d", c.v.First.Seq, c.v.Last.Seq, seq)
+func (log *receivedAuditLog) checkComplete(seq uint64) error {
+	log.mu.Lock()
+	defer log.mu.Unlock()
+	if log.v.First.Seq != 1 || log.v.Last.Seq < seq {
+		return fmt.Errorf("the receiver has entries %d to %d, want 1 to %d", log.v.First.Seq, log.v.Last.Seq, seq)
 	}
 	return nil
 }
@@ -249,7 +249,7 @@ func TestAuditLogExport(t *testing.T) {
 }
 
 // syslogInto starts a syslog receiver and returns its address.
-func syslogInto(t *testing.T, c *receivedAuditLog) net.Addr {
+func syslogInto(t *testing.T, log *receivedAuditLog) net.Addr {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -266,7 +266,7 @@ func syslogInto(t *testing.T, c *receivedAuditLog) net.Addr {
 				if _, err := io.CopyN(&message, in, 1+size); err != nil {
 					break
 				}
-				c.add(t, message.Bytes())
+				log.add(t, message.Bytes())
 			}
 			conn.Close()
 		}

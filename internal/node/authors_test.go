@@ -191,7 +191,7 @@ func TestSideChannels(t *testing.T) {
 	})
 	shown := func(want bool) {
 		t.Helper()
-		f.expectHTTP("ana", "GET /v1/jobs/"+task+"/pieces", "", "forgotten", want)
+		f.expectHTTP("ana", "GET /v1/jobs/"+task+"/subtasks", "", "forgotten", want)
 		f.expectHTTP("ana", "GET /v1/jobs", "", "forgotten", want)
 		f.expect(ana, "SELECT count(*) > 0 FROM system.jobs WHERE parameters::text LIKE '%forgotten%'", fmt.Sprint(want)[:1])
 	}

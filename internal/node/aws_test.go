@@ -122,5 +122,5 @@ func TestSCRAMBySQL(t *testing.T) {
 	conn := connect(t, n)
 	create := regexp.MustCompile(`b-1\.[^']*`).ReplaceAllString(statementOf(t, "CREATE TABLE orders"), c.ListenAddrs()[0])
 	script(t, conn, strings.Replace(create, "SASL_SSL", "SASL_PLAINTEXT", 1))
-	awaitAnswer(t, conn, "SELECT heard_at IS NOT NULL FROM system.consumers", "t")
+	awaitAnswer(t, conn, "SELECT last_response_at IS NOT NULL FROM system.consumers", "t")
 }

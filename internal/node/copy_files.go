@@ -29,8 +29,8 @@ var _ stmt.Files = copyFiles{}
 
 // Open implements stmt.Files.
 func (c copyFiles) Open(ctx context.Context, address string) (objstore.Store, string, error) {
-	if folder, ok := strings.CutPrefix(address, "file://"); ok {
-		return c.openDir(ctx, folder)
+	if dir, ok := strings.CutPrefix(address, "file://"); ok {
+		return c.openDir(ctx, dir)
 	}
 	u, err := url.Parse(address)
 	if err != nil || u.Host == "" {
@@ -74,7 +74,7 @@ func (c copyFiles) options(query string) (objstore.Options, error) {
 	return opt, nil
 }
 
-func (c copyFiles) openDir(ctx context.Context, folder string) (objstore.Store, string, error) {
+func (c copyFiles) openDir(ctx context.Context, dirPath string) (objstore.Store, string, error) {
 	if c.dir == "" {
 		return nil, "", sqlerr.New(sqlerr.InsufficientPrivilege, "this broker has no directory configured for COPY").
 			WithHint("Start the broker with --copy-dir, or use an s3://bucket/prefix/ location.")
@@ -83,7 +83,7 @@ func (c copyFiles) openDir(ctx context.Context, folder string) (objstore.Store, 
 	if err != nil {
 		return nil, "", err
 	}
-	inside, err := filepath.Rel(dir, filepath.FromSlash(folder))
+	inside, err := filepath.Rel(dir, filepath.FromSlash(dirPath))
 	if err != nil || inside == ".." || strings.HasPrefix(inside, ".."+string(filepath.Separator)) {
 		return nil, "", sqlerr.New(sqlerr.InsufficientPrivilege, "COPY can access local files only in file://%s on this broker", filepath.ToSlash(dir))
 	}

@@ -59,12 +59,12 @@ func (c *Config) openLogCipher(ctx context.Context) (*keyring.Ring, *crypt.LogCi
 	if err != nil {
 		return nil, nil, err
 	}
-	box, err := crypt.NewLogCipher(ctx, keys)
+	cipher, err := crypt.NewLogCipher(ctx, keys)
 	if err != nil {
 		keys.Close()
 		return nil, nil, fmt.Errorf("--cluster-key: %w", err)
 	}
-	return keys, box, nil
+	return keys, cipher, nil
 }
 
 // startKeys fetches the cluster key and starts monitoring the keys in use.

@@ -27,7 +27,7 @@ const marker = "NOT-IN-CLEAR"
 
 // withoutRows matches the files without an encryption header: identifiers, markers, credentials,
 // and the Raft log, whose entries are encrypted individually.
-var withoutRows = regexp.MustCompile(`^(LOCK|(deep-store/)?FORMAT|ENCRYPTED|cluster-secret|[^/]*\.pem|server/(CLUSTER|CLUSTER\.sum|FOLDER)|controller/raft/([^/]+|log/.*|snapshots/.*/meta\.(json|sum)))$`)
+var withoutRows = regexp.MustCompile(`^(LOCK|(deep-store/)?FORMAT|ENCRYPTED|cluster-secret|[^/]*\.pem|server/(CLUSTER|CLUSTER\.sum|DATA_DIR_ID)|controller/raft/([^/]+|log/.*|snapshots/.*/meta\.(json|sum)))$`)
 
 // plaintextFiles returns the files below dir that contain the string marker or lack an encryption
 // header. Searching for marker alone would miss plaintext that is compressed.

@@ -49,7 +49,7 @@ func (c *batchCluster) checkAudit(table string) {
 	c.t.Helper()
 	var res struct{ Partitions []ledger.Partition }
 	c.do("GET", "/v1/tables/"+table+"/audit", nil, &res)
-	if len(res.Partitions) == 0 || slices.ContainsFunc(res.Partitions, func(p ledger.Partition) bool { return len(p.Faults) > 0 || p.Rows+p.RolledUp != p.NextSeq }) {
+	if len(res.Partitions) == 0 || slices.ContainsFunc(res.Partitions, func(p ledger.Partition) bool { return len(p.Problems) > 0 || p.Rows+p.RolledUp != p.NextSeq }) {
 		c.t.Errorf("audit of %s: %v", table, res)
 	}
 }
@@ -288,7 +288,7 @@ func TestErasureDiscardsRejectedRecords(t *testing.T) {
 	}
 	c.eventually("SELECT count(*) FROM system.ingestion_errors", int64(len(tables)))
 	for name := range tables {
-		c.do("POST", "/v1/tables/"+name+"/purge", []byte(`{"where":"id = 2","keptOut":true}`), nil)
+		c.do("POST", "/v1/tables/"+name+"/purge", []byte(`{"where":"id = 2","filtered":true}`), nil)
 	}
 	testutil.EventuallyWithin(t, taskTimeout, func() error {
 		if left := answer(conn, "SELECT coalesce(string_agg(table_name, ' '), 'none') FROM system.ingestion_errors"); left != "none" {

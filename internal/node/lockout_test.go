@@ -8,10 +8,10 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-func (v *authCluster) checkLockOut(t *testing.T) {
-	sql := func(text, want string) { v.call(t, asAdmin, "POST /sql", fmt.Sprintf(`{"sql":%q}`, text), want) }
+func (ac *authCluster) checkLockOut(t *testing.T) {
+	sql := func(text, want string) { ac.call(t, asAdmin, "POST /sql", fmt.Sprintf(`{"sql":%q}`, text), want) }
 	connect := func(user, password string) (*pgx.Conn, error) {
-		return pgx.Connect(t.Context(), v.pgURL(user, password, ""))
+		return pgx.Connect(t.Context(), ac.pgURL(user, password, ""))
 	}
 	guess := func(user string, times int) {
 		for range times {
@@ -23,8 +23,8 @@ func (v *authCluster) checkLockOut(t *testing.T) {
 	sql("CREATE ROLE tellers; CREATE USER teller PASSWORD 'the right one' IN ROLE tellers; CREATE USER robot PASSWORD 'the right one'", "200 ")
 	sql("ALTER ROLE tellers SET attribute.failed_login_limit = 'few'", "22023")
 	sql("ALTER ROLE tellers SET attribute.failed_login_limit = 3", "200 ")
-	right := v.pgURL("teller", "the right one", "")
-	v.awaitSQL(t, right, "SELECT user_attribute('failed_login_limit')", "3")
+	right := ac.pgURL("teller", "the right one", "")
+	ac.awaitSQL(t, right, "SELECT user_attribute('failed_login_limit')", "3")
 	open, err := connect("teller", "the right one")
 	if err != nil {
 		t.Fatal(err)
@@ -33,23 +33,23 @@ func (v *authCluster) checkLockOut(t *testing.T) {
 
 	for range 2 { // a successful login resets the failure count
 		guess("teller", 2)
-		v.awaitSQL(t, right, whoAmI, "I am teller.")
+		ac.awaitSQL(t, right, whoAmI, "I am teller.")
 	}
 	guess("robot", 4)
 	guess("teller", 3)
 	endsWith(t, open, "no longer allowed to log in")
-	v.awaitSQL(t, right, whoAmI, "28P01")
-	v.awaitSQL(t, v.pgURL("robot", "the right one", ""), whoAmI, "I am robot.")
+	ac.awaitSQL(t, right, whoAmI, "28P01")
+	ac.awaitSQL(t, ac.pgURL("robot", "the right one", ""), whoAmI, "I am robot.")
 
 	sql("ALTER ROLE teller LOGIN", "200 ")
-	v.awaitSQL(t, right, whoAmI, "I am teller.")
+	ac.awaitSQL(t, right, whoAmI, "I am teller.")
 	for range 3 { // failed HTTP logins at the controller lock the user out too
-		v.call(t, basicLogin("teller", "guessed"), "GET /tables", "", "401 ")
+		ac.call(t, basicLogin("teller", "guessed"), "GET /tables", "", "401 ")
 	}
-	v.awaitSQL(t, right, whoAmI, "28P01")
+	ac.awaitSQL(t, right, whoAmI, "28P01")
 
 	sql("ALTER ROLE admin SET attribute.failed_login_limit = 1", "200 ")
-	v.awaitSQL(t, v.pgURL("admin", testPassword, ""), "SELECT user_attribute('failed_login_limit')", "1")
+	ac.awaitSQL(t, ac.pgURL("admin", testPassword, ""), "SELECT user_attribute('failed_login_limit')", "1")
 	guess("admin", 2) // the last administrator is never locked out
 	sql("ALTER ROLE admin RESET attribute.failed_login_limit", "200 ")
 }

@@ -46,8 +46,8 @@ type Config struct {
 	BrokerAddr, PGAddr                           string
 	ServerAddr, ServerHTTPAddr                   string
 	MinionAddr                                   string
-	// TaskUnits is the number of subtasks that a minion runs concurrently.
-	TaskUnits int
+	// MaxSubtasks is the number of subtasks that a minion runs concurrently.
+	MaxSubtasks int
 	// Advertise is the host name that other nodes connect to; "" means the host of the listen
 	// address.
 	Advertise string

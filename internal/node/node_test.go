@@ -108,7 +108,7 @@ func checkOperations(t *testing.T, n *Node) {
 	}
 	f("controller-addr", "/v1/overview", "web_transactions")
 	f("controller-addr", "/v1/tables/web_transactions/consuming", "CONSUMING")
-	f("controller-addr", "/v1/tables/web_transactions/audit", `"faults":[]`)
+	f("controller-addr", "/v1/tables/web_transactions/audit", `"problems":[]`)
 	f("controller-addr", "/tables", "web_transactions")
 }
 

@@ -29,7 +29,7 @@ func TestQuotas(t *testing.T) {
 	f("c1", scan, "50000")
 	f("c1", scan, "ERROR 53400")
 	f("c1", "INSERT INTO small SELECT n FROM big", "ERROR 53400")
-	f("c1", "SELECT holder, measure, remaining < 0, refused FROM system.quotas", "c1|cpu|t|2")
+	f("c1", "SELECT holder, measure, remaining < 0, rejected FROM system.quotas", "c1|cpu|t|2")
 	f("c2", "SELECT count(*) FROM big WHERE s || 'z' <> 'y'", "50000")
 	f("q", "SELECT count(*) FROM small a, small b", "1")
 	f("q", "SELECT n FROM small", "1")

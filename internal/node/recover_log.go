@@ -16,7 +16,7 @@ func RecoverController(ctx context.Context, cfg Config) (*raft.Recovery, error) 
 		return nil, err
 	}
 	defer unlock()
-	keys, box, err := cfg.openLogCipher(ctx)
+	keys, cipher, err := cfg.openLogCipher(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -24,7 +24,7 @@ func RecoverController(ctx context.Context, cfg Config) (*raft.Recovery, error) 
 	if err := markEncrypted(cfg.DataDir, keys); err != nil {
 		return nil, err
 	}
-	return recovery.Recover(controllerDir(cfg.DataDir), box, cfg.Logger)
+	return recovery.Recover(controllerDir(cfg.DataDir), cipher, cfg.Logger)
 }
 
 func controllerDir(dataDir string) string { return filepath.Join(dataDir, "controller") }

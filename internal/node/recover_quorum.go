@@ -21,7 +21,7 @@ func RecoverQuorum(ctx context.Context, cfg Config, cluster string, dryRun bool)
 		return nil, err
 	}
 	defer unlock()
-	keys, box, err := cfg.openLogCipher(ctx)
+	keys, cipher, err := cfg.openLogCipher(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -32,7 +32,7 @@ func RecoverQuorum(ctx context.Context, cfg Config, cluster string, dryRun bool)
 		}
 	}
 	opts := recovery.QuorumRecoveryConfig{
-		DataDir: controllerDir(cfg.DataDir), Cluster: cluster, Secret: cfg.Secret, Box: box, DryRun: dryRun, Logger: cfg.Logger,
+		DataDir: controllerDir(cfg.DataDir), Cluster: cluster, Secret: cfg.Secret, Box: cipher, DryRun: dryRun, Logger: cfg.Logger,
 	}
 	if cfg.DeepStore != "" {
 		deep, err := objstore.Open(ctx, cfg.DeepStore, objstore.Options{S3Endpoint: cfg.S3Endpoint})

@@ -19,17 +19,17 @@ const maxDryRunRetries = 2
 // dry is true, nothing is written.
 func Restore(ctx context.Context, cfg Config, cluster string, dry bool) (*recovery.Restored, error) {
 	read := func(deep objstore.Store) (*state.State, error) { return archive.Read(ctx, deep, cluster, cfg.Secret) }
-	f, err := bootstrapFromState(ctx, cfg, dry, read)
+	res, err := bootstrapFromState(ctx, cfg, dry, read)
 	// A dry run can race with a running cluster, which may archive a newer state and delete files
 	// that only the older state needs. If rows appear to be missing, retry as long as a newer
 	// archived state is found.
-	for retries := 0; dry && err == nil && f.MissingRows() > 0 && retries < maxDryRunRetries; retries++ {
-		index := f.Index
-		if f, err = bootstrapFromState(ctx, cfg, dry, read); err == nil && f.Index == index {
+	for retries := 0; dry && err == nil && res.MissingRows() > 0 && retries < maxDryRunRetries; retries++ {
+		index := res.Index
+		if res, err = bootstrapFromState(ctx, cfg, dry, read); err == nil && res.Index == index {
 			break
 		}
 	}
-	return f, err
+	return res, err
 }
 
 // Import is like Restore, but reads the cluster state from an export.
@@ -74,7 +74,7 @@ func bootstrapFromState(ctx context.Context, cfg Config, dry bool, read func(obj
 		return nil, err
 	}
 	defer deep.Close()
-	keys, box, err := cfg.openLogCipher(ctx)
+	keys, cipher, err := cfg.openLogCipher(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -98,5 +98,5 @@ func bootstrapFromState(ctx context.Context, cfg Config, dry bool, read func(obj
 	if err := markConfiguredSecret(cfg); err != nil {
 		return nil, err
 	}
-	return recovery.Restore(ctx, controllerDir(cfg.DataDir), st, deep, box)
+	return recovery.Restore(ctx, controllerDir(cfg.DataDir), st, deep, cipher)
 }

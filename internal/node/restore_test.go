@@ -62,12 +62,12 @@ func TestRestoreUnsealedWrites(t *testing.T) {
 		n.Close()
 		st := n.controller.State()
 		cfg.DataDir = t.TempDir()
-		f, err := Restore(t.Context(), cfg, st.ClusterID, false)
+		res, err := Restore(t.Context(), cfg, st.ClusterID, false)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if f.MissingRows() != 0 || f.Index != st.Index || f.Time.Before(lastCommit) {
-			t.Fatalf("round %d: got %+v, want index %d, a time after %v and no missing rows", round, f, st.Index, lastCommit)
+		if res.MissingRows() != 0 || res.Index != st.Index || res.Time.Before(lastCommit) {
+			t.Fatalf("round %d: got %+v, want index %d, a time after %v and no missing rows", round, res, st.Index, lastCommit)
 		}
 		n = start(t, cfg)
 		conn = connect(t, n)
@@ -91,8 +91,8 @@ func TestRestoreUnsealedWrites(t *testing.T) {
 	if err := os.RemoveAll(filepath.Join(deep, "writes")); err != nil {
 		t.Fatal(err)
 	}
-	if f, err := Restore(t.Context(), cfg, n.controller.State().ClusterID, true); err != nil || f.MissingRows() < 10000 {
-		t.Errorf("without the packs: got %+v, %v; want the updated rows to be missing", f, err)
+	if res, err := Restore(t.Context(), cfg, n.controller.State().ClusterID, true); err != nil || res.MissingRows() < 10000 {
+		t.Errorf("without the packs: got %+v, %v; want the updated rows to be missing", res, err)
 	}
 }
 

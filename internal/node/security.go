@@ -36,7 +36,7 @@ func (n *Node) initSecurity() (err error) {
 		return err
 	}
 	n.logins = prometheus.NewCounterVec(prometheus.CounterOpts{Name: "alluvium_logins_total",
-		Help: "Total number of credential checks, by method and result. The result label is 'accepted', 'refused' or 'ended'. The value 'ended' counts open sessions that were terminated because their credentials were no longer valid."}, []string{"method", "result"})
+		Help: "Total number of credential checks, by method and result. The result label is 'accepted', 'rejected' or 'ended'. The value 'ended' counts open sessions that were terminated because their credentials were no longer valid."}, []string{"method", "result"})
 	n.registry.MustRegister(n.logins)
 	n.watchExpiries()
 	return nil
@@ -79,7 +79,7 @@ func (n *Node) noteLogin(a auth.Attempt) {
 	case a.Ended:
 		result = "ended"
 	case a.Err != nil:
-		result = "refused"
+		result = "rejected"
 	case a.Repeated:
 		return
 	}

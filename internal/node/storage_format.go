@@ -212,7 +212,7 @@ func (n *Node) requireFormat(store objstore.Store) objstore.Store {
 // permanentError is an error that objstore.IsTransient does not consider retryable.
 type permanentError struct{ error }
 
-func (e permanentError) Unwrap() []error { return []error{e.error, objstore.ErrRefused} }
+func (e permanentError) Unwrap() []error { return []error{e.error, objstore.ErrRejected} }
 
 // markDeepStore checks the format of a deep store, and writes the marker if the store holds no
 // data. Any number of processes may call it at once.

@@ -17,13 +17,13 @@ func purgeExpiredHistory(t *testing.T, n *Node, conn *pgx.Conn, table string) {
 	t.Helper()
 	post(t, n, "/tables/"+table+"/forceCommit", "")
 	begin := func() {
-		res, err := httpClient.Post("http://"+n.Addr("controller-addr")+"/v1/tasks", "application/json", strings.NewReader(`{"type": "ForgetTask", "table": "`+table+`"}`))
+		res, err := httpClient.Post("http://"+n.Addr("controller-addr")+"/v1/tasks", "application/json", strings.NewReader(`{"type": "ExpireHistoryTask", "table": "`+table+`"}`))
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer res.Body.Close()
 		if body, _ := io.ReadAll(res.Body); res.StatusCode != http.StatusOK && res.StatusCode != http.StatusConflict {
-			t.Fatalf("ForgetTask: %s: %s", res.Status, body)
+			t.Fatalf("ExpireHistoryTask: %s: %s", res.Status, body)
 		}
 	}
 	begin()
@@ -37,28 +37,28 @@ func purgeExpiredHistory(t *testing.T, n *Node, conn *pgx.Conn, table string) {
 }
 
 // catchUp repeats the model's current state for each commit that did not change the table.
-func (w *temporalModel) catchUp() {
-	for head := int(one[int64](w.t, w.conn, "SELECT max(commit) FROM system.commits")); w.first+len(w.commits)-1 < head; {
-		w.commits = append(w.commits, w.now())
+func (m *temporalModel) catchUp() {
+	for head := int(one[int64](m.t, m.conn, "SELECT max(commit) FROM system.commits")); m.first+len(m.commits)-1 < head; {
+		m.commits = append(m.commits, m.now())
 	}
 }
 
 // checkKnown queries the table as of every commit. Retained and tagged commits must match the
 // model. Expired commits must fail, except for key 1, which is under a legal hold.
-func (w *temporalModel) checkKnown(tagged int) {
-	w.t.Helper()
-	for at := range w.commits {
-		query := fmt.Sprintf("SELECT k, v, vf, vt FROM world FOR SYSTEM_TIME AS OF VERSION %d", w.first+at)
-		if w.first+at >= w.horizon || at == tagged {
-			w.compare(query, w.commits[at])
-		} else if got, err := answers(w.conn, query); got != "ERROR TM006\n" {
-			w.t.Errorf("%s, with the horizon %d: %s %v", query, w.horizon, got, err)
+func (m *temporalModel) checkKnown(tagged int) {
+	m.t.Helper()
+	for at := range m.commits {
+		query := fmt.Sprintf("SELECT k, v, vf, vt FROM world FOR SYSTEM_TIME AS OF VERSION %d", m.first+at)
+		if m.first+at >= m.horizon || at == tagged {
+			m.compare(query, m.commits[at])
+		} else if got, err := answers(m.conn, query); got != "ERROR TM006\n" {
+			m.t.Errorf("%s, with the horizon %d: %s %v", query, m.horizon, got, err)
 		}
-		held := [worldKeys][worldDays]int{1: w.commits[at][1]}
-		w.compare(query+" WHERE k = 1", held)
+		held := [worldKeys][worldDays]int{1: m.commits[at][1]}
+		m.compare(query+" WHERE k = 1", held)
 	}
-	if got, _ := answers(w.conn, "SELECT count(*) FROM HISTORY(world) WHERE sys_from < "+fmt.Sprint(w.horizon)); got != "0\n" {
-		w.t.Errorf("HISTORY returns rows from before the retention horizon: %s", got)
+	if got, _ := answers(m.conn, "SELECT count(*) FROM HISTORY(world) WHERE sys_from < "+fmt.Sprint(m.horizon)); got != "0\n" {
+		m.t.Errorf("HISTORY returns rows from before the retention horizon: %s", got)
 	}
 }
 
@@ -71,83 +71,83 @@ func TestTemporalHistoryRetention(t *testing.T) {
 	page := readBitemporalPages(t)
 	_, page, _ = strings.Cut(page, "\n## History retention")
 	runText(t, connect(t, n), page)
-	w := checkWorld(t, n, 5, 24)
-	tagged := len(w.commits) / 3
-	w.exec(fmt.Sprintf("CREATE TAG 'kept' ON world AT VERSION %d", w.first+tagged), "")
-	w.exec("CREATE HOLD one ON world WHERE k = 1 REASON 'test'", "")
-	w.exec("DROP TABLE world", "TM007")
-	w.exec("DROP TABLE world CASCADE", "TM007")
-	w.exec("ALTER TABLE world RETAIN SYSTEM_TIME '1 second'", "")
-	awaitAnswer(t, w.conn, "SELECT max(committed_at) < now() - interval '1 second' FROM system.commits", "t")
-	w.exec("EXPIRE world", "")
+	m := checkWorld(t, n, 5, 24)
+	tagged := len(m.commits) / 3
+	m.exec(fmt.Sprintf("CREATE TAG 'kept' ON world AT VERSION %d", m.first+tagged), "")
+	m.exec("CREATE HOLD one ON world WHERE k = 1 REASON 'test'", "")
+	m.exec("DROP TABLE world", "TM007")
+	m.exec("DROP TABLE world CASCADE", "TM007")
+	m.exec("ALTER TABLE world RETAIN SYSTEM_TIME '1 second'", "")
+	awaitAnswer(t, m.conn, "SELECT max(committed_at) < now() - interval '1 second' FROM system.commits", "t")
+	m.exec("EXPIRE world", "")
 	// Replace the one-second retention, so that the background expiry does not remove the history
 	// that the rest of the test writes.
-	w.exec("ALTER TABLE world RETAIN SYSTEM_TIME '10 years'", "")
-	w.horizon = int(one[int64](t, w.conn, "SELECT max(from_commit) FROM system.lineage WHERE kind = 'horizon' AND table_name = 'world'"))
-	w.catchUp()
+	m.exec("ALTER TABLE world RETAIN SYSTEM_TIME '10 years'", "")
+	m.horizon = int(one[int64](t, m.conn, "SELECT max(from_commit) FROM system.lineage WHERE kind = 'horizon' AND table_name = 'world'"))
+	m.catchUp()
 	for range 12 {
-		w.step()
+		m.step()
 	}
-	w.checkKnown(tagged)
-	purgeExpiredHistory(t, n, w.conn, "world")
-	w.catchUp()
-	w.checkKnown(tagged)
-	w.exec(fmt.Sprintf("CREATE TAG 'late' ON world AT VERSION %d", w.first+1), "TM006")
+	m.checkKnown(tagged)
+	purgeExpiredHistory(t, n, m.conn, "world")
+	m.catchUp()
+	m.checkKnown(tagged)
+	m.exec(fmt.Sprintf("CREATE TAG 'late' ON world AT VERSION %d", m.first+1), "TM006")
 	check := func() {
-		if got, err := answers(w.conn, "VERIFY world"); err != nil || strings.Contains(got, "not match") || strings.Contains(got, "verif") || !strings.Contains(got, "removed rows") {
+		if got, err := answers(m.conn, "VERIFY world"); err != nil || strings.Contains(got, "not match") || strings.Contains(got, "verif") || !strings.Contains(got, "removed rows") {
 			t.Errorf("VERIFY: %v\n%s", err, got)
 		}
 	}
 	check()
-	checkValidTimeRetention(t, w.conn)
-	w.checkTimesOfRows(tagged)
-	checkHeldByOldName(t, w.conn)
+	checkValidTimeRetention(t, m.conn)
+	m.checkTimesOfRows(tagged)
+	checkHeldByOldName(t, m.conn)
 	n = restart(t, n)
-	w.conn = connect(t, n)
-	awaitAnswer(t, w.conn, "SELECT count(*) >= 0 FROM world", "t")
-	w.checkKnown(tagged)
+	m.conn = connect(t, n)
+	awaitAnswer(t, m.conn, "SELECT count(*) >= 0 FROM world", "t")
+	m.checkKnown(tagged)
 	check()
 }
 
 // checkTimesOfRows tests as-of joins in which each probe row supplies its own system time. A join
 // must fail if it needs expired history, and otherwise match the model. It also checks that DIFF
 // works from a tagged commit, which is exempt from expiry.
-func (w *temporalModel) checkTimesOfRows(tagged int) {
-	w.t.Helper()
-	w.exec("CREATE TABLE probes (n int, k int, known bigint, at timestamptz)", "")
-	w.exec(fmt.Sprintf("INSERT INTO probes SELECT c.commit, k, c.commit, c.committed_at FROM system.commits c, generate_series(0, 5) k WHERE c.commit >= %d", w.first), "")
+func (m *temporalModel) checkTimesOfRows(tagged int) {
+	m.t.Helper()
+	m.exec("CREATE TABLE probes (n int, k int, known bigint, at timestamptz)", "")
+	m.exec(fmt.Sprintf("INSERT INTO probes SELECT c.commit, k, c.commit, c.committed_at FROM system.commits c, generate_series(0, 5) k WHERE c.commit >= %d", m.first), "")
 	for _, time := range []string{"VERSION (p.known)", "p.at"} {
 		for _, kind := range []string{"ASOF JOIN", "ASOF LEFT JOIN"} {
 			join := fmt.Sprintf("FROM probes p %s world w ON p.k = w.k AND DATE '2024-01-05' + 0 * p.n WITHIN w.VALID_TIME FOR SYSTEM_TIME AS OF %s", kind, time)
-			if got, _ := answers(w.conn, "SELECT count(*) "+join); got != "ERROR TM006\n" {
-				w.t.Errorf("%s: %s", join, got)
+			if got, _ := answers(m.conn, "SELECT count(*) "+join); got != "ERROR TM006\n" {
+				m.t.Errorf("%s: %s", join, got)
 			}
 			// The join must also fail for a key that has no rows, because the key might have had
 			// rows in the expired history.
-			if got, _ := answers(w.conn, "SELECT count(*) "+join+" WHERE p.k = 5"); got != "ERROR TM006\n" {
-				w.t.Errorf("%s of a key without rows: %s", join, got)
+			if got, _ := answers(m.conn, "SELECT count(*) "+join+" WHERE p.k = 5"); got != "ERROR TM006\n" {
+				m.t.Errorf("%s of a key without rows: %s", join, got)
 			}
 			want := ""
-			for at := max(w.horizon-w.first, 0); at < len(w.commits); at++ {
+			for at := max(m.horizon-m.first, 0); at < len(m.commits); at++ {
 				for k := range worldKeys {
-					if v := w.commits[at][k][4]; v != 0 {
-						want += fmt.Sprintf("%d | %d | %d\n", w.first+at, k, v)
+					if v := m.commits[at][k][4]; v != 0 {
+						want += fmt.Sprintf("%d | %d | %d\n", m.first+at, k, v)
 					}
 				}
 			}
-			got, err := answers(w.conn, fmt.Sprintf("SELECT p.n, p.k, w.v %s WHERE p.known >= %d AND p.known <= %d AND w.v IS NOT NULL ORDER BY 1, 2", join, w.horizon, w.first+len(w.commits)-1))
+			got, err := answers(m.conn, fmt.Sprintf("SELECT p.n, p.k, w.v %s WHERE p.known >= %d AND p.known <= %d AND w.v IS NOT NULL ORDER BY 1, 2", join, m.horizon, m.first+len(m.commits)-1))
 			if got != want {
-				w.t.Errorf("%s: %v\n%s\nwant\n%s", join, err, got, want)
+				m.t.Errorf("%s: %v\n%s\nwant\n%s", join, err, got, want)
 			}
 		}
 	}
-	all := one[int64](w.t, w.conn, "SELECT count(*) FROM probes")
+	all := one[int64](m.t, m.conn, "SELECT count(*) FROM probes")
 	beside := fmt.Sprintf(`SELECT count(*) FROM probes p LEFT JOIN (SELECT q.n, q.k FROM probes q ASOF JOIN world w
-		ON q.k = w.k AND DATE '2024-01-05' WITHIN w.VALID_TIME FOR SYSTEM_TIME AS OF VERSION (q.known) WHERE q.known >= %d) x USING (n, k)`, w.horizon)
-	if got, err := answers(w.conn, beside); got != fmt.Sprintln(all) {
-		w.t.Errorf("%s: %s %v, want %d", beside, got, err, all)
+		ON q.k = w.k AND DATE '2024-01-05' WITHIN w.VALID_TIME FOR SYSTEM_TIME AS OF VERSION (q.known) WHERE q.known >= %d) x USING (n, k)`, m.horizon)
+	if got, err := answers(m.conn, beside); got != fmt.Sprintln(all) {
+		m.t.Errorf("%s: %s %v, want %d", beside, got, err, all)
 	}
-	was, now := w.commits[tagged], w.now()
+	was, now := m.commits[tagged], m.now()
 	changed := 0
 	for k := range was {
 		for d := range was[k] {
@@ -157,11 +157,11 @@ func (w *temporalModel) checkTimesOfRows(tagged int) {
 		}
 	}
 	days := "SELECT coalesce(sum(least(valid_to, '" + januaryDay(worldDays) + "') - valid_from), 0) FROM DIFF(world, TAG 'kept', now())"
-	if got, err := answers(w.conn, days); got != fmt.Sprintln(changed) {
-		w.t.Errorf("DIFF from a tag finds %s changed days, %v, want %d", got, err, changed)
+	if got, err := answers(m.conn, days); got != fmt.Sprintln(changed) {
+		m.t.Errorf("DIFF from a tag finds %s changed days, %v, want %d", got, err, changed)
 	}
-	if got, err := answers(w.conn, "SELECT count(*) FROM DIFF(world, TAG 'kept', TAG 'kept')"); got != "0\n" {
-		w.t.Errorf("DIFF of a tag and itself: %s %v", got, err)
+	if got, err := answers(m.conn, "SELECT count(*) FROM DIFF(world, TAG 'kept', TAG 'kept')"); got != "0\n" {
+		m.t.Errorf("DIFF of a tag and itself: %s %v", got, err)
 	}
 }
 

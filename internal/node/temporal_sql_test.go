@@ -74,57 +74,57 @@ const worldKeys, worldDays = 4, 10
 
 func januaryDay(n int) string { return fmt.Sprintf("2024-01-%02d", n+1) }
 
-func (w *temporalModel) now() [worldKeys][worldDays]int { return w.commits[len(w.commits)-1] }
+func (m *temporalModel) now() [worldKeys][worldDays]int { return m.commits[len(m.commits)-1] }
 
-func (w *temporalModel) exec(sql, state string) {
-	w.t.Helper()
-	w.log = append(w.log, sql)
-	if _, err := w.conn.Exec(context.Background(), sql); sqlState(err) != state {
-		w.t.Fatalf("%s\n%v, want SQLSTATE %q", strings.Join(w.log, ";\n"), err, state)
+func (m *temporalModel) exec(sql, state string) {
+	m.t.Helper()
+	m.log = append(m.log, sql)
+	if _, err := m.conn.Exec(context.Background(), sql); sqlState(err) != state {
+		m.t.Fatalf("%s\n%v, want SQLSTATE %q", strings.Join(m.log, ";\n"), err, state)
 	}
 }
 
 // span returns a random non-empty range of days [from, to).
-func (w *temporalModel) span() (from, to int) {
-	from = w.rng.IntN(worldDays)
-	return from, from + 1 + w.rng.IntN(worldDays-from)
+func (m *temporalModel) span() (from, to int) {
+	from = m.rng.IntN(worldDays)
+	return from, from + 1 + m.rng.IntN(worldDays-from)
 }
 
 // step writes to the table and records the new state in the model.
-func (w *temporalModel) step() {
-	next := w.now()
+func (m *temporalModel) step() {
+	next := m.now()
 	set := func(key, from, to, value int) {
 		for d := from; d < to; d++ {
 			next[key][d] = value
 		}
 	}
-	switch from, to := w.span(); w.rng.IntN(8) {
+	switch from, to := m.span(); m.rng.IntN(8) {
 	case 0, 1, 2: // later rows of a batch win
 		var rows []string
-		for range 1 + w.rng.IntN(4) {
-			key, value := w.rng.IntN(worldKeys), 1+w.rng.IntN(5)
-			from, to := w.span()
+		for range 1 + m.rng.IntN(4) {
+			key, value := m.rng.IntN(worldKeys), 1+m.rng.IntN(5)
+			from, to := m.span()
 			end := "'" + januaryDay(to) + "'"
 			if to == worldDays {
-				end = []string{end, "NULL", "'infinity'"}[w.rng.IntN(3)]
+				end = []string{end, "NULL", "'infinity'"}[m.rng.IntN(3)]
 			}
 			rows = append(rows, fmt.Sprintf("(%d, %d, '%s', %s)", key, value, januaryDay(from), end))
 			set(key, from, to, value)
 		}
-		w.exec("PUT INTO world VALUES "+strings.Join(rows, ", "), "")
+		m.exec("PUT INTO world VALUES "+strings.Join(rows, ", "), "")
 	case 3:
-		key, state := w.rng.IntN(worldKeys), ""
+		key, state := m.rng.IntN(worldKeys), ""
 		if slices.ContainsFunc(next[key][from:to], func(v int) bool { return v != 0 }) {
 			state = "TM001"
 		}
-		w.exec(fmt.Sprintf("INSERT INTO world VALUES (%d, 9, '%s', '%s')", key, januaryDay(from), januaryDay(to)), state)
+		m.exec(fmt.Sprintf("INSERT INTO world VALUES (%d, 9, '%s', '%s')", key, januaryDay(from), januaryDay(to)), state)
 		if state != "" {
 			return
 		}
 		set(key, from, to, 9)
 	case 4, 5:
-		below, changed := 1+w.rng.IntN(5), false
-		deletes := w.rng.IntN(2) == 0
+		below, changed := 1+m.rng.IntN(5), false
+		deletes := m.rng.IntN(2) == 0
 		for k := range next {
 			for d := from; d < to; d++ {
 				if v := next[k][d]; v != 0 && v <= below {
@@ -137,46 +137,46 @@ func (w *temporalModel) step() {
 		}
 		portion := fmt.Sprintf("world FOR PORTION OF VALID_TIME FROM '%s' TO '%s'", januaryDay(from), januaryDay(to))
 		if deletes {
-			w.exec(fmt.Sprintf("DELETE FROM %s WHERE v <= %d", portion, below), "")
+			m.exec(fmt.Sprintf("DELETE FROM %s WHERE v <= %d", portion, below), "")
 		} else {
-			w.exec(fmt.Sprintf("UPDATE %s SET v = v + 10 WHERE v <= %d", portion, below), "")
+			m.exec(fmt.Sprintf("UPDATE %s SET v = v + 10 WHERE v <= %d", portion, below), "")
 		}
 		if !changed {
 			return // no row matched, so there is no commit to add to the model
 		}
 	case 6:
-		back := w.rng.IntN(len(w.commits))
+		back := m.rng.IntN(len(m.commits))
 		if back == 0 {
 			return
 		}
-		if w.first+back < w.horizon {
-			w.exec(fmt.Sprintf("ROLLBACK TABLE world TO VERSION %d", w.first+back), "TM006")
+		if m.first+back < m.horizon {
+			m.exec(fmt.Sprintf("ROLLBACK TABLE world TO VERSION %d", m.first+back), "TM006")
 			return
 		}
-		w.exec(fmt.Sprintf("ROLLBACK TABLE world TO VERSION %d", w.first+back), "")
-		next = w.commits[back]
+		m.exec(fmt.Sprintf("ROLLBACK TABLE world TO VERSION %d", m.first+back), "")
+		next = m.commits[back]
 	case 7: // writes are visible only to their transaction until it commits
-		w.exec("BEGIN", "")
-		key := w.rng.IntN(worldKeys)
-		w.exec(fmt.Sprintf("PUT INTO world VALUES (%d, 3, '%s', '%s')", key, januaryDay(from), januaryDay(to)), "")
+		m.exec("BEGIN", "")
+		key := m.rng.IntN(worldKeys)
+		m.exec(fmt.Sprintf("PUT INTO world VALUES (%d, 3, '%s', '%s')", key, januaryDay(from), januaryDay(to)), "")
 		set(key, from, to, 3)
-		w.compare("SELECT k, v, vf, vt FROM world", next)
-		if w.rng.IntN(2) == 0 {
-			w.exec("ROLLBACK", "")
+		m.compare("SELECT k, v, vf, vt FROM world", next)
+		if m.rng.IntN(2) == 0 {
+			m.exec("ROLLBACK", "")
 			return
 		}
-		w.exec("COMMIT MESSAGE 'm'", "")
+		m.exec("COMMIT MESSAGE 'm'", "")
 	}
-	w.commits = append(w.commits, next)
+	m.commits = append(m.commits, next)
 }
 
 // compare runs a query that returns keys, values and valid periods, and compares each key's value
 // on each day with want.
-func (w *temporalModel) compare(query string, want [worldKeys][worldDays]int) {
-	w.t.Helper()
-	got, err := answers(w.conn, query)
+func (m *temporalModel) compare(query string, want [worldKeys][worldDays]int) {
+	m.t.Helper()
+	got, err := answers(m.conn, query)
 	if err != nil {
-		w.t.Fatalf("%s\n%s: %v", strings.Join(w.log, ";\n"), query, err)
+		m.t.Fatalf("%s\n%s: %v", strings.Join(m.log, ";\n"), query, err)
 	}
 	var have [worldKeys][worldDays]int
 	for line := range strings.Lines(got) {
@@ -186,52 +186,52 @@ func (w *temporalModel) compare(query string, want [worldKeys][worldDays]int) {
 		for d := range worldDays {
 			if f[2] <= januaryDay(d) && (januaryDay(d) < f[3] || f[3] == "infinity") {
 				if have[k][d] != 0 {
-					w.t.Fatalf("%s\n%s: key %d has two values on %s:\n%s", strings.Join(w.log, ";\n"), query, k, januaryDay(d), got)
+					m.t.Fatalf("%s\n%s: key %d has two values on %s:\n%s", strings.Join(m.log, ";\n"), query, k, januaryDay(d), got)
 				}
 				have[k][d] = v
 			}
 		}
 	}
 	if have != want {
-		w.t.Fatalf("%s\n%s\nhas %v\nnot %v", strings.Join(w.log, ";\n"), query, have, want)
+		m.t.Fatalf("%s\n%s\nhas %v\nnot %v", strings.Join(m.log, ";\n"), query, have, want)
 	}
 }
 
 // check compares as-of queries with the model, both over all valid time and on single days.
-func (w *temporalModel) check() {
-	w.t.Helper()
-	w.compare("SELECT k, v, vf, vt FROM world", w.now())
-	at := max(w.rng.IntN(len(w.commits)), w.horizon-w.first)
-	version := fmt.Sprintf("FOR SYSTEM_TIME AS OF VERSION %d", w.first+at)
-	w.compare("SELECT k, v, vf, vt FROM world "+version, w.commits[at])
-	d := w.rng.IntN(worldDays)
+func (m *temporalModel) check() {
+	m.t.Helper()
+	m.compare("SELECT k, v, vf, vt FROM world", m.now())
+	at := max(m.rng.IntN(len(m.commits)), m.horizon-m.first)
+	version := fmt.Sprintf("FOR SYSTEM_TIME AS OF VERSION %d", m.first+at)
+	m.compare("SELECT k, v, vf, vt FROM world "+version, m.commits[at])
+	d := m.rng.IntN(worldDays)
 	var want [worldKeys][worldDays]int
 	for k := range want {
-		want[k][d] = w.commits[at][k][d]
+		want[k][d] = m.commits[at][k][d]
 	}
-	w.compare(fmt.Sprintf("SELECT k, v, date '%s', date '%s' FROM world %s FOR VALID_TIME AS OF '%s'", januaryDay(d), januaryDay(d+1), version, januaryDay(d)), want)
+	m.compare(fmt.Sprintf("SELECT k, v, date '%s', date '%s' FROM world %s FOR VALID_TIME AS OF '%s'", januaryDay(d), januaryDay(d+1), version, januaryDay(d)), want)
 }
 
 // checkWorld applies random writes to a new temporal table and compares query results with the
 // model.
 func checkWorld(t *testing.T, n *Node, seed uint64, steps int) *temporalModel {
-	w := &temporalModel{t: t, conn: connect(t, n), rng: rand.New(rand.NewPCG(seed, 7)), commits: make([][worldKeys][worldDays]int, 1)}
-	w.exec("DROP TABLE IF EXISTS world", "")
-	w.exec("CREATE TABLE world (k int, v int, vf date, vt date, KEY (k), PERIOD FOR VALID_TIME (vf, vt)) WITH SYSTEM VERSIONING PARTITION BY (week(vf))", "")
-	w.first = int(one[int64](t, w.conn, "SELECT coalesce(max(commit), 0) FROM system.commits"))
+	m := &temporalModel{t: t, conn: connect(t, n), rng: rand.New(rand.NewPCG(seed, 7)), commits: make([][worldKeys][worldDays]int, 1)}
+	m.exec("DROP TABLE IF EXISTS world", "")
+	m.exec("CREATE TABLE world (k int, v int, vf date, vt date, KEY (k), PERIOD FOR VALID_TIME (vf, vt)) WITH SYSTEM VERSIONING PARTITION BY (week(vf))", "")
+	m.first = int(one[int64](t, m.conn, "SELECT coalesce(max(commit), 0) FROM system.commits"))
 	for i := range steps {
-		w.step()
+		m.step()
 		if i%3 == 0 {
-			w.check()
+			m.check()
 		}
 		if i%17 == 11 {
 			post(t, n, "/tables/world/forceCommit", "")
 		}
 	}
-	for at := range w.commits {
-		w.compare(fmt.Sprintf("SELECT k, v, vf, vt FROM world FOR SYSTEM_TIME AS OF VERSION %d", w.first+at), w.commits[at])
+	for at := range m.commits {
+		m.compare(fmt.Sprintf("SELECT k, v, vf, vt FROM world FOR SYSTEM_TIME AS OF VERSION %d", m.first+at), m.commits[at])
 	}
-	return w
+	return m
 }
 
 // checkTemporalForUpdate checks that FOR UPDATE on a temporal table conflicts with concurrent writes.
@@ -332,25 +332,25 @@ func TestTemporal(t *testing.T) {
 	checkSnapshot(t, n)
 	auditor := runIndices(t, n)
 	runText(t, connect(t, n), auditor)
-	w := checkWorld(t, n, 1, 40)
+	m := checkWorld(t, n, 1, 40)
 
 	n = restart(t, n) // a restart must not change the history
-	w.conn = connect(t, n)
+	m.conn = connect(t, n)
 	testutil.Eventually(t, func() error { // retry until the server has loaded its segments
-		_, err := answers(w.conn, "SELECT count(*) FROM rates; SELECT count(*) FROM world; SELECT count(*) FROM constituents")
+		_, err := answers(m.conn, "SELECT count(*) FROM rates; SELECT count(*) FROM world; SELECT count(*) FROM constituents")
 		return err
 	})
-	runText(t, w.conn, auditor)
-	for at := range w.commits {
-		w.compare(fmt.Sprintf("SELECT k, v, vf, vt FROM world FOR SYSTEM_TIME AS OF VERSION %d", w.first+at), w.commits[at])
+	runText(t, m.conn, auditor)
+	for at := range m.commits {
+		m.compare(fmt.Sprintf("SELECT k, v, vf, vt FROM world FOR SYSTEM_TIME AS OF VERSION %d", m.first+at), m.commits[at])
 	}
-	if got, err := answers(w.conn, "VERIFY rates; VERIFY g; VERIFY cols; VERIFY world; VERIFY constituents"); err != nil || strings.Count(got, "ok") != strings.Count(got, "\n") || got == "" {
+	if got, err := answers(m.conn, "VERIFY rates; VERIFY g; VERIFY cols; VERIFY world; VERIFY constituents"); err != nil || strings.Count(got, "ok") != strings.Count(got, "\n") || got == "" {
 		t.Errorf("VERIFY: %v\n%s", err, got)
 	}
-	runText(t, w.conn, strings.ReplaceAll(readPage(t, "../../docs/querying/iceberg.md"), "s3://lake", "file://"+cfg.CopyDir))
-	checkCopies(t, w.conn, cfg.CopyDir)
-	runPage(t, w.conn, "../../docs/operations/burst-cost.md")
-	runPage(t, w.conn, "../../docs/operations/buckets.md")
+	runText(t, m.conn, strings.ReplaceAll(readPage(t, "../../docs/querying/iceberg.md"), "s3://lake", "file://"+cfg.CopyDir))
+	checkCopies(t, m.conn, cfg.CopyDir)
+	runPage(t, m.conn, "../../docs/operations/burst-cost.md")
+	runPage(t, m.conn, "../../docs/operations/buckets.md")
 	checkAsOfJoins(t, n, 1)
 	checkStream(t, n)
 }

@@ -18,15 +18,15 @@ func TestTemporalModel(t *testing.T) {
 	n := start(t, testConfig(t))
 	conn := connect(t, n)
 	for seed := range uint64(testutil.Scale(2, *temporalProgrammes)) {
-		h := temporaltest.NewTable(t, conn, fmt.Sprint("h", seed), seed, nil, temporaltest.Buckets([...]int{3, 1, 1, 2, 7}[seed%5]))
+		tab := temporaltest.NewTable(t, conn, fmt.Sprint("h", seed), seed, nil, temporaltest.Buckets([...]int{3, 1, 1, 2, 7}[seed%5]))
 		for i := range 3 + int(seed*7%4) {
-			h.Step(t)
-			h.Check(t, uint64(len(h.Commits)))
-			if i%3 == 1 && one[int64](t, conn, "SELECT count(*) FROM "+h.Name) > 0 {
-				post(t, n, "/tables/"+h.Name+"/forceCommit", "")
+			tab.Step(t)
+			tab.Check(t, uint64(len(tab.Commits)))
+			if i%3 == 1 && one[int64](t, conn, "SELECT count(*) FROM "+tab.Name) > 0 {
+				post(t, n, "/tables/"+tab.Name+"/forceCommit", "")
 			}
 		}
-		h.CheckAll(t)
+		tab.CheckAll(t)
 	}
 }
 
@@ -39,25 +39,25 @@ func TestTemporalMerged(t *testing.T) {
 	c.do("POST", "/cluster/configs", []byte(`{"alluvium.tasks":"off","alluvium.merge.age":"0s"}`), nil)
 	conn := c.connect()
 	for seed := range uint64(*temporalProgrammes / 6) {
-		h := temporaltest.NewTable(t, conn, fmt.Sprint("merged", seed), seed, nil)
-		sealed := " FROM system.segments WHERE state = 'DURABLE' AND table_name LIKE '" + h.Name + "%'"
+		tab := temporaltest.NewTable(t, conn, fmt.Sprint("merged", seed), seed, nil)
+		sealed := " FROM system.segments WHERE state = 'DURABLE' AND table_name LIKE '" + tab.Name + "%'"
 		for one[int64](t, conn, "SELECT count(*)"+sealed) < 10 {
-			h.Step(t)
-			c.do("POST", "/tables/"+h.Name+"/forceCommit", nil, nil)
+			tab.Step(t)
+			c.do("POST", "/tables/"+tab.Name+"/forceCommit", nil, nil)
 			testutil.Eventually(t, func() error {
-				err := checkAnswer(conn, "SELECT (SELECT count(*) FROM "+h.Name+" FOR SYSTEM_TIME EVENTS) - (SELECT coalesce(sum(rows), 0)"+sealed+")", "0")
+				err := checkAnswer(conn, "SELECT (SELECT count(*) FROM "+tab.Name+" FOR SYSTEM_TIME EVENTS) - (SELECT coalesce(sum(rows), 0)"+sealed+")", "0")
 				if err != nil {
-					c.try("POST", "/tables/"+h.Name+"/forceCommit", nil) // seals only the rows consumed so far, so repeat it
+					c.try("POST", "/tables/"+tab.Name+"/forceCommit", nil) // seals only the rows consumed so far, so repeat it
 				}
 				return err
 			})
 		}
-		if n := c.task("/v1/tasks", `{"type":"MergeRollupTask","table":"`+h.Name+`"}`); n != 1 {
+		if n := c.task("/v1/tasks", `{"type":"MergeRollupTask","table":"`+tab.Name+`"}`); n != 1 {
 			t.Errorf("%d merges", n)
 		}
 		for range 3 {
-			h.Step(t)
+			tab.Step(t)
 		}
-		h.CheckAll(t)
+		tab.CheckAll(t)
 	}
 }

@@ -58,24 +58,24 @@ func TestTemporalRemoteModel(t *testing.T) {
 			t.Parallel()
 			c := newTieredCluster(t)
 			conn, buckets := c.connect(), [...]int{3, 1, 1, 2}[seed%4]
-			h := temporaltest.NewTable(t, conn, "cold", seed, nil, "tiers = '1 second: s3'", temporaltest.Buckets(buckets))
+			tab := temporaltest.NewTable(t, conn, "cold", seed, nil, "tiers = '1 second: s3'", temporaltest.Buckets(buckets))
 			// Write until one hash bucket has ten segments, so that the merge task below has work
 			// to do.
-			for one[int64](t, conn, "SELECT coalesce(max(n), 0) FROM (SELECT count(*) AS n"+durableSegmentsOf(h.Name)+" GROUP BY partition) p") < 10 {
-				h.Step(t)
-				c.sealEvents(conn, h.Name)
+			for one[int64](t, conn, "SELECT coalesce(max(n), 0) FROM (SELECT count(*) AS n"+durableSegmentsOf(tab.Name)+" GROUP BY partition) p") < 10 {
+				tab.Step(t)
+				c.sealEvents(conn, tab.Name)
 			}
-			awaitRemote(t, conn, h.Name)
-			h.CheckAll(t)
+			awaitRemote(t, conn, tab.Name)
+			tab.CheckAll(t)
 			if n := c.task("/v1/tasks", `{"type":"MergeRollupTask","table":"cold"}`); n == 0 {
 				t.Error("no merge")
 			}
 			c.restart()
 			conn = c.connect()
-			h.Conn = conn
-			awaitRemote(t, conn, h.Name)
-			h.Step(t)
-			h.CheckAll(t)
+			tab.Conn = conn
+			awaitRemote(t, conn, tab.Name)
+			tab.Step(t)
+			tab.CheckAll(t)
 		})
 	}
 }
@@ -119,7 +119,7 @@ func TestTemporalRemoteMaintenance(t *testing.T) {
 	both("EXPIRE $t")
 	for _, table := range tables {
 		testutil.Eventually(t, func() error {
-			c.try("POST", "/v1/tasks", []byte(`{"type":"ForgetTask","table":"`+table+`"}`))
+			c.try("POST", "/v1/tasks", []byte(`{"type":"ExpireHistoryTask","table":"`+table+`"}`))
 			return checkAnswer(conn, "SELECT count(*) > 0 FROM system.commits WHERE removed_rows > 0 AND '"+table+"' = ANY (tables)", "t")
 		})
 	}

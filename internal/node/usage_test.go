@@ -28,7 +28,7 @@ func TestUsage(t *testing.T) {
 			AND bool_and(period = 'hour' AND ends_at - starts_at = interval '1 hour' AND starts_at <= now()) FROM system.usage WHERE table_name = 'a'`) {
 			t.Error(answer(conn, "SELECT * FROM system.usage"))
 		}
-		const byUser = "SELECT user_name, sum(queries), sum(query_cpu_seconds) > 0, sum(answer_bytes) > 0, sum(ingested_rows) FROM system.usage GROUP BY 1 ORDER BY 1"
+		const byUser = "SELECT user_name, sum(queries), sum(query_cpu_seconds) > 0, sum(result_bytes) > 0, sum(ingested_rows) FROM system.usage GROUP BY 1 ORDER BY 1"
 		if got, want := answer(conn, byUser), "admin|3|t|t|0\nNULL|0|f|f|5001"; got != want {
 			t.Errorf("%s, want %s", got, want)
 		}

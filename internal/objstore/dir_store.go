@@ -30,17 +30,17 @@ const (
 )
 
 func openDir(root string) (*dirStore, error) {
-	f := &dirStore{root: filepath.Clean(root)}
-	if err := os.MkdirAll(f.tempDir(), 0o755); err != nil {
+	ds := &dirStore{root: filepath.Clean(root)}
+	if err := os.MkdirAll(ds.tempDir(), 0o755); err != nil {
 		return nil, fmt.Errorf("deep store: %w", err)
 	}
-	return f, f.removeOldTemps(time.Now().Add(-tempLife))
+	return ds, ds.removeOldTemps(time.Now().Add(-tempLife))
 }
 
-func (f *dirStore) tempDir() string { return filepath.Join(f.root, tempDir) }
+func (ds *dirStore) tempDir() string { return filepath.Join(ds.root, tempDir) }
 
-func (f *dirStore) removeOldTemps(before time.Time) error {
-	entries, err := os.ReadDir(f.tempDir())
+func (ds *dirStore) removeOldTemps(before time.Time) error {
+	entries, err := os.ReadDir(ds.tempDir())
 	if err != nil {
 		return fmt.Errorf("deep store: %w", err)
 	}
@@ -49,27 +49,27 @@ func (f *dirStore) removeOldTemps(before time.Time) error {
 		if err != nil || !st.ModTime().Before(before) {
 			continue // deleted concurrently, or possibly still in use
 		}
-		if err := os.Remove(filepath.Join(f.tempDir(), e.Name())); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := os.Remove(filepath.Join(ds.tempDir(), e.Name())); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("deep store: %w", err)
 		}
 	}
 	return nil
 }
 
-func (f *dirStore) path(key string) (string, error) {
+func (ds *dirStore) path(key string) (string, error) {
 	if err := cleanKey(key); err != nil {
 		return "", err
 	}
-	return filepath.Join(f.root, filepath.FromSlash(key)), nil
+	return filepath.Join(ds.root, filepath.FromSlash(key)), nil
 }
 
-func (f *dirStore) Put(ctx context.Context, key string, r io.ReadSeeker, size int64, opts ...PutOption) error {
-	return f.put(ctx, key, r, size, opts, os.Rename)
+func (ds *dirStore) Put(ctx context.Context, key string, r io.ReadSeeker, size int64, opts ...PutOption) error {
+	return ds.put(ctx, key, r, size, opts, os.Rename)
 }
 
 // PutIfAbsent uses a hard link, which fails when the name is taken.
-func (f *dirStore) PutIfAbsent(ctx context.Context, key string, r io.ReadSeeker, size int64, opts ...PutOption) error {
-	return f.put(ctx, key, r, size, opts, func(tmp, path string) error {
+func (ds *dirStore) PutIfAbsent(ctx context.Context, key string, r io.ReadSeeker, size int64, opts ...PutOption) error {
+	return ds.put(ctx, key, r, size, opts, func(tmp, path string) error {
 		defer os.Remove(tmp)
 		err := os.Link(tmp, path)
 		if errors.Is(err, fs.ErrExist) {
@@ -79,11 +79,11 @@ func (f *dirStore) PutIfAbsent(ctx context.Context, key string, r io.ReadSeeker,
 	})
 }
 
-func (f *dirStore) put(ctx context.Context, key string, r io.ReadSeeker, size int64, opts []PutOption, publish func(tmp, path string) error) error {
-	if err := f.check(opts); err != nil {
+func (ds *dirStore) put(ctx context.Context, key string, r io.ReadSeeker, size int64, opts []PutOption, publish func(tmp, path string) error) error {
+	if err := ds.check(opts); err != nil {
 		return err
 	}
-	path, err := f.path(key)
+	path, err := ds.path(key)
 	if err != nil {
 		return err
 	}
@@ -91,7 +91,7 @@ func (f *dirStore) put(ctx context.Context, key string, r io.ReadSeeker, size in
 	if err := makeDir(dir); err != nil {
 		return err
 	}
-	tmp, err := f.writeTemp(ctx, r, size)
+	tmp, err := ds.writeTemp(ctx, r, size)
 	if err != nil {
 		return err
 	}
@@ -103,19 +103,19 @@ func (f *dirStore) put(ctx context.Context, key string, r io.ReadSeeker, size in
 }
 
 // check rejects encryption options. Storage classes affect only price and are ignored.
-func (f *dirStore) check(opts []PutOption) error {
+func (ds *dirStore) check(opts []PutOption) error {
 	s, err := Storage{}.with(opts)
 	if err == nil && s.SSE != "" {
-		return fmt.Errorf("%w: local directory %s does not support server-side encryption (%s); use an S3 deep store", ErrRefused, f.base(), s.SSE)
+		return fmt.Errorf("%w: local directory %s does not support server-side encryption (%s); use an S3 deep store", ErrRejected, ds.base(), s.SSE)
 	}
 	return err
 }
 
-func (f *dirStore) Rewrite(ctx context.Context, key string, opts ...PutOption) error {
-	if err := f.check(opts); err != nil {
+func (ds *dirStore) Rewrite(ctx context.Context, key string, opts ...PutOption) error {
+	if err := ds.check(opts); err != nil {
 		return err
 	}
-	_, err := f.Head(ctx, key)
+	_, err := ds.Head(ctx, key)
 	return err
 }
 
@@ -125,8 +125,8 @@ func (f *dirStore) Rewrite(ctx context.Context, key string, opts ...PutOption) e
 // opens its own, and processes in different containers or on different hosts can have the same
 // process ID. Two writers of one temporary file would publish each other's bytes. os.CreateTemp
 // is not used because its mode, 0600, would hide the object from processes of other users.
-func (f *dirStore) writeTemp(ctx context.Context, r io.Reader, size int64) (string, error) {
-	path := filepath.Join(f.tempDir(), rand.Text())
+func (ds *dirStore) writeTemp(ctx context.Context, r io.Reader, size int64) (string, error) {
+	path := filepath.Join(ds.tempDir(), rand.Text())
 	out, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666)
 	if err != nil {
 		return "", err
@@ -190,8 +190,8 @@ func notFound(key string, err error) error {
 	return err
 }
 
-func (f *dirStore) Get(_ context.Context, key string) (io.ReadCloser, error) {
-	path, err := f.path(key)
+func (ds *dirStore) Get(_ context.Context, key string) (io.ReadCloser, error) {
+	path, err := ds.path(key)
 	if err != nil {
 		return nil, err
 	}
@@ -202,8 +202,8 @@ func (f *dirStore) Get(_ context.Context, key string) (io.ReadCloser, error) {
 	return file, nil
 }
 
-func (f *dirStore) GetRange(_ context.Context, key string, off int64, p []byte) error {
-	path, err := f.path(key)
+func (ds *dirStore) GetRange(_ context.Context, key string, off int64, p []byte) error {
+	path, err := ds.path(key)
 	if err != nil {
 		return err
 	}
@@ -220,8 +220,8 @@ func (f *dirStore) GetRange(_ context.Context, key string, off int64, p []byte) 
 	return nil
 }
 
-func (f *dirStore) Head(_ context.Context, key string) (Info, error) {
-	path, err := f.path(key)
+func (ds *dirStore) Head(_ context.Context, key string) (Info, error) {
+	path, err := ds.path(key)
 	if err != nil {
 		return Info{}, err
 	}
@@ -237,19 +237,19 @@ func fileInfo(key string, st fs.FileInfo) Info {
 	return Info{Key: key, Bytes: st.Size(), Version: strconv.FormatInt(t.UnixNano(), 10), Modified: t}
 }
 
-func (f *dirStore) List(ctx context.Context, prefix string, each func(Info) error) error {
+func (ds *dirStore) List(ctx context.Context, prefix string, each func(Info) error) error {
 	var infos []Info
 	// The trailing separator makes WalkDir follow a root that is a symbolic link.
-	err := filepath.WalkDir(f.root+string(filepath.Separator), func(path string, d fs.DirEntry, err error) error {
+	err := filepath.WalkDir(ds.root+string(filepath.Separator), func(path string, d fs.DirEntry, err error) error {
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 			return nil // deleted meanwhile
 		case err != nil:
 			return err
-		case d.IsDir() && path == f.tempDir():
+		case d.IsDir() && path == ds.tempDir():
 			return fs.SkipDir
 		}
-		rel, err := filepath.Rel(f.root, path)
+		rel, err := filepath.Rel(ds.root, path)
 		if err != nil {
 			return err
 		}
@@ -277,12 +277,12 @@ func (f *dirStore) List(ctx context.Context, prefix string, each func(Info) erro
 	// An empty listing tells callers that objects are lost, so a root that was removed or unmounted
 	// must be an error. Checking the root is not enough: a mount point remains, and Put recreates it.
 	// A read-only store has not created tempDir, and a copy of a store often lacks it.
-	witness := f.tempDir()
-	if f.readOnly {
-		witness = f.root
+	witness := ds.tempDir()
+	if ds.readOnly {
+		witness = ds.root
 	}
 	if _, err := os.Stat(witness); err != nil {
-		return fmt.Errorf("directory %s was removed or is not mounted: %w", f.root, err)
+		return fmt.Errorf("directory %s was removed or is not mounted: %w", ds.root, err)
 	}
 	slices.SortFunc(infos, func(a, b Info) int { return strings.Compare(a.Key, b.Key) })
 	for _, i := range infos {
@@ -293,8 +293,8 @@ func (f *dirStore) List(ctx context.Context, prefix string, each func(Info) erro
 	return nil
 }
 
-func (f *dirStore) Delete(_ context.Context, key string) error {
-	path, err := f.path(key)
+func (ds *dirStore) Delete(_ context.Context, key string) error {
+	path, err := ds.path(key)
 	if err != nil {
 		return err
 	}
@@ -304,13 +304,13 @@ func (f *dirStore) Delete(_ context.Context, key string) error {
 	return nil
 }
 
-func (f *dirStore) base() string { return "file://" + filepath.ToSlash(f.root) }
+func (ds *dirStore) base() string { return "file://" + filepath.ToSlash(ds.root) }
 
 // ClusterKey implements Store.
-func (f *dirStore) ClusterKey() string { return "" }
+func (ds *dirStore) ClusterKey() string { return "" }
 
-func (f *dirStore) URI(key string) string { return f.base() + "/" + key }
+func (ds *dirStore) URI(key string) string { return ds.base() + "/" + key }
 
-func (f *dirStore) Key(uri string) (string, error) { return keyOf(f.base(), uri) }
+func (ds *dirStore) Key(uri string) (string, error) { return keyOf(ds.base(), uri) }
 
-func (f *dirStore) Close() error { return nil }
+func (ds *dirStore) Close() error { return nil }

@@ -30,8 +30,8 @@ var (
 	ErrRange = errors.New("the requested byte range is beyond the end of the object")
 	// ErrKey is returned for a key with an empty part, a backslash, . or .. in it.
 	ErrKey = errors.New("invalid object key")
-	// ErrRefused marks permanent failures, such as denied access or a missing bucket.
-	ErrRefused = errors.New("the object store rejected the request")
+	// ErrRejected marks permanent failures, such as denied access or a missing bucket.
+	ErrRejected = errors.New("the object store rejected the request")
 )
 
 // IsTransient reports whether err is retryable, such as a network error or throttling.
@@ -39,7 +39,7 @@ func IsTransient(err error) bool {
 	if err == nil {
 		return false
 	}
-	for _, lasting := range []error{ErrNotFound, ErrExists, ErrSize, ErrRange, ErrKey, ErrRefused, context.Canceled} {
+	for _, lasting := range []error{ErrNotFound, ErrExists, ErrSize, ErrRange, ErrKey, ErrRejected, context.Canceled} {
 		if errors.Is(err, lasting) {
 			return false
 		}

@@ -260,7 +260,7 @@ func TestIsTransient(t *testing.T) {
 	f(nil, false)
 	f(fmt.Errorf("x: %w", ErrNotFound), false)
 	f(ErrExists, false)
-	f(ErrRefused, false)
+	f(ErrRejected, false)
 	f(context.Canceled, false)
 	f(context.DeadlineExceeded, true)
 	f(io.ErrUnexpectedEOF, true)

@@ -77,7 +77,7 @@ func (s Storage) with(opts []PutOption) (Storage, error) {
 		set(&s)
 	}
 	if err := s.Validate(); err != nil {
-		return s, fmt.Errorf("%w: %w", ErrRefused, err)
+		return s, fmt.Errorf("%w: %w", ErrRejected, err)
 	}
 	return s, nil
 }
@@ -95,7 +95,7 @@ func PutEncrypted(ctx context.Context, s Store, key string, r io.ReadSeeker, siz
 	}
 	info, err := s.Head(ctx, key)
 	if err == nil && info.SSE != sse {
-		err = fmt.Errorf("%w: %s was stored, but was not encrypted with %s as requested", ErrRefused, s.URI(key), sse)
+		err = fmt.Errorf("%w: %s was stored, but was not encrypted with %s as requested", ErrRejected, s.URI(key), sse)
 	}
 	return info.Storage, err
 }

@@ -99,7 +99,7 @@ func (s *s3Store) translate(key string, err error) error {
 		return fmt.Errorf("%w: %s", ErrRange, s.URI(key))
 	}
 	if isPermanent(e) {
-		return fmt.Errorf("%w: %w", ErrRefused, err)
+		return fmt.Errorf("%w: %w", ErrRejected, err)
 	}
 	return err
 }

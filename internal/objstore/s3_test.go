@@ -121,10 +121,10 @@ func TestStorageHeaders(t *testing.T) {
 	f(s.Rewrite(t.Context(), "k", InClass(Standard)), "")
 	testParts(t, s, 1000, Encrypted(SSEKMS, "other"), InClass("ONEZONE_IA"))
 	f(nil, "ONEZONE_IA aws:kms other")
-	if err := put(InClass("GLACIER")); !errors.Is(err, ErrRefused) {
+	if err := put(InClass("GLACIER")); !errors.Is(err, ErrRejected) {
 		t.Errorf("archival storage class: %v", err)
 	}
-	if err := stores(t)["file"].Put(t.Context(), "k", strings.NewReader(""), 0, Encrypted(SSES3, "")); !errors.Is(err, ErrRefused) {
+	if err := stores(t)["file"].Put(t.Context(), "k", strings.NewReader(""), 0, Encrypted(SSES3, "")); !errors.Is(err, ErrRejected) {
 		t.Errorf("encryption in a directory store: %v", err)
 	}
 }
@@ -171,7 +171,7 @@ func TestPutEncrypted(t *testing.T) {
 		t.Errorf("%+v, %v", kept, err)
 	}
 	ignores = true
-	if _, err := PutEncrypted(t.Context(), s, "b", strings.NewReader("abc"), 3, SSES3, ""); !errors.Is(err, ErrRefused) {
+	if _, err := PutEncrypted(t.Context(), s, "b", strings.NewReader("abc"), 3, SSES3, ""); !errors.Is(err, ErrRejected) {
 		t.Errorf("an object that was not encrypted: %v", err)
 	}
 	if _, err := s.Head(t.Context(), "b"); err != nil {

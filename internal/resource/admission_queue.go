@@ -34,79 +34,79 @@ func NewAdmissionQueue() *AdmissionQueue { return &AdmissionQueue{lanes: map[str
 
 // Enter blocks until a statement may run. lane may be nil. The caller must call leave exactly once.
 // Enter fails with SQLSTATE 53300 if the queue is full, or with the cause of ctx.
-func (g *AdmissionQueue) Enter(ctx context.Context, lane *Rule) (leave func(), err error) {
-	if g == nil {
+func (aq *AdmissionQueue) Enter(ctx context.Context, lane *Rule) (leave func(), err error) {
+	if aq == nil {
 		return func() {}, nil
 	}
 	var mine *queue
 	if lane != nil {
-		mine = g.lane(lane.Name)
-		if err := g.enter(ctx, mine, lane.Slots, lane.Queue, lane.Name); err != nil {
+		mine = aq.lane(lane.Name)
+		if err := aq.enter(ctx, mine, lane.Slots, lane.Queue, lane.Name); err != nil {
 			return nil, err
 		}
 	}
-	if err := g.enter(ctx, &g.all, slotsPerCore*Cores(), maxWaiting, ""); err != nil {
+	if err := aq.enter(ctx, &aq.all, slotsPerCore*Cores(), maxWaiting, ""); err != nil {
 		if mine != nil {
-			g.leave(mine)
+			aq.leave(mine)
 		}
 		return nil, err
 	}
 	return func() {
-		g.leave(&g.all)
+		aq.leave(&aq.all)
 		if mine != nil {
-			g.leave(mine)
+			aq.leave(mine)
 		}
 	}, nil
 }
 
-func (g *AdmissionQueue) lane(name string) *queue {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	q := g.lanes[name]
+func (aq *AdmissionQueue) lane(name string) *queue {
+	aq.mu.Lock()
+	defer aq.mu.Unlock()
+	q := aq.lanes[name]
 	if q == nil {
 		q = &queue{}
-		g.lanes[name] = q
+		aq.lanes[name] = q
 	}
 	return q
 }
 
-func (g *AdmissionQueue) enter(ctx context.Context, q *queue, slots, maxQueued int, name string) error {
-	g.mu.Lock()
+func (aq *AdmissionQueue) enter(ctx context.Context, q *queue, slots, maxQueued int, name string) error {
+	aq.mu.Lock()
 	if q.running < slots && len(q.waiting) == 0 {
 		q.running++
-		g.mu.Unlock()
+		aq.mu.Unlock()
 		return nil
 	}
 	if len(q.waiting) >= maxQueued {
 		running, waiting := q.running, len(q.waiting)
-		g.mu.Unlock()
+		aq.mu.Unlock()
 		return tooMany(name, running, waiting)
 	}
 	turn := make(chan struct{})
 	q.waiting = append(q.waiting, turn)
-	g.mu.Unlock()
+	aq.mu.Unlock()
 	select {
 	case <-turn:
 		return nil
 	case <-ctx.Done():
 	}
-	g.mu.Lock()
+	aq.mu.Lock()
 	for i, w := range q.waiting {
 		if w == turn {
 			q.waiting = append(q.waiting[:i], q.waiting[i+1:]...)
-			g.mu.Unlock()
+			aq.mu.Unlock()
 			return context.Cause(ctx)
 		}
 	}
-	g.mu.Unlock()
-	g.leave(q) // the slot was granted just as ctx ended, so pass it on
+	aq.mu.Unlock()
+	aq.leave(q) // the slot was granted just as ctx ended, so pass it on
 	return context.Cause(ctx)
 }
 
 // leave passes a slot to the first waiter, or frees it.
-func (g *AdmissionQueue) leave(q *queue) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+func (aq *AdmissionQueue) leave(q *queue) {
+	aq.mu.Lock()
+	defer aq.mu.Unlock()
 	if len(q.waiting) == 0 {
 		q.running--
 		return

@@ -71,25 +71,25 @@ func TestRules(t *testing.T) {
 // other statements.
 func TestAdmissionQueue(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
-		g, lane := NewAdmissionQueue(), &Rule{Name: "scans", Slots: 1, Queue: 1}
+		aq, lane := NewAdmissionQueue(), &Rule{Name: "scans", Slots: 1, Queue: 1}
 		ctx := context.Background()
-		leave, err := g.Enter(ctx, lane)
+		leave, err := aq.Enter(ctx, lane)
 		if err != nil {
 			t.Fatal(err)
 		}
 		entered := make(chan func())
 		go func() {
-			next, err := g.Enter(ctx, lane)
+			next, err := aq.Enter(ctx, lane)
 			if err != nil {
 				t.Error(err)
 			}
 			entered <- next
 		}()
 		synctest.Wait()
-		if _, err := g.Enter(ctx, lane); sqlerr.Code(err) != sqlerr.TooManyConnections {
+		if _, err := aq.Enter(ctx, lane); sqlerr.Code(err) != sqlerr.TooManyConnections {
 			t.Errorf("a third statement: %v", err)
 		}
-		free, err := g.Enter(ctx, nil)
+		free, err := aq.Enter(ctx, nil)
 		if err != nil {
 			t.Errorf("a dashboard waits for a scan: %v", err)
 		}
@@ -98,12 +98,12 @@ func TestAdmissionQueue(t *testing.T) {
 		next := <-entered
 		stopped, stop := context.WithCancelCause(ctx)
 		go stop(errors.New("enough"))
-		if _, err := g.Enter(stopped, lane); err == nil || err.Error() != "enough" {
+		if _, err := aq.Enter(stopped, lane); err == nil || err.Error() != "enough" {
 			t.Errorf("a cancelled one: %v", err)
 		}
 		next()
-		if g.all.running != 0 || g.lane("scans").running != 0 || len(g.lane("scans").waiting) != 0 {
-			t.Errorf("left over: %+v", g.all)
+		if aq.all.running != 0 || aq.lane("scans").running != 0 || len(aq.lane("scans").waiting) != 0 {
+			t.Errorf("left over: %+v", aq.all)
 		}
 	})
 }

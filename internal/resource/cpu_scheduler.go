@@ -71,85 +71,85 @@ func NewCPUScheduler(slots int) *CPUScheduler {
 }
 
 // acquire waits for a slot. It returns false if done is closed first.
-func (t *CPUScheduler) acquire(done <-chan struct{}, who priority) bool {
-	t.mu.Lock()
-	if t.taken < t.slots {
-		t.taken++
-		t.mu.Unlock()
+func (s *CPUScheduler) acquire(done <-chan struct{}, who priority) bool {
+	s.mu.Lock()
+	if s.taken < s.slots {
+		s.taken++
+		s.mu.Unlock()
 		return true
 	}
-	return t.wait(done, who)
+	return s.wait(done, who)
 }
 
 // maybeYield hands the caller's slot to a waiter that outranks it, if any, and then waits like
 // acquire.
-func (t *CPUScheduler) maybeYield(done <-chan struct{}, who priority) bool {
-	t.mu.Lock()
-	if len(t.waiting) == 0 {
-		t.mu.Unlock()
+func (s *CPUScheduler) maybeYield(done <-chan struct{}, who priority) bool {
+	s.mu.Lock()
+	if len(s.waiting) == 0 {
+		s.mu.Unlock()
 		return true
 	}
-	if next, must := t.next(); must || t.waiting[next].before(who, t.backlogs()) {
-		t.grant(next)
-		return t.wait(done, who)
+	if next, must := s.next(); must || s.waiting[next].before(who, s.backlogs()) {
+		s.grant(next)
+		return s.wait(done, who)
 	}
-	t.mu.Unlock()
+	s.mu.Unlock()
 	return true
 }
 
 // wait enqueues the caller and blocks. It is called with mu held and releases it.
-func (t *CPUScheduler) wait(done <-chan struct{}, who priority) bool {
+func (s *CPUScheduler) wait(done <-chan struct{}, who priority) bool {
 	w := &slotWaiter{priority: who, granted: make(chan struct{})}
-	t.waiting = append(t.waiting, w)
-	t.mu.Unlock()
+	s.waiting = append(s.waiting, w)
+	s.mu.Unlock()
 	start := time.Now()
-	defer func() { t.waited.Add(int64(time.Since(start))) }()
+	defer func() { s.waited.Add(int64(time.Since(start))) }()
 	select {
 	case <-w.granted:
 		return true
 	case <-done:
 	}
-	t.mu.Lock()
-	i := slices.Index(t.waiting, w)
+	s.mu.Lock()
+	i := slices.Index(s.waiting, w)
 	if i >= 0 {
-		t.waiting = slices.Delete(t.waiting, i, i+1)
+		s.waiting = slices.Delete(s.waiting, i, i+1)
 	}
-	t.mu.Unlock()
+	s.mu.Unlock()
 	if i < 0 {
-		t.release() // the slot was granted just as the wait was canceled, so pass it on
+		s.release() // the slot was granted just as the wait was canceled, so pass it on
 	}
 	return false
 }
 
 // waitedFor returns the cumulative wait time.
-func (t *CPUScheduler) waitedFor() time.Duration {
-	if t == nil {
+func (s *CPUScheduler) waitedFor() time.Duration {
+	if s == nil {
 		return 0
 	}
-	return time.Duration(t.waited.Load())
+	return time.Duration(s.waited.Load())
 }
 
 // release passes a slot to a waiter, or frees it.
-func (t *CPUScheduler) release() {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if len(t.waiting) == 0 {
-		t.taken--
+func (s *CPUScheduler) release() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.waiting) == 0 {
+		s.taken--
 		return
 	}
-	next, _ := t.next()
-	t.grant(next)
+	next, _ := s.next()
+	s.grant(next)
 }
 
 // next returns the index of the waiter that should run next. must is true if the oldest waiter was
 // picked to prevent starvation; it then gets the slot regardless of priority.
-func (t *CPUScheduler) next() (i int, must bool) {
-	t.decisions++
-	if t.decisions%oldestEvery == 0 {
+func (s *CPUScheduler) next() (i int, must bool) {
+	s.decisions++
+	if s.decisions%oldestEvery == 0 {
 		return 0, true
 	}
-	for k, w := range t.waiting {
-		if w.before(t.waiting[i].priority, t.backlogs()) {
+	for k, w := range s.waiting {
+		if w.before(s.waiting[i].priority, s.backlogs()) {
 			i = k
 		}
 	}
@@ -158,11 +158,11 @@ func (t *CPUScheduler) next() (i int, must bool) {
 
 // backlogs reports whether stream consumers with a backlog currently have priority over queries.
 // The priority alternates between the two classes.
-func (t *CPUScheduler) backlogs() bool { return t.decisions/oldestEvery%2 == 1 }
+func (s *CPUScheduler) backlogs() bool { return s.decisions/oldestEvery%2 == 1 }
 
-func (t *CPUScheduler) grant(i int) {
-	close(t.waiting[i].granted)
-	t.waiting = slices.Delete(t.waiting, i, i+1)
+func (s *CPUScheduler) grant(i int) {
+	close(s.waiting[i].granted)
+	s.waiting = slices.Delete(s.waiting, i, i+1)
 }
 
 // CPUUsage accumulates the work time of all goroutines of one query, or of one table's stream
@@ -197,26 +197,26 @@ func (w *Worker) Begin() {
 }
 
 func (w *Worker) resume() {
-	e := w.Usage
-	if used := time.Duration(e.used.Load()); e.Scheduler != nil && (used >= e.Scheduler.GracePeriod || e.Backlog) {
+	u := w.Usage
+	if used := time.Duration(u.used.Load()); u.Scheduler != nil && (used >= u.Scheduler.GracePeriod || u.Backlog) {
 		runtime.Gosched() // let goroutines that need no slot run
-		if who := (priority{e.Backlog, used}); w.hasSlot {
-			w.hasSlot = e.Scheduler.maybeYield(e.Done, who)
+		if who := (priority{u.Backlog, used}); w.hasSlot {
+			w.hasSlot = u.Scheduler.maybeYield(u.Done, who)
 		} else {
-			w.hasSlot = e.Scheduler.acquire(e.Done, who)
+			w.hasSlot = u.Scheduler.acquire(u.Done, who)
 		}
 	}
-	if e.Backlog {
+	if u.Backlog {
 		YieldToQueries()
-	} else if e.Scheduler != nil {
-		e.Pacer.Yield()
+	} else if u.Scheduler != nil {
+		u.Pacer.Yield()
 	}
 	w.start = time.Now()
 }
 
 // Reset clears the accumulated work time. It is called when stream consumers start on a new
 // backlog.
-func (e *CPUUsage) Reset() { e.used.Store(0) }
+func (u *CPUUsage) Reset() { u.used.Store(0) }
 
 // End finishes a morsel and returns its work time.
 func (w *Worker) End() time.Duration {

@@ -9,12 +9,12 @@ import (
 )
 
 // compute simulates work in morsels of one millisecond.
-func compute(e *CPUUsage, work time.Duration) {
-	w := Worker{Usage: e}
+func compute(u *CPUUsage, work time.Duration) {
+	w := Worker{Usage: u}
 	defer w.Leave()
 	for range work / time.Millisecond {
 		select {
-		case <-e.Done:
+		case <-u.Done:
 			return
 		default:
 		}
@@ -26,13 +26,13 @@ func compute(e *CPUUsage, work time.Duration) {
 
 // scans starts n simulated long queries and lets them use the CPU for one second before it returns.
 // They keep running until stop is called.
-func scans(n int, t *CPUScheduler) (out []*CPUUsage, stop func()) {
+func scans(n int, s *CPUScheduler) (out []*CPUUsage, stop func()) {
 	done := make(chan struct{})
 	var wg sync.WaitGroup
 	for range n {
-		e := &CPUUsage{Scheduler: t, Done: done}
-		out = append(out, e)
-		wg.Go(func() { compute(e, time.Hour) })
+		u := &CPUUsage{Scheduler: s, Done: done}
+		out = append(out, u)
+		wg.Go(func() { compute(u, time.Hour) })
 	}
 	time.Sleep(time.Second)
 	return out, func() {
@@ -42,8 +42,8 @@ func scans(n int, t *CPUScheduler) (out []*CPUUsage, stop func()) {
 }
 
 func used(all []*CPUUsage) (sum time.Duration) {
-	for _, e := range all {
-		sum += time.Duration(e.used.Load())
+	for _, u := range all {
+		sum += time.Duration(u.used.Load())
 	}
 	return sum
 }
@@ -54,11 +54,11 @@ func TestSchedulerPrefersShortQueries(t *testing.T) {
 	f := func(work, longest time.Duration) {
 		t.Helper()
 		testutil.Bubble(t, func(t *testing.T) {
-			turns := NewCPUScheduler(1)
-			_, stop := scans(4, turns)
+			scheduler := NewCPUScheduler(1)
+			_, stop := scans(4, scheduler)
 			defer stop()
 			start := time.Now()
-			compute(&CPUUsage{Scheduler: turns}, work)
+			compute(&CPUUsage{Scheduler: scheduler}, work)
 			if took := time.Since(start); took > longest {
 				t.Errorf("%v of work took %v", work, took)
 			}
@@ -72,15 +72,15 @@ func TestSchedulerPrefersShortQueries(t *testing.T) {
 // TestSchedulerPreventsStarvation checks that long queries progress under a stream of shorter ones.
 func TestSchedulerPreventsStarvation(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
-		turns := NewCPUScheduler(1)
-		long, stop := scans(3, turns)
+		scheduler := NewCPUScheduler(1)
+		long, stop := scans(3, scheduler)
 		defer stop()
 		before, start := used(long), time.Now()
 		for time.Since(start) < time.Second {
-			compute(&CPUUsage{Scheduler: turns}, 100*time.Millisecond)
+			compute(&CPUUsage{Scheduler: scheduler}, 100*time.Millisecond)
 		}
-		for _, e := range long {
-			if got := time.Duration(e.used.Load()) - before/3; got < 50*time.Millisecond {
+		for _, u := range long {
+			if got := time.Duration(u.used.Load()) - before/3; got < 50*time.Millisecond {
 				t.Errorf("a long query computed %v of a second", got)
 			}
 		}
@@ -90,19 +90,19 @@ func TestSchedulerPreventsStarvation(t *testing.T) {
 // TestSchedulerUsesAllSlots checks that canceled and blocked workers hold no slots.
 func TestSchedulerUsesAllSlots(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
-		turns := NewCPUScheduler(2)
+		scheduler := NewCPUScheduler(2)
 		gone := make(chan struct{})
 		close(gone)
-		long, stop := scans(3, turns)
+		long, stop := scans(3, scheduler)
 		defer stop()
 		for range 100 {
-			w := Worker{Usage: &CPUUsage{Scheduler: turns, Done: gone}}
+			w := Worker{Usage: &CPUUsage{Scheduler: scheduler, Done: gone}}
 			w.Usage.used.Store(int64(time.Minute))
 			w.Begin()
 			w.End()
 			w.Leave()
 		}
-		slow := &CPUUsage{Scheduler: turns}
+		slow := &CPUUsage{Scheduler: scheduler}
 		slow.used.Store(int64(defaultGracePeriod))
 		w := Worker{Usage: slow}
 		w.Begin()
@@ -123,18 +123,18 @@ func TestSchedulerUsesAllSlots(t *testing.T) {
 // about half of the CPU, and that the table that has used less CPU is preferred.
 func TestBacklogsAndQueriesShareTheCores(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
-		turns := NewCPUScheduler(2)
-		queries, stop := scans(4, turns)
+		scheduler := NewCPUScheduler(2)
+		queries, stop := scans(4, scheduler)
 		defer stop()
 		done := make(chan struct{})
 		var wg sync.WaitGroup
 		defer wg.Wait()
 		defer close(done)
-		old := &CPUUsage{Scheduler: turns, Done: done, Backlog: true}
+		old := &CPUUsage{Scheduler: scheduler, Done: done, Backlog: true}
 		old.used.Store(int64(time.Hour))
-		fresh := &CPUUsage{Scheduler: turns, Done: done, Backlog: true}
-		for _, e := range []*CPUUsage{old, old, old, old, old, old, fresh} {
-			wg.Go(func() { compute(e, time.Hour) })
+		fresh := &CPUUsage{Scheduler: scheduler, Done: done, Backlog: true}
+		for _, u := range []*CPUUsage{old, old, old, old, old, old, fresh} {
+			wg.Go(func() { compute(u, time.Hour) })
 		}
 		before := used(queries)
 		time.Sleep(time.Second)

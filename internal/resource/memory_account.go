@@ -119,18 +119,18 @@ type Reservation struct {
 }
 
 // Held returns the reserved bytes.
-func (s *Reservation) Held() int64 { return s.held }
+func (r *Reservation) Held() int64 { return r.held }
 
 // Set resizes the reservation to n bytes. On failure it is unchanged.
-func (s *Reservation) Set(n int64) error {
-	if n <= s.held {
-		s.Account.Release(s.held - n)
-		s.held = n
+func (r *Reservation) Set(n int64) error {
+	if n <= r.held {
+		r.Account.Release(r.held - n)
+		r.held = n
 		return nil
 	}
-	if err := s.Account.Reserve(n - s.held); err != nil {
+	if err := r.Account.Reserve(n - r.held); err != nil {
 		return err
 	}
-	s.held = n
+	r.held = n
 	return nil
 }

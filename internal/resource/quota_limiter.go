@@ -32,39 +32,39 @@ type QuotaLimiter struct {
 type balanceKey struct{ name, written, holder string }
 
 type balance struct {
-	quota   *Quota
-	spent   Cost // tokens consumed and not yet refilled
-	at      time.Time
-	refused int64
+	quota    *Quota
+	spent    Cost // tokens consumed and not yet refilled
+	at       time.Time
+	rejected int64
 }
 
 // share returns the fraction of each quota that this broker may use. Quotas are divided equally
 // among the brokers.
-func (b *QuotaLimiter) share() float64 {
-	if b.Brokers == nil {
+func (l *QuotaLimiter) share() float64 {
+	if l.Brokers == nil {
 		return 1
 	}
-	return 1 / float64(max(b.Brokers(), 1))
+	return 1 / float64(max(l.Brokers(), 1))
 }
 
 // fill refills the bucket up to now.
-func (x *balance) fill(now time.Time, share float64) {
-	passed := max(now.Sub(x.at), 0)
-	for m, a := range x.quota.Allowances {
+func (b *balance) fill(now time.Time, share float64) {
+	passed := max(now.Sub(b.at), 0)
+	for m, a := range b.quota.Allowances {
 		if a.Amount > 0 {
-			x.spent[m] = max(x.spent[m]-share*a.Amount*float64(passed)/float64(a.Per), 0)
+			b.spent[m] = max(b.spent[m]-share*a.Amount*float64(passed)/float64(a.Per), 0)
 		}
 	}
-	x.at = now
+	b.at = now
 }
 
 // wait returns the time until a query would be admitted and the exhausted measure, or false if a
 // query is admitted now.
-func (x *balance) wait(share float64) (time.Duration, Measure, bool) {
-	for m, a := range x.quota.Allowances {
-		over := x.spent[m] - share*a.Amount
+func (b *balance) wait(share float64) (time.Duration, Measure, bool) {
+	for m, a := range b.quota.Allowances {
+		over := b.spent[m] - share*a.Amount
 		if Measure(m) == Queries {
-			over = x.spent[m] + 1 - max(share*a.Amount, 1)
+			over = b.spent[m] + 1 - max(share*a.Amount, 1)
 		}
 		if a.Amount > 0 && over > 0 {
 			return time.Duration(min(over/(share*a.Amount)*float64(a.Per), 1<<62)), Measure(m), true
@@ -74,45 +74,45 @@ func (x *balance) wait(share float64) (time.Duration, Measure, bool) {
 }
 
 // balanceOf returns a refilled bucket, creating it if needed. mu is held.
-func (b *QuotaLimiter) balanceOf(q *Quota, holder string) *balance {
-	now, key := b.Now(), balanceKey{q.Name, q.Written, holder}
-	x := b.balances[key]
-	if x == nil {
-		b.sweep(now)
-		x = &balance{quota: q, at: now}
-		b.balances[key] = x
+func (l *QuotaLimiter) balanceOf(q *Quota, holder string) *balance {
+	now, key := l.Now(), balanceKey{q.Name, q.Written, holder}
+	b := l.balances[key]
+	if b == nil {
+		l.sweep(now)
+		b = &balance{quota: q, at: now}
+		l.balances[key] = b
 	}
-	x.fill(now, b.share())
-	return x
+	b.fill(now, l.share())
+	return b
 }
 
 // sweep evicts full buckets, which are equivalent to new ones, once there are many.
-func (b *QuotaLimiter) sweep(now time.Time) {
-	if b.balances == nil {
-		b.balances = map[balanceKey]*balance{}
+func (l *QuotaLimiter) sweep(now time.Time) {
+	if l.balances == nil {
+		l.balances = map[balanceKey]*balance{}
 	}
-	if len(b.balances) < max(b.sweepAt, 1024) {
+	if len(l.balances) < max(l.sweepAt, 1024) {
 		return
 	}
-	for key, x := range b.balances {
-		if x.fill(now, b.share()); x.spent == (Cost{}) {
-			delete(b.balances, key)
+	for key, b := range l.balances {
+		if b.fill(now, l.share()); b.spent == (Cost{}) {
+			delete(l.balances, key)
 		}
 	}
-	b.sweepAt = 2 * len(b.balances)
+	l.sweepAt = 2 * len(l.balances)
 }
 
 // QuotaCharge charges one statement to its user's quotas. It is safe for concurrent use, and nil
 // imposes no limit.
 type QuotaCharge struct {
-	b      *QuotaLimiter
-	payer  Principal
-	quotas []*Quota
-	in     []balanceKey // token buckets that have already admitted the statement
+	l         *QuotaLimiter
+	principal Principal
+	quotas    []*Quota
+	in        []balanceKey // token buckets that have already admitted the statement
 }
 
 // Open returns a statement's QuotaCharge, or nil if no quota applies to p.
-func (b *QuotaLimiter) Open(r *Rules, p Principal) *QuotaCharge {
+func (l *QuotaLimiter) Open(r *Rules, p Principal) *QuotaCharge {
 	var quotas []*Quota
 	for _, q := range r.Quotas {
 		if q.appliesToUser(p) {
@@ -122,20 +122,20 @@ func (b *QuotaLimiter) Open(r *Rules, p Principal) *QuotaCharge {
 	if quotas == nil {
 		return nil
 	}
-	return &QuotaCharge{b: b, payer: p, quotas: quotas}
+	return &QuotaCharge{l: l, principal: p, quotas: quotas}
 }
 
 // Memory returns the statement's memory limit in bytes: the smallest of bound and the limits of the
 // applicable quotas, where 0 means unlimited. A quota that names a table or tenant counts only
 // after Admit has been called for a matching table.
-func (t *QuotaCharge) Memory(bound int64) int64 {
-	if t == nil {
+func (qc *QuotaCharge) Memory(bound int64) int64 {
+	if qc == nil {
 		return bound
 	}
-	t.b.mu.Lock()
-	defer t.b.mu.Unlock()
-	for _, q := range t.quotas {
-		holds := q.table+q.tenant == "" || slices.ContainsFunc(t.in, func(a balanceKey) bool { return a.name == q.Name })
+	qc.l.mu.Lock()
+	defer qc.l.mu.Unlock()
+	for _, q := range qc.quotas {
+		holds := q.table+q.tenant == "" || slices.ContainsFunc(qc.in, func(a balanceKey) bool { return a.name == q.Name })
 		if holds && q.Memory > 0 && (bound == 0 || q.Memory < bound) {
 			bound = q.Memory
 		}
@@ -145,38 +145,38 @@ func (t *QuotaCharge) Memory(bound int64) int64 {
 
 // Admit checks the quotas that cover a table that the statement reads, and returns an error if one
 // is exhausted. It charges one query to each token bucket, at most once per statement.
-func (t *QuotaCharge) Admit(at TableRef) error {
-	if t == nil {
+func (qc *QuotaCharge) Admit(at TableRef) error {
+	if qc == nil {
 		return nil
 	}
-	t.b.mu.Lock()
-	defer t.b.mu.Unlock()
+	qc.l.mu.Lock()
+	defer qc.l.mu.Unlock()
 	var entered []balanceKey
-	for _, q := range t.quotas {
-		key := balanceKey{q.Name, q.Written, q.holder(t.payer, at)}
-		if !q.covers(at) || slices.Contains(t.in, key) {
+	for _, q := range qc.quotas {
+		key := balanceKey{q.Name, q.Written, q.holder(qc.principal, at)}
+		if !q.covers(at) || slices.Contains(qc.in, key) {
 			continue
 		}
-		x := t.b.balanceOf(q, key.holder)
-		if wait, m, must := x.wait(t.b.share()); must {
-			x.refused++
+		b := qc.l.balanceOf(q, key.holder)
+		if wait, m, must := b.wait(qc.l.share()); must {
+			b.rejected++
 			return quotaExceeded(q, m, wait)
 		}
 		entered = append(entered, key)
 	}
-	t.in = append(t.in, entered...)
-	for _, q := range t.quotas {
-		if holder := q.holder(t.payer, at); slices.Contains(entered, balanceKey{q.Name, q.Written, holder}) {
-			t.b.balanceOf(q, holder).add(Cost{Queries: 1})
+	qc.in = append(qc.in, entered...)
+	for _, q := range qc.quotas {
+		if holder := q.holder(qc.principal, at); slices.Contains(entered, balanceKey{q.Name, q.Written, holder}) {
+			qc.l.balanceOf(q, holder).add(Cost{Queries: 1})
 		}
 	}
 	return nil
 }
 
-func (x *balance) add(c Cost) {
-	for m, a := range x.quota.Allowances {
+func (b *balance) add(c Cost) {
+	for m, a := range b.quota.Allowances {
 		if a.Amount > 0 {
-			x.spent[m] += c[m]
+			b.spent[m] += c[m]
 		}
 	}
 }
@@ -189,15 +189,15 @@ func quotaExceeded(q *Quota, m Measure, wait time.Duration) error {
 }
 
 // Charge deducts the cost of reading a table from the matching quotas.
-func (t *QuotaCharge) Charge(at TableRef, c Cost) {
-	if t == nil {
+func (qc *QuotaCharge) Charge(at TableRef, c Cost) {
+	if qc == nil {
 		return
 	}
-	t.b.mu.Lock()
-	defer t.b.mu.Unlock()
-	for _, q := range t.quotas {
+	qc.l.mu.Lock()
+	defer qc.l.mu.Unlock()
+	for _, q := range qc.quotas {
 		if q.covers(at) {
-			t.b.balanceOf(q, q.holder(t.payer, at)).add(c)
+			qc.l.balanceOf(q, q.holder(qc.principal, at)).add(c)
 		}
 	}
 }
@@ -215,17 +215,17 @@ type QuotaStatus struct {
 }
 
 // Statuses returns the balances of the quotas in r that have been used.
-func (b *QuotaLimiter) Statuses(r *Rules) (out []QuotaStatus) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for key, x := range b.balances {
+func (l *QuotaLimiter) Statuses(r *Rules) (out []QuotaStatus) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for key, b := range l.balances {
 		if r == nil || !slices.ContainsFunc(r.Quotas, func(q *Quota) bool { return q.Name == key.name && q.Written == key.written }) {
 			continue
 		}
-		x.fill(b.Now(), b.share())
-		for m, a := range x.quota.Allowances {
-			if allowed := a.Amount * b.share(); allowed > 0 {
-				out = append(out, QuotaStatus{x.quota, key.holder, Measure(m), allowed, allowed - x.spent[m], x.refused})
+		b.fill(l.Now(), l.share())
+		for m, a := range b.quota.Allowances {
+			if allowed := a.Amount * l.share(); allowed > 0 {
+				out = append(out, QuotaStatus{b.quota, key.holder, Measure(m), allowed, allowed - b.spent[m], b.rejected})
 			}
 		}
 	}

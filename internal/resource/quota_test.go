@@ -45,17 +45,17 @@ func FuzzParseQuota(f *testing.F) {
 
 func TestQuotaLimiter(t *testing.T) {
 	now := time.Unix(0, 0)
-	b := &QuotaLimiter{Now: func() time.Time { return now }, Brokers: func() int { return 2 }}
+	l := &QuotaLimiter{Now: func() time.Time { return now }, Brokers: func() int { return 2 }}
 	rules := quotas(t, "role=analyst; each=user; cpu=20s/1m", "tenant=shop; queries=4/s", "table=big*; bytes=2KB/1h")
 	ann, bob, root := Principal{"ann", []string{"analyst"}}, Principal{"bob", []string{"analyst"}}, Principal{User: "root"}
 	plain, shop, big := TableRef{"t", "x"}, TableRef{"orders", "shop"}, TableRef{"big1", "x"}
 	f := func(who Principal, c Cost, want string, places ...TableRef) {
 		t.Helper()
-		tab := b.Open(rules, who)
+		charge := l.Open(rules, who)
 		var err error
 		for i := 0; i < len(places) && err == nil; i++ {
-			if err = tab.Admit(places[i]); err == nil {
-				tab.Charge(places[i], c)
+			if err = charge.Admit(places[i]); err == nil {
+				charge.Charge(places[i], c)
 			}
 		}
 		var e *sqlerr.Error
@@ -85,10 +85,10 @@ func TestQuotaLimiter(t *testing.T) {
 }
 
 func TestMemoryOfQuotas(t *testing.T) {
-	tab := (&QuotaLimiter{Now: time.Now}).Open(quotas(t, "user=ann; memory=4K", "table=big; memory=1K", "user=bob; memory=1"), Principal{User: "ann"})
-	before := [2]int64{tab.Memory(0), tab.Memory(2000)}
-	if err := tab.Admit(TableRef{Table: "big"}); err != nil || before != [2]int64{4096, 2000} || tab.Memory(0) != 1024 {
-		t.Errorf("%v, then %d; %v", before, tab.Memory(0), err)
+	charge := (&QuotaLimiter{Now: time.Now}).Open(quotas(t, "user=ann; memory=4K", "table=big; memory=1K", "user=bob; memory=1"), Principal{User: "ann"})
+	before := [2]int64{charge.Memory(0), charge.Memory(2000)}
+	if err := charge.Admit(TableRef{Table: "big"}); err != nil || before != [2]int64{4096, 2000} || charge.Memory(0) != 1024 {
+		t.Errorf("%v, then %d; %v", before, charge.Memory(0), err)
 	}
 }
 

@@ -53,11 +53,11 @@ func TestAccount(t *testing.T) {
 	if sqlerr.Code(err) != sqlerr.OutOfMemory || !strings.Contains(err.Error(), "101 bytes") || !strings.Contains(err.Error(), "100 bytes") {
 		t.Errorf("beyond the limit: %v", err)
 	}
-	s := Reservation{Account: a}
-	if err := s.Set(40); err != nil {
+	r := Reservation{Account: a}
+	if err := r.Set(40); err != nil {
 		t.Errorf("the failed request is still counted: %v", err)
 	}
-	if err := s.Set(10); err != nil || a.Used() != 70 || a.Peak() != 100 {
+	if err := r.Set(10); err != nil || a.Used() != 70 || a.Peak() != 100 {
 		t.Errorf("%v, %d used, peak %d", err, a.Used(), a.Peak())
 	}
 	var none *Account

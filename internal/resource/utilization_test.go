@@ -39,15 +39,15 @@ func TestUsage(t *testing.T) {
 
 func TestSchedulerReportsWaitTime(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
-		turns := NewCPUScheduler(1)
+		scheduler := NewCPUScheduler(1)
 		done := make(chan struct{})
-		turns.acquire(done, priority{})
+		scheduler.acquire(done, priority{})
 		go func() {
 			time.Sleep(20 * time.Millisecond)
-			turns.release()
+			scheduler.release()
 		}()
-		turns.acquire(done, priority{})
-		if w := turns.waitedFor(); w != 20*time.Millisecond {
+		scheduler.acquire(done, priority{})
+		if w := scheduler.waitedFor(); w != 20*time.Millisecond {
 			t.Errorf("waited %s", w)
 		}
 	})

@@ -28,35 +28,35 @@ type RemainderDigest struct {
 
 // Add adds the rows of b to the digest. seq(i) returns the sequence number of row i. b must have
 // the columns that the commit originally wrote.
-func (l *RemainderDigest) Add(b *column.Batch, seq func(i int) uint64) {
+func (d *RemainderDigest) Add(b *column.Batch, seq func(i int) uint64) {
 	for from := 0; from < b.N; {
-		part, to := (seq(from)-l.First)/remainderPartRows, from+1
-		for to < b.N && (seq(to)-l.First)/remainderPartRows == part {
+		part, to := (seq(from)-d.First)/remainderPartRows, from+1
+		for to < b.N && (seq(to)-d.First)/remainderPartRows == part {
 			to++
 		}
-		if part != l.part {
-			l.flush()
-			l.part = part
+		if part != d.part {
+			d.flush()
+			d.part = part
 		}
-		if l.rows == nil {
-			l.rows = b.EmptyLike(to - from)
+		if d.rows == nil {
+			d.rows = b.EmptyLike(to - from)
 		}
-		l.rows.Extend(b.Slice(from, to))
+		d.rows.Extend(b.Slice(from, to))
 		from = to
 	}
 }
 
-func (l *RemainderDigest) flush() {
-	if l.rows != nil && l.rows.N > 0 {
-		l.sum = Join(l.sum, Digest(l.rows))
+func (d *RemainderDigest) flush() {
+	if d.rows != nil && d.rows.N > 0 {
+		d.sum = Join(d.sum, Digest(d.rows))
 	}
-	l.rows = nil
+	d.rows = nil
 }
 
 // Sum returns the digest of the rows added so far, or nil if there are none.
-func (l *RemainderDigest) Sum() []byte {
-	l.flush()
-	return l.sum
+func (d *RemainderDigest) Sum() []byte {
+	d.flush()
+	return d.sum
 }
 
 // Join extends a hash chain: it returns the SHA-256 of before followed by next. before may be nil.

@@ -67,55 +67,55 @@ type Aggregation struct {
 }
 
 // RollsUp reports whether rows that differ only in metrics may be merged.
-func (n *Ingestion) RollsUp() bool { return n.SumMetrics || len(n.Aggregations) > 0 }
+func (ing *Ingestion) RollsUp() bool { return ing.SumMetrics || len(ing.Aggregations) > 0 }
 
 // Combines returns the aggregate function (sum, min or max) of each aggregated metric.
-func (n *Ingestion) Combines() map[string]string {
+func (ing *Ingestion) Combines() map[string]string {
 	out := map[string]string{}
-	for _, a := range n.Aggregations {
+	for _, a := range ing.Aggregations {
 		out[a.Column] = a.Combine
 	}
 	return out
 }
 
 // Aggregation returns a metric's aggregation, or nil.
-func (n *Ingestion) Aggregation(column string) *Aggregation {
-	if i := slices.IndexFunc(n.Aggregations, func(a Aggregation) bool { return a.Column == column }); i >= 0 {
-		return &n.Aggregations[i]
+func (ing *Ingestion) Aggregation(column string) *Aggregation {
+	if i := slices.IndexFunc(ing.Aggregations, func(a Aggregation) bool { return a.Column == column }); i >= 0 {
+		return &ing.Aggregations[i]
 	}
 	return nil
 }
 
 // Equal reports whether the rules are identical.
-func (n *Ingestion) Equal(o *Ingestion) bool { return reflect.DeepEqual(n, o) }
+func (ing *Ingestion) Equal(o *Ingestion) bool { return reflect.DeepEqual(ing, o) }
 
 // Renamed returns a copy of the ingestion rules with columns renamed. names maps new names to old
 // ones. The text of expressions keeps the old names, and ExpressionNames records their mapping to
 // the new ones.
-func (n Ingestion) Renamed(names map[string]string) Ingestion {
+func (ing Ingestion) Renamed(names map[string]string) Ingestion {
 	current := map[string]string{}
 	for now, was := range names {
 		current[was] = now
 	}
 	rename := func(name string) string { return cmp.Or(current[name], name) }
-	n.Transforms, n.Aggregations, n.Privacy = slices.Clone(n.Transforms), slices.Clone(n.Aggregations), slices.Clone(n.Privacy)
-	for i := range n.Transforms {
-		n.Transforms[i].Column = rename(n.Transforms[i].Column)
+	ing.Transforms, ing.Aggregations, ing.Privacy = slices.Clone(ing.Transforms), slices.Clone(ing.Aggregations), slices.Clone(ing.Privacy)
+	for i := range ing.Transforms {
+		ing.Transforms[i].Column = rename(ing.Transforms[i].Column)
 	}
-	for i := range n.Aggregations {
-		n.Aggregations[i].Column = rename(n.Aggregations[i].Column)
+	for i := range ing.Aggregations {
+		ing.Aggregations[i].Column = rename(ing.Aggregations[i].Column)
 	}
-	for i := range n.Privacy {
-		n.Privacy[i].Column = rename(n.Privacy[i].Column)
+	for i := range ing.Privacy {
+		ing.Privacy[i].Column = rename(ing.Privacy[i].Column)
 	}
-	if len(names) > 0 && (len(n.Transforms)+len(n.Aggregations) > 0 || n.Filter != "") {
+	if len(names) > 0 && (len(ing.Transforms)+len(ing.Aggregations) > 0 || ing.Filter != "") {
 		composed := maps.Clone(current)
-		for written, was := range n.ExpressionNames {
+		for written, was := range ing.ExpressionNames {
 			composed[written] = rename(was)
 		}
-		n.ExpressionNames = composed
+		ing.ExpressionNames = composed
 	}
-	return n
+	return ing
 }
 
 // Pinot's names for a stream record's key, headers and metadata.

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// PrivateSeq is the first provisional sequence number of a transaction's uncommitted rows.
-const PrivateSeq = math.MaxInt64 / 2
+// FirstUncommittedSeq is the first provisional sequence number of a transaction's uncommitted rows.
+const FirstUncommittedSeq = math.MaxInt64 / 2
 
 // reserved holds the lower-case names of pseudo-columns.
 var reserved = map[string]bool{

@@ -18,16 +18,16 @@ const (
 	TaskMaterializedView  = "MaterializedViewTask"         // loads the result of the view's query; run by the lead controller
 	TaskRetention         = "RetentionTask"
 	TaskOrphans           = "OrphanDeletionTask"
-	TaskForget            = "ForgetTask"    // purges the expired history of temporal tables
-	TaskErase             = "EraseTask"     // removes the rows of keys that were erased with ERASE
-	TaskReencrypt         = "ReencryptTask" // rewrites segments whose encryption differs from the config
+	TaskExpireHistory     = "ExpireHistoryTask" // purges the expired history of temporal tables
+	TaskErase             = "EraseTask"         // removes the rows of keys that were erased with ERASE
+	TaskReencrypt         = "ReencryptTask"     // rewrites segments whose encryption differs from the config
 )
 
 // Settings that the config of any type of task may have.
 const (
-	TaskSchedule = "schedule"         // Quartz cron expression; unrestricted if absent
-	TaskEnabled  = "enabled"          // false disables automatic runs
-	TaskMaxUnits = "tableMaxNumTasks" // maximum number of subtasks per run
+	TaskSchedule    = "schedule"         // Quartz cron expression; unrestricted if absent
+	TaskEnabled     = "enabled"          // false disables automatic runs
+	TaskMaxSubtasks = "tableMaxNumTasks" // maximum number of subtasks per run
 )
 
 // TaskConfig holds a table's settings for one task type.

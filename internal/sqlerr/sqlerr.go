@@ -86,13 +86,13 @@ const (
 	NotCoveredByTag        = "01A04"
 
 	// Codes specific to temporal tables.
-	PeriodTaken   = "TM001"
-	InvalidPeriod = "TM002"
-	HeadMoved     = "TM003"
-	TokenReused   = "TM004"
-	UnknownCommit = "TM005"
-	PastForgotten = "TM006"
-	RowsHeld      = "TM007"
+	PeriodTaken    = "TM001"
+	InvalidPeriod  = "TM002"
+	HeadMoved      = "TM003"
+	TokenReused    = "TM004"
+	UnknownCommit  = "TM005"
+	HistoryExpired = "TM006"
+	RowsHeld       = "TM007"
 
 	InternalError = "XX000"
 	DataCorrupted = "XX001"

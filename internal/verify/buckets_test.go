@@ -168,7 +168,7 @@ func testRemovalFromBuckets(t *testing.T, buckets int) {
 	c.expectPrefix("EXPIRE t DRY RUN", "6  20 ")
 	c.run("EXPIRE t\nALTER TABLE t RETAIN SYSTEM_TIME '10 years'")
 	c.seal("t")
-	c.post("/v1/tasks", `{"type": "ForgetTask", "table": "t"}`)
+	c.post("/v1/tasks", `{"type": "ExpireHistoryTask", "table": "t"}`)
 	c.await("SELECT sum(removed_rows) FROM system.commits", "20")
 	c.run("SELECT sum(v) FROM t FOR SYSTEM_TIME AS OF VERSION 3 WHERE id IN (1, 2) => 6\nERASE FROM t WHERE id < 5 => TM007")
 	c.expectPrefix("VERIFY t", "1 10 ok, excluding 8 removed rows 2 10 ok, excluding 4 removed rows 3 10 ok, excluding 8 removed rows 4 0 ok 5 6 ok")

@@ -41,8 +41,8 @@ func (v *verifier) checkResult(ctx context.Context, claimed *attestation.Result)
 	var failed *pgconn.PgError
 	switch {
 	// If rows were expired or erased since the receipt was issued, the query can fail with
-	// PastForgotten or a data exception (SQLSTATE class 22). Continue, to look for such a removal.
-	case errors.As(err, &failed) && (failed.Code == sqlerr.PastForgotten || strings.HasPrefix(failed.Code, "22")):
+	// HistoryExpired or a data exception (SQLSTATE class 22). Continue, to look for such a removal.
+	case errors.As(err, &failed) && (failed.Code == sqlerr.HistoryExpired || strings.HasPrefix(failed.Code, "22")):
 	case err != nil:
 		return fmt.Errorf("could not recompute the result: %w", err)
 	case again.Result.Hash() == r.ResultHash:
@@ -61,7 +61,7 @@ func (v *verifier) checkResult(ctx context.Context, claimed *attestation.Result)
 	}
 	expired, erased := v.laterRemoval(clamped, func(x *pb.Removal) bool { return !x.Erased }), v.laterRemoval(r.Tables, (*pb.Removal).GetErased)
 	switch {
-	case failed != nil && failed.Code == sqlerr.PastForgotten:
+	case failed != nil && failed.Code == sqlerr.HistoryExpired:
 		return cmp.Or(v.checkSigned(expired), fmt.Errorf("%w: %s", ErrExpired, failed.Message))
 	case erased > 0:
 		return cmp.Or(v.checkSigned(erased), fmt.Errorf("%w: the result cannot be recomputed because commit %d erased rows", ErrErased, erased))

@@ -122,27 +122,27 @@ type bucketCheck struct {
 	sealed, unsealed []*pb.Segment
 }
 
-func (t *bucketCheck) run(ctx context.Context) error {
+func (c *bucketCheck) run(ctx context.Context) error {
 	defer func() {
-		for _, seg := range t.open {
+		for _, seg := range c.open {
 			seg.Release()
 		}
 	}()
-	if t.Export != nil {
-		t.rows.OnBlock = t.exportBlock
+	if c.Export != nil {
+		c.rows.OnBlock = c.exportBlock
 	}
-	if err := t.checkBounds(); err != nil {
+	if err := c.checkBounds(); err != nil {
 		return err
 	}
-	for seg := range t.st.PartitionSegments(t.table.Id, t.rows.Bucket.Partition()) {
-		if err := t.addSegment(ctx, seg); err != nil {
+	for seg := range c.st.PartitionSegments(c.table.Id, c.rows.Bucket.Partition()) {
+		if err := c.addSegment(ctx, seg); err != nil {
 			return err
 		}
 	}
-	if err := t.addBlocks(ctx); err != nil {
+	if err := c.addBlocks(ctx); err != nil {
 		return err
 	}
-	return t.rows.Verify(ctx, clusterstate.AllCommits(nil, slices.Values(t.commits), nil))
+	return c.rows.Verify(ctx, clusterstate.AllCommits(nil, slices.Values(c.commits), nil))
 }
 
 // ownCommits iterates over the numbers of the table's commits and their changes to the table.
@@ -158,11 +158,11 @@ func (t *tableCheck) ownCommits(yield func(uint64, *pb.TableCommit) bool) {
 
 // checkBounds compares the bucket's row count and the table's retention horizon with the values in
 // the hash chain. Forging either could hide rows from queries.
-func (t *bucketCheck) checkBounds() error {
-	b := t.rows.Bucket
-	last, written := t.report.Commits, b.FirstSeq()
+func (c *bucketCheck) checkBounds() error {
+	b := c.rows.Bucket
+	last, written := c.report.Commits, b.FirstSeq()
 	var horizon *pb.Removal
-	for number, tc := range t.ownCommits {
+	for number, tc := range c.ownCommits {
 		if schema.BucketOfSeq(tc.FirstSeq) != b {
 			continue
 		}
@@ -170,11 +170,11 @@ func (t *bucketCheck) checkBounds() error {
 			horizon = tc.Removal
 		}
 	}
-	if t.st.NextSeq(t.table.Id, b) != written {
-		return forged(last, "the row count of table %q differs from what the commit recorded", t.table.Name)
+	if c.st.NextSeq(c.table.Id, b) != written {
+		return forged(last, "the row count of table %q differs from what the commit recorded", c.table.Name)
 	}
-	if h := t.table.Horizon; h.GetCommit() != horizon.GetCommit() || h.GetHasValid() != horizon.GetHasValid() || h.GetValid() != horizon.GetValid() {
-		return forged(last, "the retention boundary of table %q differs from what the commit recorded", t.table.Name)
+	if h := c.table.Horizon; h.GetCommit() != horizon.GetCommit() || h.GetHasValid() != horizon.GetHasValid() || h.GetValid() != horizon.GetValid() {
+		return forged(last, "the retention boundary of table %q differs from what the commit recorded", c.table.Name)
 	}
 	return nil
 }
@@ -194,55 +194,55 @@ func (t *tableCheck) damaged(first, count uint64, cause error) error {
 	return e
 }
 
-func (t *bucketCheck) nextPath() string {
-	return filepath.Join(t.localStore(), "segments", fmt.Sprintf("%d-%d-%d.seg", t.table.Id, t.rows.Bucket, len(t.open)))
+func (c *bucketCheck) nextPath() string {
+	return filepath.Join(c.localStore(), "segments", fmt.Sprintf("%d-%d-%d.seg", c.table.Id, c.rows.Bucket, len(c.open)))
 }
 
-func (t *bucketCheck) addFile(path string) (*segment.Metadata, error) {
+func (c *bucketCheck) addFile(path string) (*segment.Metadata, error) {
 	file, err := immutable.Open(vfs.OS, path, immutable.Options{VerifyAll: true})
 	if err != nil {
 		return nil, err
 	}
-	t.open = append(t.open, file)
-	return file.Metadata(), t.rows.AddSegment(file)
+	c.open = append(c.open, file)
+	return file.Metadata(), c.rows.AddSegment(file)
 }
 
-func (t *bucketCheck) addSegment(ctx context.Context, seg *pb.Segment) error {
+func (c *bucketCheck) addSegment(ctx context.Context, seg *pb.Segment) error {
 	if !clusterstate.Visible(seg) {
 		return nil
 	}
 	damaged := func(err error) error {
-		return t.damaged(seg.FirstSeq, clusterstate.SeqCount(seg), fmt.Errorf("segment %s: %w", seg.Name, err))
+		return c.damaged(seg.FirstSeq, clusterstate.SeqCount(seg), fmt.Errorf("segment %s: %w", seg.Name, err))
 	}
-	if len(seg.Dead) > 0 {
+	if len(seg.DeleteBitmaps) > 0 {
 		return damaged(errors.New("a temporal table cannot have deletion markers"))
 	}
 	local := proto.CloneOf(seg)
 	local.Encryption, local.KmsKey, local.EncryptedBy = "", "", ""
-	t.verified = append(t.verified, &pb.Change{Entity: &pb.Change_Segment{Segment: local}})
+	c.verified = append(c.verified, &pb.Change{Entity: &pb.Change_Segment{Segment: local}})
 	if seg.Status != pb.SegmentStatus_SEGMENT_DURABLE {
-		t.unsealed = append(t.unsealed, seg)
+		c.unsealed = append(c.unsealed, seg)
 		return nil
 	}
 	if seg.Rows == 0 && seg.Uri == "" {
 		return nil
 	}
-	path := t.nextPath()
-	if err := t.download(ctx, seg.Uri, path); errors.Is(err, objstore.ErrNotFound) {
+	path := c.nextPath()
+	if err := c.download(ctx, seg.Uri, path); errors.Is(err, objstore.ErrNotFound) {
 		return damaged(err)
 	} else if err != nil {
 		return err
 	}
-	meta, err := t.addFile(path)
+	meta, err := c.addFile(path)
 	if e := new(expiry.MisplacedRowError); errors.As(err, &e) {
-		return t.damaged(e.Seq, 1, fmt.Errorf("segment %s: %w", seg.Name, err))
+		return c.damaged(e.Seq, 1, fmt.Errorf("segment %s: %w", seg.Name, err))
 	} else if err != nil {
 		return damaged(err)
 	}
-	if meta.FirstSeq != seg.FirstSeq || schema.BucketOfPartition(meta.Partition) != t.rows.Bucket {
+	if meta.FirstSeq != seg.FirstSeq || schema.BucketOfPartition(meta.Partition) != c.rows.Bucket {
 		return damaged(errors.New("the segment file and the cluster state disagree on the segment's bucket or first row number"))
 	}
-	local.Uri, t.sealed = "file://"+filepath.ToSlash(path), append(t.sealed, seg)
+	local.Uri, c.sealed = "file://"+filepath.ToSlash(path), append(c.sealed, seg)
 	return nil
 }
 
@@ -286,11 +286,11 @@ func (v *verifier) download(ctx context.Context, uri, path string) error {
 }
 
 // addBlocks adds the unsealed rows. It converts each run of consecutive blocks to a segment.
-func (t *bucketCheck) addBlocks(ctx context.Context) error {
+func (c *bucketCheck) addBlocks(ctx context.Context) error {
 	var run blockRun
-	for b := range t.st.BucketBlocks(t.table.Id, t.rows.Bucket.FirstSeq()) {
+	for b := range c.st.BucketBlocks(c.table.Id, c.rows.Bucket.FirstSeq()) {
 		first, end := b.FirstSeq, b.FirstSeq+b.Rows
-		for _, seg := range t.sealed {
+		for _, seg := range c.sealed {
 			if seg.FirstSeq <= first {
 				first = max(first, seg.FirstSeq+clusterstate.SeqCount(seg))
 			}
@@ -301,15 +301,15 @@ func (t *bucketCheck) addBlocks(ctx context.Context) error {
 		receives := func(seg *pb.Segment) bool {
 			return seg.FirstSeq <= first && (seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING || first < seg.FirstSeq+seg.Rows)
 		}
-		if first < end && !slices.ContainsFunc(t.unsealed, receives) {
-			return t.damaged(b.FirstSeq, b.Rows, errors.New("a block of committed rows does not belong to any segment"))
+		if first < end && !slices.ContainsFunc(c.unsealed, receives) {
+			return c.damaged(b.FirstSeq, b.Rows, errors.New("a block of committed rows does not belong to any segment"))
 		}
-		rows, err := t.readBlock(ctx, t.packs, b)
+		rows, err := c.readBlock(ctx, c.packs, b)
 		if err != nil {
 			return err
 		}
 		if first != run.end || b.SchemaVersion != run.version {
-			if err := t.addRun(ctx, run); err != nil {
+			if err := c.addRun(ctx, run); err != nil {
 				return err
 			}
 			run = blockRun{first: first, version: b.SchemaVersion}
@@ -318,7 +318,7 @@ func (t *bucketCheck) addBlocks(ctx context.Context) error {
 			run.batches = append(run.batches, rows.Slice(int(first-b.FirstSeq), rows.N))
 		}
 	}
-	return t.addRun(ctx, run)
+	return c.addRun(ctx, run)
 }
 
 // blockRun holds consecutive blocks of rows that are not in a sealed segment yet and have the same
@@ -343,7 +343,7 @@ func (t *tableCheck) readBlock(ctx context.Context, packs *blockarchive.Reader, 
 	if b.Rows == 0 {
 		return &column.Batch{}, nil
 	}
-	cols, n, err := rowblock.Decode(b.Data[:max(0, len(b.Data)-int(b.RefusedBytes))])
+	cols, n, err := rowblock.Decode(b.Data[:max(0, len(b.Data)-int(b.RejectedBytes))])
 	if err != nil || uint64(n) != b.Rows {
 		return nil, t.damaged(b.FirstSeq, b.Rows, cmp.Or(err, errors.New("a block has the wrong number of rows")))
 	}
@@ -354,13 +354,13 @@ func (t *tableCheck) readBlock(ctx context.Context, packs *blockarchive.Reader, 
 	return rows, nil
 }
 
-func (t *bucketCheck) addRun(ctx context.Context, run blockRun) error {
+func (c *bucketCheck) addRun(ctx context.Context, run blockRun) error {
 	if len(run.batches) == 0 {
 		return nil
 	}
-	def, err := clusterstate.DecodeTableAsOf(t.table, run.version)
+	def, err := clusterstate.DecodeTableAsOf(c.table, run.version)
 	if err != nil {
-		return t.damaged(run.first, run.end-run.first, err)
+		return c.damaged(run.first, run.end-run.first, err)
 	}
 	// Use an empty table config, so that the segment builder neither sorts the rows nor builds
 	// indexes.
@@ -371,12 +371,12 @@ func (t *bucketCheck) addRun(ctx context.Context, run blockRun) error {
 	}
 	for _, rows := range run.batches {
 		if err := b.Add(rows); err != nil {
-			return t.damaged(run.first+uint64(b.Rows()), uint64(rows.N), err)
+			return c.damaged(run.first+uint64(b.Rows()), uint64(rows.N), err)
 		}
 	}
-	path := t.nextPath()
+	path := c.nextPath()
 	if _, err = b.Write(ctx, vfs.OS, path); err == nil {
-		_, err = t.addFile(path)
+		_, err = c.addFile(path)
 	}
 	return err
 }

@@ -26,80 +26,80 @@ type groupWords struct {
 const tombstone = ^uint32(0)
 
 // Len returns the number of pairs.
-func (s *groupWords) Len() int { return s.hashed.Len() + s.left }
+func (gw *groupWords) Len() int { return gw.hashed.Len() + gw.left }
 
 // Bytes returns the memory of the pairs.
-func (s *groupWords) Bytes() int64 {
-	return s.hashed.Bytes() + int64(cap(s.groups)+cap(s.first))*4 + int64(cap(s.words))*8
+func (gw *groupWords) Bytes() int64 {
+	return gw.hashed.Bytes() + int64(cap(gw.groups)+cap(gw.first))*4 + int64(cap(gw.words))*8
 }
 
 // Growth returns an upper bound on the bytes allocated by adding the given number of pairs.
-func (s *groupWords) Growth(pairs int) int64 {
-	return s.hashed.Growth(pairs+s.left) + kernel.AppendGrowth(len(s.words), cap(s.words), pairs, 12)
+func (gw *groupWords) Growth(pairs int) int64 {
+	return gw.hashed.Growth(pairs+gw.left) + kernel.AppendGrowth(len(gw.words), cap(gw.words), pairs, 12)
 }
 
 // Each calls f for all pairs.
-func (s *groupWords) Each(f func(g uint32, w uint64)) {
-	s.hashed.Each(f)
-	for i, g := range s.groups {
+func (gw *groupWords) Each(f func(g uint32, w uint64)) {
+	gw.hashed.Each(f)
+	for i, g := range gw.groups {
 		if g != tombstone {
-			f(g, s.words[i])
+			f(g, gw.words[i])
 		}
 	}
 }
 
 // Insert adds a word to a group and reports whether the word was new.
-func (s *groupWords) Insert(g uint32, w uint64) bool {
-	if s.left > 0 {
-		s.hash(g)
+func (gw *groupWords) Insert(g uint32, w uint64) bool {
+	if gw.left > 0 {
+		gw.hash(g)
 	}
-	return s.hashed.Insert(g, w)
+	return gw.hashed.Insert(g, w)
 }
 
 // hash moves the words of group g from the list to the hash set. If groups are interleaved in the
 // list, it moves all words.
-func (s *groupWords) hash(g uint32) {
-	from, to := 0, len(s.groups)
-	if !s.mixed {
-		if int(g) >= len(s.first) || s.first[g] == 0 {
+func (gw *groupWords) hash(g uint32) {
+	from, to := 0, len(gw.groups)
+	if !gw.mixed {
+		if int(g) >= len(gw.first) || gw.first[g] == 0 {
 			return
 		}
-		from = int(s.first[g]) - 1
-		s.first[g] = 0
+		from = int(gw.first[g]) - 1
+		gw.first[g] = 0
 	}
-	for i := from; i < to && (s.mixed || s.groups[i] == g); i++ {
-		if s.groups[i] != tombstone {
-			s.hashed.Insert(s.groups[i], s.words[i])
-			s.groups[i] = tombstone
-			s.left--
+	for i := from; i < to && (gw.mixed || gw.groups[i] == g); i++ {
+		if gw.groups[i] != tombstone {
+			gw.hashed.Insert(gw.groups[i], gw.words[i])
+			gw.groups[i] = tombstone
+			gw.left--
 		}
 	}
-	if s.left == 0 {
-		s.groups, s.words, s.mixed = s.groups[:0], s.words[:0], false
-		clear(s.first)
+	if gw.left == 0 {
+		gw.groups, gw.words, gw.mixed = gw.groups[:0], gw.words[:0], false
+		clear(gw.first)
 	}
 }
 
 // allowInterleaving reports whether the caller may append unique (group, word) pairs to the list in any group
 // order, and switches an empty set to that mode. It returns false if the set already holds pairs
 // that the new ones could duplicate.
-func (s *groupWords) allowInterleaving() bool {
-	s.mixed = s.mixed || s.Len() == 0
-	return s.mixed && s.hashed.Len() == 0
+func (gw *groupWords) allowInterleaving() bool {
+	gw.mixed = gw.mixed || gw.Len() == 0
+	return gw.mixed && gw.hashed.Len() == 0
 }
 
 // begin records that the words of group g will be appended to the list next, as one contiguous run.
 // The group must be empty.
-func (s *groupWords) begin(g uint32) {
-	if s.mixed {
-		s.hash(g)
+func (gw *groupWords) begin(g uint32) {
+	if gw.mixed {
+		gw.hash(g)
 	}
-	s.first = accum.Extend(s.first, int(g)+1)
-	s.first[g] = uint32(len(s.groups)) + 1
+	gw.first = accum.Extend(gw.first, int(g)+1)
+	gw.first[g] = uint32(len(gw.groups)) + 1
 }
 
 // appendUnique adds w to group g without hashing. The caller guarantees that w is not a duplicate.
-func (s *groupWords) appendUnique(g uint32, w uint64) {
-	s.groups, s.words = append(s.groups, g), append(s.words, w)
-	s.left++
+func (gw *groupWords) appendUnique(g uint32, w uint64) {
+	gw.groups, gw.words = append(gw.groups, g), append(gw.words, w)
+	gw.left++
 }

@@ -25,7 +25,7 @@ var (
 // varianceKind selects variance or standard deviation (root), of a sample or a population.
 type varianceKind struct{ root, sample bool }
 
-func varianceDef(id accum.ID, sp varianceKind, names ...string) definition {
+func varianceDef(id accum.ID, k varianceKind, names ...string) definition {
 	return definition{
 		id:    id,
 		names: names,
@@ -44,15 +44,15 @@ func varianceDef(id accum.ID, sp varianceKind, names ...string) definition {
 		},
 		open: func(s *Spec) accum.Accumulator {
 			if isFloat(s.Args[0]) {
-				return &floatVariance{spec: s, varianceKind: sp}
+				return &floatVariance{spec: s, varianceKind: k}
 			}
-			return newExactVariance(s, sp)
+			return newExactVariance(s, k)
 		},
 	}
 }
 
 // isDefinedFor reports whether the statistic is defined for n values.
-func (sp varianceKind) isDefinedFor(n int64) bool { return n > 1 || n == 1 && !sp.sample }
+func (k varianceKind) isDefinedFor(n int64) bool { return n > 1 || n == 1 && !k.sample }
 
 // Moments are the running count, sum and sum of squared deviations from the
 // mean (Youngs and Cramer), which stay accurate where a sum of squares would
@@ -158,11 +158,11 @@ func (a *floatVariance) Final(from, to int, dst *column.Vector) error {
 	return nil
 }
 
-func (sp varianceKind) measure(sxx, n float64) float64 {
-	if sp.sample {
+func (k varianceKind) measure(sxx, n float64) float64 {
+	if k.sample {
 		n--
 	}
-	if sp.root {
+	if k.root {
 		return math.Sqrt(sxx / n)
 	}
 	return sxx / n
@@ -315,16 +315,16 @@ func (a *exactVariance) Final(from, to int, dst *column.Vector) error {
 }
 
 // appendMeasure appends the final result of one group.
-func (sp varianceKind) appendMeasure(dst *column.Vector, s exactSums) error {
-	if !sp.isDefinedFor(s.n) {
+func (k varianceKind) appendMeasure(dst *column.Vector, s exactSums) error {
+	if !k.isDefinedFor(s.n) {
 		dst.AppendNull()
 		return nil
 	}
-	if d, ok := sp.decimalMeasure(s); ok {
+	if d, ok := k.decimalMeasure(s); ok {
 		appendDecimal(dst, d)
 		return nil
 	}
-	d, err := sp.exactMeasure(s).Checked()
+	d, err := k.exactMeasure(s).Checked()
 	switch {
 	case err != nil:
 		return overflow(err)
@@ -338,7 +338,7 @@ func (sp varianceKind) appendMeasure(dst *column.Vector, s exactSums) error {
 
 // decimalMeasure computes the variance or standard deviation in 128-bit arithmetic, as a fast path
 // for exactMeasure. It returns false if an intermediate result overflows.
-func (sp varianceKind) decimalMeasure(s exactSums) (column.Decimal, bool) {
+func (k varianceKind) decimalMeasure(s exactSums) (column.Decimal, bool) {
 	n := column.DecimalFromInt64(s.n, 0)
 	num, ok1 := s.sq.Mul(n)
 	squaredSum, ok2 := s.sum.Mul(s.sum)
@@ -350,12 +350,12 @@ func (sp varianceKind) decimalMeasure(s exactSums) (column.Decimal, bool) {
 	}
 	num.Coef = num.Coef.Add(squaredSum.Coef.Neg())
 	degrees := s.n
-	if sp.sample {
+	if k.sample {
 		degrees--
 	}
 	den, _ := n.Coef.Mul(degrees) // cannot overflow: the product is below 2^126
 	variance, err := kernel.DivDecimal(num, column.Decimal{Coef: den})
-	if err != nil || !sp.root {
+	if err != nil || !k.root {
 		return variance, err == nil
 	}
 	return variance.Sqrt(int(variance.Scale))
@@ -364,7 +364,7 @@ func (sp varianceKind) decimalMeasure(s exactSums) (column.Decimal, bool) {
 // exactMeasure computes the variance (n·Σx² − (Σx)²) / d, where d is n² for a population and
 // n·(n−1) for a sample. For the standard deviation it returns the square root. The result has the
 // same scale as in PostgreSQL.
-func (sp varianceKind) exactMeasure(s exactSums) column.Numeric {
+func (k varianceKind) exactMeasure(s exactSums) column.Numeric {
 	if s.sum.IsSpecial() || s.sq.IsSpecial() {
 		return column.Numeric{}
 	}
@@ -376,11 +376,11 @@ func (sp varianceKind) exactMeasure(s exactSums) column.Numeric {
 		return column.Numeric{Coef: new(big.Int)}
 	}
 	den := big.NewInt(s.n)
-	if sp.sample {
+	if k.sample {
 		den.Sub(den, big.NewInt(1))
 	}
 	den.Mul(den, n)
-	if sp.root {
+	if k.root {
 		return kernel.SqrtRatio(column.Numeric{Coef: num, Scale: 2 * w.scale}, den)
 	}
 	return kernel.DivNumeric(column.Numeric{Coef: num, Scale: 2 * w.scale}, column.Numeric{Coef: den})

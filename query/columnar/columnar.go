@@ -75,19 +75,19 @@ func arrowType(t schema.Type) arrow.DataType {
 }
 
 // record converts flat (non-constant) vectors to an Arrow record. The caller must release it.
-func (r *builder) record(cols []*column.Vector, rows int) arrow.Record {
+func (bld *builder) record(cols []*column.Vector, rows int) arrow.Record {
 	for k, v := range cols {
-		b := r.Field(k)
+		b := bld.Field(k)
 		b.Reserve(rows)
 		for i := range rows {
-			r.append(b, v, i)
+			bld.append(b, v, i)
 		}
 	}
-	return r.NewRecord()
+	return bld.NewRecord()
 }
 
 // append adds row i of v to b, which must be a builder for the type that arrowType chose.
-func (r *builder) append(b array.Builder, v *column.Vector, i int) {
+func (bld *builder) append(b array.Builder, v *column.Vector, i int) {
 	if v.IsNull(i) {
 		b.AppendNull()
 		return
@@ -96,7 +96,7 @@ func (r *builder) append(b array.Builder, v *column.Vector, i int) {
 	case *array.ListBuilder:
 		b.Append(true)
 		for k := v.Offsets[i]; k < v.Offsets[i+1]; k++ {
-			r.append(b.ValueBuilder(), v.Elems, int(k))
+			bld.append(b.ValueBuilder(), v.Elems, int(k))
 		}
 	case *array.BooleanBuilder:
 		b.Append(v.Bools[i])
@@ -121,7 +121,7 @@ func (r *builder) append(b array.Builder, v *column.Vector, i int) {
 	case *array.BinaryBuilder:
 		b.Append(v.Bytes(i))
 	case *array.StringBuilder:
-		r.buf = textio.FormatText(r.buf[:0], nil, v, i)
-		b.BinaryBuilder.Append(r.buf)
+		bld.buf = textio.FormatText(bld.buf[:0], nil, v, i)
+		b.BinaryBuilder.Append(bld.buf)
 	}
 }

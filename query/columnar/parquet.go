@@ -31,9 +31,9 @@ type stickyErrorWriter struct {
 	err error
 }
 
-func (l *stickyErrorWriter) Write(b []byte) (int, error) {
-	if l.err == nil {
-		_, l.err = l.w.Write(b)
+func (w *stickyErrorWriter) Write(b []byte) (int, error) {
+	if w.err == nil {
+		_, w.err = w.w.Write(b)
 	}
 	return len(b), nil
 }

@@ -20,21 +20,21 @@ type batchSlicer struct {
 // evalInSlices evaluates a batch in slices and concatenates the results. The slice size shrinks on
 // fn.ErrWide and doubles on success.
 func (p *Program) evalInSlices(ctx *fn.Context, in *column.Batch, sel column.Bitmap) (*column.Vector, error) {
-	w := &p.wide
-	w.out.Reset(p.typ)
-	err := w.each(in, sel, func(part *column.Batch, sel column.Bitmap, _ int) error {
+	s := &p.wide
+	s.out.Reset(p.typ)
+	err := s.each(in, sel, func(part *column.Batch, sel column.Bitmap, _ int) error {
 		p.fr = frame{ctx: ctx, in: part, n: part.N, sel: sel}
 		v, err := p.root.eval(&p.fr)
 		if err != nil {
 			return err
 		}
-		if err := w.reserve(ctx, v, part.N); err != nil {
+		if err := s.reserve(ctx, v, part.N); err != nil {
 			return err
 		}
-		kernel.Concat(&w.out, v)
+		kernel.Concat(&s.out, v)
 		return nil
 	})
-	return &w.out, err
+	return &s.out, err
 }
 
 // filterInSlices is like Filter, but evaluates the batch a few rows at a time.
@@ -56,16 +56,16 @@ func (p *Program) filterInSlices(ctx *fn.Context, in *column.Batch, sel, dst col
 }
 
 // each calls f with each slice of in and its starting row.
-func (w *batchSlicer) each(in *column.Batch, sel column.Bitmap, f func(part *column.Batch, sel column.Bitmap, from int) error) error {
+func (s *batchSlicer) each(in *column.Batch, sel column.Bitmap, f func(part *column.Batch, sel column.Bitmap, from int) error) error {
 	for from := 0; from < in.N; {
-		to := min(from+w.rows, in.N)
+		to := min(from+s.rows, in.N)
 		err := f(rowsOf(in, from, to), bitsOf(sel, from, to), from)
 		switch {
 		case err == nil:
 			from = to
-			w.rows *= 2
+			s.rows *= 2
 		case errors.Is(err, fn.ErrWide) && to-from > 1:
-			w.rows = max((to-from)/8, 1)
+			s.rows = max((to-from)/8, 1)
 		default:
 			return err
 		}
@@ -74,14 +74,14 @@ func (w *batchSlicer) each(in *column.Batch, sel column.Bitmap, f func(part *col
 }
 
 // reserve charges memory for a copy of n rows of v.
-func (w *batchSlicer) reserve(ctx *fn.Context, v *column.Vector, n int) error {
-	w.held.Account = ctx.Memory
+func (s *batchSlicer) reserve(ctx *fn.Context, v *column.Vector, n int) error {
+	s.held.Account = ctx.Memory
 	size := v.MemoryBytes()
 	if v.Const {
 		size *= int64(n)
 	}
-	if have := w.out.MemoryBytes(); have+size > w.held.Held() {
-		return w.held.Set(2 * (have + size))
+	if have := s.out.MemoryBytes(); have+size > s.held.Held() {
+		return s.held.Set(2 * (have + size))
 	}
 	return nil
 }

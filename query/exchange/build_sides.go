@@ -14,7 +14,7 @@ import (
 // signals the broker to start the senders.
 func (h *Hub) ReceiveBuildSides(ctx *fn.Context, f *plan.Fragment, joins []plan.LeafJoin, spill *resource.Spill, emit func(*column.Batch) error) error {
 	cfg := Config{Memory: ctx.Memory, Spill: spill}
-	for _, s := range f.Inputs.Sides {
+	for _, s := range f.Inputs.BuildSides {
 		cfg.Senders = append(cfg.Senders, s.Senders)
 	}
 	in, err := h.Open(ctx, f.Inputs.ID, cfg)
@@ -25,7 +25,7 @@ func (h *Hub) ReceiveBuildSides(ctx *fn.Context, f *plan.Fragment, joins []plan.
 	if err := emit(&column.Batch{}); err != nil {
 		return err
 	}
-	for i, s := range f.Inputs.Sides {
+	for i, s := range f.Inputs.BuildSides {
 		rows, err := readBuildSide(ctx, in.Ports[i], &s)
 		if err != nil {
 			return err

@@ -23,7 +23,7 @@ func TestBuildSideBroadcast(t *testing.T) {
 	ids := []string{"x", "y"}
 	for i, id := range ids {
 		go func() {
-			f := &plan.Fragment{Inputs: &plan.Inputs{ID: id, Sides: []plan.Input{{Senders: 2, Types: types}}}}
+			f := &plan.Fragment{Inputs: &plan.Inputs{ID: id, BuildSides: []plan.Input{{Senders: 2, Types: types}}}}
 			done <- h.ReceiveBuildSides(ctx, f, joins[i], nil, func(b *column.Batch) error {
 				if b.N > 0 || len(b.Cols) > 0 {
 					t.Error("it is ready with rows")
@@ -45,16 +45,16 @@ func TestBuildSideBroadcast(t *testing.T) {
 			}
 			to = append(to, o)
 		}
-		d, err := NewPartitioner(ctx, send, to)
+		p, err := NewPartitioner(ctx, send, to)
 		if err != nil {
 			t.Fatal(err)
 		}
 		for k := range 10 {
-			if err := d.Add(numbers(int(from)*1000+k*100, int(from)*1000+k*100+100)); err != nil {
+			if err := p.Add(numbers(int(from)*1000+k*100, int(from)*1000+k*100+100)); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if err := d.End(nil); err != nil {
+		if err := p.End(nil); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -79,7 +79,7 @@ func TestBuildSideBroadcast(t *testing.T) {
 func TestInterruptedBuildSideFails(t *testing.T) {
 	var h Hub
 	ctx := &fn.Context{Context: t.Context(), Memory: resource.NewAccount(0)}
-	f := &plan.Fragment{Inputs: &plan.Inputs{ID: "x", Sides: []plan.Input{{Senders: 1, Types: []schema.Type{schema.Int64}}}}}
+	f := &plan.Fragment{Inputs: &plan.Inputs{ID: "x", BuildSides: []plan.Input{{Senders: 1, Types: []schema.Type{schema.Int64}}}}}
 	broken := errors.New("gone")
 	err := h.ReceiveBuildSides(ctx, f, []plan.LeafJoin{{BuildKeys: []int{0}}}, nil, func(*column.Batch) error {
 		to, err := h.DialLocal(ctx, "x", 0, "sender")

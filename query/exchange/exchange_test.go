@@ -196,7 +196,7 @@ func (o *outbox) End(err error) error {
 func TestPartitionerByRange(t *testing.T) {
 	a, b := &counter{}, &counter{}
 	send := &plan.Send{Keys: []plan.Expr{&plan.ColRef{Typ: schema.Int64}}, Split: &plan.Split{Bounds: []int64{100, 250}, Owners: []int{0, 1, 0}}}
-	d, err := NewPartitioner(&fn.Context{Context: t.Context()}, send, []Outlet{a, b})
+	p, err := NewPartitioner(&fn.Context{Context: t.Context()}, send, []Outlet{a, b})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -204,11 +204,11 @@ func TestPartitionerByRange(t *testing.T) {
 		in := numbers(i, i+10)
 		in.Cols[0].AppendNull()
 		in.N++
-		if err := d.Add(in); err != nil {
+		if err := p.Add(in); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := d.End(nil); err != nil || a.rows != 950 || a.nulls != 100 || b.rows != 150 || b.least != 100 || b.most != 249 {
+	if err := p.End(nil); err != nil || a.rows != 950 || a.nulls != 100 || b.rows != 150 || b.least != 100 || b.most != 249 {
 		t.Errorf("%v; %+v, %+v", err, a, b)
 	}
 }
@@ -242,7 +242,7 @@ func TestPartitionerByHash(t *testing.T) {
 			o := &outbox{rows: map[string]int{}, most: m}
 			outs, to = append(outs, o), append(to, o)
 		}
-		d, err := NewPartitioner(&fn.Context{Context: t.Context()}, &plan.Send{Keys: []plan.Expr{key}}, to)
+		p, err := NewPartitioner(&fn.Context{Context: t.Context()}, &plan.Send{Keys: []plan.Expr{key}}, to)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -257,11 +257,11 @@ func TestPartitionerByHash(t *testing.T) {
 				}
 			}
 			b.Cols = append(b.Cols, text)
-			if err = d.Add(b); err != nil {
+			if err = p.Add(b); err != nil {
 				break
 			}
 		}
-		return outs, d.End(err)
+		return outs, p.End(err)
 	}
 	outs, err := f(0, 0, 0)
 	if err != nil {
@@ -306,7 +306,7 @@ func (s *sizes) End(error) error { return nil }
 // reaches maxBatchRows.
 func TestPartitionerFlushesWideRows(t *testing.T) {
 	to := []*sizes{{}, {}}
-	d, err := NewPartitioner(&fn.Context{Context: t.Context()}, &plan.Send{Keys: []plan.Expr{&plan.ColRef{Typ: schema.Int64}}}, []Outlet{to[0], to[1]})
+	p, err := NewPartitioner(&fn.Context{Context: t.Context()}, &plan.Send{Keys: []plan.Expr{&plan.ColRef{Typ: schema.Int64}}}, []Outlet{to[0], to[1]})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -315,11 +315,11 @@ func TestPartitionerFlushesWideRows(t *testing.T) {
 		b, text := numbers(i, i+1), column.New(schema.Text, 1)
 		text.AppendBytes(make([]byte, width))
 		b.Cols = append(b.Cols, text)
-		if err := d.Add(b); err != nil {
+		if err := p.Add(b); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := d.End(nil); err != nil {
+	if err := p.End(nil); err != nil {
 		t.Fatal(err)
 	}
 	if to[0].rows+to[1].rows != rows || to[0].rows == 0 || to[1].rows == 0 {

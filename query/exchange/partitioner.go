@@ -54,37 +54,37 @@ func NewPartitioner(ctx *fn.Context, send *plan.Send, to []Outlet) (*Partitioner
 	if err != nil {
 		return nil, err
 	}
-	d := &Partitioner{ctx: ctx, keys: keys, split: send.Split, rangeFilters: send.Filters, left: len(to)}
+	p := &Partitioner{ctx: ctx, keys: keys, split: send.Split, rangeFilters: send.Filters, left: len(to)}
 	for _, o := range to {
-		d.to = append(d.to, receiver{out: o})
+		p.to = append(p.to, receiver{out: o})
 	}
-	return d, nil
+	return p, nil
 }
 
 // Add sends the rows of b, which must not be modified afterwards. It returns ErrReceiverDone once
 // all receivers are done.
-func (d *Partitioner) Add(b *column.Batch) error {
+func (p *Partitioner) Add(b *column.Batch) error {
 	if b.N == 0 {
 		return nil
 	}
-	if len(d.to) == 1 && d.rangeFilters == nil {
-		return d.put(&d.to[0], b)
+	if len(p.to) == 1 && p.rangeFilters == nil {
+		return p.put(&p.to[0], b)
 	}
-	for i := range d.to {
-		d.to[i].pos = d.to[i].pos[:0]
+	for i := range p.to {
+		p.to[i].pos = p.to[i].pos[:0]
 	}
-	choose := d.byHash
+	choose := p.byHash
 	switch {
-	case d.rangeFilters != nil:
-		choose = d.broadcast
-	case d.split != nil:
-		choose = d.bySplit
+	case p.rangeFilters != nil:
+		choose = p.broadcast
+	case p.split != nil:
+		choose = p.bySplit
 	}
 	if err := choose(b); err != nil {
 		return err
 	}
-	for i := range d.to {
-		if err := d.add(&d.to[i], b); err != nil {
+	for i := range p.to {
+		if err := p.add(&p.to[i], b); err != nil {
 			return err
 		}
 	}
@@ -92,9 +92,9 @@ func (d *Partitioner) Add(b *column.Batch) error {
 }
 
 // broadcast assigns every row to each receiver, subject to the receiver's range filter.
-func (d *Partitioner) broadcast(b *column.Batch) error {
-	for i, n := range d.rangeFilters {
-		r := &d.to[i]
+func (p *Partitioner) broadcast(b *column.Batch) error {
+	for i, n := range p.rangeFilters {
+		r := &p.to[i]
 		for row := range b.N {
 			r.pos = append(r.pos, uint32(row))
 		}
@@ -106,23 +106,23 @@ func (d *Partitioner) broadcast(b *column.Batch) error {
 }
 
 // byHash hash-partitions the rows.
-func (d *Partitioner) byHash(b *column.Batch) error {
-	if err := d.hash(b); err != nil {
+func (p *Partitioner) byHash(b *column.Batch) error {
+	if err := p.hash(b); err != nil {
 		return err
 	}
-	n := uint64(len(d.to))
-	for i, h := range d.hashes {
+	n := uint64(len(p.to))
+	for i, h := range p.hashes {
 		// Rehash before choosing the receiver. Otherwise all rows sent to one receiver would share
 		// some hash bits, and could cluster in its hash tables.
-		r := &d.to[kernel.HashWord(^h)>>32*n>>32]
+		r := &p.to[kernel.HashWord(^h)>>32*n>>32]
 		r.pos = append(r.pos, uint32(i))
 	}
 	return nil
 }
 
 // bySplit range-partitions the rows. NULLs go to the first range.
-func (d *Partitioner) bySplit(b *column.Batch) error {
-	v, err := d.keys[d.split.Key].Eval(d.ctx, b, nil)
+func (p *Partitioner) bySplit(b *column.Batch) error {
+	v, err := p.keys[p.split.Key].Eval(p.ctx, b, nil)
 	if err != nil {
 		return err
 	}
@@ -130,38 +130,38 @@ func (d *Partitioner) bySplit(b *column.Batch) error {
 		return sqlerr.New(sqlerr.InternalError, "cannot range-partition rows by type %v", v.Type)
 	}
 	for i := range b.N {
-		owner := d.split.Owners[0]
+		owner := p.split.Owners[0]
 		if !v.IsNull(i) {
 			at := i
 			if v.Const {
 				at = 0
 			}
 			x, _ := kernel.WordKey(v, at)
-			owner = d.split.Owner(x)
+			owner = p.split.Owner(x)
 		}
-		d.to[owner].pos = append(d.to[owner].pos, uint32(i))
+		p.to[owner].pos = append(p.to[owner].pos, uint32(i))
 	}
 	return nil
 }
 
-func (d *Partitioner) hash(b *column.Batch) error {
-	if cap(d.hashes) < b.N {
-		d.hashes = make([]uint64, b.N)
+func (p *Partitioner) hash(b *column.Batch) error {
+	if cap(p.hashes) < b.N {
+		p.hashes = make([]uint64, b.N)
 	}
-	d.hashes = d.hashes[:b.N]
-	clear(d.hashes)
-	for _, k := range d.keys {
-		v, err := k.Eval(d.ctx, b, nil)
+	p.hashes = p.hashes[:b.N]
+	clear(p.hashes)
+	for _, k := range p.keys {
+		v, err := k.Eval(p.ctx, b, nil)
 		if err != nil {
 			return err
 		}
-		kernel.StableHashRows(d.hashes, v)
+		kernel.StableHashRows(p.hashes, v)
 	}
 	return nil
 }
 
 // add sends or buffers the rows of b assigned to r.
-func (d *Partitioner) add(r *receiver, b *column.Batch) error {
+func (p *Partitioner) add(r *receiver, b *column.Batch) error {
 	if len(r.pos) == 0 || r.done {
 		return nil
 	}
@@ -176,7 +176,7 @@ func (d *Partitioner) add(r *receiver, b *column.Batch) error {
 	}
 	if r.waiting == nil {
 		if some.N >= maxBatchRows/2 {
-			return d.put(r, some)
+			return p.put(r, some)
 		}
 		r.waiting = &column.Batch{}
 		for _, v := range some.Cols {
@@ -190,27 +190,27 @@ func (d *Partitioner) add(r *receiver, b *column.Batch) error {
 	if r.waiting.N < maxBatchRows && (&Rows{Batch: r.waiting}).bytes() < maxBatchBytes {
 		return nil
 	}
-	return d.flush(r)
+	return p.flush(r)
 }
 
-func (d *Partitioner) flush(r *receiver) error {
+func (p *Partitioner) flush(r *receiver) error {
 	b := r.waiting
 	if r.waiting = nil; b == nil || r.done {
 		return nil
 	}
-	return d.put(r, b)
+	return p.put(r, b)
 }
 
-func (d *Partitioner) put(r *receiver, b *column.Batch) error {
+func (p *Partitioner) put(r *receiver, b *column.Batch) error {
 	err := r.out.Put(b)
 	if !errors.Is(err, ErrReceiverDone) {
 		return err
 	}
 	if !r.done {
 		r.done = true
-		d.left--
+		p.left--
 	}
-	if d.left == 0 {
+	if p.left == 0 {
 		return ErrReceiverDone
 	}
 	return nil
@@ -218,19 +218,19 @@ func (d *Partitioner) put(r *receiver, b *column.Batch) error {
 
 // End flushes the buffers, unless the sender failed with err, and ends all outlets. It returns err
 // or else the first new error. ErrReceiverDone counts as success.
-func (d *Partitioner) End(err error) error {
+func (p *Partitioner) End(err error) error {
 	if errors.Is(err, ErrReceiverDone) {
 		err = nil
 	}
-	for i := range d.to {
+	for i := range p.to {
 		if err == nil {
-			if err = d.flush(&d.to[i]); errors.Is(err, ErrReceiverDone) {
+			if err = p.flush(&p.to[i]); errors.Is(err, ErrReceiverDone) {
 				err = nil
 			}
 		}
 	}
-	for i := range d.to {
-		if e := d.to[i].out.End(err); err == nil && !errors.Is(e, ErrReceiverDone) {
+	for i := range p.to {
+		if e := p.to[i].out.End(err); err == nil && !errors.Is(e, ErrReceiverDone) {
 			err = e
 		}
 	}

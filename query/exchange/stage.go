@@ -43,33 +43,33 @@ func NewSink(ctx *fn.Context, send *plan.Send, ways Dialer, emit func(*column.Ba
 		}
 		to = append(to, o)
 	}
-	d, err := NewPartitioner(ctx, send, to)
+	p, err := NewPartitioner(ctx, send, to)
 	if err != nil {
 		return fail(err)
 	}
-	return &Sink{partitioner: d}, nil
+	return &Sink{partitioner: p}, nil
 }
 
 // Put sends b and takes ownership of it.
-func (k *Sink) Put(b *column.Batch) error {
-	k.rows += int64(b.N)
-	if k.partitioner == nil {
-		return k.emit(b)
+func (s *Sink) Put(b *column.Batch) error {
+	s.rows += int64(b.N)
+	if s.partitioner == nil {
+		return s.emit(b)
 	}
-	return k.partitioner.Add(b)
+	return s.partitioner.Add(b)
 }
 
 // End closes the sink with the fragment's error, if any, and returns the error to report to the
 // broker.
-func (k *Sink) End(err error) error {
-	if k.partitioner == nil {
+func (s *Sink) End(err error) error {
+	if s.partitioner == nil {
 		return err
 	}
-	return k.partitioner.End(err)
+	return s.partitioner.End(err)
 }
 
 // Rows returns the number of rows passed to Put.
-func (k *Sink) Rows() int64 { return k.rows }
+func (s *Sink) Rows() int64 { return s.rows }
 
 // Run executes f's stage over rows received from other servers. It first emits an empty batch,
 // which signals the broker to start the senders.

@@ -28,13 +28,13 @@ func TestBandJoin(t *testing.T) {
 			op := []string{"<", "<=", ">", ">="}[g.r.IntN(4)]
 			j.Residual = plan.AddConjunct(j.Residual, call(compareFunc(op, tableTypes[c]), sideRef(side, c), sideRef(1-side, c)))
 		}
-		x := &joinFixture{leaf: &plan.Leaf{Cols: leafCols(), Limit: -1, Output: []plan.Expr{ref(colInt), ref(colTime)}}, rows: table}
+		jf := &joinFixture{leaf: &plan.Leaf{Cols: leafCols(), Limit: -1, Output: []plan.Expr{ref(colInt), ref(colTime)}}, rows: table}
 		if j.HasColumns() {
-			x.leaf.Output = append(x.leaf.Output, sideRef(1, colTime))
+			jf.leaf.Output = append(jf.leaf.Output, sideRef(1, colTime))
 		}
-		x.join(t, j, build)
-		want := slices.Sorted(slices.Values(texts(naiveOutput(t, x.leaf.Output, x.rows))))
-		batches, _, err := runLeaf(t, New(Config{}), x.leaf, segs, Options{})
+		jf.join(t, j, build)
+		want := slices.Sorted(slices.Values(texts(naiveOutput(t, jf.leaf.Output, jf.rows))))
+		batches, _, err := runLeaf(t, New(Config{}), jf.leaf, segs, Options{})
 		if got := slices.Sorted(slices.Values(texts(batchRowsOf(batches)))); err != nil || !slices.Equal(got, want) {
 			t.Fatalf("seed %d: got %d rows, want %d; error %v", seed, len(got), len(want), err)
 		}
@@ -56,10 +56,10 @@ func TestJoinWithoutMatchesIsCanceled(t *testing.T) {
 		cancel()
 		return column.BoolValue(false), nil
 	})
-	x := &joinFixture{leaf: &plan.Leaf{Cols: leafCols(), Limit: -1, Output: []plan.Expr{ref(colInt)}}}
-	x.join(t, plan.LeafJoin{Kind: plan.JoinInner, Keys: []plan.Expr{ref(colInt)}, BuildKeys: []int{colInt},
+	jf := &joinFixture{leaf: &plan.Leaf{Cols: leafCols(), Limit: -1, Output: []plan.Expr{ref(colInt)}}}
+	jf.join(t, plan.LeafJoin{Kind: plan.JoinInner, Keys: []plan.Expr{ref(colInt)}, BuildKeys: []int{colInt},
 		Residual: call(reject, ref(colInt), sideRef(1, colInt))}, table)
-	_, err := New(Config{Workers: -1}).RunLeaf(ctx, x.leaf, g.segments(table, 1), Options{}, func(*column.Batch) error { return nil })
+	_, err := New(Config{Workers: -1}).RunLeaf(ctx, jf.leaf, g.segments(table, 1), Options{}, func(*column.Batch) error { return nil })
 	if sqlerr.Code(err) != sqlerr.QueryCanceled || pairs.Load() > 200_000 {
 		t.Errorf("got %v after %d pairs", err, pairs.Load())
 	}

@@ -81,12 +81,12 @@ func BenchmarkManyNames(b *testing.B) {
 	sum := aggOf(b, "sum", amount)
 	top := &plan.Leaf{Cols: cols, Aggregate: true, Limit: -1, GroupBy: []plan.Expr{name}, Aggs: []plan.AggCall{sum}}
 	best := &plan.GroupPushdown{Limit: 10, OrderBy: []plan.SortKey{{Expr: &plan.ColRef{Index: 1, Typ: sum.Spec.ResultType()}, Desc: true}}}
-	f := func(what string, leaf *plan.Leaf, want *plan.GroupPushdown, domainBytes int64, again bool) {
+	f := func(what string, leaf *plan.Leaf, pushdown *plan.GroupPushdown, domainBytes int64, again bool) {
 		b.Run(what, func(b *testing.B) {
 			var peak int64
 			e := New(Config{Workers: 1, CacheBytes: domainBytes, NoResults: true})
 			run := func() {
-				st, err := e.RunLeaf(testContext(), leaf, segs, Options{Pushdown: want}, func(*column.Batch) error { return nil })
+				st, err := e.RunLeaf(testContext(), leaf, segs, Options{Pushdown: pushdown}, func(*column.Batch) error { return nil })
 				if err != nil {
 					b.Fatal(err)
 				}

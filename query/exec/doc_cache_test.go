@@ -105,7 +105,7 @@ func TestDocsOfAnonymousMasksAreNotCached(t *testing.T) {
 			cols := []plan.LeafCol{{ID: 1, Name: "k", Type: schema.Int32}}
 			k := &plan.ColRef{Index: 0, Name: "k", Typ: schema.Int32}
 			leaf := &plan.Leaf{Cols: cols, Limit: -1, Output: []plan.Expr{k}, Joins: []plan.LeafJoin{{Kind: plan.JoinSemi, Keys: []plan.Expr{k}, BuildKeys: []int{0}, Table: table}}}
-			batches, _, err := runLeaf(t, e, leaf, []segment.Segment{segment.MaskDead(seg, roaring.BitmapOf(rows-1), nil)}, Options{})
+			batches, _, err := runLeaf(t, e, leaf, []segment.Segment{segment.MaskDeleted(seg, roaring.BitmapOf(rows-1), nil)}, Options{})
 			if err != nil {
 				t.Fatal(err)
 			}

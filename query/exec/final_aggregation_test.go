@@ -34,9 +34,9 @@ func TestGroupPushdown(t *testing.T) {
 			all := reduce.Concat(batches)
 			for key := range 3 {
 				for _, limit := range []int64{0, 1, 7, 50} {
-					want := randomPushdown(g, all, key, limit)
-					checkPushdown(t, fmt.Sprintf("seed %d column %d key %d limit %d", seed, col, key, limit), all, want,
-						finished(t, parallelEngine(), leaf, segs, want))
+					pushdown := randomPushdown(g, all, key, limit)
+					checkPushdown(t, fmt.Sprintf("seed %d column %d key %d limit %d", seed, col, key, limit), all, pushdown,
+						finished(t, parallelEngine(), leaf, segs, pushdown))
 				}
 			}
 		}
@@ -55,11 +55,11 @@ func randomPushdown(g *gen, all *column.Batch, key int, limit int64) *plan.Group
 }
 
 // checkPushdown checks that got satisfies HAVING and includes the top N groups.
-func checkPushdown(t *testing.T, what string, all *column.Batch, want *plan.GroupPushdown, got []string) {
+func checkPushdown(t *testing.T, what string, all *column.Batch, pushdown *plan.GroupPushdown, got []string) {
 	t.Helper()
 	var keep []uint32
 	for i := range all.N {
-		if want.Having == nil || all.Cols[1].Int64s[i] > 1 {
+		if pushdown.Having == nil || all.Cols[1].Int64s[i] > 1 {
 			keep = append(keep, uint32(i))
 		}
 	}
@@ -70,8 +70,8 @@ func checkPushdown(t *testing.T, what string, all *column.Batch, want *plan.Grou
 			t.Fatalf("%s: unexpected group %s", what, row)
 		}
 	}
-	k := want.OrderBy[0]
-	first := reduce.Sort(kept, []reduce.SortKey{{Col: k.Expr.(*plan.ColRef).Index, Desc: k.Desc, NullsFirst: k.NullsFirst}}, want.Limit)
+	k := pushdown.OrderBy[0]
+	first := reduce.Sort(kept, []reduce.SortKey{{Col: k.Expr.(*plan.ColRef).Index, Desc: k.Desc, NullsFirst: k.NullsFirst}}, pushdown.Limit)
 	if len(got) < first.N {
 		t.Fatalf("%s: %d groups were given, want at least %d", what, len(got), first.N)
 	}

@@ -35,27 +35,27 @@ func newJoinFixture(t *testing.T, seed uint64) *joinFixture {
 	t.Helper()
 	g := newGen(seed)
 	table := g.table(g.r.IntN(400))
-	x := &joinFixture{g: g, segs: g.segments(table, 1+g.r.IntN(3))}
-	x.leaf = &plan.Leaf{Cols: leafCols(), Limit: -1, Filter: g.filter()}
+	jf := &joinFixture{g: g, segs: g.segments(table, 1+g.r.IntN(3))}
+	jf.leaf = &plan.Leaf{Cols: leafCols(), Limit: -1, Filter: g.filter()}
 	var err error
-	if x.rows, err = naiveRows(x.leaf, table); err != nil {
+	if jf.rows, err = naiveRows(jf.leaf, table); err != nil {
 		t.Fatal(err)
 	}
 	for range 1 + g.r.IntN(3) {
-		x.addJoin(t)
+		jf.addJoin(t)
 	}
 	if g.chance(0.3) {
-		x.leaf.After = x.condition()
+		jf.leaf.After = jf.condition()
 	}
-	return x
+	return jf
 }
 
 // randomVisibleInput returns a random join input whose columns are visible to expressions: 0 for the table, or
 // the number of a build side.
-func (x *joinFixture) randomVisibleInput() int {
+func (jf *joinFixture) randomVisibleInput() int {
 	for {
-		side := x.g.r.IntN(len(x.leaf.Joins) + 1)
-		if side == 0 || x.leaf.Joins[side-1].HasColumns() {
+		side := jf.g.r.IntN(len(jf.leaf.Joins) + 1)
+		if side == 0 || jf.leaf.Joins[side-1].HasColumns() {
 			return side
 		}
 	}
@@ -63,8 +63,8 @@ func (x *joinFixture) randomVisibleInput() int {
 
 // shift rewrites an expression on the table's columns to read the same columns of a randomly chosen
 // join input.
-func (x *joinFixture) shift(e plan.Expr) plan.Expr {
-	side := x.randomVisibleInput()
+func (jf *joinFixture) shift(e plan.Expr) plan.Expr {
+	side := jf.randomVisibleInput()
 	return plan.Rewrite(e, func(e plan.Expr) plan.Expr {
 		if c, ok := e.(*plan.ColRef); ok {
 			return sideRef(side, c.Index)
@@ -74,20 +74,20 @@ func (x *joinFixture) shift(e plan.Expr) plan.Expr {
 }
 
 // condition returns a random comparison between two join inputs.
-func (x *joinFixture) condition() plan.Expr {
-	c := joinableCols[x.g.r.IntN(len(joinableCols))]
-	return call(compareFunc(opNames[x.g.r.IntN(6)], tableTypes[c]), sideRef(x.randomVisibleInput(), c), sideRef(x.randomVisibleInput(), c))
+func (jf *joinFixture) condition() plan.Expr {
+	c := joinableCols[jf.g.r.IntN(len(joinableCols))]
+	return call(compareFunc(opNames[jf.g.r.IntN(6)], tableTypes[c]), sideRef(jf.randomVisibleInput(), c), sideRef(jf.randomVisibleInput(), c))
 }
 
 // addJoin joins with a random build side, often one with few values per key.
-func (x *joinFixture) addJoin(t *testing.T) {
-	g := x.g
+func (jf *joinFixture) addJoin(t *testing.T) {
+	g := jf.g
 	j := plan.LeafJoin{Kind: []plan.JoinKind{plan.JoinInner, plan.JoinLeft, plan.JoinSemi, plan.JoinAnti}[g.r.IntN(4)]}
 	build := g.table([]int{0, 1, 5, 40}[g.r.IntN(4)])
-	side := len(x.leaf.Joins) + 1
+	side := len(jf.leaf.Joins) + 1
 	for range 1 + g.r.IntN(2) {
 		c := joinableCols[g.r.IntN(len(joinableCols))]
-		j.Keys = append(j.Keys, sideRef(x.randomVisibleInput(), c))
+		j.Keys = append(j.Keys, sideRef(jf.randomVisibleInput(), c))
 		j.BuildKeys = append(j.BuildKeys, c)
 	}
 	if g.chance(0.4) { // sometimes test a build side without duplicate keys
@@ -97,14 +97,14 @@ func (x *joinFixture) addJoin(t *testing.T) {
 		j.NullAware = true
 	} else if g.chance(0.3) {
 		c := joinableCols[g.r.IntN(len(joinableCols))]
-		j.Residual = call(compareFunc(opNames[g.r.IntN(6)], tableTypes[c]), sideRef(x.randomVisibleInput(), c), sideRef(side, c))
+		j.Residual = call(compareFunc(opNames[g.r.IntN(6)], tableTypes[c]), sideRef(jf.randomVisibleInput(), c), sideRef(side, c))
 	}
-	x.join(t, j, build)
+	jf.join(t, j, build)
 }
 
 // join adds j, with the given build rows, to the leaf and to the expected rows.
-func (x *joinFixture) join(t *testing.T, j plan.LeafJoin, build [][]column.Value) {
-	side := len(x.leaf.Joins) + 1
+func (jf *joinFixture) join(t *testing.T, j plan.LeafJoin, build [][]column.Value) {
+	side := len(jf.leaf.Joins) + 1
 	batch := &column.Batch{N: len(build)}
 	for c, typ := range tableTypes {
 		v := column.New(typ, len(build))
@@ -112,11 +112,11 @@ func (x *joinFixture) join(t *testing.T, j plan.LeafJoin, build [][]column.Value
 			v.Append(row[c])
 		}
 		batch.Cols = append(batch.Cols, v)
-		x.leaf.Cols = append(x.leaf.Cols, plan.LeafCol{Name: fmt.Sprintf("s%d.c%d", side, c), Type: typ, Join: uint32(side), BuildCol: uint32(c)})
+		jf.leaf.Cols = append(jf.leaf.Cols, plan.LeafCol{Name: fmt.Sprintf("s%d.c%d", side, c), Type: typ, Join: uint32(side), BuildCol: uint32(c)})
 	}
 	j.Table = join.Build(batch, j.BuildKeys)
-	x.leaf.Joins = append(x.leaf.Joins, j)
-	x.rows = naiveJoin(t, x.rows, &j, build)
+	jf.leaf.Joins = append(jf.leaf.Joins, j)
+	jf.rows = naiveJoin(t, jf.rows, &j, build)
 }
 
 func distinctBy(rows [][]column.Value, cols []int) [][]column.Value {
@@ -187,17 +187,17 @@ func naivePair(t *testing.T, j *plan.LeafJoin, pair, build []column.Value) (is, 
 }
 
 // leafWithoutJoins returns a copy of the leaf without its joins, for the reference evaluator to run on the
-// already joined rows in x.rows.
-func (x *joinFixture) leafWithoutJoins() *plan.Leaf {
-	l := *x.leaf
+// already joined rows in jf.rows.
+func (jf *joinFixture) leafWithoutJoins() *plan.Leaf {
+	l := *jf.leaf
 	l.Filter, l.Joins, l.After = l.After, nil, nil
 	return &l
 }
 
-func (x *joinFixture) text() string {
-	s := leafText(x.leaf)
-	for i := range x.leaf.Joins {
-		j := &x.leaf.Joins[i]
+func (jf *joinFixture) text() string {
+	s := leafText(jf.leaf)
+	for i := range jf.leaf.Joins {
+		j := &jf.leaf.Joins[i]
 		s += fmt.Sprintf(" join %d of %d rows on", j.Kind, j.Table.Rows().N)
 		for k, e := range j.Keys {
 			s += fmt.Sprintf(" %s#%d=%d", plan.ExprString(e), e.(*plan.ColRef).Index, j.BuildKeys[k])
@@ -210,21 +210,21 @@ func (x *joinFixture) text() string {
 }
 
 // groupByBuildRow randomly groups by a build key and columns that depend on it.
-func (x *joinFixture) groupByBuildRow() {
-	i := x.g.r.IntN(len(x.leaf.Joins))
-	j := &x.leaf.Joins[i]
-	if !j.HasColumns() || x.g.chance(0.4) {
+func (jf *joinFixture) groupByBuildRow() {
+	i := jf.g.r.IntN(len(jf.leaf.Joins))
+	j := &jf.leaf.Joins[i]
+	if !j.HasColumns() || jf.g.chance(0.4) {
 		return
 	}
 	for k, c := range j.BuildKeys {
-		if x.g.chance(0.5) {
-			x.leaf.GroupBy = append(x.leaf.GroupBy, j.Keys[k])
+		if jf.g.chance(0.5) {
+			jf.leaf.GroupBy = append(jf.leaf.GroupBy, j.Keys[k])
 		} else {
-			x.leaf.GroupBy = append(x.leaf.GroupBy, sideRef(i+1, c))
+			jf.leaf.GroupBy = append(jf.leaf.GroupBy, sideRef(i+1, c))
 		}
 	}
-	for range x.g.r.IntN(3) {
-		x.leaf.GroupBy = append(x.leaf.GroupBy, sideRef(i+1, x.g.scalarCol()))
+	for range jf.g.r.IntN(3) {
+		jf.leaf.GroupBy = append(jf.leaf.GroupBy, sideRef(i+1, jf.g.scalarCol()))
 	}
 }
 
@@ -232,79 +232,79 @@ func joinEngines() []*Engine { return []*Engine{New(Config{Workers: -1}), parall
 
 func TestJoinedGroupsMetamorphic(t *testing.T) {
 	for seed := range testutil.ScaleFlag("seeds", 10, 40**seeds) {
-		x := newJoinFixture(t, uint64(seed)+5000)
-		x.leaf.Aggregate = true
-		for range x.g.r.IntN(4) {
-			x.leaf.GroupBy = append(x.leaf.GroupBy, x.shift(x.g.key()))
+		jf := newJoinFixture(t, uint64(seed)+5000)
+		jf.leaf.Aggregate = true
+		for range jf.g.r.IntN(4) {
+			jf.leaf.GroupBy = append(jf.leaf.GroupBy, jf.shift(jf.g.key()))
 		}
-		x.groupByBuildRow()
-		for range x.g.r.IntN(4) {
-			a := x.g.aggregation()
+		jf.groupByBuildRow()
+		for range jf.g.r.IntN(4) {
+			a := jf.g.aggregation()
 			for i := range a.Args {
-				a.Args[i] = x.shift(a.Args[i])
+				a.Args[i] = jf.shift(a.Args[i])
 			}
 			if a.Filter != nil {
-				a.Filter = x.shift(a.Filter)
+				a.Filter = jf.shift(a.Filter)
 			}
-			x.leaf.Aggs = append(x.leaf.Aggs, a)
+			jf.leaf.Aggs = append(jf.leaf.Aggs, a)
 		}
-		want, err := naiveAggregate(x.leafWithoutJoins(), x.rows)
+		want, err := naiveAggregate(jf.leafWithoutJoins(), jf.rows)
 		if err != nil {
 			t.Fatal(err)
 		}
 		for _, e := range joinEngines() {
-			compareTexts(t, fmt.Sprintf("seed %d %s", seed, x.text()), merged(t, e, x.leaf, x.segs), want)
+			compareTexts(t, fmt.Sprintf("seed %d %s", seed, jf.text()), merged(t, e, jf.leaf, jf.segs), want)
 		}
 	}
 }
 
 func TestJoinedRowsMetamorphic(t *testing.T) {
 	for seed := range testutil.ScaleFlag("seeds", 10, 30**seeds) {
-		x := newJoinFixture(t, uint64(seed)+6000)
-		for range 1 + x.g.r.IntN(5) {
-			x.leaf.Output = append(x.leaf.Output, x.shift(x.g.key()))
+		jf := newJoinFixture(t, uint64(seed)+6000)
+		for range 1 + jf.g.r.IntN(5) {
+			jf.leaf.Output = append(jf.leaf.Output, jf.shift(jf.g.key()))
 		}
-		rows, err := naiveRows(x.leafWithoutJoins(), x.rows)
+		rows, err := naiveRows(jf.leafWithoutJoins(), jf.rows)
 		if err != nil {
 			t.Fatal(err)
 		}
-		want := texts(naiveOutput(t, x.leaf.Output, rows))
+		want := texts(naiveOutput(t, jf.leaf.Output, rows))
 		slices.Sort(want)
 		for _, e := range joinEngines() {
-			batches, _, err := runLeaf(t, e, x.leaf, x.segs, Options{})
+			batches, _, err := runLeaf(t, e, jf.leaf, jf.segs, Options{})
 			if err != nil {
 				t.Fatal(err)
 			}
 			got := texts(batchRowsOf(batches))
 			slices.Sort(got)
-			compareTexts(t, fmt.Sprintf("seed %d %s", seed, x.text()), got, want)
+			compareTexts(t, fmt.Sprintf("seed %d %s", seed, jf.text()), got, want)
 		}
-		checkLimit(t, x.leaf, x.segs, want)
+		checkLimit(t, jf.leaf, jf.segs, want)
 	}
 }
 
 func TestJoinedTopNMetamorphic(t *testing.T) {
 	for seed := range testutil.ScaleFlag("seeds", 10, 30**seeds) {
-		x := newJoinFixture(t, uint64(seed)+7000)
-		x.leaf.Limit = int64(x.g.r.IntN(50))
-		for range 1 + x.g.r.IntN(3) {
-			k := plan.SortKey{Expr: x.shift(x.g.key()), Desc: x.g.chance(0.5), NullsFirst: x.g.chance(0.5)}
-			x.leaf.OrderBy = append(x.leaf.OrderBy, k)
-			x.leaf.Output = append(x.leaf.Output, k.Expr)
+		jf := newJoinFixture(t, uint64(seed)+7000)
+		jf.leaf.Limit = int64(jf.g.r.IntN(50))
+		for range 1 + jf.g.r.IntN(3) {
+			k := plan.SortKey{Expr: jf.shift(jf.g.key()), Desc: jf.g.chance(0.5), NullsFirst: jf.g.chance(0.5)}
+			jf.leaf.OrderBy = append(jf.leaf.OrderBy, k)
+			jf.leaf.Output = append(jf.leaf.Output, k.Expr)
 		}
-		rows, err := naiveRows(x.leafWithoutJoins(), x.rows)
+		rows, err := naiveRows(jf.leafWithoutJoins(), jf.rows)
 		if err != nil {
 			t.Fatal(err)
 		}
-		out := naiveOutput(t, x.leaf.Output, rows)
-		slices.SortStableFunc(out, func(a, b []column.Value) int { return naiveOrder(x.leaf.OrderBy, a, b) })
-		want := texts(out[:min(len(out), int(x.leaf.Limit))])
+		out := naiveOutput(t, jf.leaf.Output, rows)
+		slices.SortStableFunc(out, func(a, b []column.Value) int { return naiveOrder(jf.leaf.OrderBy, a, b) })
+		want := texts(out[:min(len(out), int(jf.leaf.Limit))])
 		for _, e := range joinEngines() {
-			batches, _, err := runLeaf(t, e, x.leaf, x.segs, Options{})
+			batches, _, err := runLeaf(t, e, jf.leaf, jf.segs, Options{})
 			if err != nil {
 				t.Fatal(err)
 			}
-			compareTexts(t, fmt.Sprintf("seed %d %s", seed, x.text()), texts(batchRowsOf(batches)), want)
+			compareTexts(t, fmt.Sprintf("seed %d %s", seed, jf.text()), texts(batchRowsOf(batches)), want)
 		}
 	}
 }

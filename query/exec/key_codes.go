@@ -30,8 +30,8 @@ type segmentCodes map[*scan.Segment][]uint32
 
 // estimatedRows returns the estimated number of rows that pass the filters.
 func estimatedRows(segs []*filter.Filter) (rows float64) {
-	for _, sp := range segs {
-		rows += sp.Rows()
+	for _, flt := range segs {
+		rows += flt.Rows()
 	}
 	return rows
 }
@@ -64,9 +64,9 @@ func (q *query) globalCodes(segs []*filter.Filter, i int) (*domain.Dict, segment
 		return nil, nil
 	}
 	codes := segmentCodes{}
-	for _, sp := range segs {
-		if !sp.None {
-			codes[sp.Segment], tables = tables[0].ByID, tables[1:]
+	for _, flt := range segs {
+		if !flt.None {
+			codes[flt.Segment], tables = tables[0].ByID, tables[1:]
 		}
 	}
 	return dict, codes
@@ -145,9 +145,9 @@ func (c segmentCodes) renumber(sorted []uint32) {
 	for rank, row := range sorted {
 		ranks[row+1] = uint32(rank + 1)
 	}
-	for sp, byID := range c {
-		c[sp] = make([]uint32, len(byID))
-		kernel.SetTable(c[sp], byID, ranks)
+	for seg, byID := range c {
+		c[seg] = make([]uint32, len(byID))
+		kernel.SetTable(c[seg], byID, ranks)
 	}
 }
 

@@ -170,26 +170,26 @@ func (q *query) newOperator(emit func(*column.Batch) error) operator {
 }
 
 func (q *query) countSegment(m *segment.Metadata, kept bool, prunedBy *segment.IndexType) {
-	s := &q.stats
-	s.SegmentsQueried++
-	s.TotalDocs += int64(m.NumDocs)
+	l := &q.stats
+	l.SegmentsQueried++
+	l.TotalDocs += int64(m.NumDocs)
 	if m.Consuming {
-		s.ConsumingQueried++
+		l.ConsumingQueried++
 	}
 	if kept {
-		s.SegmentsProcessed++
+		l.SegmentsProcessed++
 		if m.Consuming {
-			s.ConsumingProcessed++
+			l.ConsumingProcessed++
 		}
 		return
 	}
-	s.SegmentsPruned++
+	l.SegmentsPruned++
 	if q.opt.Trace {
 		method := "pruned"
 		if prunedBy != nil {
 			method = "pruned by " + prunedBy.Title
 		}
-		s.Segments = append(s.Segments, stats.Segment{Name: m.Name, Docs: int64(m.NumDocs), Pruned: true, Method: method})
+		l.Segments = append(l.Segments, stats.Segment{Name: m.Name, Docs: int64(m.NumDocs), Pruned: true, Method: method})
 	}
 }
 
@@ -283,34 +283,34 @@ func (q *query) sortKeys() []int {
 
 // collect sums the workers' statistics.
 func (q *query) collect(workers []*worker) {
-	s := &q.stats
+	l := &q.stats
 	for _, w := range workers {
-		s.DocsScanned += w.passed
-		s.EntriesScannedInFilter += w.run.Entries()
-		s.EntriesScannedPostFilter += w.reader.Entries()
+		l.DocsScanned += w.passed
+		l.EntriesScannedInFilter += w.run.Entries()
+		l.EntriesScannedPostFilter += w.reader.Entries()
 	}
 	q.collectSegments()
 }
 
 // collectSegments sums the statistics of the planned segments.
 func (q *query) collectSegments() {
-	s := &q.stats
+	l := &q.stats
 	for _, sp := range q.segs {
-		s.Work += time.Duration(sp.nanos.Load())
+		l.Work += time.Duration(sp.nanos.Load())
 		if sp.part != nil {
-			s.DocsScanned -= sp.matched.Load() // cached groups do not count as scanned rows
+			l.DocsScanned -= sp.matched.Load() // cached groups do not count as scanned rows
 			q.cost.merging += time.Duration(sp.nanos.Load())
 			continue
 		}
 		q.cost.reading += time.Duration(sp.nanos.Load())
 		if sp.matched.Load() > 0 || sp.FromMetadata && sp.Docs > 0 {
-			s.SegmentsMatched++
+			l.SegmentsMatched++
 			if sp.Meta.Consuming {
-				s.ConsumingMatched++
+				l.ConsumingMatched++
 			}
 		}
 		if q.opt.Trace {
-			s.Segments = append(s.Segments, sp.finishTrace(q.method()))
+			l.Segments = append(l.Segments, sp.finishTrace(q.method()))
 		}
 	}
 }

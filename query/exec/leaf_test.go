@@ -271,42 +271,42 @@ func TestStats(t *testing.T) {
 	old := testseg.New("old", 3)
 	view := twoColSegment(false)
 	view.SetConsuming()
-	_, s, err := runLeaf(t, New(Config{}), leaf, []segment.Segment{twoColSegment(true), old, view}, Options{Trace: true})
+	_, l, err := runLeaf(t, New(Config{}), leaf, []segment.Segment{twoColSegment(true), old, view}, Options{Trace: true})
 	if err != nil {
 		t.Fatal(err)
 	}
 	want := stats.Leaf{DocsScanned: 4, TotalDocs: 13, SegmentsQueried: 3, SegmentsMatched: 2, ConsumingQueried: 1, ConsumingProcessed: 1, ConsumingMatched: 1}
-	got := stats.Leaf{DocsScanned: s.DocsScanned, TotalDocs: s.TotalDocs, SegmentsQueried: s.SegmentsQueried, SegmentsMatched: s.SegmentsMatched,
-		ConsumingQueried: s.ConsumingQueried, ConsumingProcessed: s.ConsumingProcessed, ConsumingMatched: s.ConsumingMatched}
+	got := stats.Leaf{DocsScanned: l.DocsScanned, TotalDocs: l.TotalDocs, SegmentsQueried: l.SegmentsQueried, SegmentsMatched: l.SegmentsMatched,
+		ConsumingQueried: l.ConsumingQueried, ConsumingProcessed: l.ConsumingProcessed, ConsumingMatched: l.ConsumingMatched}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
-	if s.SegmentsProcessed+s.SegmentsPruned != 3 || len(s.Segments) != 3 {
-		t.Errorf("%d processed, %d pruned, %d traced", s.SegmentsProcessed, s.SegmentsPruned, len(s.Segments))
+	if l.SegmentsProcessed+l.SegmentsPruned != 3 || len(l.Segments) != 3 {
+		t.Errorf("%d processed, %d pruned, %d traced", l.SegmentsProcessed, l.SegmentsPruned, len(l.Segments))
 	}
-	for _, seg := range s.Segments {
+	for _, seg := range l.Segments {
 		if seg.Name == "s1" && len(seg.Filter) != 2 {
 			t.Errorf("trace of the filter: %+v", seg.Filter)
 		}
 	}
-	checkStatsRoundTrip(t, s)
+	checkStatsRoundTrip(t, l)
 }
 
 // checkStatsRoundTrip encodes, decodes and merges statistics.
-func checkStatsRoundTrip(t *testing.T, s stats.Leaf) {
+func checkStatsRoundTrip(t *testing.T, l stats.Leaf) {
 	t.Helper()
-	b, err := json.Marshal(s)
+	b, err := json.Marshal(l)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var back, sum stats.Leaf
-	if err := json.Unmarshal(b, &back); err != nil || !reflect.DeepEqual(s, back) {
-		t.Errorf("decoded %+v of %+v: %v", back, s, err)
+	if err := json.Unmarshal(b, &back); err != nil || !reflect.DeepEqual(l, back) {
+		t.Errorf("decoded %+v of %+v: %v", back, l, err)
 	}
-	sum.Merge(&s)
-	s.MinConsumingFreshnessMillis = 5
-	sum.Merge(&s)
-	if sum.DocsScanned != 2*s.DocsScanned || len(sum.Segments) != 2*len(s.Segments) || sum.MinConsumingFreshnessMillis != 5 {
+	sum.Merge(&l)
+	l.MinConsumingFreshnessMillis = 5
+	sum.Merge(&l)
+	if sum.DocsScanned != 2*l.DocsScanned || len(sum.Segments) != 2*len(l.Segments) || sum.MinConsumingFreshnessMillis != 5 {
 		t.Errorf("merged %+v", sum)
 	}
 }

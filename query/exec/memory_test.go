@@ -44,17 +44,17 @@ func distinctOf(c plan.AggCall) plan.AggCall {
 
 // memoryIntensiveLeaf is a memory-intensive leaf.
 type memoryIntensiveLeaf struct {
-	name string
-	leaf plan.Leaf
-	want *plan.GroupPushdown
+	name     string
+	leaf     plan.Leaf
+	pushdown *plan.GroupPushdown
 }
 
 func memoryIntensiveLeaves(t testing.TB) []memoryIntensiveLeaf {
 	all := &plan.GroupPushdown{Limit: -1}
 	count := aggOf(t, "count")
 	separator := konst(column.TextValue(","))
-	agg := func(name string, want *plan.GroupPushdown, groupBy []plan.Expr, aggs ...plan.AggCall) memoryIntensiveLeaf {
-		return memoryIntensiveLeaf{name, plan.Leaf{Cols: manyCols, Aggregate: true, Limit: -1, GroupBy: groupBy, Aggs: aggs}, want}
+	agg := func(name string, pushdown *plan.GroupPushdown, groupBy []plan.Expr, aggs ...plan.AggCall) memoryIntensiveLeaf {
+		return memoryIntensiveLeaf{name, plan.Leaf{Cols: manyCols, Aggregate: true, Limit: -1, GroupBy: groupBy, Aggs: aggs}, pushdown}
 	}
 	by := func(e ...plan.Expr) []plan.Expr { return e }
 	return []memoryIntensiveLeaf{
@@ -99,7 +99,7 @@ func TestMemoryIsCounted(t *testing.T) {
 			name := fmt.Sprintf("%s, dictionary %v", h.name, dict)
 			e := func() *Engine { return New(Config{Workers: 1, CacheBytes: -1}) }
 			before, live := heapNow(), int64(0)
-			stats, err := e().RunLeaf(testContext(), &h.leaf, segs, Options{Pushdown: h.want}, func(*column.Batch) error {
+			stats, err := e().RunLeaf(testContext(), &h.leaf, segs, Options{Pushdown: h.pushdown}, func(*column.Batch) error {
 				if live == 0 {
 					live = heapNow() - before
 				}
@@ -117,8 +117,8 @@ func TestMemoryIsCounted(t *testing.T) {
 			}
 			limit := stats.PeakBytes / 4
 			start := allocated()
-			_, err = e().RunLeaf(testContext(), &h.leaf, segs, Options{Pushdown: h.want, MemoryLimit: limit}, func(*column.Batch) error { return nil })
-			if h.want == nil && len(h.leaf.GroupBy) > 0 {
+			_, err = e().RunLeaf(testContext(), &h.leaf, segs, Options{Pushdown: h.pushdown, MemoryLimit: limit}, func(*column.Batch) error { return nil })
+			if h.pushdown == nil && len(h.leaf.GroupBy) > 0 {
 				// A partial GROUP BY flushes instead of failing, unless it uses a dense array.
 				if err != nil && !dict {
 					t.Errorf("%s with a limit of %d kB: %v", name, limit>>10, err)
@@ -151,7 +151,7 @@ func TestQueryOverLimitFailsAlone(t *testing.T) {
 	for _, h := range memoryIntensiveLeaves(t) {
 		wg.Go(func() {
 			for range 3 {
-				if err := run(&h.leaf, Options{Pushdown: h.want, MemoryLimit: 64 << 10}); sqlerr.Code(err) != sqlerr.OutOfMemory && err != nil {
+				if err := run(&h.leaf, Options{Pushdown: h.pushdown, MemoryLimit: 64 << 10}); sqlerr.Code(err) != sqlerr.OutOfMemory && err != nil {
 					errs <- fmt.Errorf("%s: %w", h.name, err)
 				}
 			}

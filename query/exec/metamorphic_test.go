@@ -131,9 +131,9 @@ func mergedWith(t *testing.T, e *Engine, leaf *plan.Leaf, segs []segment.Segment
 }
 
 // finished runs a final aggregation and returns the groups as sorted strings.
-func finished(t *testing.T, e *Engine, leaf *plan.Leaf, segs []segment.Segment, want *plan.GroupPushdown) []string {
+func finished(t *testing.T, e *Engine, leaf *plan.Leaf, segs []segment.Segment, pushdown *plan.GroupPushdown) []string {
 	t.Helper()
-	batches, _, err := runLeaf(t, e, leaf, segs, Options{Pushdown: want})
+	batches, _, err := runLeaf(t, e, leaf, segs, Options{Pushdown: pushdown})
 	if err != nil {
 		t.Fatalf("RunLeaf: %v", err)
 	}

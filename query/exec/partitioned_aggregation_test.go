@@ -103,8 +103,8 @@ func TestCountDistinctOfWideRange(t *testing.T) {
 		want   string
 	}{{nil, "75000"}, {call(compareFunc("<", schema.Int64), manyA, konst(column.IntValue(schema.Int64, 1_000_003*100))), "100"}} {
 		leaf.Filter = filter.filter
-		for _, want := range []*plan.GroupPushdown{{Limit: -1}, {Limit: 1}} {
-			if got := finished(t, e, leaf, segs, want); len(got) != 1 || !strings.Contains(got[0], filter.want) {
+		for _, pushdown := range []*plan.GroupPushdown{{Limit: -1}, {Limit: 1}} {
+			if got := finished(t, e, leaf, segs, pushdown); len(got) != 1 || !strings.Contains(got[0], filter.want) {
 				t.Errorf("%d distinct values: %v, want %s", len(got), got, filter.want)
 			}
 		}

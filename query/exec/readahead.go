@@ -32,22 +32,22 @@ type fetchGroup struct {
 }
 
 // add adds document ranges of a column to the group.
-func (s *fetchGroup) add(c *scan.Column, docs []segment.DocRange) {
+func (fg *fetchGroup) add(c *scan.Column, docs []segment.DocRange) {
 	if id, ok := c.StoredID(); ok {
-		s.addStored(id, docs)
+		fg.addStored(id, docs)
 	} else if c.Path != nil {
 		for _, id := range c.Path.Reads {
-			s.addStored(id, docs)
+			fg.addStored(id, docs)
 		}
 	}
 }
 
-func (s *fetchGroup) addStored(id uint32, docs []segment.DocRange) {
-	i := slices.IndexFunc(s.rows, func(r segment.Rows) bool { return r.Column == id })
+func (fg *fetchGroup) addStored(id uint32, docs []segment.DocRange) {
+	i := slices.IndexFunc(fg.rows, func(r segment.Rows) bool { return r.Column == id })
 	if i < 0 {
-		i, s.rows = len(s.rows), append(s.rows, segment.Rows{Column: id})
+		i, fg.rows = len(fg.rows), append(fg.rows, segment.Rows{Column: id})
 	}
-	s.rows[i].Docs = append(s.rows[i].Docs, docs...)
+	fg.rows[i].Docs = append(fg.rows[i].Docs, docs...)
 }
 
 // rangesOf covers ascending docs with ranges, coalescing nearby documents.
@@ -84,19 +84,19 @@ type readAhead struct {
 func (a *readAhead) begin(i int, useless func(*fetchGroup) bool) segment.Prefetch {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	s := a.groups[i]
-	a.fetch(s)
+	fg := a.groups[i]
+	a.fetch(fg)
 	for a.next = max(a.next, i+1); a.next < len(a.groups); a.next++ {
 		// Prefetch the immediately following group even without budget. It may share cached data
 		// with the current group, which could otherwise be evicted in between.
-		if a.next > i+1 && !a.hasBudget(s.remote) {
+		if a.next > i+1 && !a.hasBudget(fg.remote) {
 			break
 		}
 		if later := a.groups[a.next]; later.users > 0 && (useless == nil || !useless(later)) {
 			a.fetch(later)
 		}
 	}
-	return s.fetched
+	return fg.fetched
 }
 
 func (a *readAhead) hasBudget(r segment.Remote) bool {
@@ -107,10 +107,10 @@ func (a *readAhead) hasBudget(r segment.Remote) bool {
 	return held < limit/4*3
 }
 
-func (a *readAhead) fetch(s *fetchGroup) {
-	if s.fetched == nil {
-		s.fetched = s.remote.Fetch(s.rows)
-		a.held += s.fetched.Bytes()
+func (a *readAhead) fetch(fg *fetchGroup) {
+	if fg.fetched == nil {
+		fg.fetched = fg.remote.Fetch(fg.rows)
+		a.held += fg.fetched.Bytes()
 	}
 }
 
@@ -118,19 +118,19 @@ func (a *readAhead) fetch(s *fetchGroup) {
 func (a *readAhead) end(i int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	s := a.groups[i]
-	if s.users--; s.users == 0 && s.fetched != nil {
-		a.held, a.read = a.held-s.fetched.Bytes(), a.read+s.fetched.Bytes()
-		s.fetched.Release()
-		s.fetched = nil
+	fg := a.groups[i]
+	if fg.users--; fg.users == 0 && fg.fetched != nil {
+		a.held, a.read = a.held-fg.fetched.Bytes(), a.read+fg.fetched.Bytes()
+		fg.fetched.Release()
+		fg.fetched = nil
 	}
 }
 
 // close releases all remaining fetches. The workers must have stopped.
 func (a *readAhead) close() {
-	for _, s := range a.groups {
-		if s.fetched != nil {
-			s.fetched.Release()
+	for _, fg := range a.groups {
+		if fg.fetched != nil {
+			fg.fetched.Release()
 		}
 	}
 }
@@ -143,26 +143,26 @@ func (q *query) newReadAhead() *readAhead {
 func (q *query) planReads(morsels []morsel) *readAhead {
 	a := q.newReadAhead()
 	a.slowStart = q.Leaf.Limit >= 0 && !q.Leaf.Aggregate
-	var s *fetchGroup
+	var fg *fetchGroup
 	a.read = q.remote.read
 	bytes, all := int64(0), a.read
 	for i := range morsels {
 		m := &morsels[i]
 		if m.sp.remote == nil {
-			s = nil
+			fg = nil
 			continue
 		}
 		most := min(a.window/4, maxFetchGroupBytes)
 		if a.slowStart {
 			most = min(most, all/2)
 		}
-		if s == nil || s.remote != m.sp.remote || bytes >= most {
-			s, bytes = &fetchGroup{remote: m.sp.remote, morsels: morsels[i:i]}, 0
-			a.groups = append(a.groups, s)
+		if fg == nil || fg.remote != m.sp.remote || bytes >= most {
+			fg, bytes = &fetchGroup{remote: m.sp.remote, morsels: morsels[i:i]}, 0
+			a.groups = append(a.groups, fg)
 		}
 		m.ahead, m.fetchGroup = a, len(a.groups)-1
-		s.morsels, s.users = s.morsels[:len(s.morsels)+1], s.users+1
-		n := m.sp.addReads(s, m.blocks)
+		fg.morsels, fg.users = fg.morsels[:len(fg.morsels)+1], fg.users+1
+		n := m.sp.addReads(fg, m.blocks)
 		bytes, all = bytes+n, all+n
 	}
 	return a
@@ -201,9 +201,9 @@ func (q *query) remoteBlocks(sp *segPlan) []scan.Block {
 	return blocks
 }
 
-// addReads adds to fetch group s the column ranges that a scan of blocks is certain to read. It
+// addReads adds to fetch group fg the column ranges that a scan of blocks is certain to read. It
 // returns their estimated size in bytes.
-func (sp *segPlan) addReads(s *fetchGroup, blocks []scan.Block) (bytes int64) {
+func (sp *segPlan) addReads(fg *fetchGroup, blocks []scan.Block) (bytes int64) {
 	var cols []int
 	for _, b := range blocks {
 		docs := []segment.DocRange{{From: b.From, To: b.From + uint32(b.N)}}
@@ -215,7 +215,7 @@ func (sp *segPlan) addReads(s *fetchGroup, blocks []scan.Block) (bytes int64) {
 		slices.Sort(cols)
 		for _, i := range slices.Compact(cols) {
 			c := sp.Cols[i]
-			if s.add(c, docs); c.Meta != nil && !c.IsBuildSide() {
+			if fg.add(c, docs); c.Meta != nil && !c.IsBuildSide() {
 				bytes += storedBytes(sp.Meta, c.Meta) * int64(b.N) / int64(sp.Docs)
 			}
 		}
@@ -243,8 +243,8 @@ func (w *worker) doRemote(m *morsel) error {
 	if w.skips(m) {
 		return nil
 	}
-	useless := func(s *fetchGroup) bool {
-		return !slices.ContainsFunc(s.morsels, func(m morsel) bool { return !w.skips(&m) })
+	useless := func(fg *fetchGroup) bool {
+		return !slices.ContainsFunc(fg.morsels, func(m morsel) bool { return !w.skips(&m) })
 	}
 	if err := w.await(m.ahead.begin(m.fetchGroup, useless)); err != nil {
 		return err
@@ -273,11 +273,11 @@ func (w *worker) fetchLate() error {
 	if w.chunk.Docs != nil {
 		docs = rangesOf(w.chunk.Docs)
 	}
-	var s fetchGroup
+	var fg fetchGroup
 	for _, i := range w.sp.late {
-		s.add(w.sp.Cols[i], docs)
+		fg.add(w.sp.Cols[i], docs)
 	}
-	f := w.sp.remote.Fetch(s.rows)
+	f := w.sp.remote.Fetch(fg.rows)
 	w.dropLate()
 	w.late = f
 	return w.await(f)
@@ -299,20 +299,20 @@ func (op *topN) planFetch(rows []topRow, groups []rowsOfSegment) *readAhead {
 	a := op.q.newReadAhead()
 	for i := range groups {
 		g := &groups[i]
-		if g.remote = segment.RemoteOf(g.sp.Source); g.remote == nil {
+		if g.remote = segment.RemoteOf(g.seg.Source); g.remote == nil {
 			continue
 		}
 		docs := make([]uint32, len(g.at))
 		for k, row := range g.at {
 			docs[k] = rows[row].doc
 		}
-		s, ranges := &fetchGroup{remote: g.remote, users: 1}, rangesOf(docs)
+		fg, ranges := &fetchGroup{remote: g.remote, users: 1}, rangesOf(docs)
 		for _, x := range op.out {
-			for _, c := range g.sp.Computed(x).Cols {
-				s.add(g.sp.Cols[c], ranges)
+			for _, c := range g.seg.Computed(x).Cols {
+				fg.add(g.seg.Cols[c], ranges)
 			}
 		}
-		g.fetchGroup, a.groups = len(a.groups), append(a.groups, s)
+		g.fetchGroup, a.groups = len(a.groups), append(a.groups, fg)
 	}
 	return a
 }

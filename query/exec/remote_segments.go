@@ -46,27 +46,27 @@ type remoteLeaf struct {
 // prepareRemote tells each remote segment which columns the query needs, and records the segment's memory
 // estimate. It returns nil if the query reads no remote segment.
 func (q *query) prepareRemote(segs []segment.Segment) *remoteLeaf {
-	var far *remoteLeaf
+	var l *remoteLeaf
 	for _, seg := range segs {
 		r := segment.RemoteOf(seg)
 		if r == nil || !filter.CanMatch(q.Task, seg) {
 			continue
 		}
-		if far == nil {
-			far = q.newRemoteLeaf(r)
+		if l == nil {
+			l = q.newRemoteLeaf(r)
 		}
-		far.costs[seg] = r.Expect(far.needs(q, seg))
+		l.costs[seg] = r.Expect(l.needs(q, seg))
 	}
-	return far
+	return l
 }
 
 func (q *query) newRemoteLeaf(r segment.Remote) *remoteLeaf {
-	far := &remoteLeaf{costs: map[segment.Segment]int64{}, charged: map[*scan.Segment]int64{}}
+	l := &remoteLeaf{costs: map[segment.Segment]int64{}, charged: map[*scan.Segment]int64{}}
 	limit, _ := r.CacheUsage()
 	if q.Mem.Limit > 0 {
 		limit = min(limit, q.Mem.Limit)
 	}
-	far.budget = limit / 4
+	l.budget = limit / 4
 	add := func(dst *[]int, e plan.Expr) {
 		if e != nil {
 			*dst = append(*dst, scan.ColumnsOf(e)...)
@@ -74,22 +74,22 @@ func (q *query) newRemoteLeaf(r segment.Remote) *remoteLeaf {
 	}
 	for i := range q.Leaf.Joins {
 		for _, key := range q.Leaf.Joins[i].Keys {
-			add(&far.keys, key)
+			add(&l.keys, key)
 		}
-		add(&far.joined, q.Leaf.Joins[i].Residual)
+		add(&l.joined, q.Leaf.Joins[i].Residual)
 	}
-	add(&far.joined, q.Leaf.After)
-	far.joined = append(far.joined, far.keys...)
+	add(&l.joined, q.Leaf.After)
+	l.joined = append(l.joined, l.keys...)
 	if keys := q.sortKeys(); len(keys) > 0 {
-		far.ordered = q.Exprs[keys[0]].Cols
+		l.ordered = q.Exprs[keys[0]].Cols
 	}
-	far.opened = slices.Clone(far.joined)
+	l.opened = slices.Clone(l.joined)
 	if _, rows := q.op.(*rows); !rows {
 		for _, x := range q.scanned() {
-			far.opened = append(far.opened, q.Exprs[x].Cols...)
+			l.opened = append(l.opened, q.Exprs[x].Cols...)
 		}
 	}
-	return far
+	return l
 }
 
 // scanned returns the expressions that the operator evaluates for every matching row.
@@ -108,9 +108,9 @@ func (q *query) scanned() []int {
 }
 
 // needs classifies the leaf's columns by their use in a segment.
-func (far *remoteLeaf) needs(q *query, seg segment.Segment) segment.Needs {
+func (l *remoteLeaf) needs(q *query, seg segment.Segment) segment.Needs {
 	r, leaf := segment.RemoteOf(seg), q.LeafFor(seg)
-	m, searched := r.Metadata(), slices.Clone(far.keys)
+	m, searched := r.Metadata(), slices.Clone(l.keys)
 	treed, _ := r.(segment.StarTreeIndexed)
 	n := segment.Needs{Trees: q.Leaf.Aggregate && q.joins == nil && treed != nil && len(treed.StarTrees()) > 0}
 	for _, cond := range conditions(leaf.Filter) {
@@ -118,7 +118,7 @@ func (far *remoteLeaf) needs(q *query, seg segment.Segment) segment.Needs {
 			searched = append(searched, cols...)
 		}
 	}
-	opened, ordered := far.opened, far.ordered
+	opened, ordered := l.opened, l.ordered
 	if p := q.SubColumns(seg); p != nil {
 		opened, ordered = p.WithInputs(opened), p.WithInputs(ordered)
 		for _, in := range p.Inputs {
@@ -153,29 +153,29 @@ func holdsByBounds(leaf *plan.Leaf, cond plan.Expr, cols []int, m *segment.Metad
 }
 
 // reads reports whether seg is remote and not pruned by metadata.
-func (far *remoteLeaf) reads(seg segment.Segment) bool {
-	if far == nil {
+func (l *remoteLeaf) reads(seg segment.Segment) bool {
+	if l == nil {
 		return false
 	}
-	_, ok := far.costs[seg]
+	_, ok := l.costs[seg]
 	return ok
 }
 
 // wave returns how many of segs to process in the next batch: the longest prefix that fits the
 // memory budget, but at least one segment. The parameter most limits the number of remote segments
 // in the batch.
-func (far *remoteLeaf) wave(segs []segment.Segment, most int) int {
-	if far == nil {
+func (l *remoteLeaf) wave(segs []segment.Segment, most int) int {
+	if l == nil {
 		return len(segs)
 	}
 	var bytes int64
 	n := 0
 	for i, seg := range segs {
-		cost, remote := far.costs[seg]
+		cost, remote := l.costs[seg]
 		if !remote {
 			continue
 		}
-		if bytes += cost; n >= most && i > 0 || n > 0 && bytes > far.budget {
+		if bytes += cost; n >= most && i > 0 || n > 0 && bytes > l.budget {
 			return i
 		}
 		n++
@@ -218,9 +218,9 @@ func (q *query) planRemote(segs []segment.Segment, plans []*segPlan, planOne fun
 }
 
 // unload releases the loaded data of the remote segments in segs.
-func (far *remoteLeaf) unload(segs []segment.Segment) {
+func (l *remoteLeaf) unload(segs []segment.Segment) {
 	for _, seg := range segs {
-		if far.reads(seg) {
+		if l.reads(seg) {
 			segment.RemoteOf(seg).Unload()
 		}
 	}
@@ -232,7 +232,7 @@ func (q *query) releaseUnreferencedSegments() {
 	held := map[*scan.Segment]bool{}
 	note := func(rows []topRow) {
 		for i := range rows {
-			held[rows[i].sp] = true
+			held[rows[i].seg] = true
 		}
 	}
 	for _, w := range q.workers {
@@ -248,10 +248,10 @@ func (q *query) releaseUnreferencedSegments() {
 			}
 		}
 	}
-	for sp, bytes := range q.remote.charged {
-		if !held[sp] {
+	for seg, bytes := range q.remote.charged {
+		if !held[seg] {
 			_ = q.Mem.Reserve(-bytes) // releasing never fails
-			delete(q.remote.charged, sp)
+			delete(q.remote.charged, seg)
 		}
 	}
 }

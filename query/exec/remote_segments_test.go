@@ -48,8 +48,8 @@ func newRemoteStore(t *testing.T, memory int64, segs ...segment.Segment) *remote
 		s.remotes = append(s.remotes, r)
 	}
 	t.Cleanup(func() {
-		if s.cache.Close(); s.cache.Stats().HeldBytes != 0 {
-			t.Errorf("leaves that have ended hold %d bytes", s.cache.Stats().HeldBytes)
+		if s.cache.Close(); s.cache.Stats().PinnedBytes != 0 {
+			t.Errorf("leaves that have ended hold %d bytes", s.cache.Stats().PinnedBytes)
 		}
 	})
 	return s

@@ -321,24 +321,24 @@ func (c *resultCache) hasHistory(r *cachedRun) bool {
 }
 
 // recordRun records the cost of an uncached run.
-func (c *resultCache) recordRun(s runHistory) {
+func (c *resultCache) recordRun(h runHistory) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	set, i := c.findRun(s.leaf)
+	set, i := c.findRun(h.leaf)
 	if i >= 0 {
-		s.backoff = max(set[i].backoff-1, 0)
+		h.backoff = max(set[i].backoff-1, 0)
 	} else {
 		i = len(set) - 1
 	}
 	copy(set[1:], set[:i])
-	set[0] = s
+	set[0] = h
 }
 
 // findRun returns the set of c.history that the leaf maps to, and the leaf's index in it or -1. The
 // caller must hold c.mu.
 func (c *resultCache) findRun(leaf uint64) ([]runHistory, int) {
 	set := c.history[leaf%uint64(len(c.history))][:]
-	return set, slices.IndexFunc(set, func(s runHistory) bool { return s.leaf == leaf })
+	return set, slices.IndexFunc(set, func(h runHistory) bool { return h.leaf == leaf })
 }
 
 // rejectPartial removes e and suspends partial results for the leaf for backoffRuns runs.
@@ -362,6 +362,6 @@ func (c *resultCache) lastRun(leaf uint64) (runHistory, bool) {
 	if i < 0 {
 		return runHistory{}, false
 	}
-	s := set[i]
-	return s, s.took >= c.minTime && s.rows <= maxResultRows
+	h := set[i]
+	return h, h.took >= c.minTime && h.rows <= maxResultRows
 }

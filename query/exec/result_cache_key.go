@@ -105,7 +105,7 @@ func (r *cachedRun) encode(buf *[]byte) bool {
 
 // cacheable reports whether l is an aggregation or a small top-N whose result depends only on its
 // segments.
-func cacheable(l *plan.Leaf, want *plan.GroupPushdown) bool {
+func cacheable(l *plan.Leaf, pushdown *plan.GroupPushdown) bool {
 	if l.Table == nil || len(l.Joins) > 0 || !l.Aggregate && (len(l.OrderBy) == 0 || l.Limit < 0 || l.Limit > maxTopN) {
 		return false
 	}
@@ -122,13 +122,13 @@ func cacheable(l *plan.Leaf, want *plan.GroupPushdown) bool {
 	for i := range l.Aggs {
 		ok = ok && cacheableCall(&l.Aggs[i])
 	}
-	if want == nil || !ok {
+	if pushdown == nil || !ok {
 		return ok
 	}
-	for i := range want.OrderBy {
-		ok = ok && scan.Cacheable(want.OrderBy[i].Expr)
+	for i := range pushdown.OrderBy {
+		ok = ok && scan.Cacheable(pushdown.OrderBy[i].Expr)
 	}
-	return ok && scan.Cacheable(want.Having)
+	return ok && scan.Cacheable(pushdown.Having)
 }
 
 func cacheableCall(c *plan.AggCall) bool {

@@ -124,11 +124,11 @@ func (e *cacheEntry) segPlan(q *query, op *group.Operator) *segPlan {
 	}
 	sp.Cols = append(sp.Cols, null)
 	for i := range q.Exprs {
-		s := &scan.ExprPlan{Mode: scan.ModeColumn, Col: len(sp.Cols) - 1}
+		ep := &scan.ExprPlan{Mode: scan.ModeColumn, Col: len(sp.Cols) - 1}
 		if col, ok := at[i]; ok {
-			s.Col = col
+			ep.Col = col
 		}
-		sp.Exprs = append(sp.Exprs, s)
+		sp.Exprs = append(sp.Exprs, ep)
 	}
 	sp.tree = &treeScan{raw: sp, rows: int(p.rows), runs: []segment.DocRange{{To: p.rows}}}
 	// A non-nil Stored marks the rows as pre-aggregated, even if there are no aggregates.
@@ -179,14 +179,14 @@ func (q *query) traceCached(e *cacheEntry) {
 	}
 }
 
-// addBase adds the statistics of cached segments to s.
-func addBase(s *stats.Leaf, b *stats.Leaf) {
-	s.TotalDocs += b.TotalDocs
-	s.SegmentsQueried += b.SegmentsQueried
-	s.SegmentsProcessed += b.SegmentsProcessed
-	s.SegmentsMatched += b.SegmentsMatched
-	s.SegmentsPruned += b.SegmentsPruned
-	s.SegmentsCached += b.SegmentsQueried
+// addBase adds the statistics of cached segments to l.
+func addBase(l *stats.Leaf, b *stats.Leaf) {
+	l.TotalDocs += b.TotalDocs
+	l.SegmentsQueried += b.SegmentsQueried
+	l.SegmentsProcessed += b.SegmentsProcessed
+	l.SegmentsMatched += b.SegmentsMatched
+	l.SegmentsPruned += b.SegmentsPruned
+	l.SegmentsCached += b.SegmentsQueried
 }
 
 // memColumn is an in-memory segment.Column. It is dictionary-encoded if ids is set.

@@ -110,7 +110,7 @@ func (r *cachedRun) runBuilding(c *coverage, each bool, emit func(*column.Batch)
 }
 
 // perSegment returns the mean time per segment.
-func (s *runHistory) perSegment() time.Duration { return s.took / time.Duration(max(s.segs, 1)) }
+func (h *runHistory) perSegment() time.Duration { return h.took / time.Duration(max(h.segs, 1)) }
 
 // replay emits a copy of a full result.
 func (r *cachedRun) replay(e *cacheEntry, emit func(*column.Batch) error) (stats.Leaf, error) {
@@ -173,15 +173,15 @@ func setBase(b *stats.Leaf, o *stats.Leaf, segs []segment.Segment) {
 	}
 }
 
-// addBuilt adds to s the statistics o of building partial results. The segments scanned for that
+// addBuilt adds to l the statistics o of building partial results. The segments scanned for that
 // purpose are reported as scanned rather than as cache hits.
-func addBuilt(s *stats.Leaf, o *stats.Leaf) {
-	s.Work += o.Work
-	s.DocsScanned += o.DocsScanned
-	s.EntriesScannedInFilter += o.EntriesScannedInFilter
-	s.EntriesScannedPostFilter += o.EntriesScannedPostFilter
-	s.PeakBytes = max(s.PeakBytes, o.PeakBytes)
-	s.SegmentsCached -= o.SegmentsQueried
+func addBuilt(l *stats.Leaf, o *stats.Leaf) {
+	l.Work += o.Work
+	l.DocsScanned += o.DocsScanned
+	l.EntriesScannedInFilter += o.EntriesScannedInFilter
+	l.EntriesScannedPostFilter += o.EntriesScannedPostFilter
+	l.PeakBytes = max(l.PeakBytes, o.PeakBytes)
+	l.SegmentsCached -= o.SegmentsQueried
 	if len(o.Segments) == 0 {
 		return
 	}
@@ -189,8 +189,8 @@ func addBuilt(s *stats.Leaf, o *stats.Leaf) {
 	for i := range o.Segments {
 		read[o.Segments[i].Name] = true
 	}
-	s.Segments = slices.DeleteFunc(s.Segments, func(x stats.Segment) bool { return x.Method == "cached" && read[x.Name] })
-	s.Segments = append(s.Segments, o.Segments...)
+	l.Segments = slices.DeleteFunc(l.Segments, func(x stats.Segment) bool { return x.Method == "cached" && read[x.Name] })
+	l.Segments = append(l.Segments, o.Segments...)
 }
 
 // partialBuilder builds one partial result for all sealed segments of a run.
@@ -259,16 +259,16 @@ func (b *partialBuilder) read(st *stats.Leaf, parts []*cacheEntry) {
 			cached[p.base.Segments[i].Name] = true
 		}
 	}
-	s := &b.stats
-	s.Work += st.Work
-	s.DocsScanned += st.DocsScanned
-	s.EntriesScannedInFilter += st.EntriesScannedInFilter
-	s.EntriesScannedPostFilter += st.EntriesScannedPostFilter
-	s.SegmentsQueried += st.SegmentsQueried
-	s.PeakBytes = max(s.PeakBytes, st.PeakBytes)
+	l := &b.stats
+	l.Work += st.Work
+	l.DocsScanned += st.DocsScanned
+	l.EntriesScannedInFilter += st.EntriesScannedInFilter
+	l.EntriesScannedPostFilter += st.EntriesScannedPostFilter
+	l.SegmentsQueried += st.SegmentsQueried
+	l.PeakBytes = max(l.PeakBytes, st.PeakBytes)
 	for i := range st.Segments {
 		if !cached[st.Segments[i].Name] {
-			s.Segments = append(s.Segments, st.Segments[i])
+			l.Segments = append(l.Segments, st.Segments[i])
 		}
 	}
 }

@@ -283,8 +283,8 @@ func TestResultCacheBackoff(t *testing.T) {
 	c := newResultCache(cache.New(0), 0, maphash.MakeSeed())
 	f := func(what string, refused int) {
 		t.Helper()
-		if s, ok := c.lastRun(9); !ok || s.backoff != refused {
-			t.Errorf("%s: %+v %v", what, s, ok)
+		if h, ok := c.lastRun(9); !ok || h.backoff != refused {
+			t.Errorf("%s: %+v %v", what, h, ok)
 		}
 	}
 	run := runHistory{leaf: 9, took: time.Second}

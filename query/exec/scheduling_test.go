@@ -18,11 +18,11 @@ import (
 // unless canceled, and must release it while emitting.
 func TestLongLeavesYieldCPU(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
-		turns := resource.NewCPUScheduler(1)
-		turns.GracePeriod = 0
-		e := New(Config{Workers: 1, Scheduler: turns, NoResults: true})
+		scheduler := resource.NewCPUScheduler(1)
+		scheduler.GracePeriod = 0
+		e := New(Config{Workers: 1, Scheduler: scheduler, NoResults: true})
 		segs := []segment.Segment{testseg.New("s", 4, testseg.Col{ID: 1, Name: "a", Vec: intColumn(1, 2, 3, 4)})}
-		other := resource.Worker{Usage: &resource.CPUUsage{Scheduler: turns, Backlog: true}}
+		other := resource.Worker{Usage: &resource.CPUUsage{Scheduler: scheduler, Backlog: true}}
 		run := func(ctx context.Context, leaf *plan.Leaf, emit func(*column.Batch) error) (done *bool, result chan error) {
 			done, result = new(bool), make(chan error, 1)
 			leaf.Cols, leaf.Limit = twoCols[:1], -1

@@ -33,8 +33,8 @@ type flightGroup struct {
 	byKey map[string]*flight
 }
 
-func (s *flightGroup) init() {
-	s.rows, s.bytes, s.byKey = flightRows, flightBytes, map[string]*flight{}
+func (g *flightGroup) init() {
+	g.rows, g.bytes, g.byKey = flightRows, flightBytes, map[string]*flight{}
 }
 
 // flight is an in-flight execution of a leaf.
@@ -63,12 +63,12 @@ const (
 
 // join joins the flight for key, or starts one with the caller as leader. It returns nil if the
 // existing flight reads different segments.
-func (s *flightGroup) join(key string, segs *segmentSet) (f *flight, leads bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if f = s.byKey[key]; f == nil {
+func (g *flightGroup) join(key string, segs *segmentSet) (f *flight, leads bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if f = g.byKey[key]; f == nil {
 		f = &flight{segs: *segs, done: make(chan struct{})}
-		s.byKey[key] = f
+		g.byKey[key] = f
 		return f, true
 	}
 	if !f.segs.same(segs) {
@@ -79,11 +79,11 @@ func (s *flightGroup) join(key string, segs *segmentSet) (f *flight, leads bool)
 }
 
 // close stops accepting waiters and reports whether there are any.
-func (s *flightGroup) close(key string, f *flight) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.byKey[key] == f {
-		delete(s.byKey, key)
+func (g *flightGroup) close(key string, f *flight) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.byKey[key] == f {
+		delete(g.byKey, key)
 	}
 	return f.waiters > 0
 }
@@ -99,7 +99,7 @@ func (f *flight) complete(end flightOutcome) {
 }
 
 // shares reports whether deduplication is enabled and the leaf is large enough for it.
-func (s *flightGroup) shares(leaf *plan.Leaf, segs []segment.Segment, o *Options) bool {
+func (g *flightGroup) shares(leaf *plan.Leaf, segs []segment.Segment, o *Options) bool {
 	if o.Trace || o.Settings["shared_work"] == sharedWorkOff {
 		return false
 	}
@@ -107,13 +107,13 @@ func (s *flightGroup) shares(leaf *plan.Leaf, segs []segment.Segment, o *Options
 	for _, s := range segs {
 		rows += int(s.NumDocs())
 	}
-	if i := pointLookupColumn(leaf); i >= 0 && rows >= s.rows {
+	if i := pointLookupColumn(leaf); i >= 0 && rows >= g.rows {
 		// Estimate the rows per value from the first segment.
 		if c := segs[0].Metadata().Column(leaf.Cols[i].ID); c != nil {
 			rows /= int(max(c.Cardinality, 1))
 		}
 	}
-	return rows >= s.rows
+	return rows >= g.rows
 }
 
 // runShared computes the leaf or waits for an identical one in flight.

@@ -131,13 +131,13 @@ func leafOf(text string) (*plan.Leaf, *plan.GroupPushdown, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	var want *plan.GroupPushdown
+	var pushdown *plan.GroupPushdown
 	for {
 		switch n := node.(type) {
 		case *plan.Leaf:
-			return n, want, nil
+			return n, pushdown, nil
 		case *plan.MergeAgg:
-			want = &n.Pushdown
+			pushdown = &n.Pushdown
 		}
 		if len(node.Inputs()) != 1 {
 			return nil, nil, fmt.Errorf("no leaf below %T", node)
@@ -147,9 +147,9 @@ func leafOf(text string) (*plan.Leaf, *plan.GroupPushdown, error) {
 }
 
 // runQuery executes a leaf, including final aggregation, and returns the number of result rows.
-func runQuery(e *Engine, ctx *fn.Context, leaf *plan.Leaf, want *plan.GroupPushdown, segs []segment.Segment) (int, error) {
+func runQuery(e *Engine, ctx *fn.Context, leaf *plan.Leaf, pushdown *plan.GroupPushdown, segs []segment.Segment) (int, error) {
 	rows := 0
-	_, err := e.RunLeaf(ctx, leaf, segs, Options{Pushdown: want}, func(b *column.Batch) error {
+	_, err := e.RunLeaf(ctx, leaf, segs, Options{Pushdown: pushdown}, func(b *column.Batch) error {
 		rows += b.N
 		return nil
 	})
@@ -198,19 +198,19 @@ func benchmarkQueries(b *testing.B, e *Engine, segs []segment.Segment, queries [
 	ctx := testContext()
 	for _, q := range queries {
 		b.Run(q.Name, func(b *testing.B) {
-			leaf, want, err := leafOf(q.SQL)
+			leaf, pushdown, err := leafOf(q.SQL)
 			if err != nil {
 				b.Fatal(err)
 			}
 			for range warm {
-				if _, err := runQuery(e, ctx, leaf, want, segs); err != nil {
+				if _, err := runQuery(e, ctx, leaf, pushdown, segs); err != nil {
 					b.Fatal(err)
 				}
 			}
 			b.ReportAllocs()
 			groups, cpu := 0, testutil.CPUTime()
 			for b.Loop() {
-				if groups, err = runQuery(e, ctx, leaf, want, segs); err != nil {
+				if groups, err = runQuery(e, ctx, leaf, pushdown, segs); err != nil {
 					b.Fatal(err)
 				}
 			}

@@ -228,9 +228,9 @@ func (m *treeMatch) selection() segment.StarTreeSelection {
 			sel.Dimensions[d].Needed = true
 		}
 	}
-	for _, p := range m.sets {
-		d := &sel.Dimensions[m.dimension(p.Col)]
-		d.Filtered, d.Set, d.Nulls = true, p.DictIDs(), p.Nulls
+	for _, ids := range m.sets {
+		d := &sel.Dimensions[m.dimension(ids.Col)]
+		d.Filtered, d.Set, d.Nulls = true, ids.DictIDs(), ids.Nulls
 	}
 	return sel
 }
@@ -319,8 +319,8 @@ func (sp *segPlan) morselBlocks() int {
 // traversal, then those evaluated on the selected records.
 func (t *treeScan) trace(sp *segPlan) []stats.Filter {
 	var out []stats.Filter
-	for _, p := range t.sets {
-		out = append(out, t.raw.TraceSet(p, "star-tree"))
+	for _, ids := range t.sets {
+		out = append(out, t.raw.TraceSet(ids, "star-tree"))
 	}
 	if len(out) > 0 && sp.All() {
 		return out

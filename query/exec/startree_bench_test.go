@@ -87,14 +87,14 @@ func BenchmarkSSBStarTree(b *testing.B) {
 	e, ctx := New(Config{}), testContext()
 	for _, q := range ssb.Queries {
 		b.Run(q.Name, func(b *testing.B) {
-			leaf, want, err := leafOf(q.SQL)
+			leaf, pushdown, err := leafOf(q.SQL)
 			if err != nil {
 				b.Fatal(err)
 			}
 			b.ReportAllocs()
 			groups, cpu := 0, testutil.CPUTime()
 			for b.Loop() {
-				if groups, err = runQuery(e, ctx, leaf, want, segs); err != nil {
+				if groups, err = runQuery(e, ctx, leaf, pushdown, segs); err != nil {
 					b.Fatal(err)
 				}
 			}

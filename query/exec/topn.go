@@ -144,19 +144,19 @@ func (op *topN) best(m *morsel) (int64, bool) {
 
 // zone returns the zone map bounds of expression i in b, if it is an integer column without NULLs.
 // Dictionary IDs are decoded to values.
-func zone(sp *scan.Segment, i int, b scan.Block) (lo, hi int64, ok bool) {
-	s := sp.Exprs[i]
-	if s.Mode != scan.ModeColumn {
+func zone(seg *scan.Segment, i int, b scan.Block) (lo, hi int64, ok bool) {
+	ep := seg.Exprs[i]
+	if ep.Mode != scan.ModeColumn {
 		return 0, 0, false
 	}
-	c := sp.Cols[s.Col]
+	c := seg.Cols[ep.Col]
 	if c.Source == nil || c.Cast || c.HasNulls() || !isInteger(c.Type.Kind()) {
 		return 0, 0, false
 	}
 	switch z := c.Source.Zones(); {
 	case z != nil && b.Index < len(z.MinInt) && b.Index < len(z.MaxInt):
 		lo, hi = z.MinInt[b.Index], z.MaxInt[b.Index]
-	case c.Meta != nil && c.Meta.Encoding == segment.EncodingSortedRuns && segment.RemoteOf(sp.Source) == nil:
+	case c.Meta != nil && c.Meta.Encoding == segment.EncodingSortedRuns && segment.RemoteOf(seg.Source) == nil:
 		// A sorted, run-length encoded column has no zone map, but a block's first and last rows
 		// hold its minimum and maximum.
 		var ids [2]uint32
@@ -183,7 +183,7 @@ type topRow struct {
 	// key is compared only if the abbreviations are equal.
 	abbrev uint64
 	key    []byte
-	sp     *scan.Segment
+	seg    *scan.Segment
 	doc    uint32
 	// buildRows holds the matching row of each join's build side.
 	buildRows []uint32
@@ -241,8 +241,8 @@ func (s *topSink) Pop() any {
 	return last
 }
 
-func (s *topSink) Open(sp *scan.Segment) error {
-	s.text.open(s, sp)
+func (s *topSink) Open(seg *scan.Segment) error {
+	s.text.open(s, seg)
 	return nil
 }
 func (s *topSink) Done() bool { return s.op.limit == 0 }
@@ -257,11 +257,11 @@ func (s *topSink) Bytes() int64 {
 func (s *topSink) full() bool { return len(s.rows) >= s.op.limit }
 
 // SkipBlock reports whether the zone map proves that no row of b can enter the heap.
-func (s *topSink) SkipBlock(sp *scan.Segment, b scan.Block) bool {
+func (s *topSink) SkipBlock(seg *scan.Segment, b scan.Block) bool {
 	if !s.worstKnown {
 		return false
 	}
-	lo, hi, ok := zone(sp, s.op.keys[0], b)
+	lo, hi, ok := zone(seg, s.op.keys[0], b)
 	if !ok {
 		return false
 	}
@@ -411,7 +411,7 @@ func notWorse[T int32 | int64](v []T, worst T, desc bool, pos []uint32) []uint32
 func (s *topSink) offer(c *scan.Chunk, i int) {
 	s.key = s.op.appendKey(s.key[:0], s.vecs, i)
 	if !s.full() {
-		row := topRow{abbrev: s.abbrevs[i], key: slices.Clone(s.key), sp: s.r.Segment, doc: c.Doc(i)}
+		row := topRow{abbrev: s.abbrevs[i], key: slices.Clone(s.key), seg: s.r.Segment, doc: c.Doc(i)}
 		if s.op.q.joins != nil {
 			row.buildRows = c.AppendBuildRows(make([]uint32, 0, len(s.op.q.Leaf.Joins)), i)
 		}
@@ -424,7 +424,7 @@ func (s *topSink) offer(c *scan.Chunk, i int) {
 		return
 	}
 	s.mem += int64(len(s.key) - len(top.key))
-	*top = topRow{abbrev: s.abbrevs[i], key: append(top.key[:0], s.key...), sp: s.r.Segment, doc: c.Doc(i), buildRows: c.AppendBuildRows(top.buildRows[:0], i)}
+	*top = topRow{abbrev: s.abbrevs[i], key: append(top.key[:0], s.key...), seg: s.r.Segment, doc: c.Doc(i), buildRows: c.AppendBuildRows(top.buildRows[:0], i)}
 	heap.Fix(s, 0)
 }
 
@@ -517,7 +517,7 @@ func (op *topN) fetch(r *scan.Reader, rows []topRow) (*column.Batch, error) {
 				return nil, err
 			}
 		}
-		if err := op.fetchSegment(r, g.sp, rows, g.at, found); err != nil {
+		if err := op.fetchSegment(r, g.seg, rows, g.at, found); err != nil {
 			return nil, err
 		}
 		if g.remote != nil {
@@ -540,8 +540,8 @@ func (op *topN) fetch(r *scan.Reader, rows []topRow) (*column.Batch, error) {
 
 // rowsOfSegment holds the indexes of the candidates from one segment, in document order.
 type rowsOfSegment struct {
-	sp *scan.Segment
-	at []int
+	seg *scan.Segment
+	at  []int
 	// remote is set if the rows must be fetched; fetchGroup then indexes readAhead.groups.
 	remote     segment.Remote
 	fetchGroup int
@@ -549,9 +549,9 @@ type rowsOfSegment struct {
 
 func bySegment(rows []topRow) (groups []rowsOfSegment) {
 	for i := range rows {
-		k := slices.IndexFunc(groups, func(g rowsOfSegment) bool { return g.sp == rows[i].sp })
+		k := slices.IndexFunc(groups, func(g rowsOfSegment) bool { return g.seg == rows[i].seg })
 		if k < 0 {
-			k, groups = len(groups), append(groups, rowsOfSegment{sp: rows[i].sp})
+			k, groups = len(groups), append(groups, rowsOfSegment{seg: rows[i].seg})
 		}
 		groups[k].at = append(groups[k].at, i)
 	}
@@ -561,8 +561,8 @@ func bySegment(rows []topRow) (groups []rowsOfSegment) {
 	return groups
 }
 
-func (op *topN) fetchSegment(r *scan.Reader, sp *scan.Segment, rows []topRow, at []int, dst *column.Batch) error {
-	r.Open(sp)
+func (op *topN) fetchSegment(r *scan.Reader, seg *scan.Segment, rows []topRow, at []int, dst *column.Batch) error {
+	r.Open(seg)
 	var found scan.Rows
 	found.Init(op.q.Task, len(op.q.Leaf.Joins))
 	for from := 0; from < len(at); from += scan.ChunkRows {

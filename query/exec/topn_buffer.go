@@ -54,9 +54,9 @@ func (b *topBuffer) bytes() int64 {
 }
 
 // add appends the rows of c that pass the cutoff, given their sort keys and abbreviations.
-func (b *topBuffer) add(sp *scan.Segment, c *scan.Chunk, keys []*column.Vector, abbrevs []uint64) error {
-	if n := len(b.segs); n == 0 || b.segs[n-1] != sp {
-		b.segs = append(b.segs, sp)
+func (b *topBuffer) add(seg *scan.Segment, c *scan.Chunk, keys []*column.Vector, abbrevs []uint64) error {
+	if n := len(b.segs); n == 0 || b.segs[n-1] != seg {
+		b.segs = append(b.segs, seg)
 	}
 	b.selectWithinCutoff(abbrevs[:c.N])
 	for _, i := range b.pos {
@@ -184,7 +184,7 @@ func (op *topN) finishBuffers(sinks []scan.Sink, emit func(*column.Batch) error)
 	for places := range slices.Chunk(all.places, batchRows) {
 		rows = rows[:0]
 		for _, p := range places {
-			rows = append(rows, topRow{sp: all.segs[p.segment], doc: p.doc})
+			rows = append(rows, topRow{seg: all.segs[p.segment], doc: p.doc})
 		}
 		if err := cmp.Or(op.emitRows(r, rows, emit), op.q.Ctx.Canceled()); err != nil {
 			return err

@@ -30,13 +30,13 @@ type partitionTopN struct {
 }
 
 func newPartitionTopN(q *query, emit func(*column.Batch) error) *partitionTopN {
-	f := q.Leaf.First
-	op := &partitionTopN{rows: newRows(q, emit), topN: &topN{q: q, order: f.OrderBy, limit: int(f.Rows)}}
+	top := q.Leaf.First
+	op := &partitionTopN{rows: newRows(q, emit), topN: &topN{q: q, order: top.OrderBy, limit: int(top.Rows)}}
 	op.out = op.rows.out
-	for _, e := range f.PartitionBy {
+	for _, e := range top.PartitionBy {
 		op.partition = append(op.partition, q.AddExpr(e))
 	}
-	for _, k := range f.OrderBy {
+	for _, k := range top.OrderBy {
 		op.keys = append(op.keys, q.AddExpr(k.Expr))
 	}
 	return op
@@ -131,8 +131,8 @@ type partitionTopSink struct {
 	rest        *rowSink
 }
 
-func (s *partitionTopSink) Open(sp *scan.Segment) error {
-	s.ids.open(sp)
+func (s *partitionTopSink) Open(seg *scan.Segment) error {
+	s.ids.open(seg)
 	s.segment = segmentCutoff{}
 	return nil
 }
@@ -250,7 +250,7 @@ func (s *partitionTopSink) extend(id uint32) *topRow {
 // store overwrites dst with row i of c, reusing its buffers.
 func (s *partitionTopSink) store(dst *topRow, c *scan.Chunk, i int) {
 	s.mem -= dst.bytes()
-	dst.abbrev, dst.key, dst.sp, dst.doc = s.abbrevs[i], append(dst.key[:0], s.key...), s.r.Segment, c.Doc(i)
+	dst.abbrev, dst.key, dst.seg, dst.doc = s.abbrevs[i], append(dst.key[:0], s.key...), s.r.Segment, c.Doc(i)
 	if s.op.q.joins != nil {
 		dst.buildRows = c.AppendBuildRows(dst.buildRows[:0], i)
 	}

@@ -56,16 +56,16 @@ func (p *partitionIDs) bytes() int64 { return p.table.Bytes() + 4*int64(cap(p.by
 // count returns the number of partitions so far.
 func (p *partitionIDs) count() int { return p.table.Len() + p.assigned }
 
-// open clears the byCode cache and sizes it for segment sp. It does nothing if the codes come from
+// open clears the byCode cache and sizes it for segment seg. It does nothing if the codes come from
 // a cross-segment dictionary, because the cache then stays valid.
-func (p *partitionIDs) open(sp *scan.Segment) {
+func (p *partitionIDs) open(seg *scan.Segment) {
 	if p.global != nil {
 		return
 	}
 	p.byCode, p.strides = p.byCode[:0], p.strides[:0]
-	size := p.dictionaryCodes(sp)
+	size := p.dictionaryCodes(seg)
 	if p.byValue = size == 0; p.byValue {
-		size = p.valueCodes(sp)
+		size = p.valueCodes(seg)
 	}
 	p.byCode = slices.Grow(p.byCode, size)[:size]
 	for i := range p.byCode {
@@ -76,15 +76,15 @@ func (p *partitionIDs) open(sp *scan.Segment) {
 // dictionaryCodes prepares to index the byCode cache by the dictionary IDs of the partition keys.
 // It returns the required cache size, or 0 if a key has no dictionary or there are too many
 // combinations.
-func (p *partitionIDs) dictionaryCodes(sp *scan.Segment) int {
+func (p *partitionIDs) dictionaryCodes(seg *scan.Segment) int {
 	size := 1
 	for _, e := range p.exprs {
-		values := sp.DictValues(e)
+		values := seg.DictValues(e)
 		if values == nil {
 			return 0
 		}
 		p.strides = append(p.strides, uint32(size))
-		if size *= values.N + 1; size > min(maxPartitionCodes, int(sp.Docs)) {
+		if size *= values.N + 1; size > min(maxPartitionCodes, int(seg.Docs)) {
 			return 0
 		}
 	}
@@ -94,16 +94,16 @@ func (p *partitionIDs) dictionaryCodes(sp *scan.Segment) int {
 // valueCodes prepares to index the byCode cache by the key's value minus the column's minimum. It
 // returns the required cache size, or 0 unless the key is a single integer column with a small
 // range.
-func (p *partitionIDs) valueCodes(sp *scan.Segment) int {
-	if len(p.exprs) != 1 || sp.Exprs[p.exprs[0]].Mode != scan.ModeColumn {
+func (p *partitionIDs) valueCodes(seg *scan.Segment) int {
+	if len(p.exprs) != 1 || seg.Exprs[p.exprs[0]].Mode != scan.ModeColumn {
 		return 0
 	}
-	c := sp.Cols[sp.Exprs[p.exprs[0]].Col]
+	c := seg.Cols[seg.Exprs[p.exprs[0]].Col]
 	if c.Meta == nil || !c.Meta.HasRange || !isInteger(c.Type.Kind()) {
 		return 0
 	}
 	p.base = c.Meta.Min.I
-	if span := uint64(c.Meta.Max.I - p.base); span < uint64(min(maxPartitionCodes, sp.Docs)) {
+	if span := uint64(c.Meta.Max.I - p.base); span < uint64(min(maxPartitionCodes, seg.Docs)) {
 		return int(span) + 1
 	}
 	return 0

@@ -19,16 +19,16 @@ const cutoffBatch = 256
 // SkipBlock reports whether every partition in the segment's dictionary already has N rows that
 // sort before all rows of b. It requires a single partition column. Under a row policy it skips
 // nothing, because the number of scanned rows would depend on the keys of hidden rows.
-func (s *partitionTopSink) SkipBlock(sp *scan.Segment, b scan.Block) bool {
-	if sp != s.r.Segment || len(s.op.partition) != 1 || len(s.op.keys) == 0 || s.op.q.Leaf.HasPolicy {
+func (s *partitionTopSink) SkipBlock(seg *scan.Segment, b scan.Block) bool {
+	if seg != s.r.Segment || len(s.op.partition) != 1 || len(s.op.keys) == 0 || s.op.q.Leaf.HasPolicy {
 		return false
 	}
-	key := sp.Exprs[s.op.partition[0]]
-	lo, hi, ok := zone(sp, s.op.keys[0], b)
+	key := seg.Exprs[s.op.partition[0]]
+	lo, hi, ok := zone(seg, s.op.keys[0], b)
 	if !ok || key.Mode != scan.ModeColumn {
 		return false
 	}
-	col := sp.Cols[key.Col]
+	col := seg.Cols[key.Col]
 	if !col.IsDict() || col.Values.N > maxPartitionCodes {
 		return false
 	}

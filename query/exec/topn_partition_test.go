@@ -22,42 +22,42 @@ import (
 func TestPartitionTopNMetamorphic(t *testing.T) {
 	given, all := 0, 0
 	for seed := range testutil.ScaleFlag("seeds", 10, 40**seeds) {
-		x := newJoinFixture(t, uint64(seed)+9000)
-		f := &plan.PartitionTopN{Rows: int64(1 + x.g.r.IntN(4)), Ties: x.g.chance(0.5)}
-		for range x.g.r.IntN(3) {
-			k := plan.SortKey{Expr: x.shift(x.g.key()), Desc: x.g.chance(0.5), NullsFirst: x.g.chance(0.5)}
-			f.OrderBy = append(f.OrderBy, k)
-			x.leaf.Output = append(x.leaf.Output, k.Expr)
+		jf := newJoinFixture(t, uint64(seed)+9000)
+		top := &plan.PartitionTopN{Rows: int64(1 + jf.g.r.IntN(4)), Ties: jf.g.chance(0.5)}
+		for range jf.g.r.IntN(3) {
+			k := plan.SortKey{Expr: jf.shift(jf.g.key()), Desc: jf.g.chance(0.5), NullsFirst: jf.g.chance(0.5)}
+			top.OrderBy = append(top.OrderBy, k)
+			jf.leaf.Output = append(jf.leaf.Output, k.Expr)
 		}
-		for range x.g.r.IntN(3) {
-			f.PartitionBy = append(f.PartitionBy, x.shift(x.g.key()))
+		for range jf.g.r.IntN(3) {
+			top.PartitionBy = append(top.PartitionBy, jf.shift(jf.g.key()))
 		}
-		x.leaf.Output = append(x.leaf.Output, f.PartitionBy...)
-		x.leaf.First = f
-		rows, err := naiveRows(x.leafWithoutJoins(), x.rows)
+		jf.leaf.Output = append(jf.leaf.Output, top.PartitionBy...)
+		jf.leaf.First = top
+		rows, err := naiveRows(jf.leafWithoutJoins(), jf.rows)
 		if err != nil {
 			t.Fatal(err)
 		}
-		out := naiveOutput(t, x.leaf.Output, rows)
-		slices.SortStableFunc(out, func(a, b []column.Value) int { return naiveOrder(f.OrderBy, a, b) })
+		out := naiveOutput(t, jf.leaf.Output, rows)
+		slices.SortStableFunc(out, func(a, b []column.Value) int { return naiveOrder(top.OrderBy, a, b) })
 		left := map[string]int{} // multiset of input rows
 		for _, row := range texts(out) {
 			left[row]++
 		}
 		for _, e := range joinEngines() {
-			batches, _, err := runLeaf(t, e, x.leaf, x.segs, Options{})
+			batches, _, err := runLeaf(t, e, jf.leaf, jf.segs, Options{})
 			if err != nil {
 				t.Fatal(err)
 			}
 			got := map[string]int{}
 			for _, row := range texts(batchRowsOf(batches)) {
 				if got[row]++; got[row] > left[row] {
-					t.Fatalf("seed %d %s: unexpected row %s", seed, x.text(), row)
+					t.Fatalf("seed %d %s: unexpected row %s", seed, jf.text(), row)
 				}
 				given++
 			}
 			all += len(out)
-			checkPartitionTopN(t, fmt.Sprintf("seed %d %s", seed, x.text()), f, out, got)
+			checkPartitionTopN(t, fmt.Sprintf("seed %d %s", seed, jf.text()), top, out, got)
 		}
 	}
 	if given >= all {
@@ -67,7 +67,7 @@ func TestPartitionTopNMetamorphic(t *testing.T) {
 
 // checkPartitionTopN checks that got includes the top rows of each partition. Rows hold sort keys,
 // then partition keys.
-func checkPartitionTopN(t *testing.T, name string, f *plan.PartitionTopN, sorted [][]column.Value, got map[string]int) {
+func checkPartitionTopN(t *testing.T, name string, top *plan.PartitionTopN, sorted [][]column.Value, got map[string]int) {
 	t.Helper()
 	type part struct {
 		key  []column.Value
@@ -78,22 +78,22 @@ func checkPartitionTopN(t *testing.T, name string, f *plan.PartitionTopN, sorted
 	same := func(a, b column.Value) bool { return a.Null && b.Null || !a.Null && !b.Null && naiveCompare(a, b) == 0 }
 	need := map[string]int{}
 	for _, row := range sorted {
-		key := row[len(f.OrderBy):]
+		key := row[len(top.OrderBy):]
 		i := slices.IndexFunc(parts, func(p *part) bool { return slices.EqualFunc(p.key, key, same) })
 		if i < 0 {
 			i = len(parts)
 			parts = append(parts, &part{key: key})
 		}
 		p := parts[i]
-		if p.rows >= f.Rows && !(f.Ties && naiveOrder(f.OrderBy, p.last, row) == 0) {
+		if p.rows >= top.Rows && !(top.Ties && naiveOrder(top.OrderBy, p.last, row) == 0) {
 			continue
 		}
-		if p.rows++; p.rows <= f.Rows {
+		if p.rows++; p.rows <= top.Rows {
 			p.last = row
 		}
 		text := texts([][]column.Value{row})[0]
 		if need[text]++; need[text] > got[text] {
-			t.Fatalf("%s: first %d (ties %v): no row %s", name, f.Rows, f.Ties, text)
+			t.Fatalf("%s: first %d (ties %v): no row %s", name, top.Rows, top.Ties, text)
 		}
 	}
 }
@@ -130,9 +130,9 @@ func TestPartitionTopNSkipsBlocks(t *testing.T) {
 	}
 	for variant := range 12 {
 		desc := variant&1 != 0
-		f := &plan.PartitionTopN{Rows: []int64{1, 2, 20}[variant/4], Ties: variant&2 != 0,
+		top := &plan.PartitionTopN{Rows: []int64{1, 2, 20}[variant/4], Ties: variant&2 != 0,
 			PartitionBy: []plan.Expr{ref(colInt)}, OrderBy: []plan.SortKey{{Expr: ref(colTime), Desc: desc}}}
-		leaf := &plan.Leaf{Cols: cols, Limit: -1, Output: []plan.Expr{ref(colInt), ref(colTime)}, First: f}
+		leaf := &plan.Leaf{Cols: cols, Limit: -1, Output: []plan.Expr{ref(colInt), ref(colTime)}, First: top}
 		for i, e := range joinEngines() {
 			batches, st, err := runLeaf(t, e, leaf, segs, Options{})
 			if err != nil {
@@ -146,7 +146,7 @@ func TestPartitionTopNSkipsBlocks(t *testing.T) {
 				got[row[0].I] = append(got[row[0].I], row[1].I)
 			}
 			for key, times := range byKey {
-				if got, want := firstValues(got[key], f), firstValues(times, f); !slices.Equal(got, want) {
+				if got, want := firstValues(got[key], top), firstValues(times, top); !slices.Equal(got, want) {
 					t.Fatalf("variant %d, key %d: got %v, want %v", variant, key, got, want)
 				}
 			}
@@ -216,7 +216,7 @@ func TestPartitionTopNWithManyKeys(t *testing.T) {
 		seg := testseg.New("s", n, testseg.Col{ID: cols[colInt].ID, Name: "key", Vec: keys, Dict: variant%3 > 0},
 			testseg.Col{ID: cols[colTime].ID, Name: "at", Vec: times})
 		desc := variant&1 != 0
-		f := &plan.PartitionTopN{Rows: []int64{1, 3}[variant/4], Ties: variant&2 != 0,
+		topN := &plan.PartitionTopN{Rows: []int64{1, 3}[variant/4], Ties: variant&2 != 0,
 			PartitionBy: []plan.Expr{ref(colInt)}, OrderBy: []plan.SortKey{{Expr: ref(colTime), Desc: desc, NullsFirst: desc}}}
 		top := func(batches ...*column.Batch) [][]uint64 {
 			byKey := make([][]uint64, partitions)
@@ -230,11 +230,11 @@ func TestPartitionTopNWithManyKeys(t *testing.T) {
 				}
 			}
 			for key, all := range byKey {
-				byKey[key] = firstValues(all, f)
+				byKey[key] = firstValues(all, topN)
 			}
 			return byKey
 		}
-		leaf := &plan.Leaf{Cols: cols, Limit: -1, Output: []plan.Expr{ref(colInt), ref(colTime)}, First: f}
+		leaf := &plan.Leaf{Cols: cols, Limit: -1, Output: []plan.Expr{ref(colInt), ref(colTime)}, First: topN}
 		batches, _, err := runLeaf(t, New(Config{}), leaf, []segment.Segment{seg}, Options{})
 		if err != nil || !slices.EqualFunc(top(batches...), top(&column.Batch{N: n, Cols: []*column.Vector{keys, times}}), slices.Equal) {
 			t.Errorf("variant %d: wrong rows; error %v", variant, err)
@@ -242,13 +242,13 @@ func TestPartitionTopNWithManyKeys(t *testing.T) {
 	}
 }
 
-// firstValues sorts the values of one partition and returns those that f selects.
-func firstValues[T cmp.Ordered](vals []T, f *plan.PartitionTopN) []T {
-	if slices.Sort(vals); f.OrderBy[0].Desc {
+// firstValues sorts the values of one partition and returns those that top selects.
+func firstValues[T cmp.Ordered](vals []T, top *plan.PartitionTopN) []T {
+	if slices.Sort(vals); top.OrderBy[0].Desc {
 		slices.Reverse(vals)
 	}
-	end := min(int(f.Rows), len(vals))
-	for f.Ties && end < len(vals) && vals[end] == vals[end-1] {
+	end := min(int(top.Rows), len(vals))
+	for top.Ties && end < len(vals) && vals[end] == vals[end-1] {
 		end++
 	}
 	return vals[:end]

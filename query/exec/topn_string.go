@@ -23,12 +23,12 @@ type stringBound struct {
 
 // textKey returns the column of the first sort key if, in this segment, it is a string column with
 // a sorted dictionary.
-func (s *topSink) textKey(sp *scan.Segment) *scan.Column {
-	x := sp.Exprs[s.op.keys[0]]
+func (s *topSink) textKey(seg *scan.Segment) *scan.Column {
+	x := seg.Exprs[s.op.keys[0]]
 	if x.Mode != scan.ModeColumn {
 		return nil
 	}
-	c := sp.Cols[x.Col]
+	c := seg.Cols[x.Col]
 	if c.IsBuildSide() || !c.IsDict() || c.Cast || !c.Ordered || c.Type.Kind() != schema.KindBytes {
 		return nil
 	}
@@ -38,7 +38,7 @@ func (s *topSink) textKey(sp *scan.Segment) *scan.Column {
 // update recomputes the threshold from the top of the heap.
 func (b *stringBound) update(s *topSink) {
 	row := &s.rows[0]
-	c := s.textKey(row.sp)
+	c := s.textKey(row.seg)
 	if c == nil || c.HasNulls() {
 		b.worst, b.known = nil, false
 		return
@@ -54,14 +54,14 @@ func (b *stringBound) update(s *topSink) {
 	}
 }
 
-// open converts the threshold string b.worst to the range of sp's dictionary IDs that can still
+// open converts the threshold string b.worst to the range of seg's dictionary IDs that can still
 // enter the heap. The range excludes b.worst itself unless a further sort key could break the tie.
-func (b *stringBound) open(s *topSink, sp *scan.Segment) {
+func (b *stringBound) open(s *topSink, seg *scan.Segment) {
 	b.known = false
 	if b.worst == nil {
 		return
 	}
-	c, order := s.textKey(sp), s.op.order[0]
+	c, order := s.textKey(seg), s.op.order[0]
 	if c == nil || !order.Desc && order.NullsFirst && c.HasNulls() {
 		return
 	}

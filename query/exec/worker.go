@@ -17,7 +17,7 @@ import (
 // skipper is a sink that can determine without reading a block that none of its
 // rows can change the result.
 type skipper interface {
-	SkipBlock(sp *scan.Segment, b scan.Block) bool
+	SkipBlock(seg *scan.Segment, b scan.Block) bool
 }
 
 // reverser is a sink that may eliminate more rows if it sees the chunks of a block last to first.

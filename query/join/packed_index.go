@@ -45,54 +45,54 @@ type rank struct {
 }
 
 func (b *builder) ranked(last uint64) packedIndex {
-	r := &bitmapIndex{bits: make([]rank, last>>6+2)}
-	b.eachWord(func(_ int, w uint64) { r.bits[w>>6].set |= 1 << (w & 63) })
+	bi := &bitmapIndex{bits: make([]rank, last>>6+2)}
+	b.eachWord(func(_ int, w uint64) { bi.bits[w>>6].set |= 1 << (w & 63) })
 	n := uint32(0)
-	for i := range r.bits {
-		r.bits[i].before = n
-		n += uint32(bits.OnesCount64(r.bits[i].set))
+	for i := range bi.bits {
+		bi.bits[i].before = n
+		n += uint32(bits.OnesCount64(bi.bits[i].set))
 	}
 	// find reads rows[rank] even for an absent key, whose rank can be n, so add one entry.
-	r.rows = make([]uint32, n+1)
+	bi.rows = make([]uint32, n+1)
 	b.eachWord(func(i int, w uint64) {
-		row := &r.rows[r.bits[w>>6].rank(w)]
+		row := &bi.rows[bi.bits[w>>6].rank(w)]
 		b.chain(i, *row)
 		*row = uint32(i) + 1
 	})
-	for i, row := range r.rows[:n] {
+	for i, row := range bi.rows[:n] {
 		if row != uint32(i)+1 {
-			return r
+			return bi
 		}
 	}
-	r.rows = nil
-	return r
+	bi.rows = nil
+	return bi
 }
 
 // rank returns the number of set bits that precede the bit of key w.
-func (k rank) rank(w uint64) uint32 {
-	return k.before + uint32(bits.OnesCount64(k.set&(1<<(w&63)-1)))
+func (r rank) rank(w uint64) uint32 {
+	return r.before + uint32(bits.OnesCount64(r.set&(1<<(w&63)-1)))
 }
 
 // none returns a mask for branch-free lookups: 0 if key w is present, and otherwise None.
-func (k rank) none(w uint64) uint32 { return uint32(k.set>>(w&63)&1) - 1 }
+func (r rank) none(w uint64) uint32 { return uint32(r.set>>(w&63)&1) - 1 }
 
-func (r *bitmapIndex) find(keys []uint64, dst []uint32) {
-	last := uint64(len(r.bits) - 1)
+func (bi *bitmapIndex) find(keys []uint64, dst []uint32) {
+	last := uint64(len(bi.bits) - 1)
 	dst = dst[:len(keys)]
-	if r.rows == nil {
+	if bi.rows == nil {
 		for i, w := range keys {
-			k := r.bits[min(w>>6, last)]
-			dst[i] = k.rank(w) | k.none(w)
+			r := bi.bits[min(w>>6, last)]
+			dst[i] = r.rank(w) | r.none(w)
 		}
 		return
 	}
 	for i, w := range keys {
-		k := r.bits[min(w>>6, last)]
-		dst[i] = (r.rows[k.rank(w)] - 1) | k.none(w)
+		r := bi.bits[min(w>>6, last)]
+		dst[i] = (bi.rows[r.rank(w)] - 1) | r.none(w)
 	}
 }
 
-func (r *bitmapIndex) bytes() int64 { return int64(len(r.bits))*16 + int64(len(r.rows))*4 }
+func (bi *bitmapIndex) bytes() int64 { return int64(len(bi.bits))*16 + int64(len(bi.rows))*4 }
 
 // hashIndex is a linear-probing hash table. Its size need not be a power of two.
 type hashIndex []slot

@@ -46,15 +46,15 @@ func newSplitConstants() splitConstants {
 	return splitConstants{archsimd.BroadcastInt64x4(-1 << 63), archsimd.BroadcastInt64x4(1<<32 - 1), archsimd.BroadcastUint64x4(32)}
 }
 
-func (c *splitConstants) add(h *splitSum, x archsimd.Int64x4) {
-	h.hi = h.hi.Add(x.Xor(c.sign).AsUint64x4().ShiftRight(c.half).AsInt64x4())
-	h.lo = h.lo.Add(x.And(c.low))
+func (c *splitConstants) add(ss *splitSum, x archsimd.Int64x4) {
+	ss.hi = ss.hi.Add(x.Xor(c.sign).AsUint64x4().ShiftRight(c.half).AsInt64x4())
+	ss.lo = ss.lo.Add(x.And(c.low))
 }
 
 // total returns the 128-bit sum of the n accumulated values. It subtracts the bias of 2^31 that was
 // added to the high 32 bits of each value.
-func (h *splitSum) total(n int) column.Int128 {
-	return halves128(total4(h.hi)-int64(n)<<31, uint64(total4(h.lo)))
+func (ss *splitSum) total(n int) column.Int128 {
+	return halves128(total4(ss.hi)-int64(n)<<31, uint64(total4(ss.lo)))
 }
 
 func sumInt64AVX2(v []int64) column.Int128 {
@@ -119,17 +119,17 @@ func sumInt32ExceptAVX2(v []int32, nulls column.Bitmap) (sum int64, n int) {
 func sumInt64ExceptAVX2(v []int64, nulls column.Bitmap) (sum column.Int128, n int) {
 	full := min(len(nulls), len(v)/64, sumPart/64)
 	c := newSplitConstants()
-	var h splitSum
+	var ss splitSum
 	for i, w := range nulls[:full] {
 		keep := ^w
 		n += bits.OnesCount64(keep)
 		part := (*[64]int64)(v[i*64:])
 		for j := 0; j < 64; j += 4 {
-			c.add(&h, archsimd.LoadInt64x4((*[4]int64)(part[j:])).And(archsimd.LoadInt64x4(&fourMasks[keep&15])))
+			c.add(&ss, archsimd.LoadInt64x4((*[4]int64)(part[j:])).And(archsimd.LoadInt64x4(&fourMasks[keep&15])))
 			keep >>= 4
 		}
 	}
-	sum = h.total(full * 64)
+	sum = ss.total(full * 64)
 	archsimd.ClearAVXUpperBits()
 	s, k := sumInt64Except(v[full*64:], nulls[full:])
 	return sum.Add(s), n + k

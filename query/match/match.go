@@ -82,18 +82,18 @@ type docIDSegment struct {
 }
 
 func newDocIDSegment(seg segment.Segment) *docIDSegment {
-	n := &docIDSegment{Segment: seg, meta: *seg.Metadata()}
-	n.meta.Streamed, n.meta.FirstSeq = true, 0
-	return n
+	s := &docIDSegment{Segment: seg, meta: *seg.Metadata()}
+	s.meta.Streamed, s.meta.FirstSeq = true, 0
+	return s
 }
 
 // Metadata implements segment.Segment.
-func (n *docIDSegment) Metadata() *segment.Metadata { return &n.meta }
+func (s *docIDSegment) Metadata() *segment.Metadata { return &s.meta }
 
 // Column implements segment.Segment.
-func (n *docIDSegment) Column(id uint32) (segment.Column, error) {
+func (s *docIDSegment) Column(id uint32) (segment.Column, error) {
 	if id == segment.SeqColumnID {
 		return nil, nil
 	}
-	return n.Segment.Column(id)
+	return s.Segment.Column(id)
 }

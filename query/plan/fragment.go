@@ -20,10 +20,11 @@ type Fragment struct {
 	// the query. If one has been sealed since, the server also reads its successors, so that a
 	// broker with stale routing misses no rows. Added in wire version 3.
 	Consuming []string
-	// Seen holds, for each replicated partition, the highest sequence number that the broker's
-	// queries have read up to. A lagging replica waits until it reaches these watermarks, which
-	// keeps reads monotonic. The response reports the new watermarks. Added in wire version 4.
-	Seen []SnapshotMark
+	// ReadWatermarks holds, for each replicated partition, the highest sequence number that the
+	// broker's queries have read up to. A lagging replica waits until it reaches these watermarks,
+	// which keeps reads monotonic. The response reports the new watermarks. Added in wire version
+	// 4.
+	ReadWatermarks []SnapshotMark
 	// NowMicros is the statement's value of now(), in Unix microseconds.
 	NowMicros int64
 	Zone      string // the session's TimeZone
@@ -53,30 +54,31 @@ type Fragment struct {
 	// Codes requests dictionary codes instead of strings. It is copied from Leaf.Codes only if this
 	// fragment reads every segment of the leaf, and is not part of the wire format.
 	Codes *KeyCodes
-	// Sides holds the encoded build sides of the leaf's joins, if they came from another process.
-	// It is sent separately from the encoded fragment.
-	Sides [][]byte
-	// EncodeSides encodes, in at most limit bytes, the build rows that can match the fragment's
-	// segments. It is used only on the broker and may be nil.
-	EncodeSides func(limit int) ([][]byte, error)
+	// BuildSides holds the encoded build sides of the leaf's joins, if they came from another
+	// process. It is sent separately from the encoded fragment.
+	BuildSides [][]byte
+	// EncodeBuildSides encodes, in at most limit bytes, the build rows that can match the
+	// fragment's segments. It is used only on the broker and may be nil.
+	EncodeBuildSides func(limit int) ([][]byte, error)
 	// Fence identifies the cluster state used for planning. It is sent in the request, outside the
 	// encoded fragment.
 	Fence Fence
-	// Private holds the transaction's uncommitted inserts into the table. It is sent outside the
+	// UncommittedBlocks holds the transaction's uncommitted inserts into the table. It is sent
+	// outside the encoded fragment.
+	UncommittedBlocks []UncommittedBlock
+	// UncommittedDeletes holds the transaction's uncommitted deletes. It is sent outside the
 	// encoded fragment.
-	Private []PrivateBlock
-	// Dead holds the transaction's uncommitted deletes. It is sent outside the encoded fragment.
-	Dead []DeadRows
+	UncommittedDeletes []DeletedRows
 }
 
-// DeadRows is the delete bitmap of one segment or PrivateBlock.
-type DeadRows struct {
+// DeletedRows is the delete bitmap of one segment or UncommittedBlock.
+type DeletedRows struct {
 	Segment string // segment name or block ID
 	Rows    []byte // roaring bitmap of _row values
 }
 
-// PrivateBlock identifies a block of uncommitted rows and the servers that store it.
-type PrivateBlock struct {
+// UncommittedBlock identifies a block of uncommitted rows and the servers that store it.
+type UncommittedBlock struct {
 	ID            string
 	Servers       []string
 	CRC           uint32
@@ -93,10 +95,10 @@ type PrivateBlock struct {
 type Fence struct {
 	Cluster string // ID of the broker's cluster, or "" if unknown
 	Index   uint64 // Raft log index of the broker's cluster state, or 0 if unknown
-	// Dead is the index of the last Raft log entry, at or before Index, that deleted rows of the
-	// table, or 0 if there is none. A server must apply that entry before it runs the fragment, or
-	// it would return deleted rows.
-	Dead uint64
+	// DeleteIndex is the index of the last Raft log entry, at or before Index, that deleted rows of
+	// the table, or 0 if there is none. A server must apply that entry before it runs the fragment,
+	// or it would return deleted rows.
+	DeleteIndex uint64
 }
 
 // ErrFenced is wrapped by the error of a server that cannot satisfy a Fence. The fragment can be

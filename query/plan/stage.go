@@ -60,8 +60,8 @@ type Receiver struct {
 // Inputs lists the build sides that a server receives from other servers. It builds their hash
 // tables before it runs the leaf.
 type Inputs struct {
-	ID    string  // ID to which the senders address their rows, like Stage.ID
-	Sides []Input // the expected build sides; a sender selects one with Send.Port
+	ID         string  // ID to which the senders address their rows, like Stage.ID
+	BuildSides []Input // the expected build sides; a sender selects one with Send.Port
 }
 
 // Input describes the build side of one hash join, whose rows arrive from other servers.

@@ -163,7 +163,7 @@ func (c *TimeClause) String() string {
 		return "events"
 	case sql.TimeShadowed:
 		return "all with shadowed"
-	case sql.TimeForgotten:
+	case sql.TimeExpired:
 		return "forgotten before " + c.From.String()
 	case sql.TimeChanges:
 		return "changes " + c.From.String() + " to " + c.To.String()

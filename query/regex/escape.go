@@ -17,122 +17,122 @@ var wideClasses = map[string]string{
 }
 
 // escape translates a backslash sequence, in a bracket expression or outside.
-func (t *parser) escape(inBracket bool) error {
-	if t.pos+1 == len(t.in) {
+func (p *parser) escape(inBracket bool) error {
+	if p.pos+1 == len(p.in) {
 		return sqlerr.New(sqlerr.InvalidRegexp, `invalid regular expression: invalid escape \ sequence`)
 	}
-	c := t.in[t.pos+1]
-	t.pos += 2
+	c := p.in[p.pos+1]
+	p.pos += 2
 	switch {
 	case c == 'w' && inBracket:
-		t.out.WriteString(wordClass)
+		p.out.WriteString(wordClass)
 	case c == 'w':
-		t.out.WriteString("[" + wordClass + "]")
+		p.out.WriteString("[" + wordClass + "]")
 	case c == 'W' && !inBracket:
-		t.out.WriteString("[^" + wordClass + "]")
+		p.out.WriteString("[^" + wordClass + "]")
 	case c == 'W' || c == 'D' && inBracket || c == 'S' && inBracket:
 		return invalid(`invalid escape \ sequence`)
 	case strings.IndexByte("dDsSaftvnr", c) >= 0:
-		t.out.WriteString(`\` + string(c))
+		p.out.WriteString(`\` + string(c))
 	case c == 'm':
-		t.out.WriteString(`\b`)
+		p.out.WriteString(`\b`)
 	case c == 'M', c == 'y':
-		t.out.WriteString(`\b`)
+		p.out.WriteString(`\b`)
 	case c == 'Y':
-		t.out.WriteString(`\B`)
+		p.out.WriteString(`\B`)
 	case c == 'A':
-		t.out.WriteString(`\A`)
+		p.out.WriteString(`\A`)
 	case c == 'Z':
-		t.out.WriteString(`\z`)
+		p.out.WriteString(`\z`)
 	case c == 'B' || c == 'e' && inBracket:
-		t.out.WriteString(map[byte]string{'B': `\\`, 'e': `\x1b`}[c])
+		p.out.WriteString(map[byte]string{'B': `\\`, 'e': `\x1b`}[c])
 	case c == 'e':
-		t.out.WriteString(`\x1b`)
+		p.out.WriteString(`\x1b`)
 	case c == 'b':
-		t.out.WriteString(`\x08`)
+		p.out.WriteString(`\x08`)
 	case c == 'u' || c == 'U' || c == 'x':
-		return t.codePoint(c)
+		return p.codePoint(c)
 	case c >= '1' && c <= '9':
 		return sqlerr.Unsupported("a back reference in a regular expression")
 	case c == '0':
-		t.out.WriteString(`\x00`)
+		p.out.WriteString(`\x00`)
 	case c < utf8.RuneSelf && (c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z'):
 		return sqlerr.New(sqlerr.InvalidRegexp, `invalid regular expression: invalid escape \ sequence`)
 	default:
-		t.pos--
-		r, n := utf8.DecodeRuneInString(t.in[t.pos:])
-		t.pos += n
-		t.out.WriteString(regexp.QuoteMeta(string(r)))
+		p.pos--
+		r, n := utf8.DecodeRuneInString(p.in[p.pos:])
+		p.pos += n
+		p.out.WriteString(regexp.QuoteMeta(string(r)))
 		if inBracket && strings.ContainsRune("-^&~", r) && regexp.QuoteMeta(string(r)) == string(r) {
-			s := t.out.String()
-			t.out.Reset()
-			t.out.WriteString(s[:len(s)-1] + `\` + string(r))
+			s := p.out.String()
+			p.out.Reset()
+			p.out.WriteString(s[:len(s)-1] + `\` + string(r))
 		}
 	}
 	return nil
 }
 
-func (t *parser) codePoint(c byte) error {
+func (p *parser) codePoint(c byte) error {
 	n := map[byte]int{'u': 4, 'U': 8, 'x': 6}[c]
-	end := t.pos
-	for end < len(t.in) && end-t.pos < n && strings.IndexByte("0123456789abcdefABCDEF", t.in[end]) >= 0 {
+	end := p.pos
+	for end < len(p.in) && end-p.pos < n && strings.IndexByte("0123456789abcdefABCDEF", p.in[end]) >= 0 {
 		end++
 	}
-	if end == t.pos || c != 'x' && end-t.pos != n {
+	if end == p.pos || c != 'x' && end-p.pos != n {
 		return sqlerr.New(sqlerr.InvalidRegexp, `invalid regular expression: invalid escape \ sequence`)
 	}
-	t.out.WriteString(`\x{` + t.in[t.pos:end] + `}`)
-	t.pos = end
+	p.out.WriteString(`\x{` + p.in[p.pos:end] + `}`)
+	p.pos = end
 	return nil
 }
 
 // bracket translates a bracket expression [...] to Go's syntax. Inside it, backslash escapes apply,
 // and [ is a literal unless it starts a class such as [:alpha:].
-func (t *parser) bracket() error {
-	if rest := t.in[t.pos:]; strings.HasPrefix(rest, "[[:<:]]") || strings.HasPrefix(rest, "[[:>:]]") {
-		t.out.WriteString(`\b`)
-		t.pos += 7
+func (p *parser) bracket() error {
+	if rest := p.in[p.pos:]; strings.HasPrefix(rest, "[[:<:]]") || strings.HasPrefix(rest, "[[:>:]]") {
+		p.out.WriteString(`\b`)
+		p.pos += 7
 		return nil
 	}
-	t.out.WriteByte('[')
-	t.pos++
-	if t.pos < len(t.in) && t.in[t.pos] == '^' {
-		t.out.WriteByte('^')
-		t.pos++
+	p.out.WriteByte('[')
+	p.pos++
+	if p.pos < len(p.in) && p.in[p.pos] == '^' {
+		p.out.WriteByte('^')
+		p.pos++
 	}
-	for first := true; t.pos < len(t.in); first = false {
-		c := t.in[t.pos]
+	for first := true; p.pos < len(p.in); first = false {
+		c := p.in[p.pos]
 		switch {
 		case c == ']' && !first:
-			t.out.WriteByte(']')
-			t.pos++
+			p.out.WriteByte(']')
+			p.pos++
 			return nil
 		case c == '\\':
-			if err := t.escape(true); err != nil {
+			if err := p.escape(true); err != nil {
 				return err
 			}
 			continue
 		case c == '[':
-			if err := t.class(); err != nil {
+			if err := p.class(); err != nil {
 				return err
 			}
 			continue
 		case c == ']':
-			t.out.WriteString(`\]`)
+			p.out.WriteString(`\]`)
 		case c == '&' || c == '~':
-			t.out.WriteString(`\x` + map[byte]string{'&': "26", '~': "7e"}[c])
+			p.out.WriteString(`\x` + map[byte]string{'&': "26", '~': "7e"}[c])
 		default:
-			t.out.WriteByte(c)
+			p.out.WriteByte(c)
 		}
-		t.pos++
+		p.pos++
 	}
 	return sqlerr.New(sqlerr.InvalidRegexp, "invalid regular expression: brackets [] not balanced")
 }
 
 // class translates a [ inside a bracket expression, which either starts a class such as [:alpha:]
 // or is a literal.
-func (t *parser) class() error {
-	rest := t.in[t.pos:]
+func (p *parser) class() error {
+	rest := p.in[p.pos:]
 	if strings.HasPrefix(rest, "[.") || strings.HasPrefix(rest, "[=") {
 		return sqlerr.Unsupported("a collating element in a regular expression")
 	}
@@ -142,12 +142,12 @@ func (t *parser) class() error {
 			if wide, ok := wideClasses[name]; ok {
 				name = wide
 			}
-			t.out.WriteString(name)
-			t.pos += end + 2
+			p.out.WriteString(name)
+			p.pos += end + 2
 			return nil
 		}
 	}
-	t.out.WriteString(`\[`)
-	t.pos++
+	p.out.WriteString(`\[`)
+	p.pos++
 	return nil
 }

@@ -14,7 +14,7 @@ import (
 // aggregate is the hash aggregation operator.
 type aggregate struct {
 	sources // input columns of the grouping keys
-	q       *flow.Runtime
+	rt      *flow.Runtime
 	groupBy []*eval.Program
 	calls   []aggCall
 	sets    [][]int // indexes into groupBy; a plain GROUP BY has one set
@@ -54,7 +54,7 @@ func (b *builder) aggregate(n *plan.Aggregate) (flow.Operator, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := &aggregate{q: b.Runtime(), sources: sources{input: input}, types: flow.TypesOf(n.Out), inTypes: flow.TypesOf(n.Input.Columns()), sets: n.GroupingSets, number: n.NumberSets, partial: n.Partial}
+	a := &aggregate{rt: b.Runtime(), sources: sources{input: input}, types: flow.TypesOf(n.Out), inTypes: flow.TypesOf(n.Input.Columns()), sets: n.GroupingSets, number: n.NumberSets, partial: n.Partial}
 	if a.groupBy, err = b.CompileAll(n.GroupBy); err != nil {
 		return nil, err
 	}
@@ -130,7 +130,7 @@ func (a *aggregate) release() {
 }
 
 func (a *aggregate) dropGroups() {
-	a.q.Mem.Release(a.held)
+	a.rt.Mem.Release(a.held)
 	a.held, a.out = 0, flow.BatchScan{}
 }
 
@@ -163,7 +163,7 @@ func (a *aggregate) run() error {
 	for _, set := range a.sets {
 		a.grouped = append(a.grouped, newGrouping(a, set))
 	}
-	if err := flow.Drain(a.q, a.input, func(b *column.Batch, _ bool) error { return a.add(b) }); err != nil {
+	if err := flow.Drain(a.rt, a.input, func(b *column.Batch, _ bool) error { return a.add(b) }); err != nil {
 		return err
 	}
 	var parts []*column.Batch
@@ -171,7 +171,7 @@ func (a *aggregate) run() error {
 		if err := g.parts.Flush(); err != nil {
 			return err
 		}
-		if err := a.q.Mem.Check(g.resultBytes()); err != nil {
+		if err := a.rt.Mem.Check(g.resultBytes()); err != nil {
 			return err
 		}
 		part, err := g.finish()
@@ -213,7 +213,7 @@ func inputWidth(inputs []aggInput, rows int) int64 {
 // between slices.
 func (a *aggregate) foldParts(b *column.Batch, to []*grouping, rows int) error {
 	for from := 0; from < b.N; from += rows {
-		if err := a.q.Check(); err != nil {
+		if err := a.rt.Check(); err != nil {
 			return err
 		}
 		if err := a.fold(b.Slice(from, min(from+rows, b.N)), to); err != nil {
@@ -225,13 +225,13 @@ func (a *aggregate) foldParts(b *column.Batch, to []*grouping, rows int) error {
 
 // fold evaluates the keys and arguments for b, and updates the given grouping sets.
 func (a *aggregate) fold(b *column.Batch, to []*grouping) error {
-	groups, err := flow.EvalAll(a.q.Ctx, a.groupBy, b)
+	groups, err := flow.EvalAll(a.rt.Ctx, a.groupBy, b)
 	if err != nil {
 		return err
 	}
 	inputs := make([]aggInput, len(a.calls))
 	for i := range a.calls {
-		if inputs[i], err = a.calls[i].eval(a.q, b); err != nil {
+		if inputs[i], err = a.calls[i].eval(a.rt, b); err != nil {
 			return err
 		}
 	}
@@ -241,7 +241,7 @@ func (a *aggregate) fold(b *column.Batch, to []*grouping) error {
 	for _, g := range to {
 		// While spilling, the rows of new groups go to disk, so the hash table does not grow.
 		if !a.spilling {
-			if err := a.q.Mem.Check(g.growth(b.N)); err != nil {
+			if err := a.rt.Mem.Check(g.growth(b.N)); err != nil {
 				return err
 			}
 		}
@@ -255,7 +255,7 @@ func (a *aggregate) fold(b *column.Batch, to []*grouping) error {
 	}
 	grown := total - a.held
 	a.held = total
-	return a.q.Mem.Reserve(grown)
+	return a.rt.Mem.Reserve(grown)
 }
 
 // aggInput holds one call's argument and sort key vectors for a batch, and the rows that pass its
@@ -265,18 +265,18 @@ type aggInput struct {
 	rows []uint32
 }
 
-func (c *aggCall) eval(q *flow.Runtime, b *column.Batch) (aggInput, error) {
+func (c *aggCall) eval(rt *flow.Runtime, b *column.Batch) (aggInput, error) {
 	in := aggInput{}
 	var sel column.Bitmap
 	if c.filter != nil {
 		sel = column.NewBitmap(b.N)
-		if err := c.filter.Filter(q.Ctx, b, nil, sel); err != nil {
+		if err := c.filter.Filter(rt.Ctx, b, nil, sel); err != nil {
 			return in, err
 		}
 		in.rows = sel.Positions(0, []uint32{})
 	}
 	for _, p := range append(c.args[:len(c.args):len(c.args)], c.keys...) {
-		v, err := c.read(p, q, b, sel)
+		v, err := c.read(p, rt, b, sel)
 		if err != nil {
 			return in, err
 		}
@@ -292,9 +292,9 @@ func (c *aggCall) eval(q *flow.Runtime, b *column.Batch) (aggInput, error) {
 
 // read evaluates an argument or sort key. If the aggregate accepts it, a numeric is returned as a
 // scaled integer, except with ORDER BY, whose buffered rows must have the declared type.
-func (c *aggCall) read(p *eval.Program, q *flow.Runtime, b *column.Batch, sel column.Bitmap) (*column.Vector, error) {
+func (c *aggCall) read(p *eval.Program, rt *flow.Runtime, b *column.Batch, sel column.Bitmap) (*column.Vector, error) {
 	if c.order == nil && c.spec.AcceptsScaled() {
-		return p.EvalScaled(q.Ctx, b, sel)
+		return p.EvalScaled(rt.Ctx, b, sel)
 	}
-	return p.Eval(q.Ctx, b, sel)
+	return p.Eval(rt.Ctx, b, sel)
 }

@@ -43,7 +43,7 @@ func newGrouping(a *aggregate, set []int) *grouping {
 				once.Distinct = false
 				spec = &once
 			}
-			kept = flow.NewBuffer(a.q, append([]schema.Type{schema.Int64}, c.types...))
+			kept = flow.NewBuffer(a.rt, append([]schema.Type{schema.Int64}, c.types...))
 		}
 		g.accs = append(g.accs, spec.New())
 		g.orderedInput = append(g.orderedInput, kept)

@@ -11,7 +11,7 @@ import (
 // mergeAgg merges the partial aggregates that servers return. If one server had all rows of a group
 // and already finalized it, the group is passed through.
 type mergeAgg struct {
-	q     *flow.Runtime
+	rt    *flow.Runtime
 	input flow.Operator
 	node  *plan.MergeAgg
 	types []schema.Type
@@ -34,7 +34,7 @@ type mergeAgg struct {
 
 func (b *builder) mergeAgg(n *plan.MergeAgg) (flow.Operator, error) {
 	input, err := b.Build(n.Input)
-	return &mergeAgg{q: b.Runtime(), input: input, node: n, types: flow.TypesOf(n.Input.Columns())}, err
+	return &mergeAgg{rt: b.Runtime(), input: input, node: n, types: flow.TypesOf(n.Input.Columns())}, err
 }
 
 func (m *mergeAgg) Open() error {
@@ -54,13 +54,13 @@ func (m *mergeAgg) release() {
 	if m.rest != nil {
 		m.rest.Close()
 	}
-	m.q.Mem.Release(m.doneBytes)
+	m.rt.Mem.Release(m.doneBytes)
 	m.ready, m.done, m.doneBytes, m.doneReturned, m.doneSpill, m.parts, m.rest = false, nil, 0, 0, nil, nil, nil
 }
 
 // drop releases the memory of the merged groups.
 func (m *mergeAgg) drop() {
-	m.q.Mem.Release(m.held)
+	m.rt.Mem.Release(m.held)
 	m.held, m.out = 0, flow.BatchScan{}
 }
 
@@ -90,7 +90,7 @@ func (m *mergeAgg) Next() (*column.Batch, error) {
 			return nil, nil
 		}
 		m.drop()
-		m.rest = &mergeAgg{q: m.q, input: in, node: m.node, types: m.types, level: m.level + 1}
+		m.rest = &mergeAgg{rt: m.rt, input: in, node: m.node, types: m.types, level: m.level + 1}
 		if err := m.rest.Open(); err != nil {
 			return nil, err
 		}
@@ -121,7 +121,7 @@ func (m *mergeAgg) run() error {
 	if merger.add == nil {
 		merger = m.merger()
 	}
-	if err := m.q.Mem.Check(merger.results()); err != nil {
+	if err := m.rt.Mem.Check(merger.results()); err != nil {
 		return err
 	}
 	result, err := merger.finish()
@@ -131,14 +131,14 @@ func (m *mergeAgg) run() error {
 
 // groupPusher is an operator that can emit finalized groups as well as partial ones.
 type groupPusher interface {
-	pushGroups(want *plan.GroupPushdown, emit func(b *column.Batch, finished bool) error) error
+	pushGroups(pushdown *plan.GroupPushdown, emit func(b *column.Batch, finished bool) error) error
 }
 
 func (m *mergeAgg) pushGroups(emit func(b *column.Batch, finished bool) error) error {
 	if p, ok := m.input.(groupPusher); ok && m.node.GroupingSets == nil {
 		return p.pushGroups(&m.node.Pushdown, emit)
 	}
-	return flow.Drain(m.q, m.input, func(b *column.Batch, _ bool) error { return emit(b, false) })
+	return flow.Drain(m.rt, m.input, func(b *column.Batch, _ bool) error { return emit(b, false) })
 }
 
 // partialMerger abstracts over reduce.Merger and reduce.SetsMerger.

@@ -21,8 +21,8 @@ func (m *mergeAgg) nextDone() (*column.Batch, error) {
 // are already in memory and spills the other rows to disk.
 func (m *mergeAgg) mergeOrSpill(merger *partialMerger, b *column.Batch) error {
 	growth := merger.growth(b.N)
-	if m.parts == nil && m.held > 0 && merger.find != nil && m.q.CanSpill() && m.level < flow.MaxSpillLevel && m.q.Mem.UnderPressure(growth/2) {
-		m.parts = m.q.NewSpillPartitions("aggregation", m.types, m.level)
+	if m.parts == nil && m.held > 0 && merger.find != nil && m.rt.CanSpill() && m.level < flow.MaxSpillLevel && m.rt.Mem.UnderPressure(growth/2) {
+		m.parts = m.rt.NewSpillPartitions("aggregation", m.types, m.level)
 	}
 	if m.parts != nil {
 		known, others, err := merger.split(b)
@@ -37,7 +37,7 @@ func (m *mergeAgg) mergeOrSpill(merger *partialMerger, b *column.Batch) error {
 		}
 		g := flow.Gatherer{}
 		b = g.Take(b, known)
-	} else if err := m.q.Mem.Check(growth); err != nil {
+	} else if err := m.rt.Mem.Check(growth); err != nil {
 		return err
 	}
 	if err := merger.add(b); err != nil {
@@ -45,15 +45,15 @@ func (m *mergeAgg) mergeOrSpill(merger *partialMerger, b *column.Batch) error {
 	}
 	grown := merger.bytes() - m.held
 	m.held += grown
-	return m.q.Mem.Reserve(grown)
+	return m.rt.Mem.Reserve(grown)
 }
 
 // bufferFinalized buffers a batch of finalized groups, spilling under memory pressure.
 func (m *mergeAgg) bufferFinalized(b *column.Batch) error {
 	n := flow.BatchBytes(b)
-	if m.doneSpill == nil && len(m.done) > 0 && m.q.CanSpill() && m.q.Mem.UnderPressure(n) {
+	if m.doneSpill == nil && len(m.done) > 0 && m.rt.CanSpill() && m.rt.Mem.UnderPressure(n) {
 		var err error
-		if m.doneSpill, err = m.q.NewRowFile("aggregation", flow.TypesOf(m.node.Columns())); err != nil {
+		if m.doneSpill, err = m.rt.NewRowFile("aggregation", flow.TypesOf(m.node.Columns())); err != nil {
 			return err
 		}
 	}
@@ -62,7 +62,7 @@ func (m *mergeAgg) bufferFinalized(b *column.Batch) error {
 	}
 	m.done = append(m.done, b)
 	m.doneBytes += n
-	return m.q.Mem.Reserve(n)
+	return m.rt.Mem.Reserve(n)
 }
 
 // split separates the rows of existing groups from the rest.
@@ -98,7 +98,7 @@ func (a *aggregate) openSpilledPartition() (bool, error) {
 		for _, g := range a.grouped {
 			g.table, g.accs = nil, nil
 		}
-		a.rest = &aggregate{q: a.q, sources: sources{input: in}, groupBy: a.groupBy, calls: a.calls, sets: a.sets[a.set : a.set+1],
+		a.rest = &aggregate{rt: a.rt, sources: sources{input: in}, groupBy: a.groupBy, calls: a.calls, sets: a.sets[a.set : a.set+1],
 			number: a.number, first: a.first + a.set, partial: a.partial, types: a.types, inTypes: a.inTypes, level: a.level + 1}
 		return true, a.rest.Open()
 	}
@@ -108,14 +108,14 @@ func (a *aggregate) openSpilledPartition() (bool, error) {
 // add aggregates a batch into every grouping set. It switches to spilling to disk if the hash
 // tables would grow under memory pressure.
 func (a *aggregate) add(b *column.Batch) error {
-	if !a.spilling && a.held > 0 && a.q.CanSpill() && a.level < flow.MaxSpillLevel && len(a.groupBy) > 0 {
+	if !a.spilling && a.held > 0 && a.rt.CanSpill() && a.level < flow.MaxSpillLevel && len(a.groupBy) > 0 {
 		more := int64(0)
 		for _, g := range a.grouped {
 			// Growing a hash table doubles its arrays and frees the old ones, so only half of the
 			// allocation is a net increase. Also leave memory for the final results.
 			more += g.growth(b.N)/2 + g.resultBytes()
 		}
-		a.spilling = a.q.Mem.UnderPressure(more)
+		a.spilling = a.rt.Mem.UnderPressure(more)
 	}
 	if a.spilling {
 		return a.addOrSpill(b)
@@ -134,7 +134,7 @@ func (a *aggregate) addOrSpill(b *column.Batch) error {
 		}
 		// Re-evaluate the keys for each grouping set, because the call of fold below overwrites the
 		// vectors that EvalAll returned.
-		groups, err := flow.EvalAll(a.q.Ctx, a.groupBy, b)
+		groups, err := flow.EvalAll(a.rt.Ctx, a.groupBy, b)
 		if err != nil {
 			return err
 		}
@@ -142,7 +142,7 @@ func (a *aggregate) addOrSpill(b *column.Batch) error {
 		g.table.Find(g.columns(groups), ids)
 		known, others := splitRows(ids)
 		if g.parts == nil {
-			g.parts = a.q.NewSpillPartitions("aggregation", a.inTypes, a.level)
+			g.parts = a.rt.NewSpillPartitions("aggregation", a.inTypes, a.level)
 		}
 		if err := g.parts.AddSelected(b, g.cols, others); err != nil {
 			return err
@@ -154,5 +154,5 @@ func (a *aggregate) addOrSpill(b *column.Batch) error {
 			}
 		}
 	}
-	return a.q.Check()
+	return a.rt.Check()
 }

@@ -36,13 +36,13 @@ func (b *builder) side(n *plan.Leaf, j *plan.LeafJoin) (*broadcastInput, error) 
 		build = b.prefetch
 	}
 	op, err := build(j.Build)
-	s := &broadcastInput{q: b.q, input: op, rows: flow.NewBatchAccumulator(b.Runtime(), flow.TypesOf(j.Build.Columns())), join: j}
+	bi := &broadcastInput{q: b.q, input: op, rows: flow.NewBatchAccumulator(b.Runtime(), flow.TypesOf(j.Build.Columns())), join: j}
 	if b.sub != nil && b.sub.repeats {
 		w := walker{}
 		w.node(j.Build, 1)
-		s.invariant = w.invariant()
+		bi.invariant = w.invariant()
 	}
-	return s, err
+	return bi, err
 }
 
 // sendsSide reports whether servers send the build side of j directly to each other, bypassing the
@@ -61,37 +61,37 @@ func (b *builder) near(n plan.Node) bool {
 
 // begin starts computing the build side by opening its input, unless the hash table from an earlier
 // execution is still cached.
-func (s *broadcastInput) begin() error {
-	if s.from != nil {
-		return s.from.beginSides()
+func (bi *broadcastInput) begin() error {
+	if bi.from != nil {
+		return bi.from.beginSides()
 	}
-	if s.table != nil || s.begun {
+	if bi.table != nil || bi.begun {
 		return nil
 	}
-	s.begun = true
-	return s.input.Open()
+	bi.begun = true
+	return bi.input.Open()
 }
 
-func (s *broadcastInput) end() {
-	if s.begun {
-		s.input.Close()
-		s.begun = false
+func (bi *broadcastInput) end() {
+	if bi.begun {
+		bi.input.Close()
+		bi.begun = false
 	}
 }
 
 // build returns the table, building it on first use.
-func (s *broadcastInput) build() (*jointable.Table, error) {
-	if s.table != nil {
-		return s.table, nil
+func (bi *broadcastInput) build() (*jointable.Table, error) {
+	if bi.table != nil {
+		return bi.table, nil
 	}
-	if err := s.begin(); err != nil {
+	if err := bi.begin(); err != nil {
 		return nil, err
 	}
-	defer s.end()
-	if err := flow.Drain(s.q.Runtime, s.input, s.add); err != nil {
+	defer bi.end()
+	if err := flow.Drain(bi.q.Runtime, bi.input, bi.add); err != nil {
 		return nil, err
 	}
-	rows, err := s.rows.Batch()
+	rows, err := bi.rows.Batch()
 	if err != nil {
 		return nil, err
 	}
@@ -99,38 +99,38 @@ func (s *broadcastInput) build() (*jointable.Table, error) {
 		// Expand constant vectors to one value per row, which is the form that servers require.
 		rows.Cols[i] = v.Flatten()
 	}
-	if s.q.env.Leaves.BuildsHashTables() {
-		s.table = jointable.Bare(rows, s.join.BuildKeys)
-		return s.table, nil
+	if bi.q.env.Leaves.BuildsHashTables() {
+		bi.table = jointable.Bare(rows, bi.join.BuildKeys)
+		return bi.table, nil
 	}
-	if err := s.q.Mem.Check(jointable.MaxBuildBytes(rows.N)); err != nil {
+	if err := bi.q.Mem.Check(jointable.MaxBuildBytes(rows.N)); err != nil {
 		return nil, err
 	}
-	s.table = jointable.Build(rows, s.join.BuildKeys)
-	s.held = s.table.Bytes()
-	return s.table, s.q.Mem.Reserve(s.held)
+	bi.table = jointable.Build(rows, bi.join.BuildKeys)
+	bi.held = bi.table.Bytes()
+	return bi.table, bi.q.Mem.Reserve(bi.held)
 }
 
-func (s *broadcastInput) add(b *column.Batch, owned bool) error {
-	if limit := s.join.SwapRows; limit > 0 && float64(s.rows.Rows+b.N) > limit && s.q.env.OnLargeBuild != nil {
-		if err := s.q.env.OnLargeBuild(s.join); err != nil {
+func (bi *broadcastInput) add(b *column.Batch, owned bool) error {
+	if limit := bi.join.SwapRows; limit > 0 && float64(bi.rows.Rows+b.N) > limit && bi.q.env.OnLargeBuild != nil {
+		if err := bi.q.env.OnLargeBuild(bi.join); err != nil {
 			return err
 		}
 	}
-	return s.rows.Add(b, owned)
+	return bi.rows.Add(b, owned)
 }
 
 // free releases the hash table after a run of the leaf, unless later runs can reuse it.
-func (s *broadcastInput) free() {
-	if s.from != nil {
-		s.from.Close()
+func (bi *broadcastInput) free() {
+	if bi.from != nil {
+		bi.from.Close()
 		return
 	}
-	s.end()
-	if s.invariant && s.table != nil {
+	bi.end()
+	if bi.invariant && bi.table != nil {
 		return
 	}
-	s.q.Mem.Release(s.held)
-	s.table, s.held = nil, 0
-	s.rows.Free()
+	bi.q.Mem.Release(bi.held)
+	bi.table, bi.held = nil, 0
+	bi.rows.Free()
 }

@@ -12,7 +12,7 @@ import (
 // distinct streams the first occurrence of each key. Under memory pressure it spills unseen keys to
 // hash partitions and deduplicates them after the input ends.
 type distinct struct {
-	q     *flow.Runtime
+	rt    *flow.Runtime
 	input flow.Operator
 	types []schema.Type   // input types
 	on    []*eval.Program // DISTINCT ON keys; nil means all columns
@@ -35,13 +35,13 @@ func (b *builder) distinct(n *plan.Distinct) (flow.Operator, error) {
 	}
 	types := flow.TypesOf(n.Input.Columns())
 	if n.On == nil {
-		return &distinct{q: b.Runtime(), input: input, types: types}, nil
+		return &distinct{rt: b.Runtime(), input: input, types: types}, nil
 	}
 	on, err := b.CompileAll(n.On)
 	if err == nil && sortedBy(n.Input, n.On) {
-		return &sortedDistinct{q: b.Runtime(), input: input, on: on}, nil
+		return &sortedDistinct{rt: b.Runtime(), input: input, on: on}, nil
 	}
-	return &distinct{q: b.Runtime(), input: input, types: types, on: on}, err
+	return &distinct{rt: b.Runtime(), input: input, types: types, on: on}, err
 }
 
 func (d *distinct) Open() error {
@@ -60,7 +60,7 @@ func (d *distinct) release() {
 
 // drop releases the hash table.
 func (d *distinct) drop() {
-	d.q.Mem.Release(d.held)
+	d.rt.Mem.Release(d.held)
 	d.held, d.seen = 0, nil
 }
 
@@ -96,7 +96,7 @@ func (d *distinct) add(b *column.Batch) error {
 	cols := b.Cols[:len(d.types)]
 	if d.on != nil {
 		var err error
-		if cols, err = flow.EvalAll(d.q.Ctx, d.on, b); err != nil {
+		if cols, err = flow.EvalAll(d.rt.Ctx, d.on, b); err != nil {
 			return err
 		}
 	}
@@ -105,8 +105,8 @@ func (d *distinct) add(b *column.Batch) error {
 	}
 	d.ids = rowsOf(d.ids, b.N)
 	growth := d.seen.Growth(b.N)
-	if d.parts == nil && d.seen.Len() > 0 && d.q.CanSpill() && d.level < flow.MaxSpillLevel && d.q.Mem.UnderPressure(growth/2) {
-		d.parts = d.q.NewSpillPartitions("DISTINCT", d.types, d.level)
+	if d.parts == nil && d.seen.Len() > 0 && d.rt.CanSpill() && d.level < flow.MaxSpillLevel && d.rt.Mem.UnderPressure(growth/2) {
+		d.parts = d.rt.NewSpillPartitions("DISTINCT", d.types, d.level)
 	}
 	if d.parts != nil {
 		d.seen.Find(cols, d.ids)
@@ -114,9 +114,9 @@ func (d *distinct) add(b *column.Batch) error {
 		if err := d.parts.AddSelected(b, cols, others); err != nil {
 			return err
 		}
-		return d.q.Check()
+		return d.rt.Check()
 	}
-	if err := d.q.Mem.Check(growth); err != nil {
+	if err := d.rt.Mem.Check(growth); err != nil {
 		return err
 	}
 	before := d.seen.Len()
@@ -124,10 +124,10 @@ func (d *distinct) add(b *column.Batch) error {
 	d.pos = kernel.Fresh(d.ids, before, d.pos)
 	grown := d.seen.Bytes() - d.held
 	d.held += grown
-	if err := d.q.Mem.Reserve(grown); err != nil {
+	if err := d.rt.Mem.Reserve(grown); err != nil {
 		return err
 	}
-	return d.q.Check()
+	return d.rt.Check()
 }
 
 // nextRest returns the next batch from the spilled partitions.
@@ -148,7 +148,7 @@ func (d *distinct) nextRest() (*column.Batch, error) {
 			return nil, nil
 		}
 		d.drop()
-		d.rest = &distinct{q: d.q, input: in, types: d.types, on: d.on, level: d.level + 1}
+		d.rest = &distinct{rt: d.rt, input: in, types: d.types, on: d.on, level: d.level + 1}
 		if err := d.rest.Open(); err != nil {
 			return nil, err
 		}
@@ -157,7 +157,7 @@ func (d *distinct) nextRest() (*column.Batch, error) {
 
 // sortedDistinct implements DISTINCT ON over sorted input by comparing adjacent rows.
 type sortedDistinct struct {
-	q     *flow.Runtime
+	rt    *flow.Runtime
 	input flow.Operator
 	on    []*eval.Program
 	last  []*column.Vector // key of the previous row, or nil
@@ -183,35 +183,35 @@ func sortedBy(n plan.Node, on []plan.Expr) bool {
 	return true
 }
 
-func (a *sortedDistinct) Open() error {
-	a.last = nil
-	return a.input.Open()
+func (d *sortedDistinct) Open() error {
+	d.last = nil
+	return d.input.Open()
 }
 
-func (a *sortedDistinct) Close() { a.input.Close() }
+func (d *sortedDistinct) Close() { d.input.Close() }
 
-func (a *sortedDistinct) Next() (*column.Batch, error) {
+func (d *sortedDistinct) Next() (*column.Batch, error) {
 	for {
-		b, err := a.input.Next()
+		b, err := d.input.Next()
 		if err != nil || b == nil {
 			return nil, err
 		}
-		cols, err := flow.EvalAll(a.q.Ctx, a.on, b)
+		cols, err := flow.EvalAll(d.rt.Ctx, d.on, b)
 		if err != nil {
 			return nil, err
 		}
-		a.pos = a.pos[:0]
+		d.pos = d.pos[:0]
 		for i := range b.N {
-			if i > 0 && !sameRows(cols, i-1, cols, i) || i == 0 && (a.last == nil || !sameRows(a.last, 0, cols, 0)) {
-				a.pos = append(a.pos, uint32(i))
+			if i > 0 && !sameRows(cols, i-1, cols, i) || i == 0 && (d.last == nil || !sameRows(d.last, 0, cols, 0)) {
+				d.pos = append(d.pos, uint32(i))
 			}
 		}
 		own := flow.Gatherer{}
-		a.last = own.Take(&column.Batch{N: b.N, Cols: cols}, []uint32{uint32(b.N - 1)}).Cols
-		if len(a.pos) > 0 {
-			return a.g.Take(b, a.pos), nil
+		d.last = own.Take(&column.Batch{N: b.N, Cols: cols}, []uint32{uint32(b.N - 1)}).Cols
+		if len(d.pos) > 0 {
+			return d.g.Take(b, d.pos), nil
 		}
-		if err := a.q.Check(); err != nil {
+		if err := d.rt.Check(); err != nil {
 			return nil, err
 		}
 	}

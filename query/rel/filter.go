@@ -9,7 +9,7 @@ import (
 
 // filter keeps the rows for which a condition is true.
 type filter struct {
-	q     *flow.Runtime
+	rt    *flow.Runtime
 	input flow.Operator
 	cond  *eval.Program
 	bits  column.Bitmap
@@ -27,7 +27,7 @@ func (b *builder) filter(n *plan.Filter) (flow.Operator, error) {
 
 func (b *builder) filterOver(input flow.Operator, e plan.Expr) (flow.Operator, error) {
 	cond, err := b.Compile(e)
-	return &filter{q: b.Runtime(), input: input, cond: cond}, err
+	return &filter{rt: b.Runtime(), input: input, cond: cond}, err
 }
 
 func (f *filter) Open() error { return f.input.Open() }
@@ -42,7 +42,7 @@ func (f *filter) Next() (*column.Batch, error) {
 		if b, err = f.apply(b); err != nil || b.N > 0 {
 			return b, err
 		}
-		if err := f.q.Check(); err != nil {
+		if err := f.rt.Check(); err != nil {
 			return nil, err
 		}
 	}
@@ -55,7 +55,7 @@ func (f *filter) apply(b *column.Batch) (*column.Batch, error) {
 		f.bits = make(column.Bitmap, w)
 	}
 	f.bits = f.bits[:w]
-	if err := f.cond.Filter(f.q.Ctx, b, nil, f.bits); err != nil {
+	if err := f.cond.Filter(f.rt.Ctx, b, nil, f.bits); err != nil {
 		return nil, err
 	}
 	f.pos = f.bits.Positions(0, f.pos[:0])

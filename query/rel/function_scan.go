@@ -10,7 +10,7 @@ import (
 
 // functionScan is a function in FROM.
 type functionScan struct {
-	q          *flow.Runtime
+	rt         *flow.Runtime
 	call       *plan.Call
 	args       []*eval.Program
 	scalar     *eval.Program // the compiled call of a scalar function; nil for a set-returning one
@@ -22,7 +22,7 @@ type functionScan struct {
 }
 
 func (b *builder) functionScan(n *plan.FunctionScan) (flow.Operator, error) {
-	f := &functionScan{q: b.Runtime(), call: n.Call, ordinality: n.Ordinality, types: flow.TypesOf(n.Out)}
+	f := &functionScan{rt: b.Runtime(), call: n.Call, ordinality: n.Ordinality, types: flow.TypesOf(n.Out)}
 	var err error
 	if !n.Call.Fn.Set {
 		f.scalar, err = b.Compile(n.Call)
@@ -39,7 +39,7 @@ func (f *functionScan) Open() error {
 
 func (f *functionScan) Close() {
 	f.read, f.scan = false, flow.BatchScan{}
-	f.q.Mem.Release(f.held)
+	f.rt.Mem.Release(f.held)
 	f.held = 0
 }
 
@@ -70,14 +70,14 @@ func (f *functionScan) rows() (*column.Batch, error) {
 	}
 	out := &column.Batch{N: b.N, Cols: cols}
 	f.held = flow.BatchBytes(out)
-	return out, f.q.Mem.Reserve(f.held)
+	return out, f.rt.Mem.Reserve(f.held)
 }
 
 // call1 calls the function. One call suffices because the arguments read no input columns.
 func (f *functionScan) call1() (*column.Batch, error) {
 	one := &column.Batch{N: 1}
 	if f.scalar != nil {
-		v, err := f.scalar.Eval(f.q.Ctx, one, nil)
+		v, err := f.scalar.Eval(f.rt.Ctx, one, nil)
 		if err != nil {
 			return nil, err
 		}
@@ -85,7 +85,7 @@ func (f *functionScan) call1() (*column.Batch, error) {
 		own.AppendFrom(v, 0)
 		return &column.Batch{N: 1, Cols: []*column.Vector{own}}, nil
 	}
-	vecs, err := flow.EvalAll(f.q.Ctx, f.args, one)
+	vecs, err := flow.EvalAll(f.rt.Ctx, f.args, one)
 	if err != nil {
 		return nil, err
 	}
@@ -93,5 +93,5 @@ func (f *functionScan) call1() (*column.Batch, error) {
 	for i, v := range vecs {
 		args[i] = v.Value(0)
 	}
-	return f.call.Fn.EvalSet(f.q.Ctx, args)
+	return f.call.Fn.EvalSet(f.rt.Ctx, args)
 }

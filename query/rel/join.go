@@ -13,7 +13,7 @@ import (
 // left (probe) side. For each left batch, a matcher produces candidate pairs and the residual
 // predicate filters them. Outer, semi and anti joins also track which rows matched.
 type joiner struct {
-	q           *flow.Runtime
+	rt          *flow.Runtime
 	node        *plan.Join
 	flipped     bool // right semi or right anti join
 	left, right flow.Operator
@@ -80,18 +80,18 @@ type columnSwap struct {
 	out   column.Batch
 }
 
-func (m *columnSwap) Next() (*column.Batch, error) {
-	b, err := m.Operator.Next()
+func (s *columnSwap) Next() (*column.Batch, error) {
+	b, err := s.Operator.Next()
 	if err != nil || b == nil {
 		return nil, err
 	}
-	k := len(b.Cols) - m.first
-	m.out.N, m.out.Cols = b.N, append(append(m.out.Cols[:0], b.Cols[k:]...), b.Cols[:k]...)
-	return &m.out, nil
+	k := len(b.Cols) - s.first
+	s.out.N, s.out.Cols = b.N, append(append(s.out.Cols[:0], b.Cols[k:]...), b.Cols[:k]...)
+	return &s.out, nil
 }
 
 func (b *builder) joiner(n *plan.Join, flipped bool) (*joiner, error) {
-	j := &joiner{q: b.Runtime(), node: n, flipped: flipped, leftTypes: flow.TypesOf(n.Left.Columns()), rightTypes: flow.TypesOf(n.Right.Columns())}
+	j := &joiner{rt: b.Runtime(), node: n, flipped: flipped, leftTypes: flow.TypesOf(n.Left.Columns()), rightTypes: flow.TypesOf(n.Right.Columns())}
 	var err error
 	if j.left, err = b.Build(n.Left); err != nil {
 		return nil, err
@@ -215,7 +215,7 @@ func (j *joiner) nextRows() (*column.Batch, error) {
 		return nil, nil
 	}
 	for {
-		if err := j.q.Check(); err != nil {
+		if err := j.rt.Check(); err != nil {
 			return nil, err
 		}
 		if j.batch == nil {
@@ -368,7 +368,7 @@ func (j *joiner) applyResidual() error {
 		j.cond = make(column.Bitmap, w)
 	}
 	j.cond = j.cond[:w]
-	if err := j.residual.Filter(j.q.Ctx, &j.pair, nil, j.cond); err != nil {
+	if err := j.residual.Filter(j.rt.Ctx, &j.pair, nil, j.cond); err != nil {
 		return err
 	}
 	n := 0

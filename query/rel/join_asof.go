@@ -27,105 +27,105 @@ type asofMatcher struct {
 }
 
 func (b *builder) asofMatcher(j *joiner) (matcher, error) {
-	p := &asofMatcher{j: j, op: j.node.Asof.Op}
+	m := &asofMatcher{j: j, op: j.node.Asof.Op}
 	var err error
-	if p.left, err = b.Compile(j.node.Asof.Left); err != nil {
+	if m.left, err = b.Compile(j.node.Asof.Left); err != nil {
 		return nil, err
 	}
-	p.right, err = b.Compile(j.node.Asof.Right)
-	return p, err
+	m.right, err = b.Compile(j.node.Asof.Right)
+	return m, err
 }
 
-func (p *asofMatcher) index() error {
-	v, err := p.right.Eval(p.j.q.Ctx, p.j.side.rows, nil)
+func (m *asofMatcher) index() error {
+	v, err := m.right.Eval(m.j.rt.Ctx, m.j.side.rows, nil)
 	if err != nil {
 		return err
 	}
-	p.sorted, err = p.j.side.sortRows(v)
+	m.sorted, err = m.j.side.sortRows(v)
 	return err
 }
 
-func (p *asofMatcher) start(b *column.Batch) error {
-	keys, err := flow.EvalAll(p.j.q.Ctx, p.j.leftKeys, b)
+func (m *asofMatcher) start(b *column.Batch) error {
+	keys, err := flow.EvalAll(m.j.rt.Ctx, m.j.leftKeys, b)
 	if err != nil {
 		return err
 	}
-	p.first = rowsOf(p.first, b.N)
-	if p.j.side.table != nil {
-		p.j.side.table.First(keys, p.first)
+	m.first = rowsOf(m.first, b.N)
+	if m.j.side.table != nil {
+		m.j.side.table.First(keys, m.first)
 	}
-	p.rows, p.l = b.N, 0
-	p.bound, err = p.left.Eval(p.j.q.Ctx, b, nil)
-	if err != nil || p.j.residual == nil {
+	m.rows, m.l = b.N, 0
+	m.bound, err = m.left.Eval(m.j.rt.Ctx, b, nil)
+	if err != nil || m.j.residual == nil {
 		return err
 	}
-	return p.choose()
+	return m.choose()
 }
 
 // choose finds matches under a residual predicate, trying candidates from the nearest outward.
-func (p *asofMatcher) choose() error {
-	p.chosen, p.todo, p.places = rowsOf(p.chosen, p.rows), rowsOf(p.todo, p.rows)[:0], p.places[:0]
-	for i := range p.rows {
-		at := p.nearest(i)
-		p.chosen[i], p.places = kernel.NoRow, append(p.places, at)
+func (m *asofMatcher) choose() error {
+	m.chosen, m.todo, m.places = rowsOf(m.chosen, m.rows), rowsOf(m.todo, m.rows)[:0], m.places[:0]
+	for i := range m.rows {
+		at := m.nearest(i)
+		m.chosen[i], m.places = kernel.NoRow, append(m.places, at)
 		if at >= 0 {
-			p.todo = append(p.todo, uint32(i))
+			m.todo = append(m.todo, uint32(i))
 		}
 	}
-	for len(p.todo) > 0 {
-		if err := p.j.q.Check(); err != nil {
+	for len(m.todo) > 0 {
+		if err := m.j.rt.Check(); err != nil {
 			return err
 		}
-		if err := p.testCandidates(); err != nil {
+		if err := m.testCandidates(); err != nil {
 			return err
 		}
-		rest := p.todo[:0]
-		for _, i := range p.todo {
-			if p.chosen[i] != kernel.NoRow {
+		rest := m.todo[:0]
+		for _, i := range m.todo {
+			if m.chosen[i] != kernel.NoRow {
 				continue
 			}
-			if p.places[i] = p.nextCandidate(int(i)); p.places[i] >= 0 {
+			if m.places[i] = m.nextCandidate(int(i)); m.places[i] >= 0 {
 				rest = append(rest, i)
 			}
 		}
-		p.todo = rest
+		m.todo = rest
 	}
 	return nil
 }
 
 // testCandidates evaluates the residual predicate on the current candidate of each row in todo.
-func (p *asofMatcher) testCandidates() error {
-	j := p.j
-	for from := 0; from < len(p.todo); from += flow.BatchRows {
-		part := p.todo[from:min(from+flow.BatchRows, len(p.todo))]
+func (m *asofMatcher) testCandidates() error {
+	j := m.j
+	for from := 0; from < len(m.todo); from += flow.BatchRows {
+		part := m.todo[from:min(from+flow.BatchRows, len(m.todo))]
 		if j.lpos == nil {
 			j.lpos, j.rpos = make([]uint32, flow.BatchRows), make([]uint32, flow.BatchRows)
 		}
 		j.lpos, j.rpos = j.lpos[:len(part)], j.rpos[:len(part)]
 		for k, i := range part {
-			j.lpos[k], j.rpos[k] = i, p.sorted.rows[p.places[i]]
+			j.lpos[k], j.rpos[k] = i, m.sorted.rows[m.places[i]]
 		}
 		if err := j.applyResidual(); err != nil {
 			return err
 		}
 		for k, i := range j.lpos {
-			p.chosen[i] = j.rpos[k]
+			m.chosen[i] = j.rpos[k]
 		}
 	}
 	return nil
 }
 
 // nextCandidate returns the index in sorted of left row i's next candidate, or -1.
-func (p *asofMatcher) nextCandidate(i int) int {
-	from, to := p.sorted.group(p.first[i])
-	at := p.places[i]
+func (m *asofMatcher) nextCandidate(i int) int {
+	from, to := m.sorted.group(m.first[i])
+	at := m.places[i]
 	switch {
-	case p.op == ">=" || p.op == ">":
+	case m.op == ">=" || m.op == ">":
 		at--
-	case at > from && kernel.CompareRows(p.sorted.value, int(p.sorted.rows[at-1]), p.sorted.value, int(p.sorted.rows[at])) == 0:
+	case at > from && kernel.CompareRows(m.sorted.value, int(m.sorted.rows[at-1]), m.sorted.value, int(m.sorted.rows[at])) == 0:
 		at-- // among right rows with equal values the last one wins, so try them backward
 	default:
-		at = p.lastEqual(p.sorted.search(at, to, p.sorted.value, int(p.sorted.rows[at]), false), to)
+		at = m.lastEqual(m.sorted.search(at, to, m.sorted.value, int(m.sorted.rows[at]), false), to)
 	}
 	if at < from || at >= to {
 		return -1
@@ -134,32 +134,32 @@ func (p *asofMatcher) nextCandidate(i int) int {
 }
 
 // matchFor returns the right row that matches left row i, or NoRow.
-func (p *asofMatcher) matchFor(i int) uint32 {
-	if p.j.residual != nil {
-		return p.chosen[i]
+func (m *asofMatcher) matchFor(i int) uint32 {
+	if m.j.residual != nil {
+		return m.chosen[i]
 	}
-	if at := p.nearest(i); at >= 0 {
-		return p.sorted.rows[at]
+	if at := m.nearest(i); at >= 0 {
+		return m.sorted.rows[at]
 	}
 	return kernel.NoRow
 }
 
 // nearest returns the index in sorted of the row nearest to left row i, or -1.
-func (p *asofMatcher) nearest(i int) int {
-	if p.bound.IsNull(i) {
+func (m *asofMatcher) nearest(i int) int {
+	if m.bound.IsNull(i) {
 		return -1
 	}
-	from, to := p.sorted.group(p.first[i])
+	from, to := m.sorted.group(m.first[i])
 	var at int
-	switch p.op {
+	switch m.op {
 	case ">=":
-		at = p.sorted.search(from, to, p.bound, i, false) - 1
+		at = m.sorted.search(from, to, m.bound, i, false) - 1
 	case ">":
-		at = p.sorted.search(from, to, p.bound, i, true) - 1
+		at = m.sorted.search(from, to, m.bound, i, true) - 1
 	case "<=":
-		at = p.lastEqual(p.sorted.search(from, to, p.bound, i, true), to)
+		at = m.lastEqual(m.sorted.search(from, to, m.bound, i, true), to)
 	default:
-		at = p.lastEqual(p.sorted.search(from, to, p.bound, i, false), to)
+		at = m.lastEqual(m.sorted.search(from, to, m.bound, i, false), to)
 	}
 	if at < from || at >= to {
 		return -1
@@ -167,34 +167,34 @@ func (p *asofMatcher) nearest(i int) int {
 	return at
 }
 
-// lastEqual returns the last index in the range [at, to) of p.sorted whose value equals the range's
+// lastEqual returns the last index in the range [at, to) of m.sorted whose value equals the range's
 // first value. If the range is empty, it returns the range's end.
-func (p *asofMatcher) lastEqual(at, to int) int {
+func (m *asofMatcher) lastEqual(at, to int) int {
 	if at >= to {
 		return to
 	}
-	return p.sorted.search(at, to, p.sorted.value, int(p.sorted.rows[at]), false) - 1
+	return m.sorted.search(at, to, m.sorted.value, int(m.sorted.rows[at]), false) - 1
 }
 
-func (p *asofMatcher) next(left, right []uint32) int {
+func (m *asofMatcher) next(left, right []uint32) int {
 	n := 0
-	for ; p.l < p.rows && n < len(left); p.l++ {
-		r := p.matchFor(p.l)
-		if r == kernel.NoRow && !p.j.outer() {
+	for ; m.l < m.rows && n < len(left); m.l++ {
+		r := m.matchFor(m.l)
+		if r == kernel.NoRow && !m.j.outer() {
 			continue
 		}
-		left[n], right[n] = uint32(p.l), r
+		left[n], right[n] = uint32(m.l), r
 		n++
 	}
 	return n
 }
 
-func (p *asofMatcher) match(matched column.Bitmap) {
-	for i := range p.rows {
-		if p.matchFor(i) != kernel.NoRow {
+func (m *asofMatcher) match(matched column.Bitmap) {
+	for i := range m.rows {
+		if m.matchFor(i) != kernel.NoRow {
 			matched.Set(i)
 		}
 	}
 }
 
-func (p *asofMatcher) skip(column.Bitmap) {}
+func (m *asofMatcher) skip(column.Bitmap) {}

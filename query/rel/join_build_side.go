@@ -34,7 +34,7 @@ func newBuildSide(j *joiner) *buildSide {
 		s.keys = append(s.keys, extra)
 		extra++
 	}
-	s.input = flow.NewBatchAccumulator(j.q, types)
+	s.input = flow.NewBatchAccumulator(j.rt, types)
 	return s
 }
 
@@ -52,8 +52,8 @@ func (j *joiner) extraKeys() []*eval.Program {
 // fill reads the right side to its end.
 func (s *buildSide) fill(right flow.Operator) error {
 	extra, width := s.j.extraKeys(), len(s.j.rightTypes)
-	err := flow.Drain(s.j.q, right, func(b *column.Batch, owned bool) error {
-		vecs, err := flow.EvalAll(s.j.q.Ctx, extra, b)
+	err := flow.Drain(s.j.rt, right, func(b *column.Batch, owned bool) error {
+		vecs, err := flow.EvalAll(s.j.rt.Ctx, extra, b)
 		if err != nil {
 			return err
 		}
@@ -96,7 +96,7 @@ func (s *buildSide) index() error {
 func (s *buildSide) hold(n int64) error {
 	grown := n - s.held
 	s.held = n
-	return s.j.q.Mem.Reserve(grown)
+	return s.j.rt.Mem.Reserve(grown)
 }
 
 func (s *buildSide) keysOf(b *column.Batch) []*column.Vector {
@@ -109,6 +109,6 @@ func (s *buildSide) keysOf(b *column.Batch) []*column.Vector {
 
 func (s *buildSide) free() {
 	s.input.Free()
-	s.j.q.Mem.Release(s.held)
+	s.j.rt.Mem.Release(s.held)
 	s.held, s.table, s.rows = 0, nil, nil
 }

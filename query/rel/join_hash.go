@@ -14,16 +14,16 @@ type hashMatcher struct {
 	at    join.Cursor
 }
 
-func (p *hashMatcher) index() error { return nil }
+func (m *hashMatcher) index() error { return nil }
 
-func (p *hashMatcher) start(b *column.Batch) error {
-	keys, err := flow.EvalAll(p.j.q.Ctx, p.j.leftKeys, b)
+func (m *hashMatcher) start(b *column.Batch) error {
+	keys, err := flow.EvalAll(m.j.rt.Ctx, m.j.leftKeys, b)
 	if err != nil {
 		return err
 	}
-	p.first = rowsOf(p.first, b.N)
-	p.j.side.table.First(keys, p.first)
-	p.key, p.at = keys[0], join.Cursor{}
+	m.first = rowsOf(m.first, b.N)
+	m.j.side.table.First(keys, m.first)
+	m.key, m.at = keys[0], join.Cursor{}
 	return nil
 }
 
@@ -35,34 +35,34 @@ func rowsOf(dst []uint32, n int) []uint32 {
 	return dst[:n]
 }
 
-func (p *hashMatcher) match(matched column.Bitmap) {
-	if p.j.node.NullAware && p.j.side.rows.N > 0 {
+func (m *hashMatcher) match(matched column.Bitmap) {
+	if m.j.node.NullAware && m.j.side.rows.N > 0 {
 		// NOT IN is never true if there is a NULL on either side. Mark the affected rows as
 		// matched, so that the anti join drops them.
-		if p.j.side.table.HasNull() {
-			matched.SetAll(len(p.first))
+		if m.j.side.table.HasNull() {
+			matched.SetAll(len(m.first))
 			return
 		}
-		for i := range p.first {
-			if p.key.IsNull(i) {
+		for i := range m.first {
+			if m.key.IsNull(i) {
 				matched.Set(i)
 			}
 		}
 	}
-	for i, r := range p.first {
+	for i, r := range m.first {
 		if r != join.None {
 			matched.Set(i)
 		}
 	}
 }
 
-func (p *hashMatcher) next(left, right []uint32) int {
-	for !p.at.Done(len(p.first)) {
-		if n := p.j.side.table.Pairs(p.first, &p.at, p.j.outer(), left, right); n > 0 {
+func (m *hashMatcher) next(left, right []uint32) int {
+	for !m.at.Done(len(m.first)) {
+		if n := m.j.side.table.Pairs(m.first, &m.at, m.j.outer(), left, right); n > 0 {
 			return n
 		}
 	}
 	return 0
 }
 
-func (p *hashMatcher) skip(matched column.Bitmap) { p.at.Skip(matched) }
+func (m *hashMatcher) skip(matched column.Bitmap) { m.at.Skip(matched) }

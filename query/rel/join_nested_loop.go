@@ -19,10 +19,10 @@ type nestedLoopMatcher struct {
 // earlier timeout or cancellation reports its own error. Tests lower it.
 var maxPairs int64 = 20_000_000_000
 
-func (p *nestedLoopMatcher) index() error { return nil }
+func (m *nestedLoopMatcher) index() error { return nil }
 
-func (p *nestedLoopMatcher) start(b *column.Batch) error {
-	p.rows, p.l, p.r = b.N, 0, 0
+func (m *nestedLoopMatcher) start(b *column.Batch) error {
+	m.rows, m.l, m.r = b.N, 0, 0
 	return nil
 }
 
@@ -45,41 +45,41 @@ func tooManyPairs(n *plan.Join, right int) error {
 		WithHint("Add a condition that compares columns of both sides with =, <, <=, > or >=, or filter the tables first.")
 }
 
-func (p *nestedLoopMatcher) match(matched column.Bitmap) {
-	if p.j.side.rows.N > 0 {
-		matched.SetAll(p.rows)
+func (m *nestedLoopMatcher) match(matched column.Bitmap) {
+	if m.j.side.rows.N > 0 {
+		matched.SetAll(m.rows)
 	}
 }
 
-func (p *nestedLoopMatcher) next(left, right []uint32) int {
-	n, all := 0, p.j.side.rows.N
+func (m *nestedLoopMatcher) next(left, right []uint32) int {
+	n, all := 0, m.j.side.rows.N
 	if all == 0 {
-		return p.unmatched(left, right)
+		return m.unmatched(left, right)
 	}
-	for p.l < p.rows && n < len(left) {
-		left[n], right[n] = uint32(p.l), uint32(p.r)
+	for m.l < m.rows && n < len(left) {
+		left[n], right[n] = uint32(m.l), uint32(m.r)
 		n++
-		if p.r++; p.r == all {
-			p.r = 0
-			p.l++
+		if m.r++; m.r == all {
+			m.r = 0
+			m.l++
 		}
 	}
 	return n
 }
 
 // unmatched emits the left rows of an outer join whose build side is empty.
-func (p *nestedLoopMatcher) unmatched(left, right []uint32) int {
+func (m *nestedLoopMatcher) unmatched(left, right []uint32) int {
 	n := 0
-	for ; p.j.outer() && p.l < p.rows && n < len(left); n++ {
-		left[n], right[n] = uint32(p.l), kernel.NoRow
-		p.l++
+	for ; m.j.outer() && m.l < m.rows && n < len(left); n++ {
+		left[n], right[n] = uint32(m.l), kernel.NoRow
+		m.l++
 	}
 	return n
 }
 
-func (p *nestedLoopMatcher) skip(matched column.Bitmap) {
-	for p.l < p.rows && matched.Get(p.l) {
-		p.l++
-		p.r = 0
+func (m *nestedLoopMatcher) skip(matched column.Bitmap) {
+	for m.l < m.rows && matched.Get(m.l) {
+		m.l++
+		m.r = 0
 	}
 }

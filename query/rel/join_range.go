@@ -39,12 +39,12 @@ type limit struct {
 	words []uint64
 }
 
-func (l *limit) eval(q *flow.Runtime, b *column.Batch) error {
+func (l *limit) eval(rt *flow.Runtime, b *column.Batch) error {
 	if l == nil {
 		return nil
 	}
 	var err error
-	if l.vec, err = l.prog.Eval(q.Ctx, b, nil); err != nil {
+	if l.vec, err = l.prog.Eval(rt.Ctx, b, nil); err != nil {
 		return err
 	}
 	l.words, _ = kernel.OrderWords(l.words[:0], l.vec, nil)
@@ -60,10 +60,10 @@ func (b *builder) rangeMatcher(j *joiner) (matcher, error) {
 	if len(conds) == 0 {
 		return nil, nil
 	}
-	p := &rangeMatcher{j: j}
+	m := &rangeMatcher{j: j}
 	main := mainInequality(conds)
 	var err error
-	if p.value, err = b.Compile(conds[main].Right); err != nil {
+	if m.value, err = b.Compile(conds[main].Right); err != nil {
 		return nil, err
 	}
 	for _, c := range conds {
@@ -75,18 +75,18 @@ func (b *builder) rangeMatcher(j *joiner) (matcher, error) {
 		same := plan.SameExpr(c.Right, conds[main].Right)
 		atMost := c.Op[0] == '>' // left > right or left >= right is an upper bound on the right value
 		switch {
-		case same && atMost && p.hi == nil:
-			p.hi = l
-		case same && !atMost && p.lo == nil:
-			p.lo = l
-		case !same && p.other == nil && atMost != (conds[main].Op[0] == '>'):
-			if p.other, err = b.Compile(c.Right); err != nil {
+		case same && atMost && m.hi == nil:
+			m.hi = l
+		case same && !atMost && m.lo == nil:
+			m.lo = l
+		case !same && m.other == nil && atMost != (conds[main].Op[0] == '>'):
+			if m.other, err = b.Compile(c.Right); err != nil {
 				return nil, err
 			}
-			p.least, p.below = l, atMost
+			m.least, m.below = l, atMost
 		}
 	}
-	return p, nil
+	return m, nil
 }
 
 // mainInequality picks the sort expression, preferring one with both a lower and an upper bound.
@@ -101,100 +101,100 @@ func mainInequality(conds []plan.Inequality) int {
 	return 0
 }
 
-func (p *rangeMatcher) index() error {
-	side, q := p.j.side, p.j.q
-	v, err := p.value.Eval(q.Ctx, side.rows, nil)
+func (m *rangeMatcher) index() error {
+	side, rt := m.j.side, m.j.rt
+	v, err := m.value.Eval(rt.Ctx, side.rows, nil)
 	if err != nil {
 		return err
 	}
-	if p.sorted, err = side.sortRows(v); err != nil {
+	if m.sorted, err = side.sortRows(v); err != nil {
 		return err
 	}
-	p.jumps = nil
-	if p.other == nil {
+	m.jumps = nil
+	if m.other == nil {
 		return nil
 	}
-	if v, err = p.other.Eval(q.Ctx, side.rows, nil); err != nil {
+	if v, err = m.other.Eval(rt.Ctx, side.rows, nil); err != nil {
 		return err
 	}
 	if err := side.hold(side.held + int64(v.N)*17); err != nil {
 		return err
 	}
 	words, _ := kernel.OrderWords(make([]uint64, 0, v.N), v, nil)
-	sorted := make([]uint64, len(p.sorted.rows))
-	for i, r := range p.sorted.rows {
-		sorted[i] = p.treeKey(words[r])
+	sorted := make([]uint64, len(m.sorted.rows))
+	for i, r := range m.sorted.rows {
+		sorted[i] = m.treeKey(words[r])
 	}
-	p.jumps = newMaxTree(sorted)
+	m.jumps = newMaxTree(sorted)
 	return nil
 }
 
 // treeKey maps the order-preserving key w to the domain of the maxTree, which can only search for
 // values above a threshold. For an upper bound it inverts w, which reverses the order.
-func (p *rangeMatcher) treeKey(w uint64) uint64 {
-	if p.below {
+func (m *rangeMatcher) treeKey(w uint64) uint64 {
+	if m.below {
 		return ^w
 	}
 	return w
 }
 
-func (p *rangeMatcher) start(b *column.Batch) error {
-	p.rows, p.l, p.at = b.N, 0, -1
-	for _, l := range []*limit{p.lo, p.hi, p.least} {
-		if err := l.eval(p.j.q, b); err != nil {
+func (m *rangeMatcher) start(b *column.Batch) error {
+	m.rows, m.l, m.at = b.N, 0, -1
+	for _, l := range []*limit{m.lo, m.hi, m.least} {
+		if err := l.eval(m.j.rt, b); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// enter finds the range of sorted right rows that can match left row p.l.
-func (p *rangeMatcher) enter() {
-	p.at, p.to = 0, 0
-	if p.lo.null(p.l) || p.hi.null(p.l) || p.least.null(p.l) {
+// enter finds the range of sorted right rows that can match left row m.l.
+func (m *rangeMatcher) enter() {
+	m.at, m.to = 0, 0
+	if m.lo.null(m.l) || m.hi.null(m.l) || m.least.null(m.l) {
 		return
 	}
-	words := p.sorted.words
-	p.to = len(words)
-	if p.hi != nil {
-		w := p.hi.words[p.l]
-		p.to = sort.Search(len(words), func(i int) bool { return words[i] > w })
+	words := m.sorted.words
+	m.to = len(words)
+	if m.hi != nil {
+		w := m.hi.words[m.l]
+		m.to = sort.Search(len(words), func(i int) bool { return words[i] > w })
 	}
-	if p.lo != nil {
-		w := p.lo.words[p.l]
-		p.at = sort.Search(p.to, func(i int) bool { return words[i] >= w })
+	if m.lo != nil {
+		w := m.lo.words[m.l]
+		m.at = sort.Search(m.to, func(i int) bool { return words[i] >= w })
 	}
 }
 
-func (p *rangeMatcher) next(left, right []uint32) int {
+func (m *rangeMatcher) next(left, right []uint32) int {
 	n := 0
-	for p.l < p.rows && n < len(left) {
-		if p.at < 0 {
-			p.enter()
+	for m.l < m.rows && n < len(left) {
+		if m.at < 0 {
+			m.enter()
 		}
-		if p.jumps != nil && p.at < p.to {
-			p.at = p.jumps.next(p.at, p.to, p.treeKey(p.least.words[p.l]))
+		if m.jumps != nil && m.at < m.to {
+			m.at = m.jumps.next(m.at, m.to, m.treeKey(m.least.words[m.l]))
 		}
-		if p.at >= p.to {
-			p.l++
-			p.at = -1
+		if m.at >= m.to {
+			m.l++
+			m.at = -1
 			continue
 		}
-		left[n], right[n] = uint32(p.l), p.sorted.rows[p.at]
+		left[n], right[n] = uint32(m.l), m.sorted.rows[m.at]
 		n++
-		p.at++
+		m.at++
 	}
 	return n
 }
 
 // match exists only to implement matcher. The joiner calls match only if there is no residual
 // predicate, and a range join always has one.
-func (p *rangeMatcher) match(column.Bitmap) {}
+func (m *rangeMatcher) match(column.Bitmap) {}
 
-func (p *rangeMatcher) skip(matched column.Bitmap) {
-	for p.l < p.rows && matched.Get(p.l) {
-		p.l++
-		p.at = -1
+func (m *rangeMatcher) skip(matched column.Bitmap) {
+	for m.l < m.rows && matched.Get(m.l) {
+		m.l++
+		m.at = -1
 	}
 }
 
@@ -205,27 +205,27 @@ type maxTree [][]uint64
 const maxTreeFanout = 16
 
 func newMaxTree(words []uint64) maxTree {
-	j := maxTree{words}
+	t := maxTree{words}
 	for len(words) > maxTreeFanout {
 		up := make([]uint64, (len(words)+maxTreeFanout-1)/maxTreeFanout)
 		for i, w := range words {
 			up[i/maxTreeFanout] = max(up[i/maxTreeFanout], w)
 		}
-		j = append(j, up)
+		t = append(t, up)
 		words = up
 	}
-	return j
+	return t
 }
 
 // next returns the first index in the range [at, to) whose value is >= least. If there is none, it
 // returns the end of the range.
-func (j maxTree) next(at, to int, least uint64) int {
+func (t maxTree) next(at, to int, least uint64) int {
 	level, width := 0, 1
 	for at < to {
-		if j[level][at/width] < least {
+		if t[level][at/width] < least {
 			at += width
 			// At a block boundary, move up to skip larger blocks.
-			for level+1 < len(j) && at%(width*maxTreeFanout) == 0 {
+			for level+1 < len(t) && at%(width*maxTreeFanout) == 0 {
 				level++
 				width *= maxTreeFanout
 			}

@@ -23,17 +23,17 @@ type graceJoin struct {
 // shouldSpill reports whether to start spilling before adding b.
 func (s *buildSide) shouldSpill(b *column.Batch) bool {
 	j := s.j
-	if j.parts != nil || len(s.keys) == 0 || s.input.Rows == 0 || !j.q.CanSpill() || j.level == flow.MaxSpillLevel {
+	if j.parts != nil || len(s.keys) == 0 || s.input.Rows == 0 || !j.rt.CanSpill() || j.level == flow.MaxSpillLevel {
 		return false
 	}
 	// Besides the hash table, leave memory for concatenating the buffered batches, which
 	// temporarily duplicates part of them.
-	return j.q.Mem.UnderPressure(s.input.Held/2 + join.MaxBuildBytes(s.input.Rows+b.N))
+	return j.rt.Mem.UnderPressure(s.input.Held/2 + join.MaxBuildBytes(s.input.Rows+b.N))
 }
 
 // startSpilling moves the buffered build rows to disk.
 func (j *joiner) startSpilling() error {
-	j.parts = &graceJoin{j: j, lefts: j.q.NewSpillPartitions("join", j.leftTypes, j.level), rights: j.q.NewSpillPartitions("join", j.rightTypes, j.level)}
+	j.parts = &graceJoin{j: j, lefts: j.rt.NewSpillPartitions("join", j.leftTypes, j.level), rights: j.rt.NewSpillPartitions("join", j.rightTypes, j.level)}
 	for _, b := range j.side.input.Parts {
 		if err := j.parts.addRight(b, j.side.keysOf(b)); err != nil {
 			return err
@@ -43,43 +43,43 @@ func (j *joiner) startSpilling() error {
 	return nil
 }
 
-func (p *graceJoin) addRight(b *column.Batch, keys []*column.Vector) error {
-	p.empty = p.empty || p.j.node.NullAware && keys[0].HasNulls()
-	return p.rights.Add(b, keys)
+func (gj *graceJoin) addRight(b *column.Batch, keys []*column.Vector) error {
+	gj.empty = gj.empty || gj.j.node.NullAware && keys[0].HasNulls()
+	return gj.rights.Add(b, keys)
 }
 
 // readLeft partitions the left input.
-func (p *graceJoin) readLeft() error {
-	j := p.j
-	p.read = true
+func (gj *graceJoin) readLeft() error {
+	j := gj.j
+	gj.read = true
 	if j.firstLeftBatch != nil {
-		if err := p.addLeft(j.firstLeftBatch); err != nil {
+		if err := gj.addLeft(j.firstLeftBatch); err != nil {
 			return err
 		}
 	}
 	if j.ahead != nil {
-		if err := p.addLeft(j.ahead.Batch); err != nil {
+		if err := gj.addLeft(j.ahead.Batch); err != nil {
 			return err
 		}
 	}
 	if !j.ended && !j.aheadAll {
-		if err := flow.Drain(j.q, j.left, func(b *column.Batch, _ bool) error { return p.addLeft(b) }); err != nil {
+		if err := flow.Drain(j.rt, j.left, func(b *column.Batch, _ bool) error { return gj.addLeft(b) }); err != nil {
 			return err
 		}
 	}
-	if err := p.lefts.Flush(); err != nil {
+	if err := gj.lefts.Flush(); err != nil {
 		return err
 	}
-	return p.rights.Flush()
+	return gj.rights.Flush()
 }
 
-func (p *graceJoin) addLeft(b *column.Batch) error {
-	keys, err := flow.EvalAll(p.j.q.Ctx, p.j.leftKeys, b)
-	if err != nil || p.empty {
+func (gj *graceJoin) addLeft(b *column.Batch) error {
+	keys, err := flow.EvalAll(gj.j.rt.Ctx, gj.j.leftKeys, b)
+	if err != nil || gj.empty {
 		return err
 	}
-	if !p.j.node.NullAware {
-		return p.lefts.Add(b, keys)
+	if !gj.j.node.NullAware {
+		return gj.lefts.Add(b, keys)
 	}
 	// Drop the rows with a NULL key, because NULL NOT IN (a non-empty set) is never true.
 	var known []uint32
@@ -88,43 +88,43 @@ func (p *graceJoin) addLeft(b *column.Batch) error {
 			known = append(known, uint32(i))
 		}
 	}
-	return p.lefts.AddSelected(b, keys, known)
+	return gj.lefts.AddSelected(b, keys, known)
 }
 
-func (p *graceJoin) next() (*column.Batch, error) {
-	if !p.read {
-		if err := p.readLeft(); err != nil {
+func (gj *graceJoin) next() (*column.Batch, error) {
+	if !gj.read {
+		if err := gj.readLeft(); err != nil {
 			return nil, err
 		}
 	}
-	for !p.empty {
-		if p.rest != nil {
-			if b, err := p.rest.Next(); b != nil || err != nil {
+	for !gj.empty {
+		if gj.rest != nil {
+			if b, err := gj.rest.Next(); b != nil || err != nil {
 				return b, err
 			}
-			p.rest.Close()
-			p.rest = nil
+			gj.rest.Close()
+			gj.rest = nil
 		}
-		if p.part == flow.PartitionCount {
+		if gj.part == flow.PartitionCount {
 			break
 		}
-		p.rest = p.j.over(p.lefts.Partition(p.part), p.rights.Partition(p.part))
-		p.part++
-		if err := p.rest.Open(); err != nil {
+		gj.rest = gj.j.over(gj.lefts.Partition(gj.part), gj.rights.Partition(gj.part))
+		gj.part++
+		if err := gj.rest.Open(); err != nil {
 			return nil, err
 		}
 	}
 	return nil, nil
 }
 
-func (p *graceJoin) close() {
-	if p == nil {
+func (gj *graceJoin) close() {
+	if gj == nil {
 		return
 	}
-	p.lefts.Close()
-	p.rights.Close()
-	if p.rest != nil {
-		p.rest.Close()
+	gj.lefts.Close()
+	gj.rights.Close()
+	if gj.rest != nil {
+		gj.rest.Close()
 	}
 }
 
@@ -133,10 +133,10 @@ func (p *graceJoin) close() {
 func (j *joiner) over(left, right flow.Operator) *joiner {
 	node := *j.node
 	node.NullAware = false // graceJoin has already applied the NULL rules of NOT IN
-	sub := &joiner{q: j.q, node: &node, flipped: j.flipped, left: left, right: right, leftTypes: j.leftTypes, rightTypes: j.rightTypes,
+	sub := &joiner{rt: j.rt, node: &node, flipped: j.flipped, left: left, right: right, leftTypes: j.leftTypes, rightTypes: j.rightTypes,
 		leftKeys: j.leftKeys, rightKeys: j.rightKeys, residual: j.residual, read: j.read, level: j.level + 1}
-	if p, ok := j.matcher.(*asofMatcher); ok {
-		sub.matcher = &asofMatcher{j: sub, left: p.left, right: p.right, op: p.op}
+	if m, ok := j.matcher.(*asofMatcher); ok {
+		sub.matcher = &asofMatcher{j: sub, left: m.left, right: m.right, op: m.op}
 	} else {
 		sub.matcher = &hashMatcher{j: sub}
 	}

@@ -84,16 +84,16 @@ func (j *joiner) limit(col int, keys *column.Vector) bool {
 	return ok && l.limit(col, keys)
 }
 
-func (m *columnSwap) weight() int { return weightOf(m.Operator) }
-func (m *columnSwap) limit(col int, keys *column.Vector) bool {
-	j, ok := m.Operator.(*joiner)
+func (s *columnSwap) weight() int { return weightOf(s.Operator) }
+func (s *columnSwap) limit(col int, keys *column.Vector) bool {
+	j, ok := s.Operator.(*joiner)
 	if !ok {
 		return false
 	}
-	if col < m.first {
-		col += len(j.leftTypes) + len(j.rightTypes) - m.first
+	if col < s.first {
+		col += len(j.leftTypes) + len(j.rightTypes) - s.first
 	} else {
-		col -= m.first
+		col -= s.first
 	}
 	return j.limit(col, keys)
 }
@@ -129,7 +129,7 @@ func (j *joiner) pushKeysRight() error {
 	if j.node.Lookup != plan.RightSide || weightOf(j.right) <= maxKeys {
 		return nil
 	}
-	rows := flow.NewBuffer(j.q, j.leftTypes)
+	rows := flow.NewBuffer(j.rt, j.leftTypes)
 	j.ahead = rows
 	for rows.Batch.N <= maxKeys && !j.aheadAll {
 		b, err := j.left.Next()
@@ -157,7 +157,7 @@ func (j *joiner) pushKeysRight() error {
 			j.right.(keyFilterable).limit(c, column.New(k.Type(), 0))
 			continue
 		}
-		keys, err := j.leftKeys[i].Eval(j.q.Ctx, rows.Batch, nil)
+		keys, err := j.leftKeys[i].Eval(j.rt.Ctx, rows.Batch, nil)
 		if err != nil {
 			return err
 		}
@@ -265,7 +265,7 @@ func equalTo(c plan.Expr) (col int, value plan.Expr, list bool) {
 func (v *virtualScan) keyFilters() ([]keyFilter, error) {
 	var out []keyFilter
 	for _, o := range v.own {
-		x, err := o.value.Eval(v.q.Ctx, &column.Batch{N: 1}, nil)
+		x, err := o.value.Eval(v.rt.Ctx, &column.Batch{N: 1}, nil)
 		if err != nil {
 			return nil, err
 		}
@@ -301,7 +301,7 @@ func (v *virtualScan) pick(p keyPick) *column.Vector {
 	}
 	b.Cols[p.col] = all
 	bits := make(column.Bitmap, column.Words(all.N))
-	if p.cond.Filter(v.q.Ctx, b, nil, bits) != nil {
+	if p.cond.Filter(v.rt.Ctx, b, nil, bits) != nil {
 		return nil // skip the pushdown; the scan's regular filter evaluates the predicate again
 	}
 	found := bits.Positions(0, nil)
@@ -324,22 +324,22 @@ func (v *virtualScan) begin() (err error) {
 			return err
 		}
 		for _, l := range limits {
-			if b, err := v.rel.Find(v.q.Ctx, v.need, l.col, l.keys); b != nil || err != nil {
+			if b, err := v.rel.Find(v.rt.Ctx, v.need, l.col, l.keys); b != nil || err != nil {
 				v.scan = flow.BatchScan{Batch: b}
 				return err
 			}
 		}
 	}
 	if v.rel.Where != nil {
-		v.batches, err = v.rel.Where(v.q.Ctx, v.need, v.where)
+		v.batches, err = v.rel.Where(v.rt.Ctx, v.need, v.where)
 		return err
 	}
 	if v.rel.Batches != nil {
-		if v.batches = v.rel.Batches(v.q.Ctx, v.need); v.batches != nil {
+		if v.batches = v.rel.Batches(v.rt.Ctx, v.need); v.batches != nil {
 			return nil
 		}
 	}
-	b, err := v.rel.Scan(v.q.Ctx, v.need)
+	b, err := v.rel.Scan(v.rt.Ctx, v.need)
 	v.scan = flow.BatchScan{Batch: b}
 	return err
 }

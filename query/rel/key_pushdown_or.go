@@ -25,8 +25,8 @@ func (b *builder) disjunctKeys(n *plan.Join) (*disjunctKeys, error) {
 		if !ok {
 			continue
 		}
-		if e, err := b.alternatives(or, len(n.Left.Columns()), len(n.Right.Columns())); e != nil || err != nil {
-			return e, err
+		if dk, err := b.alternatives(or, len(n.Left.Columns()), len(n.Right.Columns())); dk != nil || err != nil {
+			return dk, err
 		}
 	}
 	return nil, nil
@@ -88,23 +88,23 @@ func equalAcross(c plan.Expr, left, right int) (col int, value plan.Expr, list b
 
 // evaluate evaluates the pushdown keys over the build side of j. It returns nil if there are more than
 // maxKeys, or on an error, which is left for the join to report.
-func (e *disjunctKeys) evaluate(j *joiner) *column.Vector {
+func (dk *disjunctKeys) evaluate(j *joiner) *column.Vector {
 	n := j.side.rows.N
 	b := &column.Batch{N: n}
 	for _, t := range j.leftTypes {
 		b.Cols = append(b.Cols, column.NewConst(column.NullValue(t), n))
 	}
 	b.Cols = append(b.Cols, j.side.rows.Cols[:len(j.rightTypes)]...)
-	keys := column.New(j.leftTypes[e.col], n)
-	for k, p := range e.values {
-		v, err := p.Eval(j.q.Ctx, b, nil)
+	keys := column.New(j.leftTypes[dk.col], n)
+	for k, p := range dk.values {
+		v, err := p.Eval(j.rt.Ctx, b, nil)
 		if err != nil {
 			return nil
 		}
 		for i := range n {
 			switch {
 			case v.IsNull(i):
-			case e.lists[k]:
+			case dk.lists[k]:
 				for list, x := v.Value(i).List, 0; x < list.N && keys.N <= maxKeys; x++ {
 					keys.AppendFrom(list, x)
 				}

@@ -15,7 +15,7 @@ import (
 
 // lateral runs the right side once for each row of the left side.
 type lateral struct {
-	q                   *flow.Runtime
+	rt                  *flow.Runtime
 	kind                plan.JoinKind
 	left                flow.Operator
 	right               *subplan
@@ -37,7 +37,7 @@ func (b *builder) lateral(n *plan.Join) (flow.Operator, error) {
 	default:
 		return nil, sqlerr.Unsupported("LATERAL on the nullable side of a join")
 	}
-	l := &lateral{q: b.Runtime(), kind: n.Kind, leftTypes: flow.TypesOf(n.Left.Columns())}
+	l := &lateral{rt: b.Runtime(), kind: n.Kind, leftTypes: flow.TypesOf(n.Left.Columns())}
 	l.types = append(l.leftTypes[:len(l.leftTypes):len(l.leftTypes)], flow.TypesOf(n.Right.Columns())...)
 	var err error
 	if l.left, err = b.Build(n.Left); err != nil {
@@ -125,7 +125,7 @@ func (l *lateral) advance() (bool, error) {
 		return false, err
 	}
 	l.batch, l.row = b, 0
-	l.keys, err = flow.EvalAll(l.q.Ctx, l.leftKeys, b)
+	l.keys, err = flow.EvalAll(l.rt.Ctx, l.leftKeys, b)
 	return true, err
 }
 
@@ -165,7 +165,7 @@ func (l *lateral) expand(out *column.Batch) error {
 // matches returns the rows of a right batch that satisfy the condition.
 func (l *lateral) matches(b *column.Batch) ([]uint32, error) {
 	var rows []uint32
-	keys, err := flow.EvalAll(l.q.Ctx, l.rightKeys, b)
+	keys, err := flow.EvalAll(l.rt.Ctx, l.rightKeys, b)
 	if err != nil {
 		return nil, err
 	}
@@ -203,7 +203,7 @@ func (l *lateral) filter(b *column.Batch, rows []uint32) ([]uint32, error) {
 		sel.Set(int(r))
 	}
 	dst := column.NewBitmap(b.N)
-	if err := l.residual.Filter(l.q.Ctx, pair, sel, dst); err != nil {
+	if err := l.residual.Filter(l.rt.Ctx, pair, sel, dst); err != nil {
 		return nil, err
 	}
 	return dst.Positions(0, rows[:0]), nil

@@ -26,11 +26,11 @@ func (l *leaf) RequestCodes(codes *plan.KeyCodes) { l.codes = codes }
 func (b *builder) leaf(n *plan.Leaf) (*leaf, error) {
 	l := &leaf{q: b.q, h: b.hooks(), node: n}
 	for i := range n.Joins {
-		s, err := b.side(n, &n.Joins[i])
+		bi, err := b.side(n, &n.Joins[i])
 		if err != nil {
 			return nil, err
 		}
-		l.sides = append(l.sides, s)
+		l.sides = append(l.sides, bi)
 	}
 	return l, nil
 }
@@ -47,12 +47,12 @@ func (l *leaf) resolve() (*plan.Leaf, error) {
 	}
 	out := *node
 	out.Joins = slices.Clone(node.Joins)
-	for i, s := range l.sides {
+	for i, bi := range l.sides {
 		j := &out.Joins[i]
-		if j.Build = nil; s.from != nil {
-			j.From, err = s.from.resolve()
+		if j.Build = nil; bi.from != nil {
+			j.From, err = bi.from.resolve()
 		} else {
-			j.Table, err = s.build()
+			j.Table, err = bi.build()
 		}
 		if err != nil {
 			return nil, err
@@ -65,8 +65,8 @@ func (l *leaf) resolve() (*plan.Leaf, error) {
 // beginSides opens the build input of every join that was pushed into the scan, so that those
 // inputs can run concurrently.
 func (l *leaf) beginSides() error {
-	for _, s := range l.sides {
-		if err := s.begin(); err != nil {
+	for _, bi := range l.sides {
+		if err := bi.begin(); err != nil {
 			return err
 		}
 	}
@@ -93,12 +93,12 @@ func (l *leaf) Push(emit func(*column.Batch) error) error {
 }
 
 // pushGroups implements groupPusher.
-func (l *leaf) pushGroups(want *plan.GroupPushdown, emit func(b *column.Batch, finished bool) error) error {
+func (l *leaf) pushGroups(pushdown *plan.GroupPushdown, emit func(b *column.Batch, finished bool) error) error {
 	node, err := l.resolve()
 	if err != nil {
 		return err
 	}
-	return l.q.env.Leaves.RunGroups(l.q.Ctx, node, want, func(b *column.Batch, finished bool) error {
+	return l.q.env.Leaves.RunGroups(l.q.Ctx, node, pushdown, func(b *column.Batch, finished bool) error {
 		if err := l.q.Check(); err != nil {
 			return err
 		}
@@ -121,7 +121,7 @@ func (l *leaf) Next() (*column.Batch, error) {
 
 func (l *leaf) Close() {
 	l.remote.close()
-	for _, s := range l.sides {
-		s.free()
+	for _, bi := range l.sides {
+		bi.free()
 	}
 }

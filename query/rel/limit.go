@@ -11,7 +11,7 @@ import (
 
 // limiter implements OFFSET and LIMIT.
 type limiter struct {
-	q             *flow.Runtime
+	rt            *flow.Runtime
 	input         flow.Operator
 	offset, count *eval.Program
 	skip, left    int64 // rows still to skip and to return; left < 0 means no limit
@@ -23,7 +23,7 @@ func (b *builder) limit(n *plan.Limit) (flow.Operator, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &limiter{q: b.Runtime(), input: input}
+	l := &limiter{rt: b.Runtime(), input: input}
 	if l.offset, err = b.Compile(n.Offset); err != nil {
 		return nil, err
 	}
@@ -55,7 +55,7 @@ func (l *limiter) number(p *eval.Program, missing int64, clause string) (int64, 
 	if p == nil {
 		return missing, nil
 	}
-	v, err := p.Eval(l.q.Ctx, &column.Batch{N: 1}, nil)
+	v, err := p.Eval(l.rt.Ctx, &column.Batch{N: 1}, nil)
 	if err != nil || v.IsNull(0) {
 		return missing, err
 	}

@@ -36,9 +36,9 @@ func (b *builder) prefetch(n plan.Node) (flow.Operator, error) {
 	}
 	q := b.q.fork()
 	op, err := (&builder{q: q}).Build(n)
-	a := &prefetcher{q: q, op: op}
-	a.changed = sync.NewCond(&a.mu)
-	return a, err
+	p := &prefetcher{q: q, op: op}
+	p.changed = sync.NewCond(&p.mu)
+	return p, err
 }
 
 // independent reports whether n contains a leaf and reads no outer rows or CTEs, whose state is
@@ -84,83 +84,83 @@ func (q *query) fork() *query {
 	return f
 }
 
-func (a *prefetcher) Open() error {
-	a.Close()
-	inner, stop := context.WithCancel(a.q.top)
-	a.q.Ctx.Context, a.stop = inner, stop
-	a.done, a.err = false, nil
+func (p *prefetcher) Open() error {
+	p.Close()
+	inner, stop := context.WithCancel(p.q.top)
+	p.q.Ctx.Context, p.stop = inner, stop
+	p.done, p.err = false, nil
 	// sync.Cond does not observe cancellation, so explicitly wake the producer if it is blocked in
 	// put.
 	context.AfterFunc(inner, func() {
-		a.mu.Lock()
-		defer a.mu.Unlock()
-		a.changed.Broadcast()
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.changed.Broadcast()
 	})
-	safego.Go(&a.wg, a.run, func(err error) {
-		a.mu.Lock()
-		defer a.mu.Unlock()
-		a.done, a.err = true, err
-		a.changed.Broadcast()
+	safego.Go(&p.wg, p.run, func(err error) {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.done, p.err = true, err
+		p.changed.Broadcast()
 	})
 	return nil
 }
 
-func (a *prefetcher) run() error {
+func (p *prefetcher) run() error {
 	defer func() {
-		a.op.Close()
-		a.q.Mem.Reserve(0) // returns the freed memory to the statement's account, which cannot fail
+		p.op.Close()
+		p.q.Mem.Reserve(0) // returns the freed memory to the statement's account, which cannot fail
 	}()
-	if err := a.op.Open(); err != nil {
+	if err := p.op.Open(); err != nil {
 		return err
 	}
-	return flow.Drain(a.q.Runtime, a.op, func(b *column.Batch, owned bool) error {
+	return flow.Drain(p.q.Runtime, p.op, func(b *column.Batch, owned bool) error {
 		if !owned {
 			b = reduce.Concat([]*column.Batch{b})
 		}
-		return a.put(b)
+		return p.put(b)
 	})
 }
 
 // put enqueues b. Under memory pressure it blocks until the queue is empty.
-func (a *prefetcher) put(b *column.Batch) error {
+func (p *prefetcher) put(b *column.Batch) error {
 	n := flow.BatchBytes(b)
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for a.bytes > 0 && a.q.Mem.UnderPressure(n) && a.q.Ctx.Err() == nil {
-		a.changed.Wait()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for p.bytes > 0 && p.q.Mem.UnderPressure(n) && p.q.Ctx.Err() == nil {
+		p.changed.Wait()
 	}
-	if err := a.q.Check(); err != nil {
+	if err := p.q.Check(); err != nil {
 		return err
 	}
-	if err := a.q.Ctx.Memory.Reserve(n); err != nil {
+	if err := p.q.Ctx.Memory.Reserve(n); err != nil {
 		return err
 	}
-	a.waiting, a.bytes = append(a.waiting, b), a.bytes+n
-	a.changed.Broadcast()
+	p.waiting, p.bytes = append(p.waiting, b), p.bytes+n
+	p.changed.Broadcast()
 	return nil
 }
 
-func (a *prefetcher) Next() (*column.Batch, error) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for len(a.waiting) == 0 && !a.done {
-		a.changed.Wait()
+func (p *prefetcher) Next() (*column.Batch, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for len(p.waiting) == 0 && !p.done {
+		p.changed.Wait()
 	}
-	if len(a.waiting) == 0 {
-		return nil, a.err
+	if len(p.waiting) == 0 {
+		return nil, p.err
 	}
-	b := a.waiting[0]
+	b := p.waiting[0]
 	n := flow.BatchBytes(b)
-	a.waiting, a.bytes = a.waiting[1:], a.bytes-n
-	a.q.Ctx.Memory.Release(n)
-	a.changed.Broadcast()
+	p.waiting, p.bytes = p.waiting[1:], p.bytes-n
+	p.q.Ctx.Memory.Release(n)
+	p.changed.Broadcast()
 	return b, nil
 }
 
 // Push implements flow.Pusher. It transfers ownership of each batch to emit.
-func (a *prefetcher) Push(emit func(*column.Batch) error) error {
+func (p *prefetcher) Push(emit func(*column.Batch) error) error {
 	for {
-		b, err := a.Next()
+		b, err := p.Next()
 		if err != nil || b == nil {
 			return err
 		}
@@ -170,12 +170,12 @@ func (a *prefetcher) Push(emit func(*column.Batch) error) error {
 	}
 }
 
-func (a *prefetcher) Close() {
-	if a.stop == nil {
+func (p *prefetcher) Close() {
+	if p.stop == nil {
 		return
 	}
-	a.stop()
-	a.wg.Wait()
-	a.q.Ctx.Memory.Release(a.bytes)
-	a.stop, a.waiting, a.bytes = nil, nil, 0
+	p.stop()
+	p.wg.Wait()
+	p.q.Ctx.Memory.Release(p.bytes)
+	p.stop, p.waiting, p.bytes = nil, nil, 0
 }

@@ -29,17 +29,17 @@ func newBarrierLeaves(want int) *barrierLeaves {
 	return &barrierLeaves{want: want, all: make(chan struct{})}
 }
 
-func (m *barrierLeaves) RunLeaf(ctx *fn.Context, leaf *plan.Leaf, emit func(*column.Batch) error) error {
+func (l *barrierLeaves) RunLeaf(ctx *fn.Context, leaf *plan.Leaf, emit func(*column.Batch) error) error {
 	if len(leaf.Joins) > 0 {
 		return emit(leaf.Joins[0].Table.Rows())
 	}
-	m.mu.Lock()
-	if m.here++; m.here == m.want {
-		close(m.all)
+	l.mu.Lock()
+	if l.here++; l.here == l.want {
+		close(l.all)
 	}
-	m.mu.Unlock()
+	l.mu.Unlock()
 	select {
-	case <-m.all:
+	case <-l.all:
 	case <-ctx.Done():
 		return ctx.Err()
 	case <-time.After(time.Minute):
@@ -97,8 +97,8 @@ func TestCloseStopsPrefetchers(t *testing.T) {
 	})
 }
 
-func (m *barrierLeaves) RunGroups(ctx *fn.Context, leaf *plan.Leaf, _ *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
-	return m.RunLeaf(ctx, leaf, func(b *column.Batch) error { return emit(b, false) })
+func (l *barrierLeaves) RunGroups(ctx *fn.Context, leaf *plan.Leaf, _ *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
+	return l.RunLeaf(ctx, leaf, func(b *column.Batch) error { return emit(b, false) })
 }
 
 type panickingLeaves struct{ NoServers }

@@ -12,7 +12,7 @@ import (
 // project computes expressions per row.
 type project struct {
 	sources
-	q     *flow.Runtime
+	rt    *flow.Runtime
 	progs []*eval.Program
 	out   column.Batch
 }
@@ -33,7 +33,7 @@ func (b *builder) project(n *plan.Project) (flow.Operator, error) {
 		sortop.RestrictOutput(input, n.Exprs)
 	}
 	progs, err := b.CompileAll(n.Exprs)
-	return &project{q: b.Runtime(), sources: sourcesOf(input, n.Exprs), progs: progs}, err
+	return &project{rt: b.Runtime(), sources: sourcesOf(input, n.Exprs), progs: progs}, err
 }
 
 func (p *project) Open() error { return p.input.Open() }
@@ -44,7 +44,7 @@ func (p *project) Next() (*column.Batch, error) {
 	if err != nil || b == nil {
 		return nil, err
 	}
-	p.out.Cols, err = flow.EvalAll(p.q.Ctx, p.progs, b)
+	p.out.Cols, err = flow.EvalAll(p.rt.Ctx, p.progs, b)
 	p.out.N = b.N
 	return &p.out, err
 }
@@ -53,7 +53,7 @@ func (p *project) Next() (*column.Batch, error) {
 // in lockstep: shorter results are padded with NULL, and scalar columns are repeated.
 type projectSet struct {
 	sources
-	q     *flow.Runtime
+	rt    *flow.Runtime
 	cols  []setColumn
 	types []schema.Type
 
@@ -72,7 +72,7 @@ type setColumn struct {
 }
 
 func (b *builder) projectSet(n *plan.Project, input flow.Operator) (flow.Operator, error) {
-	p := &projectSet{q: b.Runtime(), sources: sourcesOf(input, n.Exprs), types: flow.TypesOf(n.Out)}
+	p := &projectSet{rt: b.Runtime(), sources: sourcesOf(input, n.Exprs), types: flow.TypesOf(n.Out)}
 	for _, e := range n.Exprs {
 		var c setColumn
 		var err error
@@ -140,9 +140,9 @@ func (p *projectSet) advance() (bool, error) {
 	for i := range p.cols {
 		c := &p.cols[i]
 		if c.prog != nil {
-			p.plain[i], err = c.prog.Eval(p.q.Ctx, b, nil)
+			p.plain[i], err = c.prog.Eval(p.rt.Ctx, b, nil)
 		} else {
-			c.vecs, err = flow.EvalAll(p.q.Ctx, c.args, b)
+			c.vecs, err = flow.EvalAll(p.rt.Ctx, c.args, b)
 		}
 		if err != nil {
 			return false, err
@@ -164,7 +164,7 @@ func (p *projectSet) expand(out *column.Batch) error {
 		for k, v := range c.vecs {
 			args[k] = v.Value(p.row)
 		}
-		rows, err := c.call.Fn.EvalSet(p.q.Ctx, args)
+		rows, err := c.call.Fn.EvalSet(p.rt.Ctx, args)
 		if err != nil {
 			return err
 		}

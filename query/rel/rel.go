@@ -29,7 +29,7 @@ type Leaves interface {
 	//   - If false, partial aggregate states, which the caller must merge.
 	//   - If true, final results. These groups occur in no other batch, and groups that fail the
 	//     pushed-down conditions in want may be omitted.
-	RunGroups(ctx *fn.Context, leaf *plan.Leaf, want *plan.GroupPushdown, emit func(b *column.Batch, finished bool) error) error
+	RunGroups(ctx *fn.Context, leaf *plan.Leaf, pushdown *plan.GroupPushdown, emit func(b *column.Batch, finished bool) error) error
 	// RunGather runs the subplan below a Gather node on servers and passes each batch to emit, as
 	// RunLeaf does.
 	RunGather(ctx *fn.Context, g *Gathering, emit func(*column.Batch) error) error

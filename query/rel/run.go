@@ -203,55 +203,55 @@ type instrumentedOperator struct {
 	reported bool
 }
 
-func (c *instrumentedOperator) Open() error {
-	c.held = c.q.Mem.Used()
-	defer c.since(time.Now())
-	return c.Operator.Open()
+func (o *instrumentedOperator) Open() error {
+	o.held = o.q.Mem.Used()
+	defer o.since(time.Now())
+	return o.Operator.Open()
 }
 
-func (c *instrumentedOperator) Next() (*column.Batch, error) {
-	defer c.since(time.Now())
-	b, err := c.Operator.Next()
+func (o *instrumentedOperator) Next() (*column.Batch, error) {
+	defer o.since(time.Now())
+	b, err := o.Operator.Next()
 	if b != nil {
-		c.add(b)
+		o.add(b)
 	}
 	return b, err
 }
 
-func (c *instrumentedOperator) add(b *column.Batch) {
-	c.stats.Rows += int64(b.N)
-	c.stats.Batches++
+func (o *instrumentedOperator) add(b *column.Batch) {
+	o.stats.Rows += int64(b.N)
+	o.stats.Batches++
 }
 
-func (c *instrumentedOperator) since(start time.Time) {
-	c.stats.Time += time.Since(start)
-	c.stats.PeakBytes = max(c.stats.PeakBytes, c.q.Mem.Used()-c.held)
+func (o *instrumentedOperator) since(start time.Time) {
+	o.stats.Time += time.Since(start)
+	o.stats.PeakBytes = max(o.stats.PeakBytes, o.q.Mem.Used()-o.held)
 }
 
 // RequestCodes implements sortop.CodeSource if the operator does.
-func (c *instrumentedOperator) RequestCodes(codes *plan.KeyCodes) {
-	if s, ok := c.Operator.(sortop.CodeSource); ok {
+func (o *instrumentedOperator) RequestCodes(codes *plan.KeyCodes) {
+	if s, ok := o.Operator.(sortop.CodeSource); ok {
 		s.RequestCodes(codes)
 	}
 }
 
 // pushGroups implements groupPusher if the operator does.
-func (c *instrumentedOperator) pushGroups(want *plan.GroupPushdown, emit func(b *column.Batch, finished bool) error) error {
+func (o *instrumentedOperator) pushGroups(pushdown *plan.GroupPushdown, emit func(b *column.Batch, finished bool) error) error {
 	count := func(b *column.Batch, finished bool) error {
-		c.add(b)
+		o.add(b)
 		return emit(b, finished)
 	}
-	if p, ok := c.Operator.(groupPusher); ok {
-		defer c.since(time.Now())
-		return p.pushGroups(want, count)
+	if p, ok := o.Operator.(groupPusher); ok {
+		defer o.since(time.Now())
+		return p.pushGroups(pushdown, count)
 	}
-	return flow.Drain(c.q.Runtime, c.Operator, func(b *column.Batch, _ bool) error { return count(b, false) })
+	return flow.Drain(o.q.Runtime, o.Operator, func(b *column.Batch, _ bool) error { return count(b, false) })
 }
 
-func (c *instrumentedOperator) Close() {
-	c.Operator.Close()
-	if !c.reported {
-		c.reported = true
-		c.q.env.OnDone(c.node, c.stats)
+func (o *instrumentedOperator) Close() {
+	o.Operator.Close()
+	if !o.reported {
+		o.reported = true
+		o.q.env.OnDone(o.node, o.stats)
 	}
 }

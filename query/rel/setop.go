@@ -29,7 +29,7 @@ func (b *builder) setOp(n *plan.SetOp) (flow.Operator, error) {
 	if n.All {
 		return all, nil
 	}
-	return &distinct{q: b.Runtime(), input: all, types: types}, nil
+	return &distinct{rt: b.Runtime(), input: all, types: types}, nil
 }
 
 // union implements UNION ALL.

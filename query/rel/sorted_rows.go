@@ -31,7 +31,7 @@ func (s *buildSide) sortRows(value *column.Vector) (*sortedRows, error) {
 	if err := s.hold(s.held + int64(n)*sortedRowBytes); err != nil {
 		return nil, err
 	}
-	groups, err := sortop.KeyGroups(s.j.q, s.table, n)
+	groups, err := sortop.KeyGroups(s.j.rt, s.table, n)
 	if err != nil {
 		return nil, err
 	}
@@ -42,7 +42,7 @@ func (s *buildSide) sortRows(value *column.Vector) (*sortedRows, error) {
 			excluded++
 		}
 	}
-	o, err := order.SortWithinGroups(groups, value, s.j.q.Check)
+	o, err := order.SortWithinGroups(groups, value, s.j.rt.Check)
 	if err != nil {
 		return nil, err
 	}

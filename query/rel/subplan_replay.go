@@ -12,7 +12,7 @@ const maxReplayed = 65_536
 // replay caches an uncorrelated part of a correlated subplan, so that servers are queried once. An
 // input with more than maxReplayed rows is re-executed each time.
 type replay struct {
-	q           *flow.Runtime
+	rt          *flow.Runtime
 	input       flow.Operator
 	cache       *flow.Buffer
 	scan        flow.BatchScan
@@ -55,7 +55,7 @@ func (b *builder) replay(n plan.Node) (flow.Operator, error) {
 	in := *b
 	in.replayed = true
 	op, err := in.Build(n)
-	return &replay{q: b.Runtime(), input: op, cache: flow.NewBuffer(b.Runtime(), flow.TypesOf(n.Columns()))}, err
+	return &replay{rt: b.Runtime(), input: op, cache: flow.NewBuffer(b.Runtime(), flow.TypesOf(n.Columns()))}, err
 }
 
 func (r *replay) Open() error {
@@ -106,7 +106,7 @@ func (r *replay) Next() (*column.Batch, error) {
 func (r *replay) fill() error {
 	r.state = replayLarge
 	for r.cache.Batch.N <= maxReplayed {
-		if err := r.q.Check(); err != nil {
+		if err := r.rt.Check(); err != nil {
 			return err
 		}
 		b, err := r.input.Next()

@@ -10,14 +10,14 @@ import (
 
 // values is the operator for a VALUES list.
 type values struct {
-	q     *flow.Runtime
+	rt    *flow.Runtime
 	rows  [][]*eval.Program
 	types []schema.Type
 	done  bool
 }
 
 func (b *builder) values(n *plan.Values) (flow.Operator, error) {
-	v := &values{q: b.Runtime(), types: flow.TypesOf(n.Out)}
+	v := &values{rt: b.Runtime(), types: flow.TypesOf(n.Out)}
 	for _, r := range n.Rows {
 		progs, err := b.CompileAll(r)
 		if err != nil {
@@ -47,7 +47,7 @@ func (v *values) Next() (*column.Batch, error) {
 	one := &column.Batch{N: 1}
 	for _, r := range v.rows {
 		for i, p := range r {
-			x, err := p.Eval(v.q.Ctx, one, nil)
+			x, err := p.Eval(v.rt.Ctx, one, nil)
 			if err != nil {
 				return nil, err
 			}

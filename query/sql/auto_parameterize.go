@@ -207,10 +207,10 @@ func ParsePattern(text string, pinot bool, p *Pattern) (st Statement, ok bool) {
 	if sel == nil || len(sel.FromClause) != 1 || sel.FromClause[0].GetRangeVar() == nil || sel.WhereClause == nil {
 		return st, false
 	}
-	o := parameterizer{constants: p.Constants}
-	o.condition(sel.WhereClause)
+	pz := parameterizer{constants: p.Constants}
+	pz.condition(sel.WhereClause)
 	st.Pattern, st.located = p.Text, text
-	return st.With(text, p), o.replaced == len(p.Constants)
+	return st.With(text, p), pz.replaced == len(p.Constants)
 }
 
 // With reuses the syntax tree of the auto-parameterized statement s for text, a query that differs
@@ -227,10 +227,10 @@ type parameterizer struct {
 	replaced  int
 }
 
-func (o *parameterizer) condition(n *pg.Node) {
+func (pz *parameterizer) condition(n *pg.Node) {
 	if b := n.GetBoolExpr(); b != nil {
 		for _, arg := range b.Args {
-			o.condition(arg)
+			pz.condition(arg)
 		}
 		return
 	}
@@ -240,20 +240,20 @@ func (o *parameterizer) condition(n *pg.Node) {
 	}
 	switch e.Kind {
 	case pg.A_Expr_Kind_AEXPR_OP:
-		e.Rexpr = o.operand(e.Rexpr)
+		e.Rexpr = pz.operand(e.Rexpr)
 	case pg.A_Expr_Kind_AEXPR_BETWEEN, pg.A_Expr_Kind_AEXPR_NOT_BETWEEN:
 		items := e.Rexpr.GetList().GetItems()
 		for i := range items {
-			items[i] = o.operand(items[i])
+			items[i] = pz.operand(items[i])
 		}
 	}
 }
 
-func (o *parameterizer) operand(n *pg.Node) *pg.Node {
+func (pz *parameterizer) operand(n *pg.Node) *pg.Node {
 	c := n.GetAConst()
-	for i := range o.constants {
-		if c != nil && int(c.Location) == o.constants[i].at {
-			o.replaced++
+	for i := range pz.constants {
+		if c != nil && int(c.Location) == pz.constants[i].at {
+			pz.replaced++
 			return &pg.Node{Node: &pg.Node_ParamRef{ParamRef: &pg.ParamRef{Number: int32(i + 1), Location: c.Location}}}
 		}
 	}

@@ -21,17 +21,17 @@ type Reference struct {
 // References returns the referenced relations and functions in source order. It omits CTEs in scope
 // and functions with special syntax.
 func (s *Statement) References() []Reference {
-	w := referenceFinder{s: s}
-	w.visit(s.Node.ProtoReflect(), nil)
+	f := referenceFinder{s: s}
+	f.visit(s.Node.ProtoReflect(), nil)
 	for _, e := range s.extensions {
 		if e.Condition != nil {
-			w.visit(e.Condition.ProtoReflect(), nil)
+			f.visit(e.Condition.ProtoReflect(), nil)
 		}
 	}
-	slices.SortFunc(w.found, func(a, b Reference) int { return a.Start - b.Start })
+	slices.SortFunc(f.found, func(a, b Reference) int { return a.Start - b.Start })
 	// Remove duplicates, which arise because VALID_TIME EVERY copies the bounds of a time clause
 	// into the tree.
-	return slices.Compact(w.found)
+	return slices.Compact(f.found)
 }
 
 type referenceFinder struct {
@@ -40,40 +40,40 @@ type referenceFinder struct {
 }
 
 // visit walks a subtree. with lists the CTE names in scope.
-func (w *referenceFinder) visit(m protoreflect.Message, with []string) {
+func (f *referenceFinder) visit(m protoreflect.Message, with []string) {
 	switch x := m.Interface().(type) {
 	case *pg.RangeVar:
 		if x.Schemaname != "" || !slices.Contains(with, x.Relname) {
-			w.add(int(x.Location), 0, Reference{Aliased: x.Alias != nil})
+			f.add(int(x.Location), 0, Reference{Aliased: x.Alias != nil})
 		}
-		if t := w.s.TimesOf(x); t != nil {
-			w.timeClause(t.System, with)
-			w.timeClause(t.Valid, with)
+		if t := f.s.TimesOf(x); t != nil {
+			f.timeClause(t.System, with)
+			f.timeClause(t.Valid, with)
 		}
 		return
 	case *pg.FuncCall:
-		w.add(int(x.Location), len(x.Funcname), Reference{Function: true})
+		f.add(int(x.Location), len(x.Funcname), Reference{Function: true})
 	case *pg.SelectStmt:
 		if x.WithClause != nil {
-			with = w.queries(x.WithClause, with)
+			with = f.queries(x.WithClause, with)
 		}
 	case *pg.WithClause:
 		return
 	}
-	EachChild(m, func(child protoreflect.Message) { w.visit(child, with) })
+	EachChild(m, func(child protoreflect.Message) { f.visit(child, with) })
 }
 
 // timeClause visits the expressions of a clause, which may be nil.
-func (w *referenceFinder) timeClause(c *TimeClause, with []string) {
+func (f *referenceFinder) timeClause(c *TimeClause, with []string) {
 	if c != nil {
-		w.visit(c.From.Node.ProtoReflect(), with)
-		w.visit(c.To.Node.ProtoReflect(), with)
+		f.visit(c.From.Node.ProtoReflect(), with)
+		f.visit(c.To.Node.ProtoReflect(), with)
 	}
 }
 
 // queries visits the CTEs of a WITH clause and returns the names in scope for its body. A CTE sees
 // the preceding CTEs, or all of them with RECURSIVE.
-func (w *referenceFinder) queries(c *pg.WithClause, with []string) []string {
+func (f *referenceFinder) queries(c *pg.WithClause, with []string) []string {
 	with = slices.Clone(with)
 	names := make([]string, len(c.Ctes))
 	for i, n := range c.Ctes {
@@ -83,15 +83,15 @@ func (w *referenceFinder) queries(c *pg.WithClause, with []string) []string {
 		with = append(with, names...)
 	}
 	for i, n := range c.Ctes {
-		w.visit(n.GetCommonTableExpr().Ctequery.ProtoReflect(), with)
+		f.visit(n.GetCommonTableExpr().Ctequery.ProtoReflect(), with)
 		with = append(with, names[i])
 	}
 	return with
 }
 
 // add records the name at loc. If parts is not 0, the name must have that many components.
-func (w *referenceFinder) add(loc, parts int, r Reference) {
-	ids := w.s.Idents(loc)
+func (f *referenceFinder) add(loc, parts int, r Reference) {
+	ids := f.s.Idents(loc)
 	if len(ids) == 0 || parts > 0 && len(ids) != parts {
 		return
 	}
@@ -99,14 +99,14 @@ func (w *referenceFinder) add(loc, parts int, r Reference) {
 	if len(ids) > 1 {
 		r.Schema = ids[len(ids)-2].Name
 	}
-	sc := scanner{text: w.s.source(), pos: loc}
+	sc := scanner{text: f.s.source(), pos: loc}
 	for i := range ids {
 		if i > 0 {
 			sc.next() // skip the dot between two parts of the name
 		}
 		r.End = sc.next().end
 	}
-	if r.Function && strings.HasPrefix(w.s.source()[skipSpace(w.s.source(), r.End):], "(") || !r.Function {
-		w.found = append(w.found, r)
+	if r.Function && strings.HasPrefix(f.s.source()[skipSpace(f.s.source(), r.End):], "(") || !r.Function {
+		f.found = append(f.found, r)
 	}
 }

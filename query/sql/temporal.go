@@ -51,10 +51,10 @@ const (
 	// TimeChanges selects the row versions between two system times, in either order. Unchanged
 	// keys may be omitted, and _sys_from is NULL for preexisting rows. DIFF uses it.
 	TimeChanges
-	// TimeForgotten selects the stored change events that EXPIRE would remove if it dropped the
+	// TimeExpired selects the stored change events that EXPIRE would remove if it dropped the
 	// history before the system time From. A valid-time clause sets the corresponding cutoff in
 	// valid time.
-	TimeForgotten
+	TimeExpired
 )
 
 // TimePoint is a point in system time or valid time.
@@ -268,7 +268,7 @@ func (s *source) timeClause(toks []token, i int, c *TimeClause, valid bool) (int
 	case s.is(toks, i, "changes") && !valid:
 		return between(TimeChanges, "to")
 	case s.is(toks, i, "forgotten") && !valid && s.is(toks, i+1, "before"):
-		c.Kind, c.Current = TimeForgotten, true
+		c.Kind, c.Current = TimeExpired, true
 		return s.timePoint(toks, i+2, &c.From)
 	case s.is(toks, i, "events") && !valid:
 		c.Kind = TimeEvents

@@ -25,11 +25,11 @@ var _ segment.StarTreeCompiler = Compiler{}
 
 // CompileStarTreeMetric implements segment.StarTreeCompiler.
 func (Compiler) CompileStarTreeMetric(t *schema.Table, m *schema.StarTreeMetric) (segment.StarTreeMetric, error) {
-	c, err := compile(t, m)
+	met, err := compile(t, m)
 	if err != nil {
 		return nil, err
 	}
-	return c, nil
+	return met, nil
 }
 
 // Check returns an error for each aggregate in the table's star-tree configs that is unknown, does
@@ -79,8 +79,8 @@ func compile(t *schema.Table, m *schema.StarTreeMetric) (*metric, error) {
 	if leaf == nil || !leaf.Aggregate || len(leaf.Aggs) != 1 || leaf.Filter != nil || len(leaf.GroupBy) > 0 {
 		return nil, errNotOne
 	}
-	c := &metric{call: &leaf.Aggs[0], cols: leaf.Cols, ctx: ctx}
-	return c, c.prepare()
+	met := &metric{call: &leaf.Aggs[0], cols: leaf.Cols, ctx: ctx}
+	return met, met.prepare()
 }
 
 var (
@@ -89,56 +89,56 @@ var (
 	errNoKey    = errors.New("a star-tree supports only columns, constants, numeric casts and immutable functions")
 )
 
-func (c *metric) prepare() error {
-	if c.call.Spec.OrderSensitive() || len(c.call.OrderBy) > 0 {
+func (met *metric) prepare() error {
+	if met.call.Spec.OrderSensitive() || len(met.call.OrderBy) > 0 {
 		return errNoStates
 	}
-	key, ok := metricKey(c.call, c.cols)
+	key, ok := metricKey(met.call, met.cols)
 	if !ok {
 		return errNoKey
 	}
-	c.key, c.args = key, make([]*column.Vector, len(c.call.Args))
-	for _, e := range c.call.Args {
+	met.key, met.args = key, make([]*column.Vector, len(met.call.Args))
+	for _, e := range met.call.Args {
 		p, err := eval.Compile(e, nil)
 		if err != nil {
 			return err
 		}
-		c.progs = append(c.progs, p)
+		met.progs = append(met.progs, p)
 	}
 	return nil
 }
 
 // Key implements segment.StarTreeMetric.
-func (c *metric) Key() string { return c.key }
+func (met *metric) Key() string { return met.key }
 
 // Columns implements segment.StarTreeMetric.
-func (c *metric) Columns() []uint32 {
+func (met *metric) Columns() []uint32 {
 	var out []uint32
-	for i := range c.cols {
-		out = append(out, c.cols[i].ID)
+	for i := range met.cols {
+		out = append(out, met.cols[i].ID)
 	}
 	return out
 }
 
 // Args implements segment.StarTreeMetric.
-func (c *metric) Args(n int, cols []*column.Vector) ([]*column.Vector, error) {
-	c.in.N, c.in.Cols = n, cols
-	for i, p := range c.progs {
-		if ref, ok := c.call.Args[i].(*plan.ColRef); ok {
-			c.args[i] = cols[ref.Index]
+func (met *metric) Args(n int, cols []*column.Vector) ([]*column.Vector, error) {
+	met.in.N, met.in.Cols = n, cols
+	for i, p := range met.progs {
+		if ref, ok := met.call.Args[i].(*plan.ColRef); ok {
+			met.args[i] = cols[ref.Index]
 			continue
 		}
-		v, err := p.Eval(c.ctx, &c.in, nil)
+		v, err := p.Eval(met.ctx, &met.in, nil)
 		if err != nil {
 			return nil, err
 		}
-		c.args[i] = v
+		met.args[i] = v
 	}
-	return c.args, nil
+	return met.args, nil
 }
 
 // StateTypes implements segment.StarTreeMetric.
-func (c *metric) StateTypes() []schema.Type { return c.call.Spec.StateTypes() }
+func (met *metric) StateTypes() []schema.Type { return met.call.Spec.StateTypes() }
 
 // New implements segment.StarTreeMetric.
-func (c *metric) New() segment.StarTreeAccumulator { return c.call.Spec.New() }
+func (met *metric) New() segment.StarTreeAccumulator { return met.call.Spec.New() }

@@ -152,9 +152,9 @@ func (r *rollup) metric(call *plan.AggCall) {
 		return // every star-tree stores count(*) implicitly
 	}
 	m := metricFor(call)
-	c, err := compile(r.table, &m)
+	met, err := compile(r.table, &m)
 	if err == nil {
-		if key, ok := metricKey(call, r.leaf.Cols); !ok || key != c.key {
+		if key, ok := metricKey(call, r.leaf.Cols); !ok || key != met.key {
 			err = errNoKey
 		}
 	}

@@ -37,13 +37,13 @@ type Leaf struct {
 	Work time.Duration `json:"workNanos,omitempty"`
 	// PeakBytes is the largest memory held for groups, heaps and buffers.
 	PeakBytes int64 `json:"peakBytes"`
-	// AnswerBytes is the size of the values that servers returned. The server sets it.
-	AnswerBytes int64 `json:"answerBytes,omitempty"`
+	// ResultBytes is the size of the values that servers returned. The server sets it.
+	ResultBytes int64 `json:"resultBytes,omitempty"`
 	// Remote holds statistics on the segments that were read directly from the deep store.
 	Remote Remote `json:"remote,omitzero"`
-	// Shown holds the query's read watermarks: the number of rows that were visible in each table
+	// ReadWatermarks holds the number of rows that were visible in each table
 	// partition that the request names.
-	Shown []Shown `json:"shown,omitempty"`
+	ReadWatermarks []ReadWatermark `json:"readWatermarks,omitempty"`
 	// Segments has one entry per segment if tracing is enabled.
 	Segments []Segment `json:"segments,omitempty"`
 	// Operators holds per-operator statistics if tracing is enabled. A stage of a distributed plan
@@ -89,9 +89,9 @@ type Operator struct {
 	PeakBytes int64         `json:"peakBytes"`
 }
 
-// Shown is a read watermark: the number of rows, from the start of a partition, that were visible
+// ReadWatermark is the number of rows, from the start of a partition, that were visible
 // to a query.
-type Shown struct {
+type ReadWatermark struct {
 	Partition uint32 `json:"p"`
 	Rows      uint64 `json:"n"`
 }
@@ -127,29 +127,29 @@ type Filter struct {
 }
 
 // Merge accumulates the statistics of another part of the same query.
-func (s *Leaf) Merge(o *Leaf) {
-	s.DocsScanned += o.DocsScanned
-	s.TotalDocs += o.TotalDocs
-	s.EntriesScannedInFilter += o.EntriesScannedInFilter
-	s.EntriesScannedPostFilter += o.EntriesScannedPostFilter
-	s.SegmentsQueried += o.SegmentsQueried
-	s.SegmentsProcessed += o.SegmentsProcessed
-	s.SegmentsMatched += o.SegmentsMatched
-	s.SegmentsPruned += o.SegmentsPruned
-	s.SegmentsCached += o.SegmentsCached
-	s.ConsumingQueried += o.ConsumingQueried
-	s.ConsumingProcessed += o.ConsumingProcessed
-	s.ConsumingMatched += o.ConsumingMatched
-	s.Work += o.Work
-	s.PeakBytes += o.PeakBytes
-	s.AnswerBytes += o.AnswerBytes
-	s.Remote.Add(o.Remote)
-	s.mergeFreshness(o.MinConsumingFreshnessMillis)
-	s.Segments = append(s.Segments, o.Segments...)
+func (l *Leaf) Merge(o *Leaf) {
+	l.DocsScanned += o.DocsScanned
+	l.TotalDocs += o.TotalDocs
+	l.EntriesScannedInFilter += o.EntriesScannedInFilter
+	l.EntriesScannedPostFilter += o.EntriesScannedPostFilter
+	l.SegmentsQueried += o.SegmentsQueried
+	l.SegmentsProcessed += o.SegmentsProcessed
+	l.SegmentsMatched += o.SegmentsMatched
+	l.SegmentsPruned += o.SegmentsPruned
+	l.SegmentsCached += o.SegmentsCached
+	l.ConsumingQueried += o.ConsumingQueried
+	l.ConsumingProcessed += o.ConsumingProcessed
+	l.ConsumingMatched += o.ConsumingMatched
+	l.Work += o.Work
+	l.PeakBytes += o.PeakBytes
+	l.ResultBytes += o.ResultBytes
+	l.Remote.Add(o.Remote)
+	l.mergeFreshness(o.MinConsumingFreshnessMillis)
+	l.Segments = append(l.Segments, o.Segments...)
 }
 
-func (s *Leaf) mergeFreshness(ms int64) {
-	if ms != 0 && (s.MinConsumingFreshnessMillis == 0 || ms < s.MinConsumingFreshnessMillis) {
-		s.MinConsumingFreshnessMillis = ms
+func (l *Leaf) mergeFreshness(ms int64) {
+	if ms != 0 && (l.MinConsumingFreshnessMillis == 0 || ms < l.MinConsumingFreshnessMillis) {
+		l.MinConsumingFreshnessMillis = ms
 	}
 }

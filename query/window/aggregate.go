@@ -19,14 +19,14 @@ func (r *run) aggregate() (*column.Vector, error) {
 	if how.strict {
 		strict = r.Args
 	}
-	k := selectRows(r.rows.N, r.Filter, strict...)
-	f := k.frames(r.frames())
-	if r.sharesFrames(&k) {
+	rs := selectRows(r.rows.N, r.Filter, strict...)
+	f := rs.frames(r.frames())
+	if r.sharesFrames(&rs) {
 		f = f.distinct()
 	}
 	args := make([]*column.Vector, len(r.Args))
 	for i, v := range r.Args {
-		args[i] = k.take(v)
+		args[i] = rs.take(v)
 	}
 	out, err := how.compute(r, &f, args)
 	if err != nil || f.of == nil {
@@ -38,12 +38,12 @@ func (r *run) aggregate() (*column.Vector, error) {
 }
 
 // sharesFrames reports whether it is worthwhile to evaluate identical consecutive frames only once.
-func (r *run) sharesFrames(k *rowSubset) bool {
+func (r *run) sharesFrames(rs *rowSubset) bool {
 	if name := r.Agg.Name; !r.Agg.Distinct && (name == "count" || name == "sum" && r.Args[0].Kind() == schema.KindInt32) {
 		return false // with prefix sums a frame costs one subtraction, so deduplication saves nothing
 	}
 	distinctEnds := r.Frame.End == CurrentRow && (r.Frame.Mode == RowsMode || len(r.rows.Peers) > r.rows.N)
-	return k.rows != nil || !distinctEnds
+	return rs.rows != nil || !distinctEnds
 }
 
 // rowBytes estimates the working memory per row.

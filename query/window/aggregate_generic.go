@@ -25,14 +25,14 @@ func genericAggregate(r *run, f *frames, args []*column.Vector) (*column.Vector,
 			grows = s.lo[i] == s.lo[i-1] || s.lo[i] >= s.hi[i-1]
 		}
 	}
-	m := frameAggregator{run: r, f: f, args: args, out: column.New(r.Type, f.n)}
+	fa := frameAggregator{run: r, f: f, args: args, out: column.New(r.Type, f.n)}
 	switch {
 	case total <= f.n*shortFrame, r.Agg.OrderSensitive() && !grows:
-		return m.out, m.all()
+		return fa.out, fa.all()
 	case grows:
-		return m.out, m.growing()
+		return fa.out, fa.growing()
 	}
-	return m.out, m.segmentTree()
+	return fa.out, fa.segmentTree()
 }
 
 // frameAggregator appends the results of an aggregation over frames to out.
@@ -51,58 +51,58 @@ type rowSelection struct {
 	vecs         []*column.Vector
 }
 
-func (p *rowSelection) reset() { p.groups, p.rows = p.groups[:0], p.rows[:0] }
+func (s *rowSelection) reset() { s.groups, s.rows = s.groups[:0], s.rows[:0] }
 
-func (p *rowSelection) add(group, from, to uint32) {
+func (s *rowSelection) add(group, from, to uint32) {
 	for ; from < to; from++ {
-		p.groups, p.rows = append(p.groups, group), append(p.rows, from)
+		s.groups, s.rows = append(s.groups, group), append(s.rows, from)
 	}
 }
 
 // take returns the picked rows of vectors.
-func (p *rowSelection) take(from []*column.Vector) []*column.Vector {
-	for len(p.vecs) < len(from) {
-		p.vecs = append(p.vecs, &column.Vector{})
+func (s *rowSelection) take(from []*column.Vector) []*column.Vector {
+	for len(s.vecs) < len(from) {
+		s.vecs = append(s.vecs, &column.Vector{})
 	}
 	for i, v := range from {
-		kernel.Gather(v, p.rows, p.vecs[i])
+		kernel.Gather(v, s.rows, s.vecs[i])
 	}
-	return p.vecs[:len(from)]
+	return s.vecs[:len(from)]
 }
 
 // checkLimits checks cancellation and memory.
-func (m *frameAggregator) checkLimits(acc accum.Accumulator) error {
-	if err := m.limits.Check(); err != nil {
+func (fa *frameAggregator) checkLimits(acc accum.Accumulator) error {
+	if err := fa.limits.Check(); err != nil {
 		return err
 	}
-	return m.limits.CheckMemory(acc.Bytes() + 2*m.out.MemoryBytes())
+	return fa.limits.CheckMemory(acc.Bytes() + 2*fa.out.MemoryBytes())
 }
 
 // all aggregates each frame from scratch, without sharing work between frames.
-func (m *frameAggregator) all() error {
-	for from := 0; from < m.f.n; {
+func (fa *frameAggregator) all() error {
+	for from := 0; from < fa.f.n; {
 		to, rows := from, 0
-		for to < m.f.n && (to == from || rows+m.f.rows(to) <= partRows) {
-			rows += m.f.rows(to)
+		for to < fa.f.n && (to == from || rows+fa.f.rows(to) <= partRows) {
+			rows += fa.f.rows(to)
 			to++
 		}
-		m.part.reset()
+		fa.part.reset()
 		for i := from; i < to; i++ {
-			for _, s := range m.f.spans {
-				m.part.add(uint32(i-from), s.lo[i], s.hi[i])
+			for _, s := range fa.f.spans {
+				fa.part.add(uint32(i-from), s.lo[i], s.hi[i])
 			}
 		}
-		acc := m.Agg.New()
+		acc := fa.Agg.New()
 		acc.Grow(to - from)
-		if len(m.part.rows) > 0 {
-			if err := acc.Update(m.part.groups, len(m.part.rows), m.part.take(m.args)); err != nil {
+		if len(fa.part.rows) > 0 {
+			if err := acc.Update(fa.part.groups, len(fa.part.rows), fa.part.take(fa.args)); err != nil {
 				return err
 			}
 		}
-		if err := m.checkLimits(acc); err != nil {
+		if err := fa.checkLimits(acc); err != nil {
 			return err
 		}
-		if err := acc.Final(0, to-from, m.out); err != nil {
+		if err := acc.Final(0, to-from, fa.out); err != nil {
 			return err
 		}
 		from = to
@@ -111,19 +111,19 @@ func (m *frameAggregator) all() error {
 }
 
 // growing aggregates incrementally, restarting whenever the frame start moves.
-func (m *frameAggregator) growing() error {
-	s := m.f.spans[0]
+func (fa *frameAggregator) growing() error {
+	s := fa.f.spans[0]
 	var acc accum.Accumulator
 	at, since := uint32(0), 0
-	vecs := make([]*column.Vector, len(m.args))
-	for i := range m.f.n {
+	vecs := make([]*column.Vector, len(fa.args))
+	for i := range fa.f.n {
 		if acc == nil || s.lo[i] != s.lo[i-1] {
-			acc = m.Agg.New()
+			acc = fa.Agg.New()
 			acc.Grow(1)
 			at = s.lo[i]
 		}
 		if n := int(s.hi[i] - at); n > 0 {
-			for k, v := range m.args {
+			for k, v := range fa.args {
 				vecs[k] = v.Slice(int(at), int(s.hi[i]))
 			}
 			if err := acc.Update(nil, n, vecs); err != nil {
@@ -133,11 +133,11 @@ func (m *frameAggregator) growing() error {
 		}
 		if since++; since == 1024 {
 			since = 0
-			if err := m.checkLimits(acc); err != nil {
+			if err := fa.checkLimits(acc); err != nil {
 				return err
 			}
 		}
-		if err := acc.Final(0, 1, m.out); err != nil {
+		if err := acc.Final(0, 1, fa.out); err != nil {
 			return err
 		}
 	}

@@ -15,22 +15,22 @@ func (r *run) inputRows() rowSubset {
 }
 
 // row maps a subset position to its input row.
-func (k *rowSubset) row(i uint32) uint32 {
-	if k.rows == nil {
+func (rs *rowSubset) row(i uint32) uint32 {
+	if rs.rows == nil {
 		return i
 	}
-	return k.rows[i]
+	return rs.rows[i]
 }
 
 // framed evaluates a function such as first_value, which returns its argument at one row of each
 // frame. choose selects that row.
 func (r *run) framed(choose func(f *frames, i int) uint32) (*column.Vector, error) {
-	k := r.inputRows()
-	f := k.frames(r.frames())
+	rs := r.inputRows()
+	f := rs.frames(r.frames())
 	rows := make([]uint32, f.n)
 	for i := range rows {
 		if rows[i] = choose(&f, i); rows[i] != none {
-			rows[i] = k.row(rows[i])
+			rows[i] = rs.row(rows[i])
 		}
 	}
 	return Pick(r.Args[0], rows), nil

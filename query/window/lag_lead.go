@@ -31,23 +31,23 @@ func lead(r *run) (*column.Vector, error) { return r.shift(1) }
 
 // shift implements lag (direction -1) and lead (+1), honoring IGNORE NULLS.
 func (r *run) shift(direction int64) (*column.Vector, error) {
-	k := r.inputRows()
+	rs := r.inputRows()
 	rows := make([]uint32, r.rows.N)
-	if far, ok := r.commonDistance(); ok && k.rows == nil {
+	if far, ok := r.commonDistance(); ok && rs.rows == nil {
 		r.eachPartition(func(from, to uint32) { r.shiftPartition(rows[from:to], from, far*direction) })
 		return Pick(r.withDefault(), rows), nil
 	}
 	r.eachPartition(func(from, to uint32) {
 		first, last := int64(from), int64(to)
-		if k.rows != nil {
-			first, last = int64(k.before[from]), int64(k.before[to])
+		if rs.rows != nil {
+			first, last = int64(rs.before[from]), int64(rs.before[to])
 		}
 		for i := from; i < to; i++ {
 			far, null := r.distance(int(i))
 			at, here := int64(i), true
-			if k.rows != nil {
-				at = int64(k.before[i])
-				here = k.before[i+1] > k.before[i]
+			if rs.rows != nil {
+				at = int64(rs.before[i])
+				here = rs.before[i+1] > rs.before[i]
 			}
 			far *= direction
 			switch {
@@ -66,7 +66,7 @@ func (r *run) shift(direction int64) (*column.Vector, error) {
 				rows[i] = r.defaultPosition(int(i))
 				continue
 			}
-			rows[i] = k.row(uint32(at))
+			rows[i] = rs.row(uint32(at))
 		}
 	})
 	return Pick(r.withDefault(), rows), nil

@@ -21,39 +21,39 @@ func selectRows(n int, filter column.Bitmap, notNull ...*column.Vector) rowSubse
 	if !some {
 		return rowSubset{}
 	}
-	k := rowSubset{rows: make([]uint32, 0, n), before: make([]uint32, n+1)}
+	rs := rowSubset{rows: make([]uint32, 0, n), before: make([]uint32, n+1)}
 	for i := range n {
-		k.before[i] = uint32(len(k.rows))
+		rs.before[i] = uint32(len(rs.rows))
 		ok := filter == nil || filter.Get(i)
 		for _, v := range notNull {
 			ok = ok && !v.Nulls.Get(i)
 		}
 		if ok {
-			k.rows = append(k.rows, uint32(i))
+			rs.rows = append(rs.rows, uint32(i))
 		}
 	}
-	k.before[n] = uint32(len(k.rows))
-	return k
+	rs.before[n] = uint32(len(rs.rows))
+	return rs
 }
 
 // take returns the selected rows of v.
-func (k *rowSubset) take(v *column.Vector) *column.Vector {
-	if k.rows == nil {
+func (rs *rowSubset) take(v *column.Vector) *column.Vector {
+	if rs.rows == nil {
 		return v
 	}
 	out := &column.Vector{}
-	kernel.Gather(v, k.rows, out)
+	kernel.Gather(v, rs.rows, out)
 	return out
 }
 
 // frames translates f to subset positions, in place.
-func (k *rowSubset) frames(f frames) frames {
-	if k.rows == nil {
+func (rs *rowSubset) frames(f frames) frames {
+	if rs.rows == nil {
 		return f
 	}
 	for _, s := range f.spans {
 		for i := range s.lo {
-			s.lo[i], s.hi[i] = k.before[s.lo[i]], k.before[s.hi[i]]
+			s.lo[i], s.hi[i] = rs.before[s.lo[i]], rs.before[s.hi[i]]
 		}
 	}
 	return f

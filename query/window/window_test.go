@@ -277,13 +277,13 @@ type cancelingLimits struct{ left *int }
 
 var errStopped = errors.New("stopped")
 
-func (s cancelingLimits) Check() error {
-	if *s.left--; *s.left < 0 {
+func (l cancelingLimits) Check() error {
+	if *l.left--; *l.left < 0 {
 		return errStopped
 	}
 	return nil
 }
-func (s cancelingLimits) CheckMemory(int64) error { return nil }
+func (l cancelingLimits) CheckMemory(int64) error { return nil }
 
 // TestLongFramesCanBeStopped checks that slow aggregates poll for cancellation.
 func TestLongFramesCanBeStopped(t *testing.T) {

@@ -61,10 +61,10 @@ func asIs(raw []byte) (any, error) { return raw, nil }
 func (f *fakeObject) get(s *Session, p *Piece) error {
 	raw := s.Peek(p)
 	if raw == nil {
-		h := s.Pin(f.Object, p)
-		defer h.Release()
+		pin := s.Pin(f.Object, p)
+		defer pin.Release()
 		var err error
-		if raw, err = h.Open(0, asIs); err != nil {
+		if raw, err = pin.Open(0, asIs); err != nil {
 			return err
 		}
 	}
@@ -82,7 +82,7 @@ func (f *fakeObject) scan(t *testing.T, c *Cache) int64 {
 		if err := f.get(s, p); err != nil {
 			t.Fatal(err)
 		}
-		if st := c.Stats(); st.MemoryBytes > st.MemoryLimit || st.DiskBytes > st.DiskLimit || st.HeldBytes != 0 {
+		if st := c.Stats(); st.MemoryBytes > st.MemoryLimit || st.DiskBytes > st.DiskLimit || st.PinnedBytes != 0 {
 			t.Fatalf("cache exceeds its limits: %+v", st)
 		}
 	}
@@ -100,14 +100,14 @@ func TestRequestsAreCoalesced(t *testing.T) {
 		t.Helper()
 		o, s := newFakeObject("a", n, size, step), open(t, Config{MemoryBytes: 64 << 20}).Session(context.Background())
 		rand.Shuffle(n, func(i, j int) { o.pieces[i], o.pieces[j] = o.pieces[j], o.pieces[i] })
-		h := s.Pin(o.Object, append(o.pieces, o.pieces[0])...)
-		defer h.Release()
+		pin := s.Pin(o.Object, append(o.pieces, o.pieces[0])...)
+		defer pin.Release()
 		for _, p := range o.pieces {
 			if err := o.get(s, p); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if got := s.Requests.Load(); got != want || o.Counters.Requests.Load() != want || !h.Ready() {
+		if got := s.Requests.Load(); got != want || o.Counters.Requests.Load() != want || !pin.Ready() {
 			t.Errorf("%d pieces of %d bytes every %d: %d requests, want %d", n, size, step, got, want)
 		}
 	}
@@ -147,9 +147,9 @@ func TestSessionsShareARequest(t *testing.T) {
 	}
 	second.Release()
 
-	h := c.Session(ctx).Pin(o.Object, o.pieces[1])
+	pin := c.Session(ctx).Pin(o.Object, o.pieces[1])
 	<-asked
-	h.Release()
+	pin.Release()
 	<-ended
 	c.Close()
 	if st := c.Stats(); st.MemoryBytes != kB+entryOverhead || o.Counters.Failures.Load() != 0 {
@@ -323,18 +323,18 @@ func TestManySessions(t *testing.T) {
 		wg.Go(func() {
 			for range 300 {
 				s, at := c.Session(context.Background()), rand.IntN(55)
-				h := s.Pin(o.Object, o.pieces[at:at+rand.IntN(5)]...)
+				pin := s.Pin(o.Object, o.pieces[at:at+rand.IntN(5)]...)
 				if err := o.get(s, o.pieces[rand.IntN(at+1)]); err != nil && !errors.Is(err, away) {
 					t.Error(err)
 				}
-				h.Release()
+				pin.Release()
 			}
 		})
 	}
 	wg.Wait()
 	c.Close()
 	memory, disk := c.CachedBytes(o.Object)
-	if st := c.Stats(); st.HeldBytes != 0 || st.MemoryBytes != memory || st.DiskBytes != disk || memory > 40*kB || disk > 80*kB {
+	if st := c.Stats(); st.PinnedBytes != 0 || st.MemoryBytes != memory || st.DiskBytes != disk || memory > 40*kB || disk > 80*kB {
 		t.Errorf("%+v; the object has %d and %d", st, memory, disk)
 	}
 	if c.Evict(o.Object); c.Stats().MemoryBytes != 0 || c.admitted != 0 {

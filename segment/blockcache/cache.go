@@ -323,10 +323,10 @@ func (c *Cache) CachedBytes(o *Object) (memory, disk int64) {
 
 // Stats holds cache statistics.
 type Stats struct {
-	// MemoryBytes includes in-flight fetches. HeldBytes is the pinned part of MemoryBytes.
-	MemoryBytes, HeldBytes, MemoryLimit int64
-	DiskBytes, DiskLimit                int64
-	MemoryEvictions, DiskEvictions      int64
+	// MemoryBytes includes in-flight fetches. PinnedBytes is the pinned part of MemoryBytes.
+	MemoryBytes, PinnedBytes, MemoryLimit int64
+	DiskBytes, DiskLimit                  int64
+	MemoryEvictions, DiskEvictions        int64
 	// DiskErrors counts failed writes, failed reads and checksum mismatches.
 	DiskErrors int64
 }
@@ -336,7 +336,7 @@ func (c *Cache) Stats() Stats {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return Stats{
-		MemoryBytes: c.bytes, HeldBytes: c.pinned, MemoryLimit: c.cfg.MemoryBytes, DiskBytes: c.disk.bytes, DiskLimit: c.cfg.DiskBytes,
+		MemoryBytes: c.bytes, PinnedBytes: c.pinned, MemoryLimit: c.cfg.MemoryBytes, DiskBytes: c.disk.bytes, DiskLimit: c.cfg.DiskBytes,
 		MemoryEvictions: c.evictions, DiskEvictions: c.disk.evictions, DiskErrors: c.disk.errors,
 	}
 }

@@ -10,12 +10,12 @@ type link[T any] struct {
 }
 
 // push inserts an unlinked element at the front.
-func (l *list[T]) push(k *link[T], of *T) {
+func (l *list[T]) push(lk *link[T], of *T) {
 	if l.root.next == nil {
 		l.root.prev, l.root.next = &l.root, &l.root
 	}
-	k.prev, k.next, k.of = &l.root, l.root.next, of
-	k.prev.next, k.next.prev = k, k
+	lk.prev, lk.next, lk.of = &l.root, l.root.next, of
+	lk.prev.next, lk.next.prev = lk, lk
 }
 
 // last returns the least recently used element, or nil if the list is empty.
@@ -28,21 +28,21 @@ func (l *list[T]) last() *T {
 
 // all iterates over the elements. The current element may be removed during iteration.
 func (l *list[T]) all(yield func(*T) bool) {
-	for k := l.root.next; k != nil && k != &l.root; {
-		next := k.next
-		if !yield(k.of) {
+	for lk := l.root.next; lk != nil && lk != &l.root; {
+		next := lk.next
+		if !yield(lk.of) {
 			return
 		}
-		k = next
+		lk = next
 	}
 }
 
-func (k *link[T]) listed() bool { return k.next != nil }
+func (lk *link[T]) listed() bool { return lk.next != nil }
 
-// remove unlinks k if it is in a list.
-func (k *link[T]) remove() {
-	if k.listed() {
-		k.prev.next, k.next.prev = k.next, k.prev
-		k.prev, k.next = nil, nil
+// remove unlinks lk if it is in a list.
+func (lk *link[T]) remove() {
+	if lk.listed() {
+		lk.prev.next, lk.next.prev = lk.next, lk.prev
+		lk.prev, lk.next = nil, nil
 	}
 }

@@ -53,7 +53,7 @@ func (s *Session) Peek(p *Piece) any {
 // Pin pins pieces in memory until Release and starts fetching the missing ones. Nearby pieces are
 // coalesced, and in-flight fetches are shared between sessions.
 func (s *Session) Pin(o *Object, pieces ...*Piece) *Pin {
-	c, h := s.cache, &Pin{session: s, entries: make([]*entry, len(pieces))}
+	c, pin := s.cache, &Pin{session: s, entries: make([]*entry, len(pieces))}
 	var missing []*entry
 	c.mu.Lock()
 	defer c.unlock()
@@ -69,12 +69,12 @@ func (s *Session) Pin(o *Object, pieces ...*Piece) *Pin {
 		}
 		s.use(e)
 		c.pin(e)
-		h.entries[i] = e
-		h.bytes += p.Length
+		pin.entries[i] = e
+		pin.bytes += p.Length
 	}
 	s.launch(o, missing)
 	c.shrink()
-	return h
+	return pin
 }
 
 // Pin is a set of pieces that cannot be evicted from memory. It is safe for concurrent use.
@@ -86,11 +86,11 @@ type Pin struct {
 }
 
 // Bytes returns the total size of the pinned byte ranges.
-func (h *Pin) Bytes() int64 { return h.bytes }
+func (pin *Pin) Bytes() int64 { return pin.bytes }
 
 // Ready reports whether Wait would return immediately.
-func (h *Pin) Ready() bool {
-	for _, e := range h.entries {
+func (pin *Pin) Ready() bool {
+	for _, e := range pin.entries {
 		if !e.fetched() {
 			return false
 		}
@@ -109,33 +109,33 @@ func (e *entry) fetched() bool {
 
 // Wait blocks until all pieces are fetched. It fails with the cause of the session's context or a
 // *SourceError, which wraps segment.ErrCorrupt on a checksum mismatch.
-func (h *Pin) Wait() error {
-	for _, e := range h.entries {
-		if err := h.wait(e); err != nil {
+func (pin *Pin) Wait() error {
+	for _, e := range pin.entries {
+		if err := pin.wait(e); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (h *Pin) wait(e *entry) error {
+func (pin *Pin) wait(e *entry) error {
 	if e.fetched() {
 		return e.err
 	}
 	select {
 	case <-e.done:
 		return e.err
-	case <-h.session.ctx.Done():
-		return context.Cause(h.session.ctx)
+	case <-pin.session.ctx.Done():
+		return context.Cause(pin.session.ctx)
 	}
 }
 
 // Open waits for piece i and decodes it with open, which receives verified, 8-byte-aligned,
 // read-only bytes. The result is cached instead of the bytes until eviction. It is accounted at the
 // raw size, so it should not be much larger.
-func (h *Pin) Open(i int, open func(raw []byte) (any, error)) (any, error) {
-	e := h.entries[i]
-	if err := h.wait(e); err != nil {
+func (pin *Pin) Open(i int, open func(raw []byte) (any, error)) (any, error) {
+	e := pin.entries[i]
+	if err := pin.wait(e); err != nil {
 		return nil, err
 	}
 	e.once.Do(func() {
@@ -148,15 +148,15 @@ func (h *Pin) Open(i int, open func(raw []byte) (any, error)) (any, error) {
 }
 
 // Release unpins the pieces. It is idempotent.
-func (h *Pin) Release() {
-	c := h.session.cache
+func (pin *Pin) Release() {
+	c := pin.session.cache
 	c.mu.Lock()
 	defer c.unlock()
-	if h.released {
+	if pin.released {
 		return
 	}
-	h.released = true
-	for _, e := range h.entries {
+	pin.released = true
+	for _, e := range pin.entries {
 		c.unpin(e)
 	}
 	c.shrink()

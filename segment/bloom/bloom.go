@@ -70,12 +70,12 @@ func nonNullHashes(values *column.Vector) []uint64 {
 }
 
 // MayContain implements segment.PruningIndex.
-func (x *filter) MayContain(v column.Value) bool { return x.mayContainHash(segment.ValueHash(v)) }
+func (f *filter) MayContain(v column.Value) bool { return f.mayContainHash(segment.ValueHash(v)) }
 
 // Verify implements segment.PruningIndex.
-func (x *filter) Verify(values *column.Vector) error {
+func (f *filter) Verify(values *column.Vector) error {
 	for _, h := range nonNullHashes(values) {
-		if !x.mayContainHash(h) {
+		if !f.mayContainHash(h) {
 			return segment.Corruptf("bloom filter is missing a value that occurs in its column")
 		}
 	}

@@ -41,8 +41,8 @@ func blockOffset(hash uint64, size int) int {
 	return int(hi) * blockBytes
 }
 
-func (x *filter) mayContainHash(hash uint64) bool {
-	block := x.blocks[blockOffset(hash, len(x.blocks)):][:blockBytes]
+func (f *filter) mayContainHash(hash uint64) bool {
+	block := f.blocks[blockOffset(hash, len(f.blocks)):][:blockBytes]
 	for i, salt := range salts {
 		word := binary.LittleEndian.Uint32(block[4*i:])
 		if word>>(uint32(hash)*salt>>27)&1 == 0 {

@@ -27,16 +27,16 @@ func TestBloomAccuracy(t *testing.T) {
 		for i := range hashes {
 			hashes[i] = rng.Uint64()
 		}
-		x := bloomOf(t, hashes, fpp, 0)
+		f := bloomOf(t, hashes, fpp, 0)
 		for _, h := range hashes {
-			if !x.mayContainHash(h) {
+			if !f.mayContainHash(h) {
 				t.Fatal("a value is missing")
 			}
 		}
 		passed := 0
 		const probes = 100_000
 		for range probes {
-			if x.mayContainHash(rng.Uint64()) {
+			if f.mayContainHash(rng.Uint64()) {
 				passed++
 			}
 		}

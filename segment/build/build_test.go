@@ -29,12 +29,12 @@ type fakeSegment struct {
 	cols map[uint32]*fakeColumn
 }
 
-func (a *fakeSegment) Metadata() *segment.Metadata { return &a.meta }
-func (a *fakeSegment) NumDocs() uint32             { return a.meta.NumDocs }
-func (a *fakeSegment) Retain() bool                { return true }
-func (a *fakeSegment) Release()                    {}
-func (a *fakeSegment) Column(id uint32) (segment.Column, error) {
-	if c := a.cols[id]; c != nil {
+func (s *fakeSegment) Metadata() *segment.Metadata { return &s.meta }
+func (s *fakeSegment) NumDocs() uint32             { return s.meta.NumDocs }
+func (s *fakeSegment) Retain() bool                { return true }
+func (s *fakeSegment) Release()                    {}
+func (s *fakeSegment) Column(id uint32) (segment.Column, error) {
+	if c := s.cols[id]; c != nil {
 		return c, nil
 	}
 	return nil, nil

@@ -211,7 +211,7 @@ func TestRollUp(t *testing.T) {
 
 // Metrics of every type roll up, and a sum that would overflow is split across rows.
 func TestRollUpTypes(t *testing.T) {
-	f := func(typ schema.Type, how Aggregate, values, want string) {
+	f := func(typ schema.Type, agg Aggregate, values, want string) {
 		t.Helper()
 		def := &schema.Table{Name: "t", Config: &schema.TableConfig{}, Schema: &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "n", Type: typ, Role: schema.Metric}}}}
 		v, fs := column.New(typ, 0), vfs.NewMem()
@@ -226,8 +226,8 @@ func TestRollUpTypes(t *testing.T) {
 			}
 		}
 		pieces := []MergeInput{{Segment: buildStreamed(t, fs, "p", def, 0, &column.Batch{N: v.N, Cols: []*column.Vector{v}})}}
-		if _, err := MergeRolledUp(ctx, fs, "/m", pieces, Config{Table: def, Meta: &segment.Metadata{Name: "m"}}, Rollup{Metrics: map[string]Aggregate{"n": how}}); err != nil {
-			t.Fatalf("%s of %s: %v", how, values, err)
+		if _, err := MergeRolledUp(ctx, fs, "/m", pieces, Config{Table: def, Meta: &segment.Metadata{Name: "m"}}, Rollup{Metrics: map[string]Aggregate{"n": agg}}); err != nil {
+			t.Fatalf("%s of %s: %v", agg, values, err)
 		}
 		s := open(t, fs, "m")
 		c, err := s.Column(1)
@@ -239,7 +239,7 @@ func TestRollUpTypes(t *testing.T) {
 			got = append(got, v.Numeric(i).String())
 		}
 		if err != nil || strings.Join(got, " ") != want {
-			t.Errorf("%s of %s: %v, %v, want %s", how, values, got, err, want)
+			t.Errorf("%s of %s: %v, %v, want %s", agg, values, got, err, want)
 		}
 	}
 	nines := strings.Repeat("9", 38)

@@ -95,21 +95,21 @@ func magnitude(v *column.Vector, row int) (x float64, scale uint8) {
 }
 
 // fold aggregates each group, ignoring NULLs. An all-NULL group yields NULL.
-func (r *rollupSource) fold(d *data, how Aggregate) (*data, error) {
+func (r *rollupSource) fold(d *data, agg Aggregate) (*data, error) {
 	out := &data{typ: d.typ, n: len(r.first), values: &column.Vector{Type: d.typ, N: len(r.first)}}
 	seen := column.NewBitmap(len(r.first))
 	switch d.typ.Kind() {
 	case schema.KindInt32:
-		out.values.Int32s = foldNumbers(r, d, seen, d.values.Int32s, how)
+		out.values.Int32s = foldNumbers(r, d, seen, d.values.Int32s, agg)
 	case schema.KindInt64:
-		out.values.Int64s = foldNumbers(r, d, seen, d.values.Int64s, how)
+		out.values.Int64s = foldNumbers(r, d, seen, d.values.Int64s, agg)
 	case schema.KindFloat32:
-		out.values.Float32s = foldNumbers(r, d, seen, d.values.Float32s, how)
+		out.values.Float32s = foldNumbers(r, d, seen, d.values.Float32s, agg)
 	case schema.KindFloat64:
-		out.values.Float64s = foldNumbers(r, d, seen, d.values.Float64s, how)
+		out.values.Float64s = foldNumbers(r, d, seen, d.values.Float64s, agg)
 	case schema.KindDecimal:
 		out.values = column.New(d.typ, len(r.first))
-		for _, n := range foldGroups(r, d, seen, d.values.Numeric, how.combineNumerics) {
+		for _, n := range foldGroups(r, d, seen, d.values.Numeric, agg.combineNumerics) {
 			out.values.AppendNumeric(n)
 		}
 	default:
@@ -141,9 +141,9 @@ func foldGroups[T any](r *rollupSource, d *data, seen column.Bitmap, value func(
 	return out
 }
 
-func foldNumbers[T int32 | int64 | float32 | float64](r *rollupSource, d *data, seen column.Bitmap, values []T, how Aggregate) []T {
+func foldNumbers[T int32 | int64 | float32 | float64](r *rollupSource, d *data, seen column.Bitmap, values []T, agg Aggregate) []T {
 	return foldGroups(r, d, seen, func(row int) T { return values[row] }, func(a, b T) T {
-		switch how {
+		switch agg {
 		case Min:
 			// SQL orders NaN above every number.
 			if math.IsNaN(float64(a)) || b < a {
@@ -157,10 +157,10 @@ func foldNumbers[T int32 | int64 | float32 | float64](r *rollupSource, d *data, 
 	})
 }
 
-func (how Aggregate) combineNumerics(a, b column.Numeric) column.Numeric {
+func (agg Aggregate) combineNumerics(a, b column.Numeric) column.Numeric {
 	switch {
-	case how == Min || how == Max:
-		if (b.Cmp(a) < 0) == (how == Min) {
+	case agg == Min || agg == Max:
+		if (b.Cmp(a) < 0) == (agg == Min) {
 			return b
 		}
 		return a

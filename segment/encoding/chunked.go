@@ -106,24 +106,24 @@ type chunk struct {
 	data    []byte
 }
 
-func (k *chunk) value(i int) []byte { return k.data[k.offsets[i]:k.offsets[i+1]] }
+func (ch *chunk) value(i int) []byte { return ch.data[ch.offsets[i]:ch.offsets[i+1]] }
 
-// decode decompresses chunk i into k and reuses its memory.
-func (c *Chunked) decode(i int, k *chunk) error {
+// decode decompresses chunk i into ch and reuses its memory.
+func (c *Chunked) decode(i int, ch *chunk) error {
 	e := &c.entries[i]
 	src := c.body[e.Offset : e.Offset+uint64(e.Bytes)]
-	raw, err := Codec(e.Codec).decompress(k.data[:0], src, int(e.Raw))
+	raw, err := Codec(e.Codec).decompress(ch.data[:0], src, int(e.Raw))
 	if err != nil {
 		return err
 	}
 	rows := c.end(i) - int(e.First)
-	k.column, k.number, k.data = c.id, i, raw
-	k.offsets = append(k.offsets[:0], make([]uint32, rows+1)...)
+	ch.column, ch.number, ch.data = c.id, i, raw
+	ch.offsets = append(ch.offsets[:0], make([]uint32, rows+1)...)
 	pos := uint64(rows * int(e.LenWidth))
-	k.offsets[0] = uint32(pos)
+	ch.offsets[0] = uint32(pos)
 	for j := range rows {
 		pos += uint64(readLength(raw, j, e.LenWidth))
-		k.offsets[j+1] = uint32(min(pos, math.MaxUint32))
+		ch.offsets[j+1] = uint32(min(pos, math.MaxUint32))
 	}
 	if pos != uint64(len(raw)) {
 		return segment.Corruptf("value lengths in chunk %d do not match its size", i)
@@ -148,16 +148,16 @@ func (c *Chunked) Read(from uint32, n int, dst *column.Vector) error {
 	if n == 0 {
 		return nil
 	}
-	k := chunkPool.Get().(*chunk)
-	defer chunkPool.Put(k)
+	ch := chunkPool.Get().(*chunk)
+	defer chunkPool.Put(ch)
 	pos, end := int(from), int(from)+n
 	for i := c.find(from); pos < end; i++ {
-		if err := c.decode(i, k); err != nil {
+		if err := c.decode(i, ch); err != nil {
 			return err
 		}
 		first := int(c.entries[i].First)
 		stop := min(end, c.end(i))
-		if err := appendValues(dst, k, pos-first, stop-first); err != nil {
+		if err := appendValues(dst, ch, pos-first, stop-first); err != nil {
 			return err
 		}
 		pos = stop
@@ -166,15 +166,15 @@ func (c *Chunked) Read(from uint32, n int, dst *column.Vector) error {
 }
 
 // appendValues appends values [lo, hi) of a chunk.
-func appendValues(dst *column.Vector, k *chunk, lo, hi int) error {
-	start, stop := k.offsets[lo], k.offsets[hi]
+func appendValues(dst *column.Vector, ch *chunk, lo, hi int) error {
+	start, stop := ch.offsets[lo], ch.offsets[hi]
 	base := uint64(len(dst.Data))
 	if base+uint64(stop-start) > math.MaxUint32 {
 		return segment.Unsupportedf("more than 4 GiB of text in one block of rows")
 	}
-	dst.Data = append(dst.Data, k.data[start:stop]...)
+	dst.Data = append(dst.Data, ch.data[start:stop]...)
 	shift := uint32(base) - start
-	for _, o := range k.offsets[lo+1 : hi+1] {
+	for _, o := range ch.offsets[lo+1 : hi+1] {
 		dst.Offsets = append(dst.Offsets, o+shift)
 	}
 	dst.N += hi - lo
@@ -214,9 +214,9 @@ func (c *Chunked) bypassesCache(i int) bool {
 }
 
 func (c *Chunked) gatherCached(i int, docs []uint32, dst *column.Vector) error {
-	k, err := c.cached(i)
+	ch, err := c.cached(i)
 	for j := 0; j < len(docs) && err == nil; j++ {
-		err = appendValue(dst, k.value(int(docs[j]-c.entries[i].First)))
+		err = appendValue(dst, ch.value(int(docs[j]-c.entries[i].First)))
 	}
 	return err
 }
@@ -294,17 +294,17 @@ var (
 // cached returns chunk i from the cache, decoding it if necessary.
 func (c *Chunked) cached(i int) (*chunk, error) {
 	slot := &chunkCache[(c.id*31+uint64(i))%cacheSlots]
-	if k := slot.Load(); k != nil && k.column == c.id && k.number == i {
-		return k, nil
+	if ch := slot.Load(); ch != nil && ch.column == c.id && ch.number == i {
+		return ch, nil
 	}
-	k := new(chunk)
-	if err := c.decode(i, k); err != nil {
+	ch := new(chunk)
+	if err := c.decode(i, ch); err != nil {
 		return nil, err
 	}
-	if len(k.data) <= cacheMaxChunk {
-		slot.Store(k)
+	if len(ch.data) <= cacheMaxChunk {
+		slot.Store(ch)
 	}
-	return k, nil
+	return ch, nil
 }
 
 // AppendChunked appends values as compressed chunks. NULL rows are written as

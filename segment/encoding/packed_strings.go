@@ -57,30 +57,30 @@ func NewPackedStrings(buf []byte, n int, t schema.Type) (*PackedStrings, error) 
 	if len(buf) < stringsHead || n < 1 {
 		return nil, segment.Corruptf("the buffer for %d packed strings is truncated to %d bytes", n, len(buf))
 	}
-	x := &PackedStrings{typ: t, n: n, size: int64(binary.LittleEndian.Uint64(buf)), shift: buf[8]}
-	if x.size < 0 || x.size > math.MaxUint32 || x.shift > maxStringBlockShift {
-		return nil, segment.Corruptf("invalid packed string header: total size %d bytes, block size 2^%d", x.size, x.shift)
+	s := &PackedStrings{typ: t, n: n, size: int64(binary.LittleEndian.Uint64(buf)), shift: buf[8]}
+	if s.size < 0 || s.size > math.MaxUint32 || s.shift > maxStringBlockShift {
+		return nil, segment.Corruptf("invalid packed string header: total size %d bytes, block size 2^%d", s.size, s.shift)
 	}
-	count := (n-1)>>x.shift + 1
+	count := (n-1)>>s.shift + 1
 	table, heads := align64(count*stringBlockEntryBytes), 4*(count+1)
 	if len(buf)-stringsHead < table+heads {
 		return nil, segment.Corruptf("the buffer for %d string blocks is truncated to %d bytes", count, len(buf))
 	}
-	x.entries = View[stringBlockEntry](buf[stringsHead:])[:count]
+	s.entries = View[stringBlockEntry](buf[stringsHead:])[:count]
 	rest := buf[stringsHead+table:]
-	x.firsts = column.Vector{Type: t, N: count, Offsets: View[uint32](rest[:heads])}
-	end := align64(heads + int(x.firsts.Offsets[count]))
-	if !ascendFrom0(x.firsts.Offsets) || end > len(rest) {
+	s.firsts = column.Vector{Type: t, N: count, Offsets: View[uint32](rest[:heads])}
+	end := align64(heads + int(s.firsts.Offsets[count]))
+	if !ascendFrom0(s.firsts.Offsets) || end > len(rest) {
 		return nil, segment.Corruptf("the index of string blocks extends beyond its buffer")
 	}
-	x.firsts.Data, x.body = rest[heads:end], rest[end:]
-	for i := range x.entries {
-		if !x.checkEntry(i) {
+	s.firsts.Data, s.body = rest[heads:end], rest[end:]
+	for i := range s.entries {
+		if !s.checkEntry(i) {
 			return nil, segment.Corruptf("string block %d extends beyond its buffer", i)
 		}
 	}
-	x.cached = make([]atomic.Pointer[stringBlock], count)
-	return x, nil
+	s.cached = make([]atomic.Pointer[stringBlock], count)
+	return s, nil
 }
 
 func ascendFrom0(offsets []uint32) bool {
@@ -94,65 +94,65 @@ func ascendFrom0(offsets []uint32) bool {
 	return offsets[0] == 0
 }
 
-func (x *PackedStrings) checkEntry(i int) bool {
-	e := &x.entries[i]
-	return uint64(e.Offset) <= uint64(x.end(i)) && x.end(i) <= len(x.body) && (i > 0 || e.Offset == 0) &&
+func (s *PackedStrings) checkEntry(i int) bool {
+	e := &s.entries[i]
+	return uint64(e.Offset) <= uint64(s.end(i)) && s.end(i) <= len(s.body) && (i > 0 || e.Offset == 0) &&
 		(e.Width == 1 || e.Width == 2 || e.Width == 4) && e.Codec <= uint8(CodecZSTD) &&
-		e.Raw <= maxChunkBytes && 2*int(e.Width)*(x.count(i)-1) <= int(e.Raw)
+		e.Raw <= maxChunkBytes && 2*int(e.Width)*(s.count(i)-1) <= int(e.Raw)
 }
 
 // end returns where block i ends in the body.
-func (x *PackedStrings) end(i int) int {
-	if i+1 < len(x.entries) {
-		return int(x.entries[i+1].Offset)
+func (s *PackedStrings) end(i int) int {
+	if i+1 < len(s.entries) {
+		return int(s.entries[i+1].Offset)
 	}
-	return len(x.body)
+	return len(s.body)
 }
 
 // count returns the number of strings in block i.
-func (x *PackedStrings) count(i int) int { return min(1<<x.shift, x.n-i<<x.shift) }
+func (s *PackedStrings) count(i int) int { return min(1<<s.shift, s.n-i<<s.shift) }
 
 // Len returns the number of strings.
-func (x *PackedStrings) Len() int { return x.n }
+func (s *PackedStrings) Len() int { return s.n }
 
 // UnpackedBytes implements segment.Parts.
-func (x *PackedStrings) UnpackedBytes() int64 { return x.size + 4*int64(x.n+1) }
+func (s *PackedStrings) UnpackedBytes() int64 { return s.size + 4*int64(s.n+1) }
 
 // Part implements segment.Parts.
-func (x *PackedStrings) Part(id uint32) (*column.Vector, uint32) {
-	p, err := x.part(int(id >> x.shift))
+func (s *PackedStrings) Part(id uint32) (*column.Vector, uint32) {
+	sb, err := s.part(int(id >> s.shift))
 	if err != nil {
-		panic(&segment.CorruptionPanic{At: uintptr(unsafe.Pointer(unsafe.SliceData(x.body))), Err: err})
+		panic(&segment.CorruptionPanic{At: uintptr(unsafe.Pointer(unsafe.SliceData(s.body))), Err: err})
 	}
-	return &p.values, id >> x.shift << x.shift
+	return &sb.values, id >> s.shift << s.shift
 }
 
 // LowerBound returns the smallest id whose string is >= b, or Len if there is none.
-func (x *PackedStrings) LowerBound(b []byte) uint32 {
-	block := sort.Search(len(x.entries), func(i int) bool { return bytes.Compare(x.firsts.Bytes(i), b) >= 0 })
+func (s *PackedStrings) LowerBound(b []byte) uint32 {
+	block := sort.Search(len(s.entries), func(i int) bool { return bytes.Compare(s.firsts.Bytes(i), b) >= 0 })
 	if block == 0 {
 		return 0
 	}
-	if block < len(x.entries) && bytes.Equal(x.firsts.Bytes(block), b) {
-		return uint32(block) << x.shift
+	if block < len(s.entries) && bytes.Equal(s.firsts.Bytes(block), b) {
+		return uint32(block) << s.shift
 	}
-	v, first := x.Part(uint32(block-1) << x.shift)
+	v, first := s.Part(uint32(block-1) << s.shift)
 	return first + uint32(sort.Search(v.N, func(i int) bool { return bytes.Compare(v.Bytes(i), b) >= 0 }))
 }
 
 // Append appends the strings with the given ids to dst.
-func (x *PackedStrings) Append(dst *column.Vector, ids []uint32) error {
-	var p *stringBlock
+func (s *PackedStrings) Append(dst *column.Vector, ids []uint32) error {
+	var sb *stringBlock
 	at := uint32(math.MaxUint32)
 	for _, id := range ids {
-		if block := id >> x.shift; block != at {
+		if block := id >> s.shift; block != at {
 			var err error
-			if p, err = x.part(int(block)); err != nil {
+			if sb, err = s.part(int(block)); err != nil {
 				return err
 			}
 			at = block
 		}
-		b := p.values.Bytes(int(id - at<<x.shift))
+		b := sb.values.Bytes(int(id - at<<s.shift))
 		if uint64(len(dst.Data))+uint64(len(b)) > math.MaxUint32 {
 			return segment.Unsupportedf("more than 4 GiB of text in one block of rows")
 		}
@@ -162,12 +162,12 @@ func (x *PackedStrings) Append(dst *column.Vector, ids []uint32) error {
 }
 
 // Check decompresses all blocks and verifies the sort order.
-func (x *PackedStrings) Check() error {
+func (s *PackedStrings) Check() error {
 	var last []byte
 	size := int64(0)
-	for i := range x.entries {
-		v := column.Vector{Type: x.typ}
-		if err := x.unpack(i, &v); err != nil {
+	for i := range s.entries {
+		v := column.Vector{Type: s.typ}
+		if err := s.unpack(i, &v); err != nil {
 			return err
 		}
 		for j := range v.N {
@@ -179,8 +179,8 @@ func (x *PackedStrings) Check() error {
 		}
 		size += int64(len(v.Data))
 	}
-	if size != x.size {
-		return segment.Corruptf("string data has %d bytes, expected %d", size, x.size)
+	if size != s.size {
+		return segment.Corruptf("string data has %d bytes, expected %d", size, s.size)
 	}
 	return nil
 }
@@ -188,25 +188,25 @@ func (x *PackedStrings) Check() error {
 var rawBlockPool = sync.Pool{New: func() any { return new([]byte) }}
 
 // unpack decompresses block i into v.
-func (x *PackedStrings) unpack(i int, v *column.Vector) error {
-	e := &x.entries[i]
+func (s *PackedStrings) unpack(i int, v *column.Vector) error {
+	e := &s.entries[i]
 	buf := rawBlockPool.Get().(*[]byte)
 	defer rawBlockPool.Put(buf)
-	raw, err := Codec(e.Codec).decompress((*buf)[:0], x.body[e.Offset:x.end(i)], int(e.Raw))
+	raw, err := Codec(e.Codec).decompress((*buf)[:0], s.body[e.Offset:s.end(i)], int(e.Raw))
 	if err != nil {
 		return err
 	}
 	if *buf = raw; cap(raw) > cacheMaxChunk {
 		*buf = nil
 	}
-	n := x.count(i)
+	n := s.count(i)
 	v.N, v.Offsets = n, make([]uint32, n+1)
 	lengths := 2 * int(e.Width) * (n - 1)
-	if !decodeOffsets(v.Offsets, x.firsts.Bytes(i), raw[:lengths], int(e.Width), len(raw)-lengths) {
+	if !decodeOffsets(v.Offsets, s.firsts.Bytes(i), raw[:lengths], int(e.Width), len(raw)-lengths) {
 		return segment.Corruptf("invalid lengths in string block %d", i)
 	}
 	v.Data = make([]byte, v.Offsets[n])
-	decodeFrontCoded(v, x.firsts.Bytes(i), raw[:lengths/2], int(e.Width), raw[lengths:])
+	decodeFrontCoded(v, s.firsts.Bytes(i), raw[:lengths/2], int(e.Width), raw[lengths:])
 	return nil
 }
 

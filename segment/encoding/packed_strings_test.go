@@ -47,23 +47,23 @@ func packTexts(t testing.TB, v *column.Vector) *PackedStrings {
 	if err != nil || !ok {
 		t.Fatal(ok, err)
 	}
-	x, err := NewPackedStrings(AlignedCopy(b), v.N, schema.Text)
+	s, err := NewPackedStrings(AlignedCopy(b), v.N, schema.Text)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(x.Clear)
-	return x
+	t.Cleanup(s.Clear)
+	return s
 }
 
 func TestPackedStrings(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 7))
 	for _, c := range []struct{ n, long int }{{1, 5}, {2, 5}, {1023, 300}, {1024, 3}, {1025, 70_000}, {5000, 400}} {
 		v := sortedStrings(r, c.n, c.long)
-		x := packTexts(t, v)
-		if err := x.Check(); err != nil {
+		s := packTexts(t, v)
+		if err := s.Check(); err != nil {
 			t.Fatalf("%d texts: %v", c.n, err)
 		}
-		all := segment.PackedValues(schema.Text, v.N, x)
+		all := segment.PackedValues(schema.Text, v.N, s)
 		if got := all.Whole(); !slices.Equal(got.Offsets, v.Offsets) || !bytes.Equal(got.Data, v.Data) {
 			t.Fatalf("%d strings did not round-trip", c.n)
 		}
@@ -73,14 +73,14 @@ func TestPackedStrings(t *testing.T) {
 			if !bytes.Equal(all.Bytes(id), b) {
 				t.Fatalf("string %d is %q, want %q", id, all.Bytes(id), b)
 			}
-			if at := x.LowerBound(b); at != uint32(id) {
+			if at := s.LowerBound(b); at != uint32(id) {
 				t.Fatalf("%q is found at %d, not %d", b, at, id)
 			}
-			if at := x.LowerBound(append(slices.Clone(b), 0)); at != uint32(id+1) {
+			if at := s.LowerBound(append(slices.Clone(b), 0)); at != uint32(id+1) {
 				t.Fatalf("lower bound after %q is %d, want %d", b, at, id+1)
 			}
 		}
-		if at := x.LowerBound([]byte{255, 255, 255, 255, 255}); at != uint32(v.N) {
+		if at := s.LowerBound([]byte{255, 255, 255, 255, 255}); at != uint32(v.N) {
 			t.Fatalf("lower bound past the last string is %d", at)
 		}
 		lo := r.IntN(v.N)
@@ -110,14 +110,14 @@ func TestStringCache(t *testing.T) {
 	const limit = 1 << 20
 	SetStringCacheLimit(limit)
 	v := sortedStrings(rand.New(rand.NewPCG(3, 7)), 40_000, 100)
-	x := packTexts(t, v)
+	s := packTexts(t, v)
 	var readers sync.WaitGroup
 	for w := range uint64(4) {
 		readers.Go(func() {
 			r := rand.New(rand.NewPCG(w, 9))
 			for range 3000 {
 				id := r.Uint32N(uint32(v.N))
-				part, first := x.Part(id)
+				part, first := s.Part(id)
 				if !bytes.Equal(part.Bytes(int(id-first)), v.Bytes(int(id))) {
 					t.Errorf("text %d differs", id)
 					return
@@ -129,7 +129,7 @@ func TestStringCache(t *testing.T) {
 	if blocks, held := StringCacheUsage(); held > limit || held < limit/2 || blocks == 0 {
 		t.Errorf("cache holds %d blocks, %d bytes", blocks, held)
 	}
-	x.Clear()
+	s.Clear()
 	if blocks, held := StringCacheUsage(); held != 0 || blocks != 0 {
 		t.Errorf("cache holds %d blocks, %d bytes after Clear", blocks, held)
 	}
@@ -137,13 +137,13 @@ func TestStringCache(t *testing.T) {
 
 func TestStringCacheHitsDoNotAllocate(t *testing.T) {
 	v := sortedStrings(rand.New(rand.NewPCG(4, 7)), 10_000, 100)
-	x := packTexts(t, v)
-	all := segment.PackedValues(schema.Text, v.N, x)
+	s := packTexts(t, v)
+	all := segment.PackedValues(schema.Text, v.N, s)
 	read := func() {
 		for id := 0; id < v.N; id += 97 {
 			_ = all.Bytes(id)
 		}
-		x.LowerBound(v.Bytes(7777))
+		s.LowerBound(v.Bytes(7777))
 	}
 	read()
 	if n := testing.AllocsPerRun(10, read); n > 0 && !testutil.RaceEnabled {
@@ -158,21 +158,21 @@ func FuzzTexts(f *testing.F) {
 		f.Add(b, uint32(n))
 	}
 	f.Fuzz(func(t *testing.T, b []byte, n uint32) {
-		x, err := NewPackedStrings(AlignedCopy(b), int(n%100_000), schema.Text)
+		s, err := NewPackedStrings(AlignedCopy(b), int(n%100_000), schema.Text)
 		if err != nil {
 			if !errors.Is(err, segment.ErrCorrupt) {
 				t.Fatal(err)
 			}
 			return
 		}
-		defer x.Clear()
-		if err := x.Check(); err != nil && !errors.Is(err, segment.ErrCorrupt) {
+		defer s.Clear()
+		if err := s.Check(); err != nil && !errors.Is(err, segment.ErrCorrupt) {
 			t.Fatal(err)
 		}
 		err = segment.Guard(func() error {
-			for id := range uint32(x.n) {
-				part, first := x.Part(id)
-				x.LowerBound(part.Bytes(int(id - first)))
+			for id := range uint32(s.n) {
+				part, first := s.Part(id)
+				s.LowerBound(part.Bytes(int(id - first)))
 			}
 			return nil
 		})

@@ -15,7 +15,7 @@ type stringBlock struct {
 	used   atomic.Bool // CLOCK reference bit
 }
 
-func (p *stringBlock) bytes() int64 { return int64(cap(p.values.Data) + 4*cap(p.values.Offsets)) }
+func (sb *stringBlock) bytes() int64 { return int64(cap(sb.values.Data) + 4*cap(sb.values.Offsets)) }
 
 // stringBlockCache caches decompressed blocks with CLOCK (second-chance) eviction. Hits take no
 // lock.
@@ -44,61 +44,61 @@ func StringCacheUsage() (blocks int, bytes int64) {
 }
 
 // part returns the decompressed block i, from the cache if possible.
-func (x *PackedStrings) part(i int) (*stringBlock, error) {
-	if p := x.cached[i].Load(); p != nil {
-		if !p.used.Load() { // avoid dirtying the cache line
-			p.used.Store(true)
+func (s *PackedStrings) part(i int) (*stringBlock, error) {
+	if sb := s.cached[i].Load(); sb != nil {
+		if !sb.used.Load() { // avoid dirtying the cache line
+			sb.used.Store(true)
 		}
-		return p, nil
+		return sb, nil
 	}
-	p := &stringBlock{of: x, block: i, values: column.Vector{Type: x.typ}}
-	if err := x.unpack(i, &p.values); err != nil {
+	sb := &stringBlock{of: s, block: i, values: column.Vector{Type: s.typ}}
+	if err := s.unpack(i, &sb.values); err != nil {
 		return nil, err
 	}
-	stringCache.add(p)
-	return p, nil
+	stringCache.add(sb)
+	return sb, nil
 }
 
 // add caches a block unless it exceeds an eighth of the cache or is already cached.
-func (r *stringBlockCache) add(p *stringBlock) {
-	size := p.bytes()
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if size > r.limit/8 || !p.of.cached[p.block].CompareAndSwap(nil, p) {
+func (c *stringBlockCache) add(sb *stringBlock) {
+	size := sb.bytes()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if size > c.limit/8 || !sb.of.cached[sb.block].CompareAndSwap(nil, sb) {
 		return
 	}
-	r.parts, r.held = append(r.parts, p), r.held+size
-	r.shrink()
+	c.parts, c.held = append(c.parts, sb), c.held+size
+	c.shrink()
 }
 
 // shrink evicts blocks until the cache is within its limit. The caller holds mu.
-func (r *stringBlockCache) shrink() {
-	for r.held > r.limit {
-		p := r.parts[0]
-		r.parts[0], r.parts = nil, r.parts[1:]
-		if p.used.Swap(false) {
-			r.parts = append(r.parts, p)
+func (c *stringBlockCache) shrink() {
+	for c.held > c.limit {
+		sb := c.parts[0]
+		c.parts[0], c.parts = nil, c.parts[1:]
+		if sb.used.Swap(false) {
+			c.parts = append(c.parts, sb)
 			continue
 		}
-		p.of.cached[p.block].Store(nil)
-		r.held -= p.bytes()
+		sb.of.cached[sb.block].Store(nil)
+		c.held -= sb.bytes()
 	}
 }
 
-// Clear evicts the cached blocks of x. Call it when x is no longer in use.
-func (x *PackedStrings) Clear() {
-	r := &stringCache
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	rest := r.parts[:0]
-	for _, p := range r.parts {
-		if p.of != x {
-			rest = append(rest, p)
+// Clear evicts the cached blocks of s. Call it when s is no longer in use.
+func (s *PackedStrings) Clear() {
+	c := &stringCache
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	rest := c.parts[:0]
+	for _, sb := range c.parts {
+		if sb.of != s {
+			rest = append(rest, sb)
 			continue
 		}
-		x.cached[p.block].Store(nil)
-		r.held -= p.bytes()
+		s.cached[sb.block].Store(nil)
+		c.held -= sb.bytes()
 	}
-	clear(r.parts[len(rest):])
-	r.parts = rest
+	clear(c.parts[len(rest):])
+	c.parts = rest
 }

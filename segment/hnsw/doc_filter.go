@@ -16,26 +16,26 @@ type docFilter struct {
 	bits column.Bitmap // nil selects all
 }
 
-func (a *docFilter) has(doc uint32) bool {
-	return doc < a.docs && (a.bits == nil || a.bits.Get(int(doc)))
+func (f *docFilter) has(doc uint32) bool {
+	return doc < f.docs && (f.bits == nil || f.bits.Get(int(doc)))
 }
 
 // first returns the first document that passes the filter in the chain of documents with the same
 // vector as doc. If no document passes, it returns the constant none.
-func (a *docFilter) first(g *Graph, doc uint32) uint32 {
-	for doc != none && !a.has(doc) {
+func (f *docFilter) first(g *Graph, doc uint32) uint32 {
+	for doc != none && !f.has(doc) {
 		doc = g.row(doc)[rowDuplicate]
 	}
 	return doc
 }
 
-func (a *docFilter) count() int {
-	if a.bits == nil {
-		return int(a.docs)
+func (f *docFilter) count() int {
+	if f.bits == nil {
+		return int(f.docs)
 	}
-	n := a.bits[:a.docs>>6].Count()
-	for doc := a.docs &^ 63; doc < a.docs; doc++ {
-		if a.has(doc) {
+	n := f.bits[:f.docs>>6].Count()
+	for doc := f.docs &^ 63; doc < f.docs; doc++ {
+		if f.has(doc) {
 			n++
 		}
 	}
@@ -47,14 +47,14 @@ func (a *docFilter) count() int {
 //
 // Branches on the words of a sparse filter are unpredictable, so the loop is branch-free: each pass
 // extracts one bit from every nonzero word and keeps the words that remain nonzero.
-func (a *docFilter) next(from uint32, dst []uint32) ([]uint32, uint32) {
-	to := uint32(min(uint64(from)+64*nextWords, uint64(a.docs)))
+func (f *docFilter) next(from uint32, dst []uint32) ([]uint32, uint32) {
+	to := uint32(min(uint64(from)+64*nextWords, uint64(f.docs)))
 	whole := from
-	if a.bits != nil {
+	if f.bits != nil {
 		whole = to &^ 63
 	}
 	for doc := whole; doc < to; doc++ {
-		if a.has(doc) {
+		if f.has(doc) {
 			dst = append(dst, doc)
 		}
 	}
@@ -64,7 +64,7 @@ func (a *docFilter) next(from uint32, dst []uint32) ([]uint32, uint32) {
 	var words [nextWords]uint64
 	var firsts [nextWords]uint32
 	n := 0
-	for i, word := range a.bits[from>>6 : whole>>6] {
+	for i, word := range f.bits[from>>6 : whole>>6] {
 		words[uint8(n)], firsts[uint8(n)] = word, from+uint32(i)<<6
 		n += anyBit(word)
 	}

@@ -56,8 +56,8 @@ func prepare(dst *column.Vector, n int) {
 
 // decodeIDs looks up ids in dict and writes the values to dst, starting at row index at.
 func decodeIDs(dict *index.Dictionary, ids []uint32, dst *column.Vector, at int) error {
-	if x := dict.PackedStrings(); x != nil {
-		return x.Append(dst, ids)
+	if s := dict.PackedStrings(); s != nil {
+		return s.Append(dst, ids)
 	}
 	values := dict.Values().Whole()
 	switch dst.Kind() {

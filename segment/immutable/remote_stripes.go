@@ -29,18 +29,18 @@ func (s striped) stripe(i int) *Column {
 	if c := v.session.Peek(piece); c != nil {
 		return c.(*Column)
 	}
-	h := v.session.Pin(v.object, appendNonNil([]*blockcache.Piece{piece}, p.head)...)
-	defer h.Release()
-	if piece.Length >= largeStripe && !h.Ready() {
+	pin := v.session.Pin(v.object, appendNonNil([]*blockcache.Piece{piece}, p.head)...)
+	defer pin.Release()
+	if piece.Length >= largeStripe && !pin.Ready() {
 		v.pin([]*blockcache.Piece{piece})
 	}
 	var head []byte
 	if p.head != nil {
-		raw, err := h.Open(1, func(raw []byte) (any, error) { return raw, nil })
+		raw, err := pin.Open(1, func(raw []byte) (any, error) { return raw, nil })
 		v.check(p, err)
 		head = raw.([]byte)
 	}
-	c, err := h.Open(0, func(raw []byte) (any, error) { return p.openStripe(i, head, raw) })
+	c, err := pin.Open(0, func(raw []byte) (any, error) { return p.openStripe(i, head, raw) })
 	v.check(p, err)
 	return c.(*Column)
 }

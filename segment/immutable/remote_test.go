@@ -77,7 +77,7 @@ func TestRemoteRoundTrip(t *testing.T) {
 				t.Fatalf("seed %d: column %d %v (%v, encoding %d): %s", seed, f.ID, f.Type, tb.n, c.Meta().Encoding, msg)
 			}
 		}
-		if v.Release(); v.session.Cache().Stats().HeldBytes != 0 {
+		if v.Release(); v.session.Cache().Stats().PinnedBytes != 0 {
 			t.Fatalf("seed %d: %+v", seed, v.session.Cache().Stats())
 		}
 	}

@@ -54,7 +54,7 @@ func (v *View) Release() { v.Unload() }
 // CacheUsage implements segment.Remote.
 func (v *View) CacheUsage() (limit, held int64) {
 	s := v.session.Cache().Stats()
-	return s.MemoryLimit, s.HeldBytes
+	return s.MemoryLimit, s.PinnedBytes
 }
 
 // Expect implements segment.Remote.
@@ -107,8 +107,8 @@ func (v *View) zoned(id uint32) bool { return v.searched(id) || slices.Contains(
 
 // Load implements segment.Remote.
 func (v *View) Load() error {
-	if h := v.pin(v.toLoad()); h != nil {
-		return v.segmentError(h.Wait())
+	if pin := v.pin(v.toLoad()); pin != nil {
+		return v.segmentError(pin.Wait())
 	}
 	return nil
 }
@@ -126,15 +126,15 @@ func (v *View) pinLocked(all []*blockcache.Piece) *blockcache.Pin {
 	if len(all) == 0 {
 		return nil
 	}
-	h := v.session.Pin(v.object, all...)
+	pin := v.session.Pin(v.object, all...)
 	if v.pinned == nil {
 		v.pinned = make(map[*blockcache.Piece]pinRef, len(all))
 	}
 	for i, p := range all {
-		v.pinned[p] = pinRef{h, i}
+		v.pinned[p] = pinRef{pin, i}
 	}
-	v.pins, v.bytes = append(v.pins, h), v.bytes+h.Bytes()
-	return h
+	v.pins, v.bytes = append(v.pins, pin), v.bytes+pin.Bytes()
+	return pin
 }
 
 // Held implements segment.Remote.
@@ -148,8 +148,8 @@ func (v *View) Held() int64 {
 func (v *View) Unload() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	for _, h := range v.pins {
-		h.Release()
+	for _, pin := range v.pins {
+		pin.Release()
 	}
 	for id, c := range v.open {
 		if c.late {
@@ -184,7 +184,7 @@ type prefetch struct {
 	view *View
 }
 
-func (f prefetch) Wait() error { return f.view.segmentError(f.Pin.Wait()) }
+func (p prefetch) Wait() error { return p.view.segmentError(p.Pin.Wait()) }
 
 func (v *View) segmentError(err error) error {
 	if err == nil {
@@ -224,9 +224,9 @@ func (v *View) PruningIndex(t *segment.IndexType, columnID uint32) (segment.Prun
 		return nil, nil
 	}
 	piece := p.buffer(role)
-	h := v.session.Pin(v.object, piece)
-	defer h.Release()
-	x, err := h.Open(0, func(raw []byte) (any, error) { return v.window(piece, raw).openPruningIndex(t, p.entry) })
+	pin := v.session.Pin(v.object, piece)
+	defer pin.Release()
+	x, err := pin.Open(0, func(raw []byte) (any, error) { return v.window(piece, raw).openPruningIndex(t, p.entry) })
 	if err != nil {
 		return nil, err
 	}

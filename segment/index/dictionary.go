@@ -46,11 +46,11 @@ func OpenPackedDictionary(buf []byte, n int, t schema.Type) (*Dictionary, error)
 	if t.Kind() != schema.KindBytes {
 		return nil, segment.Corruptf("dictionary uses a string encoding, but the column has type %v", t)
 	}
-	x, err := encoding.NewPackedStrings(buf, n, t)
+	s, err := encoding.NewPackedStrings(buf, n, t)
 	if err != nil {
 		return nil, err
 	}
-	return &Dictionary{packed: x, all: segment.PackedValues(t, n, x), identity: new(segment.Identity)}, nil
+	return &Dictionary{packed: s, all: segment.PackedValues(t, n, s), identity: new(segment.Identity)}, nil
 }
 
 // SetIdentity gives a newly opened dictionary the identity of an earlier instance with the same

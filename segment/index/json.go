@@ -145,10 +145,10 @@ func (x *JSON) find(key string) (int, bool) { return x.paths.find(0, x.paths.n, 
 // toDocs maps flattened records to their documents.
 func (x *JSON) toDocs(records *roaring.Bitmap) *roaring.Bitmap {
 	out := roaring.New()
-	w := recordCursor{x: x}
+	c := recordCursor{x: x}
 	list := make([]uint32, 0, 512)
 	for it := records.Iterator(); it.HasNext(); {
-		doc, end := w.docOf(it.Next())
+		doc, end := c.docOf(it.Next())
 		if len(list) == cap(list) {
 			out.AddMany(list)
 			list = list[:0]
@@ -184,29 +184,29 @@ type recordCursor struct {
 }
 
 // docOf returns the document of a record and the first record of the next document.
-func (w *recordCursor) docOf(record uint32) (doc, end uint32) {
-	if w.n == 0 || int64(record) >= w.first[w.n] {
-		w.load(record)
+func (c *recordCursor) docOf(record uint32) (doc, end uint32) {
+	if c.n == 0 || int64(record) >= c.first[c.n] {
+		c.load(record)
 	}
-	i := sort.Search(w.n, func(i int) bool { return w.first[i+1] > int64(record) })
-	if i == w.n { // corrupt: the record belongs to no document
-		return w.from + uint32(w.n-1), w.x.total
+	i := sort.Search(c.n, func(i int) bool { return c.first[i+1] > int64(record) })
+	if i == c.n { // corrupt: the record belongs to no document
+		return c.from + uint32(c.n-1), c.x.total
 	}
-	return w.from + uint32(i), uint32(min(w.first[i+1], int64(w.x.total)))
+	return c.from + uint32(i), uint32(min(c.first[i+1], int64(c.x.total)))
 }
 
 // load decodes the block of offsets that covers record.
-func (w *recordCursor) load(record uint32) {
-	docs := int(w.x.docs)
+func (c *recordCursor) load(record uint32) {
+	docs := int(c.x.docs)
 	stretch := sort.Search((docs+511)/512, func(i int) bool {
 		var b [1]int64
-		w.x.records.Gather([]uint32{uint32(min(docs, 512*(i+1)))}, b[:])
+		c.x.records.Gather([]uint32{uint32(min(docs, 512*(i+1)))}, b[:])
 		return b[0] > int64(record)
 	})
 	stretch = min(stretch, max(0, (docs-1)/512))
-	w.from = uint32(512 * stretch)
-	w.n = min(512, docs-512*stretch)
-	w.x.records.Read(w.from, w.first[:w.n+1])
+	c.from = uint32(512 * stretch)
+	c.n = min(512, docs-512*stretch)
+	c.x.records.Read(c.from, c.first[:c.n+1])
 }
 
 // covers reports whether the index holds all values of a path.

@@ -77,32 +77,32 @@ func openStringList(offsets, data []byte, n int) (stringList, error) {
 }
 
 // at returns string i, or nil if its offsets are corrupt (see check).
-func (t *stringList) at(i int) []byte {
+func (l *stringList) at(i int) []byte {
 	var b [2]int64
 	docs := [2]uint32{uint32(i), uint32(i + 1)}
-	t.offsets.Gather(docs[:], b[:])
-	if b[0] < 0 || b[0] > b[1] || b[1] > int64(len(t.data)) {
+	l.offsets.Gather(docs[:], b[:])
+	if b[0] < 0 || b[0] > b[1] || b[1] > int64(len(l.data)) {
 		return nil
 	}
-	return t.data[b[0]:b[1]]
+	return l.data[b[0]:b[1]]
 }
 
 // search returns the lower bound of key in the sorted range [from, to).
-func (t *stringList) search(from, to int, key []byte) int {
-	return from + sort.Search(to-from, func(i int) bool { return bytes.Compare(t.at(from+i), key) >= 0 })
+func (l *stringList) search(from, to int, key []byte) int {
+	return from + sort.Search(to-from, func(i int) bool { return bytes.Compare(l.at(from+i), key) >= 0 })
 }
 
 // find returns the position of key in the sorted range [from, to).
-func (t *stringList) find(from, to int, key []byte) (int, bool) {
-	i := t.search(from, to, key)
-	return i, i < to && bytes.Equal(t.at(i), key)
+func (l *stringList) find(from, to int, key []byte) (int, bool) {
+	i := l.search(from, to, key)
+	return i, i < to && bytes.Equal(l.at(i), key)
 }
 
 // check verifies that the offsets ascend and cover the data.
-func (t *stringList) check() error {
-	all := make([]int64, t.n+1)
-	t.offsets.Read(0, all)
-	if all[0] != 0 || all[t.n] != int64(len(t.data)) || !slices.IsSorted(all) {
+func (l *stringList) check() error {
+	all := make([]int64, l.n+1)
+	l.offsets.Read(0, all)
+	if all[0] != 0 || all[l.n] != int64(len(l.data)) || !slices.IsSorted(all) {
 		return segment.Corruptf("index strings are not contiguous")
 	}
 	return nil

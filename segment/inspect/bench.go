@@ -81,12 +81,12 @@ func benchColumn(ctx context.Context, s *immutable.Segment, e *format.Column, d 
 	if err != nil {
 		return b, err
 	}
-	x := &bencher{ctx: ctx, col: c, docs: s.NumDocs(), time: d}
+	bn := &bencher{ctx: ctx, col: c, docs: s.NumDocs(), time: d}
 	for _, r := range []struct {
 		rate *float64
 		pass func() (rows int, err error)
-	}{{&b.Read, x.read}, {&b.Gather, x.gather}, {&b.Match, x.match}} {
-		if *r.rate, err = x.rate(r.pass); err != nil {
+	}{{&b.Read, bn.read}, {&b.Gather, bn.gather}, {&b.Match, bn.match}} {
+		if *r.rate, err = bn.rate(r.pass); err != nil {
 			return b, err
 		}
 	}
@@ -117,15 +117,15 @@ type bencher struct {
 	rows [benchBlock]uint32
 }
 
-// rate runs pass once to warm up, then repeats it for at least x.time and returns the throughput in
-// rows per second.
-func (x *bencher) rate(pass func() (int, error)) (float64, error) {
+// rate runs pass once to warm up, then repeats it for at least bn.time and returns the throughput
+// in rows per second.
+func (bn *bencher) rate(pass func() (int, error)) (float64, error) {
 	if n, err := pass(); err != nil || n == 0 {
 		return 0, err
 	}
 	total, start := 0, time.Now()
 	for {
-		if err := x.ctx.Err(); err != nil {
+		if err := bn.ctx.Err(); err != nil {
 			return 0, err
 		}
 		n, err := pass()
@@ -133,30 +133,30 @@ func (x *bencher) rate(pass func() (int, error)) (float64, error) {
 			return 0, err
 		}
 		total += n
-		if d := time.Since(start); d >= x.time {
+		if d := time.Since(start); d >= bn.time {
 			return float64(total) / d.Seconds(), nil
 		}
 	}
 }
 
-func (x *bencher) read() (int, error) {
-	for from := uint32(0); from < x.docs; from += benchBlock {
-		if err := x.col.Read(from, int(min(benchBlock, x.docs-from)), &x.vec); err != nil {
+func (bn *bencher) read() (int, error) {
+	for from := uint32(0); from < bn.docs; from += benchBlock {
+		if err := bn.col.Read(from, int(min(benchBlock, bn.docs-from)), &bn.vec); err != nil {
 			return 0, err
 		}
 	}
-	return int(x.docs), nil
+	return int(bn.docs), nil
 }
 
-func (x *bencher) gather() (int, error) {
+func (bn *bencher) gather() (int, error) {
 	total := 0
-	for doc := uint32(0); doc < x.docs; {
+	for doc := uint32(0); doc < bn.docs; {
 		n := 0
-		for ; n < benchBlock && doc < x.docs; n++ {
-			x.rows[n] = doc
+		for ; n < benchBlock && doc < bn.docs; n++ {
+			bn.rows[n] = doc
 			doc += gatherStep
 		}
-		if err := x.col.Gather(x.rows[:n], &x.vec); err != nil {
+		if err := bn.col.Gather(bn.rows[:n], &bn.vec); err != nil {
 			return 0, err
 		}
 		total += n
@@ -165,30 +165,30 @@ func (x *bencher) gather() (int, error) {
 }
 
 // match evaluates a range predicate on the lower half of the ids or values.
-func (x *bencher) match() (int, error) {
+func (bn *bencher) match() (int, error) {
 	bits := column.NewBitmap(benchBlock)
-	ids, r, ok := x.lowerHalf()
+	ids, r, ok := bn.lowerHalf()
 	if !ok {
 		return 0, nil
 	}
-	for from := uint32(0); from < x.docs; from += benchBlock {
-		n := int(min(benchBlock, x.docs-from))
+	for from := uint32(0); from < bn.docs; from += benchBlock {
+		n := int(min(benchBlock, bn.docs-from))
 		if ids != nil {
-			x.col.MatchIDs(from, n, *ids, bits)
+			bn.col.MatchIDs(from, n, *ids, bits)
 			continue
 		}
-		if ok, err := x.col.MatchRange(from, n, r, bits); !ok || err != nil {
+		if ok, err := bn.col.MatchRange(from, n, r, bits); !ok || err != nil {
 			return 0, err
 		}
 	}
-	return int(x.docs), nil
+	return int(bn.docs), nil
 }
 
-func (x *bencher) lowerHalf() (*segment.IDSet, segment.ValueRange, bool) {
-	if d := x.col.Dictionary(); d != nil {
+func (bn *bencher) lowerHalf() (*segment.IDSet, segment.ValueRange, bool) {
+	if d := bn.col.Dictionary(); d != nil {
 		return &segment.IDSet{Hi: uint32(d.Len() / 2)}, segment.ValueRange{}, true
 	}
-	m := x.col.Meta()
+	m := bn.col.Meta()
 	var r segment.ValueRange
 	switch m.Type.Kind() {
 	case schema.KindInt32, schema.KindInt64:

@@ -85,7 +85,7 @@ type Column struct {
 	Buffers     []Buffer `json:"buffers"`
 	Samples     []string `json:"samples,omitempty"`
 	Elements    *Column  `json:"elements,omitempty"`
-	Fault       string   `json:"fault,omitempty"`
+	Error       string   `json:"error,omitempty"`
 }
 
 // Buffer describes the location of one buffer.
@@ -97,7 +97,7 @@ type Buffer struct {
 }
 
 // Describe reads the segment file at path. Columns whose buffers are corrupt
-// are described with a Fault; only a corrupt footer is an error.
+// are described with an Error; only a corrupt footer is an error.
 func Describe(fsys vfs.FS, path string, opt Options) (*Report, error) {
 	s, err := immutable.Open(fsys, path, immutable.Options{})
 	if err != nil {
@@ -181,7 +181,7 @@ func describe(c *format.Column, rows uint32) Column {
 func addSamples(d *Column, s *immutable.Segment, id uint32, n int) {
 	c, err := s.Column(id)
 	if err != nil {
-		d.Fault = err.Error()
+		d.Error = err.Error()
 		return
 	}
 	d.Details = indexDetails(c)

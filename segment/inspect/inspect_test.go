@@ -162,7 +162,7 @@ func TestDescribeNamesFaults(t *testing.T) {
 	if r, err = Describe(fs, "bad", Options{Columns: []string{"price"}}); err != nil {
 		t.Fatal(err)
 	}
-	if r.Columns[0].Fault == "" {
+	if r.Columns[0].Error == "" {
 		t.Error("no fault shown for a corrupt column")
 	}
 }

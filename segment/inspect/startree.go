@@ -18,7 +18,7 @@ type StarTree struct {
 	Bytes       uint64          `json:"bytes"`
 	NodeBuffer  Buffer          `json:"nodeBuffer"`
 	Metrics     []TreeMetric    `json:"metrics"`
-	Fault       string          `json:"fault,omitempty"`
+	Error       string          `json:"error,omitempty"`
 }
 
 // TreeDimension is a dimension of a star-tree.
@@ -42,7 +42,7 @@ func starTrees(s *immutable.Segment) []StarTree {
 	for i, t := range s.StarTrees() {
 		d := describeTree(&s.Directory().StarTrees[i])
 		if _, err := t.Records(); err != nil {
-			d.Fault = err.Error()
+			d.Error = err.Error()
 		}
 		out = append(out, d)
 	}
@@ -71,8 +71,8 @@ func describeTree(t *format.StarTree) StarTree {
 func (t *StarTree) text(b *strings.Builder, number int) {
 	fmt.Fprintf(b, "star-tree %d\n", number)
 	fmt.Fprintf(b, "  %d base records, %d records, %d nodes of at most %d records, %d bytes\n", t.BaseRecords, t.Records, t.Nodes, t.MaxLeaf, t.Bytes)
-	if t.Fault != "" {
-		fmt.Fprintf(b, "  FAULT %s\n", t.Fault)
+	if t.Error != "" {
+		fmt.Fprintf(b, "  FAULT %s\n", t.Error)
 	}
 	x := &t.NodeBuffer
 	fmt.Fprintf(b, "  @%-8d %8d  %s  %s\n", x.Offset, x.Bytes, x.CRC, x.Role)

@@ -74,7 +74,7 @@ func TestStarTreeFaults(t *testing.T) {
 	if err := vfs.WriteFile(fs, "bad", b); err != nil {
 		t.Fatal(err)
 	}
-	if r, err = Describe(fs, "bad", Options{}); err != nil || r.StarTrees[0].Fault == "" {
+	if r, err = Describe(fs, "bad", Options{}); err != nil || r.StarTrees[0].Error == "" {
 		t.Errorf("no fault shown for a corrupt star-tree (%v)", err)
 	}
 	if _, err := Verify(ctx, fs, "bad"); !errors.Is(err, segment.ErrCorrupt) {

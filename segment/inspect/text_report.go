@@ -60,8 +60,8 @@ func (c *Column) text(b *strings.Builder, indent string) {
 		b.WriteString(" (truncated)")
 	}
 	b.WriteByte('\n')
-	if c.Fault != "" {
-		fmt.Fprintf(b, "%sFAULT %s\n", indent, c.Fault)
+	if c.Error != "" {
+		fmt.Fprintf(b, "%sFAULT %s\n", indent, c.Error)
 	}
 	for _, x := range c.Buffers {
 		fmt.Fprintf(b, "%s@%-8d %8d  %s  %s\n", indent, x.Offset, x.Bytes, x.CRC, x.Role)

@@ -29,26 +29,26 @@ type Restored struct {
 	// Note is the opaque string that the caller saved with the recovered checkpoint, or "" if there
 	// is none.
 	Note string
-	// Shown is the read watermark: an upper bound on the rows that queries have seen.
-	Shown uint32
-	// Fault describes files or frames that were unreadable. The recovered segment is still
+	// ReadWatermark is an upper bound on the rows that queries have seen.
+	ReadWatermark uint32
+	// Damage describes files or frames that were unreadable. The recovered segment is still
 	// consistent.
-	Fault error
+	Damage error
 }
 
 // Open recovers a consuming segment after a crash or restart by replaying the journal in dir. It
 // returns the segment with its journal. If end is not empty, checkpoints past that offset are
 // ignored. Open fails only if mutable.New rejects cfg or the encryption key is unavailable
-// (vfs.ErrLocked); other errors are reported in Restored.Fault.
+// (vfs.ErrLocked); other errors are reported in Restored.Damage.
 func Open(fsys vfs.FS, dir string, cfg mutable.Config, end string) (*Journal, *mutable.Segment, Restored, error) {
 	j := &Journal{fs: fsys, dir: dir, cfg: cfg, key: keyOf(&cfg), watermark: watermarkFile{fs: fsys, path: filepath.Join(dir, watermarkName)}}
-	o := recovery{j: j, end: end}
-	seg, err := o.open()
+	rec := recovery{j: j, end: end}
+	seg, err := rec.open()
 	if err != nil {
 		return nil, nil, Restored{}, err
 	}
 	j.watermark.rows.Store(j.watermark.read())
-	return j, seg, Restored{Note: o.note, Shown: j.Watermark(), Fault: o.err}, nil
+	return j, seg, Restored{Note: rec.note, ReadWatermark: j.Watermark(), Damage: rec.err}, nil
 }
 
 // Remove deletes the journal directory of a segment that was sealed, dropped or moved.
@@ -65,10 +65,10 @@ type recovery struct {
 }
 
 // open restores the segment from the newest usable rows file.
-func (o *recovery) open() (*mutable.Segment, error) {
-	names, err := o.j.fs.List(o.j.dir)
+func (rec *recovery) open() (*mutable.Segment, error) {
+	names, err := rec.j.fs.List(rec.j.dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		o.err = err
+		rec.err = err
 	}
 	slices.Sort(names)
 	for _, name := range slices.Backward(names) {
@@ -76,37 +76,37 @@ func (o *recovery) open() (*mutable.Segment, error) {
 		if _, err := fmt.Sscanf(name, "%06d-%06d"+rowsSuffix, &block, &number); err != nil {
 			continue
 		}
-		seg, err := mutable.New(o.j.cfg)
+		seg, err := mutable.New(rec.j.cfg)
 		if err != nil {
 			return nil, err
 		}
-		if err := o.restore(seg, name, block); errors.Is(err, errPastEnd) {
+		if err := rec.restore(seg, name, block); errors.Is(err, errPastEnd) {
 			continue
 		} else if errors.Is(err, vfs.ErrLocked) {
 			return nil, err // the encryption key is unavailable, so keep all files
 		} else if err != nil {
-			o.err = errors.Join(o.err, fmt.Errorf("%s: %w", name, err))
+			rec.err = errors.Join(rec.err, fmt.Errorf("%s: %w", name, err))
 			continue
 		}
-		o.j.blocks, o.j.rows.number, o.j.old = block, number, []string{name}
+		rec.j.blocks, rec.j.rows.number, rec.j.old = block, number, []string{name}
 		for k := range block {
 			// Fsync the block again, in case it was not synced before the restart.
-			o.j.unsynced = append(o.j.unsynced, blockName(k))
+			rec.j.unsynced = append(rec.j.unsynced, blockName(k))
 		}
-		o.clear(names, name)
+		rec.clear(names, name)
 		return seg, nil
 	}
-	o.note = ""
-	o.clear(names, "")
-	return mutable.New(o.j.cfg)
+	rec.note = ""
+	rec.clear(names, "")
+	return mutable.New(rec.j.cfg)
 }
 
 // clear removes all files except the given rows file, its blocks and the watermark.
-func (o *recovery) clear(names []string, rows string) {
+func (rec *recovery) clear(names []string, rows string) {
 	for _, name := range names {
-		kept := name == rows || name == watermarkName || name == unknownWatermarkName || strings.HasSuffix(name, blockSuffix) && name < blockName(o.j.blocks)
+		kept := name == rows || name == watermarkName || name == unknownWatermarkName || strings.HasSuffix(name, blockSuffix) && name < blockName(rec.j.blocks)
 		if !kept {
-			o.j.fs.Remove(o.j.path(name)) // best effort: a file that remains is overwritten later
+			rec.j.fs.Remove(rec.j.path(name)) // best effort: a file that remains is overwritten later
 		}
 	}
 }
@@ -117,63 +117,63 @@ var (
 )
 
 // restore loads a rows file and its preceding blocks into seg.
-func (o *recovery) restore(seg *mutable.Segment, name string, block int) error {
-	raw, err := vfs.ReadFile(o.j.fs, o.j.path(name))
+func (rec *recovery) restore(seg *mutable.Segment, name string, block int) error {
+	raw, err := vfs.ReadFile(rec.j.fs, rec.j.path(name))
 	if errors.Is(err, segment.ErrCorrupt) && len(raw) > 0 {
-		o.err = err // frames before the corruption are still usable
+		rec.err = err // frames before the corruption are still usable
 	} else if err != nil {
 		return err
 	}
-	rows, at, err := o.readRows(encoding.AlignedCopy(raw), block)
+	rows, at, err := rec.readRows(encoding.AlignedCopy(raw), block)
 	if err != nil {
 		return err
 	}
-	for len(o.blocks) < block && !o.broken {
-		b, err := o.j.openBlock(len(o.blocks), false)
+	for len(rec.blocks) < block && !rec.broken {
+		b, err := rec.j.openBlock(len(rec.blocks), false)
 		if err != nil {
-			o.broken = true
+			rec.broken = true
 			return err
 		}
-		o.blocks = append(o.blocks, b)
+		rec.blocks = append(rec.blocks, b)
 	}
-	if len(o.blocks) < block {
+	if len(rec.blocks) < block {
 		return segment.Corruptf("cannot recover rows that follow a damaged journal block")
 	}
-	return segment.Guard(func() error { return seg.Restore(o.blocks[:block], rows, at) })
+	return segment.Guard(func() error { return seg.Restore(rec.blocks[:block], rows, at) })
 }
 
-// readRows decodes frames until one is torn or past o.end, and returns their rows and the last
+// readRows decodes frames until one is torn or past rec.end, and returns their rows and the last
 // position.
-func (o *recovery) readRows(raw []byte, block int) (rows []*column.Batch, at mutable.Position, err error) {
-	o.note = ""
+func (rec *recovery) readRows(raw []byte, block int) (rows []*column.Batch, at mutable.Position, err error) {
+	rec.note = ""
 	for len(raw) > 0 {
 		var r *frame.Reader
 		if r, raw, err = frame.Next(raw, true); err != nil {
 			break
 		}
-		if r.Text() != o.j.key || r.Uint() != uint64(block) {
+		if r.Text() != rec.j.key || r.Uint() != uint64(block) {
 			return nil, at, segment.Corruptf("journaled rows belong to another segment")
 		}
 		next := readPosition(r, at)
 		note := r.Text()
-		if o.end != "" && next.NextOffset > o.end {
+		if rec.end != "" && next.NextOffset > rec.end {
 			if len(rows) == 0 {
 				return nil, at, errPastEnd
 			}
 			break
 		}
-		b, rerr := mutable.ReadRows(r, o.j.cfg.Table.Schema)
+		b, rerr := mutable.ReadRows(r, rec.j.cfg.Table.Schema)
 		if rerr != nil {
 			err = rerr
 			break
 		}
-		rows, at, o.note = append(rows, b), next, note
+		rows, at, rec.note = append(rows, b), next, note
 	}
 	if len(rows) == 0 {
 		return nil, at, errors.Join(errNoUsableRows, err)
 	}
 	if err != nil {
-		o.err = err
+		rec.err = err
 	}
 	return rows, at, nil
 }

@@ -6,8 +6,8 @@
 //
 //	000012.block        a closed block, memory-mapped in place of its heap copy
 //	000013-000002.rows  the rows after block 12, with stream positions
-//	shown               the read watermark: how many rows queries may have seen
-//	shown.unknown       present while the read watermark is unknown, after a disk loss
+//	watermark           the read watermark: how many rows queries may have seen
+//	watermark.unknown   present while the read watermark is unknown, after a disk loss
 //
 // Block files are written once. Each checkpoint appends a frame to the rows file, which is rotated
 // when a block closes, after maxFrames frames, and after a write error. Old rows files are deleted

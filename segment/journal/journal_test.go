@@ -108,7 +108,7 @@ func TestCheckpointsAreRestored(t *testing.T) {
 	fs := memory(t)
 	for range 3 {
 		j, s, res := open(t, fs, "")
-		if want := fmt.Sprint("note ", s.Rows()); s.Rows() > 0 && res.Note != want || res.Fault != nil {
+		if want := fmt.Sprint("note ", s.Rows()); s.Rows() > 0 && res.Note != want || res.Damage != nil {
 			t.Fatalf("%+v, want %q", res, want)
 		}
 		before := s.Rows()
@@ -178,7 +178,7 @@ func TestSealBeforeLastCheckpoint(t *testing.T) {
 			for _, end := range []string{"", offset(sealed)} {
 				for _, disk := range []*vfs.MemFS{fs, fs.CrashClone()} {
 					_, again, res := open(t, disk, end)
-					if int(again.Rows()) != sealed || res.Note != "sealed" || res.Fault != nil || int(res.Shown) < written && stop {
+					if int(again.Rows()) != sealed || res.Note != "sealed" || res.Damage != nil || int(res.ReadWatermark) < written && stop {
 						t.Errorf("sealed at %d of %d, end %q: %d rows, %+v", sealed, written, end, again.Rows(), res)
 					}
 				}
@@ -223,7 +223,7 @@ func TestFaultAtEveryOperation(t *testing.T) {
 			}
 			rows := s.Rows()
 			j.Close()
-			if _, s, res := open(t, mem.CrashClone(), ""); s.Rows() != rows || res.Shown != rows {
+			if _, s, res := open(t, mem.CrashClone(), ""); s.Rows() != rows || res.ReadWatermark != rows {
 				t.Fatalf("fault at %d: %d rows after a stop at %d, %+v", at, s.Rows(), rows, res)
 			}
 		}
@@ -252,8 +252,8 @@ func TestCorruption(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, again, res := open(t, fs, "")
-		if again.Rows() != least || !errors.Is(res.Fault, fault) {
-			t.Errorf("%s: %d rows instead of %d, fault %v", name, again.Rows(), least, res.Fault)
+		if again.Rows() != least || !errors.Is(res.Damage, fault) {
+			t.Errorf("%s: %d rows instead of %d, fault %v", name, again.Rows(), least, res.Damage)
 		}
 	}
 	cut := func(b []byte) []byte { return b[:len(b)-20] }

@@ -25,34 +25,34 @@ type watermarkFile struct {
 }
 
 const (
-	watermarkName       = "shown"
+	watermarkName       = "watermark"
 	watermarkEntryBytes = 8
 )
 
 // write appends an entry.
-func (s *watermarkFile) write(rows uint32) error {
-	if err := s.open(); err != nil {
+func (wf *watermarkFile) write(rows uint32) error {
+	if err := wf.open(); err != nil {
 		return err
 	}
 	var b [watermarkEntryBytes]byte
 	binary.LittleEndian.PutUint32(b[:], rows)
 	binary.LittleEndian.PutUint32(b[4:], crc32c.Sum(b[:4]))
-	if _, err := s.file.Write(b[:]); err != nil {
-		s.close() // reopening the file truncates any partially written entry
+	if _, err := wf.file.Write(b[:]); err != nil {
+		wf.close() // reopening the file truncates any partially written entry
 		return err
 	}
-	s.rows.Store(rows)
+	wf.rows.Store(rows)
 	return nil
 }
 
 // open opens the file for the next entry.
-func (s *watermarkFile) open() error {
-	if s.file != nil {
+func (wf *watermarkFile) open() error {
+	if wf.file != nil {
 		return nil
 	}
-	f, err := s.fs.OpenReadWrite(s.path)
+	f, err := wf.fs.OpenReadWrite(wf.path)
 	if errors.Is(err, fs.ErrNotExist) {
-		f, err = s.fs.Create(s.path)
+		f, err = wf.fs.Create(wf.path)
 	}
 	if err != nil {
 		return err
@@ -65,13 +65,13 @@ func (s *watermarkFile) open() error {
 		f.Close()
 		return err
 	}
-	s.file = f
+	wf.file = f
 	return nil
 }
 
 // read returns the last intact entry, or 0.
-func (s *watermarkFile) read() uint32 {
-	raw, err := vfs.ReadFile(s.fs, s.path)
+func (wf *watermarkFile) read() uint32 {
+	raw, err := vfs.ReadFile(wf.fs, wf.path)
 	if err != nil {
 		return 0
 	}
@@ -84,11 +84,11 @@ func (s *watermarkFile) read() uint32 {
 	return 0
 }
 
-func (s *watermarkFile) close() {
-	if s.file != nil {
+func (wf *watermarkFile) close() {
+	if wf.file != nil {
 		// A close error can be ignored, because read verifies each entry's checksum.
-		s.file.Close()
-		s.file = nil
+		wf.file.Close()
+		wf.file = nil
 	}
 }
 
@@ -101,12 +101,12 @@ const watermarkStep = 1 << 18
 // watermarkStep rows. A failed write is not retried until the next step, so after a crash, rows
 // that queries had seen may be briefly missing.
 func (j *Journal) AdvanceWatermark(rows uint32) error {
-	s := &j.watermark
-	if rows <= s.rows.Load() {
+	wf := &j.watermark
+	if rows <= wf.rows.Load() {
 		return nil
 	}
-	err := s.write(rows + watermarkStep)
-	s.rows.Store(rows + watermarkStep)
+	err := wf.write(rows + watermarkStep)
+	wf.rows.Store(rows + watermarkStep)
 	return err
 }
 
@@ -121,7 +121,7 @@ func ReadWatermark(fsys vfs.FS, dir string) uint32 {
 // unknownWatermarkName is the name of an empty marker file. While it exists, the number of rows
 // that queries have seen is unknown, whatever the watermark file says. The marker applies only to
 // this replica, so IsFile excludes it from copies of the journal.
-const unknownWatermarkName = "shown.unknown"
+const unknownWatermarkName = "watermark.unknown"
 
 // SetWatermarkUnknown sets or clears a flag that means the server no longer knows how many rows
 // queries have seen, for example after a disk loss. Clearing the flag is not fsynced, because a

@@ -68,13 +68,13 @@ func (f *fixedValues[T]) match(uint32, int, segment.ValueRange, column.Bitmap) b
 // numberValues adds range matching to fixedValues.
 type numberValues[T encoding.Number] struct{ fixedValues[T] }
 
-func (f *numberValues[T]) match(from uint32, n int, r segment.ValueRange, dst column.Bitmap) bool {
+func (nv *numberValues[T]) match(from uint32, n int, r segment.ValueRange, dst column.Bitmap) bool {
 	lo, hi, some := rangeOf[T](r)
 	if !some {
 		clearPrefix(dst, n)
 		return true
 	}
-	encoding.MatchRange(f.vals[from:][:n], lo, hi, dst)
+	encoding.MatchRange(nv.vals[from:][:n], lo, hi, dst)
 	return true
 }
 

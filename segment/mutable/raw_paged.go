@@ -34,55 +34,55 @@ type pageBuffer struct {
 var pageBuffers = sync.Pool{New: func() any { return new(pageBuffer) }}
 
 func newPageBuffer() *pageBuffer {
-	u := pageBuffers.Get().(*pageBuffer)
-	u.page = 0
-	return u
+	b := pageBuffers.Get().(*pageBuffer)
+	b.page = 0
+	return b
 }
 
 // unpack decompresses a page and reports whether it is valid.
-func (u *pageBuffer) unpack(page []byte) bool {
-	n, err := lz4.UncompressBlock(page, u.bytes[:])
+func (b *pageBuffer) unpack(page []byte) bool {
+	n, err := lz4.UncompressBlock(page, b.bytes[:])
 	return err == nil && n == pageBytes
 }
 
-// page returns page k, which may alias u.
-func (p *pagedValues) page(k uint32, u *pageBuffer) []byte {
+// page returns page k, which may alias b.
+func (p *pagedValues) page(k uint32, b *pageBuffer) []byte {
 	switch {
 	case int(k) == len(p.full):
 		return p.last
 	case len(p.full[k]) == pageBytes:
 		return p.full[k]
-	case u.page != k+1:
-		if u.page = k + 1; !u.unpack(p.full[k]) {
+	case b.page != k+1:
+		if b.page = k + 1; !b.unpack(p.full[k]) {
 			panic("mutable: could not decompress a previously validated page")
 		}
 	}
-	return u.bytes[:]
+	return b.bytes[:]
 }
 
 // appendData appends the bytes [from, to) of the data.
-func (p *pagedValues) appendData(dst []byte, from, to uint32, u *pageBuffer) []byte {
+func (p *pagedValues) appendData(dst []byte, from, to uint32, b *pageBuffer) []byte {
 	dst = slices.Grow(dst, int(to-from))
 	for from < to {
 		at := from % pageBytes
 		n := min(to-from, pageBytes-at)
-		dst, from = append(dst, p.page(from/pageBytes, u)[at:at+n]...), from+n
+		dst, from = append(dst, p.page(from/pageBytes, b)[at:at+n]...), from+n
 	}
 	return dst
 }
 
 func (p *pagedValues) read(from, n int, dst *column.Vector) {
-	u := newPageBuffer()
-	defer pageBuffers.Put(u)
+	b := newPageBuffer()
+	defer pageBuffers.Put(b)
 	appendOffsets(dst, p.offsets[from:from+n+1])
-	dst.Data = p.appendData(dst.Data, p.offsets[from], p.offsets[from+n], u)
+	dst.Data = p.appendData(dst.Data, p.offsets[from], p.offsets[from+n], b)
 }
 
 func (p *pagedValues) gather(docs []uint32, base uint32, dst *column.Vector) {
-	u := newPageBuffer()
-	defer pageBuffers.Put(u)
+	b := newPageBuffer()
+	defer pageBuffers.Put(b)
 	for _, doc := range docs {
-		dst.Data = p.appendData(dst.Data, p.offsets[doc-base], p.offsets[doc-base+1], u)
+		dst.Data = p.appendData(dst.Data, p.offsets[doc-base], p.offsets[doc-base+1], b)
 		dst.Offsets = append(dst.Offsets, uint32(len(dst.Data)))
 	}
 	dst.N += len(docs)
@@ -117,12 +117,12 @@ func (p *pagedValues) putPages(w *frame.Writer) {
 
 // readPages decodes paged values. Unless fresh is true, it validates each page by decompressing it.
 func readPages(r *frame.Reader, rows int, fresh bool) (*pagedValues, error) {
-	u := newPageBuffer()
-	defer pageBuffers.Put(u)
+	b := newPageBuffer()
+	defer pageBuffers.Put(b)
 	p := &pagedValues{offsets: encoding.View[uint32](r.Array())}
 	p.full = make([][]byte, r.Count())
 	for k := range p.full {
-		if p.full[k] = r.Array(); len(p.full[k]) != pageBytes && !fresh && !u.unpack(p.full[k]) {
+		if p.full[k] = r.Array(); len(p.full[k]) != pageBytes && !fresh && !b.unpack(p.full[k]) {
 			return nil, segment.Corruptf("page %d of a block cannot be decompressed", k)
 		}
 	}
@@ -218,10 +218,10 @@ func (w *bytesWriter) reserve(size int) {
 func (w *bytesWriter) closePage() {
 	page := w.last
 	if w.compresses {
-		u := newPageBuffer()
-		defer pageBuffers.Put(u)
-		if n, err := lz4.CompressBlock(page, u.bytes[:pageBytes/2], nil); n > 0 && err == nil {
-			page = slices.Clone(u.bytes[:n])
+		b := newPageBuffer()
+		defer pageBuffers.Put(b)
+		if n, err := lz4.CompressBlock(page, b.bytes[:pageBytes/2], nil); n > 0 && err == nil {
+			page = slices.Clone(b.bytes[:n])
 		}
 	}
 	w.full, w.last, w.reader = append(w.full, page), nil, nil

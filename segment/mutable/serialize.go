@@ -202,9 +202,9 @@ func readCoded[T any](r *frame.Reader, c *fixedCodec[T]) (values, error) {
 }
 
 // put implements closedValues.
-func (f *numberValues[T]) put(w *frame.Writer) {
-	v := &column.Vector{Type: typeOf[T](), N: len(f.vals)}
-	*f.slot(v) = f.vals
+func (nv *numberValues[T]) put(w *frame.Writer) {
+	v := &column.Vector{Type: typeOf[T](), N: len(nv.vals)}
+	*nv.slot(v) = nv.vals
 	putVector(w, v)
 }
 

@@ -70,30 +70,30 @@ func (c *cursor) next() int {
 
 // Read implements segment.JSONReader.
 func (a *assembler) Read(from uint32, n int, dst *column.Vector) error {
-	w := assemblies.Get().(*assembly)
-	defer assemblies.Put(w)
-	w.docs = w.docs[:0]
+	asm := assemblies.Get().(*assembly)
+	defer assemblies.Put(asm)
+	asm.docs = asm.docs[:0]
 	for i := range uint32(n) {
-		w.docs = append(w.docs, from+i)
+		asm.docs = append(asm.docs, from+i)
 	}
-	return a.assemble(w, w.docs, true, dst)
+	return a.assemble(asm, asm.docs, true, dst)
 }
 
 // Gather implements segment.JSONReader.
 func (a *assembler) Gather(docs []uint32, dst *column.Vector) error {
-	w := assemblies.Get().(*assembly)
-	defer assemblies.Put(w)
-	return a.assemble(w, docs, false, dst)
+	asm := assemblies.Get().(*assembly)
+	defer assemblies.Put(asm)
+	return a.assemble(asm, docs, false, dst)
 }
 
-func (a *assembler) assemble(w *assembly, docs []uint32, sequential bool, dst *column.Vector) error {
+func (a *assembler) assemble(asm *assembly, docs []uint32, sequential bool, dst *column.Vector) error {
 	resetOutput(dst, len(docs))
 	for batch := range slices.Chunk(docs, batchRows) {
-		if err := a.load(w, batch, sequential); err != nil {
+		if err := a.load(asm, batch, sequential); err != nil {
 			return err
 		}
-		for _, span := range w.spans {
-			out, ok := a.print(w, dst.Data, span)
+		for _, span := range asm.spans {
+			out, ok := a.print(asm, dst.Data, span)
 			if !ok {
 				return errCorrupt
 			}
@@ -111,34 +111,34 @@ func (a *assembler) assemble(w *assembly, docs []uint32, sequential bool, dst *c
 	return nil
 }
 
-// load reads everything needed to print docs: their shapes (encoded member lists) into w.spans, and
-// the sub-column values that the shapes refer to into w.inputs.
-func (a *assembler) load(w *assembly, docs []uint32, sequential bool) error {
-	for _, op := range w.used {
-		w.inputs[op].docs = w.inputs[op].docs[:0]
+// load reads everything needed to print docs: their shapes (encoded member lists) into asm.spans,
+// and the sub-column values that the shapes refer to into asm.inputs.
+func (a *assembler) load(asm *assembly, docs []uint32, sequential bool) error {
+	for _, op := range asm.used {
+		asm.inputs[op].docs = asm.inputs[op].docs[:0]
 	}
-	if need := (len(a.dir.Paths) + 1) << 3; len(w.inputs) < need {
-		w.inputs = append(w.inputs, make([]*cursor, need-len(w.inputs))...)
+	if need := (len(a.dir.Paths) + 1) << 3; len(asm.inputs) < need {
+		asm.inputs = append(asm.inputs, make([]*cursor, need-len(asm.inputs))...)
 	}
-	w.used, w.spans, w.shapes.docs = w.used[:0], w.spans[:0], docs
-	if err := w.shapes.load(a.seg, a.dir.Shapes, sequential); err != nil {
+	asm.used, asm.spans, asm.shapes.docs = asm.used[:0], asm.spans[:0], docs
+	if err := asm.shapes.load(a.seg, a.dir.Shapes, sequential); err != nil {
 		return err
 	}
 	for i, doc := range docs {
 		var shape []byte
-		if !w.shapes.values.IsNull(i) {
-			shape = w.shapes.values.Bytes(i)
+		if !asm.shapes.values.IsNull(i) {
+			shape = asm.shapes.values.Bytes(i)
 		}
-		span, ok := a.plan(w, doc, shape)
+		span, ok := a.plan(asm, doc, shape)
 		if !ok {
 			return errCorrupt
 		}
-		w.spans = append(w.spans, span)
+		asm.spans = append(asm.spans, span)
 	}
-	for _, op := range w.used {
+	for _, op := range asm.used {
 		id := a.dir.Remainder
 		if path, t := splitOp(op); t == segment.JSONNumber && a.dir.Paths[path].OmitsText() {
-			if err := w.loadNumbers(w.inputs[op], a.seg, &a.dir.Paths[path], sequential); err != nil {
+			if err := asm.loadNumbers(asm.inputs[op], a.seg, &a.dir.Paths[path], sequential); err != nil {
 				return err
 			}
 			continue
@@ -148,7 +148,7 @@ func (a *assembler) load(w *assembly, docs []uint32, sequential bool) error {
 		if id == 0 {
 			return errCorrupt
 		}
-		if err := w.inputs[op].load(a.seg, id, sequential); err != nil {
+		if err := asm.inputs[op].load(a.seg, id, sequential); err != nil {
 			return err
 		}
 	}
@@ -158,7 +158,7 @@ func (a *assembler) load(w *assembly, docs []uint32, sequential bool) error {
 // plan validates a document's shape (its encoded member list) and returns the part that describes
 // the requested path, a.root. It also adds doc to the cursor of each sub-column that this part
 // refers to. The result is empty if the document lacks the path.
-func (a *assembler) plan(w *assembly, doc uint32, shape []byte) (span []byte, ok bool) {
+func (a *assembler) plan(asm *assembly, doc uint32, shape []byte) (span []byte, ok bool) {
 	for len(shape) >= 2 && int(binary.LittleEndian.Uint16(shape)>>3) != a.root+1 {
 		shape = shape[2:]
 	}
@@ -170,7 +170,7 @@ func (a *assembler) plan(w *assembly, doc uint32, shape []byte) (span []byte, ok
 			depth--
 		case op == opRare:
 			if !hasRare {
-				w.request(op, doc)
+				asm.request(op, doc)
 			}
 			hasRare = true
 		case path <= last || path >= len(a.dir.Paths) || t > segment.JSONObject:
@@ -178,7 +178,7 @@ func (a *assembler) plan(w *assembly, doc uint32, shape []byte) (span []byte, ok
 		case t == segment.JSONObject:
 			depth, last = depth+1, path
 		default:
-			w.request(op, doc)
+			asm.request(op, doc)
 			last = path
 		}
 		if depth == 0 {
@@ -188,20 +188,20 @@ func (a *assembler) plan(w *assembly, doc uint32, shape []byte) (span []byte, ok
 	return nil, len(shape) == 0
 }
 
-func (w *assembly) request(op uint16, doc uint32) {
-	c := w.inputs[op]
+func (asm *assembly) request(op uint16, doc uint32) {
+	c := asm.inputs[op]
 	if c == nil {
 		c = new(cursor)
-		w.inputs[op] = c
+		asm.inputs[op] = c
 	}
 	if len(c.docs) == 0 {
-		w.used = append(w.used, op)
+		asm.used = append(asm.used, op)
 	}
 	c.docs = append(c.docs, doc)
 }
 
 // print appends the text of one row.
-func (a *assembler) print(w *assembly, dst, span []byte) (_ []byte, ok bool) {
+func (a *assembler) print(asm *assembly, dst, span []byte) (_ []byte, ok bool) {
 	var rare []byte
 	first := true // the next member is the first of its object, so it needs no comma
 	for i := 0; i < len(span); i += 2 {
@@ -213,7 +213,7 @@ func (a *assembler) print(w *assembly, dst, span []byte) (_ []byte, ok bool) {
 		if !first {
 			dst = append(dst, ',', ' ')
 		}
-		c := w.inputs[op]
+		c := asm.inputs[op]
 		path, t := splitOp(op)
 		first = t == segment.JSONObject
 		if op == opRare {

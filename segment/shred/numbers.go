@@ -68,15 +68,15 @@ func (p *Path) OmitsText() bool { return p.Floats != 0 && p.Columns[segment.JSON
 
 // loadNumbers fills a cursor with the text of a path's JSONNumber values, for a path that stores
 // them only as floats and scales.
-func (w *assembly) loadNumbers(c *cursor, seg segment.Segment, p *Path, sequential bool) error {
-	w.floats.docs, w.scales.docs = c.docs, c.docs
-	if err := cmp.Or(w.floats.load(seg, p.Floats, sequential), w.scales.load(seg, p.Scales, sequential)); err != nil {
+func (asm *assembly) loadNumbers(c *cursor, seg segment.Segment, p *Path, sequential bool) error {
+	asm.floats.docs, asm.scales.docs = c.docs, c.docs
+	if err := cmp.Or(asm.floats.load(seg, p.Floats, sequential), asm.scales.load(seg, p.Scales, sequential)); err != nil {
 		return err
 	}
 	c.at, c.isRange = 0, false
 	c.values.Reset(schema.JSONB)
 	for range c.docs {
-		c.values.Data = jsonnum.Append(c.values.Data, w.floats.values.Float64s[w.floats.next()], w.scales.values.Int64s[w.scales.next()])
+		c.values.Data = jsonnum.Append(c.values.Data, asm.floats.values.Float64s[asm.floats.next()], asm.scales.values.Int64s[asm.scales.next()])
 		c.values.AppendBytes(nil)
 	}
 	return nil

@@ -12,11 +12,11 @@ const maxKeyBits = 128
 // sort in split order.
 type key struct{ hi, lo uint64 }
 
-func (a key) compare(b key) int {
+func (k key) compare(b key) int {
 	switch {
-	case a.hi < b.hi || a.hi == b.hi && a.lo < b.lo:
+	case k.hi < b.hi || k.hi == b.hi && k.lo < b.lo:
 		return -1
-	case a == b:
+	case k == b:
 		return 0
 	}
 	return 1

@@ -73,11 +73,11 @@ func OpenNodes(raw []byte, dims []Reader, records uint32) (*Nodes, error) {
 	if len(raw) == 0 || len(raw)%NodeBytes != 0 {
 		return nil, segment.Corruptf("invalid star-tree node data size of %d bytes", len(raw))
 	}
-	t := &Nodes{words: encoding.View[uint32](raw), dims: dims}
+	ns := &Nodes{words: encoding.View[uint32](raw), dims: dims}
 	// Parents precede their children, so one pass computes all depths.
 	depth := make([]uint8, len(raw)/NodeBytes)
 	for i := range depth {
-		n := t.node(uint32(i))
+		n := ns.node(uint32(i))
 		switch {
 		case n.start >= n.end || n.end > records || n.total >= records:
 			return nil, segment.Corruptf("star-tree node %d has an invalid record range", i)
@@ -86,7 +86,7 @@ func OpenNodes(raw []byte, dims []Reader, records uint32) (*Nodes, error) {
 		case int(depth[i]) >= len(dims) || uint64(n.child)+uint64(n.children) > uint64(len(depth)) || n.child <= uint32(i):
 			return nil, segment.Corruptf("invalid children of star-tree node %d", i)
 		}
-		if err := t.checkChildren(uint32(i), n, &dims[depth[i]]); err != nil {
+		if err := ns.checkChildren(uint32(i), n, &dims[depth[i]]); err != nil {
 			return nil, err
 		}
 		for c := n.child; c < n.child+n.children; c++ {
@@ -96,13 +96,13 @@ func OpenNodes(raw []byte, dims []Reader, records uint32) (*Nodes, error) {
 			depth[c] = depth[i] + 1
 		}
 	}
-	return t, nil
+	return ns, nil
 }
 
-func (t *Nodes) checkChildren(i uint32, n node, d *Reader) error {
+func (ns *Nodes) checkChildren(i uint32, n node, d *Reader) error {
 	at, last := n.start, int64(-1)
 	for c := range n.children {
-		k := t.node(n.child + c)
+		k := ns.node(n.child + c)
 		switch {
 		case int64(k.value) <= last || k.value > d.Cardinality && k.value != starValue:
 			return segment.Corruptf("the children of star-tree node %d have invalid dimension values", i)
@@ -123,18 +123,18 @@ func (t *Nodes) checkChildren(i uint32, n node, d *Reader) error {
 }
 
 // Len returns the number of nodes.
-func (t *Nodes) Len() int { return len(t.words) * 4 / NodeBytes }
+func (ns *Nodes) Len() int { return len(ns.words) * 4 / NodeBytes }
 
-func (t *Nodes) node(i uint32) node {
-	w := t.words[i*6 : i*6+6 : i*6+6]
+func (ns *Nodes) node(i uint32) node {
+	w := ns.words[i*6 : i*6+6 : i*6+6]
 	return node{w[0], w[1], w[2], w[3], w[4], w[5]}
 }
 
-func (t *Nodes) value(i uint32) uint32 { return t.words[i*6] }
+func (ns *Nodes) value(i uint32) uint32 { return ns.words[i*6] }
 
 // Select implements segment.StarTreeRecords.
-func (t *Nodes) Select(sel *segment.StarTreeSelection, dst []segment.DocRange) ([]segment.DocRange, bool) {
-	s := selection{t: t, dims: sel.Dimensions, limit: sel.Limit, out: dst, first: len(dst)}
+func (ns *Nodes) Select(sel *segment.StarTreeSelection, dst []segment.DocRange) ([]segment.DocRange, bool) {
+	s := selection{ns: ns, dims: sel.Dimensions, limit: sel.Limit, out: dst, first: len(dst)}
 	if s.limit == 0 {
 		s.limit = math.MaxInt
 	}
@@ -151,7 +151,7 @@ func (t *Nodes) Select(sel *segment.StarTreeSelection, dst []segment.DocRange) (
 
 // selection holds the state of one Select call.
 type selection struct {
-	t     *Nodes
+	ns    *Nodes
 	dims  []segment.StarTreeDimension
 	last  int // one past the last filtered or grouped dimension
 	limit int // remaining record budget
@@ -163,7 +163,7 @@ type selection struct {
 
 // visit selects records from node i at the given depth. It returns false if the budget is exceeded.
 func (s *selection) visit(i uint32, depth int) bool {
-	n := s.t.node(i)
+	n := s.ns.node(i)
 	switch {
 	case depth >= s.last:
 		return s.take(n.total, n.total+1)
@@ -171,7 +171,7 @@ func (s *selection) visit(i uint32, depth int) bool {
 		return s.scan(n, depth)
 	}
 	kids := n.children
-	star := s.t.value(n.child+kids-1) == starValue
+	star := s.ns.value(n.child+kids-1) == starValue
 	if star {
 		kids--
 	}
@@ -191,22 +191,22 @@ func (s *selection) visit(i uint32, depth int) bool {
 
 // filtered visits the nodes in [child, child+kids) that pass the filter.
 func (s *selection) filtered(child, kids uint32, depth int) bool {
-	d, null := &s.dims[depth], s.t.dims[depth].Cardinality
+	d, null := &s.dims[depth], s.ns.dims[depth].Cardinality
 	c, end := uint32(0), kids
 	if d.Set.Bits == nil {
 		c = s.lowerBound(child, kids, d.Set.Lo)
-		for end = c; end < kids && s.t.value(child+end) <= d.Set.Hi && d.Set.Lo <= d.Set.Hi; {
+		for end = c; end < kids && s.ns.value(child+end) <= d.Set.Hi && d.Set.Lo <= d.Set.Hi; {
 			end++
 		}
 		end = min(end, kids)
 	}
 	for ; c < end; c++ {
-		v := s.t.value(child + c)
+		v := s.ns.value(child + c)
 		if v < null && d.Set.Contains(v) && !s.visit(child+c, depth+1) {
 			return false
 		}
 	}
-	if last := child + kids - 1; d.Nulls && s.t.value(last) == null {
+	if last := child + kids - 1; d.Nulls && s.ns.value(last) == null {
 		return s.visit(last, depth+1)
 	}
 	return true
@@ -216,7 +216,7 @@ func (s *selection) filtered(child, kids uint32, depth int) bool {
 func (s *selection) lowerBound(child, kids, v uint32) uint32 {
 	lo, hi := uint32(0), kids
 	for lo < hi {
-		if mid := (lo + hi) / 2; s.t.value(child+mid) < v {
+		if mid := (lo + hi) / 2; s.ns.value(child+mid) < v {
 			lo = mid + 1
 		} else {
 			hi = mid
@@ -277,7 +277,7 @@ func (s *selection) scan(n node, depth int) bool {
 }
 
 func (s *selection) filterLeaf(start uint32, d int) {
-	r, f := &s.t.dims[d], &s.dims[d]
+	r, f := &s.ns.dims[d], &s.dims[d]
 	r.values(start, s.ids)
 	for i, id := range s.ids {
 		pass := f.Nulls

@@ -9,7 +9,7 @@ import (
 
 // asOf finds the event in effect for every key at one instant of valid time.
 func (r *resolver) asOf(at int64) (*result, error) {
-	a := &result{of: make([]sourceResult, len(r.sources))}
+	res := &result{of: make([]sourceResult, len(r.sources))}
 	won, err := r.winners(At(at))
 	if err != nil {
 		return nil, err
@@ -23,14 +23,14 @@ func (r *resolver) asOf(at int64) (*result, error) {
 		}
 	}
 	if r.q.clips() {
-		if err := r.clip(at, won, a); err != nil {
+		if err := r.clip(at, won, res); err != nil {
 			return nil, err
 		}
 	}
 	for i := range won {
-		a.of[i].whole = bitmapOf(won[i])
+		res.of[i].whole = bitmapOf(won[i])
 	}
-	return a, nil
+	return res, nil
 }
 
 // winners finds each key's newest event that overlaps span, and returns these events as one

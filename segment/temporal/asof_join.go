@@ -169,14 +169,14 @@ func (r *resolver) lookup(probes *Probes) (*lookup, error) {
 			continue
 		}
 		g, at := &l.groups[k], numberAt(when, i)
-		a := probe{end: math.MaxUint64, row: uint32(i)}
+		p := probe{end: math.MaxUint64, row: uint32(i)}
 		if probes.Index != nil {
-			a.row = probes.Index[i]
+			p.row = probes.Index[i]
 		}
 		if probes.Seen != nil {
-			a.setVisibility(probes.Seen, probes.Of[i])
+			p.setVisibility(probes.Seen, probes.Of[i])
 		}
-		l.probes[g.at+g.n], l.instants[g.at+g.n] = a, at
+		l.probes[g.at+g.n], l.instants[g.at+g.n] = p, at
 		l.near[k] |= l.bits(at, at+1)
 		g.n++
 	}
@@ -188,14 +188,14 @@ func (r *resolver) lookup(probes *Probes) (*lookup, error) {
 
 // setVisibility lets the probe row match only table rows whose sequence numbers are in the ranges
 // seen[of].
-func (a *probe) setVisibility(seen [][]Rows, of uint32) {
+func (p *probe) setVisibility(seen [][]Rows, of uint32) {
 	switch rows := seen[of]; {
 	case len(rows) == 0:
-		a.end = 0
+		p.end = 0
 	default:
-		a.end = rows[len(rows)-1].To
+		p.end = rows[len(rows)-1].To
 		if len(rows) > 1 || rows[0].From > 0 {
-			a.seen = of + 1
+			p.seen = of + 1
 		}
 	}
 }
@@ -264,16 +264,16 @@ func (l *lookup) reordered(s *source) error {
 }
 
 // sort orders the matches by document.
-func (a *joinMatches) sort() {
-	places := make([]uint64, len(a.docs))
-	for i, doc := range a.docs {
+func (m *joinMatches) sort() {
+	places := make([]uint64, len(m.docs))
+	for i, doc := range m.docs {
 		places[i] = uint64(doc)<<32 | uint64(i)
 	}
 	slices.Sort(places)
 	for i, p := range places {
-		a.docs[i] = uint32(p >> 32)
+		m.docs[i] = uint32(p >> 32)
 	}
-	for _, list := range [][]int64{a.rows, a.from, a.to} {
+	for _, list := range [][]int64{m.rows, m.from, m.to} {
 		was := slices.Clone(list)
 		for i := range list {
 			list[i] = was[uint32(places[i])]
@@ -333,13 +333,13 @@ func (l *lookup) event(s *source, doc uint32, read int) {
 	for i := int(g.at); i < int(g.at+g.n); i++ {
 		at := l.instants[i]
 		covers := span.From <= at && at < span.To
-		switch a := &l.probes[i]; {
-		case !covers && l.gaps == nil || !l.sees(a, seq):
+		switch p := &l.probes[i]; {
+		case !covers && l.gaps == nil || !l.sees(p, seq):
 		case !covers:
 			l.gaps[i].exclude(span, at)
 		default:
 			if put {
-				l.addMatch(doc, a.row, i, span)
+				l.addMatch(doc, p.row, i, span)
 			}
 			l.drop(key, i)
 			i-- // drop moved another probe to index i
@@ -361,8 +361,8 @@ func (l *lookup) drop(key uint32, i int) {
 	}
 }
 
-func (l *lookup) sees(a *probe, seq uint64) bool {
-	return seq < a.end && (a.seen == 0 || within(l.seen[a.seen-1], seq))
+func (l *lookup) sees(p *probe, seq uint64) bool {
+	return seq < p.end && (p.seen == 0 || within(l.seen[p.seen-1], seq))
 }
 
 // exclude shrinks s around the instant at so that it does not overlap event, which must not contain
@@ -392,24 +392,24 @@ func (l *lookup) addMatch(doc, row uint32, place int, span Span) {
 }
 
 // matchesView exposes join matches as a segment.
-func (r *resolver) matchesView(s *source, a *joinMatches) (*view, error) {
-	if err := r.reserve(int64(len(a.docs)) * (viewBytes + 8)); err != nil {
+func (r *resolver) matchesView(s *source, m *joinMatches) (*view, error) {
+	if err := r.reserve(int64(len(m.docs)) * (viewBytes + 8)); err != nil {
 		return nil, err
 	}
-	v := newView(s.seg, a.docs)
-	if len(a.from) > 0 {
-		v = r.partsView(s, a.docs, a.from, a.to)
+	v := newView(s.seg, m.docs)
+	if len(m.from) > 0 {
+		v = r.partsView(s, m.docs, m.from, m.to)
 	}
-	for _, x := range r.q.Extra {
-		switch x.Kind {
+	for _, e := range r.q.Extra {
+		switch e.Kind {
 		case ProbeIndex:
-			meta := metaOf(x.ID(), x.Type)
-			v.add(meta.ID, newIntColumn(&meta, a.rows))
+			meta := metaOf(e.ID(), e.Type)
+			v.add(meta.ID, newIntColumn(&meta, m.rows))
 		case SystemTo:
 			// SystemTo is NULL for every match. Omit the column, because a missing column reads as
 			// NULL.
 		default:
-			v.add(x.ID(), r.extra(s, x, a.docs, a.from, a.to))
+			v.add(e.ID(), r.extra(s, e, m.docs, m.from, m.to))
 		}
 	}
 	return v, nil

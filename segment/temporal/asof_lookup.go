@@ -36,12 +36,12 @@ func (r *resolver) ahead(source, block int, w *window) (rows int) {
 
 // near estimates from the zone map how many rows of block b can match w.
 func (s *source) near(b int, w *window) (rows int) {
-	t := s.times[b]
-	if !s.mayMatch(&t.zone, w) {
+	m := s.times[b]
+	if !s.mayMatch(&m.zone, w) {
 		return 0
 	}
-	for i := range t.parts {
-		if s.mayMatch(&t.parts[i], w) {
+	for i := range m.parts {
+		if s.mayMatch(&m.parts[i], w) {
 			rows += partRows
 		}
 	}

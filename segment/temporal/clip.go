@@ -39,7 +39,7 @@ type clipper struct {
 //
 // Most visible intervals are short, so clip scans exponentially growing windows around the instant.
 // When few winners extend beyond the window, it finishes them with index lookups.
-func (r *resolver) clip(at int64, won []column.Bitmap, a *result) error {
+func (r *resolver) clip(at int64, won []column.Bitmap, res *result) error {
 	c := &clipper{r: r, at: at, known: Span{at, at}}
 	if err := c.open(won); err != nil {
 		return err
@@ -67,7 +67,7 @@ func (r *resolver) clip(at int64, won []column.Bitmap, a *result) error {
 		}
 	}
 	for i := range cuts {
-		a.of[i].cuts = cuts[i]
+		res.of[i].cuts = cuts[i]
 	}
 	return nil
 }
@@ -92,8 +92,8 @@ func (c *clipper) open(won []column.Bitmap) error {
 		return err
 	}
 	for i, s := range c.r.sources {
-		for _, t := range s.times[:s.blocks()] {
-			c.known = Span{min(c.known.From, t.minEnd), max(c.known.To, t.maxStart)}
+		for _, m := range s.times[:s.blocks()] {
+			c.known = Span{min(c.known.From, m.minEnd), max(c.known.To, m.maxStart)}
 		}
 		c.docs = won[i].Positions(0, c.docs[:0])
 		if len(c.docs) == 0 {

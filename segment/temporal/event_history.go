@@ -18,13 +18,13 @@ const (
 // replay resolves a query by applying each key's events in sequence order. It is the general
 // strategy, used for key lookups and system-time ranges.
 func (r *resolver) replay() (*result, error) {
-	a := &result{of: make([]sourceResult, len(r.sources))}
-	p := replay{r: r, cuts: make([][]fragment, len(r.sources))}
-	p.now.forward, p.now.forever = r.t.cols.Forward(), r.t.cols.forever()
-	p.before = p.now
+	res := &result{of: make([]sourceResult, len(r.sources))}
+	rp := replay{r: r, cuts: make([][]fragment, len(r.sources))}
+	rp.now.forward, rp.now.forever = r.t.cols.Forward(), r.t.cols.forever()
+	rp.before = rp.now
 	if r.q.System != nil {
-		p.now.ended, p.now.perCommit = p.emit, r.q.System.PerCommit
-		p.before.ended = func(cell, uint64) {}
+		rp.now.ended, rp.now.perCommit = rp.emit, r.q.System.PerCommit
+		rp.before.ended = func(cell, uint64) {}
 	}
 	err := r.eachBatch(func(events []event) error {
 		for len(events) > 0 {
@@ -32,21 +32,21 @@ func (r *resolver) replay() (*result, error) {
 			for n < len(events) && events[n].key == events[0].key {
 				n++
 			}
-			p.key(events[:n])
+			rp.key(events[:n])
 			events = events[n:]
 		}
-		grown := int64(p.emitted-p.reserved) * fragmentBytes
-		p.reserved = p.emitted
+		grown := int64(rp.emitted-rp.reserved) * fragmentBytes
+		rp.reserved = rp.emitted
 		return r.reserve(grown)
 	})
 	if err != nil {
 		return nil, err
 	}
-	for i, cuts := range p.cuts {
+	for i, cuts := range rp.cuts {
 		slices.SortFunc(cuts, byDoc)
-		a.of[i].cuts = cuts
+		res.of[i].cuts = cuts
 	}
-	return a, nil
+	return res, nil
 }
 
 // replay is the working state of resolver.replay, which computes a query's result by applying each
@@ -60,37 +60,37 @@ type replay struct {
 	emitted, reserved int
 }
 
-func (p *replay) key(events []event) {
-	p.now.reset(events)
-	if p.r.q.System != nil {
-		p.history(events)
+func (rp *replay) key(events []event) {
+	rp.now.reset(events)
+	if rp.r.q.System != nil {
+		rp.history(events)
 		return
 	}
-	unlike := p.r.q.Except
+	unlike := rp.r.q.Except
 	for i := range events {
-		if unlike == nil || within(p.r.q.Seen, uint64(events[i].seq)) {
-			p.now.apply(i)
+		if unlike == nil || within(rp.r.q.Seen, uint64(events[i].seq)) {
+			rp.now.apply(i)
 		}
 	}
 	if unlike == nil {
-		for _, c := range coalesce(p.now.cells) {
-			p.emit(c, 0)
+		for _, c := range coalesce(rp.now.cells) {
+			rp.emit(c, 0)
 		}
 		return
 	}
-	p.before.reset(events)
+	rp.before.reset(events)
 	for i := range events {
 		if within(unlike, uint64(events[i].seq)) {
-			p.before.apply(i)
+			rp.before.apply(i)
 		}
 	}
-	other := coalesce(p.before.cells)
-	for _, c := range coalesce(p.now.cells) {
+	other := coalesce(rp.before.cells)
+	for _, c := range coalesce(rp.now.cells) {
 		for len(other) > 0 && other[0].from < c.from {
 			other = other[1:]
 		}
 		if len(other) == 0 || other[0].from != c.from || other[0].to != c.to || other[0].event != c.event {
-			p.emit(c, 0)
+			rp.emit(c, 0)
 		}
 	}
 }
@@ -110,8 +110,8 @@ func coalesce(cells []cell) []cell {
 
 // history applies the events of one key for a system-time query, one Epoch (the commits between two
 // rollbacks) at a time.
-func (p *replay) history(events []event) {
-	sys := p.r.q.System
+func (rp *replay) history(events []event) {
+	sys := rp.r.q.System
 	for e := range sys.Epochs {
 		epoch, end := &sys.Epochs[e], sys.To
 		if epoch.Commit >= sys.To {
@@ -121,26 +121,26 @@ func (p *replay) history(events []event) {
 			end = min(end, sys.Epochs[e+1].Commit)
 		}
 		if epoch.Commit > 0 {
-			p.before.reset(events)
+			rp.before.reset(events)
 			for i := range events {
 				if within(epoch.Seen, uint64(events[i].seq)) {
-					p.before.apply(i)
+					rp.before.apply(i)
 				}
 			}
 			// An event's interval may have been split into adjacent pieces by other events. Merge
 			// the pieces, so that the result does not depend on whether those events have been
 			// garbage-collected.
-			p.before.cells = coalesce(p.before.cells)
-			p.now.rollBack(&p.before, epoch.Commit)
+			rp.before.cells = coalesce(rp.before.cells)
+			rp.now.rollBack(&rp.before, epoch.Commit)
 		}
 		for i := range events {
 			if ev := &events[i]; uint64(ev.seq) >= epoch.Next && ev.commit < end {
-				p.now.apply(i)
+				rp.now.apply(i)
 			}
 		}
 	}
-	for _, c := range p.now.cells {
-		p.emit(c, 0)
+	for _, c := range rp.now.cells {
+		rp.emit(c, 0)
 	}
 }
 
@@ -150,8 +150,8 @@ func within(rows []Rows, seq uint64) bool {
 
 // emit adds c, an interval in which one event is in effect, to the result if it passes the query's
 // time filters. until is the commit that superseded c, or 0 if c is still current.
-func (p *replay) emit(c cell, until uint64) {
-	q, e := p.r.q, &p.now.events[c.event]
+func (rp *replay) emit(c cell, until uint64) {
+	q, e := rp.r.q, &rp.now.events[c.event]
 	if !q.Valid.overlaps(c.from, c.to) {
 		return
 	}
@@ -160,7 +160,7 @@ func (p *replay) emit(c cell, until uint64) {
 		case until == 0:
 		case until <= sys.From:
 			return
-		case until <= c.since && !(sys.Shadowed && (!p.now.forward || c.from == e.from)):
+		case until <= c.since && !(sys.Shadowed && (!rp.now.forward || c.from == e.from)):
 			// The interval was superseded within the commit that wrote it, so it was never visible.
 			// Output it only if the query requests such shadowed events. In a FORWARD table, where
 			// a value holds until the key's next event, the part cut off by that next event does
@@ -173,8 +173,8 @@ func (p *replay) emit(c cell, until uint64) {
 			}
 		}
 	}
-	p.cuts[e.source] = append(p.cuts[e.source], fragment{doc: e.doc, from: c.from, to: c.to, since: c.since, until: until})
-	p.emitted++
+	rp.cuts[e.source] = append(rp.cuts[e.source], fragment{doc: e.doc, from: c.from, to: c.to, since: c.since, until: until})
+	rp.emitted++
 }
 
 // eachBatch calls f with batches of events sorted by key and sequence number. A key never spans

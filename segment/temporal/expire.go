@@ -38,19 +38,19 @@ func (t *Table) Expired(ctx context.Context, segs []segment.Segment, kept []Reta
 	if err := r.openAll(segs); err != nil {
 		return nil, err
 	}
-	f := collector{r: r, kept: kept, expired: make([]*roaring.Bitmap, len(r.sources)), keys: make([]column.Bitmap, len(kept))}
+	col := collector{r: r, kept: kept, expired: make([]*roaring.Bitmap, len(r.sources)), keys: make([]column.Bitmap, len(kept))}
 	at := make([]int, len(r.sources)) // r.sources[i] reads segs[at[i]]
 	for i, s := range r.sources {
-		f.expired[i] = roaring.New()
+		col.expired[i] = roaring.New()
 		at[i] = slices.IndexFunc(segs, func(seg segment.Segment) bool { return unmask(seg) == s.seg })
 	}
 	for i := range kept {
 		if kept[i].Of != nil {
-			f.keys[i] = r.keysOf(kept[i].Of, at)
+			col.keys[i] = r.keysOf(kept[i].Of, at)
 		}
 	}
 	err := r.eachBatch(func(events []event) error {
-		f.scanBatch(events)
+		col.scanBatch(events)
 		return ctx.Err()
 	})
 	if err != nil {
@@ -60,7 +60,7 @@ func (t *Table) Expired(ctx context.Context, segs []segment.Segment, kept []Reta
 	for i := range out {
 		out[i] = roaring.New()
 	}
-	for i, gone := range f.expired {
+	for i, gone := range col.expired {
 		out[at[i]] = gone
 	}
 	return out, nil
@@ -102,52 +102,52 @@ type collector struct {
 	parts       []Span
 }
 
-func (f *collector) scanBatch(events []event) {
+func (col *collector) scanBatch(events []event) {
 	for len(events) > 0 {
 		n := 1
 		for n < len(events) && events[n].key == events[0].key {
 			n++
 		}
-		f.key(events[:n])
+		col.key(events[:n])
 		events = events[n:]
 	}
 }
 
 // key records the expired events of one key. events must be in sequence order.
-func (f *collector) key(events []event) {
-	f.stays, f.firm = slices.Grow(f.stays[:0], len(events))[:len(events)], slices.Grow(f.firm[:0], len(events))[:len(events)]
-	clear(f.stays)
-	clear(f.firm)
-	for i := range f.kept {
-		if f.keys[i] != nil && !f.keys[i].Get(int(events[0].key)) {
+func (col *collector) key(events []event) {
+	col.stays, col.firm = slices.Grow(col.stays[:0], len(events))[:len(events)], slices.Grow(col.firm[:0], len(events))[:len(events)]
+	clear(col.stays)
+	clear(col.firm)
+	for i := range col.kept {
+		if col.keys[i] != nil && !col.keys[i].Get(int(events[0].key)) {
 			continue
 		}
-		k := &f.kept[i]
+		r := &col.kept[i]
 		for j := range events {
-			if e := &events[j]; k.Written.From <= uint64(e.seq) && uint64(e.seq) < k.Written.To && k.Valid.intersects(f.span(e)) {
-				f.retain(j, k)
+			if e := &events[j]; r.Written.From <= uint64(e.seq) && uint64(e.seq) < r.Written.To && r.Valid.intersects(col.span(e)) {
+				col.retain(j, r)
 			}
 		}
-		for _, state := range k.States {
-			f.retainEffective(events, state, k)
+		for _, state := range r.States {
+			col.retainEffective(events, state, r)
 		}
 	}
-	f.dropDeletes(events)
-	for i, stays := range f.stays {
+	col.dropDeletes(events)
+	for i, stays := range col.stays {
 		if !stays {
-			f.expired[events[i].source].Add(events[i].doc)
+			col.expired[events[i].source].Add(events[i].doc)
 		}
 	}
 }
 
-func (f *collector) retain(event int, k *RetainedRange) {
-	f.stays[event] = true
-	f.firm[event] = f.firm[event] || k.Whole
+func (col *collector) retain(event int, r *RetainedRange) {
+	col.stays[event] = true
+	col.firm[event] = col.firm[event] || r.Whole
 }
 
 // span returns the interval of an event. In a FORWARD table, that is only its start instant.
-func (f *collector) span(e *event) Span {
-	if f.r.t.cols.Forward() {
+func (col *collector) span(e *event) Span {
+	if col.r.t.cols.Forward() {
 		return Span{e.from, e.from + 1}
 	}
 	return Span{e.from, e.to}
@@ -155,35 +155,35 @@ func (f *collector) span(e *event) Span {
 
 // retainEffective marks as retained the events of one key that a query on the snapshot state needs:
 // those that newer events in the snapshot do not completely overwrite within the valid-time range
-// k.Valid.
-func (f *collector) retainEffective(events []event, state []Rows, k *RetainedRange) {
+// r.Valid.
+func (col *collector) retainEffective(events []event, state []Rows, r *RetainedRange) {
 	var c cover
 	for i, e := range slices.Backward(events) {
 		if !within(state, uint64(e.seq)) {
 			continue
 		}
-		s := f.span(&e)
+		s := col.span(&e)
 		if s.From >= s.To {
 			continue // defensive: stored events never have an empty interval
 		}
-		f.parts = c.take(s, f.parts[:0])
-		if slices.ContainsFunc(f.parts, k.Valid.intersects) {
-			f.retain(i, k)
+		col.parts = c.take(s, col.parts[:0])
+		if slices.ContainsFunc(col.parts, r.Valid.intersects) {
+			col.retain(i, r)
 		}
 	}
 }
 
 // dropDeletes expires the Deletes that overlap no older retained event.
-func (f *collector) dropDeletes(events []event) {
+func (col *collector) dropDeletes(events []event) {
 	var below cover
 	for i := range events {
 		e := &events[i]
-		switch s := f.span(e); {
-		case !f.stays[i] || s.From >= s.To:
+		switch s := col.span(e); {
+		case !col.stays[i] || s.From >= s.To:
 		case e.op != Delete:
-			f.parts = below.take(s, f.parts[:0])
-		case !f.firm[i] && !below.intersects(s):
-			f.stays[i] = false
+			col.parts = below.take(s, col.parts[:0])
+		case !col.firm[i] && !below.intersects(s):
+			col.stays[i] = false
 		}
 	}
 }

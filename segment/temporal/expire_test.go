@@ -26,14 +26,14 @@ type retention struct {
 }
 
 // stretch returns the retained range for commits from through to.
-func (x *retention) stretch(from, to uint64) RetainedRange {
-	k := RetainedRange{States: [][]Rows{x.seen(from)}, Valid: Always, Written: Rows{uint64(x.EndAt(from)), uint64(x.EndAt(to))}}
-	for i, c := range x.Commits[from:to] {
+func (ret *retention) stretch(from, to uint64) RetainedRange {
+	r := RetainedRange{States: [][]Rows{ret.seen(from)}, Valid: Always, Written: Rows{uint64(ret.EndAt(from)), uint64(ret.EndAt(to))}}
+	for i, c := range ret.Commits[from:to] {
 		if c.Back > 0 && from+uint64(i) >= from {
-			k.States = append(k.States, x.seen(c.Back))
+			r.States = append(r.States, ret.seen(c.Back))
 		}
 	}
-	return k
+	return r
 }
 
 // eventsIn returns the events of a segment's documents.
@@ -49,83 +49,83 @@ func eventsIn(seg segment.Segment) []int64 {
 	return v.Flatten().Int64s
 }
 
-func (x *retention) kept() []RetainedRange {
-	last := uint64(len(x.Commits))
-	all := []RetainedRange{x.stretch(x.horizon, last)}
-	all[0].Valid.From = x.since
-	for _, c := range x.pins {
-		all = append(all, x.stretch(c, c))
+func (ret *retention) kept() []RetainedRange {
+	last := uint64(len(ret.Commits))
+	all := []RetainedRange{ret.stretch(ret.horizon, last)}
+	all[0].Valid.From = ret.since
+	for _, c := range ret.pins {
+		all = append(all, ret.stretch(c, c))
 	}
-	if x.held >= 0 {
-		k := x.stretch(x.from, x.to)
-		k.Whole = true
-		for _, seg := range x.segs {
+	if ret.held >= 0 {
+		r := ret.stretch(ret.from, ret.to)
+		r.Whole = true
+		for _, seg := range ret.segs {
 			rows := roaring.New()
 			for d, event := range eventsIn(unmask(seg)) {
-				if x.Events[event].Key == x.held {
+				if ret.Events[event].Key == ret.held {
 					rows.Add(uint32(d))
 				}
 			}
-			k.Of = append(k.Of, rows)
+			r.Of = append(r.Of, rows)
 		}
-		all = append(all, k)
+		all = append(all, r)
 	}
 	return all
 }
 
 // results returns the results of queries across the retained history.
-func (x *retention) results(t *testing.T) (out []string) {
+func (ret *retention) results(t *testing.T) (out []string) {
 	t.Helper()
 	note := func(what string, q *Query, of func([]row) []row) {
 		for _, clip := range []bool{false, true} {
 			q := *q
 			if q.Clip = clip; clip {
-				q.Commits, q.Extra = x.history, extraColumns(x.def)
+				q.Commits, q.Extra = ret.history, extraColumns(ret.def)
 			}
-			out = append(out, fmt.Sprintf("%s, clip %v: %v", what, clip, of(x.query(t, &q, clip))))
+			out = append(out, fmt.Sprintf("%s, clip %v: %v", what, clip, of(ret.query(t, &q, clip))))
 		}
 	}
 	all := func(rows []row) []row { return rows }
-	known := Span{x.since, math.MaxInt64}
-	for c := x.horizon; c <= uint64(len(x.Commits)); c++ {
-		note(fmt.Sprint("commit ", c), &Query{Seen: x.seen(c), Valid: known, Known: known}, all)
-		for day := max(x.since, 0); day <= temporaltest.Days; day += 3 {
-			note(fmt.Sprint("commit ", c, " day ", day), &Query{Seen: x.seen(c), Valid: At(day), Known: known}, all)
+	known := Span{ret.since, math.MaxInt64}
+	for c := ret.horizon; c <= uint64(len(ret.Commits)); c++ {
+		note(fmt.Sprint("commit ", c), &Query{Seen: ret.seen(c), Valid: known, Known: known}, all)
+		for day := max(ret.since, 0); day <= temporaltest.Days; day += 3 {
+			note(fmt.Sprint("commit ", c, " day ", day), &Query{Seen: ret.seen(c), Valid: At(day), Known: known}, all)
 		}
 	}
-	for _, c := range x.pins {
-		note(fmt.Sprint("pinned commit ", c), &Query{Seen: x.seen(c), Valid: Always}, all)
+	for _, c := range ret.pins {
+		note(fmt.Sprint("pinned commit ", c), &Query{Seen: ret.seen(c), Valid: Always}, all)
 	}
-	for c := x.from; x.held >= 0 && c <= x.to; c++ {
-		note(fmt.Sprint("held commit ", c), &Query{Seen: x.seen(c), Valid: Always}, func(rows []row) []row { return x.of(x.held, rows) })
+	for c := ret.from; ret.held >= 0 && c <= ret.to; c++ {
+		note(fmt.Sprint("held commit ", c), &Query{Seen: ret.seen(c), Valid: Always}, func(rows []row) []row { return ret.of(ret.held, rows) })
 	}
-	sys := &System{From: x.horizon, To: uint64(len(x.Commits)) + 1, Epochs: []Epoch{{Commit: x.horizon, Seen: x.seen(x.horizon), Next: uint64(x.EndAt(x.horizon))}}}
-	for _, e := range x.epochs() {
-		if e.Commit > x.horizon {
+	sys := &System{From: ret.horizon, To: uint64(len(ret.Commits)) + 1, Epochs: []Epoch{{Commit: ret.horizon, Seen: ret.seen(ret.horizon), Next: uint64(ret.EndAt(ret.horizon))}}}
+	for _, e := range ret.epochs() {
+		if e.Commit > ret.horizon {
 			sys.Epochs = append(sys.Epochs, e)
 		}
 	}
-	q := &Query{Seen: []Rows{{0, uint64(len(x.Events))}}, Valid: known, Known: known, System: sys, Clip: true, Commits: x.history, Extra: extraColumns(x.def)}
-	return append(out, fmt.Sprint("history: ", x.query(t, q, true)))
+	q := &Query{Seen: []Rows{{0, uint64(len(ret.Events))}}, Valid: known, Known: known, System: sys, Clip: true, Commits: ret.history, Extra: extraColumns(ret.def)}
+	return append(out, fmt.Sprint("history: ", ret.query(t, q, true)))
 }
 
 // needed reports whether an event is in effect anywhere in the retained history.
-func (x *retention) needed(event int) bool {
-	e := x.Events[event]
+func (ret *retention) needed(event int) bool {
+	e := ret.Events[event]
 	wins := func(commit uint64, since int64) bool {
 		for day := max(since, 0); day <= temporaltest.Days; day++ {
-			if x.At(commit, e.Key, day) == event {
+			if ret.At(commit, e.Key, day) == event {
 				return true
 			}
 		}
 		return false
 	}
-	for c := x.horizon; c <= uint64(len(x.Commits)); c++ {
-		if wins(c, x.since) {
+	for c := ret.horizon; c <= uint64(len(ret.Commits)); c++ {
+		if wins(c, ret.since) {
 			return true
 		}
 	}
-	return slices.ContainsFunc(x.pins, func(c uint64) bool { return wins(c, 0) })
+	return slices.ContainsFunc(ret.pins, func(c uint64) bool { return wins(c, 0) })
 }
 
 // TestExpiredPreservesRetainedResults checks that expiry preserves retained results and removes every unneeded row.
@@ -148,20 +148,20 @@ func TestExpiredPreservesRetainedResults(t *testing.T) {
 			h.flush(t, r.IntN(2) == 0)
 		}
 		last := uint64(len(h.Commits))
-		x := &retention{history: h, horizon: r.Uint64N(last + 1), since: math.MinInt64, held: -1}
+		ret := &retention{history: h, horizon: r.Uint64N(last + 1), since: math.MinInt64, held: -1}
 		if !h.Forward && r.IntN(2) == 0 {
-			x.since = r.Int64N(temporaltest.Days)
+			ret.since = r.Int64N(temporaltest.Days)
 		}
 		for range r.IntN(3) {
-			x.pins = append(x.pins, r.Uint64N(last+1))
+			ret.pins = append(ret.pins, r.Uint64N(last+1))
 		}
 		if r.IntN(3) == 0 {
-			x.held, x.from = r.IntN(h.keys), r.Uint64N(last+1)
-			x.to = x.from + r.Uint64N(last+1-x.from)
+			ret.held, ret.from = r.IntN(h.keys), r.Uint64N(last+1)
+			ret.to = ret.from + r.Uint64N(last+1-ret.from)
 		}
-		for _, since := range []uint64{x.horizon, last} { // the second pass retains only the last commit
-			x.horizon = since
-			want, kept := x.results(t), x.kept()
+		for _, since := range []uint64{ret.horizon, last} { // the second pass retains only the last commit
+			ret.horizon = since
+			want, kept := ret.results(t), ret.kept()
 			found, err := NewTable(h.table.cols).Expired(t.Context(), h.segs, kept, nil)
 			if err != nil {
 				t.Fatal(err)
@@ -179,14 +179,14 @@ func TestExpiredPreservesRetainedResults(t *testing.T) {
 				for _, d := range stays.ToArray() {
 					event := int(events[d])
 					e := h.Events[event]
-					if e.Op == temporaltest.Put && event < h.EndAt(x.horizon) && e.Key != x.held && !x.needed(event) {
+					if e.Op == temporaltest.Put && event < h.EndAt(ret.horizon) && e.Key != ret.held && !ret.needed(event) {
 						t.Errorf("unneeded event %d was retained", event)
 					}
 				}
 				h.segs[i] = segment.Mask(unmask(seg), stays, new(segment.Identity))
 			}
 			h.table = NewTable(h.table.cols)
-			for i, got := range x.results(t) {
+			for i, got := range ret.results(t) {
 				if got != want[i] {
 					t.Errorf("was %s\nis  %s", want[i], got)
 				}
@@ -202,7 +202,7 @@ func TestExpiredPreservesRetainedResults(t *testing.T) {
 			}
 		}
 		if t.Failed() {
-			t.Fatalf("seed %d: forward %v, %+v, events %+v, commits %+v", seed, h.Forward, x, h.Events, h.Commits)
+			t.Fatalf("seed %d: forward %v, %+v, events %+v, commits %+v", seed, h.Forward, ret, h.Events, h.Commits)
 		}
 	}
 	if gone < historyCount() {

@@ -23,7 +23,7 @@ func (r *resolver) forwardWithin(all *result) (*result, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := &result{of: make([]sourceResult, len(r.sources))}
+	res := &result{of: make([]sourceResult, len(r.sources))}
 	for i, s := range r.sources {
 		if all.of[i].whole != nil && !r.q.Valid.instant() {
 			in, err := r.inSpan(s, all.of[i].whole) // events that start before the span ends
@@ -41,9 +41,9 @@ func (r *resolver) forwardWithin(all *result) (*result, error) {
 				}
 			}
 		}
-		a.of[i].whole = bitmapOf(out[i])
+		res.of[i].whole = bitmapOf(out[i])
 	}
-	return a, nil
+	return res, nil
 }
 
 // blockStart identifies a block and the latest relevant start time of its events.

@@ -10,13 +10,13 @@ import (
 
 // clipToHorizon clips a result to Query.Known. Intervals outside that span are unreliable because
 // the events that superseded them may have expired.
-func (r *resolver) clipToHorizon(a *result) (*result, error) {
+func (r *resolver) clipToHorizon(res *result) (*result, error) {
 	if r.t.cols.Forward() {
-		return a, nil // events of FORWARD tables have only a start time, so there is nothing to clip
+		return res, nil // events of FORWARD tables have only a start time, so there is nothing to clip
 	}
 	out := &result{of: make([]sourceResult, len(r.sources))}
 	for i, s := range r.sources {
-		x := &a.of[i]
+		x := &res.of[i]
 		whole, cuts, err := r.splitAtHorizon(s, x.whole)
 		if err != nil {
 			return nil, err

@@ -17,8 +17,8 @@ func (t *Table) findBase(of []sourceKey) *cacheEntry {
 		return nil
 	}
 	total := 0
-	for _, a := range of {
-		total += int(a.docs)
+	for _, sk := range of {
+		total += int(sk.docs)
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -61,7 +61,7 @@ func (r *resolver) advance(base *cacheEntry, of []sourceKey) (*result, error) {
 	list, walks := keys.Positions(0, nil), make([]walk, len(r.sources))
 	for i, s := range r.sources {
 		w := &walks[i]
-		at := slices.IndexFunc(base.of, func(a sourceKey) bool { return a.sameSource(&of[i]) })
+		at := slices.IndexFunc(base.of, func(sk sourceKey) bool { return sk.sameSource(&of[i]) })
 		if at < 0 {
 			w.open(s, nil)
 			continue
@@ -149,14 +149,14 @@ func (r *resolver) changed(base *cacheEntry, of []sourceKey) (keys column.Bitmap
 			keys.Set(int(k))
 		}
 	}
-	for _, a := range base.of {
-		if !slices.ContainsFunc(of, func(b sourceKey) bool { return a.sameSource(&b) }) {
-			add(a.indexKey, 0, a.docs)
+	for _, sk := range base.of {
+		if !slices.ContainsFunc(of, func(b sourceKey) bool { return sk.sameSource(&b) }) {
+			add(sk.indexKey, 0, sk.docs)
 		}
 	}
 	for _, b := range of {
 		known := uint32(0)
-		if i := slices.IndexFunc(base.of, func(a sourceKey) bool { return a.sameSource(&b) }); i >= 0 {
+		if i := slices.IndexFunc(base.of, func(sk sourceKey) bool { return sk.sameSource(&b) }); i >= 0 {
 			known = base.of[i].docs
 		}
 		add(b.indexKey, min(known, b.docs), max(known, b.docs))

@@ -160,8 +160,8 @@ func (x *index) dropEncoder() {
 
 func (x *index) updateOverhead() {
 	n := x.encoder.Bytes()
-	for _, t := range x.times {
-		n += offheap.BytesOf[zone](cap(t.parts))
+	for _, m := range x.times {
+		n += offheap.BytesOf[zone](cap(m.parts))
 	}
 	x.overhead.Store(n)
 }

@@ -29,39 +29,39 @@ func openIntReader(seg segment.Segment, id uint32, null int64) (*intReader, erro
 	if col == nil {
 		return nil, nil
 	}
-	x := &intReader{col: col, meta: col.Meta(), null: null, lo: 1}
-	if k := x.meta.Type.Kind(); k != schema.KindInt32 && k != schema.KindInt64 {
-		return nil, fmt.Errorf("segment %s: column %s is not an integer column", seg.Metadata().Name, x.meta.Name)
+	r := &intReader{col: col, meta: col.Meta(), null: null, lo: 1}
+	if k := r.meta.Type.Kind(); k != schema.KindInt32 && k != schema.KindInt64 {
+		return nil, fmt.Errorf("segment %s: column %s is not an integer column", seg.Metadata().Name, r.meta.Name)
 	}
-	return x, nil
+	return r, nil
 }
 
 // read fills dst with the values of consecutive documents, starting at from.
-func (x *intReader) read(from uint32, dst []int64) error {
-	if err := x.col.Read(from, len(dst), &x.buf); err != nil {
+func (r *intReader) read(from uint32, dst []int64) error {
+	if err := r.col.Read(from, len(dst), &r.buf); err != nil {
 		return err
 	}
-	x.take(dst)
+	r.take(dst)
 	return nil
 }
 
 // gather fills dst with the values of docs, which ascend and may repeat.
-func (x *intReader) gather(docs []uint32, dst []int64) error {
-	if err := x.col.Gather(docs, &x.buf); err != nil {
+func (r *intReader) gather(docs []uint32, dst []int64) error {
+	if err := r.col.Gather(docs, &r.buf); err != nil {
 		return err
 	}
-	x.take(dst)
+	r.take(dst)
 	return nil
 }
 
-// take copies the values in x.buf to dst as int64, replacing NULLs with x.null.
-func (x *intReader) take(dst []int64) {
-	v := &x.buf
+// take copies the values in r.buf to dst as int64, replacing NULLs with r.null.
+func (r *intReader) take(dst []int64) {
+	v := &r.buf
 	switch {
 	case v.Const:
 		one := v.Value(0)
 		if one.Null {
-			one.I = x.null
+			one.I = r.null
 		}
 		for i := range dst {
 			dst[i] = one.I
@@ -77,42 +77,42 @@ func (x *intReader) take(dst []int64) {
 	if v.HasNulls() {
 		for i := range dst {
 			if v.Nulls.Get(i) {
-				dst[i] = x.null
+				dst[i] = r.null
 			}
 		}
 	}
 }
 
 // bounds returns inclusive bounds on the column's values.
-func (x *intReader) bounds() (lo, hi int64) {
-	if !x.meta.HasRange {
-		if x.meta.Nulls > 0 {
-			return x.null, x.null
+func (r *intReader) bounds() (lo, hi int64) {
+	if !r.meta.HasRange {
+		if r.meta.Nulls > 0 {
+			return r.null, r.null
 		}
 		return math.MinInt64, math.MaxInt64
 	}
-	lo, hi = x.meta.Min.I, x.meta.Max.I
-	if x.meta.Nulls > 0 {
-		lo, hi = min(lo, x.null), max(hi, x.null)
+	lo, hi = r.meta.Min.I, r.meta.Max.I
+	if r.meta.Nulls > 0 {
+		lo, hi = min(lo, r.null), max(hi, r.null)
 	}
 	return lo, hi
 }
 
 // match sets the bits of the documents from+i (i < n) whose value is between lo and hi, and
 // clears the others. from is a multiple of 64.
-func (x *intReader) match(from uint32, n int, lo, hi int64, dst column.Bitmap) error {
+func (r *intReader) match(from uint32, n int, lo, hi int64, dst column.Bitmap) error {
 	clear(dst) // also clears the bits past n
-	if err := x.matchValues(from, n, lo, hi, dst); err != nil {
+	if err := r.matchValues(from, n, lo, hi, dst); err != nil {
 		return err
 	}
-	if nulls := x.col.Nulls(); nulls != nil {
+	if nulls := r.col.Nulls(); nulls != nil {
 		for it := nulls.Iterator(); it.HasNext(); {
 			switch d := it.Next(); {
 			case d < from:
 				it.AdvanceIfNeeded(from)
 			case d >= from+uint32(n):
 				return nil
-			case lo <= x.null && x.null <= hi:
+			case lo <= r.null && r.null <= hi:
 				dst.Set(int(d - from))
 			default:
 				dst.Clear(int(d - from))
@@ -122,23 +122,23 @@ func (x *intReader) match(from uint32, n int, lo, hi int64, dst column.Bitmap) e
 	return nil
 }
 
-func (x *intReader) matchValues(from uint32, n int, lo, hi int64, dst column.Bitmap) error {
-	if d := x.col.Dictionary(); d != nil {
-		set := x.ids(d, lo, hi)
+func (r *intReader) matchValues(from uint32, n int, lo, hi int64, dst column.Bitmap) error {
+	if d := r.col.Dictionary(); d != nil {
+		set := r.ids(d, lo, hi)
 		if set.Bits == nil && set.Lo > set.Hi {
 			return nil
 		}
-		x.col.MatchIDs(from, n, set, dst)
+		r.col.MatchIDs(from, n, set, dst)
 		return nil
 	}
-	ok, err := x.col.MatchRange(from, n, segment.ValueRange{LoInt: lo, HiInt: hi}, dst)
+	ok, err := r.col.MatchRange(from, n, segment.ValueRange{LoInt: lo, HiInt: hi}, dst)
 	if ok || err != nil {
 		return err
 	}
-	if err := x.col.Read(from, n, &x.buf); err != nil {
+	if err := r.col.Read(from, n, &r.buf); err != nil {
 		return err
 	}
-	v := x.buf.Flatten()
+	v := r.buf.Flatten()
 	for i := range n {
 		if k := numberAt(v, i); lo <= k && k <= hi {
 			dst.Set(i)
@@ -155,21 +155,21 @@ func numberAt(v *column.Vector, i int) int64 {
 }
 
 // ids returns the set of dictionary ids whose values are in [lo, hi].
-func (x *intReader) ids(d segment.Dictionary, lo, hi int64) segment.IDSet {
+func (r *intReader) ids(d segment.Dictionary, lo, hi int64) segment.IDSet {
 	if d.Len() == 0 {
 		return segment.IDSet{Lo: 1}
 	}
 	if !d.Sorted() {
-		if x.set == nil || x.lo != lo || x.hi != hi {
-			x.lo, x.hi, x.set = lo, hi, column.NewBitmap(d.Len())
+		if r.set == nil || r.lo != lo || r.hi != hi {
+			r.lo, r.hi, r.set = lo, hi, column.NewBitmap(d.Len())
 			v := d.Values().Whole()
 			for i := range v.N {
 				if k := numberAt(v, i); lo <= k && k <= hi {
-					x.set.Set(i)
+					r.set.Set(i)
 				}
 			}
 		}
-		return segment.IDSet{Bits: x.set}
+		return segment.IDSet{Bits: r.set}
 	}
 	first, end := lowerBound(d, lo), uint32(d.Len())
 	if hi < math.MaxInt64 {

@@ -70,10 +70,10 @@ func (s *source) appendNear(dst []uint32, key uint32, parts []Span) []uint32 {
 	dst = s.ix.appendDocs(dst, key, s.docs)
 	near := dst[:at]
 	for _, d := range dst[at:] {
-		t := s.times[d/segment.BlockRows]
-		z := &t.zone
-		if t.order == nil {
-			z = &t.parts[d%segment.BlockRows/partRows]
+		m := s.times[d/segment.BlockRows]
+		z := &m.zone
+		if m.order == nil {
+			z = &m.parts[d%segment.BlockRows/partRows]
 		}
 		for _, p := range parts {
 			if w := touching(p); s.mayMatch(z, &w) {
@@ -97,27 +97,27 @@ type keySpans struct {
 
 // newKeySpans returns a collector for sorted keys, with capacity for n spans.
 func newKeySpans(keys []uint32, n int) *keySpans {
-	p := &keySpans{keys: keys, of: make([]uint32, 0, n), spans: make([]Span, 0, n)}
+	ks := &keySpans{keys: keys, of: make([]uint32, 0, n), spans: make([]Span, 0, n)}
 	if n := len(keys); n > 0 && int(keys[n-1]-keys[0]) < sparse*n {
-		p.places = make([]uint32, keys[n-1]-keys[0]+1)
+		ks.places = make([]uint32, keys[n-1]-keys[0]+1)
 		for i, k := range keys {
-			p.places[k-keys[0]] = uint32(i)
+			ks.places[k-keys[0]] = uint32(i)
 		}
 	}
-	return p
+	return ks
 }
 
-// indexOf returns the index of key, which must be in p.keys.
-func (p *keySpans) indexOf(key uint32) int {
-	if p.places != nil {
-		return int(p.places[key-p.keys[0]])
+// indexOf returns the index of key, which must be in ks.keys.
+func (ks *keySpans) indexOf(key uint32) int {
+	if ks.places != nil {
+		return int(ks.places[key-ks.keys[0]])
 	}
-	i, _ := slices.BinarySearch(p.keys, key)
+	i, _ := slices.BinarySearch(ks.keys, key)
 	return i
 }
 
-func (p *keySpans) add(key uint32, s Span) {
-	p.of, p.spans = append(p.of, uint32(p.indexOf(key))), append(p.spans, s)
+func (ks *keySpans) add(key uint32, s Span) {
+	ks.of, ks.spans = append(ks.of, uint32(ks.indexOf(key))), append(ks.spans, s)
 }
 
 // maxSpansPerKey is the number of spans beyond which a key's spans are replaced by their bounding
@@ -125,21 +125,21 @@ func (p *keySpans) add(key uint32, s Span) {
 const maxSpansPerKey = 16
 
 // list returns the spans of each key.
-func (p *keySpans) list() [][]Span {
-	ends := make([]uint32, len(p.keys)+1)
-	for _, i := range p.of {
+func (ks *keySpans) list() [][]Span {
+	ends := make([]uint32, len(ks.keys)+1)
+	for _, i := range ks.of {
 		ends[i+1]++
 	}
-	for i := range p.keys {
+	for i := range ks.keys {
 		ends[i+1] += ends[i]
 	}
-	all, next := make([]Span, len(p.spans)), slices.Clone(ends)
-	for i, s := range p.spans {
-		at := &next[p.of[i]]
+	all, next := make([]Span, len(ks.spans)), slices.Clone(ends)
+	for i, s := range ks.spans {
+		at := &next[ks.of[i]]
 		all[*at] = s
 		*at++
 	}
-	out := make([][]Span, len(p.keys))
+	out := make([][]Span, len(ks.keys))
 	for i := range out {
 		list := all[ends[i]:ends[i+1]:ends[i+1]]
 		if len(list) > maxSpansPerKey {

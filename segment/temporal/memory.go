@@ -15,9 +15,9 @@ type workspace struct {
 func temporary[T any](r *resolver, n int) ([]T, error) {
 	bytes := offheap.BytesOf[T](n)
 	if r.t.alloc.Maps(bytes) && r.q.UnderPressure != nil && r.q.UnderPressure(bytes) {
-		x, err := offheap.NewArray[T](r.t.alloc, n)
-		r.work.spilled = append(r.work.spilled, x.Mem)
-		return x.Items, err
+		arr, err := offheap.NewArray[T](r.t.alloc, n)
+		r.work.spilled = append(r.work.spilled, arr.Mem)
+		return arr.Items, err
 	}
 	if err := r.reserveTemporary(bytes); err != nil {
 		return nil, err

@@ -11,10 +11,10 @@ import (
 
 // outputSegments converts a result to segments. Fully visible events are exposed by masking their
 // segment, which keeps its indexes and statistics usable. Fragments become a view.
-func (r *resolver) outputSegments(a *result) ([]segment.Segment, error) {
+func (r *resolver) outputSegments(res *result) ([]segment.Segment, error) {
 	var out []segment.Segment
 	for i, s := range r.sources {
-		x := &a.of[i]
+		x := &res.of[i]
 		wholeID, cutsID := r.identities(s, x)
 		if x.whole != nil {
 			seg := s.seg
@@ -72,38 +72,38 @@ func (r *resolver) identities(s *source, x *sourceResult) (whole, cuts *segment.
 // are correct only for events whose whole valid-time interval is visible.
 func (r *resolver) extended(s *source) (*view, error) {
 	v := newView(s.seg, nil)
-	for _, x := range r.q.Extra {
-		switch x.Kind {
+	for _, e := range r.q.Extra {
+		switch e.Kind {
 		case ValidFrom, ValidTo:
 			col := s.from.col
-			if x.Kind == ValidTo {
+			if e.Kind == ValidTo {
 				if s.to == nil {
 					return nil, fmt.Errorf("segment %s: the valid-time end column is not available", s.seg.Metadata().Name)
 				}
 				col = s.to.col
 			}
-			v.add(x.ID(), col)
+			v.add(e.ID(), col)
 		case SystemFrom, AssertedAt, Commit:
-			v.add(x.ID(), r.commits(s, x, nil))
+			v.add(e.ID(), r.commits(s, e, nil))
 		case SystemTo:
 			// No commit has superseded these rows, so SystemTo is NULL. Omit the column, because a
 			// missing column reads as NULL.
 		default:
-			return nil, fmt.Errorf("unknown kind of temporal system column: %d", x.Kind)
+			return nil, fmt.Errorf("unknown kind of temporal system column: %d", e.Kind)
 		}
 	}
 	return v, nil
 }
 
 // commits returns a column with the commit that wrote each row, as a number or a timestamp
-// depending on x.Type.
-func (r *resolver) commits(s *source, x Extra, docs []uint32) segment.Column {
+// depending on e.Type.
+func (r *resolver) commits(s *source, e Extra, docs []uint32) segment.Column {
 	of := r.q.Commits
 	value := of.CommitOf
-	if isTime(x.Type) {
+	if isTime(e.Type) {
 		value = func(seq uint64) uint64 { return uint64(of.Micros(of.CommitOf(seq))) }
 	}
-	return &seqColumn{meta: metaOf(x.ID(), x.Type), s: s, docs: docs, value: value}
+	return &seqColumn{meta: metaOf(e.ID(), e.Type), s: s, docs: docs, value: value}
 }
 
 func isTime(t schema.Type) bool {
@@ -128,17 +128,17 @@ func (r *resolver) fragmentView(s *source, cuts []fragment) (*view, error) {
 		docs[i], from[i], to[i] = c.doc, c.from, c.to
 	}
 	v := r.partsView(s, docs, from, to)
-	for _, x := range r.q.Extra {
-		id := x.ID()
+	for _, e := range r.q.Extra {
+		id := e.ID()
 		switch {
-		case x.Kind == SystemFrom && r.q.System != nil:
-			v.add(id, r.systemTimeColumn(x, cuts, func(c *fragment) uint64 { return c.since }))
-		case x.Kind == SystemTo:
-			v.add(id, r.systemTimeColumn(x, cuts, func(c *fragment) uint64 { return c.until }))
-		case x.Kind > Commit:
-			return nil, fmt.Errorf("unknown kind of temporal system column: %d", x.Kind)
+		case e.Kind == SystemFrom && r.q.System != nil:
+			v.add(id, r.systemTimeColumn(e, cuts, func(c *fragment) uint64 { return c.since }))
+		case e.Kind == SystemTo:
+			v.add(id, r.systemTimeColumn(e, cuts, func(c *fragment) uint64 { return c.until }))
+		case e.Kind > Commit:
+			return nil, fmt.Errorf("unknown kind of temporal system column: %d", e.Kind)
 		default:
-			v.add(id, r.extra(s, x, docs, from, to))
+			v.add(id, r.extra(s, e, docs, from, to))
 		}
 	}
 	return v, nil
@@ -155,21 +155,21 @@ func (r *resolver) partsView(s *source, docs []uint32, from, to []int64) *view {
 	return v
 }
 
-// extra builds the system column x for an output whose row i is document docs[i] with the
+// extra builds the system column e for an output whose row i is document docs[i] with the
 // valid-time interval [from[i], to[i]).
-func (r *resolver) extra(s *source, x Extra, docs []uint32, from, to []int64) segment.Column {
-	meta := metaOf(x.ID(), x.Type)
-	switch x.Kind {
+func (r *resolver) extra(s *source, e Extra, docs []uint32, from, to []int64) segment.Column {
+	meta := metaOf(e.ID(), e.Type)
+	switch e.Kind {
 	case ValidFrom:
 		return newIntColumn(&meta, from)
 	case ValidTo:
 		return newIntColumn(&meta, to)
 	}
-	return r.commits(s, x, docs)
+	return r.commits(s, e, docs)
 }
 
 // systemTimeColumn returns a column of commit numbers or timestamps, with NULL for commit 0.
-func (r *resolver) systemTimeColumn(x Extra, cuts []fragment, of func(*fragment) uint64) *intColumn {
+func (r *resolver) systemTimeColumn(e Extra, cuts []fragment, of func(*fragment) uint64) *intColumn {
 	out, none := make([]int64, len(cuts)), (*roaring.Bitmap)(nil)
 	for i := range cuts {
 		switch c := of(&cuts[i]); {
@@ -178,12 +178,12 @@ func (r *resolver) systemTimeColumn(x Extra, cuts []fragment, of func(*fragment)
 				none = roaring.New()
 			}
 			none.Add(uint32(i))
-		case isTime(x.Type):
+		case isTime(e.Type):
 			out[i] = r.q.Commits.Micros(c)
 		default:
 			out[i] = int64(c)
 		}
 	}
-	meta := metaOf(x.ID(), x.Type)
+	meta := metaOf(e.ID(), e.Type)
 	return newNullable(&meta, out, none)
 }

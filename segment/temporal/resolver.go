@@ -30,14 +30,14 @@ func (t *Table) Resolve(segs []segment.Segment, q *Query) ([]segment.Segment, er
 	if err := r.openAll(segs); err != nil || len(r.sources) == 0 {
 		return nil, err
 	}
-	a, err := r.run()
+	res, err := r.run()
 	if err == nil && q.Known != (Span{}) && q.clips() {
-		a, err = r.clipToHorizon(a)
+		res, err = r.clipToHorizon(res)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return r.outputSegments(a)
+	return r.outputSegments(res)
 }
 
 // newResolver returns a resolver without sources. The caller must close it.
@@ -74,14 +74,14 @@ func (r *resolver) run() (*result, error) {
 		return r.replay() // the general strategy; not cached
 	}
 	of := r.cacheKey()
-	if a := r.t.find(of, q); a != nil {
-		return a, nil
+	if res := r.t.find(of, q); res != nil {
+		return res, nil
 	}
-	a, err := r.resolve(of)
+	res, err := r.resolve(of)
 	if err == nil {
-		r.t.cacheResult(of, q, a)
+		r.t.cacheResult(of, q, res)
 	}
-	return a, err
+	return res, err
 }
 
 // resolve computes the result for all keys after a cache miss. Its argument is the cache key, or
@@ -100,14 +100,14 @@ func (r *resolver) resolve(of []sourceKey) (*result, error) {
 	always, whole := *r, *r.q
 	whole.Valid = Always
 	always.q = &whole
-	a, err := always.run()
+	res, err := always.run()
 	switch {
 	case err != nil:
 		return nil, err
 	case forward:
-		return r.forwardWithin(a)
+		return r.forwardWithin(res)
 	}
-	return r.within(a)
+	return r.within(res)
 }
 
 func (r *resolver) reserve(bytes int64) error { return r.q.reserve(bytes) }

@@ -48,10 +48,10 @@ func bitmapOf(b column.Bitmap) *roaring.Bitmap {
 
 const fragmentBytes = 40
 
-func (a *result) bytes() int64 {
+func (res *result) bytes() int64 {
 	n := int64(0)
-	for i := range a.of {
-		x := &a.of[i]
+	for i := range res.of {
+		x := &res.of[i]
 		for _, b := range []*roaring.Bitmap{x.whole, x.closed} {
 			if b != nil {
 				n += int64(b.GetSizeInBytes())

@@ -23,8 +23,8 @@ type sourceKey struct {
 	seen []Rows // visible sequence ranges; nil if all documents are visible
 }
 
-func (a *sourceKey) sameSource(b *sourceKey) bool {
-	return a.indexKey == b.indexKey && a.mask == b.mask && slices.Equal(a.seen, b.seen)
+func (sk *sourceKey) sameSource(b *sourceKey) bool {
+	return sk.indexKey == b.indexKey && sk.mask == b.mask && slices.Equal(sk.seen, b.seen)
 }
 
 // Limits of each Table's LRU result cache.
@@ -51,7 +51,7 @@ func (t *Table) find(of []sourceKey, q *Query) *result {
 	defer t.mu.Unlock()
 	i := slices.IndexFunc(t.results, func(k *cacheEntry) bool {
 		return of != nil && k.valid == q.Valid && k.clip == clips(q) &&
-			slices.EqualFunc(k.of, of, func(a, b sourceKey) bool { return a.docs == b.docs && a.sameSource(&b) })
+			slices.EqualFunc(k.of, of, func(sk, b sourceKey) bool { return sk.docs == b.docs && sk.sameSource(&b) })
 	})
 	if i < 0 {
 		return nil
@@ -65,13 +65,13 @@ func (t *Table) find(of []sourceKey, q *Query) *result {
 // visible parts. Only queries for a single instant have distinct trimmed and untrimmed results.
 func clips(q *Query) bool { return q.clips() && q.Valid.instant() }
 
-func (t *Table) cacheResult(of []sourceKey, q *Query, a *result) {
+func (t *Table) cacheResult(of []sourceKey, q *Query, res *result) {
 	if of == nil {
 		return
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.results = append(t.results, &cacheEntry{of: of, valid: q.Valid, clip: clips(q), result: a, bytes: a.bytes()})
+	t.results = append(t.results, &cacheEntry{of: of, valid: q.Valid, clip: clips(q), result: res, bytes: res.bytes()})
 	held := int64(0)
 	for i := len(t.results) - 1; i >= 0; i-- {
 		if held += t.results[i].bytes; held > maxCachedBytes || len(t.results)-i > maxCachedResults {

@@ -76,25 +76,25 @@ type candidate struct {
 // enter updates each key's newest document with the documents in sel, a bitmap that starts at
 // document from. It skips the keys in the bitmap settled, which were already found in a newer
 // segment.
-func (c *newestTracker) enter(s *source, from uint32, sel, settled column.Bitmap) error {
-	c.docs = slices.DeleteFunc(sel.Positions(from, c.docs[:0]), func(d uint32) bool { return settled.Get(int(s.keys[d])) })
-	if len(c.docs) == 0 {
+func (t *newestTracker) enter(s *source, from uint32, sel, settled column.Bitmap) error {
+	t.docs = slices.DeleteFunc(sel.Positions(from, t.docs[:0]), func(d uint32) bool { return settled.Get(int(s.keys[d])) })
+	if len(t.docs) == 0 {
 		return nil
 	}
-	c.seqs = sized(c.seqs, len(c.docs))
-	if err := s.seqs.gather(c.docs, c.seqs); err != nil {
+	t.seqs = sized(t.seqs, len(t.docs))
+	if err := s.seqs.gather(t.docs, t.seqs); err != nil {
 		return err
 	}
-	for i, d := range c.docs {
-		if s.hidden(c.seqs[i]) {
+	for i, d := range t.docs {
+		if s.hidden(t.seqs[i]) {
 			continue
 		}
-		b := &c.best[s.keys[d]]
+		b := &t.best[s.keys[d]]
 		if b.doc == 0 {
-			c.keys = append(c.keys, s.keys[d])
+			t.keys = append(t.keys, s.keys[d])
 		}
-		if b.doc == 0 || c.seqs[i] > b.seq {
-			*b = candidate{c.seqs[i], d + 1}
+		if b.doc == 0 || t.seqs[i] > b.seq {
+			*b = candidate{t.seqs[i], d + 1}
 		}
 	}
 	return nil
@@ -102,12 +102,12 @@ func (c *newestTracker) enter(s *source, from uint32, sel, settled column.Bitmap
 
 // end is called after a segment has been scanned. For each key found there, it sets the key's bit
 // in settled and the bit of the key's newest document in won. It returns the number of such keys.
-func (c *newestTracker) end(settled, won column.Bitmap) int {
-	for _, k := range c.keys {
+func (t *newestTracker) end(settled, won column.Bitmap) int {
+	for _, k := range t.keys {
 		settled.Set(int(k))
-		won.Set(int(c.best[k].doc - 1))
+		won.Set(int(t.best[k].doc - 1))
 	}
-	n := len(c.keys)
-	c.keys = c.keys[:0]
+	n := len(t.keys)
+	t.keys = t.keys[:0]
 	return n
 }

@@ -162,12 +162,12 @@ type counting struct {
 	values *int
 }
 
-func (s counting) Column(id uint32) (segment.Column, error) {
-	c, err := s.Segment.Column(id)
+func (cnt counting) Column(id uint32) (segment.Column, error) {
+	c, err := cnt.Segment.Column(id)
 	if id != 2 && id != 3 {
 		return c, err
 	}
-	return countingColumn{c, s.values}, err
+	return countingColumn{c, cnt.values}, err
 }
 
 type countingColumn struct {

@@ -84,12 +84,12 @@ func putBits(dst column.Bitmap, b *roaring.Bitmap) {
 
 // resultOf builds a result from finished scans, one per source segment.
 func resultOf(walks []walk) *result {
-	a := &result{of: make([]sourceResult, len(walks))}
+	res := &result{of: make([]sourceResult, len(walks))}
 	for i := range walks {
 		w := &walks[i]
-		a.of[i].whole, a.of[i].closed, a.of[i].cuts = bitmapOf(w.whole), bitmapOf(w.closed), merge(w.known, w.cuts)
+		res.of[i].whole, res.of[i].closed, res.of[i].cuts = bitmapOf(w.whole), bitmapOf(w.closed), merge(w.known, w.cuts)
 	}
-	return a
+	return res
 }
 
 // merge combines two lists of event fragments into one that is sorted by document. The first list
@@ -256,7 +256,7 @@ func (w *walk) record(doc uint32, span Span, op int64) {
 
 // within filters a result for all valid time to the rows that overlap Query.Valid.
 func (r *resolver) within(all *result) (*result, error) {
-	a := &result{of: make([]sourceResult, len(r.sources))}
+	res := &result{of: make([]sourceResult, len(r.sources))}
 	for i, s := range r.sources {
 		x := &all.of[i]
 		if x.whole != nil {
@@ -264,7 +264,7 @@ func (r *resolver) within(all *result) (*result, error) {
 			if err != nil {
 				return nil, err
 			}
-			a.of[i].whole = bitmapOf(in)
+			res.of[i].whole = bitmapOf(in)
 		}
 		var cuts []fragment
 		for _, c := range x.cuts {
@@ -272,9 +272,9 @@ func (r *resolver) within(all *result) (*result, error) {
 				cuts = append(cuts, c)
 			}
 		}
-		a.of[i].cuts = cuts
+		res.of[i].cuts = cuts
 	}
-	return a, nil
+	return res, nil
 }
 
 // inSpan filters the given documents to those whose intervals overlap Query.Valid.

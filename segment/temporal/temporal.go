@@ -228,11 +228,11 @@ func (k ExtraKind) ID() uint32 { return math.MaxUint32 - 1 - uint32(k) }
 
 // ID returns the column ID. The number and the timestamp of a commit have different IDs, because a
 // query can read both.
-func (x Extra) ID() uint32 {
-	if (x.Kind == SystemFrom || x.Kind == SystemTo) && x.Type.IsTime() {
-		return x.Kind.ID() - 16
+func (e Extra) ID() uint32 {
+	if (e.Kind == SystemFrom || e.Kind == SystemTo) && e.Type.IsTime() {
+		return e.Kind.ID() - 16
 	}
-	return x.Kind.ID()
+	return e.Kind.ID()
 }
 
 func (q *Query) reserve(bytes int64) error {
@@ -244,7 +244,7 @@ func (q *Query) reserve(bytes int64) error {
 
 // clips reports whether the query reads interval endpoints.
 func (q *Query) clips() bool {
-	return q.Clip || slices.ContainsFunc(q.Extra, func(x Extra) bool { return x.Kind == ValidFrom || x.Kind == ValidTo })
+	return q.Clip || slices.ContainsFunc(q.Extra, func(e Extra) bool { return e.Kind == ValidFrom || e.Kind == ValidTo })
 }
 
 // isInstantScan reports whether only events that cover a single instant can affect the result.
@@ -254,5 +254,5 @@ func (q *Query) isInstantScan() bool {
 
 // needsEnds reports whether the query reads ValidTo, which FORWARD tables must compute.
 func (q *Query) needsEnds() bool {
-	return slices.ContainsFunc(q.Extra, func(x Extra) bool { return x.Kind == ValidTo })
+	return slices.ContainsFunc(q.Extra, func(e Extra) bool { return e.Kind == ValidTo })
 }

@@ -738,7 +738,7 @@ func TestMaskedRowsDoNotCount(t *testing.T) {
 	h.Commits = []temporaltest.Commit{{End: 2}}
 	h.flush(t, true)
 	dead := roaring.BitmapOf(1)
-	h.segs[0] = segment.MaskDead(h.segs[0], dead, new(segment.Identity))
+	h.segs[0] = segment.MaskDeleted(h.segs[0], dead, new(segment.Identity))
 	want := []row{{event: 0, from: 1, to: 9}}
 	for _, span := range []Span{Always, At(3)} {
 		h.same(t, fmt.Sprint(span), h.query(t, &Query{Seen: []Rows{{0, 2}}, Valid: span, Clip: true}, false), want)

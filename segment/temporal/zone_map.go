@@ -58,11 +58,11 @@ type zoneMap struct {
 	order []uint16
 }
 
-// grown returns a copy of t, which may be nil, extended with documents from block offset at.
-func (t *zoneMap) grown(at int, from, to []int64) *zoneMap {
+// grown returns a copy of m, which may be nil, extended with documents from block offset at.
+func (m *zoneMap) grown(at int, from, to []int64) *zoneMap {
 	out := &zoneMap{zone: noZone}
-	if t != nil {
-		out.zone, out.parts = t.zone, slices.Clone(t.parts)
+	if m != nil {
+		out.zone, out.parts = m.zone, slices.Clone(m.parts)
 	}
 	for len(from) > 0 {
 		n := min(partRows-at%partRows, len(from))
@@ -80,12 +80,12 @@ func (t *zoneMap) grown(at int, from, to []int64) *zoneMap {
 }
 
 // around returns a zone that bounds the documents at block offsets [at, at+n).
-func (t *zoneMap) around(at, n int) zone {
-	if t.order != nil {
-		return t.zone
+func (m *zoneMap) around(at, n int) zone {
+	if m.order != nil {
+		return m.zone
 	}
 	z := noZone
-	for _, p := range t.parts[at/partRows : (at+n-1)/partRows+1] {
+	for _, p := range m.parts[at/partRows : (at+n-1)/partRows+1] {
 		z = z.union(p)
 	}
 	return z
@@ -93,43 +93,43 @@ func (t *zoneMap) around(at, n int) zone {
 
 // scattered reports whether a complete block's events are so poorly clustered by valid time that
 // its zones are much wider than the events' own intervals, which makes pruning ineffective.
-func (t *zoneMap) scattered(from, to []int64) bool {
-	if to == nil || t.minStart == t.maxStart {
+func (m *zoneMap) scattered(from, to []int64) bool {
+	if to == nil || m.minStart == m.maxStart {
 		return false
 	}
-	reach := func(from, to int64) float64 { return float64(min(to, t.maxStart+1)) - float64(from) }
+	reach := func(from, to int64) float64 { return float64(min(to, m.maxStart+1)) - float64(from) }
 	events, parts := 0.0, 0.0
 	for i := range from {
 		events += reach(from[i], to[i])
 	}
-	for _, p := range t.parts {
+	for _, p := range m.parts {
 		parts += reach(p.minStart, p.maxEnd)
 	}
-	all := reach(t.minStart, t.maxEnd)
-	return parts/float64(len(t.parts)) > 2*events/float64(len(from))+all/64
+	all := reach(m.minStart, m.maxEnd)
+	return parts/float64(len(m.parts)) > 2*events/float64(len(from))+all/64
 }
 
 // sort clusters the block by interval length and then by start time, so that a few long events do
 // not widen every zone. It stores the permutation in order.
-func (t *zoneMap) sort(from, to []int64, order []uint16) {
+func (m *zoneMap) sort(from, to []int64, order []uint16) {
 	// From high to low bits, a sort key holds the logarithm of the interval's length (6 bits), its
 	// start time (placeBits) and the document's offset in the block (16 bits).
 	const placeBits = 42
-	coarse := max(bits.Len64(uint64(t.maxStart-t.minStart))-placeBits, 0)
+	coarse := max(bits.Len64(uint64(m.maxStart-m.minStart))-placeBits, 0)
 	keys := make([]uint64, len(from))
 	for i := range keys {
 		length := (bits.Len64(uint64(to[i]-from[i])) + 1) / 2
-		keys[i] = uint64(length)<<58 | uint64(from[i]-t.minStart)>>coarse<<16 | uint64(i)
+		keys[i] = uint64(length)<<58 | uint64(from[i]-m.minStart)>>coarse<<16 | uint64(i)
 	}
 	keys = sortKeys(keys, make([]uint64, len(keys)))
-	t.order, t.parts = order, t.parts[:0]
+	m.order, m.parts = order, m.parts[:0]
 	for i, k := range keys {
 		if i%partRows == 0 {
-			t.parts = append(t.parts, noZone)
+			m.parts = append(m.parts, noZone)
 		}
 		d := uint16(k)
-		t.order[i] = d
-		p := &t.parts[len(t.parts)-1]
+		m.order[i] = d
+		p := &m.parts[len(m.parts)-1]
 		*p = p.union(zone{from[d], from[d], to[d], to[d]})
 	}
 }
@@ -195,8 +195,8 @@ func (x *index) addTimes(seg segment.Segment, c *Columns, n uint32) error {
 				return err
 			}
 		}
-		t := known.grown(int(from-first), begin, until)
-		if whole && t.scattered(begin, until) {
+		m := known.grown(int(from-first), begin, until)
+		if whole && m.scattered(begin, until) {
 			left := int(n - from)
 			if grows {
 				// A consuming segment is indexed one block at a time, so preallocate for future
@@ -207,12 +207,12 @@ func (x *index) addTimes(seg segment.Segment, c *Columns, n uint32) error {
 			if err != nil {
 				return err
 			}
-			t.sort(begin, until, order)
+			m.sort(begin, until, order)
 		}
 		if int(b) == len(list) {
 			list = append(list, nil)
 		}
-		list[b], from = t, end
+		list[b], from = m, end
 	}
 	x.times, x.timed = list, max(x.timed, n)
 	return nil
@@ -221,25 +221,25 @@ func (x *index) addTimes(seg segment.Segment, c *Columns, n uint32) error {
 // find sets sel to the live documents of block b that match w. It returns false, leaving sel
 // unchanged, if the zone map excludes the block.
 func (s *source) find(b int, w *window, sel, tmp column.Bitmap) (bool, error) {
-	t := s.times[b]
-	if !s.mayMatch(&t.zone, w) {
+	m := s.times[b]
+	if !s.mayMatch(&m.zone, w) {
 		return false, nil
 	}
 	clear(sel)
 	from, n := s.block(b)
-	if t.order != nil {
-		if err := s.pick(from, n, t, w, sel, tmp); err != nil {
+	if m.order != nil {
+		if err := s.pick(from, n, m, w, sel, tmp); err != nil {
 			return false, err
 		}
 		s.liveIn(from, sel)
 		return true, nil
 	}
-	for i := 0; i < len(t.parts); i++ {
-		if !s.mayMatch(&t.parts[i], w) {
+	for i := 0; i < len(m.parts); i++ {
+		if !s.mayMatch(&m.parts[i], w) {
 			continue
 		}
 		first := i
-		for i+1 < len(t.parts) && s.mayMatch(&t.parts[i+1], w) {
+		for i+1 < len(m.parts) && s.mayMatch(&m.parts[i+1], w) {
 			i++
 		}
 		if lo, hi := first*partRows, min((i+1)*partRows, n); lo < hi {
@@ -278,12 +278,12 @@ func (s *source) match(from uint32, n int, w *window, sel, tmp column.Bitmap) er
 }
 
 // pick sets the bits in sel of the events that match the time filter w, for a block whose zone map
-// t groups documents by valid time (t.order) instead of by position. It reads only the groups that
+// m groups documents by valid time (m.order) instead of by position. It reads only the groups that
 // may match, or the whole block if they make up more than a quarter of it.
-func (s *source) pick(from uint32, n int, t *zoneMap, w *window, sel, tmp column.Bitmap) error {
+func (s *source) pick(from uint32, n int, m *zoneMap, w *window, sel, tmp column.Bitmap) error {
 	rows := 0
-	for i := range t.parts {
-		if s.mayMatch(&t.parts[i], w) {
+	for i := range m.parts {
+		if s.mayMatch(&m.parts[i], w) {
 			rows += partRows
 		}
 	}
@@ -291,11 +291,11 @@ func (s *source) pick(from uint32, n int, t *zoneMap, w *window, sel, tmp column
 		return s.match(from, n, w, sel, tmp)
 	}
 	clear(tmp)
-	for i := range t.parts {
-		if !s.mayMatch(&t.parts[i], w) {
+	for i := range m.parts {
+		if !s.mayMatch(&m.parts[i], w) {
 			continue
 		}
-		for _, d := range t.order[i*partRows : min((i+1)*partRows, len(t.order))] {
+		for _, d := range m.order[i*partRows : min((i+1)*partRows, len(m.order))] {
 			if int(d) < n {
 				tmp.Set(int(d))
 			}

@@ -105,14 +105,14 @@ func (m *Merger) keyChangeSource(row int, justDeleted priorRow) priorRow {
 }
 
 // precedes reports whether the entry is set and was caused by the row with sequence number row-1.
-func (d undoEntry) precedes(row uint64) bool { return d.cause > 0 && d.cause+1 == row }
+func (e undoEntry) precedes(row uint64) bool { return e.cause > 0 && e.cause+1 == row }
 
 // justDeleted returns the row that the most recently indexed event deleted, if any. A segment can
 // end between the delete and the insert of a primary key change, so checkpoints and merges must
 // preserve this row.
 func (x *Index) justDeleted() priorRow {
-	if d := x.lastDelete; d.precedes(x.next) && d.row >= x.begin {
-		return priorRow{kind: inSegment, row: d.row}
+	if e := x.lastDelete; e.precedes(x.next) && e.row >= x.begin {
+		return priorRow{kind: inSegment, row: e.row}
 	}
 	return priorRow{}
 }
@@ -123,9 +123,9 @@ func (x *Index) justDeleted() priorRow {
 func (m *Merger) readDeletedValues(x *Index, b *batch, rows *column.Batch) error {
 	var open []valueRead
 	for i := range m.changes.Omissions {
-		if p := x.keys.find(b.keys.at(i)); m.deletes(rows, i) && p.found && p.row() >= x.begin {
-			if _, known := x.values.known(p.row()); !known {
-				open = append(open, valueRead{p.row(), i})
+		if r := x.keys.find(b.keys.at(i)); m.deletes(rows, i) && r.found && r.row() >= x.begin {
+			if _, known := x.values.known(r.row()); !known {
+				open = append(open, valueRead{r.row(), i})
 			}
 		}
 	}

@@ -242,7 +242,7 @@ func (s *saver) copyDeadState(x *Index) (blocks [][]byte, log []undoChunk, bound
 	if err != nil {
 		return nil, nil, nil, 0, ErrMoved
 	}
-	d, v := &x.dead, &x.values
+	d, c := &x.dead, &x.values
 	at := map[uint64][]byte{}
 	for i, b := range d.blocks {
 		k := d.base + uint64(i)
@@ -261,9 +261,9 @@ func (s *saver) copyDeadState(x *Index) (blocks [][]byte, log []undoChunk, bound
 			clearBit(block, row)
 		}
 	}
-	bounds = numbers(nil, v.base, uint64(v.swept))
-	for i, b := range v.blocks {
-		first := (v.base + uint64(i)) * segment.BlockRows
+	bounds = numbers(nil, c.base, uint64(c.swept))
+	for i, b := range c.blocks {
+		first := (c.base + uint64(i)) * segment.BlockRows
 		if first >= s.end {
 			break
 		}
@@ -310,8 +310,8 @@ func Restore(r io.Reader, rule Rule, find Find, arena *vfs.Arena) (*Index, error
 
 // SavedAt returns one past the last sequence number that a checkpoint covers.
 func SavedAt(r io.Reader) (end uint64, err error) {
-	s := &restorer{r: r}
-	kind, data, err := s.next()
+	rs := &restorer{r: r}
+	kind, data, err := rs.next()
 	if err == nil && (kind != sectionHead || len(data) != headNumbers*8 || binary.LittleEndian.Uint64(data) != saveVersion) {
 		err = errDamaged
 	}

@@ -26,21 +26,21 @@ type restorer struct {
 	err    error
 }
 
-func (s *restorer) run() error {
-	s.slots = make(chan []byte, runtime.GOMAXPROCS(0))
-	for range cap(s.slots) {
-		s.slots <- nil
+func (rs *restorer) run() error {
+	rs.slots = make(chan []byte, runtime.GOMAXPROCS(0))
+	for range cap(rs.slots) {
+		rs.slots <- nil
 	}
-	err := s.sections()
-	s.wg.Wait()
+	err := rs.sections()
+	rs.wg.Wait()
 	if err == nil {
-		err = s.err
+		err = rs.err
 	}
 	if err == nil {
-		err = s.directory()
+		err = rs.directory()
 	}
 	if err != nil {
-		for _, one := range s.shards {
+		for _, one := range rs.shards {
 			if one != nil {
 				one.free()
 			}
@@ -50,11 +50,11 @@ func (s *restorer) run() error {
 }
 
 // next reads a section.
-func (s *restorer) next() (sectionKind, []byte, error) { return s.into(nil) }
+func (rs *restorer) next() (sectionKind, []byte, error) { return rs.into(nil) }
 
-func (s *restorer) into(buf []byte) (sectionKind, []byte, error) {
+func (rs *restorer) into(buf []byte) (sectionKind, []byte, error) {
 	var head [sectionHeadBytes]byte
-	if _, err := io.ReadFull(s.r, head[:]); err != nil {
+	if _, err := io.ReadFull(rs.r, head[:]); err != nil {
 		return 0, nil, fmt.Errorf("%w: %w", errDamaged, err)
 	}
 	n := int(binary.LittleEndian.Uint32(head[8:]))
@@ -65,7 +65,7 @@ func (s *restorer) into(buf []byte) (sectionKind, []byte, error) {
 		buf = make([]byte, n)
 	}
 	buf = buf[:n]
-	if _, err := io.ReadFull(s.r, buf); err != nil {
+	if _, err := io.ReadFull(rs.r, buf); err != nil {
 		return 0, nil, fmt.Errorf("%w: %w", errDamaged, err)
 	}
 	kind := sectionKind(binary.LittleEndian.Uint32(head[:]))
@@ -80,47 +80,47 @@ func (s *restorer) into(buf []byte) (sectionKind, []byte, error) {
 	return kind, buf, nil
 }
 
-func (s *restorer) sections() error {
+func (rs *restorer) sections() error {
 	headed := false
 	for {
-		buf := <-s.slots
-		kind, data, err := s.into(buf)
+		buf := <-rs.slots
+		kind, data, err := rs.into(buf)
 		if err != nil {
 			return err
 		}
 		if kind == sectionKeys && headed {
-			at := s.add()
+			at := rs.add()
 			var one *shard
-			safego.Go(&s.wg, func() (err error) {
-				one, err = s.x.keys.shardOf(data)
+			safego.Go(&rs.wg, func() (err error) {
+				one, err = rs.x.keys.shardOf(data)
 				return err
 			}, func(err error) {
-				s.setShard(at, one, err)
-				s.slots <- data
+				rs.setShard(at, one, err)
+				rs.slots <- data
 			})
 			continue
 		}
-		s.slots <- data
+		rs.slots <- data
 		switch n := words(data); {
 		case kind == sectionHead && !headed:
 			headed = true
-			err = s.head(n)
+			err = rs.head(n)
 		case !headed:
 			err = errDamaged
 		case kind == sectionDelete && len(n) == 2:
-			s.x.lastDelete = undoEntry{cause: n[0], row: n[1]}
+			rs.x.lastDelete = undoEntry{cause: n[0], row: n[1]}
 		case kind == sectionBounds && len(n) >= 2:
-			s.bounds(n)
+			rs.bounds(n)
 		case kind == sectionBlock && len(n) == 2+segment.BlockRows/64:
-			err = s.block(n)
+			err = rs.block(n)
 		case kind == sectionLate && len(n) == 2+segment.BlockRows/64:
-			s.late(n)
+			rs.late(n)
 		case kind == sectionWatermark && len(n) >= 2:
-			s.watermark(n)
+			rs.watermark(n)
 		case kind == sectionLog && len(n)%2 == 1:
-			s.log(n)
+			rs.log(n)
 		case kind == sectionKnown && len(n) == 1:
-			s.x.dead.oldestReadSeq = n[0]
+			rs.x.dead.oldestReadSeq = n[0]
 			return nil
 		default:
 			err = errDamaged
@@ -140,11 +140,11 @@ func words(data []byte) []uint64 {
 	return out
 }
 
-func (s *restorer) head(n []uint64) error {
+func (rs *restorer) head(n []uint64) error {
 	if len(n) != headNumbers || n[0] != saveVersion {
 		return errDamaged
 	}
-	x := s.x
+	x := rs.x
 	if n[1] != x.rule.id() {
 		return fmt.Errorf("the primary key checkpoint was written with a different upsert configuration")
 	}
@@ -153,19 +153,19 @@ func (s *restorer) head(n []uint64) error {
 	return nil
 }
 
-func (s *restorer) add() int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.shards = append(s.shards, nil)
-	return len(s.shards) - 1
+func (rs *restorer) add() int {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	rs.shards = append(rs.shards, nil)
+	return len(rs.shards) - 1
 }
 
 // setShard records a worker's result.
-func (s *restorer) setShard(at int, one *shard, err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.shards[at] = one; err != nil && s.err == nil {
-		s.err = err
+func (rs *restorer) setShard(at int, one *shard, err error) {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	if rs.shards[at] = one; err != nil && rs.err == nil {
+		rs.err = err
 	}
 }
 
@@ -209,13 +209,13 @@ func (s *shard) fill(keys []byte) bool {
 }
 
 // directory builds the key map from the shards, which must cover the whole hash space.
-func (s *restorer) directory() error {
-	m := &keyMap{arena: s.x.keys.arena, splitSlots: maxSlots, base: schema.BucketOfSeq(s.x.begin).FirstSeq()}
-	for _, one := range s.shards {
+func (rs *restorer) directory() error {
+	m := &keyMap{arena: rs.x.keys.arena, splitSlots: maxSlots, base: schema.BucketOfSeq(rs.x.begin).FirstSeq()}
+	for _, one := range rs.shards {
 		m.depth = max(m.depth, one.depth)
 		m.n += one.n
 	}
-	for _, one := range s.shards {
+	for _, one := range rs.shards {
 		run := 1 << (m.depth - one.depth)
 		if len(m.dir)%run != 0 || len(m.dir)+run > 1<<m.depth {
 			return errDamaged
@@ -227,22 +227,22 @@ func (s *restorer) directory() error {
 	if len(m.dir) != 1<<m.depth {
 		return errDamaged
 	}
-	s.x.keys.free()
-	s.x.keys = m
+	rs.x.keys.free()
+	rs.x.keys = m
 	return nil
 }
 
-func (s *restorer) bounds(n []uint64) {
-	v := &s.x.values
-	v.base, v.swept = n[0], int(n[1])
+func (rs *restorer) bounds(n []uint64) {
+	c := &rs.x.values
+	c.base, c.swept = n[0], int(n[1])
 	for n = n[2:]; len(n) >= 3; n = n[3:] {
-		v.blocks = append(v.blocks, bounds{lo: int64(n[0]), hi: int64(n[1]), rows: int(n[2])})
+		c.blocks = append(c.blocks, bounds{lo: int64(n[0]), hi: int64(n[1]), rows: int(n[2])})
 	}
 }
 
-func (s *restorer) block(n []uint64) error {
-	d := &s.x.dead
-	if n[0] < d.base+uint64(len(d.blocks)) || n[0]*segment.BlockRows >= s.x.next {
+func (rs *restorer) block(n []uint64) error {
+	d := &rs.x.dead
+	if n[0] < d.base+uint64(len(d.blocks)) || n[0]*segment.BlockRows >= rs.x.next {
 		return errDamaged
 	}
 	for uint64(len(d.blocks)) < n[0]-d.base {
@@ -254,23 +254,23 @@ func (s *restorer) block(n []uint64) error {
 	return nil
 }
 
-func (s *restorer) late(n []uint64) {
-	b, late := s.x.dead.block(n[0]), &lateRows{lowestWinner: n[1]}
+func (rs *restorer) late(n []uint64) {
+	b, late := rs.x.dead.block(n[0]), &lateRows{lowestWinner: n[1]}
 	if copy(late.bits[:], n[2:]); b != nil && !late.isEmpty() {
 		b.late = late
 	}
 }
 
-func (s *restorer) watermark(n []uint64) {
-	w := &s.x.watermark
+func (rs *restorer) watermark(n []uint64) {
+	w := &rs.x.watermark
 	w.value, w.window = int64(n[0]), n[1]
 	for _, value := range n[2:] {
 		w.pending = append(w.pending, int64(value))
 	}
 }
 
-func (s *restorer) log(n []uint64) {
-	d := &s.x.dead
+func (rs *restorer) log(n []uint64) {
+	d := &rs.x.dead
 	x := undoChunk{at: time.UnixMicro(int64(n[0]))}
 	for n = n[1:]; len(n) > 0; n = n[2:] {
 		x.list = append(x.list, undoEntry{n[0], n[1]})

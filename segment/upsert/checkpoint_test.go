@@ -17,12 +17,12 @@ type ingestingWriter struct {
 	x *Index
 }
 
-func (b *ingestingWriter) Write(data []byte) (int, error) {
-	if b.p.rng.IntN(8) == 0 {
-		b.p.grow(1+b.p.rng.IntN(50), 1+b.p.rng.IntN(300))
-		b.p.follow(b.x)
+func (w *ingestingWriter) Write(data []byte) (int, error) {
+	if w.p.rng.IntN(8) == 0 {
+		w.p.grow(1+w.p.rng.IntN(50), 1+w.p.rng.IntN(300))
+		w.p.follow(w.x)
 	}
-	return b.Buffer.Write(data)
+	return w.Buffer.Write(data)
 }
 
 // restored checkpoints x at a random segment boundary during ingestion and returns the restored

@@ -37,66 +37,66 @@ type bounds struct {
 const latestRows = 4 * batchRows
 
 // note records the value of the next row.
-func (v *comparisonCache) note(row uint64, x int64) {
-	if !v.any {
-		v.any, v.highest, v.base, v.first = true, x, row/segment.BlockRows, row
+func (c *comparisonCache) note(row uint64, x int64) {
+	if !c.any {
+		c.any, c.highest, c.base, c.first = true, x, row/segment.BlockRows, row
 	}
-	v.highest = max(v.highest, x)
-	k := int(row/segment.BlockRows - v.base)
-	for len(v.blocks) <= k {
-		v.blocks = append(v.blocks, bounds{lo: math.MaxInt64, hi: math.MinInt64})
+	c.highest = max(c.highest, x)
+	k := int(row/segment.BlockRows - c.base)
+	for len(c.blocks) <= k {
+		c.blocks = append(c.blocks, bounds{lo: math.MaxInt64, hi: math.MinInt64})
 	}
-	b := &v.blocks[k]
+	b := &c.blocks[k]
 	b.lo, b.hi, b.rows = min(b.lo, x), max(b.hi, x), b.rows+1
-	if gap := row - v.first - uint64(len(v.latest)); gap > latestRows {
-		v.latest, v.first = v.latest[:0], row
+	if gap := row - c.first - uint64(len(c.latest)); gap > latestRows {
+		c.latest, c.first = c.latest[:0], row
 	} else {
 		for range gap { // placeholders for rows that no longer exist
-			v.latest = append(v.latest, 0)
+			c.latest = append(c.latest, 0)
 		}
 	}
-	if len(v.latest) >= 2*latestRows {
-		v.latest = append(v.latest[:0], v.latest[len(v.latest)-latestRows:]...)
-		v.first = row - latestRows
+	if len(c.latest) >= 2*latestRows {
+		c.latest = append(c.latest[:0], c.latest[len(c.latest)-latestRows:]...)
+		c.first = row - latestRows
 	}
-	v.latest = append(v.latest, x)
+	c.latest = append(c.latest, x)
 }
 
 // known returns the cached value of a recent row.
-func (v *comparisonCache) known(row uint64) (int64, bool) {
-	if row < v.first || row-v.first >= uint64(len(v.latest)) {
+func (c *comparisonCache) known(row uint64) (int64, bool) {
+	if row < c.first || row-c.first >= uint64(len(c.latest)) {
 		return 0, false
 	}
-	return v.latest[row-v.first], true
+	return c.latest[row-c.first], true
 }
 
 // of returns the comparison value of old, the previous version of batch row i.
-func (v *comparisonCache) of(b *batch, i int, old uint64) int64 {
-	if x, ok := v.known(old); ok {
+func (c *comparisonCache) of(b *batch, i int, old uint64) int64 {
+	if x, ok := c.known(old); ok {
 		return x
 	}
 	return b.prevValues[i]
 }
 
-func (v *comparisonCache) block(row uint64) *bounds {
-	k := row/segment.BlockRows - v.base
-	if row/segment.BlockRows < v.base || k >= uint64(len(v.blocks)) {
+func (c *comparisonCache) block(row uint64) *bounds {
+	k := row/segment.BlockRows - c.base
+	if row/segment.BlockRows < c.base || k >= uint64(len(c.blocks)) {
 		return nil
 	}
-	return &v.blocks[k]
+	return &c.blocks[k]
 }
 
 // below reports whether all values in row's block are less than limit.
-func (v *comparisonCache) below(row uint64, limit int64) bool {
-	b := v.block(row)
+func (c *comparisonCache) below(row uint64, limit int64) bool {
+	b := c.block(row)
 	return b == nil || b.hi < limit
 }
 
 // countExpired counts the rows that TTL eviction has yet to process in blocks whose comparison
 // values are all below limit. It does not stop at the first unexpired block, so a row with a
 // timestamp far in the future does not delay the eviction of later blocks.
-func (v *comparisonCache) countExpired(limit int64) (rows int) {
-	for _, b := range v.blocks[min(v.swept, len(v.blocks)):] {
+func (c *comparisonCache) countExpired(limit int64) (rows int) {
+	for _, b := range c.blocks[min(c.swept, len(c.blocks)):] {
 		if b.hi < limit {
 			rows += b.rows
 		}
@@ -104,18 +104,18 @@ func (v *comparisonCache) countExpired(limit int64) (rows int) {
 	return rows
 }
 
-func (v *comparisonCache) markEvicted(limit int64) {
-	for i := v.swept; i < len(v.blocks); i++ {
-		if v.blocks[i].hi < limit {
-			v.blocks[i].rows = 0
+func (c *comparisonCache) markEvicted(limit int64) {
+	for i := c.swept; i < len(c.blocks); i++ {
+		if c.blocks[i].hi < limit {
+			c.blocks[i].rows = 0
 		}
 	}
-	for v.swept < len(v.blocks)-1 && v.blocks[v.swept].rows == 0 {
-		v.swept++
+	for c.swept < len(c.blocks)-1 && c.blocks[c.swept].rows == 0 {
+		c.swept++
 	}
 }
 
-func (v *comparisonCache) bytes() int64 { return int64(cap(v.blocks))*24 + int64(cap(v.latest))*8 }
+func (c *comparisonCache) bytes() int64 { return int64(cap(c.blocks))*24 + int64(cap(c.latest))*8 }
 
 // valueRead requests the comparison value of row, the previous version of batch row i.
 type valueRead struct {

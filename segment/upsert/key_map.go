@@ -57,24 +57,24 @@ func (m *keyMap) find(h hash) slotRef {
 }
 
 // row returns the row of a key that was found.
-func (p slotRef) row() uint64 { return p.base + rowOf(p.shard.wordAt(p.at)) }
+func (r slotRef) row() uint64 { return r.base + rowOf(r.shard.wordAt(r.at)) }
 
-// put maps h to row. p must be the result of find(h).
-func (m *keyMap) put(p slotRef, h hash, row uint64) error {
+// put maps h to row. r must be the result of find(h).
+func (m *keyMap) put(r slotRef, h hash, row uint64) error {
 	if row -= m.base; row > maxRow {
 		return fmt.Errorf("row number %d exceeds the range of the primary key index", row)
 	}
-	for !p.found {
-		if !p.shard.full() && p.shard.insert(p.at, h, row) {
+	for !r.found {
+		if !r.shard.full() && r.shard.insert(r.at, h, row) {
 			m.n++
 			return nil
 		}
 		if err := m.grow(m.index(h.a)); err != nil {
 			return err
 		}
-		p = m.find(h)
+		r = m.find(h)
 	}
-	p.shard.set(p.at, h.a, word(row, h.tag))
+	r.shard.set(r.at, h.a, word(row, h.tag))
 	return nil
 }
 

@@ -22,17 +22,17 @@ func (m *Merger) findMultiComparison(x *Index, rows *column.Batch) ([]uint64, er
 	values, gone := make([][]column.Value, rows.N), make([]bool, rows.N)
 	m.late = false
 	for i := range rows.N {
-		b := &m.before[i]
-		if b.kind == inSegment && m.void[b.old] {
-			*b = priorRow{}
+		r := &m.before[i]
+		if r.kind == inSegment && m.void[r.old] {
+			*r = priorRow{}
 		}
 		var prior []column.Value
 		dead := false
-		switch b.kind {
+		switch r.kind {
 		case inBatch:
-			prior, dead = values[b.row], gone[b.row]
+			prior, dead = values[r.row], gone[r.row]
 		case inSegment:
-			prior, dead = row(was, b.old), x.dead.has(b.row)
+			prior, dead = row(was, r.old), x.dead.has(r.row)
 		}
 		own := make([]column.Value, len(m.at.compare))
 		for k, c := range m.at.compare {
@@ -40,13 +40,13 @@ func (m *Merger) findMultiComparison(x *Index, rows *column.Batch) ([]uint64, er
 		}
 		now, newer := segment.Newer(prior, own)
 		values[i] = now
-		switch b.late, gone[i] = !newer, m.deletes(rows, i); {
-		case b.late:
+		switch r.late, gone[i] = !newer, m.deletes(rows, i); {
+		case r.late:
 			m.late, gone[i] = true, dead
 		case dead || gone[i]:
 			// Do not merge with the previous version if either that version or the new row is a
 			// delete.
-			*b, values[i] = priorRow{}, own
+			*r, values[i] = priorRow{}, own
 		}
 	}
 	return old, nil
@@ -64,8 +64,8 @@ func (m *Merger) priors(x *Index, rows *column.Batch) (old []uint64) {
 		h, prior := m.keys.at(i), priorRow{}
 		if j, ok := latest[h]; ok {
 			prior = priorRow{kind: inBatch, row: uint64(j)}
-		} else if p := x.keys.find(h); p.found && p.row() >= x.begin {
-			prior = priorRow{kind: inSegment, row: p.row()}
+		} else if r := x.keys.find(h); r.found && r.row() >= x.begin {
+			prior = priorRow{kind: inSegment, row: r.row()}
 			old = append(old, prior.row)
 		}
 		latest[h] = i

@@ -101,7 +101,7 @@ func (m *Merger) Merge(x *Index, rows column.Batch) (column.Batch, error) {
 		find = m.findMultiComparison
 	}
 	old, err := find(x, &rows)
-	if err != nil || !slices.ContainsFunc(m.before, func(b priorRow) bool { return b.kind != noPrior }) {
+	if err != nil || !slices.ContainsFunc(m.before, func(r priorRow) bool { return r.kind != noPrior }) {
 		return rows, err
 	}
 	out := column.Batch{N: rows.N, Cols: slices.Clone(rows.Cols)}
@@ -126,24 +126,24 @@ func (m *Merger) column(i int, how schema.Strategy, fresh, was *column.Vector) *
 	out := m.out[i]
 	out.Reset(fresh.Type)
 	for k := range fresh.N {
-		b := &m.before[k]
+		r := &m.before[k]
 		switch x := fresh.Value(k); {
-		case b.kind == noPrior, b.kind == inSegment && m.void[b.old]:
+		case r.kind == noPrior, r.kind == inSegment && m.void[r.old]:
 			out.Append(x)
-		case b.kind == inBatch:
-			out.Append(b.merged(i, how, out.Value(int(b.row)), x))
+		case r.kind == inBatch:
+			out.Append(r.merged(i, how, out.Value(int(r.row)), x))
 		default:
-			out.Append(b.merged(i, how, was.Value(b.old), x))
+			out.Append(r.merged(i, how, was.Value(r.old), x))
 		}
 	}
 	return out
 }
 
-func (b *priorRow) merged(col int, how schema.Strategy, old, fresh column.Value) column.Value {
+func (r *priorRow) merged(col int, how schema.Strategy, old, fresh column.Value) column.Value {
 	switch {
-	case b.late || slices.Contains(b.omitted, col):
+	case r.late || slices.Contains(r.omitted, col):
 		return old
-	case how == "" || b.deletes:
+	case how == "" || r.deletes:
 		return fresh
 	}
 	return segment.MergeValues(how, old, fresh)
@@ -205,10 +205,10 @@ func (m *Merger) find(x *Index, rows *column.Batch) (old []uint64, err error) {
 		if j, ok := latest[h]; ok {
 			prior = priorRow{kind: inBatch, row: uint64(j)}
 			value = at(m.values, j)
-		} else if p := x.keys.find(h); !truncated && p.found && p.row() >= x.begin {
-			prior = priorRow{kind: inSegment, row: p.row()}
+		} else if r := x.keys.find(h); !truncated && r.found && r.row() >= x.begin {
+			prior = priorRow{kind: inSegment, row: r.row()}
 			if x.rule.Compare != 0 {
-				value = x.values.of(b, i, p.row())
+				value = x.values.of(b, i, r.row())
 			}
 		}
 		omission, gone := m.changes.Omissions[i], m.isTombstone(x, rows, prior)
@@ -257,12 +257,12 @@ func at(values []int64, i int) int64 {
 }
 
 // isTombstone reports whether the previous version deleted its key.
-func (m *Merger) isTombstone(x *Index, rows *column.Batch, b priorRow) bool {
-	switch b.kind {
+func (m *Merger) isTombstone(x *Index, rows *column.Batch, r priorRow) bool {
+	switch r.kind {
 	case inSegment:
-		return x.dead.has(b.row)
+		return x.dead.has(r.row)
 	case inBatch:
-		return m.deletes(rows, int(b.row))
+		return m.deletes(rows, int(r.row))
 	}
 	return false
 }
@@ -283,8 +283,8 @@ func (m *Merger) prepareFetch(x *Index, old []uint64) ([]uint64, error) {
 	slices.Sort(old)
 	old = slices.Compact(old)
 	for i := range m.before {
-		if b := &m.before[i]; b.kind == inSegment {
-			b.old, _ = slices.BinarySearch(old, b.row)
+		if r := &m.before[i]; r.kind == inSegment {
+			r.old, _ = slices.BinarySearch(old, r.row)
 		}
 	}
 	m.void = append(m.void[:0], make([]bool, len(old))...)

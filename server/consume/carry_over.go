@@ -68,11 +68,11 @@ func (a *appender) marksFrom(end mutable.Position) (marks []segment.SeqMark, kno
 }
 
 // moveTo appends the rows to an empty segment.
-func (l *carryOver) moveTo(live *mutable.Segment) error {
-	at := l.view.Position()
+func (co *carryOver) moveTo(live *mutable.Segment) error {
+	at := co.view.Position()
 	var rows column.Batch
-	for from := l.end.Rows; from < at.Rows; from += uint32(rows.N) {
-		if err := l.view.ReadRows(from, int(min(at.Rows-from, segment.BlockRows)), &rows); err != nil {
+	for from := co.end.Rows; from < at.Rows; from += uint32(rows.N) {
+		if err := co.view.ReadRows(from, int(min(at.Rows-from, segment.BlockRows)), &rows); err != nil {
 			return err
 		}
 		if err := live.Append(&rows); err != nil {
@@ -80,8 +80,8 @@ func (l *carryOver) moveTo(live *mutable.Segment) error {
 		}
 	}
 	return live.Commit(mutable.Commit{
-		NextOffset: at.NextOffset, Mark: at.Mark, Records: at.Records - l.end.Records, Rejected: at.Rejected - l.end.Rejected,
-		Errors: at.Errors[len(l.end.Errors):], Marks: l.marks, MaxEventMicros: at.MaxEventMicros, MaxArrivalMicros: at.MaxArrivalMicros,
+		NextOffset: at.NextOffset, Mark: at.Mark, Records: at.Records - co.end.Records, Rejected: at.Rejected - co.end.Rejected,
+		Errors: at.Errors[len(co.end.Errors):], Marks: co.marks, MaxEventMicros: at.MaxEventMicros, MaxArrivalMicros: at.MaxArrivalMicros,
 	})
 }
 

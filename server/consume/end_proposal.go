@@ -93,8 +93,8 @@ func (c *Consumer) endRequest(reason string, partitionDone bool) *pb.EndSegmentR
 		Records: c.records, Rejected: c.rejected, PartitionDone: partitionDone,
 		TimeMicros: time.Now().UnixMicro(), Reason: reason, EndMark: c.mark,
 	}
-	if l := c.pendingSkip; l != nil {
-		r.Gap, r.NewGeneration, r.Stream, r.EndMark = l.gap(c, r.TimeMicros), l.newGeneration, l.stream, ""
+	if s := c.pendingSkip; s != nil {
+		r.Gap, r.NewGeneration, r.Stream, r.EndMark = s.gap(c, r.TimeMicros), s.newGeneration, s.stream, ""
 	}
 	return r
 }

@@ -45,9 +45,9 @@ func (s *Service) openJournal(seg *pb.Segment, cfg mutable.Config) (*journal.Jou
 	if err != nil {
 		return nil, nil, res, err
 	}
-	if res.Fault != nil {
+	if res.Damage != nil {
 		s.env.Metrics.StepErrors.WithLabelValues(metrics.StepPersist).Inc()
-		s.env.Log.Warn("journaled rows are damaged; re-ingesting them from the stream", "segment", seg.Name, "rows", live.Rows(), "err", res.Fault)
+		s.env.Log.Warn("journaled rows are damaged; re-ingesting them from the stream", "segment", seg.Name, "rows", live.Rows(), "err", res.Damage)
 	}
 	if live.Rows() > 0 {
 		s.env.Log.Info("rows recovered from journal", "segment", seg.Name, "rows", live.Rows(), "took", time.Since(start))
@@ -108,14 +108,14 @@ func (c *Consumer) FlushJournal() error {
 }
 
 // offer queues written blocks for adoptBlocks.
-func (k *journalState) offer(blocks map[int]*mutable.Block) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.blocks == nil {
-		k.blocks = map[int]*mutable.Block{}
+func (s *journalState) offer(blocks map[int]*mutable.Block) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.blocks == nil {
+		s.blocks = map[int]*mutable.Block{}
 	}
-	maps.Copy(k.blocks, blocks)
-	k.hasBlocks.Store(true)
+	maps.Copy(s.blocks, blocks)
+	s.hasBlocks.Store(true)
 }
 
 // closeJournal journals the remaining rows when the consumer exits. An ended segment needs them

@@ -42,7 +42,7 @@ func (c *Consumer) observeBatch(b *ingest.RawBatch, arrival int64) {
 func (c *Consumer) Describe() *pb.ConsumerReport {
 	r := c.reporter.describe(func(r *pb.ConsumerReport) (stuck bool) {
 		r.Rows, r.MemoryBytes = uint64(c.live.Rows()), uint64(c.live.Bytes())
-		r.ShownRows = uint64(c.journal.file.Watermark())
+		r.ReadWatermark = uint64(c.journal.file.Watermark())
 		r.MinTime, r.HasTime = c.live.Oldest()
 		return c.stuck.Load()
 	})

@@ -28,13 +28,13 @@ func (c *Consumer) handleOutOfRange(ctx context.Context, out *ingest.OutOfRangeE
 	}
 	def := c.rt.Def() // any later config change triggers a retry
 	if request := c.resumeRequest(); request != nil {
-		l, err := c.resolveResume(ctx, request, out)
+		s, err := c.resolveResume(ctx, request, out)
 		if err != nil {
 			c.failedResume = request.TimeMicros
 			c.stop(ctx, def, fmt.Errorf("could not apply resumeConsumption?consumeFrom=%s: %w; %w", request.From, err, c.gapError(out)))
 			return false, errStopped
 		}
-		return c.resumeAfterGap(ctx, l)
+		return c.resumeAfterGap(ctx, s)
 	}
 	if out.Earliest > out.Wanted {
 		if c.copyJournalFromPeer(ctx) {
@@ -52,11 +52,11 @@ func (c *Consumer) handleOutOfRange(ctx context.Context, out *ingest.OutOfRangeE
 }
 
 // resumeAfterGap ends the segment and starts the next one after a gap.
-func (c *Consumer) resumeAfterGap(ctx context.Context, l *offsetSkip) (done bool, err error) {
+func (c *Consumer) resumeAfterGap(ctx context.Context, s *offsetSkip) (done bool, err error) {
 	c.env.Log.Error("resuming ingestion after an offset gap", "table", c.table.Name, "partition", c.seg.Partition,
-		"from", c.src.FormatOffset(l.from), "to", c.src.FormatOffset(l.to), "missing", l.missing)
+		"from", c.src.FormatOffset(s.from), "to", c.src.FormatOffset(s.to), "missing", s.missing)
 	c.clearStopped()
-	return c.endWithSkip(ctx, l, "gap")
+	return c.endWithSkip(ctx, s, "gap")
 }
 
 // gapError describes a gap and how to resume.
@@ -92,36 +92,36 @@ func (c *Consumer) resumeRequest() *pb.PartitionResume {
 
 // resolveResume converts a resume request to the offsets to skip.
 func (c *Consumer) resolveResume(ctx context.Context, request *pb.PartitionResume, out *ingest.OutOfRangeError) (*offsetSkip, error) {
-	l := &offsetSkip{from: out.Wanted, to: out.Earliest, missing: out.Missing, reason: "skipped by resumeConsumption?consumeFrom=" + request.From}
+	s := &offsetSkip{from: out.Wanted, to: out.Earliest, missing: out.Missing, reason: "skipped by resumeConsumption?consumeFrom=" + request.From}
 	truncated := out.Earliest <= out.Wanted
 	switch request.From {
 	case pinotconf.ResumeLast:
 		if truncated {
 			return nil, errors.New("the stream was truncated and now ends before the last consumed record")
 		}
-		return l, nil
+		return s, nil
 	case "smallest":
 		// Reading a truncated stream from its start revisits offsets that earlier segments already
 		// cover, so the next segment must begin a new sequence of offsets (a generation).
-		l.newGeneration, l.stream = truncated, c.seg.Stream
-		return l, nil
+		s.newGeneration, s.stream = truncated, c.seg.Stream
+		return s, nil
 	}
 	start, err := streams.ParseStart(&schema.StreamConfig{Start: request.From})
 	if err != nil {
 		return nil, err
 	}
-	if l.to, err = c.src.Resolve(ctx, c.seg.Partition, start); err != nil {
+	if s.to, err = c.src.Resolve(ctx, c.seg.Partition, start); err != nil {
 		return nil, err
 	}
-	if l.to < out.Earliest {
+	if s.to < out.Earliest {
 		return nil, fmt.Errorf("the requested position is no longer available: the stream begins at %s", c.src.FormatOffset(out.Earliest))
 	}
-	l.newGeneration, l.stream = truncated, c.seg.Stream
-	l.missing = -1
+	s.newGeneration, s.stream = truncated, c.seg.Stream
+	s.missing = -1
 	if !truncated {
-		l.missing = c.src.Distance(l.from, l.to)
+		s.missing = c.src.Distance(s.from, s.to)
 	}
-	return l, nil
+	return s, nil
 }
 
 // stop reports why the partition has stopped. It then waits for GapRecheck, or until the segment

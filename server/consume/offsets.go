@@ -26,9 +26,9 @@ func (s *Service) StreamOffsets(ctx context.Context, r *pb.StreamOffsetsRequest)
 	}
 	defer done()
 	res := &pb.StreamOffsetsResponse{}
-	for _, w := range r.Wishes {
-		o := &pb.PartitionOffsets{Partition: w.Partition}
-		if err := locate(ctx, src, w, o); err != nil {
+	for _, spec := range r.Specs {
+		o := &pb.PartitionOffsets{Partition: spec.Partition}
+		if err := locate(ctx, src, spec, o); err != nil {
 			o.Error = err.Error()
 		}
 		res.Partitions = append(res.Partitions, o)
@@ -49,13 +49,13 @@ func (rt *tableRuntime) openForOffsets(ctx context.Context) (ingest.Source, func
 	return src, func() { src.Close() }, err
 }
 
-// locate resolves the position requested by w and stores it in o, with the partition's bounds.
-func locate(ctx context.Context, src ingest.Source, w *pb.PartitionWish, o *pb.PartitionOffsets) error {
-	start, err := streams.ParseStart(&schema.StreamConfig{Start: w.At})
+// locate resolves the position requested by spec and stores it in o, with the partition's bounds.
+func locate(ctx context.Context, src ingest.Source, spec *pb.OffsetSpec, o *pb.PartitionOffsets) error {
+	start, err := streams.ParseStart(&schema.StreamConfig{Start: spec.At})
 	if err != nil {
 		return err
 	}
-	earliest, latest, err := src.Bounds(ctx, w.Partition)
+	earliest, latest, err := src.Bounds(ctx, spec.Partition)
 	if err != nil {
 		return err
 	}
@@ -65,17 +65,17 @@ func locate(ctx context.Context, src ingest.Source, w *pb.PartitionWish, o *pb.P
 		at = earliest
 	case ingest.StartLatest:
 	default:
-		if at, err = src.Resolve(ctx, w.Partition, start); err != nil {
+		if at, err = src.Resolve(ctx, spec.Partition, start); err != nil {
 			return err
 		}
 	}
 	o.At, o.AtText = []byte(at), src.FormatOffset(at)
 	o.Earliest, o.EarliestText = []byte(earliest), src.FormatOffset(earliest)
 	o.Latest, o.LatestText = []byte(latest), src.FormatOffset(latest)
-	if w.Position == "" {
+	if spec.Position == "" {
 		return nil
 	}
-	position, err := src.ParseOffset(w.Position)
+	position, err := src.ParseOffset(spec.Position)
 	if err != nil {
 		return err
 	}

@@ -94,8 +94,8 @@ func (c *Consumer) pauseError() error {
 // skip ends the segment so that the next one starts at offset to.
 func (c *Consumer) skip(ctx context.Context, to ingest.Offset) (done bool, err error) {
 	c.reader.Close()
-	l := &offsetSkip{from: c.next, to: to, missing: c.src.Distance(c.next, to), reason: "skipped because the table's offsets were changed"}
+	s := &offsetSkip{from: c.next, to: to, missing: c.src.Distance(c.next, to), reason: "skipped because the table's offsets were changed"}
 	c.env.Log.Info("skipping records", "table", c.table.Name, "partition", c.seg.Partition,
-		"from", c.src.FormatOffset(l.from), "to", c.src.FormatOffset(l.to), "records", l.missing)
-	return c.endWithSkip(ctx, l, "skip")
+		"from", c.src.FormatOffset(s.from), "to", c.src.FormatOffset(s.to), "records", s.missing)
+	return c.endWithSkip(ctx, s, "skip")
 }

@@ -88,7 +88,7 @@ func (p *progressReporter) adjustForSilence(r *pb.ConsumerReport, now time.Time)
 	if p.asOf.IsZero() {
 		r.LagRecords, r.LagMillis = -1, -1
 	} else {
-		from, r.HeardMicros = p.asOf, p.asOf.UnixMicro()
+		from, r.LastResponseMicros = p.asOf, p.asOf.UnixMicro()
 	}
 	since := now.Sub(from)
 	if since < streams.SilenceTimeout {

@@ -30,7 +30,7 @@ func TestSilentStreamHasUnknownLag(t *testing.T) {
 
 	c := &progressReporter{startedAt: now.Add(-20 * time.Second)}
 	r := &pb.ConsumerReport{State: streams.ConsumerCatchingUp}
-	if c.adjustForSilence(r, now); r.State != streams.ConsumerRetrying || !strings.HasSuffix(r.Error, "for 20s") || r.HeardMicros != 0 {
+	if c.adjustForSilence(r, now); r.State != streams.ConsumerRetrying || !strings.HasSuffix(r.Error, "for 20s") || r.LastResponseMicros != 0 {
 		t.Errorf("a stream that never responded: %v", r)
 	}
 }

@@ -44,7 +44,7 @@ func (c *Consumer) beginRefill(t *clusterview.Table, restored journal.Restored) 
 	if schema.IsWritePartition(c.seg.Partition) {
 		c.refillTo = t.BucketOf(c.seg.Partition).NextSeq()
 		c.h.Refilling.Store(!c.refilled())
-	} else if s.env.EmptyAtStart && s.env.Starting.Load() && s.env.Serves(c.seg) && restored.Shown == 0 {
+	} else if s.env.EmptyAtStart && s.env.Starting.Load() && s.env.Serves(c.seg) && restored.ReadWatermark == 0 {
 		c.watermark = &watermark{seq: unknownWatermark}
 		c.h.Behind.Store(true)
 	}

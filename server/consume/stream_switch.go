@@ -20,18 +20,18 @@ type offsetSkip struct {
 	stream        string
 }
 
-func (l *offsetSkip) gap(c *Consumer, timeMicros int64) *pb.Gap {
+func (s *offsetSkip) gap(c *Consumer, timeMicros int64) *pb.Gap {
 	return &pb.Gap{
-		TableId: c.table.ID, Partition: c.seg.Partition, FromOffset: []byte(l.from), ToOffset: []byte(l.to),
-		FromText: c.src.FormatOffset(l.from), ToText: c.src.FormatOffset(l.to),
-		Missing: l.missing, TimeMicros: timeMicros, Reason: l.reason,
+		TableId: c.table.ID, Partition: c.seg.Partition, FromOffset: []byte(s.from), ToOffset: []byte(s.to),
+		FromText: c.src.FormatOffset(s.from), ToText: c.src.FormatOffset(s.to),
+		Missing: s.missing, TimeMicros: timeMicros, Reason: s.reason,
 	}
 }
 
 // endWithSkip ends the segment at the current offset, retrying as needed, so that the next segment
 // starts after the skipped range.
-func (c *Consumer) endWithSkip(ctx context.Context, l *offsetSkip, reason string) (done bool, err error) {
-	c.pendingSkip = l
+func (c *Consumer) endWithSkip(ctx context.Context, s *offsetSkip, reason string) (done bool, err error) {
+	c.pendingSkip = s
 	c.clearWatermark() // the skipped rows will never be read
 	for ctx.Err() == nil {
 		if c.completeIfEnded() || c.end(ctx, reason, false) {

@@ -57,7 +57,7 @@ func (s *Service) ConsumerRows() *column.Batch {
 			name = t.Def.Name
 		}
 		instance.AppendRow(b, name, int64(r.Partition), r.Segment, r.State, r.OffsetText, r.HighWatermarkText,
-			r.LagRecords, r.LagMillis, int64(r.Rows), r.Error, r.SinceMicros, r.HeardMicros)
+			r.LagRecords, r.LagMillis, int64(r.Rows), r.Error, r.SinceMicros, r.LastResponseMicros)
 	}
 	for _, rt := range s.runtimes() {
 		if why, since := rt.feed.StartError(); why != "" {
@@ -69,7 +69,7 @@ func (s *Service) ConsumerRows() *column.Batch {
 		}
 		for _, r := range rt.feed.Reports() {
 			instance.AppendRow(b, rt.Def().Name, int64(r.Partition), segment, r.State, r.OffsetText, r.HighWatermarkText,
-				r.LagRecords, r.LagMillis, int64(r.Rows), r.Error, r.SinceMicros, r.HeardMicros)
+				r.LagRecords, r.LagMillis, int64(r.Rows), r.Error, r.SinceMicros, r.LastResponseMicros)
 		}
 	}
 	return b

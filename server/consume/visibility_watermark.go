@@ -35,42 +35,42 @@ type watermarks struct {
 	m  map[uint32]*watermark
 }
 
-func (f *watermarks) put(partition uint32, x *watermark) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.m == nil {
-		f.m = map[uint32]*watermark{}
+func (w *watermarks) put(partition uint32, x *watermark) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.m == nil {
+		w.m = map[uint32]*watermark{}
 	}
-	f.m[partition] = x
+	w.m[partition] = x
 }
 
 // take removes and returns a partition's watermark, or nil.
-func (f *watermarks) take(partition uint32) *watermark {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	x := f.m[partition]
-	delete(f.m, partition)
+func (w *watermarks) take(partition uint32) *watermark {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	x := w.m[partition]
+	delete(w.m, partition)
 	return x
 }
 
 // initWatermark derives a new consumer's watermark from its journal and the previous segment.
 func (c *Consumer) initWatermark(rows journal.Restored) {
 	c.watermark = c.rt.watermarks.take(c.seg.Partition)
-	shown := uint64(rows.Shown)
-	if shown == 0 {
+	watermark := uint64(rows.ReadWatermark)
+	if watermark == 0 {
 		// The journal does not record how many rows queries have seen. Use the count in the cluster
 		// state, which an earlier replica reported before it was lost.
-		shown = c.seg.ShownRows
+		watermark = c.seg.ReadWatermark
 	}
-	c.raiseWatermark(c.seg.FirstSeq + shown)
+	c.raiseWatermark(c.seg.FirstSeq + watermark)
 	c.restoreUnknownWatermark(c.seg)
-	if before := c.svc.predecessor(c.seg); before != nil && rows.Shown == 0 && c.svc.segments.Get(before.Name) == nil {
+	if before := c.svc.predecessor(c.seg); before != nil && rows.ReadWatermark == 0 && c.svc.segments.Get(before.Name) == nil {
 		// Before a crash, the previous segment may have served rows past its end that never reached
 		// this journal.
 		c.raiseWatermark(before.FirstSeq + uint64(journal.ReadWatermark(c.env.FS, c.env.JournalDir(before.TableId, before.Name))))
 		c.restoreUnknownWatermark(before)
 	}
-	if c.watermark != nil && c.watermark.seq != unknownWatermark && c.watermark.seq > c.seg.FirstSeq+uint64(rows.Shown) {
+	if c.watermark != nil && c.watermark.seq != unknownWatermark && c.watermark.seq > c.seg.FirstSeq+uint64(rows.ReadWatermark) {
 		c.persistWatermark(uint32(c.watermark.seq - c.seg.FirstSeq)) // persist it for the next restart
 	}
 	if c.watermark != nil && c.watermark.seq <= c.nextSeq() {

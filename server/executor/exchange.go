@@ -50,7 +50,7 @@ func (s *Service) openSender(ctx context.Context, to plan.Receiver, port int) (e
 	}
 	own, stop := context.WithCancel(ctx)
 	stream, err := client.Exchange(own)
-	o := &exchangeSender{from: me, to: to.Instance, stream: stream, stop: stop}
+	es := &exchangeSender{from: me, to: to.Instance, stream: stream, stop: stop}
 	if err == nil {
 		err = stream.Send(&pb.ExchangeChunk{ProtocolVersion: api.ProtocolVersion, Stage: to.Stage, Port: uint32(port), From: me})
 	}
@@ -58,9 +58,9 @@ func (s *Service) openSender(ctx context.Context, to plan.Receiver, port int) (e
 	// reports the actual status.
 	if err != nil && !errors.Is(err, io.EOF) {
 		stop()
-		return nil, o.connectionError(err)
+		return nil, es.connectionError(err)
 	}
-	return o, nil
+	return es, nil
 }
 
 // exchangeSender sends batches to a stage on another server.
@@ -70,47 +70,47 @@ type exchangeSender struct {
 	stop     context.CancelFunc
 }
 
-func (o *exchangeSender) Put(b *column.Batch) error {
+func (es *exchangeSender) Put(b *column.Batch) error {
 	raw, err := batchcodec.Encode(b)
 	if err != nil {
 		return err
 	}
-	return o.send(&pb.ExchangeChunk{Batch: raw})
+	return es.send(&pb.ExchangeChunk{Batch: raw})
 }
 
-func (o *exchangeSender) send(c *pb.ExchangeChunk) error {
-	err := o.stream.Send(c)
+func (es *exchangeSender) send(c *pb.ExchangeChunk) error {
+	err := es.stream.Send(c)
 	if errors.Is(err, io.EOF) { // the receiver has already responded
-		if err = o.awaitResponse(); err == nil {
+		if err = es.awaitResponse(); err == nil {
 			return exchange.ErrReceiverDone
 		}
 		return err
 	}
 	if err != nil {
-		return o.connectionError(err)
+		return es.connectionError(err)
 	}
 	return nil
 }
 
-func (o *exchangeSender) awaitResponse() error {
-	if _, err := o.stream.CloseAndRecv(); err != nil {
-		return o.connectionError(err)
+func (es *exchangeSender) awaitResponse() error {
+	if _, err := es.stream.CloseAndRecv(); err != nil {
+		return es.connectionError(err)
 	}
 	return nil
 }
 
-func (o *exchangeSender) End(err error) error {
-	defer o.stop()
+func (es *exchangeSender) End(err error) error {
+	defer es.stop()
 	if err != nil {
 		return nil // the receiver sees the stream canceled
 	}
-	if err := o.send(&pb.ExchangeChunk{Last: true}); err != nil {
+	if err := es.send(&pb.ExchangeChunk{Last: true}); err != nil {
 		return err
 	}
-	return o.awaitResponse()
+	return es.awaitResponse()
 }
 
 // connectionError wraps a transport error with the names of both servers.
-func (o *exchangeSender) connectionError(err error) error {
-	return sqlerr.New(sqlerr.ConnectionFailure, "server %s cannot send rows to server %s: %w", o.from, o.to, api.Plain(err))
+func (es *exchangeSender) connectionError(err error) error {
+	return sqlerr.New(sqlerr.ConnectionFailure, "server %s cannot send rows to server %s: %w", es.from, es.to, api.Plain(err))
 }

@@ -19,7 +19,7 @@ func (s *Service) fence(ctx context.Context, f *plan.Fragment) error {
 			plan.ErrFenced, s.env.Instance.Id, st.ClusterID, want)
 	}
 	s.env.View.NoteCommitted(f.Fence.Index)
-	if f.Leaf == nil || f.Leaf.Table == nil || hasDefinition(st, f) && st.Index >= f.Fence.Dead {
+	if f.Leaf == nil || f.Leaf.Table == nil || hasDefinition(st, f) && st.Index >= f.Fence.DeleteIndex {
 		return nil
 	}
 	wait, cancel := context.WithTimeout(ctx, s.env.WaitForSegments)
@@ -27,7 +27,7 @@ func (s *Service) fence(ctx context.Context, f *plan.Fragment) error {
 	// Also stop waiting once the view reaches the broker's log index. If the definition is still
 	// missing then, a later change has removed it.
 	st, err := s.env.View.WaitFor(wait, func(st *clusterview.State) bool {
-		return st.Index >= f.Fence.Index || hasDefinition(st, f) && st.Index >= f.Fence.Dead
+		return st.Index >= f.Fence.Index || hasDefinition(st, f) && st.Index >= f.Fence.DeleteIndex
 	})
 	switch {
 	case err == nil:

@@ -24,8 +24,8 @@ const (
 )
 
 // acquireMonotonic pins a fragment's segments, waiting until they contain all rows that the broker
-// has already seen (Fragment.Seen). It also returns each partition's end sequence number.
-func (s *Service) acquireMonotonic(ctx context.Context, f *plan.Fragment) ([]segment.Segment, []stats.Shown, error) {
+// has already seen (Fragment.ReadWatermarks). It also returns each partition's end sequence number.
+func (s *Service) acquireMonotonic(ctx context.Context, f *plan.Fragment) ([]segment.Segment, []stats.ReadWatermark, error) {
 	var end <-chan time.Time // timeout; nil before the first wait
 	began := time.Now()
 	for {
@@ -37,19 +37,19 @@ func (s *Service) acquireMonotonic(ctx context.Context, f *plan.Fragment) ([]seg
 			ended = s.partitionsAtEnd(f, began.Add(streamDelay))
 		}
 		segs, err := s.acquireWithSuccessors(ctx, f)
-		if err != nil || len(f.Seen) == 0 {
+		if err != nil || len(f.ReadWatermarks) == 0 {
 			return segs, nil, err
 		}
-		shown := partitionEnds(segs, f.Seen)
-		short := firstLagging(f.Seen, shown, ended)
+		watermarks := partitionEnds(segs, f.ReadWatermarks)
+		short := firstLagging(f.ReadWatermarks, watermarks, ended)
 		if short < 0 {
-			return segs, shown, nil
+			return segs, watermarks, nil
 		}
 		segstore.ReleaseAll(segs)
 		if s.env.Draining.Load() {
-			return nil, nil, s.laggingError(f, f.Seen[short].Partition)
+			return nil, nil, s.laggingError(f, f.ReadWatermarks[short].Partition)
 		}
-		if why := s.writes.LostWrites(f.Leaf.Table.ID, f.Seen[short].Partition); why != "" && schema.IsWritePartition(f.Seen[short].Partition) {
+		if why := s.writes.LostWrites(f.Leaf.Table.ID, f.ReadWatermarks[short].Partition); why != "" && schema.IsWritePartition(f.ReadWatermarks[short].Partition) {
 			return nil, nil, &segstore.MissingError{Segments: f.Consuming, Reason: why}
 		}
 		if end == nil {
@@ -66,13 +66,13 @@ func (s *Service) acquireMonotonic(ctx context.Context, f *plan.Fragment) ([]seg
 		case <-grown:
 		case <-time.After(watermarkPoll):
 		case <-end:
-			if m := f.Seen[short]; schema.IsWritePartition(m.Partition) && s.consumers.ExpectsWrites(f.Leaf.Table.ID, m.Seq) {
+			if m := f.ReadWatermarks[short]; schema.IsWritePartition(m.Partition) && s.consumers.ExpectsWrites(f.Leaf.Table.ID, m.Seq) {
 				// Extend the timeout. The committed rows are still expected, and the consumer can
 				// take longer than watermarkWait to read a large commit.
 				end = time.After(watermarkWait)
 				continue
 			}
-			return nil, nil, s.laggingError(f, f.Seen[short].Partition)
+			return nil, nil, s.laggingError(f, f.ReadWatermarks[short].Partition)
 		case <-ctx.Done():
 			return nil, nil, instance.CancellationError(ctx)
 		}
@@ -81,8 +81,8 @@ func (s *Service) acquireMonotonic(ctx context.Context, f *plan.Fragment) ([]seg
 
 // partitionEnds returns, for each partition named in marks, the sequence number after that
 // partition's last row in segs.
-func partitionEnds(segs []segment.Segment, marks []plan.SnapshotMark) []stats.Shown {
-	out := make([]stats.Shown, len(marks))
+func partitionEnds(segs []segment.Segment, marks []plan.SnapshotMark) []stats.ReadWatermark {
+	out := make([]stats.ReadWatermark, len(marks))
 	at := make(map[uint32]int, len(marks))
 	for i, m := range marks {
 		out[i].Partition, at[m.Partition] = m.Partition, i
@@ -96,12 +96,12 @@ func partitionEnds(segs []segment.Segment, marks []plan.SnapshotMark) []stats.Sh
 	return out
 }
 
-// firstLagging returns the index of the first partition that has fewer rows here (shown) than the
+// firstLagging returns the index of the first partition that has fewer rows here than the
 // broker has already seen, or -1. A partition is exempt if ended[i] is set: its consumer is at the
 // end of the stream, so the missing rows will never arrive. ended may be nil.
-func firstLagging(seen []plan.SnapshotMark, shown []stats.Shown, ended []bool) int {
+func firstLagging(seen []plan.SnapshotMark, watermarks []stats.ReadWatermark, ended []bool) int {
 	for i, m := range seen {
-		if shown[i].Rows < m.Seq && (ended == nil || !ended[i]) {
+		if watermarks[i].Rows < m.Seq && (ended == nil || !ended[i]) {
 			return i
 		}
 	}
@@ -111,8 +111,8 @@ func firstLagging(seen []plan.SnapshotMark, shown []stats.Shown, ended []bool) i
 // partitionsAtEnd reports, for each watermark of f, whether the consumer was at the end of the
 // stream after the given time.
 func (s *Service) partitionsAtEnd(f *plan.Fragment, after time.Time) []bool {
-	out := make([]bool, len(f.Seen))
-	for i, m := range f.Seen {
+	out := make([]bool, len(f.ReadWatermarks))
+	for i, m := range f.ReadWatermarks {
 		if schema.IsWritePartition(m.Partition) {
 			continue // unlike stream records, committed SQL writes always arrive, so keep waiting
 		}

@@ -46,9 +46,9 @@ func TestAcquireBelowWatermark(t *testing.T) {
 				}}
 				s := New(env, set, nil, writelog.NewStore(env, nil), consumers, nil, Config{})
 				began := time.Now()
-				segs, shown, err := s.acquireMonotonic(t.Context(), &plan.Fragment{
+				segs, watermarks, err := s.acquireMonotonic(t.Context(), &plan.Fragment{
 					Leaf:     &plan.Leaf{Table: &schema.Table{ID: instancetest.TableID}},
-					Segments: []string{"s"}, Consuming: []string{"s"}, Seen: []plan.SnapshotMark{{Seq: 170}},
+					Segments: []string{"s"}, Consuming: []string{"s"}, ReadWatermarks: []plan.SnapshotMark{{Seq: 170}},
 				})
 				defer segstore.ReleaseAll(segs)
 				waited := time.Since(began)
@@ -62,8 +62,8 @@ func TestAcquireBelowWatermark(t *testing.T) {
 				if waited != 0 {
 					t.Errorf("waited %v at the end of the stream", waited)
 				}
-				if err != nil || shown[0].Rows != tc.want || uint64(segs[0].NumDocs()) != tc.want {
-					t.Errorf("got %+v, %v; want %d rows", shown, err, tc.want)
+				if err != nil || watermarks[0].Rows != tc.want || uint64(segs[0].NumDocs()) != tc.want {
+					t.Errorf("got %+v, %v; want %d rows", watermarks, err, tc.want)
 				}
 			})
 		})

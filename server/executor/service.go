@@ -105,11 +105,11 @@ func (s *Service) runFragment(ctx context.Context, end context.CancelCauseFunc, 
 	}
 	// Acquire the segments before looking up the table. Acquiring waits for them to arrive, and by
 	// then this server's cluster view also contains their table.
-	segs, shown, err := s.acquireMonotonic(ctx, f)
+	segs, watermarks, err := s.acquireMonotonic(ctx, f)
 	if err != nil {
 		return stats.Leaf{}, err
 	}
-	if len(f.Private) > 0 {
+	if len(f.UncommittedBlocks) > 0 {
 		own, err := s.uncommitted.Segments(ctx, f)
 		if err != nil {
 			segstore.ReleaseAll(segs)
@@ -129,7 +129,7 @@ func (s *Service) runFragment(ctx context.Context, end context.CancelCauseFunc, 
 		st, err = s.runLeaf(ctx, end, f, segs, emit)
 		return err
 	})
-	st.MinConsumingFreshnessMillis, st.Shown, st.Remote = s.consumers.Freshness(segs), shown, remote.Stats()
+	st.MinConsumingFreshnessMillis, st.ReadWatermarks, st.Remote = s.consumers.Freshness(segs), watermarks, remote.Stats()
 	if remote.Used() {
 		if failure := s.sealed.RemoteFailure(ctx, f.Leaf.Table.ID, err); failure != nil {
 			return st, failure
@@ -158,7 +158,7 @@ func (s *Service) runLeaf(ctx context.Context, end context.CancelCauseFunc, f *p
 	fctx.Context = ctx
 	fctx.Memory = s.cfg.Memory.Open(ctx.Done(), f.MemoryLimit, end)
 	defer fctx.Memory.Close()
-	if err := buildJoinTables(fctx, leaf, f.Sides); err != nil {
+	if err := buildJoinTables(fctx, leaf, f.BuildSides); err != nil {
 		return stats.Leaf{}, err
 	}
 	if f.Inputs != nil {
@@ -187,7 +187,7 @@ func (s *Service) runLeaf(ctx context.Context, end context.CancelCauseFunc, f *p
 		st, err = s.cfg.Engine.RunLeaf(fctx, scan.Leaf, scan.Segments, exec.Options{MemoryLimit: f.MemoryLimit, Trace: f.Trace, Settings: f.Settings, Pushdown: f.Pushdown, Codes: f.Codes}, put)
 		return err
 	}))
-	st.AnswerBytes = resultBytes
+	st.ResultBytes = resultBytes
 	s.env.Meter.AddFor(table, resource.Principal{User: f.User}, usageOf(&st, time.Since(begun)))
 	if f.Trace && f.Send != nil {
 		st.Operators = []stats.Operator{{Rows: to.Rows()}}

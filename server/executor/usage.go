@@ -12,7 +12,7 @@ import (
 func usageOf(st *stats.Leaf, took time.Duration) *pb.UsageCounts {
 	return &pb.UsageCounts{
 		QuerySeconds: st.Work.Seconds(), ValuesRead: uint64(st.EntriesScannedInFilter + st.EntriesScannedPostFilter),
-		AnswerBytes: uint64(st.AnswerBytes), MemoryByteSeconds: float64(st.PeakBytes) * took.Seconds(),
+		ResultBytes: uint64(st.ResultBytes), MemoryByteSeconds: float64(st.PeakBytes) * took.Seconds(),
 	}
 }
 

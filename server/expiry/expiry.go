@@ -53,18 +53,18 @@ func Expired(ctx context.Context, st *clusterview.State, t *clusterview.Table, h
 func expiredInBucket(ctx context.Context, st *clusterview.State, t *clusterview.Table, b clusterview.Bucket, h *pb.Horizon, segs []segment.Segment, reserve func(bytes int64) error) ([]*roaring.Bitmap, error) {
 	kept := []temporal.RetainedRange{retainedRange(b, h.Commit, math.MaxUint64, h.HasValid, h.Valid)}
 	for _, p := range h.Pins {
-		k := retainedRange(b, p.From, p.To, p.HasValid, p.Valid)
+		r := retainedRange(b, p.From, p.To, p.HasValid, p.Valid)
 		if p.Hold != 0 {
 			_, hold := clusterstate.ParseTagOrHold(st.Objects[p.Hold])
 			if hold == nil {
 				continue // the legal hold has been dropped, so it no longer retains rows
 			}
 			var err error
-			if err = restrictToHold(ctx, &k, t, hold, segs); err != nil {
+			if err = restrictToHold(ctx, &r, t, hold, segs); err != nil {
 				return nil, err
 			}
 		}
-		kept = append(kept, k)
+		kept = append(kept, r)
 	}
 	return temporal.NewTable(temporal.ColumnsOf(t.Def)).Expired(ctx, segs, kept, reserve)
 }
@@ -81,20 +81,20 @@ func emptyBitmaps(n int) []*roaring.Bitmap {
 // commit in [from, to]. If hasValid is true, only valid times from valid onward must stay
 // queryable.
 func retainedRange(b clusterview.Bucket, from, to uint64, hasValid bool, valid int64) temporal.RetainedRange {
-	k := temporal.RetainedRange{States: [][]temporal.Rows{rows(b.VisibleAt(from))}, Valid: temporal.Always}
-	k.Written = temporal.Rows{From: b.RowsAt(from), To: b.RowsAt(to)}
+	rr := temporal.RetainedRange{States: [][]temporal.Rows{rows(b.VisibleAt(from))}, Valid: temporal.Always}
+	rr.Written = temporal.Rows{From: b.RowsAt(from), To: b.RowsAt(to)}
 	if to == math.MaxUint64 {
-		k.Written.To = math.MaxInt64
+		rr.Written.To = math.MaxInt64
 	}
 	for _, r := range b.Rollbacks() {
 		if from < r.Commit && r.Commit <= to {
-			k.States = append(k.States, rows(b.VisibleAt(r.To)))
+			rr.States = append(rr.States, rows(b.VisibleAt(r.To)))
 		}
 	}
 	if hasValid {
-		k.Valid.From = valid
+		rr.Valid.From = valid
 	}
-	return k
+	return rr
 }
 
 func rows(list []clusterview.SeqRange) []temporal.Rows {
@@ -105,26 +105,26 @@ func rows(list []clusterview.SeqRange) []temporal.Rows {
 	return out
 }
 
-// restrictToHold narrows k to the keys and valid time of a legal hold.
-func restrictToHold(ctx context.Context, k *temporal.RetainedRange, t *clusterview.Table, h *clusterstate.Hold, segs []segment.Segment) (err error) {
-	k.Whole = true
+// restrictToHold narrows r to the keys and valid time of a legal hold.
+func restrictToHold(ctx context.Context, r *temporal.RetainedRange, t *clusterview.Table, h *clusterstate.Hold, segs []segment.Segment) (err error) {
+	r.Whole = true
 	// In a FORWARD table, an event stays valid until the key's next event. An earlier event can
 	// therefore extend into the held period, so the lower bound does not apply.
 	if h.ValidFrom != nil && !t.Def.Temporal().Forward {
-		k.Valid.From = max(k.Valid.From, *h.ValidFrom)
+		r.Valid.From = max(r.Valid.From, *h.ValidFrom)
 	}
 	if h.ValidTo != nil {
-		k.Valid.To = *h.ValidTo
+		r.Valid.To = *h.ValidTo
 	}
 	if h.Where != "" {
-		k.Of, err = HeldRows(ctx, t, h, segs)
+		r.Of, err = HeldRows(ctx, t, h, segs)
 	}
 	return err
 }
 
 // HeldRows returns, per segment, the documents that match a legal hold's predicate.
 func HeldRows(ctx context.Context, t *clusterview.Table, h *clusterstate.Hold, segs []segment.Segment) ([]*roaring.Bitmap, error) {
-	def, err := t.DefAtCommit(h.Made) // the predicate uses the column names at the hold's creation
+	def, err := t.DefAtCommit(h.CreatedCommit) // the predicate uses the column names at the hold's creation
 	if err != nil {
 		return nil, err
 	}

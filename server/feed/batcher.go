@@ -52,8 +52,8 @@ func (f *feeder) gather() error {
 		case r := <-f.stopped:
 			b.flush(r)
 		case out <- next:
-			b.ready = slices.DeleteFunc(b.ready, func(c *microBatch) bool { return c == next })
-			maps.DeleteFunc(b.open, func(_ uint32, c *microBatch) bool { return c == next })
+			b.ready = slices.DeleteFunc(b.ready, func(mb *microBatch) bool { return mb == next })
+			maps.DeleteFunc(b.open, func(_ uint32, mb *microBatch) bool { return mb == next })
 		case <-timer.C:
 		case <-f.ctx.Done():
 			return nil
@@ -67,10 +67,10 @@ func (f *feeder) gather() error {
 // progress. Slow commits then become larger instead of stalling the readers.
 func (b *batcher) next() (next *microBatch, wait time.Duration) {
 	wait = time.Hour
-	for key, c := range b.open {
-		left := b.timeLeft(c)
-		if c.periodic = left <= 0; c.periodic {
-			next, left = c, left+b.limits.Time
+	for key, mb := range b.open {
+		left := b.timeLeft(mb)
+		if mb.periodic = left <= 0; mb.periodic {
+			next, left = mb, left+b.limits.Time
 		}
 		if left <= 0 {
 			b.close(key)
@@ -85,14 +85,14 @@ func (b *batcher) next() (next *microBatch, wait time.Duration) {
 }
 
 // timeLeft returns the time until a micro-batch is due.
-func (b *batcher) timeLeft(c *microBatch) time.Duration {
-	begun, interval := c.begun, b.limits.Time
+func (b *batcher) timeLeft(mb *microBatch) time.Duration {
+	begun, interval := mb.begun, b.limits.Time
 	switch {
 	case interval == 0:
 		return time.Hour
-	case len(c.stopped) > 0: // commit soon, because another server is waiting to take over a partition
+	case len(mb.stopped) > 0: // commit soon, because another server is waiting to take over a partition
 		interval = min(interval, schema.DefaultCommitTime)
-	case c.rows == 0 && !c.truncates():
+	case mb.rows == 0 && !mb.truncates():
 		interval = max(interval, emptyBatchDelay)
 	}
 	// When several servers read the stream, they align their commit intervals to the wall clock, so
@@ -124,19 +124,19 @@ func (b *batcher) add(p *feedPart) error {
 	if b.open[key] == nil {
 		b.open[key] = &microBatch{}
 	}
-	c := b.open[key]
-	c.add(p)
-	full := c.bytes >= b.f.svc.MaxBufferedBytes/int64(len(b.open))
+	mb := b.open[key]
+	mb.add(p)
+	full := mb.bytes >= b.f.svc.MaxBufferedBytes/int64(len(b.open))
 	switch {
-	case p.ends, b.limits.Rows > 0 && c.rows >= b.limits.Rows,
+	case p.ends, b.limits.Rows > 0 && mb.rows >= b.limits.Rows,
 		p.to.Done, // the partition has ended, and its child partitions wait for this commit
 		// Commit change events instead of spilling them. They may omit unchanged values, which are
 		// filled in only at commit time, so the rows cannot be staged early.
 		full && b.f.capturesChanges():
-		c.message, c.periodic = p.message, false
+		mb.message, mb.periodic = p.message, false
 		b.close(key)
 	case full:
-		return b.f.spill(c)
+		return b.f.spill(mb)
 	}
 	return nil
 }
@@ -149,12 +149,12 @@ func (b *batcher) flush(r *partitionReader) {
 	if b.limits.Marker != "" {
 		delete(b.open, key)
 	}
-	c := b.open[key]
-	if c == nil {
+	mb := b.open[key]
+	if mb == nil {
 		if len(b.ready) == 0 {
 			b.ready = append(b.ready, &microBatch{})
 		}
-		c = b.ready[len(b.ready)-1]
+		mb = b.ready[len(b.ready)-1]
 	}
-	c.stopped = append(c.stopped, r)
+	mb.stopped = append(mb.stopped, r)
 }

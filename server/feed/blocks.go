@@ -127,7 +127,7 @@ func (f *feeder) stage(parts []*feedPart, rejected writelog.RejectedRecords, may
 		out[i], files[i] = b, &pb.StageBlockRequest{ProtocolVersion: api.ProtocolVersion, Block: b, Data: x.data}
 		size += len(x.data)
 	}
-	out[len(out)-1].RefusedBytes = uint32(len(tail))
+	out[len(out)-1].RejectedBytes = uint32(len(tail))
 	if mayInline && size <= clusterstate.MaxInlineBlockBytes && f.svc.canInline(f.table.ID) {
 		for i, x := range list {
 			out[i].Data = x.data
@@ -207,9 +207,9 @@ func (s *Service) canInline(table uint32) bool {
 	held := uint64(0)
 	tables := s.env.View.State().Tables
 	for _, t := range tables {
-		held += t.HeldBytes()
+		held += t.InlineBytes()
 	}
-	return tables[table].HeldBytes() < clusterstate.MaxInlineTableBytes && held < clusterstate.MaxInlineTotalBytes
+	return tables[table].InlineBytes() < clusterstate.MaxInlineTableBytes && held < clusterstate.MaxInlineTotalBytes
 }
 
 // commitAuthor returns the author that is recorded for a stream's commits.

@@ -127,7 +127,7 @@ func needsTotalOrder(c ingest.Change) string {
 }
 
 func (f *feeder) hasOnePartition() bool {
-	return len(fedPartitions(f.state())) == 1
+	return len(streamPositions(f.state())) == 1
 }
 
 func (p *feedPart) appendRow(rows *column.Batch, row int) {

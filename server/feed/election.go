@@ -71,7 +71,7 @@ func (s *Service) PeerCanFeed(in *pb.Instance, seg *pb.Segment) bool {
 	}
 	ctx, cancel := context.WithTimeout(s.env.Ctx, probeTimeout)
 	defer cancel()
-	r := &pb.CopySegmentRequest{ProtocolVersion: api.ProtocolVersion, TableId: seg.TableId, Segment: seg.Name, Probe: true, Feeds: true}
+	r := &pb.CopySegmentRequest{ProtocolVersion: api.ProtocolVersion, TableId: seg.TableId, Segment: seg.Name, Probe: true, CheckStream: true}
 	err := s.peers.CopyFrom(ctx, in, r, func(r *peer.CopyReader) error {
 		_, err := r.Next()
 		return err

@@ -166,8 +166,8 @@ type eventValidator struct {
 }
 
 // Decode implements ingest.Decoder.
-func (d *eventValidator) Decode(records []ingest.Record, out *ingest.Decoded) {
-	if d.read(records, out); out.TooLarge || out.Rows.N == 0 || d.rules.allValid(out.Runs, out.Rows.N) {
+func (ev *eventValidator) Decode(records []ingest.Record, out *ingest.Decoded) {
+	if ev.read(records, out); out.TooLarge || out.Rows.N == 0 || ev.rules.allValid(out.Runs, out.Rows.N) {
 		return
 	}
 	rows, rejected := out.Runs, slices.Clone(out.Rejected)
@@ -178,7 +178,7 @@ func (d *eventValidator) Decode(records []ingest.Record, out *ingest.Decoded) {
 			n = int(out.RecordRows[i])
 		}
 		for end := row + n; row < end; row++ {
-			if reason := d.rules.validate(rows, row); reason != "" {
+			if reason := ev.rules.validate(rows, row); reason != "" {
 				rejected = append(rejected, ingest.Rejected{Record: i, Reason: reason})
 				row = end
 				break
@@ -193,18 +193,18 @@ func (d *eventValidator) Decode(records []ingest.Record, out *ingest.Decoded) {
 	for _, x := range rejected {
 		good[x.Record] = ingest.Record{} // an empty record produces no row
 	}
-	d.read(good, out)
+	ev.read(good, out)
 	slices.SortFunc(rejected, func(a, b ingest.Rejected) int { return a.Record - b.Record })
 	out.Rejected = rejected
 }
 
 // read decodes records and replaces a NULL valid-time end with infinity.
-func (d *eventValidator) read(records []ingest.Record, out *ingest.Decoded) {
-	d.dec.Decode(records, out)
-	if d.rules.to < 0 || out.TooLarge {
+func (ev *eventValidator) read(records []ingest.Record, out *ingest.Decoded) {
+	ev.dec.Decode(records, out)
+	if ev.rules.to < 0 || out.TooLarge {
 		return
 	}
-	v := out.Runs[d.rules.to].Values
+	v := out.Runs[ev.rules.to].Values
 	if !v.HasNulls() {
 		return
 	}

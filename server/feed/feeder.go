@@ -161,7 +161,7 @@ func (f *feeder) obsolete() bool {
 
 // offsetResets returns how many times operators have moved the table's offsets.
 func (fd *Feed) offsetResets() (n uint32) {
-	for _, p := range fedPartitions(fd.state()) {
+	for _, p := range streamPositions(fd.state()) {
 		n += p.Moves
 	}
 	return n

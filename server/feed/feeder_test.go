@@ -18,9 +18,9 @@ import (
 func TestNothingFollowsLostPart(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	at := &pb.FedPartition{OffsetText: "1"}
+	at := &pb.StreamPosition{OffsetText: "1"}
 	r := &partitionReader{ctx: ctx, f: &feeder{parts: make(chan *feedPart)}, at: at}
-	if err := r.send(&feedPart{from: at, to: &pb.FedPartition{OffsetText: "2"}}); !errors.Is(err, context.Canceled) || r.at != at {
+	if err := r.send(&feedPart{from: at, to: &pb.StreamPosition{OffsetText: "2"}}); !errors.Is(err, context.Canceled) || r.at != at {
 		t.Errorf("error %v, at %v", err, r.at)
 	}
 }

@@ -35,7 +35,7 @@ type leaseTable struct {
 	releasedAt time.Time        // when own.ReleasedIndex was set
 	peers      map[string]*peerFeeder
 	orphaned   map[uint32]time.Time // when each partition was first seen with no feeder wanting or holding it
-	// members and partitions are the inputs from which own.Wanted was last computed.
+	// members and partitions are the inputs from which own.Desired was last computed.
 	members    []string
 	partitions []uint32
 }
@@ -43,7 +43,7 @@ type leaseTable struct {
 // peerFeeder is what this server knows about another feeder.
 type peerFeeder struct {
 	status      *pb.FeederStatus // nil if the peer has never responded
-	heard       time.Time
+	lastContact time.Time
 	unreachable bool // the last call to the peer failed, although the peer may still call this server
 }
 
@@ -82,7 +82,7 @@ func (l *leaseTable) observe(s *pb.FeederStatus) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	p := l.peer(s.Server)
-	p.heard = time.Now()
+	p.lastContact = time.Now()
 	if p.status == nil || s.Incarnation != p.status.Incarnation || s.Version > p.status.Version {
 		p.status = s
 		l.notify()
@@ -113,7 +113,7 @@ func (l *leaseTable) unreachable(id string) bool {
 // only if it has been silent and a call to it has failed. Silence alone is not enough, because it
 // may be this server that is slow.
 func (l *leaseTable) alive(p *peerFeeder) bool {
-	return p != nil && p.status != nil && (!p.unreachable || time.Since(p.heard) < l.interval*3/2)
+	return p != nil && p.status != nil && (!p.unreachable || time.Since(p.lastContact) < l.interval*3/2)
 }
 
 // contacts returns the peers to exchange statuses with: the replicas of the table's buckets
@@ -164,7 +164,7 @@ func (l *leaseTable) hasIdlePeer() bool {
 func (l *leaseTable) hasPeers() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return slices.ContainsFunc(l.feeders(pb.FeederHealth_FEEDER_IMPAIRED), func(s *pb.FeederStatus) bool { return len(s.Held) > 0 })
+	return slices.ContainsFunc(l.feeders(pb.FeederHealth_FEEDER_IMPAIRED), func(s *pb.FeederStatus) bool { return len(s.Leased) > 0 })
 }
 
 // want computes this server's share of the partitions and stores it in the server's status. The
@@ -183,7 +183,7 @@ func (l *leaseTable) want(partitions []uint32, health pb.FeederHealth) {
 	}
 	l.members, l.partitions = members, partitions
 	l.update(func(s *pb.FeederStatus) {
-		s.Health, s.Wanted = health, assignPartitions(s.TableId, partitions, members)[s.Server]
+		s.Health, s.Desired = health, assignPartitions(s.TableId, partitions, members)[s.Server]
 	})
 }
 
@@ -196,15 +196,15 @@ func (l *leaseTable) decide(index uint64) (acquired, surplus []uint32, behind bo
 	defer l.mu.Unlock()
 	wanter, holder := map[uint32]string{}, map[uint32]string{}
 	for _, s := range l.feeders(l.own.Health) {
-		recordLowest(wanter, s.Wanted, s.Server)
-		recordLowest(holder, s.Held, s.Server)
+		recordLowest(wanter, s.Desired, s.Server)
+		recordLowest(holder, s.Leased, s.Server)
 	}
 	outranks := func(peer string) bool { return peer != "" && peer < l.own.Server }
 	orphaned := map[uint32]time.Time{}
 	for _, p := range l.partitions {
-		wants := slices.Contains(l.own.Wanted, p)
+		wants := slices.Contains(l.own.Desired, p)
 		yields := outranks(wanter[p]) || !wants && (wanter[p] != "" || outranks(holder[p]))
-		switch holds := slices.Contains(l.own.Held, p); {
+		switch holds := slices.Contains(l.own.Leased, p); {
 		case holds && yields:
 			surplus = append(surplus, p)
 		case holds || yields || holder[p] != "":
@@ -224,7 +224,7 @@ func (l *leaseTable) decide(index uint64) (acquired, surplus []uint32, behind bo
 	if slices.ContainsFunc(append(l.feeders(pb.FeederHealth_FEEDER_IDLE), l.own), func(s *pb.FeederStatus) bool { return s.ReleasedIndex > index }) {
 		return nil, surplus, true
 	}
-	l.update(func(s *pb.FeederStatus) { s.Held = append(s.Held, acquired...) })
+	l.update(func(s *pb.FeederStatus) { s.Leased = append(s.Leased, acquired...) })
 	return acquired, surplus, false
 }
 
@@ -242,7 +242,7 @@ func (l *leaseTable) release(partition uint32, index uint64) {
 	defer l.mu.Unlock()
 	l.releasedAt = time.Now()
 	l.update(func(s *pb.FeederStatus) {
-		s.Held, s.ReleasedIndex = slices.DeleteFunc(s.Held, func(p uint32) bool { return p == partition }), max(s.ReleasedIndex, index)
+		s.Leased, s.ReleasedIndex = slices.DeleteFunc(s.Leased, func(p uint32) bool { return p == partition }), max(s.ReleasedIndex, index)
 	})
 }
 
@@ -252,7 +252,7 @@ func (l *leaseTable) resign(index uint64) {
 	defer l.mu.Unlock()
 	l.releasedAt, l.orphaned = time.Now(), nil
 	l.update(func(s *pb.FeederStatus) {
-		s.Health, s.Wanted, s.Held, s.ReleasedIndex = pb.FeederHealth_FEEDER_IDLE, nil, nil, max(s.ReleasedIndex, index)
+		s.Health, s.Desired, s.Leased, s.ReleasedIndex = pb.FeederHealth_FEEDER_IDLE, nil, nil, max(s.ReleasedIndex, index)
 	})
 }
 

@@ -32,8 +32,8 @@ func TestLeasesWithDisagreeingViews(t *testing.T) {
 				}
 			}
 			for _, l := range feeders {
-				if extra := len(l.status().Held) - len(partitions)/len(feeders); extra != 0 && extra != 1 {
-					t.Fatalf("trial %d: one of %d feeders holds %v of %v", trial, len(feeders), l.status().Held, partitions)
+				if extra := len(l.status().Leased) - len(partitions)/len(feeders); extra != 0 && extra != 1 {
+					t.Fatalf("trial %d: one of %d feeders holds %v of %v", trial, len(feeders), l.status().Leased, partitions)
 				}
 			}
 		}
@@ -61,7 +61,7 @@ func settleLeases(feeders []*leaseTable, partitions []uint32, cuts uint64) (held
 		}
 	}
 	for _, l := range feeders {
-		held = append(held, l.status().Held...)
+		held = append(held, l.status().Leased...)
 	}
 	slices.Sort(held)
 	return held

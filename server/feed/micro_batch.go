@@ -31,7 +31,7 @@ type microBatch struct {
 	all      []*feedPart
 	parts    []*feedPart      // decoded rows that have not been stored on the replicas (staged) yet
 	staged   []*pb.WriteBlock // blocks that were stored early to free memory
-	ranges   []*pb.FedRange
+	ranges   []*pb.OffsetRange
 	begun    time.Time
 	rows     int   // total row count, staged or not
 	bytes    int64 // memory used by the rows in parts
@@ -46,33 +46,33 @@ type microBatch struct {
 	stopped []*partitionReader
 }
 
-func (c *microBatch) add(p *feedPart) {
-	if c.begun.IsZero() {
-		c.begun = time.Now()
+func (mb *microBatch) add(p *feedPart) {
+	if mb.begun.IsZero() {
+		mb.begun = time.Now()
 	}
-	c.all, c.parts = append(c.all, p), append(c.parts, p)
-	c.rows += p.n
-	c.bytes += p.size()
-	c.rejected.Add(p.rejected)
-	for _, r := range c.ranges {
+	mb.all, mb.parts = append(mb.all, p), append(mb.parts, p)
+	mb.rows += p.n
+	mb.bytes += p.size()
+	mb.rejected.Add(p.rejected)
+	for _, r := range mb.ranges {
 		if r.To.Partition == p.to.Partition {
 			r.To, r.Gaps = p.to, append(r.Gaps, p.gaps...)
 			return
 		}
 	}
-	c.ranges = append(c.ranges, &pb.FedRange{From: p.from, To: p.to, Gaps: p.gaps})
+	mb.ranges = append(mb.ranges, &pb.OffsetRange{From: p.from, To: p.to, Gaps: p.gaps})
 }
 
 // truncates reports whether the commit empties the table before it adds its rows.
-func (c *microBatch) truncates() bool { return c.all[0].truncates }
+func (mb *microBatch) truncates() bool { return mb.all[0].truncates }
 
 // spill stages the buffered rows of an open micro-batch to free their memory.
-func (f *feeder) spill(c *microBatch) error {
-	list, err := f.stage(c.parts, writelog.RejectedRecords{}, false)
-	for _, p := range c.parts {
+func (f *feeder) spill(mb *microBatch) error {
+	list, err := f.stage(mb.parts, writelog.RejectedRecords{}, false)
+	for _, p := range mb.parts {
 		p.rows, p.buckets = nil, nil
 	}
-	c.staged, c.parts, c.bytes = append(c.staged, list...), nil, 0
+	mb.staged, mb.parts, mb.bytes = append(mb.staged, list...), nil, 0
 	return err
 }
 
@@ -80,11 +80,11 @@ func (f *feeder) spill(c *microBatch) error {
 func (f *feeder) runCommits() error {
 	for {
 		select {
-		case c := <-f.batches:
-			if err := f.commit(c); err != nil {
+		case mb := <-f.batches:
+			if err := f.commit(mb); err != nil {
 				return err
 			}
-			for _, r := range c.stopped {
+			for _, r := range mb.stopped {
 				r.flushed.Store(true)
 				f.feed.leases.notify()
 			}
@@ -97,26 +97,26 @@ func (f *feeder) runCommits() error {
 	}
 }
 
-func (f *feeder) commit(c *microBatch) error {
-	if len(c.all) == 0 {
+func (f *feeder) commit(mb *microBatch) error {
+	if len(mb.all) == 0 {
 		return nil
 	}
 	begun := time.Now()
-	info := &pb.CommitInfo{Author: commitAuthor(f.table), Message: c.message, Token: formatRanges(c.ranges)}
-	if err := f.restoreOmitted(c, info); err != nil {
+	info := &pb.CommitInfo{Author: commitAuthor(f.table), Message: mb.message, Token: formatRanges(mb.ranges)}
+	if err := f.restoreOmitted(mb, info); err != nil {
 		return err
 	}
-	rejected := f.feed.status.pendingRejected(c.rejected)
-	list, err := f.stage(c.parts, rejected, len(c.staged) == 0)
+	rejected := f.feed.status.pendingRejected(mb.rejected)
+	list, err := f.stage(mb.parts, rejected, len(mb.staged) == 0)
 	if err != nil {
 		return err
 	}
-	w := &pb.TableWrites{TableId: f.table.ID, Blocks: append(c.staged, list...), Fed: c.ranges}
-	if c.truncates() {
+	w := &pb.TableWrites{TableId: f.table.ID, Blocks: append(mb.staged, list...), OffsetRanges: mb.ranges}
+	if mb.truncates() {
 		w.Truncate, w.Rollback = true, clusterstate.RollbackToEmpty
 	}
 	proposal := &pb.CommitWrites{Tables: []*pb.TableWrites{w}, Info: info}
-	if limits := f.commitLimits(); c.periodic && limits.Marker == "" && f.feed.leases.hasPeers() {
+	if limits := f.commitLimits(); mb.periodic && limits.Marker == "" && f.feed.leases.hasPeers() {
 		proposal.Combine = &pb.CombineHint{Feeder: f.env.Instance.Id, IntervalMicros: limits.Time.Microseconds()}
 	}
 	index, err := f.propose(proposal)
@@ -132,13 +132,13 @@ func (f *feeder) commit(c *microBatch) error {
 	}
 	f.feed.status.setRejected(rejected)
 	f.env.Metrics.Steps.WithLabelValues(metrics.StepCommit).Observe(time.Since(begun).Seconds())
-	f.feed.status.recordCommit(f, c)
+	f.feed.status.recordCommit(f, mb)
 	return nil
 }
 
 // formatRanges formats the offset ranges of a commit, for example "0:100-250" for offsets [100,
 // 250) of partition 0.
-func formatRanges(list []*pb.FedRange) string {
+func formatRanges(list []*pb.OffsetRange) string {
 	out := make([]string, len(list))
 	for i, r := range list {
 		out[i] = fmt.Sprintf("%d:%s-%s", r.To.Partition, r.From.OffsetText, r.To.OffsetText)

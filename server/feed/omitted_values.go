@@ -22,8 +22,8 @@ type version struct {
 // the key's previous row version, in the micro-batch or in the table. It records the keys that it
 // reads in info, so that the commit fails and is retried if a SQL statement changes or erases those
 // rows in the meantime.
-func (f *feeder) restoreOmitted(c *microBatch, info *pb.CommitInfo) error {
-	if !slices.ContainsFunc(c.parts, func(p *feedPart) bool { return len(p.omissions) > 0 }) {
+func (f *feeder) restoreOmitted(mb *microBatch, info *pb.CommitInfo) error {
+	if !slices.ContainsFunc(mb.parts, func(p *feedPart) bool { return len(p.omissions) > 0 }) {
 		return nil
 	}
 	st, err := f.env.View.WaitFor(f.ctx, func(st *clusterview.State) bool { return st.Index >= f.committedIndex.Load() })
@@ -31,8 +31,8 @@ func (f *feeder) restoreOmitted(c *microBatch, info *pb.CommitInfo) error {
 		return err
 	}
 	r := restorer{f: f, current: map[string]version{}}
-	if !c.truncates() {
-		keys, followsCommit := f.keysToRestore(c)
+	if !mb.truncates() {
+		keys, followsCommit := f.keysToRestore(mb)
 		info.Base, info.Reads = st.Head(), []uint32{f.table.ID}
 		info.ReadKeys = []*pb.CommitKeys{{TableId: f.table.ID, Commit: st.Head(), Hashes: rowblock.KeyHashes(keys, clusterstate.MaxCommitKeys)}}
 		if r.current, err = f.storedVersions(st.Head(), keys); err == nil && followsCommit {
@@ -42,20 +42,20 @@ func (f *feeder) restoreOmitted(c *microBatch, info *pb.CommitInfo) error {
 			return err
 		}
 	}
-	for _, p := range c.parts {
-		c.rejected.Add(r.restore(p))
+	for _, p := range mb.parts {
+		mb.rejected.Add(r.restore(p))
 	}
 	return nil
 }
 
 // keysToRestore returns the primary keys whose stored rows may be needed to fill in the values that
-// the change events of c omit. A primary key change arrives as a delete followed by an insert.
-// followsCommit is true if c starts with such an insert, so that the delete is in the previous
+// the change events of mb omit. A primary key change arrives as a delete followed by an insert.
+// followsCommit is true if mb starts with such an insert, so that the delete is in the previous
 // commit.
-func (f *feeder) keysToRestore(c *microBatch) (keys *column.Batch, followsCommit bool) {
+func (f *feeder) keysToRestore(mb *microBatch) (keys *column.Batch, followsCommit bool) {
 	var wanted feedPart
-	var previous version // last row of the preceding non-empty element of c.parts
-	for _, p := range c.parts {
+	var previous version // last row of the preceding non-empty element of mb.parts
+	for _, p := range mb.parts {
 		for _, o := range p.omissions {
 			source := version{p.rows, o.row}
 			switch {

@@ -53,7 +53,7 @@ func (f *feeder) discover() error {
 // partitionEvents returns a counter that increases whenever a stream partition is registered or
 // read to its end.
 func (f *feeder) partitionEvents() (n int) {
-	for _, at := range fedPartitions(f.state()) {
+	for _, at := range streamPositions(f.state()) {
 		if n++; at.Done {
 			n++
 		}
@@ -105,17 +105,19 @@ func (f *feeder) addExpired(parts map[uint32]ingest.Partition, before map[uint32
 
 // fullyCommitted reports whether a partition was committed to its end. A partition with the same ID
 // in a recreated stream is a different partition.
-func fullyCommitted(p ingest.Partition, at *pb.FedPartition) bool {
+func fullyCommitted(p ingest.Partition, at *pb.StreamPosition) bool {
 	return at.Done && (p.Stream == "" || at.Stream == "" || p.Stream == at.Stream)
 }
 
-// fedPartitions returns the committed stream positions of t, which may be nil.
-func fedPartitions(t *clusterview.Table) []*pb.FedPartition { return t.Bucket(0).Partition().GetFed() }
+// streamPositions returns the committed stream positions of t, which may be nil.
+func streamPositions(t *clusterview.Table) []*pb.StreamPosition {
+	return t.Bucket(0).Partition().GetStreamPositions()
+}
 
 // committedPositions returns the table's committed stream positions, keyed by partition ID.
-func committedPositions(t *clusterview.Table) map[uint32]*pb.FedPartition {
-	out := map[uint32]*pb.FedPartition{}
-	for _, at := range fedPartitions(t) {
+func committedPositions(t *clusterview.Table) map[uint32]*pb.StreamPosition {
+	out := map[uint32]*pb.StreamPosition{}
+	for _, at := range streamPositions(t) {
 		out[at.Partition] = at
 	}
 	return out
@@ -141,9 +143,9 @@ func (f *feeder) register(parts []ingest.Partition) error {
 		if err != nil {
 			return fmt.Errorf("could not find the start of partition %s: %w", p.Name, err)
 		}
-		w.Fed = append(w.Fed, &pb.FedRange{To: &pb.FedPartition{Partition: p.ID, Offset: []byte(off), OffsetText: f.src.FormatOffset(off), Stream: p.Stream}})
+		w.OffsetRanges = append(w.OffsetRanges, &pb.OffsetRange{To: &pb.StreamPosition{Partition: p.ID, Offset: []byte(off), OffsetText: f.src.FormatOffset(off), Stream: p.Stream}})
 	}
-	if len(w.Fed) == 0 {
+	if len(w.OffsetRanges) == 0 {
 		return nil
 	}
 	index, err := f.propose(&pb.CommitWrites{Tables: []*pb.TableWrites{w}})

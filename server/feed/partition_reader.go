@@ -28,7 +28,7 @@ type partitionReader struct {
 	ctx         context.Context
 	stop        context.CancelFunc
 	part        ingest.Partition
-	at          *pb.FedPartition // stream position after the last records sent to the batcher
+	at          *pb.StreamPosition // stream position after the last records sent to the batcher
 	dec         *eventDecoder
 	marker      *markerDetector
 	limiter     streams.RateLimiter
@@ -44,7 +44,7 @@ type partitionReader struct {
 
 // feedPart holds the rows decoded from consecutive records of one partition.
 type feedPart struct {
-	from, to *pb.FedPartition
+	from, to *pb.StreamPosition
 	rows     *column.Batch // the rows, if the records are change events; split by bucket just before the commit
 	buckets  []bucketRows  // the rows by hash bucket, if the records are not change events
 	n        int           // row count
@@ -76,7 +76,7 @@ func (p *feedPart) size() (n int64) {
 	return n
 }
 
-func (f *feeder) newPartitionReader(p ingest.Partition, at *pb.FedPartition) (*partitionReader, error) {
+func (f *feeder) newPartitionReader(p ingest.Partition, at *pb.StreamPosition) (*partitionReader, error) {
 	dec, err := f.rules.decoder()
 	if err != nil {
 		return nil, err
@@ -111,8 +111,8 @@ func (r *partitionReader) run() {
 }
 
 // position returns the commit position for an offset in the current stream.
-func (r *partitionReader) position(at ingest.Offset, mark string) *pb.FedPartition {
-	return &pb.FedPartition{Partition: r.part.ID, Offset: []byte(at), OffsetText: r.f.src.FormatOffset(at), Stream: r.at.Stream, Mark: mark, Moves: r.at.Moves}
+func (r *partitionReader) position(at ingest.Offset, mark string) *pb.StreamPosition {
+	return &pb.StreamPosition{Partition: r.part.ID, Offset: []byte(at), OffsetText: r.f.src.FormatOffset(at), Stream: r.at.Stream, Mark: mark, Moves: r.at.Moves}
 }
 
 func (r *partitionReader) read() error {

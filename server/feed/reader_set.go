@@ -111,14 +111,14 @@ func (s *readerSet) reconcile() (time.Duration, error) {
 }
 
 // readable returns the unfinished partitions whose parents are fully committed, by any server.
-func (s *readerSet) readable(positions map[uint32]*pb.FedPartition) []uint32 {
+func (s *readerSet) readable(positions map[uint32]*pb.StreamPosition) []uint32 {
 	unfinished := func(id uint32) bool { return positions[id] != nil && !fullyCommitted(s.listed[id], positions[id]) }
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.listed)), func(id uint32) bool {
 		return !unfinished(id) || slices.ContainsFunc(s.listed[id].Parents, unfinished)
 	})
 }
 
-func (s *readerSet) start(p ingest.Partition, at *pb.FedPartition) error {
+func (s *readerSet) start(p ingest.Partition, at *pb.StreamPosition) error {
 	if at == nil { // the table was dropped
 		return errSessionObsolete
 	}

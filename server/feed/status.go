@@ -40,7 +40,7 @@ type partitionStatus struct {
 }
 
 // partition returns the report of a partition that is about to be read.
-func (s *feedStatus) partition(fd *Feed, id uint32, at *pb.FedPartition) *partitionStatus {
+func (s *feedStatus) partition(fd *Feed, id uint32, at *pb.StreamPosition) *partitionStatus {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := s.ensure(fd, id)
@@ -184,7 +184,7 @@ func (s *feedStatus) setInactive(fd *Feed, paused bool) {
 		return
 	}
 	if t := fd.env.View.State().Tables[fd.Def().ID]; t != nil {
-		for _, at := range t.Partitions[clusterstate.WritePartition].GetFed() {
+		for _, at := range t.Partitions[clusterstate.WritePartition].GetStreamPositions() {
 			if !at.Done {
 				s.ensure(fd, at.Partition).report.OffsetText = at.OffsetText
 			}
@@ -241,12 +241,12 @@ func (p *partitionStatus) setBusy(busy bool) {
 }
 
 // recordCommit updates the reports and metrics after a commit.
-func (s *feedStatus) recordCommit(f *feeder, c *microBatch) {
+func (s *feedStatus) recordCommit(f *feeder, mb *microBatch) {
 	now, m := time.Now(), f.env.Metrics
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.lastFailure = time.Time{}
-	for _, part := range c.all {
+	for _, part := range mb.all {
 		p := s.parts[part.to.Partition]
 		if p == nil {
 			continue
@@ -327,7 +327,7 @@ func (fd *Feed) Reports() (out []*pb.ConsumerReport) {
 			Rows: p.report.Rows, RowsPerSecond: p.rate.PerSecond(now), FreshnessMillis: -1,
 		}
 		if !p.asOf.IsZero() {
-			r.HeardMicros = p.asOf.UnixMicro()
+			r.LastResponseMicros = p.asOf.UnixMicro()
 		}
 		streams.AssumeCaughtUp(r)
 		if silent := time.Since(p.asOf); !p.busy && silent > streams.SilenceTimeout && (r.State == streams.ConsumerConsuming || r.State == streams.ConsumerCatchingUp) {

@@ -81,12 +81,12 @@ func (f *feeder) bucketVersions(bucket schema.Bucket, commit uint64, keys *colum
 // may have started after that commit.
 func (f *feeder) lastDeleted(st *clusterview.State) (version, error) {
 	t := st.Tables[f.table.ID]
-	if len(fedPartitions(t)) == 0 {
+	if len(streamPositions(t)) == 0 {
 		return version{}, errSessionObsolete
 	}
 	// Only a primary key change that omits values leads here, and such an event is accepted only
 	// from a stream with one partition; see needsTotalOrder.
-	bucket := t.Bucket(schema.Bucket(fedPartitions(t)[0].LastRowBucket))
+	bucket := t.Bucket(schema.Bucket(streamPositions(t)[0].LastRowBucket))
 	commit := t.LastCommit(st.Head())
 	for st.Commit(commit) != nil && !st.Commit(commit).Streamed {
 		commit = t.LastCommit(commit - 1)

@@ -40,17 +40,17 @@ func (s *Service) newBuildThrottle() *buildThrottle {
 }
 
 // yield is called between units of work.
-func (d *buildThrottle) yield() {
+func (bt *buildThrottle) yield() {
 	from := time.Now()
-	d.credit = min(d.credit+throttleFactor*from.Sub(d.since), maxThrottleWait)
+	bt.credit = min(bt.credit+throttleFactor*from.Sub(bt.since), maxThrottleWait)
 	runtime.Gosched() // let consumers and new queries run
-	for d.shouldYield() && time.Since(from) < d.credit {
+	for bt.shouldYield() && time.Since(from) < bt.credit {
 		time.Sleep(throttlePoll)
 	}
-	if d.urgent != nil && !d.urgent() {
+	if bt.urgent != nil && !bt.urgent() {
 		resource.YieldToQueries()
 	}
-	d.since = time.Now()
-	d.waited += d.since.Sub(from)
-	d.credit -= min(d.since.Sub(from), d.credit)
+	bt.since = time.Now()
+	bt.waited += bt.since.Sub(from)
+	bt.credit -= min(bt.since.Sub(from), bt.credit)
 }

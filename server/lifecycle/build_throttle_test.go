@@ -21,10 +21,10 @@ func TestBuildThrottle(t *testing.T) {
 	} {
 		testutil.Bubble(t, func(t *testing.T) {
 			start := time.Now()
-			d := buildThrottle{shouldYield: func() bool { return time.Since(start) < c.queries }, since: start}
+			bt := buildThrottle{shouldYield: func() bool { return time.Since(start) < c.queries }, since: start}
 			for range 100 {
 				time.Sleep(c.piece)
-				d.yield()
+				bt.yield()
 			}
 			if took := time.Since(start); took != c.want {
 				t.Errorf("%s: the build took %v, want %v", c.name, took, c.want)

@@ -169,13 +169,13 @@ func (s *Service) sweepSegmentFiles(st *clusterview.State, first bool) {
 		if err != nil {
 			continue // not a table directory
 		}
-		folder := filepath.Join(s.env.SegmentDir(), dir)
-		names, err := s.env.FS.List(folder)
+		dirPath := filepath.Join(s.env.SegmentDir(), dir)
+		names, err := s.env.FS.List(dirPath)
 		if err != nil {
 			continue
 		}
 		for _, name := range names {
-			path := filepath.Join(folder, name)
+			path := filepath.Join(dirPath, name)
 			if s.isOrphan(st, uint32(id), path, name, first) {
 				s.env.Log.Info("removing orphaned file", "file", path)
 				s.env.FS.Remove(path) // the next sweep retries on failure

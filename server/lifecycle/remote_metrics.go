@@ -24,7 +24,7 @@ func newRemoteMetrics(s *Service) *remoteMetrics {
 		read:          desc("remote_read_bytes_total", "Total bytes read from remote segments, by source: the deep store, the disk cache or the memory cache.", "table", "type", "from"),
 		cached:        desc("block_cache_bytes", "Size of the block cache in memory and on disk, in bytes.", "place"),
 		limit:         desc("block_cache_limit_bytes", "Capacity of the block cache in memory and on disk, in bytes.", "place"),
-		held:          desc("block_cache_held_bytes", "Block cache memory pinned by running queries, in bytes."),
+		held:          desc("block_cache_pinned_bytes", "Block cache memory pinned by running queries, in bytes."),
 		evictions:     desc("block_cache_evictions_total", "Total number of blocks evicted from the block cache.", "place"),
 		cacheFailures: desc("block_cache_disk_errors_total", "Total number of block cache files that could not be written or were damaged."),
 	}
@@ -60,7 +60,7 @@ func (m *remoteMetrics) Collect(ch chan<- prometheus.Metric) {
 	gauge(m.cached, c.DiskBytes, "disk")
 	gauge(m.limit, c.MemoryLimit, "memory")
 	gauge(m.limit, c.DiskLimit, "disk")
-	gauge(m.held, c.HeldBytes)
+	gauge(m.held, c.PinnedBytes)
 	counter(m.evictions, c.MemoryEvictions, "memory")
 	counter(m.evictions, c.DiskEvictions, "disk")
 	counter(m.cacheFailures, c.DiskErrors)

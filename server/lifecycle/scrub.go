@@ -67,76 +67,76 @@ type scrubTarget struct {
 
 // RunScrubLoop verifies and repairs segment copies until the server closes.
 func (s *Service) RunScrubLoop() {
-	b := &scrubber{env: s.env, svc: s, interval: s.cfg.ScrubInterval, rate: s.cfg.ScrubBytes, seen: map[string]*copyState{}}
-	for b.interval > 0 && retry.Sleep(s.env.Ctx, b.interval) {
+	sc := &scrubber{env: s.env, svc: s, interval: s.cfg.ScrubInterval, rate: s.cfg.ScrubBytes, seen: map[string]*copyState{}}
+	for sc.interval > 0 && retry.Sleep(s.env.Ctx, sc.interval) {
 		if st := s.env.View.State(); st.Synced {
-			b.pass(s.env.Ctx, st)
+			sc.pass(s.env.Ctx, st)
 		}
 	}
 }
 
 // pass checks copies in order of priority until its read budget is spent.
-func (b *scrubber) pass(ctx context.Context, st *clusterview.State) {
-	copies := append(b.files(st), b.objects(ctx, st)...)
+func (sc *scrubber) pass(ctx context.Context, st *clusterview.State) {
+	copies := append(sc.files(st), sc.objects(ctx, st)...)
 	known := make(map[string]*copyState, len(copies))
-	for _, c := range copies {
-		key := c.location + " " + c.seg.Name
-		if c.copyState = b.seen[key]; c.copyState == nil {
-			c.copyState = &copyState{}
+	for _, t := range copies {
+		key := t.location + " " + t.seg.Name
+		if t.copyState = sc.seen[key]; t.copyState == nil {
+			t.copyState = &copyState{}
 		}
-		known[key] = c.copyState
+		known[key] = t.copyState
 	}
 	// Keep the state of an object whose repair is running or has failed, even if another replica
 	// checks it in this pass.
-	for key, c := range b.seen {
-		if name, ok := strings.CutPrefix(key, placeObject+" "); ok && c.damaged && (b.env.Tasks.Busy(name) || b.env.Tasks.Failed(name)) {
+	for key, c := range sc.seen {
+		if name, ok := strings.CutPrefix(key, placeObject+" "); ok && c.damaged && (sc.env.Tasks.Busy(name) || sc.env.Tasks.Failed(name)) {
 			known[key] = c
 		}
 	}
-	b.seen = known
+	sc.seen = known
 	slices.SortStableFunc(copies, func(x, y *scrubTarget) int {
 		return cmp.Or(-cmp.Compare(x.urgency(), y.urgency()), x.read.Compare(y.read))
 	})
-	budget := int64(b.interval.Seconds() * float64(b.rate))
-	for _, c := range copies {
-		if budget <= 0 && c.urgency() == 0 || ctx.Err() != nil {
+	budget := int64(sc.interval.Seconds() * float64(sc.rate))
+	for _, t := range copies {
+		if budget <= 0 && t.urgency() == 0 || ctx.Err() != nil {
 			return
 		}
-		if c.metadataError() == nil && !c.metadataOnly {
-			budget -= c.size
+		if t.metadataError() == nil && !t.metadataOnly {
+			budget -= t.size
 		}
-		b.check(ctx, c)
+		sc.check(ctx, t)
 	}
 }
 
 // metadataError returns the damage that is evident without reading the copy.
-func (c *scrubTarget) metadataError() error {
+func (t *scrubTarget) metadataError() error {
 	switch {
-	case c.missing:
+	case t.missing:
 		return errors.New("the segment file is missing")
-	case uint64(c.size) != c.seg.Bytes:
-		return fmt.Errorf("the segment file has %d bytes, expected %d", c.size, c.seg.Bytes)
+	case uint64(t.size) != t.seg.Bytes:
+		return fmt.Errorf("the segment file has %d bytes, expected %d", t.size, t.seg.Bytes)
 	}
 	return nil
 }
 
 // urgency is above 0 for copies that are damaged or changed since they were read.
-func (c *scrubTarget) urgency() int {
-	if c.metadataError() != nil || c.copyState.version != "" && c.copyState.version != c.version {
+func (t *scrubTarget) urgency() int {
+	if t.metadataError() != nil || t.copyState.version != "" && t.copyState.version != t.version {
 		return 1
 	}
 	return 0
 }
 
 // files lists the local segment files to scrub.
-func (b *scrubber) files(st *clusterview.State) (out []*scrubTarget) {
+func (sc *scrubber) files(st *clusterview.State) (out []*scrubTarget) {
 	for _, t := range st.Tables {
 		for _, seg := range t.Segments {
-			h := b.svc.segments.Get(seg.Name)
+			h := sc.svc.segments.Get(seg.Name)
 			if seg.Status < pb.SegmentStatus_SEGMENT_COMMITTED || h == nil || !h.HasFile() || seg.Bytes == 0 {
 				continue
 			}
-			info, err := b.env.FS.Stat(b.env.SegmentPath(seg.TableId, seg.Name))
+			info, err := sc.env.FS.Stat(sc.env.SegmentPath(seg.TableId, seg.Name))
 			if err != nil && !errors.Is(err, fs.ErrNotExist) {
 				continue // this error does not prove that the file is damaged
 			}
@@ -149,16 +149,16 @@ func (b *scrubber) files(st *clusterview.State) (out []*scrubTarget) {
 
 // objects lists the deep-store objects for this server to check. Replicas take turns, so that one
 // with an intact file eventually checks each object.
-func (b *scrubber) objects(ctx context.Context, st *clusterview.State) (out []*scrubTarget) {
-	turn := int(time.Now().UnixNano() / int64(b.interval))
+func (sc *scrubber) objects(ctx context.Context, st *clusterview.State) (out []*scrubTarget) {
+	turn := int(time.Now().UnixNano() / int64(sc.interval))
 	wanted := map[string]*scrubTarget{}
 	for _, t := range st.Tables {
 		for _, seg := range t.Segments {
-			if seg.Status != pb.SegmentStatus_SEGMENT_DURABLE || len(seg.Replicas) == 0 || seg.Replicas[turn%len(seg.Replicas)] != b.env.Instance.Id {
+			if seg.Status != pb.SegmentStatus_SEGMENT_DURABLE || len(seg.Replicas) == 0 || seg.Replicas[turn%len(seg.Replicas)] != sc.env.Instance.Id {
 				continue
 			}
-			if key, err := b.env.DeepStore.Key(seg.Uri); err == nil && seg.Bytes > 0 {
-				wanted[key] = &scrubTarget{t: t, seg: seg, location: placeObject, missing: true, metadataOnly: b.svc.skipsChecksum(t, seg)}
+			if key, err := sc.env.DeepStore.Key(seg.Uri); err == nil && seg.Bytes > 0 {
+				wanted[key] = &scrubTarget{t: t, seg: seg, location: placeObject, missing: true, metadataOnly: sc.svc.skipsChecksum(t, seg)}
 			}
 		}
 	}
@@ -166,41 +166,41 @@ func (b *scrubber) objects(ctx context.Context, st *clusterview.State) (out []*s
 		return nil
 	}
 	note := func(o objstore.Info) error {
-		if c := wanted[o.Key]; c != nil {
-			c.missing, c.size, c.version = false, o.Bytes, o.Version
-			if b.svc.cfg.Keys != nil && o.Bytes == crypt.StoredBytes(int64(c.seg.Bytes)) { // listings can report the encrypted size
-				c.size = int64(c.seg.Bytes)
+		if t := wanted[o.Key]; t != nil {
+			t.missing, t.size, t.version = false, o.Bytes, o.Version
+			if sc.svc.cfg.Keys != nil && o.Bytes == crypt.StoredBytes(int64(t.seg.Bytes)) { // listings can report the encrypted size
+				t.size = int64(t.seg.Bytes)
 			}
 		}
 		return nil
 	}
-	err := errors.Join(b.env.DeepStore.List(ctx, "segments/", note), b.env.DeepStore.List(ctx, "loads/", note))
-	b.env.RecordDeepStoreResult(ctx, err)
+	err := errors.Join(sc.env.DeepStore.List(ctx, "segments/", note), sc.env.DeepStore.List(ctx, "loads/", note))
+	sc.env.RecordDeepStoreResult(ctx, err)
 	if err != nil {
 		return nil
 	}
-	for _, c := range wanted {
-		out = append(out, c)
+	for _, t := range wanted {
+		out = append(out, t)
 	}
 	return out
 }
 
 // check verifies a copy, and starts a repair if the copy is damaged.
-func (b *scrubber) check(ctx context.Context, c *scrubTarget) {
-	damage := c.metadataError()
+func (sc *scrubber) check(ctx context.Context, t *scrubTarget) {
+	damage := t.metadataError()
 	if damage == nil {
 		var err error
-		if !c.metadataOnly {
-			err = b.svc.readCopy(ctx, c, b.rate)
+		if !t.metadataOnly {
+			err = sc.svc.readCopy(ctx, t, sc.rate)
 		}
 		switch {
 		case err == nil:
-			c.copyState.version, c.copyState.read = c.version, time.Now()
+			t.copyState.version, t.copyState.read = t.version, time.Now()
 			// The copy is intact again. Clear the damaged flag, unless the segment's task is still
 			// running or has failed.
-			if c.copyState.damaged {
-				b.env.Tasks.ClearStep(c.seg.Name, metrics.StepScrub)
-				c.copyState.damaged = b.env.Tasks.Busy(c.seg.Name) || b.env.Tasks.Failed(c.seg.Name)
+			if t.copyState.damaged {
+				sc.env.Tasks.ClearStep(t.seg.Name, metrics.StepScrub)
+				t.copyState.damaged = sc.env.Tasks.Busy(t.seg.Name) || sc.env.Tasks.Failed(t.seg.Name)
 			}
 			return
 		case !errors.Is(err, segment.ErrCorrupt):
@@ -208,67 +208,67 @@ func (b *scrubber) check(ctx context.Context, c *scrubTarget) {
 		}
 		damage = err
 	}
-	s := b.svc
-	if now := s.env.View.State().Segment(c.seg.TableId, c.seg.Name); now == nil || !s.env.Assigned(now) || ctx.Err() != nil {
+	s := sc.svc
+	if now := s.env.View.State().Segment(t.seg.TableId, t.seg.Name); now == nil || !s.env.Assigned(now) || ctx.Err() != nil {
 		return // deleted or moved meanwhile
 	}
-	if h := s.segments.Get(c.seg.Name); c.location == placeFile && h != nil && h.RemoteForm() != nil {
+	if h := s.segments.Get(t.seg.Name); t.location == placeFile && h != nil && h.RemoteForm() != nil {
 		return // moved to a remote tier meanwhile
 	}
-	s.env.Metrics.ScrubDamaged.WithLabelValues(c.location).Inc()
-	s.env.Log.Error("segment copy is damaged; restoring it from another copy", "segment", c.seg.Name, "copy", c.location, "err", damage)
-	c.copyState.version, c.copyState.damaged = "", true
-	s.env.StartTask(c.seg.Name, func(ctx context.Context) error {
+	s.env.Metrics.ScrubDamaged.WithLabelValues(t.location).Inc()
+	s.env.Log.Error("segment copy is damaged; restoring it from another copy", "segment", t.seg.Name, "copy", t.location, "err", damage)
+	t.copyState.version, t.copyState.damaged = "", true
+	s.env.StartTask(t.seg.Name, func(ctx context.Context) error {
 		var err error
-		if c.location == placeFile {
-			err = s.repairFile(ctx, c, damage)
+		if t.location == placeFile {
+			err = s.repairFile(ctx, t, damage)
 		} else {
-			err = s.RepairObject(ctx, c.seg)
+			err = s.RepairObject(ctx, t.seg)
 		}
 		if err != nil {
-			return instance.StepFailed(metrics.StepScrub, fmt.Errorf("the %s is damaged (%w) and could not be restored: %w", c.location, damage, err))
+			return instance.StepFailed(metrics.StepScrub, fmt.Errorf("the %s is damaged (%w) and could not be restored: %w", t.location, damage, err))
 		}
-		s.env.Metrics.ScrubRepaired.WithLabelValues(c.location).Inc()
-		s.env.Log.Info("damaged segment copy restored", "segment", c.seg.Name, "copy", c.location)
+		s.env.Metrics.ScrubRepaired.WithLabelValues(t.location).Inc()
+		s.env.Log.Info("damaged segment copy restored", "segment", t.seg.Name, "copy", t.location)
 		return nil
 	})
 }
 
 // readCopy reads a copy at a bounded rate and compares its checksum.
-func (s *Service) readCopy(ctx context.Context, c *scrubTarget, rate int64) error {
-	r, err := s.openCopy(ctx, c)
+func (s *Service) readCopy(ctx context.Context, t *scrubTarget, rate int64) error {
+	r, err := s.openCopy(ctx, t)
 	if err != nil {
 		return err
 	}
 	defer r.Close()
 	h := crc32c.New()
 	n, err := io.Copy(h, &throttledReader{ctx: ctx, r: r, rate: rate})
-	s.env.Metrics.ScrubBytes.WithLabelValues(c.location).Add(float64(n))
+	s.env.Metrics.ScrubBytes.WithLabelValues(t.location).Add(float64(n))
 	if err != nil {
 		return err
 	}
-	if h.Sum32() != c.seg.Crc {
-		return segment.Corruptf("checksum is %08x, expected %08x", h.Sum32(), c.seg.Crc)
+	if h.Sum32() != t.seg.Crc {
+		return segment.Corruptf("checksum is %08x, expected %08x", h.Sum32(), t.seg.Crc)
 	}
 	return nil
 }
 
-func (s *Service) openCopy(ctx context.Context, c *scrubTarget) (io.ReadCloser, error) {
-	if c.location == placeObject {
-		key, err := s.env.DeepStore.Key(c.seg.Uri)
+func (s *Service) openCopy(ctx context.Context, t *scrubTarget) (io.ReadCloser, error) {
+	if t.location == placeObject {
+		key, err := s.env.DeepStore.Key(t.seg.Uri)
 		if err != nil {
 			return nil, err
 		}
-		return s.getObject(ctx, c.seg, key)
+		return s.getObject(ctx, t.seg, key)
 	}
-	f, err := s.env.FS.Open(s.env.SegmentPath(c.seg.TableId, c.seg.Name))
+	f, err := s.env.FS.Open(s.env.SegmentPath(t.seg.TableId, t.seg.Name))
 	if err != nil {
 		return nil, err
 	}
 	return struct {
 		io.Reader
 		io.Closer
-	}{io.NewSectionReader(f, 0, c.size), f}, nil
+	}{io.NewSectionReader(f, 0, t.size), f}, nil
 }
 
 // throttledReader reads at most rate bytes per second.
@@ -283,15 +283,15 @@ type throttledReader struct {
 const minThrottleSleep = 20 * time.Millisecond
 
 // Read implements io.Reader.
-func (p *throttledReader) Read(b []byte) (int, error) {
-	if p.debt >= minThrottleSleep {
-		if !retry.Sleep(p.ctx, p.debt) {
-			return 0, p.ctx.Err()
+func (r *throttledReader) Read(b []byte) (int, error) {
+	if r.debt >= minThrottleSleep {
+		if !retry.Sleep(r.ctx, r.debt) {
+			return 0, r.ctx.Err()
 		}
-		p.debt = 0
+		r.debt = 0
 	}
-	n, err := p.r.Read(b)
-	p.debt += time.Duration(float64(n) / float64(p.rate) * float64(time.Second))
+	n, err := r.r.Read(b)
+	r.debt += time.Duration(float64(n) / float64(r.rate) * float64(time.Second))
 	return n, err
 }
 
@@ -319,14 +319,14 @@ func (s *Service) RepairObject(ctx context.Context, seg *pb.Segment) error {
 
 // repairFile restores the local file. A deleted file stays in service and is rewritten from its
 // mapping or downloaded. A corrupt file is quarantined and reloaded.
-func (s *Service) repairFile(ctx context.Context, c *scrubTarget, cause error) error {
-	if !c.missing {
-		s.quarantine(c.seg.Name, cause)
-		return s.load(ctx, c.t, c.seg)
+func (s *Service) repairFile(ctx context.Context, t *scrubTarget, cause error) error {
+	if !t.missing {
+		s.quarantine(t.seg.Name, cause)
+		return s.load(ctx, t.t, t.seg)
 	}
-	err := s.restoreMapped(c.seg)
+	err := s.restoreMapped(t.seg)
 	if err != nil {
-		err = s.download(ctx, c.t, c.seg)
+		err = s.download(ctx, t.t, t.seg)
 	}
 	return err
 }

@@ -189,14 +189,15 @@ func (s *Service) skipsChecksum(t *clusterview.Table, seg *pb.Segment) bool {
 
 // ReportedLayout returns the layout (encodings and indexes) to report in heartbeats for a segment
 // that is read from the deep store. Such segments are not reindexed, so an outdated layout is
-// reported as clusterstate.LayoutKept, which keeps a table reload from waiting for the segment.
+// reported as clusterstate.LayoutUnchanged, which keeps a table reload from waiting for the
+// segment.
 func (s *Service) ReportedLayout(info segstore.HandleInfo) string {
 	t := s.env.View.State().Tables[info.TableID]
 	if t == nil || t.Def == nil {
 		return info.Meta.Layout
 	}
 	if h := s.segments.Get(info.Name); h != nil && h.RemoteLayoutDiffers(t, info.Meta) {
-		return clusterstate.LayoutKept
+		return clusterstate.LayoutUnchanged
 	}
 	return info.Meta.Layout
 }

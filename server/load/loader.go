@@ -306,18 +306,18 @@ func (p *parquetColumns) finish() { p.reportUpTo(p.u.rows, p.u.bytes) }
 // segment at RowsPerSegment rows or segmentMemory bytes.
 func (l *loader) loadByRows(ctx context.Context, i int, u *unit) error {
 	defer l.opt.File.Stores.Prefetch(ctx, u.inputs(l.inputs))()
-	t := l.newRowLoader(i, u)
+	rl := l.newRowLoader(i, u)
 	for _, k := range u.files {
-		if err := t.file(ctx, l.inputs[k]); err != nil {
+		if err := rl.file(ctx, l.inputs[k]); err != nil {
 			return err
 		}
 	}
 	if l.opt.Name != "" { // the caller requested a segment by name, so build it even without rows
-		if err := t.begin(&t.writers[0]); err != nil {
+		if err := rl.begin(&rl.writers[0]); err != nil {
 			return err
 		}
 	}
-	return t.finish(ctx)
+	return rl.finish(ctx)
 }
 
 // Memory limits for buffered rows: segmentMemory triggers a flush, and namedMemory fails a
@@ -349,22 +349,22 @@ type partitionWriter struct {
 }
 
 func (l *loader) newRowLoader(i int, u *unit) *rowLoader {
-	t := &rowLoader{l: l, i: i, u: u, by: l.opt.partitioning()}
-	t.writers = make([]partitionWriter, t.by.writerCount())
-	for p := range t.writers {
-		if t.writers[p].name = u.name; t.by.divides() {
-			t.writers[p].name = fmt.Sprintf("%s_p%d", u.name, p)
+	rl := &rowLoader{l: l, i: i, u: u, by: l.opt.partitioning()}
+	rl.writers = make([]partitionWriter, rl.by.writerCount())
+	for p := range rl.writers {
+		if rl.writers[p].name = u.name; rl.by.divides() {
+			rl.writers[p].name = fmt.Sprintf("%s_p%d", u.name, p)
 		}
 	}
-	return t
+	return rl
 }
 
-func (t *rowLoader) file(ctx context.Context, in file.Input) error {
+func (rl *rowLoader) file(ctx context.Context, in file.Input) error {
 	open := transform.OpenFile
-	if len(t.l.plan.units) < t.l.opt.Workers { // a spare core can decode ahead
+	if len(rl.l.plan.units) < rl.l.opt.Workers { // a spare core can decode ahead
 		open = openReadAhead
 	}
-	r, err := open(ctx, in, t.l.opt.Table, t.options(in))
+	r, err := open(ctx, in, rl.l.opt.Table, rl.options(in))
 	if err != nil {
 		return err
 	}
@@ -373,17 +373,17 @@ func (t *rowLoader) file(ctx context.Context, in file.Input) error {
 	for {
 		batch, err := r.Next(ctx)
 		if errors.Is(err, io.EOF) {
-			t.l.fileDone(in.Bytes - read)
+			rl.l.fileDone(in.Bytes - read)
 			return nil
 		}
 		if err == nil {
-			err = t.add(ctx, batch)
+			err = rl.add(ctx, batch)
 		}
 		if err != nil {
 			return err
 		}
 		now := min(r.BytesRead(), in.Bytes)
-		t.l.advance(int64(batch.N), now-read)
+		rl.l.advance(int64(batch.N), now-read)
 		read = now
 	}
 }
@@ -396,20 +396,20 @@ func (l *loader) fileDone(bytes int64) {
 }
 
 // begin creates the writer's builder if needed.
-func (t *rowLoader) begin(l *partitionWriter) (err error) {
+func (rl *rowLoader) begin(l *partitionWriter) (err error) {
 	if l.b == nil {
-		l.b, err = build.NewBuilder(t.l.config(t.name(l), t.u, t.l.rowWorkers))
+		l.b, err = build.NewBuilder(rl.l.config(rl.name(l), rl.u, rl.l.rowWorkers))
 	}
 	return err
 }
 
 // addTo appends rows to a writer, flushing each segment that fills up.
-func (t *rowLoader) addTo(ctx context.Context, l *partitionWriter, batch *column.Batch) error {
+func (rl *rowLoader) addTo(ctx context.Context, l *partitionWriter, batch *column.Batch) error {
 	for from := 0; from < batch.N; {
-		if err := t.begin(l); err != nil {
+		if err := rl.begin(l); err != nil {
 			return err
 		}
-		to := min(batch.N, from+t.l.opt.RowsPerSegment-l.b.Rows())
+		to := min(batch.N, from+rl.l.opt.RowsPerSegment-l.b.Rows())
 		part := column.Batch{N: to - from, Cols: make([]*column.Vector, len(batch.Cols))}
 		for k, v := range batch.Cols {
 			part.Cols[k] = v.Slice(from, to)
@@ -418,9 +418,9 @@ func (t *rowLoader) addTo(ctx context.Context, l *partitionWriter, batch *column
 			return err
 		}
 		from = to
-		full, err := t.full(l)
+		full, err := rl.full(l)
 		if full {
-			err = t.flush(ctx, l)
+			err = rl.flush(ctx, l)
 		}
 		if err != nil {
 			return err
@@ -429,54 +429,54 @@ func (t *rowLoader) addTo(ctx context.Context, l *partitionWriter, batch *column
 	return nil
 }
 
-func (t *rowLoader) name(l *partitionWriter) string {
-	return cmp.Or(t.l.opt.Name, fmt.Sprintf("%s_%d", l.name, l.part))
+func (rl *rowLoader) name(l *partitionWriter) string {
+	return cmp.Or(rl.l.opt.Name, fmt.Sprintf("%s_%d", l.name, l.part))
 }
 
 // full reports whether the writer has reached its row or memory limit and must be flushed. If
 // Options.Name requires a single segment, reaching a limit is an error.
-func (t *rowLoader) full(l *partitionWriter) (bool, error) {
-	if t.l.opt.Name == "" {
-		return l.b.Rows() >= t.l.opt.RowsPerSegment || l.b.MemoryBytes() >= segmentMemory, nil
+func (rl *rowLoader) full(l *partitionWriter) (bool, error) {
+	if rl.l.opt.Name == "" {
+		return l.b.Rows() >= rl.l.opt.RowsPerSegment || l.b.MemoryBytes() >= segmentMemory, nil
 	}
-	if l.b.Rows() >= t.l.opt.RowsPerSegment || l.b.MemoryBytes() >= namedMemory {
-		return false, fmt.Errorf("too many rows to fit in segment %s (memory limit %d MiB): use alluvium ingest to split the input into several segments", t.name(l), namedMemory>>20)
+	if l.b.Rows() >= rl.l.opt.RowsPerSegment || l.b.MemoryBytes() >= namedMemory {
+		return false, fmt.Errorf("too many rows to fit in segment %s (memory limit %d MiB): use alluvium ingest to split the input into several segments", rl.name(l), namedMemory>>20)
 	}
 	return false, nil
 }
 
 // finish flushes all writers. If rejected rows remain unrecorded, it builds an empty segment for
 // them.
-func (t *rowLoader) finish(ctx context.Context) error {
-	for i := range t.writers {
-		if l := &t.writers[i]; l.b != nil {
-			if err := t.flush(ctx, l); err != nil {
+func (rl *rowLoader) finish(ctx context.Context) error {
+	for i := range rl.writers {
+		if l := &rl.writers[i]; l.b != nil {
+			if err := rl.flush(ctx, l); err != nil {
 				return err
 			}
 		}
 	}
-	if t.rejected == 0 {
+	if rl.rejected == 0 {
 		return nil
 	}
-	return t.flush(ctx, &t.writers[0])
+	return rl.flush(ctx, &rl.writers[0])
 }
 
 // flush builds a segment from the writer's buffered rows.
-func (t *rowLoader) flush(ctx context.Context, l *partitionWriter) error {
-	if err := t.begin(l); err != nil {
+func (rl *rowLoader) flush(ctx context.Context, l *partitionWriter) error {
+	if err := rl.begin(l); err != nil {
 		return err
 	}
-	b, name := l.b, t.name(l)
-	b.SetRejected(t.rejected, t.errors)
-	l.b, t.rejected, t.errors = nil, 0, nil
+	b, name := l.b, rl.name(l)
+	b.SetRejected(rl.rejected, rl.errors)
+	l.b, rl.rejected, rl.errors = nil, 0, nil
 	l.part++
-	if t.l.skip(t.i, name, 0) {
+	if rl.l.skip(rl.i, name, 0) {
 		return nil
 	}
-	file := path.Join(t.l.opt.Dir, name)
-	res, err := b.Write(ctx, t.l.opt.FS, file)
+	file := path.Join(rl.l.opt.Dir, name)
+	res, err := b.Write(ctx, rl.l.opt.FS, file)
 	if err != nil {
 		return err
 	}
-	return t.l.built(ctx, t.i, t.u, name, file, res)
+	return rl.l.built(ctx, rl.i, rl.u, name, file, res)
 }

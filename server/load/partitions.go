@@ -46,34 +46,34 @@ func (p partitioning) writerIndex(batch *column.Batch, i int) int {
 }
 
 // add buffers a batch, and reserves memory for all buffered rows.
-func (t *rowLoader) add(ctx context.Context, batch *column.Batch) error {
-	if err := t.route(ctx, batch); err != nil || t.l.opt.reserve == nil {
+func (rl *rowLoader) add(ctx context.Context, batch *column.Batch) error {
+	if err := rl.route(ctx, batch); err != nil || rl.l.opt.reserve == nil {
 		return err
 	}
 	var bytes int64
-	for _, w := range t.writers {
+	for _, w := range rl.writers {
 		if w.b != nil {
 			bytes += w.b.MemoryBytes()
 		}
 	}
-	return t.l.opt.reserve(bytes)
+	return rl.l.opt.reserve(bytes)
 }
 
 // route appends each row to its partition's writer.
-func (t *rowLoader) route(ctx context.Context, batch *column.Batch) error {
-	if !t.by.divides() {
-		return t.addTo(ctx, &t.writers[0], batch)
+func (rl *rowLoader) route(ctx context.Context, batch *column.Batch) error {
+	if !rl.by.divides() {
+		return rl.addTo(ctx, &rl.writers[0], batch)
 	}
 	for i := range batch.N {
-		l := &t.writers[t.by.writerIndex(batch, i)]
+		l := &rl.writers[rl.by.writerIndex(batch, i)]
 		l.picked = append(l.picked, uint32(i))
 	}
 	part := column.Batch{Cols: make([]*column.Vector, len(batch.Cols))}
 	for k, v := range batch.Cols {
 		part.Cols[k] = column.New(v.Type, 0)
 	}
-	for i := range t.writers {
-		l := &t.writers[i]
+	for i := range rl.writers {
+		l := &rl.writers[i]
 		if part.N = len(l.picked); part.N == 0 {
 			continue
 		}
@@ -81,20 +81,20 @@ func (t *rowLoader) route(ctx context.Context, batch *column.Batch) error {
 			kernel.Gather(v, l.picked, part.Cols[k])
 		}
 		l.picked = l.picked[:0]
-		if err := t.addTo(ctx, l, &part); err != nil {
+		if err := rl.addTo(ctx, l, &part); err != nil {
 			return err
 		}
 	}
-	return t.flushLargest(ctx, segmentMemory)
+	return rl.flushLargest(ctx, segmentMemory)
 }
 
 // flushLargest flushes the largest writers until their total memory is below limit.
-func (t *rowLoader) flushLargest(ctx context.Context, limit int64) error {
+func (rl *rowLoader) flushLargest(ctx context.Context, limit int64) error {
 	for {
 		var largest *partitionWriter
 		var most, sum int64
-		for i := range t.writers {
-			if l := &t.writers[i]; l.b != nil {
+		for i := range rl.writers {
+			if l := &rl.writers[i]; l.b != nil {
 				n := l.b.MemoryBytes()
 				if sum += n; n > most {
 					largest, most = l, n
@@ -104,7 +104,7 @@ func (t *rowLoader) flushLargest(ctx context.Context, limit int64) error {
 		if sum < limit {
 			return nil
 		}
-		if err := t.flush(ctx, largest); err != nil {
+		if err := rl.flush(ctx, largest); err != nil {
 			return err
 		}
 	}

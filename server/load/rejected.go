@@ -55,41 +55,41 @@ func (l *loader) retryByRows(ctx context.Context, i int, u *unit) error {
 	l.mu.Lock()
 	l.names[i] = nil // loading row by row produces different segment names
 	l.mu.Unlock()
-	t := l.newRowLoader(i, u)
+	rl := l.newRowLoader(i, u)
 	for _, c := range u.rowGroups {
-		if err := t.loadRowGroup(ctx, c); err != nil {
+		if err := rl.loadRowGroup(ctx, c); err != nil {
 			return err
 		}
 	}
 	l.unitDone(u)
 	l.advance(0, u.bytes)
-	return t.finish(ctx)
+	return rl.finish(ctx)
 }
 
 // options returns reader options that record rejected rows, unless the load is strict.
-func (t *rowLoader) options(in file.Input) file.Options {
-	opt := t.l.opt.File
-	if opt.Rejected = nil; t.l.opt.Strict {
+func (rl *rowLoader) options(in file.Input) file.Options {
+	opt := rl.l.opt.File
+	if opt.Rejected = nil; rl.l.opt.Strict {
 		return opt
 	}
 	opt.Rejected = func(e *file.Error) {
-		if t.rejected++; len(t.errors) < mutable.MaxErrors {
+		if rl.rejected++; len(rl.errors) < mutable.MaxErrors {
 			reason := strings.TrimPrefix(e.Err.Error(), fileerr.ErrMismatch.Error()+": ")
 			if e.Column != "" {
 				reason = e.Column + ": " + reason
 			}
-			t.errors = append(t.errors, segment.RowError{Offset: fmt.Sprintf("%s, row %d", e.Path, e.Row), Time: in.ModifiedMicros, Reason: strings.ToValidUTF8(reason, "?")})
+			rl.errors = append(rl.errors, segment.RowError{Offset: fmt.Sprintf("%s, row %d", e.Path, e.Row), Time: in.ModifiedMicros, Reason: strings.ToValidUTF8(reason, "?")})
 		}
-		t.l.mu.Lock()
-		defer t.l.mu.Unlock()
-		t.l.summary.Rejected.Add(e)
+		rl.l.mu.Lock()
+		defer rl.l.mu.Unlock()
+		rl.l.summary.Rejected.Add(e)
 	}
 	return opt
 }
 
-func (t *rowLoader) loadRowGroup(ctx context.Context, c rowGroupSlice) error {
-	in, table := t.l.inputs[c.input], t.l.opt.Table
-	f, err := file.OpenParquet(ctx, in, table.Schema, transform.FileOptions(table, t.options(in)))
+func (rl *rowLoader) loadRowGroup(ctx context.Context, c rowGroupSlice) error {
+	in, table := rl.l.inputs[c.input], rl.l.opt.Table
+	f, err := file.OpenParquet(ctx, in, table.Schema, transform.FileOptions(table, rl.options(in)))
 	if err != nil {
 		return err
 	}
@@ -99,8 +99,8 @@ func (t *rowLoader) loadRowGroup(ctx context.Context, c rowGroupSlice) error {
 		if err != nil {
 			return err
 		}
-		t.l.advance(int64(batch.N), 0)
-		if err := t.add(ctx, batch); err != nil {
+		rl.l.advance(int64(batch.N), 0)
+		if err := rl.add(ctx, batch); err != nil {
 			return err
 		}
 		from = end

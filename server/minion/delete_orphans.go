@@ -25,7 +25,7 @@ func deleteOrphans(ctx context.Context, w *Work) error {
 		OlderThan time.Duration `json:"olderThanNanos"`
 		DryRun    bool          `json:"dryRun"`
 	}
-	if err := json.Unmarshal(w.Unit.Settings, &how); err != nil {
+	if err := json.Unmarshal(w.Attempt.Settings, &how); err != nil {
 		return fmt.Errorf("invalid task settings: %w", err)
 	}
 	if err := w.checkSoleCluster(ctx); err != nil {

@@ -31,7 +31,7 @@ func erase(ctx context.Context, w *Work) error {
 		Now   int64  `json:"nowMicros"`
 		clusterstate.BucketEnds
 	}
-	if err := json.Unmarshal(w.Unit.Settings, &how); err != nil {
+	if err := json.Unmarshal(w.Attempt.Settings, &how); err != nil {
 		return fmt.Errorf("invalid task settings: %w", err)
 	}
 	return w.removeTemporalRows(ctx, func(st *clusterview.State, t *clusterview.Table, segs []segment.Segment) ([]*roaring.Bitmap, error) {
@@ -46,7 +46,7 @@ func (w *Work) removeTemporalRows(ctx context.Context, choose func(*clusterview.
 	if err != nil {
 		return err
 	}
-	pieces, err := w.openMergeInputs(ctx, w.Unit.Replaces)
+	pieces, err := w.openMergeInputs(ctx, w.Attempt.Replaces)
 	defer release(pieces)
 	if err != nil {
 		return err
@@ -60,14 +60,14 @@ func (w *Work) removeTemporalRows(ctx context.Context, choose func(*clusterview.
 		return err
 	}
 	end := uint64(0)
-	for _, seg := range w.Unit.Replaces {
+	for _, seg := range w.Attempt.Replaces {
 		end = max(end, seg.FirstSeq+clusterstate.SeqCount(seg))
 	}
 	commits := clusterstate.AllCommits(st.OldCommits(), st.Commits(0), func(r *pb.CommitRun) ([]byte, error) {
 		records, err := w.m.cfg.Controller.ReadCommits(ctx, &pb.CommitRecordsRequest{ProtocolVersion: api.ProtocolVersion, First: r.First})
 		return records.GetData(), err
 	})
-	if err := expiry.VerifyBeforeRemoval(ctx, w.Unit.Table, commits, end, segs, gone); err != nil {
+	if err := expiry.VerifyBeforeRemoval(ctx, w.Attempt.Table, commits, end, segs, gone); err != nil {
 		if errors.As(err, new(*expiry.MismatchError)) || errors.As(err, new(*expiry.MisplacedRowError)) {
 			return fmt.Errorf("%s: %w", clusterstate.RemovalRejected, err)
 		}
@@ -92,13 +92,13 @@ const stateSyncTimeout = 20 * time.Second
 func (w *Work) current(ctx context.Context) (*clusterview.State, *clusterview.Table, error) {
 	ctx, cancel := context.WithTimeout(ctx, stateSyncTimeout)
 	defer cancel()
-	st, err := w.m.view.WaitFor(ctx, func(st *clusterview.State) bool { return st.Index >= w.Unit.Load })
+	st, err := w.m.view.WaitFor(ctx, func(st *clusterview.State) bool { return st.Index >= w.Attempt.Load })
 	if err != nil {
-		return nil, nil, fmt.Errorf("this minion could not catch up with the cluster state (log index %d): %w", w.Unit.Load, err)
+		return nil, nil, fmt.Errorf("this minion could not catch up with the cluster state (log index %d): %w", w.Attempt.Load, err)
 	}
-	t := st.Tables[w.Unit.Table.Id]
+	t := st.Tables[w.Attempt.Table.Id]
 	if t == nil || t.Def == nil {
-		return nil, nil, fmt.Errorf("table %q is not known to this minion", w.Unit.Table.Name)
+		return nil, nil, fmt.Errorf("table %q is not known to this minion", w.Attempt.Table.Name)
 	}
 	return st, t, nil
 }

@@ -22,12 +22,12 @@ type electingController struct {
 	requests  atomic.Int64
 }
 
-func (c *electingController) LeaseUnits(context.Context, *pb.LeaseUnitsRequest) (*pb.LeaseUnitsResponse, error) {
+func (c *electingController) LeaseSubtasks(context.Context, *pb.LeaseSubtasksRequest) (*pb.LeaseSubtasksResponse, error) {
 	c.requests.Add(1)
 	if time.Now().Before(c.electedAt) {
 		return nil, api.ErrUnavailable
 	}
-	return &pb.LeaseUnitsResponse{}, nil
+	return &pb.LeaseSubtasksResponse{}, nil
 }
 
 func TestReadySoonAfterLeaderElection(t *testing.T) {

@@ -27,10 +27,10 @@ func merge(ctx context.Context, w *Work) error {
 		Sums   map[string]string `json:"aggregations"`
 		Round  map[string]int64  `json:"round"`
 	}
-	if err := json.Unmarshal(w.Unit.Settings, &how); err != nil {
+	if err := json.Unmarshal(w.Attempt.Settings, &how); err != nil {
 		return fmt.Errorf("invalid task settings: %w", err)
 	}
-	pieces, err := w.openMergeInputs(ctx, w.Unit.Replaces)
+	pieces, err := w.openMergeInputs(ctx, w.Attempt.Replaces)
 	defer release(pieces)
 	if err != nil {
 		return err
@@ -38,10 +38,10 @@ func merge(ctx context.Context, w *Work) error {
 	if err := w.dropReplaced(pieces); err != nil {
 		return err
 	}
-	seg, meta := w.mergedMetadata(w.Unit.Replaces, pieces)
+	seg, meta := w.mergedMetadata(w.Attempt.Replaces, pieces)
 	seg.MergeLevel = how.Level
 	if len(how.Round) > 0 {
-		extendMaxTime(seg, w.Unit.Replaces)
+		extendMaxTime(seg, w.Attempt.Replaces)
 	}
 	cfg, err := w.Config(seg.SchemaVersion, meta)
 	if err != nil {
@@ -59,8 +59,8 @@ func merge(ctx context.Context, w *Work) error {
 	}
 	var rows uint64
 	for _, p := range pieces {
-		dead := dropped(p)
-		rows, seg.Purged = rows+uint64(p.NumDocs())-dead, seg.Purged+dead
+		deleted := dropped(p)
+		rows, seg.Purged = rows+uint64(p.NumDocs())-deleted, seg.Purged+deleted
 	}
 	seg.RolledUp += rows - uint64(res.Metadata.NumDocs)
 	return w.Add(ctx, path, res, cfg.Table, seg)
@@ -69,7 +69,7 @@ func merge(ctx context.Context, w *Work) error {
 // rollUp merges the input segments and aggregates their rows. It fails if a metric was renamed
 // after planning, because that metric would silently default to SUM.
 func (w *Work) rollUp(ctx context.Context, path string, pieces []build.MergeInput, cfg build.Config, sums map[string]string, round map[string]int64) (build.Result, error) {
-	def, err := clusterstate.DecodeTable(w.Unit.Table)
+	def, err := clusterstate.DecodeTable(w.Attempt.Table)
 	if err != nil {
 		return build.Result{}, err
 	}
@@ -101,10 +101,10 @@ func (w *Work) openMergeInputs(ctx context.Context, segs []*pb.Segment) (out []b
 // openMergeInput opens a segment as an input for a merge, excluding its deleted rows.
 func (w *Work) openMergeInput(ctx context.Context, seg *pb.Segment) (p build.MergeInput, err error) {
 	file, err := w.Open(ctx, seg)
-	if err != nil || len(seg.Dead) == 0 {
+	if err != nil || len(seg.DeleteBitmaps) == 0 {
 		return build.MergeInput{Segment: file}, err
 	}
-	rows, err := clusterstate.UnionDeleteBitmaps(seg.Dead)
+	rows, err := clusterstate.UnionDeleteBitmaps(seg.DeleteBitmaps)
 	if err == nil {
 		rows, err = segment.DocsOfRows(file, rows)
 	}
@@ -118,7 +118,7 @@ func (w *Work) openMergeInput(ctx context.Context, seg *pb.Segment) (p build.Mer
 // dropReplaced marks the superseded rows of an upsert or dedup table for removal. It does nothing
 // unless all input segments are too old for any snapshot read to need those rows.
 func (w *Work) dropReplaced(pieces []build.MergeInput) error {
-	def, err := clusterstate.DecodeTable(w.Unit.Table)
+	def, err := clusterstate.DecodeTable(w.Attempt.Table)
 	if err != nil {
 		return err
 	}
@@ -153,9 +153,9 @@ func (w *Work) dropReplaced(pieces []build.MergeInput) error {
 // lateRows returns, for each input segment of an upsert or dedup table, the rows that were recorded
 // as late: they arrived but did not replace their key's existing row.
 func (w *Work) lateRows() (late []*roaring.Bitmap, err error) {
-	late = make([]*roaring.Bitmap, len(w.Unit.Replaces))
-	for i, seg := range w.Unit.Replaces {
-		if late[i], err = clusterstate.UnionDeleteBitmaps(seg.Dead); err != nil {
+	late = make([]*roaring.Bitmap, len(w.Attempt.Replaces))
+	for i, seg := range w.Attempt.Replaces {
+		if late[i], err = clusterstate.UnionDeleteBitmaps(seg.DeleteBitmaps); err != nil {
 			return nil, fmt.Errorf("segment %s: could not decode the bitmap of its out-of-order rows: %w", seg.Name, err)
 		}
 	}
@@ -205,9 +205,9 @@ func (w *Work) mergedMetadata(of []*pb.Segment, pieces []build.MergeInput) (*pb.
 		meta.CreatedMicros, meta.SealedMicros = min(meta.CreatedMicros, s.CreatedMicros), max(meta.SealedMicros, s.EndedMicros)
 	}
 	seg.CreatedMicros, seg.EndedMicros = meta.CreatedMicros, meta.SealedMicros
-	if !clusterstate.CoversOffsetRange(w.Unit.Table.Type, first) {
+	if !clusterstate.CoversOffsetRange(w.Attempt.Table.Type, first) {
 		seg.Partition = first.Partition
-		meta.Name = fmt.Sprintf("%s_merged_%d_%d", w.Unit.Table.Name, w.Unit.Load, len(w.outputs))
+		meta.Name = fmt.Sprintf("%s_merged_%d_%d", w.Attempt.Table.Name, w.Attempt.Load, len(w.outputs))
 		return seg, meta
 	}
 	seg.Partition, seg.Sequence, seg.LastSequence = first.Partition, first.Sequence, clusterstate.LastSequence(last)
@@ -219,7 +219,7 @@ func (w *Work) mergedMetadata(of []*pb.Segment, pieces []build.MergeInput) (*pb.
 	seg.Reread = last.Reread
 	meta.Streamed, meta.Partition, meta.FirstSeq = true, first.Partition, first.FirstSeq
 	meta.StartOffset, meta.EndOffset = string(first.StartOffset), string(last.EndOffset)
-	meta.Name = segment.Name(w.Unit.Table.Name, first.Partition, first.Sequence, nameTimestamp())
+	meta.Name = segment.Name(w.Attempt.Table.Name, first.Partition, first.Sequence, nameTimestamp())
 	return seg, meta
 }
 

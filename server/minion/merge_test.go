@@ -14,7 +14,7 @@ func (emptyMetadataSegment) Metadata() *segment.Metadata { return &segment.Metad
 
 // An aborted re-ingestion leaves unused row numbers after the segment that is marked with Reread.
 func TestMergeKeepsRereadOfLastInput(t *testing.T) {
-	w := &Work{Unit: &pb.TaskUnit{Table: &pb.Table{Name: "t", Type: "REALTIME"}}}
+	w := &Work{Attempt: &pb.SubtaskAttempt{Table: &pb.Table{Name: "t", Type: "REALTIME"}}}
 	input := build.MergeInput{Segment: emptyMetadataSegment{}}
 	seg, _ := w.mergedMetadata([]*pb.Segment{{Reread: 3}, {Sequence: 1, Reread: 7}}, []build.MergeInput{input, input})
 	if seg.Reread != 7 {

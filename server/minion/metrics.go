@@ -3,9 +3,9 @@ package minion
 import "github.com/prometheus/client_golang/prometheus"
 
 type metrics struct {
-	units   *prometheus.CounterVec
-	seconds *prometheus.HistogramVec
-	bytes   *prometheus.CounterVec
+	subtasks *prometheus.CounterVec
+	seconds  *prometheus.HistogramVec
+	bytes    *prometheus.CounterVec
 }
 
 func newMetrics(reg prometheus.Registerer) *metrics {
@@ -13,13 +13,13 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		return prometheus.CounterOpts{Namespace: "alluvium", Subsystem: "minion", Name: name, Help: help}
 	}
 	m := &metrics{
-		units: prometheus.NewCounterVec(opts("units_total", "Total number of subtasks executed."), []string{"task", "result"}),
-		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{Namespace: "alluvium", Subsystem: "minion", Name: "unit_seconds",
+		subtasks: prometheus.NewCounterVec(opts("subtasks_total", "Total number of subtasks executed."), []string{"task", "result"}),
+		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{Namespace: "alluvium", Subsystem: "minion", Name: "subtask_seconds",
 			Help: "Duration of subtasks, in seconds.", Buckets: prometheus.ExponentialBuckets(0.05, 2, 15)}, []string{"task"}),
 		bytes: prometheus.NewCounterVec(opts("bytes_total", "Total bytes read from and written to the deep store."), []string{"direction"}),
 	}
 	if reg != nil {
-		reg.MustRegister(m.units, m.seconds, m.bytes)
+		reg.MustRegister(m.subtasks, m.seconds, m.bytes)
 	}
 	return m
 }

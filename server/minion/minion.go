@@ -48,8 +48,8 @@ type Config struct {
 	Dir string
 	// Keys, if set, encrypts scratch files.
 	Keys *keyring.Ring
-	// Units is the maximum number of concurrent subtasks. Zero means one.
-	Units int
+	// MaxSubtasks is the maximum number of concurrent subtasks. Zero means one.
+	MaxSubtasks int
 	// Poll is how often an idle minion asks for work; 0 means 2 s.
 	Poll time.Duration
 	// Secret is the cluster secret. Demo allows local access without a password while no users
@@ -84,7 +84,7 @@ func New(cfg Config) (*Minion, error) {
 	if cfg.Instance == nil || cfg.Controller == nil || cfg.DeepStore == nil || cfg.Dir == "" || cfg.Logger == nil {
 		return nil, errors.New("cannot create the minion: its configuration must include an instance, a controller client, a deep store, a directory and a logger")
 	}
-	cfg.Units = max(cfg.Units, 1)
+	cfg.MaxSubtasks = max(cfg.MaxSubtasks, 1)
 	if cfg.Poll == 0 {
 		cfg.Poll = 2 * time.Second
 	}
@@ -202,15 +202,15 @@ func (m *Minion) runLeaseLoop() {
 	wait := m.cfg.Poll
 	for m.ctx.Err() == nil {
 		m.mu.Lock()
-		r := &pb.LeaseUnitsRequest{ProtocolVersion: api.ProtocolVersion, InstanceId: m.cfg.Instance.Id, Kinds: kinds,
-			Working: slices.Sorted(maps.Keys(m.working)), Free: uint32(m.cfg.Units - len(m.working))}
+		r := &pb.LeaseSubtasksRequest{ProtocolVersion: api.ProtocolVersion, InstanceId: m.cfg.Instance.Id, Kinds: kinds,
+			Running: slices.Sorted(maps.Keys(m.working)), Free: uint32(m.cfg.MaxSubtasks - len(m.working))}
 		if m.draining {
 			r.Free = 0
 		}
 		m.mu.Unlock()
 		got := 0
 		if r.Free > 0 {
-			res, err := m.cfg.Controller.LeaseUnits(m.ctx, r)
+			res, err := m.cfg.Controller.LeaseSubtasks(m.ctx, r)
 			m.mu.Lock()
 			m.leaseErr = err
 			m.mu.Unlock()
@@ -222,8 +222,8 @@ func (m *Minion) runLeaseLoop() {
 				wait = m.cfg.Poll
 				backoff.Reset()
 			}
-			for _, u := range res.GetUnits() {
-				m.begin(u)
+			for _, a := range res.GetAttempts() {
+				m.begin(a)
 				got++
 			}
 		}
@@ -238,18 +238,18 @@ func (m *Minion) runLeaseLoop() {
 	}
 }
 
-func (m *Minion) begin(u *pb.TaskUnit) {
+func (m *Minion) begin(a *pb.SubtaskAttempt) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.working[u.Load] != nil {
+	if m.working[a.Load] != nil {
 		return
 	}
-	w := newWork(m, u)
-	m.working[u.Load] = w
+	w := newWork(m, a)
+	m.working[a.Load] = w
 	safego.Daemon(&m.wg, func() {
 		w.run()
 		m.mu.Lock()
-		delete(m.working, u.Load)
+		delete(m.working, a.Load)
 		m.mu.Unlock()
 		select {
 		case m.wake <- struct{}{}:

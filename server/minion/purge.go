@@ -23,10 +23,10 @@ func purge(ctx context.Context, w *Work) error {
 		Now     int64  `json:"nowMicros"`
 		Erasure bool   `json:"erasure"`
 	}
-	if err := json.Unmarshal(w.Unit.Settings, &how); err != nil {
+	if err := json.Unmarshal(w.Attempt.Settings, &how); err != nil {
 		return fmt.Errorf("invalid task settings: %w", err)
 	}
-	def, err := clusterstate.DecodeTable(w.Unit.Table)
+	def, err := clusterstate.DecodeTable(w.Attempt.Table)
 	if err != nil {
 		return err
 	}
@@ -39,8 +39,8 @@ func purge(ctx context.Context, w *Work) error {
 		return w.purgeKeys(ctx, *rule, cond)
 	}
 	var purged uint64
-	for i, seg := range w.Unit.Replaces {
-		w.Progress(uint64(i), uint64(len(w.Unit.Replaces)), "reading "+seg.Name)
+	for i, seg := range w.Attempt.Replaces {
+		w.Progress(uint64(i), uint64(len(w.Attempt.Replaces)), "reading "+seg.Name)
 		n, err := w.rewrite(ctx, seg, seg.SchemaVersion, func(file segment.Segment) (*roaring.Bitmap, error) { return cond.Docs(ctx, file) })
 		if err != nil {
 			return err
@@ -53,7 +53,7 @@ func purge(ctx context.Context, w *Work) error {
 // purgeKeys purges an upsert or dedup partition. The subtask includes all of its segments, because
 // the versions of a key can be in any of them.
 func (w *Work) purgeKeys(ctx context.Context, rule upsert.Rule, cond *match.Condition) error {
-	pieces, err := w.openMergeInputs(ctx, w.Unit.Replaces)
+	pieces, err := w.openMergeInputs(ctx, w.Attempt.Replaces)
 	defer release(pieces)
 	if err != nil {
 		return err
@@ -62,7 +62,7 @@ func (w *Work) purgeKeys(ctx context.Context, rule upsert.Rule, cond *match.Cond
 	for i, p := range pieces {
 		segs[i] = p.Segment
 		if gone[i], err = cond.Docs(ctx, p.Segment); err != nil {
-			return fmt.Errorf("segment %s: %w", w.Unit.Replaces[i].Name, err)
+			return fmt.Errorf("segment %s: %w", w.Attempt.Replaces[i].Name, err)
 		}
 	}
 	late, err := w.lateRows()
@@ -85,14 +85,14 @@ func (w *Work) purgeKeys(ctx context.Context, rule upsert.Rule, cond *match.Cond
 // rewriteWithout rewrites each input segment without the documents in gone and without rows that
 // were already marked as deleted. It skips segments with nothing to remove.
 func (w *Work) rewriteWithout(ctx context.Context, pieces []build.MergeInput, gone []*roaring.Bitmap) error {
-	for i, seg := range w.Unit.Replaces {
-		w.Progress(uint64(i), uint64(len(w.Unit.Replaces)), "writing "+seg.Name)
+	for i, seg := range w.Attempt.Replaces {
+		w.Progress(uint64(i), uint64(len(w.Attempt.Replaces)), "writing "+seg.Name)
 		if gone[i].IsEmpty() && !w.mustDiscardRejected(pieces[i]) {
 			w.Unchanged(seg.Name)
 			continue
 		}
-		if dead := pieces[i].Drop; dead != nil {
-			gone[i].Or(dead)
+		if deleted := pieces[i].Drop; deleted != nil {
+			gone[i].Or(deleted)
 		}
 		pieces[i].Drop = gone[i]
 		if err := w.buildReplacement(ctx, seg, pieces[i], seg.SchemaVersion, true); err != nil {

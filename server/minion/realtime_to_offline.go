@@ -18,10 +18,10 @@ import (
 // move copies the REALTIME rows of one time bucket into OFFLINE segments.
 func move(ctx context.Context, w *Work) error {
 	how := &moveSettings{}
-	if err := json.Unmarshal(w.Unit.Settings, how); err != nil {
+	if err := json.Unmarshal(w.Attempt.Settings, how); err != nil {
 		return fmt.Errorf("invalid task settings: %w", err)
 	}
-	def, err := clusterstate.DecodeTable(w.Unit.Source)
+	def, err := clusterstate.DecodeTable(w.Attempt.Source)
 	if err != nil {
 		return err
 	}
@@ -30,11 +30,11 @@ func move(ctx context.Context, w *Work) error {
 	if err != nil {
 		return fmt.Errorf("could not compile the time bucket predicate: %w", err)
 	}
-	b := &mover{w: w, how: how}
-	defer func() { release(b.pieces) }()
+	m := &mover{w: w, how: how}
+	defer func() { release(m.pieces) }()
 	var moved uint64
-	for i, seg := range w.Unit.Reads {
-		w.Progress(uint64(i), uint64(len(w.Unit.Reads)), "reading "+seg.Name)
+	for i, seg := range w.Attempt.Reads {
+		w.Progress(uint64(i), uint64(len(w.Attempt.Reads)), "reading "+seg.Name)
 		piece, err := w.openMergeInput(ctx, seg)
 		if err != nil {
 			return err
@@ -47,13 +47,13 @@ func move(ctx context.Context, w *Work) error {
 		if piece.Drop != nil {
 			drop.Or(piece.Drop)
 		}
-		n, err := b.take(ctx, piece.Segment, drop)
+		n, err := m.take(ctx, piece.Segment, drop)
 		if err != nil {
 			return err
 		}
 		moved += n
 	}
-	if err := b.flush(ctx); err != nil {
+	if err := m.flush(ctx); err != nil {
 		return err
 	}
 	return w.Result(map[string]uint64{"rowsMoved": moved})
@@ -78,23 +78,23 @@ type mover struct {
 }
 
 // take adds the rows of file that are not in drop. It takes ownership of the file reference.
-func (b *mover) take(ctx context.Context, file segment.Segment, drop *roaring.Bitmap) (rows uint64, err error) {
+func (m *mover) take(ctx context.Context, file segment.Segment, drop *roaring.Bitmap) (rows uint64, err error) {
 	defer file.Release()
 	keep := roaring.New()
 	keep.AddRange(0, uint64(file.NumDocs()))
 	keep.AndNot(drop)
 	rows = keep.GetCardinality()
 	for left := keep.ToArray(); len(left) > 0; {
-		n := min(len(left), b.how.Rows-b.rows)
+		n := min(len(left), m.how.Rows-m.rows)
 		part := roaring.New()
 		part.AddRange(0, uint64(file.NumDocs()))
 		part.AndNot(roaring.BitmapOf(left[:n]...))
 		if !file.Retain() {
 			return 0, segment.Corruptf("the segment file was closed while it was still in use")
 		}
-		b.pieces, b.rows, left = append(b.pieces, build.MergeInput{Segment: file, Drop: part}), b.rows+n, left[n:]
-		if b.rows == b.how.Rows {
-			if err := b.flush(ctx); err != nil {
+		m.pieces, m.rows, left = append(m.pieces, build.MergeInput{Segment: file, Drop: part}), m.rows+n, left[n:]
+		if m.rows == m.how.Rows {
+			if err := m.flush(ctx); err != nil {
 				return 0, err
 			}
 		}
@@ -103,33 +103,33 @@ func (b *mover) take(ctx context.Context, file segment.Segment, drop *roaring.Bi
 }
 
 // flush builds a segment from the collected rows.
-func (b *mover) flush(ctx context.Context) error {
-	if b.rows == 0 {
+func (m *mover) flush(ctx context.Context) error {
+	if m.rows == 0 {
 		return nil
 	}
-	w := b.w
-	w.Progress(uint64(len(w.Unit.Reads)), uint64(len(w.Unit.Reads)), "building")
-	meta := &segment.Metadata{Name: fmt.Sprintf("%s_moved_%d_%d", w.Unit.Table.Name, w.Unit.Load, w.tmp)}
+	w := m.w
+	w.Progress(uint64(len(w.Attempt.Reads)), uint64(len(w.Attempt.Reads)), "building")
+	meta := &segment.Metadata{Name: fmt.Sprintf("%s_moved_%d_%d", w.Attempt.Table.Name, w.Attempt.Load, w.tmp)}
 	cfg, err := w.Config(0, meta)
 	if err != nil {
 		return err
 	}
 	path := w.file()
 	var res build.Result
-	if b.how.RollUp {
-		res, err = w.rollUp(ctx, path, b.pieces, cfg, b.how.Sums, b.how.Round)
+	if m.how.RollUp {
+		res, err = w.rollUp(ctx, path, m.pieces, cfg, m.how.Sums, m.how.Round)
 	} else {
-		res, err = build.Merge(ctx, w.m.fs, path, b.pieces, cfg)
+		res, err = build.Merge(ctx, w.m.fs, path, m.pieces, cfg)
 	}
 	if err != nil {
 		return err
 	}
-	seg := &pb.Segment{RolledUp: uint64(b.rows) - uint64(res.Metadata.NumDocs)}
-	if len(b.how.Round) > 0 {
-		extendMaxTime(seg, w.Unit.Reads)
-		seg.MaxTime = min(seg.MaxTime, b.how.Newest)
+	seg := &pb.Segment{RolledUp: uint64(m.rows) - uint64(res.Metadata.NumDocs)}
+	if len(m.how.Round) > 0 {
+		extendMaxTime(seg, w.Attempt.Reads)
+		seg.MaxTime = min(seg.MaxTime, m.how.Newest)
 	}
-	release(b.pieces)
-	b.pieces, b.rows = nil, 0
+	release(m.pieces)
+	m.pieces, m.rows = nil, 0
 	return w.Add(ctx, path, res, cfg.Table, seg)
 }

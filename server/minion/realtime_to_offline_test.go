@@ -50,18 +50,18 @@ func TestRoundingPreservesMaxTime(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	first := newWork(m, &pb.TaskUnit{Load: 1, Table: realtime, Prefix: "loads/t/1/"})
+	first := newWork(m, &pb.SubtaskAttempt{Load: 1, Table: realtime, Prefix: "loads/t/1/"})
 	if err := first.Add(t.Context(), path, res, def, &pb.Segment{}); err != nil {
 		t.Fatal(err)
 	}
 
-	run := func(what string, u *pb.TaskUnit, how any, from, to int64) []*pb.Segment {
+	run := func(what string, a *pb.SubtaskAttempt, how any, from, to int64) []*pb.Segment {
 		t.Helper()
-		if u.Settings, err = json.Marshal(how); err != nil {
+		if a.Settings, err = json.Marshal(how); err != nil {
 			t.Fatal(err)
 		}
-		u.Table, u.Prefix = offline, fmt.Sprintf("loads/t/%d/", u.Load)
-		w := newWork(m, u)
+		a.Table, a.Prefix = offline, fmt.Sprintf("loads/t/%d/", a.Load)
+		w := newWork(m, a)
 		if err := w.execute(t.Context()); err != nil {
 			t.Fatalf("%s: %v", what, err)
 		}
@@ -71,15 +71,15 @@ func TestRoundingPreservesMaxTime(t *testing.T) {
 		return w.outputs
 	}
 	round := map[string]int64{"at": 24}
-	moved := run("a move", &pb.TaskUnit{Load: 2, Kind: schema.TaskRealtimeToOffline, Source: realtime, Reads: first.outputs},
+	moved := run("a move", &pb.SubtaskAttempt{Load: 2, Kind: schema.TaskRealtimeToOffline, Source: realtime, Reads: first.outputs},
 		moveSettings{From: "0", To: "48", Newest: 47, Rows: 100, RollUp: true, Round: round}, 24, 47)
-	run("a merge later", &pb.TaskUnit{Load: 3, Kind: schema.TaskMerge, Replaces: moved}, struct{}{}, 24, 47)
-	run("written anew", &pb.TaskUnit{Load: 4, Kind: schema.TaskRefresh, Replaces: moved}, struct{}{}, 24, 47)
-	plain := run("a move as it is", &pb.TaskUnit{Load: 5, Kind: schema.TaskRealtimeToOffline, Source: realtime, Reads: first.outputs},
+	run("a merge later", &pb.SubtaskAttempt{Load: 3, Kind: schema.TaskMerge, Replaces: moved}, struct{}{}, 24, 47)
+	run("written anew", &pb.SubtaskAttempt{Load: 4, Kind: schema.TaskRefresh, Replaces: moved}, struct{}{}, 24, 47)
+	plain := run("a move as it is", &pb.SubtaskAttempt{Load: 5, Kind: schema.TaskRealtimeToOffline, Source: realtime, Reads: first.outputs},
 		moveSettings{From: "0", To: "48", Newest: 47, Rows: 100}, 30, 40)
-	w := newWork(m, &pb.TaskUnit{Load: 7, Kind: schema.TaskMerge, Table: offline, Replaces: plain, Settings: []byte(`{"rollUp":true,"aggregations":{"price":"max"}}`)})
+	w := newWork(m, &pb.SubtaskAttempt{Load: 7, Kind: schema.TaskMerge, Table: offline, Replaces: plain, Settings: []byte(`{"rollUp":true,"aggregations":{"price":"max"}}`)})
 	if err := w.execute(t.Context()); err == nil || !strings.Contains(err.Error(), `cannot aggregate "price"`) {
 		t.Errorf("an aggregation of a column that is not there: %v", err)
 	}
-	run("a merge that rounds", &pb.TaskUnit{Load: 6, Kind: schema.TaskMerge, Replaces: plain}, moveSettings{RollUp: true, Round: round}, 24, 40)
+	run("a merge that rounds", &pb.SubtaskAttempt{Load: 6, Kind: schema.TaskMerge, Replaces: plain}, moveSettings{RollUp: true, Round: round}, 24, 40)
 }

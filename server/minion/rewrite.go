@@ -13,9 +13,9 @@ import (
 
 // refresh rewrites segments with the table's current schema and config.
 func refresh(ctx context.Context, w *Work) error {
-	for i, seg := range w.Unit.Replaces {
-		w.Progress(uint64(i), uint64(len(w.Unit.Replaces)), "writing "+seg.Name)
-		if _, err := w.rewrite(ctx, seg, w.Unit.Table.SchemaVersion, nil); err != nil {
+	for i, seg := range w.Attempt.Replaces {
+		w.Progress(uint64(i), uint64(len(w.Attempt.Replaces)), "writing "+seg.Name)
+		if _, err := w.rewrite(ctx, seg, w.Attempt.Table.SchemaVersion, nil); err != nil {
 			return err
 		}
 	}
@@ -24,8 +24,8 @@ func refresh(ctx context.Context, w *Work) error {
 
 // reencrypt rewrites segments with the current encryption keys.
 func reencrypt(ctx context.Context, w *Work) error {
-	for i, seg := range w.Unit.Replaces {
-		w.Progress(uint64(i), uint64(len(w.Unit.Replaces)), "encrypting "+seg.Name)
+	for i, seg := range w.Attempt.Replaces {
+		w.Progress(uint64(i), uint64(len(w.Attempt.Replaces)), "encrypting "+seg.Name)
 		if _, err := w.rewrite(ctx, seg, seg.SchemaVersion, nil); err != nil {
 			return err
 		}

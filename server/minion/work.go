@@ -34,12 +34,12 @@ type Executor func(ctx context.Context, w *Work) error
 
 // executors maps task types to their implementations.
 var executors = map[string]Executor{
-	schema.TaskErase:   erase,
-	schema.TaskForget:  expire,
-	schema.TaskMerge:   merge,
-	schema.TaskOrphans: deleteOrphans,
-	schema.TaskPurge:   purge,
-	schema.TaskRefresh: refresh,
+	schema.TaskErase:         erase,
+	schema.TaskExpireHistory: expire,
+	schema.TaskMerge:         merge,
+	schema.TaskOrphans:       deleteOrphans,
+	schema.TaskPurge:         purge,
+	schema.TaskRefresh:       refresh,
 
 	schema.TaskRealtimeToOffline: move,
 	schema.TaskReencrypt:         reencrypt,
@@ -47,7 +47,7 @@ var executors = map[string]Executor{
 
 // Work is one attempt at a subtask.
 type Work struct {
-	Unit *pb.TaskUnit
+	Attempt *pb.SubtaskAttempt
 
 	m   *Minion
 	dir string
@@ -63,8 +63,8 @@ type Work struct {
 	result      string
 }
 
-func newWork(m *Minion, u *pb.TaskUnit) *Work {
-	return &Work{Unit: u, m: m, dir: filepath.Join(m.cfg.Dir, strconv.FormatUint(u.Load, 10))}
+func newWork(m *Minion, a *pb.SubtaskAttempt) *Work {
+	return &Work{Attempt: a, m: m, dir: filepath.Join(m.cfg.Dir, strconv.FormatUint(a.Load, 10))}
 }
 
 // run executes the subtask while renewing its lease, and reports the outcome.
@@ -74,8 +74,8 @@ func (w *Work) run() {
 	defer cancel()
 	var beats sync.WaitGroup
 	safego.Daemon(&beats, func() {
-		for retry.Sleep(ctx, time.Duration(w.Unit.LeaseMillis)*time.Millisecond/6) {
-			if res, err := w.report(ctx, pb.UnitStatus_UNIT_RUNNING, ""); err == nil && res.Lost {
+		for retry.Sleep(ctx, time.Duration(w.Attempt.LeaseMillis)*time.Millisecond/6) {
+			if res, err := w.report(ctx, pb.SubtaskStatus_SUBTASK_RUNNING, ""); err == nil && res.Lost {
 				cancel()
 			}
 		}
@@ -93,22 +93,22 @@ func (w *Work) run() {
 		result = "lost"
 	case err != nil:
 		result = "failed"
-		w.m.log.Warn("subtask failed", "task", w.Unit.Job, "subtask", w.Unit.Number, "err", err)
-		_, err = w.report(w.m.ctx, pb.UnitStatus_UNIT_FAILED, err.Error())
+		w.m.log.Warn("subtask failed", "task", w.Attempt.Job, "subtask", w.Attempt.Number, "err", err)
+		_, err = w.report(w.m.ctx, pb.SubtaskStatus_SUBTASK_FAILED, err.Error())
 	default:
-		_, err = w.report(w.m.ctx, pb.UnitStatus_UNIT_BUILT, "")
+		_, err = w.report(w.m.ctx, pb.SubtaskStatus_SUBTASK_BUILT, "")
 	}
 	if err != nil && !lost {
-		w.m.log.Warn("could not report subtask result", "task", w.Unit.Job, "subtask", w.Unit.Number, "err", err)
+		w.m.log.Warn("could not report subtask result", "task", w.Attempt.Job, "subtask", w.Attempt.Number, "err", err)
 	}
-	w.m.metrics.units.WithLabelValues(w.Unit.Kind, result).Inc()
-	w.m.metrics.seconds.WithLabelValues(w.Unit.Kind).Observe(time.Since(start).Seconds())
+	w.m.metrics.subtasks.WithLabelValues(w.Attempt.Kind, result).Inc()
+	w.m.metrics.seconds.WithLabelValues(w.Attempt.Kind).Observe(time.Since(start).Seconds())
 }
 
 func (w *Work) execute(ctx context.Context) error {
-	do := executors[w.Unit.Kind]
+	do := executors[w.Attempt.Kind]
 	if do == nil {
-		return fmt.Errorf("this minion does not support task type %s", w.Unit.Kind)
+		return fmt.Errorf("this minion does not support task type %s", w.Attempt.Kind)
 	}
 	if err := os.MkdirAll(w.dir, 0o750); err != nil {
 		return err
@@ -116,18 +116,18 @@ func (w *Work) execute(ctx context.Context) error {
 	return segment.Guard(func() error { return do(ctx, w) })
 }
 
-func (w *Work) report(ctx context.Context, status pb.UnitStatus, note string) (*pb.ReportUnitResponse, error) {
+func (w *Work) report(ctx context.Context, status pb.SubtaskStatus, note string) (*pb.ReportSubtaskResponse, error) {
 	w.mu.Lock()
-	r := &pb.ReportUnitRequest{ProtocolVersion: api.ProtocolVersion, InstanceId: w.m.cfg.Instance.Id, Load: w.Unit.Load, Status: status,
+	r := &pb.ReportSubtaskRequest{ProtocolVersion: api.ProtocolVersion, InstanceId: w.m.cfg.Instance.Id, Load: w.Attempt.Load, Status: status,
 		Note: w.note, Done: w.done, Total: w.total}
-	if status == pb.UnitStatus_UNIT_BUILT {
+	if status == pb.SubtaskStatus_SUBTASK_BUILT {
 		r.Segments, r.Unchanged, r.Result = w.outputs, w.unchanged, w.result
 	}
 	w.mu.Unlock()
 	if note != "" {
 		r.Note = note
 	}
-	return w.m.cfg.Controller.ReportUnit(ctx, r)
+	return w.m.cfg.Controller.ReportSubtask(ctx, r)
 }
 
 // Progress sets the progress that the next lease renewal reports.
@@ -155,8 +155,8 @@ func (w *Work) Result(v any) error {
 
 // Orphans returns the deep store keys that the cluster does not reference.
 func (w *Work) Orphans(ctx context.Context, keys []string) ([]string, error) {
-	res, err := w.m.cfg.Controller.ReportUnit(ctx, &pb.ReportUnitRequest{ProtocolVersion: api.ProtocolVersion,
-		InstanceId: w.m.cfg.Instance.Id, Load: w.Unit.Load, Status: pb.UnitStatus_UNIT_RUNNING, Objects: keys})
+	res, err := w.m.cfg.Controller.ReportSubtask(ctx, &pb.ReportSubtaskRequest{ProtocolVersion: api.ProtocolVersion,
+		InstanceId: w.m.cfg.Instance.Id, Load: w.Attempt.Load, Status: pb.SubtaskStatus_SUBTASK_RUNNING, Objects: keys})
 	if err == nil && res.Lost {
 		err = errors.New("the subtask was reassigned to another minion")
 	}
@@ -206,9 +206,9 @@ func (w *Work) Open(ctx context.Context, seg *pb.Segment) (*immutable.Segment, e
 // Config returns the build configuration for a schema version, where 0 means the current one.
 func (w *Work) Config(version uint32, meta *segment.Metadata) (build.Config, error) {
 	if version == 0 {
-		version = w.Unit.Table.SchemaVersion
+		version = w.Attempt.Table.SchemaVersion
 	}
-	def, err := clusterstate.DecodeTableAt(w.Unit.Table, version)
+	def, err := clusterstate.DecodeTableAt(w.Attempt.Table, version)
 	if err != nil {
 		return build.Config{}, err
 	}
@@ -237,7 +237,7 @@ func (w *Work) Add(ctx context.Context, path string, res build.Result, def *sche
 	seg.Name, seg.Rows, seg.Records, seg.Rejected, seg.SchemaVersion = m.Name, uint64(m.NumDocs), m.Records, m.Rejected, m.SchemaVersion
 	seg.Crc, seg.Bytes, seg.RowSum, seg.HasTime, seg.MinTime, seg.MaxTime = res.CRC, res.Bytes, m.RowSum, m.HasTime, m.MinTime, newest
 	seg.ColumnStats = segment.EncodeStats(m, parts)
-	key := fmt.Sprintf("%s%s-%08x.seg", w.Unit.Prefix, m.Name, res.CRC)
+	key := fmt.Sprintf("%s%s-%08x.seg", w.Attempt.Prefix, m.Name, res.CRC)
 	seg.Uri = w.m.cfg.DeepStore.URI(key)
 	f, err := w.m.fs.Open(path)
 	if err != nil {

@@ -38,32 +38,32 @@ type CheckpointInfo struct {
 
 // checkpointName returns the checkpoint's file name. It includes the Raft log index of the last
 // purge, so that a checkpoint that still contains purged rows is never loaded.
-func (k *Partition) checkpointName() string {
-	if purged := k.purged.Load(); purged > 0 {
-		return fmt.Sprintf("%d-%d-%d%s", k.id.table, k.id.partition, purged, checkpointSuffix)
+func (part *Partition) checkpointName() string {
+	if purged := part.purged.Load(); purged > 0 {
+		return fmt.Sprintf("%d-%d-%d%s", part.id.table, part.id.partition, purged, checkpointSuffix)
 	}
-	return fmt.Sprintf("%d-%d%s", k.id.table, k.id.partition, checkpointSuffix)
+	return fmt.Sprintf("%d-%d%s", part.id.table, part.id.partition, checkpointSuffix)
 }
 
 // CheckpointPath returns the path of the current checkpoint file.
-func (k *Partition) CheckpointPath() string {
-	return filepath.Join(k.env.KeysDir(), k.checkpointName())
+func (part *Partition) CheckpointPath() string {
+	return filepath.Join(part.env.KeysDir(), part.checkpointName())
 }
 
 // Checkpoint returns the state of the checkpoint file, reading its header on first use.
-func (k *Partition) Checkpoint() CheckpointInfo {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if !k.file.known {
-		k.file.known = true
-		k.file.End = k.savedAt()
-		k.file.pending = k.file.End > 0
+func (part *Partition) Checkpoint() CheckpointInfo {
+	part.mu.Lock()
+	defer part.mu.Unlock()
+	if !part.file.known {
+		part.file.known = true
+		part.file.End = part.savedAt()
+		part.file.pending = part.file.End > 0
 	}
-	return k.file
+	return part.file
 }
 
-func (k *Partition) savedAt() uint64 {
-	f, err := k.env.FS.Open(k.CheckpointPath())
+func (part *Partition) savedAt() uint64 {
+	f, err := part.env.FS.Open(part.CheckpointPath())
 	if err != nil {
 		return 0
 	}
@@ -77,14 +77,14 @@ func (k *Partition) savedAt() uint64 {
 
 // canReplay reports whether rows may be replayed into the index. It returns false while segments
 // that the checkpoint covers are still loading.
-func (k *Partition) canReplay(st *clusterview.State, span keySpan) bool {
-	file := k.Checkpoint()
+func (part *Partition) canReplay(st *clusterview.State, span keySpan) bool {
+	file := part.Checkpoint()
 	switch {
-	case !file.pending || file.End <= span.end || k.Index().Next() >= file.End:
+	case !file.pending || file.End <= span.end || part.Index().Next() >= file.End:
 		return true
-	case st.Synced && file.End > span.exist && k.work.TryLock(): // the checkpoint covers rows that no longer exist
-		defer k.work.Unlock()
-		k.dropCheckpoint()
+	case st.Synced && file.End > span.exist && part.work.TryLock(): // the checkpoint covers rows that no longer exist
+		defer part.work.Unlock()
+		part.dropCheckpoint()
 		return true
 	}
 	return false
@@ -92,55 +92,55 @@ func (k *Partition) canReplay(st *clusterview.State, span keySpan) bool {
 
 // loadCheckpoint replaces the index with the checkpoint, if the checkpoint has not been loaded yet
 // and covers more rows.
-func (k *Partition) loadCheckpoint() {
-	k.work.Lock()
-	defer k.work.Unlock()
-	file := k.Checkpoint()
-	if !file.pending || k.closed {
+func (part *Partition) loadCheckpoint() {
+	part.work.Lock()
+	defer part.work.Unlock()
+	file := part.Checkpoint()
+	if !file.pending || part.closed {
 		return
 	}
-	k.mu.Lock()
-	k.file.pending = false
-	k.mu.Unlock()
-	if k.Index().Next() >= file.End {
+	part.mu.Lock()
+	part.file.pending = false
+	part.mu.Unlock()
+	if part.Index().Next() >= file.End {
 		return
 	}
-	x, err := k.readCheckpoint()
-	if err == nil && x.First() > k.begin {
+	x, err := part.readCheckpoint()
+	if err == nil && x.First() > part.begin {
 		x.Close()
 		err = errors.New("cannot use the checkpoint of the primary key index: it is missing the first rows of the partition")
 	}
 	if err != nil {
-		k.env.Log.Warn("rebuilding primary key index from all rows", "table", k.def.Name, "partition", k.id.partition, "err", err)
-		k.dropCheckpoint()
+		part.env.Log.Warn("rebuilding primary key index from all rows", "table", part.def.Name, "partition", part.id.partition, "err", err)
+		part.dropCheckpoint()
 		return
 	}
-	x.Begin(k.begin)
-	k.mu.Lock()
-	old := k.x
-	k.x, k.file.Resumed = x, file.End
-	k.mu.Unlock()
+	x.Begin(part.begin)
+	part.mu.Lock()
+	old := part.x
+	part.x, part.file.Resumed = x, file.End
+	part.mu.Unlock()
 	old.Close()
 }
 
 // baseIndex returns a new index from the checkpoint if that ends at or before row, and an empty
 // index otherwise.
-func (k *Partition) baseIndex(row uint64) *upsert.Index {
-	if end := k.Checkpoint().End; end > 0 && end <= row {
-		x, err := k.readCheckpoint()
-		if err == nil && x.First() <= k.begin {
-			x.Begin(k.begin)
+func (part *Partition) baseIndex(row uint64) *upsert.Index {
+	if end := part.Checkpoint().End; end > 0 && end <= row {
+		x, err := part.readCheckpoint()
+		if err == nil && x.First() <= part.begin {
+			x.Begin(part.begin)
 			return x
 		}
 		if err == nil {
 			x.Close()
 		}
 	}
-	return upsert.New(*upsert.RuleOf(k.def), k.begin, k.find, k.owner.segments.Memory.Arena)
+	return upsert.New(*upsert.RuleOf(part.def), part.begin, part.find, part.owner.segments.Memory.Arena)
 }
 
-func (k *Partition) readCheckpoint() (*upsert.Index, error) {
-	f, err := k.env.FS.Open(k.CheckpointPath())
+func (part *Partition) readCheckpoint() (*upsert.Index, error) {
+	f, err := part.env.FS.Open(part.CheckpointPath())
 	if err != nil {
 		return nil, err
 	}
@@ -149,35 +149,35 @@ func (k *Partition) readCheckpoint() (*upsert.Index, error) {
 	if err != nil {
 		return nil, err
 	}
-	return upsert.Restore(bufio.NewReaderSize(io.NewSectionReader(f, 0, size), 1<<20), *upsert.RuleOf(k.def), k.find, k.owner.segments.Memory.Arena)
+	return upsert.Restore(bufio.NewReaderSize(io.NewSectionReader(f, 0, size), 1<<20), *upsert.RuleOf(part.def), part.find, part.owner.segments.Memory.Arena)
 }
 
-// dropCheckpoint deletes the checkpoint. The caller holds k.work.
-func (k *Partition) dropCheckpoint() {
-	k.mu.Lock()
-	had := k.file.End > 0 || !k.file.known
-	k.file = CheckpointInfo{known: true}
-	k.mu.Unlock()
+// dropCheckpoint deletes the checkpoint. The caller holds part.work.
+func (part *Partition) dropCheckpoint() {
+	part.mu.Lock()
+	had := part.file.End > 0 || !part.file.known
+	part.file = CheckpointInfo{known: true}
+	part.mu.Unlock()
 	if had {
-		_ = k.env.FS.Remove(k.CheckpointPath()) // best effort: a checkpoint is validated when loaded
+		_ = part.env.FS.Remove(part.CheckpointPath()) // best effort: a checkpoint is validated when loaded
 	}
 }
 
 // checkpointDue reports whether a checkpoint should be written at row end.
-func (k *Partition) checkpointDue(end uint64) bool {
-	file := k.Checkpoint()
-	from := max(file.End, k.id.firstSeq())
-	if file.pending && k.Index().Next() < file.End || end <= file.tried || end < from+CheckpointRows {
+func (part *Partition) checkpointDue(end uint64) bool {
+	file := part.Checkpoint()
+	from := max(file.End, part.id.firstSeq())
+	if file.pending && part.Index().Next() < file.End || end <= file.tried || end < from+CheckpointRows {
 		return false
 	}
-	x := k.Index()
+	x := part.Index()
 	return x.Next() >= end && end-from >= uint64(x.Stats().Keys/checkpointKeyRatio)
 }
 
 // writeCheckpoint saves the index as of row end, which is a segment boundary.
-func (k *Partition) writeCheckpoint(ctx context.Context, end uint64) error {
-	fs, path := k.env.FS, k.CheckpointPath()
-	if err := fs.MkdirAll(k.env.KeysDir()); err != nil {
+func (part *Partition) writeCheckpoint(ctx context.Context, end uint64) error {
+	fs, path := part.env.FS, part.CheckpointPath()
+	if err := fs.MkdirAll(part.env.KeysDir()); err != nil {
 		return err
 	}
 	f, err := fs.Create(path + ".tmp")
@@ -185,7 +185,7 @@ func (k *Partition) writeCheckpoint(ctx context.Context, end uint64) error {
 		return err
 	}
 	w := bufio.NewWriterSize(&contextWriter{ctx, f}, 1<<20)
-	err = k.Index().Save(w, end)
+	err = part.Index().Save(w, end)
 	if err == nil {
 		err = w.Flush()
 	}
@@ -201,10 +201,10 @@ func (k *Partition) writeCheckpoint(ctx context.Context, end uint64) error {
 	if err != nil && !moved {
 		return err
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.file.tried = end; !moved {
-		k.file.End = end
+	part.mu.Lock()
+	defer part.mu.Unlock()
+	if part.file.tried = end; !moved {
+		part.file.End = end
 	}
 	return nil
 }
@@ -229,8 +229,8 @@ func (s *Set) sweepCheckpoints(wanted map[partitionID]*Partition) {
 		return // no checkpoint has been written yet
 	}
 	here := map[string]bool{}
-	for _, k := range wanted {
-		here[k.checkpointName()] = true
+	for _, part := range wanted {
+		here[part.checkpointName()] = true
 	}
 	for _, name := range names {
 		if !here[strings.TrimSuffix(name, ".tmp")] {

@@ -37,8 +37,8 @@ const (
 
 // Apply adds the rows of a segment to index x, skipping the rows that the cluster state marks as
 // deleted.
-func (k *Partition) Apply(x *upsert.Index, seg segment.Segment, at time.Time) error {
-	sets := k.env.View.State().Segment(k.id.table, seg.Metadata().Name).GetDead()
+func (part *Partition) Apply(x *upsert.Index, seg segment.Segment, at time.Time) error {
+	sets := part.env.View.State().Segment(part.id.table, seg.Metadata().Name).GetDeleteBitmaps()
 	if len(sets) == 0 {
 		return x.IndexRows(seg, at)
 	}
@@ -52,19 +52,19 @@ func (k *Partition) Apply(x *upsert.Index, seg segment.Segment, at time.Time) er
 // reconcileLateRows starts a task that marks late rows as deleted in the cluster state. A late row
 // lost to an earlier row with the same primary key. Once the segment with that earlier row is
 // deleted, a rebuilt index would make the unmarked late row visible.
-func (k *Partition) reconcileLateRows(t *clusterview.Table) {
-	first := firstVisibleRow(t, k.id.partition)
-	if first == 0 || time.Now().UnixMicro() < k.lateRowsDue.Load() || len(k.Index().Late(first, 1)) == 0 {
+func (part *Partition) reconcileLateRows(t *clusterview.Table) {
+	first := firstVisibleRow(t, part.id.partition)
+	if first == 0 || time.Now().UnixMicro() < part.lateRowsDue.Load() || len(part.Index().Late(first, 1)) == 0 {
 		return
 	}
-	k.env.StartTask(fmt.Sprintf("late rows of %s, partition %d", k.def.Name, k.id.partition), func(ctx context.Context) error {
-		x := k.Index()
+	part.env.StartTask(fmt.Sprintf("late rows of %s, partition %d", part.def.Name, part.id.partition), func(ctx context.Context) error {
+		x := part.Index()
 		rows := x.Late(first, lateRowsPerCommit)
-		if err := k.recordLateRows(ctx, rows); err != nil {
+		if err := part.recordLateRows(ctx, rows); err != nil {
 			return fmt.Errorf("could not record which rows arrived out of order: %w", err)
 		}
 		if x.UntrackLate(rows); len(rows) < lateRowsPerCommit {
-			k.lateRowsDue.Store(time.Now().Add(lateRowsInterval).UnixMicro())
+			part.lateRowsDue.Store(time.Now().Add(lateRowsInterval).UnixMicro())
 		}
 		return nil
 	})
@@ -83,14 +83,14 @@ func firstVisibleRow(t *clusterview.Table, partition uint32) uint64 {
 
 // recordLateRows marks rows, given as ascending sequence numbers, as deleted in the cluster state.
 // It skips rows that another replica has already marked.
-func (k *Partition) recordLateRows(ctx context.Context, rows []uint64) error {
-	st := k.env.View.State()
-	t := st.Tables[k.id.table]
+func (part *Partition) recordLateRows(ctx context.Context, rows []uint64) error {
+	st := part.env.View.State()
+	t := st.Tables[part.id.table]
 	if t == nil {
 		return nil
 	}
-	writes := &pb.TableWrites{TableId: k.id.table, KnownIndex: st.Index}
-	for seg := range t.From(k.id.partition, 0) {
+	writes := &pb.TableWrites{TableId: part.id.table, CatalogIndex: st.Index}
+	for seg := range t.From(part.id.partition, 0) {
 		from, _ := slices.BinarySearch(rows, seg.FirstSeq)
 		to := len(rows)
 		if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
@@ -99,7 +99,7 @@ func (k *Partition) recordLateRows(ctx context.Context, rows []uint64) error {
 		if from == to || !clusterstate.Visible(seg) {
 			continue
 		}
-		late, err := k.unrecorded(seg, rows[from:to])
+		late, err := part.unrecorded(seg, rows[from:to])
 		if err != nil {
 			return fmt.Errorf("segment %s: %w", seg.Name, err)
 		}
@@ -110,21 +110,21 @@ func (k *Partition) recordLateRows(ctx context.Context, rows []uint64) error {
 		if err != nil {
 			return err
 		}
-		writes.Dead = append(writes.Dead, &pb.DeadRows{Segment: seg.Name, Version: st.Index, Rows: raw})
+		writes.Deletes = append(writes.Deletes, &pb.SegmentRows{Segment: seg.Name, Version: st.Index, Rows: raw})
 	}
-	if len(writes.Dead) == 0 {
+	if len(writes.Deletes) == 0 {
 		return nil
 	}
 	commit := &pb.CommitWrites{Tables: []*pb.TableWrites{writes}}
-	_, err := k.env.Controller.Propose(ctx, &pb.Command{Key: uuid.NewString(), Body: &pb.Command_CommitWrites{CommitWrites: commit}})
+	_, err := part.env.Controller.Propose(ctx, &pb.Command{Key: uuid.NewString(), Body: &pb.Command_CommitWrites{CommitWrites: commit}})
 	return err
 }
 
 // unrecorded returns the subset of rows that seg still stores and that the cluster state does not
 // yet mark as deleted. The result holds offsets from the segment's first sequence number.
-func (k *Partition) unrecorded(seg *pb.Segment, rows []uint64) (*roaring.Bitmap, error) {
+func (part *Partition) unrecorded(seg *pb.Segment, rows []uint64) (*roaring.Bitmap, error) {
 	if seg.Purged > 0 {
-		files, _, err := k.owner.segments.Acquire([]string{seg.Name}, nil)
+		files, _, err := part.owner.segments.Acquire([]string{seg.Name}, nil)
 		if err != nil {
 			return nil, err
 		}
@@ -133,7 +133,7 @@ func (k *Partition) unrecorded(seg *pb.Segment, rows []uint64) (*roaring.Bitmap,
 			return nil, err
 		}
 	}
-	recorded, err := clusterstate.UnionDeleteBitmaps(seg.Dead)
+	recorded, err := clusterstate.UnionDeleteBitmaps(seg.DeleteBitmaps)
 	if err != nil {
 		return nil, err
 	}

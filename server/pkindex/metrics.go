@@ -32,9 +32,9 @@ func (m *keyMetrics) Describe(ch chan<- *prometheus.Desc) {
 // Collect implements prometheus.Collector.
 func (m *keyMetrics) Collect(ch chan<- prometheus.Metric) {
 	sums := map[string]upsert.Stats{}
-	for _, k := range m.s.All() {
-		at, of := sums[k.def.Name], k.Index().Stats()
-		sums[k.def.Name] = upsert.Stats{Keys: at.Keys + of.Keys, KeyBytes: at.KeyBytes + of.KeyBytes, Bytes: at.Bytes + of.Bytes}
+	for _, part := range m.s.All() {
+		at, of := sums[part.def.Name], part.Index().Stats()
+		sums[part.def.Name] = upsert.Stats{Keys: at.Keys + of.Keys, KeyBytes: at.KeyBytes + of.KeyBytes, Bytes: at.Bytes + of.Bytes}
 	}
 	for table, s := range sums {
 		ch <- prometheus.MustNewConstMetric(m.keys, prometheus.GaugeValue, float64(s.Keys), table)

@@ -64,57 +64,57 @@ type keyPart struct {
 }
 
 // Unpin releases the pin that Set.Attach took for a handle.
-func (k *Partition) Unpin() { k.pins.Add(-1) }
+func (part *Partition) Unpin() { part.pins.Add(-1) }
 
 // Index returns the current index. A rebuild can replace and close it at any time.
-func (k *Partition) Index() *upsert.Index {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return k.x
+func (part *Partition) Index() *upsert.Index {
+	part.mu.Lock()
+	defer part.mu.Unlock()
+	return part.x
 }
 
 // LockIndex returns the current index and prevents other goroutines from advancing or replacing it
 // until UnlockIndex.
-func (k *Partition) LockIndex() *upsert.Index {
-	k.work.Lock()
-	return k.Index()
+func (part *Partition) LockIndex() *upsert.Index {
+	part.work.Lock()
+	return part.Index()
 }
 
 // UnlockIndex releases the lock of LockIndex.
-func (k *Partition) UnlockIndex() { k.work.Unlock() }
+func (part *Partition) UnlockIndex() { part.work.Unlock() }
 
-// reset replaces the index with an empty one. The caller holds k.work.
-func (k *Partition) reset() {
-	if k.closed {
+// reset replaces the index with an empty one. The caller holds part.work.
+func (part *Partition) reset() {
+	if part.closed {
 		return
 	}
-	next := upsert.New(*upsert.RuleOf(k.def), k.begin, k.find, k.owner.segments.Memory.Arena)
-	k.mu.Lock()
-	old := k.x
-	k.x, k.file.pending = next, k.file.End > 0
-	k.mu.Unlock()
-	// Close outside k.mu to avoid a deadlock: the index calls find, which takes k.mu, while it
-	// holds its own lock.
+	next := upsert.New(*upsert.RuleOf(part.def), part.begin, part.find, part.owner.segments.Memory.Arena)
+	part.mu.Lock()
+	old := part.x
+	part.x, part.file.pending = next, part.file.End > 0
+	part.mu.Unlock()
+	// Close outside part.mu to avoid a deadlock: the index calls find, which takes part.mu, while
+	// it holds its own lock.
 	old.Close()
 }
 
 // Covers reports whether the index has all rows of an ended segment, or all rows before a consuming
 // one.
-func (k *Partition) Covers(seg *pb.Segment) bool {
+func (part *Partition) Covers(seg *pb.Segment) bool {
 	end := seg.FirstSeq
 	if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
 		end += clusterstate.SeqCount(seg)
 	}
-	return k.Index().Next() >= end
+	return part.Index().Next() >= end
 }
 
 // find returns the local segment that covers a row. It implements upsert.Find.
-func (k *Partition) find(row uint64) segment.Segment {
+func (part *Partition) find(row uint64) segment.Segment {
 	for range 2 {
-		k.mu.Lock()
-		parts := k.parts
-		k.mu.Unlock()
-		t := k.env.View.State().Tables[k.id.table]
+		part.mu.Lock()
+		parts := part.parts
+		part.mu.Unlock()
+		t := part.env.View.State().Tables[part.id.table]
 		for i := upperPart(parts, row); i >= 0; i-- {
 			seg, ok := parts[i].h.Acquire()
 			if !ok {
@@ -126,7 +126,7 @@ func (k *Partition) find(row uint64) segment.Segment {
 			}
 			seg.Release()
 		}
-		k.refreshParts()
+		part.refreshParts()
 	}
 	return nil
 }
@@ -144,10 +144,10 @@ func upperPart(parts []keyPart, row uint64) int {
 }
 
 // refreshParts lists the partition's local segments. It may run under the index's lock.
-func (k *Partition) refreshParts() {
+func (part *Partition) refreshParts() {
 	var parts []keyPart
-	for _, h := range k.owner.segments.All() {
-		if h.TableID != k.id.table || h.Partition != k.id.partition {
+	for _, h := range part.owner.segments.All() {
+		if h.TableID != part.id.table || h.Partition != part.id.partition {
 			continue
 		}
 		if seg, ok := h.Acquire(); ok {
@@ -156,17 +156,17 @@ func (k *Partition) refreshParts() {
 		}
 	}
 	slices.SortStableFunc(parts, func(a, b keyPart) int { return cmp.Compare(a.first, b.first) })
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.parts = parts
+	part.mu.Lock()
+	defer part.mu.Unlock()
+	part.parts = parts
 }
 
 // evictDropped evicts the index's cached data for segments that are no longer local.
-func (k *Partition) evictDropped() {
-	k.refreshParts()
-	k.mu.Lock()
-	x, parts := k.x, k.parts
-	k.mu.Unlock()
+func (part *Partition) evictDropped() {
+	part.refreshParts()
+	part.mu.Lock()
+	x, parts := part.x, part.parts
+	part.mu.Unlock()
 	x.PruneMasks(func(name string) bool {
 		return slices.ContainsFunc(parts, func(p keyPart) bool { return p.h.Name == name })
 	})
@@ -174,37 +174,37 @@ func (k *Partition) evictDropped() {
 
 // CatchUp indexes the rows before end, stopping early at a segment that is not local yet. An error
 // other than cancellation resets the index.
-func (k *Partition) CatchUp(ctx context.Context, end uint64) error {
-	k.work.Lock()
-	defer k.work.Unlock()
-	err := k.advance(ctx, k.Index(), end)
+func (part *Partition) CatchUp(ctx context.Context, end uint64) error {
+	part.work.Lock()
+	defer part.work.Unlock()
+	err := part.advance(ctx, part.Index(), end)
 	if err != nil && ctx.Err() == nil {
-		k.dropCheckpoint()
-		k.reset() // the failed segment may be partly applied
-		return fmt.Errorf("primary key index of table %q, partition %d: %w", k.def.Name, k.id.partition, err)
+		part.dropCheckpoint()
+		part.reset() // the failed segment may be partly applied
+		return fmt.Errorf("primary key index of table %q, partition %d: %w", part.def.Name, part.id.partition, err)
 	}
 	return err
 }
 
 // advance applies the local rows before end to x.
-func (k *Partition) advance(ctx context.Context, x *upsert.Index, end uint64) error {
+func (part *Partition) advance(ctx context.Context, x *upsert.Index, end uint64) error {
 	for next := x.Next(); next < end; next = x.Next() {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		seg := k.find(next)
+		seg := part.find(next)
 		if seg == nil {
-			if after := k.skipGap(next); after > next {
+			if after := part.skipGap(next); after > next {
 				x.Skip(after)
 				continue
 			}
 			return nil // the segment is not loaded yet
 		}
-		err := segment.Guard(func() error { return k.Apply(x, seg, k.arrivalTime(seg)) })
+		err := segment.Guard(func() error { return part.Apply(x, seg, part.arrivalTime(seg)) })
 		if errors.Is(err, segment.ErrCorrupt) {
-			k.owner.onCorrupt([]segment.Segment{seg}, err)
+			part.owner.onCorrupt([]segment.Segment{seg}, err)
 		}
-		behind := purgedEnd(k.env.View.State().Tables[k.id.table], seg.Metadata())
+		behind := purgedEnd(part.env.View.State().Tables[part.id.table], seg.Metadata())
 		seg.Release()
 		if err != nil {
 			return err
@@ -216,13 +216,13 @@ func (k *Partition) advance(ctx context.Context, x *upsert.Index, end uint64) er
 
 // skipGap returns the first row at or after row that exists or may still arrive. A partition has a
 // gap where an operator abandoned a lost segment.
-func (k *Partition) skipGap(row uint64) uint64 {
-	t := k.env.View.State().Tables[k.id.table]
+func (part *Partition) skipGap(row uint64) uint64 {
+	t := part.env.View.State().Tables[part.id.table]
 	if t == nil {
 		return row
 	}
 	after := uint64(math.MaxUint64)
-	for seg := range t.From(k.id.partition, 0) {
+	for seg := range t.From(part.id.partition, 0) {
 		switch {
 		case seg.Staged:
 		case seg.FirstSeq > row:
@@ -240,8 +240,8 @@ func (k *Partition) skipGap(row uint64) uint64 {
 // arrivalTime returns the time to record for a segment's rows in the index's undo log, or zero if
 // the rows are older than the undo retention. Unless it returns zero, it also trims expired entries
 // from the undo log.
-func (k *Partition) arrivalTime(seg segment.Segment) time.Time {
-	now, keep := time.Now(), upsert.UndoRetention(k.def)
+func (part *Partition) arrivalTime(seg segment.Segment) time.Time {
+	now, keep := time.Now(), upsert.UndoRetention(part.def)
 	at := now
 	if sealed := seg.Metadata().SealedMicros; sealed > 0 {
 		at = time.UnixMicro(sealed)
@@ -249,66 +249,66 @@ func (k *Partition) arrivalTime(seg segment.Segment) time.Time {
 	if now.Sub(at) > keep {
 		return time.Time{}
 	}
-	k.Index().TrimUndoLog(now.Add(-keep))
+	part.Index().TrimUndoLog(now.Add(-keep))
 	return at
 }
 
-// TryAdvance indexes the rows that a consumer has just published. It does nothing if k is nil, or
-// the index is busy or lacks earlier segments.
-func (k *Partition) TryAdvance(live *mutable.Segment) {
-	if k == nil || !k.work.TryLock() {
+// TryAdvance indexes the rows that a consumer has just published. It does nothing if part is nil,
+// or the index is busy or lacks earlier segments.
+func (part *Partition) TryAdvance(live *mutable.Segment) {
+	if part == nil || !part.work.TryLock() {
 		return
 	}
-	defer k.work.Unlock()
+	defer part.work.Unlock()
 	view := live.Snapshot()
 	defer view.Release()
-	x := k.Index()
+	x := part.Index()
 	if x.Next() < view.Metadata().FirstSeq {
 		return
 	}
-	if err := k.Apply(x, view, k.arrivalTime(view)); err != nil && !k.closed {
-		k.env.Log.Warn("rebuilding primary key index", "table", k.def.Name, "partition", k.id.partition, "err", err)
-		k.dropCheckpoint()
-		k.reset()
+	if err := part.Apply(x, view, part.arrivalTime(view)); err != nil && !part.closed {
+		part.env.Log.Warn("rebuilding primary key index", "table", part.def.Name, "partition", part.id.partition, "err", err)
+		part.dropCheckpoint()
+		part.reset()
 	}
 }
 
 // RewindTo resets the index if it already includes rows at or after row, where a consumer is about
-// to append. The rows that the consumer rereads may differ from the indexed ones. k may be nil.
-func (k *Partition) RewindTo(row uint64) {
-	if k == nil || k.Index().Next() <= row {
+// to append. The rows that the consumer rereads may differ from the indexed ones. part may be nil.
+func (part *Partition) RewindTo(row uint64) {
+	if part == nil || part.Index().Next() <= row {
 		return
 	}
-	k.work.Lock()
-	defer k.work.Unlock()
-	if k.Index().Next() > row {
-		k.reset()
+	part.work.Lock()
+	defer part.work.Unlock()
+	if part.Index().Next() > row {
+		part.reset()
 	}
 }
 
 // setFirstRow updates the partition's first row. It advances when rows expire. It moves back when
 // older segments arrive on this server, which resets the index.
-func (k *Partition) setFirstRow(row uint64) {
-	if !k.work.TryLock() {
+func (part *Partition) setFirstRow(row uint64) {
+	if !part.work.TryLock() {
 		return // the next reconcile pass retries
 	}
-	defer k.work.Unlock()
-	earlier := row < k.begin
-	if k.begin = row; earlier {
-		k.reset()
+	defer part.work.Unlock()
+	earlier := row < part.begin
+	if part.begin = row; earlier {
+		part.reset()
 	}
-	k.Index().Begin(row)
+	part.Index().Begin(row)
 }
 
 // ErrBehind is returned when a partial upsert needs rows that are not indexed yet.
 var ErrBehind = errors.New("cannot apply partial upserts until the primary key index has caught up")
 
 // IndexBefore builds a separate index of exactly the rows before row. The caller must close it.
-func (k *Partition) IndexBefore(ctx context.Context, row uint64) (*upsert.Index, error) {
-	k.work.Lock()
-	defer k.work.Unlock()
-	x := k.baseIndex(row)
-	err := k.advance(ctx, x, row)
+func (part *Partition) IndexBefore(ctx context.Context, row uint64) (*upsert.Index, error) {
+	part.work.Lock()
+	defer part.work.Unlock()
+	x := part.baseIndex(row)
+	err := part.advance(ctx, x, row)
 	if err == nil && x.Next() != row {
 		err = fmt.Errorf("%w: indexed up to row %d of %d", ErrBehind, x.Next(), row)
 	}
@@ -320,6 +320,6 @@ func (k *Partition) IndexBefore(ctx context.Context, row uint64) (*upsert.Index,
 }
 
 // NotReadyError returns the error for a fragment that needs rows that are not indexed yet.
-func (k *Partition) NotReadyError(segments []string) error {
-	return &segstore.MissingError{Segments: segments, Reason: fmt.Sprintf("partition %d of table %q is still building its primary key index", k.id.partition, k.def.Name)}
+func (part *Partition) NotReadyError(segments []string) error {
+	return &segstore.MissingError{Segments: segments, Reason: fmt.Sprintf("partition %d of table %q is still building its primary key index", part.id.partition, part.def.Name)}
 }

@@ -20,26 +20,26 @@ func newPartition(t *testing.T) (*Partition, *mutable.Segment) {
 }
 
 func TestRowsAreIndexedInOrder(t *testing.T) {
-	k, live := newPartition(t)
+	part, live := newPartition(t)
 	check := func(when string, want uint64) {
 		t.Helper()
-		if got := k.Index().Next(); got != want {
+		if got := part.Index().Next(); got != want {
 			t.Fatalf("%s: indexed %d rows, want %d", when, got, want)
 		}
 	}
-	k.TryAdvance(live)
+	part.TryAdvance(live)
 	check("without the first segment", 0)
-	if err := k.CatchUp(t.Context(), 3); err != nil {
+	if err := part.CatchUp(t.Context(), 3); err != nil {
 		t.Fatal(err)
 	}
-	k.LockIndex()
-	k.TryAdvance(live)
-	k.UnlockIndex()
+	part.LockIndex()
+	part.TryAdvance(live)
+	part.UnlockIndex()
 	check("while locked", 3)
-	k.TryAdvance(live)
-	k.RewindTo(5)
+	part.TryAdvance(live)
+	part.RewindTo(5)
 	check("after a consumer resumed at the end", 5)
-	k.RewindTo(4)
+	part.RewindTo(4)
 	check("after a consumer rewound", 0)
 }
 
@@ -49,8 +49,8 @@ func TestAppendOnlyTableHasNoIndex(t *testing.T) {
 	env, segments := instancetest.NewEnv(t, "a", instancetest.Table("")), segstore.NewSet()
 	instancetest.Consuming(t, env, segments, "s", 9)
 	h := segments.Get("s")
-	k := NewSet(env, segments, nil).Attach(h, env.View.State().Tables[instancetest.TableID].Def)
-	if k != nil || !h.Indexed(&pb.Segment{FirstSeq: 9}) {
+	part := NewSet(env, segments, nil).Attach(h, env.View.State().Tables[instancetest.TableID].Def)
+	if part != nil || !h.Indexed(&pb.Segment{FirstSeq: 9}) {
 		t.Error("the segment waits for a primary-key index")
 	}
 }

@@ -66,43 +66,43 @@ func ReplacedByPurge(t *clusterview.Table, m *segment.Metadata) bool {
 
 // rebuildAfterPurge replaces the index with one that lacks the purged rows. Rows before sealed are
 // immutable, so they are indexed without blocking consumers and queries.
-func (k *Partition) rebuildAfterPurge(ctx context.Context, sealed, purged uint64) error {
-	k.work.Lock()
-	x := upsert.New(*upsert.RuleOf(k.def), k.begin, k.find, k.owner.segments.Memory.Arena)
-	k.work.Unlock()
+func (part *Partition) rebuildAfterPurge(ctx context.Context, sealed, purged uint64) error {
+	part.work.Lock()
+	x := upsert.New(*upsert.RuleOf(part.def), part.begin, part.find, part.owner.segments.Memory.Arena)
+	part.work.Unlock()
 	defer func() { x.Close() }() // closes the old index after a successful swap
-	if err := k.advance(ctx, x, sealed); err != nil {
+	if err := part.advance(ctx, x, sealed); err != nil {
 		return err
 	}
-	k.work.Lock()
-	defer k.work.Unlock()
-	if k.closed {
+	part.work.Lock()
+	defer part.work.Unlock()
+	if part.closed {
 		return nil
 	}
-	old := k.Index()
-	x.Begin(k.begin)
-	if err := k.advance(ctx, x, old.Next()); err != nil {
+	old := part.Index()
+	x.Begin(part.begin)
+	if err := part.advance(ctx, x, old.Next()); err != nil {
 		return err
 	}
-	if x.Next() < old.Next() || x.First() > k.begin {
-		return fmt.Errorf("primary key index of table %q, partition %d: its segments changed while they were being read", k.def.Name, k.id.partition)
+	if x.Next() < old.Next() || x.First() > part.begin {
+		return fmt.Errorf("primary key index of table %q, partition %d: its segments changed while they were being read", part.def.Name, part.id.partition)
 	}
-	for _, path := range []string{k.CheckpointPath(), k.CheckpointPath() + ".tmp"} {
-		if err := k.env.FS.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	for _, path := range []string{part.CheckpointPath(), part.CheckpointPath() + ".tmp"} {
+		if err := part.env.FS.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return instance.StepFailed(metrics.StepDelete, err)
 		}
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.x, k.file, x = x, CheckpointInfo{known: true}, old
-	k.purged.Store(purged)
+	part.mu.Lock()
+	defer part.mu.Unlock()
+	part.x, part.file, x = x, CheckpointInfo{known: true}, old
+	part.purged.Store(purged)
 	return nil
 }
 
 // PurgesApplied reports whether every index reflects the latest purge of its partition.
 func (s *Set) PurgesApplied(st *clusterview.State) bool {
-	for _, k := range s.All() {
-		if k.purged.Load() < purgedIndex(st.Tables[k.id.table], k.id.partition) {
+	for _, part := range s.All() {
+		if part.purged.Load() < purgedIndex(st.Tables[part.id.table], part.id.partition) {
 			return false
 		}
 	}

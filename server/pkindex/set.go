@@ -70,21 +70,21 @@ func NewSet(env *instance.Env, set *segstore.Set, onCorrupt func([]segment.Segme
 // Attach links a new handle to its partition's index and returns that index, or nil if table t has
 // none. The index stays open until the handle is dropped.
 func (s *Set) Attach(h *segstore.Handle, t *schema.Table) *Partition {
-	k := s.pin(t, h.Partition)
-	if k != nil {
-		h.Keys = k
+	part := s.pin(t, h.Partition)
+	if part != nil {
+		h.Keys = part
 	}
-	return k
+	return part
 }
 
 // ForPartition returns a partition's index, creating it if necessary. It returns nil unless t is an
 // upsert or dedup table.
 func (s *Set) ForPartition(t *schema.Table, partition uint32) *Partition {
-	k := s.pin(t, partition)
-	if k != nil {
-		k.Unpin()
+	part := s.pin(t, partition)
+	if part != nil {
+		part.Unpin()
 	}
-	return k
+	return part
 }
 
 // pin is like ForPartition, but keeps the index open until the caller calls Unpin.
@@ -99,18 +99,18 @@ func (s *Set) pin(t *schema.Table, partition uint32) *Partition {
 	id := partitionID{t.ID, partition}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	k := s.m[id]
-	if k == nil {
-		k = &Partition{env: s.env, owner: s, id: id, def: t, begin: id.firstSeq()}
-		k.purged.Store(purgedIndex(s.env.View.State().Tables[t.ID], partition))
-		k.x = upsert.New(*rule, k.begin, k.find, k.owner.segments.Memory.Arena)
+	part := s.m[id]
+	if part == nil {
+		part = &Partition{env: s.env, owner: s, id: id, def: t, begin: id.firstSeq()}
+		part.purged.Store(purgedIndex(s.env.View.State().Tables[t.ID], partition))
+		part.x = upsert.New(*rule, part.begin, part.find, part.owner.segments.Memory.Arena)
 		if s.m == nil {
 			s.m = map[partitionID]*Partition{}
 		}
-		s.m[id] = k
+		s.m[id] = part
 	}
-	k.pins.Add(1)
-	return k
+	part.pins.Add(1)
+	return part
 }
 
 // Reconcile schedules the indexing of local sealed rows and closes the indexes of unassigned
@@ -122,17 +122,17 @@ func (s *Set) Reconcile(st *clusterview.State) {
 			continue
 		}
 		for partition, span := range s.spans(t) {
-			k := s.ForPartition(t.Def, partition)
-			if k == nil {
+			part := s.ForPartition(t.Def, partition)
+			if part == nil {
 				continue
 			}
-			wanted[k.id] = k
-			if k.setFirstRow(span.first); k.seen != t {
-				k.seen = t
-				k.evictDropped()
+			wanted[part.id] = part
+			if part.setFirstRow(span.first); part.seen != t {
+				part.seen = t
+				part.evictDropped()
 			}
-			s.scheduleWork(st, k, span, purgedIndex(t, partition))
-			k.reconcileLateRows(t)
+			s.scheduleWork(st, part, span, purgedIndex(t, partition))
+			part.reconcileLateRows(t)
 		}
 	}
 	if gone := s.retain(wanted); st.Synced && (gone || !s.swept) {
@@ -142,27 +142,27 @@ func (s *Set) Reconcile(st *clusterview.State) {
 }
 
 // scheduleWork starts an index's next task, if any: replay, rebuild after a purge, or checkpoint.
-func (s *Set) scheduleWork(st *clusterview.State, k *Partition, span keySpan, purged uint64) {
+func (s *Set) scheduleWork(st *clusterview.State, part *Partition, span keySpan, purged uint64) {
 	var do func(ctx context.Context) error
 	switch {
-	case k.Index().Next() < span.end && k.canReplay(st, span):
+	case part.Index().Next() < span.end && part.canReplay(st, span):
 		do = func(ctx context.Context) error {
-			k.loadCheckpoint()
-			return k.CatchUp(ctx, span.end)
+			part.loadCheckpoint()
+			return part.CatchUp(ctx, span.end)
 		}
-	case k.purged.Load() < purged:
+	case part.purged.Load() < purged:
 		if span.end < span.exist { // postpone the rebuild until all sealed segments are loaded
 			return
 		}
-		do = func(ctx context.Context) error { return k.rebuildAfterPurge(ctx, span.end, purged) }
-	case k.checkpointDue(span.end):
+		do = func(ctx context.Context) error { return part.rebuildAfterPurge(ctx, span.end, purged) }
+	case part.checkpointDue(span.end):
 		do = func(ctx context.Context) error {
-			return instance.StepFailed(metrics.StepPersist, k.writeCheckpoint(ctx, span.end))
+			return instance.StepFailed(metrics.StepPersist, part.writeCheckpoint(ctx, span.end))
 		}
 	default:
 		return
 	}
-	s.env.StartTask(fmt.Sprintf("keys of %s, partition %d", k.def.Name, k.id.partition), func(ctx context.Context) error {
+	s.env.StartTask(fmt.Sprintf("keys of %s, partition %d", part.def.Name, part.id.partition), func(ctx context.Context) error {
 		release, err := instance.AcquireSlot(ctx, s.keySlots)
 		if err != nil {
 			return err
@@ -207,11 +207,11 @@ func (s *Set) spans(t *clusterview.Table) map[uint32]keySpan {
 func (s *Set) retain(wanted map[partitionID]*Partition) (gone bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for id, k := range s.m {
-		if wanted[id] == nil && k.pins.Load() == 0 && k.work.TryLock() {
-			k.closed, gone = true, true
-			k.Index().Close()
-			k.work.Unlock()
+	for id, part := range s.m {
+		if wanted[id] == nil && part.pins.Load() == 0 && part.work.TryLock() {
+			part.closed, gone = true, true
+			part.Index().Close()
+			part.work.Unlock()
 			delete(s.m, id)
 		}
 	}
@@ -223,8 +223,8 @@ func (s *Set) Close() { s.retain(nil) }
 
 // bytes returns the memory that the indexes of this server hold.
 func (s *Set) bytes() (n int64) {
-	for _, k := range s.All() {
-		n += k.Index().Stats().Bytes
+	for _, part := range s.All() {
+		n += part.Index().Stats().Bytes
 	}
 	return n
 }
@@ -233,8 +233,8 @@ func (s *Set) bytes() (n int64) {
 func (s *Set) All() (out []*Partition) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, k := range s.m {
-		out = append(out, k)
+	for _, part := range s.m {
+		out = append(out, part)
 	}
 	return out
 }

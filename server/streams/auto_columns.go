@@ -45,7 +45,7 @@ func (t *Table) AddUnknownColumns(s *schema.Schema, out *ingest.Decoded) {
 			return err
 		}
 		change := &pb.ChangeTable{TableId: def.ID, ExpectedVersion: def.Version, SchemaJson: doc, Change: "columns added for unknown fields"}
-		_, err = t.env.Controller.Define(ctx, &pb.DefineRequest{
+		_, err = t.env.Controller.ApplyDDL(ctx, &pb.ApplyDDLRequest{
 			ProtocolVersion: api.ProtocolVersion, Commands: []*pb.Command{{Body: &pb.Command_ChangeTable{ChangeTable: change}}},
 		})
 		if errors.Is(err, api.ErrConflict) || errors.Is(err, api.ErrNotFound) { // changed or dropped concurrently

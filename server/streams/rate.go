@@ -12,15 +12,15 @@ type RateLimiter struct {
 }
 
 // Add accounts for n records at a limit of rate records per second. Zero means unlimited.
-func (p *RateLimiter) Add(now time.Time, n int, rate float64) {
+func (l *RateLimiter) Add(now time.Time, n int, rate float64) {
 	if rate <= 0 {
-		p.Next = time.Time{}
+		l.Next = time.Time{}
 		return
 	}
-	if p.Next.Before(now) {
-		p.Next = now
+	if l.Next.Before(now) {
+		l.Next = now
 	}
-	p.Next = p.Next.Add(time.Duration(float64(n) / rate * float64(time.Second)))
+	l.Next = l.Next.Add(time.Duration(float64(n) / rate * float64(time.Second)))
 }
 
 // RateMeter is an exponentially weighted moving rate over about ten seconds. It corrects for

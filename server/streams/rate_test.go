@@ -25,11 +25,11 @@ func TestRateMeterBegins(t *testing.T) {
 
 func TestRateLimiter(t *testing.T) {
 	now := time.Unix(1000, 0)
-	var p RateLimiter
+	var l RateLimiter
 	f := func(n int, rate float64, want time.Duration) {
 		t.Helper()
-		p.Add(now, n, rate)
-		if got := max(p.Next.Sub(now), 0); got != want {
+		l.Add(now, n, rate)
+		if got := max(l.Next.Sub(now), 0); got != want {
 			t.Errorf("%d records at %v a second: %v to wait, want %v", n, rate, got, want)
 		}
 	}

@@ -103,12 +103,12 @@ func (c *compiler) fail(where string, err error) {
 
 // readRules parses the expressions and returns the filter, nil for none.
 func (c *compiler) readRules() *rule {
-	n := &c.cfg.Ingestion
-	for _, t := range n.Transforms {
-		c.add(&rule{where: "ingestionConfig.transformConfigs", name: t.Column, dialect: fn.Pinot}, t.Expression, n.ExpressionNames)
+	ing := &c.cfg.Ingestion
+	for _, t := range ing.Transforms {
+		c.add(&rule{where: "ingestionConfig.transformConfigs", name: t.Column, dialect: fn.Pinot}, t.Expression, ing.ExpressionNames)
 	}
-	for _, a := range n.Aggregations {
-		c.add(&rule{where: "ingestionConfig.aggregationConfigs", name: a.Column, dialect: fn.Pinot, always: true}, a.Expression, n.ExpressionNames)
+	for _, a := range ing.Aggregations {
+		c.add(&rule{where: "ingestionConfig.aggregationConfigs", name: a.Column, dialect: fn.Pinot, always: true}, a.Expression, ing.ExpressionNames)
 	}
 	for i := range c.schema.Fields {
 		switch f := &c.schema.Fields[i]; {
@@ -119,10 +119,10 @@ func (c *compiler) readRules() *rule {
 			c.add(&rule{where: "generated column", name: f.Name, dialect: fn.Postgres, always: true}, f.Computed, c.schema.ExpressionNames)
 		}
 	}
-	if n.Filter == "" {
+	if ing.Filter == "" {
 		return nil
 	}
-	return c.add(&rule{where: "ingestionConfig.filterConfig.filterFunction", dialect: fn.Pinot}, n.Filter, n.ExpressionNames)
+	return c.add(&rule{where: "ingestionConfig.filterConfig.filterFunction", dialect: fn.Pinot}, ing.Filter, ing.ExpressionNames)
 }
 
 // add parses a rule. renames maps the column names in its text to the current ones.
@@ -389,7 +389,7 @@ func (c *compiler) computed(f schema.Field, s *step) *value {
 		s.to.level = max(s.to.level, in.level)
 	}
 	s.fill = c.filler(f)
-	s.lenient, s.anyText = c.opt.LenientFor(&f), f.Type == schema.Text && f.MaxLength == 0
+	s.lenient, s.anyText = c.opt.ContinueOnErrorFor(&f), f.Type == schema.Text && f.MaxLength == 0
 	l := c.p.levels[s.to.level]
 	l.steps, l.values = append(l.steps, s), append(l.values, s.to)
 	return s.to

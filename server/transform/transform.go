@@ -50,8 +50,8 @@ func withRules(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options) de
 
 // needsPipeline reports whether the table requires a pipeline in addition to a decoder.
 func needsPipeline(cfg *schema.TableConfig, s *schema.Schema, streamed bool) bool {
-	n := &cfg.Ingestion
-	return len(n.Transforms)+len(n.Aggregations)+len(n.Privacy) > 0 || n.Filter != "" || n.Complex != nil || streamed && cfg.ReadsChanges() ||
+	ing := &cfg.Ingestion
+	return len(ing.Transforms)+len(ing.Aggregations)+len(ing.Privacy) > 0 || ing.Filter != "" || ing.Complex != nil || streamed && cfg.ReadsChanges() ||
 		slices.ContainsFunc(s.Fields, func(f schema.Field) bool {
 			key, _ := recordKey(&f)
 			return f.Transform != "" || f.RoundsTimes() || generates(cfg, &f, streamed) || streamed && schema.IsRecordPart(key)

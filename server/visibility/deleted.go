@@ -25,19 +25,19 @@ type deletedFilter struct {
 	segments *segstore.Set
 }
 
-func (s *deletedFilter) Apply(_ context.Context, in Scan) (_ Scan, err error) {
-	in.Segments, err = s.maskDeleted(in.Fragment, in.Segments)
+func (df *deletedFilter) Apply(_ context.Context, in Scan) (_ Scan, err error) {
+	in.Segments, err = df.maskDeleted(in.Fragment, in.Segments)
 	return in, err
 }
 
 // maskDeleted hides the rows that were deleted as of the Raft log index at which the fragment was
 // planned, and the rows that the fragment's own transaction has deleted. A query therefore sees an
 // UPDATE in all segments or in none.
-func (s *deletedFilter) maskDeleted(f *plan.Fragment, segs []segment.Segment) ([]segment.Segment, error) {
-	if f.Fence.Dead == 0 && len(f.Dead) == 0 {
+func (df *deletedFilter) maskDeleted(f *plan.Fragment, segs []segment.Segment) ([]segment.Segment, error) {
+	if f.Fence.DeleteIndex == 0 && len(f.UncommittedDeletes) == 0 {
 		return segs, nil
 	}
-	st, out := s.env.View.State(), slices.Clone(segs)
+	st, out := df.env.View.State(), slices.Clone(segs)
 	t := st.Tables[f.Leaf.Table.ID]
 	for i, seg := range segs {
 		name := seg.Metadata().Name
@@ -46,19 +46,19 @@ func (s *deletedFilter) maskDeleted(f *plan.Fragment, segs []segment.Segment) ([
 		if err != nil {
 			return nil, err
 		}
-		extra := slices.DeleteFunc(slices.Clone(f.Dead), func(d plan.DeadRows) bool { return d.Segment != name })
-		if f.Fence.Dead > 0 && crossesBoundary(seg, recorded) {
+		extra := slices.DeleteFunc(slices.Clone(f.UncommittedDeletes), func(d plan.DeletedRows) bool { return d.Segment != name })
+		if f.Fence.DeleteIndex > 0 && crossesBoundary(seg, recorded) {
 			rows, err := deletedInNeighbors(t, seg, f.Fence.Index)
 			if err != nil {
 				return nil, err
 			}
-			extra = append(extra, plan.DeadRows{Segment: name, Rows: rows})
+			extra = append(extra, plan.DeletedRows{Segment: name, Rows: rows})
 		}
 		switch {
 		case len(extra) > 0:
 			out[i], err = maskUncached(seg, sets, extra)
 		case len(sets) > 0:
-			out[i], err = s.maskCached(seg, name, sets)
+			out[i], err = df.maskCached(seg, name, sets)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("could not apply the delete bitmap: %w", err)
@@ -68,10 +68,10 @@ func (s *deletedFilter) maskDeleted(f *plan.Fragment, segs []segment.Segment) ([
 }
 
 // deleteSetsAt returns the delete bitmaps of a segment as of a log index.
-func deleteSetsAt(seg *pb.Segment, index uint64) ([]*pb.DeadSet, error) {
-	sets := seg.GetDead()
+func deleteSetsAt(seg *pb.Segment, index uint64) ([]*pb.DeleteBitmap, error) {
+	sets := seg.GetDeleteBitmaps()
 	for len(sets) > 0 && sets[len(sets)-1].Index > index {
-		if sets[len(sets)-1].United {
+		if sets[len(sets)-1].Merged {
 			return nil, sqlerr.New(sqlerr.SnapshotTooOld, "snapshot too old: the delete bitmap of segment %s at that snapshot is no longer available", seg.Name)
 		}
 		sets = sets[:len(sets)-1]
@@ -97,10 +97,10 @@ func crossesBoundary(seg segment.Segment, recorded *pb.Segment) bool {
 
 // deletedInNeighbors returns the deleted rows of seg, taken from the delete bitmaps of whichever
 // segments the cluster state assigns those rows to (see crossesBoundary). The result is encoded
-// like plan.DeadRows. It returns a *segstore.MissingError unless the state accounts for every row
-// of seg.
+// like plan.DeletedRows. It returns a *segstore.MissingError unless the state accounts for every
+// row of seg.
 func deletedInNeighbors(t *clusterview.Table, seg segment.Segment, index uint64) ([]byte, error) {
-	m, dead := seg.Metadata(), roaring.New()
+	m, deleted := seg.Metadata(), roaring.New()
 	missing := &segstore.MissingError{Segments: []string{m.Name}}
 	if t == nil || !schema.IsWritePartition(m.Partition) || !m.Consuming && t.Segment(m.Name) == nil {
 		return nil, missing
@@ -124,19 +124,19 @@ func deletedInNeighbors(t *clusterview.Table, seg segment.Segment, index uint64)
 		if err != nil {
 			return nil, fmt.Errorf("could not read the delete bitmap of segment %s: %w", other.Name, err)
 		}
-		dead.Or(roaring.AddOffset64(rows, int64(other.FirstSeq)-int64(m.FirstSeq)))
+		deleted.Or(roaring.AddOffset64(rows, int64(other.FirstSeq)-int64(m.FirstSeq)))
 		next = otherEnd
 	}
 	if next < end {
 		return nil, missing
 	}
-	return dead.ToBytes()
+	return deleted.ToBytes()
 }
 
 // maskUncached hides the deleted rows in sets and in own. own holds deletes that apply only to this
 // query, such as its transaction's uncommitted deletes, so the mask is not cached.
-func maskUncached(seg segment.Segment, sets []*pb.DeadSet, own []plan.DeadRows) (segment.Segment, error) {
-	dead, err := clusterstate.UnionDeleteBitmaps(sets)
+func maskUncached(seg segment.Segment, sets []*pb.DeleteBitmap, own []plan.DeletedRows) (segment.Segment, error) {
+	deleted, err := clusterstate.UnionDeleteBitmaps(sets)
 	if err != nil {
 		return nil, err
 	}
@@ -145,20 +145,20 @@ func maskUncached(seg segment.Segment, sets []*pb.DeadSet, own []plan.DeadRows) 
 		if bad != nil {
 			return nil, bad
 		}
-		dead.Or(rows)
+		deleted.Or(rows)
 	}
-	docs, err := segment.DocsOfRows(seg, dead)
+	docs, err := segment.DocsOfRows(seg, deleted)
 	if err != nil {
 		return nil, err
 	}
-	return segment.MaskDead(seg, docs, nil), nil
+	return segment.MaskDeleted(seg, docs, nil), nil
 }
 
 // maskCached returns seg with the rows in the given delete bitmaps hidden. For a sealed segment,
 // the result is cached in the segment's handle.
-func (s *deletedFilter) maskCached(seg segment.Segment, name string, sets []*pb.DeadSet) (segment.Segment, error) {
+func (df *deletedFilter) maskCached(seg segment.Segment, name string, sets []*pb.DeleteBitmap) (segment.Segment, error) {
 	index := sets[len(sets)-1].Index
-	h, file := s.segments.Get(name), seg
+	h, file := df.segments.Get(name), seg
 	if v, ok := seg.(*immutable.View); ok {
 		// Each query has its own View of a remote segment, so use the shared immutable.Remote as
 		// the cache key.
@@ -175,15 +175,15 @@ func (s *deletedFilter) maskCached(seg segment.Segment, name string, sets []*pb.
 			return over(m), nil
 		}
 	}
-	dead, err := clusterstate.UnionDeleteBitmaps(sets)
+	deleted, err := clusterstate.UnionDeleteBitmaps(sets)
 	if err != nil {
 		return nil, fmt.Errorf("segment %s: %w", name, err)
 	}
-	docs, err := segment.DocsOfRows(seg, dead)
+	docs, err := segment.DocsOfRows(seg, deleted)
 	if err != nil {
 		return nil, err
 	}
-	m := segment.MaskDead(file, docs, new(segment.Identity))
+	m := segment.MaskDeleted(file, docs, new(segment.Identity))
 	if h != nil {
 		h.CacheMask(file, index, m)
 	}

@@ -20,7 +20,7 @@ import (
 
 // The first segment ends after three of five rows, and rows 1 and 3 are deleted. Both must stay
 // hidden, whether the server's cluster view or its consumer learns of the segment's end first.
-func TestDeadRowsAcrossSegmentEnd(t *testing.T) {
+func TestDeletedRowsAcrossSegmentEnd(t *testing.T) {
 	def := &schema.Table{ID: 1, Name: "t", Config: &schema.TableConfig{}, Schema: &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "n", Type: schema.Int64}}}}
 	consuming := func(name string, first uint64, rows int) segment.Segment {
 		live, err := mutable.New(mutable.Config{Name: name, Table: def, Partition: clusterstate.WritePartition, FirstSeq: first})
@@ -34,13 +34,13 @@ func TestDeadRowsAcrossSegmentEnd(t *testing.T) {
 		}
 		return live.Snapshot()
 	}
-	recorded := func(name string, first, rows uint64, status pb.SegmentStatus, dead ...uint32) *pb.Segment {
-		raw, err := roaring.BitmapOf(dead...).ToBytes()
+	recorded := func(name string, first, rows uint64, status pb.SegmentStatus, deleted ...uint32) *pb.Segment {
+		raw, err := roaring.BitmapOf(deleted...).ToBytes()
 		if err != nil {
 			t.Fatal(err)
 		}
 		return &pb.Segment{Name: name, TableId: 1, Partition: clusterstate.WritePartition, Sequence: first, FirstSeq: first, Rows: rows, Status: status,
-			Dead: []*pb.DeadSet{{Index: 1, Count: uint64(len(dead)), Rows: raw}}}
+			DeleteBitmaps: []*pb.DeleteBitmap{{Index: 1, Count: uint64(len(deleted)), Rows: raw}}}
 	}
 	const open, ended = pb.SegmentStatus_SEGMENT_CONSUMING, pb.SegmentStatus_SEGMENT_ENDED
 	for _, tc := range []struct {
@@ -58,9 +58,9 @@ func TestDeadRowsAcrossSegmentEnd(t *testing.T) {
 			for _, seg := range tc.state {
 				changes = append(changes, &pb.Change{Entity: &pb.Change_Segment{Segment: seg}})
 			}
-			s := &deletedFilter{env: instancetest.NewEnv(t, "server", changes...)}
-			f := &plan.Fragment{Leaf: &plan.Leaf{Table: def}, Fence: plan.Fence{Index: 1, Dead: 1}}
-			segs, err := s.maskDeleted(f, []segment.Segment{tc.seg})
+			df := &deletedFilter{env: instancetest.NewEnv(t, "server", changes...)}
+			f := &plan.Fragment{Leaf: &plan.Leaf{Table: def}, Fence: plan.Fence{Index: 1, DeleteIndex: 1}}
+			segs, err := df.maskDeleted(f, []segment.Segment{tc.seg})
 			var missing *segstore.MissingError
 			switch {
 			case tc.want == nil && errors.As(err, &missing):

@@ -24,7 +24,7 @@ func (snapshotFilter) Apply(_ context.Context, in Scan) (_ Scan, err error) {
 // tables or in none.
 func maskAfterSnapshot(f *plan.Fragment, segs []segment.Segment) ([]segment.Segment, error) {
 	ends := f.Snapshot
-	for _, m := range f.Seen {
+	for _, m := range f.ReadWatermarks {
 		if len(f.Snapshot) == 0 && schema.IsWritePartition(m.Partition) {
 			ends = append(slices.Clip(ends), m)
 		}

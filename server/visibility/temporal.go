@@ -43,27 +43,27 @@ type temporalTable struct {
 }
 
 // find returns a bucket's index, creating it if necessary. The caller must release it.
-func (s *temporalFilter) find(def *schema.Table, bucket schema.Bucket) *temporalTable {
+func (f *temporalFilter) find(def *schema.Table, bucket schema.Bucket) *temporalTable {
 	id := bucketKey{def.ID, bucket}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	x := s.m[id]
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	x := f.m[id]
 	if x == nil || !x.Retain() {
 		x = &temporalTable{cols: temporal.ColumnsOf(def)}
-		x.temporalIndex = s.cache.add(id, x.cols, s.env.View.State().Head(), func() { s.drop(id, x) })
-		if s.m == nil {
-			s.m = map[bucketKey]*temporalTable{}
+		x.temporalIndex = f.cache.add(id, x.cols, f.env.View.State().Head(), func() { f.drop(id, x) })
+		if f.m == nil {
+			f.m = map[bucketKey]*temporalTable{}
 		}
-		s.m[id] = x
+		f.m[id] = x
 	}
 	return x
 }
 
-func (s *temporalFilter) drop(id bucketKey, x *temporalTable) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.m[id] == x {
-		delete(s.m, id)
+func (f *temporalFilter) drop(id bucketKey, x *temporalTable) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.m[id] == x {
+		delete(f.m, id)
 	}
 }
 
@@ -73,28 +73,28 @@ var extraColumns = map[string]temporal.ExtraKind{
 	"_asserted_at": temporal.AssertedAt, "_commit": temporal.Commit,
 }
 
-func (s *temporalFilter) Apply(_ context.Context, in Scan) (_ Scan, err error) {
-	in.Leaf, in.Segments, err = s.resolveTimes(in)
+func (f *temporalFilter) Apply(_ context.Context, in Scan) (_ Scan, err error) {
+	in.Leaf, in.Segments, err = f.resolveTimes(in)
 	return in, spillError(err)
 }
 
 // resolveTimes turns a temporal table's event segments into segments with the row versions at the
 // requested valid and system times. It returns them with an ordinary, non-temporal leaf to run over
 // them.
-func (s *temporalFilter) resolveTimes(in Scan) (*plan.Leaf, []segment.Segment, error) {
+func (f *temporalFilter) resolveTimes(in Scan) (*plan.Leaf, []segment.Segment, error) {
 	fctx, leaf, segs := in.Eval, in.Leaf, in.Segments
-	table, err := s.awaitCommits(fctx, leaf)
+	table, err := f.awaitCommits(fctx, leaf)
 	if err != nil {
 		return nil, nil, err
 	}
 	if leaf.Temporal.System.Expired {
-		return s.expirableRows(fctx, leaf, table, segs)
+		return f.expirableRows(fctx, leaf, table, segs)
 	}
-	r, out := s.newRead(in, table)
+	r, out := f.newRead(in, table)
 	for _, b := range r.buckets {
-		b.index = s.find(leaf.Table, b.ID)
+		b.index = f.find(leaf.Table, b.ID)
 	}
-	defer s.releaseIndexes(r)
+	defer f.releaseIndexes(r)
 	if err := r.restrictKeys(out); err != nil {
 		return nil, nil, err
 	}
@@ -119,14 +119,14 @@ func (s *temporalFilter) resolveTimes(in Scan) (*plan.Leaf, []segment.Segment, e
 // releaseIndexes returns the key indexes that r used to the cache. It drops an index if r read
 // segments that were retired by the time of the bucket's last ERASE, as a query routed before the
 // ERASE can. Such a query may have added the erased keys to the index again.
-func (s *temporalFilter) releaseIndexes(r *temporalRead) {
-	st := s.env.View.State()
+func (f *temporalFilter) releaseIndexes(r *temporalRead) {
+	st := f.env.View.State()
 	table := st.Tables[r.Leaf.Table.ID]
 	for _, b := range r.buckets {
 		if erasure := table.Bucket(b.ID).LastErasure(); erasure > 0 && anyRetiredBy(table, b.events, st.CommitMicros(erasure)) {
-			s.cache.drop(b.index.temporalIndex)
+			f.cache.drop(b.index.temporalIndex)
 		}
-		s.cache.release(b.index.temporalIndex, r.Leaf.Table.Name)
+		f.cache.release(b.index.temporalIndex, r.Leaf.Table.Name)
 	}
 }
 
@@ -159,8 +159,8 @@ type bucketRead struct {
 // newRead prepares one temporal.Query for each hash bucket that has rows in the scan. It also
 // returns a non-temporal copy of the scan's leaf plan, to run over the row versions that those
 // queries produce.
-func (s *temporalFilter) newRead(in Scan, table *clusterview.Table) (*temporalRead, *plan.Leaf) {
-	r := &temporalRead{Scan: in, st: s.env.View.State(), cols: temporal.ColumnsOf(in.Leaf.Table)}
+func (f *temporalFilter) newRead(in Scan, table *clusterview.Table) (*temporalRead, *plan.Leaf) {
+	r := &temporalRead{Scan: in, st: f.env.View.State(), cols: temporal.ColumnsOf(in.Leaf.Table)}
 	asked, out := in.Leaf.Temporal, *in.Leaf
 	q := temporal.Query{Valid: validSpan(asked.Valid), Known: temporal.Span{From: asked.Known.From, To: asked.Known.To}, Own: uncommittedSeq,
 		Reserve: in.Eval.Memory.Reserve, UnderPressure: in.Eval.Memory.UnderPressure}
@@ -175,7 +175,7 @@ func (s *temporalFilter) newRead(in Scan, table *clusterview.Table) (*temporalRe
 			continue
 		}
 		b := &bucketRead{Bucket: bucket, query: q, events: byBucket[bucket.ID]}
-		s.setSystemTime(&b.query, bucket, asked.System, asked.Base)
+		f.setSystemTime(&b.query, bucket, asked.System, asked.Base)
 		if slices.ContainsFunc(b.events, isUncommitted) {
 			b.query.Seen = append(b.query.Seen, temporal.Rows{From: uncommittedSeq, To: math.MaxInt64})
 		}
@@ -281,9 +281,9 @@ func (r *temporalRead) bindColumns(q *temporal.Query, cols []plan.LeafCol) []pla
 		kind, extra := extraColumns[c.Pseudo]
 		switch {
 		case extra:
-			x := temporal.Extra{Kind: kind, Type: c.Type}
-			q.Extra = append(q.Extra, x)
-			c.ID, c.Pseudo = x.ID(), ""
+			e := temporal.Extra{Kind: kind, Type: c.Type}
+			q.Extra = append(q.Extra, e)
+			c.ID, c.Pseudo = e.ID(), ""
 		case c.Pseudo == schema.OpColumn:
 			c.ID, c.Pseudo = schema.OpColumnID, ""
 		default:
@@ -307,8 +307,8 @@ func validSpan(r plan.TimeSpan) temporal.Span {
 
 // expirableRows implements EXPIRE ... DRY RUN. It returns the stored rows that would be removed if
 // the table stopped retaining history before the system time and valid time in leaf.Temporal.
-func (s *temporalFilter) expirableRows(ctx *fn.Context, leaf *plan.Leaf, t *clusterview.Table, segs []segment.Segment) (*plan.Leaf, []segment.Segment, error) {
-	st, asked := s.env.View.State(), leaf.Temporal
+func (f *temporalFilter) expirableRows(ctx *fn.Context, leaf *plan.Leaf, t *clusterview.Table, segs []segment.Segment) (*plan.Leaf, []segment.Segment, error) {
+	st, asked := f.env.View.State(), leaf.Temporal
 	to := &pb.Horizon{Commit: uint64(asked.System.From), HasValid: asked.Valid != plan.Always, Valid: asked.Valid.From}
 	next := clusterstate.NextHorizon(t.Horizon(), to, leaf.Table.ID, maps.Values(st.Objects))
 	if next == nil {
@@ -334,7 +334,7 @@ func (s *temporalFilter) expirableRows(ctx *fn.Context, leaf *plan.Leaf, t *clus
 
 // setSystemTime translates r, a single commit or a range of commits, into the rows of bucket b that
 // q may see. base is the oldest commit whose history is retained.
-func (s *temporalFilter) setSystemTime(q *temporal.Query, b clusterview.Bucket, r plan.TimeSpan, base uint64) {
+func (f *temporalFilter) setSystemTime(q *temporal.Query, b clusterview.Bucket, r plan.TimeSpan, base uint64) {
 	if r.AsOf {
 		q.Seen = rowsOf(b.VisibleAt(uint64(r.From)))
 		return
@@ -363,18 +363,18 @@ func rowsOf(list []clusterview.SeqRange) []temporal.Rows {
 }
 
 // awaitCommits waits until the view includes the commits that a leaf reads.
-func (s *temporalFilter) awaitCommits(ctx context.Context, leaf *plan.Leaf) (*clusterview.Table, error) {
+func (f *temporalFilter) awaitCommits(ctx context.Context, leaf *plan.Leaf) (*clusterview.Table, error) {
 	want := uint64(max(leaf.Temporal.System.From, leaf.Temporal.System.To-1))
-	st := s.env.View.State()
+	st := f.env.View.State()
 	if st.Head() < want {
-		wait, cancel := context.WithTimeout(ctx, s.env.WaitForSegments)
+		wait, cancel := context.WithTimeout(ctx, f.env.WaitForSegments)
 		defer cancel()
 		var err error
-		if st, err = s.env.View.WaitFor(wait, func(st *clusterview.State) bool { return st.Head() >= want }); err != nil {
+		if st, err = f.env.View.WaitFor(wait, func(st *clusterview.State) bool { return st.Head() >= want }); err != nil {
 			if ctx.Err() != nil {
 				return nil, instance.CancellationError(ctx)
 			}
-			return nil, sqlerr.New(sqlerr.IOError, "%w: server %s is at commit %d, but table %q is being read as of commit %d", plan.ErrFenced, s.env.Instance.Id, st.Head(), leaf.Table.Name, want)
+			return nil, sqlerr.New(sqlerr.IOError, "%w: server %s is at commit %d, but table %q is being read as of commit %d", plan.ErrFenced, f.env.Instance.Id, st.Head(), leaf.Table.Name, want)
 		}
 	}
 	t := st.Tables[leaf.Table.ID]

@@ -25,7 +25,7 @@ import (
 // uncommittedTTL is how long a transaction's rows stay cached after their last use.
 const uncommittedTTL = time.Minute
 
-const uncommittedSeq = schema.PrivateSeq
+const uncommittedSeq = schema.FirstUncommittedSeq
 
 // Uncommitted caches the writes of open transactions as segments that only the writing transaction
 // reads. An entry is keyed by the ID of its first block, and later blocks are appended to it. It is
@@ -55,21 +55,21 @@ type uncommittedRows struct {
 
 // find returns the entry that starts with a block, creating it if necessary, and evicts expired
 // entries.
-func (s *Uncommitted) find(first string, now time.Time) *uncommittedRows {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for id, r := range s.m {
+func (u *Uncommitted) find(first string, now time.Time) *uncommittedRows {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	for id, r := range u.m {
 		if now.Sub(r.used) > uncommittedTTL {
-			delete(s.m, id)
+			delete(u.m, id)
 		}
 	}
-	r := s.m[first]
+	r := u.m[first]
 	if r == nil {
 		r = &uncommittedRows{}
-		if s.m == nil {
-			s.m = map[string]*uncommittedRows{}
+		if u.m == nil {
+			u.m = map[string]*uncommittedRows{}
 		}
-		s.m[first] = r
+		u.m[first] = r
 	}
 	r.used = now
 	return r
@@ -82,15 +82,15 @@ func isUncommitted(seg segment.Segment) bool { return seg.Metadata().FirstSeq >=
 // for each schema version and, in a temporal table, for each bucket. Sequence numbers continue from
 // one schema version to the next, because they order the writes to a temporal table and make ctid
 // unique.
-func (s *Uncommitted) Segments(ctx context.Context, f *plan.Fragment) (out []segment.Segment, err error) {
-	for b, list := range s.blocksByBucket(f) {
+func (u *Uncommitted) Segments(ctx context.Context, f *plan.Fragment) (out []segment.Segment, err error) {
+	for b, list := range u.blocksByBucket(f) {
 		bucket := schema.Bucket(b)
 		for firstSeq := uncommittedSeq + bucket.FirstSeq(); len(list) > 0; {
 			n := 1
 			for n < len(list) && list[n].SchemaVersion == list[0].SchemaVersion {
 				n++
 			}
-			seg, err := s.buildSegment(ctx, f.Leaf.Table.ID, bucket, firstSeq, list[:n], f.Dead)
+			seg, err := u.buildSegment(ctx, f.Leaf.Table.ID, bucket, firstSeq, list[:n], f.UncommittedDeletes)
 			if err != nil {
 				segstore.ReleaseAll(out)
 				return nil, err
@@ -104,25 +104,25 @@ func (s *Uncommitted) Segments(ctx context.Context, f *plan.Fragment) (out []seg
 
 // blocksByBucket groups the uncommitted blocks of a fragment's transaction by bucket. Only temporal
 // tables are processed bucket by bucket, so the blocks of other tables all count as bucket 0.
-func (s *Uncommitted) blocksByBucket(f *plan.Fragment) [][]plan.PrivateBlock {
-	t := s.env.View.State().Tables[f.Leaf.Table.ID]
+func (u *Uncommitted) blocksByBucket(f *plan.Fragment) [][]plan.UncommittedBlock {
+	t := u.env.View.State().Tables[f.Leaf.Table.ID]
 	if t == nil || t.Def.Model() != schema.ModelTemporal {
-		return [][]plan.PrivateBlock{f.Private}
+		return [][]plan.UncommittedBlock{f.UncommittedBlocks}
 	}
-	out := make([][]plan.PrivateBlock, t.Def.Buckets())
-	for _, b := range f.Private {
+	out := make([][]plan.UncommittedBlock, t.Def.Buckets())
+	for _, b := range f.UncommittedBlocks {
 		out[b.Bucket] = append(out[b.Bucket], b)
 	}
 	return out
 }
 
-func (s *Uncommitted) buildSegment(ctx context.Context, table uint32, bucket schema.Bucket, firstSeq uint64, blocks []plan.PrivateBlock, dead []plan.DeadRows) (segment.Segment, error) {
-	r := s.find(blocks[0].ID, time.Now())
+func (u *Uncommitted) buildSegment(ctx context.Context, table uint32, bucket schema.Bucket, firstSeq uint64, blocks []plan.UncommittedBlock, deleted []plan.DeletedRows) (segment.Segment, error) {
+	r := u.find(blocks[0].ID, time.Now())
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	known := len(r.ids) <= len(blocks) && slices.EqualFunc(r.ids, blocks[:min(len(r.ids), len(blocks))], func(id string, b plan.PrivateBlock) bool { return id == b.ID })
+	known := len(r.ids) <= len(blocks) && slices.EqualFunc(r.ids, blocks[:min(len(r.ids), len(blocks))], func(id string, b plan.UncommittedBlock) bool { return id == b.ID })
 	if r.live == nil || !known { // first use, or ROLLBACK TO discarded cached blocks
-		t := s.env.View.State().Tables[table]
+		t := u.env.View.State().Tables[table]
 		if t == nil || t.Def == nil {
 			return nil, sqlerr.New(sqlerr.UndefinedTable, "could not read the transaction's uncommitted rows: the table is not known to this server")
 		}
@@ -142,7 +142,7 @@ func (s *Uncommitted) buildSegment(ctx context.Context, table uint32, bucket sch
 	for _, b := range blocks[len(r.ids):] {
 		data, err := b.Data, error(nil)
 		if len(data) == 0 {
-			if data, err = s.writes.Block(ctx, b.ID, b.Servers, b.CRC); err != nil {
+			if data, err = u.writes.Block(ctx, b.ID, b.Servers, b.CRC); err != nil {
 				return nil, sqlerr.New(sqlerr.IOError, "could not read the transaction's uncommitted rows: %w", err)
 			}
 		}
@@ -158,12 +158,12 @@ func (s *Uncommitted) buildSegment(ctx context.Context, table uint32, bucket sch
 		}
 		r.ids, r.ends = append(r.ids, b.ID), append(r.ends, r.live.Rows())
 	}
-	return r.withoutDeleted(dead)
+	return r.withoutDeleted(deleted)
 }
 
 // uncommittedTable returns the definition that a block was written with, which may include the
 // transaction's own DDL.
-func uncommittedTable(t *clusterview.Table, b *plan.PrivateBlock) (*schema.Table, error) {
+func uncommittedTable(t *clusterview.Table, b *plan.UncommittedBlock) (*schema.Table, error) {
 	if len(b.Schema) == 0 {
 		return t.At(b.SchemaVersion)
 	}
@@ -178,9 +178,9 @@ func uncommittedTable(t *clusterview.Table, b *plan.PrivateBlock) (*schema.Table
 
 // withoutDeleted returns the transaction's uncommitted rows, excluding any that the same
 // transaction has since deleted.
-func (r *uncommittedRows) withoutDeleted(dead []plan.DeadRows) (segment.Segment, error) {
+func (r *uncommittedRows) withoutDeleted(deleted []plan.DeletedRows) (segment.Segment, error) {
 	all := roaring.New()
-	for _, d := range dead {
+	for _, d := range deleted {
 		i := slices.Index(r.ids, d.Segment)
 		if i < 0 {
 			continue
@@ -199,5 +199,5 @@ func (r *uncommittedRows) withoutDeleted(dead []plan.DeadRows) (segment.Segment,
 	if all.IsEmpty() {
 		return seg, nil
 	}
-	return segment.MaskDead(seg, all, nil), nil
+	return segment.MaskDeleted(seg, all, nil), nil
 }

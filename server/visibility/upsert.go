@@ -47,18 +47,18 @@ func (s *supersededFilter) maskSuperseded(ctx context.Context, f *plan.Fragment,
 	out := slices.Clone(segs)
 	for i, seg := range segs {
 		m := seg.Metadata()
-		k, end := s.keys.ForPartition(t.Def, m.Partition), ends[m.Partition]
-		if lacks := end - min(k.Index().Next(), end); lacks > 0 && lacks <= s.keys.MaxIndexLagRows {
-			if err := k.CatchUp(ctx, end); err != nil {
+		part, end := s.keys.ForPartition(t.Def, m.Partition), ends[m.Partition]
+		if lacks := end - min(part.Index().Next(), end); lacks > 0 && lacks <= s.keys.MaxIndexLagRows {
+			if err := part.CatchUp(ctx, end); err != nil {
 				return nil, err
 			}
 		}
-		if k.Index().Next() < end {
-			return nil, k.NotReadyError(f.Segments)
+		if part.Index().Next() < end {
+			return nil, part.NotReadyError(f.Segments)
 		}
-		seen, err := k.Index().Visible(seg, end)
-		if errors.Is(err, upsert.ErrClosed) && k.Index().Next() >= end { // the index was just replaced
-			seen, err = k.Index().Visible(seg, end)
+		seen, err := part.Index().Visible(seg, end)
+		if errors.Is(err, upsert.ErrClosed) && part.Index().Next() >= end { // the index was just replaced
+			seen, err = part.Index().Visible(seg, end)
 		}
 		switch {
 		case !m.Consuming && pkindex.ReplacedByPurge(s.env.View.State().Tables[t.Def.ID], m):
@@ -68,7 +68,7 @@ func (s *supersededFilter) maskSuperseded(ctx context.Context, f *plan.Fragment,
 		case errors.Is(err, upsert.ErrSnapshotTooOld):
 			return nil, sqlerr.New(sqlerr.SnapshotTooOld, "snapshot too old: the row versions of table %q at that snapshot are no longer available", t.Name)
 		case errors.Is(err, upsert.ErrClosed):
-			return nil, k.NotReadyError(f.Segments)
+			return nil, part.NotReadyError(f.Segments)
 		case err != nil:
 			return nil, err
 		}
@@ -100,7 +100,7 @@ func readPoints(t *clusterview.Table, f *plan.Fragment, segs []segment.Segment) 
 	// SQL writes committed after the query was planned are hidden, so they must not supersede the
 	// rows that it sees.
 	if len(marks) == 0 {
-		marks = slices.DeleteFunc(slices.Clone(f.Seen), func(m plan.SnapshotMark) bool { return !schema.IsWritePartition(m.Partition) })
+		marks = slices.DeleteFunc(slices.Clone(f.ReadWatermarks), func(m plan.SnapshotMark) bool { return !schema.IsWritePartition(m.Partition) })
 	}
 	for _, mark := range marks {
 		if open[mark.Partition] {

@@ -36,10 +36,10 @@ func (s *Store) RunInlineFlushLoop() {
 
 func (s *Store) flushInline() error {
 	var put []blocks.Block
-	report := &pb.KeepWrites{}
+	report := &pb.MarkWritesPersisted{}
 	for id, t := range s.env.View.State().Tables {
 		for bucket := range t.Buckets() {
-			if bucket.Partition().GetHeldBytes() == 0 || !slices.Contains(bucket.Segment().GetReplicas(), s.env.Instance.Id) {
+			if bucket.Partition().GetInlineBytes() == 0 || !slices.Contains(bucket.Segment().GetReplicas(), s.env.Instance.Id) {
 				continue
 			}
 			list, below := inlineBlocks(bucket)
@@ -47,10 +47,10 @@ func (s *Store) flushInline() error {
 				continue // this server has already written these blocks to disk
 			}
 			put = append(put, list...)
-			report.Kept = append(report.Kept, &pb.KeptWrites{TableId: id, Server: s.env.Instance.Id, Below: below})
+			report.Persisted = append(report.Persisted, &pb.PersistedWrites{TableId: id, Server: s.env.Instance.Id, Below: below})
 		}
 	}
-	if len(report.Kept) == 0 {
+	if len(report.Persisted) == 0 {
 		return nil
 	}
 	if err := s.Blocks.Put(put...); err != nil {
@@ -58,13 +58,13 @@ func (s *Store) flushInline() error {
 	}
 	ctx, cancel := context.WithTimeout(s.env.Ctx, inlineReportTimeout)
 	defer cancel()
-	_, err := s.env.Controller.Propose(ctx, &pb.Command{Body: &pb.Command_KeepWrites{KeepWrites: report}})
+	_, err := s.env.Controller.Propose(ctx, &pb.Command{Body: &pb.Command_MarkWritesPersisted{MarkWritesPersisted: report}})
 	return err
 }
 
 // inlineBlocks returns a bucket's inline blocks and the sequence number after the last one.
 func inlineBlocks(bucket clusterview.Bucket) (out []blocks.Block, below uint64) {
-	for b := range bucket.Blocks(bucket.Partition().GetHeldFrom()) {
+	for b := range bucket.Blocks(bucket.Partition().GetInlineFrom()) {
 		if len(b.Data) > 0 {
 			out = append(out, blocks.Block{ID: b.Id, Staged: time.UnixMicro(b.StagedMicros), Data: b.Data, Sum: b.Crc})
 			below = b.FirstSeq + b.Rows
@@ -76,9 +76,9 @@ func inlineBlocks(bucket clusterview.Bucket) (out []blocks.Block, below uint64) 
 // flushedUpTo returns the sequence number below which, according to the cluster state, this server
 // has written the bucket's inline blocks to disk.
 func (s *Store) flushedUpTo(bucket clusterview.Bucket) uint64 {
-	for _, k := range bucket.Partition().GetKept() {
-		if k.Server == s.env.Instance.Id {
-			return k.Below
+	for _, p := range bucket.Partition().GetPersisted() {
+		if p.Server == s.env.Instance.Id {
+			return p.Below
 		}
 	}
 	return 0

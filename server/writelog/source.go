@@ -154,7 +154,7 @@ func (r *writeReader) read(ctx context.Context, t *clusterview.Table, b *pb.Writ
 		lag = 1
 	}
 	at := ingest.Offset(clusterstate.WriteOffset(b.FirstSeq))
-	rows := max(len(data)-int(b.RefusedBytes), 0)
+	rows := max(len(data)-int(b.RejectedBytes), 0)
 	return &ingest.RawBatch{
 		Records: []ingest.Record{{Key: data[rows:], Value: data[:rows], Timestamp: b.TimeMicros}}, Offset: func(int) ingest.Offset { return at },
 		Next: ingest.Offset(clusterstate.WriteOffset(r.next)), HighWatermark: ingest.Offset(clusterstate.WriteOffset(written)), Lag: lag,

@@ -164,19 +164,19 @@ type StreamRead struct {
 
 // Consumer is a partition that a server consumes.
 type Consumer struct {
-	Table     string
-	Partition int32 // stream partition; -1 in the placeholder for a table whose stream was never read
-	Instance  string
-	Segment   string
-	State     string
-	Offset    string
-	Latest    string
-	LagRows   int64 // stream records not yet consumed; -1 if unknown
-	LagMillis int64 // how far the consumer is behind the stream; -1 if unknown
-	Rows      int64
-	Error     string
-	Since     time.Time // when the consumer entered its current state; zero if unknown
-	Heard     time.Time // last response from the stream; zero if unknown
+	Table        string
+	Partition    int32 // stream partition; -1 in the placeholder for a table whose stream was never read
+	Instance     string
+	Segment      string
+	State        string
+	Offset       string
+	Latest       string
+	LagRows      int64 // stream records not yet consumed; -1 if unknown
+	LagMillis    int64 // how far the consumer is behind the stream; -1 if unknown
+	Rows         int64
+	Error        string
+	Since        time.Time // when the consumer entered its current state; zero if unknown
+	LastResponse time.Time // last response from the stream; zero if unknown
 }
 
 // Gap is a range of a stream that was lost before it was consumed.
@@ -308,16 +308,16 @@ type Route struct {
 	Server string
 	State  string    // the server's routing.HealthRank: GOOD, LEAVING, SLOW, STARTING or SILENT
 	Since  time.Time // last state change, or zero
-	// Running is the number of requests in flight, and Asked the number of completed requests.
-	// Failed counts errors. Outrun counts the requests for which a hedged request to another
+	// Running is the number of requests in flight, and Requests the number completed.
+	// Failed counts errors. HedgesLost counts the requests for which a hedged request to another
 	// replica finished first.
-	Running, Asked, Failed, Outrun int64
-	// Pace is the server's latency divided by the usual latency of similar requests, so a value
-	// above 1 means slow.
-	Pace      float64
-	P50, P99  time.Duration
-	LastError string
-	FailedAt  time.Time
+	Running, Requests, Failed, HedgesLost int64
+	// RelativeLatency is the server's latency divided by the usual latency of similar requests, so
+	// a value above 1 means slow.
+	RelativeLatency float64
+	P50, P99        time.Duration
+	LastError       string
+	FailedAt        time.Time
 }
 
 // Control is the configuration set by operators: table versions, paused consumption and cluster

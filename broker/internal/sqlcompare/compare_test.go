@@ -141,21 +141,21 @@ func rerecord(t *testing.T, name string, list []Record) {
 }
 
 // normalize prepares a result for comparison, and sorts it unless the statement has ORDER BY.
-func normalize(sql string, a *Result) *Result {
+func normalize(sql string, res *Result) *Result {
 	for _, word := range []string{"DISTINCT", "GROUP BY", "UNION", "INTERSECT", "EXCEPT"} {
-		a.Merged = a.Merged || strings.Contains(sql, word)
+		res.Merged = res.Merged || strings.Contains(sql, word)
 	}
-	for _, row := range a.Rows {
+	for _, row := range res.Rows {
 		for i := range row {
-			if a.Merged && row[i] == "-0" {
+			if res.Merged && row[i] == "-0" {
 				row[i] = "0"
 			}
 		}
 	}
 	if !ordered(sql) {
-		a.Sort()
+		res.Sort()
 	}
-	return a
+	return res
 }
 
 // ordered reports whether a statement has a top-level ORDER BY, as opposed to one inside

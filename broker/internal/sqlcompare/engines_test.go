@@ -66,51 +66,51 @@ func putTable(t testing.TB, c *testengine.Cluster, table Table, sealed int) {
 	c.PutParts(t, table.Name, schema.TableConfig{}, fields, rows[:sealed], rows[sealed:])
 }
 
-func (h localEngine) query(sql string) *Result {
+func (e localEngine) query(sql string) *Result {
 	ctx, cancel := context.WithTimeout(context.Background(), testutil.Timeout)
 	defer cancel()
-	a, err := h.run(ctx, sql)
+	res, err := e.run(ctx, sql)
 	if err != nil {
 		return &Result{Error: sqlerr.Code(err), Text: err.Error()}
 	}
-	return a
+	return res
 }
 
-func (h localEngine) run(ctx context.Context, sql string) (*Result, error) {
-	stmts, err := h.s.Parse(sql)
+func (e localEngine) run(ctx context.Context, sql string) (*Result, error) {
+	stmts, err := e.s.Parse(sql)
 	if err != nil {
 		return nil, err
 	}
-	a := &Result{}
+	res := &Result{}
 	for i := range stmts {
-		p, err := h.s.Prepare(ctx, &stmts[i], nil)
+		p, err := e.s.Prepare(ctx, &stmts[i], nil)
 		if err != nil {
 			return nil, err
 		}
-		r, err := h.s.Execute(ctx, p, nil, session.ExecuteOptions{})
+		r, err := e.s.Execute(ctx, p, nil, session.ExecuteOptions{})
 		if err != nil {
 			return nil, err
 		}
-		if a, err = readRows(r); err != nil {
+		if res, err = readRows(r); err != nil {
 			return nil, err
 		}
 	}
-	return a, nil
+	return res, nil
 }
 
 func readRows(r *session.Result) (*Result, error) {
 	defer r.Close()
-	a := &Result{}
+	res := &Result{}
 	for _, c := range r.Columns() {
-		a.Floats = append(a.Floats, c.Type == schema.Float64 || c.Type == schema.Float32)
+		res.Floats = append(res.Floats, c.Type == schema.Float64 || c.Type == schema.Float32)
 	}
 	for {
 		b, err := r.Next()
 		if err != nil || b == nil {
-			return a, err
+			return res, err
 		}
 		for i := range b.N {
-			a.Rows = append(a.Rows, textRow(r.FnContext(), b, i))
+			res.Rows = append(res.Rows, textRow(r.FnContext(), b, i))
 		}
 	}
 }
@@ -141,14 +141,14 @@ func openPostgres(t testing.TB, dsn string) postgres {
 	for _, table := range Tables() {
 		setup += table.DDL()
 	}
-	if a := p.query(setup); a.Error != "" {
-		t.Fatalf("tables in PostgreSQL: %s %s", a.Error, a.Text)
+	if res := p.query(setup); res.Error != "" {
+		t.Fatalf("tables in PostgreSQL: %s %s", res.Error, res.Text)
 	}
 	return p
 }
 
 func (p postgres) query(sql string) *Result {
-	a := &Result{}
+	res := &Result{}
 	results, err := p.conn.Exec(context.Background(), sql).ReadAll()
 	var pe *pgconn.PgError
 	if errors.As(err, &pe) {
@@ -158,9 +158,9 @@ func (p postgres) query(sql string) *Result {
 		return &Result{Error: "XX000", Text: err.Error()}
 	}
 	for _, r := range results {
-		a = &Result{}
+		res = &Result{}
 		for _, f := range r.FieldDescriptions {
-			a.Floats = append(a.Floats, f.DataTypeOID == 700 || f.DataTypeOID == 701)
+			res.Floats = append(res.Floats, f.DataTypeOID == 700 || f.DataTypeOID == 701)
 		}
 		for _, row := range r.Rows {
 			out := make([]string, len(row))
@@ -170,8 +170,8 @@ func (p postgres) query(sql string) *Result {
 					out[i] = string(v)
 				}
 			}
-			a.Rows = append(a.Rows, out)
+			res.Rows = append(res.Rows, out)
 		}
 	}
-	return a
+	return res
 }

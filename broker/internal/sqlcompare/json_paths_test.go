@@ -316,20 +316,20 @@ func openDocuments(t *testing.T, table Table, parts [][][]string) localEngine {
 // nil.
 func comparePaths(t *testing.T, ours, theirs engine, query, column, typ string) *Result {
 	run := func(e engine, doc string) *Result {
-		a := e.query(strings.ReplaceAll(query, "DOC", doc))
-		a.Sort()
-		return a
+		res := e.query(strings.ReplaceAll(query, "DOC", doc))
+		res.Sort()
+		return res
 	}
 	got := run(ours, column)
 	check := func(name string, want *Result) {
 		if Same(got, want) {
 			return
 		}
-		a, b := *got, *want
-		for len(a.Rows) > 0 && len(b.Rows) > 0 && a.sameRow(a.Rows[0], b.Rows[0]) {
-			a.Rows, b.Rows = a.Rows[1:], b.Rows[1:]
+		res, b := *got, *want
+		for len(res.Rows) > 0 && len(b.Rows) > 0 && res.sameRow(res.Rows[0], b.Rows[0]) {
+			res.Rows, b.Rows = res.Rows[1:], b.Rows[1:]
 		}
-		t.Errorf("%s\nfrom the first difference: %.100q %s\n%s: %.100q %s", query, &a, a.Text, name, &b, b.Text)
+		t.Errorf("%s\nfrom the first difference: %.100q %s\n%s: %.100q %s", query, &res, res.Text, name, &b, b.Text)
 	}
 	check("parsed from text", run(ours, "(raw::"+typ+")"))
 	check("second run, which fills caches", run(ours, column))

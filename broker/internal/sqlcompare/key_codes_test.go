@@ -52,9 +52,9 @@ func openLarge(t *testing.T, rows int, consuming bool) (localEngine, *resource.S
 }
 
 // wantSameRows checks that two queries succeed and return the same rows in the same order.
-func (h localEngine) wantSameRows(t *testing.T, sql, reference string) {
+func (e localEngine) wantSameRows(t *testing.T, sql, reference string) {
 	t.Helper()
-	got, want := h.query(sql), h.query(reference)
+	got, want := e.query(sql), e.query(reference)
 	if got.Error != "" || len(want.Rows) == 0 || !slices.EqualFunc(got.Rows, want.Rows, slices.Equal) {
 		t.Errorf("%s: %d rows (%s) differ from the %d rows (%s) of the reference", sql, len(got.Rows), got.Text, len(want.Rows), want.Text)
 	}

@@ -89,7 +89,7 @@ func TestOracleStatements(t *testing.T) {
 			}
 		}
 		for _, v := range d.Views {
-			if a := ours.query("CREATE VIEW " + v.Name + " AS " + v.Query.String()); a.Error != "" {
+			if res := ours.query("CREATE VIEW " + v.Name + " AS " + v.Query.String()); res.Error != "" {
 				d.Views = d.Views[:slices.IndexFunc(d.Views, func(x View) bool { return x.Name == v.Name })]
 				break // omit the remaining views too, because they may depend on the rejected one
 			}
@@ -178,8 +178,8 @@ func (o *oracle) load(t *testing.T, ours engine, d *Dataset) {
 func mustRun(t *testing.T, e engine, statements ...string) {
 	t.Helper()
 	for _, sql := range statements {
-		if a := e.query(sql); a.Error != "" {
-			t.Fatalf("%s: %s %s", sql, a.Error, a.Text)
+		if res := e.query(sql); res.Error != "" {
+			t.Fatalf("%s: %s %s", sql, res.Error, res.Text)
 		}
 	}
 }
@@ -242,17 +242,17 @@ func (o *oracle) run(statement *Syntax, written string, subset optrule.Set) []ou
 		// For some of the random rule subsets, also run the joins on the broker instead of on the
 		// servers.
 		hoist := fmt.Sprint("SET leaf_joins = ", disabled != subset || subset%3 != 0)
-		a := o.ours.query(set)
-		if set += "; " + hoist; a.Error == "" {
-			a = o.ours.query(hoist)
+		res := o.ours.query(set)
+		if set += "; " + hoist; res.Error == "" {
+			res = o.ours.query(hoist)
 		}
-		if a.Error == "" {
-			a = execute(o.ours, statement.String(), written)
+		if res.Error == "" {
+			res = execute(o.ours, statement.String(), written)
 		} else {
 			// The SET statements must never fail, so report a failure as an internal error.
-			a.Error = sqlerr.InternalError
+			res.Error = sqlerr.InternalError
 		}
-		outcomes = append(outcomes, outcome{set, a})
+		outcomes = append(outcomes, outcome{set, res})
 	}
 	if o.theirs != nil {
 		outcomes = append(outcomes, outcome{postgresName, execute(o.theirs, statement.Postgres(), written)})
@@ -268,13 +268,13 @@ func execute(e engine, sql, written string) *Result {
 	if written != "" {
 		e.query("BEGIN")
 		defer e.query("ROLLBACK")
-		if a := e.query(sql); a.Error != "" {
-			return a
+		if res := e.query(sql); res.Error != "" {
+			return res
 		}
 		sql = "SELECT * FROM " + written
 	}
-	a := e.query(sql)
-	for _, row := range a.Rows {
+	res := e.query(sql)
+	for _, row := range res.Rows {
 		for i, v := range row {
 			if strings.Contains(v, ".") {
 				// Strip trailing zeros, because 1.2 and 1.20 are equal and either may be returned
@@ -284,9 +284,9 @@ func execute(e engine, sql, written string) *Result {
 		}
 	}
 	if !ordered(sql) || strings.HasSuffix(sql, "WITH TIES") {
-		a.Sort()
+		res.Sort()
 	}
-	return a
+	return res
 }
 
 // disagreement classifies how the outcomes differ, and returns "" if they agree.

@@ -60,8 +60,8 @@ func ReadRecords(r io.Reader) ([]Record, error) {
 			for i := range row {
 				row[i] = unescape.Replace(row[i])
 			}
-			a := &out[len(out)-1].Result
-			a.Rows = append(a.Rows, row)
+			res := &out[len(out)-1].Result
+			res.Rows = append(res.Rows, row)
 		}
 	}
 	return out, lines.Err()

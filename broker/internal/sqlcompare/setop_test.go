@@ -9,13 +9,13 @@ import (
 // within the operator's read-ahead, and that exceeds it.
 func TestLargeSetOperations(t *testing.T) {
 	e := openLocal(t)
-	const rights, leftKeys, rightKeys = 60_000, 70_001, 50_021
+	const privileges, leftKeys, rightKeys = 60_000, 70_001, 50_021
 	for _, lefts := range []int{0, 80_000, 250_000} {
 		var left, right [leftKeys]int
 		for g := 1; g <= lefts; g++ {
 			left[g*7%leftKeys]++
 		}
-		for g := 1; g <= rights; g++ {
+		for g := 1; g <= privileges; g++ {
 			right[g%rightKeys]++
 		}
 		for op, copies := range map[string]func(l, r int) int{
@@ -30,7 +30,7 @@ func TestLargeSetOperations(t *testing.T) {
 				count, sum = count+n, sum+n*k
 			}
 			got := e.query(fmt.Sprintf("SELECT count(*), coalesce(sum(k), 0) FROM (SELECT nullif(g * 7 %% %d, 0) AS k FROM generate_series(1, %d) g "+
-				"%s SELECT nullif(g %% %d, 0) FROM generate_series(1, %d) g) s", leftKeys, lefts, op, rightKeys, rights))
+				"%s SELECT nullif(g %% %d, 0) FROM generate_series(1, %d) g) s", leftKeys, lefts, op, rightKeys, privileges))
 			if want := fmt.Sprint([][]int{{count, sum}}); fmt.Sprint(got.Rows) != want {
 				t.Errorf("%d rows %s: got %v %s, want %s", lefts, op, got.Rows, got.Text, want)
 			}

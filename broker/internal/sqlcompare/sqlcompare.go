@@ -31,38 +31,38 @@ type Result struct {
 }
 
 // String returns one line per row, or the SQLSTATE.
-func (a *Result) String() string {
-	if a.Error != "" {
-		return "ERROR " + a.Error
+func (res *Result) String() string {
+	if res.Error != "" {
+		return "ERROR " + res.Error
 	}
-	lines := make([]string, len(a.Rows))
-	for i, r := range a.Rows {
+	lines := make([]string, len(res.Rows))
+	for i, r := range res.Rows {
 		lines[i] = strings.Join(r, "|")
 	}
 	return strings.Join(lines, "\n")
 }
 
 // Sort puts the rows in a canonical order, for statements without ORDER BY.
-func (a *Result) Sort() {
-	slices.SortFunc(a.Rows, slices.Compare[[]string])
+func (res *Result) Sort() {
+	slices.SortFunc(res.Rows, slices.Compare[[]string])
 }
 
 // Same reports whether two results match. Different errors also match, because PostgreSQL may
 // detect another problem first, unless a is an internal or unsupported-feature error.
-func Same(a, b *Result) bool {
-	if a.Error != "" || b.Error != "" {
-		return a.Error == b.Error || a.Error != "" && b.Error != "" && a.Error[:2] != "XX" && a.Error != "0A000"
+func Same(res, b *Result) bool {
+	if res.Error != "" || b.Error != "" {
+		return res.Error == b.Error || res.Error != "" && b.Error != "" && res.Error[:2] != "XX" && res.Error != "0A000"
 	}
-	return slices.EqualFunc(a.Rows, b.Rows, func(x, y []string) bool { return a.sameRow(x, y) })
+	return slices.EqualFunc(res.Rows, b.Rows, func(x, y []string) bool { return res.sameRow(x, y) })
 }
 
-func (a *Result) sameRow(x, y []string) bool {
+func (res *Result) sameRow(x, y []string) bool {
 	if len(x) != len(y) {
 		return false
 	}
 	for i := range x {
-		isFloat := i < len(a.Floats) && a.Floats[i]
-		if x[i] != y[i] && !((isFloat || a.Merged) && closeTo(x[i], y[i])) {
+		isFloat := i < len(res.Floats) && res.Floats[i]
+		if x[i] != y[i] && !((isFloat || res.Merged) && closeTo(x[i], y[i])) {
 			return false
 		}
 	}
@@ -81,10 +81,10 @@ func closeTo(x, y string) bool {
 
 // Difference formats a statement with the beginning of both results.
 func Difference(sql string, got, want *Result) string {
-	clip := func(a *Result) string {
-		s := a.String()
-		if a.Text != "" {
-			s += " " + a.Text
+	clip := func(res *Result) string {
+		s := res.String()
+		if res.Text != "" {
+			s += " " + res.Text
 		}
 		if len(s) > 400 {
 			s = s[:400] + "…"

@@ -22,8 +22,8 @@ func TestJoinStrategies(t *testing.T) {
 		}
 		ours := openWith(t, session.Config{Spill: spill})
 		ours.c.Spread(servers, spill)
-		if a := ours.query(setting); a.Error != "" {
-			t.Fatal(a.Text)
+		if res := ours.query(setting); res.Error != "" {
+			t.Fatal(res.Text)
 		}
 		refused, asked := 0, 0
 		for i := 0; i < len(list); i += testutil.Scale(37, 4) {
@@ -68,8 +68,8 @@ func TestWindowsOnServers(t *testing.T) {
 	list := readFile(t, "testdata/windows.txt.gz")
 	ours := openWith(t, session.Config{})
 	ours.c.Spread(1, nil)
-	if a := ours.query("SET exchange = on"); a.Error != "" {
-		t.Fatal(a.Text)
+	if res := ours.query("SET exchange = on"); res.Error != "" {
+		t.Fatal(res.Text)
 	}
 	for i := 0; i < len(list); i += testutil.Scale(7, 1) {
 		r := &list[i]

@@ -65,8 +65,8 @@ type ddlCluster struct {
 
 func (c *ddlCluster) Abandon(string) {}
 
-func (c *ddlCluster) Define(_ context.Context, r *pb.DefineRequest) (*pb.DefineResponse, error) {
-	state, res := c.committed, &pb.DefineResponse{Commands: r.Commands}
+func (c *ddlCluster) ApplyDDL(_ context.Context, r *pb.ApplyDDLRequest) (*pb.ApplyDDLResponse, error) {
+	state, res := c.committed, &pb.ApplyDDLResponse{Commands: r.Commands}
 	for i, cmd := range slices.Concat(r.Before, r.Commands) {
 		change, err := c.changeOf(state, cmd)
 		if err != nil {
@@ -94,8 +94,8 @@ func (c *ddlCluster) changeOf(state entities, cmd *pb.Command) (*pb.Change, erro
 		o.Id, o.Version = cmp.Or(o.Id, c.nextID()), body.PutObject.ExpectedVersion+1
 		if old := state.byID(o.Id).GetObject(); old != nil {
 			// A new definition restarts the counter of a sequence.
-			if o.Drawn = 0; bytes.Equal(old.Definition, o.Definition) {
-				o.Drawn = old.Drawn
+			if o.Allocated = 0; bytes.Equal(old.Definition, o.Definition) {
+				o.Allocated = old.Allocated
 			}
 		}
 		return &pb.Change{Entity: &pb.Change_Object{Object: o}}, nil
@@ -175,7 +175,7 @@ func (c *ddlCluster) AllocateSequence(_ context.Context, id uint32, count uint64
 	if o == nil {
 		return nil, api.ErrNotFound
 	}
-	o.Drawn += count
+	o.Allocated += count
 	return o, nil
 }
 

@@ -93,15 +93,15 @@ func exchangesBuildSides(l *plan.Leaf) bool {
 }
 
 // runSpread runs a plan leaf on the simulated servers, through package scatter.
-func (r *runner) runSpread(ctx *fn.Context, node *plan.Leaf, want *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
+func (r *runner) runSpread(ctx *fn.Context, node *plan.Leaf, pushdown *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
 	if exchangesBuildSides(node) {
 		r.c.exchanged.Add(1)
 	}
 	return r.onServers(ctx, []*plan.Leaf{node}, func(on leaf.Runner) error {
-		if want == nil {
+		if pushdown == nil {
 			return on.RunLeaf(ctx, node, func(b *column.Batch) error { return emit(b, false) })
 		}
-		return on.RunGroups(ctx, node, want, emit)
+		return on.RunGroups(ctx, node, pushdown, emit)
 	})
 }
 
@@ -131,8 +131,8 @@ type staticController struct {
 	changes []*pb.Change
 }
 
-func (f staticController) Watch(ctx context.Context, _ *pb.WatchRequest, g func(*pb.WatchEvent) error) error {
-	if err := g(&pb.WatchEvent{Index: 1, Snapshot: true, SnapshotEnd: true, Changes: f.changes}); err != nil {
+func (c staticController) Watch(ctx context.Context, _ *pb.WatchRequest, g func(*pb.WatchEvent) error) error {
+	if err := g(&pb.WatchEvent{Index: 1, Snapshot: true, SnapshotEnd: true, Changes: c.changes}); err != nil {
 		return err
 	}
 	<-ctx.Done()

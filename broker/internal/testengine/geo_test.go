@@ -40,25 +40,25 @@ func TestGeoIndexBySQL(t *testing.T) {
 	}
 	values = append(values, nil, (&geo.Geometry{Kind: geo.KindPoint, Geography: true}).AppendBytes(nil))
 	for _, raw := range []bool{false, true} {
-		w := geoVariants(t, raw, 5, values)
+		v := geoVariants(t, raw, 5, values)
 		const index = "geo index"
-		w.ids(t, "ST_DISTANCE(place, ST_POINT(12.5, 52.5, 1)) < 8000", "104 105 106", "")
-		w.ids(t, "ST_DISTANCE(place, ST_POINT(12.5, 52.5, true)) <= 7000", "104 105 106", index)
-		w.ids(t, "7000 > STDISTANCE(ST_POINT(12.5, 52.5, 1), place)", "104 105 106", index)
-		w.ids(t, "ST_DISTANCE(place, ST_POINT(13.9, 53.9, 1)) > 245500.5", "0", index)
-		w.ids(t, "NOT (ST_DISTANCE(place, ST_POINT(13.9, 53.9, 1)) < 245500.5)", "0", index)
+		v.ids(t, "ST_DISTANCE(place, ST_POINT(12.5, 52.5, 1)) < 8000", "104 105 106", "")
+		v.ids(t, "ST_DISTANCE(place, ST_POINT(12.5, 52.5, true)) <= 7000", "104 105 106", index)
+		v.ids(t, "7000 > STDISTANCE(ST_POINT(12.5, 52.5, 1), place)", "104 105 106", index)
+		v.ids(t, "ST_DISTANCE(place, ST_POINT(13.9, 53.9, 1)) > 245500.5", "0", index)
+		v.ids(t, "NOT (ST_DISTANCE(place, ST_POINT(13.9, 53.9, 1)) < 245500.5)", "0", index)
 		const box = "ST_GEOGFROMTEXT('POLYGON((12.05 52.05,12.25 52.05,12.25 52.15,12.05 52.15,12.05 52.05))')"
-		w.ids(t, "ST_WITHIN(place, "+box+")", "21 22", index)
-		w.ids(t, "ST_CONTAINS("+box+", place) AND id <> 21", "22", index)
-		w.ids(t, "ST_DISTANCE(place, ST_POINT(100, 0, 1)) < 10 OR id = 400", "400", "")
-		if got, err := run(w.sessions["pinot"], "SELECT id FROM indexed WHERE ST_WITHIN(place, "+box+") = 1 AND ST_CONTAINS("+box+", place) <> 0"); err != nil || strings.Join(got, " ") != "21 22" {
+		v.ids(t, "ST_WITHIN(place, "+box+")", "21 22", index)
+		v.ids(t, "ST_CONTAINS("+box+", place) AND id <> 21", "22", index)
+		v.ids(t, "ST_DISTANCE(place, ST_POINT(100, 0, 1)) < 10 OR id = 400", "400", "")
+		if got, err := run(v.sessions["pinot"], "SELECT id FROM indexed WHERE ST_WITHIN(place, "+box+") = 1 AND ST_CONTAINS("+box+", place) <> 0"); err != nil || strings.Join(got, " ") != "21 22" {
 			t.Errorf("with = 1: %v, %v", got, err)
 		}
-		if got, err := run(w.sessions["pinot"], "SELECT count(*) FROM indexed WHERE ST_WITHIN(place, "+box+") = 0"); err != nil || got[0] != "399" {
+		if got, err := run(v.sessions["pinot"], "SELECT count(*) FROM indexed WHERE ST_WITHIN(place, "+box+") = 0"); err != nil || got[0] != "399" {
 			t.Errorf("with = 0: %v, %v", got, err)
 		}
 		for _, table := range variantNames {
-			_, err := run(w.sessions["postgres"], "SELECT id FROM "+table+" WHERE ST_DISTANCE(place, ST_POINT(12, 52)) < 1")
+			_, err := run(v.sessions["postgres"], "SELECT id FROM "+table+" WHERE ST_DISTANCE(place, ST_POINT(12, 52)) < 1")
 			if err == nil || !strings.Contains(err.Error(), "cannot mix a geometry and a geography") {
 				t.Errorf("%s: error %v", table, err)
 			}
@@ -86,10 +86,10 @@ func TestGeoIndexMetamorphic(t *testing.T) {
 				values[i] = geo.AppendPoint(nil, x, y, geography)
 			}
 		}
-		w := geoVariants(t, r.IntN(2) == 0, r.IntN(9), values)
+		v := geoVariants(t, r.IntN(2) == 0, r.IntN(9), values)
 		for range 15 {
 			where, want := randomGeoCondition(t, r, geography, values)
-			w.ids(t, where, want, "")
+			v.ids(t, where, want, "")
 		}
 	}
 }

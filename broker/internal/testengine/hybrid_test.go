@@ -44,9 +44,9 @@ func timeOfRow(t *testing.T, text string, typ schema.Type) (at int64, ok bool) {
 func divide(t *testing.T, r *rand.Rand, rows [][]string, col int, typ schema.Type, at int64) (offline, realtime [][][]string) {
 	t.Helper()
 	offline, realtime = make([][][]string, 1+r.IntN(3)), make([][][]string, 1+r.IntN(3))
-	put := func(half [][][]string, row []string) {
-		i := r.IntN(len(half))
-		half[i] = append(half[i], row)
+	put := func(part [][][]string, row []string) {
+		i := r.IntN(len(part))
+		part[i] = append(part[i], row)
 	}
 	for _, row := range rows {
 		x, ok := timeOfRow(t, row[col], typ)
@@ -163,14 +163,14 @@ func TestHybridPruning(t *testing.T) {
 			t.Errorf("%s: %v, %v, want %s", sql, got, err, want)
 		}
 		lines, err := run(s, "EXPLAIN "+sql)
-		var halves []string
+		var parts []string
 		for _, l := range lines {
-			if _, half, ok := strings.Cut(l, "Half: "); ok {
-				halves = append(halves, half)
+			if _, part, ok := strings.Cut(l, "Half: "); ok {
+				parts = append(parts, part)
 			}
 		}
-		if err != nil || !slices.Equal(halves, plan) {
-			t.Errorf("%s is planned as %q, %v\nwant %q", sql, halves, err, plan)
+		if err != nil || !slices.Equal(parts, plan) {
+			t.Errorf("%s is planned as %q, %v\nwant %q", sql, parts, err, plan)
 		}
 	}
 	f("SELECT count(*), sum(x) FROM t", "40,7800", "t_OFFLINE where (at <= 19)", "t_REALTIME where ((at > 19) OR (at IS NULL))")

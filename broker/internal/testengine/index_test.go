@@ -29,7 +29,7 @@ func newVariants(t *testing.T, fields []schema.Field, ix schema.IndexingConfig, 
 	c.Put(t, "consuming", fields, rows...)
 	c.PutParts(t, "plain", schema.TableConfig{Indexing: schema.IndexingConfig{NoDictionary: ix.NoDictionary}}, fields, rows, nil)
 	c.PutParts(t, "indexed", schema.TableConfig{Indexing: ix}, fields, rows, nil)
-	w := &variants{sessions: map[string]*session.Session{}}
+	v := &variants{sessions: map[string]*session.Session{}}
 	e := c.Engine(session.Config{})
 	for _, dialect := range []string{"postgres", "pinot"} {
 		s, err := e.Open(session.Options{User: "admin", Database: Database})
@@ -37,12 +37,12 @@ func newVariants(t *testing.T, fields []schema.Field, ix schema.IndexingConfig, 
 			t.Fatal(err)
 		}
 		t.Cleanup(s.Close)
-		w.sessions[dialect] = s
+		v.sessions[dialect] = s
 		if _, err := run(s, "SET dialect = "+dialect); err != nil {
 			t.Fatal(err)
 		}
 	}
-	return w
+	return v
 }
 
 // run returns the rows of a statement, values separated by commas.
@@ -81,9 +81,9 @@ func run(s *session.Session, sql string) ([]string, error) {
 
 // ids checks that the predicate where selects the row IDs in want, in every table variant and
 // dialect. Unless method is empty, EXPLAIN ANALYZE on the indexed table must mention it.
-func (w *variants) ids(t *testing.T, where, want, method string) {
+func (v *variants) ids(t *testing.T, where, want, method string) {
 	t.Helper()
-	for dialect, s := range w.sessions {
+	for dialect, s := range v.sessions {
 		for _, table := range variantNames {
 			sql := fmt.Sprintf("SELECT id FROM %s WHERE %s ORDER BY id", table, where)
 			got, err := run(s, sql)
@@ -114,8 +114,8 @@ func TestPredicatesGuardedByCase(t *testing.T) {
 	for i := range 200 {
 		rows = append(rows, []string{fmt.Sprint(10 + i), "theirs", fmt.Sprint(i % 3), "no", "x"})
 	}
-	w := newVariants(t, fields, schema.IndexingConfig{NoDictionary: []string{"id"}}, rows...)
-	delete(w.sessions, "pinot")
+	v := newVariants(t, fields, schema.IndexingConfig{NoDictionary: []string{"id"}}, rows...)
+	delete(v.sessions, "pinot")
 	for _, c := range []struct{ then, want, method string }{
 		{"n / 2 = 1", "1", "((n / 2) = 1) by id"},
 		{"2 / n = 1", "1", ""},
@@ -127,14 +127,14 @@ func TestPredicatesGuardedByCase(t *testing.T) {
 		{"1 / (id - 3) < 1 AND n / 2 = 0", "0", ""},
 	} {
 		behind := "CASE WHEN desk = 'mine' THEN " + c.then + " ELSE false END"
-		w.ids(t, behind, c.want, c.method)
-		w.ids(t, "desk = 'mine' AND "+behind, c.want, c.method)
-		w.ids(t, "id < 10 AND (id = 2 OR "+behind+")", c.want+" 2", "")
+		v.ids(t, behind, c.want, c.method)
+		v.ids(t, "desk = 'mine' AND "+behind, c.want, c.method)
+		v.ids(t, "id < 10 AND (id = 2 OR "+behind+")", c.want+" 2", "")
 	}
-	w.ids(t, "id < 10 AND NOT CASE WHEN desk = 'mine' THEN 2 / n = 1 ELSE false END", "0 3", "")
-	w.ids(t, "CASE WHEN desk = 'mine' AND n = 0 THEN same::int = 1 ELSE false END", "", "")
+	v.ids(t, "id < 10 AND NOT CASE WHEN desk = 'mine' THEN 2 / n = 1 ELSE false END", "0 3", "")
+	v.ids(t, "CASE WHEN desk = 'mine' AND n = 0 THEN same::int = 1 ELSE false END", "", "")
 	for _, table := range variantNames {
-		if _, err := run(w.sessions["postgres"], "SELECT id FROM "+table+" WHERE CASE WHEN desk = 'mine' THEN same::int = 1 ELSE false END"); err == nil {
+		if _, err := run(v.sessions["postgres"], "SELECT id FROM "+table+" WHERE CASE WHEN desk = 'mine' THEN same::int = 1 ELSE false END"); err == nil {
 			t.Errorf("%s: no error for an invalid row that passes the CASE guard", table)
 		}
 	}
@@ -159,10 +159,10 @@ func TestJSONIndexBySQL(t *testing.T) {
 		}
 	}
 	ix := schema.IndexingConfig{NoDictionary: []string{"doc"}, JSON: map[string]schema.JSONIndexConfig{"doc": {}}}
-	w := newVariants(t, fields, ix, rows...)
+	v := newVariants(t, fields, ix, rows...)
 	match := func(cond, want string) {
 		t.Helper()
-		w.ids(t, "JSON_MATCH(doc, '"+strings.ReplaceAll(cond, "'", "''")+"')", want, "json index")
+		v.ids(t, "JSON_MATCH(doc, '"+strings.ReplaceAll(cond, "'", "''")+"')", want, "json index")
 	}
 	match(`"$.name" = 'adam'`, "0")
 	match(`"$.age" > 25 AND "$.age" < 50`, "0 2")
@@ -172,8 +172,8 @@ func TestJSONIndexBySQL(t *testing.T) {
 	match(`REGEXP_LIKE("$.name", '^(a|b)')`, "0 2")
 	match(`"$.nested.deep.er" = TRUE`, "2")
 	match(`"$.name" IS NULL AND NOT "$.tags[*]" LIKE 't%'`, "4")
-	w.ids(t, `NOT JSON_MATCH(doc, '"$.name" IS NOT NULL')`, "4", "json index")
-	w.ids(t, `id < 3 AND NOT JSON_MATCH(doc, '"$.age" = 25')`, "0 2", "")
+	v.ids(t, `NOT JSON_MATCH(doc, '"$.name" IS NOT NULL')`, "4", "json index")
+	v.ids(t, `id < 3 AND NOT JSON_MATCH(doc, '"$.age" = 25')`, "0 2", "")
 	for _, s := range []struct{ dialect, where, want string }{
 		{"postgres", `doc->>'name' = 'eve'`, "1"},
 		{"postgres", `doc->'addresses'->1->>'country' IN ('ca', 'fr')`, "0"},
@@ -182,14 +182,14 @@ func TestJSONIndexBySQL(t *testing.T) {
 		{"pinot", `JSONEXTRACTSCALAR(doc, '$.name', 'STRING') = 'bob'`, "2"},
 		{"pinot", `JSONEXTRACTINDEX(doc, '$.name', 'STRING') IN ('bob', 'eve')`, "1 2"},
 	} {
-		one := &variants{sessions: map[string]*session.Session{s.dialect: w.sessions[s.dialect]}}
+		one := &variants{sessions: map[string]*session.Session{s.dialect: v.sessions[s.dialect]}}
 		method := "json index"
 		if strings.Contains(s.where, "[") {
 			method = ""
 		}
 		one.ids(t, s.where, s.want, method)
 	}
-	if _, err := run(w.sessions["pinot"], `SELECT id FROM indexed WHERE JSON_MATCH(doc, '"$.a" ~ 1')`); err == nil || !strings.Contains(err.Error(), "invalid JSON_MATCH condition") {
+	if _, err := run(v.sessions["pinot"], `SELECT id FROM indexed WHERE JSON_MATCH(doc, '"$.a" ~ 1')`); err == nil || !strings.Contains(err.Error(), "invalid JSON_MATCH condition") {
 		t.Errorf("error %v", err)
 	}
 }
@@ -214,17 +214,17 @@ func TestJSONIndexMetamorphic(t *testing.T) {
 		if r.IntN(2) == 0 {
 			ix.NoDictionary = []string{"doc"}
 		}
-		w := newVariants(t, fields, ix, rows...)
+		v := newVariants(t, fields, ix, rows...)
 		for range 25 {
 			where := "JSON_MATCH(doc, '" + strings.ReplaceAll(randomCondition(r, 2), "'", "''") + "')"
 			if r.IntN(4) == 0 {
 				where = "NOT " + where
 			}
-			want, err := run(w.sessions["postgres"], "SELECT id FROM consuming WHERE "+where+" ORDER BY id")
+			want, err := run(v.sessions["postgres"], "SELECT id FROM consuming WHERE "+where+" ORDER BY id")
 			if err != nil {
 				t.Fatal(err)
 			}
-			w.ids(t, where, strings.Join(want, " "), "")
+			v.ids(t, where, strings.Join(want, " "), "")
 		}
 	}
 }
@@ -272,10 +272,10 @@ func TestTextIndexBySQL(t *testing.T) {
 		rows = append(rows, []string{fmt.Sprint(i), n})
 	}
 	for _, raw := range [][]string{nil, {"note"}} {
-		w := newVariants(t, fields, schema.IndexingConfig{NoDictionary: raw, Text: []string{"note"}}, rows...)
+		v := newVariants(t, fields, schema.IndexingConfig{NoDictionary: raw, Text: []string{"note"}}, rows...)
 		match := func(query, want string) {
 			t.Helper()
-			w.ids(t, "TEXT_MATCH(note, '"+strings.ReplaceAll(query, "'", "''")+"')", want, "")
+			v.ids(t, "TEXT_MATCH(note, '"+strings.ReplaceAll(query, "'", "''")+"')", want, "")
 		}
 		match("disk", "0 1 5")
 		match("DISK AND failure", "0 5")
@@ -287,9 +287,9 @@ func TestTextIndexBySQL(t *testing.T) {
 		match("2.1", "2")
 		match("don't", "5")
 		match("*:* AND NOT disk", "2 4 6")
-		w.ids(t, "NOT TEXT_MATCH(note, 'disk')", "2 4 6", "")
-		w.ids(t, "TEXT_MATCH(note, 'disk') AND id > 0", "1 5", "text index")
-		if _, err := run(w.sessions["pinot"], "SELECT id FROM indexed WHERE TEXT_MATCH(note, 'a AND')"); err == nil || !strings.Contains(err.Error(), "invalid TEXT_MATCH query") {
+		v.ids(t, "NOT TEXT_MATCH(note, 'disk')", "2 4 6", "")
+		v.ids(t, "TEXT_MATCH(note, 'disk') AND id > 0", "1 5", "text index")
+		if _, err := run(v.sessions["pinot"], "SELECT id FROM indexed WHERE TEXT_MATCH(note, 'a AND')"); err == nil || !strings.Contains(err.Error(), "invalid TEXT_MATCH query") {
 			t.Errorf("error %v", err)
 		}
 	}
@@ -301,17 +301,17 @@ func TestLikeBySQL(t *testing.T) {
 	for i, s := range []string{"abc", "abd", "ab", "b", "", Null, "xabc", "aböc", "a%c", "abc"} {
 		rows = append(rows, []string{fmt.Sprint(i), s})
 	}
-	w := newVariants(t, fields, schema.IndexingConfig{FST: []string{"s"}}, rows...)
-	w.ids(t, "s LIKE 'ab%'", "0 1 2 7 9", "")
-	w.ids(t, "s NOT LIKE 'ab%'", "3 4 6 8", "")
-	w.ids(t, "NOT s NOT LIKE 'ab%'", "0 1 2 7 9", "")
-	w.ids(t, "s LIKE 'ab%c'", "0 7 9", "")
-	w.ids(t, "s LIKE 'ab_c'", "7", "")
-	w.ids(t, "s LIKE '%bc'", "0 6 9", "")
-	w.ids(t, `s LIKE 'a\%%'`, "8", "")
-	w.ids(t, "s LIKE 'ab'", "2", "")
-	w.ids(t, "s LIKE '%'", "0 1 2 3 4 6 7 8 9", "")
-	w.ids(t, "s LIKE ''", "4", "")
-	w.ids(t, "s LIKE 'z%'", "", "")
-	w.ids(t, "s ILIKE 'AB%'", "0 1 2 7 9", "")
+	v := newVariants(t, fields, schema.IndexingConfig{FST: []string{"s"}}, rows...)
+	v.ids(t, "s LIKE 'ab%'", "0 1 2 7 9", "")
+	v.ids(t, "s NOT LIKE 'ab%'", "3 4 6 8", "")
+	v.ids(t, "NOT s NOT LIKE 'ab%'", "0 1 2 7 9", "")
+	v.ids(t, "s LIKE 'ab%c'", "0 7 9", "")
+	v.ids(t, "s LIKE 'ab_c'", "7", "")
+	v.ids(t, "s LIKE '%bc'", "0 6 9", "")
+	v.ids(t, `s LIKE 'a\%%'`, "8", "")
+	v.ids(t, "s LIKE 'ab'", "2", "")
+	v.ids(t, "s LIKE '%'", "0 1 2 3 4 6 7 8 9", "")
+	v.ids(t, "s LIKE ''", "4", "")
+	v.ids(t, "s LIKE 'z%'", "", "")
+	v.ids(t, "s ILIKE 'AB%'", "0 1 2 7 9", "")
 }

@@ -9,9 +9,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// only restricts w to one dialect.
-func (w *variants) only(dialect string) *variants {
-	return &variants{sessions: map[string]*session.Session{dialect: w.sessions[dialect]}}
+// only restricts v to one dialect.
+func (v *variants) only(dialect string) *variants {
+	return &variants{sessions: map[string]*session.Session{dialect: v.sessions[dialect]}}
 }
 
 // TestMultiValueConditionsBySQL checks conditions on the elements of
@@ -33,8 +33,8 @@ func TestMultiValueConditionsBySQL(t *testing.T) {
 	for i := range 600 { // enough rows for an index to be chosen
 		rows = append(rows, []string{fmt.Sprint(100 + i), fmt.Sprintf("{t%d,u%d}", i%50, i%7), fmt.Sprintf("{%d,%d}", 1000+i%50, 2000+i%7), fmt.Sprintf("{%d}", 100+i%9)})
 	}
-	w := newVariants(t, fields, schema.IndexingConfig{Inverted: []string{"tags", "nums", "prices"}}, rows...)
-	pg, pinot := w.only("postgres"), w.only("pinot")
+	v := newVariants(t, fields, schema.IndexingConfig{Inverted: []string{"tags", "nums", "prices"}}, rows...)
+	pg, pinot := v.only("postgres"), v.only("pinot")
 	for _, c := range []struct{ where, want, method string }{
 		{"'red' = ANY(tags)", "0 1", "by inverted"},
 		{"'nothing' = ANY(tags)", "", ""},

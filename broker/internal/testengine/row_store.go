@@ -87,12 +87,12 @@ func (s *rowStore) Insert(ctx context.Context, t *schema.Table, rows *column.Bat
 }
 
 func (s *rowStore) Publish(ctx context.Context, cmds []*pb.Command) error {
-	if _, err := s.cluster.Define(ctx, &pb.DefineRequest{Commands: cmds}); err != nil {
+	if _, err := s.cluster.ApplyDDL(ctx, &pb.ApplyDDLRequest{Commands: cmds}); err != nil {
 		return err
 	}
 	for _, cmd := range cmds {
 		for _, w := range cmd.GetCommitWrites().GetTables() {
-			s.rows[w.TableId] = s.rowsAfter(w.TableId, txn.TableChanges{Truncated: w.Truncate, Dead: w.Dead, Blocks: w.Blocks})
+			s.rows[w.TableId] = s.rowsAfter(w.TableId, txn.TableChanges{Truncated: w.Truncate, Deletes: w.Deletes, Blocks: w.Blocks})
 		}
 	}
 	return nil
@@ -106,8 +106,8 @@ func (s *rowStore) rowsAfter(table uint32, changes txn.TableChanges) (rows []seg
 	for _, b := range changes.Blocks {
 		rows = append(rows, s.staged[b.Id]...)
 	}
-	for _, dead := range changes.Dead {
-		rows = slices.DeleteFunc(rows, func(row segment.Segment) bool { return row.Metadata().Name == dead.Segment })
+	for _, deleted := range changes.Deletes {
+		rows = slices.DeleteFunc(rows, func(row segment.Segment) bool { return row.Metadata().Name == deleted.Segment })
 	}
 	return rows
 }
@@ -142,9 +142,9 @@ func (r *storeRunner) RunLeaf(ctx *fn.Context, l *plan.Leaf, emit func(*column.B
 	return err
 }
 
-func (r *storeRunner) RunGroups(ctx *fn.Context, l *plan.Leaf, want *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
+func (r *storeRunner) RunGroups(ctx *fn.Context, l *plan.Leaf, pushdown *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
 	if l.Table.ID <= lastFixtureID {
-		return r.runner.RunGroups(ctx, l, want, emit)
+		return r.runner.RunGroups(ctx, l, pushdown, emit)
 	}
 	return r.RunLeaf(ctx, l, func(b *column.Batch) error { return emit(b, false) })
 }

@@ -49,29 +49,29 @@ func (r *runner) RunLeaf(ctx *fn.Context, leaf *plan.Leaf, emit func(*column.Bat
 	if r.spread() && exchangesBuildSides(leaf) {
 		return r.runSpread(ctx, leaf, nil, func(b *column.Batch, _ bool) error { return emit(b) })
 	}
-	halves, err := r.splitHybrid(leaf)
-	for i := 0; i < len(halves) && err == nil; i++ {
-		if len(halves) > 1 {
-			halves[i].Codes = nil
+	parts, err := r.splitHybrid(leaf)
+	for i := 0; i < len(parts) && err == nil; i++ {
+		if len(parts) > 1 {
+			parts[i].Codes = nil
 		}
-		err = r.run(ctx, halves[i], nil, emit)
+		err = r.run(ctx, parts[i], nil, emit)
 	}
 	return err
 }
 
 // RunGroups implements rel.Leaves.
-func (r *runner) RunGroups(ctx *fn.Context, leaf *plan.Leaf, want *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
+func (r *runner) RunGroups(ctx *fn.Context, leaf *plan.Leaf, pushdown *plan.GroupPushdown, emit func(*column.Batch, bool) error) error {
 	if r.spread() && (exchangesBuildSides(leaf) || len(leaf.GroupBy) > 0) {
-		return r.runSpread(ctx, leaf, want, emit)
+		return r.runSpread(ctx, leaf, pushdown, emit)
 	}
-	halves, err := r.splitHybrid(leaf)
-	if len(halves) > 1 {
+	parts, err := r.splitHybrid(leaf)
+	if len(parts) > 1 {
 		return r.RunLeaf(ctx, leaf, func(b *column.Batch) error { return emit(b, false) })
 	}
 	if err != nil {
 		return err
 	}
-	return r.run(ctx, halves[0], want, func(b *column.Batch) error { return emit(b, true) })
+	return r.run(ctx, parts[0], pushdown, func(b *column.Batch) error { return emit(b, true) })
 }
 
 // splitHybrid splits a scan of a hybrid table at the time boundary, into scans of its OFFLINE and
@@ -87,13 +87,13 @@ func (r *runner) splitHybrid(leaf *plan.Leaf) ([]*plan.Leaf, error) {
 
 // Explain implements leaf.Runner.
 func (r *runner) Explain(leaf *plan.Leaf) []string {
-	if halves, err := r.splitHybrid(leaf); leaf.Offline != nil && err == nil {
-		return plan.DescribeHybrid(halves)
+	if parts, err := r.splitHybrid(leaf); leaf.Offline != nil && err == nil {
+		return plan.DescribeHybrid(parts)
 	}
 	return nil
 }
 
-func (r *runner) run(ctx *fn.Context, leaf *plan.Leaf, want *plan.GroupPushdown, emit func(*column.Batch) error) error {
+func (r *runner) run(ctx *fn.Context, leaf *plan.Leaf, pushdown *plan.GroupPushdown, emit func(*column.Batch) error) error {
 	if leaf.Table.Name == Stuck {
 		<-ctx.Done()
 		return ctx.Err()
@@ -111,7 +111,7 @@ func (r *runner) run(ctx *fn.Context, leaf *plan.Leaf, want *plan.GroupPushdown,
 		}
 		defer seg.Release()
 	}
-	opt := r.options(want)
+	opt := r.options(pushdown)
 	opt.Codes = leaf.Codes
 	st, err := r.c.exec.RunLeaf(ctx, leaf, segs, opt, emit)
 	r.mu.Lock()
@@ -141,6 +141,6 @@ func (r *runner) traceLeaf(leaf *plan.Leaf, st *stats.Leaf) {
 	}
 }
 
-func (r *runner) options(want *plan.GroupPushdown) exec.Options {
-	return exec.Options{Pushdown: want, MemoryLimit: r.opt.MemoryLimit, Trace: r.opt.Trace, Settings: r.opt.Settings}
+func (r *runner) options(pushdown *plan.GroupPushdown) exec.Options {
+	return exec.Options{Pushdown: pushdown, MemoryLimit: r.opt.MemoryLimit, Trace: r.opt.Trace, Settings: r.opt.Settings}
 }

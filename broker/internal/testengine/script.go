@@ -36,7 +36,7 @@ func RunScriptWith(t *testing.T, cfg session.Config, script string) {
 	t.Helper()
 	c := &ddlCluster{Cluster: New(t), decoded: map[*pb.Table]*schema.Table{}, lastID: lastFixtureID}
 	store := &rowStore{cluster: c, staged: map[string][]segment.Segment{}, rows: map[uint32][]segment.Segment{}}
-	cfg.Catalog, cfg.Definer = catalog.New(&overlay{ddlCluster: c}), c
+	cfg.Catalog, cfg.DDLApplier = catalog.New(&overlay{ddlCluster: c}), c
 	cfg.NewRunner, cfg.Writer, cfg.Logger = store.newRunner, store, slog.New(slog.DiscardHandler)
 	e := session.New(cfg)
 	s, err := e.Open(session.Options{User: "admin", Database: Database})

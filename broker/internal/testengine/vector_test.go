@@ -28,9 +28,9 @@ func commas[T any](list []T) string {
 
 // expect checks that a statement's result or error contains want. The prefix "no " negates the
 // check.
-func (w *variants) expect(t *testing.T, dialect, sql, want string) {
+func (v *variants) expect(t *testing.T, dialect, sql, want string) {
 	t.Helper()
-	rows, err := run(w.sessions[dialect], sql)
+	rows, err := run(v.sessions[dialect], sql)
 	got := "[" + strings.Join(rows, ",") + "]"
 	if err != nil {
 		got = err.Error()
@@ -41,29 +41,29 @@ func (w *variants) expect(t *testing.T, dialect, sql, want string) {
 }
 
 func TestVectorSimilarity(t *testing.T) {
-	w := vectorVariants(t, schema.DistanceL2, "{0,0}", "{1,0}", "{2,0}", "{3,0}", "{4,0}", Null, "{1}", "{1,NULL}", "{NaN,0}", "{1e30,0}")
+	v := vectorVariants(t, schema.DistanceL2, "{0,0}", "{1,0}", "{2,0}", "{3,0}", "{4,0}", Null, "{1}", "{1,NULL}", "{NaN,0}", "{1e30,0}")
 	const index = "vector index"
-	w.ids(t, "VECTOR_SIMILARITY(v, ARRAY[1.2, 0.0], 2)", "1 2", index)
-	w.ids(t, "vector_similarity(v, ARRAY[1.2, 0.0])", "0 1 2 3 4 9", index)
-	w.ids(t, "VECTOR_SIMILARITY(v, ARRAY[1.2, 0.0], 2) AND id > 2", "3 4", index)
-	w.ids(t, "VECTOR_SIMILARITY(v, ARRAY[1.2, 0.0], 2) AND id > 20", "", "")
-	w.ids(t, "VECTOR_SIMILARITY(v, ARRAY[1.2, 0.0], 2) AND VECTOR_SIMILARITY(v, ARRAY[4, 0], 3)", "2", index)
-	w.ids(t, "VECTOR_SIMILARITY(v, ARRAY[1.2, 0.0], 1) OR id = 4", "1 4", index)
-	w.ids(t, "NOT VECTOR_SIMILARITY(v, ARRAY[1.2, 0.0], 3) AND id < 6", "3 4 5", index)
-	for dialect := range w.sessions {
+	v.ids(t, "VECTOR_SIMILARITY(v, ARRAY[1.2, 0.0], 2)", "1 2", index)
+	v.ids(t, "vector_similarity(v, ARRAY[1.2, 0.0])", "0 1 2 3 4 9", index)
+	v.ids(t, "VECTOR_SIMILARITY(v, ARRAY[1.2, 0.0], 2) AND id > 2", "3 4", index)
+	v.ids(t, "VECTOR_SIMILARITY(v, ARRAY[1.2, 0.0], 2) AND id > 20", "", "")
+	v.ids(t, "VECTOR_SIMILARITY(v, ARRAY[1.2, 0.0], 2) AND VECTOR_SIMILARITY(v, ARRAY[4, 0], 3)", "2", index)
+	v.ids(t, "VECTOR_SIMILARITY(v, ARRAY[1.2, 0.0], 1) OR id = 4", "1 4", index)
+	v.ids(t, "NOT VECTOR_SIMILARITY(v, ARRAY[1.2, 0.0], 3) AND id < 6", "3 4 5", index)
+	for dialect := range v.sessions {
 		for _, table := range variantNames {
-			w.expect(t, dialect, "SELECT count(*) FROM "+table+" WHERE VECTOR_SIMILARITY(v, ARRAY[0, 0], 3)", "[3]")
-			w.expect(t, dialect, "SELECT id FROM "+table+" WHERE VECTOR_SIMILARITY(v, ARRAY[0, 0], 0)", "must be at least 1")
-			w.expect(t, dialect, "SELECT id FROM "+table+" WHERE VECTOR_SIMILARITY(v, ARRAY[0, 0, 0], 1)", "different vector dimensions 2 and 3")
-			w.expect(t, dialect, "SELECT id FROM "+table+" WHERE VECTOR_SIMILARITY(v, v, 1)", "can only be used in the form")
-			w.expect(t, dialect, "SELECT VECTOR_SIMILARITY(v, ARRAY[0, 0], 1) FROM "+table, "can only be used in the form WHERE")
+			v.expect(t, dialect, "SELECT count(*) FROM "+table+" WHERE VECTOR_SIMILARITY(v, ARRAY[0, 0], 3)", "[3]")
+			v.expect(t, dialect, "SELECT id FROM "+table+" WHERE VECTOR_SIMILARITY(v, ARRAY[0, 0], 0)", "must be at least 1")
+			v.expect(t, dialect, "SELECT id FROM "+table+" WHERE VECTOR_SIMILARITY(v, ARRAY[0, 0, 0], 1)", "different vector dimensions 2 and 3")
+			v.expect(t, dialect, "SELECT id FROM "+table+" WHERE VECTOR_SIMILARITY(v, v, 1)", "can only be used in the form")
+			v.expect(t, dialect, "SELECT VECTOR_SIMILARITY(v, ARRAY[0, 0], 1) FROM "+table, "can only be used in the form WHERE")
 		}
 	}
 	// The configured distance function applies even if the index is disabled.
-	w = vectorVariants(t, schema.DistanceCosine, "{1,1}", "{9,0}", "{0,0}")
+	v = vectorVariants(t, schema.DistanceCosine, "{1,1}", "{9,0}", "{0,0}")
 	for _, use := range []string{"on", "off"} {
-		w.expect(t, "postgres", "SET vector_index = "+use, "[]")
-		w.expect(t, "postgres", "SELECT id FROM indexed WHERE VECTOR_SIMILARITY(v, '{1,0}', 1)", "[1]")
+		v.expect(t, "postgres", "SET vector_index = "+use, "[]")
+		v.expect(t, "postgres", "SELECT id FROM indexed WHERE VECTOR_SIMILARITY(v, '{1,0}', 1)", "[1]")
 	}
 }
 
@@ -80,19 +80,19 @@ func TestOrderByDistance(t *testing.T) {
 	for by, order := range map[schema.Distance]string{
 		schema.DistanceL2: "l2_distance(v, ARRAY[%s])", schema.DistanceCosine: "cosine_distance(ARRAY[%s], v)", schema.DistanceInnerProduct: "inner_product(v, ARRAY[%s]) DESC",
 	} {
-		w, order := vectorVariants(t, by, texts...), " ORDER BY "+fmt.Sprintf(order, commas(q))
+		v, order := vectorVariants(t, by, texts...), " ORDER BY "+fmt.Sprintf(order, commas(q))
 		all, want := "SELECT id FROM indexed"+order+" LIMIT 5", hnswtest.Nearest(by, vectors, q, 5, nil)
-		w.expect(t, "pinot", "EXPLAIN ANALYZE "+all, "no ector")
-		for dialect := range w.sessions {
-			w.expect(t, dialect, "SET vector_ef_search = 40", "[]")
-			w.expect(t, dialect, all, "["+commas(want)+"]")
-			w.expect(t, dialect, "SELECT id FROM indexed"+order+" LIMIT 2 OFFSET 3", "["+commas(want[3:])+"]")
-			w.expect(t, dialect, "SELECT id FROM indexed WHERE id % 100 = 3"+order+" LIMIT 5", "["+commas(hnswtest.Nearest(by, vectors, q, 5, few))+"]")
-			w.expect(t, dialect, "EXPLAIN "+all, fmt.Sprintf("Vector Index: v, %v, approximate", by))
-			w.expect(t, dialect, "EXPLAIN ANALYZE SELECT id FROM indexed"+order+" LIMIT 6", "the 6 nearest in v by vector index (graph")
-			w.expect(t, dialect, "EXPLAIN ANALYZE SELECT id FROM indexed ORDER BY l2_distance(v, ARRAY[1,2,3,4,5,6]) DESC LIMIT 5", "no ector")
-			w.expect(t, dialect, "SET vector_index = off", "[]")
-			w.expect(t, dialect, "EXPLAIN ANALYZE "+all, "no ector")
+		v.expect(t, "pinot", "EXPLAIN ANALYZE "+all, "no ector")
+		for dialect := range v.sessions {
+			v.expect(t, dialect, "SET vector_ef_search = 40", "[]")
+			v.expect(t, dialect, all, "["+commas(want)+"]")
+			v.expect(t, dialect, "SELECT id FROM indexed"+order+" LIMIT 2 OFFSET 3", "["+commas(want[3:])+"]")
+			v.expect(t, dialect, "SELECT id FROM indexed WHERE id % 100 = 3"+order+" LIMIT 5", "["+commas(hnswtest.Nearest(by, vectors, q, 5, few))+"]")
+			v.expect(t, dialect, "EXPLAIN "+all, fmt.Sprintf("Vector Index: v, %v, approximate", by))
+			v.expect(t, dialect, "EXPLAIN ANALYZE SELECT id FROM indexed"+order+" LIMIT 6", "the 6 nearest in v by vector index (graph")
+			v.expect(t, dialect, "EXPLAIN ANALYZE SELECT id FROM indexed ORDER BY l2_distance(v, ARRAY[1,2,3,4,5,6]) DESC LIMIT 5", "no ector")
+			v.expect(t, dialect, "SET vector_index = off", "[]")
+			v.expect(t, dialect, "EXPLAIN ANALYZE "+all, "no ector")
 		}
 	}
 }
@@ -100,11 +100,11 @@ func TestOrderByDistance(t *testing.T) {
 // TestOrderByDistanceOfOddRows checks that rows which cannot be indexed behave as they do without
 // an index.
 func TestOrderByDistanceOfOddRows(t *testing.T) {
-	w := vectorVariants(t, schema.DistanceInnerProduct, slices.Concat([]string{Null, "{NaN,0}", "{1}", "{2,0}"}, slices.Repeat([]string{"{1,0}"}, 20))...)
+	v := vectorVariants(t, schema.DistanceInnerProduct, slices.Concat([]string{Null, "{NaN,0}", "{1}", "{2,0}"}, slices.Repeat([]string{"{1,0}"}, 20))...)
 	for _, table := range variantNames {
 		f := func(where, rest, want string) {
 			t.Helper()
-			w.expect(t, "postgres", "SELECT id FROM "+table+" WHERE "+where+" ORDER BY inner_product(v, '{1,1}') DESC "+rest, want)
+			v.expect(t, "postgres", "SELECT id FROM "+table+" WHERE "+where+" ORDER BY inner_product(v, '{1,1}') DESC "+rest, want)
 		}
 		f("id <> 2", "LIMIT 3", "[0,1,3]")
 		f("id <> 2", "NULLS LAST LIMIT 2", "[1,3]")

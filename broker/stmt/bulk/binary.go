@@ -120,7 +120,7 @@ func (f *copyField) addBinary(c *CopyIn, raw []byte) error {
 	default:
 		x, err := c.Binary(raw, constraint.ParamType(f.field.Type))
 		if err == nil && x.Type != v.Type {
-			x, err = castfn.CastValue(c.r.FnCtx, x, v.Type)
+			x, err = castfn.CastValue(c.ex.FnCtx, x, v.Type)
 		}
 		if err != nil {
 			if sqlerr.Code(err) == sqlerr.InternalError {

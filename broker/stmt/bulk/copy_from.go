@@ -45,42 +45,42 @@ func PrepareCopyFrom(ctx context.Context, env *stmt.Env, p *stmt.Prepared, c *pg
 	case c.Relation != nil && p.Parsed.TimesOf(c.Relation) != nil:
 		return sqlerr.New(sqlerr.SyntaxError, "COPY FROM does not accept a FOR SYSTEM_TIME or FOR VALID_TIME clause").At(p.Parsed.TimesOf(c.Relation).At)
 	}
-	k := &copyFromPlan{address: c.Filename}
-	if k.opt, err = copyOptions(c); err != nil {
+	cp := &copyFromPlan{address: c.Filename}
+	if cp.opt, err = copyOptions(c); err != nil {
 		return err
 	}
 	if c.Filename != "" {
 		if err := checkFileAccess(env, c); err != nil {
 			return err
 		}
-		if k.opt.Format == "binary" {
+		if cp.opt.Format == "binary" {
 			return sqlerr.Unsupported("COPY from files in binary format")
 		}
 	}
-	if k.table, err = dml.ResolveTarget(ctx, env, p, c.Relation, access.Insert, c.Attlist); err != nil {
+	if cp.table, err = dml.ResolveTarget(ctx, env, p, c.Relation, access.Insert, c.Attlist); err != nil {
 		return err
 	}
-	if k.cols, err = syntax.ColumnsOf(p.Parsed, k.table, c.Attlist); err != nil {
+	if cp.cols, err = syntax.ColumnsOf(p.Parsed, cp.table, c.Attlist); err != nil {
 		return err
 	}
-	if k.cols, err = copiedColumns(k.table, k.cols, len(c.Attlist) > 0); err != nil {
+	if cp.cols, err = copiedColumns(cp.table, cp.cols, len(c.Attlist) > 0); err != nil {
 		return err
 	}
-	if k.loader, err = dml.NewLoader(ctx, env, p, k.table); err != nil {
+	if cp.loader, err = dml.NewLoader(ctx, env, p, cp.table); err != nil {
 		return err
 	}
-	if err = k.readWhere(ctx, env, c.WhereClause); err != nil {
+	if err = cp.readWhere(ctx, env, c.WhereClause); err != nil {
 		return err
 	}
-	if err = k.loader.SetColumns(ctx, env, p, c.Relation, k.cols); err != nil {
+	if err = cp.loader.SetColumns(ctx, env, p, c.Relation, cp.cols); err != nil {
 		return err
 	}
-	for _, name := range slices.Concat(k.opt.ForceNotNull, k.opt.ForceNull) {
-		if name != "*" && !slices.ContainsFunc(k.cols, func(i int) bool { return k.table.Schema.Fields[i].Name == name }) {
+	for _, name := range slices.Concat(cp.opt.ForceNotNull, cp.opt.ForceNull) {
+		if name != "*" && !slices.ContainsFunc(cp.cols, func(i int) bool { return cp.table.Schema.Fields[i].Name == name }) {
 			return sqlerr.New(sqlerr.InvalidColumnReference, "FORCE column %q not referenced by COPY", name)
 		}
 	}
-	p.Statement = k
+	p.Statement = cp
 	return nil
 }
 
@@ -98,23 +98,23 @@ func copiedColumns(t *schema.Table, cols []int, named bool) ([]int, error) {
 	return slices.DeleteFunc(cols, func(i int) bool { return ddl.Generated(&t.Schema.Fields[i]) }), nil
 }
 
-// Execute implements stmt.Statement. For STDIN it only sets r.Transfer, through which the front end
-// then supplies the input.
-func (k *copyFromPlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, _ []column.Value) error {
+// Execute implements stmt.Statement. For STDIN it only sets ex.Transfer, through which the front
+// end then supplies the input.
+func (cp *copyFromPlan) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared, _ []column.Value) error {
 	if err := env.Txn.CheckWritable(); err != nil {
 		return err
 	}
 	if err := env.ReprepareIfStale(ctx, p); err != nil {
 		return err
 	}
-	k = p.Statement.(*copyFromPlan)
-	env.BeginWithRunner(ctx, r, p.Text(), false)
-	in := &CopyIn{copyFromPlan: k, r: r, txn: env.Txn, writer: k.loader.Begin(env, r)}
-	if k.address != "" {
+	cp = p.Statement.(*copyFromPlan)
+	env.BeginWithRunner(ctx, ex, p.Text(), false)
+	in := &CopyIn{copyFromPlan: cp, ex: ex, txn: env.Txn, writer: cp.loader.Begin(env, ex)}
+	if cp.address != "" {
 		in.begin()
 		return in.load(env.Files)
 	}
-	r.Transfer = in
+	ex.Transfer = in
 	return nil
 }
 
@@ -122,7 +122,7 @@ func (k *copyFromPlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execu
 // nothing unless Finish succeeds.
 type CopyIn struct {
 	*copyFromPlan
-	r      *stmt.Execution
+	ex     *stmt.Execution
 	txn    *txn.Txn
 	writer *dml.Load
 	// Binary decodes a value. The caller must set it if IsBinary returns true.
@@ -168,8 +168,8 @@ func (c *CopyIn) begin() {
 
 // Write parses the next chunk of input. It does not retain data.
 func (c *CopyIn) Write(data []byte) error {
-	if err := context.Cause(c.r.Ctx); err != nil {
-		return c.r.ClientError(err)
+	if err := context.Cause(c.ex.Ctx); err != nil {
+		return c.ex.ClientError(err)
 	}
 	if len(c.rest) > 0 {
 		c.rest = append(c.rest, data...)
@@ -215,7 +215,7 @@ func (c *CopyIn) Finish() error {
 	if err != nil {
 		return err
 	}
-	c.r.Tag = "COPY " + strconv.FormatInt(n, 10)
+	c.ex.Tag = "COPY " + strconv.FormatInt(n, 10)
 	return nil
 }
 
@@ -256,7 +256,7 @@ func (c *CopyIn) flush() error {
 		return err
 	}
 	if src.N > 0 {
-		rows, err := c.loader.BuildRows(c.r.FnCtx, src)
+		rows, err := c.loader.BuildRows(c.ex.FnCtx, src)
 		if err != nil {
 			return c.locateError(src, err)
 		}
@@ -279,7 +279,7 @@ func (c *CopyIn) locateError(src *column.Batch, err error) error {
 		for k, v := range src.Cols {
 			one.Cols[k] = v.Gather([]int{i})
 		}
-		if _, e := c.loader.BuildRows(c.r.FnCtx, one); e != nil {
+		if _, e := c.loader.BuildRows(c.ex.FnCtx, one); e != nil {
 			return c.withInputPosition(e, c.lines[i], nil, nil)
 		}
 	}
@@ -311,7 +311,7 @@ func (c *CopyIn) inputError(code, format string, args ...any) error {
 }
 
 // readWhere compiles the WHERE clause of COPY FROM, which may be nil.
-func (k *copyFromPlan) readWhere(ctx context.Context, env *stmt.Env, where *pg.Node) error {
+func (cp *copyFromPlan) readWhere(ctx context.Context, env *stmt.Env, where *pg.Node) error {
 	if where == nil {
 		return nil
 	}
@@ -319,12 +319,12 @@ func (k *copyFromPlan) readWhere(ctx context.Context, env *stmt.Env, where *pg.N
 	if err != nil {
 		return err
 	}
-	if k.where, err = constraint.CompileCheck(ctx, env, k.table, schema.Check{Expression: text}); err != nil {
+	if cp.where, err = constraint.CompileCheck(ctx, env, cp.table, schema.Check{Expression: text}); err != nil {
 		return err
 	}
-	for _, f := range k.where.Fields {
-		if !slices.Contains(k.cols, f) {
-			return sqlerr.New(sqlerr.FeatureNotSupported, "the WHERE condition of COPY FROM cannot reference column %s because it is not in the column list", k.table.Schema.Fields[f].Name)
+	for _, f := range cp.where.Fields {
+		if !slices.Contains(cp.cols, f) {
+			return sqlerr.New(sqlerr.FeatureNotSupported, "the WHERE condition of COPY FROM cannot reference column %s because it is not in the column list", cp.table.Schema.Fields[f].Name)
 		}
 	}
 	return nil
@@ -352,7 +352,7 @@ func (c *CopyIn) filter(src *column.Batch) (*column.Batch, error) {
 	if err != nil {
 		return nil, err
 	}
-	yes, err := p.Eval(c.r.FnCtx, in, nil)
+	yes, err := p.Eval(c.ex.FnCtx, in, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -23,7 +23,7 @@ import (
 // load loads all files at the URL atomically.
 func (c *CopyIn) load(files stmt.Files) error {
 	defer c.Close()
-	ctx := c.r.Ctx
+	ctx := c.ex.Ctx
 	store, prefix, err := files.Open(ctx, c.address)
 	if err != nil {
 		return fileError(c.address, err)
@@ -46,7 +46,7 @@ func (c *CopyIn) load(files stmt.Files) error {
 			err = c.loadLines(store, object)
 		}
 		if err != nil {
-			return c.r.ClientError(fileError(c.file, err))
+			return c.ex.ClientError(fileError(c.file, err))
 		}
 	}
 	return c.Finish()
@@ -86,7 +86,7 @@ func (c *CopyIn) applyPartitions(inFile func(i int) bool) {
 		v := column.NullValue(constraint.UnboundedType(f.Type))
 		if p.Value != nil {
 			var err error
-			if v, err = textio.ParseText(c.r.FnCtx, p.Value, v.Type); err != nil {
+			if v, err = textio.ParseText(c.ex.FnCtx, p.Value, v.Type); err != nil {
 				c.partitionErr = constraint.InColumn(err, f)
 			}
 		}
@@ -121,7 +121,7 @@ const readBufferBytes = 1 << 20
 func (c *CopyIn) loadLines(store objstore.Store, object objstore.Info) error {
 	c.begin()
 	c.begun, c.ended, c.line, c.rest, c.need = false, false, 0, c.rest[:0], 0
-	in, err := store.Get(c.r.Ctx, object.Key)
+	in, err := store.Get(c.ex.Ctx, object.Key)
 	if err != nil {
 		return err
 	}
@@ -158,10 +158,10 @@ func (c *CopyIn) loadLines(store objstore.Store, object objstore.Info) error {
 }
 
 // inputSchema returns the columns that are read from the input.
-func (k *copyFromPlan) inputSchema() *schema.Schema {
-	table := k.table.Schema
-	s := &schema.Schema{Name: table.Name, Version: table.Version, Fields: make([]schema.Field, 0, len(k.cols))}
-	for _, at := range k.cols {
+func (cp *copyFromPlan) inputSchema() *schema.Schema {
+	table := cp.table.Schema
+	s := &schema.Schema{Name: table.Name, Version: table.Version, Fields: make([]schema.Field, 0, len(cp.cols))}
+	for _, at := range cp.cols {
 		s.Fields = append(s.Fields, table.Fields[at])
 	}
 	return s
@@ -169,19 +169,19 @@ func (k *copyFromPlan) inputSchema() *schema.Schema {
 
 func (c *CopyIn) loadParquet(files stmt.Files, store objstore.Store, object objstore.Info) error {
 	if len(c.partitions) > 0 {
-		has, err := files.ParquetColumns(c.r.Ctx, store, object, c.inputSchema())
+		has, err := files.ParquetColumns(c.ex.Ctx, store, object, c.inputSchema())
 		if err != nil {
 			return err
 		}
 		c.applyPartitions(func(i int) bool { return has[i] })
 	}
-	rows, err := files.Parquet(c.r.Ctx, store, object, c.inputSchema())
+	rows, err := files.Parquet(c.ex.Ctx, store, object, c.inputSchema())
 	if err != nil {
 		return err
 	}
 	defer rows.Close()
 	for {
-		b, err := rows.Next(c.r.Ctx)
+		b, err := rows.Next(c.ex.Ctx)
 		if err == io.EOF { //nolint:errorlint // a wrapped io.EOF means truncated input
 			return nil
 		}
@@ -197,7 +197,7 @@ func (c *CopyIn) loadParquet(files stmt.Files, store objstore.Store, object objs
 		if b.N == 0 {
 			continue
 		}
-		out, err := c.loader.BuildRows(c.r.FnCtx, b)
+		out, err := c.loader.BuildRows(c.ex.FnCtx, b)
 		if err != nil {
 			return err
 		}

@@ -62,12 +62,12 @@ func (r *RecordsReport) reject(line int32, reason string) {
 }
 
 // Reserve charges n bytes of buffered input to the statement until it ends.
-func (c *CopyIn) Reserve(n int64) error { return c.r.Memory.Reserve(n) }
+func (c *CopyIn) Reserve(n int64) error { return c.ex.Memory.Reserve(n) }
 
 // Fail records err as the statement's outcome and returns the error for the client.
 func (c *CopyIn) Fail(err error) error {
-	c.r.Err = c.r.ClientError(err)
-	return c.r.Err
+	c.ex.Err = c.ex.ClientError(err)
+	return c.ex.Err
 }
 
 // LoadRecords loads a complete input in one call, as an alternative to Write and Finish. It commits
@@ -82,15 +82,15 @@ func (c *CopyIn) LoadRecords(in Records) (report RecordsReport, err error) {
 		const hashBytes = 16
 		key := sha256.Sum256(fmt.Appendf(nil, "%d %q %q", c.table.ID, in.Client, in.Key))
 		digest := sha256.Sum256(fmt.Appendf(nil, "%q %s %x", in.Key, in.Format, sha256.Sum256(in.Body)))
-		err = c.txn.CommitOnce(c.r.Ctx, c.table.ID, key[:hashBytes], digest[:hashBytes], write)
+		err = c.txn.CommitOnce(c.ex.Ctx, c.table.ID, key[:hashBytes], digest[:hashBytes], write)
 	}
 	switch {
 	case errors.Is(err, txn.ErrDuplicateRequest):
-		report.Duplicate, c.r.Tag, err = true, "COPY 0", nil
+		report.Duplicate, c.ex.Tag, err = true, "COPY 0", nil
 	case err != nil:
 		report.Accepted = 0
 	default:
-		c.r.Tag = "COPY " + strconv.FormatInt(report.Accepted, 10)
+		c.ex.Tag = "COPY " + strconv.FormatInt(report.Accepted, 10)
 	}
 	return report, err
 }
@@ -110,7 +110,7 @@ func (c *CopyIn) writeRecords(in Records, report *RecordsReport) (err error) {
 	// far larger than the request body.
 	var reserved int64
 	accept := func(decoded *column.Batch, nulls []*column.Vector, lines []int32) (err error) {
-		if err := context.Cause(c.r.Ctx); err != nil || decoded.N == 0 {
+		if err := context.Cause(c.ex.Ctx); err != nil || decoded.N == 0 {
 			return err
 		}
 		if size := txn.BatchSize(decoded); size > reserved {
@@ -121,7 +121,7 @@ func (c *CopyIn) writeRecords(in Records, report *RecordsReport) (err error) {
 		}
 		src := &column.Batch{N: decoded.N, Cols: slices.Clone(decoded.Cols)}
 		for k, i := range defaulted {
-			if src.Cols[i], err = c.loader.FillDefaults(c.r.FnCtx, c.cols[i], src.Cols[i], nulls[k]); err != nil {
+			if src.Cols[i], err = c.loader.FillDefaults(c.ex.FnCtx, c.cols[i], src.Cols[i], nulls[k]); err != nil {
 				return err
 			}
 		}
@@ -149,11 +149,11 @@ func (c *CopyIn) takesDefault(f *schema.Field) bool {
 // writeValidRows writes the rows in src. If a row violates a row-level constraint, all rows of the
 // same input record are left out.
 func (c *CopyIn) writeValidRows(src *column.Batch, lines []int32, report *RecordsReport) error {
-	rows, err := c.loader.BuildRows(c.r.FnCtx, src)
+	rows, err := c.loader.BuildRows(c.ex.FnCtx, src)
 	if IsDataError(err) {
 		invalid := map[int32]bool{}
 		for i, line := range lines {
-			if _, err := c.loader.BuildRows(c.r.FnCtx, src.Slice(i, i+1)); IsDataError(err) && !invalid[line] {
+			if _, err := c.loader.BuildRows(c.ex.FnCtx, src.Slice(i, i+1)); IsDataError(err) && !invalid[line] {
 				invalid[line] = true
 				report.reject(line, err.Error())
 			}
@@ -161,7 +161,7 @@ func (c *CopyIn) writeValidRows(src *column.Batch, lines []int32, report *Record
 		if src = src.Where(func(i int) bool { return !invalid[lines[i]] }); src.N == 0 {
 			return nil
 		}
-		rows, err = c.loader.BuildRows(c.r.FnCtx, src)
+		rows, err = c.loader.BuildRows(c.ex.FnCtx, src)
 	}
 	if err != nil {
 		return err

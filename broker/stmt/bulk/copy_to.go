@@ -73,17 +73,17 @@ func PrepareCopyTo(ctx context.Context, env *stmt.Env, p *stmt.Prepared, c *pg.C
 // columnsToCopy returns the column list of a COPY of a table. An implicit list is expanded if it
 // must omit generated columns.
 func columnsToCopy(ctx context.Context, env *stmt.Env, c *pg.CopyStmt) ([]*pg.Node, error) {
-	k, err := env.Catalog().Find(ctx, env.Settings.SearchPath(), c.Relation.Schemaname, c.Relation.Relname)
-	if err != nil || k == nil || k.Table == nil || !slices.ContainsFunc(k.Table.Schema.Fields, func(f schema.Field) bool { return ddl.Generated(&f) }) {
+	rel, err := env.Catalog().Find(ctx, env.Settings.SearchPath(), c.Relation.Schemaname, c.Relation.Relname)
+	if err != nil || rel == nil || rel.Table == nil || !slices.ContainsFunc(rel.Table.Schema.Fields, func(f schema.Field) bool { return ddl.Generated(&f) }) {
 		return c.Attlist, nil // planning the query reports any error
 	}
-	cols, err := syntax.ColumnsOf(nil, k.Table, c.Attlist)
+	cols, err := syntax.ColumnsOf(nil, rel.Table, c.Attlist)
 	if err == nil {
-		cols, err = copiedColumns(k.Table, cols, len(c.Attlist) > 0)
+		cols, err = copiedColumns(rel.Table, cols, len(c.Attlist) > 0)
 	}
 	var out []*pg.Node
 	for _, i := range cols {
-		out = append(out, &pg.Node{Node: &pg.Node_String_{String_: &pg.String{Sval: k.Table.Schema.Fields[i].Name}}})
+		out = append(out, &pg.Node{Node: &pg.Node_String_{String_: &pg.String{Sval: rel.Table.Schema.Fields[i].Name}}})
 	}
 	return out, err
 }
@@ -104,18 +104,18 @@ func selectOf(r *pg.RangeVar, columns []*pg.Node) *pg.Node {
 type copyToClient struct{ opt *Options }
 
 // Execute implements stmt.Statement.
-func (k copyToClient) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, params []column.Value) error {
+func (c copyToClient) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared, params []column.Value) error {
 	var err error
 	if p.Inner.IsWrite() {
-		r.Prepared = p.Inner
-		err = p.Inner.Statement.Execute(ctx, env, r, p.Inner, params)
+		ex.Prepared = p.Inner
+		err = p.Inner.Statement.Execute(ctx, env, ex, p.Inner, params)
 	} else {
-		err = env.RunQuery(ctx, r, p.Inner, params)
+		err = env.RunQuery(ctx, ex, p.Inner, params)
 	}
 	if err != nil {
 		return err
 	}
-	r.Tag, r.Transfer, r.Columns = "COPY", k.opt, p.Inner.Columns
+	ex.Tag, ex.Transfer, ex.Columns = "COPY", c.opt, p.Inner.Columns
 	return nil
 }
 

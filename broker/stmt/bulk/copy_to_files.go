@@ -40,7 +40,7 @@ type copyToFiles struct {
 }
 
 func newCopyToFiles(address string, o *Options, query *stmt.Prepared) (*copyToFiles, error) {
-	k := &copyToFiles{address: address, opt: o, query: query}
+	f := &copyToFiles{address: address, opt: o, query: query}
 	if o.Format == "binary" {
 		return nil, sqlerr.Unsupported("COPY to files in binary format")
 	}
@@ -49,35 +49,35 @@ func newCopyToFiles(address string, o *Options, query *stmt.Prepared) (*copyToFi
 		if i < 0 {
 			return nil, sqlerr.New(sqlerr.UndefinedColumn, "column %q does not exist", name)
 		}
-		k.by = append(k.by, i)
+		f.by = append(f.by, i)
 	}
-	if len(k.by) >= len(query.Columns) {
+	if len(f.by) >= len(query.Columns) {
 		return nil, sqlerr.New(sqlerr.InvalidParameter, "cannot use all columns in partition_by")
 	}
-	return k, nil
+	return f, nil
 }
 
 // Execute implements stmt.Statement.
-func (k *copyToFiles) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, params []column.Value) error {
+func (f *copyToFiles) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared, params []column.Value) error {
 	if err := env.ReprepareIfStale(ctx, p); err != nil {
 		return err
 	}
-	k = p.Statement.(*copyToFiles)
-	if err := env.RunQuery(ctx, r, k.query, params); err != nil {
+	f = p.Statement.(*copyToFiles)
+	if err := env.RunQuery(ctx, ex, f.query, params); err != nil {
 		return err
 	}
-	store, prefix, err := env.Files.Open(r.Ctx, k.address)
+	store, prefix, err := env.Files.Open(ex.Ctx, f.address)
 	if err != nil {
-		return fileError(k.address, err)
+		return fileError(f.address, err)
 	}
 	defer store.Close()
-	out := &fileSetWriter{copyToFiles: k, ctx: r.Ctx, fn: r.FnCtx, store: store, prefix: prefix, open: map[string]*outputFile{}, memory: resource.Reservation{Account: r.Memory}}
-	n, err := out.writeAll(r)
+	out := &fileSetWriter{copyToFiles: f, ctx: ex.Ctx, fn: ex.FnCtx, store: store, prefix: prefix, open: map[string]*outputFile{}, memory: resource.Reservation{Account: ex.Memory}}
+	n, err := out.writeAll(ex)
 	if err != nil {
 		out.undo()
 		return err
 	}
-	r.Tag = "COPY " + strconv.FormatInt(n, 10)
+	ex.Tag = "COPY " + strconv.FormatInt(n, 10)
 	return nil
 }
 
@@ -87,7 +87,7 @@ func fileError(address string, err error) error {
 		return err
 	}
 	code := sqlerr.IOError
-	if errors.Is(err, objstore.ErrRefused) {
+	if errors.Is(err, objstore.ErrRejected) {
 		code = sqlerr.SystemError
 	}
 	return sqlerr.New(code, "%s: %w", address, err)
@@ -118,17 +118,17 @@ type outputFile struct {
 	parquet *columnar.ParquetWriter // encoder for the Parquet format
 }
 
-// writeAll writes all rows of r to files and then writes the _SUCCESS marker. It fails if the
+// writeAll writes all rows of ex to files and then writes the _SUCCESS marker. It fails if the
 // destination is not empty.
-func (o *fileSetWriter) writeAll(r *stmt.Execution) (n int64, err error) {
-	err = o.store.List(o.ctx, o.prefix, func(i objstore.Info) error {
-		return sqlerr.New(duplicateFile, "COPY destination %s is not empty: found %s", o.address, i.Key).WithHint("Use a different prefix, or delete the existing files.")
+func (w *fileSetWriter) writeAll(ex *stmt.Execution) (n int64, err error) {
+	err = w.store.List(w.ctx, w.prefix, func(i objstore.Info) error {
+		return sqlerr.New(duplicateFile, "COPY destination %s is not empty: found %s", w.address, i.Key).WithHint("Use a different prefix, or delete the existing files.")
 	})
 	if err != nil {
-		return 0, fileError(o.address, err)
+		return 0, fileError(w.address, err)
 	}
 	for {
-		b, err := r.Next()
+		b, err := ex.Next()
 		if err != nil {
 			return 0, err
 		}
@@ -136,42 +136,42 @@ func (o *fileSetWriter) writeAll(r *stmt.Execution) (n int64, err error) {
 			break
 		}
 		n += int64(b.N)
-		if err := o.add(b); err != nil {
-			return 0, r.ClientError(err)
+		if err := w.add(b); err != nil {
+			return 0, ex.ClientError(err)
 		}
 	}
-	if n == 0 && len(o.by) == 0 {
+	if n == 0 && len(w.by) == 0 {
 		// Write a file even for an empty result, so that readers can still see the column names.
-		if _, err := o.file(""); err != nil {
+		if _, err := w.file(""); err != nil {
 			return 0, err
 		}
 	}
-	for _, f := range o.open {
-		if err := o.uploadFile(f); err != nil {
-			return 0, r.ClientError(err)
+	for _, f := range w.open {
+		if err := w.uploadFile(f); err != nil {
+			return 0, ex.ClientError(err)
 		}
 	}
-	return n, r.ClientError(o.put(o.prefix+successMark, nil))
+	return n, ex.ClientError(w.put(w.prefix+successMark, nil))
 }
 
-func (o *fileSetWriter) add(b *column.Batch) error {
-	if len(o.by) == 0 {
-		return o.append("", b)
+func (w *fileSetWriter) add(b *column.Batch) error {
+	if len(w.by) == 0 {
+		return w.append("", b)
 	}
 	rows := map[string][]int{}
 	for i := range b.N {
-		dir := o.dirOf(b, i)
+		dir := w.dirOf(b, i)
 		rows[dir] = append(rows[dir], i)
 	}
 	for dir, list := range rows {
 		part := &column.Batch{N: len(list)}
 		for k, v := range b.Cols {
-			if slices.Contains(o.by, k) {
+			if slices.Contains(w.by, k) {
 				continue
 			}
 			part.Cols = append(part.Cols, v.Gather(list))
 		}
-		if err := o.append(dir, part); err != nil {
+		if err := w.append(dir, part); err != nil {
 			return err
 		}
 	}
@@ -179,20 +179,20 @@ func (o *fileSetWriter) add(b *column.Batch) error {
 }
 
 // dirOf returns the partition directory of a row.
-func (o *fileSetWriter) dirOf(b *column.Batch, i int) (out string) {
-	for _, k := range o.by {
-		o.text = o.text[:0]
+func (w *fileSetWriter) dirOf(b *column.Batch, i int) (out string) {
+	for _, k := range w.by {
+		w.text = w.text[:0]
 		if !b.Cols[k].IsNull(i) {
-			o.text = textio.FormatText(o.text, o.fn, b.Cols[k], i)
+			w.text = textio.FormatText(w.text, w.fn, b.Cols[k], i)
 		}
-		out += hive.DirName(o.query.Columns[k].Name, o.text) + "/"
+		out += hive.DirName(w.query.Columns[k].Name, w.text) + "/"
 	}
 	return out
 }
 
 // append adds rows to the open file of a directory.
-func (o *fileSetWriter) append(dir string, b *column.Batch) error {
-	f, err := o.file(dir)
+func (w *fileSetWriter) append(dir string, b *column.Batch) error {
+	f, err := w.file(dir)
 	if err != nil {
 		return err
 	}
@@ -212,34 +212,34 @@ func (o *fileSetWriter) append(dir string, b *column.Batch) error {
 	}
 	size := txn.BatchSize(b)
 	f.size += size
-	if o.size += size; f.size >= copyFileBytes {
-		return o.uploadFile(f)
+	if w.size += size; f.size >= copyFileBytes {
+		return w.uploadFile(f)
 	}
-	if o.size >= copyOpenBytes {
+	if w.size >= copyOpenBytes {
 		largest := f
-		for _, x := range o.open {
+		for _, x := range w.open {
 			if x.size > largest.size {
 				largest = x
 			}
 		}
-		return o.uploadFile(largest)
+		return w.uploadFile(largest)
 	}
-	return o.memory.Set(o.size)
+	return w.memory.Set(w.size)
 }
 
 // file returns the open file of a directory, creating it if necessary.
-func (o *fileSetWriter) file(dir string) (*outputFile, error) {
-	if f := o.open[dir]; f != nil {
+func (w *fileSetWriter) file(dir string) (*outputFile, error) {
+	if f := w.open[dir]; f != nil {
 		return f, nil
 	}
 	f := &outputFile{dir: dir}
 	var cols []plan.OutCol
-	for i, c := range o.query.Columns {
-		if !slices.Contains(o.by, i) {
+	for i, c := range w.query.Columns {
+		if !slices.Contains(w.by, i) {
 			cols = append(cols, c)
 		}
 	}
-	if o.opt.Format == "parquet" {
+	if w.opt.Format == "parquet" {
 		list := make([]columnar.Column, len(cols))
 		for i, c := range cols {
 			list[i] = columnar.Column{Name: c.Name, Type: c.Type}
@@ -249,19 +249,19 @@ func (o *fileSetWriter) file(dir string) (*outputFile, error) {
 			return nil, err
 		}
 	} else {
-		f.lines = NewCopyWriter(o.opt, o.fn, cols)
-		if o.opt.Header {
-			f.data.Write(o.opt.AppendHeader(nil, cols))
+		f.lines = NewCopyWriter(w.opt, w.fn, cols)
+		if w.opt.Header {
+			f.data.Write(w.opt.AppendHeader(nil, cols))
 		}
 	}
-	o.open[dir] = f
+	w.open[dir] = f
 	return f, nil
 }
 
 // uploadFile closes and uploads a file.
-func (o *fileSetWriter) uploadFile(f *outputFile) error {
-	delete(o.open, f.dir)
-	ending := o.opt.Format
+func (w *fileSetWriter) uploadFile(f *outputFile) error {
+	delete(w.open, f.dir)
+	ending := w.opt.Format
 	if ending == "text" {
 		ending = "txt"
 	}
@@ -270,27 +270,27 @@ func (o *fileSetWriter) uploadFile(f *outputFile) error {
 			return err
 		}
 	}
-	if err := o.put(fmt.Sprintf("%s%spart-%05d.%s", o.prefix, f.dir, len(o.written), ending), f.data.Bytes()); err != nil {
+	if err := w.put(fmt.Sprintf("%s%spart-%05d.%s", w.prefix, f.dir, len(w.written), ending), f.data.Bytes()); err != nil {
 		return err
 	}
-	o.size -= f.size
-	return o.memory.Set(o.size)
+	w.size -= f.size
+	return w.memory.Set(w.size)
 }
 
-func (o *fileSetWriter) put(key string, data []byte) error {
-	if err := o.store.PutIfAbsent(o.ctx, key, bytes.NewReader(data), int64(len(data))); err != nil {
-		return fileError(o.store.URI(key), err)
+func (w *fileSetWriter) put(key string, data []byte) error {
+	if err := w.store.PutIfAbsent(w.ctx, key, bytes.NewReader(data), int64(len(data))); err != nil {
+		return fileError(w.store.URI(key), err)
 	}
-	o.written = append(o.written, key)
+	w.written = append(w.written, key)
 	return nil
 }
 
 // undo deletes the files that a failed COPY has uploaded.
-func (o *fileSetWriter) undo() {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(o.ctx), cleanupTimeout)
+func (w *fileSetWriter) undo() {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(w.ctx), cleanupTimeout)
 	defer cancel()
-	for _, key := range o.written {
-		if err := o.store.Delete(ctx, key); err != nil {
+	for _, key := range w.written {
+		if err := w.store.Delete(ctx, key); err != nil {
 			return // best effort: without _SUCCESS, readers see that the export is incomplete
 		}
 	}

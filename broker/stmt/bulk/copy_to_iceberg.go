@@ -35,7 +35,7 @@ type copyToIceberg struct {
 }
 
 func newCopyToIceberg(ctx context.Context, env *stmt.Env, p *stmt.Prepared, c *pg.CopyStmt, opt *Options) (*copyToIceberg, error) {
-	k := &copyToIceberg{address: c.Filename, query: p.Inner, by: opt.PartitionBy}
+	ci := &copyToIceberg{address: c.Filename, query: p.Inner, by: opt.PartitionBy}
 	if c.Relation != nil {
 		known, err := object.RequireRelation(ctx, env, c.Relation)
 		if err != nil {
@@ -44,40 +44,40 @@ func newCopyToIceberg(ctx context.Context, env *stmt.Env, p *stmt.Prepared, c *p
 		if known.Table != nil && known.Store == nil && known.Offline == nil && !known.Temporary {
 			// Only a plain permanent table is exported as a table. Any other relation, such as a
 			// view, is exported like a query.
-			k.table = known.Table
+			ci.table = known.Table
 		}
-		if k.table.Model() == schema.ModelTemporal {
-			if k.asOf, err = copiedCommit(env, p.Parsed, c.Relation); err != nil {
+		if ci.table.Model() == schema.ModelTemporal {
+			if ci.asOf, err = copiedCommit(env, p.Parsed, c.Relation); err != nil {
 				return nil, err
 			}
 		}
 		if len(c.Attlist) > 0 {
 			for _, x := range p.Inner.Columns {
-				k.columns = append(k.columns, x.Name)
+				ci.columns = append(ci.columns, x.Name)
 			}
 		}
 	}
-	if k.asOf.Node != nil {
+	if ci.asOf.Node != nil {
 		// Skip validation for now. With AS OF, the table's columns depend on the commit, which is
 		// resolved at execution.
-		return k, nil
+		return ci, nil
 	}
-	_, err := k.shape(k.table)
-	return k, err
+	_, err := ci.shape(ci.table)
+	return ci, err
 }
 
 // shape returns the Iceberg schema, sort order and partitioning for a version of the table, or for
 // the query if t is nil.
-func (k *copyToIceberg) shape(t *schema.Table) (*iceberg.Shape, error) {
+func (ci *copyToIceberg) shape(t *schema.Table) (*iceberg.Shape, error) {
 	s := &iceberg.Shape{Source: "a query"}
 	if t == nil {
-		for _, x := range k.query.Columns {
+		for _, x := range ci.query.Columns {
 			s.Columns = append(s.Columns, iceberg.Column{Name: x.Name, Type: x.Type, Source: x.Name})
 		}
 	} else {
 		s.Source = "table " + strconv.Itoa(int(t.ID))
 		for _, f := range t.Visible().Schema.Fields {
-			if k.columns == nil || slices.Contains(k.columns, f.Name) {
+			if ci.columns == nil || slices.Contains(ci.columns, f.Name) {
 				s.Columns = append(s.Columns, iceberg.Column{Name: f.Name, Type: f.Type, Source: "column " + strconv.Itoa(int(f.ID))})
 			}
 		}
@@ -85,13 +85,13 @@ func (k *copyToIceberg) shape(t *schema.Table) (*iceberg.Shape, error) {
 		if x := t.Temporal(); x.SystemOnly() {
 			order = x.Key
 		} else if x != nil {
-			if order = append(slices.Clone(x.Key), x.ValidFrom); x.Forward && k.columns == nil {
+			if order = append(slices.Clone(x.Key), x.ValidFrom); x.Forward && ci.columns == nil {
 				s.Columns = append(s.Columns, iceberg.Column{Name: validTo, Type: t.ValidType(), Source: validTo})
 			}
 		}
 		s.Sort = orderOf(order, namesOf(s))
 	}
-	for _, text := range k.by {
+	for _, text := range ci.by {
 		by, err := iceberg.ParsePartition(text, namesOf(s))
 		if err != nil {
 			return nil, err
@@ -128,7 +128,7 @@ const validTo = "_valid_to"
 
 // copiedCommit returns the system time at which a temporal table is copied.
 func copiedCommit(env *stmt.Env, parsed *sql.Statement, r *pg.RangeVar) (sql.TimePoint, error) {
-	if k := env.Settings.Parsed(); k.SystemTime != nil || k.ValidTime != nil {
+	if p := env.Settings.Parsed(); p.SystemTime != nil || p.ValidTime != nil {
 		return sql.TimePoint{}, sqlerr.New(sqlerr.ObjectNotInState, "cannot copy a temporal table to Iceberg while system_time or valid_time is set").
 			WithHint("Reset both settings. Use COPY %s FOR SYSTEM_TIME AS OF … to choose a commit.", r.Relname)
 	}
@@ -144,64 +144,64 @@ func copiedCommit(env *stmt.Env, parsed *sql.Statement, r *pg.RangeVar) (sql.Tim
 }
 
 // Execute implements stmt.Statement.
-func (k *copyToIceberg) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, params []column.Value) error {
+func (ci *copyToIceberg) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared, params []column.Value) error {
 	if err := env.ReprepareIfStale(ctx, p); err != nil {
 		return err
 	}
-	k = p.Statement.(*copyToIceberg)
-	if err := env.Replan(ctx, k.query); err != nil {
+	ci = p.Statement.(*copyToIceberg)
+	if err := env.Replan(ctx, ci.query); err != nil {
 		return err
 	}
-	env.BeginWithRunner(ctx, r, p.Text(), false)
-	store, prefix, err := env.Files.Open(r.Ctx, k.address)
+	env.BeginWithRunner(ctx, ex, p.Text(), false)
+	store, prefix, err := env.Files.Open(ex.Ctx, ci.address)
 	if err != nil {
-		return fileError(k.address, err)
+		return fileError(ci.address, err)
 	}
 	defer store.Close()
-	t, err := iceberg.Open(r.Ctx, store, prefix)
+	t, err := iceberg.Open(ex.Ctx, store, prefix)
 	if err != nil {
-		return r.ClientError(fileError(k.address, err))
+		return ex.ClientError(fileError(ci.address, err))
 	}
-	n, err := k.snapshot(env, r, t, params)
+	n, err := ci.snapshot(env, ex, t, params)
 	if err != nil {
-		return r.ClientError(fileError(k.address, err))
+		return ex.ClientError(fileError(ci.address, err))
 	}
-	r.Tag = "COPY " + strconv.FormatInt(n, 10)
+	ex.Tag = "COPY " + strconv.FormatInt(n, 10)
 	return nil
 }
 
 // snapshot writes the rows as a snapshot of t and returns their number.
-func (k *copyToIceberg) snapshot(env *stmt.Env, r *stmt.Execution, t *iceberg.Table, params []column.Value) (n int64, err error) {
-	state, then := &iceberg.Snapshot{At: env.Now()}, k.table
-	if k.table.Model() == schema.ModelTemporal {
-		if state, then, err = k.commit(env, r); err != nil {
+func (ci *copyToIceberg) snapshot(env *stmt.Env, ex *stmt.Execution, t *iceberg.Table, params []column.Value) (n int64, err error) {
+	state, then := &iceberg.Snapshot{At: env.Now()}, ci.table
+	if ci.table.Model() == schema.ModelTemporal {
+		if state, then, err = ci.commit(env, ex); err != nil {
 			return 0, err
 		}
 	}
-	shape, err := k.shape(then)
+	shape, err := ci.shape(then)
 	if err != nil {
 		return 0, err
 	}
-	w, err := t.Writer(r.Ctx, shape, state)
+	w, err := t.Writer(ex.Ctx, shape, state)
 	if err != nil {
 		return 0, err
 	}
-	if n, there, err := w.Has(r.Ctx, state); there || err != nil {
+	if n, there, err := w.Has(ex.Ctx, state); there || err != nil {
 		return n, err
 	}
-	rows := k.query
-	if k.table != nil {
-		if rows, err = env.Prepare(r.Ctx, k.tableQuery(env, shape, w.Partitions(), state.ID), nil); err != nil {
+	rows := ci.query
+	if ci.table != nil {
+		if rows, err = env.Prepare(ex.Ctx, ci.tableQuery(env, shape, w.Partitions(), state.ID), nil); err != nil {
 			return 0, err
 		}
 		params = nil
 	} else if rows.Constants != nil {
 		params = rows.Constants
 	}
-	held := resource.Reservation{Account: r.Memory}
-	err = env.ForEachBatch(r, rows, params, func(b *column.Batch) error {
+	held := resource.Reservation{Account: ex.Memory}
+	err = env.ForEachBatch(ex, rows, params, func(b *column.Batch) error {
 		n += int64(b.N)
-		if err := w.Add(r.Ctx, b); err != nil {
+		if err := w.Add(ex.Ctx, b); err != nil {
 			return err
 		}
 		return held.Set(w.Size())
@@ -209,21 +209,21 @@ func (k *copyToIceberg) snapshot(env *stmt.Env, r *stmt.Execution, t *iceberg.Ta
 	if err != nil {
 		return 0, err
 	}
-	return n, w.Commit(r.Ctx, state)
+	return n, w.Commit(ex.Ctx, state)
 }
 
 // tableQuery builds the query that reads the table as of a commit, ordered by partition and sort
 // key. The query bypasses access control, so the caller must have checked that the session may read
 // every row.
-func (k *copyToIceberg) tableQuery(env *stmt.Env, shape *iceberg.Shape, by []iceberg.Partition, commit int64) *sql.Statement {
+func (ci *copyToIceberg) tableQuery(env *stmt.Env, shape *iceberg.Shape, by []iceberg.Partition, commit int64) *sql.Statement {
 	var b sql.Builder
 	var q sql.Select
 	for _, name := range namesOf(shape) {
 		q.Columns = append(q.Columns, sql.Column(name))
 	}
-	table := env.TableRef(k.table, "")
+	table := env.TableRef(ci.table, "")
 	switch {
-	case k.table.Model() != schema.ModelTemporal:
+	case ci.table.Model() != schema.ModelTemporal:
 	case commit == 0: // No commit has written to the table.
 		q.Limit = sql.Int(0)
 	default:
@@ -252,27 +252,27 @@ func (k *copyToIceberg) tableQuery(env *stmt.Env, shape *iceberg.Shape, by []ice
 
 // commit describes the table's last commit at or before the requested time, and returns the table's
 // definition at that commit. The snapshot ID is 0 if there is no commit yet.
-func (k *copyToIceberg) commit(env *stmt.Env, r *stmt.Execution) (*iceberg.Snapshot, *schema.Table, error) {
+func (ci *copyToIceberg) commit(env *stmt.Env, ex *stmt.Execution) (*iceberg.Snapshot, *schema.Table, error) {
 	log := env.Txn.Writer
 	if log == nil {
 		return nil, nil, sqlerr.Unsupported("COPY of a temporal table to Iceberg on this server")
 	}
 	to := env.Txn.BaseCommit()
-	if k.asOf.Node != nil {
+	if ci.asOf.Node != nil {
 		var err error
-		if to, err = history.CommitAt(env, r, k.asOf); err != nil {
+		if to, err = history.CommitAt(env, ex, ci.asOf); err != nil {
 			return nil, nil, err
 		}
 	}
 	state := &iceberg.Snapshot{At: env.Now(), Tags: map[string]int64{}}
 	commits := log.Log()
 	lastCommit := func(upTo uint64) uint64 {
-		if t := commits.State.Tables[k.table.ID]; t != nil {
+		if t := commits.State.Tables[ci.table.ID]; t != nil {
 			return t.LastCommit(upTo)
 		}
 		return 0
 	}
-	c, err := commits.Record(r.Ctx, lastCommit(to))
+	c, err := commits.Record(ex.Ctx, lastCommit(to))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -296,11 +296,11 @@ func (k *copyToIceberg) commit(env *stmt.Env, r *stmt.Execution) (*iceberg.Snaps
 		}
 	}
 	switch {
-	case state.ID == 0 && k.asOf.Node != nil:
-		return nil, nil, sqlerr.New(sqlerr.UnknownCommit, "nothing to copy: table %q had not been written to as of commit %d", catalog.BaseName(k.table.Name), to)
+	case state.ID == 0 && ci.asOf.Node != nil:
+		return nil, nil, sqlerr.New(sqlerr.UnknownCommit, "nothing to copy: table %q had not been written to as of commit %d", catalog.BaseName(ci.table.Name), to)
 	case state.ID == 0:
-		return state, k.table, nil
+		return state, ci.table, nil
 	}
-	then, err := log.TableAtCommit(k.table.ID, uint64(state.ID))
+	then, err := log.TableAtCommit(ci.table.ID, uint64(state.ID))
 	return state, then, err
 }

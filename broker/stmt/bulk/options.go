@@ -28,13 +28,13 @@ type Options struct {
 
 // copyOptions reads the options of a COPY.
 func copyOptions(c *pg.CopyStmt) (*Options, error) {
-	r := optionParser{from: c.IsFrom, files: c.Filename != "", seen: map[string]string{}}
+	p := optionParser{from: c.IsFrom, files: c.Filename != "", seen: map[string]string{}}
 	for _, n := range c.Options {
-		if err := r.option(n.GetDefElem()); err != nil {
+		if err := p.option(n.GetDefElem()); err != nil {
 			return nil, err
 		}
 	}
-	return r.finish()
+	return p.finish()
 }
 
 // optionParser collects options, which may come in any order.
@@ -47,20 +47,20 @@ type optionParser struct {
 
 var listOptions = []string{"force_quote", "force_not_null", "force_null", "partition_by"}
 
-func (r *optionParser) option(d *pg.DefElem) error {
+func (p *optionParser) option(d *pg.DefElem) error {
 	name := strings.ToLower(d.Defname)
-	if _, twice := r.seen[name]; twice {
+	if _, twice := p.seen[name]; twice {
 		return sqlerr.New(sqlerr.SyntaxError, "conflicting or redundant options").At(int(d.Location))
 	}
 	value := syntax.DefValue(d)
 	switch name {
 	case "format":
 		value = strings.ToLower(value)
-		if (value == "parquet" || value == "iceberg") && !r.files {
+		if (value == "parquet" || value == "iceberg") && !p.files {
 			return sqlerr.Unsupported("COPY to or from the client in format " + value).At(int(d.Location)).
 				WithHint("This format is available for COPY with files, such as 's3://bucket/prefix/'.")
 		}
-		if value == "iceberg" && r.from {
+		if value == "iceberg" && p.from {
 			return sqlerr.Unsupported("COPY FROM an Iceberg table").At(int(d.Location)).WithHint("Use FORMAT parquet to read the files in the table's data directory.")
 		}
 		if !slices.Contains([]string{"text", "csv", "binary", "parquet", "iceberg"}, value) {
@@ -72,19 +72,19 @@ func (r *optionParser) option(d *pg.DefElem) error {
 		}
 	case "delimiter", "null", "quote", "escape", "header", "freeze":
 	case "force_quote", "force_not_null", "force_null":
-		r.lists[slices.Index(listOptions, name)] = listedColumns(d)
+		p.lists[slices.Index(listOptions, name)] = listedColumns(d)
 	case "partition_by":
-		if r.from || !r.files {
+		if p.from || !p.files {
 			return sqlerr.New(sqlerr.InvalidParameter, "partition_by can only be used with COPY TO files").At(int(d.Location))
 		}
 		if d.Arg.GetList() == nil {
 			return sqlerr.New(sqlerr.SyntaxError, "partition_by requires a parenthesized list of columns").At(int(d.Location))
 		}
-		r.lists[slices.Index(listOptions, name)] = listedColumns(d)
+		p.lists[slices.Index(listOptions, name)] = listedColumns(d)
 	default:
 		return sqlerr.New(sqlerr.SyntaxError, "option %q not recognized", d.Defname).At(int(d.Location))
 	}
-	r.seen[name] = value
+	p.seen[name] = value
 	return nil
 }
 
@@ -101,41 +101,41 @@ func listedColumns(d *pg.DefElem) []string {
 }
 
 // finish validates combinations of options and applies defaults.
-func (r *optionParser) finish() (*Options, error) {
-	o := &Options{Format: r.seen["format"], ForceQuote: r.lists[0], ForceNotNull: r.lists[1], ForceNull: r.lists[2], PartitionBy: r.lists[3]}
+func (p *optionParser) finish() (*Options, error) {
+	o := &Options{Format: p.seen["format"], ForceQuote: p.lists[0], ForceNotNull: p.lists[1], ForceNull: p.lists[2], PartitionBy: p.lists[3]}
 	if o.Format == "" {
 		o.Format = "text"
 	}
 	if o.Format == "binary" || o.Format == "parquet" || o.Format == "iceberg" {
 		for _, name := range []string{"delimiter", "null", "header"} {
-			if v, ok := r.seen[name]; ok && !(name == "header" && v == "off") {
+			if v, ok := p.seen[name]; ok && !(name == "header" && v == "off") {
 				return nil, sqlerr.New(sqlerr.SyntaxError, "cannot specify %s in %s mode", strings.ToUpper(name), strings.ToUpper(o.Format))
 			}
 		}
 	}
 	if o.Format != "csv" {
 		for _, name := range []string{"quote", "escape", "force_quote", "force_not_null", "force_null"} {
-			if _, ok := r.seen[name]; ok {
+			if _, ok := p.seen[name]; ok {
 				return nil, sqlerr.New(sqlerr.FeatureNotSupported, "COPY %s available only in CSV mode", strings.ReplaceAll(name, "_", " "))
 			}
 		}
 	}
-	if err := r.header(o); err != nil {
+	if err := p.header(o); err != nil {
 		return nil, err
 	}
-	if err := r.direction(o); err != nil {
+	if err := p.direction(o); err != nil {
 		return nil, err
 	}
-	return o, r.characters(o)
+	return o, p.characters(o)
 }
 
-func (r *optionParser) header(o *Options) error {
-	v, given := r.seen["header"]
+func (p *optionParser) header(o *Options) error {
+	v, given := p.seen["header"]
 	if !given {
 		return nil
 	}
 	if strings.EqualFold(v, "match") {
-		if !r.from {
+		if !p.from {
 			return sqlerr.New(sqlerr.InvalidParameter, "cannot use \"match\" with HEADER in COPY TO")
 		}
 		o.Header, o.Match = true, true
@@ -150,16 +150,16 @@ func (r *optionParser) header(o *Options) error {
 }
 
 // direction rejects options that apply only to the opposite direction.
-func (r *optionParser) direction(o *Options) error {
+func (p *optionParser) direction(o *Options) error {
 	only := func(name, to string) error {
 		return sqlerr.New(sqlerr.InvalidParameter, "COPY %s only available using COPY %s", name, to)
 	}
 	switch {
-	case r.from && o.ForceQuote != nil:
+	case p.from && o.ForceQuote != nil:
 		return only("force quote", "TO")
-	case !r.from && o.ForceNotNull != nil:
+	case !p.from && o.ForceNotNull != nil:
 		return only("force not null", "FROM")
-	case !r.from && o.ForceNull != nil:
+	case !p.from && o.ForceNull != nil:
 		return only("force null", "FROM")
 	}
 	return nil
@@ -167,24 +167,24 @@ func (r *optionParser) direction(o *Options) error {
 
 // characters parses the delimiter, quote and escape characters, and checks that they are
 // unambiguous.
-func (r *optionParser) characters(o *Options) (err error) {
+func (p *optionParser) characters(o *Options) (err error) {
 	csv := o.Format == "csv"
 	delimiter, null := byte('\t'), `\N`
 	if csv {
 		delimiter, null = ',', ""
 	}
-	if v, ok := r.seen["null"]; ok {
+	if v, ok := p.seen["null"]; ok {
 		null = v
 	}
 	o.Null = null
-	if o.Delimiter, err = r.character("delimiter", delimiter); err != nil {
+	if o.Delimiter, err = p.character("delimiter", delimiter); err != nil {
 		return err
 	}
 	if csv {
-		if o.Quote, err = r.character("quote", '"'); err != nil {
+		if o.Quote, err = p.character("quote", '"'); err != nil {
 			return err
 		}
-		if o.Escape, err = r.character("escape", o.Quote); err != nil {
+		if o.Escape, err = p.character("escape", o.Quote); err != nil {
 			return err
 		}
 	}
@@ -206,8 +206,8 @@ func (r *optionParser) characters(o *Options) (err error) {
 	return nil
 }
 
-func (r *optionParser) character(name string, otherwise byte) (byte, error) {
-	v, ok := r.seen[name]
+func (p *optionParser) character(name string, otherwise byte) (byte, error) {
+	v, ok := p.seen[name]
 	if !ok {
 		return otherwise, nil
 	}

@@ -108,7 +108,7 @@ func (c *CopyIn) takeLine(line []byte, csv bool) error {
 		}
 		if null {
 			f.v.AppendNull()
-		} else if err := f.add(c.r.FnCtx, p.Text); err != nil {
+		} else if err := f.add(c.ex.FnCtx, p.Text); err != nil {
 			return c.withInputPosition(err, c.line, f, p.Text)
 		}
 	}

@@ -87,7 +87,7 @@ func RulesWithPolicies(ctx context.Context, env *stmt.Env, p *stmt.Prepared, t *
 		return shared, err
 	}
 	x := &plan.Restriction{}
-	x.Rows, err = env.Authz.RowRules(env.Authz.Rights().Rows(o, command), t, func(p *access.Policy) string { return cmp.Or(p.Check, p.Using) })
+	x.Rows, err = env.Authz.RowRules(env.Authz.Privileges().Rows(o, command), t, func(p *access.Policy) string { return cmp.Or(p.Check, p.Using) })
 	if err != nil || x.Rows == nil {
 		return shared, err
 	}

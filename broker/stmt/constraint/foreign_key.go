@@ -39,14 +39,14 @@ type ForeignKeyChecker struct {
 
 // NewForeignKeyChecker returns a checker for the foreign keys that involve a column in set, or for
 // all if set is nil. It returns nil if there is no such key.
-func NewForeignKeyChecker(env *stmt.Env, r *stmt.Execution, t *schema.Table, set []string) *ForeignKeyChecker {
+func NewForeignKeyChecker(env *stmt.Env, ex *stmt.Execution, t *schema.Table, set []string) *ForeignKeyChecker {
 	var k *ForeignKeyChecker
 	for _, f := range t.Schema.ForeignKeys {
 		if set != nil && !slices.ContainsFunc(f.Columns, func(c string) bool { return slices.Contains(set, c) }) {
 			continue
 		}
 		if k == nil {
-			k = &ForeignKeyChecker{KeyChecker: KeyChecker{table: t, rows: &column.Batch{}, memory: r.FnCtx.Memory, Written: env.Txn.Writer.Written(t.ID)}}
+			k = &ForeignKeyChecker{KeyChecker: KeyChecker{table: t, rows: &column.Batch{}, memory: ex.FnCtx.Memory, Written: env.Txn.Writer.Written(t.ID)}}
 		}
 		k.AddKey(schema.Unique{Name: f.Name, Columns: f.Columns})
 		k.of = append(k.of, f)
@@ -197,20 +197,20 @@ func (k *ForeignKeyChecker) ReferencesAny(ctx *fn.Context, name string, keys *Ke
 // referenced rows, which the commit validates. own holds the unique keys of the new rows, because
 // in a self-referencing table they may reference each other. deleted holds the rows that the
 // statement replaces. k, own and deleted may be nil.
-func (k *ForeignKeyChecker) Check(env *stmt.Env, r *stmt.Execution, own *KeyChecker, deleted *txn.RowSet) (*pb.KeyWrites, txn.ReadSet, error) {
+func (k *ForeignKeyChecker) Check(env *stmt.Env, ex *stmt.Execution, own *KeyChecker, deleted *txn.RowSet) (*pb.KeyWrites, txn.ReadSet, error) {
 	if k == nil || k.rows.N == 0 {
 		return nil, nil, nil
 	}
-	defer env.ReadLatest(r)()
+	defer env.ReadLatest(ex)()
 	var held txn.ReadSet
 	var hashes []uint64
 	for i := range k.of {
 		f := &k.of[i]
-		to, err := referencedTable(r.Ctx, env, k.table, f)
+		to, err := referencedTable(ex.Ctx, env, k.table, f)
 		if err != nil {
 			return nil, nil, err
 		}
-		values, err := DistinctKeys(r.FnCtx, k.Keys[i].cols, k.rows.N, to, f.Keys)
+		values, err := DistinctKeys(ex.FnCtx, k.Keys[i].cols, k.rows.N, to, f.Keys)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -221,7 +221,7 @@ func (k *ForeignKeyChecker) Check(env *stmt.Env, r *stmt.Execution, own *KeyChec
 		// is still valid if an ON UPDATE action will replace it.
 		assigned := own != nil && own.table.ID == to.ID &&
 			slices.ContainsFunc(own.Keys, func(u UniqueKey) bool { return u.prefix == KeyPrefixOf(to, f.Keys) })
-		err = env.LookUpKeys(r, to, f.Keys, values.Cols, values.N, func(segment []byte, row int64, place int) error {
+		err = env.LookUpKeys(ex, to, f.Keys, values.Cols, values.N, func(segment []byte, row int64, place int) error {
 			if assigned && deleted.Has(segment, row) {
 				found[place] = found[place] || f.OnUpdate != ""
 				return nil
@@ -235,7 +235,7 @@ func (k *ForeignKeyChecker) Check(env *stmt.Env, r *stmt.Execution, own *KeyChec
 		}
 		if at := slices.Index(found, false); at >= 0 {
 			return nil, nil, sqlerr.New(ForeignKeyViolation, "insert or update on table %q violates foreign key constraint %q", catalog.BaseName(k.table.Name), f.Name).
-				WithDetail("%s is not present in table %q.", DescribeKey(r.FnCtx, f.Columns, k.Keys[i].cols, values.First[at]), catalog.BaseName(to.Name)).On(ErrorFields(k.table, "", f.Name))
+				WithDetail("%s is not present in table %q.", DescribeKey(ex.FnCtx, f.Columns, k.Keys[i].cols, values.First[at]), catalog.BaseName(to.Name)).On(ErrorFields(k.table, "", f.Name))
 		}
 		for _, text := range values.Encoded {
 			hashes = append(hashes, ReferenceHash(f, text))
@@ -243,7 +243,7 @@ func (k *ForeignKeyChecker) Check(env *stmt.Env, r *stmt.Execution, own *KeyChec
 	}
 	claim := &pb.KeyWrites{Written: k.Written, Any: len(hashes) > txn.MaxListedKeys}
 	if !claim.Any {
-		claim.Refers = txn.SortedHashes(hashes)
+		claim.Referenced = txn.SortedHashes(hashes)
 	}
 	return claim, held, nil
 }
@@ -277,14 +277,14 @@ func referencedTable(ctx context.Context, env *stmt.Env, of *schema.Table, f *sc
 	if space == "" {
 		space = schema.PublicSchema
 	}
-	k, err := env.Catalog().Find(ctx, nil, space, name)
-	if err == nil && (k == nil || k.Table == nil) {
+	rel, err := env.Catalog().Find(ctx, nil, space, name)
+	if err == nil && (rel == nil || rel.Table == nil) {
 		err = sqlerr.New(sqlerr.UndefinedTable, "relation %q referenced by foreign key %q does not exist", f.Table, f.Name)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return k.Table, nil
+	return rel.Table, nil
 }
 
 // Where returns the subset of keys for which keep(i) is true, where i is the key's position in k.

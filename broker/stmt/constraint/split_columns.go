@@ -45,8 +45,8 @@ func isPeriodLength(x *schema.Temporal, f *schema.Field) bool {
 //
 // Periods that were already committed are ignored, because stream ingestion may have split them
 // without this check.
-func CheckSplitColumns(env *stmt.Env, r *stmt.Execution, t *schema.Table, fields []int, keys *column.Batch) error {
-	rules, err := RulesOf(r.Ctx, env, t)
+func CheckSplitColumns(env *stmt.Env, ex *stmt.Execution, t *schema.Table, fields []int, keys *column.Batch) error {
+	rules, err := RulesOf(ex.Ctx, env, t)
 	if err != nil || keys != nil && keys.N == 0 {
 		return err
 	}
@@ -69,18 +69,18 @@ func CheckSplitColumns(env *stmt.Env, r *stmt.Execution, t *schema.Table, fields
 			for i, input := range x.Fields {
 				rows.Cols[input] = inputs.Cols[i]
 			}
-			invalid = (&Rules{Generated: map[int]*RowExpr{field: x}}).Generate(r.FnCtx, t, rows)
+			invalid = (&Rules{Generated: map[int]*RowExpr{field: x}}).Generate(ex.FnCtx, t, rows)
 			return invalid
 		}
 		// Most tables have no invalid rows, so try a plain scan first. If the scan finds an invalid
 		// row, repeat it with an anti join that excludes committed rows.
-		if err = scanUnguarded(env, r, b.Statement(q.Node()), generate); invalid != nil {
+		if err = scanUnguarded(env, ex, b.Statement(q.Node()), generate); invalid != nil {
 			committed := sql.Select{Columns: []*pg.Node{sql.True()}, From: fromAllPeriods(env, &b, t, "committed", sql.PointTime), Where: keyFilter(t, keys)}
 			for _, name := range append(slices.Clone(t.Temporal().Key), t.Temporal().ValidFrom, t.Temporal().ValidTo) {
 				committed.Where = append(committed.Where, sql.Equal(sql.Column("committed", name), sql.Column("pending", name)))
 			}
 			q.Where = append(q.Where, sql.Not(committed.Exists()))
-			err = scanUnguarded(env, r, b.Statement(q.Node()), generate)
+			err = scanUnguarded(env, ex, b.Statement(q.Node()), generate)
 		}
 		if err != nil {
 			return err

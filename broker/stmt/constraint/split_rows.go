@@ -72,16 +72,16 @@ func comparesColumns(expression string) bool {
 
 // CheckSplitRows fails if the transaction's writes leave a row of t that violates one of checks. It
 // ignores committed violations, which a NOT VALID constraint may have allowed.
-func CheckSplitRows(env *stmt.Env, r *stmt.Execution, t *schema.Table, checks []schema.Check) error {
-	if _, err := RulesOf(r.Ctx, env, t); err != nil { // authorizes the side effects of the checks
+func CheckSplitRows(env *stmt.Env, ex *stmt.Execution, t *schema.Table, checks []schema.Check) error {
+	if _, err := RulesOf(ex.Ctx, env, t); err != nil { // authorizes the side effects of the checks
 		return err
 	}
 	// Most tables have no violations at all, so try a plain scan first. Only if it finds a
 	// violation, run the more expensive query that ignores violations which were already committed.
-	if err := findViolation(env, r, t, checks, false); sqlerr.Code(err) != sqlerr.CheckViolation {
+	if err := findViolation(env, ex, t, checks, false); sqlerr.Code(err) != sqlerr.CheckViolation {
 		return err
 	}
-	return findViolation(env, r, t, checks, true)
+	return findViolation(env, ex, t, checks, true)
 }
 
 // selectViolations returns a query for the rows that violate a check, with or without the pending
@@ -104,7 +104,7 @@ func selectViolations(env *stmt.Env, b *sql.Builder, t *schema.Table, checks []s
 }
 
 // findViolation returns the error for a row that violates a check. onlyNew skips committed rows.
-func findViolation(env *stmt.Env, r *stmt.Execution, t *schema.Table, checks []schema.Check, onlyNew bool) error {
+func findViolation(env *stmt.Env, ex *stmt.Execution, t *schema.Table, checks []schema.Check, onlyNew bool) error {
 	var b sql.Builder
 	pending, err := selectViolations(env, &b, t, checks, sql.PointPending)
 	if err != nil {
@@ -120,7 +120,7 @@ func findViolation(env *stmt.Env, r *stmt.Execution, t *schema.Table, checks []s
 		rows.GetSelectStmt().Op = pg.SetOperation_SETOP_EXCEPT
 	}
 	first := sql.Select{Columns: []*pg.Node{sql.Star()}, From: []*pg.Node{sql.Subquery(rows, "violations")}, Limit: sql.Int(1)}
-	return scanUnguarded(env, r, b.Statement(first.Node()), func(found *column.Batch) error {
+	return scanUnguarded(env, ex, b.Statement(first.Node()), func(found *column.Batch) error {
 		name := checks[found.Cols[0].Value(0).I].Name
 		return sqlerr.New(sqlerr.CheckViolation, "new row for relation %q violates check constraint %q", catalog.BaseName(t.Name), name).
 			WithDetail("The statement split the period of an existing row, and the remaining part violates the constraint.").On(ErrorFields(t, "", name))
@@ -136,14 +136,14 @@ func fromAllPeriods(env *stmt.Env, b *sql.Builder, t *schema.Table, alias string
 }
 
 // scanUnguarded runs a query on the latest rows, regardless of privileges and row policies.
-func scanUnguarded(env *stmt.Env, r *stmt.Execution, query *sql.Statement, visit func(*column.Batch) error) error {
+func scanUnguarded(env *stmt.Env, ex *stmt.Execution, query *sql.Statement, visit func(*column.Batch) error) error {
 	parsed := syntax.Unguarded(query)
-	q, err := env.PlanIn(r.Ctx, parsed, nil, true, env.Catalog())
+	q, err := env.PlanIn(ex.Ctx, parsed, nil, true, env.Catalog())
 	if err != nil {
 		return err
 	}
-	outer := r.Runner
-	defer func() { r.Runner = outer }()
-	r.Runner = env.OpenRunnerAt(r, false, "", nil)
-	return env.ForEachBatch(r, &stmt.Prepared{Parsed: parsed, Query: q, Columns: q.Columns, CatalogVersion: env.Txn.CatalogVersion()}, nil, visit)
+	outer := ex.Runner
+	defer func() { ex.Runner = outer }()
+	ex.Runner = env.OpenRunnerAt(ex, false, "", nil)
+	return env.ForEachBatch(ex, &stmt.Prepared{Parsed: parsed, Query: q, Columns: q.Columns, CatalogVersion: env.Txn.CatalogVersion()}, nil, visit)
 }

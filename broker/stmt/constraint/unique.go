@@ -56,12 +56,12 @@ type UniqueKey struct {
 
 // NewKeyChecker returns a checker for the unique keys that involve a column in set, or for all if
 // set is nil. It returns nil if there is no such key.
-func NewKeyChecker(env *stmt.Env, r *stmt.Execution, t *schema.Table, set []string) *KeyChecker {
+func NewKeyChecker(env *stmt.Env, ex *stmt.Execution, t *schema.Table, set []string) *KeyChecker {
 	all := t.Keys()
 	if len(all)+len(t.Schema.UniqueIndexes) == 0 {
 		return nil
 	}
-	k := &KeyChecker{table: t, rows: &column.Batch{}, memory: r.FnCtx.Memory, env: env, ctx: r.FnCtx}
+	k := &KeyChecker{table: t, rows: &column.Batch{}, memory: ex.FnCtx.Memory, env: env, ctx: ex.FnCtx}
 	for _, u := range all {
 		if set == nil || slices.ContainsFunc(u.Columns, func(c string) bool { return slices.Contains(set, c) }) {
 			k.AddKey(u)
@@ -271,11 +271,11 @@ func (k *KeyChecker) duplicateError(ctx *fn.Context, key *UniqueKey, row int) er
 // Check fails if a new row has the same unique key as another new row or as a stored row. It
 // ignores the stored rows listed in deleted. It returns the hashes of the new keys, with which the
 // commit detects concurrent inserts of the same keys. k may be nil.
-func (k *KeyChecker) Check(env *stmt.Env, r *stmt.Execution, deleted *txn.RowSet) (*pb.KeyWrites, error) {
+func (k *KeyChecker) Check(env *stmt.Env, ex *stmt.Execution, deleted *txn.RowSet) (*pb.KeyWrites, error) {
 	if k == nil || k.rows.N == 0 {
 		return nil, nil
 	}
-	taken := func(key *UniqueKey, row int) error { return k.duplicateError(r.FnCtx, key, row) }
+	taken := func(key *UniqueKey, row int) error { return k.duplicateError(ex.FnCtx, key, row) }
 	if err := k.CheckNotNull(); err != nil {
 		return nil, err
 	}
@@ -287,7 +287,7 @@ func (k *KeyChecker) Check(env *stmt.Env, r *stmt.Execution, deleted *txn.RowSet
 		if slices.Contains(k.Checked, key.Name) {
 			continue
 		}
-		if err := k.Find(env, r, key, deleted, func(row int, _ []byte) error { return taken(key, row) }); err != nil {
+		if err := k.Find(env, ex, key, deleted, func(row int, _ []byte) error { return taken(key, row) }); err != nil {
 			return nil, err
 		}
 	}
@@ -316,17 +316,17 @@ type keyMatch func(row int, segment []byte) error
 
 // Find calls f for each new row whose key exists in the latest data. It ignores the stored rows in
 // deleted, which may be nil.
-func (k *KeyChecker) Find(env *stmt.Env, r *stmt.Execution, key *UniqueKey, deleted *txn.RowSet, f keyMatch) error {
-	defer env.ReadLatest(r)()
-	return k.FindVisible(env, r, key, deleted, f)
+func (k *KeyChecker) Find(env *stmt.Env, ex *stmt.Execution, key *UniqueKey, deleted *txn.RowSet, f keyMatch) error {
+	defer env.ReadLatest(ex)()
+	return k.FindVisible(env, ex, key, deleted, f)
 }
 
 // FindVisible is like Find, but reads the statement's snapshot.
-func (k *KeyChecker) FindVisible(env *stmt.Env, r *stmt.Execution, key *UniqueKey, deleted *txn.RowSet, f keyMatch) error {
+func (k *KeyChecker) FindVisible(env *stmt.Env, ex *stmt.Execution, key *UniqueKey, deleted *txn.RowSet, f keyMatch) error {
 	if env.Txn.BufferMayConflict(k.table, k.EachEncoded) {
 		// The lookup query cannot see the transaction's write buffer, so flush the buffer if it may
 		// contain one of the keys.
-		if err := env.Txn.FlushWrites(r.Ctx); err != nil {
+		if err := env.Txn.FlushWrites(ex.Ctx); err != nil {
 			return err
 		}
 	}
@@ -344,21 +344,21 @@ func (k *KeyChecker) FindVisible(env *stmt.Env, r *stmt.Execution, key *UniqueKe
 		return f(place, segment)
 	}
 	if key.index == nil {
-		return env.LookUpKeys(r, k.table, key.Columns, key.cols, k.rows.N, found)
+		return env.LookUpKeys(ex, k.table, key.Columns, key.cols, k.rows.N, found)
 	}
-	l, err := lookupByIndex(env, r, k.table, key)
+	l, err := lookupByIndex(env, ex, k.table, key)
 	if err != nil {
 		return err
 	}
-	return env.RunLookup(r, l, key.cols, k.rows.N, found)
+	return env.RunLookup(ex, l, key.cols, k.rows.N, found)
 }
 
 // RequireInSnapshot returns a serialization failure unless, for each of the given new rows, the
 // stored row that it conflicts with is visible in the transaction's snapshot. Otherwise ON CONFLICT
 // could skip a row because of a key that the transaction cannot see. It modifies rows.
-func (k *KeyChecker) RequireInSnapshot(env *stmt.Env, r *stmt.Execution, rows map[int]bool) error {
+func (k *KeyChecker) RequireInSnapshot(env *stmt.Env, ex *stmt.Execution, rows map[int]bool) error {
 	for i := 0; i < len(k.Keys) && len(rows) > 0; i++ {
-		if err := k.FindVisible(env, r, &k.Keys[i], nil, func(row int, _ []byte) error { delete(rows, row); return nil }); err != nil {
+		if err := k.FindVisible(env, ex, &k.Keys[i], nil, func(row int, _ []byte) error { delete(rows, row); return nil }); err != nil {
 			return err
 		}
 	}

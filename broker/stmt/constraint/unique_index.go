@@ -121,7 +121,7 @@ func textBytes(cols []*column.Vector) (n int64) {
 }
 
 // lookupByIndex returns the lookup query for a unique index.
-func lookupByIndex(env *stmt.Env, r *stmt.Execution, t *schema.Table, key *UniqueKey) (*stmt.KeyLookup, error) {
+func lookupByIndex(env *stmt.Env, ex *stmt.Execution, t *schema.Table, key *UniqueKey) (*stmt.KeyLookup, error) {
 	id := "\x01" + key.Name
 	if l := env.CachedLookup(t, id); l != nil {
 		return l, nil
@@ -146,7 +146,7 @@ func lookupByIndex(env *stmt.Env, r *stmt.Execution, t *schema.Table, key *Uniqu
 	}
 	q.Columns = []*pg.Node{sql.Column(table, segment), sql.Column(table, row), stmt.AddColumn(&b, v, schema.Int64)}
 	q.From = append([]*pg.Node{indexed.As(table)}, sql.From(stmt.VirtualRef(v.Name))...)
-	return env.PrepareLookup(r, t, id, l, b.Statement(q.Node()), v)
+	return env.PrepareLookup(ex, t, id, l, b.Statement(q.Node()), v)
 }
 
 // indexExpressions parses the key of a unique index and its predicate, which is nil if it has none.

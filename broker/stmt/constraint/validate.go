@@ -16,20 +16,20 @@ import (
 )
 
 // ValidateUniqueIndex fails if existing rows violate a new unique index.
-func ValidateUniqueIndex(env *stmt.Env, r *stmt.Execution, t *schema.Table, x *schema.UniqueIndex) error {
+func ValidateUniqueIndex(env *stmt.Env, ex *stmt.Execution, t *schema.Table, x *schema.UniqueIndex) error {
 	var b sql.Builder
 	parts, where, err := indexExpressions(&b, x)
 	if err != nil {
 		return err
 	}
-	return rejectDuplicates(env, r, b.Statement(duplicateKey(env, t, parts, where)), x.Name, x.Parts)
+	return rejectDuplicates(env, ex, b.Statement(duplicateKey(env, t, parts, where)), x.Name, x.Parts)
 }
 
 // ValidateForeignKey fails if an existing row violates a new foreign key. It adds the referenced
 // rows to a read set (the argument held), so that the commit fails if they are deleted
 // concurrently. A foreign key on a column that is being added is skipped here and checked during
 // the column's backfill.
-func ValidateForeignKey(env *stmt.Env, r *stmt.Execution, t *schema.Table, f *schema.ForeignKey, held *txn.ReadSet) error {
+func ValidateForeignKey(env *stmt.Env, ex *stmt.Execution, t *schema.Table, f *schema.ForeignKey, held *txn.ReadSet) error {
 	to := cmp.Or(f.Table, t.Name)
 	var b sql.Builder
 	child, parent := b.Alias("child"), b.Alias("parent")
@@ -48,7 +48,7 @@ func ValidateForeignKey(env *stmt.Env, r *stmt.Execution, t *schema.Table, f *sc
 		return sql.Select{Columns: []*pg.Node{sql.Int(1)}, From: from, Where: same}.Exists()
 	}
 	orphans.Where = append(orphans.Where, sql.Not(matchIn(parents)))
-	orphan, err := env.FirstRow(r, syntax.Unguarded(b.Statement(orphans.Node())))
+	orphan, err := env.FirstRow(ex, syntax.Unguarded(b.Statement(orphans.Node())))
 	if err != nil {
 		return err
 	}
@@ -57,24 +57,24 @@ func ValidateForeignKey(env *stmt.Env, r *stmt.Execution, t *schema.Table, f *sc
 			Columns: []*pg.Node{sql.Column(parent, "_segment"), sql.Column(parent, "_row")},
 			From:    parents, Where: []*pg.Node{matchIn(children)},
 		}
-		return addReferencedRows(env, r, t, f, syntax.Unguarded(b.Statement(referred.Node())), held)
+		return addReferencedRows(env, ex, t, f, syntax.Unguarded(b.Statement(referred.Node())), held)
 	}
 	return sqlerr.New(ForeignKeyViolation, "insert or update on table %q violates foreign key constraint %q", catalog.BaseName(t.Name), f.Name).
-		WithDetail("%s is not present in table %q.", DescribeKey(r.FnCtx, f.Columns, orphan.Cols, 0), catalog.BaseName(to))
+		WithDetail("%s is not present in table %q.", DescribeKey(ex.FnCtx, f.Columns, orphan.Cols, 0), catalog.BaseName(to))
 }
 
 // addReferencedRows runs a query that returns the segment and row number of each referenced row,
 // and adds these rows to the read set held.
-func addReferencedRows(env *stmt.Env, r *stmt.Execution, t *schema.Table, f *schema.ForeignKey, query *sql.Statement, held *txn.ReadSet) error {
-	to, err := referencedTable(r.Ctx, env, t, f)
+func addReferencedRows(env *stmt.Env, ex *stmt.Execution, t *schema.Table, f *schema.ForeignKey, query *sql.Statement, held *txn.ReadSet) error {
+	to, err := referencedTable(ex.Ctx, env, t, f)
 	if err != nil {
 		return err
 	}
-	q, err := env.Prepare(r.Ctx, query, nil)
+	q, err := env.Prepare(ex.Ctx, query, nil)
 	if err != nil {
 		return err
 	}
-	return env.ForEachBatch(r, q, nil, func(b *column.Batch) error {
+	return env.ForEachBatch(ex, q, nil, func(b *column.Batch) error {
 		held.Add(to.ID, b.Cols[0], b.Cols[1])
 		return nil
 	})
@@ -82,7 +82,7 @@ func addReferencedRows(env *stmt.Env, r *stmt.Execution, t *schema.Table, f *sch
 
 // ValidateUnique fails if existing rows violate a new unique key. A key on a column that is being
 // added is skipped here and checked during the column's backfill.
-func ValidateUnique(env *stmt.Env, r *stmt.Execution, t *schema.Table, u schema.Unique) error {
+func ValidateUnique(env *stmt.Env, ex *stmt.Execution, t *schema.Table, u schema.Unique) error {
 	key := make([]*pg.Node, len(u.Columns))
 	for i, k := range u.Columns {
 		if t.Schema.Index(k) < 0 {
@@ -90,7 +90,7 @@ func ValidateUnique(env *stmt.Env, r *stmt.Execution, t *schema.Table, u schema.
 		}
 		key[i] = sql.Column(k)
 	}
-	return rejectDuplicates(env, r, new(sql.Builder).Statement(duplicateKey(env, t, key, nil)), u.Name, u.Columns)
+	return rejectDuplicates(env, ex, new(sql.Builder).Statement(duplicateKey(env, t, key, nil)), u.Name, u.Columns)
 }
 
 // duplicateKey builds a query that returns one duplicated value of a key, if there is any. The
@@ -110,10 +110,10 @@ func duplicateKey(env *stmt.Env, t *schema.Table, key []*pg.Node, where *pg.Node
 
 // rejectDuplicates rejects a unique index if its duplicateKey query returns a row. names label the key's
 // values in the error.
-func rejectDuplicates(env *stmt.Env, r *stmt.Execution, duplicates *sql.Statement, index string, names []string) error {
-	duplicate, err := env.FirstRow(r, duplicates)
+func rejectDuplicates(env *stmt.Env, ex *stmt.Execution, duplicates *sql.Statement, index string, names []string) error {
+	duplicate, err := env.FirstRow(ex, duplicates)
 	if err != nil || duplicate == nil {
 		return err
 	}
-	return sqlerr.New(sqlerr.UniqueViolation, "could not create unique index %q", index).WithDetail("%s is duplicated.", DescribeKey(r.FnCtx, names, duplicate.Cols, 0))
+	return sqlerr.New(sqlerr.UniqueViolation, "could not create unique index %q", index).WithDetail("%s is duplicated.", DescribeKey(ex.FnCtx, names, duplicate.Cols, 0))
 }

@@ -22,41 +22,41 @@ import (
 
 // alterTable executes ALTER TABLE. Outside a transaction it retries after a conflict with a
 // concurrent writer.
-func alterTable(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
-	notices := len(r.Notices)
+func alterTable(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared) (string, error) {
+	notices := len(ex.Notices)
 	for attempt := 1; ; attempt++ {
-		tag, err := alterTableOnce(ctx, env, r, p)
+		tag, err := alterTableOnce(ctx, env, ex, p)
 		if sqlerr.Code(err) != sqlerr.SerializationFailure || env.Txn.DefersCommit() || attempt == stmt.MaxAttempts {
 			return tag, err
 		}
-		r.Notices, r.Runner = r.Notices[:notices], env.OpenRunner(r, false)
+		ex.Notices, ex.Runner = ex.Notices[:notices], env.OpenRunner(ex, false)
 	}
 }
 
-func alterTableOnce(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
+func alterTableOnce(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared) (string, error) {
 	a := p.Parsed.Node.GetAlterTableStmt()
 	tag := "ALTER " + syntax.ObjectTypeName(a.Objtype)
-	k, err := object.FindOrSkip(ctx, env, r, a.Relation, a.MissingOk)
-	if k == nil && err == nil {
+	rel, err := object.FindOrSkip(ctx, env, ex, a.Relation, a.MissingOk)
+	if rel == nil && err == nil {
 		return tag, nil
 	}
 	switch {
 	case err != nil:
 		return tag, err
 	case authz.OnlyChangesAccess(a):
-		return tag, grant.AlterAccess(ctx, env, r, k, a)
-	case k.Temporary:
-		return tag, alterTemporary(ctx, env, r, k, a)
-	case k.Store != nil && a.Objtype == pg.ObjectType_OBJECT_MATVIEW:
-		k = &catalog.ResolvedRelation{ID: k.Store.ID, Raw: k.Store.Name, Table: k.Store}
-	case k.Object != nil:
+		return tag, grant.AlterAccess(ctx, env, ex, rel, a)
+	case rel.Temporary:
+		return tag, alterTemporary(ctx, env, ex, rel, a)
+	case rel.Store != nil && a.Objtype == pg.ObjectType_OBJECT_MATVIEW:
+		rel = &catalog.ResolvedRelation{ID: rel.Store.ID, Raw: rel.Store.Name, Table: rel.Store}
+	case rel.Object != nil:
 		return tag, sqlerr.New(sqlerr.WrongObjectType, "%q is not a table", a.Relation.Relname).WithHint("Use CREATE OR REPLACE VIEW to change a view.")
 	}
 	var t *ddl.Table
 	var lost, offline []*pb.Command
-	cmd, err := object.EditCommand(env, r, k, func(next *ddl.Table) error {
+	cmd, err := object.EditCommand(env, ex, rel, func(next *ddl.Table) error {
 		t = next
-		space, name := schema.SplitSchema(k.Raw)
+		space, name := schema.SplitSchema(rel.Raw)
 		if space == "" {
 			space = schema.PublicSchema
 		}
@@ -69,59 +69,59 @@ func alterTableOnce(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *st
 				return err
 			}
 		}
-		lost = dropOrphanedIndexes(env, k, t)
-		if err := nameSequences(ctx, env, t, object.Name{Raw: k.Raw, Schema: space, Base: name}); err != nil {
+		lost = dropOrphanedIndexes(env, rel, t)
+		if err := nameSequences(ctx, env, t, object.Name{Raw: rel.Raw, Schema: space, Base: name}); err != nil {
 			return err
 		}
-		if err := resolveForeignKeys(ctx, env, t, k.Raw); err != nil {
+		if err := resolveForeignKeys(ctx, env, t, rel.Raw); err != nil {
 			return err
 		}
-		if offline, err = alterOffline(env, r, k, a, t.Schema); err != nil {
+		if offline, err = alterOffline(env, ex, rel, a, t.Schema); err != nil {
 			return err
 		}
-		return bindDefinition(ctx, env, t, k.Table)
+		return bindDefinition(ctx, env, t, rel.Table)
 	})
 	// Capture the table's version before reading any rows, so that the commit detects every write
 	// that validation could have missed.
-	unchanged := env.Txn.RequireUnchanged(k.Table)
+	unchanged := env.Txn.RequireUnchanged(rel.Table)
 	if err == nil {
-		err = validateRows(ctx, env, k, t.Validations)
+		err = validateRows(ctx, env, rel, t.Validations)
 	}
 	if err == nil {
-		err = checkKeysRemain(env, k, t)
+		err = checkKeysRemain(env, rel, t)
 	}
 	if err != nil || cmd == nil {
 		return tag, err
 	}
-	cmd.GetChangeTable().Proved = len(t.Validations)+len(t.Backfill)+len(t.Rewrites) > 0
-	if users := env.Catalog().Dependents(k.ID); len(users) > 0 && len(t.Rewrites) > 0 {
+	cmd.GetChangeTable().Validated = len(t.Validations)+len(t.Backfill)+len(t.Rewrites) > 0
+	if users := env.Catalog().Dependents(rel.ID); len(users) > 0 && len(t.Rewrites) > 0 {
 		return tag, sqlerr.New(sqlerr.FeatureNotSupported, "cannot alter type of a column used by a view or rule").
-			WithDetail("%s %s depends on table %s", users[0].Kind, users[0].Name, k.Raw)
+			WithDetail("%s %s depends on table %s", users[0].Kind, users[0].Name, rel.Raw)
 	}
-	if err := grant.CheckPolicyColumns(env, k, t.Rewrites); err != nil {
+	if err := grant.CheckPolicyColumns(env, rel, t.Rewrites); err != nil {
 		return tag, err
 	}
 	rewrites := len(t.Backfill)+len(t.Rewrites)+len(t.Rechecks()) > 0
-	addsKeys := len(newKeysIn(t, k.Table))+len(t.References) > 0
+	addsKeys := len(newKeysIn(t, rel.Table))+len(t.References) > 0
 	if rewrites || addsKeys || len(t.Validations) > 0 {
-		if err := checkSeesAllRows(ctx, env, k, "ALTER TABLE"); err != nil {
+		if err := checkSeesAllRows(ctx, env, rel, "ALTER TABLE"); err != nil {
 			return tag, err
 		}
 	}
-	cmds, err := withDependentDrops(ctx, env, r, k, a, append(offline, cmd))
+	cmds, err := withDependentDrops(ctx, env, ex, rel, a, append(offline, cmd))
 	if err != nil {
 		return tag, err
 	}
-	cmds = append(append(cmds, dropUnusedSequences(env, k, t)...), lost...)
+	cmds = append(append(cmds, dropUnusedSequences(env, rel, t)...), lost...)
 	apply := func() error {
 		if rewrites || len(t.SerialColumns) > 0 {
-			return alterAndRewrite(ctx, env, r, k, t, cmds)
+			return alterAndRewrite(ctx, env, ex, rel, t, cmds)
 		}
-		return object.Apply(ctx, env, r, sqlerr.SerializationFailure, cmds...)
+		return object.Apply(ctx, env, ex, sqlerr.SerializationFailure, cmds...)
 	}
 	switch {
 	case addsKeys:
-		return tag, addKeys(ctx, env, r, k.Table, unchanged, t, apply)
+		return tag, addKeys(ctx, env, ex, rel.Table, unchanged, t, apply)
 	case rewrites || len(t.Validations) > 0 && env.Txn.DefersCommit():
 		// Rows that another transaction or a batch load commits in the meantime would be neither
 		// converted nor validated, so this commit requires the table to be unchanged. Writers that
@@ -139,16 +139,16 @@ func alterTableOnce(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *st
 	if err := apply(); err != nil {
 		return tag, err
 	}
-	return tag, revalidateRows(ctx, env, r, k, t.Validations)
+	return tag, revalidateRows(ctx, env, ex, rel, t.Validations)
 }
 
 // checkSeesAllRows rejects a statement that must convert or validate every row of a table when the
 // session's queries would skip some rows.
-func checkSeesAllRows(ctx context.Context, env *stmt.Env, k *catalog.ResolvedRelation, verb string) error {
+func checkSeesAllRows(ctx context.Context, env *stmt.Env, rel *catalog.ResolvedRelation, verb string) error {
 	if err := env.Txn.CheckNoSnapshot(verb); err != nil {
 		return err
 	}
-	o, ok := env.Catalog().Protected(catalog.OID(k.ID))
+	o, ok := env.Catalog().Protected(catalog.OID(rel.ID))
 	if !ok {
 		return nil
 	}
@@ -156,34 +156,34 @@ func checkSeesAllRows(ctx context.Context, env *stmt.Env, k *catalog.ResolvedRel
 	if err != nil {
 		return err
 	}
-	if len(filters) == 0 && env.Authz.Rights().Rows(o, access.Select) == nil && env.Authz.Rights().Rows(o, access.Update) == nil {
+	if len(filters) == 0 && env.Authz.Privileges().Rows(o, access.Select) == nil && env.Authz.Privileges().Rows(o, access.Update) == nil {
 		return nil
 	}
-	return sqlerr.New(sqlerr.InsufficientPrivilege, "%s would be affected by row-level security policy for table %q", verb, catalog.BaseName(k.Raw)).
+	return sqlerr.New(sqlerr.InsufficientPrivilege, "%s would be affected by row-level security policy for table %q", verb, catalog.BaseName(rel.Raw)).
 		WithHint("To disable the policy for the table's owner, use ALTER TABLE NO FORCE ROW LEVEL SECURITY.")
 }
 
 // dropUnusedSequences returns commands that drop the sequences of dropped columns and of former
 // identity columns.
-func dropUnusedSequences(env *stmt.Env, k *catalog.ResolvedRelation, t *ddl.Table) (cmds []*pb.Command) {
-	for i := range k.Table.Schema.Fields {
-		f := &k.Table.Schema.Fields[i]
+func dropUnusedSequences(env *stmt.Env, rel *catalog.ResolvedRelation, t *ddl.Table) (cmds []*pb.Command) {
+	for i := range rel.Table.Schema.Fields {
+		f := &rel.Table.Schema.Fields[i]
 		at := t.Schema.IndexID(f.ID)
 		if at >= 0 && (f.Identity == "" || t.Schema.Fields[at].Identity != "") {
 			continue
 		}
-		if q := env.Catalog().Sequence(env.Catalog().SequenceOf(k.ID, f.ID)); q != nil {
-			cmds = append(cmds, ddl.DropObject(q.Object))
+		if seq := env.Catalog().Sequence(env.Catalog().SequenceOf(rel.ID, f.ID)); seq != nil {
+			cmds = append(cmds, ddl.DropObject(seq.Object))
 		}
 	}
 	return cmds
 }
 
 // validateRows fails if an existing row violates a new CHECK or NOT NULL constraint.
-func validateRows(ctx context.Context, env *stmt.Env, k *catalog.ResolvedRelation, list []ddl.Validation) error {
+func validateRows(ctx context.Context, env *stmt.Env, rel *catalog.ResolvedRelation, list []ddl.Validation) error {
 	for _, p := range list {
 		var b sql.Builder
-		q := sql.Select{Columns: []*pg.Node{sql.Int(1)}, From: sql.From(syntax.PermanentTableRef(k.Raw, "")), Limit: sql.Int(1)}
+		q := sql.Select{Columns: []*pg.Node{sql.Int(1)}, From: sql.From(syntax.PermanentTableRef(rel.Raw, "")), Limit: sql.Int(1)}
 		if p.NotNull != "" {
 			q.Where = append(q.Where, sql.IsNull(sql.Column(p.NotNull)))
 		}
@@ -208,17 +208,17 @@ func validateRows(ctx context.Context, env *stmt.Env, k *catalog.ResolvedRelatio
 // revalidateRows validates new constraints a second time, to cover rows that were committed between
 // the first validation and the schema change. Later rows cannot violate the constraints. If it
 // finds a violation, it removes the new constraints again.
-func revalidateRows(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation, list []ddl.Validation) error {
-	failed := validateRows(ctx, env, k, list)
-	now := env.Catalog().ByID(k.ID)
+func revalidateRows(ctx context.Context, env *stmt.Env, ex *stmt.Execution, rel *catalog.ResolvedRelation, list []ddl.Validation) error {
+	failed := validateRows(ctx, env, rel, list)
+	now := env.Catalog().ByID(rel.ID)
 	if failed == nil || now == nil || now.Table == nil {
 		return failed
 	}
-	err := object.EditTable(ctx, env, r, now, func(t *ddl.Table) error {
-		t.Schema.Checks = k.Table.Schema.Checks
+	err := object.EditTable(ctx, env, ex, now, func(t *ddl.Table) error {
+		t.Schema.Checks = rel.Table.Schema.Checks
 		for i := range t.Schema.Fields {
-			if at := k.Table.Schema.IndexID(t.Schema.Fields[i].ID); at >= 0 {
-				t.Schema.Fields[i].NotNull = k.Table.Schema.Fields[at].NotNull
+			if at := rel.Table.Schema.IndexID(t.Schema.Fields[i].ID); at >= 0 {
+				t.Schema.Fields[i].NotNull = rel.Table.Schema.Fields[at].NotNull
 			}
 		}
 		return nil
@@ -231,7 +231,7 @@ func revalidateRows(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *ca
 
 // alterAndRewrite changes a table and, in the same commit, rewrites its rows to fill new columns
 // and convert changed types.
-func alterAndRewrite(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation, t *ddl.Table, cmds []*pb.Command) error {
+func alterAndRewrite(ctx context.Context, env *stmt.Env, ex *stmt.Execution, rel *catalog.ResolvedRelation, t *ddl.Table, cmds []*pb.Command) error {
 	fill := func() error {
 		var b sql.Builder
 		var set []*pg.Node
@@ -248,60 +248,60 @@ func alterAndRewrite(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *c
 		if len(set) == 0 {
 			return nil
 		}
-		_, err := env.RunNested(ctx, &b, sql.Update(syntax.PermanentTableRef(k.Raw, ""), set))
+		_, err := env.RunNested(ctx, &b, sql.Update(syntax.PermanentTableRef(rel.Raw, ""), set))
 		return err
 	}
 	return env.Txn.Atomically(ctx, func() error {
-		if err := object.Apply(ctx, env, r, sqlerr.SerializationFailure, cmds...); err != nil {
+		if err := object.Apply(ctx, env, ex, sqlerr.SerializationFailure, cmds...); err != nil {
 			return err
 		}
-		now := env.Catalog().ByID(k.ID)
+		now := env.Catalog().ByID(rel.ID)
 		if now == nil || now.Table == nil {
-			return sqlerr.New(sqlerr.InternalError, "could not find table %q after altering it", k.Raw)
+			return sqlerr.New(sqlerr.InternalError, "could not find table %q after altering it", rel.Raw)
 		}
-		if err := createSequences(ctx, env, r, t, now); err != nil {
+		if err := createSequences(ctx, env, ex, t, now); err != nil {
 			return err
 		}
 		if err := fill(); err != nil {
 			return err
 		}
-		if err := replaceColumns(ctx, env, r, now, t); err != nil {
+		if err := replaceColumns(ctx, env, ex, now, t); err != nil {
 			return err
 		}
-		return validateRows(ctx, env, k, t.Rechecks())
+		return validateRows(ctx, env, rel, t.Rechecks())
 	})
 }
 
 // replaceColumns puts the converted columns of t.Rewrites in the place of the original ones.
-func replaceColumns(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation, t *ddl.Table) error {
+func replaceColumns(ctx context.Context, env *stmt.Env, ex *stmt.Execution, rel *catalog.ResolvedRelation, t *ddl.Table) error {
 	if len(t.Rewrites) == 0 {
 		return nil
 	}
-	err := object.EditTable(ctx, env, r, k, func(next *ddl.Table) error {
+	err := object.EditTable(ctx, env, ex, rel, func(next *ddl.Table) error {
 		for _, x := range t.Rewrites {
 			next.Replace(x)
 		}
-		return bindDefinition(ctx, env, next, k.Table)
+		return bindDefinition(ctx, env, next, rel.Table)
 	})
 	if err != nil {
 		return err
 	}
-	return remapIndexes(ctx, env, r, k.ID, t)
+	return remapIndexes(ctx, env, ex, rel.ID, t)
 }
 
 // withDependentDrops returns cmds, preceded by commands that drop the views and policies which need
 // a dropped column. Without CASCADE, such a dependent is an error.
-func withDependentDrops(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation, a *pg.AlterTableStmt, cmds []*pb.Command) ([]*pb.Command, error) {
+func withDependentDrops(ctx context.Context, env *stmt.Env, ex *stmt.Execution, rel *catalog.ResolvedRelation, a *pg.AlterTableStmt, cmds []*pb.Command) ([]*pb.Command, error) {
 	column, yes := "", false
 	for _, n := range a.Cmds {
 		if c := n.GetAlterTableCmd(); c.Subtype == pg.AlterTableType_AT_DropColumn {
 			column, yes = c.Name, yes || c.Behavior == pg.DropBehavior_DROP_CASCADE
 		}
 	}
-	policies, err := grant.DropColumnPolicies(env, r, k, a, yes)
+	policies, err := grant.DropColumnPolicies(env, ex, rel, a, yes)
 	// Do not drop a policy on another table that reads this column. Such a policy fails closed:
 	// queries that are subject to it return an error.
-	dependents := slices.DeleteFunc(env.Catalog().Dependents(k.ID), func(o *pb.SQLObject) bool { return o.Kind == access.KindPolicy })
+	dependents := slices.DeleteFunc(env.Catalog().Dependents(rel.ID), func(o *pb.SQLObject) bool { return o.Kind == access.KindPolicy })
 	if column == "" || len(dependents) == 0 || err != nil {
 		return append(policies, cmds...), err
 	}
@@ -315,6 +315,6 @@ func withDependentDrops(ctx context.Context, env *stmt.Env, r *stmt.Execution, k
 			broken = append(broken, o)
 		}
 	}
-	drops, err := dropDependents(env, r, "column "+column+" of table "+k.Raw, broken, yes)
+	drops, err := dropDependents(env, ex, "column "+column+" of table "+rel.Raw, broken, yes)
 	return slices.Concat(policies, drops, cmds), err
 }

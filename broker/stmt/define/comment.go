@@ -19,7 +19,7 @@ import (
 func itoa(n uint32) string { return strconv.FormatUint(uint64(n), 10) }
 
 // setComment executes COMMENT ON.
-func setComment(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
+func setComment(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared) (string, error) {
 	const tag = "COMMENT"
 	c := p.Parsed.Node.GetCommentStmt()
 	about, column, err := commentTarget(ctx, env, c)
@@ -27,7 +27,7 @@ func setComment(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.P
 		return tag, err
 	}
 	if about == 0 {
-		r.Notice("NOTICE", sqlerr.SuccessfulCompletion, "comments on this kind of object are not stored")
+		ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, "comments on this kind of object are not stored")
 		return tag, nil
 	}
 	raw := itoa(about) + "." + itoa(column)
@@ -36,10 +36,10 @@ func setComment(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.P
 		if old == nil {
 			return tag, nil
 		}
-		return tag, object.Apply(ctx, env, r, sqlerr.SerializationFailure, ddl.DropObject(old))
+		return tag, object.Apply(ctx, env, ex, sqlerr.SerializationFailure, ddl.DropObject(old))
 	}
 	next := &pb.SQLObject{Id: old.GetId(), Version: old.GetVersion(), Kind: catalog.KindComment, Name: raw, Uses: []uint32{about}, Owner: env.Authz.User}
-	return tag, object.Put(ctx, env, r, next, catalog.Definition{Table: about, Column: column, Text: c.Comment}, sqlerr.SerializationFailure)
+	return tag, object.Put(ctx, env, ex, next, catalog.Definition{Table: about, Column: column, Text: c.Comment}, sqlerr.SerializationFailure)
 }
 
 // commentTarget returns the IDs of the object and the column of COMMENT ON. about is 0 if comments
@@ -48,18 +48,18 @@ func commentTarget(ctx context.Context, env *stmt.Env, c *pg.CommentStmt) (about
 	parts := syntax.NameParts(c.Object)
 	switch c.Objtype {
 	case pg.ObjectType_OBJECT_TABLE, pg.ObjectType_OBJECT_VIEW, pg.ObjectType_OBJECT_MATVIEW, pg.ObjectType_OBJECT_SEQUENCE:
-		k, err := object.RequireRelation(ctx, env, syntax.RangeVarOf(parts))
-		if err != nil || k.ID >= catalog.FirstTempID {
+		rel, err := object.RequireRelation(ctx, env, syntax.RangeVarOf(parts))
+		if err != nil || rel.ID >= catalog.FirstTempID {
 			return 0, 0, err
 		}
-		return k.ID, 0, nil
+		return rel.ID, 0, nil
 	case pg.ObjectType_OBJECT_COLUMN:
-		k, err := object.RequireRelation(ctx, env, syntax.RangeVarOf(parts[:len(parts)-1]))
-		if err != nil || k.ID >= catalog.FirstTempID {
+		rel, err := object.RequireRelation(ctx, env, syntax.RangeVarOf(parts[:len(parts)-1]))
+		if err != nil || rel.ID >= catalog.FirstTempID {
 			return 0, 0, err
 		}
 		name := parts[len(parts)-1]
-		t := env.Catalog().Columns(k)
+		t := env.Catalog().Columns(rel)
 		i := t.Schema.Index(name)
 		if i < 0 {
 			i, _ = t.Schema.Lookup(name, false)
@@ -67,7 +67,7 @@ func commentTarget(ctx context.Context, env *stmt.Env, c *pg.CommentStmt) (about
 		if i < 0 {
 			return 0, 0, sqlerr.New(sqlerr.UndefinedColumn, "column %q of relation %q does not exist", name, parts[len(parts)-2])
 		}
-		return k.ID, t.Schema.Fields[i].ID, nil
+		return rel.ID, t.Schema.Fields[i].ID, nil
 	case pg.ObjectType_OBJECT_SCHEMA:
 		name := parts[len(parts)-1]
 		if _, ok := env.Catalog().LookupRegnamespace(sqlquote.Ident(name)); !ok {

@@ -17,31 +17,31 @@ import (
 )
 
 // createTable executes CREATE TABLE.
-func createTable(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
+func createTable(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared) (string, error) {
 	const tag = "CREATE TABLE"
 	c := p.Parsed.Node.GetCreateStmt()
 	like := func(v *pg.RangeVar) (*schema.Table, error) {
-		k, err := object.RequireRelation(ctx, env, v)
+		rel, err := object.RequireRelation(ctx, env, v)
 		if err != nil {
 			return nil, err
 		}
-		return env.Catalog().Columns(k), nil
+		return env.Catalog().Columns(rel), nil
 	}
 	if syntax.IsTemporary(c.Relation) {
 		if p.Parsed.Versioning() != nil {
 			return tag, sqlerr.Unsupported("a temporary table with system versioning")
 		}
-		return tag, createTemporary(ctx, env, r, c, like)
+		return tag, createTemporary(ctx, env, ex, c, like)
 	}
 	if c.Relation.Relpersistence == "u" {
-		r.Notice("NOTICE", sqlerr.SuccessfulCompletion, "UNLOGGED has no effect: the table is as durable as any other")
+		ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, "UNLOGGED has no effect: the table is as durable as any other")
 	}
-	at, taken, err := object.ResolveUnusedName(ctx, env, r, c.Relation, c.IfNotExists)
+	at, taken, err := object.ResolveUnusedName(ctx, env, ex, c.Relation, c.IfNotExists)
 	if err != nil || taken {
 		return tag, err
 	}
 	t := ddl.New(at.Raw)
-	t.LooseKeys = !env.Settings.Bool("enforce_constraints")
+	t.UnenforcedKeys = !env.Settings.Bool("enforce_constraints")
 	t.Versioning = p.Parsed.Versioning()
 	if err := t.Create(c, like); err != nil {
 		return tag, err
@@ -49,28 +49,28 @@ func createTable(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.
 	if err := resolveForeignKeys(ctx, env, t, at.Raw); err != nil {
 		return tag, err
 	}
-	return tag, createWithSequences(ctx, env, r, t, at)
+	return tag, createWithSequences(ctx, env, ex, t, at)
 }
 
 // addTable creates a table. In a transaction the table must exist immediately to accept writes, so
 // it is created under a hidden name and renamed by the commit.
-func addTable(ctx context.Context, env *stmt.Env, r *stmt.Execution, t *ddl.Table, at object.Name) error {
+func addTable(ctx context.Context, env *stmt.Env, ex *stmt.Execution, t *ddl.Table, at object.Name) error {
 	if env.Txn.DefersCommit() {
-		return addPendingTable(ctx, env, r, t, at, nil)
+		return addPendingTable(ctx, env, ex, t, at, nil)
 	}
-	object.ReportNotices(r, t)
+	object.ReportNotices(ex, t)
 	tab, err := tableOf(t)
 	if err != nil {
 		return err
 	}
-	return object.Apply(ctx, env, r, sqlerr.DuplicateTable, ddl.CreateTableCommand(tab))
+	return object.Apply(ctx, env, ex, sqlerr.DuplicateTable, ddl.CreateTableCommand(tab))
 }
 
 // addPendingTable creates a table inside a transaction, under a hidden name until the commit.
 // Unless the new table specifies an encryption key, it inherits the key of the table passed as
 // keyed, which may be nil. Inheriting a key needs no privilege.
-func addPendingTable(ctx context.Context, env *stmt.Env, r *stmt.Execution, t *ddl.Table, at object.Name, keyed *schema.Table) error {
-	object.ReportNotices(r, t)
+func addPendingTable(ctx context.Context, env *stmt.Env, ex *stmt.Execution, t *ddl.Table, at object.Name, keyed *schema.Table) error {
+	object.ReportNotices(ex, t)
 	hidden := at.Raw + "~" + txn.RandomText()
 	if err := t.Rename(hidden); err != nil {
 		return err
@@ -79,7 +79,7 @@ func addPendingTable(ctx context.Context, env *stmt.Env, r *stmt.Execution, t *d
 	if err != nil {
 		return err
 	}
-	tab.Pending = &pb.PendingTable{Broker: env.Txn.Definer.Broker(), TimeMicros: time.Now().UnixMicro()}
+	tab.Pending = &pb.PendingTable{Broker: env.Txn.DDLApplier.Broker(), TimeMicros: time.Now().UnixMicro()}
 	create := ddl.CreateTableCommand(tab)
 	if err := env.Authz.CheckDDL(create); err != nil {
 		return err
@@ -90,25 +90,25 @@ func addPendingTable(ctx context.Context, env *stmt.Env, r *stmt.Execution, t *d
 	if _, tab.ConfigJson, err = t.Documents(); err != nil {
 		return err
 	}
-	res, err := env.Txn.Definer.Define(ctx, env.Txn.DefineRequest(create))
+	res, err := env.Txn.DDLApplier.ApplyDDL(ctx, env.Txn.NewDDLRequest(create))
 	if err != nil {
 		return txn.DDLError(err, sqlerr.DuplicateTable)
 	}
-	made := madeTable(res, hidden)
+	made := createdTable(res, hidden)
 	if made == nil {
 		return sqlerr.New(sqlerr.InternalError, "the controller did not return the ID of the new table")
 	}
 	before := env.Txn.Savepoint()
-	err = renameTable(ctx, env, r, made.Id, made.Version, at.Raw)
+	err = renameTable(ctx, env, ex, made.Id, made.Version, at.Raw)
 	if err != nil || env.Txn.Savepoint() == before {
-		env.Txn.Definer.Abandon(hidden)
+		env.Txn.DDLApplier.Abandon(hidden)
 		return err
 	}
-	env.Txn.OnRollback(before, func() { env.Txn.Definer.Abandon(hidden) })
+	env.Txn.OnRollback(before, func() { env.Txn.DDLApplier.Abandon(hidden) })
 	return nil
 }
 
-func madeTable(res *pb.DefineResponse, name string) *pb.Table {
+func createdTable(res *pb.ApplyDDLResponse, name string) *pb.Table {
 	for _, c := range res.Changes {
 		if t := c.GetTable(); t.GetName() == name && !c.Deleted {
 			return t
@@ -122,6 +122,6 @@ func tableOf(t *ddl.Table) (*pb.Table, error) {
 	return &pb.Table{Name: t.Schema.Name, Type: string(t.Type), SchemaJson: schemaJSON, ConfigJson: configJSON}, err
 }
 
-func renameTable(ctx context.Context, env *stmt.Env, r *stmt.Execution, id, version uint32, raw string) error {
-	return object.Apply(ctx, env, r, sqlerr.DuplicateTable, ddl.RenameTableCommand(id, version, raw))
+func renameTable(ctx context.Context, env *stmt.Env, ex *stmt.Execution, id, version uint32, raw string) error {
+	return object.Apply(ctx, env, ex, sqlerr.DuplicateTable, ddl.RenameTableCommand(id, version, raw))
 }

@@ -16,30 +16,30 @@ import (
 )
 
 // createAs executes CREATE TABLE … AS.
-func createAs(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
+func createAs(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared) (string, error) {
 	c := p.Parsed.Node.GetCreateTableAsStmt()
 	if c.Objtype == pg.ObjectType_OBJECT_MATVIEW {
-		return createMaterialized(ctx, env, r, p, c)
+		return createMaterialized(ctx, env, ex, p, c)
 	}
 	if c.Query.GetSelectStmt() == nil {
 		return "", sqlerr.Unsupported("CREATE TABLE AS EXECUTE")
 	}
-	return createFromQuery(ctx, env, r, c.Into, c.IfNotExists, p.Parsed.Inner(c.Query, "as"))
+	return createFromQuery(ctx, env, ex, c.Into, c.IfNotExists, p.Parsed.Inner(c.Query, "as"))
 }
 
 // selectInto executes SELECT … INTO.
-func selectInto(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
+func selectInto(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared) (string, error) {
 	sel := p.Parsed.Node.GetSelectStmt()
 	own := &pg.SelectStmt{}
 	syntax.CopySelect(own, sel)
 	own.IntoClause = nil
 	parsed := *p.Parsed
 	parsed.Node = sql.SelectNode(own)
-	return createFromQuery(ctx, env, r, sel.IntoClause, false, &parsed)
+	return createFromQuery(ctx, env, ex, sel.IntoClause, false, &parsed)
 }
 
 // createFromQuery atomically creates a table and fills it from a query.
-func createFromQuery(ctx context.Context, env *stmt.Env, r *stmt.Execution, into *pg.IntoClause, ifNot bool, query *sql.Statement) (string, error) {
+func createFromQuery(ctx context.Context, env *stmt.Env, ex *stmt.Execution, into *pg.IntoClause, ifNot bool, query *sql.Statement) (string, error) {
 	q, err := env.Plan(ctx, query, nil, env.Settings.Parsed().KeepSubqueries)
 	if err != nil {
 		return "", err
@@ -65,7 +65,7 @@ func createFromQuery(ctx context.Context, env *stmt.Env, r *stmt.Execution, into
 		return t.Set(into.Options)
 	}
 	if syntax.IsTemporary(into.Rel) {
-		if taken, err := tempNameTaken(env, r, into.Rel, ifNot); taken || err != nil {
+		if taken, err := tempNameTaken(env, ex, into.Rel, ifNot); taken || err != nil {
 			return "CREATE TABLE AS", err
 		}
 		t := ddl.New(into.Rel.Relname)
@@ -78,13 +78,13 @@ func createFromQuery(ctx context.Context, env *stmt.Env, r *stmt.Execution, into
 		if err := makeTemporary(env, t, into.OnCommit); err != nil {
 			return "", err
 		}
-		n, err := dml.FillTable(env, r, env.Txn.Temps.Find(into.Rel.Relname).Table, source, into.SkipData)
+		n, err := dml.FillTable(env, ex, env.Txn.Temps.Find(into.Rel.Relname).Table, source, into.SkipData)
 		if err != nil && !env.Txn.IsOpen() {
 			env.Txn.Temps.Drop(into.Rel.Relname)
 		}
 		return n, err
 	}
-	at, taken, err := object.ResolveUnusedName(ctx, env, r, into.Rel, ifNot)
+	at, taken, err := object.ResolveUnusedName(ctx, env, ex, into.Rel, ifNot)
 	if taken || err != nil {
 		return "CREATE TABLE AS", err
 	}
@@ -94,14 +94,14 @@ func createFromQuery(ctx context.Context, env *stmt.Env, r *stmt.Execution, into
 	}
 	tag := ""
 	err = env.Txn.Atomically(ctx, func() error {
-		if err := addTable(ctx, env, r, t, at); err != nil {
+		if err := addTable(ctx, env, ex, t, at); err != nil {
 			return err
 		}
-		k, err := env.Catalog().Find(ctx, nil, at.Schema, at.Base)
-		if err != nil || k == nil || k.Table == nil {
+		rel, err := env.Catalog().Find(ctx, nil, at.Schema, at.Base)
+		if err != nil || rel == nil || rel.Table == nil {
 			return sqlerr.New(sqlerr.InternalError, "could not find table %q after creating it: %v", at.Base, err)
 		}
-		tag, err = dml.FillTable(env, r, k.Table, source, into.SkipData)
+		tag, err = dml.FillTable(env, ex, rel.Table, source, into.SkipData)
 		return err
 	})
 	return tag, err

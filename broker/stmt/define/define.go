@@ -16,7 +16,7 @@ import (
 
 // Handler executes one kind of DDL statement and returns its command tag. DDL resolves names at
 // execution, so it has no plan.
-type Handler func(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error)
+type Handler func(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared) (string, error)
 
 // HandlerOf returns the handler of a statement, or nil if the statement is not DDL.
 func HandlerOf(n *pg.Node) Handler {
@@ -82,22 +82,22 @@ func HandlerOf(n *pg.Node) Handler {
 }
 
 // Execute implements stmt.Statement.
-func (d Handler) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, _ []column.Value) error {
-	if env.Txn.Definer == nil {
+func (h Handler) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared, _ []column.Value) error {
+	if env.Txn.DDLApplier == nil {
 		return sqlerr.Unsupported("DDL on this server")
 	}
-	env.BeginWithRunner(ctx, r, p.Text(), false)
-	if wait := env.CatchUpFunc(r); wait != nil {
+	env.BeginWithRunner(ctx, ex, p.Text(), false)
+	if wait := env.CatchUpFunc(ex); wait != nil {
 		// Wait for DDL that was committed through other brokers, so that names resolve against the
 		// latest catalog.
 		if err := wait(); err != nil {
 			return err
 		}
 	}
-	if err := env.Authz.CheckAlter(r.Ctx, p.Parsed.Node); err != nil {
+	if err := env.Authz.CheckAlter(ex.Ctx, p.Parsed.Node); err != nil {
 		return err
 	}
-	tag, err := d(r.Ctx, env, r, p)
-	r.Tag = tag
+	tag, err := h(ex.Ctx, env, ex, p)
+	ex.Tag = tag
 	return err
 }

@@ -23,16 +23,16 @@ import (
 )
 
 // dropObjects executes DROP.
-func dropObjects(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
+func dropObjects(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared) (string, error) {
 	d := p.Parsed.Node.GetDropStmt()
 	what := syntax.ObjectTypeName(d.RemoveType)
 	tag := "DROP " + what
-	x := dropPlan{env: env, r: r, cascade: d.Behavior == pg.DropBehavior_DROP_CASCADE, missingOk: d.MissingOk, seen: map[uint32]bool{}}
+	dp := dropPlan{env: env, ex: ex, cascade: d.Behavior == pg.DropBehavior_DROP_CASCADE, missingOk: d.MissingOk, seen: map[uint32]bool{}}
 	if relationKinds[d.RemoveType] != "" {
 		for _, n := range d.Objects {
 			// The loop below reports lookup errors.
-			if k, err := object.FindRelation(ctx, env, syntax.RangeVarOf(syntax.NameParts(n))); err == nil && k != nil {
-				x.named = append(x.named, k.ID)
+			if rel, err := object.FindRelation(ctx, env, syntax.RangeVarOf(syntax.NameParts(n))); err == nil && rel != nil {
+				dp.named = append(dp.named, rel.ID)
 			}
 		}
 	}
@@ -40,52 +40,52 @@ func dropObjects(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.
 		var err error
 		switch d.RemoveType {
 		case pg.ObjectType_OBJECT_TABLE, pg.ObjectType_OBJECT_VIEW, pg.ObjectType_OBJECT_MATVIEW, pg.ObjectType_OBJECT_SEQUENCE:
-			err = x.relation(ctx, syntax.NameParts(n), d.RemoveType)
+			err = dp.relation(ctx, syntax.NameParts(n), d.RemoveType)
 		case pg.ObjectType_OBJECT_SCHEMA:
-			err = x.schema(syntax.NameParts(n)[0])
+			err = dp.schema(syntax.NameParts(n)[0])
 		case pg.ObjectType_OBJECT_FUNCTION:
-			err = x.function(n.GetObjectWithArgs())
+			err = dp.function(n.GetObjectWithArgs())
 		case pg.ObjectType_OBJECT_INDEX:
-			err = x.index(ctx, syntax.NameParts(n))
+			err = dp.index(ctx, syntax.NameParts(n))
 		case pg.ObjectType_OBJECT_POLICY:
 			parts := syntax.NameParts(n)
 			var cmd *pb.Command
-			if cmd, err = grant.PolicyToDrop(ctx, env, r, syntax.RangeVarOf(parts[:len(parts)-1]), "policy", parts[len(parts)-1], d.MissingOk); cmd != nil {
-				x.cmds = append(x.cmds, cmd)
+			if cmd, err = grant.PolicyToDrop(ctx, env, ex, syntax.RangeVarOf(parts[:len(parts)-1]), "policy", parts[len(parts)-1], d.MissingOk); cmd != nil {
+				dp.cmds = append(dp.cmds, cmd)
 			}
 		default:
 			if !d.MissingOk {
 				return tag, sqlerr.New(sqlerr.UndefinedObject, "%s %q does not exist", strings.ToLower(what), strings.Join(syntax.NameParts(n), "."))
 			}
-			r.NoticeSkipped(strings.ToLower(what), strings.Join(syntax.NameParts(n), "."), false)
+			ex.NoticeSkipped(strings.ToLower(what), strings.Join(syntax.NameParts(n), "."), false)
 		}
 		if err != nil {
 			return tag, err
 		}
 	}
-	if err := x.references(); err != nil {
+	if err := dp.references(); err != nil {
 		return tag, err
 	}
-	if err := x.checkUnreferenced(); err != nil {
+	if err := dp.checkUnreferenced(); err != nil {
 		return tag, err
 	}
-	if len(x.temporary) > 0 {
+	if len(dp.temporary) > 0 {
 		env.Txn.SaveTemps()
 	}
-	for _, name := range x.temporary {
+	for _, name := range dp.temporary {
 		env.Txn.Temps.Drop(name)
 	}
-	trees, err := x.starTreeCommands(ctx)
+	trees, err := dp.starTreeCommands(ctx)
 	if err != nil {
 		return tag, err
 	}
-	return tag, object.Apply(ctx, env, r, ddl.DependentObjects, append(x.cmds, trees...)...)
+	return tag, object.Apply(ctx, env, ex, ddl.DependentObjects, append(dp.cmds, trees...)...)
 }
 
 // dropPlan collects the commands of a DROP and its cascades.
 type dropPlan struct {
 	env                *stmt.Env
-	r                  *stmt.Execution
+	ex                 *stmt.Execution
 	cascade, missingOk bool // CASCADE, IF EXISTS
 	cmds               []*pb.Command
 	tables             []string // the dropped tables, as named in the cluster state
@@ -99,97 +99,97 @@ var relationKinds = map[pg.ObjectType]string{
 	pg.ObjectType_OBJECT_SEQUENCE: "sequence", pg.ObjectType_OBJECT_TABLE: "table", pg.ObjectType_OBJECT_VIEW: "view", pg.ObjectType_OBJECT_MATVIEW: "materialized view",
 }
 
-func (x *dropPlan) relation(ctx context.Context, name []string, typ pg.ObjectType) error {
+func (dp *dropPlan) relation(ctx context.Context, name []string, typ pg.ObjectType) error {
 	v, want := syntax.RangeVarOf(name), relationKinds[typ]
-	k, err := object.FindRelation(ctx, x.env, v)
+	rel, err := object.FindRelation(ctx, dp.env, v)
 	switch {
 	case err != nil:
 		return err
-	case k == nil && x.missingOk:
-		x.r.NoticeSkipped(want, v.Relname, false)
+	case rel == nil && dp.missingOk:
+		dp.ex.NoticeSkipped(want, v.Relname, false)
 		return nil
-	case k == nil:
+	case rel == nil:
 		return sqlerr.New(sqlerr.UndefinedTable, "%s %q does not exist", want, v.Relname)
 	}
 	is := "table"
-	if k.Object != nil {
-		is = k.Object.Kind
+	if rel.Object != nil {
+		is = rel.Object.Kind
 	}
 	if is != want {
 		return sqlerr.New(sqlerr.WrongObjectType, "%q is not a %s", v.Relname, want).WithHint("Use DROP %s to remove a %s.", strings.ToUpper(is), is)
 	}
-	if k.Temporary {
-		x.temporary = append(x.temporary, catalog.BaseName(k.Raw))
-		_, err := x.dependents(k.ID, "table "+catalog.BaseName(k.Raw))
+	if rel.Temporary {
+		dp.temporary = append(dp.temporary, catalog.BaseName(rel.Raw))
+		_, err := dp.dependents(rel.ID, "table "+catalog.BaseName(rel.Raw))
 		return err
 	}
-	return x.table(k.ID, k.Raw, k.Object)
+	return dp.table(rel.ID, rel.Raw, rel.Object)
 }
 
 // table adds the commands that drop a relation and all objects that depend on it. o is the
 // relation's catalog object, such as a view, or nil for a table.
-func (x *dropPlan) table(id uint32, raw string, o *pb.SQLObject) error {
-	if x.seen[id] {
+func (dp *dropPlan) table(id uint32, raw string, o *pb.SQLObject) error {
+	if dp.seen[id] {
 		return nil
 	}
 	what := "table " + raw
 	if o != nil {
 		what = o.Kind + " " + raw
 	}
-	dependents, err := x.dependents(id, what)
+	dependents, err := dp.dependents(id, what)
 	if err != nil {
 		return err
 	}
-	x.seen[id] = true
+	dp.seen[id] = true
 	for _, gone := range append(dependents, o) {
-		if d, err := x.env.Catalog().ViewDefinition(gone.GetId()); err == nil && d != nil && d.Rollup != 0 && !d.Empty {
-			x.rollups = append(x.rollups, d)
+		if d, err := dp.env.Catalog().ViewDefinition(gone.GetId()); err == nil && d != nil && d.Rollup != 0 && !d.Empty {
+			dp.rollups = append(dp.rollups, d)
 		}
 	}
 	if o != nil {
-		x.cmds = append(x.cmds, dropView(x.env, o)...)
+		dp.cmds = append(dp.cmds, dropView(dp.env, o)...)
 		return nil
 	}
-	x.cmds, x.tables = append(x.cmds, ddl.DropTable(raw)...), append(x.tables, raw)
+	dp.cmds, dp.tables = append(dp.cmds, ddl.DropTable(raw)...), append(dp.tables, raw)
 	return nil
 }
 
 // starTreeCommands returns the commands that remove the star-tree indexes of the dropped
 // materialized views, except from tables that are being dropped too.
-func (x *dropPlan) starTreeCommands(ctx context.Context) ([]*pb.Command, error) {
-	x.rollups = slices.DeleteFunc(x.rollups, func(d *catalog.ViewDefinition) bool { return x.seen[d.Rollup] })
-	return rollupCommands(ctx, x.env, x.r, false, x.rollups...)
+func (dp *dropPlan) starTreeCommands(ctx context.Context) ([]*pb.Command, error) {
+	dp.rollups = slices.DeleteFunc(dp.rollups, func(d *catalog.ViewDefinition) bool { return dp.seen[d.Rollup] })
+	return rollupCommands(ctx, dp.env, dp.ex, false, dp.rollups...)
 }
 
 // dependents adds the commands that drop an object's dependents, and returns the dependents. It
 // fails if there are dependents but no CASCADE, or if the object is under a legal hold.
-func (x *dropPlan) dependents(id uint32, what string) ([]*pb.SQLObject, error) {
+func (dp *dropPlan) dependents(id uint32, what string) ([]*pb.SQLObject, error) {
 	var list []*pb.SQLObject
-	for _, d := range x.env.Catalog().Dependents(id) {
+	for _, d := range dp.env.Catalog().Dependents(id) {
 		if d.Kind == catalog.KindHold {
 			return nil, history.LegalHoldError(d, what)
 		}
-		if !x.seen[d.Id] {
+		if !dp.seen[d.Id] {
 			list = append(list, d)
-			x.seen[d.Id] = true
+			dp.seen[d.Id] = true
 		}
 	}
-	if !slices.ContainsFunc(list, func(d *pb.SQLObject) bool { return !slices.Contains(x.named, d.Id) }) {
+	if !slices.ContainsFunc(list, func(d *pb.SQLObject) bool { return !slices.Contains(dp.named, d.Id) }) {
 		for _, d := range list {
-			x.cmds = append(x.cmds, dropView(x.env, d)...)
+			dp.cmds = append(dp.cmds, dropView(dp.env, d)...)
 		}
 		return list, nil
 	}
-	cmds, err := dropDependents(x.env, x.r, what, list, x.cascade)
-	x.cmds = append(x.cmds, cmds...)
+	cmds, err := dropDependents(dp.env, dp.ex, what, list, dp.cascade)
+	dp.cmds = append(dp.cmds, cmds...)
 	return list, err
 }
 
-func (x *dropPlan) schema(name string) error {
-	c := x.env.Catalog()
+func (dp *dropPlan) schema(name string) error {
+	c := dp.env.Catalog()
 	if _, known := c.LookupRegnamespace(sqlquote.Ident(name)); !known {
-		if x.missingOk {
-			x.r.NoticeSkipped("schema", name, false)
+		if dp.missingOk {
+			dp.ex.NoticeSkipped("schema", name, false)
 			return nil
 		}
 		return sqlerr.New(sqlerr.InvalidSchemaName, "schema %q does not exist", name)
@@ -204,55 +204,55 @@ func (x *dropPlan) schema(name string) error {
 			objects = append(objects, o)
 		}
 	}
-	if n := len(tables) + len(objects); n > 0 && !x.cascade {
+	if n := len(tables) + len(objects); n > 0 && !dp.cascade {
 		return sqlerr.New(ddl.DependentObjects, "cannot drop schema %s because other objects depend on it", name).
 			WithDetail("The schema contains %d tables, views or functions.", n).WithHint("Use DROP ... CASCADE to drop the dependent objects too.")
 	}
 	for _, o := range objects {
-		if err := x.table(o.Id, o.Name, o); err != nil {
+		if err := dp.table(o.Id, o.Name, o); err != nil {
 			return err
 		}
 	}
 	for _, raw := range tables {
 		_, table := schema.SplitSchema(raw)
-		k, err := c.Find(context.Background(), nil, name, table)
-		if err != nil || k == nil {
+		rel, err := c.Find(context.Background(), nil, name, table)
+		if err != nil || rel == nil {
 			return err
 		}
-		x.r.Notice("NOTICE", sqlerr.SuccessfulCompletion, "drop cascades to table "+raw)
-		if err := x.table(k.ID, raw, nil); err != nil {
+		dp.ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, "drop cascades to table "+raw)
+		if err := dp.table(rel.ID, raw, nil); err != nil {
 			return err
 		}
 	}
-	if o := c.ObjectNamed(catalog.KindSchema, name); o != nil && !x.seen[o.Id] {
-		x.cmds = append(x.cmds, ddl.DropObject(o))
+	if o := c.ObjectNamed(catalog.KindSchema, name); o != nil && !dp.seen[o.Id] {
+		dp.cmds = append(dp.cmds, ddl.DropObject(o))
 	}
 	return nil
 }
 
-func (x *dropPlan) function(f *pg.ObjectWithArgs) error {
-	o, err := object.FindFunction(x.env, f)
-	if err != nil && x.missingOk && sqlerr.Code(err) == sqlerr.UndefinedFunction {
-		x.r.NoticeSkipped("function", strings.Join(syntax.StringValues(f.Objname), "."), false)
+func (dp *dropPlan) function(f *pg.ObjectWithArgs) error {
+	o, err := object.FindFunction(dp.env, f)
+	if err != nil && dp.missingOk && sqlerr.Code(err) == sqlerr.UndefinedFunction {
+		dp.ex.NoticeSkipped("function", strings.Join(syntax.StringValues(f.Objname), "."), false)
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	return x.table(o.Id, o.Name, o)
+	return dp.table(o.Id, o.Name, o)
 }
 
-func (x *dropPlan) index(ctx context.Context, name []string) error {
+func (dp *dropPlan) index(ctx context.Context, name []string) error {
 	v := syntax.RangeVarOf(name)
-	if x.env.Txn.DropTemporaryIndex(v) {
+	if dp.env.Txn.DropTemporaryIndex(v) {
 		return nil
 	}
-	o := indexNamed(x.env, v.Schemaname, v.Relname)
+	o := indexNamed(dp.env, v.Schemaname, v.Relname)
 	switch {
 	case o != nil:
-		return dropIndex(ctx, x.env, x.r, o)
-	case x.missingOk:
-		x.r.NoticeSkipped("index", v.Relname, false)
+		return dropIndex(ctx, dp.env, dp.ex, o)
+	case dp.missingOk:
+		dp.ex.NoticeSkipped("index", v.Relname, false)
 		return nil
 	}
 	return sqlerr.New(sqlerr.UndefinedObject, "index %q does not exist", v.Relname).
@@ -260,28 +260,28 @@ func (x *dropPlan) index(ctx context.Context, name []string) error {
 }
 
 // references drops the foreign keys that reference dropped tables, or fails without CASCADE.
-func (x *dropPlan) references() error {
+func (dp *dropPlan) references() error {
 	edited := map[uint32]bool{}
-	for _, raw := range x.tables {
-		for _, ref := range x.env.Catalog().Referring(raw) {
-			if slices.Contains(x.tables, ref.Table.Name) || edited[ref.Table.ID] {
+	for _, raw := range dp.tables {
+		for _, ref := range dp.env.Catalog().Referring(raw) {
+			if slices.Contains(dp.tables, ref.Table.Name) || edited[ref.Table.ID] {
 				continue
 			}
 			what := "constraint " + ref.Key.Name + " on table " + ref.Table.Name
-			if !x.cascade {
+			if !dp.cascade {
 				return sqlerr.New(ddl.DependentObjects, "cannot drop table %s because other objects depend on it", raw).
 					WithDetail("%s depends on table %s", what, raw).WithHint("Use DROP ... CASCADE to drop the dependent objects too.")
 			}
-			x.r.Notice("NOTICE", sqlerr.SuccessfulCompletion, "drop cascades to "+what)
+			dp.ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, "drop cascades to "+what)
 			edited[ref.Table.ID] = true
-			cmd, err := object.EditCommand(x.env, x.r, x.env.Catalog().ByID(ref.Table.ID), func(t *ddl.Table) error {
-				t.Schema.ForeignKeys = slices.DeleteFunc(t.Schema.ForeignKeys, func(f schema.ForeignKey) bool { return slices.Contains(x.tables, f.Table) })
+			cmd, err := object.EditCommand(dp.env, dp.ex, dp.env.Catalog().ByID(ref.Table.ID), func(t *ddl.Table) error {
+				t.Schema.ForeignKeys = slices.DeleteFunc(t.Schema.ForeignKeys, func(f schema.ForeignKey) bool { return slices.Contains(dp.tables, f.Table) })
 				return nil
 			})
 			if err != nil {
 				return err
 			}
-			x.cmds = append(x.cmds, cmd)
+			dp.cmds = append(dp.cmds, cmd)
 		}
 	}
 	return nil
@@ -289,17 +289,17 @@ func (x *dropPlan) references() error {
 
 // dropOwned executes DROP OWNED. It requires an administrator, because a role could otherwise
 // remove itself from the policies that restrict it.
-func dropOwned(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
+func dropOwned(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared) (string, error) {
 	const tag = "DROP OWNED"
 	n := p.Parsed.Node.GetDropOwnedStmt()
 	roles, err := grant.OwnedBy(env, n.Roles)
 	if err = cmp.Or(err, env.Authz.Require(access.Administer)); err != nil {
 		return tag, err
 	}
-	x := dropPlan{env: env, r: r, cascade: n.Behavior == pg.DropBehavior_DROP_CASCADE, seen: map[uint32]bool{}}
+	dp := dropPlan{env: env, ex: ex, cascade: n.Behavior == pg.DropBehavior_DROP_CASCADE, seen: map[uint32]bool{}}
 	edits := grant.NewACLEdits(env)
 	var owned []uint32
-	for o, acl := range env.Authz.Rights().Model().ACLs() {
+	for o, acl := range env.Authz.Privileges().Model().ACLs() {
 		switch {
 		case slices.Contains(roles, acl.Owner) && o.ID != 0:
 			owned = append(owned, o.ID)
@@ -312,50 +312,50 @@ func dropOwned(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Pr
 	slices.Sort(owned)
 	for _, id := range slices.Backward(owned) {
 		// Drop in reverse order of creation, because newer objects can depend on older ones.
-		if err := x.object(id); err != nil {
+		if err := dp.object(id); err != nil {
 			return tag, err
 		}
 	}
 	cmds, err := grant.PoliciesWithout(env, roles)
 	if err == nil {
-		err = x.references()
+		err = dp.references()
 	}
 	if err != nil {
 		return tag, err
 	}
-	trees, err := x.starTreeCommands(ctx)
+	trees, err := dp.starTreeCommands(ctx)
 	if err != nil {
 		return tag, err
 	}
-	return tag, edits.Apply(ctx, r, slices.Concat(cmds, x.cmds, trees)...)
+	return tag, edits.Apply(ctx, ex, slices.Concat(cmds, dp.cmds, trees)...)
 }
 
 // object adds the commands that drop the object with the given ID. It skips a sequence that is
 // owned by a table, because dropping the table drops the sequence.
-func (x *dropPlan) object(id uint32) error {
-	o, k := x.env.Catalog().Object(id), x.env.Catalog().ByID(id)
+func (dp *dropPlan) object(id uint32) error {
+	o, rel := dp.env.Catalog().Object(id), dp.env.Catalog().ByID(id)
 	switch {
 	case o.GetKind() == catalog.KindSequence && len(o.Uses) > 0:
-	case k != nil:
-		return x.table(k.ID, k.Raw, k.Object)
+	case rel != nil:
+		return dp.table(rel.ID, rel.Raw, rel.Object)
 	case o.GetKind() == catalog.KindSchema:
-		return x.schema(o.Name)
+		return dp.schema(o.Name)
 	case o != nil:
-		return x.table(o.Id, o.Name, o)
+		return dp.table(o.Id, o.Name, o)
 	}
 	return nil
 }
 
 // dropDependents returns the commands that drop the given dependent objects. If the statement has
 // no CASCADE (the argument yes is false), any dependent object is an error.
-func dropDependents(env *stmt.Env, r *stmt.Execution, what string, dependents []*pb.SQLObject, yes bool) ([]*pb.Command, error) {
+func dropDependents(env *stmt.Env, ex *stmt.Execution, what string, dependents []*pb.SQLObject, yes bool) ([]*pb.Command, error) {
 	var cmds []*pb.Command
 	var names string
 	for _, o := range dependents {
 		cmds = append(cmds, dropView(env, o)...)
 		names += o.Kind + " " + o.Name + " depends on " + what + "\n"
 		if yes {
-			r.Notice("NOTICE", sqlerr.SuccessfulCompletion, "drop cascades to "+o.Kind+" "+o.Name)
+			ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, "drop cascades to "+o.Kind+" "+o.Name)
 		}
 	}
 	if len(dependents) == 0 || yes {
@@ -369,8 +369,8 @@ func dropDependents(env *stmt.Env, r *stmt.Execution, what string, dependents []
 // table.
 func dropView(env *stmt.Env, o *pb.SQLObject) []*pb.Command {
 	cmds := []*pb.Command{ddl.DropObject(o)}
-	if k := env.Catalog().ByID(o.Id); k != nil && k.Store != nil {
-		cmds = append(cmds, ddl.DropTable(k.Store.Name)...)
+	if rel := env.Catalog().ByID(o.Id); rel != nil && rel.Store != nil {
+		cmds = append(cmds, ddl.DropTable(rel.Store.Name)...)
 	}
 	return cmds
 }

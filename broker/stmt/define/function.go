@@ -26,7 +26,7 @@ import (
 )
 
 // createFunction executes CREATE FUNCTION … LANGUAGE sql.
-func createFunction(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
+func createFunction(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared) (string, error) {
 	const tag = "CREATE FUNCTION"
 	c := p.Parsed.Node.GetCreateFunctionStmt()
 	if c.IsProcedure {
@@ -70,7 +70,7 @@ func createFunction(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *st
 		}
 	}
 	next := &pb.SQLObject{Id: old.GetId(), Version: old.GetVersion(), Kind: catalog.KindFunction, Name: at.Raw, Uses: object.Uses(rec.Refs), Owner: env.Authz.User}
-	return tag, object.Put(ctx, env, r, next, def, ddl.DuplicateFunction)
+	return tag, object.Put(ctx, env, ex, next, def, ddl.DuplicateFunction)
 }
 
 // checkSameResult rejects a replacement with another result type, which would change or break the
@@ -213,4 +213,4 @@ type oneFunction struct {
 }
 
 // Functions implements plan.Catalog.
-func (c *oneFunction) Functions(string, string) []*plan.Function { return []*plan.Function{c.f} }
+func (f *oneFunction) Functions(string, string) []*plan.Function { return []*plan.Function{f.f} }

@@ -17,12 +17,12 @@ import (
 
 // editHybrid returns the commands that apply change to a table. For a hybrid table, it applies
 // change to both the REALTIME and the OFFLINE part.
-func editHybrid(env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation, change func(*ddl.Table) error) ([]*pb.Command, error) {
-	cmd, err := object.EditCommand(env, r, k, change)
+func editHybrid(env *stmt.Env, ex *stmt.Execution, rel *catalog.ResolvedRelation, change func(*ddl.Table) error) ([]*pb.Command, error) {
+	cmd, err := object.EditCommand(env, ex, rel, change)
 	if err != nil {
 		return nil, err
 	}
-	cmds, err := editOffline(env, r, k, change)
+	cmds, err := editOffline(env, ex, rel, change)
 	if cmd != nil {
 		cmds = append(cmds, cmd)
 	}
@@ -31,13 +31,13 @@ func editHybrid(env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation, c
 
 // editOffline returns the command that applies change to the OFFLINE part of a hybrid table. It
 // returns nil if the table is not hybrid or nothing changes.
-func editOffline(env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation, change func(*ddl.Table) error) ([]*pb.Command, error) {
-	if k.Offline == nil {
+func editOffline(env *stmt.Env, ex *stmt.Execution, rel *catalog.ResolvedRelation, change func(*ddl.Table) error) ([]*pb.Command, error) {
+	if rel.Offline == nil {
 		return nil, nil
 	}
-	notices := len(r.Notices)
-	cmd, err := object.EditCommand(env, r, &catalog.ResolvedRelation{Table: k.Offline}, change)
-	r.Notices = r.Notices[:notices]
+	notices := len(ex.Notices)
+	cmd, err := object.EditCommand(env, ex, &catalog.ResolvedRelation{Table: rel.Offline}, change)
+	ex.Notices = ex.Notices[:notices]
 	if cmd == nil {
 		return nil, err
 	}
@@ -46,18 +46,18 @@ func editOffline(env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation, 
 
 // alterOffline returns the commands that must precede ALTER TABLE of a hybrid table: they remove the
 // indexes of dropped columns from the OFFLINE table. next is the new schema.
-func alterOffline(env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation, a *pg.AlterTableStmt, next *schema.Schema) ([]*pb.Command, error) {
+func alterOffline(env *stmt.Env, ex *stmt.Execution, rel *catalog.ResolvedRelation, a *pg.AlterTableStmt, next *schema.Schema) ([]*pb.Command, error) {
 	setsOptions := slices.ContainsFunc(a.Cmds, func(n *pg.Node) bool {
 		kind := n.GetAlterTableCmd().Subtype
 		return kind == pg.AlterTableType_AT_SetRelOptions || kind == pg.AlterTableType_AT_ResetRelOptions
 	})
-	if k.Offline != nil && setsOptions {
-		if strings.EqualFold(a.Relation.Relname, catalog.BaseName(k.Raw)+"_"+string(schema.Offline)) {
+	if rel.Offline != nil && setsOptions {
+		if strings.EqualFold(a.Relation.Relname, catalog.BaseName(rel.Raw)+"_"+string(schema.Offline)) {
 			return nil, sqlerr.New(sqlerr.FeatureNotSupported, "ALTER TABLE cannot change the options of the OFFLINE part of a hybrid table").WithHint("Update its table config with the REST API.")
 		}
-		r.Notice("NOTICE", sqlerr.SuccessfulCompletion, "the options apply only to the REALTIME table of this hybrid table")
+		ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, "the options apply only to the REALTIME table of this hybrid table")
 	}
-	return editOffline(env, r, k, func(t *ddl.Table) error {
+	return editOffline(env, ex, rel, func(t *ddl.Table) error {
 		for i := range t.Schema.Fields {
 			if name := t.Schema.Fields[i].Name; next.Index(name) < 0 {
 				t.RemoveFromIndexes(name)
@@ -66,7 +66,7 @@ func alterOffline(env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation,
 		current := t.Schema
 		t.Schema = next
 		// Only the config change is needed here. The caller drops the indexes' catalog objects.
-		dropOrphanedIndexes(env, k, t)
+		dropOrphanedIndexes(env, rel, t)
 		t.Schema = current
 		return nil
 	})

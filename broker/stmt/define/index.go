@@ -35,11 +35,11 @@ func indexesOf(env *stmt.Env, table uint32) iter.Seq2[*pb.SQLObject, *ddl.Index]
 
 // dropOrphanedIndexes returns commands that drop the indexes on dropped columns, and removes these
 // indexes from t's config.
-func dropOrphanedIndexes(env *stmt.Env, k *catalog.ResolvedRelation, t *ddl.Table) (cmds []*pb.Command) {
-	all := maps.Collect(indexesOf(env, k.ID))
+func dropOrphanedIndexes(env *stmt.Env, rel *catalog.ResolvedRelation, t *ddl.Table) (cmds []*pb.Command) {
+	all := maps.Collect(indexesOf(env, rel.ID))
 	for o, x := range all {
 		// Drop only the indexes that lose a column in this statement and had not lost one before.
-		if !x.UsesDroppedColumn(t.Schema) || x.UsesDroppedColumn(k.Table.Schema) {
+		if !x.UsesDroppedColumn(t.Schema) || x.UsesDroppedColumn(rel.Table.Schema) {
 			continue
 		}
 		delete(all, o)
@@ -51,22 +51,22 @@ func dropOrphanedIndexes(env *stmt.Env, k *catalog.ResolvedRelation, t *ddl.Tabl
 
 // remapIndexes updates the column IDs in a table's index definitions. A column gets a new ID when
 // ALTER COLUMN TYPE rewrites it.
-func remapIndexes(ctx context.Context, env *stmt.Env, r *stmt.Execution, table uint32, t *ddl.Table) error {
-	k := env.Catalog().ByID(table)
-	if k == nil || k.Table == nil {
+func remapIndexes(ctx context.Context, env *stmt.Env, ex *stmt.Execution, table uint32, t *ddl.Table) error {
+	rel := env.Catalog().ByID(table)
+	if rel == nil || rel.Table == nil {
 		return nil
 	}
 	now := map[uint32]uint32{}
 	for _, x := range t.Rewrites {
-		if was, at := t.Schema.Index(x.Column), k.Table.Schema.Index(x.Column); was >= 0 && at >= 0 {
-			now[t.Schema.Fields[was].ID] = k.Table.Schema.Fields[at].ID
+		if was, at := t.Schema.Index(x.Column), rel.Table.Schema.Index(x.Column); was >= 0 && at >= 0 {
+			now[t.Schema.Fields[was].ID] = rel.Table.Schema.Fields[at].ID
 		}
 	}
 	for o, x := range indexesOf(env, table) {
 		if !x.Renumber(now) {
 			continue
 		}
-		if err := object.Put(ctx, env, r, ddl.CopyObject(o, o.Name), x, sqlerr.SerializationFailure); err != nil {
+		if err := object.Put(ctx, env, ex, ddl.CopyObject(o, o.Name), x, sqlerr.SerializationFailure); err != nil {
 			return err
 		}
 	}
@@ -88,78 +88,78 @@ func indexNamed(env *stmt.Env, schemaName, name string) *pb.SQLObject {
 }
 
 // createIndex executes CREATE INDEX.
-func createIndex(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
+func createIndex(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared) (string, error) {
 	const tag = "CREATE INDEX"
 	x := p.Parsed.Node.GetIndexStmt()
-	k, err := object.RequireRelation(ctx, env, x.Relation)
+	rel, err := object.RequireRelation(ctx, env, x.Relation)
 	switch {
 	case err != nil:
 		return tag, err
-	case k.Temporary:
-		return tag, createTemporaryIndex(env, r, k, x)
-	case k.Store != nil:
-		k = &catalog.ResolvedRelation{ID: k.Store.ID, Raw: k.Raw, Table: k.Store}
-	case k.Object != nil && k.Object.Kind == catalog.KindMaterialized:
+	case rel.Temporary:
+		return tag, createTemporaryIndex(env, ex, rel, x)
+	case rel.Store != nil:
+		rel = &catalog.ResolvedRelation{ID: rel.Store.ID, Raw: rel.Raw, Table: rel.Store}
+	case rel.Object != nil && rel.Object.Kind == catalog.KindMaterialized:
 		text := "the index has no effect because this view is stored pre-aggregated in the segments of its table"
 		if x.Unique {
 			text += ", and REFRESH … CONCURRENTLY does not require an index"
 		}
-		r.Notice("NOTICE", sqlerr.SuccessfulCompletion, text)
+		ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, text)
 		return tag, nil
-	case k.Object != nil:
+	case rel.Object != nil:
 		return tag, sqlerr.New(sqlerr.WrongObjectType, "%q is not a table", x.Relation.Relname)
 	}
 	name := x.Idxname
 	if name == "" {
-		name = indexName(env, k, x)
+		name = indexName(env, rel, x)
 	}
-	space, _ := schema.SplitSchema(k.Raw)
+	space, _ := schema.SplitSchema(rel.Raw)
 	at, err := object.ResolveNewName(env, space, name, -1)
 	if err != nil {
 		return tag, err
 	}
 	if env.Catalog().ObjectNamed(catalog.KindIndex, at.Raw) != nil {
 		if x.IfNotExists {
-			r.NoticeSkipped("relation", name, true)
+			ex.NoticeSkipped("relation", name, true)
 			return tag, nil
 		}
 		return tag, sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", name)
 	}
 	var index *ddl.Index
 	var t *ddl.Table
-	cmds, err := editHybrid(env, r, k, func(next *ddl.Table) error {
+	cmds, err := editHybrid(env, ex, rel, func(next *ddl.Table) error {
 		t = next
 		if index, err = t.CreateIndex(x, name); err != nil {
 			return err
 		}
 		if x.Unique {
-			return bindUniqueIndexes(ctx, env, t, k.Table)
+			return bindUniqueIndexes(ctx, env, t, rel.Table)
 		}
-		return checkIndexExpressions(ctx, env, k, index)
+		return checkIndexExpressions(ctx, env, rel, index)
 	})
 	if err != nil {
 		return tag, err
 	}
 	apply := func() error {
-		if err := object.Apply(ctx, env, r, sqlerr.SerializationFailure, cmds...); err != nil {
+		if err := object.Apply(ctx, env, ex, sqlerr.SerializationFailure, cmds...); err != nil {
 			return err
 		}
-		return object.Create(ctx, env, r, catalog.KindIndex, at, index, []uint32{k.ID}, sqlerr.DuplicateObject)
+		return object.Create(ctx, env, ex, catalog.KindIndex, at, index, []uint32{rel.ID}, sqlerr.DuplicateObject)
 	}
 	if !x.Unique {
 		return tag, apply()
 	}
-	if err := checkSeesAllRows(ctx, env, k, "CREATE UNIQUE INDEX"); err != nil {
+	if err := checkSeesAllRows(ctx, env, rel, "CREATE UNIQUE INDEX"); err != nil {
 		return tag, err
 	}
-	return tag, addKeys(ctx, env, r, k.Table, env.Txn.RequireUnchanged(k.Table), t, apply)
+	return tag, addKeys(ctx, env, ex, rel.Table, env.Txn.RequireUnchanged(rel.Table), t, apply)
 }
 
 // checkIndexExpressions checks that the keys and the predicate of an index are expressions over one
 // row.
-func checkIndexExpressions(ctx context.Context, env *stmt.Env, k *catalog.ResolvedRelation, x *ddl.Index) error {
+func checkIndexExpressions(ctx context.Context, env *stmt.Env, rel *catalog.ResolvedRelation, x *ddl.Index) error {
 	for _, part := range x.Parts {
-		e, err := constraint.CompileRowExpr(ctx, env, k.Table, part, "an index")
+		e, err := constraint.CompileRowExpr(ctx, env, rel.Table, part, "an index")
 		if err != nil {
 			return err
 		}
@@ -170,7 +170,7 @@ func checkIndexExpressions(ctx context.Context, env *stmt.Env, k *catalog.Resolv
 	if x.Where == "" {
 		return nil
 	}
-	where, err := constraint.CompileRowExpr(ctx, env, k.Table, x.Where, "an index")
+	where, err := constraint.CompileRowExpr(ctx, env, rel.Table, x.Where, "an index")
 	if err == nil && where.Expr.Type() != schema.Bool {
 		err = sqlerr.New(sqlerr.DatatypeMismatch, "argument of WHERE must be type boolean, not type %s", where.Expr.Type())
 	}
@@ -178,8 +178,8 @@ func checkIndexExpressions(ctx context.Context, env *stmt.Env, k *catalog.Resolv
 }
 
 // indexName generates an index name as PostgreSQL does.
-func indexName(env *stmt.Env, k *catalog.ResolvedRelation, x *pg.IndexStmt) string {
-	space, name := schema.SplitSchema(k.Raw)
+func indexName(env *stmt.Env, rel *catalog.ResolvedRelation, x *pg.IndexStmt) string {
+	space, name := schema.SplitSchema(rel.Raw)
 	for _, n := range slices.Concat(x.IndexParams, x.IndexIncludingParams) {
 		part := n.GetIndexElem().Name
 		if f := n.GetIndexElem().Expr.GetFuncCall(); f != nil {
@@ -202,7 +202,7 @@ func unusedName(base string, taken func(string) bool) string {
 }
 
 // dropIndex removes an index from its table's definition, and drops its catalog object.
-func dropIndex(ctx context.Context, env *stmt.Env, r *stmt.Execution, o *pb.SQLObject) error {
+func dropIndex(ctx context.Context, env *stmt.Env, ex *stmt.Execution, o *pb.SQLObject) error {
 	var own ddl.Index
 	if err := json.Unmarshal(o.Definition, &own); err != nil {
 		return err
@@ -213,19 +213,19 @@ func dropIndex(ctx context.Context, env *stmt.Env, r *stmt.Execution, o *pb.SQLO
 			others = append(others, x)
 		}
 	}
-	k := env.Catalog().ByID(o.Uses[0])
-	if k == nil {
+	rel := env.Catalog().ByID(o.Uses[0])
+	if rel == nil {
 		return sqlerr.New(sqlerr.UndefinedTable, "the table of index %q does not exist", o.Name)
 	}
-	if err := checkIndexUnreferenced(env, k, catalog.BaseName(o.Name)); err != nil {
+	if err := checkIndexUnreferenced(env, rel, catalog.BaseName(o.Name)); err != nil {
 		return err
 	}
-	cmds, err := editHybrid(env, r, k, func(t *ddl.Table) error { t.DropIndex(&own, catalog.BaseName(o.Name), others); return nil })
+	cmds, err := editHybrid(env, ex, rel, func(t *ddl.Table) error { t.DropIndex(&own, catalog.BaseName(o.Name), others); return nil })
 	if err != nil {
 		return err
 	}
-	if err := object.Apply(ctx, env, r, sqlerr.SerializationFailure, cmds...); err != nil {
+	if err := object.Apply(ctx, env, ex, sqlerr.SerializationFailure, cmds...); err != nil {
 		return err
 	}
-	return object.Apply(ctx, env, r, ddl.DependentObjects, ddl.DropObject(o))
+	return object.Apply(ctx, env, ex, ddl.DependentObjects, ddl.DropObject(o))
 }

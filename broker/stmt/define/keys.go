@@ -26,21 +26,21 @@ func newKeysIn(t *ddl.Table, old *schema.Table) []schema.Unique {
 // addKeys validates existing rows against new unique and foreign keys, and calls apply to change
 // the table's definition in the same commit. unchanged comes from Txn.RequireUnchanged, and makes
 // the commit fail if the table was written to during validation.
-func addKeys(ctx context.Context, env *stmt.Env, r *stmt.Execution, old *schema.Table, unchanged txn.Change, t *ddl.Table, apply func() error) error {
+func addKeys(ctx context.Context, env *stmt.Env, ex *stmt.Execution, old *schema.Table, unchanged txn.Change, t *ddl.Table, apply func() error) error {
 	return env.Txn.Atomically(ctx, func() error {
 		for _, u := range newKeysIn(t, old) {
-			if err := constraint.ValidateUnique(env, r, old, u); err != nil {
+			if err := constraint.ValidateUnique(env, ex, old, u); err != nil {
 				return err
 			}
 		}
 		for _, x := range newIndexesIn(t, old) {
-			if err := constraint.ValidateUniqueIndex(env, r, old, &x); err != nil {
+			if err := constraint.ValidateUniqueIndex(env, ex, old, &x); err != nil {
 				return err
 			}
 		}
 		var held txn.ReadSet
 		for _, ref := range t.References {
-			if err := constraint.ValidateForeignKey(env, r, old, t.Foreign(ref.Name), &held); err != nil {
+			if err := constraint.ValidateForeignKey(env, ex, old, t.Foreign(ref.Name), &held); err != nil {
 				return err
 			}
 		}
@@ -68,25 +68,25 @@ func resolveForeignKeys(ctx context.Context, env *stmt.Env, t *ddl.Table, raw st
 	for _, ref := range t.References {
 		f, loc := t.Foreign(ref.Name), int(ref.To.Location)
 		keys, other := t.Keys(), t.Schema
-		k, err := object.FindRelation(ctx, env, ref.To)
+		rel, err := object.FindRelation(ctx, env, ref.To)
 		if err != nil {
 			return err
 		}
 		switch {
-		case k != nil && k.Raw == raw, k == nil && ref.To.Relname == catalog.BaseName(raw):
-		case k == nil:
+		case rel != nil && rel.Raw == raw, rel == nil && ref.To.Relname == catalog.BaseName(raw):
+		case rel == nil:
 			return sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", ref.To.Relname).At(loc)
-		case k.Temporary || k.Table == nil || k.Offline != nil || k.Table.Source().HasStream():
+		case rel.Temporary || rel.Table == nil || rel.Offline != nil || rel.Table.Source().HasStream():
 			return sqlerr.New(sqlerr.WrongObjectType, "a foreign key cannot reference relation %q because it is not a regular table", ref.To.Relname).At(loc).
 				WithDetail("Views, temporary tables and tables that ingest from a stream cannot be referenced.")
 		default:
-			f.Table, keys, other = k.Raw, k.Table.Keys(), k.Table.Schema
+			f.Table, keys, other = rel.Raw, rel.Table.Keys(), rel.Table.Schema
 		}
 		if err := matchKey(f, keys, other, t.Schema); err != nil {
 			return err
 		}
 		if f.Table != "" {
-			if err := env.Authz.CheckReferences(k, f.Keys); err != nil {
+			if err := env.Authz.CheckReferences(rel, f.Keys); err != nil {
 				return err
 			}
 		}
@@ -122,27 +122,27 @@ func matchKey(f *schema.ForeignKey, keys []schema.Unique, other, own *schema.Sch
 }
 
 // checkKeysRemain rejects dropping a unique key that a foreign key references.
-func checkKeysRemain(env *stmt.Env, k *catalog.ResolvedRelation, t *ddl.Table) error {
+func checkKeysRemain(env *stmt.Env, rel *catalog.ResolvedRelation, t *ddl.Table) error {
 	keys := t.Keys()
-	return checkReferencedKeys(env, k, func(columns []string) bool {
+	return checkReferencedKeys(env, rel, func(columns []string) bool {
 		return slices.ContainsFunc(keys, func(u schema.Unique) bool { return slices.Equal(u.Columns, columns) })
 	})
 }
 
 // checkIndexUnreferenced rejects dropping a unique index that a foreign key needs.
-func checkIndexUnreferenced(env *stmt.Env, k *catalog.ResolvedRelation, index string) error {
-	if k.Table == nil {
+func checkIndexUnreferenced(env *stmt.Env, rel *catalog.ResolvedRelation, index string) error {
+	if rel.Table == nil {
 		return nil
 	}
-	return checkReferencedKeys(env, k, func(columns []string) bool {
-		return slices.ContainsFunc(k.Table.Keys(), func(u schema.Unique) bool { return slices.Equal(u.Columns, columns) && !(u.Index && u.Name == index) })
+	return checkReferencedKeys(env, rel, func(columns []string) bool {
+		return slices.ContainsFunc(rel.Table.Keys(), func(u schema.Unique) bool { return slices.Equal(u.Columns, columns) && !(u.Index && u.Name == index) })
 	})
 }
 
-func checkReferencedKeys(env *stmt.Env, k *catalog.ResolvedRelation, stays func(columns []string) bool) error {
-	for _, ref := range env.Catalog().Referring(k.Raw) {
+func checkReferencedKeys(env *stmt.Env, rel *catalog.ResolvedRelation, stays func(columns []string) bool) error {
+	for _, ref := range env.Catalog().Referring(rel.Raw) {
 		if !stays(ref.Key.Keys) {
-			return sqlerr.New(ddl.DependentObjects, "cannot drop a key of table %s because other objects depend on it", k.Raw).
+			return sqlerr.New(ddl.DependentObjects, "cannot drop a key of table %s because other objects depend on it", rel.Raw).
 				WithDetail("constraint %s on table %s depends on it", ref.Key.Name, ref.Table.Name).WithHint("Drop that constraint first.")
 		}
 	}
@@ -151,14 +151,14 @@ func checkReferencedKeys(env *stmt.Env, k *catalog.ResolvedRelation, stays func(
 
 // editReferencingKeys returns the commands that apply change to every foreign key in another table
 // that references the table named raw.
-func editReferencingKeys(env *stmt.Env, r *stmt.Execution, raw string, change func(*schema.ForeignKey)) (cmds []*pb.Command, err error) {
+func editReferencingKeys(env *stmt.Env, ex *stmt.Execution, raw string, change func(*schema.ForeignKey)) (cmds []*pb.Command, err error) {
 	seen := map[uint32]bool{}
 	for _, ref := range env.Catalog().Referring(raw) {
 		if ref.Table.Name == raw || seen[ref.Table.ID] {
 			continue
 		}
 		seen[ref.Table.ID] = true
-		cmd, err := object.EditCommand(env, r, env.Catalog().ByID(ref.Table.ID), func(t *ddl.Table) error {
+		cmd, err := object.EditCommand(env, ex, env.Catalog().ByID(ref.Table.ID), func(t *ddl.Table) error {
 			for i := range t.Schema.ForeignKeys {
 				if f := &t.Schema.ForeignKeys[i]; f.Table == raw {
 					change(f)

@@ -29,9 +29,9 @@ import (
 //   - Any other view has a storage table, which REFRESH rewrites.
 
 // createMaterialized executes CREATE MATERIALIZED VIEW.
-func createMaterialized(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, c *pg.CreateTableAsStmt) (string, error) {
+func createMaterialized(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared, c *pg.CreateTableAsStmt) (string, error) {
 	const tag = "CREATE MATERIALIZED VIEW"
-	at, taken, err := object.ResolveUnusedName(ctx, env, r, c.Into.Rel, c.IfNotExists)
+	at, taken, err := object.ResolveUnusedName(ctx, env, ex, c.Into.Rel, c.IfNotExists)
 	if taken || err != nil {
 		return tag, err
 	}
@@ -51,17 +51,17 @@ func createMaterialized(ctx context.Context, env *stmt.Env, r *stmt.Execution, p
 		table, tree, why := startree.Rollup(env.FnContext(ctx), v.query.Root)
 		if why == nil && env.Catalog().ByID(table.ID) != nil && len(options) == 0 {
 			v.def.Rollup = table.ID
-			return tag, createRollup(ctx, env, r, at, v, tree)
+			return tag, createRollup(ctx, env, ex, at, v, tree)
 		}
 		if kind == "live" {
 			return tag, sqlerr.New(sqlerr.FeatureNotSupported, "materialized view %q cannot be maintained incrementally: %v", at.Base, why).
 				WithHint("Use WITH (refresh = manual) and update the view with REFRESH MATERIALIZED VIEW.")
 		}
 		if why != nil {
-			r.Notice("NOTICE", sqlerr.SuccessfulCompletion, "the view will be updated only by REFRESH MATERIALIZED VIEW: "+why.Error())
+			ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, "the view will be updated only by REFRESH MATERIALIZED VIEW: "+why.Error())
 		}
 	}
-	return createStored(ctx, env, r, at, v, options)
+	return createStored(ctx, env, ex, at, v, options)
 }
 
 // rollupOption separates the refresh option from the other options of a materialized view.
@@ -81,33 +81,33 @@ func rollupOption(list []*pg.Node) (kind string, others []*pg.Node, err error) {
 
 // createRollup creates a materialized view that is backed by a star-tree index, which stores
 // pre-aggregated rows in each segment of the base table.
-func createRollup(ctx context.Context, env *stmt.Env, r *stmt.Execution, at object.Name, v *viewDefinition, tree *schema.StarTreeConfig) error {
+func createRollup(ctx context.Context, env *stmt.Env, ex *stmt.Execution, at object.Name, v *viewDefinition, tree *schema.StarTreeConfig) error {
 	put, err := ddl.PutObjectCommand(&pb.SQLObject{Kind: catalog.KindMaterialized, Name: at.Raw, Uses: object.Uses(v.def.Refs), Owner: env.Authz.User}, v.def)
 	if err != nil {
 		return err
 	}
 	var cmds []*pb.Command
 	if !v.def.Empty {
-		if cmds, err = editRollups(env, r, v.def.Rollup, func(t *ddl.Table) error { return t.AddRollup(tree) }); err != nil {
+		if cmds, err = editRollups(env, ex, v.def.Rollup, func(t *ddl.Table) error { return t.AddRollup(tree) }); err != nil {
 			return err
 		}
 	}
-	return object.Apply(ctx, env, r, sqlerr.DuplicateTable, append(cmds, put)...)
+	return object.Apply(ctx, env, ex, sqlerr.DuplicateTable, append(cmds, put)...)
 }
 
 // editRollups returns the commands that apply change to the table whose segments store a
 // materialized view's pre-aggregated rows.
-func editRollups(env *stmt.Env, r *stmt.Execution, table uint32, change func(*ddl.Table) error) ([]*pb.Command, error) {
-	k := env.Catalog().ByID(table)
-	if k == nil {
+func editRollups(env *stmt.Env, ex *stmt.Execution, table uint32, change func(*ddl.Table) error) ([]*pb.Command, error) {
+	rel := env.Catalog().ByID(table)
+	if rel == nil {
 		return nil, sqlerr.New(sqlerr.UndefinedTable, "the base table of the materialized view does not exist")
 	}
-	return editHybrid(env, r, k, change)
+	return editHybrid(env, ex, rel, change)
 }
 
 // createStored atomically creates a materialized view and the table that stores its rows, and fills
 // that table.
-func createStored(ctx context.Context, env *stmt.Env, r *stmt.Execution, at object.Name, v *viewDefinition, options []*pg.Node) (tag string, err error) {
+func createStored(ctx context.Context, env *stmt.Env, ex *stmt.Execution, at object.Name, v *viewDefinition, options []*pg.Node) (tag string, err error) {
 	own := object.Name{Raw: at.Raw + "~" + txn.RandomText(), Schema: at.Schema}
 	_, own.Base = schema.SplitSchema(own.Raw)
 	t := ddl.New(own.Raw)
@@ -124,22 +124,22 @@ func createStored(ctx context.Context, env *stmt.Env, r *stmt.Execution, at obje
 		return "", err
 	}
 	err = env.Txn.Atomically(ctx, func() error {
-		if err := addPendingTable(ctx, env, r, t, own, env.Catalog().FirstEncrypted(object.Uses(v.def.Refs))); err != nil {
+		if err := addPendingTable(ctx, env, ex, t, own, env.Catalog().FirstEncrypted(object.Uses(v.def.Refs))); err != nil {
 			return err
 		}
-		k, err := env.Catalog().Find(ctx, nil, own.Schema, own.Base)
-		if err != nil || k == nil || k.Table == nil {
+		rel, err := env.Catalog().Find(ctx, nil, own.Schema, own.Base)
+		if err != nil || rel == nil || rel.Table == nil {
 			return sqlerr.New(sqlerr.InternalError, "could not find the storage table of materialized view %q: %v", at.Base, err)
 		}
 		source, err := viewSource(ctx, env, v.parsed, v.reads, 0)
 		if err != nil {
 			return err
 		}
-		if tag, err = dml.FillTable(env, r, k.Table, source, v.def.Empty); err != nil {
+		if tag, err = dml.FillTable(env, ex, rel.Table, source, v.def.Empty); err != nil {
 			return err
 		}
-		v.def.Store = k.ID
-		return object.Create(ctx, env, r, catalog.KindMaterialized, at, v.def, append(object.Uses(v.def.Refs), k.ID), sqlerr.DuplicateTable)
+		v.def.Store = rel.ID
+		return object.Create(ctx, env, ex, catalog.KindMaterialized, at, v.def, append(object.Uses(v.def.Refs), rel.ID), sqlerr.DuplicateTable)
 	})
 	if v.def.Empty {
 		tag = "CREATE MATERIALIZED VIEW"
@@ -149,14 +149,14 @@ func createStored(ctx context.Context, env *stmt.Env, r *stmt.Execution, at obje
 
 // refreshMaterialized executes REFRESH MATERIALIZED VIEW. Other sessions read the old rows until it
 // commits, with or without CONCURRENTLY.
-func refreshMaterialized(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
+func refreshMaterialized(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared) (string, error) {
 	const tag = "REFRESH MATERIALIZED VIEW"
 	n := p.Parsed.Node.GetRefreshMatViewStmt()
-	k, err := object.RequireRelation(ctx, env, n.Relation)
+	rel, err := object.RequireRelation(ctx, env, n.Relation)
 	switch {
 	case err != nil:
 		return tag, err
-	case k.Object == nil || k.Object.Kind != catalog.KindMaterialized:
+	case rel.Object == nil || rel.Object.Kind != catalog.KindMaterialized:
 		return tag, sqlerr.New(sqlerr.WrongObjectType, "%q is not a materialized view", n.Relation.Relname).At(int(n.Relation.Location))
 	case n.Concurrent && n.SkipData:
 		return tag, sqlerr.New(sqlerr.SyntaxError, "REFRESH options CONCURRENTLY and WITH NO DATA cannot be used together")
@@ -164,7 +164,7 @@ func refreshMaterialized(ctx context.Context, env *stmt.Env, r *stmt.Execution, 
 	if err := env.Authz.CheckDDL(); err != nil {
 		return tag, err
 	}
-	d, err := env.Catalog().ViewDefinition(k.ID)
+	d, err := env.Catalog().ViewDefinition(rel.ID)
 	switch {
 	case err != nil:
 		return tag, err
@@ -175,7 +175,7 @@ func refreshMaterialized(ctx context.Context, env *stmt.Env, r *stmt.Execution, 
 	if d.Empty != n.SkipData {
 		next := d.Definition
 		next.Empty = n.SkipData
-		put, err := ddl.PutObjectCommand(ddl.CopyObject(k.Object, k.Object.Name), next)
+		put, err := ddl.PutObjectCommand(ddl.CopyObject(rel.Object, rel.Object.Name), next)
 		if err != nil {
 			return tag, err
 		}
@@ -183,19 +183,19 @@ func refreshMaterialized(ctx context.Context, env *stmt.Env, r *stmt.Execution, 
 	}
 	if d.Rollup != 0 {
 		if len(cmds) > 0 {
-			trees, err := rollupCommands(ctx, env, r, !n.SkipData, d)
+			trees, err := rollupCommands(ctx, env, ex, !n.SkipData, d)
 			if err != nil {
 				return tag, err
 			}
 			cmds = append(cmds, trees...)
 		}
-		return tag, object.Apply(ctx, env, r, sqlerr.SerializationFailure, cmds...)
+		return tag, object.Apply(ctx, env, ex, sqlerr.SerializationFailure, cmds...)
 	}
-	return tag, refill(ctx, env, r, k.Store, d, n.SkipData, cmds)
+	return tag, refill(ctx, env, ex, rel.Store, d, n.SkipData, cmds)
 }
 
 // refill truncates and reloads a view's storage table in one commit.
-func refill(ctx context.Context, env *stmt.Env, r *stmt.Execution, store *schema.Table, d *catalog.ViewDefinition, none bool, cmds []*pb.Command) error {
+func refill(ctx context.Context, env *stmt.Env, ex *stmt.Execution, store *schema.Table, d *catalog.ViewDefinition, none bool, cmds []*pb.Command) error {
 	if store == nil {
 		return sqlerr.New(sqlerr.InternalError, "materialized view %s has no storage table", d.Name)
 	}
@@ -212,11 +212,11 @@ func refill(ctx context.Context, env *stmt.Env, r *stmt.Execution, store *schema
 		if err := env.Txn.Apply(ctx, txn.Change{Table: store.ID, Truncate: true, CatalogIndex: env.Txn.CatalogIndex()}); err != nil {
 			return err
 		}
-		if _, err := dml.FillTable(env, r, store, source, none); err != nil {
+		if _, err := dml.FillTable(env, ex, store, source, none); err != nil {
 			return err
 		}
 		restore()
-		return object.Apply(ctx, env, r, sqlerr.SerializationFailure, cmds...)
+		return object.Apply(ctx, env, ex, sqlerr.SerializationFailure, cmds...)
 	})
 }
 
@@ -233,7 +233,7 @@ func rollupTree(ctx context.Context, env *stmt.Env, d *catalog.ViewDefinition) (
 
 // rollupCommands returns the commands that add the star-trees of materialized views if keep is
 // true, and otherwise remove them. A tree that another view shares is not removed.
-func rollupCommands(ctx context.Context, env *stmt.Env, r *stmt.Execution, keep bool, views ...*catalog.ViewDefinition) ([]*pb.Command, error) {
+func rollupCommands(ctx context.Context, env *stmt.Env, ex *stmt.Execution, keep bool, views ...*catalog.ViewDefinition) ([]*pb.Command, error) {
 	var cmds []*pb.Command
 	for len(views) > 0 {
 		table := views[0].Rollup
@@ -257,11 +257,11 @@ func rollupCommands(ctx context.Context, env *stmt.Env, r *stmt.Execution, keep 
 				return nil, err
 			default:
 				// A view must remain droppable even if its query can no longer be planned.
-				r.Notice("WARNING", "01000", fmt.Sprintf("the star-tree index of materialized view %q was not removed: %v", d.Name, err))
+				ex.Notice("WARNING", "01000", fmt.Sprintf("the star-tree index of materialized view %q was not removed: %v", d.Name, err))
 			}
 		}
 		views = slices.DeleteFunc(slices.Clone(views), func(d *catalog.ViewDefinition) bool { return d.Rollup == table })
-		some, err := editRollups(env, r, table, func(t *ddl.Table) error {
+		some, err := editRollups(env, ex, table, func(t *ddl.Table) error {
 			for _, tree := range trees {
 				change := t.DropRollup
 				if keep {

@@ -20,7 +20,7 @@ import (
 )
 
 // renameObject executes ALTER … RENAME.
-func renameObject(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
+func renameObject(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared) (string, error) {
 	n := p.Parsed.Node.GetRenameStmt()
 	tag := "ALTER " + syntax.ObjectTypeName(n.RenameType)
 	if n.RenameType == pg.ObjectType_OBJECT_COLUMN {
@@ -29,34 +29,34 @@ func renameObject(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt
 	switch n.RenameType {
 	case pg.ObjectType_OBJECT_TABLE, pg.ObjectType_OBJECT_VIEW, pg.ObjectType_OBJECT_MATVIEW, pg.ObjectType_OBJECT_COLUMN, pg.ObjectType_OBJECT_SEQUENCE:
 	case pg.ObjectType_OBJECT_TABCONSTRAINT:
-		return tag, renameConstraint(ctx, env, r, n)
+		return tag, renameConstraint(ctx, env, ex, n)
 	case pg.ObjectType_OBJECT_INDEX:
-		return tag, renameIndex(ctx, env, r, n)
+		return tag, renameIndex(ctx, env, ex, n)
 	case pg.ObjectType_OBJECT_POLICY:
-		return tag, grant.RenamePolicy(ctx, env, r, n)
+		return tag, grant.RenamePolicy(ctx, env, ex, n)
 	default:
 		return tag, sqlerr.Unsupported("renaming this kind of object")
 	}
-	k, err := object.FindOrSkip(ctx, env, r, n.Relation, n.MissingOk)
-	if k == nil && err == nil {
+	rel, err := object.FindOrSkip(ctx, env, ex, n.Relation, n.MissingOk)
+	if rel == nil && err == nil {
 		return tag, nil
 	}
 	switch {
 	case err != nil:
 		return tag, err
-	case k.Temporary:
-		return tag, renameTemporary(env, k.Raw, n)
+	case rel.Temporary:
+		return tag, renameTemporary(env, rel.Raw, n)
 	case n.RenameType != pg.ObjectType_OBJECT_COLUMN:
-		space, _ := schema.SplitSchema(k.Raw)
-		return tag, renameRelation(ctx, env, r, k, schema.JoinSchema(space, n.Newname), n.Newname)
-	case k.Object != nil:
-		return tag, renameViewColumn(ctx, env, r, k, n)
+		space, _ := schema.SplitSchema(rel.Raw)
+		return tag, renameRelation(ctx, env, ex, rel, schema.JoinSchema(space, n.Newname), n.Newname)
+	case rel.Object != nil:
+		return tag, renameViewColumn(ctx, env, ex, rel, n)
 	}
-	cmd, err := object.EditCommand(env, r, k, func(t *ddl.Table) error { return t.RenameColumn(n.Subname, n.Newname) })
+	cmd, err := object.EditCommand(env, ex, rel, func(t *ddl.Table) error { return t.RenameColumn(n.Subname, n.Newname) })
 	if err != nil || cmd == nil {
 		return tag, err
 	}
-	others, err := editReferencingKeys(env, r, k.Raw, func(f *schema.ForeignKey) {
+	others, err := editReferencingKeys(env, ex, rel.Raw, func(f *schema.ForeignKey) {
 		f.Keys = slices.Clone(f.Keys)
 		if i := slices.Index(f.Keys, n.Subname); i >= 0 {
 			f.Keys[i] = n.Newname
@@ -65,18 +65,18 @@ func renameObject(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt
 	if err != nil {
 		return tag, err
 	}
-	return tag, object.Apply(ctx, env, r, sqlerr.SerializationFailure, append(others, cmd)...)
+	return tag, object.Apply(ctx, env, ex, sqlerr.SerializationFailure, append(others, cmd)...)
 }
 
-func renameConstraint(ctx context.Context, env *stmt.Env, r *stmt.Execution, n *pg.RenameStmt) error {
-	k, err := object.FindOrSkip(ctx, env, r, n.Relation, n.MissingOk)
-	if k == nil || err != nil {
+func renameConstraint(ctx context.Context, env *stmt.Env, ex *stmt.Execution, n *pg.RenameStmt) error {
+	rel, err := object.FindOrSkip(ctx, env, ex, n.Relation, n.MissingOk)
+	if rel == nil || err != nil {
 		return err
 	}
-	if k.Table == nil {
+	if rel.Table == nil {
 		return sqlerr.New(sqlerr.WrongObjectType, "%q is not a table", n.Relation.Relname)
 	}
-	return object.EditTable(ctx, env, r, k, func(t *ddl.Table) error {
+	return object.EditTable(ctx, env, ex, rel, func(t *ddl.Table) error {
 		if ok, err := t.RenameConstraint(n.Subname, n.Newname); ok || err != nil {
 			return err
 		}
@@ -86,8 +86,8 @@ func renameConstraint(ctx context.Context, env *stmt.Env, r *stmt.Execution, n *
 
 // renameViewColumn renames a column of a view. It fails if the view has dependents, because their
 // SQL would keep the old name.
-func renameViewColumn(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation, n *pg.RenameStmt) error {
-	d, err := env.Catalog().ViewDefinition(k.ID)
+func renameViewColumn(ctx context.Context, env *stmt.Env, ex *stmt.Execution, rel *catalog.ResolvedRelation, n *pg.RenameStmt) error {
+	d, err := env.Catalog().ViewDefinition(rel.ID)
 	if err != nil {
 		return err
 	}
@@ -106,56 +106,56 @@ func renameViewColumn(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *
 		return sqlerr.New(sqlerr.UndefinedColumn, "column %q does not exist", n.Subname)
 	}
 	var details []string
-	for _, o := range env.Catalog().Dependents(k.ID) {
-		details = append(details, o.Kind+" "+o.Name+" depends on view "+k.Raw)
+	for _, o := range env.Catalog().Dependents(rel.ID) {
+		details = append(details, o.Kind+" "+o.Name+" depends on view "+rel.Raw)
 	}
 	if len(details) > 0 {
-		return sqlerr.New(ddl.DependentObjects, "cannot rename column %q of view %q because other objects depend on the view", n.Subname, k.Raw).
+		return sqlerr.New(ddl.DependentObjects, "cannot rename column %q of view %q because other objects depend on the view", n.Subname, rel.Raw).
 			WithDetail("%s", strings.Join(details, "\n")).WithHint("Drop the dependent objects, rename the column, and recreate them.")
 	}
 	next.Columns[at].Name = n.Newname
-	put, err := ddl.PutObjectCommand(ddl.CopyObject(k.Object, k.Object.Name), next)
-	if err != nil || k.Store == nil {
-		return errors.Join(err, object.Apply(ctx, env, r, sqlerr.SerializationFailure, put))
+	put, err := ddl.PutObjectCommand(ddl.CopyObject(rel.Object, rel.Object.Name), next)
+	if err != nil || rel.Store == nil {
+		return errors.Join(err, object.Apply(ctx, env, ex, sqlerr.SerializationFailure, put))
 	}
-	store, err := object.EditCommand(env, r, &catalog.ResolvedRelation{ID: k.Store.ID, Table: k.Store}, func(t *ddl.Table) error { return t.RenameColumn(n.Subname, n.Newname) })
+	store, err := object.EditCommand(env, ex, &catalog.ResolvedRelation{ID: rel.Store.ID, Table: rel.Store}, func(t *ddl.Table) error { return t.RenameColumn(n.Subname, n.Newname) })
 	if err != nil {
 		return err
 	}
-	return object.Apply(ctx, env, r, sqlerr.SerializationFailure, store, put)
+	return object.Apply(ctx, env, ex, sqlerr.SerializationFailure, store, put)
 }
 
 // moveToSchema executes ALTER … SET SCHEMA.
-func moveToSchema(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
+func moveToSchema(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared) (string, error) {
 	n := p.Parsed.Node.GetAlterObjectSchemaStmt()
 	tag := "ALTER " + syntax.ObjectTypeName(n.ObjectType)
 	if n.Relation == nil {
 		return tag, sqlerr.Unsupported("SET SCHEMA for this kind of object")
 	}
-	k, err := object.FindOrSkip(ctx, env, r, n.Relation, n.MissingOk)
-	if k == nil && err == nil {
+	rel, err := object.FindOrSkip(ctx, env, ex, n.Relation, n.MissingOk)
+	if rel == nil && err == nil {
 		return tag, nil
 	}
 	if err != nil {
 		return tag, err
 	}
-	if k.ID >= catalog.FirstTempID {
+	if rel.ID >= catalog.FirstTempID {
 		return tag, sqlerr.Unsupported("moving a temporary relation to another schema")
 	}
-	_, name := schema.SplitSchema(k.Raw)
+	_, name := schema.SplitSchema(rel.Raw)
 	at, err := object.ResolveNewName(env, n.Newschema, name, -1)
 	if err != nil {
 		return tag, err
 	}
-	return tag, renameRelation(ctx, env, r, k, at.Raw, name)
+	return tag, renameRelation(ctx, env, ex, rel, at.Raw, name)
 }
 
 // renameRelation renames a relation or moves it to another schema.
-func renameRelation(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation, raw, name string) error {
+func renameRelation(ctx context.Context, env *stmt.Env, ex *stmt.Execution, rel *catalog.ResolvedRelation, raw, name string) error {
 	if err := schema.CheckTableName(raw); err != nil || strings.Contains(name, ".") {
 		return sqlerr.New(ddl.InvalidTableName, "invalid name %q: %v", name, err)
 	}
-	if raw == k.Raw {
+	if raw == rel.Raw {
 		return nil
 	}
 	space, _ := schema.SplitSchema(raw)
@@ -164,41 +164,41 @@ func renameRelation(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *ca
 	}
 	if other, err := env.Catalog().Find(ctx, nil, space, name); err != nil {
 		return err
-	} else if other != nil && other.ID != k.ID {
+	} else if other != nil && other.ID != rel.ID {
 		return sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", name)
 	}
-	if k.Object != nil {
-		if err := checkRenamable(env, k.Object); err != nil {
+	if rel.Object != nil {
+		if err := checkRenamable(env, rel.Object); err != nil {
 			return err
 		}
-		return object.Put(ctx, env, r, ddl.CopyObject(k.Object, raw), json.RawMessage(k.Object.Definition), sqlerr.DuplicateTable)
+		return object.Put(ctx, env, ex, ddl.CopyObject(rel.Object, raw), json.RawMessage(rel.Object.Definition), sqlerr.DuplicateTable)
 	}
-	others, err := editReferencingKeys(env, r, k.Raw, func(f *schema.ForeignKey) { f.Table = raw })
+	others, err := editReferencingKeys(env, ex, rel.Raw, func(f *schema.ForeignKey) { f.Table = raw })
 	if err != nil {
 		return err
 	}
-	return object.Apply(ctx, env, r, sqlerr.DuplicateTable, append(others, ddl.RenameTableCommand(k.Table.ID, k.Table.Version, raw))...)
+	return object.Apply(ctx, env, ex, sqlerr.DuplicateTable, append(others, ddl.RenameTableCommand(rel.Table.ID, rel.Table.Version, raw))...)
 }
 
-func renameIndex(ctx context.Context, env *stmt.Env, r *stmt.Execution, n *pg.RenameStmt) error {
+func renameIndex(ctx context.Context, env *stmt.Env, ex *stmt.Execution, n *pg.RenameStmt) error {
 	o := indexNamed(env, n.Relation.Schemaname, n.Relation.Relname)
 	if o == nil {
 		if n.MissingOk {
-			r.NoticeSkipped("relation", n.Relation.Relname, false)
+			ex.NoticeSkipped("relation", n.Relation.Relname, false)
 			return nil
 		}
 		return sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", n.Relation.Relname)
 	}
 	space, old := schema.SplitSchema(o.Name)
 	return env.Txn.Atomically(ctx, func() error {
-		if k := env.Catalog().ByID(o.Uses[0]); k != nil && k.Table != nil {
+		if rel := env.Catalog().ByID(o.Uses[0]); rel != nil && rel.Table != nil {
 			// The name of a unique index is also stored in the table's schema, so rename it there
 			// too.
-			err := object.EditTable(ctx, env, r, k, func(t *ddl.Table) error { _, err := t.RenameConstraint(old, n.Newname); return err })
+			err := object.EditTable(ctx, env, ex, rel, func(t *ddl.Table) error { _, err := t.RenameConstraint(old, n.Newname); return err })
 			if err != nil {
 				return err
 			}
 		}
-		return object.Put(ctx, env, r, ddl.CopyObject(o, schema.JoinSchema(space, n.Newname)), json.RawMessage(o.Definition), sqlerr.DuplicateTable)
+		return object.Put(ctx, env, ex, ddl.CopyObject(o, schema.JoinSchema(space, n.Newname)), json.RawMessage(o.Definition), sqlerr.DuplicateTable)
 	})
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // createSchema executes CREATE SCHEMA.
-func createSchema(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
+func createSchema(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared) (string, error) {
 	const tag = "CREATE SCHEMA"
 	c := p.Parsed.Node.GetCreateSchemaStmt()
 	name := c.Schemaname
@@ -27,7 +27,7 @@ func createSchema(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt
 	}
 	if _, known := env.Catalog().LookupRegnamespace(sqlquote.Ident(name)); known {
 		if c.IfNotExists {
-			r.Notice("NOTICE", ddl.DuplicateSchema, `schema "`+name+`" already exists, skipping`)
+			ex.Notice("NOTICE", ddl.DuplicateSchema, `schema "`+name+`" already exists, skipping`)
 			return tag, nil
 		}
 		return tag, sqlerr.New(ddl.DuplicateSchema, "schema %q already exists", name)
@@ -36,7 +36,7 @@ func createSchema(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt
 		return tag, sqlerr.New("42939", "unacceptable schema name %q", name)
 	}
 	create := func() error {
-		return object.Create(ctx, env, r, catalog.KindSchema, object.Name{Raw: name}, catalog.Definition{}, nil, ddl.DuplicateSchema)
+		return object.Create(ctx, env, ex, catalog.KindSchema, object.Name{Raw: name}, catalog.Definition{}, nil, ddl.DuplicateSchema)
 	}
 	if c.Authrole == nil {
 		return tag, create()
@@ -45,6 +45,6 @@ func createSchema(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt
 		if err := create(); err != nil {
 			return err
 		}
-		return grant.ChangeOwner(ctx, env, r, env.Authz.Rights().Model().Schema(name), c.Authrole)
+		return grant.ChangeOwner(ctx, env, ex, env.Authz.Privileges().Model().Schema(name), c.Authrole)
 	})
 }

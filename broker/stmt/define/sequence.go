@@ -26,49 +26,49 @@ import (
 )
 
 // createSequence executes CREATE SEQUENCE.
-func createSequence(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
+func createSequence(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared) (string, error) {
 	const tag = "CREATE SEQUENCE"
 	c := p.Parsed.Node.GetCreateSeqStmt()
 	if syntax.IsTemporary(c.Sequence) {
 		return tag, sqlerr.Unsupported("a temporary sequence")
 	}
-	at, taken, err := object.ResolveUnusedName(ctx, env, r, c.Sequence, c.IfNotExists)
+	at, taken, err := object.ResolveUnusedName(ctx, env, ex, c.Sequence, c.IfNotExists)
 	if err != nil || taken {
 		return tag, err
 	}
-	q := &catalog.Sequence{Type: schema.Int64.String(), Increment: 1, Cache: 1}
-	if err := sequenceOptions(ctx, env, q, c.Options, true); err != nil {
+	seq := &catalog.Sequence{Type: schema.Int64.String(), Increment: 1, Cache: 1}
+	if err := sequenceOptions(ctx, env, seq, c.Options, true); err != nil {
 		return tag, err
 	}
-	return tag, object.Create(ctx, env, r, catalog.KindSequence, at, catalog.Definition{Sequence: q}, ownerOf(q), sqlerr.DuplicateTable)
+	return tag, object.Create(ctx, env, ex, catalog.KindSequence, at, catalog.Definition{Sequence: seq}, ownerOf(seq), sqlerr.DuplicateTable)
 }
 
 // ownerOf returns the dependencies of a sequence: the ID of its OWNED BY table, or nil.
-func ownerOf(q *catalog.Sequence) []uint32 {
-	if q.Table == 0 {
+func ownerOf(seq *catalog.Sequence) []uint32 {
+	if seq.Table == 0 {
 		return nil
 	}
-	return []uint32{q.Table}
+	return []uint32{seq.Table}
 }
 
 // alterSequence executes ALTER SEQUENCE. Values that brokers have preallocated are discarded, which
 // leaves a gap in the sequence.
-func alterSequence(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
+func alterSequence(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared) (string, error) {
 	const tag = "ALTER SEQUENCE"
 	a := p.Parsed.Node.GetAlterSeqStmt()
 	for attempt := 1; ; attempt++ {
-		k, err := object.FindOrSkip(ctx, env, r, a.Sequence, a.MissingOk)
-		if k == nil || err != nil {
+		rel, err := object.FindOrSkip(ctx, env, ex, a.Sequence, a.MissingOk)
+		if rel == nil || err != nil {
 			return tag, err
 		}
-		if k.Object == nil || k.Object.Kind != catalog.KindSequence {
+		if rel.Object == nil || rel.Object.Kind != catalog.KindSequence {
 			return tag, sqlerr.New(sqlerr.WrongObjectType, "%q is not a sequence", a.Sequence.Relname)
 		}
-		cmd, err := changedSequence(ctx, env, k.Object, a.Options)
+		cmd, err := changedSequence(ctx, env, rel.Object, a.Options)
 		if err != nil {
 			return tag, err
 		}
-		err = object.Apply(ctx, env, r, sqlerr.SerializationFailure, cmd)
+		err = object.Apply(ctx, env, ex, sqlerr.SerializationFailure, cmd)
 		if sqlerr.Code(err) != sqlerr.SerializationFailure || env.Txn.DefersCommit() || attempt == stmt.MaxAttempts {
 			return tag, err
 		}
@@ -82,7 +82,7 @@ func changedSequence(ctx context.Context, env *stmt.Env, o *pb.SQLObject, option
 		return nil, err
 	}
 	if env.Txn.UncommittedSequence(&catalog.ResolvedSequence{Sequence: def, Object: o}) == nil {
-		now, err := env.Txn.Definer.AllocateSequence(ctx, o.Id, 1)
+		now, err := env.Txn.DDLApplier.AllocateSequence(ctx, o.Id, 1)
 		if err != nil {
 			return nil, txn.AllocationError(err)
 		}
@@ -91,9 +91,9 @@ func changedSequence(ctx context.Context, env *stmt.Env, o *pb.SQLObject, option
 		}
 		// Record how many sequence values have been allocated, so that the command fails if a
 		// concurrent nextval allocates more.
-		next.Drawn = now.Drawn
-		if now.Drawn > 1 || def.Called {
-			def.Last, def.Called = def.LastOf(now.Drawn - 1)
+		next.Allocated = now.Allocated
+		if now.Allocated > 1 || def.Called {
+			def.Last, def.Called = def.LastOf(now.Allocated - 1)
 		}
 	}
 	before := *def
@@ -109,9 +109,9 @@ func changedSequence(ctx context.Context, env *stmt.Env, o *pb.SQLObject, option
 	return ddl.PutObjectCommand(next, catalog.Definition{Sequence: def})
 }
 
-// sequenceOptions applies the options of CREATE SEQUENCE or ALTER SEQUENCE to q and validates the
+// sequenceOptions applies the options of CREATE SEQUENCE or ALTER SEQUENCE to seq and validates the
 // result.
-func sequenceOptions(ctx context.Context, env *stmt.Env, q *catalog.Sequence, list []*pg.Node, isNew bool) error {
+func sequenceOptions(ctx context.Context, env *stmt.Env, seq *catalog.Sequence, list []*pg.Node, isNew bool) error {
 	given := map[string]*pg.DefElem{}
 	for _, n := range list {
 		d := n.GetDefElem()
@@ -129,8 +129,8 @@ func sequenceOptions(ctx context.Context, env *stmt.Env, q *catalog.Sequence, li
 		if !typ.IsInteger() {
 			return sqlerr.New(sqlerr.InvalidParameter, "sequence type must be smallint, integer, or bigint")
 		}
-		q.Type = typ.String()
-	} else if t, ok := pgtype.ParseTypeName(q.Type); ok {
+		seq.Type = typ.String()
+	} else if t, ok := pgtype.ParseTypeName(seq.Type); ok {
 		typ = t
 	}
 	number := func(name string, into *int64) (found bool, err error) {
@@ -143,86 +143,86 @@ func sequenceOptions(ctx context.Context, env *stmt.Env, q *catalog.Sequence, li
 		}
 		return true, nil
 	}
-	_, errIncrement := number("increment", &q.Increment)
-	_, errCache := number("cache", &q.Cache)
+	_, errIncrement := number("increment", &seq.Increment)
+	_, errCache := number("cache", &seq.Cache)
 	least, most := boundsOf(typ)
-	if q.Increment > 0 {
+	if seq.Increment > 0 {
 		least = 1
 	} else {
 		most = -1
 	}
-	hasMin, errMin := number("minvalue", &q.Min)
-	hasMax, errMax := number("maxvalue", &q.Max)
+	hasMin, errMin := number("minvalue", &seq.Min)
+	hasMax, errMax := number("maxvalue", &seq.Max)
 	if !hasMin && (isNew || given["minvalue"] != nil || given["as"] != nil) {
-		q.Min = least
+		seq.Min = least
 	}
 	if !hasMax && (isNew || given["maxvalue"] != nil || given["as"] != nil) {
-		q.Max = most
+		seq.Max = most
 	}
-	hasStart, errStart := number("start", &q.Start)
+	hasStart, errStart := number("start", &seq.Start)
 	if !hasStart && isNew {
-		if q.Start = q.Min; q.Increment < 0 {
-			q.Start = q.Max
+		if seq.Start = seq.Min; seq.Increment < 0 {
+			seq.Start = seq.Max
 		}
 	}
 	if isNew {
-		q.Last = q.Start
+		seq.Last = seq.Start
 	}
 	if given["restart"] != nil {
-		q.Last, q.Called, q.Set = q.Start, false, q.Set+1
+		seq.Last, seq.Called, seq.Set = seq.Start, false, seq.Set+1
 	}
-	_, errRestart := number("restart", &q.Last)
+	_, errRestart := number("restart", &seq.Last)
 	if d := given["cycle"]; d != nil {
-		q.Cycle = d.Arg.GetBoolean().GetBoolval()
+		seq.Cycle = d.Arg.GetBoolean().GetBoolval()
 	}
 	if err := errors.Join(errIncrement, errCache, errMin, errMax, errStart, errRestart); err != nil {
 		return sqlerr.New(sqlerr.InvalidParameter, "%w", err)
 	}
 	least, most = boundsOf(typ)
 	switch {
-	case q.Increment == 0:
+	case seq.Increment == 0:
 		return sqlerr.New(sqlerr.InvalidParameter, "INCREMENT must not be zero")
-	case q.Cache < 1:
-		return sqlerr.New(sqlerr.InvalidParameter, "CACHE (%d) must be greater than zero", q.Cache)
-	case q.Min < least || q.Max > most:
-		return sqlerr.New(sqlerr.InvalidParameter, "MINVALUE (%d) or MAXVALUE (%d) is out of range for sequence data type %s", q.Min, q.Max, typ)
-	case q.Min >= q.Max:
-		return sqlerr.New(sqlerr.InvalidParameter, "MINVALUE (%d) must be less than MAXVALUE (%d)", q.Min, q.Max)
-	case q.Start < q.Min || q.Start > q.Max:
-		return sqlerr.New(sqlerr.InvalidParameter, "START value (%d) must be between MINVALUE (%d) and MAXVALUE (%d)", q.Start, q.Min, q.Max)
-	case q.Last < q.Min || q.Last > q.Max:
-		return sqlerr.New(sqlerr.InvalidParameter, "RESTART value (%d) must be between MINVALUE (%d) and MAXVALUE (%d)", q.Last, q.Min, q.Max)
+	case seq.Cache < 1:
+		return sqlerr.New(sqlerr.InvalidParameter, "CACHE (%d) must be greater than zero", seq.Cache)
+	case seq.Min < least || seq.Max > most:
+		return sqlerr.New(sqlerr.InvalidParameter, "MINVALUE (%d) or MAXVALUE (%d) is out of range for sequence data type %s", seq.Min, seq.Max, typ)
+	case seq.Min >= seq.Max:
+		return sqlerr.New(sqlerr.InvalidParameter, "MINVALUE (%d) must be less than MAXVALUE (%d)", seq.Min, seq.Max)
+	case seq.Start < seq.Min || seq.Start > seq.Max:
+		return sqlerr.New(sqlerr.InvalidParameter, "START value (%d) must be between MINVALUE (%d) and MAXVALUE (%d)", seq.Start, seq.Min, seq.Max)
+	case seq.Last < seq.Min || seq.Last > seq.Max:
+		return sqlerr.New(sqlerr.InvalidParameter, "RESTART value (%d) must be between MINVALUE (%d) and MAXVALUE (%d)", seq.Last, seq.Min, seq.Max)
 	}
 	if d := given["owned_by"]; d != nil {
-		return ownSequence(ctx, env, q, syntax.NameParts(d.Arg))
+		return ownSequence(ctx, env, seq, syntax.NameParts(d.Arg))
 	}
 	return nil
 }
 
 // ownSequence applies OWNED BY.
-func ownSequence(ctx context.Context, env *stmt.Env, q *catalog.Sequence, name []string) error {
+func ownSequence(ctx context.Context, env *stmt.Env, seq *catalog.Sequence, name []string) error {
 	if len(name) == 1 && strings.EqualFold(name[0], "none") {
-		q.Table, q.Column = 0, 0
+		seq.Table, seq.Column = 0, 0
 		return nil
 	}
 	if len(name) < 2 {
 		return sqlerr.New(sqlerr.SyntaxError, "invalid OWNED BY option").WithHint("Specify OWNED BY table.column or OWNED BY NONE.")
 	}
-	k, err := object.RequireRelation(ctx, env, syntax.RangeVarOf(name[:len(name)-1]))
+	rel, err := object.RequireRelation(ctx, env, syntax.RangeVarOf(name[:len(name)-1]))
 	if err != nil {
 		return err
 	}
-	if k.Table == nil || k.Temporary {
+	if rel.Table == nil || rel.Temporary {
 		return sqlerr.New(sqlerr.WrongObjectType, "sequence cannot be owned by relation %q", name[len(name)-2])
 	}
-	if err := env.Authz.CheckOwner(k.ID, k.Raw); err != nil {
+	if err := env.Authz.CheckOwner(rel.ID, rel.Raw); err != nil {
 		return err
 	}
-	i := k.Table.Schema.Index(name[len(name)-1])
+	i := rel.Table.Schema.Index(name[len(name)-1])
 	if i < 0 {
 		return sqlerr.New(sqlerr.UndefinedColumn, "column %q of relation %q does not exist", name[len(name)-1], name[len(name)-2])
 	}
-	q.Table, q.Column = k.ID, k.Table.Schema.Fields[i].ID
+	seq.Table, seq.Column = rel.ID, rel.Table.Schema.Fields[i].ID
 	return nil
 }
 
@@ -238,16 +238,16 @@ func nameSequences(ctx context.Context, env *stmt.Env, t *ddl.Table, at object.N
 			n.Options = slices.DeleteFunc(slices.Clone(n.Options), own)
 		}
 		for base, k := v.Relname, 1; ; k++ {
-			p, err := object.ResolveNewName(env, v.Schemaname, v.Relname, -1)
+			name, err := object.ResolveNewName(env, v.Schemaname, v.Relname, -1)
 			if err != nil {
 				return err
 			}
-			other, err := env.Catalog().Find(ctx, nil, p.Schema, p.Base)
+			other, err := env.Catalog().Find(ctx, nil, name.Schema, name.Base)
 			if err != nil {
 				return err
 			}
 			if other == nil {
-				n.Sequence = p.Raw
+				n.Sequence = name.Raw
 				break
 			}
 			v.Relname = base + strconv.Itoa(k)
@@ -258,21 +258,21 @@ func nameSequences(ctx context.Context, env *stmt.Env, t *ddl.Table, at object.N
 }
 
 // createSequences creates the sequences of an existing table's new serial and identity columns.
-func createSequences(ctx context.Context, env *stmt.Env, r *stmt.Execution, t *ddl.Table, k *catalog.ResolvedRelation) error {
+func createSequences(ctx context.Context, env *stmt.Env, ex *stmt.Execution, t *ddl.Table, rel *catalog.ResolvedRelation) error {
 	for _, n := range t.SerialColumns {
-		q := &catalog.Sequence{Type: n.Type.String(), Increment: 1, Cache: 1}
-		if err := sequenceOptions(ctx, env, q, n.Options, true); err != nil {
+		seq := &catalog.Sequence{Type: n.Type.String(), Increment: 1, Cache: 1}
+		if err := sequenceOptions(ctx, env, seq, n.Options, true); err != nil {
 			return err
 		}
-		q.Table, q.Column = k.ID, k.Table.Schema.Fields[k.Table.Schema.Index(n.Column)].ID
-		if err := object.Create(ctx, env, r, catalog.KindSequence, object.Name{Raw: n.Sequence}, catalog.Definition{Sequence: q}, []uint32{k.ID}, sqlerr.DuplicateTable); err != nil {
+		seq.Table, seq.Column = rel.ID, rel.Table.Schema.Fields[rel.Table.Schema.Index(n.Column)].ID
+		if err := object.Create(ctx, env, ex, catalog.KindSequence, object.Name{Raw: n.Sequence}, catalog.Definition{Sequence: seq}, []uint32{rel.ID}, sqlerr.DuplicateTable); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func createWithSequences(ctx context.Context, env *stmt.Env, r *stmt.Execution, t *ddl.Table, at object.Name) error {
+func createWithSequences(ctx context.Context, env *stmt.Env, ex *stmt.Execution, t *ddl.Table, at object.Name) error {
 	if err := nameSequences(ctx, env, t, at); err != nil {
 		return err
 	}
@@ -280,17 +280,17 @@ func createWithSequences(ctx context.Context, env *stmt.Env, r *stmt.Execution, 
 		return err
 	}
 	if len(t.SerialColumns) == 0 {
-		return addTable(ctx, env, r, t, at)
+		return addTable(ctx, env, ex, t, at)
 	}
 	return env.Txn.Atomically(ctx, func() error {
-		if err := addTable(ctx, env, r, t, at); err != nil {
+		if err := addTable(ctx, env, ex, t, at); err != nil {
 			return err
 		}
-		k, err := env.Catalog().Find(ctx, nil, at.Schema, at.Base)
-		if err != nil || k == nil || k.Table == nil {
+		rel, err := env.Catalog().Find(ctx, nil, at.Schema, at.Base)
+		if err != nil || rel == nil || rel.Table == nil {
 			return sqlerr.New(sqlerr.InternalError, "could not find table %q after creating it: %v", at.Base, err)
 		}
-		return createSequences(ctx, env, r, t, k)
+		return createSequences(ctx, env, ex, t, rel)
 	})
 }
 

@@ -67,14 +67,14 @@ func qualifySequence(ctx context.Context, env *stmt.Env, t *ddl.Table, name stri
 		return "", sqlerr.New(ddl.InvalidTableName, "invalid name syntax")
 	}
 	v := syntax.RangeVarOf(parts)
-	k, err := object.FindRelation(ctx, env, v)
+	rel, err := object.FindRelation(ctx, env, v)
 	switch {
 	case err != nil:
 		return "", err
-	case k != nil && k.Object.GetKind() != catalog.KindSequence:
+	case rel != nil && rel.Object.GetKind() != catalog.KindSequence:
 		return "", sqlerr.New(sqlerr.WrongObjectType, "%q is not a sequence", v.Relname)
-	case k != nil:
-		return catalog.QualifiedName(k.Raw), nil
+	case rel != nil:
+		return catalog.QualifiedName(rel.Raw), nil
 	}
 	for _, n := range t.SerialColumns {
 		// The name may refer to a sequence that this statement is about to create for a serial
@@ -111,17 +111,17 @@ func bindUniqueIndexes(ctx context.Context, env *stmt.Env, t *ddl.Table, old *sc
 
 // checkUnreferenced rejects dropping a sequence or function that a stored expression, such as a
 // column default, still uses, unless the expression's table is dropped too.
-func (x *dropPlan) checkUnreferenced() error {
+func (dp *dropPlan) checkUnreferenced() error {
 	var uses map[uint32][]catalog.ExpressionUse
-	for _, o := range x.env.Catalog().Objects() {
-		if !x.drops(o) {
+	for _, o := range dp.env.Catalog().Objects() {
+		if !dp.drops(o) {
 			continue
 		}
 		if uses == nil {
-			uses = x.env.Catalog().ExpressionUses()
+			uses = dp.env.Catalog().ExpressionUses()
 		}
 		for _, use := range uses[catalog.OID(o.Id)] {
-			if !slices.Contains(x.tables, use.Table) {
+			if !slices.Contains(dp.tables, use.Table) {
 				return referencedError("drop", o, use)
 			}
 		}
@@ -131,12 +131,12 @@ func (x *dropPlan) checkUnreferenced() error {
 
 // drops reports whether o is a function or sequence that the statement drops. Dropping a table also
 // drops the sequences that the table owns.
-func (x *dropPlan) drops(o *pb.SQLObject) bool {
+func (dp *dropPlan) drops(o *pb.SQLObject) bool {
 	switch o.Kind {
 	case catalog.KindFunction:
-		return x.seen[o.Id]
+		return dp.seen[o.Id]
 	case catalog.KindSequence:
-		return x.seen[o.Id] || len(o.Uses) > 0 && x.seen[o.Uses[0]]
+		return dp.seen[o.Id] || len(o.Uses) > 0 && dp.seen[o.Uses[0]]
 	}
 	return false
 }

@@ -23,25 +23,25 @@ import (
 // createTemporaryIndex executes CREATE INDEX on a temporary table. It builds nothing and only
 // records the name for DROP INDEX. A unique index is rejected, because it would have to be
 // enforced.
-func createTemporaryIndex(env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation, x *pg.IndexStmt) error {
+func createTemporaryIndex(env *stmt.Env, ex *stmt.Execution, rel *catalog.ResolvedRelation, x *pg.IndexStmt) error {
 	if x.Unique {
 		return sqlerr.Unsupported("a unique index on a temporary table").WithHint("Declare a UNIQUE constraint in CREATE TEMPORARY TABLE.")
 	}
-	r.Notice("NOTICE", sqlerr.SuccessfulCompletion, "indexes on temporary tables have no effect")
+	ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, "indexes on temporary tables have no effect")
 	if t := env.Txn.Temps.Find(x.Relation.Relname); t != nil {
 		env.Txn.SaveTemps()
-		t.Indexes = append(slices.Clip(t.Indexes), cmp.Or(x.Idxname, indexName(env, k, x)))
+		t.Indexes = append(slices.Clip(t.Indexes), cmp.Or(x.Idxname, indexName(env, rel, x)))
 	}
 	return nil
 }
 
 // createTemporary executes CREATE TEMPORARY TABLE.
-func createTemporary(ctx context.Context, env *stmt.Env, r *stmt.Execution, c *pg.CreateStmt, like func(*pg.RangeVar) (*schema.Table, error)) error {
-	if taken, err := tempNameTaken(env, r, c.Relation, c.IfNotExists); taken || err != nil {
+func createTemporary(ctx context.Context, env *stmt.Env, ex *stmt.Execution, c *pg.CreateStmt, like func(*pg.RangeVar) (*schema.Table, error)) error {
+	if taken, err := tempNameTaken(env, ex, c.Relation, c.IfNotExists); taken || err != nil {
 		return err
 	}
 	t := ddl.New(c.Relation.Relname)
-	t.LooseKeys = !env.Settings.Bool("enforce_constraints")
+	t.UnenforcedKeys = !env.Settings.Bool("enforce_constraints")
 	if err := t.Create(c, like); err != nil {
 		return err
 	}
@@ -54,11 +54,11 @@ func createTemporary(ctx context.Context, env *stmt.Env, r *stmt.Execution, c *p
 	if err := bindDefinition(ctx, env, t, nil); err != nil {
 		return err
 	}
-	object.ReportNotices(r, t)
+	object.ReportNotices(ex, t)
 	return makeTemporary(env, t, c.Oncommit)
 }
 
-func tempNameTaken(env *stmt.Env, r *stmt.Execution, v *pg.RangeVar, ifNot bool) (bool, error) {
+func tempNameTaken(env *stmt.Env, ex *stmt.Execution, v *pg.RangeVar, ifNot bool) (bool, error) {
 	if v.Schemaname != "" && v.Schemaname != catalog.TempSchema {
 		return false, sqlerr.New("42P16", "cannot create temporary relation in non-temporary schema").At(int(v.Location))
 	}
@@ -66,7 +66,7 @@ func tempNameTaken(env *stmt.Env, r *stmt.Execution, v *pg.RangeVar, ifNot bool)
 	case env.Txn.Temps.Find(v.Relname) == nil:
 		return false, nil
 	case ifNot:
-		r.NoticeSkipped("relation", v.Relname, true)
+		ex.NoticeSkipped("relation", v.Relname, true)
 		return true, nil
 	}
 	return false, sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", v.Relname).At(int(v.Location))
@@ -75,7 +75,7 @@ func tempNameTaken(env *stmt.Env, r *stmt.Execution, v *pg.RangeVar, ifNot bool)
 // makeTemporary checks the TEMPORARY privilege and creates an empty temporary table. With ON COMMIT
 // DROP outside a transaction it creates nothing, because the table would be dropped immediately.
 func makeTemporary(env *stmt.Env, t *ddl.Table, onCommit pg.OnCommitAction) error {
-	if !env.Authz.Rights().On(access.Cluster, 0).Has(access.Temporary) {
+	if !env.Authz.Privileges().On(access.Cluster, 0).Has(access.Temporary) {
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to create temporary tables in database %q", env.Authz.Database)
 	}
 	if onCommit == pg.OnCommitAction_ONCOMMIT_DROP && !env.Txn.IsOpen() {
@@ -114,8 +114,8 @@ func renameTemporary(env *stmt.Env, raw string, n *pg.RenameStmt) error {
 }
 
 // alterTemporary adds and drops columns of a temporary table.
-func alterTemporary(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation, a *pg.AlterTableStmt) error {
-	x := env.Txn.Temps.Find(catalog.BaseName(k.Raw))
+func alterTemporary(ctx context.Context, env *stmt.Env, ex *stmt.Execution, rel *catalog.ResolvedRelation, a *pg.AlterTableStmt) error {
+	x := env.Txn.Temps.Find(catalog.BaseName(rel.Raw))
 	if err := env.Txn.Temps.CheckNoViews(x); err != nil {
 		return err
 	}
@@ -151,7 +151,7 @@ func alterTemporary(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *ca
 	if err := validateRows(ctx, env, &catalog.ResolvedRelation{Raw: schema.JoinSchema(catalog.TempSchema, x.Table.Name)}, t.Validations); err != nil {
 		return err
 	}
-	object.ReportNotices(r, t)
+	object.ReportNotices(ex, t)
 	blocks, err := reshape(env, x, fields)
 	if err != nil {
 		return err

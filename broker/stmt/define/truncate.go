@@ -57,7 +57,7 @@ func PrepareTruncate(ctx context.Context, env *stmt.Env, p *stmt.Prepared, n *pg
 }
 
 // Execute implements stmt.Statement.
-func (t truncatePlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, _ []column.Value) error {
+func (t truncatePlan) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared, _ []column.Value) error {
 	if err := env.ReprepareIfStale(ctx, p); err != nil {
 		return err
 	}
@@ -74,7 +74,7 @@ func (t truncatePlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execut
 		}
 		changes = append(changes, c)
 	}
-	r.Tag = "TRUNCATE TABLE"
+	ex.Tag = "TRUNCATE TABLE"
 	if len(changes) == 0 {
 		return nil
 	}
@@ -86,7 +86,7 @@ func (t truncatePlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execut
 			if err := env.Txn.Apply(ctx, changes...); err != nil {
 				return err
 			}
-			return restartSequences(ctx, env, r, t.tables)
+			return restartSequences(ctx, env, ex, t.tables)
 		})
 		// Retry after a serialization failure, which a concurrent nextval can cause.
 		if sqlerr.Code(err) != sqlerr.SerializationFailure || env.Txn.DefersCommit() || attempt == stmt.MaxAttempts {
@@ -96,17 +96,17 @@ func (t truncatePlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execut
 }
 
 // restartSequences restarts the sequences that the tables own.
-func restartSequences(ctx context.Context, env *stmt.Env, r *stmt.Execution, tables []*schema.Table) error {
+func restartSequences(ctx context.Context, env *stmt.Env, ex *stmt.Execution, tables []*schema.Table) error {
 	restart := []*pg.Node{{Node: &pg.Node_DefElem{DefElem: &pg.DefElem{Defname: "restart", Location: -1}}}}
 	for _, t := range tables {
 		for i := range t.Schema.Fields {
-			q := env.Catalog().Sequence(env.Catalog().SequenceOf(t.ID, t.Schema.Fields[i].ID))
-			if q == nil {
+			seq := env.Catalog().Sequence(env.Catalog().SequenceOf(t.ID, t.Schema.Fields[i].ID))
+			if seq == nil {
 				continue
 			}
-			cmd, err := changedSequence(ctx, env, q.Object, restart)
+			cmd, err := changedSequence(ctx, env, seq.Object, restart)
 			if err == nil {
-				err = object.Apply(ctx, env, r, sqlerr.SerializationFailure, cmd)
+				err = object.Apply(ctx, env, ex, sqlerr.SerializationFailure, cmd)
 			}
 			if err != nil {
 				return err

@@ -35,7 +35,7 @@ func readSelect(text string) (*sql.Statement, error) {
 }
 
 // createView executes CREATE VIEW.
-func createView(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
+func createView(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared) (string, error) {
 	const tag = "CREATE VIEW"
 	v := p.Parsed.Node.GetViewStmt()
 	if v.WithCheckOption > pg.ViewCheckOption_NO_CHECK_OPTION {
@@ -55,7 +55,7 @@ func createView(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.P
 		return tag, err
 	}
 	def, refs := defined.def, object.Uses(defined.def.Refs)
-	at, err := resolveViewName(env, r, v.View, defined.reads.TempRelation != "")
+	at, err := resolveViewName(env, ex, v.View, defined.reads.TempRelation != "")
 	if err != nil {
 		return tag, err
 	}
@@ -64,7 +64,7 @@ func createView(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.P
 	case err != nil:
 		return tag, err
 	case old == nil:
-		return tag, object.Create(ctx, env, r, catalog.KindView, at, def, refs, sqlerr.DuplicateTable)
+		return tag, object.Create(ctx, env, ex, catalog.KindView, at, def, refs, sqlerr.DuplicateTable)
 	case !v.Replace:
 		return tag, sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", at.Base).At(int(v.View.Location))
 	case old.Object == nil || old.Object.Kind != catalog.KindView:
@@ -78,7 +78,7 @@ func createView(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.P
 	}
 	next := ddl.CopyObject(old.Object, old.Object.Name)
 	next.Uses, next.Owner = refs, env.Authz.User
-	return tag, object.Put(ctx, env, r, next, def, sqlerr.SerializationFailure)
+	return tag, object.Put(ctx, env, ex, next, def, sqlerr.SerializationFailure)
 }
 
 // viewDefinition is the analyzed query of a new view.
@@ -197,7 +197,7 @@ func viewOptions(def *catalog.Definition, list []*pg.Node) error {
 
 // resolveViewName resolves the name of a new view. A view that reads a temporary relation
 // (readsOwn) is itself temporary.
-func resolveViewName(env *stmt.Env, r *stmt.Execution, v *pg.RangeVar, readsOwn bool) (object.Name, error) {
+func resolveViewName(env *stmt.Env, ex *stmt.Execution, v *pg.RangeVar, readsOwn bool) (object.Name, error) {
 	if !syntax.IsTemporary(v) && !readsOwn {
 		return object.ResolveNewName(env, v.Schemaname, v.Relname, int(v.Location))
 	}
@@ -205,7 +205,7 @@ func resolveViewName(env *stmt.Env, r *stmt.Execution, v *pg.RangeVar, readsOwn 
 		return object.Name{}, sqlerr.New(ddl.InvalidDefinition, "cannot create temporary relation in non-temporary schema").At(int(v.Location))
 	}
 	if !syntax.IsTemporary(v) {
-		r.Notice("NOTICE", sqlerr.SuccessfulCompletion, `view "`+v.Relname+`" will be a temporary view`)
+		ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, `view "`+v.Relname+`" will be a temporary view`)
 	}
 	return object.Name{Raw: schema.JoinSchema(catalog.TempSchema, v.Relname), Base: v.Relname, Schema: catalog.TempSchema}, nil
 }

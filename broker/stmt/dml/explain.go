@@ -14,14 +14,14 @@ import (
 )
 
 // Explain describes a data-modifying statement and the plans of its queries.
-func Explain(env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, params []column.Value, opt planprint.ExplainOptions) (*planprint.Explained, error) {
-	return (&writeTree{env: env, r: r, params: params, opt: opt}).of(p)
+func Explain(env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared, params []column.Value, opt planprint.ExplainOptions) (*planprint.Explained, error) {
+	return (&writeTree{env: env, ex: ex, params: params, opt: opt}).of(p)
 }
 
 // writeTree builds the EXPLAIN tree of a data-modifying statement.
 type writeTree struct {
 	env    *stmt.Env
-	r      *stmt.Execution
+	ex     *stmt.Execution
 	params []column.Value
 	opt    planprint.ExplainOptions
 }
@@ -30,7 +30,7 @@ type writeTree struct {
 func (t *writeTree) of(p *stmt.Prepared) (*planprint.Explained, error) {
 	switch w := p.Statement.(type) {
 	case nil:
-		root, err := t.env.BindPlan(t.r, p, t.params[:min(len(p.ParamTypes), len(t.params))])
+		root, err := t.env.BindPlan(t.ex, p, t.params[:min(len(p.ParamTypes), len(t.params))])
 		if err != nil {
 			return nil, err
 		}
@@ -92,13 +92,13 @@ func (t *writeTree) change(verb string, table *schema.Table, query *stmt.Prepare
 func (t *writeTree) parts(c *ctePlan) (*planprint.Explained, error) {
 	var out *planprint.Explained
 	var with []*planprint.Explained
-	for _, x := range c.parts {
-		e, err := t.of(x.Prepared)
+	for _, p := range c.parts {
+		e, err := t.of(p.Prepared)
 		if err != nil {
 			return nil, err
 		}
-		if out = e; x.name != "" {
-			e.Part = "CTE " + x.name
+		if out = e; p.name != "" {
+			e.Part = "CTE " + p.name
 			with = append(with, e)
 		}
 	}

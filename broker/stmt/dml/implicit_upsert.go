@@ -59,50 +59,50 @@ func prepareImplicitUpsert(ctx context.Context, env *stmt.Env, p *stmt.Prepared,
 
 // values returns a row's values in the comparison columns, which determine which of two rows is
 // newer.
-func (o *implicitUpsert) values(b *column.Batch, row int) []column.Value {
-	out := make([]column.Value, len(o.compare))
-	for i, c := range o.compare {
+func (u *implicitUpsert) values(b *column.Batch, row int) []column.Value {
+	out := make([]column.Value, len(u.compare))
+	for i, c := range u.compare {
 		out[i] = b.Cols[c].Value(row)
 	}
 	return out
 }
 
-func (o *implicitUpsert) key(dst []byte, b *column.Batch, row int) []byte {
-	cols := make([]*column.Vector, len(o.keys))
-	for i, c := range o.keys {
+func (u *implicitUpsert) key(dst []byte, b *column.Batch, row int) []byte {
+	cols := make([]*column.Vector, len(u.keys))
+	for i, c := range u.keys {
 		cols[i] = b.Cols[c]
 	}
 	return rel.AppendRowKey(dst, cols, row)
 }
 
 // latest merges the incoming rows that have the same key into one row, which is inserted if the key
-// is new. It returns rows itself if o is nil or no key occurs twice.
-func (o *implicitUpsert) latest(rows *column.Batch) *column.Batch {
-	if o == nil {
+// is new. It returns rows itself if u is nil or no key occurs twice.
+func (u *implicitUpsert) latest(rows *column.Batch) *column.Batch {
+	if u == nil {
 		return rows
 	}
-	o.incoming, o.groups, o.groupOf = rows, nil, make(map[string]int, rows.N)
+	u.incoming, u.groups, u.groupOf = rows, nil, make(map[string]int, rows.N)
 	var buf []byte
 	for i := range rows.N {
-		buf = o.key(buf[:0], rows, i)
-		if g, again := o.groupOf[string(buf)]; again {
-			o.groups[g] = append(o.groups[g], i)
+		buf = u.key(buf[:0], rows, i)
+		if g, again := u.groupOf[string(buf)]; again {
+			u.groups[g] = append(u.groups[g], i)
 		} else {
-			o.groupOf[string(buf)], o.groups = len(o.groups), append(o.groups, []int{i})
+			u.groupOf[string(buf)], u.groups = len(u.groups), append(u.groups, []int{i})
 		}
 	}
-	if len(o.groups) == rows.N {
+	if len(u.groups) == rows.N {
 		return rows
 	}
-	newer := make([][]int, len(o.groups))
-	for g, group := range o.groups {
-		newer[g] = o.withoutLate(o.values(rows, group[0]), group[1:])
+	newer := make([][]int, len(u.groups))
+	for g, group := range u.groups {
+		newer[g] = u.withoutLate(u.values(rows, group[0]), group[1:])
 	}
-	out := &column.Batch{N: len(o.groups)}
+	out := &column.Batch{N: len(u.groups)}
 	for c, v := range rows.Cols {
 		one := column.New(v.Type, out.N)
-		for g, group := range o.groups {
-			one.Append(o.mergeAll(c, v.Value(group[0]), newer[g]))
+		for g, group := range u.groups {
+			one.Append(u.mergeAll(c, v.Value(group[0]), newer[g]))
 		}
 		out.Cols = append(out.Cols, one)
 	}
@@ -112,9 +112,9 @@ func (o *implicitUpsert) latest(rows *column.Batch) *column.Batch {
 // withoutLate drops out-of-order rows. Starting from a row with the given comparison values, it
 // goes through the incoming rows in order, and returns the ones that supersede the newest row so
 // far.
-func (o *implicitUpsert) withoutLate(values []column.Value, rows []int) (newer []int) {
+func (u *implicitUpsert) withoutLate(values []column.Value, rows []int) (newer []int) {
 	for _, i := range rows {
-		if now, ok := segment.Newer(values, o.values(o.incoming, i)); ok {
+		if now, ok := segment.Newer(values, u.values(u.incoming, i)); ok {
 			newer, values = append(newer, i), now
 		}
 	}
@@ -122,32 +122,32 @@ func (o *implicitUpsert) withoutLate(values []column.Value, rows []int) (newer [
 }
 
 // mergeAll returns the value of column c after the incoming rows have been merged into old.
-func (o *implicitUpsert) mergeAll(c int, old column.Value, rows []int) column.Value {
+func (u *implicitUpsert) mergeAll(c int, old column.Value, rows []int) column.Value {
 	for _, i := range rows {
-		old = o.merged(c, old, o.incoming.Cols[c].Value(i))
+		old = u.merged(c, old, u.incoming.Cols[c].Value(i))
 	}
 	return old
 }
 
-func (o *implicitUpsert) merged(c int, old, fresh column.Value) column.Value {
-	if o.strategies[c] == "" {
+func (u *implicitUpsert) merged(c int, old, fresh column.Value) column.Value {
+	if u.strategies[c] == "" {
 		return fresh
 	}
-	return segment.MergeValues(o.strategies[c], old, fresh)
+	return segment.MergeValues(u.strategies[c], old, fresh)
 }
 
 // mergeIntoStored merges the incoming rows into the stored rows in found. It implements
 // updatePlan.transform. found has each stored row's segment, row number and columns. Incoming rows
 // are applied one by one instead of combined, because a row older than the stored row must not
 // contribute any value. A stored row is omitted if all incoming rows with its key are older.
-func (o *implicitUpsert) mergeIntoStored(found *column.Batch) *column.Batch {
+func (u *implicitUpsert) mergeIntoStored(found *column.Batch) *column.Batch {
 	old := &column.Batch{N: found.N, Cols: found.Cols[2:]}
 	newer := make([][]int, found.N)
 	var buf []byte
 	for i := range found.N {
-		buf = o.key(buf[:0], old, i)
-		if g, known := o.groupOf[string(buf)]; known {
-			newer[i] = o.withoutLate(o.values(old, i), o.groups[g])
+		buf = u.key(buf[:0], old, i)
+		if g, known := u.groupOf[string(buf)]; known {
+			newer[i] = u.withoutLate(u.values(old, i), u.groups[g])
 		}
 	}
 	out := &column.Batch{}
@@ -159,7 +159,7 @@ func (o *implicitUpsert) mergeIntoStored(found *column.Batch) *column.Batch {
 			case c < 2:
 				next.AppendFrom(v, i)
 			default:
-				next.Append(o.mergeAll(c-2, v.Value(i), rows))
+				next.Append(u.mergeAll(c-2, v.Value(i), rows))
 			}
 		}
 		out.Cols = append(out.Cols, next)

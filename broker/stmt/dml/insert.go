@@ -218,19 +218,19 @@ func setParam(types *[]schema.Type, number int, t schema.Type) {
 }
 
 // Execute implements stmt.Statement.
-func (ins *insertPlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, params []column.Value) error {
+func (ins *insertPlan) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared, params []column.Value) error {
 	if err := env.Txn.CheckWritable(); err != nil {
 		return err
 	}
 	if ins.values != nil && ins.values.exprs == nil && ins.returning == nil {
-		env.Begin(ctx, r, p.Text())
+		env.Begin(ctx, ex, p.Text())
 	} else {
-		env.BeginWithRunner(ctx, r, p.Text(), false)
+		env.BeginWithRunner(ctx, ex, p.Text(), false)
 	}
 	if ins.table.ID == 0 && env.Txn.Temps.Of(ins.table) == nil {
 		// The target is a temporary table that has been altered or recreated since the statement
 		// was prepared.
-		if err := PrepareInsert(r.Ctx, env, p, p.Parsed.Node.GetInsertStmt()); err != nil {
+		if err := PrepareInsert(ex.Ctx, env, p, p.Parsed.Node.GetInsertStmt()); err != nil {
 			return err
 		}
 	}
@@ -238,56 +238,56 @@ func (ins *insertPlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execu
 	if _, ok := ins.conflict.(*onConflict); ok { // allow more attempts, because conflicts on hot keys can recur
 		times = maxConflictAttempts
 	}
-	return env.Retry(r, p, times, func(w stmt.Statement) error { return w.(*insertPlan).once(env, r, params) })
+	return env.Retry(ex, p, times, func(w stmt.Statement) error { return w.(*insertPlan).once(env, ex, params) })
 }
 
-func (ins *insertPlan) once(env *stmt.Env, r *stmt.Execution, params []column.Value) error {
+func (ins *insertPlan) once(env *stmt.Env, ex *stmt.Execution, params []column.Value) error {
 	if ins.action != noConflictAction {
 		if err := env.Txn.CheckNoTimeTravel("INSERT"); err != nil {
 			return err
 		}
 	}
-	k := newTableWriter(r.Ctx, env, ins.table)
-	defer k.close()
+	w := newTableWriter(ex.Ctx, env, ins.table)
+	defer w.close()
 	if ins.returning != nil {
-		k.retained = emptyRows(ins.table)
+		w.retained = emptyRows(ins.table)
 	}
-	ins.conflict.begin(r, k)
+	ins.conflict.begin(ex, w)
 	var err error
 	if ins.values != nil {
-		err = ins.writeValues(env, r, k, params)
+		err = ins.writeValues(env, ex, w, params)
 	} else {
-		err = ins.writeQuery(env, r, k, params)
+		err = ins.writeQuery(env, ex, w, params)
 	}
 	if err != nil {
 		return err
 	}
-	fresh, err := ins.conflict.resolve(r, k, params)
+	fresh, err := ins.conflict.resolve(ex, w, params)
 	// Evaluate RETURNING before the commit, so that nothing is written if it fails.
 	if err == nil && ins.returning != nil {
-		r.Batches, err = ins.returning.compute(env, r, k.retained, fresh, params)
+		ex.Batches, err = ins.returning.compute(env, ex, w.retained, fresh, params)
 	}
 	if err != nil {
 		return err
 	}
-	if err := k.withSplitChecks(r, k.finish); err != nil {
+	if err := w.withSplitChecks(ex, w.finish); err != nil {
 		return err
 	}
-	if k.spare != nil && k.spare.N < 1000 {
-		env.Spare.Put(ins, k.spare)
+	if w.spare != nil && w.spare.N < 1000 {
+		env.Spare.Put(ins, w.spare)
 	}
-	r.Tag = "INSERT 0 " + strconv.FormatInt(k.n, 10)
+	ex.Tag = "INSERT 0 " + strconv.FormatInt(w.n, 10)
 	return nil
 }
 
 // writeQuery inserts the rows of a query.
-func (ins *insertPlan) writeQuery(env *stmt.Env, r *stmt.Execution, k *tableWriter, params []column.Value) error {
-	return env.ForEachBatch(r, ins.query, params[:min(len(params), len(ins.query.ParamTypes))], func(b *column.Batch) error {
-		out, err := ins.buildRows(r.FnCtx, b)
+func (ins *insertPlan) writeQuery(env *stmt.Env, ex *stmt.Execution, w *tableWriter, params []column.Value) error {
+	return env.ForEachBatch(ex, ins.query, params[:min(len(params), len(ins.query.ParamTypes))], func(b *column.Batch) error {
+		out, err := ins.buildRows(ex.FnCtx, b)
 		if err != nil {
 			return err
 		}
-		return k.add(out)
+		return w.add(out)
 	})
 }
 
@@ -353,7 +353,7 @@ func (ins *insertPlan) buildRows(ctx *fn.Context, src *column.Batch) (*column.Ba
 
 // FillTable inserts the rows of a query into a table with the same columns, and returns the command
 // tag. If none is true, as for WITH NO DATA, it inserts nothing.
-func FillTable(env *stmt.Env, r *stmt.Execution, t *schema.Table, source *stmt.Prepared, none bool) (string, error) {
+func FillTable(env *stmt.Env, ex *stmt.Execution, t *schema.Table, source *stmt.Prepared, none bool) (string, error) {
 	if none {
 		return "CREATE TABLE AS", nil
 	}
@@ -361,14 +361,14 @@ func FillTable(env *stmt.Env, r *stmt.Execution, t *schema.Table, source *stmt.P
 	for i := range ins.from {
 		ins.from[i] = i
 	}
-	k := newTableWriter(r.Ctx, env, t)
-	defer k.close()
-	k.keys = constraint.NewKeyChecker(env, r, t, nil)
-	if err := ins.writeQuery(env, r, k, nil); err != nil {
+	w := newTableWriter(ex.Ctx, env, t)
+	defer w.close()
+	w.keys = constraint.NewKeyChecker(env, ex, t, nil)
+	if err := ins.writeQuery(env, ex, w, nil); err != nil {
 		return "", err
 	}
-	if err := k.checkKeys(r); err != nil {
+	if err := w.checkKeys(ex); err != nil {
 		return "", err
 	}
-	return "SELECT " + strconv.FormatInt(k.n, 10), k.finish()
+	return "SELECT " + strconv.FormatInt(w.n, 10), w.finish()
 }

@@ -66,7 +66,7 @@ func valuesAsSelect(row *pg.Node) *pg.SelectStmt {
 }
 
 func (ins *insertPlan) prepareValues(ctx context.Context, env *stmt.Env, p *stmt.Prepared, cols []int, named bool, sel *pg.SelectStmt) (int, error) {
-	x := valueBinder{ctx: env.FnContext(ctx), types: slices.Clone(p.DeclaredTypes)}
+	b := valueBinder{ctx: env.FnContext(ctx), types: slices.Clone(p.DeclaredTypes)}
 	out := &valueRows{rows: make([][]cell, len(sel.ValuesLists))}
 	width := len(sel.ValuesLists[0].GetList().GetItems())
 	for i, list := range sel.ValuesLists {
@@ -80,35 +80,35 @@ func (ins *insertPlan) prepareValues(ctx context.Context, env *stmt.Env, p *stmt
 		row := make([]cell, width)
 		for c, n := range items {
 			var err error
-			if row[c], err = x.cell(&ins.table.Schema.Fields[cols[c]], n); err != nil {
+			if row[c], err = b.cell(&ins.table.Schema.Fields[cols[c]], n); err != nil {
 				return 0, err
 			}
 		}
 		out.rows[i] = row
 	}
 	ins.values = out
-	if len(x.exprs) == 0 {
-		p.ParamTypes = defaultParamTypes(x.types)
+	if len(b.exprs) == 0 {
+		p.ParamTypes = defaultParamTypes(b.types)
 		return width, nil
 	}
 	parsed := *p.Parsed
-	parsed.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: &pg.SelectStmt{TargetList: x.exprs}}}
+	parsed.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: &pg.SelectStmt{TargetList: b.exprs}}}
 	parsed.ScalarClause = "VALUES"
-	q, err := env.Plan(ctx, &parsed, x.types, false)
+	q, err := env.Plan(ctx, &parsed, b.types, false)
 	if err != nil {
 		return 0, err
 	}
 	for i, c := range q.Columns {
-		if err := constraint.CheckAssignable(x.fields[i], c.Type, int(x.exprs[i].GetResTarget().Location)); err != nil {
+		if err := constraint.CheckAssignable(b.fields[i], c.Type, int(b.exprs[i].GetResTarget().Location)); err != nil {
 			return 0, err
 		}
 	}
-	types := x.types
+	types := b.types
 	for i, t := range q.ParamTypes {
 		setParam(&types, i+1, t)
 	}
 	p.ParamTypes = defaultParamTypes(types)
-	out.exprs = &stmt.Prepared{Parsed: &parsed, Query: q, ParamTypes: q.ParamTypes, DeclaredTypes: x.types, CatalogVersion: p.CatalogVersion}
+	out.exprs = &stmt.Prepared{Parsed: &parsed, Query: q, ParamTypes: q.ParamTypes, DeclaredTypes: b.types, CatalogVersion: p.CatalogVersion}
 	return width, nil
 }
 
@@ -131,34 +131,34 @@ type valueBinder struct {
 	fields []*schema.Field
 }
 
-func (x *valueBinder) cell(f *schema.Field, n *pg.Node) (cell, error) {
+func (b *valueBinder) cell(f *schema.Field, n *pg.Node) (cell, error) {
 	switch e := n.Node.(type) {
 	case *pg.Node_SetToDefault:
 		return cell{kind: cellDefault}, nil
 	case *pg.Node_ParamRef:
-		setParam(&x.types, int(e.ParamRef.Number), constraint.ParamType(f.Type))
+		setParam(&b.types, int(e.ParamRef.Number), constraint.ParamType(f.Type))
 		k := int(e.ParamRef.Number) - 1
-		return cell{kind: cellParam, n: k}, constraint.CheckAssignable(f, x.types[k], int(e.ParamRef.Location))
+		return cell{kind: cellParam, n: k}, constraint.CheckAssignable(f, b.types[k], int(e.ParamRef.Location))
 	case *pg.Node_AConst:
-		v, ok, err := x.constant(f, e.AConst)
+		v, ok, err := b.constant(f, e.AConst)
 		if ok || err != nil {
 			return cell{value: v}, err
 		}
 	}
-	x.exprs = append(x.exprs, &pg.Node{Node: &pg.Node_ResTarget{ResTarget: &pg.ResTarget{Val: n, Location: -1}}})
-	x.fields = append(x.fields, f)
-	return cell{kind: cellExpr, n: len(x.exprs) - 1}, nil
+	b.exprs = append(b.exprs, &pg.Node{Node: &pg.Node_ResTarget{ResTarget: &pg.ResTarget{Val: n, Location: -1}}})
+	b.fields = append(b.fields, f)
+	return cell{kind: cellExpr, n: len(b.exprs) - 1}, nil
 }
 
 // constant converts a literal to the column's type. ok is false if the literal needs the planner.
-func (x *valueBinder) constant(f *schema.Field, c *pg.A_Const) (v column.Value, ok bool, err error) {
+func (b *valueBinder) constant(f *schema.Field, c *pg.A_Const) (v column.Value, ok bool, err error) {
 	to, loc := constraint.UnboundedType(f.Type), int(c.Location)
 	if c.Isnull {
 		return column.NullValue(to), true, nil
 	}
 	switch e := c.Val.(type) {
 	case *pg.A_Const_Sval:
-		v, err = textio.ParseText(x.ctx, []byte(e.Sval.Sval), to)
+		v, err = textio.ParseText(b.ctx, []byte(e.Sval.Sval), to)
 		return v, true, withPosition(err, loc)
 	case *pg.A_Const_Ival:
 		v = column.IntValue(schema.Int32, int64(e.Ival.Ival))
@@ -167,7 +167,7 @@ func (x *valueBinder) constant(f *schema.Field, c *pg.A_Const) (v column.Value, 
 	case *pg.A_Const_Fval:
 		if n, err := strconv.ParseInt(e.Fval.Fval, 10, 64); err == nil {
 			v = column.IntValue(schema.Int64, n)
-		} else if v, err = textio.ParseText(x.ctx, []byte(e.Fval.Fval), schema.Numeric); err != nil {
+		} else if v, err = textio.ParseText(b.ctx, []byte(e.Fval.Fval), schema.Numeric); err != nil {
 			return v, true, withPosition(err, loc)
 		}
 	default:
@@ -176,7 +176,7 @@ func (x *valueBinder) constant(f *schema.Field, c *pg.A_Const) (v column.Value, 
 	if err := constraint.CheckAssignable(f, v.Type, loc); err != nil {
 		return v, true, err
 	}
-	v, err = castfn.CastValue(x.ctx, v, to)
+	v, err = castfn.CastValue(b.ctx, v, to)
 	return v, true, withPosition(err, loc)
 }
 
@@ -190,8 +190,8 @@ func withPosition(err error, loc int) error {
 }
 
 // writeValues inserts the rows of VALUES.
-func (ins *insertPlan) writeValues(env *stmt.Env, r *stmt.Execution, k *tableWriter, params []column.Value) error {
-	computed, err := ins.values.compute(env, r, params)
+func (ins *insertPlan) writeValues(env *stmt.Env, ex *stmt.Execution, w *tableWriter, params []column.Value) error {
+	computed, err := ins.values.compute(env, ex, params)
 	if err != nil {
 		return err
 	}
@@ -205,15 +205,15 @@ func (ins *insertPlan) writeValues(env *stmt.Env, r *stmt.Execution, k *tableWri
 			}
 			f := &ins.table.Schema.Fields[i]
 			src.Cols[c] = VectorFor(spare, i, constraint.UnboundedType(f.Type), len(rows))
-			if err = ins.gatherCells(r.FnCtx, src.Cols[c], i, rows, c, computed, params); err != nil {
+			if err = ins.gatherCells(ex.FnCtx, src.Cols[c], i, rows, c, computed, params); err != nil {
 				return err
 			}
 		}
-		out, err := ins.buildRows(r.FnCtx, src)
+		out, err := ins.buildRows(ex.FnCtx, src)
 		if err != nil {
 			return err
 		}
-		if err := k.addOwned(out); err != nil {
+		if err := w.addOwned(out); err != nil {
 			return err
 		}
 		spare = nil
@@ -254,11 +254,11 @@ func (ins *insertPlan) gatherCells(ctx *fn.Context, out *column.Vector, field in
 }
 
 // compute evaluates the entries of the VALUES list that are neither constants nor parameters.
-func (v *valueRows) compute(env *stmt.Env, r *stmt.Execution, params []column.Value) ([]column.Value, error) {
+func (v *valueRows) compute(env *stmt.Env, ex *stmt.Execution, params []column.Value) ([]column.Value, error) {
 	if v.exprs == nil {
 		return nil, nil
 	}
-	rows, err := env.Query(r, v.exprs, params[:len(v.exprs.ParamTypes)])
+	rows, err := env.Query(ex, v.exprs, params[:len(v.exprs.ParamTypes)])
 	if err != nil {
 		return nil, err
 	}

@@ -95,16 +95,16 @@ func (l *Loader) BuildRows(ctx *fn.Context, src *column.Batch) (*column.Batch, e
 
 // Load is one execution of a Loader. It must be closed.
 type Load struct {
-	r        *stmt.Execution
+	ex       *stmt.Execution
 	w        *tableWriter
 	conflict conflictHandler
 }
 
 // Begin starts a load.
-func (l *Loader) Begin(env *stmt.Env, r *stmt.Execution) *Load {
-	w := newTableWriter(r.Ctx, env, l.ins.table)
-	l.ins.conflict.begin(r, w)
-	return &Load{r: r, w: w, conflict: l.ins.conflict}
+func (l *Loader) Begin(env *stmt.Env, ex *stmt.Execution) *Load {
+	w := newTableWriter(ex.Ctx, env, l.ins.table)
+	l.ins.conflict.begin(ex, w)
+	return &Load{ex: ex, w: w, conflict: l.ins.conflict}
 }
 
 // AddCopy writes a copy of rows from BuildRows.
@@ -126,10 +126,10 @@ func (l *Load) TakeSpare() *column.Batch {
 // Finish checks unique and foreign keys, and then commits the rows or adds them to the open
 // transaction. It returns the row count, which is meaningless after an error.
 func (l *Load) Finish() (n int64, err error) {
-	if _, err := l.conflict.resolve(l.r, l.w, nil); err != nil {
+	if _, err := l.conflict.resolve(l.ex, l.w, nil); err != nil {
 		return 0, err
 	}
-	return l.w.n, l.w.withSplitChecks(l.r, l.w.finish)
+	return l.w.n, l.w.withSplitChecks(l.ex, l.w.finish)
 }
 
 // Close discards the rows unless Finish has succeeded.

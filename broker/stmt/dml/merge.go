@@ -162,27 +162,27 @@ func whenCondition(c *pg.MergeWhenClause, present *pg.Node) (*pg.Node, error) {
 // clause plans the action of a WHEN clause, and returns the expressions that the query must compute
 // for it.
 func (m *mergePlan) clause(ctx context.Context, env *stmt.Env, p *stmt.Prepared, name string, c *pg.MergeWhenClause, types *[]schema.Type) ([]*pg.Node, error) {
-	x, sel := &updatePlan{verb: "UPDATE", table: m.table}, &pg.SelectStmt{}
+	up, sel := &updatePlan{verb: "UPDATE", table: m.table}, &pg.SelectStmt{}
 	switch c.CommandType {
 	case pg.CmdType_CMD_NOTHING:
 		m.clauses = append(m.clauses, mergeClause{})
 		return nil, nil
 	case pg.CmdType_CMD_UPDATE, pg.CmdType_CMD_DELETE:
 		if c.CommandType == pg.CmdType_CMD_DELETE {
-			x.verb = "DELETE"
+			up.verb = "DELETE"
 		}
-		values, err := x.assign(p.Parsed, c.TargetList)
+		values, err := up.assign(p.Parsed, c.TargetList)
 		if err != nil {
 			return nil, err
 		}
-		if err := cmp.Or(checkAllAssignable(m.table, values), x.checkMergeable(env)); err != nil {
+		if err := cmp.Or(checkAllAssignable(m.table, values), up.checkMergeable(env)); err != nil {
 			return nil, err
 		}
 		if values == nil {
 			m.clauses = append(m.clauses, mergeClause{old: true})
 			return nil, nil
 		}
-		x.rows = selectRow(m.table, name, sel, values)
+		up.rows = selectRow(m.table, name, sel, values)
 	default:
 		cols, err := syntax.ColumnsOf(p.Parsed, m.table, c.TargetList)
 		if err != nil {
@@ -191,16 +191,16 @@ func (m *mergePlan) clause(ctx context.Context, env *stmt.Env, p *stmt.Prepared,
 		if err := checkCount(len(c.Values), len(cols), len(c.TargetList) > 0 && len(c.Values) > 0, -1); err != nil {
 			return nil, err
 		}
-		x.rows = &insertPlan{table: m.table, from: make([]int, len(m.table.Schema.Fields))}
-		for i := range x.rows.from {
+		up.rows = &insertPlan{table: m.table, from: make([]int, len(m.table.Schema.Fields))}
+		for i := range up.rows.from {
 			at := slices.Index(cols[:len(c.Values)], i)
-			if x.rows.from[i] = -1; at >= 0 && c.Values[at].GetSetToDefault() == nil {
-				x.rows.from[i] = len(sel.TargetList)
+			if up.rows.from[i] = -1; at >= 0 && c.Values[at].GetSetToDefault() == nil {
+				up.rows.from[i] = len(sel.TargetList)
 			}
-			if err := x.rows.identity(i, c.Override); err != nil {
+			if err := up.rows.identity(i, c.Override); err != nil {
 				return nil, err
 			}
-			if x.rows.from[i] >= 0 {
+			if up.rows.from[i] >= 0 {
 				sel.TargetList = append(sel.TargetList, syntax.ResTarget(c.Values[at]))
 			}
 		}
@@ -215,11 +215,11 @@ func (m *mergePlan) clause(ctx context.Context, env *stmt.Env, p *stmt.Prepared,
 			}
 		}
 	}
-	x.rows.placeOutputs(sel, first, types)
-	does := mergeClause{old: c.CommandType != pg.CmdType_CMD_INSERT, rows: x.rows, op: x.op}
+	up.rows.placeOutputs(sel, first, types)
+	does := mergeClause{old: c.CommandType != pg.CmdType_CMD_INSERT, rows: up.rows, op: up.op}
 	if c.CommandType != pg.CmdType_CMD_DELETE {
 		var err error
-		if x.rows.rules, err = constraint.RulesOf(ctx, env, m.table); err != nil {
+		if up.rows.rules, err = constraint.RulesOf(ctx, env, m.table); err != nil {
 			return nil, err
 		}
 	}
@@ -232,28 +232,28 @@ func (m *mergePlan) clause(ctx context.Context, env *stmt.Env, p *stmt.Prepared,
 }
 
 // Execute implements stmt.Statement.
-func (m *mergePlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, params []column.Value) error {
+func (m *mergePlan) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared, params []column.Value) error {
 	if err := strategyOf(m.table).checkWritable(env.Txn, "MERGE"); err != nil {
 		return err
 	}
-	env.BeginWithRunner(ctx, r, p.Text(), false)
-	return env.Retry(r, p, maxConflictAttempts, func(w stmt.Statement) error { return w.(*mergePlan).once(env, r, params) })
+	env.BeginWithRunner(ctx, ex, p.Text(), false)
+	return env.Retry(ex, p, maxConflictAttempts, func(w stmt.Statement) error { return w.(*mergePlan).once(env, ex, params) })
 }
 
-func (m *mergePlan) once(env *stmt.Env, r *stmt.Execution, params []column.Value) error {
-	k := newTableWriter(r.Ctx, env, m.table)
-	k.catalogIndex = m.catalogIndex
-	a := strategyOf(m.table).newApplier(r, k)
+func (m *mergePlan) once(env *stmt.Env, ex *stmt.Execution, params []column.Value) error {
+	w := newTableWriter(ex.Ctx, env, m.table)
+	w.catalogIndex = m.catalogIndex
+	a := strategyOf(m.table).newApplier(ex, w)
 	defer a.close()
 	a.begin("MERGE", nil)
-	n, err := m.collect(env, r, a, params)
+	n, err := m.collect(env, ex, a, params)
 	if err == nil {
 		err = a.validate()
 	}
 	if err != nil {
 		return err
 	}
-	r.Tag = "MERGE " + strconv.FormatInt(n, 10)
+	ex.Tag = "MERGE " + strconv.FormatInt(n, 10)
 	return a.commit()
 }
 
@@ -273,8 +273,8 @@ func clausesOf(b *column.Batch) []int {
 
 // collect runs the query that joins source and target, passes the resulting changes to the applier
 // a, and returns the number of affected rows.
-func (m *mergePlan) collect(env *stmt.Env, r *stmt.Execution, a applier, params []column.Value) (n int64, err error) {
-	err = env.ForEachBatch(r, m.query, params, func(b *column.Batch) error {
+func (m *mergePlan) collect(env *stmt.Env, ex *stmt.Execution, a applier, params []column.Value) (n int64, err error) {
+	err = env.ForEachBatch(ex, m.query, params, func(b *column.Batch) error {
 		clause := clausesOf(b)
 		if err := a.retireMatched(m, b, clause); err != nil {
 			return err
@@ -287,7 +287,7 @@ func (m *mergePlan) collect(env *stmt.Env, r *stmt.Execution, a applier, params 
 			if action.rows == nil || of.N == 0 {
 				continue
 			}
-			rows, err := action.rows.buildRows(r.FnCtx, of)
+			rows, err := action.rows.buildRows(ex.FnCtx, of)
 			if err != nil {
 				return err
 			}

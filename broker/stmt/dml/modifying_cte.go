@@ -193,21 +193,21 @@ func (c *ctePlan) checkTarget(env *stmt.Env, t *schema.Table) error {
 	if env.Txn.Temps.Of(t) != nil {
 		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot combine a write to temporary table %s with other data-modifying statements", t.Name)
 	}
-	if t.Model() == schema.ModelTemporal && slices.ContainsFunc(c.parts, func(x *ctePart) bool { o := writtenTable(x.Prepared); return o != nil && o.ID == t.ID }) {
+	if t.Model() == schema.ModelTemporal && slices.ContainsFunc(c.parts, func(p *ctePart) bool { o := writtenTable(p.Prepared); return o != nil && o.ID == t.ID }) {
 		return sqlerr.Unsupported("writing twice to temporal table " + catalog.BaseName(t.Name) + " in one statement")
 	}
 	return nil
 }
 
 // relation returns the result of a separately executed CTE as a relation that later steps can read.
-func (x *ctePart) relation() *plan.Relation {
-	v := &plan.Virtual{Schema: partPrefix, Name: x.name, Scan: func(*fn.Context, []int) (*column.Batch, error) { return x.rows, nil }}
-	for _, c := range x.Columns {
+func (p *ctePart) relation() *plan.Relation {
+	v := &plan.Virtual{Schema: partPrefix, Name: p.name, Scan: func(*fn.Context, []int) (*column.Batch, error) { return p.rows, nil }}
+	for _, c := range p.Columns {
 		v.Cols = append(v.Cols, plan.OutCol{Name: c.Name, Type: c.Type})
 	}
 	r := &plan.Relation{Virtual: v}
-	if x.Columns == nil {
-		r.ReadErr = sqlerr.New(sqlerr.FeatureNotSupported, "WITH query %q does not have a RETURNING clause", x.name)
+	if p.Columns == nil {
+		r.ReadErr = sqlerr.New(sqlerr.FeatureNotSupported, "WITH query %q does not have a RETURNING clause", p.name)
 	}
 	return r
 }
@@ -222,52 +222,52 @@ func exposeCTEs(env *stmt.Env, c *ctePlan) (back func()) {
 
 func (c *ctePlan) relations() map[string]*plan.Relation {
 	parts := map[string]*plan.Relation{}
-	for i, x := range c.parts {
-		parts[partName(i)] = x.relation()
+	for i, p := range c.parts {
+		parts[partName(i)] = p.relation()
 	}
 	return parts
 }
 
 // Execute implements stmt.Statement.
-func (c *ctePlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, params []column.Value) error {
+func (c *ctePlan) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared, params []column.Value) error {
 	if err := env.Txn.CheckNoTimeTravel("a data-modifying statement in WITH"); err != nil {
 		return err
 	}
-	env.BeginWithRunner(ctx, r, p.Text(), false)
+	env.BeginWithRunner(ctx, ex, p.Text(), false)
 	if p.CatalogVersion != env.Txn.CatalogVersion() {
-		if err := env.Reprepare(r.Ctx, p); err != nil {
+		if err := env.Reprepare(ex.Ctx, p); err != nil {
 			return err
 		}
 	}
-	return env.Retry(r, p, maxConflictAttempts, func(w stmt.Statement) error {
-		return env.Txn.Atomically(r.Ctx, func() error { return w.(*ctePlan).once(env, r, params) })
+	return env.Retry(ex, p, maxConflictAttempts, func(w stmt.Statement) error {
+		return env.Txn.Atomically(ex.Ctx, func() error { return w.(*ctePlan).once(env, ex, params) })
 	})
 }
 
-func (c *ctePlan) once(env *stmt.Env, r *stmt.Execution, params []column.Value) error {
-	if err := env.Txn.FlushWrites(r.Ctx); err != nil {
+func (c *ctePlan) once(env *stmt.Env, ex *stmt.Execution, params []column.Value) error {
+	if err := env.Txn.FlushWrites(ex.Ctx); err != nil {
 		return err
 	}
 	defer env.Txn.PinStatementView()()
 	defer exposeCTEs(env, c)()
 	defer func() {
-		for _, x := range c.parts {
-			x.rows = nil
+		for _, p := range c.parts {
+			p.rows = nil
 		}
 	}()
-	r.Runner = env.OpenRunner(r, false)
-	for _, x := range c.parts {
-		r.Batches = nil
-		if err := x.run(env, r, params[:len(x.ParamTypes)]); err != nil {
+	ex.Runner = env.OpenRunner(ex, false)
+	for _, p := range c.parts {
+		ex.Batches = nil
+		if err := p.run(env, ex, params[:len(p.ParamTypes)]); err != nil {
 			return err
 		}
-		if x.name != "" && x.Columns != nil {
-			x.rows = &column.Batch{}
-			for _, c := range x.Columns {
-				x.rows.Cols = append(x.rows.Cols, column.New(c.Type, 0))
+		if p.name != "" && p.Columns != nil {
+			p.rows = &column.Batch{}
+			for _, c := range p.Columns {
+				p.rows.Cols = append(p.rows.Cols, column.New(c.Type, 0))
 			}
-			for _, b := range r.Batches {
-				x.rows.Extend(b)
+			for _, b := range ex.Batches {
+				p.rows.Extend(b)
 			}
 		}
 	}
@@ -278,21 +278,21 @@ func (c *ctePlan) once(env *stmt.Env, r *stmt.Execution, params []column.Value) 
 // statement in WITH.
 type mutation interface {
 	// once executes the statement without retrying it.
-	once(env *stmt.Env, r *stmt.Execution, params []column.Value) error
+	once(env *stmt.Env, ex *stmt.Execution, params []column.Value) error
 }
 
-// run executes one CTE or the main statement, and leaves its result in r.Batches.
-func (x *ctePart) run(env *stmt.Env, r *stmt.Execution, params []column.Value) error {
-	if x.IsWrite() {
-		return x.Statement.(mutation).once(env, r, params)
+// run executes one CTE or the main statement, and leaves its result in ex.Batches.
+func (p *ctePart) run(env *stmt.Env, ex *stmt.Execution, params []column.Value) error {
+	if p.IsWrite() {
+		return p.Statement.(mutation).once(env, ex, params)
 	}
-	r.Tag = "SELECT"
-	return env.ForEachBatch(r, x.Prepared, params, func(b *column.Batch) error {
+	ex.Tag = "SELECT"
+	return env.ForEachBatch(ex, p.Prepared, params, func(b *column.Batch) error {
 		// The memory stays reserved until the statement's result is closed.
-		if err := r.FnCtx.Memory.Reserve(2 * txn.BatchSize(b)); err != nil {
+		if err := ex.FnCtx.Memory.Reserve(2 * txn.BatchSize(b)); err != nil {
 			return err
 		}
-		r.Batches = append(r.Batches, b.CloneFlat())
+		ex.Batches = append(ex.Batches, b.CloneFlat())
 		return nil
 	})
 }

@@ -37,12 +37,12 @@ type onConflict struct {
 // and foreign keys, if there are any.
 type rejectDuplicates struct{}
 
-func (rejectDuplicates) begin(r *stmt.Execution, k *tableWriter) {
-	k.collectKeys(r, nil)
+func (rejectDuplicates) begin(ex *stmt.Execution, w *tableWriter) {
+	w.collectKeys(ex, nil)
 }
 
-func (rejectDuplicates) resolve(r *stmt.Execution, k *tableWriter, _ []column.Value) (int, error) {
-	return int(k.n), k.checkKeys(r)
+func (rejectDuplicates) resolve(ex *stmt.Execution, w *tableWriter, _ []column.Value) (int, error) {
+	return int(w.n), w.checkKeys(ex)
 }
 
 // excluded is the SQL name of the rows proposed for insertion.
@@ -166,28 +166,28 @@ func arbiters(t *schema.Table, c *pg.OnConflictClause) ([]schema.Unique, *schema
 	return nil, nil, sqlerr.New("42P10", "there is no unique or exclusion constraint matching the ON CONFLICT specification").At(loc)
 }
 
-func (c *onConflict) begin(r *stmt.Execution, k *tableWriter) {
-	k.keys, k.bufferOnly = constraint.NewKeyChecker(k.env, r, k.table, nil), true
+func (c *onConflict) begin(ex *stmt.Execution, w *tableWriter) {
+	w.keys, w.bufferOnly = constraint.NewKeyChecker(w.env, ex, w.table, nil), true
 }
 
-// resolve applies the conflict action to the rows that k has buffered. Rows with new keys are
+// resolve applies the conflict action to the rows that w has buffered. Rows with new keys are
 // inserted, and the others are skipped or update the stored rows.
-func (c *onConflict) resolve(r *stmt.Execution, k *tableWriter, params []column.Value) (int, error) {
-	env, rows, keys := k.env, k.rows, k.keys
-	k.rows, k.bufferOnly = nil, false
+func (c *onConflict) resolve(ex *stmt.Execution, w *tableWriter, params []column.Value) (int, error) {
+	env, rows, keys := w.env, w.rows, w.keys
+	w.rows, w.bufferOnly = nil, false
 	defer func() { keys.Release() }()
-	if k.keys = constraint.NewKeyChecker(env, r, k.table, nil); rows == nil {
+	if w.keys = constraint.NewKeyChecker(env, ex, w.table, nil); rows == nil {
 		return 0, nil
 	}
-	k.keys.Written = keys.Written
-	if k.refs = constraint.NewForeignKeyChecker(env, r, k.table, nil); k.refs != nil {
-		k.refs.Written = keys.Written
+	w.keys.Written = keys.Written
+	if w.refs = constraint.NewForeignKeyChecker(env, ex, w.table, nil); w.refs != nil {
+		w.refs.Written = keys.Written
 	}
 	if err := keys.CheckNotNull(); err != nil {
 		return 0, err
 	}
 	if one := c.implicit.latest(rows); one != rows {
-		again := constraint.NewKeyChecker(env, r, k.table, nil)
+		again := constraint.NewKeyChecker(env, ex, w.table, nil)
 		again.Written = keys.Written
 		keys.Release()
 		rows, keys = one, again
@@ -195,33 +195,33 @@ func (c *onConflict) resolve(r *stmt.Execution, k *tableWriter, params []column.
 			return 0, err
 		}
 	}
-	taken, duplicate, err := c.classify(env, r, keys)
+	taken, duplicate, err := c.classify(env, ex, keys)
 	if err != nil {
 		return 0, err
 	}
 	fresh := rows.Where(func(i int) bool { return !taken[i] && !duplicate[i] })
 	if fresh.N > 0 {
-		if err := k.add(fresh); err != nil {
+		if err := w.add(fresh); err != nil {
 			return 0, err
 		}
 	}
-	k.keys.Fresh = fresh.N
+	w.keys.Fresh = fresh.N
 	if c.update != nil {
-		if err := c.replace(env, r, k, params, rows.Where(func(i int) bool { return taken[i] })); err != nil {
+		if err := c.replace(env, ex, w, params, rows.Where(func(i int) bool { return taken[i] })); err != nil {
 			return 0, err
 		}
 	}
 	for _, u := range c.keys {
 		if c.update == nil || c.index == nil && !slices.ContainsFunc(u.Columns, func(name string) bool { return slices.Contains(c.update.set, name) }) {
-			k.keys.Checked = append(k.keys.Checked, u.Name)
+			w.keys.Checked = append(w.keys.Checked, u.Name)
 		}
 	}
-	return fresh.N, k.checkKeys(r)
+	return fresh.N, w.checkKeys(ex)
 }
 
 // classify reports for each row whether it conflicts with a stored row (taken) or with an earlier
 // row of the statement (duplicate).
-func (c *onConflict) classify(env *stmt.Env, r *stmt.Execution, keys *constraint.KeyChecker) (taken, duplicate []bool, err error) {
+func (c *onConflict) classify(env *stmt.Env, ex *stmt.Execution, keys *constraint.KeyChecker) (taken, duplicate []bool, err error) {
 	keys.Keys = slices.DeleteFunc(keys.Keys, func(key constraint.UniqueKey) bool {
 		return !slices.ContainsFunc(c.keys, func(u schema.Unique) bool { return u.Name == key.Name })
 	})
@@ -233,7 +233,7 @@ func (c *onConflict) classify(env *stmt.Env, r *stmt.Execution, keys *constraint
 		skipped = map[int]bool{}
 	}
 	for i := range keys.Keys {
-		err := keys.Find(env, r, &keys.Keys[i], nil, func(row int, segment []byte) error {
+		err := keys.Find(env, ex, &keys.Keys[i], nil, func(row int, segment []byte) error {
 			taken[row] = true
 			if skipped != nil && !strings.HasPrefix(string(segment), clusterstate.UncommittedSegment("")) {
 				skipped[row] = true
@@ -244,7 +244,7 @@ func (c *onConflict) classify(env *stmt.Env, r *stmt.Execution, keys *constraint
 			return nil, nil, err
 		}
 	}
-	if err := keys.RequireInSnapshot(env, r, skipped); err != nil {
+	if err := keys.RequireInSnapshot(env, ex, skipped); err != nil {
 		return nil, nil, err
 	}
 	if c.update != nil {
@@ -256,13 +256,13 @@ func (c *onConflict) classify(env *stmt.Env, r *stmt.Execution, keys *constraint
 }
 
 // replace runs DO UPDATE for the conflicting rows in others.
-func (c *onConflict) replace(env *stmt.Env, r *stmt.Execution, k *tableWriter, params []column.Value, others *column.Batch) error {
+func (c *onConflict) replace(env *stmt.Env, ex *stmt.Execution, w *tableWriter, params []column.Value, others *column.Batch) error {
 	if others.N == 0 {
 		return nil
 	}
 	c.excluded = others
 	defer func() { c.excluded = nil }()
-	if err := c.checkVisible(env, r, k.table); err != nil {
+	if err := c.checkVisible(env, ex, w.table); err != nil {
 		return err
 	}
 	frees := c.update.newFreed(env)
@@ -270,13 +270,13 @@ func (c *onConflict) replace(env *stmt.Env, r *stmt.Execution, k *tableWriter, p
 		// The update may change keys that foreign keys reference, so take a new snapshot. newFreed
 		// has just recorded the committed row count of each referencing table. The commit checks
 		// only later rows for references, so this statement must see all rows up to that count.
-		r.Runner = env.OpenRunner(r, false)
+		ex.Runner = env.OpenRunner(ex, false)
 	}
-	_, err := c.update.collect(r, strategyOf(k.table).newApplier(r, k), k, params, frees)
+	_, err := c.update.collect(ex, strategyOf(w.table).newApplier(ex, w), w, params, frees)
 	if err != nil {
 		return err
 	}
-	if k.more, err = frees.enforce(env, r, c.update, k); err == nil && frees != nil && len(frees.deferred) > 0 {
+	if w.more, err = frees.enforce(env, ex, c.update, w); err == nil && frees != nil && len(frees.deferred) > 0 {
 		err = sqlerr.New(sqlerr.FeatureNotSupported, "ON CONFLICT DO UPDATE cannot change a column that is referenced by a foreign key with an ON UPDATE action").WithHint("Use UPDATE instead.")
 	}
 	return err
@@ -285,14 +285,14 @@ func (c *onConflict) replace(env *stmt.Env, r *stmt.Execution, k *tableWriter, p
 // checkVisible returns a serialization failure if DO UPDATE would have to update a row that the
 // transaction's snapshot does not contain, or if the snapshot shows two rows for a key. The latter
 // happens when the transaction has inserted a key that another one deleted after the snapshot.
-func (c *onConflict) checkVisible(env *stmt.Env, r *stmt.Execution, t *schema.Table) error {
+func (c *onConflict) checkVisible(env *stmt.Env, ex *stmt.Execution, t *schema.Table) error {
 	if !env.Txn.ReadsSnapshot() {
 		return nil
 	}
 	if err := env.Txn.CheckNoSnapshot("INSERT … ON CONFLICT DO UPDATE"); err != nil {
 		return err
 	}
-	keys := constraint.NewKeyChecker(env, r, t, nil)
+	keys := constraint.NewKeyChecker(env, ex, t, nil)
 	defer keys.Release()
 	if err := keys.Add(c.excluded); err != nil {
 		return err
@@ -300,7 +300,7 @@ func (c *onConflict) checkVisible(env *stmt.Env, r *stmt.Execution, t *schema.Ta
 	at := slices.IndexFunc(keys.Keys, func(key constraint.UniqueKey) bool { return key.Name == c.keys[0].Name })
 	matches := make([]int, c.excluded.N)
 	count := func(row int, _ []byte) error { matches[row]++; return nil }
-	if err := keys.FindVisible(env, r, &keys.Keys[at], nil, count); err != nil {
+	if err := keys.FindVisible(env, ex, &keys.Keys[at], nil, count); err != nil {
 		return err
 	}
 	if slices.ContainsFunc(matches, func(n int) bool { return n != 1 }) {

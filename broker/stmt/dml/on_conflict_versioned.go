@@ -36,8 +36,8 @@ func conflictKeyOf(t *schema.Table) conflictKey {
 	return conflictKey{key: x.Key, from: x.ValidFrom, to: x.ValidTo}
 }
 
-func (x *conflictKey) has(column string) bool {
-	return slices.Contains(x.key, column) || column == x.from || column == x.to
+func (k *conflictKey) has(column string) bool {
+	return slices.Contains(k.key, column) || column == k.from || column == k.to
 }
 
 // conflictAction specifies how an insert into an append-only (temporal or upsert) table handles
@@ -104,11 +104,11 @@ func (ins *insertPlan) allExcluded(parsed *sql.Statement, set []*pg.Node) bool {
 	if err != nil {
 		return false
 	}
-	x := conflictKeyOf(ins.table)
+	k := conflictKeyOf(ins.table)
 	for i := range ins.table.Schema.Fields {
 		name := ins.table.Schema.Fields[i].Name
 		at := slices.Index(cols, i)
-		if at < 0 && x.has(name) {
+		if at < 0 && k.has(name) {
 			continue
 		}
 		if at < 0 {
@@ -125,9 +125,9 @@ func (ins *insertPlan) allExcluded(parsed *sql.Statement, set []*pg.Node) bool {
 // eachConflict joins rows to the stored versions that they overlap. f receives three columns: the
 // index in rows, and the start and end of the stored period, which is [0, 1) without valid time. If
 // same is true, only versions with equal values match. limit may be nil.
-func eachConflict(env *stmt.Env, r *stmt.Execution, t *schema.Table, rows *column.Batch, same bool, limit *pg.Node, f func(*column.Batch) error) error {
-	if r.Runner == nil {
-		r.Runner = env.OpenRunner(r, false)
+func eachConflict(env *stmt.Env, ex *stmt.Execution, t *schema.Table, rows *column.Batch, same bool, limit *pg.Node, f func(*column.Batch) error) error {
+	if ex.Runner == nil {
+		ex.Runner = env.OpenRunner(ex, false)
 	}
 	places := column.New(schema.Int64, rows.N)
 	for i := range rows.N {
@@ -135,7 +135,7 @@ func eachConflict(env *stmt.Env, r *stmt.Execution, t *schema.Table, rows *colum
 	}
 	all := &column.Batch{N: rows.N, Cols: append(slices.Clone(rows.Cols), places)}
 	var b sql.Builder
-	x, table, v := conflictKeyOf(t), b.Alias("table"), stmt.BatchRelation(&b, &all)
+	k, table, v := conflictKeyOf(t), b.Alias("table"), stmt.BatchRelation(&b, &all)
 	stored, given := func(name string) *pg.Node { return sql.Column(table, name) }, make([]*pg.Node, len(t.Schema.Fields))
 	for i := range given {
 		given[i] = stmt.AddColumn(&b, v, rows.Cols[i].Type)
@@ -145,28 +145,28 @@ func eachConflict(env *stmt.Env, r *stmt.Execution, t *schema.Table, rows *colum
 		From:    sql.From(env.TableRef(t, table), stmt.VirtualRef(v.Name)),
 		Limit:   limit,
 	}
-	switch from, to := t.Schema.Index(x.from), t.Schema.Index(x.to); {
-	case x.from == "":
+	switch from, to := t.Schema.Index(k.from), t.Schema.Index(k.to); {
+	case k.from == "":
 		sel.Columns[1], sel.Columns[2] = syntax.CastNode(sql.Int(0), schema.Int64), syntax.CastNode(sql.Int(1), schema.Int64)
-	case x.to == "":
-		sel.Where = []*pg.Node{sql.Equal(stored(x.from), given[from])}
+	case k.to == "":
+		sel.Where = []*pg.Node{sql.Equal(stored(k.from), given[from])}
 	default:
-		sel.Where = []*pg.Node{sql.Op(stored(x.from), "<", given[to]), sql.Op(stored(x.to), ">", given[from])}
+		sel.Where = []*pg.Node{sql.Op(stored(k.from), "<", given[to]), sql.Op(stored(k.to), ">", given[from])}
 	}
 	for i := range given {
 		switch field := t.Schema.Fields[i].Name; {
-		case slices.Contains(x.key, field):
+		case slices.Contains(k.key, field):
 			sel.Where = append(sel.Where, sql.Equal(stored(field), given[i]))
-		case same && !x.has(field) && !storedexpr.ComputedOnRead(t.Temporal(), &t.Schema.Fields[i]):
+		case same && !k.has(field) && !storedexpr.ComputedOnRead(t.Temporal(), &t.Schema.Fields[i]):
 			sel.Where = append(sel.Where, sql.NotDistinct(stored(field), given[i]))
 		}
 	}
 	parsed := syntax.Unguarded(b.Statement(sel.Node()))
-	q, err := env.PlanIn(r.Ctx, parsed, nil, true, stmt.WithVirtual(env.Catalog().In(env.Settings.SearchPath()), v))
+	q, err := env.PlanIn(ex.Ctx, parsed, nil, true, stmt.WithVirtual(env.Catalog().In(env.Settings.SearchPath()), v))
 	if err != nil {
 		return err
 	}
-	return env.ForEachBatch(r, &stmt.Prepared{Parsed: parsed, Query: q, Columns: q.Columns, CatalogVersion: env.Txn.CatalogVersion()}, nil, f)
+	return env.ForEachBatch(ex, &stmt.Prepared{Parsed: parsed, Query: q, Columns: q.Columns, CatalogVersion: env.Txn.CatalogVersion()}, nil, f)
 }
 
 // versionedConflict is the conflictHandler of an append-only (temporal or upsert) table. With
@@ -185,15 +185,15 @@ func (s versionedStrategy) prepareConflict(ctx context.Context, env *stmt.Env, p
 	if ins.action == noConflictAction {
 		return rejectDuplicates{}, nil
 	}
-	x, t, to, c := &versionedConflict{action: ins.action}, s.table, n.Relation, n.OnConflictClause
-	if x.action != doUpdate {
-		return x, nil
+	vc, t, to, c := &versionedConflict{action: ins.action}, s.table, n.Relation, n.OnConflictClause
+	if vc.action != doUpdate {
+		return vc, nil
 	}
 	if _, err := ResolveTarget(ctx, env, p, to, access.Update, c.TargetList); err != nil {
 		return nil, err
 	}
-	x.update = &updatePlan{verb: "UPDATE", table: t, extra: excludedRows(t, &x.excluded)}
-	values, err := x.update.assign(p.Parsed, c.TargetList)
+	vc.update = &updatePlan{verb: "UPDATE", table: t, extra: excludedRows(t, &vc.excluded)}
+	values, err := vc.update.assign(p.Parsed, c.TargetList)
 	if err != nil {
 		return nil, err
 	}
@@ -213,46 +213,46 @@ func (s versionedStrategy) prepareConflict(ctx context.Context, env *stmt.Env, p
 	}
 	sel := fromExcluded(append(where, c.WhereClause))
 	sel.FromClause = append(sel.FromClause, sql.From(to)...)
-	if err := x.update.plan(ctx, env, p, name, sel, values, p.ParamTypes); err != nil {
+	if err := vc.update.plan(ctx, env, p, name, sel, values, p.ParamTypes); err != nil {
 		return nil, err
 	}
-	for i, t := range x.update.query.ParamTypes {
+	for i, t := range vc.update.query.ParamTypes {
 		setParam(&p.ParamTypes, i+1, t)
 	}
-	return x, nil
+	return vc, nil
 }
 
-func (x *versionedConflict) begin(r *stmt.Execution, k *tableWriter) {
-	k.setBase()
-	if x.action == rejectOverlaps {
-		k.retained = emptyRows(k.table)
-		k.collectKeys(r, nil)
+func (vc *versionedConflict) begin(ex *stmt.Execution, w *tableWriter) {
+	w.setBase()
+	if vc.action == rejectOverlaps {
+		w.retained = emptyRows(w.table)
+		w.collectKeys(ex, nil)
 	} else {
 		// Buffer all rows until the conflict action runs. The KeyCollector checks no keys here; it
 		// only accounts for the rows' memory.
-		k.keys, k.bufferOnly = constraint.NewKeyCollector(k.table, r.FnCtx.Memory), true
+		w.keys, w.bufferOnly = constraint.NewKeyCollector(w.table, ex.FnCtx.Memory), true
 	}
 }
 
-func (x *versionedConflict) resolve(r *stmt.Execution, k *tableWriter, params []column.Value) (_ int, err error) {
-	if x.action == rejectOverlaps {
-		err = checkNoOverlap(k.env, r, k.table, k.retained)
+func (vc *versionedConflict) resolve(ex *stmt.Execution, w *tableWriter, params []column.Value) (_ int, err error) {
+	if vc.action == rejectOverlaps {
+		err = checkNoOverlap(w.env, ex, w.table, w.retained)
 	} else {
-		err = x.applyAction(k.env, r, k, params)
+		err = vc.applyAction(w.env, ex, w, params)
 	}
-	return int(k.n), err
+	return int(w.n), err
 }
 
-// applyAction decides which of the rows that k has buffered are written.
-func (x *versionedConflict) applyAction(env *stmt.Env, r *stmt.Execution, k *tableWriter, params []column.Value) error {
-	rows := k.rows
-	k.keys.Release()
-	k.rows, k.keys, k.bufferOnly = nil, nil, false
+// applyAction decides which of the rows that w has buffered are written.
+func (vc *versionedConflict) applyAction(env *stmt.Env, ex *stmt.Execution, w *tableWriter, params []column.Value) error {
+	rows := w.rows
+	w.keys.Release()
+	w.rows, w.keys, w.bufferOnly = nil, nil, false
 	if rows == nil {
 		return nil
 	}
 	overlaps := make([]spans, rows.N)
-	err := eachConflict(env, r, k.table, rows, x.action == skipUnchanged, nil, func(b *column.Batch) error {
+	err := eachConflict(env, ex, w.table, rows, vc.action == skipUnchanged, nil, func(b *column.Batch) error {
 		for i := range b.N {
 			overlaps[b.Cols[0].Value(i).I].add(b.Cols[1].Value(i).I, b.Cols[2].Value(i).I)
 		}
@@ -261,14 +261,14 @@ func (x *versionedConflict) applyAction(env *stmt.Env, r *stmt.Execution, k *tab
 	if err != nil {
 		return err
 	}
-	if x.action == doUpdate {
-		return x.write(r, k, rows, overlaps, params)
+	if vc.action == doUpdate {
+		return vc.write(ex, w, rows, overlaps, params)
 	}
-	earlier := newPeriodIndex(k.table, rows)
+	earlier := newPeriodIndex(w.table, rows)
 	fresh := rows.Where(func(i int) bool {
 		from, to := earlier.of(i)
 		out := len(overlaps[i]) > 0 || earlier.overlaps(i)
-		if x.action == skipUnchanged {
+		if vc.action == skipUnchanged {
 			out = overlaps[i].cover(from, to) && !earlier.overlaps(i)
 		}
 		if !out {
@@ -279,24 +279,24 @@ func (x *versionedConflict) applyAction(env *stmt.Env, r *stmt.Execution, k *tab
 	if fresh.N == 0 {
 		return nil
 	}
-	return k.add(fresh)
+	return w.add(fresh)
 }
 
 // write executes ON CONFLICT DO UPDATE. overlaps[i] lists the periods in which row i conflicts with
-// stored versions. For these periods, write appends the updated versions to k, and for all other
+// stored versions. For these periods, write appends the updated versions to w, and for all other
 // periods the new row.
-func (x *versionedConflict) write(r *stmt.Execution, k *tableWriter, rows *column.Batch, overlaps []spans, params []column.Value) error {
-	times := newPeriodIndex(k.table, rows)
+func (vc *versionedConflict) write(ex *stmt.Execution, w *tableWriter, rows *column.Batch, overlaps []spans, params []column.Value) error {
+	times := newPeriodIndex(w.table, rows)
 	for i := range rows.N {
 		if times.overlaps(i) {
 			return errUpdatedTwice
 		}
 		times.add(i)
 	}
-	x.excluded = rows.Where(func(i int) bool { return len(overlaps[i]) > 0 })
-	defer func() { x.excluded = nil }()
-	if x.excluded.N > 0 {
-		if _, err := x.update.collect(r, strategyOf(k.table).newApplier(r, k), k, params, nil); err != nil {
+	vc.excluded = rows.Where(func(i int) bool { return len(overlaps[i]) > 0 })
+	defer func() { vc.excluded = nil }()
+	if vc.excluded.N > 0 {
+		if _, err := vc.update.collect(ex, strategyOf(w.table).newApplier(ex, w), w, params, nil); err != nil {
 			return err
 		}
 	}
@@ -304,11 +304,11 @@ func (x *versionedConflict) write(r *stmt.Execution, k *tableWriter, rows *colum
 	for i := range rows.N {
 		from, to := times.of(i)
 		for _, gap := range overlaps[i].gaps(from, to) {
-			times.appendCut(k.table, rest, rows, i, gap)
+			times.appendCut(w.table, rest, rows, i, gap)
 		}
 	}
 	if rest.N == 0 {
 		return nil
 	}
-	return k.add(rest)
+	return w.add(rest)
 }

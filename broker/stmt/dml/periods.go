@@ -60,27 +60,27 @@ func normalizePeriods(ctx *fn.Context, t *schema.Table, rows *column.Batch) erro
 	return nil
 }
 
-// withSplitChecks calls apply, which adds the rows of k to the transaction. In a temporal table, a
+// withSplitChecks calls apply, which adds the rows of w to the transaction. In a temporal table, a
 // new row shortens or splits the valid-time period of any stored row that it partly overlaps, so
 // withSplitChecks then validates the generated columns and CHECK constraints of the remaining
 // pieces. This makes even a PUT, which otherwise reads nothing, depend on stored rows, so conflict
 // detection is enabled for it (see setBase).
-func (k *tableWriter) withSplitChecks(r *stmt.Execution, apply func() error) error {
-	checks, generated := constraint.SplitChecks(k.table), constraint.SplitColumns(k.table)
+func (w *tableWriter) withSplitChecks(ex *stmt.Execution, apply func() error) error {
+	checks, generated := constraint.SplitChecks(w.table), constraint.SplitColumns(w.table)
 	if len(checks)+len(generated) == 0 {
 		return apply()
 	}
-	if k.read == nil {
-		k.setBase()
+	if w.read == nil {
+		w.setBase()
 	}
-	return k.env.Txn.Atomically(r.Ctx, func() error {
+	return w.env.Txn.Atomically(ex.Ctx, func() error {
 		if err := apply(); err != nil {
 			return err
 		}
-		if err := constraint.CheckSplitColumns(k.env, r, k.table, generated, k.read.Keys()); err != nil || len(checks) == 0 {
+		if err := constraint.CheckSplitColumns(w.env, ex, w.table, generated, w.read.Keys()); err != nil || len(checks) == 0 {
 			return err
 		}
-		return constraint.CheckSplitRows(k.env, r, k.table, checks)
+		return constraint.CheckSplitRows(w.env, ex, w.table, checks)
 	})
 }
 
@@ -119,25 +119,25 @@ func nullToInfinity(v *column.Vector) *column.Vector {
 
 // checkNoOverlap rejects rows for a temporal table that overlap a stored version of their key, or
 // each other.
-func checkNoOverlap(env *stmt.Env, r *stmt.Execution, t *schema.Table, rows *column.Batch) error {
+func checkNoOverlap(env *stmt.Env, ex *stmt.Execution, t *schema.Table, rows *column.Batch) error {
 	if rows.N == 0 {
 		return nil
 	}
 	earlier := newPeriodIndex(t, rows)
-	taken := func(row int) error { return earlier.overlapError(r.FnCtx, t, row) }
+	taken := func(row int) error { return earlier.overlapError(ex.FnCtx, t, row) }
 	for i := range rows.N {
 		if earlier.overlaps(i) {
 			return taken(i)
 		}
 		earlier.add(i)
 	}
-	return eachConflict(env, r, t, rows, false, sql.Int(1), func(b *column.Batch) error { return taken(int(b.Cols[0].Value(0).I)) })
+	return eachConflict(env, ex, t, rows, false, sql.Int(1), func(b *column.Batch) error { return taken(int(b.Cols[0].Value(0).I)) })
 }
 
 // overlapError returns the error for a row that overlaps another version of its key.
-func (t *periodIndex) overlapError(ctx *fn.Context, table *schema.Table, row int) error {
-	key := constraint.DescribeKey(ctx, table.Temporal().Key, t.keys, row)
-	if t.from == nil {
+func (pi *periodIndex) overlapError(ctx *fn.Context, table *schema.Table, row int) error {
+	key := constraint.DescribeKey(ctx, table.Temporal().Key, pi.keys, row)
+	if pi.from == nil {
 		name := schema.PrimaryKeyName(table.Name)
 		return sqlerr.New(sqlerr.UniqueViolation, "duplicate key value violates unique constraint %q", name).
 			WithDetail("%s already exists.", key).On(constraint.ErrorFields(table, "", name))
@@ -145,16 +145,16 @@ func (t *periodIndex) overlapError(ctx *fn.Context, table *schema.Table, row int
 	_, name := schema.SplitSchema(table.Name)
 	e := sqlerr.New(sqlerr.PeriodTaken, "%s of table %q already has a value for that valid time", key, name).
 		WithHint("Use PUT INTO to replace the value. The previous value remains in the history.")
-	if t.to == nil {
-		return e.WithDetail("The row is valid from %s.", textio.FormatValue(ctx, t.from.Value(row)))
+	if pi.to == nil {
+		return e.WithDetail("The row is valid from %s.", textio.FormatValue(ctx, pi.from.Value(row)))
 	}
-	return e.WithDetail("The row is valid from %s to %s.", textio.FormatValue(ctx, t.from.Value(row)), textio.FormatValue(ctx, t.to.Value(row)))
+	return e.WithDetail("The row is valid from %s to %s.", textio.FormatValue(ctx, pi.from.Value(row)), textio.FormatValue(ctx, pi.to.Value(row)))
 }
 
 // addAll adds the rows of another batch, and returns false if one overlaps an earlier row.
-func (t *periodIndex) addAll(table *schema.Table, rows *column.Batch) bool {
+func (pi *periodIndex) addAll(table *schema.Table, rows *column.Batch) bool {
 	next := newPeriodIndex(table, rows)
-	next.added = t.added
+	next.added = pi.added
 	for i := range rows.N {
 		if next.overlaps(i) {
 			return false
@@ -218,53 +218,53 @@ type periodIndex struct {
 }
 
 func newPeriodIndex(t *schema.Table, rows *column.Batch) *periodIndex {
-	x := conflictKeyOf(t)
+	k := conflictKeyOf(t)
 	out := &periodIndex{added: map[string]*spans{}}
-	if x.from != "" {
-		out.from = rows.Cols[t.Schema.Index(x.from)]
+	if k.from != "" {
+		out.from = rows.Cols[t.Schema.Index(k.from)]
 	}
-	if x.to != "" {
-		out.to = rows.Cols[t.Schema.Index(x.to)]
+	if k.to != "" {
+		out.to = rows.Cols[t.Schema.Index(k.to)]
 	}
-	for _, name := range x.key {
+	for _, name := range k.key {
 		out.keys = append(out.keys, rows.Cols[t.Schema.Index(name)])
 	}
 	return out
 }
 
-func (t *periodIndex) of(row int) (from, to int64) {
-	if t.from == nil {
+func (pi *periodIndex) of(row int) (from, to int64) {
+	if pi.from == nil {
 		return 0, 1
 	}
-	if from = t.from.Value(row).I; t.to == nil {
+	if from = pi.from.Value(row).I; pi.to == nil {
 		return from, from + 1
 	}
-	return from, t.to.Value(row).I
+	return from, pi.to.Value(row).I
 }
 
 // overlaps reports whether a row with the same key and an overlapping period has already been
 // added.
-func (t *periodIndex) overlaps(row int) bool {
-	t.buf = rel.AppendRowKey(t.buf[:0], t.keys, row)
-	s := t.added[string(t.buf)]
-	from, to := t.of(row)
+func (pi *periodIndex) overlaps(row int) bool {
+	pi.buf = rel.AppendRowKey(pi.buf[:0], pi.keys, row)
+	s := pi.added[string(pi.buf)]
+	from, to := pi.of(row)
 	return s != nil && s.overlaps(from, to)
 }
 
-func (t *periodIndex) add(row int) {
-	t.buf = rel.AppendRowKey(t.buf[:0], t.keys, row)
-	s := t.added[string(t.buf)]
+func (pi *periodIndex) add(row int) {
+	pi.buf = rel.AppendRowKey(pi.buf[:0], pi.keys, row)
+	s := pi.added[string(pi.buf)]
 	if s == nil {
 		s = &spans{}
-		t.added[string(t.buf)] = s
+		pi.added[string(pi.buf)] = s
 	}
-	from, to := t.of(row)
+	from, to := pi.of(row)
 	s.add(from, to)
 }
 
 // appendCut appends a copy of a row to dst, with its valid-time period replaced by [part[0],
 // part[1]).
-func (t *periodIndex) appendCut(table *schema.Table, dst, rows *column.Batch, row int, part [2]int64) {
+func (pi *periodIndex) appendCut(table *schema.Table, dst, rows *column.Batch, row int, part [2]int64) {
 	by := conflictKeyOf(table)
 	for c, v := range rows.Cols {
 		switch table.Schema.Fields[c].Name {

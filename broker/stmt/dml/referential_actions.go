@@ -60,44 +60,44 @@ func (d *pendingDeletes) has(table uint32, segment []byte, row int64) bool {
 
 // selectReferencedKeys adds the columns that foreign keys reference to the query's output. name is
 // the table's alias.
-func (x *updatePlan) selectReferencedKeys(env *stmt.Env, name string, sel *pg.SelectStmt) {
-	if env.Txn.Temps.Of(x.table) != nil {
+func (up *updatePlan) selectReferencedKeys(env *stmt.Env, name string, sel *pg.SelectStmt) {
+	if env.Txn.Temps.Of(up.table) != nil {
 		return
 	}
-	for _, ref := range env.Catalog().Referring(x.table.Name) {
-		if x.verb == "UPDATE" && !slices.ContainsFunc(ref.Key.Keys, func(c string) bool { return slices.Contains(x.set, c) }) {
+	for _, ref := range env.Catalog().Referring(up.table.Name) {
+		if up.verb == "UPDATE" && !slices.ContainsFunc(ref.Key.Keys, func(c string) bool { return slices.Contains(up.set, c) }) {
 			continue
 		}
 		key := freedKey{Referrer: ref, from: len(sel.TargetList) + 2}
-		child, parent := ref.Table.Schema, x.table.Schema
+		child, parent := ref.Table.Schema, up.table.Schema
 		for i, c := range ref.Key.Keys {
 			sel.TargetList = append(sel.TargetList, syntax.ResTarget(syntax.InternalColumn(name, c)))
 			if f := &child.Fields[child.Index(ref.Key.Columns[i])]; constraint.IgnoresPadding(f.Type, parent.Fields[parent.Index(c)].Type) {
 				key.trimmed = append(key.trimmed, f.Name)
 			}
 		}
-		x.frees = append(x.frees, key)
+		up.frees = append(up.frees, key)
 	}
 }
 
 // checkMergeable rejects a MERGE action that would remove referenced keys.
-func (x *updatePlan) checkMergeable(env *stmt.Env) error {
-	if x.selectReferencedKeys(env, "", &pg.SelectStmt{}); len(x.frees) > 0 {
+func (up *updatePlan) checkMergeable(env *stmt.Env) error {
+	if up.selectReferencedKeys(env, "", &pg.SelectStmt{}); len(up.frees) > 0 {
 		return sqlerr.New(sqlerr.FeatureNotSupported, "MERGE cannot delete or update keys that are referenced by a foreign key").WithHint("Use DELETE or UPDATE instead.")
 	}
 	return nil
 }
 
 // newFreed returns a collector for one execution, or nil if no foreign key is affected.
-func (x *updatePlan) newFreed(env *stmt.Env) *freedKeys {
-	if len(x.frees) == 0 {
+func (up *updatePlan) newFreed(env *stmt.Env) *freedKeys {
+	if len(up.frees) == 0 {
 		return nil
 	}
-	f := &freedKeys{of: x.frees}
-	for _, key := range x.frees {
+	f := &freedKeys{of: up.frees}
+	for _, key := range up.frees {
 		rows := &column.Batch{}
 		for _, c := range key.Key.Keys {
-			rows.Cols = append(rows.Cols, column.New(x.table.Schema.Fields[x.table.Schema.Index(c)].Type, 0))
+			rows.Cols = append(rows.Cols, column.New(up.table.Schema.Fields[up.table.Schema.Index(c)].Type, 0))
 		}
 		next := &column.Batch{}
 		for _, v := range rows.Cols {
@@ -159,22 +159,22 @@ func (f *freedKeys) runDeferred() error {
 // enforce applies the referential action, such as CASCADE, for each removed key that is still
 // referenced, or fails if there is no action. It returns the key hashes that the commit validates.
 // w holds the statement's new rows, which may bring a removed key back.
-func (f *freedKeys) enforce(env *stmt.Env, r *stmt.Execution, x *updatePlan, w *tableWriter) (changes []txn.Change, err error) {
+func (f *freedKeys) enforce(env *stmt.Env, ex *stmt.Execution, up *updatePlan, w *tableWriter) (changes []txn.Change, err error) {
 	if f == nil {
 		return nil, nil
 	}
-	deleted := &pendingDeletes{x.table.ID, w.deleted, x.except}
+	deleted := &pendingDeletes{up.table.ID, w.deleted, up.except}
 	stay := map[string]struct{}{}
 	w.keys.EachEncoded(func(text []byte) { stay[string(text)] = struct{}{} })
 	for i := range f.of {
 		ref := &f.of[i]
-		values, err := constraint.DistinctKeys(r.FnCtx, f.rows[i].Cols, f.rows[i].N, x.table, ref.Key.Keys)
+		values, err := constraint.DistinctKeys(ex.FnCtx, f.rows[i].Cols, f.rows[i].N, up.table, ref.Key.Keys)
 		if err != nil {
 			return nil, err
 		}
-		action, prefix := x.action(ref), constraint.KeyPrefixOf(x.table, ref.Key.Keys)
+		action, prefix := up.action(ref), constraint.KeyPrefixOf(up.table, ref.Key.Keys)
 		ended := values.Where(func(k int) bool { _, stays := stay[prefix+values.Encoded[k]]; return !stays })
-		if x.verb != "UPDATE" || action == "" {
+		if up.verb != "UPDATE" || action == "" {
 			values = ended
 		} else {
 			// An ON UPDATE action such as CASCADE applies to every referenced key that changed,
@@ -185,37 +185,37 @@ func (f *freedKeys) enforce(env *stmt.Env, r *stmt.Execution, x *updatePlan, w *
 			continue
 		}
 		others := deleted
-		if x.verb == "UPDATE" && !slices.ContainsFunc(ref.Key.Columns, func(c string) bool { return slices.Contains(x.set, c) }) {
+		if up.verb == "UPDATE" && !slices.ContainsFunc(ref.Key.Columns, func(c string) bool { return slices.Contains(up.set, c) }) {
 			// The UPDATE does not change the foreign key's own columns. If the table references
 			// itself, the updated rows keep their references, so the search must not skip them as
 			// deleted.
-			others = x.except
+			others = up.except
 		}
-		found, err := findReferencedKey(env, r, ref, values, others)
+		found, err := findReferencedKey(env, ex, ref, values, others)
 		if err != nil {
 			return nil, err
 		}
 		referenced := found >= 0
-		if !referenced && action != "" && ref.Table.ID == x.table.ID {
+		if !referenced && action != "" && ref.Table.ID == up.table.ID {
 			// The action also applies to the statement's new rows, which the lookup cannot see.
-			if referenced, err = w.refs.ReferencesAny(r.FnCtx, ref.Key.Name, ended); err != nil {
+			if referenced, err = w.refs.ReferencesAny(ex.FnCtx, ref.Key.Name, ended); err != nil {
 				return nil, err
 			}
 		}
 		switch {
 		case !referenced:
 		case action == "":
-			return nil, f.stillReferencedError(r, x.table, ref, values, found)
-		case x.verb == "UPDATE":
+			return nil, f.stillReferencedError(ex, up.table, ref, values, found)
+		case up.verb == "UPDATE":
 			next := f.nextOf(i, values)
-			f.deferred = append(f.deferred, func() error { return runAction(env, r, ref, action, values, next, nil) })
+			f.deferred = append(f.deferred, func() error { return runAction(env, ex, ref, action, values, next, nil) })
 		case action == setDefault:
 			// Run SET DEFAULT after the DELETE, because the default value may reference a row that
 			// this statement deletes.
-			f.deferred = append(f.deferred, func() error { return runAction(env, r, ref, action, values, nil, nil) })
+			f.deferred = append(f.deferred, func() error { return runAction(env, ex, ref, action, values, nil, nil) })
 		default:
 			// Skip the rows of all enclosing statements, or a cycle of references would never end.
-			if err := runAction(env, r, ref, action, values, nil, deleted); err != nil {
+			if err := runAction(env, ex, ref, action, values, nil, deleted); err != nil {
 				return nil, err
 			}
 		}
@@ -239,17 +239,17 @@ func (f *freedKeys) changes(i, row int) bool {
 
 // findReferencedKey returns the index of a key that some row references, or -1. It ignores the rows
 // in deleted.
-func findReferencedKey(env *stmt.Env, r *stmt.Execution, ref *freedKey, values *constraint.KeyRows, deleted *pendingDeletes) (found int, err error) {
-	defer env.ReadLatest(r)()
-	if err := env.Txn.FlushWrites(r.Ctx); err != nil {
+func findReferencedKey(env *stmt.Env, ex *stmt.Execution, ref *freedKey, values *constraint.KeyRows, deleted *pendingDeletes) (found int, err error) {
+	defer env.ReadLatest(ex)()
+	if err := env.Txn.FlushWrites(ex.Ctx); err != nil {
 		return -1, err
 	}
-	cols, err := constraint.CastKeys(r.FnCtx, values.Cols, ref.Table, ref.Key.Columns)
+	cols, err := constraint.CastKeys(ex.FnCtx, values.Cols, ref.Table, ref.Key.Columns)
 	if err != nil {
 		return -1, err
 	}
 	found = -1
-	err = env.LookUpKeys(r, ref.Table, ref.Key.Columns, cols, values.N, func(segment []byte, row int64, place int) error {
+	err = env.LookUpKeys(ex, ref.Table, ref.Key.Columns, cols, values.N, func(segment []byte, row int64, place int) error {
 		if !deleted.has(ref.Table.ID, segment, row) {
 			found = place
 		}
@@ -258,10 +258,10 @@ func findReferencedKey(env *stmt.Env, r *stmt.Execution, ref *freedKey, values *
 	return found, err
 }
 
-func (f *freedKeys) stillReferencedError(r *stmt.Execution, t *schema.Table, ref *freedKey, values *constraint.KeyRows, at int) error {
+func (f *freedKeys) stillReferencedError(ex *stmt.Execution, t *schema.Table, ref *freedKey, values *constraint.KeyRows, at int) error {
 	other := catalog.BaseName(ref.Table.Name)
 	return sqlerr.New(constraint.ForeignKeyViolation, "update or delete on table %q violates foreign key constraint %q on table %q", catalog.BaseName(t.Name), ref.Key.Name, other).
-		WithDetail("%s is still referenced from table %q.", constraint.DescribeKey(r.FnCtx, ref.Key.Keys, values.Cols, at), other).On(constraint.ErrorFields(ref.Table, "", ref.Key.Name))
+		WithDetail("%s is still referenced from table %q.", constraint.DescribeKey(ex.FnCtx, ref.Key.Keys, values.Cols, at), other).On(constraint.ErrorFields(ref.Table, "", ref.Key.Name))
 }
 
 // Referential actions, as stored in a foreign key's definition. The empty string means that
@@ -272,8 +272,8 @@ const (
 )
 
 // action returns the ON DELETE or ON UPDATE action of a foreign key.
-func (x *updatePlan) action(ref *freedKey) string {
-	if x.verb == "DELETE" {
+func (up *updatePlan) action(ref *freedKey) string {
+	if up.verb == "DELETE" {
 		return ref.Key.OnDelete
 	}
 	return ref.Key.OnUpdate
@@ -281,8 +281,8 @@ func (x *updatePlan) action(ref *freedKey) string {
 
 // runAction executes a referential action as a nested UPDATE or DELETE. next are the new key
 // values, or nil if the keys are deleted. It skips the rows in deleted.
-func runAction(env *stmt.Env, r *stmt.Execution, ref *freedKey, action string, values *constraint.KeyRows, next []*column.Vector, deleted *pendingDeletes) error {
-	cols, err := constraint.CastKeys(r.FnCtx, values.Cols, ref.Table, ref.Key.Columns)
+func runAction(env *stmt.Env, ex *stmt.Execution, ref *freedKey, action string, values *constraint.KeyRows, next []*column.Vector, deleted *pendingDeletes) error {
+	cols, err := constraint.CastKeys(ex.FnCtx, values.Cols, ref.Table, ref.Key.Columns)
 	if err != nil {
 		return err
 	}
@@ -302,21 +302,21 @@ func runAction(env *stmt.Env, r *stmt.Execution, ref *freedKey, action string, v
 		set = append(set, sql.As(to, c))
 	}
 	query := sql.Select{From: sql.From(stmt.VirtualRef(v.Name)), Where: where}.Node()
-	x, verb := &updatePlan{extra: v, except: deleted}, "UPDATE"
+	up, verb := &updatePlan{extra: v, except: deleted}, "UPDATE"
 	if action == cascade && next == nil {
 		verb, set = "DELETE", nil
 	}
-	old := r.Runner
-	defer func() { r.Runner = old }()
+	old := ex.Runner
+	defer func() { ex.Runner = old }()
 	// Take a new snapshot. The commit looks for new references only in rows added after the counts
 	// in freedKeys.written were recorded, so the action must see all earlier rows.
-	r.Runner = env.OpenRunnerAt(r, false, "", nil)
+	ex.Runner = env.OpenRunnerAt(ex, false, "", nil)
 	own := &stmt.Prepared{Parsed: syntax.Unguarded(b.Statement(query)), CatalogVersion: env.Txn.CatalogVersion()}
-	if err := x.prepare(r.Ctx, env, own, updateClauses{verb, env.TableRef(ref.Table, table), query.GetSelectStmt(), set, nil}); err != nil {
+	if err := up.prepare(ex.Ctx, env, own, updateClauses{verb, env.TableRef(ref.Table, table), query.GetSelectStmt(), set, nil}); err != nil {
 		return err
 	}
-	err = x.once(env, r, nil)
-	if o, ok := env.Catalog().Protected(catalog.OID(ref.Table.ID)); ok && !env.Authz.Rights().ReadsAll(o) {
+	err = up.once(env, ex, nil)
+	if o, ok := env.Catalog().Protected(catalog.OID(ref.Table.ID)); ok && !env.Authz.Privileges().ReadsAll(o) {
 		stmt.RedactRow(err)
 	}
 	return err
@@ -324,6 +324,6 @@ func runAction(env *stmt.Env, r *stmt.Execution, ref *freedKey, action string, v
 
 // hasActions reports whether the statement can trigger referential actions, which must commit with
 // it.
-func (x *updatePlan) hasActions() bool {
-	return slices.ContainsFunc(x.frees, func(f freedKey) bool { return x.action(&f) != "" })
+func (up *updatePlan) hasActions() bool {
+	return slices.ContainsFunc(up.frees, func(f freedKey) bool { return up.action(&f) != "" })
 }

@@ -64,7 +64,7 @@ func prepareReturning(ctx context.Context, env *stmt.Env, p *stmt.Prepared, t *s
 // compute evaluates RETURNING. fresh is the number of leading rows that were inserted; the
 // remaining rows were updated by ON CONFLICT. Clients distinguish the two by xmax, which is 0 only
 // for inserted rows.
-func (ret *returning) compute(env *stmt.Env, r *stmt.Execution, rows *column.Batch, fresh int, params []column.Value) ([]*column.Batch, error) {
+func (ret *returning) compute(env *stmt.Env, ex *stmt.Execution, rows *column.Batch, fresh int, params []column.Value) ([]*column.Batch, error) {
 	xmax := &column.Vector{Type: schema.Type{ID: schema.TypeXID}, N: rows.N, Int64s: make([]int64, rows.N)}
 	for i := fresh; i < rows.N; i++ {
 		xmax.Int64s[i] = 2
@@ -72,7 +72,7 @@ func (ret *returning) compute(env *stmt.Env, r *stmt.Execution, rows *column.Bat
 	ret.rows = &column.Batch{N: rows.N, Cols: append(slices.Clip(rows.Cols), xmax)}
 	defer func() { ret.rows = nil }()
 	var all []*column.Batch
-	err := env.ForEachBatch(r, ret.query, params[:len(ret.query.ParamTypes)], func(b *column.Batch) error {
+	err := env.ForEachBatch(ex, ret.query, params[:len(ret.query.ParamTypes)], func(b *column.Batch) error {
 		all = append(all, b.CloneFlat())
 		return nil
 	})

@@ -31,8 +31,8 @@ type strategy interface {
 	tombstone() (values []*pg.Node, op schema.Op, err error)
 	// prepareConflict plans what an INSERT does with rows whose key is already stored.
 	prepareConflict(ctx context.Context, env *stmt.Env, p *stmt.Prepared, ins *insertPlan, n *pg.InsertStmt) (conflictHandler, error)
-	// newApplier returns the applier for one attempt of a statement that writes to k.
-	newApplier(r *stmt.Execution, k *tableWriter) applier
+	// newApplier returns the applier for one attempt of a statement that writes to w.
+	newApplier(ex *stmt.Execution, w *tableWriter) applier
 }
 
 // applier applies the changes of one attempt of a statement. The caller calls begin, passes the
@@ -43,8 +43,8 @@ type applier interface {
 	// reads the table. set lists the columns that an UPDATE changes.
 	begin(verb string, set []string)
 	// retire handles the old rows that the query of an UPDATE or DELETE has found, for example by
-	// marking them as deleted. It returns the rows that x must change.
-	retire(x *updatePlan, found *column.Batch) *column.Batch
+	// marking them as deleted. It returns the rows that up must change.
+	retire(up *updatePlan, found *column.Batch) *column.Batch
 	// retireMatched handles the old rows that a MERGE updates or deletes, as retire does for
 	// UPDATE. clause holds the 1-based number of each row's WHEN clause, or 0. If a target row is
 	// changed twice, either retireMatched or writeMerged returns errMergedTwice.
@@ -60,11 +60,11 @@ type applier interface {
 
 // conflictHandler deals with inserted rows whose key is already stored.
 type conflictHandler interface {
-	// begin sets up k before it receives rows.
-	begin(r *stmt.Execution, k *tableWriter)
+	// begin sets up w before it receives rows.
+	begin(ex *stmt.Execution, w *tableWriter)
 	// resolve rejects, skips or applies the conflicting rows. It returns the number of rows, at the
-	// start of k, that RETURNING must report as inserted rather than updated.
-	resolve(r *stmt.Execution, k *tableWriter, params []column.Value) (inserted int, err error)
+	// start of w, that RETURNING must report as inserted rather than updated.
+	resolve(ex *stmt.Execution, w *tableWriter, params []column.Value) (inserted int, err error)
 }
 
 func strategyOf(t *schema.Table) strategy {

@@ -49,32 +49,32 @@ func (s bitmapStrategy) prepareConflict(ctx context.Context, env *stmt.Env, p *s
 	return prepareConflict(ctx, env, p, s.table, n.Relation, n.OnConflictClause, nil)
 }
 
-func (bitmapStrategy) newApplier(r *stmt.Execution, k *tableWriter) applier {
-	k.deleted = &txn.RowSet{}
-	return bitmapApplier{r, k}
+func (bitmapStrategy) newApplier(ex *stmt.Execution, w *tableWriter) applier {
+	w.deleted = &txn.RowSet{}
+	return bitmapApplier{ex, w}
 }
 
-// bitmapApplier collects the positions of old rows in k.deleted.
+// bitmapApplier collects the positions of old rows in w.deleted.
 type bitmapApplier struct {
-	r *stmt.Execution
-	k *tableWriter
+	ex *stmt.Execution
+	w  *tableWriter
 }
 
 func (a bitmapApplier) begin(verb string, set []string) {
 	if verb != "DELETE" {
-		a.k.collectKeys(a.r, set)
+		a.w.collectKeys(a.ex, set)
 	}
 }
 
-func (a bitmapApplier) retire(x *updatePlan, b *column.Batch) *column.Batch {
-	if x.except != nil {
-		b = b.Where(func(i int) bool { return !x.except.has(x.table.ID, b.Cols[0].Value(i).B, b.Cols[1].Value(i).I) })
+func (a bitmapApplier) retire(up *updatePlan, b *column.Batch) *column.Batch {
+	if up.except != nil {
+		b = b.Where(func(i int) bool { return !up.except.has(up.table.ID, b.Cols[0].Value(i).B, b.Cols[1].Value(i).I) })
 	}
-	b = a.k.env.Txn.View.ClaimRows(x.table, b)
-	if x.transform != nil {
-		b = x.transform(b)
+	b = a.w.env.Txn.View.ClaimRows(up.table, b)
+	if up.transform != nil {
+		b = up.transform(b)
 	}
-	return a.k.deleted.Add(b)
+	return a.w.deleted.Add(b)
 }
 
 func (a bitmapApplier) retireMatched(m *mergePlan, b *column.Batch, clause []int) error {
@@ -82,15 +82,15 @@ func (a bitmapApplier) retireMatched(m *mergePlan, b *column.Batch, clause []int
 		if c == 0 || !m.clauses[c-1].old {
 			continue
 		}
-		if !a.k.deleted.AddRow(b.Cols[0].Value(i).B, b.Cols[1].Value(i).I) {
+		if !a.w.deleted.AddRow(b.Cols[0].Value(i).B, b.Cols[1].Value(i).I) {
 			return errMergedTwice
 		}
-		a.k.deleted.N++
+		a.w.deleted.N++
 	}
 	return nil
 }
 
-func (a bitmapApplier) writeMerged(_ mergeClause, rows *column.Batch) error { return a.k.add(rows) }
-func (a bitmapApplier) validate() error                                     { return a.k.checkKeys(a.r) }
-func (a bitmapApplier) commit() error                                       { return a.k.finish() }
-func (a bitmapApplier) close()                                              { a.k.close() }
+func (a bitmapApplier) writeMerged(_ mergeClause, rows *column.Batch) error { return a.w.add(rows) }
+func (a bitmapApplier) validate() error                                     { return a.w.checkKeys(a.ex) }
+func (a bitmapApplier) commit() error                                       { return a.w.finish() }
+func (a bitmapApplier) close()                                              { a.w.close() }

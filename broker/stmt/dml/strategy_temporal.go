@@ -40,13 +40,13 @@ func (s temporalStrategy) assignments(parsed *sql.Statement, set []*pg.Node) ([]
 
 // clip rewrites values, the expressions of the new versions, so that their valid time is limited to
 // the FOR PORTION OF period. name is the table's alias.
-func (x *updatePlan) clip(period *sql.TimeClause, name string, values []*pg.Node) {
-	valid := x.table.Temporal()
-	values[x.table.Schema.Index(valid.ValidFrom)] = sql.Greatest(syntax.InternalColumn(name, valid.ValidFrom), period.From.Node)
+func (up *updatePlan) clip(period *sql.TimeClause, name string, values []*pg.Node) {
+	valid := up.table.Temporal()
+	values[up.table.Schema.Index(valid.ValidFrom)] = sql.Greatest(syntax.InternalColumn(name, valid.ValidFrom), period.From.Node)
 	if !valid.Forward {
-		values[x.table.Schema.Index(valid.ValidTo)] = sql.Least(syntax.InternalColumn(name, valid.ValidTo), period.To.Node)
-	} else if x.op == schema.OpDelete {
-		x.op = schema.OpClose
+		values[up.table.Schema.Index(valid.ValidTo)] = sql.Least(syntax.InternalColumn(name, valid.ValidTo), period.To.Node)
+	} else if up.op == schema.OpDelete {
+		up.op = schema.OpClose
 	}
 }
 
@@ -54,37 +54,37 @@ func (x *updatePlan) clip(period *sql.TimeClause, name string, values []*pg.Node
 // Only a FORWARD temporal table needs them: its rows have no explicit end and stay valid until the
 // next version of their key, so the change would otherwise outlast the period. found is the query
 // that selects the rows to update or delete.
-func (x *updatePlan) planResumed(ctx context.Context, env *stmt.Env, p *stmt.Prepared, period *sql.TimeClause, name string, found *pg.SelectStmt) (err error) {
-	valid := x.table.Temporal()
+func (up *updatePlan) planResumed(ctx context.Context, env *stmt.Env, p *stmt.Prepared, period *sql.TimeClause, name string, found *pg.SelectStmt) (err error) {
+	valid := up.table.Temporal()
 	if !valid.Forward {
 		return nil
 	}
 	sel := &pg.SelectStmt{WithClause: found.WithClause, FromClause: found.FromClause}
 	sel.WhereClause = sql.And(found.WhereClause, sql.Op(syntax.InternalColumn(name, "_valid_to"), ">", period.To.Node))
-	values, types := make([]*pg.Node, len(x.table.Schema.Fields)), slices.Clone(p.ParamTypes)
-	values[x.table.Schema.Index(valid.ValidFrom)] = period.To.Node
-	x.resumed = selectRow(x.table, name, sel, values)
-	x.resumed.placeOutputs(sel, 0, &types)
-	if x.resumed.rules, err = constraint.RulesOf(ctx, env, x.table); err != nil {
+	values, types := make([]*pg.Node, len(up.table.Schema.Fields)), slices.Clone(p.ParamTypes)
+	values[up.table.Schema.Index(valid.ValidFrom)] = period.To.Node
+	up.resumed = selectRow(up.table, name, sel, values)
+	up.resumed.placeOutputs(sel, 0, &types)
+	if up.resumed.rules, err = constraint.RulesOf(ctx, env, up.table); err != nil {
 		return err
 	}
-	x.resumed.query, err = planSource(ctx, env, p, sel, types, nil, x.resumed)
+	up.resumed.query, err = planSource(ctx, env, p, sel, types, nil, up.resumed)
 	return err
 }
 
 // writeResumed appends the rows that restore the old values at the end of the FOR PORTION OF period
-// (see planResumed). They follow the rows that k has already received.
-func (x *updatePlan) writeResumed(r *stmt.Execution, k *tableWriter, params []column.Value) error {
-	// Flush before changing k.op, because all rows of a block have the same operation.
-	if err := k.flush(); err != nil {
+// (see planResumed). They follow the rows that w has already received.
+func (up *updatePlan) writeResumed(ex *stmt.Execution, w *tableWriter, params []column.Value) error {
+	// Flush before changing w.op, because all rows of a block have the same operation.
+	if err := w.flush(); err != nil {
 		return err
 	}
-	k.op, k.retained = schema.OpPut, nil
-	return x.forEachTarget(k.env, r, x.resumed.query, x.resumed, params, func(b *column.Batch) error {
-		out, err := x.resumed.buildRows(r.FnCtx, b)
+	w.op, w.retained = schema.OpPut, nil
+	return up.forEachTarget(w.env, ex, up.resumed.query, up.resumed, params, func(b *column.Batch) error {
+		out, err := up.resumed.buildRows(ex.FnCtx, b)
 		if err != nil {
 			return err
 		}
-		return k.add(out)
+		return w.add(out)
 	})
 }

@@ -42,15 +42,15 @@ func (s versionedStrategy) assign(parsed *sql.Statement, set, values []*pg.Node,
 	return values, nil
 }
 
-func (versionedStrategy) newApplier(r *stmt.Execution, k *tableWriter) applier {
-	return &versionApplier{r: r, k: k}
+func (versionedStrategy) newApplier(ex *stmt.Execution, w *tableWriter) applier {
+	return &versionApplier{ex: ex, w: w}
 }
 
 // versionApplier is the applier for append-only tables. It never removes old rows, because
 // appending a new version is enough to supersede them.
 type versionApplier struct {
-	r *stmt.Execution
-	k *tableWriter
+	ex *stmt.Execution
+	w  *tableWriter
 
 	// The remaining fields are nil except in MERGE.
 
@@ -65,16 +65,16 @@ type versionApplier struct {
 // SQL writes count as conflicts. Against a row from the stream, the row with the greater comparison
 // values simply wins.
 func (a *versionApplier) begin(verb string, _ []string) {
-	k, t := a.k, a.k.table
-	if k.setBase(); k.read == nil {
-		k.keysUnchecked = true
-		k.keys = constraint.NewKeyCollector(t, a.r.FnCtx.Memory)
-		k.keys.Written = k.env.Txn.Writer.Written(t.ID)
-		k.keys.AddKey(schema.Unique{Name: schema.PrimaryKeyName(t.Name), Columns: t.Schema.PrimaryKey})
+	w, t := a.w, a.w.table
+	if w.setBase(); w.read == nil {
+		w.keysUnchecked = true
+		w.keys = constraint.NewKeyCollector(t, a.ex.FnCtx.Memory)
+		w.keys.Written = w.env.Txn.Writer.Written(t.ID)
+		w.keys.AddKey(schema.Unique{Name: schema.PrimaryKeyName(t.Name), Columns: t.Schema.PrimaryKey})
 	}
 	if verb == "MERGE" {
-		a.deletes, a.matched, a.inserted = newTableWriter(k.ctx, k.env, t), newPeriodIndex(t, emptyRows(t)), emptyRows(t)
-		a.deletes.op, a.deletes.read = schema.OpDelete, k.read
+		a.deletes, a.matched, a.inserted = newTableWriter(w.ctx, w.env, t), newPeriodIndex(t, emptyRows(t)), emptyRows(t)
+		a.deletes.op, a.deletes.read = schema.OpDelete, w.read
 	}
 }
 
@@ -86,49 +86,49 @@ func (a *versionApplier) writeMerged(c mergeClause, rows *column.Batch) (err err
 	case !c.old:
 		// Privacy transforms such as hashing are applied first, because the overlap check
 		// compares the keys with stored, already transformed keys.
-		if rows, err = a.k.applyPrivacy(rows); err != nil {
+		if rows, err = a.w.applyPrivacy(rows); err != nil {
 			return err
 		}
 		a.inserted.Extend(rows)
-	case !a.matched.addAll(a.k.table, rows):
+	case !a.matched.addAll(a.w.table, rows):
 		return errMergedTwice
 	case c.op == schema.OpDelete:
 		return a.deletes.add(rows)
 	}
-	return a.k.add(rows)
+	return a.w.add(rows)
 }
 
 func (a *versionApplier) validate() error {
-	if a.inserted == nil || a.k.read == nil {
+	if a.inserted == nil || a.w.read == nil {
 		return nil
 	}
-	return checkNoOverlap(a.k.env, a.r, a.k.table, a.inserted)
+	return checkNoOverlap(a.w.env, a.ex, a.w.table, a.inserted)
 }
 
 // writers returns the table writers in the order of their rows in the commit.
 func (a *versionApplier) writers() []*tableWriter {
 	if a.deletes == nil {
-		return []*tableWriter{a.k}
+		return []*tableWriter{a.w}
 	}
-	return []*tableWriter{a.deletes, a.k}
+	return []*tableWriter{a.deletes, a.w}
 }
 
 func (a *versionApplier) commit() error {
 	var changes []txn.Change
-	for _, k := range a.writers() {
-		if err := k.flush(); err != nil {
+	for _, w := range a.writers() {
+		if err := w.flush(); err != nil {
 			return err
 		}
-		changes = append(changes, k.takeChanges()...)
+		changes = append(changes, w.takeChanges()...)
 	}
 	if len(changes) == 0 {
 		return nil
 	}
-	return a.k.withSplitChecks(a.r, func() error { return a.k.env.Txn.Apply(a.r.Ctx, changes...) })
+	return a.w.withSplitChecks(a.ex, func() error { return a.w.env.Txn.Apply(a.ex.Ctx, changes...) })
 }
 
 func (a *versionApplier) close() {
-	for _, k := range a.writers() {
-		k.close()
+	for _, w := range a.writers() {
+		w.close()
 	}
 }

@@ -69,14 +69,14 @@ type stagedBlock struct {
 }
 
 func newTableWriter(ctx context.Context, env *stmt.Env, t *schema.Table) *tableWriter {
-	k := &tableWriter{env: env, ctx: ctx, table: t}
+	w := &tableWriter{env: env, ctx: ctx, table: t}
 	if x := env.Txn.Temps.Of(t); x != nil {
 		// Write to a copy of the temporary table, so that the new rows stay invisible until finish
 		// is called.
 		own := *x
-		k.temp = &own
+		w.temp = &own
 	}
-	return k
+	return w
 }
 
 // emptyRows returns a batch with the columns of a table.
@@ -90,93 +90,93 @@ func emptyRows(t *schema.Table) *column.Batch {
 
 // add copies the rows of b into the current block, and sends the block when it is full. b must
 // contain all of the table's columns.
-func (k *tableWriter) add(b *column.Batch) error {
-	b, err := k.applyPrivacy(b)
+func (w *tableWriter) add(b *column.Batch) error {
+	b, err := w.applyPrivacy(b)
 	if err != nil {
 		return err
 	}
-	if k.rows == nil {
-		k.rows = &column.Batch{Cols: make([]*column.Vector, len(b.Cols))}
-		for i := range k.rows.Cols {
-			k.rows.Cols[i] = VectorFor(k.spare, i, k.table.Schema.Fields[i].Type, 0)
+	if w.rows == nil {
+		w.rows = &column.Batch{Cols: make([]*column.Vector, len(b.Cols))}
+		for i := range w.rows.Cols {
+			w.rows.Cols[i] = VectorFor(w.spare, i, w.table.Schema.Fields[i].Type, 0)
 		}
-		k.spare = nil
+		w.spare = nil
 	}
-	k.rows.Extend(b)
-	k.read.AddRows(b)
+	w.rows.Extend(b)
+	w.read.AddRows(b)
 	// If the keys are needed only for conflict detection and not for a uniqueness check, stop
 	// collecting them above MaxListedKeys, because a commit with more keys does not list them.
-	if k.keys != nil && !(k.keysUnchecked && k.keys.Len() > txn.MaxListedKeys) {
-		if err := k.keys.Add(b); err != nil {
+	if w.keys != nil && !(w.keysUnchecked && w.keys.Len() > txn.MaxListedKeys) {
+		if err := w.keys.Add(b); err != nil {
 			return err
 		}
 	}
-	if k.refs != nil {
-		if err := k.refs.Add(b); err != nil {
+	if w.refs != nil {
+		if err := w.refs.Add(b); err != nil {
 			return err
 		}
 	}
-	if k.bufferOnly {
+	if w.bufferOnly {
 		// Reserve twice the size: once for the buffered rows, and once for the copies that ON
 		// CONFLICT makes.
-		return k.keys.Reserve(2 * txn.BatchSize(b))
+		return w.keys.Reserve(2 * txn.BatchSize(b))
 	}
-	if k.retained != nil {
-		k.retained.Extend(b)
+	if w.retained != nil {
+		w.retained.Extend(b)
 	}
-	k.n += int64(b.N)
-	if k.rows.N < txn.BlockRows && txn.BatchSize(k.rows) < txn.BlockBytes {
+	w.n += int64(b.N)
+	if w.rows.N < txn.BlockRows && txn.BatchSize(w.rows) < txn.BlockBytes {
 		return nil
 	}
-	return k.stage()
+	return w.stage()
 }
 
 // applyPrivacy transforms rows according to the table's privacyConfigs. Key checks and RETURNING
 // see the transformed values.
-func (k *tableWriter) applyPrivacy(b *column.Batch) (_ *column.Batch, err error) {
-	if k.privacyColumns == nil {
-		if k.privacyColumns, err = privacy.Columns(k.table.Config, k.table.Schema); err != nil {
+func (w *tableWriter) applyPrivacy(b *column.Batch) (_ *column.Batch, err error) {
+	if w.privacyColumns == nil {
+		if w.privacyColumns, err = privacy.Columns(w.table.Config, w.table.Schema); err != nil {
 			return nil, sqlerr.New(sqlerr.ObjectNotInState, "%w", err).WithHint("Brokers need access to the encryption keys of the tables that are written with SQL.")
 		}
 	}
-	if len(k.privacyColumns) > 0 {
+	if len(w.privacyColumns) > 0 {
 		b = &column.Batch{N: b.N, Cols: slices.Clone(b.Cols)}
 	}
-	for _, c := range k.privacyColumns {
+	for _, c := range w.privacyColumns {
 		if from := b.Cols[c.Index]; c.Treats() {
 			b.Cols[c.Index] = &column.Vector{}
 			c.Treat(b.Cols[c.Index], from)
 		}
 	}
-	return b, k.check(b)
+	return b, w.check(b)
 }
 
 // check rejects values that segments cannot store, before the rows are batched with those of other
 // statements.
-func (k *tableWriter) check(b *column.Batch) error {
+func (w *tableWriter) check(b *column.Batch) error {
 	for i, v := range b.Cols {
-		if k.temp == nil && (v.Wide() || v.Kind() == schema.KindList && v.Elems.Wide()) {
-			return sqlerr.Unsupported("storing a numeric of more than 38 digits").WithDetail("The value is in column %q.", k.table.Schema.Fields[i].Name)
+		if w.temp == nil && (v.Wide() || v.Kind() == schema.KindList && v.Elems.Wide()) {
+			return sqlerr.Unsupported("storing a numeric of more than 38 digits").WithDetail("The value is in column %q.", w.table.Schema.Fields[i].Name)
 		}
 	}
 	return nil
 }
 
 // addOwned is like add, but takes ownership of b to avoid a copy.
-func (k *tableWriter) addOwned(b *column.Batch) error {
-	if k.temp != nil || k.rows != nil || k.keys != nil || k.refs != nil || k.retained != nil || k.read != nil {
-		err := k.add(b)
-		k.spare = b
+func (w *tableWriter) addOwned(b *column.Batch) error {
+	if w.temp != nil || w.rows != nil || w.keys != nil || w.refs != nil || w.retained != nil || w.read != nil {
+		err := w.add(b)
+		w.spare = b
 		return err
 	}
-	b, err := k.applyPrivacy(b)
+	b, err := w.applyPrivacy(b)
 	if err != nil {
 		return err
 	}
-	k.rows = b
-	k.n += int64(b.N)
+	w.rows = b
+	w.n += int64(b.N)
 	if b.N >= txn.MaxBufferedRows || txn.BatchSize(b) >= txn.BlockBytes {
-		return k.stage()
+		return w.stage()
 	}
 	for i, v := range b.Cols { // flatten the vectors, so that more rows can be appended
 		b.Cols[i] = v.Flatten()
@@ -185,17 +185,17 @@ func (k *tableWriter) addOwned(b *column.Batch) error {
 }
 
 // addBorrowed is like add for immutable rows. It stages a large batch without copying it.
-func (k *tableWriter) addBorrowed(b *column.Batch) error {
-	if b.N < txn.MaxBufferedRows || k.temp != nil || k.rows != nil || k.keys != nil || k.refs != nil || k.retained != nil || k.read != nil {
-		return k.add(b)
+func (w *tableWriter) addBorrowed(b *column.Batch) error {
+	if b.N < txn.MaxBufferedRows || w.temp != nil || w.rows != nil || w.keys != nil || w.refs != nil || w.retained != nil || w.read != nil {
+		return w.add(b)
 	}
-	b, err := k.applyPrivacy(b)
+	b, err := w.applyPrivacy(b)
 	if err != nil {
 		return err
 	}
-	k.rows, k.borrowed = b, true
-	k.n += int64(b.N)
-	return k.stage()
+	w.rows, w.borrowed = b, true
+	w.n += int64(b.N)
+	return w.stage()
 }
 
 // VectorFor returns an empty vector, reusing column i of spare if possible. spare may be nil.
@@ -209,172 +209,172 @@ func VectorFor(spare *column.Batch, i int, t schema.Type, capacity int) *column.
 }
 
 // stage waits for the previous block, and starts to send the current one to the servers.
-func (k *tableWriter) stage() error {
-	if err := k.awaitStaged(); err != nil || k.rows == nil || k.rows.N == 0 {
+func (w *tableWriter) stage() error {
+	if err := w.awaitStaged(); err != nil || w.rows == nil || w.rows.N == 0 {
 		return err
 	}
-	rows, spare := k.rows, k.rows
-	if k.borrowed {
+	rows, spare := w.rows, w.rows
+	if w.borrowed {
 		spare = nil
 	}
-	k.rows, k.borrowed = nil, false
-	if k.temp != nil {
-		return k.env.Txn.Temps.Add(k.env.Spill, k.temp, rows)
+	w.rows, w.borrowed = nil, false
+	if w.temp != nil {
+		return w.env.Txn.Temps.Add(w.env.Spill, w.temp, rows)
 	}
-	if k.op != schema.OpPut {
-		rows.Cols = append(rows.Cols, column.NewConst(column.IntValue(schema.Int32, int64(k.op)), rows.N))
+	if w.op != schema.OpPut {
+		rows.Cols = append(rows.Cols, column.NewConst(column.IntValue(schema.Int32, int64(w.op)), rows.N))
 	}
 	flight := make(chan stagedBlock, 1)
-	k.inFlight = flight
-	carry := k.env.Txn.Writes.InlineBudget()
+	w.inFlight = flight
+	carry := w.env.Txn.Writes.InlineBudget()
 	var b []*pb.WriteBlock
 	safego.Go(nil, func() (err error) {
-		b, err = k.env.Txn.Writer.Stage(k.ctx, k.table, rows, carry)
+		b, err = w.env.Txn.Writer.Stage(w.ctx, w.table, rows, carry)
 		return err
 	}, func(err error) { flight <- stagedBlock{b, spare, err} })
 	return nil
 }
 
 // flush stages all remaining rows and waits for them.
-func (k *tableWriter) flush() error {
-	if err := k.stage(); err != nil {
+func (w *tableWriter) flush() error {
+	if err := w.stage(); err != nil {
 		return err
 	}
-	return k.awaitStaged()
+	return w.awaitStaged()
 }
 
 // awaitStaged waits for the block in flight.
-func (k *tableWriter) awaitStaged() error {
-	if k.inFlight == nil {
+func (w *tableWriter) awaitStaged() error {
+	if w.inFlight == nil {
 		return nil
 	}
-	r := <-k.inFlight
-	k.inFlight, k.spare = nil, r.spare
+	r := <-w.inFlight
+	w.inFlight, w.spare = nil, r.spare
 	for _, b := range r.blocks {
-		k.staged = append(k.staged, txn.Change{Table: k.table.ID, Block: b})
+		w.staged = append(w.staged, txn.Change{Table: w.table.ID, Block: b})
 	}
 	return r.err
 }
 
 // finish adds the rows and the deletes to the open transaction, or commits them.
-func (k *tableWriter) finish() error {
-	if k.deleted != nil && k.deleted.N > 0 {
-		return k.finishWithDeletes()
+func (w *tableWriter) finish() error {
+	if w.deleted != nil && w.deleted.N > 0 {
+		return w.finishWithDeletes()
 	}
-	if k.temp != nil {
-		err := k.stage()
+	if w.temp != nil {
+		err := w.stage()
 		if err == nil {
-			k.env.Txn.SetTempRows(k.table, k.temp.Blocks)
+			w.env.Txn.SetTempRows(w.table, w.temp.Blocks)
 		}
 		return err
 	}
-	if k.inFlight == nil && len(k.staged) == 0 && len(k.more) == 0 && !k.ownCommit() {
+	if w.inFlight == nil && len(w.staged) == 0 && len(w.more) == 0 && !w.ownCommit() {
 		switch {
-		case k.rows == nil || k.rows.N == 0:
+		case w.rows == nil || w.rows.N == 0:
 			return nil
-		case k.env.Txn.DefersCommit() && k.rows.N < txn.MaxBufferedRows:
-			return k.env.Txn.BufferRows(k.ctx, k.table, k.rows, k.keys.EachEncoded, k.keyWrites)
-		case !k.env.Txn.DefersCommit() && k.keyWrites == nil:
-			k.spare = k.rows
-			return k.env.Txn.Writer.Insert(k.ctx, k.table, k.rows)
+		case w.env.Txn.DefersCommit() && w.rows.N < txn.MaxBufferedRows:
+			return w.env.Txn.BufferRows(w.ctx, w.table, w.rows, w.keys.EachEncoded, w.keyWrites)
+		case !w.env.Txn.DefersCommit() && w.keyWrites == nil:
+			w.spare = w.rows
+			return w.env.Txn.Writer.Insert(w.ctx, w.table, w.rows)
 		}
 	}
-	if err := k.flush(); err != nil {
+	if err := w.flush(); err != nil {
 		return err
 	}
-	return k.env.Txn.Apply(k.ctx, k.takeChanges()...)
+	return w.env.Txn.Apply(w.ctx, w.takeChanges()...)
 }
 
 // ownCommit reports whether the rows must bypass group commit and the transaction's write buffer. A
 // commit to a temporal table records a single author and a single base commit for conflict
 // detection, so these rows cannot be combined with others.
-func (k *tableWriter) ownCommit() bool {
-	return k.read != nil || k.table.Model() == schema.ModelTemporal && !k.env.Txn.DefersCommit()
+func (w *tableWriter) ownCommit() bool {
+	return w.read != nil || w.table.Model() == schema.ModelTemporal && !w.env.Txn.DefersCommit()
 }
 
 // setBase enables conflict detection for a write to a temporal table. It records the commit that
 // the statement is about to read. The write then fails if a later commit has written one of the
 // same keys.
-func (k *tableWriter) setBase() {
-	if k.table.Model() != schema.ModelTemporal {
+func (w *tableWriter) setBase() {
+	if w.table.Model() != schema.ModelTemporal {
 		return
 	}
-	k.read = k.env.Txn.NewTemporalRead(k.table)
-	if k.inFlight != nil || len(k.staged) > 0 {
+	w.read = w.env.Txn.NewTemporalRead(w.table)
+	if w.inFlight != nil || len(w.staged) > 0 {
 		// The keys of rows that were already sent to servers are no longer known, so any concurrent
 		// write to the table is a conflict.
-		k.read.AddWholeTable()
-	} else if k.rows != nil {
-		k.read.AddRows(k.rows)
+		w.read.AddWholeTable()
+	} else if w.rows != nil {
+		w.read.AddRows(w.rows)
 	}
 }
 
-// collectKeys makes k collect the unique and foreign keys of its rows for checkKeys. If set is not
+// collectKeys makes w collect the unique and foreign keys of its rows for checkKeys. If set is not
 // nil, only keys with one of those columns are checked.
-func (k *tableWriter) collectKeys(r *stmt.Execution, set []string) {
-	k.keys, k.refs = constraint.NewKeyChecker(k.env, r, k.table, set), constraint.NewForeignKeyChecker(k.env, r, k.table, set)
+func (w *tableWriter) collectKeys(ex *stmt.Execution, set []string) {
+	w.keys, w.refs = constraint.NewKeyChecker(w.env, ex, w.table, set), constraint.NewForeignKeyChecker(w.env, ex, w.table, set)
 }
 
-// checkKeys enforces unique and foreign keys. The rows in k.deleted do not conflict.
-func (k *tableWriter) checkKeys(r *stmt.Execution) error {
-	claim, err := k.keys.Check(k.env, r, k.deleted)
+// checkKeys enforces unique and foreign keys. The rows in w.deleted do not conflict.
+func (w *tableWriter) checkKeys(ex *stmt.Execution) error {
+	claim, err := w.keys.Check(w.env, ex, w.deleted)
 	if err != nil {
 		return err
 	}
-	refs, held, err := k.refs.Check(k.env, r, k.keys, k.deleted)
+	refs, held, err := w.refs.Check(w.env, ex, w.keys, w.deleted)
 	if err != nil {
 		return err
 	}
-	k.keyWrites = txn.MergeKeys(claim, refs)
-	if k.env.Txn.IsOpen() {
-		k.env.Txn.ReadSet.Merge(held)
+	w.keyWrites = txn.MergeKeys(claim, refs)
+	if w.env.Txn.IsOpen() {
+		w.env.Txn.ReadSet.Merge(held)
 		return nil
 	}
 	changes, err := held.Changes()
-	k.more = append(k.more, changes...)
+	w.more = append(w.more, changes...)
 	return err
 }
 
 // takeChanges transfers the staged blocks to the caller, who must commit or discard them.
-func (k *tableWriter) takeChanges() []txn.Change {
-	staged := k.staged
-	k.staged = nil
-	if k.keysUnchecked {
-		k.keyWrites = k.keys.KeyWrites()
+func (w *tableWriter) takeChanges() []txn.Change {
+	staged := w.staged
+	w.staged = nil
+	if w.keysUnchecked {
+		w.keyWrites = w.keys.KeyWrites()
 	}
 	if len(staged) > 0 {
-		staged[0].Keys, staged[0].DependsOn = k.keyWrites, k.read
+		staged[0].Keys, staged[0].DependsOn = w.keyWrites, w.read
 	}
-	return append(staged, k.more...)
+	return append(staged, w.more...)
 }
 
-func (k *tableWriter) finishWithDeletes() error {
-	if k.temp != nil {
-		if err := k.stage(); err != nil {
+func (w *tableWriter) finishWithDeletes() error {
+	if w.temp != nil {
+		if err := w.stage(); err != nil {
 			return err
 		}
-		return k.env.Txn.DeleteTempRows(k.temp, k.deleted)
+		return w.env.Txn.DeleteTempRows(w.temp, w.deleted)
 	}
-	dead, err := k.deleted.Encode(k.env.Txn.Writes.Of(k.table.ID).Blocks)
+	deleted, err := w.deleted.Encode(w.env.Txn.Writes.Of(w.table.ID).Blocks)
 	if err != nil {
 		return err
 	}
-	if err := k.flush(); err != nil {
+	if err := w.flush(); err != nil {
 		return err
 	}
-	return k.env.Txn.Apply(k.ctx, append([]txn.Change{{Table: k.table.ID, Dead: dead, CatalogIndex: k.catalogIndex}}, k.takeChanges()...)...)
+	return w.env.Txn.Apply(w.ctx, append([]txn.Change{{Table: w.table.ID, Deletes: deleted, CatalogIndex: w.catalogIndex}}, w.takeChanges()...)...)
 }
 
 // close releases memory and discards the staged blocks that were not handed to the transaction.
-func (k *tableWriter) close() {
-	k.keys.Release()
-	if k.refs != nil {
-		k.refs.Release()
+func (w *tableWriter) close() {
+	w.keys.Release()
+	if w.refs != nil {
+		w.refs.Release()
 	}
 	// Ignore the error. A block can still be in flight only if the statement has already failed.
-	k.awaitStaged()
-	if len(k.staged) > 0 {
-		k.env.Txn.Discard(k.staged)
-		k.staged = nil
+	w.awaitStaged()
+	if len(w.staged) > 0 {
+		w.env.Txn.Discard(w.staged)
+		w.staged = nil
 	}
 }

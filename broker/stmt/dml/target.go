@@ -68,34 +68,34 @@ func rejectSnapshotTarget(parsed *sql.Statement, r *pg.RangeVar, verb string) er
 
 // AuthorizeWrite checks the privileges to write some columns of a table, or all if columns is nil.
 func AuthorizeWrite(env *stmt.Env, p *stmt.Prepared, rel *plan.Relation, need access.Privileges, columns []*pg.Node) error {
-	rights := env.Authz.Rights()
-	if p.Parsed.Unguarded || rights.Key() == "" {
+	privileges := env.Authz.Privileges()
+	if p.Parsed.Unguarded || privileges.Key() == "" {
 		return nil
 	}
 	o, ok := env.Catalog().Protected(rel.OID)
 	if !ok {
 		return env.Authz.Require(access.Administer)
 	}
-	if err := cmp.Or(env.Authz.CheckNotReadOnly(), authz.CheckSchemaUsage(rights, o)); err != nil {
+	if err := cmp.Or(env.Authz.CheckNotReadOnly(), authz.CheckSchemaUsage(privileges, o)); err != nil {
 		return err
 	}
-	p.RedactsRows = p.RedactsRows || !rights.ReadsAll(o)
-	if p.Parsed.SkipsUnchanged() && !rights.ReadsAll(o) {
+	p.RedactsRows = p.RedactsRows || !privileges.ReadsAll(o)
+	if p.Parsed.SkipsUnchanged() && !privileges.ReadsAll(o) {
 		return authz.Denied(o).WithHint("SKIP UNCHANGED compares with the stored values, so it requires SELECT on all columns, without masks.")
 	}
-	if rights.Rows(o, access.Select) != nil && !supportsRowSecurity(p.Parsed, rel.Table) {
+	if privileges.Rows(o, access.Select) != nil && !supportsRowSecurity(p.Parsed, rel.Table) {
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for table %s: this statement could change rows that its policies hide", o.Name).
 			WithHint("With row-level security, the only supported writes are INSERT (without ON CONFLICT DO UPDATE), COPY, UPDATE and DELETE. Temporal and upsert tables cannot be written.")
 	}
-	if rights.On(o, 0).Has(need) {
+	if privileges.On(o, 0).Has(need) {
 		return nil
 	}
-	if !access.OnColumns.Has(need) || !rights.OnAnyColumn(o).Has(need) {
+	if !access.OnColumns.Has(need) || !privileges.OnAnyColumn(o).Has(need) {
 		return authz.Denied(o)
 	}
 	cols, err := syntax.ColumnsOf(p.Parsed, rel.Table, columns)
 	for _, i := range cols {
-		if !rights.On(o, rel.Table.Schema.Fields[i].ID).Has(need) {
+		if !privileges.On(o, rel.Table.Schema.Fields[i].ID).Has(need) {
 			return authz.Denied(o)
 		}
 	}
@@ -133,6 +133,6 @@ func streamHint(t *schema.Table) string {
 }
 
 func isMaterialized(c catalog.Reader, rel *plan.Relation) bool {
-	k := c.ByID(catalog.ObjectID(rel.OID))
-	return k != nil && k.Object != nil && k.Object.Kind == catalog.KindMaterialized
+	resolved := c.ByID(catalog.ObjectID(rel.OID))
+	return resolved != nil && resolved.Object != nil && resolved.Object.Kind == catalog.KindMaterialized
 }

@@ -80,69 +80,69 @@ type updatePlan struct {
 const maxConflictAttempts = 10
 
 // prepare plans the statement and sets p.Statement.
-func (x *updatePlan) prepare(ctx context.Context, env *stmt.Env, p *stmt.Prepared, u updateClauses) (err error) {
-	x.verb, x.catalogIndex = u.verb, env.Txn.CatalogIndex()
+func (up *updatePlan) prepare(ctx context.Context, env *stmt.Env, p *stmt.Prepared, u updateClauses) (err error) {
+	up.verb, up.catalogIndex = u.verb, env.Txn.CatalogIndex()
 	need, _ := access.Named(u.verb)
-	if x.table, err = ResolveTarget(ctx, env, p, u.target, need, u.set); err != nil {
+	if up.table, err = ResolveTarget(ctx, env, p, u.target, need, u.set); err != nil {
 		return err
 	}
-	if err := strategyOf(x.table).checkUpdate(p.Parsed, u); err != nil {
+	if err := strategyOf(up.table).checkUpdate(p.Parsed, u); err != nil {
 		return err
 	}
-	x.mayMove = x.table.Model() == schema.ModelTemporal && p.Parsed.TimesOf(u.target) == nil
-	values, err := x.assign(p.Parsed, u.set)
+	up.mayMove = up.table.Model() == schema.ModelTemporal && p.Parsed.TimesOf(u.target) == nil
+	values, err := up.assign(p.Parsed, u.set)
 	if err != nil {
 		return err
 	}
 	if values == nil && len(u.returning) > 0 {
-		values, x.returnOnly = make([]*pg.Node, len(x.table.Schema.Fields)), true
+		values, up.returnOnly = make([]*pg.Node, len(up.table.Schema.Fields)), true
 	}
 	name, written := syntax.AliasOrName(u.target), u.target
 	var portion *sql.Times
-	if x.table.Model() == schema.ModelTemporal {
+	if up.table.Model() == schema.ModelTemporal {
 		if portion = p.Parsed.TimesOf(u.target); portion != nil {
-			x.clip(portion.Valid, name, values)
+			up.clip(portion.Valid, name, values)
 		}
 		written = sql.Table(u.target.Schemaname, u.target.Relname, u.target.Alias.GetAliasname()) // the target table without its FOR PORTION OF clause
 	}
-	x.joined = len(u.sel.FromClause) > 0
+	up.joined = len(u.sel.FromClause) > 0
 	u.sel.FromClause = append(sql.From(u.target), u.sel.FromClause...)
-	if err := x.plan(ctx, env, p, name, u.sel, values, p.DeclaredTypes); err != nil {
+	if err := up.plan(ctx, env, p, name, u.sel, values, p.DeclaredTypes); err != nil {
 		return err
 	}
-	p.ParamTypes, p.Statement = x.query.ParamTypes, x
+	p.ParamTypes, p.Statement = up.query.ParamTypes, up
 	if len(u.returning) > 0 {
-		x.returning, err = prepareReturning(ctx, env, p, x.table, written, u.returning)
+		up.returning, err = prepareReturning(ctx, env, p, up.table, written, u.returning)
 	}
 	if err == nil && portion != nil {
-		err = x.planResumed(ctx, env, p, portion.Valid, name, u.sel)
+		err = up.planResumed(ctx, env, p, portion.Valid, name, u.sel)
 	}
 	return err
 }
 
 // assign returns the expression for each column of the row to write: the updated row for an UPDATE,
-// or the tombstone for a DELETE. It also records the columns that an UPDATE changes in x.set, or
-// the operation of the tombstone in x.op.
-func (x *updatePlan) assign(parsed *sql.Statement, set []*pg.Node) (values []*pg.Node, err error) {
-	if x.verb == "DELETE" {
-		values, x.op, err = strategyOf(x.table).tombstone()
+// or the tombstone for a DELETE. It also records the columns that an UPDATE changes in up.set, or
+// the operation of the tombstone in up.op.
+func (up *updatePlan) assign(parsed *sql.Statement, set []*pg.Node) (values []*pg.Node, err error) {
+	if up.verb == "DELETE" {
+		values, up.op, err = strategyOf(up.table).tombstone()
 		return values, err
 	}
-	if values, err = strategyOf(x.table).assignments(parsed, set); err != nil {
+	if values, err = strategyOf(up.table).assignments(parsed, set); err != nil {
 		return nil, err
 	}
 	for i, v := range values {
 		if v != nil {
-			x.set = append(x.set, x.table.Schema.Fields[i].Name)
+			up.set = append(up.set, up.table.Schema.Fields[i].Name)
 		}
 	}
-	for i := range x.table.Schema.Fields { // generated columns change with their inputs
-		f := &x.table.Schema.Fields[i]
-		if slices.ContainsFunc(x.set, func(name string) bool { return ddl.DependsOn(f, name) }) {
-			x.set = append(x.set, f.Name)
+	for i := range up.table.Schema.Fields { // generated columns change with their inputs
+		f := &up.table.Schema.Fields[i]
+		if slices.ContainsFunc(up.set, func(name string) bool { return ddl.DependsOn(f, name) }) {
+			up.set = append(up.set, f.Name)
 		}
 	}
-	if name := x.movedColumn(); name != "" && !x.mayMove {
+	if name := up.movedColumn(); name != "" && !up.mayMove {
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "column %s is part of the key or valid time, so it cannot be changed by FOR PORTION OF, MERGE or ON CONFLICT", name).
 			WithHint("Use a plain UPDATE instead.")
 	}
@@ -189,115 +189,115 @@ func assigned(n *pg.Node) (*pg.Node, error) {
 	return row.Args[m.Colno-1], nil
 }
 
-// plan adds the outputs to sel and plans it as x.query. values holds the new row's expressions, and
-// given holds the known parameter types. For a table with delete bitmaps, the outputs are the row's
-// position, then the values, and then the old keys that foreign keys reference.
-func (x *updatePlan) plan(ctx context.Context, env *stmt.Env, p *stmt.Prepared, name string, sel *pg.SelectStmt, values []*pg.Node, given []schema.Type) (err error) {
+// plan adds the outputs to sel and plans it as up.query. values holds the new row's expressions,
+// and given holds the known parameter types. For a table with delete bitmaps, the outputs are the
+// row's position, then the values, and then the old keys that foreign keys reference.
+func (up *updatePlan) plan(ctx context.Context, env *stmt.Env, p *stmt.Prepared, name string, sel *pg.SelectStmt, values []*pg.Node, given []schema.Type) (err error) {
 	var position []*pg.Node
-	if !x.table.Model().Versioned() {
+	if !up.table.Model().Versioned() {
 		position = selectPosition(name)
 	}
 	types := slices.Clone(given)
 	if values != nil {
-		x.rows = selectRow(x.table, name, sel, values)
-		x.rows.placeOutputs(sel, len(position), &types)
+		up.rows = selectRow(up.table, name, sel, values)
+		up.rows.placeOutputs(sel, len(position), &types)
 	}
-	if x.movedColumn() != "" {
-		x.moved = selectRow(x.table, name, sel, make([]*pg.Node, len(values)))
+	if up.movedColumn() != "" {
+		up.moved = selectRow(up.table, name, sel, make([]*pg.Node, len(values)))
 	}
-	if x.verb == "UPDATE" {
-		if x.rows.rules, err = constraint.RulesWithPolicies(ctx, env, p, x.table, access.Update); err != nil {
+	if up.verb == "UPDATE" {
+		if up.rows.rules, err = constraint.RulesWithPolicies(ctx, env, p, up.table, access.Update); err != nil {
 			return err
 		}
 	}
 	if position != nil {
-		x.selectReferencedKeys(env, name, sel)
+		up.selectReferencedKeys(env, name, sel)
 		sel.TargetList = append(position, sel.TargetList...)
 	}
-	x.query, err = planSource(ctx, env, p, sel, types, x.extra, x.rows)
+	up.query, err = planSource(ctx, env, p, sel, types, up.extra, up.rows)
 	return err
 }
 
 // Execute implements stmt.Statement.
-func (x *updatePlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, params []column.Value) error {
-	if err := strategyOf(x.table).checkWritable(env.Txn, x.verb); err != nil {
+func (up *updatePlan) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared, params []column.Value) error {
+	if err := strategyOf(up.table).checkWritable(env.Txn, up.verb); err != nil {
 		return err
 	}
-	env.BeginWithRunner(ctx, r, p.Text(), false)
-	return env.Retry(r, p, maxConflictAttempts, func(w stmt.Statement) error {
-		x := w.(*updatePlan)
-		if !x.hasActions() {
-			return x.once(env, r, params)
+	env.BeginWithRunner(ctx, ex, p.Text(), false)
+	return env.Retry(ex, p, maxConflictAttempts, func(w stmt.Statement) error {
+		up := w.(*updatePlan)
+		if !up.hasActions() {
+			return up.once(env, ex, params)
 		}
-		return env.Txn.Atomically(r.Ctx, func() error { return x.once(env, r, params) })
+		return env.Txn.Atomically(ex.Ctx, func() error { return up.once(env, ex, params) })
 	})
 }
 
-func (x *updatePlan) once(env *stmt.Env, r *stmt.Execution, params []column.Value) error {
-	k := newTableWriter(r.Ctx, env, x.table)
-	a := strategyOf(x.table).newApplier(r, k)
+func (up *updatePlan) once(env *stmt.Env, ex *stmt.Execution, params []column.Value) error {
+	w := newTableWriter(ex.Ctx, env, up.table)
+	a := strategyOf(up.table).newApplier(ex, w)
 	defer a.close()
-	if x.returning != nil {
-		k.retained = emptyRows(x.table)
+	if up.returning != nil {
+		w.retained = emptyRows(up.table)
 	}
-	a.begin(x.verb, x.set)
-	frees := x.newFreed(env)
-	n, err := x.collect(r, a, k, params, frees)
+	a.begin(up.verb, up.set)
+	frees := up.newFreed(env)
+	n, err := up.collect(ex, a, w, params, frees)
 	if err == nil {
 		err = a.validate()
 	}
 	if err != nil {
 		return err
 	}
-	changes, err := frees.enforce(env, r, x, k)
+	changes, err := frees.enforce(env, ex, up, w)
 	if err != nil {
 		return err
 	}
-	k.more = append(k.more, changes...)
+	w.more = append(w.more, changes...)
 	// Evaluate RETURNING before the commit, so that nothing is written if it fails.
-	if x.returning != nil {
-		if r.Batches, err = x.returning.compute(env, r, k.retained, k.retained.N, params); err != nil {
+	if up.returning != nil {
+		if ex.Batches, err = up.returning.compute(env, ex, w.retained, w.retained.N, params); err != nil {
 			return err
 		}
 	}
-	if x.resumed != nil {
-		if err := x.writeResumed(r, k, params); err != nil {
+	if up.resumed != nil {
+		if err := up.writeResumed(ex, w, params); err != nil {
 			return err
 		}
 	}
-	if n > 0 || k.n > 0 {
+	if n > 0 || w.n > 0 {
 		if err = a.commit(); err == nil {
 			err = frees.runDeferred()
 		}
 	}
-	r.Tag = x.verb + " " + strconv.FormatInt(n, 10)
+	ex.Tag = up.verb + " " + strconv.FormatInt(n, 10)
 	return err
 }
 
 // collect runs the statement's query. It passes each matching row to the applier, which removes or
 // supersedes it, and writes its replacement to the table. It returns the number of affected rows.
-func (x *updatePlan) collect(r *stmt.Execution, a applier, k *tableWriter, params []column.Value, frees *freedKeys) (n int64, err error) {
-	k.op, k.catalogIndex = x.op, x.catalogIndex
-	if x.moved != nil {
-		return x.collectMoved(r, k, params)
+func (up *updatePlan) collect(ex *stmt.Execution, a applier, w *tableWriter, params []column.Value, frees *freedKeys) (n int64, err error) {
+	w.op, w.catalogIndex = up.op, up.catalogIndex
+	if up.moved != nil {
+		return up.collectMoved(ex, w, params)
 	}
-	err = x.forEachTarget(k.env, r, x.query, x.rows, params, func(b *column.Batch) error {
-		b = a.retire(x, b)
+	err = up.forEachTarget(w.env, ex, up.query, up.rows, params, func(b *column.Batch) error {
+		b = a.retire(up, b)
 		n += int64(b.N)
 		frees.add(b)
-		if b.N == 0 || x.rows == nil {
+		if b.N == 0 || up.rows == nil {
 			return nil
 		}
-		out, err := x.rows.buildRows(r.FnCtx, b)
+		out, err := up.rows.buildRows(ex.FnCtx, b)
 		if err != nil {
 			return err
 		}
-		if x.returnOnly {
-			k.retained.Extend(out)
+		if up.returnOnly {
+			w.retained.Extend(out)
 			return nil
 		}
-		frees.addNew(x.table, out)
-		return k.add(out)
+		frees.addNew(up.table, out)
+		return w.add(out)
 	})
 	return n, err
 }
@@ -309,22 +309,22 @@ func (x *updatePlan) collect(r *stmt.Execution, a applier, k *tableWriter, param
 // forEachTarget removes these duplicates by key and valid time, so rows.from must point to the
 // query outputs with the stored values of those columns. For other tables, applier.retire later
 // removes the duplicates by row position.
-func (x *updatePlan) forEachTarget(env *stmt.Env, r *stmt.Execution, query *stmt.Prepared, rows *insertPlan, params []column.Value, f func(*column.Batch) error) error {
+func (up *updatePlan) forEachTarget(env *stmt.Env, ex *stmt.Execution, query *stmt.Prepared, rows *insertPlan, params []column.Value, f func(*column.Batch) error) error {
 	params = params[:min(len(params), len(query.ParamTypes))]
-	if !x.joined || !x.table.Model().Versioned() {
-		return env.ForEachBatch(r, query, params, f)
+	if !up.joined || !up.table.Model().Versioned() {
+		return env.ForEachBatch(ex, query, params, f)
 	}
 	var identity []int
-	version := conflictKeyOf(x.table)
+	version := conflictKeyOf(up.table)
 	for i, from := range rows.from {
-		if version.has(x.table.Schema.Fields[i].Name) {
+		if version.has(up.table.Schema.Fields[i].Name) {
 			identity = append(identity, from)
 		}
 	}
 	var key []byte
 	seen, reserved := map[string]bool{}, int64(0)
-	defer func() { r.FnCtx.Memory.Release(reserved) }()
-	return env.ForEachBatch(r, query, params, func(b *column.Batch) error {
+	defer func() { ex.FnCtx.Memory.Release(reserved) }()
+	return env.ForEachBatch(ex, query, params, func(b *column.Batch) error {
 		var cols []*column.Vector
 		for _, c := range identity {
 			cols = append(cols, b.Cols[c])
@@ -342,7 +342,7 @@ func (x *updatePlan) forEachTarget(env *stmt.Env, r *stmt.Execution, query *stmt
 		if first.N == 0 {
 			return nil
 		}
-		if err := r.FnCtx.Memory.Reserve(added); err != nil {
+		if err := ex.FnCtx.Memory.Reserve(added); err != nil {
 			return err
 		}
 		reserved += added

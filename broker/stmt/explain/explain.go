@@ -90,9 +90,9 @@ func Prepare(ctx context.Context, env *stmt.Env, p *stmt.Prepared, e *pg.Explain
 }
 
 // enterExplain tells the authorizer that plans will be shown to the user, until done is called.
-func enterExplain(env *stmt.Env, o *explainPlan) (done func()) {
+func enterExplain(env *stmt.Env, ep *explainPlan) (done func()) {
 	before := env.Authz.Explaining
-	if env.Authz.Explaining = authz.ExplainedOnly; o.analyze {
+	if env.Authz.Explaining = authz.ExplainedOnly; ep.analyze {
 		env.Authz.Explaining = authz.ExplainedAndRun
 	}
 	return func() { env.Authz.Explaining = before }
@@ -144,25 +144,25 @@ func parseExplain(e *pg.ExplainStmt) (*explainPlan, error) {
 }
 
 // Execute implements stmt.Statement.
-func (o *explainPlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, params []column.Value) error {
-	defer enterExplain(env, o)()
-	if o.args != nil {
-		params = o.args
+func (ep *explainPlan) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared, params []column.Value) error {
+	defer enterExplain(env, ep)()
+	if ep.args != nil {
+		params = ep.args
 	}
-	if o.mutation != nil {
-		return o.explainWrite(ctx, env, r, p, params)
+	if ep.mutation != nil {
+		return ep.explainWrite(ctx, env, ex, p, params)
 	}
 	replan := func(next *stmt.Prepared) error {
 		next.Columns = p.Columns
-		return planExplained(ctx, env, next, o.inner)
+		return planExplained(ctx, env, next, ep.inner)
 	}
 	if err := env.ReplanWith(p, replan); err != nil {
 		return err
 	}
-	env.BeginWithRunner(ctx, r, p.Text(), o.analyze)
-	bind := func() (plan.Node, error) { return env.BindPlan(r, p, params) }
-	if o.analyze {
-		bind = func() (plan.Node, error) { return env.BindAndAdmit(r, p, params) }
+	env.BeginWithRunner(ctx, ex, p.Text(), ep.analyze)
+	bind := func() (plan.Node, error) { return env.BindPlan(ex, p, params) }
+	if ep.analyze {
+		bind = func() (plan.Node, error) { return env.BindAndAdmit(ex, p, params) }
 	}
 	root, err := bind()
 	if err != nil {
@@ -170,22 +170,22 @@ func (o *explainPlan) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execut
 	}
 	var extra planprint.ExplainOptions
 	var tail []string
-	if o.analyze {
-		if extra, tail, err = analyze(env, r, p, root); err != nil {
+	if ep.analyze {
+		if extra, tail, err = analyze(env, ex, p, root); err != nil {
 			return err
 		}
 	}
-	return o.setResult(r, p, planprint.ExplainTree(root, addPlanDetails(env, r, o, extra)), tail)
+	return ep.setResult(ex, p, planprint.ExplainTree(root, addPlanDetails(env, ex, ep, extra)), tail)
 }
 
 // addPlanDetails adds costs and routing details to extra, which holds the results of ANALYZE.
-func addPlanDetails(env *stmt.Env, r *stmt.Execution, o *explainPlan, extra planprint.ExplainOptions) planprint.ExplainOptions {
-	if r.HasHiddenData || o.mutation != nil && env.Authz.Rights().Key() != "" {
+func addPlanDetails(env *stmt.Env, ex *stmt.Execution, ep *explainPlan, extra planprint.ExplainOptions) planprint.ExplainOptions {
+	if ex.HasHiddenData || ep.mutation != nil && env.Authz.Privileges().Key() != "" {
 		// Omit row estimates and segment pruning, which would leak information about rows that a
 		// security policy hides.
 		return extra
 	}
-	if !o.noCosts {
+	if !ep.noCosts {
 		extra.Costs, extra.Statistics = true, env.Statistics
 		if extra.Statistics == nil {
 			extra.Statistics = func(uint32) plan.Statistics { return nil }
@@ -193,13 +193,13 @@ func addPlanDetails(env *stmt.Env, r *stmt.Execution, o *explainPlan, extra plan
 	}
 	extra.NodeLines = func(n plan.Node) []string {
 		if g, ok := n.(*plan.Gather); ok {
-			return r.Runner.ExplainGather(g)
+			return ex.Runner.ExplainGather(g)
 		}
 		return nil
 	}
 	learnt := extra.LeafLines
 	extra.LeafLines = func(l *plan.Leaf) []string {
-		lines := slices.Concat(subcolumn.Explain(r.Ctx, l), define.RollupsOf(r.Ctx, env, l), vectorIndexesOf(r.Ctx, env, l), r.Runner.Explain(l))
+		lines := slices.Concat(subcolumn.Explain(ex.Ctx, l), define.RollupsOf(ex.Ctx, env, l), vectorIndexesOf(ex.Ctx, env, l), ex.Runner.Explain(l))
 		if learnt != nil {
 			lines = append(lines, learnt(l)...)
 		}
@@ -208,10 +208,10 @@ func addPlanDetails(env *stmt.Env, r *stmt.Execution, o *explainPlan, extra plan
 	return extra
 }
 
-// setResult formats a plan as the rows of r.
-func (o *explainPlan) setResult(r *stmt.Execution, p *stmt.Prepared, tree *planprint.Explained, tail []string) error {
-	r.Tag, r.Columns = "EXPLAIN", p.Columns
-	text, err := o.print(tree, tail)
+// setResult formats a plan as the rows of ex.
+func (ep *explainPlan) setResult(ex *stmt.Execution, p *stmt.Prepared, tree *planprint.Explained, tail []string) error {
+	ex.Tag, ex.Columns = "EXPLAIN", p.Columns
+	text, err := ep.print(tree, tail)
 	if err != nil {
 		return err
 	}
@@ -219,17 +219,17 @@ func (o *explainPlan) setResult(r *stmt.Execution, p *stmt.Prepared, tree *planp
 	for _, line := range text {
 		b.Cols[0].AppendString(line)
 	}
-	r.Batches = []*column.Batch{b}
+	ex.Batches = []*column.Batch{b}
 	return nil
 }
 
 // print formats the output of EXPLAIN: the plan tree, followed by the summary lines in tail.
-func (o *explainPlan) print(tree *planprint.Explained, tail []string) ([]string, error) {
-	if o.format == "text" {
+func (ep *explainPlan) print(tree *planprint.Explained, tail []string) ([]string, error) {
+	if ep.format == "text" {
 		return append(tree.Text(), tail...), nil
 	}
 	all := append(planprint.Properties{{Name: "Plan", Value: tree.Properties()}}, planprint.NamedLines(tail)...)
-	switch o.format {
+	switch ep.format {
 	case "yaml":
 		return []string{all.YAML()}, nil
 	case "xml":
@@ -240,10 +240,10 @@ func (o *explainPlan) print(tree *planprint.Explained, tail []string) ([]string,
 }
 
 // analyze runs a plan to completion, and returns per-operator statistics and the summary lines.
-func analyze(env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, root plan.Node) (planprint.ExplainOptions, []string, error) {
+func analyze(env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared, root plan.Node) (planprint.ExplainOptions, []string, error) {
 	start := env.Now()
 	var done operatorStats
-	rows, err := env.RunPlan(r, p, root, rel.Env{OnDone: done.add})
+	rows, err := env.RunPlan(ex, p, root, rel.Env{OnDone: done.add})
 	if err != nil {
 		return planprint.ExplainOptions{}, nil, err
 	}
@@ -260,7 +260,7 @@ func analyze(env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, root plan.Node)
 		n += b.N
 	}
 	took := env.Now().Sub(start)
-	st := r.Runner.Stats()
+	st := ex.Runner.Stats()
 	tail := []string{
 		fmt.Sprintf("Rows: %d", n),
 		fmt.Sprintf("Servers: %d queried, %d responded", st.ServersQueried, st.ServersResponded),
@@ -284,18 +284,18 @@ type operatorStats struct {
 }
 
 // add implements rel.Env.OnDone. An operator in a subquery can finish several times.
-func (a *operatorStats) add(n plan.Node, s rel.Stats) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.m == nil {
-		a.m = map[plan.Node]rel.Stats{}
+func (st *operatorStats) add(n plan.Node, s rel.Stats) {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	if st.m == nil {
+		st.m = map[plan.Node]rel.Stats{}
 	}
-	was := a.m[n]
-	a.m[n] = rel.Stats{Rows: was.Rows + s.Rows, Batches: was.Batches + s.Batches, Time: was.Time + s.Time, PeakBytes: max(was.PeakBytes, s.PeakBytes)}
+	was := st.m[n]
+	st.m[n] = rel.Stats{Rows: was.Rows + s.Rows, Batches: was.Batches + s.Batches, Time: was.Time + s.Time, PeakBytes: max(was.PeakBytes, s.PeakBytes)}
 }
 
-func (a *operatorStats) of(n plan.Node) (planprint.Actual, bool) {
-	s, ok := a.m[n]
+func (st *operatorStats) of(n plan.Node) (planprint.Actual, bool) {
+	s, ok := st.m[n]
 	return planprint.Actual{Rows: s.Rows, Time: s.Time, PeakBytes: s.PeakBytes}, ok
 }
 
@@ -313,31 +313,31 @@ func prepareExplainWrite(ctx context.Context, env *stmt.Env, p *stmt.Prepared, o
 }
 
 // explainWrite describes a data-modifying statement. With ANALYZE, it executes the statement first.
-func (o *explainPlan) explainWrite(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, params []column.Value) error {
-	w := o.mutation
+func (ep *explainPlan) explainWrite(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared, params []column.Value) error {
+	w := ep.mutation
 	if w.CatalogVersion != env.Txn.CatalogVersion() {
 		var err error
-		if w, err = env.Prepare(ctx, o.inner, w.ParamTypes); err != nil {
+		if w, err = env.Prepare(ctx, ep.inner, w.ParamTypes); err != nil {
 			return err
 		}
 	}
 	var tail []string
-	if o.analyze {
+	if ep.analyze {
 		start := env.Now()
-		r.Prepared = w
-		if err := w.Statement.Execute(ctx, env, r, w, params); err != nil {
+		ex.Prepared = w
+		if err := w.Statement.Execute(ctx, env, ex, w, params); err != nil {
 			return err
 		}
-		tail = []string{"Rows: " + r.Tag[strings.LastIndexByte(r.Tag, ' ')+1:],
+		tail = []string{"Rows: " + ex.Tag[strings.LastIndexByte(ex.Tag, ' ')+1:],
 			fmt.Sprintf("Execution Time: %.3f ms", float64(env.Now().Sub(start))/float64(time.Millisecond))}
 	} else {
-		env.BeginWithRunner(ctx, r, p.Text(), false)
+		env.BeginWithRunner(ctx, ex, p.Text(), false)
 	}
-	root, err := dml.Explain(env, r, w, params, addPlanDetails(env, r, o, planprint.ExplainOptions{}))
+	root, err := dml.Explain(env, ex, w, params, addPlanDetails(env, ex, ep, planprint.ExplainOptions{}))
 	if err != nil {
 		return err
 	}
-	return o.setResult(r, p, root, tail)
+	return ep.setResult(ex, p, root, tail)
 }
 
 // vectorIndexesOf returns the EXPLAIN line for a leaf whose top-N uses an approximate vector index.

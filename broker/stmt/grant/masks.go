@@ -27,20 +27,20 @@ type maskCommand struct{ *sql.Command }
 func PrepareMask(p *stmt.Prepared, c *sql.Command) { p.Statement = maskCommand{c} }
 
 // Execute implements stmt.Statement.
-func (m maskCommand) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, _ []column.Value) error {
+func (m maskCommand) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared, _ []column.Value) error {
 	if err := env.Authz.CheckDDL(); err != nil {
 		return err
 	}
-	env.BeginWithRunner(ctx, r, p.Text(), false)
-	if r.Tag = m.Name; m.Name == "DROP MASK" {
-		return dropMask(env, r, m.Command)
+	env.BeginWithRunner(ctx, ex, p.Text(), false)
+	if ex.Tag = m.Name; m.Name == "DROP MASK" {
+		return dropMask(env, ex, m.Command)
 	}
-	return createMask(env, r, m.Command)
+	return createMask(env, ex, m.Command)
 }
 
 // createMask executes CREATE MASK.
-func createMask(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
-	t, err := findPolicyTable(r.Ctx, env, c.Table)
+func createMask(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
+	t, err := findPolicyTable(ex.Ctx, env, c.Table)
 	if err != nil {
 		return err
 	}
@@ -65,7 +65,7 @@ func createMask(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 	if p.Mask.Kind == access.MaskHash {
 		p.Mask.Salt = newSalt(env)
 	}
-	return putPolicy(r.Ctx, env, r, t, nil, &catalog.PolicyDefinition{Policy: p}, authz.MaskText(&p, t.table, true))
+	return putPolicy(ex.Ctx, env, ex, t, nil, &catalog.PolicyDefinition{Policy: p}, authz.MaskText(&p, t.table, true))
 }
 
 // newSalt returns the salt for a hash mask. Masks that administrators create share one salt, so
@@ -73,9 +73,9 @@ func createMask(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 func newSalt(env *stmt.Env) string {
 	// Only administrators get the shared salt. Other users could use it to hash guessed values and
 	// compare them with masked columns.
-	if env.Authz.Rights().Superuser() {
-		for _, p := range env.Authz.Rights().Model().Policies(0) {
-			if p.Mask != nil && strings.HasPrefix(p.Mask.Salt, sharedSalt) && env.Authz.Rights().Model().Owner(p.Table) == "" {
+	if env.Authz.Privileges().Superuser() {
+		for _, p := range env.Authz.Privileges().Model().Policies(0) {
+			if p.Mask != nil && strings.HasPrefix(p.Mask.Salt, sharedSalt) && env.Authz.Privileges().Model().Owner(p.Table) == "" {
 				return p.Mask.Salt
 			}
 		}
@@ -101,10 +101,10 @@ func checkMaskable(t *schema.Table, f *schema.Field, kind access.MaskKind) error
 }
 
 // dropMask executes DROP MASK.
-func dropMask(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
-	cmd, err := PolicyToDrop(r.Ctx, env, r, c.Table, "mask", c.Mask.Name, c.Mask.MissingOk)
+func dropMask(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
+	cmd, err := PolicyToDrop(ex.Ctx, env, ex, c.Table, "mask", c.Mask.Name, c.Mask.MissingOk)
 	if cmd == nil {
 		return err
 	}
-	return object.Apply(r.Ctx, env, r, ddl.DependentObjects, cmd)
+	return object.Apply(ex.Ctx, env, ex, ddl.DependentObjects, cmd)
 }

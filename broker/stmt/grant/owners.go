@@ -14,26 +14,26 @@ import (
 )
 
 // ChangeOwner transfers an object to a role, together with its sequences and its storage table.
-func ChangeOwner(ctx context.Context, env *stmt.Env, r *stmt.Execution, o access.Object, spec *pg.RoleSpec) error {
-	rights := env.Authz.Rights()
+func ChangeOwner(ctx context.Context, env *stmt.Env, ex *stmt.Execution, o access.Object, spec *pg.RoleSpec) error {
+	privileges := env.Authz.Privileges()
 	owner, err := roleNamed(env, spec, false)
 	switch {
-	case err != nil && spec.Rolename == "postgres" && rights.Superuser():
+	case err != nil && spec.Rolename == "postgres" && privileges.Superuser():
 		// pg_dump output usually assigns objects to the role postgres. Ignore that, so that the
 		// dump can be restored without such a role.
-		r.Notice("NOTICE", sqlerr.SuccessfulCompletion, `role "postgres" does not exist, so the owner is unchanged`)
+		ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, `role "postgres" does not exist, so the owner is unchanged`)
 		return nil
 	case err != nil:
 		return err
-	case !rights.Owns(o):
+	case !privileges.Owns(o):
 		return authz.NotOwner(o)
-	case !rights.CanSetRole(owner):
+	case !privileges.CanSetRole(owner):
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "must be able to SET ROLE %q", owner)
-	case !rights.Superuser() && o.Schema != "" && !rights.Model().OfRole(owner).On(rights.Model().Schema(o.Schema), 0).Has(access.Create):
-		return authz.Denied(rights.Model().Schema(o.Schema))
+	case !privileges.Superuser() && o.Schema != "" && !privileges.Model().OfRole(owner).On(privileges.Model().Schema(o.Schema), 0).Has(access.Create):
+		return authz.Denied(privileges.Model().Schema(o.Schema))
 	}
 	edits := NewACLEdits(env)
-	if u := rights.Model().Role(owner); rights.Model().Owner(o.ID) == "" && o.ID != 0 && (u == nil && !access.Predefined(owner) || u.GetAdmin()) {
+	if u := privileges.Model().Role(owner); privileges.Model().Owner(o.ID) == "" && o.ID != 0 && (u == nil && !access.Predefined(owner) || u.GetAdmin()) {
 		// An object without an explicit owner already belongs to the administrators. Leave it that
 		// way, so that restoring a dump changes nothing.
 		return nil
@@ -44,14 +44,14 @@ func ChangeOwner(ctx context.Context, env *stmt.Env, r *stmt.Execution, o access
 			edits.Of(access.Object{Kind: access.Sequence, ID: part.Id}).SetOwner(owner)
 		}
 	}
-	if k := env.Catalog().ByID(o.ID); k != nil && k.Store != nil {
-		edits.Of(access.Object{Kind: access.Table, ID: k.Store.ID}).SetOwner(owner)
+	if rel := env.Catalog().ByID(o.ID); rel != nil && rel.Store != nil {
+		edits.Of(access.Object{Kind: access.Table, ID: rel.Store.ID}).SetOwner(owner)
 	}
-	return edits.Apply(ctx, r)
+	return edits.Apply(ctx, ex)
 }
 
 // AlterOwner executes ALTER FUNCTION and ALTER SCHEMA … OWNER TO.
-func AlterOwner(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
+func AlterOwner(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared) (string, error) {
 	a := p.Parsed.Node.GetAlterOwnerStmt()
 	tag := "ALTER " + syntax.ObjectTypeName(a.ObjectType)
 	list, err := objectsNamed(ctx, env, a.ObjectType, []*pg.Node{a.Object})
@@ -59,29 +59,29 @@ func AlterOwner(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.P
 	case err != nil:
 		return tag, err
 	case list[0].Kind == access.Database:
-		r.Notice("NOTICE", sqlerr.SuccessfulCompletion, "changing the owner of the database has no effect: it always belongs to the administrators")
+		ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, "changing the owner of the database has no effect: it always belongs to the administrators")
 		return tag, env.Authz.Require(access.Administer)
 	}
-	return tag, ChangeOwner(ctx, env, r, list[0], a.Newowner)
+	return tag, ChangeOwner(ctx, env, ex, list[0], a.Newowner)
 }
 
 // AlterAccess executes an ALTER TABLE for which authz.OnlyChangesAccess is true.
-func AlterAccess(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation, a *pg.AlterTableStmt) error {
-	o, ok := env.Catalog().Protected(catalog.OID(k.ID))
+func AlterAccess(ctx context.Context, env *stmt.Env, ex *stmt.Execution, rel *catalog.ResolvedRelation, a *pg.AlterTableStmt) error {
+	o, ok := env.Catalog().Protected(catalog.OID(rel.ID))
 	edits := NewACLEdits(env)
 	var owner *pg.RoleSpec
 	for _, n := range a.Cmds {
 		switch c := n.GetAlterTableCmd(); {
 		case c.Subtype == pg.AlterTableType_AT_ChangeOwner:
 			owner = c.Newowner
-		case !ok || k.Table == nil:
+		case !ok || rel.Table == nil:
 			return sqlerr.New(sqlerr.WrongObjectType, "cannot use row-level security on %q because it is not a regular table", a.Relation.Relname)
 		default:
 			authz.RowSecurityChanges[c.Subtype](edits.Of(o))
 		}
 	}
-	if err := edits.Apply(ctx, r); err != nil || owner == nil || !ok {
+	if err := edits.Apply(ctx, ex); err != nil || owner == nil || !ok {
 		return err
 	}
-	return ChangeOwner(ctx, env, r, o, owner)
+	return ChangeOwner(ctx, env, ex, o, owner)
 }

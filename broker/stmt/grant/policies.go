@@ -34,16 +34,16 @@ func findPolicyTable(ctx context.Context, env *stmt.Env, v *pg.RangeVar) (policy
 	if err != nil {
 		return policyTable{}, err
 	}
-	k := env.Catalog().ByID(o.ID)
-	if k == nil || k.Table == nil {
+	rel := env.Catalog().ByID(o.ID)
+	if rel == nil || rel.Table == nil {
 		return policyTable{}, sqlerr.New(sqlerr.WrongObjectType, "%q is not a table", v.Relname).WithHint("The policies of the underlying tables also apply when they are read through a view.")
 	}
-	return policyTable{o, k.Table}, env.Authz.CheckOwner(o.ID, k.Raw)
+	return policyTable{o, rel.Table}, env.Authz.CheckOwner(o.ID, rel.Raw)
 }
 
 // policyNamed returns the table's policy or column mask with the given name, or nil.
 func policyNamed(env *stmt.Env, t policyTable, name string) *access.Policy {
-	for _, p := range env.Authz.Rights().Model().Policies(t.ID) {
+	for _, p := range env.Authz.Privileges().Model().Policies(t.ID) {
 		if strings.EqualFold(p.Name, name) {
 			return p
 		}
@@ -52,7 +52,7 @@ func policyNamed(env *stmt.Env, t policyTable, name string) *access.Policy {
 }
 
 // CreatePolicy executes CREATE POLICY.
-func CreatePolicy(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
+func CreatePolicy(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared) (string, error) {
 	const tag = "CREATE POLICY"
 	c := p.Parsed.Node.GetCreatePolicyStmt()
 	t, err := findPolicyTable(ctx, env, c.Table)
@@ -66,11 +66,11 @@ func CreatePolicy(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt
 	if policy.Roles, err = rolesNamed(env, c.Roles, true); err != nil {
 		return tag, err
 	}
-	if err := putPolicy(ctx, env, r, t, nil, &catalog.PolicyDefinition{Policy: policy}, policy.Using, policy.Check); err != nil {
+	if err := putPolicy(ctx, env, ex, t, nil, &catalog.PolicyDefinition{Policy: policy}, policy.Using, policy.Check); err != nil {
 		return tag, err
 	}
-	if acl, _ := env.Authz.Rights().Model().ACL(t.Object); !acl.RowSecurity {
-		r.Notice("NOTICE", sqlerr.SuccessfulCompletion, fmt.Sprintf("the policy has no effect until you run ALTER TABLE %s ENABLE ROW LEVEL SECURITY", c.Table.Relname))
+	if acl, _ := env.Authz.Privileges().Model().ACL(t.Object); !acl.RowSecurity {
+		ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, fmt.Sprintf("the policy has no effect until you run ALTER TABLE %s ENABLE ROW LEVEL SECURITY", c.Table.Relname))
 	}
 	return tag, nil
 }
@@ -91,7 +91,7 @@ func storedPolicy(ctx context.Context, env *stmt.Env, table *pg.RangeVar, name s
 }
 
 // AlterPolicy executes ALTER POLICY.
-func AlterPolicy(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
+func AlterPolicy(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared) (string, error) {
 	const tag = "ALTER POLICY"
 	a := p.Parsed.Node.GetAlterPolicyStmt()
 	t, old, def, err := storedPolicy(ctx, env, a.Table, a.PolicyName)
@@ -103,25 +103,25 @@ func AlterPolicy(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.
 	}
 	using, check := p.Parsed.Clause("using"), p.Parsed.Clause("check")
 	if using+check == "" {
-		return tag, putPolicy(ctx, env, r, t, old, def)
+		return tag, putPolicy(ctx, env, ex, t, old, def)
 	}
 	def.Using, def.Check, def.Reads, def.Refs = cmp.Or(using, def.Using), cmp.Or(check, def.Check), nil, nil
-	return tag, putPolicy(ctx, env, r, t, old, def, def.Using, def.Check)
+	return tag, putPolicy(ctx, env, ex, t, old, def, def.Using, def.Check)
 }
 
 // RenamePolicy executes ALTER POLICY … RENAME.
-func RenamePolicy(ctx context.Context, env *stmt.Env, r *stmt.Execution, n *pg.RenameStmt) error {
+func RenamePolicy(ctx context.Context, env *stmt.Env, ex *stmt.Execution, n *pg.RenameStmt) error {
 	t, old, def, err := storedPolicy(ctx, env, n.Relation, n.Subname)
 	if err != nil {
 		return err
 	}
 	def.Name = n.Newname
-	return putPolicy(ctx, env, r, t, old, def)
+	return putPolicy(ctx, env, ex, t, old, def)
 }
 
 // putPolicy stores the policy def, replacing the catalog object old unless that is nil. texts holds
 // the SQL of the new or changed expressions, which are validated first.
-func putPolicy(ctx context.Context, env *stmt.Env, r *stmt.Execution, t policyTable, old *pb.SQLObject, def *catalog.PolicyDefinition, texts ...string) error {
+func putPolicy(ctx context.Context, env *stmt.Env, ex *stmt.Execution, t policyTable, old *pb.SQLObject, def *catalog.PolicyDefinition, texts ...string) error {
 	switch other := policyNamed(env, t, def.Name); {
 	case other != nil && other.ID != old.GetId():
 		return sqlerr.New(sqlerr.DuplicateObject, "%s for table %q already exists", catalog.PolicyTitle(other), t.Name)
@@ -145,7 +145,7 @@ func putPolicy(ctx context.Context, env *stmt.Env, r *stmt.Execution, t policyTa
 		Id: old.GetId(), Version: old.GetVersion(), Kind: access.KindPolicy, Name: access.PolicyName(t.ID, def.Name),
 		Uses: append([]uint32{t.ID}, others...), Owner: env.Authz.User,
 	}
-	return object.Put(ctx, env, r, next, def, sqlerr.DuplicateObject)
+	return object.Put(ctx, env, ex, next, def, sqlerr.DuplicateObject)
 }
 
 // validateRule checks an expression of a policy or mask by planning it, and records the columns
@@ -173,7 +173,7 @@ func validateRule(ctx context.Context, env *stmt.Env, t *schema.Table, p *access
 
 // PolicyToDrop returns the command that drops a policy or a mask, or nil if IF EXISTS skips it.
 // what is "policy" or "mask".
-func PolicyToDrop(ctx context.Context, env *stmt.Env, r *stmt.Execution, table *pg.RangeVar, what, name string, missingOk bool) (*pb.Command, error) {
+func PolicyToDrop(ctx context.Context, env *stmt.Env, ex *stmt.Execution, table *pg.RangeVar, what, name string, missingOk bool) (*pb.Command, error) {
 	t, err := findPolicyTable(ctx, env, table)
 	if err != nil && !(missingOk && sqlerr.Code(err) == sqlerr.UndefinedTable) {
 		return nil, err
@@ -184,7 +184,7 @@ func PolicyToDrop(ctx context.Context, env *stmt.Env, r *stmt.Execution, table *
 	if !missingOk {
 		return nil, sqlerr.New(sqlerr.UndefinedObject, "%s %q for table %q does not exist", what, name, table.Relname)
 	}
-	r.NoticeSkipped(what, name, false)
+	ex.NoticeSkipped(what, name, false)
 	return nil, nil
 }
 
@@ -192,7 +192,7 @@ func PolicyToDrop(ctx context.Context, env *stmt.Env, r *stmt.Execution, table *
 // is dropped.
 func PoliciesWithout(env *stmt.Env, roles []string) (out []*pb.Command, err error) {
 	named := func(role string) bool { return slices.Contains(roles, role) }
-	for _, p := range env.Authz.Rights().Model().Policies(0) {
+	for _, p := range env.Authz.Privileges().Model().Policies(0) {
 		if !slices.ContainsFunc(slices.Concat(p.Roles, p.Except), named) {
 			continue
 		}
@@ -213,13 +213,13 @@ func PoliciesWithout(env *stmt.Env, roles []string) (out []*pb.Command, err erro
 
 // CheckPolicyColumns rejects rewriting a column that a policy or mask reads. The column would get a
 // new ID and lose its protection.
-func CheckPolicyColumns(env *stmt.Env, k *catalog.ResolvedRelation, rewrites []ddl.Rewrite) error {
+func CheckPolicyColumns(env *stmt.Env, rel *catalog.ResolvedRelation, rewrites []ddl.Rewrite) error {
 	for _, x := range rewrites {
-		i := k.Table.Schema.Index(x.Column)
-		for _, p := range env.Authz.Rights().Model().Policies(k.ID) {
-			if i >= 0 && p.Reads[k.Table.Schema.Fields[i].ID] != "" {
+		i := rel.Table.Schema.Index(x.Column)
+		for _, p := range env.Authz.Privileges().Model().Policies(rel.ID) {
+			if i >= 0 && p.Reads[rel.Table.Schema.Fields[i].ID] != "" {
 				return sqlerr.New(sqlerr.FeatureNotSupported, "cannot alter type of a column used in a policy definition").
-					WithDetail("%s of table %s depends on column %q.", catalog.PolicyTitle(p), k.Raw, x.Column).WithHint("Drop it, then create it again for the new type.")
+					WithDetail("%s of table %s depends on column %q.", catalog.PolicyTitle(p), rel.Raw, x.Column).WithHint("Drop it, then create it again for the new type.")
 			}
 		}
 	}
@@ -229,11 +229,11 @@ func CheckPolicyColumns(env *stmt.Env, k *catalog.ResolvedRelation, rewrites []d
 // DropColumnPolicies returns commands that drop the policies which read a dropped column, or fails
 // without CASCADE. The column's own mask stays, because the table's history can still contain the
 // column.
-func DropColumnPolicies(env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation, a *pg.AlterTableStmt, cascade bool) (out []*pb.Command, err error) {
-	policies := env.Authz.Rights().Model().Policies(k.ID)
+func DropColumnPolicies(env *stmt.Env, ex *stmt.Execution, rel *catalog.ResolvedRelation, a *pg.AlterTableStmt, cascade bool) (out []*pb.Command, err error) {
+	policies := env.Authz.Privileges().Model().Policies(rel.ID)
 	for _, n := range a.Cmds {
 		c := n.GetAlterTableCmd()
-		f, err := object.FieldNamed(k.Table, c.Name)
+		f, err := object.FieldNamed(rel.Table, c.Name)
 		if c.Subtype != pg.AlterTableType_AT_DropColumn || err != nil {
 			continue
 		}
@@ -242,10 +242,10 @@ func DropColumnPolicies(env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRel
 				continue
 			}
 			if !cascade {
-				return nil, sqlerr.New(ddl.DependentObjects, "cannot drop column %s of table %s because %s depends on it", f.Name, k.Raw, catalog.PolicyTitle(p)).
+				return nil, sqlerr.New(ddl.DependentObjects, "cannot drop column %s of table %s because %s depends on it", f.Name, rel.Raw, catalog.PolicyTitle(p)).
 					WithHint("Use DROP ... CASCADE to drop the dependent objects too.")
 			}
-			r.Notice("NOTICE", sqlerr.SuccessfulCompletion, "drop cascades to "+catalog.PolicyTitle(p))
+			ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, "drop cascades to "+catalog.PolicyTitle(p))
 			out, policies[i] = append(out, ddl.DropObject(&pb.SQLObject{Id: p.ID})), nil
 		}
 	}

@@ -41,11 +41,11 @@ type ACLEdits struct {
 }
 
 // NewACLEdits returns an empty set of changes to the current ACLs.
-func NewACLEdits(env *stmt.Env) ACLEdits { return ACLEdits{env, env.Authz.Rights().Model().Edit()} }
+func NewACLEdits(env *stmt.Env) ACLEdits { return ACLEdits{env, env.Authz.Privileges().Model().Edit()} }
 
 // Apply executes the changes and the additional commands atomically.
-func (e ACLEdits) Apply(ctx context.Context, r *stmt.Execution, more ...*pb.Command) error {
-	return object.Apply(ctx, e.env, r, sqlerr.SerializationFailure, append(e.Commands(), more...)...)
+func (e ACLEdits) Apply(ctx context.Context, ex *stmt.Execution, more ...*pb.Command) error {
+	return object.Apply(ctx, e.env, ex, sqlerr.SerializationFailure, append(e.Commands(), more...)...)
 }
 
 // roleNamed resolves a role specification. PUBLIC is accepted if public is true.
@@ -109,18 +109,18 @@ func objectsNamed(ctx context.Context, env *stmt.Env, typ pg.ObjectType, names [
 }
 
 func protectedRelation(ctx context.Context, env *stmt.Env, v *pg.RangeVar, sequence bool) (access.Object, error) {
-	k, err := object.RequireRelation(ctx, env, v)
+	rel, err := object.RequireRelation(ctx, env, v)
 	if err != nil {
 		return access.Object{}, err
 	}
-	o, ok := env.Catalog().Protected(catalog.OID(k.ID))
+	o, ok := env.Catalog().Protected(catalog.OID(rel.ID))
 	switch {
 	case !ok:
 		return o, sqlerr.Unsupported("setting privileges or policies on temporary relation " + v.Relname)
 	case sequence && o.Kind != access.Sequence:
 		return o, sqlerr.New(sqlerr.WrongObjectType, "%q is not a sequence", v.Relname)
 	}
-	return o, authz.CheckSchemaUsage(env.Authz.Rights(), o)
+	return o, authz.CheckSchemaUsage(env.Authz.Privileges(), o)
 }
 
 func protectedFunction(env *stmt.Env, f *pg.ObjectWithArgs) (access.Object, error) {
@@ -136,7 +136,7 @@ func protectedSchema(env *stmt.Env, name string) (access.Object, error) {
 	if catalog.IsSystemSchema(name) {
 		return access.Object{}, sqlerr.Unsupported("changing the privileges of system schema " + name).WithHint("All users can use this schema. Grant MONITOR on the database for more access to the system schema.")
 	}
-	return env.Authz.Rights().Model().Schema(name), nil
+	return env.Authz.Privileges().Model().Schema(name), nil
 }
 
 // grantObjects resolves the ON clause of GRANT or REVOKE.
@@ -180,11 +180,11 @@ func privilegesOf(env *stmt.Env, list []*pg.Node, o access.Object) ([]access.Gra
 			out[0].Privileges |= p
 			continue
 		}
-		k := env.Catalog().ByID(o.ID)
-		if k == nil || o.Kind != access.Table || !access.OnColumns.Has(p) {
+		rel := env.Catalog().ByID(o.ID)
+		if rel == nil || o.Kind != access.Table || !access.OnColumns.Has(p) {
 			return nil, sqlerr.New(invalidGrant, "invalid privilege type %s for column", p)
 		}
-		t := env.Catalog().Columns(k)
+		t := env.Catalog().Columns(rel)
 		for _, name := range syntax.StringValues(a.Cols) {
 			f, err := object.FieldNamed(t, name)
 			if err != nil {
@@ -204,7 +204,7 @@ func grantTag(isGrant bool) string {
 }
 
 // Privileges executes GRANT and REVOKE of privileges.
-func Privileges(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
+func Privileges(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared) (string, error) {
 	g := p.Parsed.Node.GetGrantStmt()
 	tag := grantTag(g.IsGrant)
 	objects, err := grantObjects(ctx, env, p.Parsed, g)
@@ -218,7 +218,7 @@ func Privileges(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.P
 	for _, o := range objects {
 		list, err := privilegesOf(env, g.Privileges, o)
 		if err == nil {
-			list, err = grantable(env, r, g, o, list)
+			list, err = grantable(env, ex, g, o, list)
 		}
 		if err == nil {
 			err = changeACL(env, edits.Of(o), g, list)
@@ -227,18 +227,18 @@ func Privileges(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.P
 			return tag, err
 		}
 	}
-	return tag, edits.Apply(ctx, r)
+	return tag, edits.Apply(ctx, ex)
 }
 
 // grantable reduces list to the privileges that the session may grant, and sets their grantor. As
 // in PostgreSQL, a privilege that the session may not grant causes only a warning, unless the
 // session has no privilege at all on the object.
-func grantable(env *stmt.Env, r *stmt.Execution, parsed *pg.GrantStmt, o access.Object, list []access.Grant) ([]access.Grant, error) {
-	rights, all, some := env.Authz.Rights(), true, false
+func grantable(env *stmt.Env, ex *stmt.Execution, parsed *pg.GrantStmt, o access.Object, list []access.Grant) ([]access.Grant, error) {
+	privileges, all, some := env.Authz.Privileges(), true, false
 	for i := range list {
 		g := &list[i]
-		by, can := rights.Grantor(o, g.Column, g.Privileges)
-		if can == 0 && rights.On(o, g.Column)&o.Kind.All() == 0 {
+		by, can := privileges.Grantor(o, g.Column, g.Privileges)
+		if can == 0 && privileges.On(o, g.Column)&o.Kind.All() == 0 {
 			return nil, authz.Denied(o)
 		}
 		all, some = all && can == g.Privileges, some || can != 0
@@ -250,9 +250,9 @@ func grantable(env *stmt.Env, r *stmt.Execution, parsed *pg.GrantStmt, o access.
 	}
 	switch {
 	case !some:
-		r.Notice("WARNING", code, fmt.Sprintf("no privileges %s for %q", verb, o.Name))
+		ex.Notice("WARNING", code, fmt.Sprintf("no privileges %s for %q", verb, o.Name))
 	case !all && len(parsed.Privileges) > 0:
-		r.Notice("WARNING", code, fmt.Sprintf("not all privileges %s for %q", verb, o.Name))
+		ex.Notice("WARNING", code, fmt.Sprintf("not all privileges %s for %q", verb, o.Name))
 	}
 	return slices.DeleteFunc(list, func(g access.Grant) bool { return g.Privileges == 0 }), nil
 }
@@ -264,7 +264,7 @@ func changeACL(env *stmt.Env, acl *access.ACL, parsed *pg.GrantStmt, list []acce
 		return err
 	}
 	for _, role := range roles {
-		if env.Authz.Rights().Model().Role(role).GetAdmin() && acl.Owner == "" || role != access.Public && !env.Authz.Rights().Model().Exists(role) {
+		if env.Authz.Privileges().Model().Role(role).GetAdmin() && acl.Owner == "" || role != access.Public && !env.Authz.Privileges().Model().Exists(role) {
 			// An object without an owner belongs to the administrators, so they need no ACL entry.
 			// Roles that do not exist get no entry either.
 			continue
@@ -291,7 +291,7 @@ func changeACL(env *stmt.Env, acl *access.ACL, parsed *pg.GrantStmt, list []acce
 }
 
 // AlterDefaultPrivileges executes ALTER DEFAULT PRIVILEGES.
-func AlterDefaultPrivileges(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
+func AlterDefaultPrivileges(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared) (string, error) {
 	const tag = "ALTER DEFAULT PRIVILEGES"
 	a := p.Parsed.Node.GetAlterDefaultPrivilegesStmt()
 	kind, known := grantedKinds[a.Action.Objtype]
@@ -321,7 +321,7 @@ func AlterDefaultPrivileges(ctx context.Context, env *stmt.Env, r *stmt.Executio
 			}
 		}
 	}
-	return tag, edits.Apply(ctx, r)
+	return tag, edits.Apply(ctx, ex)
 }
 
 // defaultsScope returns the roles and schemas of ALTER DEFAULT PRIVILEGES. The schema "" means all.
@@ -344,7 +344,7 @@ func defaultsScope(env *stmt.Env, a *pg.AlterDefaultPrivilegesStmt, kind access.
 			}
 		}
 	}
-	if slices.ContainsFunc(roles, func(role string) bool { return !env.Authz.Rights().Has(role) }) {
+	if slices.ContainsFunc(roles, func(role string) bool { return !env.Authz.Privileges().Has(role) }) {
 		return nil, nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to change default privileges")
 	}
 	return roles, spaces, nil
@@ -354,14 +354,14 @@ func defaultsScope(env *stmt.Env, a *pg.AlterDefaultPrivilegesStmt, kind access.
 // privileges.
 func OwnedBy(env *stmt.Env, list []*pg.Node) ([]string, error) {
 	roles, err := rolesNamed(env, list, false)
-	if i := slices.IndexFunc(roles, func(role string) bool { return !env.Authz.Rights().Has(role) }); i >= 0 {
+	if i := slices.IndexFunc(roles, func(role string) bool { return !env.Authz.Privileges().Has(role) }); i >= 0 {
 		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for objects owned by role %q", roles[i])
 	}
 	return roles, err
 }
 
 // ReassignOwned executes REASSIGN OWNED.
-func ReassignOwned(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
+func ReassignOwned(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared) (string, error) {
 	const tag = "REASSIGN OWNED"
 	n := p.Parsed.Node.GetReassignOwnedStmt()
 	roles, err := OwnedBy(env, append(slices.Clone(n.Roles), &pg.Node{Node: &pg.Node_RoleSpec{RoleSpec: n.Newrole}}))
@@ -369,15 +369,15 @@ func ReassignOwned(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stm
 		return tag, err
 	}
 	heir, edits := roles[len(roles)-1], NewACLEdits(env)
-	if !env.Authz.Rights().CanSetRole(heir) {
+	if !env.Authz.Privileges().CanSetRole(heir) {
 		// Require SET ROLE, because a reassigned view reads its tables with the new owner's
 		// privileges.
 		return tag, sqlerr.New(sqlerr.InsufficientPrivilege, "must be able to SET ROLE %q", heir)
 	}
-	for o, acl := range env.Authz.Rights().Model().ACLs() {
+	for o, acl := range env.Authz.Privileges().Model().ACLs() {
 		if slices.Contains(roles[:len(roles)-1], acl.Owner) {
 			edits.Of(o).SetOwner(heir)
 		}
 	}
-	return tag, edits.Apply(ctx, r)
+	return tag, edits.Apply(ctx, ex)
 }

@@ -20,7 +20,7 @@ import (
 
 // AlterSettings executes ALTER ROLE … SET and ALTER DATABASE … SET, which store defaults for
 // new sessions.
-func AlterSettings(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
+func AlterSettings(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared) (string, error) {
 	tag, def, change := "ALTER ROLE", catalog.Definition{}, (*pg.VariableSetStmt)(nil)
 	if a := p.Parsed.Node.GetAlterRoleSetStmt(); a != nil {
 		def.Role, def.Database, change = a.Role.GetRolename(), a.Database, a.Setstmt
@@ -36,7 +36,7 @@ func AlterSettings(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stm
 		tag, def.Database, change = "ALTER DATABASE", a.Dbname, a.Setstmt
 	}
 	if name, ok := strings.CutPrefix(strings.ToLower(change.Name), attributePrefix); ok && def.Role != "" && def.Database == "" {
-		return tag, setAttribute(ctx, env, r, def.Role, name, change)
+		return tag, setAttribute(ctx, env, ex, def.Role, name, change)
 	}
 	if err := env.Authz.Require(access.Administer); err != nil {
 		return tag, err
@@ -62,10 +62,10 @@ func AlterSettings(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stm
 		if old == nil {
 			return tag, nil
 		}
-		return tag, object.Apply(ctx, env, r, sqlerr.SerializationFailure, ddl.DropObject(old))
+		return tag, object.Apply(ctx, env, ex, sqlerr.SerializationFailure, ddl.DropObject(old))
 	}
 	next := &pb.SQLObject{Id: old.GetId(), Version: old.GetVersion(), Kind: catalog.KindSettings, Name: name, Owner: env.Authz.User}
-	return tag, object.Put(ctx, env, r, next, def, sqlerr.SerializationFailure)
+	return tag, object.Put(ctx, env, ex, next, def, sqlerr.SerializationFailure)
 }
 
 // changeSettings validates a SET or RESET and applies it to list.

@@ -27,13 +27,13 @@ import (
 // roleEdits are the roles that a statement changes.
 type roleEdits struct {
 	env   *stmt.Env
-	r     *stmt.Execution
+	ex    *stmt.Execution
 	model *access.Model
 	list  []*pb.User
 }
 
-func newRoleEdits(env *stmt.Env, r *stmt.Execution) *roleEdits {
-	return &roleEdits{env: env, r: r, model: env.Authz.Rights().Model()}
+func newRoleEdits(env *stmt.Env, ex *stmt.Execution) *roleEdits {
+	return &roleEdits{env: env, ex: ex, model: env.Authz.Privileges().Model()}
 }
 
 // find returns a role including its pending edits, or nil.
@@ -64,7 +64,7 @@ func (e *roleEdits) apply(ctx context.Context) error {
 	for _, u := range e.list {
 		cmds = append(cmds, access.PutRole(e.model.Role(u.Name), u))
 	}
-	return object.Apply(ctx, e.env, e.r, sqlerr.ObjectNotInState, cmds...)
+	return object.Apply(ctx, e.env, e.ex, sqlerr.ObjectNotInState, cmds...)
 }
 
 // join makes a role a member of another.
@@ -74,12 +74,12 @@ func (e *roleEdits) join(member string, m *pb.Membership) error {
 	switch {
 	case err != nil:
 		return err
-	case !made && !e.env.Authz.Rights().Administers(m.Role):
+	case !made && !e.env.Authz.Privileges().Administers(m.Role):
 		return mustAdminister(m.Role)
 	case slices.Contains(access.Reach(e.find, []string{m.Role}, access.AnyMembership), member):
 		return sqlerr.New(invalidGrant, "role %q is a member of role %q", m.Role, member).WithHint("Role memberships cannot be circular.")
 	case !access.Join(u, m):
-		e.r.Notice("NOTICE", sqlerr.SuccessfulCompletion, fmt.Sprintf("role %q is already a member of role %q", member, m.Role))
+		e.ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, fmt.Sprintf("role %q is already a member of role %q", member, m.Role))
 	}
 	return nil
 }
@@ -97,10 +97,10 @@ func (e *roleEdits) leave(member, role string, options []*pg.Node) error {
 	switch {
 	case err != nil:
 		return err
-	case !e.env.Authz.Rights().Administers(role):
+	case !e.env.Authz.Privileges().Administers(role):
 		return mustAdminister(role)
 	case m == nil:
-		e.r.Notice("WARNING", warning, fmt.Sprintf("role %q is not a member of role %q", member, role))
+		e.ex.Notice("WARNING", warning, fmt.Sprintf("role %q is not a member of role %q", member, role))
 	case len(options) > 0:
 		return membershipOptions(m, options)
 	default:
@@ -127,9 +127,9 @@ func membershipOptions(m *pb.Membership, options []*pg.Node) error {
 }
 
 // Membership executes GRANT and REVOKE of roles.
-func Membership(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
+func Membership(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared) (string, error) {
 	g := p.Parsed.Node.GetGrantRoleStmt()
-	tag, e := grantTag(g.IsGrant)+" ROLE", newRoleEdits(env, r)
+	tag, e := grantTag(g.IsGrant)+" ROLE", newRoleEdits(env, ex)
 	members, err := rolesNamed(env, g.GranteeRoles, false)
 	if err != nil {
 		return tag, err
@@ -156,11 +156,11 @@ func Membership(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.P
 }
 
 // CreateRole executes CREATE ROLE and CREATE USER.
-func CreateRole(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
+func CreateRole(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared) (string, error) {
 	const tag = "CREATE ROLE"
-	c, e, rights := p.Parsed.Node.GetCreateRoleStmt(), newRoleEdits(env, r), env.Authz.Rights()
+	c, e, privileges := p.Parsed.Node.GetCreateRoleStmt(), newRoleEdits(env, ex), env.Authz.Privileges()
 	u := &pb.User{Name: c.Role, NoLogin: c.StmtType != pg.RoleStmtType_ROLESTMT_USER}
-	if err := rights.MayChangeRole(nil, u); err != nil {
+	if err := privileges.MayChangeRole(nil, u); err != nil {
 		return tag, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to create role: %w", err)
 	}
 	if err := access.CheckName(c.Role); err != nil {
@@ -173,11 +173,11 @@ func CreateRole(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.P
 	if err := e.options(ctx, u, c.Options, true); err != nil {
 		return tag, err
 	}
-	if err := rights.MayChangeRole(nil, u); err != nil {
+	if err := privileges.MayChangeRole(nil, u); err != nil {
 		return tag, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to create role: %w", err)
 	}
-	if !rights.Superuser() { // the creator administers the role, but does not inherit its privileges
-		if err := e.join(rights.Name(), &pb.Membership{Role: u.Name, Admin: true, NoInherit: true, NoSet: true}); err != nil {
+	if !privileges.Superuser() { // the creator administers the role, but does not inherit its privileges
+		if err := e.join(privileges.Name(), &pb.Membership{Role: u.Name, Admin: true, NoInherit: true, NoSet: true}); err != nil {
 			return tag, err
 		}
 	}
@@ -185,9 +185,9 @@ func CreateRole(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.P
 }
 
 // AlterRole executes ALTER ROLE. Users may change their own password.
-func AlterRole(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
+func AlterRole(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared) (string, error) {
 	const tag = "ALTER ROLE"
-	a, e := p.Parsed.Node.GetAlterRoleStmt(), newRoleEdits(env, r)
+	a, e := p.Parsed.Node.GetAlterRoleStmt(), newRoleEdits(env, ex)
 	name, err := roleNamed(env, a.Role, false)
 	if err != nil {
 		return tag, err
@@ -201,7 +201,7 @@ func AlterRole(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Pr
 	}
 	only := func(option string) bool { return len(a.Options) == 1 && a.Options[0].GetDefElem().Defname == option }
 	own := only("password") && name == env.Authz.Identity().Session.Name() && env.Authz.CheckNotReadOnly() == nil && (env.Authz.Principal == nil || !env.Authz.Principal.Token)
-	if err := env.Authz.Rights().MayChangeRole(e.model.Role(name), u); err != nil && !own && !only("rolemembers") {
+	if err := env.Authz.Privileges().MayChangeRole(e.model.Role(name), u); err != nil && !own && !only("rolemembers") {
 		return tag, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to alter role: %w", err)
 	}
 	return tag, e.apply(ctx)
@@ -236,7 +236,7 @@ func (e *roleEdits) options(ctx context.Context, u *pb.User, options []*pg.Node,
 			err = e.members(u, d, add)
 		case "createdb", "isreplication":
 			if on {
-				e.r.Notice("NOTICE", sqlerr.SuccessfulCompletion, "CREATEDB and REPLICATION have no effect: there is only one database and no replication protocol")
+				e.ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, "CREATEDB and REPLICATION have no effect: there is only one database and no replication protocol")
 			}
 		case "connectionlimit":
 			limit := int(d.Arg.GetInteger().GetIval())
@@ -300,8 +300,8 @@ func validUntil(ctx context.Context, env *stmt.Env, text string) (int64, error) 
 const attributePrefix = "attribute."
 
 // setAttribute executes ALTER ROLE … SET attribute.name and RESET attribute.name.
-func setAttribute(ctx context.Context, env *stmt.Env, r *stmt.Execution, role, name string, v *pg.VariableSetStmt) error {
-	e := newRoleEdits(env, r)
+func setAttribute(ctx context.Context, env *stmt.Env, ex *stmt.Execution, role, name string, v *pg.VariableSetStmt) error {
+	e := newRoleEdits(env, ex)
 	u, err := e.of(role)
 	if err = cmp.Or(env.Authz.Require(access.Administer), err); err != nil {
 		return err
@@ -321,7 +321,7 @@ func setAttribute(ctx context.Context, env *stmt.Env, r *stmt.Execution, role, n
 }
 
 // DropRole executes DROP ROLE.
-func DropRole(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (string, error) {
+func DropRole(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared) (string, error) {
 	const tag = "DROP ROLE"
 	d, a := p.Parsed.Node.GetDropRoleStmt(), env.Authz.Identity()
 	var cmds []*pb.Command
@@ -335,7 +335,7 @@ func DropRole(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Pre
 		case access.Predefined(name):
 			return tag, sqlerr.New(ddl.DependentObjects, "cannot drop role %s because it is required by the database system", name)
 		case u == nil && d.MissingOk:
-			r.NoticeSkipped("role", name, false)
+			ex.NoticeSkipped("role", name, false)
 			continue
 		case u == nil:
 			return tag, sqlerr.New(sqlerr.UndefinedObject, "role %q does not exist", name)
@@ -353,5 +353,5 @@ func DropRole(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Pre
 		drop.GetPutUser().Checked = false
 		cmds = append(cmds, drop)
 	}
-	return tag, object.Apply(ctx, env, r, ddl.DependentObjects, cmds...)
+	return tag, object.Apply(ctx, env, ex, ddl.DependentObjects, cmds...)
 }

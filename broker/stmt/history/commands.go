@@ -33,7 +33,7 @@ import (
 // command is a prepared history command, such as CREATE TAG, EXPIRE or VERIFY.
 type command struct{ *sql.Command }
 
-var commandHandlers = map[string]func(env *stmt.Env, r *stmt.Execution, c *sql.Command) error{
+var commandHandlers = map[string]func(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error{
 	"ALTER TABLE":    alterTemporal,
 	"CREATE HOLD":    createHold,
 	"DROP HOLD":      dropHold,
@@ -56,18 +56,18 @@ func Prepare(p *stmt.Prepared, c *sql.Command) {
 }
 
 // Execute implements stmt.Statement.
-func (v command) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, _ []column.Value) error {
-	if err := authorizeCommand(ctx, env, v.Command); err != nil {
+func (c command) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared, _ []column.Value) error {
+	if err := authorizeCommand(ctx, env, c.Command); err != nil {
 		return err
 	}
-	if commandColumns[v.Name] == nil {
+	if commandColumns[c.Name] == nil {
 		if err := env.Authz.CheckDDL(); err != nil {
 			return err
 		}
 	}
-	env.BeginWithRunner(ctx, r, p.Text(), false)
-	r.Tag = v.Name
-	return commandHandlers[v.Name](env, r, v.Command)
+	env.BeginWithRunner(ctx, ex, p.Text(), false)
+	ex.Tag = c.Name
+	return commandHandlers[c.Name](env, ex, c.Command)
 }
 
 // requiredPrivileges lists the database privilege that each command requires.
@@ -83,8 +83,8 @@ var requiredPrivileges = map[string]access.Privileges{
 // authorizeCommand checks the privileges for a command. Commands on the rows of a table also
 // require unrestricted read access.
 func authorizeCommand(ctx context.Context, env *stmt.Env, c *sql.Command) error {
-	rights := env.Authz.Rights()
-	if rights.Can(access.Administer) {
+	privileges := env.Authz.Privileges()
+	if privileges.Can(access.Administer) {
 		return nil
 	}
 	if need := requiredPrivileges[c.Name]; need != 0 && !(c.Name == "EXPIRE" && c.DryRun) {
@@ -95,34 +95,34 @@ func authorizeCommand(ctx context.Context, env *stmt.Env, c *sql.Command) error 
 	if c.Table == nil || c.Name == "ALTER TABLE" || c.Name == "CREATE TAG" {
 		return nil
 	}
-	k, err := object.RequireRelation(ctx, env, c.Table)
+	rel, err := object.RequireRelation(ctx, env, c.Table)
 	if err != nil {
 		return err
 	}
-	o, ok := env.Catalog().Protected(catalog.OID(k.ID))
+	o, ok := env.Catalog().Protected(catalog.OID(rel.ID))
 	switch {
-	case !ok, c.Name == "VERIFY" && rights.Can(access.Audit):
-	case !rights.ReadsAll(o), c.Name == "ROLLBACK TABLE" && !rights.On(o, 0).Has(access.AllCommands):
+	case !ok, c.Name == "VERIFY" && privileges.Can(access.Audit):
+	case !privileges.ReadsAll(o), c.Name == "ROLLBACK TABLE" && !privileges.On(o, 0).Has(access.AllCommands):
 		return authz.Denied(o)
 	}
 	return nil
 }
 
 // temporalTable resolves the temporal table that a command names.
-func temporalTable(env *stmt.Env, r *stmt.Execution, v *pg.RangeVar) (*schema.Table, error) {
-	k, err := object.RequireRelation(r.Ctx, env, v)
+func temporalTable(env *stmt.Env, ex *stmt.Execution, v *pg.RangeVar) (*schema.Table, error) {
+	rel, err := object.RequireRelation(ex.Ctx, env, v)
 	switch {
 	case err != nil:
 		return nil, err
-	case k.Table.Model() != schema.ModelTemporal:
+	case rel.Table.Model() != schema.ModelTemporal:
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "%q is not a temporal table", v.Relname).At(int(v.Location))
 	}
-	return k.Table, nil
+	return rel.Table, nil
 }
 
 // CommitAt resolves a version, tag or timestamp to a commit number. It returns the latest commit if
 // p is empty (p.Node is nil).
-func CommitAt(env *stmt.Env, r *stmt.Execution, p sql.TimePoint) (uint64, error) {
+func CommitAt(env *stmt.Env, ex *stmt.Execution, p sql.TimePoint) (uint64, error) {
 	if p.Node == nil {
 		return env.Txn.Head(), nil
 	}
@@ -133,7 +133,7 @@ func CommitAt(env *stmt.Env, r *stmt.Execution, p sql.TimePoint) (uint64, error)
 	case sql.PointTime:
 		condition = sql.Op(sql.Column("committed_at"), "<=", syntax.CastNode(p.Node, schema.TimestampTZ))
 	}
-	v, err := env.Scalar(r, sql.Select{
+	v, err := env.Scalar(ex, sql.Select{
 		Columns: []*pg.Node{syntax.CastNode(sql.Call("max", sql.Column("commit")), schema.Int64)},
 		From:    sql.From(sql.Table("system", table, "")),
 		Where:   []*pg.Node{condition},

@@ -27,14 +27,14 @@ import (
 // checkKeyCondition checks that a predicate references only key columns, and does not depend on the
 // time or on session settings. Servers and other sessions evaluate it later and must select the
 // same keys.
-func checkKeyCondition(env *stmt.Env, r *stmt.Execution, t *schema.Table, where string) error {
+func checkKeyCondition(env *stmt.Env, ex *stmt.Execution, t *schema.Table, where string) error {
 	var words []string
-	now, foreign := r.FnCtx.NowMicros, false
+	now, foreign := ex.FnCtx.NowMicros, false
 	for _, ctx := range []fn.Context{
 		{NowMicros: now}, {NowMicros: now + int64(400*24*time.Hour/time.Microsecond)},
 		{NowMicros: now, Zone: "Asia/Tokyo"}, {NowMicros: now, Styles: pgtype.Styles{Order: pgtype.OrderDMY}},
 	} {
-		ctx.Context = r.Ctx
+		ctx.Context = ex.Ctx
 		leaf, err := compiler.FilteredLeafOf(&ctx, t, where)
 		if err != nil {
 			return err
@@ -62,11 +62,11 @@ func checkKeyCondition(env *stmt.Env, r *stmt.Execution, t *schema.Table, where 
 }
 
 // eraseFrom executes ERASE FROM, which removes all versions of some keys regardless of retention.
-func eraseFrom(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
+func eraseFrom(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
 	if env.Txn.DefersCommit() {
 		return sqlerr.New(sqlerr.ActiveTransaction, "ERASE cannot run inside a transaction block")
 	}
-	t, err := temporalTable(env, r, c.Table)
+	t, err := temporalTable(env, ex, c.Table)
 	if err != nil {
 		return err
 	}
@@ -75,37 +75,37 @@ func eraseFrom(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 		return err
 	}
 	ends := bucketEnds(env.Txn.Writer.Log().State, t)
-	if err := checkKeyCondition(env, r, t, c.Where); err != nil {
+	if err := checkKeyCondition(env, ex, t, c.Where); err != nil {
 		return err
 	}
 	for o := range f.Objects() {
 		if _, hold := clusterstate.ParseTagOrHold(o); hold != nil && hold.Table == t.ID {
-			if err := checkLegalHold(env, r, t, c.Where, o, hold); err != nil {
+			if err := checkLegalHold(env, ex, t, c.Where, o, hold); err != nil {
 				return err
 			}
 		}
 	}
-	if err := f.AwaitErasure(r.Ctx, t.ID); err != nil {
+	if err := f.AwaitErasure(ex.Ctx, t.ID); err != nil {
 		return err
 	}
 	params, err := json.Marshal(struct {
 		Where string `json:"where"`
 		Now   int64  `json:"nowMicros"`
 		clusterstate.BucketEnds
-	}{c.Where, r.FnCtx.NowMicros, ends})
+	}{c.Where, ex.FnCtx.NowMicros, ends})
 	if err != nil {
 		return err
 	}
 	job := &pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: &pb.Job{TableId: t.ID, Parameters: params}}}}
-	res, err := env.Txn.Definer.Define(r.Ctx, &pb.DefineRequest{User: env.Authz.User, Commands: []*pb.Command{job}})
+	res, err := env.Txn.DDLApplier.ApplyDDL(ex.Ctx, &pb.ApplyDDLRequest{User: env.Authz.User, Commands: []*pb.Command{job}})
 	if err != nil {
 		return txn.DDLError(err, "55006")
 	}
-	rows, err := f.Erased(r.Ctx, res.Index)
+	rows, err := f.Erased(ex.Ctx, res.Index)
 	if err != nil {
 		return err
 	}
-	r.Tag = fmt.Sprint("ERASE ", rows)
+	ex.Tag = fmt.Sprint("ERASE ", rows)
 	return nil
 }
 
@@ -114,11 +114,11 @@ func bucketEnds(st *clusterview.State, t *schema.Table) clusterstate.BucketEnds 
 	for b := range t.Buckets() {
 		ends = append(ends, st.Tables[t.ID].Bucket(b).NextSeq())
 	}
-	return clusterstate.BucketEnds{First: ends[0], Further: ends[1:]}
+	return clusterstate.BucketEnds{First: ends[0], Others: ends[1:]}
 }
 
 // checkLegalHold fails if a legal hold covers any key that is to be erased.
-func checkLegalHold(env *stmt.Env, r *stmt.Execution, t *schema.Table, where string, o *pb.SQLObject, hold *clusterstate.Hold) error {
+func checkLegalHold(env *stmt.Env, ex *stmt.Execution, t *schema.Table, where string, o *pb.SQLObject, hold *clusterstate.Hold) error {
 	var b sql.Builder
 	// events builds a query for the sequence numbers of all stored row versions that satisfy
 	// condition. Columns may have been renamed since condition was written, so its column names are
@@ -133,7 +133,7 @@ func checkLegalHold(env *stmt.Env, r *stmt.Execution, t *schema.Table, where str
 		return err
 	}
 	if hold.Where != "" {
-		heldRows, err := events(hold.Where, sql.Version(hold.Made))
+		heldRows, err := events(hold.Where, sql.Version(hold.CreatedCommit))
 		if err != nil {
 			return err
 		}
@@ -145,7 +145,7 @@ func checkLegalHold(env *stmt.Env, r *stmt.Execution, t *schema.Table, where str
 		}
 	}
 	q.Limit = sql.Int(1)
-	row, err := env.FirstRow(r, b.Statement(q.Node()))
+	row, err := env.FirstRow(ex, b.Statement(q.Node()))
 	if err == nil && row != nil {
 		return LegalHoldError(o, "some of the keys")
 	}

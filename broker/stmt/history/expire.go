@@ -25,15 +25,15 @@ import (
 )
 
 // alterTemporal executes ALTER TABLE … RETAIN and ALTER TABLE … PARTITION BY.
-func alterTemporal(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
-	k, err := object.RequireRelation(r.Ctx, env, c.Table)
+func alterTemporal(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
+	rel, err := object.RequireRelation(ex.Ctx, env, c.Table)
 	if err != nil {
 		return err
 	}
-	if k.Table.Model() != schema.ModelTemporal || k.Object != nil {
+	if rel.Table.Model() != schema.ModelTemporal || rel.Object != nil {
 		return sqlerr.New(sqlerr.WrongObjectType, "%q is not a temporal table", c.Table.Relname).At(int(c.Table.Location))
 	}
-	return object.EditTable(r.Ctx, env, r, k, func(t *ddl.Table) error {
+	return object.EditTable(ex.Ctx, env, ex, rel, func(t *ddl.Table) error {
 		if err := t.PartitionBy(c.PartitionBy); err != nil {
 			return err
 		}
@@ -49,8 +49,8 @@ var expireColumns = []plan.OutCol{
 
 // expireTable executes EXPIRE, which drops the history outside the RETAIN period. The rows are
 // removed in the background.
-func expireTable(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
-	t, err := temporalTable(env, r, c.Table)
+func expireTable(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
+	t, err := temporalTable(env, ex, c.Table)
 	if err != nil {
 		return err
 	}
@@ -66,12 +66,12 @@ func expireTable(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 	if next == nil {
 		next = old
 	}
-	rows, bytes, err := countExpirable(env, r, t, due)
+	rows, bytes, err := countExpirable(env, ex, t, due)
 	if err != nil {
 		return err
 	}
 	if !c.DryRun {
-		if err := expire(env, r, t, due); err != nil {
+		if err := expire(env, ex, t, due); err != nil {
 			return err
 		}
 	}
@@ -85,18 +85,18 @@ func expireTable(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 	out.Cols[0].Append(column.IntValue(schema.Int64, int64(next.GetCommit())))
 	from := ""
 	if next.GetHasValid() {
-		from = textio.FormatValue(r.FnCtx, column.IntValue(t.ValidType(), next.Valid))
+		from = textio.FormatValue(ex.FnCtx, column.IntValue(t.ValidType(), next.Valid))
 	}
 	text(1, from)
 	out.Cols[2].Append(column.IntValue(schema.Int64, rows))
 	out.Cols[3].Append(column.IntValue(schema.Int64, bytes))
 	text(4, pinningObjects(next, f.Objects(), t.ID))
-	r.Batches = []*column.Batch{out}
+	ex.Batches = []*column.Batch{out}
 	return nil
 }
 
 // expire commits a new retention horizon, the point before which the table's history is dropped.
-func expire(env *stmt.Env, r *stmt.Execution, t *schema.Table, to *pb.Horizon) error {
+func expire(env *stmt.Env, ex *stmt.Execution, t *schema.Table, to *pb.Horizon) error {
 	if env.Txn.DefersCommit() {
 		return sqlerr.New(sqlerr.ActiveTransaction, "EXPIRE cannot run inside a transaction block")
 	}
@@ -105,7 +105,7 @@ func expire(env *stmt.Env, r *stmt.Execution, t *schema.Table, to *pb.Horizon) e
 	}
 	env.Txn.CommitClause = &sql.CommitClause{Message: "EXPIRE"}
 	defer func() { env.Txn.CommitClause = nil }()
-	return env.Txn.Apply(r.Ctx, txn.Change{Table: t.ID, Horizon: to})
+	return env.Txn.Apply(ex.Ctx, txn.Change{Table: t.ID, Horizon: to})
 }
 
 // pinningObjects lists the tags and legal holds that prevent history older than the retention
@@ -127,10 +127,10 @@ func pinningObjects(h *pb.Horizon, objects iter.Seq[*pb.SQLObject], table uint32
 
 // countExpirable counts the rows that would expire under the retention horizon h, and estimates
 // their size.
-func countExpirable(env *stmt.Env, r *stmt.Execution, t *schema.Table, h *pb.Horizon) (rows, bytes int64, err error) {
-	times := sql.Times{System: &sql.TimeClause{Kind: sql.TimeForgotten, From: sql.Version(h.Commit), Current: true}}
+func countExpirable(env *stmt.Env, ex *stmt.Execution, t *schema.Table, h *pb.Horizon) (rows, bytes int64, err error) {
+	times := sql.Times{System: &sql.TimeClause{Kind: sql.TimeExpired, From: sql.Version(h.Commit), Current: true}}
 	if h.HasValid {
-		from := textio.FormatValue(&fn.Context{Context: r.Ctx}, column.IntValue(t.ValidType(), h.Valid))
+		from := textio.FormatValue(&fn.Context{Context: ex.Ctx}, column.IntValue(t.ValidType(), h.Valid))
 		times.Valid = &sql.TimeClause{
 			Kind: sql.TimeFromTo,
 			From: sql.TimePoint{Node: syntax.CastNode(sql.String(from), t.ValidType())},
@@ -150,7 +150,7 @@ func countExpirable(env *stmt.Env, r *stmt.Execution, t *schema.Table, h *pb.Hor
 	n := sql.Column(expired, count)
 	size := sql.Op(sql.Op(n, "*", sql.Column(segments, "bytes")), "/", sql.Greatest(sql.Column(segments, "rows"), sql.Int(1)))
 	sameSegment := sql.Equal(sql.Column(segments, "segment_name"), sql.Column(expired, name))
-	row, err := env.FirstRow(r, b.Statement(sql.Select{
+	row, err := env.FirstRow(ex, b.Statement(sql.Select{
 		Columns: []*pg.Node{total(n), total(size)},
 		From:    sql.LeftJoin(perSegment.As(expired), sql.Table("system", "segments", segments), sameSegment),
 	}.Node()))

@@ -14,8 +14,8 @@ import (
 )
 
 // createHold executes CREATE HOLD. A legal hold protects rows from EXPIRE, ERASE and DROP.
-func createHold(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
-	t, err := temporalTable(env, r, c.Table)
+func createHold(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
+	t, err := temporalTable(env, ex, c.Table)
 	if err != nil {
 		return err
 	}
@@ -24,7 +24,7 @@ func createHold(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 		return err
 	}
 	now, _ := f.Horizons(t)
-	h := &clusterstate.Hold{Table: t.ID, Where: c.Where, Made: env.Txn.Head(), From: c.From, To: c.To, Reason: c.Message}
+	h := &clusterstate.Hold{Table: t.ID, Where: c.Where, CreatedCommit: env.Txn.Head(), From: c.From, To: c.To, Reason: c.Message}
 	if h.From == 0 {
 		h.From = now.GetCommit()
 	}
@@ -32,21 +32,21 @@ func createHold(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 		return sqlerr.New(sqlerr.InvalidPeriod, "the legal hold's end (commit %d) is before its start (commit %d)", h.To, h.From)
 	}
 	if h.Where != "" {
-		if err := checkKeyCondition(env, r, t, h.Where); err != nil {
+		if err := checkKeyCondition(env, ex, t, h.Where); err != nil {
 			return err
 		}
 	}
-	if err := setHoldPeriod(env, r, c, t, h); err != nil {
+	if err := setHoldPeriod(env, ex, c, t, h); err != nil {
 		return err
 	}
 	if env.Catalog().ObjectNamed(catalog.KindHold, c.Tag) != nil {
 		return sqlerr.New(sqlerr.DuplicateObject, "hold %q already exists", c.Tag)
 	}
-	return object.Create(r.Ctx, env, r, catalog.KindHold, object.Name{Raw: c.Tag}, catalog.Definition{Hold: h}, []uint32{t.ID}, sqlerr.DuplicateObject)
+	return object.Create(ex.Ctx, env, ex, catalog.KindHold, object.Name{Raw: c.Tag}, catalog.Definition{Hold: h}, []uint32{t.ID}, sqlerr.DuplicateObject)
 }
 
 // setHoldPeriod evaluates the valid time range of a legal hold.
-func setHoldPeriod(env *stmt.Env, r *stmt.Execution, c *sql.Command, t *schema.Table, h *clusterstate.Hold) error {
+func setHoldPeriod(env *stmt.Env, ex *stmt.Execution, c *sql.Command, t *schema.Table, h *clusterstate.Hold) error {
 	if c.Valid.Node == nil {
 		return nil
 	}
@@ -55,7 +55,7 @@ func setHoldPeriod(env *stmt.Env, r *stmt.Execution, c *sql.Command, t *schema.T
 		if p.Node == nil || p.Kind != sql.PointTime {
 			return sqlerr.New(sqlerr.SyntaxError, "the valid time of a legal hold must have the form FROM a TO b, where a and b are dates or timestamps")
 		}
-		v, err := env.ValueOf(r, syntax.CastNode(p.Node, t.ValidType()))
+		v, err := env.ValueOf(ex, syntax.CastNode(p.Node, t.ValidType()))
 		if err != nil {
 			return err
 		}
@@ -66,7 +66,7 @@ func setHoldPeriod(env *stmt.Env, r *stmt.Execution, c *sql.Command, t *schema.T
 		if i > 0 {
 			h.Valid += " to "
 		}
-		text, err := validTimeOf(env, r, p.Node, t.ValidType())
+		text, err := validTimeOf(env, ex, p.Node, t.ValidType())
 		if err != nil {
 			return err
 		}
@@ -80,14 +80,14 @@ func setHoldPeriod(env *stmt.Env, r *stmt.Execution, c *sql.Command, t *schema.T
 }
 
 // createHeldTag creates a tag, and a legal hold of the same name on the tagged commit.
-func createHeldTag(env *stmt.Env, r *stmt.Execution, c *sql.Command, tag *clusterstate.Tag) error {
+func createHeldTag(env *stmt.Env, ex *stmt.Execution, c *sql.Command, tag *clusterstate.Tag) error {
 	if tag.Table == 0 {
 		return sqlerr.New(sqlerr.SyntaxError, "CREATE TAG … HOLD requires an ON clause that names a table")
 	}
 	if env.Catalog().ObjectNamed(catalog.KindHold, c.Tag) != nil {
 		return sqlerr.New(sqlerr.DuplicateObject, "hold %q already exists", c.Tag)
 	}
-	hold := &clusterstate.Hold{Table: tag.Table, Made: env.Txn.Head(), From: tag.Commit, To: tag.Commit, Reason: "tag " + c.Tag}
+	hold := &clusterstate.Hold{Table: tag.Table, CreatedCommit: env.Txn.Head(), From: tag.Commit, To: tag.Commit, Reason: "tag " + c.Tag}
 	var cmds []*pb.Command
 	for _, o := range []struct {
 		kind string
@@ -100,15 +100,15 @@ func createHeldTag(env *stmt.Env, r *stmt.Execution, c *sql.Command, tag *cluste
 		}
 		cmds = append(cmds, cmd)
 	}
-	return object.Apply(r.Ctx, env, r, sqlerr.DuplicateObject, cmds...)
+	return object.Apply(ex.Ctx, env, ex, sqlerr.DuplicateObject, cmds...)
 }
 
-func dropHold(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
+func dropHold(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
 	o := env.Catalog().ObjectNamed(catalog.KindHold, c.Tag)
 	if o == nil || o.Name != c.Tag {
 		return sqlerr.New(sqlerr.UndefinedObject, "hold %q does not exist", c.Tag).WithHint("Query system.holds to list the existing holds.")
 	}
-	return object.Apply(r.Ctx, env, r, ddl.DependentObjects, ddl.DropObject(o))
+	return object.Apply(ex.Ctx, env, ex, ddl.DependentObjects, ddl.DropObject(o))
 }
 
 // LegalHoldError returns the error for removing data that legal hold o protects.

@@ -34,7 +34,7 @@ const (
 )
 
 // issueReceipt executes RECEIPT FOR, which runs a query as of one commit and signs its result.
-func issueReceipt(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
+func issueReceipt(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
 	parsed, err := parseReceiptQuery(env, c.Query)
 	if err != nil {
 		return err
@@ -53,7 +53,7 @@ func issueReceipt(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 	for _, name := range settings.ResultSettings {
 		receipt.Settings[name], _ = env.Settings.Get(name)
 	}
-	p, tables, err := env.PlanAtCommit(r.Ctx, parsed, st, receipt.Snapshot)
+	p, tables, err := env.PlanAtCommit(ex.Ctx, parsed, st, receipt.Snapshot)
 	switch {
 	case err != nil:
 		return err
@@ -64,22 +64,22 @@ func issueReceipt(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 	case len(tables) == 0:
 		return sqlerr.New(sqlerr.ObjectNotInState, "cannot issue a receipt: the query must read a temporal table")
 	}
-	result, err := runTwice(env, r, p, receipt.Snapshot)
+	result, err := runTwice(env, ex, p, receipt.Snapshot)
 	if err != nil {
 		return err
 	}
 	receipt.Tables, receipt.ResultHash = tables, result.Hash()
-	signed, err := attestation.Sign(r.Ctx, env.Signer, receipt)
+	signed, err := attestation.Sign(ex.Ctx, env.Signer, receipt)
 	if err != nil {
 		return sqlerr.New(sqlerr.SystemError, "could not sign the receipt: %w", err)
 	}
-	text, err := json.Marshal(attestation.SignedReceipt{Envelope: signed, Result: result, ClampedTables: r.Runner.Stats().ClampedTables})
+	text, err := json.Marshal(attestation.SignedReceipt{Envelope: signed, Result: result, ClampedTables: ex.Runner.Stats().ClampedTables})
 	if err != nil {
 		return err
 	}
 	out := column.New(schema.Text, 1)
 	out.Append(column.Value{Type: schema.Text, B: text})
-	r.Batches = []*column.Batch{{N: 1, Cols: []*column.Vector{out}}}
+	ex.Batches = []*column.Batch{{N: 1, Cols: []*column.Vector{out}}}
 	return nil
 }
 
@@ -107,14 +107,14 @@ func parseReceiptQuery(env *stmt.Env, text string) (*sql.Statement, error) {
 
 // runTwice runs a query with two different clocks, and fails if the results differ. A receipt that
 // cannot be recomputed would later look like evidence of a forgery.
-func runTwice(env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, commit uint64) (*attestation.Result, error) {
-	defer env.ReadReproducibly(r, commit)()
-	result, err := collectResult(env, r, p)
+func runTwice(env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared, commit uint64) (*attestation.Result, error) {
+	defer env.ReadReproducibly(ex, commit)()
+	result, err := collectResult(env, ex, p)
 	if err != nil {
 		return nil, err
 	}
-	r.FnCtx.NowMicros += clockShift.Microseconds()
-	again, err := collectResult(env, r, p)
+	ex.FnCtx.NowMicros += clockShift.Microseconds()
+	again, err := collectResult(env, ex, p)
 	if err != nil {
 		return nil, err
 	}
@@ -125,14 +125,14 @@ func runTwice(env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, commit uint64)
 	return result, nil
 }
 
-func collectResult(env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (*attestation.Result, error) {
+func collectResult(env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared) (*attestation.Result, error) {
 	result, size := &attestation.Result{Rows: [][]*string{}}, int64(0)
 	for _, c := range p.Columns {
 		result.Columns = append(result.Columns, attestation.Column{Name: c.Name, Type: c.Type.String()})
 	}
 	// The reservation is released when the statement ends.
-	memory := resource.Reservation{Account: r.Memory}
-	return result, env.ForEachBatch(r, p, nil, func(b *column.Batch) error {
+	memory := resource.Reservation{Account: ex.Memory}
+	return result, env.ForEachBatch(ex, p, nil, func(b *column.Batch) error {
 		cols := b.Cols[:len(result.Columns)]
 		size += int64(b.N) * valueOverhead
 		for _, v := range cols {
@@ -149,7 +149,7 @@ func collectResult(env *stmt.Env, r *stmt.Execution, p *stmt.Prepared) (*attesta
 			row := make([]*string, len(cols))
 			for k, v := range cols {
 				if !v.IsNull(i) {
-					row[k] = new(textio.FormatValue(r.FnCtx, v.Value(i)))
+					row[k] = new(textio.FormatValue(ex.FnCtx, v.Value(i)))
 				}
 			}
 			result.Rows = append(result.Rows, row)

@@ -17,7 +17,7 @@ var snapshotColumns = []plan.OutCol{
 }
 
 // showSnapshot executes SHOW SNAPSHOT.
-func showSnapshot(env *stmt.Env, r *stmt.Execution, _ *sql.Command) error {
+func showSnapshot(env *stmt.Env, ex *stmt.Execution, _ *sql.Command) error {
 	out := &column.Batch{N: 1}
 	for _, c := range snapshotColumns {
 		out.Cols = append(out.Cols, column.New(c.Type, 1))
@@ -31,16 +31,16 @@ func showSnapshot(env *stmt.Env, r *stmt.Execution, _ *sql.Command) error {
 	commit, at := column.NullValue(schema.Int64), column.NullValue(schema.TimestampTZ)
 	// The commit number and time stay NULL if the snapshot setting is in use, because a snapshot ID
 	// has no commit number.
-	if k := env.Settings.Parsed(); k.Snapshot == "" {
+	if p := env.Settings.Parsed(); p.Snapshot == "" {
 		n := env.Txn.BaseCommit()
-		if t := k.SystemTime; t != nil {
+		if t := p.SystemTime; t != nil {
 			var err error
-			if n, err = CommitAt(env, r, sql.TimePoint{Kind: t.From.Kind, Node: literalOf(t.From.Expr)}); err != nil {
+			if n, err = CommitAt(env, ex, sql.TimePoint{Kind: t.From.Kind, Node: literalOf(t.From.Expr)}); err != nil {
 				return err
 			}
 		}
 		var err error
-		if at, err = env.Scalar(r, sql.Select{
+		if at, err = env.Scalar(ex, sql.Select{
 			Columns: []*pg.Node{sql.Call("max", sql.Column("committed_at"))},
 			From:    sql.From(sql.Table("system", "commits", "")),
 			Where:   []*pg.Node{sql.Equal(sql.Column("commit"), sql.Int(int64(n)))},
@@ -51,7 +51,7 @@ func showSnapshot(env *stmt.Env, r *stmt.Execution, _ *sql.Command) error {
 	}
 	out.Cols[1].Append(commit)
 	out.Cols[2].Append(at)
-	r.Batches = []*column.Batch{out}
+	ex.Batches = []*column.Batch{out}
 	return nil
 }
 

@@ -17,30 +17,30 @@ import (
 )
 
 // createTag executes CREATE TAG, which names a commit and optionally a valid time.
-func createTag(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
+func createTag(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
 	tag := &clusterstate.Tag{Note: c.Message}
 	var err error
 	typ := schema.Unknown
 	if c.Table != nil {
-		t, err := temporalTable(env, r, c.Table)
+		t, err := temporalTable(env, ex, c.Table)
 		if err != nil {
 			return err
 		}
 		tag.Table, typ = t.ID, t.ValidType()
 	}
 	if c.At.Node == nil {
-		if err := env.Txn.CheckNoPendingCommit(r.Ctx); err != nil {
+		if err := env.Txn.CheckNoPendingCommit(ex.Ctx); err != nil {
 			return err
 		}
 	}
-	if tag.Commit, err = CommitAt(env, r, c.At); err != nil {
+	if tag.Commit, err = CommitAt(env, ex, c.At); err != nil {
 		return err
 	}
 	if c.Valid.Node != nil {
 		if c.Valid.Kind != sql.PointTime {
 			return sqlerr.New(sqlerr.SyntaxError, "the valid time of a tag must be a date or timestamp").At(int(c.Valid.Node.GetAConst().GetLocation()))
 		}
-		if tag.Valid, err = validTimeOf(env, r, c.Valid.Node, typ); err != nil {
+		if tag.Valid, err = validTimeOf(env, ex, c.Valid.Node, typ); err != nil {
 			return err
 		}
 	}
@@ -48,21 +48,21 @@ func createTag(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 		return sqlerr.New(sqlerr.DuplicateObject, "tag %q already exists", c.Tag).WithHint("A tag cannot be moved. Use DROP TAG first to reuse its name.")
 	}
 	if c.Hold {
-		return createHeldTag(env, r, c, tag)
+		return createHeldTag(env, ex, c, tag)
 	}
-	return object.Create(r.Ctx, env, r, catalog.KindTag, object.Name{Raw: c.Tag}, catalog.Definition{Tag: tag}, nil, sqlerr.DuplicateObject)
+	return object.Create(ex.Ctx, env, ex, catalog.KindTag, object.Name{Raw: c.Tag}, catalog.Definition{Tag: tag}, nil, sqlerr.DuplicateObject)
 }
 
 // validTimeOf evaluates a valid time and formats it independently of session settings. If typ is
 // unknown, the value keeps its own type, so that a date is the same day in every time zone.
-func validTimeOf(env *stmt.Env, r *stmt.Execution, x *pg.Node, typ schema.Type) (string, error) {
+func validTimeOf(env *stmt.Env, ex *stmt.Execution, x *pg.Node, typ schema.Type) (string, error) {
 	typed := x
 	if typ != schema.Unknown {
 		typed = syntax.CastNode(x, typ)
 	}
-	v, err := env.ValueOf(r, typed)
+	v, err := env.ValueOf(ex, typed)
 	if err == nil && !v.Null && (!v.Type.IsTime() || v.Type.ID == schema.TypeTime) {
-		v, err = env.ValueOf(r, syntax.CastNode(x, schema.Timestamp))
+		v, err = env.ValueOf(ex, syntax.CastNode(x, schema.Timestamp))
 	}
 	switch {
 	case err != nil:
@@ -70,10 +70,10 @@ func validTimeOf(env *stmt.Env, r *stmt.Execution, x *pg.Node, typ schema.Type) 
 	case v.Null:
 		return "", sqlerr.New(sqlerr.InvalidParameter, "the valid time of a tag must not be null")
 	}
-	return textio.FormatValue(&fn.Context{Context: r.Ctx}, v), nil
+	return textio.FormatValue(&fn.Context{Context: ex.Ctx}, v), nil
 }
 
-func dropTag(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
+func dropTag(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
 	o := env.Catalog().ObjectNamed(catalog.KindTag, c.Tag)
 	if o == nil || o.Name != c.Tag {
 		return sqlerr.New(sqlerr.UnknownCommit, "tag %q does not exist", c.Tag)
@@ -81,5 +81,5 @@ func dropTag(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 	if held := env.Catalog().ObjectNamed(catalog.KindHold, c.Tag); held != nil && held.Name == c.Tag {
 		return LegalHoldError(held, "the tag with the same name")
 	}
-	return object.Apply(r.Ctx, env, r, ddl.DependentObjects, ddl.DropObject(o))
+	return object.Apply(ex.Ctx, env, ex, ddl.DependentObjects, ddl.DropObject(o))
 }

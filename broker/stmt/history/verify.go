@@ -75,8 +75,8 @@ func combineResults(results []commitResult) *column.Batch {
 
 // verifyTable executes VERIFY. It recomputes the hash chain of all commits, and compares the
 // table's rows with the digests in the chain.
-func verifyTable(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
-	t, err := temporalTable(env, r, c.Table)
+func verifyTable(env *stmt.Env, ex *stmt.Execution, c *sql.Command) error {
+	t, err := temporalTable(env, ex, c.Table)
 	if err != nil {
 		return err
 	}
@@ -84,20 +84,20 @@ func verifyTable(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 	if log == nil {
 		return sqlerr.Unsupported("VERIFY on this server")
 	}
-	buckets, head, err := planVerification(r.Ctx, t, c, log)
+	buckets, head, err := planVerification(ex.Ctx, t, c, log)
 	if err != nil {
 		return err
 	}
 	var results []commitResult
 	for b, v := range buckets {
 		for attempt := 1; ; attempt++ {
-			if err := v.run(env, r, log, c.From <= 1 && c.To == 0); err != nil {
+			if err := v.run(env, ex, log, c.From <= 1 && c.To == 0); err != nil {
 				return err
 			}
 			if v.proven && !v.missing || attempt == verifyAttempts {
 				break
 			}
-			again, _, err := planVerification(r.Ctx, t, c, log)
+			again, _, err := planVerification(ex.Ctx, t, c, log)
 			if err != nil {
 				return err
 			}
@@ -107,7 +107,7 @@ func verifyTable(env *stmt.Env, r *stmt.Execution, c *sql.Command) error {
 		// only in the retried bucket, so their results would be incomplete.
 		results = append(results, slices.DeleteFunc(v.results, func(x commitResult) bool { return x.commit > head })...)
 	}
-	r.Batches = []*column.Batch{combineResults(results)}
+	ex.Batches = []*column.Batch{combineResults(results)}
 	return nil
 }
 
@@ -191,9 +191,9 @@ type verification struct {
 }
 
 // run verifies the commits in v.todo. whole is true if v.todo covers the bucket's entire history.
-func (v *verification) run(env *stmt.Env, r *stmt.Execution, log txn.CommitLog, whole bool) error {
+func (v *verification) run(env *stmt.Env, ex *stmt.Execution, log txn.CommitLog, whole bool) error {
 	for len(v.todo) > 0 {
-		if err := v.read(env, r, log); err != nil {
+		if err := v.read(env, ex, log); err != nil {
 			return err
 		}
 	}
@@ -202,7 +202,7 @@ func (v *verification) run(env *stmt.Env, r *stmt.Execution, log txn.CommitLog, 
 }
 
 // read verifies the next group of consecutive commits that share a schema version.
-func (v *verification) read(env *stmt.Env, r *stmt.Execution, log txn.CommitLog) error {
+func (v *verification) read(env *stmt.Env, ex *stmt.Execution, log txn.CommitLog) error {
 	version := v.todo[0].SchemaVersion
 	n := slices.IndexFunc(v.todo, func(c checkedCommit) bool { return c.SchemaVersion != version })
 	if n < 0 {
@@ -219,11 +219,11 @@ func (v *verification) read(env *stmt.Env, r *stmt.Execution, log txn.CommitLog)
 	if err != nil {
 		return err
 	}
-	q, err := env.Prepare(r.Ctx, parsed, nil)
+	q, err := env.Prepare(ex.Ctx, parsed, nil)
 	if err != nil {
 		return err
 	}
-	err = env.ForEachBatch(r, q, nil, func(b *column.Batch) error {
+	err = env.ForEachBatch(ex, q, nil, func(b *column.Batch) error {
 		for from := 0; from < b.N; {
 			from += v.take(b, from)
 		}

@@ -32,18 +32,18 @@ var inspections = map[string]struct {
 // inspection is a prepared SHOW TABLES, SHOW CREATE TABLE or DESCRIBE statement.
 type inspection struct{ *sql.Command }
 
-func (x inspection) columns() (out []plan.OutCol) {
-	for _, name := range inspections[x.Name].columns {
+func (insp inspection) columns() (out []plan.OutCol) {
+	for _, name := range inspections[insp.Name].columns {
 		out = append(out, plan.OutCol{Name: name, Type: schema.Text})
 	}
 	return out
 }
 
 // Execute implements stmt.Statement. Empty strings are returned as NULL.
-func (x inspection) Execute(ctx context.Context, env *stmt.Env, r *stmt.Execution, p *stmt.Prepared, _ []column.Value) error {
-	env.BeginWithRunner(ctx, r, p.Text(), false)
-	r.Tag = "SHOW"
-	rows, err := inspections[x.Name].rows(r.Ctx, env, x.Table)
+func (insp inspection) Execute(ctx context.Context, env *stmt.Env, ex *stmt.Execution, p *stmt.Prepared, _ []column.Value) error {
+	env.BeginWithRunner(ctx, ex, p.Text(), false)
+	ex.Tag = "SHOW"
+	rows, err := inspections[insp.Name].rows(ex.Ctx, env, insp.Table)
 	if err != nil || len(rows) == 0 {
 		return err
 	}
@@ -55,7 +55,7 @@ func (x inspection) Execute(ctx context.Context, env *stmt.Env, r *stmt.Executio
 		}
 		out.Cols = append(out.Cols, v)
 	}
-	r.Batches = []*column.Batch{out}
+	ex.Batches = []*column.Batch{out}
 	return nil
 }
 
@@ -112,10 +112,10 @@ func describeTable(ctx context.Context, env *stmt.Env, table *pg.RangeVar) (rows
 // Prepare prepares c if it is SHOW TABLES, SHOW CREATE TABLE or DESCRIBE. It returns false for any
 // other command.
 func Prepare(p *stmt.Prepared, c *sql.Command) bool {
-	x := inspection{c}
-	if x.columns() == nil {
+	insp := inspection{c}
+	if insp.columns() == nil {
 		return false
 	}
-	p.Statement, p.Kind, p.Columns = x, stmt.KindRead, x.columns()
+	p.Statement, p.Kind, p.Columns = insp, stmt.KindRead, insp.columns()
 	return true
 }

@@ -13,35 +13,35 @@ import (
 
 // Apply authorizes and executes DDL commands, or adds them to the open transaction. whenTaken is
 // the SQLSTATE to report for a conflict, such as a name that another session has just taken.
-func Apply(ctx context.Context, env *stmt.Env, r *stmt.Execution, whenTaken string, cmds ...*pb.Command) error {
+func Apply(ctx context.Context, env *stmt.Env, ex *stmt.Execution, whenTaken string, cmds ...*pb.Command) error {
 	if cmds = env.Txn.ApplyTempViewDDL(cmds); len(cmds) == 0 {
 		return nil
 	}
 	if err := env.Authz.CheckDDL(cmds...); err != nil {
 		return err
 	}
-	return env.Txn.ApplyDDL(ctx, whenTaken, cmds, func(w string) { r.Notice("NOTICE", sqlerr.SuccessfulCompletion, w) })
+	return env.Txn.ApplyDDL(ctx, whenTaken, cmds, func(w string) { ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, w) })
 }
 
 // Create creates an object. uses lists the IDs of the objects that it depends on.
-func Create(ctx context.Context, env *stmt.Env, r *stmt.Execution, kind string, at Name, definition any, uses []uint32, whenTaken string) error {
-	return Put(ctx, env, r, &pb.SQLObject{Kind: kind, Name: at.Raw, Uses: uses, Owner: env.Authz.User}, definition, whenTaken)
+func Create(ctx context.Context, env *stmt.Env, ex *stmt.Execution, kind string, at Name, definition any, uses []uint32, whenTaken string) error {
+	return Put(ctx, env, ex, &pb.SQLObject{Kind: kind, Name: at.Raw, Uses: uses, Owner: env.Authz.User}, definition, whenTaken)
 }
 
 // Put creates an object, or replaces the one with o's ID and version.
-func Put(ctx context.Context, env *stmt.Env, r *stmt.Execution, o *pb.SQLObject, definition any, whenTaken string) error {
+func Put(ctx context.Context, env *stmt.Env, ex *stmt.Execution, o *pb.SQLObject, definition any, whenTaken string) error {
 	cmd, err := ddl.PutObjectCommand(o, definition)
 	if err != nil {
 		return err
 	}
-	return Apply(ctx, env, r, whenTaken, cmd)
+	return Apply(ctx, env, ex, whenTaken, cmd)
 }
 
 // ReportNotices passes the notices collected while building a table definition on to the statement,
 // which sends them to the client.
-func ReportNotices(r *stmt.Execution, t *ddl.Table) {
+func ReportNotices(ex *stmt.Execution, t *ddl.Table) {
 	for _, n := range t.Notices {
-		r.Notice("NOTICE", sqlerr.SuccessfulCompletion, n)
+		ex.Notice("NOTICE", sqlerr.SuccessfulCompletion, n)
 	}
 	t.Notices = nil
 }
@@ -50,21 +50,21 @@ func ReportNotices(r *stmt.Execution, t *ddl.Table) {
 // unchanged schema is left out of the command, because a new schema version forces servers to start
 // new segments. For a hybrid table, the command changes the shared schema and the config of the
 // REALTIME part.
-func EditCommand(env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation, change func(*ddl.Table) error) (*pb.Command, error) {
-	t, err := ddl.Open(k.Table)
+func EditCommand(env *stmt.Env, ex *stmt.Execution, rel *catalog.ResolvedRelation, change func(*ddl.Table) error) (*pb.Command, error) {
+	t, err := ddl.Open(rel.Table)
 	if err != nil {
 		return nil, err
 	}
-	t.LooseKeys = !env.Settings.Bool("enforce_constraints")
+	t.UnenforcedKeys = !env.Settings.Bool("enforce_constraints")
 	schemaBefore, configBefore, err := t.Documents()
 	if err == nil {
 		err = change(t)
 	}
-	ReportNotices(r, t)
+	ReportNotices(ex, t)
 	if err != nil {
 		return nil, err
 	}
-	c := &pb.ChangeTable{TableId: k.Table.ID, ExpectedVersion: k.Table.Version, Renamed: t.Renamed, Change: "by SQL"}
+	c := &pb.ChangeTable{TableId: rel.Table.ID, ExpectedVersion: rel.Table.Version, Renamed: t.Renamed, Change: "by SQL"}
 	if c.SchemaJson, c.ConfigJson, err = t.Documents(); err != nil {
 		return nil, err
 	}
@@ -81,10 +81,10 @@ func EditCommand(env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation, 
 }
 
 // EditTable changes the definition of a table.
-func EditTable(ctx context.Context, env *stmt.Env, r *stmt.Execution, k *catalog.ResolvedRelation, change func(*ddl.Table) error) error {
-	cmd, err := EditCommand(env, r, k, change)
+func EditTable(ctx context.Context, env *stmt.Env, ex *stmt.Execution, rel *catalog.ResolvedRelation, change func(*ddl.Table) error) error {
+	cmd, err := EditCommand(env, ex, rel, change)
 	if err != nil || cmd == nil {
 		return err
 	}
-	return Apply(ctx, env, r, sqlerr.SerializationFailure, cmd)
+	return Apply(ctx, env, ex, sqlerr.SerializationFailure, cmd)
 }

@@ -22,48 +22,48 @@ type Recorder struct {
 }
 
 // CheckPermanent fails if the definition references a temporary relation.
-func (c *Recorder) CheckPermanent() error {
-	if c.TempRelation == "" {
+func (rec *Recorder) CheckPermanent() error {
+	if rec.TempRelation == "" {
 		return nil
 	}
-	return sqlerr.New(sqlerr.FeatureNotSupported, "a permanent view, function or policy cannot reference temporary relation %s", c.TempRelation)
+	return sqlerr.New(sqlerr.FeatureNotSupported, "a permanent view, function or policy cannot reference temporary relation %s", rec.TempRelation)
 }
 
 // Relation implements plan.Catalog.
-func (c *Recorder) Relation(ctx context.Context, schemaName, name string, quoted bool) (*plan.Relation, error) {
-	rel, err := c.Catalog.Relation(ctx, schemaName, name, quoted)
+func (rec *Recorder) Relation(ctx context.Context, schemaName, name string, quoted bool) (*plan.Relation, error) {
+	rel, err := rec.Catalog.Relation(ctx, schemaName, name, quoted)
 	if rel == nil || err != nil {
 		return rel, err
 	}
 	ref := catalog.Ref{Schema: schemaName, Name: name}
-	if k := c.known(rel.OID); k != nil {
-		if k.ID >= catalog.FirstTempID {
-			c.TempRelation = name
+	if resolved := rec.known(rel.OID); resolved != nil {
+		if resolved.ID >= catalog.FirstTempID {
+			rec.TempRelation = name
 		}
-		ref.ID = k.ID
-		if k.Table != nil {
-			if _, own := schema.SplitSchema(k.Table.Name); !strings.EqualFold(own, name) {
-				_, ref.Half = schema.SplitTableName(strings.ToUpper(name))
+		ref.ID = resolved.ID
+		if resolved.Table != nil {
+			if _, own := schema.SplitSchema(resolved.Table.Name); !strings.EqualFold(own, name) {
+				_, ref.TableType = schema.SplitTableName(strings.ToUpper(name))
 			}
-			for i := range k.Table.Schema.Fields {
-				f := &k.Table.Schema.Fields[i]
+			for i := range resolved.Table.Schema.Fields {
+				f := &resolved.Table.Schema.Fields[i]
 				ref.Columns = append(ref.Columns, catalog.RefColumn{ID: f.ID, Name: f.Name})
 			}
 		}
 	}
-	if !slices.ContainsFunc(c.Refs, func(r catalog.Ref) bool { return r.Schema == schemaName && r.Name == name }) {
-		c.Refs = append(c.Refs, ref)
+	if !slices.ContainsFunc(rec.Refs, func(r catalog.Ref) bool { return r.Schema == schemaName && r.Name == name }) {
+		rec.Refs = append(rec.Refs, ref)
 	}
 	return rel, nil
 }
 
 // Functions implements plan.Catalog.
-func (c *Recorder) Functions(schemaName, name string) []*plan.Function {
-	list := c.Catalog.Functions(schemaName, name)
+func (rec *Recorder) Functions(schemaName, name string) []*plan.Function {
+	list := rec.Catalog.Functions(schemaName, name)
 	for _, f := range list {
 		ref := catalog.Ref{Schema: schemaName, Name: name, ID: catalog.ObjectID(f.OID)}
-		if !slices.ContainsFunc(c.Refs, func(r catalog.Ref) bool { return r.ID == ref.ID }) {
-			c.Refs = append(c.Refs, ref)
+		if !slices.ContainsFunc(rec.Refs, func(r catalog.Ref) bool { return r.ID == ref.ID }) {
+			rec.Refs = append(rec.Refs, ref)
 		}
 	}
 	return list

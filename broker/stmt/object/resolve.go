@@ -36,7 +36,7 @@ type Name struct {
 	Schema string
 }
 
-func (p Name) String() string { return p.Base }
+func (name Name) String() string { return name.Base }
 
 // ResolveNewName chooses the schema of a new object and validates its name.
 func ResolveNewName(env *stmt.Env, schemaName, name string, loc int) (Name, error) {
@@ -58,11 +58,11 @@ func ResolveNewName(env *stmt.Env, schemaName, name string, loc int) (Name, erro
 		return Name{}, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to create %q", schemaName+"."+name).At(loc).
 			WithDetail("System catalog modifications are currently disallowed.")
 	}
-	p := Name{Raw: schema.JoinSchema(schemaName, name), Base: name, Schema: schemaName}
-	if err := schema.CheckTableName(p.Raw); err != nil || strings.Contains(name, ".") {
-		return p, sqlerr.New(ddl.InvalidTableName, "invalid name %q: %v", name, err).At(loc)
+	nm := Name{Raw: schema.JoinSchema(schemaName, name), Base: name, Schema: schemaName}
+	if err := schema.CheckTableName(nm.Raw); err != nil || strings.Contains(name, ".") {
+		return nm, sqlerr.New(ddl.InvalidTableName, "invalid name %q: %v", name, err).At(loc)
 	}
-	return p, nil
+	return nm, nil
 }
 
 // Signature returns the stored name of a function, which includes its argument types to distinguish
@@ -116,54 +116,54 @@ func FindFunction(env *stmt.Env, f *pg.ObjectWithArgs) (*pb.SQLObject, error) {
 // FindRelation resolves a relation, or returns nil if it does not exist. It rejects system
 // catalogs.
 func FindRelation(ctx context.Context, env *stmt.Env, r *pg.RangeVar) (*catalog.ResolvedRelation, error) {
-	k, err := env.Catalog().Find(ctx, env.Settings.SearchPath(), r.Schemaname, r.Relname)
+	rel, err := env.Catalog().Find(ctx, env.Settings.SearchPath(), r.Schemaname, r.Relname)
 	if err != nil {
 		return nil, err
 	}
-	if k != nil && k.System {
+	if rel != nil && rel.System {
 		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: %q is a system catalog", r.Relname).At(int(r.Location))
 	}
-	return k, nil
+	return rel, nil
 }
 
 // RequireRelation is like FindRelation, but fails if the relation does not exist.
 func RequireRelation(ctx context.Context, env *stmt.Env, r *pg.RangeVar) (*catalog.ResolvedRelation, error) {
-	k, err := FindRelation(ctx, env, r)
-	if k == nil && err == nil {
+	rel, err := FindRelation(ctx, env, r)
+	if rel == nil && err == nil {
 		e := sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", r.Relname).At(int(r.Location))
 		if near, ok := sqlerr.Nearest(r.Relname, env.Catalog().RelationNames()); ok {
 			e = e.WithHint("Did you mean %q?", near)
 		}
 		err = e
 	}
-	return k, err
+	return rel, err
 }
 
 // FindOrSkip is like RequireRelation. With missingOK (IF EXISTS), a missing relation yields a
 // notice and nil.
-func FindOrSkip(ctx context.Context, env *stmt.Env, r *stmt.Execution, rel *pg.RangeVar, missingOK bool) (*catalog.ResolvedRelation, error) {
+func FindOrSkip(ctx context.Context, env *stmt.Env, ex *stmt.Execution, rel *pg.RangeVar, missingOK bool) (*catalog.ResolvedRelation, error) {
 	if !missingOK {
 		return RequireRelation(ctx, env, rel)
 	}
-	k, err := FindRelation(ctx, env, rel)
-	if k == nil && err == nil {
-		r.NoticeSkipped("relation", rel.Relname, false)
+	resolved, err := FindRelation(ctx, env, rel)
+	if resolved == nil && err == nil {
+		ex.NoticeSkipped("relation", rel.Relname, false)
 	}
-	return k, err
+	return resolved, err
 }
 
 // ResolveUnusedName resolves the name of a new relation, and fails if the relation already exists.
 // With ifNot (IF NOT EXISTS), it instead adds a notice and returns taken = true.
-func ResolveUnusedName(ctx context.Context, env *stmt.Env, r *stmt.Execution, v *pg.RangeVar, ifNot bool) (at Name, taken bool, err error) {
+func ResolveUnusedName(ctx context.Context, env *stmt.Env, ex *stmt.Execution, v *pg.RangeVar, ifNot bool) (at Name, taken bool, err error) {
 	if at, err = ResolveNewName(env, v.Schemaname, v.Relname, int(v.Location)); err != nil {
 		return at, false, err
 	}
-	k, err := env.Catalog().Find(ctx, nil, at.Schema, at.Base)
+	rel, err := env.Catalog().Find(ctx, nil, at.Schema, at.Base)
 	switch {
-	case err != nil || k == nil:
+	case err != nil || rel == nil:
 		return at, false, err
 	case ifNot:
-		r.NoticeSkipped("relation", at.Base, true)
+		ex.NoticeSkipped("relation", at.Base, true)
 		return at, true, nil
 	}
 	return at, false, sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", at.Base).At(int(v.Location))

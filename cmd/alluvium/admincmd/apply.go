@@ -135,7 +135,7 @@ func splitDocuments(path string, raw []byte) ([]rest.ApplyDocument, error) {
 }
 
 func deletesAny(r *rest.ApplyResult) bool {
-	for _, t := range r.Things {
+	for _, t := range r.Objects {
 		if t.Action == "delete" {
 			return true
 		}
@@ -149,7 +149,7 @@ func printApplyResult(r *rest.ApplyResult, w io.Writer) {
 		verbs = map[string]string{"create": "would be created", "change": "would be changed", "delete": "would be deleted"}
 	}
 	same := 0
-	for _, t := range r.Things {
+	for _, t := range r.Objects {
 		for _, s := range t.Warnings {
 			fmt.Fprintf(w, "warning: %s %s: %s\n", t.Kind, t.Name, s)
 		}

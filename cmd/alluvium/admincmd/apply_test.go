@@ -33,7 +33,7 @@ func TestApply(t *testing.T) {
 		}
 	}
 	var asked []string
-	answer := `{"changed":true,"things":[{"kind":"table","name":"t","action":"change","differences":[{"path":"config.x","from":1,"to":2}]},{"kind":"table","name":"u","action":"none"}]}`
+	answer := `{"changed":true,"objects":[{"kind":"table","name":"t","action":"change","differences":[{"path":"config.x","from":1,"to":2}]},{"kind":"table","name":"u","action":"none"}]}`
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var req struct{ Documents []rest.ApplyDocument }
 		if err := json.NewDecoder(r.Body).Decode(&req); err != nil {
@@ -66,12 +66,12 @@ func TestApply(t *testing.T) {
 	if strings.Join(asked, "\n") != strings.Join(want, "\n") {
 		t.Errorf("sent %q\nwant %q", asked, want)
 	}
-	answer = `{"changed":true,"things":[{"kind":"table","name":"t","action":"delete"}]}`
+	answer = `{"changed":true,"objects":[{"kind":"table","name":"t","action":"delete"}]}`
 	asked = nil
 	if out, err := run("--prune"); err == nil || !strings.Contains(err.Error(), "--yes") || len(asked) != 5 || !strings.Contains(asked[0], "dryRun=true") {
 		t.Errorf("prune without consent: %v, %s, %q", err, out, asked)
 	}
-	answer = `{"changed":false,"things":[]}`
+	answer = `{"changed":false,"objects":[]}`
 	if out, err := run("--prune", "--yes"); err != nil || out != "0 unchanged\n" {
 		t.Errorf("nothing to do: %v, %q", err, out)
 	}

@@ -80,22 +80,22 @@ type findings struct {
 	dropped       int64
 }
 
-func (x *findings) add(l *audit.Line, _ []byte) {
-	if x.from == "" {
-		x.from = audit.Link{Seq: l.Seq - 1, Hash: l.Prev}.String()
+func (fs *findings) add(l *audit.Line, _ []byte) {
+	if fs.from == "" {
+		fs.from = audit.Link{Seq: l.Seq - 1, Hash: l.Prev}.String()
 	}
-	x.foundExpected = x.foundExpected || x.expect == x.from || x.expect == audit.Link{Seq: l.Seq, Hash: l.Hash}.String()
+	fs.foundExpected = fs.foundExpected || fs.expect == fs.from || fs.expect == audit.Link{Seq: l.Seq, Hash: l.Hash}.String()
 	switch {
-	case l.Kind != audit.Trail:
+	case l.Kind != audit.AuditLog:
 	case l.Action == "retention":
-		x.prefixExpired = x.prefixExpired || strings.Contains(l.Detail, " "+x.from+" ")
+		fs.prefixExpired = fs.prefixExpired || strings.Contains(l.Detail, " "+fs.from+" ")
 	case l.Action == "dropped":
-		x.dropped += l.Count
+		fs.dropped += l.Count
 	}
 }
 
 func auditVerify(c *rest.Client) *cobra.Command {
-	x := &findings{}
+	fs := &findings{}
 	cmd := &cobra.Command{
 		Use: "verify [FILE…]", Short: "Verify that the audit log has not been tampered with",
 		Long: `Recompute the hash chain of the cluster's audit log, or of exported log files. Use - to read from
@@ -105,33 +105,33 @@ The command prints the last link of the chain. Store the link where the cluster'
 cannot change it. Later, pass the link to --expect to prove that the log was not rewritten.`,
 		RunE: func(cmd *cobra.Command, files []string) error {
 			v := &audit.Verifier{}
-			if err := verifyAuditLog(cmd, c, files, v, x); err != nil {
+			if err := verifyAuditLog(cmd, c, files, v, fs); err != nil {
 				return err
 			}
-			if x.expect != "" && !x.foundExpected {
-				return fmt.Errorf("%w: entries %d to %d do not include the entry specified with --expect (%s)", audit.ErrBroken, v.First.Seq, v.Last.Seq, x.expect)
+			if fs.expect != "" && !fs.foundExpected {
+				return fmt.Errorf("%w: entries %d to %d do not include the entry specified with --expect (%s)", audit.ErrBroken, v.First.Seq, v.Last.Seq, fs.expect)
 			}
-			x.print(cmd.OutOrStdout(), v)
+			fs.print(cmd.OutOrStdout(), v)
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&x.expect, "expect", "", "require the log to contain this link of the hash chain; use the NUMBER:HASH value that an earlier run printed")
+	cmd.Flags().StringVar(&fs.expect, "expect", "", "require the log to contain this link of the hash chain; use the NUMBER:HASH value that an earlier run printed")
 	return cmd
 }
 
-func verifyAuditLog(cmd *cobra.Command, c *rest.Client, files []string, v *audit.Verifier, x *findings) error {
+func verifyAuditLog(cmd *cobra.Command, c *rest.Client, files []string, v *audit.Verifier, fs *findings) error {
 	for _, name := range files {
-		if err := verifyFile(cmd.InOrStdin(), name, v, x); err != nil {
+		if err := verifyFile(cmd.InOrStdin(), name, v, fs); err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 	}
 	if len(files) > 0 {
 		return nil
 	}
-	if err := readAuditLog(cmd, c, 0, v, x.add); err != nil {
+	if err := readAuditLog(cmd, c, 0, v, fs.add); err != nil {
 		return err
 	}
-	if v.First.Seq > 1 && !x.prefixExpired {
+	if v.First.Seq > 1 && !fs.prefixExpired {
 		return fmt.Errorf("%w: the entries before entry %d are missing, and their deletion was not recorded", audit.ErrBroken, v.First.Seq)
 	}
 	return nil
@@ -141,7 +141,7 @@ func verifyAuditLog(cmd *cobra.Command, c *rest.Client, files []string, v *audit
 // entry.
 const maxAuditLineBytes = 4 << 20
 
-func verifyFile(in io.Reader, name string, v *audit.Verifier, x *findings) error {
+func verifyFile(in io.Reader, name string, v *audit.Verifier, fs *findings) error {
 	if name != "-" {
 		f, err := os.Open(name)
 		if err != nil {
@@ -159,13 +159,13 @@ func verifyFile(in io.Reader, name string, v *audit.Verifier, x *findings) error
 			return err
 		}
 		if v.Duplicates == again {
-			x.add(l, nil)
+			fs.add(l, nil)
 		}
 	}
 	return lines.Err()
 }
 
-func (x *findings) print(out io.Writer, v *audit.Verifier) {
+func (fs *findings) print(out io.Writer, v *audit.Verifier) {
 	if v.Last.Seq == 0 {
 		fmt.Fprintln(out, "The audit log is empty.")
 		return
@@ -174,8 +174,8 @@ func (x *findings) print(out io.Writer, v *audit.Verifier) {
 	if v.Duplicates > 0 {
 		fmt.Fprintf(out, "Ignored %d identical duplicate %s.\n", v.Duplicates, plural.Form(v.Duplicates, "entry", "entries"))
 	}
-	if x.dropped > 0 {
-		fmt.Fprintf(out, "The log reports %s dropped for lack of space.\n", plural.Count(x.dropped, "event"))
+	if fs.dropped > 0 {
+		fmt.Fprintf(out, "The log reports %s dropped for lack of space.\n", plural.Count(fs.dropped, "event"))
 	}
 	fmt.Fprintf(out, "Last link: %s\n", v.Last)
 }

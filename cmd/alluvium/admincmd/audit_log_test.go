@@ -23,7 +23,7 @@ func TestAuditVerify(t *testing.T) {
 	}
 	const entry = "{\"kind\":\"ddl\"}\n"
 	second := chain(audit.Link{Hash: audit.Origin}, entry+entry)
-	last := chain(second, entry+fmt.Sprintf("{\"kind\":\"trail\",\"action\":\"retention\",\"detail\":\"entries up to %s go\"}\n", second)+entry)
+	last := chain(second, entry+fmt.Sprintf("{\"kind\":\"audit_log\",\"action\":\"retention\",\"detail\":\"entries up to %s go\"}\n", second)+entry)
 	f := func(first, end int, input, want string, args ...string) {
 		t.Helper()
 		controller := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

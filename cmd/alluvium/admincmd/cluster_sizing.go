@@ -120,12 +120,12 @@ type worksheet struct{ *tabwriter.Writer }
 
 // step prints a result with its unit and formula, and returns the result. Each %s in formula stands
 // for one of numbers.
-func (s worksheet) step(name string, result float64, unit, formula string, numbers ...float64) float64 {
+func (ws worksheet) step(name string, result float64, unit, formula string, numbers ...float64) float64 {
 	texts := make([]any, len(numbers))
 	for i, n := range numbers {
 		texts[i] = rounded(n)
 	}
-	fmt.Fprintf(s, "  %s\t%s %s\t= %s\n", name, rounded(result), unit, fmt.Sprintf(formula, texts...))
+	fmt.Fprintf(ws, "  %s\t%s %s\t= %s\n", name, rounded(result), unit, fmt.Sprintf(formula, texts...))
 	return result
 }
 
@@ -149,51 +149,51 @@ func (w *workload) size(out io.Writer) error {
 	if err := errors.Join(w.check(), badRetention, badCovers); err != nil {
 		return err
 	}
-	s, copies := worksheet{tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)}, float64(w.replicas)
-	fmt.Fprintln(s, "CPU")
-	cores := w.totalCores(s, min(covers, retention))
-	fmt.Fprintln(s, "Storage")
-	deep, disks := w.storage(s, retention)
-	fmt.Fprintln(s, "Machines")
-	byCores := s.step("servers for CPU", math.Ceil(cores/w.cores), "", "%s cores / %s each, rounded up", cores, w.cores)
-	byDisks := s.step("servers for storage", math.Ceil(disks/w.diskGB), "", "%s GB / %s GB each, rounded up", disks, w.diskGB)
-	servers := s.step("servers", max(max(byCores, byDisks)+1, copies), "", "the larger count + 1 spare, at least %s for replication", copies)
-	brokerCores := s.step("cores per broker", max(math.Ceil(w.queries*brokerQueryMs/1000/w.busy), 2), "", "%s queries/s × %s ms / %s utilization, at least 2; either broker can carry the full load", w.queries, brokerQueryMs, w.busy)
-	fmt.Fprintf(s, "\n%s servers with %s cores, %s GB of memory and %s GB of disk; 2 brokers with %s cores; 3 controllers with 2 cores; %s GB in the deep store.\n",
+	ws, copies := worksheet{tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)}, float64(w.replicas)
+	fmt.Fprintln(ws, "CPU")
+	cores := w.totalCores(ws, min(covers, retention))
+	fmt.Fprintln(ws, "Storage")
+	deep, disks := w.storage(ws, retention)
+	fmt.Fprintln(ws, "Machines")
+	byCores := ws.step("servers for CPU", math.Ceil(cores/w.cores), "", "%s cores / %s each, rounded up", cores, w.cores)
+	byDisks := ws.step("servers for storage", math.Ceil(disks/w.diskGB), "", "%s GB / %s GB each, rounded up", disks, w.diskGB)
+	servers := ws.step("servers", max(max(byCores, byDisks)+1, copies), "", "the larger count + 1 spare, at least %s for replication", copies)
+	brokerCores := ws.step("cores per broker", max(math.Ceil(w.queries*brokerQueryMs/1000/w.busy), 2), "", "%s queries/s × %s ms / %s utilization, at least 2; either broker can carry the full load", w.queries, brokerQueryMs, w.busy)
+	fmt.Fprintf(ws, "\n%s servers with %s cores, %s GB of memory and %s GB of disk; 2 brokers with %s cores; 3 controllers with 2 cores; %s GB in the deep store.\n",
 		rounded(servers), rounded(w.cores), rounded(w.cores*memoryPerCore), rounded(w.diskGB), rounded(brokerCores), rounded(deep))
 	if byDisks > byCores {
-		fmt.Fprintln(s, "Storage is the limit: larger disks (--server-disk-gb) would reduce the number of servers.")
+		fmt.Fprintln(ws, "Storage is the limit: larger disks (--server-disk-gb) would reduce the number of servers.")
 	}
-	return s.Flush()
+	return ws.Flush()
 }
 
 // totalCores returns the CPU cores needed across all servers. covers is the time range, in seconds,
 // that a query scans.
-func (w *workload) totalCores(s worksheet, covers float64) float64 {
-	wide := s.step("record size factor", max(w.recordBytes/demoRecordBytes, 1), "×", "%s B / %s B in the benchmark, at least 1", w.recordBytes, demoRecordBytes)
+func (w *workload) totalCores(ws worksheet, covers float64) float64 {
+	wide := ws.step("record size factor", max(w.recordBytes/demoRecordBytes, 1), "×", "%s B / %s B in the benchmark, at least 1", w.recordBytes, demoRecordBytes)
 	copies := float64(w.replicas)
-	ingest := s.step("ingestion", w.rows*wide*copies/ingestedRows, "cores", "%s rows/s × %s × %s "+plural.Form(w.replicas, "replica", "replicas")+" / %s rows/s per core", w.rows, wide, copies, ingestedRows)
-	build := s.step("building segments", w.rows*wide*copies/builtRows, "cores", "%s rows/s × %s × %s "+plural.Form(w.replicas, "replica", "replicas")+" / %s rows/s per core", w.rows, wide, copies, builtRows)
+	ingest := ws.step("ingestion", w.rows*wide*copies/ingestedRows, "cores", "%s rows/s × %s × %s "+plural.Form(w.replicas, "replica", "replicas")+" / %s rows/s per core", w.rows, wide, copies, ingestedRows)
+	build := ws.step("building segments", w.rows*wide*copies/builtRows, "cores", "%s rows/s × %s × %s "+plural.Form(w.replicas, "replica", "replicas")+" / %s rows/s per core", w.rows, wide, copies, builtRows)
 	ms, kind := w.queryMs, queryKinds[w.kind]
 	switch {
 	case ms > 0:
 	case kind.grows:
-		rows := s.step("rows per query", w.rows*covers, "rows", "%s rows/s × %s s", w.rows, covers)
-		ms = s.step("CPU per query", max(kind.ms*rows/measuredRows, brokerQueryMs), "ms", "%s ms ("+kind.what+") × %s / %s rows, at least %s ms", kind.ms, rows, measuredRows, brokerQueryMs)
+		rows := ws.step("rows per query", w.rows*covers, "rows", "%s rows/s × %s s", w.rows, covers)
+		ms = ws.step("CPU per query", max(kind.ms*rows/measuredRows, brokerQueryMs), "ms", "%s ms ("+kind.what+") × %s / %s rows, at least %s ms", kind.ms, rows, measuredRows, brokerQueryMs)
 	default:
-		ms = s.step("CPU per query", kind.ms, "ms", kind.what)
+		ms = ws.step("CPU per query", kind.ms, "ms", kind.what)
 	}
-	queries := s.step("queries", w.queries*ms/1000, "cores", "%s queries/s × %s ms", w.queries, ms)
-	return s.step("total", (ingest+build+queries)/w.busy, "cores", "(%s + %s + %s) / %s utilization", ingest, build, queries, w.busy)
+	queries := ws.step("queries", w.queries*ms/1000, "cores", "%s queries/s × %s ms", w.queries, ms)
+	return ws.step("total", (ingest+build+queries)/w.busy, "cores", "(%s + %s + %s) / %s utilization", ingest, build, queries, w.busy)
 }
 
 // storage returns the size in GB of the deep store and of all server disks, for a retention period
 // in seconds.
-func (w *workload) storage(s worksheet, retention float64) (deep, disks float64) {
+func (w *workload) storage(ws worksheet, retention float64) (deep, disks float64) {
 	row, copies := w.storedBytes, float64(w.replicas)
 	if row == 0 {
-		row = s.step("stored row size", w.recordBytes/4, "B", "%s B / 4 (estimate; override with --stored-bytes)", w.recordBytes)
+		row = ws.step("stored row size", w.recordBytes/4, "B", "%s B / 4 (estimate; override with --stored-bytes)", w.recordBytes)
 	}
-	deep = s.step("deep store", w.rows*retention*row/1e9, "GB", "%s rows/s × %s s × %s B", w.rows, retention, row)
-	return deep, s.step("disks", deep*copies/diskFill, "GB", "%s GB × %s "+plural.Form(w.replicas, "replica", "replicas")+" / %s utilization", deep, copies, diskFill)
+	deep = ws.step("deep store", w.rows*retention*row/1e9, "GB", "%s rows/s × %s s × %s B", w.rows, retention, row)
+	return deep, ws.step("disks", deep*copies/diskFill, "GB", "%s GB × %s "+plural.Form(w.replicas, "replica", "replicas")+" / %s utilization", deep, copies, diskFill)
 }

@@ -103,8 +103,8 @@ func addStopped(cmd *cobra.Command, c *rest.Client, table string, d *ledger.Audi
 			i, d.Partitions = len(d.Partitions), append(d.Partitions, ledger.Partition{Partition: uint32(number)})
 		}
 		p := &d.Partitions[i]
-		if !slices.ContainsFunc(p.Faults, func(f string) bool { return strings.HasPrefix(f, ledger.StoppedFault) }) {
-			p.Faults = append(p.Faults, fmt.Sprint(ledger.StoppedFault, r[1]))
+		if !slices.ContainsFunc(p.Problems, func(f string) bool { return strings.HasPrefix(f, ledger.StoppedProblem) }) {
+			p.Problems = append(p.Problems, fmt.Sprint(ledger.StoppedProblem, r[1]))
 		}
 	}
 	return nil
@@ -121,7 +121,7 @@ func printVerification(cmd *cobra.Command, parts []ledger.Partition, counted map
 	bad := 0
 	var faults []string
 	for _, p := range parts {
-		list := p.Faults
+		list := p.Problems
 		if n := counted[p.Partition]; n < p.Rows && !hidesRows {
 			list = append(list, fmt.Sprintf("queries return %s, but the sealed segments contain %d", plural.Count(n, "row"), p.Rows))
 		}

@@ -25,8 +25,8 @@ func (in *ingestion) skipLoadedFiles(ctx context.Context) (done bool, err error)
 			return false, err
 		}
 	}
-	in.req.Again = in.opt.again || in.opt.key != ""
-	if in.req.Mode != "append" || in.req.Again {
+	in.req.AllowReload = in.opt.again || in.opt.key != ""
+	if in.req.Mode != "append" || in.req.AllowReload {
 		return false, nil
 	}
 	known, err := in.c.LoadedFiles(ctx, in.apiName(), in.req.Files)

@@ -181,11 +181,11 @@ func sampleStream(ctx context.Context, stderr io.Writer, table string, settings 
 
 // printDocument prints schema and config as one document.
 func printDocument(w io.Writer, ask file.InferOptions, inf *file.Inferred) error {
-	half := "offline"
+	tableType := "offline"
 	if ask.Stream != nil {
-		half = "realtime"
+		tableType = "realtime"
 	}
-	out, err := json.MarshalIndent(map[string]any{"tableName": ask.Table, "schema": inf.SchemaJSON, half: inf.TableJSON}, "", "  ")
+	out, err := json.MarshalIndent(map[string]any{"tableName": ask.Table, "schema": inf.SchemaJSON, tableType: inf.TableJSON}, "", "  ")
 	if err == nil {
 		_, err = fmt.Fprintln(w, string(out))
 	}

@@ -93,32 +93,32 @@ type queryRuns struct {
 	times []time.Duration
 }
 
-func (s *queryRuns) run(ctx context.Context, c *rest.Client, sql string) {
-	if s.err != nil {
+func (r *queryRuns) run(ctx context.Context, c *rest.Client, sql string) {
+	if r.err != nil {
 		return
 	}
 	body, _ := json.Marshal(map[string]string{"sql": sql}) // a map of strings cannot fail
 	var raw json.RawMessage
 	start := time.Now()
-	s.err = c.Do(ctx, http.MethodPost, "/query/sql", body, &raw)
-	s.times, s.brokerResponse = append(s.times, time.Since(start)), brokerResponse{}
-	if s.err == nil {
-		s.err = decodeExactly(raw, &s.brokerResponse)
+	r.err = c.Do(ctx, http.MethodPost, "/query/sql", body, &raw)
+	r.times, r.brokerResponse = append(r.times, time.Since(start)), brokerResponse{}
+	if r.err == nil {
+		r.err = decodeExactly(raw, &r.brokerResponse)
 	}
-	if s.err == nil && len(s.Exceptions) > 0 {
-		first, _, _ := strings.Cut(s.Exceptions[0].Message, "\n")
-		s.err = errors.New(first)
+	if r.err == nil && len(r.Exceptions) > 0 {
+		first, _, _ := strings.Cut(r.Exceptions[0].Message, "\n")
+		r.err = errors.New(first)
 	}
 }
 
 // stats returns the median latency in milliseconds and the number of values scanned. Both are nil
 // if the query failed.
-func (s *queryRuns) stats() (millis, scanned any) {
-	if s.err != nil {
+func (r *queryRuns) stats() (millis, scanned any) {
+	if r.err != nil {
 		return nil, nil
 	}
-	slices.Sort(s.times)
-	return math.Round(s.times[len(s.times)/2].Seconds()*1e4) / 10, s.NumEntriesScannedInFilter + s.NumEntriesScannedPostFilter
+	slices.Sort(r.times)
+	return math.Round(r.times[len(r.times)/2].Seconds()*1e4) / 10, r.NumEntriesScannedInFilter + r.NumEntriesScannedPostFilter
 }
 
 func (c *comparer) run(cmd *cobra.Command, queries []string) error {

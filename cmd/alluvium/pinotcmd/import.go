@@ -51,7 +51,7 @@ const (
 
 // NewImport returns the `import` command with its `pinot` subcommand.
 func NewImport() *cobra.Command {
-	m := &importer{}
+	im := &importer{}
 	var into string
 	pinot := &cobra.Command{
 		Use: "pinot --controller URL", Short: "Import tables from a running Apache Pinot cluster",
@@ -68,38 +68,38 @@ You can pass Pinot's address as an argument instead of using --controller. In th
 		Args: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case len(args) > 0:
-				m.pinot.Address = args[0]
+				im.pinot.Address = args[0]
 				return cobra.ExactArgs(1)(cmd, args)
 			case !cmd.Flags().Changed("controller"):
 				return errors.New("--controller is required: pass the address of the Pinot controller")
 			}
-			m.pinot.Address, m.ours.Address = m.ours.Address, cmp.Or(os.Getenv(settings.EnvName("controller")), cmd.Flag("controller").DefValue)
+			im.pinot.Address, im.ours.Address = im.ours.Address, cmp.Or(os.Getenv(settings.EnvName("controller")), cmd.Flag("controller").DefValue)
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			m.ours.Address, m.out, m.progress = cmp.Or(into, m.ours.Address), cmd.OutOrStdout(), cmd.ErrOrStderr()
+			im.ours.Address, im.out, im.progress = cmp.Or(into, im.ours.Address), cmd.OutOrStdout(), cmd.ErrOrStderr()
 			switch {
-			case normalizeAddress(m.ours.Address) == normalizeAddress(m.pinot.Address):
-				return fmt.Errorf("%s cannot be both the source and the destination; pass Alluvium's address with --into", m.pinot.Address)
-			case m.segments && cmd.Flags().Changed("start"):
+			case normalizeAddress(im.ours.Address) == normalizeAddress(im.pinot.Address):
+				return fmt.Errorf("%s cannot be both the source and the destination; pass Alluvium's address with --into", im.pinot.Address)
+			case im.segments && cmd.Flags().Changed("start"):
 				return errors.New("--start cannot be used with --segments: with --segments, ingestion always starts after Pinot's last sealed segment")
 			}
-			return m.run(cmd.Context())
+			return im.run(cmd.Context())
 		},
 	}
-	cli.AddClientFlags(pinot, &m.ours)
+	cli.AddClientFlags(pinot, &im.ours)
 	pinot.PersistentFlags().Lookup("controller").Usage = "address of the Pinot controller, as a URL or host:port"
-	addPinotFlags(pinot, &m.pinot)
+	addPinotFlags(pinot, &im.pinot)
 	f := pinot.Flags()
 	f.StringVar(&into, "into", "", "address of an Alluvium controller (default: ALLUVIUM_CONTROLLER, or 127.0.0.1:9000)")
-	f.StringSliceVar(&m.only, "table", nil, "tables to import (default: all)")
-	f.StringVar(&m.start, "start", "smallest", "where to start ingestion: smallest, largest, a timestamp, pinot (Pinot's current offsets) or config (as in the table config)")
-	f.BoolVar(&m.segments, "segments", false, "copy the rows of Pinot's sealed segments and start ingestion at the offsets where those segments end")
-	f.StringVar(&m.tempDir, "temp-dir", "", "directory for temporary segment files (default: the system temporary directory)")
-	f.IntVar(&m.replication, "replication", 0, "number of replicas for each table (default: the same as in Pinot)")
-	f.BoolVar(&m.oneTenant, "default-tenant", false, "do not create tenants; if a table's tenant does not exist, assign the table to DefaultTenant")
-	f.StringVar(&m.passwords, "users", "", "also import users and their table privileges, and append their new passwords to this file")
-	f.BoolVar(&m.yes, "yes", false, "perform the import instead of previewing it")
+	f.StringSliceVar(&im.only, "table", nil, "tables to import (default: all)")
+	f.StringVar(&im.start, "start", "smallest", "where to start ingestion: smallest, largest, a timestamp, pinot (Pinot's current offsets) or config (as in the table config)")
+	f.BoolVar(&im.segments, "segments", false, "copy the rows of Pinot's sealed segments and start ingestion at the offsets where those segments end")
+	f.StringVar(&im.tempDir, "temp-dir", "", "directory for temporary segment files (default: the system temporary directory)")
+	f.IntVar(&im.replication, "replication", 0, "number of replicas for each table (default: the same as in Pinot)")
+	f.BoolVar(&im.oneTenant, "default-tenant", false, "do not create tenants; if a table's tenant does not exist, assign the table to DefaultTenant")
+	f.StringVar(&im.passwords, "users", "", "also import users and their table privileges, and append their new passwords to this file")
+	f.BoolVar(&im.yes, "yes", false, "perform the import instead of previewing it")
 	cmd := &cobra.Command{Use: "import", Short: "Import tables from another system"}
 	cmd.AddCommand(pinot)
 	return cmd
@@ -120,57 +120,57 @@ func addPinotFlags(cmd *cobra.Command, c *rest.Client) {
 	settings.SecretVar(cmd.Flags(), &c.Authorization, "pinot-authorization", `Authorization header to send to Pinot, such as "Basic …" or "Bearer …"`)
 }
 
-func (m *importer) run(ctx context.Context) error {
+func (im *importer) run(ctx context.Context) error {
 	var theirs, ours struct{ Tables []string }
-	if err := m.pinot.Do(ctx, http.MethodGet, "/tables", nil, &theirs); err != nil {
+	if err := im.pinot.Do(ctx, http.MethodGet, "/tables", nil, &theirs); err != nil {
 		return fmt.Errorf("could not list Pinot's tables: %w", err)
 	}
-	if err := cmp.Or(m.ours.Do(ctx, http.MethodGet, "/tables", nil, &ours), m.readInstances(ctx)); err != nil {
+	if err := cmp.Or(im.ours.Do(ctx, http.MethodGet, "/tables", nil, &ours), im.readInstances(ctx)); err != nil {
 		return err
 	}
-	logical, err := logicalNames(ctx, &m.pinot)
+	logical, err := logicalNames(ctx, &im.pinot)
 	if err != nil {
 		return fmt.Errorf("could not list Pinot's logical tables: %w", err)
 	}
-	logicalHere, err := logicalNames(ctx, &m.ours)
+	logicalHere, err := logicalNames(ctx, &im.ours)
 	if err != nil {
 		return err
 	}
 	names := append(slices.Compact(slices.Sorted(slices.Values(theirs.Tables))), logical...) // logical tables go last, because they depend on physical tables
-	for _, name := range m.only {
+	for _, name := range im.only {
 		if !slices.Contains(names, name) {
 			return fmt.Errorf("table %q does not exist in Pinot", name)
 		}
 	}
-	if len(m.only) > 0 {
-		names = slices.DeleteFunc(names, func(name string) bool { return !slices.Contains(m.only, name) })
+	if len(im.only) > 0 {
+		names = slices.DeleteFunc(names, func(name string) bool { return !slices.Contains(im.only, name) })
 	}
 	created, failed, existing := 0, 0, slices.Concat(ours.Tables, logicalHere)
 	for _, name := range names {
-		if exists := slices.Contains(existing, name); !m.importTable(ctx, name, existing, slices.Contains(logical, name)) {
+		if exists := slices.Contains(existing, name); !im.importTable(ctx, name, existing, slices.Contains(logical, name)) {
 			failed++
 		} else if !exists {
 			created, existing = created+1, append(existing, name)
 		}
 	}
-	if m.passwords != "" {
-		parts, err := m.resolvePhysicalTables(ctx, existing, logical, logicalHere)
+	if im.passwords != "" {
+		parts, err := im.resolvePhysicalTables(ctx, existing, logical, logicalHere)
 		if err == nil {
-			err = m.importUsers(ctx, parts)
+			err = im.importUsers(ctx, parts)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	if m.yes {
-		fmt.Fprintf(m.out, "%d created, %d failed\n", created, failed)
+	if im.yes {
+		fmt.Fprintf(im.out, "%d created, %d failed\n", created, failed)
 	} else {
-		fmt.Fprintf(m.out, "%d can be created, %d would fail. Nothing was changed; add --yes to import.\n", created, failed)
+		fmt.Fprintf(im.out, "%d can be created, %d would fail. Nothing was changed; add --yes to import.\n", created, failed)
 	}
 	if failed > 0 {
 		return &cli.ExitError{Code: 1}
 	}
-	if m.skippedRows {
+	if im.skippedRows {
 		return &cli.ExitError{Code: loadcmd.ExitSkipped}
 	}
 	return nil
@@ -178,10 +178,10 @@ func (m *importer) run(ctx context.Context) error {
 
 // importTable validates or creates one table unless it exists, copies its segments and prints the
 // outcome.
-func (m *importer) importTable(ctx context.Context, name string, existing []string, logical bool) (ok bool) {
-	t := &tableImport{importer: m, name: name}
+func (im *importer) importTable(ctx context.Context, name string, existing []string, logical bool) (ok bool) {
+	t := &tableImport{importer: im, name: name}
 	prepare, verdict := t.create, "can be created"
-	if m.yes {
+	if im.yes {
 		verdict = "created"
 	}
 	switch exists := slices.Contains(existing, name); {
@@ -196,18 +196,18 @@ func (m *importer) importTable(ctx context.Context, name string, existing []stri
 	if err != nil {
 		verdict = "FAILED: " + err.Error()
 	}
-	fmt.Fprintf(m.out, "%s: %s\n", name, verdict)
+	fmt.Fprintf(im.out, "%s: %s\n", name, verdict)
 	for _, note := range t.notes {
-		fmt.Fprintf(m.out, "  %s\n", note)
+		fmt.Fprintf(im.out, "  %s\n", note)
 	}
-	for i := 0; i < len(t.copies) && m.yes && err == nil; i++ {
+	for i := 0; i < len(t.copies) && im.yes && err == nil; i++ {
 		if err = t.copy(ctx, t.copies[i]); err != nil {
-			fmt.Fprintf(m.out, "  FAILED to copy the segments of %s: %v\n", t.copies[i].table, err)
+			fmt.Fprintf(im.out, "  FAILED to copy the segments of %s: %v\n", t.copies[i].table, err)
 		}
 	}
-	if t.suspended != nil && m.yes && err == nil {
+	if t.suspended != nil && im.yes && err == nil {
 		if err = t.resumeTask(ctx); err != nil {
-			fmt.Fprintf(m.out, "  FAILED to enable the task that moves rows to the OFFLINE table: %v\n", err)
+			fmt.Fprintf(im.out, "  FAILED to enable the task that moves rows to the OFFLINE table: %v\n", err)
 		}
 	}
 	return err == nil
@@ -295,9 +295,9 @@ func (t *tableImport) note(format string, args ...any) {
 }
 
 // getFromPinot sends a GET request to Pinot and decodes the response into out.
-func (m *importer) getFromPinot(ctx context.Context, path string, out any) error {
+func (im *importer) getFromPinot(ctx context.Context, path string, out any) error {
 	var raw json.RawMessage
-	err := m.pinot.Do(ctx, http.MethodGet, path, nil, &raw)
+	err := im.pinot.Do(ctx, http.MethodGet, path, nil, &raw)
 	if err == nil {
 		err = decodeExactly(raw, out)
 	}

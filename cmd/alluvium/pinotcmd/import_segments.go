@@ -62,13 +62,13 @@ func whyNotCopyable(config map[string]any) string {
 
 // segmentsOf returns the segments of the given table type that are visible to queries in Pinot.
 func (t *tableImport) segmentsOf(ctx context.Context, typ string) ([]pinotSegment, error) {
-	var halves []map[string][]string
-	if err := t.getFromPinot(ctx, "/segments/"+url.PathEscape(t.name)+"?excludeReplacedSegments=true&type="+typ, &halves); err != nil {
+	var parts []map[string][]string
+	if err := t.getFromPinot(ctx, "/segments/"+url.PathEscape(t.name)+"?excludeReplacedSegments=true&type="+typ, &parts); err != nil {
 		return nil, err
 	}
 	var out []pinotSegment
-	for _, half := range halves {
-		for _, name := range slices.Sorted(slices.Values(half[typ])) {
+	for _, part := range parts {
+		for _, name := range slices.Sorted(slices.Values(part[typ])) {
 			out = append(out, pinotSegment{name: name})
 		}
 	}
@@ -239,8 +239,8 @@ func (t *tableImport) copy(ctx context.Context, c segmentCopy) error {
 // omitted so that a load can be resumed after the address changes.
 const pinotScheme = "pinot:/"
 
-func (m *importer) fetch(ctx context.Context, in file.Input) (io.ReadCloser, error) {
+func (im *importer) fetch(ctx context.Context, in file.Input) (io.ReadCloser, error) {
 	r, w := io.Pipe()
-	go func() { w.CloseWithError(m.pinot.Download(ctx, http.MethodGet, in.Path[len(pinotScheme):], w)) }()
+	go func() { w.CloseWithError(im.pinot.Download(ctx, http.MethodGet, in.Path[len(pinotScheme):], w)) }()
 	return r, nil
 }

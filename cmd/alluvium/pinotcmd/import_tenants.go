@@ -24,21 +24,21 @@ type taggedInstance struct {
 // tenantTag is a tag that a table requires on servers or brokers.
 type tenantTag struct{ role, tag string }
 
-func (m *importer) readInstances(ctx context.Context) error {
+func (im *importer) readInstances(ctx context.Context) error {
 	var list struct{ Instances []taggedInstance }
-	if err := m.ours.Do(ctx, http.MethodGet, "/v1/instances", nil, &list); err != nil {
+	if err := im.ours.Do(ctx, http.MethodGet, "/v1/instances", nil, &list); err != nil {
 		return err
 	}
 	// An instance without tags belongs to the default tenant, unless its tags were explicitly
 	// cleared.
 	var members struct{ ServerInstances, BrokerInstances []string }
-	err := m.ours.Do(ctx, http.MethodGet, "/tenants/"+schema.DefaultTenant, nil, &members)
+	err := im.ours.Do(ctx, http.MethodGet, "/tenants/"+schema.DefaultTenant, nil, &members)
 	if err != nil && !rest.HasStatus(err, http.StatusNotFound) {
 		return err
 	}
-	m.instances = list.Instances
-	for i := range m.instances {
-		if in := &m.instances[i]; len(in.Tags) == 0 && (slices.Contains(members.ServerInstances, in.ID) || slices.Contains(members.BrokerInstances, in.ID)) {
+	im.instances = list.Instances
+	for i := range im.instances {
+		if in := &im.instances[i]; len(in.Tags) == 0 && (slices.Contains(members.ServerInstances, in.ID) || slices.Contains(members.BrokerInstances, in.ID)) {
 			in.Tags = []string{schema.DefaultTenant}
 		}
 	}
@@ -46,9 +46,9 @@ func (m *importer) readInstances(ctx context.Context) error {
 }
 
 // instancesWith returns the Alluvium instances that carry a tag.
-func (m *importer) instancesWith(t tenantTag) (out []*taggedInstance) {
-	for i := range m.instances {
-		if in := &m.instances[i]; in.Role == t.role && clusterstate.HasTag(&pb.Instance{Tags: in.Tags, TagsSet: true}, t.tag) {
+func (im *importer) instancesWith(t tenantTag) (out []*taggedInstance) {
+	for i := range im.instances {
+		if in := &im.instances[i]; in.Role == t.role && clusterstate.HasTag(&pb.Instance{Tags: in.Tags, TagsSet: true}, t.tag) {
 			out = append(out, in)
 		}
 	}
@@ -82,9 +82,9 @@ func eachTag(config map[string]any, f func(in map[string]any, key string, t tena
 
 // missingTags returns the tags in a config that no Alluvium instance carries, except those of the
 // default tenant.
-func (m *importer) missingTags(config map[string]any) (out []tenantTag) {
+func (im *importer) missingTags(config map[string]any) (out []tenantTag) {
 	eachTag(config, func(_ map[string]any, _ string, t tenantTag) {
-		if len(m.instancesWith(t)) == 0 && t != defaultTenantTag(t) {
+		if len(im.instancesWith(t)) == 0 && t != defaultTenantTag(t) {
 			out = append(out, t)
 		}
 	})

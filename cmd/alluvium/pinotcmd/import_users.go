@@ -41,12 +41,12 @@ type physicalTables map[string][]string
 // resolvePhysicalTables builds the physicalTables map for the given tables. theirs and ours list
 // the logical tables in Pinot and in Alluvium, respectively. If both define a table, Alluvium's
 // definition takes precedence.
-func (m *importer) resolvePhysicalTables(ctx context.Context, tables, theirs, ours []string) (physicalTables, error) {
+func (im *importer) resolvePhysicalTables(ctx context.Context, tables, theirs, ours []string) (physicalTables, error) {
 	out := physicalTables{}
 	for _, name := range tables {
-		from := &m.ours
+		from := &im.ours
 		if !slices.Contains(ours, name) {
-			if from = &m.pinot; !slices.Contains(theirs, name) {
+			if from = &im.pinot; !slices.Contains(theirs, name) {
 				out[name] = []string{name}
 				continue
 			}
@@ -97,13 +97,13 @@ func roleOf(components map[string]*pinotUser, parts physicalTables) (doc map[str
 // importUsers creates the Pinot users that do not exist in Alluvium, with their table privileges.
 // Pinot does not reveal passwords, so each user gets a random one, which is synced to the password
 // file before the user is created.
-func (m *importer) importUsers(ctx context.Context, tables physicalTables) error {
+func (im *importer) importUsers(ctx context.Context, tables physicalTables) error {
 	var theirs struct{ Users map[string]*pinotUser }
-	if err := m.pinot.Do(ctx, http.MethodGet, "/users", nil, &theirs); err != nil {
+	if err := im.pinot.Do(ctx, http.MethodGet, "/users", nil, &theirs); err != nil {
 		return fmt.Errorf("could not list Pinot's users: %w", err)
 	}
 	var ours struct{ Roles []struct{ RoleName string } }
-	if err := m.ours.Do(ctx, http.MethodGet, "/v1/roles", nil, &ours); err != nil {
+	if err := im.ours.Do(ctx, http.MethodGet, "/v1/roles", nil, &ours); err != nil {
 		return err
 	}
 	byName := map[string]map[string]*pinotUser{}
@@ -118,18 +118,18 @@ func (m *importer) importUsers(ctx context.Context, tables physicalTables) error
 		switch {
 		case slices.ContainsFunc(ours.Roles, func(r struct{ RoleName string }) bool { return r.RoleName == name }):
 			words = "already exists, skipped"
-		case m.yes:
-			if err := m.createUser(ctx, name, doc); err != nil {
+		case im.yes:
+			if err := im.createUser(ctx, name, doc); err != nil {
 				return fmt.Errorf("could not create user %s: %w", name, err)
 			}
 		}
-		fmt.Fprintf(m.out, "user %s: %s\n", name, words)
+		fmt.Fprintf(im.out, "user %s: %s\n", name, words)
 	}
 	return nil
 }
 
-func (m *importer) createUser(ctx context.Context, name string, doc map[string]any) error {
-	f, err := os.OpenFile(m.passwords, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
+func (im *importer) createUser(ctx context.Context, name string, doc map[string]any) error {
+	f, err := os.OpenFile(im.passwords, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
 	if err != nil {
 		return err
 	}
@@ -138,5 +138,5 @@ func (m *importer) createUser(ctx context.Context, name string, doc map[string]a
 	if err = cmp.Or(err, f.Sync(), f.Close()); err != nil {
 		return err
 	}
-	return m.ours.Call(ctx, http.MethodPut, "/v1/roles/"+url.PathEscape(name), doc, nil)
+	return im.ours.Call(ctx, http.MethodPut, "/v1/roles/"+url.PathEscape(name), doc, nil)
 }

@@ -48,9 +48,9 @@ type erasedTable struct {
 	After   int64             `json:"rowsAfter"`
 	// Job is the ID of the job that rewrote the segments and deleted their old files.
 	Job string `json:"job,omitempty"`
-	// KeptOut is true if the table now filters out the person's rows during ingestion, including
+	// Filtered is true if the table now filters out the person's rows during ingestion, including
 	// replays.
-	KeptOut bool `json:"keptOut"`
+	Filtered bool `json:"filtered"`
 }
 
 func privacyErase(c *rest.Client) *cobra.Command {
@@ -130,13 +130,13 @@ func (e *erasedTable) begin(cmd *cobra.Command, c *rest.Client, t *target) (err 
 		if err := t.addIngestionFilter(cmd, c); err != nil {
 			return err
 		}
-		e.KeptOut = true
+		e.Filtered = true
 	}
 	if cfg.Model() == schema.ModelTemporal {
 		e.Job, err = t.eraseKeys(cmd, c)
 		return err
 	}
-	e.Job, err = c.PurgeForErasure(cmd.Context(), t.name, t.hashed.job, e.KeptOut)
+	e.Job, err = c.PurgeForErasure(cmd.Context(), t.name, t.hashed.job, e.Filtered)
 	return err
 }
 

@@ -70,11 +70,11 @@ func findTargets(cmd *cobra.Command, c *rest.Client, pairs []string) (targets []
 	}
 	used := map[string]bool{}
 	for _, name := range list.Tables {
-		halves, err := loadTables(cmd, c, name)
+		parts, err := loadTables(cmd, c, name)
 		if err != nil {
 			return nil, nil, nil, err
 		}
-		for _, t := range halves {
+		for _, t := range parts {
 			for _, err := range t.buildPredicates(values, used) {
 				unsearched = append(unsearched, fmt.Sprintf("table %s: %v", t.name, err))
 			}

@@ -36,9 +36,9 @@ type roleList struct {
 // visibleRoles returns the roles that the caller may see. Only administrators see other roles'
 // attributes.
 func (h *Handlers) visibleRoles(r *http.Request) map[string]*authz.RoleDoc {
-	rights := h.Authz.Privileges(r.Context())
-	docs := h.Authz.RoleState(h.Cluster.State()).Docs(func(role string) bool { return role == rights.Name() || auth.IsAdmin(r.Context()) })
-	maps.DeleteFunc(docs, func(name string, _ *authz.RoleDoc) bool { return !rights.CanViewRole(name) })
+	privileges := h.Authz.Privileges(r.Context())
+	docs := h.Authz.RoleState(h.Cluster.State()).Docs(func(role string) bool { return role == privileges.Name() || auth.IsAdmin(r.Context()) })
+	maps.DeleteFunc(docs, func(name string, _ *authz.RoleDoc) bool { return !privileges.CanViewRole(name) })
 	return docs
 }
 

@@ -16,7 +16,7 @@ func (h *Handlers) sessionRoutes() []httpapi.Route {
 		{Method: "GET", Path: path, Summary: "Get the current user", Out: sessionInfo{}, Handle: func(r *http.Request) (any, error) { return sessionOf(r), nil }},
 		{Method: "POST", Path: path, Summary: "Log in with basic authentication and receive a session cookie", Out: sessionInfo{}, ReadOnly: true, Raw: h.login},
 		{Method: "DELETE", Path: path, Summary: "Log out and clear the session cookie", Out: sessionInfo{}, Public: true, Raw: h.logout},
-		{Method: "GET", Path: "/v1/login", Summary: "List the login methods available to browsers", Out: loginWays{}, Public: true, Handle: h.loginWays},
+		{Method: "GET", Path: "/v1/login", Summary: "List the login methods available to browsers", Out: loginMethods{}, Public: true, Handle: h.loginMethods},
 		{Method: "GET", Path: "/v1/login/oidc", Summary: "Redirect a browser to the identity provider", Public: true, Redirects: true, Raw: loginStep(h.Gate.RedirectToIssuer),
 			Params: [][2]string{{"next", "console page to return to"}}},
 		{Method: "GET", Path: auth.CallbackPath, Summary: "Handle the callback from the identity provider", Public: true, Redirects: true, Raw: loginStep(h.Gate.HandleOIDCCallback),
@@ -50,13 +50,13 @@ func (h *Handlers) logout(w http.ResponseWriter, r *http.Request) {
 	httpapi.WriteJSON(w, http.StatusOK, sessionInfo{}, h.Log)
 }
 
-// loginWays lists the login methods other than passwords.
-type loginWays struct {
+// loginMethods lists the login methods other than passwords.
+type loginMethods struct {
 	OIDC bool `json:"oidc"`
 }
 
-func (h *Handlers) loginWays(*http.Request) (any, error) {
-	return loginWays{h.Gate.HasIssuer()}, nil
+func (h *Handlers) loginMethods(*http.Request) (any, error) {
+	return loginMethods{h.Gate.HasIssuer()}, nil
 }
 
 // loginStep adapts a step of the OIDC flow to a handler.

@@ -29,7 +29,7 @@ func (h *Handlers) userRoutes() []httpapi.Route {
 	return []httpapi.Route{
 		{Method: "GET", Path: "/users", Summary: "List users and their roles", Out: userList{}, Handle: h.listUsers},
 		{Method: "POST", Path: "/users", Summary: "Create a user with a username, password and role. The role is ADMIN or USER. USER gives read access, which you can limit to a list of tables", In: userDoc{}, Out: rest.Change{}, Handle: h.postUser},
-		{Method: "GET", Path: one, Summary: "Get a user's role", Params: [][2]string{component}, Out: map[string]shownUser{}, Handle: h.getUser},
+		{Method: "GET", Path: one, Summary: "Get a user's role", Params: [][2]string{component}, Out: map[string]userResponse{}, Handle: h.getUser},
 		{Method: "PUT", Path: one, Summary: "Change a user's password or role; users can always change their own password", SelfService: true,
 			Params: [][2]string{component, {"passwordChanged", "accepted for Pinot compatibility; a supplied password is always applied"}}, In: userDoc{}, Out: rest.Change{}, Handle: h.putUser},
 		{Method: "DELETE", Path: one, Summary: "Delete a user", Params: [][2]string{component}, Out: rest.Change{}, Handle: h.removeUser},
@@ -144,29 +144,29 @@ func (u *userDoc) restrictionCommands(s authz.RoleState, old, next *pb.User) ([]
 	return append([]*pb.Command{access.PutRole(old, next)}, edits.Commands()...), nil
 }
 
-// shownUser is a user as the API shows it.
-type shownUser struct {
+// userResponse is a user as the API shows it.
+type userResponse struct {
 	Name     string `json:"username"`
 	Password string `json:"password"`
 	Role     string `json:"role" enum:"ADMIN,USER"`
 }
 
 type userList struct {
-	Users map[string]shownUser `json:"users"`
+	Users map[string]userResponse `json:"users"`
 }
 
-func userInfo(u *pb.User) shownUser {
+func userInfo(u *pb.User) userResponse {
 	role := roleUser
 	if u.Admin {
 		role = roleAdmin
 	}
-	return shownUser{u.Name, redact.HiddenSecret, role}
+	return userResponse{u.Name, redact.HiddenSecret, role}
 }
 
 func (h *Handlers) listUsers(r *http.Request) (any, error) {
-	out, rights := map[string]shownUser{}, h.Authz.Privileges(r.Context())
+	out, privileges := map[string]userResponse{}, h.Authz.Privileges(r.Context())
 	for u := range h.Cluster.State().Users() {
-		if !u.NoLogin && rights.CanViewRole(u.Name) {
+		if !u.NoLogin && privileges.CanViewRole(u.Name) {
 			out[u.Name] = userInfo(u)
 		}
 	}
@@ -187,7 +187,7 @@ func (h *Handlers) getUser(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return map[string]shownUser{u.Name: userInfo(u)}, nil
+	return map[string]userResponse{u.Name: userInfo(u)}, nil
 }
 
 func (h *Handlers) postUser(r *http.Request) (any, error) {

@@ -32,13 +32,13 @@ type auditStatus struct {
 	First uint64 `json:"first"`
 	Last  uint64 `json:"last"`
 	Hash  string `json:"hash"`
-	// HeldBytes is the size of the entries still in the cluster state, and StoredBytes the size of
-	// those archived in the deep store.
-	HeldBytes     uint64          `json:"heldBytes"`
+	// InlineBytes is the size of the entries still in the cluster state, and StoredBytes the size
+	// of those archived in the deep store.
+	InlineBytes   uint64          `json:"inlineBytes"`
 	StoredBytes   uint64          `json:"storedBytes"`
 	MaxBytes      int64           `json:"maxBytes"`
 	RetentionDays float64         `json:"retentionDays"`
-	Fault         string          `json:"fault,omitempty"`
+	Error         string          `json:"error,omitempty"`
 	Receivers     []auditReceiver `json:"receivers"`
 }
 
@@ -46,7 +46,7 @@ type auditReceiver struct {
 	Name    string `json:"name"`
 	Address string `json:"address"`
 	Sent    uint64 `json:"sent"` // number of the last entry delivered to this receiver
-	Fault   string `json:"fault,omitempty"`
+	Error   string `json:"error,omitempty"`
 }
 
 func (h *Handlers) getAudit(r *http.Request) (any, error) {
@@ -57,8 +57,8 @@ func (h *Handlers) getAudit(r *http.Request) (any, error) {
 	p, head, faults := audit.Read(st.Setting), st.AuditLog().Head(), h.leaderHealth(r.Context())
 	out := auditStatus{
 		Events: []string{}, Mode: cmp.Or(st.Setting(audit.SettingMode), "strict"), Last: head.GetLast(), Hash: head.GetHash(),
-		HeldBytes: head.GetHeldBytes(), StoredBytes: head.GetStoredBytes(), MaxBytes: p.MaxBytes, RetentionDays: p.Retention.Hours() / 24,
-		Fault: faults[auditlog.StoreComponent], Receivers: []auditReceiver{},
+		InlineBytes: head.GetInlineBytes(), StoredBytes: head.GetStoredBytes(), MaxBytes: p.MaxBytes, RetentionDays: p.Retention.Hours() / 24,
+		Error: faults[auditlog.StoreComponent], Receivers: []auditReceiver{},
 	}
 	for _, k := range p.Kinds {
 		out.Events = append(out.Events, string(k))

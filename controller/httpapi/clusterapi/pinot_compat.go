@@ -55,12 +55,12 @@ func checkDatabase(r *http.Request) error {
 }
 
 type droppedTables struct {
-	Dropped []string    `json:"deletedTables"`
-	Failed  []keptTable `json:"failedTables"`
-	DryRun  bool        `json:"dryRun"`
+	Dropped []string      `json:"deletedTables"`
+	Failed  []failedTable `json:"failedTables"`
+	DryRun  bool          `json:"dryRun"`
 }
 
-type keptTable struct {
+type failedTable struct {
 	Table string `json:"tableName"`
 	Error string `json:"errorMessage"`
 }
@@ -70,7 +70,7 @@ func (h *Handlers) dropDatabase(r *http.Request) (any, error) {
 	if err = cmp.Or(checkDatabase(r), err); err != nil {
 		return nil, err
 	}
-	out := droppedTables{lookup.TypedNames(h.Cluster.State()), []keptTable{}, dryRun}
+	out := droppedTables{lookup.TypedNames(h.Cluster.State()), []failedTable{}, dryRun}
 	if dryRun {
 		return out, nil
 	}
@@ -81,7 +81,7 @@ func (h *Handlers) dropDatabase(r *http.Request) (any, error) {
 			err = h.Tables.DeleteSchema(r.Context(), tab.Name)
 		}
 		if err != nil {
-			out.Failed = append(out.Failed, keptTable{lookup.TypedName(tab), err.Error()})
+			out.Failed = append(out.Failed, failedTable{lookup.TypedName(tab), err.Error()})
 			continue
 		}
 		out.Dropped = append(out.Dropped, lookup.TypedName(tab))

@@ -27,8 +27,8 @@ type ClusterStatus struct {
 	Roles     []roleStatus `json:"roles"`
 	Tenants   int          `json:"tenants"`
 	Tables    int          `json:"tables"`
-	// Sums holds totals over all tables, except for lag and freshness, which hold the maximum.
-	Sums      rest.TableInfo `json:"sums"`
+	// Totals holds sums over all tables, except for lag and freshness, which hold the maximum.
+	Totals    rest.TableInfo `json:"totals"`
 	DiskUsed  uint64         `json:"diskUsedBytes"` // disk usage of all servers; 0 if unknown
 	DiskTotal uint64         `json:"diskTotalBytes"`
 	// Problems lists up to maxProblems entries, severe ones first. ProblemCount is the total.
@@ -44,11 +44,11 @@ type roleStatus struct {
 
 // problemInfo is a condition that needs an operator's attention.
 type problemInfo struct {
-	Kind    string `json:"kind" enum:"cluster,instance,table,job"`
-	Subject string `json:"subject"`
-	Text    string `json:"text"`
-	Advice  string `json:"advice"`
-	Grave   bool   `json:"grave"` // queries fail, or rows are missing
+	Kind     string `json:"kind" enum:"cluster,instance,table,job"`
+	Subject  string `json:"subject"`
+	Text     string `json:"text"`
+	Advice   string `json:"advice"`
+	Critical bool   `json:"critical"` // queries fail, or rows are missing
 }
 
 const maxProblems = 50
@@ -56,7 +56,7 @@ const maxProblems = 50
 func (h *Handlers) getStatus(r *http.Request) (any, error) {
 	st, sum, observed := h.Cluster.State(), h.Reporter.Summary(r.Context()), h.Liveness.Observe(r.Context())
 	out := ClusterStatus{AsOf: sum.At.UnixMilli(), ClusterID: st.ClusterID, Version: h.Version, Leader: h.Cluster.Leader(),
-		Tenants: len(h.tenantInfos()), Tables: len(lookup.TableNames(h.Cluster.State(), "")), Sums: sum.Sum, Problems: []problemInfo{}}
+		Tenants: len(h.tenantInfos()), Tables: len(lookup.TableNames(h.Cluster.State(), "")), Totals: sum.Sum, Problems: []problemInfo{}}
 	roles := map[pb.Role]*roleStatus{}
 	for _, role := range []pb.Role{pb.Role_ROLE_CONTROLLER, pb.Role_ROLE_BROKER, pb.Role_ROLE_SERVER, pb.Role_ROLE_MINION} {
 		roles[role] = &roleStatus{Role: lookup.RoleName(role)}
@@ -80,7 +80,7 @@ func (h *Handlers) getStatus(r *http.Request) (any, error) {
 	out.ProblemCount = len(all)
 	for _, grave := range []bool{true, false} {
 		for _, p := range all {
-			if p.Grave == grave && len(out.Problems) < maxProblems {
+			if p.Critical == grave && len(out.Problems) < maxProblems {
 				out.Problems = append(out.Problems, p)
 			}
 		}

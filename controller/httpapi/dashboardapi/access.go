@@ -98,11 +98,11 @@ func (h *handlers) readsOnlyHeader(user string, o *pb.SQLObject) string {
 // panels. The owner and users with the MONITOR privilege always may. Any other user may only if an
 // administrator wrote the document and the user can read every table that it references.
 func (h *handlers) maySee(r *http.Request, o *pb.SQLObject, panels ...dashboard.Panel) bool {
-	rights := h.Authz.Privileges(r.Context())
-	if h.mayChange(r, o) || rights.Can(access.Monitor) {
+	privileges := h.Authz.Privileges(r.Context())
+	if h.mayChange(r, o) || privileges.Can(access.Monitor) {
 		return true
 	}
-	if h.TableNames == nil || !rights.Model().Of(h.authorOf(o)).Superuser() {
+	if h.TableNames == nil || !privileges.Model().Of(h.authorOf(o)).Superuser() {
 		return false
 	}
 	namesTable := false
@@ -112,7 +112,7 @@ func (h *handlers) maySee(r *http.Request, o *pb.SQLObject, panels ...dashboard.
 			return false
 		}
 		names, err := h.TableNames(text)
-		if err != nil || slices.ContainsFunc(names, func(name string) bool { return !readsNamed(h.Cluster.State(), rights, name) }) {
+		if err != nil || slices.ContainsFunc(names, func(name string) bool { return !readsNamed(h.Cluster.State(), privileges, name) }) {
 			return false
 		}
 		namesTable = namesTable || len(names) > 0
@@ -122,7 +122,7 @@ func (h *handlers) maySee(r *http.Request, o *pb.SQLObject, panels ...dashboard.
 
 // readsNamed reports whether at least one table or view has the given unqualified name, and rights
 // includes SELECT on every relation with that name, in any schema.
-func readsNamed(st *state.State, rights *access.Rights, name string) bool {
+func readsNamed(st *state.State, privileges *access.EffectivePrivileges, name string) bool {
 	name, _ = schema.SplitTableName(name)
 	matches := func(raw string) bool {
 		_, own := schema.SplitSchema(raw)
@@ -140,7 +140,7 @@ func readsNamed(st *state.State, rights *access.Rights, name string) bool {
 			found = append(found, access.Object{Kind: access.Table, ID: o.Id})
 		}
 	}
-	return len(found) > 0 && !slices.ContainsFunc(found, func(o access.Object) bool { return !rights.OnAnyColumn(o).Has(access.Select) })
+	return len(found) > 0 && !slices.ContainsFunc(found, func(o access.Object) bool { return !privileges.OnAnyColumn(o).Has(access.Select) })
 }
 
 // visibleOwner returns the owner of o for use in an error message, or "another user" if the caller

@@ -40,9 +40,9 @@ func (h *handlers) dashboardRoutes() []httpapi.Route {
 	version := [][2]string{{"version", "expected current version; 0 means that the object must not exist; default: overwrite any version"}}
 	return []httpapi.Route{
 		{Method: "GET", Path: "/v1/dashboards", Summary: "List dashboards, without their queries", Out: dashboardList{}, Handle: h.listDashboards},
-		{Method: "GET", Path: one, Summary: "Get a dashboard", Out: keptDashboard{}, Handle: h.getDashboard},
+		{Method: "GET", Path: one, Summary: "Get a dashboard", Out: dashboardResponse{}, Handle: h.getDashboard},
 		{Method: "PUT", Path: one, Summary: "Create a dashboard, or update one that you own", SelfService: true, Params: version,
-			In: dashboard.Dashboard{}, Out: keptDashboard{}, Handle: h.putDashboard},
+			In: dashboard.Dashboard{}, Out: dashboardResponse{}, Handle: h.putDashboard},
 		{Method: "DELETE", Path: one, Summary: "Delete a dashboard that you own", SelfService: true, Out: rest.Change{}, Handle: h.deleteDoc(kindDashboard, "dashboard")},
 		{Method: "POST", Path: one + "/panels/{panel}", Summary: "Run the query of a dashboard panel with the given filter values. Panels are numbered from 0. The response is the same as for POST /sql, and the Accept header selects its format",
 			ReadOnly: true, In: dashboard.Selection{}, Records: true, Raw: h.runPanel},
@@ -55,7 +55,7 @@ func (h *handlers) dashboardRoutes() []httpapi.Route {
 			In: dashboard.Panel{}, Out: savedQuery{}, Handle: h.putQuery},
 		{Method: "DELETE", Path: queries + "/{name}", Summary: "Delete a saved query that you own", SelfService: true, Out: rest.Change{}, Handle: h.deleteDoc(kindQuery, "name")},
 		{Method: "POST", Path: "/v1/tokens", Summary: "Create a short-lived token for a service or an embedded dashboard. The token cannot have more privileges than the caller", SelfService: true,
-			In: tokenRequest{}, Out: madeToken{}, Handle: h.createToken},
+			In: tokenRequest{}, Out: createdToken{}, Handle: h.createToken},
 	}
 }
 
@@ -64,8 +64,8 @@ type docInfo struct {
 	Name    string `json:"name"`
 	Owner   string `json:"owner"`
 	Version uint32 `json:"version"`
-	// Mine is true if the caller may change the document.
-	Mine bool `json:"mine"`
+	// Editable is true if the caller may change the document.
+	Editable bool `json:"editable"`
 }
 
 func (h *handlers) infoOfDoc(r *http.Request, o *pb.SQLObject) docInfo {
@@ -76,7 +76,7 @@ func (h *handlers) mayChange(r *http.Request, o *pb.SQLObject) bool {
 	return auth.IsAdmin(r.Context()) || h.ownsDoc(auth.User(r.Context()), o)
 }
 
-type keptDashboard struct {
+type dashboardResponse struct {
 	docInfo
 	dashboard.Dashboard
 }
@@ -207,7 +207,7 @@ func (h *handlers) getDashboard(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return keptDashboard{h.infoOfDoc(r, o), *d}, nil
+	return dashboardResponse{h.infoOfDoc(r, o), *d}, nil
 }
 
 func (h *handlers) putDashboard(r *http.Request) (any, error) {
@@ -228,7 +228,7 @@ func (h *handlers) putDashboard(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return keptDashboard{h.infoOfDoc(r, o), *d}, nil
+	return dashboardResponse{h.infoOfDoc(r, o), *d}, nil
 }
 
 // isReadOnly reports whether a panel's query is known to be read-only.

@@ -29,7 +29,7 @@ type tokenRequest struct {
 	Dashboard string `json:"dashboard,omitempty"`
 }
 
-type madeToken struct {
+type createdToken struct {
 	Token string    `json:"token"`
 	User  string    `json:"user"`
 	Until time.Time `json:"until"`
@@ -70,7 +70,7 @@ func (h *handlers) createToken(r *http.Request) (any, error) {
 			return nil, apierr.Invalid("role %q does not exist", role)
 		}
 	}
-	out := madeToken{Token: token, User: l.Principal.User, Until: l.Until.UTC()}
+	out := createdToken{Token: token, User: l.Principal.User, Until: l.Until.UTC()}
 	if req.Only != "" {
 		out.Path = httpapi.SharedPages + token
 	}

@@ -208,8 +208,8 @@ func (h *Handlers) resumeTable(ctx context.Context, tab *pb.Table, from string, 
 // partition.
 func (h *Handlers) activePartitions(tab *pb.Table, at string) map[uint32]string {
 	out := map[uint32]string{}
-	if fed := h.Offsets.TransactionalPartitions(tab); len(fed) > 0 {
-		for id, p := range fed {
+	if positions := h.Offsets.TransactionalPartitions(tab); len(positions) > 0 {
+		for id, p := range positions {
 			if !p.Done {
 				out[id] = at
 			}

@@ -28,14 +28,14 @@ func (h *Handlers) v1Audit(_ *http.Request, tab *pb.Table) (any, error) {
 	parts := ledger.Check(segs, gaps)
 	for i := range parts {
 		if stop := st.Partition(tab.Id, parts[i].Partition).GetStop(); stop != nil {
-			parts[i].Faults = append(parts[i].Faults, ledger.StoppedFault+stop.Reason)
+			parts[i].Problems = append(parts[i].Problems, ledger.StoppedProblem+stop.Reason)
 		}
 	}
 	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {
 		return nil, err
 	}
-	return ledger.AuditDoc{Table: tab.Name, Partitions: append([]ledger.Partition{}, parts...), HidesRows: def.Model().Versioned() || st.OtherHalf(tab) != nil}, nil
+	return ledger.AuditDoc{Table: tab.Name, Partitions: append([]ledger.Partition{}, parts...), HidesRows: def.Model().Versioned() || st.Counterpart(tab) != nil}, nil
 }
 
 type gapInfo struct {

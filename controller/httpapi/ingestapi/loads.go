@@ -176,7 +176,7 @@ func beginCommand(q *rest.BeginRequest, tab *pb.Table) (*pb.BeginLoad, error) {
 	if b.Files, err = fileHashes(q.Files); err != nil {
 		return nil, err
 	}
-	b.Again = q.Again
+	b.AllowReload = q.AllowReload
 	ranged := b.Mode == pb.LoadMode_LOAD_REPLACE_RANGE
 	if ranged != (q.From != "" && q.To != "") || !ranged && (q.From != "" || q.To != "") {
 		return nil, apierr.Invalid(`"from" and "to" are both required with mode replace-range, and are not allowed with other modes`)

@@ -44,7 +44,7 @@ func (h *Handlers) v1Consuming(r *http.Request, tab *pb.Table) (any, error) {
 	for _, con := range members.ConsumersOf(observed, tab.Id) {
 		consumers[con.Report.Partition] = append(consumers[con.Report.Partition], con)
 	}
-	out := feederPartitions(st.Partition(tab.Id, clusterstate.WritePartition).GetFed(), consumers)
+	out := feederPartitions(st.Partition(tab.Id, clusterstate.WritePartition).GetStreamPositions(), consumers)
 	for p := range st.TablePartitions(tab.Id) {
 		for _, con := range consumers[p.Id] {
 			out = append(out, consumerInfoOf(p, con))
@@ -58,7 +58,7 @@ func (h *Handlers) v1Consuming(r *http.Request, tab *pb.Table) (any, error) {
 
 // feederPartitions describes the stream partitions of a table with transactional ingestion, ordered
 // by number. A partition without a live feeder is shown at its committed offset.
-func feederPartitions(committed []*pb.FedPartition, consumers map[uint32][]members.Consumer) []ConsumerInfoV1 {
+func feederPartitions(committed []*pb.StreamPosition, consumers map[uint32][]members.Consumer) []ConsumerInfoV1 {
 	out := []ConsumerInfoV1{}
 	for id, list := range consumers {
 		for _, con := range list {

@@ -34,7 +34,7 @@ func TestPartitionNumbers(t *testing.T) {
 }
 
 func TestFeederPartitions(t *testing.T) {
-	committed := []*pb.FedPartition{{Partition: 2, OffsetText: "20"}, {Partition: 1, OffsetText: "10"}, {OffsetText: "5", Done: true}}
+	committed := []*pb.StreamPosition{{Partition: 2, OffsetText: "20"}, {Partition: 1, OffsetText: "10"}, {OffsetText: "5", Done: true}}
 	consumers := map[uint32][]members.Consumer{1: {{Report: &pb.ConsumerReport{State: "CONSUMING", OffsetText: "11"}}}}
 	var got string
 	for _, p := range feederPartitions(committed, consumers) {

@@ -27,10 +27,10 @@ import (
 type DrainPreview struct {
 	Segments int    `json:"segments"`
 	Bytes    uint64 `json:"bytes"` // total size of the server's sealed segments
-	// Alone counts the segments without another live replica. Losing the server would make queries
-	// on the tables in AloneIn fail.
-	Alone   int      `json:"alone"`
-	AloneIn []string `json:"aloneIn"`
+	// SoleReplicas counts the segments without another live replica. Losing the server would make
+	// queries on the tables in SoleReplicaTables fail.
+	SoleReplicas      int      `json:"soleReplicas"`
+	SoleReplicaTables []string `json:"soleReplicaTables"`
 	// FromStream and Written count the segments that have no other live replica and are not in the
 	// deep store. FromStream segments can be re-ingested as long as the stream retains their
 	// records. Written segments hold SQL writes, which can be lost together with the server's disk.
@@ -46,15 +46,15 @@ func (h *Handlers) previewDrain(r *http.Request) (any, error) {
 		return nil, err
 	}
 	st, observed := h.Cluster.State(), h.Liveness.Observe(r.Context())
-	out := DrainPreview{AloneIn: []string{}, Obstacles: append([]string{}, h.drainObstacles(r.Context(), in.Id)...)}
+	out := DrainPreview{SoleReplicaTables: []string{}, Obstacles: append([]string{}, h.drainObstacles(r.Context(), in.Id)...)}
 	elsewhere := func(id string) bool { return id != in.Id && observed[id].Alive }
 	for seg := range st.SegmentsOf(in.Id) {
 		out.Segments, out.Bytes = out.Segments+1, out.Bytes+seg.Bytes
 		if !clusterstate.Visible(seg) || slices.ContainsFunc(seg.Replicas, elsewhere) {
 			continue
 		}
-		out.Alone++
-		out.AloneIn = append(out.AloneIn, st.Table(seg.TableId).GetName())
+		out.SoleReplicas++
+		out.SoleReplicaTables = append(out.SoleReplicaTables, st.Table(seg.TableId).GetName())
 		switch {
 		case seg.Status == pb.SegmentStatus_SEGMENT_DURABLE:
 		case schema.IsWritePartition(seg.Partition):
@@ -63,8 +63,8 @@ func (h *Handlers) previewDrain(r *http.Request) (any, error) {
 			out.FromStream++
 		}
 	}
-	slices.Sort(out.AloneIn)
-	out.AloneIn = slices.Compact(out.AloneIn)
+	slices.Sort(out.SoleReplicaTables)
+	out.SoleReplicaTables = slices.Compact(out.SoleReplicaTables)
 	return out, nil
 }
 
@@ -94,7 +94,7 @@ func (h *Handlers) drainInstance(r *http.Request) (any, error) {
 	// no job would never be drained.
 	yes := true
 	_, err = h.Cluster.Propose(r.Context(), &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_Batch{Batch: &pb.Batch{Commands: []*pb.Command{
-		tuneCommand(&pb.TuneInstance{Id: in.Id, Draining: &yes}),
+		updateCommand(&pb.InstanceUpdate{Id: in.Id, Draining: &yes}),
 		{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: balance.Drain(in.Id, httpapi.Requester(r))}}},
 	}}}})
 	j := h.lastDrain(in.Id)
@@ -154,7 +154,7 @@ func (h *Handlers) undrainInstance(r *http.Request) (any, error) {
 		}
 	}
 	no := false
-	if err := h.updateInstances(r.Context(), &pb.TuneInstance{Id: in.Id, Draining: &no, Removed: &no}); err != nil {
+	if err := h.updateInstances(r.Context(), &pb.InstanceUpdate{Id: in.Id, Draining: &no, Removed: &no}); err != nil {
 		return nil, err
 	}
 	return httpapi.Changed("Instance "+in.Id+" is accepting segments again", nil), nil

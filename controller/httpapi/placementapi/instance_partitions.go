@@ -101,7 +101,7 @@ func (h *Handlers) getParts(r *http.Request) (any, error) {
 }
 
 func instancePartitionsCommand(tab *pb.Table, parts ...*pb.InstancePartitions) *pb.Command {
-	return &pb.Command{Body: &pb.Command_DivideInstances{DivideInstances: &pb.DivideInstances{TableId: tab.Id, Partitions: parts}}}
+	return &pb.Command{Body: &pb.Command_SetInstancePartitions{SetInstancePartitions: &pb.SetInstancePartitions{TableId: tab.Id, Partitions: parts}}}
 }
 
 func (h *Handlers) putPartitions(r *http.Request, tab *pb.Table, parts ...*pb.InstancePartitions) error {

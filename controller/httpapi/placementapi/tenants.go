@@ -114,11 +114,11 @@ func (h *Handlers) deleteTenant(r *http.Request) (any, error) {
 		return nil, apierr.Conflict("tenant %q has %s, including %s: move them to another tenant first", name, plural.Count(len(used), "table"), lookup.TypedName(used[0]))
 	}
 	role := map[string]pb.Role{"server": pb.Role_ROLE_SERVER, "broker": pb.Role_ROLE_BROKER}[kind]
-	var tunes []*pb.TuneInstance
+	var tunes []*pb.InstanceUpdate
 	for in := range h.Cluster.State().Instances() {
 		if in.Role == role && slices.Contains(assign.Tenants(in), name) {
 			rest := slices.DeleteFunc(slices.Clone(in.Tags), func(tag string) bool { return assign.TenantOf(tag) == name })
-			tunes = append(tunes, &pb.TuneInstance{Id: in.Id, Tags: &pb.TagList{Tags: rest}})
+			tunes = append(tunes, &pb.InstanceUpdate{Id: in.Id, Tags: &pb.TagList{Tags: rest}})
 		}
 	}
 	if err := h.updateInstances(r.Context(), tunes...); err != nil {

@@ -32,7 +32,7 @@ func (h *Handlers) updateInstanceRoutes() []httpapi.Route {
 		{Method: "POST", Path: one + "/updateBrokerResource", Summary: "No-op: tag changes take effect on brokers immediately", Out: rest.Change{}, Handle: h.brokerResource},
 		{Method: "POST", Path: "/tables/{table}/rebuildBrokerResourceFromHelixTags", Summary: "No-op: tag changes take effect on brokers immediately", Out: rest.Change{}, Handle: h.brokerResource},
 		{Method: "POST", Path: "/instances/updateTags/validate", Summary: "Check which tables would have too few servers after a tag change", ReadOnly: true,
-			In: []tagWish{}, Out: []dropCheck{}, Handle: h.validateTags},
+			In: []tagUpdate{}, Out: []dropCheck{}, Handle: h.validateTags},
 		{Method: "GET", Path: "/instances/dropInstance/validate", Summary: "Check whether instances can be safely removed",
 			Params: [][2]string{{"instanceNames", "instance id; can be repeated"}}, Out: []dropCheck{}, Handle: h.validateDrop},
 		{Method: "GET", Path: "/v1/instances/{instance}/drain", Summary: "Preview draining a server. Shows what would move, and what would be lost if you removed the server without draining it", Out: DrainPreview{}, Handle: h.previewDrain},
@@ -42,13 +42,13 @@ func (h *Handlers) updateInstanceRoutes() []httpapi.Route {
 }
 
 // updateInstances atomically changes the tags, pools or drain flags of instances.
-func (h *Handlers) updateInstances(ctx context.Context, list ...*pb.TuneInstance) error {
-	_, err := h.Cluster.Propose(ctx, tuneCommand(list...))
+func (h *Handlers) updateInstances(ctx context.Context, list ...*pb.InstanceUpdate) error {
+	_, err := h.Cluster.Propose(ctx, updateCommand(list...))
 	return err
 }
 
-func tuneCommand(list ...*pb.TuneInstance) *pb.Command {
-	return &pb.Command{Body: &pb.Command_TuneInstances{TuneInstances: &pb.TuneInstances{Instances: list}}}
+func updateCommand(list ...*pb.InstanceUpdate) *pb.Command {
+	return &pb.Command{Body: &pb.Command_UpdateInstances{UpdateInstances: &pb.UpdateInstances{Instances: list}}}
 }
 
 func splitTags(text string) []string {
@@ -70,7 +70,7 @@ func (h *Handlers) updateTags(r *http.Request) (any, error) {
 	if why := assign.CheckTags(in.Role, tags); why != "" {
 		return nil, apierr.Invalid("%s", why)
 	}
-	if err := h.updateInstances(r.Context(), &pb.TuneInstance{Id: in.Id, Tags: &pb.TagList{Tags: tags}}); err != nil {
+	if err := h.updateInstances(r.Context(), &pb.InstanceUpdate{Id: in.Id, Tags: &pb.TagList{Tags: tags}}); err != nil {
 		return nil, err
 	}
 	return httpapi.Changed(fmt.Sprintf("Updated tags: %v for instance: %s", tags, in.Id), h.placementWarnings(r.Context())), nil
@@ -116,7 +116,7 @@ func (h *Handlers) putInstanceConfig(r *http.Request) (any, error) {
 	if err := json.Unmarshal(b, &doc); err != nil {
 		return nil, apierr.Invalid("invalid instance in request body: %s", jsontext.Explain(err))
 	}
-	t := &pb.TuneInstance{Id: in.Id}
+	t := &pb.InstanceUpdate{Id: in.Id}
 	if doc.Tags != nil {
 		if why := assign.CheckTags(in.Role, doc.Tags); why != "" {
 			return nil, apierr.Invalid("%s", why)
@@ -185,7 +185,7 @@ func (h *Handlers) removeInstance(r *http.Request) (any, error) {
 	}
 	if h.Liveness.Observe(r.Context())[in.Id].Alive {
 		yes := true
-		if err := h.updateInstances(r.Context(), &pb.TuneInstance{Id: in.Id, Removed: &yes}); err != nil {
+		if err := h.updateInstances(r.Context(), &pb.InstanceUpdate{Id: in.Id, Removed: &yes}); err != nil {
 			return nil, err
 		}
 		return httpapi.Changed("Successfully dropped instance "+in.Id, []string{"the instance is still running: it receives no new work and is removed when it stops"}), nil
@@ -255,8 +255,8 @@ func (h *Handlers) validateDrop(r *http.Request) (any, error) {
 	return out, nil
 }
 
-// tagWish is a proposed tag change.
-type tagWish struct {
+// tagUpdate is a proposed tag change.
+type tagUpdate struct {
 	Instance string   `json:"instanceName"`
 	Tags     []string `json:"newTags"`
 }
@@ -267,12 +267,12 @@ func (h *Handlers) validateTags(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	var wishes []tagWish
-	if err := json.Unmarshal(b, &wishes); err != nil {
+	var updates []tagUpdate
+	if err := json.Unmarshal(b, &updates); err != nil {
 		return nil, apierr.Invalid("request body must be a list of objects with the fields instanceName and newTags: %s", jsontext.Explain(err))
 	}
 	observed, out := h.Liveness.Observe(r.Context()), []dropCheck{}
-	for _, w := range wishes {
+	for _, w := range updates {
 		in := h.Cluster.State().Instance(w.Instance)
 		if in == nil {
 			return nil, apierr.NotFound("instance %q does not exist", w.Instance)
@@ -286,7 +286,7 @@ func (h *Handlers) validateTags(r *http.Request) (any, error) {
 			issue("BAD_TAGS", why)
 		}
 		// Apply is pure, so this only simulates the change.
-		then, _ := h.Cluster.State().Apply(h.Cluster.State().Index+1, tuneCommand(&pb.TuneInstance{Id: in.Id, Tags: &pb.TagList{Tags: w.Tags}}))
+		then, _ := h.Cluster.State().Apply(h.Cluster.State().Index+1, updateCommand(&pb.InstanceUpdate{Id: in.Id, Tags: &pb.TagList{Tags: w.Tags}}))
 		for _, why := range h.tablesLackingServers(then, observed) {
 			issue("TOO_FEW_SERVERS", why)
 		}

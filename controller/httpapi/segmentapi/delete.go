@@ -38,7 +38,7 @@ func (h *Handlers) removeSegment(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	del := &pb.DeleteSegments{TableId: tab.Id, Segments: []string{s.Name}, Reason: "deleted manually", Keep: true}
+	del := &pb.DeleteSegments{TableId: tab.Id, Segments: []string{s.Name}, Reason: "deleted manually", Retain: true}
 	if del.Lost, err = httpapi.BoolParam(r, "lost", false); err != nil {
 		return nil, err
 	}
@@ -114,7 +114,7 @@ func (h *Handlers) dropSegments(r *http.Request, tab *pb.Table, names []string) 
 	if err := gc.CheckOldestFirst(h.Cluster.State(), tab, names); err != nil {
 		return nil, err
 	}
-	del := &pb.DeleteSegments{TableId: tab.Id, Segments: names, Reason: "deleted manually", Keep: true}
+	del := &pb.DeleteSegments{TableId: tab.Id, Segments: names, Reason: "deleted manually", Retain: true}
 	if _, err := h.Cluster.Propose(r.Context(), &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_DeleteSegments{DeleteSegments: del}}); err != nil {
 		return nil, err
 	}

@@ -127,9 +127,9 @@ func (p *reloadProgress) add(server, segment string, rep *pb.SegmentReport, layo
 
 // hasLayout reports whether a replica needs no index rebuild. Either it was built with layout, the
 // hash of the table's index config, or it is a remote segment that will not be rebuilt
-// (LayoutKept).
+// (LayoutUnchanged).
 func hasLayout(rep *pb.SegmentReport, layout string) bool {
-	return rep.Layout == layout || rep.Layout == clusterstate.LayoutKept
+	return rep.Layout == layout || rep.Layout == clusterstate.LayoutUnchanged
 }
 
 // startReload builds the reload job for a request, and returns it with any warnings.

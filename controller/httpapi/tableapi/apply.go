@@ -135,23 +135,23 @@ func addUnique(m map[string]rest.ApplyDocument, name string, doc rest.ApplyDocum
 
 // applyPlan holds the commands that bring the cluster to the submitted state.
 type applyPlan struct {
-	h      *Handlers
-	drop   bool // allow dropping columns
-	things []rest.AppliedThing
-	cmds   []*pb.Command
-	errs   []error
+	h       *Handlers
+	drop    bool // allow dropping columns
+	objects []rest.AppliedObject
+	cmds    []*pb.Command
+	errs    []error
 	// roleDocs are the submitted role definitions. They are applied after cmds, because grants need
 	// the IDs of the tables that cmds create.
 	roleDocs     []*authz.RoleDoc
 	changesRoles bool
 }
 
-func (p *applyPlan) add(t rest.AppliedThing, cmd *pb.Command) {
+func (p *applyPlan) add(t rest.AppliedObject, cmd *pb.Command) {
 	if t.Differences == nil {
 		t.Differences = []rest.Difference{}
 	}
 	t.Warnings = append([]string{}, t.Warnings...)
-	p.things = append(p.things, t)
+	p.objects = append(p.objects, t)
 	if cmd != nil {
 		p.cmds = append(p.cmds, cmd)
 	}
@@ -225,35 +225,35 @@ func (p *applyPlan) table(r *http.Request, name string, docs *documentSet) {
 		return
 	}
 	for i, t := range there {
-		l := tables.ChangeOptions{AllowDrop: p.drop, Description: "applied from " + t.doc.Source}
+		o := tables.ChangeOptions{AllowDrop: p.drop, Description: "applied from " + t.doc.Source}
 		if i+1 < len(there) {
-			l.Other = there[i+1].Definition
+			o.Other = there[i+1].Definition
 		}
-		p.redefine(r.Context(), rest.AppliedThing{Kind: "table", Name: t.TypedName(), Source: t.doc.Source, Warnings: t.Warnings}, t.doc, t.tab, t.Definition, l, i > 0)
+		p.redefine(r.Context(), rest.AppliedObject{Kind: "table", Name: t.TypedName(), Source: t.doc.Source, Warnings: t.Warnings}, t.doc, t.tab, t.Definition, o, i > 0)
 	}
 	for _, t := range fresh {
-		p.add(rest.AppliedThing{Kind: "table", Name: t.TypedName(), Source: t.doc.Source, Warnings: t.Warnings, Action: applyCreate}, tables.CreateCommand(t.Definition, true))
+		p.add(rest.AppliedObject{Kind: "table", Name: t.TypedName(), Source: t.doc.Source, Warnings: t.Warnings, Action: applyCreate}, tables.CreateCommand(t.Definition, true))
 	}
 }
 
 // redefine plans a change to an existing table. done means that the command for the other table of
 // a hybrid pair already covers it.
-func (p *applyPlan) redefine(ctx context.Context, thing rest.AppliedThing, doc rest.ApplyDocument, tab *pb.Table, d *tables.Definition, l tables.ChangeOptions, done bool) {
-	cmd, err := p.h.Tables.PlanChange(ctx, tab, d, l)
+func (p *applyPlan) redefine(ctx context.Context, object rest.AppliedObject, doc rest.ApplyDocument, tab *pb.Table, d *tables.Definition, o tables.ChangeOptions, done bool) {
+	cmd, err := p.h.Tables.PlanChange(ctx, tab, d, o)
 	if err == nil {
-		thing.Differences, err = diffDefinition(&pb.TableVersion{SchemaJson: tab.SchemaJson, ConfigJson: tab.ConfigJson}, d.SchemaJSON, d.ConfigJSON)
+		object.Differences, err = diffDefinition(&pb.TableVersion{SchemaJson: tab.SchemaJson, ConfigJson: tab.ConfigJson}, d.SchemaJSON, d.ConfigJSON)
 	}
 	if err != nil {
 		p.fail(doc, err)
 		return
 	}
-	if thing.Action = applyNone; cmd != nil && (len(thing.Differences) > 0 || !done && l.Other == nil) {
-		thing.Action = applyChange
+	if object.Action = applyNone; cmd != nil && (len(object.Differences) > 0 || !done && o.Other == nil) {
+		object.Action = applyChange
 	}
 	if done {
 		cmd = nil
 	}
-	p.add(thing, cmd)
+	p.add(object, cmd)
 }
 
 // schema plans the changes for a schema that was submitted without a table config.
@@ -264,29 +264,29 @@ func (p *applyPlan) schema(r *http.Request, name string, doc rest.ApplyDocument)
 		return
 	}
 	st := p.h.Cluster.State()
-	thing := rest.AppliedThing{Kind: "schema", Name: name, Source: doc.Source, Warnings: d.Warnings}
+	object := rest.AppliedObject{Kind: "schema", Name: name, Source: doc.Source, Warnings: d.Warnings}
 	if tab := st.TableByName(name); tab != nil && tab.Name == name { // for a hybrid table, either type will do: they share the schema
 		if d, err = p.h.Tables.Parse(tab.ConfigJson, doc.Document); err != nil {
 			p.fail(doc, err)
 			return
 		}
-		p.redefine(r.Context(), thing, doc, tab, d, tables.ChangeOptions{AllowDrop: p.drop, Description: "applied from " + doc.Source}, false)
+		p.redefine(r.Context(), object, doc, tab, d, tables.ChangeOptions{AllowDrop: p.drop, Description: "applied from " + doc.Source}, false)
 		return
 	}
 	old := st.Schema(name)
-	thing.Action = applyCreate
+	object.Action = applyCreate
 	if old != nil {
-		if thing.Differences, err = jsondoc.Diff("schema", old.Json, doc.Document); err != nil {
+		if object.Differences, err = jsondoc.Diff("schema", old.Json, doc.Document); err != nil {
 			p.fail(doc, err)
 			return
 		}
-		if thing.Action = applyChange; len(thing.Differences) == 0 {
-			thing.Action = applyNone
-			p.add(thing, nil)
+		if object.Action = applyChange; len(object.Differences) == 0 {
+			object.Action = applyNone
+			p.add(object, nil)
 			return
 		}
 	}
-	p.add(thing, &pb.Command{Body: &pb.Command_PutSchema{PutSchema: &pb.PutSchema{
+	p.add(object, &pb.Command{Body: &pb.Command_PutSchema{PutSchema: &pb.PutSchema{
 		Schema: &pb.Schema{Name: name, Json: doc.Document}, Columns: lookup.ColumnNames(d.Schema), Create: old == nil, ExpectedVersion: old.GetVersion(), Keys: tables.KeysOf(d.Schema, nil)}}})
 }
 
@@ -301,17 +301,17 @@ func (p *applyPlan) tenants(d *documentSet) {
 			p.fail(doc, err)
 			continue
 		}
-		thing := rest.AppliedThing{Kind: "tenant", Name: name, Source: doc.Source, Action: applyNone}
+		object := rest.AppliedObject{Kind: "tenant", Name: name, Source: doc.Source, Action: applyNone}
 		var cmd *pb.Command
 		if len(tunes) > 0 {
-			thing.Action = applyChange
-			cmd = &pb.Command{Body: &pb.Command_TuneInstances{TuneInstances: &pb.TuneInstances{Instances: tunes}}}
+			object.Action = applyChange
+			cmd = &pb.Command{Body: &pb.Command_UpdateInstances{UpdateInstances: &pb.UpdateInstances{Instances: tunes}}}
 		}
 		for _, t := range tunes {
 			taken = append(taken, t.Id)
-			thing.Differences = append(thing.Differences, rest.Difference{Path: t.Id + ".tags", To: jsondoc.Encode(t.Tags.Tags)})
+			object.Differences = append(object.Differences, rest.Difference{Path: t.Id + ".tags", To: jsondoc.Encode(t.Tags.Tags)})
 		}
-		p.add(thing, cmd)
+		p.add(object, cmd)
 	}
 }
 
@@ -328,19 +328,19 @@ func (p *applyPlan) setting(name string, doc rest.ApplyDocument) {
 		return
 	}
 	old := p.h.Cluster.State().Setting(name)
-	thing := rest.AppliedThing{Kind: "setting", Name: name, Source: doc.Source, Action: applyChange}
+	object := rest.AppliedObject{Kind: "setting", Name: name, Source: doc.Source, Action: applyChange}
 	switch old {
 	case value:
-		thing.Action = applyNone
-		p.add(thing, nil)
+		object.Action = applyNone
+		p.add(object, nil)
 		return
 	case "":
-		thing.Action = applyCreate
-		thing.Differences = []rest.Difference{{Path: name, To: jsondoc.Encode(value)}}
+		object.Action = applyCreate
+		object.Differences = []rest.Difference{{Path: name, To: jsondoc.Encode(value)}}
 	default:
-		thing.Differences = []rest.Difference{{Path: name, From: jsondoc.Encode(old), To: jsondoc.Encode(value)}}
+		object.Differences = []rest.Difference{{Path: name, From: jsondoc.Encode(old), To: jsondoc.Encode(value)}}
 	}
-	p.add(thing, &pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: name, Value: value}}})
+	p.add(object, &pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: name, Value: value}}})
 }
 
 // prune plans the deletion of objects that none of the submitted documents defines. Only the kinds
@@ -359,11 +359,11 @@ func (p *applyPlan) prune(d *documentSet) error {
 				return err
 			}
 			drop := &pb.DeleteTable{Name: tab.Name}
-			if st.OtherHalf(tab) != nil {
+			if st.Counterpart(tab) != nil {
 				drop.Type = tab.Type
 			}
 			info := p.h.Reporter.TableInfo(tab, nil)
-			p.add(rest.AppliedThing{Kind: "table", Name: lookup.TypedName(tab), Action: applyDelete, Note: fmt.Sprintf("with %s, %s", plural.Count(info.Segments, "segment"), plural.Count(info.Rows, "sealed row"))},
+			p.add(rest.AppliedObject{Kind: "table", Name: lookup.TypedName(tab), Action: applyDelete, Note: fmt.Sprintf("with %s, %s", plural.Count(info.Segments, "segment"), plural.Count(info.Rows, "sealed row"))},
 				&pb.Command{Body: &pb.Command_DeleteTable{DeleteTable: drop}})
 		}
 	}
@@ -374,14 +374,14 @@ func (p *applyPlan) prune(d *documentSet) error {
 			if kept || slices.Contains(names, s.Name) || !d.any.tables && st.TableByName(s.Name) != nil || tables.FindLogical(st, s.Name) != nil {
 				continue
 			}
-			p.add(rest.AppliedThing{Kind: "schema", Name: s.Name, Action: applyDelete},
+			p.add(rest.AppliedObject{Kind: "schema", Name: s.Name, Action: applyDelete},
 				&pb.Command{Body: &pb.Command_DeleteSchema{DeleteSchema: &pb.DeleteSchema{Name: s.Name}}})
 		}
 	}
 	if d.any.settings {
 		for name, value := range st.Settings() {
 			if _, kept := d.settings[name]; !kept && !clusterstate.InternalSetting(name) {
-				p.add(rest.AppliedThing{Kind: "setting", Name: name, Action: applyDelete, Differences: []rest.Difference{{Path: name, From: jsondoc.Encode(value)}}},
+				p.add(rest.AppliedObject{Kind: "setting", Name: name, Action: applyDelete, Differences: []rest.Difference{{Path: name, From: jsondoc.Encode(value)}}},
 					&pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: name, Deleted: true}}})
 			}
 		}
@@ -414,7 +414,7 @@ func (h *Handlers) postApply(r *http.Request) (any, error) {
 		return nil, err
 	}
 	d := indexDocuments(req.Documents)
-	p := &applyPlan{h: h, drop: flags[2], errs: d.errs, things: []rest.AppliedThing{}}
+	p := &applyPlan{h: h, drop: flags[2], errs: d.errs, objects: []rest.AppliedObject{}}
 	p.plan(r, d)
 	if err := errors.Join(p.errs...); err != nil {
 		return nil, api.Errorf(http.StatusBadRequest, "nothing was changed: %s", apierr.OneLine(err))
@@ -429,7 +429,7 @@ func (h *Handlers) postApply(r *http.Request) (any, error) {
 			return nil, err
 		}
 	}
-	return rest.ApplyResult{DryRun: flags[0], Changed: len(p.cmds) > 0 || p.changesRoles, Things: p.things}, nil
+	return rest.ApplyResult{DryRun: flags[0], Changed: len(p.cmds) > 0 || p.changesRoles, Objects: p.objects}, nil
 }
 
 func (h *Handlers) applyRoutes() []httpapi.Route {

@@ -47,17 +47,17 @@ func (p *applyPlan) roles(d *documentSet) {
 	all := func(string) bool { return true }
 	old, next := before.Docs(all), after.Docs(all)
 	for _, name := range names {
-		thing := rest.AppliedThing{Kind: "role", Name: name, Source: d.roles[name].Source, Action: applyCreate}
+		object := rest.AppliedObject{Kind: "role", Name: name, Source: d.roles[name].Source, Action: applyCreate}
 		if old[name] != nil {
-			thing.Action = applyChange
-			thing.Differences, _ = jsondoc.Diff("", jsondoc.Encode(old[name]), jsondoc.Encode(next[name])) // cannot fail: both inputs are valid JSON
+			object.Action = applyChange
+			object.Differences, _ = jsondoc.Diff("", jsondoc.Encode(old[name]), jsondoc.Encode(next[name])) // cannot fail: both inputs are valid JSON
 			if before.User(name).ScramVerifier != after.User(name).ScramVerifier {
-				thing.Note = "with a different password"
-			} else if len(thing.Differences) == 0 {
-				thing.Action = applyNone
+				object.Note = "with a different password"
+			} else if len(object.Differences) == 0 {
+				object.Action = applyNone
 			}
 		}
-		p.add(thing, nil)
+		p.add(object, nil)
 	}
 	p.changesRoles = len(cmds) > 0
 }

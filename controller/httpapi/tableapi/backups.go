@@ -120,7 +120,7 @@ func (h *Handlers) deleteBackup(r *http.Request) (any, error) {
 	m, err := h.Backups.ReadManifest(r.Context(), b)
 	// The manifest or its encryption key may be permanently lost. That must not prevent the backup
 	// from being deleted.
-	if errors.Is(err, recovery.ErrManifestLost) || errors.Is(err, objstore.ErrRefused) {
+	if errors.Is(err, recovery.ErrManifestLost) || errors.Is(err, objstore.ErrRejected) {
 		warnings = append(warnings, fmt.Sprintf("%v; its files remain until an OrphanDeletionTask removes them", err))
 	} else if err != nil {
 		return nil, api.Errorf(http.StatusBadGateway, "backup %s: %v", b.Name, err)

@@ -241,13 +241,13 @@ func (h *Handlers) putTableConfigs(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := tables.ChangeOptions{AllowDrop: force, Description: "schema and config"}
+	o := tables.ChangeOptions{AllowDrop: force, Description: "schema and config"}
 	if len(list) > 1 {
-		if l.Other = list[1]; len(existing) == 1 {
+		if o.Other = list[1]; len(existing) == 1 {
 			return nil, apierr.Conflict("cannot update both a REALTIME and an OFFLINE config: table %q is not a hybrid table; create the missing table with POST /tables", lookup.TypedName(existing[0]))
 		}
 	}
-	return h.changeTable(r, tables.MatchingTable(existing, list[0]), list[0], l)
+	return h.changeTable(r, tables.MatchingTable(existing, list[0]), list[0], o)
 }
 
 type checkedTable struct {

@@ -32,8 +32,8 @@ type boundaryInfo struct {
 }
 
 func (h *Handlers) getBoundary(_ *http.Request, tab *pb.Table) (any, error) {
-	if tab.Type == string(schema.Realtime) && h.Cluster.State().OtherHalf(tab) != nil {
-		tab = h.Cluster.State().OtherHalf(tab)
+	if tab.Type == string(schema.Realtime) && h.Cluster.State().Counterpart(tab) != nil {
+		tab = h.Cluster.State().Counterpart(tab)
 	}
 	def, err := clusterstate.DecodeTable(tab)
 	if err != nil {

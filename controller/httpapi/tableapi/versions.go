@@ -130,7 +130,7 @@ func diffDefinition(from *pb.TableVersion, schemaJSON, configJSON []byte) ([]res
 
 // changeTable applies a new table definition, unless the request is a dry run, and returns how it
 // differs from the current one.
-func (h *Handlers) changeTable(r *http.Request, tab *pb.Table, d *tables.Definition, l tables.ChangeOptions) (any, error) {
+func (h *Handlers) changeTable(r *http.Request, tab *pb.Table, d *tables.Definition, o tables.ChangeOptions) (any, error) {
 	dryRun, err := httpapi.BoolParam(r, "dryRun", false)
 	if err != nil {
 		return nil, err
@@ -140,9 +140,9 @@ func (h *Handlers) changeTable(r *http.Request, tab *pb.Table, d *tables.Definit
 	if out.Differences, err = diffDefinition(now, d.SchemaJSON, d.ConfigJSON); err != nil {
 		return nil, err
 	}
-	if l.Other != nil {
-		if other := h.Cluster.State().OtherHalf(tab); other != nil {
-			more, err := jsondoc.Diff(strings.ToLower(other.Type)+".config", other.ConfigJson, l.Other.ConfigJSON)
+	if o.Other != nil {
+		if other := h.Cluster.State().Counterpart(tab); other != nil {
+			more, err := jsondoc.Diff(strings.ToLower(other.Type)+".config", other.ConfigJson, o.Other.ConfigJSON)
 			if err != nil {
 				return nil, err
 			}
@@ -151,13 +151,13 @@ func (h *Handlers) changeTable(r *http.Request, tab *pb.Table, d *tables.Definit
 	}
 	if dryRun {
 		out.Status = "nothing was changed"
-		_, err := h.Tables.PlanChange(r.Context(), tab, d, l)
+		_, err := h.Tables.PlanChange(r.Context(), tab, d, o)
 		return out, err
 	}
 	if err := h.checkNewStream(r, tab, d); err != nil {
 		return nil, err
 	}
-	tab, err = h.Tables.Change(r.Context(), tab, d, l)
+	tab, err = h.Tables.Change(r.Context(), tab, d, o)
 	if err != nil {
 		return nil, err
 	}
@@ -176,7 +176,7 @@ func (h *Handlers) rollback(r *http.Request, tab *pb.Table) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return h.changeTable(r, tab, d, tables.ChangeOptions{AllowDrop: true, LikeSchema: v.SchemaVersion, Description: fmt.Sprintf("rollback to version %d", v.Version)})
+	return h.changeTable(r, tab, d, tables.ChangeOptions{AllowDrop: true, RestoreSchemaVersion: v.SchemaVersion, Description: fmt.Sprintf("rollback to version %d", v.Version)})
 }
 
 func (h *Handlers) renameColumn(r *http.Request, tab *pb.Table) (any, error) {

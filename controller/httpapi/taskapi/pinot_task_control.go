@@ -46,22 +46,22 @@ func (h *Handlers) resumeTasks(r *http.Request) (any, error) {
 	return httpapi.Changed("Successfully resumed tasks for task type: "+kind, nil), nil
 }
 
-// forgetTasks removes finished tasks from the history.
-func (h *Handlers) forgetTasks(ctx context.Context, jobs []*pb.Job) error {
-	f := &pb.ForgetJobs{}
+// deleteJobs removes finished tasks from the history.
+func (h *Handlers) deleteJobs(ctx context.Context, jobs []*pb.Job) error {
+	f := &pb.DeleteJobs{}
 	for _, job := range jobs {
 		if now := h.Cluster.State().JobByNumber(job.Number); now != nil && !jobstate.JobOpen(now) {
 			f.Jobs = append(f.Jobs, job.Number)
 		}
 	}
-	_, err := h.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_ForgetJobs{ForgetJobs: f}})
+	_, err := h.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_DeleteJobs{DeleteJobs: f}})
 	return err
 }
 
 func (h *Handlers) cleanUpTasks(r *http.Request) (any, error) {
 	jobs, err := h.tasksFor(r)
 	if err == nil {
-		err = h.forgetTasks(r.Context(), jobs)
+		err = h.deleteJobs(r.Context(), jobs)
 	}
 	if err != nil {
 		return nil, err
@@ -74,7 +74,7 @@ func (h *Handlers) dropTasks(ctx context.Context, jobs []*pb.Job) error {
 	if err := h.Jobs.SetStatusAll(ctx, jobs, pb.JobStatus_JOB_CANCELLED, "deleted"); err != nil {
 		return err
 	}
-	return h.forgetTasks(ctx, jobs)
+	return h.deleteJobs(ctx, jobs)
 }
 
 func (h *Handlers) deleteTasks(r *http.Request) (any, error) {
@@ -141,16 +141,16 @@ func (h *Handlers) putWatermark(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	var mark tasks.MoveMark
+	var mark tasks.MoveWatermark
 	if json.Unmarshal(body, &mark) != nil || mark.Watermark <= 0 || mark.Watermark > h.Now().UnixMilli() {
 		return nil, apierr.Invalid("watermarkMs must be a time in the past, in milliseconds since 1970")
 	}
-	tab := h.Cluster.State().OtherHalf(offline)
+	tab := h.Cluster.State().Counterpart(offline)
 	if until, moved := tasks.MovedUntil(tab); moved && until != mark.Watermark*1000 {
 		return nil, apierr.Conflict("cannot change the watermark: rows of %s up to time %d have already been moved to the OFFLINE table, so a change would duplicate or lose rows", lookup.TypedName(tab), until/1000)
 	}
-	set := &pb.TaskMark{TableId: tab.GetId(), Type: schema.TaskRealtimeToOffline, Value: fmt.Sprintf(`{"watermarkMs":%d}`, mark.Watermark)}
-	if _, err := h.Cluster.Propose(r.Context(), &pb.Command{Body: &pb.Command_MarkTask{MarkTask: set}}); err != nil {
+	set := &pb.TaskWatermark{TableId: tab.GetId(), Type: schema.TaskRealtimeToOffline, Value: fmt.Sprintf(`{"watermarkMs":%d}`, mark.Watermark)}
+	if _, err := h.Cluster.Propose(r.Context(), &pb.Command{Body: &pb.Command_SetTaskWatermark{SetTaskWatermark: set}}); err != nil {
 		return nil, err
 	}
 	return httpapi.Changed(fmt.Sprintf("Watermark of %s set to %d", set.Type, mark.Watermark), nil), h.Boundaries.ReconcileTable(r.Context(), offline.Id)

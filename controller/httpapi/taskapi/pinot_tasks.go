@@ -42,7 +42,7 @@ func (h *Handlers) pinotTaskRoutes() []httpapi.Route {
 		{Method: "GET", Path: byTable + "/debug", Summary: "List a table's tasks of the given type, with their subtasks", Params: verbosity, Out: map[string]taskDebug{}, Handle: h.tasksDebug},
 		{Method: "GET", Path: byTable + "/metadata", Summary: "Get a table's watermark (progress marker) for the given task type", Out: taskNode{}, Handle: h.taskMetadata},
 		{Method: "PUT", Path: byTable + "/metadata", Summary: "Set the time (watermark) from which RealtimeToOfflineSegmentsTask starts moving rows. The task assumes that rows older than the watermark are already in the OFFLINE table",
-			In: tasks.MoveMark{}, Out: rest.Change{}, Handle: h.putWatermark},
+			In: tasks.MoveWatermark{}, Out: rest.Change{}, Handle: h.putWatermark},
 		{Method: "DELETE", Path: byTable + "/metadata", Summary: "Reset a table's watermark (progress marker) for the given task type", Out: rest.Change{}, Handle: h.deleteTaskMetadata},
 		{Method: "GET", Path: "/tasks/generator/{table}/{taskType}/debug", Summary: "Get the results of recent task generation runs", Out: []taskGenerator{}, Handle: h.taskGeneration},
 		{Method: "GET", Path: task + "/debug", Summary: "Get a task with its subtasks", Params: verbosity, Out: taskDebug{}, Handle: h.taskDebug},
@@ -73,7 +73,9 @@ func (h *Handlers) pinotTaskRoutes() []httpapi.Route {
 // PinotTaskName returns a job's name in Pinot's task API.
 func PinotTaskName(job *pb.Job) string { return fmt.Sprintf("Task_%s_%d", job.Kind, job.Number) }
 
-func subtaskName(job *pb.Job, unit int) string { return fmt.Sprintf("%s_%d", PinotTaskName(job), unit) }
+func subtaskName(job *pb.Job, subtask int) string {
+	return fmt.Sprintf("%s_%d", PinotTaskName(job), subtask)
+}
 
 // pinotStates maps job statuses to the task state names that Pinot's API uses.
 var pinotStates = map[pb.JobStatus]string{
@@ -82,17 +84,17 @@ var pinotStates = map[pb.JobStatus]string{
 }
 
 // subtaskState returns the name that Pinot's API uses for a subtask's status.
-func subtaskState(job *pb.Job, u *tasks.UnitState) string {
+func subtaskState(job *pb.Job, s *tasks.SubtaskState) string {
 	switch {
-	case u.Status == tasks.Done || u.Status == tasks.Overtaken:
+	case s.Status == tasks.Done || s.Status == tasks.Overtaken:
 		return "COMPLETED"
-	case u.Status == tasks.Failed:
+	case s.Status == tasks.Failed:
 		return "TASK_ERROR"
 	case job.Status == pb.JobStatus_JOB_CANCELLED:
 		return "TASK_ABORTED"
 	case job.Status == pb.JobStatus_JOB_PAUSED:
 		return "STOPPED"
-	case u.Status == tasks.Waiting:
+	case s.Status == tasks.Waiting:
 		return "INIT"
 	}
 	return "RUNNING"
@@ -206,9 +208,9 @@ func (n *taskCount) add(state string) {
 	}
 }
 
-func countSubtasks(job *pb.Job, units []tasks.UnitState) (n taskCount) {
-	for i := range units {
-		n.add(subtaskState(job, &units[i]))
+func countSubtasks(job *pb.Job, subtasks []tasks.SubtaskState) (n taskCount) {
+	for i := range subtasks {
+		n.add(subtaskState(job, &subtasks[i]))
 	}
 	return n
 }
@@ -217,11 +219,11 @@ func (h *Handlers) taskCounts(r *http.Request) (any, error) {
 	jobs, err := h.tasksFor(r)
 	out := map[string]taskCount{}
 	for _, job := range jobs {
-		units, _, err := tasks.SubtasksOf(h.Cluster.State(), job)
+		subtasks, _, err := tasks.SubtasksOf(h.Cluster.State(), job)
 		if err != nil {
 			return nil, err
 		}
-		out[PinotTaskName(job)] = countSubtasks(job, units)
+		out[PinotTaskName(job)] = countSubtasks(job, subtasks)
 	}
 	return out, err
 }
@@ -269,36 +271,36 @@ func (h *Handlers) debugOf(r *http.Request, job *pb.Job) (taskDebug, error) {
 		}
 		all = n > 0
 	}
-	units, plan, err := tasks.SubtasksOf(h.Cluster.State(), job)
+	subtasks, plan, err := tasks.SubtasksOf(h.Cluster.State(), job)
 	if err != nil {
 		return taskDebug{}, err
 	}
 	out := taskDebug{
-		State: pinotStates[job.Status], Counts: countSubtasks(job, units), Started: pinotTime(job.CreatedMicros / 1000),
+		State: pinotStates[job.Status], Counts: countSubtasks(job, subtasks), Started: pinotTime(job.CreatedMicros / 1000),
 		Finished: pinotTime(job.FinishedMicros / 1000), Triggered: cmp.Or(job.Owner, "CRON_TRIGGER"),
 	}
 	var first int64
-	for i := range units {
-		u := &units[i]
-		if u.Started > 0 && (first == 0 || u.Started < first) {
-			first = u.Started
+	for i := range subtasks {
+		s := &subtasks[i]
+		if s.Started > 0 && (first == 0 || s.Started < first) {
+			first = s.Started
 		}
-		if state := subtaskState(job, u); all || state == "RUNNING" || state == "TASK_ERROR" {
-			info := u.Error
+		if state := subtaskState(job, s); all || state == "RUNNING" || state == "TASK_ERROR" {
+			info := s.Error
 			if !h.seesJobValues(r, job) {
 				info = ""
 			}
-			out.Subtasks = append(out.Subtasks, subtaskDebug{ID: subtaskName(job, i), State: state, Started: pinotTime(u.Started), Finished: pinotTime(u.Finished),
-				Worker: u.Worker, Info: info, Config: h.configOf(r, job, &plan.Units[i])})
+			out.Subtasks = append(out.Subtasks, subtaskDebug{ID: subtaskName(job, i), State: state, Started: pinotTime(s.Started), Finished: pinotTime(s.Finished),
+				Worker: s.Worker, Info: info, Config: h.configOf(r, job, &plan.Subtasks[i])})
 		}
 	}
 	out.Executing = pinotTime(first)
 	return out, nil
 }
 
-func (h *Handlers) configOf(r *http.Request, job *pb.Job, u *tasks.Subtask) pinotTaskConfig {
+func (h *Handlers) configOf(r *http.Request, job *pb.Job, s *tasks.Subtask) pinotTaskConfig {
 	configs := map[string]string{
-		"tableName": job.Subject, "segmentName": strings.Join(append(slices.Clone(u.Replaces), u.Reads...), ","), "settings": string(u.Settings),
+		"tableName": job.Subject, "segmentName": strings.Join(append(slices.Clone(s.Replaces), s.Reads...), ","), "settings": string(s.Settings),
 	}
 	if !h.seesJobValues(r, job) {
 		delete(configs, "settings")
@@ -343,8 +345,8 @@ func (h *Handlers) taskConfigs(r *http.Request) (any, error) {
 	}
 	plan, err := tasks.PlanOf(job)
 	out := []pinotTaskConfig{}
-	for i := range plan.Units {
-		out = append(out, h.configOf(r, job, &plan.Units[i]))
+	for i := range plan.Subtasks {
+		out = append(out, h.configOf(r, job, &plan.Subtasks[i]))
 	}
 	return out, err
 }
@@ -361,12 +363,12 @@ func (h *Handlers) taskRuntime(r *http.Request) (any, error) {
 }
 
 // eachSubtask calls f for the subtasks that a request names, or for all if it names none.
-func (h *Handlers) eachSubtask(r *http.Request, f func(name string, job *pb.Job, u *tasks.UnitState, of *tasks.Subtask)) error {
+func (h *Handlers) eachSubtask(r *http.Request, f func(name string, job *pb.Job, s *tasks.SubtaskState, of *tasks.Subtask)) error {
 	job, err := h.taskNamed(r)
 	if err != nil {
 		return err
 	}
-	units, plan, err := tasks.SubtasksOf(h.Cluster.State(), job)
+	subtasks, plan, err := tasks.SubtasksOf(h.Cluster.State(), job)
 	if err != nil {
 		return err
 	}
@@ -374,9 +376,9 @@ func (h *Handlers) eachSubtask(r *http.Request, f func(name string, job *pb.Job,
 	if v := r.URL.Query().Get("subtaskNames"); v != "" {
 		wanted = strings.Split(v, ",")
 	}
-	for i := range units {
+	for i := range subtasks {
 		if name := subtaskName(job, i); wanted == nil || slices.Contains(wanted, name) {
-			f(name, job, &units[i], &plan.Units[i])
+			f(name, job, &subtasks[i], &plan.Subtasks[i])
 		}
 	}
 	return nil
@@ -384,46 +386,48 @@ func (h *Handlers) eachSubtask(r *http.Request, f func(name string, job *pb.Job,
 
 func (h *Handlers) subtaskStates(r *http.Request) (any, error) {
 	out := map[string]string{}
-	return out, h.eachSubtask(r, func(name string, job *pb.Job, u *tasks.UnitState, _ *tasks.Subtask) { out[name] = subtaskState(job, u) })
+	return out, h.eachSubtask(r, func(name string, job *pb.Job, s *tasks.SubtaskState, _ *tasks.Subtask) {
+		out[name] = subtaskState(job, s)
+	})
 }
 
 func (h *Handlers) subtaskConfigs(r *http.Request) (any, error) {
 	out := map[string]pinotTaskConfig{}
-	return out, h.eachSubtask(r, func(name string, job *pb.Job, _ *tasks.UnitState, of *tasks.Subtask) {
+	return out, h.eachSubtask(r, func(name string, job *pb.Job, _ *tasks.SubtaskState, of *tasks.Subtask) {
 		out[name] = h.configOf(r, job, of)
 	})
 }
 
 // progressText returns the last progress that this controller received for a subtask.
-func (h *Handlers) progressText(u *tasks.UnitState) string {
-	last := h.Subtasks.Leases.Last(u.Load)
+func (h *Handlers) progressText(s *tasks.SubtaskState) string {
+	last := h.Subtasks.Leases.Last(s.Load)
 	switch {
 	case last.Total > 0:
 		return fmt.Sprintf("%s (%d of %d)", last.Note, last.Done, last.Total)
 	case last.Note != "":
 		return last.Note
 	}
-	return string(u.Status)
+	return string(s.Status)
 }
 
 func (h *Handlers) subtaskProgress(r *http.Request) (any, error) {
 	out := map[string]string{}
-	return out, h.eachSubtask(r, func(name string, _ *pb.Job, u *tasks.UnitState, _ *tasks.Subtask) { out[name] = h.progressText(u) })
+	return out, h.eachSubtask(r, func(name string, _ *pb.Job, s *tasks.SubtaskState, _ *tasks.Subtask) { out[name] = h.progressText(s) })
 }
 
 // eachOpenSubtask calls f for every subtask of every unfinished task.
-func (h *Handlers) eachOpenSubtask(f func(job *pb.Job, unit int, u *tasks.UnitState)) error {
+func (h *Handlers) eachOpenSubtask(f func(job *pb.Job, subtask int, s *tasks.SubtaskState)) error {
 	st := h.Cluster.State()
 	for job := range st.Jobs() {
 		if tasks.ByName(job.Kind) == nil || !jobstate.JobOpen(job) {
 			continue
 		}
-		units, _, err := tasks.SubtasksOf(st, job)
+		subtasks, _, err := tasks.SubtasksOf(st, job)
 		if err != nil {
 			return err
 		}
-		for i := range units {
-			f(job, i, &units[i])
+		for i := range subtasks {
+			f(job, i, &subtasks[i])
 		}
 	}
 	return nil
@@ -438,14 +442,14 @@ func (h *Handlers) workerProgress(r *http.Request) (any, error) {
 		return nil, apierr.Invalid("parameter subTaskState must be IN_PROGRESS, not %q", s)
 	}
 	out := map[string]map[string]string{}
-	return out, h.eachOpenSubtask(func(job *pb.Job, i int, u *tasks.UnitState) {
-		if u.Status != tasks.Running || wanted != nil && !slices.Contains(wanted, u.Worker) {
+	return out, h.eachOpenSubtask(func(job *pb.Job, i int, s *tasks.SubtaskState) {
+		if s.Status != tasks.Running || wanted != nil && !slices.Contains(wanted, s.Worker) {
 			return
 		}
-		if out[u.Worker] == nil {
-			out[u.Worker] = map[string]string{}
+		if out[s.Worker] == nil {
+			out[s.Worker] = map[string]string{}
 		}
-		out[u.Worker][subtaskName(job, i)] = h.progressText(u)
+		out[s.Worker][subtaskName(job, i)] = h.progressText(s)
 	})
 }
 
@@ -471,21 +475,21 @@ type tenantTypeRun struct {
 
 func (h *Handlers) taskSummary(r *http.Request) (any, error) {
 	counts := map[[2]string]*tenantTypeRun{}
-	err := h.eachOpenSubtask(func(job *pb.Job, _ int, u *tasks.UnitState) {
+	err := h.eachOpenSubtask(func(job *pb.Job, _ int, s *tasks.SubtaskState) {
 		tenant := schema.DefaultTenant
 		if tab := h.Cluster.State().Table(job.TableId); tab != nil {
 			if def, err := clusterstate.DecodeTable(tab); err == nil && def.Config.ServerTenant != "" {
 				tenant = def.Config.ServerTenant
 			}
 		}
-		if want := r.URL.Query().Get("tenant"); u.Status.IsTerminal() || want != "" && want != tenant {
+		if want := r.URL.Query().Get("tenant"); s.Status.IsTerminal() || want != "" && want != tenant {
 			return
 		}
 		key := [2]string{tenant, job.Kind}
 		if counts[key] == nil {
 			counts[key] = &tenantTypeRun{Type: job.Kind}
 		}
-		if u.Status == tasks.Waiting {
+		if s.Status == tasks.Waiting {
 			counts[key].Waiting++
 		} else {
 			counts[key].Running++
@@ -514,7 +518,7 @@ func (h *Handlers) taskMetadata(r *http.Request) (any, error) {
 		return nil, err
 	}
 	out := taskNode{}
-	if mark := tab.TaskMarks[kind]; mark != "" {
+	if mark := tab.TaskWatermarks[kind]; mark != "" {
 		var fields map[string]json.RawMessage
 		if json.Unmarshal([]byte(mark), &fields) != nil {
 			fields = map[string]json.RawMessage{"mark": json.RawMessage(mark)}
@@ -542,7 +546,7 @@ func (h *Handlers) deleteTaskMetadata(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := h.Cluster.Propose(r.Context(), &pb.Command{Body: &pb.Command_MarkTask{MarkTask: &pb.TaskMark{TableId: tab.Id, Type: kind}}}); err != nil {
+	if _, err := h.Cluster.Propose(r.Context(), &pb.Command{Body: &pb.Command_SetTaskWatermark{SetTaskWatermark: &pb.TaskWatermark{TableId: tab.Id, Type: kind}}}); err != nil {
 		return nil, err
 	}
 	return httpapi.Changed(fmt.Sprintf("Successfully deleted metadata for task type: %s from table: %s", kind, lookup.TypedName(tab)), nil), nil
@@ -603,9 +607,9 @@ func (h *Handlers) minionsStatus(r *http.Request) (any, error) {
 		}
 	}
 	working := map[string]int{}
-	if err := h.eachOpenSubtask(func(_ *pb.Job, _ int, u *tasks.UnitState) {
-		if u.Status == tasks.Running {
-			working[u.Worker]++
+	if err := h.eachOpenSubtask(func(_ *pb.Job, _ int, s *tasks.SubtaskState) {
+		if s.Status == tasks.Running {
+			working[s.Worker]++
 		}
 	}); err != nil {
 		return nil, err

@@ -35,10 +35,10 @@ func (h *Handlers) postWipe(r *http.Request) (any, error) {
 type purgeRequest struct {
 	Where  string `json:"where"`
 	DryRun bool   `json:"dryRun,omitempty"`
-	// KeptOut asserts that the table's privacyConfigs already filter the purged rows out of
+	// Filtered asserts that the table's privacyConfigs already filter the purged rows out of
 	// ingestion. A partial upsert then cannot copy their values into a new row, so the table need
 	// not be paused during the purge.
-	KeptOut bool `json:"keptOut,omitempty"`
+	Filtered bool `json:"filtered,omitempty"`
 }
 
 func (h *Handlers) postPurge(r *http.Request) (any, error) {
@@ -78,11 +78,11 @@ func (h *Handlers) postPurge(r *http.Request) (any, error) {
 		return h.countMatches(r, tab, req.Where)
 	}
 	if def.Model() == schema.ModelUpsert {
-		if err := h.GC.CheckUpsertPurge(tab, def, req.KeptOut); err != nil {
+		if err := h.GC.CheckUpsertPurge(tab, def, req.Filtered); err != nil {
 			return nil, err
 		}
 	}
-	params, err := json.Marshal(gc.PurgeParameters{Where: req.Where, Now: h.Now().UnixMicro(), Erasure: req.KeptOut})
+	params, err := json.Marshal(gc.PurgeParameters{Where: req.Where, Now: h.Now().UnixMicro(), Erasure: req.Filtered})
 	if err != nil {
 		return nil, err
 	}
@@ -91,7 +91,7 @@ func (h *Handlers) postPurge(r *http.Request) (any, error) {
 		return nil, err
 	}
 	info := httpapi.JobInfoOf(job)
-	return rest.PurgeAnswer{Job: &info, Segments: map[string]uint64{}, HeldBy: h.GC.HoldersOf(r.Context(), h.Cluster.State(), tab)}, nil
+	return rest.PurgeResponse{Job: &info, Segments: map[string]uint64{}, HeldBy: h.GC.HoldersOf(r.Context(), h.Cluster.State(), tab)}, nil
 }
 
 // countMatches asks a broker how many rows a purge would delete.
@@ -123,7 +123,7 @@ func (h *Handlers) countMatches(r *http.Request, tab *pb.Table, where string) (a
 		if len(a.Exceptions) > 0 {
 			return nil, apierr.Invalid("where: %s", a.Exceptions[0].Message)
 		}
-		out := rest.PurgeAnswer{Segments: map[string]uint64{}, HeldBy: h.GC.HoldersOf(r.Context(), h.Cluster.State(), tab)}
+		out := rest.PurgeResponse{Segments: map[string]uint64{}, HeldBy: h.GC.HoldersOf(r.Context(), h.Cluster.State(), tab)}
 		for _, row := range a.ResultTable.Rows {
 			var name string
 			var n uint64

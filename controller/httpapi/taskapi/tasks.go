@@ -20,9 +20,9 @@ import (
 func (h *Handlers) taskRoutes() []httpapi.Route {
 	return append([]httpapi.Route{
 		{Method: "POST", Path: "/v1/tasks", Summary: "Start a background task, or preview it with dryRun", In: taskRequest{}, Out: taskPlan{}, Handle: h.postTask},
-		{Method: "POST", Path: "/v1/tables/{table}/purge", Summary: "Permanently delete the rows that match a predicate, removing them from all files", In: purgeRequest{}, Out: rest.PurgeAnswer{}, Handle: h.postPurge},
+		{Method: "POST", Path: "/v1/tables/{table}/purge", Summary: "Permanently delete the rows that match a predicate, removing them from all files", In: purgeRequest{}, Out: rest.PurgeResponse{}, Handle: h.postPurge},
 		{Method: "POST", Path: "/v1/wipe", Summary: "Remove leftover copies of purged rows from files shared by several tables. These are the block files that hold SQL writes, the controller log, and the log's archive", Out: rest.JobInfo{}, Handle: h.postWipe},
-		{Method: "GET", Path: "/v1/jobs/{job}/pieces", Summary: "List the subtasks of a background task and their workers", Out: taskPlan{}, Handle: h.listSubtasks},
+		{Method: "GET", Path: "/v1/jobs/{job}/subtasks", Summary: "List the subtasks of a background task and their workers", Out: taskPlan{}, Handle: h.listSubtasks},
 	}, h.pinotTaskRoutes()...)
 }
 
@@ -36,25 +36,25 @@ type taskRequest struct {
 
 // taskPlan lists a task's subtasks. Job is nil for a dry run or if there is no work.
 type taskPlan struct {
-	Job    *rest.JobInfo `json:"job"`
-	Pieces []taskPiece   `json:"pieces"`
+	Job      *rest.JobInfo `json:"job"`
+	Subtasks []subtaskInfo `json:"subtasks"`
 }
 
-// taskPiece describes a subtask.
-type taskPiece struct {
-	Replaces []string         `json:"replaces"` // names of the segments that the subtask replaces
-	Reads    []string         `json:"reads"`
-	Rows     uint64           `json:"rows"`
-	Bytes    uint64           `json:"bytes"`
-	Settings json.RawMessage  `json:"settings,omitempty"`
-	State    *tasks.UnitState `json:"state,omitempty"`
-	Note     string           `json:"note,omitempty"` // the worker's last progress message
+// subtaskInfo describes a subtask.
+type subtaskInfo struct {
+	Replaces []string            `json:"replaces"` // names of the segments that the subtask replaces
+	Reads    []string            `json:"reads"`
+	Rows     uint64              `json:"rows"`
+	Bytes    uint64              `json:"bytes"`
+	Settings json.RawMessage     `json:"settings,omitempty"`
+	State    *tasks.SubtaskState `json:"state,omitempty"`
+	Note     string              `json:"note,omitempty"` // the worker's last progress message
 }
 
-func describeSubtasks(units []tasks.Subtask) []taskPiece {
-	out := make([]taskPiece, 0, len(units))
-	for _, u := range units {
-		out = append(out, taskPiece{Replaces: append([]string{}, u.Replaces...), Reads: append([]string{}, u.Reads...), Rows: u.Rows, Bytes: u.Bytes, Settings: u.Settings})
+func describeSubtasks(subtasks []tasks.Subtask) []subtaskInfo {
+	out := make([]subtaskInfo, 0, len(subtasks))
+	for _, s := range subtasks {
+		out = append(out, subtaskInfo{Replaces: append([]string{}, s.Replaces...), Reads: append([]string{}, s.Reads...), Rows: s.Rows, Bytes: s.Bytes, Settings: s.Settings})
 	}
 	return out
 }
@@ -77,13 +77,13 @@ func (h *Handlers) postTask(r *http.Request) (any, error) {
 		return nil, api.Errorf(http.StatusUnprocessableEntity, "%v", err)
 	}
 	if job == nil {
-		return taskPlan{Pieces: []taskPiece{}}, nil
+		return taskPlan{Subtasks: []subtaskInfo{}}, nil
 	}
 	plan, err := tasks.PlanOf(job)
 	if err != nil {
 		return nil, err
 	}
-	out := taskPlan{Pieces: describeSubtasks(plan.Units)}
+	out := taskPlan{Subtasks: describeSubtasks(plan.Subtasks)}
 	if req.DryRun {
 		return out, nil
 	}
@@ -147,25 +147,25 @@ func (h *Handlers) listSubtasks(r *http.Request) (any, error) {
 		return nil, apierr.NotFound("task %q does not exist", id)
 	}
 	info := h.redactedJob(r, job)
-	pieces, err := h.currentSubtasks(job)
+	subtasks, err := h.currentSubtasks(job)
 	if !h.seesJobValues(r, job) {
-		for i := range pieces {
-			unit := *pieces[i].State
-			unit.Error = ""
-			pieces[i].Settings, pieces[i].State = nil, &unit
+		for i := range subtasks {
+			progress := *subtasks[i].State
+			progress.Error = ""
+			subtasks[i].Settings, subtasks[i].State = nil, &progress
 		}
 	}
-	return taskPlan{Job: &info, Pieces: pieces}, err
+	return taskPlan{Job: &info, Subtasks: subtasks}, err
 }
 
-func (h *Handlers) currentSubtasks(job *pb.Job) ([]taskPiece, error) {
-	units, plan, err := tasks.SubtasksOf(h.Cluster.State(), job)
+func (h *Handlers) currentSubtasks(job *pb.Job) ([]subtaskInfo, error) {
+	subtasks, plan, err := tasks.SubtasksOf(h.Cluster.State(), job)
 	if err != nil {
 		return nil, err
 	}
-	out := describeSubtasks(plan.Units)
+	out := describeSubtasks(plan.Subtasks)
 	for i := range out {
-		out[i].State, out[i].Note = &units[i], h.Subtasks.Leases.Last(units[i].Load).Note
+		out[i].State, out[i].Note = &subtasks[i], h.Subtasks.Leases.Last(subtasks[i].Load).Note
 	}
 	return out, nil
 }

@@ -24,8 +24,8 @@ import (
 // limit, so that an administrator can still act when the buffer is full. Changing these constants
 // changes the semantics of record_audit.
 const (
-	maxAuditHeld      = 64 << 20
-	maxAuditReserved  = 2 * maxAuditHeld
+	maxAuditInline    = 64 << 20
+	maxAuditReserved  = 2 * maxAuditInline
 	auditMarkLifetime = 30 * 24 * time.Hour
 )
 
@@ -66,7 +66,7 @@ func (l *AuditLog) Record(e logentry.Entry, c *pb.RecordAudit) error {
 		return nil
 	}
 	head := l.mutableHead()
-	if held := head.HeldBytes; held >= maxAuditReserved || held >= maxAuditHeld && !c.Reserved {
+	if held := head.InlineBytes; held >= maxAuditReserved || held >= maxAuditInline && !c.Reserved {
 		return api.Errorf(http.StatusInsufficientStorage, "the audit log backlog is full: %d MB of audit log entries are waiting to be written to the deep store", held>>20)
 	}
 	entries, err := audit.Unpack(nil, c.Data)
@@ -82,7 +82,7 @@ func (l *AuditLog) Record(e logentry.Entry, c *pb.RecordAudit) error {
 		ChainedMicros: e.Command.TimeMicros, Data: c.Data, Bytes: uint64(len(c.Data)), TextBytes: uint64(len(entries)),
 	}
 	l.blocks.Set(sortedmap.Key64(b.Last), b)
-	head.Last, head.Hash, head.HeldBytes = b.Last, b.Hash, head.HeldBytes+b.Bytes
+	head.Last, head.Hash, head.InlineBytes = b.Last, b.Hash, head.InlineBytes+b.Bytes
 	if !known {
 		l.expireSources(e)
 	}
@@ -100,13 +100,13 @@ func (l *AuditLog) expireSources(e logentry.Entry) {
 }
 
 // Maintain records the expiry, forwarding and archiving of audit entries. It is idempotent.
-func (l *AuditLog) Maintain(c *pb.TendAudit) error {
+func (l *AuditLog) Maintain(c *pb.MaintainAudit) error {
 	if l.head == nil {
 		return apierr.Conflict("cannot record audit log maintenance: the audit log is empty")
 	}
 	head := l.mutableHead()
 	for b := range l.Blocks(0) { // the map is copy-on-write, so the loop may modify it
-		if b.Last > min(c.Forget, head.Archived) {
+		if b.Last > min(c.ExpireThrough, head.Archived) {
 			break
 		}
 		l.blocks.Delete(sortedmap.Key64(b.Last))
@@ -142,7 +142,7 @@ func (l *AuditLog) archive(head *pb.AuditHead, run *pb.AuditBlock) error {
 			break
 		}
 		l.blocks.Delete(sortedmap.Key64(b.Last))
-		head.HeldBytes -= b.Bytes
+		head.InlineBytes -= b.Bytes
 	}
 	l.blocks.Set(sortedmap.Key64(run.Last), run)
 	head.Archived, head.StoredBytes = run.Last, head.StoredBytes+run.Bytes

@@ -34,12 +34,12 @@ type lockOwner struct {
 
 // Update renews a lease and sets the locks of a session. checkRows may reject the locks that are
 // about to be granted.
-func (m *Locks) Update(e logentry.Entry, c *pb.UpdateLocks, checkRows func([]*pb.Lock) error) (proto.Message, error) {
-	m.dropLeases(func(l *pb.LockLease) bool {
+func (ls *Locks) Update(e logentry.Entry, c *pb.UpdateLocks, checkRows func([]*pb.Lock) error) (proto.Message, error) {
+	ls.dropLeases(func(l *pb.LockLease) bool {
 		restarted := l.Instance == c.Instance && l.StartedMicros < c.StartedMicros
 		return restarted || leaseExpired(e, l)
 	})
-	old, _ := m.leases.Get(c.Lease)
+	old, _ := ls.leases.Get(c.Lease)
 	if old == nil && !c.Create {
 		return nil, api.Errorf(http.StatusPreconditionFailed, "the lock lease of instance %s has expired", c.Instance)
 	}
@@ -51,39 +51,39 @@ func (m *Locks) Update(e logentry.Entry, c *pb.UpdateLocks, checkRows func([]*pb
 	result := &pb.UpdateLocksResult{}
 	var err error
 	if c.Session != nil {
-		result.Outcome, err = m.setSessionLocks(lease, c, checkRows)
+		result.Outcome, err = ls.setSessionLocks(lease, c, checkRows)
 	} else {
 		lease.RenewedSequence = max(lease.RenewedSequence, c.Sequence)
 		lease.Sessions = slices.DeleteFunc(lease.Sessions, func(s *pb.SessionLocks) bool {
 			return s.Sequence < c.Sequence && !slices.Contains(c.Live, s.Session)
 		})
 	}
-	m.leases.Set(lease.Id, lease)
+	ls.leases.Set(lease.Id, lease)
 	return result, err
 }
 
 // setSessionLocks replaces the locks of a session in lease, and grants all wanted locks or none.
-func (m *Locks) setSessionLocks(lease *pb.LockLease, c *pb.UpdateLocks, checkRows func([]*pb.Lock) error) (pb.LockOutcome, error) {
+func (ls *Locks) setSessionLocks(lease *pb.LockLease, c *pb.UpdateLocks, checkRows func([]*pb.Lock) error) (pb.LockOutcome, error) {
 	at := slices.IndexFunc(lease.Sessions, func(s *pb.SessionLocks) bool { return s.Session == c.Session.Session })
 	// Reject a command that arrives out of order. If the session has no record, a newer lease
 	// renewal may have removed it, so compare with that renewal's sequence number.
 	if at >= 0 && c.Sequence < lease.Sessions[at].Sequence || at < 0 && c.Sequence < lease.RenewedSequence {
 		return pb.LockOutcome_LOCK_STALE, nil
 	}
-	owner, wanted := lockOwner{lease.Id, c.Session.Session}, c.Session.Wanted
+	owner, wanted := lockOwner{lease.Id, c.Session.Session}, c.Session.Requested
 	record := &pb.SessionLocks{Session: owner.session, Sequence: c.Sequence, Held: c.Session.Held}
 	outcome := pb.LockOutcome_LOCK_BUSY
 	switch {
-	case !m.blocked(owner, wanted):
+	case !ls.blocked(owner, wanted):
 		if err := checkRows(wanted); err != nil {
 			return 0, err
 		}
 		outcome, record.Held = pb.LockOutcome_LOCK_GRANTED, slices.Concat(record.Held, wanted)
 	case !c.Wait:
-	case m.waitsFor(owner, wanted, owner, map[lockOwner]bool{}):
+	case ls.waitsFor(owner, wanted, owner, map[lockOwner]bool{}):
 		outcome = pb.LockOutcome_LOCK_DEADLOCK
 	default:
-		record.Wanted = wanted
+		record.Requested = wanted
 	}
 	if at < 0 {
 		lease.Sessions = append(lease.Sessions, record)
@@ -97,18 +97,18 @@ func leaseExpired(e logentry.Entry, l *pb.LockLease) bool {
 	return l.ExpiresMicros <= e.Command.TimeMicros
 }
 
-func (m *Locks) dropLeases(drop func(*pb.LockLease) bool) {
-	for _, l := range slices.Collect(sortedmap.Values(m.leases, "")) {
+func (ls *Locks) dropLeases(drop func(*pb.LockLease) bool) {
+	for _, l := range slices.Collect(sortedmap.Values(ls.leases, "")) {
 		if drop(l) {
-			m.leases.Delete(l.Id)
+			ls.leases.Delete(l.Id)
 		}
 	}
 }
 
 // otherSessions iterates over the locks of all sessions except one.
-func (m *Locks) otherSessions(except lockOwner) iter.Seq2[lockOwner, *pb.SessionLocks] {
+func (ls *Locks) otherSessions(except lockOwner) iter.Seq2[lockOwner, *pb.SessionLocks] {
 	return func(yield func(lockOwner, *pb.SessionLocks) bool) {
-		for lease := range sortedmap.Values(m.leases, "") {
+		for lease := range sortedmap.Values(ls.leases, "") {
 			for _, locks := range lease.Sessions {
 				if owner := (lockOwner{lease.Id, locks.Session}); owner != except && !yield(owner, locks) {
 					return
@@ -119,8 +119,8 @@ func (m *Locks) otherSessions(except lockOwner) iter.Seq2[lockOwner, *pb.Session
 }
 
 // blocked reports whether another session holds a lock that conflicts with a wanted one.
-func (m *Locks) blocked(owner lockOwner, wanted []*pb.Lock) bool {
-	for _, other := range m.otherSessions(owner) {
+func (ls *Locks) blocked(owner lockOwner, wanted []*pb.Lock) bool {
+	for _, other := range ls.otherSessions(owner) {
 		if anyConflict(other.Held, wanted) {
 			return true
 		}
@@ -130,10 +130,10 @@ func (m *Locks) blocked(owner lockOwner, wanted []*pb.Lock) bool {
 
 // waitsFor reports whether a session that requests the given locks would wait for the session
 // target, directly or through other waiting sessions. It is used to detect deadlocks.
-func (m *Locks) waitsFor(waiter lockOwner, wanted []*pb.Lock, target lockOwner, visited map[lockOwner]bool) bool {
+func (ls *Locks) waitsFor(waiter lockOwner, wanted []*pb.Lock, target lockOwner, visited map[lockOwner]bool) bool {
 	visited[waiter] = true
-	for owner, other := range m.otherSessions(waiter) {
-		if anyConflict(other.Held, wanted) && (owner == target || !visited[owner] && m.waitsFor(owner, other.Wanted, target, visited)) {
+	for owner, other := range ls.otherSessions(waiter) {
+		if anyConflict(other.Held, wanted) && (owner == target || !visited[owner] && ls.waitsFor(owner, other.Requested, target, visited)) {
 			return true
 		}
 	}
@@ -165,19 +165,19 @@ func rowsOverlap(a, b []byte) bool {
 
 // CheckCommit fails if a commit updates, deletes or references rows that another session has
 // locked.
-func (m *Locks) CheckCommit(e logentry.Entry, c *pb.CommitWrites, tableByID func(uint32) *pb.Table) error {
-	if m.leases.Len() == 0 {
+func (ls *Locks) CheckCommit(e logentry.Entry, c *pb.CommitWrites, tableByID func(uint32) *pb.Table) error {
+	if ls.leases.Len() == 0 {
 		return nil
 	}
-	m.dropLeases(func(l *pb.LockLease) bool { return leaseExpired(e, l) })
-	for _, other := range m.otherSessions(lockOwner{c.LockOwner.GetLease(), c.LockOwner.GetSession()}) {
+	ls.dropLeases(func(l *pb.LockLease) bool { return leaseExpired(e, l) })
+	for _, other := range ls.otherSessions(lockOwner{c.LockOwner.GetLease(), c.LockOwner.GetSession()}) {
 		for _, l := range other.Held {
 			if l.Segment == "" {
 				continue
 			}
-			locked := func(d *pb.DeadRows) bool { return d.Segment == l.Segment && rowsOverlap(d.Rows, l.Rows) }
+			locked := func(d *pb.SegmentRows) bool { return d.Segment == l.Segment && rowsOverlap(d.Rows, l.Rows) }
 			for _, w := range c.Tables {
-				if w.TableId == l.TableId && (w.Truncate || slices.ContainsFunc(w.Dead, locked) || l.BlocksReferences && slices.ContainsFunc(w.Held, locked)) {
+				if w.TableId == l.TableId && (w.Truncate || slices.ContainsFunc(w.Deletes, locked) || l.BlocksReferences && slices.ContainsFunc(w.ReadRows, locked)) {
 					return apierr.Conflict("table %q: another transaction has locked some of the rows", tableByID(w.TableId).GetName())
 				}
 			}
@@ -187,13 +187,13 @@ func (m *Locks) CheckCommit(e logentry.Entry, c *pb.CommitWrites, tableByID func
 }
 
 // Snapshot emits the snapshot records in a deterministic order.
-func (m *Locks) Snapshot(put func(*pb.SnapshotRecord) bool) {
-	for l := range sortedmap.Values(m.leases, "") {
+func (ls *Locks) Snapshot(put func(*pb.SnapshotRecord) bool) {
+	for l := range sortedmap.Values(ls.leases, "") {
 		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_LockLease{LockLease: l}})
 	}
 }
 
 // Restore loads a record that Snapshot emitted.
-func (m *Locks) Restore(v *pb.LockLease) {
-	m.leases.Set(v.GetId(), v)
+func (ls *Locks) Restore(v *pb.LockLease) {
+	ls.leases.Set(v.GetId(), v)
 }

@@ -33,9 +33,9 @@ func (r *RecentKeys) Check(tab *pb.Table, p *pb.Partition, w *pb.KeyWrites, writ
 		return nil
 	}
 	switch {
-	case len(w.Hashes)%8+len(w.Refers)%8+len(w.Freed)%8 != 0:
+	case len(w.Hashes)%8+len(w.Referenced)%8+len(w.Freed)%8 != 0:
 		return apierr.Invalid("table %q: key hashes must be 8 bytes each", tab.Name)
-	case w.Still && written != w.Written+own:
+	case w.RequireNoInserts && written != w.Written+own:
 		return apierr.Conflict("table %q: rows were written by a concurrent transaction", tab.Name)
 	case !w.Any && len(w.Hashes)+len(w.Freed) == 0:
 		return nil
@@ -45,7 +45,7 @@ func (r *RecentKeys) Check(tab *pb.Table, p *pb.Partition, w *pb.KeyWrites, writ
 		if taken || k.TableId != tab.Id || k.FirstSeq >= others {
 			break
 		}
-		taken = k.Any || w.Any || intersect(k.Hashes, w.Hashes) || intersect(k.Refers, w.Freed)
+		taken = k.Any || w.Any || intersect(k.Hashes, w.Hashes) || intersect(k.Referenced, w.Freed)
 	}
 	if taken {
 		return apierr.Conflict("table %q: a concurrent transaction wrote rows that may have the same key", tab.Name)
@@ -58,20 +58,20 @@ func (r *RecentKeys) Check(tab *pb.Table, p *pb.Partition, w *pb.KeyWrites, writ
 // to the table.
 func (r *RecentKeys) Record(tab *pb.Table, p *pb.Partition, w *pb.KeyWrites, written uint64) {
 	if w != nil {
-		r.add(p, &pb.WrittenKeys{TableId: tab.Id, FirstSeq: written, Hashes: w.Hashes, Any: w.Any, Refers: w.Refers})
+		r.add(p, &pb.WrittenKeys{TableId: tab.Id, FirstSeq: written, Hashes: w.Hashes, Any: w.Any, Referenced: w.Referenced})
 	}
 }
 
 // add stores key hashes and evicts the oldest.
 func (r *RecentKeys) add(p *pb.Partition, k *pb.WrittenKeys) {
 	r.keys.Set(commitKey(k.TableId, k.FirstSeq), k)
-	p.KeysKept += weightOfKeys(k)
+	p.KeysRetained += weightOfKeys(k)
 	var gone []*pb.WrittenKeys
 	for _, old := range sortedmap.From(r.keys, sortedmap.Key32(k.TableId)) {
-		if p.KeysKept <= MaxRecentKeys || old == k {
+		if p.KeysRetained <= MaxRecentKeys || old == k {
 			break
 		}
-		p.KeysKept -= weightOfKeys(old)
+		p.KeysRetained -= weightOfKeys(old)
 		p.KeysFrom = old.FirstSeq + 1
 		gone = append(gone, old)
 	}
@@ -81,7 +81,7 @@ func (r *RecentKeys) add(p *pb.Partition, k *pb.WrittenKeys) {
 }
 
 // weightOfKeys returns the number of hashes in k plus a fixed overhead.
-func weightOfKeys(k *pb.WrittenKeys) uint64 { return uint64(len(k.Hashes)+len(k.Refers))/8 + 8 }
+func weightOfKeys(k *pb.WrittenKeys) uint64 { return uint64(len(k.Hashes)+len(k.Referenced))/8 + 8 }
 
 // DropTable deletes the key hashes of a dropped table.
 func (r *RecentKeys) DropTable(tableID uint32) {

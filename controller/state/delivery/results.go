@@ -13,15 +13,15 @@ const MaxResults = 1024
 
 // Results caches the results of recent commands by idempotency key.
 type Results struct {
-	byKey sortedmap.Map[*pb.Answer]
+	byKey sortedmap.Map[*pb.CachedResult]
 	order sortedmap.Map[string] // idempotency keys by log index
 }
 
 // Get returns the cached result of a command.
-func (r *Results) Get(key string) (*pb.Answer, bool) { return r.byKey.Get(key) }
+func (r *Results) Get(key string) (*pb.CachedResult, bool) { return r.byKey.Get(key) }
 
 // Add caches a result and evicts the oldest results.
-func (r *Results) Add(a *pb.Answer) {
+func (r *Results) Add(a *pb.CachedResult) {
 	r.Restore(a)
 	for r.byKey.Len() > MaxResults {
 		for at, old := range sortedmap.All(r.order, "") {
@@ -35,7 +35,7 @@ func (r *Results) Add(a *pb.Answer) {
 // DropResponses removes the response messages, but keeps the keys and statuses.
 func (r *Results) DropResponses() {
 	for k, a := range sortedmap.All(r.byKey, "") {
-		r.byKey.Set(k, &pb.Answer{Key: a.Key, Index: a.Index, Code: a.Code, Error: a.Error})
+		r.byKey.Set(k, &pb.CachedResult{Key: a.Key, Index: a.Index, Code: a.Code, Error: a.Error})
 	}
 }
 
@@ -43,13 +43,13 @@ func (r *Results) DropResponses() {
 func (r *Results) Snapshot(put func(*pb.SnapshotRecord) bool) {
 	for _, key := range sortedmap.All(r.order, "") {
 		if a, ok := r.byKey.Get(key); ok {
-			put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Answer{Answer: a}})
+			put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_CachedResult{CachedResult: a}})
 		}
 	}
 }
 
 // Restore loads a record that Snapshot emitted.
-func (r *Results) Restore(v *pb.Answer) {
+func (r *Results) Restore(v *pb.CachedResult) {
 	r.byKey.Set(v.GetKey(), v)
 	r.order.Set(sortedmap.Key64(v.GetIndex()), v.GetKey())
 }

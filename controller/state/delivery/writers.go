@@ -28,11 +28,11 @@ func (ws *Writers) Deduplicate(e logentry.Entry, c *pb.CommitWrites) bool {
 		old = &pb.Writer{Id: c.Writer}
 	}
 	at, known := slices.BinarySearch(old.Applied, c.Number)
-	if known || c.Number <= old.Settled {
+	if known || c.Number <= old.Acknowledged {
 		return true
 	}
-	w := &pb.Writer{Id: c.Writer, Settled: max(old.Settled, c.Settled), TimeMicros: e.Command.TimeMicros}
-	w.Applied = slices.DeleteFunc(slices.Insert(slices.Clone(old.Applied), at, c.Number), func(n uint64) bool { return n <= w.Settled })
+	w := &pb.Writer{Id: c.Writer, Acknowledged: max(old.Acknowledged, c.Acknowledged), TimeMicros: e.Command.TimeMicros}
+	w.Applied = slices.DeleteFunc(slices.Insert(slices.Clone(old.Applied), at, c.Number), func(n uint64) bool { return n <= w.Acknowledged })
 	ws.byID.Set(w.Id, w)
 	return false
 }

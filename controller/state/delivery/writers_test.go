@@ -13,7 +13,7 @@ func TestDeduplicateOutOfOrder(t *testing.T) {
 		number, settled uint64
 		duplicate       bool
 	}{{3, 0, false}, {2, 0, false}, {3, 0, true}, {4, 3, false}, {1, 0, true}} {
-		commit := &pb.CommitWrites{Writer: "w", Number: c.number, Settled: c.settled}
+		commit := &pb.CommitWrites{Writer: "w", Number: c.number, Acknowledged: c.settled}
 		if got := ws.Deduplicate(logentry.Entry{Command: &pb.Command{}}, commit); got != c.duplicate {
 			t.Errorf("step %d: duplicate = %v", i, got)
 		}

@@ -42,42 +42,42 @@ type Tracker struct {
 }
 
 // Jobs iterates over the jobs, oldest first.
-func (w *Tracker) Jobs() iter.Seq[*pb.Job] { return sortedmap.Values(w.jobs, "") }
+func (tr *Tracker) Jobs() iter.Seq[*pb.Job] { return sortedmap.Values(tr.jobs, "") }
 
 // Job returns the job with that id, nil if there is none.
-func (w *Tracker) Job(id string) *pb.Job {
+func (tr *Tracker) Job(id string) *pb.Job {
 	number, err := strconv.ParseUint(id[strings.LastIndexByte(id, '-')+1:], 10, 64)
 	if err != nil {
 		return nil
 	}
-	if j, ok := w.jobs.Get(sortedmap.Key64(number)); ok && j.Id == id {
+	if j, ok := tr.jobs.Get(sortedmap.Key64(number)); ok && j.Id == id {
 		return j
 	}
 	return nil
 }
 
 // JobByNumber returns the job with that number, nil if there is none.
-func (w *Tracker) JobByNumber(number uint64) *pb.Job {
-	j, _ := w.jobs.Get(sortedmap.Key64(number))
+func (tr *Tracker) JobByNumber(number uint64) *pb.Job {
+	j, _ := tr.jobs.Get(sortedmap.Key64(number))
 	return j
 }
 
 // RestoreJob loads a job from a snapshot.
-func (w *Tracker) RestoreJob(j *pb.Job) { w.jobs.Set(sortedmap.Key64(j.GetNumber()), j) }
+func (tr *Tracker) RestoreJob(j *pb.Job) { tr.jobs.Set(sortedmap.Key64(j.GetNumber()), j) }
 
 // JobChange wraps a job as a change for watchers and snapshots.
 func JobChange(j *pb.Job) *pb.Change { return &pb.Change{Entity: &pb.Change_Job{Job: j}} }
 
-func (w *Tracker) setJob(e logentry.Entry, j *pb.Job) {
+func (tr *Tracker) setJob(e logentry.Entry, j *pb.Job) {
 	j.Version, j.ChangedMicros = e.Index, e.Command.TimeMicros
-	w.jobs.Set(sortedmap.Key64(j.Number), j)
+	tr.jobs.Set(sortedmap.Key64(j.Number), j)
 	e.Emit(JobChange(j))
 }
 
 // BeginJob starts a job. It fails if a running or paused job holds any of the locks that the new
 // job needs.
-func (w *Tracker) BeginJob(e logentry.Entry, in *pb.Job) (*pb.Job, error) {
-	for other := range w.Jobs() {
+func (tr *Tracker) BeginJob(e logentry.Entry, in *pb.Job) (*pb.Job, error) {
+	for other := range tr.Jobs() {
 		if !JobOpen(other) {
 			continue
 		}
@@ -93,13 +93,13 @@ func (w *Tracker) BeginJob(e logentry.Entry, in *pb.Job) (*pb.Job, error) {
 		Status: pb.JobStatus_JOB_RUNNING, Owner: in.Owner, Parameters: in.Parameters, Progress: in.Progress, Total: in.Total,
 		Locks: in.Locks, Parent: in.Parent, CreatedMicros: e.Command.TimeMicros,
 	}
-	w.setJob(e, j)
+	tr.setJob(e, j)
 	return j, nil
 }
 
 // openJob returns a mutable copy of a job. It fails if the job does not exist or has finished.
-func (w *Tracker) openJob(id string) (*pb.Job, error) {
-	j := w.Job(id)
+func (tr *Tracker) openJob(id string) (*pb.Job, error) {
+	j := tr.Job(id)
 	if j == nil {
 		return nil, apierr.NotFound("job %q does not exist", id)
 	}
@@ -110,8 +110,8 @@ func (w *Tracker) openJob(id string) (*pb.Job, error) {
 }
 
 // AdvanceJob records a job's progress or completion.
-func (w *Tracker) AdvanceJob(e logentry.Entry, c *pb.AdvanceJob) (proto.Message, error) {
-	j, err := w.openJob(c.Id)
+func (tr *Tracker) AdvanceJob(e logentry.Entry, c *pb.AdvanceJob) (proto.Message, error) {
+	j, err := tr.openJob(c.Id)
 	if err != nil {
 		return nil, err
 	}
@@ -121,38 +121,38 @@ func (w *Tracker) AdvanceJob(e logentry.Entry, c *pb.AdvanceJob) (proto.Message,
 	j.Progress, j.Done, j.Total, j.Error = c.Progress, c.Done, c.Total, c.Error
 	switch c.Status {
 	case pb.JobStatus_JOB_STATUS_UNSPECIFIED, pb.JobStatus_JOB_RUNNING:
-		w.setJob(e, j)
+		tr.setJob(e, j)
 	case pb.JobStatus_JOB_DONE, pb.JobStatus_JOB_FAILED:
-		w.finishJob(e, j, c.Status, c.Error)
+		tr.finishJob(e, j, c.Status, c.Error)
 	default:
 		return nil, apierr.Invalid("a progress update cannot set the job status to %s", JobStatusName(c.Status))
 	}
 	return j, nil
 }
 
-// SteerJob pauses, resumes or cancels a job and its open child jobs.
-func (w *Tracker) SteerJob(e logentry.Entry, c *pb.SteerJob) (proto.Message, error) {
-	j, err := w.openJob(c.Id)
+// SetJobStatus pauses, resumes or cancels a job and its open child jobs.
+func (tr *Tracker) SetJobStatus(e logentry.Entry, c *pb.SetJobStatus) (proto.Message, error) {
+	j, err := tr.openJob(c.Id)
 	if err != nil {
 		return nil, err
 	}
-	for _, part := range slices.Collect(w.Jobs()) {
+	for _, part := range slices.Collect(tr.Jobs()) {
 		if part.Parent == j.Number && JobOpen(part) {
-			if err := w.steer(e, proto.CloneOf(part), c); err != nil {
+			if err := tr.setStatus(e, proto.CloneOf(part), c); err != nil {
 				return nil, err
 			}
 		}
 	}
-	return j, w.steer(e, j, c)
+	return j, tr.setStatus(e, j, c)
 }
 
-func (w *Tracker) steer(e logentry.Entry, j *pb.Job, c *pb.SteerJob) error {
+func (tr *Tracker) setStatus(e logentry.Entry, j *pb.Job, c *pb.SetJobStatus) error {
 	switch c.Status {
 	case pb.JobStatus_JOB_RUNNING, pb.JobStatus_JOB_PAUSED:
 		j.Status, j.Error = c.Status, c.Reason
-		w.setJob(e, j)
+		tr.setJob(e, j)
 	case pb.JobStatus_JOB_CANCELLED:
-		w.finishJob(e, j, c.Status, c.Reason)
+		tr.finishJob(e, j, c.Status, c.Reason)
 	default:
 		return apierr.Invalid("cannot set the job status to %s", JobStatusName(c.Status))
 	}
@@ -160,12 +160,12 @@ func (w *Tracker) steer(e logentry.Entry, j *pb.Job, c *pb.SteerJob) error {
 }
 
 // finishJob ends a job and trims the job history.
-func (w *Tracker) finishJob(e logentry.Entry, j *pb.Job, status pb.JobStatus, why string) {
+func (tr *Tracker) finishJob(e logentry.Entry, j *pb.Job, status pb.JobStatus, why string) {
 	j.Status, j.Error, j.FinishedMicros = status, why, e.Command.TimeMicros
-	w.setJob(e, j)
-	w.dropSwaps(j)
+	tr.setJob(e, j)
+	tr.dropSwaps(j)
 	var sameKind, finished []*pb.Job // oldest first
-	for other := range w.Jobs() {
+	for other := range tr.Jobs() {
 		if JobOpen(other) {
 			continue
 		}
@@ -176,38 +176,38 @@ func (w *Tracker) finishJob(e logentry.Entry, j *pb.Job, status pb.JobStatus, wh
 	}
 	switch {
 	case len(sameKind) > MaxFinishedJobsPerKind:
-		w.dropJob(e, sameKind[0])
+		tr.dropJob(e, sameKind[0])
 	case len(finished) > maxFinishedJobs:
-		w.dropJob(e, finished[0])
+		tr.dropJob(e, finished[0])
 	}
 }
 
-func (w *Tracker) dropJob(e logentry.Entry, j *pb.Job) {
-	w.jobs.Delete(sortedmap.Key64(j.Number))
+func (tr *Tracker) dropJob(e logentry.Entry, j *pb.Job) {
+	tr.jobs.Delete(sortedmap.Key64(j.Number))
 	c := JobChange(j)
 	c.Deleted = true
 	e.Emit(c)
 }
 
-// ForgetJobs deletes finished jobs.
-func (w *Tracker) ForgetJobs(e logentry.Entry, c *pb.ForgetJobs) error {
+// DeleteJobs deletes finished jobs.
+func (tr *Tracker) DeleteJobs(e logentry.Entry, c *pb.DeleteJobs) error {
 	for _, number := range c.Jobs {
-		switch j := w.JobByNumber(number); {
+		switch j := tr.JobByNumber(number); {
 		case j == nil:
 		case JobOpen(j):
 			return apierr.Conflict("cannot delete job %s because it has not finished", j.Id)
 		default:
-			w.dropJob(e, j)
+			tr.dropJob(e, j)
 		}
 	}
 	return nil
 }
 
 // CancelJobsOf cancels the open jobs of a dropped table.
-func (w *Tracker) CancelJobsOf(e logentry.Entry, tab *pb.Table) {
-	for _, j := range slices.Collect(w.Jobs()) {
+func (tr *Tracker) CancelJobsOf(e logentry.Entry, tab *pb.Table) {
+	for _, j := range slices.Collect(tr.Jobs()) {
 		if j.TableId == tab.Id && JobOpen(j) {
-			w.finishJob(e, proto.CloneOf(j), pb.JobStatus_JOB_CANCELLED, "the table was deleted")
+			tr.finishJob(e, proto.CloneOf(j), pb.JobStatus_JOB_CANCELLED, "the table was deleted")
 		}
 	}
 }

@@ -10,18 +10,18 @@ import (
 )
 
 func TestCancelReleasesLocksAndAttempts(t *testing.T) {
-	w, e := &Tracker{}, logentry.Entry{Index: 1, Command: &pb.Command{}, Emit: func(*pb.Change) {}}
+	tr, e := &Tracker{}, logentry.Entry{Index: 1, Command: &pb.Command{}, Emit: func(*pb.Change) {}}
 	job := &pb.Job{Kind: "merge", TableId: 7, Locks: []string{"t"}}
-	if _, err := w.BeginJob(e, job); err != nil {
+	if _, err := tr.BeginJob(e, job); err != nil {
 		t.Fatal(err)
 	}
-	w.SetLoad(&pb.Load{Id: 2, Job: 1, Tidied: true})
+	tr.SetLoad(&pb.Load{Id: 2, Job: 1, Cleaned: true})
 	e.Index = 3
-	if _, err := w.BeginJob(e, job); !errors.Is(err, api.ErrConflict) {
+	if _, err := tr.BeginJob(e, job); !errors.Is(err, api.ErrConflict) {
 		t.Errorf("a second job with the same lock: %v", err)
 	}
-	w.CancelJobsOf(e, &pb.Table{Id: 7})
-	if _, err := w.BeginJob(e, job); err != nil || w.Load(2) != nil {
-		t.Errorf("after cancellation: %v, attempt %v", err, w.Load(2))
+	tr.CancelJobsOf(e, &pb.Table{Id: 7})
+	if _, err := tr.BeginJob(e, job); err != nil || tr.Load(2) != nil {
+		t.Errorf("after cancellation: %v, attempt %v", err, tr.Load(2))
 	}
 }

@@ -60,8 +60,8 @@ type segmentKey struct {
 }
 
 // Compare implements treemap.Key.
-func (p segmentKey) Compare(o segmentKey) int {
-	return cmp.Or(p.compare(o.position), strings.Compare(p.name, o.name))
+func (k segmentKey) Compare(o segmentKey) int {
+	return cmp.Or(k.compare(o.position), strings.Compare(k.name, o.name))
 }
 
 type serverKey struct {
@@ -70,8 +70,8 @@ type serverKey struct {
 }
 
 // Compare implements treemap.Key.
-func (h serverKey) Compare(o serverKey) int {
-	return cmp.Or(cmp.Compare(h.server, o.server), h.compare(o.position))
+func (k serverKey) Compare(o serverKey) int {
+	return cmp.Or(cmp.Compare(k.server, o.server), k.compare(o.position))
 }
 
 // entry stores a segment either as a decoded message or in serialized (packed) form.
@@ -145,8 +145,8 @@ func (m *Map) Get(name string) *pb.Segment {
 // more returns true.
 func (m *Map) from(first position, more func(position) bool) iter.Seq[*pb.Segment] {
 	return func(yield func(*pb.Segment) bool) {
-		for p, e := range treemap.From(m.byKey, segmentKey{position: first}) {
-			if !more(p.position) || !yield(e.decode(p.name)) {
+		for k, e := range treemap.From(m.byKey, segmentKey{position: first}) {
+			if !more(k.position) || !yield(e.decode(k.name)) {
 				return
 			}
 		}
@@ -262,11 +262,11 @@ func (m *Map) Of(id string) iter.Seq[*pb.Segment] {
 		if !ok {
 			return
 		}
-		for h := range treemap.From(m.byServer, serverKey{server: n}) {
-			if h.server != n {
+		for k := range treemap.From(m.byServer, serverKey{server: n}) {
+			if k.server != n {
 				return
 			}
-			for seg := range m.from(h.position, func(s position) bool { return s == h.position }) {
+			for seg := range m.from(k.position, func(s position) bool { return s == k.position }) {
 				if slices.Contains(holders(seg), id) && !yield(seg) {
 					return
 				}
@@ -301,8 +301,8 @@ func (m *Map) Retired() iter.Seq[*pb.Segment] { return m.resolve(m.retired) }
 
 func (m *Map) resolve(set treemap.Map[segmentKey, struct{}]) iter.Seq[*pb.Segment] {
 	return func(yield func(*pb.Segment) bool) {
-		for p := range treemap.All(set) {
-			if !yield(m.Get(p.name)) {
+		for k := range treemap.All(set) {
+			if !yield(m.Get(k.name)) {
 				return
 			}
 		}
@@ -313,13 +313,13 @@ func (m *Map) resolve(set treemap.Map[segmentKey, struct{}]) iter.Seq[*pb.Segmen
 // before. Its cost depends on the size of the change, not of the state.
 func (m *Map) ChangedSegments(before *Map) iter.Seq2[*pb.Segment, *pb.Segment] {
 	return func(yield func(old, now *pb.Segment) bool) {
-		for p, c := range treemap.Diff(before.byKey, m.byKey) {
+		for k, c := range treemap.Diff(before.byKey, m.byKey) {
 			var old, now *pb.Segment
 			if c.Had {
-				old = c.Old.decode(p.name)
+				old = c.Old.decode(k.name)
 			}
 			if c.Has {
-				now = c.New.decode(p.name)
+				now = c.New.decode(k.name)
 			}
 			if !yield(old, now) {
 				return
@@ -330,9 +330,9 @@ func (m *Map) ChangedSegments(before *Map) iter.Seq2[*pb.Segment, *pb.Segment] {
 
 // ChangedTables returns the sorted IDs of the tables for which ChangedSegments yields a segment.
 func (m *Map) ChangedTables(before *Map) (ids []uint32) {
-	for p := range treemap.Diff(before.byKey, m.byKey) {
-		if len(ids) == 0 || ids[len(ids)-1] != p.table {
-			ids = append(ids, p.table)
+	for k := range treemap.Diff(before.byKey, m.byKey) {
+		if len(ids) == 0 || ids[len(ids)-1] != k.table {
+			ids = append(ids, k.table)
 		}
 	}
 	return ids
@@ -341,11 +341,11 @@ func (m *Map) ChangedTables(before *Map) (ids []uint32) {
 // Consumes reports whether server is ingesting seg's partition, meaning that it holds a segment of
 // that partition that is not in the deep store yet.
 func (m *Map) Consumes(server string, seg *pb.Segment) bool {
-	for p := range treemap.From(m.pending, segmentKey{position: position{table: seg.TableId, partition: seg.Partition}}) {
-		if p.table != seg.TableId || p.partition != seg.Partition {
+	for k := range treemap.From(m.pending, segmentKey{position: position{table: seg.TableId, partition: seg.Partition}}) {
+		if k.table != seg.TableId || k.partition != seg.Partition {
 			return false
 		}
-		if Holds(m.Get(p.name), server) {
+		if Holds(m.Get(k.name), server) {
 			return true
 		}
 	}

@@ -14,7 +14,7 @@ import (
 type Key string
 
 // Compare implements treemap.Key.
-func (t Key) Compare(o Key) int { return strings.Compare(string(t), string(o)) }
+func (k Key) Compare(o Key) int { return strings.Compare(string(k), string(o)) }
 
 // Map is a persistent sorted map with string keys. The zero value is empty.
 //
@@ -40,33 +40,33 @@ func set(m tree, key string, v any) tree { return treemap.Set(m, Key(key), v) }
 func remove(m tree, key string) tree { return treemap.Delete(m, Key(key)) }
 
 // Get returns the value stored under key.
-func (t Map[V]) Get(key string) (v V, ok bool) {
-	if stored, ok := get(t.m, key); ok {
+func (m Map[V]) Get(key string) (v V, ok bool) {
+	if stored, ok := get(m.m, key); ok {
 		return stored.(V), true
 	}
 	return v, false
 }
 
 // Len returns the number of entries.
-func (t Map[V]) Len() int { return t.m.Len() }
+func (m Map[V]) Len() int { return m.m.Len() }
 
 // Set stores v under key. Copies of the map are not affected.
-func (t *Map[V]) Set(key string, v V) { t.m = set(t.m, key, v) }
+func (m *Map[V]) Set(key string, v V) { m.m = set(m.m, key, v) }
 
 // Delete removes key. Copies of the map are not affected.
-func (t *Map[V]) Delete(key string) { t.m = remove(t.m, key) }
+func (m *Map[V]) Delete(key string) { m.m = remove(m.m, key) }
 
 // From iterates in key order over the entries whose key is at least start.
-func From[V any](t Map[V], start string) iter.Seq2[string, V] {
+func From[V any](m Map[V], start string) iter.Seq2[string, V] {
 	return func(yield func(string, V) bool) {
-		treemap.From(t.m, Key(start))(func(k Key, v any) bool { return yield(string(k), v.(V)) })
+		treemap.From(m.m, Key(start))(func(k Key, v any) bool { return yield(string(k), v.(V)) })
 	}
 }
 
 // All iterates in key order over the entries whose key has the prefix.
-func All[V any](t Map[V], prefix string) iter.Seq2[string, V] {
+func All[V any](m Map[V], prefix string) iter.Seq2[string, V] {
 	return func(yield func(string, V) bool) {
-		for k, v := range From(t, prefix) {
+		for k, v := range From(m, prefix) {
 			if !strings.HasPrefix(k, prefix) || !yield(k, v) {
 				return
 			}
@@ -75,9 +75,9 @@ func All[V any](t Map[V], prefix string) iter.Seq2[string, V] {
 }
 
 // Values is like All, but yields only the values.
-func Values[V any](t Map[V], prefix string) iter.Seq[V] {
+func Values[V any](m Map[V], prefix string) iter.Seq[V] {
 	return func(yield func(V) bool) {
-		for _, v := range All(t, prefix) {
+		for _, v := range All(m, prefix) {
 			if !yield(v) {
 				return
 			}

@@ -31,27 +31,27 @@ func ObjectChange(o *pb.SQLObject) *pb.Change {
 }
 
 // All iterates over the SQL objects other than tables, in ID order.
-func (x *Objects) All() iter.Seq[*pb.SQLObject] { return sortedmap.Values(x.byID, "") }
+func (objs *Objects) All() iter.Seq[*pb.SQLObject] { return sortedmap.Values(objs.byID, "") }
 
 // Get returns the object with that id, nil if there is none.
-func (x *Objects) Get(id uint32) *pb.SQLObject {
-	o, _ := x.byID.Get(sortedmap.Key32(id))
+func (objs *Objects) Get(id uint32) *pb.SQLObject {
+	o, _ := objs.byID.Get(sortedmap.Key32(id))
 	return o
 }
 
 // Restore stores an object without notifying watchers.
-func (x *Objects) Restore(o *pb.SQLObject) { x.byID.Set(sortedmap.Key32(o.GetId()), o) }
+func (objs *Objects) Restore(o *pb.SQLObject) { objs.byID.Set(sortedmap.Key32(o.GetId()), o) }
 
 // Set stores an object without validating it.
-func (x *Objects) Set(e logentry.Entry, o *pb.SQLObject) {
-	x.byID.Set(sortedmap.Key32(o.Id), o)
+func (objs *Objects) Set(e logentry.Entry, o *pb.SQLObject) {
+	objs.byID.Set(sortedmap.Key32(o.Id), o)
 	e.Emit(ObjectChange(o))
 }
 
 // Named finds an object by kind and case-insensitive name. A scan suffices, because objects
 // are few and DDL is rare.
-func (x *Objects) Named(kind, name string) *pb.SQLObject {
-	for o := range x.All() {
+func (objs *Objects) Named(kind, name string) *pb.SQLObject {
+	for o := range objs.All() {
 		if o.Kind == kind && strings.EqualFold(o.Name, name) {
 			return o
 		}
@@ -60,9 +60,9 @@ func (x *Objects) Named(kind, name string) *pb.SQLObject {
 }
 
 // CheckRelationName rejects a name used by a view or sequence other than self.
-func (x *Objects) CheckRelationName(name string, self uint32) error {
+func (objs *Objects) CheckRelationName(name string, self uint32) error {
 	for _, kind := range RelationKinds {
-		if o := x.Named(kind, name); o != nil && o.Id != self {
+		if o := objs.Named(kind, name); o != nil && o.Id != self {
 			return apierr.Conflict("%s %q already exists", o.Kind, o.Name)
 		}
 	}
@@ -70,24 +70,24 @@ func (x *Objects) CheckRelationName(name string, self uint32) error {
 }
 
 // Delete drops an object that nothing else uses.
-func (x *Objects) Delete(e logentry.Entry, c *pb.DeleteObject) (proto.Message, error) {
-	o := x.Get(c.Id)
+func (objs *Objects) Delete(e logentry.Entry, c *pb.DeleteObject) (proto.Message, error) {
+	o := objs.Get(c.Id)
 	if o == nil {
 		return nil, apierr.NotFound("object with id %d does not exist", c.Id)
 	}
-	if err := x.CheckUnused(o.Id, o.Kind+" "+o.Name); err != nil {
+	if err := objs.CheckUnused(o.Id, o.Kind+" "+o.Name); err != nil {
 		return nil, err
 	}
-	x.drop(e, o)
+	objs.drop(e, o)
 	return nil, nil
 }
 
-func (x *Objects) drop(e logentry.Entry, o *pb.SQLObject) {
-	x.byID.Delete(sortedmap.Key32(o.Id))
+func (objs *Objects) drop(e logentry.Entry, o *pb.SQLObject) {
+	objs.byID.Delete(sortedmap.Key32(o.Id))
 	c := ObjectChange(o)
 	c.Deleted = true
 	e.Emit(c)
-	x.DropDependents(e, o.Id)
+	objs.DropDependents(e, o.Id)
 }
 
 // droppedWith reports whether o is dropped automatically when the given object that it depends on
@@ -100,8 +100,8 @@ func droppedWith(o *pb.SQLObject, to uint32) bool {
 }
 
 // CheckUnused fails if a dependent object prevents dropping id.
-func (x *Objects) CheckUnused(id uint32, what string) error {
-	for o := range x.All() {
+func (objs *Objects) CheckUnused(id uint32, what string) error {
+	for o := range objs.All() {
 		if !droppedWith(o, id) && slices.Contains(o.Uses, id) {
 			return apierr.Conflict("cannot drop %s because %s %s depends on it", what, o.Kind, o.Name)
 		}
@@ -110,39 +110,39 @@ func (x *Objects) CheckUnused(id uint32, what string) error {
 }
 
 // DropDependents drops the objects owned by a table or object.
-func (x *Objects) DropDependents(e logentry.Entry, id uint32) {
-	for o := range x.All() { // the map is copy-on-write, so the loop may modify it
+func (objs *Objects) DropDependents(e logentry.Entry, id uint32) {
+	for o := range objs.All() { // the map is copy-on-write, so the loop may modify it
 		if droppedWith(o, id) && slices.Contains(o.Uses, id) {
-			x.drop(e, o)
+			objs.drop(e, o)
 		}
 	}
 }
 
 // AdvanceSequence allocates sequence values. Watchers are not notified.
-func (x *Objects) AdvanceSequence(c *pb.DrawNumbers) (proto.Message, error) {
-	o := x.Get(c.ObjectId)
+func (objs *Objects) AdvanceSequence(c *pb.AllocateSequence) (proto.Message, error) {
+	o := objs.Get(c.ObjectId)
 	switch {
 	case o == nil:
 		return nil, apierr.NotFound("the sequence was dropped")
 	case c.Count == 0:
 		return o, nil
-	case o.Drawn > math.MaxInt64-min(c.Count, math.MaxInt64):
+	case o.Allocated > math.MaxInt64-min(c.Count, math.MaxInt64):
 		return nil, apierr.Invalid("sequence %q is exhausted", o.Name)
 	}
 	o = proto.CloneOf(o)
-	o.Drawn += c.Count
-	x.byID.Set(sortedmap.Key32(o.Id), o)
+	o.Allocated += c.Count
+	objs.byID.Set(sortedmap.Key32(o.Id), o)
 	return o, nil
 }
 
 // InitACL sets the owner of a new table or object and applies its creator's default privileges.
-func (x *Objects) InitACL(e logentry.Entry, kind access.Kind, id uint32, raw string) {
+func (objs *Objects) InitACL(e logentry.Entry, kind access.Kind, id uint32, raw string) {
 	raw, _, _ = strings.Cut(raw, "(") // strip a function's parameter list
 	space, name := schema.SplitSchema(raw)
 	o := access.Object{Kind: kind, ID: id, Name: name, Schema: cmp.Or(space, schema.PublicSchema)}
-	acl := access.Initial(o, cmp.Or(e.Command.Owner, e.Command.User), e.Command.Owner, func(name string) *pb.SQLObject { return x.Named(access.KindACL, name) })
+	acl := access.Initial(o, cmp.Or(e.Command.Owner, e.Command.User), e.Command.Owner, func(name string) *pb.SQLObject { return objs.Named(access.KindACL, name) })
 	if acl != nil {
 		acl.Version, acl.CreatedMicros = 1, e.Command.TimeMicros
-		x.Set(e, acl)
+		objs.Set(e, acl)
 	}
 }

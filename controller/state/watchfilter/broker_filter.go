@@ -105,10 +105,10 @@ func (f *BrokerFilter) SyncTables(s State, now time.Time, linger time.Duration, 
 }
 
 // syncTable rechecks the assignment of a table, or of both tables of a hybrid table.
-func (f *BrokerFilter) syncTable(s State, in *pb.Instance, halves []*pb.Table, now time.Time, yield func(*pb.Change) bool) bool {
-	own := servesAny(in, halves)
+func (f *BrokerFilter) syncTable(s State, in *pb.Instance, parts []*pb.Table, now time.Time, yield func(*pb.Change) bool) bool {
+	own := servesAny(in, parts)
 	var fresh []*pb.Table
-	for _, t := range halves {
+	for _, t := range parts {
 		_, leaves := f.lingering[t.Id]
 		switch {
 		case own:
@@ -136,8 +136,8 @@ func (f *BrokerFilter) syncTable(s State, in *pb.Instance, halves []*pb.Table, n
 }
 
 // servesAny reports whether a broker serves any of the tables.
-func servesAny(in *pb.Instance, halves []*pb.Table) bool {
-	return slices.ContainsFunc(halves, func(t *pb.Table) bool { return clusterstate.BrokerServes(in, t) })
+func servesAny(in *pb.Instance, parts []*pb.Table) bool {
+	return slices.ContainsFunc(parts, func(t *pb.Table) bool { return clusterstate.BrokerServes(in, t) })
 }
 
 // entities yields the initial state for the broker's watch. It includes tables that the broker
@@ -176,19 +176,19 @@ func tableStub(t *pb.Table) *pb.Change {
 	return c
 }
 
-// withoutDeadRows strips the delete bitmaps from a segment change. Brokers need only the number of
-// deleted rows.
-func withoutDeadRows(c *pb.Change) *pb.Change {
+// withoutDeletedRows strips the delete bitmaps from a segment change. Brokers need only the number
+// of deleted rows.
+func withoutDeletedRows(c *pb.Change) *pb.Change {
 	seg := c.GetSegment()
-	if len(seg.GetDead()) == 0 {
+	if len(seg.GetDeleteBitmaps()) == 0 {
 		return c
 	}
 	seg = proto.CloneOf(seg)
-	seg.Dead = slices.Clone(seg.Dead)
-	for i, s := range seg.Dead {
-		seg.Dead[i] = &pb.DeadSet{Index: s.Index, TimeMicros: s.TimeMicros, Count: s.Count, United: s.United}
+	seg.DeleteBitmaps = slices.Clone(seg.DeleteBitmaps)
+	for i, s := range seg.DeleteBitmaps {
+		seg.DeleteBitmaps[i] = &pb.DeleteBitmap{Index: s.Index, TimeMicros: s.TimeMicros, Count: s.Count, Merged: s.Merged}
 	}
 	return &pb.Change{Deleted: c.Deleted, Hidden: c.Hidden, Entity: &pb.Change_Segment{Segment: seg}}
 }
 
-func brokerSegmentEntity(seg *pb.Segment) *pb.Change { return withoutDeadRows(entity.Segment(seg)) }
+func brokerSegmentEntity(seg *pb.Segment) *pb.Change { return withoutDeletedRows(entity.Segment(seg)) }

@@ -48,7 +48,7 @@ func (i Interest) Filter(s State, c *pb.Change, before *pb.Segment) []*pb.Change
 	case i.Broker != nil && !i.Broker.pass(c):
 		return nil
 	case i.Broker != nil:
-		return []*pb.Change{withoutDeadRows(c)}
+		return []*pb.Change{withoutDeletedRows(c)}
 	case block != nil && i.Server != "" && !c.Deleted && !s.SegmentIndex().Consumes(i.Server, blockPartition(block)):
 		return nil
 	case seg == nil || c.Deleted || i.Server == "":

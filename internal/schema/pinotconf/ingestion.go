@@ -18,7 +18,7 @@ func (r *tableReader) readIngestion(o *object) {
 	if o == nil {
 		return
 	}
-	n := &r.cfg.Ingestion
+	ing := &r.cfg.Ingestion
 	for _, e := range o.children("enrichmentConfigs") {
 		r.readEnrichment(e)
 	}
@@ -26,7 +26,7 @@ func (r *tableReader) readIngestion(o *object) {
 		r.readTransform(t)
 	}
 	if f := o.child("filterConfig"); f != nil {
-		n.Filter = f.expression("filterFunction")
+		ing.Filter = f.expression("filterFunction")
 		f.done()
 	}
 	for _, s := range o.children("sourceFieldConfigs") {
@@ -39,7 +39,7 @@ func (r *tableReader) readIngestion(o *object) {
 	for _, a := range o.children("aggregationConfigs") {
 		r.readAggregation(a)
 	}
-	if len(n.Aggregations) > 0 {
+	if len(ing.Aggregations) > 0 {
 		o.warn("aggregationConfigs", deferredRollupWarning)
 	}
 	if s := o.child("streamIngestionConfig"); s != nil {
@@ -47,11 +47,11 @@ func (r *tableReader) readIngestion(o *object) {
 	}
 	r.readBatchIngestion(o.child("batchIngestionConfig"))
 	if a := o.child("avroConfig"); a != nil {
-		n.Avro.WriterAliases = a.boolean("writerAliases", false)
-		n.Avro.ReaderSchema, _ = a.str("readerSchema")
+		ing.Avro.WriterAliases = a.boolean("writerAliases", false)
+		ing.Avro.ReaderSchema, _ = a.str("readerSchema")
 		a.done()
 	}
-	n.Lenient = o.boolean("continueOnError", false)
+	ing.Lenient = o.boolean("continueOnError", false)
 	r.cfg.AutoColumns, _ = o.integer("autoColumnLimit", 0)
 	o.reject("schemaConformingTransformerConfig", "schemaConformingTransformerV2Config")
 	o.ignore("rowTimeValueCheck", "segmentTimeValueCheck", "retryOnSegmentBuildPrecheckFailure")
@@ -92,10 +92,10 @@ func (r *tableReader) readTransform(o *object) {
 
 // computes reports whether a rule read so far already defines column.
 func (r *tableReader) computes(column string) bool {
-	n := &r.cfg.Ingestion
+	ing := &r.cfg.Ingestion
 	return slices.Contains(r.cfg.ArrivalColumns, column) ||
-		slices.ContainsFunc(n.Transforms, func(t schema.Transform) bool { return t.Column == column }) ||
-		n.Aggregation(column) != nil
+		slices.ContainsFunc(ing.Transforms, func(t schema.Transform) bool { return t.Column == column }) ||
+		ing.Aggregation(column) != nil
 }
 
 // readEnrichment reads a Pinot enrichment config and converts it to transforms.
@@ -236,15 +236,15 @@ func (r *tableReader) readDimension(o *object) {
 // ingestion validates the columns in ingestion rules. The query engine validates the expressions.
 func (v *validator) ingestion(cfg *schema.TableConfig) {
 	const path = "ingestionConfig.aggregationConfigs"
-	n := &cfg.Ingestion
-	if n.RollsUp() && cfg.Model().Versioned() {
+	ing := &cfg.Ingestion
+	if ing.RollsUp() && cfg.Model().Versioned() {
 		v.fail("%s: ingestion-time aggregation is not supported for upsert, dedup or temporal tables", path)
 	}
-	if n.RollsUp() && cfg.Source() != schema.SourceStream {
+	if ing.RollsUp() && cfg.Source() != schema.SourceStream {
 		v.fail("%s: ingestion-time aggregation requires a stream; use MergeRollupTask for other tables", path)
 	}
 	aggregated := map[string]bool{}
-	for _, a := range n.Aggregations {
+	for _, a := range ing.Aggregations {
 		aggregated[a.Column] = true
 		v.columns(path, []string{a.Column})
 	}
@@ -254,7 +254,7 @@ func (v *validator) ingestion(cfg *schema.TableConfig) {
 			v.fail("%s: cannot aggregate column %q because it is not listed in metricFieldSpecs", path, f.Name)
 		case len(aggregated) > 0 && f.Role == schema.Metric && !aggregated[f.Name]:
 			v.fail("%s: the metric %q has no aggregation; every metric requires one", path, f.Name)
-		case n.RollsUp() && f.Role == schema.Metric && !f.Type.IsNumeric():
+		case ing.RollsUp() && f.Role == schema.Metric && !f.Type.IsNumeric():
 			v.fail("%s: metric %q has non-numeric type %s", path, f.Name, schema.DataTypeName(f.Type))
 		}
 	}

@@ -18,9 +18,9 @@ func (r *tableReader) readProtection(o *object) {
 	p.Step, _ = o.integer("step", 1)
 	treatment, _ := o.str("treatment")
 	p.Treatment = schema.Treatment(strings.ToUpper(treatment))
-	n := &r.cfg.Ingestion
+	ing := &r.cfg.Ingestion
 	switch _, _, refers := schema.ParseKeyReference(p.Key); {
-	case p.Column == "" || slices.ContainsFunc(n.Privacy, func(q schema.Protection) bool { return q.Column == p.Column }):
+	case p.Column == "" || slices.ContainsFunc(ing.Privacy, func(q schema.Protection) bool { return q.Column == p.Column }):
 		o.fail("columnName", "column name %q is empty or specified more than once", p.Column)
 	case !slices.Contains([]schema.Treatment{schema.TreatHash, schema.TreatTruncate, schema.TreatDrop}, p.Treatment) && (treatment != "" || p.Erased == nil):
 		o.fail("treatment", "%q is not one of HASH, TRUNCATE or DROP", treatment)
@@ -34,7 +34,7 @@ func (r *tableReader) readProtection(o *object) {
 	for _, key := range o.unreadKeys() { // unknown keys are errors, because a typo could leave values unprotected
 		o.fail(key, "unknown key")
 	}
-	n.Privacy = append(n.Privacy, p)
+	ing.Privacy = append(ing.Privacy, p)
 }
 
 // privacy checks that each rule of privacyConfigs is valid for its column.

@@ -87,7 +87,7 @@ func readTask(o *object, check func(key, value string) (bool, error)) schema.Tas
 			_, err = ParseTaskSchedule(value)
 		case schema.TaskEnabled:
 			err = checkBool(value)
-		case schema.TaskMaxUnits:
+		case schema.TaskMaxSubtasks:
 			_, err = schema.ParsePositiveInt(value)
 		default:
 			known, err = check(key, value)
@@ -115,7 +115,7 @@ func CheckTask(kind string, settings map[string]string) error {
 			_, err = schema.ParsePeriod(value)
 		case kind == schema.TaskOrphans && key == "dryRun":
 			err = checkBool(value)
-		case key == schema.TaskMaxUnits:
+		case key == schema.TaskMaxSubtasks:
 			_, err = schema.ParsePositiveInt(value)
 		case check == nil:
 			known = false

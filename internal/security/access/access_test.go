@@ -27,9 +27,9 @@ func TestPrincipals(t *testing.T) {
 	m := modelOf((&ACL{Grants: []Grant{{Role: "staff", Privileges: Select}}}).object(orders, nil))
 	f := func(p auth.Principal, reads, administers bool) {
 		t.Helper()
-		r := m.Of(&p)
-		if r.On(orders, 0).Has(Select) != reads || r.Can(Administer) != administers || Superuser(m.Role, &p) != administers || (r.Key() == "") != administers {
-			t.Errorf("%+v: has %s, administers %t, key %q", p, r.On(orders, 0), r.Can(Administer), r.Key())
+		e := m.Of(&p)
+		if e.On(orders, 0).Has(Select) != reads || e.Can(Administer) != administers || Superuser(m.Role, &p) != administers || (e.Key() == "") != administers {
+			t.Errorf("%+v: has %s, administers %t, key %q", p, e.On(orders, 0), e.Can(Administer), e.Key())
 		}
 	}
 	f(auth.Principal{User: "root"}, true, true)
@@ -71,8 +71,8 @@ func TestGrantOptionCycle(t *testing.T) {
 }
 
 func TestSetRoleKeepsOwnFilters(t *testing.T) {
-	r := modelOf().Of(&auth.Principal{User: "ann", Token: true, Filters: map[string]string{"orders": "secret = 1"}})
-	if !r.OwnFilters() || !r.As("staff").OwnFilters() {
+	e := modelOf().Of(&auth.Principal{User: "ann", Token: true, Filters: map[string]string{"orders": "secret = 1"}})
+	if !e.OwnFilters() || !e.As("staff").OwnFilters() {
 		t.Error("a filter that the user wrote is trusted like an administrator's")
 	}
 }

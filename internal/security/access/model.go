@@ -21,8 +21,8 @@ type Model struct {
 	named    map[string]bool   // set of roles that any ACL or policy refers to
 	read     map[*pb.SQLObject]*entry
 
-	mu     sync.Mutex // guards rights
-	rights map[rightsKey]*Rights
+	mu         sync.Mutex // guards rights
+	privileges map[privilegesKey]*EffectivePrivileges
 }
 
 // entry is a decoded ACL or policy. If decoding failed, it is marked broken and access checks fail
@@ -39,7 +39,7 @@ type entry struct {
 func New(roles iter.Seq[*pb.User], objects iter.Seq[*pb.SQLObject], earlier *Model) *Model {
 	m := &Model{
 		roles: map[string]*pb.User{}, acls: map[string]*entry{}, policies: map[uint32][]*entry{}, schemas: map[string]uint32{},
-		named: map[string]bool{}, read: map[*pb.SQLObject]*entry{}, rights: map[rightsKey]*Rights{},
+		named: map[string]bool{}, read: map[*pb.SQLObject]*entry{}, privileges: map[privilegesKey]*EffectivePrivileges{},
 	}
 	for u := range roles {
 		m.roles[u.Name] = u

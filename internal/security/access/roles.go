@@ -66,8 +66,9 @@ func Attributes(given map[string]string) map[string]string {
 	return out
 }
 
-// Superuser reports whether a principal is an administrator, like Rights.Can(Administer), for
-// callers that have no Model. find returns nil for an unknown role.
+// Superuser reports whether a principal is an administrator, like
+// EffectivePrivileges.Can(Administer), for callers that have no Model. find returns nil for an
+// unknown role.
 func Superuser(find func(name string) *pb.User, p *auth.Principal) bool {
 	roles := p.Roles
 	switch u := find(p.User); {

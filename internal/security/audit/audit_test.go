@@ -28,11 +28,11 @@ func policy(pairs ...string) *Policy {
 }
 
 func TestPolicy(t *testing.T) {
-	if policy() != nil || policy(SettingEvents, "none") != nil || policy().Records(Trail, "a") {
+	if policy() != nil || policy(SettingEvents, "none") != nil || policy().Records(AuditLog, "a") {
 		t.Error("an event that the policy does not select is recorded")
 	}
 	p := policy(SettingEvents, "changes, query", SettingExcept, "grafana,dash_*", SettingMode, "buffered")
-	if !p.Records(DDL, "grafana") || p.Records(Query, "dash_1") || !p.Records(Query, "ann") || p.Records(Write, "ann") || p.IsSynchronous(Query) || !p.IsSynchronous(Rights) {
+	if !p.Records(DDL, "grafana") || p.Records(Query, "dash_1") || !p.Records(Query, "ann") || p.Records(Write, "ann") || p.IsSynchronous(Query) || !p.IsSynchronous(Privileges) {
 		t.Errorf("%+v", p)
 	}
 	for name, value := range map[string]string{SettingEvents: "queries", SettingMode: "fast", SettingText: "", SettingExcept: "[", SettingRetention: "5m", SettingMaxBytes: "1TB"} {
@@ -211,7 +211,7 @@ func TestFloodOfLogins(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if l.Outcome == Refused {
+			if l.Outcome == Denied {
 				refused += max(l.Count, 1)
 			}
 		}

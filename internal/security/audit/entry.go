@@ -14,16 +14,16 @@ import (
 // Kind is the category of an audited event.
 type Kind string
 
-// Event kinds. SettingEvents can select any of them except Trail.
+// Event kinds. SettingEvents can select any of them except AuditLog.
 const (
-	Login   Kind = "login"   // includes failed logins and SET ROLE
-	Rights  Kind = "rights"  // users, roles, grants, policies
-	DDL     Kind = "ddl"     // other DDL
-	Admin   Kind = "admin"   // other mutating controller API calls
-	Erasure Kind = "erasure" // permanent removal of rows
-	Write   Kind = "write"   // INSERT, UPDATE, DELETE, MERGE, COPY FROM, TRUNCATE
-	Query   Kind = "query"   // includes exports
-	Trail   Kind = "trail"   // the audit log itself: reads, retention, dropped entries
+	Login      Kind = "login"      // includes failed logins and SET ROLE
+	Privileges Kind = "privileges" // users, roles, grants, policies
+	DDL        Kind = "ddl"        // other DDL
+	Admin      Kind = "admin"      // other mutating controller API calls
+	Erasure    Kind = "erasure"    // permanent removal of rows
+	Write      Kind = "write"      // INSERT, UPDATE, DELETE, MERGE, COPY FROM, TRUNCATE
+	Query      Kind = "query"      // includes exports
+	AuditLog   Kind = "audit_log"  // the audit log itself: reads, retention, dropped entries
 )
 
 // Outcome is the result of an audited operation.
@@ -34,7 +34,7 @@ type Outcome string
 const (
 	Begun     Outcome = "begun"
 	OK        Outcome = "ok"
-	Refused   Outcome = "refused" // missing privilege or credentials
+	Denied    Outcome = "denied" // missing privilege or credentials
 	Failed    Outcome = "failed"
 	Abandoned Outcome = "abandoned" // the client stopped reading or sending rows
 )
@@ -62,7 +62,7 @@ type Entry struct {
 	Snapshot string `json:"snapshot,omitempty"`
 	// Commit is the commit at which temporal tables were read.
 	Commit     uint64 `json:"commit,omitempty"`
-	AnswerHash string `json:"answer_hash,omitempty"`
+	ResultHash string `json:"result_hash,omitempty"`
 	// Code is a SQLSTATE or an HTTP status.
 	Code   string `json:"code,omitempty"`
 	Detail string `json:"detail,omitempty"`

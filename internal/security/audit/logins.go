@@ -59,7 +59,7 @@ func (r *Recorder) recordRejection(e Entry, wait bool) {
 	if p == nil || !r.logIndividually(clientKeyOf(&e)) {
 		return
 	}
-	if e.Outcome = Refused; p.Buffered || !wait {
+	if e.Outcome = Denied; p.Buffered || !wait {
 		r.Add(e)
 		return
 	}
@@ -68,38 +68,38 @@ func (r *Recorder) recordRejection(e Entry, wait bool) {
 
 // logIndividually reports whether a rejection gets its own entry, and counts it otherwise.
 func (r *Recorder) logIndividually(v clientKey) bool {
-	d := &r.logins
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.timer == nil {
-		d.timer, d.written, d.total, d.sums = time.AfterFunc(window, r.flushWindow), map[clientKey]int{}, 0, map[clientKey]int64{}
+	t := &r.logins
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.timer == nil {
+		t.timer, t.written, t.total, t.sums = time.AfterFunc(window, r.flushWindow), map[clientKey]int{}, 0, map[clientKey]int64{}
 	}
-	if d.total < perWindow && d.written[v] < perClient {
-		d.total++
-		d.written[v]++
+	if t.total < perWindow && t.written[v] < perClient {
+		t.total++
+		t.written[v]++
 		return true
 	}
-	if d.sums[v] == 0 && len(d.sums) >= maxSummaries {
+	if t.sums[v] == 0 && len(t.sums) >= maxSummaries {
 		v = clientKey{kind: Login}
 	}
-	d.sums[v]++
+	t.sums[v]++
 	return false
 }
 
 // flushWindow ends the rate-limit window and logs the counts of the rejections that were suppressed
 // in it.
 func (r *Recorder) flushWindow() {
-	d := &r.logins
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.timer == nil {
+	t := &r.logins
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.timer == nil {
 		return
 	}
-	d.timer.Stop()
-	for v, n := range d.sums {
-		r.Add(Entry{Kind: v.kind, Action: "more refusals", Outcome: Refused, User: v.user, Client: v.host, Count: n, Detail: "within a minute"})
+	t.timer.Stop()
+	for v, n := range t.sums {
+		r.Add(Entry{Kind: v.kind, Action: "more refusals", Outcome: Denied, User: v.user, Client: v.host, Count: n, Detail: "within a minute"})
 	}
-	d.timer, d.written, d.sums = nil, nil, nil
+	t.timer, t.written, t.sums = nil, nil, nil
 }
 
 // Attempt records a login attempt. If Attempt returns an error, the caller must reject the login.
@@ -114,7 +114,7 @@ func (r *Recorder) Attempt(a auth.Attempt, wait bool) error {
 	emergency := a.Method == auth.ByEmergency
 	switch {
 	case a.Ended:
-		e.Action, e.Outcome, e.Detail = "session ended", Refused, a.Err.Error()
+		e.Action, e.Outcome, e.Detail = "session ended", Denied, a.Err.Error()
 		r.Add(e)
 		return nil
 	case a.Err != nil:
@@ -142,18 +142,18 @@ func (r *Recorder) Attempt(a auth.Attempt, wait bool) error {
 	return nil
 }
 
-func (d *loginTracker) seenRecently(v clientKey) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	at, ok := d.seen[v]
+func (t *loginTracker) seenRecently(v clientKey) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	at, ok := t.seen[v]
 	return ok && time.Since(at) < httpLoginTTL
 }
 
-func (d *loginTracker) remember(v clientKey) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.seen == nil || len(d.seen) >= maxClients {
-		d.seen = map[clientKey]time.Time{}
+func (t *loginTracker) remember(v clientKey) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.seen == nil || len(t.seen) >= maxClients {
+		t.seen = map[clientKey]time.Time{}
 	}
-	d.seen[v] = time.Now()
+	t.seen[v] = time.Now()
 }

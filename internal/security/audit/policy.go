@@ -36,7 +36,7 @@ const (
 
 // changeKinds lists the kinds that the value "changes" of SettingEvents selects.
 var (
-	changeKinds = []Kind{Login, Rights, DDL, Admin, Erasure}
+	changeKinds = []Kind{Login, Privileges, DDL, Admin, Erasure}
 	allKinds    = append(slices.Clone(changeKinds), Write, Query)
 )
 
@@ -132,7 +132,7 @@ func (p *Policy) setEvents(v string) (err error) {
 		case slices.Contains(allKinds, Kind(w)):
 			p.Kinds = append(p.Kinds, Kind(w))
 		default:
-			err = fmt.Errorf("must be \"none\" or a list of event kinds (all, changes, login, rights, ddl, admin, erasure, write, query), not %q", w)
+			err = fmt.Errorf("must be \"none\" or a list of event kinds (all, changes, login, privileges, ddl, admin, erasure, write, query), not %q", w)
 		}
 	}
 	slices.Sort(p.Kinds)
@@ -152,7 +152,7 @@ func (p *Policy) setExcept(v string) error {
 
 // Records reports whether events of a kind are recorded for a user.
 func (p *Policy) Records(kind Kind, user string) bool {
-	if p == nil || kind != Trail && !slices.Contains(p.Kinds, kind) {
+	if p == nil || kind != AuditLog && !slices.Contains(p.Kinds, kind) {
 		return false
 	}
 	return kind != Query || !slices.ContainsFunc(p.Except, func(pattern string) bool {

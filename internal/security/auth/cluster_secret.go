@@ -90,8 +90,8 @@ type pendingConnInfo struct {
 // ServerHandshake implements credentials.TransportCredentials.
 func (l limiterCredentials) ServerHandshake(c net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	conn, info, err := l.TransportCredentials.ServerHandshake(c)
-	if g, ok := c.(*pendingConn); ok && err == nil {
-		info = pendingConnInfo{info, g}
+	if pc, ok := c.(*pendingConn); ok && err == nil {
+		info = pendingConnInfo{info, pc}
 	}
 	return conn, info, err
 }

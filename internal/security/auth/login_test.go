@@ -29,38 +29,38 @@ type fakeUsers struct {
 	binds    int
 }
 
-func (p *fakeUsers) change(f func()) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+func (u *fakeUsers) change(f func()) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
 	f()
 }
 
-func (p *fakeUsers) Account(user string) (a Account, ok bool) {
-	p.change(func() { a, ok = p.accounts[user] })
+func (u *fakeUsers) Account(user string) (a Account, ok bool) {
+	u.change(func() { a, ok = u.accounts[user] })
 	return a, ok
 }
 
-func (p *fakeUsers) Superuser(who *Principal) (ok bool) {
-	p.change(func() { ok = p.accounts.Superuser(who) })
+func (u *fakeUsers) Superuser(who *Principal) (ok bool) {
+	u.change(func() { ok = u.accounts.Superuser(who) })
 	return ok
 }
 
 func (*fakeUsers) Disabled(string) bool { return false }
 
-func (p *fakeUsers) Bind(ctx context.Context, user, password string) (*Principal, error) {
-	p.change(func() { p.binds++ })
-	found, err := p.Lookup(ctx, &Principal{User: "ldap:" + user})
+func (u *fakeUsers) Bind(ctx context.Context, user, password string) (*Principal, error) {
+	u.change(func() { u.binds++ })
+	found, err := u.Lookup(ctx, &Principal{User: "ldap:" + user})
 	if err == nil && password != "listed" {
 		return nil, ErrBadLogin
 	}
 	return found, err
 }
 
-func (p *fakeUsers) Lookup(_ context.Context, was *Principal) (*Principal, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	switch roles := p.listed[was.User]; {
-	case p.away:
+func (u *fakeUsers) Lookup(_ context.Context, was *Principal) (*Principal, error) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	switch roles := u.listed[was.User]; {
+	case u.away:
 		return nil, ErrProviderUnavailable
 	case roles != nil:
 		return &Principal{User: was.User, External: true, Roles: roles}, nil
@@ -78,84 +78,84 @@ type gateFixture struct {
 
 func newGateFixture(t *testing.T) *gateFixture {
 	v, _ := NewVerifier("secret")
-	b := &gateFixture{t: t, seen: make(chan Attempt, 1000),
+	gf := &gateFixture{t: t, seen: make(chan Attempt, 1000),
 		fakeUsers: &fakeUsers{accounts: store{"root": {Verifier: v, Admin: true}, "ann": {Verifier: v}}, listed: map[string][]string{"ldap:eve": {"sales"}}}}
-	b.gate = b.another()
-	b.gate.Trust(Providers{Directory: b.fakeUsers, SessionTime: time.Hour, EmergencyFile: filepath.Join(t.TempDir(), "emergency")})
-	b.gate.Observe(func(a Attempt) error { b.seen <- a; return nil })
-	return b
+	gf.gate = gf.another()
+	gf.gate.Trust(Providers{Directory: gf.fakeUsers, SessionTime: time.Hour, EmergencyFile: filepath.Join(t.TempDir(), "emergency")})
+	gf.gate.Observe(func(a Attempt) error { gf.seen <- a; return nil })
+	return gf
 }
 
 // another returns the Gate of a second process, which has no identity providers.
-func (b *gateFixture) another() *Gate {
-	return NewGate(b.fakeUsers, "cluster secret", func() bool { return false })
+func (gf *gateFixture) another() *Gate {
+	return NewGate(gf.fakeUsers, "cluster secret", func() bool { return false })
 }
 
-func (b *gateFixture) login(user, password string) *Login {
-	b.t.Helper()
-	l, err := b.gate.password(b.t.Context(), Client{}, user, password)
+func (gf *gateFixture) login(user, password string) *Login {
+	gf.t.Helper()
+	l, err := gf.gate.password(gf.t.Context(), Client{}, user, password)
 	if err != nil {
-		b.t.Fatalf("%s: %v", user, err)
+		gf.t.Fatalf("%s: %v", user, err)
 	}
 	return l
 }
 
-func (b *gateFixture) mint(by *Login, req TokenRequest) string {
-	b.t.Helper()
+func (gf *gateFixture) mint(by *Login, req TokenRequest) string {
+	gf.t.Helper()
 	if req.Life == 0 {
 		req.Life = time.Hour
 	}
-	token, _, err := b.gate.Mint(by, req)
+	token, _, err := gf.gate.Mint(by, req)
 	if err != nil {
-		b.t.Fatal(err)
+		gf.t.Fatal(err)
 	}
 	return token
 }
 
 // expect authenticates a token at a second process. want is the principal as JSON, or the error.
-func (b *gateFixture) expect(token, want string) *Login {
-	b.t.Helper()
-	l, err := b.another().bearer(b.t.Context(), Client{}, strings.TrimPrefix(token, bearerPrefix))
+func (gf *gateFixture) expect(token, want string) *Login {
+	gf.t.Helper()
+	l, err := gf.another().bearer(gf.t.Context(), Client{}, strings.TrimPrefix(token, bearerPrefix))
 	got := fmt.Sprint(err)
 	if err == nil {
 		text, _ := json.Marshal(l.Principal)
 		got = string(text)
 	}
 	if !strings.Contains(got, want) {
-		b.t.Errorf("got %s, want %s", got, want)
+		gf.t.Errorf("got %s, want %s", got, want)
 	}
 	return l
 }
 
-func (b *gateFixture) setPassword(user string) {
+func (gf *gateFixture) setPassword(user string) {
 	v, _ := NewVerifier("another")
-	b.change(func() { b.accounts[user] = Account{Verifier: v, Admin: b.accounts[user].Admin} })
+	gf.change(func() { gf.accounts[user] = Account{Verifier: v, Admin: gf.accounts[user].Admin} })
 }
 
-func (b *gateFixture) emergency() *Login {
-	password, err := WriteEmergency(b.gate.providers().EmergencyFile, time.Now().Add(time.Hour))
+func (gf *gateFixture) emergency() *Login {
+	password, err := WriteEmergency(gf.gate.providers().EmergencyFile, time.Now().Add(time.Hour))
 	if err != nil {
-		b.t.Fatal(err)
+		gf.t.Fatal(err)
 	}
-	return b.login(EmergencyUser, password)
+	return gf.login(EmergencyUser, password)
 }
 
 func TestTokensCannotEscalatePrivileges(t *testing.T) {
-	b := newGateFixture(t)
-	root, ann, eve := b.login("root", "secret"), b.login("ann", "secret"), b.login("eve", "listed")
+	gf := newGateFixture(t)
+	root, ann, eve := gf.login("root", "secret"), gf.login("ann", "secret"), gf.login("eve", "listed")
 	filters, shop := map[string]string{"t": "a = 1"}, TokenRequest{Subject: "acme", Roles: []string{"shop"}, Attributes: map[string]string{"tenant": "acme"}}
-	ofAnn, ofRoot := b.mint(ann, TokenRequest{Filters: filters}), b.mint(root, shop)
-	asToken := b.expect(ofAnn, `{"user":"ann","token":true,"filters":{"t":"a = 1"}}`)
-	b.expect(ofRoot, `{"user":"token:acme","external":true,"token":true,"roles":["shop"],"attributes":{"tenant":"acme"}}`)
-	b.expect(b.mint(eve, TokenRequest{}), `{"user":"ldap:eve","external":true,"token":true,"roles":["sales"]}`)
-	b.expect(b.mint(root, TokenRequest{Only: "page 7"}), "only for the dashboard")
-	if b.expect(b.mint(root, TokenRequest{Filters: filters}), "root").Admin {
+	ofAnn, ofRoot := gf.mint(ann, TokenRequest{Filters: filters}), gf.mint(root, shop)
+	asToken := gf.expect(ofAnn, `{"user":"ann","token":true,"filters":{"t":"a = 1"}}`)
+	gf.expect(ofRoot, `{"user":"token:acme","external":true,"token":true,"roles":["shop"],"attributes":{"tenant":"acme"}}`)
+	gf.expect(gf.mint(eve, TokenRequest{}), `{"user":"ldap:eve","external":true,"token":true,"roles":["sales"]}`)
+	gf.expect(gf.mint(root, TokenRequest{Only: "page 7"}), "only for the dashboard")
+	if gf.expect(gf.mint(root, TokenRequest{Filters: filters}), "root").Admin {
 		t.Error("a token with filters may change everything")
 	}
 
 	refused := func(by *Login, req TokenRequest, want string) {
 		t.Helper()
-		if _, _, err := b.gate.Mint(by, req); !strings.Contains(fmt.Sprint(err), want) {
+		if _, _, err := gf.gate.Mint(by, req); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%+v: got %v, want %q", req, err, want)
 		}
 	}
@@ -163,49 +163,49 @@ func TestTokensCannotEscalatePrivileges(t *testing.T) {
 	refused(eve, TokenRequest{Life: time.Hour, Roles: []string{"sales"}}, "only administrators")
 	refused(ann, TokenRequest{Life: time.Hour, Attributes: shop.Attributes}, "must also specify roles")
 	refused(asToken, TokenRequest{Life: time.Hour}, "cannot create tokens while logged in")
-	refused(b.emergency(), TokenRequest{Life: time.Hour}, "cannot create tokens while logged in")
+	refused(gf.emergency(), TokenRequest{Life: time.Hour}, "cannot create tokens while logged in")
 	refused(root, TokenRequest{Life: MaxTokenTime + 1}, "token lifetime")
 	refused(root, TokenRequest{Life: time.Hour, Filters: map[string]string{"t": " "}}, "the table name and the predicate must not be empty")
 	refused(root, TokenRequest{Life: time.Hour, Filters: map[string]string{"t": strings.Repeat("x", maxTokenBytes)}}, "would exceed")
 	short := *eve
 	short.Until = time.Now().Add(time.Minute)
-	if _, l, _ := b.gate.Mint(&short, TokenRequest{Life: time.Hour}); l.Until.After(short.Until) {
+	if _, l, _ := gf.gate.Mint(&short, TokenRequest{Life: time.Hour}); l.Until.After(short.Until) {
 		t.Error("a token outlives the login of a provider")
 	}
-	if _, l, _ := b.gate.Mint(eve, TokenRequest{Life: MaxTokenTime}); time.Until(l.Until) > b.gate.providers().SessionTime {
+	if _, l, _ := gf.gate.Mint(eve, TokenRequest{Life: MaxTokenTime}); time.Until(l.Until) > gf.gate.providers().SessionTime {
 		t.Error("a password of the directory gives a token that outlives a session")
 	}
 
 	body, proof, _ := strings.Cut(strings.TrimPrefix(ofAnn, ticketPrefix), ".")
 	text, _ := b64.DecodeString(body)
-	b.expect(ticketPrefix+b64.EncodeToString([]byte(strings.Replace(string(text), "a = 1", "true", 1)))+"."+proof, ErrExpired.Error())
-	b.setPassword("ann")
-	b.expect(ofAnn, ErrExpired.Error())
-	b.change(func() { b.accounts["root"] = Account{Verifier: b.accounts["root"].Verifier} })
-	b.expect(ofRoot, "no longer an administrator")
+	gf.expect(ticketPrefix+b64.EncodeToString([]byte(strings.Replace(string(text), "a = 1", "true", 1)))+"."+proof, ErrExpired.Error())
+	gf.setPassword("ann")
+	gf.expect(ofAnn, ErrExpired.Error())
+	gf.change(func() { gf.accounts["root"] = Account{Verifier: gf.accounts["root"].Verifier} })
+	gf.expect(ofRoot, "no longer an administrator")
 }
 
 func TestTokenEndsWhenItsUserNameIsReused(t *testing.T) {
-	b := newGateFixture(t)
-	b.accounts["bot"] = Account{ID: "first", Admin: true}
-	l, err := b.gate.finishAttempt(Attempt{}, &Login{Principal: &Principal{User: "bot"}, Method: ByCertificate}, nil)
+	gf := newGateFixture(t)
+	gf.accounts["bot"] = Account{ID: "first", Admin: true}
+	l, err := gf.gate.finishAttempt(Attempt{}, &Login{Principal: &Principal{User: "bot"}, Method: ByCertificate}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	own := b.mint(l, TokenRequest{})
-	tokens := []string{own, b.mint(l, TokenRequest{Subject: "bot", Roles: []string{"sales"}}), b.gate.DelegationHeader(l), b.gate.DelegationHeader(b.expect(own, "bot"))}
+	own := gf.mint(l, TokenRequest{})
+	tokens := []string{own, gf.mint(l, TokenRequest{Subject: "bot", Roles: []string{"sales"}}), gf.gate.DelegationHeader(l), gf.gate.DelegationHeader(gf.expect(own, "bot"))}
 	for _, token := range tokens {
-		b.expect(token, "bot")
+		gf.expect(token, "bot")
 	}
-	b.accounts["bot"] = Account{ID: "second", Admin: true}
+	gf.accounts["bot"] = Account{ID: "second", Admin: true}
 	for _, token := range tokens {
-		b.expect(token, ErrExpired.Error())
+		gf.expect(token, ErrExpired.Error())
 	}
 }
 
 func FuzzTicket(f *testing.F) {
 	f.Add(`{"use":"login","principal":{"user":"x","trusted":true}}`, "AAAA")
-	f.Add(`{"use":"login","method":"emergency","principal":{},"maker":{"external":true},"chosen":true}`, "")
+	f.Add(`{"use":"login","method":"emergency","principal":{},"creator":{"external":true},"chosen":true}`, "")
 	f.Add(`{"principal":null}`, ".")
 	g := NewGate(store{}, "cluster secret", func() bool { return true })
 	f.Fuzz(func(t *testing.T, body, proof string) {
@@ -221,14 +221,14 @@ func TestOpenSessionsEnd(t *testing.T) {
 	f := func(name string, open func(*gateFixture) *Login, then func(*gateFixture), within time.Duration) {
 		t.Run(name, func(t *testing.T) {
 			testutil.Bubble(t, func(t *testing.T) {
-				b := newGateFixture(t)
+				gf := newGateFixture(t)
 				ctx, end := context.WithCancelCause(t.Context())
 				defer end(nil)
-				b.gate.Watch(ctx, Client{}, open(b), end)
+				gf.gate.Watch(ctx, Client{}, open(gf), end)
 				if time.Sleep(10 * time.Minute); ctx.Err() != nil {
 					t.Fatal(context.Cause(ctx))
 				}
-				then(b)
+				then(gf)
 				if within == 0 {
 					time.Sleep(10 * time.Minute)
 				}
@@ -240,33 +240,33 @@ func TestOpenSessionsEnd(t *testing.T) {
 		})
 	}
 	const soon = time.Second / 2
-	ann, eve := func(b *gateFixture) *Login { return b.login("ann", "secret") }, func(b *gateFixture) *Login { return b.login("eve", "listed") }
-	token := func(b *gateFixture) *Login {
-		return b.expect(b.mint(ann(b), TokenRequest{Life: 30 * time.Minute}), "ann")
+	ann, eve := func(gf *gateFixture) *Login { return gf.login("ann", "secret") }, func(gf *gateFixture) *Login { return gf.login("eve", "listed") }
+	token := func(gf *gateFixture) *Login {
+		return gf.expect(gf.mint(ann(gf), TokenRequest{Life: 30 * time.Minute}), "ann")
 	}
-	drop := func(b *gateFixture) { b.change(func() { delete(b.accounts, "ann") }) }
+	drop := func(gf *gateFixture) { gf.change(func() { delete(gf.accounts, "ann") }) }
 	f("dropped", ann, drop, soon)
-	f("another password", ann, func(b *gateFixture) { b.setPassword("ann") }, 0)
+	f("another password", ann, func(gf *gateFixture) { gf.setPassword("ann") }, 0)
 	f("token expires", token, func(*gateFixture) { time.Sleep(20 * time.Minute) }, soon)
 	f("maker dropped", token, drop, soon)
-	f("maker has another password", token, func(b *gateFixture) { b.setPassword("ann") }, soon)
-	f("emergency closed", (*gateFixture).emergency, func(b *gateFixture) { os.Remove(b.gate.providers().EmergencyFile) }, soon)
-	f("emergency opened anew", (*gateFixture).emergency, func(b *gateFixture) { b.emergency() }, soon)
-	f("out of the directory", eve, func(b *gateFixture) { b.change(func() { clear(b.listed) }) }, ldapLookupInterval)
-	f("other groups", eve, func(b *gateFixture) { b.change(func() { b.listed["ldap:eve"] = []string{"other"} }) }, ldapLookupInterval)
-	f("directory away", eve, func(b *gateFixture) { b.change(func() { b.away = true }) }, 0)
+	f("maker has another password", token, func(gf *gateFixture) { gf.setPassword("ann") }, soon)
+	f("emergency closed", (*gateFixture).emergency, func(gf *gateFixture) { os.Remove(gf.gate.providers().EmergencyFile) }, soon)
+	f("emergency opened anew", (*gateFixture).emergency, func(gf *gateFixture) { gf.emergency() }, soon)
+	f("out of the directory", eve, func(gf *gateFixture) { gf.change(func() { clear(gf.listed) }) }, ldapLookupInterval)
+	f("other groups", eve, func(gf *gateFixture) { gf.change(func() { gf.listed["ldap:eve"] = []string{"other"} }) }, ldapLookupInterval)
+	f("directory away", eve, func(gf *gateFixture) { gf.change(func() { gf.away = true }) }, 0)
 }
 
 func TestLDAPOutage(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
-		b := newGateFixture(t)
-		passed := b.gate.DelegationHeader(b.login("eve", "listed"))
-		b.change(func() { b.away = true })
-		b.login("eve", "listed")
-		b.expect(passed, "ldap:eve")
+		gf := newGateFixture(t)
+		passed := gf.gate.DelegationHeader(gf.login("eve", "listed"))
+		gf.change(func() { gf.away = true })
+		gf.login("eve", "listed")
+		gf.expect(passed, "ldap:eve")
 		f := func(user, password string, want error) {
 			t.Helper()
-			if _, err := b.gate.password(t.Context(), Client{}, user, password); !errors.Is(err, want) {
+			if _, err := gf.gate.password(t.Context(), Client{}, user, password); !errors.Is(err, want) {
 				t.Errorf("%s, %s: got %v, want %v", user, password, err, want)
 			}
 		}
@@ -276,7 +276,7 @@ func TestLDAPOutage(t *testing.T) {
 		f("ann", "secret", nil)
 		f("ann", "listed", ErrBadLogin) // LDAP is not consulted for local users
 		time.Sleep(forwardedTTL)
-		b.expect(passed, ErrExpired.Error())
+		gf.expect(passed, ErrExpired.Error())
 	})
 }
 
@@ -300,19 +300,19 @@ func (s *script) Password() (string, error) {
 }
 
 func TestEveryAttemptIsObservedOnce(t *testing.T) {
-	b := newGateFixture(t)
-	token, secure := b.mint(b.login("ann", "secret"), TokenRequest{}), &tls.ConnectionState{}
-	<-b.seen
+	gf := newGateFixture(t)
+	token, secure := gf.mint(gf.login("ann", "secret"), TokenRequest{}), &tls.ConnectionState{}
+	<-gf.seen
 	told := func() (all string) {
-		for len(b.seen) > 0 {
-			a := <-b.seen
+		for len(gf.seen) > 0 {
+			a := <-gf.seen
 			all += fmt.Sprintf("%s by %s, again %t: %v", a.User, a.Method, a.Repeated, a.Err)
 		}
 		return all
 	}
 	wire := func(user string, s script, state *tls.ConnectionState, asked, want string) {
 		t.Helper()
-		b.gate.Handshake(t.Context(), Client{TLS: state}, true, user, &s)
+		gf.gate.Handshake(t.Context(), Client{TLS: state}, true, user, &s)
 		if got := told(); got != want || s.asked != asked {
 			t.Errorf("%s was asked for %q: got %q, want %q", user, s.asked, got, want)
 		}
@@ -330,7 +330,7 @@ func TestEveryAttemptIsObservedOnce(t *testing.T) {
 		t.Helper()
 		r := httptest.NewRequest("GET", "/", nil)
 		r.Header.Set("Authorization", header)
-		b.gate.Users(http.NotFoundHandler()).ServeHTTP(httptest.NewRecorder(), r)
+		gf.gate.Users(http.NotFoundHandler()).ServeHTTP(httptest.NewRecorder(), r)
 		if got := told(); got != want {
 			t.Errorf("%s: got %q, want %q", header, got, want)
 		}
@@ -343,24 +343,24 @@ func TestEveryAttemptIsObservedOnce(t *testing.T) {
 
 func TestLDAPGuessesAreThrottled(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
-		b, start := newGateFixture(t), time.Now()
+		gf, start := newGateFixture(t), time.Now()
 		for i := range 200 {
-			b.gate.password(t.Context(), Client{Addr: "10.0.0.1:1"}, "eve", fmt.Sprint(i))
+			gf.gate.password(t.Context(), Client{Addr: "10.0.0.1:1"}, "eve", fmt.Sprint(i))
 		}
-		if took := time.Since(start); took < 150*userPenalty || b.binds != 200 {
-			t.Errorf("%d guesses took %v", b.binds, took)
+		if took := time.Since(start); took < 150*userPenalty || gf.binds != 200 {
+			t.Errorf("%d guesses took %v", gf.binds, took)
 		}
 		start = time.Now()
-		if b.login("eve", "listed"); time.Since(start) > 0 {
+		if gf.login("eve", "listed"); time.Since(start) > 0 {
 			t.Error("the user waits at another address")
 		}
 	})
 }
 
 func TestEmergencyFile(t *testing.T) {
-	b := newGateFixture(t)
-	path := b.gate.providers().EmergencyFile
-	if l := b.emergency(); !l.Admin || l.Method != ByEmergency {
+	gf := newGateFixture(t)
+	path := gf.gate.providers().EmergencyFile
+	if l := gf.emergency(); !l.Admin || l.Method != ByEmergency {
 		t.Errorf("%+v", l)
 	}
 	f := func(what string, life time.Duration, mode os.FileMode) {
@@ -369,7 +369,7 @@ func TestEmergencyFile(t *testing.T) {
 		if err = errors.Join(err, os.Chmod(path, mode)); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := b.gate.password(t.Context(), Client{}, EmergencyUser, password); !errors.Is(err, ErrBadLogin) {
+		if _, err := gf.gate.password(t.Context(), Client{}, EmergencyUser, password); !errors.Is(err, ErrBadLogin) {
 			t.Errorf("a file %s: %v", what, err)
 		}
 	}
@@ -390,11 +390,11 @@ func (echoIssuer) Finish(_ context.Context, f Flow, code string) (*Principal, er
 }
 
 func TestBrowserLogin(t *testing.T) {
-	b := newGateFixture(t)
-	b.gate.Trust(Providers{Issuer: echoIssuer{}, SessionTime: time.Hour})
+	gf := newGateFixture(t)
+	gf.gate.Trust(Providers{Issuer: echoIssuer{}, SessionTime: time.Hour})
 	begin := func(next string) *http.Response {
 		w := httptest.NewRecorder()
-		if err := b.gate.RedirectToIssuer(w, httptest.NewRequest("GET", "/?next="+url.QueryEscape(next), nil)); err != nil {
+		if err := gf.gate.RedirectToIssuer(w, httptest.NewRequest("GET", "/?next="+url.QueryEscape(next), nil)); err != nil {
 			t.Fatal(err)
 		}
 		return w.Result()
@@ -404,7 +404,7 @@ func TestBrowserLogin(t *testing.T) {
 		for _, c := range cookies {
 			r.AddCookie(c)
 		}
-		err := b.gate.HandleOIDCCallback(w, r)
+		err := gf.gate.HandleOIDCCallback(w, r)
 		return w.Result(), err
 	}
 	for next, want := range map[string]string{
@@ -415,7 +415,7 @@ func TestBrowserLogin(t *testing.T) {
 		if err != nil || res.Header.Get("Location") != want {
 			t.Fatalf("%s: %v, %v", next, res.Header, err)
 		}
-		b.expect(res.Cookies()[1].Value, "oidc:ann")
+		gf.expect(res.Cookies()[1].Value, "oidc:ann")
 	}
 	for _, cookies := range [][]*http.Cookie{nil, begin("").Cookies()} {
 		if _, err := finish(begin(""), cookies); !strings.Contains(fmt.Sprint(err), "started in another browser") {

@@ -156,26 +156,26 @@ type pendingConn struct {
 }
 
 // Read implements net.Conn.
-func (g *pendingConn) Read(p []byte) (int, error) {
-	n, err := g.Conn.Read(p)
-	if n > 0 && !g.active.Swap(true) {
-		g.slot.MarkActive()
+func (pc *pendingConn) Read(p []byte) (int, error) {
+	n, err := pc.Conn.Read(p)
+	if n > 0 && !pc.active.Swap(true) {
+		pc.slot.MarkActive()
 	}
 	return n, err
 }
 
 // NetConn returns the connection as it was accepted.
-func (g *pendingConn) NetConn() net.Conn { return g.Conn }
+func (pc *pendingConn) NetConn() net.Conn { return pc.Conn }
 
 // Close implements net.Conn.
-func (g *pendingConn) Close() error {
-	g.slot.Release()
-	return g.Conn.Close()
+func (pc *pendingConn) Close() error {
+	pc.slot.Release()
+	return pc.Conn.Close()
 }
 
-func (g *pendingConn) admit() {
-	if !g.admitted.Swap(true) {
-		g.slot.Release()
+func (pc *pendingConn) admit() {
+	if !pc.admitted.Swap(true) {
+		pc.slot.Release()
 	}
 }
 
@@ -183,8 +183,8 @@ type pendingConnKey struct{}
 
 // ConnContext is the http.Server.ConnContext hook for a PreAuthLimiter's listener.
 func ConnContext(ctx context.Context, c net.Conn) context.Context {
-	if g, ok := c.(*pendingConn); ok {
-		return context.WithValue(ctx, pendingConnKey{}, g)
+	if pc, ok := c.(*pendingConn); ok {
+		return context.WithValue(ctx, pendingConnKey{}, pc)
 	}
 	return ctx
 }
@@ -193,7 +193,7 @@ func ConnContext(ctx context.Context, c net.Conn) context.Context {
 // connection, so that idle connections hold no slot.
 func CloseUnauthenticated(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if g, ok := r.Context().Value(pendingConnKey{}).(*pendingConn); ok && !g.admitted.Load() {
+		if pc, ok := r.Context().Value(pendingConnKey{}).(*pendingConn); ok && !pc.admitted.Load() {
 			w.Header().Set("Connection", "close")
 		}
 		next.ServeHTTP(w, r)
@@ -202,8 +202,8 @@ func CloseUnauthenticated(next http.Handler) http.Handler {
 
 // admitConn releases the connection's slot and re-enables keep-alive.
 func admitConn(w http.ResponseWriter, r *http.Request) {
-	if g, ok := r.Context().Value(pendingConnKey{}).(*pendingConn); ok {
-		g.admit()
+	if pc, ok := r.Context().Value(pendingConnKey{}).(*pendingConn); ok {
+		pc.admit()
 		w.Header().Del("Connection")
 	}
 }

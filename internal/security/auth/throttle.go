@@ -46,8 +46,8 @@ type Throttle struct {
 // throttleKey is a hash of user and address, so that long names cannot exhaust memory.
 type throttleKey uint64
 
-func (p *Throttle) key(user, address string) throttleKey {
-	return throttleKey(maphash.Comparable(p.seed, [2]string{user, address}))
+func (th *Throttle) key(user, address string) throttleKey {
+	return throttleKey(maphash.Comparable(th.seed, [2]string{user, address}))
 }
 
 // NewThrottle returns a Throttle. A nil clock means time.Now.
@@ -60,47 +60,47 @@ func NewThrottle(now func() time.Time) *Throttle {
 
 // Wait blocks until an attempt from addr (host:port) may proceed. The caller must call done once
 // with the outcome.
-func (p *Throttle) Wait(ctx context.Context, user, addr string) (done func(right bool), err error) {
+func (th *Throttle) Wait(ctx context.Context, user, addr string) (done func(right bool), err error) {
 	from := network(addr)
-	keys := []throttleKey{p.key(user, from), p.key("", from)}
+	keys := []throttleKey{th.key(user, from), th.key("", from)}
 	costs := [...]time.Duration{userPenalty, addressPenalty}
 	var charged [len(costs)]bool
 	var wait time.Duration
-	p.mu.Lock()
-	now := p.now()
-	if p.exempt[keys[0]].After(now) {
+	th.mu.Lock()
+	now := th.now()
+	if th.exempt[keys[0]].After(now) {
 		keys = keys[:1]
 	}
 	for i, k := range keys {
-		if until, owes := p.debt[k]; owes && until.After(now) {
+		if until, owes := th.debt[k]; owes && until.After(now) {
 			wait = max(wait, until.Sub(now)-throttleBurst)
 			charged[i] = true
 		}
 	}
 	if wait > maxThrottleWait {
-		p.mu.Unlock()
+		th.mu.Unlock()
 		return nil, ErrTooManyFailures
 	}
 	for i, k := range keys {
 		if charged[i] {
 			// Charge the penalty in advance, so that concurrent attempts wait progressively longer.
 			// done refunds it if the password is correct.
-			p.debt[k] = p.debt[k].Add(costs[i])
+			th.debt[k] = th.debt[k].Add(costs[i])
 		}
 	}
-	p.mu.Unlock()
+	th.mu.Unlock()
 	done = func(right bool) {
-		p.mu.Lock()
-		defer p.mu.Unlock()
+		th.mu.Lock()
+		defer th.mu.Unlock()
 		if right {
-			p.recordSuccess(keys[0])
+			th.recordSuccess(keys[0])
 		}
 		for i, k := range keys {
 			switch {
 			case right && charged[i]:
-				p.add(k, -costs[i])
+				th.add(k, -costs[i])
 			case !right && !charged[i]:
-				p.add(k, costs[i])
+				th.add(k, costs[i])
 			}
 		}
 	}
@@ -112,29 +112,29 @@ func (p *Throttle) Wait(ctx context.Context, user, addr string) (done func(right
 
 // add extends the wrong-password penalty of k by d, or shortens it if d is negative. The caller
 // holds mu.
-func (p *Throttle) add(k throttleKey, d time.Duration) {
-	now := p.now()
-	pruneExpired(p.debt, now)
-	from := p.debt[k]
+func (th *Throttle) add(k throttleKey, d time.Duration) {
+	now := th.now()
+	pruneExpired(th.debt, now)
+	from := th.debt[k]
 	if from.Before(now) {
 		from = now
 	}
 	if until := from.Add(d); until.After(now) {
-		p.debt[k] = until
+		th.debt[k] = until
 	} else {
-		delete(p.debt, k)
+		delete(th.debt, k)
 	}
 }
 
 // recordSuccess exempts a user who has logged in from the penalty of the client's address. If the
 // map of exemptions is full, it is cleared first. The caller holds mu.
-func (p *Throttle) recordSuccess(k throttleKey) {
-	now := p.now()
-	pruneExpired(p.exempt, now)
-	if len(p.exempt) >= maxThrottleKeys {
-		clear(p.exempt)
+func (th *Throttle) recordSuccess(k throttleKey) {
+	now := th.now()
+	pruneExpired(th.exempt, now)
+	if len(th.exempt) >= maxThrottleKeys {
+		clear(th.exempt)
 	}
-	p.exempt[k] = now.Add(exemptionTTL)
+	th.exempt[k] = now.Add(exemptionTTL)
 }
 
 // pruneExpired removes expired entries from a full map.

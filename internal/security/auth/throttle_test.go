@@ -14,10 +14,10 @@ import (
 )
 
 // attempt logs in once and returns how long it had to wait.
-func attempt(t *testing.T, p *Throttle, user, addr string, right bool) time.Duration {
+func attempt(t *testing.T, th *Throttle, user, addr string, right bool) time.Duration {
 	t.Helper()
 	start := time.Now()
-	done, err := p.Wait(t.Context(), user, addr)
+	done, err := th.Wait(t.Context(), user, addr)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -27,22 +27,22 @@ func attempt(t *testing.T, p *Throttle, user, addr string, right bool) time.Dura
 
 func TestThrottleSlowsGuessing(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
-		p := NewThrottle(nil)
+		th := NewThrottle(nil)
 		start := time.Now()
 		for range 1000 {
-			attempt(t, p, "admin", "10.0.0.1:5", false)
+			attempt(t, th, "admin", "10.0.0.1:5", false)
 		}
 		if took, want := time.Since(start), 900*userPenalty; took < want {
 			t.Errorf("1000 wrong passwords took %v, at least %v were expected", took, want)
 		}
-		if d := attempt(t, p, "admin", "10.0.0.1:7", true); d > time.Second {
+		if d := attempt(t, th, "admin", "10.0.0.1:7", true); d > time.Second {
 			t.Errorf("the correct password from the same address waited %v", d)
 		}
-		if d := attempt(t, p, "admin", "10.0.0.2:5", true); d != 0 {
+		if d := attempt(t, th, "admin", "10.0.0.2:5", true); d != 0 {
 			t.Errorf("the correct password from another address waited %v", d)
 		}
 		time.Sleep(time.Minute)
-		if d := attempt(t, p, "admin", "10.0.0.1:5", false); d != 0 {
+		if d := attempt(t, th, "admin", "10.0.0.1:5", false); d != 0 {
 			t.Errorf("after a minute there is still a wait of %v", d)
 		}
 	})
@@ -50,27 +50,27 @@ func TestThrottleSlowsGuessing(t *testing.T) {
 
 func TestThrottleSlowsSpraying(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
-		p := NewThrottle(nil)
+		th := NewThrottle(nil)
 		start := time.Now()
 		for i := range 10_000 {
-			attempt(t, p, fmt.Sprint("user", i), fmt.Sprintf("[2001:db8::%x]:5", i), false)
+			attempt(t, th, fmt.Sprint("user", i), fmt.Sprintf("[2001:db8::%x]:5", i), false)
 		}
 		if took, want := time.Since(start), 9000*addressPenalty; took < want {
 			t.Errorf("10000 names took %v, at least %v were expected", took, want)
 		}
-		if len(p.debt) > maxThrottleKeys {
-			t.Errorf("the throttle retains %d entries", len(p.debt))
+		if len(th.debt) > maxThrottleKeys {
+			t.Errorf("the throttle retains %d entries", len(th.debt))
 		}
 	})
 }
 
 func TestThrottleIgnoresCorrectPasswords(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
-		p := NewThrottle(nil)
-		attempt(t, p, "app", "10.0.0.1:5", false)
+		th := NewThrottle(nil)
+		attempt(t, th, "app", "10.0.0.1:5", false)
 		start := time.Now()
 		for range 10_000 {
-			attempt(t, p, "app", "10.0.0.1:5", true)
+			attempt(t, th, "app", "10.0.0.1:5", true)
 		}
 		if took := time.Since(start); took != 0 {
 			t.Errorf("right passwords waited for %v", took)
@@ -81,22 +81,22 @@ func TestThrottleIgnoresCorrectPasswords(t *testing.T) {
 // A returning user is not throttled by attackers that share the same proxy.
 func TestThrottleExemptsReturningUsers(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
-		p := NewThrottle(nil)
-		attempt(t, p, "grafana", "10.0.0.1:5", true)
+		th := NewThrottle(nil)
+		attempt(t, th, "grafana", "10.0.0.1:5", true)
 		for range 10 { // enough wrong guesses to push the delay past maxThrottleWait
 			for i := range 500 {
 				go func() {
-					if done, err := p.Wait(context.Background(), fmt.Sprint("user", i), "10.0.0.1:5"); err == nil {
+					if done, err := th.Wait(context.Background(), fmt.Sprint("user", i), "10.0.0.1:5"); err == nil {
 						done(false)
 					}
 				}()
 			}
 			synctest.Wait()
 		}
-		if _, err := p.Wait(t.Context(), "ann", "10.0.0.1:5"); !errors.Is(err, ErrTooManyFailures) {
+		if _, err := th.Wait(t.Context(), "ann", "10.0.0.1:5"); !errors.Is(err, ErrTooManyFailures) {
 			t.Errorf("a stranger: %v", err)
 		}
-		if d := attempt(t, p, "grafana", "10.0.0.1:9", true); d != 0 {
+		if d := attempt(t, th, "grafana", "10.0.0.1:9", true); d != 0 {
 			t.Errorf("a returning user waited %v", d)
 		}
 		time.Sleep(time.Minute) // let the waiting goroutines finish
@@ -106,14 +106,14 @@ func TestThrottleExemptsReturningUsers(t *testing.T) {
 // Concurrent attempts queue, and are rejected once the queue is too long.
 func TestThrottleQueues(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
-		p := NewThrottle(nil)
+		th := NewThrottle(nil)
 		for range 21 {
-			attempt(t, p, "admin", "10.0.0.1:5", false)
+			attempt(t, th, "admin", "10.0.0.1:5", false)
 		}
 		answers := make(chan error, 500)
 		for range cap(answers) {
 			go func() {
-				done, err := p.Wait(context.Background(), "admin", "10.0.0.1:5")
+				done, err := th.Wait(context.Background(), "admin", "10.0.0.1:5")
 				if err == nil {
 					done(false)
 				}
@@ -137,13 +137,13 @@ func TestThrottleQueues(t *testing.T) {
 // Unauthenticated clients cannot exhaust memory with long names.
 func TestThrottleStoresNoNames(t *testing.T) {
 	testutil.Bubble(t, func(t *testing.T) {
-		p := NewThrottle(nil)
+		th := NewThrottle(nil)
 		before := heap()
 		for i := range 100 {
-			attempt(t, p, fmt.Sprint(i)+strings.Repeat("x", 1<<20), "10.0.0.1:5", false)
+			attempt(t, th, fmt.Sprint(i)+strings.Repeat("x", 1<<20), "10.0.0.1:5", false)
 		}
-		if after := heap(); len(p.debt) < 50 || after > before+20<<20 {
-			t.Errorf("%d debts take %d MB", len(p.debt), (after-before)>>20)
+		if after := heap(); len(th.debt) < 50 || after > before+20<<20 {
+			t.Errorf("%d debts take %d MB", len(th.debt), (after-before)>>20)
 		}
 	})
 }

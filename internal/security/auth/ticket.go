@@ -14,7 +14,7 @@ type ticket struct {
 	Use       string     `json:"use"`
 	Method    Method     `json:"method"`
 	Principal *Principal `json:"principal"`
-	Maker     *Principal `json:"maker,omitempty"`
+	Creator   *Principal `json:"creator,omitempty"`
 	Chosen    bool       `json:"chosen,omitempty"`
 	// AccountID binds the ticket to the account of its owner, so that a later account of the same
 	// name does not inherit it. The signature cannot ensure that for an account without a password.
@@ -44,7 +44,7 @@ var b64 = base64.RawURLEncoding
 
 // issue encodes a login as a signed ticket for the given use.
 func (g *Gate) issue(l *Login, use string) (string, error) {
-	t := ticket{Use: use, Method: l.Method, Principal: l.Principal, Maker: l.creator, Chosen: l.customRoles, AccountID: l.owner().AccountID}
+	t := ticket{Use: use, Method: l.Method, Principal: l.Principal, Creator: l.creator, Chosen: l.customRoles, AccountID: l.owner().AccountID}
 	if !l.Until.IsZero() {
 		t.Until = l.Until.Unix()
 	}
@@ -64,7 +64,7 @@ func (g *Gate) issue(l *Login, use string) (string, error) {
 }
 
 func (t *ticket) login() *Login {
-	l := &Login{Principal: t.Principal, Method: t.Method, creator: t.Maker, customRoles: t.Chosen, forwarded: t.Use == useForwarded}
+	l := &Login{Principal: t.Principal, Method: t.Method, creator: t.Creator, customRoles: t.Chosen, forwarded: t.Use == useForwarded}
 	if t.Until != 0 {
 		l.Until = time.Unix(t.Until, 0)
 	}

@@ -35,7 +35,7 @@ func storedAt(i int, off int64) int64 { return headerBytes + off + int64(i)*reco
 
 // openAppendable indexes a file's records, ignoring a tail torn by a crash.
 func openAppendable(f vfs.File, aead cipher.AEAD, stored int64) (*appendableFile, error) {
-	g := &appendableFile{File: f, aead: aead, starts: []int64{0}, torn: true}
+	af := &appendableFile{File: f, aead: aead, starts: []int64{0}, torn: true}
 	in := bufio.NewReaderSize(io.NewSectionReader(f, headerBytes, stored-headerBytes), int(min(stored, 64<<10)))
 	for off := int64(0); ; {
 		head, err := in.Peek(lengthBytes)
@@ -53,26 +53,26 @@ func openAppendable(f vfs.File, aead cipher.AEAD, stored int64) (*appendableFile
 			break
 		}
 		off += int64(n)
-		g.starts = append(g.starts, off)
+		af.starts = append(af.starts, off)
 	}
-	for last := len(g.starts) - 2; last >= 0; last-- {
-		if _, err := g.ReadAt(make([]byte, 1), g.starts[last]); !errors.Is(err, segment.ErrCorrupt) {
-			return g, err
+	for last := len(af.starts) - 2; last >= 0; last-- {
+		if _, err := af.ReadAt(make([]byte, 1), af.starts[last]); !errors.Is(err, segment.ErrCorrupt) {
+			return af, err
 		}
-		g.starts = g.starts[:last+1]
+		af.starts = af.starts[:last+1]
 	}
-	return g, nil
+	return af, nil
 }
 
-func (g *appendableFile) records() []int64 {
-	g.mu.RLock()
-	defer g.mu.RUnlock()
-	return g.starts
+func (af *appendableFile) records() []int64 {
+	af.mu.RLock()
+	defer af.mu.RUnlock()
+	return af.starts
 }
 
 // Size implements vfs.File.
-func (g *appendableFile) Size() (int64, error) {
-	starts := g.records()
+func (af *appendableFile) Size() (int64, error) {
+	starts := af.records()
 	return starts[len(starts)-1], nil
 }
 
@@ -86,21 +86,21 @@ func recordOf(starts []int64, off int64) int {
 }
 
 // ReadAt implements vfs.File.
-func (g *appendableFile) ReadAt(p []byte, off int64) (int, error) {
+func (af *appendableFile) ReadAt(p []byte, off int64) (int, error) {
 	s := scratches.Get().(*scratch)
 	defer scratches.Put(s)
-	starts := g.records()
+	starts := af.records()
 	return readBatches(p, off, starts[len(starts)-1], func(part []byte, off int64) (n int, err error) {
 		first := recordOf(starts, off)
 		end := min(recordOf(starts, off+int64(len(part))-1)+1, first+batchChunks)
 		at := storedAt(first, starts[first])
 		raw := s.buffer(storedAt(end, starts[end]) - at)
-		if err := readFull(g.File, raw, at); err != nil {
+		if err := readFull(af.File, raw, at); err != nil {
 			return 0, err
 		}
 		for i := first; i < end; i++ {
 			length := starts[i+1] - starts[i] + recordOverhead
-			plain, err := g.aead.Open(s.plain[:0], nil, raw[lengthBytes:length], s.nonce.of(starts[i]))
+			plain, err := af.aead.Open(s.plain[:0], nil, raw[lengthBytes:length], s.nonce.of(starts[i]))
 			if err != nil {
 				return n, corruptf("encrypted data at offset %d failed authentication", starts[i])
 			}
@@ -112,62 +112,62 @@ func (g *appendableFile) ReadAt(p []byte, off int64) (int, error) {
 }
 
 // Write implements vfs.File.
-func (g *appendableFile) Write(p []byte) (n int, err error) {
+func (af *appendableFile) Write(p []byte) (n int, err error) {
 	s := scratches.Get().(*scratch)
 	defer scratches.Put(s)
-	if err := g.truncateTornTail(); err != nil {
+	if err := af.truncateTornTail(); err != nil {
 		return 0, err
 	}
 	for batch := range slices.Chunk(p, batchChunks*chunkBytes) {
 		// Appending to starts without the lock is safe. Concurrent readers hold the shorter slice,
 		// so they never access the appended elements.
-		starts := g.records()
+		starts := af.records()
 		out := s.buffer(batchChunks * (chunkBytes + recordOverhead))[:0]
 		for record := range slices.Chunk(batch, chunkBytes) {
 			off := starts[len(starts)-1]
-			out = g.aead.Seal(binary.LittleEndian.AppendUint32(out, uint32(len(record))), nil, record, s.nonce.of(off))
+			out = af.aead.Seal(binary.LittleEndian.AppendUint32(out, uint32(len(record))), nil, record, s.nonce.of(off))
 			starts = append(starts, off+int64(len(record)))
 		}
-		if _, err := g.File.Write(out); err != nil {
-			g.torn = true
+		if _, err := af.File.Write(out); err != nil {
+			af.torn = true
 			return n, err
 		}
-		g.set(starts)
+		af.set(starts)
 		n += len(batch)
 	}
 	return n, nil
 }
 
-func (g *appendableFile) set(starts []int64) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.starts = starts
+func (af *appendableFile) set(starts []int64) {
+	af.mu.Lock()
+	defer af.mu.Unlock()
+	af.starts = starts
 }
 
 // truncateTornTail removes any bytes after the last record.
-func (g *appendableFile) truncateTornTail() error {
-	if !g.torn {
+func (af *appendableFile) truncateTornTail() error {
+	if !af.torn {
 		return nil
 	}
-	starts := g.records()
-	err := g.File.Truncate(storedAt(len(starts)-1, starts[len(starts)-1]))
-	g.torn = err != nil
+	starts := af.records()
+	err := af.File.Truncate(storedAt(len(starts)-1, starts[len(starts)-1]))
+	af.torn = err != nil
 	return err
 }
 
 // Truncate implements vfs.File. If it splits a record, a crash may lose that whole record.
-func (g *appendableFile) Truncate(size int64) error {
-	starts := g.records()
+func (af *appendableFile) Truncate(size int64) error {
+	starts := af.records()
 	if size < 0 {
 		return errors.New("negative size")
 	}
 	i := recordOf(starts, size)
 	rest := make([]byte, size-starts[i])
-	if _, err := g.ReadAt(rest, starts[i]); err != nil && !errors.Is(err, io.EOF) {
+	if _, err := af.ReadAt(rest, starts[i]); err != nil && !errors.Is(err, io.EOF) {
 		return err
 	}
-	g.set(slices.Clone(starts[:i+1]))
-	g.torn = true
-	_, err := g.Write(rest)
+	af.set(slices.Clone(starts[:i+1]))
+	af.torn = true
+	_, err := af.Write(rest)
 	return err
 }

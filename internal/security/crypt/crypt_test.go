@@ -291,7 +291,7 @@ func TestStore(t *testing.T) {
 	if bytes.Contains(must(get(inner, "text")), []byte(marker)) || must(a.Head(ctx, "text")).EncryptedBy != "file:a" {
 		t.Error("an object put without a key is not encrypted with the cluster key")
 	}
-	if err := inner.Put(ctx, "clear", bytes.NewReader(nil), 0, objstore.EncryptedBy("file:a")); !errors.Is(err, objstore.ErrRefused) {
+	if err := inner.Put(ctx, "clear", bytes.NewReader(nil), 0, objstore.EncryptedBy("file:a")); !errors.Is(err, objstore.ErrRejected) {
 		t.Errorf("a store that does not encrypt is given a key: %v", err)
 	}
 	check(inner.Put(ctx, "clear", bytes.NewReader(text(5000)), 5000))
@@ -305,11 +305,11 @@ func TestStore(t *testing.T) {
 // A broken connection is not reported as corruption, which would trigger a rewrite.
 func TestBrokenStream(t *testing.T) {
 	ring, _ := keysIn(t)
-	box, stored := must(NewLogCipher(t.Context(), ring)), &bytes.Buffer{}
-	w := must(box.Writer(stored))
+	cipher, stored := must(NewLogCipher(t.Context(), ring)), &bytes.Buffer{}
+	w := must(cipher.Writer(stored))
 	must(w.Write(text(3 * chunkBytes)))
 	check(w.Close())
-	r, size, err := box.Reader(io.NopCloser(io.MultiReader(io.LimitReader(stored, 2*chunkBytes), iotest.ErrReader(io.ErrUnexpectedEOF))), int64(stored.Len()))
+	r, size, err := cipher.Reader(io.NopCloser(io.MultiReader(io.LimitReader(stored, 2*chunkBytes), iotest.ErrReader(io.ErrUnexpectedEOF))), int64(stored.Len()))
 	check(err)
 	if _, err := io.ReadAll(r); size != 3*chunkBytes || !errors.Is(err, io.ErrUnexpectedEOF) {
 		t.Errorf("%d bytes, %v", size, err)
@@ -318,16 +318,16 @@ func TestBrokenStream(t *testing.T) {
 
 func TestLogCipher(t *testing.T) {
 	ring, dir := keysIn(t)
-	box := must(NewLogCipher(t.Context(), ring))
-	first := must(box.Encrypt(text(40), []byte("1")))
+	cipher := must(NewLogCipher(t.Context(), ring))
+	first := must(cipher.Encrypt(text(40), []byte("1")))
 	check(os.Remove(filepath.Join(dir, "a")))
 	ring.Check(t.Context(), "file:a")
-	box.left = 0
-	second := must(box.Encrypt(text(40), []byte("2"))) // works without the master key, because the data key stays cached
-	if !bytes.Equal(must(box.Decrypt(first, []byte("1"))), text(40)) || !bytes.Equal(must(box.Decrypt(second, []byte("2"))), text(40)) || bytes.Contains(first, []byte(marker)) {
+	cipher.left = 0
+	second := must(cipher.Encrypt(text(40), []byte("2"))) // works without the master key, because the data key stays cached
+	if !bytes.Equal(must(cipher.Decrypt(first, []byte("1"))), text(40)) || !bytes.Equal(must(cipher.Decrypt(second, []byte("2"))), text(40)) || bytes.Contains(first, []byte(marker)) {
 		t.Error("messages do not round-trip, or are not encrypted")
 	}
-	_, moved := box.Decrypt(first, []byte("2"))
+	_, moved := cipher.Decrypt(first, []byte("2"))
 	_, keyless := (*LogCipher)(nil).Decrypt(first, []byte("1"))
 	if !errors.Is(moved, segment.ErrCorrupt) || !errors.Is(keyless, vfs.ErrLocked) {
 		t.Errorf("in another place: %v; without a key: %v", moved, keyless)
@@ -352,18 +352,18 @@ var rewrite = flag.Bool("rewrite", false, "write the files of testdata anew")
 
 func FuzzRead(f *testing.F) {
 	ring, _ := keysIn(f)
-	box, mem := must(NewLogCipher(context.Background(), ring)), vfs.NewMem()
+	cipher, mem := must(NewLogCipher(context.Background(), ring)), vfs.NewMem()
 	for _, form := range []Form{WriteOnce, Appendable} {
 		check(vfs.WriteFile(FS(ring, mem, always(form, "")), "f", text(40)))
 		f.Add(must(vfs.ReadFile(mem, "f")))
 	}
-	f.Add(must(box.Encrypt(text(40), nil)))
+	f.Add(must(cipher.Encrypt(text(40), nil)))
 	f.Fuzz(func(t *testing.T, stored []byte) {
 		mem := vfs.NewMem()
 		check(vfs.WriteFile(mem, "f", stored))
 		fsys := FS(ring, mem, always(WriteOnce, ""))
 		file, _ := vfs.ReadFile(fsys, "f")
-		msg, _ := box.Decrypt(stored, nil)
+		msg, _ := cipher.Decrypt(stored, nil)
 		if Encrypted(stored) && (!bytes.HasPrefix(text(40), file) || !bytes.HasPrefix(text(40), msg)) {
 			t.Errorf("decrypted bytes that were never written: %q, %q", file, msg)
 		}

@@ -42,12 +42,12 @@ func Temporary(ring *keyring.Ring, inner vfs.FS, form Form) vfs.FS {
 type ephemeralKey []byte
 
 // Current implements keys.
-func (p ephemeralKey) Current(context.Context, string) (*keyring.DataKey, error) {
-	return &keyring.DataKey{Secret: p}, nil
+func (k ephemeralKey) Current(context.Context, string) (*keyring.DataKey, error) {
+	return &keyring.DataKey{Secret: k}, nil
 }
 
 // Open implements keys.
-func (p ephemeralKey) Open(context.Context, string, []byte) ([]byte, error) { return p, nil }
+func (k ephemeralKey) Open(context.Context, string, []byte) ([]byte, error) { return k, nil }
 
 // fileSystem is a vfs.FS that encrypts files. The methods of vfs.FS take no context, so it fetches
 // keys with a background context and relies on the key ring's timeout.

@@ -72,11 +72,11 @@ func (k *pinnedKeys) Open(ctx context.Context, name string, wrapped []byte) ([]b
 
 // Encrypt encrypts a message. place is the AEAD associated data: it is authenticated but not
 // stored, and Decrypt fails unless it is given the same bytes.
-func (b *LogCipher) Encrypt(plain, place []byte) ([]byte, error) {
-	if b == nil {
+func (c *LogCipher) Encrypt(plain, place []byte) ([]byte, error) {
+	if c == nil {
 		return plain, nil
 	}
-	h, aead, err := b.next()
+	h, aead, err := c.next()
 	if err != nil {
 		return nil, err
 	}
@@ -84,32 +84,32 @@ func (b *LogCipher) Encrypt(plain, place []byte) ([]byte, error) {
 	return aead.Seal(out, nil, plain, place), nil
 }
 
-func (b *LogCipher) next() (_ header, _ cipher.AEAD, err error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.left == 0 {
-		if b.head, b.aead, err = newHeader(context.Background(), b.keys, "", message); err != nil {
+func (c *LogCipher) next() (_ header, _ cipher.AEAD, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.left == 0 {
+		if c.head, c.aead, err = newHeader(context.Background(), c.keys, "", message); err != nil {
 			return header{}, nil, err
 		}
-		b.left = maxMessages
+		c.left = maxMessages
 	}
-	b.left--
-	return b.head, b.aead, nil
+	c.left--
+	return c.head, c.aead, nil
 }
 
 // Decrypt decrypts a message. Plaintext is returned unchanged.
-func (b *LogCipher) Decrypt(msg, place []byte) ([]byte, error) {
+func (c *LogCipher) Decrypt(msg, place []byte) ([]byte, error) {
 	switch {
 	case !Encrypted(msg):
 		return msg, nil
-	case b == nil:
+	case c == nil:
 		return nil, errNoKey
 	}
 	h, err := parseHeader(msg)
 	if err != nil {
 		return nil, err
 	}
-	aead, err := b.cipherOf(h)
+	aead, err := c.cipherOf(h)
 	if err != nil {
 		return nil, err
 	}
@@ -120,32 +120,32 @@ func (b *LogCipher) Decrypt(msg, place []byte) ([]byte, error) {
 	return plain, nil
 }
 
-func (b *LogCipher) cipherOf(h header) (cipher.AEAD, error) {
+func (c *LogCipher) cipherOf(h header) (cipher.AEAD, error) {
 	if h.form != message {
 		return nil, corruptf("invalid encrypted message header")
 	}
-	b.mu.Lock()
-	aead := b.ciphers[string(h.raw)]
-	b.mu.Unlock()
+	c.mu.Lock()
+	aead := c.ciphers[string(h.raw)]
+	c.mu.Unlock()
 	if aead != nil {
 		return aead, nil
 	}
-	aead, err := h.open(context.Background(), b.keys)
+	aead, err := h.open(context.Background(), c.keys)
 	if err != nil {
 		return nil, err
 	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.ciphers[string(h.raw)] = aead
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.ciphers[string(h.raw)] = aead
 	return aead, nil
 }
 
 // Writer returns an encrypting writer. Closing it finishes the stream but leaves w open.
-func (b *LogCipher) Writer(w io.Writer) (io.WriteCloser, error) {
-	if b == nil {
+func (c *LogCipher) Writer(w io.Writer) (io.WriteCloser, error) {
+	if c == nil {
 		return unclosed{w}, nil
 	}
-	h, aead, err := newHeader(context.Background(), b.keys, "", WriteOnce)
+	h, aead, err := newHeader(context.Background(), c.keys, "", WriteOnce)
 	if err == nil {
 		_, err = w.Write(h.padded())
 	}
@@ -159,16 +159,16 @@ func (unclosed) Close() error { return nil }
 
 // Reader returns a decrypting reader and the plaintext size. Plaintext passes through. Closing the
 // reader closes r.
-func (b *LogCipher) Reader(r io.ReadCloser, stored int64) (io.ReadCloser, int64, error) {
+func (c *LogCipher) Reader(r io.ReadCloser, stored int64) (io.ReadCloser, int64, error) {
 	var from keys
-	if b != nil {
-		from = b.keys
+	if c != nil {
+		from = c.keys
 	}
 	plain, form, err := decrypting(context.Background(), from, r, func(head []byte) (header, error) {
 		switch {
 		case !Encrypted(head):
 			return header{}, nil
-		case b == nil:
+		case c == nil:
 			return header{}, errNoKey
 		}
 		return parseWriteOnce(head)

@@ -53,7 +53,7 @@ func (s *store) wrapError(key string, err error) error {
 	var e *keyring.Error
 	switch locked := errors.As(err, &e); {
 	case locked && e.State.Locks():
-		return fmt.Errorf("%w %s: %w", objstore.ErrRefused, s.URI(key), err)
+		return fmt.Errorf("%w %s: %w", objstore.ErrRejected, s.URI(key), err)
 	case locked, errors.Is(err, segment.ErrCorrupt):
 		return fmt.Errorf("%s: %w", s.URI(key), err)
 	}
@@ -172,7 +172,7 @@ func (s *store) GetRange(ctx context.Context, key string, off int64, p []byte) e
 	s.mu.Unlock()
 	if known {
 		err := s.readRange(ctx, key, o, off, p)
-		if !errors.Is(err, segment.ErrCorrupt) && !errors.Is(err, objstore.ErrRange) && !errors.Is(err, objstore.ErrRefused) {
+		if !errors.Is(err, segment.ErrCorrupt) && !errors.Is(err, objstore.ErrRange) && !errors.Is(err, objstore.ErrRejected) {
 			return err
 		}
 		// The cached header may be stale: another process may have rewritten the object with a new
@@ -202,13 +202,13 @@ func (s *store) readRange(ctx context.Context, key string, o object, off int64, 
 	}
 	buf := scratches.Get().(*scratch)
 	defer scratches.Put(buf)
-	w := chunkCipher{aead, o.size}
-	at, length := w.span(off, int64(len(p)))
+	c := chunkCipher{aead, o.size}
+	at, length := c.span(off, int64(len(p)))
 	stored := buf.buffer(length)
 	if err := s.Store.GetRange(ctx, key, at, stored); err != nil {
 		return err
 	}
-	return s.wrapError(key, w.decrypt(p, off, stored, buf))
+	return s.wrapError(key, c.decrypt(p, off, stored, buf))
 }
 
 func (s *store) cacheHeader(key string, o object) {

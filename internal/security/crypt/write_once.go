@@ -28,16 +28,16 @@ type chunkCipher struct {
 
 // span returns the stored range for n plaintext bytes at off. A read to the end includes the last
 // chunk, even if empty, to authenticate the length.
-func (w chunkCipher) span(off, n int64) (at, length int64) {
+func (c chunkCipher) span(off, n int64) (at, length int64) {
 	at = headerBytes + off/chunkBytes*storedChunk
-	if off+n == w.size {
-		return at, StoredBytes(w.size) - at
+	if off+n == c.size {
+		return at, StoredBytes(c.size) - at
 	}
-	return at, min(headerBytes+(off+n+chunkBytes-1)/chunkBytes*storedChunk, StoredBytes(w.size)) - at
+	return at, min(headerBytes+(off+n+chunkBytes-1)/chunkBytes*storedChunk, StoredBytes(c.size)) - at
 }
 
 // decrypt fills p with the plaintext at off. stored must be the range that span returned.
-func (w chunkCipher) decrypt(p []byte, off int64, stored []byte, s *scratch) error {
+func (c chunkCipher) decrypt(p []byte, off int64, stored []byte, s *scratch) error {
 	for i, skip := off/chunkBytes, int(off%chunkBytes); len(stored) > 0; i, skip = i+1, 0 {
 		chunk := stored[:min(len(stored), storedChunk)]
 		direct := skip == 0 && len(chunk)-tagBytes <= len(p)
@@ -45,7 +45,7 @@ func (w chunkCipher) decrypt(p []byte, off int64, stored []byte, s *scratch) err
 		if direct {
 			to = p[:0]
 		}
-		plain, err := w.aead.Open(to, s.nonce.of(i), chunk, nil)
+		plain, err := c.aead.Open(to, s.nonce.of(i), chunk, nil)
 		if err != nil {
 			return corruptf("encrypted data at offset %d failed authentication", i*chunkBytes)
 		}
@@ -59,17 +59,17 @@ func (w chunkCipher) decrypt(p []byte, off int64, stored []byte, s *scratch) err
 }
 
 // readAt implements io.ReaderAt over the ciphertext in stored.
-func (w chunkCipher) readAt(stored io.ReaderAt, p []byte, off int64) (int, error) {
+func (c chunkCipher) readAt(stored io.ReaderAt, p []byte, off int64) (int, error) {
 	s := scratches.Get().(*scratch)
 	defer scratches.Put(s)
-	return readBatches(p, off, w.size, func(part []byte, off int64) (int, error) {
+	return readBatches(p, off, c.size, func(part []byte, off int64) (int, error) {
 		part = part[:min(int64(len(part)), batchChunks*chunkBytes-off%chunkBytes)]
-		at, length := w.span(off, int64(len(part)))
+		at, length := c.span(off, int64(len(part)))
 		raw := s.buffer(length)
 		if err := readFull(stored, raw, at); err != nil {
 			return 0, err
 		}
-		if err := w.decrypt(part, off, raw, s); err != nil {
+		if err := c.decrypt(part, off, raw, s); err != nil {
 			return 0, err
 		}
 		return len(part), nil

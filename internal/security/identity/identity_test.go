@@ -208,44 +208,44 @@ func TestLDAP(t *testing.T) {
 	open := func(change func(*LDAPConfig)) *LDAP {
 		c := cfg
 		change(&c)
-		d, err := NewLDAP(c, quiet)
+		l, err := NewLDAP(c, quiet)
 		if err != nil {
 			t.Fatal(err)
 		}
-		return d
+		return l
 	}
-	f := func(d *LDAP, user, password, want string) {
+	f := func(l *LDAP, user, password, want string) {
 		t.Helper()
-		if got := outcome(d.Bind(t.Context(), user, password)); !strings.Contains(got, want) {
+		if got := outcome(l.Bind(t.Context(), user, password)); !strings.Contains(got, want) {
 			t.Errorf("%s: got %q, want %q", user, got, want)
 		}
 	}
-	d, wrong := open(func(*LDAPConfig) {}), auth.ErrBadLogin.Error()
-	f(d, "ann", "pw", "ldap:ann [analyst] map[tenant:acme] true")
-	f(d, "ANN", "pw", "ldap:ann ")
-	f(d, "ann", "other", wrong)
-	f(d, "ann", "", wrong)
-	f(d, "ann", "\x00", wrong)
-	f(d, "nobody", "pw", wrong)
-	f(d, "gone", "pw", wrong)
-	f(d, "twin", "pw", wrong)
-	f(d, "ann)(uid=*", "pw", wrong)
-	f(d, "bob", "pw", "none of the groups of ldap:bob")
+	l, wrong := open(func(*LDAPConfig) {}), auth.ErrBadLogin.Error()
+	f(l, "ann", "pw", "ldap:ann [analyst] map[tenant:acme] true")
+	f(l, "ANN", "pw", "ldap:ann ")
+	f(l, "ann", "other", wrong)
+	f(l, "ann", "", wrong)
+	f(l, "ann", "\x00", wrong)
+	f(l, "nobody", "pw", wrong)
+	f(l, "gone", "pw", wrong)
+	f(l, "twin", "pw", wrong)
+	f(l, "ann)(uid=*", "pw", wrong)
+	f(l, "bob", "pw", "none of the groups of ldap:bob")
 	f(open(func(c *LDAPConfig) { c.GroupBase = "" }), "ann", "pw", "[analyst]")
 	f(open(func(c *LDAPConfig) { c.Roles = map[string][]string{"*": {"all"}} }), "bob", "pw", "[all]")
 	f(open(func(c *LDAPConfig) { c.CA = "" }), "ann", "pw", "is unavailable")
 	f(open(func(c *LDAPConfig) { c.BindPasswordFile = write(t, "old") }), "ann", "pw", "is unavailable")
 
 	was := &auth.Principal{User: "ldap:ann"}
-	if got := outcome(d.Lookup(t.Context(), was)); !strings.Contains(got, "[analyst]") {
+	if got := outcome(l.Lookup(t.Context(), was)); !strings.Contains(got, "[analyst]") {
 		t.Error(got)
 	}
 	dir.Set(sales, nil)
-	if _, err := d.Lookup(t.Context(), was); !auth.IsRejection(err) || errors.Is(err, auth.ErrProviderUnavailable) {
+	if _, err := l.Lookup(t.Context(), was); !auth.IsRejection(err) || errors.Is(err, auth.ErrProviderUnavailable) {
 		t.Errorf("out of the group: %v", err)
 	}
 	dir.Unavailable.Store(true)
-	f(d, "ann", "pw", "is unavailable")
+	f(l, "ann", "pw", "is unavailable")
 }
 
 func write(t testing.TB, text string) string {

@@ -67,65 +67,65 @@ func NewLDAP(cfg LDAPConfig, log *slog.Logger) (*LDAP, error) {
 		return nil, fmt.Errorf("url: %q is neither ldaps://host nor ldap://host", cfg.URL)
 	}
 	cfg.UserAttribute, cfg.GroupFilter = cmp.Or(cfg.UserAttribute, "uid"), cmp.Or(cfg.GroupFilter, "(member={dn})")
-	d := &LDAP{cfg: cfg, startTLS: u.Scheme == "ldap", groups: map[string]*ldap.DN{}, slots: make(chan struct{}, maxConnections), log: log,
+	l := &LDAP{cfg: cfg, startTLS: u.Scheme == "ldap", groups: map[string]*ldap.DN{}, slots: make(chan struct{}, maxConnections), log: log,
 		addr: net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), map[string]string{"ldap": ldap.DefaultLdapPort, "ldaps": ldap.DefaultLdapsPort}[u.Scheme]))}
-	if d.tls, err = certs.Client(cfg.CA, "", ""); err != nil {
+	if l.tls, err = certs.Client(cfg.CA, "", ""); err != nil {
 		return nil, fmt.Errorf("ca: %w", err)
 	}
-	d.tls.ServerName = u.Hostname()
-	if d.password, err = readSecret(cfg.BindPasswordFile); err != nil {
+	l.tls.ServerName = u.Hostname()
+	if l.password, err = readSecret(cfg.BindPasswordFile); err != nil {
 		return nil, fmt.Errorf("bindPasswordFile: %w", err)
 	}
-	return d, d.check()
+	return l, l.check()
 }
 
-func (d *LDAP) check() (err error) {
+func (l *LDAP) check() (err error) {
 	switch {
-	case d.cfg.UserBase == "":
+	case l.cfg.UserBase == "":
 		return errors.New("the userBase setting is required")
-	case (d.cfg.BindDN == "") != (d.password == ""):
+	case (l.cfg.BindDN == "") != (l.password == ""):
 		return errors.New("bindDn and bindPasswordFile must be set together")
 	}
-	if _, err := ldap.CompileFilter(d.userFilter("x")); err != nil {
+	if _, err := ldap.CompileFilter(l.userFilter("x")); err != nil {
 		return fmt.Errorf("userAttribute, userFilter: %w", err)
 	}
-	if _, err := ldap.CompileFilter(d.groupFilter("x", "x")); err != nil {
+	if _, err := ldap.CompileFilter(l.groupFilter("x", "x")); err != nil {
 		return fmt.Errorf("groupFilter: %w", err)
 	}
-	if d.groupFilter("x", "x") == d.cfg.GroupFilter {
+	if l.groupFilter("x", "x") == l.cfg.GroupFilter {
 		return errors.New("groupFilter must contain {dn} or {user}; otherwise all users would have the same groups")
 	}
-	for group := range d.cfg.Roles {
-		if d.groups[group], err = ldap.ParseDN(group); err != nil && group != "*" {
+	for group := range l.cfg.Roles {
+		if l.groups[group], err = ldap.ParseDN(group); err != nil && group != "*" {
 			return fmt.Errorf("roles: %q is not the DN of a group, such as cn=analysts,ou=groups,dc=example,dc=org", group)
 		}
 	}
-	return d.cfg.check()
+	return l.cfg.check()
 }
 
-func (d *LDAP) userFilter(user string) string {
-	return "(&(" + d.cfg.UserAttribute + "=" + ldap.EscapeFilter(user) + ")" + d.cfg.UserFilter + ")"
+func (l *LDAP) userFilter(user string) string {
+	return "(&(" + l.cfg.UserAttribute + "=" + ldap.EscapeFilter(user) + ")" + l.cfg.UserFilter + ")"
 }
 
-func (d *LDAP) groupFilter(dn, user string) string {
-	return strings.NewReplacer("{dn}", ldap.EscapeFilter(dn), "{user}", ldap.EscapeFilter(user)).Replace(d.cfg.GroupFilter)
+func (l *LDAP) groupFilter(dn, user string) string {
+	return strings.NewReplacer("{dn}", ldap.EscapeFilter(dn), "{user}", ldap.EscapeFilter(user)).Replace(l.cfg.GroupFilter)
 }
 
 // dummyRDN is bound for unknown users, so that timing does not reveal which users exist.
 const dummyRDN = "cn=no such user of Alluvium,"
 
 // Bind implements auth.Directory.
-func (d *LDAP) Bind(ctx context.Context, user, password string) (p *auth.Principal, err error) {
+func (l *LDAP) Bind(ctx context.Context, user, password string) (p *auth.Principal, err error) {
 	// Reject passwords that could succeed without being right: LDAP treats an empty password as an
 	// anonymous bind, and servers written in C may truncate a password at a NUL byte.
 	if password == "" || strings.ContainsRune(password, 0) || !validName(user) {
 		return nil, auth.ErrBadLogin
 	}
-	err = d.withConn(ctx, func(c *ldap.Conn) error {
-		e, err := d.findUser(c, user)
+	err = l.withConn(ctx, func(c *ldap.Conn) error {
+		e, err := l.findUser(c, user)
 		if errors.Is(err, auth.ErrBadLogin) {
 			// Bind anyway, so that an unknown user takes as long as a wrong password.
-			c.Bind(dummyRDN+d.cfg.UserBase, password)
+			c.Bind(dummyRDN+l.cfg.UserBase, password)
 		}
 		if err != nil {
 			return err
@@ -135,10 +135,10 @@ func (d *LDAP) Bind(ctx context.Context, user, password string) (p *auth.Princip
 		} else if err != nil {
 			return err
 		}
-		if err := d.bindSelf(c); err != nil {
+		if err := l.bindSelf(c); err != nil {
 			return err
 		}
-		p, err = d.principal(c, e)
+		p, err = l.principal(c, e)
 		return err
 	})
 	return p, err
@@ -151,11 +151,11 @@ func rejectsLogin(err error) bool {
 }
 
 // Lookup implements auth.Directory.
-func (d *LDAP) Lookup(ctx context.Context, was *auth.Principal) (p *auth.Principal, err error) {
-	err = d.withConn(ctx, func(c *ldap.Conn) error {
-		e, err := d.findUser(c, strings.TrimPrefix(was.User, ldapPrefix))
+func (l *LDAP) Lookup(ctx context.Context, was *auth.Principal) (p *auth.Principal, err error) {
+	err = l.withConn(ctx, func(c *ldap.Conn) error {
+		e, err := l.findUser(c, strings.TrimPrefix(was.User, ldapPrefix))
 		if err == nil {
-			p, err = d.principal(c, e)
+			p, err = l.principal(c, e)
 		}
 		return err
 	})
@@ -164,46 +164,46 @@ func (d *LDAP) Lookup(ctx context.Context, was *auth.Principal) (p *auth.Princip
 
 // withConn calls f with a connection bound as the service account. Errors other than login
 // rejections mean that LDAP is unavailable.
-func (d *LDAP) withConn(ctx context.Context, f func(*ldap.Conn) error) error {
+func (l *LDAP) withConn(ctx context.Context, f func(*ldap.Conn) error) error {
 	limited, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	err := d.connect(limited, f)
+	err := l.connect(limited, f)
 	switch {
 	case err == nil || auth.IsRejection(err):
 		return err
 	case ctx.Err() != nil:
 		return ctx.Err()
 	}
-	return unavailable(d.log, "LDAP", err)
+	return unavailable(l.log, "LDAP", err)
 }
 
-func (d *LDAP) connect(ctx context.Context, f func(*ldap.Conn) error) error {
+func (l *LDAP) connect(ctx context.Context, f func(*ldap.Conn) error) error {
 	select {
-	case d.slots <- struct{}{}:
-		defer func() { <-d.slots }()
+	case l.slots <- struct{}{}:
+		defer func() { <-l.slots }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	raw, err := new(net.Dialer).DialContext(ctx, "tcp", d.addr)
+	raw, err := new(net.Dialer).DialContext(ctx, "tcp", l.addr)
 	if err != nil {
 		return err
 	}
 	defer context.AfterFunc(ctx, func() { raw.Close() })()
 	stream := raw
-	if !d.startTLS {
-		stream = tls.Client(raw, d.tls)
+	if !l.startTLS {
+		stream = tls.Client(raw, l.tls)
 	}
-	c := ldap.NewConn(stream, !d.startTLS)
+	c := ldap.NewConn(stream, !l.startTLS)
 	c.SetTimeout(requestTimeout)
 	c.Start()
 	defer c.Close()
-	if d.startTLS {
-		if err := c.StartTLS(d.tls); err != nil {
+	if l.startTLS {
+		if err := c.StartTLS(l.tls); err != nil {
 			return fmt.Errorf("StartTLS: %w", err)
 		}
 	}
-	if d.cfg.BindDN != "" {
-		if err := d.bindSelf(c); err != nil {
+	if l.cfg.BindDN != "" {
+		if err := l.bindSelf(c); err != nil {
 			return err
 		}
 	}
@@ -211,8 +211,8 @@ func (d *LDAP) connect(ctx context.Context, f func(*ldap.Conn) error) error {
 }
 
 // bindSelf binds as the service account, so that Bind and Lookup see the same groups.
-func (d *LDAP) bindSelf(c *ldap.Conn) error {
-	if _, err := c.SimpleBind(&ldap.SimpleBindRequest{Username: d.cfg.BindDN, Password: d.password, AllowEmptyPassword: true}); err != nil {
+func (l *LDAP) bindSelf(c *ldap.Conn) error {
+	if _, err := c.SimpleBind(&ldap.SimpleBindRequest{Username: l.cfg.BindDN, Password: l.password, AllowEmptyPassword: true}); err != nil {
 		return fmt.Errorf("could not bind to the LDAP server as the service account (bindDn): %w", err)
 	}
 	return nil
@@ -227,9 +227,9 @@ func search(c *ldap.Conn, base, filter string, attributes ...string) ([]*ldap.En
 }
 
 // findUser returns a user's entry and rejects ambiguous names.
-func (d *LDAP) findUser(c *ldap.Conn, user string) (*ldap.Entry, error) {
-	wanted := slices.AppendSeq([]string{d.cfg.UserAttribute, "memberOf"}, maps.Values(d.cfg.Attributes))
-	found, err := search(c, d.cfg.UserBase, d.userFilter(user), wanted...)
+func (l *LDAP) findUser(c *ldap.Conn, user string) (*ldap.Entry, error) {
+	wanted := slices.AppendSeq([]string{l.cfg.UserAttribute, "memberOf"}, maps.Values(l.cfg.Attributes))
+	found, err := search(c, l.cfg.UserBase, l.userFilter(user), wanted...)
 	switch {
 	case err != nil:
 		return nil, err
@@ -244,10 +244,10 @@ const noAttributes = "1.1"
 
 // principal builds the principal for an LDAP entry. It uses the name stored in the entry, not the
 // one that the client sent, because LDAP also matches "Ann " to "ann".
-func (d *LDAP) principal(c *ldap.Conn, e *ldap.Entry) (*auth.Principal, error) {
-	name, groups := e.GetEqualFoldAttributeValue(d.cfg.UserAttribute), e.GetEqualFoldAttributeValues("memberOf")
-	if d.cfg.GroupBase != "" {
-		found, err := search(c, d.cfg.GroupBase, d.groupFilter(e.DN, name), noAttributes)
+func (l *LDAP) principal(c *ldap.Conn, e *ldap.Entry) (*auth.Principal, error) {
+	name, groups := e.GetEqualFoldAttributeValue(l.cfg.UserAttribute), e.GetEqualFoldAttributeValues("memberOf")
+	if l.cfg.GroupBase != "" {
+		found, err := search(c, l.cfg.GroupBase, l.groupFilter(e.DN, name), noAttributes)
 		if err != nil {
 			return nil, err
 		}
@@ -262,5 +262,5 @@ func (d *LDAP) principal(c *ldap.Conn, e *ldap.Entry) (*auth.Principal, error) {
 			dns = append(dns, dn)
 		}
 	}
-	return d.cfg.principal(ldapPrefix, name, func(g string) bool { return slices.ContainsFunc(dns, d.groups[g].EqualFold) }, e.GetEqualFoldAttributeValues)
+	return l.cfg.principal(ldapPrefix, name, func(g string) bool { return slices.ContainsFunc(dns, l.groups[g].EqualFold) }, e.GetEqualFoldAttributeValues)
 }

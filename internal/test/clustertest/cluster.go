@@ -74,14 +74,14 @@ func (c *Cluster) Errorf(t *testing.T, format string, args ...any) {
 // fatalErrors maps a *testing.T to the error that ended the test, which is repeated below the logs.
 var fatalErrors sync.Map
 
-func (w *failureLog) log(t *testing.T) {
+func (l *failureLog) log(t *testing.T) {
 	if err, ok := fatalErrors.LoadAndDelete(t); ok {
 		t.Logf("the test ended with: %v", err)
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if len(w.first) > 0 {
-		t.Logf("what failed (and %d more):\n%s", w.more, strings.Join(w.first, "\n"))
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.first) > 0 {
+		t.Logf("what failed (and %d more):\n%s", l.more, strings.Join(l.first, "\n"))
 	}
 }
 
@@ -267,7 +267,7 @@ func (c *Cluster) Call(ctx context.Context, method, path string, body []byte, ou
 	var last error
 	for _, p := range c.Role("controller") {
 		last = call(ctx, method, "http://"+p.Addresses["http"]+path, body, out)
-		var refused *RefusedError
+		var refused *RejectedError
 		if last == nil || errors.As(last, &refused) {
 			return last
 		}
@@ -275,13 +275,13 @@ func (c *Cluster) Call(ctx context.Context, method, path string, body []byte, ou
 	return last
 }
 
-// RefusedError is an HTTP response with an error status.
-type RefusedError struct {
+// RejectedError is an HTTP response with an error status.
+type RejectedError struct {
 	Status int
 	Body   string
 }
 
-func (e *RefusedError) Error() string { return fmt.Sprintf("HTTP %d: %s", e.Status, e.Body) }
+func (e *RejectedError) Error() string { return fmt.Sprintf("HTTP %d: %s", e.Status, e.Body) }
 
 func call(ctx context.Context, method, url string, body []byte, out any) error {
 	req, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(body))
@@ -300,7 +300,7 @@ func call(ctx context.Context, method, url string, body []byte, out any) error {
 		return err
 	}
 	if res.StatusCode >= 300 {
-		return &RefusedError{res.StatusCode, string(raw)}
+		return &RejectedError{res.StatusCode, string(raw)}
 	}
 	if out == nil {
 		return nil

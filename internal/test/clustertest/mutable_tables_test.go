@@ -43,22 +43,22 @@ func TestChangingRows(t *testing.T) {
 			// Each bucket count is tested with both kinds of temporal table: one in which a row is
 			// valid until the next row of its key (FORWARD), and one with explicit periods.
 			buckets := [...]int{1, 2, 5}[seed%3]
-			h := temporaltest.NewTable(t, conn, fmt.Sprint("h", seed), seed, again, "replication = 2", temporaltest.Buckets(buckets))
-			h.Keys = max(h.Keys, buckets)
-			tables, histories = append(tables, h.Name), append(histories, h)
+			tab := temporaltest.NewTable(t, conn, fmt.Sprint("h", seed), seed, again, "replication = 2", temporaltest.Buckets(buckets))
+			tab.Keys = max(tab.Keys, buckets)
+			tables, histories = append(tables, tab.Name), append(histories, tab)
 		}
 		for _, upset := range disruptions(t, c, round, tables) {
 			since = time.Now()
 			upset()
 			orders.send(t)
-			for _, h := range histories {
-				h.Step(t)
-				h.Check(t, uint64(len(h.Commits)))
+			for _, tab := range histories {
+				tab.Step(t)
+				tab.Check(t, uint64(len(tab.Commits)))
 			}
 			orders.check(t)
 		}
-		for _, h := range histories {
-			h.CheckAll(t)
+		for _, tab := range histories {
+			tab.CheckAll(t)
 		}
 	}
 }
@@ -69,7 +69,7 @@ func disruptions(t *testing.T, c *Cluster, round int, tables []string) []func() 
 	killed, drained := servers[round%len(servers)], servers[(round+1)%len(servers)]
 	call := func(method, path string, body []byte) {
 		until(t, method+" "+path+" succeeds", func() error {
-			var refused *RefusedError
+			var refused *RejectedError
 			err := c.Call(context.Background(), method, path, body, nil)
 			if errors.As(err, &refused) && refused.Status == http.StatusConflict {
 				// The operation is already running, or there is nothing to do.

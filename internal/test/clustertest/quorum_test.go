@@ -47,7 +47,7 @@ func TestRecoverQuorum(t *testing.T) {
 	for _, p := range c.Role("server") {
 		until(t, p.Name+" reports the lost rows", func() error {
 			err := call(t.Context(), "GET", "http://"+p.Addresses["http"]+"/health", nil, nil)
-			if refused := (*RefusedError)(nil); !errors.As(err, &refused) || !strings.Contains(refused.Body, "7-rows-lost") {
+			if refused := (*RejectedError)(nil); !errors.As(err, &refused) || !strings.Contains(refused.Body, "7-rows-lost") {
 				return fmt.Errorf("/health returns %w", err)
 			}
 			return nil

@@ -48,8 +48,8 @@ type cloud struct {
 	actions  []string            // results of lifecycle actions
 }
 
-func newCloud(t *testing.T, s *template) *cloud {
-	c := &cloud{template: s, s3: newS3(t), kinesis: kinesisfake.New(), programs: t.TempDir(), volumes: t.TempDir(),
+func newCloud(t *testing.T, tpl *template) *cloud {
+	c := &cloud{template: tpl, s3: newS3(t), kinesis: kinesisfake.New(), programs: t.TempDir(), volumes: t.TempDir(),
 		machines: map[string]*machine{}, attached: map[string]*machine{}}
 	program, _ := filepath.Abs("testdata/program")
 	for _, name := range []string{"aws", "ip", "blkid", "mkfs.xfs", "mount", "systemctl", "dnf", "amazon-cloudwatch-agent-ctl", "sleep"} {

@@ -42,22 +42,22 @@ func newContainers(t *testing.T) *containers {
 }
 
 // add creates a container with the image's environment and the given DNS name.
-func (d *containers) add(name string, args []string) *container {
-	c := &container{host: newHost(d.t, name, args[0]), args: args}
-	for _, line := range regexp.MustCompile(`(?m)^ENV (.*)`).FindAllStringSubmatch(read(d.t, "deploy/container/Dockerfile"), -1) {
+func (cs *containers) add(name string, args []string) *container {
+	c := &container{host: newHost(cs.t, name, args[0]), args: args}
+	for _, line := range regexp.MustCompile(`(?m)^ENV (.*)`).FindAllStringSubmatch(read(cs.t, "deploy/container/Dockerfile"), -1) {
 		c.env = append(c.env, strings.Fields(line[1])...)
 	}
 	// Nodes advertise their host name by default, but all emulated containers share one host name.
-	c.env = append(c.env, "ALLUVIUM_ADVERTISE_HOST="+c.address, "AWS_ENDPOINT_URL="+d.s3, "AWS_ACCESS_KEY_ID=a", "AWS_SECRET_ACCESS_KEY=b")
-	must(d.t, os.MkdirAll(c.path("/var/lib/alluvium"), 0o700))
-	d.names[name], d.all = c.address, append(d.all, c)
+	c.env = append(c.env, "ALLUVIUM_ADVERTISE_HOST="+c.address, "AWS_ENDPOINT_URL="+cs.s3, "AWS_ACCESS_KEY_ID=a", "AWS_SECRET_ACCESS_KEY=b")
+	must(cs.t, os.MkdirAll(c.path("/var/lib/alluvium"), 0o700))
+	cs.names[name], cs.all = c.address, append(cs.all, c)
 	return c
 }
 
-func (d *containers) localize(c *container, texts []string) (out []string) {
+func (cs *containers) localize(c *container, texts []string) (out []string) {
 	var pairs []string
-	for _, name := range slices.SortedFunc(maps.Keys(d.names), func(a, b string) int { return len(b) - len(a) }) {
-		pairs = append(pairs, name, d.names[name])
+	for _, name := range slices.SortedFunc(maps.Keys(cs.names), func(a, b string) int { return len(b) - len(a) }) {
+		pairs = append(pairs, name, cs.names[name])
 	}
 	for _, text := range texts {
 		if _, isRole := httpPorts[text]; !isRole {
@@ -68,47 +68,47 @@ func (d *containers) localize(c *container, texts []string) (out []string) {
 	return out
 }
 
-func (d *containers) start(c *container) {
-	must(d.t, c.start(d.localize(c, c.args), d.localize(c, c.env)))
+func (cs *containers) start(c *container) {
+	must(cs.t, c.start(cs.localize(c, c.args), cs.localize(c, c.env)))
 }
 
 // exec runs a command of the image in a container.
-func (d *containers) exec(c *container, command ...string) {
-	d.t.Helper()
+func (cs *containers) exec(c *container, command ...string) {
+	cs.t.Helper()
 	if command[0] != "alluvium" {
-		d.t.Fatalf("the image has no %s", command[0])
+		cs.t.Fatalf("the image has no %s", command[0])
 	}
-	output(d.t, d.localize(c, c.env), append([]string{binary}, d.localize(c, command[1:])...)...)
+	output(cs.t, cs.localize(c, c.env), append([]string{binary}, cs.localize(c, command[1:])...)...)
 }
 
-func (d *containers) role(role string) []*container {
-	return slices.DeleteFunc(slices.Clone(d.all), func(c *container) bool { return c.role != role })
+func (cs *containers) role(role string) []*container {
+	return slices.DeleteFunc(slices.Clone(cs.all), func(c *container) bool { return c.role != role })
 }
 
 // run starts all containers, and checks that rows written through a broker reach two servers and
 // the deep store.
-func (d *containers) run(sslmode string) {
-	d.t.Helper()
-	for _, c := range d.all {
-		d.start(c)
+func (cs *containers) run(sslmode string) {
+	cs.t.Helper()
+	for _, c := range cs.all {
+		cs.start(c)
 	}
-	for _, c := range d.all {
-		d.exec(c, "alluvium", "health", "--wait", waitTimeout.String(), c.url())
+	for _, c := range cs.all {
+		cs.exec(c, "alluvium", "health", "--wait", waitTimeout.String(), c.url())
 	}
-	controller, broker := d.role("controller")[0], d.role("broker")[0]
-	eventually(d.t, func() error {
+	controller, broker := cs.role("controller")[0], cs.role("broker")[0]
+	eventually(cs.t, func() error {
 		known, err := controller.instances()
-		if slices.ContainsFunc(d.all, func(c *container) bool { return !known[c.address].Alive }) {
+		if slices.ContainsFunc(cs.all, func(c *container) bool { return !known[c.address].Alive }) {
 			return fmt.Errorf("the cluster knows %v: %v", known, err)
 		}
 		return nil
 	})
 	for _, sql := range []string{"CREATE TABLE notes (id int) WITH (replication = 2)", "INSERT INTO notes SELECT generate_series(1, 100)"} {
 		_, err := broker.query(sslmode, sql)
-		must(d.t, err)
+		must(cs.t, err)
 	}
 	_, err := controller.call("POST", "/tables/notes/forceCommit", "")
-	must(d.t, err)
+	must(cs.t, err)
 	broker.awaitResult(sslmode, "SELECT sum(rows) FROM system.segments WHERE state = 'DURABLE'", "100")
 	broker.awaitResult(sslmode, "SELECT sum(id) FROM notes", "5050")
 }
@@ -127,9 +127,9 @@ func parseYAML(t *testing.T, text string) (documents []tree) {
 
 func TestCompose(t *testing.T) {
 	t.Parallel()
-	d := newContainers(t)
+	cs := newContainers(t)
 	// The "/." prefix keeps this real directory from being mistaken for a path inside a container.
-	d.names["/var/lib/deep-store"] = "/." + t.TempDir()
+	cs.names["/var/lib/deep-store"] = "/." + t.TempDir()
 	text := os.Expand(read(t, "deploy/container/compose.yaml"), func(v string) string {
 		if strings.HasPrefix(v, "ALLUVIUM_ADMIN_PASSWORD") {
 			return password
@@ -140,40 +140,40 @@ func TestCompose(t *testing.T) {
 		if service.at("hostname").text() != name {
 			t.Errorf("%s would advertise a name that its peers cannot resolve", name)
 		}
-		c := d.add(name, service.at("command").texts())
+		c := cs.add(name, service.at("command").texts())
 		for key, value := range service.at("environment").fields() {
 			c.env = append(c.env, key+"="+value.text())
 		}
 	}
-	d.run("disable")
+	cs.run("disable")
 }
 
 func TestECS(t *testing.T) {
 	t.Parallel()
-	d := newContainers(t)
+	cs := newContainers(t)
 	checks := map[*container][]string{}
 	for role, n := range map[string]int{"controller": 3, "server": 2, "broker": 1, "minion": 1} {
 		for i := range n {
 			values := map[string]string{"N": strconv.Itoa(i), "NAMESPACE": "alluvium.internal", "DEEP_STORE": "s3://bucket/ecs", "AWS_REGION": region,
 				"ADMIN_PASSWORD_ARN": password, "CLUSTER_SECRET_ARN": "a-secret-of-twenty-letters"}
 			task := parseJSON(t, os.Expand(read(t, "deploy/ecs/"+role+".json"), func(v string) string { return values[v] })).at("containerDefinitions").list()[0]
-			c := d.add(fmt.Sprintf("%s-%d.alluvium.internal", role, i), task.at("command").texts())
+			c := cs.add(fmt.Sprintf("%s-%d.alluvium.internal", role, i), task.at("command").texts())
 			for _, v := range append(task.at("environment").list(), task.at("secrets").list()...) {
 				c.env = append(c.env, v.at("name").text()+"="+v.at("value").text()+v.at("valueFrom").text())
 			}
 			checks[c] = task.at("healthCheck/command").texts()[1:]
 		}
 	}
-	d.run("require")
+	cs.run("require")
 	for c, command := range checks {
-		d.exec(c, append(command, c.url())...)
+		cs.exec(c, append(command, c.url())...)
 	}
 }
 
 // TestChart starts the pods that the Helm chart renders, and scales the servers down and up again.
 func TestChart(t *testing.T) {
 	t.Parallel()
-	d := newContainers(t)
+	cs := newContainers(t)
 	objects := map[string]tree{}
 	for _, o := range parseYAML(t, output(t, nil, requireEnv(t, "ALLUVIUM_TEST_HELM"), "template", "shop", root+"/deploy/helm/alluvium", "--namespace=data", "--kube-version=1.27",
 		"--set=image.repository=alluvium,image.tag=test,deepStore=s3://bucket/chart,existingSecret=mine", "--set-json=server.flags.cache-bytes=100000000")) {
@@ -183,12 +183,12 @@ func TestChart(t *testing.T) {
 	for _, key := range slices.Sorted(maps.Keys(objects)) {
 		set := objects[key]
 		for i := 0; set.at("kind").text() == "StatefulSet" && i < set.at("spec/replicas").v.(int); i++ {
-			specs[addPod(d, set, objects["Service/"+set.at("spec/serviceName").text()], i)] = set.at("spec/template/spec/containers").list()[0]
+			specs[addPod(cs, set, objects["Service/"+set.at("spec/serviceName").text()], i)] = set.at("spec/template/spec/containers").list()[0]
 		}
 	}
-	controller, broker, last := d.role("controller")[0], d.role("broker")[0], d.role("server")[2]
-	d.names[objects["Service/shop-alluvium-controller"].at("metadata/name").text()+".data.svc.cluster.local"] = controller.address
-	d.run("require")
+	controller, broker, last := cs.role("controller")[0], cs.role("broker")[0], cs.role("server")[2]
+	cs.names[objects["Service/shop-alluvium-controller"].at("metadata/name").text()+".data.svc.cluster.local"] = controller.address
+	cs.run("require")
 	for c, spec := range specs {
 		ports := spec.at("ports").list()
 		for _, probe := range []string{"startupProbe", "livenessProbe", "readinessProbe"} {
@@ -213,24 +213,24 @@ func TestChart(t *testing.T) {
 			return err
 		})
 	}
-	d.exec(last, append(specs[last].at("lifecycle/preStop/exec/command").texts(), "--kubernetes-api="+api.URL, "--pod=shop-alluvium-server-2")...)
+	cs.exec(last, append(specs[last].at("lifecycle/preStop/exec/command").texts(), "--kubernetes-api="+api.URL, "--pod=shop-alluvium-server-2")...)
 	drained(true)
 	must(t, last.stop(syscall.SIGTERM))
 	broker.awaitResult("require", "SELECT sum(id) FROM notes", "5050")
-	d.start(last)
+	cs.start(last)
 	drained(false)
 }
 
 // addPod creates the container of a StatefulSet pod, with the name, environment and secrets that
 // Kubernetes would give it.
-func addPod(d *containers, set, service tree, ordinal int) *container {
+func addPod(cs *containers, set, service tree, ordinal int) *container {
 	if service.at("spec/clusterIP").text() != "None" || service.at("spec/publishNotReadyAddresses").v != true ||
 		fmt.Sprint(service.at("spec/selector")) != fmt.Sprint(set.at("spec/template/metadata/labels")) {
-		d.t.Fatalf("pods would have no names by the service %v", service.v)
+		cs.t.Fatalf("pods would have no names by the service %v", service.v)
 	}
 	pod, spec := fmt.Sprintf("%s-%d", set.at("metadata/name").text(), ordinal), set.at("spec/template/spec/containers").list()[0]
 	expand := strings.NewReplacer("$(POD_NAME)", pod).Replace
-	c := d.add(pod+"."+service.at("metadata/name").text()+".data.svc.cluster.local", strings.Split(expand(strings.Join(spec.at("args").texts(), "\n")), "\n"))
+	c := cs.add(pod+"."+service.at("metadata/name").text()+".data.svc.cluster.local", strings.Split(expand(strings.Join(spec.at("args").texts(), "\n")), "\n"))
 	for _, v := range spec.at("env").list() {
 		c.env = append(c.env, v.at("name").text()+"="+expand(v.at("value").text()))
 	}
@@ -242,7 +242,7 @@ func addPod(d *containers, set, service tree, ordinal int) *container {
 		for _, item := range volume.at("secret/items").list() {
 			dir := mounts[volume.at("name").text()]
 			value := map[string]string{"admin-password": password, "cluster-secret": "a-secret-of-twenty-letters"}[item.at("key").text()]
-			must(d.t, errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(filepath.Join(dir, item.at("path").text()), []byte(value), 0o600)))
+			must(cs.t, errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(filepath.Join(dir, item.at("path").text()), []byte(value), 0o600)))
 		}
 	}
 	return c

@@ -48,30 +48,30 @@ func startControlPlane(t *testing.T) *controlPlane {
 		"--service-cluster-ip-range=10.0.0.0/24", "--service-account-issuer=test", "--service-account-key-file=key.pem",
 		"--service-account-signing-key-file=key.pem")
 
-	k := &controlPlane{t: t, url: "https://" + api.address + ":6443", kubeconfig: api.path("kubeconfig"), caFile: api.path("certs/apiserver.crt")}
+	p := &controlPlane{t: t, url: "https://" + api.address + ":6443", kubeconfig: api.path("kubeconfig"), caFile: api.path("certs/apiserver.crt")}
 	eventually(t, func() error {
 		roots := x509.NewCertPool()
-		ca, _ := os.ReadFile(k.caFile) // until the API server has written the file, the call below fails and is retried
+		ca, _ := os.ReadFile(p.caFile) // until the API server has written the file, the call below fails and is retried
 		roots.AppendCertsFromPEM(ca)
-		k.client = &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}}
-		_, err := k.call("GET", "/api/v1/namespaces/default", "")
+		p.client = &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}}
+		_, err := p.call("GET", "/api/v1/namespaces/default", "")
 		return err
 	})
-	must(t, os.WriteFile(k.kubeconfig, fmt.Appendf(nil, `
+	must(t, os.WriteFile(p.kubeconfig, fmt.Appendf(nil, `
 apiVersion: v1
 kind: Config
 current-context: test
 clusters: [{name: test, cluster: {server: %q, certificate-authority: %q}}]
 users: [{name: admin, user: {token: %q}}]
 contexts: [{name: test, context: {cluster: test, user: admin, namespace: default}}]
-`, k.url, k.caFile, password), 0o600))
-	manager.startProgram(requireEnv(t, "ALLUVIUM_TEST_KUBE_CONTROLLER_MANAGER"), "--kubeconfig="+k.kubeconfig, "--leader-elect=false", "--secure-port=0",
+`, p.url, p.caFile, password), 0o600))
+	manager.startProgram(requireEnv(t, "ALLUVIUM_TEST_KUBE_CONTROLLER_MANAGER"), "--kubeconfig="+p.kubeconfig, "--leader-elect=false", "--secure-port=0",
 		"--controllers=statefulset,job,serviceaccount,garbagecollector")
-	return k
+	return p
 }
 
-func (k *controlPlane) call(method, path, body string) (tree, error) {
-	req, err := http.NewRequestWithContext(k.t.Context(), method, k.url+path, strings.NewReader(body))
+func (p *controlPlane) call(method, path, body string) (tree, error) {
+	req, err := http.NewRequestWithContext(p.t.Context(), method, p.url+path, strings.NewReader(body))
 	if err != nil {
 		return tree{}, err
 	}
@@ -79,7 +79,7 @@ func (k *controlPlane) call(method, path, body string) (tree, error) {
 	if method == "PATCH" {
 		req.Header.Set("Content-Type", "application/merge-patch+json")
 	}
-	res, err := k.client.Do(req)
+	res, err := p.client.Do(req)
 	if err != nil {
 		return tree{}, err
 	}
@@ -91,32 +91,32 @@ func (k *controlPlane) call(method, path, body string) (tree, error) {
 	if res.StatusCode >= 300 {
 		return tree{}, fmt.Errorf("%s %s: %s: %s", method, path, res.Status, raw)
 	}
-	return parseJSON(k.t, string(raw)), nil
+	return parseJSON(p.t, string(raw)), nil
 }
 
-func (k *controlPlane) list(path string) []tree {
-	all, err := k.call("GET", path, "")
-	must(k.t, err)
+func (p *controlPlane) list(path string) []tree {
+	all, err := p.call("GET", path, "")
+	must(p.t, err)
 	return all.at("items").list()
 }
 
 // asPod returns a command that runs the binary with the credentials of a pod's service account.
-func (k *controlPlane) asPod(pod tree, args ...string) *exec.Cmd {
-	token, err := k.call("POST", "/api/v1/namespaces/default/serviceaccounts/"+pod.at("spec/serviceAccountName").text()+"/token", "{}")
-	must(k.t, err)
-	ca, err := os.ReadFile(k.caFile)
-	must(k.t, err)
-	dir := k.t.TempDir()
+func (p *controlPlane) asPod(pod tree, args ...string) *exec.Cmd {
+	token, err := p.call("POST", "/api/v1/namespaces/default/serviceaccounts/"+pod.at("spec/serviceAccountName").text()+"/token", "{}")
+	must(p.t, err)
+	ca, err := os.ReadFile(p.caFile)
+	must(p.t, err)
+	dir := p.t.TempDir()
 	for name, content := range map[string]string{"token": token.at("status/token").text(), "ca.crt": string(ca), "namespace": "default"} {
-		must(k.t, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600))
+		must(p.t, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600))
 	}
-	return exec.CommandContext(k.t.Context(), binary, append(args, "--kubernetes-api", k.url, "--service-account", dir)...)
+	return exec.CommandContext(p.t.Context(), binary, append(args, "--kubernetes-api", p.url, "--service-account", dir)...)
 }
 
 // helm runs a Helm command and acts as the kubelet until the command has exited and the given
 // number of pods has started. It returns the component name of each pod, in start order.
-func (k *controlPlane) helm(pods int, args ...string) (started []string) {
-	t := k.t
+func (p *controlPlane) helm(pods int, args ...string) (started []string) {
+	t := p.t
 	results := make(chan error, 8)
 	background := func(cmd *exec.Cmd, then func() error) {
 		out, err := cmd.CombinedOutput()
@@ -129,16 +129,16 @@ func (k *controlPlane) helm(pods int, args ...string) (started []string) {
 		results <- err
 	}
 	running := 1
-	go background(exec.CommandContext(t.Context(), requireEnv(t, "ALLUVIUM_TEST_HELM"), append(args, "--kubeconfig", k.kubeconfig)...), func() error { return nil })
+	go background(exec.CommandContext(t.Context(), requireEnv(t, "ALLUVIUM_TEST_HELM"), append(args, "--kubeconfig", p.kubeconfig)...), func() error { return nil })
 	setStatus := func(pod tree, status string) error {
-		_, err := k.call("PATCH", podsPath+"/"+pod.at("metadata/name").text()+"/status", `{"status":`+status+`}`)
+		_, err := p.call("PATCH", podsPath+"/"+pod.at("metadata/name").text()+"/status", `{"status":`+status+`}`)
 		return err
 	}
 	// Backdate the Ready condition by an hour, so that the rollout does not wait for the chart's
 	// minReadySeconds.
 	ready := fmt.Sprintf(`{"phase":"Running","conditions":[{"type":"Ready","status":"True","lastTransitionTime":%q}]}`, time.Now().Add(-time.Hour).Format(time.RFC3339))
 	eventually(t, func() error {
-		for _, pod := range k.list(podsPath) {
+		for _, pod := range p.list(podsPath) {
 			if pod.at("status/phase").text() != "Pending" {
 				continue
 			}
@@ -149,7 +149,7 @@ func (k *controlPlane) helm(pods int, args ...string) (started []string) {
 				continue
 			}
 			running++
-			go background(k.asPod(pod, append(container.at("args").texts(), "--period=100ms")...), func() error { return setStatus(pod, `{"phase":"Succeeded"}`) })
+			go background(p.asPod(pod, append(container.at("args").texts(), "--period=100ms")...), func() error { return setStatus(pod, `{"phase":"Succeeded"}`) })
 		}
 		for ; len(results) > 0; running-- {
 			must(t, <-results)
@@ -166,34 +166,34 @@ func (k *controlPlane) helm(pods int, args ...string) (started []string) {
 // StatefulSet controller. scripts/ci/kubernetes-check.sh runs it.
 func TestChartOnKubernetes(t *testing.T) {
 	requireEnv(t, "ALLUVIUM_TEST_KUBE_APISERVER")
-	k := startControlPlane(t)
+	p := startControlPlane(t)
 	chart := root + "/deploy/helm/alluvium"
 	values := "--set=image.repository=alluvium,deepStore=s3://bucket/prefix,controller.replicas=3,server.replicas=2,broker.replicas=2,minion.replicas=1"
 	order := []string{"controller", "controller", "controller", "server", "server", "minion", "broker", "broker"}
 	secret := func() string {
-		s, err := k.call("GET", "/api/v1/namespaces/default/secrets/alluvium", "")
+		s, err := p.call("GET", "/api/v1/namespaces/default/secrets/alluvium", "")
 		must(t, err)
 		return s.at("data").text()
 	}
 
-	k.helm(len(order), "install", "alluvium", chart, values, "--set=image.tag=old")
+	p.helm(len(order), "install", "alluvium", chart, values, "--set=image.tag=old")
 	generated := secret()
-	if got := k.helm(len(order), "upgrade", "alluvium", chart, values, "--set=image.tag=new"); !slices.Equal(got, order) {
+	if got := p.helm(len(order), "upgrade", "alluvium", chart, values, "--set=image.tag=new"); !slices.Equal(got, order) {
 		t.Errorf("the upgrade replaced pods in the order %v, want %v", got, order)
 	}
 	if secret() != generated {
 		t.Error("the upgrade changed the generated secrets")
 	}
 	slices.Reverse(order)
-	if got := k.helm(len(order), "rollback", "alluvium"); !slices.Equal(got, order) {
+	if got := p.helm(len(order), "rollback", "alluvium"); !slices.Equal(got, order) {
 		t.Errorf("the rollback replaced pods in the order %v, want %v", got, order)
 	}
 
 	// The preStop hook must be able to tell a restart from a scale-down with only the permissions
 	// of the server's service account.
-	server, err := k.call("GET", podsPath+"/alluvium-server-1", "")
+	server, err := p.call("GET", podsPath+"/alluvium-server-1", "")
 	must(t, err)
-	if out, err := k.asPod(server, "prestop", "--pod=alluvium-server-1", "--instance=unused").CombinedOutput(); err != nil {
+	if out, err := p.asPod(server, "prestop", "--pod=alluvium-server-1", "--instance=unused").CombinedOutput(); err != nil {
 		t.Errorf("prestop: %v\n%s", err, out)
 	}
 }

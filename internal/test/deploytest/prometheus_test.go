@@ -66,7 +66,7 @@ scrape_configs: [{job_name: alluvium, static_configs: [{targets: ["%s:9000"]}]}]
 	await(`alluvium_server_consumer_lag_records{table="paused"} == 1`)
 
 	// These metrics have no series until TLS is configured or a background task has run.
-	absent := []string{"alluvium_certificate_expiry_timestamp_seconds", "alluvium_controller_task_units_total"}
+	absent := []string{"alluvium_certificate_expiry_timestamp_seconds", "alluvium_controller_subtasks_total"}
 	dashboard := read(t, "deploy/grafana/alluvium.json")
 	for _, metric := range regexp.MustCompile(`\b(alluvium|go|process)_\w+`).FindAllString(read(t, "deploy/prometheus/alerts.yml")+dashboard, -1) {
 		if !slices.Contains(absent, metric) {
@@ -96,11 +96,11 @@ func startNodeWithIngestionProblems(t *testing.T) *host {
 	t.Cleanup(producer.Close)
 	produce := func(value string) { must(t, producer.ProduceSync(t.Context(), kgo.StringRecord(value)).FirstErr()) }
 
-	d := newContainers(t)
-	node := d.add("node", []string{"standalone"})
+	cs := newContainers(t)
+	node := cs.add("node", []string{"standalone"})
 	node.role, node.env = "controller", append(node.env, "ALLUVIUM_ADMIN_PASSWORD="+password)
-	d.start(node)
-	d.exec(node, "alluvium", "health", "--wait", waitTimeout.String(), node.url())
+	cs.start(node)
+	cs.exec(node, "alluvium", "health", "--wait", waitTimeout.String(), node.url())
 	for table, cluster := range map[string]*kfake.Cluster{"events": kafka, "paused": kafka, "missing": doomed} {
 		_, err := node.query("prefer", fmt.Sprintf("CREATE TABLE %s (id int) WITH (stream = kafka, stream.topic = 'events', stream.brokers = '%s', stream.start = 'smallest')",
 			table, cluster.ListenAddrs()[0]))

@@ -24,55 +24,55 @@ type template struct {
 func readTemplate(t *testing.T, name string) *template {
 	raw, err := os.ReadFile(name)
 	must(t, err)
-	s := &template{t: t, resources: parseJSON(t, string(raw)).at("Resources").fields(), addresses: map[string]string{}}
-	for _, id := range s.all("EC2::NetworkInterface") {
-		s.addresses[id] = newAddress()
+	tpl := &template{t: t, resources: parseJSON(t, string(raw)).at("Resources").fields(), addresses: map[string]string{}}
+	for _, id := range tpl.all("EC2::NetworkInterface") {
+		tpl.addresses[id] = newAddress()
 	}
-	return s
+	return tpl
 }
 
 // all returns the ids of the resources of a type.
-func (s *template) all(kind string) []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.resources)), func(id string) bool { return s.resources[id].at("Type").text() != "AWS::"+kind })
+func (tpl *template) all(kind string) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(tpl.resources)), func(id string) bool { return tpl.resources[id].at("Type").text() != "AWS::"+kind })
 }
 
 // property returns a property of the resource that ref refers to.
-func (s *template) property(ref tree, path string) tree {
-	return s.resources[s.resolve(ref)].at("Properties/" + path)
+func (tpl *template) property(ref tree, path string) tree {
+	return tpl.resources[tpl.resolve(ref)].at("Properties/" + path)
 }
 
 var substitution = regexp.MustCompile(`\$\{(AWS::\w+)\}`)
 
 // resolve evaluates the intrinsic functions of CloudFormation.
-func (s *template) resolve(n tree) string {
+func (tpl *template) resolve(n tree) string {
 	for function, arg := range n.fields() {
 		args := arg.list()
 		switch function {
 		case "Ref":
-			return s.ref(arg.text())
+			return tpl.ref(arg.text())
 		case "Fn::Base64":
-			return s.resolve(arg)
+			return tpl.resolve(arg)
 		case "Fn::Sub":
-			return substitution.ReplaceAllStringFunc(arg.text(), func(v string) string { return s.ref(v[2 : len(v)-1]) })
+			return substitution.ReplaceAllStringFunc(arg.text(), func(v string) string { return tpl.ref(v[2 : len(v)-1]) })
 		case "Fn::Join":
 			var parts []string
 			for _, part := range args[1].list() {
-				parts = append(parts, s.resolve(part))
+				parts = append(parts, tpl.resolve(part))
 			}
 			return strings.Join(parts, args[0].text())
 		case "Fn::GetAtt":
 			if args[1].text() == "PrimaryPrivateIpAddress" {
-				return s.addresses[args[0].text()]
+				return tpl.addresses[args[0].text()]
 			}
-			return "arn:" + s.ref(args[0].text())
+			return "arn:" + tpl.ref(args[0].text())
 		}
-		s.t.Errorf("the test does not know %s", function)
+		tpl.t.Errorf("the test does not know %s", function)
 	}
 	return n.text()
 }
 
-func (s *template) ref(id string) string {
-	switch r := s.resources[id]; {
+func (tpl *template) ref(id string) string {
+	switch r := tpl.resources[id]; {
 	case id == "AWS::Region":
 		return region
 	case r.v == nil:
@@ -88,15 +88,15 @@ func (s *template) ref(id string) string {
 }
 
 // allows reports whether a role may perform an action on a resource, given as an ARN suffix.
-func (s *template) allows(role, action, resource string) bool {
-	for _, id := range s.all("IAM::Policy") {
-		policy := s.resources[id].at("Properties")
-		if s.resolve(policy.at("Roles").list()[0]) != role {
+func (tpl *template) allows(role, action, resource string) bool {
+	for _, id := range tpl.all("IAM::Policy") {
+		policy := tpl.resources[id].at("Properties")
+		if tpl.resolve(policy.at("Roles").list()[0]) != role {
 			continue
 		}
 		for _, statement := range policy.at("PolicyDocument/Statement").list() {
 			covers := func(r tree) bool {
-				arn := s.resolve(r)
+				arn := tpl.resolve(r)
 				prefix, open := strings.CutSuffix(arn[strings.LastIndexByte(arn, ':')+1:], "*")
 				return prefix == resource || open && strings.HasPrefix(resource, prefix)
 			}
@@ -109,10 +109,10 @@ func (s *template) allows(role, action, resource string) bool {
 }
 
 // groups returns the Auto Scaling groups in the order in which CloudFormation creates them.
-func (s *template) groups() (out []string) {
-	for left := s.all("AutoScaling::AutoScalingGroup"); len(left) > 0; {
+func (tpl *template) groups() (out []string) {
+	for left := tpl.all("AutoScaling::AutoScalingGroup"); len(left) > 0; {
 		i := slices.IndexFunc(left, func(id string) bool {
-			return !slices.ContainsFunc(s.resources[id].at("DependsOn").texts(), func(other string) bool { return slices.Contains(left, other) })
+			return !slices.ContainsFunc(tpl.resources[id].at("DependsOn").texts(), func(other string) bool { return slices.Contains(left, other) })
 		})
 		out = append(out, left[i])
 		left = slices.Delete(left, i, i+1)

@@ -185,12 +185,12 @@ type untilKilled struct {
 	owner *process
 }
 
-func (h untilKilled) Enabled(ctx context.Context, level slog.Level) bool {
-	return h.owner.ctx.Err() == nil && h.Handler.Enabled(ctx, level)
+func (k untilKilled) Enabled(ctx context.Context, level slog.Level) bool {
+	return k.owner.ctx.Err() == nil && k.Handler.Enabled(ctx, level)
 }
 
-func (h untilKilled) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return untilKilled{h.Handler.WithAttrs(attrs), h.owner}
+func (k untilKilled) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return untilKilled{k.Handler.WithAttrs(attrs), k.owner}
 }
 
 // stop shuts a node down as SIGTERM does.

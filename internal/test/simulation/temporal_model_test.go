@@ -54,9 +54,9 @@ func startTemporalModel(ctx context.Context, c *cluster, seed uint64) *temporalM
 func (m *temporalModel) runHistory(ctx context.Context, table string, seed uint64) {
 	t, conn := m.c.t, &modelConn{ctx: ctx, c: m.c}
 	defer conn.disconnect()
-	h := temporaltest.NewTable(t, conn, table, seed, conn.retryable, "replication = 2", fmt.Sprint("buckets = ", 2+seed%3))
+	tab := temporaltest.NewTable(t, conn, table, seed, conn.retryable, "replication = 2", fmt.Sprint("buckets = ", 2+seed%3))
 	for commit := uint64(1); commit <= commitsPerHistory; commit++ {
-		h.Step(t)
+		tab.Step(t)
 		if commit%4 == 0 {
 			if err := m.c.Call(ctx, "POST", "/tables/"+table+"/forceCommit", nil, nil); err != nil {
 				m.c.log.Info("could not seal the model's table", "err", err)
@@ -65,9 +65,9 @@ func (m *temporalModel) runHistory(ctx context.Context, table string, seed uint6
 		if !m.finishing.Load() {
 			retry.Sleep(ctx, 5*time.Second)
 		}
-		h.Check(t, 1+rand.N(commit))
+		tab.Check(t, 1+rand.N(commit))
 	}
-	h.CheckAll(t)
+	tab.CheckAll(t)
 	m.verified++
 }
 

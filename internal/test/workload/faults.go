@@ -108,8 +108,8 @@ func (s *Schedule) nextRound(maxDuration time.Duration) []injection {
 	return round
 }
 
-func (a injection) conflictsWith(b injection) bool {
-	return a.victim == b.victim || a.fault.Exclusive || b.fault.Exclusive || a.fault.Destructive && b.fault.Destructive
+func (inj injection) conflictsWith(b injection) bool {
+	return inj.victim == b.victim || inj.fault.Exclusive || b.fault.Exclusive || inj.fault.Destructive && b.fault.Destructive
 }
 
 // RunRound injects the next round of faults, ends them, and waits until the cluster has converged.

@@ -211,15 +211,15 @@ func (*counters) setup(options string) []string {
 	return []string{"CREATE TABLE counters (id int PRIMARY KEY, n bigint) WITH (" + options + ")"}
 }
 
-func (w *counters) write(ctx context.Context, c *client) error {
-	id := c.rng.IntN(len(w.keys))
-	key := &w.keys[id]
-	w.mu.Lock()
+func (cs *counters) write(ctx context.Context, c *client) error {
+	id := c.rng.IntN(len(cs.keys))
+	key := &cs.keys[id]
+	cs.mu.Lock()
 	key.attempts++
-	w.mu.Unlock()
+	cs.mu.Unlock()
 	_, err := c.exec(ctx, "INSERT INTO counters VALUES (%d, 1) ON CONFLICT (id) DO UPDATE SET n = counters.n + 1", id)
-	w.mu.Lock()
-	defer w.mu.Unlock()
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
 	if err == nil {
 		key.acks = append(key.acks, time.Now())
 	} else if isAborted(err) {
@@ -228,7 +228,7 @@ func (w *counters) write(ctx context.Context, c *client) error {
 	return err
 }
 
-func (w *counters) check(ctx context.Context, c *client) error {
+func (cs *counters) check(ctx context.Context, c *client) error {
 	horizon := c.horizon()
 	rows, err := c.readLinearizable(ctx, "SELECT id, n FROM counters")
 	if err != nil {
@@ -238,9 +238,9 @@ func (w *counters) check(ctx context.Context, c *client) error {
 	if err != nil {
 		return err
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for id, key := range w.keys {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	for id, key := range cs.keys {
 		acked := len(key.acks)
 		for acked > 0 && !key.acks[acked-1].Before(horizon) {
 			acked--

@@ -50,9 +50,9 @@ func TestCheckers(t *testing.T) {
 		return &ledger{batches: []ledgerBatch{{rows: 2, confirmed: earlier}, {rows: 1}, {rows: 1, aborted: true}}}
 	}
 	newCounters := func() workload {
-		w := &counters{}
-		w.keys[0].attempts, w.keys[0].acks = 3, []time.Time{earlier, earlier}
-		return w
+		cs := &counters{}
+		cs.keys[0].attempts, cs.keys[0].acks = 3, []time.Time{earlier, earlier}
+		return cs
 	}
 	deletedRow, droppedTable := &queue{}, &migrations{}
 	deletedRow.deleted.Store(int64(1), earlier)
@@ -109,11 +109,11 @@ func TestScheduleStaysWithinWhatTheClusterSurvives(t *testing.T) {
 		for schedule := NewSchedule(faults, seed); !schedule.Covered(); {
 			round := schedule.nextRound(time.Minute)
 			largest = max(largest, len(round))
-			for i, a := range round {
-				injected[a.fault.Name] = true
+			for i, inj := range round {
+				injected[inj.fault.Name] = true
 				for _, b := range round[:i] {
-					overlap := a.start < b.end && b.start < a.end
-					if !overlap || a.victim == b.victim || a.fault.Exclusive || b.fault.Exclusive || a.fault.Destructive && b.fault.Destructive {
+					overlap := inj.start < b.end && b.start < inj.end
+					if !overlap || inj.victim == b.victim || inj.fault.Exclusive || b.fault.Exclusive || inj.fault.Destructive && b.fault.Destructive {
 						t.Fatalf("seed %d has the round %+v", seed, round)
 					}
 				}

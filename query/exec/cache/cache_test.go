@@ -15,23 +15,23 @@ type testOwner struct {
 	items map[string]*Item
 }
 
-func (s *testOwner) put(name string, k Kind, size int64) {
+func (o *testOwner) put(name string, k Kind, size int64) {
 	x := NewItem(k, func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		delete(s.items, name)
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		delete(o.items, name)
 	})
-	s.mu.Lock()
-	s.items[name] = x
-	s.mu.Unlock()
-	s.c.Put(x, size)
+	o.mu.Lock()
+	o.items[name] = x
+	o.mu.Unlock()
+	o.c.Put(x, size)
 }
 
-func (s *testOwner) names() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (o *testOwner) names() string {
+	o.mu.Lock()
+	defer o.mu.Unlock()
 	var out []string
-	for n := range s.items {
+	for n := range o.items {
 		out = append(out, n)
 	}
 	slices.Sort(out)
@@ -39,28 +39,28 @@ func (s *testOwner) names() string {
 }
 
 func TestEvictionOrder(t *testing.T) {
-	s := &testOwner{c: New(100), items: map[string]*Item{}}
+	o := &testOwner{c: New(100), items: map[string]*Item{}}
 	f := func(want string) {
 		t.Helper()
-		if got := s.names(); got != want {
+		if got := o.names(); got != want {
 			t.Errorf("%s are left, want %s", got, want)
 		}
 	}
-	s.put("a", Results, 30)
-	s.c.Hit(s.items["a"])
-	s.put("b", Matches, 30)
-	s.put("c", PartialResults, 30)
-	s.put("d", Dictionaries, 30)
+	o.put("a", Results, 30)
+	o.c.Hit(o.items["a"])
+	o.put("b", Matches, 30)
+	o.put("c", PartialResults, 30)
+	o.put("d", Dictionaries, 30)
 	f("[a c d]") // b is the oldest item without a hit
-	s.c.Put(s.items["d"], 60)
+	o.c.Put(o.items["d"], 60)
 	f("[a d]")
-	s.put("e", Results, 101) // exceeds the capacity
+	o.put("e", Results, 101) // exceeds the capacity
 	f("[a d]")
-	s.c.SetCapacity(50)
+	o.c.SetCapacity(50)
 	f("[a]") // d never had a hit, so it is evicted first
-	s.c.SetCapacity(-1)
+	o.c.SetCapacity(-1)
 	f("[]")
-	for _, st := range s.c.Stats() {
+	for _, st := range o.c.Stats() {
 		if st.Entries != 0 || st.Bytes != 0 {
 			t.Errorf("%s: %d items of %d bytes are counted", st.Kind, st.Entries, st.Bytes)
 		}
@@ -79,28 +79,28 @@ func TestRemovedItemsStayOut(t *testing.T) {
 
 // TestCacheConcurrently evicts items while owners hold their own locks.
 func TestCacheConcurrently(t *testing.T) {
-	s := &testOwner{c: New(1000), items: map[string]*Item{}}
+	o := &testOwner{c: New(1000), items: map[string]*Item{}}
 	var wg sync.WaitGroup
 	for g := range 4 {
 		wg.Go(func() {
 			r := rand.New(rand.NewPCG(uint64(g), 1))
 			for i := range 500 {
-				s.put(fmt.Sprint(g, i), Kind(r.IntN(int(kinds))), int64(r.IntN(100)))
-				s.mu.Lock()
-				for _, x := range s.items {
-					s.c.Hit(x)
+				o.put(fmt.Sprint(g, i), Kind(r.IntN(int(kinds))), int64(r.IntN(100)))
+				o.mu.Lock()
+				for _, x := range o.items {
+					o.c.Hit(x)
 					break
 				}
-				s.mu.Unlock()
+				o.mu.Unlock()
 			}
 		})
 	}
 	wg.Wait()
 	var bytes, entries int64
-	for _, st := range s.c.Stats() {
+	for _, st := range o.c.Stats() {
 		bytes, entries = bytes+st.Bytes, entries+st.Entries
 	}
-	if bytes > 1000 || entries != int64(len(s.items)) {
-		t.Errorf("%d bytes and %d items are counted, there are %d", bytes, entries, len(s.items))
+	if bytes > 1000 || entries != int64(len(o.items)) {
+		t.Errorf("%d bytes and %d items are counted, there are %d", bytes, entries, len(o.items))
 	}
 }

@@ -27,28 +27,28 @@ type dictUnion struct {
 	ordered bool
 }
 
-// memoryBytes returns the size of m in bytes.
-func (m *dictUnion) memoryBytes() int64 {
-	n := int64(cap(m.at)) * 4
-	for _, t := range m.tables {
-		n += int64(cap(t.ByID)) * 4
+// memoryBytes returns the size of u in bytes.
+func (u *dictUnion) memoryBytes() int64 {
+	n := int64(cap(u.at)) * 4
+	for _, codes := range u.tables {
+		n += int64(cap(codes.ByID)) * 4
 	}
 	return n
 }
 
 // value returns the value of a code other than 0, which must occur in one of
 // the dictionaries that the query reads.
-func (m *dictUnion) value(code uint32) []byte {
-	place := m.at[code-1]
-	k := sort.Search(len(m.starts), func(i int) bool { return m.starts[i] > place }) - 1
-	if m.vals[k] != nil {
-		return m.vals[k].Bytes(int(place - m.starts[k]))
+func (u *dictUnion) value(code uint32) []byte {
+	place := u.at[code-1]
+	k := sort.Search(len(u.starts), func(i int) bool { return u.starts[i] > place }) - 1
+	if u.vals[k] != nil {
+		return u.vals[k].Bytes(int(place - u.starts[k]))
 	}
-	for k, v := range m.vals {
+	for k, v := range u.vals {
 		if v == nil {
 			continue
 		}
-		if id, ok := slices.BinarySearch(m.tables[k].ByID[:v.N], code); ok {
+		if id, ok := slices.BinarySearch(u.tables[k].ByID[:v.N], code); ok {
 			return v.Bytes(id)
 		}
 	}
@@ -56,35 +56,35 @@ func (m *dictUnion) value(code uint32) []byte {
 }
 
 // view returns a global dictionary that reads its values from dicts, and the ID-to-code table of
-// each of dicts. It returns nil if m was not built from all of them.
-func (m *dictUnion) view(dicts []Source) (*Dict, []*Codes) {
-	if m == nil {
+// each of dicts. It returns nil if u was not built from all of them.
+func (u *dictUnion) view(dicts []Source) (*Dict, []*Codes) {
+	if u == nil {
 		return nil, nil
 	}
-	v := *m
-	v.vals = make([]*segment.Values, len(m.tables))
+	v := *u
+	v.vals = make([]*segment.Values, len(u.tables))
 	tables := make([]*Codes, len(dicts))
 	for i := range dicts {
-		k := slices.Index(m.identities, dicts[i].Identity)
-		if k < 0 || dicts[i].Identity == nil || len(m.tables[k].ByID) != dicts[i].Values.N+1 {
+		k := slices.Index(u.identities, dicts[i].Identity)
+		if k < 0 || dicts[i].Identity == nil || len(u.tables[k].ByID) != dicts[i].Values.N+1 {
 			return nil, nil
 		}
-		v.vals[k], tables[i] = dicts[i].Values, m.tables[k]
+		v.vals[k], tables[i] = dicts[i].Values, u.tables[k]
 	}
 	return v.dict(dicts[0].Values), tables
 }
 
-// dict returns a read-only Dict that decodes its codes through m. v supplies only the value type.
-func (m *dictUnion) dict(v *segment.Values) *Dict {
-	return &Dict{Values: column.New(v.Type, 0), borrowed: true, Ascends: true, merged: m}
+// dict returns a read-only Dict that decodes its codes through u. v supplies only the value type.
+func (u *dictUnion) dict(v *segment.Values) *Dict {
+	return &Dict{Values: column.New(v.Type, 0), borrowed: true, Ascends: true, merged: u}
 }
 
 // values returns a copy of all values, ascending.
-func (m *dictUnion) values(like *segment.Values) *column.Vector {
-	out := column.New(like.Type, len(m.at))
-	out.Data = make([]byte, 0, m.bytes)
-	for code := range m.at {
-		out.AppendBytes(m.value(uint32(code + 1)))
+func (u *dictUnion) values(like *segment.Values) *column.Vector {
+	out := column.New(like.Type, len(u.at))
+	out.Data = make([]byte, 0, u.bytes)
+	for code := range u.at {
+		out.AppendBytes(u.value(uint32(code + 1)))
 	}
 	return out
 }
@@ -203,8 +203,8 @@ func mergeDictionaries(dicts []Source, stop func() bool) *dictUnion {
 	if !m.run() {
 		return nil
 	}
-	for i, t := range m.out.tables {
-		m.out.tables[i] = NewCodes(t.ByID)
+	for i, codes := range m.out.tables {
+		m.out.tables[i] = NewCodes(codes.ByID)
 	}
 	if 2*len(m.out.at) < cap(m.out.at) {
 		m.out.at = slices.Clone(m.out.at)

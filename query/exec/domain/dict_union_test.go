@@ -34,20 +34,20 @@ func randomDict(r *rand.Rand, n int, ordered bool) Source {
 func never() bool { return false }
 
 // checkUnion checks that codes are correct, dense and order-preserving.
-func checkUnion(t *testing.T, m *dictUnion, dicts []Source) {
+func checkUnion(t *testing.T, u *dictUnion, dicts []Source) {
 	t.Helper()
 	all := map[string]bool{}
 	for i, d := range dicts {
-		checkCodes(t, m.dict(d.Values), m.tables[i], d.Values)
+		checkCodes(t, u.dict(d.Values), u.tables[i], d.Values)
 		for id := range d.Values.N {
 			all[string(d.Values.Bytes(id))] = true
 		}
 	}
-	if len(m.at) != len(all) {
-		t.Fatalf("%d codes for %d values", len(m.at), len(all))
+	if len(u.at) != len(all) {
+		t.Fatalf("%d codes for %d values", len(u.at), len(all))
 	}
-	for code := 2; code <= len(m.at); code++ {
-		if bytes.Compare(m.value(uint32(code-1)), m.value(uint32(code))) >= 0 {
+	for code := 2; code <= len(u.at); code++ {
+		if bytes.Compare(u.value(uint32(code-1)), u.value(uint32(code))) >= 0 {
 			t.Fatalf("code %d does not ascend", code)
 		}
 	}
@@ -60,11 +60,11 @@ func TestMergeDictionaries(t *testing.T) {
 		for range 1 + r.IntN(6) {
 			dicts = append(dicts, randomDict(r, []int{0, 3, 300}[r.IntN(3)], r.IntN(3) > 0))
 		}
-		m := mergeDictionaries(dicts, never)
-		checkUnion(t, m, dicts)
-		kept := *m
+		u := mergeDictionaries(dicts, never)
+		checkUnion(t, u, dicts)
+		kept := *u
 		kept.vals = nil
-		if m.ordered {
+		if u.ordered {
 			i := r.IntN(len(dicts))
 			dict, tables := kept.view(dicts[i : i+1])
 			checkCodes(t, dict, tables[0], dicts[i].Values)
@@ -97,20 +97,20 @@ func TestDomainsStayWithinTheirBound(t *testing.T) {
 		}
 		dicts = append(dicts, Source{Identity: new(segment.Identity), Values: segment.ValuesOf(v), Ordered: true})
 	}
-	ds, mem := New(cache.New(2<<20)), &pool.Memory{}
+	c, mem := New(cache.New(2<<20)), &pool.Memory{}
 	key := Key{Type: schema.Text}
-	if dict, _ := ds.Share(key, dicts, true, never); dict != nil {
+	if dict, _ := c.Share(key, dicts, true, never); dict != nil {
 		t.Error("a domain above the size limit was returned")
 	}
-	if d := ds.byKey[key]; d != nil && d.bytes() > 1<<19 {
+	if d := c.byKey[key]; d != nil && d.bytes() > 1<<19 {
 		t.Errorf("%d bytes are held", d.bytes())
 	}
-	dict, tables := ds.Merge(mem, key, dicts, never)
+	dict, tables := c.Merge(mem, key, dicts, never)
 	checkCodes(t, dict, tables[39], dicts[39].Values)
-	if held := ds.shared.Stats()[cache.Dictionaries].Bytes; held == 0 || held > 1<<20 || mem.Used() != 0 {
+	if held := c.shared.Stats()[cache.Dictionaries].Bytes; held == 0 || held > 1<<20 || mem.Used() != 0 {
 		t.Errorf("%d bytes are kept, the query holds %d", held, mem.Used())
 	}
-	again, _ := ds.Merge(mem, key, dicts[3:4], never)
+	again, _ := c.Merge(mem, key, dicts[3:4], never)
 	if again == nil || &again.merged.at[0] != &dict.merged.at[0] {
 		t.Error("the global dictionary was rebuilt")
 	}

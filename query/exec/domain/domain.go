@@ -33,7 +33,7 @@ type Cache struct {
 func New(shared *cache.Cache) *Cache { return &Cache{shared: shared, byKey: map[Key]*domain{}} }
 
 // maxDomainBytes returns the maximum bytes of one global dictionary.
-func (ds *Cache) maxDomainBytes() int64 { return ds.shared.Capacity() / 4 }
+func (c *Cache) maxDomainBytes() int64 { return c.shared.Capacity() / 4 }
 
 // domain is the global dictionary of one column: it gives each value an integer code that is the
 // same in all segments. Values are only appended, so a query can keep reading a shallow copy while
@@ -66,23 +66,23 @@ type Codes struct {
 }
 
 // ids returns the code of each dictionary ID, without the trailing entry for NULL.
-func (t *Codes) ids() []uint32 {
-	if t.open {
-		return t.ByID
+func (codes *Codes) ids() []uint32 {
+	if codes.open {
+		return codes.ByID
 	}
-	return slices.Clip(t.ByID[:len(t.ByID)-1])
+	return slices.Clip(codes.ByID[:len(codes.ByID)-1])
 }
 
 // NewCodes wraps codes, which holds one code per ID followed by the code of NULL.
 func NewCodes(codes []uint32) *Codes {
-	t := &Codes{ByID: codes, Ascends: true}
+	cs := &Codes{ByID: codes, Ascends: true}
 	for id, c := range codes[:len(codes)-1] {
 		if c != uint32(id)+1 {
-			t.Ascends = false
+			cs.Ascends = false
 			break
 		}
 	}
-	return t
+	return cs
 }
 
 // Source is one segment's dictionary.
@@ -97,7 +97,7 @@ type Source struct {
 // dicts, and an ID-to-code table for each of them. Values that have no code yet are added only if
 // build is set. Share returns nil if codes remain missing, a dictionary has no identity, the global
 // dictionary would be too large, or stop, which is polled periodically, returns true.
-func (ds *Cache) Share(key Key, dicts []Source, build bool, stop func() bool) (*Dict, []*Codes) {
+func (c *Cache) Share(key Key, dicts []Source, build bool, stop func() bool) (*Dict, []*Codes) {
 	total := 0
 	for i := range dicts {
 		if dicts[i].Identity == nil {
@@ -105,20 +105,20 @@ func (ds *Cache) Share(key Key, dicts []Source, build bool, stop func() bool) (*
 		}
 		total += dicts[i].Values.N
 	}
-	d := ds.domain(key)
+	d := c.domain(key)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.shares++
 	if !d.covers(dicts) {
-		if !build || estimatedBytes(dicts) > ds.maxDomainBytes() || d.tooLarge > 0 && total >= d.tooLarge {
+		if !build || estimatedBytes(dicts) > c.maxDomainBytes() || d.tooLarge > 0 && total >= d.tooLarge {
 			return nil, nil
 		}
 		d.resetIfStale(total)
-		if !d.build(dicts, ds.maxDomainBytes(), stop) {
+		if !d.build(dicts, c.maxDomainBytes(), stop) {
 			if !stop() {
 				d.tooLarge = total
 			}
-			ds.account(d)
+			c.account(d)
 			return nil, nil
 		}
 	}
@@ -127,7 +127,7 @@ func (ds *Cache) Share(key Key, dicts []Source, build bool, stop func() bool) (*
 		tables[i] = d.table(&dicts[i])
 	}
 	d.expire(len(dicts))
-	ds.account(d)
+	c.account(d)
 	return d.snapshot(), tables
 }
 
@@ -142,44 +142,44 @@ func estimatedBytes(dicts []Source) int64 {
 }
 
 // domain returns the global dictionary of a column, creating it if needed.
-func (ds *Cache) domain(key Key) *domain {
-	ds.mu.Lock()
-	defer ds.mu.Unlock()
-	d := ds.byKey[key]
+func (c *Cache) domain(key Key) *domain {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	d := c.byKey[key]
 	if d == nil {
 		d = &domain{dict: NewDict(key.Type), tables: map[*segment.Identity]*Codes{}}
-		d.item = cache.NewItem(cache.Dictionaries, func() { ds.drop(key, d) })
-		ds.byKey[key] = d
+		d.item = cache.NewItem(cache.Dictionaries, func() { c.drop(key, d) })
+		c.byKey[key] = d
 	}
 	return d
 }
 
 // account updates the size of d in the shared cache. The caller holds d.mu. Eviction does not
 // invalidate snapshots in use.
-func (ds *Cache) account(d *domain) {
+func (c *Cache) account(d *domain) {
 	held := d.bytes()
 	if d.merged != nil {
 		held += d.merged.memoryBytes()
 	}
-	ds.shared.Put(d.item, held)
+	c.shared.Put(d.item, held)
 }
 
-func (ds *Cache) drop(key Key, d *domain) {
-	ds.mu.Lock()
-	defer ds.mu.Unlock()
-	if ds.byKey[key] == d {
-		delete(ds.byKey, key)
+func (c *Cache) drop(key Key, d *domain) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.byKey[key] == d {
+		delete(c.byKey, key)
 	}
 }
 
 // Dictionaries returns the number of segment dictionaries whose mapping from dictionary IDs to
 // global codes is cached.
-func (ds *Cache) Dictionaries() int {
-	ds.mu.Lock()
-	all := slices.Collect(maps.Values(ds.byKey))
-	ds.mu.Unlock()
+func (c *Cache) Dictionaries() int {
+	c.mu.Lock()
+	all := slices.Collect(maps.Values(c.byKey))
+	c.mu.Unlock()
 	n := 0
-	for _, d := range all { // the lock order forbids holding ds.mu here
+	for _, d := range all { // the lock order forbids holding c.mu here
 		d.mu.Lock()
 		n += len(d.tables)
 		d.mu.Unlock()
@@ -190,8 +190,8 @@ func (ds *Cache) Dictionaries() int {
 // covers reports whether all values of dicts have codes.
 func (d *domain) covers(dicts []Source) bool {
 	for i := range dicts {
-		t := d.tables[dicts[i].Identity]
-		if t == nil || len(t.ids()) < dicts[i].Values.N {
+		codes := d.tables[dicts[i].Identity]
+		if codes == nil || len(codes.ids()) < dicts[i].Values.N {
 			return false
 		}
 	}
@@ -216,22 +216,22 @@ func (d *domain) clear() {
 // table returns the ID-to-code mapping of a segment dictionary, encoding any new values.
 func (d *domain) table(of *Source) *Codes {
 	n := of.Values.N
-	t := d.tables[of.Identity]
+	codes := d.tables[of.Identity]
 	switch {
-	case t == nil:
-		t = NewCodes(append(d.lookUp(make([]uint32, 0, n+1), of.Values), 0))
-	case len(t.ids()) < n: // a consuming segment's dictionary has grown
-		t = &Codes{ByID: d.lookUp(t.ids(), of.Values), open: true}
+	case codes == nil:
+		codes = NewCodes(append(d.lookUp(make([]uint32, 0, n+1), of.Values), 0))
+	case len(codes.ids()) < n: // a consuming segment's dictionary has grown
+		codes = &Codes{ByID: d.lookUp(codes.ids(), of.Values), open: true}
 	}
-	t.used = d.shares
-	d.tables[of.Identity] = t
+	codes.used = d.shares
+	d.tables[of.Identity] = codes
 	switch {
-	case !t.open && len(t.ids()) == n:
-		return t
+	case !codes.open && len(codes.ids()) == n:
+		return codes
 	case of.NoNulls:
-		return &Codes{ByID: t.ByID[:n:n], open: true}
+		return &Codes{ByID: codes.ByID[:n:n], open: true}
 	}
-	return NewCodes(append(t.ByID[:n:n], 0))
+	return NewCodes(append(codes.ByID[:n:n], 0))
 }
 
 // lookUp extends codes, which covers a prefix of vals, with the codes of the remaining values.
@@ -254,8 +254,8 @@ func (d *domain) expire(inUse int) {
 	if n <= 4*inUse+64 {
 		return
 	}
-	for id, t := range d.tables {
-		if t.used+uint64(n) < d.shares {
+	for id, codes := range d.tables {
+		if codes.used+uint64(n) < d.shares {
 			delete(d.tables, id)
 		}
 	}

@@ -47,19 +47,19 @@ func (d *domain) seed(dicts []Source, limit int64, stop func() bool) bool {
 	if mergeBytes(ordered) > 2*limit {
 		return false
 	}
-	m := mergeDictionaries(ordered, stop)
+	u := mergeDictionaries(ordered, stop)
 	switch {
-	case m == nil:
+	case u == nil:
 		return !stop()
-	case m.memoryBytes()+m.bytes+4*int64(len(m.at)) > limit:
+	case u.memoryBytes()+u.bytes+4*int64(len(u.at)) > limit:
 		return false
 	}
-	d.dict.Values, d.dict.borrowed, d.dict.held = m.values(ordered[0].Values), true, true
+	d.dict.Values, d.dict.borrowed, d.dict.held = u.values(ordered[0].Values), true, true
 	d.sorted = d.dict.Values.N
 	for i := range ordered {
-		t := m.tables[i]
-		t.used = d.shares
-		d.tables[ordered[i].Identity] = t
+		codes := u.tables[i]
+		codes.used = d.shares
+		d.tables[ordered[i].Identity] = codes
 	}
 	return true
 }
@@ -84,8 +84,8 @@ func (d *domain) seedIntegers(first *Source) {
 // bytes returns the size of dict and the code tables.
 func (d *domain) bytes() int64 {
 	held := d.dict.Bytes()
-	for _, t := range d.tables {
-		held += int64(cap(t.ByID)) * 4
+	for _, codes := range d.tables {
+		held += int64(cap(codes.ByID)) * 4
 	}
 	return held
 }
@@ -95,28 +95,28 @@ func (d *domain) bytes() int64 {
 // cached if all dicts are sorted and it is within the size limit. Otherwise it stays charged to the
 // query's memory budget mem. Merge returns nil if the values are not strings, mem is exhausted, or
 // stop returns true.
-func (ds *Cache) Merge(mem *pool.Memory, key Key, dicts []Source, stop func() bool) (*Dict, []*Codes) {
+func (c *Cache) Merge(mem *pool.Memory, key Key, dicts []Source, stop func() bool) (*Dict, []*Codes) {
 	if dicts[0].Values.Kind() != schema.KindBytes {
 		return nil, nil
 	}
-	d := ds.domain(key)
+	d := c.domain(key)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if dict, tables := d.merged.view(dicts); dict != nil {
 		return dict, tables
 	}
-	m := mergeWithin(mem, dicts, stop)
-	if m == nil {
+	u := mergeWithin(mem, dicts, stop)
+	if u == nil {
 		return nil, nil
 	}
-	if m.ordered && m.memoryBytes() <= ds.maxDomainBytes() {
-		kept := *m
+	if u.ordered && u.memoryBytes() <= c.maxDomainBytes() {
+		kept := *u
 		kept.vals = nil
 		d.merged = &kept
-		ds.account(d)
-		_ = mem.Reserve(-m.memoryBytes())
+		c.account(d)
+		_ = mem.Reserve(-u.memoryBytes())
 	}
-	return m.dict(dicts[0].Values), m.tables
+	return u.dict(dicts[0].Values), u.tables
 }
 
 // mergeWithin runs mergeDictionaries within the memory budget mem. It reserves the peak usage up
@@ -126,10 +126,10 @@ func mergeWithin(mem *pool.Memory, dicts []Source, stop func() bool) *dictUnion 
 	if mem.Reserve(need) != nil {
 		return nil
 	}
-	m := mergeDictionaries(dicts, stop)
-	if m != nil {
-		need -= m.memoryBytes()
+	u := mergeDictionaries(dicts, stop)
+	if u != nil {
+		need -= u.memoryBytes()
 	}
 	_ = mem.Reserve(-need)
-	return m
+	return u
 }

@@ -39,48 +39,48 @@ func checkCodes(t *testing.T, dict *Dict, table *Codes, vals *segment.Values) {
 // it as too large.
 func TestDomainOfCanceledQuery(t *testing.T) {
 	for _, ordered := range []bool{false, true} {
-		ds := New(cache.New(2 << 20))
+		c := New(cache.New(2 << 20))
 		key := Key{Table: 1, Column: 2, Type: schema.Text}
 		a := Source{Identity: new(segment.Identity), Values: segment.ValuesOf(wordsOf(0, 10)), Ordered: ordered}
 		b := Source{Identity: new(segment.Identity), Values: segment.ValuesOf(wordsOf(1000, 120_000)), Ordered: true}
-		if dict, _ := ds.Share(key, []Source{a, b}, true, func() bool { return true }); dict != nil {
+		if dict, _ := c.Share(key, []Source{a, b}, true, func() bool { return true }); dict != nil {
 			t.Fatal("a canceled query got a global dictionary")
 		}
-		ds.shared.SetCapacity(512 << 20)
-		dict, tables := ds.Share(key, []Source{a}, true, never)
+		c.shared.SetCapacity(512 << 20)
+		dict, tables := c.Share(key, []Source{a}, true, never)
 		checkCodes(t, dict, tables[0], a.Values)
-		if dict, _ := ds.Share(key, []Source{a, b}, true, func() bool { return true }); dict != nil {
+		if dict, _ := c.Share(key, []Source{a, b}, true, func() bool { return true }); dict != nil {
 			t.Fatal("a canceled query got a global dictionary")
 		}
-		if dict, _ := ds.Share(key, []Source{a}, false, never); dict == nil {
+		if dict, _ := c.Share(key, []Source{a}, false, never); dict == nil {
 			t.Fatal("a canceled query evicted a shared entry")
 		}
 	}
 }
 
 func TestDomainCodesAreShared(t *testing.T) {
-	ds := New(cache.New(2 << 20))
+	c := New(cache.New(2 << 20))
 	key := Key{Table: 1, Column: 2, Type: schema.Text}
 	a := Source{Identity: new(segment.Identity), Values: segment.ValuesOf(wordsOf(0, 500))}
 	b := Source{Identity: new(segment.Identity), Values: segment.ValuesOf(wordsOf(250, 1000))}
-	if dict, _ := ds.Share(key, []Source{a, b}, false, never); dict != nil {
+	if dict, _ := c.Share(key, []Source{a, b}, false, never); dict != nil {
 		t.Fatal("an uncached domain was returned without being built")
 	}
-	first, _ := ds.Share(key, []Source{a}, true, never)
-	dict, tables := ds.Share(key, []Source{a, b}, true, never)
+	first, _ := c.Share(key, []Source{a}, true, never)
+	dict, tables := c.Share(key, []Source{a, b}, true, never)
 	checkCodes(t, dict, tables[0], a.Values)
 	checkCodes(t, dict, tables[1], b.Values)
 	if !tables[0].Ascends || tables[1].Ascends {
 		t.Errorf("ascends: %v, %v", tables[0].Ascends, tables[1].Ascends)
 	}
 	checkCodes(t, first, tables[0], a.Values) // older snapshots stay valid
-	if dict, _ := ds.Share(key, []Source{b}, false, never); dict == nil || dict.Size() != 1001 {
+	if dict, _ := c.Share(key, []Source{b}, false, never); dict == nil || dict.Size() != 1001 {
 		t.Error("the domain was not cached")
 	}
 }
 
 func TestDomainFollowsGrowingDictionaries(t *testing.T) {
-	ds := New(cache.New(2 << 20))
+	c := New(cache.New(2 << 20))
 	key := Key{Table: 1, Column: 2, Type: schema.Text}
 	id := new(segment.Identity)
 	var views []Source
@@ -88,51 +88,51 @@ func TestDomainFollowsGrowingDictionaries(t *testing.T) {
 		views = append(views, Source{Identity: id, Values: segment.ValuesOf(wordsOf(0, n))})
 	}
 	for _, i := range []int{0, 2, 1, 3, 0} {
-		dict, tables := ds.Share(key, views[i:i+1], true, never)
+		dict, tables := c.Share(key, views[i:i+1], true, never)
 		checkCodes(t, dict, tables[0], views[i].Values)
 	}
-	if dict, _ := ds.Share(key, views[3:], false, never); dict == nil {
+	if dict, _ := c.Share(key, views[3:], false, never); dict == nil {
 		t.Error("an older view evicted the longest view")
 	}
 }
 
 func TestDomainsAreBounded(t *testing.T) {
-	ds := New(cache.New(400 << 10))
+	c := New(cache.New(400 << 10))
 	for i := range 20 {
 		key := Key{Table: 1, Column: uint32(i), Type: schema.Text}
 		d := Source{Identity: new(segment.Identity), Values: segment.ValuesOf(wordsOf(0, 1000))}
-		if dict, _ := ds.Share(key, []Source{d}, true, never); dict == nil {
+		if dict, _ := c.Share(key, []Source{d}, true, never); dict == nil {
 			t.Fatalf("domain %d was rejected", i)
 		}
-		if st := ds.shared.Stats()[cache.Dictionaries]; st.Bytes > 400<<10 || int(st.Entries) != len(ds.byKey) {
-			t.Fatalf("%d domains, counted as %+v", len(ds.byKey), st)
+		if st := c.shared.Stats()[cache.Dictionaries]; st.Bytes > 400<<10 || int(st.Entries) != len(c.byKey) {
+			t.Fatalf("%d domains, counted as %+v", len(c.byKey), st)
 		}
 	}
-	if n := len(ds.byKey); n == 0 || n == 20 {
+	if n := len(c.byKey); n == 0 || n == 20 {
 		t.Errorf("%d domains are left", n)
 	}
 	big := Source{Identity: new(segment.Identity), Values: segment.ValuesOf(wordsOf(0, 20_000))}
-	if dict, _ := ds.Share(Key{Type: schema.Text}, []Source{big}, true, never); dict != nil {
+	if dict, _ := c.Share(Key{Type: schema.Text}, []Source{big}, true, never); dict != nil {
 		t.Error("a domain beyond the limit was built")
 	}
 }
 
 func TestDomainExpiresDroppedSegments(t *testing.T) {
-	ds := New(cache.New(2 << 30))
+	c := New(cache.New(2 << 30))
 	key := Key{Table: 1, Column: 2, Type: schema.Text}
 	for i := range 200 {
 		d := Source{Identity: new(segment.Identity), Values: segment.ValuesOf(wordsOf(i*100, i*100+100))}
-		dict, tables := ds.Share(key, []Source{d}, true, never)
+		dict, tables := c.Share(key, []Source{d}, true, never)
 		checkCodes(t, dict, tables[0], d.Values)
 	}
-	d := ds.byKey[key]
+	d := c.byKey[key]
 	if d.dict.Values.N > 4096+100 || len(d.tables) > 70 {
 		t.Errorf("%d values of %d segments are held", d.dict.Values.N, len(d.tables))
 	}
 }
 
 func TestDomainConcurrently(t *testing.T) {
-	ds := New(cache.New(2 << 20))
+	c := New(cache.New(2 << 20))
 	key := Key{Table: 1, Column: 2, Type: schema.Text}
 	var dicts []Source
 	for i := range 8 {
@@ -142,7 +142,7 @@ func TestDomainConcurrently(t *testing.T) {
 	for w := range 8 {
 		wg.Go(func() {
 			for range 20 {
-				dict, tables := ds.Share(key, dicts[w:], true, never)
+				dict, tables := c.Share(key, dicts[w:], true, never)
 				for i, table := range tables {
 					checkCodes(t, dict, table, dicts[w+i].Values)
 				}
@@ -155,11 +155,11 @@ func TestDomainConcurrently(t *testing.T) {
 // TestGrowingDictionary requests codes for snapshots of a consuming segment's dictionary at various
 // sizes, with and without NULLs. The codes returned earlier must stay valid after later calls.
 func TestGrowingDictionary(t *testing.T) {
-	ds, identity := New(cache.New(2<<20)), new(segment.Identity)
+	c, identity := New(cache.New(2<<20)), new(segment.Identity)
 	var checks []func()
 	for i, n := range []int{5, 100, 101, 102, 50, 103, 103, 104, 5, 0, 300, 104} {
 		of := Source{Identity: identity, Values: segment.ValuesOf(wordsOf(0, n)), NoNulls: i%3 != 0}
-		dict, tables := ds.Share(Key{Type: schema.Text}, []Source{of}, true, never)
+		dict, tables := c.Share(Key{Type: schema.Text}, []Source{of}, true, never)
 		checks = append(checks, func() {
 			if table := tables[0]; of.NoNulls && table.open {
 				checkCodes(t, dict, NewCodes(append(table.ByID, 0)), of.Values)
@@ -174,12 +174,12 @@ func TestGrowingDictionary(t *testing.T) {
 }
 
 func TestDomainSeededWithIntegers(t *testing.T) {
-	ds, key := New(cache.New(2<<20)), Key{Type: schema.Int64}
+	c, key := New(cache.New(2<<20)), Key{Type: schema.Int64}
 	var sources []Source
 	for n, values := range [][]int64{{-1, 5, 9}, {3, 5}} {
 		v := &column.Vector{Type: schema.Int64, N: len(values), Int64s: values}
 		sources = append(sources, Source{Identity: new(segment.Identity), Values: segment.ValuesOf(v), Ordered: true})
-		dict, tables := ds.Share(key, sources, true, never)
+		dict, tables := c.Share(key, sources, true, never)
 		if dict.Size() != 4+n {
 			t.Fatalf("%d codes for %d dictionaries", dict.Size(), n+1)
 		}

@@ -12,24 +12,24 @@ import (
 type chunkPredicate func(run *Run) (column.Bitmap, error)
 
 // filterSparse gathers the rows of sel and clears those that do not match.
-func (f *Run) filterSparse(b scan.Block, sel column.Bitmap, passes chunkPredicate) error {
-	f.pos, f.part = kernel.Positions(sel, b.From, f.pos[:0]), nil
-	for from := 0; from < len(f.pos); from += scan.ChunkRows {
-		f.chunk = scan.Chunk{Docs: f.pos[from:min(from+scan.ChunkRows, len(f.pos))]}
-		f.chunk.N = len(f.chunk.Docs)
-		f.chunk.Compact()
-		f.r.Next(&f.chunk)
-		hit, err := passes(f)
+func (r *Run) filterSparse(b scan.Block, sel column.Bitmap, passes chunkPredicate) error {
+	r.pos, r.part = kernel.Positions(sel, b.From, r.pos[:0]), nil
+	for from := 0; from < len(r.pos); from += scan.ChunkRows {
+		r.chunk = scan.Chunk{Docs: r.pos[from:min(from+scan.ChunkRows, len(r.pos))]}
+		r.chunk.N = len(r.chunk.Docs)
+		r.chunk.Compact()
+		r.r.Next(&r.chunk)
+		hit, err := passes(r)
 		if err != nil {
 			return err
 		}
 		for w, word := range hit {
 			miss := ^word
-			if left := f.chunk.N - w*64; left < 64 {
+			if left := r.chunk.N - w*64; left < 64 {
 				miss &= 1<<uint(left) - 1
 			}
 			for ; miss != 0; miss &= miss - 1 {
-				sel.Clear(int(f.chunk.Doc(w*64+bits.TrailingZeros64(miss)) - b.From))
+				sel.Clear(int(r.chunk.Doc(w*64+bits.TrailingZeros64(miss)) - b.From))
 			}
 		}
 	}
@@ -38,15 +38,15 @@ func (f *Run) filterSparse(b scan.Block, sel column.Bitmap, passes chunkPredicat
 
 // filterDense is like filterSparse but reads n consecutive documents. Bit 0 of sel is document
 // first.
-func (f *Run) filterDense(first uint32, n int, sel column.Bitmap, passes chunkPredicate) error {
+func (r *Run) filterDense(first uint32, n int, sel column.Bitmap, passes chunkPredicate) error {
 	for from := 0; from < n; from += scan.ChunkRows {
-		f.chunk = scan.Chunk{From: first + uint32(from), N: min(n-from, scan.ChunkRows)}
-		f.r.Next(&f.chunk)
-		in := sel[from>>6:][:column.Words(f.chunk.N)]
-		if f.part = in; in.Count() == f.chunk.N {
-			f.part = nil
+		r.chunk = scan.Chunk{From: first + uint32(from), N: min(n-from, scan.ChunkRows)}
+		r.r.Next(&r.chunk)
+		in := sel[from>>6:][:column.Words(r.chunk.N)]
+		if r.part = in; in.Count() == r.chunk.N {
+			r.part = nil
 		}
-		hit, err := passes(f)
+		hit, err := passes(r)
 		if err != nil {
 			return err
 		}

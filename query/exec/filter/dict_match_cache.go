@@ -115,8 +115,8 @@ func (c *MatchCache) drop(key matchKey, e *matchEntry) {
 const minCachedMatches = 1024
 
 // matchKey returns the cache key of predicate e on column c. ok is false if e is not cacheable.
-func (sp *Filter) matchKey(ctx *fn.Context, c *scan.Column, e plan.Expr) (key matchKey, ok bool) {
-	if sp.matches == nil || c.Dict == nil || c.Values.N < minCachedMatches || !scan.Cacheable(e) {
+func (flt *Filter) matchKey(ctx *fn.Context, c *scan.Column, e plan.Expr) (key matchKey, ok bool) {
+	if flt.matches == nil || c.Dict == nil || c.Values.N < minCachedMatches || !scan.Cacheable(e) {
 		return key, false
 	}
 	if key.dict = c.Dict.Identity(); key.dict == nil {

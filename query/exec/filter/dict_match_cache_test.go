@@ -75,8 +75,8 @@ func TestMatchesOfGrowingDictionaries(t *testing.T) {
 			neg := (n+k)%2 == 0
 			x := scan.NewExpr(negated(e, neg))
 			want, wantNulls, ok1 := textPlan(plain, id, view).matchDict((&fn.Context{Context: context.Background()}), textPlan(plain, id, view).Cols[0], 0, e, neg, x)
-			sp := textPlan(cached, id, view)
-			got, nulls, ok2 := sp.matchDict((&fn.Context{Context: context.Background()}), sp.Cols[0], 0, e, neg, x)
+			flt := textPlan(cached, id, view)
+			got, nulls, ok2 := flt.matchDict((&fn.Context{Context: context.Background()}), flt.Cols[0], 0, e, neg, x)
 			if !ok1 || !ok2 || nulls != wantNulls || got.size != want.size || got.n != want.n || fmt.Sprint(got.bitmap()) != fmt.Sprint(want.bitmap()) {
 				t.Fatalf("condition %d (negated %v) of %d values: %d match, want %d", k, neg, n, got.n, want.n)
 			}
@@ -150,8 +150,8 @@ func TestMatchCacheConcurrently(t *testing.T) {
 			r := rand.New(rand.NewPCG(uint64(g), 0))
 			for range 50 {
 				n := 1 + r.IntN(vals.N)
-				sp := textPlan(e, id, vals.Slice(0, n))
-				set, _, ok := sp.matchDict((&fn.Context{Context: context.Background()}), sp.Cols[0], 0, cond, false, x)
+				flt := textPlan(e, id, vals.Slice(0, n))
+				set, _, ok := flt.matchDict((&fn.Context{Context: context.Background()}), flt.Cols[0], 0, cond, false, x)
 				want := 0
 				for i := range n {
 					if bytes.Contains(vals.Bytes(i), []byte("green")) {
@@ -169,9 +169,9 @@ func TestMatchCacheConcurrently(t *testing.T) {
 
 func TestMatchKeys(t *testing.T) {
 	vals := randomTexts(rand.New(rand.NewPCG(4, 4)), 2000)
-	sp := textPlan(NewMatchCache(cache.New(0)), grownDict{id: new(segment.Identity)}, vals)
+	flt := textPlan(NewMatchCache(cache.New(0)), grownDict{id: new(segment.Identity)}, vals)
 	key := func(zone string, d fn.Dialect, e plan.Expr) string {
-		k, ok := sp.matchKey(&fn.Context{Context: context.Background(), Zone: zone, Dialect: d}, sp.Cols[0], e)
+		k, ok := flt.matchKey(&fn.Context{Context: context.Background(), Zone: zone, Dialect: d}, flt.Cols[0], e)
 		if !ok {
 			return ""
 		}

@@ -9,14 +9,14 @@ import (
 )
 
 // listOf returns the root node if the whole filter reduces to a document list.
-func (sp *Filter) listOf() (*bitmapNode, bool) {
-	x, ok := sp.filter.(*bitmapNode)
+func (flt *Filter) listOf() (*bitmapNode, bool) {
+	x, ok := flt.filter.(*bitmapNode)
 	return x, ok && x.dense == nil
 }
 
 // Listed returns the matching documents of b if the filter reduces to a document list.
-func (sp *Filter) Listed(b scan.Block) ([]uint32, bool) {
-	x, ok := sp.listOf()
+func (flt *Filter) Listed(b scan.Block) ([]uint32, bool) {
+	x, ok := flt.listOf()
 	if !ok {
 		return nil, false
 	}
@@ -26,8 +26,8 @@ func (sp *Filter) Listed(b scan.Block) ([]uint32, bool) {
 // Selected returns the matching rows of block b without evaluating anything, if the whole filter
 // was precomputed as one bitmap over the segment. The result is read-only. Selected returns false
 // for other filters and for a block that does not have exactly segment.BlockRows rows.
-func (sp *Filter) Selected(b scan.Block) (column.Bitmap, bool) {
-	x, ok := sp.filter.(*bitmapNode)
+func (flt *Filter) Selected(b scan.Block) (column.Bitmap, bool) {
+	x, ok := flt.filter.(*bitmapNode)
 	from, to := int(b.From>>6), int(b.From>>6)+segment.BlockRows/64
 	if !ok || b.N != segment.BlockRows || to > len(x.dense) {
 		return nil, false
@@ -38,15 +38,15 @@ func (sp *Filter) Selected(b scan.Block) (column.Bitmap, bool) {
 // ListedBlocks returns the row blocks that contain matches, if the whole filter was precomputed as
 // a list of matching rows. Otherwise it returns false. If joined is true and there are at most
 // scan.ChunkRows matches, the blocks are coalesced into one that spans the segment.
-func (sp *Filter) ListedBlocks(joined bool) ([]scan.Block, bool) {
-	x, ok := sp.listOf()
+func (flt *Filter) ListedBlocks(joined bool) ([]scan.Block, bool) {
+	x, ok := flt.listOf()
 	if !ok {
 		return nil, false
 	}
 	if n := len(x.list); joined && 0 < n && n <= scan.ChunkRows {
-		return []scan.Block{{N: int(sp.Docs)}}, true
+		return []scan.Block{{N: int(flt.Docs)}}, true
 	}
-	return x.blocks(sp.Docs), true
+	return x.blocks(flt.Docs), true
 }
 
 // blocks returns the blocks that contain at least one row of x.list. docs is the segment's row
@@ -70,12 +70,12 @@ const (
 )
 
 // Work estimates the time, in nanoseconds, to apply the filter to the whole segment.
-func (sp *Filter) Work() float64 {
-	if sp.filter == nil && sp.pred != nil {
+func (flt *Filter) Work() float64 {
+	if flt.filter == nil && flt.pred != nil {
 		// Build has not chosen between indexes and scans yet, so assume a full scan.
-		return workOfScan * float64(sp.Docs)
+		return workOfScan * float64(flt.Docs)
 	}
-	return nodeWork(sp.filter) * float64(sp.Docs)
+	return nodeWork(flt.filter) * float64(flt.Docs)
 }
 
 func nodeWork(f filterNode) float64 {

@@ -19,7 +19,7 @@ type filterNode interface {
 	// skips reports whether it is known that no row of the block passes.
 	skips(b scan.Block) bool
 	// trace describes the node and its parts in the order of application.
-	trace(sp *Filter, dst []stats.Filter) []stats.Filter
+	trace(flt *Filter, dst []stats.Filter) []stats.Filter
 }
 
 // Run holds one worker's scratch bitmaps and column reader. It is not safe for concurrent use.
@@ -38,28 +38,28 @@ type Run struct {
 func NewRun(t *scan.Task) *Run { return &Run{r: scan.NewReader(t, nil)} }
 
 // Entries returns the number of values scanned.
-func (f *Run) Entries() int64 { return f.read }
+func (r *Run) Entries() int64 { return r.read }
 
 // Open switches to another segment.
-func (f *Run) Open(sp *Filter) {
-	if readsColumns(sp.filter) {
-		f.r.Open(sp.Segment)
+func (r *Run) Open(flt *Filter) {
+	if readsColumns(flt.filter) {
+		r.r.Open(flt.Segment)
 		return
 	}
-	f.r.OpenBare(sp.Segment)
+	r.r.OpenBare(flt.Segment)
 }
 
 // bitmap borrows a scratch bitmap for one block. Return it with put.
-func (f *Run) bitmap() column.Bitmap {
-	if len(f.scratch) == 0 {
-		return f.r.Buf.Bitmap(segment.BlockRows)
+func (r *Run) bitmap() column.Bitmap {
+	if len(r.scratch) == 0 {
+		return r.r.Buf.Bitmap(segment.BlockRows)
 	}
-	b := f.scratch[len(f.scratch)-1]
-	f.scratch = f.scratch[:len(f.scratch)-1]
+	b := r.scratch[len(r.scratch)-1]
+	r.scratch = r.scratch[:len(r.scratch)-1]
 	return b
 }
 
-func (f *Run) put(b column.Bitmap) { f.scratch = append(f.scratch, b) }
+func (r *Run) put(b column.Bitmap) { r.scratch = append(r.scratch, b) }
 
 // andNode applies its parts one after the other.
 type andNode struct{ parts []filterNode }
@@ -80,9 +80,9 @@ func (x *andNode) skips(b scan.Block) bool {
 	return slices.ContainsFunc(x.parts, func(p filterNode) bool { return p.skips(b) })
 }
 
-func (x *andNode) trace(sp *Filter, dst []stats.Filter) []stats.Filter {
+func (x *andNode) trace(flt *Filter, dst []stats.Filter) []stats.Filter {
 	for _, p := range x.parts {
-		dst = p.trace(sp, dst)
+		dst = p.trace(flt, dst)
 	}
 	return dst
 }
@@ -114,9 +114,9 @@ func (x *orNode) skips(b scan.Block) bool {
 	return !slices.ContainsFunc(x.parts, func(p filterNode) bool { return !p.skips(b) })
 }
 
-func (x *orNode) trace(sp *Filter, dst []stats.Filter) []stats.Filter {
+func (x *orNode) trace(flt *Filter, dst []stats.Filter) []stats.Filter {
 	for _, p := range x.parts {
-		dst = p.trace(sp, dst)
+		dst = p.trace(flt, dst)
 	}
 	return dst
 }
@@ -161,14 +161,14 @@ func (b *filterBuilder) build(p predicate, rows float64) (filterNode, error) {
 func (b *filterBuilder) buildAnd(parts And, rows float64) (filterNode, error) {
 	cands := make([]candidate, len(parts))
 	for i, p := range parts {
-		share := b.sp.selectivity(p)
+		share := b.flt.selectivity(p)
 		cands[i] = candidate{p: p, share: share, cost: b.cost(p, rows)}
 	}
 	slices.SortStableFunc(cands, func(x, y candidate) int {
 		// A cast of a JSON path often relies on an earlier condition to exclude values of other
 		// types. If the query reads JSON sub-columns, per-row expressions therefore run last and in
 		// their written order, regardless of selectivity.
-		if b.sp.SubColumns != nil && stage(x.p)+stage(y.p) > 0 {
+		if b.flt.SubColumns != nil && stage(x.p)+stage(y.p) > 0 {
 			return stage(x.p) - stage(y.p)
 		}
 		return cmp.Compare((x.share-1)/x.cost, (y.share-1)/y.cost)
@@ -217,15 +217,15 @@ func (b *filterBuilder) buildOr(parts predOr, rows float64) (filterNode, error) 
 // cost estimates the time to evaluate p when the given number of rows is still selected. The unit
 // is nanoseconds per row of the whole segment, not per selected row.
 func (b *filterBuilder) cost(p predicate, rows float64) float64 {
-	share := rows / max(float64(b.sp.Docs), 1)
+	share := rows / max(float64(b.flt.Docs), 1)
 	switch p := p.(type) {
 	case *IDs:
-		if p.cached != nil && p.sharePlan == b.sp {
+		if p.cached != nil && p.sharePlan == b.flt {
 			return costCached
 		}
-		return min(b.scanCost(p, rows), b.indexCost(p), b.idRangeCost(p))/max(float64(b.sp.Docs), 1) + 0.001
+		return min(b.scanCost(p, rows), b.indexCost(p), b.idRangeCost(p))/max(float64(b.flt.Docs), 1) + 0.001
 	case *predRange:
-		return b.rangeCost(p, rows)/max(float64(b.sp.Docs), 1) + 0.001
+		return b.rangeCost(p, rows)/max(float64(b.flt.Docs), 1) + 0.001
 	case *predNull, *predDocs:
 		return 0.01
 	case *predCached:

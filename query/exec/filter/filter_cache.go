@@ -43,10 +43,10 @@ const (
 	maxSpent = 4096
 )
 
-// docsKey returns the cache key of p. ok is false if p is not cacheable.
-func (sp *Filter) docsKey(p *IDs) (key docsKey, ok bool) {
-	seg, sealed := sp.Source.(segment.Identified)
-	if sp.matches == nil || !sealed || p.set.bits == nil || p.set.n < minCachedIDs || sp.Stored != nil || sp.Cols[p.Col].Source.Ranges() != nil {
+// docsKey returns the cache key of ids. ok is false if ids is not cacheable.
+func (flt *Filter) docsKey(ids *IDs) (key docsKey, ok bool) {
+	seg, sealed := flt.Source.(segment.Identified)
+	if flt.matches == nil || !sealed || ids.set.bits == nil || ids.set.n < minCachedIDs || flt.Stored != nil || flt.Cols[ids.Col].Source.Ranges() != nil {
 		return key, false
 	}
 	id := seg.Identity()
@@ -55,29 +55,29 @@ func (sp *Filter) docsKey(p *IDs) (key docsKey, ok bool) {
 		// cannot reuse the result.
 		return key, false
 	}
-	if p.joinKeys != nil {
-		return joinedKey(id, sp.Cols[p.Col].Meta.ID, p.joinKeys), true
+	if ids.joinKeys != nil {
+		return joinedKey(id, flt.Cols[ids.Col].Meta.ID, ids.joinKeys), true
 	}
-	h := uint64(p.set.size)
-	for _, w := range p.set.bits {
+	h := uint64(ids.set.size)
+	for _, w := range ids.set.bits {
 		h = kernel.HashWord(h ^ w)
 	}
-	return docsKey{segment: id, column: sp.Cols[p.Col].Meta.ID, nulls: p.Nulls, hash: h}, true
+	return docsKey{segment: id, column: flt.Cols[ids.Col].Meta.ID, nulls: ids.Nulls, hash: h}, true
 }
 
-// findCachedDocs looks up the bitmap of the rows that match p in the MatchCache, and returns nil on
-// a miss. If p is cacheable, it saves the cache key in p.key.
-func (sp *Filter) findCachedDocs(p *IDs) *cachedDocs {
-	key, ok := sp.docsKey(p)
+// findCachedDocs looks up the bitmap of the rows that match ids in the MatchCache, and returns nil
+// on a miss. If ids is cacheable, it saves the cache key in ids.key.
+func (flt *Filter) findCachedDocs(ids *IDs) *cachedDocs {
+	key, ok := flt.docsKey(ids)
 	if !ok {
 		return nil
 	}
-	p.key = &key
-	if p.joinKeys != nil {
-		// p is a runtime join filter, for which JoinDocs has already checked the cache.
+	ids.key = &key
+	if ids.joinKeys != nil {
+		// ids is a runtime join filter, for which JoinDocs has already checked the cache.
 		return nil
 	}
-	return sp.matches.docs(key, p.set.bits)
+	return flt.matches.docs(key, ids.set.bits)
 }
 
 func joinedKey(id *segment.Identity, column uint32, set *scan.IntSet) docsKey {
@@ -86,12 +86,12 @@ func joinedKey(id *segment.Identity, column uint32, set *scan.IntSet) docsKey {
 
 // JoinDocs returns the cached, read-only bitmap and selectivity of the documents whose value in col
 // is in set, or nil. A hit spares a repeated join from reading the dictionary and the IDs.
-func (c *MatchCache) JoinDocs(sp *scan.Segment, col int, set *scan.IntSet) (column.Bitmap, float64) {
-	seg, sealed := sp.Source.(segment.Identified)
+func (c *MatchCache) JoinDocs(scanSeg *scan.Segment, col int, set *scan.IntSet) (column.Bitmap, float64) {
+	seg, sealed := scanSeg.Source.(segment.Identified)
 	if c == nil || !sealed || seg.Identity() == nil {
 		return nil, 0
 	}
-	e := c.docsEntry(joinedKey(seg.Identity(), sp.Cols[col].Meta.ID, set))
+	e := c.docsEntry(joinedKey(seg.Identity(), scanSeg.Cols[col].Meta.ID, set))
 	if e == nil || !e.joinKeys.Equal(set) {
 		c.shared.Miss(cache.Matches)
 		return nil, 0
@@ -167,36 +167,36 @@ type predCached struct {
 	share float64
 }
 
-// maybeCacheDocs builds and caches the bitmap of the rows that match p, if p has been evaluated
-// often enough to justify that. Otherwise it returns nil. cost is the cost of evaluating p for this
-// query.
-func (b *filterBuilder) maybeCacheDocs(p *IDs, cost float64) (*cachedDocs, error) {
-	sp, docs := b.sp, int(b.sp.Docs)
-	if p.key == nil || !sp.matches.spend(*p.key, cost, min(b.indexCost(p), float64(docs)*costScanID)) {
+// maybeCacheDocs builds and caches the bitmap of the rows that match ids, if ids has been evaluated
+// often enough to justify that. Otherwise it returns nil. cost is the cost of evaluating ids for
+// this query.
+func (b *filterBuilder) maybeCacheDocs(ids *IDs, cost float64) (*cachedDocs, error) {
+	flt, docs := b.flt, int(b.flt.Docs)
+	if ids.key == nil || !flt.matches.spend(*ids.key, cost, min(b.indexCost(ids), float64(docs)*costScanID)) {
 		return nil, nil
 	}
-	e := &cachedDocs{joinKeys: p.joinKeys, docs: column.NewBitmap(docs)}
-	if p.joinKeys == nil {
-		e.ids = slices.Clone(p.set.bits)
+	e := &cachedDocs{joinKeys: ids.joinKeys, docs: column.NewBitmap(docs)}
+	if ids.joinKeys == nil {
+		e.ids = slices.Clone(ids.set.bits)
 	}
-	c := sp.Cols[p.Col]
-	if b.indexCost(p) < float64(docs)*costScanID {
-		if err := b.unionPostings(c, &p.set, e.docs); err != nil {
+	c := flt.Cols[ids.Col]
+	if b.indexCost(ids) < float64(docs)*costScanID {
+		if err := b.unionPostings(c, &ids.set, e.docs); err != nil {
 			return nil, err
 		}
 	} else {
-		set := p.set.segmentSet()
-		for i := range scan.BlockCount(sp.Docs) {
-			at := scan.BlockOf(i, sp.Docs)
+		set := ids.set.segmentSet()
+		for i := range scan.BlockCount(flt.Docs) {
+			at := scan.BlockOf(i, flt.Docs)
 			c.Source.MatchIDs(at.From, at.N, set, e.docs[at.From>>6:][:column.Words(at.N)])
 		}
 	}
-	if nulls := c.NullBits(&sp.Task.Buf, sp.Docs); nulls != nil && p.Nulls {
+	if nulls := c.NullBits(&flt.Task.Buf, flt.Docs); nulls != nil && ids.Nulls {
 		kernel.Or(e.docs, nulls)
 	} else if nulls != nil {
 		kernel.AndNot(e.docs, nulls)
 	}
 	e.share = float64(e.docs.Count()) / max(float64(docs), 1)
-	sp.matches.putDocs(*p.key, e)
+	flt.matches.putDocs(*ids.key, e)
 	return e, nil
 }

@@ -16,72 +16,72 @@ var errUnknownPredicate = errors.New("exec: unknown predicate")
 
 // filterBuilder chooses the access paths for the predicates of one segment.
 type filterBuilder struct {
-	sp    *Filter
+	flt   *Filter
 	exprs int // number of exprNodes built so far, used to assign exprNode.index
 }
 
 // scanCost estimates the nanoseconds needed to test the dictionary IDs of the given number of rows,
 // assuming that the rows are evenly spread. It takes the cheaper of scanning every 512-row
 // miniblock that they touch and reading the rows individually.
-func (b *filterBuilder) scanCost(p *IDs, rows float64) float64 {
+func (b *filterBuilder) scanCost(ids *IDs, rows float64) float64 {
 	perID := costScanID
-	if p.set.bits == nil && kernel.Wide() {
+	if ids.set.bits == nil && kernel.Wide() {
 		perID = costScanWide
 	}
-	docs := max(float64(b.sp.Docs), 1)
+	docs := max(float64(b.flt.Docs), 1)
 	touched := 1 - math.Pow(1-min(rows/docs, 1), miniblockWords*64)
 	return min(docs*touched*perID, rows*costGatherID)
 }
 
 // indexCost estimates the nanoseconds of a sorted or inverted index lookup. It is effectively
 // infinite without an index.
-func (b *filterBuilder) indexCost(p *IDs) float64 {
-	c := b.sp.Cols[p.Col]
+func (b *filterBuilder) indexCost(ids *IDs) float64 {
+	c := b.flt.Cols[ids.Col]
 	if c.Source.Ranges() != nil {
 		return 100
 	}
 	if c.Source.Inverted() == nil {
 		return 1e300
 	}
-	docs := b.sp.idsShare(p) * float64(b.sp.Docs)
+	docs := b.flt.idsShare(ids) * float64(b.flt.Docs)
 	sparse := docs * costPosting
-	dense := float64(p.set.n) * float64(scan.BlockCount(b.sp.Docs)) * costContainer
-	return min(sparse, dense) + float64(p.set.n)*200
+	dense := float64(ids.set.n) * float64(scan.BlockCount(b.flt.Docs)) * costContainer
+	return min(sparse, dense) + float64(ids.set.n)*200
 }
 
 // buildIDs chooses among cached documents, the range, sorted and inverted indexes, and an ID scan.
-func (b *filterBuilder) buildIDs(p *IDs, rows float64) (filterNode, error) {
-	c := b.sp.Cols[p.Col]
-	share := b.sp.selectivity(p)
-	if p.cached != nil {
-		return &bitmapNode{pred: p, share: share, dense: p.cached.docs}, nil
+func (b *filterBuilder) buildIDs(ids *IDs, rows float64) (filterNode, error) {
+	c := b.flt.Cols[ids.Col]
+	share := b.flt.selectivity(ids)
+	if ids.cached != nil {
+		return &bitmapNode{pred: ids, share: share, dense: ids.cached.docs}, nil
 	}
-	if cost := b.idRangeCost(p); cost < min(b.indexCost(p), b.scanCost(p, rows)) {
-		return b.buildIDRange(p, share), nil
+	if cost := b.idRangeCost(ids); cost < min(b.indexCost(ids), b.scanCost(ids, rows)) {
+		return b.buildIDRange(ids, share), nil
 	}
 	if c.Source.Ranges() == nil {
-		e, err := b.maybeCacheDocs(p, min(b.indexCost(p), b.scanCost(p, rows)))
+		e, err := b.maybeCacheDocs(ids, min(b.indexCost(ids), b.scanCost(ids, rows)))
 		if err != nil {
 			return nil, err
 		}
 		if e != nil {
-			return &bitmapNode{pred: p, share: e.share, dense: e.docs}, nil
+			return &bitmapNode{pred: ids, share: e.share, dense: e.docs}, nil
 		}
 	}
-	if b.indexCost(p) < b.scanCost(p, rows) {
+	if b.indexCost(ids) < b.scanCost(ids, rows) {
 		if c.Source.Ranges() != nil {
-			return b.buildSorted(p, share), nil
+			return b.buildSorted(ids, share), nil
 		}
-		return b.buildInverted(p, share)
+		return b.buildInverted(ids, share)
 	}
-	return &idNode{pred: p, set: p.set.segmentSet(), share: share}, nil
+	return &idNode{pred: ids, set: ids.set.segmentSet(), share: share}, nil
 }
 
 func (b *filterBuilder) indexError(c *scan.Column, err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("segment %s, inverted index of %s: %w", b.sp.Meta.Name, c.Meta.Name, err)
+	return fmt.Errorf("segment %s, inverted index of %s: %w", b.flt.Meta.Name, c.Meta.Name, err)
 }
 
 // idNode filters rows by reading their dictionary IDs. If many rows are selected, it scans whole
@@ -216,6 +216,6 @@ func (x *idNode) gather(run *Run, b scan.Block, sel column.Bitmap) {
 	}
 }
 
-func (x *idNode) trace(sp *Filter, dst []stats.Filter) []stats.Filter {
+func (x *idNode) trace(flt *Filter, dst []stats.Filter) []stats.Filter {
 	return append(dst, stats.Filter{Predicate: describe(x.pred.src, x.pred.neg), Method: "id scan", Selectivity: x.share})
 }

@@ -14,28 +14,28 @@ import (
 
 // buildInverted unions the posting lists of the IDs into a dense bitmap. A single sparse posting
 // list stays a list.
-func (b *filterBuilder) buildInverted(p *IDs, share float64) (filterNode, error) {
-	c := b.sp.Cols[p.Col]
+func (b *filterBuilder) buildInverted(ids *IDs, share float64) (filterNode, error) {
+	c := b.flt.Cols[ids.Col]
 	inv := c.Source.Inverted()
-	nulls := p.Nulls && c.HasNulls()
-	if p.set.n == 1 && !nulls {
-		id, few := p.set.first(), int(b.sp.Docs/sparseFraction)
+	nulls := ids.Nulls && c.HasNulls()
+	if ids.set.n == 1 && !nulls {
+		id, few := ids.set.first(), int(b.flt.Docs/sparseFraction)
 		if list, ok, err := b.list(inv, id, min(few, maxList)); ok || err != nil {
-			return &bitmapNode{pred: p, share: share, list: list}, b.indexError(c, err)
+			return &bitmapNode{pred: ids, share: share, list: list}, b.indexError(c, err)
 		}
 		if uint64(inv.Count(id)) <= uint64(few) {
 			docs, err := inv.Postings(id)
 			if err != nil {
 				return nil, b.indexError(c, err)
 			}
-			return newBitmapNode(p, share, docs, b.sp), nil
+			return newBitmapNode(ids, share, docs, b.flt), nil
 		}
 	}
-	x := &bitmapNode{pred: p, share: share, dense: b.sp.Task.Buf.Bitmap(int(b.sp.Docs))}
+	x := &bitmapNode{pred: ids, share: share, dense: b.flt.Task.Buf.Bitmap(int(b.flt.Docs))}
 	if nulls {
-		copy(x.dense, c.NullBits(&b.sp.Task.Buf, b.sp.Docs))
+		copy(x.dense, c.NullBits(&b.flt.Task.Buf, b.flt.Docs))
 	}
-	return x, b.unionPostings(c, &p.set, x.dense)
+	return x, b.unionPostings(c, &ids.set, x.dense)
 }
 
 // unionPostings ORs the posting lists of set into dst.
@@ -58,7 +58,7 @@ func (b *filterBuilder) list(inv segment.InvertedIndex, id uint32, limit int) (d
 	if !ok {
 		return nil, false, nil
 	}
-	return lister.AppendDocs(id, limit, b.sp.Task.Buf.Uint32s(limit)[:0])
+	return lister.AppendDocs(id, limit, b.flt.Task.Buf.Uint32s(limit)[:0])
 }
 
 // bitmapNode is a set of documents found by an index: a sorted list when they
@@ -70,17 +70,17 @@ type bitmapNode struct {
 	dense column.Bitmap // one bit per row of the segment; nil if the matches are in list instead
 }
 
-func newBitmapNode(p *IDs, share float64, docs *roaring.Bitmap, sp *Filter) *bitmapNode {
-	x, n := &bitmapNode{pred: p, share: share}, sp.Docs
+func newBitmapNode(ids *IDs, share float64, docs *roaring.Bitmap, flt *Filter) *bitmapNode {
+	x, n := &bitmapNode{pred: ids, share: share}, flt.Docs
 	if size := docs.GetCardinality(); size*sparseFraction <= uint64(n) {
-		x.list = sp.Task.Buf.Uint32s(int(size))
+		x.list = flt.Task.Buf.Uint32s(int(size))
 		x.list = x.list[:docs.ManyIterator().NextMany(x.list)]
 		if end, _ := slices.BinarySearch(x.list, n); end < len(x.list) {
 			x.list = x.list[:end]
 		}
 		return x
 	}
-	x.dense = scan.DenseBits(&sp.Task.Buf, docs, n)
+	x.dense = scan.DenseBits(&flt.Task.Buf, docs, n)
 	return x
 }
 
@@ -114,6 +114,6 @@ func (x *bitmapNode) apply(run *Run, b scan.Block, sel column.Bitmap) error {
 	return nil
 }
 
-func (x *bitmapNode) trace(sp *Filter, dst []stats.Filter) []stats.Filter {
+func (x *bitmapNode) trace(flt *Filter, dst []stats.Filter) []stats.Filter {
 	return append(dst, stats.Filter{Predicate: describe(x.pred.src, x.pred.neg), Method: "inverted", Selectivity: x.share})
 }

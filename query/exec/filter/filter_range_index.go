@@ -118,7 +118,7 @@ func keepFloats[T float32 | float64](v []T, r segment.ValueRange, docs []uint32,
 	}
 }
 
-func (x *rangeIndexNode) trace(sp *Filter, dst []stats.Filter) []stats.Filter {
+func (x *rangeIndexNode) trace(flt *Filter, dst []stats.Filter) []stats.Filter {
 	return append(dst, stats.Filter{Predicate: describe(x.src, x.neg), Method: "range index", Selectivity: x.share})
 }
 
@@ -148,17 +148,17 @@ func (b *filterBuilder) rangeScanCost(p *predRange, rows float64) float64 {
 	if kernel.Wide() {
 		perValue = costScanValueWide
 	}
-	docs := max(float64(b.sp.Docs), 1)
+	docs := max(float64(b.flt.Docs), 1)
 	touched := 1 - math.Pow(1-min(rows/docs, 1), miniblockWords*64)
 	return docs * touched * perValue * b.undecided(p)
 }
 
 // undecided returns the fraction of blocks that the zone map cannot fully accept or reject.
 func (b *filterBuilder) undecided(p *predRange) float64 {
-	c, x := b.sp.Cols[p.col], rangeNode{pred: p}
-	blocks, open := scan.BlockCount(b.sp.Docs), 0
+	c, x := b.flt.Cols[p.col], rangeNode{pred: p}
+	blocks, open := scan.BlockCount(b.flt.Docs), 0
 	for i := range blocks {
-		if any, within := x.zone(c, scan.BlockOf(i, b.sp.Docs)); any && !within {
+		if any, within := x.zone(c, scan.BlockOf(i, b.flt.Docs)); any && !within {
 			open++
 		}
 	}
@@ -167,14 +167,14 @@ func (b *filterBuilder) undecided(p *predRange) float64 {
 
 // rangeCost returns the lower of the scan and index costs.
 func (b *filterBuilder) rangeCost(p *predRange, rows float64) float64 {
-	return min(b.rangeScanCost(p, rows), rangeIndexCost(b.sp.Cols[p.col], p.r, b.sp.Docs))
+	return min(b.rangeScanCost(p, rows), rangeIndexCost(b.flt.Cols[p.col], p.r, b.flt.Docs))
 }
 
 // buildRange scans the values or uses the range index.
 func (b *filterBuilder) buildRange(p *predRange, rows float64) filterNode {
-	share := b.sp.selectivity(p)
-	c := b.sp.Cols[p.col]
-	if c.Ranges == nil || rangeIndexCost(c, p.r, b.sp.Docs) >= b.rangeScanCost(p, rows) {
+	share := b.flt.selectivity(p)
+	c := b.flt.Cols[p.col]
+	if c.Ranges == nil || rangeIndexCost(c, p.r, b.flt.Docs) >= b.rangeScanCost(p, rows) {
 		return &rangeNode{pred: p, share: share}
 	}
 	return &rangeIndexNode{
@@ -187,18 +187,18 @@ func idSpan(s *idSet) segment.ValueRange { return intRange(int64(s.lo), int64(s.
 
 // idRangeCost estimates the nanoseconds of a range index lookup for a set of dictionary IDs. It is
 // effectively infinite unless the set is contiguous.
-func (b *filterBuilder) idRangeCost(p *IDs) float64 {
-	if p.set.bits != nil || p.set.n == 0 {
+func (b *filterBuilder) idRangeCost(ids *IDs) float64 {
+	if ids.set.bits != nil || ids.set.n == 0 {
 		return 1e300
 	}
-	return rangeIndexCost(b.sp.Cols[p.Col], idSpan(&p.set), b.sp.Docs)
+	return rangeIndexCost(b.flt.Cols[ids.Col], idSpan(&ids.set), b.flt.Docs)
 }
 
 // buildIDRange uses the range index for a contiguous range of dictionary IDs.
-func (b *filterBuilder) buildIDRange(p *IDs, share float64) filterNode {
-	c, r := b.sp.Cols[p.Col], idSpan(&p.set)
+func (b *filterBuilder) buildIDRange(ids *IDs, share float64) filterNode {
+	c, r := b.flt.Cols[ids.Col], idSpan(&ids.set)
 	return &rangeIndexNode{
-		col: p.Col, r: r, ids: true, nulls: p.Nulls && c.HasNulls(),
-		index: c.Ranges, span: c.Ranges.Span(r), share: share, src: p.src, neg: p.neg,
+		col: ids.Col, r: r, ids: true, nulls: ids.Nulls && c.HasNulls(),
+		index: c.Ranges, span: c.Ranges.Span(r), share: share, src: ids.src, neg: ids.neg,
 	}
 }

@@ -103,7 +103,7 @@ func (x *rangeNode) scan(run *Run, first uint32, n int, hit column.Bitmap) error
 
 func clamp32(x int64) int32 { return int32(max(min(x, 1<<31-1), -1<<31)) }
 
-func (x *rangeNode) trace(sp *Filter, dst []stats.Filter) []stats.Filter {
+func (x *rangeNode) trace(flt *Filter, dst []stats.Filter) []stats.Filter {
 	return append(dst, stats.Filter{Predicate: describe(x.pred.src, x.pred.neg), Method: "range scan", Selectivity: x.share})
 }
 
@@ -125,8 +125,8 @@ func (x *nullNode) apply(run *Run, b scan.Block, sel column.Bitmap) error {
 	return nil
 }
 
-func (x *nullNode) trace(sp *Filter, dst []stats.Filter) []stats.Filter {
-	return append(dst, stats.Filter{Predicate: describe(x.pred.src, x.pred.neg), Method: "null bitmap", Selectivity: sp.selectivity(x.pred)})
+func (x *nullNode) trace(flt *Filter, dst []stats.Filter) []stats.Filter {
+	return append(dst, stats.Filter{Predicate: describe(x.pred.src, x.pred.neg), Method: "null bitmap", Selectivity: flt.selectivity(x.pred)})
 }
 
 // exprNode evaluates a general expression on the selected rows.
@@ -192,6 +192,6 @@ func (x *exprNode) filter(run *Run, e *exprFilterRun) (column.Bitmap, error) {
 	return hit, e.prog.Filter(run.r.Ctx, in, run.part, hit)
 }
 
-func (x *exprNode) trace(sp *Filter, dst []stats.Filter) []stats.Filter {
-	return append(dst, stats.Filter{Predicate: describe(x.pred.src, x.pred.neg), Method: "expression", Selectivity: sp.selectivity(x.pred)})
+func (x *exprNode) trace(flt *Filter, dst []stats.Filter) []stats.Filter {
+	return append(dst, stats.Filter{Predicate: describe(x.pred.src, x.pred.neg), Method: "expression", Selectivity: flt.selectivity(x.pred)})
 }

@@ -11,12 +11,12 @@ import (
 
 // buildSorted converts ranges of dictionary IDs of a sorted column to ranges of documents. A sorted
 // column has no NULLs.
-func (b *filterBuilder) buildSorted(p *IDs, share float64) filterNode {
-	x := &docRangesNode{pred: p, share: share}
-	eachRun(&p.set, func(lo, hi uint32) {
-		from, to := b.sp.Cols[p.Col].Source.Ranges().Range(lo, hi)
+func (b *filterBuilder) buildSorted(ids *IDs, share float64) filterNode {
+	x := &docRangesNode{pred: ids, share: share}
+	eachRun(&ids.set, func(lo, hi uint32) {
+		from, to := b.flt.Cols[ids.Col].Source.Ranges().Range(lo, hi)
 		if from < to {
-			x.runs = append(x.runs, docRange{from, min(to, b.sp.Docs)})
+			x.runs = append(x.runs, docRange{from, min(to, b.flt.Docs)})
 		}
 	})
 	return x
@@ -50,6 +50,6 @@ func (x *docRangesNode) apply(run *Run, b scan.Block, sel column.Bitmap) error {
 	return nil
 }
 
-func (x *docRangesNode) trace(sp *Filter, dst []stats.Filter) []stats.Filter {
+func (x *docRangesNode) trace(flt *Filter, dst []stats.Filter) []stats.Filter {
 	return append(dst, stats.Filter{Predicate: describe(x.pred.src, x.pred.neg), Method: "sorted", Selectivity: x.share})
 }

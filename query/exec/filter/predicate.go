@@ -72,23 +72,23 @@ type (
 )
 
 // predicates translates e, or NOT e if neg is set, into a predicate tree.
-func (sp *Filter) predicates(ctx *fn.Context, e plan.Expr, neg bool) (predicate, error) {
+func (flt *Filter) predicates(ctx *fn.Context, e plan.Expr, neg bool) (predicate, error) {
 	switch e := e.(type) {
 	case *plan.Not:
-		return sp.predicates(ctx, e.Arg, !neg)
+		return flt.predicates(ctx, e.Arg, !neg)
 	case *plan.And:
-		return sp.combine(ctx, e.Args, neg, !neg)
+		return flt.combine(ctx, e.Args, neg, !neg)
 	case *plan.Or:
-		return sp.combine(ctx, e.Args, neg, neg)
+		return flt.combine(ctx, e.Args, neg, neg)
 	case *plan.Call:
 		if plan.IsSimilarity(e) {
-			return sp.similarPredicate(e, neg)
+			return flt.similarPredicate(e, neg)
 		}
 		if cond, is, ok := truthCompared(e); ok {
-			return sp.predicates(ctx, cond, neg != !is)
+			return flt.predicates(ctx, cond, neg != !is)
 		}
 	}
-	return sp.leafPredicate(ctx, e, neg)
+	return flt.leafPredicate(ctx, e, neg)
 }
 
 // truthCompared matches a comparison of a boolean function call with a constant, such as f(x) =
@@ -111,20 +111,20 @@ func truthCompared(e *plan.Call) (cond plan.Expr, is, ok bool) {
 }
 
 // combine builds the conjunction or disjunction of args, merging predicates on the same column.
-func (sp *Filter) combine(ctx *fn.Context, args []plan.Expr, neg, and bool) (predicate, error) {
+func (flt *Filter) combine(ctx *fn.Context, args []plan.Expr, neg, and bool) (predicate, error) {
 	var out []predicate
-	hint, given := sp.rowsHint, sp.given
-	defer func() { sp.rowsHint, sp.given = hint, given }()
+	hint, given := flt.rowsHint, flt.given
+	defer func() { flt.rowsHint, flt.given = hint, given }()
 	if and && !neg {
-		sp.given = args
+		flt.given = args
 	}
 	// Conditions on JSON sub-columns keep their written order, because one may guard a cast in the
 	// next.
-	if sp.SubColumns == nil {
+	if flt.SubColumns == nil {
 		args = cheapFirst(args)
 	}
 	for i, a := range args {
-		p, err := sp.predicates(ctx, a, neg)
+		p, err := flt.predicates(ctx, a, neg)
 		if err != nil {
 			return nil, err
 		}
@@ -139,11 +139,11 @@ func (sp *Filter) combine(ctx *fn.Context, args []plan.Expr, neg, and bool) (pre
 		switch {
 		case !and || i == len(args)-1:
 		case len(out) > before:
-			sp.rowsHint *= sp.selectivity(p)
+			flt.rowsHint *= flt.selectivity(p)
 		default:
 			// p was merged into an earlier predicate, like the second bound of BETWEEN. Their
 			// selectivities are not independent, so recompute the estimate.
-			sp.rowsHint = hint * sp.selectivity(And(out))
+			flt.rowsHint = hint * flt.selectivity(And(out))
 		}
 	}
 	return connect(out, and), nil
@@ -335,9 +335,9 @@ func intersectRanges(a, b segment.ValueRange) segment.ValueRange {
 }
 
 // leafPredicate translates a condition whose top-level operator is not AND, OR or NOT.
-func (sp *Filter) leafPredicate(ctx *fn.Context, e plan.Expr, neg bool) (predicate, error) {
-	if i := comparedColumn(e); i >= 0 && sp.Cols[i].IsDict() {
-		if set, ok := lookupDict(sp.Cols[i], i, e, neg); ok {
+func (flt *Filter) leafPredicate(ctx *fn.Context, e plan.Expr, neg bool) (predicate, error) {
+	if i := comparedColumn(e); i >= 0 && flt.Cols[i].IsDict() {
+		if set, ok := lookupDict(flt.Cols[i], i, e, neg); ok {
 			return foldConstant(&IDs{Col: i, set: set, src: e, neg: neg}), nil
 		}
 	}
@@ -345,9 +345,9 @@ func (sp *Filter) leafPredicate(ctx *fn.Context, e plan.Expr, neg bool) (predica
 	switch {
 	case x.Volatile:
 		return &predExpr{x: x, src: e, neg: neg}, nil
-	case sp.AllConst(x.Cols):
-		p, err := sp.constPredicate(ctx, x)
-		if err != nil && sp.SubColumns != nil {
+	case flt.AllConst(x.Cols):
+		p, err := flt.constPredicate(ctx, x)
+		if err != nil && flt.SubColumns != nil {
 			// The condition may be constant only because this segment lacks a JSON path that it
 			// reads. Do not fail during planning. Evaluate it per row, so that the error is raised
 			// only if a row reaches this condition.
@@ -355,13 +355,13 @@ func (sp *Filter) leafPredicate(ctx *fn.Context, e plan.Expr, neg bool) (predica
 		}
 		return p, err
 	case len(x.Cols) == 1:
-		if p, err := sp.indexPredicate(ctx, e, neg, x); p != nil || err != nil {
+		if p, err := flt.indexPredicate(ctx, e, neg, x); p != nil || err != nil {
 			return p, err
 		}
-		return sp.columnPredicate(ctx, e, neg, x), nil
+		return flt.columnPredicate(ctx, e, neg, x), nil
 	}
 	if first, then, ok := onlyIf(e); ok && !neg {
-		return sp.onlyIfPredicate(ctx, first, then)
+		return flt.onlyIfPredicate(ctx, first, then)
 	}
 	return &predExpr{x: x, src: e, neg: neg}, nil
 }
@@ -385,8 +385,8 @@ func comparedColumn(e plan.Expr) int {
 }
 
 // constPredicate evaluates a condition on columns that are constant in the segment.
-func (sp *Filter) constPredicate(ctx *fn.Context, x *scan.Expr) (predicate, error) {
-	v, err := sp.EvalConst(ctx, x.Expr)
+func (flt *Filter) constPredicate(ctx *fn.Context, x *scan.Expr) (predicate, error) {
+	v, err := flt.EvalConst(ctx, x.Expr)
 	if err != nil {
 		return nil, err
 	}
@@ -394,16 +394,16 @@ func (sp *Filter) constPredicate(ctx *fn.Context, x *scan.Expr) (predicate, erro
 }
 
 // columnPredicate translates a condition that reads a single column.
-func (sp *Filter) columnPredicate(ctx *fn.Context, e plan.Expr, neg bool, x *scan.Expr) predicate {
+func (flt *Filter) columnPredicate(ctx *fn.Context, e plan.Expr, neg bool, x *scan.Expr) predicate {
 	i := x.Cols[0]
-	c := sp.Cols[i]
+	c := flt.Cols[i]
 	if n, ok := e.(*plan.IsNull); ok {
 		if ref, ok := n.Arg.(*plan.ColRef); ok && ref.Index == i {
-			return sp.nullPredicate(i, n, neg)
+			return flt.nullPredicate(i, n, neg)
 		}
 	}
 	if c.IsDict() {
-		if set, nulls, ok := sp.matchDict(ctx, c, i, e, neg, x); ok {
+		if set, nulls, ok := flt.matchDict(ctx, c, i, e, neg, x); ok {
 			return foldConstant(&IDs{Col: i, set: set, Nulls: nulls && c.HasNulls(), src: e, neg: neg})
 		}
 		return &predExpr{x: x, src: e, neg: neg}
@@ -421,8 +421,8 @@ func (sp *Filter) columnPredicate(ctx *fn.Context, e plan.Expr, neg bool, x *sca
 	return &predExpr{x: x, src: e, neg: neg}
 }
 
-func (sp *Filter) nullPredicate(i int, n *plan.IsNull, neg bool) predicate {
-	c := sp.Cols[i]
+func (flt *Filter) nullPredicate(i int, n *plan.IsNull, neg bool) predicate {
+	c := flt.Cols[i]
 	want := n.Negated == neg // true for IS NULL
 	switch {
 	case !c.HasNulls():

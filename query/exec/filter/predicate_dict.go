@@ -24,27 +24,27 @@ const cachedDictRows = 4
 // and IN use lookups; other predicates are evaluated per value and cached. ok is false if that is
 // too expensive or raises an error. The caller must then evaluate per row, because the failing
 // value may be filtered out.
-func (sp *Filter) matchDict(ctx *fn.Context, c *scan.Column, i int, e plan.Expr, neg bool, x *scan.Expr) (set idSet, nulls, ok bool) {
+func (flt *Filter) matchDict(ctx *fn.Context, c *scan.Column, i int, e plan.Expr, neg bool, x *scan.Expr) (set idSet, nulls, ok bool) {
 	if set, ok := lookupDict(c, i, e, neg); ok {
 		return set, false, true
 	}
-	key, keep := sp.matchKey(ctx, c, x.Expr)
+	key, keep := flt.matchKey(ctx, c, x.Expr)
 	var known matches
 	if keep {
-		known, _ = sp.matches.get(key)
+		known, _ = flt.matches.get(key)
 		if int(known.set.size) >= c.Values.N {
 			m := known.first(c.Values.N)
 			return m.set, m.nulls, true
 		}
 	}
-	limit := max(maxEagerDictValues, sp.rowsHint)
+	limit := max(maxEagerDictValues, flt.rowsHint)
 	if keep {
 		// The result will be cached for later queries, which justifies evaluating more values.
-		limit = max(limit, cachedDictRows*sp.rowsHint)
+		limit = max(limit, cachedDictRows*flt.rowsHint)
 	}
-	m, seen, ok := sp.evalNewValues(ctx, c, i, e, neg, x, &known, limit)
+	m, seen, ok := flt.evalNewValues(ctx, c, i, e, neg, x, &known, limit)
 	if ok && keep && seen >= minCachedMatches/8 {
-		sp.matches.put(key, m)
+		flt.matches.put(key, m)
 	}
 	return m.set, m.nulls, ok
 }
@@ -52,15 +52,15 @@ func (sp *Filter) matchDict(ctx *fn.Context, c *scan.Column, i int, e plan.Expr,
 // evalNewValues evaluates a predicate on the dictionary values that the cached result in known does
 // not cover yet, and returns the combined result. seen is the number of values evaluated. ok is
 // false if that number would exceed limit or the evaluation fails.
-func (sp *Filter) evalNewValues(ctx *fn.Context, c *scan.Column, i int, e plan.Expr, neg bool, x *scan.Expr, known *matches, limit float64) (m matches, seen int, ok bool) {
+func (flt *Filter) evalNewValues(ctx *fn.Context, c *scan.Column, i int, e plan.Expr, neg bool, x *scan.Expr, known *matches, limit float64) (m matches, seen int, ok bool) {
 	from := int(known.set.size)
-	set, inverse, seen, ok := sp.matchPattern(ctx, c, i, e, from, limit)
+	set, inverse, seen, ok := flt.matchPattern(ctx, c, i, e, from, limit)
 	switch {
 	case !ok:
 		if float64(c.Values.N-from) > limit {
 			return m, 0, false
 		}
-		v, err := sp.EvalDict(ctx, x.Expr, i, from, nil)
+		v, err := flt.EvalDict(ctx, x.Expr, i, from, nil)
 		if err != nil {
 			return m, 0, false
 		}

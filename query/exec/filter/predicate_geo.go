@@ -16,8 +16,8 @@ const (
 
 // findGeo uses the geo index for distance comparisons and point-in-polygon tests against constants.
 // Documents in boundary cells are rechecked.
-func findGeo(sp *Filter, _ *fn.Context, col int, e plan.Expr) (*indexResult, error) {
-	c, ok := sp.Cols[col].Source.(segment.GeoIndexed)
+func findGeo(flt *Filter, _ *fn.Context, col int, e plan.Expr) (*indexResult, error) {
+	c, ok := flt.Cols[col].Source.(segment.GeoIndexed)
 	if !ok {
 		return nil, nil
 	}
@@ -29,7 +29,7 @@ func findGeo(sp *Filter, _ *fn.Context, col int, e plan.Expr) (*indexResult, err
 	if x == nil {
 		return nil, nil
 	}
-	sure, maybe, ok, err := x.Match(region, int(sp.rowsHint*costGeoRow/costGeoCell))
+	sure, maybe, ok, err := x.Match(region, int(flt.rowsHint*costGeoRow/costGeoCell))
 	if err != nil || !ok {
 		return nil, err
 	}

@@ -36,45 +36,45 @@ type indexResult struct {
 
 // finders are the index lookups to try. Each returns nil if its index is missing, inapplicable or
 // more expensive than evaluating the predicate.
-var finders = []func(sp *Filter, ctx *fn.Context, col int, e plan.Expr) (*indexResult, error){
+var finders = []func(flt *Filter, ctx *fn.Context, col int, e plan.Expr) (*indexResult, error){
 	findJSONMatch, findJSONValue, findTextMatch, findElements, findGeo,
 }
 
 // indexPredicate resolves a single-column condition with an index, or returns nil.
-func (sp *Filter) indexPredicate(ctx *fn.Context, e plan.Expr, neg bool, x *scan.Expr) (predicate, error) {
+func (flt *Filter) indexPredicate(ctx *fn.Context, e plan.Expr, neg bool, x *scan.Expr) (predicate, error) {
 	col := x.Cols[0]
-	c := sp.Cols[col]
+	c := flt.Cols[col]
 	if c.Source == nil || c.Cast {
 		return nil, nil
 	}
 	for _, find := range finders {
-		f, err := find(sp, ctx, col, e)
+		r, err := find(flt, ctx, col, e)
 		if err != nil {
-			return nil, fmt.Errorf("segment %s, column %s: %w", sp.Meta.Name, c.Meta.Name, err)
+			return nil, fmt.Errorf("segment %s, column %s: %w", flt.Meta.Name, c.Meta.Name, err)
 		}
-		if f != nil && (f.exact || !neg) {
-			return sp.foundPredicate(f, c, e, neg, x), nil
+		if r != nil && (r.exact || !neg) {
+			return flt.foundPredicate(r, c, e, neg, x), nil
 		}
 	}
 	return nil, nil
 }
 
-func (sp *Filter) foundPredicate(f *indexResult, c *scan.Column, e plan.Expr, neg bool, x *scan.Expr) predicate {
+func (flt *Filter) foundPredicate(r *indexResult, c *scan.Column, e plan.Expr, neg bool, x *scan.Expr) predicate {
 	if neg {
-		if f.maybe != nil {
-			f.docs.Or(f.maybe)
+		if r.maybe != nil {
+			r.docs.Or(r.maybe)
 		}
-		f.docs.Flip(0, uint64(sp.Docs))
+		r.docs.Flip(0, uint64(flt.Docs))
 		if c.HasNulls() {
-			f.docs.AndNot(c.Source.Nulls())
+			r.docs.AndNot(c.Source.Nulls())
 		}
 	}
 	var out predOr
-	if !f.docs.IsEmpty() {
-		out = append(out, f.part(f.docs, f.exact, e, neg, x))
+	if !r.docs.IsEmpty() {
+		out = append(out, r.part(r.docs, r.exact, e, neg, x))
 	}
-	if f.maybe != nil && !f.maybe.IsEmpty() {
-		out = append(out, f.part(f.maybe, false, e, neg, x))
+	if r.maybe != nil && !r.maybe.IsEmpty() {
+		out = append(out, r.part(r.maybe, false, e, neg, x))
 	}
 	switch len(out) {
 	case 0:
@@ -87,16 +87,16 @@ func (sp *Filter) foundPredicate(f *indexResult, c *scan.Column, e plan.Expr, ne
 
 // part returns a predicate that selects docs. Unless exact is set, it also re-evaluates the
 // original condition on these rows.
-func (f *indexResult) part(docs *roaring.Bitmap, exact bool, e plan.Expr, neg bool, x *scan.Expr) predicate {
-	p := &predDocs{docs: docs, method: f.method, src: e, neg: neg}
+func (r *indexResult) part(docs *roaring.Bitmap, exact bool, e plan.Expr, neg bool, x *scan.Expr) predicate {
+	p := &predDocs{docs: docs, method: r.method, src: e, neg: neg}
 	if exact {
 		return p
 	}
 	return And{p, &predExpr{x: x, src: e, neg: neg}}
 }
 
-func (sp *Filter) docsShare(p *predDocs) float64 {
-	return float64(p.docs.GetCardinality()) / max(float64(sp.Docs), 1)
+func (flt *Filter) docsShare(p *predDocs) float64 {
+	return float64(p.docs.GetCardinality()) / max(float64(flt.Docs), 1)
 }
 
 // docsNode is the filter node that keeps only the rows found by an index lookup (a predDocs).
@@ -106,10 +106,10 @@ type docsNode struct {
 }
 
 func (b *filterBuilder) buildDocs(p *predDocs) filterNode {
-	return &docsNode{*newBitmapNode(nil, b.sp.docsShare(p), p.docs, b.sp), p}
+	return &docsNode{*newBitmapNode(nil, b.flt.docsShare(p), p.docs, b.flt), p}
 }
 
-func (x *docsNode) trace(sp *Filter, dst []stats.Filter) []stats.Filter {
+func (x *docsNode) trace(flt *Filter, dst []stats.Filter) []stats.Filter {
 	f := stats.Filter{Predicate: x.pred.about, Method: x.pred.method, Selectivity: x.share}
 	if x.pred.src != nil {
 		f.Predicate = describe(x.pred.src, x.pred.neg)

@@ -21,20 +21,20 @@ const (
 )
 
 // jsonIndex returns the JSON index of a column, nil if it has none.
-func (sp *Filter) jsonIndex(col int) segment.JSONIndex {
-	if c, ok := sp.Cols[col].Source.(segment.JSONIndexed); ok {
+func (flt *Filter) jsonIndex(col int) segment.JSONIndex {
+	if c, ok := flt.Cols[col].Source.(segment.JSONIndexed); ok {
 		return c.JSON()
 	}
 	return nil
 }
 
 // findJSONMatch uses the JSON index for JSON_MATCH(column, condition).
-func findJSONMatch(sp *Filter, _ *fn.Context, col int, e plan.Expr) (*indexResult, error) {
+func findJSONMatch(flt *Filter, _ *fn.Context, col int, e plan.Expr) (*indexResult, error) {
 	text, ok := columnCall(e, "json_match", col)
 	if !ok {
 		return nil, nil
 	}
-	x := sp.jsonIndex(col)
+	x := flt.jsonIndex(col)
 	if x == nil {
 		return nil, nil
 	}
@@ -42,11 +42,11 @@ func findJSONMatch(sp *Filter, _ *fn.Context, col int, e plan.Expr) (*indexResul
 	if err != nil {
 		return nil, err
 	}
-	return sp.queryJSONIndex(x, cond)
+	return flt.queryJSONIndex(x, cond)
 }
 
-func (sp *Filter) queryJSONIndex(x segment.JSONIndex, cond *jsonmatch.Cond) (*indexResult, error) {
-	if float64(x.Terms(cond))*costJSONTerm > sp.rowsHint*costJSONRow {
+func (flt *Filter) queryJSONIndex(x segment.JSONIndex, cond *jsonmatch.Cond) (*indexResult, error) {
+	if float64(x.Terms(cond))*costJSONTerm > flt.rowsHint*costJSONRow {
 		return nil, nil
 	}
 	docs, exact, covered, err := x.Match(cond)
@@ -59,7 +59,7 @@ func (sp *Filter) queryJSONIndex(x segment.JSONIndex, cond *jsonmatch.Cond) (*in
 // findJSONValue uses the JSON index for comparisons such as JSONEXTRACTSCALAR(column, '$.a',
 // 'STRING') = 'x' or column->'a'->>'b' IN (…). Results are rechecked because the index ignores
 // casts and defaults.
-func findJSONValue(sp *Filter, _ *fn.Context, col int, e plan.Expr) (*indexResult, error) {
+func findJSONValue(flt *Filter, _ *fn.Context, col int, e plan.Expr) (*indexResult, error) {
 	arg, values, ok := stringsCompared(e)
 	if !ok {
 		return nil, nil
@@ -68,15 +68,15 @@ func findJSONValue(sp *Filter, _ *fn.Context, col int, e plan.Expr) (*indexResul
 	if !ok {
 		return nil, nil
 	}
-	x := sp.jsonIndex(col)
+	x := flt.jsonIndex(col)
 	if x == nil {
 		return nil, nil
 	}
-	f, err := sp.queryJSONIndex(x, &jsonmatch.Cond{Path: path, Test: &jsonmatch.Equals{Values: values}})
-	if f != nil {
-		f.exact = false
+	r, err := flt.queryJSONIndex(x, &jsonmatch.Cond{Path: path, Test: &jsonmatch.Equals{Values: values}})
+	if r != nil {
+		r.exact = false
 	}
-	return f, err
+	return r, err
 }
 
 // stringsCompared matches arg = constant and arg IN (constants) for strings that do not look like

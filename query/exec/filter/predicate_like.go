@@ -24,7 +24,7 @@ type patternMatcher struct {
 
 // asPatternMatcher recognizes LIKE, ILIKE, ~, REGEXP_LIKE and their negations on column i with a
 // constant pattern.
-func asPatternMatcher(e plan.Expr, i int) (t patternMatcher, ok bool) {
+func asPatternMatcher(e plan.Expr, i int) (m patternMatcher, ok bool) {
 	for _, op := range []struct {
 		name    string
 		compile func(pattern string) (patternMatcher, error)
@@ -37,11 +37,11 @@ func asPatternMatcher(e plan.Expr, i int) (t patternMatcher, ok bool) {
 		if !is {
 			continue
 		}
-		t, err := op.compile(string(pattern.B))
-		t.neg = op.neg
-		return t, err == nil
+		m, err := op.compile(string(pattern.B))
+		m.neg = op.neg
+		return m, err == nil
 	}
-	return t, false
+	return m, false
 }
 
 // errSlowPattern signals that a pattern is too expensive for the fast path. The general evaluator,
@@ -51,25 +51,25 @@ var errSlowPattern = errors.New("slow pattern")
 func likeMatcher(pattern string) (patternMatcher, error)  { return compileLike(pattern, false) }
 func ilikeMatcher(pattern string) (patternMatcher, error) { return compileLike(pattern, true) }
 
-func compileLike(pattern string, fold bool) (t patternMatcher, err error) {
+func compileLike(pattern string, fold bool) (m patternMatcher, err error) {
 	p, err := textfn.CompileLike(pattern, '\\', fold)
 	if err != nil {
-		return t, err
+		return m, err
 	}
 	if p.Slow() {
-		return t, errSlowPattern
+		return m, errSlowPattern
 	}
-	t.prefix, _ = p.Prefix()
-	t.prefixOnly = p.PrefixOnly()
-	t.needle, _ = p.Needle()
-	t.match = func(text []byte, _ func() error) (bool, error) { return p.Match(text), nil }
-	return t, nil
+	m.prefix, _ = p.Prefix()
+	m.prefixOnly = p.PrefixOnly()
+	m.needle, _ = p.Needle()
+	m.match = func(text []byte, _ func() error) (bool, error) { return p.Match(text), nil }
+	return m, nil
 }
 
-func regexpMatcher(pattern string) (t patternMatcher, err error) {
+func regexpMatcher(pattern string) (m patternMatcher, err error) {
 	re, err := textfn.CompileRegexp(pattern, "")
 	if err != nil {
-		return t, err
+		return m, err
 	}
 	l := textfn.RegexpLiterals(re)
 	return patternMatcher{prefix: l.Prefix, prefixOnly: l.PrefixOnly, needle: l.Needle, match: re.MatchUntil}, nil
@@ -79,40 +79,40 @@ func regexpMatcher(pattern string) (t patternMatcher, err error) {
 // scanned. In a sorted dictionary it scans only the range of the pattern's prefix, or nothing for a
 // pure prefix match. ok is false if e is not a pattern match or more than limit values would be
 // scanned.
-func (sp *Filter) matchPattern(ctx *fn.Context, c *scan.Column, i int, e plan.Expr, from int, limit float64) (set idSet, neg bool, seen int, ok bool) {
+func (flt *Filter) matchPattern(ctx *fn.Context, c *scan.Column, i int, e plan.Expr, from int, limit float64) (set idSet, neg bool, seen int, ok bool) {
 	if !c.CanLookup() || !c.Type.IsText() || !plainOrder(c.Type) {
 		return set, false, 0, false
 	}
-	t, ok := asPatternMatcher(e, i)
+	m, ok := asPatternMatcher(e, i)
 	if !ok {
 		return set, false, 0, false
 	}
 	size := uint32(c.Values.N)
 	lo, hi := uint32(from), size
-	if c.Ordered && len(t.prefix) > 0 {
-		first, end := prefixRange(c, t.prefix)
+	if c.Ordered && len(m.prefix) > 0 {
+		first, end := prefixRange(c, m.prefix)
 		lo, hi = max(lo, first), max(lo, end)
-		if t.prefixOnly {
-			return rangeSet(size, lo, hi), t.neg, 0, true
+		if m.prefixOnly {
+			return rangeSet(size, lo, hi), m.neg, 0, true
 		}
 	}
 	if lo >= hi {
-		return rangeSet(size, 0, 0), t.neg, 0, true
+		return rangeSet(size, 0, 0), m.neg, 0, true
 	}
 	// For a compressed dictionary, one substring search over all values is much faster per value
 	// than decoding the values row by row, so double the number of values that may be scanned. That
 	// does not apply with a LIMIT, where row-by-row evaluation may stop after a few rows.
-	if len(t.needle) > 0 && c.Values.Packed() && sp.Task.Leaf.Limit < 0 {
+	if len(m.needle) > 0 && c.Values.Packed() && flt.Task.Leaf.Limit < 0 {
 		limit *= 2
 	}
 	if float64(hi-lo) > limit {
 		return set, false, 0, false
 	}
 	b := column.NewBitmap(int(size))
-	if !t.scan(ctx, sp.Task.Helpers, c.Values, int(lo), int(hi), b) {
+	if !m.scan(ctx, flt.Task.Helpers, c.Values, int(lo), int(hi), b) {
 		return set, false, 0, false
 	}
-	return bitSet(size, b), t.neg, int(hi - lo), true
+	return bitSet(size, b), m.neg, int(hi - lo), true
 }
 
 // scanStep is the number of dictionary values that one parallel task matches. Tasks start at
@@ -120,7 +120,7 @@ func (sp *Filter) matchPattern(ctx *fn.Context, c *scan.Column, i int, e plan.Ex
 const scanStep = 1 << 14
 
 // scan sets the bits of the matching IDs in [lo, hi). It returns false if the query was canceled.
-func (t *patternMatcher) scan(ctx *fn.Context, helpers *pool.Helpers, vals *segment.Values, lo, hi int, b column.Bitmap) bool {
+func (m *patternMatcher) scan(ctx *fn.Context, helpers *pool.Helpers, vals *segment.Values, lo, hi int, b column.Bitmap) bool {
 	stop := func() error { return pool.Canceled(ctx) }
 	base := lo - lo%scanStep
 	err := helpers.Parallel((hi-base+scanStep-1)/scanStep, helpers.Workers(costExpr*float64(hi-lo)), func(_, task int) error {
@@ -128,7 +128,7 @@ func (t *patternMatcher) scan(ctx *fn.Context, helpers *pool.Helpers, vals *segm
 			return err
 		}
 		from := base + task*scanStep
-		return vals.Each(max(from, lo), min(from+scanStep, hi), func(first int, v *column.Vector) error { return t.test(v, first, b, stop) })
+		return vals.Each(max(from, lo), min(from+scanStep, hi), func(first int, v *column.Vector) error { return m.test(v, first, b, stop) })
 	})
 	return err == nil
 }
@@ -138,13 +138,13 @@ const matchStep = 256
 
 // test sets the bits of the matching values of v, whose IDs start at first. An error from stop
 // aborts it.
-func (t *patternMatcher) test(v *column.Vector, first int, b column.Bitmap, stop func() error) error {
-	if len(t.needle) > 0 {
-		scanNeedle(v, first, t.needle, b)
+func (m *patternMatcher) test(v *column.Vector, first int, b column.Bitmap, stop func() error) error {
+	if len(m.needle) > 0 {
+		scanNeedle(v, first, m.needle, b)
 		return nil
 	}
 	for i := range v.N {
-		ok, err := t.match(v.Bytes(i), stop)
+		ok, err := m.match(v.Bytes(i), stop)
 		if err == nil && (first+i+1)%matchStep == 0 {
 			err = stop()
 		}

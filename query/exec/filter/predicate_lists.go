@@ -27,8 +27,8 @@ const (
 // findElements resolves predicates on a dictionary-encoded list column: constant op ANY (column),
 // constant op ALL (column), Pinot's multi-value BETWEEN and LIKE, column && constant, and column @>
 // constant.
-func findElements(sp *Filter, ctx *fn.Context, col int, e plan.Expr) (*indexResult, error) {
-	c := sp.Cols[col]
+func findElements(flt *Filter, ctx *fn.Context, col int, e plan.Expr) (*indexResult, error) {
+	c := flt.Cols[col]
 	mv, ok := c.Source.(segment.MultiValued)
 	if !ok {
 		return nil, nil
@@ -41,7 +41,7 @@ func findElements(sp *Filter, ctx *fn.Context, col int, e plan.Expr) (*indexResu
 	if els == nil {
 		return nil, nil
 	}
-	s := &listSearch{sp: sp, c: c, els: els, elem: els.Column(), dict: els.Column().Dictionary()}
+	s := &listSearch{flt: flt, c: c, els: els, elem: els.Column(), dict: els.Column().Dictionary()}
 	if call.Fn.Name == "@>" {
 		return s.containing(call)
 	}
@@ -76,7 +76,7 @@ func isColumn(e plan.Expr, col int) bool {
 
 // listSearch finds lists by the dictionary ids of their elements.
 type listSearch struct {
-	sp   *Filter
+	flt  *Filter
 	c    *scan.Column
 	els  segment.Elements
 	elem segment.Column
@@ -110,7 +110,7 @@ func (s *listSearch) search(ctx *fn.Context, call *plan.Call, col int) (*indexRe
 		return nil, err
 	}
 	if all {
-		docs.Flip(0, uint64(s.sp.Docs))
+		docs.Flip(0, uint64(s.flt.Docs))
 		if s.c.HasNulls() {
 			docs.AndNot(s.c.Source.Nulls())
 		}
@@ -129,7 +129,7 @@ func (s *listSearch) matching(ctx *fn.Context, call *plan.Call, col int) (idSet,
 		return ids, true
 	}
 	n := s.dict.Len()
-	if float64(n) > max(maxEagerDictValues, s.sp.rowsHint) {
+	if float64(n) > max(maxEagerDictValues, s.flt.rowsHint) {
 		return idSet{}, false
 	}
 	v, err := s.evalSingles(ctx, call, col)
@@ -156,7 +156,7 @@ func (s *listSearch) evalSingles(ctx *fn.Context, call *plan.Call, col int) (*co
 	if err != nil {
 		return nil, err
 	}
-	in := column.Batch{Cols: make([]*column.Vector, len(s.sp.Cols))}
+	in := column.Batch{Cols: make([]*column.Vector, len(s.flt.Cols))}
 	out := column.New(call.Type(), vals.N)
 	for from := 0; from < vals.N; from += scan.ChunkRows {
 		if err := pool.Canceled(ctx); err != nil {
@@ -301,7 +301,7 @@ func (s *listSearch) documents(ids idSet) (docs *roaring.Bitmap, method string, 
 	if ids.n == 0 {
 		return roaring.New(), "elements", nil
 	}
-	rows := s.sp.rowsHint * costListRow
+	rows := s.flt.rowsHint * costListRow
 	scan := float64(s.count()) * costListElement
 	if x := s.els.Inverted(); x != nil {
 		if n := postingRows(x, &ids); float64(n)*costListPosting < min(rows, scan) {
@@ -318,7 +318,7 @@ func (s *listSearch) documents(ids idSet) (docs *roaring.Bitmap, method string, 
 // count returns the total number of list elements in the segment's column.
 func (s *listSearch) count() int64 {
 	var end [1]int64
-	s.els.Starts(s.sp.Docs, end[:])
+	s.els.Starts(s.flt.Docs, end[:])
 	return end[0]
 }
 
@@ -362,8 +362,8 @@ func (s *listSearch) scan(ids idSet) *roaring.Bitmap {
 	var starts [listChunk + 1]int64
 	var hits column.Bitmap
 	var docs []uint32
-	for from := uint32(0); from < s.sp.Docs; from += listChunk {
-		n := min(listChunk, s.sp.Docs-from)
+	for from := uint32(0); from < s.flt.Docs; from += listChunk {
+		n := min(listChunk, s.flt.Docs-from)
 		part := starts[:n+1]
 		s.els.Starts(from, part)
 		first, count := part[0], int(part[n]-part[0])

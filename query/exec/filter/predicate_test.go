@@ -46,11 +46,11 @@ func TestDictionaryIsEvaluatedOnlyForEnoughRows(t *testing.T) {
 		if err := view.Open(scan.NewTask(&fn.Context{Context: t.Context()}, leaf, pool.NewHelpers(0), new(pool.BufferPool), 0), seg); err != nil {
 			t.Fatal(err)
 		}
-		var sp Filter
-		if err := sp.Plan(&view, nil, nil, &plan.Vectors{}); err != nil {
+		var flt Filter
+		if err := flt.Plan(&view, nil, nil, &plan.Vectors{}); err != nil {
 			t.Fatal(err)
 		}
-		if got := stage(sp.pred) == 1; got != wantPerRow {
+		if got := stage(flt.pred) == 1; got != wantPerRow {
 			t.Errorf("evaluated per row: got %v, want %v", got, wantPerRow)
 		}
 	}

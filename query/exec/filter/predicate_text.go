@@ -14,12 +14,12 @@ const (
 
 // findTextMatch uses the text index for TEXT_MATCH(column, query), unless tokenizing the remaining
 // rows is cheaper.
-func findTextMatch(sp *Filter, _ *fn.Context, col int, e plan.Expr) (*indexResult, error) {
+func findTextMatch(flt *Filter, _ *fn.Context, col int, e plan.Expr) (*indexResult, error) {
 	text, ok := columnCall(e, "text_match", col)
 	if !ok {
 		return nil, nil
 	}
-	c, ok := sp.Cols[col].Source.(segment.TextIndexed)
+	c, ok := flt.Cols[col].Source.(segment.TextIndexed)
 	if !ok {
 		return nil, nil
 	}
@@ -31,7 +31,7 @@ func findTextMatch(sp *Filter, _ *fn.Context, col int, e plan.Expr) (*indexResul
 	if err != nil {
 		return nil, err
 	}
-	if float64(x.Terms(q))*costTextTerm > sp.rowsHint*costTextRow {
+	if float64(x.Terms(q))*costTextTerm > flt.rowsHint*costTextRow {
 		return nil, nil
 	}
 	docs, exact, err := x.Match(q)

@@ -4,9 +4,9 @@ import "github.com/alluviumdb/alluvium/query/exec/scan"
 
 // Scans appends the columns that filtering b may read to dst, for prefetching. It returns false and
 // appends nothing if indexes or zone maps exclude the block.
-func (sp *Filter) Scans(b scan.Block, dst []int) ([]int, bool) { return sp.scans(sp.filter, b, dst) }
+func (flt *Filter) Scans(b scan.Block, dst []int) ([]int, bool) { return flt.scans(flt.filter, b, dst) }
 
-func (sp *Filter) scans(f filterNode, b scan.Block, dst []int) ([]int, bool) {
+func (flt *Filter) scans(f filterNode, b scan.Block, dst []int) ([]int, bool) {
 	zoned := func(col int, some, all bool) ([]int, bool) {
 		if some && !all {
 			dst = append(dst, col)
@@ -19,7 +19,7 @@ func (sp *Filter) scans(f filterNode, b scan.Block, dst []int) ([]int, bool) {
 	case *andNode:
 		out, some := dst, true
 		for _, p := range f.parts {
-			if out, some = sp.scans(p, b, out); !some {
+			if out, some = flt.scans(p, b, out); !some {
 				return dst, false
 			}
 		}
@@ -28,19 +28,19 @@ func (sp *Filter) scans(f filterNode, b scan.Block, dst []int) ([]int, bool) {
 		any := false
 		for _, p := range f.parts {
 			var some bool
-			dst, some = sp.scans(p, b, dst)
+			dst, some = flt.scans(p, b, dst)
 			any = any || some
 		}
 		return dst, any
 	case *idNode:
-		some, all := f.zone(sp.Cols[f.pred.Col], b)
+		some, all := f.zone(flt.Cols[f.pred.Col], b)
 		out, passes := zoned(f.pred.Col, some, all)
 		return out, passes || f.pred.Nulls
 	case *rangeNode:
-		some, all := f.zone(sp.Cols[f.pred.col], b)
+		some, all := f.zone(flt.Cols[f.pred.col], b)
 		return zoned(f.pred.col, some, all)
 	case *keyBitmapNode:
-		return zoned(f.pred.col, !f.excludesBlock(sp.Cols[f.pred.col], b), false)
+		return zoned(f.pred.col, !f.excludesBlock(flt.Cols[f.pred.col], b), false)
 	case *rangeIndexNode:
 		return zoned(f.col, !f.skips(b), false)
 	case *exprNode:

@@ -11,7 +11,7 @@ import (
 
 // addRuntimeFilters ANDs runtime join filters to p, so that they also benefit from indexes, zone
 // maps and predicate ordering.
-func addRuntimeFilters(sp *Filter, p predicate, list []scan.RuntimeFilter) predicate {
+func addRuntimeFilters(flt *Filter, p predicate, list []scan.RuntimeFilter) predicate {
 	var out []predicate
 	switch c, isConst := p.(predConst); {
 	case len(list) == 0 || isConst && !bool(c):
@@ -20,7 +20,7 @@ func addRuntimeFilters(sp *Filter, p predicate, list []scan.RuntimeFilter) predi
 		out = addPredicate(nil, p, true)
 	}
 	for i := range list {
-		out = addPredicate(out, sp.runtimePredicate(&list[i]), true)
+		out = addPredicate(out, flt.runtimePredicate(&list[i]), true)
 	}
 	switch out = dropConstants(out, true); len(out) {
 	case 0:
@@ -31,7 +31,7 @@ func addRuntimeFilters(sp *Filter, p predicate, list []scan.RuntimeFilter) predi
 	return simplifyAnd(out)
 }
 
-func (sp *Filter) runtimePredicate(x *scan.RuntimeFilter) predicate {
+func (flt *Filter) runtimePredicate(x *scan.RuntimeFilter) predicate {
 	switch {
 	case x.Docs != nil && x.Docs.IsEmpty():
 		return predConst(false)
@@ -49,7 +49,7 @@ func (sp *Filter) runtimePredicate(x *scan.RuntimeFilter) predicate {
 	case x.IDs == nil:
 		return &predRange{col: x.Col, r: intRange(x.Lo, x.Hi)}
 	}
-	return &IDs{Col: x.Col, set: bitSet(uint32(sp.Cols[x.Col].Values.N), x.IDs), Nulls: x.Nulls, joinKeys: x.Keys}
+	return &IDs{Col: x.Col, set: bitSet(uint32(flt.Cols[x.Col].Values.N), x.IDs), Nulls: x.Nulls, joinKeys: x.Keys}
 }
 
 // consecutiveKeys returns the inclusive bounds of set if its keys are consecutive integers starting

@@ -32,22 +32,22 @@ func hasSimilarity(e plan.Expr) bool {
 // conjunction. Conjuncts of the THEN branch that a dictionary or index has resolved can no longer
 // fail, so they are ordered by cost. The remaining conjuncts run only on rows that satisfy the WHEN
 // condition.
-func (sp *Filter) onlyIfPredicate(ctx *fn.Context, first, then plan.Expr) (predicate, error) {
-	given := sp.given
+func (flt *Filter) onlyIfPredicate(ctx *fn.Context, first, then plan.Expr) (predicate, error) {
+	given := flt.given
 	// The WHEN condition guards the THEN branch against rows that it must not see. Plan all of the
-	// condition, even the parts that the enclosing AND (sp.given) also checks.
-	sp.given = nil
-	guard, err := sp.predicates(ctx, first, false)
-	sp.given = given
+	// condition, even the parts that the enclosing AND (flt.given) also checks.
+	flt.given = nil
+	guard, err := flt.predicates(ctx, first, false)
+	flt.given = given
 	if err != nil || guard == predicate(predConst(false)) {
 		return guard, err
 	}
 	var out []predicate
-	if slices.ContainsFunc(plan.Conjuncts(first), sp.notGiven) {
+	if slices.ContainsFunc(plan.Conjuncts(first), flt.notGiven) {
 		out = addPredicate(out, guard, true)
 	}
 	for _, c := range plan.Conjuncts(then) {
-		p, err := sp.predicates(ctx, c, false)
+		p, err := flt.predicates(ctx, c, false)
 		if err != nil {
 			// Planning c failed. Evaluate it per row instead, so that the error is raised only for
 			// a row that satisfies the WHEN condition.
@@ -61,8 +61,8 @@ func (sp *Filter) onlyIfPredicate(ctx *fn.Context, first, then plan.Expr) (predi
 
 // notGiven reports whether e is missing from the conjuncts of the enclosing AND, and so must still
 // be checked.
-func (sp *Filter) notGiven(e plan.Expr) bool {
-	return !slices.ContainsFunc(sp.given, func(g plan.Expr) bool { return plan.SameExpr(g, e) })
+func (flt *Filter) notGiven(e plan.Expr) bool {
+	return !slices.ContainsFunc(flt.given, func(g plan.Expr) bool { return plan.SameExpr(g, e) })
 }
 
 // addGuard makes every per-row expression in p run after guard.

@@ -33,32 +33,32 @@ type Filter struct {
 }
 
 // Rows estimates the rows that pass the filter.
-func (sp *Filter) Rows() float64 {
-	if sp.None {
+func (flt *Filter) Rows() float64 {
+	if flt.None {
 		return 0
 	}
-	return sp.share * float64(sp.Docs)
+	return flt.share * float64(flt.Docs)
 }
 
-// Plan initializes sp, which must be a zero Filter, for one segment. It combines the scan's WHERE
+// Plan initializes flt, which must be a zero Filter, for one segment. It combines the scan's WHERE
 // condition with joined, the runtime filters derived from the build sides of joins. matches may be
 // nil to disable caching.
-func (sp *Filter) Plan(view *scan.Segment, matches *MatchCache, joined []scan.RuntimeFilter, vectors *plan.Vectors) error {
-	sp.Segment, sp.matches, sp.share, sp.rowsHint = view, matches, 1, float64(view.Docs)
-	sp.vectors = vectors
-	rest, similar := splitSimilarity(sp.FilterExpr())
+func (flt *Filter) Plan(view *scan.Segment, matches *MatchCache, joined []scan.RuntimeFilter, vectors *plan.Vectors) error {
+	flt.Segment, flt.matches, flt.share, flt.rowsHint = view, matches, 1, float64(view.Docs)
+	flt.vectors = vectors
+	rest, similar := splitSimilarity(flt.FilterExpr())
 	if len(similar) > 0 {
 		// Ignore runtime join filters. They would remove candidates before the VECTOR_SIMILARITY
 		// search and thereby change which rows are the nearest neighbors.
 		joined = nil
 	}
-	switch err := sp.plan(rest, joined); {
-	case err != nil || sp.None:
+	switch err := flt.plan(rest, joined); {
+	case err != nil || flt.None:
 		return err
 	case len(similar) > 0:
-		return sp.applySimilarity(similar)
+		return flt.applySimilarity(similar)
 	case vectors.First != nil:
-		return sp.applyNearestTopN(vectors.First)
+		return flt.applyNearestTopN(vectors.First)
 	}
 	return nil
 }
@@ -70,77 +70,77 @@ func None(view *scan.Segment, rows int) *Filter {
 }
 
 // All reports whether every row passes.
-func (sp *Filter) All() bool { return sp.pred == nil && sp.filter == nil && !sp.None }
+func (flt *Filter) All() bool { return flt.pred == nil && flt.filter == nil && !flt.None }
 
 // plan translates a condition, which may be nil, into predicates.
-func (sp *Filter) plan(e plan.Expr, joined []scan.RuntimeFilter) error {
-	if e == nil && len(joined) == 0 && segment.VisibleDocs(sp.Source) == nil {
+func (flt *Filter) plan(e plan.Expr, joined []scan.RuntimeFilter) error {
+	if e == nil && len(joined) == 0 && segment.VisibleDocs(flt.Source) == nil {
 		return nil
 	}
 	p := predicate(predConst(true))
 	if e != nil {
 		var err error
-		if p, err = sp.predicates(sp.Task.Ctx, e, false); err != nil {
+		if p, err = flt.predicates(flt.Task.Ctx, e, false); err != nil {
 			return err
 		}
 	}
-	p = sp.withVisibility(addRuntimeFilters(sp, p, joined))
+	p = flt.withVisibility(addRuntimeFilters(flt, p, joined))
 	if c, ok := p.(predConst); ok {
-		sp.None = !bool(c)
+		flt.None = !bool(c)
 		return nil
 	}
-	sp.pred, sp.share = p, sp.selectivity(p)
+	flt.pred, flt.share = p, flt.selectivity(p)
 	return nil
 }
 
 // Build chooses the access paths. It may read indexes.
-func (sp *Filter) Build() error {
-	if sp.pred == nil {
+func (flt *Filter) Build() error {
+	if flt.pred == nil {
 		return nil
 	}
-	b := filterBuilder{sp: sp}
+	b := filterBuilder{flt: flt}
 	var err error
-	sp.filter, err = b.build(sp.pred, float64(sp.Docs))
+	flt.filter, err = b.build(flt.pred, float64(flt.Docs))
 	return err
 }
 
 // BuildRest is like Build for a star-tree scan. It chooses access paths only for rest, the
 // predicates that Split could not assign to the tree's dimensions.
-func (sp *Filter) BuildRest(rest And) error {
+func (flt *Filter) BuildRest(rest And) error {
 	if len(rest) == 0 {
 		return nil
 	}
-	b := filterBuilder{sp: sp}
+	b := filterBuilder{flt: flt}
 	var err error
-	sp.filter, err = b.build(rest, sp.Rows())
+	flt.filter, err = b.build(rest, flt.Rows())
 	return err
 }
 
 // Skips reports whether it is known that no row of a block passes.
-func (sp *Filter) Skips(b scan.Block) bool { return sp.filter != nil && sp.filter.skips(b) }
+func (flt *Filter) Skips(b scan.Block) bool { return flt.filter != nil && flt.filter.skips(b) }
 
-// Apply clears the bits of sel for the rows of block b that fail the filter. sp must have a
+// Apply clears the bits of sel for the rows of block b that fail the filter. flt must have a
 // condition, and Build or BuildRest must have been called.
-func (sp *Filter) Apply(run *Run, b scan.Block, sel column.Bitmap) error {
-	return sp.filter.apply(run, b, sel)
+func (flt *Filter) Apply(run *Run, b scan.Block, sel column.Bitmap) error {
+	return flt.filter.apply(run, b, sel)
 }
 
 // Trace describes the predicates in the order in which they are applied.
-func (sp *Filter) Trace() []stats.Filter {
+func (flt *Filter) Trace() []stats.Filter {
 	switch {
-	case sp.None:
+	case flt.None:
 		return []stats.Filter{{Method: "none"}}
-	case sp.filter == nil:
+	case flt.filter == nil:
 		return []stats.Filter{{Method: "all", Selectivity: 1}}
 	}
-	return sp.filter.trace(sp, slices.Clone(sp.applied))
+	return flt.filter.trace(flt, slices.Clone(flt.applied))
 }
 
 // TraceSet returns the query trace entry for a predicate that the caller has evaluated itself.
 // method names the access method, such as "star-tree".
-func (sp *Filter) TraceSet(p *IDs, method string) stats.Filter {
-	return stats.Filter{Predicate: describe(p.src, p.neg), Method: method, Selectivity: sp.selectivity(p)}
+func (flt *Filter) TraceSet(ids *IDs, method string) stats.Filter {
+	return stats.Filter{Predicate: describe(ids.src, ids.neg), Method: method, Selectivity: flt.selectivity(ids)}
 }
 
 // DictIDs returns the matching dictionary IDs.
-func (p *IDs) DictIDs() segment.IDSet { return p.set.segmentSet() }
+func (ids *IDs) DictIDs() segment.IDSet { return ids.set.segmentSet() }

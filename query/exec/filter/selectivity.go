@@ -29,7 +29,7 @@ const (
 )
 
 // selectivity estimates the share of rows for which a predicate is TRUE.
-func (sp *Filter) selectivity(p predicate) float64 {
+func (flt *Filter) selectivity(p predicate) float64 {
 	switch p := p.(type) {
 	case predConst:
 		if p {
@@ -37,17 +37,17 @@ func (sp *Filter) selectivity(p predicate) float64 {
 		}
 		return 0
 	case *IDs:
-		return sp.idsShare(p)
+		return flt.idsShare(p)
 	case *predRange:
-		return sp.rangeShare(p)
+		return flt.rangeShare(p)
 	case *predDocs:
-		return sp.docsShare(p)
+		return flt.docsShare(p)
 	case *predKeyBitmap:
 		return p.share
 	case *predCached:
 		return p.share
 	case *predNull:
-		s := sp.nullShare(p.col)
+		s := flt.nullShare(p.col)
 		if p.negated {
 			return 1 - s
 		}
@@ -55,64 +55,64 @@ func (sp *Filter) selectivity(p predicate) float64 {
 	case And:
 		s := 1.0
 		for _, q := range p {
-			s *= sp.selectivity(q)
+			s *= flt.selectivity(q)
 		}
 		return s
 	case predOr:
 		s := 1.0
 		for _, q := range p {
-			s *= 1 - sp.selectivity(q)
+			s *= 1 - flt.selectivity(q)
 		}
 		return 1 - s
 	}
 	return unknownShare
 }
 
-func (sp *Filter) nullShare(col int) float64 {
-	c := sp.Cols[col]
-	if !c.HasNulls() || c.Source == nil || sp.Docs == 0 {
+func (flt *Filter) nullShare(col int) float64 {
+	c := flt.Cols[col]
+	if !c.HasNulls() || c.Source == nil || flt.Docs == 0 {
 		return 0
 	}
-	return float64(c.Source.Nulls().GetCardinality()) / float64(sp.Docs)
+	return float64(c.Source.Nulls().GetCardinality()) / float64(flt.Docs)
 }
 
 // countedIDs is the largest ID set whose documents are counted exactly from an index.
 const countedIDs = 4096
 
-// idsShare returns the memoized selectivity of p.
-func (sp *Filter) idsShare(p *IDs) float64 {
-	if p.sharePlan != sp {
-		p.sharePlan, p.key = sp, nil
-		if p.cached = sp.findCachedDocs(p); p.cached != nil {
-			p.share = p.cached.share
+// idsShare returns the memoized selectivity of ids.
+func (flt *Filter) idsShare(ids *IDs) float64 {
+	if ids.sharePlan != flt {
+		ids.sharePlan, ids.key = flt, nil
+		if ids.cached = flt.findCachedDocs(ids); ids.cached != nil {
+			ids.share = ids.cached.share
 		} else {
-			p.share = sp.estimateIDs(p)
+			ids.share = flt.estimateIDs(ids)
 		}
 	}
-	return p.share
+	return ids.share
 }
 
 // estimateIDs uses index counts if available, and assumes a uniform distribution otherwise.
-func (sp *Filter) estimateIDs(p *IDs) float64 {
-	c := sp.Cols[p.Col]
+func (flt *Filter) estimateIDs(ids *IDs) float64 {
+	c := flt.Cols[ids.Col]
 	nulls := 0.0
-	if p.Nulls {
-		nulls = sp.nullShare(p.Col)
+	if ids.Nulls {
+		nulls = flt.nullShare(ids.Col)
 	}
-	if p.set.n == 0 || sp.Docs == 0 {
+	if ids.set.n == 0 || flt.Docs == 0 {
 		return nulls
 	}
-	if p.set.n <= countedIDs {
-		if n, ok := sp.countDocs(c, &p.set); ok {
-			return min(1, float64(n)/float64(sp.Docs)+nulls)
+	if ids.set.n <= countedIDs {
+		if n, ok := flt.countDocs(c, &ids.set); ok {
+			return min(1, float64(n)/float64(flt.Docs)+nulls)
 		}
 	}
-	return float64(p.set.n)/float64(p.set.size)*(1-sp.nullShare(p.Col)) + nulls
+	return float64(ids.set.n)/float64(ids.set.size)*(1-flt.nullShare(ids.Col)) + nulls
 }
 
 // countDocs returns the exact number of documents whose ID is in s, or false if no index provides
 // counts.
-func (sp *Filter) countDocs(c *scan.Column, s *idSet) (int64, bool) {
+func (flt *Filter) countDocs(c *scan.Column, s *idSet) (int64, bool) {
 	if r := c.Source.Ranges(); r != nil {
 		var n int64
 		eachRun(s, func(lo, hi uint32) {
@@ -161,11 +161,11 @@ func eachRun(s *idSet, f func(lo, hi uint32)) {
 
 // rangeShare estimates selectivity from the range index, or assumes a uniform distribution between
 // min and max.
-func (sp *Filter) rangeShare(p *predRange) float64 {
-	c := sp.Cols[p.col]
+func (flt *Filter) rangeShare(p *predRange) float64 {
+	c := flt.Cols[p.col]
 	m := c.Meta
 	if c.Ranges != nil {
-		return indexedShare(c.Ranges, p.r, sp.Docs)
+		return indexedShare(c.Ranges, p.r, flt.Docs)
 	}
 	if !m.HasRange {
 		return unknownShare
@@ -192,5 +192,5 @@ func (sp *Filter) rangeShare(p *predRange) float64 {
 	if c.Type.Kind() == schema.KindFloat32 || c.Type.Kind() == schema.KindFloat64 {
 		whole = 0
 	}
-	return min(1, max((to-from+whole)/(hi-lo+whole), 1/float64(max(sp.Docs, 1))))
+	return min(1, max((to-from+whole)/(hi-lo+whole), 1/float64(max(flt.Docs, 1))))
 }

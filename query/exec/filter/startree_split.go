@@ -6,9 +6,9 @@ import "slices"
 // of matching dictionary IDs per tree dimension. rest holds the other conjuncts, which must be
 // evaluated on the tree's pre-aggregated rows. Split calls need with the columns that rest reads.
 // ok is false if need rejects them or a conjunct can only be evaluated on the original rows.
-func (sp *Filter) Split(isDim func(col int) bool, need func(cols []int) bool) (sets []*IDs, rest And, ok bool) {
-	parts := And{sp.pred}
-	switch p := sp.pred.(type) {
+func (flt *Filter) Split(isDim func(col int) bool, need func(cols []int) bool) (sets []*IDs, rest And, ok bool) {
+	parts := And{flt.pred}
+	switch p := flt.pred.(type) {
 	case nil:
 		return nil, nil, true
 	case And:
@@ -28,7 +28,7 @@ func (sp *Filter) Split(isDim func(col int) bool, need func(cols []int) bool) (s
 }
 
 func hasSet(sets []*IDs, col int) bool {
-	return slices.ContainsFunc(sets, func(p *IDs) bool { return p.Col == col })
+	return slices.ContainsFunc(sets, func(ids *IDs) bool { return ids.Col == col })
 }
 
 // readsOnly reports whether p can be evaluated on the rows of a star-tree index: the callback need

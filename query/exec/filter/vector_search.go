@@ -44,23 +44,23 @@ func splitSimilarity(e plan.Expr) (rest plan.Expr, similar []plan.Expr) {
 
 // applySimilarity runs each VECTOR_SIMILARITY search on the rows that pass the current filter. It
 // then replaces the filter with the intersection of their results.
-func (sp *Filter) applySimilarity(similar []plan.Expr) error {
-	among, err := sp.passing()
+func (flt *Filter) applySimilarity(similar []plan.Expr) error {
+	among, err := flt.passing()
 	if err != nil {
 		return err
 	}
 	var all And
 	for _, e := range similar {
-		p, err := sp.similar(e, among)
+		p, err := flt.similar(e, among)
 		if err != nil {
 			return err
 		}
 		all = append(all, p)
 	}
 	if len(all) == 1 {
-		sp.replace(all[0])
+		flt.replace(all[0])
 	} else {
-		sp.replace(all)
+		flt.replace(all)
 	}
 	return nil
 }
@@ -68,58 +68,58 @@ func (sp *Filter) applySimilarity(similar []plan.Expr) error {
 // applyNearestTopN restricts a top-N by distance to the candidates from the vector index, if there
 // is one. Unindexed rows are retained, so that they sort or raise errors as they would without the
 // index.
-func (sp *Filter) applyNearestTopN(n *plan.Nearest) error {
-	x, err := sp.vectorIndex(n)
+func (flt *Filter) applyNearestTopN(n *plan.Nearest) error {
+	x, err := flt.vectorIndex(n)
 	if x == nil {
 		return err
 	}
-	among, err := sp.passing()
+	among, err := flt.passing()
 	if err != nil {
 		return err
 	}
-	found, ok := x.Nearest(sp.search(n, among))
+	found, ok := x.Nearest(flt.search(n, among))
 	if !ok {
-		sp.filter = nil
+		flt.filter = nil
 		return nil
 	}
-	docs := roaring.BitmapOf(sp.candidates(&found, among)...)
-	if c := sp.Cols[n.Col]; c.HasNulls() && (len(found.Near) < n.K || sp.Task.Leaf.OrderBy[0].NullsFirst) {
+	docs := roaring.BitmapOf(flt.candidates(&found, among)...)
+	if c := flt.Cols[n.Col]; c.HasNulls() && (len(found.Near) < n.K || flt.Task.Leaf.OrderBy[0].NullsFirst) {
 		for it := c.Source.Nulls().Iterator(); it.HasNext(); {
-			if doc := it.Next(); doc < sp.Docs && (among == nil || among.Get(int(doc))) {
+			if doc := it.Next(); doc < flt.Docs && (among == nil || among.Get(int(doc))) {
 				docs.Add(doc)
 			}
 		}
 	}
-	sp.replace(&predDocs{docs: docs, method: vectorMethod(&found), about: sp.describeNearest(n)})
+	flt.replace(&predDocs{docs: docs, method: vectorMethod(&found), about: flt.describeNearest(n)})
 	return nil
 }
 
 // replace makes p the filter and saves the trace of the previous one.
-func (sp *Filter) replace(p predicate) {
-	if sp.filter != nil {
-		sp.applied = sp.Trace()
+func (flt *Filter) replace(p predicate) {
+	if flt.filter != nil {
+		flt.applied = flt.Trace()
 	}
-	sp.pred, sp.share, sp.filter = p, sp.selectivity(p), nil
+	flt.pred, flt.share, flt.filter = p, flt.selectivity(p), nil
 }
 
 // passing evaluates the filter on the whole segment and returns the matching rows. nil means all
 // rows.
-func (sp *Filter) passing() (column.Bitmap, error) {
-	if err := sp.Build(); err != nil || sp.filter == nil {
+func (flt *Filter) passing() (column.Bitmap, error) {
+	if err := flt.Build(); err != nil || flt.filter == nil {
 		return nil, err
 	}
-	blocks := scan.BlockCount(sp.Docs)
-	all, run := sp.Task.Buf.Bitmap(blocks*segment.BlockRows), NewRun(sp.Task)
+	blocks := scan.BlockCount(flt.Docs)
+	all, run := flt.Task.Buf.Bitmap(blocks*segment.BlockRows), NewRun(flt.Task)
 	clear(all)
-	run.Open(sp)
+	run.Open(flt)
 	for i := range blocks {
-		b := scan.BlockOf(i, sp.Docs)
-		if sp.Skips(b) {
+		b := scan.BlockOf(i, flt.Docs)
+		if flt.Skips(b) {
 			continue
 		}
 		sel := all[b.From>>6:][:column.Words(b.N)]
 		sel.SetAll(b.N)
-		if err := cmp.Or(pool.Canceled(sp.Task.Ctx), sp.Apply(run, b, sel)); err != nil {
+		if err := cmp.Or(pool.Canceled(flt.Task.Ctx), flt.Apply(run, b, sel)); err != nil {
 			return nil, err
 		}
 	}
@@ -127,14 +127,14 @@ func (sp *Filter) passing() (column.Bitmap, error) {
 }
 
 // similarPredicate plans VECTOR_SIMILARITY under OR or NOT, where it searches all visible rows.
-func (sp *Filter) similarPredicate(e plan.Expr, neg bool) (predicate, error) {
+func (flt *Filter) similarPredicate(e plan.Expr, neg bool) (predicate, error) {
 	var among column.Bitmap
-	if visible := segment.VisibleDocs(sp.Source); visible != nil {
-		among = scan.DenseBits(&sp.Task.Buf, visible, sp.Docs)
+	if visible := segment.VisibleDocs(flt.Source); visible != nil {
+		among = scan.DenseBits(&flt.Task.Buf, visible, flt.Docs)
 	}
-	p, err := sp.similar(e, among)
+	p, err := flt.similar(e, among)
 	if err == nil && neg {
-		p.docs.Flip(0, uint64(sp.Docs))
+		p.docs.Flip(0, uint64(flt.Docs))
 		p.about = "NOT " + p.about
 	}
 	return p, err
@@ -142,65 +142,65 @@ func (sp *Filter) similarPredicate(e plan.Expr, neg bool) (predicate, error) {
 
 // similar evaluates VECTOR_SIMILARITY on the candidate rows marked in among, or on all rows if
 // among is nil.
-func (sp *Filter) similar(e plan.Expr, among column.Bitmap) (*predDocs, error) {
+func (flt *Filter) similar(e plan.Expr, among column.Bitmap) (*predDocs, error) {
 	n, err := plan.Similarity(e)
 	if err != nil {
 		return nil, err
 	}
-	p := &predDocs{docs: roaring.New(), method: "exact distance scan", about: sp.describeNearest(&n)}
-	switch c := sp.Cols[n.Col]; {
+	p := &predDocs{docs: roaring.New(), method: "exact distance scan", about: flt.describeNearest(&n)}
+	switch c := flt.Cols[n.Col]; {
 	case c.Cast:
 		return nil, vectorfn.MisplacedSimilarity()
 	case c.Source == nil: // the segment predates the column
 		return p, nil
 	}
-	x, err := sp.vectorIndex(&n)
+	x, err := flt.vectorIndex(&n)
 	if err != nil {
 		return nil, err
 	}
 	var found segment.VectorMatches
 	if x != nil {
 		var ok bool
-		if found, ok = x.Nearest(sp.search(&n, among)); ok {
+		if found, ok = x.Nearest(flt.search(&n, among)); ok {
 			p.method = vectorMethod(&found)
 		}
 	}
-	docs, err := sp.nearestOf(&n, sp.candidates(&found, among))
+	docs, err := flt.nearestOf(&n, flt.candidates(&found, among))
 	p.docs.AddMany(docs)
 	return p, err
 }
 
 // vectorIndex returns the usable index for n, or nil.
-func (sp *Filter) vectorIndex(n *plan.Nearest) (segment.VectorIndex, error) {
-	c := sp.Cols[n.Col]
+func (flt *Filter) vectorIndex(n *plan.Nearest) (segment.VectorIndex, error) {
+	c := flt.Cols[n.Col]
 	indexed, ok := c.Source.(segment.VectorIndexed)
-	if !ok || c.Cast || sp.vectors.Off {
+	if !ok || c.Cast || flt.vectors.Off {
 		return nil, nil
 	}
 	x, err := indexed.Vectors()
 	if err != nil {
-		return nil, fmt.Errorf("segment %s, column %s: %w", sp.Meta.Name, c.Meta.Name, err)
+		return nil, fmt.Errorf("segment %s, column %s: %w", flt.Meta.Name, c.Meta.Name, err)
 	}
 	return x, nil
 }
 
-func (sp *Filter) search(n *plan.Nearest, among column.Bitmap) *segment.VectorSearch {
-	return &segment.VectorSearch{Vector: n.Vector, Distance: n.Distance, K: n.K, Breadth: sp.vectors.Breadth, Docs: sp.Docs, Among: among}
+func (flt *Filter) search(n *plan.Nearest, among column.Bitmap) *segment.VectorSearch {
+	return &segment.VectorSearch{Vector: n.Vector, Distance: n.Distance, K: n.K, Breadth: flt.vectors.Breadth, Docs: flt.Docs, Among: among}
 }
 
 // candidates returns, in ascending order, the neighbors that the vector index found, plus the rows
 // marked in among that the index does not cover.
-func (sp *Filter) candidates(found *segment.VectorMatches, among column.Bitmap) []uint32 {
+func (flt *Filter) candidates(found *segment.VectorMatches, among column.Bitmap) []uint32 {
 	docs := append(found.Near, found.Unindexed...)
 	slices.Sort(docs)
 	doc := found.Covered
-	for ; doc < sp.Docs && (among == nil || doc%64 != 0); doc++ {
+	for ; doc < flt.Docs && (among == nil || doc%64 != 0); doc++ {
 		if among == nil || among.Get(int(doc)) {
 			docs = append(docs, doc)
 		}
 	}
-	if doc < sp.Docs {
-		docs = kernel.Positions(among[doc>>6:column.Words(int(sp.Docs))], doc, docs)
+	if doc < flt.Docs {
+		docs = kernel.Positions(among[doc>>6:column.Words(int(flt.Docs))], doc, docs)
 	}
 	return docs
 }
@@ -213,7 +213,7 @@ type neighbour struct {
 
 // nearestOf returns the K nearest of docs by exact distance, skipping documents without a finite
 // distance. It overwrites docs.
-func (sp *Filter) nearestOf(n *plan.Nearest, docs []uint32) ([]uint32, error) {
+func (flt *Filter) nearestOf(n *plan.Nearest, docs []uint32) ([]uint32, error) {
 	const batch = 64 // small, because each embedding is large
 	var (
 		best        []neighbour
@@ -222,7 +222,7 @@ func (sp *Filter) nearestOf(n *plan.Nearest, docs []uint32) ([]uint32, error) {
 	)
 	worst := math.Inf(1)
 	for part := range slices.Chunk(docs, batch) {
-		if err := cmp.Or(pool.Canceled(sp.Task.Ctx), sp.Cols[n.Col].Source.Gather(part, &v)); err != nil {
+		if err := cmp.Or(pool.Canceled(flt.Task.Ctx), flt.Cols[n.Col].Source.Gather(part, &v)); err != nil {
 			return nil, err
 		}
 		for i, doc := range part {
@@ -261,8 +261,8 @@ func nearestFirst(all []neighbour, k int) []neighbour {
 	return all[:min(k, len(all))]
 }
 
-func (sp *Filter) describeNearest(n *plan.Nearest) string {
-	return "the " + strconv.Itoa(n.K) + " nearest in " + sp.Task.Leaf.Cols[n.Col].Name
+func (flt *Filter) describeNearest(n *plan.Nearest) string {
+	return "the " + strconv.Itoa(n.K) + " nearest in " + flt.Task.Leaf.Cols[n.Col].Name
 }
 
 func vectorMethod(found *segment.VectorMatches) string {

@@ -4,8 +4,8 @@ import "github.com/alluviumdb/alluvium/segment"
 
 // withVisibility ANDs the segment's visibility mask (segment.Mask) to p. As an ordinary predicate,
 // it disables optimizations that need every row, such as metadata aggregation and star-trees.
-func (sp *Filter) withVisibility(p predicate) predicate {
-	visible := segment.VisibleDocs(sp.Source)
+func (flt *Filter) withVisibility(p predicate) predicate {
+	visible := segment.VisibleDocs(flt.Source)
 	if visible == nil {
 		return p
 	}

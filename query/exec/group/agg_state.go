@@ -14,7 +14,7 @@ import (
 
 // aggState is one worker's state for one aggregate call.
 type aggState struct {
-	q    *input
+	inp  *input
 	call *Call
 	// reserve charges an upcoming allocation to the query's memory budget, and fails if it does not
 	// fit.
@@ -51,11 +51,11 @@ type aggState struct {
 	sub      scan.Chunk
 }
 
-func newAggState(q *input, call *Call, p *tablePlan) *aggState {
-	a := &aggState{q: q, call: call, acc: call.Call.Spec.New(), scaled: call.Call.Spec.AcceptsScaled(), vecs: make([]*column.Vector, len(call.Args))}
+func newAggState(inp *input, call *Call, p *tablePlan) *aggState {
+	a := &aggState{inp: inp, call: call, acc: call.Call.Spec.New(), scaled: call.Call.Spec.AcceptsScaled(), vecs: make([]*column.Vector, len(call.Args))}
 	a.fromTable = p.kind == tableSlots && call.Filter < 0 && call.Call.Spec.CountsRows()
 	if call.space != nil {
-		a.codes = newCodeCollector(&q.Buf, call.space, call, p)
+		a.codes = newCodeCollector(&inp.Buf, call.space, call, p)
 	}
 	return a
 }
@@ -72,30 +72,30 @@ func (a *aggState) bytes() int64 {
 }
 
 // open switches to another segment.
-func (a *aggState) open(sp *scan.Segment, p *tablePlan) {
+func (a *aggState) open(seg *scan.Segment, p *tablePlan) {
 	if a.call.Filter >= 0 {
 		if a.filtered == nil {
-			a.filtered = scan.NewReader(a.q.Task, a.q.Exprs)
-			a.rows.Init(a.q.Task, len(a.q.Leaf.Joins))
+			a.filtered = scan.NewReader(a.inp.Task, a.inp.Exprs)
+			a.rows.Init(a.inp.Task, len(a.inp.Leaf.Joins))
 		}
-		a.filtered.Open(sp)
+		a.filtered.Open(seg)
 	}
 	a.distinct = nil
-	if a.tree = a.stored(sp); a.tree != nil {
+	if a.tree = a.stored(seg); a.tree != nil {
 		return
 	}
 	if a.codes != nil {
-		a.codes.open(&a.q.Buf, sp)
+		a.codes.open(&a.inp.Buf, seg)
 		return
 	}
-	if !a.call.collectsDistinct() || sp.DictValues(a.call.Args[0]) == nil {
+	if !a.call.collectsDistinct() || seg.DictValues(a.call.Args[0]) == nil {
 		return
 	}
 	if a.spare == nil {
 		a.spare = &idCollector{}
 	}
 	a.distinct = a.spare
-	a.distinct.open(&a.q.Buf, sp.DictValues(a.call.Args[0]).N, p)
+	a.distinct.open(&a.inp.Buf, seg.DictValues(a.call.Args[0]).N, p)
 }
 
 // collectsDistinct reports whether the aggregate should first collect each group's distinct
@@ -121,8 +121,8 @@ func (c *Call) extreme() int {
 	return 0
 }
 
-// closeSegment aggregates the values of the dictionary IDs that were collected from sp.
-func (a *aggState) closeSegment(sp *scan.Segment) error {
+// closeSegment aggregates the values of the dictionary IDs that were collected from seg.
+func (a *aggState) closeSegment(seg *scan.Segment) error {
 	if a.codes != nil {
 		a.codes.closeSegment()
 		return nil
@@ -131,7 +131,7 @@ func (a *aggState) closeSegment(sp *scan.Segment) error {
 		return nil
 	}
 	i := a.call.Args[0]
-	return a.distinct.drain(sp.DictValues(i), a)
+	return a.distinct.drain(seg.DictValues(i), a)
 }
 
 // merge merges o. groups maps the group indexes of o to those of a.
@@ -166,7 +166,7 @@ func (a *aggState) final(n int, dst *column.Vector) error {
 	if err := a.drainCodes(); err != nil {
 		return err
 	}
-	if slow, ok := a.acc.(accum.SlowFinal); ok && n > 1 && a.q.Helpers.Workers(float64(slow.FinalWork())) > 1 {
+	if slow, ok := a.acc.(accum.SlowFinal); ok && n > 1 && a.inp.Helpers.Workers(float64(slow.FinalWork())) > 1 {
 		return a.finalParallel(n, dst)
 	}
 	return a.acc.Final(0, n, dst)
@@ -179,8 +179,8 @@ const finalTasks = 16
 func (a *aggState) finalParallel(n int, dst *column.Vector) error {
 	tasks := min(n, finalTasks)
 	parts := make([]*column.Vector, tasks)
-	err := a.q.Helpers.Parallel(tasks, tasks, func(_, i int) error {
-		if err := pool.Canceled(a.q.Ctx); err != nil {
+	err := a.inp.Helpers.Parallel(tasks, tasks, func(_, i int) error {
+		if err := pool.Canceled(a.inp.Ctx); err != nil {
 			return err
 		}
 		from, to := n*i/tasks, n*(i+1)/tasks
@@ -303,36 +303,36 @@ type idCollector struct {
 // maxCollectorBits is the maximum size of an idCollector's bitmap.
 const maxCollectorBits = 1 << 24
 
-func (d *idCollector) open(buf *pool.Buffers, ids int, p *tablePlan) {
-	d.ids, d.width = ids, 0
+func (c *idCollector) open(buf *pool.Buffers, ids int, p *tablePlan) {
+	c.ids, c.width = ids, 0
 	groups := p.size
 	if p.kind == tableSingle {
 		groups = 1
 	}
 	if groups > 0 && (ids+1)*groups <= maxCollectorBits {
-		d.width = ids + 1
-		n := column.Words(d.width * groups)
-		if cap(d.dense) < n {
-			d.dense = buf.Uint64s(n)
+		c.width = ids + 1
+		n := column.Words(c.width * groups)
+		if cap(c.dense) < n {
+			c.dense = buf.Uint64s(n)
 		}
-		d.dense = d.dense[:n]
-		clear(d.dense)
+		c.dense = c.dense[:n]
+		clear(c.dense)
 	}
-	d.pairs = kernel.PairSet{}
+	c.pairs = kernel.PairSet{}
 }
 
-func (d *idCollector) bytes() int64 { return int64(cap(d.dense))*8 + d.pairs.Bytes() }
+func (c *idCollector) bytes() int64 { return int64(cap(c.dense))*8 + c.pairs.Bytes() }
 
-func (d *idCollector) add(groups, ids []uint32) {
+func (c *idCollector) add(groups, ids []uint32) {
 	switch {
-	case d.width > 0 && groups == nil:
+	case c.width > 0 && groups == nil:
 		for _, id := range ids {
-			d.dense[id>>6] |= 1 << (id & 63)
+			c.dense[id>>6] |= 1 << (id & 63)
 		}
-	case d.width > 0:
+	case c.width > 0:
 		for i, id := range ids {
-			at := int(groups[i])*d.width + int(id)
-			d.dense[at>>6] |= 1 << (uint(at) & 63)
+			at := int(groups[i])*c.width + int(id)
+			c.dense[at>>6] |= 1 << (uint(at) & 63)
 		}
 	default:
 		for i, id := range ids {
@@ -340,20 +340,20 @@ func (d *idCollector) add(groups, ids []uint32) {
 			if groups != nil {
 				g = groups[i]
 			}
-			d.pairs.Insert(g, uint64(id))
+			c.pairs.Insert(g, uint64(id))
 		}
 	}
 }
 
 // drain decodes the collected IDs through vals and adds the values to their groups in a.
-func (d *idCollector) drain(vals *segment.Values, a *aggState) error {
-	f := idFolder{ids: d.ids, vals: vals, a: a, pos: make([]uint32, 0, scan.ChunkRows), groups: make([]uint32, 0, scan.ChunkRows)}
-	if d.width == 0 {
-		d.pairs.Each(func(g uint32, id uint64) { f.take(g, uint32(id)) })
+func (c *idCollector) drain(vals *segment.Values, a *aggState) error {
+	f := idFolder{ids: c.ids, vals: vals, a: a, pos: make([]uint32, 0, scan.ChunkRows), groups: make([]uint32, 0, scan.ChunkRows)}
+	if c.width == 0 {
+		c.pairs.Each(func(g uint32, id uint64) { f.take(g, uint32(id)) })
 		return f.flush()
 	}
-	for i := kernel.FirstSet(d.dense, 0); i >= 0; i = kernel.FirstSet(d.dense, i+1) {
-		f.take(uint32(i/d.width), uint32(i%d.width))
+	for i := kernel.FirstSet(c.dense, 0); i >= 0; i = kernel.FirstSet(c.dense, i+1) {
+		f.take(uint32(i/c.width), uint32(i%c.width))
 	}
 	return f.flush()
 }

@@ -20,7 +20,7 @@ import (
 // that it scans, and the tables are merged at the end. Keys are encoded as codes that are valid
 // across segments, so there is no per-segment merge and only returned groups are decoded.
 type Operator struct {
-	q     *input
+	inp   *input
 	Found int // number of groups before HAVING and top-N
 	Keys  []*Key
 	// keyOf maps the index of a column that is a GROUP BY key to its index in Keys.
@@ -62,10 +62,10 @@ type Operator struct {
 type input struct {
 	*scan.Task
 	segs []*filter.Filter
-	// want holds the HAVING and top-N to apply to the finalized groups. If it is nil, the operator
-	// emits the partial aggregate states of all groups.
-	want    *plan.GroupPushdown
-	domains *domain.Cache
+	// pushdown holds the HAVING and top-N to apply to the finalized groups. If it is nil, the
+	// operator emits the partial aggregate states of all groups.
+	pushdown *plan.GroupPushdown
+	domains  *domain.Cache
 	// force makes tests with little data take the paths meant for large inputs: global dictionaries
 	// for strings, and an array for single-key groups.
 	force bool
@@ -84,21 +84,21 @@ type Call struct {
 	space *codeSpace
 }
 
-// New returns the aggregation operator for the table scan t. want holds the HAVING and top-N to
+// New returns the aggregation operator for the table scan t. pushdown holds the HAVING and top-N to
 // apply to finalized groups. If it is nil, the operator emits the partial states of all groups.
 // Workers may switch to radix-partitioned aggregation at partitionThreshold groups; 0 disables
 // that. emit receives the batches that are flushed or streamed before Finish.
-func New(t *scan.Task, want *plan.GroupPushdown, domains *domain.Cache, force bool, partitionThreshold int, emit func(*column.Batch) error) *Operator {
-	q := &input{Task: t, want: want, domains: domains, force: force}
-	op := &Operator{q: q, partitionThreshold: partitionThreshold, emit: emit}
-	op.splitKeys(q.Leaf.GroupBy)
-	for i := range q.Leaf.Aggs {
-		c := Call{Call: &q.Leaf.Aggs[i], index: i, Filter: -1}
+func New(t *scan.Task, pushdown *plan.GroupPushdown, domains *domain.Cache, force bool, partitionThreshold int, emit func(*column.Batch) error) *Operator {
+	inp := &input{Task: t, pushdown: pushdown, domains: domains, force: force}
+	op := &Operator{inp: inp, partitionThreshold: partitionThreshold, emit: emit}
+	op.splitKeys(inp.Leaf.GroupBy)
+	for i := range inp.Leaf.Aggs {
+		c := Call{Call: &inp.Leaf.Aggs[i], index: i, Filter: -1}
 		for _, e := range c.Call.Args {
-			c.Args = append(c.Args, q.AddExpr(e))
+			c.Args = append(c.Args, inp.AddExpr(e))
 		}
 		if c.Call.Filter != nil {
-			c.Filter = q.AddExpr(c.Call.Filter)
+			c.Filter = inp.AddExpr(c.Call.Filter)
 		}
 		op.Calls = append(op.Calls, c)
 	}
@@ -118,25 +118,25 @@ func (op *Operator) Method() string {
 
 // Prepare chooses the key encodings and table layout for segs.
 func (op *Operator) Prepare(segs []*filter.Filter) error {
-	q := op.q
-	q.segs = segs
+	inp := op.inp
+	inp.segs = segs
 	rows := 0.0
-	for _, sp := range q.segs {
-		rows += sp.Rows()
+	for _, flt := range inp.segs {
+		rows += flt.Rows()
 	}
-	if err := q.computeValues(); err != nil {
+	if err := inp.computeValues(); err != nil {
 		return err
 	}
 	for _, k := range op.Keys {
-		k.plan(q)
+		k.plan(inp)
 	}
 	op.rows = rows
 	op.plan = planTable(op.Keys, rows)
-	op.plan.planLarge(rows, float64(q.maxWorkers()), q.force)
+	op.plan.planLarge(rows, float64(inp.maxWorkers()), inp.force)
 	op.planDirect()
 	op.planGroupLimit()
 	op.partitionable = op.canPartition()
-	if op.plan.kind == tableSlots && !q.countable() {
+	if op.plan.kind == tableSlots && !inp.countable() {
 		op.plan.kind = tableDense
 	}
 	if op.plan.kind == tableSlots {
@@ -144,10 +144,10 @@ func (op *Operator) Prepare(segs []*filter.Filter) error {
 	}
 	for i := range op.Calls {
 		if c := &op.Calls[i]; c.collectsDistinct() {
-			c.space = q.codeSpace(c.Args[0], q.dictSize(c.Args[0]) <= 4*rows)
+			c.space = inp.codeSpace(c.Args[0], inp.dictSize(c.Args[0]) <= 4*rows)
 		}
 	}
-	if len(op.Keys) > 0 || op.countGroups(rows) || op.q.HasJoins() {
+	if len(op.Keys) > 0 || op.countGroups(rows) || op.inp.HasJoins() {
 		return nil
 	}
 	return op.aggregateFromMetadata()
@@ -159,7 +159,7 @@ func (op *Operator) Prepare(segs []*filter.Filter) error {
 func (op *Operator) rowSource() int {
 	for i := range op.Calls {
 		c := &op.Calls[i]
-		if c.Filter >= 0 || len(c.Args) != 1 || !op.q.neverNull(c.Args[0]) {
+		if c.Filter >= 0 || len(c.Args) != 1 || !op.inp.neverNull(c.Args[0]) {
 			continue
 		}
 		if _, ok := c.Call.Spec.New().(agg.RowSource); ok {
@@ -170,12 +170,12 @@ func (op *Operator) rowSource() int {
 }
 
 // neverNull reports whether expression i is a column that has no NULL.
-func (q *input) neverNull(i int) bool {
-	for _, sp := range q.segs {
-		if sp.None {
+func (inp *input) neverNull(i int) bool {
+	for _, flt := range inp.segs {
+		if flt.None {
 			continue
 		}
-		if s := sp.Exprs[i]; s.Mode != scan.ModeColumn || sp.Cols[s.Col].Source == nil || sp.Cols[s.Col].Cast || sp.Cols[s.Col].HasNulls() {
+		if ep := flt.Exprs[i]; ep.Mode != scan.ModeColumn || flt.Cols[ep.Col].Source == nil || flt.Cols[ep.Col].Cast || flt.Cols[ep.Col].HasNulls() {
 			return false
 		}
 	}
@@ -185,14 +185,14 @@ func (q *input) neverNull(i int) bool {
 // countable reports whether a uint32 counter per group suffices to compute count(*). The total
 // number of documents must fit, and each document must stand for at most one row, which rules out
 // joins that duplicate rows and pre-aggregated segments.
-func (q *input) countable() bool {
-	if q.Multiplies() {
+func (inp *input) countable() bool {
+	if inp.Multiplies() {
 		return false
 	}
 	docs := uint64(0)
-	for _, sp := range q.segs {
-		docs += uint64(sp.Docs)
-		if sp.Stored != nil {
+	for _, flt := range inp.segs {
+		docs += uint64(flt.Docs)
+		if flt.Stored != nil {
 			return false
 		}
 	}
@@ -222,7 +222,7 @@ func (op *Operator) Finish(sinks []scan.Sink, emit func(*column.Batch) error) er
 	if err := base.closeSegment(); err != nil {
 		return err
 	}
-	if op.canFlush() && len(sinks) > 1 && op.q.Mem.UnderPressure() {
+	if op.canFlush() && len(sinks) > 1 && op.inp.Mem.UnderPressure() {
 		return flushAll(sinks)
 	}
 	if op.streaming {
@@ -253,8 +253,8 @@ func (op *Operator) Finish(sinks []scan.Sink, emit func(*column.Batch) error) er
 	if err := base.updateMemory(); err != nil {
 		return err
 	}
-	if op.q.want != nil {
-		return base.finishGroups(op.q.want, emit)
+	if op.inp.pushdown != nil {
+		return base.finishGroups(op.inp.pushdown, emit)
 	}
 	return base.emit(emit)
 }
@@ -276,7 +276,7 @@ type Sink struct {
 	table *groupTable
 	aggs  []*aggState
 	mem   *pool.Share
-	sp    *scan.Segment
+	seg   *scan.Segment
 	// runs computes count(*) from the runs of equal values in a sorted column, without reading
 	// rows. It is nil if the current segment does not allow that.
 	runs  *runCounter
@@ -312,33 +312,33 @@ func (s *Sink) Bytes() int64 {
 }
 
 // Open implements scan.Sink.
-func (s *Sink) Open(sp *scan.Segment) error {
+func (s *Sink) Open(seg *scan.Segment) error {
 	if err := s.closeSegment(); err != nil {
 		return err
 	}
-	if err := s.reserve(s.table.openBytes(sp)); err != nil {
+	if err := s.reserve(s.table.openBytes(seg)); err != nil {
 		return err
 	}
-	s.sp = sp
-	s.table.open(sp)
+	s.seg = seg
+	s.table.open(seg)
 	for _, a := range s.aggs {
-		a.open(sp, s.op.plan)
+		a.open(seg, s.op.plan)
 	}
-	s.runs = s.openRuns(sp)
+	s.runs = s.openRuns(seg)
 	return nil
 }
 
 // closeSegment folds per-segment state into the accumulators.
 func (s *Sink) closeSegment() error {
-	if s.sp == nil {
+	if s.seg == nil {
 		return nil
 	}
 	for _, a := range s.aggs {
-		if err := a.closeSegment(s.sp); err != nil {
+		if err := a.closeSegment(s.seg); err != nil {
 			return err
 		}
 	}
-	s.sp = nil
+	s.seg = nil
 	return s.updateMemory()
 }
 
@@ -347,10 +347,10 @@ func (s *Sink) Consume(c *scan.Chunk) error {
 	if err := s.maybeFlush(c.N); err != nil {
 		return err
 	}
-	if s.partitioner != nil && s.sp.Stored == nil {
+	if s.partitioner != nil && s.seg.Stored == nil {
 		return s.partitioner.add(c)
 	}
-	if s.keyFilter != nil && s.sp.Stored == nil {
+	if s.keyFilter != nil && s.seg.Stored == nil {
 		var err error
 		if c, err = s.keyFilter.pass(s, c); err != nil || c.N == 0 {
 			return err
@@ -450,7 +450,7 @@ func (s *Sink) merge(o *Sink) error {
 		return err
 	}
 	groups, err := s.table.absorb(o.table, func(n int) error {
-		if err := pool.Canceled(s.op.q.Ctx); err != nil {
+		if err := pool.Canceled(s.op.inp.Ctx); err != nil {
 			return err
 		}
 		return s.reserve(s.table.growth(n))
@@ -489,7 +489,7 @@ func (s *Sink) emit(emit func(*column.Batch) error) error {
 		return err
 	}
 	for from := 0; from < s.table.n; from += step {
-		if err := pool.Canceled(s.op.q.Ctx); err != nil {
+		if err := pool.Canceled(s.op.inp.Ctx); err != nil {
 			return err
 		}
 		to := min(from+step, s.table.n)

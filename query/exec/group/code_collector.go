@@ -27,15 +27,15 @@ type codeSpace struct {
 // all segments. It uses a global dictionary or, for integers in a small range, the offset from the
 // minimum. It returns nil if neither applies. A missing global dictionary is built only if build is
 // true.
-func (q *input) codeSpace(i int, build bool) *codeSpace {
-	if dict, tables := q.domain(i, build); dict != nil {
+func (inp *input) codeSpace(i int, build bool) *codeSpace {
+	if dict, tables := inp.domain(i, build); dict != nil {
 		return &codeSpace{size: dict.Size(), dict: dict, tables: tables}
 	}
-	lo, hi, ok := q.bounds(i)
+	lo, hi, ok := inp.bounds(i)
 	if !ok || uint64(hi)-uint64(lo) >= maxCollectorBits {
 		return nil
 	}
-	return &codeSpace{size: int(hi-lo) + 2, base: lo, typ: q.Exprs[i].Expr.Type()}
+	return &codeSpace{size: int(hi-lo) + 2, base: lo, typ: inp.Exprs[i].Expr.Type()}
 }
 
 // value decodes a non-zero code to its integer.
@@ -93,11 +93,11 @@ func (c *codeCollector) bytes() int64 {
 }
 
 // open switches to another segment.
-func (c *codeCollector) open(buf *pool.Buffers, sp *scan.Segment) {
+func (c *codeCollector) open(buf *pool.Buffers, seg *scan.Segment) {
 	if c.dict == nil {
 		return
 	}
-	c.table = c.tables[sp].ByID
+	c.table = c.tables[seg].ByID
 	if c.mode != collectSingle {
 		return
 	}

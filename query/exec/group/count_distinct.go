@@ -9,8 +9,8 @@ import (
 // skipped if the values of x can be collected as cross-segment integer codes instead (see
 // codeSpace).
 func (op *Operator) countGroups(rows float64) bool {
-	q := op.q
-	if q.want == nil || len(op.Calls) != 1 || !q.countable() {
+	inp := op.inp
+	if inp.pushdown == nil || len(op.Calls) != 1 || !inp.countable() {
 		return false
 	}
 	c := &op.Calls[0]
@@ -18,7 +18,7 @@ func (op *Operator) countGroups(rows float64) bool {
 		return false
 	}
 	k := &Key{Expr: c.Args[0], Type: c.Call.Args[0].Type()}
-	if k.plan(q); k.kind == keyShared {
+	if k.plan(inp); k.kind == keyShared {
 		return false
 	}
 	op.counts, op.Calls = c, nil

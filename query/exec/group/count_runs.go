@@ -19,10 +19,11 @@ type runCounter struct {
 	rows   []uint32
 }
 
-// openRuns returns a runCounter for sp, or nil unless the query only counts rows by one sorted key.
-func (s *Sink) openRuns(sp *scan.Segment) *runCounter {
+// openRuns returns a runCounter for seg, or nil unless the query only counts rows by one sorted
+// key.
+func (s *Sink) openRuns(seg *scan.Segment) *runCounter {
 	t := s.table
-	if s.op.q.HasJoins() || t.p.kind != tableSlots || len(t.keys) != 1 || t.p.rowsFrom >= 0 || sp.Stored != nil || t.keys[0].isConst() {
+	if s.op.inp.HasJoins() || t.p.kind != tableSlots || len(t.keys) != 1 || t.p.rowsFrom >= 0 || seg.Stored != nil || t.keys[0].isConst() {
 		return nil
 	}
 	for _, a := range s.aggs {
@@ -30,11 +31,11 @@ func (s *Sink) openRuns(sp *scan.Segment) *runCounter {
 			return nil
 		}
 	}
-	x := sp.Exprs[t.keys[0].k.Expr]
+	x := seg.Exprs[t.keys[0].k.Expr]
 	if x.Mode != scan.ModeColumn && x.Mode != scan.ModeDict {
 		return nil
 	}
-	c := sp.Cols[x.Col]
+	c := seg.Cols[x.Col]
 	if !c.IsDict() || c.Cast || c.Source.Ranges() == nil {
 		return nil
 	}

@@ -13,17 +13,17 @@ import (
 // finalizer computes final aggregate values and applies pushed-down HAVING and top-N. Keys are
 // decoded only for surviving groups, unless these clauses read them.
 type finalizer struct {
-	s    *Sink
-	want *plan.GroupPushdown
-	n    int
-	in   column.Batch // keys and results of all groups; nil where not needed yet
+	s        *Sink
+	pushdown *plan.GroupPushdown
+	n        int
+	in       column.Batch // keys and results of all groups; nil where not needed yet
 }
 
 // finishGroups emits the keys and final values of the groups that pass the pushed-down HAVING and
 // top-N in want. Without GROUP BY, the single row is always emitted, because the receiver would
 // treat its absence as empty input.
-func (s *Sink) finishGroups(want *plan.GroupPushdown, emit func(*column.Batch) error) error {
-	f := &finalizer{s: s, want: want, n: s.table.n}
+func (s *Sink) finishGroups(pushdown *plan.GroupPushdown, emit func(*column.Batch) error) error {
+	f := &finalizer{s: s, pushdown: pushdown, n: s.table.n}
 	f.in = column.Batch{N: f.n, Cols: make([]*column.Vector, len(s.op.Outs)+len(s.aggs))}
 	var rows []uint32
 	if len(s.op.Outs) > 0 {
@@ -48,7 +48,7 @@ func (f *finalizer) selectGroups() ([]uint32, error) {
 	if rows != nil {
 		n = len(rows)
 	}
-	if f.want.Limit < 0 || int64(n) <= f.want.Limit {
+	if f.pushdown.Limit < 0 || int64(n) <= f.pushdown.Limit {
 		return rows, nil
 	}
 	if rows == nil {
@@ -60,8 +60,8 @@ func (f *finalizer) selectGroups() ([]uint32, error) {
 			rows[i] = uint32(i)
 		}
 	}
-	if len(f.want.OrderBy) == 0 {
-		return rows[:f.want.Limit], nil
+	if len(f.pushdown.OrderBy) == 0 {
+		return rows[:f.pushdown.Limit], nil
 	}
 	return f.topN(rows)
 }
@@ -69,14 +69,14 @@ func (f *finalizer) selectGroups() ([]uint32, error) {
 // having returns the groups in live that satisfy HAVING. In both the argument and the result, nil
 // means all groups.
 func (f *finalizer) having(live []uint32) ([]uint32, error) {
-	if f.want.Having == nil {
+	if f.pushdown.Having == nil {
 		return live, nil
 	}
-	p, err := eval.Compile(f.want.Having, nil)
+	p, err := eval.Compile(f.pushdown.Having, nil)
 	if err != nil {
 		return nil, err
 	}
-	if err := f.materialize(f.want.Having); err != nil {
+	if err := f.materialize(f.pushdown.Having); err != nil {
 		return nil, err
 	}
 	sel := column.NewBitmap(f.n)
@@ -85,7 +85,7 @@ func (f *finalizer) having(live []uint32) ([]uint32, error) {
 		among = column.NewBitmap(f.n)
 		kernel.SetBits(among, live)
 	}
-	if err := p.Filter(f.s.op.q.Ctx, &f.in, among, sel); err != nil {
+	if err := p.Filter(f.s.op.inp.Ctx, &f.in, among, sel); err != nil {
 		return nil, err
 	}
 	return sel.Positions(0, []uint32{}), nil
@@ -94,7 +94,7 @@ func (f *finalizer) having(live []uint32) ([]uint32, error) {
 // topN reduces rows, in place, to a superset of the top N groups, comparing only the first sort
 // key.
 func (f *finalizer) topN(rows []uint32) ([]uint32, error) {
-	key := &f.want.OrderBy[0]
+	key := &f.pushdown.OrderBy[0]
 	p, err := eval.Compile(key.Expr, nil)
 	if err != nil {
 		return nil, err
@@ -107,11 +107,11 @@ func (f *finalizer) topN(rows []uint32) ([]uint32, error) {
 	}
 	among := column.NewBitmap(f.n)
 	kernel.SetBits(among, rows)
-	v, err := p.Eval(f.s.op.q.Ctx, &f.in, among)
+	v, err := p.Eval(f.s.op.inp.Ctx, &f.in, among)
 	if err != nil {
 		return nil, err
 	}
-	if exactOrder(f.want) && !v.HasNulls() {
+	if exactOrder(f.pushdown) && !v.HasNulls() {
 		words, _ := kernel.OrderWords(nil, v, rows)
 		if key.Desc {
 			for i, w := range words {
@@ -123,11 +123,11 @@ func (f *finalizer) topN(rows []uint32) ([]uint32, error) {
 	prefix, enc := kernel.OrderPrefixes(nil, v, rows, key.Desc, key.NullsFirst)
 	front := f.s.op.threshold.forEncoding(enc)
 	rows, prefix = front.filter(rows, prefix, true)
-	if int64(len(rows)) <= f.want.Limit {
+	if int64(len(rows)) <= f.pushdown.Limit {
 		front.add(prefix)
 		return rows, nil
 	}
-	last := kernel.SelectUint64([][]uint64{prefix}, int(f.want.Limit)-1)
+	last := kernel.SelectUint64([][]uint64{prefix}, int(f.pushdown.Limit)-1)
 	out, behind := rows[:0], prefix[:0]
 	for i, g := range rows {
 		if prefix[i] <= last {
@@ -141,16 +141,16 @@ func (f *finalizer) topN(rows []uint32) ([]uint32, error) {
 // exactOrder reports whether ORDER BY is a single integer key, so that its 64-bit sort keys decide
 // the order exactly. Groups that tie at the limit, which is common for counts, can then be dropped
 // arbitrarily.
-func exactOrder(want *plan.GroupPushdown) bool {
-	k := want.OrderBy[0].Expr.Type().Kind()
-	return len(want.OrderBy) == 1 && (k == schema.KindInt32 || k == schema.KindInt64)
+func exactOrder(pushdown *plan.GroupPushdown) bool {
+	k := pushdown.OrderBy[0].Expr.Type().Kind()
+	return len(pushdown.OrderBy) == 1 && (k == schema.KindInt32 || k == schema.KindInt64)
 }
 
 // exactTopN returns up to Limit groups with the smallest 64-bit sort keys.
 func (f *finalizer) exactTopN(rows []uint32, words []uint64) []uint32 {
 	front := f.s.op.threshold
 	rows, words = front.filter(rows, words, false)
-	limit := int(f.want.Limit)
+	limit := int(f.pushdown.Limit)
 	if len(rows) > limit {
 		last := kernel.SelectUint64([][]uint64{words}, limit-1)
 		// Groups that sort before the Nth key are all kept. equal counts the places that remain for
@@ -253,7 +253,7 @@ func (f *finalizer) emitRows(rows []uint32, emit func(*column.Batch) error) erro
 		}
 	}
 	for len(rows) > 0 {
-		if err := pool.Canceled(f.s.op.q.Ctx); err != nil {
+		if err := pool.Canceled(f.s.op.inp.Ctx); err != nil {
 			return err
 		}
 		part := rows[:min(len(rows), emitGroups)]

@@ -16,10 +16,10 @@ func TestTopNThresholdAcrossPartitions(t *testing.T) {
 	f := func(name string, desc bool, want []uint32, partitions ...*column.Vector) {
 		t.Helper()
 		top := &plan.GroupPushdown{Limit: 1, OrderBy: []plan.SortKey{{Expr: &plan.ColRef{Typ: schema.Numeric}, Desc: desc}}}
-		s := &Sink{op: &Operator{q: &input{Task: &scan.Task{}}, threshold: newTopNThreshold(top)}}
+		s := &Sink{op: &Operator{inp: &input{Task: &scan.Task{}}, threshold: newTopNThreshold(top)}}
 		var got []uint32
 		for _, v := range partitions {
-			fin := &finalizer{s: s, want: top, n: v.N, in: column.Batch{N: v.N, Cols: []*column.Vector{v}}}
+			fin := &finalizer{s: s, pushdown: top, n: v.N, in: column.Batch{N: v.N, Cols: []*column.Vector{v}}}
 			var err error
 			if got, err = fin.topN([]uint32{0, 1}); err != nil {
 				t.Fatal(err)

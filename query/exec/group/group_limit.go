@@ -7,7 +7,7 @@ const maxGroupLimit = 10_000
 // worker then freezes its table once it has enough groups and sends other rows to a discarded
 // overflow group.
 func (op *Operator) planGroupLimit() {
-	w := op.q.want
+	w := op.inp.pushdown
 	if w == nil || w.Having != nil || len(w.OrderBy) > 0 || w.Limit < 1 || w.Limit > maxGroupLimit {
 		return
 	}

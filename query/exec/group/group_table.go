@@ -181,9 +181,9 @@ func (t *groupTable) bytes() int64 {
 }
 
 // open switches to another segment.
-func (t *groupTable) open(sp *scan.Segment) {
+func (t *groupTable) open(seg *scan.Segment) {
 	for i, k := range t.keys {
-		k.open(sp)
+		k.open(seg)
 		if t.steps != nil {
 			t.steps[i].open(k, uint32(t.p.strides[i]))
 		}

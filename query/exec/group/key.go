@@ -58,7 +58,7 @@ const mergedValues = 1 << 12
 const identityCodesRatio = 32
 
 // plan chooses how the key's values are encoded as integers (see keyKind).
-func (k *Key) plan(q *input) {
+func (k *Key) plan(inp *input) {
 	if k.side > 0 {
 		k.planSide()
 		return
@@ -66,12 +66,12 @@ func (k *Key) plan(q *input) {
 	total, rows := 0, 0.0
 	shared := true
 	var last *segment.Values
-	for _, sp := range q.segs {
-		rows += sp.Rows()
-		if sp.None {
+	for _, flt := range inp.segs {
+		rows += flt.Rows()
+		if flt.None {
 			continue
 		}
-		v := sp.KeyValues(k.Expr)
+		v := flt.KeyValues(k.Expr)
 		if v == nil {
 			shared = false
 			break
@@ -82,14 +82,14 @@ func (k *Key) plan(q *input) {
 		}
 	}
 	switch {
-	case shared && q.force && k.shareDomain(q, true):
+	case shared && inp.force && k.shareDomain(inp, true):
 	case shared && total <= mergedValues:
-		k.share(q, total)
-	case shared && k.shareDomain(q, float64(total) <= 4*rows || float64(total) <= identityCodesRatio*rows && q.ordered(k.Expr)):
-	case shared && float64(total) <= rows && (total <= 16*mergedValues || k.computed(q)) && k.share(q, 16*mergedValues):
-	case k.planNumber(q):
+		k.share(inp, total)
+	case shared && k.shareDomain(inp, float64(total) <= 4*rows || float64(total) <= identityCodesRatio*rows && inp.ordered(k.Expr)):
+	case shared && float64(total) <= rows && (total <= 16*mergedValues || k.computed(inp)) && k.share(inp, 16*mergedValues):
+	case k.planNumber(inp):
 	case k.Type.Kind() == schema.KindInt64 || k.Type.Kind() == schema.KindFloat64:
-		k.kind, k.nullable = keyWord, !q.neverNull(k.Expr)
+		k.kind, k.nullable = keyWord, !inp.neverNull(k.Expr)
 	default:
 		k.kind = keyLazy
 	}

@@ -26,32 +26,32 @@ type buildRowKeys struct {
 
 // findBuildRowKeys replaces GROUP BY columns with build row indexes where possible.
 func (op *Operator) findBuildRowKeys(groupBy []plan.Expr) {
-	s := &op.sides
-	s.op, s.keyOf, s.known, s.dependent = op, map[int]int{}, map[int]bool{}, map[int]bool{}
-	joins := op.q.Leaf.Joins
+	rk := &op.sides
+	rk.op, rk.keyOf, rk.known, rk.dependent = op, map[int]int{}, map[int]bool{}, map[int]bool{}
+	joins := op.inp.Leaf.Joins
 	for j := range joins {
-		if s.known[j] || !joins[j].HasColumns() {
+		if rk.known[j] || !joins[j].HasColumns() {
 			continue
 		}
-		if !joins[j].Table.Unique() || !s.groupsByJoinKey(j, groupBy) {
-			s.findDependencies(j, groupBy)
-			s.combineStrings(j, groupBy)
+		if !joins[j].Table.Unique() || !rk.groupsByJoinKey(j, groupBy) {
+			rk.findDependencies(j, groupBy)
+			rk.combineStrings(j, groupBy)
 			continue
 		}
-		s.keyOf[j] = len(op.Keys)
+		rk.keyOf[j] = len(op.Keys)
 		op.Keys = append(op.Keys, &Key{Type: schema.Int32, side: j + 1, sideRows: joins[j].Table.Rows().N})
-		s.known[j] = true
+		rk.known[j] = true
 		for k := j + 1; k < len(joins); k++ {
-			s.known[k] = s.known[k] || s.determinesBuildRow(k)
+			rk.known[k] = rk.known[k] || rk.determinesBuildRow(k)
 		}
 	}
 }
 
 // groupsByJoinKey reports whether groupBy includes the whole key of build side j.
-func (s *buildRowKeys) groupsByJoinKey(j int, groupBy []plan.Expr) bool {
-	x := &s.op.q.Leaf.Joins[j]
+func (rk *buildRowKeys) groupsByJoinKey(j int, groupBy []plan.Expr) bool {
+	x := &rk.op.inp.Leaf.Joins[j]
 	for i, k := range x.Keys {
-		if !s.groups(groupBy, func(c int, col *plan.LeafCol) bool {
+		if !rk.groups(groupBy, func(c int, col *plan.LeafCol) bool {
 			own, ok := k.(*plan.ColRef)
 			return int(col.Join) == j+1 && int(col.BuildCol) == x.BuildKeys[i] ||
 				x.Kind == plan.JoinInner && ok && own.Index == c && col.Type == x.Table.Rows().Cols[x.BuildKeys[i]].Type
@@ -63,9 +63,9 @@ func (s *buildRowKeys) groupsByJoinKey(j int, groupBy []plan.Expr) bool {
 }
 
 // groups reports whether any GROUP BY column satisfies the given predicate.
-func (s *buildRowKeys) groups(groupBy []plan.Expr, is func(c int, col *plan.LeafCol) bool) bool {
+func (rk *buildRowKeys) groups(groupBy []plan.Expr, is func(c int, col *plan.LeafCol) bool) bool {
 	for _, e := range groupBy {
-		if c, ok := e.(*plan.ColRef); ok && is(c.Index, &s.op.q.Leaf.Cols[c.Index]) {
+		if c, ok := e.(*plan.ColRef); ok && is(c.Index, &rk.op.inp.Leaf.Cols[c.Index]) {
 			return true
 		}
 	}
@@ -74,13 +74,13 @@ func (s *buildRowKeys) groups(groupBy []plan.Expr, is func(c int, col *plan.Leaf
 
 // determinesBuildRow reports whether all rows of a group match the same build row in join j. That
 // holds if the build keys are unique and the group keys chosen so far determine every probe key.
-func (s *buildRowKeys) determinesBuildRow(j int) bool {
-	x := &s.op.q.Leaf.Joins[j]
+func (rk *buildRowKeys) determinesBuildRow(j int) bool {
+	x := &rk.op.inp.Leaf.Joins[j]
 	if !x.HasColumns() || !x.Table.Unique() || x.Residual != nil {
 		return false
 	}
 	for _, k := range x.Keys {
-		if c, ok := k.(*plan.ColRef); !ok || !s.has(c.Index) {
+		if c, ok := k.(*plan.ColRef); !ok || !rk.has(c.Index) {
 			return false
 		}
 	}
@@ -89,22 +89,22 @@ func (s *buildRowKeys) determinesBuildRow(j int) bool {
 
 // has reports whether the value of Leaf.Cols[c] can be read from a group's matching build row, so
 // that the column need not be a group key.
-func (s *buildRowKeys) has(c int) bool {
-	if col := &s.op.q.Leaf.Cols[c]; col.Join > 0 {
-		return s.known[int(col.Join)-1] || s.dependent[c]
+func (rk *buildRowKeys) has(c int) bool {
+	if col := &rk.op.inp.Leaf.Cols[c]; col.Join > 0 {
+		return rk.known[int(col.Join)-1] || rk.dependent[c]
 	}
-	_, _, ok := s.equal(c)
+	_, _, ok := rk.equal(c)
 	return ok
 }
 
 // equal finds a build-side column that always has the same value as Leaf.Cols[c], because the two
 // are the keys of an inner join. It considers only joins whose build row is known for each group,
 // and returns the indexes of the join and the build column.
-func (s *buildRowKeys) equal(c int) (j, buildCol int, ok bool) {
-	joins := s.op.q.Leaf.Joins
+func (rk *buildRowKeys) equal(c int) (j, buildCol int, ok bool) {
+	joins := rk.op.inp.Leaf.Joins
 	for j := range joins {
 		x := &joins[j]
-		if !s.known[j] || x.Kind != plan.JoinInner {
+		if !rk.known[j] || x.Kind != plan.JoinInner {
 			continue
 		}
 		for i, k := range x.Keys {
@@ -117,15 +117,15 @@ func (s *buildRowKeys) equal(c int) (j, buildCol int, ok bool) {
 }
 
 // column returns leaf column c for the given groups. has(c) must be true.
-func (s *buildRowKeys) column(t *groupTable, c int, groups []uint32) *column.Vector {
-	j, at, typ := 0, 0, s.op.q.Leaf.Cols[c].Type
-	if col := &s.op.q.Leaf.Cols[c]; col.Join > 0 {
+func (rk *buildRowKeys) column(t *groupTable, c int, groups []uint32) *column.Vector {
+	j, at, typ := 0, 0, rk.op.inp.Leaf.Cols[c].Type
+	if col := &rk.op.inp.Leaf.Cols[c]; col.Join > 0 {
 		j, at = int(col.Join)-1, int(col.BuildCol)
 	} else {
-		j, at, _ = s.equal(c)
+		j, at, _ = rk.equal(c)
 	}
-	rows := s.op.q.Leaf.Joins[j].Table.Rows()
-	partners := s.buildRows(t, j, groups)
+	rows := rk.op.inp.Leaf.Joins[j].Table.Rows()
+	partners := rk.buildRows(t, j, groups)
 	if len(partners) > 0 && int(slices.Max(partners)) < rows.N {
 		out := &column.Vector{}
 		kernel.Gather(rows.Cols[at], partners, out)
@@ -145,29 +145,29 @@ func (s *buildRowKeys) column(t *groupTable, c int, groups []uint32) *column.Vec
 
 // bytes estimates the memory per group for reading column c from the build side: one value plus a
 // 4-byte build row index.
-func (s *buildRowKeys) bytes(c int) int64 {
-	col := &s.op.q.Leaf.Cols[c]
+func (rk *buildRowKeys) bytes(c int) int64 {
+	col := &rk.op.inp.Leaf.Cols[c]
 	if col.Join == 0 {
 		return kernel.ValueBytes(col.Type) + 4
 	}
-	rows := s.op.q.Leaf.Joins[col.Join-1].Table.Rows()
+	rows := rk.op.inp.Leaf.Joins[col.Join-1].Table.Rows()
 	return rows.Cols[col.BuildCol].MemoryBytes()/int64(max(rows.N, 1)) + 4
 }
 
 // buildRows returns each group's row in build side j.
-func (s *buildRowKeys) buildRows(t *groupTable, j int, groups []uint32) []uint32 {
+func (rk *buildRowKeys) buildRows(t *groupTable, j int, groups []uint32) []uint32 {
 	out := make([]uint32, len(groups))
-	if k, ok := s.keyOf[j]; ok {
+	if k, ok := rk.keyOf[j]; ok {
 		for i, g := range groups {
 			code, _ := t.code(k, int(g))
 			out[i] = uint32(code) - 1
 		}
 		return out
 	}
-	x := &s.op.q.Leaf.Joins[j]
+	x := &rk.op.inp.Leaf.Joins[j]
 	keys := make([]*column.Vector, len(x.Keys))
 	for i, k := range x.Keys {
-		keys[i] = s.column(t, k.(*plan.ColRef).Index, groups)
+		keys[i] = rk.column(t, k.(*plan.ColRef).Index, groups)
 	}
 	x.Table.First(keys, out)
 	return out // unmatched groups get join.None, which is beyond the last build row

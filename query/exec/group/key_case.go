@@ -63,36 +63,36 @@ func branchNumber(i int) plan.Expr {
 	return &plan.Const{Value: column.IntValue(schema.Int32, int64(i))}
 }
 
-// supports reports whether every column that the CASE can return is dictionary-encoded in sp.
-func (c *caseKey) supports(sp *scan.Segment) bool {
+// supports reports whether every column that the CASE can return is dictionary-encoded in seg.
+func (c *caseKey) supports(seg *scan.Segment) bool {
 	return len(c.branches) > 0 && !slices.ContainsFunc(c.branches, func(b plan.Expr) bool {
 		ref, ok := b.(*plan.ColRef)
-		return ok && !sp.Cols[ref.Index].IsDict()
+		return ok && !seg.Cols[ref.Index].IsDict()
 	})
 }
 
 // open resets the ID-to-code tables for a new segment.
-func (c *caseKey) open(sp *scan.Segment) {
+func (c *caseKey) open(seg *scan.Segment) {
 	for i, b := range c.branches {
-		n := codesOf(sp, b)
+		n := codesOf(seg, b)
 		c.tables[i] = slices.Grow(c.tables[i][:0], n)[:n]
 	}
 	c.resetCodes()
 }
 
-// codesOf returns the number of values that a CASE branch can yield in sp: the dictionary size plus
-// one for NULL if it is a column, or 1 if it is a constant.
-func codesOf(sp *scan.Segment, branch plan.Expr) int {
+// codesOf returns the number of values that a CASE branch can yield in seg: the dictionary size
+// plus one for NULL if it is a column, or 1 if it is a constant.
+func codesOf(seg *scan.Segment, branch plan.Expr) int {
 	if ref, ok := branch.(*plan.ColRef); ok {
-		return sp.Cols[ref.Index].Values.N + 1
+		return seg.Cols[ref.Index].Values.N + 1
 	}
 	return 1
 }
 
 // openBytes returns an upper bound on the bytes that open allocates.
-func (c *caseKey) openBytes(sp *scan.Segment) (n int64) {
+func (c *caseKey) openBytes(seg *scan.Segment) (n int64) {
 	for i, b := range c.branches {
-		n += kernel.AppendGrowth(0, cap(c.tables[i]), codesOf(sp, b), 4)
+		n += kernel.AppendGrowth(0, cap(c.tables[i]), codesOf(seg, b), 4)
 	}
 	return n
 }

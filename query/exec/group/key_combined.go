@@ -17,29 +17,29 @@ const minCombinedRows = 16 * mergedValues
 
 // combineStrings replaces the grouped string columns of a large build side, such as first and last
 // name, with one key: the first build row that has the same values.
-func (s *buildRowKeys) combineStrings(j int, groupBy []plan.Expr) {
-	q := s.op.q
-	rows := q.Leaf.Joins[j].Table.Rows()
+func (rk *buildRowKeys) combineStrings(j int, groupBy []plan.Expr) {
+	inp := rk.op.inp
+	rows := inp.Leaf.Joins[j].Table.Rows()
 	// Only inner joins qualify. In a left join, unmatched rows would have to share a group with
 	// build rows whose strings are all NULL.
-	if _, done := s.keyOf[j]; done || q.Leaf.Joins[j].Kind != plan.JoinInner || rows.N <= minCombinedRows && !q.force || rows.N > maxDependencyRows {
+	if _, done := rk.keyOf[j]; done || inp.Leaf.Joins[j].Kind != plan.JoinInner || rows.N <= minCombinedRows && !inp.force || rows.N > maxDependencyRows {
 		return
 	}
 	var cols []int
 	var values []*column.Vector
 	for _, e := range groupBy {
-		if c, ok := e.(*plan.ColRef); ok && int(q.Leaf.Cols[c.Index].Join) == j+1 && kernel.IsBytewise(c.Typ) {
-			cols, values = append(cols, c.Index), append(values, rows.Cols[q.Leaf.Cols[c.Index].BuildCol])
+		if c, ok := e.(*plan.ColRef); ok && int(inp.Leaf.Cols[c.Index].Join) == j+1 && kernel.IsBytewise(c.Typ) {
+			cols, values = append(cols, c.Index), append(values, rows.Cols[inp.Leaf.Cols[c.Index].BuildCol])
 		}
 	}
-	if len(cols) < 2 || rows.N == 0 || !q.force && mostlyRepeats(values) || q.Mem.Reserve(32*int64(rows.N)) != nil {
+	if len(cols) < 2 || rows.N == 0 || !inp.force && mostlyRepeats(values) || inp.Mem.Reserve(32*int64(rows.N)) != nil {
 		return
 	}
 	for _, c := range cols {
-		s.dependent[c] = true
+		rk.dependent[c] = true
 	}
-	s.keyOf[j] = len(s.op.Keys)
-	s.op.Keys = append(s.op.Keys, &Key{Type: schema.Int32, side: j + 1, sideRows: rows.N, classes: classesOf(firstEqualRows(values, rows.N))})
+	rk.keyOf[j] = len(rk.op.Keys)
+	rk.op.Keys = append(rk.op.Keys, &Key{Type: schema.Int32, side: j + 1, sideRows: rows.N, classes: classesOf(firstEqualRows(values, rows.N))})
 }
 
 // mostlyRepeats reports whether the first rows of cols have so few distinct values that encoding

@@ -16,19 +16,19 @@ const maxDependencyRows = 1 << 18
 // findDependencies detects grouped build-side columns that functionally depend on a grouped integer
 // column, such as name and address on the customer ID in a build side of orders. They are replaced
 // by one key, the first build row with that ID, which avoids hashing strings.
-func (s *buildRowKeys) findDependencies(j int, groupBy []plan.Expr) {
-	t := s.op.q.Leaf.Joins[j].Table
+func (rk *buildRowKeys) findDependencies(j int, groupBy []plan.Expr) {
+	t := rk.op.inp.Leaf.Joins[j].Table
 	var cols []int // GROUP BY columns from this build side, as indexes into Leaf.Cols
 	for _, e := range groupBy {
-		if c, ok := e.(*plan.ColRef); ok && int(s.op.q.Leaf.Cols[c.Index].Join) == j+1 && kernel.EqualImpliesIdentical(c.Typ) {
+		if c, ok := e.(*plan.ColRef); ok && int(rk.op.inp.Leaf.Cols[c.Index].Join) == j+1 && kernel.EqualImpliesIdentical(c.Typ) {
 			cols = append(cols, c.Index)
 		}
 	}
 	rows := t.Rows()
-	if len(cols) < 2 || rows.N == 0 || rows.N > maxDependencyRows || s.op.q.Mem.Reserve(join.MaxBuildBytes(rows.N)+8*int64(rows.N)) != nil {
+	if len(cols) < 2 || rows.N == 0 || rows.N > maxDependencyRows || rk.op.inp.Mem.Reserve(join.MaxBuildBytes(rows.N)+8*int64(rows.N)) != nil {
 		return
 	}
-	of := func(c int) *column.Vector { return rows.Cols[s.op.q.Leaf.Cols[c].BuildCol] }
+	of := func(c int) *column.Vector { return rows.Cols[rk.op.inp.Leaf.Cols[c].BuildCol] }
 	for _, c := range cols {
 		v := of(c)
 		if k := v.Kind(); k != schema.KindInt32 && k != schema.KindInt64 || v.HasNulls() {
@@ -40,17 +40,17 @@ func (s *buildRowKeys) findDependencies(j int, groupBy []plan.Expr) {
 		join.Build(&column.Batch{N: rows.N, Cols: []*column.Vector{v}}, []int{0}).First([]*column.Vector{v}, first)
 		same := 0
 		for _, o := range cols {
-			if s.dependent[o] = sameAsFirst(of(o), first); s.dependent[o] {
+			if rk.dependent[o] = sameAsFirst(of(o), first); rk.dependent[o] {
 				same++
 			}
 		}
 		if same > 1 {
-			s.keyOf[j] = len(s.op.Keys)
-			s.op.Keys = append(s.op.Keys, &Key{Type: schema.Int32, side: j + 1, sideRows: rows.N, classes: classesOf(first)})
+			rk.keyOf[j] = len(rk.op.Keys)
+			rk.op.Keys = append(rk.op.Keys, &Key{Type: schema.Int32, side: j + 1, sideRows: rows.N, classes: classesOf(first)})
 			return
 		}
 		for _, o := range cols {
-			delete(s.dependent, o)
+			delete(rk.dependent, o)
 		}
 	}
 }

@@ -42,7 +42,7 @@ func (op *Operator) planDirect() {
 	width, sorted := 0, false
 	for _, k := range op.Keys {
 		width += k.bits()
-		sorted = sorted || k.side == 0 && op.q.sorted(k.Expr)
+		sorted = sorted || k.side == 0 && op.inp.sorted(k.Expr)
 	}
 	if width > maxDirectBits {
 		return
@@ -55,7 +55,7 @@ func (op *Operator) planDirect() {
 	if sorted && slots > op.partitionThreshold || quota > 0 && quota < bytesPerSlot*int64(slots) {
 		return
 	}
-	if slots <= maxRowsPerGroup*op.partitionThreshold && float64(slots*op.q.maxWorkers()) <= largeSlotsPerRow*op.rows {
+	if slots <= maxRowsPerGroup*op.partitionThreshold && float64(slots*op.inp.maxWorkers()) <= largeSlotsPerRow*op.rows {
 		op.plan.kind, op.plan.packedSlots = tableDirect, slots
 	}
 }
@@ -68,33 +68,33 @@ const valueNanos = 100
 
 // computeValues precomputes expensive per-dictionary expressions in parallel. Lazy evaluation would
 // run on one worker and block the others.
-func (q *input) computeValues() error {
+func (inp *input) computeValues() error {
 	type task struct {
-		sp   *scan.Segment
+		seg  *scan.Segment
 		expr int
 	}
 	var tasks []task
 	values := 0
-	for i := range q.Exprs {
-		for _, sp := range q.segs {
-			if !sp.None && sp.Exprs[i].Mode == scan.ModeDict {
-				tasks = append(tasks, task{sp.Segment, i})
-				values += sp.Cols[sp.Exprs[i].Col].Values.N
+	for i := range inp.Exprs {
+		for _, flt := range inp.segs {
+			if !flt.None && flt.Exprs[i].Mode == scan.ModeDict {
+				tasks = append(tasks, task{flt.Segment, i})
+				values += flt.Cols[flt.Exprs[i].Col].Values.N
 			}
 		}
 	}
-	workers := q.Helpers.Workers(float64(values) * valueNanos)
+	workers := inp.Helpers.Workers(float64(values) * valueNanos)
 	if workers == 1 || len(tasks) < 2 {
 		return nil
 	}
-	return q.Helpers.Parallel(len(tasks), workers, func(_, i int) error {
-		tasks[i].sp.DictValues(tasks[i].expr)
-		return pool.Canceled(q.Ctx)
+	return inp.Helpers.Parallel(len(tasks), workers, func(_, i int) error {
+		tasks[i].seg.DictValues(tasks[i].expr)
+		return pool.Canceled(inp.Ctx)
 	})
 }
 
 // canceled reports whether the query was cancelled.
-func (q *input) canceled() bool { return pool.Canceled(q.Ctx) != nil }
+func (inp *input) canceled() bool { return pool.Canceled(inp.Ctx) != nil }
 
 // maxWorkers returns the maximum number of goroutines that may execute this scan.
-func (q *input) maxWorkers() int { return q.Helpers.Workers(math.Inf(1)) }
+func (inp *input) maxWorkers() int { return inp.Helpers.Workers(math.Inf(1)) }

@@ -43,7 +43,7 @@ func (s *Sink) newKeyFilter() *keyFilter {
 		f.bits[h>>6] |= 1 << (h & 63)
 	}
 	f.pos = s.r.Buf.Uint32s(scan.ChunkRows)
-	f.rows.Init(s.op.q.Task, len(s.op.q.Leaf.Joins))
+	f.rows.Init(s.op.inp.Task, len(s.op.inp.Leaf.Joins))
 	return f
 }
 

@@ -15,18 +15,18 @@ import (
 
 // share merges the dictionaries of all segments into a global dictionary for this query. It returns
 // false if the number of distinct values exceeds the given limit.
-func (k *Key) share(q *input, most int) bool {
+func (k *Key) share(inp *input, most int) bool {
 	k.kind, k.dict = keyShared, domain.NewDict(k.Type)
 	k.tables = map[*scan.Segment]*domain.Codes{}
 	var last *segment.Values
 	var lastTable *domain.Codes
-	for _, sp := range q.segs {
-		if sp.None {
+	for _, flt := range inp.segs {
+		if flt.None {
 			continue
 		}
-		v := sp.KeyValues(k.Expr)
+		v := flt.KeyValues(k.Expr)
 		switch {
-		case last == nil && distinctValues(sp.Segment, k.Expr):
+		case last == nil && distinctValues(flt.Segment, k.Expr):
 			last, lastTable = v, domain.NewCodes(k.dict.Borrow(v.Whole()))
 		case last != v && !sameDictionary(last, v):
 			codes := k.codes(v.Whole(), most)
@@ -36,21 +36,21 @@ func (k *Key) share(q *input, most int) bool {
 			}
 			last, lastTable = v, domain.NewCodes(codes)
 		}
-		k.tables[sp.Segment] = lastTable
+		k.tables[flt.Segment] = lastTable
 	}
 	return true
 }
 
 // computed reports whether every scanned segment evaluates the key once per dictionary value.
-func (k *Key) computed(q *input) bool {
-	return !slices.ContainsFunc(q.segs, func(sp *filter.Filter) bool { return !sp.None && sp.Exprs[k.Expr].Mode != scan.ModeDict })
+func (k *Key) computed(inp *input) bool {
+	return !slices.ContainsFunc(inp.segs, func(flt *filter.Filter) bool { return !flt.None && flt.Exprs[k.Expr].Mode != scan.ModeDict })
 }
 
 // shareDomain encodes the key with the column's cross-segment dictionary, which is cached across
 // queries. If build is set, the dictionary is extended as needed. It returns false if no such
 // dictionary is available.
-func (k *Key) shareDomain(q *input, build bool) bool {
-	dict, tables := q.domain(k.Expr, build)
+func (k *Key) shareDomain(inp *input, build bool) bool {
+	dict, tables := inp.domain(k.Expr, build)
 	if dict == nil {
 		return false
 	}
@@ -61,26 +61,26 @@ func (k *Key) shareDomain(q *input, build bool) bool {
 
 // domain returns the global dictionary and per-segment codes of expression i, or nil. The
 // expression must be a dictionary column in every segment.
-func (q *input) domain(i int, build bool) (*domain.Dict, map[*scan.Segment]*domain.Codes) {
-	key, dicts := DictionarySources(q.segs, i)
+func (inp *input) domain(i int, build bool) (*domain.Dict, map[*scan.Segment]*domain.Codes) {
+	key, dicts := DictionarySources(inp.segs, i)
 	if len(dicts) == 0 {
 		return nil, nil
 	}
 	var dict *domain.Dict
 	var found []*domain.Codes
-	if !q.force || dicts[0].Values.Kind() != schema.KindBytes {
-		dict, found = q.domains.Share(key, dicts, build && !q.ordered(i), q.canceled)
+	if !inp.force || dicts[0].Values.Kind() != schema.KindBytes {
+		dict, found = inp.domains.Share(key, dicts, build && !inp.ordered(i), inp.canceled)
 	}
 	if dict == nil && build {
-		dict, found = q.domains.Merge(&q.Mem, key, dicts, q.canceled)
+		dict, found = inp.domains.Merge(&inp.Mem, key, dicts, inp.canceled)
 	}
 	if dict == nil {
 		return nil, nil
 	}
 	tables := make(map[*scan.Segment]*domain.Codes, len(dicts))
-	for _, sp := range q.segs {
-		if !sp.None {
-			tables[sp.Segment], found = found[0], found[1:]
+	for _, flt := range inp.segs {
+		if !flt.None {
+			tables[flt.Segment], found = found[0], found[1:]
 		}
 	}
 	return dict, tables
@@ -91,23 +91,23 @@ func (q *input) domain(i int, build bool) (*domain.Dict, map[*scan.Segment]*doma
 func DictionarySources(segs []*filter.Filter, i int) (domain.Key, []domain.Source) {
 	var dicts []domain.Source
 	var key domain.Key
-	for _, sp := range segs {
-		if sp.None {
+	for _, flt := range segs {
+		if flt.None {
 			continue
 		}
-		s := sp.Exprs[i]
-		if s.Mode != scan.ModeColumn || !sp.Cols[s.Col].IsDict() || sp.Cols[s.Col].Cast || sp.Cols[s.Col].IsBuildSide() {
+		ep := flt.Exprs[i]
+		if ep.Mode != scan.ModeColumn || !flt.Cols[ep.Col].IsDict() || flt.Cols[ep.Col].Cast || flt.Cols[ep.Col].IsBuildSide() {
 			return key, nil
 		}
-		c := sp.Cols[s.Col]
+		c := flt.Cols[ep.Col]
 		if kernel.IsStructured(c.Type) {
 			// Global dictionaries compare bytes, but equal structured values can have different
 			// bytes.
 			return key, nil
 		}
-		key = domain.Key{Table: sp.Meta.TableID, Column: c.Meta.ID, Type: c.Type}
+		key = domain.Key{Table: flt.Meta.TableID, Column: c.Meta.ID, Type: c.Type}
 		if c.Path != nil {
-			key.Column, key.Path = sp.Task.Leaf.Cols[c.Path.Parent].ID, c.Path.Name
+			key.Column, key.Path = flt.Task.Leaf.Cols[c.Path.Parent].ID, c.Path.Name
 		}
 		dicts = append(dicts, domain.Source{Identity: c.Dict.Identity(), Values: c.Values, Ordered: c.Ordered, NoNulls: !c.HasNulls()})
 	}
@@ -117,26 +117,26 @@ func DictionarySources(segs []*filter.Filter, i int) (domain.Key, []domain.Sourc
 // ordered reports whether only one segment can have matching rows, and expression i is a string
 // column with a sorted dictionary in it. The dictionary IDs can then serve directly as group key
 // codes.
-func (q *input) ordered(i int) bool {
+func (inp *input) ordered(i int) bool {
 	var only *scan.Column
-	for _, sp := range q.segs {
-		if sp.None {
+	for _, flt := range inp.segs {
+		if flt.None {
 			continue
 		}
-		s := sp.Exprs[i]
-		if only != nil || s.Mode != scan.ModeColumn {
+		ep := flt.Exprs[i]
+		if only != nil || ep.Mode != scan.ModeColumn {
 			return false
 		}
-		only = sp.Cols[s.Col]
+		only = flt.Cols[ep.Col]
 	}
 	return only != nil && only.Dict != nil && only.Ordered && !only.Cast && only.Type.Kind() == schema.KindBytes
 }
 
 // dictSize returns the total size of the dictionaries of expression i in all segments.
-func (q *input) dictSize(i int) float64 {
+func (inp *input) dictSize(i int) float64 {
 	n := 0.0
-	for _, sp := range q.segs {
-		if v := sp.DictValues(i); v != nil {
+	for _, flt := range inp.segs {
+		if v := flt.DictValues(i); v != nil {
 			n += float64(v.N)
 		}
 	}
@@ -145,18 +145,18 @@ func (q *input) dictSize(i int) float64 {
 
 // distinctValues reports whether the values of expression i, which has a
 // dictionary, are known to differ from each other as group keys.
-func distinctValues(sp *scan.Segment, i int) bool {
-	s := sp.Exprs[i]
-	if s.Mode != scan.ModeColumn || !sp.Cols[s.Col].IsDict() || sp.Cols[s.Col].Cast || sp.Cols[s.Col].IsBuildSide() {
+func distinctValues(seg *scan.Segment, i int) bool {
+	ep := seg.Exprs[i]
+	if ep.Mode != scan.ModeColumn || !seg.Cols[ep.Col].IsDict() || seg.Cols[ep.Col].Cast || seg.Cols[ep.Col].IsBuildSide() {
 		return false
 	}
-	if kernel.IsStructured(sp.Cols[s.Col].Type) {
+	if kernel.IsStructured(seg.Cols[ep.Col].Type) {
 		return false
 	}
-	if sp.Cols[s.Col].Values.Packed() {
+	if seg.Cols[ep.Col].Values.Packed() {
 		return true
 	}
-	switch v := sp.Cols[s.Col].Values.Whole(); v.Kind() {
+	switch v := seg.Cols[ep.Col].Values.Whole(); v.Kind() {
 	case schema.KindBytes, schema.KindInt32, schema.KindInt64:
 		return !v.Const && !v.HasNulls()
 	}

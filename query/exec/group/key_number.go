@@ -67,7 +67,7 @@ func (r numberRange) stepCodes(values []int64, codes []uint64) {
 
 // planNumber chooses the keyNumber encoding, an offset from the minimum, and reports whether it
 // did. The key's value range must be known and must leave one 64-bit code free for NULL.
-func (k *Key) planNumber(q *input) bool {
+func (k *Key) planNumber(inp *input) bool {
 	r, ok := numberRange{}, true
 	switch k.Type.Kind() {
 	case schema.KindBool:
@@ -75,17 +75,17 @@ func (k *Key) planNumber(q *input) bool {
 	case schema.KindFloat32:
 		r.most = math.MaxUint32
 	case schema.KindInt32:
-		if r.least, r.most, ok = q.keyBounds(k.Expr); !ok {
+		if r.least, r.most, ok = inp.keyBounds(k.Expr); !ok {
 			r.least, r.most, ok = math.MinInt32, math.MaxInt32, true
 		}
 	case schema.KindInt64:
-		if r.least, r.most, ok = q.bounds(k.Expr); !ok {
-			r.least, r.most, ok = q.keyBounds(k.Expr)
-			r.step = bucketStep(q.Exprs[k.Expr].Expr)
+		if r.least, r.most, ok = inp.bounds(k.Expr); !ok {
+			r.least, r.most, ok = inp.keyBounds(k.Expr)
+			r.step = bucketStep(inp.Exprs[k.Expr].Expr)
 		}
 	case schema.KindDecimal:
-		if r, ok = fieldRange(q.Exprs[k.Expr].Expr); !ok {
-			r, ok = q.quotientRange(k.Expr)
+		if r, ok = fieldRange(inp.Exprs[k.Expr].Expr); !ok {
+			r, ok = inp.quotientRange(k.Expr)
 		}
 	default:
 		return false
@@ -100,16 +100,16 @@ func (k *Key) planNumber(q *input) bool {
 // keyBounds returns the minimum and maximum of expression i, an integer column or a time bucket
 // such as date_trunc('hour', ts). With a known range, the key needs no separate NULL bit and
 // usually fits in one 64-bit word together with the other group keys.
-func (q *input) keyBounds(i int) (lo, hi int64, ok bool) {
-	x := q.Exprs[i]
-	if lo, hi, ok = q.bounds(i); ok || x.IsColumn() {
+func (inp *input) keyBounds(i int) (lo, hi int64, ok bool) {
+	x := inp.Exprs[i]
+	if lo, hi, ok = inp.bounds(i); ok || x.IsColumn() {
 		return lo, hi, ok
 	}
-	bucket := scan.NewMonotonic(q.Ctx, x.Expr)
+	bucket := scan.NewMonotonic(inp.Ctx, x.Expr)
 	if bucket == nil {
 		return 0, 0, false
 	}
-	ends, ok := q.columnBounds(i)
+	ends, ok := inp.columnBounds(i)
 	if !ok {
 		return 0, 0, false
 	}
@@ -125,19 +125,19 @@ func (q *input) keyBounds(i int) (lo, hi int64, ok bool) {
 
 // columnBounds returns the min and max of the only column of computed expression i, which must be
 // stored as integers.
-func (q *input) columnBounds(i int) ([2]int64, bool) {
-	x := q.Exprs[i]
+func (inp *input) columnBounds(i int) ([2]int64, bool) {
+	x := inp.Exprs[i]
 	ends := [2]int64{math.MaxInt64, math.MinInt64}
-	for _, sp := range q.segs {
-		if sp.None {
+	for _, flt := range inp.segs {
+		if flt.None {
 			continue
 		}
 		// Give up if this segment reads the key from pre-aggregated records or a timestamp index
 		// rather than computing it from the original column.
-		if sp.Stored != nil || sp.Exprs[i].Mode == scan.ModeColumn || sp.Computed(i) != x {
+		if flt.Stored != nil || flt.Exprs[i].Mode == scan.ModeColumn || flt.Computed(i) != x {
 			return ends, false
 		}
-		c := sp.Cols[x.Cols[0]]
+		c := flt.Cols[x.Cols[0]]
 		if c.Source == nil || c.Cast || !c.Meta.HasRange {
 			return ends, false
 		}
@@ -152,20 +152,20 @@ const maxQuotient = 1e14
 
 // quotientRange returns the range of a numeric bucket such as floor(bytes / 8.0) or
 // floor(extract(epoch FROM ts) / 900).
-func (q *input) quotientRange(i int) (numberRange, bool) {
-	ref := q.dividedColumn(q.Exprs[i].Expr)
+func (inp *input) quotientRange(i int) (numberRange, bool) {
+	ref := inp.dividedColumn(inp.Exprs[i].Expr)
 	if ref == nil {
 		return numberRange{}, false
 	}
-	ends, ok := q.columnBounds(i)
-	prog, err := eval.Compile(q.Exprs[i].Expr, nil)
+	ends, ok := inp.columnBounds(i)
+	prog, err := eval.Compile(inp.Exprs[i].Expr, nil)
 	if !ok || err != nil {
 		return numberRange{}, false
 	}
 	in := column.Batch{N: 1, Cols: make([]*column.Vector, ref.Index+1)}
 	for k, x := range ends {
 		in.Cols[ref.Index] = column.NewConst(column.IntValue(ref.Typ, x), 1)
-		v, err := prog.Eval(q.Ctx, &in, nil)
+		v, err := prog.Eval(inp.Ctx, &in, nil)
 		if err != nil || v.IsNull(0) {
 			return numberRange{}, false
 		}
@@ -181,7 +181,7 @@ func (q *input) quotientRange(i int) (numberRange, bool) {
 
 // dividedColumn returns the column of e if e rounds x / constant to an integer, where x is an
 // integer column or a scan.Monotonic. Otherwise it returns nil.
-func (q *input) dividedColumn(e plan.Expr) (ref *plan.ColRef) {
+func (inp *input) dividedColumn(e plan.Expr) (ref *plan.ColRef) {
 	round, ok := e.(*plan.Call)
 	if !ok || len(round.Args) != 1 || !slices.Contains([]string{"floor", "ceil", "ceiling", "round", "trunc"}, round.Fn.Name) {
 		return nil
@@ -197,7 +197,7 @@ func (q *input) dividedColumn(e plan.Expr) (ref *plan.ColRef) {
 		if t := cast.Arg.Type(); t == schema.Int16 || t == schema.Int32 || t == schema.Int64 {
 			ref, _ = cast.Arg.(*plan.ColRef)
 		}
-	} else if scan.NewMonotonic(q.Ctx, div.Args[0]) != nil {
+	} else if scan.NewMonotonic(inp.Ctx, div.Args[0]) != nil {
 		plan.Walk(div.Args[0], func(x plan.Expr) bool {
 			if col, ok := x.(*plan.ColRef); ok {
 				ref = col
@@ -210,20 +210,20 @@ func (q *input) dividedColumn(e plan.Expr) (ref *plan.ColRef) {
 
 // bounds returns the min and max of expression i, if it is an integer column with bounds in every
 // segment.
-func (q *input) bounds(i int) (lo, hi int64, ok bool) {
+func (inp *input) bounds(i int) (lo, hi int64, ok bool) {
 	lo, hi = math.MaxInt64, math.MinInt64
-	if k := q.Exprs[i].Expr.Type().Kind(); k != schema.KindInt32 && k != schema.KindInt64 {
+	if k := inp.Exprs[i].Expr.Type().Kind(); k != schema.KindInt32 && k != schema.KindInt64 {
 		return lo, hi, false
 	}
-	for _, sp := range q.segs {
-		if sp.None {
+	for _, flt := range inp.segs {
+		if flt.None {
 			continue
 		}
-		s := sp.Exprs[i]
-		if s.Mode != scan.ModeColumn || sp.Cols[s.Col].Source == nil || sp.Cols[s.Col].Cast || !sp.Cols[s.Col].Meta.HasRange {
+		ep := flt.Exprs[i]
+		if ep.Mode != scan.ModeColumn || flt.Cols[ep.Col].Source == nil || flt.Cols[ep.Col].Cast || !flt.Cols[ep.Col].Meta.HasRange {
 			return lo, hi, false
 		}
-		m := sp.Cols[s.Col].Meta
+		m := flt.Cols[ep.Col].Meta
 		lo, hi = min(lo, m.Min.I), max(hi, m.Max.I)
 	}
 	return lo, hi, lo <= hi

@@ -52,20 +52,20 @@ func (kr *keyReader) resetCodes() {
 }
 
 // open switches to another segment.
-func (kr *keyReader) open(sp *scan.Segment) {
+func (kr *keyReader) open(seg *scan.Segment) {
 	switch kr.k.kind {
 	case keyShared:
 		if kr.k.side > 0 {
 			kr.table = kr.k.classes
 			return
 		}
-		t := kr.k.tables[sp]
-		kr.table, kr.ascend = t.ByID, t.Ascends
+		codes := kr.k.tables[seg]
+		kr.table, kr.ascend = codes.ByID, codes.Ascends
 	case keyLazy:
-		kr.table = kr.lazyTable(sp)
-		kr.useCase = kr.canUseCase(sp)
+		kr.table = kr.lazyTable(seg)
+		kr.useCase = kr.canUseCase(seg)
 		if kr.useCase {
-			kr.caseKey.open(sp)
+			kr.caseKey.open(seg)
 		}
 	}
 }
@@ -84,12 +84,12 @@ func (kr *keyReader) ascends() bool {
 
 // lazyTable returns an ID-to-code table with all entries unset, or nil if the key is not
 // dictionary-encoded in the segment.
-func (kr *keyReader) lazyTable(sp *scan.Segment) []uint32 {
-	v := sp.DictValues(kr.k.Expr)
+func (kr *keyReader) lazyTable(seg *scan.Segment) []uint32 {
+	v := seg.DictValues(kr.k.Expr)
 	if v == nil {
 		return nil
 	}
-	n := sp.Cols[sp.Exprs[kr.k.Expr].Col].Values.N + 1
+	n := seg.Cols[seg.Exprs[kr.k.Expr].Col].Values.N + 1
 	t := slices.Grow(kr.table[:0], n)[:n]
 	for i := range t {
 		t[i] = domain.UnsetCode
@@ -102,8 +102,8 @@ func (kr *keyReader) isConst() bool {
 	if kr.k.side > 0 {
 		return false
 	}
-	s := kr.r.Segment.Exprs[kr.k.Expr]
-	return s.Mode == scan.ModeConst || s.Mode == scan.ModeColumn && kr.r.Segment.Cols[s.Col].Const != nil
+	ep := kr.r.Segment.Exprs[kr.k.Expr]
+	return ep.Mode == scan.ModeConst || ep.Mode == scan.ModeColumn && kr.r.Segment.Cols[ep.Col].Const != nil
 }
 
 // buffer returns scratch space for the key codes of n rows. It is allocated on first use, because
@@ -259,27 +259,27 @@ func (kr *keyReader) tableBytes() int64 {
 	return n
 }
 
-// canUseCase reports whether caseKey can encode the key in sp.
-func (kr *keyReader) canUseCase(sp *scan.Segment) bool {
-	if !sp.Evaluates(kr.k.Expr) {
+// canUseCase reports whether caseKey can encode the key in seg.
+func (kr *keyReader) canUseCase(seg *scan.Segment) bool {
+	if !seg.Evaluates(kr.k.Expr) {
 		return false
 	}
 	if kr.caseKey == nil {
-		kr.caseKey = newCaseKey(sp.Task.Exprs[kr.k.Expr])
+		kr.caseKey = newCaseKey(seg.Task.Exprs[kr.k.Expr])
 	}
-	return kr.caseKey.supports(sp)
+	return kr.caseKey.supports(seg)
 }
 
 // openBytes returns an upper bound on the bytes that open allocates.
-func (kr *keyReader) openBytes(sp *scan.Segment) int64 {
+func (kr *keyReader) openBytes(seg *scan.Segment) int64 {
 	if kr.k.kind != keyLazy {
 		return 0
 	}
-	if kr.canUseCase(sp) {
-		return kr.caseKey.openBytes(sp)
+	if kr.canUseCase(seg) {
+		return kr.caseKey.openBytes(seg)
 	}
-	if s := sp.Exprs[kr.k.Expr]; (s.Mode == scan.ModeColumn || s.Mode == scan.ModeDict) && sp.Cols[s.Col].IsDict() {
-		return kernel.AppendGrowth(0, cap(kr.table), sp.Cols[s.Col].Values.N+1, 4)
+	if ep := seg.Exprs[kr.k.Expr]; (ep.Mode == scan.ModeColumn || ep.Mode == scan.ModeDict) && seg.Cols[ep.Col].IsDict() {
+		return kernel.AppendGrowth(0, cap(kr.table), seg.Cols[ep.Col].Values.N+1, 4)
 	}
 	return 0
 }

@@ -25,7 +25,7 @@ func (s *Sink) reserve(n int64) error {
 func (s *Sink) updateMemory() error { return s.mem.Set(s.Bytes()) }
 
 func (s *Sink) newState(call *Call) *aggState {
-	a := newAggState(s.op.q, call, s.op.plan)
+	a := newAggState(s.op.inp, call, s.op.plan)
 	a.reserve = s.reserve
 	return a
 }
@@ -74,11 +74,11 @@ func (c *codeCollector) growth(rows int) int64 {
 	return c.pairs.Growth(rows)
 }
 
-func (d *idCollector) growth(rows int) int64 {
-	if d.width > 0 {
+func (c *idCollector) growth(rows int) int64 {
+	if c.width > 0 {
 		return 0
 	}
-	return d.pairs.Growth(rows)
+	return c.pairs.Growth(rows)
 }
 
 // growth returns an upper bound on the bytes allocated if each of the given number of rows creates
@@ -107,10 +107,10 @@ func (t *groupTable) growth(rows int) int64 {
 
 // openBytes returns an upper bound on the bytes that the table allocates when it switches to a
 // segment.
-func (t *groupTable) openBytes(sp *scan.Segment) int64 {
+func (t *groupTable) openBytes(seg *scan.Segment) int64 {
 	n := int64(0)
 	for _, k := range t.keys {
-		n += k.openBytes(sp)
+		n += k.openBytes(seg)
 	}
 	return n
 }

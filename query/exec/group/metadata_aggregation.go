@@ -12,11 +12,11 @@ import (
 // aggregateFromMetadata computes count, min and max from the metadata of sealed segments in which
 // all rows match.
 func (op *Operator) aggregateFromMetadata() error {
-	for _, sp := range op.q.segs {
-		if !sp.All() || sp.Stored != nil || sp.Meta.Consuming || len(op.Calls) == 0 {
+	for _, flt := range op.inp.segs {
+		if !flt.All() || flt.Stored != nil || flt.Meta.Consuming || len(op.Calls) == 0 {
 			continue
 		}
-		states, ok := op.knownStates(sp)
+		states, ok := op.knownStates(flt)
 		if !ok {
 			continue
 		}
@@ -28,17 +28,17 @@ func (op *Operator) aggregateFromMetadata() error {
 				return err
 			}
 		}
-		sp.FromMetadata = true
+		flt.FromMetadata = true
 	}
 	return nil
 }
 
 // KnownFromMetadata reports whether all aggregates can be computed from the segment's metadata.
-func (op *Operator) KnownFromMetadata(sp *filter.Filter) bool {
-	if !sp.All() || len(op.Keys) > 0 || len(op.Calls) == 0 {
+func (op *Operator) KnownFromMetadata(flt *filter.Filter) bool {
+	if !flt.All() || len(op.Keys) > 0 || len(op.Calls) == 0 {
 		return false
 	}
-	_, ok := op.knownStates(sp)
+	_, ok := op.knownStates(flt)
 	return ok
 }
 
@@ -52,10 +52,10 @@ func (op *Operator) openKnown() {
 
 // knownStates derives the states of all aggregates over a whole segment from its metadata, if
 // possible.
-func (op *Operator) knownStates(sp *filter.Filter) ([][]*column.Vector, bool) {
+func (op *Operator) knownStates(flt *filter.Filter) ([][]*column.Vector, bool) {
 	var out [][]*column.Vector
 	for i := range op.Calls {
-		v, ok := stateFromMetadata(sp, op.Calls[i].Call)
+		v, ok := stateFromMetadata(flt, op.Calls[i].Call)
 		if !ok {
 			return nil, false
 		}
@@ -66,24 +66,24 @@ func (op *Operator) knownStates(sp *filter.Filter) ([][]*column.Vector, bool) {
 
 // stateFromMetadata derives the state of one aggregate over a whole segment from its metadata, if
 // possible.
-func stateFromMetadata(sp *filter.Filter, call *plan.AggCall) (column.Value, bool) {
+func stateFromMetadata(flt *filter.Filter, call *plan.AggCall) (column.Value, bool) {
 	if call.Filter != nil || call.Spec.Distinct {
 		return column.Value{}, false
 	}
 	if call.Spec.Name == "count" && len(call.Args) == 0 {
-		return column.IntValue(schema.Int64, int64(sp.Docs)), true
+		return column.IntValue(schema.Int64, int64(flt.Docs)), true
 	}
 	if len(call.Args) != 1 {
 		return column.Value{}, false
 	}
 	ref, ok := call.Args[0].(*plan.ColRef)
-	if !ok || sp.Cols[ref.Index].Seq || sp.Cols[ref.Index].Cast {
+	if !ok || flt.Cols[ref.Index].Seq || flt.Cols[ref.Index].Cast {
 		return column.Value{}, false
 	}
-	c := sp.Cols[ref.Index]
+	c := flt.Cols[ref.Index]
 	switch call.Spec.Name {
 	case "count":
-		return column.IntValue(schema.Int64, int64(sp.Docs)-nullCount(sp, c)), true
+		return column.IntValue(schema.Int64, int64(flt.Docs)-nullCount(flt, c)), true
 	case "min":
 		return extreme(c, call.Spec, false)
 	case "max":
@@ -92,10 +92,10 @@ func stateFromMetadata(sp *filter.Filter, call *plan.AggCall) (column.Value, boo
 	return column.Value{}, false
 }
 
-func nullCount(sp *filter.Filter, c *scan.Column) int64 {
+func nullCount(flt *filter.Filter, c *scan.Column) int64 {
 	switch {
 	case c.Const != nil && c.Const.IsNull(0):
-		return int64(sp.Docs)
+		return int64(flt.Docs)
 	case c.Const != nil || !c.HasNulls():
 		return 0
 	}

@@ -53,7 +53,7 @@ func (op *Operator) hasColumn(c int) bool {
 }
 
 func (op *Operator) addKey(e plan.Expr) int {
-	op.Keys = append(op.Keys, &Key{Expr: op.q.AddExpr(e), Type: e.Type()})
+	op.Keys = append(op.Keys, &Key{Expr: op.inp.AddExpr(e), Type: e.Type()})
 	return len(op.Keys) - 1
 }
 
@@ -64,7 +64,7 @@ func (s *Sink) keyVector(k int, rows []uint32) (*column.Vector, error) {
 	if out.Key >= 0 {
 		return s.table.keyValues(out.Key, rows), nil
 	}
-	in := &column.Batch{N: len(rows), Cols: make([]*column.Vector, len(s.op.q.Leaf.Cols))}
+	in := &column.Batch{N: len(rows), Cols: make([]*column.Vector, len(s.op.inp.Leaf.Cols))}
 	for _, c := range out.cols {
 		if k, ok := s.op.keyOf[c]; ok {
 			in.Cols[c] = s.table.keyValues(k, rows)
@@ -79,7 +79,7 @@ func (s *Sink) keyVector(k int, rows []uint32) (*column.Vector, error) {
 	if err != nil {
 		return nil, err
 	}
-	v, err := p.Eval(s.op.q.Ctx, in, s.table.nonEmpty(rows))
+	v, err := p.Eval(s.op.inp.Ctx, in, s.table.nonEmpty(rows))
 	if err != nil {
 		return nil, err
 	}

@@ -12,7 +12,7 @@ import (
 func TestDependentColumnsAreNotKeys(t *testing.T) {
 	f := func(want int, groupBy ...plan.Expr) {
 		t.Helper()
-		op := &Operator{q: &input{Task: &scan.Task{Leaf: &plan.Leaf{Cols: []plan.LeafCol{{Type: schema.Text}, {Type: schema.Float64}}}}}}
+		op := &Operator{inp: &input{Task: &scan.Task{Leaf: &plan.Leaf{Cols: []plan.LeafCol{{Type: schema.Text}, {Type: schema.Float64}}}}}}
 		op.splitKeys(groupBy)
 		if len(op.Keys) != want || len(op.Outs) != len(groupBy) {
 			t.Errorf("%d keys for %d columns, want %d", len(op.Keys), len(op.Outs), want)

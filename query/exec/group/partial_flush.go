@@ -12,7 +12,7 @@ import (
 
 // canFlush reports whether groups may be emitted before the scan ends.
 func (op *Operator) canFlush() bool {
-	return op.q.want == nil && (op.plan.kind == tablePacked || op.plan.kind == tableWide || op.plan.kind == tableDirect)
+	return op.inp.pushdown == nil && (op.plan.kind == tablePacked || op.plan.kind == tableWide || op.plan.kind == tableDirect)
 }
 
 // SetWorker tells the sink which goroutine runs it, so that the sink can give up its CPU slot while
@@ -26,11 +26,11 @@ func (s *Sink) maybeFlush(rows int) error {
 	if !s.op.canFlush() {
 		return nil
 	}
-	m := &s.op.q.Mem
+	m := &s.op.inp.Mem
 	if err := s.updateMemory(); err != nil {
 		return s.flushOnOOM(err)
 	}
-	if s.outgrowsQuota(rows) || m.UnderPressure() && s.mem.Held()*int64(4*s.op.q.maxWorkers()) >= m.Used() {
+	if s.outgrowsQuota(rows) || m.UnderPressure() && s.mem.Held()*int64(4*s.op.inp.maxWorkers()) >= m.Used() {
 		return s.flush()
 	}
 	return nil
@@ -40,7 +40,7 @@ func (s *Sink) maybeFlush(rows int) error {
 // can flush only its own groups, so without quotas it would fail once the other workers had used up
 // the limit. One share is reserved for a worker that has not started yet.
 func (op *Operator) workerQuota() int64 {
-	return op.q.Mem.Limit / min(op.sinks.Load()+1, int64(op.q.maxWorkers()))
+	return op.inp.Mem.Limit / min(op.sinks.Load()+1, int64(op.inp.maxWorkers()))
 }
 
 // outgrowsQuota reports whether the worker must flush now, because after adding the given number of
@@ -83,26 +83,26 @@ func flushAll(sinks []scan.Sink) error {
 }
 
 func (s *Sink) flush() error {
-	sp := s.sp
+	seg := s.seg
 	// After an out-of-memory error, the table may have groups without accumulator states. Drop
 	// them, because the chunk that created them will be retried.
 	s.table.n = min(s.table.n, s.grown)
 	if err := s.closeSegment(); err != nil {
 		return err
 	}
-	if d := s.partitioner; d != nil {
-		for i := range d.parts {
-			if err := d.fold(&d.parts[i]); err != nil {
+	if pt := s.partitioner; pt != nil {
+		for i := range pt.parts {
+			if err := pt.fold(&pt.parts[i]); err != nil {
 				return err
 			}
-			if part := d.parts[i].sink; part != nil {
+			if part := pt.parts[i].sink; part != nil {
 				if err := part.emit(s.send); err != nil {
 					return err
 				}
 			}
-			d.parts[i].sink = nil
+			pt.parts[i].sink = nil
 		}
-		d.buffered, d.nextCheck = 0, memoryCheckRows
+		pt.buffered, pt.nextCheck = 0, memoryCheckRows
 	}
 	if err := s.emit(s.send); err != nil {
 		return err
@@ -112,10 +112,10 @@ func (s *Sink) flush() error {
 	for i := range s.op.Calls {
 		s.aggs = append(s.aggs, s.newState(&s.op.Calls[i]))
 	}
-	if err := s.updateMemory(); err != nil || sp == nil {
+	if err := s.updateMemory(); err != nil || seg == nil {
 		return err
 	}
-	return s.Open(sp)
+	return s.Open(seg)
 }
 
 // send emits b. While emit blocks, the worker releases its CPU slot and its helper token, so that
@@ -132,7 +132,7 @@ func (s *Sink) send(b *column.Batch) error {
 	}
 	return s.turn.RunBlocking(func() error {
 		if s.helper {
-			return op.q.Helpers.WithoutToken(send)
+			return op.inp.Helpers.WithoutToken(send)
 		}
 		return send()
 	})

@@ -124,88 +124,88 @@ func manyGroups(groups, rows, most int) bool {
 }
 
 func newPartitioner(s *Sink) *partitioner {
-	d := &partitioner{s: s, hashes: s.r.Buf.Uint64s(scan.ChunkRows), order: s.r.Buf.Uint32s(scan.ChunkRows)}
-	d.budget = s.op.bufferBudget()
+	pt := &partitioner{s: s, hashes: s.r.Buf.Uint64s(scan.ChunkRows), order: s.r.Buf.Uint32s(scan.ChunkRows)}
+	pt.budget = s.op.bufferBudget()
 	for _, a := range s.aggs {
 		u := aggColumns{filter: -1}
 		if a.call.Filter >= 0 {
-			u.filter = d.column(bufferedColumn{expr: a.call.Filter})
+			u.filter = pt.column(bufferedColumn{expr: a.call.Filter})
 		}
 		for _, e := range a.call.Args {
 			c := bufferedColumn{expr: e, scaled: a.scaled}
-			if a.call.Filter >= 0 && !s.op.q.Exprs[e].IsColumn() {
+			if a.call.Filter >= 0 && !s.op.inp.Exprs[e].IsColumn() {
 				c.of = a
-				if n := len(d.filtered); n == 0 || d.filtered[n-1] != a {
-					d.filtered = append(d.filtered, a)
+				if n := len(pt.filtered); n == 0 || pt.filtered[n-1] != a {
+					pt.filtered = append(pt.filtered, a)
 				}
 			}
-			u.args = append(u.args, d.column(c))
+			u.args = append(u.args, pt.column(c))
 		}
-		d.use = append(d.use, u)
+		pt.use = append(pt.use, u)
 	}
-	d.values = len(d.cols)
+	pt.values = len(pt.cols)
 	for i, k := range s.op.Keys {
 		if k.kind == keyLazy {
-			d.lazy = append(d.lazy, i)
-			d.cols = append(d.cols, bufferedColumn{expr: k.Expr})
+			pt.lazy = append(pt.lazy, i)
+			pt.cols = append(pt.cols, bufferedColumn{expr: k.Expr})
 		}
 	}
-	perRow := int64(s.table.p.width+len(d.cols)) * 8
-	rows := min(int64(s.op.rows)/int64(s.op.q.maxWorkers()), d.budget/perRow)
-	d.expected = int(rows)*9/8/numPartitions + 1
-	return d
+	perRow := int64(s.table.p.width+len(pt.cols)) * 8
+	rows := min(int64(s.op.rows)/int64(s.op.inp.maxWorkers()), pt.budget/perRow)
+	pt.expected = int(rows)*9/8/numPartitions + 1
+	return pt
 }
 
 // bufferBudget returns the bytes available to each worker for buffered rows.
 func (op *Operator) bufferBudget() int64 {
 	budget := int64(maxBufferedBytes)
-	for _, limit := range []int64{op.q.Mem.Limit, op.q.Mem.Account.Limit()} {
+	for _, limit := range []int64{op.inp.Mem.Limit, op.inp.Mem.Account.Limit()} {
 		if limit > 0 {
 			budget = min(budget, limit/4)
 		}
 	}
-	return budget / int64(op.q.maxWorkers())
+	return budget / int64(op.inp.maxWorkers())
 }
 
 // column adds c to the buffered columns, unless an identical column exists, and returns its index
-// in d.cols.
-func (d *partitioner) column(c bufferedColumn) int {
-	for i := range d.cols {
-		if o := &d.cols[i]; o.expr == c.expr && o.scaled == c.scaled && o.of == c.of {
+// in pt.cols.
+func (pt *partitioner) column(c bufferedColumn) int {
+	for i := range pt.cols {
+		if o := &pt.cols[i]; o.expr == c.expr && o.scaled == c.scaled && o.of == c.of {
 			return i
 		}
 	}
-	d.cols = append(d.cols, c)
-	return len(d.cols) - 1
+	pt.cols = append(pt.cols, c)
+	return len(pt.cols) - 1
 }
 
 // add buffers a chunk and aggregates all buffers once they reach the budget.
-func (d *partitioner) add(c *scan.Chunk) error {
-	words, err := d.read(c)
+func (pt *partitioner) add(c *scan.Chunk) error {
+	words, err := pt.read(c)
 	if err != nil {
 		return err
 	}
-	d.sort(words, c.N)
-	for i := range d.parts {
-		if rows := d.order[d.starts[i]:d.starts[i+1]]; len(rows) > 0 {
-			if err := d.buffer(&d.parts[i], words, rows); err != nil {
+	pt.sort(words, c.N)
+	for i := range pt.parts {
+		if rows := pt.order[pt.starts[i]:pt.starts[i+1]]; len(rows) > 0 {
+			if err := pt.buffer(&pt.parts[i], words, rows); err != nil {
 				return err
 			}
 		}
 	}
-	if d.buffered += c.N; d.buffered < d.nextCheck {
+	if pt.buffered += c.N; pt.buffered < pt.nextCheck {
 		return nil
 	}
-	d.nextCheck = d.buffered + memoryCheckRows
-	if d.bufferedBytes() < d.budget {
+	pt.nextCheck = pt.buffered + memoryCheckRows
+	if pt.bufferedBytes() < pt.budget {
 		return nil
 	}
-	return d.foldAll()
+	return pt.foldAll()
 }
 
 // read reads the buffered columns of a chunk and returns its packed keys.
-func (d *partitioner) read(c *scan.Chunk) ([]uint64, error) {
-	t := d.s.table
+func (pt *partitioner) read(c *scan.Chunk) ([]uint64, error) {
+	t := pt.s.table
 	for _, k := range t.keys {
 		if k.k.kind == keyLazy {
 			clear(k.buffer(c.N))
@@ -213,13 +213,13 @@ func (d *partitioner) read(c *scan.Chunk) ([]uint64, error) {
 			return nil, err
 		}
 	}
-	for _, a := range d.filtered {
-		if err := a.applyFilter(d.s.r, nil, c); err != nil {
+	for _, a := range pt.filtered {
+		if err := a.applyFilter(pt.s.r, nil, c); err != nil {
 			return nil, err
 		}
 	}
-	for i := range d.cols {
-		if err := d.cols[i].read(d.s.r, c); err != nil {
+	for i := range pt.cols {
+		if err := pt.cols[i].read(pt.s.r, c); err != nil {
 			return nil, err
 		}
 	}
@@ -227,55 +227,55 @@ func (d *partitioner) read(c *scan.Chunk) ([]uint64, error) {
 }
 
 // read sets vec to the chunk's values. Rows excluded by FILTER get arbitrary values.
-func (w *bufferedColumn) read(r *scan.Reader, c *scan.Chunk) error {
+func (bc *bufferedColumn) read(r *scan.Reader, c *scan.Chunk) error {
 	read, rows := (*scan.Reader).Vector, c
-	if w.scaled {
+	if bc.scaled {
 		read = (*scan.Reader).Number
 	}
-	if w.of != nil {
-		if r, rows = w.of.filtered, &w.of.sub; rows.N == 0 {
-			t := w.buf.Type
+	if bc.of != nil {
+		if r, rows = bc.of.filtered, &bc.of.sub; rows.N == 0 {
+			t := bc.buf.Type
 			if t.ID == 0 {
-				t = w.of.q.Exprs[w.expr].Expr.Type()
+				t = bc.of.inp.Exprs[bc.expr].Expr.Type()
 			}
-			w.vec = column.NewConst(column.NullValue(t), c.N)
+			bc.vec = column.NewConst(column.NullValue(t), c.N)
 			return nil
 		}
 	}
-	v, err := read(r, w.expr, rows)
-	if err != nil || w.of == nil {
-		w.vec = v
+	v, err := read(r, bc.expr, rows)
+	if err != nil || bc.of == nil {
+		bc.vec = v
 		return err
 	}
 	places := make([]uint32, c.N)
-	for i, row := range w.of.pos {
+	for i, row := range bc.of.pos {
 		places[row] = uint32(i)
 	}
-	kernel.Gather(v, places, &w.buf)
-	w.vec = &w.buf
+	kernel.Gather(v, places, &bc.buf)
+	bc.vec = &bc.buf
 	return nil
 }
 
 // sort fills order and starts with a counting sort of n rows by partition.
-func (d *partitioner) sort(words []uint64, n int) {
-	hashes := d.hashes[:n]
-	hashWords(words, d.s.table.p.width, hashes)
-	for i := range d.cols[d.values:] {
-		kernel.HashRows(hashes, d.cols[d.values+i].vec, 0)
+func (pt *partitioner) sort(words []uint64, n int) {
+	hashes := pt.hashes[:n]
+	hashWords(words, pt.s.table.p.width, hashes)
+	for i := range pt.cols[pt.values:] {
+		kernel.HashRows(hashes, pt.cols[pt.values+i].vec, 0)
 	}
-	clear(d.spread[:])
+	clear(pt.spread[:])
 	for _, h := range hashes {
-		d.spread[h>>(64-partitionBits)]++
+		pt.spread[h>>(64-partitionBits)]++
 	}
 	at := uint32(0)
-	for i, rows := range d.spread {
-		d.starts[i], d.spread[i] = at, at
+	for i, rows := range pt.spread {
+		pt.starts[i], pt.spread[i] = at, at
 		at += rows
 	}
-	d.starts[numPartitions] = at
+	pt.starts[numPartitions] = at
 	for i, h := range hashes {
-		next := &d.spread[h>>(64-partitionBits)]
-		d.order[*next] = uint32(i)
+		next := &pt.spread[h>>(64-partitionBits)]
+		pt.order[*next] = uint32(i)
 		*next++
 	}
 }

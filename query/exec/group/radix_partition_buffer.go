@@ -8,26 +8,26 @@ import (
 )
 
 // buffer appends the given chunk rows to the buffer of p.
-func (d *partitioner) buffer(p *partition, words []uint64, rows []uint32) error {
+func (pt *partitioner) buffer(p *partition, words []uint64, rows []uint32) error {
 	if p.words == nil {
-		p.words = d.s.r.Buf.Uint64s(d.expected * d.s.table.p.width)[:0]
-		for i := range d.cols {
-			p.cols = append(p.cols, *column.New(d.cols[i].vec.Type, d.expected))
+		p.words = pt.s.r.Buf.Uint64s(pt.expected * pt.s.table.p.width)[:0]
+		for i := range pt.cols {
+			p.cols = append(p.cols, *column.New(pt.cols[i].vec.Type, pt.expected))
 		}
 	}
-	if p.n > 0 && d.typeChanged(p) {
-		if err := d.fold(p); err != nil {
+	if p.n > 0 && pt.typeChanged(p) {
+		if err := pt.fold(p); err != nil {
 			return err
 		}
 	}
-	for i := range d.cols {
-		v, dst := d.cols[i].vec, &p.cols[i]
+	for i := range pt.cols {
+		v, dst := pt.cols[i].vec, &p.cols[i]
 		if p.n == 0 {
 			dst.Reset(v.Type)
 		}
 		kernel.AppendRows(dst, v, rows)
 	}
-	p.words = appendWords(p.words, words, d.s.table.p.width, rows)
+	p.words = appendWords(p.words, words, pt.s.table.p.width, rows)
 	p.n += len(rows)
 	return nil
 }
@@ -55,9 +55,9 @@ func appendWords(dst, words []uint64, width int, rows []uint32) []uint64 {
 
 // typeChanged reports whether a column's type differs from that of the buffer. The scale of scaled
 // numerics can change between chunks.
-func (d *partitioner) typeChanged(p *partition) bool {
-	for i := range d.cols {
-		if d.cols[i].vec.Type != p.cols[i].Type {
+func (pt *partitioner) typeChanged(p *partition) bool {
+	for i := range pt.cols {
+		if pt.cols[i].vec.Type != p.cols[i].Type {
 			return true
 		}
 	}
@@ -67,10 +67,10 @@ func (d *partitioner) typeChanged(p *partition) bool {
 // clearBuffer empties the buffer and retains its capacity.
 func (p *partition) clearBuffer() { p.n, p.words = 0, p.words[:0] }
 
-func (d *partitioner) bufferedBytes() int64 {
+func (pt *partitioner) bufferedBytes() int64 {
 	n := int64(0)
-	for i := range d.parts {
-		p := &d.parts[i]
+	for i := range pt.parts {
+		p := &pt.parts[i]
 		n += int64(cap(p.words)) * 8
 		for k := range p.cols {
 			n += p.cols[k].MemoryBytes()
@@ -79,10 +79,10 @@ func (d *partitioner) bufferedBytes() int64 {
 	return n
 }
 
-func (d *partitioner) bytes() int64 {
-	n := d.bufferedBytes()
-	for i := range d.parts {
-		if s := d.parts[i].sink; s != nil {
+func (pt *partitioner) bytes() int64 {
+	n := pt.bufferedBytes()
+	for i := range pt.parts {
+		if s := pt.parts[i].sink; s != nil {
 			n += s.Bytes()
 		}
 	}

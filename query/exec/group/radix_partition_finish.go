@@ -11,9 +11,9 @@ import (
 
 // finishPartitions merges each partition across workers and emits its groups.
 func (op *Operator) finishPartitions(sinks []*Sink, emit func(*column.Batch) error) error {
-	q := op.q
+	inp := op.inp
 	op.partitioned = true
-	err := q.Helpers.Parallel(len(sinks), len(sinks), func(_, i int) error {
+	err := inp.Helpers.Parallel(len(sinks), len(sinks), func(_, i int) error {
 		s := sinks[i]
 		if err := s.closeSegment(); err != nil {
 			return err
@@ -26,12 +26,12 @@ func (op *Operator) finishPartitions(sinks []*Sink, emit func(*column.Batch) err
 	if err != nil {
 		return err
 	}
-	op.threshold = newTopNThreshold(q.want)
-	out := serialEmitter{emit: emit, helpers: q.Helpers}
+	op.threshold = newTopNThreshold(inp.pushdown)
+	out := serialEmitter{emit: emit, helpers: inp.Helpers}
 	workers := make([]partitionWorker, len(sinks))
 	var found atomic.Int64
-	err = q.Helpers.Parallel(numPartitions, len(sinks), func(worker, i int) error {
-		if err := pool.Canceled(q.Ctx); err != nil {
+	err = inp.Helpers.Parallel(numPartitions, len(sinks), func(worker, i int) error {
+		if err := pool.Canceled(inp.Ctx); err != nil {
 			return err
 		}
 		w := &workers[worker]
@@ -48,8 +48,8 @@ func (op *Operator) finishPartitions(sinks []*Sink, emit func(*column.Batch) err
 		}
 		found.Add(int64(s.table.n))
 		give := func(b *column.Batch) error { return out.send(worker, b) }
-		if q.want != nil {
-			return s.finishGroups(q.want, give)
+		if inp.pushdown != nil {
+			return s.finishGroups(inp.pushdown, give)
 		}
 		return s.emit(give)
 	})
@@ -67,7 +67,7 @@ type partitionWorker struct {
 }
 
 func (w *partitionWorker) open(s *Sink) {
-	w.mem = s.op.q.Mem.Share()
+	w.mem = s.op.inp.Mem.Share()
 	w.sink = &Sink{op: s.op, r: s.r, mem: &w.mem, table: s.table.cloneEmpty()}
 }
 
@@ -144,14 +144,14 @@ type serialEmitter struct {
 }
 
 // send emits b. A helper releases its pool token while it waits.
-func (o *serialEmitter) send(worker int, b *column.Batch) error {
+func (e *serialEmitter) send(worker int, b *column.Batch) error {
 	f := func() error {
-		o.mu.Lock()
-		defer o.mu.Unlock()
-		return o.emit(b)
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		return e.emit(b)
 	}
 	if worker > 0 {
-		return o.helpers.WithoutToken(f)
+		return e.helpers.WithoutToken(f)
 	}
 	return f()
 }

@@ -8,10 +8,10 @@ import (
 
 // open creates a sink with an empty group table and new accumulators, to aggregate one radix
 // partition.
-func (d *partitioner) open() *Sink {
-	s := &Sink{op: d.s.op, r: d.s.r, parent: d.s, table: d.s.table.cloneEmpty()}
-	for i := range d.s.op.Calls {
-		s.aggs = append(s.aggs, s.newState(&d.s.op.Calls[i]))
+func (pt *partitioner) open() *Sink {
+	s := &Sink{op: pt.s.op, r: pt.s.r, parent: pt.s, table: pt.s.table.cloneEmpty()}
+	for i := range pt.s.op.Calls {
+		s.aggs = append(s.aggs, s.newState(&pt.s.op.Calls[i]))
 	}
 	return s
 }
@@ -19,41 +19,41 @@ func (d *partitioner) open() *Sink {
 // foldAll aggregates the buffered rows of all radix partitions. The resulting groups can take
 // several times the memory of the rows. A worker near its memory quota therefore calls flush
 // instead, which emits and frees each partition after aggregating it.
-func (d *partitioner) foldAll() error {
-	quota := d.s.op.workerQuota()
-	for i := range d.parts {
-		if quota > 0 && d.s.op.canFlush() && d.s.Bytes() > quota-quota/4 {
-			return d.s.flush()
+func (pt *partitioner) foldAll() error {
+	quota := pt.s.op.workerQuota()
+	for i := range pt.parts {
+		if quota > 0 && pt.s.op.canFlush() && pt.s.Bytes() > quota-quota/4 {
+			return pt.s.flush()
 		}
-		if err := d.fold(&d.parts[i]); err != nil {
+		if err := pt.fold(&pt.parts[i]); err != nil {
 			return err
 		}
 	}
-	d.buffered, d.nextCheck = 0, memoryCheckRows
+	pt.buffered, pt.nextCheck = 0, memoryCheckRows
 	return nil
 }
 
 // fold aggregates the buffered rows of p into its own sink.
-func (d *partitioner) fold(p *partition) error {
+func (pt *partitioner) fold(p *partition) error {
 	if p.n == 0 {
 		return nil
 	}
 	if p.sink == nil {
-		p.sink = d.open()
+		p.sink = pt.open()
 	}
-	return d.foldInto(p.sink, p)
+	return pt.foldInto(p.sink, p)
 }
 
 // foldInto aggregates the buffered rows of p into s.
-func (d *partitioner) foldInto(s *Sink, p *partition) error {
+func (pt *partitioner) foldInto(s *Sink, p *partition) error {
 	width := s.table.p.width
-	vecs := make([]*column.Vector, len(d.cols))
+	vecs := make([]*column.Vector, len(pt.cols))
 	for from := 0; from < p.n; from += scan.ChunkRows {
 		to := min(from+scan.ChunkRows, p.n)
 		for i := range vecs {
 			vecs[i] = p.cols[i].Slice(from, to)
 		}
-		groups, err := s.findBuffered(d, p.words[from*width:to*width], vecs[d.values:])
+		groups, err := s.findBuffered(pt, p.words[from*width:to*width], vecs[pt.values:])
 		if err != nil {
 			return err
 		}
@@ -61,7 +61,7 @@ func (d *partitioner) foldInto(s *Sink, p *partition) error {
 			return err
 		}
 		for i, a := range s.aggs {
-			if err := a.foldBuffered(&d.use[i], groups, vecs); err != nil {
+			if err := a.foldBuffered(&pt.use[i], groups, vecs); err != nil {
 				return err
 			}
 		}
@@ -73,16 +73,16 @@ func (d *partitioner) foldInto(s *Sink, p *partition) error {
 // findBuffered finds or creates the group of each buffered row, for at most one chunk of rows.
 // words holds their packed keys. values holds the values of the keyLazy keys, which are encoded
 // here with the sink's own dictionaries.
-func (s *Sink) findBuffered(d *partitioner, words []uint64, values []*column.Vector) ([]uint32, error) {
+func (s *Sink) findBuffered(pt *partitioner, words []uint64, values []*column.Vector) ([]uint32, error) {
 	t := s.table
 	n := len(words) / t.p.width
 	if err := s.reserve(t.growth(n)); err != nil {
 		return nil, err
 	}
-	if len(d.lazy) > 0 {
+	if len(pt.lazy) > 0 {
 		own := t.scratch(n)
 		copy(own, words)
-		for i, k := range d.lazy {
+		for i, k := range pt.lazy {
 			codes := t.keys[k].buffer(n)
 			t.keys[k].intern(values[i], codes)
 			t.p.fields[k].add(own, t.p.width, codes)
@@ -112,8 +112,8 @@ func (a *aggState) foldBuffered(u *aggColumns, groups []uint32, vecs []*column.V
 }
 
 // takeGroups moves the groups of the sink's own table to the partitions.
-func (d *partitioner) takeGroups() error {
-	s := d.s
+func (pt *partitioner) takeGroups() error {
+	s := pt.s
 	t := s.table
 	for from := 0; from < t.n; from += scan.ChunkRows {
 		n := min(scan.ChunkRows, t.n-from)
@@ -125,15 +125,15 @@ func (d *partitioner) takeGroups() error {
 			}
 		}
 		words := t.words[from*t.p.width : (from+n)*t.p.width]
-		for i, k := range d.lazy {
-			d.cols[d.values+i].vec = t.keyValues(k, groupRange(from, from+n))
+		for i, k := range pt.lazy {
+			pt.cols[pt.values+i].vec = t.keyValues(k, groupRange(from, from+n))
 			// A group must hash to the same partition in every worker, but keyLazy codes differ
 			// between tables. Zero them before hashing.
 			t.p.fields[k].clear(words, t.p.width)
 		}
-		d.sort(words, n)
-		for i := range d.parts {
-			if err := d.mergeGroups(&d.parts[i], words, d.order[d.starts[i]:d.starts[i+1]], states); err != nil {
+		pt.sort(words, n)
+		for i := range pt.parts {
+			if err := pt.mergeGroups(&pt.parts[i], words, pt.order[pt.starts[i]:pt.starts[i+1]], states); err != nil {
 				return err
 			}
 		}
@@ -148,14 +148,14 @@ func (d *partitioner) takeGroups() error {
 
 // mergeGroups merges already aggregated groups into partition p. rows selects the groups from
 // words, their packed keys, and states, their aggregate states.
-func (d *partitioner) mergeGroups(p *partition, words []uint64, rows []uint32, states [][]*column.Vector) error {
+func (pt *partitioner) mergeGroups(p *partition, words []uint64, rows []uint32, states [][]*column.Vector) error {
 	if len(rows) == 0 {
 		return nil
 	}
 	if p.sink == nil {
-		p.sink = d.open()
+		p.sink = pt.open()
 	}
-	groups, err := p.sink.findBuffered(d, appendWords(nil, words, d.s.table.p.width, rows), gatherAll(d.lazyValues(), rows))
+	groups, err := p.sink.findBuffered(pt, appendWords(nil, words, pt.s.table.p.width, rows), gatherAll(pt.lazyValues(), rows))
 	if err != nil {
 		return err
 	}
@@ -167,12 +167,12 @@ func (d *partitioner) mergeGroups(p *partition, words []uint64, rows []uint32, s
 	return nil
 }
 
-// lazyValues returns the current chunk's values for each GROUP BY key in d.lazy. These keys are
+// lazyValues returns the current chunk's values for each GROUP BY key in pt.lazy. These keys are
 // buffered as values rather than as codes.
-func (d *partitioner) lazyValues() []*column.Vector {
-	out := make([]*column.Vector, len(d.lazy))
+func (pt *partitioner) lazyValues() []*column.Vector {
+	out := make([]*column.Vector, len(pt.lazy))
 	for i := range out {
-		out[i] = d.cols[d.values+i].vec
+		out[i] = pt.cols[pt.values+i].vec
 	}
 	return out
 }

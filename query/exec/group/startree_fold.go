@@ -8,12 +8,12 @@ import (
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 )
 
-// stored returns the aggregate's precomputed states in sp, or nil.
-func (a *aggState) stored(sp *scan.Segment) *scan.Stored {
-	if sp.Stored == nil || len(sp.Stored[a.call.index].Terms) == 0 {
+// stored returns the aggregate's precomputed states in seg, or nil.
+func (a *aggState) stored(seg *scan.Segment) *scan.Stored {
+	if seg.Stored == nil || len(seg.Stored[a.call.index].Terms) == 0 {
 		return nil
 	}
-	return &sp.Stored[a.call.index]
+	return &seg.Stored[a.call.index]
 }
 
 // foldStates merges the pre-aggregated states of a chunk of star-tree records into their groups.

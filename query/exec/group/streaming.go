@@ -26,7 +26,7 @@ func (op *Operator) SpanRows() (expr, rows int) {
 			// key range, so it would have to be rebuilt every time.
 			return 0, 0
 		}
-		if expr < 0 && k.side == 0 && op.q.sorted(k.Expr) {
+		if expr < 0 && k.side == 0 && op.inp.sorted(k.Expr) {
 			expr = k.Expr
 		}
 	}
@@ -37,12 +37,12 @@ func (op *Operator) SpanRows() (expr, rows int) {
 }
 
 // sorted reports whether expression i is a column by which all segments are sorted.
-func (q *input) sorted(i int) bool {
-	for _, sp := range q.segs {
-		if sp.None {
+func (inp *input) sorted(i int) bool {
+	for _, flt := range inp.segs {
+		if flt.None {
 			continue
 		}
-		if s := sp.Exprs[i]; s.Mode != scan.ModeColumn || sp.Stored != nil || sp.Cols[s.Col].Source == nil || sp.Cols[s.Col].Cast || !sp.Cols[s.Col].Meta.Sorted {
+		if ep := flt.Exprs[i]; ep.Mode != scan.ModeColumn || flt.Stored != nil || flt.Cols[ep.Col].Source == nil || flt.Cols[ep.Col].Cast || !flt.Cols[ep.Col].Meta.Sorted {
 			return false
 		}
 	}
@@ -52,7 +52,7 @@ func (q *input) sorted(i int) bool {
 // EnableStreaming switches to streaming aggregation. It must be called before the scan.
 func (op *Operator) EnableStreaming() {
 	op.streaming, op.partitionable = true, false
-	op.threshold = newTopNThreshold(op.q.want)
+	op.threshold = newTopNThreshold(op.inp.pushdown)
 }
 
 // BeginSpan starts a span, a key range of streaming aggregation. sorted declares that its rows
@@ -71,8 +71,8 @@ func (s *Sink) EndSpan() error {
 	switch {
 	case op.counts != nil:
 		n = s.table.countValues()
-	case op.q.want != nil:
-		err = s.finishGroups(op.q.want, s.send)
+	case op.inp.pushdown != nil:
+		err = s.finishGroups(op.inp.pushdown, s.send)
 	default:
 		err = s.emit(s.send)
 	}

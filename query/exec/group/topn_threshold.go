@@ -27,40 +27,40 @@ type topNThreshold struct {
 const maxThresholdLimit = 1 << 16
 
 // newTopNThreshold returns nil unless want is a small enough top-N.
-func newTopNThreshold(want *plan.GroupPushdown) *topNThreshold {
-	if want == nil || want.Limit < 1 || want.Limit > maxThresholdLimit || len(want.OrderBy) == 0 {
+func newTopNThreshold(pushdown *plan.GroupPushdown) *topNThreshold {
+	if pushdown == nil || pushdown.Limit < 1 || pushdown.Limit > maxThresholdLimit || len(pushdown.OrderBy) == 0 {
 		return nil
 	}
-	f := &topNThreshold{limit: int(want.Limit), byEncoding: map[kernel.PrefixEncoding]*topNThreshold{}}
-	f.last.Store(math.MaxUint64)
-	return f
+	th := &topNThreshold{limit: int(pushdown.Limit), byEncoding: map[kernel.PrefixEncoding]*topNThreshold{}}
+	th.last.Store(math.MaxUint64)
+	return th
 }
 
 // forEncoding returns a separate threshold for the 64-bit sort key prefixes with encoding enc, or
-// nil if f is nil. Prefixes are comparable only within one encoding, and one query can have
+// nil if th is nil. Prefixes are comparable only within one encoding, and one query can have
 // several, for example because the decimal scale of avg varies by group.
-func (f *topNThreshold) forEncoding(enc kernel.PrefixEncoding) *topNThreshold {
-	if f == nil {
+func (th *topNThreshold) forEncoding(enc kernel.PrefixEncoding) *topNThreshold {
+	if th == nil {
 		return nil
 	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	t := f.byEncoding[enc]
+	th.mu.Lock()
+	defer th.mu.Unlock()
+	t := th.byEncoding[enc]
 	if t == nil {
-		t = &topNThreshold{limit: f.limit}
+		t = &topNThreshold{limit: th.limit}
 		t.last.Store(math.MaxUint64)
-		f.byEncoding[enc] = t
+		th.byEncoding[enc] = t
 	}
 	return t
 }
 
 // filter drops, in place, the groups that cannot be in the top N. rows holds group indexes and
 // numbers their 64-bit sort keys. Groups that tie with the threshold are kept only if equal is set.
-func (f *topNThreshold) filter(rows []uint32, numbers []uint64, equal bool) ([]uint32, []uint64) {
-	if f == nil {
+func (th *topNThreshold) filter(rows []uint32, numbers []uint64, equal bool) ([]uint32, []uint64) {
+	if th == nil {
 		return rows, numbers
 	}
-	last, n := f.last.Load(), 0
+	last, n := th.last.Load(), 0
 	if last == math.MaxUint64 {
 		return rows, numbers
 	}
@@ -77,16 +77,16 @@ func (f *topNThreshold) filter(rows []uint32, numbers []uint64, equal bool) ([]u
 }
 
 // add merges the sort keys of a partition's top groups, given in any order.
-func (f *topNThreshold) add(numbers []uint64) {
-	if f == nil || len(numbers) == 0 {
+func (th *topNThreshold) add(numbers []uint64) {
+	if th == nil || len(numbers) == 0 {
 		return
 	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.first = append(f.first, numbers...)
-	slices.Sort(f.first)
-	if len(f.first) >= f.limit {
-		f.first = f.first[:f.limit]
-		f.last.Store(f.first[f.limit-1])
+	th.mu.Lock()
+	defer th.mu.Unlock()
+	th.first = append(th.first, numbers...)
+	slices.Sort(th.first)
+	if len(th.first) >= th.limit {
+		th.first = th.first[:th.limit]
+		th.last.Store(th.first[th.limit-1])
 	}
 }

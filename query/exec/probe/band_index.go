@@ -262,18 +262,18 @@ func countBelow(sorted []int64, x int64) int {
 // prepareBand evaluates the probe-side operands of the join's inequalities for c and returns the
 // band index, which it builds on first use. It returns nil if the index cannot be used, in which
 // case the caller must evaluate all key matches.
-func (p *Run) prepareBand(st *stage, c *scan.Chunk) *bandIndex {
+func (run *Run) prepareBand(st *stage, c *scan.Chunk) *bandIndex {
 	b, x := st.band, &st.pairs
-	b.once.Do(func() { b.index = b.buildIndex(p.joins.task, st.Table) })
+	b.once.Do(func() { b.index = b.buildIndex(run.joins.task, st.Table) })
 	if b.index == nil {
 		return nil
 	}
-	p.r.Next(c)
+	run.r.Next(c)
 	evaluate := func(bound *bandBound, dst *[]int64, null int64) bool {
 		if bound == nil {
 			return true
 		}
-		v, err := p.r.Vector(bound.probe, c)
+		v, err := run.r.Vector(bound.probe, c)
 		if err != nil {
 			// Discard the error. The residual predicate raises it if the failing row has a match.
 			return false
@@ -289,7 +289,7 @@ func (p *Run) prepareBand(st *stage, c *scan.Chunk) *bandIndex {
 
 // joinBand joins the probe rows from index start onward. It evaluates the residual predicate only
 // on the candidate pairs that the band index returns.
-func (p *Run) joinBand(st *stage, c *scan.Chunk, index *bandIndex, start int) error {
+func (run *Run) joinBand(st *stage, c *scan.Chunk, index *bandIndex, start int) error {
 	x := &st.pairs
 	for i := start; i < c.N; i++ {
 		if st.first[i] == join.None {
@@ -297,7 +297,7 @@ func (p *Run) joinBand(st *stage, c *scan.Chunk, index *bandIndex, start int) er
 		}
 		for _, r := range index.candidates(st.first[i], x.lower, x.upper, i) {
 			if x.n == scan.ChunkRows {
-				if err := p.evalResidual(st, c); err != nil {
+				if err := run.evalResidual(st, c); err != nil {
 					return err
 				}
 				if x.hit && x.next == uint32(i) && !st.HasColumns() {
@@ -308,5 +308,5 @@ func (p *Run) joinBand(st *stage, c *scan.Chunk, index *bandIndex, start int) er
 			x.n++
 		}
 	}
-	return p.finishChunk(st, c)
+	return run.finishChunk(st, c)
 }

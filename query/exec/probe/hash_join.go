@@ -36,9 +36,9 @@ type stage struct {
 // may use r. checkpoint yields the CPU and reports cancellation while a residual predicate rejects
 // many pairs.
 func (j *Joins) NewRun(r *scan.Reader, emit func(*scan.Chunk) error, checkpoint func() error) *Run {
-	p := &Run{joins: j, r: r, emit: emit, checkpoint: checkpoint, stages: make([]stage, len(j.steps)+1)}
-	for i := range p.stages {
-		st := &p.stages[i]
+	run := &Run{joins: j, r: r, emit: emit, checkpoint: checkpoint, stages: make([]stage, len(j.steps)+1)}
+	for i := range run.stages {
+		st := &run.stages[i]
 		st.index, st.pos = i, r.Buf.Uint32s(scan.ChunkRows)
 		if i == len(j.steps) { // the extra last stage applies the post-join filter
 			st.out.Init(j.task, i)
@@ -48,53 +48,53 @@ func (j *Joins) NewRun(r *scan.Reader, emit func(*scan.Chunk) error, checkpoint 
 		st.first, st.with, st.keys = r.Buf.Uint32s(scan.ChunkRows), r.Buf.Uint32s(scan.ChunkRows), make([]*column.Vector, len(st.step.keys))
 		st.out.Init(j.task, i+1)
 	}
-	return p
+	return run
 }
 
 // Open switches to s, which the reader must already have open.
-func (p *Run) Open(s *Segment) { p.openStages(s) }
+func (run *Run) Open(s *Segment) { run.openStages(s) }
 
 // Push joins the rows of a chunk, in the segment that the reader has open.
-func (p *Run) Push(c *scan.Chunk) error { return p.push(0, c) }
+func (run *Run) Push(c *scan.Chunk) error { return run.push(0, c) }
 
 // Flush forwards all buffered rows. It must be called before the reader switches segments.
-func (p *Run) Flush() error {
-	for i := range p.stages {
-		if err := p.forward(&p.stages[i]); err != nil {
+func (run *Run) Flush() error {
+	for i := range run.stages {
+		if err := run.forward(&run.stages[i]); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (p *Run) push(i int, c *scan.Chunk) error {
-	for i < len(p.joins.steps) && p.stages[i].resolved {
+func (run *Run) push(i int, c *scan.Chunk) error {
+	for i < len(run.joins.steps) && run.stages[i].resolved {
 		i++
 	}
-	if i == len(p.joins.steps) {
-		return p.postFilter(c)
+	if i == len(run.joins.steps) {
+		return run.postFilter(c)
 	}
-	st := &p.stages[i]
+	st := &run.stages[i]
 	// Column readers require ascending document IDs, so flush the buffer if this chunk starts
 	// before the last buffered document.
 	if st.out.N > 0 && st.out.Last() > c.Doc(0) {
-		if err := p.forward(st); err != nil {
+		if err := run.forward(st); err != nil {
 			return err
 		}
 	}
-	p.r.Next(c)
-	if err := p.probe(st, c); err != nil {
+	run.r.Next(c)
+	if err := run.probe(st, c); err != nil {
 		return err
 	}
 	switch {
 	case st.residual >= 0:
-		return p.joinResidual(st, c)
+		return run.joinResidual(st, c)
 	case st.HasColumns() && !st.Table.Unique():
-		return p.joinMany(st, c)
+		return run.joinMany(st, c)
 	case st.HasColumns():
-		return p.joinUnique(st, c)
+		return run.joinUnique(st, c)
 	}
-	return p.output(st, c, st.selected(c.N), nil)
+	return run.output(st, c, st.selected(c.N), nil)
 }
 
 // selected returns the output rows of a semi or anti join without a residual predicate.
@@ -134,10 +134,10 @@ func (st *stage) notIn(n int) []uint32 {
 }
 
 // output buffers the probe rows pos and, if the join has output columns, their build rows.
-func (p *Run) output(st *stage, c *scan.Chunk, pos, buildRows []uint32) error {
+func (run *Run) output(st *stage, c *scan.Chunk, pos, buildRows []uint32) error {
 	for len(pos) > 0 {
 		if st.out.Available() == 0 {
-			if err := p.forward(st); err != nil {
+			if err := run.forward(st); err != nil {
 				return err
 			}
 		}
@@ -153,7 +153,7 @@ func (p *Run) output(st *stage, c *scan.Chunk, pos, buildRows []uint32) error {
 }
 
 // joinUnique joins with a build side whose keys are unique.
-func (p *Run) joinUnique(st *stage, c *scan.Chunk) error {
+func (run *Run) joinUnique(st *stage, c *scan.Chunk) error {
 	pos, with := st.pos[:0], st.with[:0]
 	for i, r := range st.first[:c.N] {
 		if r == join.None {
@@ -164,11 +164,11 @@ func (p *Run) joinUnique(st *stage, c *scan.Chunk) error {
 		}
 		pos, with = append(pos, uint32(i)), append(with, r)
 	}
-	return p.output(st, c, pos, with)
+	return run.output(st, c, pos, with)
 }
 
 // joinMany joins with a build side that has duplicate keys.
-func (p *Run) joinMany(st *stage, c *scan.Chunk) error {
+func (run *Run) joinMany(st *stage, c *scan.Chunk) error {
 	pos, with := st.pos[:0], st.with[:0]
 	for i, r := range st.first[:c.N] {
 		if r == join.None {
@@ -179,7 +179,7 @@ func (p *Run) joinMany(st *stage, c *scan.Chunk) error {
 		}
 		for r != join.None {
 			if len(pos) == scan.ChunkRows {
-				if err := p.output(st, c, pos, with); err != nil {
+				if err := run.output(st, c, pos, with); err != nil {
 					return err
 				}
 				pos, with = pos[:0], with[:0]
@@ -191,42 +191,42 @@ func (p *Run) joinMany(st *stage, c *scan.Chunk) error {
 			r = st.Table.Next(r)
 		}
 	}
-	return p.output(st, c, pos, with)
+	return run.output(st, c, pos, with)
 }
 
 // forward passes a stage's buffered rows downstream.
-func (p *Run) forward(st *stage) error {
+func (run *Run) forward(st *stage) error {
 	if st.out.N == 0 {
 		return nil
 	}
 	st.chunk = st.out.Chunk()
 	st.out.N = 0
-	if st.index == len(p.joins.steps) {
-		return p.emit(&st.chunk)
+	if st.index == len(run.joins.steps) {
+		return run.emit(&st.chunk)
 	}
 	if !st.repeats {
 		st.chunk.Compact()
 	}
-	return p.push(st.index+1, &st.chunk)
+	return run.push(st.index+1, &st.chunk)
 }
 
 // postFilter applies Leaf.After to the joined rows.
-func (p *Run) postFilter(c *scan.Chunk) error {
-	if p.joins.after < 0 {
-		return p.emit(c)
+func (run *Run) postFilter(c *scan.Chunk) error {
+	if run.joins.after < 0 {
+		return run.emit(c)
 	}
-	st := &p.stages[len(p.joins.steps)]
+	st := &run.stages[len(run.joins.steps)]
 	if st.out.N > 0 && st.out.Last() > c.Doc(0) {
-		if err := p.forward(st); err != nil {
+		if err := run.forward(st); err != nil {
 			return err
 		}
 	}
-	p.r.Next(c)
-	v, err := p.r.Vector(p.joins.after, c)
+	run.r.Next(c)
+	v, err := run.r.Vector(run.joins.after, c)
 	if err != nil {
 		return err
 	}
-	return p.output(st, c, trueRows(v, c.N, st.pos[:0]), nil)
+	return run.output(st, c, trueRows(v, c.N, st.pos[:0]), nil)
 }
 
 // trueRows appends the rows for which a condition is true.

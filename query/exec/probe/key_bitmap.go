@@ -27,7 +27,7 @@ const (
 
 // keyBitmaps returns one bitmap per key column. Bits is nil if the keys are not integers, are too
 // sparse, or do not fit in memory.
-func (st *step) keyBitmaps(sp *scan.Segment) []scan.IntSet {
+func (st *step) keyBitmaps(seg *scan.Segment) []scan.IntSet {
 	s := st.side
 	s.numbering.Do(func() {
 		rows := st.Table.Rows()
@@ -35,7 +35,7 @@ func (st *step) keyBitmaps(sp *scan.Segment) []scan.IntSet {
 		for k, col := range st.Table.Keys() {
 			lo, hi, ok := st.Table.Range(k)
 			span := uint64(hi) - uint64(lo)
-			if !ok || span >= maxBitmapBits || hi > math.MaxInt64-64 || span/maxSpread > uint64(rows.N) || sp.Task.Mem.Reserve(int64(span/8)+16) != nil {
+			if !ok || span >= maxBitmapBits || hi > math.MaxInt64-64 || span/maxSpread > uint64(rows.N) || seg.Task.Mem.Reserve(int64(span/8)+16) != nil {
 				continue
 			}
 			s.sets[k].Least, s.sets[k].Bits = lo, column.NewBitmap(int(span)+2)
@@ -70,16 +70,16 @@ func isInteger(t schema.Type) bool {
 
 // bitmapFilter returns a key bitmap filter for raw integer key k, or nil if there is no bitmap. It
 // also returns nil for an unselective filter, unless the always flag is set.
-func (st *step) bitmapFilter(sp *scan.Segment, k int, always bool) (*scan.RuntimeFilter, error) {
-	at := st.ownColumn(sp, k)
-	if at < 0 || !st.needsMatch() || sp.Cols[at].IsDict() || sp.Cols[at].Cast || !isInteger(sp.Cols[at].Type) {
+func (st *step) bitmapFilter(seg *scan.Segment, k int, always bool) (*scan.RuntimeFilter, error) {
+	at := st.ownColumn(seg, k)
+	if at < 0 || !st.needsMatch() || seg.Cols[at].IsDict() || seg.Cols[at].Cast || !isInteger(seg.Cols[at].Type) {
 		return nil, nil
 	}
-	sets := st.keyBitmaps(sp)
+	sets := st.keyBitmaps(seg)
 	if sets[k].Bits == nil {
 		return nil, nil
 	}
-	share, err := sampleSelectivity(&sets[k], sp, at)
+	share, err := sampleSelectivity(&sets[k], seg, at)
 	if err != nil || share > maxFilterSelectivity && !always {
 		return nil, err
 	}
@@ -89,16 +89,16 @@ func (st *step) bitmapFilter(sp *scan.Segment, k int, always bool) (*scan.Runtim
 // bitmapIDFilter returns a runtime filter for a dictionary column. The filter passes the IDs whose
 // values occur in build key k. It returns nil if there is no key bitmap or the filter is
 // unselective.
-func (st *step) bitmapIDFilter(sp *scan.Segment, k, at int) *scan.RuntimeFilter {
-	c := sp.Cols[at]
+func (st *step) bitmapIDFilter(seg *scan.Segment, k, at int) *scan.RuntimeFilter {
+	c := seg.Cols[at]
 	if c.Cast || !isInteger(c.Type) || c.Values.N == 0 {
 		return nil
 	}
-	set := &st.keyBitmaps(sp)[k]
+	set := &st.keyBitmaps(seg)[k]
 	if set.Bits == nil {
 		return nil
 	}
-	ids := sp.Task.Buf.Bitmap(c.Values.N)
+	ids := seg.Task.Buf.Bitmap(c.Values.N)
 	set.Match(c.Values.Whole(), ids)
 	if float64(ids.Count()) > maxFilterSelectivity*float64(c.Values.N) {
 		return nil
@@ -122,17 +122,17 @@ const (
 )
 
 // sampleSelectivity estimates the fraction of rows whose value in col is in s.
-func sampleSelectivity(s *scan.IntSet, sp *scan.Segment, col int) (float64, error) {
-	if segment.RemoteOf(sp.Source) != nil {
+func sampleSelectivity(s *scan.IntSet, seg *scan.Segment, col int) (float64, error) {
+	if segment.RemoteOf(seg.Source) != nil {
 		return remoteSelectivity, nil
 	}
 	var v column.Vector
 	var hit [sampleRows / 64]uint64
 	rows, hits := 0, 0
-	step := max(sp.Docs/samples, sampleRows)
-	for from := uint32(0); from < sp.Docs; from += step {
-		if err := sp.Cols[col].Source.Read(from, int(min(sampleRows, sp.Docs-from)), &v); err != nil {
-			return 0, fmt.Errorf("segment %s, column %s: %w", sp.Meta.Name, sp.Cols[col].Meta.Name, err)
+	step := max(seg.Docs/samples, sampleRows)
+	for from := uint32(0); from < seg.Docs; from += step {
+		if err := seg.Cols[col].Source.Read(from, int(min(sampleRows, seg.Docs-from)), &v); err != nil {
+			return 0, fmt.Errorf("segment %s, column %s: %w", seg.Meta.Name, seg.Cols[col].Meta.Name, err)
 		}
 		s.Match(&v, hit[:])
 		rows, hits = rows+v.N, hits+column.Bitmap(hit[:]).Count()
@@ -148,33 +148,33 @@ const largeDictionary = 1 << 12
 // resolveLarge avoids the probe stage for a join whose probe key has a large integer dictionary. It
 // returns a runtime filter that drops unmatched rows using a bitmap of the build keys, or nil if
 // all rows match. It returns false if the join does not qualify.
-func (st *step) resolveLarge(sp *scan.Segment, i int, known DocsLookup) (*scan.RuntimeFilter, bool) {
+func (st *step) resolveLarge(seg *scan.Segment, i int, known DocsLookup) (*scan.RuntimeFilter, bool) {
 	if len(st.Keys) != 1 || !st.needsMatch() || !st.resolvable() || st.feedsLaterJoin {
 		return nil, false
 	}
-	at := st.ownColumn(sp, 0)
-	if at < 0 || !sp.Cols[at].IsDict() || sp.Cols[at].Values.N < largeDictionary || !isInteger(sp.Cols[at].Type) {
+	at := st.ownColumn(seg, 0)
+	if at < 0 || !seg.Cols[at].IsDict() || seg.Cols[at].Values.N < largeDictionary || !isInteger(seg.Cols[at].Type) {
 		return nil, false
 	}
-	sets := st.keyBitmaps(sp)
+	sets := st.keyBitmaps(seg)
 	if sets[0].Bits == nil {
 		return nil, false
 	}
 	if st.HasColumns() {
-		sp.JoinIndexes[i] = scan.JoinIndex{Col: at, Table: st.Table}
+		seg.JoinIndexes[i] = scan.JoinIndex{Col: at, Table: st.Table}
 	}
 	x := &scan.RuntimeFilter{Col: at, Keys: &sets[0]}
-	if x.CachedDocs, x.Share = known(sp, at, &sets[0]); x.CachedDocs != nil {
+	if x.CachedDocs, x.Share = known(seg, at, &sets[0]); x.CachedDocs != nil {
 		return x, true
 	}
-	vals := sp.Cols[at].Values.Whole()
-	x.IDs = sp.Task.Buf.Bitmap(vals.N)
-	if st.Table.Distinct() < vals.N/valuesPerSearch && sp.Cols[at].Ordered && !vals.Const {
+	vals := seg.Cols[at].Values.Whole()
+	x.IDs = seg.Task.Buf.Bitmap(vals.N)
+	if st.Table.Distinct() < vals.N/valuesPerSearch && seg.Cols[at].Ordered && !vals.Const {
 		findNumbers(vals, &sets[0], x.IDs)
 	} else {
 		sets[0].Match(vals, x.IDs)
 	}
-	if x.IDs.Count() == vals.N && !sp.Cols[at].HasNulls() {
+	if x.IDs.Count() == vals.N && !seg.Cols[at].HasNulls() {
 		x = nil
 	}
 	return x, true

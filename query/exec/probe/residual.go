@@ -24,24 +24,24 @@ type pairs struct {
 }
 
 // joinResidual joins a chunk under a residual predicate.
-func (p *Run) joinResidual(st *stage, c *scan.Chunk) error {
+func (run *Run) joinResidual(st *stage, c *scan.Chunk) error {
 	x := &st.pairs
 	if x.pos == nil {
-		x.rows.InitPairs(p.joins.task, st.index+1)
-		x.pos, x.with, x.good = p.r.Buf.Uint32s(scan.ChunkRows), p.r.Buf.Uint32s(scan.ChunkRows), p.r.Buf.Uint32s(scan.ChunkRows)
+		x.rows.InitPairs(run.joins.task, st.index+1)
+		x.pos, x.with, x.good = run.r.Buf.Uint32s(scan.ChunkRows), run.r.Buf.Uint32s(scan.ChunkRows), run.r.Buf.Uint32s(scan.ChunkRows)
 	}
 	x.next, x.hit = 0, false
 	tryBand := st.band != nil
 	for i, r := range st.first[:c.N] {
 		if tryBand && x.evaluated >= bandPairsPerRow*st.Table.Rows().N {
-			if index := p.prepareBand(st, c); index != nil {
-				return p.joinBand(st, c, index, i)
+			if index := run.prepareBand(st, c); index != nil {
+				return run.joinBand(st, c, index, i)
 			}
 			tryBand = false
 		}
 		for ; r != join.None; r = st.Table.Next(r) {
 			if x.n == scan.ChunkRows {
-				if err := p.evalResidual(st, c); err != nil {
+				if err := run.evalResidual(st, c); err != nil {
 					return err
 				}
 			}
@@ -52,29 +52,29 @@ func (p *Run) joinResidual(st *stage, c *scan.Chunk) error {
 			x.n++
 		}
 	}
-	return p.finishChunk(st, c)
+	return run.finishChunk(st, c)
 }
 
 // finishChunk outputs the remaining rows of c.
-func (p *Run) finishChunk(st *stage, c *scan.Chunk) error {
-	if err := p.evalResidual(st, c); err != nil {
+func (run *Run) finishChunk(st *stage, c *scan.Chunk) error {
+	if err := run.evalResidual(st, c); err != nil {
 		return err
 	}
-	return p.emitUnmatched(st, c, uint32(c.N))
+	return run.emitUnmatched(st, c, uint32(c.N))
 }
 
 // checkpointPairs is the number of evaluated pairs between two calls of Run.checkpoint.
 const checkpointPairs = 1 << 16
 
 // evalResidual evaluates the buffered pairs and outputs the matches.
-func (p *Run) evalResidual(st *stage, c *scan.Chunk) error {
+func (run *Run) evalResidual(st *stage, c *scan.Chunk) error {
 	x := &st.pairs
 	n := x.n
 	if n == 0 {
 		return nil
 	}
 	if x.evaluated += n; x.evaluated%checkpointPairs < n {
-		if err := p.checkpoint(); err != nil {
+		if err := run.checkpoint(); err != nil {
 			return err
 		}
 	}
@@ -82,19 +82,19 @@ func (p *Run) evalResidual(st *stage, c *scan.Chunk) error {
 	x.rows.Add(c, x.pos[:n])
 	copy(x.rows.Side(st.index), x.with[:n])
 	x.chunk = x.rows.Chunk()
-	p.r.Next(&x.chunk)
-	v, err := p.r.Vector(st.residual, &x.chunk)
+	run.r.Next(&x.chunk)
+	v, err := run.r.Vector(st.residual, &x.chunk)
 	if err != nil {
 		return err
 	}
 	for _, k := range trueRows(v, n, x.good[:0]) {
-		if err := p.emitUnmatched(st, c, x.pos[k]); err != nil {
+		if err := run.emitUnmatched(st, c, x.pos[k]); err != nil {
 			return err
 		}
 		if st.HasColumns() {
-			err = p.output(st, c, x.pos[k:k+1], x.with[k:k+1])
+			err = run.output(st, c, x.pos[k:k+1], x.with[k:k+1])
 		} else if st.Kind == plan.JoinSemi && !x.hit {
-			err = p.output(st, c, x.pos[k:k+1], nil)
+			err = run.output(st, c, x.pos[k:k+1], nil)
 		}
 		if err != nil {
 			return err
@@ -103,12 +103,12 @@ func (p *Run) evalResidual(st *stage, c *scan.Chunk) error {
 	}
 	// Stop before the last probe row, because the next batch of pairs may still contain a match for
 	// it.
-	return p.emitUnmatched(st, c, x.pos[n-1])
+	return run.emitUnmatched(st, c, x.pos[n-1])
 }
 
 // emitUnmatched finishes the probe rows below the given index. For left and anti joins, it outputs
 // the rows that had no match.
-func (p *Run) emitUnmatched(st *stage, c *scan.Chunk, until uint32) error {
+func (run *Run) emitUnmatched(st *stage, c *scan.Chunk, until uint32) error {
 	x := &st.pairs
 	for ; x.next < until; x.next, x.hit = x.next+1, false {
 		if x.hit || st.Kind != plan.JoinLeft && st.Kind != plan.JoinAnti {
@@ -119,7 +119,7 @@ func (p *Run) emitUnmatched(st *stage, c *scan.Chunk, until uint32) error {
 		if st.Kind == plan.JoinAnti {
 			with = nil
 		}
-		if err := p.output(st, c, st.pos[:1], with); err != nil {
+		if err := run.output(st, c, st.pos[:1], with); err != nil {
 			return err
 		}
 	}

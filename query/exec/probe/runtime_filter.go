@@ -12,32 +12,32 @@ import (
 )
 
 // runtimeFilter returns a filter for key column k, or nil. have holds the filters derived so far.
-func (st *step) runtimeFilter(sp *scan.Segment, k int, have []scan.RuntimeFilter) (*scan.RuntimeFilter, error) {
-	x, err := st.compositeKeyFilter(sp, k, have)
+func (st *step) runtimeFilter(seg *scan.Segment, k int, have []scan.RuntimeFilter) (*scan.RuntimeFilter, error) {
+	x, err := st.compositeKeyFilter(seg, k, have)
 	if x == nil && err == nil {
-		x, err = st.sortedFilter(sp, k)
+		x, err = st.sortedFilter(seg, k)
 	}
 	if x == nil && err == nil {
-		x, err = st.bitmapFilter(sp, k, st.filterSuffices())
+		x, err = st.bitmapFilter(seg, k, st.filterSuffices())
 	}
 	if x == nil && err == nil {
-		x = st.rangeFilter(sp, k)
+		x = st.rangeFilter(seg, k)
 	}
 	return x, err
 }
 
 // idFilter returns a runtime filter for the dictionary IDs that pass the join. It returns nil if
 // every row passes, or if the fraction of passing IDs exceeds share.
-func (st *step) idFilter(sp *scan.Segment, at int, first []uint32, share float64) *scan.RuntimeFilter {
+func (st *step) idFilter(seg *scan.Segment, at int, first []uint32, share float64) *scan.RuntimeFilter {
 	vals := first[:len(first)-1]
-	ids := sp.Task.Buf.Bitmap(len(vals))
+	ids := seg.Task.Buf.Bitmap(len(vals))
 	markMatched(vals, ids)
 	nulls := false
 	if st.Kind == plan.JoinAnti {
 		kernel.Not(ids, len(vals))
 		nulls = !st.NullAware || st.none == 0
 	}
-	if n := float64(ids.Count()); share < 1 && n > share*float64(len(vals)) || int(n) == len(vals) && (nulls || !sp.Cols[at].HasNulls()) {
+	if n := float64(ids.Count()); share < 1 && n > share*float64(len(vals)) || int(n) == len(vals) && (nulls || !seg.Cols[at].HasNulls()) {
 		return nil
 	}
 	return &scan.RuntimeFilter{Col: at, IDs: ids, Nulls: nulls}
@@ -59,18 +59,18 @@ func markMatched(first []uint32, dst column.Bitmap) {
 
 // compositeKeyFilter returns an ID filter for column k of a composite key. It returns nil if the
 // filter is unselective or the column already has one.
-func (st *step) compositeKeyFilter(sp *scan.Segment, k int, have []scan.RuntimeFilter) (*scan.RuntimeFilter, error) {
-	at := st.ownColumn(sp, k)
-	if at < 0 || len(st.Keys) == 1 || !st.needsMatch() || !sp.Cols[at].IsDict() || sp.Cols[at].Values.N > int(sp.Docs) ||
+func (st *step) compositeKeyFilter(seg *scan.Segment, k int, have []scan.RuntimeFilter) (*scan.RuntimeFilter, error) {
+	at := st.ownColumn(seg, k)
+	if at < 0 || len(st.Keys) == 1 || !st.needsMatch() || !seg.Cols[at].IsDict() || seg.Cols[at].Values.N > int(seg.Docs) ||
 		slices.ContainsFunc(have, func(x scan.RuntimeFilter) bool { return x.Col == at }) {
 		return nil, nil
 	}
 	rows := st.Table.Rows()
-	if rows.N > sp.Cols[at].Values.N*manyRows {
-		return st.bitmapIDFilter(sp, k, at), nil
+	if rows.N > seg.Cols[at].Values.N*manyRows {
+		return st.bitmapIDFilter(seg, k, at), nil
 	}
 	st.side.byKey.Do(func() {
-		if st.side.err = sp.Task.Mem.Reserve(int64(len(st.Keys)) * join.MaxBuildBytes(rows.N)); st.side.err != nil {
+		if st.side.err = seg.Task.Mem.Reserve(int64(len(st.Keys)) * join.MaxBuildBytes(rows.N)); st.side.err != nil {
 			return
 		}
 		for _, col := range st.Table.Keys() {
@@ -80,18 +80,18 @@ func (st *step) compositeKeyFilter(sp *scan.Segment, k int, have []scan.RuntimeF
 	if st.side.err != nil {
 		return nil, st.side.err
 	}
-	first := firstMatches(st.side.keys[k], sp.Cols[at].Values)
-	return st.idFilter(sp, at, first, maxFilterSelectivity), nil
+	first := firstMatches(st.side.keys[k], seg.Cols[at].Values)
+	return st.idFilter(seg, at, first, maxFilterSelectivity), nil
 }
 
 // rangeFilter returns a min/max filter for raw integer key k, or nil if the segment is entirely
 // within the range.
-func (st *step) rangeFilter(sp *scan.Segment, k int) *scan.RuntimeFilter {
-	at := st.ownColumn(sp, k)
-	if at < 0 || !st.needsMatch() || sp.Cols[at].IsDict() || sp.Cols[at].Cast {
+func (st *step) rangeFilter(seg *scan.Segment, k int) *scan.RuntimeFilter {
+	at := st.ownColumn(seg, k)
+	if at < 0 || !st.needsMatch() || seg.Cols[at].IsDict() || seg.Cols[at].Cast {
 		return nil
 	}
-	c := sp.Cols[at]
+	c := seg.Cols[at]
 	lo, hi, ok := st.Table.Range(k)
 	if kind := c.Type.Kind(); !ok || kind != schema.KindInt32 && kind != schema.KindInt64 {
 		return nil

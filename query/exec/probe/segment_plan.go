@@ -37,46 +37,46 @@ const maxFilterSelectivity = 0.8
 
 // DocsLookup returns the cached bitmap and selectivity of the documents whose value in col is in
 // set, or nil.
-type DocsLookup func(sp *scan.Segment, col int, set *scan.IntSet) (column.Bitmap, float64)
+type DocsLookup func(seg *scan.Segment, col int, set *scan.IntSet) (column.Bitmap, float64)
 
 // Open plans the joins for a segment and returns their runtime filters, which the caller must
 // apply.
-func (j *Joins) Open(sp *scan.Segment, known DocsLookup) (*Segment, []scan.RuntimeFilter, error) {
+func (j *Joins) Open(seg *scan.Segment, known DocsLookup) (*Segment, []scan.RuntimeFilter, error) {
 	s := &Segment{first: make([][]uint32, len(j.steps)), resolved: make([]bool, len(j.steps)), all: j.after < 0}
-	sp.JoinIndexes = make([]scan.JoinIndex, len(j.steps))
+	seg.JoinIndexes = make([]scan.JoinIndex, len(j.steps))
 	var out []scan.RuntimeFilter
 	for i := range j.steps {
 		st := &j.steps[i]
-		if x, large := st.resolveLarge(sp, i, known); large {
+		if x, large := st.resolveLarge(seg, i, known); large {
 			s.resolved[i] = true
 			if x != nil {
 				out = append(out, *x)
 			}
 			continue
 		}
-		at, first, err := st.lookUp(sp)
+		at, first, err := st.lookUp(seg)
 		if err != nil {
 			return nil, nil, err
 		}
 		if first != nil && st.resolvable() {
 			s.resolved[i] = true
-			if x := st.resolve(sp, i, at, first); x != nil {
+			if x := st.resolve(seg, i, at, first); x != nil {
 				out = append(out, *x)
 			}
 			continue
 		}
-		if first != nil && st.ownColumn(sp, 0) >= 0 && !st.NullAware {
+		if first != nil && st.ownColumn(seg, 0) >= 0 && !st.NullAware {
 			s.first[i], s.all = first, false
 			if !st.needsMatch() { // left and anti joins keep unmatched rows
 				continue
 			}
-			if x := st.idFilter(sp, at, first, maxFilterSelectivity); x != nil {
+			if x := st.idFilter(seg, at, first, maxFilterSelectivity); x != nil {
 				out = append(out, *x)
 			}
 			continue
 		}
 		for k := range st.Keys {
-			x, err := st.runtimeFilter(sp, k, out)
+			x, err := st.runtimeFilter(seg, k, out)
 			if err != nil {
 				return nil, nil, err
 			}
@@ -91,9 +91,9 @@ func (j *Joins) Open(sp *scan.Segment, known DocsLookup) (*Segment, []scan.Runti
 }
 
 // ownColumn returns the column index of key k if it is a stored column of the scanned table, or -1.
-func (st *step) ownColumn(sp *scan.Segment, k int) int {
+func (st *step) ownColumn(seg *scan.Segment, k int) int {
 	c, ok := st.Keys[k].(*plan.ColRef)
-	if !ok || sp.Cols[c.Index].IsBuildSide() || sp.Cols[c.Index].Source == nil {
+	if !ok || seg.Cols[c.Index].IsBuildSide() || seg.Cols[c.Index].Source == nil {
 		return -1
 	}
 	return c.Index
@@ -112,21 +112,21 @@ func (st *step) resolvable() bool {
 // lookUp probes the hash table with every dictionary value of the column that determines the single
 // join key. first holds each ID's first matching build row, followed by None for NULL. It is nil if
 // there is no dictionary, or if the dictionary has more values than the segment has rows.
-func (st *step) lookUp(sp *scan.Segment) (at int, first []uint32, err error) {
+func (st *step) lookUp(seg *scan.Segment) (at int, first []uint32, err error) {
 	if len(st.Keys) != 1 {
 		return -1, nil, nil
 	}
-	if at = st.ownColumn(sp, 0); at < 0 {
-		return st.lookUpThrough(sp)
+	if at = st.ownColumn(seg, 0); at < 0 {
+		return st.lookUpThrough(seg)
 	}
-	c := sp.Cols[at]
-	if !c.IsDict() || c.Values.N > int(sp.Docs) {
+	c := seg.Cols[at]
+	if !c.IsDict() || c.Values.N > int(seg.Docs) {
 		return at, nil, nil
 	}
-	if err := sp.Task.Mem.Reserve(4 * int64(c.Values.N+1)); err != nil {
+	if err := seg.Task.Mem.Reserve(4 * int64(c.Values.N+1)); err != nil {
 		return at, nil, err
 	}
-	first = sp.Task.Buf.Uint32s(c.Values.N + 1)
+	first = seg.Task.Buf.Uint32s(c.Values.N + 1)
 	if c.Values.Packed() || !c.Ordered || !st.Table.FirstOfSorted(c.Values.Whole(), first[:c.Values.N]) {
 		probeValues(st.Table, c.Values, first)
 	}
@@ -136,20 +136,20 @@ func (st *step) lookUp(sp *scan.Segment) (at int, first []uint32, err error) {
 
 // lookUpThrough is like lookUp for a snowflake join, whose key comes from the build side of an
 // earlier join. The earlier join must already map dictionary IDs to build rows.
-func (st *step) lookUpThrough(sp *scan.Segment) (at int, first []uint32, err error) {
+func (st *step) lookUpThrough(seg *scan.Segment) (at int, first []uint32, err error) {
 	c, ok := st.Keys[0].(*plan.ColRef)
-	if !ok || !sp.Cols[c.Index].IsBuildSide() || !st.resolvable() || st.NullAware {
+	if !ok || !seg.Cols[c.Index].IsBuildSide() || !st.resolvable() || st.NullAware {
 		return -1, nil, nil
 	}
-	from := sp.JoinIndexes[sp.Cols[c.Index].Side-1]
-	next := st.byBuildRow(sp)
+	from := seg.JoinIndexes[seg.Cols[c.Index].Side-1]
+	next := st.byBuildRow(seg)
 	if from.Rows == nil || next == nil {
 		return -1, nil, nil
 	}
-	if err := sp.Task.Mem.Reserve(4 * int64(len(from.Rows))); err != nil {
+	if err := seg.Task.Mem.Reserve(4 * int64(len(from.Rows))); err != nil {
 		return -1, nil, err
 	}
-	first = sp.Task.Buf.Uint32s(len(from.Rows))
+	first = seg.Task.Buf.Uint32s(len(from.Rows))
 	for id, r := range from.Rows {
 		first[id] = join.None
 		if int(r) < len(next) {
@@ -179,11 +179,11 @@ func probeValues(t *join.Table, vals *segment.Values, out []uint32) {
 func (st *step) needsMatch() bool { return st.Kind == plan.JoinInner || st.Kind == plan.JoinSemi }
 
 // resolve implements join i without per-row probes. first holds the build row for each dictionary
-// ID of column sp.Cols[at], and becomes the JoinIndex through which build columns are read. The
+// ID of column seg.Cols[at], and becomes the JoinIndex through which build columns are read. The
 // returned filter removes the rows that the join would drop; it is nil if all rows pass.
-func (st *step) resolve(sp *scan.Segment, i, at int, first []uint32) *scan.RuntimeFilter {
+func (st *step) resolve(seg *scan.Segment, i, at int, first []uint32) *scan.RuntimeFilter {
 	if st.HasColumns() {
-		sp.JoinIndexes[i] = scan.JoinIndex{Col: at, Rows: first}
+		seg.JoinIndexes[i] = scan.JoinIndex{Col: at, Rows: first}
 	}
 	if st.Kind == plan.JoinLeft {
 		for id, r := range first {
@@ -191,7 +191,7 @@ func (st *step) resolve(sp *scan.Segment, i, at int, first []uint32) *scan.Runti
 		}
 		return nil
 	}
-	return st.idFilter(sp, at, first, 1)
+	return st.idFilter(seg, at, first, 1)
 }
 
 // manyRows limits the ratio of build rows to probe-side dictionary values for compositeKeyFilter.
@@ -223,36 +223,36 @@ type buildSummary struct {
 // byBuildRow precomputes a join whose probe key is a column of an earlier join's build side. For
 // each row of that side, it returns the first matching build row of this join. It returns nil for
 // other keys, or if that side has more rows than the segment.
-func (st *step) byBuildRow(sp *scan.Segment) []uint32 {
+func (st *step) byBuildRow(seg *scan.Segment) []uint32 {
 	c, ok := st.Keys[0].(*plan.ColRef)
-	if !ok || !st.byValue() || !sp.Cols[c.Index].IsBuildSide() || sp.Cols[c.Index].Values.N > int(sp.Docs) {
+	if !ok || !st.byValue() || !seg.Cols[c.Index].IsBuildSide() || seg.Cols[c.Index].Values.N > int(seg.Docs) {
 		return nil
 	}
-	st.side.once.Do(func() { st.side.first = firstMatches(st.Table, sp.Cols[c.Index].Values) })
+	st.side.once.Do(func() { st.side.first = firstMatches(st.Table, seg.Cols[c.Index].Values) })
 	return st.side.first
 }
 
 // openStages configures each of the worker's join stages from s, the join plan of the next segment.
-func (p *Run) openStages(s *Segment) {
-	for i := range p.joins.steps {
-		st := &p.stages[i]
+func (run *Run) openStages(s *Segment) {
+	for i := range run.joins.steps {
+		st := &run.stages[i]
 		if st.resolved = s.resolved[i]; st.resolved {
 			continue
 		}
 		if st.byID = s.first[i]; st.byID == nil {
-			st.byID = st.byBuildRow(p.r.Segment)
+			st.byID = st.byBuildRow(run.r.Segment)
 		}
 	}
 }
 
 // probe finds the first matching build row of each row.
-func (p *Run) probe(st *stage, c *scan.Chunk) error {
+func (run *Run) probe(st *stage, c *scan.Chunk) error {
 	if st.byID != nil {
-		kernel.SetTable(st.first[:c.N], p.r.IDs(st.step.keys[0], c), st.byID)
+		kernel.SetTable(st.first[:c.N], run.r.IDs(st.step.keys[0], c), st.byID)
 		return nil
 	}
 	for k, e := range st.step.keys {
-		v, err := p.r.Vector(e, c)
+		v, err := run.r.Vector(e, c)
 		if err != nil {
 			return err
 		}

@@ -18,23 +18,23 @@ const docsPerSearch = 1000
 
 // sortedFilter searches a sorted raw column for each build key and returns the matching documents.
 // It returns nil if inapplicable or there are too many keys.
-func (st *step) sortedFilter(sp *scan.Segment, k int) (*scan.RuntimeFilter, error) {
-	at := st.ownColumn(sp, k)
-	if at < 0 || !st.needsMatch() || sp.Cols[at].IsDict() || sp.Cols[at].Cast || !sp.Cols[at].Meta.Sorted || st.Table.Distinct() > int(sp.Docs)/docsPerSearch {
+func (st *step) sortedFilter(seg *scan.Segment, k int) (*scan.RuntimeFilter, error) {
+	at := st.ownColumn(seg, k)
+	if at < 0 || !st.needsMatch() || seg.Cols[at].IsDict() || seg.Cols[at].Cast || !seg.Cols[at].Meta.Sorted || st.Table.Distinct() > int(seg.Docs)/docsPerSearch {
 		return nil, nil
 	}
-	if kind := sp.Cols[at].Type.Kind(); kind != schema.KindInt32 && kind != schema.KindInt64 {
+	if kind := seg.Cols[at].Type.Kind(); kind != schema.KindInt32 && kind != schema.KindInt64 {
 		return nil, nil
 	}
 	st.side.sorting.Do(func() {
-		if sp.Task.Mem.Reserve(int64(st.Table.Rows().N)*8*int64(len(st.Keys))) == nil {
+		if seg.Task.Mem.Reserve(int64(st.Table.Rows().N)*8*int64(len(st.Keys))) == nil {
 			st.sortValues()
 		}
 	})
 	if st.side.values == nil {
 		return nil, nil // out of memory; the filter is optional
 	}
-	docs, s := roaring.New(), searcher{c: sp.Cols[at], docs: int(sp.Docs)}
+	docs, s := roaring.New(), searcher{c: seg.Cols[at], docs: int(seg.Docs)}
 	from := 0
 	for _, x := range st.side.values[k] {
 		from = s.find(from, x)
@@ -46,7 +46,7 @@ func (st *step) sortedFilter(sp *scan.Segment, k int) (*scan.RuntimeFilter, erro
 		from = to
 	}
 	if s.err != nil {
-		return nil, fmt.Errorf("segment %s, column %s: %w", sp.Meta.Name, sp.Cols[at].Meta.Name, s.err)
+		return nil, fmt.Errorf("segment %s, column %s: %w", seg.Meta.Name, seg.Cols[at].Meta.Name, s.err)
 	}
 	return &scan.RuntimeFilter{Col: at, Docs: docs}, nil
 }

@@ -85,12 +85,12 @@ func (r *ColumnReader) missing(c *Chunk) column.Bitmap {
 
 // sidePlan returns a plan shared by all segments if x is evaluated once per row of a join's build
 // side, because those results do not depend on the segment. Otherwise it returns the per-segment
-// plan s.
-func (x *Expr) sidePlan(sp *Segment, s *ExprPlan) *ExprPlan {
-	if s.Mode != ModeDict || !sp.Cols[s.Col].IsBuildSide() {
-		return s
+// plan ep.
+func (x *Expr) sidePlan(seg *Segment, ep *ExprPlan) *ExprPlan {
+	if ep.Mode != ModeDict || !seg.Cols[ep.Col].IsBuildSide() {
+		return ep
 	}
-	shared := &ExprPlan{Mode: s.Mode, Col: s.Col}
+	shared := &ExprPlan{Mode: ep.Mode, Col: ep.Col}
 	if !x.side.CompareAndSwap(nil, shared) {
 		return x.side.Load()
 	}

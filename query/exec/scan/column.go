@@ -206,14 +206,14 @@ func (c *Column) StoredID() (uint32, bool) {
 }
 
 // NeverNull reports whether a column is stored in the segment and has no NULLs.
-func (sp *Segment) NeverNull(col int) bool {
-	c := sp.Cols[col]
+func (seg *Segment) NeverNull(col int) bool {
+	c := seg.Cols[col]
 	return c.Const == nil && c.Source != nil && !c.HasNulls()
 }
 
 // IntRange returns the bounds of a stored integer column. ok is false if the metadata has none, or
 // if the column is stored with another type.
-func (sp *Segment) IntRange(col int) (lo, hi int64, ok bool) {
-	c := sp.Cols[col]
+func (seg *Segment) IntRange(col int) (lo, hi int64, ok bool) {
+	c := seg.Cols[col]
 	return c.Meta.Min.I, c.Meta.Max.I, c.Meta.HasRange && !c.Cast
 }

@@ -4,30 +4,30 @@ import "github.com/alluviumdb/alluvium/segment"
 
 // OpenCached is like Open but caches the opened columns on the segment from a plan's second
 // execution on. The cache key is the address of Leaf.Cols, which all executions of a plan share.
-func (sp *Segment) OpenCached(t *Task, seg segment.Segment) error {
-	s, ok := seg.(segment.Memoizer)
-	if !ok || len(t.Leaf.Cols) == 0 || t.sides != nil || t.SubColumns(seg) != nil {
-		return sp.Open(t, seg)
+func (seg *Segment) OpenCached(t *Task, src segment.Segment) error {
+	s, ok := src.(segment.Memoizer)
+	if !ok || len(t.Leaf.Cols) == 0 || t.sides != nil || t.SubColumns(src) != nil {
+		return seg.Open(t, src)
 	}
 	key := &t.Leaf.Cols[0]
 	switch cols := s.Memo().Get(key).(type) {
 	case nil:
 		s.Memo().Put(key, seenOnce{})
 	case seenOnce:
-		if err := sp.Open(t, seg); err != nil {
+		if err := seg.Open(t, src); err != nil {
 			return err
 		}
-		if cols := sp.Cols[:len(t.Leaf.Cols):len(t.Leaf.Cols)]; reusable(cols) {
+		if cols := seg.Cols[:len(t.Leaf.Cols):len(t.Leaf.Cols)]; reusable(cols) {
 			s.Memo().Put(key, cols)
 		}
 		return nil
 	case []*Column:
 		if len(cols) == len(t.Leaf.Cols) {
-			sp.Task, sp.Source, sp.Meta, sp.Docs, sp.Cols = t, seg, seg.Metadata(), seg.NumDocs(), cols
-			return sp.openHidden()
+			seg.Task, seg.Source, seg.Meta, seg.Docs, seg.Cols = t, src, src.Metadata(), src.NumDocs(), cols
+			return seg.openHidden()
 		}
 	}
-	return sp.Open(t, seg)
+	return seg.Open(t, src)
 }
 
 // seenOnce is the cache entry for a plan that has executed only once on a segment. Its columns are

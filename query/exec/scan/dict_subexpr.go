@@ -104,20 +104,20 @@ func maxPartValues(leaf *plan.Leaf, rows float64) float64 {
 // planParts extracts the single-column subexpressions of x and plans to evaluate them per
 // dictionary value. It returns nil unless each of them reads a dictionary of at most maxPartValues
 // values.
-func (x *Expr) planParts(sp *Segment, rows float64) (_ *splitExpr, plans []*ExprPlan) {
+func (x *Expr) planParts(seg *Segment, rows float64) (_ *splitExpr, plans []*ExprPlan) {
 	x.splitOnce.Do(func() {
 		x.split = newSplitExpr(x, func(i int) bool {
-			return sp.Cols[i].IsBuildSide() && float64(sp.Cols[i].Values.N) <= maxPartValues(sp.Task.Leaf, rows)
+			return seg.Cols[i].IsBuildSide() && float64(seg.Cols[i].Values.N) <= maxPartValues(seg.Task.Leaf, rows)
 		})
 	})
 	if x.split == nil {
 		return nil, nil
 	}
 	for _, part := range x.split.parts {
-		if c := sp.Cols[part.Cols[0]]; c.Const != nil || !c.IsDict() || float64(c.Values.N) > maxPartValues(sp.Task.Leaf, rows) {
+		if c := seg.Cols[part.Cols[0]]; c.Const != nil || !c.IsDict() || float64(c.Values.N) > maxPartValues(seg.Task.Leaf, rows) {
 			return nil, nil
 		}
-		plans = append(plans, part.sidePlan(sp, &ExprPlan{Mode: ModeDict, Col: part.Cols[0]}))
+		plans = append(plans, part.sidePlan(seg, &ExprPlan{Mode: ModeDict, Col: part.Cols[0]}))
 	}
 	return x.split, plans
 }
@@ -134,19 +134,19 @@ type splitReader struct {
 // It returns false if there are none or one fails. The error is not reported, because the failing
 // value may be filtered out or guarded by a CASE.
 func (r *Reader) partsReady(x *exprReader) bool {
-	for i, p := range x.s.parts {
-		if p.values(r.Ctx, r.Segment, x.s.split.parts[i]) == nil {
+	for i, p := range x.ep.parts {
+		if p.values(r.Ctx, r.Segment, x.ep.split.parts[i]) == nil {
 			return false
 		}
 	}
-	return x.s.parts != nil
+	return x.ep.parts != nil
 }
 
 // prepareSplit returns the compiled remainder of a splitExpr and its input batch for c. The batch
 // includes the results of the extracted subexpressions, looked up by dictionary ID. partsReady must
 // have returned true.
 func (r *Reader) prepareSplit(x *exprReader, c *Chunk) (*eval.Program, *column.Batch, error) {
-	s := x.s.split
+	s := x.ep.split
 	if x.split == nil || x.split.expr != s {
 		prog, err := eval.Compile(s.rest, nil)
 		if err != nil {
@@ -163,7 +163,7 @@ func (r *Reader) prepareSplit(x *exprReader, c *Chunk) (*eval.Program, *column.B
 			return nil, nil, err
 		}
 	}
-	for i, p := range x.s.parts {
+	for i, p := range x.ep.parts {
 		kernel.Gather(p.vals, r.ColumnIDs(p.Col, c), &x.split.bufs[i])
 		in.Cols[s.firstPart+i] = &x.split.bufs[i]
 	}

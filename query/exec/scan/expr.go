@@ -77,21 +77,21 @@ type ExprPlan struct {
 
 // choose selects the evaluation Mode of x in a segment, given the estimated number of rows to
 // evaluate.
-func (s *ExprPlan) choose(sp *Segment, x *Expr, rows float64) {
-	if s.chooseTruncated(sp, x, rows) {
+func (ep *ExprPlan) choose(seg *Segment, x *Expr, rows float64) {
+	if ep.chooseTruncated(seg, x, rows) {
 		return
 	}
-	s.Mode, s.Col, s.split, s.parts = ModeEval, 0, nil, nil
+	ep.Mode, ep.Col, ep.split, ep.parts = ModeEval, 0, nil, nil
 	switch {
 	case x.Volatile:
 	case x.col >= 0:
-		s.Mode, s.Col = ModeColumn, x.col
-	case sp.AllConst(x.Cols):
-		s.Mode = ModeConst
-	case len(x.Cols) == 1 && sp.Cols[x.Cols[0]].IsDict() && x.prefersDict(sp.Cols[x.Cols[0]].Values, rows):
-		s.Mode, s.Col = ModeDict, x.Cols[0]
-	case len(x.Cols) > 1 && !sp.records:
-		s.split, s.parts = x.planParts(sp, rows)
+		ep.Mode, ep.Col = ModeColumn, x.col
+	case seg.AllConst(x.Cols):
+		ep.Mode = ModeConst
+	case len(x.Cols) == 1 && seg.Cols[x.Cols[0]].IsDict() && x.prefersDict(seg.Cols[x.Cols[0]].Values, rows):
+		ep.Mode, ep.Col = ModeDict, x.Cols[0]
+	case len(x.Cols) > 1 && !seg.records:
+		ep.split, ep.parts = x.planParts(seg, rows)
 	}
 }
 
@@ -108,9 +108,9 @@ func (x *Expr) prefersDict(values *segment.Values, rows float64) bool {
 }
 
 // AllConst reports whether each of the given columns is constant across the segment's rows.
-func (sp *Segment) AllConst(cols []int) bool {
+func (seg *Segment) AllConst(cols []int) bool {
 	for _, c := range cols {
-		if sp.Cols[c].Const == nil {
+		if seg.Cols[c].Const == nil {
 			return false
 		}
 	}
@@ -118,41 +118,41 @@ func (sp *Segment) AllConst(cols []int) bool {
 }
 
 // values returns the result per dictionary ID, or nil if evaluation failed.
-func (s *ExprPlan) values(ctx *fn.Context, sp *Segment, x *Expr) *column.Vector {
-	if s.x != nil {
-		x = s.x
+func (ep *ExprPlan) values(ctx *fn.Context, seg *Segment, x *Expr) *column.Vector {
+	if ep.x != nil {
+		x = ep.x
 	}
-	s.once.Do(func() {
+	ep.once.Do(func() {
 		var err error
-		if s.Mode == ModeConst {
-			s.vals, err = sp.EvalConst(ctx, x.Expr)
+		if ep.Mode == ModeConst {
+			ep.vals, err = seg.EvalConst(ctx, x.Expr)
 		} else {
-			s.vals, err = sp.evalDictReserved(ctx, x.Expr, s.Col)
+			ep.vals, err = seg.evalDictReserved(ctx, x.Expr, ep.Col)
 		}
-		if s.failed = err != nil; !s.failed {
-			s.shown = segment.ValuesOf(s.vals)
+		if ep.failed = err != nil; !ep.failed {
+			ep.shown = segment.ValuesOf(ep.vals)
 		}
 	})
-	if s.failed {
+	if ep.failed {
 		return nil
 	}
-	return s.vals
+	return ep.vals
 }
 
 // numbers is like values but may return numerics as scaled integers.
-func (s *ExprPlan) numbers(ctx *fn.Context, sp *Segment, x *Expr) *column.Vector {
-	vals := s.values(ctx, sp, x)
+func (ep *ExprPlan) numbers(ctx *fn.Context, seg *Segment, x *Expr) *column.Vector {
+	vals := ep.values(ctx, seg, x)
 	if vals == nil {
 		return nil
 	}
-	s.scaled.Do(func() { s.scaledVals = kernel.Scaled(vals) })
-	return s.scaledVals
+	ep.scaled.Do(func() { ep.scaledVals = kernel.Scaled(vals) })
+	return ep.scaledVals
 }
 
 // EvalConst evaluates an expression on columns that are constant in the segment.
-func (sp *Segment) EvalConst(ctx *fn.Context, e plan.Expr) (*column.Vector, error) {
-	in := column.Batch{N: 1, Cols: make([]*column.Vector, len(sp.Cols))}
-	for i, c := range sp.Cols {
+func (seg *Segment) EvalConst(ctx *fn.Context, e plan.Expr) (*column.Vector, error) {
+	in := column.Batch{N: 1, Cols: make([]*column.Vector, len(seg.Cols))}
+	for i, c := range seg.Cols {
 		in.Cols[i] = c.Const
 	}
 	p, err := eval.Compile(e, nil)
@@ -167,12 +167,12 @@ func (sp *Segment) EvalConst(ctx *fn.Context, e plan.Expr) (*column.Vector, erro
 }
 
 // evalDictReserved is like EvalDict but charges the result to the leaf's memory.
-func (sp *Segment) evalDictReserved(ctx *fn.Context, e plan.Expr, col int) (*column.Vector, error) {
-	held := kernel.ValueBytes(e.Type()) * int64(sp.Cols[col].Values.N)
-	if err := sp.Task.Mem.Reserve(held); err != nil {
+func (seg *Segment) evalDictReserved(ctx *fn.Context, e plan.Expr, col int) (*column.Vector, error) {
+	held := kernel.ValueBytes(e.Type()) * int64(seg.Cols[col].Values.N)
+	if err := seg.Task.Mem.Reserve(held); err != nil {
 		return nil, err
 	}
-	v, err := sp.EvalDict(ctx, e, col, 0, func(dst, rows *column.Vector) error {
+	v, err := seg.EvalDict(ctx, e, col, 0, func(dst, rows *column.Vector) error {
 		if !kernel.IsVariable(dst.Type) {
 			return nil
 		}
@@ -181,27 +181,27 @@ func (sp *Segment) evalDictReserved(ctx *fn.Context, e plan.Expr, col int) (*col
 			return nil
 		}
 		now += now / 4 // reserve 25% extra, because appending to dst may grow its capacity
-		if err := sp.Task.Mem.Reserve(now - held); err != nil {
+		if err := seg.Task.Mem.Reserve(now - held); err != nil {
 			return err
 		}
 		held = now
 		return nil
 	})
 	if err != nil {
-		_ = sp.Task.Mem.Reserve(-held)
+		_ = seg.Task.Mem.Reserve(-held)
 	}
 	return v, err
 }
 
 // EvalDict evaluates e for the values of dictionary column col starting at ID first, and then for
 // NULL. grow, if not nil, is called before each append and may fail it.
-func (sp *Segment) EvalDict(ctx *fn.Context, e plan.Expr, col, first int, grow func(dst, rows *column.Vector) error) (*column.Vector, error) {
+func (seg *Segment) EvalDict(ctx *fn.Context, e plan.Expr, col, first int, grow func(dst, rows *column.Vector) error) (*column.Vector, error) {
 	p, err := eval.Compile(e, nil)
 	if err != nil {
 		return nil, err
 	}
-	vals := sp.Cols[col].Values
-	in := column.Batch{Cols: make([]*column.Vector, len(sp.Cols))}
+	vals := seg.Cols[col].Values
+	in := column.Batch{Cols: make([]*column.Vector, len(seg.Cols))}
 	out := column.New(e.Type(), vals.N-first+1)
 	step := func(_ int, v *column.Vector) error {
 		if err := pool.Canceled(ctx); err != nil {
@@ -225,7 +225,7 @@ func (sp *Segment) EvalDict(ctx *fn.Context, e plan.Expr, col, first int, grow f
 			return nil, err
 		}
 	}
-	return out, step(vals.N, column.NewConst(column.NullValue(sp.Cols[col].Type), 1).Flatten())
+	return out, step(vals.N, column.NewConst(column.NullValue(seg.Cols[col].Type), 1).Flatten())
 }
 
 // ColumnsOf lists the columns that e refers to, ascending.

@@ -31,7 +31,7 @@ type Reader struct {
 // exprReader computes one expression of the leaf for one worker.
 type exprReader struct {
 	x    *Expr
-	s    *ExprPlan
+	ep   *ExprPlan
 	prog *eval.Program
 	// own is x as rewritten for the current segment, to read star-tree records or JSON sub-columns.
 	own     *Expr
@@ -55,10 +55,10 @@ type lookup struct {
 	konst column.Vector
 }
 
-// NewReader returns a reader for exprs. It is valid until q.Release.
-func NewReader(q *Task, exprs []*Expr) *Reader {
-	r := q.acquireReader()
-	r.Ctx, r.Buf, r.width, r.exprs = q.Ctx, &q.Buf, q.Width(), sized(r.exprs, len(exprs))
+// NewReader returns a reader for exprs. It is valid until task.Release.
+func NewReader(task *Task, exprs []*Expr) *Reader {
+	r := task.acquireReader()
+	r.Ctx, r.Buf, r.width, r.exprs = task.Ctx, &task.Buf, task.Width(), sized(r.exprs, len(exprs))
 	for i, x := range exprs {
 		r.exprs[i].x = x
 	}
@@ -66,20 +66,20 @@ func NewReader(q *Task, exprs []*Expr) *Reader {
 }
 
 // Open makes r read a segment.
-func (r *Reader) Open(sp *Segment) {
-	if r.Segment == sp {
+func (r *Reader) Open(seg *Segment) {
+	if r.Segment == seg {
 		return
 	}
-	r.Segment = sp
+	r.Segment = seg
 	r.makeCols()
 	for i := range r.Cols {
-		r.Cols[i].open(sp.Cols[i], sp.Docs)
+		r.Cols[i].open(seg.Cols[i], seg.Docs)
 	}
 	for i := range r.buildRows {
 		r.buildRows[i].gen = 0
 	}
 	for i := range r.exprs {
-		r.exprs[i].s, r.exprs[i].gen, r.exprs[i].numberGen = sp.Exprs[i], 0, 0
+		r.exprs[i].ep, r.exprs[i].gen, r.exprs[i].numberGen = seg.Exprs[i], 0, 0
 	}
 }
 
@@ -94,9 +94,9 @@ func (r *Reader) makeCols() {
 	}
 }
 
-// OpenBare makes sp the current segment without opening its columns, for filters that read no
+// OpenBare makes seg the current segment without opening its columns, for filters that read no
 // column values.
-func (r *Reader) OpenBare(sp *Segment) { r.Segment = sp }
+func (r *Reader) OpenBare(seg *Segment) { r.Segment = seg }
 
 // Next makes c the current chunk, which invalidates the vectors cached for the previous chunk.
 func (r *Reader) Next(c *Chunk) {
@@ -146,8 +146,8 @@ func (r *Reader) Entries() int64 {
 // the next chunk.
 func (r *Reader) Vector(i int, c *Chunk) (*column.Vector, error) {
 	x := &r.exprs[i]
-	if x.s.Mode == ModeColumn {
-		return r.Cols[x.s.Col].Read(r.Ctx, c)
+	if x.ep.Mode == ModeColumn {
+		return r.Cols[x.ep.Col].Read(r.Ctx, c)
 	}
 	if x.gen == c.gen {
 		return x.vec, nil
@@ -167,10 +167,10 @@ var emptyOffsets [ChunkRows + 1]uint32
 // decoding a string column's dictionary.
 func (r *Reader) Nulls(i int, c *Chunk) (*column.Vector, error) {
 	x := &r.exprs[i]
-	if x.s.Mode != ModeColumn {
+	if x.ep.Mode != ModeColumn {
 		return r.Vector(i, c)
 	}
-	col := &r.Cols[x.s.Col]
+	col := &r.Cols[x.ep.Col]
 	if col.c.Dict == nil || col.c.Values.N == 0 || col.c.Type.Kind() != schema.KindBytes {
 		return r.Vector(i, c)
 	}
@@ -181,7 +181,7 @@ func (r *Reader) Nulls(i int, c *Chunk) (*column.Vector, error) {
 // Number is like Vector but may return numerics as scaled integers (schema.ScaledNumeric).
 func (r *Reader) Number(i int, c *Chunk) (*column.Vector, error) {
 	x := &r.exprs[i]
-	if x.s.Mode == ModeColumn || x.x.Expr.Type().Kind() != schema.KindDecimal {
+	if x.ep.Mode == ModeColumn || x.x.Expr.Type().Kind() != schema.KindDecimal {
 		return r.Vector(i, c)
 	}
 	if x.numberGen == c.gen {
@@ -196,8 +196,8 @@ func (r *Reader) Number(i int, c *Chunk) (*column.Vector, error) {
 }
 
 func (r *Reader) computeNumber(x *exprReader, c *Chunk) (*column.Vector, error) {
-	if x.s.Mode != ModeEval {
-		if vals := x.s.numbers(r.Ctx, r.Segment, x.x); vals != nil {
+	if x.ep.Mode != ModeEval {
+		if vals := x.ep.numbers(r.Ctx, r.Segment, x.x); vals != nil {
 			return x.numberBuf.take(r, x, vals, c), nil
 		}
 	}
@@ -209,8 +209,8 @@ func (r *Reader) computeNumber(x *exprReader, c *Chunk) (*column.Vector, error) 
 }
 
 func (r *Reader) compute(x *exprReader, c *Chunk) (*column.Vector, error) {
-	if x.s.Mode != ModeEval {
-		if vals := x.s.values(r.Ctx, r.Segment, x.x); vals != nil {
+	if x.ep.Mode != ModeEval {
+		if vals := x.ep.values(r.Ctx, r.Segment, x.x); vals != nil {
 			return x.buf.take(r, x, vals, c), nil
 		}
 	}
@@ -227,9 +227,9 @@ func (r *Reader) prepare(x *exprReader, c *Chunk) (*eval.Program, *column.Batch,
 		return r.prepareSplit(x, c)
 	}
 	e, prog := x.x, &x.prog
-	if x.s.rewritten || r.Segment.records && x.s.x != nil {
-		if x.own != x.s.x {
-			x.own, x.ownProg = x.s.x, nil
+	if x.ep.rewritten || r.Segment.records && x.ep.x != nil {
+		if x.own != x.ep.x {
+			x.own, x.ownProg = x.ep.x, nil
 		}
 		e, prog = x.own, &x.ownProg
 	}
@@ -246,12 +246,12 @@ func (r *Reader) prepare(x *exprReader, c *Chunk) (*eval.Program, *column.Batch,
 
 // take gathers the chunk's results from the per-ID results in vals.
 func (l *lookup) take(r *Reader, x *exprReader, vals *column.Vector, c *Chunk) *column.Vector {
-	if x.s.Mode == ModeConst {
+	if x.ep.Mode == ModeConst {
 		l.konst = *vals
 		l.konst.N = c.N
 		return &l.konst
 	}
-	kernel.Gather(vals, r.Cols[x.s.Col].readNullIDs(c), &l.buf)
+	kernel.Gather(vals, r.Cols[x.ep.Col].readNullIDs(c), &l.buf)
 	return &l.buf
 }
 
@@ -271,42 +271,42 @@ func (r *Reader) Input(cols []int, c *Chunk) (*column.Batch, error) {
 
 // DictValues returns the value of expression i per dictionary ID, or nil if it has no dictionary in
 // this segment. Computed expressions have an extra last entry for NULL and may contain duplicates.
-func (sp *Segment) DictValues(i int) *segment.Values {
-	s := sp.Exprs[i]
-	switch s.Mode {
+func (seg *Segment) DictValues(i int) *segment.Values {
+	ep := seg.Exprs[i]
+	switch ep.Mode {
 	case ModeColumn:
-		if c := sp.Cols[s.Col]; c.IsDict() {
+		if c := seg.Cols[ep.Col]; c.IsDict() {
 			return c.Values
 		}
 	case ModeDict:
-		return s.dictValues(sp, i)
+		return ep.dictValues(seg, i)
 	}
 	return nil
 }
 
 // dictValues returns the precomputed results as dictionary values.
-func (s *ExprPlan) dictValues(sp *Segment, i int) *segment.Values {
-	if s.values(sp.Task.Ctx, sp, sp.Task.Exprs[i]) == nil {
+func (ep *ExprPlan) dictValues(seg *Segment, i int) *segment.Values {
+	if ep.values(seg.Task.Ctx, seg, seg.Task.Exprs[i]) == nil {
 		return nil
 	}
-	return s.shown
+	return ep.shown
 }
 
 // KeyValues is like DictValues but treats a constant as a one-value dictionary.
-func (sp *Segment) KeyValues(i int) *segment.Values {
-	switch s := sp.Exprs[i]; {
-	case s.Mode == ModeColumn && sp.Cols[s.Col].Const != nil:
-		return segment.ValuesOf(sp.Cols[s.Col].Const)
-	case s.Mode == ModeConst:
-		return s.dictValues(sp, i)
+func (seg *Segment) KeyValues(i int) *segment.Values {
+	switch ep := seg.Exprs[i]; {
+	case ep.Mode == ModeColumn && seg.Cols[ep.Col].Const != nil:
+		return segment.ValuesOf(seg.Cols[ep.Col].Const)
+	case ep.Mode == ModeConst:
+		return ep.dictValues(seg, i)
 	}
-	return sp.DictValues(i)
+	return seg.DictValues(i)
 }
 
 // IDs returns the chunk's dictionary IDs for expression i, whose DictValues must not be nil. The ID
 // of NULL is the size of the column's dictionary.
 func (r *Reader) IDs(i int, c *Chunk) []uint32 {
-	return r.Cols[r.exprs[i].s.Col].readNullIDs(c)
+	return r.Cols[r.exprs[i].ep.Col].readNullIDs(c)
 }
 
 // ColumnIDs returns the chunk's dictionary IDs for a dictionary-encoded column. NULL rows get the
@@ -314,6 +314,6 @@ func (r *Reader) IDs(i int, c *Chunk) []uint32 {
 func (r *Reader) ColumnIDs(col int, c *Chunk) []uint32 { return r.Cols[col].readNullIDs(c) }
 
 // Evaluates reports whether expression i is computed from its original columns for each row.
-func (sp *Segment) Evaluates(i int) bool {
-	return sp.Exprs[i].Mode == ModeEval && !sp.records && !sp.Exprs[i].rewritten
+func (seg *Segment) Evaluates(i int) bool {
+	return seg.Exprs[i].Mode == ModeEval && !seg.records && !seg.Exprs[i].rewritten
 }

@@ -57,13 +57,13 @@ func openReader(t *testing.T, leaf *plan.Leaf, seg segment.Segment, exprs ...pla
 	}
 	task.OpenBuildSides()
 	task.FindTruncs()
-	var sp Segment
-	if err := sp.OpenCached(task, seg); err != nil {
+	var scanSeg Segment
+	if err := scanSeg.OpenCached(task, seg); err != nil {
 		t.Fatal(err)
 	}
-	sp.PlanExprs(float64(sp.Docs))
+	scanSeg.PlanExprs(float64(scanSeg.Docs))
 	r := NewReader(task, task.Exprs)
-	r.Open(&sp)
+	r.Open(&scanSeg)
 	return r
 }
 
@@ -98,7 +98,7 @@ func TestResultsDoNotDependOnStorage(t *testing.T) {
 				expect(t, r, 0, docs(0, 1, 4, 4), 5, null, 3, 3)
 				expect(t, r, 1, Chunk{From: 2, N: 3}, 30, 12, 20)
 				expect(t, r, 1, docs(1, 3), null, 12)
-				if sp := r.Segment; sp.Evaluates(1) == col.Dict || (sp.KeyValues(1) != nil) != col.Dict {
+				if seg := r.Segment; seg.Evaluates(1) == col.Dict || (seg.KeyValues(1) != nil) != col.Dict {
 					t.Error("an expression must be precomputed exactly if its column has a dictionary")
 				}
 				if got := r.Segment.Cols[0].CanLookup(); got != (col.Dict && stored == schema.Int64) {

@@ -35,61 +35,61 @@ type Segment struct {
 	FromMetadata bool
 }
 
-// Open opens the leaf's columns in seg. sp must be a zero Segment; the caller provides it to save
+// Open opens the leaf's columns in seg. seg must be a zero Segment; the caller provides it to save
 // an allocation.
-func (sp *Segment) Open(t *Task, seg segment.Segment) error {
-	sp.Task, sp.Source, sp.Meta, sp.Docs = t, seg, seg.Metadata(), seg.NumDocs()
-	sp.Cols = make([]*Column, 0, t.Width())
-	sp.SubColumns = t.SubColumns(seg)
+func (seg *Segment) Open(t *Task, src segment.Segment) error {
+	seg.Task, seg.Source, seg.Meta, seg.Docs = t, src, src.Metadata(), src.NumDocs()
+	seg.Cols = make([]*Column, 0, t.Width())
+	seg.SubColumns = t.SubColumns(src)
 	cols := make([]Column, len(t.Leaf.Cols))
 	for i := range cols {
 		if t.sides != nil && t.sides[i] != nil {
-			sp.Cols = append(sp.Cols, t.sides[i])
+			seg.Cols = append(seg.Cols, t.sides[i])
 			continue
 		}
-		sp.Cols = append(sp.Cols, &cols[i])
-		if sp.SubColumns != nil && slices.Contains(sp.SubColumns.Unread, i) {
+		seg.Cols = append(seg.Cols, &cols[i])
+		if seg.SubColumns != nil && slices.Contains(seg.SubColumns.Unread, i) {
 			continue
 		}
-		if err := cols[i].open(t.Ctx, seg, &t.Leaf.Cols[i]); err != nil {
+		if err := cols[i].open(t.Ctx, src, &t.Leaf.Cols[i]); err != nil {
 			return err
 		}
 	}
-	return sp.openHidden()
+	return seg.openHidden()
 }
 
 // OpenRecords opens the records of a star-tree as a segment. Columns used only by metrics are NULL
 // and never read.
 func OpenRecords(rows *Segment, recs segment.Segment) (*Segment, error) {
 	t := rows.Task
-	sp := &Segment{Task: t, Source: recs, Meta: recs.Metadata(), Docs: recs.NumDocs(), records: true}
+	seg := &Segment{Task: t, Source: recs, Meta: recs.Metadata(), Docs: recs.NumDocs(), records: true}
 	for i := range t.Leaf.Cols {
 		if rows.Cols[i].Const != nil {
-			sp.Cols = append(sp.Cols, rows.Cols[i])
+			seg.Cols = append(seg.Cols, rows.Cols[i])
 			continue
 		}
 		c := &Column{}
 		if err := c.open(t.Ctx, recs, &t.Leaf.Cols[i]); err != nil {
 			return nil, err
 		}
-		sp.Cols = append(sp.Cols, c)
+		seg.Cols = append(seg.Cols, c)
 	}
-	return sp, sp.openHidden()
+	return seg, seg.openHidden()
 }
 
 // PlanExprs chooses how to evaluate each of the leaf's expressions, given the estimated number of
 // matching rows.
-func (sp *Segment) PlanExprs(rows float64) {
-	sp.Exprs = make([]*ExprPlan, 0, len(sp.Task.Exprs))
-	plans := make([]ExprPlan, len(sp.Task.Exprs))
-	for i, x := range sp.Task.Exprs {
-		rows := rowsEvaluated(sp.Task.Leaf, x, rows)
-		if plans[i].chooseRewritten(sp, i, rows) {
-			sp.Exprs = append(sp.Exprs, &plans[i])
+func (seg *Segment) PlanExprs(rows float64) {
+	seg.Exprs = make([]*ExprPlan, 0, len(seg.Task.Exprs))
+	plans := make([]ExprPlan, len(seg.Task.Exprs))
+	for i, x := range seg.Task.Exprs {
+		rows := rowsEvaluated(seg.Task.Leaf, x, rows)
+		if plans[i].chooseRewritten(seg, i, rows) {
+			seg.Exprs = append(seg.Exprs, &plans[i])
 			continue
 		}
-		plans[i].choose(sp, x, rows)
-		sp.Exprs = append(sp.Exprs, x.sidePlan(sp, &plans[i]))
+		plans[i].choose(seg, x, rows)
+		seg.Exprs = append(seg.Exprs, x.sidePlan(seg, &plans[i]))
 	}
 }
 
@@ -105,12 +105,12 @@ func rowsEvaluated(leaf *plan.Leaf, x *Expr, matching float64) float64 {
 }
 
 // Computed returns expression i as rewritten for this segment.
-func (sp *Segment) Computed(i int) *Expr {
-	if x := sp.Exprs[i].x; x != nil {
+func (seg *Segment) Computed(i int) *Expr {
+	if x := seg.Exprs[i].x; x != nil {
 		return x
 	}
-	return sp.Task.Exprs[i]
+	return seg.Task.Exprs[i]
 }
 
 // FilterExpr returns the leaf's filter as rewritten for this segment.
-func (sp *Segment) FilterExpr() plan.Expr { return sp.truncated(sp.Task.LeafFor(sp.Source).Filter) }
+func (seg *Segment) FilterExpr() plan.Expr { return seg.truncated(seg.Task.LeafFor(seg.Source).Filter) }

@@ -73,32 +73,32 @@ func (t *Task) LeafFor(seg segment.Segment) *plan.Leaf {
 }
 
 // openHidden appends the columns of timestamp indexes and then the JSON sub-columns to Cols.
-func (sp *Segment) openHidden() error {
-	if err := sp.openTruncs(); err != nil {
+func (seg *Segment) openHidden() error {
+	if err := seg.openTruncs(); err != nil {
 		return err
 	}
-	for i := range sp.Task.subColumnSlots {
+	for i := range seg.Task.subColumnSlots {
 		c := &Column{} // padding, never read, if the segment needs fewer sub-columns
-		if sp.SubColumns != nil && i < len(sp.SubColumns.Inputs) {
-			if err := sp.openInput(c, &sp.SubColumns.Inputs[i]); err != nil {
+		if seg.SubColumns != nil && i < len(seg.SubColumns.Inputs) {
+			if err := seg.openInput(c, &seg.SubColumns.Inputs[i]); err != nil {
 				return err
 			}
 		}
-		sp.Cols = append(sp.Cols, c)
+		seg.Cols = append(seg.Cols, c)
 	}
 	return nil
 }
 
-func (sp *Segment) openInput(c *Column, in *subcolumn.Input) error {
+func (seg *Segment) openInput(c *Column, in *subcolumn.Input) error {
 	c.Path = in
 	if in.ID != 0 {
-		return c.open(sp.Task.Ctx, sp.Source, &in.LeafCol)
+		return c.open(seg.Task.Ctx, seg.Source, &in.LeafCol)
 	}
-	reader := sp.Meta.Column(sp.Task.Leaf.Cols[in.Parent].ID).JSON.Open(sp.Source, in.Keys)
+	reader := seg.Meta.Column(seg.Task.Leaf.Cols[in.Parent].ID).JSON.Open(seg.Source, in.Keys)
 	c.Type, c.StoredType, c.assembled = in.Type, in.Type, reader
 	c.Meta = &segment.ColumnMeta{Name: in.Name, Type: in.Type}
 	for _, id := range in.Reads {
-		if m := sp.Meta.Column(id); m != nil {
+		if m := seg.Meta.Column(id); m != nil {
 			c.Meta.Bytes += m.Bytes
 		}
 	}
@@ -107,11 +107,11 @@ func (sp *Segment) openInput(c *Column, in *subcolumn.Input) error {
 
 // chooseRewritten plans expression i of the task in its form that reads JSON sub-columns. It
 // returns false if the expression reads no sub-column in this segment.
-func (s *ExprPlan) chooseRewritten(sp *Segment, i int, rows float64) bool {
-	if sp.SubColumns == nil || sp.SubColumns.Exprs[i] == sp.Task.Exprs[i].Expr {
+func (ep *ExprPlan) chooseRewritten(seg *Segment, i int, rows float64) bool {
+	if seg.SubColumns == nil || seg.SubColumns.Exprs[i] == seg.Task.Exprs[i].Expr {
 		return false
 	}
-	s.x, s.rewritten = NewExpr(sp.SubColumns.Exprs[i]), true
-	s.choose(sp, s.x, rows)
+	ep.x, ep.rewritten = NewExpr(seg.SubColumns.Exprs[i]), true
+	ep.choose(seg, ep.x, rows)
 	return true
 }

@@ -23,31 +23,31 @@ type truncSlot struct {
 }
 
 // FindTruncs fills Truncs from the leaf's filter and registered expressions.
-func (q *Task) FindTruncs() {
+func (task *Task) FindTruncs() {
 	find := func(e plan.Expr) {
 		walk(e, func(e plan.Expr) {
-			if s, ok := q.truncSlotOf(e); ok && q.slotIndex(s) < 0 {
-				q.Truncs = append(q.Truncs, s)
+			if s, ok := task.truncSlotOf(e); ok && task.slotIndex(s) < 0 {
+				task.Truncs = append(task.Truncs, s)
 			}
 		})
 	}
-	find(q.Leaf.Filter)
-	for _, x := range q.Exprs {
+	find(task.Leaf.Filter)
+	for _, x := range task.Exprs {
 		find(x.Expr)
 	}
 }
 
 // truncSlotOf recognises date_trunc(unit, column) in UTC.
-func (q *Task) truncSlotOf(e plan.Expr) (truncSlot, bool) {
-	ref, unit, ok := plan.TruncatedTime(q.Ctx, e)
-	if !ok || ref.Index >= len(q.Leaf.Cols) || q.Leaf.Cols[ref.Index].ID == 0 {
+func (task *Task) truncSlotOf(e plan.Expr) (truncSlot, bool) {
+	ref, unit, ok := plan.TruncatedTime(task.Ctx, e)
+	if !ok || ref.Index >= len(task.Leaf.Cols) || task.Leaf.Cols[ref.Index].ID == 0 {
 		return truncSlot{}, false
 	}
 	return truncSlot{ref.Index, unit}, true
 }
 
-func (q *Task) slotIndex(s truncSlot) int {
-	for i, t := range q.Truncs {
+func (task *Task) slotIndex(s truncSlot) int {
+	for i, t := range task.Truncs {
 		if t == s {
 			return i
 		}
@@ -57,30 +57,30 @@ func (q *Task) slotIndex(s truncSlot) int {
 
 // openTruncs appends one column to Cols for each entry of Task.Truncs: the pre-truncated column of
 // the timestamp index, or a NULL placeholder if the segment has none.
-func (sp *Segment) openTruncs() error {
-	q := sp.Task
-	for _, s := range q.Truncs {
-		lc := &q.Leaf.Cols[s.col]
+func (seg *Segment) openTruncs() error {
+	task := seg.Task
+	for _, s := range task.Truncs {
+		lc := &task.Leaf.Cols[s.col]
 		c := &Column{Type: lc.Type, Const: column.NewConst(column.NullValue(lc.Type), 1)}
-		if g, ok := storedGranularity(sp.Meta, lc, s.unit); ok {
+		if g, ok := storedGranularity(seg.Meta, lc, s.unit); ok {
 			id, _ := segment.TruncatedColumnID(lc.ID, g)
 			hidden := plan.LeafCol{ID: id, Name: segment.TruncatedColumnName(lc.Name, g), Type: lc.Type}
 			c = &Column{}
-			if err := c.open(q.Ctx, sp.Source, &hidden); err != nil {
+			if err := c.open(task.Ctx, seg.Source, &hidden); err != nil {
 				return err
 			}
-			sp.hasTruncs = true
+			seg.hasTruncs = true
 		}
-		sp.Cols = append(sp.Cols, c)
+		seg.Cols = append(seg.Cols, c)
 	}
 	return nil
 }
 
 // TruncatedIDs returns the IDs of the hidden timestamp index columns that the leaf opens in a
 // segment.
-func (q *Task) TruncatedIDs(m *segment.Metadata) (ids []uint32) {
-	for _, s := range q.Truncs {
-		lc := &q.Leaf.Cols[s.col]
+func (task *Task) TruncatedIDs(m *segment.Metadata) (ids []uint32) {
+	for _, s := range task.Truncs {
+		lc := &task.Leaf.Cols[s.col]
 		if g, ok := storedGranularity(m, lc, s.unit); ok {
 			id, _ := segment.TruncatedColumnID(lc.ID, g)
 			ids = append(ids, id)
@@ -112,9 +112,9 @@ func coarsest(column uint32, unit schema.Granularity, has func(id uint32) bool) 
 // TruncatedIn returns the position in ids, a list of column IDs, of a pre-truncated timestamp
 // column that can serve a date_trunc call, or -1. c identifies the call by the index of its hidden
 // column in Segment.Cols.
-func (q *Task) TruncatedIn(c int, ids []uint32) int {
-	s := q.Truncs[c-len(q.Leaf.Cols)]
-	lc := &q.Leaf.Cols[s.col]
+func (task *Task) TruncatedIn(c int, ids []uint32) int {
+	s := task.Truncs[c-len(task.Leaf.Cols)]
+	lc := &task.Leaf.Cols[s.col]
 	g, ok := coarsest(lc.ID, s.unit, func(id uint32) bool { return slices.Contains(ids, id) })
 	if !ok {
 		return -1
@@ -124,8 +124,8 @@ func (q *Task) TruncatedIn(c int, ids []uint32) int {
 }
 
 // Reads lists the columns that an expression of the leaf reads in the segment.
-func (sp *Segment) Reads(x *Expr) []int {
-	if e := sp.truncated(x.Expr); e != x.Expr {
+func (seg *Segment) Reads(x *Expr) []int {
+	if e := seg.truncated(x.Expr); e != x.Expr {
 		return ColumnsOf(e)
 	}
 	return x.Cols
@@ -133,18 +133,18 @@ func (sp *Segment) Reads(x *Expr) []int {
 
 // truncated makes the date_trunc calls in e read the pre-truncated columns of the segment's
 // timestamp index. It returns e itself if no call can.
-func (sp *Segment) truncated(e plan.Expr) plan.Expr {
-	if !sp.hasTruncs || e == nil {
+func (seg *Segment) truncated(e plan.Expr) plan.Expr {
+	if !seg.hasTruncs || e == nil {
 		return e
 	}
 	return mapCalls(e, func(c *plan.Call) *plan.Call {
-		s, ok := sp.Task.truncSlotOf(c)
+		s, ok := seg.Task.truncSlotOf(c)
 		if !ok {
 			return c
 		}
-		at := len(sp.Task.Leaf.Cols) + sp.Task.slotIndex(s)
-		lc := &sp.Task.Leaf.Cols[s.col]
-		g, ok := storedGranularity(sp.Meta, lc, s.unit)
+		at := len(seg.Task.Leaf.Cols) + seg.Task.slotIndex(s)
+		lc := &seg.Task.Leaf.Cols[s.col]
+		g, ok := storedGranularity(seg.Meta, lc, s.unit)
 		if !ok {
 			return c
 		}
@@ -158,16 +158,16 @@ func (sp *Segment) truncated(e plan.Expr) plan.Expr {
 // chooseTruncated plans x on the hidden columns of a timestamp index. It returns false if there are
 // none or they save nothing. Star-tree records always use them, because they lack the original
 // column.
-func (s *ExprPlan) chooseTruncated(sp *Segment, x *Expr, rows float64) bool {
-	e := sp.truncated(x.Expr)
+func (ep *ExprPlan) chooseTruncated(seg *Segment, x *Expr, rows float64) bool {
+	e := seg.truncated(x.Expr)
 	if e == x.Expr {
 		return false
 	}
 	y := NewExpr(e)
-	if s.choose(sp, y, rows); s.Mode != ModeDict && s.Mode != ModeConst && !sp.records {
+	if ep.choose(seg, y, rows); ep.Mode != ModeDict && ep.Mode != ModeConst && !seg.records {
 		return false
 	}
-	s.x = y
+	ep.x = y
 	return true
 }
 

@@ -242,12 +242,12 @@ func evalDistance(ctx *fn.Context, args []*column.Vector, n int, sel column.Bitm
 	}
 	if from.Const && !from.IsNull(0) {
 		if p, geography, ok := geo.ReadPoint(from.Bytes(0)); ok {
-			m, err := newDistances(&c, p, geography)
+			ds, err := newDistances(&c, p, geography)
 			if err != nil && anyLive(args, sel, n) {
 				return err
 			}
 			if err == nil {
-				return m.eval(points, n, sel)
+				return ds.eval(points, n, sel)
 			}
 		}
 	}
@@ -298,34 +298,34 @@ type distances struct {
 }
 
 func newDistances(c *fn.Call, from geo.Point, geography bool) (*distances, error) {
-	m := &distances{c: c, from: from, geography: geography}
+	ds := &distances{c: c, from: from, geography: geography}
 	if !geography {
-		return m, nil
+		return ds, nil
 	}
 	var err error
-	if m.origin, err = geo.NewOrigin(from); err != nil {
+	if ds.origin, err = geo.NewOrigin(from); err != nil {
 		return nil, SQLError(err)
 	}
-	return m, nil
+	return ds, nil
 }
 
 // eval appends the distance of each row from the fixed point. It falls back to distanceAt for a
 // value that is not a point, or that mixes geometry and geography.
-func (m *distances) eval(points *column.Vector, n int, sel column.Bitmap) error {
-	c := m.c
+func (ds *distances) eval(points *column.Vector, n int, sel column.Bitmap) error {
+	c := ds.c
 	for i := range n {
 		if !fn.IsLive(c.Args, sel, i) {
 			c.SkipRow()
 			continue
 		}
 		p, geography, ok := geo.ReadPoint(points.Bytes(i))
-		if !ok || geography != m.geography {
+		if !ok || geography != ds.geography {
 			if err := distanceAt(c, i); err != nil {
 				return err
 			}
 			continue
 		}
-		d, err := m.measure(p)
+		d, err := ds.measure(p)
 		if err != nil {
 			return SQLError(err)
 		}
@@ -335,9 +335,9 @@ func (m *distances) eval(points *column.Vector, n int, sel column.Bitmap) error 
 	return nil
 }
 
-func (m *distances) measure(p geo.Point) (float64, error) {
-	if m.geography {
-		return m.origin.Distance(p)
+func (ds *distances) measure(p geo.Point) (float64, error) {
+	if ds.geography {
+		return ds.origin.Distance(p)
 	}
-	return geo.PlanarDistance(p, m.from), nil
+	return geo.PlanarDistance(p, ds.from), nil
 }

@@ -47,7 +47,7 @@ func registerPinotSketches(r *fn.Registry) {
 // union. It is serialized with the more accurate estimator that only such sketches support.
 type unmergedCPC struct{ *sketch.CPC }
 
-func (s unmergedCPC) Append(dst []byte) []byte { return s.AppendAdded(dst) }
+func (c unmergedCPC) Append(dst []byte) []byte { return c.AppendAdded(dst) }
 
 func registerThetaFunctions(r *fn.Registry) {
 	of := func(entries int) func() *sketch.Theta {

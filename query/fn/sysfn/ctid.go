@@ -38,8 +38,8 @@ func rowID(partition, seq int64) (int64, bool) {
 	case partition != schema.WritePartition:
 		id = 1<<(idBits-1) | partition<<streamBits | seq
 		ok = ok && partition >= 0 && partition < 1<<partitionBits && seq < 1<<streamBits
-	case seq >= schema.PrivateSeq:
-		seq -= schema.PrivateSeq
+	case seq >= schema.FirstUncommittedSeq:
+		seq -= schema.FirstUncommittedSeq
 		id, ok = 1<<ownBits|seq, seq < bucketRows
 	default:
 		id, ok = seq, ok && seq < 1<<ownBits
@@ -66,7 +66,7 @@ func RowOf(tid int64) (partition, seq int64, ok bool) {
 		if bucket := schema.Bucket(id / bucketRows); bucket > 0 {
 			return int64(bucket.Partition()), int64(bucket.FirstSeq()) + id%bucketRows, true
 		}
-		return schema.WritePartition, id + schema.PrivateSeq, true
+		return schema.WritePartition, id + schema.FirstUncommittedSeq, true
 	}
 	return schema.WritePartition, id, true
 }

@@ -20,7 +20,7 @@ func TestRowID(t *testing.T) {
 		}
 		last = id
 	}
-	for _, seq := range []int64{0, 1, 32767, 32768, 1<<45 - 1, schema.PrivateSeq, schema.PrivateSeq + 1<<38 - 1} {
+	for _, seq := range []int64{0, 1, 32767, 32768, 1<<45 - 1, schema.FirstUncommittedSeq, schema.FirstUncommittedSeq + 1<<38 - 1} {
 		f(schema.WritePartition, seq)
 	}
 	for _, b := range []schema.Bucket{1, 2, schema.MaxBuckets - 1} {

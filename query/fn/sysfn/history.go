@@ -70,6 +70,6 @@ func commitText(pick func(author, message string) string) func(*fn.Call, int) er
 }
 
 func historyExpiredError(message string, args ...any) error {
-	return sqlerr.New(sqlerr.PastForgotten, message, args...).
+	return sqlerr.New(sqlerr.HistoryExpired, message, args...).
 		WithHint("Each row of the joined table supplies its own AS OF time. Use WHERE to exclude rows whose time is older than the retained history.")
 }

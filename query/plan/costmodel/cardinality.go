@@ -36,20 +36,20 @@ type columnEstimate struct {
 }
 
 // DistinctOf returns the estimated number of distinct values of column i, at most the row count.
-func (p *Cardinality) DistinctOf(i int) float64 {
-	if i >= len(p.Cols) || p.Cols[i].Distinct == 0 {
-		return max(p.Rows/10, 1)
+func (card *Cardinality) DistinctOf(i int) float64 {
+	if i >= len(card.Cols) || card.Cols[i].Distinct == 0 {
+		return max(card.Rows/10, 1)
 	}
-	return max(min(p.Cols[i].Distinct, p.Rows), 1)
+	return max(min(card.Cols[i].Distinct, card.Rows), 1)
 }
 
 // scale updates the row count and the distinct counts for a filter with selectivity share. The
 // filter is assumed to be independent of all columns.
-func (p *Cardinality) scale(share float64) {
-	before := max(p.Rows, 1)
-	p.Rows = max(p.Rows*share, 1)
-	for i := range p.Cols {
-		c := &p.Cols[i]
+func (card *Cardinality) scale(share float64) {
+	before := max(card.Rows, 1)
+	card.Rows = max(card.Rows*share, 1)
+	for i := range card.Cols {
+		c := &card.Cols[i]
 		if c.Distinct == 0 || share >= 1 {
 			continue
 		}
@@ -76,16 +76,16 @@ func NewEstimator(of plan.StatisticsOf, z *norm.Normalizer) *Estimator {
 
 // Cardinality returns the estimate for an operator. The caller must not modify it.
 func (e *Estimator) Cardinality(n plan.Node) *Cardinality {
-	if p := e.memo[n]; p != nil {
-		return p
+	if card := e.memo[n]; card != nil {
+		return card
 	}
-	p := e.estimate(n)
-	p.Rows = max(p.Rows, 1)
-	for len(p.Cols) < len(n.Columns()) {
-		p.Cols = append(p.Cols, columnEstimate{})
+	card := e.estimate(n)
+	card.Rows = max(card.Rows, 1)
+	for len(card.Cols) < len(n.Columns()) {
+		card.Cols = append(card.Cols, columnEstimate{})
 	}
-	e.memo[n] = p
-	return p
+	e.memo[n] = card
+	return card
 }
 
 func (e *Estimator) estimate(n plan.Node) *Cardinality {
@@ -158,11 +158,11 @@ func (e *Estimator) Virtual(r *plan.Virtual) *Cardinality {
 	if r.Rows == nil {
 		return &Cardinality{Rows: CatalogRows}
 	}
-	p := &Cardinality{Rows: max(float64(r.Rows()), 1), Cols: make([]columnEstimate, len(r.Cols))}
-	for i := range p.Cols {
-		p.Cols[i].Distinct = float64(r.Distinct(i))
+	card := &Cardinality{Rows: max(float64(r.Rows()), 1), Cols: make([]columnEstimate, len(r.Cols))}
+	for i := range card.Cols {
+		card.Cols[i].Distinct = float64(r.Distinct(i))
 	}
-	return p
+	return card
 }
 
 // copyOf returns a mutable copy of an operator's estimate.
@@ -171,58 +171,58 @@ func (e *Estimator) copyOf(n plan.Node) *Cardinality {
 	return &Cardinality{Rows: in.Rows, Cols: append([]columnEstimate(nil), in.Cols...)}
 }
 
-// union adds the estimate for another branch of a UNION to p. For each column, it assumes that the
-// smaller set of distinct values is contained in the larger. It adds the distinct counts instead if
-// the value ranges are disjoint, or if one branch has a single value, which is usually a constant
-// that labels the branch.
-func (p *Cardinality) union(other *Cardinality) {
-	for i := range min(len(p.Cols), len(other.Cols)) {
-		a, b := p.Cols[i], other.Cols[i]
+// union adds the estimate for another branch of a UNION to card. For each column, it assumes that
+// the smaller set of distinct values is contained in the larger. It adds the distinct counts
+// instead if the value ranges are disjoint, or if one branch has a single value, which is usually a
+// constant that labels the branch.
+func (card *Cardinality) union(other *Cardinality) {
+	for i := range min(len(card.Cols), len(other.Cols)) {
+		a, b := card.Cols[i], other.Cols[i]
 		c := columnEstimate{
-			nulls:  (a.nulls*p.Rows + b.nulls*other.Rows) / (p.Rows + other.Rows),
+			nulls:  (a.nulls*card.Rows + b.nulls*other.Rows) / (card.Rows + other.Rows),
 			ranged: a.ranged && b.ranged, lo: min(a.lo, b.lo), hi: max(a.hi, b.hi),
 		}
-		switch left, right := p.DistinctOf(i), other.DistinctOf(i); {
+		switch left, right := card.DistinctOf(i), other.DistinctOf(i); {
 		case a.Distinct == 0 && b.Distinct == 0:
 		case c.ranged && (a.hi < b.lo || b.hi < a.lo), !c.ranged && min(left, right) == 1:
 			c.Distinct = left + right
 		default:
 			c.Distinct = max(left, right)
 		}
-		p.Cols[i] = c
+		card.Cols[i] = c
 	}
-	p.Rows += other.Rows
+	card.Rows += other.Rows
 }
 
 func (e *Estimator) first(n plan.Node, limit int64) *Cardinality {
-	p := e.copyOf(n)
-	if limit >= 0 && float64(limit) < p.Rows {
-		p.scale(float64(limit) / p.Rows)
+	card := e.copyOf(n)
+	if limit >= 0 && float64(limit) < card.Rows {
+		card.scale(float64(limit) / card.Rows)
 	}
-	return p
+	return card
 }
 
 // AfterJoins estimates the rows of a leaf after its filters and joins, indexed like Leaf.Cols.
 func (e *Estimator) AfterJoins(l *plan.Leaf) *Cardinality {
-	p := e.Table(l)
+	card := e.Table(l)
 	if l.Sample != nil {
-		p.scale(l.Sample.Share)
+		card.scale(l.Sample.Share)
 	}
 	if !DistrustsFilters(e.stats, l.Table.ID) {
-		p = e.Filter(p, l.Filter)
+		card = e.Filter(card, l.Filter)
 	}
 	for i := range l.Joins {
-		e.leafJoin(p, l, i)
+		e.leafJoin(card, l, i)
 	}
-	return e.Filter(p, l.After)
+	return e.Filter(card, l.After)
 }
 
 func (e *Estimator) leaf(l *plan.Leaf) *Cardinality {
-	p := e.AfterJoins(l)
+	card := e.AfterJoins(l)
 	if l.Aggregate {
-		return e.groups(p, l.GroupBy, len(plan.LeafColumns(l))-len(l.GroupBy))
+		return e.groups(card, l.GroupBy, len(plan.LeafColumns(l))-len(l.GroupBy))
 	}
-	out := &Cardinality{Rows: p.Rows, Cols: exprEstimates(p, l.Output)}
+	out := &Cardinality{Rows: card.Rows, Cols: exprEstimates(card, l.Output)}
 	if l.Limit >= 0 {
 		out.Rows = min(out.Rows, float64(l.Limit))
 	}
@@ -231,7 +231,7 @@ func (e *Estimator) leaf(l *plan.Leaf) *Cardinality {
 
 // Table estimates the unfiltered table of a leaf, indexed like Leaf.Cols.
 func (e *Estimator) Table(l *plan.Leaf) *Cardinality {
-	p := &Cardinality{Cols: make([]columnEstimate, len(l.Cols))}
+	card := &Cardinality{Cols: make([]columnEstimate, len(l.Cols))}
 	ids := []uint32{l.Table.ID}
 	if l.Offline != nil {
 		ids = append(ids, l.Offline.ID)
@@ -245,12 +245,12 @@ func (e *Estimator) Table(l *plan.Leaf) *Cardinality {
 		}
 		for i := range l.Cols {
 			if c := &l.Cols[i]; s != nil && c.ID != 0 {
-				p.Cols[i].merge(s.Column(c.ID), rows, p.Rows)
+				card.Cols[i].merge(s.Column(c.ID), rows, card.Rows)
 			}
 		}
-		p.Rows += rows
+		card.Rows += rows
 	}
-	return p
+	return card
 }
 
 // merge adds the statistics of one physical table with the given row count. others is the row count
@@ -341,19 +341,19 @@ func GroupCount(in *Cardinality, by []plan.Expr) float64 {
 	return max(min(n, in.Rows), 1)
 }
 
-// DistinctValues estimates the number of distinct values of an expression over p.
-func DistinctValues(p *Cardinality, e plan.Expr) float64 {
+// DistinctValues estimates the number of distinct values of an expression over card.
+func DistinctValues(card *Cardinality, e plan.Expr) float64 {
 	if c, ok := plan.BareColumn(e); ok {
-		return p.DistinctOf(c.Index)
+		return card.DistinctOf(c.Index)
 	}
 	n := 1.0
 	plan.Walk(e, func(x plan.Expr) bool {
 		if c, ok := x.(*plan.ColRef); ok {
-			n *= p.DistinctOf(c.Index)
+			n *= card.DistinctOf(c.Index)
 		}
 		return true
 	})
-	return min(n, max(p.Rows, 1))
+	return min(n, max(card.Rows, 1))
 }
 
 func exprEstimates(in *Cardinality, exprs []plan.Expr) []columnEstimate {

@@ -37,31 +37,31 @@ func NewCoster(stats plan.StatisticsOf) *Coster {
 }
 
 // Cost returns the cost of an operator, including its inputs.
-func (p *Coster) Cost(n plan.Node) Cost {
-	if c, ok := p.memo[n]; ok {
+func (cst *Coster) Cost(n plan.Node) Cost {
+	if c, ok := cst.memo[n]; ok {
 		return c
 	}
-	c := Cost{Rows: math.Round(p.est.Cardinality(n).Rows), Width: widthOf(n.Columns())}
+	c := Cost{Rows: math.Round(cst.est.Cardinality(n).Rows), Width: widthOf(n.Columns())}
 	if l, ok := n.(*plan.Leaf); ok {
-		p.leaf(l, &c)
+		cst.leaf(l, &c)
 	} else {
-		p.operator(n, &c)
+		cst.operator(n, &c)
 	}
 	c.Total += c.Rows * rowCost
 	c.Total = max(c.Total, c.Startup)
-	p.memo[n] = c
+	cst.memo[n] = c
 	return c
 }
 
-func (p *Coster) leaf(l *plan.Leaf, c *Cost) {
+func (cst *Coster) leaf(l *plan.Leaf, c *Cost) {
 	for i := range l.Joins {
 		if b := l.Joins[i].Build; b != nil {
-			c.Startup += p.Cost(b).Total
+			c.Startup += cst.Cost(b).Total
 		}
 	}
-	scanned := TableRows(p.est.stats, l.Table.ID)
+	scanned := TableRows(cst.est.stats, l.Table.ID)
 	if l.Offline != nil {
-		scanned += TableRows(p.est.stats, l.Offline.ID)
+		scanned += TableRows(cst.est.stats, l.Offline.ID)
 	}
 	c.Startup += roundTripCost
 	c.Total = c.Startup + scanned*valueCost*float64(max(len(l.Cols), 1))
@@ -70,10 +70,10 @@ func (p *Coster) leaf(l *plan.Leaf, c *Cost) {
 	}
 }
 
-func (p *Coster) operator(n plan.Node, c *Cost) {
+func (cst *Coster) operator(n plan.Node, c *Cost) {
 	rows, slowest := 0.0, 0.0
 	for _, in := range n.Inputs() {
-		x := p.Cost(in)
+		x := cst.Cost(in)
 		rows += x.Rows
 		c.Total += x.Total
 		slowest = max(slowest, x.Startup)
@@ -84,12 +84,12 @@ func (p *Coster) operator(n plan.Node, c *Cost) {
 		work *= max(math.Log2(rows), 1)
 	case *plan.Join:
 		if len(n.LeftKeys) == 0 && n.Asof == nil && len(n.Inequalities()) == 0 {
-			work = p.Cost(n.Left).Rows * p.Cost(n.Right).Rows * valueCost
+			work = cst.Cost(n.Left).Rows * cst.Cost(n.Right).Rows * valueCost
 		}
 	case *plan.CTEScan:
 		if n.CTE.Plan != nil && len(n.Inputs()) == 0 {
-			slowest = p.Cost(n.CTE.Plan).Startup
-			c.Total = p.Cost(n.CTE.Plan).Total
+			slowest = cst.Cost(n.CTE.Plan).Startup
+			c.Total = cst.Cost(n.CTE.Plan).Total
 		}
 	}
 	c.Total += work

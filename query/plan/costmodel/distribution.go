@@ -144,12 +144,12 @@ func (c *columnEstimate) histogramSelectivity(op string, x float64) (share float
 
 // commonSelectivity estimates the fraction of rows in which e equals one of n constants. ok is
 // false unless e is a column with common values that no other predicate has restricted.
-func commonSelectivity(p *Cardinality, e plan.Expr, n int, constant func(int) column.Value) (share float64, ok bool) {
+func commonSelectivity(card *Cardinality, e plan.Expr, n int, constant func(int) column.Value) (share float64, ok bool) {
 	ref, isCol := comparedColumn(e)
-	if !isCol || ref.Index >= len(p.Cols) || p.Cols[ref.Index].restricted {
+	if !isCol || ref.Index >= len(card.Cols) || card.Cols[ref.Index].restricted {
 		return 0, false
 	}
-	c := &p.Cols[ref.Index]
+	c := &card.Cols[ref.Index]
 	d := c.distribution()
 	if d == nil || len(d.Common) == 0 {
 		return 0, false

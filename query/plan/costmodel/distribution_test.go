@@ -20,9 +20,9 @@ func sampledTable(values []int64, distinct float64) (*Cardinality, *plan.Distrib
 		Min: column.IntValue(schema.Int64, slices.Min(values)), Max: column.IntValue(schema.Int64, slices.Max(values))}
 	d := b.Build(s)
 	s.Distribution = func() *plan.Distribution { return d }
-	p := &Cardinality{Rows: float64(len(values)), Cols: make([]columnEstimate, 1)}
-	p.Cols[0].merge(s, p.Rows, 0)
-	return p, d
+	card := &Cardinality{Rows: float64(len(values)), Cols: make([]columnEstimate, 1)}
+	card.Cols[0].merge(s, card.Rows, 0)
+	return card, d
 }
 
 func TestSkewedSelectivity(t *testing.T) {
@@ -46,8 +46,8 @@ func TestSkewedSelectivity(t *testing.T) {
 		{[]plan.Expr{compare("<", 0)}, 1},
 		{[]plan.Expr{compare(">", 10_000), compare("<=", 250_000)}, 400},
 	} {
-		p, _ := sampledTable(values, 1001)
-		if got := NewEstimator(nil, nil).Filter(p, plan.Conjoin(c.conds)).Rows; math.Abs(got/c.rows-1) > 0.1 {
+		card, _ := sampledTable(values, 1001)
+		if got := NewEstimator(nil, nil).Filter(card, plan.Conjoin(c.conds)).Rows; math.Abs(got/c.rows-1) > 0.1 {
 			t.Errorf("case %d: estimated %.0f rows, want %.0f", i, got, c.rows)
 		}
 	}

@@ -16,8 +16,8 @@ type KeyDomain struct {
 }
 
 // KeyDomain returns the domain of column i.
-func (p *Cardinality) KeyDomain(i int) KeyDomain {
-	if c := &p.Cols[i]; c.ranged && c.lo < c.hi && !c.restricted {
+func (card *Cardinality) KeyDomain(i int) KeyDomain {
+	if c := &card.Cols[i]; c.ranged && c.lo < c.hi && !c.restricted {
 		return KeyDomain{c.lo, c.hi, c.keys}
 	}
 	return KeyDomain{}
@@ -36,8 +36,8 @@ func (d KeyDomain) KeysWithin(foreign KeyDomain) float64 {
 	return d.keys * (overlap / (d.hi/2 - d.lo/2))
 }
 
-// leafJoin updates the estimate p with the effect of the leaf's join i.
-func (e *Estimator) leafJoin(p *Cardinality, l *plan.Leaf, i int) {
+// leafJoin updates the estimate card with the effect of the leaf's join i.
+func (e *Estimator) leafJoin(card *Cardinality, l *plan.Leaf, i int) {
 	j := &l.Joins[i]
 	if j.Build == nil {
 		return
@@ -45,45 +45,45 @@ func (e *Estimator) leafJoin(p *Cardinality, l *plan.Leaf, i int) {
 	build := e.Cardinality(j.Build)
 	left, right := 1.0, 1.0
 	for k, key := range j.Keys {
-		left *= DistinctValues(p, key)
+		left *= DistinctValues(card, key)
 		right *= build.DistinctOf(j.BuildKeys[k])
 	}
-	share := JoinSelectivity(min(left, p.Rows), min(right, build.Rows))
-	extended := e.applyJoin(p, build, j.Kind, share, min(left, p.Rows), min(right, build.Rows))
+	share := JoinSelectivity(min(left, card.Rows), min(right, build.Rows))
+	extended := e.applyJoin(card, build, j.Kind, share, min(left, card.Rows), min(right, build.Rows))
 	for c := range l.Cols {
 		if lc := &l.Cols[c]; lc.Join == uint32(i+1) && int(lc.BuildCol) < len(build.Cols) {
-			p.Cols[c] = build.Cols[lc.BuildCol].nullExtended(extended)
+			card.Cols[c] = build.Cols[lc.BuildCol].nullExtended(extended)
 		}
 	}
 	if j.Residual != nil && (j.Kind == plan.JoinInner || j.Kind == plan.JoinSemi) {
-		p.scale(e.Selectivity(p, j.Residual))
+		card.scale(e.Selectivity(card, j.Residual))
 	}
 }
 
-// applyJoin turns p, the estimate of the left input, into that of the join, without adding the
+// applyJoin turns card, the estimate of the left input, into that of the join, without adding the
 // right columns. share is the join selectivity, and left and right are the distinct key counts. It
 // returns the fraction of the output in which the right side is NULL-extended.
-func (e *Estimator) applyJoin(p, build *Cardinality, kind plan.JoinKind, share, left, right float64) (extended float64) {
-	before := p.Rows
+func (e *Estimator) applyJoin(card, build *Cardinality, kind plan.JoinKind, share, left, right float64) (extended float64) {
+	before := card.Rows
 	some := min(right/max(left, 1), 1) // fraction of left rows that have a match
 	switch kind {
 	case plan.JoinSemi:
-		p.scale(some)
+		card.scale(some)
 	case plan.JoinAnti:
-		p.scale(max(1-some, minUnmatched))
+		card.scale(max(1-some, minUnmatched))
 	case plan.JoinCross:
-		p.Rows *= build.Rows
+		card.Rows *= build.Rows
 	default:
 		matches := max(before*build.Rows*share, 1)
 		if kind == plan.JoinLeft || kind == plan.JoinFull {
-			p.Rows = max(matches, before)
-			extended = before * max(1-some, minUnmatched) / max(p.Rows, 1)
+			card.Rows = max(matches, before)
+			extended = before * max(1-some, minUnmatched) / max(card.Rows, 1)
 		} else {
-			p.scale(some)
-			p.Rows = matches
+			card.scale(some)
+			card.Rows = matches
 		}
 		if kind == plan.JoinRight || kind == plan.JoinFull {
-			p.Rows = max(p.Rows, build.Rows)
+			card.Rows = max(card.Rows, build.Rows)
 		}
 	}
 	return extended
@@ -103,26 +103,26 @@ func (c *columnEstimate) nullExtended(fraction float64) columnEstimate {
 }
 
 func (e *Estimator) join(n *plan.Join) *Cardinality {
-	p, right := e.copyOf(n.Left), e.Cardinality(n.Right)
+	card, right := e.copyOf(n.Left), e.Cardinality(n.Right)
 	ld, rd := 1.0, 1.0
 	for i := range n.LeftKeys {
-		ld *= DistinctValues(p, n.LeftKeys[i])
+		ld *= DistinctValues(card, n.LeftKeys[i])
 		rd *= DistinctValues(right, n.RightKeys[i])
 	}
-	ld, rd = min(ld, p.Rows), min(rd, right.Rows)
+	ld, rd = min(ld, card.Rows), min(rd, right.Rows)
 	kind := n.Kind
 	if len(n.LeftKeys) == 0 && kind == plan.JoinInner {
 		kind = plan.JoinCross
 	}
-	extended := e.applyJoin(p, right, kind, JoinSelectivity(ld, rd), ld, rd)
+	extended := e.applyJoin(card, right, kind, JoinSelectivity(ld, rd), ld, rd)
 	if n.Kind != plan.JoinSemi && n.Kind != plan.JoinAnti {
-		p.Cols = p.Cols[:len(n.Left.Columns())]
+		card.Cols = card.Cols[:len(n.Left.Columns())]
 		for _, c := range right.Cols {
-			p.Cols = append(p.Cols, c.nullExtended(extended))
+			card.Cols = append(card.Cols, c.nullExtended(extended))
 		}
 	}
 	if n.Residual != nil && (n.Kind == plan.JoinInner || n.Kind == plan.JoinCross) {
-		return e.Filter(p, n.Residual)
+		return e.Filter(card, n.Residual)
 	}
-	return p
+	return card
 }

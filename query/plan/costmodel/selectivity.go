@@ -18,10 +18,10 @@ const (
 	minSelectivity     = 1e-9
 )
 
-// Filter applies a predicate to p, in place, and returns p.
-func (e *Estimator) Filter(p *Cardinality, cond plan.Expr) *Cardinality {
+// Filter applies a predicate to card, in place, and returns card.
+func (e *Estimator) Filter(card *Cardinality, cond plan.Expr) *Cardinality {
 	if cond == nil {
-		return p
+		return card
 	}
 	if e.z != nil {
 		if e.z.Dialect == fn.Pinot {
@@ -30,30 +30,30 @@ func (e *Estimator) Filter(p *Cardinality, cond plan.Expr) *Cardinality {
 		cond = e.z.Expr(cond)
 	}
 	for _, c := range plan.Conjuncts(cond) {
-		share := e.Selectivity(p, c)
-		restrictColumn(p, c, share)
-		p.scale(share)
+		share := e.Selectivity(card, c)
+		restrictColumn(card, c, share)
+		card.scale(share)
 	}
-	return p
+	return card
 }
 
 // restrictColumn updates the statistics of the column of a single-column predicate.
-func restrictColumn(p *Cardinality, cond plan.Expr, share float64) {
+func restrictColumn(card *Cardinality, cond plan.Expr, share float64) {
 	col := -1
 	plan.Walk(cond, func(x plan.Expr) bool {
 		if c, ok := x.(*plan.ColRef); ok {
 			if col >= 0 && col != c.Index {
-				col = len(p.Cols)
+				col = len(card.Cols)
 			} else {
 				col = c.Index
 			}
 		}
 		return true
 	})
-	if col < 0 || col >= len(p.Cols) || p.Cols[col].Distinct == 0 {
+	if col < 0 || col >= len(card.Cols) || card.Cols[col].Distinct == 0 {
 		return
 	}
-	c := &p.Cols[col]
+	c := &card.Cols[col]
 	// Assume that all values are equally frequent, as Cardinality.scale does. A predicate that
 	// keeps a fraction of the rows then keeps the same fraction of the column's distinct values.
 	c.Distinct = max(c.Distinct*share, 1)
@@ -97,11 +97,11 @@ func boundsOf(cond plan.Expr) (lo, hi float64, ok bool) {
 }
 
 // Selectivity estimates the fraction of rows that satisfy a predicate.
-func (e *Estimator) Selectivity(p *Cardinality, cond plan.Expr) float64 {
-	return min(max(selectivityOf(p, cond), minSelectivity), 1)
+func (e *Estimator) Selectivity(card *Cardinality, cond plan.Expr) float64 {
+	return min(max(selectivityOf(card, cond), minSelectivity), 1)
 }
 
-func selectivityOf(p *Cardinality, cond plan.Expr) float64 {
+func selectivityOf(card *Cardinality, cond plan.Expr) float64 {
 	switch c := cond.(type) {
 	case *plan.Const:
 		if c.Value.Null || c.Value.I == 0 {
@@ -111,38 +111,38 @@ func selectivityOf(p *Cardinality, cond plan.Expr) float64 {
 	case *plan.And:
 		s := 1.0
 		for _, a := range c.Args {
-			s *= selectivityOf(p, a)
+			s *= selectivityOf(card, a)
 		}
 		return s
 	case *plan.Or:
 		s := 1.0
 		for _, a := range c.Args {
-			s *= 1 - selectivityOf(p, a)
+			s *= 1 - selectivityOf(card, a)
 		}
 		return 1 - s
 	case *plan.Not:
-		return 1 - selectivityOf(p, c.Arg)
+		return 1 - selectivityOf(card, c.Arg)
 	case *plan.IsNull:
-		return nullSelectivity(p, c)
+		return nullSelectivity(card, c)
 	case *plan.In:
-		s, ok := commonSelectivity(p, c.Arg, c.List.N, c.List.Value)
+		s, ok := commonSelectivity(card, c.Arg, c.List.N, c.List.Value)
 		if !ok {
-			s = min(float64(c.List.N)/DistinctValues(p, c.Arg), 1)
+			s = min(float64(c.List.N)/DistinctValues(card, c.Arg), 1)
 		}
 		if c.Negated {
 			return 1 - s
 		}
 		return s
 	case *plan.Call:
-		return callSelectivity(p, c)
+		return callSelectivity(card, c)
 	}
 	return defaultSelectivity
 }
 
-func nullSelectivity(p *Cardinality, c *plan.IsNull) float64 {
+func nullSelectivity(card *Cardinality, c *plan.IsNull) float64 {
 	s := 0.01
-	if ref, ok := c.Arg.(*plan.ColRef); ok && ref.Index < len(p.Cols) {
-		s = p.Cols[ref.Index].nulls
+	if ref, ok := c.Arg.(*plan.ColRef); ok && ref.Index < len(card.Cols) {
+		s = card.Cols[ref.Index].nulls
 	}
 	if c.Negated {
 		return 1 - s
@@ -150,38 +150,38 @@ func nullSelectivity(p *Cardinality, c *plan.IsNull) float64 {
 	return s
 }
 
-func callSelectivity(p *Cardinality, c *plan.Call) float64 {
+func callSelectivity(card *Cardinality, c *plan.Call) float64 {
 	if len(c.Args) != 2 {
 		return defaultSelectivity
 	}
 	switch c.Fn.Name {
 	case "=":
-		return equalSelectivity(p, c)
+		return equalSelectivity(card, c)
 	case "<>":
-		return 1 - equalSelectivity(p, c)
+		return 1 - equalSelectivity(card, c)
 	case "~~", "~~*":
 		if isExact(c.Args[1], "%_\\") {
-			return JoinSelectivity(DistinctValues(p, c.Args[0]), 1)
+			return JoinSelectivity(DistinctValues(card, c.Args[0]), 1)
 		}
 		return patternSelectivity(c)
 	case "~":
-		return regexSelectivity(p, c)
+		return regexSelectivity(card, c)
 	case "!~~", "!~~*":
 		return 1 - patternSelectivity(c)
 	case "<", "<=", ">", ">=":
-		return boundSelectivity(p, c)
+		return boundSelectivity(card, c)
 	}
 	return defaultSelectivity
 }
 
 // equalSelectivity estimates the fraction of rows in which the two arguments of c are equal.
-func equalSelectivity(p *Cardinality, c *plan.Call) float64 {
+func equalSelectivity(card *Cardinality, c *plan.Call) float64 {
 	if k, isConst := c.Args[1].(*plan.Const); isConst {
-		if s, ok := commonSelectivity(p, c.Args[0], 1, func(int) column.Value { return k.Value }); ok {
+		if s, ok := commonSelectivity(card, c.Args[0], 1, func(int) column.Value { return k.Value }); ok {
 			return s
 		}
 	}
-	return JoinSelectivity(DistinctValues(p, c.Args[0]), DistinctValues(p, c.Args[1]))
+	return JoinSelectivity(DistinctValues(card, c.Args[0]), DistinctValues(card, c.Args[1]))
 }
 
 // isExact reports whether a pattern is a constant without metacharacters.
@@ -191,7 +191,7 @@ func isExact(pattern plan.Expr, special string) bool {
 }
 
 // regexSelectivity treats ^(name)$, which psql uses to look up names, as an equality.
-func regexSelectivity(p *Cardinality, c *plan.Call) float64 {
+func regexSelectivity(card *Cardinality, c *plan.Call) float64 {
 	k, ok := c.Args[1].(*plan.Const)
 	if !ok {
 		return defaultSelectivity
@@ -200,7 +200,7 @@ func regexSelectivity(p *Cardinality, c *plan.Call) float64 {
 	text, end := bytes.CutSuffix(text, []byte(")$"))
 	switch {
 	case whole && end && !bytes.ContainsAny(text, `.[]()|*+?{}^$\`):
-		return JoinSelectivity(DistinctValues(p, c.Args[0]), 1)
+		return JoinSelectivity(DistinctValues(card, c.Args[0]), 1)
 	case bytes.HasPrefix(k.Value.B, []byte("^")):
 		return prefixSelectivity
 	}
@@ -216,13 +216,13 @@ func patternSelectivity(c *plan.Call) float64 {
 
 // boundSelectivity uses the column's histogram. Without one, it assumes a uniform distribution
 // between the column's bounds, and an exponential one for sums and counts.
-func boundSelectivity(p *Cardinality, c *plan.Call) float64 {
+func boundSelectivity(card *Cardinality, c *plan.Call) float64 {
 	ref, isCol := comparedColumn(c.Args[0])
 	k, isConst := c.Args[1].(*plan.Const)
-	if !isCol || !isConst || ref.Index >= len(p.Cols) {
+	if !isCol || !isConst || ref.Index >= len(card.Cols) {
 		return RangeSelectivity
 	}
-	col := &p.Cols[ref.Index]
+	col := &card.Cols[ref.Index]
 	x, ok := numberOf(k.Value)
 	below := 0.0
 	switch {

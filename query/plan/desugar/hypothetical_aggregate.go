@@ -19,13 +19,13 @@ func IsHypothetical(f *pg.FuncCall, name string) bool {
 // HypotheticalAggregate expands a hypothetical-set aggregate to filtered counts of the preceding rows.
 // f must have one direct argument per sort key.
 func HypotheticalAggregate(f *pg.FuncCall, name string) *pg.Node {
-	s := nodeFactory{loc: f.Location}
-	before, equal := s.rankPredicates(f)
+	nf := nodeFactory{loc: f.Location}
+	before, equal := nf.rankPredicates(f)
 	if f.AggFilter != nil {
-		before, equal = s.and(f.AggFilter, before), s.and(f.AggFilter, equal)
+		before, equal = nf.and(f.AggFilter, before), nf.and(f.AggFilter, equal)
 	}
 	count := func(filter *pg.Node, distinct bool) *pg.Node {
-		c := &pg.FuncCall{Funcname: s.name("count"), AggFilter: filter, Location: f.Location}
+		c := &pg.FuncCall{Funcname: nf.name("count"), AggFilter: filter, Location: f.Location}
 		switch {
 		case !distinct:
 			c.AggStar = true
@@ -46,11 +46,11 @@ func HypotheticalAggregate(f *pg.FuncCall, name string) *pg.Node {
 	var e *pg.Node
 	switch name {
 	case "rank", "dense_rank":
-		e = s.op("+", s.number(1), count(before, name == "dense_rank"))
+		e = nf.op("+", nf.number(1), count(before, name == "dense_rank"))
 	case "percent_rank":
-		e = s.op("/", s.float(count(before, false)), s.float(s.call("greatest", all, s.number(1))))
+		e = nf.op("/", nf.float(count(before, false)), nf.float(nf.call("greatest", all, nf.number(1))))
 	default:
-		e = s.op("/", s.float(s.op("+", s.number(1), s.op("+", count(before, false), count(equal, false)))), s.float(s.op("+", all, s.number(1))))
+		e = nf.op("/", nf.float(nf.op("+", nf.number(1), nf.op("+", count(before, false), count(equal, false)))), nf.float(nf.op("+", all, nf.number(1))))
 	}
 	return e
 }
@@ -58,43 +58,45 @@ func HypotheticalAggregate(f *pg.FuncCall, name string) *pg.Node {
 // nodeFactory builds syntax nodes that share one source position.
 type nodeFactory struct{ loc int32 }
 
-func (s nodeFactory) name(n string) []*pg.Node {
+func (nf nodeFactory) name(n string) []*pg.Node {
 	return []*pg.Node{{Node: &pg.Node_String_{String_: &pg.String{Sval: n}}}}
 }
 
-func (s nodeFactory) op(name string, l, r *pg.Node) *pg.Node {
-	return &pg.Node{Node: &pg.Node_AExpr{AExpr: &pg.A_Expr{Kind: pg.A_Expr_Kind_AEXPR_OP, Name: s.name(name), Lexpr: l, Rexpr: r, Location: s.loc}}}
+func (nf nodeFactory) op(name string, l, r *pg.Node) *pg.Node {
+	return &pg.Node{Node: &pg.Node_AExpr{AExpr: &pg.A_Expr{Kind: pg.A_Expr_Kind_AEXPR_OP, Name: nf.name(name), Lexpr: l, Rexpr: r, Location: nf.loc}}}
 }
 
-func (s nodeFactory) call(name string, args ...*pg.Node) *pg.Node {
-	return &pg.Node{Node: &pg.Node_FuncCall{FuncCall: &pg.FuncCall{Funcname: s.name(name), Args: args, Location: s.loc}}}
+func (nf nodeFactory) call(name string, args ...*pg.Node) *pg.Node {
+	return &pg.Node{Node: &pg.Node_FuncCall{FuncCall: &pg.FuncCall{Funcname: nf.name(name), Args: args, Location: nf.loc}}}
 }
 
-func (s nodeFactory) float(n *pg.Node) *pg.Node { return s.call("float8", n) }
+func (nf nodeFactory) float(n *pg.Node) *pg.Node { return nf.call("float8", n) }
 
-func (s nodeFactory) number(n int32) *pg.Node {
-	return &pg.Node{Node: &pg.Node_AConst{AConst: &pg.A_Const{Val: &pg.A_Const_Ival{Ival: &pg.Integer{Ival: n}}, Location: s.loc}}}
+func (nf nodeFactory) number(n int32) *pg.Node {
+	return &pg.Node{Node: &pg.Node_AConst{AConst: &pg.A_Const{Val: &pg.A_Const_Ival{Ival: &pg.Integer{Ival: n}}, Location: nf.loc}}}
 }
 
-func (s nodeFactory) logic(kind pg.BoolExprType, args ...*pg.Node) *pg.Node {
+func (nf nodeFactory) logic(kind pg.BoolExprType, args ...*pg.Node) *pg.Node {
 	if len(args) == 1 {
 		return args[0]
 	}
-	return &pg.Node{Node: &pg.Node_BoolExpr{BoolExpr: &pg.BoolExpr{Boolop: kind, Args: args, Location: s.loc}}}
+	return &pg.Node{Node: &pg.Node_BoolExpr{BoolExpr: &pg.BoolExpr{Boolop: kind, Args: args, Location: nf.loc}}}
 }
 
-func (s nodeFactory) and(args ...*pg.Node) *pg.Node {
-	return s.logic(pg.BoolExprType_AND_EXPR, args...)
+func (nf nodeFactory) and(args ...*pg.Node) *pg.Node {
+	return nf.logic(pg.BoolExprType_AND_EXPR, args...)
 }
-func (s nodeFactory) or(args ...*pg.Node) *pg.Node { return s.logic(pg.BoolExprType_OR_EXPR, args...) }
+func (nf nodeFactory) or(args ...*pg.Node) *pg.Node {
+	return nf.logic(pg.BoolExprType_OR_EXPR, args...)
+}
 
-func (s nodeFactory) nullTest(n *pg.Node, kind pg.NullTestType) *pg.Node {
+func (nf nodeFactory) nullTest(n *pg.Node, kind pg.NullTestType) *pg.Node {
 	return &pg.Node{Node: &pg.Node_NullTest{NullTest: &pg.NullTest{Arg: n, Nulltesttype: kind}}}
 }
 
 // rankPredicates returns two predicates on an input row: that it sorts before the hypothetical row
 // given by the direct arguments of f, and that it ties with that row.
-func (s nodeFactory) rankPredicates(f *pg.FuncCall) (before, equal *pg.Node) {
+func (nf nodeFactory) rankPredicates(f *pg.FuncCall) (before, equal *pg.Node) {
 	var alternatives, same []*pg.Node
 	for i, n := range f.AggOrder {
 		k := n.GetSortBy()
@@ -109,9 +111,9 @@ func (s nodeFactory) rankPredicates(f *pg.FuncCall) (before, equal *pg.Node) {
 		// On this key, an input row sorts before the hypothetical row if op holds, or if exactly
 		// one of the two values is NULL: the hypothetical value under NULLS LAST, or the input
 		// value under NULLS FIRST.
-		first := s.or(s.op(op, k.Node, f.Args[i]), s.and(s.nullTest(null, pg.NullTestType_IS_NULL), s.nullTest(value, pg.NullTestType_IS_NOT_NULL)))
-		alternatives = append(alternatives, s.and(append(same[:len(same):len(same)], first)...))
-		same = append(same, sqltree.OperatorNode(pg.A_Expr_Kind_AEXPR_NOT_DISTINCT, "=", k.Node, f.Args[i], s.loc))
+		first := nf.or(nf.op(op, k.Node, f.Args[i]), nf.and(nf.nullTest(null, pg.NullTestType_IS_NULL), nf.nullTest(value, pg.NullTestType_IS_NOT_NULL)))
+		alternatives = append(alternatives, nf.and(append(same[:len(same):len(same)], first)...))
+		same = append(same, sqltree.OperatorNode(pg.A_Expr_Kind_AEXPR_NOT_DISTINCT, "=", k.Node, f.Args[i], nf.loc))
 	}
-	return s.or(alternatives...), s.and(same...)
+	return nf.or(alternatives...), nf.and(same...)
 }

@@ -78,8 +78,8 @@ type partitioned struct {
 
 // node returns the distributed plan for n.
 func (d *distributor) node(n plan.Node) plan.Node {
-	if s := d.partition(n, nil); s != nil && (s.worthwhile || d.opt.Always) {
-		return d.gather(s)
+	if p := d.partition(n, nil); p != nil && (p.worthwhile || d.opt.Always) {
+		return d.gather(p)
 	}
 	return d.distributeInputs(d.hoistLargeJoins(n))
 }
@@ -118,12 +118,12 @@ func (d *distributor) cte(c *plan.CTE) *plan.CTE {
 }
 
 // gather returns the plan that collects a partitioned subplan at the broker.
-func (d *distributor) gather(s *partitioned) plan.Node {
+func (d *distributor) gather(p *partitioned) plan.Node {
 	d.gathers++
-	d.finish(s.node)
-	g := &plan.Gather{Input: s.node}
-	if s.after != nil {
-		return s.after(g)
+	d.finish(p.node)
+	g := &plan.Gather{Input: p.node}
+	if p.after != nil {
+		return p.after(g)
 	}
 	return g
 }
@@ -166,9 +166,9 @@ func (d *distributor) partition(n plan.Node, keys []plan.Expr) *partitioned {
 	case *plan.Distinct:
 		return d.distinct(n)
 	case *plan.Sort:
-		if s := d.over(n, n.Input, nil); s != nil && n.Limit >= 0 {
-			s.after = func(g plan.Node) plan.Node { return &plan.Sort{Input: g, Keys: n.Keys, Limit: n.Limit} }
-			return s
+		if p := d.over(n, n.Input, nil); p != nil && n.Limit >= 0 {
+			p.after = func(g plan.Node) plan.Node { return &plan.Sort{Input: g, Keys: n.Keys, Limit: n.Limit} }
+			return p
 		}
 	}
 	return nil
@@ -177,8 +177,8 @@ func (d *distributor) partition(n plan.Node, keys []plan.Expr) *partitioned {
 // input returns the partitioned form of n for use as the input of another operator on the servers.
 // It returns nil if n must run on the broker, or needs a final step there (partitioned.after).
 func (d *distributor) input(n plan.Node, keys []plan.Expr) *partitioned {
-	if s := d.partition(n, keys); s != nil && s.after == nil {
-		return s
+	if p := d.partition(n, keys); p != nil && p.after == nil {
+		return p
 	}
 	return nil
 }
@@ -187,21 +187,21 @@ func (d *distributor) input(n plan.Node, keys []plan.Expr) *partitioned {
 // be correct however its input rows are divided among servers. It returns nil if the input needs
 // the broker.
 func (d *distributor) over(n, in plan.Node, keys []plan.Expr) *partitioned {
-	s := d.input(in, keys)
-	if s == nil {
+	p := d.input(in, keys)
+	if p == nil {
 		return nil
 	}
 	out := plan.CopyWithHints(n)
-	plan.EachInput(out, func(at *plan.Node) error { *at = s.node; return nil })
-	return &partitioned{node: out, by: s.by, worthwhile: s.worthwhile}
+	plan.EachInput(out, func(at *plan.Node) error { *at = p.node; return nil })
+	return &partitioned{node: out, by: p.by, worthwhile: p.worthwhile}
 }
 
 func (d *distributor) project(n *plan.Project) *partitioned {
 	if len(n.Exprs) == 0 || slices.ContainsFunc(n.Exprs, plan.IsSetCall) {
 		return nil
 	}
-	s := d.over(n, n.Input, nil)
-	if s == nil {
+	p := d.over(n, n.Input, nil)
+	if p == nil {
 		return nil
 	}
 	at := map[int]int{}
@@ -211,7 +211,7 @@ func (d *distributor) project(n *plan.Project) *partitioned {
 		}
 	}
 	var by [][]int
-	for _, list := range s.by {
+	for _, list := range p.by {
 		moved := make([]int, 0, len(list))
 		for _, c := range list {
 			if i, ok := at[c]; ok {
@@ -222,21 +222,21 @@ func (d *distributor) project(n *plan.Project) *partitioned {
 			by = append(by, moved)
 		}
 	}
-	s.by = by
-	return s
+	p.by = by
+	return p
 }
 
 // distinct partitions a Distinct so that equal rows reach the same server.
 func (d *distributor) distinct(n *plan.Distinct) *partitioned {
-	s := d.over(n, n.Input, nil)
-	if s == nil || n.On != nil {
+	p := d.over(n, n.Input, nil)
+	if p == nil || n.On != nil {
 		return nil
 	}
-	if len(s.by) == 0 {
-		s.node = &plan.Distinct{Input: newRedistribute(s.node, plan.ColumnRefs(n))}
-		s.by = [][]int{firstColumns(len(n.Columns()))}
+	if len(p.by) == 0 {
+		p.node = &plan.Distinct{Input: newRedistribute(p.node, plan.ColumnRefs(n))}
+		p.by = [][]int{firstColumns(len(n.Columns()))}
 	}
-	return s
+	return p
 }
 
 // merged moves the merge of a leaf's partial groups to the servers.
@@ -267,35 +267,35 @@ func (d *distributor) aggregate(n *plan.Aggregate) *partitioned {
 	if n.GroupingSets != nil || slices.ContainsFunc(n.Aggs, func(a plan.AggCall) bool { return len(a.OrderBy) > 0 }) {
 		return nil
 	}
-	s := d.input(n.Input, n.GroupBy)
-	if s == nil {
+	p := d.input(n.Input, n.GroupBy)
+	if p == nil {
 		return nil
 	}
 	own := *n
-	own.Input = s.node
+	own.Input = p.node
 	if n.Partial {
 		// No shuffle is needed, because a later MergeAgg combines the partial results of a group
 		// that spans servers.
-		return &partitioned{node: &own, worthwhile: s.worthwhile}
+		return &partitioned{node: &own, worthwhile: p.worthwhile}
 	}
 	all := firstColumns(len(n.GroupBy))
-	if at := s.keyPositions(n.GroupBy); at != nil {
-		return &partitioned{node: &own, by: [][]int{at}, worthwhile: s.worthwhile}
+	if at := p.keyPositions(n.GroupBy); at != nil {
+		return &partitioned{node: &own, by: [][]int{at}, worthwhile: p.worthwhile}
 	}
 	groups := d.est.Cardinality(n).Rows
 	many := len(n.GroupBy) > 0 && (groups >= exchangeGroups || d.opt.Always)
 	if many && groups*2 > d.est.Cardinality(n.Input).Rows { // partial aggregation would barely reduce the rows
-		own.Input = newRedistribute(s.node, n.GroupBy)
-		return &partitioned{node: &own, by: [][]int{all}, worthwhile: s.worthwhile}
+		own.Input = newRedistribute(p.node, n.GroupBy)
+		return &partitioned{node: &own, by: [][]int{all}, worthwhile: p.worthwhile}
 	}
 	own.Partial = true
 	own.Out = append(slices.Clone(n.Out[:len(n.GroupBy)]), plan.StateColumns(n.Aggs)...)
 	merge := &plan.MergeAgg{Groups: len(n.GroupBy), Aggs: n.Aggs, Pushdown: plan.AllGroups(), Out: n.Out}
 	if many {
 		merge.Input = newRedistribute(&own, plan.ColumnRefs(&own)[:len(all)])
-		return &partitioned{node: merge, by: [][]int{all}, worthwhile: s.worthwhile}
+		return &partitioned{node: merge, by: [][]int{all}, worthwhile: p.worthwhile}
 	}
-	return &partitioned{node: &own, worthwhile: s.worthwhile, after: func(g plan.Node) plan.Node {
+	return &partitioned{node: &own, worthwhile: p.worthwhile, after: func(g plan.Node) plan.Node {
 		merge.Input = g
 		return merge
 	}}
@@ -303,8 +303,8 @@ func (d *distributor) aggregate(n *plan.Aggregate) *partitioned {
 
 // keyPositions returns the positions in keys of the partitioning columns, in hash order. It returns
 // nil if rows with equal keys can be on different servers.
-func (s *partitioned) keyPositions(keys []plan.Expr) []int {
-	for _, list := range s.by {
+func (p *partitioned) keyPositions(keys []plan.Expr) []int {
+	for _, list := range p.by {
 		var at []int
 		for _, c := range list {
 			i := slices.IndexFunc(keys, func(k plan.Expr) bool {

@@ -28,17 +28,17 @@ func (d *distributor) join(n *plan.Join) *partitioned {
 	out := *n
 	leftKeys, rightKeys := pickKeys(n.LeftKeys, at), pickKeys(n.RightKeys, at)
 	out.Left, out.Right = left.partitionedBy(leftKeys), right.partitionedBy(rightKeys)
-	s := &partitioned{node: &out, worthwhile: left.worthwhile || right.worthwhile || rows >= exchangeRows}
+	p := &partitioned{node: &out, worthwhile: left.worthwhile || right.worthwhile || rows >= exchangeRows}
 	if cols := columnsOf(leftKeys); cols != nil && n.Kind != plan.JoinRight && n.Kind != plan.JoinFull {
-		s.by = append(s.by, cols)
+		p.by = append(p.by, cols)
 	}
 	if cols := columnsOf(rightKeys); cols != nil && (n.Kind == plan.JoinInner || n.Kind == plan.JoinRight) {
 		for i := range cols {
 			cols[i] += len(n.Left.Columns())
 		}
-		s.by = append(s.by, cols)
+		p.by = append(p.by, cols)
 	}
-	return s
+	return p
 }
 
 // joinInput returns a join input as a partitioned subplan or a leaf, or nil.
@@ -54,11 +54,11 @@ func (d *distributor) joinInput(n plan.Node, keys []plan.Expr) *partitioned {
 }
 
 // partitionedBy returns the subplan partitioned by keys, adding an exchange if necessary.
-func (s *partitioned) partitionedBy(keys []plan.Expr) plan.Node {
-	if cols := columnsOf(keys); cols != nil && slices.ContainsFunc(s.by, func(by []int) bool { return slices.Equal(by, cols) }) {
-		return s.node
+func (p *partitioned) partitionedBy(keys []plan.Expr) plan.Node {
+	if cols := columnsOf(keys); cols != nil && slices.ContainsFunc(p.by, func(by []int) bool { return slices.Equal(by, cols) }) {
+		return p.node
 	}
-	return newRedistribute(s.node, keys)
+	return newRedistribute(p.node, keys)
 }
 
 func pickKeys(keys []plan.Expr, at []int) []plan.Expr {

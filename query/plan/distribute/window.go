@@ -18,26 +18,26 @@ func (d *distributor) window(n *plan.Window) *partitioned {
 	if len(keys) == 0 || slices.ContainsFunc(n.Calls, mayFailWithoutRows) {
 		return nil
 	}
-	s := d.windowInput(n.Input, keys)
-	if s == nil {
+	p := d.windowInput(n.Input, keys)
+	if p == nil {
 		return nil
 	}
 	in := d.est.Cardinality(n.Input)
 	rows, partitions := in.Rows, costmodel.GroupCount(in, keys)
-	if l, ok := s.node.(*plan.Leaf); ok && l.First != nil {
+	if l, ok := p.node.(*plan.Leaf); ok && l.First != nil {
 		rows = min(rows, partitions*float64(l.First.Rows))
 	}
-	shuffles := s.keyPositions(keys) == nil
+	shuffles := p.keyPositions(keys) == nil
 	// Keep the window on the broker if its input is small, or has too few PARTITION BY values to
 	// spread over the servers. Return nil instead of a subplan that is not marked worthwhile,
 	// because a large join above would run such a subplan on the servers anyway.
-	if !d.opt.Always && (!s.worthwhile && rows < exchangeRows || shuffles && partitions < minWindowPartitions) {
+	if !d.opt.Always && (!p.worthwhile && rows < exchangeRows || shuffles && partitions < minWindowPartitions) {
 		return nil
 	}
-	out, by := *n, s.by
-	out.Input = s.node
+	out, by := *n, p.by
+	out.Input = p.node
 	if shuffles {
-		out.Input, by = newRedistribute(s.node, keys), nil
+		out.Input, by = newRedistribute(p.node, keys), nil
 		if cols := columnsOf(keys); cols != nil {
 			by = [][]int{cols}
 		}

@@ -36,20 +36,20 @@ func setPartitionTopN(n plan.Node, top plan.PartitionTopN, d fn.Dialect) {
 	if !ok || leaf.Aggregate || leaf.Limit >= 0 {
 		return
 	}
-	f := &plan.PartitionTopN{Rows: top.Rows, Ties: top.Ties}
+	topN := &plan.PartitionTopN{Rows: top.Rows, Ties: top.Ties}
 	for _, e := range top.PartitionBy {
-		f.PartitionBy = append(f.PartitionBy, plan.OverLeaf(leaf, e))
+		topN.PartitionBy = append(topN.PartitionBy, plan.OverLeaf(leaf, e))
 	}
 	for _, k := range top.OrderBy {
 		k.Expr = plan.OverLeaf(leaf, k.Expr)
-		f.OrderBy = append(f.OrderBy, k)
+		topN.OrderBy = append(topN.OrderBy, k)
 		ok = ok && norm.LeafSafe(k.Expr, d)
 	}
-	for _, e := range f.PartitionBy {
+	for _, e := range topN.PartitionBy {
 		ok = ok && norm.LeafSafe(e, d)
 	}
 	if ok {
-		leaf.First = f
+		leaf.First = topN
 	}
 }
 

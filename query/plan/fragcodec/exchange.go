@@ -7,26 +7,26 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-func (w *encoder) exchange(f *plan.Fragment) {
-	w.bool(f.Stage != nil)
+func (enc *encoder) exchange(f *plan.Fragment) {
+	enc.bool(f.Stage != nil)
 	if s := f.Stage; s != nil {
-		w.string(s.ID)
-		w.node(s.Root)
-		w.uvarint(uint64(len(s.Senders)))
+		enc.string(s.ID)
+		enc.node(s.Root)
+		enc.uvarint(uint64(len(s.Senders)))
 		for _, n := range s.Senders {
-			w.uvarint(uint64(n))
+			enc.uvarint(uint64(n))
 		}
 	}
-	w.bool(f.Send != nil)
+	enc.bool(f.Send != nil)
 	if s := f.Send; s != nil {
-		w.uvarint(uint64(s.Port))
-		w.exprs(s.Keys)
-		w.uvarint(uint64(len(s.To)))
+		enc.uvarint(uint64(s.Port))
+		enc.exprs(s.Keys)
+		enc.uvarint(uint64(len(s.To)))
 		for _, r := range s.To {
-			w.string(r.Instance)
-			w.string(r.Stage)
+			enc.string(r.Instance)
+			enc.string(r.Stage)
 		}
-		w.split(s.Split)
+		enc.split(s.Split)
 	}
 }
 
@@ -61,18 +61,18 @@ func (d *decoder) exchange(f *plan.Fragment) {
 	s.Split = d.split(s)
 }
 
-func (w *encoder) split(s *plan.Split) {
+func (enc *encoder) split(s *plan.Split) {
 	if s == nil {
-		w.uvarint(0)
+		enc.uvarint(0)
 		return
 	}
-	w.uvarint(uint64(len(s.Owners)))
-	w.uvarint(uint64(s.Key))
+	enc.uvarint(uint64(len(s.Owners)))
+	enc.uvarint(uint64(s.Key))
 	for _, o := range s.Owners {
-		w.uvarint(uint64(o))
+		enc.uvarint(uint64(o))
 	}
 	for _, b := range s.Bounds {
-		w.varint(b)
+		enc.varint(b)
 	}
 }
 
@@ -108,35 +108,35 @@ func inputCols(of ...plan.Node) []plan.LeafCol {
 
 // inputs encodes f.Inputs, which describes the join build sides that other servers will send,
 // followed by the per-receiver range filters in f.Send.
-func (w *encoder) inputs(f *plan.Fragment) {
+func (enc *encoder) inputs(f *plan.Fragment) {
 	var near []*plan.RangeFilter
 	if f.Send != nil {
 		near = f.Send.Filters
 	}
-	w.bool(f.Inputs != nil)
+	enc.bool(f.Inputs != nil)
 	if in := f.Inputs; in != nil {
-		w.string(in.ID)
-		w.uvarint(uint64(len(in.Sides)))
-		for _, s := range in.Sides {
-			w.uvarint(uint64(s.Join))
-			w.uvarint(uint64(s.Senders))
-			w.uvarint(uint64(len(s.Types)))
+		enc.string(in.ID)
+		enc.uvarint(uint64(len(in.BuildSides)))
+		for _, s := range in.BuildSides {
+			enc.uvarint(uint64(s.Join))
+			enc.uvarint(uint64(s.Senders))
+			enc.uvarint(uint64(len(s.Types)))
 			for _, t := range s.Types {
-				w.typ(t)
+				enc.typ(t)
 			}
 		}
 	}
-	w.uvarint(uint64(len(near)))
+	enc.uvarint(uint64(len(near)))
 	for _, n := range near {
-		w.bool(n != nil)
+		enc.bool(n != nil)
 		if n == nil {
 			continue
 		}
-		w.uvarint(uint64(n.Col))
-		w.uvarint(uint64(len(n.In)))
+		enc.uvarint(uint64(n.Col))
+		enc.uvarint(uint64(len(n.In)))
 		for _, r := range n.In {
-			w.varint(r.Min)
-			w.varint(r.Max)
+			enc.varint(r.Min)
+			enc.varint(r.Max)
 		}
 	}
 }
@@ -152,7 +152,7 @@ func (d *decoder) inputs(f *plan.Fragment) {
 			if d.err == nil && (f.Leaf == nil || s.Join >= len(f.Leaf.Joins) || slices.ContainsFunc(f.Leaf.Joins[s.Join].BuildKeys, func(k int) bool { return k >= len(s.Types) })) {
 				d.fail("invalid input for join %d", s.Join)
 			}
-			f.Inputs.Sides = append(f.Inputs.Sides, s)
+			f.Inputs.BuildSides = append(f.Inputs.BuildSides, s)
 		}
 	}
 	n := d.length(1)

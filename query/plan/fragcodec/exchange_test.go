@@ -135,7 +135,7 @@ func sideFragments(t *testing.T) []*plan.Fragment {
 	from := leaf.Joins[0].Build.(*plan.Leaf)
 	to := []plan.Receiver{{Instance: "server", Stage: "q.0"}, {Instance: "other", Stage: "q.1"}}
 	return []*plan.Fragment{
-		{Leaf: leaf, Segments: []string{"s"}, Inputs: &plan.Inputs{ID: "q.0", Sides: []plan.Input{{Senders: 2, Types: []schema.Type{from.Out[0].Type}}}}},
+		{Leaf: leaf, Segments: []string{"s"}, Inputs: &plan.Inputs{ID: "q.0", BuildSides: []plan.Input{{Senders: 2, Types: []schema.Type{from.Out[0].Type}}}}},
 		{Leaf: from, Segments: []string{"s"}, Send: &plan.Send{To: to, Filters: []*plan.RangeFilter{nil, {In: []plan.Interval{{Min: -5, Max: 7}, {Min: 9, Max: 1 << 40}}}}}},
 	}
 }
@@ -172,8 +172,8 @@ func TestInputsAreChecked(t *testing.T) {
 		}
 		t.Errorf("%s: it was read", what)
 	}
-	f("no such join", func(gets, _ *plan.Fragment) { gets.Inputs.Sides[0].Join = 1 })
-	f("the key is missing", func(gets, _ *plan.Fragment) { gets.Inputs.Sides[0].Types = nil })
+	f("no such join", func(gets, _ *plan.Fragment) { gets.Inputs.BuildSides[0].Join = 1 })
+	f("the key is missing", func(gets, _ *plan.Fragment) { gets.Inputs.BuildSides[0].Types = nil })
 	f("too few receivers", func(_, gives *plan.Fragment) { gives.Send.To = gives.Send.To[:1] })
 	f("no such column", func(_, gives *plan.Fragment) { gives.Send.Filters[1].Col = 1 })
 	f("ranges in disorder", func(_, gives *plan.Fragment) {

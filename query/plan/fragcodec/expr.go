@@ -46,80 +46,80 @@ type encoder struct {
 	err error
 }
 
-func (w *encoder) typ(t schema.Type) { w.dst = column.AppendType(w.dst, t) }
+func (enc *encoder) typ(t schema.Type) { enc.dst = column.AppendType(enc.dst, t) }
 
-func (w *encoder) value(v column.Value) { w.dst = column.AppendValue(w.dst, v) }
+func (enc *encoder) value(v column.Value) { enc.dst = column.AppendValue(enc.dst, v) }
 
-func (w *encoder) optional(e plan.Expr) {
+func (enc *encoder) optional(e plan.Expr) {
 	if e == nil {
-		w.byte(tagNone)
+		enc.byte(tagNone)
 		return
 	}
-	w.expr(e)
+	enc.expr(e)
 }
 
-func (w *encoder) exprs(list []plan.Expr) {
-	w.uvarint(uint64(len(list)))
+func (enc *encoder) exprs(list []plan.Expr) {
+	enc.uvarint(uint64(len(list)))
 	for _, e := range list {
-		w.expr(e)
+		enc.expr(e)
 	}
 }
 
-func (w *encoder) keys(keys []plan.SortKey) {
-	w.uvarint(uint64(len(keys)))
+func (enc *encoder) keys(keys []plan.SortKey) {
+	enc.uvarint(uint64(len(keys)))
 	for _, k := range keys {
-		w.expr(k.Expr)
-		w.bool(k.Desc)
-		w.bool(k.NullsFirst)
+		enc.expr(k.Expr)
+		enc.bool(k.Desc)
+		enc.bool(k.NullsFirst)
 	}
 }
 
-func (w *encoder) expr(e plan.Expr) {
+func (enc *encoder) expr(e plan.Expr) {
 	switch e := e.(type) {
 	case *plan.ColRef:
-		w.byte(tagColRef)
-		w.uvarint(uint64(e.Index))
+		enc.byte(tagColRef)
+		enc.uvarint(uint64(e.Index))
 	case *plan.Const:
-		w.byte(tagConst)
-		w.value(e.Value)
+		enc.byte(tagConst)
+		enc.value(e.Value)
 	case *plan.Call:
-		w.byte(tagCall)
-		w.string(e.Fn.Name)
-		w.exprs(e.Args)
-		w.typ(e.Typ)
+		enc.byte(tagCall)
+		enc.string(e.Fn.Name)
+		enc.exprs(e.Args)
+		enc.typ(e.Typ)
 	case *plan.Cast:
-		w.byte(tagCast)
-		w.typ(e.Typ)
-		w.expr(e.Arg)
+		enc.byte(tagCast)
+		enc.typ(e.Typ)
+		enc.expr(e.Arg)
 	case *plan.And:
-		w.byte(tagAnd)
-		w.exprs(e.Args)
+		enc.byte(tagAnd)
+		enc.exprs(e.Args)
 	case *plan.Or:
-		w.byte(tagOr)
-		w.exprs(e.Args)
+		enc.byte(tagOr)
+		enc.exprs(e.Args)
 	case *plan.Not:
-		w.byte(tagNot)
-		w.expr(e.Arg)
+		enc.byte(tagNot)
+		enc.expr(e.Arg)
 	case *plan.IsNull:
-		w.byte(tagIsNull + boolByte(e.Negated))
-		w.expr(e.Arg)
+		enc.byte(tagIsNull + boolByte(e.Negated))
+		enc.expr(e.Arg)
 	case *plan.In:
-		w.in(e)
+		enc.in(e)
 	case *plan.Case:
-		w.byte(tagCase)
-		w.typ(e.Typ)
-		w.uvarint(uint64(len(e.Whens)))
+		enc.byte(tagCase)
+		enc.typ(e.Typ)
+		enc.uvarint(uint64(len(e.Whens)))
 		for i := range e.Whens {
-			w.expr(e.Whens[i].Cond)
-			w.expr(e.Whens[i].Then)
+			enc.expr(e.Whens[i].Cond)
+			enc.expr(e.Whens[i].Then)
 		}
-		w.optional(e.Else)
+		enc.optional(e.Else)
 	case *plan.Array:
-		w.byte(tagArray)
-		w.typ(e.Typ)
-		w.exprs(e.Elems)
+		enc.byte(tagArray)
+		enc.typ(e.Typ)
+		enc.exprs(e.Elems)
 	default:
-		w.err = fmt.Errorf("plan: cannot encode expression %T in a query fragment", e)
+		enc.err = fmt.Errorf("plan: cannot encode expression %T in a query fragment", e)
 	}
 }
 
@@ -130,8 +130,8 @@ func boolByte(b bool) byte {
 	return 0
 }
 
-func (w *encoder) in(e *plan.In) {
-	w.byte(tagIn)
+func (enc *encoder) in(e *plan.In) {
+	enc.byte(tagIn)
 	flags := byte(0)
 	if e.HasNull {
 		flags |= inHasNull
@@ -139,33 +139,33 @@ func (w *encoder) in(e *plan.In) {
 	if e.Negated {
 		flags |= inNegated
 	}
-	w.byte(flags)
-	w.expr(e.Arg)
-	w.typ(e.List.Type)
-	w.uvarint(uint64(e.List.N))
+	enc.byte(flags)
+	enc.expr(e.Arg)
+	enc.typ(e.List.Type)
+	enc.uvarint(uint64(e.List.N))
 	for i := range e.List.N {
-		w.dst = column.AppendValueOf(w.dst, e.List.Value(i))
+		enc.dst = column.AppendValueOf(enc.dst, e.List.Value(i))
 	}
 }
 
-func (w *encoder) aggs(list []plan.AggCall) {
-	w.uvarint(uint64(len(list)))
+func (enc *encoder) aggs(list []plan.AggCall) {
+	enc.uvarint(uint64(len(list)))
 	for i := range list {
 		c := &list[i]
-		w.uvarint(uint64(c.Spec.ID))
-		w.string(c.Spec.Name)
-		w.bool(c.Spec.Distinct)
-		w.uvarint(uint64(len(c.Spec.Args)))
+		enc.uvarint(uint64(c.Spec.ID))
+		enc.string(c.Spec.Name)
+		enc.bool(c.Spec.Distinct)
+		enc.uvarint(uint64(len(c.Spec.Args)))
 		for _, t := range c.Spec.Args {
-			w.typ(t)
+			enc.typ(t)
 		}
-		w.uvarint(uint64(len(c.Spec.Params)))
+		enc.uvarint(uint64(len(c.Spec.Params)))
 		for _, v := range c.Spec.Params {
-			w.value(v)
+			enc.value(v)
 		}
-		w.exprs(c.Args)
-		w.optional(c.Filter)
-		w.keys(c.OrderBy)
+		enc.exprs(c.Args)
+		enc.optional(c.Filter)
+		enc.keys(c.OrderBy)
 	}
 }
 
@@ -485,7 +485,7 @@ func (d *decoder) resolve(name string, args []schema.Type) (*fn.Func, error) {
 // AppendExpr appends the canonical encoding of an expression, for use as a cache key. The key does
 // not cover the referenced columns' identities, the dialect or the time zone.
 func AppendExpr(dst []byte, e plan.Expr) ([]byte, error) {
-	w := encoder{dst: dst}
-	w.expr(e)
-	return w.dst, w.err
+	enc := encoder{dst: dst}
+	enc.expr(e)
+	return enc.dst, enc.err
 }

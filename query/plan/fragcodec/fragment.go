@@ -31,29 +31,29 @@ func Encode(f *plan.Fragment) ([]byte, error) {
 			return nil, err
 		}
 	}
-	w := encoder{dst: make([]byte, 0, len(leaf)+64+24*len(f.Segments))}
-	w.byte(FragmentVersion)
-	w.byte(byte(f.Dialect))
-	w.uvarint(uint64(len(leaf)))
-	w.dst = append(w.dst, leaf...)
-	w.strings(f.Segments)
-	w.strings(f.Consuming)
-	w.marks(f.Seen)
-	w.varint(f.NowMicros)
-	w.string(f.Zone)
-	w.string(f.User)
-	w.settings(f.Settings)
-	w.bool(f.Trace)
-	w.varint(f.MemoryLimit)
-	w.varint(f.TimeoutMicros)
-	w.marks(f.Snapshot)
-	w.bool(f.Pushdown != nil)
+	enc := encoder{dst: make([]byte, 0, len(leaf)+64+24*len(f.Segments))}
+	enc.byte(FragmentVersion)
+	enc.byte(byte(f.Dialect))
+	enc.uvarint(uint64(len(leaf)))
+	enc.dst = append(enc.dst, leaf...)
+	enc.strings(f.Segments)
+	enc.strings(f.Consuming)
+	enc.marks(f.ReadWatermarks)
+	enc.varint(f.NowMicros)
+	enc.string(f.Zone)
+	enc.string(f.User)
+	enc.settings(f.Settings)
+	enc.bool(f.Trace)
+	enc.varint(f.MemoryLimit)
+	enc.varint(f.TimeoutMicros)
+	enc.marks(f.Snapshot)
+	enc.bool(f.Pushdown != nil)
 	if f.Pushdown != nil {
-		w.pushdown(f.Pushdown)
+		enc.pushdown(f.Pushdown)
 	}
-	w.exchange(f)
-	w.inputs(f)
-	return w.dst, w.err
+	enc.exchange(f)
+	enc.inputs(f)
+	return enc.dst, enc.err
 }
 
 // Decode reads what Encode wrote.
@@ -74,7 +74,7 @@ func Decode(src []byte) (*plan.Fragment, error) {
 	}
 	f.Segments = d.strings()
 	f.Consuming = d.strings()
-	f.Seen = d.marks()
+	f.ReadWatermarks = d.marks()
 	f.NowMicros = d.varint()
 	f.Zone, f.User = d.string(), d.string()
 	f.Settings = d.settings()
@@ -111,16 +111,16 @@ func (d *decoder) finishPart(part *decoder) {
 	}
 }
 
-func (w *encoder) settings(m map[string]string) {
+func (enc *encoder) settings(m map[string]string) {
 	keys := make([]string, 0, len(m))
 	for k := range m {
 		keys = append(keys, k)
 	}
 	slices.Sort(keys)
-	w.uvarint(uint64(len(keys)))
+	enc.uvarint(uint64(len(keys)))
 	for _, k := range keys {
-		w.string(k)
-		w.string(m[k])
+		enc.string(k)
+		enc.string(m[k])
 	}
 }
 
@@ -142,11 +142,11 @@ func (d *decoder) settings() map[string]string {
 	return m
 }
 
-func (w *encoder) marks(list []plan.SnapshotMark) {
-	w.uvarint(uint64(len(list)))
+func (enc *encoder) marks(list []plan.SnapshotMark) {
+	enc.uvarint(uint64(len(list)))
 	for _, m := range list {
-		w.uvarint(uint64(m.Partition))
-		w.uvarint(m.Seq)
+		enc.uvarint(uint64(m.Partition))
+		enc.uvarint(m.Seq)
 	}
 }
 
@@ -157,10 +157,10 @@ func (d *decoder) marks() (out []plan.SnapshotMark) {
 	return out
 }
 
-func (w *encoder) strings(list []string) {
-	w.uvarint(uint64(len(list)))
+func (enc *encoder) strings(list []string) {
+	enc.uvarint(uint64(len(list)))
 	for _, s := range list {
-		w.string(s)
+		enc.string(s)
 	}
 }
 
@@ -176,14 +176,14 @@ func (d *decoder) strings() []string {
 	return out
 }
 
-func (w *encoder) byte(b byte)      { w.dst = append(w.dst, b) }
-func (w *encoder) uvarint(x uint64) { w.dst = binary.AppendUvarint(w.dst, x) }
-func (w *encoder) varint(x int64)   { w.dst = binary.AppendVarint(w.dst, x) }
-func (w *encoder) string(s string)  { w.uvarint(uint64(len(s))); w.dst = append(w.dst, s...) }
-func (w *encoder) bool(b bool) {
+func (enc *encoder) byte(b byte)      { enc.dst = append(enc.dst, b) }
+func (enc *encoder) uvarint(x uint64) { enc.dst = binary.AppendUvarint(enc.dst, x) }
+func (enc *encoder) varint(x int64)   { enc.dst = binary.AppendVarint(enc.dst, x) }
+func (enc *encoder) string(s string)  { enc.uvarint(uint64(len(s))); enc.dst = append(enc.dst, s...) }
+func (enc *encoder) bool(b bool) {
 	if b {
-		w.byte(1)
+		enc.byte(1)
 	} else {
-		w.byte(0)
+		enc.byte(0)
 	}
 }

@@ -8,27 +8,27 @@ import (
 )
 
 // joins appends the joins of a leaf and the origin of each column. Build rows are sent separately.
-func (w *encoder) joins(l *plan.Leaf) {
+func (enc *encoder) joins(l *plan.Leaf) {
 	if len(l.Joins) == 0 && l.After == nil {
-		w.uvarint(0)
+		enc.uvarint(0)
 		return
 	}
-	w.uvarint(uint64(len(l.Joins)) + 1)
+	enc.uvarint(uint64(len(l.Joins)) + 1)
 	for i := range l.Cols {
-		w.uvarint(uint64(l.Cols[i].Join))
-		w.uvarint(uint64(l.Cols[i].BuildCol))
+		enc.uvarint(uint64(l.Cols[i].Join))
+		enc.uvarint(uint64(l.Cols[i].BuildCol))
 	}
 	for i := range l.Joins {
 		j := &l.Joins[i]
-		w.byte(byte(j.Kind))
-		w.bool(j.NullAware)
-		w.exprs(j.Keys)
+		enc.byte(byte(j.Kind))
+		enc.bool(j.NullAware)
+		enc.exprs(j.Keys)
 		for _, k := range j.BuildKeys {
-			w.uvarint(uint64(k))
+			enc.uvarint(uint64(k))
 		}
-		w.optional(j.Residual)
+		enc.optional(j.Residual)
 	}
-	w.optional(l.After)
+	enc.optional(l.After)
 }
 
 func (d *decoder) joins(l *plan.Leaf) {
@@ -69,11 +69,11 @@ func (d *decoder) condition() plan.Expr {
 }
 
 // sample appends the TABLESAMPLE clause of a leaf, if it has one.
-func (w *encoder) sample(s *plan.Sample) {
-	if w.bool(s != nil); s != nil {
-		w.uvarint(math.Float64bits(s.Share))
-		w.bool(s.Blocks)
-		w.uvarint(s.Seed)
+func (enc *encoder) sample(s *plan.Sample) {
+	if enc.bool(s != nil); s != nil {
+		enc.uvarint(math.Float64bits(s.Share))
+		enc.bool(s.Blocks)
+		enc.uvarint(s.Seed)
 	}
 }
 
@@ -90,15 +90,15 @@ func (d *decoder) sample() *plan.Sample {
 
 // AppendPushdown appends the canonical encoding of x, for use as a cache key.
 func AppendPushdown(dst []byte, x *plan.GroupPushdown) ([]byte, error) {
-	w := encoder{dst: dst}
-	w.pushdown(x)
-	return w.dst, w.err
+	enc := encoder{dst: dst}
+	enc.pushdown(x)
+	return enc.dst, enc.err
 }
 
-func (w *encoder) pushdown(x *plan.GroupPushdown) {
-	w.optional(x.Having)
-	w.keys(x.OrderBy)
-	w.varint(x.Limit)
+func (enc *encoder) pushdown(x *plan.GroupPushdown) {
+	enc.optional(x.Having)
+	enc.keys(x.OrderBy)
+	enc.varint(x.Limit)
 }
 
 // pushdown decodes a GroupPushdown over the finalized groups of l.
@@ -108,59 +108,59 @@ func (d *decoder) pushdown(l *plan.Leaf) *plan.GroupPushdown {
 }
 
 // first appends the per-partition top-N.
-func (w *encoder) first(f *plan.PartitionTopN) {
-	if w.bool(f != nil); f == nil {
+func (enc *encoder) first(top *plan.PartitionTopN) {
+	if enc.bool(top != nil); top == nil {
 		return
 	}
-	w.exprs(f.PartitionBy)
-	w.keys(f.OrderBy)
-	w.varint(f.Rows)
-	w.bool(f.Ties)
+	enc.exprs(top.PartitionBy)
+	enc.keys(top.OrderBy)
+	enc.varint(top.Rows)
+	enc.bool(top.Ties)
 }
 
 func (d *decoder) first() *plan.PartitionTopN {
 	if !d.bool() {
 		return nil
 	}
-	f := &plan.PartitionTopN{PartitionBy: d.exprs(), OrderBy: d.keys(), Rows: d.varint(), Ties: d.bool()}
-	if f.Rows < 1 || f.Rows > plan.MaxPartitionTopN {
-		d.fail("invalid limit of %d rows per partition", f.Rows)
+	top := &plan.PartitionTopN{PartitionBy: d.exprs(), OrderBy: d.keys(), Rows: d.varint(), Ties: d.bool()}
+	if top.Rows < 1 || top.Rows > plan.MaxPartitionTopN {
+		d.fail("invalid limit of %d rows per partition", top.Rows)
 	}
-	return f
+	return top
 }
 
 // AppendLeaf appends the canonical encoding of a leaf, for use as a cache key. It omits output
 // names and the rows of build sides.
 func AppendLeaf(dst []byte, l *plan.Leaf) ([]byte, error) {
-	w := encoder{dst: dst}
-	w.uvarint(uint64(l.Table.ID))
-	w.uvarint(uint64(l.Table.Version))
-	w.string(l.Table.Name)
-	w.string(string(l.Table.Type))
-	w.uvarint(uint64(len(l.Cols)))
+	enc := encoder{dst: dst}
+	enc.uvarint(uint64(l.Table.ID))
+	enc.uvarint(uint64(l.Table.Version))
+	enc.string(l.Table.Name)
+	enc.string(string(l.Table.Type))
+	enc.uvarint(uint64(len(l.Cols)))
 	for i := range l.Cols {
 		c := &l.Cols[i]
-		w.uvarint(uint64(c.ID))
-		w.string(c.Name)
-		w.typ(c.Type)
-		w.string(c.Pseudo)
+		enc.uvarint(uint64(c.ID))
+		enc.string(c.Name)
+		enc.typ(c.Type)
+		enc.string(c.Pseudo)
 	}
-	w.joins(l)
-	w.optional(l.Filter)
-	w.bool(l.HasPolicy)
-	w.bool(l.Aggregate)
+	enc.joins(l)
+	enc.optional(l.Filter)
+	enc.bool(l.HasPolicy)
+	enc.bool(l.Aggregate)
 	if l.Aggregate {
-		w.exprs(l.GroupBy)
-		w.aggs(l.Aggs)
+		enc.exprs(l.GroupBy)
+		enc.aggs(l.Aggs)
 	} else {
-		w.exprs(l.Output)
-		w.keys(l.OrderBy)
-		w.first(l.First)
+		enc.exprs(l.Output)
+		enc.keys(l.OrderBy)
+		enc.first(l.First)
 	}
-	w.varint(l.Limit)
-	w.temporal(l.Temporal)
-	w.sample(l.Sample)
-	return w.dst, w.err
+	enc.varint(l.Limit)
+	enc.temporal(l.Temporal)
+	enc.sample(l.Sample)
+	return enc.dst, enc.err
 }
 
 func (d *decoder) leaf() *plan.Leaf {

@@ -26,74 +26,74 @@ const maxNodeDepth = 500
 
 // node appends an operator of a stage: its tag, its inputs, and then its fields. Column names are
 // omitted.
-func (w *encoder) node(n plan.Node) {
+func (enc *encoder) node(n plan.Node) {
 	switch n := n.(type) {
 	case *plan.Redistribute:
-		w.byte(tagRedistribute)
-		w.uvarint(uint64(n.Port))
-		w.uvarint(uint64(len(n.Out)))
+		enc.byte(tagRedistribute)
+		enc.uvarint(uint64(n.Port))
+		enc.uvarint(uint64(len(n.Out)))
 		for _, c := range n.Out {
-			w.typ(c.Type)
+			enc.typ(c.Type)
 		}
 	case *plan.MergeAgg:
-		w.byte(tagMergeAgg)
-		w.node(n.Input)
-		w.uvarint(uint64(n.Groups))
-		w.specs(n.Aggs)
+		enc.byte(tagMergeAgg)
+		enc.node(n.Input)
+		enc.uvarint(uint64(n.Groups))
+		enc.specs(n.Aggs)
 	case *plan.Aggregate:
-		w.byte(tagAggregate)
-		w.node(n.Input)
-		w.exprs(n.GroupBy)
-		w.aggs(n.Aggs)
-		w.bool(n.Partial)
+		enc.byte(tagAggregate)
+		enc.node(n.Input)
+		enc.exprs(n.GroupBy)
+		enc.aggs(n.Aggs)
+		enc.bool(n.Partial)
 	case *plan.Filter:
-		w.byte(tagFilter)
-		w.node(n.Input)
-		w.expr(n.Cond)
+		enc.byte(tagFilter)
+		enc.node(n.Input)
+		enc.expr(n.Cond)
 	case *plan.Project:
-		w.byte(tagProject)
-		w.node(n.Input)
-		w.exprs(n.Exprs)
+		enc.byte(tagProject)
+		enc.node(n.Input)
+		enc.exprs(n.Exprs)
 	case *plan.Sort:
-		w.byte(tagSort)
-		w.node(n.Input)
-		w.keys(n.Keys)
-		w.varint(n.Limit)
+		enc.byte(tagSort)
+		enc.node(n.Input)
+		enc.keys(n.Keys)
+		enc.varint(n.Limit)
 	case *plan.Distinct:
-		w.byte(tagDistinct)
-		w.node(n.Input)
+		enc.byte(tagDistinct)
+		enc.node(n.Input)
 	case *plan.Join:
-		w.join(n)
+		enc.join(n)
 	case *plan.Window:
-		w.window(n)
+		enc.window(n)
 	default:
-		w.err = fmt.Errorf("plan: cannot encode operator %T in a stage", n)
+		enc.err = fmt.Errorf("plan: cannot encode operator %T in a stage", n)
 	}
 }
 
 // specs appends aggregates without their arguments, which merging does not need.
-func (w *encoder) specs(aggs []plan.AggCall) {
+func (enc *encoder) specs(aggs []plan.AggCall) {
 	bare := make([]plan.AggCall, len(aggs))
 	for i := range aggs {
 		bare[i].Spec = aggs[i].Spec
 	}
-	w.aggs(bare)
+	enc.aggs(bare)
 }
 
-func (w *encoder) join(n *plan.Join) {
-	w.byte(tagJoin)
-	w.node(n.Left)
-	w.node(n.Right)
-	w.byte(byte(n.Kind))
-	w.bool(n.BuildLeft)
-	w.exprs(n.LeftKeys)
-	w.exprs(n.RightKeys)
-	w.optional(n.Residual)
-	w.bool(n.Asof != nil)
+func (enc *encoder) join(n *plan.Join) {
+	enc.byte(tagJoin)
+	enc.node(n.Left)
+	enc.node(n.Right)
+	enc.byte(byte(n.Kind))
+	enc.bool(n.BuildLeft)
+	enc.exprs(n.LeftKeys)
+	enc.exprs(n.RightKeys)
+	enc.optional(n.Residual)
+	enc.bool(n.Asof != nil)
 	if n.Asof != nil {
-		w.string(n.Asof.Op)
-		w.expr(n.Asof.Left)
-		w.expr(n.Asof.Right)
+		enc.string(n.Asof.Op)
+		enc.expr(n.Asof.Left)
+		enc.expr(n.Asof.Right)
 	}
 }
 

@@ -14,8 +14,8 @@ const (
 )
 
 // temporal appends the temporal section of a leaf, if it has one.
-func (w *encoder) temporal(t *plan.Temporal) {
-	if w.bool(t != nil); t == nil {
+func (enc *encoder) temporal(t *plan.Temporal) {
+	if enc.bool(t != nil); t == nil {
 		return
 	}
 	mark, known := uint64(temporalMark), t.Base > 0 || t.Known != (plan.TimeSpan{})
@@ -32,16 +32,16 @@ func (w *encoder) temporal(t *plan.Temporal) {
 	if known {
 		mark |= knownMark
 	}
-	w.uvarint(mark)
+	enc.uvarint(mark)
 	for _, r := range []plan.TimeSpan{t.System, t.Valid} {
-		w.bool(r.AsOf)
-		w.varint(r.From)
-		w.varint(r.To)
+		enc.bool(r.AsOf)
+		enc.varint(r.From)
+		enc.varint(r.To)
 	}
 	if known {
-		w.uvarint(t.Base)
-		w.varint(t.Known.From)
-		w.varint(t.Known.To)
+		enc.uvarint(t.Base)
+		enc.varint(t.Known.From)
+		enc.varint(t.Known.To)
 	}
 }
 

@@ -8,38 +8,38 @@ import (
 	"github.com/alluviumdb/alluvium/query/window"
 )
 
-func (w *encoder) window(n *plan.Window) {
-	w.byte(tagWindow)
-	w.node(n.Input)
-	w.uvarint(uint64(len(n.Calls)))
+func (enc *encoder) window(n *plan.Window) {
+	enc.byte(tagWindow)
+	enc.node(n.Input)
+	enc.uvarint(uint64(len(n.Calls)))
 	for i := range n.Calls {
-		w.windowCall(&n.Calls[i])
+		enc.windowCall(&n.Calls[i])
 	}
-	if w.bool(n.Top != nil); n.Top != nil {
-		w.uvarint(uint64(n.Top.Call))
-		w.varint(n.Top.Limit)
+	if enc.bool(n.Top != nil); n.Top != nil {
+		enc.uvarint(uint64(n.Top.Call))
+		enc.varint(n.Top.Limit)
 	}
 }
 
-func (w *encoder) windowCall(c *plan.WindowCall) {
-	w.string(c.Func)
-	w.exprs(c.Args)
-	w.bool(c.IgnoreNulls)
-	w.exprs(c.PartitionBy)
-	w.keys(c.OrderBy)
-	w.typ(c.Typ)
-	w.byte(byte(c.Frame.Mode))
+func (enc *encoder) windowCall(c *plan.WindowCall) {
+	enc.string(c.Func)
+	enc.exprs(c.Args)
+	enc.bool(c.IgnoreNulls)
+	enc.exprs(c.PartitionBy)
+	enc.keys(c.OrderBy)
+	enc.typ(c.Typ)
+	enc.byte(byte(c.Frame.Mode))
 	for _, b := range []plan.FrameBound{c.Frame.Start, c.Frame.End} {
-		w.byte(byte(b.Kind))
-		w.optional(b.Offset)
-		w.optional(b.At)
+		enc.byte(byte(b.Kind))
+		enc.optional(b.Offset)
+		enc.optional(b.At)
 	}
-	w.byte(byte(c.Frame.Exclude))
-	w.optional(c.Frame.Key)
+	enc.byte(byte(c.Frame.Exclude))
+	enc.optional(c.Frame.Key)
 	if c.Agg == nil {
-		w.aggs(nil)
+		enc.aggs(nil)
 	} else {
-		w.aggs([]plan.AggCall{*c.Agg})
+		enc.aggs([]plan.AggCall{*c.Agg})
 	}
 }
 

@@ -334,10 +334,10 @@ func rulesNamed(name string) Set {
 }
 
 // Names returns the names of the rules in the set.
-func (r Set) Names() []string {
+func (s Set) Names() []string {
 	var names []string
 	for rule := Set(1); rule <= All; rule <<= 1 {
-		if r&rule != 0 {
+		if s&rule != 0 {
 			names = append(names, ruleNames[rule])
 		}
 	}
@@ -345,11 +345,11 @@ func (r Set) Names() []string {
 }
 
 // String returns the set in the form that Parse reads.
-func (r Set) String() string {
-	if r == All {
+func (s Set) String() string {
+	if s == All {
 		return allRulesName
 	}
-	return strings.Join(r.Names(), ",")
+	return strings.Join(s.Names(), ",")
 }
 
 // Config selects the rules that may run. Its zero value enables all of them.

@@ -33,18 +33,18 @@ func (j *joiner) buildClasses() {
 		j.unite(c.(*plan.Call), a, b)
 	}
 	j.joins = rest
-	for _, k := range j.classes {
-		j.propagateBounds(k)
-		k.held = make([]bool, len(k.vars))
-		for i, v := range k.vars {
-			first := slices.IndexFunc(k.vars, func(o *logical.ColumnVar) bool { return j.itemOf(o) == j.itemOf(v) })
+	for _, ec := range j.classes {
+		j.propagateBounds(ec)
+		ec.held = make([]bool, len(ec.vars))
+		for i, v := range ec.vars {
+			first := slices.IndexFunc(ec.vars, func(o *logical.ColumnVar) bool { return j.itemOf(o) == j.itemOf(v) })
 			if first < i {
-				c := k.between(k.vars[first], v)
+				c := ec.between(ec.vars[first], v)
 				j.own[j.itemOf(v)] = append(j.own[j.itemOf(v)], c)
 				j.p.uses.Hold(c)
 				continue
 			}
-			k.held[i] = true
+			ec.held[i] = true
 			j.p.uses.Add(v, 1)
 		}
 	}
@@ -63,14 +63,14 @@ func (j *joiner) unite(c *plan.Call, a, b *logical.ColumnVar) {
 		ka.vars = append(ka.vars, b)
 	case ka != kb:
 		ka.vars = append(ka.vars, kb.vars...)
-		j.classes = slices.DeleteFunc(j.classes, func(k *equivalenceClass) bool { return k == kb })
+		j.classes = slices.DeleteFunc(j.classes, func(ec *equivalenceClass) bool { return ec == kb })
 	}
 }
 
 func (j *joiner) classOf(v *logical.ColumnVar) *equivalenceClass {
-	for _, k := range j.classes {
-		if slices.ContainsFunc(k.vars, func(o *logical.ColumnVar) bool { return plan.SameExpr(o, v) }) {
-			return k
+	for _, ec := range j.classes {
+		if slices.ContainsFunc(ec.vars, func(o *logical.ColumnVar) bool { return plan.SameExpr(o, v) }) {
+			return ec
 		}
 	}
 	return nil
@@ -82,18 +82,18 @@ func (j *joiner) itemOf(v *logical.ColumnVar) int {
 }
 
 // between returns the condition that two columns of the class are equal.
-func (k *equivalenceClass) between(a, b *logical.ColumnVar) plan.Expr {
-	return &plan.Call{Fn: k.eq.Fn, Args: []plan.Expr{a, b}, Typ: k.eq.Typ}
+func (ec *equivalenceClass) between(a, b *logical.ColumnVar) plan.Expr {
+	return &plan.Call{Fn: ec.eq.Fn, Args: []plan.Expr{a, b}, Typ: ec.eq.Typ}
 }
 
 // propagateBounds copies comparisons with constants to all columns of a class.
-func (j *joiner) propagateBounds(k *equivalenceClass) {
+func (j *joiner) propagateBounds(ec *equivalenceClass) {
 	type found struct {
 		v    *logical.ColumnVar
 		cond plan.Expr
 	}
 	var list []found
-	for _, v := range k.vars {
+	for _, v := range ec.vars {
 		for _, c := range j.own[j.itemOf(v)] {
 			if norm.IsConstantBound(c, v) {
 				list = append(list, found{v, c})
@@ -101,7 +101,7 @@ func (j *joiner) propagateBounds(k *equivalenceClass) {
 		}
 	}
 	for _, f := range list {
-		for _, v := range k.vars {
+		for _, v := range ec.vars {
 			if plan.SameExpr(v, f.v) {
 				continue
 			}
@@ -124,11 +124,11 @@ func (j *joiner) propagateBounds(k *equivalenceClass) {
 // if either side has none. The predicate takes over the reference counts that the class holds in
 // uses to keep the two columns from being pruned. If the class has columns in relations that are
 // not joined yet, it takes a new reference to the left column for those later joins.
-func (k *equivalenceClass) joinPredicate(left, right logical.RelSet, uses logical.UseCounts) plan.Expr {
+func (ec *equivalenceClass) joinPredicate(left, right logical.RelSet, uses logical.UseCounts) plan.Expr {
 	l, r, others := -1, -1, false
-	for i, v := range k.vars {
+	for i, v := range ec.vars {
 		switch {
-		case !k.held[i]:
+		case !ec.held[i]:
 		case left[v.Rel]:
 			l = i
 		case right[v.Rel]:
@@ -140,9 +140,9 @@ func (k *equivalenceClass) joinPredicate(left, right logical.RelSet, uses logica
 	if l < 0 || r < 0 {
 		return nil
 	}
-	k.held[r], k.held[l] = false, others
+	ec.held[r], ec.held[l] = false, others
 	if others {
-		uses.Add(k.vars[l], 1)
+		uses.Add(ec.vars[l], 1)
 	}
-	return k.between(k.vars[l], k.vars[r])
+	return ec.between(ec.vars[l], ec.vars[r])
 }

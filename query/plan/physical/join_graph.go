@@ -54,10 +54,10 @@ func (j *joiner) orderer(parts []subplan) *orderer {
 		o.leaves = append(o.leaves, j.p.probeLeaves(parts[i].node))
 		o.reads = append(o.reads, j.p.scanRows(parts[i].node))
 	}
-	for _, k := range j.classes {
+	for _, ec := range j.classes {
 		var e joinEdge
-		for i, v := range k.vars {
-			if k.held[i] {
+		for i, v := range ec.vars {
+			if ec.held[i] {
 				e.addKey(j.keyOf(v, parts))
 			}
 		}
@@ -154,8 +154,8 @@ func (j *joiner) assemble(t *joinTree, parts []subplan) (subplan, error) {
 // joined.
 func (j *joiner) takePredicates(left, right logical.RelSet) []plan.Expr {
 	var out []plan.Expr
-	for _, k := range j.classes {
-		if c := k.joinPredicate(left, right, j.p.uses); c != nil {
+	for _, ec := range j.classes {
+		if c := ec.joinPredicate(left, right, j.p.uses); c != nil {
 			out = append(out, c)
 		}
 	}

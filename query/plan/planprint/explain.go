@@ -51,11 +51,11 @@ type Explained struct {
 
 // ExplainTree describes a plan.
 func ExplainTree(root plan.Node, opt ExplainOptions) *Explained {
-	p := explainer{opt: opt, seen: map[*plan.CTE]bool{}}
+	ex := explainer{opt: opt, seen: map[*plan.CTE]bool{}}
 	if opt.Statistics != nil {
-		p.coster = costmodel.NewCoster(opt.Statistics)
+		ex.coster = costmodel.NewCoster(opt.Statistics)
 	}
-	return p.node(root, "")
+	return ex.node(root, "")
 }
 
 // explainer describes operators.
@@ -65,37 +65,37 @@ type explainer struct {
 	coster *costmodel.Coster // estimates rows and costs; nil if there are no statistics
 }
 
-func (p *explainer) node(n plan.Node, part string) *Explained {
-	e := &Explained{Part: part, Title: describe(n), Details: detailLines(n), rows: !p.opt.Costs}
-	if p.coster != nil {
-		c := p.coster.Cost(n)
+func (ex *explainer) node(n plan.Node, part string) *Explained {
+	e := &Explained{Part: part, Title: describe(n), Details: detailLines(n), rows: !ex.opt.Costs}
+	if ex.coster != nil {
+		c := ex.coster.Cost(n)
 		e.Cost = &c
 	}
-	if p.opt.Actual != nil {
-		if a, ok := p.opt.Actual(n); ok {
+	if ex.opt.Actual != nil {
+		if a, ok := ex.opt.Actual(n); ok {
 			e.Actual = &a
 		}
 	}
 	switch l, leaf := n.(*plan.Leaf); {
-	case leaf && p.opt.LeafLines != nil:
-		e.Details = append(e.Details, p.opt.LeafLines(l)...)
-	case !leaf && p.opt.NodeLines != nil:
-		e.Details = append(e.Details, p.opt.NodeLines(n)...)
+	case leaf && ex.opt.LeafLines != nil:
+		e.Details = append(e.Details, ex.opt.LeafLines(l)...)
+	case !leaf && ex.opt.NodeLines != nil:
+		e.Details = append(e.Details, ex.opt.NodeLines(n)...)
 	}
 	for _, x := range plan.NodeExprs(n) {
 		plan.Walk(x, func(x plan.Expr) bool {
 			if s, ok := x.(*plan.Subquery); ok {
-				e.Inputs = append(e.Inputs, p.node(s.Plan, "SubPlan"))
+				e.Inputs = append(e.Inputs, ex.node(s.Plan, "SubPlan"))
 			}
 			return true
 		})
 	}
 	for _, i := range n.Inputs() {
-		e.Inputs = append(e.Inputs, p.node(i, ""))
+		e.Inputs = append(e.Inputs, ex.node(i, ""))
 	}
-	if s, ok := n.(*plan.CTEScan); ok && !p.seen[s.CTE] {
-		p.seen[s.CTE] = true
-		e.Inputs = append(e.Inputs, p.node(s.CTE, ""))
+	if s, ok := n.(*plan.CTEScan); ok && !ex.seen[s.CTE] {
+		ex.seen[s.CTE] = true
+		e.Inputs = append(e.Inputs, ex.node(s.CTE, ""))
 	}
 	return e
 }
@@ -380,8 +380,8 @@ func (d *details) leaf(l *plan.Leaf) {
 		d.leafJoin(&l.Joins[i])
 	}
 	d.expr("Filter After Joins", l.After)
-	if f := l.First; f != nil {
-		d.add("Rows Per Partition: %d", f.Rows)
+	if top := l.First; top != nil {
+		d.add("Rows Per Partition: %d", top.Rows)
 	}
 	if l.Limit >= 0 {
 		if len(l.OrderBy) > 0 {

@@ -104,18 +104,18 @@ func (b *binder) applyRestrictions(q *logical.Query) error {
 	leaky := b.leaks.LeakyConditions(q)
 	// The list can grow during the loop, because a policy may read other restricted tables.
 	for i := 0; i < len(b.restricted); i++ {
-		x := b.restricted[i]
+		ri := b.restricted[i]
 		uses := logical.CountUses(q)
-		if err := x.checkColumns(uses); err != nil {
+		if err := ri.checkColumns(uses); err != nil {
 			return err
 		}
-		if len(x.Rows)+len(x.Masks) == 0 {
+		if len(ri.Rows)+len(ri.Masks) == 0 {
 			continue
 		}
-		if slices.Contains(x.enclosingPolicies, x.item.Rel.Table.OID) {
-			return sqlerr.New("42P17", "infinite recursion detected in policy for relation %q", x.item.Rel.Table.Qualifier())
+		if slices.Contains(ri.enclosingPolicies, ri.item.Rel.Table.OID) {
+			return sqlerr.New("42P17", "infinite recursion detected in policy for relation %q", ri.item.Rel.Table.Qualifier())
 		}
-		if err := b.wrapInPolicies(q, x, uses, leaky); err != nil {
+		if err := b.wrapInPolicies(q, ri, uses, leaky); err != nil {
 			return err
 		}
 		b.hides = true
@@ -126,27 +126,27 @@ func (b *binder) applyRestrictions(q *logical.Query) error {
 	return b.Ctx.Canceled()
 }
 
-func (x restrictedItem) checkColumns(uses logical.UseCounts) error {
-	rel := x.item.Rel
+func (ri restrictedItem) checkColumns(uses logical.UseCounts) error {
+	rel := ri.item.Rel
 	for i := range rel.Cols {
-		if x.Column != nil && uses.Count(rel, i) > 0 && !rel.Cols[i].Unmasked && !x.Column(rel.ColumnID(i)) {
-			return x.Denied
+		if ri.Column != nil && uses.Count(rel, i) > 0 && !rel.Cols[i].Unmasked && !ri.Column(rel.ColumnID(i)) {
+			return ri.Denied
 		}
 	}
 	return nil
 }
 
 // wrapInPolicies replaces a relation with a subquery that applies its policies and masks.
-func (b *binder) wrapInPolicies(q *logical.Query, x restrictedItem, uses logical.UseCounts, leaky bool) error {
-	inner := x.item.Rel
-	b.inPolicies = append(slices.Clip(x.enclosingPolicies), inner.Table.OID)
+func (b *binder) wrapInPolicies(q *logical.Query, ri restrictedItem, uses logical.UseCounts, leaky bool) error {
+	inner := ri.item.Rel
+	b.inPolicies = append(slices.Clip(ri.enclosingPolicies), inner.Table.OID)
 	body := &logical.SelectBody{From: &logical.FromGroup{Items: []logical.FromItem{&logical.RelItem{Rel: inner}}}}
 	sub, places := &logical.Query{Body: body}, map[int]int{}
 	for i, n := 0, len(inner.Cols); i < n; i++ {
 		if uses.Count(inner, i) == 0 {
 			continue
 		}
-		e, err := b.maskedColumn(x, i)
+		e, err := b.maskedColumn(ri, i)
 		if err != nil {
 			return err
 		}
@@ -154,8 +154,8 @@ func (b *binder) wrapInPolicies(q *logical.Query, x restrictedItem, uses logical
 		places[i] = len(sub.Cols)
 		body.Targets, sub.Cols = append(body.Targets, logical.Target{Name: c.Name, Expr: e}), append(sub.Cols, logical.OutputColumn{Name: c.Name, Typ: c.Typ})
 	}
-	if len(x.Rows) > 0 {
-		cond, err := b.rowCondition(inner, x.Rows)
+	if len(ri.Rows) > 0 {
+		cond, err := b.rowCondition(inner, ri.Rows)
 		if err != nil {
 			return err
 		}
@@ -177,7 +177,7 @@ func (b *binder) wrapInPolicies(q *logical.Query, x restrictedItem, uses logical
 		}
 		return e
 	})
-	x.item.Rel = outer
+	ri.item.Rel = outer
 	return nil
 }
 
@@ -190,10 +190,10 @@ func (b *binder) makeBarrier(sub *logical.Query, leaky bool) {
 }
 
 // maskedColumn returns a column of a restricted relation, with its mask applied.
-func (b *binder) maskedColumn(x restrictedItem, col int) (plan.Expr, error) {
-	rel := x.item.Rel
+func (b *binder) maskedColumn(ri restrictedItem, col int) (plan.Expr, error) {
+	rel := ri.item.Rel
 	c := rel.Cols[col]
-	rule := x.Masks[rel.ColumnID(col)]
+	rule := ri.Masks[rel.ColumnID(col)]
 	if rule == nil || c.Unmasked {
 		return &logical.ColumnVar{Rel: rel, Col: col, Typ: c.Typ, Loc: -1}, nil
 	}

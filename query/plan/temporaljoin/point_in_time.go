@@ -80,14 +80,14 @@ type HorizonCheck struct{ known, hasMatch plan.Expr }
 
 // Apply adds the check for expired history as a filter above the join item. The check must also see
 // left rows without a match, so an inner join becomes a left join whose unmatched rows are filtered
-// out afterwards. If d is nil, Apply returns item.
-func (d *HorizonCheck) Apply(item *logical.JoinItem) logical.FromItem {
-	if d == nil {
+// out afterwards. If c is nil, Apply returns item.
+func (c *HorizonCheck) Apply(item *logical.JoinItem) logical.FromItem {
+	if c == nil {
 		return item
 	}
-	all := &logical.FromGroup{Items: []logical.FromItem{item}, Where: []plan.Expr{d.known}}
+	all := &logical.FromGroup{Items: []logical.FromItem{item}, Where: []plan.Expr{c.known}}
 	if item.KeepOuter = true; item.Kind == plan.JoinInner {
-		item.Kind, all.Where = plan.JoinLeft, append(all.Where, d.hasMatch)
+		item.Kind, all.Where = plan.JoinLeft, append(all.Where, c.hasMatch)
 	}
 	return all
 }

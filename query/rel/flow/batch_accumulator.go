@@ -11,7 +11,7 @@ import (
 // BatchAccumulator collects batches and concatenates them at the end. Unlike Buffer, it avoids
 // recopying all rows as it grows, and it duplicates only one column at a time.
 type BatchAccumulator struct {
-	q     *Runtime
+	rt    *Runtime
 	types []schema.Type
 	Rows  int
 	Held  int64
@@ -20,33 +20,33 @@ type BatchAccumulator struct {
 }
 
 // NewBatchAccumulator returns an empty accumulator for rows of the given types.
-func NewBatchAccumulator(q *Runtime, types []schema.Type) BatchAccumulator {
-	return BatchAccumulator{q: q, types: types}
+func NewBatchAccumulator(rt *Runtime, types []schema.Type) BatchAccumulator {
+	return BatchAccumulator{rt: rt, types: types}
 }
 
 // tailRows is the number of rows up to which small copied batches are merged into one part.
 const tailRows = 1 << 14
 
 // Add appends b, without copying if b is owned and large enough.
-func (p *BatchAccumulator) Add(b *column.Batch, owned bool) error {
+func (ba *BatchAccumulator) Add(b *column.Batch, owned bool) error {
 	n := BatchBytes(b)
-	p.Held += n
-	if err := p.q.Mem.Reserve(n); err != nil {
+	ba.Held += n
+	if err := ba.rt.Mem.Reserve(n); err != nil {
 		return err
 	}
-	p.Rows += b.N
+	ba.Rows += b.N
 	if owned && b.N >= BatchRows/4 {
-		p.Parts, p.tail = append(p.Parts, &column.Batch{N: b.N, Cols: slices.Clone(b.Cols)}), false
+		ba.Parts, ba.tail = append(ba.Parts, &column.Batch{N: b.N, Cols: slices.Clone(b.Cols)}), false
 		return nil
 	}
-	if k := len(p.Parts); !p.tail || p.Parts[k-1].N+b.N > tailRows {
+	if k := len(ba.Parts); !ba.tail || ba.Parts[k-1].N+b.N > tailRows {
 		part := &column.Batch{}
-		for _, t := range p.types {
+		for _, t := range ba.types {
 			part.Cols = append(part.Cols, column.New(t, 0))
 		}
-		p.Parts, p.tail = append(p.Parts, part), true
+		ba.Parts, ba.tail = append(ba.Parts, part), true
 	}
-	last := p.Parts[len(p.Parts)-1]
+	last := ba.Parts[len(ba.Parts)-1]
 	for i, v := range b.Cols {
 		kernel.Concat(last.Cols[i], v)
 	}
@@ -55,61 +55,61 @@ func (p *BatchAccumulator) Add(b *column.Batch, owned bool) error {
 }
 
 // Batch returns all rows as one batch, which the accumulator still owns.
-func (p *BatchAccumulator) Batch() (*column.Batch, error) {
-	if len(p.Parts) == 1 {
-		return p.Parts[0], nil
+func (ba *BatchAccumulator) Batch() (*column.Batch, error) {
+	if len(ba.Parts) == 1 {
+		return ba.Parts[0], nil
 	}
-	all := &column.Batch{N: p.Rows, Cols: make([]*column.Vector, len(p.types))}
-	for k, t := range p.types {
+	all := &column.Batch{N: ba.Rows, Cols: make([]*column.Vector, len(ba.types))}
+	for k, t := range ba.types {
 		var bytes, texts int64
-		for _, part := range p.Parts {
+		for _, part := range ba.Parts {
 			v := part.Cols[k]
 			bytes += VectorBytes(v)
 			if !v.Const && v.Kind() == schema.KindBytes {
 				texts += int64(v.Offsets[v.N] - v.Offsets[0])
 			}
 		}
-		if err := p.q.Mem.Check(bytes); err != nil {
+		if err := ba.rt.Mem.Check(bytes); err != nil {
 			return nil, err
 		}
-		dst := column.New(t, p.Rows)
+		dst := column.New(t, ba.Rows)
 		if texts > 0 {
 			dst.Data = make([]byte, 0, texts)
 		}
-		for _, part := range p.Parts {
-			p.q.pacer.Yield()
+		for _, part := range ba.Parts {
+			ba.rt.pacer.Yield()
 			kernel.Concat(dst, part.Cols[k])
 			part.Cols[k] = nil // let the garbage collector free the copied column
 		}
 		all.Cols[k] = dst
 	}
-	p.Parts, p.tail = append(p.Parts[:0], all), false
+	ba.Parts, ba.tail = append(ba.Parts[:0], all), false
 	return all, nil
 }
 
 // DrainTo passes each batch to f, releasing its memory first.
-func (p *BatchAccumulator) DrainTo(f func(*column.Batch) error) error {
-	for i, part := range p.Parts {
-		n := p.Held / int64(len(p.Parts)-i)
-		p.Held -= n
-		p.q.Mem.Release(n)
-		p.Parts[i] = nil
+func (ba *BatchAccumulator) DrainTo(f func(*column.Batch) error) error {
+	for i, part := range ba.Parts {
+		n := ba.Held / int64(len(ba.Parts)-i)
+		ba.Held -= n
+		ba.rt.Mem.Release(n)
+		ba.Parts[i] = nil
 		if err := f(part); err != nil {
 			return err
 		}
 	}
-	p.Free()
+	ba.Free()
 	return nil
 }
 
 // Replace discards the accumulated rows and takes ownership of b.
-func (p *BatchAccumulator) Replace(b *column.Batch) error {
-	p.Free()
-	return p.Add(b, true)
+func (ba *BatchAccumulator) Replace(b *column.Batch) error {
+	ba.Free()
+	return ba.Add(b, true)
 }
 
 // Free discards the accumulated rows and releases their memory.
-func (p *BatchAccumulator) Free() {
-	p.q.Mem.Release(p.Held)
-	p.Held, p.Rows, p.Parts, p.tail = 0, 0, nil, false
+func (ba *BatchAccumulator) Free() {
+	ba.rt.Mem.Release(ba.Held)
+	ba.Held, ba.Rows, ba.Parts, ba.tail = 0, 0, nil, false
 }

@@ -8,14 +8,14 @@ import (
 
 // Buffer collects the rows of an operator as one batch.
 type Buffer struct {
-	q     *Runtime
+	rt    *Runtime
 	Batch *column.Batch
 	Held  int64
 }
 
-// NewBuffer returns an empty buffer whose memory is charged to q.
-func NewBuffer(q *Runtime, types []schema.Type) *Buffer {
-	b := &Buffer{q: q, Batch: &column.Batch{}}
+// NewBuffer returns an empty buffer whose memory is charged to rt.
+func NewBuffer(rt *Runtime, types []schema.Type) *Buffer {
+	b := &Buffer{rt: rt, Batch: &column.Batch{}}
 	for _, t := range types {
 		b.Batch.Cols = append(b.Batch.Cols, column.New(t, 0))
 	}
@@ -26,10 +26,10 @@ func NewBuffer(q *Runtime, types []schema.Type) *Buffer {
 func (b *Buffer) Add(src *column.Batch) error {
 	n := BatchBytes(src)
 	b.Held += n
-	if err := b.q.Mem.Reserve(n); err != nil {
+	if err := b.rt.Mem.Reserve(n); err != nil {
 		return err
 	}
-	if err := b.q.Mem.Check(b.Growth(src)); err != nil {
+	if err := b.rt.Mem.Check(b.Growth(src)); err != nil {
 		return err
 	}
 	for i, v := range src.Cols {
@@ -51,7 +51,7 @@ func (b *Buffer) Growth(src *column.Batch) int64 {
 
 // Drop empties the buffer and allocates new vectors, so references to the old rows stay valid.
 func (b *Buffer) Drop() {
-	b.q.Mem.Release(b.Held)
+	b.rt.Mem.Release(b.Held)
 	b.Held = 0
 	cols := make([]*column.Vector, len(b.Batch.Cols))
 	for i, v := range b.Batch.Cols {
@@ -62,7 +62,7 @@ func (b *Buffer) Drop() {
 
 // Free empties the buffer and retains its vectors for reuse.
 func (b *Buffer) Free() {
-	b.q.Mem.Release(b.Held)
+	b.rt.Mem.Release(b.Held)
 	b.Held = 0
 	for _, v := range b.Batch.Cols {
 		v.Reset(v.Type)

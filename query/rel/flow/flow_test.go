@@ -20,13 +20,13 @@ func newTestRuntime(t *testing.T, memoryLimit int64) *Runtime {
 	if err != nil {
 		t.Fatal(err)
 	}
-	q := NewRuntime(&fn.Context{Context: context.Background(), Memory: resource.NewAccount(memoryLimit)}, spill)
+	rt := NewRuntime(&fn.Context{Context: context.Background(), Memory: resource.NewAccount(memoryLimit)}, spill)
 	t.Cleanup(func() {
-		if q.Mem.Used() != 0 || spill.Used() != 0 {
-			t.Errorf("leaked %d bytes of memory and %d bytes of spill files", q.Mem.Used(), spill.Used())
+		if rt.Mem.Used() != 0 || spill.Used() != 0 {
+			t.Errorf("leaked %d bytes of memory and %d bytes of spill files", rt.Mem.Used(), spill.Used())
 		}
 	})
-	return q
+	return rt
 }
 
 // sequence returns the integers in [from, to).
@@ -78,11 +78,11 @@ func TestSpoolRereadsRowsInOrder(t *testing.T) {
 }
 
 func TestSpillPartitionsKeepEqualKeysTogether(t *testing.T) {
-	q := newTestRuntime(t, 64<<20)
-	defer q.CloseFiles()
+	rt := newTestRuntime(t, 64<<20)
+	defer rt.CloseFiles()
 	keys := sequence(0, 2000)
 	partitionsAt := func(level int) map[int64]int {
-		p := q.NewSpillPartitions("test", int64Row, level)
+		p := rt.NewSpillPartitions("test", int64Row, level)
 		for range 2 {
 			if err := p.Add(keys, keys.Cols); err != nil {
 				t.Fatal(err)

@@ -54,31 +54,31 @@ type Runtime struct {
 // NewRuntime returns a runtime that charges memory to ctx.Memory. If spill is nil, operators fail
 // at the memory limit instead of spilling.
 func NewRuntime(ctx *fn.Context, spill *resource.Spill) *Runtime {
-	q := &Runtime{Ctx: ctx, spill: spill, pacer: &resource.Pacer{}, Mem: Budget{share: resource.Reservation{Account: ctx.Memory}}}
-	q.pacer.Start(ctx.NowMicros)
-	return q
+	rt := &Runtime{Ctx: ctx, spill: spill, pacer: &resource.Pacer{}, Mem: Budget{share: resource.Reservation{Account: ctx.Memory}}}
+	rt.pacer.Start(ctx.NowMicros)
+	return rt
 }
 
-// Fork returns a runtime for a worker goroutine, with spilling disabled. It shares q's
+// Fork returns a runtime for a worker goroutine, with spilling disabled. It shares rt's
 // resource.Pacer, which pauses long queries in favor of short ones, so that a long query's workers
 // do not get the priority of a new query.
-func (q *Runtime) Fork() *Runtime {
-	ctx := *q.Ctx
-	return &Runtime{Ctx: &ctx, pacer: q.pacer, Mem: Budget{share: resource.Reservation{Account: ctx.Memory}}}
+func (rt *Runtime) Fork() *Runtime {
+	ctx := *rt.Ctx
+	return &Runtime{Ctx: &ctx, pacer: rt.pacer, Mem: Budget{share: resource.Reservation{Account: ctx.Memory}}}
 }
 
 // CloseFiles removes the spill files that no operator has closed.
-func (q *Runtime) CloseFiles() {
-	for f := range q.files {
+func (rt *Runtime) CloseFiles() {
+	for f := range rt.files {
 		f.Close()
 	}
 }
 
 // Check returns an error if the query was canceled or timed out. It is also a preemption point, at
 // which a long query may pause for short ones.
-func (q *Runtime) Check() error {
-	q.pacer.Yield()
-	err := q.Ctx.Err()
+func (rt *Runtime) Check() error {
+	rt.pacer.Yield()
+	err := rt.Ctx.Err()
 	switch {
 	case err == nil:
 		return nil
@@ -90,12 +90,12 @@ func (q *Runtime) Check() error {
 
 // Drain passes all batches of an open operator to emit. If owned is false, emit must copy a batch
 // to retain it.
-func Drain(q *Runtime, op Operator, emit func(b *column.Batch, owned bool) error) error {
+func Drain(rt *Runtime, op Operator, emit func(b *column.Batch, owned bool) error) error {
 	if p, ok := op.(Pusher); ok {
 		return p.Push(func(b *column.Batch) error { return emit(b, true) })
 	}
 	for {
-		if err := q.Check(); err != nil {
+		if err := rt.Check(); err != nil {
 			return err
 		}
 		b, err := op.Next()

@@ -13,7 +13,7 @@ import (
 // RowFile is a spill file that is written once and can be read repeatedly. It stores encoded
 // batches, each prefixed with a 4-byte little-endian length.
 type RowFile struct {
-	q       *Runtime
+	rt      *Runtime
 	file    *resource.SpillFile
 	pending *Buffer // rows that are not written yet
 	reader  rowReader
@@ -21,9 +21,9 @@ type RowFile struct {
 
 // BlockBytes returns the target size of a spilled batch. It shrinks with the memory limit, because
 // every partition has a write buffer.
-func (q *Runtime) BlockBytes() int64 {
+func (rt *Runtime) BlockBytes() int64 {
 	const most, least = 256 << 10, 4 << 10
-	limit := q.Mem.share.Account.Limit()
+	limit := rt.Mem.share.Account.Limit()
 	if limit == 0 {
 		return most
 	}
@@ -31,20 +31,20 @@ func (q *Runtime) BlockBytes() int64 {
 }
 
 // CanSpill reports whether operators may create spill files.
-func (q *Runtime) CanSpill() bool { return q.spill != nil }
+func (rt *Runtime) CanSpill() bool { return rt.spill != nil }
 
 // NewRowFile creates a spill file for an operator. The query closes the file if the operator does
 // not.
-func (q *Runtime) NewRowFile(owner string, types []schema.Type) (*RowFile, error) {
-	f, err := q.spill.Create(owner)
+func (rt *Runtime) NewRowFile(owner string, types []schema.Type) (*RowFile, error) {
+	f, err := rt.spill.Create(owner)
 	if err != nil {
 		return nil, err
 	}
-	r := &RowFile{q: q, file: f, pending: NewBuffer(q, types)}
-	if q.files == nil {
-		q.files = map[*RowFile]struct{}{}
+	r := &RowFile{rt: rt, file: f, pending: NewBuffer(rt, types)}
+	if rt.files == nil {
+		rt.files = map[*RowFile]struct{}{}
 	}
-	q.files[r] = struct{}{}
+	rt.files[r] = struct{}{}
 	return r, nil
 }
 
@@ -53,7 +53,7 @@ func (f *RowFile) Add(b *column.Batch) error {
 	if err := f.pending.Add(b); err != nil {
 		return err
 	}
-	if f.pending.Held < f.q.BlockBytes() {
+	if f.pending.Held < f.rt.BlockBytes() {
 		return nil
 	}
 	return f.Flush()
@@ -85,7 +85,7 @@ func (f *RowFile) Close() {
 	}
 	f.file.Close()
 	f.pending.Free()
-	delete(f.q.files, f)
+	delete(f.rt.files, f)
 }
 
 // Open flushes the file and rewinds it for Next.

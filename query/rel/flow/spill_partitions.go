@@ -9,7 +9,7 @@ import (
 // SpillPartitions hash-partitions rows into temporary files, so that equal keys share a file. A
 // spilling operator processes one partition at a time and repartitions any that is still too large.
 type SpillPartitions struct {
-	q     *Runtime
+	rt    *Runtime
 	owner string
 	types []schema.Type
 	level int
@@ -30,8 +30,8 @@ const (
 
 // NewSpillPartitions returns empty partitions for the operator named owner. level is the
 // repartitioning depth; each level uses a different hash function.
-func (q *Runtime) NewSpillPartitions(owner string, types []schema.Type, level int) *SpillPartitions {
-	return &SpillPartitions{q: q, owner: owner, types: types, level: level}
+func (rt *Runtime) NewSpillPartitions(owner string, types []schema.Type, level int) *SpillPartitions {
+	return &SpillPartitions{rt: rt, owner: owner, types: types, level: level}
 }
 
 // Add writes each row of b to its partition. keys holds the key columns of b's rows.
@@ -59,7 +59,7 @@ func (p *SpillPartitions) Add(b *column.Batch, keys []*column.Vector) error {
 			continue
 		}
 		if p.files[k] == nil {
-			f, err := p.q.NewRowFile(p.owner, p.types)
+			f, err := p.rt.NewRowFile(p.owner, p.types)
 			if err != nil {
 				return err
 			}

@@ -9,7 +9,7 @@ import (
 
 // Spool materializes rows for repeated reading, spilling under memory pressure.
 type Spool struct {
-	q     *Runtime
+	rt    *Runtime
 	owner string
 	// Rows are kept in chunks, because one growing batch would copy each row about five times.
 	chunks []*column.Batch // full chunks, which precede the buffered rows
@@ -19,16 +19,16 @@ type Spool struct {
 }
 
 // NewSpool returns an empty spool. owner names the operator in errors.
-func NewSpool(q *Runtime, owner string, types []schema.Type) *Spool {
-	return &Spool{q: q, owner: owner, rows: NewBuffer(q, types)}
+func NewSpool(rt *Runtime, owner string, types []schema.Type) *Spool {
+	return &Spool{rt: rt, owner: owner, rows: NewBuffer(rt, types)}
 }
 
 // Add appends a copy of b.
 func (s *Spool) Add(b *column.Batch) error {
 	// Spill early, once there is no memory for another half of the spool's size, because the
 	// operators that read the spool need memory too.
-	if s.file == nil && s.rows.Batch.N > 0 && s.q.CanSpill() && s.q.Mem.UnderPressure((s.held+s.rows.Growth(b))/2) {
-		f, err := s.q.NewRowFile(s.owner, VectorTypes(s.rows.Batch.Cols))
+	if s.file == nil && s.rows.Batch.N > 0 && s.rt.CanSpill() && s.rt.Mem.UnderPressure((s.held+s.rows.Growth(b))/2) {
+		f, err := s.rt.NewRowFile(s.owner, VectorTypes(s.rows.Batch.Cols))
 		if err != nil {
 			return err
 		}
@@ -58,7 +58,7 @@ func (s *Spool) sealChunk() {
 }
 
 func (s *Spool) dropChunks() {
-	s.q.Mem.Release(s.held)
+	s.rt.Mem.Release(s.held)
 	s.chunks, s.held = nil, 0
 }
 

@@ -13,8 +13,8 @@ import (
 )
 
 // New returns the operator for n, an INTERSECT or EXCEPT.
-func New(q *flow.Runtime, n *plan.SetOp, left, right flow.Operator) flow.Operator {
-	return &intersect{q: q, left: left, right: right, types: flow.TypesOf(n.Out), except: n.Kind == plan.SetExcept, all: n.All}
+func New(rt *flow.Runtime, n *plan.SetOp, left, right flow.Operator) flow.Operator {
+	return &intersect{rt: rt, left: left, right: right, types: flow.TypesOf(n.Out), except: n.Kind == plan.SetExcept, all: n.All}
 }
 
 const (
@@ -35,7 +35,7 @@ const (
 // ends before the right one, its rows are inserted into the table, and the remaining right rows are
 // only looked up. The size of the table is then proportional to the smaller input.
 type intersect struct {
-	q           *flow.Runtime
+	rt          *flow.Runtime
 	left, right flow.Operator
 	types       []schema.Type
 	except, all bool
@@ -64,61 +64,61 @@ type intersect struct {
 	leftIsRead bool
 }
 
-func (x *intersect) Open() error {
-	x.release()
-	if err := x.left.Open(); err != nil {
+func (op *intersect) Open() error {
+	op.release()
+	if err := op.left.Open(); err != nil {
 		return err
 	}
-	return x.right.Open()
+	return op.right.Open()
 }
 
-func (x *intersect) release() {
-	x.drop()
-	x.aheadDone, x.leftEnded, x.hasAllLeft = 0, false, false
-	x.lefts.Close()
-	x.rights.Close()
-	if x.rest != nil {
-		x.rest.Close()
+func (op *intersect) release() {
+	op.drop()
+	op.aheadDone, op.leftEnded, op.hasAllLeft = 0, false, false
+	op.lefts.Close()
+	op.rights.Close()
+	if op.rest != nil {
+		op.rest.Close()
 	}
-	x.lefts, x.rights, x.rest, x.part, x.leftIsRead = nil, nil, nil, 0, false
+	op.lefts, op.rights, op.rest, op.part, op.leftIsRead = nil, nil, nil, 0, false
 }
 
 // drop releases the hash table and the rows that were read ahead.
-func (x *intersect) drop() {
-	if x.table != nil {
-		x.ahead.Free()
+func (op *intersect) drop() {
+	if op.table != nil {
+		op.ahead.Free()
 	}
-	x.q.Mem.Release(x.held)
-	x.held, x.table, x.count, x.seen = 0, nil, nil, nil
+	op.rt.Mem.Release(op.held)
+	op.held, op.table, op.count, op.seen = 0, nil, nil, nil
 }
 
-func (x *intersect) Close() {
-	x.left.Close()
-	x.right.Close()
-	x.release()
+func (op *intersect) Close() {
+	op.left.Close()
+	op.right.Close()
+	op.release()
 }
 
-func (x *intersect) build() error {
-	x.table, x.ahead = kernel.NewRowTable(x.types), flow.NewBatchAccumulator(x.q, x.types)
+func (op *intersect) build() error {
+	op.table, op.ahead = kernel.NewRowTable(op.types), flow.NewBatchAccumulator(op.rt, op.types)
 	// Pull batches with Next. With flow.Drain, this loop would be a callback, and would read ahead
 	// in the left input while still inside a call to the right operator.
 	for {
-		b, err := x.right.Next()
+		b, err := op.right.Next()
 		if err != nil || b == nil {
 			return err
 		}
-		if err := x.number(b, !x.hasAllLeft); err != nil {
+		if err := op.number(b, !op.hasAllLeft); err != nil {
 			return err
 		}
-		for _, id := range x.ids {
+		for _, id := range op.ids {
 			if id != kernel.NoRow {
-				x.count[id]++
+				op.count[id]++
 			}
 		}
-		if err := x.spill(b, x.rights); err != nil {
+		if err := op.spill(b, op.rights); err != nil {
 			return err
 		}
-		if err := x.readAhead(); err != nil {
+		if err := op.readAhead(); err != nil {
 			return err
 		}
 	}
@@ -126,28 +126,28 @@ func (x *intersect) build() error {
 
 // canReadAhead reports whether to buffer another left batch. The buffer cannot spill, so it must
 // remain a small part of the available memory.
-func (x *intersect) canReadAhead() bool {
-	keys := x.table.Len()
-	return !x.leftEnded && x.lefts == nil && keys >= readAheadKeys && x.ahead.Rows < min(readAheadRatio*keys, maxReadAheadRows) &&
-		!x.q.Mem.UnderPressure(16*(x.ahead.Held+x.held))
+func (op *intersect) canReadAhead() bool {
+	keys := op.table.Len()
+	return !op.leftEnded && op.lefts == nil && keys >= readAheadKeys && op.ahead.Rows < min(readAheadRatio*keys, maxReadAheadRows) &&
+		!op.rt.Mem.UnderPressure(16*(op.ahead.Held+op.held))
 }
 
 // readAhead buffers left rows while the hash table is being built, to find out whether the left
 // input is the smaller one. The buffer grows in proportion to the hash table.
-func (x *intersect) readAhead() error {
-	for x.canReadAhead() {
-		b, err := x.left.Next()
+func (op *intersect) readAhead() error {
+	for op.canReadAhead() {
+		b, err := op.left.Next()
 		if err != nil {
 			return err
 		}
 		if b == nil {
-			x.leftEnded = true
-			return x.insertLeft()
+			op.leftEnded = true
+			return op.insertLeft()
 		}
-		if err := x.ahead.Add(&column.Batch{N: b.N, Cols: b.Cols[:len(x.types)]}, false); err != nil {
+		if err := op.ahead.Add(&column.Batch{N: b.N, Cols: b.Cols[:len(op.types)]}, false); err != nil {
 			return err
 		}
-		if err := x.q.Check(); err != nil {
+		if err := op.rt.Check(); err != nil {
 			return err
 		}
 	}
@@ -156,161 +156,161 @@ func (x *intersect) readAhead() error {
 
 // insertLeft adds the buffered left rows to the hash table, without counting them as occurrences in
 // the right input.
-func (x *intersect) insertLeft() error {
-	for _, b := range x.ahead.Parts {
-		if err := x.number(b, true); err != nil {
+func (op *intersect) insertLeft() error {
+	for _, b := range op.ahead.Parts {
+		if err := op.number(b, true); err != nil {
 			return err
 		}
-		if err := x.q.Check(); err != nil {
+		if err := op.rt.Check(); err != nil {
 			return err
 		}
 	}
-	x.hasAllLeft = x.lefts == nil
+	op.hasAllLeft = op.lefts == nil
 	return nil
 }
 
 // nextLeft returns the next left batch, or nil.
-func (x *intersect) nextLeft() (*column.Batch, error) {
+func (op *intersect) nextLeft() (*column.Batch, error) {
 	switch {
-	case x.aheadDone < len(x.ahead.Parts):
-		x.aheadDone++
-		return x.ahead.Parts[x.aheadDone-1], nil
-	case x.leftEnded:
+	case op.aheadDone < len(op.ahead.Parts):
+		op.aheadDone++
+		return op.ahead.Parts[op.aheadDone-1], nil
+	case op.leftEnded:
 		return nil, nil
 	}
-	return x.left.Next()
+	return op.left.Next()
 }
 
-// number sets x.ids to the hash table ID of each row of b. New rows are inserted if insert is true
+// number sets op.ids to the hash table ID of each row of b. New rows are inserted if insert is true
 // and the operator is not spilling. Otherwise their ID is kernel.NoRow.
-func (x *intersect) number(b *column.Batch, insert bool) error {
-	x.ids = slices.Grow(x.ids[:0], b.N)[:b.N]
-	cols := b.Cols[:len(x.types)]
+func (op *intersect) number(b *column.Batch, insert bool) error {
+	op.ids = slices.Grow(op.ids[:0], b.N)[:b.N]
+	cols := b.Cols[:len(op.types)]
 	if !insert {
-		x.table.Find(cols, x.ids)
+		op.table.Find(cols, op.ids)
 		return nil
 	}
-	growth := x.table.Growth(b.N) + kernel.AppendGrowth(len(x.count), cap(x.count), b.N, 9)
-	if x.lefts == nil && x.table.Len() > 0 && x.q.CanSpill() && x.level < flow.MaxSpillLevel && x.q.Mem.UnderPressure(growth/2) {
-		x.lefts = x.q.NewSpillPartitions("set operation", x.types, x.level)
-		x.rights = x.q.NewSpillPartitions("set operation", x.types, x.level)
+	growth := op.table.Growth(b.N) + kernel.AppendGrowth(len(op.count), cap(op.count), b.N, 9)
+	if op.lefts == nil && op.table.Len() > 0 && op.rt.CanSpill() && op.level < flow.MaxSpillLevel && op.rt.Mem.UnderPressure(growth/2) {
+		op.lefts = op.rt.NewSpillPartitions("set operation", op.types, op.level)
+		op.rights = op.rt.NewSpillPartitions("set operation", op.types, op.level)
 	}
-	if x.lefts != nil {
-		x.table.Find(cols, x.ids)
+	if op.lefts != nil {
+		op.table.Find(cols, op.ids)
 		return nil
 	}
-	if err := x.q.Mem.Check(growth); err != nil {
+	if err := op.rt.Mem.Check(growth); err != nil {
 		return err
 	}
-	x.table.Number(cols, x.ids)
-	for len(x.count) < x.table.Len() {
-		x.count, x.seen = append(x.count, 0), append(x.seen, false)
+	op.table.Number(cols, op.ids)
+	for len(op.count) < op.table.Len() {
+		op.count, op.seen = append(op.count, 0), append(op.seen, false)
 	}
-	grown := x.table.Bytes() + int64(cap(x.count))*9 - x.held
-	x.held += grown
-	return x.q.Mem.Reserve(grown)
+	grown := op.table.Bytes() + int64(cap(op.count))*9 - op.held
+	op.held += grown
+	return op.rt.Mem.Reserve(grown)
 }
 
 // spill writes the rows of b that are not in the hash table to the given partitions, if those are
 // not nil.
-func (x *intersect) spill(b *column.Batch, to *flow.SpillPartitions) error {
+func (op *intersect) spill(b *column.Batch, to *flow.SpillPartitions) error {
 	if to == nil {
-		return x.q.Check()
+		return op.rt.Check()
 	}
 	var others []uint32
-	for i, id := range x.ids {
+	for i, id := range op.ids {
 		if id == kernel.NoRow {
 			others = append(others, uint32(i))
 		}
 	}
-	if err := to.AddSelected(b, b.Cols[:len(x.types)], others); err != nil {
+	if err := to.AddSelected(b, b.Cols[:len(op.types)], others); err != nil {
 		return err
 	}
-	return x.q.Check()
+	return op.rt.Check()
 }
 
-func (x *intersect) Next() (*column.Batch, error) {
-	b, err := x.nextRows()
+func (op *intersect) Next() (*column.Batch, error) {
+	b, err := op.nextRows()
 	return b, flow.NameOperator(err, "set operation")
 }
 
-func (x *intersect) nextRows() (*column.Batch, error) {
-	if x.table == nil && !x.leftIsRead {
-		if err := x.build(); err != nil {
+func (op *intersect) nextRows() (*column.Batch, error) {
+	if op.table == nil && !op.leftIsRead {
+		if err := op.build(); err != nil {
 			return nil, err
 		}
 	}
-	for !x.leftIsRead {
-		b, err := x.nextLeft()
+	for !op.leftIsRead {
+		b, err := op.nextLeft()
 		if err != nil {
 			return nil, err
 		}
 		if b == nil {
-			x.leftIsRead = true
+			op.leftIsRead = true
 			break
 		}
 		// Only EXCEPT DISTINCT inserts unmatched left rows into the table, because it must emit
 		// each of them only once.
-		if err := x.number(b, x.except && !x.all && !x.hasAllLeft); err != nil {
+		if err := op.number(b, op.except && !op.all && !op.hasAllLeft); err != nil {
 			return nil, err
 		}
-		x.pos = x.pos[:0]
-		for i, id := range x.ids {
-			if x.shouldEmit(id) {
-				x.pos = append(x.pos, uint32(i))
+		op.pos = op.pos[:0]
+		for i, id := range op.ids {
+			if op.shouldEmit(id) {
+				op.pos = append(op.pos, uint32(i))
 			}
 		}
-		if err := x.spill(b, x.lefts); err != nil {
+		if err := op.spill(b, op.lefts); err != nil {
 			return nil, err
 		}
-		if len(x.pos) > 0 {
-			return x.g.Take(b, x.pos), nil
+		if len(op.pos) > 0 {
+			return op.g.Take(b, op.pos), nil
 		}
 	}
-	return x.nextPart()
+	return op.nextPart()
 }
 
 // nextPart returns the next batch from the spilled partitions.
-func (x *intersect) nextPart() (*column.Batch, error) {
+func (op *intersect) nextPart() (*column.Batch, error) {
 	for {
-		if x.rest != nil {
-			if b, err := x.rest.Next(); b != nil || err != nil {
+		if op.rest != nil {
+			if b, err := op.rest.Next(); b != nil || err != nil {
 				return b, err
 			}
-			x.rest.Close()
-			x.rest = nil
+			op.rest.Close()
+			op.rest = nil
 		}
-		if x.lefts == nil || x.part == flow.PartitionCount {
+		if op.lefts == nil || op.part == flow.PartitionCount {
 			return nil, nil
 		}
-		x.drop()
-		left, right := x.lefts.Partition(x.part), x.rights.Partition(x.part)
-		x.part++
-		x.rest = &intersect{q: x.q, left: left, right: right, types: x.types, except: x.except, all: x.all, level: x.level + 1}
-		if err := x.rest.Open(); err != nil {
+		op.drop()
+		left, right := op.lefts.Partition(op.part), op.rights.Partition(op.part)
+		op.part++
+		op.rest = &intersect{rt: op.rt, left: left, right: right, types: op.types, except: op.except, all: op.all, level: op.level + 1}
+		if err := op.rest.Open(); err != nil {
 			return nil, err
 		}
 	}
 }
 
 // shouldEmit consumes a left row with ID k and reports whether to emit it.
-func (x *intersect) shouldEmit(k uint32) bool {
+func (op *intersect) shouldEmit(k uint32) bool {
 	if k == kernel.NoRow {
 		// The left row is not in the hash table. Without spilling, that means it is absent from the
 		// right input, so EXCEPT emits it. With spilling, the decision waits until its spill
 		// partition is processed.
-		return x.except && x.lefts == nil
+		return op.except && op.lefts == nil
 	}
-	inRight := x.count[k] > 0
-	if x.all {
+	inRight := op.count[k] > 0
+	if op.all {
 		if inRight {
-			x.count[k]--
+			op.count[k]--
 		}
-		return inRight != x.except
+		return inRight != op.except
 	}
-	if inRight == x.except || x.seen[k] {
+	if inRight == op.except || op.seen[k] {
 		return false
 	}
-	x.seen[k] = true
+	op.seen[k] = true
 	return true
 }

@@ -74,9 +74,9 @@ func TestMultiplicities(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				q := flow.NewRuntime(&fn.Context{Context: t.Context(), Memory: resource.NewAccount(tc.memory)}, spill)
+				rt := flow.NewRuntime(&fn.Context{Context: t.Context(), Memory: resource.NewAccount(tc.memory)}, spill)
 				o.node.Out = []plan.OutCol{{Type: schema.Int64}}
-				for k, got := range countRows(t, q, New(q, &o.node, left, right), size) {
+				for k, got := range countRows(t, rt, New(rt, &o.node, left, right), size) {
 					if want := o.want(left.counts[k], right.counts[k]); got != want {
 						t.Fatalf("value %d occurs %d times, want %d", k, got, want)
 					}
@@ -84,8 +84,8 @@ func TestMultiplicities(t *testing.T) {
 				if spilled := spill.Files() > 0; spilled != tc.wantSpill {
 					t.Errorf("spilled = %v", spilled)
 				}
-				if q.Mem.Used() != 0 || spill.Used() != 0 {
-					t.Errorf("leaked %d bytes of memory and %d bytes of spill files", q.Mem.Used(), spill.Used())
+				if rt.Mem.Used() != 0 || spill.Used() != 0 {
+					t.Errorf("leaked %d bytes of memory and %d bytes of spill files", rt.Mem.Used(), spill.Used())
 				}
 			})
 		}
@@ -93,14 +93,14 @@ func TestMultiplicities(t *testing.T) {
 }
 
 // countRows runs op and returns its result in the form of multiset.counts.
-func countRows(t *testing.T, q *flow.Runtime, op flow.Operator, size int) []int {
+func countRows(t *testing.T, rt *flow.Runtime, op flow.Operator, size int) []int {
 	t.Helper()
 	defer op.Close()
 	if err := op.Open(); err != nil {
 		t.Fatal(err)
 	}
 	counts := make([]int, size)
-	err := flow.Drain(q, op, func(b *column.Batch, _ bool) error {
+	err := flow.Drain(rt, op, func(b *column.Batch, _ bool) error {
 		for i := range b.N {
 			counts[b.Cols[0].Value(i).I]++
 		}

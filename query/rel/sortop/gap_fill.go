@@ -13,7 +13,7 @@ import (
 
 // gapFill adds a row for each empty time bucket of each series.
 type gapFill struct {
-	q               *flow.Runtime
+	rt              *flow.Runtime
 	input           flow.Operator
 	node            *plan.GapFill
 	types           []schema.Type
@@ -29,7 +29,7 @@ func NewGapFill(b flow.Builder, n *plan.GapFill) (flow.Operator, error) {
 	if err != nil {
 		return nil, err
 	}
-	g := &gapFill{q: b.Runtime(), input: input, node: n, types: flow.TypesOf(n.Columns())}
+	g := &gapFill{rt: b.Runtime(), input: input, node: n, types: flow.TypesOf(n.Columns())}
 	g.rows = flow.NewBatchAccumulator(b.Runtime(), g.types)
 	if g.width, err = b.Compile(n.Width); err != nil {
 		return nil, err
@@ -63,7 +63,7 @@ func (g *gapFill) Next() (*column.Batch, error) {
 
 func (g *gapFill) run() error {
 	g.rows.Free()
-	if err := flow.Drain(g.q, g.input, g.rows.Add); err != nil {
+	if err := flow.Drain(g.rt, g.input, g.rows.Add); err != nil {
 		return err
 	}
 	in, err := g.rows.Batch()
@@ -95,7 +95,7 @@ func (g *gapFill) run() error {
 
 // filler builds the output of gapFill.
 type filler struct {
-	q       *flow.Runtime
+	rt      *flow.Runtime
 	in      *column.Batch
 	time    *column.Vector
 	buckets timefn.Buckets
@@ -112,7 +112,7 @@ type filler struct {
 const missing = ^uint32(0)
 
 func (g *gapFill) filler(in *column.Batch) (*filler, error) {
-	f := &filler{q: g.q, in: in, time: in.Cols[g.node.Time]}
+	f := &filler{rt: g.rt, in: in, time: in.Cols[g.node.Time]}
 	width, err := g.value(g.width)
 	if err != nil {
 		return nil, err
@@ -148,7 +148,7 @@ func (g *gapFill) value(p *eval.Program) (column.Value, error) {
 	if p == nil {
 		return column.Value{Null: true}, nil
 	}
-	v, err := p.Eval(g.q.Ctx, &column.Batch{N: 1}, nil)
+	v, err := p.Eval(g.rt.Ctx, &column.Batch{N: 1}, nil)
 	if err != nil {
 		return column.Value{}, err
 	}
@@ -227,10 +227,10 @@ func (f *filler) add(row, place uint32, t int64, o *order.Order) {
 
 // checkLimits checks cancellation and memory, because a wide time range generates many rows.
 func (f *filler) checkLimits() error {
-	if err := f.q.Check(); err != nil {
+	if err := f.rt.Check(); err != nil {
 		return err
 	}
-	return f.q.Mem.Check(int64(len(f.rows)) * (32 + 16*int64(len(f.in.Cols))))
+	return f.rt.Mem.Check(int64(len(f.rows)) * (32 + 16*int64(len(f.in.Cols))))
 }
 
 // batch returns the output. Generated rows are NULL except for the series and time columns.

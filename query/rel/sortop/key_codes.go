@@ -167,7 +167,7 @@ func (w *windows) recompile(types []schema.Type) error {
 			return e
 		})
 	}
-	f, err := newWindows(workerBuilder{w.q}, &n)
+	f, err := newWindows(workerBuilder{w.rt}, &n)
 	if err == nil {
 		w.node, w.types, w.sorts, w.rows, w.spill.keys = f.node, f.types, f.sorts, f.rows, f.spill.keys
 	}

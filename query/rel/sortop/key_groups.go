@@ -10,7 +10,7 @@ import (
 // KeyGroups returns, for each of the n build rows of a join, the first row with the same key, or
 // join.None. table is nil for a join without keys, whose rows form one group. A large table is
 // probed on all cores.
-func KeyGroups(q *flow.Runtime, table *join.Table, n int) ([]uint32, error) {
+func KeyGroups(rt *flow.Runtime, table *join.Table, n int) ([]uint32, error) {
 	const step = 1 << 15
 	groups := make([]uint32, n)
 	if table == nil {
@@ -19,7 +19,7 @@ func KeyGroups(q *flow.Runtime, table *join.Table, n int) ([]uint32, error) {
 	workers := min(resource.Cores(), len(groups)/step+1)
 	return groups, runConcurrently(workers, func(worker int) error {
 		for from := worker * step; from < len(groups); from += workers * step {
-			if err := q.Check(); err != nil {
+			if err := rt.Check(); err != nil {
 				return err
 			}
 			to := min(from+step, len(groups))

@@ -15,7 +15,7 @@ import (
 // sorter implements sort and top-N. Computed keys are buffered as extra trailing columns. Under
 // memory pressure it becomes an external merge sort.
 type sorter struct {
-	q     *flow.Runtime
+	rt    *flow.Runtime
 	input flow.Operator
 	width int // number of input columns, excluding computed sort keys
 	keys  []*eval.Program
@@ -49,7 +49,7 @@ func NewSort(b flow.Builder, n *plan.Sort) (flow.Operator, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &sorter{q: b.Runtime(), input: input, limit: n.Limit, types: flow.TypesOf(n.Input.Columns())}
+	s := &sorter{rt: b.Runtime(), input: input, limit: n.Limit, types: flow.TypesOf(n.Input.Columns())}
 	s.width = len(s.types)
 	if n.Limit < 0 || n.Limit > flow.BatchRows {
 		s.codes = requestCodes(input, n.Input, comparedColumns(sortExprs(n.Keys), nil))
@@ -108,7 +108,7 @@ func (s *sorter) release() {
 	for _, r := range s.runs {
 		r.Close()
 	}
-	s.q.Mem.Release(s.held)
+	s.rt.Mem.Release(s.held)
 	s.pruned = false
 	s.held, s.ready, s.runs, s.rows, s.at, s.merged, s.returned = 0, false, nil, nil, 0, nil, 0
 }
@@ -152,7 +152,7 @@ func (s *sorter) nextMerged(n int64) (*column.Batch, error) {
 	if n == 0 {
 		return nil, nil
 	}
-	if err := s.q.Check(); err != nil {
+	if err := s.rt.Check(); err != nil {
 		return nil, err
 	}
 	b, err := s.merged.Next(int(n))
@@ -165,11 +165,11 @@ func (s *sorter) nextMerged(n int64) (*column.Batch, error) {
 
 func (s *sorter) collect() error {
 	if s.buf == nil {
-		s.buf = flow.NewBuffer(s.q, s.types)
+		s.buf = flow.NewBuffer(s.rt, s.types)
 	}
-	err := flow.Drain(s.q, s.input, func(b *column.Batch, _ bool) error {
+	err := flow.Drain(s.rt, s.input, func(b *column.Batch, _ bool) error {
 		if types := s.codes.retype(s.types, b); types != nil {
-			s.types, s.buf = types, flow.NewBuffer(s.q, types)
+			s.types, s.buf = types, flow.NewBuffer(s.rt, types)
 		}
 		if err := s.addKeyed(b); err != nil {
 			return err
@@ -189,16 +189,16 @@ func (s *sorter) finishInput() error {
 		return s.merge()
 	}
 	s.held = reduce.OrderBytes(s.buf.Batch.N)
-	if err := s.q.Mem.Reserve(s.held); err != nil {
+	if err := s.rt.Mem.Reserve(s.held); err != nil {
 		return err
 	}
 	var err error
-	s.rows, err = reduce.OrderChecked(s.buf.Batch, s.order, s.limit, s.q.Check)
+	s.rows, err = reduce.OrderChecked(s.buf.Batch, s.order, s.limit, s.rt.Check)
 	return err
 }
 
 func (s *sorter) addKeyed(b *column.Batch) error {
-	vecs, err := flow.EvalAll(s.q.Ctx, s.keys, b)
+	vecs, err := flow.EvalAll(s.rt.Ctx, s.keys, b)
 	if err != nil {
 		return err
 	}
@@ -209,7 +209,7 @@ func (s *sorter) addKeyed(b *column.Batch) error {
 		}
 		keyed = s.kept.Take(keyed, s.before)
 	}
-	if s.buf.Batch.N > 0 && s.q.CanSpill() && s.q.Mem.UnderPressure(s.buf.Growth(keyed)/2+reduce.OrderBytes(s.buf.Batch.N)) {
+	if s.buf.Batch.N > 0 && s.rt.CanSpill() && s.rt.Mem.UnderPressure(s.buf.Growth(keyed)/2+reduce.OrderBytes(s.buf.Batch.N)) {
 		if err := s.writeRun(); err != nil {
 			return err
 		}
@@ -224,7 +224,7 @@ func (s *sorter) prune() error {
 	if s.limit < 0 || int64(s.buf.Batch.N/2-2*flow.BatchRows) < s.limit {
 		return nil
 	}
-	if err := s.q.Mem.Check(flow.SortBytes(s.buf.Batch)); err != nil {
+	if err := s.rt.Mem.Check(flow.SortBytes(s.buf.Batch)); err != nil {
 		return err
 	}
 	best := reduce.Sort(s.buf.Batch, s.order, s.limit)
@@ -235,17 +235,17 @@ func (s *sorter) prune() error {
 
 // writeRun spills the buffer as a sorted run.
 func (s *sorter) writeRun() error {
-	f, err := s.q.NewRowFile("sort", s.types)
+	f, err := s.rt.NewRowFile("sort", s.types)
 	if err != nil {
 		return err
 	}
 	s.runs = append(s.runs, f)
-	order, err := reduce.OrderChecked(s.buf.Batch, s.order, s.limit, s.q.Check)
+	order, err := reduce.OrderChecked(s.buf.Batch, s.order, s.limit, s.rt.Check)
 	if err != nil {
 		return err
 	}
 	for from := 0; from < len(order); from += flow.BatchRows {
-		if err := s.q.Check(); err != nil {
+		if err := s.rt.Check(); err != nil {
 			return err
 		}
 		if err := f.Add(s.g.Take(s.buf.Batch, order[from:min(from+flow.BatchRows, len(order))])); err != nil {

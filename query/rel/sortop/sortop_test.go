@@ -45,11 +45,11 @@ func TestSort(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			q := flow.NewRuntime(&fn.Context{Context: context.Background(), Memory: resource.NewAccount(tc.memory)}, spill)
+			rt := flow.NewRuntime(&fn.Context{Context: context.Background(), Memory: resource.NewAccount(tc.memory)}, spill)
 			input := &batchInput{scan: flow.BatchScan{Batch: &column.Batch{N: rows, Cols: []*column.Vector{values}}}}
-			s := &sorter{q: q, input: input, width: 1, order: []reduce.SortKey{{Col: 0}}, limit: tc.limit, types: []schema.Type{schema.Int64}}
+			s := &sorter{rt: rt, input: input, width: 1, order: []reduce.SortKey{{Col: 0}}, limit: tc.limit, types: []schema.Type{schema.Int64}}
 			var got []int64
-			err = flow.Drain(q, s, func(b *column.Batch, _ bool) error {
+			err = flow.Drain(rt, s, func(b *column.Batch, _ bool) error {
 				got = append(got, b.Cols[0].Int64s[:b.N]...)
 				return nil
 			})
@@ -64,8 +64,8 @@ func TestSort(t *testing.T) {
 			if spilled := spill.Files() > 0; spilled != tc.wantSpill {
 				t.Errorf("spilled = %v", spilled)
 			}
-			if q.Mem.Used() != 0 || spill.Used() != 0 {
-				t.Errorf("leaked %d bytes of memory and %d bytes of spill files", q.Mem.Used(), spill.Used())
+			if rt.Mem.Used() != 0 || spill.Used() != 0 {
+				t.Errorf("leaked %d bytes of memory and %d bytes of spill files", rt.Mem.Used(), spill.Used())
 			}
 		})
 	}

@@ -17,7 +17,7 @@ import (
 // distinct ordering. The output is in the order of the last sort, except that the partitions of a
 // large input come in no particular order.
 type windows struct {
-	q      *flow.Runtime
+	rt     *flow.Runtime
 	node   *plan.Window
 	input  flow.Operator
 	types  []schema.Type
@@ -85,7 +85,7 @@ func newWindows(b flow.Builder, n *plan.Window) (*windows, error) {
 	if err != nil {
 		return nil, err
 	}
-	w := &windows{q: b.Runtime(), node: n, input: input, types: flow.TypesOf(n.Input.Columns()), limits: windowLimits{b.Runtime()}}
+	w := &windows{rt: b.Runtime(), node: n, input: input, types: flow.TypesOf(n.Input.Columns()), limits: windowLimits{b.Runtime()}}
 	w.rows = flow.NewBatchAccumulator(b.Runtime(), w.types)
 	w.uses = make([]columnUse, len(w.types))
 	if w.top = n.Top; w.top != nil {
@@ -166,7 +166,7 @@ func (w *windows) Close() {
 }
 
 func (w *windows) free() {
-	w.q.Mem.Release(w.held)
+	w.rt.Mem.Release(w.held)
 	w.held = 0
 	w.spill.close()
 	w.chain.close()
@@ -269,7 +269,7 @@ func (r *windowResults) add(c *windowCall, v *column.Vector) {
 // input batch and the earlier results, unless all calls are whole-partition aggregates, which need
 // no sort.
 func (w *windows) computeSort(s *windowSort, in *column.Batch, r *windowResults) error {
-	ids, count, ok, err := s.partitionIDs(w.q, in)
+	ids, count, ok, err := s.partitionIDs(w.rt, in)
 	if err != nil {
 		return err
 	}
@@ -294,7 +294,7 @@ func (w *windows) computeSort(s *windowSort, in *column.Batch, r *windowResults)
 		if err := w.permuteInput(in, o.Rows); err != nil {
 			return err
 		}
-		if err := permute(w.q, r.cols, o.Rows); err != nil {
+		if err := permute(w.rt, r.cols, o.Rows); err != nil {
 			return err
 		}
 	}
@@ -311,13 +311,13 @@ func (w *windows) computeSort(s *windowSort, in *column.Batch, r *windowResults)
 
 // partition groups the input rows by the partition keys of s and sorts each partition.
 func (w *windows) partition(s *windowSort, in *column.Batch) (order.Partitioned, error) {
-	if err := w.q.Mem.Check(int64(in.N) * (order.BytesPerRow + int64(len(s.keys))*8)); err != nil {
+	if err := w.rt.Mem.Check(int64(in.N) * (order.BytesPerRow + int64(len(s.keys))*8)); err != nil {
 		return order.Partitioned{}, err
 	}
-	if err := w.q.Check(); err != nil {
+	if err := w.rt.Check(); err != nil {
 		return order.Partitioned{}, err
 	}
-	keys, err := s.sortKeys(w.q, in)
+	keys, err := s.sortKeys(w.rt, in)
 	if err != nil {
 		return order.Partitioned{}, err
 	}
@@ -329,7 +329,7 @@ func (w *windows) partition(s *windowSort, in *column.Batch) (order.Partitioned,
 	if w.reusesBuffers(in) && (split == len(w.spill.keys) || s == &w.sorts[len(w.sorts)-1]) {
 		return w.partitioner.Sort(in.N, keys[:split], keys[split:]), nil
 	}
-	o, err := order.SortChecked(in.N, keys, w.q.Check)
+	o, err := order.SortChecked(in.N, keys, w.rt.Check)
 	if err != nil {
 		return order.Partitioned{}, err
 	}
@@ -337,8 +337,8 @@ func (w *windows) partition(s *windowSort, in *column.Batch) (order.Partitioned,
 }
 
 // sortKeys evaluates the partition and order keys.
-func (s *windowSort) sortKeys(q *flow.Runtime, in *column.Batch) ([]order.Key, error) {
-	vecs, err := flow.EvalAll(q.Ctx, s.keys, in)
+func (s *windowSort) sortKeys(rt *flow.Runtime, in *column.Batch) ([]order.Key, error) {
+	vecs, err := flow.EvalAll(rt.Ctx, s.keys, in)
 	if err != nil {
 		return nil, err
 	}
@@ -354,11 +354,11 @@ func (s *windowSort) sortKeys(q *flow.Runtime, in *column.Batch) ([]order.Key, e
 
 // compute returns the values of a call for sorted rows.
 func (c *windowCall) compute(w *windows, in *column.Batch, rows *window.Rows) (*column.Vector, error) {
-	q := w.q
-	if err := q.Check(); err != nil {
+	rt := w.rt
+	if err := rt.Check(); err != nil {
 		return nil, err
 	}
-	frame, err := c.frame.resolve(q, in)
+	frame, err := c.frame.resolve(rt, in)
 	if err != nil || in.N == 0 {
 		return column.New(c.node.Typ, 0), err
 	}
@@ -366,7 +366,7 @@ func (c *windowCall) compute(w *windows, in *column.Batch, rows *window.Rows) (*
 	if c.node.Agg != nil {
 		call.Func, call.Agg = "", c.node.Agg.Spec
 	}
-	if call.Args, call.Filter, err = c.arguments(q, in); err != nil {
+	if call.Args, call.Filter, err = c.arguments(rt, in); err != nil {
 		return nil, err
 	}
 	out, err := call.Compute(rows, w.limits)
@@ -377,11 +377,11 @@ func (c *windowCall) compute(w *windows, in *column.Batch, rows *window.Rows) (*
 }
 
 // arguments evaluates the call's arguments and its FILTER bitmap, which is nil without FILTER.
-func (c *windowCall) arguments(q *flow.Runtime, in *column.Batch) ([]*column.Vector, column.Bitmap, error) {
+func (c *windowCall) arguments(rt *flow.Runtime, in *column.Batch) ([]*column.Vector, column.Bitmap, error) {
 	var filter column.Bitmap
 	if c.filter != nil {
 		filter = column.NewBitmap(in.N)
-		if err := c.filter.Filter(q.Ctx, in, nil, filter); err != nil {
+		if err := c.filter.Filter(rt.Ctx, in, nil, filter); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -391,7 +391,7 @@ func (c *windowCall) arguments(q *flow.Runtime, in *column.Batch) ([]*column.Vec
 		if c.node.Agg != nil && c.node.Agg.Spec.AcceptsScaled() {
 			eval = p.EvalScaled
 		}
-		v, err := eval(q.Ctx, in, filter)
+		v, err := eval(rt.Ctx, in, filter)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -406,16 +406,16 @@ func (w *windows) hold(v *column.Vector) error { return w.reserve(flow.VectorByt
 // reserve reserves n bytes until the next call of free.
 func (w *windows) reserve(n int64) error {
 	w.held += n
-	return w.q.Mem.Reserve(n)
+	return w.rt.Mem.Reserve(n)
 }
 
 // windowLimits implements window.Limits. It is safe for concurrent use.
-type windowLimits struct{ q *flow.Runtime }
+type windowLimits struct{ rt *flow.Runtime }
 
-func (l windowLimits) Check() error { return l.q.Check() }
+func (l windowLimits) Check() error { return l.rt.Check() }
 
 func (l windowLimits) CheckMemory(n int64) error {
-	account := l.q.Ctx.Memory
+	account := l.rt.Ctx.Memory
 	if err := account.Reserve(n); err != nil {
 		return err
 	}
@@ -424,9 +424,9 @@ func (l windowLimits) CheckMemory(n int64) error {
 }
 
 // permute reorders cols by rows, one column at a time to limit peak memory.
-func permute(q *flow.Runtime, cols []*column.Vector, rows []uint32) error {
+func permute(rt *flow.Runtime, cols []*column.Vector, rows []uint32) error {
 	for i, v := range cols {
-		if err := q.Mem.Check(flow.VectorBytes(v)); err != nil {
+		if err := rt.Mem.Check(flow.VectorBytes(v)); err != nil {
 			return err
 		}
 		dst := &column.Vector{}

@@ -48,7 +48,7 @@ func (w *windows) canUseBuckets() bool {
 	}
 	// Require memory for a second copy of the input, because with skewed keys one bucket can
 	// receive every row.
-	return !w.q.Mem.UnderPressure(w.rows.Held + int64(w.rows.Rows)*order.BytesPerRow)
+	return !w.rt.Mem.UnderPressure(w.rows.Held + int64(w.rows.Rows)*order.BytesPerRow)
 }
 
 // newWindowBuckets hashes the buffered rows of w into buckets. Their memory stays reserved by w.
@@ -121,7 +121,7 @@ func (b *windowBuckets) distribute(groups [][]*column.Batch, worker, workers int
 	var rows []uint32
 	var merged column.Batch
 	for i := worker; i < len(b.parts); i += workers {
-		if err := w.q.Check(); err != nil {
+		if err := w.rt.Check(); err != nil {
 			return err
 		}
 		part := groups[i][0]
@@ -134,7 +134,7 @@ func (b *windowBuckets) distribute(groups [][]*column.Batch, worker, workers int
 		}
 		// Drop the source batches. Their memory reservation now covers the reordered copy.
 		clear(groups[i])
-		keys, err := flow.EvalAll(w.q.Ctx, w.spill.keys, part)
+		keys, err := flow.EvalAll(w.rt.Ctx, w.spill.keys, part)
 		if err != nil {
 			return err
 		}
@@ -208,9 +208,9 @@ func runConcurrently(n int, f func(i int) error) error {
 }
 
 // workerBuilder is the flow.Builder of an operator without input or subqueries.
-type workerBuilder struct{ q *flow.Runtime }
+type workerBuilder struct{ rt *flow.Runtime }
 
-func (b workerBuilder) Runtime() *flow.Runtime                 { return b.q }
+func (b workerBuilder) Runtime() *flow.Runtime                 { return b.rt }
 func (b workerBuilder) Build(plan.Node) (flow.Operator, error) { return flow.EmptyOperator{}, nil }
 
 func (b workerBuilder) Compile(e plan.Expr) (*eval.Program, error) {

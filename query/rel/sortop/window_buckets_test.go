@@ -23,9 +23,9 @@ func TestBucketReservesOnlyItsOwnArrayElements(t *testing.T) {
 	}
 	part := &column.Batch{N: rows, Cols: []*column.Vector{arrays}}
 
-	q := flow.NewRuntime(&fn.Context{Context: context.Background(), Memory: resource.NewAccount(64 << 20)}, nil)
+	rt := flow.NewRuntime(&fn.Context{Context: context.Background(), Memory: resource.NewAccount(64 << 20)}, nil)
 	types := []schema.Type{arrays.Type}
-	op := &windows{q: q, types: types, uses: make([]columnUse, 1), rows: flow.NewBatchAccumulator(q, types), partitioner: &order.Partitioner{}}
+	op := &windows{rt: rt, types: types, uses: make([]columnUse, 1), rows: flow.NewBatchAccumulator(rt, types), partitioner: &order.Partitioner{}}
 	worker := &windowWorker{op: op}
 	op.resetInput(&worker.input)
 	for range 2 {
@@ -35,7 +35,7 @@ func TestBucketReservesOnlyItsOwnArrayElements(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := 2 * flow.BatchBytes(part) / 10
-	if got := q.Mem.Used(); got < want/2 || got > 2*want {
+	if got := rt.Mem.Used(); got < want/2 || got > 2*want {
 		t.Errorf("reserved %d bytes, want about %d", got, want)
 	}
 }

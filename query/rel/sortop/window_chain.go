@@ -36,11 +36,11 @@ func (w *windows) beginStream() error {
 	var input flow.Operator = flow.EmptyOperator{}
 	for i := range w.sorts {
 		s := &w.sorts[i]
-		sorted := newWindowSorter(w.q, s, input, types)
+		sorted := newWindowSorter(w.rt, s, input, types)
 		if c.first == nil {
-			c.first, sorted.buf = sorted, flow.NewBuffer(w.q, sorted.types)
+			c.first, sorted.buf = sorted, flow.NewBuffer(w.rt, sorted.types)
 		}
-		stream := newWindowStream(w.q, sorted, s)
+		stream := newWindowStream(w.rt, sorted, s)
 		for _, call := range stream.calls {
 			c.numbers, types = append(c.numbers, call.number), append(types, call.node.Typ)
 		}
@@ -49,8 +49,8 @@ func (w *windows) beginStream() error {
 	return w.rows.DrainTo(c.first.addKeyed)
 }
 
-func newWindowSorter(q *flow.Runtime, w *windowSort, input flow.Operator, types []schema.Type) *sorter {
-	s := &sorter{q: q, input: input, width: len(types), keys: w.keys, limit: -1, types: slices.Clone(types)}
+func newWindowSorter(rt *flow.Runtime, w *windowSort, input flow.Operator, types []schema.Type) *sorter {
+	s := &sorter{rt: rt, input: input, width: len(types), keys: w.keys, limit: -1, types: slices.Clone(types)}
 	for i, p := range w.keys {
 		k := reduce.SortKey{Col: len(s.types)}
 		if i -= len(w.node.PartitionBy); i >= 0 {

@@ -85,7 +85,7 @@ func (w *windows) permuteInput(in *column.Batch, rows []uint32) error {
 			in.Cols[i] = column.NewConst(column.NullValue(v.Type), len(rows))
 			continue
 		}
-		if err := w.q.Mem.Check(flow.VectorBytes(v)); err != nil {
+		if err := w.rt.Mem.Check(flow.VectorBytes(v)); err != nil {
 			return err
 		}
 		if w.reusesBuffers(in) && v != &w.sorted[i] {

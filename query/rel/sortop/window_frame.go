@@ -49,36 +49,36 @@ func compileFrameEnd(b flow.Builder, name string, n *plan.FrameBound) (frameEnd,
 }
 
 // resolve evaluates the frame offsets and, for RANGE, the boundary values of each row.
-func (f *windowFrame) resolve(q *flow.Runtime, in *column.Batch) (window.Frame, error) {
+func (f *windowFrame) resolve(rt *flow.Runtime, in *column.Batch) (window.Frame, error) {
 	out := window.Frame{Mode: f.node.Mode, Start: f.start.kind, End: f.end.kind, Exclude: f.node.Exclude}
-	start, err := f.start.value(q, in.N, f.key != nil)
+	start, err := f.start.value(rt, in.N, f.key != nil)
 	if err != nil {
 		return out, err
 	}
-	end, err := f.end.value(q, in.N, f.key != nil)
+	end, err := f.end.value(rt, in.N, f.key != nil)
 	if err != nil || f.key == nil || in.N == 0 {
 		out.StartOffset, out.EndOffset = start.I, end.I
 		return out, err
 	}
-	key, err := f.key.Eval(q.Ctx, in, nil)
+	key, err := f.key.Eval(rt.Ctx, in, nil)
 	if err != nil {
 		return out, err
 	}
 	out.Range = &window.RangeKey{Key: key, Desc: f.order[0].Desc}
-	if out.Range.Start, err = f.start.bounds(q, in, out.Range, start, false); err != nil {
+	if out.Range.Start, err = f.start.bounds(rt, in, out.Range, start, false); err != nil {
 		return out, err
 	}
-	out.Range.End, err = f.end.bounds(q, in, out.Range, end, true)
+	out.Range.End, err = f.end.bounds(rt, in, out.Range, end, true)
 	return out, err
 }
 
 // value evaluates the offset and rejects NULL or negative values. As in PostgreSQL, a negative
 // RANGE offset is accepted on empty input.
-func (e *frameEnd) value(q *flow.Runtime, rows int, isRange bool) (column.Value, error) {
+func (e *frameEnd) value(rt *flow.Runtime, rows int, isRange bool) (column.Value, error) {
 	if e.offset == nil {
 		return column.Value{}, nil
 	}
-	vec, err := e.offset.Eval(q.Ctx, &column.Batch{N: 1}, nil)
+	vec, err := e.offset.Eval(rt.Ctx, &column.Batch{N: 1}, nil)
 	if err != nil {
 		return column.Value{}, err
 	}
@@ -111,12 +111,12 @@ func isNegative(v column.Value) bool {
 
 // bounds returns, for each row, the sort key value at this bound of its RANGE frame, which is the
 // key plus or minus the offset. It returns nil for a bound without an offset.
-func (e *frameEnd) bounds(q *flow.Runtime, in *column.Batch, key *window.RangeKey, offset column.Value, end bool) (*column.Vector, error) {
+func (e *frameEnd) bounds(rt *flow.Runtime, in *column.Batch, key *window.RangeKey, offset column.Value, end bool) (*column.Vector, error) {
 	switch {
 	case e.offset == nil:
 		return nil, nil
 	case e.at == nil:
 		return key.Shift(offset, e.kind == window.Preceding, end), nil
 	}
-	return e.at.Eval(q.Ctx, in, nil)
+	return e.at.Eval(rt.Ctx, in, nil)
 }

@@ -52,12 +52,12 @@ func newWindowPool(owner *windows, source windowSource) *windowPool {
 // expressions that use no statement or session state. That is the same condition as for evaluation
 // on servers, so it uses norm.LeafSafe.
 func (w *windows) parallelSafe() bool {
-	return !slices.ContainsFunc(plan.NodeExprs(w.node), func(e plan.Expr) bool { return !norm.LeafSafe(e, w.q.Ctx.Dialect) })
+	return !slices.ContainsFunc(plan.NodeExprs(w.node), func(e plan.Expr) bool { return !norm.LeafSafe(e, w.rt.Ctx.Dialect) })
 }
 
 // fork returns a copy of w without input for use on another goroutine.
 func (w *windows) fork() (*windows, error) {
-	f, err := newWindows(workerBuilder{w.q.Fork()}, w.node)
+	f, err := newWindows(workerBuilder{w.rt.Fork()}, w.node)
 	if err != nil {
 		return nil, err
 	}
@@ -145,7 +145,7 @@ func (p *windowPool) close() {
 		if w != nil && w.op != nil {
 			w.running.Wait()
 			w.op.free()
-			_ = w.op.q.Mem.Reserve(0) // updates the statement's account; releasing never fails
+			_ = w.op.rt.Mem.Reserve(0) // updates the statement's account; releasing never fails
 		}
 	}
 }

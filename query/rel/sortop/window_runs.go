@@ -86,7 +86,7 @@ func indexOfColumn(exprs []plan.Expr, col int) int {
 // nextSet implements windowSource.
 func (r *windowRuns) nextSet(dst *column.Batch) (func(), error) {
 	for r.fits(dst) {
-		if err := r.w.q.Check(); err != nil {
+		if err := r.w.rt.Check(); err != nil {
 			return nil, err
 		}
 		if r.batch == nil {
@@ -115,7 +115,7 @@ func (r *windowRuns) nextSet(dst *column.Batch) (func(), error) {
 // fits reports whether a batch of whole window partitions is small enough for a worker. Memory must
 // suffice for all workers to process such a batch at once.
 func (r *windowRuns) fits(run *column.Batch) bool {
-	return run.N < maxReusedRows && !r.w.q.Mem.UnderPressure(int64(poolSize())*(2*flow.BatchBytes(run)+int64(run.N)*order.BytesPerRow))
+	return run.N < maxReusedRows && !r.w.rt.Mem.UnderPressure(int64(poolSize())*(2*flow.BatchBytes(run)+int64(run.N)*order.BytesPerRow))
 }
 
 // nextBoundary returns the first index i >= from at which the clustering keys of r.batch differ

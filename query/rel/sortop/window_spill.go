@@ -41,15 +41,15 @@ func (w *windows) add(b *column.Batch, owned bool) error {
 			return err
 		}
 	}
-	d := &w.spill
+	s := &w.spill
 	if w.chain != nil {
 		return w.chain.first.addKeyed(b)
 	}
-	if d.parts == nil {
-		whole := len(d.keys) == 0 || d.level == flow.MaxSpillLevel
-		if w.rows.Rows == 0 || whole && !w.streams() || !w.q.CanSpill() ||
+	if s.parts == nil {
+		whole := len(s.keys) == 0 || s.level == flow.MaxSpillLevel
+		if w.rows.Rows == 0 || whole && !w.streams() || !w.rt.CanSpill() ||
 			// The results may need as much memory as the input.
-			!w.q.Mem.UnderPressure(flow.BatchBytes(b)+w.rows.Held+int64(w.rows.Rows)*order.BytesPerRow) {
+			!w.rt.Mem.UnderPressure(flow.BatchBytes(b)+w.rows.Held+int64(w.rows.Rows)*order.BytesPerRow) {
 			return w.rows.Add(b, owned)
 		}
 		if whole {
@@ -58,7 +58,7 @@ func (w *windows) add(b *column.Batch, owned bool) error {
 			}
 			return w.chain.first.addKeyed(b)
 		}
-		d.parts = w.q.NewSpillPartitions("window functions", w.types, d.level)
+		s.parts = w.rt.NewSpillPartitions("window functions", w.types, s.level)
 		for _, part := range w.rows.Parts {
 			if err := w.spillBatch(part); err != nil {
 				return err
@@ -70,7 +70,7 @@ func (w *windows) add(b *column.Batch, owned bool) error {
 }
 
 func (w *windows) spillBatch(b *column.Batch) error {
-	keys, err := flow.EvalAll(w.q.Ctx, w.spill.keys, b)
+	keys, err := flow.EvalAll(w.rt.Ctx, w.spill.keys, b)
 	if err != nil {
 		return err
 	}
@@ -79,34 +79,34 @@ func (w *windows) spillBatch(b *column.Batch) error {
 
 // nextPart returns the next batch from the spilled partitions.
 func (w *windows) nextPart() (*column.Batch, error) {
-	d := &w.spill
+	s := &w.spill
 	for {
-		if d.rest != nil {
-			if b, err := d.rest.Next(); b != nil || err != nil {
+		if s.rest != nil {
+			if b, err := s.rest.Next(); b != nil || err != nil {
 				return b, err
 			}
-			d.rest.Close()
-			d.rest = nil
+			s.rest.Close()
+			s.rest = nil
 		}
-		in := d.parts.Take()
+		in := s.parts.Take()
 		if in == nil {
 			return nil, nil
 		}
 		rest := *w
-		rest.input, rest.rows, rest.held, rest.out, rest.ready = in, flow.NewBatchAccumulator(w.q, w.types), 0, flow.BatchScan{}, false
-		rest.spill, rest.chain = windowSpill{keys: d.keys, level: d.level + 1}, nil
+		rest.input, rest.rows, rest.held, rest.out, rest.ready = in, flow.NewBatchAccumulator(w.rt, w.types), 0, flow.BatchScan{}, false
+		rest.spill, rest.chain = windowSpill{keys: s.keys, level: s.level + 1}, nil
 		rest.contiguous, rest.codes = nil, nil
-		d.rest = &rest
+		s.rest = &rest
 		if err := rest.Open(); err != nil {
 			return nil, err
 		}
 	}
 }
 
-func (d *windowSpill) close() {
-	d.parts.Close()
-	if d.rest != nil {
-		d.rest.Close()
+func (s *windowSpill) close() {
+	s.parts.Close()
+	if s.rest != nil {
+		s.rest.Close()
 	}
-	d.parts, d.rest = nil, nil
+	s.parts, s.rest = nil, nil
 }

@@ -15,7 +15,7 @@ import (
 // aggregates need only their state. For whole-partition aggregates, a partition that spans batches
 // is spilled until its totals are known.
 type windowStream struct {
-	q     *flow.Runtime
+	rt    *flow.Runtime
 	input flow.Operator // returns rows sorted by partition and order keys
 	sort  *windowSort
 	calls []streamedCall
@@ -74,8 +74,8 @@ func (c *windowCall) streams() streamingMode {
 	return notStreamed
 }
 
-func newWindowStream(q *flow.Runtime, input flow.Operator, s *windowSort) *windowStream {
-	w := &windowStream{q: q, input: input, sort: s}
+func newWindowStream(rt *flow.Runtime, input flow.Operator, s *windowSort) *windowStream {
+	w := &windowStream{rt: rt, input: input, sort: s}
 	for i := range s.calls {
 		c := streamedCall{windowCall: &s.calls[i], how: s.calls[i].streams()}
 		w.peers = w.peers || c.how == streamedRunning && c.node.Frame.Mode != window.RowsMode
@@ -143,10 +143,10 @@ func withTotals(b *column.Batch, totals []*column.Vector) *column.Batch {
 
 // read reads more input and evaluates the window functions for the next rows.
 func (w *windowStream) read() error {
-	if err := w.q.Check(); err != nil {
+	if err := w.rt.Check(); err != nil {
 		return err
 	}
-	for most := 4 * w.q.BlockBytes(); ; most *= 2 {
+	for most := 4 * w.rt.BlockBytes(); ; most *= 2 {
 		for !w.ended && (w.pending == nil || w.pending.Held < most) {
 			b, err := w.input.Next()
 			if err != nil {
@@ -156,7 +156,7 @@ func (w *windowStream) read() error {
 				break
 			}
 			if w.pending == nil {
-				w.pending = flow.NewBuffer(w.q, flow.VectorTypes(b.Cols))
+				w.pending = flow.NewBuffer(w.rt, flow.VectorTypes(b.Cols))
 			}
 			if err := w.pending.Add(b); err != nil {
 				return err
@@ -177,7 +177,7 @@ func (w *windowStream) compute(in *column.Batch) (bool, error) {
 	if in.N == 0 {
 		return true, w.endPartition()
 	}
-	keys, err := w.sort.sortKeys(w.q, in)
+	keys, err := w.sort.sortKeys(w.rt, in)
 	if err != nil {
 		return false, err
 	}
@@ -192,7 +192,7 @@ func (w *windowStream) compute(in *column.Batch) (bool, error) {
 		return false, err
 	}
 	old := w.pending
-	w.pending = flow.NewBuffer(w.q, flow.VectorTypes(in.Cols))
+	w.pending = flow.NewBuffer(w.rt, flow.VectorTypes(in.Cols))
 	if n < in.N {
 		err = w.pending.Add(in.Slice(n, in.N))
 	}
@@ -232,7 +232,7 @@ func (w *windowStream) partitions(in *column.Batch, keys []order.Key, parts, pee
 	for i := range w.calls {
 		c := &w.calls[i]
 		var err error
-		if c.in, c.passes, err = c.arguments(w.q, in); err != nil {
+		if c.in, c.passes, err = c.arguments(w.rt, in); err != nil {
 			return err
 		}
 	}
@@ -304,7 +304,7 @@ func (w *windowStream) partition(in *column.Batch, peers []uint32, samePeers, wh
 	}
 	if w.part == nil {
 		var err error
-		if w.part, err = w.q.NewRowFile("window functions", flow.VectorTypes(out.Cols)); err != nil {
+		if w.part, err = w.rt.NewRowFile("window functions", flow.VectorTypes(out.Cols)); err != nil {
 			return err
 		}
 	}

@@ -9,10 +9,10 @@ import (
 // fill reads the input, pruning it periodically for a per-partition top-N.
 func (w *windows) fill(input flow.Operator) error {
 	if w.top == nil {
-		return flow.Drain(w.q, input, w.add)
+		return flow.Drain(w.rt, input, w.add)
 	}
 	kept := 0
-	return flow.Drain(w.q, input, func(b *column.Batch, owned bool) error {
+	return flow.Drain(w.rt, input, func(b *column.Batch, owned bool) error {
 		if err := w.add(b, owned); err != nil {
 			return err
 		}
@@ -34,7 +34,7 @@ const maxUnprunedBytes = 256 << 20
 // over cache-sized buckets at the end is much faster than repeatedly sorting the retained rows.
 func (w *windows) canDeferPruning() bool {
 	return w.rows.Held < maxUnprunedBytes && w.canUseBuckets() &&
-		!w.q.Mem.UnderPressure(2*(w.rows.Held+int64(w.rows.Rows)*order.BytesPerRow))
+		!w.rt.Mem.UnderPressure(2*(w.rows.Held+int64(w.rows.Rows)*order.BytesPerRow))
 }
 
 // prune keeps only the current top N rows of each partition.
@@ -52,7 +52,7 @@ func (w *windows) prune() error {
 	if len(first) == all.N {
 		return nil
 	}
-	if err := permute(w.q, all.Cols, first); err != nil {
+	if err := permute(w.rt, all.Cols, first); err != nil {
 		return err
 	}
 	return w.rows.Replace(&column.Batch{N: len(first), Cols: all.Cols})

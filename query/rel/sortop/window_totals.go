@@ -60,10 +60,10 @@ func (t *windowTotals) numberPartitions(w *windows, s *windowSort) (bool, error)
 	table := kernel.NewRowTable(plan.ExprTypes(s.node.PartitionBy))
 	idBytes := 4 * int64(w.rows.Rows)
 	for _, part := range t.parts {
-		if err := cmp.Or(w.q.Check(), w.q.Mem.Check(idBytes+table.Bytes())); err != nil {
+		if err := cmp.Or(w.rt.Check(), w.rt.Mem.Check(idBytes+table.Bytes())); err != nil {
 			return false, err
 		}
-		keys, err := flow.EvalAll(w.q.Ctx, s.keys, part)
+		keys, err := flow.EvalAll(w.rt.Ctx, s.keys, part)
 		if err != nil {
 			return false, err
 		}

@@ -28,14 +28,14 @@ func (s *windowSort) aggregatesWholePartitions() bool {
 
 // partitionIDs assigns each row a partition ID below count. ok is false if the calls need sorted input
 // or count would be too large.
-func (s *windowSort) partitionIDs(q *flow.Runtime, in *column.Batch) (ids []uint32, count int, ok bool, err error) {
+func (s *windowSort) partitionIDs(rt *flow.Runtime, in *column.Batch) (ids []uint32, count int, ok bool, err error) {
 	if !s.aggregatesWholePartitions() {
 		return nil, 0, false, nil
 	}
-	if err := q.Mem.Check(int64(in.N) * order.BytesPerRow); err != nil {
+	if err := rt.Mem.Check(int64(in.N) * order.BytesPerRow); err != nil {
 		return nil, 0, false, err
 	}
-	keys, err := s.sortKeys(q, in)
+	keys, err := s.sortKeys(rt, in)
 	if err != nil {
 		return nil, 0, false, err
 	}
@@ -50,7 +50,7 @@ func (c *windowCall) overPartitions(w *windows, in *column.Batch, ids []uint32, 
 		return nil, err
 	}
 	if count > 0 {
-		if err := w.q.Mem.Check(flow.VectorBytes(results) / int64(count) * int64(in.N)); err != nil {
+		if err := w.rt.Mem.Check(flow.VectorBytes(results) / int64(count) * int64(in.N)); err != nil {
 			return nil, err
 		}
 	}
@@ -75,7 +75,7 @@ func (c *windowCall) aggregatePartitions(w *windows, batches []*column.Batch, id
 
 // accumulate adds a batch of rows to acc. ids[i] is the partition ID of row i.
 func (c *windowCall) accumulate(w *windows, acc accum.Accumulator, in *column.Batch, ids []uint32) error {
-	args, filter, err := c.arguments(w.q, in)
+	args, filter, err := c.arguments(w.rt, in)
 	if err != nil {
 		return err
 	}
@@ -98,10 +98,10 @@ func (c *windowCall) accumulate(w *windows, acc accum.Accumulator, in *column.Ba
 		if err := acc.Update(groups[from:to], to-from, part); err != nil {
 			return err
 		}
-		if err := w.q.Check(); err != nil {
+		if err := w.rt.Check(); err != nil {
 			return err
 		}
-		if err := w.q.Mem.Check(acc.Bytes()); err != nil {
+		if err := w.rt.Mem.Check(acc.Bytes()); err != nil {
 			return err
 		}
 	}

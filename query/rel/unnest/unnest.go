@@ -60,7 +60,7 @@ func Match(n *plan.Join) *Join {
 
 // Build returns an operator that yields the left columns followed by those of the function.
 func (j *Join) Build(b flow.Builder) (_ flow.Operator, err error) {
-	op := &operator{q: b.Runtime(), scan: j.Scan, width: len(j.left.Columns()), values: make([]column.Value, len(j.args))}
+	op := &operator{rt: b.Runtime(), scan: j.Scan, width: len(j.left.Columns()), values: make([]column.Value, len(j.args))}
 	if op.left, err = b.Build(j.left); err != nil {
 		return nil, err
 	}
@@ -72,7 +72,7 @@ func (j *Join) Build(b flow.Builder) (_ flow.Operator, err error) {
 }
 
 type operator struct {
-	q     *flow.Runtime
+	rt    *flow.Runtime
 	scan  *plan.FunctionScan
 	left  flow.Operator
 	width int // number of left columns
@@ -110,7 +110,7 @@ func (op *operator) Close() {
 }
 
 func (op *operator) dropSet() {
-	op.q.Mem.Release(op.held)
+	op.rt.Mem.Release(op.held)
 	op.set, op.emitted, op.held = column.Batch{}, 0, 0
 }
 
@@ -130,7 +130,7 @@ func (op *operator) Next() (*column.Batch, error) {
 		case len(op.pos) > 0:
 			return op.output(), nil
 		default:
-			if err := op.q.Check(); err != nil {
+			if err := op.rt.Check(); err != nil {
 				return nil, err
 			}
 			b, err := op.left.Next()
@@ -138,7 +138,7 @@ func (op *operator) Next() (*column.Batch, error) {
 				return nil, err
 			}
 			op.batch, op.next = column.Batch{N: b.N, Cols: b.Cols[:op.width]}, 0
-			if op.vectors, err = flow.EvalAll(op.q.Ctx, op.args, &op.batch); err != nil {
+			if op.vectors, err = flow.EvalAll(op.rt.Ctx, op.args, &op.batch); err != nil {
 				// Fall back to evaluating the arguments row by row, because a LIMIT may end the
 				// query before it reaches the failing row.
 				op.vectors = nil
@@ -177,7 +177,7 @@ func (op *operator) expand() error {
 	if op.next == first {
 		return op.call()
 	}
-	return op.q.Check()
+	return op.rt.Check()
 }
 
 // call evaluates the set-returning function for the next left row and stores the resulting rows in
@@ -186,7 +186,7 @@ func (op *operator) call() (err error) {
 	op.dropSet()
 	vectors, row := op.vectors, op.next
 	if op.next++; vectors == nil {
-		if vectors, err = flow.EvalAll(op.q.Ctx, op.args, op.repeated.Take(&op.batch, []uint32{uint32(row)})); err != nil {
+		if vectors, err = flow.EvalAll(op.rt.Ctx, op.args, op.repeated.Take(&op.batch, []uint32{uint32(row)})); err != nil {
 			return err
 		}
 		row = 0
@@ -195,19 +195,19 @@ func (op *operator) call() (err error) {
 	if isNull && op.skipNulls {
 		return nil
 	}
-	if err := op.q.Check(); err != nil {
+	if err := op.rt.Check(); err != nil {
 		return err
 	}
 	for i, v := range vectors {
 		op.values[i] = v.Value(row)
 	}
-	set, err := op.scan.Call.Fn.EvalSet(op.q.Ctx, op.values)
+	set, err := op.scan.Call.Fn.EvalSet(op.rt.Ctx, op.values)
 	if err != nil {
 		return err
 	}
 	op.skipNulls = op.skipNulls || isNull && set.N == 0
 	op.set, op.held = *set, flow.BatchBytes(set)
-	return op.q.Mem.Reserve(op.held)
+	return op.rt.Mem.Reserve(op.held)
 }
 
 func (op *operator) emitRow() {

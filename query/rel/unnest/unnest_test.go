@@ -21,11 +21,11 @@ import (
 type fakeBuilder struct {
 	flow.Builder
 	flow.EmptyOperator
-	q    *flow.Runtime
+	rt   *flow.Runtime
 	scan flow.BatchScan
 }
 
-func (b *fakeBuilder) Runtime() *flow.Runtime                 { return b.q }
+func (b *fakeBuilder) Runtime() *flow.Runtime                 { return b.rt }
 func (b *fakeBuilder) Build(plan.Node) (flow.Operator, error) { return b, nil }
 func (b *fakeBuilder) Next() (*column.Batch, error)           { return b.scan.Next(), nil }
 
@@ -89,8 +89,8 @@ func TestExpandsAcrossBatches(t *testing.T) {
 			if !appendSet {
 				call.Fn.AppendSet = nil
 			}
-			q := flow.NewRuntime(&fn.Context{Context: t.Context(), Memory: resource.NewAccount(1 << 30)}, nil)
-			op, err := Match(j).Build(&fakeBuilder{q: q, scan: flow.BatchScan{Batch: input}})
+			rt := flow.NewRuntime(&fn.Context{Context: t.Context(), Memory: resource.NewAccount(1 << 30)}, nil)
+			op, err := Match(j).Build(&fakeBuilder{rt: rt, scan: flow.BatchScan{Batch: input}})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -98,7 +98,7 @@ func TestExpandsAcrossBatches(t *testing.T) {
 				t.Fatal(err)
 			}
 			var got []string
-			err = flow.Drain(q, op, func(b *column.Batch, _ bool) error {
+			err = flow.Drain(rt, op, func(b *column.Batch, _ bool) error {
 				if b.N > flow.BatchRows {
 					t.Errorf("a batch has %d rows", b.N)
 				}
@@ -110,8 +110,8 @@ func TestExpandsAcrossBatches(t *testing.T) {
 			if err != nil || !slices.Equal(got, want) {
 				t.Errorf("got %d rows and error %v, want %d rows in input order", len(got), err, len(want))
 			}
-			if op.Close(); q.Mem.Used() != 0 {
-				t.Errorf("leaked %d bytes", q.Mem.Used())
+			if op.Close(); rt.Mem.Used() != 0 {
+				t.Errorf("leaked %d bytes", rt.Mem.Used())
 			}
 		})
 	}

@@ -20,8 +20,8 @@ func (k *Keys) NewEncoder() *Encoder { return &Encoder{keys: k, dicts: make([][]
 // Encode calls f with the key IDs of the documents [from, to), one block at a time, and with the
 // bytes by which the dictionary has grown. f must not retain ids. cols are the key columns, with
 // nil for a column that the segment lacks.
-func (x *Encoder) Encode(cols []segment.Column, from, to uint32, f func(ids []uint32, grown int64) error) error {
-	k := x.keys
+func (e *Encoder) Encode(cols []segment.Column, from, to uint32, f func(ids []uint32, grown int64) error) error {
+	k := e.keys
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	codes, buf := make([][]uint32, len(cols)), &column.Vector{}
@@ -29,7 +29,7 @@ func (x *Encoder) Encode(cols []segment.Column, from, to uint32, f func(ids []ui
 		rows, had := min(to-from, segment.BlockRows), k.size()
 		for i := range cols {
 			var err error
-			if codes[i], err = x.codes(codes[i][:0], cols[i], i, &k.cols[i], from, int(rows), buf); err != nil {
+			if codes[i], err = e.codes(codes[i][:0], cols[i], i, &k.cols[i], from, int(rows), buf); err != nil {
 				return err
 			}
 		}
@@ -44,19 +44,19 @@ func (x *Encoder) Encode(cols []segment.Column, from, to uint32, f func(ids []ui
 	return nil
 }
 
-// Bytes returns the heap memory of x, which may be nil.
-func (x *Encoder) Bytes() (n int64) {
-	if x == nil {
+// Bytes returns the heap memory of e, which may be nil.
+func (e *Encoder) Bytes() (n int64) {
+	if e == nil {
 		return 0
 	}
-	for _, d := range x.dicts {
+	for _, d := range e.dicts {
 		n += offheap.BytesOf[uint32](cap(d))
 	}
 	return n
 }
 
 // codes appends the dictionary codes of key column i for the documents [from, from+n) to dst.
-func (x *Encoder) codes(dst []uint32, col segment.Column, i int, c *dictionary, from uint32, n int, buf *column.Vector) ([]uint32, error) {
+func (e *Encoder) codes(dst []uint32, col segment.Column, i int, c *dictionary, from uint32, n int, buf *column.Vector) ([]uint32, error) {
 	if col == nil { // the segment predates the column, so all values are NULL
 		code, err := c.addNull()
 		for range n {
@@ -71,9 +71,9 @@ func (x *Encoder) codes(dst []uint32, col segment.Column, i int, c *dictionary, 
 		}
 		return c.appendCodes(dst, buf.Flatten())
 	}
-	if known := len(x.dicts[i]); known < d.Len() {
+	if known := len(e.dicts[i]); known < d.Len() {
 		err := d.Values().Each(known, d.Len(), func(_ int, v *column.Vector) (err error) {
-			x.dicts[i], err = c.appendCodes(x.dicts[i], v.Flatten())
+			e.dicts[i], err = c.appendCodes(e.dicts[i], v.Flatten())
 			return err
 		})
 		if err != nil {
@@ -82,7 +82,7 @@ func (x *Encoder) codes(dst []uint32, col segment.Column, i int, c *dictionary, 
 	}
 	at := len(dst)
 	dst = append(dst, make([]uint32, n)...)
-	ids, table := dst[at:], x.dicts[i]
+	ids, table := dst[at:], e.dicts[i]
 	col.ReadIDs(from, ids)
 	for j, id := range ids {
 		ids[j] = table[id]

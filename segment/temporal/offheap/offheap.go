@@ -113,30 +113,30 @@ func NewArray[T any](a *Allocator, n int) (Array[T], error) {
 	return Array[T]{unsafe.Slice((*T)(unsafe.Pointer(unsafe.SliceData(mem.block.Bytes))), n), mem}, nil
 }
 
-// Free releases the memory and empties x.
-func (x *Array[T]) Free() {
-	x.Items = nil
-	x.Mem.Free()
+// Free releases the memory and empties arr.
+func (arr *Array[T]) Free() {
+	arr.Items = nil
+	arr.Mem.Free()
 }
 
-// Grow ensures capacity for n more items, which invalidates subslices. On failure x is unchanged.
-func (x *Array[T]) Grow(a *Allocator, n int) error {
-	if n <= cap(x.Items)-len(x.Items) {
+// Grow ensures capacity for n more items, which invalidates subslices. On failure arr is unchanged.
+func (arr *Array[T]) Grow(a *Allocator, n int) error {
+	if n <= cap(arr.Items)-len(arr.Items) {
 		return nil
 	}
-	old, err := x.Relocate(a, len(x.Items)+n)
+	old, err := arr.Relocate(a, len(arr.Items)+n)
 	old.Free()
 	return err
 }
 
 // Relocate copies the items to a larger allocation for at least n items. It returns the previous
 // allocation, which the caller must free.
-func (x *Array[T]) Relocate(a *Allocator, n int) (Allocation, error) {
-	next, err := NewArray[T](a, max(n, cap(x.Items)+cap(x.Items)/2))
+func (arr *Array[T]) Relocate(a *Allocator, n int) (Allocation, error) {
+	next, err := NewArray[T](a, max(n, cap(arr.Items)+cap(arr.Items)/2))
 	if err != nil {
 		return Allocation{}, err
 	}
-	old := x.Mem
-	x.Items, x.Mem = next.Items[:copy(next.Items, x.Items)], next.Mem
+	old := arr.Mem
+	arr.Items, arr.Mem = next.Items[:copy(next.Items, arr.Items)], next.Mem
 	return old, nil
 }

@@ -24,14 +24,14 @@ func TestPlacementFollowsBudget(t *testing.T) {
 		bytes int
 		want  [3]int64
 	}{{64, [3]int64{64, 0, 0}}, {mib, [3]int64{64, mib, 0}}, {mib, [3]int64{64, mib, mib}}} {
-		x, err := NewArray[uint64](a, step.bytes/8)
+		arr, err := NewArray[uint64](a, step.bytes/8)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if len(x.Items) != step.bytes/8 || slices.Max(x.Items) != 0 {
-			t.Errorf("got %d items up to %d, want %d zeros", len(x.Items), slices.Max(x.Items), step.bytes/8)
+		if len(arr.Items) != step.bytes/8 || slices.Max(arr.Items) != 0 {
+			t.Errorf("got %d items up to %d, want %d zeros", len(arr.Items), slices.Max(arr.Items), step.bytes/8)
 		}
-		live = append(live, x.Mem)
+		live = append(live, arr.Mem)
 		check(step.want)
 	}
 	for range 2 { // freeing is idempotent
@@ -44,19 +44,19 @@ func TestGrowPreservesItems(t *testing.T) {
 	for name, memory := range map[string]*Memory{"heap only": nil, "spilling": NewMemory(mib, t.TempDir())} {
 		t.Run(name, func(t *testing.T) {
 			a := &Allocator{Memory: memory}
-			var x Array[int]
-			defer x.Free()
+			var arr Array[int]
+			defer arr.Free()
 			var want []int
 			for i := range 200_000 {
-				if err := x.Grow(a, 1); err != nil {
+				if err := arr.Grow(a, 1); err != nil {
 					t.Fatal(err)
 				}
-				x.Items, want = append(x.Items, i), append(want, i)
+				arr.Items, want = append(arr.Items, i), append(want, i)
 			}
-			if !slices.Equal(x.Items, want) {
+			if !slices.Equal(arr.Items, want) {
 				t.Error("growing changed the items")
 			}
-			if got, want := a.HeapBytes()+a.MappedBytes(), BytesOf[int](cap(x.Items)); got != want {
+			if got, want := a.HeapBytes()+a.MappedBytes(), BytesOf[int](cap(arr.Items)); got != want {
 				t.Errorf("%d bytes are allocated, want only the %d of the last array", got, want)
 			}
 		})
@@ -69,16 +69,16 @@ func TestFailedGrowLeavesArrayUnchanged(t *testing.T) {
 		t.Fatal(err)
 	}
 	a := &Allocator{Memory: NewMemory(mib, notDir)}
-	x, err := NewArray[byte](a, mib)
+	arr, err := NewArray[byte](a, mib)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer x.Free()
-	x.Items[0] = 7
-	if err := x.Grow(a, 1); !errors.Is(err, ErrAllocation) {
+	defer arr.Free()
+	arr.Items[0] = 7
+	if err := arr.Grow(a, 1); !errors.Is(err, ErrAllocation) {
 		t.Fatalf("got %v, want ErrAllocation", err)
 	}
-	if len(x.Items) != mib || x.Items[0] != 7 || a.MappedBytes() != mib {
-		t.Errorf("the array changed: %d items, %d mapped bytes", len(x.Items), a.MappedBytes())
+	if len(arr.Items) != mib || arr.Items[0] != 7 || a.MappedBytes() != mib {
+		t.Errorf("the array changed: %d items, %d mapped bytes", len(arr.Items), a.MappedBytes())
 	}
 }

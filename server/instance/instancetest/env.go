@@ -30,8 +30,8 @@ type fixedState struct {
 	snapshot *pb.WatchEvent
 }
 
-func (c fixedState) Watch(ctx context.Context, _ *pb.WatchRequest, f func(*pb.WatchEvent) error) error {
-	if err := f(c.snapshot); err != nil {
+func (s fixedState) Watch(ctx context.Context, _ *pb.WatchRequest, f func(*pb.WatchEvent) error) error {
+	if err := f(s.snapshot); err != nil {
 		return err
 	}
 	<-ctx.Done()

@@ -28,7 +28,7 @@ CREATE MASK bad ON people AS NULL
 > ERROR 42601
 ALTER TABLE people ALTER card TYPE text
 > ERROR 0A000
-SELECT mask, column_name, roles, except_roles, shows FROM system.masks
+SELECT mask, column_name, roles, except_roles, replacement FROM system.masks
 > cards|card|{public}|{alluvium_auditor}|HASH
 > short|email|{support}|{}|TRUNCATE 3
 > years|born|{support}|{}|(date_trunc('year', born))

@@ -103,10 +103,10 @@ type s3Sink struct {
 }
 
 // Send implements Sink.
-func (o s3Sink) Send(ctx context.Context, first uint64, lines [][]byte) error {
+func (s s3Sink) Send(ctx context.Context, first uint64, lines [][]byte) error {
 	text := append(bytes.Join(lines, []byte{'\n'}), '\n')
-	key := fmt.Sprintf("%s/%020d-%020d.jsonl", o.cluster, first, first+uint64(len(lines))-1)
-	return o.Put(ctx, key, bytes.NewReader(text), int64(len(text)))
+	key := fmt.Sprintf("%s/%020d-%020d.jsonl", s.cluster, first, first+uint64(len(lines))-1)
+	return s.Put(ctx, key, bytes.NewReader(text), int64(len(text)))
 }
 
 // kafkaSink writes one record per line, keyed by cluster so that they stay ordered in one partition.
@@ -116,6 +116,6 @@ type kafkaSink struct {
 }
 
 // Send implements Sink.
-func (t kafkaSink) Send(ctx context.Context, _ uint64, lines [][]byte) error {
-	return t.Produce(ctx, []byte(t.cluster), lines)
+func (s kafkaSink) Send(ctx context.Context, _ uint64, lines [][]byte) error {
+	return s.Produce(ctx, []byte(s.cluster), lines)
 }

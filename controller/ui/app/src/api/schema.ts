@@ -65,7 +65,7 @@ export interface AppConfigs {
   };
 }
 
-export interface AppliedThing {
+export interface AppliedObject {
   "action": "none" | "create" | "change" | "delete";
   "differences": Difference[];
   "kind": "table" | "schema" | "setting" | "tenant" | "role";
@@ -87,7 +87,7 @@ export interface ApplyRequest {
 export interface ApplyResult {
   "changed": boolean;
   "dryRun": boolean;
-  "things": AppliedThing[];
+  "objects": AppliedObject[];
 }
 
 export interface AuditDoc {
@@ -98,17 +98,17 @@ export interface AuditDoc {
 
 export interface AuditReceiver {
   "address": string;
-  "fault"?: string;
+  "error"?: string;
   "name": string;
   "sent": number;
 }
 
 export interface AuditStatus {
+  "error"?: string;
   "events": string[];
-  "fault"?: string;
   "first": number;
   "hash": string;
-  "heldBytes": number;
+  "inlineBytes": number;
   "last": number;
   "maxBytes": number;
   "mode": string;
@@ -143,7 +143,7 @@ export interface BackupRequest {
 }
 
 export interface BeginRequest {
-  "again"?: boolean;
+  "allowReload"?: boolean;
   "files"?: string[];
   "from"?: string;
   "key": string;
@@ -218,9 +218,9 @@ export interface ClusterStatus {
   "problemCount": number;
   "problems": ProblemInfo[];
   "roles": RoleStatus[];
-  "sums": TableInfo;
   "tables": number;
   "tenants": number;
+  "totals": TableInfo;
   "version": string;
 }
 
@@ -305,6 +305,13 @@ export interface CopyInfo {
   "warnings": string[];
 }
 
+export interface CreatedToken {
+  "path"?: string;
+  "token": string;
+  "until": string;
+  "user": string;
+}
+
 export interface CronTrigger {
   "CronExpression": string;
   "NextFireTime": number;
@@ -330,6 +337,18 @@ export interface DashboardList {
   "dashboards": ListedDashboard[];
 }
 
+export interface DashboardResponse {
+  "editable": boolean;
+  "filters": Filter[];
+  "name": string;
+  "owner": string;
+  "panels": Panel[];
+  "refreshSeconds"?: number;
+  "timeRange"?: string;
+  "title": string;
+  "version": number;
+}
+
 export interface Difference {
   "from"?: unknown;
   "path": string;
@@ -337,12 +356,12 @@ export interface Difference {
 }
 
 export interface DrainPreview {
-  "alone": number;
-  "aloneIn": string[];
   "bytes": number;
   "fromStream": number;
   "obstacles": string[];
   "segments": number;
+  "soleReplicaTables": string[];
+  "soleReplicas": number;
   "written": number;
 }
 
@@ -360,7 +379,7 @@ export interface DropIssue {
 export interface DroppedTables {
   "deletedTables": string[];
   "dryRun": boolean;
-  "failedTables": KeptTable[];
+  "failedTables": FailedTable[];
 }
 
 export interface Error {
@@ -379,6 +398,11 @@ export interface EventInfo {
 
 export interface EventList {
   "events": EventInfo[];
+}
+
+export interface FailedTable {
+  "errorMessage": string;
+  "tableName": string;
 }
 
 export interface FieldDoc {
@@ -540,23 +564,6 @@ export interface JobList {
   "jobs": JobInfo[];
 }
 
-export interface KeptDashboard {
-  "filters": Filter[];
-  "mine": boolean;
-  "name": string;
-  "owner": string;
-  "panels": Panel[];
-  "refreshSeconds"?: number;
-  "timeRange"?: string;
-  "title": string;
-  "version": number;
-}
-
-export interface KeptTable {
-  "errorMessage": string;
-  "tableName": string;
-}
-
 export interface KeyChange {
   "key"?: string | null;
   "kmsKeyId"?: string | null;
@@ -609,7 +616,7 @@ export interface LinkRequest {
 }
 
 export interface ListedDashboard {
-  "mine": boolean;
+  "editable": boolean;
   "name": string;
   "owner": string;
   "panels": number;
@@ -666,15 +673,8 @@ export interface LogicalTable {
   "timeBoundaryConfig"?: LogicalBoundary | null;
 }
 
-export interface LoginWays {
+export interface LoginMethods {
   "oidc": boolean;
-}
-
-export interface MadeToken {
-  "path"?: string;
-  "token": string;
-  "until": string;
-  "user": string;
 }
 
 export interface MinionStatus {
@@ -697,10 +697,6 @@ export interface MoveInfo {
   "to": string[];
 }
 
-export interface MoveMark {
-  "watermarkMs": number;
-}
-
 export interface MovePlan {
   "dryRun": boolean;
   "load"?: number;
@@ -713,6 +709,10 @@ export interface MoveRequest {
   "offsets"?: Record<string, string>;
   "partitions"?: number[];
   "to"?: string;
+}
+
+export interface MoveWatermark {
+  "watermarkMs": number;
 }
 
 export interface NullDefault {
@@ -756,12 +756,12 @@ export interface Panel {
 
 export interface Partition {
   "end": string;
-  "faults": string[];
   "gaps": number;
   "generations": Generation[];
   "missing": number;
   "nextSeq": number;
   "partition": number;
+  "problems": string[];
   "purged": number;
   "records": number;
   "rejected": number;
@@ -773,7 +773,7 @@ export interface Partition {
 }
 
 export interface PartitionMove {
-  "action": "skip" | "reread" | "again" | "none";
+  "action": "skip" | "reread" | "recommit" | "none";
   "from": string;
   "name": string;
   "note"?: string;
@@ -892,23 +892,23 @@ export interface Preview {
 
 export interface ProblemInfo {
   "advice": string;
-  "grave": boolean;
+  "critical": boolean;
   "kind": "cluster" | "instance" | "table" | "job";
   "subject": string;
   "text": string;
 }
 
-export interface PurgeAnswer {
+export interface PurgeRequest {
+  "dryRun"?: boolean;
+  "filtered"?: boolean;
+  "where": string;
+}
+
+export interface PurgeResponse {
   "heldBy"?: string[];
   "job": JobInfo | null;
   "rows": number;
   "segments": Record<string, number>;
-}
-
-export interface PurgeRequest {
-  "dryRun"?: boolean;
-  "keptOut"?: boolean;
-  "where": string;
 }
 
 export interface QueryList {
@@ -1013,8 +1013,8 @@ export interface RoleStatus {
 }
 
 export interface SavedQuery {
+  "editable": boolean;
   "height"?: number;
-  "mine": boolean;
   "name": string;
   "owner": string;
   "series"?: string;
@@ -1189,12 +1189,6 @@ export interface SharedPanel {
   "y"?: string[];
 }
 
-export interface ShownUser {
-  "password": string;
-  "role": "ADMIN" | "USER";
-  "username": string;
-}
-
 export interface SqlRequest {
   "queryOptions"?: string;
   "sql": string;
@@ -1243,6 +1237,30 @@ export interface SubtaskDebug {
   "state": string;
   "taskConfig": PinotTaskConfig;
   "taskId": string;
+}
+
+export interface SubtaskInfo {
+  "bytes": number;
+  "note"?: string;
+  "reads": string[];
+  "replaces": string[];
+  "rows": number;
+  "settings"?: unknown;
+  "state"?: SubtaskState | null;
+}
+
+export interface SubtaskState {
+  "attempts": number;
+  "bytes"?: number;
+  "error"?: string;
+  "finishedMillis"?: number;
+  "load"?: number;
+  "result"?: unknown;
+  "rows"?: number;
+  "segments"?: number;
+  "startedMillis"?: number;
+  "status": string;
+  "worker"?: string;
 }
 
 export interface Suggestion {
@@ -1341,7 +1359,7 @@ export interface TableStatus {
   "ingestionStatus": IngestionStatus;
 }
 
-export interface TagWish {
+export interface TagUpdate {
   "instanceName": string;
   "newTags": string[];
 }
@@ -1380,19 +1398,9 @@ export interface TaskNode {
   "simpleFields"?: Record<string, string>;
 }
 
-export interface TaskPiece {
-  "bytes": number;
-  "note"?: string;
-  "reads": string[];
-  "replaces": string[];
-  "rows": number;
-  "settings"?: unknown;
-  "state"?: UnitState | null;
-}
-
 export interface TaskPlan {
   "job": JobInfo | null;
-  "pieces": TaskPiece[];
+  "subtasks": SubtaskInfo[];
 }
 
 export interface TaskRequest {
@@ -1463,20 +1471,6 @@ export interface Unfinished {
   "instanceToErrorSegmentsMap": Record<string, string[]>;
 }
 
-export interface UnitState {
-  "attempts": number;
-  "bytes"?: number;
-  "error"?: string;
-  "finishedMillis"?: number;
-  "load"?: number;
-  "result"?: unknown;
-  "rows"?: number;
-  "segments"?: number;
-  "startedMillis"?: number;
-  "status": string;
-  "worker"?: string;
-}
-
 export interface UserDoc {
   "component"?: string;
   "excludeTables"?: string[];
@@ -1488,7 +1482,13 @@ export interface UserDoc {
 }
 
 export interface UserList {
-  "users": Record<string, ShownUser>;
+  "users": Record<string, UserResponse>;
+}
+
+export interface UserResponse {
+  "password": string;
+  "role": "ADMIN" | "USER";
+  "username": string;
 }
 
 export interface Validation {
@@ -1613,7 +1613,7 @@ export interface Operations {
   /** Check whether instances can be safely removed */
   "GET /instances/dropInstance/validate": { path: never; query: "instanceNames"; in: undefined; out: DropCheck[] };
   /** Check which tables would have too few servers after a tag change */
-  "POST /instances/updateTags/validate": { path: never; query: never; in: TagWish[]; out: DropCheck[] };
+  "POST /instances/updateTags/validate": { path: never; query: never; in: TagUpdate[]; out: DropCheck[] };
   /** Remove an instance that is down and holds no segments */
   "DELETE /instances/{instance}": { path: "instance"; query: never; in: undefined; out: Change };
   /** Get an instance */
@@ -1919,7 +1919,7 @@ export interface Operations {
   /** Get a table's watermark (progress marker) for the given task type */
   "GET /tasks/{taskType}/{table}/metadata": { path: "taskType" | "table"; query: never; in: undefined; out: TaskNode };
   /** Set the time (watermark) from which RealtimeToOfflineSegmentsTask starts moving rows. The task assumes that rows older than the watermark are already in the OFFLINE table */
-  "PUT /tasks/{taskType}/{table}/metadata": { path: "taskType" | "table"; query: never; in: MoveMark; out: Change };
+  "PUT /tasks/{taskType}/{table}/metadata": { path: "taskType" | "table"; query: never; in: MoveWatermark; out: Change };
   /** Get the states of a table's tasks of the given type */
   "GET /tasks/{taskType}/{table}/state": { path: "taskType" | "table"; query: never; in: undefined; out: Record<string, string> };
   /** List tenants */
@@ -1963,7 +1963,7 @@ export interface Operations {
   /** Delete a user */
   "DELETE /users/{user}": { path: "user"; query: "component"; in: undefined; out: Change };
   /** Get a user's role */
-  "GET /users/{user}": { path: "user"; query: "component"; in: undefined; out: Record<string, ShownUser> };
+  "GET /users/{user}": { path: "user"; query: "component"; in: undefined; out: Record<string, UserResponse> };
   /** Change a user's password or role; users can always change their own password */
   "PUT /users/{user}": { path: "user"; query: "component" | "passwordChanged"; in: UserDoc; out: Change };
   /** Get cluster activity for the last hour, or since the current leader was elected if that is more recent */
@@ -1991,9 +1991,9 @@ export interface Operations {
   /** Delete a dashboard that you own */
   "DELETE /v1/dashboards/{dashboard}": { path: "dashboard"; query: never; in: undefined; out: Change };
   /** Get a dashboard */
-  "GET /v1/dashboards/{dashboard}": { path: "dashboard"; query: never; in: undefined; out: KeptDashboard };
+  "GET /v1/dashboards/{dashboard}": { path: "dashboard"; query: never; in: undefined; out: DashboardResponse };
   /** Create a dashboard, or update one that you own */
-  "PUT /v1/dashboards/{dashboard}": { path: "dashboard"; query: "version"; in: Dashboard; out: KeptDashboard };
+  "PUT /v1/dashboards/{dashboard}": { path: "dashboard"; query: "version"; in: Dashboard; out: DashboardResponse };
   /** Create an expiring link that gives read-only access to a dashboard without a login */
   "POST /v1/dashboards/{dashboard}/links": { path: "dashboard"; query: never; in: LinkRequest; out: DashboardLink };
   /** Run the query of a dashboard panel with the given filter values. Panels are numbered from 0. The response is the same as for POST /sql, and the Accept header selects its format */
@@ -2018,16 +2018,16 @@ export interface Operations {
   "POST /v1/jobs/{job}/cancel": { path: "job"; query: "reason"; in: undefined; out: JobInfo };
   /** Pause a job after its current step */
   "POST /v1/jobs/{job}/pause": { path: "job"; query: "reason"; in: undefined; out: JobInfo };
-  /** List the subtasks of a background task and their workers */
-  "GET /v1/jobs/{job}/pieces": { path: "job"; query: never; in: undefined; out: TaskPlan };
   /** Resume a paused job */
   "POST /v1/jobs/{job}/resume": { path: "job"; query: "reason"; in: undefined; out: JobInfo };
+  /** List the subtasks of a background task and their workers */
+  "GET /v1/jobs/{job}/subtasks": { path: "job"; query: never; in: undefined; out: TaskPlan };
   /** List table encryption keys and their status */
   "GET /v1/keys": { path: never; query: never; in: undefined; out: KeyList };
   /** Check now whether the encryption keys are accessible. Tables are locked if their key is unavailable, and unlocked if it is available again */
   "POST /v1/keys/check": { path: never; query: never; in: undefined; out: KeyList };
   /** List the login methods available to browsers */
-  "GET /v1/login": { path: never; query: never; in: undefined; out: LoginWays };
+  "GET /v1/login": { path: never; query: never; in: undefined; out: LoginMethods };
   /** Redirect a browser to the identity provider */
   "GET /v1/login/oidc": { path: never; query: "next"; in: undefined; out: string };
   /** Handle the callback from the identity provider */
@@ -2109,7 +2109,7 @@ export interface Operations {
   /** Run a JSON record through the table's decoder, transforms and filter without storing it */
   "POST /v1/tables/{table}/preview": { path: "table"; query: never; in: RecordToPreview; out: RecordPreview };
   /** Permanently delete the rows that match a predicate, removing them from all files */
-  "POST /v1/tables/{table}/purge": { path: "table"; query: never; in: PurgeRequest; out: PurgeAnswer };
+  "POST /v1/tables/{table}/purge": { path: "table"; query: never; in: PurgeRequest; out: PurgeResponse };
   /** Preview a rebalance and run its pre-checks */
   "GET /v1/tables/{table}/rebalance": { path: "table"; query: never; in: undefined; out: Preview };
   /** Roll a table back to an earlier definition */
@@ -2123,7 +2123,7 @@ export interface Operations {
   /** Start a background task, or preview it with dryRun */
   "POST /v1/tasks": { path: never; query: never; in: TaskRequest; out: TaskPlan };
   /** Create a short-lived token for a service or an embedded dashboard. The token cannot have more privileges than the caller */
-  "POST /v1/tokens": { path: never; query: never; in: TokenRequest; out: MadeToken };
+  "POST /v1/tokens": { path: never; query: never; in: TokenRequest; out: CreatedToken };
   /** Remove leftover copies of purged rows from files shared by several tables. These are the block files that hold SQL writes, the controller log, and the log's archive */
   "POST /v1/wipe": { path: never; query: never; in: undefined; out: JobInfo };
   /** List brokers and their addresses by table and by tenant */

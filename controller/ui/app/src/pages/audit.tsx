@@ -11,11 +11,11 @@ import { Table } from "../ui/table";
 
 const maxEntries = 500;
 
-const views: [string, string][] = [["all", "All"], ["changes", "Changes"], ["refused", "Denied"], ["login", "Logins"], ["query", "Queries"]];
+const views: [string, string][] = [["all", "All"], ["changes", "Changes"], ["denied", "Denied"], ["login", "Logins"], ["query", "Queries"]];
 const conditions: Record<string, string> = {
-  all: "kind <> 'trail'",
-  changes: "kind IN ('rights', 'ddl', 'admin', 'erasure')",
-  refused: "outcome = 'refused'",
+  all: "kind <> 'audit_log'",
+  changes: "kind IN ('privileges', 'ddl', 'admin', 'erasure')",
+  denied: "outcome = 'denied'",
   login: "kind = 'login'",
   query: "kind IN ('query', 'write')",
 };
@@ -44,11 +44,11 @@ export function AuditLog() {
       {!s && !resource.error && <Loading />}
       {s && (
         <>
-          <ErrorAlert error={s.fault} what="The audit log could not be archived to the deep store." />
+          <ErrorAlert error={s.error} what="The audit log could not be archived to the deep store." />
           <Grid small>
             <Figure id="recorded" name="Mode" value={s.events.length > 0 ? s.mode : "off"} note={s.events.join(", ")} />
             <Figure name="Entries" value={count(s.first > 0 ? s.last - s.first + 1 : 0)} note={s.last > 0 && `latest hash: ${s.hash.slice(0, 12)}…`} />
-            <Figure name="Size" value={bytes(s.heldBytes + s.storedBytes)} note={`retention: ${Math.round(s.retentionDays)} days, up to ${bytes(s.maxBytes)}`} />
+            <Figure name="Size" value={bytes(s.inlineBytes + s.storedBytes)} note={`retention: ${Math.round(s.retentionDays)} days, up to ${bytes(s.maxBytes)}`} />
           </Grid>
           {s.last > 0 ? <Entries /> : <Empty icon="search" title="No audit entries">The audit log can record logins, denied requests, changes and queries. Choose Configure to select the events.</Empty>}
           {s.receivers.length > 0 && (
@@ -58,7 +58,7 @@ export function AuditLog() {
                   { id: "name", head: "Name", value: (r) => r.name },
                   { id: "address", head: "Address", value: (r) => r.address },
                   { id: "behind", head: "Lag (entries)", right: true, value: (r) => s.last - r.sent },
-                  { id: "state", head: "State", value: (r) => r.fault ?? "", cell: (r) => r.fault ?? <State value="ok" /> },
+                  { id: "state", head: "State", value: (r) => r.error ?? "", cell: (r) => r.error ?? <State value="ok" /> },
                 ]} />
             </Card>
           )}

@@ -50,14 +50,14 @@ function Charts(p: { resource: Fetched<ActivityList> }) {
 
 /** Shows the cluster's size and throughput. */
 function ClusterFigures(p: { status: ClusterStatus; latest: ActivitySample | undefined }) {
-  const { sums, diskTotal, diskUsed } = { ...p.status, diskTotal: p.status.diskTotalBytes, diskUsed: p.status.diskUsedBytes };
+  const { totals, diskTotal, diskUsed } = { ...p.status, diskTotal: p.status.diskTotalBytes, diskUsed: p.status.diskUsedBytes };
   const l = p.latest;
   return (
     <Grid small>
-      <Figure id="rows" name="Rows" value={`${sums.uncounted ? "≥ " : ""}${count(sums.rows)}`} note={`${number(l?.rowsPerSecond ?? sums.rowsPerSecond)} rows/s`} />
-      <Figure id="storage" name="Storage" value={bytes(sums.bytes)} note={diskTotal ? `disk ${Math.round((100 * diskUsed) / diskTotal)}% used` : "disk usage unknown"} />
-      <Figure id="freshness" name="Freshness lag" value={sums.consuming ? duration(sums.freshnessMillis) : "–"} note="max across partitions" />
-      <Figure id="lag" name="Consumer lag" value={sums.consuming ? duration(sums.lagMillis) : "–"} note="max across partitions" />
+      <Figure id="rows" name="Rows" value={`${totals.uncounted ? "≥ " : ""}${count(totals.rows)}`} note={`${number(l?.rowsPerSecond ?? totals.rowsPerSecond)} rows/s`} />
+      <Figure id="storage" name="Storage" value={bytes(totals.bytes)} note={diskTotal ? `disk ${Math.round((100 * diskUsed) / diskTotal)}% used` : "disk usage unknown"} />
+      <Figure id="freshness" name="Freshness lag" value={totals.consuming ? duration(totals.freshnessMillis) : "–"} note="max across partitions" />
+      <Figure id="lag" name="Consumer lag" value={totals.consuming ? duration(totals.lagMillis) : "–"} note="max across partitions" />
       <Figure id="queries" name="Query rate" value={l ? unknownOr(l.queriesPerSecond, (n) => `${number(n)}/s`) : "–"} note={!l || l.failedPerSecond < 0 ? "unknown" : l.failedPerSecond > 0 ? `${number(l.failedPerSecond)} errors/s` : "no errors"}
         tone={l && l.failedPerSecond > 0 ? "warn" : "plain"} href={url("cluster", "queries")} />
       <Figure id="latency" name="Query latency" value={l ? (l.p99Millis < 0 ? "–" : duration(l.p99Millis)) : "–"} note="p99" />
@@ -97,7 +97,7 @@ function Health(p: { status: ClusterStatus; known: boolean }) {
       <ul class="list" data-health="bad">
         {problems.map((x) => (
           <li key={x.subject + x.text}>
-            <span class={x.grave ? "bad" : "warn"}>
+            <span class={x.critical ? "bad" : "warn"}>
               <Icon name="warning" />
             </span>
             <div class="what">

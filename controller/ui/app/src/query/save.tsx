@@ -28,7 +28,7 @@ const newDashboard = " new";
 export async function addToDashboard(sql: string) {
   let ownDashboards: { name: string; title: string }[];
   try {
-    ownDashboards = (await call("GET /v1/dashboards", {})).dashboards.filter((d) => d.mine);
+    ownDashboards = (await call("GET /v1/dashboards", {})).dashboards.filter((d) => d.editable);
   } catch (e) {
     toast((e as Error).message, true);
     return;

@@ -139,7 +139,7 @@ function Saved(p: SidebarProps) {
             <button type="button" class="plain tree-more" title="Copy link" aria-label={`Copy link to ${q.name}`} onClick={() => void copyLink(new URL(`${url("query")}?saved=${encodeURIComponent(q.name)}`, location.href).href)}>
               <Icon name="scale" />
             </button>
-            {q.mine && (
+            {q.editable && (
               <button type="button" class="plain tree-more" title="Delete" aria-label={`Delete ${q.name}`} onClick={() => remove(q)}>
                 <Icon name="close" />
               </button>

@@ -63,15 +63,15 @@ function Issues(p: { none: string; issues: string[] }) {
 
 /** Shows the segments of a server and the impact of losing it. */
 function HostedSegments(p: { preview: DrainPreview }) {
-  const { segments, alone, aloneIn, fromStream, written, obstacles } = p.preview;
-  const tables = aloneIn.slice(0, 10).join(", ") + (aloneIn.length > 10 ? ` and ${count(aloneIn.length - 10)} more` : "");
+  const { segments, soleReplicas, soleReplicaTables, fromStream, written, obstacles } = p.preview;
+  const tables = soleReplicaTables.slice(0, 10).join(", ") + (soleReplicaTables.length > 10 ? ` and ${count(soleReplicaTables.length - 10)} more` : "");
   return (
     <>
       <Issues none={`This server can be drained safely. ${plural(segments, "segment")} (${bytes(p.preview.bytes)}) will move.`} issues={obstacles} />
       <h3>Impact if this server fails before it is drained</h3>
       <ul class="notes">
-        {alone === 0 && <li>None. All of its segments have replicas on other servers.</li>}
-        {alone > 0 && <li>Queries on {tables} would fail until other servers recover {plural(alone, "segment")} with no other replica.</li>}
+        {soleReplicas === 0 && <li>None. All of its segments have replicas on other servers.</li>}
+        {soleReplicas > 0 && <li>Queries on {tables} would fail until other servers recover {plural(soleReplicas, "segment")} with no other replica.</li>}
         {fromStream > 0 && <li>{plural(fromStream, "segment")} would be ingested again, provided that the stream still retains the records.</li>}
         {written > 0 && <li class="bad">Rows written with SQL to {plural(written, "segment")} are not in the deep store yet and could be lost with the server's disk.</li>}
       </ul>

@@ -149,7 +149,7 @@ function task(types: string[], tables: string[], table = tables[0] ?? "") {
 }
 
 function Subtasks(p: { plan: TaskPlan }) {
-  const sum = (f: (x: TaskPlan["pieces"][number]) => number) => p.plan.pieces.reduce((a, x) => a + f(x), 0);
-  if (p.plan.pieces.length === 0) return <p>The task has no work to do.</p>;
-  return <p>{plural(p.plan.pieces.length, "subtask")} will process about {count(sum((x) => x.rows))} rows ({bytes(sum((x) => x.bytes))}).</p>;
+  const sum = (f: (x: TaskPlan["subtasks"][number]) => number) => p.plan.subtasks.reduce((a, x) => a + f(x), 0);
+  if (p.plan.subtasks.length === 0) return <p>The task has no work to do.</p>;
+  return <p>{plural(p.plan.subtasks.length, "subtask")} will process about {count(sum((x) => x.rows))} rows ({bytes(sum((x) => x.bytes))}).</p>;
 }

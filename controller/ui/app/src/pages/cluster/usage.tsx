@@ -18,7 +18,7 @@ function usageSql(by: string, days: string): string {
   // not to the sum of these rows.
   return `SELECT coalesce(${by}, '(no user)') AS name, sum(query_cpu_seconds) AS query_cpu, sum(ingest_cpu_seconds) AS ingest_cpu,
   sum(query_cpu_seconds + ingest_cpu_seconds) / (SELECT nullif(sum(query_cpu_seconds + ingest_cpu_seconds), 0) FROM system.usage WHERE ${within}) AS cpu_share,
-  sum(queries) AS queries, sum(answer_bytes) AS answered, sum(memory_byte_seconds) AS memory,
+  sum(queries) AS queries, sum(result_bytes) AS results, sum(memory_byte_seconds) AS memory,
   sum(ingested_bytes) AS ingested, sum(stored_byte_hours) AS byte_hours, sum(store_reads + store_writes) AS requests
 FROM system.usage${by === "role" ? ", unnest(roles) AS role" : ""} WHERE ${within}
 GROUP BY 1 ORDER BY cpu_share DESC NULLS LAST, byte_hours DESC LIMIT 1000`;
@@ -63,7 +63,7 @@ function UsageTable() {
             figure("queries", "Queries", count, "A query counts once for each table that it reads"),
             figure("query_cpu", "Query CPU", seconds, "CPU time spent on servers"),
             figure("memory", "Query memory", (n) => `${bytes(n)}·s`, "Memory used on servers multiplied by query duration"),
-            figure("answered", "Result size", bytes, "Bytes returned by servers"),
+            figure("results", "Result size", bytes, "Bytes returned by servers"),
             figure("ingest_cpu", "Ingestion CPU", seconds, "CPU time spent decoding records and building segments, across all replicas"),
             figure("ingested", "Ingested", bytes, "Bytes ingested across all replicas"),
             figure("byte_hours", "Storage", (n) => `${bytes(n)}·h`, "Size of sealed segments multiplied by hours stored"),
@@ -75,7 +75,7 @@ function UsageTable() {
 }
 
 const quotaPrefix = "alluvium.quota.";
-const quotaStatusSql = "SELECT quota, holder, measure, allowed, remaining, refused FROM system.quotas";
+const quotaStatusSql = "SELECT quota, holder, measure, allowed, remaining, rejected FROM system.quotas";
 
 function Quotas() {
   const resource = useCall("GET /cluster/configs", {}, 15_000);

@@ -1,5 +1,5 @@
 import { call } from "../../api/client";
-import type { ShownUser } from "../../api/schema";
+import type { UserResponse } from "../../api/schema";
 import { useCall } from "../../lib/data";
 import { act } from "../../ui/dialog";
 import { Card, Empty, Loading, State } from "../../ui/page";
@@ -48,7 +48,7 @@ function add() {
   });
 }
 
-function password(u: ShownUser) {
+function password(u: UserResponse) {
   act({
     title: `Change the password of ${u.username}`,
     text: "Sessions that use the old password are terminated immediately.",
@@ -58,10 +58,10 @@ function password(u: ShownUser) {
   });
 }
 
-function change(u: ShownUser) {
+function change(u: UserResponse) {
   act({ title: `Change the role of ${u.username}`, fields: [{ ...role, initial: u.role }], verb: "Save", run: async (v) => (await call("PUT /users/{user}", { user: u.username }, { body: v })).status });
 }
 
-function remove(u: ShownUser) {
+function remove(u: UserResponse) {
   act({ title: `Delete ${u.username}`, text: "This user will no longer be able to log in.", verb: "Delete", danger: true, run: async () => (await call("DELETE /users/{user}", { user: u.username })).status });
 }

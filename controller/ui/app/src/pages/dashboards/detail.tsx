@@ -1,5 +1,5 @@
 import { buildUrl, call } from "../../api/client";
-import type { KeptDashboard } from "../../api/schema";
+import type { DashboardResponse } from "../../api/schema";
 import type { PageProps } from "../../app/routes";
 import { useCall } from "../../lib/data";
 import { navigate, url } from "../../lib/router";
@@ -20,7 +20,7 @@ export default function DashboardPage(p: PageProps) {
   const edit = url("dashboards", dashboard, "edit");
   return (
     <Page title={d.title || d.name} breadcrumb={breadcrumb} docs="querying/dashboards"
-      actions={d.mine && (
+      actions={d.editable && (
         <>
           <a class="button" href={edit}>Edit</a>
           <button type="button" onClick={() => share(d)}>Share…</button>
@@ -28,7 +28,7 @@ export default function DashboardPage(p: PageProps) {
         </>
       )}>
       {d.panels.length === 0 ? (
-        <Empty icon="dashboard" title="This dashboard has no panels">{d.mine && <a href={edit}>Add panel</a>}</Empty>
+        <Empty icon="dashboard" title="This dashboard has no panels">{d.editable && <a href={edit}>Add panel</a>}</Empty>
       ) : (
         <DashboardView dashboard={d} path={(panel) => buildUrl("/v1/dashboards/{dashboard}/panels/{panel}", { dashboard, panel })} />
       )}
@@ -38,7 +38,7 @@ export default function DashboardPage(p: PageProps) {
 
 const times: [string, string][] = [["24", "1 day"], ["168", "7 days"], ["720", "30 days"], ["8760", "1 year"]];
 
-function share(d: KeptDashboard) {
+function share(d: DashboardResponse) {
   act({
     title: `Share ${d.title || d.name}`,
     text: "Anyone with the link can view or embed this dashboard without logging in. Its queries run with your privileges. The link stops working if the queries, the filters or your password change.",
@@ -51,7 +51,7 @@ function share(d: KeptDashboard) {
   });
 }
 
-function remove(d: KeptDashboard) {
+function remove(d: DashboardResponse) {
   act({
     title: `Delete ${d.title || d.name}`, text: "The dashboard is deleted for all users, and its shared links stop working.", verb: "Delete", danger: true,
     run: async () => {

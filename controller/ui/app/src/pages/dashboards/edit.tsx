@@ -1,7 +1,7 @@
 import { useEffect, useState } from "preact/hooks";
 import { call } from "../../api/client";
 import { query, type Rows, userQueryOptions } from "../../api/rows";
-import type { Dashboard, Filter, KeptDashboard, Panel } from "../../api/schema";
+import type { Dashboard, Filter, DashboardResponse, Panel } from "../../api/schema";
 import { substituteFilters } from "../../lib/catalog";
 import { refreshAll } from "../../lib/data";
 import { count } from "../../lib/format";
@@ -77,7 +77,7 @@ function moveItem<T>(list: T[], i: number, by: number): T[] {
 }
 
 /** The dashboard editor. Edits are preserved until the server accepts them. */
-export function EditDashboard(p: { dashboard: KeptDashboard }) {
+export function EditDashboard(p: { dashboard: DashboardResponse }) {
   const [d, change] = useState<Dashboard>(() => {
     const { title, refreshSeconds = 0, timeRange = "", filters, panels } = p.dashboard;
     return { title, refreshSeconds, timeRange, filters, panels };
